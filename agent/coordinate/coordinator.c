@@ -219,7 +219,10 @@ static void pool_pass(struct managed_pool *mp)
 	mp->has_spec = spec->state == MIRROR_OK;
 	mp->known |= spec->state == MIRROR_NONE;
 	if (mp->writing || spec->state == MIRROR_PENDING) return;
-	if (!mp->has_spec && !newer_is_lost(mp, state)) return;
+	if (!mp->has_spec && !newer_is_lost(mp, state)) {
+		walker_stop_watching(mp);
+		return;
+	}
 	bool good = managed_pool_read_state(mp, state);
 	if ((!good && !mp->problem.why[0]) || !managed_pool_read_epoch(mp)) return;
 	struct barrier_result b = { 0 };

@@ -193,6 +193,7 @@ struct jobs {
 	json_t *former, *pools;
 	json_t *told, *told_before; /* has_data and had_data of the plan */
 	json_t *discard;
+	const struct restart_watch *watch;
 	/* Of JOB_CHECK, for a store. */
 	json_t *has_data;
 	bool away_once; /* a server that its copy replaces did not answer the last time, either */
@@ -610,7 +611,8 @@ static void begin_check(struct job *b)
 	const struct pool_spec *ring = &j->ring->pools[0], *next = &j->next->pools[0];
 	failpoint("check begins");
 	if (j->redis && jobs_rules(j)->storage)
-		b->survey = survey_new(j->loop, ring, next, jobs_rules(j), check_on_surveyed, b);
+		b->survey =
+		    survey_new(j->loop, ring, next, jobs_rules(j), j->watch, check_on_surveyed, b);
 	else b->check = jobs_check_new(j->loop, ring, next, check_on_done, b);
 }
 
@@ -733,6 +735,7 @@ static void jobs_keep(struct jobs *j, const struct jobs_plan *plan)
 	j->next = keep_pool(plan, true);
 	pool_state_copy(&j->state, plan->state);
 	j->moving = *plan->moving;
+	j->watch = plan->watch;
 	json_decref(j->former);
 	json_decref(j->pools);
 	json_decref(j->told);

@@ -19,6 +19,7 @@
 #include "common/model/spec.h"
 
 struct jobs;
+struct restart_watch;
 
 struct jobs_plan {
 	const struct pool_spec *ring, *next;
@@ -27,6 +28,7 @@ struct jobs_plan {
 	const json_t *former, *pools; /* see struct label_order */
 	/* For a store, what operators say of its servers: see struct target_question. */
 	const json_t *has_data, *had_data, *discard;
+	const struct restart_watch *watch; /* must last as long as jobs are run by this plan */
 };
 
 struct jobs_events {

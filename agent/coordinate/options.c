@@ -791,6 +791,18 @@ static void apply_checked(struct managed_pool *mp, const struct pool_spec *curre
 	}
 }
 
+/* While a spec is refused the old servers go on serving, and their copies fall behind. */
+static void doubt_refused(struct managed_pool *mp, const struct mirror_node *state)
+{
+	struct pool_state next;
+	if (!mp->has_state || mp->writing || mp->options->spec->has_data_count == 0) return;
+	pool_state_copy(&next, &mp->state);
+	options_doubt_has_data(mp, &next, true);
+	if (strcmp(next.stale_data, mp->state.stale_data) != 0)
+		managed_pool_commit(mp, managed_pool_chain(mp), &next, state->stat.version);
+	pool_state_fini(&next);
+}
+
 bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state)
 {
 	struct pool_options *o = mp->options;
@@ -808,11 +820,11 @@ bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state
 	    !options_know_neighbours(mp) || !read_neighbours(mp))
 		return false;
 	bool undone = !o->retry && strcmp(mp->state.undone, o->spec_ring) == 0;
-	if (!check_spec(mp, undone ? NULL : current)) return true;
 	o->refused_now = false;
-	apply_checked(mp, current, state);
-	if (!o->refused_now) o->refusal = (struct err_at){ 0 };
+	if (check_spec(mp, undone ? NULL : current)) apply_checked(mp, current, state);
 	if (!mp->writing) mp->delete_wish_after = false;
+	if (o->refused_now) doubt_refused(mp, state);
+	else o->refusal = (struct err_at){ 0 };
 	return true;
 }
 

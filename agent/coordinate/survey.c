@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/transition.h"
-#include "agent/server/probe.h"
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -72,23 +71,6 @@ static void asked_end(struct asked_server *a)
 
 /* --- what a server says of itself ---------------------------------------------------------- */
 
-/* "name:value\r\n" of INFO; false: it does not say. */
-static bool info_take(struct slice info, const char *name, char *out, size_t size)
-{
-	size_t n = strlen(name);
-	const char *end = info.p + info.n;
-	for (const char *p = info.p; p && p + n < end; p = memchr(p, '\n', (size_t)(end - p))) {
-		if (*p == '\n') p++;
-		if (p + n >= end || memcmp(p, name, n) != 0 || p[n] != ':') continue;
-		p += n + 1;
-		const char *stop = memchr(p, '\r', (size_t)(end - p));
-		size_t length = (size_t)((stop ? stop : end) - p);
-		snprintf(out, size, "%.*s", (int)(length < size ? length : size - 1), p);
-		return true;
-	}
-	return false;
-}
-
 static void on_info(void *ctx, const struct server_answer *answer)
 {
 	struct asked_server *a = ctx;
@@ -97,14 +79,19 @@ static void on_info(void *ctx, const struct server_answer *answer)
 	if (answer->why) return;
 	struct slice info = resp_text(answer->bytes);
 	if (!info.p) return;
-	info_take(info, "run_id", f->run_id, sizeof(f->run_id));
-	info_take(info, "redis_version", f->version, sizeof(f->version));
-	info_take(info, "maxmemory_policy", f->policy, sizeof(f->policy));
-	if (info_take(info, "aof_enabled", text, sizeof(text)) && text[0] == '1')
+	redis_info_field(info, "run_id", f->run_id, sizeof(f->run_id));
+	redis_info_field(info, "redis_version", f->version, sizeof(f->version));
+	redis_info_field(info, "maxmemory_policy", f->policy, sizeof(f->policy));
+	if (redis_info_field(info, "aof_enabled", text, sizeof(text)) && text[0] == '1')
 		f->persistence = PERSISTENCE_SOME;
-	if (!info_take(info, "role", text, sizeof(text)) || strcmp(text, "slave") != 0) return;
-	info_take(info, "master_host", text, sizeof(text));
-	info_take(info, "master_port", port, sizeof(port));
+	redis_info_field(info, "master_replid2", f->copied.id, sizeof(f->copied.id));
+	if (redis_info_field(info, "second_repl_offset", text, sizeof(text)))
+		f->copied.offset =
+		    strtoll(text, NULL, 10) - 1; /* Redis names the first byte after */
+	if (!redis_info_field(info, "role", text, sizeof(text)) || strcmp(text, "slave") != 0)
+		return;
+	redis_info_field(info, "master_host", text, sizeof(text));
+	redis_info_field(info, "master_port", port, sizeof(port));
 	snprintf(f->master, sizeof(f->master), "%s:%s", text, port);
 }
 
@@ -268,14 +255,12 @@ static void asked_on_down(void *ctx, const char *why)
 	if (!a->facts.answers) snprintf(a->facts.why, sizeof(a->facts.why), "%s", why);
 }
 
-static char *copy_of(const char *text)
-{
-	char *copy = xstrdup(text);
-	return copy;
-}
+static struct replication_position watch_position(const struct restart_watch *w,
+						  const struct server_spec *s);
 
 static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_next,
-		       const struct pool_spec *ring, const struct transition_rules *rules)
+		       const struct pool_spec *ring, const struct transition_rules *rules,
+		       const struct restart_watch *watch)
 {
 	static const struct server_conn_events events = { asked_on_up, asked_on_down };
 	for (uint32_t i = 0; i < pool->server_count; i++) {
@@ -290,8 +275,9 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 		if (a < s->asked + s->count) continue;
 		s->count++;
 		a->survey = s;
-		a->facts.name = copy_of(server->ring_name);
-		a->facts.host = copy_of(server->host);
+		a->facts.name = xstrdup(server->ring_name);
+		a->facts.host = xstrdup(server->host);
+		a->facts.written = watch_position(watch, server);
 		a->facts.port = server->port;
 		a->facts.reads_dumps = true;
 		snprintf(a->facts.why, sizeof(a->facts.why), "no answer in time");
@@ -307,7 +293,7 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 
 struct survey *survey_new(struct io_loop *l, const struct pool_spec *ring,
 			  const struct pool_spec *next, const struct transition_rules *rules,
-			  survey_fn done, void *ctx)
+			  const struct restart_watch *watch, survey_fn done, void *ctx)
 {
 	size_t most = ring->server_count + next->server_count + 1;
 	struct survey *s = xcalloc(1, sizeof(*s));
@@ -317,8 +303,8 @@ struct survey *survey_new(struct io_loop *l, const struct pool_spec *ring,
 			      .done = done,
 			      .ctx = ctx };
 	if (!s->asked || !s->result) abort();
-	survey_add(s, next, true, ring, rules);
-	survey_add(s, ring, false, ring, rules);
+	survey_add(s, next, true, ring, rules, watch);
+	survey_add(s, ring, false, ring, rules, watch);
 	io_timer_init(&s->timer, l, survey_on_timer, s);
 	io_timer_set(&s->timer, TIMEOUT_MS * 1000);
 	return s;
@@ -377,6 +363,29 @@ static bool has_label_of(const struct target_question *q, const struct surveyed 
 	       strcmp(l->ring, q->order->in_force) == 0;
 }
 
+/* A replica that was detached long ago has the label of its master, too, but not its last writes.
+ */
+static bool has_writes_of(const struct surveyed *copy, const struct surveyed *master)
+{
+	return master->written.id[0] && strcmp(copy->copied.id, master->written.id) == 0 &&
+	       copy->copied.offset >= master->written.offset;
+}
+
+/* An operator says that this server has the data of `name`. True: that cannot be so. Keys without a
+ * label are believed, because a tool may have copied them. */
+static bool refuse_wrong_copy(const struct target_question *q, const struct surveyed *f,
+			      const char *name, struct target_answer *out)
+{
+	const char *copy_of = f->has_label ? f->label.server : "";
+	if (strcmp(copy_of, name) == 0 || (!copy_of[0] && f->keys > 0)) return false;
+	refuse(out,
+	       "%.60s: has_data names %.80s:%u, but that server %s%.60s. twinringctl transition "
+	       "abort %.60s; then name the right server",
+	       name, f->host, f->port, copy_of[0] ? "has the label of " : "is empty", copy_of,
+	       q->ring->name);
+	return true;
+}
+
 /* Nobody reads the old server any more, and the new one is no source: what it has of keys that the
  * next ring gives to others would stay there. */
 static bool refuse_two_changes(const struct target_question *q, const char *name,
@@ -397,8 +406,10 @@ static void check_replaced(const struct target_question *q, const struct server_
 {
 	const struct surveyed *new_box = facts_of(q, now), *old_box = facts_of(q, old);
 	const char *name = now->ring_name;
+	if (!new_box || !new_box->answers || new_box->master[0]) return;
+	if (names_have(q->has_data, name) && refuse_wrong_copy(q, new_box, name, out)) return;
 	if (transition_is_lost(&q->state->transition->rules, name)) return; /* decided already */
-	if (!new_box->answers || new_box->master[0] || new_box->is_source) return;
+	if (new_box->is_source) return;
 	if (names_have(q->has_data, name)) {
 		if (!refuse_two_changes(q, name, out))
 			json_array_append_new(out->has_data, json_string(name));
@@ -408,21 +419,24 @@ static void check_replaced(const struct target_question *q, const struct server_
 	if (names_have(q->had_data, name)) {
 		if (refuse_two_changes(q, name, out)) return;
 		refuse(out,
-		       "%.60s: has_data was written before another change of the ring had ended, "
+		       "%.60s: has_data was written before this change could begin, "
 		       "and the old server may have taken writes since. To keep what the old one "
 		       "holds: twinringctl transition discard %.60s %.60s; to give it up for what "
 		       "the new one holds: twinringctl transition lose %.60s %.60s",
 		       name, q->ring->name, name, q->ring->name, name);
 		return;
 	}
-	if (!old_box->answers && has_label_of(q, new_box, name)) {
+	const bool was_replica = has_label_of(q, new_box, name);
+	if (!old_box->answers && was_replica && has_writes_of(new_box, old_box)) {
 		if (refuse_two_changes(q, name, out)) return;
 		out->by_label = true;
 		json_array_append_new(out->has_data, json_string(name));
 		return;
 	}
 	const char *why = old_box->answers ? "both its old and its new server hold keys"
-					   : "its old server is away, and the new one holds keys";
+			  : was_replica
+			      ? "its old server is away, and the new one may lack its last writes"
+			      : "its old server is away, and the new one holds keys";
 	refuse(out,
 	       "%.60s: %s. If the new one has its data, as a promoted replica has, write has_data: "
 	       "{%.60s: \"%.80s:%u\"} into the spec; if what it holds is of no use: twinringctl "
@@ -547,7 +561,7 @@ void target_check(const struct target_question *q, struct target_answer *out)
 
 /* --- restarted servers --------------------------------------------------------------------- */
 
-enum { WATCH_EVERY_MS = 3000, WATCH_TIMEOUT_MS = 1000, WATCH_AT_ONCE = 64 };
+enum { WATCH_EVERY_MS = 3000, WATCH_TIMEOUT_MS = 1000, WATCH_AT_ONCE = 64, WATCH_KEY_MAX = 600 };
 
 struct watched_server {
 	struct restart_watch *owner;
@@ -556,7 +570,9 @@ struct watched_server {
 	uint16_t port;
 	struct probe *probe;
 	char incarnation[PROBE_INCARNATION_MAX];
+	struct replication_position written;
 	bool wanted, due;
+	bool out;		     /* ejected or lost: not asked, but `written` is kept */
 	uint64_t begun_us, asked_us; /* the latest probe, and the latest that has ended */
 	UT_hash_handle hh;
 };
@@ -584,6 +600,7 @@ static void watched_on_probed(void *ctx, const struct probe_result *r)
 	bool known = r->outcome == PROBE_GOOD && r->incarnation[0];
 	bool other = known && x->incarnation[0] && strcmp(x->incarnation, r->incarnation) != 0;
 	if (known) snprintf(x->incarnation, sizeof(x->incarnation), "%s", r->incarnation);
+	if (known) x->written = r->written;
 	watch_probe_due(w);
 	if (other) w->on_restart(w->ctx, x->name, "was restarted: what it held may be gone");
 }
@@ -593,14 +610,15 @@ static void watch_probe_due(struct restart_watch *w)
 	struct watched_server *x, *next;
 	HASH_ITER (hh, w->servers, x, next) {
 		if (w->running >= WATCH_AT_ONCE) return;
-		if (!x->due || x->probe) continue;
+		if (!x->due || x->probe || x->out) continue;
 		struct probe_target t = { .kind = w->kind,
 					  .host = x->host,
 					  .port = x->port,
 					  .pool = "",
 					  .server = x->name,
 					  .login = w->login,
-					  .timeout_ms = WATCH_TIMEOUT_MS };
+					  .timeout_ms = WATCH_TIMEOUT_MS,
+					  .asks_position = true };
 		x->due = false;
 		x->begun_us = clock_now_us();
 		w->running++;
@@ -621,10 +639,17 @@ static void watch_on_timer(int fd, short what, void *owner)
 	io_timer_set(&w->round, WATCH_EVERY_MS * 1000ull);
 }
 
-static void watched_free(struct watched_server *x)
+static void watched_stop(struct watched_server *x)
 {
 	if (x->probe) x->owner->running--;
 	probe_cancel(&x->probe);
+	x->incarnation[0] = 0;
+	x->due = true;
+}
+
+static void watched_free(struct watched_server *x)
+{
+	watched_stop(x);
 	HASH_DEL(x->owner->servers, x);
 	free(x->key);
 	free(x->host);
@@ -632,12 +657,27 @@ static void watched_free(struct watched_server *x)
 	free(x);
 }
 
-static void watched_want(struct restart_watch *w, const struct server_spec *s)
+static struct watched_server *watched_find(const struct restart_watch *w,
+					   const struct server_spec *s, char key_out[WATCH_KEY_MAX])
 {
-	char key[600];
 	struct watched_server *x;
-	snprintf(key, sizeof(key), "%.250s %u %.250s", s->host, s->port, s->ring_name);
-	HASH_FIND_STR(w->servers, key, x);
+	snprintf(key_out, WATCH_KEY_MAX, "%.250s %u %.250s", s->host, s->port, s->ring_name);
+	HASH_FIND_STR(w->servers, key_out, x);
+	return x;
+}
+
+static struct replication_position watch_position(const struct restart_watch *w,
+						  const struct server_spec *s)
+{
+	char key[WATCH_KEY_MAX];
+	const struct watched_server *x = watched_find(w, s, key);
+	return x ? x->written : (struct replication_position){ 0 };
+}
+
+static void watched_want(struct restart_watch *w, const struct server_spec *s, bool out)
+{
+	char key[WATCH_KEY_MAX];
+	struct watched_server *x = watched_find(w, s, key);
 	if (!x) {
 		x = calloc(1, sizeof(*x));
 		if (!x || !(x->key = strdup(key)) || !(x->host = strdup(s->host)) ||
@@ -648,6 +688,7 @@ static void watched_want(struct restart_watch *w, const struct server_spec *s)
 		x->due = true;
 		HASH_ADD_KEYPTR(hh, w->servers, x->key, strlen(x->key), x);
 	}
+	x->out = out && (x->out || !x->wanted); /* in each ring that has it */
 	x->wanted = true;
 }
 
@@ -656,8 +697,9 @@ static void watch_ring(struct restart_watch *w, const struct pool_state *state,
 {
 	for (uint32_t i = 0; i < p->server_count; i++) {
 		const struct server_spec *s = &p->servers[i];
-		if (tree_server_ejection(state, ring, s, is_next)) continue;
-		if (!transition_is_lost_box(&state->transition->rules, ring, s)) watched_want(w, s);
+		const bool lost =
+		    state->transition && transition_is_lost_box(&state->transition->rules, ring, s);
+		watched_want(w, s, lost || tree_server_ejection(state, ring, s, is_next));
 	}
 }
 
@@ -675,6 +717,7 @@ void restart_watch_set(struct restart_watch *w, const struct pool_state *state,
 	watch_ring(w, state, ring, next, true);
 	HASH_ITER (hh, w->servers, x, after) {
 		if (!x->wanted) watched_free(x);
+		else if (x->out) watched_stop(x);
 	}
 	if (!io_timer_armed(&w->round)) watch_on_timer(0, 0, w);
 	else watch_probe_due(w);
@@ -685,7 +728,7 @@ bool restart_watch_asked_since(struct restart_watch *w, uint64_t since_us)
 	bool all = true;
 	struct watched_server *x, *next;
 	HASH_ITER (hh, w->servers, x, next) {
-		if (x->asked_us >= since_us) continue;
+		if (x->out || x->asked_us >= since_us) continue;
 		x->due |= x->begun_us < since_us;
 		all = false;
 	}

@@ -13,6 +13,7 @@
 
 #include <jansson.h>
 
+#include "agent/server/probe.h"
 #include "agent/server/server_label.h"
 #include "common/model/label.h"
 #include "common/model/pool_state.h"
@@ -29,7 +30,9 @@ struct surveyed {
 	bool answers;
 	char why[200]; /* why it does not answer, or cannot read what others write */
 	char run_id[48], version[24], policy[32];
-	char master[100]; /* host:port; "": it is a master */
+	char master[100];		     /* host:port; "": it is a master */
+	struct replication_position copied;  /* from its former master, when it was promoted */
+	struct replication_position written; /* when the restart watch last reached it       */
 	enum persistence persistence;
 	int64_t clock_ms; /* its clock is so much ahead of ours */
 	uint64_t keys;	  /* without those that begin with "twinring:" */
@@ -38,6 +41,7 @@ struct surveyed {
 	struct label label;
 };
 
+struct restart_watch;
 struct survey;
 
 typedef void (*survey_fn)(void *ctx, const struct surveyed *servers, uint32_t count);
@@ -45,7 +49,7 @@ typedef void (*survey_fn)(void *ctx, const struct surveyed *servers, uint32_t co
 /* Lost servers (see `rules`) are not asked, and not in the result. */
 struct survey *survey_new(struct io_loop *l, const struct pool_spec *ring,
 			  const struct pool_spec *next, const struct transition_rules *rules,
-			  survey_fn done, void *ctx);
+			  const struct restart_watch *watch, survey_fn done, void *ctx);
 /* Sets *s to NULL; NULL is a no-op. */
 void survey_free(struct survey **s);
 
@@ -54,8 +58,9 @@ void survey_free(struct survey **s);
 /* A target must keep keys as well as their source did: write to disk, evict nothing, be a master,
  * read what the source writes. Every source must answer, or be given up by an operator, or have its
  * data at the new address of its name already, as a promoted replica has. The last is true when an
- * operator says so; or when the new server has the label that only a copy of the old one can have,
- * and the old one does not answer.
+ * operator says so, unless the new server is empty or a copy of another one. It is also true when
+ * the old server does not answer, and the new one has its label and every write that the old one
+ * had when it last answered.
  *
  * Pure. Ownership: all is borrowed for the call; has_data of the answer is the caller's. */
 
@@ -88,18 +93,17 @@ void target_check(const struct target_question *q, struct target_answer *out);
 
 /* Each server is asked every few seconds which process it is. The first answer is what later ones
  * are compared with: a successor of a dead coordinator begins anew, which is why Redis also keeps a
- * mark of its own.
+ * mark of its own. The servers of a store are also asked how far they have written, even while no
+ * keys move: that shows later whether a promoted replica is up to date.
  *
  * Threads: the loop's; on_restart comes from the loop. Ownership: pools are borrowed for the call.
  */
-
-struct restart_watch;
 
 struct restart_watch *
 restart_watch_new(struct io_loop *l,
 		  void (*on_restart)(void *ctx, const char *server, const char *why), void *ctx);
 /* Watch the servers of both rings, but for those that are out or lost, and no others. Cheap when
- * they are the same as before. */
+ * they are the same as before. Without a transition `next` is `ring`. */
 void restart_watch_set(struct restart_watch *w, const struct pool_state *state,
 		       const struct pool_spec *ring, const struct pool_spec *next);
 /* Has each server answered or failed to, when asked since then (clock_now_us())? False: they are

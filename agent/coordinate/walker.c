@@ -31,7 +31,7 @@ enum {
 struct walker {
 	struct transition_choice choice; /* of this pass */
 	struct jobs *jobs;		 /* NULL: none yet */
-	struct restart_watch *restarts;	 /* NULL: not in transition */
+	struct restart_watch *restarts;	 /* NULL: a cache that is not in transition */
 	struct label_keeper *labels;	 /* NULL: in transition, or none yet */
 	char restarted[200];		 /* a server was restarted, which an operator has to look
 					  * at; "": none was */
@@ -200,7 +200,8 @@ static void on_restart(void *ctx, const char *server, const char *why)
 {
 	struct managed_pool *mp = ctx;
 	const struct state_transition *t = mp->state.transition;
-	if (t && transition_is_prepared(t) && !t->dirty) {
+	if (!t || !mp->walker->jobs) return;
+	if (transition_is_prepared(t) && !t->dirty) {
 		/* No key has moved yet: it is enough to do all jobs again. */
 		log_notice("pool %s: %s was restarted: it is checked and cleaned again", mp->name,
 			   server);
@@ -278,6 +279,7 @@ static void set_jobs(struct managed_pool *mp)
 				  .pools = lists.pools,
 				  .has_data = has_data,
 				  .had_data = had_data,
+				  .watch = k->restarts,
 				  .discard =
 				      k->discard_epoch == mp->state.epoch ? k->discard : NULL };
 	jobs_set(k->jobs, &plan);
@@ -597,16 +599,29 @@ static void keep_labels(struct managed_pool *mp, bool clean)
 	label_lists_fini(&lists);
 }
 
+/* Follow how far the servers of a store have written. A restart does no harm while no keys move. */
+static void watch_at_rest(struct managed_pool *mp, const struct pool_spec *ring)
+{
+	struct walker *k = mp->walker;
+	if (options_in_force(mp)->mode != MODE_STORAGE || ring->protocol != PROTOCOL_REDIS) {
+		restart_watch_free(&k->restarts);
+		return;
+	}
+	if (!k->restarts) k->restarts = restart_watch_new(mp->c->loop, on_restart, mp);
+	restart_watch_set(k->restarts, &mp->state, ring, ring);
+	restart_watch_forget(k->restarts);
+}
+
 void walker_rest(struct managed_pool *mp, const struct barrier_result *b)
 {
 	bool pending;
 	if (b->pending) return;
 	const struct step_times *step = barrier_note_step(mp, b->acked);
-	restart_watch_free(&mp->walker->restarts);
 	mp->walker->restarted[0] = 0;
 	read_wish(mp, &pending);
 	if (!pending) managed_pool_delete_wish(mp); /* it was about a transition that is over */
 	if (!options_in_force(mp) || !managed_pool_ring(mp, &pending)) return;
+	watch_at_rest(mp, &mp->body->pools[0]);
 	/* Labels are written at once: a host that does not follow must not write by its old ring.
 	 * Marks of the transition are deleted only when all agents follow. */
 	uint64_t now = now_ms();
@@ -722,4 +737,9 @@ void walker_forget(struct managed_pool *mp)
 	k->hold_failures = 0;
 	k->hold_retry_ms = 0;
 	k->progress = (struct progress){ 0 };
+}
+
+void walker_stop_watching(struct managed_pool *mp)
+{
+	if (!mp->state.transition) restart_watch_free(&mp->walker->restarts);
 }

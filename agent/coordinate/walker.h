@@ -22,6 +22,8 @@
 
 struct walker *walker_new(void);
 void walker_forget(struct managed_pool *mp);
+/* The pool was removed: its servers are not asked any more. */
+void walker_stop_watching(struct managed_pool *mp);
 
 /* A pass of a pool in transition. The options in force are known. */
 void walker_run(struct managed_pool *mp, const struct mirror_node *state,

@@ -286,26 +286,44 @@ static void stats_on_line(void *ctx, const struct server_answer *a)
 	probe_finish(p, PROBE_GOOD, "well");
 }
 
+bool redis_info_field(struct slice info, const char *name, char *out, size_t size)
+{
+	size_t n = strlen(name);
+	const char *end = info.p + info.n;
+	for (const char *p = info.p; p && p + n < end; p = memchr(p, '\n', (size_t)(end - p))) {
+		if (*p == '\n') p++;
+		if (p + n >= end || memcmp(p, name, n) != 0 || p[n] != ':') continue;
+		p += n + 1;
+		const char *stop = memchr(p, '\r', (size_t)(end - p));
+		size_t length = (size_t)((stop ? stop : end) - p);
+		snprintf(out, size, "%.*s", (int)(length < size ? length : size - 1), p);
+		return true;
+	}
+	return false;
+}
+
 static void info_on_answer(void *ctx, const struct server_answer *a)
 {
-	static const struct slice name = SLICE("\nrun_id:");
 	struct probe *p = ctx;
+	struct probe_result *r = &p->result;
+	char offset[24];
 	if (p->over || a->why) return;
-	struct slice info = a->bytes;
-	const char *id = memmem(info.p, info.n, name.p, name.n);
-	const char *end =
-	    id ? memchr(id + name.n, '\r', (size_t)(info.p + info.n - id) - name.n) : NULL;
-	size_t n = end ? (size_t)(end - id) - name.n : 0;
-	if (n < sizeof(p->result.incarnation)) memcpy(p->result.incarnation, id + name.n, n);
+	redis_info_field(a->bytes, "run_id", r->incarnation, sizeof(r->incarnation));
+	redis_info_field(a->bytes, "master_replid", r->written.id, sizeof(r->written.id));
+	if (redis_info_field(a->bytes, "master_repl_offset", offset, sizeof(offset)))
+		r->written.offset = strtoll(offset, NULL, 10);
 	probe_finish(p, PROBE_GOOD, "well");
 }
 
 static void incarnation_ask(struct probe *p, struct slice version)
 {
 	(void)version;
+	/* Before version 7, INFO names one section at most. */
+	const struct slice info = p->target.asks_position
+				      ? SLICE("*1\r\n$4\r\nINFO\r\n")
+				      : SLICE("*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n");
 	if (p->target.kind == PROBE_REDIS)
-		server_conn_ask(p->conn, SERVER_RESP, SLICE("*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n"),
-				info_on_answer, p);
+		server_conn_ask(p->conn, SERVER_RESP, info, info_on_answer, p);
 	else server_conn_ask(p->conn, SERVER_LINES, SLICE("stats\r\n"), stats_on_line, p);
 }
 

@@ -31,6 +31,13 @@ struct probe_target {
 	const char *http_path; /* begins with '/'                                        */
 	const char *script;    /* path of the program                                    */
 	uint32_t timeout_ms;   /* for all together                                       */
+	bool asks_position;    /* Redis: set `written` in the result                     */
+};
+
+/* A place in the stream of writes that a Redis sends to its replicas. */
+struct replication_position {
+	char id[41]; /* of the stream; "": not known */
+	int64_t offset;
 };
 
 enum probe_outcome {
@@ -43,6 +50,7 @@ struct probe_result {
 	enum probe_outcome outcome;
 	char why[PROBE_WHY_MAX];		 /* printable ASCII; "" when good          */
 	char incarnation[PROBE_INCARNATION_MAX]; /* "": not known                           */
+	struct replication_position written;
 	uint64_t took_us;
 };
 
@@ -55,6 +63,8 @@ struct probe *probe_start(struct io_loop *l, const struct probe_target *t, probe
 /* Stop and free the probe; `done` is not called. Sets *p to NULL; does nothing for NULL. Not from
  * within `done`. */
 void probe_cancel(struct probe **p);
+/* Copy the value of the line "name:value" of Redis' INFO. False: there is no such line. */
+bool redis_info_field(struct slice info, const char *name, char *out, size_t size);
 
 /* --- can keys be copied to this server while clients use them? ----------------------------- */
 

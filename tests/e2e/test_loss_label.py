@@ -98,6 +98,55 @@ def test_a_promoted_replica_takes_the_place_of_its_dead_master(world, plane):
     wait_for(lambda: s.label(new)["server"] == "s0" and s.label(new)["ring"], 10, "the new label")
 
 
+def test_a_replica_that_was_detached_earlier_is_not_taken_for_a_copy(world, plane):
+    s = Store(world, plane)
+    old, new = s.boxes[0], s.boxes[3]
+    s.fill("old")
+    copy_of(old, new)
+    assert new.call("REPLICAOF", "NO", "ONE") == b"+OK\r\n"
+    s.fill("late")
+    time.sleep(scaled(4))  # the coordinator asks every 3 s how far a server has written
+    old.pause()
+    s.set({**s.now, "s0": new})
+    s.waits_for("the new one may lack its last writes")
+    old.resume()
+    s.wish("discard", "s0")
+    s.wait_end()
+    wait_for(lambda: s.missing("late") == [], scaled(20), "all keys")
+
+
+@pytest.mark.parametrize("complaint", ["is empty", "has the label of s1"])
+def test_has_data_with_a_wrong_address_is_refused(world, plane, complaint):
+    s = Store(world, plane)
+    wrong = s.boxes[3]
+    s.fill()
+    if complaint != "is empty":
+        copy_of(s.boxes[1], wrong)
+        assert wrong.call("REPLICAOF", "NO", "ONE") == b"+OK\r\n"
+    s.set({**s.now, "s0": wrong}, has_data={"s0": wrong.text})
+    s.waits_for(f"has_data names {wrong.text}, but that server {complaint}")
+    s.wish("abort")
+    plane.wait_status("undone", seconds=scaled(20))
+    wait_for(lambda: s.missing() == [], scaled(20), "all keys")
+
+
+def test_has_data_of_a_refused_spec_is_not_believed_later(world, plane):
+    s = Store(world, plane)
+    new = s.boxes[3]
+    s.fill("old")
+    copy_of(s.boxes[0], new)
+    assert new.call("REPLICAOF", "NO", "ONE") == b"+OK\r\n"
+    wanted = {**s.now, "s0": new}
+    s.set({"s0": new}, has_data={"s0": new.text}, max_shrink_percent=10)
+    plane.wait_status("rejected")
+    s.fill("late")
+    s.set(wanted, has_data={"s0": new.text})
+    s.waits_for("has_data was written before")
+    s.wish("discard", "s0")
+    s.wait_end()
+    assert s.missing("late") == []
+
+
 def test_a_dead_master_comes_back_while_nobody_leads(world, plane):
     """Its replica has taken its place. A host that is cut off has not heard of that, and the coordinator,
     which would shut the old master, dies. Nothing must be written there."""

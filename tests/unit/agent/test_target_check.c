@@ -142,6 +142,13 @@ START_TEST(the_new_box_has_the_data)
 	memcpy(facts[3].label.ring, order.in_force, sizeof(order.in_force));
 	ck_assert(refused("both its old and its new server hold keys"));
 	facts[2].answers = false;
+	ck_assert(refused("may lack its last writes"));
+	facts[2].written = (struct replication_position){ "a", 500 };
+	facts[3].copied = (struct replication_position){ "b", 500 };
+	ck_assert(refused("may lack its last writes"));
+	facts[3].copied = (struct replication_position){ "a", 499 };
+	ck_assert(refused("may lack its last writes"));
+	facts[3].copied.offset = 500;
 	ck_assert(has_data());
 	ck_assert(answer.by_label);
 	strcpy(facts[3].label.server, "s1");
