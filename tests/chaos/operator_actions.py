@@ -174,10 +174,11 @@ class Operator(Actor):
         if before:
             yield from self.set_servers(pool, [entry(s) for s in before])
 
-    def promote_replica(self, pool):
+    def promote_replica(self, _pool):
         """A master dies, its replica takes its place; later the old box comes back, with its disk or
         with an empty one. The replica is complete: no loss is allowed."""
-        if pool != STORE or not (yield from self.comes_to_rest(pool, 15)):
+        pool = STORE
+        if not (yield from self.comes_to_rest(pool, 30)):
             return
         servers = yield from self.servers(pool)
         free = self.free_boxes(pool, servers)
@@ -218,9 +219,9 @@ class Operator(Actor):
 
     def _promote(self, pool, name, old, new):
         self.journal.write(f"operator: {old.address} ({name}) is dead, {new.address} has its data")
-        is_cut_off = self.random.random() < 0.5
+        is_cut_off = self.random.random() < 0.7
         if is_cut_off:
-            self.run.steps.start("cut_off", self._cut_off_a_host(self.random.choice([8, 15, 25, 35])))
+            self.run.steps.start("cut_off", self._cut_off_a_host(self.random.choice([12, 15, 20, 30])))
         yield self.random.uniform(0, 5)
         servers = yield from self.servers(pool)
         in_force = yield from self.ask("export", pool)
