@@ -150,12 +150,13 @@ sim: $(SIM) $(CLUSTER) ## build the simulations
 # --- bench: make bench BENCH='--quick --only get' --------------------------------------------------
 BENCH_TOOLS := $(addprefix $(B)/tests/bench/,lg floor lockstep counters.so)
 $(B)/tests/bench/lg: $(call obj,tests/bench/lg*.c)
+$(B)/tests/bench/lg: bench_libs := -lssl -lcrypto
 $(B)/tests/bench/floor: $(call obj,tests/bench/floor*.c)
 $(B)/tests/bench/lockstep: $(call obj,tests/bench/lockstep*.c) \
 	$(B)/tests/bench/lg_work.o $(B)/tests/bench/floor_frame.o
 $(filter-out %.so,$(BENCH_TOOLS)):
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(LDFLAGS) -o $@ $^
+	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(LDFLAGS) -o $@ $^ $(bench_libs)
 # Not from the shared rules: it is the library that replaces what fortified code calls.
 $(B)/tests/bench/counters.so: tests/bench/counters.c tests/bench/counters.h
 	$(call say,LINK)

@@ -3,6 +3,8 @@
 
 import contextlib
 import socket
+import ssl
+import subprocess
 import sys
 import time
 
@@ -100,8 +102,39 @@ class Abuse:
                     while c.recv(MIB):
                         pass
 
+    def slow_handshake(self):
+        """A ClientHello, one byte at a time."""
+        while True:
+            with self.connect() as c:
+                for byte in client_hello():
+                    c.send(bytes([byte]))
+                    time.sleep(0.01)
+
+    def half_handshakes(self):
+        """5,000 clients send a ClientHello, and nothing more."""
+        hello, clients = client_hello(), []
+        for _ in range(5000):
+            clients.append(self.connect())
+            clients[-1].sendall(hello)
+        time.sleep(60)
+
+    def renegotiation(self):
+        """TLS 1.2, and then the wish for a new handshake, which is refused."""
+        while True:
+            subprocess.run(["openssl", "s_client", "-tls1_2", "-connect", "%s:%d" % self.address],
+                           input=b"R\n", capture_output=True, check=False)
+            time.sleep(PAUSE_S)
+
+
+def client_hello():
+    out = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), out, server_hostname="bench").do_handshake()
+    return out.read()
+
 
 KINDS = ["odd_replies", "unread", "halves", "idle", "pipeline"]
+TLS_KINDS = ["slow_handshake", "half_handshakes", "renegotiation"]
 
 if __name__ == "__main__":
     getattr(Abuse(sys.argv[2], sys.argv[3]), sys.argv[1])()

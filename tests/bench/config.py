@@ -4,6 +4,7 @@ import json
 
 RING_HASH = "murmur"  # spreads lg's numbered keys evenly, whatever the ring
 HEAVY = 100000  # beside it, a server of weight 1 gets not one point of the ring
+FAILOVER = {"type": "FailoverRoute", "children": ["PoolRoute|bench", "PoolRoute|gutter"]}
 
 
 def server_lines(ports):
@@ -49,3 +50,19 @@ def deep_pools(proto, servers, depth=8):
         more = {"failover": f"pool:bench{i + 1}"} if i + 1 < depth else {}
         pools[name] = pool(proto, servers, **more)
     return pools
+
+
+def wikimedia(ports):
+    """mcrouter's file for two regions, each with a gutter; all pools have the same servers."""
+    def with_gutter(region):
+        return {"type": "FailoverWithExptimeRoute", "normal": f"PoolRoute|{region}", "failover_exptime": 600,
+                "failover": f"PoolRoute|{region}-gutter", "failover_errors": ["tko"]}
+
+    pools, routes = {}, {}
+    for region in ("eqiad", "codfw"):
+        pools[region] = pools[f"{region}-gutter"] = {"servers": [f"127.0.0.1:{p}" for p in ports]}
+        write = {"type": "AllSyncRoute", "children": [with_gutter(region)]}
+        routes[f"/{region}/mw/"] = with_gutter(region)
+        routes[f"/{region}/mw-wan/"] = {"type": "OperationSelectorRoute", "default_policy": with_gutter("eqiad"),
+                                        "operation_policies": {"set": write, "delete": write}}
+    return json.dumps({"pools": pools, "routes": routes})

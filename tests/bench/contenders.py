@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import subprocess
 import threading
 import urllib.request
 
@@ -33,10 +34,11 @@ class Start:
 
 class Contender:
     """argv(start) -> command line. `cpu`: where it runs. entered(start) is called when it listens;
-    during(start) runs beside the load and returns a function that ends it."""
+    during(start) runs beside the load and returns a function that ends it. `client`: more arguments of
+    the generator."""
 
-    def __init__(self, name, argv, cpu=procs.PROXY_CPU, entered=None, during=None):
-        self.name, self.argv, self.cpu = name, argv, cpu
+    def __init__(self, name, argv, cpu=procs.PROXY_CPU, entered=None, during=None, client=()):
+        self.name, self.argv, self.cpu, self.client = name, argv, cpu, client
         self.entered, self.during = entered, during
 
 
@@ -49,6 +51,17 @@ def nutcracker_argv(program, *extra):
     return lambda s: [program, "-c", nutcracker_config(s), "-a", "127.0.0.1", "-s",
                       str(procs.free_port()), "-o", os.path.join(s.workdir, "nutcracker.log"),
                       *extra]
+
+
+def mcrouter_argv(program):
+    def build(s):
+        link = os.path.join(s.workdir, "mcrouter")
+        if not os.path.lexists(link):
+            os.symlink(program, link)
+        return [link, "-p", str(s.port), "--listen-addresses", "127.0.0.1", "--route-prefix=eqiad/mw",
+                "--config", "file:" + s.write(config.wikimedia(s.ports)), "--async-dir", s.workdir,
+                "--config-dump-root", s.workdir, "--send-invalid-route-to-default"]
+    return build
 
 
 def floor_argv(program, moderate_us):
@@ -113,6 +126,19 @@ def unix_listener(s):
     return {"listeners": [{"listen": [tcp, s.addr], "pool": "bench"}]}
 
 
+def tls_listener(s):
+    both = os.path.join(s.workdir, "key-and-certificate.pem")
+    if not os.path.exists(both):
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                        "-nodes", "-subj", "/CN=bench", "-keyout", both, "-out", both],
+                       check=True, capture_output=True)
+    return {"listeners": [{"listen": s.addr, "pool": "bench", "tls": {"certificate": both, "key": both}}]}
+
+
+def routed(route):
+    return lambda s: {"routes": {"first": route}, "listeners": [{"listen": s.addr, "route": "first"}]}
+
+
 def two_workers(_s):
     return {"threads": 2}
 
@@ -124,12 +150,11 @@ def limit_workers(count):
 def twinrings(program, extra):
     native = Native(program, extra)
 
-    def make(name, cpu=procs.PROXY_CPU, entered=None, during=None, **parts):
-        return Contender(name, native.argv(**parts), cpu, entered, during)
+    def make(name, cpu=procs.PROXY_CPU, entered=None, during=None, client=(), **parts):
+        return Contender(name, native.argv(**parts), cpu, entered, during, client)
 
-    def routed(s):
-        listener = {"listen": f"127.0.0.1:{s.port}", "route": "first"}
-        return {"routes": {"first": "PoolRoute|bench"}, "listeners": [listener]}
+    def with_gutter(s):
+        return dict.fromkeys(("bench", "gutter"), config.pool(s.proto, config.server_lines(s.ports)))
 
     return [
         Contender("twinring", lambda s: [program, "-c", nutcracker_config(s), "--threads", "1",
@@ -140,7 +165,14 @@ def twinrings(program, extra):
         make("twinring-spread50", pools=ring_pools(config.spread_lines, 50)),
         make("twinring-spread1000", pools=ring_pools(config.spread_lines, 1000)),
         make("twinring-swap", pools=ring_pools(config.ring_lines, 1000), proxy=control_option),
-        make("twinring-route", more=routed),
+        make("twinring-route", more=routed("PoolRoute|bench")),
+        make("twinring-failover", pools=with_gutter, more=routed(config.FAILOVER)),
+        make("twinring-failover-tko", pools=with_gutter,
+             more=routed({**config.FAILOVER, "failover_errors": ["tko"]})),
+        Contender("twinring-wikimedia", mcrouter_argv(program)),
+        make("twinring-binary", client=["--binary"]),
+        make("twinring-tls", more=tls_listener, client=["--tls"]),
+        make("twinring-multi", client=["--workload", "multi"]),
         make("twinring-deep", pools=lambda s: config.deep_pools(s.proto,
                                                                 config.server_lines(s.ports))),
         make("twinring-quiet"),

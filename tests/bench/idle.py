@@ -25,7 +25,8 @@ def measure(rig, name):
             run["rss_kib"]["start"] = procs.rss_kib(proc.pid)
             lg = rig.procs.spawn(
                 [rig.lg, "--addr", f"127.0.0.1:{start.port}", "--proto", rig.proto, "--idle",
-                 "--connections", str(count), "--rate", RATE, "--watch", str(proc.pid)],
+                 "--connections", str(count), "--rate", RATE, "--watch", str(proc.pid),
+                 *rig.contenders[name].client],
                 OTHER_CPU, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
             phases(lg, proc, run)
         except (RuntimeError, OSError) as e:

@@ -34,6 +34,9 @@ static const char usage[] =
     "lg --addr HOST:PORT|/PATH[,…] [options]\n"
     "  --proto memcached|redis      default memcached\n"
     "  --workload get|set|mix|mget|mset   mix: nine gets to one set; mset: redis only\n"
+    "  --workload pipe|multi        redis: --keys-per GETs at once; multi: as a transaction\n"
+    "  --binary                     memcached's binary protocol; get only\n"
+    "  --tls                        encrypted; the certificate is not checked\n"
     "  --connections N --depth N    default 50 and 1; depth = requests in flight on each\n"
     "  --window sliding|batch       refill each reply's place, or all when all are in\n"
     "  --seconds S | --requests N   length of the timed window; --warmup S before it\n"
@@ -98,7 +101,8 @@ static void parse_workload(struct options *o, const char *name)
 	} workloads[] = {
 		{ "get", LG_GET, LG_ONLY },	 { "set", LG_SET, LG_ONLY },
 		{ "mix", LG_GET, LG_MIX_90_10 }, { "mget", LG_MGET, LG_ONLY },
-		{ "mset", LG_MSET, LG_ONLY },
+		{ "mset", LG_MSET, LG_ONLY },	 { "pipe", LG_PIPE, LG_ONLY },
+		{ "multi", LG_MULTI, LG_ONLY },
 	};
 	for (size_t i = 0; i < sizeof(workloads) / sizeof(workloads[0]); i++) {
 		if (strcmp(workloads[i].name, name)) continue;
@@ -135,6 +139,8 @@ enum {
 	OPT_PRELOAD,
 	OPT_IDLE,
 	OPT_CHECK_ALL,
+	OPT_BINARY,
+	OPT_TLS,
 	OPT_WATCH,
 	OPT_HELP
 };
@@ -157,6 +163,8 @@ static const struct option long_options[] = {
 	{ "preload", no_argument, NULL, OPT_PRELOAD },
 	{ "idle", no_argument, NULL, OPT_IDLE },
 	{ "check-all", no_argument, NULL, OPT_CHECK_ALL },
+	{ "binary", no_argument, NULL, OPT_BINARY },
+	{ "tls", no_argument, NULL, OPT_TLS },
 	{ "watch", required_argument, NULL, OPT_WATCH },
 	{ "help", no_argument, NULL, OPT_HELP },
 	{ NULL, 0, NULL, 0 },
@@ -197,6 +205,8 @@ static void parse_option(struct options *o, int option, char *arg)
 	case OPT_PRELOAD: o->mode = LG_PRELOAD; break;
 	case OPT_IDLE: o->mode = LG_IDLE; break;
 	case OPT_CHECK_ALL: o->work.check_all = true; break;
+	case OPT_BINARY: o->work.binary = true; break;
+	case OPT_TLS: o->work.tls = true; break;
 	case OPT_WATCH:
 		if (p->watch_count == LG_WATCH_MAX) die("too many --watch", NULL);
 		o->watch_pids[p->watch_count++] = (int)number("--watch", arg, 1, 4194304);
@@ -236,7 +246,10 @@ static void parse_options(struct options *o, int argc, char **argv)
 	if (o->key_list) read_key_list(&o->work, o->key_list);
 	if (optind < argc) die("unexpected", argv[optind]);
 	if (!o->addr_count) die("--addr is required", NULL);
-	if (o->phase.op == LG_MSET && o->work.proto == LG_MEMCACHED) die("mset needs redis", NULL);
+	if (o->phase.op >= LG_MSET && o->work.proto == LG_MEMCACHED)
+		die(o->workload, "needs redis");
+	if (o->work.binary && (strcmp(o->workload, "get") || o->work.proto != LG_MEMCACHED))
+		die("--binary is for memcached's get", NULL);
 	if (o->work.keys_per > o->work.key_count) die("--keys-per exceeds --keys", NULL);
 	if (o->phase.seconds <= 0 && !o->phase.requests) o->phase.seconds = 1;
 	o->phase.watch_pids = o->watch_pids;

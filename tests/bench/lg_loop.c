@@ -1,7 +1,9 @@
 #include "tests/bench/lg_loop.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +20,8 @@
 #define CONNECT_REST_US 2000
 
 struct lg_conn {
-	int fd; /* -1 = broken */
+	int fd;	  /* -1 = broken */
+	SSL *ssl; /* NULL: plain */
 	bool want_write;
 	uint32_t head, in_flight; /* ring of `asked`, depth_max slots */
 	struct lg_asked *asked;
@@ -63,13 +66,26 @@ static void conn_break(struct lg_loop *l, struct lg_conn *c, const char *why)
 	c->fd = -1;
 }
 
+static ssize_t conn_send(const struct lg_conn *c, const char *p, size_t n)
+{
+	if (!c->ssl) return send(c->fd, p, n, MSG_NOSIGNAL | MSG_DONTWAIT);
+	errno = EPROTO; /* unless the socket says why */
+	return SSL_write_ex(c->ssl, p, n, &n) == 1 ? (ssize_t)n : -1;
+}
+
+static ssize_t conn_receive(const struct lg_conn *c, char *p, size_t n)
+{
+	if (!c->ssl) return recv(c->fd, p, n, MSG_DONTWAIT);
+	errno = EPROTO;
+	return SSL_read(c->ssl, p, (int)n);
+}
+
 static void conn_flush(struct lg_loop *l, struct lg_conn *c)
 {
 	bool blocked = false;
 
 	while (c->fd >= 0 && c->out_at < c->out_len && !blocked) {
-		ssize_t n = send(c->fd, c->out + c->out_at, c->out_len - c->out_at,
-				 MSG_NOSIGNAL | MSG_DONTWAIT);
+		ssize_t n = conn_send(c, c->out + c->out_at, c->out_len - c->out_at);
 		if (n >= 0) c->out_at += (size_t)n;
 		else if (errno == EAGAIN) blocked = true;
 		else if (errno != EINTR) conn_break(l, c, strerror(errno));
@@ -159,7 +175,7 @@ static size_t conn_parse(struct lg_loop *l, struct lg_conn *c, const char *buf, 
 static void conn_read(struct lg_loop *l, struct lg_conn *c)
 {
 	memcpy(l->scratch, c->carry, c->carry_len);
-	ssize_t n = recv(c->fd, l->scratch + c->carry_len, READ_BYTES, MSG_DONTWAIT);
+	ssize_t n = conn_receive(c, l->scratch + c->carry_len, READ_BYTES);
 	if (n == 0) conn_break(l, c, "closed by the peer");
 	else if (n < 0 && errno != EAGAIN && errno != EINTR) conn_break(l, c, strerror(errno));
 	if (n <= 0) return;
@@ -173,6 +189,7 @@ static void conn_read(struct lg_loop *l, struct lg_conn *c)
 	memcpy(c->carry, l->scratch + used, c->carry_len);
 	conn_fill(l, c, now);
 	conn_flush(l, c);
+	if (c->fd >= 0 && c->ssl && SSL_has_pending(c->ssl)) conn_read(l, c);
 }
 
 /* --- opening and closing ------------------------------------------------------------------- */
@@ -191,6 +208,12 @@ static int conn_open(struct lg_loop *l, struct lg_conn *c, const struct lg_addr 
 	if (c->fd < 0 || connect(c->fd, &addr->any, addr->len) < 0) return -1;
 	setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &hard, sizeof(hard));
+	if (l->tls) {
+		c->ssl = SSL_new(l->tls);
+		if (!c->ssl || SSL_set_fd(c->ssl, c->fd) != 1 || SSL_connect(c->ssl) != 1)
+			return -1;
+		fcntl(c->fd, F_SETFL, O_NONBLOCK);
+	}
 
 	struct epoll_event e = { .events = EPOLLIN, .data.ptr = c };
 	if (epoll_ctl(l->epfd, EPOLL_CTL_ADD, c->fd, &e) < 0) return -1;
@@ -209,6 +232,12 @@ int lg_loop_open(struct lg_loop *l, const struct lg_work *w, const struct lg_add
 	l->scratch = malloc(READ_BYTES + LG_LINE_MAX);
 	l->conns = calloc(count, sizeof(*l->conns));
 	if (l->epfd < 0 || !l->scratch || !l->conns) return -1;
+	if (w->tls) {
+		if (!(l->tls = SSL_CTX_new(TLS_client_method()))) return -1;
+		SSL_CTX_set_mode(l->tls, SSL_MODE_ENABLE_PARTIAL_WRITE |
+					     SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+		SSL_CTX_set_read_ahead(l->tls, 1);
+	}
 	for (uint32_t i = 0; i < count; i++) {
 		l->conns[i].fd = -1;
 		l->conn_count++;
@@ -223,6 +252,7 @@ void lg_loop_close(struct lg_loop *l)
 	for (uint32_t i = 0; i < l->conn_count; i++) {
 		struct lg_conn *c = &l->conns[i];
 		if (c->fd >= 0) close(c->fd);
+		SSL_free(c->ssl);
 		free(c->asked);
 		free(c->carry);
 		free(c->out);
@@ -230,6 +260,8 @@ void lg_loop_close(struct lg_loop *l)
 	free(l->conns);
 	free(l->scratch);
 	if (l->epfd >= 0) close(l->epfd);
+	SSL_CTX_free(l->tls);
+	l->tls = NULL;
 	l->conns = NULL;
 	l->scratch = NULL;
 	l->epfd = -1;

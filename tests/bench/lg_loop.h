@@ -65,6 +65,7 @@ struct lg_loop {
 	struct lg_conn *conns;
 	uint32_t conn_count, depth_max;
 	int epfd;
+	struct ssl_ctx_st *tls; /* NULL: plain connections */
 	char *scratch;
 	uint64_t rng;
 

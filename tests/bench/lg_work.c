@@ -1,5 +1,6 @@
 #include "tests/bench/lg_work.h"
 
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,8 @@
 #define SAMPLED_ABOVE (16u << 10)
 #define SAMPLE_EVERY  1024u
 #define SAMPLE_BYTES  64u
+
+enum { BINARY_HEAD = 24, BINARY_FLAGS = 4 }; /* bytes */
 
 static uint32_t gcd(uint32_t a, uint32_t b)
 {
@@ -113,12 +116,13 @@ static const char *lg_work_slice(const struct lg_work *w, uint32_t k)
 
 static uint32_t lg_work_nth(const struct lg_work *w, const struct lg_asked *a, uint32_t i)
 {
+	if (a->op == LG_PIPE || a->op == LG_MULTI) return a->key;
 	return (uint32_t)((a->key + (uint64_t)i * w->step) % w->key_count);
 }
 
 static uint32_t lg_work_keys_in(const struct lg_work *w, enum lg_op op)
 {
-	return op == LG_MGET || op == LG_MSET ? w->keys_per : 1;
+	return op == LG_GET || op == LG_SET ? 1 : w->keys_per;
 }
 
 /* --- requests ------------------------------------------------------------------------------ */
@@ -146,6 +150,9 @@ char *lg_work_value(const struct lg_work *w, uint32_t k, char *p)
 
 static char *put_memcached(const struct lg_work *w, const struct lg_asked *a, char *p)
 {
+	static const char binary_get[BINARY_HEAD] = { '\x80', [3] = LG_KEY_LEN, [11] = LG_KEY_LEN };
+	if (w->binary)
+		return put(put(p, binary_get, BINARY_HEAD), lg_work_key(w, a->key), LG_KEY_LEN);
 	if (a->op == LG_SET) {
 		p = PUT(p, "set ");
 		p = put(p, lg_work_key(w, a->key), LG_KEY_LEN);
@@ -173,6 +180,12 @@ static char *put_redis(const struct lg_work *w, const struct lg_asked *a, char *
 	bool writes = a->op == LG_SET || a->op == LG_MSET;
 	uint32_t n = lg_work_keys_in(w, a->op);
 
+	if (a->op == LG_PIPE || a->op == LG_MULTI) {
+		const struct lg_asked get = { .key = a->key, .op = LG_GET };
+		if (a->op == LG_MULTI) p = PUT(p, "*1\r\n$5\r\nMULTI\r\n");
+		for (uint32_t i = 0; i < n; i++) p = put_redis(w, &get, p);
+		return a->op == LG_MULTI ? PUT(p, "*1\r\n$4\r\nEXEC\r\n") : p;
+	}
 	p += sprintf(p, "*%" PRIu32 "\r\n%s", 1 + n * (writes ? 2 : 1), verbs[a->op]);
 	for (uint32_t i = 0; i < n; i++) {
 		uint32_t k = lg_work_nth(w, a, i);
@@ -243,10 +256,11 @@ static enum lg_verdict value_feed(const struct lg_work *w, struct lg_reply *r, c
 	}
 	r->value_at += (uint32_t)n;
 	*used_out = n;
-	if (r->value_at < w->value_size || len - n < 2) return LG_MORE;
-	if (memcmp(buf + n, "\r\n", 2))
+	const size_t crlf = w->binary ? 0 : 2;
+	if (r->value_at < w->value_size || len - n < crlf) return LG_MORE;
+	if (memcmp(buf + n, "\r\n", crlf))
 		return verdict(LG_BROKEN, why_out, "no CRLF after a value: ", buf + n, len - n);
-	*used_out = n + 2;
+	*used_out = n + crlf;
 	r->in_value = false;
 	r->values++;
 	return LG_RIGHT;
@@ -324,7 +338,9 @@ static enum lg_verdict line_redis(const struct lg_work *w, const struct lg_asked
 
 	if (a->op == LG_SET || a->op == LG_MSET) {
 		if (len == 5 && starts(line, len, "+OK\r\n")) return LG_RIGHT;
-	} else if (a->op == LG_MGET && !r->opened) {
+	} else if (a->op == LG_MULTI && r->queued <= w->keys_per) {
+		if (starts(line, len, r->queued++ ? "+QUEUED\r\n" : "+OK\r\n")) return LG_MORE;
+	} else if ((a->op == LG_MGET || a->op == LG_MULTI) && !r->opened) {
 		snprintf(array, sizeof(array), "*%" PRIu32 "\r\n", w->keys_per);
 		r->opened = true;
 		if (len == strlen(array) && starts(line, len, array)) return LG_MORE;
@@ -342,11 +358,23 @@ static enum lg_verdict line_redis(const struct lg_work *w, const struct lg_asked
 	return verdict(LG_BROKEN, why_out, "unexpected: ", line, len);
 }
 
-/* Redis has no END: the last value ends the reply. */
+/* What stands before the value of a binary hit. */
+static enum lg_verdict head_binary(const struct lg_work *w, const struct lg_asked *a,
+				   struct lg_reply *r, const char *head, char *why_out)
+{
+	static const char hit[8] = { '\x81', [4] = BINARY_FLAGS };
+	const uint32_t body = htonl(BINARY_FLAGS + w->value_size);
+	if (memcmp(head, hit, sizeof(hit)) || memcmp(head + sizeof(hit), &body, sizeof(body)))
+		return verdict(LG_BROKEN, why_out, "no hit: ", head, BINARY_HEAD + BINARY_FLAGS);
+	value_open(r, a->key);
+	return LG_MORE;
+}
+
+/* Redis and the binary protocol have no END: the last value ends the reply. */
 static bool reply_complete(const struct lg_work *w, const struct lg_asked *a,
 			   const struct lg_reply *r)
 {
-	return w->proto == LG_REDIS && r->values == lg_work_keys_in(w, a->op);
+	return (w->proto == LG_REDIS || w->binary) && r->values == lg_work_keys_in(w, a->op);
 }
 
 enum lg_verdict lg_work_reply(const struct lg_work *w, const struct lg_asked *a, struct lg_reply *r,
@@ -362,6 +390,12 @@ enum lg_verdict lg_work_reply(const struct lg_work *w, const struct lg_asked *a,
 			if (v == LG_MORE) break;
 			if (v == LG_RIGHT && !reply_complete(w, a, r)) v = LG_MORE;
 			else if (v == LG_RIGHT && r->wrong) v = LG_WRONG;
+			continue;
+		}
+		if (w->binary) {
+			if (len - at < BINARY_HEAD + BINARY_FLAGS) break;
+			v = head_binary(w, a, r, buf + at, why_out);
+			at += BINARY_HEAD + BINARY_FLAGS;
 			continue;
 		}
 		const char *nl = memchr(buf + at, '\n', len - at);

@@ -22,12 +22,15 @@
 #define LG_REQUEST_SLACK 64	     /* bytes of a request besides its keys and values */
 
 enum lg_proto { LG_MEMCACHED, LG_REDIS };
-enum lg_op { LG_GET, LG_SET, LG_MGET, LG_MSET };
+/* LG_PIPE: keys_per GETs of one key in one write. LG_MULTI: the same between MULTI and EXEC. */
+enum lg_op { LG_GET, LG_SET, LG_MGET, LG_MSET, LG_PIPE, LG_MULTI };
 
 struct lg_work {
 	enum lg_proto proto;
 	uint32_t key_count, keys_per; /* keys_per: of one mget or mset */
 	uint32_t value_size;
+	bool binary; /* memcached's binary protocol: LG_GET only */
+	bool tls;
 	bool check_all; /* every byte of values over 16 KiB too, see lg_work.c */
 	uint32_t *ids;	/* malloc()ed; the numbers in the keys, or NULL: 0, 1, 2…  */
 
@@ -51,6 +54,7 @@ struct lg_reply {
 	bool opened;	   /* the "*n" of a redis array was seen        */
 	bool in_value;	   /* between a value's header and its CRLF     */
 	bool wrong;	   /* miss, error or other value for some key   */
+	uint32_t queued;   /* LG_MULTI: lines before the array          */
 	uint32_t values;   /* values or array elements complete         */
 	uint32_t key;	   /* of the value being read                   */
 	uint32_t value_at; /* bytes of it checked                       */

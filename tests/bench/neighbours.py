@@ -7,14 +7,14 @@ import subprocess
 import sys
 from statistics import median
 
-from abuse import KINDS
+from abuse import KINDS, TLS_KINDS
 from procs import ANY_CPU
 from servers import Servers
 
 ABUSE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "abuse.py")
 RATE, CONNECTIONS = 2000, 4
 HEAD_START_S = 1  # the abuse begins while the client warms up
-CONTENDERS = ["twinring-tight", "direct", "nutcracker"]
+CONTENDERS = ["twinring-tight", "twinring-tls", "direct", "nutcracker"]
 # Without a proxy that holds them back, the other kinds fill the servers' memory. nutcracker comes last
 # for the same reason.
 DIRECT = ["alone", "odd_replies", "pipeline"]
@@ -23,7 +23,7 @@ DIRECT = ["alone", "odd_replies", "pipeline"]
 def measure(rig, name):
     """A row for each kind of abuse; the first is without. Each kind is run twice: through this client's
     proxy and servers, and "apart", through others. Apart, only the machine's CPUs are shared."""
-    kinds = DIRECT if name == "direct" else ["alone", *KINDS]
+    kinds = DIRECT if name == "direct" else ["alone", *(TLS_KINDS if name == "twinring-tls" else KINDS)]
     kinds = [kind for kind in kinds if rig.proto == "redis" or kind != "odd_replies"]
     runs = {(kind, apart): [] for kind in kinds for apart in (False, True)}
     del runs["alone", True]
@@ -59,12 +59,13 @@ def run_once(rig, name, kind, other_ports):
             return proxies.enter_context(rig.proxy(contender, ports))[1].addr
 
         client = address(rig.servers.ports())
-        return beside(rig, client, kind, address(other_ports) if other_ports else client)
+        return beside(rig, client, kind, address(other_ports) if other_ports else client,
+                      contender.client if contender else ())
 
 
-def beside(rig, addr, kind, abused):
+def beside(rig, addr, kind, abused, more):
     argv = rig.lg_argv("get", addr, "--connections", str(CONNECTIONS), "--rate", str(RATE),
-                       "--warmup", str(HEAD_START_S), "--seconds", str(2 * rig.args.seconds))
+                       "--warmup", str(HEAD_START_S), "--seconds", str(2 * rig.args.seconds), *more)
     client = rig.procs.spawn(argv, ANY_CPU, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
     abuser = None
     if kind != "alone":

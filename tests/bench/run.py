@@ -63,14 +63,15 @@ class Bench:
     def protocol(self, proto):
         with Rig(self.args, self.procs, self.contenders, proto) as rig:
             for name in self.args.groups.split(","):
-                self.group(rig, name, GROUPS[name])
+                if proto in GROUPS[name].protos.split():
+                    self.group(rig, name, GROUPS[name])
             if "exact" in self.args.parts:
                 self.exact(rig)
-            for part, module in (("idle", idle), ("burst", burst)):
+            for part, module, more in (("idle", idle, ["twinring-tls"]), ("burst", burst, [])):
                 if part in self.args.parts and (part == "idle" or proto == "memcached"):
                     say(f"{proto} {part}")
                     self.result[part] += [module.measure(rig, name)
-                                          for name in self.present(MEMORY_OF)]
+                                          for name in self.present(MEMORY_OF + more)]
             if "swap" in self.args.parts and "twinring-swap" in self.contenders:
                 say(f"{proto} swap")
                 self.result["swap"] += swap.measure(rig)

@@ -35,7 +35,7 @@ def run_once(rig, name, workload):
             measure(rig, run, rig.servers.addrs(), [])
             return run
         with rig.proxy(contender) as (proc, start):
-            measure(rig, run, start.addr, [proc.pid])
+            measure(rig, run, start.addr, [proc.pid], *contender.client)
             if proc.poll() is not None:
                 run["error"] = f"the proxy ended with status {proc.returncode}"
             else:
@@ -45,9 +45,9 @@ def run_once(rig, name, workload):
     return run
 
 
-def measure(rig, run, addrs, proxies):
+def measure(rig, run, addrs, proxies, *more):
     argv = rig.lg_argv(run["workload"], addrs, "--seconds", str(rig.args.seconds),
-                       "--warmup", str(WARMUP_S))
+                       "--warmup", str(WARMUP_S), *more)
     for pid in proxies + rig.servers.pids():
         argv += ["--watch", str(pid)]
     digest(run, rig.run_lg(argv, rig.args.seconds + 30), bool(proxies))

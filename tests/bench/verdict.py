@@ -84,11 +84,11 @@ def exact_ratio(proto, workload, proxy, base):
     return get
 
 
-def idle_bytes(proto):
+def idle_bytes(proto, proxy=OURS, phase="opened"):
     def get(result):
         for r in result["idle"]:
-            if (r["proto"], r["proxy"]) == (proto, OURS) and not r["error"]:
-                return (r["rss_kib"]["opened"] - r["rss_kib"]["start"]) * 1024 / r["connections"]
+            if (r["proto"], r["proxy"]) == (proto, proxy) and not r["error"]:
+                return (r["rss_kib"][phase] - r["rss_kib"]["start"]) * 1024 / r["connections"]
         return None
     return get
 
@@ -246,9 +246,29 @@ def plain_path_lines():
                                exact(proto, "get", OURS, "atomics", "libc_per_request")))
 
 
+def feature_lines():
+    plain = "twinring-quiet"
+    for number, proto, group, workload, base, limit in (
+            ("7, issue 16", "redis", "multi", "get3", plain, 2),
+            ("4, issue 17", "memcached", "binary", "get", plain, 1.10),
+            ("6, issue 17", "memcached", "tls", "get", plain, 1.6),
+            ("6, issue 17", "redis", "tls", "get", plain, 1.6),
+            ("6, issue 17", "memcached", "tls", "get512k", plain, 3),
+            ("9, issue 18", "memcached", "wikimedia", "get", plain, 1.10),
+            ("9, issue 18", "memcached", "wikimedia", "mget100", "nutcracker", 0.60)):
+        yield Line(number, f"{proto} {workload}: CPU of twinring-{group} / {base}",
+                   ratio(proto, group, workload, f"twinring-{group}", base), limit)
+    yield Line("6, issue 17", "bytes per idle TLS connection",
+               idle_bytes("memcached", "twinring-tls", "trickle"), 20 * 1024, digits=0)
+    for proxy, limit in (("twinring-failover-tko", 100), ("twinring-failover", 250)):
+        counts = (exact("memcached", "get", p, "instructions", "per_request") for p in (proxy, plain))
+        yield Line("1, issue 18", f"memcached get: instructions that {proxy} adds", minus(*counts), limit,
+                   digits=0)
+
+
 def rows(result):
     lines = [*cpu_lines(), *call_lines(), *latency_lines(), *memory_lines(), *cost_lines(),
-             *plain_path_lines()]
+             *plain_path_lines(), *feature_lines()]
     lines.sort(key=lambda line: int(line.number.split(",")[0]))
     return [line.row(result) for line in lines]
 

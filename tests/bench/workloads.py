@@ -13,6 +13,7 @@ WORKLOADS = {  # name: (protocols, arguments of lg)
     "mget10": (ALL, ["--workload", "mget", "--keys-per", "10"]),
     "mget100": (ALL, ["--workload", "mget", "--keys-per", "100"]),
     "mset10": ("redis", ["--workload", "mset", "--keys-per", "10"]),
+    "get3": ("redis", ["--workload", "pipe", "--keys-per", "3"]),
     "get512k": ("memcached", [*LARGE, "--connections", "10"]),
     "get-p16": (ALL, P16),
     "get-p128": ("redis", P128),
@@ -36,8 +37,8 @@ class Group:
 
     servers_cpu: where the servers are meanwhile. The generator never moves."""
 
-    def __init__(self, title, contenders, bases, workloads, quick, servers_cpu=OTHER_CPU):
-        self.title, self.contenders, self.bases = title, contenders, bases
+    def __init__(self, title, contenders, bases, workloads, quick, servers_cpu=OTHER_CPU, protos=ALL):
+        self.title, self.contenders, self.bases, self.protos = title, contenders, bases, protos
         self.workloads, self.quick, self.servers_cpu = workloads, quick, servers_cpu
 
 
@@ -60,6 +61,14 @@ GROUPS = {
                     "twinring-spread1000"], ["twinring-ring3"], ["get", "get-p16"], ["get"]),
     "routes": Group("route trees", ["twinring-quiet", "twinring-route", "twinring-deep"],
                     ["twinring-quiet"], ["get"], ["get"]),
+    "wikimedia": Group("Wikimedia's routes", ["nutcracker", "twinring-quiet", "twinring-wikimedia"],
+                       ["twinring-quiet", "nutcracker"], ["get", "mget100"], ["get"], protos="memcached"),
+    "binary": Group("text and binary clients", ["twinring-quiet", "twinring-binary"],
+                    ["twinring-quiet"], ["get"], ["get"], protos="memcached"),
+    "tls": Group("plain and encrypted clients", ["twinring-quiet", "twinring-tls"],
+                 ["twinring-quiet"], ["get", "get512k"], ["get"]),
+    "multi": Group("three commands in a pipeline and in a transaction",
+                   ["twinring-quiet", "twinring-multi"], ["twinring-quiet"], ["get3"], ["get3"]),
     "metrics": Group("metrics scraped", ["twinring-quiet", "twinring-metrics"],
                      ["twinring-quiet"], ["get", "get-p16"], ["get"]),
     "unix": Group("clients by TCP and by a Unix socket", ["twinring-quiet", "twinring-unix"],
