@@ -18,6 +18,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 RUN_SECONDS = 150
+RATE = 200  # requests a second: enough to show a loss, and it leaves CPU for several searches
 MINUTES = 10  # for one rule
 
 
@@ -32,7 +33,7 @@ class Run:
     def __init__(self, rule, seed):
         self.seed, self.began = seed, time.monotonic()
         argv = [sys.executable, HERE / "run.py", "--build", ROOT / "build/mutations", "--seed", seed,
-                "--seconds", RUN_SECONDS]
+                "--seconds", RUN_SECONDS, "--rate", RATE]
         self.out = tempfile.TemporaryFile("w+")
         self.process = subprocess.Popen([str(a) for a in argv], env={**os.environ, "TWINRING_BUG": rule},
                                         stdout=self.out)
