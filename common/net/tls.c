@@ -10,16 +10,16 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/base/clock.h"
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
+#include "common/net/helper.h"
 
 enum {
 	RECORD_MAX = 16384,	 /* bytes that TLS encrypts together */
 	HANDSHAKE_US = 10000000, /* then it is given up                 */
-	STEP_US = 1000,		 /* what a step of it may take          */
+	SHORT_READ = 4096,	 /* bytes: far less than OpenSSL asks for */
 	SESSIONS_MAX = 4096,	 /* servers whose sessions are kept     */
 	WHY_MAX = 200,
 };
@@ -219,9 +219,21 @@ struct tls_stream {
 	enum tls_state state;
 	int error;	       /* errno, once it is broken */
 	struct io_timer timer; /* of the handshake; once that is over: there is more to read */
-	uint64_t deadline_us;  /* of the handshake */
 	char *host;	       /* the server; NULL: it is a client */
+	struct {
+		int ssl_error, error; /* SSL_get_error(), errno */
+		unsigned long reason;
+	} step; /* how the last step of the handshake has ended */
+	struct helper_job job;
+	bool with_helper; /* `ssl` and `step` belong to its thread */
 };
+
+/* Before each call whose errors matter. A look costs far less than to clear an empty list. */
+static void forget_errors(void)
+{
+	if (ERR_peek_error()) ERR_clear_error();
+	errno = 0;
+}
 
 static struct tls_stream *stream_of(struct io_filter *f)
 {
@@ -291,12 +303,13 @@ static void stream_break(struct tls_stream *s, int error, const char *why)
 	else log_warn("no TLS with client %s: %s", peer, why);
 }
 
-static void handshake_failed(struct tls_stream *s, int ssl_error, int error)
+static void handshake_failed(struct tls_stream *s)
 {
-	unsigned long e = ERR_peek_error();
+	const unsigned long e = s->step.reason;
+	const int error = s->step.error;
 	long verdict = SSL_get_verify_result(s->ssl);
 	const char *why = ERR_reason_error_string(e);
-	if (ssl_error == SSL_ERROR_SYSCALL && error) {
+	if (s->step.ssl_error == SSL_ERROR_SYSCALL && error) {
 		stream_break(s, error, s->host ? NULL : strerror(error));
 		return;
 	}
@@ -326,73 +339,90 @@ static bool client_is_allowed(const struct tls_stream *s)
 	return good;
 }
 
-static void handshake_step(struct tls_stream *s)
+/* Perhaps on the helper's thread, so it only notes how the step has ended. */
+static void handshake_step(void *owner)
 {
-	ERR_clear_error();
-	errno = 0;
+	struct tls_stream *s = owner;
+	forget_errors();
 	int good = SSL_do_handshake(s->ssl);
-	int error = errno, e = good == 1 ? SSL_ERROR_NONE : SSL_get_error(s->ssl, good);
-	if (e == SSL_ERROR_WANT_READ) {
-		s->filter.needs = IO_READ;
-	} else if (e == SSL_ERROR_WANT_WRITE) {
-		s->filter.needs = IO_WRITE;
-	} else if (e != SSL_ERROR_NONE) {
-		handshake_failed(s, e, error);
-	} else if (!client_is_allowed(s)) {
-		stream_break(s, EPROTO, "its certificate has no name that the listener allows");
-	} else {
-		s->state = TLS_OPEN;
-		s->filter.needs = IO_NONE;
-		io_timer_stop(&s->timer);
-	}
+	s->step.error = errno;
+	s->step.ssl_error = good == 1 ? SSL_ERROR_NONE : SSL_get_error(s->ssl, good);
+	s->step.reason = ERR_peek_error();
 }
 
-/* A step takes up to a millisecond, in which all other clients of the thread wait. So handshakes
- * stand in a queue, and half of the time is left to others. */
-static _Thread_local uint64_t next_step_us;
-
-/* What the owner is to be told. */
-static short stream_shake(struct tls_stream *s)
+/* After a step. Returns what the owner is to be told. */
+static short handshake_go_on(struct tls_stream *s)
 {
-	uint64_t began = clock_now_us();
-	handshake_step(s);
-	uint64_t now = clock_now_us();
-	if (next_step_us < now) next_step_us = now;
-	next_step_us += now - began;
-	if (s->state == TLS_OPEN) return IO_READ | IO_WRITE;
+	const int e = s->step.ssl_error;
+	if (e == SSL_ERROR_WANT_READ || e == SSL_ERROR_WANT_WRITE) {
+		s->filter.needs = e == SSL_ERROR_WANT_READ ? IO_READ : IO_WRITE;
+		return 0;
+	}
+	if (e != SSL_ERROR_NONE) handshake_failed(s);
+	else if (!client_is_allowed(s))
+		stream_break(s, EPROTO, "its certificate has no name that the listener allows");
 	if (s->state == TLS_BROKEN) return IO_READ | IO_WRITE | IO_END;
-	io_timer_set(&s->timer, s->deadline_us > now ? s->deadline_us - now : 0);
-	return 0;
+	s->state = TLS_OPEN;
+	s->filter.needs = IO_NONE;
+	io_timer_stop(&s->timer);
+	return IO_READ | IO_WRITE;
+}
+
+/* A step takes up to a millisecond, in which all other clients of the thread would wait, and
+ * anybody can ask for thousands. So a helper shakes hands with clients. It starts with the first
+ * one. */
+static _Thread_local struct helper *helper;
+
+static void handshake_on_done(void *owner)
+{
+	struct tls_stream *s = owner;
+	s->with_helper = false;
+	const short what = handshake_go_on(s);
+	io_filter_changed(&s->filter);
+	io_filter_tell(&s->filter, what);
+}
+
+static void handshake_cancel(struct tls_stream *s)
+{
+	if (s->with_helper) helper_cancel(helper, &s->job);
+	s->with_helper = false;
+}
+
+void tls_thread_end(void)
+{
+	helper_free(&helper);
 }
 
 static short tls_on_event(struct io_filter *f, short what)
 {
 	struct tls_stream *s = stream_of(f);
-	uint64_t now;
 	if (s->state != TLS_SHAKES) return what;
-	if (next_step_us <= (now = clock_now_us())) return stream_shake(s);
-	io_timer_set(&s->timer, next_step_us - now);
-	next_step_us += STEP_US;
-	f->needs = IO_EDGE; /* nothing, until then */
+	if (s->with_helper) return 0;
+	if (!s->host && !helper) helper = helper_new(f->watch->loop, "handshakes");
+	if (s->host || !helper) {
+		handshake_step(s);
+		return handshake_go_on(s);
+	}
+	s->job =
+	    (struct helper_job){ .run = handshake_step, .done = handshake_on_done, .owner = s };
+	s->with_helper = true;
+	f->needs = IO_EDGE; /* nothing, until the step is done */
+	helper_give(helper, &s->job);
 	return 0;
 }
 
 static void stream_on_timer(int fd, short what, void *owner)
 {
-	(void)fd;
+	(void)fd, (void)what;
 	struct tls_stream *s = owner;
 	if (s->state == TLS_OPEN) {
 		if (SSL_has_pending(s->ssl)) io_filter_tell(&s->filter, IO_READ);
 		return;
 	}
-	if (clock_now_us() < s->deadline_us) {
-		what = stream_shake(s);
-	} else {
-		stream_break(s, ETIMEDOUT, "the handshake takes too long");
-		what = IO_READ | IO_WRITE | IO_END;
-	}
+	handshake_cancel(s);
+	stream_break(s, ETIMEDOUT, "the handshake takes too long");
 	io_filter_changed(&s->filter);
-	io_filter_tell(&s->filter, what);
+	io_filter_tell(&s->filter, IO_READ | IO_WRITE | IO_END);
 }
 
 /* --- plain bytes --------------------------------------------------------------------------- */
@@ -421,12 +451,20 @@ static ssize_t tls_read(struct io_filter *f, void *to, size_t n)
 	struct tls_stream *s = stream_of(f);
 	size_t sum = 0, got;
 	if (s->state != TLS_OPEN) return stream_fail(s->state == TLS_SHAKES ? EAGAIN : s->error);
-	ERR_clear_error();
+	BIO *socket = SSL_get_rbio(s->ssl);
+	const uint64_t before = BIO_number_read(socket);
+	const bool was_empty = !SSL_has_pending(s->ssl);
+	forget_errors();
 	while (sum < n) {
 		errno = 0;
 		if (SSL_read_ex(s->ssl, (char *)to + sum, n - sum, &got) != 1)
 			return stream_stop(s, (ssize_t)sum);
 		sum += got;
+		/* The socket gave less than OpenSSL had room for: another read would find nothing.
+		 */
+		if (was_empty && BIO_number_read(socket) - before < SHORT_READ &&
+		    !SSL_has_pending(s->ssl))
+			return (ssize_t)sum;
 	}
 	if (SSL_has_pending(s->ssl)) io_timer_set(&s->timer, 0);
 	return (ssize_t)sum;
@@ -459,7 +497,7 @@ static ssize_t tls_writev(struct io_filter *f, const struct iovec *iov, int coun
 	char room[RECORD_MAX];
 	size_t sum = 0, done;
 	if (s->state != TLS_OPEN) return stream_fail(s->state == TLS_SHAKES ? EAGAIN : s->error);
-	ERR_clear_error();
+	forget_errors();
 	for (;;) {
 		struct slice record = next_record(iov, count, sum, room);
 		if (record.n == 0) return (ssize_t)sum;
@@ -482,7 +520,6 @@ static void tls_on_watch(struct io_filter *f)
 {
 	struct tls_stream *s = stream_of(f);
 	io_timer_init(&s->timer, f->watch->loop, stream_on_timer, s);
-	s->deadline_us = clock_now_us() + HANDSHAKE_US;
 	io_timer_set(&s->timer, HANDSHAKE_US);
 }
 
@@ -502,6 +539,7 @@ static void tls_shutdown_write(struct io_filter *f)
 static void tls_close(struct io_filter *f)
 {
 	struct tls_stream *s = stream_of(f);
+	handshake_cancel(s);
 	tls_shutdown_write(f);
 	io_timer_stop(&s->timer);
 	SSL_free(s->ssl);

@@ -10,6 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pymemcache
 import pytest
 
 from harness import agent as agents
@@ -147,6 +148,57 @@ def test_memcached(world, ours, server_pair):
         assert c.exactly(24)[:2] == b"\x81\x00"
 
 
+def test_pymemcache_openssl_and_stunnel(world, ours, server_pair):
+    """stunnel stands before a memcached that knows no TLS."""
+    cache, port = world.memcached(1)[0], free_port()
+    config = world.dir / "stunnel.conf"
+    config.write_text(f"foreground = yes\npid =\n[cache]\naccept = 127.0.0.1:{port}\nconnect = {cache.text}\n"
+                      f"cert = {server_pair[0]}\nkey = {server_pair[1]}\n")
+    world.add(Process(world.dir, "stunnel", [env.program("stunnel"), config])).start()
+    proxy = world.proxy({"p": {"servers": [f"127.0.0.1:{port}:1"], "tls": {"ca": ours.ca}}},
+                        listener_options={"tls": tls_of(server_pair)})
+    with Client(proxy.addr(), ours) as c:
+        wait_for(lambda: c.mc_set(b"k", b"v") == b"STORED\r\n", 10, "stunnel")
+    c = pymemcache.Client(proxy.addr(), timeout=10, tls_context=ssl.create_default_context(cafile=ours.ca))
+    values = {f"k{n}": os.urandom(n) for n in range(0, 40000, 499)}
+    assert c.set_many(values, noreply=False) == [] and c.get_many(values) == values
+    c.close()
+    for version in ("-tls1_2", "-tls1_3"):
+        said = subprocess.run(["openssl", "s_client", version, "-quiet", "-verify_return_error", "-CAfile", ours.ca,
+                               "-connect", "%s:%d" % proxy.addr()], input=b"get k\r\nquit\r\n",
+                              capture_output=True, timeout=30)
+        assert said.stdout == b"VALUE k 0 1\r\nv\r\nEND\r\n", said
+
+
+def test_many_small_records_at_once(world, ours, server_pair):
+    """None stays unread in the socket, however many wait there."""
+    proxy = world.proxy({"p": pool("memcached", world.memcached(1))},
+                        listener_options={"tls": tls_of(server_pair)})
+    with Client(proxy.addr(), ours) as c:
+        for count in (1, 2, 140, 142, 575, 576, 577, 1200):
+            proxy.pause()
+            for _ in range(count):
+                c.send(b"get k\r\n")
+            proxy.resume()
+            assert c.exactly(5 * count) == b"END\r\n" * count
+
+
+def test_the_proxy_ends_in_the_middle_of_handshakes(world, ours, server_pair):
+    proxy = world.proxy({"p": pool("memcached", world.memcached(1))},
+                        listener_options={"tls": tls_of(server_pair)})
+    out = ssl.MemoryBIO()
+    with pytest.raises(ssl.SSLWantReadError):
+        ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), out, server_hostname="x").do_handshake()
+    hello, clients = out.read(), [world.add(Raw(proxy.addr())) for _ in range(300)]
+    for c in clients:
+        c.send(hello)
+    for c in clients[1::2]:
+        c.reset()
+    assert clients[0].exactly(1) == b"\x16"
+    proxy.signal(signal.SIGTERM)
+    assert proxy.wait() == 0
+
+
 def refused(c, ask=b"get k\r\n"):
     """The proxy ends the connection without an answer."""
     try:
@@ -179,6 +231,7 @@ def test_clients_that_are_refused(world, ours, foreign, server_pair):
         old = subprocess.run(["openssl", "s_client", "-tls1_1", "-cipher", "ALL@SECLEVEL=0", "-connect",
                               f"127.0.0.1:{proxy.addr()[1]}"], input=b"", capture_output=True, timeout=30)
         assert old.returncode != 0
+        wait_for(lambda: "unsupported protocol" in proxy.log(), 10, "an old version")
         assert bystander.mc_set(b"k", b"v") == b"STORED\r\n"
     wait_for(lambda: proxy.metric("twinring_pool_client_tls_err_total") == len(cases) + 2, 10, "metric")
 
@@ -195,7 +248,7 @@ def test_servers_that_are_refused(world, ours, foreign, server_pair):
         with proxy.raw("p") as c, proxy.raw("q") as q:
             assert c.resp("GET", "k").startswith(b"-ERR TLS failed, see the log")
             assert q.resp("GET", "k") == b"$-1\r\n"
-        assert why in proxy.log()
+        assert why in proxy.log() and proxy.metric("twinring_server_connect_err_total") > 0
     _, addresses = tls_redis(world, wrong_name, ours)
     proxy = world.proxy({"p": redis_pool(addresses, ca=ours.ca, server_name="elsewhere")})
     with proxy.raw("p") as c:
