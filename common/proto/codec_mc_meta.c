@@ -70,16 +70,22 @@ void mc_item_parse(struct slice reply, struct mc_item *out)
 	out->value = (struct slice){ end + 2, size + 2 };
 }
 
-enum { MC_OPAQUE_MAX = 32 };
+enum {
+	MC_OPAQUE_MAX = 31, /* bytes behind the O */
+	/* memcached refuses an `ms` with more flags, and then takes its value for commands. */
+	MC_SET_FLAGS_MAX = 16,
+};
 
 #define BAD_OPAQUE SLICE("CLIENT_ERROR opaque token too long\r\n")
+#define MANY_FLAGS SLICE("CLIENT_ERROR options flags too long\r\n")
+#define OWN_TOKEN  SLICE("CLIENT_ERROR flag E is not supported by a pool with cas_tags\r\n")
+#define RAW_KEY	   SLICE("CLIENT_ERROR a key with a line end cannot be returned\r\n")
 #define BAD_KEY	   SLICE("CLIENT_ERROR error decoding key\r\n")
 
-/* Which flags a command takes: letters alone, with a number, with a signed number. M and O besides,
- * where `modes` says so. Other letters of `mg` go to the server, which may be newer than this
- * proxy. Those of writes do not: while keys move, a write must mean what it seems to. */
+/* The flags whose tokens the proxy reads: those with a number, with a signed number, O, and M where
+ * `modes` says so. Other letters go to the server unchecked, as it may be newer than this proxy. */
 struct mc_meta_verb {
-	const char *plain, *numbers, *times, *modes;
+	const char *numbers, *times, *modes;
 	const char *bad_mode, *long_mode, *bad_flag, *bad_token, *twice;
 };
 
@@ -92,11 +98,11 @@ struct mc_meta_verb {
 #define LONG	"CLIENT_ERROR incorrect length for M token\r\n"
 
 static const struct mc_meta_verb meta_verbs[MC_OP_COUNT] = {
-	[MC_MG] = { "", "", "NRT", "", "", "", FLAG, TOKEN, TWICE },
-	[MC_MS] = { "bckqI", "CF", "NT", "EAPRS", MS_MODE, LONG, FLAG, TOKEN, TWICE },
-	[MC_MD] = { "bkqI", "C", "T", "", "", "", EITHER, EITHER, EITHER },
-	[MC_MA] = { "bckqtv", "CDJ", "NT", "ID+-", MA_MODE, EITHER, EITHER, EITHER, EITHER },
-	[MC_ME] = { "b", "", "", "", "", "", EITHER, EITHER, EITHER },
+	[MC_MG] = { "", "NRT", "", "", "", FLAG, TOKEN, TWICE },
+	[MC_MS] = { "CF", "NT", "EAPRS", MS_MODE, LONG, FLAG, TOKEN, TWICE },
+	[MC_MD] = { "C", "T", "", "", "", EITHER, EITHER, EITHER },
+	[MC_MA] = { "CDJ", "NT", "ID+-", MA_MODE, EITHER, EITHER, EITHER, EITHER },
+	[MC_ME] = { "", "", "", "", "", EITHER, EITHER, EITHER },
 };
 
 /* --- base64 -------------------------------------------------------------------------------- */
@@ -164,9 +170,7 @@ static struct slice mc_check_flag(const struct mc_meta_verb *verb, struct slice 
 		if (token.n != 1) return slice_of(verb->long_mode);
 		return strchr(verb->modes, token.p[0]) ? SLICE("") : slice_of(verb->bad_mode);
 	}
-	bool good = verb == &meta_verbs[MC_MG] ? isalpha((unsigned char)letter) != 0
-					       : strchr(verb->plain, letter) && token.n == 0;
-	return good ? SLICE("") : slice_of(verb->bad_flag);
+	return isalpha((unsigned char)letter) ? SLICE("") : slice_of(verb->bad_flag);
 }
 
 static struct slice mc_check_flags(const struct mc_meta_line *line)
@@ -206,6 +210,9 @@ static void mc_meta_check(struct mc_request *r, struct mc_meta_line *line, struc
 	if (!mc_is_clean((struct slice){ r->args, r->end - r->args }) || line->key.n > MC_KEY_MAX)
 		line->error = MC_BAD_FORMAT;
 	else if (!mc_flags_split(rest, &line->flags)) line->error = MC_BAD_FORMAT;
+	else if (line->verb == &meta_verbs[MC_MS] && line->flags.n > MC_SET_FLAGS_MAX)
+		line->error = MANY_FLAGS;
+	else if (r->limits->cas_tags && mc_flags_has(&line->flags, 'E')) line->error = OWN_TOKEN;
 	else line->error = mc_check_flags(line);
 }
 
@@ -255,9 +262,24 @@ static void mc_meta_tagged(struct mc_request *r, const struct mc_meta_line *line
 		r->cmd->info = &mc_client_tagged_ops[info->id];
 }
 
+/* After an append or a count, memcached forgets that a key came in base64, and returns it as it is.
+ * Behind a line end, the rest of the key would be read as the reply to another client. */
+static bool mc_meta_echoes_line_end(const struct mc_request *r, const struct mc_meta_line *line)
+{
+	const uint16_t id = r->row->info->id;
+	const struct slice key = r->cmd->key;
+	return mc_flags_has(&line->flags, 'b') &&
+	       (memchr(key.p, '\n', key.n) || memchr(key.p, '\r', key.n)) &&
+	       (id == MC_ME || (id == MC_MG && mc_flags_has(&line->flags, 'k')));
+}
+
 static enum parse_result mc_meta_forward(struct mc_request *r, const struct mc_meta_line *line)
 {
 	if (!mc_meta_rebuild(r, line)) return mc_refuse(r, PARSE_ERROR, BAD_KEY);
+	if (mc_meta_echoes_line_end(r, line)) {
+		r->cmd->head.n = 0;
+		return mc_refuse(r, PARSE_ERROR, RAW_KEY);
+	}
 	mc_meta_tagged(r, line);
 	return PARSE_OK;
 }

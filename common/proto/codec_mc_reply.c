@@ -35,6 +35,14 @@ static bool mc_line_begins(const struct mc_reply_line *line, struct slice word)
 
 /* --- errors -------------------------------------------------------------------------------- */
 
+/* memcached refuses a flag of `ms` in these words, and skips the value behind the line. */
+static bool mc_refuses_flag(const struct mc_reply_line *line)
+{
+	return mc_line_is(line, SLICE("CLIENT_ERROR invalid flag")) ||
+	       mc_line_is(line, SLICE("CLIENT_ERROR bad token in command line format")) ||
+	       mc_line_begins(line, SLICE("CLIENT_ERROR invalid numeric"));
+}
+
 static bool mc_reply_error(const struct op_info *info, const struct mc_reply_line *line,
 			   struct reply *out)
 {
@@ -52,7 +60,7 @@ static bool mc_reply_error(const struct op_info *info, const struct mc_reply_lin
 	 * checks lines to prevent that; should it happen all the same, the connection must not be
 	 * used any more. */
 	if (!server && (info->shape == MC_SHAPE_STORE || info->shape == MC_SHAPE_CAS ||
-			info->shape == MC_SHAPE_META_SET))
+			(info->shape == MC_SHAPE_META_SET && !mc_refuses_flag(line))))
 		out->close = true;
 	return true;
 }
