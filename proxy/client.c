@@ -32,12 +32,6 @@ enum {
 	STUCK_MS = 2000,	   /* it reads nothing, and client_input_max is reached           */
 };
 
-static void client_count(const struct client_conn *c, enum pool_metric m, uint64_t n)
-{
-	const struct route *entry = worker_entry(c->worker, c->listener);
-	if (entry) metric_add(&client_pool_slot(c, entry->pool)->m[m], n);
-}
-
 /* The client does not read its replies. It may want to send all its requests first. */
 static bool client_sends_ahead(const struct client_conn *c)
 {
@@ -341,6 +335,7 @@ void client_close(struct client_conn *c)
 	client_end_wait(c);
 	client_end_subscriptions(c);
 	client_end_guard(c);
+	client_end_long_read(c);
 	client_forget_requests(c);
 	outq_clear(&c->worker->core.bufs, &c->out);
 	client_forget_input(c);
@@ -444,7 +439,10 @@ static void request_start(struct client_conn *c, const struct route *entry,
 	case OP_KEY: route_send(entry, client_request(c, entry, cmd, in)); break;
 	case OP_SAME:
 	case OP_SPLIT:
-	case OP_ALL: multi_send(core, entry, client_request(c, entry, cmd, in), cmd); break;
+	case OP_ALL:
+		if (cmd->head.n > LONG_READ_BYTES && client_begin_long_read(c, entry, cmd)) break;
+		multi_send(core, entry, client_request(c, entry, cmd, in), cmd);
+		break;
 	}
 	if (cmd->flags & CMD_CLOSE) client_stop_reading(c);
 }
@@ -458,7 +456,7 @@ static inline bool client_is_full(const struct client_conn *c, const struct prox
 
 /* After a change of the ring, or behind a BLPOP or SUBSCRIBE, new requests could overtake older
  * ones of the same client. */
-static bool client_may_overtake(struct client_conn *c)
+static inline bool client_may_overtake(struct client_conn *c)
 {
 	return (c->holds && client_is_held(c)) ||
 	       (c->worker->core.older_flows > 0 && flow_is_of_older(&c->worker->core, c->id));
@@ -480,7 +478,7 @@ void client_look_again(struct client_conn *c)
 	client_mark_dirty(c);
 }
 
-static void client_pause(struct client_conn *c)
+void client_pause(struct client_conn *c)
 {
 	c->flags |= CLIENT_PAUSED;
 	client_count(c, POOL_paused, 1);
@@ -844,8 +842,10 @@ static void client_flush(struct client_conn *c)
 	}
 	if (c->flags & CLIENT_BLOCKED) client_hold_up(c);
 	else if (!client_send(c)) return;
-	if ((c->flags & CLIENT_CLOSING) && !c->last && c->out.bytes == 0) client_linger(c);
-	else if ((c->flags & (CLIENT_PAUSED | CLIENT_CLOSING)) != CLIENT_PAUSED) return;
+	if (!(c->flags & (CLIENT_PAUSED | CLIENT_CLOSING))) return;
+	if (c->long_read) client_continue_long_read(c);
+	else if ((c->flags & CLIENT_CLOSING) && !c->last && c->out.bytes == 0) client_linger(c);
+	else if (c->flags & CLIENT_CLOSING) return;
 	else if (!client_must_wait(c)) client_unpause(c);
 	else if (client_lacks_memory(c)) shortage_watch(c->worker);
 }
@@ -928,10 +928,8 @@ void client_new(struct worker *w, int fd, uint16_t listener)
 	if (!LIST_EMPTY(&w->pauses)) client_join_pause(c);
 	LIST_INSERT_HEAD(&w->clients, c, all);
 	w->entry_clients[listener]++;
-	if (entry) {
-		metric_add(&client_pool_slot(c, entry->pool)->m[POOL_client_connections], 1);
-		metric_add(&client_pool_slot(c, entry->pool)->m[POOL_client_accepted], 1);
-	}
+	client_count(c, POOL_client_connections, 1);
+	client_count(c, POOL_client_accepted, 1);
 	io_watch_init(&c->watch, &w->core.loop, fd, client_on_event, c);
 	client_watch(c);
 }
@@ -943,7 +941,7 @@ void client_finish(struct client_conn *c)
 	client_on_read(c, false);
 	if (c->flags & CLIENT_DEAD) return;
 	client_end_wait(c);
-	if (!c->last && c->out.bytes == 0) client_close(c);
+	if (!c->last && c->out.bytes == 0 && !c->long_read) client_close(c);
 	else client_stop_reading(c);
 }
 

@@ -64,6 +64,7 @@ struct client_conn {
 	struct guard
 	    *guard; /* Redis: it watches keys, or has done so until a moment ago; or NULL */
 	struct subscriber *subscriber; /* Redis: it has subscribed to channels; or NULL: pubsub.h */
+	struct long_read *long_read;   /* memcached: it is served in batches; or NULL */
 	uint32_t id;
 	uint32_t since_s;   /* monotonic: when it connected                      */
 	uint32_t skip;	    /* bytes of a refused request's body still to come    */
@@ -190,8 +191,16 @@ bool client_answer_prefixed(struct client_conn *c, const struct route *entry,
 			    const struct command *cmd);
 /* Give the client this answer to the command `id`, with the keys as the client knows them. */
 void client_tell_keys(struct request *req, uint16_t id, const struct answer *a);
-/* The same for EXEC. Before it is sent, `text` says what is run: MULTI and the commands. */
-void client_expect_results(struct request *req, struct slice text);
+
+/* --- client_results.c ---------------------------------------------------------------------- */
+
+/* Write the transaction `text` with one command for each key of MSET and its like. `out` stays
+ * empty if the pool no longer allows one of the commands. */
+void client_spread_transaction(struct core *core, const struct codec_limits *limits,
+			       struct slice text, struct scratch *out);
+/* Before EXEC is sent. `text`: MULTI and the commands, as they were queued. */
+void client_expect_results(struct request *req, struct slice text, bool is_spread);
+/* Give the client the answer to EXEC. */
 void client_tell_results(struct request *req, const struct answer *a);
 
 /* --- client_users.c ------------------------------------------------------------------------ */
@@ -287,7 +296,25 @@ void client_stop_waiting(struct client_conn *c, struct scratch *out);
 size_t client_parse_binary(struct client_conn *c, const char *data, size_t n,
 			   struct parse_resume *resume);
 
+/* --- client_long_read.c -------------------------------------------------------------------- */
+
+enum { LONG_READ_BYTES = 2000 }; /* a shorter line is no long read */
+
+/* Pause the client, and ask for the first keys. False: this request is no long read. */
+bool client_begin_long_read(struct client_conn *c, const struct route *entry,
+			    const struct command *cmd);
+/* Ask for the next keys, if all earlier values are sent. */
+void client_continue_long_read(struct client_conn *c);
+/* Does nothing for a client without a long read. */
+void client_end_long_read(struct client_conn *c);
+
 /* --- client.c, for those above ------------------------------------------------------------- */
+
+static inline void client_count(const struct client_conn *c, enum pool_metric m, uint64_t n)
+{
+	struct pool_slot *slot = c->worker->slots[c->listener];
+	if (slot) metric_add(&slot->m[m], n);
+}
 
 static inline void client_count_request(const struct client_conn *c, const struct server_pool *pool,
 					const struct op_info *info)
@@ -313,6 +340,8 @@ void client_pass_message(struct client_conn *c, struct slice message, struct buf
 void client_enter(struct client_conn *c, uint16_t listener);
 /* The bottom frame of every request of a client. */
 void client_on_answer(struct frame *f, struct request *req, const struct answer *a);
+/* Read no more requests, until the end of a turn finds that the client may go on. */
+void client_pause(struct client_conn *c);
 /* Take no more requests, and close when all is answered. */
 void client_stop_reading(struct client_conn *c);
 /* A request that the codec refused: say why. `entry` may be NULL. */

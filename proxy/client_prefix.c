@@ -18,38 +18,22 @@ struct codec_limits client_prefix_limits(const struct client_conn *c,
 	return own;
 }
 
-/* What is in the answer, in one piece. *joined_out: the caller's reference to it, or NULL. */
-static struct slice whole_answer(const struct request *req, const struct answer *a,
-				 struct buf **joined_out)
-{
-	struct client_conn *c = req->bottom.owner;
-	struct slice bytes = a->bytes;
-	*joined_out = a->chain ? outq_join(&c->worker->core.bufs, a->chain, &bytes) : NULL;
-	return bytes;
-}
-
-static void tell(struct request *req, const struct answer *a, struct scratch *text)
-{
-	client_on_answer(&req->bottom, req,
-			 &(struct answer){ .bytes = scratch_slice(text),
-					   .kind = a->kind,
-					   .hits = a->hits,
-					   .server = a->server });
-	scratch_fini(text);
-}
-
 void client_tell_keys(struct request *req, uint16_t id, const struct answer *a)
 {
-	struct scratch text = { 0 };
-	struct buf *joined;
 	if (req->prefix_bytes == 0 || a->err || !resp_tells_keys(id)) {
 		client_on_answer(&req->bottom, req, a);
 		return;
 	}
-	struct slice reply = whole_answer(req, a, &joined);
-	resp_put_without_prefix(&text, id, reply, req->prefix_bytes);
+	const struct client_conn *c = req->bottom.owner;
+	struct scratch text = { 0 };
+	struct answer told = *a;
+	struct buf *joined = answer_join(&c->worker->core, &told);
+	resp_put_without_prefix(&text, id, told.bytes, req->prefix_bytes);
 	if (joined) buf_unref(joined);
-	tell(req, a, &text);
+	told.bytes = scratch_slice(&text);
+	told.buf = NULL;
+	client_on_answer(&req->bottom, req, &told);
+	scratch_fini(&text);
 }
 
 static void on_answer(struct frame *f, struct request *req, const struct answer *a)
@@ -75,55 +59,4 @@ bool client_answer_prefixed(struct client_conn *c, const struct route *entry,
 	req->prefix_bytes = c->session.prefix_bytes;
 	multi_send(&c->worker->core, entry, req, cmd);
 	return true;
-}
-
-/* --- EXEC ---------------------------------------------------------------------------------- */
-
-/* Until the answer comes, the request's `out` has no other use: it holds the id of each command. */
-
-void client_expect_results(struct request *req, struct slice text)
-{
-	const struct client_conn *c = req->bottom.owner;
-	struct core *core = &c->worker->core;
-	struct parser p = { .learnt = core->parser.learnt };
-	struct command cmd;
-	if (c->session.prefix_bytes == 0) return;
-	req->prefix_bytes = c->session.prefix_bytes;
-	resp_next_command(&p, &req->pool->limits, &text, &cmd); /* MULTI */
-	while (resp_next_command(&p, &req->pool->limits, &text, &cmd))
-		outq_copy(&core->bufs, &req->out, &cmd.info->id, sizeof(cmd.info->id), BUF_SMALL);
-	parser_fini(&p);
-}
-
-void client_tell_results(struct request *req, const struct answer *a)
-{
-	struct buf_pool *bufs = &((struct client_conn *)req->bottom.owner)->worker->core.bufs;
-	struct scratch text = { 0 };
-	struct buf *joined;
-	struct slice ids;
-	size_t head;
-	uint64_t count;
-	if (req->prefix_bytes == 0) {
-		client_on_answer(&req->bottom, req, a);
-		return;
-	}
-	struct buf *held = outq_join(bufs, &req->out, &ids);
-	outq_clear(bufs, &req->out);
-	struct slice results = whole_answer(req, a, &joined);
-	if (!a->err && !resp_is_nil(results) && resp_array(results, &head, &count)) {
-		struct slice rest = { results.p + head, results.n - head };
-		scratch_put(&text, results.p, head);
-		for (; rest.n > 0 && ids.n > 0;
-		     ids.p += sizeof(uint16_t), ids.n -= sizeof(uint16_t)) {
-			uint16_t id;
-			memcpy(&id, ids.p, sizeof(id));
-			resp_put_without_prefix(&text, id, resp_next_value(&rest),
-						req->prefix_bytes);
-		}
-		tell(req, a, &text);
-	} else {
-		client_on_answer(&req->bottom, req, a);
-	}
-	if (joined) buf_unref(joined);
-	buf_unref(held);
 }

@@ -21,6 +21,9 @@ struct transaction {
 	uint32_t commands, keys;
 	bool spoiled; /* a command was refused: nothing of it may run */
 	bool for_all; /* a command is for all servers of the pool     */
+	bool splits;  /* a command is MSET or its like, with several keys */
+	struct scratch
+	    spread; /* at EXEC: `text` with one command for each of their keys; or empty */
 };
 
 static void add_text(struct transaction *t, struct slice s)
@@ -45,6 +48,7 @@ void client_end_transaction(struct client_conn *c)
 	c->session.in_transaction = false;
 	if (!t) return;
 	buf_unref(t->text);
+	scratch_fini(&t->spread);
 	free(t);
 	c->transaction = NULL;
 }
@@ -125,6 +129,7 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 		refuse(c, cmd, "memory_max is reached");
 	} else {
 		t->for_all |= cmd->info->route == OP_ALL;
+		t->splits |= cmd->info->route == OP_SPLIT && cmd->key_count > 1;
 		t->commands++;
 		t->keys += cmd->key_count;
 		if (!t->spoiled) add_text(t, cmd->head);
@@ -161,6 +166,26 @@ static bool must_part(struct core *core, const struct route *entry, struct slice
 	return resp_read_transaction(&core->parser, &entry->pool->limits, text, RESP_TRANSACTION,
 				     &cmd) &&
 	       !dual_redis_have_one_owner(entry, core->view, &cmd);
+}
+
+static bool runs_per_server(const struct route *entry)
+{
+	return entry->pool->spec->transactions == TRANSACTIONS_PER_SERVER &&
+	       entry == entry->pool->root;
+}
+
+/* What servers get for the queued commands. It is spread if one has keys on several servers. */
+static struct slice text_to_run(struct core *core, const struct route *entry, struct transaction *t)
+{
+	const struct slice text = { t->text->data, t->text->len };
+	if (t->splits && runs_per_server(entry) && !may_part(core, entry, text))
+		client_spread_transaction(core, &entry->pool->limits, text, &t->spread);
+	return t->spread.n > 0 ? scratch_slice(&t->spread) : text;
+}
+
+static void expect_results(struct request *req, const struct transaction *t)
+{
+	client_expect_results(req, (struct slice){ t->text->data, t->text->len }, t->spread.n > 0);
 }
 
 static struct slice cross_slot(const struct server_pool *pool)
@@ -200,10 +225,9 @@ static void run(struct client_conn *c, const struct route *entry, const struct c
 	struct transaction *t = c->transaction;
 	struct command cmd;
 	add_text(t, resp_exec);
-	struct slice text = { t->text->data, t->text->len };
-	bool parts = entry->pool->spec->transactions == TRANSACTIONS_PER_SERVER &&
-		     entry == entry->pool->root && t->commands > 1 && may_part(core, entry, text) &&
-		     must_part(core, entry, text);
+	const struct slice text = text_to_run(core, entry, t);
+	bool parts = runs_per_server(entry) && (t->commands > 1 || t->spread.n > 0) &&
+		     may_part(core, entry, text) && must_part(core, entry, text);
 	if (!resp_read_transaction(&core->parser, &entry->pool->limits, text,
 				   parts ? RESP_TRANSACTION_PARTS : RESP_TRANSACTION, &cmd)) {
 		say(c, exec,
@@ -212,9 +236,9 @@ static void run(struct client_conn *c, const struct route *entry, const struct c
 			"its commands\r\n"));
 		return;
 	}
-	struct request *req = client_request(c, entry, &cmd, t->text);
+	struct request *req = client_request(c, entry, &cmd, t->spread.n > 0 ? NULL : t->text);
 	req->bottom.reply = on_result;
-	client_expect_results(req, text);
+	expect_results(req, t);
 	request_keep_key(req);
 	multi_send(core, entry, req, &cmd);
 }
@@ -644,7 +668,7 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 static void run_guarded(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct guard *g = c->guard;
-	struct slice nil = resp_no_result(c->session.resp), text = resp_multi;
+	struct slice nil = resp_no_result(c->session.resp);
 	if (guard_is_torn(g)) {
 		say(c, cmd, nil);
 		return;
@@ -654,16 +678,15 @@ static void run_guarded(struct client_conn *c, const struct route *entry, const 
 		.guard = g, .pool = entry->pool, .lane = c->id, .view = c->worker->core.view
 	};
 	x->view->refs++;
-	if (c->transaction)
-		text = (struct slice){ c->transaction->text->data, c->transaction->text->len };
-	const char *wrong = exec_assign(x, entry, text);
+	struct transaction *t = transaction_of(c);
+	const char *wrong = exec_assign(x, entry, text_to_run(&c->worker->core, entry, t));
 	if (wrong) {
 		say(c, cmd, wrong[0] ? slice_of(wrong) : nil);
 		exec_free(x);
 		return;
 	}
 	x->req = client_request(c, entry, cmd, NULL);
-	client_expect_results(x->req, text);
+	expect_results(x->req, t);
 	g->exec = x;
 	exec_go_on(x);
 }

@@ -354,7 +354,8 @@ static void multi_count_leaf(const struct route *leaf, void *ctx)
 	l->count++;
 }
 
-static void multi_send_all(struct core *core, const struct route *root, struct request *req)
+static __attribute__((noinline)) void multi_send_all(struct core *core, const struct route *root,
+						     struct request *req)
 {
 	struct multi_leaves leaves = { 0 };
 	root->type->each(root, multi_count_leaf, &leaves);

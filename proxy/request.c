@@ -56,6 +56,14 @@ void request_unqueue(struct core *core, struct request *req)
 	if (!(req->flags & REQ_AWAITED)) request_free(core, req);
 }
 
+struct buf *answer_join(struct core *core, struct answer *a)
+{
+	if (!a->chain) return NULL;
+	a->buf = outq_join(&core->bufs, a->chain, &a->bytes);
+	a->chain = NULL;
+	return a->buf;
+}
+
 void request_fail(struct request *req, enum err e, const char *server)
 {
 	request_trace(req, "request_fail", "%s, server %s", err_text(e), server ? server : "none");

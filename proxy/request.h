@@ -70,6 +70,9 @@ struct answer {
 	const char *server; /* ring name, or NULL                                    */
 };
 
+/* The answer in one piece. The caller has a reference to what it lies in, or NULL. */
+struct buf *answer_join(struct core *core, struct answer *a);
+
 /* Another server can do no better, or must not: keys are being moved, or the request is wrong. */
 static inline bool err_is_final(enum err e)
 {

@@ -16,6 +16,7 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/net/tls.h"
 #include "common/proto/resp_learnt.h"
 
 enum {
@@ -173,6 +174,10 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 	worker_set_codecs(w, s);
 	struct snapshot_view *old = w->core.view;
 	w->core.view = worker_new_view(w, s);
+	for (uint16_t i = 0; i < LISTENERS_MAX; i++) {
+		const struct route *entry = worker_entry(w, i);
+		w->slots[i] = entry ? &entry->pool->stats->slots[w->core.index] : NULL;
+	}
 	w->core.reply_max = s->limits.reply_max_bytes;
 	core_limit_buffers(&w->core, s->limits.memory_max_bytes);
 	metric_add(&w->core.stats->m[WORKER_snapshots], 1);
@@ -677,6 +682,7 @@ static void *worker_main(void *arg)
 	prctl(PR_SET_TIMERSLACK, 1); /* ns; the default of 50 us would swamp the pause */
 	while (!w->stopping) worker_turn(w);
 	worker_close(w);
+	tls_thread_end();
 	return NULL;
 }
 

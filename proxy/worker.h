@@ -94,7 +94,8 @@ struct worker {
 	uint32_t short_told_s;	     /* when the log last said that memory is short */
 	uint32_t client_count;	     /* atomic: main reads it to choose a worker */
 	uint32_t next_client_id;
-	uint32_t entry_clients[LISTENERS_MAX]; /* this worker's, by listener */
+	uint32_t entry_clients[LISTENERS_MAX];	/* this worker's, by listener */
+	struct pool_slot *slots[LISTENERS_MAX]; /* metrics of the listener's pool; NULL: none */
 	/* The largest replies of the last seconds had up to 2^this bytes; 0: they were small. New
 	 * clients begin with so few requests at a time that others do not wait long behind them. */
 	uint8_t large_bits[LISTENERS_MAX];

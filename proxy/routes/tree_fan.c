@@ -224,14 +224,6 @@ void fan_keep(struct fan *f, const struct answer *a)
 	}
 }
 
-struct buf *answer_join(struct core *core, struct answer *a)
-{
-	if (!a->chain) return NULL;
-	a->buf = outq_join(&core->bufs, a->chain, &a->bytes);
-	a->chain = NULL;
-	return a->buf;
-}
-
 void fan_answer_kept(struct fan *f, enum answer_class class)
 {
 	const struct fan_kept *k = &f->kept[class];

@@ -78,8 +78,6 @@ void fan_answer_empty(struct fan *f, bool is_kept);
 void fan_keep(struct fan *f, const struct answer *a);
 void fan_answer_kept(struct fan *f, enum answer_class class);
 void fan_answer_worst(struct fan *f);
-/* The answer in one piece. The caller has a reference to what it lies in, or NULL. */
-struct buf *answer_join(struct core *core, struct answer *a);
 
 /* Only for one that has asked nobody. */
 void fan_free(struct fan *f);

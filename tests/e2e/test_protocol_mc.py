@@ -1,12 +1,14 @@
 """memcached's text protocol, byte for byte: a client must not be able to tell the proxy, with one
 server or with three behind it, from one memcached."""
 
+import base64
 import random
 import re
 import string
 
 import pytest
 
+from harness import env
 from harness.diff import Target, same
 from harness.fake import memcached_like
 from harness.proxy import pool
@@ -192,20 +194,117 @@ def test_meta_commands_without_a_setting(world):
 
 
 def test_flags_that_only_the_server_may_know(world):
-    """Each letter, with and without a token, in a read: what memcached says, clients get. `q` may leave out
-    the reply, and `k`, `O` and `b` are tested elsewhere. Of writes, only those with a mode."""
+    """Each letter, with and without a token, in each command: what memcached says, clients get. `q` may leave out
+    the reply, and `k`, `O` and `b` are tested elsewhere."""
     server = world.memcached(1)
     proxy = world.proxy({"p": pool("memcached", server, meta_commands=True)})
     letters = [c for c in string.ascii_letters if c not in "qkOb"]
     with proxy.raw() as ours, server[0].raw() as theirs:
-        for verb, these in ((b"mg %s", letters), (b"ms %s 2", "M"), (b"ma %s", "M")):
-            for flag in [letter + token for letter in these for token in ("", "5", "x", "xx")]:
+        for verb in (b"mg %s", b"ms %s 2", b"ma %s", b"md %s"):
+            for flag in [letter + token for letter in letters for token in ("", "500000", "x", "xx")]:
                 said = []
                 for c, key in ((ours, b"a"), (theirs, b"b")):
                     request = verb % key + b" " + flag.encode() + b"\r\n"
                     c.send(b"set %s 0 0 1\r\n1\r\n" % key + request + (b"hi\r\n" if verb.startswith(b"ms") else b"") + b"mn\r\n")
                     said.append(re.sub(rb"\bc\d+", b"c", c.until(b"MN\r\n")))
                 assert said[0] == said[1], (verb, flag)
+    assert proxy.metric("twinring_server_connects_total") == 1
+
+
+# Not `l` and `t`, which tell the time, nor `h`, which a thread of the server changes.
+META_FLAGS = {b"mg": b"c f k q s u v v v N1000 R30 T1000 T0", b"md": b"k q I T1000 C%d" % 2 ** 62,
+              b"ms": b"c k q I F7 F4294967295 T1000 T-1 ME MA MP MR MS C%d" % 2 ** 62,
+              b"ma": b"c k q v N1000 J100000000000 D7 T1000 MI M+ C%d" % 2 ** 62}
+WRONG_FLAGS = [b"Y", b"x", b"Tx", b"Nx", b"Dx", b"Jx", b"Rx", b"Cx", b"!", b"v v", b"Mxx"]
+
+
+def any_meta_request(rng):
+    verb = rng.choice((b"mg", b"mg", b"ms", b"ms", b"md", b"ma"))
+    flags = [*META_FLAGS[verb].split(), b"Phint", b"Lhint", b"O" + b"7" * rng.randrange(1, 32)]
+    flags = list({f[:1]: f for f in rng.sample(flags, rng.randrange(6))}.values())
+    key = rng.choice((b"a", b"b", b"c\td", K250, b"YSBi", b"AAE="))
+    # Counters have keys of their own: by chance memcached counts in place, and keeps an item's marks.
+    if verb in (b"ma", b"md") and (b"N1000" in flags or rng.random() < 0.5):
+        key = rng.choice((b"n", b"counter"))
+    if verb == b"ma" and b"N1000" in flags and b"q" in flags:
+        flags.remove(b"q")  # memcached 1.6.18 forgets `q` when it creates a counter
+    if rng.random() < 0.1:
+        flags.append(rng.choice(WRONG_FLAGS))
+    flags += [b"b"] * (key in (b"YSBi", b"AAE="))
+    if verb != b"ms":
+        return b" ".join([verb, key, *flags]) + b"\r\n" + b"mn\r\n" * (rng.random() < 0.05)
+    value = rng.choice((b"", b"text", b"\r\nmd a\r\n", b"x" * 1500))
+    return b" ".join([verb, key, b"%d" % len(value), *flags]) + b"\r\n%s\r\n" % value
+
+
+@pytest.mark.long
+def test_random_meta_commands(world, seed):
+    """Good and bad ones, cut anywhere: the replies of one memcached, and no shared connection closes."""
+    rng = random.Random(seed if env.LONG else 2002)
+    single, *servers = world.memcached(4)
+    proxy = world.proxy({"p": pool("memcached", servers, meta_commands=True)}, threads=1)
+    both = [Target("memcached", single.addr, "memcached"), Target("proxy", proxy.addr(), "memcached")]
+    for _ in range(5000 if env.LONG else 50):
+        same(both, b"".join(any_meta_request(rng) for _ in range(200)),
+             normal=lambda said: re.sub(rb" c\d+", b" c", said),
+             chunks=[rng.choice((1, 2, 7, 100, 1460)) for _ in range(rng.choice((0, 5, 30)))])
+    with proxy.raw() as c:
+        for flags in (b"O" + b"7" * 32, b" ".join(b"%c" % letter for letter in b"adefghijlmnoprstu")):
+            assert b"too long" in c.mc(b"ms a 4 %s\r\nmd b\r\n" % flags)
+    assert proxy.metric("twinring_server_connects_total") <= len(servers)
+
+
+def test_a_key_cannot_pass_for_a_reply(targets):
+    """After an append, memcached returns a key of base64 as it is."""
+    key = base64.b64encode(b"x\r\nVA 5\r\nfalse")
+    for ask in (b"mg %s b k", b"me %s b"):
+        said = targets[1].ask(b"ms %s 1 b\r\na\r\nms %s 1 b MA\r\nb\r\n%s\r\nmg absent v\r\n" % (key, key, ask % key))
+        assert said == b"HD\r\nHD\r\nCLIENT_ERROR a key with a line end cannot be returned\r\nEN\r\n"
+
+
+@pytest.mark.parametrize("verb", [b"get", b"gets"], ids=bytes.decode)
+def test_long_reads_are_one_reply(targets, verb):
+    keys = many(4000, b"long")
+    read = b" ".join([verb, *keys]) + b"\r\n"
+    same(targets, sets(keys[40:2000:7]) + read + s(keys[-1]) + read + b"delete %s\r\n" % keys[-1], normal=hide_cas)
+
+
+def test_a_gat_that_is_too_long_for_memcached(targets):
+    keys = many(400, b"k" * 200)
+    said = same(targets[1:], sets(keys) + b"gat 100 %s\r\n" % b" ".join(keys))
+    assert re.findall(rb"VALUE (\S+)", said) == keys and said.count(b"END") == 1
+
+
+def test_a_long_read_needs_little_memory(world):
+    """300 MB in one reply, through a proxy that may hold 32."""
+    proxy = world.proxy({"p": pool("memcached", world.memcached(3))}, proxy_options={"memory_max": "32m"})
+    keys, value = many(30), b"v" * 100_000
+    with proxy.raw() as c:
+        for key in keys:
+            assert c.mc_set(key, value) == b"STORED\r\n"
+        c.send(b"get %s\r\n" % b" ".join(keys * 100)).half_close()
+        for key in keys * 100:
+            assert c.line() == b"VALUE %s 0 100000\r\n" % key
+            assert c.exactly(len(value) + 2) == value + b"\r\n"
+        assert c.to_eof() == b"END\r\n"
+
+
+@pytest.mark.parametrize("on_error", ["error", "miss"])
+def test_a_long_read_with_a_dead_server(world, on_error):
+    servers = world.memcached(2)
+    proxy = world.proxy({"p": pool("memcached", servers, on_error=on_error)})
+    keys = [b"%d:key" % i for i in range(50)]
+    with proxy.raw() as c, servers[0].raw() as first:
+        for key in keys:
+            c.mc_set(key, b"v")
+        alive, dead = (next(k for k in keys if first.mc_get(k) == has) for has in (b"v", None))
+        servers[1].kill()
+        said = c.mc(b"get %s\r\n" % b" ".join([alive] * 100 + [dead] * 3000 + [alive] * 100))
+        if on_error == "miss":
+            assert said == b"VALUE %s 0 1\r\nv\r\n" % alive * 200 + b"END\r\n"
+        else:
+            assert said.splitlines()[-1].startswith(b"SERVER_ERROR ")
+        assert c.mc_get(alive) == b"v"
 
 
 def test_gets_tokens(targets):

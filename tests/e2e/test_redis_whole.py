@@ -63,6 +63,28 @@ def test_keys_on_several_servers(proxy):
         assert p.resp("GET", a) == b"$1\r\n6\r\n"
 
 
+@pytest.mark.parametrize("resp", ["2", "3"])
+@pytest.mark.parametrize("watches", [False, True])
+@pytest.mark.parametrize("database", ["0", "1"])
+def test_one_command_of_a_transaction_on_several_servers(world, resp, watches, database):
+    single, *servers = world.redis(4)
+    proxy = world.proxy({"p": pool("redis", servers, transactions="per_server", databases={1: {"prefix": "one:"}})})
+    keys = [f"{i}:key" for i in range(20)]
+    store = ("MSET", *(word for key in keys for word in (key, key * 300)))
+    mixed = [("MGET", "none", *keys), ("RPUSH", "l", "x"), ("LMPOP", "1", "l", "LEFT"), ("EXISTS", *keys, *keys),
+             ("DEL", *keys[:5]), ("INCR", keys[5]), ("TOUCH", *keys), ("MGET", keys[6]), ("UNLINK", *keys)]
+    with proxy.raw() as c, single.raw() as one:
+        for conn in (c, one):
+            conn.resp("HELLO", resp)
+            conn.resp("SELECT", database)
+        for commands in ([store], mixed):
+            assert not watches or c.resp("WATCH", "w") == b"+OK\r\n"
+            assert run(c, *commands) == run(one, *commands)
+        servers[0].kill()
+        said = decode(run(c, store, ("MGET", *keys), ("DEL", *keys)))
+        assert [type(result) for result in said] == [Exception] * 3
+
+
 def test_wait_for_replicas(world):
     masters, replicas = world.redis(2), world.redis(2)
     for master, replica in zip(masters, replicas):
@@ -675,7 +697,7 @@ class Pairs(threading.Thread):
     """Counts two keys up in one transaction after the other; both must always have the same value."""
 
     def __init__(self, addr, number):
-        super().__init__()
+        super().__init__(daemon=True)
         self.redis, self.number = redis.Redis(*addr, socket_timeout=10), number
         self.done, self.unsure, self.problem, self.stop = 0, 0, None, False
 
@@ -700,10 +722,11 @@ class Pairs(threading.Thread):
 
 @pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_transactions_and_scans_while_the_ring_changes(world, plane):
-    servers = world.redis(4)
+    """And pops that wait: each job is taken once."""
+    servers = world.redis(5)
     listed = [f"{s.text}:1 s{i}" for i, s in enumerate(servers)]
-    wanted = spec("redis", [], mode="storage", transition="two_ring", hash_tag="{}",
-                  moving={"keys_per_s": 2000})
+    wanted = spec("redis", [], mode="storage", transition="two_ring", hash_tag="{}", max_shrink_percent=50,
+                  transactions="per_server", moving={"keys_per_s": 2000})
     plane.set_spec({**wanted, "servers": listed[:3]})
     proxy = plane.proxy(plane.agent())
     plane.wait_status("ok")
@@ -714,10 +737,12 @@ def test_transactions_and_scans_while_the_ring_changes(world, plane):
         pipe.set(k, "v")
     pipe.execute()
     workers = [Pairs(proxy.addr("p"), n) for n in range(3)]
-    for w in workers:
+    queues, jobs, got = [f"{i}:queue" for i in range(12)], [], []
+    takers = [Worker(proxy.addr("p"), got, queues[i % 3::3]) for i in range(9)]
+    for w in workers + takers:
         w.start()
-    scans = 0
-    for now in (listed, listed[1:], listed[:3]):
+    scans, producer = 0, world.add(proxy.raw())
+    for now in (listed, listed[1:4], listed[:3]):
         before = plane.state()["ring"]
         plane.set_spec({**wanted, "servers": now})
         while plane.state()["ring"] == before or plane.state().get("transition"):
@@ -725,6 +750,19 @@ def test_transactions_and_scans_while_the_ring_changes(world, plane):
             told = r.keys("stay:*")
             assert set(told) == stay and len(told) == len(stay)
             scans += 1
+            spread = {f"{i}:spread": b"%d" % scans for i in range(20)}
+            said = decode(run(producer, ("MSET", *sum(spread.items(), ())), ("MGET", *spread)))
+            assert said == [b"OK", list(spread.values())] or "TRYAGAIN" in str(said)
+            for queue in queues * 5:
+                jobs.append(b"job %d" % len(jobs))
+                wait_for(lambda: not producer.resp("LPUSH", queue, jobs[-1]).startswith(b"-TRYAGAIN"), 20, "a push")
+    wait_for(lambda: len(got) >= len(jobs), 20, "all jobs to be taken")
+    for w in takers:
+        r.lpush(w.queues[0], "end")
+    for w in takers:
+        w.join()
+    assert sorted(got) == sorted(jobs) and not any(w.problem for w in takers)
+    print(f"{len(jobs)} jobs, {sum(w.done for w in workers)} transactions, {scans} scans")
     for w in workers:
         w.stop = True
         w.join()
@@ -741,14 +779,16 @@ def test_transactions_and_scans_while_the_ring_changes(world, plane):
 class Worker(threading.Thread):
     """Takes jobs of four queues, on different servers, until it gets an end."""
 
-    def __init__(self, addr, got):
-        super().__init__()
-        self.conn, self.got, self.problem = Raw(addr), got, None
+    def __init__(self, addr, got, queues=("q0", "q1", "q2", "q3")):
+        super().__init__(daemon=True)
+        self.conn, self.got, self.queues, self.problem = Raw(addr), got, queues, None
 
     def run(self):
         try:
             while True:
-                said = decode(self.conn.resp("BRPOP", "q0", "q1", "q2", "q3", "0"))
+                said = decode(self.conn.resp("BRPOP", *self.queues, "0"))
+                if "TRYAGAIN" in str(said):
+                    continue
                 if said[1] == b"end":
                     return
                 self.got.append(said[1])

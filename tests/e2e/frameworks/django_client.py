@@ -3,6 +3,7 @@
 import os
 
 import django
+import redis
 from django.conf import settings
 
 settings.configure(CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache",
@@ -20,6 +21,17 @@ assert sorted(cache.iter_keys("k*")) == sorted(cache.keys("k*")) == sorted(names
 with cache.lock("lock", timeout=5):
     assert not cache.lock("lock").acquire(blocking=False)
 assert cache.delete_pattern("k*") == 40 and cache.get("n") == 2
+
+# Django 4 has a backend of its own, Debian's Django 3 not yet. These are its calls.
+own = redis.Redis.from_url(os.environ["REDIS_URL"])
+values = {f":1:{i}:own": b"%d" % i for i in range(50)}
+set_many = own.pipeline().mset(values)
+for key in values:
+    set_many.expire(key, 60)
+assert all(set_many.execute()) and own.mget(values) == list(values.values())
+assert not own.set(key, 0, ex=60, nx=True) and own.exists(key) and own.incr(key, 1) == 50 and own.persist(key)
+assert own.delete(*values) == 50
+
 cache.clear()
 assert cache.get("n") is None
 print("ok")
