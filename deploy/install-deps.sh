@@ -24,7 +24,8 @@ test="$unit $demo nutcracker libhiredis-dev python3-pytest python3-pytest-xdist 
 	iproute2 iptables socat curl netcat-openbsd git ca-certificates gdb
 	zookeeper libzookeeper-java default-jre-headless python3-kazoo spin chromium chromium-driver
 	python3-celery python3-rq python3-django-redis ruby-sidekiq ruby-activesupport
-	php-laravel-framework php-symfony-cache ruby-dalli stunnel4"
+	php-laravel-framework php-symfony-cache ruby-dalli stunnel4 php-predis ruby-redis golang-go
+	golang-github-gomodule-redigo-dev"
 bench="memcached redis-server nutcracker python3-minimal python3 valgrind binutils strace"
 alerts="prometheus"
 deb="build-essential debhelper"

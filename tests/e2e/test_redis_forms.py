@@ -10,9 +10,10 @@ from harness import env
 from harness.checker import Checker
 from harness.forms import KEYS, LIBRARY, Forms, has, key_of, seeds, table
 from harness.proxy import pool
-from harness.wire import command, decode
+from harness.wire import command, decode, elements
 
 COUNT = 50000 if env.LONG else 3000
+COMPARED = 1000000 if env.LONG else 6000
 BATCH = 50  # forms that are sent before a reply is read
 TAGS = [b"t%d" % i for i in range(12)]  # on all of the servers
 
@@ -23,6 +24,8 @@ REDIS = ["--proto-max-bulk-len", "1mb", "--zset-max-listpack-value", "1000"]
 # After these a connection is not what it was, so that each gets one of its own.
 SESSION = {"hello", "reset", "multi", "quit", "scan", "watch", "subscribe", "psubscribe", "ssubscribe",
            "unsubscribe", "punsubscribe", "sunsubscribe"}
+
+ENDS_MULTI = {"exec", "discard"}
 
 # What the proxy answers about itself, or of all servers together.
 OWN = {"acl", "auth", "client", "command", "config", "cluster", "info", "lolwut", "slowlog", "time",
@@ -41,7 +44,8 @@ HASH_SEED = {"sscan", "hscan", "zscan", "dump"}  # each server has its own
 MEMORY = {"memory|usage", "dbsize"}
 LISTENERS = {"publish", "spublish"}  # how many there are at the moment
 CHECKERS = {"keys"}  # those of the checking client, too
-TYPE_ONLY = RANDOM | CLOCK | HASH_SEED | MEMORY | LISTENERS | CHECKERS
+SLOW = {"latency|latest", "latency|history", "latency|reset"}  # requests that were slow in the proxy
+TYPE_ONLY = RANDOM | CLOCK | HASH_SEED | MEMORY | LISTENERS | CHECKERS | SLOW
 # The hash seed also decides the order of these.
 UNORDERED = {"smembers", "sinter", "sunion", "sdiff", "hgetall", "hkeys", "hvals"}
 
@@ -101,7 +105,8 @@ class Compared:
     """The proxy and a single server, with a connection in either dialect to each."""
 
     def __init__(self, proxy, single):
-        self.served = set()
+        self.served, self.count, self.in_multi = set(), 0, 0
+        self.cuts = random.Random(1)
         self.proxy = {2: proxy.raw(), 3: proxy.raw()}
         self.single = {2: single.raw(), 3: single.raw()}
         for conns in (self.proxy, self.single):
@@ -114,6 +119,33 @@ class Compared:
                 if not not_executed(reply) and not OWN & set(name.split("|"))]
         self.served |= {name for name, _, _ in same}
         wanted = self._ask(self.single[resp], [as_executed(*s) for s in same])
+        return self.differences(resp, same, wanted)
+
+    def run_in_multi(self, resp, batch):
+        """The same as one transaction, of those commands that the proxy queues."""
+        batch = [(name, form) for name, form in batch if not (OWN | ENDS_MULTI) & set(name.split("|"))]
+        trial = [["MULTI"], *(form for _, form in batch), ["DISCARD"]]
+        ours, theirs = self.ask_proxy(resp, trial)[1:-1], self._ask(self.single[resp], trial)[1:-1]
+        wrong = [f"RESP{resp} queued: {show(form)}\n  proxy {a!r}\n  redis {b!r}"
+                 for (_, form), a, b in zip(batch, ours, theirs) if not self.may_be_queued_so(resp, form, a, b)]
+        batch = [one for one, a, b in zip(batch, ours, theirs) if a == b == b"+QUEUED\r\n"]
+        said = self.ask_proxy(resp, [["MULTI"], *(form for _, form in batch), ["EXEC"]])[-1]
+        if wrong or (said[:1] == b"-" and not_executed(said)):
+            return wrong
+        same = [(*one, reply) for one, reply in zip(batch, elements(said), strict=True)]
+        wanted = self._ask(self.single[resp], [["MULTI"], *(as_executed(*s) for s in same), ["EXEC"]])[-1]
+        self.in_multi += len(same)
+        return wrong + self.differences(resp, same, elements(wanted))
+
+    def may_be_queued_so(self, resp, form, ours, theirs):
+        if ours == theirs or not_executed(ours) or b"cannot be part of a transaction" in ours:
+            return True
+        if ours[:1] == b"-":  # its keys cannot be found: Redis says the same, but only when it runs it
+            return self._ask(self.single[resp], [form]) == [ours]
+        return theirs.startswith(b"-ERR unknown ")
+
+    def differences(self, resp, same, wanted):
+        self.count += sum(name != "seed" for name, _, _ in same)
         return [f"RESP{resp} {show(form)}\n  proxy {reply[:300]!r}\n  redis {want[:300]!r}"
                 for (name, form, reply), want in zip(same, wanted)
                 if reply != want and STALE_ERRNO not in (reply, want)
@@ -122,9 +154,11 @@ class Compared:
     def ask_proxy(self, resp, forms):
         return self._ask(self.proxy[resp], forms)
 
-    @staticmethod
-    def _ask(conn, forms):
-        conn.send(b"".join(command(*f) for f in forms) + command("ECHO", "the end"))
+    def _ask(self, conn, forms):
+        data = b"".join(command(*f) for f in forms) + command("ECHO", "the end")
+        cuts = sorted(self.cuts.sample(range(len(data)), self.cuts.choice((0, 1, 8))))
+        for begin, end in zip([0, *cuts], [*cuts, None]):
+            conn.send(data[begin:end])
         replies = []
         try:
             replies += [conn.resp_raw() for _ in forms]
@@ -206,6 +240,54 @@ def test_random_forms(world, seed):
     assert not different, "\n".join(different)
     checker.verdict(at_least=100)
     undisturbed(proxy)
+
+
+@pytest.mark.long
+def test_in_and_out_of_transactions(world, seed):
+    """deploy/twemproxy.md has the table of what may differ from one Redis."""
+    single, *servers = world.redis(4, options=REDIS)
+    proxy = world.proxy({"p": pool("redis", servers, hash_tag="{}", transactions="per_server")})
+    rng = random.Random(seed if env.LONG else 2002)
+    forms, compared = forms_of(single, rng), Compared(proxy, single)
+    names = sorted(set(table()) - SESSION)
+    while compared.count < COMPARED:
+        tag, resp = rng.choice(TAGS), rng.choice((2, 3))
+        batch = [(name, not_long(name, forms.form(name, tag))) for name in rng.sample(names, 2 * BATCH)]
+        different = compared.run(resp, [("seed", line) for line in seeds(tag)] + batch[:BATCH])
+        for at in range(BATCH, 2 * BATCH, 10):
+            different += compared.run_in_multi(resp, batch[at:at + 10])
+        assert not different, "\n".join(different)
+    print(f"{compared.count} replies compared, {compared.in_multi} of them in transactions")
+    assert compared.in_multi > COMPARED // 4
+    undisturbed(proxy)
+
+
+STATES = {"plain": b"", "multi": command("MULTI"), "watching": command("WATCH", "w") + command("MULTI"),
+          "subscribed": command("SUBSCRIBE", "c"), "resp3": command("HELLO", "3") + command("SUBSCRIBE", "c"),
+          "blocked": command("BLPOP", "none", "0.001")}
+ODD_RESP = [b":1\r\n", b"$-1\r\n", b"*1\r\n$1\r\nx\r\n", b"$1\r\nxyz\r\n", b"$99\r\nx\r\n", b"+x\r\n"]
+
+
+@pytest.mark.parametrize("state", STATES)
+def test_wrong_commands_in_each_state(world, state):
+    """Each command with too few and too many arguments, with those of another one, and in odd RESP."""
+    single, *servers = world.redis(4, options=REDIS)
+    proxy = world.proxy({"p": pool("redis", servers, hash_tag="{}")})
+    checker = world.add(Checker(proxy.addr(), "redis", [b"check%d" % i for i in range(40)], depth=10)).go()
+    rng = random.Random(world.seed if env.LONG else 2002)
+    forms, names = forms_of(single, rng), sorted(table())
+    with proxy.raw() as c:
+        for line in seeds(TAGS[0]):
+            c.resp(*line)
+    for name in names:
+        form, other = forms.form(name, TAGS[0]), forms.form(rng.choice(names), TAGS[0])
+        odd = command(*form, "x").removesuffix(b"$1\r\nx\r\n") + rng.choice(ODD_RESP)
+        for wrong in (command(*form[:-1]), command(*form, "x"), command(*name.split("|"), *other[1:]), odd):
+            with proxy.raw() as c:
+                c.send(STATES[state] + wrong + command("EXEC"))
+                c.silent(0.05)  # until the first reply: a client that has gone is not served
+    checker.verdict(at_least=100)
+    assert not any(proxy.metric(f"twinring_server_{name}_total") for name in ("desync", "tko"))
 
 
 # Needed by the proxy itself, or by the forms; and HSET answers by how it is called.

@@ -16,7 +16,7 @@ from harness.wire import Raw, command
 
 pytestmark = pytest.mark.long
 
-WORKERS, JOBS, PRODUCERS = (1000, 100000, 10) if env.LONG else (150, 6000, 4)
+WORKERS, JOBS, PRODUCERS, QUEUE_S = (1000, 100000, 10, 60) if env.LONG else (150, 6000, 4, 0)
 QUEUES = [b"queue%d" % i for i in range(4)]  # on different servers
 SUBSCRIBERS, PER_S, STREAM_S = (500, 10000, 30) if env.LONG else (60, 1500, 5)
 
@@ -59,13 +59,16 @@ def produce(addr, number, texts):
             c.send(b"".join(command("LPUSH", QUEUES[hash((number, at)) % len(QUEUES)], t) for t in some))
             for _ in some:
                 assert c.resp_raw()[:1] == b":"
+            time.sleep(QUEUE_S * len(some) / len(texts))
 
 
 def test_workers_of_a_queue(world):
     """Each job is taken once. When a worker is killed, only the one that it was just given can be lost."""
     servers = world.redis(3)
-    proxy = world.proxy({"p": pool("redis", servers)})
+    proxy = world.proxy({"p": pool("redis", servers)}, threads=2)
     addr, rng = proxy.addr("p"), world.random
+    with proxy.raw() as a, proxy.raw() as b:  # each worker connects to each server
+        assert a.resp("DBSIZE") == b.resp("DBSIZE") == b":0\r\n"
     before = [connections(s) for s in servers]
     taken, killed, most, begun = [], 0, 0, time.monotonic()
     answer = re.compile(rb"\*2\r\n\$\d+\r\nqueue\d+\r\n\$\d+\r\n(job\d+)\r\n")
@@ -108,7 +111,7 @@ def test_workers_of_a_queue(world):
     print(f"{len(taken)} of {JOBS} jobs, {killed} workers killed, at most {most} connections a server")
     assert most <= 100
     crowd.close()
-    wait_for(lambda: all(connections(s) <= b + 8 for s, b in zip(servers, before)), 10, "them to close")
+    wait_for(lambda: all(connections(s) <= b for s, b in zip(servers, before)), 10, "them to close")
 
 
 def publish(addr, seconds, sent):

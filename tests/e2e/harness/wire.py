@@ -164,6 +164,15 @@ def decode(reply):
     return _decode(reply, 0)[0]
 
 
+def elements(reply):
+    """The bytes of each element of an array."""
+    assert reply[:1] == b"*", reply
+    at = reply.index(b"\n") + 1
+    while at < len(reply):
+        begin, at = at, _decode(reply, at)[1]
+        yield reply[begin:at]
+
+
 def _decode(data, at):
     end = data.index(b"\r\n", at)
     kind, text, at = data[at:at + 1], data[at + 1:end], end + 2
@@ -182,6 +191,6 @@ def _decode(data, at):
             value, at = _decode(data, at)
             values.append(value)
         return (dict(zip(values[::2], values[1::2])) if kind == b"%" else values), at
-    simple = {b"+": bytes, b"-": Exception, b":": int, b",": float, b"(": int,
+    simple = {b"+": bytes, b"-": Exception, b":": int, b",": float, b"(": bytes,
               b"#": lambda b: b == b"t", b"_": lambda b: None}
     return simple[kind](text), at
