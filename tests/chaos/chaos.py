@@ -66,6 +66,11 @@ class Chaos:
         """Start every action at its time."""
         end = self.arguments.seconds - 5
         only = set(filter(None, self.arguments.only.split(",")))
+        # These need a store at rest, which it seldom is later on.
+        first = self.random.choice(operator_actions.NEED_REST)
+        actor = self._actor(operator_actions.Operator)
+        if not only or first.__name__ in only:
+            self.steps.start(first.__name__, first(actor, STORE))
         for every, table, kind in (
                 (OPERATOR_EVERY, operator_actions.ACTIONS, operator_actions.Operator),
                 (FAULT_EVERY, faults.ACTIONS, faults.Faults)):

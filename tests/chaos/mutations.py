@@ -42,7 +42,8 @@ class Run:
         """(when the first was, what they were); None: the store had none."""
         self.out.seek(0)
         text = self.out.read()
-        kinds = ", ".join(re.findall(r"^store: (\d+ x \w+)", text, re.M))
+        # A busy machine can make a run STUCK, with any rules.
+        kinds = ", ".join(re.findall(r"^store: (\d+ x (?!STUCK)\w+)", text, re.M))
         first = re.search(r"the first after (\d+) s", text)
         return (self.began + (int(first[1]) if first else RUN_SECONDS), kinds) if kinds else None
 
