@@ -86,8 +86,7 @@ static void on_info(void *ctx, const struct server_answer *answer)
 		f->persistence = PERSISTENCE_SOME;
 	redis_info_field(info, "master_replid2", f->copied.id, sizeof(f->copied.id));
 	if (redis_info_field(info, "second_repl_offset", text, sizeof(text)))
-		f->copied.offset =
-		    strtoll(text, NULL, 10) - 1; /* Redis names the first byte after */
+		f->copied.offset = strtoll(text, NULL, 10) - 1; /* Redis counts one more */
 	if (!redis_info_field(info, "role", text, sizeof(text)) || strcmp(text, "slave") != 0)
 		return;
 	redis_info_field(info, "master_host", text, sizeof(text));
@@ -371,8 +370,8 @@ static bool has_writes_of(const struct surveyed *copy, const struct surveyed *ma
 	       copy->copied.offset >= master->written.offset;
 }
 
-/* An operator says that this server has the data of `name`. True: that cannot be so. Keys without a
- * label are believed, because a tool may have copied them. */
+/* An operator says that this server has the data of `name`. Refuse if it cannot have. Keys without
+ * a label are believed, because a tool may have copied them. */
 static bool refuse_wrong_copy(const struct target_question *q, const struct surveyed *f,
 			      const char *name, struct target_answer *out)
 {
@@ -688,7 +687,7 @@ static void watched_want(struct restart_watch *w, const struct server_spec *s, b
 		x->due = true;
 		HASH_ADD_KEYPTR(hh, w->servers, x->key, strlen(x->key), x);
 	}
-	x->out = out && (x->out || !x->wanted); /* in each ring that has it */
+	x->out = out && (x->out || !x->wanted); /* only if it is out in both rings */
 	x->wanted = true;
 }
 

@@ -468,6 +468,13 @@ static void mover_fail_by_leftovers(struct mover *m, const struct mover_node *n)
 		   n->name, count, n->leftover);
 }
 
+/* A crash must neither lose keys that a store has moved, nor bring back deleted copies. */
+static bool must_save(const struct mover *m)
+{
+	if (m->kind == MOVER_SCRUB_SOURCES) return m->protocol == PROTOCOL_REDIS;
+	return m->storage && (m->kind == MOVER_MOVE || m->kind == MOVER_SCRUB_TARGETS);
+}
+
 static void job_ended(struct mover *m)
 {
 	uint64_t bigs = node_bigs(m), found = 0;
@@ -481,8 +488,7 @@ static void job_ended(struct mover *m)
 			   (unsigned long long)found);
 	else if (m->kind == MOVER_MOVE && bigs && m->protocol == PROTOCOL_REDIS)
 		mover_fail_by_big(m, bigs);
-	else if (m->storage && (m->kind == MOVER_MOVE || m->kind == MOVER_SCRUB_TARGETS))
-		m->stage = STAGE_SAVE;
+	else if (must_save(m)) m->stage = STAGE_SAVE;
 	else job_over(m, true);
 }
 

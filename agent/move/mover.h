@@ -40,7 +40,8 @@ enum mover_kind {
 	MOVER_MOVE,
 	/* Fails when a source holds any moving key. Changes nothing. */
 	MOVER_CHECK_EMPTY,
-	/* Delete what the sources still have of the moved keys: when the transition is over. */
+	/* Delete what the sources still have of the moved keys: when the transition is over. A
+	 * Redis that writes snapshots then writes one without them. */
 	MOVER_SCRUB_SOURCES,
 	MOVER_KIND_MAX
 };

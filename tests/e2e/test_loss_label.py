@@ -89,11 +89,14 @@ def promoted(world, plane, named=True):
     return s, new
 
 
-def test_a_promoted_replica_takes_the_place_of_its_dead_master(world, plane):
+@pytest.mark.parametrize("old_keys", [0, KEYS], ids=["empty", "old"])
+def test_a_promoted_replica_takes_the_place_of_its_dead_master(world, plane, old_keys):
     s, new = promoted(world, plane)
     s.set({**s.now, "s0": new})
     s.wait_end()
-    s.boxes[0].restart()  # empty: it must not matter
+    s.boxes[0].restart()  # what it holds must not matter
+    for i in range(old_keys):
+        s.boxes[0].call("SET", f"k{i}", "old")
     assert s.missing() == []
     wait_for(lambda: s.label(new)["server"] == "s0" and s.label(new)["ring"], 10, "the new label")
 

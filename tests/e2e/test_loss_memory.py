@@ -1,6 +1,8 @@
 """What the coordinator remembers beside a pool's state, so that a successor, a restored tree or an
 edit of something else cannot cost a store its keys."""
 
+import subprocess
+
 import pytest
 
 from harness import agent as agents
@@ -49,17 +51,42 @@ class Store:
         self.plane.put("pools/p/wish", {"epoch": self.plane.state()["epoch"], "wish": what})
 
 
+def out_and_back(store):
+    store.servers[0].pause()
+    wait_for(lambda: "s0" in store.plane.ejected(), scaled(30), "the ejection")
+    store.servers[0].resume()
+    wait_for(lambda: "s0" not in store.plane.ejected(), scaled(30), "the return")
+    wait_for(lambda: not store.missing(), scaled(10), "all keys")
+
+
 def test_a_new_coordinator_behind_a_refused_spec_empties_no_store(world, plane):
     store = Store(world, plane)
     plane.set_spec(b"protocol: redis\nmode: storage\nserverz: []\n")
     plane.wait_status("rejected")
     store.agent.kill()
     store.agent.launch()
-    store.servers[0].pause()
-    wait_for(lambda: plane.ejected() == {"s0"}, scaled(30), "the ejection")
-    store.servers[0].resume()
-    wait_for(lambda: not plane.ejected(), scaled(30), "the return")
-    wait_for(lambda: not store.missing(), scaled(10), "all keys")
+    out_and_back(store)
+
+
+@pytest.mark.parametrize("why", ["failed", "pinned"])
+def test_a_new_coordinator_behind_a_waiting_spec_empties_no_store(world, plane, why):
+    store = Store(world, plane)
+    if why == "pinned":
+        store.options["pins"] = {"s0": "out"}
+        store.set(store.servers[:3])
+        wait_for(lambda: plane.ejected() == {"s0"}, scaled(30), "the ejection")
+    store.servers[3].call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")  # not fit yet
+    store.set(store.servers)
+    plane.wait_status("moving")
+    store.set(store.servers, timeout_ms=4321)
+    store.agent.kill()
+    store.agent.launch()
+    if why == "failed":
+        out_and_back(store)
+    store.set(store.servers, pins={})
+    store.servers[3].call("CONFIG", "SET", "maxmemory-policy", "noeviction")
+    store.wait_ring(4)
+    wait_for(lambda: not store.missing(), scaled(30), "all keys")
 
 
 def test_an_aborted_ring_waits_for_a_word(world, plane):
@@ -81,7 +108,8 @@ def test_an_aborted_ring_waits_for_a_word(world, plane):
     assert not store.missing()
 
 
-def test_a_restored_tree_gets_back_what_is_in_force(world, plane):
+def restored(world, plane):
+    """A store has grown to four servers; then the tree is put back to when it had three."""
     store = Store(world, plane)
     before = {p: plane.raw(f"pools/p/{p}") for p in ("spec", "state")}
     store.set(store.servers)
@@ -98,6 +126,25 @@ def test_a_restored_tree_gets_back_what_is_in_force(world, plane):
     wait_for(lambda: plane.state()["epoch"] == in_force["epoch"], scaled(20), "the state")
     assert plane.state()["ring"] == in_force["ring"]
     plane.wait_status("undone")
+    return store
+
+
+def test_an_ejection_after_a_restore_keeps_the_ring(world, plane):
+    store = restored(world, plane)
+    out_and_back(store)
+    assert store.ring() == 4
+
+
+def test_recover_after_a_restore_goes_by_steps(world, plane):
+    store = restored(world, plane)
+    subprocess.run([agents.AGENT.with_name("twinringctl"), "--source", plane.source, "recover"], check=True,
+                   timeout=scaled(30))
+    store.wait_ring(3)
+    wait_for(lambda: not store.missing(), scaled(10), "all keys")
+
+
+def test_a_restored_tree_gets_back_what_is_in_force(world, plane):
+    store = restored(world, plane)
     stranger = plane.agent()
     newcomer = plane.proxy(stranger)
     assert len(newcomer.shown()["pools"]["p"]["servers"]) == 4

@@ -6,6 +6,7 @@ import pytest
 from harness import agent as agents
 from harness import oracle
 from harness.agent import spec
+from harness.clock import Clock
 from harness.env import wait_for
 from test_plane_transition import KEYS, Growth
 
@@ -56,6 +57,35 @@ def test_a_new_server_has_its_keys_on_disk_when_the_ring_is_in_force(world, plan
     new.kill()
     new.restart()
     assert g.check() > KEYS // 8
+
+
+def test_keys_do_not_expire_at_a_server_whose_clock_is_ahead(world, plane):
+    g = Growth(world, plane, n_agents=1)
+    clock = Clock(world.dir)
+    clock.shift(1800)
+    g.servers[-1].env.update(clock.environ)
+    g.servers[-1].restart()
+    with g.proxies[0].raw() as c:
+        for i in range(KEYS):
+            assert c.resp("EXPIRE", f"k{i}", 1200) == b":1\r\n"
+    grow(g)
+    assert g.check() > KEYS // 8
+
+
+def test_a_caches_source_has_no_moved_keys_in_its_snapshot(world, plane):
+    """They would be served, with their old values, when their new server is ejected."""
+    g = Growth(world, plane, n_agents=1, mode="cache")
+    for source in g.old:
+        saves_snapshots(source)
+    with g.proxies[0].raw() as c:
+        write(c, "v")
+    for source in g.old:
+        assert source.call("SAVE") == b"+OK\r\n"
+    grow(g)
+    for source in g.old:
+        source.kill()
+        source.restart()
+    assert sum(s.call("EXISTS", f"k{i}") == b":1\r\n" for s in g.servers for i in range(KEYS)) == KEYS
 
 
 def test_a_new_server_gets_the_function_libraries(world, plane):

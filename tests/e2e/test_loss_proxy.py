@@ -74,6 +74,14 @@ def test_a_start_from_the_saved_topology_asks_the_servers_first(world):
     assert s.answers("SET", "v2") == {OLD_RING}  # from the first request on, at every server
 
 
+def test_a_start_from_old_pools_in_the_file_asks_the_servers_first(world):
+    servers = world.redis(3)
+    s = Store(world, servers)
+    s.label(servers[2], 6)
+    s.proxy = world.proxy({"p": pool("redis", servers)})
+    assert s.answers("SET", "v") == {OLD_RING}
+
+
 def test_a_write_that_timed_out_does_not_run_after_a_later_one(world):
     """The way of the first connection stands still; that of the next does not."""
     server = world.redis(1)[0]
