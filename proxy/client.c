@@ -117,7 +117,8 @@ static void client_write_answer(struct client_conn *c, struct request *req, cons
 	struct core *core = &c->worker->core;
 	if ((req->flags & (REQ_NOREPLY | REQ_QUIET)) && client_is_quiet(req, a)) return;
 	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
-	enum err e = client_is_over_limit(c, n) ? ERR_NOMEM : a->err;
+	/* A long read has asked already, and must get no error in its middle. */
+	enum err e = client_is_over_limit(c, n) && !c->long_read ? ERR_NOMEM : a->err;
 	/* It is sent in this turn. Otherwise it waits for earlier replies, or for the client to
 	 * read. */
 	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);

@@ -1,6 +1,6 @@
 /* client_long_read.c - a memcached read of very many keys is served in batches.
  *
- * The proxy holds the reply to a request as a whole, and that to such a read may have gigabytes. So
+ * The proxy holds each reply as a whole, and the reply to such a read may have gigabytes. So
  * it asks for the next keys only when the socket has taken the values of the last ones. The client
  * is paused meanwhile, and sees one reply: all batches but the last lose their END.
  *
@@ -12,7 +12,7 @@
 #include "proxy/multi.h"
 
 enum {
-	LONG_READ_KEYS = 1000, /* a read of more is long, and no batch has more */
+	LONG_READ_KEYS = 1000, /* the most that servers are asked for at a time */
 	FIRST_KEYS = 32,       /* until a reply shows how large the values are */
 	GROWTH = 8,	       /* a batch has at most so many times the keys of the one before */
 	BATCH_BYTES = 4 * 1024 * 1024,
@@ -25,7 +25,8 @@ struct long_read {
 	uint32_t word_count;
 	struct slice keys; /* still to be asked for, each with a blank in front */
 	uint32_t batch_keys;
-	size_t line_bytes; /* a batch with so many bytes of keys gets no more */
+	size_t value_bytes; /* on average, in the last batch that found any */
+	size_t line_bytes;  /* a batch with so many bytes of keys gets no more */
 };
 
 void client_end_long_read(struct client_conn *c)
@@ -34,10 +35,13 @@ void client_end_long_read(struct client_conn *c)
 	c->long_read = NULL;
 }
 
-static void size_next_batch(struct long_read *r, size_t reply_bytes)
+/* As if all keys of the next batch were found, with values as large as these. */
+static void size_next_batch(struct long_read *r, const struct answer *a)
 {
-	uint64_t keys = (uint64_t)r->batch_keys * BATCH_BYTES / (reply_bytes + 1) + 1;
-	if (keys > r->batch_keys * GROWTH) keys = r->batch_keys * GROWTH;
+	uint64_t keys = r->batch_keys * GROWTH;
+	if (a->hits > 0) r->value_bytes = a->bytes.n / a->hits;
+	if (keys * r->value_bytes > BATCH_BYTES) keys = BATCH_BYTES / r->value_bytes + 1;
+	if (a->err == ERR_NOMEM || a->err == ERR_REPLY_TOO_LARGE) keys = r->batch_keys / GROWTH + 1;
 	r->batch_keys = keys < LONG_READ_KEYS ? (uint32_t)keys : LONG_READ_KEYS;
 }
 
@@ -46,11 +50,12 @@ static void batch_on_answer(struct frame *f, struct request *req, const struct a
 {
 	struct client_conn *c = f->owner;
 	struct answer told = *a;
+	if (client_is_over_limit(c, a->chain ? a->chain->bytes : a->bytes.n))
+		told = (struct answer){ .kind = REPLY_ERROR, .err = ERR_NOMEM };
 	struct buf *joined = answer_join(&c->worker->core, &told);
-	if (client_is_over_limit(c, told.bytes.n)) told.err = ERR_NOMEM;
-	const bool failed =
-	    told.err ? req->pool->spec->on_error != ON_ERROR_MISS : told.kind == REPLY_ERROR;
-	size_next_batch(c->long_read, told.bytes.n);
+	const bool failed = told.err ? !mc_failure_is_miss(told.err, req->pool->spec->on_error)
+				     : told.kind == REPLY_ERROR;
+	size_next_batch(c->long_read, &told);
 	if (failed || c->long_read->keys.n == 0) client_end_long_read(c);
 	else if (told.err) req->flags |= REQ_NOREPLY; /* all are misses */
 	else told.bytes.n -= strlen("END\r\n");

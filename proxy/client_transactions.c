@@ -19,11 +19,10 @@
 struct transaction {
 	struct buf *text; /* MULTI, and the commands as the server gets them */
 	uint32_t commands, keys;
-	bool spoiled; /* a command was refused: nothing of it may run */
-	bool for_all; /* a command is for all servers of the pool     */
-	bool splits;  /* a command is MSET or its like, with several keys */
-	struct scratch
-	    spread; /* at EXEC: `text` with one command for each of their keys; or empty */
+	bool spoiled;	       /* a command was refused: nothing of it may run */
+	bool for_all;	       /* a command is for all servers of the pool     */
+	bool splits;	       /* a command is MSET or its like, with several keys */
+	struct scratch spread; /* at EXEC: see client_spread_transaction(); or empty */
 };
 
 static void add_text(struct transaction *t, struct slice s)
@@ -174,7 +173,8 @@ static bool runs_per_server(const struct route *entry)
 	       entry == entry->pool->root;
 }
 
-/* What servers get for the queued commands. It is spread if one has keys on several servers. */
+/* What servers get for the queued commands. They are spread if the keys of one command are on
+ * several servers, or are moving. */
 static struct slice text_to_run(struct core *core, const struct route *entry, struct transaction *t)
 {
 	const struct slice text = { t->text->data, t->text->len };
@@ -350,6 +350,7 @@ static struct guard *guard_of(struct client_conn *c)
 	g->client = c;
 	g->lane = find_lane(c->worker);
 	g->broken = g->lane == OWN_LANES;
+	client_count(c, g->broken ? POOL_private_denied : POOL_private_lent, 1);
 	if (g->broken) return g;
 	g->resp = dest_own_resp(g->lane, c->session.resp);
 	g->since_us = core_now(&c->worker->core);

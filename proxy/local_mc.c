@@ -90,26 +90,18 @@ static void stats_general(struct local_env *env, const struct command *cmd, stru
 	scratch_puts(out, SLICE("END\r\n"));
 }
 
-static void stats_settings(struct local_env *env, const struct command *cmd, struct scratch *out)
+static void stats_proxy(struct local_env *env, const struct command *cmd, struct scratch *out)
 {
 	(void)cmd;
 	struct local_figures figures = { 0 };
 	env->figures(env->ctx, &figures);
 	stat_u64(out, "maxconns", connections_max());
 	stat_u64(out, "tcpport", env->port);
-	stat_u64(out, "udpport", 0);
-	stat_u64(out, "verbosity", 0);
 	stat_u64(out, "num_threads", figures.threads);
-	stat_text(out, "detail_enabled", "no");
-	stat_text(out, "cas_enabled", "yes");
-	stat_text(out, "binding_protocol", "ascii");
 	stat_text(out, "auth_enabled_sasl", env->pool->sasl_users.count > 0 ? "yes" : "no");
 	stat_text(out, "auth_enabled_ascii", env->pool->sasl_users.count > 0 ? "yes" : "no");
 	stat_u64(out, "item_size_max", env->limits->value_max_bytes);
-	stat_text(out, "lru_crawler", "no");
-	stat_text(out, "lru_maintainer_thread", "no");
 	stat_text(out, "flush_enabled", env->limits->allow_flush ? "yes" : "no");
-	stat_text(out, "dump_enabled", "no");
 	stat_text(out, "twinring_pool", env->pool->name);
 	stat_text(out, "twinring_protocol", "memcached");
 	stat_u64(out, "twinring_keys_max", env->limits->args_max);
@@ -176,7 +168,7 @@ struct stats_row {
 /* Not SERVER_ERROR: memcdump of libmemcached 1.1 aborts on it. */
 #define ELSEWHERE "CLIENT_ERROR only the servers know this: ask them, not the proxy\r\n"
 static const struct stats_row stats_rows[] = {
-	{ ARG("settings"),      ARG(""),          stats_settings },
+	{ ARG("proxy"),         ARG(""),          stats_proxy },
 	{ ARG("slow"),          ARG(""),          stats_slow },
 	{ ARG("hot"),           ARG(""),          stats_hot },
 	{ ARG("conns"),         ARG(ELSEWHERE),   NULL },
@@ -184,9 +176,8 @@ static const struct stats_row stats_rows[] = {
 	{ ARG("reset"),         ARG(ELSEWHERE),   NULL },
 	{ ARG("detail"),        ARG(ELSEWHERE),   NULL },
 	{ ARG("cachedump"),     ARG(ELSEWHERE),   NULL },
-	{ ARG("sizes"),         ARG("STAT sizes_status disabled\r\nEND\r\n"), NULL },
-	{ ARG("sizes_enable"),  ARG("STAT sizes_status disabled\r\n"), NULL },
-	{ ARG("sizes_disable"), ARG("STAT sizes_status disabled\r\n"), NULL },
+	{ ARG("sizes_enable"),  ARG(ELSEWHERE),   NULL },
+	{ ARG("sizes_disable"), ARG(ELSEWHERE),   NULL },
 };
 /* clang-format on */
 

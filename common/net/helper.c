@@ -7,7 +7,7 @@
 #include "common/base/memory.h"
 #include "common/net/mailbox.h"
 
-enum { NICER = 5 }; /* on a busy machine it still gets a third of what others get */
+enum { NICER = 5 }; /* added to its nice value: a third of the CPU time of other threads */
 
 TAILQ_HEAD(helper_jobs, helper_job);
 

@@ -228,7 +228,7 @@ struct tls_stream {
 	bool with_helper; /* `ssl` and `step` belong to its thread */
 };
 
-/* Before each call whose errors matter. A look costs far less than to clear an empty list. */
+/* Empty OpenSSL's error queue. It is nearly always empty, and to look costs less than to clear. */
 static void forget_errors(void)
 {
 	if (ERR_peek_error()) ERR_clear_error();
@@ -369,8 +369,8 @@ static short handshake_go_on(struct tls_stream *s)
 }
 
 /* A step takes up to a millisecond, in which all other clients of the thread would wait, and
- * anybody can ask for thousands. So a helper shakes hands with clients. It starts with the first
- * one. */
+ * anybody can ask for thousands. So a helper shakes hands with clients. NULL until the first client
+ * comes. */
 static _Thread_local struct helper *helper;
 
 static void handshake_on_done(void *owner)

@@ -42,7 +42,7 @@ int tls_connect(struct tls_context *c, const char *host, const struct net_addr *
 		bool *pending_out);
 /* A client that was accepted. Before it is watched, on the thread that accepted it. */
 void tls_accept(struct tls_context *c, int fd);
-/* For a thread that has served such clients, when all are closed. */
+/* End the thread that does handshakes for the calling one. All its clients must be closed. */
 void tls_thread_end(void);
 
 #endif

@@ -325,10 +325,17 @@ enum parse_result mc_parse_verbosity(struct mc_request *r);
 enum parse_result mc_parse_local(struct mc_request *r);
 enum parse_result mc_parse_quit(struct mc_request *r);
 enum parse_result mc_parse_refused(struct mc_request *r);
-/* `stats items` and `stats slabs` are asked of all servers, and added up. */
+/* These kinds of `stats` are asked of all servers, and merged. */
 static inline bool mc_are_server_stats(struct slice name)
 {
-	return slice_eq(name, SLICE("items")) || slice_eq(name, SLICE("slabs"));
+	return slice_eq(name, SLICE("items")) || slice_eq(name, SLICE("slabs")) ||
+	       slice_eq(name, SLICE("sizes")) || slice_eq(name, SLICE("settings"));
+}
+
+/* Is a read that has failed so answered as a miss? Possibly stale values always are. */
+static inline bool mc_failure_is_miss(enum err e, enum on_server_error on_error)
+{
+	return on_error == ON_ERROR_MISS || e == ERR_STALE;
 }
 
 /* --- for routes: codec_mc_edit.c ------------------------------------------------------------ */

@@ -72,8 +72,10 @@ void mc_item_parse(struct slice reply, struct mc_item *out)
 
 enum {
 	MC_OPAQUE_MAX = 31, /* bytes behind the O */
-	/* memcached refuses an `ms` with more flags, and then takes its value for commands. */
-	MC_SET_FLAGS_MAX = 16,
+	/* memcached refuses an `ms` with more than 16 flags, and takes its value for commands.
+	 * While keys move the proxy adds a flag, so it also needs room in the line. */
+	MC_SET_FLAGS_MAX = 15,
+	MC_META_LINE_MAX = MC_LINE_MAX - 128,
 };
 
 #define BAD_OPAQUE SLICE("CLIENT_ERROR opaque token too long\r\n")
@@ -101,7 +103,7 @@ static const struct mc_meta_verb meta_verbs[MC_OP_COUNT] = {
 	[MC_MG] = { "", "NRT", "", "", "", FLAG, TOKEN, TWICE },
 	[MC_MS] = { "CF", "NT", "EAPRS", MS_MODE, LONG, FLAG, TOKEN, TWICE },
 	[MC_MD] = { "C", "T", "", "", "", EITHER, EITHER, EITHER },
-	[MC_MA] = { "CDJ", "NT", "ID+-", MA_MODE, EITHER, EITHER, EITHER, EITHER },
+	[MC_MA] = { "CDJF", "NT", "ID+-", MA_MODE, EITHER, EITHER, EITHER, EITHER },
 	[MC_ME] = { "", "", "", "", "", EITHER, EITHER, EITHER },
 };
 
@@ -162,7 +164,8 @@ static struct slice mc_check_flag(const struct mc_meta_verb *verb, struct slice 
 	char letter = flag.p[0];
 	struct slice token = { flag.p + 1, flag.n - 1 };
 	uint64_t max = letter == 'F' ? UINT32_MAX : UINT64_MAX;
-	struct slice bad = letter == 'F' ? MC_BAD_FORMAT : slice_of(verb->bad_token);
+	struct slice bad =
+	    letter == 'F' && verb == &meta_verbs[MC_MS] ? MC_BAD_FORMAT : slice_of(verb->bad_token);
 	if (strchr(verb->numbers, letter)) return mc_is_number(token, max) ? SLICE("") : bad;
 	if (strchr(verb->times, letter)) return mc_is_time(token) ? SLICE("") : bad;
 	if (letter == 'O') return token.n > MC_OPAQUE_MAX ? BAD_OPAQUE : SLICE("");
@@ -210,7 +213,8 @@ static void mc_meta_check(struct mc_request *r, struct mc_meta_line *line, struc
 	if (!mc_is_clean((struct slice){ r->args, r->end - r->args }) || line->key.n > MC_KEY_MAX)
 		line->error = MC_BAD_FORMAT;
 	else if (!mc_flags_split(rest, &line->flags)) line->error = MC_BAD_FORMAT;
-	else if (line->verb == &meta_verbs[MC_MS] && line->flags.n > MC_SET_FLAGS_MAX)
+	else if (r->line_n > MC_META_LINE_MAX ||
+		 (line->verb == &meta_verbs[MC_MS] && line->flags.n > MC_SET_FLAGS_MAX))
 		line->error = MANY_FLAGS;
 	else if (r->limits->cas_tags && mc_flags_has(&line->flags, 'E')) line->error = OWN_TOKEN;
 	else line->error = mc_check_flags(line);
@@ -262,7 +266,7 @@ static void mc_meta_tagged(struct mc_request *r, const struct mc_meta_line *line
 		r->cmd->info = &mc_client_tagged_ops[info->id];
 }
 
-/* After an append or a count, memcached forgets that a key came in base64, and returns it as it is.
+/* After an append or an incr, memcached forgets that a key came in base64, and returns it as it is.
  * Behind a line end, the rest of the key would be read as the reply to another client. */
 static bool mc_meta_echoes_line_end(const struct mc_request *r, const struct mc_meta_line *line)
 {

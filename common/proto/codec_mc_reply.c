@@ -666,6 +666,7 @@ struct mc_stat_line {
 	struct slice name, value; /* in the reply of the first server that has it */
 	uint64_t number;
 	bool is_number;
+	bool differs; /* servers do not agree on it: it is left out */
 	UT_hash_handle hh;
 };
 
@@ -685,7 +686,8 @@ static bool mc_stat_adds_up(struct slice name)
 }
 
 /* "STAT name value" of one server. Returns the table, which may have moved. */
-static struct mc_stat_line *mc_stat_note(struct mc_stat_line *table, struct slice line)
+static struct mc_stat_line *mc_stat_note(struct mc_stat_line *table, struct slice line,
+					 bool is_setting)
 {
 	const struct slice begin = SLICE("STAT ");
 	if (line.n < begin.n) return table;
@@ -701,8 +703,10 @@ static struct mc_stat_line *mc_stat_note(struct mc_stat_line *table, struct slic
 	HASH_FIND(hh, table, name.p, name.n, s);
 	if (!s) {
 		s = xcalloc(1, sizeof(*s));
-		*s = (struct mc_stat_line){ name, value, number, is_number, { 0 } };
+		*s = (struct mc_stat_line){ name, value, number, is_number, false, { 0 } };
 		HASH_ADD_KEYPTR(hh, table, name.p, name.n, s);
+	} else if (!is_number || (is_setting && !slice_eq(name, SLICE("maxbytes")))) {
+		s->differs |= !slice_eq(value, s->value);
 	} else if (mc_stat_adds_up(name)) {
 		s->number += number;
 	} else if (number > s->number) {
@@ -719,11 +723,13 @@ static void mc_merge_stats(const struct merge_part *parts, uint32_t part_count,
 	struct scratch line = { 0 };
 	for (uint32_t i = 0; i < part_count; i++) {
 		const char *p = parts[i].reply.p, *end = p + parts[i].reply.n - strlen("END\r\n");
+		/* Only the reply to `stats settings` begins so. */
+		const bool are_settings = slice_begins(parts[i].reply, SLICE("STAT maxbytes "));
 		while (p < end) {
 			const char *newline = memchr(p, '\n', (size_t)(end - p));
 			struct slice all = { p, (size_t)(newline + 1 - p) };
 			if (memcmp(p, "STAT", 4) == 0)
-				table = mc_stat_note(table, slice_trim_newline(all));
+				table = mc_stat_note(table, slice_trim_newline(all), are_settings);
 			else merge_put(sink, (int)i, all);
 			p = newline + 1;
 		}
@@ -734,7 +740,7 @@ static void mc_merge_stats(const struct merge_part *parts, uint32_t part_count,
 		if (s->is_number) scratch_put_u64(&line, s->number);
 		else scratch_puts(&line, s->value);
 		scratch_puts(&line, SLICE("\r\n"));
-		merge_put(sink, -1, scratch_slice(&line));
+		if (!s->differs) merge_put(sink, -1, scratch_slice(&line));
 		HASH_DEL(table, s);
 		free(s);
 	}
@@ -790,8 +796,7 @@ static void mc_encode_failure(const struct op_info *info, enum err e, const char
 			      struct scratch *out)
 {
 	(void)key_count;
-	/* Report possibly stale values as a miss. */
-	bool miss = (on_error == ON_ERROR_MISS || e == ERR_STALE) && info->access == OP_READ;
+	bool miss = mc_failure_is_miss(e, on_error) && info->access == OP_READ;
 	if (miss && mc_shape_is_values(info->shape)) scratch_puts(out, SLICE("END\r\n"));
 	else if (miss && mc_shape_is_meta(info->shape)) scratch_puts(out, SLICE("EN\r\n"));
 	else mc_put_failure(e, server, out);

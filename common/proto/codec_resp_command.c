@@ -592,6 +592,11 @@ static bool rule_one(struct finder *f)
 	return f->limits->one_server || not_here(f, resp_why_text(WHY_ONE_SERVER));
 }
 
+static bool rule_upkeep(struct finder *f)
+{
+	return rule_config(f) && rule_one(f);
+}
+
 /* clang-format off */
 static const struct rule rules[RULE_MAX] = {
 	[RULE_NONE] = { rule_none },
@@ -602,6 +607,7 @@ static const struct rule rules[RULE_MAX] = {
 	[RULE_CODE] = { rule_code },
 	[RULE_CONFIG] = { rule_config },
 	[RULE_ONE] = { rule_one },
+	[RULE_UPKEEP] = { rule_upkeep },
 	[RULE_SCRIPT] = { rule_script },
 	[RULE_ZSET] = { rule_counted, &zset_texts },
 	[RULE_POP] = { rule_counted, &pop_texts },

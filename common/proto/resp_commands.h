@@ -38,6 +38,7 @@ enum resp_rule {
 	RULE_FLUSH,   /* no keys; the pool may forbid it                                        */
 	RULE_CODE,    /* no keys; the pool may forbid scripts                                   */
 	RULE_CONFIG,  /* no keys; the pool may forbid it                                        */
+	RULE_UPKEEP,  /* no keys; for pools with one server and allow_config */
 	RULE_ONE,     /* no keys; for pools with one server                                     */
 	RULE_MOVABLE, /* no rule: for those below, other arguments say where the keys are       */
 	RULE_SCRIPT,  /* their number at `last`; redis' texts of EVAL for a bad one             */

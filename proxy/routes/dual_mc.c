@@ -394,11 +394,11 @@ static void mc_ask_meta(struct mc_ask *ask)
 	ask->wants_value = mc_flags_has(flags, 'v');
 	ask->mode = ask->op == MC_MA ? 'I' : 'S';
 	if (mc_flags_find(flags, 'M', &token) && token.n) ask->mode = token.p[0] & ~0x20;
-	if (mc_flags_find(flags, 'F', &token)) ask->client = token;
+	if (ask->op == MC_MS && mc_flags_find(flags, 'F', &token)) ask->client = token;
 	bool touches = mc_flags_find(flags, 'T', &token);
 	if (touches) ask->exptime = token;
 	if (mc_flags_find(flags, 'C', &token)) mc_ask_token(ask, token);
-	if (mc_flags_find(flags, 'N', &token)) ask->vivify = token;
+	if (ask->op != MC_MD && mc_flags_find(flags, 'N', &token)) ask->vivify = token;
 	if (mc_flags_find(flags, 'J', &token)) ask->initial = token;
 	ask->kind = mc_meta_kind(ask, touches, mc_flags_has(flags, 'C'));
 }

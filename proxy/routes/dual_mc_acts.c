@@ -435,7 +435,8 @@ static void mc_promote(struct mc_flow *f)
 		if (own) mc_line_token(line, " N", f->ask.vivify);
 		else mc_line_u64(line, " N", MC_LEASE_S);
 	}
-	if (mc_flags_find(&f->ask.flags, 'R', &token)) mc_line_token(line, " R", token);
+	if (f->ask.op == MC_MG && mc_flags_find(&f->ask.flags, 'R', &token))
+		mc_line_token(line, " R", token);
 	mc_send(f, f->base.owner, MC_MG, no_body, NULL, mc_on_target);
 }
 
@@ -456,6 +457,17 @@ static void mc_on_stored(struct flow *base, const struct answer *a)
 	else mc_say_not_stored(f);
 }
 
+/* Flags of the client that memcached 1.6.18 does not have: a newer server may. Only a few, as an
+ * `ms` must not have more than 16. */
+static void mc_line_newer_flags(const struct mc_flow *f, struct scratch *line)
+{
+	for (uint32_t i = 0, left = 8; i < f->ask.flags.n && left > 0; i++) {
+		if (strchr("bcfhklqstuvCDFIJLMNOPRT", f->ask.flags.v[i].p[0])) continue;
+		mc_line_token(line, " ", f->ask.flags.v[i]);
+		left--;
+	}
+}
+
 /* add; and what ma and ms make of a key that is not there, when they are told to. */
 static void mc_store_leased(struct mc_flow *f)
 {
@@ -469,6 +481,7 @@ static void mc_store_leased(struct mc_flow *f)
 	mc_line_token(line, " T", change ? f->ask.vivify : f->ask.exptime);
 	mc_line_cas(line, f->lease);
 	scratch_puts(line, SLICE(" c"));
+	mc_line_newer_flags(f, line);
 	if (counts) mc_line_token(line, "\r\n", f->ask.initial);
 	mc_send(f, f->base.owner, MC_MS, value, f->base.in, mc_on_stored);
 }

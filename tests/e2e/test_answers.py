@@ -36,7 +36,7 @@ def test_memcached_statistics_are_not_made_up(world):
 
 def test_memcached_statistics_of_all_servers(world):
     """`stats items` and `stats slabs` add them up, and memcdump finds every key."""
-    servers = world.memcached(3)
+    servers = world.memcached(3, options=["-o", "track_sizes", "-m", "70"])
     proxy = world.proxy({"p": pool("memcached", servers)})
     keys = {f"k{i}" for i in range(60)}
 
@@ -53,6 +53,10 @@ def test_memcached_statistics_of_all_servers(world):
         own = [stats(world.add(s.raw()), b"slabs") for s in servers]
         assert slabs["total_malloced"] == str(sum(int(s["total_malloced"]) for s in own))
         assert slabs["1:chunk_size"] == own[0]["1:chunk_size"] and slabs["active_slabs"] == "1"
+        assert sum(map(int, stats(c, b"sizes").values())) == 60
+        settings = stats(c, b"settings")
+        assert settings["maxbytes"] == str(210 << 20) and settings["chunk_size"] == "48"
+        assert settings["track_sizes"] == "yes" and "tcpport" not in settings
         assert c.mc(b"stats cachedump x 0\r\n") == b"CLIENT_ERROR bad command line format\r\n"
         assert c.mc(b"stats cachedump 999 0\r\n") == b"CLIENT_ERROR Illegal slab id\r\n"
 
@@ -283,6 +287,16 @@ def test_one_server_answers_for_itself(world):
         for line in lines:
             assert not one.resp(*line).startswith(b"-"), line
             assert b"that of one server only" in two.resp(*line), line
+
+
+def test_one_server_is_administered_by_option(world):
+    servers = world.redis(2)
+    proxy = world.proxy({"one": pool("redis", servers[:1], allow_config=True), "closed": pool("redis", servers[:1]),
+                         "two": pool("redis", servers, allow_config=True)})
+    with proxy.raw("one") as one, proxy.raw("closed") as closed, proxy.raw("two") as two:
+        for line in [("SAVE",), ("MEMORY", "PURGE"), ("BGSAVE",), ("BGREWRITEAOF",)]:
+            assert one.resp(*line).startswith(b"+"), line
+            assert b"allow_config is off" in closed.resp(*line) and b"one server only" in two.resp(*line), line
 
 
 def test_config_reaches_all_servers_by_option(world):

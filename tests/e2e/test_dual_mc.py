@@ -103,7 +103,8 @@ MOVING_META = [
     b"ms KEY 1 F9 k\r\na\r\n", b"ms KEY 1 ME k O1\r\na\r\n", b"ms KEY 1 MA\r\na\r\n",
     b"ms KEY 1 MP q\r\na\r\n", b"ms KEY 1 MR F2\r\na\r\n", b"ms KEY 1 MA N60\r\na\r\n", b"md KEY k O9\r\n",
     b"md KEY q\r\n", b"ma KEY v\r\n", b"ma KEY MD D3 v k\r\n", b"ma KEY N0 J7 v k\r\n",
-    b"ma KEY D2 q\r\n", b"mg KEY N30 v k\r\n",
+    b"ma KEY D2 q\r\n", b"mg KEY N30 v k\r\n", b"ma KEY N0 Fx v\r\n",
+    b"ms KEY 9 MA D1 k s t f v h l u O1 P L T0 F0\r\nflush_all\r\n",
 ]
 AFTER = b"get KEY\r\n"
 

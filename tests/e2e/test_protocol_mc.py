@@ -249,7 +249,7 @@ def test_random_meta_commands(world, seed):
              normal=lambda said: re.sub(rb" c\d+", b" c", said),
              chunks=[rng.choice((1, 2, 7, 100, 1460)) for _ in range(rng.choice((0, 5, 30)))])
     with proxy.raw() as c:
-        for flags in (b"O" + b"7" * 32, b" ".join(b"%c" % letter for letter in b"adefghijlmnoprstu")):
+        for flags in (b"O" + b"7" * 32, b" ".join(b"%c" % letter for letter in b"adefghijlmnoprst")):
             assert b"too long" in c.mc(b"ms a 4 %s\r\nmd b\r\n" % flags)
     assert proxy.metric("twinring_server_connects_total") <= len(servers)
 

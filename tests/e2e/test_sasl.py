@@ -170,7 +170,7 @@ def test_who_gives_up_his_login_has_none(proxy):
 def test_statistics_say_so(proxy):
     with proxy.raw() as c:
         c.mc(login())
-        assert b"STAT auth_enabled_sasl yes\r\n" in c.mc(b"stats settings\r\n")
+        assert b"STAT auth_enabled_sasl yes\r\n" in c.mc(b"stats proxy\r\n")
 
 
 def test_many_wrong_passwords_are_slow(world):

@@ -121,7 +121,7 @@ static const struct row rows[] = {
 	{ { 0x0a, 0, NONE, NONE, NONE, 0 }, MC_MN, S("\r\n"), MC_MN, S("\r\n"), 0 },
 	{ { 0x0b, 0, NONE, NONE, NONE, 0 }, MC_VERSION, S("\r\n"), MC_VERSION, S("\r\n"), 0 },
 	{ { 0x07, 0, NONE, NONE, NONE, 0 }, MC_QUIT, S("\r\n"), MC_QUIT, S("\r\n"), 0 },
-	{ { 0x10, 0, NONE, S("settings"), NONE, 0 }, MC_STATS, S("\r\n"), MC_STATS, S("\r\n"), 0 },
+	{ { 0x10, 0, NONE, S("proxy"), NONE, 0 }, MC_STATS, S("\r\n"), MC_STATS, S("\r\n"), 0 },
 	{ { 0x1b, 0, S(ZERO4), NONE, NONE, 0 }, MC_VERBOSITY, S("\r\n"), MC_VERBOSITY, S("\r\n"), 0 },
 };
 /* clang-format on */

@@ -640,7 +640,8 @@ START_TEST(rows_make_sense)
 		ck_assert_msg((row->op.route == OP_LOCAL) == (row->op.local != LOCAL_NONE),
 			      "%s local", row->op.name);
 		bool family = row->flags & RESP_CONTAINER;
-		bool refused = row->op.route == OP_REFUSED || row->rule == RULE_ONE;
+		bool refused = row->op.route == OP_REFUSED || row->rule == RULE_ONE ||
+			       row->rule == RULE_UPKEEP;
 		ck_assert_msg(refused == (row->why != WHY_NONE), "%s why", row->op.name);
 		ck_assert_msg(!family || row->arity < 0, "%s", row->op.name);
 		if (row->op.route == OP_SAME || split)

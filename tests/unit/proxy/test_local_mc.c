@@ -97,7 +97,6 @@ START_TEST(short_answers)
 	says("verbosity 1 noreply\r\n", "");
 	says("stats slabs foo\r\n", "ERROR\r\n");
 	says("stats reset\r\n", ELSEWHERE);
-	says("stats sizes\r\n", "STAT sizes_status disabled\r\nEND\r\n");
 	says("stats cachedump 1\r\n", ELSEWHERE);
 	says("stats foo\r\n", "ERROR\r\n");
 }
@@ -137,11 +136,11 @@ START_TEST(stats_have_what_scrapers_want)
 		"STAT twinring_pool main\r\nEND\r\n",
 	};
 	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) has("stats\r\n", lines[i]);
-	has("stats settings\r\n", "STAT maxconns ");
-	has("stats settings\r\n", "STAT tcpport 11211\r\n");
-	has("stats settings\r\n", "STAT item_size_max 1048576\r\n");
-	has("stats settings\r\n", "STAT flush_enabled no\r\n");
-	has("stats settings\r\n", "STAT twinring_timeout_ms 400\r\nEND\r\n");
+	has("stats proxy\r\n", "STAT maxconns ");
+	has("stats proxy\r\n", "STAT tcpport 11211\r\n");
+	has("stats proxy\r\n", "STAT item_size_max 1048576\r\n");
+	has("stats proxy\r\n", "STAT flush_enabled no\r\n");
+	has("stats proxy\r\n", "STAT twinring_timeout_ms 400\r\nEND\r\n");
 }
 END_TEST
 
@@ -170,7 +169,7 @@ END_TEST
 /* Every line but the last is STAT, a name without blanks, and a value. */
 START_TEST(stats_are_well_formed)
 {
-	static const char *const lines[] = { "stats\r\n", "stats settings\r\n" };
+	static const char *const lines[] = { "stats\r\n", "stats proxy\r\n" };
 	for (size_t i = 0; i < 2; i++) {
 		struct scratch out = { 0 };
 		ask(lines[i], &out);
