@@ -12,6 +12,7 @@ from procs import OTHER_CPU
 
 CONNECTIONS = 8000
 RATE = "4000"
+PHASE_S = 300  # 8,000 TLS handshakes, one after the other, may take minutes
 
 
 def measure(rig, name):
@@ -60,8 +61,8 @@ def go(lg):
 
 
 def phase(lg, proc, name, run):
-    if not select.select([lg.stdout], [], [], 60)[0]:
-        raise RuntimeError(f"{name}: no answer for 60 s")
+    if not select.select([lg.stdout], [], [], PHASE_S)[0]:
+        raise RuntimeError(f"{name}: no answer for {PHASE_S} s")
     text = lg.stdout.readline()
     if not text:
         raise RuntimeError(f"{name}: the generator gave up")

@@ -72,6 +72,9 @@ def beside(rig, addr, kind, abused, more):
         # It runs when nobody else wants the CPU, as if it were on another machine.
         abuser = rig.procs.spawn(["chrt", "--idle", "0", sys.executable, ABUSE, kind, abused, rig.proto],
                                  ANY_CPU)
+        # Linux gives each session an equal share of the CPU, whatever its processes ask for.
+        with contextlib.suppress(OSError), open(f"/proc/{abuser.pid}/autogroup", "w") as f:
+            f.write("19")
     try:
         out, _ = client.communicate(timeout=20)
         return json.loads(out.splitlines()[-1])

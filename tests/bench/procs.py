@@ -102,9 +102,9 @@ class Procs:
             if self.realtime:
                 os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
 
-        # A process group of their own: the terminal's Ctrl-C reaches only us, and we stop them in
-        # order. Not a session: Linux gives each session an equal share, whatever its priority.
-        proc = subprocess.Popen(argv, preexec_fn=child, process_group=0, cwd=self.workdir, **kwargs)
+        # A session of their own: the terminal's Ctrl-C reaches only us, and we stop them in order.
+        proc = subprocess.Popen(argv, preexec_fn=child, start_new_session=True,
+                                cwd=self.workdir, **kwargs)
         self.live.append(proc)
         return proc
 
