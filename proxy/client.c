@@ -93,7 +93,7 @@ static size_t client_chunk(const struct outq *q)
 
 /* Memory is short although clients are paused: send an error instead of a large reply. A client
  * with no other replies waiting may use a quarter more. */
-bool client_is_over_limit(const struct client_conn *c, size_t n)
+inline bool client_is_over_limit(const struct client_conn *c, size_t n)
 {
 	bool more = c->out.bytes + c->held > SMALL_REPLY;
 	return n >= SMALL_REPLY &&
@@ -390,8 +390,11 @@ static __attribute__((cold, noinline)) void client_inspect(struct client_conn *c
 	c->traced |= trace_begin(&c->worker->core, req, c->id, name);
 }
 
-struct request *client_request(struct client_conn *c, const struct route *entry,
-			       const struct command *cmd, struct buf *in)
+/* Inline in this file: 1 % of the instructions at pipeline 16. */
+inline __attribute__((always_inline)) struct request *client_request(struct client_conn *c,
+								     const struct route *entry,
+								     const struct command *cmd,
+								     struct buf *in)
 {
 	struct request *req = request_new(&c->worker->core, cmd->info);
 	req->bottom = (struct frame){ .reply = client_on_answer, .owner = c };
