@@ -414,7 +414,7 @@ static bool big_is_named(struct fan *f, const struct answer *a)
 {
 	struct mc_value v;
 	uint32_t count;
-	uint64_t number;
+	uint64_t number = 0;
 	if (!names_pieces(f, a, &v, &count, &number)) return false;
 	struct big_value *b = f->big = big_new(count, number);
 	b->flags = v.flags & ~(uint32_t)FLAG_BIG;
