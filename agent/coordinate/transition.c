@@ -255,6 +255,8 @@ static bool moved(const struct transition_facts *f, struct transition_choice *c)
 	if (MUTATED(EARLYDRAIN)) return true;
 	if (f->storage)
 		return job_done(f, c, JOB_MOVE, WAIT_MOVE) && job_done(f, c, JOB_EMPTY, WAIT_EMPTY);
+	/* Proxies then read with classic commands, to which a mover's lease is an empty value. */
+	if (f->cold) return true;
 	if (is_warm(f) || f->step_ms >= f->dual_max_ms) return true;
 	ask_again(c, f->dual_max_ms - f->step_ms);
 	ask_again(c, HIT_NEWS_MS);
@@ -315,8 +317,9 @@ static void forward_dual(const struct transition_facts *f, struct transition_cho
 		return;
 	}
 	move_all(c->phases, PHASE_DUAL, PHASE_DRAIN);
-	choose_step(c, f->storage || f->jobs[JOB_MOVE] == JOB_DONE ? "all keys are moved"
-								   : "the targets are warm");
+	if (f->storage || f->jobs[JOB_MOVE] == JOB_DONE) choose_step(c, "all keys are moved");
+	else if (f->cold) choose_step(c, "no key is moved: a server lacks meta commands or cas");
+	else choose_step(c, "the targets are warm");
 }
 
 static void decide_forward(const struct transition_facts *f, struct transition_choice *c)

@@ -149,7 +149,7 @@ struct transition_facts {
 	bool restored;	 /* the old ring is wanted again                             */
 	enum transition_wish wish;
 	enum job_state jobs[TRANSITION_JOB_MAX];
-	bool promote; /* JOB_CHECK: copies can be promoted to the targets           */
+	bool cold;    /* a memcached lacks meta commands or cas: nothing is copied */
 	bool marking; /* JOB_MARK has begun in this step: some servers may have its mark already */
 	/* Time, all in ms. */
 	uint64_t step_ms;  /* since this step was first seen                        */

@@ -363,7 +363,7 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		.restarted = k->restarted[0] != 0,
 		.newly_lost = k->to_lose != NULL,
 		.restored = old_ring_is_wanted(mp),
-		.promote = jobs_promote(k->jobs),
+		.cold = !redis && !t->rules.promote,
 		.step_ms = now - step->seen_ms,
 		.acked_ms = step->acked_ms ? now - step->acked_ms : 0,
 		.retry_ms = k->hold_retry_ms > now ? k->hold_retry_ms - now : 0,

@@ -355,6 +355,7 @@ static void settings_on_line(void *ctx, const struct server_answer *a)
 
 static void caps_ask(struct probe *p, struct slice version)
 {
+	p->fit = false; /* no answer to the next question must not pass for a "no" */
 	if (p->target.kind == PROBE_REDIS) caps_finish(p, PROBE_CAPS_PROMOTE);
 	else if (!has_meta(version)) caps_finish(p, PROBE_CAPS_PLAIN);
 	else

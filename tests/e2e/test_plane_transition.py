@@ -12,6 +12,7 @@ from harness import agent as agents
 from harness import env
 from harness.agent import spec
 from harness.env import scaled, wait_for
+from harness.fake import memcached_like
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
@@ -144,6 +145,38 @@ def test_a_cache_grows_and_drains_for_as_long_as_promises_last(world, plane):
         hits = sum(c.mc_get(b"k%d" % i) == b"v%d" % i for i in range(KEYS))
     assert hits == KEYS, f"{hits} of {KEYS} are still there"
     plane.wait_status("ok")
+
+
+def test_no_lease_is_taken_where_proxies_would_read_it_as_an_empty_value(world, plane):
+    servers = world.memcached(2) + world.memcached(1, options=["-C"])
+    plane.set_spec(spec("memcached", servers[:2], transition="two_ring"))
+    with plane.proxy(plane.agent()).raw() as c:
+        for i in range(KEYS):
+            assert c.mc_set(b"k%d" % i, b"v") == b"STORED\r\n"
+    plane.set_spec(spec("memcached", servers, transition="two_ring"))
+    wait_for(lambda: ("dual", "drain") in phases(plane), 10, "drain")
+    assert servers[2].stats()["total_items"] == "0"
+    assert "lacks meta commands or cas" in plane.decided("step")[-1]["why"]
+
+
+def test_a_server_that_fails_to_say_what_it_can_is_asked_again(world, plane):
+    asked = []
+
+    def reply(conn, words, body):
+        if words[:2] != [b"stats", b"settings"]:
+            return b"STAT curr_items 0\r\nEND\r\n" if words[0] == b"stats" else None
+        asked.append(words)
+        if len(asked) == 1:
+            conn.close()
+        return b"STAT cas_enabled yes\r\nEND\r\n"
+
+    servers = world.memcached(1) + [world.fake(memcached_like(reply))]
+    plane.set_spec(spec("memcached", servers[:1], transition="two_ring"))
+    plane.agent()
+    plane.wait_status("ok")
+    plane.set_spec(spec("memcached", servers, transition="two_ring"))
+    wait_for(lambda: ("prepare", "hold") in phases(plane), 15, "hold")
+    assert plane.state()["transition"].get("promote")
 
 
 def test_a_warm_cache_leaves_dual_before_its_mover_is_through(world, plane):
