@@ -195,8 +195,13 @@ static bool dual_send_keys(const struct route *r, struct request *req, const str
 		multi_send(core, &d->moving, req, cmd);
 		return true;
 	}
-	if (cmd->info->route != OP_ALL) return false;
-	request_fail_later(req->view->core, req, ERR_MOVING, NULL);
+	if (cmd->info->route == OP_ALL) {
+		request_fail_later(core, req, ERR_MOVING, NULL);
+		return true;
+	}
+	if (cmd->key_count < 2 || !dual_is_fenced(core, r->pool->spec->transition)) return false;
+	/* Key by key: dual_locate() knows only the phase, and in PREPARE names the old server. */
+	multi_send(core, &d->moving, req, cmd);
 	return true;
 }
 

@@ -629,6 +629,18 @@ START_TEST(a_proxy_that_lost_touch)
 }
 END_TEST
 
+/* The other proxies may have left PREPARE long ago. */
+START_TEST(a_proxy_that_lost_touch_reads_no_old_values_of_several_keys)
+{
+	struct sock *c = START(RULES("prepare") ", \"lease_ms\": 1000");
+	sim_send(c, "get %s %s\r\n", k, sim_key(0, 0));
+	sim_expect(OLD, "get %s\r\n", sim_key(0, 0));
+	sim_send(OLD, "END\r\n");
+	sim_expect(c, "END\r\n");
+	nothing_left();
+}
+END_TEST
+
 START_TEST(a_lost_source_is_not_asked)
 {
 	struct sock *c = START(LOST("dual"));
@@ -747,6 +759,7 @@ int main(void)
 	tcase_add_test(t, a_stop_while_writes_are_parked);
 	tcase_add_test(t, a_stop_in_the_middle_of_everything);
 	tcase_add_test(t, a_proxy_that_lost_touch);
+	tcase_add_test(t, a_proxy_that_lost_touch_reads_no_old_values_of_several_keys);
 	tcase_add_test(t, a_lost_source_is_not_asked);
 	tcase_add_test(t, a_delete_is_acknowledged_only_if_the_lost_source_confirms);
 	tcase_add_test(t, servers_without_meta_commands_get_none);
