@@ -179,6 +179,12 @@ def pytest_runtest_makereport(item, call):
                 report.sections.append(("processes", world.describe()))
 
 
+def pytest_collection_modifyitems(items):
+    """Workers take long runs of neighbouring tests, and slow files have names that begin alike: one worker
+    could get them all, and end minutes after the others. So files are sorted by the ends of their names."""
+    items.sort(key=lambda item: item.path.name[::-1])
+
+
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
     if env.UNDER_TEST == "twinring" and not env.PROXY.exists():
