@@ -225,9 +225,9 @@ def test_nothing_is_missed_while_the_ring_changes(world):
 def test_a_client_that_also_waits_moves(world):
     proxy = world.proxy({"p": pool("redis", world.redis(1))})
     with proxy.raw() as c, proxy.raw() as other:
-        for x in (c, other):
+        for x, channel in ((c, "a"), (other, "b")):
             x.resp("HELLO", "3")
-            subscribe(x, "a")
+            subscribe(x, channel)
         c.send(command("BLPOP", "list", "0"))
         assert other.resp("MULTI") == b"+OK\r\n"
         time.sleep(scaled(0.2))
@@ -237,6 +237,7 @@ def test_a_client_that_also_waits_moves(world):
         world.add(Successor(proxy.ready["pid"]))
         assert other.resp("PING") == b"+QUEUED\r\n"
         assert other.resp("EXEC") == b"*1\r\n+PONG\r\n"
+        wait_for(lambda: not proxy.alive(), 20, "the old process to end")
         with proxy.raw() as d:
             wait_for(lambda: d.resp("PUBLISH", "a", "x") != b":0\r\n", 5, "the subscription")
             assert c.resp_raw() == b">" + message(b"a", b"x")[1:]
