@@ -53,10 +53,12 @@ uint32_t ring_lookup(const struct ring *r, struct slice key, uint64_t *rng)
 void ring_lookup_keys(const struct ring *r, const struct slice *keys, uint32_t step, uint32_t count,
 		      uint64_t *rng, uint32_t *owners_out)
 {
-	bool plain = r->member_count > 1 && !r->choose;
-	for (uint32_t i = 0; i < count; i++, keys += step)
-		owners_out[i] =
-		    plain ? ring_find(r, ring_hash(r, *keys)) : ring_lookup(r, *keys, rng);
+	const uint32_t *end = owners_out + count;
+	if (r->member_count < 2 || r->choose) {
+		for (; owners_out < end; keys += step) *owners_out++ = ring_lookup(r, *keys, rng);
+		return;
+	}
+	for (; owners_out < end; keys += step) *owners_out++ = ring_find(r, ring_hash(r, *keys));
 }
 
 uint32_t ring_point(const struct ring *r, struct slice key)

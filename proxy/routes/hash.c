@@ -120,6 +120,11 @@ static void hash_locate_keys(const struct route *r, const struct command *cmd,
 		const struct slice *key = &cmd->argv[cmd->first_key + first * cmd->key_step];
 		n = cmd->key_count - first < 64 ? cmd->key_count - first : 64;
 		ring_lookup_keys(r->pool->ring, key, cmd->key_step, n, rng, owners);
+		if (!r->pool->failover) { /* then it does not matter who is ejected */
+			for (uint32_t i = 0; i < n; i++)
+				*out++ = owners[i] == RING_NONE ? r : route_hash_leaf(r, owners[i]);
+			continue;
+		}
 		for (uint32_t i = 0; i < n; i++, key += cmd->key_step)
 			*out++ = hash_handle(r, owners[i], *key, rng);
 	}
