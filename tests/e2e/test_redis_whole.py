@@ -667,7 +667,7 @@ def test_scan_over_all_servers(world):
         assert c.resp("SCAN", "x") == b"-ERR invalid cursor\r\n"
         assert c.resp("SCAN", "0", "COUNT", "0").startswith(b"-ERR syntax error")
     servers[1].kill()
-    for fails in (lambda: list(r.scan_iter(count=1000)), r.keys):
+    for fails in (r.keys, lambda: list(r.scan_iter(count=1000))):  # a failed SCAN ends the connection
         with pytest.raises(redis.ResponseError):
             fails()
 
