@@ -117,7 +117,7 @@ static void client_write_answer(struct client_conn *c, struct request *req, cons
 	struct core *core = &c->worker->core;
 	if ((req->flags & (REQ_NOREPLY | REQ_QUIET)) && client_is_quiet(req, a)) return;
 	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
-	/* A long read has asked already, and must get no error in its middle. */
+	/* A long read checks the limit itself, because an error has to end it. */
 	enum err e = client_is_over_limit(c, n) && !c->long_read ? ERR_NOMEM : a->err;
 	/* It is sent in this turn. Otherwise it waits for earlier replies, or for the client to
 	 * read. */

@@ -298,7 +298,7 @@ size_t client_parse_binary(struct client_conn *c, const char *data, size_t n,
 
 /* --- client_long_read.c -------------------------------------------------------------------- */
 
-enum { LONG_READ_BYTES = 2000 }; /* a shorter line is no long read */
+enum { LONG_READ_BYTES = 2000 }; /* shorter lines are never served in batches */
 
 /* Pause the client, and ask for the first keys. False: this request is no long read. */
 bool client_begin_long_read(struct client_conn *c, const struct route *entry,

@@ -35,7 +35,7 @@ void client_end_long_read(struct client_conn *c)
 	c->long_read = NULL;
 }
 
-/* As if all keys of the next batch were found, with values as large as these. */
+/* Assume that all keys of the next batch are found, with values as large as these. */
 static void size_next_batch(struct long_read *r, const struct answer *a)
 {
 	uint64_t keys = r->batch_keys * GROWTH;
