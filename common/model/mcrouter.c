@@ -1,439 +1,30 @@
+/* mcrouter.c - the routes of mcrouter's file, and the document as a whole. */
 #include "common/model/mcrouter.h"
 
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/model/mcrouter_pools.h"
 #include "common/model/route_spec.h"
+
 #define DEFAULT_REGION "/././"
 #define DEFAULT_SPOOL  "/var/spool/mcrouter"
-#define WEIGHT_UNIT    1000000 /* mcrouter's weights are parts of 1, ours are whole */
 
-enum { DEPTH_MAX = 32, INHERIT_MAX = 16, ALL_SERVERS = -1 };
-
-struct made_pool;
+enum { DEPTH_MAX = 32 };
 
 struct conversion {
 	const struct mcrouter_options *o;
-	const struct node *pools; /* mcrouter's, or NULL */
-	struct node *own_pools, *own_routes;
-	struct made_pool *made; /* each of own_pools */
+	struct mcrouter_pools pools;
+	struct node *own_routes;
 	struct report *r;
 	unsigned depth; /* of routes in one another */
 	char *region;	/* the default one          */
 };
 
-/* --- writing ------------------------------------------------------------------------------- */
-
-static void put_number(struct node *to, const char *key, uint32_t number, const struct node *at)
-{
-	char text[16];
-	snprintf(text, sizeof(text), "%u", number);
-	node_new_at(to, NODE_INT, key, text, at);
-}
-
-static void put_true(struct node *to, const char *key, const struct node *at)
-{
-	node_new_at(to, NODE_BOOL, key, "true", at);
-}
-
-/* --- reading ------------------------------------------------------------------------------ */
-
-#define NO_EFFECT "'%.60s' has no effect here"
-
-/* `words` has blanks around each. */
-static bool is_among(const char *words, const char *key)
-{
-	char word[64];
-	snprintf(word, sizeof(word), " %s ", key);
-	return strstr(words, word) != NULL;
-}
-
-/* --- servers ------------------------------------------------------------------------------- */
-
-struct endpoint {
-	char *host; /* a path when port is 0 */
-	uint32_t port;
-	bool tls;
-};
-
-/* The next field of "host:port:protocol:security"; *at goes behind it. The caller frees it. */
-static char *cut_field(const char **at)
-{
-	const char *begin = *at;
-	size_t n = strcspn(begin, ":");
-	if (*begin == '[' && strchr(begin, ']')) {
-		begin++;
-		n = strcspn(begin, "]");
-		*at = begin + n + 1;
-	} else {
-		*at = begin + n;
-	}
-	if (**at == ':') ++*at;
-	return xstrndup(begin, n);
-}
-
-static bool is_tls(const struct conversion *c, const struct node *n, const char *security)
-{
-	static const char *const words[] = { "ssl", "tls_to_plain", "fizz", "ktls12" };
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		if (strcmp(security, words[i]) == 0) return true;
-	if (strcmp(security, "plain") != 0)
-		report_error(c->r, n, AT_VALUE, "'%.40s' is no way to connect: plain or ssl",
-			     security);
-	return false;
-}
-
-static void check_protocol(const struct conversion *c, const struct node *n, const char *protocol)
-{
-	if (strcmp(protocol, "ascii") != 0)
-		report_error(c->r, n, AT_VALUE,
-			     "protocol '%.40s' is not supported: servers must speak ascii",
-			     protocol);
-}
-
-/* A key of a pool, or of those that it inherits from. */
-static const struct node *pool_get(const struct conversion *c, const struct node *pool,
-				   const char *key)
-{
-	for (int i = 0; pool && i < INHERIT_MAX; i++) {
-		const struct node *value = node_get(pool, key), *from = node_get(pool, "inherit");
-		if (value) return value;
-		pool = from && from->text && c->pools ? node_get(c->pools, from->text) : NULL;
-	}
-	return NULL;
-}
-
-static const char *pool_word(const struct conversion *c, const struct node *pool, const char *key,
-			     const char *otherwise)
-{
-	const struct node *value = pool_get(c, pool, key);
-	return value && value->text ? value->text : otherwise;
-}
-
-static bool pool_says(const struct conversion *c, const struct node *pool, const char *key)
-{
-	return strcmp(pool_word(c, pool, key, "false"), "true") == 0;
-}
-
-/* "10.0.0.1:11211:ascii:ssl", "[::1]:11211", "unix:/path". */
-static struct endpoint read_address(const struct conversion *c, const struct node *pool,
-				    const struct node *n)
-{
-	struct endpoint a = { 0 };
-	uint64_t port = 0;
-	const bool is_path = strncmp(n->text, "unix:", 5) == 0;
-	const char *at = is_path ? n->text + 5 : n->text;
-	a.host = cut_field(&at);
-	if (!is_path) {
-		char *digits = cut_field(&at);
-		const char *instead = pool_word(c, pool, "port_override", digits);
-		if (!slice_number(slice_of(instead), &port) || port == 0 || port > PORT_MAX)
-			report_error(c->r, n, AT_VALUE, "'%.80s' has no port", n->text);
-		free(digits);
-	}
-	a.port = (uint32_t)port;
-	char *protocol = cut_field(&at), *security = cut_field(&at);
-	const char *usual =
-	    pool_says(c, pool, "use_ssl") ? "ssl" : pool_word(c, pool, "security_mech", "plain");
-	check_protocol(c, n, *protocol ? protocol : pool_word(c, pool, "protocol", "ascii"));
-	a.tls = is_tls(c, n, *security ? security : usual);
-	free(protocol);
-	free(security);
-	return a;
-}
-
-/* --- pools --------------------------------------------------------------------------------- */
-
-/* How a route uses a pool. */
-struct pool_use {
-	const struct node *pool;
-	const char *hash;	    /* mcrouter's word for it                   */
-	const struct node *weights; /* with a hash that has some; or NULL       */
-	const struct node *tags;    /* or NULL                                  */
-	int only;		    /* ALL_SERVERS, or the index of a single one */
-};
-
-/* Each use is a pool of ours. */
-struct made_pool {
-	struct made_pool *next;
-	struct pool_use use;
-	char *name;
-};
-
-static const struct {
-	const char *theirs, *ours;
-} hashes[] = {
-	{ "Ch3", "ch3" },
-	{ "Crc32", "crc32" },
-	{ "WeightedCh3", "weighted_ch3" },
-	{ "Rendezvous", "rendezvous" },
-	{ "WeightedRendezvous", "weighted_rendezvous" },
-};
-
-static void put_distribution(const struct conversion *c, struct node *to, const struct pool_use *u,
-			     const struct node *at)
-{
-	const char *name = u->hash;
-	for (size_t i = 0; i < sizeof(hashes) / sizeof(hashes[0]); i++) {
-		if (strcmp(hashes[i].theirs, name) != 0) continue;
-		node_put_text(to, "distribution", hashes[i].ours, at);
-		node_put_text(to, "hash_stop", "|#|", at);
-		return;
-	}
-	report_error(c->r, at, AT_VALUE,
-		     "hash '%.40s' is not supported: Ch3, Crc32, WeightedCh3, Rendezvous or "
-		     "WeightedRendezvous",
-		     name);
-}
-
-static const struct node *child_at(const struct node *list, uint32_t index)
-{
-	const struct node *n = list && list->kind == NODE_LIST ? list->first : NULL;
-	while (n && n->index < index) n = n->next;
-	return n;
-}
-
-/* Ours are whole numbers, of which the highest counts as 1. */
-static void put_weight(const struct conversion *c, struct node *server, const struct pool_use *u,
-		       uint32_t index, const struct node *at)
-{
-	const struct node *n = child_at(u->weights, index);
-	const double weight = n && n->text ? strtod(n->text, NULL) : 0.5;
-	if (weight < 0 || weight > 1)
-		report_error(c->r, n, AT_VALUE, "a weight must be from 0 to 1");
-	else if (weight * WEIGHT_UNIT < 1)
-		report_warning(c->r, n, AT_VALUE, "the server still gets a millionth of the keys");
-	const double parts = round(weight * WEIGHT_UNIT);
-	put_number(server, "weight", parts < 1 ? 1 : (uint32_t)parts, at);
-}
-
-static void check_weights(const struct conversion *c, const struct pool_use *u)
-{
-	if (!u->weights || !settings_expect(u->weights, NODE_LIST, "weights", c->r)) return;
-	NODE_FOREACH (n, u->weights)
-		if (n->text && strtod(n->text, NULL) == 1) return;
-	report_error(c->r, u->weights, AT_VALUE, "one weight must be 1.0");
-}
-
-/* "host:port", whatever follows it. */
-static struct slice host_and_port(const char *text)
-{
-	const char *p = *text == '[' && strchr(text, ']') ? strchr(text, ']') : text;
-	p += strcspn(p, ":");
-	if (*p == ':') p += 1 + strcspn(p + 1, ":");
-	return (struct slice){ text, (size_t)(p - text) };
-}
-
-/* How many servers before `n` are the same? */
-static unsigned count_same_before(const struct node *n)
-{
-	const struct slice wanted = host_and_port(n->text);
-	unsigned same = 0;
-	for (const struct node *other = n->parent->first; other != n; other = other->next)
-		same += other->text && slice_eq(host_and_port(other->text), wanted);
-	return same;
-}
-
-static void put_server(const struct conversion *c, struct node *to, const struct pool_use *u,
-		       const struct node *n, const struct endpoint *a)
-{
-	struct node *server = node_new_at(to, NODE_MAP, NULL, NULL, n);
-	const struct node *tag = child_at(u->tags, n->index);
-	const unsigned same = count_same_before(n);
-	node_put_text(server, "host", a->host, n);
-	if (a->port > 0) put_number(server, "port", a->port, n);
-	if (u->weights) put_weight(c, server, u, n->index, n);
-	if (tag) node_put_text(server, "name", tag->text, tag);
-	else if (same > 0) {
-		char *name = xasprintf("%s:%u-%u", a->host, a->port, same + 1);
-		node_put_text(server, "name", name, n);
-		free(name);
-	}
-}
-
-static void put_tls(const struct conversion *c, struct node *pool, const struct node *at)
-{
-	const struct mcrouter_options *o = c->o;
-	struct node *tls = node_new_at(pool, NODE_MAP, "tls", NULL, at);
-	if (o && o->checks_servers) node_put_text(tls, "ca", o->ca ? o->ca : "system", at);
-	else put_true(tls, "insecure", at);
-	if (o && o->certificate && o->key) {
-		node_put_text(tls, "certificate", o->certificate, at);
-		node_put_text(tls, "key", o->key, at);
-	}
-}
-
-static void put_servers(const struct conversion *c, struct node *pool, const struct pool_use *u,
-			const struct node *at)
-{
-	const struct node *servers = pool_get(c, u->pool, "servers");
-	uint32_t with_tls = 0, all = 0;
-	if (!servers) {
-		report_error(c->r, at, AT_VALUE, "the pool has no 'servers'");
-		return;
-	}
-	if (!settings_expect(servers, NODE_LIST, "servers", c->r)) return;
-	struct node *to = node_new_at(pool, NODE_LIST, "servers", NULL, servers);
-	NODE_FOREACH (n, servers) {
-		if (u->only != ALL_SERVERS && n->index != (uint32_t)u->only) continue;
-		if (!settings_expect(n, NODE_STRING, "a server", c->r)) continue;
-		struct endpoint a = read_address(c, u->pool, n);
-		put_server(c, to, u, n, &a);
-		with_tls += a.tls;
-		all++;
-		free(a.host);
-	}
-	if (with_tls > 0) put_tls(c, pool, servers);
-	if (with_tls > 0 && with_tls < all)
-		report_error(c->r, servers, AT_VALUE,
-			     "either all servers of a pool speak TLS, or none");
-}
-
-/* "/region/cluster/" of a pool; false: it has not both. */
-static bool pool_is_in(const struct conversion *c, const struct node *pool, char *region_out,
-		       size_t size, bool *same_region_out)
-{
-	const char *region = pool_word(c, pool, "region", ""),
-		   *cluster = pool_word(c, pool, "cluster", "");
-	const int n = snprintf(region_out, size, "/%s/", region);
-	*same_region_out = strncmp(region_out, c->region, (size_t)n) == 0;
-	snprintf(region_out, size, "/%s/%s/", region, cluster);
-	return *region && *cluster;
-}
-
-/* Servers elsewhere can have another time. */
-static uint32_t pool_timeout(const struct conversion *c, const struct node *pool)
-{
-	char where[2 * NAME_BYTES_MAX];
-	bool same_region;
-	if (!c->o || !pool_is_in(c, pool, where, sizeof(where), &same_region)) return 0;
-	if (strcmp(where, c->region) == 0) return c->o->same_cluster_ms;
-	return same_region ? c->o->same_region_ms : c->o->other_region_ms;
-}
-
-static void put_times(const struct conversion *c, struct node *to, const struct node *pool,
-		      const struct node *at)
-{
-	const struct node *answer = pool_get(c, pool, "server_timeout"),
-			  *connect = pool_get(c, pool, "connect_timeout");
-	const uint32_t elsewhere = pool_timeout(c, pool);
-	if (elsewhere > 0) put_number(to, "timeout_ms", elsewhere, at);
-	else if (answer) node_copy(to, "timeout_ms", answer);
-	else if (c->o && c->o->timeout_ms > 0) put_number(to, "timeout_ms", c->o->timeout_ms, at);
-	if (connect) node_copy(to, "connect_timeout_ms", connect);
-	else if (elsewhere > 0 && answer) node_copy(to, "connect_timeout_ms", answer);
-	else if (elsewhere > 0 && c->o->timeout_ms > 0)
-		put_number(to, "connect_timeout_ms", c->o->timeout_ms, at);
-}
-
-#define KNOWN_IN_POOL                                                                     \
-	" name type servers inherit server_timeout connect_timeout weights tags region "  \
-	"cluster protocol use_ssl security_mech port_override hostnames failure_domains " \
-	"keep_routing_prefix "
-
-static void warn_of_pool(const struct conversion *c, const struct node *pool)
-{
-	NODE_FOREACH (child, pool)
-		if (!is_among(KNOWN_IN_POOL, child->key))
-			report_warning(c->r, child, AT_KEY, NO_EFFECT, child->key);
-	const struct node *from = node_get(pool, "inherit");
-	if (from && (!from->text || !c->pools || !node_get(c->pools, from->text)))
-		report_error(c->r, from, AT_VALUE, "there is no such pool");
-	if (pool_says(c, pool, "keep_routing_prefix"))
-		report_error(c->r, pool, AT_VALUE, "'keep_routing_prefix' is not supported");
-}
-
-static void put_pool(const struct conversion *c, const char *name, const struct pool_use *u,
-		     const struct node *at)
-{
-	struct node *to = node_new_at(c->own_pools, NODE_MAP, name, NULL, at);
-	if (strcmp(u->hash, "WeightedCh3") == 0) check_weights(c, u);
-	put_distribution(c, to, u, at);
-	put_times(c, to, u->pool, at);
-	if (!c->o || !c->o->errors_stay) node_put_text(to, "on_error", "miss", at);
-	if (c->o && c->o->allows_flush) put_true(to, "allow_flush", at);
-	if (c->o && c->o->timeouts_until_down > 0)
-		put_number(to, "server_failure_limit", c->o->timeouts_until_down, at);
-	put_servers(c, to, u, at);
-}
-
-/* As the pool itself says. A `hash` there means nothing. */
-static struct pool_use use_of(const struct conversion *c, const struct node *pool)
-{
-	const struct node *weights = pool_get(c, pool, "weights");
-	return (struct pool_use){ .pool = pool,
-				  .hash = weights ? "WeightedCh3" : "Ch3",
-				  .weights = weights,
-				  .tags = pool_get(c, pool, "tags"),
-				  .only = ALL_SERVERS };
-}
-
-static bool is_same(const struct node *a, const struct node *b)
-{
-	json_t *x = a ? node_to_json(a) : NULL, *y = b ? node_to_json(b) : NULL;
-	const bool same = a == b || json_equal(x, y);
-	json_decref(x);
-	json_decref(y);
-	return same;
-}
-
-static bool is_same_use(const struct pool_use *a, const struct pool_use *b)
-{
-	return a->pool == b->pool && a->only == b->only && strcmp(a->hash, b->hash) == 0 &&
-	       is_same(a->weights, b->weights) && is_same(a->tags, b->tags);
-}
-
-/* Our pool for this use, made if there is none yet; called `name`, or if that is taken, with a
- * number behind it. */
-static const char *pool_for(struct conversion *c, const char *name, const struct pool_use *use,
-			    const struct node *at)
-{
-	struct pool_use u = *use;
-	if (strncmp(u.hash, "Weighted", 8) != 0) u.weights = NULL;
-	for (const struct made_pool *m = c->made; m; m = m->next)
-		if (is_same_use(&m->use, &u)) return m->name;
-	struct made_pool *m = xcalloc(1, sizeof(*m));
-	*m = (struct made_pool){ .next = c->made, .use = u, .name = xstrdup(name) };
-	for (unsigned i = 2; node_get(c->own_pools, m->name); i++) {
-		free(m->name);
-		m->name = xasprintf("%s-%u", name, i);
-	}
-	c->made = m;
-	put_pool(c, m->name, &u, at);
-	return m->name;
-}
-
-/* Requests to a pool without servers go nowhere. */
-static bool is_empty(const struct conversion *c, const struct node *pool)
-{
-	const struct node *servers = pool_get(c, pool, "servers");
-	return servers && servers->kind == NODE_LIST && servers->count == 0;
-}
-
-static void put_pools(struct conversion *c)
-{
-	NODE_FOREACH (pool, c->pools) {
-		if (!settings_expect(pool, NODE_MAP, pool->key, c->r)) continue;
-		const struct pool_use u = use_of(c, pool);
-		warn_of_pool(c, pool);
-		if (!is_empty(c, pool)) pool_for(c, pool->key, &u, pool);
-	}
-}
-
 /* --- routes -------------------------------------------------------------------------------- */
 
 static void put_route(struct conversion *c, struct node *to, const char *key, const struct node *n);
-
-/* The pool of this name; NULL: reported. */
-static const struct node *find_pool(const struct conversion *c, const char *name,
-				    const struct node *at)
-{
-	const struct node *pool = c->pools ? node_get(c->pools, name) : NULL;
-	if (!pool) report_error(c->r, at, AT_VALUE, "there is no pool '%.80s'", name);
-	return pool;
-}
 
 static bool keeps_deletes(const struct conversion *c)
 {
@@ -452,20 +43,20 @@ static void put_pool_route(const struct conversion *c, struct node *to, const ch
 static void put_plain_pool_route(struct conversion *c, struct node *to, const char *key,
 				 const char *name, const struct node *pool, const struct node *at)
 {
-	const struct pool_use u = use_of(c, pool);
-	if (is_empty(c, pool)) node_put_text(to, key, "NullRoute", at);
-	else put_pool_route(c, to, key, pool_for(c, name, &u, pool), at);
+	const struct mcrouter_pool_use u = mcrouter_pool_usual_use(&c->pools, pool);
+	if (mcrouter_pool_is_empty(&c->pools, pool)) node_put_text(to, key, "NullRoute", at);
+	else put_pool_route(c, to, key, mcrouter_pool_for(&c->pools, name, &u, pool), at);
 }
 
 /* A route to each server of a pool: "Pool|NAME". Each is a pool of its own: NAME.1, NAME.2 ... */
 static void put_each_server(struct conversion *c, struct node *list, const char *name,
 			    const struct node *pool, const struct node *at)
 {
-	const struct node *servers = pool_get(c, pool, "servers");
+	const struct node *servers = mcrouter_pool_get(&c->pools, pool, "servers");
 	for (uint32_t i = 0; servers && i < servers->count; i++) {
 		char *own = xasprintf("%s.%u", name, i + 1);
-		const struct pool_use u = { .pool = pool, .hash = "Ch3", .only = (int)i };
-		put_pool_route(c, list, NULL, pool_for(c, own, &u, at), at);
+		const struct mcrouter_pool_use u = { .pool = pool, .hash = "Ch3", .only = (int)i };
+		put_pool_route(c, list, NULL, mcrouter_pool_for(&c->pools, own, &u, at), at);
 		free(own);
 	}
 }
@@ -497,7 +88,7 @@ static void put_routes_text(struct conversion *c, struct node *list, const char 
 		if (*text) put_route_text(c, list, NULL, text, at);
 		return;
 	}
-	pool = find_pool(c, text + 5, at);
+	pool = mcrouter_pool_find(&c->pools, text + 5, at);
 	if (pool) put_each_server(c, list, text + 5, pool, at);
 }
 
@@ -509,14 +100,6 @@ static const char *inline_pool_name(const struct node *n)
 	return n->kind == NODE_MAP && name && name->text ? name->text : NULL;
 }
 
-/* The pool of this name in `pools` counts, if there is one. */
-static const struct node *known_pool(const struct conversion *c, const char *name,
-				     const struct node *otherwise)
-{
-	const struct node *pool = c->pools ? node_get(c->pools, name) : NULL;
-	return pool ? pool : otherwise;
-}
-
 /* ShadowRoute with `children` and `shadows`: each child has its own. */
 static void put_shadowed(struct conversion *c, struct node *list, const struct node *n);
 
@@ -525,8 +108,8 @@ static void put_routes(struct conversion *c, struct node *list, const struct nod
 	const struct node *type = node_get(n, "type");
 	if (n->kind == NODE_STRING) put_routes_text(c, list, n->text, n);
 	else if (type && type->text && strcmp(type->text, "Pool") == 0 && inline_pool_name(n))
-		put_each_server(c, list, inline_pool_name(n), known_pool(c, inline_pool_name(n), n),
-				n);
+		put_each_server(c, list, inline_pool_name(n),
+				mcrouter_pool_known(&c->pools, inline_pool_name(n), n), n);
 	else if (node_get(n, "shadows") && node_get(n, "children")) put_shadowed(c, list, n);
 	else if (n->kind != NODE_LIST) put_route(c, list, NULL, n);
 	else
@@ -545,7 +128,7 @@ static void put_route_text(struct conversion *c, struct node *to, const char *ke
 	const char *type = type_name(word), *rest = text + bytes + 1, *first = NULL;
 	if (++c->depth > DEPTH_MAX) report_error(c->r, at, AT_VALUE, "routes are nested too deep");
 	else if (strcmp(type, "PoolRoute") == 0) {
-		const struct node *pool = find_pool(c, rest, at);
+		const struct node *pool = mcrouter_pool_find(&c->pools, rest, at);
 		if (pool) put_plain_pool_route(c, to, key, rest, pool, at);
 	} else if (check_type(c, type, at)) {
 		struct node *map = node_new_at(to, NODE_MAP, key, NULL, at);
@@ -567,14 +150,11 @@ static void put_route_text(struct conversion *c, struct node *to, const char *ke
 
 static void check_pool_route(const struct conversion *c, const struct node *n)
 {
-	NODE_FOREACH (child, n) {
-		if (strcmp(child->key, "shard_splits") == 0)
-			report_error(c->r, child, AT_KEY, "'%s' is not supported", child->key);
-		else if (!is_among(" type pool hash name shadows rates max_outstanding "
-				   "slow_warmup ",
-				   child->key))
-			report_warning(c->r, child, AT_KEY, NO_EFFECT, child->key);
-	}
+	const struct node *splits = node_get(n, "shard_splits");
+	if (splits) report_error(c->r, splits, AT_KEY, "'shard_splits' is not supported");
+	report_other_keys(
+	    c->r, n,
+	    " type pool hash name shadows rates max_outstanding slow_warmup shard_splits ");
 }
 
 /* What a PoolRoute says beside its pool is a route of its own here, above the pool's. */
@@ -672,7 +252,8 @@ static struct place put_limits(struct conversion *c, struct place at, const stru
 }
 
 /* The hash of a PoolRoute: a name, or a mapping that changes a part of the pool's own. */
-static void use_hash(const struct conversion *c, struct pool_use *u, const struct node *hash)
+static void use_hash(const struct conversion *c, struct mcrouter_pool_use *u,
+		     const struct node *hash)
 {
 	if (hash->kind == NODE_STRING) {
 		u->hash = hash->text;
@@ -688,7 +269,7 @@ static void use_hash(const struct conversion *c, struct pool_use *u, const struc
 
 /* What no pool can do, but a route to each of its servers: a salt, and `Latest`. */
 static bool put_as_route(struct conversion *c, const struct place *at, const char *name,
-			 const struct pool_use *u, const struct node *hash)
+			 const struct mcrouter_pool_use *u, const struct node *hash)
 {
 	const struct node *salt = node_get(hash, "salt");
 	const bool is_latest = strcmp(u->hash, "Latest") == 0;
@@ -712,24 +293,24 @@ static void put_pool_route_map(struct conversion *c, struct node *to, const char
 		report_error(c->r, n, AT_VALUE, "PoolRoute needs 'pool', with a name");
 		return;
 	}
-	const struct node *pool =
-	    given->text ? find_pool(c, name, given) : known_pool(c, name, given);
+	const struct node *pool = given->text ? mcrouter_pool_find(&c->pools, name, given)
+					      : mcrouter_pool_known(&c->pools, name, given);
 	if (!pool) return;
-	if (pool == given) warn_of_pool(c, pool);
-	if (is_empty(c, pool)) {
+	if (pool == given) mcrouter_pool_check(&c->pools, pool);
+	if (mcrouter_pool_is_empty(&c->pools, pool)) {
 		node_put_text(to, key, "NullRoute", n);
 		return;
 	}
 	const struct place at = put_limits(c, (struct place){ to, key }, n);
-	struct pool_use u = use_of(c, pool);
+	struct mcrouter_pool_use u = mcrouter_pool_usual_use(&c->pools, pool);
 	if (!hash) {
-		put_pool_route(c, at.to, at.key, pool_for(c, name, &u, pool), n);
+		put_pool_route(c, at.to, at.key, mcrouter_pool_for(&c->pools, name, &u, pool), n);
 		return;
 	}
 	use_hash(c, &u, hash);
 	if (put_as_route(c, &at, name, &u, hash)) return;
 	char *own = xasprintf("%s.%s", name, u.hash);
-	put_pool_route(c, at.to, at.key, pool_for(c, own, &u, hash), n);
+	put_pool_route(c, at.to, at.key, mcrouter_pool_for(&c->pools, own, &u, hash), n);
 	free(own);
 }
 
@@ -785,9 +366,8 @@ static void put_choices(struct conversion *c, struct node *to, const struct node
 static bool places_keys(const struct node *n)
 {
 	if (strcmp(n->key, "hash_func") == 0) return !n->text || strcmp(n->text, "Ch3") != 0;
-	return is_among(" weights failover_policy failover_tag "
-			"modify_inplace set_key_suffix ",
-			n->key);
+	return node_key_is_among(
+	    n, " weights failover_policy failover_tag modify_inplace set_key_suffix ");
 }
 
 /* Nothing, where a route or several are expected. */
@@ -927,9 +507,9 @@ static void put_main_route(struct conversion *c, const struct node *doc)
 	}
 	if (c->o && c->o->piece_bytes > 0) {
 		at = put_above(&at, "BigValueRoute", from);
-		put_number(at.to, "split_threshold", c->o->piece_bytes, from);
+		node_put_number(at.to, "split_threshold", c->o->piece_bytes, from);
 		if (c->o->pieces_at_once > 0)
-			put_number(at.to, "batch_size", c->o->pieces_at_once, from);
+			node_put_number(at.to, "batch_size", c->o->pieces_at_once, from);
 	}
 	struct node *main = node_new_at(at.to, NODE_MAP, at.key, NULL, from);
 	node_put_text(main, "type", "PrefixRoute", doc);
@@ -937,15 +517,11 @@ static void put_main_route(struct conversion *c, const struct node *doc)
 	if (route) put_route(c, to, c->region, route);
 	else put_regions(c, to, routes);
 	/* Without a command line, any of them. */
-	if (!c->o && to->first) {
-		free(c->region);
-		c->region = xstrdup(to->first->key);
-	}
-	if (routes && !node_get(to, c->region))
+	const char *region = !c->o && to->first ? to->first->key : c->region;
+	if (routes && !node_get(to, region))
 		report_error(c->r, routes, AT_KEY,
-			     "no route has the alias '%.80s', which --route-prefix names",
-			     c->region);
-	node_put_text(main, "default", c->region, doc);
+			     "no route has the alias '%.80s', which --route-prefix names", region);
+	node_put_text(main, "default", region, doc);
 	if (c->o && c->o->unknown_is_region) node_put_text(main, "unknown", "default", doc);
 }
 
@@ -955,26 +531,24 @@ bool mcrouter_is(const struct node *doc)
 	       (node_get(doc, "route") || node_get(doc, "routes"));
 }
 
-static void warn_of_file(const struct conversion *c, const struct node *doc)
-{
-	NODE_FOREACH (child, doc)
-		if (!is_among(" pools route routes named_handles ", child->key))
-			report_warning(c->r, child, AT_KEY, NO_EFFECT, child->key);
-}
-
 struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_options *o,
 			      struct report *r)
 {
 	struct node *out = node_new(NULL, NODE_MAP, NULL, NULL);
-	struct conversion c = { .o = o, .pools = node_get(doc, "pools"), .r = r };
-	const struct node *named = node_get(doc, "named_handles");
+	struct conversion c = { .o = o, .r = r };
+	const struct node *pools = node_get(doc, "pools"), *named = node_get(doc, "named_handles");
 	out->line = out->column = 1;
 	c.region = region_text(o ? o->region : NULL);
-	c.own_pools = node_new_at(out, NODE_MAP, "pools", NULL, c.pools ? c.pools : doc);
+	c.pools = (struct mcrouter_pools){ .o = o,
+					   .r = r,
+					   .region = c.region,
+					   .given = pools,
+					   .own = node_new_at(out, NODE_MAP, "pools", NULL,
+							      pools ? pools : doc) };
 	c.own_routes = node_new_at(out, NODE_MAP, "routes", NULL, doc);
 	report_duplicate_keys_deep(r, doc);
-	warn_of_file(&c, doc);
-	if (c.pools && settings_expect(c.pools, NODE_MAP, "pools", r)) put_pools(&c);
+	report_other_keys(r, doc, " pools route routes named_handles ");
+	mcrouter_pools_put_all(&c.pools);
 	if (named && named->kind == NODE_MAP)
 		NODE_FOREACH (n, named) put_route(&c, c.own_routes, n->key, n);
 	if (named) put_named_routes(&c, named);
@@ -984,11 +558,7 @@ struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_opti
 	if (keeps_deletes(&c))
 		node_put_text(node_new_at(out, NODE_MAP, "proxy", NULL, doc), "spool",
 			      o->spool ? o->spool : DEFAULT_SPOOL, doc);
-	for (struct made_pool *m; (m = c.made);) {
-		c.made = m->next;
-		free(m->name);
-		free(m);
-	}
+	mcrouter_pools_fini(&c.pools);
 	free(c.region);
 	return out;
 }

@@ -92,6 +92,18 @@ void node_put_text(struct node *parent, const char *key, const char *text, const
 	if (text) node_new_at(parent, NODE_STRING, key, text, at);
 }
 
+void node_put_number(struct node *parent, const char *key, int64_t number, const struct node *at)
+{
+	char text[24];
+	snprintf(text, sizeof(text), "%lld", (long long)number);
+	node_new_at(parent, NODE_INT, key, text, at);
+}
+
+void node_put_true(struct node *parent, const char *key, const struct node *at)
+{
+	node_new_at(parent, NODE_BOOL, key, "true", at);
+}
+
 struct node *node_copy(struct node *parent, const char *key, const struct node *from)
 {
 	struct node *n = node_new_at(parent, from->kind, key, from->text, from);
@@ -119,6 +131,13 @@ const struct node *node_get(const struct node *map, const char *key)
 	NODE_FOREACH (child, map)
 		if (strcmp(child->key, key) == 0) return child;
 	return NULL;
+}
+
+bool node_key_is_among(const struct node *n, const char *words)
+{
+	char word[64];
+	const int bytes = snprintf(word, sizeof(word), " %s ", n->key);
+	return bytes < (int)sizeof(word) && !strchr(n->key, ' ') && strstr(words, word) != NULL;
 }
 
 /* --- from and to JSON ---------------------------------------------------------------------- */
@@ -334,6 +353,14 @@ void report_error_line(struct report *r, uint32_t line, uint32_t column, const c
 	va_start(ap, fmt);
 	report_add(r, false, &place, AT_VALUE, fmt, ap);
 	va_end(ap);
+}
+
+void report_other_keys(struct report *r, const struct node *map, const char *known)
+{
+	if (map->kind != NODE_MAP) return;
+	NODE_FOREACH (child, map)
+		if (!node_key_is_among(child, known))
+			report_warning(r, child, AT_KEY, "'%.60s' has no effect here", child->key);
 }
 
 /* --- duplicate keys ------------------------------------------------------------------------ */

@@ -57,12 +57,16 @@ struct node *node_new_at(struct node *parent, enum node_kind kind, const char *k
 			 const char *text, const struct node *at);
 /* The same for a text, which may be NULL: then nothing is added. */
 void node_put_text(struct node *parent, const char *key, const char *text, const struct node *at);
+void node_put_number(struct node *parent, const char *key, int64_t number, const struct node *at);
+void node_put_true(struct node *parent, const char *key, const struct node *at);
 /* A deep copy, which keeps its places. */
 struct node *node_copy(struct node *parent, const char *key, const struct node *from);
 void node_free(struct node **n);
 
 /* The child with this key; NULL: there is none, or `map` is no map. Looks at each child. */
 const struct node *node_get(const struct node *map, const char *key);
+/* Is the node's key one of `words`? Each word has a blank on both sides: " a b ". */
+bool node_key_is_among(const struct node *n, const char *words);
 #define NODE_FOREACH(child, container) \
 	for (const struct node *child = (container)->first; child != NULL; child = child->next)
 
@@ -114,6 +118,9 @@ void report_warning(struct report *r, const struct node *n, enum report_at at, c
 /* For a place without a node. */
 void report_error_line(struct report *r, uint32_t line, uint32_t column, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
+
+/* Warn that each key of the map has no effect, except those in `known`: " a b ". */
+void report_other_keys(struct report *r, const struct node *map, const char *known);
 
 /* Report each key that occurs twice in this map, except the key `except` (may be NULL). */
 void report_duplicate_keys(struct report *r, const struct node *map, const char *except);

@@ -1,0 +1,65 @@
+/* mcrouter_pools.h - the pools and servers of mcrouter's file, as our own pools.
+ *
+ * In mcrouter a route says how the keys of a pool are hashed; here the pool says it. Each way in
+ * which routes use a pool of theirs therefore becomes one pool of ours.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the struct borrows all nodes and texts. It owns the names of the pools that it made.
+ * Errors:    go into the report, and the conversion goes on.
+ */
+#ifndef TWINRING_COMMON_MODEL_MCROUTER_POOLS_H
+#define TWINRING_COMMON_MODEL_MCROUTER_POOLS_H
+
+#include "common/model/mcrouter.h"
+
+struct made_pool;
+
+/* The caller fills in all but `made`. */
+struct mcrouter_pools {
+	const struct mcrouter_options *o; /* NULL: there is no command line */
+	struct report *r;
+	const char *region;	  /* the default one: "/region/cluster/" */
+	const struct node *given; /* `pools` of mcrouter's file, or NULL */
+	struct node *own;	  /* `pools` of our document */
+	struct made_pool *made;	  /* one for each child of `own` */
+};
+
+void mcrouter_pools_fini(struct mcrouter_pools *p);
+
+/* Check each pool of the file, and make our pool for its usual use. */
+void mcrouter_pools_put_all(struct mcrouter_pools *p);
+
+/* The pool of this name in the file; if there is none, `otherwise`. */
+const struct node *mcrouter_pool_known(const struct mcrouter_pools *p, const char *name,
+				       const struct node *otherwise);
+/* The pool of this name in the file; NULL: there is none, which is reported at `at`. */
+const struct node *mcrouter_pool_find(const struct mcrouter_pools *p, const char *name,
+				      const struct node *at);
+/* Report the keys of a pool that are unknown or wrong. */
+void mcrouter_pool_check(const struct mcrouter_pools *p, const struct node *pool);
+/* A key of a pool, or of the pools that it inherits from; NULL: none has the key. */
+const struct node *mcrouter_pool_get(const struct mcrouter_pools *p, const struct node *pool,
+				     const char *key);
+/* Requests to a pool without servers go nowhere. */
+bool mcrouter_pool_is_empty(const struct mcrouter_pools *p, const struct node *pool);
+
+enum { ALL_SERVERS = -1 };
+
+/* How a route uses a pool. */
+struct mcrouter_pool_use {
+	const struct node *pool;
+	const char *hash;	    /* mcrouter's word for it                   */
+	const struct node *weights; /* with a hash that has some; or NULL       */
+	const struct node *tags;    /* or NULL                                  */
+	int only;		    /* ALL_SERVERS, or the index of a single one */
+};
+
+/* The use by a route that says nothing about hashing. */
+struct mcrouter_pool_use mcrouter_pool_usual_use(const struct mcrouter_pools *p,
+						 const struct node *pool);
+/* The name of our pool for this use, which is made if there is none yet. It is called `name`; if
+ * that is taken, a number is added. */
+const char *mcrouter_pool_for(struct mcrouter_pools *p, const char *name,
+			      const struct mcrouter_pool_use *use, const struct node *at);
+
+#endif
