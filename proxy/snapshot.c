@@ -226,9 +226,12 @@ static const struct route *snapshot_find_pool(void *ctx, const char *name)
 static void snapshot_build_route(struct snapshot *s, uint32_t i, const char *name)
 {
 	struct route_spec *spec = route_spec_get(s->topology, name);
-	/* One without any pool is only good as a part of others. */
-	if (spec && spec->type != ROUTE_POOL && route_first_pool(s->topology, name)) {
-		s->trees[i] = route_tree_new(spec, snapshot_find_pool, s);
+	/* One without any pool is only good as a part of others. In mcrouter's file it switches the
+	 * cache off, and all pools there speak the same protocol. */
+	const bool is_mcrouter = s->about && s->topology->pool_count > 0;
+	if (spec && spec->type != ROUTE_POOL &&
+	    (is_mcrouter || route_first_pool(s->topology, name))) {
+		s->trees[i] = route_tree_new(spec, snapshot_find_pool, s, &s->pools[0]);
 		if (s->about) s->trees[i] = route_admin_new(s->trees[i], s->about);
 		s->entries[i] = s->trees[i];
 		return;
@@ -237,13 +240,25 @@ static void snapshot_build_route(struct snapshot *s, uint32_t i, const char *nam
 	route_spec_free(&spec);
 }
 
+/* The tree of an earlier listener with the same route, or NULL. They share its limits. */
+static const struct route *snapshot_same_tree(const struct snapshot *s,
+					      const struct snapshot_input *in, uint32_t listener)
+{
+	for (uint32_t i = 0; i < listener; i++)
+		if (s->trees[i] &&
+		    strcmp(in->listeners[i]->route, in->listeners[listener]->route) == 0)
+			return s->trees[i];
+	return NULL;
+}
+
 static void snapshot_build_entries(struct snapshot *s, const struct snapshot_input *in)
 {
 	for (uint32_t i = 0; i < in->listener_count; i++) {
 		const struct listener_spec *l = in->listeners[i];
 		if (!l) continue;
-		if (l->route) snapshot_build_route(s, i, l->route);
-		else s->entries[i] = snapshot_pool_route(s, l->pool);
+		s->entries[i] =
+		    l->route ? snapshot_same_tree(s, in, i) : snapshot_pool_route(s, l->pool);
+		if (l->route && !s->entries[i]) snapshot_build_route(s, i, l->route);
 		if (!s->entries[i])
 			s->no_pool[i] = snapshot_explain_no_pool(s->topology, l, l->pool);
 	}

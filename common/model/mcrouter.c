@@ -116,6 +116,38 @@ static void put_routes(struct conversion *c, struct node *list, const struct nod
 		NODE_FOREACH (child, n) put_routes(c, list, child);
 }
 
+/* "", or the list of the servers of a pool that has none. */
+static bool is_nothing_text(const struct conversion *c, const char *text)
+{
+	const struct node *pool =
+	    strncmp(text, "Pool|", 5) == 0 ? mcrouter_pool_known(&c->pools, text + 5, NULL) : NULL;
+	return !*text || (pool && mcrouter_pool_is_empty(&c->pools, pool));
+}
+
+/* Nothing, where a route or several are expected. */
+static bool is_nothing(const struct conversion *c, const struct node *n)
+{
+	if (!n || n->kind != NODE_LIST) return !n || (n->text && is_nothing_text(c, n->text));
+	NODE_FOREACH (child, n)
+		if (!is_nothing(c, child)) return false;
+	return true;
+}
+
+/* "Pool|NAME" where one route is expected. */
+static void put_only_server(struct conversion *c, struct node *to, const char *key,
+			    const char *text, const struct node *at)
+{
+	struct node *list = node_new(NULL, NODE_LIST, NULL, NULL);
+	const uint32_t errors = c->r->error_count;
+	put_routes_text(c, list, text, at);
+	if (list->count == 1) node_copy(to, key, list->first);
+	else if (c->r->error_count == errors)
+		report_error(c->r, at, AT_VALUE,
+			     "'%.60s' is a list of %u routes, and one is needed: use PoolRoute",
+			     text, list->count);
+	node_free(&list);
+}
+
 static void put_route_text(struct conversion *c, struct node *to, const char *key, const char *text,
 			   const struct node *at)
 {
@@ -130,6 +162,11 @@ static void put_route_text(struct conversion *c, struct node *to, const char *ke
 	else if (strcmp(type, "PoolRoute") == 0) {
 		const struct node *pool = mcrouter_pool_find(&c->pools, rest, at);
 		if (pool) put_plain_pool_route(c, to, key, rest, pool, at);
+	} else if (strcmp(type, "Pool") == 0) {
+		put_only_server(c, to, key, text, at);
+	} else if (route_value_of(type, "children") == ROUTE_VALUE_ROUTES &&
+		   is_nothing_text(c, rest)) {
+		node_put_text(to, key, "NullRoute", at);
 	} else if (check_type(c, type, at)) {
 		struct node *map = node_new_at(to, NODE_MAP, key, NULL, at);
 		node_put_text(map, "type", type, at);
@@ -171,35 +208,78 @@ static struct place put_above(const struct place *at, const char *type, const st
 	return (struct place){ map, "target" };
 }
 
+static bool is_number_up_to(const struct node *n, double least, double most)
+{
+	return (n->kind == NODE_INT || n->kind == NODE_REAL) && strtod(n->text, NULL) >= least &&
+	       strtod(n->text, NULL) <= most;
+}
+
+/* [from, below] */
+static bool is_range(const struct node *n, double most)
+{
+	return n && n->kind == NODE_LIST && n->count == 2 && is_number_up_to(n->first, 0, most) &&
+	       is_number_up_to(n->last, strtod(n->first->text, NULL), most);
+}
+
+/* The `keys_to_shadow` of a shadow; NULL: it has none. */
+static const struct node *listed_keys(const struct node *shadow)
+{
+	const struct node *listed = node_get(shadow, "keys_to_shadow");
+	return listed && (listed->kind != NODE_LIST || listed->count > 0) ? listed : NULL;
+}
+
+/* Why mcrouter would send nothing to this shadow; NULL: it is good. */
+static const char *shadow_fault(const struct node *n)
+{
+	const struct node *keys = node_get(n, "key_fraction_range"),
+			  *servers = node_get(n, "index_range"), *listed = listed_keys(n),
+			  *fraction = node_get(n, "requests_fraction");
+	if (!node_get(n, "target")) return "it has no 'target'";
+	if (fraction && !is_number_up_to(fraction, 0, 1))
+		return "'requests_fraction' must be from 0 to 1";
+	if (listed) {
+		bool are_keys = listed->kind == NODE_LIST;
+		NODE_FOREACH (key, listed) are_keys &= key->kind == NODE_STRING;
+		if (!are_keys) return "'keys_to_shadow' must be a list of keys";
+		return keys || servers ? "it has both 'keys_to_shadow' and a range" : NULL;
+	}
+	if (!is_range(servers, INT32_MAX) || servers->first->kind != NODE_INT ||
+	    servers->last->kind != NODE_INT)
+		return "it needs an 'index_range' like [0, 2]";
+	return is_range(keys, 1) ? NULL : "it needs a 'key_fraction_range' like [0, 0.1]";
+}
+
+/* As in mcrouter, a wrong shadow does not keep its pool from the clients. */
+static void check_shadows(const struct conversion *c, const struct node *shadows)
+{
+	NODE_FOREACH (n, shadows) {
+		const char *fault = shadow_fault(n);
+		if (fault) report_warning(c->r, n, AT_VALUE, "the shadow is left out: %s", fault);
+		else
+			report_other_keys(c->r, n,
+					  " target index_range key_fraction_range keys_to_shadow "
+					  "requests_fraction ");
+	}
+}
+
 /* One for each shadow. `index`: of a single server, or ALL_SERVERS. */
 static struct place put_shadows(struct conversion *c, struct place at, const struct node *shadows,
 				int index)
 {
+	if (index == ALL_SERVERS || index == 0) check_shadows(c, shadows);
 	NODE_FOREACH (n, shadows) {
-		const struct node *target = node_get(n, "target"),
-				  *rest = node_get(n, "requests_fraction"),
-				  *keys = node_get(n, "key_fraction_range"),
-				  *servers = node_get(n, "index_range");
-		const struct node *first = servers ? servers->first : NULL;
-		const struct node *last = first ? first->next : NULL;
-		if (last && (first->kind != NODE_INT || last->kind != NODE_INT)) {
-			report_error(c->r, servers, AT_VALUE, "'index_range' must be like [0, 2]");
-			continue;
-		}
-		if (!target || !keys || !last) {
-			report_warning(c->r, n, AT_VALUE,
-				       "without 'target', 'index_range' and 'key_fraction_range' "
-				       "a shadow gets nothing");
-			continue;
-		}
-		if (index != ALL_SERVERS &&
-		    (index < atoi(first->text) || index >= atoi(last->text)))
+		const struct node *fraction = node_get(n, "requests_fraction"),
+				  *servers = node_get(n, "index_range"), *listed = listed_keys(n);
+		if (shadow_fault(n)) continue;
+		if (servers && index != ALL_SERVERS &&
+		    (index < atoi(servers->first->text) || index >= atoi(servers->last->text)))
 			continue;
 		at = put_above(&at, "ShadowRoute", n);
-		put_route(c, at.to, "shadow", target);
-		node_copy(at.to, "key_fraction_range", keys);
-		if (rest) node_copy(at.to, "requests_fraction", rest);
-		if (index == ALL_SERVERS) node_copy(at.to, "index_range", servers);
+		put_route(c, at.to, "shadow", node_get(n, "target"));
+		if (listed) node_copy(at.to, "keys_to_shadow", listed);
+		else node_copy(at.to, "key_fraction_range", node_get(n, "key_fraction_range"));
+		if (fraction) node_copy(at.to, "requests_fraction", fraction);
+		if (servers && index == ALL_SERVERS) node_copy(at.to, "index_range", servers);
 	}
 	return at;
 }
@@ -370,12 +450,6 @@ static bool places_keys(const struct node *n)
 	    n, " weights failover_policy failover_tag modify_inplace set_key_suffix ");
 }
 
-/* Nothing, where a route or several are expected. */
-static bool is_nothing(const struct node *n)
-{
-	return !n || (n->kind == NODE_LIST && n->count == 0) || (n->text && !*n->text);
-}
-
 static void put_route_map(struct conversion *c, struct node *to, const char *key,
 			  const struct node *n)
 {
@@ -391,11 +465,11 @@ static void put_route_map(struct conversion *c, struct node *to, const char *key
 	}
 	if (!check_type(c, type, given)) return;
 	if (strcmp(type, "FailoverWithExptimeRoute") == 0 && node_get(n, "normal") &&
-	    is_nothing(node_get(n, "failover"))) {
+	    is_nothing(c, node_get(n, "failover"))) {
 		put_route(c, to, key, node_get(n, "normal"));
 		return;
 	}
-	if (node_get(n, "children") && is_nothing(node_get(n, "children"))) {
+	if (node_get(n, "children") && is_nothing(c, node_get(n, "children"))) {
 		node_put_text(to, key, "NullRoute", n);
 		return;
 	}
@@ -460,11 +534,24 @@ static char *region_text(const char *text)
 			 n > 0 && text[n - 1] == '/' ? "" : "/");
 }
 
-static void put_region(struct conversion *c, struct node *to, const struct node *alias,
-		       const struct node *route)
+/* All aliases have the same handle. For that the route needs a name: the first alias, unless it has
+ * one. */
+static void put_aliases(struct conversion *c, struct node *to, const struct node *aliases,
+			const struct node *route)
 {
-	if (!settings_expect(alias, NODE_STRING, "an alias", c->r)) return;
-	put_route(c, to, alias->text, route);
+	const bool is_list = aliases->kind == NODE_LIST;
+	const char *name = NULL;
+	for (const struct node *a = is_list ? aliases->first : aliases; a;
+	     a = is_list ? a->next : NULL) {
+		if (!settings_expect(a, NODE_STRING, "an alias", c->r)) continue;
+		if (is_list && a->next && !name && !name_of_route(route) &&
+		    !node_get(c->own_routes, a->text)) {
+			name = a->text;
+			put_route(c, c->own_routes, name, route);
+		}
+		if (name) node_put_text(to, a->text, name, route);
+		else put_route(c, to, a->text, route);
+	}
 }
 
 /* A mapping of regions to routes, or a list of mappings with `aliases` and `route`. */
@@ -480,9 +567,7 @@ static void put_regions(struct conversion *c, struct node *to, const struct node
 			report_error(c->r, n, AT_VALUE, "'aliases' and 'route' are needed");
 			continue;
 		}
-		if (aliases->kind != NODE_LIST) put_region(c, to, aliases, route);
-		else
-			NODE_FOREACH (alias, aliases) put_region(c, to, alias, route);
+		put_aliases(c, to, aliases, route);
 	}
 }
 
@@ -554,6 +639,10 @@ struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_opti
 	if (named) put_named_routes(&c, named);
 	put_named_routes(&c, doc);
 	put_main_route(&c, doc);
+	if (c.pools.own->count == 0 && r->error_count == 0)
+		report_error(r, c.pools.own, AT_VALUE,
+			     "a file without any server is not supported: add a pool with one, "
+			     "which no route has to use");
 	if (o) mcrouter_put_listeners(out, o, doc);
 	if (keeps_deletes(&c))
 		node_put_text(node_new_at(out, NODE_MAP, "proxy", NULL, doc), "spool",

@@ -28,6 +28,7 @@ enum param_type {
 	PARAM_WORD,    /* one of two -> is_second */
 	PARAM_ERRORS,  /* -> errors             */
 	PARAM_KEYS,    /* -> keys               */
+	PARAM_LISTED,  /* -> listed             */
 	PARAM_SERVERS, /* -> servers            */
 	PARAM_PART,    /* -> fraction           */
 	PARAM_RATES,   /* -> rates              */
@@ -40,6 +41,7 @@ struct param {
 	bool required;
 	const char *words[2];		 /* PARAM_WORD                       */
 	uint32_t otherwise, least, most; /* PARAM_NUMBER; most 0: no limit */
+	bool is_signed; /* PARAM_NUMBER: it may be negative, and is read as int32_t */
 };
 
 enum { PARAMS_MAX = 6 };
@@ -72,8 +74,8 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		{ { "routes", PARAM_CHOICES, true }, { "default", PARAM_TEXT, true },
 		  { "unknown", PARAM_WORD, false, { "error", "default" } } },
 		"`/region/cluster/key` goes to the route `/region/cluster/`, as `key`; other keys to the "
-		"route that `default` names. With a `*` in place of the region or cluster it goes to all "
-		"that fit, and the default region's answer counts. A key with an unknown prefix gets an "
+		"route that `default` names. A `*` in the region or cluster stands for any text: the key goes "
+		"to each route that fits, once, and the default region's answer counts. A key with an unknown prefix gets an "
 		"error; with `unknown: default` it goes to the default route, without its prefix", true },
 	[ROUTE_OPERATION] = { "OperationSelectorRoute",
 		{ { "default_policy", PARAM_ROUTE, false },
@@ -100,9 +102,11 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		"the first" },
 	[ROUTE_WARM_UP] = { "WarmUpRoute",
 		{ { "cold", PARAM_ROUTE, true }, { "warm", PARAM_ROUTE, true },
-		  { "exptime", PARAM_NUMBER, false } },
-		"to `cold`; what `get` and `gets` do not find there is asked of `warm`, and added to "
-		"`cold` for `exptime` seconds (0: for ever)", true },
+		  { "exptime", PARAM_NUMBER, false }, { "enable_metaget", PARAM_BOOL, false } },
+		"to `cold`; what a read does not find there is asked of `warm`, and added to "
+		"`cold` for `exptime` seconds (0: for ever), or for as long as `gat` says. With "
+		"`enable_metaget` and no `exptime` the copy expires with the original, which needs "
+		"memcached 1.6 as `warm`", true },
 	[ROUTE_LEVELS] = { "L1L2CacheRoute",
 		{ { "l1", PARAM_ROUTE, true }, { "l2", PARAM_ROUTE, true },
 		  { "upgradingL1Exptime", PARAM_NUMBER, true }, { "ncacheExptime", PARAM_NUMBER, false },
@@ -110,7 +114,7 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		"as WarmUpRoute, with `l1` as the cold one and `l2` as the warm one. With "
 		"`ncacheUpdatePeriod` what `l2` has not is remembered in `l1`, too, for `ncacheExptime` "
 		"seconds; each such entry is looked up in `l2` again every so many reads. Clients may only use "
-		"`get`, `gets`, `set` and `delete` then", true },
+		"`get`, `gets`, `gat`, `gats`, `set` and `delete` then", true },
 	[ROUTE_ALL_SYNC] = { "AllSyncRoute", { CHILDREN },
 		"to all children; the worst answer counts" },
 	[ROUTE_ALL_ASYNC] = { "AllAsyncRoute", { CHILDREN },
@@ -122,9 +126,9 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 	[ROUTE_ALL_MAJORITY] = { "AllMajorityRoute", { CHILDREN },
 		"to all children; the answer that more than half of them give, else the worst" },
 	[ROUTE_EXPTIME] = { "ModifyExptimeRoute",
-		{ TARGET, { "exptime", PARAM_NUMBER, true },
+		{ TARGET, { "exptime", PARAM_NUMBER, true, .is_signed = true },
 		  { "action", PARAM_WORD, false, { "set", "min" } } },
-		"to `target`, with another lifetime; with `action: min` only if that is shorter", true },
+		"to `target`, with another lifetime (0: for ever; -1: expired at once); with `action: min` only if that is shorter", true },
 	[ROUTE_KEY] = { "ModifyKeyRoute",
 		{ TARGET, { "ensure_key_prefix", PARAM_PREFIX, false },
 		  { "replace_key_prefix", PARAM_PREFIX, false } },
@@ -163,11 +167,13 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 	[ROUTE_SHADOW] = { "ShadowRoute",
 		{ TARGET, { "shadow", PARAM_ROUTE, true },
 		  { "key_fraction_range", PARAM_KEYS, false },
-		  { "requests_fraction", PARAM_PART, false }, { "index_range", PARAM_SERVERS, false } },
+		  { "requests_fraction", PARAM_PART, false }, { "index_range", PARAM_SERVERS, false },
+		  { "keys_to_shadow", PARAM_LISTED, false } },
 		"to `target`, and the same to `shadow`, whose answers nobody waits for: to try out new "
 		"servers. With `key_fraction_range: [0, 0.1]` only a tenth of all keys, with "
 		"`requests_fraction: 0.1` a tenth of all requests, and with `index_range: [0, 2]` what the "
-		"first two servers of `target` get, which must be a PoolRoute then" },
+		"first two servers of `target` get, which must be a PoolRoute then. With "
+		"`keys_to_shadow: [a, b]` only these keys, whatever follows a hash stop in them" },
 	[ROUTE_SPOOL] = { "SpoolRoute",
 		{ TARGET,
 		  { "delete_policy", PARAM_WORD, false, { "both", "spool" } } },
@@ -287,7 +293,10 @@ void route_spec_free(struct route_spec **spec)
 		free(s->children[i].when);
 		route_spec_free(&s->children[i].route);
 	}
+	for (uint32_t i = 0; i < s->listed_count; i++) free(s->listed[i]);
+	free(s->listed);
 	free(s->children);
+	free(s->name);
 	free(s->text);
 	free(s->replaced);
 	free(s);
@@ -370,6 +379,21 @@ static void param_read_keys(struct reading *in, struct route_spec *s, const stru
 	if (!read_range(n, s->keys) || s->keys[1] > 1)
 		report_error(in->r, n, AT_VALUE, "'%s' must be like [0, 0.1]: a part of 0 to 1",
 			     n->key);
+}
+
+static int compare_texts(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void param_read_listed(struct reading *in, struct route_spec *s, const struct node *n)
+{
+	if (!settings_expect(n, NODE_LIST, n->key, in->r) || n->count == 0) return;
+	s->listed = xcalloc(n->count, sizeof(*s->listed));
+	NODE_FOREACH (child, n)
+		if (settings_expect(child, NODE_STRING, "a key", in->r))
+			s->listed[s->listed_count++] = xstrdup(child->text);
+	qsort(s->listed, s->listed_count, sizeof(*s->listed), compare_texts);
 }
 
 static void param_read_servers(struct reading *in, struct route_spec *s, const struct node *n)
@@ -458,7 +482,9 @@ static void param_read_number(struct reading *in, uint32_t *out, const struct pa
 {
 	const long long most = p->most > 0 ? p->most : ROUTE_NUMBER_MAX;
 	const long long number = n->kind == NODE_INT ? strtoll(n->text, NULL, 10) : -1;
-	if (number >= p->least && number <= most) *out = (uint32_t)number;
+	const bool is_negative = p->is_signed && n->kind == NODE_INT && number < 0;
+	if (is_negative) *out = (uint32_t)-1;
+	else if (number >= p->least && number <= most) *out = (uint32_t)number;
 	else if (p->most > 0)
 		report_error(in->r, n, AT_VALUE, "'%s' must be a number from %u to %u", n->key,
 			     p->least, p->most);
@@ -510,6 +536,7 @@ static void param_read_text(struct reading *in, struct route_spec *s, const stru
 	case PARAM_BOOL:
 	case PARAM_ERRORS:
 	case PARAM_KEYS:
+	case PARAM_LISTED:
 	case PARAM_SERVERS:
 	case PARAM_PART:
 	case PARAM_RATES:
@@ -548,6 +575,7 @@ static void param_read(struct reading *in, struct route_spec *s, const struct pa
 		break;
 	case PARAM_ERRORS: param_read_errors(in, s, n); break;
 	case PARAM_KEYS: param_read_keys(in, s, n); break;
+	case PARAM_LISTED: param_read_listed(in, s, n); break;
 	case PARAM_SERVERS: param_read_servers(in, s, n); break;
 	case PARAM_PART: param_read_part(in, s, n); break;
 	case PARAM_RATES: param_read_rates(in, s, n); break;
@@ -580,11 +608,10 @@ static struct route_spec *route_new(struct reading *in, const struct node *n, co
 	return NULL;
 }
 
-static struct route_spec *route_read_text(struct reading *in, const struct node *n,
+/* "Type" or "Type|argument" */
+static struct route_spec *route_read_type(struct reading *in, const struct node *n,
 					  const char *text)
 {
-	const struct node *named = in->routes ? node_get(in->routes, text) : NULL;
-	if (named) return route_read(in, named);
 	const size_t bytes = strcspn(text, "|");
 	struct route_spec *s = route_new(in, n, text, bytes);
 	if (!s) return NULL;
@@ -592,6 +619,15 @@ static struct route_spec *route_read_text(struct reading *in, const struct node 
 	if (text[bytes] == '|') param_read_text(in, s, first, n, text + bytes + 1);
 	else if (first->required)
 		report_error(in->r, n, AT_VALUE, "%s needs '%s'", rules[s->type].name, first->key);
+	return s;
+}
+
+static struct route_spec *route_read_text(struct reading *in, const struct node *n,
+					  const char *text)
+{
+	const struct node *named = in->routes ? node_get(in->routes, text) : NULL;
+	struct route_spec *s = named ? route_read(in, named) : route_read_type(in, n, text);
+	if (s && !s->name) s->name = xstrdup(text);
 	return s;
 }
 
@@ -619,6 +655,7 @@ static struct route_spec *route_read_map(struct reading *in, const struct node *
 		else if (p->required)
 			report_error(in->r, n, AT_VALUE, "%s needs '%s'", rule->name, p->key);
 	}
+	if (s->type == ROUTE_WARM_UP && node_get(n, "exptime")) s->numbers[WARM_KEEPS_EXPTIME] = 0;
 	return s;
 }
 

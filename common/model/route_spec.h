@@ -79,6 +79,7 @@ struct route_rate {
 /* Places in route_spec.numbers, of routes that have several. */
 enum { MIGRATE_START_S, MIGRATE_INTERVAL_S };
 enum { SPLIT_COPIES, SPLIT_ALL_SYNC, SPLIT_FIRST_HIT };
+enum { WARM_EXPTIME, WARM_KEEPS_EXPTIME };
 enum { LEVELS_EXPTIME, LEVELS_NONE_EXPTIME, LEVELS_NONE_PERIOD };
 enum { BIG_CHUNK_BYTES, BIG_AT_ONCE };
 enum { SIZE_BYTES, SIZE_EXPTIME, SIZE_FAILED_EXPTIME, SIZE_BOTH };
@@ -101,6 +102,7 @@ struct route_child {
 
 struct route_spec {
 	enum route_type type;
+	char *name;	/* the text that stands for the route; NULL: it is a mapping */
 	char *text;	/* the pool, the answer, what is hashed with the key; or NULL */
 	char *replaced; /* ROUTE_KEY: a prefix that goes; or NULL                      */
 	/* Seconds, how many children and so on, in the order of the table in route_spec.c; of what
@@ -109,8 +111,10 @@ struct route_spec {
 	bool is_second;		      /* of two words, the second was chosen: `min`, or `default` */
 	uint32_t errors[ROUTE_KINDS]; /* 1 << enum route_error */
 	double keys[2];		      /* from, below: a part of all keys                          */
-	double fraction;	      /* of all requests                                          */
-	uint32_t servers[2];	      /* from, below: of the pool's, by their place               */
+	char **listed;		      /* ROUTE_SHADOW: only these keys, sorted; NULL: any */
+	uint32_t listed_count;
+	double fraction;     /* of all requests                                          */
+	uint32_t servers[2]; /* from, below: of the pool's, by their place               */
 	struct route_rate rates[ROUTE_KINDS]; /* none of ROUTE_OTHERS */
 	struct route_warmth warmth;
 	struct route_child *children; /* in their order */

@@ -354,9 +354,11 @@ bool mc_is_servers_fault(struct slice error);
 
 /* May a request of this kind set a lifetime? */
 bool mc_has_exptime(const struct op_info *info);
-/* Append `head` with this lifetime in seconds (0: for ever), or, with `lowers`, with the shorter of
- * both. */
-void mc_put_exptime(const struct op_info *info, struct slice head, uint32_t exptime, bool lowers,
+/* What a request has to say for a value that is to live for `left_s` more seconds, at least 1. */
+int32_t mc_exptime_of(uint64_t left_s, uint64_t now_s);
+/* Append `head` with this lifetime in seconds (0: for ever; negative: expired), or, with `lowers`,
+ * with the shorter of both. */
+void mc_put_exptime(const struct op_info *info, struct slice head, int32_t exptime, bool lowers,
 		    uint64_t now_s, struct scratch *out);
 
 /* Append `head`, whose one key is `from`, with the key `to`. False, and nothing is appended: the

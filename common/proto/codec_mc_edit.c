@@ -150,8 +150,14 @@ bool mc_has_exptime(const struct op_info *info)
 	       info->id == MC_MD || info->id == MC_MA;
 }
 
+int32_t mc_exptime_of(uint64_t left_s, uint64_t now_s)
+{
+	if (left_s <= MONTH_S) return (int32_t)left_s;
+	return now_s + left_s < INT32_MAX ? (int32_t)(now_s + left_s) : INT32_MAX;
+}
+
 /* The new lifetime in place of `text`, where 0 means for ever, and less than 0 expired. */
-static long long exptime_new(struct slice text, uint32_t exptime, bool lowers, uint64_t now_s)
+static long long exptime_new(struct slice text, int32_t exptime, bool lowers, uint64_t now_s)
 {
 	int32_t asked = 0;
 	bool plain = true;
@@ -161,7 +167,7 @@ static long long exptime_new(struct slice text, uint32_t exptime, bool lowers, u
 	return left < exptime ? asked : (long long)exptime;
 }
 
-void mc_put_exptime(const struct op_info *info, struct slice head, uint32_t exptime, bool lowers,
+void mc_put_exptime(const struct op_info *info, struct slice head, int32_t exptime, bool lowers,
 		    uint64_t now_s, struct scratch *out)
 {
 	const unsigned at = exptime_word(info);
@@ -180,7 +186,7 @@ void mc_put_exptime(const struct op_info *info, struct slice head, uint32_t expt
 		else scratch_puts(out, word);
 		is_said |= flag;
 	}
-	if (!is_said) scratch_printf(out, " T%u", exptime);
+	if (!is_said) scratch_printf(out, " T%d", exptime);
 	scratch_put(out, w.end, (size_t)(head.p + head.n - w.end));
 }
 

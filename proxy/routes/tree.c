@@ -68,22 +68,38 @@ struct slice region_of(struct slice key)
 	return p + 1 < end ? (struct slice){ key.p, (size_t)(p + 1 - key.p) } : (struct slice){ 0 };
 }
 
-/* Does a part of the pattern, "*" or a name, fit? Both end with a slash, and are passed. */
-static bool region_part_fits(const char **pattern, const char **name)
-{
-	const size_t n = strcspn(*pattern, "/"), m = strcspn(*name, "/");
-	const bool fits =
-	    (n == 1 && **pattern == '*') || (n == m && memcmp(*pattern, *name, n) == 0);
-	*pattern += n + 1;
-	*name += m + 1;
-	return fits;
-}
-
 bool region_fits(struct slice pattern, const char *name)
 {
-	const char *p = pattern.p + 1;
-	name++;
-	return region_part_fits(&p, &name) && region_part_fits(&p, &name);
+	const char *p = pattern.p, *end = pattern.p + pattern.n;
+	/* Behind the last star of this part, and where the text that the star stands for ends. */
+	const char *star = NULL, *star_end = NULL;
+	while (*name && p < end) {
+		if (*p == '*') {
+			star = ++p;
+			star_end = name;
+		} else if (*p == *name) {
+			if (*p == '/') star = NULL;
+			p++, name++;
+		} else if (star && *star_end != '/') {
+			p = star;
+			name = ++star_end;
+		} else {
+			return false;
+		}
+	}
+	return !*name && p == end;
+}
+
+bool region_is_new(const struct route *child, struct slice key, struct scratch *asked)
+{
+	const struct tree_route *t = tree_of(child);
+	const uint32_t i =
+	    t && t->spec->type == ROUTE_PREFIX ? choose_by_prefix(t->spec, key) : UINT32_MAX;
+	if (t && i < t->count) child = t->to[i];
+	for (size_t at = 0; at < asked->n; at += sizeof(child))
+		if (memcmp(asked->p + at, &child, sizeof(child)) == 0) return false;
+	scratch_put(asked, &child, sizeof(child));
+	return true;
 }
 
 uint32_t region_instead(const struct tree_route *t, struct slice region)
@@ -96,9 +112,25 @@ uint32_t region_instead(const struct tree_route *t, struct slice region)
 	return t->spec->is_second ? t->fixed : t->count;
 }
 
+/* In the order of strcmp(). */
+static int compare_with_listed(const void *key, const void *listed)
+{
+	const struct slice a = *(const struct slice *)key, b = slice_of(*(char *const *)listed);
+	const int order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
+	return order != 0 ? order : (a.n > b.n) - (a.n < b.n);
+}
+
+static bool is_listed(const struct tree_route *t, struct slice key)
+{
+	const struct route_spec *s = t->spec;
+	key = hash_cut_apply(key, cut_of(t));
+	return bsearch(&key, s->listed, s->listed_count, sizeof(*s->listed), compare_with_listed);
+}
+
 static bool is_in_range(const struct tree_route *t, struct slice key)
 {
 	const struct route_spec *s = t->spec;
+	if (s->listed && !is_listed(t, key)) return false;
 	if (s->keys[0] <= 0 && s->keys[1] >= 1) return true;
 	const double at =
 	    hash_spooky32(hash_cut_apply(key, cut_of(t)), 0) / ((double)UINT32_MAX + 1);
@@ -264,8 +296,7 @@ static uint32_t tree_choose(const struct tree_route *t, const struct ask *ask)
 			   ? SEES_ITSELF
 			   : 0;
 	case ROUTE_WARM_UP:
-	case ROUTE_LEVELS:
-		return ask->info->id == MC_GET || ask->info->id == MC_GETS ? SEES_ITSELF : 0;
+	case ROUTE_LEVELS: return warm_up_takes(s, ask) ? SEES_ITSELF : 0;
 	case ROUTE_ALL_SYNC:
 	case ROUTE_ALL_ASYNC:
 	case ROUTE_ALL_INITIAL:
@@ -406,7 +437,7 @@ const struct route *pool_leg(struct core *core, const struct route *pool)
 static bool shadows_all(const struct route_spec *s)
 {
 	return s->keys[0] <= 0 && s->keys[1] >= 1 && s->fraction >= 1 && s->servers[0] == 0 &&
-	       s->servers[1] == UINT32_MAX;
+	       s->servers[1] == UINT32_MAX && !s->listed;
 }
 
 /* Which child gets such a key first, and as what? t->count: the handle wants each key by itself. */
@@ -592,6 +623,10 @@ json_t *route_tree_trace(const struct route *r, const struct op_info *info, cons
 static void tree_free(struct route *r)
 {
 	struct tree_route *t = (struct tree_route *)r;
+	if (t->more_parents > 0) {
+		t->more_parents--;
+		return;
+	}
 	for (uint32_t i = 0; i < t->spec->count; i++)
 		if (tree_of(t->to[i])) tree_free((struct route *)t->to[i]);
 	route_spec_free(&t->owned);
@@ -688,15 +723,39 @@ static uint32_t server_count(const struct route *r)
 	return pool ? pool->spec->server_count : 0;
 }
 
-static const struct route *tree_build(const struct route_spec *s, tree_pool_fn *find, void *ctx)
+struct tree_builder {
+	tree_pool_fn *find;
+	void *ctx;
+	struct tree_route **named; /* the handles so far whose spec has a name */
+	uint32_t named_count;
+};
+
+/* A name stands for one handle wherever it is used, so that its limits count all requests. */
+static struct tree_route *tree_find_named(const struct tree_builder *b, const char *name)
 {
-	if (s->type == ROUTE_POOL) return tree_build_pool(s->text, find, ctx);
-	struct tree_route *t = xcalloc(1, sizeof(*t) + s->count * sizeof(t->to[0]));
+	for (uint32_t i = 0; i < b->named_count; i++)
+		if (strcmp(b->named[i]->spec->name, name) == 0) return b->named[i];
+	return NULL;
+}
+
+static const struct route *tree_build(const struct route_spec *s, struct tree_builder *b)
+{
+	if (s->type == ROUTE_POOL) return tree_build_pool(s->text, b->find, b->ctx);
+	struct tree_route *t = s->name ? tree_find_named(b, s->name) : NULL;
+	if (t) {
+		t->more_parents++;
+		return &t->base;
+	}
+	t = xcalloc(1, sizeof(*t) + s->count * sizeof(t->to[0]));
+	if (s->name) {
+		b->named = xreallocarray(b->named, b->named_count + 1, sizeof(*b->named));
+		b->named[b->named_count++] = t;
+	}
 	t->base = (struct route){ .type = &tree_ops, .per_key = true };
 	t->spec = s;
 	t->count = s->count;
 	for (uint32_t i = 0; i < s->count; i++) {
-		t->to[i] = tree_build(s->children[i].route, find, ctx);
+		t->to[i] = tree_build(s->children[i].route, b);
 		if (!t->base.pool) t->base.pool = t->to[i]->pool;
 		const struct tree_route *child = tree_of(t->to[i]);
 		t->has_spool |= s->type == ROUTE_SPOOL || (child && child->has_spool);
@@ -733,14 +792,18 @@ static void tree_set_pool(const struct route *r, const struct server_pool *pool)
 	if (tree_is_redis(t))
 		t->base.per_key =
 		    t->spec->type == ROUTE_MISS_FAILOVER || t->spec->type == ROUTE_SLOW_START;
-	if (t->spec->type == ROUTE_OPERATION || t->spec->type == ROUTE_GROUP) tree_fill_ops(t);
+	if (!t->by_op && (t->spec->type == ROUTE_OPERATION || t->spec->type == ROUTE_GROUP))
+		tree_fill_ops(t);
 	for (uint32_t i = 0; i < t->spec->count; i++) tree_set_pool(t->to[i], pool);
 }
 
-struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *ctx)
+struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *ctx,
+			     const struct server_pool *otherwise)
 {
-	struct route *r = (struct route *)tree_build(spec, find, ctx);
+	struct tree_builder b = { .find = find, .ctx = ctx };
+	struct route *r = (struct route *)tree_build(spec, &b);
+	free(b.named);
 	((struct tree_route *)r)->owned = spec;
-	tree_set_pool(r, r->pool);
+	tree_set_pool(r, r->pool ? r->pool : otherwise);
 	return r;
 }

@@ -18,8 +18,9 @@
 typedef const struct route *tree_pool_fn(void *ctx, const char *pool);
 
 /* Takes `spec`, which topology_read_routes() has checked and which is no ROUTE_POOL. Its first pool
- * says what clients may do, and counts their requests. */
-struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *ctx);
+ * says what clients may do, and counts their requests; if it has no pool, `otherwise` does. */
+struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *ctx,
+			     const struct server_pool *otherwise);
 
 /* The handles and servers that such a request for *key could come to, each as describe() of
  * route_ops makes it, with `children`: a new reference. `r` is a tree, or part of one. */

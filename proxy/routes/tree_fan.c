@@ -160,7 +160,7 @@ struct slice fan_put_exptime(const struct route_spec *s, const struct op_info *i
 			     struct slice head, struct scratch *out)
 {
 	const bool lowers = s->is_second || s->type == ROUTE_FAILOVER_EXPTIME;
-	mc_put_exptime(info, head, s->numbers[0], lowers, clock_wall_us() / 1000000, out);
+	mc_put_exptime(info, head, (int32_t)s->numbers[0], lowers, clock_wall_us() / 1000000, out);
 	return scratch_slice(out);
 }
 
@@ -401,7 +401,7 @@ static void sync_on_answer(struct fan *f, const struct answer *a)
 static void region_begin(struct fan *f)
 {
 	const struct tree_route *t = f->by;
-	struct scratch head = { 0 };
+	struct scratch head = { 0 }, asked = { 0 };
 	enum fan_wait wait = FAN_AWAITED;
 	const struct slice region = region_of(f->key);
 	const struct slice key = { f->key.p + region.n, f->key.n - region.n };
@@ -411,11 +411,13 @@ static void region_begin(struct fan *f)
 	}
 	f->region = region;
 	f->key = key;
+	const bool has_star = memchr(region.p, '*', region.n) != NULL;
 	for (uint32_t i = 0; i <= t->count; i++) {
 		/* The default comes first. */
 		const uint32_t child = i == 0 ? t->fixed : i - 1;
 		if ((i > 0 && child == t->fixed) ||
-		    !region_fits(f->region, t->spec->children[child].when))
+		    !region_fits(f->region, t->spec->children[child].when) ||
+		    (has_star && !region_is_new(t->to[child], key, &asked)))
 			continue;
 		fan_send(f, child, wait, f->info, scratch_slice(&head), f->body, f->in);
 		wait = FAN_IGNORED;
@@ -424,6 +426,7 @@ static void region_begin(struct fan *f)
 	if (child < t->count)
 		fan_send(f, child, wait, f->info, scratch_slice(&head), f->body, f->in);
 	scratch_fini(&head);
+	scratch_fini(&asked);
 	if (f->pending > 0) return;
 	fan_say_error(f->parent, "no route for this prefix");
 	fan_free(f);

@@ -49,6 +49,7 @@ struct fan {
 	struct fan_kept kept[CLASS_COUNT];
 	/* tree_value.c */
 	uint32_t step;
+	int32_t exptime;       /* of the copy in the cold child; negative: make none */
 	bool replaces;	       /* the cold child has an entry that says "none" ... */
 	uint64_t token;	       /* ... with this token                              */
 	struct big_value *big; /* or NULL                                          */

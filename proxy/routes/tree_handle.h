@@ -23,6 +23,7 @@ struct tree_route {
 	/* Of all workers, atomic. ROUTE_RATE_LIMIT: [ROUTE_KINDS]; ROUTE_LEVELS: a counter;
 	 * ROUTE_SLOW_START: [WARMTH_FIELDS] for each server */
 	uint64_t *shared;
+	uint32_t more_parents; /* a handle with a name can be the child of several */
 	uint32_t count;
 	const struct route *to[]; /* [count]: handles, or where requests of a pool enter */
 };
@@ -72,11 +73,16 @@ bool asks_all_copies(const struct route_spec *s, const struct op_info *info, str
 
 /* "/region/cluster/" at the start of the key; empty: it has none. */
 struct slice region_of(struct slice key);
-/* Does the region `name` fit this one, which may have a "*" for a part? */
+/* Does the region `name` fit the pattern? A "*" stands for any text without a slash. */
 bool region_fits(struct slice pattern, const char *name);
+/* Several regions may have the same route, which must get a request only once. Is `child` not yet
+ * in the list `asked`? Then it is added. */
+bool region_is_new(const struct route *child, struct slice key, struct scratch *asked);
 /* Who gets keys with an unknown prefix: `/region/fallback/`, or the default; t->count: nobody. */
 uint32_t region_instead(const struct tree_route *t, struct slice region);
 
+/* WarmUpRoute, L1L2CacheRoute: is this a read that may have to ask the warm child? */
+bool warm_up_takes(const struct route_spec *s, const struct ask *ask);
 /* BigValueRoute, L1L2SizeSplitRoute: is this a value that does not stay whole in the first child?
  */
 bool big_is_split(const struct route_spec *s, const struct ask *ask);

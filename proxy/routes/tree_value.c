@@ -10,16 +10,47 @@ enum { COLD, WARM };
 
 /* What is asked, one after the other. */
 enum {
-	STEP_COLD,  /* the client's request                                        */
-	STEP_TOKEN, /* L1L2CacheRoute: the token of an entry that is to be replaced */
-	STEP_WARM,  /* `get`; what that has is added to the cold child              */
-	STEP_ADDED, /* `gets`: the cold child again, as the token must be of the    */
-	STEP_AGAIN, /* ... server that a later `cas` goes to                        */
+	STEP_COLD,     /* the client's request                                         */
+	STEP_TOKEN,    /* L1L2CacheRoute: the token of an entry that is to be replaced */
+	STEP_LIFETIME, /* `enable_metaget`: how long the warm child's value will live  */
+	STEP_WARM,     /* the value, which is then added to the cold child             */
+	STEP_ADDED,    /* see answers_from_cold()                                      */
+	STEP_AGAIN,    /* the client's request again                                   */
 };
 
 /* mcrouter's sign of a value that the warm child did not have. */
 enum { FLAG_NONE = 0x10000 };
 #define NONE SLICE("ncache\r\n")
+
+static bool remembers_none(const struct route_spec *s)
+{
+	return s->type == ROUTE_LEVELS && s->numbers[LEVELS_NONE_PERIOD] > 0;
+}
+
+/* `get` knows no keys in base64. */
+static bool is_plain_key(const struct op_info *info, struct slice head, struct slice key)
+{
+	struct scratch same = { 0 };
+	const bool is_plain = mc_put_key(info, head, key, key, &same);
+	scratch_fini(&same);
+	return is_plain;
+}
+
+bool warm_up_takes(const struct route_spec *s, const struct ask *ask)
+{
+	/* The answer to `mg` need not show whether an entry says "none". */
+	if (ask->info->id == MC_MG) return !remembers_none(s);
+	return mc_shape_is_values(ask->info->shape);
+}
+
+/* The lifetime that `gat` and `gats` give to the value; false: it is another command. */
+static bool read_gat_exptime(const struct fan *f, int32_t *out)
+{
+	struct slice words[2];
+	bool plain = true;
+	return (f->info->id == MC_GAT || f->info->id == MC_GATS) &&
+	       mc_split_line(f->head, 2, words) == 2 && mc_parse_exptime(words[1], out, &plain);
+}
 
 void warm_up_begin(struct fan *f)
 {
@@ -27,16 +58,17 @@ void warm_up_begin(struct fan *f)
 	fan_ask(f, COLD, FAN_AWAITED);
 }
 
-static bool remembers_none(const struct fan *f)
+/* A token must be of the server that a later `cas` goes to, and `mg` has an answer of its own form.
+ * For these the cold child gets the value first, and then the client's request again. */
+static bool answers_from_cold(const struct fan *f)
 {
-	const struct route_spec *s = f->by->spec;
-	return s->type == ROUTE_LEVELS && s->numbers[LEVELS_NONE_PERIOD] > 0;
+	return f->info->id != MC_GET && f->info->id != MC_GAT;
 }
 
 /* Does this answer stand for "the warm child has none"? */
 static bool says_none(const struct fan *f, struct slice reply, struct mc_value *out)
 {
-	return remembers_none(f) && mc_read_value(reply, out) && out->flags & FLAG_NONE &&
+	return remembers_none(f->by->spec) && mc_read_value(reply, out) && out->flags & FLAG_NONE &&
 	       slice_eq(out->body, NONE);
 }
 
@@ -47,26 +79,67 @@ static bool asks_again(const struct fan *f)
 	return __atomic_add_fetch(f->by->shared, 1, __ATOMIC_RELAXED) % period == 0;
 }
 
-static void ask_plain(struct fan *f, uint32_t child, enum mc_op op, uint32_t step)
+/* "VERB KEY", with `before` and `behind` around the key. */
+static void ask_line(struct fan *f, uint32_t child, enum mc_op op, const char *before,
+		     const char *behind)
 {
 	struct scratch line = { 0 };
-	f->step = step;
-	scratch_printf(&line, "%s %.*s\r\n", mc_ops[op].name, (int)f->key.n, f->key.p);
+	scratch_printf(&line, "%s %s%.*s%s\r\n", mc_ops[op].name, before, (int)f->key.n, f->key.p,
+		       behind);
 	fan_send(f, child, FAN_AWAITED, &mc_ops[op], scratch_slice(&line), (struct slice){ 0 },
 		 NULL);
 	scratch_fini(&line);
 }
 
+/* A WarmUpRoute never changes its warm child, so the copy gets the lifetime of a `gat`. The second
+ * level of an L1L2CacheRoute has the lasting value, so the `gat` goes there. */
+static void ask_warm(struct fan *f)
+{
+	const struct route_spec *s = f->by->spec;
+	int32_t asked;
+	const bool is_gat = read_gat_exptime(f, &asked);
+	f->step = STEP_WARM;
+	f->exptime = (int32_t)s->numbers[WARM_EXPTIME];
+	if (is_gat && s->type == ROUTE_LEVELS) {
+		char exptime[16];
+		snprintf(exptime, sizeof(exptime), "%d ", asked);
+		if (asked < 0) f->exptime = asked;
+		ask_line(f, WARM, MC_GAT, exptime, "");
+	} else if (!is_gat && s->type == ROUTE_WARM_UP && s->numbers[WARM_KEEPS_EXPTIME]) {
+		f->step = STEP_LIFETIME;
+		ask_line(f, WARM, MC_MG, "", " t");
+	} else {
+		if (is_gat) f->exptime = asked;
+		ask_line(f, WARM, MC_GET, "", "");
+	}
+}
+
+/* "HD t60", or "HD t-1" for ever. A value whose lifetime is unknown is not copied. */
+static void on_lifetime(struct fan *f, const struct answer *a)
+{
+	const struct slice start = SLICE("HD t");
+	uint64_t left_s = 0;
+	f->exptime = -1;
+	if (class_of(a) == CLASS_HIT && slice_begins(a->bytes, SLICE("HD t-1\r\n"))) f->exptime = 0;
+	else if (class_of(a) == CLASS_HIT && slice_begins(a->bytes, start) &&
+		 mc_digits(a->bytes.p + start.n, a->bytes.p + a->bytes.n, INT32_MAX, &left_s) &&
+		 left_s > 0)
+		f->exptime = mc_exptime_of(left_s, clock_wall_us() / 1000000);
+	f->step = STEP_WARM;
+	ask_line(f, WARM, MC_GET, "", "");
+}
+
 static void on_cold(struct fan *f, const struct answer *a)
 {
 	struct mc_value v;
-	if (class_of(a) != CLASS_HIT) {
+	if (class_of(a) != CLASS_HIT && is_plain_key(f->info, f->head, f->key)) {
 		fan_keep(f, a);
-		ask_plain(f, WARM, MC_GET, STEP_WARM);
+		ask_warm(f);
 	} else if (!says_none(f, a->bytes, &v)) {
 		fan_answer(f, a);
 	} else if (asks_again(f)) {
-		ask_plain(f, COLD, MC_GETS, STEP_TOKEN);
+		f->step = STEP_TOKEN;
+		ask_line(f, COLD, MC_GETS, "", "");
 	} else {
 		fan_answer_empty(f, false);
 	}
@@ -82,39 +155,36 @@ static void on_token(struct fan *f, const struct answer *a)
 		return;
 	}
 	f->replaces = true;
-	ask_plain(f, WARM, MC_GET, STEP_WARM);
+	ask_warm(f);
 }
 
 /* Store the value in the cold child, if nobody else has. */
-static void bring(struct fan *f, uint32_t flags, uint32_t exptime, struct slice body,
-		  struct buf *in)
+static void bring(struct fan *f, uint32_t flags, int32_t exptime, struct slice body, struct buf *in)
 {
-	const bool has_token = f->info->id == MC_GETS;
 	const enum mc_op op = f->replaces ? MC_CAS : MC_ADD;
 	struct scratch line = { 0 };
-	scratch_printf(&line, "%s %.*s %u %u %zu", mc_ops[op].name, (int)f->key.n, f->key.p, flags,
+	scratch_printf(&line, "%s %.*s %u %d %zu", mc_ops[op].name, (int)f->key.n, f->key.p, flags,
 		       exptime, body.n - 2);
 	if (f->replaces) scratch_printf(&line, " %llu", (unsigned long long)f->token);
 	scratch_puts(&line, SLICE("\r\n"));
 	f->step = STEP_ADDED;
-	fan_send(f, COLD, has_token ? FAN_AWAITED : FAN_IGNORED, &mc_ops[op], scratch_slice(&line),
-		 body, in);
+	fan_send(f, COLD, answers_from_cold(f) ? FAN_AWAITED : FAN_IGNORED, &mc_ops[op],
+		 scratch_slice(&line), body, in);
 	scratch_fini(&line);
 }
 
 static void on_warm(struct fan *f, const struct answer *a)
 {
 	const struct route_spec *s = f->by->spec;
-	const bool has_token = f->info->id == MC_GETS;
 	struct mc_value v;
-	if (class_of(a) == CLASS_HIT && mc_read_value(a->bytes, &v)) {
-		bring(f, v.flags, s->numbers[0], v.body, a->buf);
-		if (!has_token) fan_answer(f, a);
+	if (class_of(a) == CLASS_HIT && f->exptime >= 0 && mc_read_value(a->bytes, &v)) {
+		bring(f, v.flags, f->exptime, v.body, a->buf);
+		if (!answers_from_cold(f)) fan_answer(f, a);
 		return;
 	}
-	if (class_of(a) == CLASS_MISS && remembers_none(f))
-		bring(f, FLAG_NONE, s->numbers[LEVELS_NONE_EXPTIME], NONE, NULL);
-	if (!has_token) fan_answer(f, a);
+	if (class_of(a) == CLASS_MISS && remembers_none(s))
+		bring(f, FLAG_NONE, (int32_t)s->numbers[LEVELS_NONE_EXPTIME], NONE, NULL);
+	if (!answers_from_cold(f)) fan_answer(f, a);
 	else if (f->replaces) fan_answer_empty(f, false);
 	else fan_answer_worst(f);
 }
@@ -126,6 +196,7 @@ void warm_up_on_answer(struct fan *f, const struct answer *a)
 	switch (f->step) {
 	case STEP_COLD: on_cold(f, &whole); break;
 	case STEP_TOKEN: on_token(f, &whole); break;
+	case STEP_LIFETIME: on_lifetime(f, &whole); break;
 	case STEP_WARM: on_warm(f, &whole); break;
 	case STEP_ADDED:
 		f->step = STEP_AGAIN;
@@ -339,7 +410,7 @@ static void big_put_index(struct fan *f)
 static void big_put_whole(struct fan *f)
 {
 	struct scratch head = { 0 };
-	mc_put_exptime(f->info, f->head, f->by->spec->numbers[SIZE_FAILED_EXPTIME], true,
+	mc_put_exptime(f->info, f->head, (int32_t)f->by->spec->numbers[SIZE_FAILED_EXPTIME], true,
 		       clock_wall_us() / 1000000, &head);
 	fan_send(f, 0, FAN_AWAITED, f->info, scratch_slice(&head), f->body, f->in);
 	scratch_fini(&head);
@@ -519,15 +590,6 @@ static bool big_looks_first(const struct fan *f)
 	return op == MC_APPEND || op == MC_PREPEND;
 }
 
-/* `get` knows no keys in base64. */
-static bool is_plain_key(const struct fan *f)
-{
-	struct scratch same = { 0 };
-	const bool is_plain = mc_put_key(f->info, f->head, f->key, f->key, &same);
-	scratch_fini(&same);
-	return is_plain;
-}
-
 void big_begin(struct fan *f)
 {
 	const struct ask ask = fan_question(f);
@@ -539,7 +601,7 @@ void big_begin(struct fan *f)
 			       (int)f->key.n, f->key.p);
 		fan_send(f, 0, FAN_AWAITED, &mc_ops[MC_GAT], scratch_slice(&line),
 			 (struct slice){ 0 }, NULL);
-	} else if (big_looks_first(f) && !is_plain_key(f)) {
+	} else if (big_looks_first(f) && !is_plain_key(f->info, f->head, f->key)) {
 		fan_say_error(f->parent, "this route does not know keys in base64");
 		fan_free(f);
 	} else if (big_looks_first(f)) {

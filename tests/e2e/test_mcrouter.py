@@ -287,7 +287,7 @@ def test_what_stands_in_a_pool_route(world):
         assert c.mc_set(b"w", b"v") == b"STORED\r\n"
     assert [r.get(b"w") for _ in range(12)] == [None] * 10 + [b"v"] * 2  # its own server is cold
     status, said = check(world, {"pools": pools, "route": route})
-    assert status == 0 and "without --destination-rate-limiting" in said and "a shadow gets nothing" in said, said
+    assert status == 0 and "without --destination-rate-limiting" in said and "the shadow is left out" in said, said
 
 
 def test_only_reads_and_all_logged(world):
@@ -329,8 +329,7 @@ CASES = [
      "'shard_splits' is not supported"),
     ({"pools": {"A": {"servers": ["h:1"]}}, "route": {"type": "PoolRoute", "pool": "A", "max_outstanding": "x"}},
      "'max_outstanding' must be a number"),
-    ({"pools": {"A": {"servers": ["h:1"]}}, "route": {"type": "PoolRoute", "pool": "A", "shadows": [
-        {"target": "NullRoute", "key_fraction_range": [0, 1], "index_range": [[0], {}]}]}}, "must be like [0, 2]"),
+    ({"pools": {"A": {"servers": ["h:1", "h:2"]}}, "route": "Pool|A"}, "is a list of 2 routes"),
     ("AllSyncRoute|" * 40, "nested too deep"),
     ({"pools": {}, "route": "@nothing(x)"}, "there is no macro 'nothing'"),
     ({"pools": "@import(nothing)", "route": "NullRoute"}, "nothing' cannot be read"),

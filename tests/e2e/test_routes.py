@@ -12,7 +12,7 @@ from harness import agent as agents
 from harness import env, page
 from harness.env import scaled, wait_for
 from harness.proxy import pool
-from harness.wire import decode
+from harness.wire import Raw, decode
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 NO_SERVER = [b"SERVER_ERROR Connection refused", b"SERVER_ERROR server is marked down"]
@@ -505,6 +505,16 @@ def test_rates(world):
     assert [r.set(b"k%d" % i, b"v") for i in range(15)] == [b"STORED\r\n"] * 10 + [b"NOT_STORED\r\n"] * 5
     assert [r.mc(b"delete k%d\r\n" % i) for i in range(2)] == [b"DELETED\r\n", b"NOT_FOUND\r\n"]
     assert all(r.get(b"k%d" % i) == b"v" for i in range(1, 10)) and r.mc(b"incr k1 1\r\n").startswith(b"CLIENT_ERROR")
+
+
+def test_listeners_share_the_limits_of_their_route(world):
+    pools = {"p": pool("memcached", world.memcached(1))}
+    path, sockets = world.dir / "limits.yml", [str(world.dir / name) for name in "ab"]
+    path.write_text(yaml.safe_dump({
+        "listeners": [{"listen": s, "route": "r"} for s in sockets], "pools": pools,
+        "routes": {"r": {"type": "RateLimitRoute", "target": "PoolRoute|p", "rates": {"sets_rate": 0.001}}}}))
+    world.proxy(pools, config_path=path)
+    assert [world.add(Raw(s)).mc_set(b"k", b"v") for s in sockets] == [b"STORED\r\n", b"NOT_STORED\r\n"]
 
 
 def test_turns(world):

@@ -8,7 +8,7 @@ enum { NOW = 1800000000 };
 static const struct {
 	unsigned op;
 	const char *head;
-	uint32_t exptime;
+	int32_t exptime;
 	bool lowers;
 	const char *want;
 } exptimes[] = {
@@ -19,6 +19,8 @@ static const struct {
 	{ MC_SET, "set k 5 -1 3\r\n", 600, true, "set k 5 -1 3\r\n" },
 	{ MC_SET, "set k 5 1800000599 3\r\n", 600, true, "set k 5 1800000599 3\r\n" },
 	{ MC_SET, "set k 5 1800000601 3\r\n", 600, true, "set k 5 600 3\r\n" },
+	{ MC_SET, "set k 5 60 3\r\n", -1, false, "set k 5 -1 3\r\n" },
+	{ MC_MS, "ms k 3\r\n", -1, true, "ms k 3 T-1\r\n" },
 	{ MC_CAS, "cas k 5 0 3 77\r\n", 9, true, "cas k 5 9 3 77\r\n" },
 	{ MC_TOUCH, "touch k 0\r\n", 9, true, "touch k 9\r\n" },
 	{ MC_GAT, "gat 0 k\r\n", 9, true, "gat 9 k\r\n" },
