@@ -27,6 +27,10 @@ typeset -ga _twinringctl_names=(
 	'pool rollback:write an earlier spec again: the last one, or the one so many steps back'
 	'pool add:make a pool from a spec'
 	'pool remove:remove a pool from every proxy'
+	'route list:list the routes, each with the pools that it can reach'
+	'route show:print all routes, or one, as `route set` takes them'
+	'route set:add or replace routes'
+	'route remove:remove a route from every proxy; its pools stay'
 	'transition pause:stay in the phase that it is in'
 	'transition resume:go on after a pause, the coordinator'\''s own included'
 	'transition abort:go back to the old ring, without losing anything'
@@ -34,7 +38,7 @@ typeset -ga _twinringctl_names=(
 	'transition lose:go on without a server that is gone for good: its keys are given up'
 	'transition discard:delete keys at a new owner that their present owners do not have'
 	'init:make the tree of a new cluster'
-	'import:make a pool of each pool of a nutcracker.yml, or of mcrouter'\''s file'
+	'import:write the pools and routes of a nutcracker.yml or of mcrouter'\''s file'
 	'export:print what is in force as configuration: native, nutcracker.yml, ketama.servers'
 	'agent deregister:stop waiting for a host that is gone for good'
 	'recover:after the tree was lost or made anew: go on from what agents have in force'
@@ -82,6 +86,8 @@ _twinringctl_command() {
 	'-f[go on printing as decisions are made, until Ctrl-C]'
 	) ;;
 	('trace') kind=pool options=(
+	'--command=[through a route: set, delete and so on; default get]:WORD:'
+	'-c+[through a route: set, delete and so on; default get]:WORD:'
 	'--log=[the proxies log what happens to the next N requests for the key, for a minute]:N:'
 	) ;;
 	('transition status') kind=pool options=(
@@ -138,6 +144,29 @@ _twinringctl_command() {
 	'--dry-run[write nothing]'
 	) ;;
 	('diff') kind=pool options=(
+	'--prefix=[put before the name of each pool and route of the file]:P:'
+	'-p+[put before the name of each pool and route of the file]:P:'
+	'--name=[of the route that mcrouter'\''s file becomes; default mcrouter]:NAME:'
+	'--route-prefix=[mcrouter: region and cluster of keys without a prefix]:R/C:'
+	'-R+[mcrouter: region and cluster of keys without a prefix]:R/C:'
+	'--send-invalid-route-to-default[mcrouter: an unknown prefix counts as none]'
+	'--config-params=[mcrouter: values for macros, NAME:VALUE,...]:TEXT:'
+	'--server-timeout=[mcrouter: time for an answer; default 1000]:MS:'
+	'--within-cluster-timeout-ms=[mcrouter: for pools of our cluster]:MS:'
+	'--cross-cluster-timeout-ms=[mcrouter: for pools of another cluster]:MS:'
+	'--cross-region-timeout-ms=[mcrouter: for pools of another region]:MS:'
+	'--timeouts-until-tko=[mcrouter: until a server is down; default 3]:N:'
+	'--disable-miss-on-get-errors[mcrouter: a failed read is an error]'
+	'--enable-flush-cmd[mcrouter: let flush_all through]'
+	'--asynclog-disable[mcrouter: do not keep failed deletes]'
+	'--allow-only-gets[mcrouter: nothing is written]'
+	'--destination-rate-limiting[mcrouter: obey the `rates` of a PoolRoute]'
+	'--big-value-split-threshold=[mcrouter: store larger values in pieces]:N:'
+	'--big-value-batch-size=[mcrouter: so many pieces at the same time]:N:'
+	'--ssl-verify-peers[mcrouter: check the servers'\'' certificates]'
+	'--pem-cert-path=[mcrouter: the proxies'\'' certificate]:FILE:_files'
+	'--pem-key-path=[mcrouter: its key]:FILE:_files'
+	'--pem-ca-path=[mcrouter: the authorities of the servers]:FILE:_files'
 	) ;;
 	('validate') kind=file options=(
 	'--pool=[check a file as the next spec of this pool of the tree]:POOL:'
@@ -173,6 +202,18 @@ _twinringctl_command() {
 	'--lose-keys[do not wait for keys that are on their way]'
 	'--dry-run[write nothing]'
 	) ;;
+	('route list') kind=none options=(
+	) ;;
+	('route show') kind=none options=(
+	) ;;
+	('route set') kind=file options=(
+	'--dry-run[write nothing]'
+	) ;;
+	('route remove') kind=none options=(
+	'--yes[yes, remove it]'
+	'-y[yes, remove it]'
+	'--dry-run[write nothing]'
+	) ;;
 	('transition pause') kind=pool options=(
 	'--dry-run[write nothing]'
 	) ;;
@@ -199,8 +240,31 @@ _twinringctl_command() {
 	'--dry-run[write nothing]'
 	) ;;
 	('import') kind=file options=(
-	'--prefix=[put before the name of each pool]:P:'
-	'-p+[put before the name of each pool]:P:'
+	'--update[replace routes that differ; pools that exist stay as they are]'
+	'-u[replace routes that differ; pools that exist stay as they are]'
+	'--prefix=[put before the name of each pool and route of the file]:P:'
+	'-p+[put before the name of each pool and route of the file]:P:'
+	'--name=[of the route that mcrouter'\''s file becomes; default mcrouter]:NAME:'
+	'--route-prefix=[mcrouter: region and cluster of keys without a prefix]:R/C:'
+	'-R+[mcrouter: region and cluster of keys without a prefix]:R/C:'
+	'--send-invalid-route-to-default[mcrouter: an unknown prefix counts as none]'
+	'--config-params=[mcrouter: values for macros, NAME:VALUE,...]:TEXT:'
+	'--server-timeout=[mcrouter: time for an answer; default 1000]:MS:'
+	'--within-cluster-timeout-ms=[mcrouter: for pools of our cluster]:MS:'
+	'--cross-cluster-timeout-ms=[mcrouter: for pools of another cluster]:MS:'
+	'--cross-region-timeout-ms=[mcrouter: for pools of another region]:MS:'
+	'--timeouts-until-tko=[mcrouter: until a server is down; default 3]:N:'
+	'--disable-miss-on-get-errors[mcrouter: a failed read is an error]'
+	'--enable-flush-cmd[mcrouter: let flush_all through]'
+	'--asynclog-disable[mcrouter: do not keep failed deletes]'
+	'--allow-only-gets[mcrouter: nothing is written]'
+	'--destination-rate-limiting[mcrouter: obey the `rates` of a PoolRoute]'
+	'--big-value-split-threshold=[mcrouter: store larger values in pieces]:N:'
+	'--big-value-batch-size=[mcrouter: so many pieces at the same time]:N:'
+	'--ssl-verify-peers[mcrouter: check the servers'\'' certificates]'
+	'--pem-cert-path=[mcrouter: the proxies'\'' certificate]:FILE:_files'
+	'--pem-key-path=[mcrouter: its key]:FILE:_files'
+	'--pem-ca-path=[mcrouter: the authorities of the servers]:FILE:_files'
 	'--dry-run[write nothing]'
 	) ;;
 	('export') kind=pool options=(

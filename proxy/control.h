@@ -42,7 +42,7 @@ struct control_ops {
 	control_fn lease_renew;	 /* \"lease.renew\"  {lease_ms}                                  */
 	control_fn pool_show;	 /* "pool.show"    {pool}                                     */
 	control_fn server_show;	 /* "server.show"  {pool, server}                             */
-	control_fn route_trace;	 /* "route.trace"  {pool, key}                                */
+	control_fn route_trace;	 /* "route.trace"  {pool, key} or {route, key, command}       */
 	control_fn client_trace; /* "client.trace" {client, key, requests, seconds}             */
 	control_fn stats_show;	 /* "stats.show"                                              */
 	control_fn slow;	 /* "slow": the latest slow requests of all pools             */

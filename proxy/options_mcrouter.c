@@ -213,8 +213,7 @@ bool options_parse_mcrouter(int argc, char **argv, struct options *out, FILE *me
 	char letters[2 * ROWS + 3];
 	bool ok = true;
 	int c;
-	out->mcrouter.timeout_ms = 1000;
-	out->mcrouter.timeouts_until_down = 3;
+	out->mcrouter = (struct mcrouter_options){ MCROUTER_DEFAULTS };
 	fill_tables(longs, letters);
 	optind = 0; /* start over, should this not be the first time */
 	opterr = 0;

@@ -310,16 +310,24 @@ static enum err control_server_show(void *ctx, const json_t *params, json_t **re
 	return control_refuse(where_out, "$.server", "no such server in this pool");
 }
 
-/* Where would this key go? The leaf's description, with the way to it under "route". */
+/* Where would this key go? In a pool: the leaf's description, with the way to it under "route".
+ * Through a route: all ways that the command may take. */
 static enum err control_route_trace(void *ctx, const json_t *params, json_t **result_out,
 				    struct err_at *where_out)
 {
 	struct proxy *p = ctx;
-	const struct server_pool *pool = control_pool(p, params, where_out);
-	if (!pool) return ERR_INVALID;
+	const char *route = json_string_value(json_object_get(params, "route")),
+		   *command = json_string_value(json_object_get(params, "command"));
+	const struct server_pool *pool = route ? NULL : control_pool(p, params, where_out);
+	if (!route && !pool) return ERR_INVALID;
 	const json_t *text = json_object_get(params, "key");
 	if (!json_is_string(text)) return control_refuse(where_out, "$.key", "a key is needed");
 	struct slice key = { json_string_value(text), json_string_length(text) };
+	if (route) {
+		*result_out = snapshot_trace(p->snapshot, p->config->topology->routes, route,
+					     command ? command : "get", key, where_out);
+		return *result_out ? ERR_NONE : ERR_INVALID;
+	}
 	const struct route *root = snapshot_pool_route(p->snapshot, pool->spec->name);
 	json_t *way = root->type->describe(root, &key);
 	json_t *leaf = json_object_get(way, "child");

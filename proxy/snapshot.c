@@ -222,22 +222,69 @@ static const struct route *snapshot_find_pool(void *ctx, const char *name)
 	return snapshot_pool_route(ctx, name);
 }
 
-/* Where listener `i` leads by its route. */
-static void snapshot_build_route(struct snapshot *s, uint32_t i, const char *name)
+/* The snapshot's pools with the routes that have `name`: the topology's, or else those of the
+ * proxy's own file. All is borrowed. */
+static struct topology snapshot_routes_of(const struct snapshot *s, const json_t *own,
+					  const char *name)
 {
-	struct route_spec *spec = route_spec_get(s->topology, name);
+	struct topology t = *s->topology;
+	if (!json_object_get(t.routes, name)) t.routes = (json_t *)own;
+	return t;
+}
+
+/* Where requests of the route enter; NULL: nowhere. The caller frees *tree_out, if it is set. */
+static const struct route *snapshot_enter_route(struct snapshot *s, const struct topology *t,
+						const char *name, struct route **tree_out)
+{
+	struct route_spec *spec = route_spec_get(t, name);
 	/* One without any pool is only good as a part of others. In mcrouter's file it switches the
 	 * cache off, and all pools there speak the same protocol. */
-	const bool is_mcrouter = s->about && s->topology->pool_count > 0;
-	if (spec && spec->type != ROUTE_POOL &&
-	    (is_mcrouter || route_first_pool(s->topology, name))) {
-		s->trees[i] = route_tree_new(spec, snapshot_find_pool, s, &s->pools[0]);
-		if (s->about) s->trees[i] = route_admin_new(s->trees[i], s->about);
-		s->entries[i] = s->trees[i];
-		return;
-	}
-	if (spec && spec->type == ROUTE_POOL) s->entries[i] = snapshot_pool_route(s, spec->text);
+	const bool is_mcrouter = s->about && t->pool_count > 0;
+	if (spec && spec->type != ROUTE_POOL && (is_mcrouter || route_first_pool(t, name)))
+		return *tree_out = route_tree_new(spec, snapshot_find_pool, s, &s->pools[0]);
+	const struct route *root =
+	    spec && spec->type == ROUTE_POOL ? snapshot_pool_route(s, spec->text) : NULL;
 	route_spec_free(&spec);
+	return root;
+}
+
+/* Where listener `i` leads by its route. */
+static void snapshot_build_route(struct snapshot *s, uint32_t i, const struct snapshot_input *in)
+{
+	const char *name = in->listeners[i]->route;
+	const struct topology t = snapshot_routes_of(s, in->routes, name);
+	s->entries[i] = snapshot_enter_route(s, &t, name, &s->trees[i]);
+	if (!json_object_get(t.routes, name))
+		s->no_pool[i] = xasprintf("there is no route '%.80s'", name);
+	if (!s->trees[i]) return;
+	if (s->about) s->entries[i] = s->trees[i] = route_admin_new(s->trees[i], s->about);
+	if (!in->proxy->spool && route_has_type(&t, name, ROUTE_SPOOL))
+		s->no_pool[i] = xasprintf("route '%.80s' cannot keep failed deletes: 'spool' is "
+					  "missing in 'proxy'",
+					  name);
+}
+
+json_t *snapshot_trace(struct snapshot *s, const json_t *own_routes, const char *name,
+		       const char *command, struct slice key, struct err_at *where_out)
+{
+	const struct topology t = snapshot_routes_of(s, own_routes, name);
+	struct route *tree = NULL;
+	const struct route *entry = snapshot_enter_route(s, &t, name, &tree);
+	const struct codec *codec = entry ? entry->pool->codec : NULL;
+	json_t *way = NULL;
+	/* A trace uses no connections: of a worker it needs only random numbers. */
+	struct core *core = xcalloc(1, sizeof(*core));
+	const struct snapshot_view view = { .snapshot = s, .core = core };
+	core->rng = clock_now_us() | 1;
+	for (uint32_t op = 0; codec && !way && op < codec->op_count; op++)
+		if (strcasecmp(codec->op(op)->name, command) == 0)
+			way = route_tree_trace(entry, codec->op(op), &key, &view);
+	snprintf(where_out->where, sizeof(where_out->where), entry ? "$.command" : "$.route");
+	snprintf(where_out->why, sizeof(where_out->why), "there is no %s '%.80s'",
+		 entry ? "command" : "working route", entry ? command : name);
+	free(core);
+	route_free(tree);
+	return way;
 }
 
 /* The tree of an earlier listener with the same route, or NULL. They share its limits. */
@@ -258,8 +305,8 @@ static void snapshot_build_entries(struct snapshot *s, const struct snapshot_inp
 		if (!l) continue;
 		s->entries[i] =
 		    l->route ? snapshot_same_tree(s, in, i) : snapshot_pool_route(s, l->pool);
-		if (l->route && !s->entries[i]) snapshot_build_route(s, i, l->route);
-		if (!s->entries[i])
+		if (l->route && !s->entries[i]) snapshot_build_route(s, i, in);
+		if (!s->entries[i] && !s->no_pool[i])
 			s->no_pool[i] = snapshot_explain_no_pool(s->topology, l, l->pool);
 	}
 }

@@ -31,7 +31,7 @@ struct snapshot {
 	const struct route **entries; /* where listener number i leads; NULL: nowhere */
 	struct route **trees;	      /* entries[i], when that is no pool's own route; or NULL   */
 	json_t *about;		      /* for mcrouter's operators: route_admin_new(); or NULL */
-	char **no_pool;		      /* why entries[i] is NULL; NULL: it is not, or i is unused */
+	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
 	uint32_t entry_count;
 	/* Called on the thread that drops the last reference; main frees it from there. */
 	void (*on_unused)(void *ctx, struct snapshot *s);
@@ -75,5 +75,10 @@ const struct route *snapshot_pool_route(const struct snapshot *s, const char *na
  * snapshot to the next, and with it their connections. Main only. */
 struct identities *identities_new(void);
 void identities_free(struct identities **ids);
+
+/* route_tree_trace() of the route `name`, on the main thread. `own_routes`: as in snapshot_input.
+ * NULL: *where_out says why. */
+json_t *snapshot_trace(struct snapshot *s, const json_t *own_routes, const char *name,
+		       const char *command, struct slice key, struct err_at *where_out);
 
 #endif

@@ -3,12 +3,13 @@
 #include <stdlib.h>
 
 #include "agent/view/cost.h"
-#include "agent/ctl/ctl.h"
+#include "agent/ctl/cmd_route.h"
 #include "agent/view/out.h"
 #include "agent/view/report.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/view/view.h"
 #include "common/base/clock.h"
+#include "common/base/memory.h"
 #include "common/model/label.h"
 #include "common/model/pool_text.h"
 #include "common/model/ring_body.h"
@@ -517,6 +518,126 @@ static json_t *trace_proxies(struct ctl *c, const char *pool, const char *key)
 	return out;
 }
 
+/* --- through a route ----------------------------------------------------------------------- */
+
+/* Only a proxy knows the way: some routes choose by the host, or by the time. */
+
+/* What is special about a server at the end of a way. */
+static void trace_put_state(const json_t *leaf, const struct pool_views *all, struct scratch *why)
+{
+	const char *entered = out_string(leaf, "entered");
+	if (json_is_true(json_object_get(leaf, "ejected"))) scratch_printf(why, " (ejected now)");
+	else if (json_is_true(json_object_get(leaf, "down"))) scratch_printf(why, " (down now)");
+	for (const struct pool_view *v = all->items; v < all->items + all->count; v++) {
+		if (strcmp(v->name, entered) != 0) continue;
+		json_t *now = trace_now(v, slice_of(out_string(leaf, "key")), all, all->count);
+		const char *home = out_string(now, "home");
+		if (pool_state_ejection(&v->state, home) != NULL &&
+		    !json_is_true(json_object_get(leaf, "ejected")))
+			scratch_printf(why, " (instead of %s, which is ejected)", home);
+		json_decref(now);
+	}
+}
+
+/* Append a row for each end of the ways below `step`. `above`: the reasons up to here. */
+static void trace_flatten(const json_t *step, const char *above, const struct pool_views *all,
+			  json_t *rows)
+{
+	const json_t *children = json_object_get(step, "children");
+	const char *own = out_string(step, "why"), *host = out_string(step, "host");
+	char *why = xasprintf("%s%s%s", above, *above != '\0' && *own != '\0' ? "; " : "", own);
+	for (size_t i = 0; i < json_array_size(children); i++)
+		trace_flatten(json_array_get(children, i), why, all, rows);
+	if (json_array_size(children) == 0) {
+		struct scratch text = { 0 };
+		const struct server_spec s = { .host = (char *)host,
+					       .port = (uint16_t)out_integer(step, "port") };
+		scratch_printf(&text, "%s", *why != '\0' ? why : "the only way");
+		if (*host != '\0') trace_put_state(step, all, &text);
+		else scratch_printf(&text, " (%s names no server)", out_string(step, "type"));
+		json_array_append_new(rows, json_pack("{s:O?, s:o?, s:O?, s:O?, s:s%}", "server",
+						      json_object_get(step, "server"), "address",
+						      *host != '\0' ? address_json(&s) : NULL,
+						      "pool", json_object_get(step, "pool"), "key",
+						      json_object_get(step, "key"), "why", text.p,
+						      text.n));
+		scratch_fini(&text);
+	}
+	free(why);
+}
+
+static void trace_print_way(const json_t *proxy)
+{
+	static const char *const headings[] = { "POOL", "ADDRESS", "KEY", "WHY" };
+	static const char *const keys[] = { "pool", "address", "key", "why" };
+	struct table t;
+	size_t i;
+	json_t *row;
+	out_line("proxy %s:", out_string(proxy, "proxy"));
+	table_begin(&t, headings, 4);
+	json_array_foreach (json_object_get(proxy, "servers"), i, row)
+		for (int k = 0; k < 4; k++) table_json(&t, json_object_get(row, keys[k]));
+	table_print(&t, out_string(proxy, "error"));
+}
+
+/* How each proxy of this host would send it. *answered_out: so many know the route. */
+static json_t *trace_ways(struct ctl *c, json_t *params, const struct pool_views *all,
+			  uint32_t *answered_out)
+{
+	struct client_names names;
+	json_t *out = json_array();
+	proxy_sockets(c->run_dir, &names);
+	for (uint32_t i = 0; i < names.count; i++) {
+		struct err_at why;
+		const char *name = names.names[i];
+		char *path = xasprintf("%s/%s", c->run_dir, name);
+		json_t *rows = json_array();
+		json_t *way =
+		    proxy_call(path, "route.trace", json_incref(params), c->timeout_ms, &why);
+		if (way != NULL) trace_flatten(way, "", all, rows);
+		*answered_out += way != NULL;
+		json_array_append_new(out, json_pack("{s:s#, s:o, s:s?}", "proxy", name,
+						     (int)(strlen(name) - 5), "servers", rows,
+						     "error", way != NULL ? NULL : why.why));
+		json_decref(way);
+		free(path);
+	}
+	client_names_fini(&names);
+	return out;
+}
+
+/* The route may also be one of a proxy's own file. */
+static enum ctl_exit trace_route(struct ctl *c, const struct args *a, const struct pool_views *all)
+{
+	struct tree_routes routes;
+	const char *name = a->operands[0], *command = args_option(a, "command");
+	uint32_t answered = 0;
+	json_t *doc = json_pack("{s:s, s:s, s:s}", "route", name, "key", a->operands[1], "command",
+				command != NULL ? command : "get");
+	if (doc == NULL) {
+		ctl_say("the key is not UTF-8");
+		return CTL_USAGE;
+	}
+	json_t *ways = trace_ways(c, doc, all, &answered);
+	json_object_set_new(doc, "proxies", ways);
+	enum ctl_exit e = routes_read(c, &routes);
+	if (e == CTL_OK && answered == 0) {
+		const bool exists = json_object_get(routes.all, name) != NULL;
+		if (!exists) ctl_say("there is no pool '%s', and no route of this name", name);
+		else if (json_array_size(ways) == 0)
+			ctl_say("only a proxy can trace a route, and there is none in %s",
+				c->run_dir);
+		else ctl_say("%s", out_string(json_array_get(ways, 0), "error"));
+		e = exists ? CTL_FAILED : CTL_REFUSED;
+	}
+	if (e == CTL_OK && c->json) out_json(json_incref(doc));
+	for (size_t i = 0; e == CTL_OK && !c->json && i < json_array_size(ways); i++)
+		trace_print_way(json_array_get(ways, i));
+	json_decref(routes.all);
+	json_decref(doc);
+	return e;
+}
+
 /* --- the command --------------------------------------------------------------------------- */
 
 static void trace_row(struct table *t, const char *who, const json_t *trace)
@@ -571,11 +692,9 @@ static enum ctl_exit trace_run(struct ctl *c, const struct args *a)
 	enum ctl_exit e = views_read(c, NULL, VIEW_SPEC | VIEW_STATE, &all);
 	for (uint32_t i = 0; i < all.count; i++)
 		if (strcmp(all.items[i].name, a->operands[0]) == 0) v = &all.items[i];
-	if (e == CTL_OK && v == NULL) {
-		ctl_say("there is no pool '%s'", a->operands[0]);
-		e = CTL_REFUSED;
-	}
-	if (e == CTL_OK) {
+	if (e == CTL_OK && (v == NULL || args_option(a, "command") != NULL)) {
+		e = trace_route(c, a, &all);
+	} else if (e == CTL_OK) {
 		struct slice key = slice_of(a->operands[1]);
 		json_t *doc = json_pack(
 		    "{s:s, s:s?, s:o, s:o, s:o}", "pool", v->name, "key", a->operands[1], "current",
@@ -587,13 +706,14 @@ static enum ctl_exit trace_run(struct ctl *c, const struct args *a)
 		} else if (c->json) out_json(json_incref(doc));
 		else trace_print(v, doc);
 		json_decref(doc);
-		if (e == CTL_OK && requests > 0) e = trace_log(c, a->operands[1], requests);
 	}
+	if (e == CTL_OK && requests > 0) e = trace_log(c, a->operands[1], requests);
 	views_fini(&all);
 	return e;
 }
 
 static const struct ctl_option trace_options[] = {
+	{ "command", 'c', "WORD", "through a route: set, delete and so on; default get" },
 	{ "log", 0, "N",
 	  "the proxies log what happens to the next N requests for the key, for a minute" },
 	{ NULL, 0, NULL, NULL },
@@ -601,10 +721,12 @@ static const struct ctl_option trace_options[] = {
 
 const struct ctl_command cmd_trace = {
 	.name = "trace",
-	.operands = "POOL KEY",
+	.operands = "POOL|ROUTE KEY",
 	.help = "which server has a key, and by which rule",
-	.more = "By the ring in force with its ejections, by the spec's ring when that is another\n"
-		"one, and by each proxy of this host (--run-dir).\n",
+	.more =
+	    "By the ring in force with its ejections, by the spec's ring when that is another\n"
+	    "one, and by each proxy of this host (--run-dir). For a route each proxy names all\n"
+	    "servers that the key may reach, in the order in which it would ask them, and why.\n",
 	.least = 2,
 	.most = 2,
 	.first = OPERAND_POOL,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "agent/ctl/cmd_route.h"
 #include "agent/ctl/edit.h"
 #include "agent/view/out.h"
 #include "agent/view/report.h"
@@ -486,6 +487,19 @@ const struct ctl_command cmd_pool_list = {
 
 enum { WAIT_DEFAULT_S = 600, WAIT_MAX_S = 86400, LOOK_MS = 300, TELL_US = 5000000 };
 
+static enum ctl_exit remove_check_routes(struct ctl *c, const char *pool)
+{
+	struct tree_routes routes;
+	enum ctl_exit e = routes_read(c, &routes);
+	const char *user = e == CTL_OK ? routes_find_user(routes.all, pool) : NULL;
+	if (user != NULL) {
+		ctl_say("route '%s' uses pool '%s': change or remove the route first", user, pool);
+		e = CTL_REFUSED;
+	}
+	json_decref(routes.all);
+	return e;
+}
+
 /* Does any other pool fail over to this one? */
 static enum ctl_exit remove_check(struct ctl *c, const char *pool)
 {
@@ -711,6 +725,7 @@ static enum ctl_exit pool_remove_run(struct ctl *c, const struct args *a)
 	enum ctl_exit e = view_name_ok(pool) ? ctl_open(c) : CTL_REFUSED;
 	if (e == CTL_OK) e = remove_view(c, pool, &v);
 	if (e == CTL_OK) e = remove_check(c, pool);
+	if (e == CTL_OK) e = remove_check_routes(c, pool);
 	json_t *listening = e == CTL_OK ? listening_proxies(c, pool) : json_array();
 	tell_listening(pool, listening);
 	if (e == CTL_OK) e = remove_ask(c, a, &v);

@@ -9,6 +9,8 @@
 #include "common/base/memory.h"
 #include "common/model/pool_state.h"
 #include "common/model/ring_body.h"
+#include "common/model/route_spec.h"
+#include "common/model/yaml.h"
 
 struct cached_pool {
 	char *name;
@@ -224,7 +226,8 @@ struct round {
 	uint32_t count;
 	struct found_removal *removals;
 	uint32_t removal_count;
-	json_t *routes;
+	json_t *routes; /* NULL: there are none that can be read */
+	int64_t routes_mzxid;
 	char *problem;
 };
 
@@ -275,17 +278,24 @@ static void set_text(char **slot, const char *text)
 	*slot = copy;
 }
 
-/* Put together what is in force and tell, if it is not what was told last. */
-static void reader_compose(struct tree_reader *r, uint64_t at_least, bool confirmed)
+/* The pools in force. The caller frees the array. */
+static struct tree_pool *reader_parts(const struct tree_reader *r)
 {
 	struct tree_pool *parts = xcalloc(r->pool_count + 1, sizeof(*parts));
-	struct err_at at = { 0 };
-	json_t *doc = NULL;
 	for (uint32_t i = 0; i < r->pool_count; i++) {
 		const struct reader_pool *p = &r->pools[i];
 		parts[i] = (struct tree_pool){ p->name, &p->state, &p->body->pools[0],
 					       p->next ? &p->next->pools[0] : NULL };
 	}
+	return parts;
+}
+
+/* Put together what is in force and tell, if it is not what was told last. */
+static void reader_compose(struct tree_reader *r, uint64_t at_least, bool confirmed)
+{
+	struct tree_pool *parts = reader_parts(r);
+	struct err_at at = { 0 };
+	json_t *doc = NULL;
 	uint64_t version = at_least > r->version ? at_least : r->version;
 	enum err e = r->pool_count
 			 ? tree_topology(parts, r->pool_count, r->routes, version, &doc, NULL, &at)
@@ -532,6 +542,44 @@ static void reader_on_cache_again(int fd, short what, void *owner)
 	r->events.on_read(r->events.ctx);
 }
 
+/* Would proxies lose a route that works now? A route may be written before its new pool is in
+ * force. */
+static bool reader_routes_break(const struct tree_reader *r, const json_t *next, struct err_at *at)
+{
+	struct tree_pool *parts = reader_parts(r);
+	struct topology *t = NULL;
+	struct report report = { .unknown_keys = UNKNOWN_IGNORED };
+	struct node *routes = node_from_json(next, &report);
+	if (routes && r->pool_count > 0)
+		tree_topology(parts, r->pool_count, r->routes, r->version, NULL, &t, at);
+	for (const struct node *n = t ? routes->first : NULL; n; n = n->next)
+		if (json_object_get(t->routes, n->key))
+			topology_read_route(t, n->key, n, routes, &report);
+	const bool breaks = report_outcome(&report, at) != ERR_NONE;
+	report_fini(&report);
+	node_free(&routes);
+	topology_free(&t);
+	free(parts);
+	return breaks;
+}
+
+/* As with pools, the last good routes stay when the tree has lost them. False: they stay. */
+static bool reader_take_routes(struct tree_reader *r, struct round *round)
+{
+	struct err_at at = { .why = "the node is missing; write {} to remove all routes" };
+	if (r->foreign || (!round->routes && json_object_size(r->routes) == 0)) return false;
+	if (json_equal(round->routes, r->routes)) return true;
+	if (round->routes && !reader_routes_break(r, round->routes, &at)) {
+		json_decref(r->routes);
+		r->routes = json_incref(round->routes);
+		return true;
+	}
+	if (!round->problem)
+		round->problem =
+		    xasprintf("routes: %s; the last good routes stay in force", at.why);
+	return false;
+}
+
 static void reader_finish(struct tree_reader *r, struct round *round)
 {
 	r->round = NULL;
@@ -551,9 +599,9 @@ static void reader_finish(struct tree_reader *r, struct round *round)
 	}
 	for (uint32_t i = 0; i < r->pool_count; i++)
 		if (!round_has(round, r->pools[i].name)) reader_note_behind(&r->pools[i], true);
+	if (reader_take_routes(r, round) && (uint64_t)round->routes_mzxid > version)
+		version = (uint64_t)round->routes_mzxid;
 	reader_note_problem(r, round);
-	json_decref(r->routes);
-	r->routes = json_incref(round->routes);
 	r->began_us = round->began_us;
 	round_free(round);
 	r->confirmed_us = clock_now_us();
@@ -723,20 +771,24 @@ static void round_on_removed(void *ctx, enum store_rc rc, const char *const *nam
 static void round_on_routes(void *ctx, enum store_rc rc, struct slice data,
 			    const struct store_stat *stat)
 {
-	(void)stat;
 	struct round *round = ctx;
-	json_error_t where;
+	struct report report = { .label = "routes" };
+	struct err_at at = { 0 };
+	struct node *n = rc == STORE_OK && data.n > 0 ? yaml_parse(data.p, data.n, &report) : NULL;
 	if (rc == STORE_AWAY) round->away = true;
-	if (rc == STORE_OK && data.n > 0) {
-		round->routes = json_loadb(data.p, data.n, JSON_REJECT_DUPLICATES, &where);
-		if (!round->routes) {
-			char text[300];
-			snprintf(text, sizeof(text), "routes:%d:%d: %.200s", where.line,
-				 where.column, where.text);
-			set_text(&round->problem, text);
-			round->routes = json_incref(round->reader->routes);
-		}
+	else if (rc != STORE_OK && rc != STORE_NO_NODE)
+		report_error(&report, NULL, AT_VALUE, "%s", store_rc_text(rc));
+	if (n && settings_expect(n, NODE_MAP, "routes", &report))
+		report_duplicate_keys_deep(&report, n);
+	if (report_outcome(&report, &at) != ERR_NONE) {
+		free(round->problem);
+		round->problem = xasprintf("%s: %s", at.where, at.why);
+	} else if (n) {
+		round->routes = node_to_json(n);
+		round->routes_mzxid = stat->mzxid;
 	}
+	node_free(&n);
+	report_fini(&report);
 	round_release(round);
 }
 

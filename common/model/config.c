@@ -53,6 +53,8 @@ static void listener_check_route(const struct config *c, struct listener_spec *l
 {
 	const struct node *at = node_get(n, "route"), *protocol = node_get(n, "protocol");
 	if (json_object_get(c->topology->routes, l->route) == NULL) {
+		/* In a file without pools the route is the agent's to name, too. */
+		if (c->topology->pool_count == 0 && c->proxy.control != NULL) return;
 		report_error(r, at != NULL ? at : n, AT_VALUE, "route '%.80s' is not defined",
 			     l->route);
 		return;

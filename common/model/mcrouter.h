@@ -49,6 +49,9 @@ struct mcrouter_options {
 	bool checks_clients; /* --ssl-require-peer-certs  */
 };
 
+/* For an initializer: what counts when the command line says nothing. */
+#define MCROUTER_DEFAULTS .timeout_ms = 1000, .timeouts_until_down = 3
+
 /* Is the document mcrouter's? */
 bool mcrouter_is(const struct node *doc);
 

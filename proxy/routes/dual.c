@@ -205,6 +205,14 @@ static bool dual_send_keys(const struct route *r, struct request *req, const str
 	return true;
 }
 
+static json_t *dual_describe_server(const struct server_pool *pool, uint32_t i, const char *why)
+{
+	const struct server_spec *s = pool->servers[i].spec;
+	return json_pack("{s:s, s:s, s:s, s:i, s:b, s:s*}", "type", "ServerRoute", "server",
+			 s->ring_name, "host", s->host, "port", (int)s->port, "ejected", s->ejected,
+			 "why", why);
+}
+
 static json_t *dual_describe(const struct route *r, const struct slice *key)
 {
 	const struct dual_route *d = (const struct dual_route *)r;
@@ -231,11 +239,14 @@ static json_t *dual_describe(const struct route *r, const struct slice *key)
 		json_object_set_new(out, "child", json_null());
 		return out;
 	}
-	const struct server_spec *s = pool->servers[i].spec;
-	json_object_set_new(out, "child",
-			    json_pack("{s:s, s:s, s:s, s:i, s:b}", "type", "ServerRoute", "server",
-				      s->ring_name, "host", s->host, "port", (int)s->port,
-				      "ejected", s->ejected));
+	json_object_set_new(out, "child", dual_describe_server(pool, i, NULL));
+	if (o.moves && !phase_is_plain(phase))
+		json_object_set_new(
+		    out, "children",
+		    json_pack("[o, o]", dual_describe_server(pool, i, "the key moves to here"),
+			      dual_describe_server(forward ? r->pool : r->pool->next,
+						   forward ? o.old : o.new,
+						   "the key moves from here")));
 	return out;
 }
 

@@ -557,7 +557,7 @@ static bool is_failover(enum route_type type)
 static bool may_come_to(const struct tree_route *t, uint32_t child, uint32_t chosen,
 			struct slice region)
 {
-	if (chosen < t->count) return child == chosen;
+	if (chosen <= t->count) return child == chosen;
 	return region.n == 0 || region_fits(region, t->spec->children[child].when);
 }
 
@@ -576,27 +576,37 @@ static void trace_copies(const struct tree_route *t, const struct ask *ask, json
 	}
 }
 
+static void trace_child(const struct tree_route *t, uint32_t child, const struct ask *ask,
+			struct slice key, json_t *children)
+{
+	json_t *way = route_tree_trace(t->to[child], ask->info, &key, ask->view);
+	trace_explain(t, child, ask, way);
+	json_array_append_new(children, way);
+}
+
 /* The children that get such a request, by the names that they have for its key. */
 static void trace_children(const struct tree_route *t, const struct ask *ask, json_t *children)
 {
 	const struct slice region =
 	    t->spec->type == ROUTE_REGION ? region_of(ask->key) : (struct slice){ 0 };
-	const uint32_t chosen = is_failover(t->spec->type) ? SEES_ITSELF : tree_choose(t, ask);
+	const bool is_open = is_failover(t->spec->type) || t->spec->type == ROUTE_RANDOM;
+	const uint32_t chosen = is_open ? SEES_ITSELF : tree_choose(t, ask);
 	struct slice rest = { ask->key.p + region.n, ask->key.n - region.n };
 	struct scratch changed = { 0 };
 	if (t->spec->type == ROUTE_KEY && chosen == SEES_ITSELF) {
 		modify_key(t->spec, ask->key, &changed);
 		rest = scratch_slice(&changed);
 	}
+	/* The default region is asked first. */
+	const uint32_t first = region.n > 0 ? t->fixed : 0;
+	if (first < t->count && may_come_to(t, first, chosen, region))
+		trace_child(t, first, ask, rest, children);
 	for (uint32_t i = 0; i < t->count; i++)
-		if (may_come_to(t, i, chosen, region))
-			json_array_append_new(
-			    children, route_tree_trace(t->to[i], ask->info, &rest, ask->view));
+		if (i != first && may_come_to(t, i, chosen, region))
+			trace_child(t, i, ask, rest, children);
 	const bool none = region.n > 0 && json_array_size(children) == 0;
 	const uint32_t instead = none ? region_instead(t, region) : t->count;
-	if (instead < t->count)
-		json_array_append_new(
-		    children, route_tree_trace(t->to[instead], ask->info, &rest, ask->view));
+	if (instead < t->count) trace_child(t, instead, ask, rest, children);
 	scratch_fini(&changed);
 }
 
@@ -607,10 +617,7 @@ json_t *route_tree_trace(const struct route *r, const struct op_info *info, cons
 		.info = info, .key = *key, .head = SLICE("get k\r\n"), .view = view
 	};
 	const struct tree_route *t = tree_of(r);
-	if (!t) {
-		const struct route *leaf = route_locate(r, *key, &view->core->rng);
-		return leaf->type->describe(leaf, key);
-	}
+	if (!t) return trace_pool(r, &ask);
 	json_t *children = json_array();
 	if (t->spec->type == ROUTE_KEY_SPLIT) trace_copies(t, &ask, children);
 	else trace_children(t, &ask, children);

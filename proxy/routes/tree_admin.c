@@ -5,7 +5,8 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/proto/codec_mc.h"
-#include "proxy/routes/tree.h"
+#include "proxy/routes/hash.h"
+#include "proxy/routes/tree_handle.h"
 
 struct admin_route {
 	struct route base;
@@ -26,6 +27,73 @@ static const struct admin_route *admin_of(const struct route *r)
 }
 
 /* --- where a request would go -------------------------------------------------------------- */
+
+json_t *trace_pool(const struct route *pool, const struct ask *ask)
+{
+	const struct route *leaf = route_locate(pool, ask->key, &ask->view->core->rng);
+	const uint32_t server = route_leaf_server(leaf, leaf->pool);
+	json_t *way = leaf->type->describe(leaf, &ask->key), *child;
+	json_t *about = json_pack("{s:s, s:s}", "pool", leaf->pool->spec->name, "entered",
+				  pool->pool->spec->name);
+	size_t i;
+	json_object_set_new(about, "key", json_stringn(ask->key.p, ask->key.n));
+	if (server != UINT32_MAX &&
+	    stats_server_sum(leaf->pool->servers[server].stats, SERVER_tko_workers) > 0)
+		json_object_set_new(about, "down", json_true());
+	json_array_foreach (json_object_get(way, "children"), i, child)
+		json_object_update(child, about);
+	json_object_update_new(way, about);
+	return way;
+}
+
+/* Why the first child of a handle gets a request, and why the others do. */
+static const char *const reasons[ROUTE_TYPE_MAX][2] = {
+	[ROUTE_HASH] = { "by the key's hash", "by the key's hash" },
+	[ROUTE_RANDOM] = { "at random", "at random" },
+	[ROUTE_HOST_ID] = { "chosen for this host", "chosen for this host" },
+	[ROUTE_FAILOVER] = { "asked first", "failover" },
+	[ROUTE_FAILOVER_EXPTIME] = { "asked first", "failover, with a short lifetime" },
+	[ROUTE_LATEST] = { "asked first by this host", "failover" },
+	[ROUTE_MISS_FAILOVER] = { "asked first", "after a miss" },
+	[ROUTE_WARM_UP] = { "cold, asked first", "warm, after a miss" },
+	[ROUTE_LEVELS] = { "l1, asked first", "l2, after a miss" },
+	[ROUTE_ALL_SYNC] = { "to all, the worst answer counts", "to all, the worst answer counts" },
+	[ROUTE_ALL_ASYNC] = { "to all, nobody waits", "to all, nobody waits" },
+	[ROUTE_ALL_INITIAL] = { "to all, this answer counts", "to all, nobody waits" },
+	[ROUTE_ALL_FASTEST] = { "to all, the fastest counts", "to all, the fastest counts" },
+	[ROUTE_ALL_MAJORITY] = { "to all, the majority counts", "to all, the majority counts" },
+	[ROUTE_BY_SIZE] = { "l1, asked first", "l2, for large values" },
+	[ROUTE_MIGRATE] = { "migrates from here", "migrates to here" },
+	[ROUTE_SHADOW] = { NULL, "shadow, nobody waits" },
+	[ROUTE_RATE_LIMIT] = { "within the rate limit" },
+	[ROUTE_SLOW_START] = { NULL, "while the first server is cold" },
+};
+
+/* NULL: there is nothing to say. The caller frees it. */
+static char *reason_for(const struct tree_route *t, uint32_t child, const struct ask *ask)
+{
+	const enum route_type type = t->spec->type;
+	const char *when = t->spec->children[child].when;
+	const struct slice region = region_of(ask->key);
+	if (type == ROUTE_REGION)
+		return xasprintf("%s %s",
+				 region.n == 0		     ? "default prefix"
+				 : region_fits(region, when) ? "prefix"
+							     : "unknown prefix, so",
+				 when);
+	if (type == ROUTE_PREFIX)
+		return when ? xasprintf("key begins with %s", when) : xstrdup("wildcard");
+	if (type == ROUTE_OPERATION || type == ROUTE_GROUP)
+		return when ? xasprintf("policy for %s", when) : xstrdup("default policy");
+	return xstrdup(reasons[type][child > 0]);
+}
+
+void trace_explain(const struct tree_route *t, uint32_t child, const struct ask *ask, json_t *way)
+{
+	char *why = reason_for(t, child, ask);
+	if (why) json_object_set_new(way, "why", json_string(why));
+	free(why);
+}
 
 static void put_address(const json_t *server, struct scratch *out)
 {

@@ -87,6 +87,13 @@ bool warm_up_takes(const struct route_spec *s, const struct ask *ask);
  */
 bool big_is_split(const struct route_spec *s, const struct ask *ask);
 
+/* --- tree_admin.c: parts of route_tree_trace() ----------------------------------------------- */
+
+/* The server that has the key in this pool, or both servers of a key that moves. */
+json_t *trace_pool(const struct route *pool, const struct ask *ask);
+/* Add "why" to `way`, the trace of this child, if the handle has a choice. */
+void trace_explain(const struct tree_route *t, uint32_t child, const struct ask *ask, json_t *way);
+
 /* --- tree_limit.c ---------------------------------------------------------------------------- */
 
 enum route_kind route_kind_of(const struct tree_route *t, const struct op_info *info);

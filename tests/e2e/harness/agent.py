@@ -95,8 +95,10 @@ class Agent(Process):
 class FollowingProxy(Proxy):
     """A proxy whose pools come from its agent: it knows nothing but its listeners."""
 
-    def __init__(self, workdir, name, run_dir, pool_names, **kw):
+    def __init__(self, workdir, name, run_dir, pool_names, leads_to="pool", **kw):
+        """leads_to: "route" if the names are those of routes."""
         self.run_dir = run_dir
+        self.leads_to = leads_to
         self.seen = []
         super().__init__(workdir, name, {p: None for p in pool_names}, **kw)
 
@@ -107,6 +109,8 @@ class FollowingProxy(Proxy):
     def native(self):
         doc = super().native()
         del doc["pools"]
+        for listener in doc["listeners"]:
+            listener[self.leads_to] = listener.pop("pool")
         return doc
 
     def begin(self):

@@ -1,0 +1,259 @@
+"""Routes in the tree: twinringctl writes them, agents push them, and a listener only names one."""
+
+import json
+
+import pytest
+import yaml
+
+from harness import agent as agents
+from harness import env
+from harness.agent import EJECTION, HEALTH
+from harness.env import wait_for
+from test_ctl import FAILED, REFUSED, USAGE, FileTree, Tree
+from test_mcrouter import WIKIMEDIA, Mcrouter, on, wikimedia
+
+pytestmark = pytest.mark.skipif(agents.MISSING or env.UNDER_TEST != "twinring", reason="needs our agent")
+
+# Those of Wikimedia's options that shape routes.
+OPTIONS = [o for o in WIKIMEDIA if o.startswith(("--route-prefix", "--cross-", "--send-invalid", "--timeouts-"))]
+SMALL = """// a comment
+{"pools": {"a": {"servers": ["10.0.0.1:11211", "10.0.0.2:11211"]}, "b": {"servers": ["10.0.0.3:11211"]}},
+ "named_handles": {"spare": "AllSyncRoute|PoolRoute|b"},
+ "route": {"type": "FailoverWithExptimeRoute", "normal": {"type": "PoolRoute", "pool": "a"},
+           "failover": ["spare"], "failover_exptime": TTL}}"""
+
+
+# --- twinringctl alone -----------------------------------------------------------------------------
+
+@pytest.fixture
+def ctl(world):
+    tree = FileTree(world)
+    tree("init")
+    tree.file("m.json", SMALL.replace("TTL", "600"))
+    tree.file("new.json", SMALL.replace("TTL", "300").replace(".2:", ".9:"))
+    return tree
+
+
+def test_import_and_again(ctl):
+    said = ctl.out("import", "m.json", "--dry-run")
+    assert "route mcrouter: would be added" in said and "failover_exptime: 600" in said
+    assert not ctl.exists("routes") and ctl.json("pool", "list") == []
+    ctl("import", "m.json", "--server-timeout=250")
+    assert ctl.json("route", "list") == [{"route": "spare", "pools": ["b"]}, {"route": "mcrouter", "pools": ["a", "b"]}]
+    wanted = ctl.json("pool", "show", "a")["spec"]
+    assert (wanted["timeout_ms"], wanted["failover"]) == (250, "error")
+    first = ctl.read("routes")
+    assert not any(one["written"] for one in ctl.json("import", "m.json", "--server-timeout=250"))
+    # Another file changes nothing unless it is told to, and never the servers of a pool.
+    assert "another spec" in ctl.err("import", "new.json", "--server-timeout=250", expect=REFUSED)
+    assert "--update replaces it" in ctl.err("import", "m.json", "--server-timeout=250", "-R", "a/b", expect=REFUSED)
+    assert "failover_exptime: 600 -> 300" in ctl.out("import", "new.json", "--update", "--dry-run")
+    assert "failover_exptime: 600 -> 300" in ctl.out("diff", "mcrouter", "new.json")
+    assert not ctl.json("diff", "mcrouter", "m.json")["differs"] and ctl.read("routes") == first
+    ctl.apply("a")
+    assert not ctl.json("diff", "a", "m.json", "--server-timeout=250")["differs"]
+    assert "10.0.0.9" in ctl.out("diff", "a", "new.json")
+    assert "a: stays as it is" in ctl.out("import", "new.json", "--update")
+    assert "failover_exptime: 300" in ctl.out("route", "show", "mcrouter")
+    assert "10.0.0.2" in ctl.out("pool", "show", "a") and "route written" in ctl.out("log")
+
+
+def test_options_of_mcrouter(ctl):
+    """Two sites share the pools; each has a route of its own."""
+    ctl.file("sites.json", json.dumps({"pools": {"a": {"servers": ["%host%:11211"]}},
+                                       "routes": {"/x/c/": "PoolRoute|a", "/y/c/": "NullRoute"}}))
+    params = "--config-params=host:10.1.1.1"
+    assert "--route-prefix" in ctl.err("import", "sites.json", params, expect=REFUSED)
+    ctl("import", "sites.json", params, "-R", "x/c", "--name", "x")
+    ctl("import", "sites.json", params, "-R", "y/c", "--name", "y", "--send-invalid-route-to-default",
+        "--asynclog-disable")
+    routes = {"/x/c/": "PoolRoute|a", "/y/c/": "NullRoute"}
+    assert ctl.json("route", "show") == {
+        "x": {"type": "PrefixRoute", "default": "/x/c/", "routes": {**routes, "/x/c/": "SpoolRoute|PoolRoute|a"}},
+        "y": {"type": "PrefixRoute", "default": "/y/c/", "routes": routes, "unknown": "default"}}
+    assert "10.1.1.1" in ctl.out("pool", "show", "a")
+    ctl("import", "m.json", "--server-timeout=soon", expect=USAGE)
+    ctl("import", "m.json", "--name", "spare", expect=USAGE)
+    ctl.file("n.yml", "p:\n  listen: 127.0.0.1:1\n  servers:\n  - 10.0.0.1:1:1\n")
+    assert "only for mcrouter" in ctl.err("import", "n.yml", "-R", "x/c", expect=USAGE)
+
+
+def test_prefix_and_export(ctl, world):
+    ctl("import", "m.json", "--prefix", "eu-")
+    assert ctl.json("route", "list") == [{"route": "eu-spare", "pools": ["eu-b"]},
+                                         {"route": "eu-mcrouter", "pools": ["eu-a", "eu-b"]}]
+    for name in ("eu-a", "eu-b"):
+        ctl.apply(name)
+    text = ctl.out("export")
+    doc = yaml.safe_load(text)
+    assert doc["routes"] == ctl.json("route", "show") and "routes" not in ctl.json("export", "eu-a")
+    assert [one["route"] for one in doc["listeners"] if "route" in one] == ["eu-mcrouter"]
+    other = Tree(world, f"file:{world.dir}/other")
+    other("init")
+    other("import", ctl.file("exported.yml", text))
+    assert other.json("route", "show") == doc["routes"]
+
+
+def test_set_and_remove(ctl):
+    assert "there are none" in ctl.err("route", "set", "-", stdin="r: PoolRoute|a", expect=REFUSED)
+    ctl("import", "m.json")
+    before = ctl.read("routes")
+    for wrong in ("r: PoolRoute|c", "spare: mcrouter", "r: {type: HashRoute, child: spare}", "[]", "{r: a, r: b}"):
+        ctl("route", "set", "-", stdin=wrong, expect=REFUSED)
+    ctl("route", "set", "-", stdin=ctl.out("route", "show"))
+    assert "route 'spare' uses pool 'b'" in ctl.err("pool", "remove", "b", "--yes", expect=REFUSED)
+    assert "route 'mcrouter' uses 'spare'" in ctl.err("route", "remove", "spare", "--yes", expect=REFUSED)
+    ctl("route", "remove", "mcrouter", expect=REFUSED)
+    ctl("route", "remove", "mcrouter", "--dry-run")
+    ctl("route", "show", "other", expect=REFUSED)
+    assert "only a proxy can trace" in ctl.err("trace", "mcrouter", "k", expect=FAILED)
+    assert ctl.read("routes") == before
+    ctl("route", "set", "-", stdin="spare: NullRoute")
+    ctl("pool", "remove", "b", "--yes")
+    for name in ("mcrouter", "spare"):
+        ctl("route", "remove", name, "--yes")
+    assert json.loads(ctl.read("routes")) == {}
+
+
+# --- with ZooKeeper, an agent and a proxy ----------------------------------------------------------
+
+class Imported:
+    """Wikimedia's file in the tree, and a proxy that knows nothing but the name of the route."""
+
+    def __init__(self, world, plane, sizes=(3, 2, 1, 1), **agent_options):
+        self.groups = [world.memcached(n) for n in sizes]
+        self.here, self.gutter, self.there, _ = self.groups
+        self.servers = [s for group in self.groups for s in group]
+        self.config = wikimedia(*self.groups)
+        self.agent = plane.agent(**agent_options)
+        self.ctl = Tree(world, plane.source)
+        self.ctl.run_dir = self.agent.run_dir
+        self.ctl("import", self.ctl.file("wikimedia.json", json.dumps(self.config)), *OPTIONS)
+        self.proxy = plane.proxy(self.agent, ["mcrouter"], leads_to="route",
+                                 proxy_options={"spool": str(world.dir / "kept")})
+        wait_for(lambda: "mcrouter" in self.proxy.shown().get("routes", {}), 10, "the route")
+        self.client = world.add(self.proxy.raw())
+
+    def trace(self, key, command="get"):
+        proxy, = self.ctl.json("trace", "mcrouter", key, "--command", command)["proxies"]
+        return proxy["servers"]
+
+
+def values(server, keys):
+    """{key: value} of those that the server has."""
+    found = {}
+    with server.raw() as c:
+        for i in range(0, len(keys), 500):
+            lines = c.mc(b"get %s\r\n" % b" ".join(keys[i:i + 500])).split(b"\r\n")[:-2]
+            found.update((head.split()[1], value) for head, value in zip(lines[::2], lines[1::2]))
+    return found
+
+
+def test_the_same_file_routes_alike(world, plane):
+    """Must show 12: each of 10,000 keys lands on the same servers as with the program called mcrouter."""
+    site = Imported(world, plane, sizes=(4, 1, 3, 2))
+    alone = Mcrouter(world, site.config, *WIKIMEDIA)
+    prefixes = [b"", b"/eqiad/mw/", b"/codfw/mw/", b"/*/mw-wan/", b"/codfw/mw-wan/", b"/eqiad/wf-wan/",
+                b"/nowhere/mw/", b"/*/*/"]
+    keys = [b"WANCache:%d-%d%s" % (i, world.random.randrange(10**9), b"|#|v" * (i % 3 == 0)) for i in range(10000)]
+    sent = [prefixes[i % len(prefixes)] + key for i, key in enumerate(keys)]
+    copies = sum({b"/*/mw-wan/": 2, b"/*/*/": 3}.get(s[:-len(k)], 1) for s, k in zip(sent, keys))
+
+    def places(client, value):
+        for i in range(0, len(sent), 100):
+            client.send(b"".join(b"set %s 0 0 1\r\n%s\r\n" % (key, value) for key in sent[i:i + 100]))
+            assert {client.line() for _ in range(100)} == {b"STORED\r\n"}
+
+        def all_there():
+            found = {(k, s.text) for s in site.servers for k, v in values(s, keys).items() if v == value}
+            return len(found) >= copies and found
+        return wait_for(all_there, 20, "the copies that nobody waits for")
+    expected = places(alone.client, b"a")
+    assert places(site.client, b"b") == expected and len(expected) == copies
+    assert {text for _, text in expected} == {s.text for s in site.servers if s not in site.gutter}
+    print(f"{len(keys)} keys, {copies} copies, 0 placed otherwise")
+    # The trace names the same servers, the own site first, each with the gutter behind it.
+    for key, name in zip(sent[:len(prefixes)], keys):
+        rows = site.trace(key.decode(), "set")
+        assert {(name, r["address"]) for r in rows if r["pool"] != "gutter"} == {p for p in expected if p[0] == name}
+        assert {r["key"] for r in rows} == {name.decode()}
+    assert [(r["pool"], r["why"].split("; ")[0], r["why"].split("; ")[-1]) for r in site.trace("/*/mw-wan/k", "set")] == [
+        ("eqiad-servers", "prefix /eqiad/mw-wan/", "asked first"),
+        ("gutter", "prefix /eqiad/mw-wan/", "failover, with a short lifetime"),
+        ("codfw-servers", "prefix /codfw/mw-wan/", "asked first"),
+        ("gutter", "prefix /codfw/mw-wan/", "failover, with a short lifetime")]
+    assert "unknown prefix, so /eqiad/mw/; asked first" in site.ctl.out("trace", "mcrouter", "/a/b/k")
+    assert "no command 'fetch'" in site.ctl.err("trace", "mcrouter", "k", "-c", "fetch", expect=FAILED)
+
+
+def test_pools_change_below_the_handles(world, plane):
+    """A server joins, and keys move; then one is voted out, the gutter takes over, and it returns empty."""
+    site = Imported(world, plane, nanny=True)
+    plane.agents(2, nanny=True)
+    c, keys = site.client, [b"key%d" % i for i in range(300)]
+    site.ctl("pool", "set", "eqiad-servers", *(f"health.{k}={v}" for k, v in HEALTH.items()),
+             *(f"ejection.{k}={v}" for k, v in EJECTION.items()))
+    for key in keys:
+        assert c.mc_set(b"/*/mw-wan/" + key, key) == b"STORED\r\n"
+    new, = world.memcached(1)
+    site.ctl("expand", "eqiad-servers", new.text, "new")
+    wait_for(lambda: values(new, keys), 20, "keys to move")
+    moving = next(iter(values(new, keys)))
+    assert c.mc(b"delete /*/mw-wan/%s\r\n" % moving) == b"DELETED\r\n" and c.mc_get(moving) is None
+    keys.remove(moving)
+
+    def all_found_and_stable():
+        if [c.mc_get(key) for key in keys] != keys:
+            pytest.fail("a key is missing while the ring changes")
+        return not plane.state("eqiad-servers").get("transition")
+    wait_for(all_found_and_stable, 40, "the new ring", every=0.2)
+    key = next(iter(values(new, keys)))
+    assert [r["address"] for r in site.trace(key.decode())][0] == new.text
+
+    new.pause()  # it keeps its values
+    wait_for(lambda: "(ejected now)" in site.trace(key.decode())[0]["why"], 20, "the ejection")
+    assert c.mc_set(key, b"meanwhile") == b"STORED\r\n" and c.mc_get(key) == b"meanwhile"
+    assert [s for s in site.here + site.gutter if on(s, key) == b"meanwhile"] in [[s] for s in site.gutter]
+    new.resume()
+    wait_for(lambda: "now)" not in site.trace(key.decode())[0]["why"], 30, "the return")
+    assert c.mc_get(key) is None
+    assert c.mc_set(key, b"back") == b"STORED\r\n" and on(new, key) == b"back"
+
+
+def test_last_good_routes_stay(world, plane):
+    """Neither a route whose pool is not there yet nor a damaged tree takes the route from clients."""
+    site = Imported(world, plane, sizes=(1, 1, 1, 1))
+    c, (late,) = site.client, world.memcached(1)
+
+    def serves_despite(problem):
+        wait_for(lambda: problem in (plane.read(f"agents/{site.agent.id}")["problem"] or ""), 10, problem)
+        assert c.mc_set(b"k", problem.encode()) == b"STORED\r\n" and on(site.here[0], b"k") == problem.encode()
+    plane.put("routes", b"mcrouter: ]")
+    serves_despite("routes:1:")
+    plane.zk.delete("routes")
+    serves_despite("the node is missing")
+    plane.put("routes", b"mcrouter: PoolRoute|late")
+    serves_despite("'late'")
+    site.ctl("pool", "add", "late", f'servers=["{late.text}"]')
+    wait_for(lambda: c.mc_set(b"k", b"v") == b"STORED\r\n" and on(late, b"k"), 10, "the new route")
+    # An agent that has lost its disk goes on from the version that the routes gave the proxy.
+    for route in ("PoolRoute|wf", "PoolRoute|gutter", "PoolRoute|eqiad-servers"):
+        site.ctl("route", "set", "-", stdin=f"mcrouter: {route}")
+        wait_for(lambda r=route: site.proxy.shown()["routes"] == {"mcrouter": r}, 10, "the route")
+    site.agent.kill()
+    for path in site.agent.state_dir.iterdir():
+        path.unlink()
+    site.ctl("route", "remove", "mcrouter", "--yes")
+    site.agent.launch()
+    wait_for(lambda: c.mc_set(b"k", b"v") == b"SERVER_ERROR there is no route 'mcrouter'\r\n", 20, "the removal")
+
+
+def test_routes_of_the_file_stay(world, plane):
+    """The tree's routes do not hide those of a proxy's own file. A missing spool is reported."""
+    site = Imported(world, plane, sizes=(1, 1, 1, 1))
+    own = plane.proxy_unstarted(site.agent, ["own", "mcrouter"], leads_to="route")
+    doc = {**own.native(), "routes": {"own": "AllSyncRoute|PoolRoute|gutter"}}
+    own.native = lambda: doc
+    with own.launch().raw("own") as c:
+        assert c.mc_set(b"k", b"v") == b"STORED\r\n" and on(site.gutter[0], b"k") == b"v"
+    wait_for(lambda: "cannot keep failed deletes" in site.ctl.out("status"), 10, "the warning")
