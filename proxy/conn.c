@@ -20,6 +20,10 @@ enum {
 	 * come too late, and while they are in time. */
 	LATE_MAX = 4 * 1024 * 1024,
 	UNWANTED_MAX = 64 * 1024 * 1024,
+	/* Memory of requests that no client waits for, once the oldest request has waited so long.
+	 * With what buffers waste, a server that stands still then costs less than 8 MiB. */
+	UNHEARD_MAX = 6 * 1024 * 1024,
+	UNHEARD_BURST_US = 10000,
 	TURN_BYTES = 128 * 1024, /* of one server, before it is the turn of the others */
 	SWEEP_US = 10000,	 /* how exact timeouts are                            */
 };
@@ -353,6 +357,26 @@ void conn_queue(struct conn *c, struct request *req)
 	conn_count(c, SERVER_in_queue, 1);
 	conn_set_active(c, true);
 	conn_mark_dirty(c);
+}
+
+bool conn_takes_unheard(struct conn *c, const struct request *req)
+{
+	/* Replies do not count down, which would cost every request something. So the sum is made
+	 * anew when it seems too large, unless the queue has stood still since the last time. */
+	const uint64_t oldest_at = c->head ? c->head->queued_at : c->queued_bytes;
+	if (c->unheard_bytes >= UNHEARD_MAX && c->unheard_from != oldest_at) {
+		c->unheard_from = oldest_at;
+		c->unheard_bytes = 0;
+		for (const struct request *r = c->head; r; r = r->dest_next)
+			c->unheard_bytes += r->unheard_bytes;
+	}
+	if (c->unheard_bytes >= UNHEARD_MAX && c->head &&
+	    core_now(c->core) >= c->head->start_us + UNHEARD_BURST_US) {
+		conn_count(c, SERVER_unheard_dropped, 1);
+		return false;
+	}
+	c->unheard_bytes += req->unheard_bytes;
+	return true;
 }
 
 /* The queue has to wait: copy what would keep large buffers. */
@@ -732,6 +756,16 @@ void conn_shorten(struct conn *c, uint64_t deadline_us)
 	}
 }
 
+/* Take a watched request out of the queue, where `link` leads to it or to one before it. Returns
+ * where to begin the search for the next. */
+static struct request **conn_release(struct conn *c, struct request **link, struct request *req)
+{
+	while (*link != req) link = &(*link)->dest_next;
+	*link = request_stand_in(c->core, req);
+	if (c->tail == &req->dest_next) c->tail = &(*link)->dest_next;
+	return link;
+}
+
 static void conn_expire(struct conn *c, uint64_t now_us)
 {
 	if (c->state == CONN_CLOSED) return;
@@ -742,6 +776,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 		return;
 	}
 	uint32_t expired = 0;
+	struct request **link = &c->head;
 	while (c->cursor && c->cursor->deadline_us <= now_us) {
 		struct request *req = c->cursor;
 		c->cursor = req->dest_next;
@@ -750,7 +785,9 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 		c->core->in_flight--;
 		expired++;
 		/* The request keeps its place: the reply may still come, and is dropped then. */
-		if (req->flags & REQ_AWAITED) conn_fail(c, req, ERR_TIMEOUT);
+		if (!(req->flags & REQ_AWAITED)) continue;
+		if (req->watch) link = conn_release(c, link, req);
+		conn_fail(c, req, ERR_TIMEOUT);
 	}
 	if (expired > 0) {
 		conn_count(c, SERVER_server_timedout, expired);

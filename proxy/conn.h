@@ -51,8 +51,10 @@ struct conn {
 	uint32_t count;			   /* in the queue                              */
 	uint32_t unsent;		   /* of these, not wholly handed to the kernel */
 	uint64_t queued_bytes, sent_bytes; /* of requests, since it was opened */
-	uint64_t late_bytes;  /* of replies that nobody awaited, since the queue was empty */
-	uint64_t deadline_us; /* CONNECTING, GREETING: give up then; QUARANTINE: close then */
+	uint64_t late_bytes;	/* of replies that nobody awaited, since the queue was empty */
+	uint64_t unheard_bytes; /* at least the sum of request.unheard_bytes in the queue ... */
+	uint64_t unheard_from;	/* ... last made when the oldest had this `queued_at`         */
+	uint64_t deadline_us;	/* CONNECTING, GREETING: give up then; QUARANTINE: close then */
 
 	uint32_t greeting;		     /* handshake requests answered so far */
 	const struct op_info *greeting_info; /* of the one under way, or NULL */
@@ -73,6 +75,9 @@ enum { CONN_OWED_US = 10000000 /* how long a connection may owe replies that nob
 struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out);
 /* Append to the queue and to the output. */
 void conn_queue(struct conn *c, struct request *req);
+/* For a request with `unheard_bytes`, before conn_queue(). No client holds such requests back, so
+ * false means: the server is too far behind, and the request has to be dropped. */
+bool conn_takes_unheard(struct conn *c, const struct request *req);
 /* Send what is queued: once per turn. */
 void conn_flush(struct conn *c);
 /* Fail what is unanswered with `e` and close. The destination learns of it when `e` is a failure

@@ -449,7 +449,9 @@ void dest_send(struct dest *d, struct request *req)
 	struct conn *c = d->lanes[lane];
 	if (!c) c = dest_open_lane(d, lane, req);
 	if (!c) return;
-	if (c->count < d->pool->spec->inflight_max) conn_queue(c, req);
+	if (c->count < d->pool->spec->inflight_max &&
+	    (req->unheard_bytes == 0 || conn_takes_unheard(c, req)))
+		conn_queue(c, req);
 	else request_fail_later(d->core, req, ERR_QUEUE_FULL, d->server->spec->ring_name);
 }
 

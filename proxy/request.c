@@ -30,6 +30,7 @@ void request_leave_view(struct request *req)
 static void request_free(struct core *core, struct request *req)
 {
 	if (req->sent_buf) buf_unref(req->sent_buf);
+	if (req->watch) buf_unref(req->watch);
 	if (req->out.head) outq_clear(&core->bufs, &req->out);
 	struct snapshot_view *view = req->view;
 	freelist_put(&core->requests, req);
@@ -54,6 +55,24 @@ void request_unqueue(struct core *core, struct request *req)
 	assert(req->flags & REQ_QUEUED);
 	req->flags &= (uint8_t)~REQ_QUEUED;
 	if (!(req->flags & REQ_AWAITED)) request_free(core, req);
+}
+
+struct request *request_stand_in(struct core *core, struct request *req)
+{
+	struct request *other = request_new(core, req->info);
+	other->flags = REQ_QUEUED | REQ_EXPIRED;
+	other->dest_next = req->dest_next;
+	other->pool = req->pool;
+	other->view = req->view;
+	other->view->refs++;
+	other->start_us = req->start_us;
+	other->deadline_us = req->deadline_us;
+	other->queued_at = req->queued_at;
+	other->unheard_bytes = req->unheard_bytes;
+	other->sent = req->sent;
+	if (req->sent_buf) other->sent_buf = buf_ref(req->sent_buf);
+	req->flags &= (uint8_t) ~(REQ_QUEUED | REQ_EXPIRED);
+	return other;
 }
 
 struct buf *answer_join(struct core *core, struct answer *a)

@@ -136,10 +136,14 @@ struct request {
 	const struct command *cmd; /* as long as `key`; NULL: a part of a split request */
 	struct buf *in;		   /* head and body may lie in it; borrowed during route_send() */
 	struct buf *sent_buf;
+	struct buf
+	    *watch; /* a route's frame and a copy of the request, to send it again; or NULL */
 	struct multi *multi; /* a split request's parts, or NULL */
 	const char *server;  /* deferred as failed: by whom, or NULL ... */
 	enum err err;	     /* ... and why; ERR_NONE: it is answered with `head` */
 	uint32_t lane; /* the same for all of a client: chooses among connections to a server */
+	/* No client waits for the answer, and the request keeps so much memory. 0: one waits. */
+	uint32_t unheard_bytes;
 	uint32_t waited_us;   /* before it was sent, if not in the turn in which it came */
 	uint8_t prefix_bytes; /* its client sees the keys in the reply without them    */
 	uint8_t said;	      /* deferred, with ERR_NONE: enum reply_kind              */
@@ -182,6 +186,10 @@ static inline void request_keep_key(struct request *req)
 void request_drop(struct core *core, struct request *req);
 /* The connection lets go. */
 void request_unqueue(struct core *core, struct request *req);
+
+/* A watched request has timed out, and may be sent again. Returns a new request that takes its
+ * place in the connection's queue, where the late reply is read. */
+struct request *request_stand_in(struct core *core, struct request *req);
 
 /* The request is answered and needs no server any more. */
 void request_leave_view(struct request *req);

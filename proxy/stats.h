@@ -71,12 +71,12 @@ struct stats;
 struct stats_pool {
 	char *name;
 	const struct codec *codec;
-	struct pool_slot *slots;      /* [worker] */
-	struct notable *notable;      /* its slow requests and hot keys */
+	struct pool_slot *slots; /* [worker] */
+	struct notable *notable; /* its slow requests and hot keys */
+	uint32_t workers;
 	struct stats_pool *next;      /* private to stats.c from here */
 	struct stats_server *servers; /* in the order they came: hh.next */
 	struct stats *owner;	      /* NULL: replaced, or the registry is gone */
-	uint32_t workers;
 	uint32_t refs;
 };
 

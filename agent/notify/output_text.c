@@ -167,6 +167,8 @@ static bool nutcracker_can(const struct pool_spec *p, char *why, size_t cap)
 	if (p->auth_user || p->users.count > 0 || p->sasl_users.count > 0)
 		return output_fault(why, cap, "nutcracker knows no users");
 	if (p->cut.stop[0]) return output_fault(why, cap, "nutcracker knows no hash_stop");
+	if (p->cut.skips_prefix)
+		return output_fault(why, cap, "nutcracker knows no hash_skips_prefix");
 	if (p->tls.ca || p->tls.insecure) return output_fault(why, cap, "nutcracker has no TLS");
 	if (nutcracker_distribution(p->distribution)) return true;
 	snprintf(why, cap, "nutcracker has no distribution like %s",

@@ -31,10 +31,14 @@ static bool keeps_deletes(const struct conversion *c)
 	return c->o && !c->o->loses_deletes;
 }
 
+/* `pool` is our name for mcrouter's pool `given`. */
 static void put_pool_route(const struct conversion *c, struct node *to, const char *key,
-			   const char *pool, const struct node *at)
+			   const struct node *given, const char *pool, const struct node *at)
 {
-	char *text = xasprintf("%sPoolRoute|%s", keeps_deletes(c) ? "SpoolRoute|" : "", pool);
+	char *text =
+	    xasprintf("%s%sPoolRoute|%s",
+		      mcrouter_pool_keeps_prefix(&c->pools, given) ? "KeepPrefixRoute|" : "",
+		      keeps_deletes(c) ? "SpoolRoute|" : "", pool);
 	node_put_text(to, key, text, at);
 	free(text);
 }
@@ -45,7 +49,7 @@ static void put_plain_pool_route(struct conversion *c, struct node *to, const ch
 {
 	const struct mcrouter_pool_use u = mcrouter_pool_usual_use(&c->pools, pool);
 	if (mcrouter_pool_is_empty(&c->pools, pool)) node_put_text(to, key, "NullRoute", at);
-	else put_pool_route(c, to, key, mcrouter_pool_for(&c->pools, name, &u, pool), at);
+	else put_pool_route(c, to, key, pool, mcrouter_pool_for(&c->pools, name, &u, pool), at);
 }
 
 /* A route to each server of a pool: "Pool|NAME". Each is a pool of its own: NAME.1, NAME.2 ... */
@@ -56,7 +60,7 @@ static void put_each_server(struct conversion *c, struct node *list, const char 
 	for (uint32_t i = 0; servers && i < servers->count; i++) {
 		char *own = xasprintf("%s.%u", name, i + 1);
 		const struct mcrouter_pool_use u = { .pool = pool, .hash = "Ch3", .only = (int)i };
-		put_pool_route(c, list, NULL, mcrouter_pool_for(&c->pools, own, &u, at), at);
+		put_pool_route(c, list, NULL, pool, mcrouter_pool_for(&c->pools, own, &u, at), at);
 		free(own);
 	}
 }
@@ -347,17 +351,18 @@ static void use_hash(const struct conversion *c, struct mcrouter_pool_use *u,
 	if (tags) u->tags = tags;
 }
 
-/* What no pool can do, but a route to each of its servers: a salt, and `Latest`. */
+/* What no pool can do, but a route to each of its servers: a salt, `ConstShard` and `Latest`. */
 static bool put_as_route(struct conversion *c, const struct place *at, const char *name,
 			 const struct mcrouter_pool_use *u, const struct node *hash)
 {
 	const struct node *salt = node_get(hash, "salt");
 	const bool is_latest = strcmp(u->hash, "Latest") == 0;
-	if (!salt && !is_latest) return false;
-	if (!is_latest && strcmp(u->hash, "Ch3") != 0)
-		report_error(c->r, salt, AT_KEY, "'salt' is supported only with Ch3 and Latest");
+	if (!salt && !is_latest && strcmp(u->hash, "ConstShard") != 0) return false;
 	const struct place below = put_above(at, is_latest ? "LatestRoute" : "HashRoute", hash);
 	if (salt) node_copy(below.to, "salt", salt);
+	if (u->weights) node_copy(below.to, "weights", u->weights);
+	if (!is_latest) node_put_text(below.to, "hash_func", u->hash, hash);
+	if (!is_latest && u->tags) node_copy(below.to, "tags", u->tags);
 	put_each_server(c, node_new_at(below.to, NODE_LIST, "children", NULL, hash), name, u->pool,
 			hash);
 	return true;
@@ -384,13 +389,14 @@ static void put_pool_route_map(struct conversion *c, struct node *to, const char
 	const struct place at = put_limits(c, (struct place){ to, key }, n);
 	struct mcrouter_pool_use u = mcrouter_pool_usual_use(&c->pools, pool);
 	if (!hash) {
-		put_pool_route(c, at.to, at.key, mcrouter_pool_for(&c->pools, name, &u, pool), n);
+		put_pool_route(c, at.to, at.key, pool, mcrouter_pool_for(&c->pools, name, &u, pool),
+			       n);
 		return;
 	}
 	use_hash(c, &u, hash);
 	if (put_as_route(c, &at, name, &u, hash)) return;
 	char *own = xasprintf("%s.%s", name, u.hash);
-	put_pool_route(c, at.to, at.key, mcrouter_pool_for(&c->pools, own, &u, hash), n);
+	put_pool_route(c, at.to, at.key, pool, mcrouter_pool_for(&c->pools, own, &u, hash), n);
 	free(own);
 }
 
@@ -442,12 +448,13 @@ static void put_choices(struct conversion *c, struct node *to, const struct node
 			put_route(c, map, child->key, child);
 }
 
-/* Without these, requests would go elsewhere. */
-static bool places_keys(const struct node *n)
+static void put_failover_policy(const struct conversion *c, struct node *to, const struct node *n)
 {
-	if (strcmp(n->key, "hash_func") == 0) return !n->text || strcmp(n->text, "Ch3") != 0;
-	return node_key_is_among(
-	    n, " weights failover_policy failover_tag modify_inplace set_key_suffix ");
+	if (!settings_expect(n, NODE_MAP, n->key, c->r)) return;
+	struct node *map = node_new_at(to, NODE_MAP, n->key, NULL, n);
+	NODE_FOREACH (child, n)
+		if (strcmp(child->key, "exclude_errors") == 0) put_errors(c, map, child);
+		else node_copy(map, child->key, child);
 }
 
 static void put_route_map(struct conversion *c, struct node *to, const char *key,
@@ -478,10 +485,7 @@ static void put_route_map(struct conversion *c, struct node *to, const char *key
 	NODE_FOREACH (child, n) {
 		const enum route_value value = route_value_of(type, child->key);
 		if (child == given || strcmp(child->key, "name") == 0) continue;
-		if (value == ROUTE_VALUE_NONE && places_keys(child))
-			report_error(c->r, child, AT_KEY, "'%.60s' is not supported in a %s",
-				     child->key, type);
-		else if (value == ROUTE_VALUE_NONE)
+		if (value == ROUTE_VALUE_NONE)
 			report_warning(c->r, child, AT_KEY, "'%.60s' has no effect in a %s",
 				       child->key, type);
 		else if (value == ROUTE_VALUE_ROUTE) put_route(c, map, child->key, child);
@@ -489,6 +493,8 @@ static void put_route_map(struct conversion *c, struct node *to, const char *key
 			put_routes(c, node_new_at(map, NODE_LIST, child->key, NULL, child), child);
 		else if (value == ROUTE_VALUE_CHOICES) put_choices(c, map, child);
 		else if (strcmp(child->key, "failover_errors") == 0) put_errors(c, map, child);
+		else if (strcmp(child->key, "failover_policy") == 0)
+			put_failover_policy(c, map, child);
 		else node_copy(map, child->key, child);
 	}
 }

@@ -293,8 +293,6 @@ void mcrouter_pool_check(const struct mcrouter_pools *p, const struct node *pool
 	const struct node *from = node_get(pool, "inherit");
 	if (from && (!from->text || !p->given || !node_get(p->given, from->text)))
 		report_error(p->r, from, AT_VALUE, "there is no such pool");
-	if (pool_says(p, pool, "keep_routing_prefix"))
-		report_error(p->r, pool, AT_VALUE, "'keep_routing_prefix' is not supported");
 }
 
 static void put_pool(const struct mcrouter_pools *p, const char *name,
@@ -303,6 +301,7 @@ static void put_pool(const struct mcrouter_pools *p, const char *name,
 	struct node *to = node_new_at(p->own, NODE_MAP, name, NULL, at);
 	if (strcmp(u->hash, "WeightedCh3") == 0) check_weights(p, u);
 	put_distribution(p, to, u, at);
+	if (mcrouter_pool_keeps_prefix(p, u->pool)) node_put_true(to, "hash_skips_prefix", at);
 	put_times(p, to, u->pool, at);
 	if (!p->o || !p->o->errors_stay) node_put_text(to, "on_error", "miss", at);
 	if (p->o && p->o->allows_flush) node_put_true(to, "allow_flush", at);
@@ -353,6 +352,11 @@ const char *mcrouter_pool_for(struct mcrouter_pools *p, const char *name,
 	p->made = m;
 	put_pool(p, m->name, &u, at);
 	return m->name;
+}
+
+bool mcrouter_pool_keeps_prefix(const struct mcrouter_pools *p, const struct node *pool)
+{
+	return pool_says(p, pool, "keep_routing_prefix");
 }
 
 bool mcrouter_pool_is_empty(const struct mcrouter_pools *p, const struct node *pool)

@@ -40,6 +40,8 @@ void mcrouter_pool_check(const struct mcrouter_pools *p, const struct node *pool
 /* A key of a pool, or of the pools that it inherits from; NULL: none has the key. */
 const struct node *mcrouter_pool_get(const struct mcrouter_pools *p, const struct node *pool,
 				     const char *key);
+/* Do its servers get keys with their routing prefix? */
+bool mcrouter_pool_keeps_prefix(const struct mcrouter_pools *p, const struct node *pool);
 /* Requests to a pool without servers go nowhere. */
 bool mcrouter_pool_is_empty(const struct mcrouter_pools *p, const struct node *pool);
 

@@ -22,7 +22,7 @@ enum param_type {
 	PARAM_ROUTES,  /* one, or a list        */
 	PARAM_CHOICES, /* words to routes       */
 	PARAM_TEXT,    /* -> text               */
-	PARAM_PREFIX,  /* of keys -> text, replaced */
+	PARAM_PREFIX,  /* of keys -> text, replaced, suffix, region */
 	PARAM_NUMBER,  /* -> numbers            */
 	PARAM_BOOL,    /* -> numbers            */
 	PARAM_WORD,    /* one of two -> is_second */
@@ -33,6 +33,7 @@ enum param_type {
 	PARAM_PART,    /* -> fraction           */
 	PARAM_RATES,   /* -> rates              */
 	PARAM_WARMTH,  /* -> warmth             */
+	PARAM_POLICY,  /* -> hash, failover; read when the children are known */
 };
 
 struct param {
@@ -44,7 +45,7 @@ struct param {
 	bool is_signed; /* PARAM_NUMBER: it may be negative, and is read as int32_t */
 };
 
-enum { PARAMS_MAX = 6 };
+enum { PARAMS_MAX = 8 };
 
 struct route_rule {
 	const char *name;
@@ -57,13 +58,20 @@ struct route_rule {
 #define CHILDREN { "children", PARAM_ROUTES, true }
 #define TARGET   { "target", PARAM_ROUTE, true }
 #define ERRORS   { "failover_errors", PARAM_ERRORS, false }
+#define FAILOVER ERRORS, { "failover_policy", PARAM_POLICY, false }, \
+		 { "failover_limit", PARAM_POLICY, false }, { "failover_tag", PARAM_BOOL, false }
+#define WEIGHTS  { "weights", PARAM_POLICY, false }
 #define SALT     { "salt", PARAM_TEXT, false }
 
 static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 	[ROUTE_POOL] = { "PoolRoute", { { "pool", PARAM_POOL, true } },
 		"to the server of this pool that has the key" },
-	[ROUTE_HASH] = { "HashRoute", { CHILDREN, SALT },
-		"to one child, chosen by the key as `ch3` does" },
+	[ROUTE_HASH] = { "HashRoute",
+		{ CHILDREN, SALT, { "hash_func", PARAM_POLICY, false }, WEIGHTS,
+		  { "tags", PARAM_POLICY, false } },
+		"to one child, chosen by the key. `hash_func` is Ch3 (the default), Crc32, WeightedCh3, "
+		"Rendezvous, WeightedRendezvous, or ConstShard, which sends `x:3:y` to child 3. `weights` "
+		"are parts of 1, and Rendezvous needs a name in `tags` for each child" },
 	[ROUTE_RANDOM] = { "RandomRoute", { CHILDREN }, "to any child" },
 	[ROUTE_HOST_ID] = { "HostIdRoute", { CHILDREN, SALT },
 		"to one child, always the same on this host" },
@@ -86,20 +94,23 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		  { "routing_group_policies", PARAM_CHOICES, false } },
 		"by the kind of command: `get_like`, `update_like`, `delete_like`, `arithmetic_like`, "
 		"else to `default_policy`" },
-	[ROUTE_FAILOVER] = { "FailoverRoute", { CHILDREN, ERRORS },
+	[ROUTE_FAILOVER] = { "FailoverRoute", { CHILDREN, FAILOVER },
 		"to the first child; if that fails, to the next" },
 	[ROUTE_FAILOVER_EXPTIME] = { "FailoverWithExptimeRoute",
 		{ { "normal", PARAM_ROUTE, true }, { "failover", PARAM_ROUTES, true },
-		  { "failover_exptime", PARAM_NUMBER, .otherwise = 60 }, ERRORS },
+		  FAILOVER, { "failover_exptime", PARAM_NUMBER, .otherwise = 60 } },
 		"to `normal`; if that fails, to `failover`, where values live for `failover_exptime` "
 		"seconds at most", true },
 	[ROUTE_LATEST] = { "LatestRoute",
-		{ CHILDREN, { "failover_count", PARAM_NUMBER, .otherwise = 5, .least = 1 }, SALT, ERRORS },
+		{ CHILDREN, FAILOVER, { "failover_count", PARAM_NUMBER, .otherwise = 5, .least = 1 }, SALT,
+		  WEIGHTS },
 		"as FailoverRoute, but each host has an order of its own, of which `failover_count` "
-		"children are used" },
-	[ROUTE_MISS_FAILOVER] = { "MissFailoverRoute", { CHILDREN },
+		"children are used. With `weights`, parts of 1, fewer hosts begin with a light child" },
+	[ROUTE_MISS_FAILOVER] = { "MissFailoverRoute",
+		{ CHILDREN, { "return_best_on_error", PARAM_BOOL, false } },
 		"reads and deletes: to one child after the other until the key is found; all else to "
-		"the first" },
+		"the first. The last child's answer counts; with `return_best_on_error` a miss of any child "
+		"counts rather than an error" },
 	[ROUTE_WARM_UP] = { "WarmUpRoute",
 		{ { "cold", PARAM_ROUTE, true }, { "warm", PARAM_ROUTE, true },
 		  { "exptime", PARAM_NUMBER, false }, { "enable_metaget", PARAM_BOOL, false } },
@@ -131,9 +142,15 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		"to `target`, with another lifetime (0: for ever; -1: expired at once); with `action: min` only if that is shorter", true },
 	[ROUTE_KEY] = { "ModifyKeyRoute",
 		{ TARGET, { "ensure_key_prefix", PARAM_PREFIX, false },
-		  { "replace_key_prefix", PARAM_PREFIX, false } },
+		  { "replace_key_prefix", PARAM_PREFIX, false }, { "modify_inplace", PARAM_BOOL, false },
+		  { "set_key_suffix", PARAM_PREFIX, false }, { "set_routing_prefix", PARAM_PREFIX, false } },
 		"to `target`, where all keys begin with `ensure_key_prefix`: in place of "
-		"`replace_key_prefix`, if that is there, else before the whole key. Clients do not see it", true },
+		"`replace_key_prefix`, if that is there, else before the whole key, or with `modify_inplace` "
+		"over its first bytes. Keys end with `set_key_suffix`. A KeepPrefixRoute below sends "
+		"`set_routing_prefix` in place of the key's own. Clients see none of this", true },
+	[ROUTE_KEEP_PREFIX] = { "KeepPrefixRoute", { TARGET },
+		"to `target`, a PoolRoute, with the `/region/cluster/` that a PrefixRoute has taken off the "
+		"key: for servers that are routers themselves. Give their pool `hash_skips_prefix`", true },
 	[ROUTE_KEY_SPLIT] = { "KeySplitRoute",
 		{ { "destination", PARAM_ROUTE, true },
 		  { "replicas", PARAM_NUMBER, true, .least = 2, .most = 1000 },
@@ -217,13 +234,6 @@ static const char *const operations[] = { "get",    "gets",    "gat",  "gats",	 
 					  "delete", "touch",   "incr", "decr",	 NULL };
 static const char *const groups[] = { "get_like", "update_like", "delete_like", "arithmetic_like",
 				      NULL };
-static const char *const errors[ROUTE_ERROR_MAX + 1] = {
-	[ROUTE_ERROR_TKO] = "tko",
-	[ROUTE_ERROR_TIMEOUT] = "timeout",
-	[ROUTE_ERROR_CONNECT] = "connect_error",
-	[ROUTE_ERROR_BUSY] = "busy",
-	[ROUTE_ERROR_REMOTE] = "remote_error",
-};
 
 const char *route_type_name(enum route_type type)
 {
@@ -299,6 +309,10 @@ void route_spec_free(struct route_spec **spec)
 	free(s->name);
 	free(s->text);
 	free(s->replaced);
+	free(s->suffix);
+	free(s->region);
+	route_hash_fini(&s->hash);
+	failover_policy_fini(&s->failover);
 	free(s);
 	*spec = NULL;
 }
@@ -325,20 +339,6 @@ static void param_read_choices(struct reading *in, struct route_spec *s, const s
 	}
 }
 
-static uint32_t read_errors(struct reading *in, const struct node *n)
-{
-	uint32_t found = 0;
-	if (!settings_expect(n, NODE_LIST, n->key, in->r)) return 0;
-	NODE_FOREACH (child, n) {
-		int i = child->text ? word_find(errors, child->text) : -1;
-		if (i >= 0) found |= 1u << i;
-		else
-			report_error(in->r, child, AT_VALUE,
-				     "must be tko, timeout, connect_error, busy or remote_error");
-	}
-	return found;
-}
-
 /* A list for all commands, or a mapping with one for each kind; the others keep their default. */
 static void param_read_errors(struct reading *in, struct route_spec *s, const struct node *n)
 {
@@ -346,13 +346,13 @@ static void param_read_errors(struct reading *in, struct route_spec *s, const st
 		[ROUTE_GETS] = "gets", [ROUTE_SETS] = "updates", [ROUTE_DELETES] = "deletes", NULL
 	};
 	if (n->kind != NODE_MAP) {
-		const uint32_t found = read_errors(in, n);
+		const uint32_t found = route_errors_read(n, in->r);
 		for (int i = 0; i < ROUTE_KINDS; i++) s->errors[i] = found;
 		return;
 	}
 	NODE_FOREACH (child, n) {
 		const int i = word_find(kinds, child->key);
-		if (i >= 0) s->errors[i] = read_errors(in, child);
+		if (i >= 0) s->errors[i] = route_errors_read(child, in->r);
 		else report_error(in->r, child, AT_KEY, "must be gets, updates or deletes");
 	}
 }
@@ -500,6 +500,30 @@ static uint32_t *number_of(struct route_spec *s, const struct param *wanted)
 	return place;
 }
 
+/* "/region/cluster/" */
+static bool is_region(const char *text)
+{
+	const char *cluster = text[0] == '/' ? strchr(text + 1, '/') : NULL;
+	const char *end = cluster ? strchr(cluster + 1, '/') : NULL;
+	return end && end[1] == '\0' && cluster > text + 1 && end > cluster + 1 &&
+	       !strchr(text, '*');
+}
+
+static void param_read_key_part(struct reading *in, struct route_spec *s, const char *key,
+				const struct node *n, const char *text)
+{
+	for (const char *c = text; *c; c++)
+		if ((unsigned char)*c <= ' ' || *c == 0x7f || c - text >= PREFIX_MAX) {
+			report_error(in->r, n, AT_VALUE, "this cannot be the start of a key");
+			break;
+		}
+	if (strcmp(key, "replace_key_prefix") == 0) s->replaced = xstrdup(text);
+	else if (strcmp(key, "set_key_suffix") == 0) s->suffix = xstrdup(text);
+	else if (strcmp(key, "set_routing_prefix") != 0) s->text = xstrdup(text);
+	else if (!*text || is_region(text)) s->region = xstrdup(text);
+	else report_error(in->r, n, AT_VALUE, "'%.60s' is not like /region/cluster/", text);
+}
+
 /* A text, which may be the argument in "Type|argument". */
 static void param_read_text(struct reading *in, struct route_spec *s, const struct param *p,
 			    const struct node *n, const char *text)
@@ -512,16 +536,7 @@ static void param_read_text(struct reading *in, struct route_spec *s, const stru
 		s->text = xstrdup(text);
 		break;
 	case PARAM_TEXT: s->text = xstrdup(text); break;
-	case PARAM_PREFIX:
-		for (const char *c = text; *c; c++)
-			if ((unsigned char)*c <= ' ' || *c == 0x7f || c - text >= PREFIX_MAX) {
-				report_error(in->r, n, AT_VALUE,
-					     "this cannot be the start of a key");
-				break;
-			}
-		if (strcmp(p->key, "replace_key_prefix") == 0) s->replaced = xstrdup(text);
-		else s->text = xstrdup(text);
-		break;
+	case PARAM_PREFIX: param_read_key_part(in, s, p->key, n, text); break;
 	case PARAM_ROUTE:
 	case PARAM_ROUTES: route_add(s, NULL, route_read_text(in, n, text)); break;
 	case PARAM_WORD:
@@ -541,6 +556,7 @@ static void param_read_text(struct reading *in, struct route_spec *s, const stru
 	case PARAM_PART:
 	case PARAM_RATES:
 	case PARAM_WARMTH:
+	case PARAM_POLICY:
 		report_error(in->r, n, AT_VALUE, "%s takes no text like '%.60s'",
 			     rules[s->type].name, text);
 		break;
@@ -552,7 +568,8 @@ static void param_read(struct reading *in, struct route_spec *s, const struct pa
 {
 	if (n->kind == NODE_BAD) return;
 	switch (p->type) {
-	case PARAM_NONE: break;
+	case PARAM_NONE:
+	case PARAM_POLICY: break;
 	case PARAM_POOL:
 	case PARAM_TEXT:
 	case PARAM_PREFIX:
@@ -608,6 +625,18 @@ static struct route_spec *route_new(struct reading *in, const struct node *n, co
 	return NULL;
 }
 
+/* What depends on the number of children. */
+static void route_read_policies(struct reading *in, struct route_spec *s, const struct node *n)
+{
+	if (s->type == ROUTE_HASH || s->type == ROUTE_LATEST)
+		route_hash_read(&s->hash, n, s->count, in->r);
+	if (route_fails_over(s->type)) failover_policy_read(&s->failover, n, s->count, in->r);
+	if (s->type == ROUTE_LATEST && failover_policy_needs_key(&s->failover))
+		report_error(in->r, n, AT_VALUE,
+			     "the order of a LatestRoute depends on the host: use a FailoverRoute "
+			     "for this policy");
+}
+
 /* "Type" or "Type|argument" */
 static struct route_spec *route_read_type(struct reading *in, const struct node *n,
 					  const char *text)
@@ -619,6 +648,7 @@ static struct route_spec *route_read_type(struct reading *in, const struct node 
 	if (text[bytes] == '|') param_read_text(in, s, first, n, text + bytes + 1);
 	else if (first->required)
 		report_error(in->r, n, AT_VALUE, "%s needs '%s'", rules[s->type].name, first->key);
+	route_read_policies(in, s, n);
 	return s;
 }
 
@@ -656,16 +686,8 @@ static struct route_spec *route_read_map(struct reading *in, const struct node *
 			report_error(in->r, n, AT_VALUE, "%s needs '%s'", rule->name, p->key);
 	}
 	if (s->type == ROUTE_WARM_UP && node_get(n, "exptime")) s->numbers[WARM_KEEPS_EXPTIME] = 0;
+	route_read_policies(in, s, n);
 	return s;
-}
-
-/* "/region/cluster/" */
-static bool is_region(const char *text)
-{
-	const char *cluster = text[0] == '/' ? strchr(text + 1, '/') : NULL;
-	const char *end = cluster ? strchr(cluster + 1, '/') : NULL;
-	return end && end[1] == '\0' && cluster > text + 1 && end > cluster + 1 &&
-	       !strchr(text, '*');
 }
 
 static void route_check_regions(const struct reading *in, const struct route_spec *s,
@@ -695,6 +717,7 @@ static bool route_needs_children(enum route_type type)
 static bool route_needs_pool(const struct route_spec *s)
 {
 	return s->type == ROUTE_SPOOL || s->type == ROUTE_TURNS || s->type == ROUTE_SLOW_START ||
+	       s->type == ROUTE_KEEP_PREFIX ||
 	       (s->type == ROUTE_SHADOW && (s->servers[0] > 0 || s->servers[1] < UINT32_MAX));
 }
 
@@ -760,6 +783,8 @@ static const char *route_misfit(const struct topology *t, const struct route_spe
 	const char *why = NULL;
 	if (p && p->protocol != protocol) return "its pools have different protocols";
 	if (protocol == PROTOCOL_REDIS && rules[s->type].knows_bytes) return rules[s->type].name;
+	if (protocol == PROTOCOL_REDIS && route_fails_over(s->type) && s->numbers[FAILOVER_TAG])
+		return "failover_tag";
 	for (uint32_t i = 0; i < s->count && !why; i++) {
 		const char *when = s->type == ROUTE_OPERATION ? s->children[i].when : NULL;
 		if (when && !(protocol == PROTOCOL_REDIS ? redis_command_exists(when)
@@ -872,6 +897,24 @@ void route_types_document(FILE *out)
 	    "`connect_error`, `busy` and `remote_error`; without it all of them count. It can also "
 	    "be "
 	    "a mapping with such a list for `gets`, `updates` and `deletes`.\n\n"
+	    "The first child is always asked first. `failover_policy` is a mapping whose `type` "
+	    "says which come next:\n\n"
+	    "- `InOrderPolicy`, the default: as they are written. A request ends after `max_tries` "
+	    "errors; `tko` and those in `exclude_errors` do not count.\n"
+	    "- `LeastFailuresPolicy`: the child with the fewest failures in a row; `max_tries` "
+	    "children in all.\n"
+	    "- `DeterministicOrderPolicy`: by `hash` of the key (a mapping as in HashRoute), so "
+	    "that "
+	    "the keys of a dead server spread evenly; `max_tries` children in all, and "
+	    "`max_error_tries` errors, without `exclude_errors`. The other children are taken for "
+	    "the servers of the first child's pool, in their order, and the one that failed is "
+	    "left "
+	    "out, unless `ignore_normal_reply_index` is true.\n"
+	    "- `RendezvousPolicy`: the same by rendezvous hashing, with a name in `tags` for each "
+	    "child but the first.\n\n"
+	    "`failover_limit: {rate: 0.2, burst: 1000}` lets a fifth of a thread's requests fail "
+	    "over, after the first 1,000; `tko` always may. With `failover_tag: true` a key that "
+	    "has `|#|` in it gets `:failover=1` at its end when it fails over (memcached only).\n\n"
 	    "Above pools of Redis the proxy refuses what is for all keys of one pool, or needs a "
 	    "server for itself: SCAN, KEYS, DBSIZE, WATCH, BLPOP and its like, WAIT. A transaction "
 	    "goes where its keys lead, as one update. Above stores use only routes that choose by "

@@ -14,6 +14,7 @@
 #ifndef TWINRING_COMMON_MODEL_ROUTE_SPEC_H
 #define TWINRING_COMMON_MODEL_ROUTE_SPEC_H
 
+#include "common/model/route_policy.h"
 #include "common/model/topology.h"
 
 enum route_type {
@@ -42,6 +43,7 @@ enum route_type {
 	/* Others. */
 	ROUTE_EXPTIME,
 	ROUTE_KEY,
+	ROUTE_KEEP_PREFIX,
 	ROUTE_KEY_SPLIT,
 	ROUTE_BIG_VALUE,
 	ROUTE_BY_SIZE,
@@ -58,16 +60,6 @@ enum route_type {
 	ROUTE_TYPE_MAX
 };
 
-/* What `failover_errors` can name, as bits. */
-enum route_error {
-	ROUTE_ERROR_TKO,     /* the server is marked down, so it was not asked */
-	ROUTE_ERROR_TIMEOUT, /* no answer in time                              */
-	ROUTE_ERROR_CONNECT, /* no connection, or it broke                     */
-	ROUTE_ERROR_BUSY,    /* too many requests wait for it already          */
-	ROUTE_ERROR_REMOTE,  /* it answered with an error                      */
-	ROUTE_ERROR_MAX
-};
-
 /* Kinds of commands that have rates and failover errors of their own. */
 enum route_kind { ROUTE_GETS, ROUTE_SETS, ROUTE_DELETES, ROUTE_OTHERS, ROUTE_KINDS };
 
@@ -77,6 +69,7 @@ struct route_rate {
 };
 
 /* Places in route_spec.numbers, of routes that have several. */
+enum { FAILOVER_TAG, FAILOVER_EXPTIME, LATEST_COUNT = FAILOVER_EXPTIME };
 enum { MIGRATE_START_S, MIGRATE_INTERVAL_S };
 enum { SPLIT_COPIES, SPLIT_ALL_SYNC, SPLIT_FIRST_HIT };
 enum { WARM_EXPTIME, WARM_KEEPS_EXPTIME };
@@ -105,6 +98,8 @@ struct route_spec {
 	char *name;	/* the text that stands for the route; NULL: it is a mapping */
 	char *text;	/* the pool, the answer, what is hashed with the key; or NULL */
 	char *replaced; /* ROUTE_KEY: a prefix that goes; or NULL                      */
+	char *suffix;	/* ROUTE_KEY: what is added to the key; or NULL                */
+	char *region;	/* ROUTE_KEY: the key's new routing prefix; NULL: it stays     */
 	/* Seconds, how many children and so on, in the order of the table in route_spec.c; of what
 	 * is true or false 1 or 0. */
 	uint32_t numbers[ROUTE_NUMBERS_MAX];
@@ -117,9 +112,16 @@ struct route_spec {
 	uint32_t servers[2]; /* from, below: of the pool's, by their place               */
 	struct route_rate rates[ROUTE_KINDS]; /* none of ROUTE_OTHERS */
 	struct route_warmth warmth;
-	struct route_child *children; /* in their order */
+	struct route_hash hash;		 /* ROUTE_HASH; ROUTE_LATEST: weights only */
+	struct failover_policy failover; /* those that fail over                   */
+	struct route_child *children;	 /* in their order */
 	uint32_t count;
 };
+
+static inline bool route_fails_over(enum route_type type)
+{
+	return type == ROUTE_FAILOVER || type == ROUTE_FAILOVER_EXPTIME || type == ROUTE_LATEST;
+}
 
 /* As in configurations: "PoolRoute". */
 const char *route_type_name(enum route_type type);

@@ -61,11 +61,36 @@ static struct slice hash_tag_find(struct slice key, const char tag[2])
 	return (struct slice){ inside, (size_t)(shut - inside) };
 }
 
+struct slice hash_routing_prefix(struct slice key)
+{
+	const char *p = key.p, *end = key.p + key.n;
+	if (key.n == 0 || *p != '/') return (struct slice){ 0 };
+	for (int slashes = 1; slashes < 3; slashes++) {
+		p = memchr(p + 1, '/', (size_t)(end - p - 1));
+		if (!p) return (struct slice){ 0 };
+	}
+	/* A key that is nothing but a prefix is an ordinary key. */
+	return p + 1 < end ? (struct slice){ key.p, (size_t)(p + 1 - key.p) } : (struct slice){ 0 };
+}
+
+/* Not memmem(), which takes longer to set itself up than to search a key. */
+static struct slice hash_stop_find(struct slice key, const char *stop)
+{
+	const char *end = key.p + key.n;
+	for (const char *p = key.p; (p = memchr(p, stop[0], (size_t)(end - p))); p++)
+		if (slice_begins((struct slice){ p, (size_t)(end - p) }, slice_of(stop)))
+			return (struct slice){ key.p, (size_t)(p - key.p) };
+	return key;
+}
+
 struct slice hash_cut_find(struct slice key, const struct hash_cut *cut)
 {
+	if (cut->skips_prefix) {
+		const size_t n = hash_routing_prefix(key).n;
+		key = (struct slice){ key.p + n, key.n - n };
+	}
 	if (cut->tag[0]) return hash_tag_find(key, cut->tag);
-	const char *stop = memmem(key.p, key.n, cut->stop, strlen(cut->stop));
-	return stop ? (struct slice){ key.p, (size_t)(stop - key.p) } : key;
+	return cut->stop[0] ? hash_stop_find(key, cut->stop) : key;
 }
 
 /* --- the Fowler-Noll-Vo family ------------------------------------------------------------- */

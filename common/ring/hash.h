@@ -53,14 +53,18 @@ enum { HASH_STOP_MAX = 13 };
 struct hash_cut {
 	char tag[2];
 	char stop[HASH_STOP_MAX + 1];
+	bool skips_prefix; /* hash_routing_prefix() is taken off first */
 };
+
+/* mcrouter's "/region/cluster/" at the start of the key; empty: it has none. */
+struct slice hash_routing_prefix(struct slice key);
 
 /* Only for hash_cut_apply(). */
 struct slice hash_cut_find(struct slice key, const struct hash_cut *cut);
 
 static inline bool hash_cut_is_whole(const struct hash_cut *cut)
 {
-	return cut->tag[0] == 0 && cut->stop[0] == 0;
+	return cut->tag[0] == 0 && cut->stop[0] == 0 && !cut->skips_prefix;
 }
 
 /* What to hash of `key`. The result points into it. */

@@ -351,6 +351,7 @@ static uint64_t draft_checksum(const struct ring_draft *d)
 	    sum_text(0, spec_hash ? hash_kind_name(spec->hash) : ring_kind_name(spec->kind));
 	if (spec->cut.tag[0]) sum = XXH64(spec->cut.tag, sizeof(spec->cut.tag), sum);
 	if (spec->cut.stop[0]) sum = sum_text(sum, spec->cut.stop);
+	if (spec->cut.skips_prefix) sum = sum_text(sum, "/region/cluster/");
 	for (uint32_t i = 0; d->variant->weighs && i < d->set.count; i++) {
 		const uint32_t weight = htole32(d->set.at[i].weight);
 		sum = XXH64(&weight, sizeof(weight), sum);

@@ -57,6 +57,7 @@ pools:
     # hash: fnv1a_64                  # default depends on the distribution: see settings.md
     hash_tag: "{}"                    # "user:{42}:name" and "user:{42}:mail" share a server
     # hash_stop: ...                  # hash only what stands before this text in a key
+    # hash_skips_prefix: false        # do not hash `/region/cluster/` at the start of a key
     servers:                          # host:port, host:port:weight, host:port:weight name
       - 127.0.0.1:11211:1 cache1
       - 127.0.0.1:11212:1 cache2

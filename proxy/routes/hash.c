@@ -175,6 +175,20 @@ bool route_leaf_is_up(const struct route *leaf, const struct snapshot_view *view
 	       (!server_is_out(leaf) && view->dests[leaf->leaf]->state == DEST_READY);
 }
 
+bool route_is_hash(const struct route *r)
+{
+	return r->type == &hash_route;
+}
+
+struct dest *route_hash_living_dest(const struct route *r, const struct request *req)
+{
+	const struct hash_route *h = (const struct hash_route *)r;
+	const uint32_t i = ring_lookup(r->pool->ring, req->key, &req->view->core->rng);
+	if (i == RING_NONE || (h->some_ejected && r->pool->servers[i].spec->ejected)) return NULL;
+	struct dest *d = req->view->dests[r->pool->dest_base + i];
+	return d->state == DEST_READY ? d : NULL;
+}
+
 uint32_t route_leaf_server(const struct route *leaf, const struct server_pool *pool)
 {
 	return leaf->type == &server_route && leaf->pool == pool ? leaf->leaf - pool->dest_base

@@ -20,6 +20,11 @@ const struct route *route_hash_leaf(const struct route *r, uint32_t i);
 /* Would a request to this handle, which locate() of a pool has named, be sent to a server now? */
 bool route_leaf_is_up(const struct route *leaf, const struct snapshot_view *view);
 
+/* Is it a PoolRoute, and not a handle that stands in its place, as while keys move? */
+bool route_is_hash(const struct route *r);
+/* The server that the PoolRoute `r` has for the request; NULL: it is marked down, or ejected. */
+struct dest *route_hash_living_dest(const struct route *r, const struct request *req);
+
 /* Which server of `pool` that handle is; UINT32_MAX: none of them, or it is still open. */
 uint32_t route_leaf_server(const struct route *leaf, const struct server_pool *pool);
 

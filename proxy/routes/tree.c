@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/proto/codec_mc.h"
 #include "common/ring/hash.h"
+#include "proxy/destination.h"
 #include "proxy/multi.h"
 #include "proxy/routes/hash.h"
 #include "proxy/routes/tree_handle.h"
@@ -23,21 +24,9 @@ static const struct route *tree_find(const struct route *r, const struct ask *as
  * the first pool says, so that keys with the same `hash_tag` stay together. */
 static const struct hash_cut route_cut = { .stop = "|#|" };
 
-static const struct hash_cut *cut_of(const struct tree_route *t)
+const struct hash_cut *tree_cut(const struct tree_route *t)
 {
 	return tree_is_redis(t) ? &t->base.pool->spec->cut : &route_cut;
-}
-
-static uint32_t choose_by_hash(const struct tree_route *t, struct slice key)
-{
-	const struct route_spec *s = t->spec;
-	char salted[2 * MC_KEY_MAX];
-	const size_t salt = s->text ? strlen(s->text) : 0;
-	key = hash_cut_apply(key, cut_of(t));
-	if (salt == 0 || key.n + salt > sizeof(salted)) return hash_ch3(key, s->count);
-	memcpy(salted, key.p, key.n);
-	memcpy(salted + key.n, s->text, salt);
-	return hash_ch3((struct slice){ salted, key.n + salt }, s->count);
 }
 
 /* The longest prefix counts; s->count: none fits, and there is no wildcard. */
@@ -54,18 +43,6 @@ static uint32_t choose_by_prefix(const struct route_spec *s, struct slice key)
 		longest = prefix.n;
 	}
 	return best;
-}
-
-struct slice region_of(struct slice key)
-{
-	const char *p = key.p, *end = key.p + key.n;
-	if (key.n == 0 || *p != '/') return (struct slice){ 0 };
-	for (int slashes = 1; slashes < 3; slashes++) {
-		p = memchr(p + 1, '/', (size_t)(end - p - 1));
-		if (!p) return (struct slice){ 0 };
-	}
-	/* A key of nothing else is one like all others. */
-	return p + 1 < end ? (struct slice){ key.p, (size_t)(p + 1 - key.p) } : (struct slice){ 0 };
 }
 
 bool region_fits(struct slice pattern, const char *name)
@@ -123,7 +100,7 @@ static int compare_with_listed(const void *key, const void *listed)
 static bool is_listed(const struct tree_route *t, struct slice key)
 {
 	const struct route_spec *s = t->spec;
-	key = hash_cut_apply(key, cut_of(t));
+	key = hash_cut_apply(key, tree_cut(t));
 	return bsearch(&key, s->listed, s->listed_count, sizeof(*s->listed), compare_with_listed);
 }
 
@@ -133,7 +110,7 @@ static bool is_in_range(const struct tree_route *t, struct slice key)
 	if (s->listed && !is_listed(t, key)) return false;
 	if (s->keys[0] <= 0 && s->keys[1] >= 1) return true;
 	const double at =
-	    hash_spooky32(hash_cut_apply(key, cut_of(t)), 0) / ((double)UINT32_MAX + 1);
+	    hash_spooky32(hash_cut_apply(key, tree_cut(t)), 0) / ((double)UINT32_MAX + 1);
 	return at >= s->keys[0] && at < s->keys[1];
 }
 
@@ -181,7 +158,7 @@ static uint32_t choose_by_time(const struct tree_route *t, const struct ask *ask
 		       interval = s->numbers[MIGRATE_INTERVAL_S];
 	if (now >= start + 2 * interval) return TO;
 	if (route_kind_of(t, ask->info) == ROUTE_DELETES) return now < start ? FROM : SEES_ITSELF;
-	const uint32_t hash = hash_spooky32(hash_cut_apply(ask->key, cut_of(t)), 0);
+	const uint32_t hash = hash_spooky32(hash_cut_apply(ask->key, tree_cut(t)), 0);
 	return now < start + interval + hash % interval ? FROM : TO;
 }
 
@@ -198,27 +175,29 @@ static bool asks_only_first(enum route_type type)
 {
 	return type == ROUTE_SHADOW || type == ROUTE_RATE_LIMIT || type == ROUTE_TURNS ||
 	       type == ROUTE_LOGGING || type == ROUTE_BIG_VALUE || type == ROUTE_BY_SIZE ||
-	       type == ROUTE_LATENCY;
-}
-
-bool tree_is_up(const struct route *r, const struct ask *ask)
-{
-	const struct route *found = tree_find(r, ask);
-	const struct tree_route *t = tree_of(found);
-	if (t && asks_only_first(t->spec->type)) return tree_is_up(t->to[0], ask);
-	return t ? t->spec != &no_pool : route_leaf_is_up(found, ask->view);
+	       type == ROUTE_LATENCY || type == ROUTE_KEEP_PREFIX;
 }
 
 /* The first whose server is not marked down, or the last. */
 static uint32_t choose_living(const struct tree_route *t, const struct ask *ask)
 {
 	uint32_t i = 0;
+	if (!failover_passes_dead(t, ask->info)) return 0;
 	while (i + 1 < t->count && !tree_is_up(t->to[i], ask)) i++;
 	return i;
 }
 
-/* Does it know beforehand which child will answer? A delete that is kept for a dead server goes to
- * the next child, too. */
+bool tree_is_up(const struct route *r, const struct ask *ask)
+{
+	const struct route *found = tree_find(r, ask);
+	const struct tree_route *t = tree_of(found);
+	if (!t) return route_leaf_is_up(found, ask->view);
+	if (route_fails_over(t->spec->type)) return tree_is_up(t->to[choose_living(t, ask)], ask);
+	return asks_only_first(t->spec->type) ? tree_is_up(t->to[0], ask) : t->spec != &no_pool;
+}
+
+/* Does the first child's answer count, whatever it is, as long as its server is up? A delete that
+ * is kept for a dead server goes to the next child, too. */
 static bool fails_over_only_from_dead_servers(const struct tree_route *t, const struct ask *ask)
 {
 	return t->spec->errors[route_kind_of(t, ask->info)] == 1u << ROUTE_ERROR_TKO &&
@@ -255,30 +234,29 @@ static uint32_t choose_by_size(const struct tree_route *t, const struct ask *ask
 static uint32_t tree_choose(const struct tree_route *t, const struct ask *ask)
 {
 	const struct route_spec *s = t->spec;
-	uint32_t i;
 	switch (s->type) {
-	case ROUTE_HASH: return choose_by_hash(t, ask->key);
+	case ROUTE_HASH:
+		return route_hash_choose(&s->hash, hash_cut_apply(ask->key, tree_cut(t)), s->text);
 	case ROUTE_RANDOM:
 		return (uint32_t)((ask->lot ? ask->lot : core_random(ask->view->core)) % s->count);
 	case ROUTE_HOST_ID: return t->fixed;
 	case ROUTE_PREFIX: return choose_by_prefix(s, ask->key);
-	case ROUTE_REGION: return region_of(ask->key).n > 0 ? SEES_ITSELF : t->fixed;
+	case ROUTE_REGION: return hash_routing_prefix(ask->key).n > 0 ? SEES_ITSELF : t->fixed;
 	case ROUTE_OPERATION:
 		return t->by_op[tree_is_redis(t) ? ask->info->id
 						 : mc_plain_op(ask->info, ask->head)->id];
 	case ROUTE_GROUP: return t->by_op[ask->info->id];
 	case ROUTE_LATEST:
 	case ROUTE_FAILOVER:
-		return fails_over_only_from_dead_servers(t, ask) ? choose_living(t, ask)
-								 : SEES_ITSELF;
 	case ROUTE_FAILOVER_EXPTIME:
-		if (!fails_over_only_from_dead_servers(t, ask)) return SEES_ITSELF;
-		i = choose_living(t, ask);
-		return i == 0 || !mc_has_exptime(ask->info) ? i : SEES_ITSELF;
+		return fails_over_only_from_dead_servers(t, ask) && tree_is_up(t->to[0], ask)
+			   ? 0
+			   : SEES_ITSELF;
 	case ROUTE_EXPTIME: return mc_has_exptime(ask->info) ? SEES_ITSELF : 0;
 	case ROUTE_SPOOL: return spool_takes(ask) ? SEES_ITSELF : 0;
 	case ROUTE_KEY:
-		return (s->replaced && slice_begins(ask->key, slice_of(s->replaced))) ||
+		return s->suffix || s->region ||
+			       (s->replaced && slice_begins(ask->key, slice_of(s->replaced))) ||
 			       (s->text && !slice_begins(ask->key, slice_of(s->text)))
 			   ? SEES_ITSELF
 			   : 0;
@@ -297,6 +275,7 @@ static uint32_t tree_choose(const struct tree_route *t, const struct ask *ask)
 			   : 0;
 	case ROUTE_WARM_UP:
 	case ROUTE_LEVELS: return warm_up_takes(s, ask) ? SEES_ITSELF : 0;
+	case ROUTE_KEEP_PREFIX:
 	case ROUTE_ALL_SYNC:
 	case ROUTE_ALL_ASYNC:
 	case ROUTE_ALL_INITIAL:
@@ -338,13 +317,15 @@ void tree_pass(const struct tree_route *t, uint32_t child, struct request *req)
 	else route_send(t->to[child], req);
 }
 
-static void tree_send(const struct route *r, struct request *req)
+/* Not inline: a request that takes a shortcut would pay for the registers that this needs. */
+static __attribute__((noinline)) void tree_send_by_handles(const struct route *r,
+							   struct request *req)
 {
 	const struct ask ask = { .info = req->info,
 				 .key = req->key,
 				 .head = req->head,
 				 .view = req->view,
-				 .is_unheard = fan_is_unheard(req) };
+				 .is_unheard = req->unheard_bytes > 0 };
 	const struct tree_route *t;
 	uint32_t i = 0;
 	while ((t = tree_of(r)) && (i = tree_choose(t, &ask)) < t->count) r = t->to[i];
@@ -370,6 +351,24 @@ static void tree_send(const struct route *r, struct request *req)
 	} else {
 		fan_begin(t, req);
 	}
+}
+
+/* A key that may have a routing prefix takes no shortcut. */
+static bool may_have_prefix(struct slice key)
+{
+	return key.n == 0 || key.p[0] == '/';
+}
+
+static void tree_send(const struct route *r, struct request *req)
+{
+	const struct tree_route *t = (const struct tree_route *)r;
+	const struct tree_shortcut *way = t->shortcuts ? &t->shortcuts[req->info->id] : NULL;
+	struct dest *d = NULL;
+	if (way && way->pool && req->key_count == 1 && !may_have_prefix(req->key) &&
+	    (req->unheard_bytes == 0 || way->is_for_unheard))
+		d = route_hash_living_dest(way->pool, req);
+	if (d && (!way->watcher || failover_watch(way->watcher, req))) dest_send(d, req);
+	else tree_send_by_handles(r, req);
 }
 
 static const struct route *tree_locate(const struct route *r, struct slice key, uint64_t *rng)
@@ -443,13 +442,12 @@ static bool shadows_all(const struct route_spec *s)
 /* Which child gets such a key first, and as what? t->count: the handle wants each key by itself. */
 static uint32_t leg_child(const struct tree_route *t, const struct ask *ask, struct slice *key_out)
 {
-	const struct slice region = region_of(ask->key);
+	const struct slice region = hash_routing_prefix(ask->key);
 	*key_out = ask->key;
-	if (t->spec->type == ROUTE_FAILOVER || t->spec->type == ROUTE_LATEST ||
-	    (t->spec->type == ROUTE_FAILOVER_EXPTIME && !mc_has_exptime(ask->info)))
-		return t->spec->errors[route_kind_of(t, ask->info)] >> ROUTE_ERROR_TKO & 1
-			   ? choose_living(t, ask)
-			   : 0;
+	if (route_fails_over(t->spec->type)) {
+		if (!failover_takes_together(t, ask->info)) return t->count;
+		return t->spec->failover.order == ORDER_AS_WRITTEN ? choose_living(t, ask) : 0;
+	}
 	if (t->spec->type == ROUTE_SHADOW && shadows_all(t->spec)) return 0;
 	if (t->spec->type != ROUTE_REGION) return t->count;
 	*key_out = (struct slice){ ask->key.p + region.n, ask->key.n - region.n };
@@ -484,11 +482,21 @@ static void tree_locate_keys(const struct route *r, const struct command *cmd,
 		redis_locate_keys(r, cmd, view, out);
 		return;
 	}
+	const struct tree_route *t = tree_of(r);
+	const struct tree_shortcut *way = t->shortcuts ? &t->shortcuts[cmd->info->id] : NULL;
+	const bool is_short =
+	    way && way->pool && (!way->watcher || failover_takes_together(way->watcher, cmd->info));
+	if (is_short) way->pool->type->locate_keys(way->pool, cmd, view, out);
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
-		const struct ask ask = { .info = cmd->info,
-					 .key = command_key(cmd, i),
-					 .head = cmd->head,
-					 .view = view };
+		const struct slice key = command_key(cmd, i);
+		if (is_short && !may_have_prefix(key) && out[i]->pool == way->pool->pool &&
+		    route_leaf_is_up(out[i], view)) {
+			if (way->watcher) out[i] = leg_get(core, way->watcher, 0, out[i]);
+			if (out[i]) continue;
+		}
+		const struct ask ask = {
+			.info = cmd->info, .key = key, .head = cmd->head, .view = view
+		};
 		out[i] = tree_find_leg(r, &ask);
 	}
 }
@@ -548,11 +556,6 @@ static json_t *tree_describe(const struct route *r, const struct slice *key)
 			 children);
 }
 
-static bool is_failover(enum route_type type)
-{
-	return type == ROUTE_FAILOVER || type == ROUTE_FAILOVER_EXPTIME || type == ROUTE_LATEST;
-}
-
 /* Can the request come to this child? `chosen`: the only one, or SEES_ITSELF. */
 static bool may_come_to(const struct tree_route *t, uint32_t child, uint32_t chosen,
 			struct slice region)
@@ -588,8 +591,8 @@ static void trace_child(const struct tree_route *t, uint32_t child, const struct
 static void trace_children(const struct tree_route *t, const struct ask *ask, json_t *children)
 {
 	const struct slice region =
-	    t->spec->type == ROUTE_REGION ? region_of(ask->key) : (struct slice){ 0 };
-	const bool is_open = is_failover(t->spec->type) || t->spec->type == ROUTE_RANDOM;
+	    t->spec->type == ROUTE_REGION ? hash_routing_prefix(ask->key) : (struct slice){ 0 };
+	const bool is_open = route_fails_over(t->spec->type) || t->spec->type == ROUTE_RANDOM;
 	const uint32_t chosen = is_open ? SEES_ITSELF : tree_choose(t, ask);
 	struct slice rest = { ask->key.p + region.n, ask->key.n - region.n };
 	struct scratch changed = { 0 };
@@ -639,6 +642,8 @@ static void tree_free(struct route *r)
 	route_spec_free(&t->owned);
 	free(t->said);
 	free(t->shared);
+	free(t->cells);
+	free(t->shortcuts);
 	free(t->by_op);
 	free(t);
 }
@@ -690,17 +695,22 @@ static void tree_fill_ops(struct tree_route *t)
 	}
 }
 
-/* Each host has an order of its own, by lot. */
+/* Each host has an order of its own, by lot. A child's weight is its chance to come early. */
 static void tree_shuffle(struct tree_route *t)
 {
-	uint64_t draw = host_number(t->spec->text);
-	for (uint32_t left = t->count; left > 1; left--) {
-		draw = hash_murmur64a((struct slice){ (const char *)&draw, sizeof(draw) }, left);
-		const uint32_t i = (uint32_t)(draw % left);
-		const struct route *last = t->to[left - 1];
-		t->to[left - 1] = t->to[i];
-		t->to[i] = last;
+	const uint64_t host = host_number(t->spec->text);
+	struct hash_rival *rivals = xcalloc(t->count, sizeof(*rivals));
+	for (uint32_t i = 0; i < t->count; i++)
+		rivals[i] = (struct hash_rival){ i, t->spec->hash.rivals[i].weight };
+	for (uint32_t i = 0; i + 1 < t->count && i < t->spec->numbers[LATEST_COUNT]; i++) {
+		const struct slice lot = { (const char *)&host, sizeof(host) };
+		const uint32_t drawn = i + hash_weighted_rendezvous(lot, rivals + i, t->count - i);
+		const struct route *child = t->to[drawn];
+		t->to[drawn] = t->to[i];
+		t->to[i] = child;
+		rivals[drawn] = rivals[i];
 	}
+	free(rivals);
 }
 
 static const struct route *tree_build_pool(const char *name, tree_pool_fn *find, void *ctx)
@@ -766,7 +776,10 @@ static const struct route *tree_build(const struct route_spec *s, struct tree_bu
 		if (!t->base.pool) t->base.pool = t->to[i]->pool;
 		const struct tree_route *child = tree_of(t->to[i]);
 		t->has_spool |= s->type == ROUTE_SPOOL || (child && child->has_spool);
-		t->has_several |= asks_several(s->type) || (child && child->has_several);
+		/* A policy may leave out children that are up. */
+		t->has_several |= asks_several(s->type) ||
+				  (child && (child->has_several ||
+					     child->spec->failover.order != ORDER_AS_WRITTEN));
 		t->has_steps |= s->type == ROUTE_BIG_VALUE || s->type == ROUTE_BY_SIZE ||
 				(child && child->has_steps);
 	}
@@ -784,24 +797,77 @@ static const struct route *tree_build(const struct route_spec *s, struct tree_bu
 		if (strcmp(s->children[i].when, s->text) == 0) t->fixed = i;
 	if (s->type == ROUTE_LATEST) {
 		tree_shuffle(t);
-		if (s->numbers[0] < t->count) t->count = s->numbers[0];
+		if (s->numbers[LATEST_COUNT] < t->count) t->count = s->numbers[LATEST_COUNT];
 	}
 	return &t->base;
+}
+
+/* The child that gets all such commands, but for keys with a routing prefix and for those whose
+ * server is down; t->count: there is none. */
+static uint32_t shortcut_child(const struct tree_route *t, const struct ask *ask)
+{
+	const enum route_type type = t->spec->type;
+	/* What these meta commands stand for depends on their flags. */
+	const bool has_modes =
+	    !tree_is_redis(t) && (ask->info->id == MC_MS || ask->info->id == MC_MA);
+	/* A limit has to count each request. */
+	if (route_fails_over(type)) return t->spec->failover.is_limited ? t->count : 0;
+	if (type == ROUTE_REGION || type == ROUTE_HOST_ID || type == ROUTE_GROUP ||
+	    type == ROUTE_SPOOL || (type == ROUTE_OPERATION && !has_modes))
+		return tree_choose(t, ask);
+	return t->count;
+}
+
+static struct tree_shortcut shortcut_find(const struct route *r, const struct ask *ask)
+{
+	struct tree_shortcut way = { 0 };
+	const struct tree_route *t;
+	while ((t = tree_of(r))) {
+		const uint32_t i = shortcut_child(t, ask);
+		const bool watches =
+		    route_fails_over(t->spec->type) &&
+		    (t->spec->errors[route_kind_of(t, ask->info)] & ~(1u << ROUTE_ERROR_TKO)) != 0;
+		/* A watcher sends the request again by itself: no handle above it may want that. */
+		if (i >= t->count || (watches && way.watcher)) return (struct tree_shortcut){ 0 };
+		if (watches) way.watcher = t;
+		r = t->to[i];
+	}
+	if (route_is_hash(r)) way.pool = r;
+	return way;
+}
+
+static void tree_fill_shortcuts(struct tree_route *t)
+{
+	const struct codec *codec = t->base.pool->codec;
+	for (uint32_t op = 0; op < codec->op_count; op++) {
+		struct ask ask = { .info = codec->op(op), .key = SLICE("k") };
+		struct tree_shortcut way = shortcut_find(&t->base, &ask);
+		if (!way.pool) continue;
+		ask.is_unheard = true;
+		way.is_for_unheard = shortcut_find(&t->base, &ask).pool != NULL;
+		if (!t->shortcuts) t->shortcuts = xcalloc(codec->op_count, sizeof(*t->shortcuts));
+		t->shortcuts[op] = way;
+	}
 }
 
 /* Those that lead to no pool are of the same as the others. */
 static void tree_set_pool(const struct route *r, const struct server_pool *pool)
 {
 	struct tree_route *t = (struct tree_route *)tree_of(r);
-	if (!t) return;
+	if (!t || t->is_finished) return;
+	t->is_finished = true;
 	t->base.pool = pool;
 	/* A read of several keys goes to these key by key. */
 	if (tree_is_redis(t))
-		t->base.per_key =
-		    t->spec->type == ROUTE_MISS_FAILOVER || t->spec->type == ROUTE_SLOW_START;
-	if (!t->by_op && (t->spec->type == ROUTE_OPERATION || t->spec->type == ROUTE_GROUP))
-		tree_fill_ops(t);
+		t->base.per_key = t->spec->type == ROUTE_MISS_FAILOVER ||
+				  t->spec->type == ROUTE_SLOW_START ||
+				  failover_policy_needs_key(&t->spec->failover);
+	if (t->spec->type == ROUTE_OPERATION || t->spec->type == ROUTE_GROUP) tree_fill_ops(t);
+	if (failover_cell_count(t->spec) > 0)
+		t->cells = xcalloc((size_t)pool->stats->workers * failover_cell_count(t->spec),
+				   sizeof(*t->cells));
 	for (uint32_t i = 0; i < t->spec->count; i++) tree_set_pool(t->to[i], pool);
+	tree_fill_shortcuts(t);
 }
 
 struct route *route_tree_new(struct route_spec *spec, tree_pool_fn *find, void *ctx,

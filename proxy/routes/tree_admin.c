@@ -74,7 +74,7 @@ static char *reason_for(const struct tree_route *t, uint32_t child, const struct
 {
 	const enum route_type type = t->spec->type;
 	const char *when = t->spec->children[child].when;
-	const struct slice region = region_of(ask->key);
+	const struct slice region = hash_routing_prefix(ask->key);
 	if (type == ROUTE_REGION)
 		return xasprintf("%s %s",
 				 region.n == 0		     ? "default prefix"

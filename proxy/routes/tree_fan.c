@@ -45,11 +45,13 @@ static struct slice copy_to(char **to, struct slice s)
 static void fan_on_answer(struct frame *frame, struct request *req, const struct answer *a);
 static void fan_on_ignored(struct frame *frame, struct request *req, const struct answer *a);
 
-bool fan_is_unheard(const struct request *req)
+/* The fan that has made `req`, or the request that it is a part of; NULL: a client has. */
+static const struct fan *fan_above(const struct request *req)
 {
-	if (req->bottom.reply == fan_on_ignored) return true;
-	return req->bottom.reply == fan_on_answer &&
-	       ((const struct fan *)req->bottom.owner)->is_unheard;
+	while (multi_parent(req)) req = multi_parent(req);
+	const bool is_child =
+	    req->bottom.reply == fan_on_answer || req->bottom.reply == fan_on_ignored;
+	return is_child ? req->bottom.owner : NULL;
 }
 
 /* The client's request that `req` was made for; NULL: there is none, or it has its answer. */
@@ -75,17 +77,20 @@ static struct fan *fan_new(const struct tree_route *by, struct request *req)
 {
 	struct core *core = req->view->core;
 	const bool together = req->body.n < BUF_REF_MIN;
-	const size_t copied = req->key.n + req->head.n + (together ? req->body.n : 0);
+	const struct fan *above = fan_above(req);
+	const struct slice prefix = above ? above->prefix : (struct slice){ 0 };
+	const size_t copied = prefix.n + req->key.n + req->head.n + (together ? req->body.n : 0);
 	struct buf *memory = buf_get(&core->bufs, sizeof(struct fan) + copied);
 	struct fan *f = (struct fan *)memory->data;
 	*f = (struct fan){
 		.memory = memory, .core = core, .by = by, .parent = req, .info = req->info
 	};
 	/* These answer before all children have. */
-	f->is_unheard = fan_is_unheard(req) || by->spec->type == ROUTE_ALL_FASTEST ||
+	f->is_unheard = req->unheard_bytes > 0 || by->spec->type == ROUTE_ALL_FASTEST ||
 			by->spec->type == ROUTE_ALL_MAJORITY;
 	f->key_count = req->key_count;
 	char *p = memory->data + sizeof(*f);
+	f->prefix = copy_to(&p, prefix);
 	f->key = copy_to(&p, req->key);
 	f->head = copy_to(&p, req->head);
 	if (together) f->body = copy_to(&p, req->body);
@@ -97,10 +102,23 @@ static struct fan *fan_new(const struct tree_route *by, struct request *req)
 void fan_free(struct fan *f)
 {
 	if (f->big) big_free(&f->big);
+	if (f->order) free(f->order);
 	for (unsigned i = 0; i < CLASS_COUNT; i++)
 		if (f->kept[i].buf) buf_unref(f->kept[i].buf);
 	if (f->in) buf_unref(f->in);
 	buf_unref(f->memory);
+}
+
+/* The memory that a child's request keeps until it is answered. */
+static uint32_t fan_request_bytes(const struct fan *f, struct slice head, struct slice body,
+				  const struct buf *in)
+{
+	/* A short head and body are also copied into the connection's output. */
+	size_t n = sizeof(struct request) + sizeof(struct buf) + f->memory->cap + head.n;
+	if (!in || body.n != f->body.n) n += body.n;
+	else if (f->parent->unheard_bytes == 0) n += in->cap;
+	if (body.n == f->body.n) n += f->parent->unheard_bytes;
+	return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
 }
 
 /* A request like the parent's, with this head and body. */
@@ -123,6 +141,8 @@ static struct request *fan_request(struct fan *f, enum fan_wait wait, const stru
 	req->head = head;
 	req->body = body;
 	req->in = in;
+	if (wait == FAN_IGNORED || f->is_unheard)
+		req->unheard_bytes = fan_request_bytes(f, head, body, in);
 	f->pending++;
 	return req;
 }
@@ -136,8 +156,7 @@ void fan_send(struct fan *f, uint32_t child, enum fan_wait wait, const struct op
 	tree_pass(f->by, child, req);
 }
 
-/* All keys to one child, which may have them on several servers. */
-static void fan_ask_keys(struct fan *f, uint32_t child, enum fan_wait wait)
+void fan_ask_keys(struct fan *f, uint32_t child, enum fan_wait wait)
 {
 	struct request *req = fan_request(f, wait, f->info, f->head, (struct slice){ 0 }, NULL);
 	struct slice *words = xcalloc(f->key_count + 2, sizeof(*words));
@@ -160,7 +179,8 @@ struct slice fan_put_exptime(const struct route_spec *s, const struct op_info *i
 			     struct slice head, struct scratch *out)
 {
 	const bool lowers = s->is_second || s->type == ROUTE_FAILOVER_EXPTIME;
-	mc_put_exptime(info, head, (int32_t)s->numbers[0], lowers, clock_wall_us() / 1000000, out);
+	const uint32_t exptime = s->numbers[s->type == ROUTE_EXPTIME ? 0 : FAILOVER_EXPTIME];
+	mc_put_exptime(info, head, (int32_t)exptime, lowers, clock_wall_us() / 1000000, out);
 	return scratch_slice(out);
 }
 
@@ -173,6 +193,25 @@ void fan_ask(struct fan *f, uint32_t child, enum fan_wait wait)
 		head = fan_put_exptime(s, f->info, head, &changed);
 	fan_send(f, child, wait, f->info, head, f->body, f->in);
 	scratch_fini(&changed);
+}
+
+bool fan_ask_renamed(struct fan *f, uint32_t child, struct slice key)
+{
+	const struct slice own_key = f->key, own_head = f->head;
+	struct scratch head = { 0 };
+	const bool fits =
+	    key.n > 0 && key.n <= MC_KEY_MAX && mc_put_key(f->info, own_head, own_key, key, &head);
+	if (fits) {
+		f->added = MC_WHOLE_KEY;
+		f->region = own_key;
+		f->key = key;
+		f->head = scratch_slice(&head);
+		fan_ask(f, child, FAN_AWAITED);
+		f->key = own_key;
+		f->head = own_head;
+	}
+	scratch_fini(&head);
+	return fits;
 }
 
 void fan_answer(struct fan *f, const struct answer *a)
@@ -263,20 +302,19 @@ static struct slice answer_start(const struct answer *a)
 	return s ? (struct slice){ s->buf->data + s->off, s->len } : a->bytes;
 }
 
-/* Is this answer among the `failover_errors`? */
-static bool fails_over(const struct fan *f, const struct answer *a)
+enum route_error fan_error_of(const struct fan *f, const struct answer *a)
 {
 	const enum err err = a->err ? a->err : a->part_err;
-	enum route_error e = ROUTE_ERROR_REMOTE;
-	if (a->is_kept) return true;
-	if ((class_of(a) != CLASS_FAILED && !a->part_err) || err_is_final(err)) return false;
-	if (err == ERR_TKO || err == ERR_NO_SERVER || a->was_down) e = ROUTE_ERROR_TKO;
-	else if (err == ERR_TIMEOUT) e = ROUTE_ERROR_TIMEOUT;
-	else if (err == ERR_QUEUE_FULL) e = ROUTE_ERROR_BUSY;
-	else if (err_is_of_connection(err)) e = ROUTE_ERROR_CONNECT;
+	if ((class_of(a) != CLASS_FAILED && !a->part_err) || err_is_final(err))
+		return ROUTE_ERROR_MAX;
+	if (err == ERR_TKO || err == ERR_NO_SERVER || a->was_down) return ROUTE_ERROR_TKO;
+	if (err == ERR_TIMEOUT) return ROUTE_ERROR_TIMEOUT;
+	if (err == ERR_QUEUE_FULL) return ROUTE_ERROR_BUSY;
+	if (err_is_of_connection(err)) return ROUTE_ERROR_CONNECT;
 	/* Only the client can be wrong, with any server. */
-	else if (!err && !f->by->base.pool->codec->is_servers_fault(answer_start(a))) return false;
-	return f->by->spec->errors[route_kind_of(f->by, f->info)] >> e & 1;
+	if (!err && !f->by->base.pool->codec->is_servers_fault(answer_start(a)))
+		return ROUTE_ERROR_MAX;
+	return ROUTE_ERROR_REMOTE;
 }
 
 struct ask fan_question(const struct fan *f)
@@ -286,26 +324,6 @@ struct ask fan_question(const struct fan *f)
 			     .head = f->head,
 			     .view = f->parent->view,
 			     .is_unheard = f->is_unheard };
-}
-
-/* Go on with the next child whose server is up, or with the last. */
-static void failover_ask_next(struct fan *f)
-{
-	const struct ask ask = fan_question(f);
-	const struct tree_route *t = f->by;
-	const bool passes = t->spec->errors[route_kind_of(f->by, f->info)] >> ROUTE_ERROR_TKO & 1;
-	if (f->key_count > 1 && !tree_is_redis(t)) {
-		fan_ask_keys(f, f->next++, FAN_AWAITED);
-		return;
-	}
-	while (passes && f->next + 1 < t->count && !tree_is_up(t->to[f->next], &ask)) f->next++;
-	fan_ask(f, f->next++, FAN_AWAITED);
-}
-
-static void failover_on_answer(struct fan *f, const struct answer *a)
-{
-	if (f->next < f->by->count && fails_over(f, a)) failover_ask_next(f);
-	else fan_answer(f, a);
 }
 
 /* The server of this name, in the pool or in what it is to become. */
@@ -322,8 +340,8 @@ static void spool_on_answer(struct fan *f, const struct answer *a)
 	const struct server_pool *pool = tree_pool_below(f->by->to[0])->pool;
 	const struct server_spec *server = find_server(pool, a->server);
 	/* While keys move, more than one server may have the key. */
-	const bool is_kept = !pool->in_transition && fails_over(f, a) && server &&
-			     spool_keep(f->core->spool, pool->spec->name, server, f->key);
+	const bool is_kept = !pool->in_transition && fan_error_of(f, a) != ROUTE_ERROR_MAX &&
+			     server && spool_keep(f->core->spool, pool->spec->name, server, f->key);
 	if (is_kept) metric_add(&pool->stats->slots[f->core->index].m[POOL_kept_deletes], 1);
 	if (is_kept && mc_group(f->info) == OP_DELETE_LIKE)
 		fan_answer_empty(f, !f->by->spec->is_second);
@@ -337,8 +355,12 @@ static void miss_failover_begin(struct fan *f)
 
 static void miss_failover_on_answer(struct fan *f, const struct answer *a)
 {
-	if (class_of(a) == CLASS_HIT || f->next == f->by->count) fan_answer(f, a);
-	else fan_ask(f, f->next++, FAN_AWAITED);
+	const bool wants_best = f->by->spec->numbers[0];
+	if (wants_best && class_of(a) == CLASS_MISS) fan_keep(f, a);
+	if (class_of(a) != CLASS_HIT && f->next < f->by->count) fan_ask(f, f->next++, FAN_AWAITED);
+	else if (class_of(a) == CLASS_FAILED && f->kept[CLASS_MISS].count > 0)
+		fan_answer_kept(f, CLASS_MISS);
+	else fan_answer(f, a);
 }
 
 /* --- all at once --------------------------------------------------------------------------- */
@@ -403,13 +425,13 @@ static void region_begin(struct fan *f)
 	const struct tree_route *t = f->by;
 	struct scratch head = { 0 }, asked = { 0 };
 	enum fan_wait wait = FAN_AWAITED;
-	const struct slice region = region_of(f->key);
+	const struct slice region = hash_routing_prefix(f->key);
 	const struct slice key = { f->key.p + region.n, f->key.n - region.n };
 	if (!mc_put_key(f->info, f->head, f->key, key, &head)) {
 		fan_ask(f, t->fixed, wait);
 		return;
 	}
-	f->region = region;
+	f->region = f->prefix = region;
 	f->key = key;
 	const bool has_star = memchr(region.p, '*', region.n) != NULL;
 	for (uint32_t i = 0; i <= t->count; i++) {
@@ -436,41 +458,41 @@ void modify_key(const struct route_spec *s, struct slice key, struct scratch *ou
 {
 	const struct slice replaced = slice_of(s->replaced ? s->replaced : ""),
 			   wanted = slice_of(s->text ? s->text : "");
-	const size_t cut = slice_begins(key, replaced) ? replaced.n : 0;
-	if (cut > 0 || !slice_begins(key, wanted)) scratch_puts(out, wanted);
+	size_t cut = slice_begins(key, replaced) ? replaced.n : 0;
+	if (cut > 0 || !slice_begins(key, wanted)) {
+		scratch_puts(out, wanted);
+		if (cut == 0 && s->numbers[0] && key.n >= wanted.n) cut = wanted.n; /* in place */
+	}
 	scratch_put(out, key.p + cut, key.n - cut);
+	if (s->suffix) scratch_puts(out, slice_of(s->suffix));
 }
 
-/* The prefix is for the servers only. */
+/* ModifyKeyRoute, KeepPrefixRoute: only servers see the new name. */
 static void key_begin(struct fan *f)
 {
-	const struct slice old = f->key;
-	struct scratch key = { 0 }, head = { 0 };
-	modify_key(f->by->spec, old, &key);
-	if (key.n == 0 || key.n > MC_KEY_MAX ||
-	    !mc_put_key(f->info, f->head, old, scratch_slice(&key), &head)) {
-		fan_say_error(f->parent, "ModifyKeyRoute: invalid key");
+	const struct route_spec *s = f->by->spec;
+	struct scratch key = { 0 };
+	if (s->region) f->prefix = slice_of(s->region);
+	if (s->type == ROUTE_KEEP_PREFIX) scratch_puts(&key, f->prefix);
+	modify_key(s, f->key, &key);
+	if (slice_eq(scratch_slice(&key), f->key)) {
+		fan_ask(f, 0, FAN_AWAITED);
+	} else if (!fan_ask_renamed(f, 0, scratch_slice(&key))) {
+		fan_say_error(f->parent, s->type == ROUTE_KEY ? "ModifyKeyRoute: invalid key"
+							      : "KeepPrefixRoute: invalid key");
 		fan_free(f);
-	} else {
-		f->added = MC_WHOLE_KEY;
-		f->region = old;
-		f->key = scratch_slice(&key);
-		fan_send(f, 0, FAN_AWAITED, f->info, scratch_slice(&head), f->body, f->in);
-		f->key = old;
 	}
 	scratch_fini(&key);
-	scratch_fini(&head);
 }
 
-/* The client knows the key by its own name. `then` gets the answer. */
-static void rename_answer(struct fan *f, const struct answer *a,
-			  void (*then)(struct fan *f, const struct answer *a))
+void fan_rename_answer(struct fan *f, const struct answer *a,
+		       void (*then)(struct fan *f, const struct answer *a))
 {
 	struct scratch text = { 0 };
 	struct answer named = *a;
-	struct buf *joined = answer_join(f->core, &named);
-	if (!a->err && (f->region.n > 0 || f->added > 0) &&
-	    mc_rename_keys(f->info, named.bytes, f->added, f->region, &text)) {
+	const bool is_renamed = !a->err && (f->region.n > 0 || f->added > 0);
+	struct buf *joined = is_renamed ? answer_join(f->core, &named) : NULL;
+	if (is_renamed && mc_rename_keys(f->info, named.bytes, f->added, f->region, &text)) {
 		named.bytes = scratch_slice(&text);
 		named.buf = NULL;
 	}
@@ -481,7 +503,7 @@ static void rename_answer(struct fan *f, const struct answer *a,
 
 static void renamed_on_answer(struct fan *f, const struct answer *a)
 {
-	rename_answer(f, a, fan_answer);
+	fan_rename_answer(f, a, fan_answer);
 }
 
 /* --- copies of a key ----------------------------------------------------------------------- */
@@ -494,22 +516,15 @@ void name_copy(struct slice key, uint32_t copy, struct scratch *out)
 
 static void copy_ask(struct fan *f, uint32_t copy)
 {
-	const struct slice own = f->key;
-	struct scratch key = { 0 }, head = { 0 };
-	name_copy(own, copy, &key);
-	f->key = scratch_slice(&key);
-	if (mc_put_key(f->info, f->head, own, f->key, &head))
-		fan_send(f, 0, FAN_AWAITED, f->info, scratch_slice(&head), f->body, f->in);
-	f->key = own;
+	struct scratch key = { 0 };
+	name_copy(f->key, copy, &key);
+	fan_ask_renamed(f, 0, scratch_slice(&key));
 	scratch_fini(&key);
-	scratch_fini(&head);
 }
 
 static void copies_begin(struct fan *f)
 {
 	const struct route_spec *s = f->by->spec;
-	f->region = f->key;
-	f->added = MC_WHOLE_KEY;
 	for (uint32_t i = 0; i < s->numbers[SPLIT_COPIES]; i++)
 		if (i == f->by->fixed || asks_all_copies(s, f->info, f->head)) copy_ask(f, i);
 	if (f->pending > 0) return;
@@ -529,7 +544,7 @@ static void copy_on_answer(struct fan *f, const struct answer *a)
 
 static void copies_on_answer(struct fan *f, const struct answer *a)
 {
-	rename_answer(f, a, copy_on_answer);
+	fan_rename_answer(f, a, copy_on_answer);
 }
 
 /* --- a line for each ----------------------------------------------------------------------- */
@@ -563,14 +578,15 @@ static const struct fan_rule {
 	void (*on_answer)(struct fan *f, const struct answer *a); /* while the client has none */
 	bool sees_the_end;					  /* also of a proxy that ends */
 } fan_rules[ROUTE_TYPE_MAX] = {
-	[ROUTE_FAILOVER] = { failover_ask_next, failover_on_answer },
-	[ROUTE_FAILOVER_EXPTIME] = { failover_ask_next, failover_on_answer },
-	[ROUTE_LATEST] = { failover_ask_next, failover_on_answer },
+	[ROUTE_FAILOVER] = { failover_begin, failover_on_answer },
+	[ROUTE_FAILOVER_EXPTIME] = { failover_begin, failover_on_answer },
+	[ROUTE_LATEST] = { failover_begin, failover_on_answer },
 	[ROUTE_SPOOL] = { miss_failover_begin, spool_on_answer, true },
 	[ROUTE_MISS_FAILOVER] = { miss_failover_begin, miss_failover_on_answer },
 	[ROUTE_WARM_UP] = { warm_up_begin, warm_up_on_answer },
 	[ROUTE_LEVELS] = { warm_up_begin, warm_up_on_answer },
 	[ROUTE_KEY] = { key_begin, renamed_on_answer },
+	[ROUTE_KEEP_PREFIX] = { key_begin, renamed_on_answer },
 	[ROUTE_KEY_SPLIT] = { copies_begin, copies_on_answer },
 	[ROUTE_BIG_VALUE] = { big_begin, big_on_answer },
 	[ROUTE_BY_SIZE] = { big_begin, big_on_answer },
@@ -616,15 +632,23 @@ void fan_begin(const struct tree_route *t, struct request *req)
 	fan_rules[t->spec->type].begin(f);
 }
 
+void fan_resume(const struct tree_route *t, struct request *req, const struct answer *a)
+{
+	struct fan *f = fan_new(t, req);
+	failover_begin_at(f, 0);
+	failover_on_answer(f, a);
+	if (f->pending == 0) fan_free(f);
+}
+
 void fan_begin_keys(const struct tree_route *t, struct request *req, uint32_t child,
 		    const struct route *to)
 {
 	struct fan *f = fan_new(t, req);
 	struct scratch changed = { 0 };
 	struct slice head = f->head;
-	f->next = child + 1;
+	if (route_fails_over(t->spec->type)) failover_begin_at(f, child);
 	if (t->spec->type == ROUTE_REGION) {
-		f->region = region_of(f->key);
+		f->region = f->prefix = hash_routing_prefix(f->key);
 		f->key.p += f->region.n;
 		f->key.n -= f->region.n;
 		mc_cut_keys(f->info, f->head, f->region.n, &changed);

@@ -45,8 +45,12 @@ struct fan {
 	 * `region` in what they answer. */
 	size_t added;
 	struct slice region;
-	bool is_unheard; /* the parent has no client that waits for it         */
+	struct slice prefix; /* that a PrefixRoute above has taken off the key */
+	bool is_unheard;     /* the parent has no client that waits for it         */
 	struct fan_kept kept[CLASS_COUNT];
+	/* tree_failover.c */
+	uint16_t *order; /* [order_count]: of the children, where `next` points; NULL: as written */
+	uint32_t order_count, errors;
 	/* tree_value.c */
 	uint32_t step;
 	int32_t exptime;       /* of the copy in the cold child; negative: make none */
@@ -64,6 +68,13 @@ enum fan_wait { FAN_AWAITED, FAN_IGNORED };
 struct ask fan_question(const struct fan *f);
 /* Ask this child what the client asked. */
 void fan_ask(struct fan *f, uint32_t child, enum fan_wait wait);
+/* The same with all keys of a read, which the child may have on several servers. */
+void fan_ask_keys(struct fan *f, uint32_t child, enum fan_wait wait);
+/* The same with another name for the key. False: it cannot have that name, and nothing is sent. */
+bool fan_ask_renamed(struct fan *f, uint32_t child, struct slice key);
+/* Give the answer to `then`, with the names that the client knows the keys by. */
+void fan_rename_answer(struct fan *f, const struct answer *a,
+		       void (*then)(struct fan *f, const struct answer *a));
 /* Ask it something else, about the key f->key. `in`: `body` lies in it, or NULL. */
 void fan_send(struct fan *f, uint32_t child, enum fan_wait wait, const struct op_info *info,
 	      struct slice head, struct slice body, struct buf *in);
@@ -80,8 +91,20 @@ void fan_keep(struct fan *f, const struct answer *a);
 void fan_answer_kept(struct fan *f, enum answer_class class);
 void fan_answer_worst(struct fan *f);
 
+/* Which of the `failover_errors` the answer is; ROUTE_ERROR_MAX: no other server can do better. */
+enum route_error fan_error_of(const struct fan *f, const struct answer *a);
+/* `req` went to the first child of `t` without a fan, and `a` is the answer. Go on from there. */
+void fan_resume(const struct tree_route *t, struct request *req, const struct answer *a);
+
 /* Only for one that has asked nobody. */
 void fan_free(struct fan *f);
+
+/* --- tree_failover.c: FailoverRoute, FailoverWithExptimeRoute, LatestRoute -------------------- */
+
+void failover_begin(struct fan *f);
+/* The caller asks the first child itself, and it is this one. */
+void failover_begin_at(struct fan *f, uint32_t child);
+void failover_on_answer(struct fan *f, const struct answer *a);
 
 /* --- tree_value.c: handles that look at values ----------------------------------------------- */
 

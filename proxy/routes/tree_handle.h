@@ -6,6 +6,15 @@
 #include "common/proto/codec_mc.h"
 #include "proxy/routes/tree.h"
 
+/* Where a kind of command goes from a handle while all is well, whatever its key is. It saves
+ * asking each handle on the way, and hashing the key once more for each that fails over. */
+struct tree_shortcut {
+	const struct route *pool; /* a PoolRoute; NULL: there is no shortcut */
+	/* A handle on the way that fails over after an error of the server; or NULL. */
+	const struct tree_route *watcher;
+	bool is_for_unheard; /* also for requests that no client waits for */
+};
+
 struct tree_route {
 	struct route base;
 	const struct route_spec *spec;
@@ -23,7 +32,10 @@ struct tree_route {
 	/* Of all workers, atomic. ROUTE_RATE_LIMIT: [ROUTE_KINDS]; ROUTE_LEVELS: a counter;
 	 * ROUTE_SLOW_START: [WARMTH_FIELDS] for each server */
 	uint64_t *shared;
-	uint32_t more_parents; /* a handle with a name can be the child of several */
+	uint64_t *cells; /* failover_cell_count() for each worker, which alone uses them; or NULL */
+	struct tree_shortcut *shortcuts; /* [op_count of the codec], or NULL */
+	uint32_t more_parents;		 /* a handle with a name can be the child of several */
+	bool is_finished;		 /* the first of them has set what depends on the pool */
 	uint32_t count;
 	const struct route *to[]; /* [count]: handles, or where requests of a pool enter */
 };
@@ -56,6 +68,9 @@ static inline bool tree_is_redis(const struct tree_route *t)
 	return t->base.pool->codec->protocol == PROTOCOL_REDIS;
 }
 
+/* Which part of a key routes hash. */
+const struct hash_cut *tree_cut(const struct tree_route *t);
+
 /* Would the request be sent to a server now, and not fail at once? */
 bool tree_is_up(const struct route *r, const struct ask *ask);
 
@@ -71,8 +86,6 @@ void name_copy(struct slice key, uint32_t copy, struct scratch *out);
 /* KeySplitRoute: does such a request go to all copies of its key? */
 bool asks_all_copies(const struct route_spec *s, const struct op_info *info, struct slice head);
 
-/* "/region/cluster/" at the start of the key; empty: it has none. */
-struct slice region_of(struct slice key);
 /* Does the region `name` fit the pattern? A "*" stands for any text without a slash. */
 bool region_fits(struct slice pattern, const char *name);
 /* Several regions may have the same route, which must get a request only once. Is `child` not yet
@@ -101,6 +114,21 @@ enum { WARMTH_READS, WARMTH_HITS, WARMTH_IS_COLD, WARMTH_FIELDS };
 /* RateLimitRoute: may one more go now? It counts if so. */
 bool route_rate_allows(const struct tree_route *t, const struct op_info *info, uint64_t now_us);
 
+/* --- tree_failover.c ------------------------------------------------------------------------- */
+
+uint32_t failover_cell_count(const struct route_spec *s);
+/* Does such a command go on to the next child when a server is marked down? */
+bool failover_passes_dead(const struct tree_route *t, const struct op_info *info);
+/* Can the keys of one request fail over together? */
+bool failover_takes_together(const struct tree_route *t, const struct op_info *info);
+/* Write the children into order_out[t->count] as such a request would visit them now: at least the
+ * first `wanted`, if there are so many. Returns how many. */
+uint32_t failover_order(const struct tree_route *t, const struct ask *ask, uint32_t wanted,
+			uint16_t *order_out);
+/* Let `t` see the answer, if it is an error; the caller sends the request to the first child's
+ * server. False: the request needs a fan, as it is too large to be copied. */
+bool failover_watch(const struct tree_route *t, struct request *req);
+
 /* --- tree_redis.c ---------------------------------------------------------------------------- */
 
 /* As the functions of route_ops. */
@@ -122,8 +150,6 @@ void fan_begin(const struct tree_route *t, struct request *req);
 /* The same for a request whose keys all go to this child first, where `to` takes them together. */
 void fan_begin_keys(const struct tree_route *t, struct request *req, uint32_t child,
 		    const struct route *to);
-/* Does no client wait for the answer? */
-bool fan_is_unheard(const struct request *req);
 /* Answer as if there were nothing. */
 void fan_say_empty(struct request *req);
 /* Answer with an error, in the words of its protocol. */

@@ -317,7 +317,7 @@ CASES = [
     ({"pools": {"A": {"servers": ["h:1"]}}, "route": {"type": "PoolRoute", "pool": "A", "hash": "Sum"}},
      "hash 'Sum' is not supported"),
     ({"pools": {"A": {"servers": ["h:1"]}}, "route": {"type": "HashRoute", "children": "Pool|A",
-                                                      "hash_func": "Crc32"}}, "'hash_func' is not supported"),
+                                                      "hash_func": "WeightedCh4"}}, "must be Ch3, Crc32"),
     ({"pools": {"A": {"servers": ["h:1"], "weights": [0.5]}}, "route": "PoolRoute|A"}, "must be 1.0"),
     ({"pools": {"A": {"inherit": "B"}}, "route": "PoolRoute|A"}, "there is no such pool"),
     ({"pools": {}, "route": "PoolRoute|A"}, "there is no pool 'A'"),
@@ -390,3 +390,39 @@ def test_wanobjectcache(world):
                 [b"set %st 0 60 1 noreply\r\n1\r\nget %st\r\n" % (near, near)]]):
             expected = alone.mc(request.replace(near, base).replace(wide, base))
             assert r.mc(request).replace(near, base) == expected, request
+
+
+def test_routers_as_servers(world):
+    """With keep_routing_prefix servers get the whole key, which is hashed without its prefix."""
+    servers = world.memcached(3)
+    texts = [s.text for s in servers]
+    renamed = {"type": "ModifyKeyRoute", "target": "PoolRoute|keeps", "set_routing_prefix": "/x/y/",
+               "ensure_key_prefix": "ab", "modify_inplace": True, "set_key_suffix": "!"}
+    m = Mcrouter(world, {
+        "pools": {"keeps": {"servers": texts, "keep_routing_prefix": True}, "strips": {"servers": texts}},
+        "routes": {"/a/a/": "PoolRoute|strips", "/b/b/": "AllSyncRoute|PoolRoute|keeps", "/c/c/": renamed}},
+        "-R", "/a/a/")
+    keys = [b"k%d" % i for i in range(20)]
+    for key in keys:
+        assert m.set(key, b"a") == m.set(b"/b/b/" + key, b"b") == b"STORED\r\n"
+        assert [on(s, b"/b/b/" + key) for s in servers if on(s, key) == b"a"] == [b"b"]
+    assert m.mc(b"get /b/b/k1 k2 /b/b/k3\r\n") == \
+        b"VALUE /b/b/k1 0 1\r\nb\r\nVALUE k2 0 1\r\na\r\nVALUE /b/b/k3 0 1\r\nb\r\nEND\r\n"
+    assert m.set(b"/c/c/1234", b"c") == b"STORED\r\n" and m.get(b"/c/c/1234") == b"c"
+    assert any(on(s, b"/x/y/ab34!") for s in servers)
+
+
+@pytest.mark.parametrize("hashing", [
+    {"hash_func": "Crc32"}, {"hash_func": "WeightedCh3", "weights": [1, 0.2, 0.6]},
+    {"hash_func": "Rendezvous", "tags": ["x", "y", "z"]},
+    {"hash_func": "WeightedRendezvous", "tags": ["x", "y", "z"], "weights": [1, 0.2, 0.6]}],
+    ids=lambda h: h["hash_func"])
+def test_a_hash_route_places_keys_as_a_pool(world, hashing):
+    m = Mcrouter(world, {"pools": {"A": {"servers": [f"127.0.0.1:{port}" for port in (1, 2, 3)]}}, "routes": {
+        "/a/pool/": {"type": "PoolRoute", "pool": "A", "hash": hashing},
+        "/a/salt/": {"type": "PoolRoute", "pool": "A", "hash": {**hashing, "salt": "s"}},
+        "/a/route/": {"type": "HashRoute", "children": "Pool|A", **hashing},
+        "/a/shard/": {"type": "PoolRoute", "pool": "A", "hash": "ConstShard"}}}, "-R", "/a/pool/")
+    for i in range(50):
+        assert m.ask(f"route(get,/a/route/k{i}s)") == m.ask(f"route(get,/a/salt/k{i})") == m.ask(f"route(get,k{i}s)")
+    assert [m.ask(f"route(get,/a/shard/x:{i}:y)") for i in range(3)] == [f"127.0.0.1:{port}" for port in (1, 2, 3)]

@@ -29,7 +29,8 @@ class Routed:
                  for name, s in self.servers.items()}
         path = world.dir / "routes.yml"
         path.write_text(yaml.safe_dump({
-            "proxy": {"threads": 1, "stats": "127.0.0.1:0", "control": str(world.dir / "control")},
+            "proxy": {"threads": 1, "stats": "127.0.0.1:0", "metrics": "127.0.0.1:0",
+                      "control": str(world.dir / "control")},
             "listeners": [{"listen": "127.0.0.1:0", "route": "r"}],
             "routes": {**(named or {}), "r": route}, "pools": pools}, sort_keys=False))
         self.proxy = world.proxy(pools, config_path=path)

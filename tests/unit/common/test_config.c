@@ -549,6 +549,21 @@ static const struct {
 	{ "FailoverRoute, children: [r]", "leads to itself" },
 	{ "FailoverRoute, children: [r, r]", "leads to itself" },
 	{ "FailoverRoute, children: PoolRoute|a, failover_errors: [late]", "must be tko, timeout" },
+	{ "FailoverRoute, children: PoolRoute|a, failover_policy: {type: Best}",
+	  "must be InOrderPolicy, " },
+	{ "FailoverRoute, children: PoolRoute|a, failover_policy: {max_tries: 0}",
+	  "must be a number from 1" },
+	{ "FailoverRoute, children: [PoolRoute|a, NullRoute], failover_policy: {type: "
+	  "RendezvousPolicy}",
+	  "'tags' must be a list of 1 names" },
+	{ "FailoverRoute, children: PoolRoute|a, failover_limit: {burst: 5}", "needs 'rate'" },
+	{ "FailoverRoute, children: PoolRoute|a, failover_limit: {rate: 2}", "from 0 to 1" },
+	{ "LatestRoute, children: PoolRoute|a, failover_policy: {type: DeterministicOrderPolicy}",
+	  "depends on the host" },
+	{ "HashRoute, children: PoolRoute|a, hash_func: Ch4", "must be Ch3, Crc32" },
+	{ "ModifyKeyRoute, target: NullRoute, set_routing_prefix: /a/",
+	  "not like /region/cluster/" },
+	{ "KeepPrefixRoute, target: NullRoute", "must be a PoolRoute" },
 	{ "AllSyncRoute, children: [PoolRoute|a, PoolRoute|b]", "pool 'b' is not defined" },
 	{ "OperationSelectorRoute, operation_policies: {fetch: NullRoute}", "'fetch' is none of" },
 	{ "RoutingGroupRoute, routing_group_policies: {get: NullRoute}", "'get' is none of" },
@@ -608,7 +623,7 @@ START_TEST(native_route_trees)
 	struct route_spec *s = route_spec_get(config->topology, "r");
 	ck_assert_int_eq(s->type, ROUTE_FAILOVER_EXPTIME);
 	ck_assert_uint_eq(s->count, 3);
-	ck_assert_uint_eq(s->numbers[0], 60);
+	ck_assert_uint_eq(s->numbers[FAILOVER_EXPTIME], 60);
 	ck_assert_uint_eq(s->errors[ROUTE_GETS], (1u << ROUTE_ERROR_MAX) - 1);
 	ck_assert_int_eq(s->children[0].route->type, ROUTE_POOL); /* `normal` */
 	const struct route_spec *other = s->children[2].route;
