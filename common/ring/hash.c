@@ -454,18 +454,24 @@ static uint64_t load_bytes(const char *p, size_t n)
 	return le64toh(word);
 }
 
-uint64_t hash_murmur64a(struct slice key, uint32_t seed)
+static inline uint64_t murmur64a(struct slice key, uint32_t seed)
 {
 	const uint64_t m = UINT64_C(0xc6a4a7935bd1e995);
-	uint64_t h = seed ^ (key.n * m);
+	uint64_t h = seed ^ (key.n * m), tail = 0;
 
 	for (; key.n >= 8; key.p += 8, key.n -= 8) {
 		uint64_t k = load_bytes(key.p, 8) * m;
 		h = (h ^ (k ^ k >> 47) * m) * m;
 	}
-	if (key.n > 0) h = (h ^ load_bytes(key.p, key.n)) * m;
+	for (size_t i = key.n; i > 0; i--) tail = tail << 8 | (uint8_t)key.p[i - 1];
+	if (key.n > 0) h = (h ^ tail) * m;
 	h = (h ^ h >> 47) * m;
 	return h ^ h >> 47;
+}
+
+uint64_t hash_murmur64a(struct slice key, uint32_t seed)
+{
+	return murmur64a(key, seed);
 }
 
 static inline uint64_t rotate64(uint64_t x, unsigned by)
@@ -572,29 +578,28 @@ uint32_t hash_spooky32(struct slice key, uint32_t seed)
 /* Ch3 reads a key as an endless row of bits: its hash, the hash of that, and so on. */
 #define CH3_SEED 4193360111u
 enum { CH3_TRIES = 32, CH3_STEP = 23 };
-enum { CH3_WORDS = (CH3_TRIES + 1) * CH3_STEP * CH3_STEP / 64 + 1 };
 
+/* One word of that row. Ch3 reads forwards, but for the bits of the first word. */
 struct ch3_bits {
-	uint64_t words[CH3_WORDS];
-	uint32_t known;
+	uint64_t first, word;
+	uint32_t index; /* of `word` */
 };
 
-static unsigned ch3_bit(struct ch3_bits *b, uint32_t at)
+static inline unsigned ch3_bit(struct ch3_bits *b, uint32_t at)
 {
-	while (b->known <= at / 64) {
-		const uint64_t last = htole64(b->words[b->known - 1]);
-		const struct slice text = { (const char *)&last, sizeof(last) };
-		b->words[b->known++] = hash_murmur64a(text, CH3_SEED);
+	if (at / 64 < b->index) *b = (struct ch3_bits){ b->first, b->first, 0 };
+	for (; b->index < at / 64; b->index++) {
+		const uint64_t last = htole64(b->word);
+		b->word = murmur64a((struct slice){ (const char *)&last, sizeof(last) }, CH3_SEED);
 	}
-	return b->words[at / 64] >> at % 64 & 1;
+	return b->word >> at % 64 & 1;
 }
 
 uint32_t hash_ch3(struct slice key, uint32_t count)
 {
 	if (count < 2) return 0;
-	struct ch3_bits bits;
-	bits.words[0] = hash_murmur64a(key, CH3_SEED);
-	bits.known = 1;
+	const uint64_t first = murmur64a(key, CH3_SEED);
+	struct ch3_bits bits = { first, first, 0 };
 
 	/* Each zero at the start halves the servers that are left; the bits after the first one are
 	 * the number of a server. A number that nobody has is drawn again. */

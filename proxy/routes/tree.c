@@ -528,18 +528,24 @@ static void tree_each(const struct route *r, void (*fn)(const struct route *, vo
 }
 
 /* While a ring changes, a pool refuses what is for all of its servers. */
-static bool tree_send_keys(const struct route *r, struct request *req, const struct command *cmd)
+static __attribute__((noinline)) bool tree_send_all(const struct route *r, struct request *req,
+						    const struct command *cmd)
 {
 	struct tree_pools pools = { 0 };
 	bool moving = false;
 	const struct tree_route *t = tree_of(r);
-	if (cmd->info->route != OP_ALL) return tree_is_redis(t) && redis_send_keys(r, req, cmd);
 	if (tree_is_redis(t) && redis_send_all(t, req, cmd)) return true;
 	tree_collect(r, &pools);
 	for (uint32_t i = 0; i < pools.count; i++) moving |= pools.roots[i]->pool->in_transition;
 	free(pools.roots);
 	if (moving) request_fail_later(req->view->core, req, ERR_MOVING, NULL);
 	return moving;
+}
+
+static bool tree_send_keys(const struct route *r, struct request *req, const struct command *cmd)
+{
+	if (cmd->info->route == OP_ALL) return tree_send_all(r, req, cmd);
+	return cmd->key_count > 1 && tree_is_redis(tree_of(r)) && redis_send_keys(r, req, cmd);
 }
 
 static json_t *tree_describe(const struct route *r, const struct slice *key)
@@ -587,13 +593,21 @@ static void trace_child(const struct tree_route *t, uint32_t child, const struct
 	json_array_append_new(children, way);
 }
 
+/* The children in the order of the route's policy. */
+static void trace_failover(const struct tree_route *t, const struct ask *ask, json_t *children)
+{
+	uint16_t *order = xcalloc(t->count, sizeof(*order));
+	const uint32_t count = failover_order(t, ask, t->count, order);
+	for (uint32_t i = 0; i < count; i++) trace_child(t, order[i], ask, ask->key, children);
+	free(order);
+}
+
 /* The children that get such a request, by the names that they have for its key. */
 static void trace_children(const struct tree_route *t, const struct ask *ask, json_t *children)
 {
 	const struct slice region =
 	    t->spec->type == ROUTE_REGION ? hash_routing_prefix(ask->key) : (struct slice){ 0 };
-	const bool is_open = route_fails_over(t->spec->type) || t->spec->type == ROUTE_RANDOM;
-	const uint32_t chosen = is_open ? SEES_ITSELF : tree_choose(t, ask);
+	const uint32_t chosen = t->spec->type == ROUTE_RANDOM ? SEES_ITSELF : tree_choose(t, ask);
 	struct slice rest = { ask->key.p + region.n, ask->key.n - region.n };
 	struct scratch changed = { 0 };
 	if (t->spec->type == ROUTE_KEY && chosen == SEES_ITSELF) {
@@ -623,6 +637,7 @@ json_t *route_tree_trace(const struct route *r, const struct op_info *info, cons
 	if (!t) return trace_pool(r, &ask);
 	json_t *children = json_array();
 	if (t->spec->type == ROUTE_KEY_SPLIT) trace_copies(t, &ask, children);
+	else if (route_fails_over(t->spec->type)) trace_failover(t, &ask, children);
 	else trace_children(t, &ask, children);
 	return json_pack("{s:s, s:o}", "type", route_type_name(t->spec->type), "children",
 			 children);

@@ -47,7 +47,6 @@ bool redis_send_all(const struct tree_route *t, struct request *req, const struc
 bool redis_send_keys(const struct route *r, struct request *req, const struct command *cmd)
 {
 	struct core *core = req->view->core;
-	if (cmd->key_count < 2) return false;
 	const uint64_t lot = core_random(core);
 	const struct route *to = find_entry(r, cmd, 0, req->view, lot);
 	uint32_t same = 1;

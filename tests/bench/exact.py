@@ -34,7 +34,7 @@ WORKLOADS = {
 }
 CONTENDERS = ["nutcracker", "twinring", "floor", "twinring-ring3", "twinring-ring50",
               "twinring-ring1000", "twinring-quiet", "twinring-route", "twinring-deep",
-              "twinring-failover", "twinring-failover-tko", "twinring-2w"]
+              "twinring-failover", "twinring-failover-tko", "twinring-wikimedia", "twinring-2w"]
 VARIANTS_ON = ("get", "get-p16")  # workloads of all contenders but the first three
 
 
@@ -166,7 +166,10 @@ def measure(rig, names, workloads, say):
         if rig.proto not in WORKLOADS[workload][0].split():
             continue
         for name in names:
-            if name in CONTENDERS[3:] and workload not in VARIANTS_ON:
+            if name == "twinring-wikimedia":
+                if rig.proto != "memcached" or workload not in ("get", "set", "mget100"):
+                    continue
+            elif name in CONTENDERS[3:] and workload not in VARIANTS_ON:
                 continue
             row = {"proto": rig.proto, "workload": workload, "proxy": name, "error": ""}
             try:

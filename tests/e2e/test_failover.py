@@ -106,6 +106,9 @@ def test_keys_of_a_dead_server_spread(world, policy):
     servers[1].kill()
     for key in KEYS:
         assert m.set(key, b"new") == b"STORED\r\n"
+    for key in moved:  # a trace names them in that order
+        second = m.ask(f"route(get,{key.decode()})").split()[1]
+        assert on(next(s for s in servers if s.text == second), key) == b"new"
     shares = [sum(on(s, key) == b"new" for key in moved) for s in servers if s is not servers[1]]
     assert sum(shares) == len(moved) and min(shares) >= 3, shares
     assert m.mc(b"get %s\r\n" % b" ".join(KEYS)).count(b"\r\nnew\r\n") == len(KEYS)
