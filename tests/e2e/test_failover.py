@@ -1,5 +1,6 @@
 """Routes that fail over: their policies and limits, and requests that go twice."""
 
+import struct
 import time
 
 import pytest
@@ -156,6 +157,28 @@ def test_a_miss_is_better_than_an_error(world, best, answer):
 def test_latest_with_weights(world):
     r = Routed(world, {"type": "LatestRoute", "children": [A, B, C], "weights": [0, 1, 0]})
     assert r.set(b"k", b"v") == b"STORED\r\n" and r.on("b") == b"v"
+
+
+@pytest.mark.skipif(env.BUILD != "release", reason="sanitizers replace memcpy themselves")
+def test_a_large_value_goes_to_five_places_from_one_buffer(world):
+    """Only what the first read has brought is moved, into the buffer that then takes the rest."""
+    library, counters = env.ROOT / "build/release/tests/bench/counters.so", world.dir / "counters"
+    r = Routed(world, {"type": "AllSyncRoute", "children": [A, B, C, failover(A, B), failover(B, C)]},
+               environ={"LD_PRELOAD": str(library), "BENCH_COUNTERS": str(counters)})
+    value = b"v" * 512 * 1024
+
+    def copied():
+        """`large_copied` of tests/bench/counters.h"""
+        return struct.unpack_from("5Q", counters.read_bytes())[4]
+
+    assert r.set(b"open", b"v") == b"STORED\r\n"
+    before = copied()
+    r.client.send(b"version\r\nset k 0 0 %d\r\n" % len(value))
+    r.client.line()
+    assert r.mc(value + b"\r\n") == b"STORED\r\n" and copied() == before
+    assert r.set(b"k", value) == b"STORED\r\n" and copied() - before <= 80 * 1024
+    assert all(r.on(name) == value for name in "abc")
+    assert r.proxy.metric("twinring_worker_buffer_bytes") < 1.5 * 2**20  # it takes one of 1 MiB
 
 
 # --- requests that nobody waits for ----------------------------------------------------------------

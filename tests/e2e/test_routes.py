@@ -22,7 +22,7 @@ class Routed:
     """Pools `a`, `b`, `c`, and a proxy whose listener has this route. `a` has so many memcached, the
     others one."""
 
-    def __init__(self, world, route, named=None, count=1, **options):
+    def __init__(self, world, route, named=None, count=1, environ=None, **options):
         *self.all_of_a, b, c = world.memcached(count + 2)
         self.servers = {"a": self.all_of_a[0], "b": b, "c": c}
         pools = {name: pool("memcached", self.all_of_a if name == "a" else [s], **options)
@@ -33,7 +33,7 @@ class Routed:
                       "control": str(world.dir / "control")},
             "listeners": [{"listen": "127.0.0.1:0", "route": "r"}],
             "routes": {**(named or {}), "r": route}, "pools": pools}, sort_keys=False))
-        self.proxy = world.proxy(pools, config_path=path)
+        self.proxy = world.proxy(pools, config_path=path, environ=environ)
         self.client = world.add(self.proxy.raw())
         self.mc, self.get, self.set = self.client.mc, self.client.mc_get, self.client.mc_set
 
