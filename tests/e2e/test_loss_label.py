@@ -2,11 +2,14 @@
 key that was acknowledged is missing."""
 
 import json
+import os
+import subprocess
 import time
 
 import pytest
 
 from harness import agent as agents
+from harness import env, mounts
 from harness.agent import spec
 from harness.env import scaled, wait_for
 
@@ -169,6 +172,37 @@ def test_a_dead_master_comes_back_while_nobody_leads(world, plane):
     cut_off.resume()
     s.wait_end()
     assert s.missing() == []
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not mounts.available(), reason="needs root")
+@pytest.mark.parametrize("fault", ["mount --bind -o ro {0} {0}", "cat /dev/zero >{0}/filler; true"],
+                         ids=["read-only", "full"])
+def test_a_host_that_could_not_save_the_new_ring_starts_without_zookeeper(world, plane, fault):
+    """Its files are from before the change. What it acknowledges must be where the others look."""
+    s = Store(world, plane)
+    agent, saved = plane.agent_unstarted(), world.dir / "saved"
+    proxy = plane.proxy_unstarted(agent, proxy_options={"saved_topology": str(saved / "t")})
+    agent.write_config()
+    saved.mkdir()
+    disks = world.add(mounts.Mounts(disks=[(agent.state_dir, 65536), (saved, 65536)]))
+    for program in (agent, proxy):
+        program.argv = [*disks.run, *program.argv]
+        program.launch()
+    wait_for(lambda: os.listdir(disks.path(saved)), scaled(10), "the topology to be saved")
+    for folder in (agent.state_dir, saved):
+        subprocess.run([*disks.run, "sh", "-c", fault.format(folder)], capture_output=True, check=True)
+    s.fill()
+    s.set({**s.now, "s3": s.boxes[3]})
+    s.wait_end()
+    proxy.kill()
+    agent.kill()
+    agent.options["source"] = f"zk:127.0.0.1:{env.free_port()}{plane.chroot}"
+    agent.begin()
+    proxy.launch()
+    with proxy.raw() as c:
+        acknowledged = {i for i in range(KEYS) if c.resp("SET", f"k{i}", f"late{i}") == b"+OK\r\n"}
+    assert acknowledged.isdisjoint(s.missing("late"))
+    assert set(s.missing()) == acknowledged
 
 
 def test_a_server_that_closes_a_connection_is_asked_again_at_once(world, plane):
