@@ -293,6 +293,7 @@ static void conn_break(struct conn *c, bool eof)
 	conn_count(c, eof ? SERVER_server_eof : SERVER_server_err, 1);
 	bool idle = c->count == 0 && c->state != CONN_GREETING;
 	if (eof) dest_ask_again(c->dest);
+	if (c->carried) dest_look_again(c->dest);
 	conn_close(c, idle || conn_move_queue(c) ? ERR_NONE : ERR_CLOSED);
 }
 
@@ -772,7 +773,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	if (c->deadline_us && c->deadline_us <= now_us) {
 		if (c->state == CONN_QUARANTINE && conn_must_wait(c)) return;
 		if (c->state != CONN_QUARANTINE) conn_count(c, SERVER_connect_err, 1);
-		conn_close(c, c->state == CONN_QUARANTINE ? ERR_NONE : ERR_TIMEOUT);
+		conn_close(c, c->state == CONN_QUARANTINE ? ERR_NONE : ERR_CONNECT_TIMEOUT);
 		return;
 	}
 	uint32_t expired = 0;
@@ -792,7 +793,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	if (expired > 0) {
 		conn_count(c, SERVER_server_timedout, expired);
 		conn_count(c, SERVER_unresolved, expired);
-		if (c->state == CONN_READY) dest_on_failure(c->dest, ERR_TIMEOUT);
+		if (c->state == CONN_READY) dest_on_timeouts(c->dest, expired);
 	}
 	/* Too few failed to mark the server down, and nobody asks it any more. */
 	struct request *oldest = c->head;

@@ -8,9 +8,7 @@
 #include "proxy/conn.h"
 
 enum {
-	ASK_AGAIN_US = 1000, /* the broken connection is gone by then */
-	PROBE_FIRST_MS = 100,
-	PROBE_MAX_MS = 2000,
+	ASK_AGAIN_US = 1000,	/* the broken connection is gone by then */
 	FENCED_FIRST_MS = 1000, /* a newer topology ends the wait */
 	PROBE_TIMEOUT_MS = 1000,
 	PROBE_AGAIN_MS = 50,	      /* answered, but an old connection still owes replies */
@@ -21,6 +19,7 @@ enum {
 static void dest_on_probe_timer(int fd, short what, void *owner);
 static void dest_set_state(struct dest *d, enum dest_state state, const char *why);
 static void dest_fence(struct dest *d, enum err e);
+static void dest_begin_probes(struct dest *d);
 
 struct dest *dest_new(struct core *core, const struct server_pool *pool,
 		      const struct pool_server *server)
@@ -97,6 +96,9 @@ static void dest_move_gauges(struct dest *d, struct server_slot *to)
 
 void dest_update(struct dest *d, const struct server_pool *pool, const struct pool_server *server)
 {
+	const bool other_probes =
+	    d->pool && (d->pool->spec->probe_initial_ms != pool->spec->probe_initial_ms ||
+			d->pool->spec->probe_max_ms != pool->spec->probe_max_ms);
 	struct server_slot *stats = &server->stats->slots[d->core->index];
 	assert(d->lane_count == pool->lanes && d->id == server->id);
 	server_pool_hold(pool);
@@ -106,6 +108,9 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->pool = pool;
 	d->server = server;
 	d->stats = stats;
+	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
+		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
+	if (d->state == DEST_TKO && other_probes && !d->probe) dest_begin_probes(d);
 	enum err e = dest_label_verdict(d);
 	if (e == ERR_NONE && d->state == DEST_FENCED)
 		dest_set_state(d, DEST_READY, "there is a newer topology");
@@ -144,11 +149,31 @@ void dest_unref(struct dest *d)
 
 /* --- state --------------------------------------------------------------------------------- */
 
+static bool dest_is_shared(const struct dest *d)
+{
+	return d->pool->spec->tko == TKO_MCROUTER;
+}
+
+/* A little later than asked for, so that workers and proxies do not all probe at the same time. */
 static void dest_schedule_probe(struct dest *d, uint32_t delay_ms)
 {
-	uint64_t us = delay_ms * 1000ull;
-	/* Up to a fifth more, so that workers and proxies do not all probe at the same time. */
-	io_timer_set(&d->probe_timer, us + core_random(d->core) % (us / 5 + 1));
+	const uint64_t us = delay_ms * 1000ull;
+	const uint64_t least = dest_is_shared(d) ? us / 20 : 0;
+	const uint64_t most = dest_is_shared(d) ? us / 2 : us / 5;
+	io_timer_set(&d->probe_timer, us + least + core_random(d->core) % (most - least + 1));
+}
+
+static void dest_begin_probes(struct dest *d)
+{
+	d->probe_delay_ms = d->pool->spec->probe_initial_ms;
+	dest_schedule_probe(d, d->probe_delay_ms);
+}
+
+/* For dest_on_news() of all workers. */
+static void dest_post_news(const struct dest *d, enum err why)
+{
+	if (!dest_is_shared(d)) return;
+	mailbox_post(d->core->main, &(struct mail){ .kind = MAIN_TKO, .id = d->id, .number = why });
 }
 
 /* The main thread decides about auto_eject_hosts: tell it that the server has failed as often as
@@ -165,8 +190,14 @@ static void dest_post_state(const struct dest *d)
 
 static void dest_retire_lanes(struct dest *d)
 {
-	for (uint32_t i = 0; i < d->lane_count; i++)
-		if (d->lanes[i]) conn_retire(d->lanes[i], CONN_OWED_US);
+	for (uint32_t i = 0; i < d->lane_count; i++) {
+		struct conn *c = d->lanes[i];
+		/* Its requests have not left. They fail for the reason that another worker found.
+		 */
+		if (c && c->state == CONN_CONNECTING && dest_is_shared(d))
+			conn_close(c, d->last_error);
+		else if (c) conn_retire(c, CONN_OWED_US);
+	}
 }
 
 static void dest_set_state(struct dest *d, enum dest_state state, const char *why)
@@ -185,8 +216,8 @@ static void dest_set_state(struct dest *d, enum dest_state state, const char *wh
 		metric_add(&d->stats->m[SERVER_tko], 1);
 		metric_add(&d->stats->m[SERVER_tko_workers], 1);
 		d->answered_us = 0;
-		d->probe_delay_ms = PROBE_FIRST_MS;
-		dest_schedule_probe(d, d->probe_delay_ms);
+		d->heard_up = false;
+		dest_begin_probes(d);
 		log_warn("server %s marked down: %s", name, why);
 		dest_retire_lanes(d);
 		break;
@@ -207,21 +238,72 @@ void dest_on_success(struct dest *d)
 	if (d->state == DEST_READY) d->failures = 0;
 }
 
-/* One such failure is enough: nothing listens there, or it does not speak the protocol. */
-static bool err_is_hard(enum err e)
+/* One such failure is enough: nothing listens there, or it does not speak the protocol. mcrouter
+ * forgives one wrong reply, but no connect timeout. */
+static bool dest_failure_is_hard(const struct dest *d, enum err e)
 {
-	return e == ERR_REFUSED || e == ERR_DESYNC;
+	return e == ERR_REFUSED || e == (dest_is_shared(d) ? ERR_CONNECT_TIMEOUT : ERR_DESYNC);
+}
+
+/* When many servers of a pool fail, the fault may well be ours, or the network's. Then the pool
+ * "fails open": from `tko_upper` down to `tko_lower` no more servers are marked down. */
+static bool dest_may_go_down(const struct dest *d)
+{
+	const struct server_pool *pool = d->pool;
+	const struct pool_spec *spec = pool->spec;
+	if (spec->tko == TKO_NEVER) return false;
+	if (!spec->tko_upper || stats_server_sum(d->server->stats, SERVER_tko_workers) > 0)
+		return true;
+	uint32_t down = 0;
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		down += stats_server_sum(pool->servers[i].stats, SERVER_tko_workers) > 0;
+	const bool was_open = __atomic_load_n(&pool->stats->fails_open, __ATOMIC_RELAXED);
+	const bool is_open = down >= spec->tko_upper || (was_open && down > spec->tko_lower);
+	__atomic_store_n(&pool->stats->fails_open, is_open, __ATOMIC_RELAXED);
+	if (is_open && !was_open)
+		log_warn("pool %s: %u servers are marked down; no more will be marked", spec->name,
+			 down);
+	return !is_open;
+}
+
+/* A worker that counts alone takes requests that fail together for one failure. */
+static void dest_count_failures(struct dest *d, enum err e, uint32_t requests)
+{
+	const uint32_t limit = d->pool->spec->server_failure_limit;
+	const uint32_t of_all = stats_server_fail(d->server->stats, e, requests);
+	d->failures++;
+	d->last_error = e;
+	d->failed_us = core_now(d->core);
+	if (d->state == DEST_TKO) {
+		if (d->failures == limit) dest_post_state(d);
+		return;
+	}
+	const uint32_t in_row = dest_is_shared(d) ? of_all : d->failures;
+	if ((in_row < limit && !dest_failure_is_hard(d, e)) || !dest_may_go_down(d)) return;
+	dest_post_news(d, e);
+	dest_set_state(d, DEST_TKO, err_text(e));
 }
 
 void dest_on_failure(struct dest *d, enum err e)
 {
-	d->failures++;
-	d->last_error = e;
-	d->failed_us = core_now(d->core);
-	uint32_t limit = d->pool->spec->server_failure_limit;
-	if (d->state != DEST_TKO && (err_is_hard(e) || d->failures >= limit))
-		dest_set_state(d, DEST_TKO, err_text(e));
-	else if (d->state == DEST_TKO && d->failures == limit) dest_post_state(d);
+	dest_count_failures(d, e, 1);
+}
+
+void dest_on_timeouts(struct dest *d, uint32_t count)
+{
+	dest_count_failures(d, ERR_TIMEOUT, count);
+}
+
+void dest_on_news(struct dest *d, enum err why)
+{
+	if (why == ERR_NONE && d->state == DEST_TKO) {
+		/* By a probe of its own: old connections of this worker may still owe replies. */
+		d->heard_up = true;
+		if (!d->probe) dest_schedule_probe(d, 0);
+	} else if (why != ERR_NONE && d->state == DEST_READY && dest_may_go_down(d)) {
+		d->last_error = why;
+		dest_set_state(d, DEST_TKO, err_text(why));
+	}
 }
 
 static void dest_fence(struct dest *d, enum err e)
@@ -267,16 +349,19 @@ void dest_on_conn_gone(struct dest *d, struct conn *c)
 
 void dest_on_drained(struct dest *d)
 {
-	if (d->state == DEST_TKO && !d->probe) dest_schedule_probe(d, 0);
+	/* With `tko: mcrouter` the first probe waits for its time, whatever comes before. */
+	if (d->state == DEST_TKO && !d->probe && !dest_is_shared(d)) dest_schedule_probe(d, 0);
 }
 
 /* --- probing ------------------------------------------------------------------------------- */
 
 static void dest_probe_failed(struct dest *d, enum err e)
 {
+	const uint32_t most_ms = d->pool->spec->probe_max_ms;
 	d->answered_us = 0;
-	d->probe_delay_ms *= 2;
-	if (d->probe_delay_ms > PROBE_MAX_MS) d->probe_delay_ms = PROBE_MAX_MS;
+	d->heard_up = false;
+	d->probe_delay_ms += dest_is_shared(d) ? (d->probe_delay_ms + 1) / 2 : d->probe_delay_ms;
+	if (d->probe_delay_ms > most_ms) d->probe_delay_ms = most_ms;
 	if (e != ERR_NONE) dest_on_failure(d, e);
 	dest_schedule_probe(d, d->probe_delay_ms);
 }
@@ -325,6 +410,7 @@ static void dest_on_probe_reply(struct frame *f, struct request *req, const stru
 	/* Those that have waited for this are sent now. */
 	for (struct request *next = c->head; next; next = next->dest_next) next->was_down = false;
 	if (!d->lanes[0]) d->lanes[0] = c;
+	if (!d->heard_up) dest_post_news(d, ERR_NONE);
 	dest_set_state(d, DEST_READY, "it answered a probe");
 }
 
@@ -337,7 +423,9 @@ static struct request *dest_probe_request(struct dest *d,
 	struct request *req = request_new(core, d->pool->codec->probe(&core->aside));
 	req->bottom = (struct frame){ .reply = reply, .owner = d };
 	req->start_us = core_now(core);
-	req->deadline_us = req->start_us + PROBE_TIMEOUT_MS * 1000ull;
+	/* With `tko: mcrouter`, a server that is too slow for requests stays down. */
+	const uint32_t timeout_ms = dest_is_shared(d) ? d->pool->spec->timeout_ms : 0;
+	req->deadline_us = req->start_us + (timeout_ms ? timeout_ms : PROBE_TIMEOUT_MS) * 1000ull;
 	req->head = scratch_slice(&core->aside);
 	return req;
 }
@@ -366,6 +454,12 @@ static void dest_on_probe_timer(int fd, short what, void *owner)
 void dest_ask_again(struct dest *d)
 {
 	if (d->state == DEST_READY && d->pool->checks_labels)
+		io_timer_set(&d->probe_timer, ASK_AGAIN_US);
+}
+
+void dest_look_again(struct dest *d)
+{
+	if (d->state == DEST_READY && dest_is_shared(d))
 		io_timer_set(&d->probe_timer, ASK_AGAIN_US);
 }
 
@@ -413,16 +507,17 @@ static __attribute__((noinline)) struct conn *dest_open_lane(struct dest *d, uin
 
 /* The server refused connections a moment ago. Trying again costs next to nothing, and so the first
  * request after its return finds the server: it waits behind a probe, on the connection that later
- * requests will use. Not with auto_eject_hosts, which leaves a failed server alone for a while. */
+ * requests will use. Not with auto_eject_hosts or `tko: mcrouter`, which leave a failed server
+ * alone for a while. */
 static bool dest_send_after_probe(struct dest *d, struct request *req)
 {
 	const struct pool_spec *spec = d->pool->spec;
 	if (d->state != DEST_TKO || d->last_error != ERR_REFUSED || spec->auto_eject_hosts ||
-	    !LIST_EMPTY(&d->quarantine) || dest_lane(d, req) != 0)
+	    dest_is_shared(d) || !LIST_EMPTY(&d->quarantine) || dest_lane(d, req) != 0)
 		return false;
 	if (!d->probe && core_now(d->core) >= d->failed_us + TRY_AGAIN_US) {
 		/* If this extra probe fails, the regular ones must not become rarer. */
-		if (d->probe_delay_ms > PROBE_FIRST_MS) d->probe_delay_ms /= 2;
+		if (d->probe_delay_ms > spec->probe_initial_ms) d->probe_delay_ms /= 2;
 		dest_probe(d);
 	}
 	if (!d->probe || d->probe->count >= spec->inflight_max) return false;
@@ -430,11 +525,25 @@ static bool dest_send_after_probe(struct dest *d, struct request *req)
 	return true;
 }
 
+/* The server keeps old values until it gets the deletes that it has missed. So while deletes fail,
+ * the next probe comes as soon as the first one did. */
+static void dest_keep_probes_frequent(struct dest *d, const struct request *req)
+{
+	const uint32_t first_ms = d->pool->spec->probe_initial_ms;
+	if (d->probe_delay_ms <= first_ms || d->pool->codec->group(req->info) != OP_DELETE_LIKE)
+		return;
+	const uint64_t waited_ms = (core_now(d->core) - d->failed_us) / 1000;
+	d->probe_delay_ms = first_ms;
+	if (d->probe) return;
+	dest_schedule_probe(d, waited_ms < first_ms ? first_ms - (uint32_t)waited_ms : 0);
+}
+
 /* The server is down. */
 static __attribute__((noinline)) void dest_refuse(struct dest *d, struct request *req)
 {
 	req->was_down = true;
 	if (dest_send_after_probe(d, req)) return;
+	if (d->state == DEST_TKO && dest_is_shared(d)) dest_keep_probes_frequent(d, req);
 	metric_add(&d->stats->m[SERVER_fast_fails], 1);
 	request_fail_later(d->core, req, d->last_error, d->server->spec->ring_name);
 }

@@ -10,6 +10,10 @@
  *            what was sent on them may still be executed. READY -> FENCED when the server's label
  *            says that our topology is out of date (conn.h). Requests fail at once. A newer
  *            topology or another label leads back to READY.
+ * Sharing:   with `tko: mcrouter` the workers count failures together (stats_server_fail()). A
+ *            worker that marks a server down, or finds it up again, tells the others by way of the
+ *            main thread: dest_on_news(). Each keeps its own state and sends its own probes, so
+ *            requests read nothing that is shared.
  *
  * Threads:   its worker's own.
  * Ownership: views hold references; the last dest_unref() closes it. A request borrows a
@@ -44,6 +48,7 @@ struct dest {
 	uint32_t refs;
 	uint8_t state; /* enum dest_state; written by dest_set_state() */
 	uint8_t meta;  /* enum dest_meta */
+	bool heard_up; /* TKO: another worker has found it up, and has told the rest */
 	enum err last_error;
 	uint32_t failures; /* in a row */
 	uint32_t lane_count;
@@ -125,11 +130,20 @@ void dest_ask_first(struct dest *d);
  * master that comes back. */
 void dest_ask_again(struct dest *d);
 
+/* A connection that was in use has broken. With `tko: mcrouter` open another one soon: if the
+ * server is gone, no request of a client has to fail to find that out. */
+void dest_look_again(struct dest *d);
+
+/* Some worker has marked this address down, for this reason; ERR_NONE: has found it up again. */
+void dest_on_news(struct dest *d, enum err why);
+
 /* --- between destination.c and conn.c ------------------------------------------------------ */
 
-/* A connection delivered a good reply, or failed: one request timed out, or all of it broke. */
+/* A connection delivered a good reply, or failed. */
 void dest_on_success(struct dest *d);
 void dest_on_failure(struct dest *d, enum err e);
+/* So many requests of one connection have timed out at the same moment. */
+void dest_on_timeouts(struct dest *d, uint32_t count);
 /* It has told its label, or has none. */
 void dest_on_label(struct dest *d);
 /* The server must not be served by our topology: ERR_OLD_RING or ERR_STALE. `c` found that out, and

@@ -319,6 +319,34 @@ static void proxy_on_dest(struct proxy *p, uint64_t id, uint32_t worker, bool fa
 	if (ejected) proxy_publish_or_log(p);
 }
 
+static const struct pool_server *snapshot_server(const struct snapshot *s, uint64_t id)
+{
+	for (uint32_t i = 0; i < s->pool_count; i++)
+		for (uint32_t k = 0; k < s->pools[i].spec->server_count; k++)
+			if (s->pools[i].servers[k].id == id) return &s->pools[i].servers[k];
+	return NULL;
+}
+
+/* A worker has found a server down or up: tell all workers, for each pool that has this address.
+ * They have got the newest snapshot before this mail, so its numbers of destinations are right. */
+static void proxy_on_tko(struct proxy *p, uint64_t id, uint32_t why)
+{
+	const struct snapshot *s = p->snapshot;
+	const struct pool_server *found = p->stopped ? NULL : snapshot_server(s, id);
+	for (uint32_t i = 0; found && i < s->pool_count; i++) {
+		const struct server_pool *pool = &s->pools[i];
+		if (pool->spec->tko != TKO_MCROUTER) continue;
+		for (uint32_t k = 0; k < pool->spec->server_count; k++) {
+			if (!server_spec_same_address(pool->servers[k].spec, found->spec)) continue;
+			const struct mail news = { .kind = WORKER_TKO,
+						   .id = pool->dest_base + k,
+						   .number = why };
+			for (uint32_t w = 0; w < p->worker_count; w++)
+				mailbox_post(&p->workers[w]->mail, &news);
+		}
+	}
+}
+
 /* --- mail and time ------------------------------------------------------------------------- */
 
 static void proxy_stop_workers(struct proxy *p)
@@ -349,6 +377,7 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 		proxy_on_dest(p, m->id, (uint32_t)m->fd, m->number != 0);
 		if (p->control) proxy_control_health(p);
 		break;
+	case MAIN_TKO: proxy_on_tko(p, m->id, m->number); break;
 	case MAIN_DRAINED:
 		if (++p->drained_workers == p->worker_count) proxy_stop_workers(p);
 		break;

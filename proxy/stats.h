@@ -78,6 +78,8 @@ struct stats_pool {
 	struct stats_server *servers; /* in the order they came: hh.next */
 	struct stats *owner;	      /* NULL: replaced, or the registry is gone */
 	uint32_t refs;
+	bool
+	    fails_open; /* atomic, the workers': `tko_upper` keeps servers from being marked down */
 };
 
 struct stats_server {
@@ -86,6 +88,8 @@ struct stats_server {
 	UT_hash_handle hh;	   /* private to stats.c from here: by name, in its pool */
 	struct stats_pool *pool;
 	uint32_t refs;
+	uint32_t last_error; /* atomic: enum err */
+	uint64_t failures;   /* atomic: see stats_server_fail() */
 };
 
 struct stats *stats_new(uint32_t workers);
@@ -108,6 +112,11 @@ uint64_t stats_server_sum(const struct stats_server *s, enum server_metric m);
 uint64_t stats_pool_commands(const struct stats_pool *p, uint32_t op_id);
 /* All answers' times together. */
 uint64_t stats_server_latency_us(const struct stats_server *s);
+/* Count `n` failures of the server. Returns how many there are in a row, of all workers together:
+ * a reply in time to any worker ends the row. Any thread. */
+uint32_t stats_server_fail(struct stats_server *s, enum err e, uint32_t n);
+/* The failures in a row; *last_out is the reason of the latest one. */
+uint32_t stats_server_failures(const struct stats_server *s, enum err *last_out);
 uint64_t stats_worker_sum(const struct stats *s, enum worker_metric m);
 
 /* What only the process knows; read when stats are shown. Main thread. */

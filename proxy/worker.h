@@ -56,6 +56,7 @@ enum worker_mail {
 	WORKER_TRACE,	 /* p: struct trace, one reference                             */
 	WORKER_TOUR,	 /* p: struct tour, the receiver's: client_others.c           */
 	WORKER_REPLAY,	 /* p: struct spool_batch: send it, and give it back           */
+	WORKER_TKO,	 /* id: index of a destination; number: as of MAIN_TKO         */
 	WORKER_STOP,	 /* close what is left and end the thread                      */
 };
 

@@ -46,7 +46,9 @@
 	X(ERR_OLD_RING,       "this proxy's topology is older than the ring that the servers have seen; it waits for its agent") \
 	/* a Redis server refuses other settings of its pool */                 \
 	X(ERR_NO_PASSWORD,    "the server asks for no password, but its pool has one") \
-	X(ERR_NO_DB,          "the server does not have the pool's redis_db")
+	X(ERR_NO_DB,          "the server does not have the pool's redis_db")     \
+	/* no connection in time; twemproxy has one text for both timeouts */    \
+	X(ERR_CONNECT_TIMEOUT,"Connection timed out")
 /* clang-format on */
 
 enum err {

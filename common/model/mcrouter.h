@@ -40,7 +40,10 @@ struct mcrouter_options {
 	uint32_t same_cluster_ms; /* ... of our region and cluster   */
 	uint32_t same_region_ms;  /* ... of another cluster          */
 	uint32_t other_region_ms; /* ... of another region           */
+
 	uint32_t timeouts_until_down;
+	uint32_t probe_initial_ms, probe_max_ms;
+	bool marks_none_down; /* --disable-tko-tracking */
 
 	/* Files. Listeners use those of clients when they have none of their own. */
 	const char *certificate, *key, *ca;
@@ -50,7 +53,9 @@ struct mcrouter_options {
 };
 
 /* For an initializer: what counts when the command line says nothing. */
-#define MCROUTER_DEFAULTS .timeout_ms = 1000, .timeouts_until_down = 3
+#define MCROUTER_DEFAULTS                                                        \
+	.timeout_ms = 1000, .timeouts_until_down = 3, .probe_initial_ms = 10000, \
+	.probe_max_ms = 60000
 
 /* Is the document mcrouter's? */
 bool mcrouter_is(const struct node *doc);

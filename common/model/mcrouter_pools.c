@@ -285,7 +285,7 @@ static void put_times(const struct mcrouter_pools *p, struct node *to, const str
 #define KNOWN_IN_POOL                                                                     \
 	" name type servers inherit server_timeout connect_timeout weights tags region "  \
 	"cluster protocol use_ssl security_mech port_override hostnames failure_domains " \
-	"keep_routing_prefix "
+	"keep_routing_prefix tko_tracker "
 
 void mcrouter_pool_check(const struct mcrouter_pools *p, const struct node *pool)
 {
@@ -293,6 +293,44 @@ void mcrouter_pool_check(const struct mcrouter_pools *p, const struct node *pool
 	const struct node *from = node_get(pool, "inherit");
 	if (from && (!from->text || !p->given || !node_get(p->given, from->text)))
 		report_error(p->r, from, AT_VALUE, "there is no such pool");
+}
+
+/* A bound of `tko_tracker`, as a number of servers; 0: it has none. `which`: "upper", "lower". */
+static uint32_t tko_bound(const struct node *tracker, const char *which, uint32_t servers)
+{
+	char key[64];
+	uint64_t n = 0;
+	snprintf(key, sizeof(key), "num_tko_threshold_%s", which);
+	const struct node *count = node_get(tracker, key);
+	snprintf(key, sizeof(key), "percent_tko_threshold_%s", which);
+	const struct node *given = count ? count : node_get(tracker, key);
+	if (!given || !given->text || !slice_number(slice_of(given->text), &n) || n > SERVERS_MAX)
+		return 0;
+	return (uint32_t)(count ? n : n * servers / 100);
+}
+
+static void put_tko(const struct mcrouter_pools *p, struct node *to, const struct node *pool,
+		    const struct node *at)
+{
+	const struct mcrouter_options *o = p->o;
+	const struct node *tracker = mcrouter_pool_get(p, pool, "tko_tracker"),
+			  *servers = mcrouter_pool_get(p, pool, "servers");
+	if (o) node_put_text(to, "tko", o->marks_none_down ? "never" : "mcrouter", at);
+	if (o && o->timeouts_until_down > 0)
+		node_put_number(to, "server_failure_limit", o->timeouts_until_down, at);
+	if (o && o->probe_initial_ms > 0)
+		node_put_number(to, "probe_initial_ms", o->probe_initial_ms, at);
+	if (o && o->probe_max_ms > 0) node_put_number(to, "probe_max_ms", o->probe_max_ms, at);
+	if (!tracker || !servers || !settings_expect(tracker, NODE_MAP, "tko_tracker", p->r))
+		return;
+	const uint32_t upper = tko_bound(tracker, "upper", servers->count),
+		       lower = tko_bound(tracker, "lower", servers->count);
+	if (lower == 0 || upper < lower)
+		report_error(p->r, tracker, AT_KEY,
+			     "'tko_tracker' needs a lower threshold of at least 1 server, and an "
+			     "upper one that is not below it");
+	node_put_number(to, "tko_upper", upper, tracker);
+	node_put_number(to, "tko_lower", lower, tracker);
 }
 
 static void put_pool(const struct mcrouter_pools *p, const char *name,
@@ -305,8 +343,7 @@ static void put_pool(const struct mcrouter_pools *p, const char *name,
 	put_times(p, to, u->pool, at);
 	if (!p->o || !p->o->errors_stay) node_put_text(to, "on_error", "miss", at);
 	if (p->o && p->o->allows_flush) node_put_true(to, "allow_flush", at);
-	if (p->o && p->o->timeouts_until_down > 0)
-		node_put_number(to, "server_failure_limit", p->o->timeouts_until_down, at);
+	put_tko(p, to, u->pool, at);
 	put_servers(p, to, u, at);
 }
 

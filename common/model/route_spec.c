@@ -83,7 +83,8 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		  { "unknown", PARAM_WORD, false, { "error", "default" } } },
 		"`/region/cluster/key` goes to the route `/region/cluster/`, as `key`; other keys to the "
 		"route that `default` names. A `*` in the region or cluster stands for any text: the key goes "
-		"to each route that fits, once, and the default region's answer counts. A key with an unknown prefix gets an "
+		"to each route that fits, once. The answer is that of the default route, else of the first in "
+		"its region, else of the first. A key with an unknown prefix gets an "
 		"error; with `unknown: default` it goes to the default route, without its prefix", true },
 	[ROUTE_OPERATION] = { "OperationSelectorRoute",
 		{ { "default_policy", PARAM_ROUTE, false },

@@ -221,6 +221,14 @@ static const char *on_error_word(unsigned value)
 	return value < sizeof(words) / sizeof(words[0]) ? words[value] : NULL;
 }
 
+static const char *tko_word(unsigned value)
+{
+	static const char *const words[] = {
+		[TKO_PER_WORKER] = "per_worker", [TKO_MCROUTER] = "mcrouter", [TKO_NEVER] = "never"
+	};
+	return value < sizeof(words) / sizeof(words[0]) ? words[value] : NULL;
+}
+
 static bool hash_tag_set(void *field, const struct node *value, char *why, size_t cap)
 {
 	bool text = value->kind == NODE_STRING || (!value->from_json && value->kind == NODE_INT);

@@ -29,6 +29,9 @@ enum on_server_error {
 	ON_ERROR_MISS,	/* reads become misses; writes still get the error */
 };
 
+/* When a server is marked down, and for whom: proxy/destination.h. */
+enum tko_rules { TKO_PER_WORKER, TKO_MCROUTER, TKO_NEVER };
+
 /* memcached's mg, ms, md, ma, mn and me. */
 enum meta_commands {
 	META_REFUSED,
@@ -128,14 +131,19 @@ const struct server_spec *pool_spec_server(const struct pool_spec *p, const char
 /* Do both have the same name and the same address? */
 bool server_spec_same(const struct server_spec *a, const struct server_spec *b);
 
+static inline bool server_spec_same_address(const struct server_spec *a,
+					    const struct server_spec *b)
+{
+	return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
 /* A server whose address another one of the pool has as well; NULL: there is none. Then it is not
  * known whose a key of that box is, and the ring can only be changed at once. */
 static inline const struct server_spec *pool_spec_doubled(const struct pool_spec *p)
 {
 	for (uint32_t i = 0; i < p->server_count; i++)
 		for (uint32_t k = 0; k < i; k++)
-			if (p->servers[i].port == p->servers[k].port &&
-			    strcmp(p->servers[i].host, p->servers[k].host) == 0)
+			if (server_spec_same_address(&p->servers[i], &p->servers[k]))
 				return &p->servers[i];
 	return NULL;
 }

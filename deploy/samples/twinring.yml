@@ -78,6 +78,11 @@ pools:
     # auto_eject_hosts: false
     # server_retry_timeout_ms: 2000
     # server_failure_limit: 3
+    # tko: per_worker                 # who marks a failing server down
+    # probe_initial_ms: 100           # time until a server that is marked down gets its first probe
+    # probe_max_ms: 2000              # the time between two probes grows up to this
+    # tko_upper: 0                    # when so many servers of the pool are marked down
+    # tko_lower: 0                    # after `tko_upper` has stopped it
     on_error: miss                    # failed reads become misses; writes always fail
     # allow_flush: false
     # allow_scripts: true             # EVAL, FCALL ...: a script can also delete all keys

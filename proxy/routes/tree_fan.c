@@ -292,7 +292,7 @@ static bool err_is_of_connection(enum err e)
 {
 	return e == ERR_REFUSED || e == ERR_CONNECT || e == ERR_CLOSED || e == ERR_UNRESOLVED ||
 	       e == ERR_TLS || e == ERR_DESYNC || e == ERR_LATE || e == ERR_NOAUTH ||
-	       e == ERR_WRONGPASS;
+	       e == ERR_WRONGPASS || e == ERR_CONNECT_TIMEOUT;
 }
 
 /* The beginning of what a server has said. */
@@ -419,7 +419,23 @@ static void sync_on_answer(struct fan *f, const struct answer *a)
 
 /* --- regions ------------------------------------------------------------------------------- */
 
-/* The default region's answer counts, if it is among them, else that of the first in the file. */
+/* Of the children that a prefix fits, the one whose answer counts: the default one, else the first
+ * in the same region as the default, else the first in the file. t->count: none fits. */
+static uint32_t region_nearest(const struct tree_route *t, struct slice prefix)
+{
+	const char *own = t->spec->children[t->fixed].when;
+	const size_t region_bytes = strcspn(own + 1, "/") + 2;
+	uint32_t first = t->count;
+	if (region_fits(prefix, own)) return t->fixed;
+	for (uint32_t i = 0; i < t->count; i++) {
+		const char *name = t->spec->children[i].when;
+		if (!region_fits(prefix, name)) continue;
+		if (strncmp(name, own, region_bytes) == 0) return i;
+		if (first == t->count) first = i;
+	}
+	return first;
+}
+
 static void region_begin(struct fan *f)
 {
 	const struct tree_route *t = f->by;
@@ -434,10 +450,10 @@ static void region_begin(struct fan *f)
 	f->region = f->prefix = region;
 	f->key = key;
 	const bool has_star = memchr(region.p, '*', region.n) != NULL;
-	for (uint32_t i = 0; i <= t->count; i++) {
-		/* The default comes first. */
-		const uint32_t child = i == 0 ? t->fixed : i - 1;
-		if ((i > 0 && child == t->fixed) ||
+	const uint32_t nearest = region_nearest(t, region);
+	for (uint32_t i = 0; nearest < t->count && i <= t->count; i++) {
+		const uint32_t child = i == 0 ? nearest : i - 1;
+		if ((i > 0 && child == nearest) ||
 		    !region_fits(f->region, t->spec->children[child].when) ||
 		    (has_star && !region_is_new(t->to[child], key, &asked)))
 			continue;

@@ -360,6 +360,139 @@ START_TEST(probes_back_off)
 }
 END_TEST
 
+#define MCROUTER FAST "    tko: mcrouter\n    probe_initial_ms: 1000\n    probe_max_ms: 3000\n"
+
+/* Server 0 refuses connections. Let time pass until it is probed, while the client sends `request`
+ * now and then. The wait must be `ms` and 5 to 50 % more. */
+static void expect_probe_after(uint64_t ms, struct sock *c, const char *request)
+{
+	const uint32_t before = fake_connection_count(SIM_PORT);
+	const uint64_t from_us = clock_now_us();
+	while (fake_connection_count(SIM_PORT) == before) {
+		sim_send(c, "%s", request);
+		sim_pass_ms(10);
+		sock_take(c, c->out_n);
+	}
+	const uint64_t waited_ms = (clock_now_us() - from_us) / 1000;
+	ck_assert_uint_ge(waited_ms + 20, ms * 21 / 20);
+	ck_assert_uint_le(waited_ms, ms * 3 / 2 + 20);
+}
+
+static struct sock *start_refused(const char *options)
+{
+	sim_start("memcached", 1, options, "");
+	fake_set_accept(SIM_PORT, ACCEPT_REFUSE);
+	struct sock *c = sim_client();
+	sim_send(c, "get a\r\n");
+	sim_pass_ms(2);
+	sim_expect(c, "SERVER_ERROR Connection refused (server s0)\r\n");
+	return c;
+}
+
+START_TEST(mcrouters_probes_wait_longer_each_time_but_not_while_deletes_fail)
+{
+	static const uint64_t waits_ms[] = { 1000, 1500, 2250, 3000, 3000 };
+	struct sock *c = start_refused(MCROUTER);
+	for (size_t i = 0; i < sizeof(waits_ms) / sizeof(waits_ms[0]); i++)
+		expect_probe_after(waits_ms[i], c, "get a\r\n");
+	for (int i = 0; i < 3; i++) expect_probe_after(1000, c, "delete a\r\n");
+	sim_stop();
+}
+END_TEST
+
+START_TEST(a_server_stays_down_over_a_reload_and_follows_the_new_settings)
+{
+	struct sock *c = start_refused(MCROUTER);
+	sim_swap("memcached", 2, MCROUTER, "");
+	ck_assert_int_eq(state(0), DEST_TKO);
+	sim_swap("memcached", 1, "    tko: mcrouter\n    probe_initial_ms: 200\n", "");
+	expect_probe_after(200, c, "get a\r\n");
+	sim_swap("memcached", 1, "    tko: never\n", "");
+	ck_assert_int_eq(state(0), DEST_READY);
+	sim_stop();
+}
+END_TEST
+
+START_TEST(mcrouter_counts_each_timeout_and_late_replies_bring_nothing_back)
+{
+	sim_start("memcached", 1, MCROUTER, "");
+	struct sock *c = sim_client();
+	sim_send(c, "get a\r\nget b\r\n");
+	sim_pass_ms(112);
+	sim_send(c, "get c\r\n");
+	sim_send(sim_server(0), "END\r\nEND\r\nEND\r\n"); /* the third is in time */
+	sim_send(c, "get a\r\nget b\r\n");
+	sim_pass_ms(112);
+	sim_send(sim_server(0), "END\r\n"); /* late */
+	ck_assert_int_eq(state(0), DEST_READY);
+	sim_send(c, "get c\r\n");
+	sim_pass_ms(112);
+	ck_assert_int_eq(state(0), DEST_TKO);
+	sim_send(fake_connection(SIM_PORT, 0), "END\r\nEND\r\n");
+	sim_pass_ms(1000);
+	ck_assert_uint_eq(sim_server_metric(0, SERVER_probes), 0);
+	while (!sim_server(0)) sim_pass_ms(10);
+	sim_send(sim_server(0), "VERSION 1\r\n");
+	ck_assert_int_eq(state(0), DEST_READY);
+	sim_stop();
+}
+END_TEST
+
+START_TEST(for_mcrouter_one_connect_timeout_is_enough)
+{
+	sim_start("memcached", 1, MCROUTER, "");
+	fake_set_accept(SIM_PORT, ACCEPT_NEVER);
+	sim_send(sim_client(), "get a\r\n");
+	sim_pass_ms(112);
+	ck_assert_int_eq(state(0), DEST_TKO);
+	sim_stop();
+}
+END_TEST
+
+START_TEST(with_tko_never_each_request_tries_the_server)
+{
+	struct sock *c = start_refused("    tko: never\n");
+	for (uint32_t i = 1; i < 6; i++) {
+		ck_assert_uint_eq(fake_connection_count(SIM_PORT), i);
+		sim_send(c, "get a\r\n");
+		sim_pass_ms(2);
+		ck_assert_int_eq(state(0), DEST_READY);
+	}
+	sim_stop();
+}
+END_TEST
+
+/* Is the server marked down after a request to it? */
+static bool goes_down(struct sock *c, uint32_t server)
+{
+	fake_set_accept((uint16_t)(SIM_PORT + server), ACCEPT_REFUSE);
+	sim_send(c, "get %s\r\n", sim_key(server, 0));
+	sim_pass_ms(2);
+	return state(server) == DEST_TKO;
+}
+
+static void come_back(uint32_t server)
+{
+	fake_set_accept((uint16_t)(SIM_PORT + server), ACCEPT_LATER);
+	while (!sim_server(server) || sim_server(server)->out_n == 0) sim_pass_ms(10);
+	sim_send(sim_server(server), "VERSION 1\r\n");
+	ck_assert_int_eq(state(server), DEST_READY);
+}
+
+START_TEST(a_pool_fails_open_from_the_upper_bound_down_to_the_lower)
+{
+	sim_start("memcached", 4, MCROUTER "    tko_upper: 3\n    tko_lower: 1\n", "");
+	struct sock *c = sim_client();
+	ck_assert(goes_down(c, 0) && goes_down(c, 1) && goes_down(c, 2));
+	ck_assert(!goes_down(c, 3));
+	come_back(0);
+	ck_assert(!goes_down(c, 3));
+	come_back(1);
+	ck_assert(goes_down(c, 3));
+	sim_stop();
+}
+END_TEST
+
 START_TEST(a_probe_that_is_answered_wrongly)
 {
 	sim_start("memcached", 1, FAST, "");
@@ -661,6 +794,12 @@ int main(void)
 	tcase_add_test(t, quarantine_keeps_the_connection_and_sends_nothing_on_it);
 	tcase_add_test(t, a_server_that_is_back_waits_a_second_for_what_it_owes);
 	tcase_add_test(t, probes_back_off);
+	tcase_add_test(t, mcrouters_probes_wait_longer_each_time_but_not_while_deletes_fail);
+	tcase_add_test(t, a_server_stays_down_over_a_reload_and_follows_the_new_settings);
+	tcase_add_test(t, mcrouter_counts_each_timeout_and_late_replies_bring_nothing_back);
+	tcase_add_test(t, for_mcrouter_one_connect_timeout_is_enough);
+	tcase_add_test(t, with_tko_never_each_request_tries_the_server);
+	tcase_add_test(t, a_pool_fails_open_from_the_upper_bound_down_to_the_lower);
 	tcase_add_test(t, a_probe_that_is_answered_wrongly);
 	tcase_add_test(t, a_connection_that_closes_in_the_middle_of_a_reply);
 	tcase_add_test(t, what_nobody_asked_for_ends_the_connection);
