@@ -420,24 +420,31 @@ struct request *multi_parent(const struct request *part)
 	return part->bottom.reply == multi_on_answer ? hold->multi->parent : NULL;
 }
 
+bool multi_read_again(const struct request *req, struct slice head, struct parser *p,
+		      struct command *cmd_out)
+{
+	const struct codec_limits *limits = &req->pool->limits; /* as when it came */
+	struct parse_resume resume = { 0 };
+	size_t skip = 0;
+	/* The worker's parser may hold the command of which this request is a part. */
+	*p = (struct parser){ .learnt = req->view->core->parser.learnt };
+	*cmd_out = (struct command){ 0 };
+	const bool good = req->info == &resp_command_at(RESP_TRANSACTION)->op
+			      ? resp_read_transaction(p, limits, head, RESP_TRANSACTION, cmd_out)
+			      : req->pool->codec->parse_request(p, limits, head.p, head.n, &resume,
+								cmd_out, &skip) == PARSE_OK;
+	return good && cmd_out->info == req->info;
+}
+
 void multi_send_again(struct core *core, const struct route *root, struct request *req)
 {
-	/* The worker's parser may hold the command of which this request is a part. */
-	struct parser p = { .learnt = core->parser.learnt };
-	struct parse_resume resume = { 0 };
-	struct command cmd = { 0 };
-	size_t skip = 0;
-	const struct codec_limits *limits = &req->pool->limits; /* as when it came */
+	struct parser p;
+	struct command cmd;
 	/* The head may lie in core.text, which is written again when the request is split. */
 	struct scratch head = { 0 };
 	scratch_puts(&head, req->head);
 	req->head = scratch_slice(&head);
-	const bool good =
-	    req->info == &resp_command_at(RESP_TRANSACTION)->op
-		? resp_read_transaction(&p, limits, req->head, RESP_TRANSACTION, &cmd)
-		: root->pool->codec->parse_request(&p, limits, req->head.p, req->head.n, &resume,
-						   &cmd, &skip) == PARSE_OK;
-	if (good && cmd.info == req->info) multi_send(core, root, req, &cmd);
+	if (multi_read_again(req, req->head, &p, &cmd)) multi_send(core, root, req, &cmd);
 	else request_fail_later(core, req, ERR_INVALID, NULL);
 	parser_fini(&p);
 	scratch_fini(&head);

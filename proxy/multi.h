@@ -19,6 +19,10 @@ void multi_send(struct core *core, const struct route *root, struct request *req
 		const struct command *cmd);
 /* The same for a request to Redis whose command is gone: it is read again from `req->head`. */
 void multi_send_again(struct core *core, const struct route *root, struct request *req);
+/* Read `head` as a request to Redis of the same kind as `req`. False: it is none. The command lies
+ * in `head` and in *p, for which the caller calls parser_fini() in any case. */
+bool multi_read_again(const struct request *req, struct slice head, struct parser *p,
+		      struct command *cmd_out);
 /* The request that `part` is a part of; NULL: of none, or it has its answer. */
 struct request *multi_parent(const struct request *part);
 /* Free the working memory, core.multi. */

@@ -101,7 +101,7 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		{ { "normal", PARAM_ROUTE, true }, { "failover", PARAM_ROUTES, true },
 		  FAILOVER, { "failover_exptime", PARAM_NUMBER, .otherwise = 60 } },
 		"to `normal`; if that fails, to `failover`, where values live for `failover_exptime` "
-		"seconds at most", true },
+		"seconds at most" },
 	[ROUTE_LATEST] = { "LatestRoute",
 		{ CHILDREN, FAILOVER, { "failover_count", PARAM_NUMBER, .otherwise = 5, .least = 1 }, SALT,
 		  WEIGHTS },
@@ -118,7 +118,7 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		"to `cold`; what a read does not find there is asked of `warm`, and added to "
 		"`cold` for `exptime` seconds (0: for ever), or for as long as `gat` says. With "
 		"`enable_metaget` and no `exptime` the copy expires with the original, which needs "
-		"memcached 1.6 as `warm`", true },
+		"memcached 1.6 as `warm`" },
 	[ROUTE_LEVELS] = { "L1L2CacheRoute",
 		{ { "l1", PARAM_ROUTE, true }, { "l2", PARAM_ROUTE, true },
 		  { "upgradingL1Exptime", PARAM_NUMBER, true }, { "ncacheExptime", PARAM_NUMBER, false },
@@ -126,7 +126,7 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		"as WarmUpRoute, with `l1` as the cold one and `l2` as the warm one. With "
 		"`ncacheUpdatePeriod` what `l2` has not is remembered in `l1`, too, for `ncacheExptime` "
 		"seconds; each such entry is looked up in `l2` again every so many reads. Clients may only use "
-		"`get`, `gets`, `gat`, `gats`, `set` and `delete` then", true },
+		"`get`, `gets`, `gat`, `gats`, `set` and `delete` then" },
 	[ROUTE_ALL_SYNC] = { "AllSyncRoute", { CHILDREN },
 		"to all children; the worst answer counts" },
 	[ROUTE_ALL_ASYNC] = { "AllAsyncRoute", { CHILDREN },
@@ -140,7 +140,7 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 	[ROUTE_EXPTIME] = { "ModifyExptimeRoute",
 		{ TARGET, { "exptime", PARAM_NUMBER, true, .is_signed = true },
 		  { "action", PARAM_WORD, false, { "set", "min" } } },
-		"to `target`, with another lifetime (0: for ever; -1: expired at once); with `action: min` only if that is shorter", true },
+		"to `target`, with another lifetime (0: for ever; -1: expired at once); with `action: min` only if that is shorter" },
 	[ROUTE_KEY] = { "ModifyKeyRoute",
 		{ TARGET, { "ensure_key_prefix", PARAM_PREFIX, false },
 		  { "replace_key_prefix", PARAM_PREFIX, false }, { "modify_inplace", PARAM_BOOL, false },
@@ -148,7 +148,7 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		"to `target`, where all keys begin with `ensure_key_prefix`: in place of "
 		"`replace_key_prefix`, if that is there, else before the whole key, or with `modify_inplace` "
 		"over its first bytes. Keys end with `set_key_suffix`. A KeepPrefixRoute below sends "
-		"`set_routing_prefix` in place of the key's own. Clients see none of this", true },
+		"`set_routing_prefix` in place of the key's own. Clients see none of this" },
 	[ROUTE_KEEP_PREFIX] = { "KeepPrefixRoute", { TARGET },
 		"to `target`, a PoolRoute, with the `/region/cluster/` that a PrefixRoute has taken off the "
 		"key: for servers that are routers themselves. Give their pool `hash_skips_prefix`", true },
@@ -776,6 +776,25 @@ static const struct pool_spec *route_pool(const struct topology *t, const struct
 	return p;
 }
 
+/* Why the route itself is not for Redis, or NULL. */
+static const char *redis_misfit(const struct route_spec *s)
+{
+	const bool sets_lifetimes = s->type == ROUTE_EXPTIME || s->type == ROUTE_FAILOVER_EXPTIME;
+	if (rules[s->type].knows_bytes) return rules[s->type].name;
+	if (route_fails_over(s->type) && s->numbers[FAILOVER_TAG])
+		return "'failover_tag' is for pools of memcached only";
+	if (s->type == ROUTE_WARM_UP && s->numbers[WARM_KEEPS_EXPTIME])
+		return "'enable_metaget' is for pools of memcached only";
+	if (s->type == ROUTE_LEVELS && s->numbers[LEVELS_NONE_PERIOD] > 0)
+		return "'ncacheUpdatePeriod' is for pools of memcached only";
+	/* The lifetime is a command of its own, which must reach the server of the write. */
+	for (uint32_t i = s->type != ROUTE_EXPTIME; sets_lifetimes && i < s->count; i++)
+		if (s->children[i].route->type != ROUTE_POOL)
+			return "above Redis a route that changes lifetimes must lead to a "
+			       "PoolRoute";
+	return NULL;
+}
+
 /* Can requests of this protocol go through the tree? Why not, or NULL. */
 static const char *route_misfit(const struct topology *t, const struct route_spec *s,
 				enum protocol protocol)
@@ -783,9 +802,7 @@ static const char *route_misfit(const struct topology *t, const struct route_spe
 	const struct pool_spec *p = s->type == ROUTE_POOL ? route_pool(t, s) : NULL;
 	const char *why = NULL;
 	if (p && p->protocol != protocol) return "its pools have different protocols";
-	if (protocol == PROTOCOL_REDIS && rules[s->type].knows_bytes) return rules[s->type].name;
-	if (protocol == PROTOCOL_REDIS && route_fails_over(s->type) && s->numbers[FAILOVER_TAG])
-		return "failover_tag";
+	if (protocol == PROTOCOL_REDIS) why = redis_misfit(s);
 	for (uint32_t i = 0; i < s->count && !why; i++) {
 		const char *when = s->type == ROUTE_OPERATION ? s->children[i].when : NULL;
 		if (when && !(protocol == PROTOCOL_REDIS ? redis_command_exists(when)
@@ -922,6 +939,11 @@ void route_types_document(FILE *out)
 	    "the "
 	    "key: what a FailoverRoute has written elsewhere is not found when the first server is "
 	    "back.\n\n"
+	    "Routes that change lifetimes give theirs to each key of every Redis command that "
+	    "writes, and must lead straight to a PoolRoute. To shorten one they need EVAL. "
+	    "WarmUpRoute and L1L2CacheRoute copy the strings that GET and MGET read. Behind a "
+	    "ModifyKeyRoute LMPOP, ZMPOP, XREAD and XREADGROUP are refused, and scripts see the "
+	    "new names.\n\n"
 	    "| type | takes | default | in nutcracker.yml | where requests go "
 	    "|\n|---|---|---|---|---|\n",
 	    out);

@@ -123,6 +123,18 @@ static inline bool route_fails_over(enum route_type type)
 	return type == ROUTE_FAILOVER || type == ROUTE_FAILOVER_EXPTIME || type == ROUTE_LATEST;
 }
 
+/* ROUTE_EXPTIME, ROUTE_FAILOVER_EXPTIME: the lifetime in seconds; 0: for ever, less: expired. */
+static inline int32_t route_exptime(const struct route_spec *s)
+{
+	return (int32_t)s->numbers[s->type == ROUTE_EXPTIME ? 0 : FAILOVER_EXPTIME];
+}
+
+/* Of the same two: does a shorter lifetime stay as it is? */
+static inline bool route_only_shortens(const struct route_spec *s)
+{
+	return s->is_second || s->type == ROUTE_FAILOVER_EXPTIME;
+}
+
 /* As in configurations: "PoolRoute". */
 const char *route_type_name(enum route_type type);
 bool route_is_type(const char *name);

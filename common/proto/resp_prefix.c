@@ -10,27 +10,30 @@ static int compare_places(const void *a, const void *b)
 	return (x->p > y->p) - (x->p < y->p);
 }
 
-/* Write the request with the prefix in front of each key. */
-static void put_prefixed(struct parser *p, const struct command *cmd, struct slice prefix,
-			 struct scratch *out)
+void resp_put_renamed(struct parser *p, const struct command *cmd, resp_key_fn *put_key,
+		      const void *ctx, struct scratch *out)
 {
 	const char *done = cmd->head.p, *end = done + cmd->head.n;
 	/* Keys that are listed behind the arguments may have any order there. */
 	if (cmd->first_key >= cmd->argc)
 		qsort(p->argv + cmd->first_key, cmd->key_count, sizeof(*p->argv), compare_places);
-	scratch_clear(out);
-	scratch_reserve(out, cmd->head.n + cmd->key_count * (prefix.n + 2));
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		struct slice key = command_key(cmd, i);
 		const char *head = resp_whole_argument(key).p;
 		if (head < done) continue; /* it was listed twice */
 		scratch_put(out, done, (size_t)(head - done));
-		resp_put_head(out, '$', prefix.n + key.n);
-		scratch_puts(out, prefix);
-		scratch_puts(out, key);
-		done = key.p + key.n;
+		put_key(ctx, key, out);
+		done = key.p + key.n + 2;
 	}
 	scratch_put(out, done, (size_t)(end - done));
+}
+
+static void put_prefixed_key(const void *ctx, struct slice key, struct scratch *out)
+{
+	const struct slice *prefix = ctx;
+	resp_put_head(out, '$', prefix->n + key.n);
+	scratch_puts(out, *prefix);
+	scratch_put(out, key.p, key.n + 2);
 }
 
 static enum parse_result parse_request(struct parser *p, const struct codec_limits *limits,
@@ -43,7 +46,9 @@ static enum parse_result parse_request(struct parser *p, const struct codec_limi
 	struct codec_limits plain = *limits;
 	struct parse_resume fresh = { 0 };
 	plain.prefix = (struct slice){ 0 };
-	put_prefixed(p, cmd, limits->prefix, &p->prefixed);
+	scratch_clear(&p->prefixed);
+	scratch_reserve(&p->prefixed, cmd->head.n + cmd->key_count * (limits->prefix.n + 2));
+	resp_put_renamed(p, cmd, put_prefixed_key, &limits->prefix, &p->prefixed);
 	r = resp_parse_request(p, &plain, p->prefixed.p, p->prefixed.n, &fresh, cmd, skip_out);
 	cmd->consumed = consumed;
 	return r;

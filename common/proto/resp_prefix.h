@@ -16,6 +16,12 @@
 /* codec_resp, but parse_request() puts codec_limits.prefix in front of each key. */
 extern const struct codec codec_resp_prefixed;
 
+/* Append the new name of `key` as a whole argument. */
+typedef void resp_key_fn(const void *ctx, struct slice key, struct scratch *out);
+/* Append the request `cmd`, which `p` has read, with new names for its keys. */
+void resp_put_renamed(struct parser *p, const struct command *cmd, resp_key_fn *put_key,
+		      const void *ctx, struct scratch *out);
+
 /* As an argument: a pattern that fits each key which has the prefix and then fits `pattern`. */
 void resp_put_pattern(struct scratch *out, struct slice prefix, struct slice pattern);
 

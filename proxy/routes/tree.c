@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/proto/codec_mc.h"
+#include "common/proto/resp_commands.h"
 #include "common/ring/hash.h"
 #include "proxy/destination.h"
 #include "proxy/multi.h"
@@ -170,6 +171,12 @@ static bool spool_takes(const struct ask *ask)
 	return group == OP_DELETE_LIKE || (ask->is_unheard && group == OP_UPDATE_LIKE);
 }
 
+bool tree_sets_lifetime(const struct tree_route *t, const struct op_info *info)
+{
+	if (!tree_is_redis(t)) return mc_has_exptime(info);
+	return info->access == OP_WRITE && route_kind_of(t, info) != ROUTE_DELETES;
+}
+
 /* Does the client's answer come from the first child alone? */
 static bool asks_only_first(enum route_type type)
 {
@@ -252,10 +259,11 @@ static uint32_t tree_choose(const struct tree_route *t, const struct ask *ask)
 		return fails_over_only_from_dead_servers(t, ask) && tree_is_up(t->to[0], ask)
 			   ? 0
 			   : SEES_ITSELF;
-	case ROUTE_EXPTIME: return mc_has_exptime(ask->info) ? SEES_ITSELF : 0;
+	case ROUTE_EXPTIME: return tree_sets_lifetime(t, ask->info) ? SEES_ITSELF : 0;
 	case ROUTE_SPOOL: return spool_takes(ask) ? SEES_ITSELF : 0;
 	case ROUTE_KEY:
-		return s->suffix || s->region ||
+		/* Redis: other keys than the first may need a new name. */
+		return tree_is_redis(t) || s->suffix || s->region ||
 			       (s->replaced && slice_begins(ask->key, slice_of(s->replaced))) ||
 			       (s->text && !slice_begins(ask->key, slice_of(s->text)))
 			   ? SEES_ITSELF
@@ -274,7 +282,11 @@ static uint32_t tree_choose(const struct tree_route *t, const struct ask *ask)
 			   ? SEES_ITSELF
 			   : 0;
 	case ROUTE_WARM_UP:
-	case ROUTE_LEVELS: return warm_up_takes(s, ask) ? SEES_ITSELF : 0;
+	case ROUTE_LEVELS:
+		if (tree_is_redis(t))
+			return ask->info->id == RESP_GET || ask->info->id == RESP_MGET ? SEES_ITSELF
+										       : 0;
+		return warm_up_takes(s, ask) ? SEES_ITSELF : 0;
 	case ROUTE_KEEP_PREFIX:
 	case ROUTE_ALL_SYNC:
 	case ROUTE_ALL_ASYNC:
@@ -344,7 +356,7 @@ static __attribute__((noinline)) void tree_send_by_handles(const struct route *r
 	} else if (t->spec->type == ROUTE_RATE_LIMIT) {
 		if (route_rate_allows(t, req->info, core_now(core))) tree_pass(t, 0, req);
 		else fan_say_empty(req);
-	} else if (t->spec->type == ROUTE_EXPTIME) {
+	} else if (t->spec->type == ROUTE_EXPTIME && !tree_is_redis(t)) {
 		req->head = fan_put_exptime(t->spec, req->info, req->head, &changed);
 		route_send(t->to[0], req);
 		scratch_fini(&changed);
@@ -876,6 +888,7 @@ static void tree_set_pool(const struct route *r, const struct server_pool *pool)
 	if (tree_is_redis(t))
 		t->base.per_key = t->spec->type == ROUTE_MISS_FAILOVER ||
 				  t->spec->type == ROUTE_SLOW_START ||
+				  t->spec->type == ROUTE_WARM_UP || t->spec->type == ROUTE_LEVELS ||
 				  failover_policy_needs_key(&t->spec->failover);
 	if (t->spec->type == ROUTE_OPERATION || t->spec->type == ROUTE_GROUP) tree_fill_ops(t);
 	if (failover_cell_count(t->spec) > 0)

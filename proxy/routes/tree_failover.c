@@ -100,7 +100,7 @@ bool failover_takes_together(const struct tree_route *t, const struct op_info *i
 {
 	const struct route_spec *s = t->spec;
 	return !failover_policy_needs_key(&s->failover) && !s->numbers[FAILOVER_TAG] &&
-	       !(s->type == ROUTE_FAILOVER_EXPTIME && mc_has_exptime(info));
+	       !(s->type == ROUTE_FAILOVER_EXPTIME && tree_sets_lifetime(t, info));
 }
 
 /* --- one after the other --------------------------------------------------------------------- */

@@ -141,7 +141,7 @@ static struct request *fan_request(struct fan *f, enum fan_wait wait, const stru
 	req->head = head;
 	req->body = body;
 	req->in = in;
-	if (wait == FAN_IGNORED || f->is_unheard)
+	if (wait == FAN_IGNORED || (wait == FAN_AWAITED && f->is_unheard))
 		req->unheard_bytes = fan_request_bytes(f, head, body, in);
 	f->pending++;
 	return req;
@@ -178,9 +178,8 @@ void fan_ask_keys(struct fan *f, uint32_t child, enum fan_wait wait)
 struct slice fan_put_exptime(const struct route_spec *s, const struct op_info *info,
 			     struct slice head, struct scratch *out)
 {
-	const bool lowers = s->is_second || s->type == ROUTE_FAILOVER_EXPTIME;
-	const uint32_t exptime = s->numbers[s->type == ROUTE_EXPTIME ? 0 : FAILOVER_EXPTIME];
-	mc_put_exptime(info, head, (int32_t)exptime, lowers, clock_wall_us() / 1000000, out);
+	mc_put_exptime(info, head, route_exptime(s), route_only_shortens(s),
+		       clock_wall_us() / 1000000, out);
 	return scratch_slice(out);
 }
 
@@ -189,9 +188,12 @@ void fan_ask(struct fan *f, uint32_t child, enum fan_wait wait)
 	const struct route_spec *s = f->by->spec;
 	struct scratch changed = { 0 };
 	struct slice head = f->head;
-	if (s->type == ROUTE_FAILOVER_EXPTIME && child > 0 && mc_has_exptime(f->info))
-		head = fan_put_exptime(s, f->info, head, &changed);
+	const bool is_limited =
+	    (s->type == ROUTE_EXPTIME || (s->type == ROUTE_FAILOVER_EXPTIME && child > 0)) &&
+	    tree_sets_lifetime(f->by, f->info);
+	if (is_limited && !tree_is_redis(f->by)) head = fan_put_exptime(s, f->info, head, &changed);
 	fan_send(f, child, wait, f->info, head, f->body, f->in);
+	if (is_limited && tree_is_redis(f->by)) redis_limit_lifetimes(f, child);
 	scratch_fini(&changed);
 }
 
@@ -488,6 +490,10 @@ static void key_begin(struct fan *f)
 {
 	const struct route_spec *s = f->by->spec;
 	struct scratch key = { 0 };
+	if (tree_is_redis(f->by)) {
+		redis_key_begin(f);
+		return;
+	}
 	if (s->region) f->prefix = slice_of(s->region);
 	if (s->type == ROUTE_KEEP_PREFIX) scratch_puts(&key, f->prefix);
 	modify_key(s, f->key, &key);
@@ -601,6 +607,7 @@ static const struct fan_rule {
 	[ROUTE_MISS_FAILOVER] = { miss_failover_begin, miss_failover_on_answer },
 	[ROUTE_WARM_UP] = { warm_up_begin, warm_up_on_answer },
 	[ROUTE_LEVELS] = { warm_up_begin, warm_up_on_answer },
+	[ROUTE_EXPTIME] = { miss_failover_begin, fan_answer }, /* only Redis needs a fan */
 	[ROUTE_KEY] = { key_begin, renamed_on_answer },
 	[ROUTE_KEEP_PREFIX] = { key_begin, renamed_on_answer },
 	[ROUTE_KEY_SPLIT] = { copies_begin, copies_on_answer },

@@ -62,7 +62,11 @@ struct fan {
 	struct fan *next_waiting; /* for a turn at the same server */
 };
 
-enum fan_wait { FAN_AWAITED, FAN_IGNORED };
+enum fan_wait {
+	FAN_AWAITED,
+	FAN_IGNORED, /* nobody waits for the answer, so it is dropped if its server is far behind */
+	FAN_FOLLOWS, /* the same, but it belongs to an awaited one, and is not dropped           */
+};
 
 /* What the client asked, to find out where it would go. */
 struct ask fan_question(const struct fan *f);
@@ -105,6 +109,16 @@ void failover_begin(struct fan *f);
 /* The caller asks the first child itself, and it is this one. */
 void failover_begin_at(struct fan *f, uint32_t child);
 void failover_on_answer(struct fan *f, const struct answer *a);
+
+/* --- tree_redis.c ---------------------------------------------------------------------------- */
+
+/* The child was just asked to write. Behind that, send it the handle's lifetime for each key: most
+ * commands of Redis have no argument for one. */
+void redis_limit_lifetimes(struct fan *f, uint32_t child);
+/* ModifyKeyRoute */
+void redis_key_begin(struct fan *f);
+/* WarmUpRoute, L1L2CacheRoute. `a` is in one piece. */
+void redis_warm_up_on_answer(struct fan *f, const struct answer *a);
 
 /* --- tree_value.c: handles that look at values ----------------------------------------------- */
 

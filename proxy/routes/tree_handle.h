@@ -68,6 +68,9 @@ static inline bool tree_is_redis(const struct tree_route *t)
 	return t->base.pool->codec->protocol == PROTOCOL_REDIS;
 }
 
+/* Does a route that changes lifetimes have to see such a command? */
+bool tree_sets_lifetime(const struct tree_route *t, const struct op_info *info);
+
 /* Which part of a key routes hash. */
 const struct hash_cut *tree_cut(const struct tree_route *t);
 

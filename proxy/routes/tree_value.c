@@ -16,6 +16,7 @@ enum {
 	STEP_WARM,     /* the value, which is then added to the cold child             */
 	STEP_ADDED,    /* see answers_from_cold()                                      */
 	STEP_AGAIN,    /* the client's request again                                   */
+	STEP_REDIS,    /* tree_redis.c has steps of its own                            */
 };
 
 /* mcrouter's sign of a value that the warm child did not have. */
@@ -54,7 +55,7 @@ static bool read_gat_exptime(const struct fan *f, int32_t *out)
 
 void warm_up_begin(struct fan *f)
 {
-	f->step = STEP_COLD;
+	f->step = tree_is_redis(f->by) ? STEP_REDIS : STEP_COLD;
 	fan_ask(f, COLD, FAN_AWAITED);
 }
 
@@ -194,6 +195,7 @@ void warm_up_on_answer(struct fan *f, const struct answer *a)
 	struct answer whole = *a;
 	struct buf *joined = answer_join(f->core, &whole);
 	switch (f->step) {
+	case STEP_REDIS: redis_warm_up_on_answer(f, &whole); break;
 	case STEP_COLD: on_cold(f, &whole); break;
 	case STEP_TOKEN: on_token(f, &whole); break;
 	case STEP_LIFETIME: on_lifetime(f, &whole); break;

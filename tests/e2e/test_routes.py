@@ -841,3 +841,57 @@ def test_redis_nowhere(world):
     with pytest.raises(Exception, match="at its limit"):
         r.call("SET", "r", "2")
     assert r.call("GET", "r") == "1"
+
+
+def test_redis_gutter(world):
+    """Whatever a command writes to the gutter expires there."""
+    r = RedisRouted(world, {"type": "FailoverWithExptimeRoute", "normal": B, "failover": A,
+                            "failover_exptime": 600})
+
+    def ttl(key):
+        return max(r.on("a", "TTL", key))
+
+    assert r.call("SET", "k", "v") == "OK" and r.on("b", "TTL", "k") == [-1]
+    r.servers["b"][0].kill()
+    keys = [f"k{i}" for i in range(10)]
+    assert r.call("MSET", *[x for k in keys for x in (k, "v")]) == "OK" and r.call("HSET", "h", "f", "1") == 1
+    assert r.call("MULTI") == "OK" and r.call("INCR", "n") == "QUEUED" and r.call("EXEC") == [1]
+    assert r.call("SET", "short", "v", "EX", "7") == r.call("SET", "long", "v", "EX", "9999") == "OK"
+    assert r.call("PERSIST", "k1") == 1 and r.call("MGET", *keys) == ["v"] * 10
+    assert all(590 < ttl(key) <= 600 for key in [*keys, "h", "n", "long"]) and 0 < ttl("short") <= 7
+
+
+@pytest.mark.parametrize("exptime,left", [(100, range(90, 101)), (0, [-1])])
+def test_redis_lifetimes(world, exptime, left):
+    r = RedisRouted(world, {"type": "ModifyExptimeRoute", "target": B, "exptime": exptime})
+    assert r.call("SET", "k", "v", "EX", "7") == "OK" and r.call("TTL", "k") in left
+
+
+def test_redis_key_prefix(world):
+    r = RedisRouted(world, {"type": "ModifyKeyRoute", "target": A, "ensure_key_prefix": "app:"})
+    keys = ["app:0", *(f"k{i}" for i in range(10))]
+    assert r.call("MSET", *[x for k in keys for x in (k, "v" + k)]) == "OK"
+    assert r.call("MGET", *keys) == ["v" + k for k in keys] and r.call("GET", "k1") == "vk1"
+    assert sorted(sum(r.on("a", "KEYS", "*"), [])) == ["app:0", *("app:" + k for k in keys[1:])]
+    assert r.call("MULTI") == "OK" and r.call("DEL", "k1") == r.call("RPUSH", "k1", "x") == "QUEUED"
+    assert r.call("EXEC") == [1, 1] and ["x"] in r.on("a", "LRANGE", "app:k1", "0", "-1")
+    assert r.call("EVAL", "return KEYS[1]", "1", "s") == "app:s"
+    with pytest.raises(Exception, match="whose reply names keys"):
+        r.call("LMPOP", "1", "k1", "LEFT")
+
+
+def test_redis_warm_up(world):
+    r = RedisRouted(world, {"type": "WarmUpRoute", "cold": C, "warm": B, "exptime": 100})
+    r.on("b", "MSET", "k", "warm", "l", "", "m", "warm", "list", "text")
+    assert r.call("SET", "m", "cold") == "OK" and r.call("GET", "k") == "warm"
+    assert r.call("MGET", "l", "m", "none") == ["", "cold", None]
+    assert r.call("EXISTS", "k", "l", "none") == 2 and 90 < r.call("TTL", "k") <= 100
+    assert r.call("RPUSH", "list", "x") == 1
+    with pytest.raises(Exception, match="WRONGTYPE"):
+        r.call("GET", "list")
+
+
+def test_redis_keys_cannot_become_ours(world):
+    r = RedisRouted(world, {"type": "ModifyKeyRoute", "target": B, "ensure_key_prefix": "twinring:"})
+    with pytest.raises(Exception, match="invalid key"):
+        r.call("SET", "label", "v")

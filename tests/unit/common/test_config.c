@@ -640,9 +640,11 @@ START_TEST(native_route_trees)
 	parse_bad(REDIS_AND
 		  "routes: {r: {type: AllSyncRoute, children: [PoolRoute|a, PoolRoute|b]}}\n",
 		  "f:3:13", "different protocols");
-	parse_bad(REDIS_AND
-		  "routes: {r: {type: WarmUpRoute, cold: PoolRoute|a, warm: PoolRoute|a}}\n",
-		  "f:3:13", "WarmUpRoute is for pools of memcached only");
+	parse_bad(REDIS_AND "routes: {r: {type: AllAsyncRoute, children: PoolRoute|a}}\n", "f:3:13",
+		  "AllAsyncRoute is for pools of memcached only");
+	parse_bad(REDIS_AND "routes: {r: {type: ModifyExptimeRoute, exptime: 1, target: "
+			    "RandomRoute|PoolRoute|a}}\n",
+		  "f:3:13", "must lead to a PoolRoute");
 	parse_bad(REDIS_AND
 		  "routes: {r: {type: OperationSelectorRoute, default_policy: PoolRoute|b, "
 		  "operation_policies: {hget: NullRoute}}}\n",
