@@ -166,6 +166,8 @@ static void put_process(const struct client_conn *c, const struct snapshot *s, s
 	stat_u64(out, "config_last_success", loaded);
 	stat_u64(out, "config_last_attempt", tried > loaded ? tried : loaded);
 	stat_u64(out, "config_failures", metric_get(&shared->config_failures));
+	stat_u64(out, "configs_from_disk",
+		 (uint64_t)json_integer_value(json_object_get(s->about, "configs_from_disk")));
 	stat_u64(out, "ps_rss", usage.resident_bytes);
 	stat_u64(out, "ps_vsize", usage.virtual_bytes);
 	scratch_printf(out, "STAT ps_user_time_sec %.3f\r\nSTAT ps_system_time_sec %.3f\r\n",

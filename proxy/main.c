@@ -26,12 +26,13 @@ static struct config *load(const struct options *o)
 	struct config *c = NULL;
 	struct config_issues issues = { 0 };
 	struct err_at at = { 0 };
-	enum err e = options_load_config(o, &c, &issues);
+	enum err e = options_load_config(o, NULL, &c, &issues);
 	print_issues(&issues);
 	if (e != ERR_NONE && issues.error_count == 0)
 		fprintf(stderr, "%s: %s\n", o->config_file, err_text(e));
 	config_issues_fini(&issues);
-	if (e == ERR_NONE && !proxy_override(o, c, &at)) {
+	if (!c) c = config_files_last_good(o);
+	if (c && !proxy_override(o, c, &at)) {
 		fprintf(stderr, "%s: %s\n", at.where, at.why);
 		config_free(&c);
 	}

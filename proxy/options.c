@@ -302,14 +302,19 @@ static enum err options_check_form(const struct options *o, struct config **c,
 	return ERR_INVALID;
 }
 
-enum err options_load_config(const struct options *o, struct config **config_out,
-			     struct config_issues *issues_out)
+enum err options_load_config(const struct options *o, struct sources *kept,
+			     struct config **config_out, struct config_issues *issues_out)
 {
-	const struct mcrouter_options *m = o->is_mcrouter ? &o->mcrouter : NULL;
-	if (o->config_text)
-		return config_parse_mcrouter(o->config_text, strlen(o->config_text), "--config", m,
-					     config_out, issues_out);
-	enum err e = config_load(o->config_file, m, config_out, issues_out);
+	struct mcrouter_options mcrouter = o->mcrouter;
+	const struct mcrouter_options *m = o->is_mcrouter ? &mcrouter : NULL;
+	enum err e;
+	if (m) mcrouter.by_name = options_mcrouter_values(o);
+	if (kept) e = config_load_sources(kept, m, config_out, issues_out);
+	else if (!o->config_text) e = config_load(o->config_file, m, config_out, issues_out);
+	else
+		e = config_parse_mcrouter(o->config_text, strlen(o->config_text), "--config", m,
+					  config_out, issues_out);
+	json_decref(mcrouter.by_name);
 	return e == ERR_NONE ? options_check_form(o, config_out, issues_out) : e;
 }
 

@@ -48,15 +48,21 @@ struct options {
 	uint32_t mbuf_size;	    /* accepted for nutcracker's sake, unused   */
 
 	struct mcrouter_options mcrouter;
-	const char *config_text; /* instead of a file; or NULL */
+	const char *config_text;  /* instead of a file; or NULL */
+	bool validates;		  /* --validate-config, also with "=run" */
+	bool never_reloads;	  /* --disable-reload-configs */
+	uint32_t reload_delay_ms; /* --reconfiguration-delay-ms */
+	const char *dump_root;	  /* --config-dump-root; NULL: not given */
+	uint32_t dump_max_age_s;  /* --max-dumped-config-age; 0: no copy is kept */
 };
 
 /* false: the reason and the usage were written to `messages`; exit with 1. */
 bool options_parse(int argc, char **argv, struct options *out, FILE *messages);
 
-/* Read the configuration that the command line names, as config_load() does. */
-enum err options_load_config(const struct options *o, struct config **config_out,
-			     struct config_issues *issues_out);
+/* Read the configuration that the command line names, as config_load() does. If `kept` is not NULL,
+ * its files are taken instead of those on the disk. */
+enum err options_load_config(const struct options *o, struct sources *kept,
+			     struct config **config_out, struct config_issues *issues_out);
 
 /* --help, --version, --describe-stats: write what was asked for, to stderr as nutcracker does or
  * to stdout in our own name. true: that was all, exit with 0. */
@@ -71,6 +77,9 @@ bool options_stats_listen(const struct options *o, char *text, size_t size);
 /* Add what the command line says to *out, which has defaults. */
 bool options_parse_mcrouter(int argc, char **argv, struct options *out, FILE *messages);
 void options_mcrouter_usage(FILE *f);
+
+/* All options as texts, by name: a new reference. */
+json_t *options_mcrouter_values(const struct options *o);
 
 /* What `get __mcrouter__.NAME` answers, by name, while `c` is in force: a new reference. NULL: the
  * program is not called mcrouter. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
+#include "common/ring/hash.h"
 #include "proxy/options.h"
 
 enum kind {
@@ -42,6 +43,13 @@ static const struct row rows[] = {
 	{ "config-params", 0, TEXT, ROUTES(params),
 	  "values for its macros: name:value,name:value" },
 	{ "validate-config", 0, VALIDATE, 0, "check the configuration and exit with 0 or 3" },
+	{ "reconfiguration-delay-ms", 0, NUMBER, OWN(reload_delay_ms),
+	  "milliseconds from a change of its files until they are read; default: 1000" },
+	{ "disable-reload-configs", 0, TOGGLE, OWN(never_reloads), "read them only at SIGHUP" },
+	{ "config-dump-root", 0, TEXT, OWN(dump_root),
+	  "folder for the last good configuration; default: /var/mcrouter/config" },
+	{ "max-dumped-config-age", 0, NUMBER, OWN(dump_max_age_s),
+	  "seconds for which a start may use it; 0: keep none; default: 43200" },
 	{ "route-prefix", 'R', TEXT, ROUTES(region), "/region/cluster/ of this host" },
 	{ "send-invalid-route-to-default", 0, TOGGLE, ROUTES(unknown_is_region),
 	  "keys with an unknown prefix go to that of this host" },
@@ -97,12 +105,9 @@ static const struct row rows[] = {
 	{ "stats-root", 0, TUNING, 0, NULL },
 	{ "stats-logging-interval", 0, TUNING, 0, NULL },
 	{ "debug-fifo-root", 0, TUNING, 0, NULL },
-	{ "config-dump-root", 0, TUNING, 0, NULL },
-	{ "max-dumped-config-age", 0, TUNING, 0, NULL },
 	{ "runtime-vars-file", 0, TUNING, 0, NULL },
 	{ "file-observer-poll-period-ms", 0, TUNING, 0, NULL },
 	{ "file-observer-sleep-before-update-ms", 0, TUNING, 0, NULL },
-	{ "reconfiguration-delay-ms", 0, TUNING, 0, NULL },
 	{ "reset-inactive-connection-interval", 0, TUNING, 0, NULL },
 	{ "keepalive-cnt", 0, TUNING, 0, NULL },
 	{ "keepalive-idle", 0, TUNING, 0, NULL },
@@ -166,7 +171,10 @@ static bool set(struct options *o, const struct row *row, const char *text, FILE
 		if (strncmp(text, "file:", 5) == 0) o->config_file = text + 5;
 		else o->config_text = text;
 		return true;
-	case VALIDATE: o->test_config = !text || strcmp(text, "run") != 0; return true;
+	case VALIDATE:
+		o->validates = true;
+		o->test_config = !text || strcmp(text, "run") != 0;
+		return true;
 	case TUNING:
 	case TUNING_TOGGLE:
 		fprintf(messages, "mcrouter: --%s has no effect here\n", row->name);
@@ -218,6 +226,8 @@ bool options_parse_mcrouter(int argc, char **argv, struct options *out, FILE *me
 	int c;
 	out->mcrouter = (struct mcrouter_options){ MCROUTER_DEFAULTS };
 	fill_tables(longs, letters);
+	out->reload_delay_ms = 1000;
+	out->dump_max_age_s = 12 * 3600;
 	optind = 0; /* start over, should this not be the first time */
 	opterr = 0;
 	while (ok && (c = getopt_long(argc, argv, letters, longs, NULL)) != -1)
@@ -254,7 +264,7 @@ static char *value_text(const struct options *o, const struct row *row)
 }
 
 /* By mcrouter's own names, which have no hyphens. */
-static json_t *about_options(const struct options *o)
+json_t *options_mcrouter_values(const struct options *o)
 {
 	json_t *options = json_object();
 	for (int i = 0; i < ROWS; i++) {
@@ -295,6 +305,20 @@ static void set_text(json_t *to, const char *name, char *text)
 	free(text);
 }
 
+/* The MD5 of each file, by its path. The caller frees it. */
+static char *sources_info(const struct sources *sources)
+{
+	json_t *info = json_object();
+	for (const struct source *file = sources->first; file; file = file->next) {
+		char digest[33], *path = xstrdup(file->path);
+		hash_md5_text(scratch_slice(&file->text), digest);
+		text_make_valid(path);
+		if (!file->error) json_object_set_new(info, path, json_string(digest));
+		free(path);
+	}
+	return json_text_take(info, JSON_INDENT(2));
+}
+
 json_t *options_mcrouter_about(const struct options *o, const struct config *c)
 {
 	if (!o->is_mcrouter) return NULL;
@@ -303,16 +327,11 @@ json_t *options_mcrouter_about(const struct options *o, const struct config *c)
 	set_text(about, "commandargs", command_line(o->argv));
 	set_text(about, "pools", pool_names(c->topology));
 	set_text(about, "config_md5_digest", xstrdup(c->digest));
-	if (!o->config_text) {
-		set_text(about, "config_file", xstrdup(o->config_file));
-		json_t *sources = json_object();
-		json_object_set_new(sources,
-				    json_string_value(json_object_get(about, "config_file")),
-				    json_string(c->digest));
-		set_text(about, "config_sources_info", json_text_take(sources, JSON_INDENT(2)));
-	}
+	if (!o->config_text) set_text(about, "config_file", xstrdup(o->config_file));
+	set_text(about, "config_sources_info", sources_info(&c->sources));
+	json_object_set_new(about, "configs_from_disk", json_integer(c->sources.is_closed));
 	set_text(about, "preprocessed_config", json_text_take(config_to_json(c), JSON_INDENT(2)));
 	json_object_set_new(about, "config_last_success", json_integer((json_int_t)c->loaded_s));
-	json_object_set_new(about, "options", about_options(o));
+	json_object_set_new(about, "options", options_mcrouter_values(o));
 	return about;
 }

@@ -398,7 +398,6 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->process.ready) proxy_note_no_pool(p);
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);
 	if (p->control) proxy_control_restore_files(p);
-	proxy_watch_file(p);
 	proxy_replay(p);
 	log_flush();
 	if (p->control && clock_now_us() - p->health_told_us >= SECOND_US) proxy_control_health(p);
@@ -640,6 +639,7 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 	if (p->stopped) return;
 	proxy_note_no_pool(p);
 	p->process.ready = true;
+	p->files = config_files_new(p);
 	daemon_notify("READY=1");
 	ready(p, ctx);
 	while (!p->stopped) io_loop_turn(&p->loop);
@@ -648,6 +648,7 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 void proxy_fini(struct proxy *p)
 {
 	takeover_end(p);
+	config_files_free(&p->files);
 	if (p->worker_count) listeners_fini(&p->listeners);
 	if (p->control) proxy_control_stop(p);
 	exporter_free(&p->exporter);

@@ -47,20 +47,29 @@ bool ejections_expire(struct ejections *e, uint64_t now_us);
 void ejections_mark(const struct ejections *e, struct topology *t);
 void ejections_fini(struct ejections *e);
 
-/* --- the configuration file: proxy_reload.c ------------------------------------------------ */
+/* --- the files of mcrouter's configuration: proxy_files.c ---------------------------------- */
 
-/* What tells one state of a file from another. */
-struct file_mark {
-	uint64_t device, inode, bytes, changed_ns;
-};
+struct proxy;
+struct config_files;
+
+/* Watch the files of p->config, reload when they change, and keep a copy for the next start. NULL:
+ * the program is not called mcrouter. */
+struct config_files *config_files_new(struct proxy *p);
+/* A reload has read these files, whether it took them or not. `f` may be NULL. */
+void config_files_tried(struct config_files *f, const struct sources *sources);
+/* Keep a copy of the files of the configuration that is in force. `f` may be NULL. */
+void config_files_keep(struct config_files *f);
+void config_files_free(struct config_files **f);
+/* For a start whose files are broken: the last good configuration. NULL: there is none that may be
+ * used. Says on stderr what it does. */
+struct config *config_files_last_good(const struct options *o);
 
 /* --- the proxy ----------------------------------------------------------------------------- */
 
 struct proxy {
 	const struct options *options;
 	struct config *config;	    /* in force; replaced as a whole */
-	struct file_mark file_seen; /* of the configuration: see proxy_watch_file() */
-	bool file_changed;	    /* ... and it has to be read, once it is whole  */
+	struct config_files *files; /* of that configuration; or NULL */
 	struct io_loop loop;
 	struct mailbox mail;
 	struct stats *stats;
@@ -111,8 +120,6 @@ void proxy_fini(struct proxy *p);
 
 /* Read the configuration file again; on error the old one stays in force. */
 enum err proxy_reload(struct proxy *p, struct err_at *where_out);
-/* For once a second. mcrouter's file is read as soon as it has changed, without a signal. */
-void proxy_watch_file(struct proxy *p);
 /* Show statistics where the configuration says. */
 enum err proxy_export(struct proxy *p, struct err_at *where_out);
 /* Route by `t` from now on. Takes it, also on failure, when nothing changes. */

@@ -2,13 +2,11 @@
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/ring/hash.h"
 #include "proxy/exporter.h"
 #include "proxy/proxy.h"
 
@@ -112,8 +110,9 @@ enum err proxy_reload(struct proxy *p, struct err_at *where_out)
 	p->process.config_reloads++;
 	__atomic_store_n(&p->shared.config_tried_s, clock_wall_us() / 1000000, __ATOMIC_RELAXED);
 	daemon_notify("RELOADING=1");
-	enum err e = options_load_config(p->options, &c, &issues);
+	enum err e = options_load_config(p->options, NULL, &c, &issues);
 	proxy_log_issues(&issues, where_out);
+	config_files_tried(p->files, c ? &c->sources : &issues.tried);
 	config_issues_fini(&issues);
 	if (e == ERR_NONE && !proxy_override(p->options, c, where_out)) e = ERR_INVALID;
 	if (e == ERR_NONE) {
@@ -129,6 +128,7 @@ enum err proxy_reload(struct proxy *p, struct err_at *where_out)
 			  where_out->why);
 	} else {
 		p->process.config_ok = true;
+		config_files_keep(p->files);
 		p->process.config_at_us = clock_wall_us();
 		log_level_set((int)p->config->proxy.log_level);
 		log_notice("configuration reloaded%s",
@@ -136,58 +136,4 @@ enum err proxy_reload(struct proxy *p, struct err_at *where_out)
 	}
 	daemon_notify("READY=1");
 	return e;
-}
-
-/* --- without a signal ---------------------------------------------------------------------- */
-
-/* Of the file behind all links: one that now leads elsewhere is a change. */
-static void file_mark_add(struct file_mark *m, const char *path)
-{
-	struct stat st;
-	if (stat(path, &st) != 0) return;
-	m->device += st.st_dev;
-	m->inode += st.st_ino;
-	m->bytes += (uint64_t)st.st_size;
-	/* Not st_mtim, which anybody can set. */
-	m->changed_ns += (uint64_t)st.st_ctim.tv_sec * 1000000000 + (uint64_t)st.st_ctim.tv_nsec;
-}
-
-/* Of the configuration and all that it imports, together. */
-static struct file_mark file_mark_of(const struct proxy *p)
-{
-	struct file_mark m = { 0 };
-	char *imports = xstrdup(p->config->imports), *rest = imports;
-	file_mark_add(&m, p->options->config_file);
-	for (const char *path; (path = strsep(&rest, "\n"));)
-		if (*path) file_mark_add(&m, path);
-	free(imports);
-	return m;
-}
-
-/* Has only the time of the file changed? */
-static bool file_is_in_force(const struct proxy *p)
-{
-	struct scratch text = { 0 };
-	struct config_issues issues;
-	char digest[sizeof(p->config->digest)] = "";
-	if (config_read_file(p->options->config_file, &text, &issues))
-		hash_md5_text(scratch_slice(&text), digest);
-	config_issues_fini(&issues);
-	scratch_fini(&text);
-	return !*p->config->imports && strcmp(digest, p->config->digest) == 0;
-}
-
-void proxy_watch_file(struct proxy *p)
-{
-	struct err_at at = { 0 };
-	if (!p->options->is_mcrouter || p->options->config_text || p->stopping) return;
-	const struct file_mark now = file_mark_of(p);
-	const bool same = memcmp(&now, &p->file_seen, sizeof(now)) == 0;
-	p->file_seen = now;
-	if (!same) p->file_changed = now.inode != 0;
-	/* It may still be written: wait until it has stayed the same for a second. */
-	if (!same || !p->file_changed) return;
-	p->file_changed = false;
-	if (file_is_in_force(p)) p->process.config_ok = true;
-	else proxy_reload(p, &at);
 }

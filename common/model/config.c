@@ -247,20 +247,18 @@ static void config_read(struct config *c, const struct node *doc, const struct m
 			struct report *r)
 {
 	struct node *expanded = NULL, *converted = NULL;
-	struct scratch imports = { 0 };
 	if (config_is_nutcracker(doc) && !o) {
 		c->syntax = CONFIG_NUTCRACKER;
 		config_read_nutcracker(c, doc, r);
 	} else if (mcrouter_is(doc) || o) {
 		c->syntax = CONFIG_MCROUTER;
-		expanded = mcrouter_expand(doc, o ? o->params : NULL, r->label, &imports, r);
-		doc = converted = mcrouter_convert(expanded, o, r);
+		expanded = mcrouter_expand(doc, o, &c->sources, r);
+		if (!expanded) return;
+		doc = converted = mcrouter_convert(expanded, o, &c->sources, r);
 		/* What is missing after an error would only be reported again. */
 		if (r->error_count == 0) config_read_native(c, doc, r);
 	} else config_read_native(c, doc, r);
 	if (r->error_count == 0 || !converted) config_check_addresses(c, doc, r);
-	c->imports = xstrndup(imports.n > 0 ? imports.p : "", imports.n);
-	scratch_fini(&imports);
 	node_free(&expanded);
 	node_free(&converted);
 }
@@ -277,18 +275,22 @@ void config_issues_take(struct config_issues *issues, struct report *r)
 	issues->error_count = r->error_count;
 }
 
-enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
-			       const struct mcrouter_options *o, struct config **config_out,
-			       struct config_issues *issues_out)
+/* Takes what *sources has. */
+static enum err config_parse_text(struct slice whole, const char *label, struct sources *sources,
+				  const struct mcrouter_options *o, struct config **config_out,
+				  struct config_issues *issues_out)
 {
 	struct report r = { .label = label };
 	struct config *c = config_new();
-	char *plain = memcpy(xmalloc(n + 1), text, n);
+	const size_t n = whole.n;
+	c->sources = *sources;
+	*sources = (struct sources){ 0 };
+	char *plain = memcpy(xmalloc(n + 1), whole.p, n);
 	mcrouter_blank_comments(plain, n);
 	struct node *doc = yaml_parse(plain, n, &r);
 	*config_out = NULL;
 	*issues_out = (struct config_issues){ 0 };
-	hash_md5_text((struct slice){ text, n }, c->digest);
+	hash_md5_text(whole, c->digest);
 	if (doc != NULL) config_read(c, doc, o, &r);
 	free(plain);
 	node_free(&doc);
@@ -296,9 +298,30 @@ enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
 	enum err e = report_outcome(&r, NULL);
 	config_issues_take(issues_out, &r);
 	report_fini(&r);
-	if (e != ERR_NONE) config_free(&c);
+	if (e != ERR_NONE) {
+		issues_out->tried = c->sources;
+		c->sources = (struct sources){ 0 };
+		config_free(&c);
+	}
 	*config_out = c;
 	return e;
+}
+
+enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
+			       const struct mcrouter_options *o, struct config **config_out,
+			       struct config_issues *issues_out)
+{
+	struct sources none = { 0 };
+	return config_parse_text((struct slice){ text, n }, label, &none, o, config_out,
+				 issues_out);
+}
+
+enum err config_load_sources(struct sources *sources, const struct mcrouter_options *o,
+			     struct config **config_out, struct config_issues *issues_out)
+{
+	const struct source *file = sources->first;
+	return config_parse_text(scratch_slice(&file->text), file->path, sources, o, config_out,
+				 issues_out);
 }
 
 enum err config_parse(const char *text, size_t n, const char *label, struct config **config_out,
@@ -322,6 +345,7 @@ bool config_read_file(const char *path, struct scratch *text_out, struct config_
 	report_error(&r, NULL, AT_VALUE, "cannot be read: %s", strerror(why));
 	config_issues_take(issues_out, &r);
 	report_fini(&r);
+	sources_put(&issues_out->tried, path, SLICE(""), why);
 	return false;
 }
 
@@ -331,8 +355,11 @@ enum err config_load(const char *path, const struct mcrouter_options *o, struct 
 	struct scratch text = { 0 };
 	*config_out = NULL;
 	enum err e = ERR_IO;
-	if (config_read_file(path, &text, issues_out))
-		e = config_parse_mcrouter(text.p, text.n, path, o, config_out, issues_out);
+	if (config_read_file(path, &text, issues_out)) {
+		struct sources sources = { 0 };
+		sources_put(&sources, path, scratch_slice(&text), 0);
+		e = config_load_sources(&sources, o, config_out, issues_out);
+	}
 	scratch_fini(&text);
 	return e;
 }
@@ -364,7 +391,7 @@ void config_free(struct config **c)
 	free((*c)->listeners);
 	settings_fini(&proxy_settings, &(*c)->proxy);
 	topology_free(&(*c)->topology);
-	free((*c)->imports);
+	sources_fini(&(*c)->sources);
 	free(*c);
 	*c = NULL;
 }
@@ -372,6 +399,7 @@ void config_free(struct config **c)
 void config_issues_fini(struct config_issues *issues)
 {
 	free(issues->items);
+	sources_fini(&issues->tried);
 	*issues = (struct config_issues){ 0 };
 }
 

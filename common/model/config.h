@@ -13,6 +13,7 @@
 #include "common/base/scratch.h"
 #include "common/model/node.h"
 #include "common/model/settings.h"
+#include "common/model/sources.h"
 #include "common/model/topology.h"
 
 enum config_syntax { CONFIG_NATIVE, CONFIG_NUTCRACKER, CONFIG_MCROUTER };
@@ -63,9 +64,9 @@ struct proxy_spec {
 
 struct config {
 	enum config_syntax syntax;
-	char digest[33];   /* MD5 of the text, as md5sum(1) prints it */
-	uint64_t loaded_s; /* wall clock */
-	char *imports;	   /* other files that it is made of, each with a newline; "": none */
+	char digest[33];	/* MD5 of the text, as md5sum(1) prints it */
+	uint64_t loaded_s;	/* wall clock */
+	struct sources sources; /* the files that it is made of */
 	struct proxy_spec proxy;
 	struct listener_spec *listeners;
 	uint32_t listener_count;
@@ -82,6 +83,7 @@ struct config_issues {
 	struct config_issue *items; /* in file order */
 	uint32_t count;
 	uint32_t error_count;
+	struct sources tried; /* the files of a configuration that is refused */
 };
 
 struct mcrouter_options;
@@ -91,6 +93,9 @@ struct mcrouter_options;
  * config_parse_mcrouter(). */
 enum err config_load(const char *path, const struct mcrouter_options *o, struct config **config_out,
 		     struct config_issues *issues_out);
+/* The same from files that were read before. Takes what *sources has. */
+enum err config_load_sources(struct sources *sources, const struct mcrouter_options *o,
+			     struct config **config_out, struct config_issues *issues_out);
 /* The same from memory; messages name `label` instead of a file. */
 enum err config_parse(const char *text, size_t n, const char *label, struct config **config_out,
 		      struct config_issues *issues_out);

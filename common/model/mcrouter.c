@@ -531,8 +531,7 @@ static void put_named_routes(struct conversion *c, const struct node *n)
 
 /* --- the whole ----------------------------------------------------------------------------- */
 
-/* "region/cluster" and "/region/cluster/" are the same. The caller frees it. */
-static char *region_text(const char *text)
+char *mcrouter_region_text(const char *text)
 {
 	if (!text) return xstrdup(DEFAULT_REGION);
 	const size_t n = strlen(text);
@@ -623,21 +622,21 @@ bool mcrouter_is(const struct node *doc)
 }
 
 struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_options *o,
-			      struct report *r)
+			      struct sources *sources, struct report *r)
 {
 	struct node *out = node_new(NULL, NODE_MAP, NULL, NULL);
 	struct conversion c = { .o = o, .r = r };
 	const struct node *pools = node_get(doc, "pools"), *named = node_get(doc, "named_handles");
 	out->line = out->column = 1;
-	c.region = region_text(o ? o->region : NULL);
+	c.region = mcrouter_region_text(o ? o->region : NULL);
 	c.pools = (struct mcrouter_pools){ .o = o,
 					   .r = r,
 					   .region = c.region,
 					   .given = pools,
+					   .sources = sources,
 					   .own = node_new_at(out, NODE_MAP, "pools", NULL,
 							      pools ? pools : doc) };
 	c.own_routes = node_new_at(out, NODE_MAP, "routes", NULL, doc);
-	report_duplicate_keys_deep(r, doc);
 	report_other_keys(r, doc, " pools route routes named_handles ");
 	mcrouter_pools_put_all(&c.pools);
 	if (named && named->kind == NODE_MAP)

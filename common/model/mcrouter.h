@@ -15,6 +15,7 @@
 
 #include "common/base/scratch.h"
 #include "common/model/node.h"
+#include "common/model/sources.h"
 
 /* mcrouter's command line. Texts are borrowed; NULL or 0: not given. */
 struct mcrouter_options {
@@ -31,7 +32,10 @@ struct mcrouter_options {
 	uint32_t piece_bytes;	 /* --big-value-split-threshold: of larger values  */
 	uint32_t pieces_at_once; /* --big-value-batch-size                         */
 
-	const char *params; /* --config-params, for macros: "a:1,b:2"                  */
+	/* For macros. */
+	const char *params;    /* --config-params: "a:1,b:2"                     */
+	json_t *by_name;       /* all options as texts, for %mcr_opts-NAME%      */
+	uint32_t macro_budget; /* instead of MCROUTER_MACRO_BUDGET               */
 
 	/* Where to listen; several with commas between them. */
 	const char *ports, *tls_ports, *addresses, *socket;
@@ -60,9 +64,13 @@ struct mcrouter_options {
 /* Is the document mcrouter's? */
 bool mcrouter_is(const struct node *doc);
 
-/* Our own document. Without a command line, `o` is NULL and there are no listeners. */
+/* Our own document. Without a command line, `o` is NULL and there are no listeners. Pools
+ * that have a file of their own are taken from `sources`. */
 struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_options *o,
-			      struct report *r);
+			      struct sources *sources, struct report *r);
+
+/* "/region/cluster/" for a --route-prefix, which may be NULL. The caller frees it. */
+char *mcrouter_region_text(const char *text);
 
 /* The route that all listeners lead to. */
 #define MCROUTER_ROUTE "mcrouter"
@@ -71,13 +79,24 @@ struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_opti
 void mcrouter_put_listeners(struct node *out, const struct mcrouter_options *o,
 			    const struct node *at);
 
-/* A copy of the document with its macros expanded (mcrouter_macros.c). `params` are those of
- * --config-params, or NULL. `path` is where the document comes from, and *imports gets the paths of
- * all files that it imports, each with a newline behind. */
-struct node *mcrouter_expand(const struct node *doc, const char *params, const char *path,
-			     struct scratch *imports, struct report *r);
+/* --- macros and other files: mcrouter_macros.c --------------------------------------------- */
 
-/* Replace comments by blanks (mcrouter_macros.c), if the text is JSON: our reader knows only those
+/* The bytes that the macros of one configuration may allocate or compare. That takes less than a
+ * second, and is enough for 200,000 servers. */
+enum { MCROUTER_MACRO_BUDGET = 128 << 20 };
+
+/* A copy of the document with its macros expanded; NULL: an error is reported. r->label is the path
+ * of the document. Imported files are taken from `sources`. `o` may be NULL. */
+struct node *mcrouter_expand(const struct node *doc, const struct mcrouter_options *o,
+			     struct sources *sources, struct report *r);
+
+/* Another file as a tree, with its macros as they are. NULL: why_out->why has the reason. */
+struct node *mcrouter_read(struct sources *sources, const char *path, struct err_at *why_out);
+
+/* The number of this host: %hostid%. */
+uint32_t mcrouter_host_id(void);
+
+/* Replace comments by blanks, if the text is JSON: our reader knows only those
  * of YAML. */
 void mcrouter_blank_comments(char *text, size_t n);
 

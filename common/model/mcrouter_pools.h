@@ -18,6 +18,7 @@ struct made_pool;
 struct mcrouter_pools {
 	const struct mcrouter_options *o; /* NULL: there is no command line */
 	struct report *r;
+	struct sources *sources;
 	const char *region;	  /* the default one: "/region/cluster/" */
 	const struct node *given; /* `pools` of mcrouter's file, or NULL */
 	struct node *own;	  /* `pools` of our document */

@@ -479,7 +479,7 @@ static inline uint64_t rotate64(uint64_t x, unsigned by)
 	return x << by | x >> (64 - by);
 }
 
-/* SpookyHash V2, of which only the lower half of the first result is wanted. Texts below
+/* SpookyHash V2, of which only the first result is wanted. Texts below
  * SPOOKY_LONG bytes go through four words, longer ones through twelve. Each table has the
  * rotations of its rounds. */
 enum { SPOOKY_LONG = 192, SPOOKY_WORDS = 12, SPOOKY_BLOCK = 8 * SPOOKY_WORDS };
@@ -506,7 +506,7 @@ static void spooky_short_end(uint64_t h[4])
 	}
 }
 
-static uint32_t spooky_short(struct slice key, uint32_t seed)
+static uint64_t spooky_short(struct slice key, uint32_t seed)
 {
 	uint64_t h[4] = { seed, seed, SPOOKY_START, SPOOKY_START };
 	const uint64_t length = (uint64_t)key.n << 56;
@@ -531,7 +531,7 @@ static uint32_t spooky_short(struct slice key, uint32_t seed)
 		h[3] += load_bytes(key.p + first, key.n - first);
 	}
 	spooky_short_end(h);
-	return (uint32_t)h[0];
+	return h[0];
 }
 
 static void spooky_mix(uint64_t h[SPOOKY_WORDS], const char *block)
@@ -558,7 +558,7 @@ static void spooky_end(uint64_t h[SPOOKY_WORDS])
 	}
 }
 
-uint32_t hash_spooky32(struct slice key, uint32_t seed)
+uint64_t hash_spooky64(struct slice key, uint32_t seed)
 {
 	if (key.n < SPOOKY_LONG) return spooky_short(key, seed);
 
@@ -572,7 +572,12 @@ uint32_t hash_spooky32(struct slice key, uint32_t seed)
 	last[SPOOKY_BLOCK - 1] = (char)key.n;
 	for (unsigned i = 0; i < SPOOKY_WORDS; i++) h[i] += load_bytes(last + (size_t)8 * i, 8);
 	spooky_end(h);
-	return (uint32_t)h[0];
+	return h[0];
+}
+
+uint32_t hash_spooky32(struct slice key, uint32_t seed)
+{
+	return (uint32_t)hash_spooky64(key, seed);
 }
 
 /* Ch3 reads a key as an endless row of bits: its hash, the hash of that, and so on. */

@@ -95,6 +95,7 @@ void hash_md5_text(struct slice text, char text_out[33]);
 
 /* The hashes that mcrouter places keys with. */
 uint64_t hash_murmur64a(struct slice key, uint32_t seed);
+uint64_t hash_spooky64(struct slice key, uint32_t seed);
 uint32_t hash_spooky32(struct slice key, uint32_t seed);
 
 /* mcrouter's Ch3: which of `count` servers, at most CH3_SERVERS_MAX, has the key. One server more

@@ -694,11 +694,6 @@ static uint64_t host_number(const char *salt)
 	return hash_murmur64a(slice_of(name), 0);
 }
 
-uint64_t route_host_number(void)
-{
-	return host_number(NULL);
-}
-
 /* Look up the child for each operation beforehand. */
 static void tree_fill_ops(struct tree_route *t)
 {

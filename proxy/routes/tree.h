@@ -32,9 +32,6 @@ json_t *route_tree_trace(const struct route *r, const struct op_info *info, cons
  */
 void route_trees_close(struct core *core);
 
-/* A number that other hosts do not have: it chooses for HostIdRoute and LatestRoute. */
-uint64_t route_host_number(void);
-
 /* --- tree_admin.c --------------------------------------------------------------------------- */
 
 /* A handle above all others of a listener, when the program is called mcrouter. It answers what its

@@ -4,6 +4,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/mcrouter.h"
 #include "common/proto/codec_mc.h"
 #include "proxy/routes/hash.h"
 #include "proxy/routes/tree_handle.h"
@@ -182,7 +183,7 @@ static void answer_config_age(const struct admin_question *q, struct scratch *ou
 static void answer_hostid(const struct admin_question *q, struct scratch *out)
 {
 	(void)q;
-	scratch_put_u64(out, route_host_number());
+	scratch_put_u64(out, mcrouter_host_id());
 }
 
 static void put_option(const char *name, const json_t *value, struct scratch *out)

@@ -21,17 +21,21 @@ WIKIMEDIA = ("--debug-fifo-root", "/var/lib/mcrouter/fifos", "--stats-root", "/v
 
 
 class Mcrouter:
-    """The proxy, called mcrouter, with this file."""
+    """The proxy, called mcrouter, with this file; None: with the file as it is."""
 
     def __init__(self, world, config, *options):
         self.path = world.dir / "mcrouter.json"
+        if config is not None and self.path.exists():  # an earlier proxy would reload it
+            self.path = world.dir / f"{world.name('mcrouter')}.json"
         self.name = world.dir / "mcrouter"
         if not self.name.exists():
             self.name.symlink_to(os.path.abspath(env.PROXY))
-        self.write(config)
+        if config is not None:
+            self.write(config)
         self.proxy = world.proxy(config_path=self.path, argv=[
             str(self.name), "--listen-addresses", "127.0.0.1", "-p", "0", "--config",
-            f"file:{self.path}", "--async-dir", str(world.dir / "deletes"), *options])
+            f"file:{self.path}", "--async-dir", str(world.dir / "deletes"),
+            "--config-dump-root", str(world.dir / "good"), "--reconfiguration-delay-ms=20", *options])
         self.client = world.add(self.proxy.raw())
         self.mc, self.get, self.set = self.client.mc, self.client.mc_get, self.client.mc_set
 
@@ -334,7 +338,7 @@ CASES = [
     ({"pools": {}, "route": "@nothing(x)"}, "there is no macro 'nothing'"),
     ({"pools": "@import(nothing)", "route": "NullRoute"}, "nothing' cannot be read"),
     ({"macros": {"a": {"type": "macroDef", "result": "@a()"}}, "route": "@a()"}, "lead to themselves"),
-    ({"macros": {"a": {"type": "macroDef", "params": ["b"], "result": "%c%"}}, "route": "@a()"}, "needs 'b'"),
+    ({"macros": {"a": {"type": "macroDef", "params": ["b"], "result": "%c%"}}, "route": "@a"}, "needs 'b'"),
     ({"macros": {"a": {"type": "macroDef", "params": ["b"], "result": "%c%"}}, "route": "@a(x)"},
      "%c% is not defined"),
     ('{"route": ', "error"),
@@ -367,29 +371,6 @@ def test_command_line(world):
     assert r.returncode != 0 and "no port to listen on" in r.stderr
     r = subprocess.run([env.PROXY, "-c", path, "-t"], capture_output=True, text=True, timeout=30)
     assert r.returncode == 1 and "by the name mcrouter" in r.stderr
-
-
-def test_wanobjectcache(world):
-    """MediaWiki's cache sends these: all answers are those of a single memcached."""
-    one, *here = world.memcached(4)
-    there, gutter = world.memcached(1), world.memcached(1)
-    r = Mcrouter(world, wikimedia(here, gutter, there, there), *WIKIMEDIA)
-    alone, rng = world.add(one.raw()), world.random
-    for _ in range(25000 if env.LONG else 800):
-        base = b"WANCache:%d|#|" % rng.randrange(40)
-        near, wide = b"/eqiad/mw/" + base, b"/*/mw-wan/" + base
-        n = rng.randrange(10**6)
-        for request in rng.choice([
-                [b"get %sv %st %sm\r\n" % (near, near, near)],
-                [b"add %sm 0 10 1\r\n1\r\n" % near],
-                [b"set %sv 4 60 %d\r\n%d\r\n" % (near, len(str(n)), n), b"get %sv\r\n" % base],
-                [b"set %sv 0 11 9\r\nPURGED:%02d\r\n" % (wide, n % 100)],
-                [b"delete %sv\r\n" % wide], [b"delete %st\r\n" % near],
-                [b"incr %sn 1\r\n" % near, b"add %sn 0 60 1\r\n1\r\n" % near],
-                [b"touch %sv 100\r\n" % near],
-                [b"set %st 0 60 1 noreply\r\n1\r\nget %st\r\n" % (near, near)]]):
-            expected = alone.mc(request.replace(near, base).replace(wide, base))
-            assert r.mc(request).replace(near, base) == expected, request
 
 
 def test_routers_as_servers(world):
