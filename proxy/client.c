@@ -413,6 +413,7 @@ inline __attribute__((always_inline)) struct request *client_request(struct clie
 	if (cmd->flags | c->session.muted) {
 		if (cmd->flags & CMD_NOREPLY || c->session.muted & MUTED) req->flags |= REQ_NOREPLY;
 		if (cmd->flags & CMD_QUIET) req->flags |= REQ_QUIET;
+		if (cmd->flags & CMD_ECHOES) client_keep_miss(c, req);
 	}
 	client_push(c, req);
 	c->in_flight++;
@@ -562,13 +563,6 @@ static void client_guess_codec(const struct client_conn *c, struct client_way *w
 					 .allow_flush = true,
 					 .meta_commands = true };
 	way->limits = limits;
-}
-
-void client_await_meta(struct client_conn *c)
-{
-	/* When it is known at once, the client goes on at the end of this turn. */
-	if (meta_find_out(c->worker, c->listener)) client_mark_dirty(c);
-	client_pause(c);
 }
 
 /* One request at the start of data[0..n). Returns its length; 0: there is none, or no more of them

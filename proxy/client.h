@@ -173,6 +173,15 @@ const char *client_select(struct client_conn *c, int64_t number);
 
 /* `stats GROUP` as mcrouter answers it; `ctx`: the client. */
 void client_put_mcrouter_stats(void *ctx, struct slice group, struct scratch *out);
+/* For the rates among them: once a second, on the main thread. */
+void client_sample_mcrouter_stats(const struct worker_shared *shared, const struct snapshot *s);
+
+/* --- client_meta.c ------------------------------------------------------------------------- */
+
+/* The codec was unsure: wait until it is known whether the pool takes meta commands. */
+void client_await_meta(struct client_conn *c);
+/* CMD_ECHOES: write the request's miss now, as its line is gone when it fails. */
+void client_keep_miss(struct client_conn *c, struct request *req);
 
 /* --- client_prefix.c ----------------------------------------------------------------------- */
 
@@ -347,8 +356,6 @@ void client_stop_reading(struct client_conn *c);
 /* A request that the codec refused: say why. `entry` may be NULL. */
 void client_refuse(struct client_conn *c, const struct route *entry, enum parse_result r,
 		   const struct command *cmd, size_t skip);
-/* The codec was unsure: wait until it is known whether the pool takes meta commands. */
-void client_await_meta(struct client_conn *c);
 /* Memory is too short for a reply of `n` bytes. */
 bool client_is_over_limit(const struct client_conn *c, size_t n);
 

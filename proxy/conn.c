@@ -191,6 +191,7 @@ static void conn_fail(const struct conn *c, struct request *req, enum err e)
 {
 	if (req->queued_at >= c->sent_bytes)
 		req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
+	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
 	request_fail(req, e, c->dest->server->spec->ring_name);
 }
 
@@ -562,7 +563,7 @@ static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
 	 * down only where auto_eject_hosts lets the pool go on without it. */
 	if (reply->unhealthy && c->dest->pool->spec->auto_eject_hosts)
 		dest_on_failure(c->dest, ERR_UNFIT);
-	else dest_on_success(c->dest);
+	else dest_on_success(c->dest, req, bytes, reply);
 	c->carried = true;
 	core->in_flight--;
 	core->turn_replies++;

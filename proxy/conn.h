@@ -66,6 +66,7 @@ struct conn {
 	struct buf *in;	    /* an incomplete reply */
 	struct reply_resume resume;
 	struct conn_scripts *scripts; /* conn_scripts.c; NULL: it had nothing to do with any yet */
+	uint64_t idle_since_us, idle_from; /* since then queued_bytes has been idle_from */
 	struct garbage garbage;
 };
 

@@ -79,6 +79,23 @@ void dest_count_bytes(struct dest *d)
 	d->out_queue_bytes = sums[SERVER_out_queue_bytes];
 }
 
+void dest_close_idle(struct dest *d)
+{
+	const struct pool_spec *spec = d->pool->spec;
+	const uint64_t now = core_now(d->core);
+	if (!spec->server_idle_timeout_ms || spec->preconnect || d->pool->in_transition) return;
+	for (uint32_t i = 0; i < d->lane_count && !dest_lane_is_own(d, i); i++) {
+		struct conn *c = d->lanes[i];
+		if (!c || c->state != CONN_READY) continue;
+		if (c->count > 0 || c->idle_from != c->queued_bytes || !c->idle_since_us) {
+			c->idle_from = c->queued_bytes;
+			c->idle_since_us = now;
+		} else if (now - c->idle_since_us >= spec->server_idle_timeout_ms * 1000ull) {
+			conn_close(c, ERR_NONE);
+		}
+	}
+}
+
 /* The server has another name now, and other counters: move what is open and in flight to them. */
 static void dest_move_gauges(struct dest *d, struct server_slot *to)
 {
@@ -108,6 +125,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->pool = pool;
 	d->server = server;
 	d->stats = stats;
+	d->sees_replies |= pool->limits.as_mcrouter;
 	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
 		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
 	if (d->state == DEST_TKO && other_probes && !d->probe) dest_begin_probes(d);
@@ -233,9 +251,52 @@ static void dest_set_state(struct dest *d, enum dest_state state, const char *wh
 	dest_post_state(d);
 }
 
-void dest_on_success(struct dest *d)
+/* Requests of clients only: probes have no view. Returns how many keys that were. */
+static uint32_t dest_count_sent(struct dest *d, const struct request *req)
+{
+	const uint32_t keys = !req->view ? 0 : req->key_count ? req->key_count : 1;
+	const uint32_t first = req->is_extra ? COUNT_OUT_EXTRA : COUNT_OUT;
+	metric_add(&d->core->stats->mcrouter[first + req->info->id], keys);
+	return keys;
+}
+
+static void dest_count_result(struct dest *d, const struct request *req,
+			      enum mcrouter_result result)
+{
+	const uint32_t keys = dest_count_sent(d, req);
+	const uint32_t first = req->is_extra ? COUNT_ERROR_EXTRA : COUNT_ERROR;
+	metric_add(&d->stats->results[result], keys);
+	if (result >= RESULT_CLIENT_ERROR)
+		metric_add(&d->core->stats->mcrouter[first + result], keys);
+}
+
+void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_result result)
+{
+	if (d->pool->limits.as_mcrouter) dest_count_result(d, req, result);
+}
+
+static void dest_count_reply(struct dest *d, const struct request *req, struct slice bytes,
+			     uint32_t hits)
+{
+	struct server_slot *slot = d->stats;
+	const uint64_t took_us = core_now(d->core) - req->start_us, was = slot->recent_latency;
+	metric_set(&slot->recent_latency,
+		   was ? was - was / RECENT_REPLIES + took_us : took_us * RECENT_REPLIES);
+	/* A reply to a read without values is "END", or an error. */
+	if (!mc_shape_is_values(req->info->shape) || (hits == 0 && bytes.n != strlen("END\r\n"))) {
+		dest_count_result(d, req, mcrouter_result_of_reply(req->info, bytes));
+		return;
+	}
+	const uint32_t keys = dest_count_sent(d, req);
+	metric_add(&slot->results[RESULT_FOUND], hits);
+	if (keys > hits) metric_add(&slot->results[RESULT_NOT_FOUND], keys - hits);
+}
+
+void dest_see_reply(struct dest *d, const struct request *req, struct slice bytes, uint32_t hits)
 {
 	if (d->state == DEST_READY) d->failures = 0;
+	if (d->pool->limits.as_mcrouter) dest_count_reply(d, req, bytes, hits);
+	else d->sees_replies = d->failures > 0;
 }
 
 /* One such failure is enough: nothing listens there, or it does not speak the protocol. mcrouter
@@ -272,6 +333,7 @@ static void dest_count_failures(struct dest *d, enum err e, uint32_t requests)
 	const uint32_t limit = d->pool->spec->server_failure_limit;
 	const uint32_t of_all = stats_server_fail(d->server->stats, e, requests);
 	d->failures++;
+	d->sees_replies = true;
 	d->last_error = e;
 	d->failed_us = core_now(d->core);
 	if (d->state == DEST_TKO) {
@@ -492,6 +554,12 @@ struct conn *dest_own_conn(const struct dest *d, uint8_t own_resp)
 	return d->lanes[dest_own_lane(d, own_resp)];
 }
 
+static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *req, enum err e)
+{
+	dest_count_error(d, req, req->was_down ? RESULT_TKO : mcrouter_result_of_error(e));
+	request_fail_later(d->core, req, e, d->server->spec->ring_name);
+}
+
 /* There is no connection yet: open one. NULL: that failed, and the request will be answered with
  * the error. */
 static __attribute__((noinline)) struct conn *dest_open_lane(struct dest *d, uint32_t lane,
@@ -501,7 +569,7 @@ static __attribute__((noinline)) struct conn *dest_open_lane(struct dest *d, uin
 	struct conn *c = d->lanes[lane] = conn_open(d, lane, &e);
 	if (c) return c;
 	dest_on_failure(d, e);
-	request_fail_later(d->core, req, e, d->server->spec->ring_name);
+	dest_fail(d, req, e);
 	return NULL;
 }
 
@@ -545,7 +613,7 @@ static __attribute__((noinline)) void dest_refuse(struct dest *d, struct request
 	if (dest_send_after_probe(d, req)) return;
 	if (d->state == DEST_TKO && dest_is_shared(d)) dest_keep_probes_frequent(d, req);
 	metric_add(&d->stats->m[SERVER_fast_fails], 1);
-	request_fail_later(d->core, req, d->last_error, d->server->spec->ring_name);
+	dest_fail(d, req, d->last_error);
 }
 
 void dest_send(struct dest *d, struct request *req)
@@ -561,7 +629,7 @@ void dest_send(struct dest *d, struct request *req)
 	if (c->count < d->pool->spec->inflight_max &&
 	    (req->unheard_bytes == 0 || conn_takes_unheard(c, req)))
 		conn_queue(c, req);
-	else request_fail_later(d->core, req, ERR_QUEUE_FULL, d->server->spec->ring_name);
+	else dest_fail(d, req, ERR_QUEUE_FULL);
 }
 
 uint16_t dest_tag(const struct dest *d, const struct request *req)

@@ -46,9 +46,10 @@ struct dest {
 	struct server_slot *stats;
 	uint64_t id; /* pool_server.id */
 	uint32_t refs;
-	uint8_t state; /* enum dest_state; written by dest_set_state() */
-	uint8_t meta;  /* enum dest_meta */
-	bool heard_up; /* TKO: another worker has found it up, and has told the rest */
+	uint8_t state;	   /* enum dest_state; written by dest_set_state() */
+	uint8_t meta;	   /* enum dest_meta */
+	bool sees_replies; /* failures > 0, or mcrouter's results are counted */
+	bool heard_up;	   /* TKO: another worker has found it up, and has told the rest */
 	enum err last_error;
 	uint32_t failures; /* in a row */
 	uint32_t lane_count;
@@ -107,6 +108,12 @@ struct conn *dest_own_conn(const struct dest *d, uint8_t own_resp);
  * nobody needs them for each request. */
 void dest_count_bytes(struct dest *d);
 
+/* Once a second: close connections that have had no request for `server_idle_timeout_ms`. */
+void dest_close_idle(struct dest *d);
+
+/* For mcrouter's `stats`: this request for the server has got no reply. */
+void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_result result);
+
 /* Queue the request; its bytes leave at the end of this turn. Never blocks, never answers inline.
  * Copies or references what it needs of key, head and body. */
 void dest_send(struct dest *d, struct request *req);
@@ -140,7 +147,12 @@ void dest_on_news(struct dest *d, enum err why);
 /* --- between destination.c and conn.c ------------------------------------------------------ */
 
 /* A connection delivered a good reply, or failed. */
-void dest_on_success(struct dest *d);
+void dest_see_reply(struct dest *d, const struct request *req, struct slice bytes, uint32_t hits);
+static inline void dest_on_success(struct dest *d, const struct request *req, struct slice bytes,
+				   const struct reply *reply)
+{
+	if (d->sees_replies) dest_see_reply(d, req, bytes, reply->hits);
+}
 void dest_on_failure(struct dest *d, enum err e);
 /* So many requests of one connection have timed out at the same moment. */
 void dest_on_timeouts(struct dest *d, uint32_t count);

@@ -205,7 +205,10 @@ enum local_result local_mc(struct local_env *env, const struct command *cmd, str
 {
 	switch ((enum mc_local)cmd->info->local) {
 	case MC_LOCAL_NONE: scratch_puts(out, SLICE("ERROR\r\n")); break;
-	case MC_LOCAL_VERSION: scratch_puts(out, SLICE("VERSION " MC_VERSION_TEXT "\r\n")); break;
+	case MC_LOCAL_VERSION:
+		scratch_printf(out, "VERSION " MC_VERSION_TEXT "%s\r\n",
+			       env->limits->as_mcrouter ? " mcrouter" : "");
+		break;
 	case MC_LOCAL_VERBOSITY:
 		if (!(cmd->flags & CMD_NOREPLY)) scratch_puts(out, SLICE("OK\r\n"));
 		break;

@@ -51,6 +51,8 @@ static void print_listeners(const struct config *c)
 static int test_config(const struct options *o)
 {
 	struct config *c = load(o);
+	if (o->no_effect[0])
+		fprintf(stderr, "these options have no effect here:%s\n", o->no_effect);
 	if (c && !o->nutcracker) print_listeners(c);
 	fprintf(stderr, "%sconfiguration file '%s' syntax is %s\n",
 		o->nutcracker ? "nutcracker: " : "", o->config_file, c ? "ok" : "invalid");
@@ -151,6 +153,7 @@ static int serve(const struct options *o, struct config *c)
 	daemon_inherit_sockets(net_inherit);
 	if (o->stats_interval_ms != OPTION_UNSET)
 		log_notice("--stats-interval is ignored: statistics are always current");
+	if (o->no_effect[0]) log_notice("these options have no effect here:%s", o->no_effect);
 	log_last_words();
 	daemon_raise_nofile();
 	struct proxy p;

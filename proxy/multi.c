@@ -315,6 +315,7 @@ static struct request *multi_child(struct multi *m, uint32_t part)
 	child->start_us = parent->start_us;
 	child->lane = parent->lane;
 	child->resp = parent->resp;
+	child->is_extra = parent->is_extra;
 	child->unheard_bytes = parent->unheard_bytes;
 	child->flags |= parent->flags & REQ_TRACED;
 	request_trace(child, "multi_send", "part %u of %p", part, (const void *)parent);

@@ -47,6 +47,8 @@ struct options {
 	uint32_t threads;	    /* OPTION_UNSET: not given; 0: one per core */
 	uint32_t mbuf_size;	    /* accepted for nutcracker's sake, unused   */
 
+	uint32_t pipeline_max; /* 0: not given                             */
+
 	struct mcrouter_options mcrouter;
 	const char *config_text;  /* instead of a file; or NULL */
 	bool validates;		  /* --validate-config, also with "=run" */
@@ -54,6 +56,9 @@ struct options {
 	uint32_t reload_delay_ms; /* --reconfiguration-delay-ms */
 	const char *dump_root;	  /* --config-dump-root; NULL: not given */
 	uint32_t dump_max_age_s;  /* --max-dumped-config-age; 0: no copy is kept */
+	bool arithmetic_errors_stay, groups_errors; /* of mcrouter's command line, too */
+	uint32_t verbosity, listen_fd;
+	char no_effect[1024]; /* such options that were given: " --stats-root --debug-fifo-root" */
 };
 
 /* false: the reason and the usage were written to `messages`; exit with 1. */

@@ -1,9 +1,12 @@
 /* options_mcrouter.c - the command line of mcrouter, when the program is called by that name. */
+#include <fcntl.h>
 #include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/net/net.h"
 #include "common/ring/hash.h"
 #include "proxy/options.h"
 
@@ -15,7 +18,6 @@ enum kind {
 	VALIDATE, /* alone or "=exit"; "=run" serves   */
 	TUNING,	  /* known to mcrouter, no effect here */
 	TUNING_TOGGLE,
-	REFUSED,
 };
 
 struct row {
@@ -37,6 +39,11 @@ static const struct row rows[] = {
 	{ "listen-addresses", 0, TEXT, ROUTES(addresses),
 	  "addresses of these ports; default: all" },
 	{ "unix-domain-sock", 0, TEXT, ROUTES(socket), "Unix socket to listen on" },
+	{ "listen-sock-fd", 0, NUMBER, OWN(listen_fd), "or a socket that is open and listens" },
+	{ "tcp-listen-backlog", 0, NUMBER, ROUTES(backlog),
+	  "connections that wait to be accepted" },
+	{ "max-client-outstanding-reqs", 0, NUMBER, OWN(pipeline_max),
+	  "open requests of a client, until it is not read any more; default: 1024" },
 	{ "config", 0, CONFIG, 0, "file:PATH of the configuration, or the configuration itself" },
 	{ "config-file", 'f', TEXT, OWN(config_file), "file with the configuration" },
 	{ "config-str", 0, TEXT, OWN(config_text), "the configuration itself" },
@@ -71,6 +78,18 @@ static const struct row rows[] = {
 	{ "disable-tko-tracking", 0, TOGGLE, ROUTES(marks_none_down), "no server counts as down" },
 	{ "disable-miss-on-get-errors", 0, TOGGLE, ROUTES(errors_stay),
 	  "a failed read is an error, not a miss" },
+	{ "disable-miss-on-arith-errors", 0, TOGGLE, OWN(arithmetic_errors_stay),
+	  "a failed incr or decr is an error, not NOT_FOUND" },
+	{ "group-remote-errors", 0, TOGGLE, OWN(groups_errors),
+	  "every error of a server or a route is 'remote error'" },
+	{ "target-max-inflight-requests", 0, NUMBER, ROUTES(sent_max),
+	  "if not 0, it and the next option add up to the open requests" },
+	{ "target-max-pending-requests", 0, NUMBER, ROUTES(unsent_max),
+	  "that a thread may have for a server; more fail at once" },
+	{ "reset-inactive-connection-interval", 0, NUMBER, ROUTES(idle_ms),
+	  "milliseconds until an idle connection to a server is closed; default: 60000" },
+	{ "keepalive-count", 'K', NUMBER, ROUTES(keepalive_count),
+	  "0: no TCP keepalive to servers; all other numbers count as 3" },
 	{ "enable-flush-cmd", 0, TOGGLE, ROUTES(allows_flush), "let flush_all through" },
 	{ "pem-cert-path", 0, TEXT, ROUTES(certificate), "file with our certificate" },
 	{ "pem-key-path", 0, TEXT, ROUTES(key), "file with its key" },
@@ -95,12 +114,10 @@ static const struct row rows[] = {
 	{ "big-value-batch-size", 0, NUMBER, ROUTES(pieces_at_once),
 	  "so many of them at the same time" },
 	{ "log-path", 'L', TEXT, OWN(log_file), "file for the log" },
+	{ "verbosity", 'v', NUMBER, OWN(verbosity), "1 or 2: the log says more" },
 	{ "control", 0, TEXT, OWN(control), "control socket, for twinringctl (not mcrouter's)" },
 	{ "metrics", 0, TEXT, OWN(metrics), "address of /metrics (not mcrouter's)" },
 
-	{ "listen-sock-fd", 0, REFUSED, 0, "use sockets of systemd, or --port" },
-
-	{ "verbosity", 'v', TUNING, 0, NULL },
 	{ "use-asynclog-version2", 0, TUNING_TOGGLE, 0, NULL },
 	{ "stats-root", 0, TUNING, 0, NULL },
 	{ "stats-logging-interval", 0, TUNING, 0, NULL },
@@ -108,13 +125,12 @@ static const struct row rows[] = {
 	{ "runtime-vars-file", 0, TUNING, 0, NULL },
 	{ "file-observer-poll-period-ms", 0, TUNING, 0, NULL },
 	{ "file-observer-sleep-before-update-ms", 0, TUNING, 0, NULL },
-	{ "reset-inactive-connection-interval", 0, TUNING, 0, NULL },
-	{ "keepalive-cnt", 0, TUNING, 0, NULL },
-	{ "keepalive-idle", 0, TUNING, 0, NULL },
-	{ "keepalive-interval", 0, TUNING, 0, NULL },
-	{ "max-client-outstanding-reqs", 0, TUNING, 0, NULL },
-	{ "target-max-inflight-requests", 0, TUNING, 0, NULL },
-	{ "target-max-pending-requests", 0, TUNING, 0, NULL },
+	{ "keepalive-idle", 'I', TUNING, 0, NULL },
+	{ "keepalive-interval", 'i', TUNING, 0, NULL },
+	{ "max-conns", 0, TUNING, 0, NULL },
+	{ "fibers-max-pool-size", 0, TUNING, 0, NULL },
+	{ "fibers-stack-size", 0, TUNING, 0, NULL },
+	{ "ssl-connection-cache", 0, TUNING_TOGGLE, 0, NULL },
 	{ "target-max-shadow-requests", 0, TUNING, 0, NULL },
 	{ "proxy-max-inflight-requests", 0, TUNING, 0, NULL },
 	{ "proxy-max-throttled-requests", 0, TUNING, 0, NULL },
@@ -132,7 +148,7 @@ void options_mcrouter_usage(FILE *f)
 		else fputs("      ", f);
 		fprintf(f, "%-32s  %s\n", name, rows[i].help);
 	}
-	fputs("\nOther options of mcrouter are taken and have no effect, or are refused.\n", f);
+	fputs("\nOther options of mcrouter are taken and have no effect.\n", f);
 }
 
 static bool is_toggle(const struct row *row)
@@ -177,11 +193,10 @@ static bool set(struct options *o, const struct row *row, const char *text, FILE
 		return true;
 	case TUNING:
 	case TUNING_TOGGLE:
-		fprintf(messages, "mcrouter: --%s has no effect here\n", row->name);
+		if (strstr(o->no_effect, row->name)) return true;
+		strlcat(o->no_effect, " --", sizeof(o->no_effect));
+		strlcat(o->no_effect, row->name, sizeof(o->no_effect));
 		return true;
-	case REFUSED:
-		fprintf(messages, "mcrouter: --%s is not supported: %s\n", row->name, row->help);
-		return false;
 	}
 	return false;
 }
@@ -218,13 +233,47 @@ static bool take(struct options *o, int c, char **argv, FILE *messages)
 	return true;
 }
 
+/* --listen-sock-fd: listen at the socket's own address, by that socket. A process that takes our
+ * place has the same command line, but gets its sockets from us: it finds the address in its
+ * environment. */
+static bool take_listen_fd(struct options *o, FILE *messages)
+{
+	static const char variable[] = "TWINRING_LISTEN_SOCK";
+	const int fd = (int)o->listen_fd;
+	char name[NET_NAME_MAX];
+	int listens = 0;
+	socklen_t size = sizeof(listens);
+	if (!getenv(variable)) {
+		if (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) != 0 || !listens) {
+			fprintf(messages, "mcrouter: --listen-sock-fd: %d is no listening socket\n",
+				fd);
+			return false;
+		}
+		fcntl(fd, F_SETFD, FD_CLOEXEC);
+		fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK);
+		net_local_name(fd, name);
+		net_inherit(fd, NULL);
+		setenv(variable, name, 1);
+	}
+	o->mcrouter.socket = getenv(variable);
+	return true;
+}
+
+/* What follows from the options, once all are read. */
+static bool conclude(struct options *o, FILE *messages)
+{
+	if (o->verbosity > 0) o->log_level = o->verbosity > 1 ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO;
+	return o->listen_fd == OPTION_UNSET || o->test_config || take_listen_fd(o, messages);
+}
+
 bool options_parse_mcrouter(int argc, char **argv, struct options *out, FILE *messages)
 {
 	struct option longs[ROWS + 1];
 	char letters[2 * ROWS + 3];
 	bool ok = true;
 	int c;
-	out->mcrouter = (struct mcrouter_options){ MCROUTER_DEFAULTS };
+	out->mcrouter = (struct mcrouter_options){ MCROUTER_DEFAULTS, .idle_ms = 60000 };
+	out->listen_fd = OPTION_UNSET;
 	fill_tables(longs, letters);
 	out->reload_delay_ms = 1000;
 	out->dump_max_age_s = 12 * 3600;
@@ -232,6 +281,7 @@ bool options_parse_mcrouter(int argc, char **argv, struct options *out, FILE *me
 	opterr = 0;
 	while (ok && (c = getopt_long(argc, argv, letters, longs, NULL)) != -1)
 		ok = take(out, c, argv, messages);
+	ok = ok && conclude(out, messages);
 	const struct mcrouter_options *m = &out->mcrouter;
 	if (ok && !out->help && !out->version && !out->test_config && !m->ports && !m->tls_ports &&
 	    !m->socket) {
@@ -257,10 +307,29 @@ static char *value_text(const struct options *o, const struct row *row)
 	case CONFIG:
 	case VALIDATE:
 	case TUNING:
-	case TUNING_TOGGLE:
-	case REFUSED: break;
+	case TUNING_TOGGLE: break;
 	}
 	return NULL;
+}
+
+/* Inside mcrouter, some options have other names than on its command line. */
+static void add_inner_names(const struct options *o, json_t *options)
+{
+	static const char *const names[][2] = {
+		{ "server_timeout", "server_timeout_ms" },
+		{ "timeouts_until_tko", "failures_until_tko" },
+		{ "probe_timeout_initial", "probe_delay_initial_ms" },
+		{ "probe_timeout_max", "probe_delay_max_ms" },
+		{ "async_dir", "async_spool" },
+		{ "keepalive_count", "keepalive_cnt" },
+	};
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		json_object_set(options, names[i][1], json_object_get(options, names[i][0]));
+	char *region = mcrouter_region_text(o->mcrouter.region);
+	json_object_set_new(options, "default_route", json_string(region));
+	json_object_set_new(options, "miss_on_get_errors",
+			    json_string(o->mcrouter.errors_stay ? "0" : "1"));
+	free(region);
 }
 
 /* By mcrouter's own names, which have no hyphens. */
@@ -275,6 +344,7 @@ json_t *options_mcrouter_values(const struct options *o)
 		if (value) json_object_set_new(options, name, json_string(value));
 		free(value);
 	}
+	add_inner_names(o, options);
 	return options;
 }
 

@@ -19,6 +19,7 @@
 #include "common/net/io.h"
 #include "common/net/net.h"
 #include "common/net/resolver.h"
+#include "proxy/client.h"
 #include "proxy/control.h"
 #include "proxy/exporter.h"
 #include "proxy/spool.h"
@@ -399,6 +400,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);
 	if (p->control) proxy_control_restore_files(p);
 	proxy_replay(p);
+	if (p->shared.history && p->snapshot) client_sample_mcrouter_stats(&p->shared, p->snapshot);
 	log_flush();
 	if (p->control && clock_now_us() - p->health_told_us >= SECOND_US) proxy_control_health(p);
 	uint64_t watchdog_us = daemon_watchdog_us();
@@ -496,6 +498,7 @@ static enum err proxy_start_workers(struct proxy *p)
 					    .main = &p->mail,
 					    .started_us = p->process.started_us,
 					    .client_name = p->client_name };
+	if (p->options->is_mcrouter) p->shared.history = mcrouter_history_new(clock_now_us());
 	const char *spool = p->config->proxy.spool;
 	p->shared.spool = spool ? spool_open(spool) : NULL;
 	p->shared.listener_clients = calloc(LISTENERS_MAX, sizeof(uint32_t));
@@ -665,6 +668,7 @@ void proxy_fini(struct proxy *p)
 	ejections_fini(&p->ejections);
 	labels_clear(&p->labels);
 	spool_free(&p->shared.spool);
+	mcrouter_history_free(&p->shared.history);
 	identities_free(&p->identities);
 	topology_free(&p->topology);
 	stats_free(&p->stats);

@@ -148,6 +148,7 @@ struct request {
 	uint8_t prefix_bytes; /* its client sees the keys in the reply without them    */
 	uint8_t said;	      /* deferred, with ERR_NONE: enum reply_kind              */
 	bool was_down;	      /* answer.was_down, if it fails                          */
+	bool is_extra;	      /* it goes to a failover child, or to a shadow           */
 
 	struct outq out; /* REQ_DONE: the reply, until its turn; or it is in `short_reply` */
 	union {		 /* must be last: it is not zeroed */
@@ -286,6 +287,8 @@ struct server_pool {
 	struct route *root; /* where its requests enter; NULL: of a pool that is still to come */
 	const struct server_pool *next; /* as it is to become; NULL: stable                      */
 	bool in_transition;		/* it, or the pool that it is the next of, is          */
+	/* With limits.as_mcrouter: --disable-miss-on-arith-errors, --group-remote-errors */
+	bool arithmetic_errors_stay, groups_errors;
 	/* Redis, when there may be an agent: read the label of each server that we connect to */
 	bool checks_labels;
 	bool needs_labels;   /* the topology is too old to serve by without one      */

@@ -149,6 +149,14 @@ static uint32_t request_max_bytes(const struct proxy_spec *limits)
 							: limits->request_max_bytes;
 }
 
+/* An option of mcrouter's command line; `about` may be NULL. */
+static bool is_switched_on(const json_t *about, const char *option)
+{
+	const char *value =
+	    json_string_value(json_object_get(json_object_get(about, "options"), option));
+	return value && strcmp(value, "1") == 0;
+}
+
 static enum err pool_build(struct snapshot *s, struct server_pool *p, const struct pool_spec *spec,
 			   const struct snapshot_input *in, struct err_at *where_out)
 {
@@ -161,18 +169,23 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 	if (spec->protocol == PROTOCOL_REDIS) p->lanes = 2 * (p->lanes + OWN_LANES);
 	else p->lanes++; /* DEST_SLOW */
 	bool one_server = spec->server_count == 1 && !spec->transition;
-	p->limits = (struct codec_limits){ .value_max_bytes = spec->value_max_bytes,
-					   .request_max_bytes = request_max_bytes(in->proxy),
-					   .args_max = ARGS_MAX,
-					   .allow_flush = spec->allow_flush,
-					   .no_scripts = !spec->allow_scripts,
-					   .keyless_scripts = spec->keyless_scripts || one_server,
-					   .allow_config = spec->allow_config,
-					   .one_server = one_server,
-					   .cas_tags = spec->cas_tags,
-					   .meta_commands = spec->meta_commands == META_ALLOWED,
-					   .meta_unsure = spec->meta_commands == META_AUTO,
-					   .pool = XXH3_64bits(spec->name, strlen(spec->name)) };
+	p->limits =
+	    (struct codec_limits){ .value_max_bytes = spec->value_max_bytes,
+				   .request_max_bytes = request_max_bytes(in->proxy),
+				   .args_max = ARGS_MAX,
+				   .allow_flush = spec->allow_flush,
+				   .no_scripts = !spec->allow_scripts,
+				   .keyless_scripts = spec->keyless_scripts || one_server,
+				   .allow_config = spec->allow_config,
+				   .one_server = one_server,
+				   .cas_tags = spec->cas_tags,
+				   .as_mcrouter = s->about != NULL,
+				   .makes_misses = spec->on_error == ON_ERROR_MISS || in->stale,
+				   .meta_commands = spec->meta_commands == META_ALLOWED,
+				   .meta_unsure = spec->meta_commands == META_AUTO,
+				   .pool = XXH3_64bits(spec->name, strlen(spec->name)) };
+	p->arithmetic_errors_stay = is_switched_on(s->about, "disable_miss_on_arith_errors");
+	p->groups_errors = is_switched_on(s->about, "group_remote_errors");
 	p->servers = calloc(spec->server_count, sizeof(*p->servers));
 	if (!p->servers) return ERR_NOMEM;
 	p->tls = tls_context_get(&spec->tls, TLS_CLIENT);

@@ -236,10 +236,10 @@ uint64_t stats_server_sum(const struct stats_server *s, enum server_metric m)
 	return sum;
 }
 
-static uint32_t stats_server_replies_in_time(const struct stats_server *s)
+uint64_t stats_server_replies_in_time(const struct stats_server *s)
 {
-	return (uint32_t)(stats_server_sum(s, SERVER_responses) -
-			  stats_server_sum(s, SERVER_late_replies));
+	const uint64_t late = stats_server_sum(s, SERVER_late_replies);
+	return stats_server_sum(s, SERVER_responses) - late;
 }
 
 /* The lower half of stats_server.failures is the count. The upper half is the number of replies at
@@ -254,7 +254,7 @@ uint32_t stats_server_fail(struct stats_server *s, enum err e, uint32_t n)
 	uint64_t was = __atomic_load_n(&s->failures, __ATOMIC_RELAXED), is;
 	__atomic_store_n(&s->last_error, e, __ATOMIC_RELAXED);
 	do {
-		const uint32_t replies = stats_server_replies_in_time(s);
+		const uint32_t replies = (uint32_t)stats_server_replies_in_time(s);
 		is = (uint64_t)replies << 32 | (failures_in_row(was, replies) + n);
 	} while (!__atomic_compare_exchange_n(&s->failures, &was, is, true, __ATOMIC_RELAXED,
 					      __ATOMIC_RELAXED));
@@ -265,7 +265,7 @@ uint32_t stats_server_failures(const struct stats_server *s, enum err *last_out)
 {
 	*last_out = (enum err)__atomic_load_n(&s->last_error, __ATOMIC_RELAXED);
 	return failures_in_row(__atomic_load_n(&s->failures, __ATOMIC_RELAXED),
-			       stats_server_replies_in_time(s));
+			       (uint32_t)stats_server_replies_in_time(s));
 }
 
 static void stats_server_latency(const struct stats_server *s, struct hist *out)

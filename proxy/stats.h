@@ -13,6 +13,7 @@
 #include "common/proto/codec.h"
 #include "common/base/metric.h"
 #include "common/base/memory.h"
+#include "proxy/stats_mcrouter.h"
 
 /* clang-format off */
 enum pool_metric {
@@ -55,13 +56,19 @@ struct pool_slot {
 	uint64_t *commands;  /* requests by op_info.id, codec->op_count entries */
 } __attribute__((aligned(64)));
 
+enum { RECENT_REPLIES = 64 };
+
 struct server_slot {
 	uint64_t m[SERVER_METRIC_MAX];
 	struct hist latency; /* queued for the server to its reply read */
+	/* Only when the program is called mcrouter: */
+	uint64_t results[RESULT_MAX];
+	uint64_t recent_latency; /* a moving average in us, times RECENT_REPLIES; 0: no reply yet */
 } __attribute__((aligned(64)));
 
 struct worker_slot {
 	uint64_t m[WORKER_METRIC_MAX];
+	uint64_t mcrouter[COUNT_OF_WORKERS]; /* enum mcrouter_count */
 } __attribute__((aligned(64)));
 
 struct notable;
@@ -110,6 +117,7 @@ uint64_t stats_pool_sum(const struct stats_pool *p, enum pool_metric m);
 uint64_t stats_server_sum(const struct stats_server *s, enum server_metric m);
 /* Requests of this kind: op_info.id. */
 uint64_t stats_pool_commands(const struct stats_pool *p, uint32_t op_id);
+uint64_t stats_server_replies_in_time(const struct stats_server *s);
 /* All answers' times together. */
 uint64_t stats_server_latency_us(const struct stats_server *s);
 /* Count `n` failures of the server. Returns how many there are in a row, of all workers together:

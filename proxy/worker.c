@@ -584,7 +584,10 @@ static void worker_on_second(int fd, short what, void *owner)
 		client_check(c, now_s);
 	}
 	const struct snapshot_view *view = w->core.view;
-	for (uint32_t i = 0; view && i < view->dest_count; i++) dest_count_bytes(view->dests[i]);
+	for (uint32_t i = 0; view && i < view->dest_count; i++) {
+		dest_close_idle(view->dests[i]);
+		dest_count_bytes(view->dests[i]);
+	}
 	for (uint32_t i = 0; i < LISTENERS_MAX; i++) w->large_bits[i] -= w->large_bits[i] > 0;
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_hand_over(&w->core);

@@ -66,13 +66,14 @@ struct worker_shared {
 	struct worker **workers; /* [threads]; for their mailboxes, once there are clients */
 	struct stats *stats;
 	struct mailbox *main;
-	uint32_t *listener_clients; /* [LISTENERS_MAX], atomic: open clients */
-	uint64_t started_us;	    /* wall clock */
-	const char *client_name;    /* of our connections to servers; NULL: none */
-	uint64_t lease_until_us;    /* atomic; clock_boot_us(); 0: never granted */
-	struct spool *spool;	    /* deletes for servers that are down; or NULL */
-	uint64_t config_tried_s;    /* atomic; wall clock: the last reload; 0: none */
-	uint64_t config_failures;   /* atomic: reloads that were refused */
+	uint32_t *listener_clients;	  /* [LISTENERS_MAX], atomic: open clients */
+	uint64_t started_us;		  /* wall clock */
+	const char *client_name;	  /* of our connections to servers; NULL: none */
+	uint64_t lease_until_us;	  /* atomic; clock_boot_us(); 0: never granted */
+	struct spool *spool;		  /* deletes for servers that are down; or NULL */
+	struct mcrouter_history *history; /* NULL: the program is not called mcrouter */
+	uint64_t config_tried_s;	  /* atomic; wall clock: the last reload; 0: none */
+	uint64_t config_failures;	  /* atomic: reloads that were refused */
 };
 
 struct worker {

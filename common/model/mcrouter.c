@@ -68,8 +68,7 @@ static void put_each_server(struct conversion *c, struct node *list, const char 
 /* Our name for a type of theirs. */
 static const char *type_name(const char *type)
 {
-	if (strcmp(type, "PrefixPolicyRoute") == 0) return "OperationSelectorRoute";
-	return strcmp(type, "DevNullRoute") == 0 ? "NullRoute" : type;
+	return strcmp(type, "PrefixPolicyRoute") == 0 ? "OperationSelectorRoute" : type;
 }
 
 static bool check_type(const struct conversion *c, const char *type, const struct node *at)

@@ -49,6 +49,11 @@ struct mcrouter_options {
 	uint32_t probe_initial_ms, probe_max_ms;
 	bool marks_none_down; /* --disable-tko-tracking */
 
+	uint32_t sent_max, unsent_max; /* --target-max-inflight-requests, -pending-requests */
+	uint32_t idle_ms;	       /* --reset-inactive-connection-interval              */
+	uint32_t keepalive_count;      /* 0: no keepalive                                   */
+	uint32_t backlog;	       /* --tcp-listen-backlog                              */
+
 	/* Files. Listeners use those of clients when they have none of their own. */
 	const char *certificate, *key, *ca;
 	const char *listener_certificate, *listener_key, *listener_ca;
@@ -59,7 +64,7 @@ struct mcrouter_options {
 /* For an initializer: what counts when the command line says nothing. */
 #define MCROUTER_DEFAULTS                                                        \
 	.timeout_ms = 1000, .timeouts_until_down = 3, .probe_initial_ms = 10000, \
-	.probe_max_ms = 60000
+	.probe_max_ms = 60000, .unsent_max = 100000, .keepalive_count = 3
 
 /* Is the document mcrouter's? */
 bool mcrouter_is(const struct node *doc);

@@ -42,11 +42,13 @@ static void put_ports(struct node *list, const char *ports, const char *addresse
 	}
 }
 
-static struct node *put_listener(struct node *listeners, const struct node *at)
+static struct node *put_listener(struct node *listeners, const struct mcrouter_options *o,
+				 const struct node *at)
 {
 	struct node *listener = node_new_at(listeners, NODE_MAP, NULL, NULL, at);
 	node_put_text(listener, "route", MCROUTER_ROUTE, at);
 	node_put_text(listener, "protocol", "memcached", at);
+	if (o->backlog > 0) node_put_number(listener, "backlog", o->backlog, at);
 	return listener;
 }
 
@@ -55,12 +57,12 @@ void mcrouter_put_listeners(struct node *out, const struct mcrouter_options *o,
 {
 	struct node *listeners = node_new_at(out, NODE_LIST, "listeners", NULL, at), *l;
 	if (o->ports || o->socket) {
-		l = node_new_at(put_listener(listeners, at), NODE_LIST, "listen", NULL, at);
+		l = node_new_at(put_listener(listeners, o, at), NODE_LIST, "listen", NULL, at);
 		if (o->ports) put_ports(l, o->ports, o->addresses, at);
 		node_put_text(l, NULL, o->socket, at);
 	}
 	if (!o->tls_ports) return;
-	l = put_listener(listeners, at);
+	l = put_listener(listeners, o, at);
 	put_ports(node_new_at(l, NODE_LIST, "listen", NULL, at), o->tls_ports, o->addresses, at);
 	put_tls(l, o, at);
 }

@@ -333,6 +333,18 @@ static void put_tko(const struct mcrouter_pools *p, struct node *to, const struc
 	node_put_number(to, "tko_lower", lower, tracker);
 }
 
+static void put_connections(const struct mcrouter_options *o, struct node *to,
+			    const struct node *at)
+{
+	/* mcrouter holds requests back beyond the first limit, and fails them beyond the second. */
+	const uint64_t open = o->unsent_max ? (uint64_t)o->sent_max + o->unsent_max : NUMBER_MAX;
+	if (o->sent_max > 0)
+		node_put_number(to, "inflight_max", open < NUMBER_MAX ? (uint32_t)open : NUMBER_MAX,
+				at);
+	if (o->idle_ms > 0) node_put_number(to, "server_idle_timeout_ms", o->idle_ms, at);
+	if (o->keepalive_count == 0) node_new_at(to, NODE_BOOL, "keepalive", "false", at);
+}
+
 static void put_pool(const struct mcrouter_pools *p, const char *name,
 		     const struct mcrouter_pool_use *u, const struct node *at)
 {
@@ -344,6 +356,7 @@ static void put_pool(const struct mcrouter_pools *p, const char *name,
 	if (!p->o || !p->o->errors_stay) node_put_text(to, "on_error", "miss", at);
 	if (p->o && p->o->allows_flush) node_put_true(to, "allow_flush", at);
 	put_tko(p, to, u->pool, at);
+	if (p->o) put_connections(p->o, to, at);
 	put_servers(p, to, u, at);
 }
 

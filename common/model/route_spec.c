@@ -225,6 +225,8 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		"to `target`, with a line in the log for each request" },
 	[ROUTE_NULL] = { "NullRoute", { { NULL, PARAM_NONE, false } },
 		"nowhere: reads find nothing, writes are not stored" },
+	[ROUTE_DEV_NULL] = { "DevNullRoute", { { NULL, PARAM_NONE, false } },
+		"as `NullRoute`; under the name mcrouter, `stats` counts these requests" },
 	[ROUTE_ERROR] = { "ErrorRoute", { { "response", PARAM_TEXT, false } },
 		"nowhere: the client gets this error" },
 };
@@ -710,8 +712,9 @@ static void route_check_regions(const struct reading *in, const struct route_spe
 /* Only some kinds can do without children. */
 static bool route_needs_children(enum route_type type)
 {
-	return type != ROUTE_POOL && type != ROUTE_NULL && type != ROUTE_ERROR &&
-	       type != ROUTE_PREFIX && type != ROUTE_OPERATION && type != ROUTE_GROUP;
+	return type != ROUTE_POOL && type != ROUTE_NULL && type != ROUTE_DEV_NULL &&
+	       type != ROUTE_ERROR && type != ROUTE_PREFIX && type != ROUTE_OPERATION &&
+	       type != ROUTE_GROUP;
 }
 
 /* Some ask which server of a pool has a key. */

@@ -77,6 +77,7 @@ enum command_flag {
 	CMD_NOREPLY = 1, /* the client wants no answer; the server is asked for one all the same */
 	CMD_CLOSE = 2,	 /* close the client after everything before this is answered            */
 	CMD_QUIET = 4,	 /* the client wants only the less likely answer: see client_is_quiet()  */
+	CMD_ECHOES = 8,	 /* with `makes_misses`: a miss has to repeat flags of this `mg`         */
 };
 
 struct command {
@@ -164,6 +165,8 @@ struct codec_limits {
 	bool allow_config;
 	bool one_server; /* what only a server can answer has one answer */
 	bool cas_tags;
+	bool makes_misses;   /* a read that fails may be answered with a miss                   */
+	bool as_mcrouter;    /* the program is called mcrouter, and uses its words              */
 	bool meta_commands;  /* memcached's: a server that does not know them would run bodies */
 	bool meta_unsure;    /* ... and whether they are allowed is not known yet: PARSE_UNSURE */
 	uint64_t pool;	     /* a digest of its name, for what is learnt from its servers       */

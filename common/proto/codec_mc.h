@@ -276,7 +276,11 @@ static inline bool mc_is_shifted_length(struct slice flag)
 /* Answer `text` (nothing if the client wants no reply) to the line. */
 enum parse_result mc_refuse(struct mc_request *r, enum parse_result how, struct slice text);
 
-/* The same, and drop the body: nothing in it may ever be taken for a command. */
+/* mcrouter's words in place of *text, and what it does then (codec_mc_edit.c). */
+enum parse_result mc_refusal_of_mcrouter(const struct mc_request *r, enum parse_result how,
+					 struct slice *text);
+
+/* The same as mc_refuse(), and drop the body: nothing in it may ever be taken for a command. */
 enum parse_result mc_refuse_body(struct mc_request *r, uint32_t bytes, struct slice text);
 /* The value is too large. As memcached does, so that nobody reads the old value for the new one,
  * the key is deleted: cmd->info, key and head say how. */

@@ -305,3 +305,32 @@ bool mc_rename_keys(const struct op_info *info, struct slice reply, size_t cut, 
 	scratch_put(out, rest, (size_t)(end - rest));
 	return true;
 }
+
+/* --- refusals under the name of mcrouter --------------------------------------------------- */
+
+static bool has_too_long_key(const struct mc_request *r)
+{
+	struct words w = { r->args, r->end };
+	struct slice word;
+	while (words_next(&w, &word))
+		if (word.n > MC_KEY_MAX) return true;
+	return false;
+}
+
+enum parse_result mc_refusal_of_mcrouter(const struct mc_request *r, enum parse_result how,
+					 struct slice *text)
+{
+	const bool is_bad = slice_eq(*text, MC_BAD_FORMAT);
+	if (!r->args || (r->row && mc_shape_is_meta(r->row->info->shape))) return how;
+	if (r->cmd->info == &mc_ops[MC_FLUSH_REFUSED]) {
+		*text = SLICE("SERVER_ERROR Command disabled\r\n");
+	} else if (slice_eq(r->verb, SLICE("flush_regex"))) {
+		*text = SLICE("SERVER_ERROR Command not supported\r\n");
+	} else if (is_bad && has_too_long_key(r)) {
+		*text = SLICE("CLIENT_ERROR bad key\r\n");
+	} else if (is_bad || slice_eq(*text, MC_ERROR)) {
+		*text = SLICE("CLIENT_ERROR malformed request\r\n");
+		return PARSE_FATAL;
+	}
+	return how;
+}

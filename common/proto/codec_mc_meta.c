@@ -284,6 +284,9 @@ static enum parse_result mc_meta_forward(struct mc_request *r, const struct mc_m
 		r->cmd->head.n = 0;
 		return mc_refuse(r, PARSE_ERROR, RAW_KEY);
 	}
+	if (r->limits->makes_misses && r->row->info->id == MC_MG &&
+	    (mc_flags_has(&line->flags, 'O') || mc_flags_has(&line->flags, 'k')))
+		r->cmd->flags |= CMD_ECHOES;
 	mc_meta_tagged(r, line);
 	return PARSE_OK;
 }

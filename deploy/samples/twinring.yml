@@ -75,6 +75,7 @@ pools:
     # sasl_users: {app: "#HASH"}      # who may come: clients have to log in
     # server_connections: 1           # from each worker to each server
     # preconnect: false
+    # server_idle_timeout_ms: 0       # close a connection to a server that has had no request for this time
     # auto_eject_hosts: false
     # server_retry_timeout_ms: 2000
     # server_failure_limit: 3

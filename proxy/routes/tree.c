@@ -203,6 +203,16 @@ bool tree_is_up(const struct route *r, const struct ask *ask)
 	return asks_only_first(t->spec->type) ? tree_is_up(t->to[0], ask) : t->spec != &no_pool;
 }
 
+void tree_count_passed(const struct route *r, const struct ask *ask, const struct request *req)
+{
+	if (!req->pool->limits.as_mcrouter) return;
+	const struct route *found = tree_find(r, ask);
+	const struct tree_route *t = tree_of(found);
+	if (t && t->count > 0) tree_count_passed(t->to[0], ask, req);
+	else if (!t && route_leaf_server(found, found->pool) != UINT32_MAX)
+		dest_count_error(ask->view->dests[found->leaf], req, RESULT_TKO);
+}
+
 /* Does the first child's answer count, whatever it is, as long as its server is up? A delete that
  * is kept for a dead server goes to the next child, too. */
 static bool fails_over_only_from_dead_servers(const struct tree_route *t, const struct ask *ask)
@@ -297,6 +307,7 @@ static uint32_t tree_choose(const struct tree_route *t, const struct ask *ask)
 	case ROUTE_LATENCY:
 	case ROUTE_LOGGING:
 	case ROUTE_NULL:
+	case ROUTE_DEV_NULL:
 	case ROUTE_ERROR:
 	case ROUTE_POOL:
 	case ROUTE_TYPE_MAX: break;
@@ -348,8 +359,9 @@ static __attribute__((noinline)) void tree_send_by_handles(const struct route *r
 	struct core *core = req->view->core;
 	struct scratch changed = { 0 };
 	if (i == t->count) {
-		fan_say_error(req, "no route for this command and key");
-	} else if (t->spec->type == ROUTE_NULL) {
+		fan_say_error(req, TREE_NO_ROUTE);
+	} else if (t->spec->type == ROUTE_NULL || t->spec->type == ROUTE_DEV_NULL) {
+		metric_add(&core->stats->mcrouter[COUNT_DEV_NULL], t->spec->type == ROUTE_DEV_NULL);
 		fan_say_empty(req);
 	} else if (t->spec->type == ROUTE_ERROR) {
 		fan_say_error(req, t->said);

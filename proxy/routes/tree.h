@@ -32,6 +32,10 @@ json_t *route_tree_trace(const struct route *r, const struct op_info *info, cons
  */
 void route_trees_close(struct core *core);
 
+/* Texts of errors that routes answer with. */
+#define TREE_NO_ROUTE  "no route for this command and key"
+#define TREE_NO_PREFIX "no route for this prefix"
+
 /* --- tree_admin.c --------------------------------------------------------------------------- */
 
 /* A handle above all others of a listener, when the program is called mcrouter. It answers what its

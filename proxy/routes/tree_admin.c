@@ -1,8 +1,11 @@
-/* tree_admin.c - `get __mcrouter__.NAME`. An error is a value, too: "ERROR: ...". */
+/* tree_admin.c - the topmost handle when the program is called mcrouter. It answers
+ * `get __mcrouter__.NAME`, where an error is a value, too: "ERROR: ...". All other requests it
+ * counts, and gives them their errors as mcrouter would. */
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/mcrouter.h"
 #include "common/proto/codec_mc.h"
@@ -186,6 +189,17 @@ static void answer_hostid(const struct admin_question *q, struct scratch *out)
 	scratch_put_u64(out, mcrouter_host_id());
 }
 
+/* How much more than usual the log says. */
+static void answer_verbosity(const struct admin_question *q, struct scratch *out)
+{
+	uint32_t more = 0;
+	while (LOG_LEVEL_NOTICE + more < LOG_LEVEL_MAX &&
+	       log_on((int)(LOG_LEVEL_NOTICE + more + 1)))
+		more++;
+	if (q->op.n == 0) scratch_put_u64(out, more);
+	else scratch_puts(out, SLICE("ERROR: clients may not change it; use --verbosity"));
+}
+
 static void put_option(const char *name, const json_t *value, struct scratch *out)
 {
 	if (out->n > 0) scratch_puts(out, SLICE("\r\n"));
@@ -210,7 +224,7 @@ static const struct {
 } questions[] = {
 	{ "route", answer_route },	     { "route_handles", answer_route_handles },
 	{ "config_age", answer_config_age }, { "hostid", answer_hostid },
-	{ "options", answer_options },
+	{ "options", answer_options },	     { "verbosity", answer_verbosity },
 };
 
 static void answer(const struct admin_question *q, struct scratch *out)
@@ -225,6 +239,105 @@ static void answer(const struct admin_question *q, struct scratch *out)
 	const json_t *said = json_object_get(q->admin->about, name);
 	if (json_is_string(said)) scratch_puts(out, slice_of(json_string_value(said)));
 	else scratch_printf(out, "ERROR: there is no command '%s'", name);
+}
+
+/* --- errors: some become misses, and the others get the words of mcrouter of July 2023 ------- */
+
+static void count(const struct request *req, uint32_t what)
+{
+	metric_add(&req->view->core->stats->mcrouter[what], req->key_count ? req->key_count : 1);
+}
+
+/* What follows "SERVER_ERROR " for a request that has failed in the proxy. */
+static void put_failure(enum err e, bool was_down, struct scratch *out)
+{
+	static const char *const texts[RESULT_MAX] = {
+		[RESULT_TIMEOUT] = "Reply timeout",
+		[RESULT_CONNECT_ERROR] = "connection error",
+		[RESULT_CONNECT_TIMEOUT] = "connection timeout",
+		[RESULT_REMOTE_ERROR] = "remote error",
+		[RESULT_TKO] = "unavailable",
+	};
+	const enum mcrouter_result result = mcrouter_result_of_error(e);
+	if (was_down)
+		scratch_printf(out, "Server unavailable. Reason: mc_res_%s",
+			       mcrouter_result_name(result));
+	else if (e == ERR_SHUTDOWN) scratch_puts(out, SLICE("301 shutdown"));
+	else scratch_puts(out, slice_of(texts[result] ? texts[result] : err_text(e)));
+}
+
+/* A counter that holds no number, or that is being moved, has not been lost. mcrouter has no meta
+ * commands, so they follow the rules of any other pool. */
+static bool becomes_miss(const struct request *req, const struct answer *a)
+{
+	if (mc_shape_is_values(req->info->shape)) return req->pool->spec->on_error == ON_ERROR_MISS;
+	return req->info->shape == MC_SHAPE_COUNT && !req->pool->arithmetic_errors_stay &&
+	       !err_is_final(a->err) && mc_is_servers_fault(a->bytes);
+}
+
+/* Append what the client gets instead of this error; nothing: it gets the error as it is. */
+static enum reply_kind reword(const struct request *req, const struct answer *a,
+			      struct scratch *out)
+{
+	const enum err e = a->err ? a->err : a->part_err;
+	if (slice_begins(a->bytes, SLICE("SERVER_ERROR " TREE_NO_PREFIX))) {
+		scratch_puts(out, SLICE("SERVER_ERROR local error\r\n"));
+	} else if (slice_begins(a->bytes, SLICE("SERVER_ERROR " TREE_NO_ROUTE))) {
+		scratch_printf(out, "SERVER_ERROR unexpected result mc_res_unknown (0) for %s\r\n",
+			       req->info->name);
+	} else if (becomes_miss(req, a)) {
+		mc_put_empty(req->info, SLICE("\r\n"), req->key_count, out);
+		return REPLY_MISS;
+	} else if (req->pool->groups_errors && mc_is_servers_fault(a->bytes)) {
+		scratch_puts(out, SLICE("SERVER_ERROR remote error\r\n"));
+	} else if (e) {
+		scratch_puts(out, SLICE("SERVER_ERROR "));
+		put_failure(e, a->was_down, out);
+		scratch_puts(out, SLICE("\r\n"));
+	}
+	return REPLY_ERROR;
+}
+
+static __attribute__((cold, noinline)) void dialect_on_error(struct request *req,
+							     const struct answer *a)
+{
+	struct core *core = req->view->core;
+	struct scratch text = { 0 };
+	struct answer whole = *a;
+	/* The client's frame makes a miss of these, as for any pool. */
+	if (a->err && req->info->access == OP_READ &&
+	    mc_failure_is_miss(a->err, req->pool->spec->on_error)) {
+		request_reply(req, a);
+		return;
+	}
+	struct buf *joined = answer_join(core, &whole);
+	struct answer told = { .kind = reword(req, &whole, &text), .server = a->server };
+	told.bytes = scratch_slice(&text);
+	if (told.kind == REPLY_ERROR) count(req, COUNT_FAILED);
+	if (a->err) metric_add(&req->pool->stats->slots[core->index].m[POOL_forward_error], 1);
+	request_reply(req, text.n > 0 ? &told : &whole);
+	scratch_fini(&text);
+	if (joined) buf_unref(joined);
+}
+
+static void dialect_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	(void)f;
+	req->top = &req->bottom;
+	count(req, COUNT_REPLIED);
+	if (a->kind == REPLY_ERROR) dialect_on_error(req, a);
+	else request_reply(req, a);
+}
+
+/* Count a request that has just come from a client, and see its answer. A second call for the same
+ * request does nothing. */
+static void dialect_watch(struct request *req)
+{
+	/* One frame serves all requests, as the next one is always the request's bottom frame. */
+	static struct frame frame = { .reply = dialect_on_answer };
+	if (req->top != &req->bottom) return;
+	req->top = &frame;
+	count(req, COUNT_IN + req->info->id);
 }
 
 /* --- the handle ---------------------------------------------------------------------------- */
@@ -256,6 +369,7 @@ static struct admin_question read_question(const struct route *r, const struct r
 
 static void admin_send(const struct route *r, struct request *req)
 {
+	dialect_watch(req);
 	if (!is_question(req)) {
 		route_send(admin_of(r)->below, req);
 		return;
@@ -288,6 +402,7 @@ static void admin_locate_keys(const struct route *r, const struct command *cmd,
 static bool admin_send_keys(const struct route *r, struct request *req, const struct command *cmd)
 {
 	const struct route *below = admin_of(r)->below;
+	dialect_watch(req);
 	return below->type->send_keys(below, req, cmd);
 }
 

@@ -128,6 +128,7 @@ static void ask_next(struct fan *f)
 	while (!has_keys && failover_passes_dead(t, f->info) && !tree_is_up(t->to[child], &ask) &&
 	       child_at(f, f->next) != NO_CHILD) {
 		note_result(f, child, true);
+		tree_count_passed(t->to[child], &ask, f->parent);
 		child = child_at(f, f->next++);
 	}
 	if (child > 0 && was_at_first) count(f, POOL_failovers);
@@ -146,7 +147,10 @@ void failover_begin_at(struct fan *f, uint32_t child)
 {
 	limit_earn(f);
 	f->next = child + 1;
-	if (child > 0) count(f, POOL_failovers);
+	if (child == 0) return;
+	const struct ask ask = fan_question(f);
+	count(f, POOL_failovers);
+	for (uint32_t i = 0; i < child; i++) tree_count_passed(f->by->to[i], &ask, f->parent);
 }
 
 /* Does the policy let the request go on after this error? */

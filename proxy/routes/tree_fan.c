@@ -138,6 +138,8 @@ static struct request *fan_request(struct fan *f, enum fan_wait wait, const stru
 	req->flags |= parent->flags & REQ_TRACED;
 	req->key = f->key;
 	req->key_count = f->key_count;
+	req->is_extra = parent->is_extra || (f->next > 1 && route_fails_over(f->by->spec->type)) ||
+			(wait == FAN_IGNORED && f->by->spec->type == ROUTE_SHADOW);
 	req->head = head;
 	req->body = body;
 	req->in = in;
@@ -468,7 +470,7 @@ static void region_begin(struct fan *f)
 	scratch_fini(&head);
 	scratch_fini(&asked);
 	if (f->pending > 0) return;
-	fan_say_error(f->parent, "no route for this prefix");
+	fan_say_error(f->parent, TREE_NO_PREFIX);
 	fan_free(f);
 }
 

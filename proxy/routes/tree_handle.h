@@ -76,6 +76,8 @@ const struct hash_cut *tree_cut(const struct tree_route *t);
 
 /* Would the request be sent to a server now, and not fail at once? */
 bool tree_is_up(const struct route *r, const struct ask *ask);
+/* `req` passes this route by, as it is not up: mcrouter counts that as a result of its server. */
+void tree_count_passed(const struct route *r, const struct ask *ask, const struct request *req);
 
 /* Where requests of a pool enter, behind handles that have one child. */
 const struct route *tree_pool_below(const struct route *r);

@@ -268,6 +268,27 @@ START_TEST(as_nutcracker_only_twemproxys_keys)
 }
 END_TEST
 
+START_TEST(mcrouters_rates_are_of_the_last_four_minutes)
+{
+	const uint64_t second = 1000000;
+	struct mcrouter_history *h = mcrouter_history_new(5 * second);
+	struct mcrouter_counts counts = { 0 }, growth;
+	/* 7 requests a second for ten minutes, and then none. */
+	for (uint64_t s = 1; s <= 851; s++) {
+		if (s <= 600) counts.n[COUNT_REPLIED] += 7;
+		counts.n[COUNT_FAILOVERS] = s < 500 ? s : 0; /* its pool is removed */
+		mcrouter_history_add(h, (5 + s) * second, &counts);
+		double seconds = mcrouter_history_growth(h, (5 + s) * second, &counts, &growth);
+		if (s <= 240) ck_assert_double_eq(seconds, (double)s);
+		else ck_assert(seconds >= 240 && seconds <= 250);
+		if (s <= 600) ck_assert_double_eq((double)growth.n[COUNT_REPLIED] / seconds, 7);
+		if (s >= 500) ck_assert_uint_eq(growth.n[COUNT_FAILOVERS], 0);
+	}
+	ck_assert_uint_eq(growth.n[COUNT_REPLIED], 0);
+	mcrouter_history_free(&h);
+}
+END_TEST
+
 START_TEST(json_extras)
 {
 	populate();
@@ -535,6 +556,7 @@ int main(void)
 	tcase_add_test(t, slots_have_cache_lines_of_their_own);
 	tcase_add_test(t, ejected_at_is_the_latest);
 	tcase_add_test(t, json_has_twemproxys_schema);
+	tcase_add_test(t, mcrouters_rates_are_of_the_last_four_minutes);
 	tcase_add_test(t, json_extras);
 	tcase_add_test(t, as_nutcracker_only_twemproxys_keys);
 	tcase_add_test(t, empty_registry_renders);
