@@ -170,7 +170,7 @@ $(LOAD): $(call obj,tests/e2e/c/load*.c)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(LDFLAGS) -o $@ $^
 .PHONY: check-build-e2e
-check-build-e2e: $(LOAD) $(B)/tests/bench/counters.so
+check-build-e2e: $(LOAD) $(B)/tests/bench/counters.so $(B)/tests/bench/lg
 
 # --- chaos: the whole system at random; make chaos CHAOS='--runs 24 --seconds 240 --jobs 3' ----------
 RELAY := $(B)/tests/chaos/relay

@@ -56,12 +56,20 @@ void identities_free(struct identities **ids)
 /* All that makes a connection to this server different from one to another. A server that gets
  * another name keeps its connections, so that a client's requests keep their order; but tags of cas
  * tokens are made of the name when a connection opens, and have to be the same for all proxies. */
-static uint64_t identity_of(struct identities *ids, const struct pool_spec *pool,
-			    const struct pool_server *server, uint32_t lanes)
+static uint64_t identity_of(struct identities *ids, const struct server_pool *p,
+			    const struct pool_server *server)
 {
+	const struct pool_spec *pool = p->spec;
+	const char *lineage = p->snapshot->topology->lineage;
 	struct scratch key = { 0 };
-	scratch_printf(&key, "%s\n%s\n%d\n%u\n%s\n%s\n%u\n%d\n%d\n", pool->name,
-		       pool->cas_tags ? server->spec->ring_name : "", (int)pool->protocol, lanes,
+	/* Pools of mcrouter's file share a server, as one pool there can be several here: a read by
+	 * "PoolRoute|A" must not overtake a write by "Pool|A". The first pool counts for all. */
+	if (p->limits.as_mcrouter && (!lineage || !*lineage))
+		scratch_printf(&key, "\n%s\n%u\n%u", server->spec->ring_name, pool->timeout_ms,
+			       pool->connect_timeout_ms);
+	else scratch_puts(&key, slice_of(pool->name));
+	scratch_printf(&key, "\n%s\n%d\n%u\n%s\n%s\n%u\n%d\n%d\n",
+		       pool->cas_tags ? server->spec->ring_name : "", (int)pool->protocol, p->lanes,
 		       pool->auth_user ? pool->auth_user : "",
 		       pool->auth_password ? pool->auth_password : "", pool->redis_db,
 		       (int)pool->keepalive, (int)pool->cas_tags);
@@ -194,7 +202,7 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 		struct pool_server *server = &p->servers[i];
 		server->spec = &spec->servers[i];
 		in->resolve(in->ctx, server->spec, &server->addr);
-		server->id = identity_of(in->identities, spec, server, p->lanes);
+		server->id = identity_of(in->identities, p, server);
 		server->stats = stats_server_get(p->stats, server->spec->ring_name);
 		give_way_each(32, i);
 	}

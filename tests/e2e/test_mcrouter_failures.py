@@ -1,6 +1,8 @@
 """Under the name of mcrouter: servers that die or stall, and sites that are far away."""
 
+import json
 import statistics
+import subprocess
 import threading
 import time
 
@@ -16,10 +18,10 @@ STORED = b"STORED\r\n"
 
 
 def with_spare(server, spare):
-    """Keys with "one" come to the server by another pool than the rest."""
+    """Keys with "one" come to the server by another pool than the rest, on another connection."""
     def failover(normal):
         return {"type": "FailoverRoute", "children": [normal, "PoolRoute|spare"], "failover_errors": ["tko"]}
-    return {"pools": {"A": {"servers": [server.text]}, "B": {"servers": [server.text]},
+    return {"pools": {"A": {"servers": [server.text]}, "B": {"servers": [server.text], "server_timeout": 900},
                       "spare": {"servers": [spare.text]}},
             "route": {"type": "PrefixSelectorRoute", "wildcard": failover("PoolRoute|A"),
                       "policies": {"one": failover("PoolRoute|B")}}}
@@ -60,10 +62,21 @@ def test_a_dead_server_is_noticed_without_a_request_and_stays_down_over_a_reload
     server.kill()
     wait_for(lambda: r.proxy.log().count("marked down") == 2, 10, "both pools")
     server.restart()
-    config["pools"]["more"] = {"servers": [spare.text]}
+    config["pools"] = {"more": {"servers": [server.text]}, **config["pools"]}
     r.write(config)
     wait_for(lambda: "more" in r.ask("pools"), 10, "the reload")
     assert r.set(b"k", b"w") == STORED and on(spare, b"k") == b"w" and on(server, b"k") is None
+
+
+def test_pools_with_the_same_server_keep_a_clients_order(world):
+    server, = world.memcached(1)
+    relay = world.relay(server.addr)
+    r = Mcrouter(world, {"pools": {"A": {"servers": [relay.text]}}, "route": {
+        "type": "OperationSelectorRoute", "default_policy": "PoolRoute|A",
+        "operation_policies": {"set": "AllAsyncRoute|Pool|A"}}}, "-t", "60000")
+    for i in range(100):
+        assert r.mc(b"set k 0 0 2 noreply\r\n%02d\r\nget k\r\n" % i) == b"VALUE k 0 2\r\n%02d\r\nEND\r\n" % i
+    assert relay.accepted == 1
 
 
 def test_no_tracking(world):
@@ -113,8 +126,8 @@ class Readers(threading.Thread):
             self.rounds.append((sent, time.monotonic(), [x.split(b"\r\n")[1] for x in replies]))
 
     def go_on(self, seconds):
-        goal = len(self.rounds) + seconds / self.interval
-        wait_for(lambda: len(self.rounds) >= goal, 60, "more gets")
+        goal, until = len(self.rounds) + 10, time.monotonic() + seconds
+        wait_for(lambda: len(self.rounds) >= goal and time.monotonic() > until, 60, "more gets")
 
     def close(self):
         self.stopping = True
@@ -126,18 +139,45 @@ def fill(server, keys, value):
         assert all(c.mc_set(key, value) == STORED for key in keys)
 
 
+class HeavyLoad:
+    """20,000 gets a second by the benchmark's generator, which checks every value."""
+
+    PROGRAM = env.ROOT / "build" / env.BUILD / "tests/bench/lg"
+    RATE, CONNECTIONS, DEPTH = 20000, 8, 64
+
+    def __init__(self, servers, proxy, seconds):
+        for server in servers:
+            self.fill(server)
+        self.popen = subprocess.Popen([self.PROGRAM, *map(str, [
+            "--addr", "%s:%d" % proxy.addr(), "--keys", 1000, "--rate", self.RATE, "--connections", self.CONNECTIONS,
+            "--depth", self.DEPTH, "--seconds", seconds])], stdout=subprocess.PIPE)
+
+    def fill(self, server):
+        subprocess.run([self.PROGRAM, "--addr", server.text, "--keys", "1000", "--preload"], check=True,
+                       capture_output=True, timeout=60)
+
+    def result(self):
+        assert self.popen.poll() is None, "the load has ended too early"
+        return json.loads(self.popen.communicate(timeout=60)[0])
+
+    def close(self):
+        self.popen.kill()
+        self.popen.wait()
+
+
 @pytest.mark.long
 def test_a_server_is_killed_under_load(world):
     """Wikimedia's routes and options. Each server has a value of its own for every key, so the value
     tells who has answered, and a miss is an error."""
-    rate, probe_s, seconds = (20000, 6.0, 3.0) if env.LONG else (2000, 0.5, 0.2)
+    probe_s, seconds = (6.0, 3.0) if env.LONG else (0.5, 0.2)
     victim, *others, gutter, there = world.memcached(5)
     keys = [b"WANCache:%d|#|v" % i for i in range(100)]
     for server, value in (victim, b"victim"), (others[0], b"other"), (others[1], b"other"), (gutter, b"gutter"):
         fill(server, keys, value)
     r = Mcrouter(world, wikimedia([victim, *others], [gutter], [there], [there]), *WIKIMEDIA,
                  f"--probe-timeout-initial={int(probe_s * 1000)}")
-    load = world.add(Readers([world.add(r.proxy.raw()) for _ in range(4)], keys, rate))
+    heavy = world.add(HeavyLoad([victim, *others, gutter], r.proxy, 16)) if env.LONG else None
+    load = world.add(Readers([world.add(r.proxy.raw()) for _ in range(4)], keys, 2000))
     load.start()
     load.go_on(seconds)
     killed = time.monotonic()
@@ -157,6 +197,8 @@ def test_a_server_is_killed_under_load(world):
     victim.restart()
     back = time.monotonic()
     fill(victim, keys, b"victim")
+    if heavy:
+        heavy.fill(victim)
     filled = time.monotonic()
     wait_for(lambda: any(sent > filled and b"victim" in values for sent, _, values in load.rounds[-50:]), 60, "a probe")
     load.go_on(seconds / 2)
@@ -173,8 +215,11 @@ def test_a_server_is_killed_under_load(world):
     assert all(answered >= killed for _, answered, _ in failed), failed
     assert sum(sent > dead for sent, _, _ in failed) <= 1, failed
     assert b"gutter" not in load.rounds[-1][2]
-    if env.LONG:
-        assert per_s >= 0.98 * rate and back < killed + probe_s
+    if heavy:
+        more = heavy.result()
+        print(f"beside them {more['req_s']:.0f} gets/s; {more['errors']} of {more['requests']} failed")
+        assert more["req_s"] >= 0.98 * heavy.RATE and more["errors"] <= heavy.CONNECTIONS * heavy.DEPTH
+        assert filled < killed + probe_s
         assert probe_s < last_gutter - killed <= 1.5 * probe_s + 0.2  # the first probe
 
 
