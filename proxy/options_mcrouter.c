@@ -107,8 +107,6 @@ static const struct row rows[] = {
 	{ "asynclog-disable", 0, TOGGLE, ROUTES(loses_deletes), "do not keep them" },
 	{ "allow-only-gets", 0, TOGGLE, ROUTES(only_gets), "nothing is written" },
 	{ "enable-logging-route", 0, TOGGLE, ROUTES(logs_requests), "log every request" },
-	{ "destination-rate-limiting", 0, TOGGLE, ROUTES(limits_rates),
-	  "obey the `rates` of a PoolRoute" },
 	{ "big-value-split-threshold", 0, NUMBER, ROUTES(piece_bytes),
 	  "store larger values in pieces of so many bytes" },
 	{ "big-value-batch-size", 0, NUMBER, ROUTES(pieces_at_once),
@@ -122,6 +120,7 @@ static const struct row rows[] = {
 	{ "stats-root", 0, TUNING, 0, NULL },
 	{ "stats-logging-interval", 0, TUNING, 0, NULL },
 	{ "debug-fifo-root", 0, TUNING, 0, NULL },
+	{ "destination-rate-limiting", 0, TUNING_TOGGLE, 0, NULL }, /* `rates` always count */
 	{ "runtime-vars-file", 0, TUNING, 0, NULL },
 	{ "file-observer-poll-period-ms", 0, TUNING, 0, NULL },
 	{ "file-observer-sleep-before-update-ms", 0, TUNING, 0, NULL },

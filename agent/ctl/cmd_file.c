@@ -36,7 +36,6 @@
 	X("enable-flush-cmd", 0, NULL, flag, allows_flush, "mcrouter: let flush_all through") \
 	X("asynclog-disable", 0, NULL, flag, loses_deletes, "mcrouter: do not keep failed deletes") \
 	X("allow-only-gets", 0, NULL, flag, only_gets, "mcrouter: nothing is written") \
-	X("destination-rate-limiting", 0, NULL, flag, limits_rates, "mcrouter: obey the `rates` of a PoolRoute") \
 	X("big-value-split-threshold", 0, "N", number, piece_bytes, "mcrouter: store larger values in pieces") \
 	X("big-value-batch-size", 0, "N", number, pieces_at_once, "mcrouter: so many pieces at the same time") \
 	X("ssl-verify-peers", 0, NULL, flag, checks_servers, "mcrouter: check the servers' certificates") \

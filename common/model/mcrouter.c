@@ -11,15 +11,16 @@
 #define DEFAULT_REGION "/././"
 #define DEFAULT_SPOOL  "/var/spool/mcrouter"
 
-enum { DEPTH_MAX = 32 };
+enum { DEPTH_MAX = 32, ALL_SERVERS = -1 };
 
 struct conversion {
 	const struct mcrouter_options *o;
 	struct mcrouter_pools pools;
 	struct node *own_routes;
 	struct report *r;
-	unsigned depth; /* of routes in one another */
-	char *region;	/* the default one          */
+	unsigned depth;	  /* of routes in one another */
+	bool is_too_deep; /* reported: no further route is converted */
+	char *region;	  /* the default one          */
 };
 
 /* --- routes -------------------------------------------------------------------------------- */
@@ -43,27 +44,28 @@ static void put_pool_route(const struct conversion *c, struct node *to, const ch
 	free(text);
 }
 
-/* By the pool's own rules. */
-static void put_plain_pool_route(struct conversion *c, struct node *to, const char *key,
-				 const char *name, const struct node *pool, const struct node *at)
-{
-	const struct mcrouter_pool_use u = mcrouter_pool_usual_use(&c->pools, pool);
-	if (mcrouter_pool_is_empty(&c->pools, pool)) node_put_text(to, key, "NullRoute", at);
-	else put_pool_route(c, to, key, pool, mcrouter_pool_for(&c->pools, name, &u, pool), at);
-}
-
-/* A route to each server of a pool: "Pool|NAME". Each is a pool of its own: NAME.1, NAME.2 ... */
+/* A route to each server of a pool: "Pool|NAME". Each is a pool of its own: NAME.1, NAME.2 ... A
+ * server can also be a route. */
 static void put_each_server(struct conversion *c, struct node *list, const char *name,
 			    const struct node *pool, const struct node *at)
 {
 	const struct node *servers = mcrouter_pool_get(&c->pools, pool, "servers");
-	for (uint32_t i = 0; servers && i < servers->count; i++) {
-		char *own = xasprintf("%s.%u", name, i + 1);
-		const struct mcrouter_pool_use u = { .pool = pool, .hash = "Ch3", .only = (int)i };
-		put_pool_route(c, list, NULL, pool, mcrouter_pool_for(&c->pools, own, &u, at), at);
+	if (!servers) report_error(c->r, at, AT_VALUE, "the pool has no 'servers'");
+	if (!servers || !mcrouter_may_convert(&c->pools, servers)) return;
+	NODE_FOREACH (n, servers) {
+		const struct mcrouter_pool_use u = { .pool = pool, .hash = "Ch3", .only = n };
+		char *own = xasprintf("%.*s.%u", NAME_BYTES_MAX, name, n->index + 1);
+		if (n->kind == NODE_MAP) put_route(c, list, NULL, n);
+		else
+			put_pool_route(c, list, NULL, pool,
+				       mcrouter_pool_for(&c->pools, own, &u, at), at);
 		free(own);
 	}
 }
+
+/* The PoolRoute `n`, which is a mapping or a text, over this pool. */
+static void put_hashed(struct conversion *c, struct node *to, const char *key, const char *name,
+		       const struct node *pool, const struct node *n);
 
 /* Our name for a type of theirs. */
 static const char *type_name(const char *type)
@@ -95,14 +97,6 @@ static void put_routes_text(struct conversion *c, struct node *list, const char 
 	if (pool) put_each_server(c, list, text + 5, pool, at);
 }
 
-/* {"type": "Pool", "name": ..., "servers": [...]} in place of a name; NULL: it is something else.
- */
-static const char *inline_pool_name(const struct node *n)
-{
-	const struct node *name = node_get(n, "name");
-	return n->kind == NODE_MAP && name && name->text ? name->text : NULL;
-}
-
 /* ShadowRoute with `children` and `shadows`: each child has its own. */
 static void put_shadowed(struct conversion *c, struct node *list, const struct node *n);
 
@@ -110,9 +104,10 @@ static void put_routes(struct conversion *c, struct node *list, const struct nod
 {
 	const struct node *type = node_get(n, "type");
 	if (n->kind == NODE_STRING) put_routes_text(c, list, n->text, n);
-	else if (type && type->text && strcmp(type->text, "Pool") == 0 && inline_pool_name(n))
-		put_each_server(c, list, inline_pool_name(n),
-				mcrouter_pool_known(&c->pools, inline_pool_name(n), n), n);
+	else if (type && type->text && strcmp(type->text, "Pool") == 0 &&
+		 mcrouter_inline_pool_name(n))
+		put_each_server(c, list, mcrouter_inline_pool_name(n),
+				mcrouter_pool_known(&c->pools, mcrouter_inline_pool_name(n), n), n);
 	else if (node_get(n, "shadows") && node_get(n, "children")) put_shadowed(c, list, n);
 	else if (n->kind != NODE_LIST) put_route(c, list, NULL, n);
 	else
@@ -164,7 +159,7 @@ static void put_route_text(struct conversion *c, struct node *to, const char *ke
 	if (++c->depth > DEPTH_MAX) report_error(c->r, at, AT_VALUE, "routes are nested too deep");
 	else if (strcmp(type, "PoolRoute") == 0) {
 		const struct node *pool = mcrouter_pool_find(&c->pools, rest, at);
-		if (pool) put_plain_pool_route(c, to, key, rest, pool, at);
+		if (pool) put_hashed(c, to, key, rest, pool, at);
 	} else if (strcmp(type, "Pool") == 0) {
 		put_only_server(c, to, key, text, at);
 	} else if (route_value_of(type, "children") == ROUTE_VALUE_ROUTES &&
@@ -269,6 +264,9 @@ static void check_shadows(const struct conversion *c, const struct node *shadows
 static struct place put_shadows(struct conversion *c, struct place at, const struct node *shadows,
 				int index)
 {
+	if (shadows->count > DEPTH_MAX)
+		report_error(c->r, shadows, AT_KEY, "there are more than %d shadows", DEPTH_MAX);
+	if (shadows->count > DEPTH_MAX || !mcrouter_may_convert(&c->pools, shadows)) return at;
 	if (index == ALL_SERVERS || index == 0) check_shadows(c, shadows);
 	NODE_FOREACH (n, shadows) {
 		const struct node *fraction = node_get(n, "requests_fraction"),
@@ -318,10 +316,7 @@ static struct place put_limits(struct conversion *c, struct place at, const stru
 {
 	const struct node *rates = node_get(n, "rates"), *most = node_get(n, "max_outstanding"),
 			  *shadows = node_get(n, "shadows"), *start = node_get(n, "slow_warmup");
-	if (rates && c->o && !c->o->limits_rates) {
-		report_warning(c->r, rates, AT_KEY,
-			       "has no effect without --destination-rate-limiting");
-	} else if (rates) {
+	if (rates) {
 		at = put_above(&at, "RateLimitRoute", rates);
 		node_copy(at.to, "rates", rates);
 	}
@@ -345,33 +340,59 @@ static void use_hash(const struct conversion *c, struct mcrouter_pool_use *u,
 	if (!settings_expect(hash, NODE_MAP, "hash", c->r)) return;
 	const struct node *func = node_get(hash, "hash_func"), *weights = node_get(hash, "weights"),
 			  *tags = node_get(hash, "tags");
+	report_other_keys(c->r, hash, " hash_func weights tags salt ");
 	if (func && func->text) u->hash = func->text;
 	if (weights) u->weights = weights;
 	if (tags) u->tags = tags;
 }
 
-/* What no pool can do, but a route to each of its servers: a salt, `ConstShard` and `Latest`. */
+/* What no pool of ours can do, a route to each of its servers can: a salt, `ConstShard`, `Latest`,
+ * and pools that do not fit. `n` is the PoolRoute's `hash` if it has one, else the PoolRoute. */
 static bool put_as_route(struct conversion *c, const struct place *at, const char *name,
-			 const struct mcrouter_pool_use *u, const struct node *hash)
+			 const struct mcrouter_pool_use *u, const struct node *salt,
+			 const struct node *n)
 {
-	const struct node *salt = node_get(hash, "salt");
 	const bool is_latest = strcmp(u->hash, "Latest") == 0;
-	if (!salt && !is_latest && strcmp(u->hash, "ConstShard") != 0) return false;
-	const struct place below = put_above(at, is_latest ? "LatestRoute" : "HashRoute", hash);
+	if (!salt && !is_latest && strcmp(u->hash, "ConstShard") != 0 &&
+	    mcrouter_pool_fits(&c->pools, u))
+		return false;
+	const struct place below = put_above(at, is_latest ? "LatestRoute" : "HashRoute", n);
 	if (salt) node_copy(below.to, "salt", salt);
-	if (u->weights) node_copy(below.to, "weights", u->weights);
-	if (!is_latest) node_put_text(below.to, "hash_func", u->hash, hash);
-	if (!is_latest && u->tags) node_copy(below.to, "tags", u->tags);
-	put_each_server(c, node_new_at(below.to, NODE_LIST, "children", NULL, hash), name, u->pool,
-			hash);
+	if (u->weights && mcrouter_may_convert(&c->pools, u->weights))
+		node_copy(below.to, "weights", u->weights);
+	if (!is_latest) node_put_text(below.to, "hash_func", u->hash, n);
+	if (!is_latest && u->tags && mcrouter_may_convert(&c->pools, u->tags))
+		node_copy(below.to, "tags", u->tags);
+	put_each_server(c, node_new_at(below.to, NODE_LIST, "children", NULL, n), name, u->pool, n);
 	return true;
+}
+
+static void put_hashed(struct conversion *c, struct node *to, const char *key, const char *name,
+		       const struct node *pool, const struct node *n)
+{
+	const struct node *hash = node_get(n, "hash");
+	if (mcrouter_pool_is_empty(&c->pools, pool)) {
+		node_put_text(to, key, mcrouter_pool_if_empty(&c->pools, pool), n);
+		return;
+	}
+	const struct place at = put_limits(c, (struct place){ to, key }, n);
+	struct mcrouter_pool_use u = mcrouter_pool_usual_use(&c->pools, pool);
+	if (hash) use_hash(c, &u, hash);
+	if (put_as_route(c, &at, name, &u, hash ? node_get(hash, "salt") : NULL, hash ? hash : n))
+		return;
+	char *own = hash ? xasprintf("%s.%s", name, u.hash) : xstrdup(name);
+	put_pool_route(c, at.to, at.key, pool,
+		       mcrouter_pool_for(&c->pools, own, &u, hash ? hash : pool), n);
+	free(own);
 }
 
 static void put_pool_route_map(struct conversion *c, struct node *to, const char *key,
 			       const struct node *n)
 {
-	const struct node *given = node_get(n, "pool"), *hash = node_get(n, "hash");
-	const char *name = !given ? NULL : given->text ? given->text : inline_pool_name(given);
+	const struct node *given = node_get(n, "pool");
+	const char *name = !given	 ? NULL
+			   : given->text ? given->text
+					 : mcrouter_inline_pool_name(given);
 	check_pool_route(c, n);
 	if (!name) {
 		report_error(c->r, n, AT_VALUE, "PoolRoute needs 'pool', with a name");
@@ -379,24 +400,7 @@ static void put_pool_route_map(struct conversion *c, struct node *to, const char
 	}
 	const struct node *pool = given->text ? mcrouter_pool_find(&c->pools, name, given)
 					      : mcrouter_pool_known(&c->pools, name, given);
-	if (!pool) return;
-	if (pool == given) mcrouter_pool_check(&c->pools, pool);
-	if (mcrouter_pool_is_empty(&c->pools, pool)) {
-		node_put_text(to, key, "NullRoute", n);
-		return;
-	}
-	const struct place at = put_limits(c, (struct place){ to, key }, n);
-	struct mcrouter_pool_use u = mcrouter_pool_usual_use(&c->pools, pool);
-	if (!hash) {
-		put_pool_route(c, at.to, at.key, pool, mcrouter_pool_for(&c->pools, name, &u, pool),
-			       n);
-		return;
-	}
-	use_hash(c, &u, hash);
-	if (put_as_route(c, &at, name, &u, hash)) return;
-	char *own = xasprintf("%s.%s", name, u.hash);
-	put_pool_route(c, at.to, at.key, pool, mcrouter_pool_for(&c->pools, own, &u, hash), n);
-	free(own);
+	if (pool) put_hashed(c, to, key, name, pool, n);
 }
 
 /* Several of their errors are one of ours. */
@@ -509,7 +513,9 @@ static const char *name_of_route(const struct node *n)
 
 static void put_route(struct conversion *c, struct node *to, const char *key, const struct node *n)
 {
-	if (++c->depth > DEPTH_MAX) report_error(c->r, n, AT_VALUE, "routes are nested too deep");
+	if (c->is_too_deep || !mcrouter_may_convert(&c->pools, n)) return;
+	c->is_too_deep = ++c->depth > DEPTH_MAX;
+	if (c->is_too_deep) report_error(c->r, n, AT_VALUE, "routes are nested too deep");
 	else if (n->kind == NODE_STRING) put_route_text(c, to, key, n->text, n);
 	else if (n->kind == NODE_LIST && n->count == 1) put_route(c, to, key, n->first);
 	else if (n->kind != NODE_MAP)
@@ -524,6 +530,7 @@ static void put_route(struct conversion *c, struct node *to, const char *key, co
 static void put_named_routes(struct conversion *c, const struct node *n)
 {
 	const char *name = name_of_route(n);
+	if (c->own_routes->count > ROUTES_MAX) return; /* the file is refused for that */
 	if (name && !node_get(c->own_routes, name)) put_route(c, c->own_routes, name, n);
 	NODE_FOREACH (child, n) put_named_routes(c, child);
 }
@@ -571,6 +578,7 @@ static void put_regions(struct conversion *c, struct node *to, const struct node
 			report_error(c->r, n, AT_VALUE, "'aliases' and 'route' are needed");
 			continue;
 		}
+		report_other_keys(c->r, n, " aliases route ");
 		put_aliases(c, to, aliases, route);
 	}
 }
@@ -637,7 +645,7 @@ struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_opti
 							      pools ? pools : doc) };
 	c.own_routes = node_new_at(out, NODE_MAP, "routes", NULL, doc);
 	report_other_keys(r, doc, " pools route routes named_handles ");
-	mcrouter_pools_put_all(&c.pools);
+	mcrouter_pools_put_all(&c.pools, doc);
 	if (named && named->kind == NODE_MAP)
 		NODE_FOREACH (n, named) put_route(&c, c.own_routes, n->key, n);
 	if (named) put_named_routes(&c, named);

@@ -28,7 +28,6 @@ struct mcrouter_options {
 
 	bool only_gets;		 /* --allow-only-gets                              */
 	bool logs_requests;	 /* --enable-logging-route                         */
-	bool limits_rates;	 /* --destination-rate-limiting                    */
 	uint32_t piece_bytes;	 /* --big-value-split-threshold: of larger values  */
 	uint32_t pieces_at_once; /* --big-value-batch-size                         */
 
@@ -87,7 +86,7 @@ void mcrouter_put_listeners(struct node *out, const struct mcrouter_options *o,
 /* --- macros and other files: mcrouter_macros.c --------------------------------------------- */
 
 /* The bytes that the macros of one configuration may allocate or compare. That takes less than a
- * second, and is enough for 200,000 servers. */
+ * second, and is enough for 100,000 servers. */
 enum { MCROUTER_MACRO_BUDGET = 128 << 20 };
 
 /* A copy of the document with its macros expanded; NULL: an error is reported. r->label is the path

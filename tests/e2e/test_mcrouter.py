@@ -276,7 +276,7 @@ def test_what_stands_in_a_pool_route(world):
         "l": {"type": "PoolRoute", "pool": "A", "hash": "Latest"},
         "w": {"type": "PoolRoute", "pool": "A", "slow_warmup": {
             "failoverTarget": "PoolRoute|one", "settings": {"min_requests": 10, "start": 0, "step": 0}}}}}
-    r = Mcrouter(world, {"pools": pools, "route": route}, "--destination-rate-limiting")
+    r = Mcrouter(world, {"pools": pools, "route": route})
     keys = [b"s%d" % i for i in range(40)]
     assert all(r.set(k, b"v") == b"STORED\r\n" for k in keys)
     wait_for(lambda: all(on(first, k) for k in keys), 5, "the shadow")
@@ -291,7 +291,7 @@ def test_what_stands_in_a_pool_route(world):
         assert c.mc_set(b"w", b"v") == b"STORED\r\n"
     assert [r.get(b"w") for _ in range(12)] == [None] * 10 + [b"v"] * 2  # its own server is cold
     status, said = check(world, {"pools": pools, "route": route})
-    assert status == 0 and "without --destination-rate-limiting" in said and "the shadow is left out" in said, said
+    assert status == 0 and "the shadow is left out" in said, said
 
 
 def test_only_reads_and_all_logged(world):
@@ -317,13 +317,17 @@ def test_values_in_pieces(world):
 CASES = [
     ({"pools": {"A": {"servers": ["127.0.0.1"]}}, "route": "PoolRoute|A"}, "'127.0.0.1' has no port"),
     ({"pools": {"A": {"servers": ["h:1:caret"]}}, "route": "PoolRoute|A"}, "must speak ascii"),
-    ({"pools": {"A": {"servers": ["h:1:ascii:ssl", "h:2"]}}, "route": "PoolRoute|A"}, "either all servers"),
     ({"pools": {"A": {"servers": ["h:1"]}}, "route": {"type": "PoolRoute", "pool": "A", "hash": "Sum"}},
      "hash 'Sum' is not supported"),
     ({"pools": {"A": {"servers": ["h:1"]}}, "route": {"type": "HashRoute", "children": "Pool|A",
                                                       "hash_func": "WeightedCh4"}}, "must be Ch3, Crc32"),
-    ({"pools": {"A": {"servers": ["h:1"], "weights": [0.5]}}, "route": "PoolRoute|A"}, "must be 1.0"),
-    ({"pools": {"A": {"inherit": "B"}}, "route": "PoolRoute|A"}, "there is no such pool"),
+    ({"pools": {"A": {"servers": ["h:1"], "weights": [1, 2], "inherit": "A"}}, "route": "PoolRoute|A"}, "in a circle"),
+    ({"pools": {"A": {"inherit": "B"}}, "route": "PoolRoute|A"}, "there is no pool 'B'"),
+    ({"route": "PoolRoute|file:/nothing"}, ":2:11: error: '/nothing' cannot be read"),
+    ({"pools": {"A": {"servers": [{"type": "AllSyncRoute", "children": "Pool|A"}] * 9}}, "route": "PoolRoute|A"},
+     "routes are nested too deep"),
+    ({"pools": {"A": {"servers": [f"h:{i + 1}" for i in range(300)]}},
+      "route": {"type": "AllSyncRoute", "children": ["Pool|A"] * 1000}}, "too many pools and routes"),
     ({"pools": {}, "route": "PoolRoute|A"}, "there is no pool 'A'"),
     ({"pools": {}, "route": {"type": "XYZRoute"}}, ":4:11: error: XYZRoute is not supported"),
     ({"pools": {}, "route": {"type": "NullRoute"}, "routes": []}, "either 'route' or 'routes'"),

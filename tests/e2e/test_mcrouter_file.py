@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
@@ -180,6 +181,92 @@ def test_macros_that_compute(world):
     assert r.ask("route(set,k)") == "127.0.0.1:2000\r\n127.0.0.1:2001"
     status, said = check(world, {"route": "@fail(host %hostid%.)"})
     assert status == 3 and f"checked.json:2:11: error: the file fails here: host {r.ask('hostid')}." in said
+
+
+# --- pools -----------------------------------------------------------------------------------------
+
+def test_pools_that_stand_elsewhere(world):
+    """In a file of their own, and in another route."""
+    path = world.dir / "pool.json"
+    path.write_text(pool_at(1))
+    r = Mcrouter(world, {"pools": {"heir": {"inherit": f"file:{path}", "port_override": 2}}, "routes": {
+        "/a/file/": f"PoolRoute|file:{path}", "/a/heir/": "PoolRoute|heir", "/a/early/": "PoolRoute|inline",
+        "/a/inline/": {"type": "PoolRoute", "pool": {"name": "inline", "servers": ["127.0.0.1:3"]}}}}, "-R", "a/file")
+    assert [r.ask(f"route(get,/a/{name}/k)") for name in ("file", "heir", "early", "inline")] == [
+        f"127.0.0.1:{port}" for port in (1, 2, 3, 3)]
+    path.write_text(pool_at(4))
+    leads_to(r, 4)
+
+
+def test_what_a_pool_can_hold(world):
+    """Routes as servers, TLS for some, the settings for other data centers, and no server at all."""
+    certificates = Certificates(world.dir / "ca")
+    secure = world.add(TlsMemcached(world, certificates, certificates.make("server"))).launch()
+    plain, = world.memcached(1)
+    pools = {"usual": {"servers": [plain.text, "127.0.0.1:1"]},
+             "route": {"servers": [plain.text, {"type": "ErrorRoute", "response": "taken out"}]},
+             "mixed": {"servers": [plain.text, f"{secure.text}:ascii:ssl"], "protocol": "ASCII"},
+             "far": {"servers": ["127.0.0.1:1:ascii:plain"], "port_override_within_dc": 2,
+                     "port_override_cross_dc": secure.port, "security_mech_cross_dc": "ssl"},
+             "none": {"servers": [], "error_on_empty": True}}
+    r = Mcrouter(world, {"pools": pools, "routes": {f"/a/{name}/": f"PoolRoute|{name}" for name in pools}},
+                 "-R", "a/usual", "-t", "10000")
+    first = {key: r.ask(f"route(get,{key.decode()})") == plain.text for key in (b"k%d" % i for i in range(20))}
+    assert set(first.values()) == {True, False}
+    for key, is_first in first.items():
+        assert r.set(b"/a/route/" + key, b"v") == (b"STORED\r\n" if is_first else b"SERVER_ERROR taken out\r\n")
+        assert r.set(b"/a/mixed/" + key, b"w") == b"STORED\r\n"
+        assert (on(plain, key), r.get(b"/a/far/" + key)) == ((b"w", None) if is_first else (None, b"w"))
+    assert r.set(b"/a/none/k", b"v") == b"SERVER_ERROR the pool has no servers\r\n"
+
+
+def test_unknown_keys(world):
+    status, said = check(world, """{"pools": {"A": {"servers": ["h:1"], "hash": "Crc32"}},
+"routes": [{"aliases": ["/././"], "alias": 1, "route":
+{"type": "PoolRoute", "pool": "A", "weights": [1], "hash": {"func": "Crc32"}}}], "extra": 1}""")
+    assert status == 0
+    assert re.findall(r"checked.json:(\d+:\d+): warning: '(\w+)' has no effect", said) == [
+        ("1:38", "hash"), ("2:35", "alias"), ("3:36", "weights"), ("3:61", "func"), ("3:82", "extra")], said
+
+
+def placements():
+    """(count of servers, `hash` of a PoolRoute, {key: index of its server}) as mcrouter's own functions say."""
+    def load(name):
+        return json.loads((Path(__file__).parents[1] / "data" / f"{name}.json").read_text(encoding="utf-8"))
+
+    def whole(keys, places):
+        """These files hash all of a key. The unit tests have those that a route would cut, or are too long."""
+        return {k: i for k, i in zip(keys, places, strict=True) if "|#|" not in k and k[0] != "/" and len(k) < 200}
+    for name, func in ("furc", "Ch3"), ("mcrouter_crc32", "Crc32"):
+        file = load(name)
+        yield from ((int(n), func, whole(file["keys"], places)) for n, places in file["index"].items() if int(n) <= 1000)
+    for name, funcs in ("weighted", ["WeightedCh3"]), ("rendezvous", ["Rendezvous", "WeightedRendezvous"]):
+        file = load(f"mcrouter_{name}")
+        for s in file["sets"]:
+            inputs = {key: s[key] for key in ("weights", "tags") if key in s}
+            yield from ((len(s["weights"]), {"hash_func": f, **inputs}, whole(file["keys"], s[f])) for f in funcs)
+    cases = [c for c in load("mcrouter_hashstop")["cases"] if c["key_sent_stripped"]]  # else it is no key
+    for column, hashing in ("ch3", "Ch3"), ('ch3_salt_"abc"', {"salt": "abc"}):
+        yield from ((int(n), hashing, {c["key"]: c[column][n] for c in cases}) for n in cases[0][column])
+
+
+def test_keys_go_where_mcrouter_sends_them(world):
+    """From the file to the server, with prefixes, hash stops and salts."""
+    def config(count, hashing):
+        route = {"type": "PoolRoute", "pool": "A", "hash": hashing}
+        return json.dumps({"pools": {"A": {"servers": [f"127.0.0.1:{i + 1}" for i in range(count)]}},
+                           "routes": {"/eqiad/mw/": route, "/eqiad/mw-wan/": route}})
+    r = Mcrouter(world, config(1, "Latest"), "-R", "eqiad/mw", "--send-invalid-route-to-default")
+    compared = 0
+    for count, hashing, places in placements():
+        r.write(config(count, hashing))
+        digest = hashlib.md5(r.path.read_bytes()).hexdigest()
+        wait_for(lambda d=digest: r.ask("config_md5_digest") == d, 30, "the new file")
+        assert {key: r.ask(f"route(get,{key})") for key in places} == {
+            key: f"127.0.0.1:{i + 1}" for key, i in places.items()}, (count, hashing)
+        compared += len(places)
+    print(f"{compared} placements")
+    assert compared > 4500
 
 
 # --- Wikimedia -------------------------------------------------------------------------------------

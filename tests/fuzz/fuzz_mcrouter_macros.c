@@ -1,10 +1,9 @@
 /* Any bytes as a file with mcrouter's macros: never a crash, always a reason with a place, and
- * within the budget. What follows a form feed is the file that "@import(i)" gets. */
+ * within the budget. */
 #include <stdlib.h>
 
-#include "common/base/memory.h"
 #include "common/model/mcrouter.h"
-#include "common/model/yaml.h"
+#include "tests/fuzz/config_checks.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -29,15 +28,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
 	static const struct mcrouter_options o = { .params = "a:b,n:@int(3)",
 						   .macro_budget = BUDGET };
-	const uint8_t *feed = memchr(data, '\f', n);
-	const size_t main_bytes = feed ? (size_t)(feed - data) : n;
-	struct sources sources = { .is_closed = true };
+	struct sources sources = sources_of(data, n);
 	struct report r = { .label = "main" }, duplicates = { 0 };
 	struct err_at at;
-	sources_put(&sources, "main", (struct slice){ (const char *)data, main_bytes }, 0);
-	if (feed)
-		sources_put(&sources, "i",
-			    (struct slice){ (const char *)feed + 1, n - main_bytes - 1 }, 0);
 	struct node *doc = mcrouter_read(&sources, "main", &at);
 	struct node *out = doc ? mcrouter_expand(doc, &o, &sources, &r) : NULL;
 	if (doc && r.error_count != (out ? 0 : 1)) abort();

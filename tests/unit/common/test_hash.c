@@ -229,6 +229,22 @@ START_TEST(ch3)
 }
 END_TEST
 
+/* test_ring.c has the servers for these sums, but builds no ring of 8,388,608. */
+START_TEST(crc32_of_mcrouter)
+{
+	json_t *root = mcrouter_load("mcrouter_crc32"), *key;
+	const json_t *sums = json_object_get(root, "crc32");
+	const json_t *places = json_object_get(json_object_get(root, "index"), "8388608");
+	size_t i;
+	json_array_foreach (json_object_get(root, "keys"), i, key) {
+		const uint32_t sum = hash_crc32a(slice_of(json_string_value(key)));
+		ck_assert_uint_eq(sum, json_integer_value(json_array_get(sums, i)));
+		ck_assert_uint_eq(sum % 8388608, json_integer_value(json_array_get(places, i)));
+	}
+	json_decref(root);
+}
+END_TEST
+
 typedef uint32_t rival_fn(struct slice key, const struct hash_rival *rivals, uint32_t count);
 
 /* One set of a file: what `fn` chooses must be what stands under `name`. */
@@ -305,6 +321,7 @@ int main(void)
 	tcase_add_loop_test(t, tag_rules, 0, sizeof(tags) / sizeof(tags[0]));
 	tcase_add_test(t, tag_stays_inside_key);
 	tcase_add_test(t, ch3);
+	tcase_add_test(t, crc32_of_mcrouter);
 	tcase_add_test(t, rivals);
 	tcase_add_test(t, weighted_ch3_takes_long_keys);
 	suite_add_tcase(s, t);
