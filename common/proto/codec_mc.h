@@ -15,6 +15,7 @@
  *     request (request_max).
  * Administration (flush_all where the pool forbids it, shutdown, slabs, watch ...) is answered
  * with "CLIENT_ERROR VERB not allowed", as by a memcached that runs with flush_all disabled.
+ * mcrouter's lease-get, lease-set and metaget get "CLIENT_ERROR VERB not supported".
  *
  * Threads, ownership, errors: as codec.h.
  */

@@ -277,6 +277,20 @@ enum parse_result mc_parse_refused(struct mc_request *r)
 	return mc_refuse(r, PARSE_OK, r->row->refusal);
 }
 
+/* lease-set KEY TOKEN FLAGS EXPTIME BYTES: mcrouter's clients may send it, and only Meta's own
+ * servers know it. Its value is still no command. */
+static enum parse_result mc_parse_lease_set(struct mc_request *r)
+{
+	struct mc_args args;
+	uint32_t bytes;
+	mc_args_split(r, &args);
+	mc_args_noreply(r, &args);
+	if (args.n == (r->cmd->flags & CMD_NOREPLY ? 6 : 5) && !mc_key_is_missing(r) &&
+	    mc_parse_length(args.v[4], &bytes, &r->plain))
+		return mc_refuse_body(r, bytes, r->row->refusal);
+	return mc_refuse(r, PARSE_FATAL, r->row->refusal);
+}
+
 /* --- finding the line ---------------------------------------------------------------------- */
 
 /* Some other protocol, told by its first byte: a memcached line never begins with these. */
@@ -560,6 +574,9 @@ const struct op_info mc_client_tagged_ops[MC_OP_COUNT] = {
 #define ADMIN(verb) { verb, mc_parse_refused, &mc_ops[MC_ADMIN_REFUSED],                           \
 		      { "CLIENT_ERROR " verb " not allowed\r\n",                                    \
 			sizeof("CLIENT_ERROR " verb " not allowed\r\n") - 1 } }
+#define UNSUPPORTED(verb, parse) { verb, parse, &mc_ops[MC_ADMIN_REFUSED],                         \
+				   { "CLIENT_ERROR " verb " not supported\r\n",                     \
+				     sizeof("CLIENT_ERROR " verb " not supported\r\n") - 1 } }
 #define META_REFUSAL "CLIENT_ERROR meta commands not supported\r\n"
 #define META(verb, parse, id) { verb, parse, &mc_ops[id], \
 				{ META_REFUSAL, sizeof(META_REFUSAL) - 1 } }
@@ -604,6 +621,9 @@ static const struct mc_verb verbs[] = {
 	ADMIN("refresh_certs"),
 	ADMIN("debugtime"),
 	ADMIN("misbehave"),
+	UNSUPPORTED("lease-get", mc_parse_refused),
+	UNSUPPORTED("lease-set", mc_parse_lease_set),
+	UNSUPPORTED("metaget", mc_parse_refused),
 };
 /* clang-format on */
 

@@ -1,5 +1,7 @@
-"""Behaviours that mcrouter's own test modules check, shown with the proxy under the name mcrouter."""
+"""Behaviours that mcrouter's own test modules check, shown with the proxy under the name mcrouter.
+tests/mcrouter.md says which test stands for which module."""
 
+import json
 import time
 
 import pytest
@@ -112,7 +114,7 @@ def test_flush_all_reaches_every_region(site):
     routes = {"/x/x/": A, "/y/y/": {"type": "FailoverRoute", "children": [B, C]}}
     site.put("abc", b"k")
     closed = site.start(None, "-R", "/x/x/", routes=routes)
-    assert b"_ERROR " in closed.mc(b"flush_all\r\n") and site.holders(b"k") == "abc"
+    assert closed.mc(b"flush_all\r\n").startswith(b"SERVER_ERROR ") and site.holders(b"k") == "abc"
     r = site.start(None, "-R", "/x/x/", "--enable-flush-cmd", routes=routes)
     assert r.mc(b"flush_all 1000\r\n") == b"OK\r\n" and site.holders(b"k") == "abc"
     assert r.mc(b"flush_all\r\n") == b"OK\r\n" and site.holders(b"k") == ""
@@ -163,6 +165,17 @@ def test_weights_decide_the_shares(site):
     assert found["exact"] == found["short"] == found["long"]
     shares = [found["exact"].count(s.text) for s in site.servers]
     assert shares[1] == 0 and all(abs(got - wanted) < 25 for got, wanted in zip(shares, (200, 0, 50, 100))), shares
+
+
+def test_shard_in_the_key(site):
+    """ConstShard: the number between the first two colons is the server. Other keys go by Ch3."""
+    r = site.start(None, "-R", "/h/shard/", routes={
+        "/h/shard/": {"type": "PoolRoute", "pool": "all", "hash": "ConstShard"}, "/h/ch3/": "PoolRoute|all"})
+    for i, name in enumerate("abcd"):
+        assert r.set(b"user:%d:name" % i, b"v") == STORED and site.holders(b"user:%d:name" % i) == name
+    for i in range(10):
+        for key in (f"k{i}:4:x", f"k{i}:1", f"k{i}:1x:x", f"k{i}::x", f"k{i}:1|#|:x", f"k{i}:{2**64 + 1}:x"):
+            assert r.ask(f"route(get,{key})") == r.ask(f"route(get,/h/ch3/{key})"), key
 
 
 def test_another_salt_finds_a_living_server(site):
@@ -383,6 +396,15 @@ def test_shadow_of_listed_keys(site):
     before = int(site.servers[1].stats()["cmd_get"])
     assert r.mc(b"get k1 k2 k3\r\n").count(b"VALUE") == 3 and r.get(b"direct") == b"v"
     assert int(site.servers[1].stats()["cmd_get"]) - before == 2
+
+
+def test_shadows_from_another_file(site):
+    """Macros prefer a pool's route in that file to the plain one."""
+    (site.world.dir / "special.json").write_text(json.dumps({"a": {"type": "PoolRoute", "pool": "a", "shadows": [shadow(B)]}}))
+    routes = {"type": "merge", "params": [{"%which%": "PoolRoute|%which%"}, "@import(special.json)"]}
+    r = site.start(by_prefix("@to(a)", direct="@to(b)"), macros={"to": {
+        "type": "macroDef", "params": ["which"], "result": {"type": "select", "dictionary": routes, "key": "%which%"}}})
+    assert shadowed(site, r, [b"k"], site.b) == [b"k"] and site.holders(b"direct") == "b"
 
 
 def test_wrong_shadows_are_left_out(site):
