@@ -105,6 +105,9 @@ static const struct row rows[] = {
 	{ "async-dir", 'a', TEXT, ROUTES(spool),
 	  "folder for deletes whose server is down; default: /var/spool/mcrouter" },
 	{ "asynclog-disable", 0, TOGGLE, ROUTES(loses_deletes), "do not keep them" },
+	{ "use-asynclog-version2", 0, TOGGLE, ROUTES(spools_as2), "keep them as AS2.0, not AS1.0" },
+	{ "delete-policy", 0, TEXT, ROUTES(delete_policy),
+	  "spool, failover or both, the default (not mcrouter's)" },
 	{ "allow-only-gets", 0, TOGGLE, ROUTES(only_gets), "nothing is written" },
 	{ "enable-logging-route", 0, TOGGLE, ROUTES(logs_requests), "log every request" },
 	{ "big-value-split-threshold", 0, NUMBER, ROUTES(piece_bytes),
@@ -116,7 +119,6 @@ static const struct row rows[] = {
 	{ "control", 0, TEXT, OWN(control), "control socket, for twinringctl (not mcrouter's)" },
 	{ "metrics", 0, TEXT, OWN(metrics), "address of /metrics (not mcrouter's)" },
 
-	{ "use-asynclog-version2", 0, TUNING_TOGGLE, 0, NULL },
 	{ "stats-root", 0, TUNING, 0, NULL },
 	{ "stats-logging-interval", 0, TUNING, 0, NULL },
 	{ "debug-fifo-root", 0, TUNING, 0, NULL },

@@ -500,7 +500,7 @@ static enum err proxy_start_workers(struct proxy *p)
 					    .client_name = p->client_name };
 	if (p->options->is_mcrouter) p->shared.history = mcrouter_history_new(clock_now_us());
 	const char *spool = p->config->proxy.spool;
-	p->shared.spool = spool ? spool_open(spool) : NULL;
+	p->shared.spool = spool ? spool_open(spool, p->config->proxy.spool_format, n) : NULL;
 	p->shared.listener_clients = calloc(LISTENERS_MAX, sizeof(uint32_t));
 	if (!p->workers || !p->shared.listener_clients) return ERR_NOMEM;
 	for (uint32_t i = 0; i < n; i++) {
@@ -695,7 +695,8 @@ static enum err topology_file_save(const struct proxy_spec *spec, const struct t
 	if (!path) return ERR_NONE;
 	json_t *doc = topology_to_json(t);
 	struct scratch text = { 0 };
-	if (doc) json_text_write(doc, JSON_COMPACT | JSON_SORT_KEYS, &text);
+	/* Not sorted: the order of a PrefixRoute's routes says whose answer counts. */
+	if (doc) json_text_write(doc, JSON_COMPACT, &text);
 	enum err e = doc ? saved_write(path, scratch_slice(&text), where_out) : ERR_NOMEM;
 	scratch_fini(&text);
 	json_decref(doc);

@@ -32,9 +32,13 @@
 	X("cross-cluster-timeout-ms", 0, "MS", number, same_region_ms, "mcrouter: for pools of another cluster") \
 	X("cross-region-timeout-ms", 0, "MS", number, other_region_ms, "mcrouter: for pools of another region") \
 	X("timeouts-until-tko", 0, "N", number, timeouts_until_down, "mcrouter: until a server is down; default 3") \
+	X("probe-timeout-initial", 0, "MS", number, probe_initial_ms, "mcrouter: until its first probe; default 10000") \
+	X("probe-timeout-max", 0, "MS", number, probe_max_ms, "mcrouter: between two probes; default 60000") \
+	X("disable-tko-tracking", 0, NULL, flag, marks_none_down, "mcrouter: no server counts as down") \
 	X("disable-miss-on-get-errors", 0, NULL, flag, errors_stay, "mcrouter: a failed read is an error") \
 	X("enable-flush-cmd", 0, NULL, flag, allows_flush, "mcrouter: let flush_all through") \
 	X("asynclog-disable", 0, NULL, flag, loses_deletes, "mcrouter: do not keep failed deletes") \
+	X("delete-policy", 0, "WORD", text, delete_policy, "of failed deletes: spool, failover or both") \
 	X("allow-only-gets", 0, NULL, flag, only_gets, "mcrouter: nothing is written") \
 	X("big-value-split-threshold", 0, "N", number, piece_bytes, "mcrouter: store larger values in pieces") \
 	X("big-value-batch-size", 0, "N", number, pieces_at_once, "mcrouter: so many pieces at the same time") \

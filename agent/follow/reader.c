@@ -65,7 +65,7 @@ static enum err cache_save(const char *path, const json_t *topology,
 	json_t *routes = json_object_get(topology, "routes");
 	if (routes) json_object_set(doc, "routes", routes);
 	json_object_set_new(doc, "pools", all);
-	char *body = json_text_take(doc, JSON_COMPACT | JSON_SORT_KEYS);
+	char *body = json_text_take(doc, JSON_COMPACT); /* not sorted: routes have an order */
 	enum err e = saved_write(path, slice_of(body), where_out);
 	free(body);
 	scratch_fini(&text);

@@ -457,6 +457,12 @@ static const struct setting_ops names_ops = { .list = true,
 					      .fini = names_fini,
 					      .copy = names_copy };
 
+static const char *spool_format_word(unsigned value)
+{
+	static const char *const words[] = { [SPOOL_AS1] = "AS1.0", [SPOOL_AS2] = "AS2.0" };
+	return value < sizeof(words) / sizeof(words[0]) ? words[value] : NULL;
+}
+
 /* clang-format off */
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 

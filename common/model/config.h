@@ -56,6 +56,8 @@ struct listener_spec {
 	bool reuseport;
 };
 
+enum spool_format { SPOOL_AS1, SPOOL_AS2 };
+
 struct proxy_spec {
 #define SETTING(type, name, ...) type name;
 #include "common/model/proxy_settings.def"

@@ -27,21 +27,58 @@ struct conversion {
 
 static void put_route(struct conversion *c, struct node *to, const char *key, const struct node *n);
 
+static bool has_delete_policy(const struct conversion *c, const char *word)
+{
+	return strcmp(c->o && c->o->delete_policy ? c->o->delete_policy : "both", word) == 0;
+}
+
 static bool keeps_deletes(const struct conversion *c)
 {
-	return c->o && !c->o->loses_deletes;
+	return c->o && !c->o->loses_deletes && !has_delete_policy(c, "failover");
+}
+
+/* Does the PoolRoute say `"asynclog": false`? `at` is the route, or its `hash`. */
+static bool refuses_spool(const struct node *at)
+{
+	const bool is_hash = at->key && strcmp(at->key, "hash") == 0;
+	const struct node *wish = node_get(is_hash ? at->parent : at, "asynclog");
+	return wish && wish->text && strcmp(wish->text, "false") == 0;
 }
 
 /* `pool` is our name for mcrouter's pool `given`. */
 static void put_pool_route(const struct conversion *c, struct node *to, const char *key,
 			   const struct node *given, const char *pool, const struct node *at)
 {
+	const bool spools = keeps_deletes(c) && !refuses_spool(at),
+		   only_spools = spools && has_delete_policy(c, "spool"),
+		   keeps_prefix = mcrouter_pool_keeps_prefix(&c->pools, given);
+	if (only_spools) {
+		to = node_new_at(to, NODE_MAP, key, NULL, at);
+		if (keeps_prefix) {
+			node_put_text(to, "type", "KeepPrefixRoute", at);
+			to = node_new_at(to, NODE_MAP, "target", NULL, at);
+		}
+		node_put_text(to, "type", "SpoolRoute", at);
+		node_put_text(to, "delete_policy", "spool", at);
+		key = "target";
+	}
 	char *text =
-	    xasprintf("%s%sPoolRoute|%s",
-		      mcrouter_pool_keeps_prefix(&c->pools, given) ? "KeepPrefixRoute|" : "",
-		      keeps_deletes(c) ? "SpoolRoute|" : "", pool);
+	    xasprintf("%s%sPoolRoute|%s", keeps_prefix && !only_spools ? "KeepPrefixRoute|" : "",
+		      spools && !only_spools ? "SpoolRoute|" : "", pool);
 	node_put_text(to, key, text, at);
 	free(text);
+}
+
+static void put_spool(const struct conversion *c, struct node *out, const struct node *at)
+{
+	if (!has_delete_policy(c, "both") && !has_delete_policy(c, "spool") &&
+	    !has_delete_policy(c, "failover"))
+		report_error(c->r, NULL, AT_VALUE,
+			     "--delete-policy must be both, spool or failover");
+	if (!keeps_deletes(c)) return;
+	struct node *proxy = node_new_at(out, NODE_MAP, "proxy", NULL, at);
+	node_put_text(proxy, "spool", c->o->spool ? c->o->spool : DEFAULT_SPOOL, at);
+	node_put_text(proxy, "spool_format", c->o->spools_as2 ? "AS2.0" : "AS1.0", at);
 }
 
 /* A route to each server of a pool: "Pool|NAME". Each is a pool of its own: NAME.1, NAME.2 ... A
@@ -187,9 +224,9 @@ static void check_pool_route(const struct conversion *c, const struct node *n)
 {
 	const struct node *splits = node_get(n, "shard_splits");
 	if (splits) report_error(c->r, splits, AT_KEY, "'shard_splits' is not supported");
-	report_other_keys(
-	    c->r, n,
-	    " type pool hash name shadows rates max_outstanding slow_warmup shard_splits ");
+	report_other_keys(c->r, n,
+			  " type pool hash name shadows rates max_outstanding slow_warmup "
+			  "shard_splits asynclog ");
 }
 
 /* What a PoolRoute says beside its pool is a route of its own here, above the pool's. */
@@ -656,9 +693,7 @@ struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_opti
 			     "a file without any server is not supported: add a pool with one, "
 			     "which no route has to use");
 	if (o) mcrouter_put_listeners(out, o, doc);
-	if (keeps_deletes(&c))
-		node_put_text(node_new_at(out, NODE_MAP, "proxy", NULL, doc), "spool",
-			      o->spool ? o->spool : DEFAULT_SPOOL, doc);
+	put_spool(&c, out, doc);
 	mcrouter_pools_fini(&c.pools);
 	free(c.region);
 	return out;

@@ -19,12 +19,14 @@
 
 /* mcrouter's command line. Texts are borrowed; NULL or 0: not given. */
 struct mcrouter_options {
-	const char *region;	/* --route-prefix: "/region/cluster/", or "region/cluster" */
-	bool unknown_is_region; /* --send-invalid-route-to-default                         */
-	bool errors_stay;	/* --disable-miss-on-get-errors                            */
-	bool allows_flush;	/* --enable-flush-cmd                                      */
-	bool loses_deletes;	/* --asynclog-disable: none are kept for dead servers      */
-	const char *spool;	/* --async-dir, where they are kept                        */
+	const char *region;	   /* --route-prefix: "/region/cluster/", or "region/cluster" */
+	bool unknown_is_region;	   /* --send-invalid-route-to-default                         */
+	bool errors_stay;	   /* --disable-miss-on-get-errors                            */
+	bool allows_flush;	   /* --enable-flush-cmd                                      */
+	bool loses_deletes;	   /* --asynclog-disable: none are kept for dead servers      */
+	const char *spool;	   /* --async-dir, where they are kept                        */
+	bool spools_as2;	   /* --use-asynclog-version2                                 */
+	const char *delete_policy; /* --delete-policy: as in a SpoolRoute */
 
 	bool only_gets;		 /* --allow-only-gets                              */
 	bool logs_requests;	 /* --enable-logging-route                         */

@@ -40,7 +40,7 @@ struct param {
 	const char *key;
 	enum param_type type;
 	bool required;
-	const char *words[2];		 /* PARAM_WORD                       */
+	const char *words[3];		 /* PARAM_WORD                       */
 	uint32_t otherwise, least, most; /* PARAM_NUMBER; most 0: no limit */
 	bool is_signed; /* PARAM_NUMBER: it may be negative, and is read as int32_t */
 };
@@ -194,10 +194,12 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		"`keys_to_shadow: [a, b]` only these keys, whatever follows a hash stop in them" },
 	[ROUTE_SPOOL] = { "SpoolRoute",
 		{ TARGET,
-		  { "delete_policy", PARAM_WORD, false, { "both", "spool" } } },
+		  { "delete_policy", PARAM_WORD, false, { "both", "spool", "failover" } } },
 		"to `target`, a PoolRoute. A `delete` that fails there is kept in the folder `spool` of the "
 		"proxy, and sent to its server when that is back; the client is told NOT_FOUND. A FailoverRoute "
-		"above asks its next child as well, unless `delete_policy` is `spool`", true },
+		"above asks its next child as well (`delete_policy: both`), unless the policy is `spool`. With "
+		"`failover` nothing is kept. A failed write that went to several sites, or that no client waits "
+		"for, is kept as a delete", true },
 	[ROUTE_RATE_LIMIT] = { "RateLimitRoute", { TARGET, { "rates", PARAM_RATES, true } },
 		"to `target`, but not more often than `rates` allows: `gets_rate`, `sets_rate` and "
 		"`deletes_rate` are numbers of requests a second, for all threads together, and `gets_burst` "
@@ -544,9 +546,13 @@ static void param_read_text(struct reading *in, struct route_spec *s, const stru
 	case PARAM_ROUTES: route_add(s, NULL, route_read_text(in, n, text)); break;
 	case PARAM_WORD:
 		s->is_second = strcmp(text, p->words[1]) == 0;
-		if (!s->is_second && strcmp(text, p->words[0]) != 0)
+		if (s->is_second || strcmp(text, p->words[0]) == 0) break;
+		if (!p->words[2])
 			report_error(in->r, n, AT_VALUE, "must be %s or %s", p->words[0],
 				     p->words[1]);
+		else if (strcmp(text, p->words[2]) != 0)
+			report_error(in->r, n, AT_VALUE, "must be %s, %s or %s", p->words[0],
+				     p->words[1], p->words[2]);
 		break;
 	case PARAM_NONE:
 	case PARAM_CHOICES:
@@ -664,6 +670,18 @@ static struct route_spec *route_read_text(struct reading *in, const struct node 
 	return s;
 }
 
+/* A SpoolRoute that keeps nothing is only its target. Takes `s`. */
+static struct route_spec *spool_or_target(struct route_spec *s, const struct node *n)
+{
+	const struct node *policy = node_get(n, "delete_policy");
+	if (s->count == 0 || !policy || !policy->text || strcmp(policy->text, "failover") != 0)
+		return s;
+	struct route_spec *target = s->children[0].route;
+	s->count = 0;
+	route_spec_free(&s);
+	return target;
+}
+
 static struct route_spec *route_read_map(struct reading *in, const struct node *n)
 {
 	const struct node *type = node_get(n, "type");
@@ -690,7 +708,7 @@ static struct route_spec *route_read_map(struct reading *in, const struct node *
 	}
 	if (s->type == ROUTE_WARM_UP && node_get(n, "exptime")) s->numbers[WARM_KEEPS_EXPTIME] = 0;
 	route_read_policies(in, s, n);
-	return s;
+	return s->type == ROUTE_SPOOL ? spool_or_target(s, n) : s;
 }
 
 static void route_check_regions(const struct reading *in, const struct route_spec *s,

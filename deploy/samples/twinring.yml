@@ -12,6 +12,7 @@ proxy:
   metrics: 127.0.0.1:9150             # HTTP: the web page at /, /metrics, /healthz, /readyz
   # page_keys: true                   # the web page shows the hottest keys and the keys of slow requests
   # spool: ...                        # folder for deletes whose server is down
+  # spool_format: AS2.0               # which of mcrouter's formats the lines in that folder get
   # log_file: /var/log/twinring/proxy.log   # else standard error
   # log_level: notice                 # error, warn, notice, info, debug, or 0 to 11
   # shutdown_timeout_ms: 10000

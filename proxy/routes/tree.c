@@ -638,8 +638,7 @@ static void trace_children(const struct tree_route *t, const struct ask *ask, js
 		modify_key(t->spec, ask->key, &changed);
 		rest = scratch_slice(&changed);
 	}
-	/* The default region is asked first. */
-	const uint32_t first = region.n > 0 ? t->fixed : 0;
+	const uint32_t first = region.n > 0 ? region_nearest(t, region) : 0;
 	if (first < t->count && may_come_to(t, first, chosen, region))
 		trace_child(t, first, ask, rest, children);
 	for (uint32_t i = 0; i < t->count; i++)

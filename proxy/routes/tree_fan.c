@@ -330,27 +330,55 @@ struct ask fan_question(const struct fan *f)
 			     .is_unheard = f->is_unheard };
 }
 
-/* The server of this name, in the pool or in what it is to become. */
-static const struct server_spec *find_server(const struct server_pool *pool, const char *name)
+/* --- deletes that are kept ----------------------------------------------------------------- */
+
+/* The delete of the fan's key, for the server `named`, or else for the key's own. Returns the pool
+ * below; NULL: there is none. */
+static const struct server_pool *spool_describe(const struct fan *f, const char *named,
+						struct kept_delete *out)
 {
-	const struct server_spec *s = name ? pool_spec_server(pool->spec, name) : NULL;
-	return s || !name || !pool->next ? s : pool_spec_server(pool->next->spec, name);
+	const struct route *below = tree_pool_below(f->by->to[0]);
+	if (tree_of(below) || f->key.n == 0 || f->key.n > MC_KEY_MAX) return NULL;
+	const struct server_pool *pool = below->pool;
+	const struct server_spec *server = spool_find_server(pool, named);
+	const uint32_t i = server ? 0 : ring_lookup(pool->ring, f->key, &f->core->rng);
+	if (!server) server = &pool->spec->servers[i != RING_NONE ? i : 0];
+	kept_delete_init(out, pool->spec->name, server, f->key);
+	return pool;
+}
+
+/* The client may get its answer before the server's comes, so a kill must not lose the request. */
+static void spool_begin(struct fan *f)
+{
+	struct kept_delete d;
+	if (f->is_unheard && spool_describe(f, NULL, &d)) f->note = spool_note(f->core, &d);
+	fan_ask(f, 0, FAN_AWAITED);
 }
 
 /* The client may forget a delete that is kept: it will be done. Of another write only the old value
  * is deleted, and whoever waits for the answer has to know that it failed. */
 static void spool_on_answer(struct fan *f, const struct answer *a)
 {
-	const struct server_pool *pool = tree_pool_below(f->by->to[0])->pool;
-	const struct server_spec *server = find_server(pool, a->server);
-	/* While keys move, more than one server may have the key. */
-	const bool is_kept = !pool->in_transition && fan_error_of(f, a) != ROUTE_ERROR_MAX &&
-			     server && spool_keep(f->core->spool, pool->spec->name, server, f->key);
-	if (is_kept) metric_add(&pool->stats->slots[f->core->index].m[POOL_kept_deletes], 1);
-	if (is_kept && mc_group(f->info) == OP_DELETE_LIKE)
+	struct kept_delete d;
+	const bool is_held = a->err == ERR_MOVING || a->err == ERR_FENCED || a->err == ERR_STALE;
+	const struct server_pool *pool = is_held || fan_error_of(f, a) != ROUTE_ERROR_MAX
+					     ? spool_describe(f, a->server, &d)
+					     : NULL;
+	const bool is_kept = pool && spool_keep(f->core->spool, &d);
+	spool_forget(f->core, f->note);
+	if (pool)
+		metric_add(&pool->stats->slots[f->core->index]
+				.m[is_kept ? POOL_kept_deletes : POOL_lost_deletes],
+			   1);
+	/* Otherwise a server that is up may have the key, and serve it until the delete is done. */
+	const bool is_hidden =
+	    is_kept && !pool->in_transition && spool_find_server(pool, a->server);
+	if (is_hidden && mc_group(f->info) == OP_DELETE_LIKE)
 		fan_answer_empty(f, !f->by->spec->is_second);
 	else fan_answer(f, a);
 }
+
+/* --- until the key is found ---------------------------------------------------------------- */
 
 static void miss_failover_begin(struct fan *f)
 {
@@ -423,9 +451,7 @@ static void sync_on_answer(struct fan *f, const struct answer *a)
 
 /* --- regions ------------------------------------------------------------------------------- */
 
-/* Of the children that a prefix fits, the one whose answer counts: the default one, else the first
- * in the same region as the default, else the first in the file. t->count: none fits. */
-static uint32_t region_nearest(const struct tree_route *t, struct slice prefix)
+uint32_t region_nearest(const struct tree_route *t, struct slice prefix)
 {
 	const char *own = t->spec->children[t->fixed].when;
 	const size_t region_bytes = strcspn(own + 1, "/") + 2;
@@ -454,6 +480,8 @@ static void region_begin(struct fan *f)
 	f->region = f->prefix = region;
 	f->key = key;
 	const bool has_star = memchr(region.p, '*', region.n) != NULL;
+	/* A failover may hide from the client that a server of the nearest site missed a purge. */
+	f->is_unheard |= has_star && mc_group(f->info) == OP_UPDATE_LIKE;
 	const uint32_t nearest = region_nearest(t, region);
 	for (uint32_t i = 0; nearest < t->count && i <= t->count; i++) {
 		const uint32_t child = i == 0 ? nearest : i - 1;
@@ -605,7 +633,7 @@ static const struct fan_rule {
 	[ROUTE_FAILOVER] = { failover_begin, failover_on_answer },
 	[ROUTE_FAILOVER_EXPTIME] = { failover_begin, failover_on_answer },
 	[ROUTE_LATEST] = { failover_begin, failover_on_answer },
-	[ROUTE_SPOOL] = { miss_failover_begin, spool_on_answer, true },
+	[ROUTE_SPOOL] = { spool_begin, spool_on_answer, true },
 	[ROUTE_MISS_FAILOVER] = { miss_failover_begin, miss_failover_on_answer },
 	[ROUTE_WARM_UP] = { warm_up_begin, warm_up_on_answer },
 	[ROUTE_LEVELS] = { warm_up_begin, warm_up_on_answer },

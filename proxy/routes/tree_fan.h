@@ -48,6 +48,7 @@ struct fan {
 	struct slice prefix; /* that a PrefixRoute above has taken off the key */
 	bool is_unheard;     /* the parent has no client that waits for it         */
 	struct fan_kept kept[CLASS_COUNT];
+	uint32_t note; /* SpoolRoute: of spool_note() */
 	/* tree_failover.c */
 	uint16_t *order; /* [order_count]: of the children, where `next` points; NULL: as written */
 	uint32_t order_count, errors;

@@ -96,6 +96,9 @@ bool region_fits(struct slice pattern, const char *name);
 /* Several regions may have the same route, which must get a request only once. Is `child` not yet
  * in the list `asked`? Then it is added. */
 bool region_is_new(const struct route *child, struct slice key, struct scratch *asked);
+/* Of the children that a prefix fits, the one whose answer counts: the default one, else the first
+ * in the same region as the default, else the first in the file. t->count: none fits. */
+uint32_t region_nearest(const struct tree_route *t, struct slice prefix);
 /* Who gets keys with an unknown prefix: `/region/fallback/`, or the default; t->count: nobody. */
 uint32_t region_instead(const struct tree_route *t, struct slice region);
 

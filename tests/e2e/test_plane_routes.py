@@ -15,7 +15,7 @@ from test_mcrouter import WIKIMEDIA, Mcrouter, on, wikimedia
 pytestmark = pytest.mark.skipif(agents.MISSING or env.UNDER_TEST != "twinring", reason="needs our agent")
 
 # Those of Wikimedia's options that shape routes.
-OPTIONS = [o for o in WIKIMEDIA if o.startswith(("--route-prefix", "--cross-", "--send-invalid", "--timeouts-"))]
+OPTIONS = [o for o in WIKIMEDIA if o.startswith(("--route-prefix", "--cross-", "--send-invalid", "--timeouts-", "--probe-"))]
 SMALL = """// a comment
 {"pools": {"a": {"servers": ["10.0.0.1:11211", "10.0.0.2:11211"]}, "b": {"servers": ["10.0.0.3:11211"]}},
  "named_handles": {"spare": "AllSyncRoute|PoolRoute|b"},
@@ -120,11 +120,13 @@ def test_set_and_remove(ctl):
 class Imported:
     """Wikimedia's file in the tree, and a proxy that knows nothing but the name of the route."""
 
-    def __init__(self, world, plane, sizes=(3, 2, 1, 1), **agent_options):
+    def __init__(self, world, plane, sizes=(3, 2, 1, 1), far=None, **agent_options):
+        """far(server): what stands between the proxy and a server of the other site."""
         self.groups = [world.memcached(n) for n in sizes]
-        self.here, self.gutter, self.there, _ = self.groups
+        self.here, self.gutter, self.there, feature = self.groups
+        self.ways = [far(s) for s in self.there] if far else self.there
         self.servers = [s for group in self.groups for s in group]
-        self.config = wikimedia(*self.groups)
+        self.config = wikimedia(self.here, self.gutter, self.ways, feature)
         self.agent = plane.agent(**agent_options)
         self.ctl = Tree(world, plane.source)
         self.ctl.run_dir = self.agent.run_dir
@@ -191,7 +193,7 @@ def test_pools_change_below_the_handles(world, plane):
     site = Imported(world, plane, nanny=True)
     plane.agents(2, nanny=True)
     c, keys = site.client, [b"key%d" % i for i in range(300)]
-    site.ctl("pool", "set", "eqiad-servers", *(f"health.{k}={v}" for k, v in HEALTH.items()),
+    site.ctl("pool", "set", "eqiad-servers", "probe_initial_ms=100", *(f"health.{k}={v}" for k, v in HEALTH.items()),
              *(f"ejection.{k}={v}" for k, v in EJECTION.items()))
     for key in keys:
         assert c.mc_set(b"/*/mw-wan/" + key, key) == b"STORED\r\n"

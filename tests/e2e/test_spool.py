@@ -1,7 +1,9 @@
 """Deletes whose server cannot be reached are kept, and done when it is back."""
 
 import base64
+import json
 import os
+import signal
 import time
 
 import pytest
@@ -9,6 +11,8 @@ import yaml
 
 from harness import env, mounts
 from harness.env import wait_for
+from test_mcrouter import Mcrouter
+from test_plane_routes import Imported, values
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 
@@ -40,19 +44,25 @@ class Site:
 
 def kept(world):
     """Names of the files that are left."""
-    return os.listdir(world.dir / "deletes")
+    return [name for name in os.listdir(world.dir / "deletes") if not name.endswith(".pending")]
 
 
-def start(world, sites, route, argv=None, name="spool", **options):
-    """A proxy with a pool for each site (or several), and this route."""
+def write_config(world, sites, route, name="spool", **options):
+    """A pool for each site (or several), and this route."""
     path = world.dir / f"{name}.yml"
     path.write_text(yaml.safe_dump({
         "proxy": {"threads": 2, "stats": "127.0.0.1:0", "metrics": "127.0.0.1:0",
+                  "control": str(world.dir / f"{name}.sock"),
                   "spool": str(world.dir / "deletes")},
         "listeners": [{"listen": "127.0.0.1:0", "route": "r"}], "routes": {"r": route},
         "pools": {pool: {"servers": [f"{site.cable.text}:1" for site in (s if isinstance(s, list) else [s])],
                          "timeout_ms": int(env.scaled(500)), **options}
                   for pool, s in sites.items()}}, sort_keys=False))
+    return path
+
+
+def start(world, sites, route, argv=None, **options):
+    path = write_config(world, sites, route, **options)
     return world.proxy(config_path=path, argv=argv and [*argv, str(env.PROXY), "-c", str(path)])
 
 
@@ -94,10 +104,12 @@ def test_both_places(world):
         "type": "PrefixSelectorRoute",
         "wildcard": {"type": "FailoverRoute", "children": ["SpoolRoute|PoolRoute|a", "PoolRoute|b"],
                      "failover_errors": ["tko"]},
-        "policies": {"x": {"type": "FailoverRoute", "children": [only, "PoolRoute|b"]}}})
+        "policies": {"x": {"type": "FailoverRoute", "children": [only, "PoolRoute|b"]},
+                     "f": {"type": "FailoverRoute", "children": [{**only, "delete_policy": "failover"}, "PoolRoute|b"]}}})
     for site in (a, b):
-        site.fill([b"k", b"x"])
+        site.fill([b"k", b"x", b"f"])
     a.cut()
+    assert delete(proxy, [b"f"]) == {b"DELETED\r\n"} and not kept(world)
     assert delete(proxy, [b"k"]) == {b"DELETED\r\n"} and delete(proxy, [b"x"]) == {b"NOT_FOUND\r\n"}
     assert b.left([b"k", b"x"]) == [b"x"]
     a.mend()
@@ -209,6 +221,197 @@ def test_files_of_others(world):
     wait_for(lambda: a.left([b"k", b"l"]) == [b"l"] and kept(world) == [unknown.name], 20, "the delete")
 
 
+def line(server, key, time_s=None):
+    """As mcrouter writes it, in its first format."""
+    return b'["AS1.0",%.3f,"C",["127.0.0.1",%d,"delete %s\\r\\n"]]\n' % (time_s or time.time(), server.port, key)
+
+
+def leave(path, text):
+    """A file, all at once."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.with_name("new").write_bytes(text)
+    path.with_name("new").rename(path)
+
+
+@pytest.mark.parametrize("version2", [False, True])
+def test_formats(world, version2):
+    a = Site(world)
+    r = Mcrouter(world, {"pools": {"A": {"servers": [a.cable.text]}}, "route": "PoolRoute|A"},
+                 "--probe-timeout-initial=100", *["--use-asynclog-version2"] * version2)
+    a.fill([b"k", b"\xff"])
+    a.cut()
+    assert delete(r.proxy, [b"/././k", b"\xff"]) == {b"NOT_FOUND\r\n"}
+    name, = kept(world)
+    form, time_s, kind, what = json.loads((world.dir / "deletes" / name).read_text().splitlines()[0])
+    assert abs(time_s - time.time()) < 300 and kind == "C"
+    assert (form, what) == (("AS2.0", {"h": f"[127.0.0.1]:{a.cable.port}", "p": "A", "k": "k"}) if version2 else
+                            ("AS1.0", ["127.0.0.1", a.cable.port, "delete k\r\n"]))
+    a.mend()
+    wait_for(lambda: not a.left([b"k", b"\xff"]), 10, "the deletes")
+
+
+@pytest.mark.parametrize("policy,more,answer,is_kept", [
+    ("both", {}, b"DELETED\r\n", True), ("spool", {}, b"NOT_FOUND\r\n", True), ("failover", {}, b"DELETED\r\n", False),
+    ("spool", {"asynclog": False}, b"DELETED\r\n", False)])
+def test_policy_of_mcrouter(world, policy, more, answer, is_kept):
+    a, b = Site(world), Site(world)
+    (world.dir / "deletes").mkdir()
+    r = Mcrouter(world, {"pools": {"A": {"servers": [a.cable.text]}, "B": {"servers": [b.cable.text]}}, "route": {
+        "type": "FailoverRoute", "children": [{"type": "PoolRoute", "pool": "A", **more}, "PoolRoute|B"]}},
+        f"--delete-policy={policy}")
+    b.fill([b"k"])
+    a.cut()
+    assert delete(r.proxy, [b"k"]) == {answer} and bool(kept(world)) == is_kept
+    assert bool(b.left([b"k"])) == (answer == b"NOT_FOUND\r\n")
+
+
+def test_files_of_mcrouter(world):
+    """Each has lines for many servers, and one that is down holds up no other. A file that mcrouter may
+    still write to stays."""
+    a, b = Site(world), Site(world)
+    a.fill([b"k1", b"\xfe\xc3", b"stays"])
+    b.fill([b"k2", b"k3", b"k4"])
+    a.cut()
+    old, new = (world.dir / "deletes" / f"20240101T{h}-1704103200" / f"20240101T{h}0000-1704103200-mcrouter-11213-t7-0x7f"
+                for h in (10, 11))
+    second = b'["AS2.0",1.5,"C",{"s":"mcrouter","f":"x","r":"eqiad","h":"[127.0.0.1]:%d","p":"theirs","k":"%s","a":{"al":1}}]'
+    leave(old, line(a.cable, b"k1") + line(a.cable, b"\xfe\xc3") + second % (b.cable.port, b"k2"))
+    os.utime(old, (1, 1))
+    last = line(b.cable, b"k4")
+    leave(new, line(b.cable, b"k3") + last[:20])
+    start(world, {"a": a, "b": b}, "SpoolRoute|PoolRoute|a")
+    wait_for(lambda: not b.left([b"k2", b"k3"]) and not old.parent.exists(), 10, "the deletes")
+    with new.open("ab") as f:
+        f.write(last[20:])
+    a.mend()
+    wait_for(lambda: not b.left([b"k4"]) and a.left([b"k1", b"\xfe\xc3", b"stays"]) == [b"stays"], 10, "the rest")
+    assert new.exists()
+
+
+class Scripted:
+    """A site whose server answers each delete as `answer(key)` says; None: it closes the connection."""
+
+    def __init__(self, world, answer):
+        self.done = []
+
+        def serve(c):
+            while True:
+                words, _ = c.mc_request()
+                said = answer(words[1]) if words[0] == b"delete" else b"VERSION 1.6.18"
+                if said is None:
+                    return
+                self.done += words[1:] * (said == b"DELETED")
+                c.send(said + b"\r\n")
+        self.cable = world.fake(serve)
+
+
+def test_a_refused_delete_holds_up_no_other(world):
+    """More than a batch is refused. They are tried again, alone, and given up when they are a week old."""
+    refused = {b"bad%d" % i for i in range(1500)}
+    a = Scripted(world, lambda key: b"SERVER_ERROR no" if key in refused or key == b"old" else b"DELETED")
+    path = world.dir / "deletes" / "x@a.deletes"
+    leave(path, b"".join(line(a.cable, key) for key in [*refused, b"good"]) + line(a.cable, b"old", time_s=1))
+    proxy = start(world, {"a": a}, "SpoolRoute|PoolRoute|a")
+    wait_for(lambda: a.done and b"good" not in path.read_bytes(), 10, "the good one")
+    assert a.done == [b"good"] and len(path.read_bytes().splitlines()) == 1500 and "given up" in proxy.log()
+    refused.clear()
+    wait_for(lambda: not kept(world), 10, "the others")
+    assert len(a.done) == 1501
+
+
+def test_a_new_file_in_place_of_one_that_is_half_done(world):
+    """Another proxy has finished the file, and the next one may get the same inode number."""
+    a = Scripted(world, lambda key: None if key == b"stuck" else b"DELETED")
+    path = world.dir / "deletes" / "x@a.deletes"
+    leave(path, line(a.cable, b"first") + line(a.cable, b"stuck"))
+    proxy = start(world, {"a": a}, "SpoolRoute|PoolRoute|a", inflight_max=2)
+    wait_for(lambda: len(a.cable.conns) > 1, 10, "a second try")
+    proxy.pause()
+    path.unlink()
+    leave(path, line(a.cable, b"again") + line(a.cable, b"later"))
+    proxy.resume()
+    wait_for(lambda: not kept(world), 10, "the deletes")
+    assert a.done[-2:] == [b"again", b"later"]
+
+
+@pytest.mark.parametrize("leaves", [False, True])
+def test_the_key_has_moved_meanwhile(world, leaves):
+    """Its old value may have been carried to the new server, so that one gets the delete, too."""
+    a, b, keys = Site(world), Site(world), KEYS[:100]
+    proxy = start(world, {"p": a}, "SpoolRoute|PoolRoute|p", hash="md5")
+    a.fill(keys)
+    b.fill(keys)
+    a.cut()
+    assert delete(proxy, keys) == {b"NOT_FOUND\r\n"}
+    write_config(world, {"p": [b] if leaves else [a, b]}, "SpoolRoute|PoolRoute|p", hash="md5")
+    proxy.signal(signal.SIGHUP)
+    with proxy.raw() as c:
+        wait_for(lambda: proxy.metric("twinring_worker_snapshots_total") >= 4, 10, "the reload")
+        a.mend()
+        wait_for(lambda: not any(c.mc_get(key) for key in keys), 10, "the deletes")
+    if leaves:  # the server may come back, with its old values
+        assert len(a.left(keys)) == len(keys) and kept(world)
+        write_config(world, {"p": a}, "SpoolRoute|PoolRoute|p", hash="md5")
+        proxy.signal(signal.SIGHUP)
+    wait_for(lambda: not a.left(keys) and not kept(world), 10, "the old server")
+    assert leaves or 0 < len(b.left(keys)) < len(keys)
+
+
+def test_purge_that_went_to_the_gutter(world):
+    """The client was told STORED, so the server of its own site must not come back with the old value."""
+    a, gutter = Site(world), Site(world)
+    proxy = start(world, {"a": a, "gutter": gutter}, {"type": "PrefixRoute", "default": "/a/mw/", "routes": {
+        "/a/mw/": {"type": "FailoverRoute", "children": ["SpoolRoute|PoolRoute|a", "PoolRoute|gutter"],
+                   "failover_errors": ["tko"]}}})
+    a.fill([b"k"])
+    a.cut()
+    with proxy.raw() as c:
+        wait_for(lambda: c.mc_set(b"other", b"v") == b"STORED\r\n", 10, "the gutter")
+        assert c.mc_set(b"/*/mw/k", b"purged") == b"STORED\r\n"
+    a.mend()
+    wait_for(lambda: not a.left([b"k"]), 10, "the old value to go")
+
+
+@pytest.mark.long
+def test_a_site_is_cut_off(world, plane):
+    """Must show 5: 1,000 purges a second while the other site is silent. Proxy and agent are killed twice:
+    before the first request has timed out, and half way."""
+    seconds, rate = 60 if env.LONG else 2, 1000
+    site = Imported(world, plane, sizes=(2, 1, 2, 1), far=lambda server: world.relay(server.addr))
+    if not env.LONG:  # Wikimedia's first probe comes after 6 s
+        site.ctl("pool", "set", "codfw-servers", "probe_initial_ms=100")
+    keys = [b"WANCache:%d|#|v" % i for i in range(seconds * rate)]
+
+    def stale():
+        return sum(list(values(s, keys).values()).count(b"old") for s in site.there)
+    for i in range(0, len(keys), 500):
+        site.client.send(b"".join(b"set /codfw/mw/%s 0 0 3\r\nold\r\n" % key for key in keys[i:i + 500]))
+        assert {site.client.line() for _ in range(500)} == {b"STORED\r\n"}
+    assert stale() == len(keys)
+    for way in site.ways:
+        way.up.mutate = lambda data: b""
+    c, began = site.client, time.monotonic()
+    for i in range(0, len(keys), 10):
+        time.sleep(max(0, began + i / rate - time.monotonic()))
+        c.send(b"".join(b"delete /*/mw-wan/%s\r\n" % key if key[-5] % 2 else b"set /*/mw-wan/%s 0 11 1\r\nx\r\n" % key
+                        for key in keys[i:i + 10]))
+        assert {c.line() for _ in range(10)} <= {b"STORED\r\n", b"NOT_FOUND\r\n"}
+        if i in (200, len(keys) // 2):
+            site.proxy.kill()
+            site.agent.kill()
+            site.agent.launch()
+            c = world.add(site.proxy.launch().raw())
+    took = time.monotonic() - began
+    assert stale() == len(keys)
+    for way in site.ways:
+        way.drop_all("reset")
+        way.up.mutate = None
+    back = time.monotonic()
+    wait_for(lambda: not stale(), 30, "all purges", every=0.25)
+    print(f"{len(keys)} purges in {took:.1f} s, none lost; applied {time.monotonic() - back:.1f} s after the return")
+    assert "on their way when a proxy died" in site.proxy.log()
+
+
 def test_purge_of_a_site_that_is_cut_off(world):
     """A value that is written to all sites replaces the old one, or at least deletes it."""
     here, there = Site(world), Site(world)
@@ -237,6 +440,7 @@ def test_full_disk(world):
     a.cut()
     said = delete(proxy, KEYS)
     assert b"NOT_FOUND\r\n" in said and any(s.startswith(b"SERVER_ERROR") for s in said), said
+    assert proxy.metric("twinring_pool_lost_deletes_total") + proxy.metric("twinring_pool_kept_deletes_total") == len(KEYS)
     assert proxy.log().count("cannot be kept") == 1 and "No space left" in proxy.log()
     with proxy.raw() as c:
         assert c.mc_set(b"b", b"v") == b"STORED\r\n" and c.mc_get(b"b") == b"v"
