@@ -5,8 +5,11 @@ Swapping moves keys between servers, so values come and go as misses: the checki
 in a way whose replies do not depend on where a key lives. Errors, replies that belong to another
 request, and closed connections are what they look for."""
 
+import json
+import re
 import signal
 import threading
+import time
 
 import pytest
 
@@ -129,6 +132,100 @@ def test_a_hundred_swaps(world, protocol, by):
     assert growth < (1 << 20) * (1 if env.BUILD == "release" else 40), f"RSS grew: {rss}"
     # Connections to servers that left the topology are gone.
     wait_for(lambda: proxy.metric("twinring_server_connections") <= 2 * 4, 10, "old connections to go")
+
+
+class TreeChecker(OrderChecker):
+    """While servers fail, a request may fail or miss. But each gets one reply of its own kind, and a value is
+    one that was written for its key."""
+
+    REPLIES = {b"set": rb"(NOT_)?STORED\r\n", b"delete": rb"(DELETED|NOT_FOUND)\r\n",
+               b"get": rb"(VALUE (/\*/mw/)?(\S+) 0 \d+\r\n\3=\d+\.*\r\n)*END\r\n"}
+    hits = errors = 0
+
+    def batch(self, c):
+        self.round += 1
+        keys = [b"t%d-%d" % (self.number, (self.round * 7 + i) % 200) for i in range(10)]
+        asked = []
+        for i, key in enumerate(keys):
+            name = b"/*/mw/" + key if i % 3 == 0 else key
+            value = (b"%s=%d" % (key, self.round)).ljust(20000 if i == 9 else 0, b".")
+            asked += [b"set %s 0 60 %d\r\n%s\r\n" % (name, len(value), value), b"get %s\r\n" % name]
+        asked += [b"get %s\r\n" % b" ".join(keys), b"delete /*/mw/%s\r\n" % keys[0], b"delete %s\r\n" % keys[1]]
+        c.send(b"".join(asked))
+        for request in asked:
+            verb, *words = request.split(b"\r\n")[0].split()
+            got = c.mc()
+            found = re.findall(rb"VALUE (\S+)", got)
+            self.hits += len(found)
+            if got.startswith(b"SERVER_ERROR"):
+                self.errors += 1
+            elif not re.fullmatch(self.REPLIES[verb], got) or found != [w for w in words if w in found]:
+                self.problems.append(f"round {self.round}: {request[:60]!r} got {got[:200]!r}")
+        self.ops += len(asked)
+        self.halt.wait(0.04)
+
+
+def route_trees():
+    """Failover, fan-out, spool and limits, above the pools near, far and gutter."""
+    near, far, gutter = "SpoolRoute|PoolRoute|near", "SpoolRoute|PoolRoute|far", "PoolRoute|gutter"
+
+    def route(kind, *children, **more):
+        return {"type": kind + "Route", **({"children": list(children)} if children else {}), **more}
+    turns = route("OutstandingLimit", target=near, max_outstanding=2)
+    ways = [route("FailoverWithExptime", normal=near, failover=gutter, failover_errors=["tko"]),
+            route("Failover", "PoolRoute|near", gutter, far, failover_limit={"rate": 0.5, "burst": 10}),
+            route("Failover", near, far, gutter, failover_policy={"type": "LeastFailuresPolicy", "max_tries": 3}),
+            route("AllSync", route("Failover", near, gutter), far), route("AllFastest", near, far),
+            route("AllMajority", near, far, gutter), route("AllInitial", route("Latest", near, gutter), far),
+            route("RateLimit", target=route("Failover", turns, gutter), rates={"sets_rate": 300}),
+            route("WarmUp", cold=near, warm=route("MissFailover", far, gutter), exptime=5),
+            route("Shadow", target=route("Failover", turns, gutter), shadow=far),
+            route("LatencyInjection", child=route("Failover", near, gutter), after_latency_ms=20)]
+    return [route("Prefix", default="/a/mw/", routes={"/a/mw/": way, "/b/mw/": route("AllAsync", far)}) for way in ways]
+
+
+@pytest.mark.long
+def test_swaps_under_failovers(world):
+    """Four topologies a second, while a server is killed or stopped every two seconds. Meant for the
+    sanitizers, whose findings fail the test when the proxy ends."""
+    swaps = 4 * (600 if env.LONG else 4)
+    servers, trees = world.memcached(6), route_trees()
+    rings = topologies(servers[:4], "memcached")
+
+    def topology(i):
+        quick = {"timeout_ms": 300, "probe_initial_ms": 50, "probe_max_ms": 200, "tko": ["mcrouter", "per_worker"][i // 50 % 2]}
+        return {"pools": {"near": {**rings[i % len(rings)], **quick}, "far": pool("memcached", servers[3:5], **quick),
+                          "gutter": pool("memcached", servers[5:], **quick)}, "routes": {"r": trees[i % len(trees)]}}
+    path = world.dir / "trees.yml"
+    path.write_text(json.dumps({
+        "proxy": {"threads": 2, "control": str(world.dir / "c.sock"), "metrics": "127.0.0.1:0", "stats": "127.0.0.1:0",
+                  "spool": str(world.dir / "deletes")},
+        "listeners": [{"listen": "127.0.0.1:0", "route": "r"}], **topology(0)}))
+    proxy = world.proxy(config_path=path)
+    control = world.add(proxy.control())
+    checkers = [world.add(TreeChecker(proxy.addr(), "memcached", i)) for i in range(3)]
+    for c in checkers:
+        c.start()
+    began = time.monotonic()
+    for i in range(1, swaps + 1):
+        time.sleep(max(0, began + i / 4 - time.monotonic()))
+        control.call("topology.apply", lineage="", epoch=1, step=i, version=i, **topology(i))
+        victim, is_killed = servers[i // 8 % 5], i // 8 % 3 != 1
+        if i % 8 == 1:
+            victim.kill() if is_killed else victim.pause()
+        elif i % 8 == 6:
+            victim.restart() if is_killed else victim.resume()
+    took = time.monotonic() - began
+    # The event comes when no older snapshot is left, and the load goes on meanwhile.
+    control.wait_event("drained", version=swaps)
+    assert control.call("topology.show")["routes"] == topology(swaps)["routes"]
+    for c in checkers:
+        c.stop()
+        assert not c.problems and c.hits > 0, c.problems[:5]
+    counts = {name: int(proxy.metric(f"twinring_pool_{name}_total")) for name in ("failovers", "kept_deletes", "replayed")}
+    print(f"{swaps} swaps in {took:.0f} s; {sum(c.ops for c in checkers)} requests, {sum(c.hits for c in checkers)} "
+          f"values, {sum(c.errors for c in checkers)} errors; {counts}; RSS {proxy.rss() >> 20} MiB")
+    assert counts["kept_deletes"] > 0 and (counts["failovers"] > 0 or not env.LONG)
 
 
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
