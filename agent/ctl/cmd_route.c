@@ -202,7 +202,7 @@ void route_compare_print(const json_t *differences)
 /* Print the problems of `r`, and free it. */
 static enum ctl_exit report_end(struct report *r)
 {
-	struct config_issues issues;
+	struct config_issues issues = { 0 };
 	const enum ctl_exit e = r->error_count > 0 ? CTL_REFUSED : CTL_OK;
 	config_issues_take(&issues, r);
 	out_issues(&issues);
