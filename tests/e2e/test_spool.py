@@ -402,13 +402,17 @@ def test_a_site_is_cut_off(world, plane):
             site.agent.launch()
             c = world.add(site.proxy.launch().raw())
     took = time.monotonic() - began
+    wait_for(lambda: site.proxy.metric("twinring_server_tko_total") >= len(site.ways), 10, "the timeouts")
     assert stale() == len(keys)
     for way in site.ways:
         way.drop_all("reset")
         way.up.mutate = None
     back = time.monotonic()
-    wait_for(lambda: not stale(), 30, "all purges", every=0.25)
-    print(f"{len(keys)} purges in {took:.1f} s, none lost; applied {time.monotonic() - back:.1f} s after the return")
+    wait_for(lambda: not list((world.dir / "kept").glob("*.deletes")), 180, "an empty spool", every=0.1)
+    applied = time.monotonic() - back
+    assert stale() == 0
+    print(f"{len(keys)} purges in {took:.1f} s, none lost; applied {applied:.1f} s after the return")
+    assert applied <= env.scaled(30)
     assert "on their way when a proxy died" in site.proxy.log()
 
 
