@@ -207,6 +207,7 @@ static struct mcrouter_counts counts_now(const struct worker_shared *shared,
 	c.n[COUNT_FAILOVERS_FAILED] = sum_pools(s, POOL_failovers_failed);
 	c.n[COUNT_FAILOVERS_LIMITED] = sum_pools(s, POOL_failovers_limited);
 	c.n[COUNT_DELETES_KEPT] = sum_pools(s, POOL_kept_deletes);
+	c.n[COUNT_DELETES_LOST] = sum_pools(s, POOL_lost_deletes);
 	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
 		for (uint32_t k = 0; k < s->pools[i].spec->server_count; k++) {
 			const struct stats_server *server = s->pools[i].servers[k].stats;

@@ -129,7 +129,7 @@ def some(figures, **wanted):
 
 
 def test_what_the_exporter_reads(world):
-    here, gutter = world.memcached(2)
+    here, gutter = (world.relay(server.addr) for server in world.memcached(2))
     config = wikimedia([here], [gutter], [gutter], [gutter])
     config["routes"].append({"aliases": ["/dev/null/"], "route": "DevNullRoute"})
     began = time.monotonic()
@@ -147,7 +147,7 @@ def test_what_the_exporter_reads(world):
     assert stats["cmd_get"] == pytest.approx(2 * stats["cmd_set"], 1e-4)
     assert stats["cmd_get"] >= 4 / (time.monotonic() - began)
 
-    here.kill()
+    here.close()
     wait_for(lambda: r.proxy.log().count("marked down") == 2, 10, "both workers")
     for request in SET, b"get k a\r\n", b"get k\r\n":
         r.mc(request)
@@ -160,7 +160,7 @@ def test_what_the_exporter_reads(world):
     assert " hard_tko; " in "".join(r.stats("servers").values())
     assert r.stats("suspect_servers") == {here.text: "status:tko num_failures:1"}
 
-    gutter.kill()
+    gutter.close()
     wait_for(lambda: r.stats()["num_servers_down"] == "2", 10, "the gutter")
     assert r.mc(SET).startswith(b"SERVER_ERROR") and r.mc(b"delete /eqiad/wf-wan/k\r\n") == b"NOT_FOUND\r\n"
     stats, _ = scrape(r)
@@ -172,6 +172,12 @@ def test_what_the_exporter_reads(world):
     r.write({"pools": {"other": {"servers": [nobody()]}}, "route": "PoolRoute|other"})
     wait_for(lambda: r.stats()["num_servers"] == "1", 10, "the reload")
     some(scrape(r)[0], cmd_set_count=4, result_error_all_count=stats["result_error_all_count"])
+
+
+def test_deletes_that_cannot_be_kept_are_counted(world):
+    r = Mcrouter(world, one_pool(nobody()), "--async-dir=/dev/null/deletes")
+    assert r.mc(b"delete k\r\n").startswith(b"SERVER_ERROR ")
+    some(scrape(r)[0], asynclog_requests=1, asynclog_spool_success_rate=0)
 
 
 def test_a_server_that_has_failed_once_is_suspect_until_it_answers(world):

@@ -56,16 +56,18 @@ def test_all_workers_and_pools_share_what_they_know_of_a_server(world):
 
 def test_a_dead_server_is_noticed_without_a_request_and_stays_down_over_a_reload(world):
     server, spare = world.memcached(2)
-    config = with_spare(server, spare)
+    relay = world.relay(server.addr)  # a killed process may accept one more connection while it ends
+    config = with_spare(relay, spare)
     r = Mcrouter(world, config, "--num-proxies=1", "--probe-timeout-initial=600000")
     assert r.set(b"k", b"v") == STORED
-    server.kill()
+    relay.refuse()
+    relay.drop_all()
     wait_for(lambda: r.proxy.log().count("marked down") == 2, 10, "both pools")
-    server.restart()
-    config["pools"] = {"more": {"servers": [server.text]}, **config["pools"]}
+    relay.listen()
+    config["pools"] = {"more": {"servers": [relay.text]}, **config["pools"]}
     r.write(config)
     wait_for(lambda: "more" in r.ask("pools"), 10, "the reload")
-    assert r.set(b"k", b"w") == STORED and on(spare, b"k") == b"w" and on(server, b"k") is None
+    assert r.set(b"k", b"w") == STORED and on(spare, b"k") == b"w" and on(server, b"k") == b"v"
 
 
 def test_pools_with_the_same_server_keep_a_clients_order(world):
