@@ -18,7 +18,7 @@ san.tsan := -fsanitize=thread -O1
 # common/base/mutation.h: TWINRING_BUG=NAME switches a rule off, to see whether the tests notice
 san.mutations := -DTWINRING_MUTATIONS
 san.fuzz := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined -O1 \
-            -DPOOL_MALLOC
+            -DPOOL_MALLOC -Wno-missing-field-initializers
 hardening := -pie -Wl,-z,relro,-z,now -Wl,-z,noexecstack
 
 pkgs := libevent libevent_pthreads jansson yaml-0.1 openssl zlib libxxhash libbsd-overlay

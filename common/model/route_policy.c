@@ -177,8 +177,8 @@ static void policy_read_order(struct failover_policy *p, const struct node *n, u
 	static const char *const keys[] = {
 		[ORDER_AS_WRITTEN] = " type max_tries exclude_errors ",
 		[ORDER_LEAST_FAILURES] = " type max_tries ",
-		[ORDER_BY_SALTS] = " type max_tries max_error_tries exclude_errors hash "
-				   "ignore_normal_reply_index ",
+		[ORDER_BY_SALTS] = (" type max_tries max_error_tries exclude_errors hash "
+				    "ignore_normal_reply_index "),
 		[ORDER_RENDEZVOUS] = " type tags weights ",
 	};
 	const struct node *type = node_get(n, "type"), *excluded = node_get(n, "exclude_errors");
