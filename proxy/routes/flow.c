@@ -422,7 +422,6 @@ static void flow_reroute(struct flow *f)
 	req->head = f->head;
 	req->body = f->body;
 	req->in = f->in;
-	req->top = &req->bottom;
 	if (f->wide) multi_send_again(core, way, req);
 	else route_send(way, req);
 	flow_free(f);
