@@ -13,9 +13,10 @@
  *
  * Several processes can share the folder: each sends what is for servers of its own pools.
  *
- * Threads:   spool_keep(): any. spool_note(), spool_forget(), spool_send(): the worker that is
- *named. All else: main. Ownership: batches belong to the spool. Errors:    go to the log, once a
- *minute at most.
+ * Threads:   spool_keep(): any. spool_note(), spool_forget() and spool_send(): the worker whose
+ *            core they get. All else: main.
+ * Ownership: batches belong to the spool.
+ * Errors:    go to the log, once a minute at most.
  */
 #ifndef TWINRING_PROXY_SPOOL_H
 #define TWINRING_PROXY_SPOOL_H

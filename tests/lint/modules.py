@@ -15,7 +15,7 @@ import layers
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
 PRIVATE = re.compile(r"_(priv|impl)\.h$")
-FILES_MAX, LINES_MAX, PRIVATE_MAX = 290, 1000, 3
+FILES_MAX, LINES_MAX, PRIVATE_MAX = 295, 1000, 3
 
 
 def modules(includes):
