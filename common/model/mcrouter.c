@@ -8,8 +8,7 @@
 #include "common/model/mcrouter_pools.h"
 #include "common/model/route_spec.h"
 
-#define DEFAULT_REGION "/././"
-#define DEFAULT_SPOOL  "/var/spool/mcrouter"
+#define DEFAULT_SPOOL "/var/spool/mcrouter"
 
 enum { DEPTH_MAX = 32, ALL_SERVERS = -1 };
 
@@ -573,14 +572,6 @@ static void put_named_routes(struct conversion *c, const struct node *n)
 }
 
 /* --- the whole ----------------------------------------------------------------------------- */
-
-char *mcrouter_region_text(const char *text)
-{
-	if (!text) return xstrdup(DEFAULT_REGION);
-	const size_t n = strlen(text);
-	return xasprintf("%s%s%s", *text == '/' ? "" : "/", text,
-			 n > 0 && text[n - 1] == '/' ? "" : "/");
-}
 
 /* All aliases have the same handle. For that the route needs a name: the first alias, unless it has
  * one. */

@@ -760,6 +760,14 @@ static void globals_add_options(struct expansion *x, json_t *options)
 	}
 }
 
+char *mcrouter_region_text(const char *text)
+{
+	if (!text) return xstrdup("/././");
+	const size_t n = strlen(text);
+	return xasprintf("%s%s%s", *text == '/' ? "" : "/", text,
+			 n > 0 && text[n - 1] == '/' ? "" : "/");
+}
+
 /* In this order: --config-params cannot change what mcrouter says about itself. */
 static void globals_add(struct expansion *x, const struct mcrouter_options *o)
 {

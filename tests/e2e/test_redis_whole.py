@@ -184,6 +184,7 @@ def test_scripts_are_on_servers_that_join_later(world):
         c.send(command("MULTI") + b"".join(add(n, 2) + add(n, 3) for n in names) + command("EXEC"))
         said = [c.resp_raw() for _ in range(2 * len(names) + 2)]
         assert said[-1] == b"*40\r\n" + b":3\r\n:6\r\n" * len(names)
+    wait_for(lambda: proxy.metric("twinring_server_tko_workers") == 0, 10, "both threads to find the servers")
     all_run([b"+OK\r\n", b":2\r\n", b"$1\r\n2\r\n"])
 
 
