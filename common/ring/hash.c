@@ -610,10 +610,13 @@ uint32_t hash_ch3(struct slice key, uint32_t count)
 	 * the number of a server. A number that nobody has is drawn again. */
 	uint32_t digits = 32 - (uint32_t)__builtin_clz(count - 1), at = digits;
 	for (int tries = 0; tries < CH3_TRIES; tries++) {
-		while (!ch3_bit(&bits, at)) {
-			if (--digits == 0) return 0;
-			at = digits;
-		}
+		/* In one step, as each bit is a coin toss for the branch predictor. */
+		const uint32_t start =
+		    ch3_bit(&bits, at) << digits | (first & ((1u << digits) - 1));
+		if (start < 2) return 0;
+		const uint32_t highest = 31 - (uint32_t)__builtin_clz(start);
+		at = highest == digits ? at : highest;
+		digits = highest;
 		uint32_t number = 1;
 		for (uint32_t i = 1; i < digits; i++) {
 			at += CH3_STEP;

@@ -511,10 +511,14 @@ static void tree_locate_keys(const struct route *r, const struct command *cmd,
 	const bool is_short =
 	    way && way->pool && (!way->watcher || failover_takes_together(way->watcher, cmd->info));
 	if (is_short) way->pool->type->locate_keys(way->pool, cmd, view, out);
+	/* One look at each server costs less than one for each key, if there are fewer of them. */
+	const bool are_all_up = is_short && way->pool->pool->spec->server_count < cmd->key_count &&
+				route_hash_is_all_up(way->pool, view);
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		const struct slice key = command_key(cmd, i);
-		if (is_short && !may_have_prefix(key) && out[i]->pool == way->pool->pool &&
-		    route_leaf_is_up(out[i], view)) {
+		if (is_short && !may_have_prefix(key) &&
+		    (are_all_up ||
+		     (out[i]->pool == way->pool->pool && route_leaf_is_up(out[i], view)))) {
 			if (way->watcher) out[i] = leg_get(core, way->watcher, 0, out[i]);
 			if (out[i]) continue;
 		}

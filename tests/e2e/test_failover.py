@@ -186,7 +186,7 @@ def test_a_large_value_goes_to_five_places_from_one_buffer(world):
 @pytest.mark.long
 @pytest.mark.parametrize("size", [100, 4200, 512 * 1024])
 def test_a_server_that_nobody_waits_for_stands_still(world, size):
-    """No timeout helps here: the server stays up for all that time, and takes no byte."""
+    """The pool has a long timeout, so that only the bound on memory helps."""
     seconds, rate = 60 if env.LONG else 1.5, min(10_000, 100_000_000 // size)
     r = Routed(world, {"type": "AllInitialRoute", "children": [A, B]}, timeout_ms=120_000)
     batch = max(1, rate // 100)
