@@ -676,11 +676,14 @@ static void client_unpause(struct client_conn *c)
 	const int no_reading = CLIENT_DEAD | CLIENT_PAUSED | CLIENT_CLOSING;
 	c->flags &= (uint8_t)~CLIENT_PAUSED;
 	bool again = c->ahead || (c->watch.want & IO_READ);
-	while ((c->in || c->ahead) && !(c->flags & no_reading)) {
+	for (bool first = true; (c->in || c->ahead) && !(c->flags & no_reading); first = false) {
 		struct parse_resume resume = client_resume(c);
 		struct buf *b = c->in;
 		bool last = !c->ahead;
-		if (!last) b = ahead_take(&c->worker->core, &c->ahead, b, resume.need);
+		/* Whole requests may still be in `b`. If it grew faster than they are parsed, each
+		 * pause would copy megabytes. */
+		if (!last && !(first && b))
+			b = ahead_take(&c->worker->core, &c->ahead, b, resume.need);
 		c->in = NULL;
 		client_parse(c, b, resume);
 		if (last) break;

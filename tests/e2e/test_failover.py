@@ -1,11 +1,11 @@
 """Routes that fail over: their policies and limits, and requests that go twice."""
 
-import struct
 import time
 
 import pytest
 
 from harness import env
+from harness.copies import Copies, needs_release
 from harness.env import wait_for
 from test_mcrouter import Mcrouter, on
 from test_routes import A, B, C, Routed
@@ -159,24 +159,19 @@ def test_latest_with_weights(world):
     assert r.set(b"k", b"v") == b"STORED\r\n" and r.on("b") == b"v"
 
 
-@pytest.mark.skipif(env.BUILD != "release", reason="sanitizers replace memcpy themselves")
+@needs_release
 def test_a_large_value_goes_to_five_places_from_one_buffer(world):
     """Only what the first read has brought is moved, into the buffer that then takes the rest."""
-    library, counters = env.ROOT / "build/release/tests/bench/counters.so", world.dir / "counters"
+    copies = Copies(world)
     r = Routed(world, {"type": "AllSyncRoute", "children": [A, B, C, failover(A, B), failover(B, C)]},
-               environ={"LD_PRELOAD": str(library), "BENCH_COUNTERS": str(counters)})
+               environ=copies.environ)
     value = b"v" * 512 * 1024
-
-    def copied():
-        """`large_copied` of tests/bench/counters.h"""
-        return struct.unpack_from("5Q", counters.read_bytes())[4]
-
     assert r.set(b"open", b"v") == b"STORED\r\n"
-    before = copied()
+    before = copies.bytes()
     r.client.send(b"version\r\nset k 0 0 %d\r\n" % len(value))
     r.client.line()
-    assert r.mc(value + b"\r\n") == b"STORED\r\n" and copied() == before
-    assert r.set(b"k", value) == b"STORED\r\n" and copied() - before <= 80 * 1024
+    assert r.mc(value + b"\r\n") == b"STORED\r\n" and copies.bytes() == before
+    assert r.set(b"k", value) == b"STORED\r\n" and copies.bytes() - before <= 80 * 1024
     assert all(r.on(name) == value for name in "abc")
     assert r.proxy.metric("twinring_worker_buffer_bytes") < 1.5 * 2**20  # it takes one of 1 MiB
 

@@ -9,6 +9,7 @@ import time
 import pytest
 
 from harness.checker import Checker
+from harness.copies import Copies, needs_release
 from harness.env import scaled, wait_for
 from harness.proxy import pool
 from harness.wire import bulk, command
@@ -148,6 +149,21 @@ def test_a_pipeline_is_written_before_a_reply_is_read(world):
         want = b"*100\r\n" + bulk(b"x" * 200) * 100
         for i in range(2000):
             assert c.exactly(len(want)) == want, f"reply {i}"
+
+
+@needs_release
+def test_a_pipeline_that_waits_is_not_copied_again_and_again(world):
+    """While the worker copies, all its other clients wait."""
+    keys, copies = [b"%0200d" % i for i in range(20)], Copies(world)
+    proxy = world.proxy({"p": pool("memcached", world.memcached(1))}, environ=copies.environ,
+                        proxy_options={"pipeline_max": 2})
+    requests = b"get %s\r\n" % b" ".join(keys) * 2000
+    reply = b"".join(b"VALUE %s 0 500\r\n%s\r\n" % (key, b"x" * 500) for key in keys) + b"END\r\n"
+    with proxy.raw(timeout=60) as c:
+        assert all(c.mc_set(key, b"x" * 500) == b"STORED\r\n" for key in keys)
+        c.send(requests)
+        assert all(c.exactly(len(reply)) == reply for _ in range(2000))
+    assert copies.bytes() < 30 * len(requests)
 
 
 def test_idle_clients_do_not_delay_a_restart(world):
