@@ -30,7 +30,6 @@ void request_leave_view(struct request *req)
 static void request_free(struct core *core, struct request *req)
 {
 	if (req->sent_buf) buf_unref(req->sent_buf);
-	if (req->watch) buf_unref(req->watch);
 	if (req->out.head) outq_clear(&core->bufs, &req->out);
 	struct snapshot_view *view = req->view;
 	freelist_put(&core->requests, req);
@@ -48,6 +47,8 @@ void request_drop(struct core *core, struct request *req)
 	}
 	/* Only the connection holds it now: what the client was to get is not needed. */
 	if (req->out.head) outq_clear(&core->bufs, &req->out);
+	if (req->watch) buf_unref(req->watch);
+	req->watch = NULL;
 }
 
 void request_unqueue(struct core *core, struct request *req)

@@ -136,8 +136,9 @@ struct request {
 	const struct command *cmd; /* as long as `key`; NULL: a part of a split request */
 	struct buf *in;		   /* head and body may lie in it; borrowed during route_send() */
 	struct buf *sent_buf;
-	struct buf
-	    *watch; /* a route's frame and a copy of the request, to send it again; or NULL */
+	/* A route's frame with a copy of the request, to send it again; or NULL. It goes when the
+	 * frame gets the answer, or when nobody waits for that any more. */
+	struct buf *watch;
 	struct multi *multi; /* a split request's parts, or NULL */
 	const char *server;  /* deferred as failed: by whom, or NULL ... */
 	enum err err;	     /* ... and why; ERR_NONE: it is answered with `head` */

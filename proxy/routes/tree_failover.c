@@ -205,16 +205,18 @@ static __attribute__((cold, noinline)) void watch_fail(struct watch *w, struct r
 
 static void watch_on_answer(struct frame *frame, struct request *req, const struct answer *a)
 {
+	struct buf *memory = req->watch;
+	req->watch = NULL;
 	if (a->kind != REPLY_ERROR || a->err == ERR_SHUTDOWN) request_reply(req, a);
 	else watch_fail((struct watch *)frame, req, a);
+	buf_unref(memory);
 }
 
 bool failover_watch(const struct tree_route *t, struct request *req)
 {
 	const size_t key_at = (uintptr_t)req->key.p - (uintptr_t)req->head.p;
 	const size_t copied = req->head.n + req->body.n;
-	if (req->watch || key_at >= req->head.n || req->head.n >= BUF_REF_MIN ||
-	    req->body.n >= BUF_REF_MIN)
+	if (key_at >= req->head.n || req->head.n >= BUF_REF_MIN || req->body.n >= BUF_REF_MIN)
 		return false;
 	req->watch = buf_get(&req->view->core->bufs, sizeof(struct watch) + copied);
 	struct watch *w = (struct watch *)req->watch->data;
