@@ -102,7 +102,7 @@ recording: all ## record the terminal of the README anew: deploy/doc/expand.svg
 
 # --- check: everything, ending in "N passed, N failed" ------------------------------------------------
 .PHONY: check check-unit check-e2e check-long check-mutations check-asan check-tsan check-build-unit check-build-sim
-check: ## run every test (about 13 minutes on two cores)
+check: ## run every test (about 18 minutes on two cores)
 	@MODE=$(MODE) tests/check.sh
 check-unit: ## unit and simulation tests only
 	@MODE=$(MODE) tests/check.sh unit sim
