@@ -72,9 +72,25 @@ class Faults(Actor):
 
     def server(self):
         box = self.box()
+        how, seconds = self.random.choice(["kill", "pause", "pause"]), self.random.choice([0, 0.5, 2, 5, 8, 12])
+        # By chance alone, a store's server is seldom voted out at the time when its keys move.
+        if self.random.random() < 0.3:
+            busy = yield from self._box_whose_keys_move()
+            box, how, seconds = (busy, "pause", 9) if busy else (box, how, seconds)
         if self.free(box.address):
-            yield from self._away(box.program, self.random.choice(["kill", "pause", "pause"]),
-                                  self.random.choice([0, 0.5, 2, 5, 8, 12]))
+            yield from self._away(box.program, how, seconds)
+
+    def _box_whose_keys_move(self):
+        """Wait until keys of the store move, and return a box of its old ring; None after 25 s."""
+        end = time.monotonic() + 25
+        while time.monotonic() < end:
+            status = yield from self.ask_json("status", STORE)
+            if status and any((p["transition"] or {}).get("phase") in ("hold", "dual") for p in status["pools"]):
+                in_force = yield from self.ask("export", STORE)
+                boxes = [b for b in self.system.boxes[STORE] if b.address in in_force]
+                return self.random.choice(boxes) if boxes else None
+            yield 1
+        return None
 
     def zookeeper(self):
         yield from self._away(self.system.zookeeper.program, self.random.choice(["kill", "pause"]),
