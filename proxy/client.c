@@ -667,6 +667,7 @@ static void client_parse(struct client_conn *c, struct buf *b, struct parse_resu
 	inbuf_keep(core, b, at, waits ? 0 : resume.need, &c->in);
 	memcpy(c->in->note, &resume, sizeof(resume));
 	c->in->since_s = since_s;
+	if (resume.need > BUF_READ) c->reads_much = false;
 	if (waits) client_pause_for_memory(c);
 }
 
@@ -725,17 +726,21 @@ static bool client_may_read_large(struct client_conn *c, size_t need)
 /* Read once and parse. false: nothing was there; *full_out: perhaps there is more. */
 static bool client_read(struct client_conn *c, bool *full_out)
 {
+	struct core *core = &c->worker->core;
+	const int fd = io_watch_fd(&c->watch);
 	struct parse_resume resume = client_resume(c);
 	const bool large = c->in && (c->in->len > INBUF_SMALL || resume.need > INBUF_LARGE);
 	if (large && !client_may_read_large(c, resume.need)) return false;
 	ssize_t got;
-	struct buf *b = inbuf_read(&c->worker->core, io_watch_fd(&c->watch), &c->in, resume.need,
-				   &got, full_out);
+	struct buf *b = c->in || c->reads_much
+			    ? inbuf_read(core, fd, &c->in, resume.need, &got, full_out)
+			    : inbuf_read_head(core, fd, &got, full_out);
 	if (!b) {
 		client_on_end(c, got);
 		return false;
 	}
-	if (large) c->worker->core.turn_large_bytes += (size_t)got;
+	if (large) core->turn_large_bytes += (size_t)got;
+	else if (*full_out) c->reads_much = true;
 	c->active_s = client_now_s(c);
 	client_count(c, POOL_client_request_bytes, (uint64_t)got);
 	client_parse(c, b, resume);

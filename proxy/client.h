@@ -75,8 +75,9 @@ struct client_conn {
 	uint16_t home;	    /* the listener that it came by                       */
 	uint8_t flags;	    /* enum client_flag */
 	uint8_t reply_bits; /* replies of late had up to 2^this bytes */
-	bool traced;	    /* some of its requests are: REQ_TRACED  */
 	uint8_t holds;	    /* enum client_hold */
+	bool traced : 1;    /* some of its requests are: REQ_TRACED  */
+	bool reads_much : 1; /* it pipelines, or sends values of some KiB: no inbuf_read_head() */
 };
 
 static inline uint32_t client_now_s(const struct client_conn *c)

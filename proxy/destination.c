@@ -543,10 +543,14 @@ static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d,
 
 /* A client's requests to one server always use the same connection, or they could overtake each
  * other. */
+static inline bool dest_has_one_lane_for(const struct dest *d, const struct request *req)
+{
+	return req->resp == 2 && d->pool->spec->server_connections == 1;
+}
+
 static inline uint32_t dest_lane(const struct dest *d, const struct request *req)
 {
-	bool only = req->resp == 2 && d->pool->spec->server_connections == 1;
-	return only ? 0 : dest_choose_lane(d, req);
+	return dest_has_one_lane_for(d, req) ? 0 : dest_choose_lane(d, req);
 }
 
 struct conn *dest_own_conn(const struct dest *d, uint8_t own_resp)
@@ -616,7 +620,7 @@ static __attribute__((noinline)) void dest_refuse(struct dest *d, struct request
 	dest_fail(d, req, d->last_error);
 }
 
-void dest_send(struct dest *d, struct request *req)
+static __attribute__((noinline)) void dest_send_any(struct dest *d, struct request *req)
 {
 	if (d->state != DEST_READY) {
 		dest_refuse(d, req);
@@ -630,6 +634,16 @@ void dest_send(struct dest *d, struct request *req)
 	    (req->unheard_bytes == 0 || conn_takes_unheard(c, req)))
 		conn_queue(c, req);
 	else dest_fail(d, req, ERR_QUEUE_FULL);
+}
+
+/* The usual case by itself saves no registers: 1 % of the instructions at pipeline 16. */
+void dest_send(struct dest *d, struct request *req)
+{
+	struct conn *c = d->lanes[0];
+	if (d->state == DEST_READY && dest_has_one_lane_for(d, req) && c &&
+	    c->count < d->pool->spec->inflight_max && req->unheard_bytes == 0)
+		conn_queue(c, req);
+	else dest_send_any(d, req);
 }
 
 uint16_t dest_tag(const struct dest *d, const struct request *req)

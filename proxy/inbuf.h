@@ -15,7 +15,7 @@
 
 #include "proxy/core.h"
 
-enum { INBUF_SMALL = 4096, INBUF_LARGE = 16384, INBUF_SPARE = 16384 };
+enum { INBUF_HEAD = 1024, INBUF_SMALL = 4096, INBUF_LARGE = 16384, INBUF_SPARE = 16384 };
 
 /* Read once. *kept is the rest of last time (or NULL) and is taken; on success the returned buf
  * holds everything unparsed, from data[inbuf_at()] to data[len), and must be given to
@@ -24,6 +24,20 @@ enum { INBUF_SMALL = 4096, INBUF_LARGE = 16384, INBUF_SPARE = 16384 };
  * *full_out: the read took all it had room for, so that there may be more. */
 struct buf *inbuf_read(struct core *core, int fd, struct buf **kept, size_t need, ssize_t *got_out,
 		       bool *full_out);
+
+/* inbuf_read() when nothing is kept, but of INBUF_HEAD bytes at most. If a large message begins
+ * here, no more than these have to be moved into its buffer. */
+static inline struct buf *inbuf_read_head(struct core *core, int fd, ssize_t *got_out,
+					  bool *full_out)
+{
+	struct buf *b = core_read_buffer(core);
+	b->since_s = 0;
+	*got_out = io_read(fd, b->data + b->len, INBUF_HEAD);
+	*full_out = *got_out == INBUF_HEAD;
+	if (*got_out <= 0) return NULL;
+	b->len += (uint32_t)*got_out;
+	return b;
+}
 
 /* How many bytes of memory the next read into `kept` takes. */
 size_t inbuf_growth(const struct buf *kept, size_t need);

@@ -161,17 +161,21 @@ def test_latest_with_weights(world):
 
 @needs_release
 def test_a_large_value_goes_to_five_places_from_one_buffer(world):
-    """Only what the first read has brought is moved, into the buffer that then takes the rest."""
+    """Only the first read, of 1 KiB, is moved into the buffer that then takes the rest."""
     copies = Copies(world)
     r = Routed(world, {"type": "AllSyncRoute", "children": [A, B, C, failover(A, B), failover(B, C)]},
                environ=copies.environ)
     value = b"v" * 512 * 1024
     assert r.set(b"open", b"v") == b"STORED\r\n"
     before = copies.bytes()
-    r.client.send(b"version\r\nset k 0 0 %d\r\n" % len(value))
-    r.client.line()
-    assert r.mc(value + b"\r\n") == b"STORED\r\n" and copies.bytes() == before
-    assert r.set(b"k", value) == b"STORED\r\n" and copies.bytes() - before <= 80 * 1024
+    for _ in range(3):
+        assert r.set(b"k", value) == b"STORED\r\n" and copies.bytes() == before
+    # After a long pipeline the proxy reads more at once, until it meets a large value again.
+    r.client.send(b"version\r\n" * 200)
+    assert all(r.client.line().startswith(b"VERSION") for _ in range(200))
+    assert r.set(b"k", value) == b"STORED\r\n"
+    before = copies.bytes()
+    assert r.set(b"k", value) == b"STORED\r\n" and copies.bytes() == before
     assert all(r.on(name) == value for name in "abc")
     assert r.proxy.metric("twinring_worker_buffer_bytes") < 1.5 * 2**20  # it takes one of 1 MiB
 
