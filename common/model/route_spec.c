@@ -962,6 +962,8 @@ void route_types_document(FILE *out)
 	    "back.\n\n"
 	    "Routes that change lifetimes give theirs to each key of every Redis command that "
 	    "writes, and must lead straight to a PoolRoute. To shorten one they need EVAL. "
+	    "SET with NX, SETNX and MSETNX only shorten, so that who waits for a lock does not "
+	    "renew it. The lifetime is a second command; `lifetimes_failed` counts its failures. "
 	    "WarmUpRoute and L1L2CacheRoute copy the strings that GET and MGET read. Behind a "
 	    "ModifyKeyRoute LMPOP, ZMPOP, XREAD and XREADGROUP are refused, and scripts see the "
 	    "new names.\n\n"

@@ -76,10 +76,15 @@ void resp_put_pattern(struct scratch *out, struct slice prefix, struct slice pat
 
 /* --- replies ------------------------------------------------------------------------------- */
 
+bool resp_returns_keys(uint16_t id)
+{
+	return id == RESP_LMPOP || id == RESP_ZMPOP || id == RESP_XREAD || id == RESP_XREADGROUP;
+}
+
 bool resp_tells_keys(uint16_t id)
 {
 	/* The errors of all commands of streams do. */
-	return id == RESP_LMPOP || id == RESP_ZMPOP || resp_command_at(id)->group == GROUP_STREAM;
+	return resp_returns_keys(id) || resp_command_at(id)->group == GROUP_STREAM;
 }
 
 void resp_put_short_key(struct scratch *out, struct slice key, size_t prefix_bytes)
@@ -129,11 +134,10 @@ static void put_pair(struct scratch *out, struct slice *rest, size_t prefix_byte
 void resp_put_without_prefix(struct scratch *out, uint16_t id, struct slice reply,
 			     size_t prefix_bytes)
 {
-	const bool pops = id == RESP_LMPOP || id == RESP_ZMPOP;
 	const bool reads = id == RESP_XREAD || id == RESP_XREADGROUP;
 	if (resp_is_error(reply)) {
 		put_error(out, reply, prefix_bytes);
-	} else if ((!pops && !reads) || resp_is_nil(reply)) {
+	} else if (!resp_returns_keys(id) || resp_is_nil(reply)) {
 		scratch_puts(out, reply);
 	} else {
 		/* XREAD: with RESP2 an array of pairs, with RESP3 a map. */

@@ -25,7 +25,9 @@ void resp_put_renamed(struct parser *p, const struct command *cmd, resp_key_fn *
 /* As an argument: a pattern that fits each key which has the prefix and then fits `pattern`. */
 void resp_put_pattern(struct scratch *out, struct slice prefix, struct slice pattern);
 
-/* May replies to this command name its keys? `id`: enum resp_id. */
+/* Do this command's results name its keys? `id`: enum resp_id. */
+bool resp_returns_keys(uint16_t id);
+/* May its results, or its errors? */
 bool resp_tells_keys(uint16_t id);
 /* Append such a reply with the first `prefix_bytes` of each key left out. `reply`: whole and legal.
  */

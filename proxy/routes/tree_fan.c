@@ -619,7 +619,7 @@ static void fan_on_ignored(struct frame *frame, struct request *req, const struc
 {
 	struct fan *f = frame->owner;
 	struct core *core = f->core;
-	(void)a;
+	if (req->unheard_bytes == 0) redis_check_lifetime(f, req, a); /* FAN_FOLLOWS */
 	const bool is_last = --f->pending == 0;
 	request_drop(core, req);
 	if (is_last) fan_free(f);

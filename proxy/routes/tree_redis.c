@@ -5,6 +5,7 @@
  * entered, and each pool gets its part as a whole command. */
 #include <stdio.h>
 
+#include "common/base/log.h"
 #include "common/proto/codec_resp.h"
 #include "common/proto/resp_prefix.h"
 #include "proxy/multi.h"
@@ -105,20 +106,29 @@ static void tell(struct fan *f, uint32_t child, enum fan_wait wait, enum resp_id
 	"local left = redis.call('PTTL', KEYS[1]) " \
 	"if left == -1 or left > ARGV[1] * 1000 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end"
 
-static void limit_key(struct fan *f, uint32_t child, struct slice key)
+/* Does it leave a key alone that is there already? So locks are taken, and those who wait for one
+ * must not renew its lifetime. */
+static bool writes_only_new_keys(const struct command *cmd)
+{
+	for (uint32_t i = 3; cmd->info->id == RESP_SET && i < cmd->argc; i++)
+		if (resp_is(cmd->argv[i], "nx")) return true;
+	return cmd->info->id == RESP_SETNX || cmd->info->id == RESP_MSETNX;
+}
+
+static void limit_key(struct fan *f, uint32_t child, struct slice key, bool only_shortens)
 {
 	const struct route_spec *s = f->by->spec;
 	char text[16];
 	snprintf(text, sizeof(text), "%d", route_exptime(s));
 	const struct slice seconds = slice_of(text);
-	if (route_only_shortens(s) && route_exptime(s) != 0)
+	if (only_shortens && route_exptime(s) != 0)
 		tell(f, child, FAN_FOLLOWS, RESP_EVAL, key,
 		     (struct slice[]){ SLICE("EVAL"), SLICE(SHORTEN), SLICE("1"), key, seconds },
 		     5);
 	else if (route_exptime(s) != 0)
 		tell(f, child, FAN_FOLLOWS, RESP_EXPIRE, key,
 		     (struct slice[]){ SLICE("EXPIRE"), key, seconds }, 3);
-	else if (!route_only_shortens(s))
+	else if (!only_shortens)
 		tell(f, child, FAN_FOLLOWS, RESP_PERSIST, key,
 		     (struct slice[]){ SLICE("PERSIST"), key }, 2);
 }
@@ -127,10 +137,23 @@ void redis_limit_lifetimes(struct fan *f, uint32_t child)
 {
 	struct parser p;
 	struct command cmd;
-	if (multi_read_again(f->parent, f->head, &p, &cmd))
+	if (multi_read_again(f->parent, f->head, &p, &cmd)) {
+		const bool only_shortens =
+		    route_only_shortens(f->by->spec) || writes_only_new_keys(&cmd);
 		for (uint32_t i = 0; i < cmd.key_count; i++)
-			limit_key(f, child, command_key(&cmd, i));
+			limit_key(f, child, command_key(&cmd, i), only_shortens);
+	}
 	parser_fini(&p);
+}
+
+void redis_check_lifetime(const struct fan *f, const struct request *req, const struct answer *a)
+{
+	if (class_of(a) != CLASS_FAILED) return;
+	metric_add(&req->pool->stats->slots[f->core->index].m[POOL_lifetimes_failed], 1);
+	/* A server that is down has its own line in the log. */
+	if (a->err || a->bytes.n < 3) return;
+	log_warn("a key keeps its own lifetime, as the server has refused that of the route: %.*s",
+		 (int)a->bytes.n - 3, a->bytes.p + 1);
 }
 
 /* --- other names for keys -------------------------------------------------------------------- */
@@ -143,12 +166,6 @@ static void put_modified_key(const void *spec, struct slice key, struct scratch 
 	scratch_fini(&name);
 }
 
-/* Would the reply show the client a key by its new name? */
-static bool names_keys(uint16_t id)
-{
-	return id == RESP_LMPOP || id == RESP_ZMPOP || id == RESP_XREAD || id == RESP_XREADGROUP;
-}
-
 /* Append the request with the new names; a transaction has several commands. False: the reply to
  * one of them would name keys. */
 static bool put_modified(const struct fan *f, struct scratch *out)
@@ -158,7 +175,7 @@ static bool put_modified(const struct fan *f, struct scratch *out)
 	struct command cmd;
 	bool is_good = true;
 	while (is_good && resp_next_command(&p, &f->parent->pool->limits, &rest, &cmd)) {
-		is_good = !names_keys(cmd.info->id);
+		is_good = !resp_returns_keys(cmd.info->id);
 		resp_put_renamed(&p, &cmd, put_modified_key, f->by->spec, out);
 	}
 	parser_fini(&p);

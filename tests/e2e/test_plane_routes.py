@@ -9,6 +9,7 @@ from harness import agent as agents
 from harness import env
 from harness.agent import EJECTION, HEALTH
 from harness.env import wait_for
+from harness.wire import command, decode
 from test_ctl import FAILED, REFUSED, USAGE, FileTree, Tree
 from test_mcrouter import WIKIMEDIA, Mcrouter, on, wikimedia
 
@@ -220,6 +221,34 @@ def test_pools_change_below_the_handles(world, plane):
     wait_for(lambda: "now)" not in site.trace(key.decode())[0]["why"], 30, "the return")
     assert c.mc_get(key) is None
     assert c.mc_set(key, b"back") == b"STORED\r\n" and on(new, key) == b"back"
+
+
+def test_a_store_of_redis_grows_below_the_handles(world, plane):
+    """While keys move, each write gets its new name and its lifetime, and none is lost."""
+    agent, (*old, new) = plane.agent(), world.redis(3)
+    ctl = Tree(world, plane.source)
+    ctl.run_dir = agent.run_dir
+    ctl("pool", "add", "p", "protocol=redis", "mode=storage", "servers=" + json.dumps([s.text for s in old]))
+    ctl("route", "set", "-", stdin=json.dumps({"r": {
+        "type": "ModifyKeyRoute", "ensure_key_prefix": "app:",
+        "target": {"type": "ModifyExptimeRoute", "target": "PoolRoute|p", "exptime": 600, "action": "min"}}}))
+    proxy = plane.proxy(agent, ["r"], leads_to="route")
+    wait_for(lambda: "r" in proxy.shown().get("routes", {}), 10, "the route")
+    c, keys, rounds = world.add(proxy.raw()), [f"k{i}" for i in range(200)], []
+    wait_for(lambda: c.resp("SET", "first", "v") == b"+OK\r\n", 10, "the store")
+
+    def write_all():
+        """SET takes the lifetime away again. All requests leave together."""
+        rounds.append(len(rounds) + 1)
+        c.send(b"".join(command("SET", "s" + k, str(rounds[-1])) + command("INCR", k) for k in keys))
+        assert [c.line() for _ in range(2 * len(keys))] == [b"+OK\r\n", b":%d\r\n" % rounds[-1]] * len(keys)
+        assert all(500 < decode(c.resp("TTL", "s" + k)) <= 600 for k in keys)
+        return decode(new.call("DBSIZE")) > 50 and not plane.state("p").get("transition")
+    write_all()
+    ctl("expand", "p", new.text, "new")
+    wait_for(write_all, 60, "the new ring")
+    stored = [k for s in (*old, new) for k in decode(s.call("KEYS", "app:*"))]
+    assert len(stored) == len(set(stored)) == 2 * len(keys) + 1
 
 
 def test_last_good_routes_stay(world, plane):

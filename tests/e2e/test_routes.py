@@ -760,7 +760,8 @@ class RedisRouted:
         pools = {name: pool("redis", servers, **options) for name, servers in self.servers.items()}
         path = world.dir / "routes.yml"
         path.write_text(yaml.safe_dump({
-            "proxy": {"threads": 1, "stats": "127.0.0.1:0"}, "pools": pools, "routes": {"r": route},
+            "proxy": {"threads": 1, "stats": "127.0.0.1:0", "metrics": "127.0.0.1:0"},
+            "pools": pools, "routes": {"r": route},
             "listeners": [{"listen": "127.0.0.1:0", "route": "r"}]}, sort_keys=False))
         self.proxy = world.proxy(pools, config_path=path)
         self.client = world.add(self.proxy.raw())
@@ -865,6 +866,23 @@ def test_redis_gutter(world):
 def test_redis_lifetimes(world, exptime, left):
     r = RedisRouted(world, {"type": "ModifyExptimeRoute", "target": B, "exptime": exptime})
     assert r.call("SET", "k", "v", "EX", "7") == "OK" and r.call("TTL", "k") in left
+
+
+def test_redis_waiting_for_a_lock_does_not_renew_it(world):
+    r = RedisRouted(world, {"type": "ModifyExptimeRoute", "target": B, "exptime": 100})
+    assert r.call("SETNX", "lock", "mine") == 1 and 90 < r.call("TTL", "lock") <= 100
+    r.on("b", "EXPIRE", "lock", "7")
+    assert r.call("SET", "lock", "yours", "nx") is None and r.call("SETNX", "lock", "yours") == 0
+    assert 0 < r.call("TTL", "lock") <= 7
+
+
+def test_redis_lifetime_that_is_refused(world):
+    r = RedisRouted(world, {"type": "ModifyExptimeRoute", "target": B, "exptime": 100, "action": "min"})
+    assert r.call("SET", "k", "v") == "OK" and r.call("TTL", "k") > 0
+    r.on("b", "ACL", "SETUSER", "default", "-eval")
+    assert r.call("SET", "k", "v") == "OK" and r.call("TTL", "k") == -1
+    assert r.proxy.metric("twinring_pool_lifetimes_failed_total") == 1
+    wait_for(lambda: "refused that of the route: NOPERM" in r.proxy.log(), 5, "the warning")
 
 
 def test_redis_key_prefix(world):
