@@ -383,15 +383,16 @@ static void use_hash(const struct conversion *c, struct mcrouter_pool_use *u,
 }
 
 /* What no pool of ours can do, a route to each of its servers can: a salt, `ConstShard`, `Latest`,
- * and pools that do not fit. `n` is the PoolRoute's `hash` if it has one, else the PoolRoute. */
+ * `WeightedCh4`, and pools that do not fit. `n` is the PoolRoute's `hash` if it has one, else the
+ * PoolRoute. */
 static bool put_as_route(struct conversion *c, const struct place *at, const char *name,
 			 const struct mcrouter_pool_use *u, const struct node *salt,
 			 const struct node *n)
 {
 	const bool is_latest = strcmp(u->hash, "Latest") == 0;
-	if (!salt && !is_latest && strcmp(u->hash, "ConstShard") != 0 &&
-	    mcrouter_pool_fits(&c->pools, u))
-		return false;
+	const bool is_of_routes =
+	    strcmp(u->hash, "ConstShard") == 0 || strcmp(u->hash, "WeightedCh4") == 0;
+	if (!salt && !is_latest && !is_of_routes && mcrouter_pool_fits(&c->pools, u)) return false;
 	const struct place below = put_above(at, is_latest ? "LatestRoute" : "HashRoute", n);
 	if (salt) node_copy(below.to, "salt", salt);
 	if (u->weights && mcrouter_may_convert(&c->pools, u->weights))

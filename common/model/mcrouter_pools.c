@@ -184,10 +184,11 @@ static void put_distribution(const struct mcrouter_pools *p, struct node *to,
 		node_put_text(to, "hash_stop", "|#|", at);
 		return;
 	}
-	report_error(p->r, at, AT_VALUE,
-		     "hash '%.40s' is not supported: Ch3, Crc32, WeightedCh3, Rendezvous or "
-		     "WeightedRendezvous",
-		     name);
+	report_error(
+	    p->r, at, AT_VALUE,
+	    "hash '%.40s' is not supported: Ch3, Crc32, WeightedCh3, WeightedCh4, Rendezvous, "
+	    "WeightedRendezvous, ConstShard or Latest",
+	    name);
 }
 
 static const struct node *first_of(const struct node *list)

@@ -37,6 +37,7 @@ static const char *const hash_names[] = {
 	[ROUTE_CH3] = "Ch3",
 	[ROUTE_CRC32] = "Crc32",
 	[ROUTE_WEIGHTED_CH3] = "WeightedCh3",
+	[ROUTE_WEIGHTED_CH4] = "WeightedCh4",
 	[ROUTE_RENDEZVOUS] = "Rendezvous",
 	[ROUTE_WEIGHTED_RENDEZVOUS] = "WeightedRendezvous",
 	[ROUTE_CONST_SHARD] = "ConstShard",
@@ -111,6 +112,7 @@ uint32_t route_hash_choose(const struct route_hash *h, struct slice key, const c
 	case ROUTE_CH3: break;
 	case ROUTE_CRC32: return (hash_crc32a(key) & INT32_MAX) % h->count;
 	case ROUTE_WEIGHTED_CH3: return hash_weighted_ch3(key, h->rivals, h->count);
+	case ROUTE_WEIGHTED_CH4: return hash_weighted_ch4(key, h->rivals, h->count);
 	case ROUTE_RENDEZVOUS: return hash_rendezvous(key, h->rivals, h->count);
 	case ROUTE_WEIGHTED_RENDEZVOUS: return hash_weighted_rendezvous(key, h->rivals, h->count);
 	case ROUTE_CONST_SHARD: return choose_shard(key, h->count);

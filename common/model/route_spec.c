@@ -70,8 +70,8 @@ static const struct route_rule rules[ROUTE_TYPE_MAX] = {
 		{ CHILDREN, SALT, { "hash_func", PARAM_POLICY, false }, WEIGHTS,
 		  { "tags", PARAM_POLICY, false } },
 		"to one child, chosen by the key. `hash_func` is Ch3 (the default), Crc32, WeightedCh3, "
-		"Rendezvous, WeightedRendezvous, or ConstShard, which sends `x:3:y` to child 3. `weights` "
-		"are parts of 1, and Rendezvous needs a name in `tags` for each child" },
+		"WeightedCh4, Rendezvous, WeightedRendezvous, or ConstShard, which sends `x:3:y` to child 3. "
+		"`weights` are parts of 1, and Rendezvous needs a name in `tags` for each child" },
 	[ROUTE_RANDOM] = { "RandomRoute", { CHILDREN }, "to any child" },
 	[ROUTE_HOST_ID] = { "HostIdRoute", { CHILDREN, SALT },
 		"to one child, always the same on this host" },

@@ -671,6 +671,41 @@ uint32_t hash_weighted_ch3(struct slice key, const struct hash_rival *rivals, ui
 	return at;
 }
 
+/* Ch3 for the bits from *at on, one bit at a time. Leaves *at behind those that it has used. */
+static uint32_t ch4_draw(struct ch3_bits *bits, uint32_t count, uint32_t *at)
+{
+	const uint32_t first = *at;
+	uint32_t digits = 32 - (uint32_t)__builtin_clz(count - 1);
+	*at += digits;
+	for (int tries = 0; tries < CH3_TRIES; tries++) {
+		while (!ch3_bit(bits, *at) && --digits > 0) *at = first + digits;
+		uint32_t number = digits > 0;
+		*at += CH3_STEP;
+		for (uint32_t i = 1; i < digits; i++, *at += CH3_STEP)
+			number = 2 * number + ch3_bit(bits, *at);
+		if (number < count) return number;
+	}
+	return 0;
+}
+
+uint32_t hash_weighted_ch4(struct slice key, const struct hash_rival *rivals, uint32_t count)
+{
+	if (count < 2) return 0;
+	const uint64_t first = murmur64a(key, CH3_SEED);
+	struct ch3_bits bits = { first, first, 0 };
+	uint32_t at = 0, lot = 0;
+	for (int tries = 0; tries < CH3_TRIES; tries++) {
+		const uint32_t server = ch4_draw(&bits, count, &at);
+		if (rivals[server].weight >= 1) return server;
+		/* The next draw begins with the same bits, so read them from a copy. */
+		struct ch3_bits ahead = bits;
+		lot = 0;
+		for (uint32_t i = 0; i < 32; i++) lot |= ch3_bit(&ahead, at + i) << i;
+		if (lot < (uint32_t)(rivals[server].weight * UINT32_MAX)) return server;
+	}
+	return lot % count;
+}
+
 #define RIVAL_NAME_SEED 4193360111u
 #define RIVAL_KEY_SEED	2718281828u
 

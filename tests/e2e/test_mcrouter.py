@@ -320,7 +320,7 @@ CASES = [
     ({"pools": {"A": {"servers": ["h:1"]}}, "route": {"type": "PoolRoute", "pool": "A", "hash": "Sum"}},
      "hash 'Sum' is not supported"),
     ({"pools": {"A": {"servers": ["h:1"]}}, "route": {"type": "HashRoute", "children": "Pool|A",
-                                                      "hash_func": "WeightedCh4"}}, "must be Ch3, Crc32"),
+                                                      "hash_func": "WeightedCh3RV"}}, "must be Ch3, Crc32"),
     ({"pools": {"A": {"servers": ["h:1"], "weights": [1, 2], "inherit": "A"}}, "route": "PoolRoute|A"}, "in a circle"),
     ({"pools": {"A": {"inherit": "B"}}, "route": "PoolRoute|A"}, "there is no pool 'B'"),
     ({"route": "PoolRoute|file:/nothing"}, ":2:11: error: '/nothing' cannot be read"),

@@ -240,11 +240,13 @@ def placements():
     for name, func in ("furc", "Ch3"), ("mcrouter_crc32", "Crc32"):
         file = load(name)
         yield from ((int(n), func, whole(file["keys"], places)) for n, places in file["index"].items() if int(n) <= 1000)
-    for name, funcs in ("weighted", ["WeightedCh3"]), ("rendezvous", ["Rendezvous", "WeightedRendezvous"]):
+    for name, columns in (("weighted", ["WeightedCh3", "WeightedCh4_removed_upstream_2025"]),
+                          ("rendezvous", ["Rendezvous", "WeightedRendezvous"])):
         file = load(f"mcrouter_{name}")
         for s in file["sets"]:
             inputs = {key: s[key] for key in ("weights", "tags") if key in s}
-            yield from ((len(s["weights"]), {"hash_func": f, **inputs}, whole(file["keys"], s[f])) for f in funcs)
+            yield from ((len(s["weights"]), {"hash_func": c.split("_")[0], **inputs}, whole(file["keys"], s[c]))
+                        for c in columns)
     cases = [c for c in load("mcrouter_hashstop")["cases"] if c["key_sent_stripped"]]  # else it is no key
     for column, hashing in ("ch3", "Ch3"), ('ch3_salt_"abc"', {"salt": "abc"}):
         yield from ((int(n), hashing, {c["key"]: c[column][n] for c in cases}) for n in cases[0][column])

@@ -277,8 +277,10 @@ START_TEST(rivals)
 	json_t *root = mcrouter_load("mcrouter_weighted"), *set;
 	size_t i;
 	ck_assert_uint_ge(json_array_size(json_object_get(root, "sets")), 6);
-	json_array_foreach (json_object_get(root, "sets"), i, set)
+	json_array_foreach (json_object_get(root, "sets"), i, set) {
 		choose_all(root, set, "WeightedCh3", hash_weighted_ch3);
+		choose_all(root, set, "WeightedCh4_removed_upstream_2025", hash_weighted_ch4);
+	}
 	json_decref(root);
 
 	root = mcrouter_load("mcrouter_rendezvous");
