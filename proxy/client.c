@@ -15,6 +15,7 @@
 
 enum {
 	WINDOW = 1024 * 1024,	/* bytes that servers may owe one client: others wait behind them */
+	KEY_BYTES = 1024,	/* each key of a request with several counts at least so much */
 	FIRST_BITS = 16,	/* 16 requests, until a reply shows how large they are       */
 	REPLY_BITS_UNSURE = 13, /* a larger guess is given up after a few smaller replies  */
 	CLIENT_CHUNK = 4096 - 64, /* bytes of replies gathered in one piece, once there are many */
@@ -26,10 +27,7 @@ enum {
 	LARGE_PER_TURN = 256 * 1024, /* bytes of large requests, from all clients */
 	SENT_PER_TURN = 512 * 1024,  /* bytes of replies, to one client           */
 	UNREAD = 1024 * 1024, /* who does not read so many bytes of replies needs no more of them */
-	LINGER_S = 2,
-	SMALL_REPLY = 8192,	   /* bytes; smaller ones are let pass when memory is short */
-	SLOWEST_BYTES_PER_MS = 16, /* a client that sends faster than this is not stuck */
-	STUCK_MS = 2000,	   /* it reads nothing, and client_input_max is reached           */
+	SMALL_REPLY = 8192,   /* bytes; smaller ones are let pass when memory is short */
 };
 
 /* The client does not read its replies. It may want to send all its requests first. */
@@ -166,9 +164,10 @@ client_note_slow(const struct client_conn *c, const struct request *req, const s
 
 /* Guess how large the next replies will be. The guess grows at once and shrinks slowly, as a client
  * that asked for large values may do so again. Errors of the proxy do not count. */
-static void client_learn_size(struct client_conn *c, const struct answer *a)
+static void client_learn_size(struct client_conn *c, const struct answer *a, size_t keys)
 {
 	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
+	if (keys > 1 && n < keys * KEY_BYTES) n = keys * KEY_BYTES;
 	uint8_t bits = (uint8_t)(64 - __builtin_clzll(n | 1));
 	if (bits == c->reply_bits) return;
 	if (bits > c->reply_bits) {
@@ -190,7 +189,7 @@ static void client_count_answer(struct client_conn *c, const struct request *req
 	if (took_us >= c->worker->core.slow_us) client_note_slow(c, req, a);
 	hist_record(&slot->latency, took_us);
 	if (a->err) metric_add(&slot->m[POOL_forward_error], 1);
-	else client_learn_size(c, a);
+	else client_learn_size(c, a, req->key_count);
 	if (req->info->access != OP_READ || a->kind == REPLY_ERROR) return;
 	if (a->kind == REPLY_MISS) metric_add(&slot->m[POOL_misses], 1);
 	else metric_add(&slot->m[POOL_hits], a->hits ? a->hits : 1);
@@ -305,8 +304,7 @@ static void client_free(struct garbage *g)
 {
 	struct client_conn *c =
 	    (struct client_conn *)((char *)g - offsetof(struct client_conn, garbage));
-	struct worker *w = c->worker;
-	freelist_put(&w->client_pool, c);
+	freelist_put(&c->worker->client_pool, c);
 }
 
 static void client_forget_requests(struct client_conn *c)
@@ -727,14 +725,14 @@ static bool client_may_read_large(struct client_conn *c, size_t need)
 static bool client_read(struct client_conn *c, bool *full_out)
 {
 	struct core *core = &c->worker->core;
-	const int fd = io_watch_fd(&c->watch);
 	struct parse_resume resume = client_resume(c);
 	const bool large = c->in && (c->in->len > INBUF_SMALL || resume.need > INBUF_LARGE);
 	if (large && !client_may_read_large(c, resume.need)) return false;
 	ssize_t got;
-	struct buf *b = c->in || c->reads_much
-			    ? inbuf_read(core, fd, &c->in, resume.need, &got, full_out)
-			    : inbuf_read_head(core, fd, &got, full_out);
+	struct buf *b =
+	    c->in || c->reads_much
+		? inbuf_read(core, io_watch_fd(&c->watch), &c->in, resume.need, &got, full_out)
+		: inbuf_read_head(core, io_watch_fd(&c->watch), &got, full_out);
 	if (!b) {
 		client_on_end(c, got);
 		return false;
@@ -951,49 +949,11 @@ void client_finish(struct client_conn *c)
 	else client_stop_reading(c);
 }
 
-/* The rest of a request does not come in time. A large request gets more time. */
-static bool client_request_timed_out(const struct client_conn *c, uint32_t now_s,
-				     uint32_t partial_ms)
-{
-	if (!c->in || (c->flags & CLIENT_PAUSED) || now_s <= c->in->since_s) return false;
-	uint64_t allowed_ms = partial_ms + (uint64_t)c->in->len / SLOWEST_BYTES_PER_MS;
-	return (now_s - c->in->since_s) * 1000ull >= allowed_ms;
-}
-
-/* Both sides wait for the other to read, and neither can go on. */
-static bool client_is_stuck(const struct client_conn *c, uint64_t quiet_ms)
-{
-	uint64_t most = worker_limits(c->worker)->client_input_max_bytes;
-	if (!c->ahead || c->ahead->bytes < most || !(c->flags & CLIENT_BLOCKED)) return false;
-	if (quiet_ms < STUCK_MS) return false;
-	log_warn("client %u closed: it has sent %zu bytes of requests without reading replies; "
-		 "client_input_max allows no more",
-		 c->id, c->ahead->bytes);
-	return true;
-}
-
 void client_check(struct client_conn *c, uint32_t now_s)
 {
 	if (!c->worker->core.view) return;
 	if (c->holds & HOLD_GUESSED) client_tell_guess(c);
-	const struct proxy_spec *limits = worker_limits(c->worker);
-	uint64_t quiet_ms = now_s > c->active_s ? (now_s - c->active_s) * 1000ull : 0;
-	uint32_t partial = limits->client_partial_timeout_ms, idle = limits->client_idle_timeout_ms;
-	bool quiet = !c->last && c->out.bytes == 0;
-	/* It waits for memory, and holds much of it itself. */
-	bool holds_large_buffer = c->in && quiet && c->in->len > INBUF_LARGE;
-	bool stuck = holds_large_buffer || c->skip > 0 || (c->flags & CLIENT_BLOCKED);
-	if (client_is_stuck(c, quiet_ms)) {
-		client_count(c, POOL_client_err, 1);
-		client_close(c);
-	} else if (((c->flags & CLIENT_LINGER) && quiet_ms >= LINGER_S * 1000) ||
-		   (partial && stuck && quiet_ms >= partial) ||
-		   (partial && client_request_timed_out(c, now_s, partial)) ||
-		   (quiet && idle && quiet_ms >= idle && !c->session.subscribed)) {
-		log_info("client %u closed: it was idle for %llu ms", c->id,
-			 (unsigned long long)quiet_ms);
-		client_close(c);
-	} else if ((c->flags & CLIENT_PAUSED) && !client_is_full(c, worker_limits(c->worker))) {
+	if (client_is_overdue(c, now_s)) client_close(c);
+	else if ((c->flags & CLIENT_PAUSED) && !client_is_full(c, worker_limits(c->worker)))
 		client_mark_dirty(c); /* memory may have become free */
-	}
 }

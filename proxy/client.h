@@ -66,17 +66,17 @@ struct client_conn {
 	struct subscriber *subscriber; /* Redis: it has subscribed to channels; or NULL: pubsub.h */
 	struct long_read *long_read;   /* memcached: it is served in batches; or NULL */
 	uint32_t id;
-	uint32_t since_s;   /* monotonic: when it connected                      */
-	uint32_t skip;	    /* bytes of a refused request's body still to come    */
-	uint32_t active_s;  /* monotonic: when it last sent or took bytes         */
-	uint32_t in_flight; /* requests not answered yet                         */
-	uint32_t cork_us;   /* CORKED: low bits of the time until when            */
-	uint16_t listener;  /* whose pool gets its requests; SELECT may change it */
-	uint16_t home;	    /* the listener that it came by                       */
-	uint8_t flags;	    /* enum client_flag */
-	uint8_t reply_bits; /* replies of late had up to 2^this bytes */
-	uint8_t holds;	    /* enum client_hold */
-	bool traced : 1;    /* some of its requests are: REQ_TRACED  */
+	uint32_t since_s;    /* monotonic: when it connected                      */
+	uint32_t skip;	     /* bytes of a refused request's body still to come    */
+	uint32_t active_s;   /* monotonic: when it last sent or took bytes         */
+	uint32_t in_flight;  /* requests not answered yet                         */
+	uint32_t cork_us;    /* CORKED: low bits of the time until when            */
+	uint16_t listener;   /* whose pool gets its requests; SELECT may change it */
+	uint16_t home;	     /* the listener that it came by                       */
+	uint8_t flags;	     /* enum client_flag */
+	uint8_t reply_bits;  /* replies of late had up to 2^this bytes */
+	uint8_t holds;	     /* enum client_hold */
+	bool traced : 1;     /* some of its requests are: REQ_TRACED  */
 	bool reads_much : 1; /* it pipelines, or sends values of some KiB: no inbuf_read_head() */
 };
 
@@ -140,6 +140,11 @@ static inline struct parse_resume client_resume(const struct client_conn *c)
 	if (c->in) memcpy(&resume, c->in->note, sizeof(resume));
 	return resume;
 }
+
+/* --- client_timeouts.c --------------------------------------------------------------------- */
+
+/* True: the caller is to close it, and the log says why. */
+bool client_is_overdue(struct client_conn *c, uint32_t now_s);
 
 /* --- client_answers.c ---------------------------------------------------------------------- */
 

@@ -37,6 +37,25 @@ START_TEST(a_deep_pipeline_is_not_read_further)
 }
 END_TEST
 
+/* Others wait behind these keys, however short their values are. */
+START_TEST(servers_owe_a_client_about_a_thousand_keys)
+{
+	sim_start("memcached", 1, "", "");
+	struct sock *c = sim_client();
+	for (int i = 0; i < 100; i++) {
+		sim_feed(c, "get");
+		for (int k = 0; k < 100; k++) sim_feed(c, " k%d", k);
+		sim_feed(c, "\r\n");
+	}
+	sim_settle();
+	for (int i = 0; i < 20; i++) sim_send(sim_server(0), "END\r\n");
+	ck_assert_uint_eq(only_client()->in_flight, 8);
+	for (int i = 20; i < 100; i++) sim_send(sim_server(0), "END\r\n");
+	ck_assert_uint_eq(c->out_n, 100 * strlen("END\r\n"));
+	sim_stop();
+}
+END_TEST
+
 START_TEST(a_pipeline_of_one)
 {
 	sim_start("memcached", 1, "", "  pipeline_max: 1\n");
@@ -506,6 +525,7 @@ int main(void)
 	TCase *t = tcase_create("limits");
 	tcase_add_test(t, a_deep_pipeline_is_not_read_further);
 	tcase_add_test(t, a_pipeline_of_one);
+	tcase_add_test(t, servers_owe_a_client_about_a_thousand_keys);
 	tcase_add_test(t, a_client_that_does_not_read_is_not_read);
 	tcase_add_test(t, a_client_that_never_reads_is_closed);
 	tcase_add_test(t, half_a_request_times_out);
