@@ -74,10 +74,10 @@ struct client_conn {
 	uint16_t listener;   /* whose pool gets its requests; SELECT may change it */
 	uint16_t home;	     /* the listener that it came by                       */
 	uint8_t flags;	     /* enum client_flag */
-	uint8_t reply_bits;  /* replies of late had up to 2^this bytes */
+	uint8_t reply_bits;  /* replies of late counted up to 2^this bytes */
 	uint8_t holds;	     /* enum client_hold */
 	bool traced : 1;     /* some of its requests are: REQ_TRACED  */
-	bool reads_much : 1; /* it pipelines, or sends values of some KiB: no inbuf_read_head() */
+	bool reads_much : 1; /* inbuf_read_head() was too short for its small requests */
 };
 
 static inline uint32_t client_now_s(const struct client_conn *c)

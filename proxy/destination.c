@@ -541,13 +541,13 @@ static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d,
 	return req->lane % n + (req->resp == 3 ? n : 0);
 }
 
-/* A client's requests to one server always use the same connection, or they could overtake each
- * other. */
 static inline bool dest_has_one_lane_for(const struct dest *d, const struct request *req)
 {
 	return req->resp == 2 && d->pool->spec->server_connections == 1;
 }
 
+/* A client's requests to one server always use the same connection, or they could overtake each
+ * other. */
 static inline uint32_t dest_lane(const struct dest *d, const struct request *req)
 {
 	return dest_has_one_lane_for(d, req) ? 0 : dest_choose_lane(d, req);

@@ -106,8 +106,8 @@ static void tell(struct fan *f, uint32_t child, enum fan_wait wait, enum resp_id
 	"local left = redis.call('PTTL', KEYS[1]) " \
 	"if left == -1 or left > ARGV[1] * 1000 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end"
 
-/* Does it leave a key alone that is there already? So locks are taken, and those who wait for one
- * must not renew its lifetime. */
+/* Does it leave an existing key alone? Clients take locks that way, and one that fails to get a
+ * lock must not renew it. */
 static bool writes_only_new_keys(const struct command *cmd)
 {
 	for (uint32_t i = 3; cmd->info->id == RESP_SET && i < cmd->argc; i++)
