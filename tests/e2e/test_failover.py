@@ -168,12 +168,15 @@ def test_a_large_value_goes_to_five_places_from_one_buffer(world):
     value = b"v" * 512 * 1024
     assert r.set(b"open", b"v") == b"STORED\r\n"
     before = copies.bytes()
+    r.client.send(b"version\r\nset k 0 0 %d\r\n" % len(value))
+    r.client.line()
+    assert r.mc(value + b"\r\n") == b"STORED\r\n" and copies.bytes() == before
     for _ in range(3):
         assert r.set(b"k", value) == b"STORED\r\n" and copies.bytes() == before
     # After a long pipeline the proxy reads more at once, until it meets a large value again.
     r.client.send(b"version\r\n" * 200)
     assert all(r.client.line().startswith(b"VERSION") for _ in range(200))
-    assert r.set(b"k", value) == b"STORED\r\n"
+    assert r.set(b"k", value) == b"STORED\r\n" and copies.bytes() - before <= 80 * 1024
     before = copies.bytes()
     assert r.set(b"k", value) == b"STORED\r\n" and copies.bytes() == before
     assert all(r.on(name) == value for name in "abc")
