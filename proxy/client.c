@@ -15,7 +15,7 @@
 
 enum {
 	WINDOW = 1024 * 1024,	/* bytes that servers may owe one client: others wait behind them */
-	KEY_BYTES = 1024,	/* each key of a request with several counts at least so much */
+	KEY_BYTES = 1024,	/* a multi-key request counts at least this for each key */
 	FIRST_BITS = 16,	/* 16 requests, until a reply shows how large they are       */
 	REPLY_BITS_UNSURE = 13, /* a larger guess is given up after a few smaller replies  */
 	CLIENT_CHUNK = 4096 - 64, /* bytes of replies gathered in one piece, once there are many */

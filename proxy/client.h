@@ -74,10 +74,10 @@ struct client_conn {
 	uint16_t listener;   /* whose pool gets its requests; SELECT may change it */
 	uint16_t home;	     /* the listener that it came by                       */
 	uint8_t flags;	     /* enum client_flag */
-	uint8_t reply_bits;  /* replies of late counted up to 2^this bytes */
+	uint8_t reply_bits;  /* we expect replies of up to 2^this bytes */
 	uint8_t holds;	     /* enum client_hold */
 	bool traced : 1;     /* some of its requests are: REQ_TRACED  */
-	bool reads_much : 1; /* inbuf_read_head() was too short for its small requests */
+	bool reads_much : 1; /* it sends more than INBUF_HEAD at once: use full reads */
 };
 
 static inline uint32_t client_now_s(const struct client_conn *c)

@@ -636,7 +636,7 @@ static __attribute__((noinline)) void dest_send_any(struct dest *d, struct reque
 	else dest_fail(d, req, ERR_QUEUE_FULL);
 }
 
-/* The usual case by itself saves no registers: 1 % of the instructions at pipeline 16. */
+/* The usual case needs no stack frame. That saves 1 % of the instructions at pipeline 16. */
 void dest_send(struct dest *d, struct request *req)
 {
 	struct conn *c = d->lanes[0];

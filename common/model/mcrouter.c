@@ -390,9 +390,9 @@ static bool put_as_route(struct conversion *c, const struct place *at, const cha
 			 const struct node *n)
 {
 	const bool is_latest = strcmp(u->hash, "Latest") == 0;
-	const bool is_of_routes =
+	const bool needs_route =
 	    strcmp(u->hash, "ConstShard") == 0 || strcmp(u->hash, "WeightedCh4") == 0;
-	if (!salt && !is_latest && !is_of_routes && mcrouter_pool_fits(&c->pools, u)) return false;
+	if (!salt && !is_latest && !needs_route && mcrouter_pool_fits(&c->pools, u)) return false;
 	const struct place below = put_above(at, is_latest ? "LatestRoute" : "HashRoute", n);
 	if (salt) node_copy(below.to, "salt", salt);
 	if (u->weights && mcrouter_may_convert(&c->pools, u->weights))

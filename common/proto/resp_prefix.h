@@ -27,7 +27,7 @@ void resp_put_pattern(struct scratch *out, struct slice prefix, struct slice pat
 
 /* Do this command's results name its keys? `id`: enum resp_id. */
 bool resp_returns_keys(uint16_t id);
-/* May its results, or its errors? */
+/* May its results or its error messages name them? */
 bool resp_tells_keys(uint16_t id);
 /* Append such a reply with the first `prefix_bytes` of each key left out. `reply`: whole and legal.
  */

@@ -112,7 +112,7 @@ uint64_t hash_rival_name(struct slice name);
 
 /* WeightedCh3: as Ch3, but a server of weight 0.1 takes only a tenth of what would be its keys. */
 uint32_t hash_weighted_ch3(struct slice key, const struct hash_rival *rivals, uint32_t count);
-/* WeightedCh4 gives the same parts, but to other keys. mcrouter had it until 2025. */
+/* WeightedCh4: each server gets the same share as with WeightedCh3, but not the same keys. */
 uint32_t hash_weighted_ch4(struct slice key, const struct hash_rival *rivals, uint32_t count);
 
 /* Rendezvous, WeightedRendezvous: the key goes to the server with the highest score for it. The

@@ -116,7 +116,7 @@ void failover_on_answer(struct fan *f, const struct answer *a);
 /* The child was just asked to write. Behind that, send it the handle's lifetime for each key: most
  * commands of Redis have no argument for one. */
 void redis_limit_lifetimes(struct fan *f, uint32_t child);
-/* `a` answers such a request. Count it if it has failed. */
+/* `a` answers a request of redis_limit_lifetimes(). Count it if it has failed. */
 void redis_check_lifetime(const struct fan *f, const struct request *req, const struct answer *a);
 /* ModifyKeyRoute */
 void redis_key_begin(struct fan *f);
