@@ -1,4 +1,8 @@
-"""What one client feels of the abuse of another: its answers alone, and beside each kind."""
+"""What one client feels of the abuse of another: its answers alone, and beside each kind.
+
+The client, its proxy's worker and its servers run before everything else, as if the rest had other
+CPUs. Otherwise the figures show how Linux shares two CPUs, and hide what the proxy does.
+"""
 
 import contextlib
 import json
@@ -8,11 +12,12 @@ import sys
 from statistics import median
 
 from abuse import KINDS, TLS_KINDS
-from procs import ANY_CPU
+from procs import OTHER_CPU, named_threads, real_time, threads
 from servers import Servers
 
 ABUSE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "abuse.py")
 RATE, CONNECTIONS = 2000, 4
+SERVICE_PRIORITY, CLIENT_PRIORITY = 2, 3  # the client shares a CPU with its servers
 HEAD_START_S = 1  # the abuse begins while the client warms up
 CONTENDERS = ["twinring-tight", "twinring-tls", "direct", "nutcracker"]
 # Without a proxy that holds them back, the other kinds fill the servers' memory. nutcracker comes last
@@ -52,31 +57,33 @@ def middle(runs, figure):
 def run_once(rig, name, kind, other_ports):
     """other_ports: of the abuser's own servers, or None: it shares the client's."""
     contender = rig.contenders[name]
-    with contextlib.ExitStack() as proxies:
-        def address(ports):
+    with contextlib.ExitStack() as stack:
+        def entrance(ports):
+            """Returns where clients connect, and the threads that carry their requests."""
             if contender is None:
-                return f"127.0.0.1:{ports[0]}"
-            return proxies.enter_context(rig.proxy(contender, ports))[1].addr
+                return f"127.0.0.1:{ports[0]}", []
+            proc, start = stack.enter_context(rig.proxy(contender, ports))
+            if name == "nutcracker":
+                return start.addr, [proc.pid]
+            return start.addr, named_threads(proc.pid, "worker-", 1)
 
-        client = address(rig.servers.ports())
-        return beside(rig, client, kind, address(other_ports) if other_ports else client,
-                      contender.client if contender else ())
+        addr, serving = entrance(rig.servers.ports())
+        abused = entrance(other_ports)[0] if other_ports else addr
+        serving += [tid for pid in rig.servers.pids() for tid in threads(pid)]
+        stack.enter_context(real_time(serving, SERVICE_PRIORITY))
+        return beside(rig, addr, kind, abused, contender.client if contender else ())
 
 
 def beside(rig, addr, kind, abused, more):
     argv = rig.lg_argv("get", addr, "--connections", str(CONNECTIONS), "--rate", str(RATE),
                        "--warmup", str(HEAD_START_S), "--seconds", str(2 * rig.args.seconds), *more)
-    client = rig.procs.spawn(argv, ANY_CPU, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
+    client = rig.procs.spawn(argv, OTHER_CPU, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
     abuser = None
     if kind != "alone":
-        # It runs when nobody else wants the CPU, as if it were on another machine.
-        abuser = rig.procs.spawn(["chrt", "--idle", "0", sys.executable, ABUSE, kind, abused, rig.proto],
-                                 ANY_CPU)
-        # Linux gives each session an equal share of the CPU, whatever its processes ask for.
-        with contextlib.suppress(OSError), open(f"/proc/{abuser.pid}/autogroup", "w") as f:
-            f.write("19")
+        abuser = rig.procs.spawn([sys.executable, ABUSE, kind, abused, rig.proto], OTHER_CPU)
     try:
-        out, _ = client.communicate(timeout=20)
+        with real_time([client.pid], CLIENT_PRIORITY):
+            out, _ = client.communicate(timeout=20)
         return json.loads(out.splitlines()[-1])
     except subprocess.TimeoutExpired:
         return {"errors": 1}

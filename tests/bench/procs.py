@@ -1,5 +1,6 @@
 """Processes of a benchmark: start, pin, inspect, and always stop, by pid."""
 
+import contextlib
 import ctypes
 import os
 import shutil
@@ -56,24 +57,43 @@ def thread_name(pid, tid):
         return f.read().strip()
 
 
+def named_threads(pid, prefix, count):
+    """Wait until `count` threads have a name that begins so, and return them."""
+    for _ in range(100):  # a thread names itself, when it runs for the first time
+        found = [tid for tid in threads(pid) if thread_name(pid, tid).startswith(prefix)]
+        if len(found) == count:
+            return found
+        time.sleep(0.01)
+    raise StartError(f"{len(found)} threads are named {prefix}..., not {count}")
+
+
 def limit_threads(pid, prefix, count, share):
     """Give each of `count` threads of that name at most this share of a CPU, in slices of a
     millisecond.
 
     A constant bandwidth server of the kernel's (sched(7), SCHED_DEADLINE): needs root.
     """
-    for _ in range(100):  # a thread names itself, when it runs for the first time
-        found = [tid for tid in threads(pid) if thread_name(pid, tid).startswith(prefix)]
-        if len(found) == count:
-            break
-        time.sleep(0.01)
-    else:
-        raise StartError(f"{len(found)} threads are named {prefix}..., not {count}")
     attr = SchedAttr(ctypes.sizeof(SchedAttr), SCHED_DEADLINE, runtime=int(share * PERIOD_NS),
                      deadline=PERIOD_NS, period=PERIOD_NS)
-    for tid in found:
+    for tid in named_threads(pid, prefix, count):
         if LIBC.syscall(SYS_SCHED_SETATTR, tid, ctypes.byref(attr), 0) != 0:
             raise OSError(ctypes.get_errno(), "sched_setattr")
+
+
+@contextlib.contextmanager
+def real_time(tids, priority):
+    """For a while these threads run before all ordinary ones. Without the right to it (root has
+    it), nothing changes."""
+    before = [(tid, os.sched_getscheduler(tid), os.sched_getparam(tid)) for tid in tids]
+    with contextlib.suppress(PermissionError):
+        for tid in tids:
+            os.sched_setscheduler(tid, os.SCHED_RR, os.sched_param(priority))
+    try:
+        yield
+    finally:
+        for was in before:
+            with contextlib.suppress(ProcessLookupError):
+                os.sched_setscheduler(*was)
 
 
 def can_limit():
