@@ -29,6 +29,13 @@ OPERATOR_EVERY, FAULT_EVERY = 6, 5
 REST_S = 120
 
 
+def in_turn(items, number):
+    """The list, beginning at another item for each number. A few seeds in a row then try every way
+    to begin a run; left to chance, nine of them can miss one."""
+    at = number % len(items)
+    return items[at:] + items[:at]
+
+
 class Chaos:
     def __init__(self, arguments, folder, tools):
         self.arguments, self.folder = arguments, folder
@@ -48,7 +55,7 @@ class Chaos:
                                       int(6000 * arguments.slow)) for pool in (CACHE, STORE)}
         self.memory = MemoryWatch(list(self.system.programs()))
         self.reserved = set()  # names of programs and addresses of boxes that somebody is at
-        self.unfit = itertools.cycle(self.random.sample(unfit_boxes.KINDS, len(unfit_boxes.KINDS)))
+        self.unfit = itertools.cycle(in_turn(unfit_boxes.KINDS, arguments.seed // 2))
         self.restored = 0      # when ZooKeeper came back from its backup
         self.seen = []         # violations that were seen at boxes of the store during the run
 
@@ -67,7 +74,7 @@ class Chaos:
         end = self.arguments.seconds - 5
         only = set(filter(None, self.arguments.only.split(",")))
         # These need a store at rest, which it seldom is later on.
-        first = self.random.choice(operator_actions.NEED_REST)
+        first = in_turn(operator_actions.NEED_REST, self.arguments.seed)[0]
         actor = self._actor(operator_actions.Operator)
         if not only or first.__name__ in only:
             self.steps.start(first.__name__, first(actor, STORE))

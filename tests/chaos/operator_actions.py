@@ -367,7 +367,7 @@ class Operator(Actor):
         yield from self.random.choice([self.expand, self.replace, self.reweight, self.shrink])(pool)
 
 
-NEED_REST = [Operator.promote_replica, Operator.expand_by_an_unfit_box]
+NEED_REST = [Operator.expand_by_an_unfit_box, Operator.promote_replica]
 # (how often, action)
 ACTIONS = [(12, Operator.expand), (24, Operator.expand_by_an_unfit_box), (10, Operator.shrink),
            (14, Operator.replace), (8, Operator.rename), (6, Operator.reweight),

@@ -68,7 +68,7 @@ class InUse:
                 for key, value in zip(self.keys, values) if value is None]
 
 
-KINDS = [Evicts, InUse, WritesNothing, InUse]
+KINDS = [InUse, WritesNothing, InUse, Evicts]
 
 
 def is_empty(box):
