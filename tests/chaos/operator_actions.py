@@ -367,6 +367,7 @@ class Operator(Actor):
         yield from self.random.choice([self.expand, self.replace, self.reweight, self.shrink])(pool)
 
 
+# Runs with an even seed begin with the first action, the others with the second.
 NEED_REST = [Operator.expand_by_an_unfit_box, Operator.promote_replica]
 # (how often, action)
 ACTIONS = [(12, Operator.expand), (24, Operator.expand_by_an_unfit_box), (10, Operator.shrink),

@@ -68,6 +68,7 @@ class InUse:
                 for key, value in zip(self.keys, values) if value is None]
 
 
+# The order matters: seed 2 begins with the second kind, and mutations.py tries seeds 1 to 3 first.
 KINDS = [InUse, WritesNothing, InUse, Evicts]
 
 
