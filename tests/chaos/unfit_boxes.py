@@ -11,22 +11,22 @@ from harness.judge import INF, Op, Violation
 
 
 class Evicts:
-    """Set up as a cache: with little memory, and it throws keys away."""
+    """Set up as a cache: it throws keys away when its memory is full. Then somebody notices."""
     complaint = "may throw keys away"
 
     def __init__(self, box, random):
         self.box, self.policy = box, random.choice(["allkeys-lru", "allkeys-random"])
 
     def spoil(self):
-        server = self.box.redis()
-        memory = server.info("memory")["used_memory"] + 100000
-        server.config_set("maxmemory", memory)
-        server.config_set("maxmemory-policy", self.policy)
+        self.box.redis().config_set("maxmemory-policy", self.policy)
 
     def mend(self):
+        # Memory runs out only now. A box that is full from the start refuses the first keys that move
+        # there, so the transition waits and nothing is lost.
         server = self.box.redis()
-        server.config_set("maxmemory-policy", "noeviction")
+        server.config_set("maxmemory", 1)
         server.config_set("maxmemory", 0)
+        server.config_set("maxmemory-policy", "noeviction")
         return []
 
 
