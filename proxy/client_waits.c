@@ -765,7 +765,7 @@ static const char *read_order(const struct command *cmd, struct wait_order *o, d
 	}
 	o->argc = cmd->argc - 1 - o->timeout_args;
 	if (o->timeout_args == 1) wrong = read_seconds(cmd->argv[o->timeout_at], seconds_out);
-	if (!wrong && (*seconds_out < 0 || *seconds_out * 1e6 > INT64_MAX / 2))
+	if (!wrong && (*seconds_out < 0 || *seconds_out * 1e6 > (double)INT64_MAX / 2))
 		return "-ERR timeout is negative\r\n";
 	return wrong;
 }
