@@ -1,5 +1,6 @@
 #include "common/net/helper.h"
 
+#include <sched.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -33,10 +34,20 @@ static void job_remove(struct helper_job *job)
 	job->list = NULL;
 }
 
+/* A new thread inherits real-time scheduling, where nice values do not count: it would keep the CPU
+ * from the loop. On Linux, these calls change the calling thread only. */
+static void lower_priority(void)
+{
+	const int policy = sched_getscheduler(0);
+	if (policy == SCHED_FIFO || policy == SCHED_RR)
+		sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 });
+	setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + NICER);
+}
+
 static void *helper_main(void *arg)
 {
 	struct helper *h = arg;
-	setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + NICER); /* Linux: this thread */
+	lower_priority();
 	pthread_mutex_lock(&h->lock);
 	while (!h->ends) {
 		struct helper_job *job = TAILQ_FIRST(&h->waiting);

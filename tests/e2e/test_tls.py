@@ -293,6 +293,27 @@ def test_certificates_are_renewed(world, ours, server_pair):
         assert c.mc_set(b"k", b"v") == b"STORED\r\n"
 
 
+def test_handshakes_do_not_inherit_a_real_time_priority(world, ours, server_pair):
+    """As under chrt. At the worker's priority, a flood of handshakes would hold up all its clients."""
+    proxy = world.proxy({"p": pool("memcached", world.memcached(1))}, threads=1,
+                        listener_options={"tls": tls_of(server_pair)})
+
+    def named(prefix):
+        return [int(task.name) for task in Path(f"/proc/{proxy.pid}/task").iterdir()
+                if (task / "comm").read_text().startswith(prefix)]
+
+    [worker] = wait_for(lambda: named("worker-"), 10, "the worker's name")
+    try:
+        os.sched_setscheduler(worker, os.SCHED_RR, os.sched_param(1))
+    except PermissionError:
+        pytest.skip("real-time scheduling is not allowed here")
+    with Client(proxy.addr(), ours) as c:
+        assert c.mc_set(b"k", b"v") == b"STORED\r\n"
+    [helper] = named("handshakes")
+    assert os.sched_getscheduler(helper) == os.SCHED_OTHER
+    assert os.getpriority(os.PRIO_PROCESS, helper) > os.getpriority(os.PRIO_PROCESS, worker)
+
+
 def test_halting_handshakes_hold_up_nobody(world, ours, server_pair):
     proxy = world.proxy({"p": pool("memcached", world.memcached(1))}, threads=1,
                         listener_options={"tls": tls_of(server_pair)})
