@@ -1,6 +1,7 @@
 """Routes in the tree: twinringctl writes them, agents push them, and a listener only names one."""
 
 import json
+import time
 
 import pytest
 import yaml
@@ -223,32 +224,67 @@ def test_pools_change_below_the_handles(world, plane):
     assert c.mc_set(key, b"back") == b"STORED\r\n" and on(new, key) == b"back"
 
 
-def test_a_store_of_redis_grows_below_the_handles(world, plane):
-    """While keys move, each write gets its new name and its lifetime, and none is lost."""
+def test_a_store_of_redis_changes_below_the_handles(world, plane):
+    """While keys move, each write gets its new name and its lifetime, and none is lost: when the ring
+    grows, when that is aborted, and when a server is renamed."""
     agent, (*old, new) = plane.agent(), world.redis(3)
     ctl = Tree(world, plane.source)
     ctl.run_dir = agent.run_dir
-    ctl("pool", "add", "p", "protocol=redis", "mode=storage", "servers=" + json.dumps([s.text for s in old]))
+    ctl("pool", "add", "p", "protocol=redis", "mode=storage", "hash=md5",  # fnv1a spreads these keys badly
+        "servers=" + json.dumps([s.text for s in old]))
     ctl("route", "set", "-", stdin=json.dumps({"r": {
         "type": "ModifyKeyRoute", "ensure_key_prefix": "app:",
         "target": {"type": "ModifyExptimeRoute", "target": "PoolRoute|p", "exptime": 600, "action": "min"}}}))
     proxy = plane.proxy(agent, ["r"], leads_to="route")
     wait_for(lambda: "r" in proxy.shown().get("routes", {}), 10, "the route")
-    c, keys, rounds = world.add(proxy.raw()), [f"k{i}" for i in range(200)], []
+    c, counts = world.add(proxy.raw()), {f"k{i}": 0 for i in range(200)}
     wait_for(lambda: c.resp("SET", "first", "v") == b"+OK\r\n", 10, "the store")
+
+    def is_done(answer, expected):
+        """A write may be refused while the ring changes. Then it must have had no effect."""
+        assert answer == expected or answer.startswith(b"-TRYAGAIN")
+        return answer == expected
 
     def write_all():
         """SET takes the lifetime away again. All requests leave together."""
-        rounds.append(len(rounds) + 1)
-        c.send(b"".join(command("SET", "s" + k, str(rounds[-1])) + command("INCR", k) for k in keys))
-        assert [c.line() for _ in range(2 * len(keys))] == [b"+OK\r\n", b":%d\r\n" % rounds[-1]] * len(keys)
-        assert all(500 < decode(c.resp("TTL", "s" + k)) <= 600 for k in keys)
-        return decode(new.call("DBSIZE")) > 50 and not plane.state("p").get("transition")
+        failed_before = proxy.metric("twinring_pool_lifetimes_failed_total")
+        c.send(b"".join(command("SET", "s" + k, "v") + command("INCR", k) for k in counts))
+        written = []
+        for k in counts:
+            if is_done(c.line(), b"+OK\r\n"):
+                written.append("s" + k)
+            counts[k] += is_done(c.line(), b":%d\r\n" % (counts[k] + 1))
+        lifetimes = [decode(c.resp("TTL", k)) for k in written]
+        assert [left for left in lifetimes if left != -1 and not 500 < left <= 600] == []
+        assert lifetimes.count(-1) <= proxy.metric("twinring_pool_lifetimes_failed_total") - failed_before
+
+    def keys_on(server):
+        return decode(server.call("KEYS", "app:*"))
+
+    def write_until(condition, what):
+        """Not wait_for(): that would try again after a wrong answer."""
+        end = time.monotonic() + env.scaled(60)
+        while True:
+            write_all()
+            if condition():
+                return
+            assert time.monotonic() < end, what
+
+    def write_until_stable(condition, what):
+        write_until(lambda: condition() and not plane.state("p").get("transition"), what)
+        stored = [k for s in (*old, new) for k in keys_on(s)]
+        assert len(stored) == len(set(stored)) == 2 * len(counts) + 1
+
     write_all()
     ctl("expand", "p", new.text, "new")
-    wait_for(write_all, 60, "the new ring")
-    stored = [k for s in (*old, new) for k in decode(s.call("KEYS", "app:*"))]
-    assert len(stored) == len(set(stored)) == 2 * len(keys) + 1
+    write_until(lambda: keys_on(new), "keys to move")
+    ctl("transition", "abort", "p", "--yes")
+    write_until_stable(lambda: not keys_on(new), "the old ring")
+    ctl("transition", "retry", "p")
+    write_until_stable(lambda: len(keys_on(new)) > 50, "the new ring")
+    before = set(keys_on(new))
+    ctl("server", "rename", "p", "new", "other")
+    write_until_stable(lambda: set(keys_on(new)) != before, "the new name")
 
 
 def test_last_good_routes_stay(world, plane):

@@ -201,7 +201,8 @@ def test_a_warm_cache_leaves_dual_before_its_mover_is_through(world, plane):
         def drains():
             # A few keys more each time, so that some seconds have reads of both kinds.
             for i in range(min(KEYS, 10 + 10 * len(percents))):
-                assert c.mc_get(b"k%d" % i) == b"v%d" % i, i
+                if c.mc_get(b"k%d" % i) != b"v%d" % i:  # wait_for() would try again after an assert
+                    pytest.fail(f"k{i} is missing while the ring changes")
             look()
             return plane.state()["transition"]["phase"] == "drain"
         wait_for(drains, scaled(60), "the cache to be warm", every=0.1)
