@@ -106,13 +106,14 @@ static void tell(struct fan *f, uint32_t child, enum fan_wait wait, enum resp_id
 	"local left = redis.call('PTTL', KEYS[1]) " \
 	"if left == -1 or left > ARGV[1] * 1000 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end"
 
-/* Does it leave an existing key alone? Clients take locks that way, and one that fails to get a
+/* Does it leave an existing value alone? Clients take locks that way, and one that fails to get a
  * lock must not renew it. */
-static bool writes_only_new_keys(const struct command *cmd)
+static bool never_overwrites(const struct command *cmd)
 {
 	for (uint32_t i = 3; cmd->info->id == RESP_SET && i < cmd->argc; i++)
 		if (resp_is(cmd->argv[i], "nx")) return true;
-	return cmd->info->id == RESP_SETNX || cmd->info->id == RESP_MSETNX;
+	return cmd->info->id == RESP_SETNX || cmd->info->id == RESP_MSETNX ||
+	       cmd->info->id == RESP_HSETNX;
 }
 
 static void limit_key(struct fan *f, uint32_t child, struct slice key, bool only_shortens)
@@ -133,13 +134,16 @@ static void limit_key(struct fan *f, uint32_t child, struct slice key, bool only
 		     (struct slice[]){ SLICE("PERSIST"), key }, 2);
 }
 
+/* Command by command: a transaction may only read some of its keys. */
 void redis_limit_lifetimes(struct fan *f, uint32_t child)
 {
-	struct parser p;
+	struct parser p = { .learnt = f->core->parser.learnt };
+	struct slice rest = f->head;
 	struct command cmd;
-	if (multi_read_again(f->parent, f->head, &p, &cmd)) {
+	while (resp_next_command(&p, &f->parent->pool->limits, &rest, &cmd)) {
+		if (!tree_sets_lifetime(f->by, cmd.info)) continue;
 		const bool only_shortens =
-		    route_only_shortens(f->by->spec) || writes_only_new_keys(&cmd);
+		    route_only_shortens(f->by->spec) || never_overwrites(&cmd);
 		for (uint32_t i = 0; i < cmd.key_count; i++)
 			limit_key(f, child, command_key(&cmd, i), only_shortens);
 	}

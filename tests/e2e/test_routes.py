@@ -874,6 +874,19 @@ def test_redis_waiting_for_a_lock_does_not_renew_it(world):
     r.on("b", "EXPIRE", "lock", "7")
     assert r.call("SET", "lock", "yours", "nx") is None and r.call("SETNX", "lock", "yours") == 0
     assert 0 < r.call("TTL", "lock") <= 7
+    assert r.call("MULTI") == "OK" and r.call("SET", "lock", "yours", "NX") == "QUEUED"
+    assert r.call("EXEC") == [None] and 0 < r.call("TTL", "lock") <= 7
+    assert r.call("HSETNX", "locks", "a", "mine") == 1 and 90 < r.call("TTL", "locks") <= 100
+    r.on("b", "EXPIRE", "locks", "7")
+    assert r.call("HSETNX", "locks", "a", "yours") == 0 and 0 < r.call("TTL", "locks") <= 7
+
+
+def test_redis_transaction_gives_no_lifetime_to_a_key_that_it_only_reads(world):
+    r = RedisRouted(world, {"type": "ModifyExptimeRoute", "target": B, "exptime": 100})
+    r.on("b", "SET", "read", "v")
+    assert r.call("MULTI") == "OK" and r.call("GET", "read") == r.call("INCR", "written") == "QUEUED"
+    assert r.call("EXEC") == ["v", 1]
+    assert r.call("TTL", "read") == -1 and 90 < r.call("TTL", "written") <= 100
 
 
 def test_redis_lifetime_that_is_refused(world):
