@@ -126,6 +126,14 @@ static void dest_post_label(const struct dest *d)
 	mailbox_post(d->core->main, &(struct mail){ .kind = MAIN_LABEL, .p = t });
 }
 
+/* An operator wants to add a server that another cluster uses. Its label says nothing about our
+ * topology, and the coordinator moves no key there. */
+static bool dest_is_foreign_newcomer(const struct dest *d)
+{
+	const bool is_only_in_next_ring = d->pool->label_spec != d->pool->spec;
+	return is_only_in_next_ring && strcmp(d->label->cluster, d->pool->cluster) != 0;
+}
+
 static enum err conn_judge_label(struct conn *c, struct slice bytes, const struct reply *reply)
 {
 	struct dest *d = c->dest;
@@ -138,7 +146,8 @@ static enum err conn_judge_label(struct conn *c, struct slice bytes, const struc
 	dest_learn_label(d, reply->kind == REPLY_HIT ? resp_text(bytes) : (struct slice){ 0 });
 	enum err e = dest_label_verdict(d);
 	/* Main keeps the whole pool from being served, or allows it again. */
-	if (d->label && (e != ERR_NONE || d->state == DEST_FENCED)) dest_post_label(d);
+	if (d->label && (e != ERR_NONE || d->state == DEST_FENCED) && !dest_is_foreign_newcomer(d))
+		dest_post_label(d);
 	dest_on_label(d);
 	return e;
 }

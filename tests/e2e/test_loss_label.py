@@ -537,6 +537,25 @@ def test_the_label_of_another_pool_stays(world, plane):
     s.wait_end()
 
 
+@pytest.mark.parametrize("way_out", ["abort", "delete the label"])
+def test_a_new_server_of_another_cluster_does_not_stop_the_store(world, plane, way_out):
+    """By mistake it is a server of staging, where the store has the same name."""
+    s = Store(world, plane)
+    s.fill()
+    theirs = {**s.label(s.boxes[0]), "cluster": "staging", "ring": "0123456789abcdef"}
+    s.boxes[3].call("SET", "twinring:label", json.dumps(theirs))
+    s.set({**s.now, "s3": s.boxes[3]})
+    s.waits_for("of another cluster")
+    wait_for(lambda: "s3 is not served" in s.proxy.log(), scaled(10), "the proxy to read the label")
+    assert s.missing() == [] and s.label(s.boxes[3]) == theirs
+    if way_out == "abort":
+        s.wish("abort")
+    else:
+        s.boxes[3].call("DEL", "twinring:label")
+    wait_for(lambda: not s.transition(), scaled(30), "the end of the change")
+    wait_for(lambda: s.missing() == [], scaled(5), "all keys")
+
+
 def test_a_new_server_keeps_nothing_that_others_have(world, plane):
     """It was a replica once, and has old copies of all keys: also of those that do not move to it."""
     s = Store(world, plane)
