@@ -188,6 +188,11 @@ bool options_read_in_force(struct managed_pool *mp, const struct mirror_node *sp
 		o->in_force = parse_policy(mp, spec->data, "spec");
 		o->unwritten = o->in_force != NULL;
 	}
+	const bool took_over = !o->in_force_id && mp->state.epoch > 1;
+	if (MUTATED(ASSUMECACHE) && took_over && o->in_force) {
+		o->in_force->mode = MODE_CACHE;
+		o->in_force->on_rejoin = REJOIN_FLUSH;
+	}
 	o->in_force_id = (int64_t)mp->state.spec_version;
 	snprintf(o->in_force_hex, sizeof(o->in_force_hex), "%s", mp->state.policy);
 	return true;

@@ -398,7 +398,8 @@ static void flush_on_up(void *ctx)
 		server_conn_ask(p->conn, SERVER_META, SLICE("flush_all\r\n"), flush_on_answer, p);
 		return;
 	}
-	const char *label = MUTATED(FLUSHSTORE) ? "none" : REDIS_LABEL_KEY;
+	/* The label alone would keep the data, and hide that these rules are off. */
+	const char *label = MUTATED(FLUSHSTORE) || MUTATED(ASSUMECACHE) ? "none" : REDIS_LABEL_KEY;
 	struct scratch request = { 0 };
 	scratch_printf(&request, "*4\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n$%zu\r\n%s\r\n",
 		       sizeof(flush_script) - 1, flush_script, strlen(label), label);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/mutation.h"
 #include "common/proto/codec_resp.h"
 #include "common/proto/redis_import.h"
 
@@ -55,6 +56,7 @@ enum label_change server_label_change(const struct label *there, const struct la
 	if (own_pool && names_have(order->former, there->cluster)) return LABEL_REPLACE;
 	if (same_ring && (!own_cluster || !names_have(order->pools, there->pool)))
 		return LABEL_REPLACE;
+	if (MUTATED(ANYLABEL)) return LABEL_REPLACE;
 	snprintf(why, LABEL_WHY_MAX,
 		 "it belongs to pool %.80s of %s cluster; if it is not used there any more, delete "
 		 "its key " REDIS_LABEL_KEY,

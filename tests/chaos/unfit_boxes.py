@@ -4,10 +4,15 @@ none may be deleted there, before somebody has put that right.
 Each kind: spoil() makes an empty box like that. `complaint` is what the status has to say of it. mend()
 puts it right, as an operator does who has read the status or who has seen the damage."""
 
+import json
 import time
 
 import redis
 from harness.judge import INF, Op, Violation
+from odd_keys import COLLECTIONS
+from settings import STORE
+
+LABEL_KEY = b"twinring:label"
 
 
 class Evicts:
@@ -49,11 +54,10 @@ class WritesNothing:
 class InUse:
     """Another application has its data there, and nobody has told the operator of the store."""
     complaint = "the only cop"
-    KEYS = 200
+    keys = [f"theirs:{i}" for i in range(200)]
 
     def __init__(self, box, random):
         self.box = box
-        self.keys = [f"theirs:{i}" for i in range(self.KEYS)]
 
     def spoil(self):
         self.box.redis().mset(dict.fromkeys(self.keys, "x"))
@@ -62,19 +66,40 @@ class InUse:
         """The application takes its data elsewhere. Is all of it still there?"""
         server, now = self.box.redis(), time.monotonic_ns()
         values = server.mget(self.keys)
-        server.delete(*self.keys)
+        for key, value in zip(self.keys, values):
+            if value is not None:
+                server.delete(key)
         return [Violation("DELETED", key, f"another application's key is gone from {self.box.address}",
                           Op(now, INF, "GET", "OK", 0, 0, 0, []))
                 for key, value in zip(self.keys, values) if value is None]
 
 
+class OfAnotherCluster(InUse):
+    """A server of a store with the same name and the same keys, as a staging cluster has. Our servers
+    have these keys too, so only its label tells that they are not leftovers of ours."""
+    complaint = "of another cluster"
+    keys = [f"{kind}:{i}" for kind in COLLECTIONS for i in range(10)]
+    label = json.dumps({"cluster": "staging", "pool": STORE, "server": "s0", "epoch": 1, "step": 0,
+                        "ring": "0123456789abcdef"}).encode()
+
+    def spoil(self):
+        self.box.redis().set(LABEL_KEY, self.label)
+        super().spoil()
+
+    def mend(self):
+        lost, server = super().mend(), self.box.redis()
+        if server.get(LABEL_KEY) == self.label:
+            server.delete(LABEL_KEY)
+        return lost
+
+
 # The order matters: seed 2 begins with the second kind, and mutations.py tries seeds 1 to 3 first.
-KINDS = [InUse, WritesNothing, InUse, Evicts]
+KINDS = [Evicts, WritesNothing, InUse, OfAnotherCluster]
 
 
 def is_empty(box):
     """It has no keys but ours."""
     try:
-        return all(key == b"twinring:label" for key in box.redis().scan_iter(count=5000))
+        return all(key == LABEL_KEY for key in box.redis().scan_iter(count=5000))
     except redis.RedisError:
         return False
