@@ -416,14 +416,22 @@ static const struct server_spec *find_shared(const struct managed_pool *mp, bool
 	return NULL;
 }
 
+static const struct server_spec *find_shared_in_transition(const struct managed_pool *mp,
+							   const struct managed_pool **other_out)
+{
+	const struct server_spec *s =
+	    find_shared(mp, is_store(mp), &mp->next_body->pools[0], false, other_out);
+	return s ? s : find_shared(mp, is_store(mp), &mp->body->pools[0], false, other_out);
+}
+
 bool options_may_move(struct managed_pool *mp)
 {
 	const struct managed_pool *other;
-	bool store = is_store(mp);
-	const struct server_spec *s =
-	    find_shared(mp, store, &mp->next_body->pools[0], false, &other);
-	if (!s) s = find_shared(mp, store, &mp->body->pools[0], false, &other);
 	char why[256];
+	if (!find_shared_in_transition(mp, &other)) return true;
+	/* Perhaps only because the other pool's next ring is not read yet: that is no alarm. */
+	if (!other->next_body && !read_neighbours(mp)) return false;
+	const struct server_spec *s = find_shared_in_transition(mp, &other);
 	if (!s) return true;
 	snprintf(why, sizeof(why),
 		 "server %.60s is used by pool %.60s, too: no keys can move until one of the pools "

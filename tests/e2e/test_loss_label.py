@@ -524,6 +524,19 @@ def test_no_keys_move_to_a_server_of_a_pool_that_is_back(world, plane):
     assert s.missing() == []
 
 
+def test_another_pool_that_begins_to_change_raises_no_alarm(world, plane):
+    """Until its next ring is read, it might have any server of the store."""
+    s, caches = Store(world, plane), world.memcached(2)
+    s.boxes[3].kill()
+    s.set({**s.now, "s3": s.boxes[3]})
+    s.waits_for("s3")
+    plane.set_spec(spec("memcached", caches[:1], transition="two_ring"), "other")
+    plane.wait_status("ok", "other")
+    plane.set_spec(spec("memcached", caches, transition="two_ring"), "other")
+    wait_for(lambda: (plane.state("other").get("transition") or {}).get("phase") == "dual", scaled(20), "dual")
+    assert "is used by pool" not in s.agent.log()
+
+
 def test_the_label_of_another_pool_stays(world, plane):
     s = Store(world, plane)
     other = {"cluster": plane.lineage, "pool": "other", "server": "x", "epoch": 1, "step": 1, "ring": "a" * 16}
