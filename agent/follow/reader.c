@@ -12,16 +12,66 @@
 #include "common/model/route_spec.h"
 #include "common/model/yaml.h"
 
-struct cached_pool {
-	char *name;
-	struct pool_state state;
-	struct topology *body, *next; /* next: the other ring's of a transition, or NULL */
-	char *state_text, *policy;    /* see struct reader_pool                          */
+struct pool_list {
+	struct reader_pool *at;
+	uint32_t count;
 };
+
+static void reader_pool_fini(struct reader_pool *p)
+{
+	free(p->name);
+	pool_state_fini(&p->state);
+	topology_free(&p->body);
+	topology_free(&p->next);
+	free(p->problem);
+	free(p->state_text);
+	free(p->policy);
+}
+
+static void pool_list_fini(struct pool_list *l)
+{
+	for (uint32_t i = 0; i < l->count; i++) reader_pool_fini(&l->at[i]);
+	free(l->at);
+	*l = (struct pool_list){ 0 };
+}
+
+static struct reader_pool *pool_list_find(const struct pool_list *l, const char *name)
+{
+	for (uint32_t i = 0; i < l->count; i++)
+		if (strcmp(l->at[i].name, name) == 0) return &l->at[i];
+	return NULL;
+}
+
+/* Takes all that `p` has. The list stays sorted by name. */
+static struct reader_pool *pool_list_add(struct pool_list *l, struct reader_pool p)
+{
+	uint32_t i = l->count++;
+	l->at = xreallocarray(l->at, l->count, sizeof(*l->at));
+	for (; i > 0 && strcmp(l->at[i - 1].name, p.name) > 0; i--) l->at[i] = l->at[i - 1];
+	l->at[i] = p;
+	return &l->at[i];
+}
+
+/* The caller gets all that `p` has. */
+static struct reader_pool pool_list_take(struct pool_list *l, struct reader_pool *p)
+{
+	const struct reader_pool taken = *p;
+	l->count--;
+	memmove(p, p + 1, (size_t)(l->at + l->count - p) * sizeof(*p));
+	return taken;
+}
+
+static void pool_list_drop(struct pool_list *l, struct reader_pool *p)
+{
+	struct reader_pool taken = pool_list_take(l, p);
+	reader_pool_fini(&taken);
+}
+
+/* --- the cache on disk --------------------------------------------------------------------- */
+
 /* What is in the cache; its parts belong to whoever asked. */
 struct cached_tree {
-	struct cached_pool *pools;
-	uint32_t count;
+	struct pool_list pools, removed;
 	json_t *routes; /* or NULL */
 	uint64_t version;
 	uint64_t age_s; /* since the tree was last known to say so */
@@ -43,32 +93,38 @@ static enum err cache_get_body(const json_t *one, const char *key, const char *h
 	return body.p ? ring_body_parse(body, hex, pool, out, at) : ERR_INVALID;
 }
 
-/* {"version": V, "routes": ..., "pools": {P: {"state": TEXT, "ring": TEXT, "next": TEXT, "policy":
- * TEXT}}}: as they stand in the tree, so that they are checked by the same code. */
-static enum err cache_save(const char *path, const json_t *topology,
-			   const struct reader_pool *pools, uint32_t count,
-			   struct err_at *where_out)
+/* {P: {"state": TEXT, "mzxid": N, "ring": TEXT, "next": TEXT, "policy": TEXT}}: the texts as they
+ * stand in the tree, so that they are checked by the same code. */
+static json_t *cache_put_pools(const struct pool_list *l)
 {
 	struct scratch text = { 0 };
 	json_t *all = json_object();
-	for (uint32_t i = 0; i < count; i++) {
+	for (uint32_t i = 0; i < l->count; i++) {
+		const struct reader_pool *p = &l->at[i];
 		json_t *one = json_object();
-		json_object_set_new(one, "state", json_string(pools[i].state_text));
-		if (pools[i].policy)
-			json_object_set_new(one, "policy", json_string(pools[i].policy));
-		cache_put_body(one, "ring", pools[i].body, &text);
-		cache_put_body(one, "next", pools[i].next, &text);
-		json_object_set_new(all, pools[i].name, one);
+		json_object_set_new(one, "state", json_string(p->state_text));
+		json_object_set_new(one, "mzxid", json_integer(p->mzxid));
+		if (p->policy) json_object_set_new(one, "policy", json_string(p->policy));
+		cache_put_body(one, "ring", p->body, &text);
+		cache_put_body(one, "next", p->next, &text);
+		json_object_set_new(all, p->name, one);
 	}
+	scratch_fini(&text);
+	return all;
+}
+
+static enum err cache_save(const char *path, const json_t *topology, const struct pool_list *pools,
+			   const struct pool_list *removed, struct err_at *where_out)
+{
 	json_t *doc = json_object();
 	json_object_set(doc, "version", json_object_get(topology, "version"));
 	json_t *routes = json_object_get(topology, "routes");
 	if (routes) json_object_set(doc, "routes", routes);
-	json_object_set_new(doc, "pools", all);
+	json_object_set_new(doc, "pools", cache_put_pools(pools));
+	json_object_set_new(doc, "removed", cache_put_pools(removed));
 	char *body = json_text_take(doc, JSON_COMPACT); /* not sorted: routes have an order */
 	enum err e = saved_write(path, slice_of(body), where_out);
 	free(body);
-	scratch_fini(&text);
 	return e;
 }
 
@@ -77,12 +133,12 @@ static char *cache_get_text(const json_t *one, const char *key)
 	return xstrdup(json_string_value(json_object_get(one, key)));
 }
 
-static bool cache_load_pool(const char *name, const json_t *one, struct cached_pool *out)
+static bool cache_load_pool(const char *name, const json_t *one, struct reader_pool *out)
 {
 	const json_t *state = json_object_get(one, "state");
 	struct err_at at = { 0 };
 	struct slice text = { json_string_value(state), json_string_length(state) };
-	*out = (struct cached_pool){ 0 };
+	*out = (struct reader_pool){ .mzxid = json_integer_value(json_object_get(one, "mzxid")) };
 	if (!text.p) return false;
 	enum err e = pool_state_parse(text, &out->state, &at);
 	if (e == ERR_NONE) e = cache_get_body(one, "ring", out->state.ring, name, &out->body, &at);
@@ -95,40 +151,38 @@ static bool cache_load_pool(const char *name, const json_t *one, struct cached_p
 		return true;
 	}
 	log_warn("cache: pool %s: %s: %s", name, at.where, at.why);
-	pool_state_fini(&out->state);
-	topology_free(&out->body);
-	topology_free(&out->next);
+	reader_pool_fini(out);
 	return false;
 }
 
 static void cached_tree_fini(struct cached_tree *t)
 {
-	for (uint32_t i = 0; i < t->count; i++) {
-		free(t->pools[i].name);
-		pool_state_fini(&t->pools[i].state);
-		topology_free(&t->pools[i].body);
-		topology_free(&t->pools[i].next);
-		free(t->pools[i].state_text);
-		free(t->pools[i].policy);
-	}
-	free(t->pools);
+	pool_list_fini(&t->pools);
+	pool_list_fini(&t->removed);
 	json_decref(t->routes);
 	*t = (struct cached_tree){ 0 };
 }
 
-/* All pools of a file or none: a part of a tree is another tree. */
+static bool cache_load_pools(json_t *all, struct pool_list *out)
+{
+	json_t *one;
+	const char *name;
+	json_object_foreach (all, name, one) {
+		struct reader_pool p;
+		if (!cache_load_pool(name, one, &p)) return false;
+		pool_list_add(out, p);
+	}
+	return true;
+}
+
+/* All pools in force or none: a part of a tree is another tree. */
 static bool cache_parse(const json_t *doc, struct cached_tree *out)
 {
-	json_t *pools = json_object_get(doc, "pools"), *one;
-	const char *name;
-	out->pools = xcalloc(json_object_size(pools) + 1, sizeof(*out->pools));
-	json_object_foreach (pools, name, one) {
-		if (!cache_load_pool(name, one, &out->pools[out->count])) return false;
-		out->count++;
-	}
+	if (!cache_load_pools(json_object_get(doc, "pools"), &out->pools)) return false;
+	cache_load_pools(json_object_get(doc, "removed"), &out->removed);
 	out->version = (uint64_t)json_integer_value(json_object_get(doc, "version"));
 	out->routes = json_incref(json_object_get(doc, "routes"));
-	return out->count > 0;
+	return out->pools.count > 0;
 }
 
 static bool cache_read(const char *path, enum saved_generation g, struct cached_tree *out)
@@ -155,7 +209,7 @@ static bool cache_load(const char *path, struct cached_tree *out)
 	bool good = cache_read(path, SAVED_NEWEST, out);
 	bool older = cache_read(path, SAVED_BEFORE, &old);
 	bool back = good && older && old.version > out->version &&
-		    strcmp(old.pools[0].state.lineage, out->pools[0].state.lineage) == 0;
+		    strcmp(old.pools.at[0].state.lineage, out->pools.at[0].state.lineage) == 0;
 	if (back) log_warn("cache: %s: older than the one before", path);
 	if (older && (!good || back)) {
 		cached_tree_fini(out);
@@ -172,6 +226,7 @@ enum {
 	GATHER_US = 10000, /* changes that come so close together are read together */
 	RETRY_US = 1000000,
 	CACHE_AGAIN_US = 2000000,
+	REMOVED_MAX = 32, /* pools that are remembered */
 };
 
 struct tree_reader {
@@ -180,9 +235,9 @@ struct tree_reader {
 	struct reader_events events;
 	char *cache;
 	struct io_timer timer;
-	uint64_t reread_us;	   /* a watch may have been lost */
-	struct reader_pool *pools; /* in force, sorted by name */
-	uint32_t pool_count;
+	uint64_t reread_us;	  /* a watch may have been lost */
+	struct pool_list pools;	  /* in force */
+	struct pool_list removed; /* as they were last in force: a backup may bring them back */
 	json_t *routes, *doc;
 	uint64_t version, confirmed_us, began_us;
 	/* Monotonic: when what is in force was last known to be what the tree says, or, since then
@@ -233,42 +288,20 @@ struct round {
 
 /* --- in force ------------------------------------------------------------------------------ */
 
-static void reader_pool_fini(struct reader_pool *p)
-{
-	free(p->name);
-	pool_state_fini(&p->state);
-	topology_free(&p->body);
-	topology_free(&p->next);
-	free(p->problem);
-	free(p->state_text);
-	free(p->policy);
-}
-
 static struct reader_pool *reader_find(const struct tree_reader *r, const char *name)
 {
-	for (uint32_t i = 0; i < r->pool_count; i++)
-		if (strcmp(r->pools[i].name, name) == 0) return &r->pools[i];
-	return NULL;
-}
-
-static struct reader_pool *reader_add(struct tree_reader *r, const char *name)
-{
-	struct reader_pool *pools = r->pools =
-	    xreallocarray(r->pools, r->pool_count + 1, sizeof(*pools));
-	uint32_t at = r->pool_count;
-	while (at > 0 && strcmp(pools[at - 1].name, name) > 0) at--;
-	memmove(pools + at + 1, pools + at, (r->pool_count - at) * sizeof(*pools));
-	pools[at] = (struct reader_pool){ .name = xstrdup(name) };
-	r->pool_count++;
-	return &pools[at];
+	return pool_list_find(&r->pools, name);
 }
 
 static void reader_remove(struct tree_reader *r, struct reader_pool *p)
 {
-	uint32_t at = (uint32_t)(p - r->pools);
-	reader_pool_fini(p);
-	memmove(p, p + 1, (r->pool_count - at - 1) * sizeof(*p));
-	r->pool_count--;
+	if (r->removed.count >= REMOVED_MAX) {
+		struct reader_pool *oldest = r->removed.at;
+		for (uint32_t i = 1; i < r->removed.count; i++)
+			if (r->removed.at[i].mzxid < oldest->mzxid) oldest = &r->removed.at[i];
+		pool_list_drop(&r->removed, oldest);
+	}
+	pool_list_add(&r->removed, pool_list_take(&r->pools, p));
 }
 
 static void set_text(char **slot, const char *text)
@@ -281,9 +314,9 @@ static void set_text(char **slot, const char *text)
 /* The pools in force. The caller frees the array. */
 static struct tree_pool *reader_parts(const struct tree_reader *r)
 {
-	struct tree_pool *parts = xcalloc(r->pool_count + 1, sizeof(*parts));
-	for (uint32_t i = 0; i < r->pool_count; i++) {
-		const struct reader_pool *p = &r->pools[i];
+	struct tree_pool *parts = xcalloc(r->pools.count + 1, sizeof(*parts));
+	for (uint32_t i = 0; i < r->pools.count; i++) {
+		const struct reader_pool *p = &r->pools.at[i];
 		parts[i] = (struct tree_pool){ p->name, &p->state, &p->body->pools[0],
 					       p->next ? &p->next->pools[0] : NULL };
 	}
@@ -297,8 +330,8 @@ static void reader_compose(struct tree_reader *r, uint64_t at_least, bool confir
 	struct err_at at = { 0 };
 	json_t *doc = NULL;
 	uint64_t version = at_least > r->version ? at_least : r->version;
-	enum err e = r->pool_count
-			 ? tree_topology(parts, r->pool_count, r->routes, version, &doc, NULL, &at)
+	enum err e = r->pools.count
+			 ? tree_topology(parts, r->pools.count, r->routes, version, &doc, NULL, &at)
 			 : ERR_NONE;
 	free(parts);
 	if (e != ERR_NONE) {
@@ -432,10 +465,24 @@ static void reader_note_behind(struct reader_pool *p, bool behind)
 	else if (!p->behind_us) p->behind_us = clock_now_us();
 }
 
+/* The tree has a pool again that was removed. If it is as it was before that, it comes from a
+ * backup, and its keys have moved since: its last state is in force again. A new pool of the same
+ * name may have a lower epoch too, but was written later. */
+static void reader_recall(struct tree_reader *r, const struct found_pool *f)
+{
+	struct reader_pool *last = f->problem ? NULL : pool_list_find(&r->removed, f->name);
+	if (!last) return;
+	if (f->mzxid < last->mzxid &&
+	    pool_state_compare(&f->state, &last->state) == POOL_STATE_LOWER)
+		pool_list_add(&r->pools, pool_list_take(&r->removed, last));
+	else pool_list_drop(&r->removed, last);
+}
+
 /* Make what was found of one pool the pool in force, unless it is worse. true: something changed.
  */
 static bool reader_take(struct tree_reader *r, struct found_pool *f)
 {
+	reader_recall(r, f);
 	struct reader_pool *p = reader_find(r, f->name);
 	if (!f->problem && p) {
 		switch (pool_state_compare(&f->state, &p->state)) {
@@ -460,12 +507,13 @@ static bool reader_take(struct tree_reader *r, struct found_pool *f)
 		if (p) set_text(&p->problem, f->problem);
 		return false;
 	}
-	if (!p) p = reader_add(r, f->name);
+	if (!p) p = pool_list_add(&r->pools, (struct reader_pool){ .name = xstrdup(f->name) });
 	set_text(&p->problem, NULL);
 	reader_take_bodies(p, f);
 	reader_take_texts(p, f);
 	pool_state_fini(&p->state);
 	p->state = f->state;
+	p->mzxid = f->mzxid;
 	f->state = (struct pool_state){ 0 };
 	return true;
 }
@@ -493,12 +541,12 @@ static void reader_note_problem(struct tree_reader *r, const struct round *round
 	char text[600] = "";
 	if (round->problem) snprintf(text, sizeof(text), "%s", round->problem);
 	reader_note_pools(r, round, true, text, sizeof(text));
-	for (uint32_t i = 0; !text[0] && i < r->pool_count; i++)
-		if (!round_has(round, r->pools[i].name))
+	for (uint32_t i = 0; !text[0] && i < r->pools.count; i++)
+		if (!round_has(round, r->pools.at[i].name))
 			snprintf(text, sizeof(text),
 				 "pools/%.200s is missing, %s; the last good state stays in force",
-				 r->pools[i].name,
-				 round_removal(round, r->pools[i].name)
+				 r->pools.at[i].name,
+				 round_removal(round, r->pools.at[i].name)
 				     ? "and removed/ tells of an earlier pool of that name"
 				     : "but not in removed/");
 	set_text(&r->alarm, text[0] ? text : NULL);
@@ -517,7 +565,7 @@ static void reader_save(struct tree_reader *r)
 		saved_touch(r->cache);
 		return;
 	}
-	enum err e = cache_save(r->cache, r->doc, r->pools, r->pool_count, &at);
+	enum err e = cache_save(r->cache, r->doc, &r->pools, &r->removed, &at);
 	if (e == ERR_NONE) {
 		if (r->cache_problem) log_notice("the last good tree is saved again");
 		set_text(&r->cache_problem, NULL);
@@ -550,8 +598,8 @@ static bool reader_routes_break(const struct tree_reader *r, const json_t *next,
 	struct topology *t = NULL;
 	struct report report = { .unknown_keys = UNKNOWN_IGNORED };
 	struct node *routes = node_from_json(next, &report);
-	if (routes && r->pool_count > 0)
-		tree_topology(parts, r->pool_count, r->routes, r->version, NULL, &t, at);
+	if (routes && r->pools.count > 0)
+		tree_topology(parts, r->pools.count, r->routes, r->version, NULL, &t, at);
 	for (const struct node *n = t ? routes->first : NULL; n; n = n->next)
 		if (json_object_get(t->routes, n->key))
 			topology_read_route(t, n->key, n, routes, &report);
@@ -597,8 +645,9 @@ static void reader_finish(struct tree_reader *r, struct round *round)
 		struct found_pool *f = &round->found[i];
 		if (reader_take(r, f) && (uint64_t)f->mzxid > version) version = (uint64_t)f->mzxid;
 	}
-	for (uint32_t i = 0; i < r->pool_count; i++)
-		if (!round_has(round, r->pools[i].name)) reader_note_behind(&r->pools[i], true);
+	for (uint32_t i = 0; i < r->pools.count; i++)
+		if (!round_has(round, r->pools.at[i].name))
+			reader_note_behind(&r->pools.at[i], true);
 	if (reader_take_routes(r, round) && (uint64_t)round->routes_mzxid > version)
 		version = (uint64_t)round->routes_mzxid;
 	reader_note_problem(r, round);
@@ -836,23 +885,15 @@ static void reader_from_cache(struct tree_reader *r)
 {
 	struct cached_tree t;
 	if (!r->cache || !cache_load(r->cache, &t)) return;
-	for (uint32_t i = 0; i < t.count; i++) {
-		struct reader_pool *p = reader_add(r, t.pools[i].name);
-		p->state = t.pools[i].state;
-		p->body = t.pools[i].body;
-		p->next = t.pools[i].next;
-		p->state_text = t.pools[i].state_text;
-		p->policy = t.pools[i].policy;
-		free(t.pools[i].name);
-	}
-	free(t.pools);
+	r->pools = t.pools;
+	r->removed = t.removed;
 	r->routes = t.routes;
 	r->current_us = clock_now_us();
 	r->current_age_us = t.age_s * 1000000;
 	reader_compose(r, t.version, false);
 	set_text(&r->problem, "from the cache: the tree has not been read yet");
-	log_notice("starting from the cache: %u pools, version %llu, confirmed %llu s ago", t.count,
-		   (unsigned long long)t.version, (unsigned long long)t.age_s);
+	log_notice("starting from the cache: %u pools, version %llu, confirmed %llu s ago",
+		   t.pools.count, (unsigned long long)t.version, (unsigned long long)t.age_s);
 }
 
 struct tree_reader *reader_new(struct io_loop *l, struct store *s, const char *cache,
@@ -876,8 +917,8 @@ void reader_free(struct tree_reader **r)
 	if (!*r) return;
 	io_timer_stop(&(*r)->timer);
 	io_timer_stop(&(*r)->cache_again);
-	for (uint32_t i = 0; i < (*r)->pool_count; i++) reader_pool_fini(&(*r)->pools[i]);
-	free((*r)->pools);
+	pool_list_fini(&(*r)->pools);
+	pool_list_fini(&(*r)->removed);
 	json_decref((*r)->routes);
 	json_decref((*r)->doc);
 	free((*r)->cache);
@@ -890,12 +931,12 @@ void reader_free(struct tree_reader **r)
 
 uint32_t reader_pool_count(const struct tree_reader *r)
 {
-	return r->pool_count;
+	return r->pools.count;
 }
 
 const struct reader_pool *reader_pool(const struct tree_reader *r, uint32_t i)
 {
-	return &r->pools[i];
+	return &r->pools.at[i];
 }
 
 uint64_t reader_version(const struct tree_reader *r)

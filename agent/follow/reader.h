@@ -3,8 +3,8 @@
  * A change in the tree starts a new reading of everything; changes that come together are read
  * together. If the state of a pool is missing, invalid, older than the one in force or of another
  * lineage, the pool stays as it was, and the problem is reported. A pool ends only when removed/P
- * exists, and is not older than the pool. There is one watch for each pool, however many servers it
- * has.
+ * exists, and is not older than the pool. If a backup brings it back in an earlier state, its last
+ * state is in force again. There is one watch for each pool, however many servers it has.
  *
  * Threads:   the loop's.
  * Ownership: borrows the store. A reader_pool lasts until the next turn of the loop.
@@ -21,6 +21,7 @@
 struct reader_pool {
 	char *name;
 	struct pool_state state;
+	int64_t mzxid;	       /* when the tree got that state */
 	struct topology *body; /* of exactly this pool */
 	struct topology *next; /* the other ring's of a transition; NULL: stable */
 	char *problem;	       /* why a newer state is not in force; NULL: none */

@@ -70,6 +70,18 @@ class Site:
         wait_for(lambda: self.proxy.shown()["pools"]["p"]["timeout_ms"] == 3000 + n, seconds,
                  "the proxy to follow")
 
+    def back_up(self):
+        self.stop_zookeeper()
+        shutil.copytree(self.ensemble.servers[0].data, self.world.dir / "backup")
+        self.start_zookeeper()
+
+    def restore(self):
+        zk = self.ensemble.servers[0]
+        self.stop_zookeeper()
+        zk.wipe()
+        shutil.copytree(self.world.dir / "backup", zk.data, dirs_exist_ok=True)
+        self.start_zookeeper()
+
     def stop_zookeeper(self):
         self.plane.stop()  # our own session, which would be long in ending without a server
         self.ensemble.kill()
@@ -134,26 +146,19 @@ def test_row_60_wiped(world):
 
 def test_row_60_restored_from_an_older_backup(world):
     site = Site(world)
-    zk = site.ensemble.servers[0]
     site.edit(1)
     site.plane.wait_status("ok")
     # The backup is of a time when another agent had this one's id.
     unnamed = "unnamed-" + site.plane.read(f"live/{site.agent.id}")["instance"][:8]
     site.plane.put(f"agents/{unnamed}", {"host": "here", "proxies": []})
-    site.stop_zookeeper()
-    backup = world.dir / "backup"
-    shutil.copytree(zk.data, backup)
-    site.start_zookeeper()
+    site.back_up()
     for n in (2, 3, 4):
         site.edit(n)
         site.serves(n, seconds=20)
         site.plane.wait_status("ok")
     epoch, before = site.plane.state()["epoch"], site.proxy.shown()
     del site.hook.seen[:]
-    site.stop_zookeeper()
-    zk.wipe()
-    shutil.copytree(backup, zk.data, dirs_exist_ok=True)
-    site.start_zookeeper()
+    site.restore()
     plane, me = site.plane, site.agent.id
     # The agent gives the tree back what it has in force; the spec is the backup's, and waits.
     wait_for(lambda: plane.state()["epoch"] == epoch, 20, "the state to be back")
@@ -197,7 +202,7 @@ def test_recover_refuses_what_it_cannot_know(world):
 def test_a_backup_made_while_a_pool_did_not_exist(world):
     """It has a tombstone that is older than the pool."""
     site = Site(world)
-    plane, zk = site.plane, site.ensemble.servers[0]
+    plane = site.plane
     wanted = world.dir / "q.json"
     wanted.write_text(json.dumps(spec("memcached", world.memcached(1), timeout_ms=777)))
     add = "pool", "add", "q", "--from", str(wanted)
@@ -208,17 +213,11 @@ def test_a_backup_made_while_a_pool_did_not_exist(world):
     plane.wait_status("ok", "q")
     site.ctl("pool", "remove", "q", "--yes")
     wait_for(lambda: pools() == {"p"}, 10, "the removal")
-    site.stop_zookeeper()
-    backup = world.dir / "backup"
-    shutil.copytree(zk.data, backup)
-    site.start_zookeeper()
+    site.back_up()
     site.ctl(*add)
     plane.wait_status("ok", "q")
     wait_for(lambda: pools() == {"p", "q"}, 10, "the new pool")
-    site.stop_zookeeper()
-    zk.wipe()
-    shutil.copytree(backup, zk.data, dirs_exist_ok=True)
-    site.start_zookeeper()
+    site.restore()
 
     def problem():
         return (site.plane.read(f"agents/{site.agent.id}") or {}).get("problem") or ""
@@ -238,3 +237,47 @@ def test_a_backup_made_while_a_pool_did_not_exist(world):
     site.ctl("pool", "remove", "q", "--yes")
     wait_for(lambda: pools() == {"p"}, 10, "the removal")
     site.calm()
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_backup_brings_back_a_removed_store_whose_keys_have_moved_since(world, restarts):
+    """It comes back with its last ring. With the backup's ring, proxies would refuse it for good."""
+    site = Site(world)
+    plane, boxes = site.plane, world.redis(3)
+    site.ctl("pool", "add", "q", "protocol=redis", "mode=storage",
+             "servers=" + json.dumps([f"{b.text}:1 s{i}" for i, b in enumerate(boxes[:2])]))
+    plane.wait_status("ok", "q")
+    site.back_up()
+    site.ctl("expand", "q", boxes[2].text, "s2")
+    wait_for(lambda: plane.state("q")["epoch"] > 1 and not plane.state("q").get("transition"), 30, "the new ring")
+    plane.wait_status("ok", "q")
+    last_ring = plane.state("q")["ring"]
+    site.ctl("pool", "remove", "q", "--yes")
+    wait_for(lambda: set(site.proxy.shown()["pools"]) == {"p"}, 10, "the removal")
+    if restarts:
+        site.agent.stop()
+    site.restore()
+    if restarts:
+        site.agent.launch()
+    wait_for(lambda: plane.state("q")["ring"] == last_ring, 20, "the last ring to be back")
+    plane.wait_status("undone", "q")
+    wait_for(lambda: len(site.proxy.shown()["pools"].get("q", {}).get("servers", [])) == 3, 10, "the proxy")
+
+
+def test_a_pool_that_is_made_again_by_hand_is_a_new_one(world, plane):
+    """Its epoch is lower than that of the removed pool, as it would be in a backup."""
+    agent, servers = plane.agent(), world.memcached(3)
+    plane.set_spec(spec("memcached", servers[:1]), "other")
+    for count in (1, 2):
+        plane.set_spec(spec("memcached", servers[:count], transition="instant"))
+        wait_for(lambda n=count: (plane.state() or {}).get("epoch") == n, 10, "the ring")
+    proxy = plane.proxy(agent)
+    plane.wait_status("ok")
+    subprocess.run([CTL, "--source", plane.source, "pool", "remove", "p", "--yes"], check=True)
+    wait_for(lambda: "p" not in proxy.shown()["pools"], 10, "the removal")
+    agent.stop()  # as the coordinator it would go on counting epochs
+    plane.zk.delete("removed/p")
+    plane.set_spec(spec("memcached", servers))
+    agent.launch()
+    wait_for(lambda: len(proxy.shown()["pools"].get("p", {}).get("servers", [])) == 3, 10, "the new pool")
+    assert plane.state()["epoch"] == 1
