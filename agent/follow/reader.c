@@ -465,9 +465,9 @@ static void reader_note_behind(struct reader_pool *p, bool behind)
 	else if (!p->behind_us) p->behind_us = clock_now_us();
 }
 
-/* The tree has a pool again that was removed. If it is as it was before that, it comes from a
- * backup, and its keys have moved since: its last state is in force again. A new pool of the same
- * name may have a lower epoch too, but was written later. */
+/* A removed pool is in the tree again. If its state is older than the last one we saw, it comes
+ * from a backup, and keys may have moved since: so the last one is in force again. A new pool with
+ * the same name may have a lower epoch too, but it was written later. */
 static void reader_recall(struct tree_reader *r, const struct found_pool *f)
 {
 	struct reader_pool *last = f->problem ? NULL : pool_list_find(&r->removed, f->name);
