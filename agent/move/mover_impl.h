@@ -2,7 +2,8 @@
  *
  *   mover.c        the job: its life, its turns, its pace, the keys that wait, its description
  *   mover_nodes.c  the servers of both rings: owners of keys, connections, libraries, saving
- *   mover_keys.c   Redis and memcached: listing, moving and deleting keys
+ *   mover_redis.c  Redis: listing, moving and deleting keys
+ *   mover_mc.c     memcached: the same
  *
  * A pass over a server lists its keys once, and puts those that move into the spool. At the allowed
  * pace they are taken from there and worked on, many at a time. A key that fails is found again by
@@ -233,7 +234,7 @@ bool mover_node_is_listed(const struct mover_node *n);
 /* Do keys move there from servers that live? */
 bool mover_node_gets_keys(const struct mover_node *n);
 
-/* --- mover_keys.c: Redis ------------------------------------------------------------------- */
+/* --- mover_redis.c ------------------------------------------------------------------------- */
 
 struct redis_import mover_import(const struct mover *m);
 /* An answer without its line end, and not too long for a message. */

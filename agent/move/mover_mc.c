@@ -1,0 +1,444 @@
+/* mover_mc.c - how a job lists the keys of a memcached server, and what it does with each. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/move/mover_impl.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/proto/codec_mc.h"
+
+/* A key is promoted as a proxy does it: take a lease at the target (`mg N`), which only the first
+ * who asks for a missing key gets; read the source; store under the lease's cas, so that nothing is
+ * overwritten that others have written or deleted meanwhile. A key is deleted under the cas that
+ * was listed. */
+
+enum {
+	MC_LINE = MC_KEY_MAX + 100,
+	MC_TRIES = 8,			      /* a second apart: longer than a lease lasts    */
+	MC_TTL_RELATIVE_MAX = 30 * 24 * 3600, /* memcached takes larger numbers for a date    */
+};
+
+__attribute__((format(printf, 5, 6))) static void key_ask(struct mover_key *k,
+							  struct server_conn *c, struct slice body,
+							  server_answer_fn fn, const char *format,
+							  ...)
+{
+	char line[MC_LINE];
+	va_list args;
+	va_start(args, format);
+	int n = vsnprintf(line, sizeof(line), format, args);
+	va_end(args);
+	struct scratch request = { 0 };
+	scratch_put(&request, line, (size_t)n);
+	scratch_puts(&request, body);
+	server_conn_ask(c, SERVER_META, scratch_slice(&request), fn, k);
+	scratch_fini(&request);
+}
+
+#define NO_BODY ((struct slice){ 0 })
+#define KEY(k)	(int)(k)->n, (k)->key
+
+/* "HD", "EN" ... */
+static bool says(const struct server_answer *a, const char *word)
+{
+	return a->bytes.n >= 4 && !memcmp(a->bytes.p, word, 2) &&
+	       (a->bytes.p[2] == ' ' || a->bytes.p[2] == '\r');
+}
+
+/* The flags on the first line: behind the word, or with VA behind the size. */
+static struct slice flags_of(const struct server_answer *a)
+{
+	const char *end = memchr(a->bytes.p, '\r', a->bytes.n);
+	const char *p = a->bytes.p + 2;
+	if (!end || p > end) return (struct slice){ 0 };
+	if (a->bytes.p[0] == 'V') p = mc_span(p + 1, end);
+	return (struct slice){ p, (size_t)(end - p) };
+}
+
+/* True: the next step may follow. Else `k` is gone. */
+static bool mc_key_goes_on(struct mover_key *k, const struct server_answer *a, const char *doing)
+{
+	if (a->why) {
+		mover_key_failed(k, doing, slice_of(a->why));
+		return false;
+	}
+	if (mover_awake(k->src->m)) return true;
+	mover_key_done(k);
+	return false;
+}
+
+static void key_end(struct mover_key *k)
+{
+	struct mover_node *n = k->src;
+	mover_key_done(k);
+	mover_node_refill(n);
+}
+
+/* The server would answer the same again, and a cache may lose a key: do not try again. */
+static void key_give_up(struct mover_key *k, const char *doing, const struct server_answer *a)
+{
+	size_t n = a->bytes.n < 80 ? a->bytes.n : 80;
+	mover_error(k->src, "%s: %.*s", doing, (int)(n >= 2 ? n - 2 : n), a->bytes.p);
+	key_end(k);
+}
+
+/* --- listing ------------------------------------------------------------------------------- */
+
+/* `lru_crawler metadump hash` walks the hash table of the server, so no key is listed twice, or
+ * left out because it was used meanwhile; but while the table is being enlarged it lists nothing.
+ * Servers that do not know this command list LRU by LRU instead.
+ *
+ * A server lists for one client at a time. A second one that asks has to wait, together with all
+ * other clients of the same thread of the server. So we first ask whether it is listing already. */
+
+enum { KEY_LINE_MAX = MC_KEY_MAX * 3 };
+
+/* The number behind `name`, which begins the line or follows a blank. */
+static bool line_number(struct slice line, const char *name, uint64_t *out)
+{
+	const char *p = memmem(line.p, line.n, name, strlen(name));
+	if (!p) return false;
+	p += strlen(name);
+	const char *begin = p, *end = line.p + line.n;
+	uint64_t v = 0;
+	for (; p < end && *p >= '0' && *p <= '9'; p++) v = v * 10 + (uint64_t)(*p - '0');
+	*out = v;
+	return p > begin;
+}
+
+static bool mc_flag(struct slice flags, char flag, struct slice *value_out)
+{
+	const char *p = flags.p, *end = flags.p + flags.n;
+	while (p < end) {
+		const char *word = p;
+		p = mc_span(p, end);
+		if (p > word && *word == flag) {
+			*value_out = (struct slice){ word + 1, (size_t)(p - word - 1) };
+			return true;
+		}
+		if (p == word) p++;
+	}
+	return false;
+}
+
+static int hex(char c)
+{
+	if (c >= '0' && c <= '9') return c - '0';
+	c |= 0x20;
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+/* "a%20b" -> "a b"; false: it is no key. */
+static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
+{
+	size_t n = 0;
+	for (size_t i = 0; i < in.n; i++) {
+		if (n == MC_KEY_MAX) return false;
+		if (in.p[i] != '%') {
+			out[n++] = in.p[i];
+			continue;
+		}
+		if (i + 2 >= in.n || hex(in.p[i + 1]) < 0 || hex(in.p[i + 2]) < 0) return false;
+		out[n++] = (char)(hex(in.p[i + 1]) << 4 | hex(in.p[i + 2]));
+		i += 2;
+	}
+	*n_out = n;
+	return n > 0;
+}
+
+/* --- servers that cannot list, or have no cas ---------------------------------------------- */
+
+static void flush_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	if (!mover_awake(n->m)) return;
+	if (a->why) return; /* the connection's end restarts the pass */
+	if (!slice_eq(a->bytes, SLICE("OK\r\n"))) {
+		mover_fail(n->m, n, "cannot scrub: flush_all: %.*s", (int)a->bytes.n - 2,
+			   a->bytes.p);
+		return;
+	}
+	n->m->tally.deleted += n->total;
+	mover_node_listed(n);
+}
+
+/* A server that is scrubbed, and owns no keys meanwhile, may be emptied instead. */
+static void list_impossible(struct mover_node *n, const char *why)
+{
+	struct mover *m = n->m;
+	spool_reset(&n->spool);
+	bool scrub = m->kind == MOVER_SCRUB_TARGETS || m->kind == MOVER_SCRUB_SOURCES;
+	int keeper = m->kind == MOVER_SCRUB_TARGETS ? m->back : !m->back;
+	n->no_list = true;
+	if (!scrub) mover_fail(m, n, "cannot list its keys: %s", why);
+	else if (n->in[keeper]) mover_fail(m, n, "cannot scrub: %s", why);
+	else if (server_conn_up(n->conn))
+		server_conn_ask(n->conn, SERVER_META, SLICE("flush_all\r\n"), flush_on_answer, n);
+}
+
+/* --- the list ------------------------------------------------------------------------------ */
+
+static void list_ask(struct mover_node *n);
+
+/* key=KEY exp=-1 la=1795258384 cas=1 fetch=no cls=1 size=67 */
+static void list_on_key(struct mover_node *n, struct slice line)
+{
+	char key[MC_KEY_MAX];
+	size_t key_n;
+	uint64_t cas = 0, size = 0;
+	const char *begin = line.p + 4, *blank = memchr(begin, ' ', line.n - 4);
+	if (!blank) return;
+	/* Clients of a proxy can only ask for keys of the text protocol. */
+	if (!url_decode((struct slice){ begin, (size_t)(blank - begin) }, key, &key_n)) return;
+	if (mc_span(key, key + key_n) != key + key_n) return;
+	struct slice rest = { blank, (size_t)(line.p + line.n - blank) };
+	line_number(rest, " cas=", &cas);
+	line_number(rest, " size=", &size);
+	if (cas == 0 && n->m->kind != MOVER_CHECK_EMPTY) {
+		list_impossible(n, "it runs without cas");
+		return;
+	}
+	mover_node_found(n, (struct slice){ key, key_n }, cas, size);
+}
+
+static void list_on_end(struct mover_node *n, struct slice line)
+{
+	if (slice_eq(line, SLICE("END\r\n"))) {
+		/* Perhaps the table is being enlarged: list LRU by LRU. */
+		if (n->pass_listed == 0 && !n->list_all) {
+			n->list_all = true;
+			list_ask(n);
+			return;
+		}
+		n->list_all = false;
+		mover_node_listed(n);
+		return;
+	}
+	if (line.n >= 4 && !memcmp(line.p, "BUSY", 4)) {
+		mover_error(n, "it is listing its keys for another client");
+		mover_node_restart(n);
+		return;
+	}
+	if (!n->list_all && n->pass_listed == 0) {
+		n->list_all = true; /* older servers know only `all` */
+		list_ask(n);
+		return;
+	}
+	char why[100];
+	snprintf(why, sizeof(why), "lru_crawler: %.*s", (int)(line.n - 2 < 80 ? line.n - 2 : 80),
+		 line.p);
+	list_impossible(n, why);
+}
+
+static void list_on_line(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	if (a->why || n->scan != SCAN_ASKED || n->no_list || !mover_awake(n->m)) return;
+	if (a->more) list_on_key(n, a->bytes);
+	else list_on_end(n, a->bytes);
+}
+
+static void list_ask(struct mover_node *n)
+{
+	if (!server_conn_up(n->list)) {
+		mover_node_restart(n);
+		return;
+	}
+	server_conn_ask(n->list, SERVER_LINES,
+			n->list_all ? SLICE("lru_crawler metadump all\r\n")
+				    : SLICE("lru_crawler metadump hash\r\n"),
+			list_on_line, n);
+}
+
+static void stats_on_line(struct mover_node *n, struct slice line)
+{
+	const struct slice version = SLICE("STAT version ");
+	uint64_t v;
+	if (line_number(line, "STAT curr_items ", &v)) n->total = v;
+	if (line_number(line, "STAT lru_crawler_running ", &v)) n->busy_lister = v != 0;
+	if (line.n > version.n && memcmp(line.p, version.p, version.n) == 0)
+		n->has_meta =
+		    mc_version_has_meta((struct slice){ line.p + version.n, line.n - version.n });
+}
+
+static void stats_on_end(struct mover_node *n)
+{
+	if (n->total == 0) mover_node_listed(n);
+	else if (!n->has_meta) list_impossible(n, "it is older than memcached 1.6.10");
+	else if (n->busy_lister) {
+		mover_error(n, "it is listing its keys for another client");
+		mover_node_restart(n);
+	} else list_ask(n);
+}
+
+static void stats_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	if (a->why || n->scan != SCAN_ASKED || !mover_awake(n->m)) return;
+	if (a->more) {
+		stats_on_line(n, a->bytes);
+		return;
+	}
+	if (slice_eq(a->bytes, SLICE("END\r\n"))) {
+		stats_on_end(n);
+		return;
+	}
+	mover_error(n, "stats: %.*s", (int)a->bytes.n - 2, a->bytes.p);
+	mover_node_restart(n);
+}
+
+static void mc_list(struct mover_node *n)
+{
+	n->total = 0;
+	n->busy_lister = n->no_list = n->has_meta = false;
+	server_conn_ask(n->conn, SERVER_LINES, SLICE("stats\r\n"), stats_on_answer, n);
+}
+
+/* --- deleting ------------------------------------------------------------------------------ */
+
+static void on_deleted(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	if (!mc_key_goes_on(k, a, "md")) return;
+	if (says(a, "HD")) k->src->m->tally.deleted++;
+	else if (!says(a, "NF") && !says(a, "EX")) {
+		mover_key_failed(k, "md", a->bytes);
+		return;
+	}
+	key_end(k);
+}
+
+/* --- promoting ----------------------------------------------------------------------------- */
+
+static void on_returned(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	if (mc_key_goes_on(k, a, "md")) key_end(k);
+}
+
+/* Give the lease back unused, so that others need not wait until it ends. */
+static void lease_return(struct mover_key *k)
+{
+	if (!server_conn_up(k->dst->sink)) {
+		key_end(k);
+		return;
+	}
+	key_ask(k, k->dst->sink, NO_BODY, on_returned, "md %.*s C%llu\r\n", KEY(k),
+		(unsigned long long)k->cas);
+}
+
+static void on_stored(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	if (!mc_key_goes_on(k, a, "ms")) return;
+	/* EX, NF: a client has written or deleted the key meanwhile */
+	if (says(a, "HD")) k->src->m->tally.moved++;
+	else if (!says(a, "EX") && !says(a, "NF") && !says(a, "NS")) {
+		mover_error(k->dst, "ms: %.*s", (int)a->bytes.n - 2, a->bytes.p);
+		lease_return(k);
+		return;
+	}
+	key_end(k);
+}
+
+/* " T100", " T1795258384", or nothing for what never expires. False: it has expired. */
+static bool ttl_text(struct slice ttl, char out[32])
+{
+	long long left = atoll(ttl.p); /* ends at a blank or at the line's end */
+	out[0] = '\0';
+	if (left == -1) return true;
+	if (left <= 0) return false;
+	if (left > MC_TTL_RELATIVE_MAX) left += (long long)(clock_wall_us() / 1000000);
+	snprintf(out, 32, " T%lld", left);
+	return true;
+}
+
+static void store(struct mover_key *k, const struct server_answer *a)
+{
+	struct slice flags = flags_of(a), client = SLICE("0"), ttl = SLICE("-1"), ignored;
+	size_t bytes = strtoull(a->bytes.p + 3, NULL, 10);
+	char expires[32];
+	mc_flag(flags, 'f', &client);
+	mc_flag(flags, 't', &ttl);
+	/* A client's lease at the source, or a stale value: treat both as absent. */
+	bool absent = mc_flag(flags, 'Z', &ignored) || mc_flag(flags, 'W', &ignored) ||
+		      mc_flag(flags, 'X', &ignored);
+	if (absent || !ttl_text(ttl, expires) || !server_conn_up(k->dst->sink)) {
+		lease_return(k);
+		return;
+	}
+	struct slice body = { a->bytes.p + a->bytes.n - bytes - 2, bytes + 2 };
+	mover_key_hold(k, bytes);
+	key_ask(k, k->dst->sink, body, on_stored, "ms %.*s %zu C%llu F%.*s%s\r\n", KEY(k), bytes,
+		(unsigned long long)k->cas, (int)client.n, client.p, expires);
+}
+
+static void on_read(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	if (!mc_key_goes_on(k, a, "mg")) return;
+	if (says(a, "VA")) store(k, a);
+	else lease_return(k);
+}
+
+static void on_lease(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	struct slice token, ignored;
+	if (!mc_key_goes_on(k, a, "mg")) return;
+	if (!says(a, "HD")) {
+		key_give_up(k, "mg", a);
+		return;
+	}
+	struct slice flags = flags_of(a);
+	if (mc_flag(flags, 'W', &ignored) && mc_flag(flags, 'c', &token)) {
+		k->cas = strtoull(token.p, NULL, 10);
+		if (server_conn_up(k->src->conn))
+			key_ask(k, k->src->conn, NO_BODY, on_read, "mg %.*s v f t\r\n", KEY(k));
+		else lease_return(k);
+		return;
+	}
+	/* A proxy is promoting it. If that fails, the lease ends by itself. */
+	if (mc_flag(flags, 'Z', &ignored) && k->tries < MC_TRIES) mover_key_again(k);
+	else key_end(k);
+}
+
+/* --- begin --------------------------------------------------------------------------------- */
+
+static void promote(struct mover_key *k)
+{
+	const struct mover *m = k->src->m;
+	if (m->move_max_bytes && k->size > m->move_max_bytes) {
+		mover_big(k->src, mover_key_slice(k), k->size);
+		mover_key_done(k);
+		return;
+	}
+	if (!k->dst->sink || !server_conn_up(k->dst->sink)) {
+		mover_key_failed(k, k->dst->name, SLICE("not connected"));
+		return;
+	}
+	key_ask(k, k->dst->sink, NO_BODY, on_lease, "mg %.*s t c N%d\r\n", KEY(k), MOVER_LEASE_S);
+}
+
+static void mc_work(struct mover_key *k)
+{
+	if (k->src->m->kind == MOVER_MOVE) promote(k);
+	else
+		key_ask(k, k->src->conn, NO_BODY, on_deleted, "md %.*s C%llu\r\n", KEY(k),
+			(unsigned long long)k->cas);
+}
+
+/* After a pass that has deleted keys another one shows whether any are left. Keys that clients
+ * write after a pass that promotes are promoted by proxies. */
+static bool mc_again(const struct mover_node *n)
+{
+	return n->m->kind != MOVER_MOVE && n->m->kind != MOVER_CHECK_EMPTY && n->round_found > 0 &&
+	       !n->no_list;
+}
+
+const struct mover_ops mover_mc_ops = {
+	.list = mc_list,
+	.work = mc_work,
+	.again = mc_again,
+};
