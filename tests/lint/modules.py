@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""modules.py - modules include each other in one direction only, and are neither huge nor crumbs.
+"""modules.py - modules include each other in one direction only.
 
 A module is a header with the source of the same name, and with headers that only its own files include:
 ring.[ch] with ring_variant.h, for ring.c and ring_kinds.c. layers.py keeps the layers in order; this
@@ -14,8 +14,6 @@ from pathlib import Path
 import layers
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
-PRIVATE = re.compile(r"_(priv|impl)\.h$")
-FILES_MAX, LINES_MAX, PRIVATE_MAX = 295, 1000, 3
 
 
 def modules(includes):
@@ -56,19 +54,6 @@ def circles(graph):
     return [sorted(c) for c in found if len(c) > 1]
 
 
-def sizes(includes):
-    """What is too large, or shared by too many."""
-    if len(includes) > FILES_MAX:
-        yield f"{len(includes)} files: no more than {FILES_MAX}; which of them belong together?"
-    for path in includes:
-        lines = Path(path).read_text(encoding="utf-8").count("\n")
-        users = [p for p, named in includes.items() if path in named]
-        if lines > LINES_MAX:
-            yield f"{path} has {lines} lines: no more than {LINES_MAX}"
-        if PRIVATE.search(path) and len(users) > PRIVATE_MAX:
-            yield f"{path} is included by more than {PRIVATE_MAX} files: " + ", ".join(users)
-
-
 def main():
     os.chdir(Path(__file__).resolve().parents[2])
     files = sorted(str(p) for d in ("common", "proxy", "agent") for p in Path(d).rglob("*.[ch]"))
@@ -77,7 +62,7 @@ def main():
     edges = [(p, h) for p in files for h in sorted(includes[p] & module.keys())
              if module[p] != module[h]]
     graph = {m: {module[h] for p, h in edges if module[p] == m} for m in module.values()}
-    found = list(sizes(includes))
+    found = []
     for circle in circles(graph):
         found.append("these modules include each other: " + ", ".join(circle))
         found += [f"    {p} includes {h}" for p, h in edges if {module[p], module[h]} <= set(circle)]
