@@ -225,8 +225,12 @@ build/lint/%.tidy: %.c .clang-tidy $(B)/%.o
 		{ cat $@.log; exit 1; }
 	@touch $@
 
-.PHONY: lint tidy format
+.PHONY: lint lint-new tidy tidy-flags format
 tidy: $(TIDY)
+tidy-flags:
+	$(info $(filter-out -MMD -MP,$(std)) $(pkg_cflags))@:
+lint-new: ## clang-tidy, flake8 and mypy for the files added after 1775a36; FILES='a.c b.py' picks some
+	@tests/lint/new_code.py $(FILES)
 lint: $(B)/twinring-proxy $(B)/twinringctl ## layers, documentation, clang-tidy, cppcheck, shellcheck, formatting
 	@status=0; \
 	$(MAKE) --no-print-directory -k tidy || status=1; \

@@ -8,8 +8,9 @@ cd "$(dirname "$0")/.."
 
 echo "== packages"
 deploy/install-deps.sh demo
-echo "== build"
-"${MAKE:-make}" --no-print-directory -j"$(nproc)" MODE=release all
+echo "== build (about a minute the first time)"
+# The compiler's warnings and errors still show: they go to standard error.
+"${MAKE:-make}" --no-print-directory -j"$(nproc)" MODE=release all >/dev/null
 # Debian's own Python, which has Debian's client libraries; another may come first in PATH.
 /usr/bin/python3 -B deploy/demo.py build/release/twinring-proxy
 exec /usr/bin/python3 -B deploy/demo_plane.py build/release

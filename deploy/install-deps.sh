@@ -30,7 +30,7 @@ bench="memcached redis-server nutcracker python3-minimal python3 valgrind binuti
 alerts="prometheus"
 deb="build-essential debhelper"
 check_deb="$deb debootstrap iproute2 lintian"
-lint="clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev"
+lint="clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev flake8 mypy"
 
 only_name=
 if [ "${1:-}" = -n ]; then

@@ -1,11 +1,11 @@
 #!/bin/sh
-# run.sh - every check of this folder that needs no compiler's flags (clang-tidy runs from the
-# Makefile). `run.sh DIR` gets the folder of built programs. Each check prints what it does not like.
+# run.sh - every check of this folder. The Makefile runs clang-tidy for the old files.
+# `run.sh DIR` gets the folder of built programs. Each check prints what it does not like.
 cd "$(dirname "$0")/../.." || exit 1
 export BUILD="${1:-build/release}"
 status=0
 for check in layers.py modules.py path.sh documented.sh links.sh words.sh tags.sh shell.sh \
-	settings.py monitoring.py cppcheck.sh; do
+	settings.py monitoring.py cppcheck.sh new_code.py; do
 	if out=$("tests/lint/$check" 2>&1); then
 		echo "  ok     ${check%.*}"
 	else
