@@ -234,6 +234,7 @@ _twinringctl_command() {
 	('transition lose') kind=pool options=(
 	'--yes[yes, give up what this server holds]'
 	'-y[yes, give up what this server holds]'
+	'--lose-keys[also give up the keys that are to move to this server]'
 	'--dry-run[write nothing]'
 	) ;;
 	('transition discard') kind=pool options=(

@@ -193,6 +193,7 @@ struct jobs {
 	json_t *former, *pools;
 	json_t *told, *told_before; /* has_data and had_data of the plan */
 	json_t *discard;
+	json_t *abandoned; /* see struct mover_plan */
 	const struct restart_watch *watch;
 	/* Of JOB_CHECK, for a store. */
 	json_t *has_data;
@@ -354,10 +355,48 @@ static const char **jobs_lost(const struct jobs *j, uint32_t *count_out)
 	return names;
 }
 
+static struct mover_limits jobs_limits(const struct jobs *j, enum mover_kind kind)
+{
+	const struct moving_spec *m = &j->moving;
+	return (struct mover_limits){
+		.keys_per_s = kind == MOVER_MOVE ? m->keys_per_s : m->scrub_keys_per_s,
+		.bytes_per_s = m->bytes_per_s,
+		.latency_max_ms = m->latency_max_ms,
+	};
+}
+
+/* Movers that run follow a changed pace at once. */
+static void jobs_set_pace(struct jobs *j, const struct moving_spec *m)
+{
+	const struct moving_spec was = j->moving;
+	j->moving = *m;
+	if (was.keys_per_s == m->keys_per_s && was.scrub_keys_per_s == m->scrub_keys_per_s &&
+	    was.bytes_per_s == m->bytes_per_s && was.latency_max_ms == m->latency_max_ms)
+		return;
+	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
+		const struct mover_limits limits = jobs_limits(j, mover_jobs[i].kind);
+		if (j->job[i].mover) mover_throttle(j->job[i].mover, &limits);
+	}
+}
+
+/* Keep those of `names` that are targets, and lost. */
+static void jobs_set_abandoned(struct jobs *j, const json_t *names)
+{
+	const struct pool_spec *ring = &j->ring->pools[0];
+	const struct pool_spec *targets = j->state.transition->back ? ring : &j->next->pools[0];
+	json_decref(j->abandoned);
+	j->abandoned = json_object();
+	for (uint32_t i = 0; json_object_size(names) > 0 && i < targets->server_count; i++) {
+		const struct server_spec *s = &targets->servers[i];
+		if (json_object_get(names, s->ring_name) &&
+		    transition_is_lost_box(jobs_rules(j), ring, s))
+			json_object_set_new(j->abandoned, s->ring_name, json_true());
+	}
+}
+
 static struct mover_plan jobs_mover_plan(const struct jobs *j, enum mover_kind kind)
 {
 	const struct transition_rules *rules = jobs_rules(j);
-	bool scrub = kind != MOVER_MOVE;
 	return (struct mover_plan){
 		.kind = kind,
 		.from = &j->ring->pools[0],
@@ -367,9 +406,8 @@ static struct mover_plan jobs_mover_plan(const struct jobs *j, enum mover_kind k
 		.mark = j->redis ? rules->mark : NULL,
 		.discard = j->discard,
 		.move_max_bytes = rules->move_max_bytes,
-		.limits = { .keys_per_s = scrub ? j->moving.scrub_keys_per_s : j->moving.keys_per_s,
-			    .bytes_per_s = j->moving.bytes_per_s,
-			    .latency_max_ms = j->moving.latency_max_ms },
+		.abandoned = j->abandoned,
+		.limits = jobs_limits(j, kind),
 	};
 }
 
@@ -734,7 +772,8 @@ static void jobs_keep(struct jobs *j, const struct jobs_plan *plan)
 	j->ring = keep_pool(plan, false);
 	j->next = keep_pool(plan, true);
 	pool_state_copy(&j->state, plan->state);
-	j->moving = *plan->moving;
+	jobs_set_pace(j, plan->moving);
+	jobs_set_abandoned(j, plan->abandoned);
 	j->watch = plan->watch;
 	json_decref(j->former);
 	json_decref(j->pools);
@@ -774,7 +813,9 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 	snprintf(about, sizeof(about), "%llu.%u", epoch, plan->state->step);
 	job_set(&j->job[JOB_FENCE], about);
 	job_set(&j->job[JOB_MARK], about);
-	snprintf(about, sizeof(about), "%llu %s %d %u", epoch, mark, t->back, r->lost_count);
+	snprintf(about, sizeof(about), "%llu %s %d %u %zu %llu", epoch, mark, t->back,
+		 r->lost_count, json_object_size(j->abandoned),
+		 (unsigned long long)r->move_max_bytes);
 	job_set(&j->job[JOB_MOVE], about);
 	job_set(&j->job[JOB_EMPTY], about);
 	job_set(&j->job[JOB_SWEEP], about);
@@ -809,6 +850,14 @@ const char *jobs_mark(const struct jobs *j)
 bool jobs_marking(const struct jobs *j)
 {
 	return j->job[JOB_MARK].begun;
+}
+
+void jobs_mark_obstacle(const struct jobs *j, char *out, size_t size)
+{
+	const struct job *b = &j->job[JOB_MARK];
+	if (b->mark) epoch_mark_pending(b->mark, out, size);
+	else snprintf(out, size, "%s", b->why);
+	text_make_valid(out);
 }
 
 json_t *jobs_describe(const struct jobs *j, enum transition_job job)
@@ -898,6 +947,7 @@ void jobs_free(struct jobs **jobs)
 	json_decref(j->told_before);
 	json_decref(j->has_data);
 	json_decref(j->discard);
+	json_decref(j->abandoned);
 	json_decref(j->names);
 	free(j);
 	*jobs = NULL;

@@ -28,6 +28,7 @@ struct jobs_plan {
 	const json_t *former, *pools; /* see struct label_order */
 	/* For a store, what operators say of its servers: see struct target_question. */
 	const json_t *has_data, *had_data, *discard;
+	const json_t *abandoned; /* as keys: lost servers to which no key is to move any more */
 	const struct restart_watch *watch; /* must last as long as jobs are run by this plan */
 };
 
@@ -54,6 +55,8 @@ bool jobs_promote(const struct jobs *j);
 const char *jobs_mark(const struct jobs *j);
 /* Has JOB_MARK begun in this step? Then some servers may have its mark. */
 bool jobs_marking(const struct jobs *j);
+/* Write "SERVER: why" if a server has not taken the mark of this step; else "". */
+void jobs_mark_obstacle(const struct jobs *j, char *out, size_t size);
 /* JOB_CHECK: names of servers whose data are at the new address already, so that the old ones count
  * as lost. NULL: not known. Borrowed until the job runs again. */
 const json_t *jobs_has_data(const struct jobs *j);

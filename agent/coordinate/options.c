@@ -203,6 +203,25 @@ const struct spec *options_in_force(const struct managed_pool *mp)
 	return mp->options->in_force;
 }
 
+const struct moving_spec *options_moving(const struct managed_pool *mp)
+{
+	const struct pool_options *o = mp->options;
+	return o->spec ? &o->spec->moving : &o->in_force->moving;
+}
+
+bool options_change_only_moving(const struct managed_pool *mp)
+{
+	const struct pool_options *o = mp->options;
+	if (!o->spec || !o->in_force) return false;
+	json_t *wanted = spec_to_json(o->spec), *in_force = spec_to_json(o->in_force);
+	json_object_del(wanted, "moving");
+	json_object_del(in_force, "moving");
+	const bool same = json_equal(wanted, in_force);
+	json_decref(wanted);
+	json_decref(in_force);
+	return same;
+}
+
 void options_write_in_force(struct managed_pool *mp, const struct mirror_node *state)
 {
 	const struct pool_options *o = mp->options;

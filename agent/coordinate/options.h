@@ -57,8 +57,13 @@ bool options_read_in_force(struct managed_pool *mp, const struct mirror_node *sp
 /* Health, pins and ejection go by them. NULL: not known; then no server may be ejected, returned or
  * emptied. */
 const struct spec *options_in_force(const struct managed_pool *mp);
-/* Write them to the tree when they are not there (an older program wrote the state), or report that
- * they are not known. */
+/* Limits and pace of the transition. Those of a spec that waits count at once. The options in force
+ * must be known. */
+const struct moving_spec *options_moving(const struct managed_pool *mp);
+/* Does the spec differ from the options in force in `moving` alone? */
+bool options_change_only_moving(const struct managed_pool *mp);
+/* Write the options to the tree if they are not there (an older program wrote the state), or report
+ * that they are not known. */
 void options_write_in_force(struct managed_pool *mp, const struct mirror_node *state);
 /* The tree has lost the pool's spec: write one that wants what is in force. */
 void options_write_spec(struct managed_pool *mp);

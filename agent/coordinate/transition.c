@@ -184,7 +184,8 @@ static bool decide_failed_hold(const struct transition_facts *f, struct transiti
 	if (hold_is_fresh(f)) move_all(c->phases, PHASE_HOLD, PHASE_PREPARE);
 	else move_all(c->phases, PHASE_HOLD, PHASE_DUAL);
 	c->hold_failed = true;
-	choose_step(c, "not all agents have followed in time");
+	choose_step(c, f->acked ? "not all servers have taken the mark in time"
+				: "not all agents have followed in time");
 	return true;
 }
 
@@ -198,7 +199,8 @@ static bool decide_lost(const struct transition_facts *f, struct transition_choi
 	bool dual = any_in(f->phases, PHASE_DUAL), dual_r = any_in(f->phases, PHASE_DUAL_R);
 	bool hold = any_in(f->phases, PHASE_HOLD), hold_r = any_in(f->phases, PHASE_HOLD_R);
 	if (!f->newly_lost) return false;
-	if (f->roll && (hold || hold_r)) return false; /* after this HOLD */
+	/* After this HOLD, which ends by itself. Any other may wait for the dead server's mark. */
+	if (f->roll && hold && hold_is_fresh(f)) return false;
 	if (!dual && !dual_r && !hold && !hold_r && !any_in(f->phases, PHASE_PREPARE)) {
 		c->wish_done |= f->wish == WISH_LOSE;
 		return false;
@@ -505,7 +507,7 @@ const char *transition_wait_text(enum transition_wait w)
 		[WAIT_PAUSED] = "an operator: it is paused",
 		[WAIT_CHECK] = "the targets: not all can be used yet",
 		[WAIT_SCRUB] = "old copies to be deleted from the targets",
-		[WAIT_RETRY] = "some seconds, as not all agents followed the last time",
+		[WAIT_RETRY] = "some seconds, as the last hold took too long",
 		[WAIT_MARK] = "the servers to take the new mark",
 		[WAIT_MOVE] = "keys to be moved",
 		[WAIT_EMPTY] = "proof that no keys are left at the sources",

@@ -8,6 +8,7 @@
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/survey.h"
 #include "agent/coordinate/transition.h"
+#include "agent/coordinate/way_out.h"
 #include "agent/health/verdict.h"
 #include "agent/move/epoch_mark.h"
 #include "common/base/clock.h"
@@ -40,11 +41,16 @@ struct walker {
 	/* HOLD is not tried again before, by clock_boot_us(). */
 	uint64_t hold_retry_ms;
 	unsigned hold_failures;
+	char hold_obstacle[400]; /* "SERVER: why" if a server made the last HOLD fail; else "" */
 	/* pools/P/wish as read in this pass: which server it means; "": all. */
 	char wish_server[256];
 	/* An operator says that what the targets of this transition hold is of no use. */
 	uint64_t discard_epoch;
 	json_t *discard; /* names of targets; empty: all */
+	/* An operator gives up the keys that are to move to these lost servers. */
+	uint64_t abandoned_epoch;
+	bool abandoned_back;
+	json_t *abandoned;
 };
 
 static uint64_t now_ms(void)
@@ -54,8 +60,22 @@ static uint64_t now_ms(void)
 
 /* --- wishes -------------------------------------------------------------------------------- */
 
-/* pools/P/wish: {"epoch": E, "wish": WORD, "server": NAME}; it means that transition and no other.
- */
+/* The names count for one direction of one transition. A successor has to be told again. */
+static json_t *abandoned_targets(struct managed_pool *mp)
+{
+	struct walker *k = mp->walker;
+	const bool back = mp->state.transition && mp->state.transition->back;
+	if (!k->abandoned || k->abandoned_epoch != mp->state.epoch || k->abandoned_back != back) {
+		json_decref(k->abandoned);
+		k->abandoned = json_object();
+		k->abandoned_epoch = mp->state.epoch;
+		k->abandoned_back = back;
+	}
+	return k->abandoned;
+}
+
+/* pools/P/wish: {"epoch": E, "wish": WORD, "server": NAME, "incoming": true}; it means that
+ * transition and no other. */
 static enum transition_wish read_wish(struct managed_pool *mp, bool *pending_out)
 {
 	static const char *const words[WISH_MAX] = {
@@ -78,6 +98,8 @@ static enum transition_wish read_wish(struct managed_pool *mp, bool *pending_out
 	snprintf(k->wish_server, sizeof(k->wish_server), "%s", server ? server : "");
 	for (unsigned i = WISH_PAUSE; ours && text && i < WISH_MAX; i++)
 		if (strcmp(text, words[i]) == 0) wish = (enum transition_wish)i;
+	if (wish == WISH_LOSE && json_is_true(json_object_get(doc, "incoming")))
+		json_object_set_new(abandoned_targets(mp), k->wish_server, json_true());
 	json_decref(doc);
 	return wish;
 }
@@ -274,7 +296,8 @@ static void set_jobs(struct managed_pool *mp)
 	struct jobs_plan plan = { .ring = &mp->body->pools[0],
 				  .next = &mp->next_body->pools[0],
 				  .state = &mp->state,
-				  .moving = &options_in_force(mp)->moving,
+				  .moving = options_moving(mp),
+				  .abandoned = abandoned_targets(mp),
 				  .former = lists.former,
 				  .pools = lists.pools,
 				  .has_data = has_data,
@@ -311,7 +334,7 @@ static void run_jobs(struct managed_pool *mp, const struct transition_choice *c)
 
 static bool rolls_by_slices(const struct managed_pool *mp, uint32_t agents)
 {
-	uint32_t slices = options_in_force(mp)->moving.slices;
+	uint32_t slices = options_moving(mp)->slices;
 	return slices > 1 || (slices == 0 && agents > ROLL_AGENTS);
 }
 
@@ -322,6 +345,10 @@ static bool old_ring_is_wanted(struct managed_pool *mp)
 	const struct spec *wanted = options_wanted(mp);
 	if (ejector_return_failed(mp)) return true;
 	if (options_spec_is_applied(mp) || !wanted) return false;
+	/* A server returns by a transition to the same ring: another pace must not abort that. */
+	if (strcmp(mp->state.transition->next, mp->state.ring) == 0 &&
+	    options_change_only_moving(mp))
+		return false;
 	return !transition_moves_keys(&mp->body->pools[0], wanted->pool);
 }
 
@@ -346,7 +373,7 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 			 const struct step_times *step, struct transition_facts *f)
 {
 	const struct state_transition *t = mp->state.transition;
-	const struct moving_spec *m = &options_in_force(mp)->moving;
+	const struct moving_spec *m = options_moving(mp);
 	const struct walker *k = mp->walker;
 	uint64_t now = now_ms();
 	bool redis = mp->body->pools[0].protocol == PROTOCOL_REDIS;
@@ -413,6 +440,8 @@ static void state_set_step(struct managed_pool *mp, const struct transition_choi
 	t->dirty = c->dirty;
 	t->back = c->back;
 	t->paused = c->paused;
+	t->rules.hold_park_ms = options_moving(mp)->hold_park_ms;
+	t->rules.move_max_bytes = options_moving(mp)->value_max_bytes;
 	if (c->new_mark) {
 		free(t->rules.mark);
 		if (!(t->rules.mark = strdup(jobs_mark(k->jobs)))) abort();
@@ -494,6 +523,7 @@ static void note_choice(struct managed_pool *mp, const struct transition_choice 
 {
 	struct walker *k = mp->walker;
 	if (c->hold_failed) {
+		jobs_mark_obstacle(k->jobs, k->hold_obstacle, sizeof(k->hold_obstacle));
 		k->hold_retry_ms = now_ms() + ((uint64_t)HOLD_RETRY_MS << k->hold_failures);
 		if (k->hold_failures < HOLD_RETRY_DOUBLINGS) k->hold_failures++;
 	} else if (c->move != MOVE_STEP || any_dual(c->phases)) {
@@ -505,6 +535,19 @@ static void note_choice(struct managed_pool *mp, const struct transition_choice 
 		restart_watch_forget(k->restarts);
 		jobs_forget(k->jobs);
 	}
+}
+
+/* Proxies learn changed limits from the next step. Make a step for that alone, except in HOLD,
+ * which is short, and whose mark belongs to its step. */
+static void step_for_limits(const struct managed_pool *mp, bool acked, struct transition_choice *c)
+{
+	const struct transition_rules *r = &mp->state.transition->rules;
+	const struct moving_spec *m = options_moving(mp);
+	const enum phase lead = transition_lead(r->phases);
+	if (c->move != MOVE_NONE || !acked || lead == PHASE_HOLD || lead == PHASE_HOLD_R) return;
+	if (r->hold_park_ms == m->hold_park_ms && r->move_max_bytes == m->value_max_bytes) return;
+	c->move = MOVE_STEP;
+	c->why = "an operator has changed its limits";
 }
 
 static void note_progress(struct managed_pool *mp)
@@ -544,6 +587,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 	coordination_confirm_leadership(mp->c);
 	const struct step_times *step = barrier_note_step(mp, b->acked);
 	note_discard(mp, wish);
+	if (wish == WISH_RESUME || wish == WISH_LOSE) mp->walker->hold_retry_ms = 0;
 	set_jobs(mp);
 	note_progress(mp);
 	note_lost_mark(mp);
@@ -555,6 +599,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 		    pool_change_is_one_way(&mp->state.transition->rules, &mp->body->pools[0],
 					   &mp->next_body->pools[0]);
 	transition_decide(&f, c);
+	step_for_limits(mp, b->acked, c);
 	if (c->again_ms) coordination_run_in(mp->c, c->again_ms);
 	if (c->move != MOVE_NONE) {
 		note_choice(mp, c);
@@ -657,6 +702,8 @@ static json_t *describe_obstacles(const struct managed_pool *mp, const struct ba
 	/* Agents follow each step within a moment: only those are in the way that do not. */
 	if (c->wait == WAIT_AGENTS && barrier_is_late(mp)) json_array_extend(out, b->reasons);
 	if (k->restarted[0]) json_array_append_new(out, json_string(k->restarted));
+	if (c->wait == WAIT_RETRY && k->hold_obstacle[0])
+		json_array_append_new(out, json_sprintf("mark: %s", k->hold_obstacle));
 	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
 		enum transition_job job = (enum transition_job)i;
 		json_t *d = c->jobs >> i & 1 ? jobs_describe(k->jobs, job) : NULL;
@@ -681,6 +728,31 @@ static json_t *describe_waits(const struct managed_pool *mp, const struct barrie
 	else if (!barrier_is_late(mp)) json_array_extend(out, b->reasons);
 	json_array_extend(out, obstacles);
 	return out;
+}
+
+/* A mover keeps its last error after the cause has passed. */
+static const char *present_error(const json_t *job)
+{
+	const char *state = json_string_value(json_object_get(job, "state"));
+	if (state && strcmp(state, "waiting") != 0) return NULL;
+	return json_string_value(json_object_get(job, "last_error"));
+}
+
+static json_t *describe_way_out(const struct managed_pool *mp, const struct barrier_result *b,
+				const json_t *job)
+{
+	const struct transition_choice *c = &mp->walker->choice;
+	if (c->move != MOVE_NONE || !mp->body || !mp->next_body || !options_in_force(mp))
+		return json_array();
+	const struct way_out_facts f = { .wait = c->wait,
+					 .transition = mp->state.transition,
+					 .ring = &mp->body->pools[0],
+					 .next = &mp->next_body->pools[0],
+					 .moving = options_moving(mp),
+					 .agent = json_string_value(json_array_get(b->agents, 0)),
+					 .error = c->wait == WAIT_RETRY ? mp->walker->hold_obstacle
+									: present_error(job) };
+	return way_out_list(&f);
 }
 
 json_t *walker_describe(struct managed_pool *mp, const struct barrier_result *b)
@@ -713,6 +785,7 @@ json_t *walker_describe(struct managed_pool *mp, const struct barrier_result *b)
 		if (d && (k->choice.jobs >> i & 1)) json_object_set(out, "job", d);
 		json_decref(d);
 	}
+	json_object_set_new(out, "way_out", describe_way_out(mp, b, json_object_get(out, "job")));
 	return out;
 }
 
@@ -732,7 +805,8 @@ void walker_forget(struct managed_pool *mp)
 	restart_watch_free(&k->restarts);
 	json_decref(k->to_lose);
 	json_decref(k->discard);
-	k->to_lose = k->discard = NULL;
+	json_decref(k->abandoned);
+	k->to_lose = k->discard = k->abandoned = NULL;
 	k->restarted[0] = 0;
 	k->hold_failures = 0;
 	k->hold_retry_ms = 0;

@@ -43,11 +43,9 @@ const struct ctl_command cmd_transition_status = {
 
 /* --- wishes -------------------------------------------------------------------------------- */
 
-static enum ctl_exit wish_tell(struct ctl *c, const struct pool_view *v, const char *word,
-			       const char *server)
+static void wish_print(struct ctl *c, const struct pool_view *v, const char *word,
+		       const char *server)
 {
-	enum ctl_exit e = wish_write(c, v, word, server);
-	if (e != CTL_OK || c->dry_run) return e;
 	char what[300];
 	snprintf(what, sizeof(what), "transition %s%s%s", word, server != NULL ? " " : "",
 		 server != NULL ? server : "");
@@ -59,7 +57,14 @@ static enum ctl_exit wish_tell(struct ctl *c, const struct pool_view *v, const c
 		out_line("%s: asked the coordinator: %s%s%s (transition %llu)", v->name, word,
 			 server != NULL ? " " : "", server != NULL ? server : "",
 			 (unsigned long long)v->state.epoch);
-	return CTL_OK;
+}
+
+static enum ctl_exit wish_tell(struct ctl *c, const struct pool_view *v, const char *word,
+			       const char *server)
+{
+	enum ctl_exit e = wish_write(c, v, word, server);
+	if (e == CTL_OK && !c->dry_run) wish_print(c, v, word, server);
+	return e;
 }
 
 static enum ctl_exit wish_run(struct ctl *c, const struct args *a, const char *wish)
@@ -161,7 +166,8 @@ const struct ctl_command cmd_transition_resume = {
 	.name = "transition resume",
 	.operands = "POOL",
 	.help = "go on after a pause, the coordinator's own included",
-	.more = "A transition pauses by itself when a server is started anew while keys move.\n",
+	.more = "A transition pauses by itself when a server is started anew while keys move.\n"
+		"After a hold that took too long, this tries the next one at once.\n",
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_POOL,
@@ -228,11 +234,11 @@ const struct ctl_command cmd_transition_retry = {
 
 /* --- lose, discard ------------------------------------------------------------------------- */
 
-/* The server in the ring in force or in the one that the transition leads to; NULL: said so. */
+/* The server in the ring in force or in the one of its transition; NULL: said so. */
 static const struct pool_spec *pool_with(const struct pool_view *v, const char *server,
 					 uint32_t *index)
 {
-	const struct pool_spec *pools[] = { view_pool(v), view_goal(v) };
+	const struct pool_spec *pools[] = { view_pool(v), v->next != NULL ? v->next->pools : NULL };
 	for (int k = 0; k < 2; k++)
 		for (uint32_t i = 0; pools[k] != NULL && i < pools[k]->server_count; i++)
 			if (strcmp(pools[k]->servers[i].ring_name, server) == 0) {
@@ -280,6 +286,31 @@ static void lose_tell(const struct pool_view *v, const struct pool_spec *pool, u
 	free(held);
 }
 
+/* --lose-keys: do not wait for a server at this address either. */
+static enum ctl_exit lose_incoming(struct ctl *c, const struct args *a, const struct pool_view *v)
+{
+	const char *name = a->operands[1];
+	const struct pool_spec *ring = view_pool(v), *goal = view_goal(v);
+	const struct server_spec *was = ring != NULL ? pool_spec_server(ring, name) : NULL,
+				 *target = goal != NULL ? pool_spec_server(goal, name) : NULL;
+	if (target == NULL || (was != NULL && !server_spec_same(was, target))) {
+		ctl_say("%s: no key is to move to the lost server %s: leave out --lose-keys",
+			v->name, name);
+		return CTL_REFUSED;
+	}
+	out_note(
+	    "%s: the keys that are to move to %s stay where they are, out of reach of clients. "
+	    "The ring keeps %s: replace it when this change is over",
+	    v->name, name, name);
+	if (args_option(a, "yes") == NULL && !c->dry_run) {
+		ctl_say("%s: if that is what you want, add --yes", v->name);
+		return CTL_REFUSED;
+	}
+	enum ctl_exit e = wish_write_lose_incoming(c, v, name);
+	if (e == CTL_OK && !c->dry_run) wish_print(c, v, "lose", name);
+	return e;
+}
+
 static enum ctl_exit lose_view(struct ctl *c, const struct args *a, const struct pool_view *v)
 {
 	uint32_t index;
@@ -290,6 +321,7 @@ static enum ctl_exit lose_view(struct ctl *c, const struct args *a, const struct
 	const struct pool_spec *pool = pool_with(v, a->operands[1], &index);
 	if (pool == NULL) return CTL_REFUSED;
 	lose_tell(v, pool, index);
+	if (lose_keys_given(a)) return lose_incoming(c, a, v);
 	if (args_option(a, "yes") != NULL || c->dry_run)
 		return wish_tell(c, v, "lose", a->operands[1]);
 	ctl_say("%s: if its data is lost for good, add --yes; otherwise start %s again, and the "
@@ -309,6 +341,7 @@ static enum ctl_exit lose_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option lose_options[] = {
 	{ "yes", 'y', NULL, "yes, give up what this server holds" },
+	{ "lose-keys", 0, NULL, "also give up the keys that are to move to this server" },
 	{ NULL, 0, NULL, NULL },
 };
 
@@ -322,7 +355,9 @@ const struct ctl_command cmd_transition_lose = {
 	    "This says how many they are, as far as known, and asks for --yes.\n"
 	    "If keys are to move to that server, too, the transition waits for one that answers "
 	    "at its address, if need be an empty one. Then it pauses: 'transition resume' goes "
-	    "on; if it pauses again, 'transition abort' goes back.\n",
+	    "on; if it pauses again, 'transition abort' goes back. With --lose-keys it does not "
+	    "wait, and those keys are "
+	    "given up, too.\n",
 	.least = 2,
 	.most = 2,
 	.first = OPERAND_POOL,

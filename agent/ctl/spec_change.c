@@ -954,12 +954,16 @@ static enum store_rc wish_put(struct store_client *c, const char *path, struct s
 	return rc;
 }
 
-enum ctl_exit wish_write(struct ctl *c, const struct pool_view *v, const char *word,
-			 const char *server)
+static json_t *wish_json(const struct pool_view *v, const char *word, const char *server)
+{
+	return json_pack("{s:I, s:s, s:s*}", "epoch", (json_int_t)v->state.epoch, "wish", word,
+			 "server", server);
+}
+
+/* Steals `doc`. */
+static enum ctl_exit wish_write_json(struct ctl *c, const struct pool_view *v, json_t *doc)
 {
 	char path[STORE_PATH_MAX];
-	json_t *doc = json_pack("{s:I, s:s, s:s*}", "epoch", (json_int_t)v->state.epoch, "wish",
-				word, "server", server);
 	char *text = json_text_take(doc, JSON_COMPACT);
 	view_path(v->name, "wish", path);
 	enum ctl_exit e = CTL_OK;
@@ -967,4 +971,17 @@ enum ctl_exit wish_write(struct ctl *c, const struct pool_view *v, const char *w
 	else e = ctl_exit_of(wish_put(c->client, path, slice_of(text)), path);
 	free(text);
 	return e;
+}
+
+enum ctl_exit wish_write(struct ctl *c, const struct pool_view *v, const char *word,
+			 const char *server)
+{
+	return wish_write_json(c, v, wish_json(v, word, server));
+}
+
+enum ctl_exit wish_write_lose_incoming(struct ctl *c, const struct pool_view *v, const char *server)
+{
+	json_t *doc = wish_json(v, "lose", server);
+	json_object_set_new(doc, "incoming", json_true());
+	return wish_write_json(c, v, doc);
 }

@@ -126,5 +126,8 @@ void pool_uncreate(struct ctl *c, const char *pool, const struct tombstone *t);
  * else NULL. Replaces an earlier wish. Says what is wrong. */
 enum ctl_exit wish_write(struct ctl *c, const struct pool_view *v, const char *word,
 			 const char *server);
+/* "lose", and also give up the keys that are to move to `server`. */
+enum ctl_exit wish_write_lose_incoming(struct ctl *c, const struct pool_view *v,
+				       const char *server);
 
 #endif

@@ -584,6 +584,15 @@ struct epoch_mark *epoch_mark_start(struct io_loop *l, const struct epoch_mark_p
 	return e;
 }
 
+void epoch_mark_pending(const struct epoch_mark *e, char *out, size_t size)
+{
+	snprintf(out, size, "%s", e->why);
+	for (const struct mark_node *n = e->nodes; n < e->nodes + e->node_count && !out[0]; n++)
+		if (n->state != NODE_DONE)
+			snprintf(out, size, "%s: %s", n->name,
+				 n->last_why[0] ? n->last_why : "no answer in time");
+}
+
 void epoch_mark_cancel(struct epoch_mark **e)
 {
 	if (!*e) return;

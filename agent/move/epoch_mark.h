@@ -55,6 +55,8 @@ typedef void (*epoch_mark_fn)(void *ctx, bool ok, const char *why);
 
 struct epoch_mark *epoch_mark_start(struct io_loop *l, const struct epoch_mark_plan *plan,
 				    epoch_mark_fn done, void *ctx);
+/* Write "SERVER: why" of a server that has not finished yet; "" if all have. */
+void epoch_mark_pending(const struct epoch_mark *e, char *out, size_t size);
 /* `done` is not called any more. Sets *e to NULL; NULL is a no-op. Not from within `done`. */
 void epoch_mark_cancel(struct epoch_mark **e);
 

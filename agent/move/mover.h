@@ -71,6 +71,9 @@ struct mover_plan {
 				  * are at the target already: not read, and their keys are not
 				  * deleted at the targets */
 	uint32_t lost_count;
+	/* As keys: ring names of targets that are dead for good. An operator has given up the keys
+	 * that would move there: they stay at their sources. May be NULL. */
+	const json_t *abandoned;
 	struct mover_limits limits;
 };
 

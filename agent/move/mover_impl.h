@@ -99,6 +99,7 @@ struct mover_node {
 	bool in[2];			   /* a live server of from, of to */
 	bool discard_leftovers;		   /* see struct mover_plan */
 	bool lost;			   /* as a source: it may still be a target */
+	bool abandoned;			   /* lost as a target, too */
 	char identity[MOVER_IDENTITY_MAX]; /* Redis: its run id; "": not known */
 	bool run_known;			   /* ... a real one, not a substitute */
 

@@ -61,6 +61,8 @@ static bool add_pool(struct mover *m, int which, const struct mover_plan *plan)
 		n->in[which] |= !(s->ejected && pool->failover == FAILOVER_RING);
 		/* Only a source may be lost: no key can be moved to a target that is. */
 		if (which == (m->back ? 1 : 0)) n->lost |= is_lost(plan, s->ring_name);
+		else if (json_object_get(plan->abandoned, s->ring_name))
+			n->lost = n->abandoned = true;
 	}
 	m->hash_random[which] = pool->distribution == RING_RANDOM;
 	return pool_ring_build(pool, &m->rings[which]) == ERR_NONE;
@@ -117,7 +119,7 @@ bool mover_key_moves(const struct mover *m, struct slice key, struct mover_node 
 {
 	*src_out = owner(m, m->back, key);
 	*dst_out = owner(m, !m->back, key);
-	return *src_out && *dst_out && *src_out != *dst_out;
+	return *src_out && *dst_out && *src_out != *dst_out && !(*dst_out)->abandoned;
 }
 
 /* A sample tells; key_begin() sees to the rest. */

@@ -97,6 +97,8 @@ json_t *walk_json(const struct pool_view *v)
 	json_object_set_new(out, "job", job ? json_incref(job) : json_null());
 	json_t *obstacles = fresh ? json_object_get(told, "obstacles") : NULL;
 	json_object_set_new(out, "obstacles", obstacles ? json_incref(obstacles) : json_array());
+	json_t *way_out = fresh ? json_object_get(told, "way_out") : NULL;
+	json_object_set_new(out, "way_out", way_out ? json_incref(way_out) : json_array());
 	json_object_set_new(out, "change", change_json(v));
 	json_object_set_new(out, "then", then_json(v));
 	return out;
@@ -675,6 +677,10 @@ static void say_transition(const char *pool, const json_t *t, struct pool_story 
 		say(s, COLOR_YELLOW, "PAUSED", "to go on: twinringctl transition resume %s", pool);
 	json_array_foreach (json_object_get(t, "obstacles"), i, e)
 		say(s, COLOR_YELLOW, "MOVING", "waits: %s", json_string_value(e));
+	if (!paused && json_array_size(json_object_get(t, "obstacles")) > 0)
+		json_array_foreach (json_object_get(t, "way_out"), i, e)
+			if (json_is_string(e))
+				say(s, COLOR_YELLOW, "MOVING", "%s", json_string_value(e));
 	json_array_foreach (json_object_get(t, "lost"), i, e)
 		say(s, COLOR_YELLOW, "MOVING", "%s is lost: what it held is given up",
 		    json_string_value(e));
@@ -979,6 +985,8 @@ static void print_one(const json_t *w)
 	json_array_foreach (json_object_get(w, "blocked_on"), i, e)
 		if (json_is_string(e)) out_line("%s: waits for %s", pool, json_string_value(e));
 	if (json_is_object(job)) print_job(pool, job);
+	json_array_foreach (json_object_get(w, "way_out"), i, e)
+		if (json_is_string(e)) out_line("%s: %s", pool, json_string_value(e));
 }
 
 void tell_walks(const json_t *all)

@@ -1,0 +1,120 @@
+#include "agent/coordinate/way_out.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/base/scratch.h"
+#include "common/model/ring_body.h"
+
+/* The errors of jobs begin with "SERVER: ". */
+static const struct server_spec *server_in_error(const struct pool_spec *pool, const char *error)
+{
+	for (uint32_t i = 0; error && i < pool->server_count; i++) {
+		char *shown = xasprintf("%s: ", pool->servers[i].ring_name);
+		text_make_printable(shown);
+		const bool named = slice_begins(slice_of(error), slice_of(shown));
+		free(shown);
+		if (named) return &pool->servers[i];
+	}
+	return NULL;
+}
+
+static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
+{
+	const struct state_transition *t = f->transition;
+	const char *pool = f->ring->name, *error = f->error;
+	const struct server_spec *target = server_in_error(t->back ? f->ring : f->next, error),
+				 *source = server_in_error(t->back ? f->next : f->ring, error);
+	const struct server_spec *s = target ? target : source;
+	if (!s) return;
+	if (!transition_is_lost(&t->rules, s->ring_name)) {
+		json_array_append_new(
+		    out,
+		    json_sprintf("if %s is gone for good: twinringctl transition lose %s %s --yes",
+				 s->ring_name, pool, s->ring_name));
+		return;
+	}
+	if (!target) return;
+	json_array_append_new(
+	    out, json_sprintf("keys are to move to %s: start a server at %s:%u, even an empty one; "
+			      "when the change pauses: twinringctl transition resume %s",
+			      s->ring_name, s->host, s->port, pool));
+	if (!transition_is_lost_box(&t->rules, f->ring, s)) return;
+	json_array_append_new(out,
+			      json_sprintf("to give up the keys that are to move there: "
+					   "twinringctl transition lose %s %s --yes --lose-keys",
+					   pool, s->ring_name));
+}
+
+static void add_for_agent(const struct way_out_facts *f, json_t *out)
+{
+	if (!f->agent) return;
+	json_array_append_new(
+	    out, json_sprintf("if host %s is dead: twinringctl agent deregister %s; if it lives, "
+			      "restart its proxies, or take it out there: twinring-agent --leave",
+			      f->agent, f->agent));
+}
+
+static void add_pace(const struct way_out_facts *f, json_t *out)
+{
+	const bool moves = f->wait == WAIT_MOVE;
+	const uint32_t keys_per_s = moves ? f->moving->keys_per_s : f->moving->scrub_keys_per_s;
+	const bool limits_bytes = moves && f->moving->bytes_per_s > 0;
+	if (keys_per_s == 0 && !limits_bytes) return;
+	json_array_append_new(
+	    out, json_sprintf("to go at full speed: twinringctl pool set %s moving.%s=0%s",
+			      f->ring->name, moves ? "keys_per_s" : "scrub_keys_per_s",
+			      limits_bytes ? " moving.bytes_per_s=0" : ""));
+}
+
+static void add_stop_waiting(const struct way_out_facts *f, json_t *out)
+{
+	if (f->transition->rules.storage) return;
+	json_array_append_new(
+	    out, json_sprintf("to stop waiting: twinringctl pool set %s moving.dual_max_ms=0",
+			      f->ring->name));
+}
+
+static void add_abort(const struct way_out_facts *f, json_t *out)
+{
+	const struct state_transition *t = f->transition;
+	if (t->back || (t->dirty && pool_change_is_one_way(&t->rules, f->ring, f->next))) return;
+	json_array_append_new(
+	    out, json_sprintf("to go back: twinringctl transition abort %s --yes", f->ring->name));
+}
+
+json_t *way_out_list(const struct way_out_facts *f)
+{
+	const char *pool = f->ring->name;
+	json_t *out = json_array();
+	switch (f->wait) {
+	case WAIT_NOTHING:
+	case TRANSITION_WAIT_MAX: return out;
+	case WAIT_CHECK: /* the check's own error says what to mend */
+	case WAIT_DRAIN: break;
+	case WAIT_AGENTS: add_for_agent(f, out); break;
+	case WAIT_PAUSED:
+		json_array_append_new(
+		    out, json_sprintf("to go on: twinringctl transition resume %s", pool));
+		break;
+	case WAIT_RETRY:
+		json_array_append_new(
+		    out, json_sprintf("to try at once: twinringctl transition resume %s", pool));
+		add_for_dead_server(f, out);
+		break;
+	case WAIT_MARK: add_for_dead_server(f, out); break;
+	case WAIT_SCRUB: add_pace(f, out); break;
+	case WAIT_MOVE:
+	case WAIT_EMPTY:
+		add_for_dead_server(f, out);
+		add_pace(f, out);
+		add_stop_waiting(f, out);
+		break;
+	case WAIT_SWEEP:
+		add_pace(f, out);
+		add_stop_waiting(f, out);
+		break;
+	}
+	add_abort(f, out);
+	return out;
+}
