@@ -5,6 +5,10 @@
  * of them alone: a thousand idle workers of a queue cost one short request every 100 ms. Keys may
  * be on different servers; they are asked in the client's order, and only one element is ever
  * taken. Should its client have gone meanwhile, it is the next one's, or is put back.
+ *
+ * A pop that gets no answer may have taken an element. The first client of the line gets the
+ * error, also if it waits for other keys too. After a timeout no pop is sent for that key until
+ * the answer has come or the connection is closed: owed_pops.h.
  */
 
 #include <math.h>
@@ -15,7 +19,9 @@
 #include "common/base/memory.h"
 #include "common/proto/codec_resp.h"
 #include "proxy/client.h"
+#include "proxy/destination.h"
 #include "proxy/multi.h"
+#include "proxy/owed_pops.h"
 
 enum {
 	PAUSE_MIN_US = 5000,
@@ -24,7 +30,7 @@ enum {
 	PUT_BACK_US = 100000,
 	PUT_BACK_TRIES = 600, /* a minute */
 	STREAM_ID_MAX = 41,   /* two numbers of 64 bits, and a '-' */
-	MPOP_ARGS_MAX = 5,    /* 1, key, LEFT, COUNT, n */
+	KEY_SHOWN_MAX = 100,  /* bytes of a key in the log */
 };
 
 enum wait_form {
@@ -115,6 +121,18 @@ static uint32_t rounds(const struct wait_line *l)
 static struct slice line_key(const struct wait_line *l)
 {
 	return l->argv[l->first_key + l->at];
+}
+
+/* XREAD only reads. All others take elements from their keys. */
+static bool is_pop(const struct wait_line *l)
+{
+	return l->kind->takes != RESP_XREAD;
+}
+
+/* How many keys, from line_key() on, one pop takes elements from. */
+static uint32_t popped_key_count(const struct wait_line *l)
+{
+	return l->kind->form == WAIT_STREAMS ? l->key_count : 1;
 }
 
 /* --- lines --------------------------------------------------------------------------------- */
@@ -236,6 +254,7 @@ struct wait_question {
 	enum resp_id id;
 	const struct slice *argv;
 	uint32_t argc, first_key, key_count;
+	uint32_t popped_count; /* it takes elements from so many of its first keys */
 };
 
 /* On whose behalf servers are asked. */
@@ -245,6 +264,20 @@ struct wait_sender {
 	uint8_t resp;
 	uint32_t lane;
 };
+
+/* The server of this pool that owes the answer to an earlier pop of these keys, or NULL. A server
+ * that has left the pool does not count: it gets no further pop in any case. */
+static const char *server_owing_pop(const struct server_pool *pool, const struct slice *keys,
+				    uint32_t key_count)
+{
+	if (key_count == 0 || !owed_pops_exist()) return NULL;
+	for (; pool; pool = pool->failover ? pool->failover->pool : NULL)
+		for (const struct server_pool *p = pool; p; p = p->next)
+			for (uint32_t i = 0; i < p->spec->server_count; i++)
+				if (owed_pops_include(p->servers[i].id, keys, key_count))
+					return p->servers[i].spec->ring_name;
+	return NULL;
+}
 
 /* A request of our own. False: the pool was removed. */
 static bool wait_send(const struct wait_sender *by, const struct wait_question *q,
@@ -281,7 +314,9 @@ static bool wait_send(const struct wait_sender *by, const struct wait_question *
 	req->resp = by->resp;
 	request_keep_key(req);
 	by->worker->takes++;
-	multi_send(core, entry, req, &cmd);
+	const char *owing = server_owing_pop(entry->pool, &q->argv[q->first_key], q->popped_count);
+	if (owing) request_fail_later(core, req, ERR_TIMEOUT, owing);
+	else multi_send(core, entry, req, &cmd);
 	return true;
 }
 
@@ -313,17 +348,20 @@ static bool line_ask_latest(struct wait_line *l)
 
 static bool line_ask_next(struct wait_line *l)
 {
-	struct slice argv[MPOP_ARGS_MAX] = { SLICE("1"), line_key(l) };
+	struct slice *argv = NULL;
 	struct wait_question q = { .id = (enum resp_id)l->kind->takes,
 				   .argv = l->argv,
-				   .key_count = 1 };
+				   .key_count = 1,
+				   .popped_count = is_pop(l) ? popped_key_count(l) : 0 };
 	switch ((enum wait_form)l->kind->form) {
 	case WAIT_POP:
-		q.argv = &argv[1];
+		q.argv = &l->argv[l->first_key + l->at];
 		q.argc = 1;
 		break;
 	case WAIT_MPOP:
-		q.argv = argv;
+		q.argv = argv = xcalloc(1 + l->argc - l->key_count, sizeof(*argv));
+		argv[0] = SLICE("1");
+		argv[1] = line_key(l);
 		q.argc = 2;
 		q.first_key = 1;
 		for (uint32_t i = l->first_key + l->key_count; i < l->argc; i++)
@@ -335,7 +373,9 @@ static bool line_ask_next(struct wait_line *l)
 		q.first_key = l->first_key;
 		q.key_count = l->key_count;
 	}
-	return line_send(l, &q, (struct frame){ .reply = line_on_answer, .owner = l });
+	const bool sent = line_send(l, &q, (struct frame){ .reply = line_on_answer, .owner = l });
+	free(argv);
+	return sent;
 }
 
 static void line_ask(struct wait_line *l)
@@ -425,6 +465,40 @@ static void line_drop(struct core *core, struct request *req)
 	request_drop(core, req);
 }
 
+/* The request for the server, if the server may have run it without an answer; else NULL. While
+ * keys move it is a flow's copy of `req`. A failure to move the key leaves nothing in doubt. */
+static struct request *request_in_doubt(const struct request *req, const struct answer *a)
+{
+	return a->in_doubt && a->in_doubt->info == req->info ? a->in_doubt : NULL;
+}
+
+static bool may_come_late(const struct request *req)
+{
+	const int both = REQ_QUEUED | REQ_EXPIRED;
+	return req && (req->flags & both) == both;
+}
+
+/* `late`, the request_in_doubt() of `req`, has timed out. `frame` gets its reply, or an error when
+ * its connection closes, and calls line_drop(). Ends the caller's hold on `req`. */
+static void await_late(struct core *core, struct request *req, struct request *late,
+		       struct frame frame)
+{
+	late->wants_late = true;
+	late->bottom = frame;
+	late->top = &late->bottom;
+	if (late != req) request_drop(core, req);
+}
+
+static void pool_count(const struct core *core, const struct server_pool *pool, enum pool_metric m)
+{
+	metric_add(&pool->stats->slots[core->index].m[m], 1);
+}
+
+static int key_shown(struct slice key)
+{
+	return key.n < KEY_SHOWN_MAX ? (int)key.n : KEY_SHOWN_MAX;
+}
+
 /* Elements on their way back. While keys move, or the server is away, it is tried again. */
 struct put_back {
 	LIST_ENTRY(put_back) entry;
@@ -445,35 +519,42 @@ static void put_back_free(struct put_back *b)
 
 static void put_back_lose(struct put_back *b, const char *why)
 {
+	const struct core *core = &b->by.worker->core;
+	const struct route *root = core->view ? view_pool_root(core->view, b->pool) : NULL;
+	if (root) pool_count(core, root->pool, POOL_pops_lost);
 	log_warn("an element of '%.*s' is lost: the client that it was taken for has gone, and %s",
-		 b->q.argv[0].n < 100 ? (int)b->q.argv[0].n : 100, b->q.argv[0].p, why);
+		 key_shown(b->q.argv[0]), b->q.argv[0].p, why);
 	put_back_free(b);
 }
 
-/* Has it not been done? With `was_down` it may have left right behind a probe, and be done twice:
- * better than not at all. */
-static bool was_not_done(const struct answer *a)
+/* Has it not been done, and can a later try succeed? With `was_down` it may have left right behind
+ * a probe, and be done twice: better than not at all. */
+static bool was_not_done(const struct request *req, const struct answer *a)
 {
 	if (slice_begins(a->bytes, SLICE("-WRONGTYPE ")) ||
 	    slice_begins(a->bytes, SLICE("-NOPERM ")))
 		return false;
-	return must_try_again(a) || a->was_down || (!a->err && a->kind == REPLY_ERROR) ||
-	       a->err == ERR_TKO || a->err == ERR_REFUSED || a->err == ERR_QUEUE_FULL ||
-	       a->err == ERR_NO_SERVER;
+	return a->was_down || !request_in_doubt(req, a);
 }
 
 static void on_put_back(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct put_back *b = f->owner;
 	struct core *core = &b->by.worker->core;
+	struct request *doubt = request_in_doubt(req, a);
+	if (may_come_late(doubt)) {
+		await_late(core, req, doubt, *f);
+		return;
+	}
 	if (!a->err && a->kind != REPLY_ERROR) {
-		metric_add(&req->pool->stats->slots[core->index].m[POOL_put_back], 1);
+		pool_count(core, req->pool, POOL_put_back);
 		put_back_free(b);
-	} else if (was_not_done(a) && ++b->tries < PUT_BACK_TRIES) {
+	} else if (was_not_done(req, a) && ++b->tries < PUT_BACK_TRIES) {
 		b->by.worker->takes++; /* until it is sent again */
 		io_timer_set(&b->timer, PUT_BACK_US);
 	} else {
-		put_back_lose(b, "its server did not take it back");
+		put_back_lose(b, doubt ? "its server did not confirm that it took it back"
+				       : "its server did not take it back");
 	}
 	line_drop(core, req);
 }
@@ -536,14 +617,20 @@ static uint64_t enter_array(struct slice *s)
 /* Of a bulk or, with RESP3, a double. */
 static struct slice text_of(struct slice value)
 {
-	return value.p[0] == ',' ? (struct slice){ value.p + 1, value.n - 3 } : resp_text(value);
+	return value.n > 0 && value.p[0] == ',' ? (struct slice){ value.p + 1, value.n - 3 }
+						: resp_text(value);
 }
 
 /* Nobody is left whom it could be given to. Elements go back in the reverse order. */
 static void put_back(struct wait_line *l, const struct request *req, struct slice reply)
 {
 	uint64_t count = 1;
-	if (is_whole(l)) return;
+	if (is_whole(l)) {
+		/* The element stays in BLMOVE's destination, or among the group's pending entries.
+		 */
+		if (is_pop(l)) pool_count(&l->worker->core, req->pool, POOL_pops_lost);
+		return;
+	}
 	struct wait_question q = { .id = (enum resp_id)l->kind->gives, .key_count = 1 };
 	bool scores = q.id == RESP_ZADD;
 	if (l->kind->form == WAIT_MPOP) {
@@ -605,20 +692,68 @@ static void hand_over(struct wait_line *l, const struct request *req, const stru
 	else put_back(l, req, a->bytes);
 }
 
+static void count_lost_pop(const struct wait_line *l, const struct request *req,
+			   const struct answer *a)
+{
+	pool_count(&l->worker->core, req->pool, POOL_pops_lost);
+	log_warn("an element of '%.*s' may be lost: server %s did not answer a pop: %s",
+		 key_shown(req->key), req->key.p, a->server, err_text(a->err));
+}
+
+/* A pop that has timed out. */
+struct late_pop {
+	struct wait_line *line;
+	struct slice key; /* lies in the line */
+	struct owed_pop *owed;
+};
+
 /* The server has stood still, and may have found an element since. */
 static void line_on_late(struct frame *f, struct request *req, const struct answer *a)
 {
-	struct wait_line *l = f->owner;
+	struct late_pop *pop = f->owner;
+	struct wait_line *l = pop->line;
+	req->key = pop->key;
+	owed_pop_free(pop->owed);
+	free(pop);
 	l->owed--;
+	if (a->in_doubt) count_lost_pop(l, req, a);
 	if (!a->err && a->kind != REPLY_ERROR && !found_nothing(a)) hand_over(l, req, a);
 	line_drop(&l->worker->core, req);
 	line_is_over(l);
 }
 
-static bool may_come_late(const struct request *req)
+/* Stop further pops of the line's current key. `server`: answer.server of the timeout. Returns the
+ * frame for the late answer. */
+static struct frame line_expect_late(struct wait_line *l, const struct snapshot_view *view,
+				     const char *server)
 {
-	const int both = REQ_QUEUED | REQ_EXPIRED;
-	return (req->flags & both) == both;
+	struct late_pop *pop = xcalloc(1, sizeof(*pop));
+	*pop = (struct late_pop){ .line = l, .key = line_key(l) };
+	for (uint32_t i = 0; i < view->dest_count && !pop->owed; i++) {
+		const struct dest *d = view->dests[i];
+		/* The pointers are compared: servers of other pools may have the same name. */
+		if (d->server->spec->ring_name != server) continue;
+		pop->owed =
+		    owed_pop_new(d->id, &l->argv[l->first_key + l->at], popped_key_count(l));
+	}
+	l->owed++;
+	return (struct frame){ .reply = line_on_late, .owner = pop };
+}
+
+/* The pop may have taken an element: tell the client that would have got it. Ends the caller's
+ * hold on `req`. */
+static void line_on_doubt(struct wait_line *l, struct request *req, const struct answer *a)
+{
+	struct core *core = &l->worker->core;
+	struct waiter *first = TAILQ_FIRST(&l->waiters);
+	pool_count(core, req->pool, POOL_pops_unanswered);
+	if (first) waiter_tell(first, req, a);
+	if (may_come_late(a->in_doubt)) {
+		await_late(core, req, a->in_doubt, line_expect_late(l, req->view, a->server));
+	} else {
+		count_lost_pop(l, req, a);
+		line_drop(core, req);
+	}
 }
 
 /* A client that has waited for an element goes on when its key gets another type; one that has just
@@ -658,12 +793,14 @@ static void line_on_answer(struct frame *f, struct request *req, const struct an
 	l->moves |= must_try_again(a);
 	l->failed += a->err && !must_try_again(a);
 	req->key = line_key(l); /* a flow may have put its own there */
-	if (may_come_late(req)) {
-		l->owed++;
-		req->wants_late = true;
-		req->bottom.reply = line_on_late;
-		req->top = &req->bottom;
-		req = NULL;
+	if (is_pop(l) && request_in_doubt(req, a)) {
+		/* Its view keeps the name in `a` until the other clients are told. */
+		struct snapshot_view *view = req->view;
+		view->refs++;
+		line_on_doubt(l, req, a);
+		if (!line_is_over(l)) line_go_on(l, a);
+		view_unref(view);
+		return;
 	}
 	if (only_new) tell_new(l, req, a);
 	if (!nothing && a->kind != REPLY_ERROR) hand_over(l, req, a);
@@ -676,7 +813,7 @@ static void line_on_answer(struct frame *f, struct request *req, const struct an
 			line_begin(l);
 		}
 	}
-	if (req) line_drop(core, req);
+	line_drop(core, req);
 }
 
 /* The newest entry of a stream: [[id, [field, value, ...]]]. */
@@ -753,11 +890,7 @@ static const char *read_order(const struct command *cmd, struct wait_order *o, d
 	switch ((enum wait_form)o->kind->form) {
 	case WAIT_POP:
 	case WAIT_MOVE: o->timeout_at = cmd->argc - 1; break;
-	case WAIT_MPOP:
-		o->timeout_at = 1;
-		if (cmd->argc > cmd->first_key + cmd->key_count + MPOP_ARGS_MAX - 2)
-			return "-ERR syntax error\r\n";
-		break;
+	case WAIT_MPOP: o->timeout_at = 1; break;
 	case WAIT_STREAMS:
 		o->timeout_at = find_block(cmd);
 		o->timeout_args = 2;

@@ -189,10 +189,13 @@ static bool conn_end_is_failure(const struct conn *c, enum err e)
 
 static void conn_fail(const struct conn *c, struct request *req, enum err e)
 {
-	if (req->queued_at >= c->sent_bytes)
-		req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
+	const char *server = c->dest->server->spec->ring_name;
+	const bool was_sent = req->queued_at < c->sent_bytes;
+	if (!was_sent) req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
 	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
-	request_fail(req, e, c->dest->server->spec->ring_name);
+	/* An open connection still sends a request that has timed out. */
+	if (was_sent || c->state != CONN_CLOSED) request_fail_in_doubt(req, e, server);
+	else request_fail(req, e, server);
 }
 
 /* Answer the requests of a closed connection with the reason. */

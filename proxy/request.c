@@ -84,13 +84,26 @@ struct buf *answer_join(struct core *core, struct answer *a)
 	return a->buf;
 }
 
-void request_fail(struct request *req, enum err e, const char *server)
+static void request_fail_as(struct request *req, enum err e, const char *server,
+			    struct request *in_doubt)
 {
 	request_trace(req, "request_fail", "%s, server %s", err_text(e), server ? server : "none");
-	struct answer a = {
-		.kind = REPLY_ERROR, .err = e, .server = server, .was_down = req->was_down
-	};
+	struct answer a = { .kind = REPLY_ERROR,
+			    .err = e,
+			    .server = server,
+			    .was_down = req->was_down,
+			    .in_doubt = in_doubt };
 	request_reply(req, &a);
+}
+
+void request_fail(struct request *req, enum err e, const char *server)
+{
+	request_fail_as(req, e, server, NULL);
+}
+
+void request_fail_in_doubt(struct request *req, enum err e, const char *server)
+{
+	request_fail_as(req, e, server, req);
 }
 
 void request_fail_later(struct core *core, struct request *req, enum err e, const char *server)

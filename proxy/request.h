@@ -68,6 +68,10 @@ struct answer {
 	bool was_down;	    /* the server was not asked, as it is marked down        */
 	bool is_kept;	    /* a delete that no server got: spool.h                  */
 	const char *server; /* ring name, or NULL                                    */
+	/* With `err`: the request that the server may have run, or may still run; else NULL. It may
+	 * be one that a flow has sent. While it has REQ_QUEUED its reply can come: see wants_late.
+	 */
+	struct request *in_doubt;
 };
 
 /* The answer in one piece. The caller has a reference to what it lies in, or NULL. */
@@ -130,7 +134,9 @@ struct request {
 	uint8_t flags;
 	uint8_t resp; /* dialect of the reply: 2 or 3; or dest_own_resp(), or DEST_SLOW */
 	uint8_t short_reply_n;
-	bool wants_late; /* after a timeout was answered, the reply is passed on as well */
+	/* After a timeout was answered, the reply is passed on as well. The frame that sets this
+	 * becomes the request's bottom frame, and drops the request later. */
+	bool wants_late;
 
 	struct slice key, head, body;
 	const struct command *cmd; /* as long as `key`; NULL: a part of a split request */
@@ -212,6 +218,8 @@ void request_say_later(struct core *core, struct request *req, enum reply_kind k
 		       struct slice text);
 /* Fail at once, from the way back. */
 void request_fail(struct request *req, enum err e, const char *server);
+/* The same for a request that the server may have run, or may still run: answer.in_doubt. */
+void request_fail_in_doubt(struct request *req, enum err e, const char *server);
 
 /* For the worker: before the first request, and after the last. */
 void requests_init(struct core *core);

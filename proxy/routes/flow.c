@@ -324,7 +324,8 @@ static void flow_on_answer(struct frame *frame, struct request *req, const struc
 	f->server_us += core_now(core) - req->start_us - req->waited_us;
 	/* The answer may lie in what the request keeps. */
 	fn(f, a);
-	request_drop(core, req);
+	/* The parent's owner may have taken the request over, to get its late reply. */
+	if (!req->wants_late) request_drop(core, req);
 }
 
 void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struct slice head,
