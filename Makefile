@@ -110,6 +110,9 @@ check-e2e: ## end-to-end tests only; PYTEST_ARGS='-k swap' picks some
 	@MODE=$(MODE) tests/check.sh e2e
 check-long: ## the end-to-end tests that run long, in full size, and half an hour of chaos
 	@MODE=$(MODE) TWINRING_LONG=1 PYTEST_ARGS="-m long $$PYTEST_ARGS" tests/check.sh e2e chaos
+.PHONY: check-servers
+check-servers: all ## ring changes over each server program, and mixed; SERVERS='PATH PATH ...'
+	@MODE=$(MODE) SERVERS='$(SERVERS)' tests/check_servers.sh
 .PHONY: check-alerts
 check-alerts: all ## metrics, alerts and dashboards with a real Prometheus, whose package it installs
 	@deploy/install-deps.sh alerts

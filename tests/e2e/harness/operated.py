@@ -1,0 +1,87 @@
+"""One pool as an operator has it: an agent, two proxies, and twinringctl for every change.
+
+The tree is a directory of files, so no ZooKeeper is needed."""
+
+import contextlib
+import json
+import subprocess
+
+from . import env
+from .agent import Agent, FollowingProxy
+from .env import scaled, wait_for
+from .proxy import servers_of
+
+CTL = env.ROOT / "build" / env.BUILD / "twinringctl"
+# A busy machine must not turn into errors or an ejection.
+PATIENT = {"hash": "md5", "timeout_ms": 20000, "health": {"timeout_ms": 5000, "interval_ms": 5000}}
+PATIENT_MOVING = {"hold_park_ms": 20000, "hold_max_ms": 20000, "latency_max_ms": 0}
+
+
+class OperatedPool:
+    """The pool is called p, and its servers s0, s1 and so on. `options` go into its spec."""
+
+    def __init__(self, world, protocol, servers, moving=None, **options):
+        self.world, self.tree = world, world.dir / world.name("tree")
+        spec = {"protocol": protocol, "servers": servers_of(servers), **PATIENT, **options,
+                "moving": {**PATIENT_MOVING, **(moving or {})}}
+        path = self.tree.with_suffix(".json")
+        path.write_text(json.dumps(spec))
+        self.agent = world.add(Agent(world.dir, world.name("agent"), f"file:{self.tree}"))
+        self.ctl("init")
+        self.ctl("pool", "add", "p", "--from", path)
+        self.agent.launch()
+        self.proxies = [world.add(FollowingProxy(world.dir, world.name("proxy"), self.agent.run_dir,
+                                                 ["p"], threads=1)).launch() for _ in range(2)]
+        self.wait_at_rest()
+
+    def ctl(self, *words):
+        """Run a command that must succeed, and return its output."""
+        done = self._run(*words)
+        assert done.returncode == 0, (words, done.stdout, done.stderr)
+        return done.stdout
+
+    def _run(self, *words):
+        argv = [CTL, "--source", f"file:{self.tree}", "--run-dir", self.agent.run_dir, *words]
+        return subprocess.run([str(a) for a in argv], capture_output=True, text=True, check=False,
+                              errors="replace", timeout=scaled(60))
+
+    def _read(self, name):
+        with contextlib.suppress(FileNotFoundError):
+            return json.loads((self.tree / "pools/p" / name).read_text())
+        return {}
+
+    def transition(self):
+        """What the status says about the ring change under way; {} without one."""
+        return self._read("status").get("transition") or {}
+
+    def begin(self, *words):
+        """Run a command that changes the ring, and wait until the coordinator has taken it up."""
+        epoch = self._read("state")["epoch"]
+        self.ctl(*words)
+        self.wait(lambda: self._read("status")["epoch"] > epoch, "the ring change to begin")
+
+    def wait_phase(self, phase):
+        self.wait(lambda: self.transition().get("phase") == phase, f"phase {phase}")
+
+    def pause(self):
+        self.ctl("transition", "pause", "p")
+        self.wait(lambda: self.transition().get("paused"), "the pause")
+
+    def abort(self):
+        """Return when the change has turned back."""
+        self.ctl("transition", "abort", "p", "--yes")
+        self.wait(lambda: self.transition().get("goal") != "forward", "the abort")
+        if self.transition().get("paused"):
+            self.ctl("transition", "resume", "p")
+
+    def wait_at_rest(self, state="ok", seconds=120):
+        """state: "ok", or "undone" after an abort."""
+        self.wait(lambda: self._read("status").get("state") == state and not self.transition(),
+                  f"state {state}", seconds)
+
+    def wait(self, condition, what, seconds=60):
+        """As wait_for(), but a failure shows the status."""
+        try:
+            return wait_for(condition, seconds, what, every=0.03)
+        except env.OutOfTime as e:
+            raise env.OutOfTime(f"{e}; status: {self._read('status')}") from None
