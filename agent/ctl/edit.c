@@ -516,11 +516,14 @@ static bool assign_is_text(const struct setting *s)
 		s->type == SETTING_BYTES32 || s->type == SETTING_BYTES64);
 }
 
-/* Text in quotes is JSON; a size in digits is a number, all else of a text option is the text. */
+/* Text in quotes is JSON, and so is a mapping that begins with a key in quotes. A size in digits is
+ * a number. All else of a text option is the text, such as the hash tag {}. */
 static json_t *assign_value(const struct setting *s, const char *text)
 {
 	bool sized = s != NULL && (s->type == SETTING_BYTES32 || s->type == SETTING_BYTES64);
-	bool as_json = !assign_is_text(s) || text[0] == '"' ||
+	bool mapping = s != NULL && s->type == SETTING_CUSTOM && text[0] == '{' &&
+		       text[1 + strspn(text + 1, " ")] == '"';
+	bool as_json = !assign_is_text(s) || text[0] == '"' || mapping ||
 		       (sized && text[strspn(text, "0123456789")] == '\0');
 	json_t *value = NULL;
 	if (as_json) value = json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
