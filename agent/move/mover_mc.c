@@ -5,39 +5,73 @@
 
 #include "agent/move/mover_impl.h"
 #include "common/base/clock.h"
+#include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/proto/codec_mc.h"
+#include "common/ring/ring_handover.h"
 
 /* A key is promoted as a proxy does it: take a lease at the target (`mg N`), which only the first
  * who asks for a missing key gets; read the source; store under the lease's cas, so that nothing is
  * overwritten that others have written or deleted meanwhile. A key is deleted under the cas that
- * was listed. */
+ * was listed, if the server has cas. */
 
 enum {
-	MC_LINE = MC_KEY_MAX + 100,
+	MC_FLAGS_BYTES = 100,
 	MC_TRIES = 8,			      /* a second apart: longer than a lease lasts    */
 	MC_TTL_RELATIVE_MAX = 30 * 24 * 3600, /* memcached takes larger numbers for a date    */
 };
 
-__attribute__((format(printf, 5, 6))) static void key_ask(struct mover_key *k,
-							  struct server_conn *c, struct slice body,
-							  server_answer_fn fn, const char *format,
-							  ...)
+/* Can the key stand in a line of the text protocol as it is? */
+static bool is_text(struct slice key)
 {
-	char line[MC_LINE];
+	return mc_span(key.p, key.p + key.n) == key.p + key.n;
+}
+
+/* A meta command about one key. */
+struct key_request {
+	struct server_conn *to;
+	const char *verb;
+	struct slice body; /* with its CRLF */
+	bool base64;	   /* name the key in base64 even if it is text */
+	server_answer_fn fn;
+};
+
+/* Send "VERB KEY", then what `format` says, and the body. */
+__attribute__((format(printf, 3, 4))) static void key_ask(struct mover_key *k, struct key_request r,
+							  const char *format, ...)
+{
+	const struct slice key = mover_key_slice(k);
+	const bool base64 = r.base64 || !is_text(key);
+	char flags[MC_FLAGS_BYTES];
 	va_list args;
 	va_start(args, format);
-	int n = vsnprintf(line, sizeof(line), format, args);
+	vsnprintf(flags, sizeof(flags), format, args);
 	va_end(args);
 	struct scratch request = { 0 };
-	scratch_put(&request, line, (size_t)n);
-	scratch_puts(&request, body);
-	server_conn_ask(c, SERVER_META, scratch_slice(&request), fn, k);
+	scratch_printf(&request, "%s ", r.verb);
+	if (base64) mc_put_base64(key, &request);
+	else scratch_puts(&request, key);
+	scratch_printf(&request, "%s%s\r\n", flags, base64 ? " b" : "");
+	scratch_puts(&request, r.body);
+	server_conn_ask(r.to, SERVER_META, scratch_slice(&request), r.fn, k);
 	scratch_fini(&request);
 }
 
-#define NO_BODY ((struct slice){ 0 })
-#define KEY(k)	(int)(k)->n, (k)->key
+/* Delete the key if it still has k->cas; without a cas, in any case. */
+static void key_delete(struct mover_key *k, struct server_conn *c, server_answer_fn fn)
+{
+	const struct key_request r = { c, "md", .fn = fn };
+	if (k->cas) key_ask(k, r, " C%llu", (unsigned long long)k->cas);
+	else key_ask(k, r, "%s", "");
+}
+
+/* After EX to key_delete(). memcached 1.6.10 to 1.6.12 answer EX to every `md` with a cas. A value
+ * that has expired already, stored under the same cas, has the same effect on all versions. */
+static void key_expire(struct mover_key *k, struct server_conn *c, server_answer_fn fn)
+{
+	key_ask(k, (struct key_request){ c, "ms", SLICE("\r\n"), .fn = fn }, " 0 T-1 C%llu",
+		(unsigned long long)k->cas);
+}
 
 /* "HD", "EN" ... */
 static bool says(const struct server_answer *a, const char *word)
@@ -87,7 +121,8 @@ static void key_give_up(struct mover_key *k, const char *doing, const struct ser
 
 /* `lru_crawler metadump hash` walks the hash table of the server, so no key is listed twice, or
  * left out because it was used meanwhile; but while the table is being enlarged it lists nothing.
- * Servers that do not know this command list LRU by LRU instead.
+ * Servers that do not know this command list LRU by LRU instead. Since 1.6.43 a list begins with
+ * OK.
  *
  * A server lists for one client at a time. A second one that asks has to wait, together with all
  * other clients of the same thread of the server. So we first ask whether it is listing already. */
@@ -147,34 +182,82 @@ static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
 	return n > 0;
 }
 
-/* --- servers that cannot list, or have no cas ---------------------------------------------- */
+/* --- servers that cannot list their keys --------------------------------------------------- */
+
+/* Such a server hands over only the keys that clients ask for, and keeps its old copies. So it is
+ * emptied before it gets keys: here in a ring change, and by the coordinator in an ejection. */
+
+/* What the change means for one server. */
+struct role {
+	const struct mover_node *node;
+	bool gives_keys, takes_keys;
+};
+
+static void role_note(void *ctx, uint32_t from, uint32_t to)
+{
+	struct role *role = ctx;
+	const struct mover *m = role->node->m;
+	const bool in_old = &m->nodes[m->node_of[0][from]] == role->node;
+	const bool in_new = &m->nodes[m->node_of[1][to]] == role->node;
+	if (in_old == in_new) return;
+	if (in_old != m->back) role->gives_keys = true;
+	else role->takes_keys = true;
+}
+
+/* Go on without the keys of this server. */
+static void list_skip(struct mover_node *n, const char *why)
+{
+	log_warn("%s: %s cannot list its %llu keys (%s): %s", mover_kind_name(n->m->kind), n->name,
+		 (unsigned long long)n->total, why,
+		 n->m->kind == MOVER_MOVE ? "those that change their server become misses"
+					  : "it will be emptied before it gets keys back");
+	n->no_list = true;
+	mover_node_listed(n);
+}
 
 static void flush_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
 	if (!mover_awake(n->m)) return;
 	if (a->why) return; /* the connection's end restarts the pass */
-	if (!slice_eq(a->bytes, SLICE("OK\r\n"))) {
-		mover_fail(n->m, n, "cannot scrub: flush_all: %.*s", (int)a->bytes.n - 2,
-			   a->bytes.p);
-		return;
+	const struct slice text = slice_trim_newline(a->bytes);
+	if (slice_eq(text, SLICE("OK"))) {
+		log_notice("%s: %s cannot list its keys, so it was emptied: %llu keys",
+			   mover_kind_name(n->m->kind), n->name, (unsigned long long)n->total);
+		n->m->tally.deleted += n->total;
+		mover_node_listed(n);
+	} else if (n->m->kind == MOVER_SCRUB_SOURCES) {
+		list_skip(n, "and refuses flush_all");
+	} else {
+		mover_fail(n->m, n,
+			   "it can neither list its keys nor be emptied: restart it without -F "
+			   "(flush_all: %.*s)",
+			   (int)text.n, text.p);
 	}
-	n->m->tally.deleted += n->total;
-	mover_node_listed(n);
 }
 
-/* A server that is scrubbed, and owns no keys meanwhile, may be emptied instead. */
 static void list_impossible(struct mover_node *n, const char *why)
 {
 	struct mover *m = n->m;
 	spool_reset(&n->spool);
-	bool scrub = m->kind == MOVER_SCRUB_TARGETS || m->kind == MOVER_SCRUB_SOURCES;
-	int keeper = m->kind == MOVER_SCRUB_TARGETS ? m->back : !m->back;
-	n->no_list = true;
-	if (!scrub) mover_fail(m, n, "cannot list its keys: %s", why);
-	else if (n->in[keeper]) mover_fail(m, n, "cannot scrub: %s", why);
-	else if (server_conn_up(n->conn))
+	struct role role = { .node = n };
+	ring_handover_each(m->rings[0], m->rings[1], role_note, &role);
+	bool empty = false, skip = false;
+	switch (m->kind) {
+	case MOVER_SCRUB_TARGETS: empty = role.takes_keys || !n->in[m->back]; break;
+	case MOVER_SCRUB_SOURCES:
+		empty = !n->in[!m->back]; /* it leaves the ring */
+		skip = role.gives_keys;
+		break;
+	case MOVER_MOVE: skip = role.gives_keys; break;
+	case MOVER_CHECK_EMPTY:
+	case MOVER_KIND_MAX: mover_fail(m, n, "cannot list its keys: %s", why); return;
+	}
+	if (empty && !server_conn_up(n->conn)) mover_node_restart(n);
+	else if (empty)
 		server_conn_ask(n->conn, SERVER_META, SLICE("flush_all\r\n"), flush_on_answer, n);
+	else if (skip) list_skip(n, why);
+	else mover_node_listed(n);
 }
 
 /* --- the list ------------------------------------------------------------------------------ */
@@ -188,55 +271,56 @@ static void list_on_key(struct mover_node *n, struct slice line)
 	size_t key_n;
 	uint64_t cas = 0, size = 0;
 	const char *begin = line.p + 4, *blank = memchr(begin, ' ', line.n - 4);
-	if (!blank) return;
-	/* Clients of a proxy can only ask for keys of the text protocol. */
-	if (!url_decode((struct slice){ begin, (size_t)(blank - begin) }, key, &key_n)) return;
-	if (mc_span(key, key + key_n) != key + key_n) return;
+	if (!blank || !url_decode((struct slice){ begin, (size_t)(blank - begin) }, key, &key_n)) {
+		mover_error(n, "its list of keys has a line that names no key: %.*s",
+			    (int)(line.n < 80 ? line.n - 1 : 80), line.p);
+		n->pass_failed++;
+		return;
+	}
 	struct slice rest = { blank, (size_t)(line.p + line.n - blank) };
 	line_number(rest, " cas=", &cas);
 	line_number(rest, " size=", &size);
-	if (cas == 0 && n->m->kind != MOVER_CHECK_EMPTY) {
-		list_impossible(n, "it runs without cas");
-		return;
-	}
 	mover_node_found(n, (struct slice){ key, key_n }, cas, size);
+}
+
+/* Does this last line mean that the server may list its keys a moment later? */
+static bool list_is_delayed(struct slice line)
+{
+	return slice_begins(line, SLICE("ERROR locked")) || /* its table is being enlarged */
+	       slice_begins(line, SLICE("ERROR an unknown error")) ||
+	       slice_begins(line, SLICE("ERROR Too many open connections")) ||
+	       slice_begins(line, SLICE("SERVER_ERROR"));
 }
 
 static void list_on_end(struct mover_node *n, struct slice line)
 {
-	if (slice_eq(line, SLICE("END\r\n"))) {
-		/* Perhaps the table is being enlarged: list LRU by LRU. */
-		if (n->pass_listed == 0 && !n->list_all) {
-			n->list_all = true;
-			list_ask(n);
-			return;
-		}
-		n->list_all = false;
-		mover_node_listed(n);
-		return;
-	}
-	if (line.n >= 4 && !memcmp(line.p, "BUSY", 4)) {
+	char why[100];
+	const struct slice text = slice_trim_newline(line);
+	const bool ended = slice_eq(text, SLICE("END")) || slice_begins(text, SLICE("NOTSTARTED"));
+	snprintf(why, sizeof(why), "lru_crawler: %.*s", (int)(text.n < 80 ? text.n : 80), text.p);
+	if (slice_begins(text, SLICE("BUSY"))) {
 		mover_error(n, "it is listing its keys for another client");
 		mover_node_restart(n);
-		return;
-	}
-	if (!n->list_all && n->pass_listed == 0) {
-		n->list_all = true; /* older servers know only `all` */
+	} else if (!ended && (n->pass_listed > 0 || list_is_delayed(text))) {
+		mover_error(n, "%s", why);
+		mover_node_restart(n);
+	} else if (n->pass_listed == 0 && !n->list_all) {
+		/* The table is being enlarged, or the server knows only `all`. */
+		n->list_all = true;
 		list_ask(n);
-		return;
+	} else if (ended) {
+		mover_node_listed(n);
+	} else {
+		list_impossible(n, why);
 	}
-	char why[100];
-	snprintf(why, sizeof(why), "lru_crawler: %.*s", (int)(line.n - 2 < 80 ? line.n - 2 : 80),
-		 line.p);
-	list_impossible(n, why);
 }
 
 static void list_on_line(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
-	if (a->why || n->scan != SCAN_ASKED || n->no_list || !mover_awake(n->m)) return;
-	if (a->more) list_on_key(n, a->bytes);
-	else list_on_end(n, a->bytes);
+	if (a->why || n->scan != SCAN_ASKED || !mover_awake(n->m)) return;
+	if (!a->more) list_on_end(n, a->bytes);
+	else if (slice_begins(a->bytes, SLICE("key="))) list_on_key(n, a->bytes);
 }
 
 static void list_ask(struct mover_node *n)
@@ -291,22 +375,29 @@ static void stats_on_answer(void *ctx, const struct server_answer *a)
 static void mc_list(struct mover_node *n)
 {
 	n->total = 0;
-	n->busy_lister = n->no_list = n->has_meta = false;
+	n->busy_lister = n->no_list = n->list_all = n->has_meta = false;
 	server_conn_ask(n->conn, SERVER_LINES, SLICE("stats\r\n"), stats_on_answer, n);
 }
 
 /* --- deleting ------------------------------------------------------------------------------ */
 
-static void on_deleted(void *ctx, const struct server_answer *a)
+static void on_gone(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (!mc_key_goes_on(k, a, "md")) return;
+	if (!mc_key_goes_on(k, a, "deleting")) return;
 	if (says(a, "HD")) k->src->m->tally.deleted++;
 	else if (!says(a, "NF") && !says(a, "EX")) {
-		mover_key_failed(k, "md", a->bytes);
+		mover_key_failed(k, "deleting", a->bytes);
 		return;
 	}
 	key_end(k);
+}
+
+static void on_deleted(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	if (says(a, "EX") && mover_awake(k->src->m)) key_expire(k, k->src->conn, on_gone);
+	else on_gone(k, a);
 }
 
 /* --- promoting ----------------------------------------------------------------------------- */
@@ -314,18 +405,21 @@ static void on_deleted(void *ctx, const struct server_answer *a)
 static void on_returned(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (mc_key_goes_on(k, a, "md")) key_end(k);
+	if (mc_key_goes_on(k, a, "deleting a lease")) key_end(k);
+}
+
+static void on_lease_deleted(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	if (says(a, "EX") && mover_awake(k->src->m)) key_expire(k, k->dst->sink, on_returned);
+	else on_returned(k, a);
 }
 
 /* Give the lease back unused, so that others need not wait until it ends. */
 static void lease_return(struct mover_key *k)
 {
-	if (!server_conn_up(k->dst->sink)) {
-		key_end(k);
-		return;
-	}
-	key_ask(k, k->dst->sink, NO_BODY, on_returned, "md %.*s C%llu\r\n", KEY(k),
-		(unsigned long long)k->cas);
+	if (server_conn_up(k->dst->sink)) key_delete(k, k->dst->sink, on_lease_deleted);
+	else key_end(k);
 }
 
 static void on_stored(void *ctx, const struct server_answer *a)
@@ -370,8 +464,10 @@ static void store(struct mover_key *k, const struct server_answer *a)
 	}
 	struct slice body = { a->bytes.p + a->bytes.n - bytes - 2, bytes + 2 };
 	mover_key_hold(k, bytes);
-	key_ask(k, k->dst->sink, body, on_stored, "ms %.*s %zu C%llu F%.*s%s\r\n", KEY(k), bytes,
-		(unsigned long long)k->cas, (int)client.n, client.p, expires);
+	const bool base64 = k->n <= MC_BASE64_KEY_MAX && mc_flag(flags, 'b', &ignored);
+	key_ask(k, (struct key_request){ k->dst->sink, "ms", body, base64, on_stored },
+		" %zu C%llu F%.*s%s", bytes, (unsigned long long)k->cas, (int)client.n, client.p,
+		expires);
 }
 
 static void on_read(void *ctx, const struct server_answer *a)
@@ -380,6 +476,18 @@ static void on_read(void *ctx, const struct server_answer *a)
 	if (!mc_key_goes_on(k, a, "mg")) return;
 	if (says(a, "VA")) store(k, a);
 	else lease_return(k);
+}
+
+/* memcached remembers whether a key came in base64, and returns the key in the same form. Clients
+ * encode keys that are not printable ASCII: for these the flag k shows which form the copy needs.
+ */
+static void source_read(struct mover_key *k)
+{
+	bool printable = true;
+	for (uint32_t i = 0; i < k->n; i++) printable &= k->key[i] > ' ' && k->key[i] < 0x7f;
+	const bool asks_form = !printable && is_text(mover_key_slice(k));
+	key_ask(k, (struct key_request){ k->src->conn, "mg", .fn = on_read }, " v f t%s",
+		asks_form ? " k" : "");
 }
 
 static void on_lease(void *ctx, const struct server_answer *a)
@@ -394,8 +502,8 @@ static void on_lease(void *ctx, const struct server_answer *a)
 	struct slice flags = flags_of(a);
 	if (mc_flag(flags, 'W', &ignored) && mc_flag(flags, 'c', &token)) {
 		k->cas = strtoull(token.p, NULL, 10);
-		if (server_conn_up(k->src->conn))
-			key_ask(k, k->src->conn, NO_BODY, on_read, "mg %.*s v f t\r\n", KEY(k));
+		/* Without a cas the copy could overwrite what a client writes meanwhile. */
+		if (k->cas && server_conn_up(k->src->conn)) source_read(k);
 		else lease_return(k);
 		return;
 	}
@@ -408,25 +516,23 @@ static void on_lease(void *ctx, const struct server_answer *a)
 
 static void promote(struct mover_key *k)
 {
-	const struct mover *m = k->src->m;
-	if (m->move_max_bytes && k->size > m->move_max_bytes) {
-		mover_big(k->src, mover_key_slice(k), k->size);
-		mover_key_done(k);
-		return;
-	}
 	if (!k->dst->sink || !server_conn_up(k->dst->sink)) {
 		mover_key_failed(k, k->dst->name, SLICE("not connected"));
 		return;
 	}
-	key_ask(k, k->dst->sink, NO_BODY, on_lease, "mg %.*s t c N%d\r\n", KEY(k), MOVER_LEASE_S);
+	key_ask(k, (struct key_request){ k->dst->sink, "mg", .fn = on_lease }, " t c N%d",
+		MOVER_LEASE_S);
 }
 
 static void mc_work(struct mover_key *k)
 {
-	if (k->src->m->kind == MOVER_MOVE) promote(k);
-	else
-		key_ask(k, k->src->conn, NO_BODY, on_deleted, "md %.*s C%llu\r\n", KEY(k),
-			(unsigned long long)k->cas);
+	if (k->n > MC_BASE64_KEY_MAX && !is_text(mover_key_slice(k))) {
+		/* No proxy can read or write such a key, so nobody can get an old value of it. */
+		mover_error(k->src, "a key with blanks has more than %d bytes", MC_BASE64_KEY_MAX);
+		k->src->round_found--;
+		mover_key_done(k);
+	} else if (k->src->m->kind == MOVER_MOVE) promote(k);
+	else key_delete(k, k->src->conn, on_deleted);
 }
 
 /* After a pass that has deleted keys another one shows whether any are left. Keys that clients

@@ -319,7 +319,8 @@ static enum parse_result conn_parse(struct server_conn *c, struct server_answer 
 	case SERVER_META: r = meta_parse(c, in, &out->bytes.n); break;
 	case SERVER_LINES:
 		r = line_parse(in, &out->bytes.n);
-		out->more = slice_begins(in, SLICE("key=")) || slice_begins(in, SLICE("STAT "));
+		out->more = slice_begins(in, SLICE("key=")) || slice_begins(in, SLICE("STAT ")) ||
+			    slice_begins(in, SLICE("OK\r\n"));
 		break;
 	}
 	out->bytes.p = in.p;

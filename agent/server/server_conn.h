@@ -53,8 +53,8 @@ struct server_peer {
 enum server_answer_kind {
 	SERVER_RESP,  /* any Redis reply                                                   */
 	SERVER_META,  /* memcached: one line, and behind "VA n" n bytes more               */
-	SERVER_LINES, /* memcached: each line that begins with "key=" or "STAT " by itself,
-		       * then the one that does not                                        */
+	SERVER_LINES, /* memcached: each line that is "OK", or begins with "key=" or
+		       * "STAT ", by itself; then the first other line                     */
 };
 
 struct server_answer {

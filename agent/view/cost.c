@@ -82,6 +82,7 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 		else out->kind = out->why != NULL || instant ? COST_MISSES : COST_CARRIED;
 		if (away && out->kind == COST_CARRIED) out->kind = COST_AWAY;
 		cost_count(from, &moves, out);
+		if (out->kind == COST_CARRIED) memcached_cost_find(from, to, &out->memcached);
 	}
 	key_moves_fini(&moves);
 }
@@ -89,6 +90,7 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 void cost_fini(struct cost *cost)
 {
 	scratch_fini(&cost->silent);
+	memcached_cost_fini(&cost->memcached);
 }
 
 json_t *cost_json(const struct cost *cost)
@@ -98,10 +100,13 @@ json_t *cost_json(const struct cost *cost)
 					     [COST_MISSES] = "misses",
 					     [COST_AWAY] = "away",
 					     [COST_UNREACHABLE] = "unreachable" };
-	return json_pack(
-	    "{s:s?, s:f, s:o, s:s%, s:s?}", "becomes", words[cost->kind], "percent", cost->percent,
-	    "keys", cost->keys >= 0 ? json_integer(cost->keys) : json_null(), "silent",
-	    cost->silent.n > 0 ? cost->silent.p : "", cost->silent.n, "why", cost->why);
+	const enum cost_kind kind = cost->memcached.without_cas ? COST_MISSES : cost->kind;
+	json_t *emptied = cost->memcached.emptied;
+	return json_pack("{s:s?, s:f, s:o, s:s%, s:s?, s:o}", "becomes", words[kind], "percent",
+			 cost->percent, "keys",
+			 cost->keys >= 0 ? json_integer(cost->keys) : json_null(), "silent",
+			 cost->silent.n > 0 ? cost->silent.p : "", cost->silent.n, "why", cost->why,
+			 "emptied", emptied != NULL ? json_incref(emptied) : json_array());
 }
 
 /* "about 7680 keys, 25.60 % of all" */
@@ -136,6 +141,10 @@ void cost_text(const struct cost *cost, struct scratch *out)
 	case COST_NONE:
 	case COST_AWAY: break;
 	case COST_CARRIED:
+		if (cost->memcached.without_cas != NULL) {
+			scratch_printf(out, " and become misses");
+			break;
+		}
 		scratch_printf(out, ": they are moved step by step");
 		if (cost->store) scratch_printf(out, ", none is lost");
 		else
@@ -147,6 +156,7 @@ void cost_text(const struct cost *cost, struct scratch *out)
 		scratch_printf(out, " at once and become unreachable (%s)", why);
 		break;
 	}
+	memcached_cost_text(&cost->memcached, out);
 }
 
 enum { ANSWER_MAX = 65536, TICK_US = 50000 };

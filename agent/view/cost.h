@@ -7,6 +7,7 @@
 #ifndef TWINRING_AGENT_VIEW_COST_H
 #define TWINRING_AGENT_VIEW_COST_H
 
+#include "agent/view/memcached_cost.h"
 #include "agent/view/view.h"
 #include "common/model/topology.h"
 
@@ -26,6 +27,7 @@ struct cost {
 	struct scratch silent; /* names of those that did not: "s0, s3"                     */
 	const char *why;       /* why the ring cannot change step by step, static; or NULL  */
 	uint32_t carried_s;    /* a cache's keys are moved for so long at most              */
+	struct memcached_cost memcached; /* of COST_CARRIED */
 };
 
 /* Compare the spec `wanted` with the pool in force. `doc`: the text of the spec as a document.
@@ -35,7 +37,7 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 void cost_fini(struct cost *cost);
 
 /* {"becomes": "carried"|"misses"|"away"|"unreachable"|null, "percent", "keys": N or null, "silent":
- * text, "why": text or null}: a new reference. */
+ * text, "why": text or null, "emptied": [SERVER]}: a new reference. */
 json_t *cost_json(const struct cost *cost);
 /* Write a sentence without its full stop over *out. */
 void cost_text(const struct cost *cost, struct scratch *out);

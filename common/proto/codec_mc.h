@@ -137,7 +137,11 @@ void mc_put_failure(enum err e, const char *server, struct scratch *out);
  * space); `plain` then says whether the digits are the ones that we would write ourselves, so that
  * the line may be forwarded as it is. */
 
-enum { MC_KEY_MAX = 250 };
+enum {
+	MC_KEY_MAX = 250,
+	MC_BASE64_KEY_MAX =
+	    MC_KEY_MAX / 4 * 3, /* memcached applies its limit to the encoded text */
+};
 
 /* The first blank, control character or DEL of [p, end): eight bytes at a time, as keys hardly ever
  * have any. */
@@ -435,6 +439,9 @@ static inline bool mc_flags_has(const struct mc_flags *f, char letter)
 	struct slice token;
 	return mc_flags_find(f, letter, &token) != NULL;
 }
+
+/* Append `key` in base64, as a command with the flag b names it. */
+void mc_put_base64(struct slice key, struct scratch *out);
 
 /* What a reply says. */
 struct mc_item {

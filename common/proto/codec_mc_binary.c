@@ -689,24 +689,10 @@ static enum parse_result binary_make_old(struct binary_maker *m)
 
 static void binary_put_key(struct binary_maker *m)
 {
-	static const char digits[] =
-	    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 	struct scratch *line = &m->parser->tmp;
-	const unsigned char *p = (const unsigned char *)m->r.key.p;
-	if (!m->odd) {
-		mc_rebuild_arg(line, m->r.key);
-		return;
-	}
 	scratch_put(line, " ", 1);
-	for (size_t left = m->r.key.n; left > 0; left -= left < 3 ? left : 3, p += 3) {
-		uint32_t bits = (uint32_t)p[0] << 16;
-		if (left > 1) bits |= (uint32_t)p[1] << 8;
-		if (left > 2) bits |= p[2];
-		char four[4] = { digits[bits >> 18], digits[bits >> 12 & 63],
-				 left > 1 ? digits[bits >> 6 & 63] : '=',
-				 left > 2 ? digits[bits & 63] : '=' };
-		scratch_put(line, four, sizeof(four));
-	}
+	if (m->odd) mc_put_base64(m->r.key, line);
+	else scratch_puts(line, m->r.key);
 }
 
 static void binary_put_flag(struct scratch *line, const char *flag, uint64_t v)
@@ -749,7 +735,7 @@ static enum parse_result binary_make_meta(struct binary_maker *m)
 	const bool reads = kind == KIND_GET || kind == KIND_GAT || kind == KIND_TOUCH;
 	const bool counts = kind == KIND_INCREMENT || kind == KIND_DECREMENT;
 	enum mc_op id = reads ? MC_MG : counts ? MC_MA : kind == KIND_DELETE ? MC_MD : MC_MS;
-	if (m->odd && (r->key.n + 2) / 3 * 4 > MC_KEY_MAX)
+	if (m->odd && r->key.n > MC_BASE64_KEY_MAX)
 		return binary_refuse(m, PARSE_ERROR, STATUS_INVALID,
 				     SLICE("a key with blanks or line ends may have 186 bytes"));
 	struct scratch *line = binary_begin_line(m, verbs[id - MC_MG]);

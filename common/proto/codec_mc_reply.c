@@ -48,7 +48,8 @@ static bool mc_reply_error(const struct op_info *info, const struct mc_reply_lin
 {
 	bool server = mc_line_begins(line, SLICE("SERVER_ERROR"));
 	bool crawler = info->id == MC_KEY_LIST && (mc_line_begins(line, SLICE("BUSY")) ||
-						   mc_line_begins(line, SLICE("BADCLASS")));
+						   mc_line_begins(line, SLICE("BADCLASS")) ||
+						   mc_line_begins(line, SLICE("NOTSTARTED")));
 	if (!server && !crawler && !mc_line_begins(line, SLICE("CLIENT_ERROR")) &&
 	    !mc_line_begins(line, SLICE("ERROR")))
 		return false;
@@ -347,6 +348,8 @@ static enum parse_result mc_reply_stats(const struct op_info *info, const char *
 		out->n = resume->base.at;
 		if (mc_line_begins(&line, SLICE("STAT")) || mc_line_begins(&line, SLICE("ITEM")))
 			continue;
+		/* memcached 1.6.43 and later begin a list of keys with OK. */
+		if (info->id == MC_KEY_LIST && at == 0 && mc_line_is(&line, SLICE("OK"))) continue;
 		if (mc_line_is(&line, SLICE("END"))) return PARSE_OK;
 		return mc_reply_error(info, &line, out) ? PARSE_OK : PARSE_FATAL;
 	}
@@ -715,7 +718,8 @@ static struct mc_stat_line *mc_stat_note(struct mc_stat_line *table, struct slic
 	return table;
 }
 
-/* Lines that are no statistics, as those of `stats cachedump`, all stay. */
+/* Lines that are no statistics, as those of `stats cachedump`, all stay. The OK before a list of
+ * keys is left out: clients get the same reply from old and new servers. */
 static void mc_merge_stats(const struct merge_part *parts, uint32_t part_count,
 			   struct merge_sink *sink)
 {
@@ -725,6 +729,7 @@ static void mc_merge_stats(const struct merge_part *parts, uint32_t part_count,
 		const char *p = parts[i].reply.p, *end = p + parts[i].reply.n - strlen("END\r\n");
 		/* Only the reply to `stats settings` begins so. */
 		const bool are_settings = slice_begins(parts[i].reply, SLICE("STAT maxbytes "));
+		if (slice_begins(parts[i].reply, SLICE("OK\r\n"))) p += strlen("OK\r\n");
 		while (p < end) {
 			const char *newline = memchr(p, '\n', (size_t)(end - p));
 			struct slice all = { p, (size_t)(newline + 1 - p) };

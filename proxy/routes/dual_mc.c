@@ -454,13 +454,13 @@ static const struct mc_refusals refusals[MC_OP_COUNT] = {
 };
 /* clang-format on */
 
-/* What a reply repeats of the request, " kKEY", " Oopaque" and " b". false: not of these.
- */
+/* What a reply repeats of the request: " kKEY", " kKEY b" and " Oopaque". false: not of these. */
 static bool mc_put_echo(const struct mc_flow *f, struct slice flag, struct scratch *out)
 {
-	if (!memchr("kOb", flag.p[0], 3)) return false;
+	if (flag.p[0] != 'k' && flag.p[0] != 'O') return false;
 	scratch_puts(out, flag.p[0] == 'k' ? SLICE(" k") : SLICE(" "));
 	scratch_puts(out, flag.p[0] == 'k' ? f->ask.key : flag);
+	if (flag.p[0] == 'k' && f->ask.base64) scratch_puts(out, SLICE(" b"));
 	return true;
 }
 

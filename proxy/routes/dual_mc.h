@@ -111,6 +111,13 @@ struct mc_ask {
 void mc_ask_parse(const struct op_info *info, struct slice head, struct slice body,
 		  struct mc_ask *out);
 
+/* A lease that is being given back. */
+struct mc_release {
+	struct dest *server;
+	uint64_t cas;
+	flow_answer_fn then;
+};
+
 struct mc_flow {
 	struct flow base;
 	struct mc_ask ask;
@@ -122,6 +129,7 @@ struct mc_flow {
 	bool leased;	    /* PROMOTE has won the owner's lease; its cas is `lease`            */
 	bool foreign;	    /* somebody else holds the lease                           */
 	uint64_t lease, cas;
+	struct mc_release release;
 	enum err failed;     /* of a TRY, or of reading the source                   */
 	enum err refusal;    /* what ERROR says                             */
 	struct mc_item item; /* what the owner or the source has; its value lies in `held` */

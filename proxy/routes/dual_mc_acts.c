@@ -229,13 +229,30 @@ static void mc_on_unleased(struct flow *base, const struct answer *a)
 	else mc_say_miss(f);
 }
 
-/* Delete the placeholder with this cas, then answer a miss. */
+/* memcached 1.6.10 to 1.6.12 answer EX to every `md` with a cas. A value that has expired already,
+ * stored under the same cas, has the same effect on all versions. */
+static void mc_on_lease_deleted(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	if (a->err || !slice_begins(a->bytes, SLICE("EX"))) {
+		f->release.then(base, a);
+		return;
+	}
+	struct scratch *line = mc_line(f, SLICE("ms"));
+	scratch_puts(line, SLICE(" 0 T-1"));
+	mc_line_key(f, line);
+	mc_line_cas(line, f->release.cas);
+	mc_send(f, f->release.server, MC_MS, SLICE("\r\n"), NULL, f->release.then);
+}
+
+/* Delete the placeholder with this cas, then call `fn`. */
 static void mc_unlease(struct mc_flow *f, struct dest *d, uint64_t cas, flow_answer_fn fn)
 {
+	f->release = (struct mc_release){ d, cas, fn };
 	struct scratch *line = mc_line(f, SLICE("md"));
 	mc_line_key(f, line);
 	mc_line_cas(line, cas);
-	mc_send(f, d, MC_MD, no_body, NULL, fn);
+	mc_send(f, d, MC_MD, no_body, NULL, mc_on_lease_deleted);
 }
 
 static void mc_on_touched(struct flow *base, const struct answer *a, struct dest *d)

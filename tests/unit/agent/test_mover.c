@@ -440,8 +440,14 @@ START_TEST(mc_that_cannot_list)
 	rig_pool_init(&less, PROTOCOL_MEMCACHED, servers, (const int[]){ 1, 2 }, 2);
 	plan.from = &to.spec; /* from three to two: it has keys and gets more */
 	plan.to = &less.spec;
-	run_fails(&plan, "c2: cannot scrub: lru_crawler: CLIENT_ERROR lru crawler disabled");
+	plan.kind = MOVER_SCRUB_SOURCES; /* it gives none away */
+	ck_assert_int_eq(run_plan(&plan), 0);
+	ck_assert(job.ok);
 	ck_assert_str_eq(mc_get(&clients[2], "mine", NULL, NULL), "v");
+	plan.kind = MOVER_SCRUB_TARGETS;
+	ck_assert_int_gt(run_plan(&plan), 0);
+	ck_assert(job.ok);
+	ck_assert_str_eq(mc_get(&clients[2], "mine", NULL, NULL), "");
 	rig_pool_fini(&less);
 }
 END_TEST

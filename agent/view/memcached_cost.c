@@ -1,0 +1,227 @@
+#include "agent/view/memcached_cost.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/server/server_conn.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/model/ring_body.h"
+#include "common/proto/codec_mc.h"
+#include "common/ring/ring_handover.h"
+
+enum { ANSWER_MAX = 65536, TICK_US = 50000, NAMES_SHOWN = 8 };
+
+/* One memcached process, in one ring or in both. */
+struct box {
+	const struct server_spec *spec;
+	const struct pool_spec *pool; /* has its login */
+	bool in_old, in_new, gives_keys, takes_keys;
+	struct server_conn *conn;
+	bool settled;  /* it has answered, or cannot be reached */
+	bool answered; /* the next two are known                */
+	bool lacks_cas, lacks_list;
+};
+
+struct boxes {
+	struct box *at;
+	uint32_t count;
+	uint32_t *of_old, *of_new; /* server of a ring -> box */
+};
+
+/* --- who gives keys, who takes keys -------------------------------------------------------- */
+
+static uint32_t boxes_add(struct boxes *all, const struct pool_spec *pool,
+			  const struct server_spec *s)
+{
+	for (uint32_t i = 0; i < all->count; i++) {
+		const struct server_spec *other = all->at[i].spec;
+		if (other->port == s->port && strcmp(other->host, s->host) == 0) return i;
+	}
+	all->at[all->count] = (struct box){ .spec = s, .pool = pool };
+	return all->count++;
+}
+
+static void boxes_note_handover(void *ctx, uint32_t from, uint32_t to)
+{
+	struct boxes *all = ctx;
+	if (all->of_old[from] == all->of_new[to]) return;
+	all->at[all->of_old[from]].gives_keys = true;
+	all->at[all->of_new[to]].takes_keys = true;
+}
+
+static void boxes_init(struct boxes *all, const struct pool_spec *from, const struct pool_spec *to)
+{
+	struct ring *old = NULL, *new = NULL;
+	*all = (struct boxes){
+		.at = xcalloc((size_t)from->server_count + to->server_count + 1, sizeof(*all->at)),
+		.of_old = xcalloc((size_t)from->server_count + 1, sizeof(*all->of_old)),
+		.of_new = xcalloc((size_t)to->server_count + 1, sizeof(*all->of_new)),
+	};
+	for (uint32_t i = 0; i < from->server_count; i++) {
+		all->of_old[i] = boxes_add(all, from, &from->servers[i]);
+		all->at[all->of_old[i]].in_old = true;
+	}
+	for (uint32_t i = 0; i < to->server_count; i++) {
+		all->of_new[i] = boxes_add(all, to, &to->servers[i]);
+		all->at[all->of_new[i]].in_new = true;
+	}
+	if (pool_ring_build(from, &old) == ERR_NONE && pool_ring_build(to, &new) == ERR_NONE)
+		ring_handover_each(old, new, boxes_note_handover, all);
+	ring_free(&old);
+	ring_free(&new);
+}
+
+static void boxes_fini(struct boxes *all)
+{
+	free(all->at);
+	free(all->of_old);
+	free(all->of_new);
+}
+
+/* --- asking the servers -------------------------------------------------------------------- */
+
+static void box_on_version(void *ctx, const struct server_answer *a)
+{
+	struct box *b = ctx;
+	if (a->why == NULL && !codec_mc_text.knows_meta(a->bytes))
+		b->lacks_cas = b->lacks_list = true;
+}
+
+static void box_on_setting(void *ctx, const struct server_answer *a)
+{
+	struct box *b = ctx;
+	b->settled = !a->more;
+	if (a->why != NULL) return;
+	b->answered = !a->more;
+	b->lacks_cas |= slice_begins(a->bytes, SLICE("STAT cas_enabled no"));
+	b->lacks_list |= slice_begins(a->bytes, SLICE("STAT dump_enabled no")) ||
+			 slice_begins(a->bytes, SLICE("STAT lru_crawler no"));
+}
+
+static void box_on_up(void *ctx)
+{
+	struct box *b = ctx;
+	if (b->settled) return;
+	server_conn_ask(b->conn, SERVER_META, SLICE("version\r\n"), box_on_version, b);
+	server_conn_ask(b->conn, SERVER_LINES, SLICE("stats settings\r\n"), box_on_setting, b);
+}
+
+/* The first attempt fails while the server's name is being looked up: wait for the next one. */
+static void box_on_down(void *ctx, const char *why)
+{
+	(void)why;
+	struct box *b = ctx;
+	b->settled |= server_conn_addr(b->conn) != NULL;
+}
+
+static void box_connect(struct box *b, struct io_loop *loop)
+{
+	static const struct server_conn_events events = { box_on_up, box_on_down };
+	const struct server_peer peer = { .host = b->spec->host,
+					  .port = b->spec->port,
+					  .protocol = PROTOCOL_MEMCACHED,
+					  .login = server_login_of(b->pool),
+					  .timeout_ms = MEMCACHED_COST_MS,
+					  .answer_max = ANSWER_MAX };
+	b->conn = server_conn_new(loop, &peer, &events, b);
+}
+
+static void on_tick(int fd, short what, void *owner)
+{
+	(void)fd, (void)what, (void)owner;
+}
+
+static void boxes_ask(struct boxes *all)
+{
+	struct io_loop loop;
+	struct io_timer tick;
+	const uint32_t count =
+	    all->count < MEMCACHED_COST_SERVERS ? all->count : MEMCACHED_COST_SERVERS;
+	if (!io_loop_init(&loop)) abort();
+	for (uint32_t i = 0; i < count; i++) box_connect(&all->at[i], &loop);
+	const uint64_t deadline_us = clock_now_us() + MEMCACHED_COST_MS * 1000ull;
+	io_timer_init(&tick, &loop, on_tick, NULL);
+	for (uint32_t i = 0; i < count; i++) {
+		while (!all->at[i].settled && clock_now_us() < deadline_us) {
+			io_timer_set(&tick, TICK_US);
+			io_loop_turn(&loop);
+		}
+	}
+	io_timer_stop(&tick);
+	for (uint32_t i = 0; i < count; i++) server_conn_free(&all->at[i].conn);
+	io_loop_fini(&loop);
+}
+
+/* --- the result ---------------------------------------------------------------------------- */
+
+static void names_add(json_t **names, const struct box *b)
+{
+	if (*names == NULL) *names = json_array();
+	json_array_append_new(*names, json_string(b->spec->ring_name));
+}
+
+void memcached_cost_find(const struct pool_spec *from, const struct pool_spec *to,
+			 struct memcached_cost *out)
+{
+	struct boxes all;
+	*out = (struct memcached_cost){ 0 };
+	if (from->protocol != PROTOCOL_MEMCACHED || to->protocol != PROTOCOL_MEMCACHED) return;
+	boxes_init(&all, from, to);
+	boxes_ask(&all);
+	for (uint32_t i = 0; i < all.count; i++) {
+		const struct box *b = &all.at[i];
+		const bool gets_more = b->in_old && b->takes_keys;
+		if (!b->answered && gets_more) names_add(&out->silent, b);
+		if (b->lacks_cas) names_add(&out->without_cas, b);
+		if (!b->lacks_list) continue;
+		if (b->gives_keys) names_add(&out->unlisted, b);
+		if (b->gives_keys && b->in_new) names_add(&out->unswept, b);
+		if (gets_more) names_add(&out->emptied, b);
+	}
+	boxes_fini(&all);
+}
+
+/* ". TEXT: s0, s1"; nothing without names. */
+static void put_sentence(struct scratch *out, const char *text, const json_t *names)
+{
+	const size_t count = json_array_size(names);
+	if (count > 0) scratch_printf(out, ". %s:", text);
+	for (size_t i = 0; i < count && i < NAMES_SHOWN; i++)
+		scratch_printf(out, "%s %s", i > 0 ? "," : "",
+			       json_string_value(json_array_get(names, i)));
+	if (count > NAMES_SHOWN) scratch_printf(out, " and %zu more", count - NAMES_SHOWN);
+}
+
+void memcached_cost_text(const struct memcached_cost *cost, struct scratch *out)
+{
+	put_sentence(out, "No key is moved, because these servers have no cas or no meta commands",
+		     cost->without_cas);
+	if (cost->without_cas == NULL)
+		put_sentence(out,
+			     "These servers cannot list their keys, so the keys that leave them "
+			     "become misses",
+			     cost->unlisted);
+	put_sentence(out,
+		     "These servers cannot list their keys, so they are emptied before they get "
+		     "more, and ALL their keys become misses",
+		     cost->emptied);
+	put_sentence(out,
+		     "These servers keep old copies, and will be emptied when a later change or an "
+		     "ejection gives them keys",
+		     cost->unswept);
+	put_sentence(out,
+		     "These servers cannot be asked from here, and are emptied if they cannot list "
+		     "their keys",
+		     cost->silent);
+}
+
+void memcached_cost_fini(struct memcached_cost *cost)
+{
+	json_decref(cost->without_cas);
+	json_decref(cost->unlisted);
+	json_decref(cost->unswept);
+	json_decref(cost->emptied);
+	json_decref(cost->silent);
+	*cost = (struct memcached_cost){ 0 };
+}

@@ -1,0 +1,50 @@
+#include "common/ring/ring_handover.h"
+
+#include <stdio.h>
+
+#include "common/ring/ring_variant.h"
+
+struct handover {
+	const struct ring *from, *to;
+	ring_handover_fn fn;
+	void *ctx;
+};
+
+static void handover_report(const struct handover *h, uint32_t from, uint32_t to)
+{
+	if (from != RING_NONE && to != RING_NONE) h->fn(h->ctx, from, to);
+}
+
+static void handover_at(const struct handover *h, uint32_t point)
+{
+	handover_report(h, ring_owner(h->from, point), ring_owner(h->to, point));
+}
+
+/* The points of both rings cut the circle into arcs. All keys of an arc have the same two owners as
+ * the point at its end. */
+static void handover_by_arcs(const struct handover *h)
+{
+	handover_at(h, UINT32_MAX);
+	for (uint32_t i = 0; i < h->from->point_count; i++) handover_at(h, h->from->points[i]);
+	for (uint32_t i = 0; i < h->to->point_count; i++) handover_at(h, h->to->points[i]);
+}
+
+static void handover_by_sample(const struct handover *h)
+{
+	uint64_t rng = 0;
+	for (uint32_t i = 0; i < RING_SAMPLES; i++) {
+		char text[32];
+		const int n = snprintf(text, sizeof(text), "key-%u", i);
+		const struct slice key = { text, (size_t)n };
+		const uint32_t from = ring_lookup(h->from, key, &rng);
+		handover_report(h, from, ring_lookup(h->to, key, &rng));
+	}
+}
+
+void ring_handover_each(const struct ring *from, const struct ring *to, ring_handover_fn fn,
+			void *ctx)
+{
+	const struct handover h = { from, to, fn, ctx };
+	if (ring_shares_points(from, to) && !from->modulus && !to->modulus) handover_by_arcs(&h);
+	else handover_by_sample(&h);
+}

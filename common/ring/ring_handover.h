@@ -1,0 +1,23 @@
+/* ring_handover.h - find out which servers hand keys to which others when one ring replaces
+ * another.
+ *
+ * Threads:   any; the function is pure.
+ * Ownership: the rings are borrowed for the call.
+ * Errors:    none.
+ */
+#ifndef TWINRING_COMMON_RING_RING_HANDOVER_H
+#define TWINRING_COMMON_RING_RING_HANDOVER_H
+
+#include "common/ring/ring.h"
+
+/* Some keys belong to server `from` of the first ring and to server `to` of the second ring. */
+typedef void (*ring_handover_fn)(void *ctx, uint32_t from, uint32_t to);
+
+/* Call `fn` at least once for each such pair, also where both numbers mean the same server.
+ *
+ * The result is exact for two ketama rings that hash keys alike: there a pair may share an arc that
+ * is too short for a sample to hit. For other rings RING_SAMPLES keys decide. */
+void ring_handover_each(const struct ring *from, const struct ring *to, ring_handover_fn fn,
+			void *ctx);
+
+#endif
