@@ -9,6 +9,7 @@
 #include "common/base/mutation.h"
 #include "common/net/net.h"
 #include "common/net/tls.h"
+#include "common/proto/codec_mc.h"
 #include "proxy/inbuf.h"
 
 enum {
@@ -585,6 +586,13 @@ static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
 	request_reply(req, &a);
 }
 
+static bool conn_holds_meta(const struct conn *c)
+{
+	for (const struct request *req = c->head; req; req = req->dest_next)
+		if (mc_shape_is_meta(req->info->shape)) return true;
+	return false;
+}
+
 /* The waiting requests may hold meta commands, as the server was thought to know them. An old
  * memcached would run their values as commands, so the connection has to be closed. */
 static enum err conn_on_version(struct conn *c, struct slice bytes)
@@ -593,7 +601,7 @@ static enum err conn_on_version(struct conn *c, struct slice bytes)
 	bool was_lacking = d->meta == DEST_META_LACKING;
 	c->question = CONN_HAS_ASKED;
 	dest_on_version(d, bytes);
-	if (d->meta == DEST_META_LACKING && !was_lacking && c->count > 0) return ERR_NO_META;
+	if (d->meta == DEST_META_LACKING && !was_lacking && conn_holds_meta(c)) return ERR_NO_META;
 	conn_greet(c);
 	return ERR_NONE;
 }

@@ -54,6 +54,23 @@ START_TEST(one_old_server_refuses_them_for_the_pool)
 }
 END_TEST
 
+START_TEST(a_classic_request_waits_for_the_second_old_server)
+{
+	sim_start("memcached", 2, "", "");
+	struct sock *c = sim_client();
+	sim_send(c, "mn\r\nget %s\r\n", B(0));
+	sim_expect(sim_server(0), "version\r\n");
+	sim_expect(sim_server(1), "version\r\n");
+	sim_send(sim_server(0), OLD);
+	sim_settle();
+	sim_send(sim_server(1), OLD);
+	sim_expect(sim_server(1), "get %s\r\n", B(0));
+	sim_send(sim_server(1), "END\r\n");
+	sim_expect(c, REFUSED "END\r\n");
+	sim_stop();
+}
+END_TEST
+
 START_TEST(a_server_that_is_away_does_not_count_until_it_is_back)
 {
 	sim_start("memcached", 2, "", "");
@@ -156,6 +173,7 @@ int main(void)
 	TCase *t = tcase_create("meta");
 	tcase_add_test(t, the_first_client_waits_until_all_servers_have_answered);
 	tcase_add_test(t, one_old_server_refuses_them_for_the_pool);
+	tcase_add_test(t, a_classic_request_waits_for_the_second_old_server);
 	tcase_add_test(t, a_server_that_is_away_does_not_count_until_it_is_back);
 	tcase_add_test(t, a_server_that_was_replaced_is_asked_again);
 	tcase_add_test(t, a_server_that_does_not_answer_is_asked_again);
