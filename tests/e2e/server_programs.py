@@ -17,8 +17,8 @@ GIVEN = programs.given()
 MODES = {"redis": ("storage", "cache"), "memcached": ("cache",)}
 OLDEST_MEMCACHED_THAT_MOVES = (1, 6, 10)
 PATIENCE_S = 60  # for a request that is told to try again while keys move
-# Keys a second from each server. The slow pace leaves some seconds to pause a change.
-SLOW, FAST = 30, 0
+# Keys a second from each server. At the slow pace a change does not end before the test lets it.
+SLOW, FAST = 1, 0
 
 
 def cases(choose):
@@ -57,29 +57,35 @@ class Trial:
     def _set_pace(self, keys_per_s):
         self.pool.ctl("pool", "set", "p", f"moving.keys_per_s={keys_per_s}")
 
+    def _begin(self, words):
+        """Begin a ring change, and return when keys move."""
+        self._set_pace(SLOW)
+        self.pool.begin(*words)
+        if self.moves_keys:
+            self.pool.wait_phase("dual")
+
+    def _finish(self, state, ring):
+        """Clients take a third of the keys along, and the mover takes the others."""
+        self.sample.write(every=3, patience_s=PATIENCE_S)
+        self._set_pace(FAST)
+        self.pool.wait_at_rest(state)
+        self._check(ring)
+
     def change(self, words, ring):
         """Run a ring change to its end. ring: the servers afterwards."""
-        self.pool.begin(*words)
-        self.pool.wait(lambda: self.pool.transition().get("phase") != "prepare", "prepare to end")
-        self.sample.write(every=3, patience_s=PATIENCE_S)
-        self.pool.wait_at_rest()
-        self._check(ring)
+        self._begin(words)
+        self._finish("ok", ring)
 
     def change_and_abort(self, words, new, ring):
         """Begin a ring change, write at the servers `new`, and go back to the servers `ring`."""
         if not self.moves_keys:
             return  # such a change is over too soon for an abort
-        self._set_pace(SLOW)
-        self.pool.begin(*words)
-        self.pool.wait_phase("dual")
-        self.pool.pause()
+        self._begin(words)
         self.sample.write(patience_s=PATIENCE_S)
         assert all(self.sample.count_at(server) for server in new)
         self.pool.abort()
-        self.sample.write(every=3, patience_s=PATIENCE_S)
-        self._set_pace(FAST)
-        self.pool.wait_at_rest("undone")
-        self._check(ring)
+        self.pool.wait_phase("dual-r")
+        self._finish("undone", ring)
 
     def _check(self, ring):
         self.sample.check()

@@ -63,16 +63,10 @@ class OperatedPool:
     def wait_phase(self, phase):
         self.wait(lambda: self.transition().get("phase") == phase, f"phase {phase}")
 
-    def pause(self):
-        self.ctl("transition", "pause", "p")
-        self.wait(lambda: self.transition().get("paused"), "the pause")
-
     def abort(self):
         """Return when the change has turned back."""
         self.ctl("transition", "abort", "p", "--yes")
         self.wait(lambda: self.transition().get("goal") != "forward", "the abort")
-        if self.transition().get("paused"):
-            self.ctl("transition", "resume", "p")
 
     def wait_at_rest(self, state="ok", seconds=120):
         """state: "ok", or "undone" after an abort."""
