@@ -259,6 +259,8 @@ struct guarded_server {
 	const struct route *leaf;
 	struct dest *dest;
 	const struct conn *conn;
+	struct scratch keys; /* as arguments of WATCH, for a spare lane: guard_keep_key() */
+	uint32_t key_count;
 };
 
 struct guard {
@@ -268,6 +270,7 @@ struct guard {
 	uint8_t resp;		    /* dest_own_resp() of the lane                        */
 	uint64_t since_us;	    /* when it got the lane                               */
 	bool broken;		    /* a key may have changed                             */
+	size_t key_bytes;	    /* of all keys that it was to keep                    */
 	uint32_t count;
 	struct guarded_server *servers;
 	struct guarded_exec *exec; /* under way; or NULL */
@@ -286,6 +289,7 @@ static void guard_leave(struct guard *g)
 	for (uint32_t i = 0; i < g->count; i++) {
 		struct dest *d = g->servers[i].dest;
 		struct conn *conn = dest_own_conn(d, g->resp);
+		scratch_fini(&g->servers[i].keys);
 		if (!conn || conn != g->servers[i].conn) continue;
 		struct request *req = request_new(core, &resp_command_at(RESP_UNWATCH)->op);
 		req->bottom = (struct frame){ .reply = on_unwatched, .owner = core };
@@ -293,7 +297,7 @@ static void guard_leave(struct guard *g)
 		req->head = SLICE("*1\r\n$7\r\nUNWATCH\r\n");
 		req->resp = g->resp;
 		dest_send(d, req);
-		if (g->lane >= OWN_LANES_KEPT && conn->state == CONN_READY)
+		if (g->lane % CLIENT_LANES >= OWN_LANES_KEPT && conn->state == CONN_READY)
 			conn_retire(conn, CONN_OWED_US);
 	}
 	if (g->lane < OWN_LANES) g->worker->guards[g->lane] = NULL;
@@ -329,10 +333,10 @@ void guards_break(struct worker *w)
  */
 static uint32_t find_lane(struct worker *w)
 {
-	for (uint32_t i = 0; i < OWN_LANES; i++)
+	for (uint32_t i = 0; i < CLIENT_LANES; i++)
 		if (!w->guards[i]) return i;
-	for (uint32_t i = 0; i < OWN_LANES; i++) {
-		uint32_t lane = w->next_guard++ % OWN_LANES;
+	for (uint32_t i = 0; i < CLIENT_LANES; i++) {
+		uint32_t lane = w->next_guard++ % CLIENT_LANES;
 		const struct guard *g = w->guards[lane];
 		if (g->exec || g->client->in_flight > 0) continue;
 		if (core_now(&w->core) < g->since_us + OWN_LANE_US) continue;
@@ -372,6 +376,23 @@ static void guard_add(struct guard *g, const struct route *leaf, struct dest *de
 	g->servers[g->count++] = (struct guarded_server){ .leaf = leaf, .dest = dest };
 }
 
+/* A client may send WATCH again and again. The proxy keeps no more keys than fit into a request. */
+static bool guard_has_all_keys(const struct guard *g, const struct server_pool *pool)
+{
+	return g->key_bytes <= pool->limits.request_max_bytes;
+}
+
+static void guard_keep_key(struct guard *g, const struct server_pool *pool,
+			   const struct route *leaf, struct slice key)
+{
+	struct guarded_server *s = guard_find(g, leaf);
+	if (!s || !guard_has_all_keys(g, pool)) return;
+	const size_t before = s->keys.n;
+	resp_put_bulk(&s->keys, key);
+	s->key_count++;
+	g->key_bytes += s->keys.n - before;
+}
+
 /* The connection to this server was lost: nobody knows what has changed since. */
 static bool guard_has_lost(const struct guard *g, const struct guarded_server *s)
 {
@@ -407,6 +428,7 @@ static void watch(struct client_conn *c, const struct route *entry, const struct
 		leaf = at;
 		if (at->per_key) g->broken = true; /* it is being moved */
 		if (!g->broken && at != entry) guard_add(g, at, core->view->dests[at->leaf]);
+		if (runs_per_server(entry)) guard_keep_key(g, entry->pool, at, command_key(cmd, i));
 	}
 	/* A ring that is changing takes requests for several servers in another way. */
 	g->broken |= !one && entry->pool->in_transition;
@@ -430,6 +452,7 @@ static void watch(struct client_conn *c, const struct route *entry, const struct
 struct exec_part {
 	const struct route *leaf;
 	bool watched, asked, sent;
+	bool on_spare; /* the spare lane watches its keys now, and runs it */
 	uint32_t commands;
 	struct scratch text;  /* MULTI, the commands, EXEC             */
 	struct scratch reply; /* to each command, one after the other */
@@ -437,12 +460,14 @@ struct exec_part {
 
 struct guarded_exec {
 	struct guard *guard;
+	struct guard *spare; /* holds a spare lane; or NULL */
 	struct request *req; /* the client's */
 	struct snapshot_view *view;
 	const struct server_pool *pool;
 	uint32_t lane; /* the client's: request.lane */
 	bool has_run;  /* a server has run its part  */
 	uint32_t command_count, part_count, now;
+	uint32_t asking;   /* the part whose server is asked whether a key has changed */
 	uint32_t *part_of; /* [command_count] */
 	struct exec_part *parts;
 };
@@ -464,6 +489,7 @@ static void exec_free(struct guarded_exec *x)
 		scratch_fini(&x->parts[i].text);
 		scratch_fini(&x->parts[i].reply);
 	}
+	if (x->spare) guard_free(x->spare);
 	view_unref(x->view);
 	free(x->parts);
 	free(x->part_of);
@@ -558,14 +584,22 @@ static bool exec_choose(struct guarded_exec *x)
 	return least < 3;
 }
 
+/* Whose connection watches the keys of this part. */
+static const struct guard *exec_guard_of(const struct guarded_exec *x, const struct exec_part *p)
+{
+	return p->on_spare ? x->spare : x->guard;
+}
+
 /* Its connection was lost since EXEC came. A new one would watch nothing. */
 static bool exec_has_lost(const struct guarded_exec *x, const struct exec_part *p)
 {
-	return p->watched && guard_has_lost(x->guard, guard_find(x->guard, p->leaf));
+	const struct guard *g = exec_guard_of(x, p);
+	return p->watched && guard_has_lost(g, guard_find(g, p->leaf));
 }
 
-static void exec_send(struct guarded_exec *x, const struct exec_part *p, enum resp_id id,
-		      struct slice text,
+/* `by`: whose lane carries it, if the part has watched keys. */
+static void exec_send(struct guarded_exec *x, const struct exec_part *p, const struct guard *by,
+		      enum resp_id id, struct slice text,
 		      void (*reply)(struct frame *, struct request *, const struct answer *))
 {
 	struct core *core = &x->guard->worker->core;
@@ -578,37 +612,108 @@ static void exec_send(struct guarded_exec *x, const struct exec_part *p, enum re
 	req->start_us = core_now(core);
 	req->head = text;
 	req->lane = x->lane;
-	req->resp = p->watched ? x->guard->resp : x->guard->resp & 3;
+	req->resp = p->watched ? by->resp : by->resp & 3;
 	/* The route that would refuse it is above this one. */
 	if (t && dual_is_fenced(core, t)) request_fail_later(core, req, ERR_FENCED, NULL);
 	else if (x->guard->worker->stopping) request_fail_later(core, req, ERR_SHUTDOWN, NULL);
 	else route_send(p->leaf, req);
 }
 
+/* A watched key has changed, or may have. No server has run anything. */
+static void exec_refuse(struct guarded_exec *x)
+{
+	exec_finish(x, resp_no_result(x->guard->resp & 3));
+}
+
+/* A server without CLIENT INFO tells only by EXEC whether a key has changed, and EXEC ends the
+ * watch. So a spare lane begins to watch the same keys, and then the client's lane runs an empty
+ * transaction. If that succeeds, no key has changed so far, and the spare lane runs the part. The
+ * keys are watched all the time. */
+
+static void exec_on_empty(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct guarded_exec *x = f->owner;
+	const bool has_run =
+	    !a->err && slice_eq(resp_exec_result(req->sent, a->bytes), SLICE("*0\r\n"));
+	request_drop(&x->guard->worker->core, req);
+	x->parts[x->asking].on_spare = true;
+	if (has_run) exec_go_on(x);
+	else exec_refuse(x);
+}
+
+static void exec_on_spare_watching(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct guarded_exec *x = f->owner;
+	const struct exec_part *p = &x->parts[x->asking];
+	const bool watches = !a->err && a->kind != REPLY_ERROR;
+	request_drop(&x->guard->worker->core, req);
+	if (!watches || exec_has_lost(x, p)) exec_refuse(x);
+	else
+		exec_send(x, p, x->guard, RESP_TRANSACTION,
+			  SLICE("*1\r\n$5\r\nMULTI\r\n*1\r\n$4\r\nEXEC\r\n"), exec_on_empty);
+}
+
+/* False: all spare lanes are in use. */
+static bool exec_take_spare(struct guarded_exec *x)
+{
+	struct worker *w = x->guard->worker;
+	for (uint32_t lane = CLIENT_LANES; lane < OWN_LANES && !x->spare; lane++) {
+		if (w->guards[lane]) continue;
+		x->spare = w->guards[lane] = xcalloc(1, sizeof(*x->spare));
+		*x->spare = (struct guard){ .worker = w,
+					    .lane = lane,
+					    .resp = dest_own_resp(lane, x->guard->resp & 3),
+					    .exec = x };
+	}
+	if (!x->spare) metric_add(&x->pool->stats->slots[w->core.index].m[POOL_private_denied], 1);
+	return x->spare != NULL;
+}
+
+static void exec_watch_on_spare(struct guarded_exec *x)
+{
+	const struct exec_part *p = &x->parts[x->asking];
+	const struct guarded_server *s = guard_find(x->guard, p->leaf);
+	struct scratch text = { 0 };
+	if (!guard_has_all_keys(x->guard, x->pool) || !exec_take_spare(x)) {
+		exec_refuse(x);
+		return;
+	}
+	resp_put_head(&text, '*', 1 + (uint64_t)s->key_count);
+	resp_put_bulk(&text, SLICE("WATCH"));
+	scratch_puts(&text, scratch_slice(&s->keys));
+	guard_add(x->spare, p->leaf, s->dest);
+	exec_send(x, p, x->spare, RESP_WATCH, scratch_slice(&text), exec_on_spare_watching);
+	guard_find(x->spare, p->leaf)->conn = dest_own_conn(s->dest, x->spare->resp);
+	scratch_fini(&text);
+}
+
 static void exec_on_info(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct guarded_exec *x = f->owner;
-	bool refuses = !a->err && resp_tells_change(a->bytes);
+	const bool may_have_changed = a->err || resp_tells_change(a->bytes);
+	const bool has_told = !a->err && resp_tells_flags(a->bytes);
 	request_drop(&x->guard->worker->core, req);
-	if (refuses) exec_finish(x, resp_no_result(x->guard->resp & 3));
-	else exec_go_on(x);
+	if (may_have_changed) exec_refuse(x);
+	else if (has_told) exec_go_on(x);
+	else exec_watch_on_spare(x);
 }
 
 /* Before the first server runs anything: is another one going to refuse its part, as a key has
- * changed there? Redis 6.2 and later can tell. False: all were asked. */
+ * changed there? False: all were asked. */
 static bool exec_ask_others(struct guarded_exec *x)
 {
 	for (uint32_t i = 0; i < x->part_count; i++) {
 		struct exec_part *p = &x->parts[i];
 		if (!p->watched || p->sent || i == x->now) continue;
 		if (exec_has_lost(x, p)) {
-			exec_finish(x, resp_no_result(x->guard->resp & 3));
+			exec_refuse(x);
 			return true;
 		}
 		if (p->asked) continue;
 		p->asked = true;
-		exec_send(x, p, RESP_CLIENT_INFO, SLICE("*2\r\n$6\r\nCLIENT\r\n$4\r\nINFO\r\n"),
-			  exec_on_info);
+		x->asking = i;
+		exec_send(x, p, x->guard, RESP_CLIENT_INFO,
+			  SLICE("*2\r\n$6\r\nCLIENT\r\n$4\r\nINFO\r\n"), exec_on_info);
 		return true;
 	}
 	return false;
@@ -628,7 +733,8 @@ static void exec_go_on(struct guarded_exec *x)
 		return;
 	}
 	scratch_puts(&p->text, resp_exec);
-	exec_send(x, p, RESP_TRANSACTION, scratch_slice(&p->text), exec_on_answer);
+	exec_send(x, p, exec_guard_of(x, p), RESP_TRANSACTION, scratch_slice(&p->text),
+		  exec_on_answer);
 }
 
 /* Give each command to the server of its keys. NULL: done; else the answer to EXEC. */

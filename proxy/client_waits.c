@@ -869,18 +869,6 @@ static const char *read_milliseconds(struct slice s, double *seconds_out)
 	return NULL;
 }
 
-/* Where BLOCK stands among the options of XREAD and XREADGROUP: once, as rule_streams() has seen
- * to. */
-static uint32_t find_block(const struct command *cmd)
-{
-	uint32_t found = 0;
-	for (uint32_t i = 1; !resp_is(cmd->argv[i], "streams"); i++) {
-		if (resp_is(cmd->argv[i], "block")) found = i;
-		i += resp_is(cmd->argv[i], "group") ? 2 : !resp_is(cmd->argv[i], "noack");
-	}
-	return found;
-}
-
 /* NULL: *o and *seconds_out are set. Or what is wrong. */
 static const char *read_order(const struct command *cmd, struct wait_order *o, double *seconds_out)
 {
@@ -892,7 +880,7 @@ static const char *read_order(const struct command *cmd, struct wait_order *o, d
 	case WAIT_MOVE: o->timeout_at = cmd->argc - 1; break;
 	case WAIT_MPOP: o->timeout_at = 1; break;
 	case WAIT_STREAMS:
-		o->timeout_at = find_block(cmd);
+		o->timeout_at = resp_find_block(cmd);
 		o->timeout_args = 2;
 		wrong = read_milliseconds(cmd->argv[o->timeout_at + 1], seconds_out);
 	}

@@ -82,8 +82,9 @@ void dest_unref(struct dest *d);
 /* Lanes are numbered so: those that clients share, the same for RESP3, and for each of OWN_LANES
  * one of both kinds. An own lane is for one client at a time, whose server has to remember
  * something of it (WATCH). Requests with resp = dest_own_resp() go there, and to no other
- * connection if that one is closed before they are sent. */
-enum { OWN_LANES = 32 };
+ * connection if that one is closed before they are sent. Clients get the first CLIENT_LANES. The
+ * others are spares, which a client has only during EXEC: client_transactions.c. */
+enum { CLIENT_LANES = 32, OWN_LANES = CLIENT_LANES + 16 };
 
 static inline uint8_t dest_own_resp(uint32_t own_lane, uint8_t dialect)
 {

@@ -152,6 +152,11 @@ bool resp_is_servers_fault(struct slice error);
 
 /* Does this reply to CLIENT INFO say that one has? Only Redis 6.2 and later do. */
 bool resp_tells_change(struct slice info);
+/* Has it the connection's flags? If not, resp_tells_change() says nothing. */
+bool resp_tells_flags(struct slice info);
+
+/* The index in cmd->argv of the option BLOCK of an XREAD or XREADGROUP that waits. */
+uint32_t resp_find_block(const struct command *cmd);
 
 /* Cut the command at the start of *rest off, and read it. False: there is none, or `limits` do not
  * allow it. `p` is not the parser that the caller's own command lies in. */

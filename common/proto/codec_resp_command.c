@@ -159,7 +159,8 @@ enum parse_result resp_resolve(struct parser *p, const struct codec_limits *limi
 
 /* Options are read in the order and with the meaning that the server reads them: a key that we
  * overlook would be read on the wrong server, and nobody would be told. What the server would
- * refuse anyway is refused here with its own text. */
+ * refuse anyway is refused here with its own text. An option that we do not know goes to the
+ * server, which may be newer than we are, if it cannot hide a key. */
 
 struct finder {
 	struct parser *p;
@@ -411,17 +412,27 @@ struct keyword {
 	uint8_t what; /* the rule's own */
 };
 
-/* The option at argv[i], if its arguments are there too. */
+enum { PLAIN, STORE, PATTERN_BY, PATTERN_GET };
+
+/* The option at argv[i], if its arguments are there too. A word that is no known option gives the
+ * end of the table, without a name. */
 static const struct keyword *keyword_at(const struct command *cmd, uint32_t i,
 					const struct keyword *options)
 {
 	for (; options->name; options++)
 		if (resp_is(cmd->argv[i], options->name))
 			return cmd->argc - i - 1 >= options->args ? options : NULL;
-	return NULL;
+	return options;
 }
 
-enum { PLAIN, STORE, PATTERN_BY, PATTERN_GET };
+/* The same for commands whose options may name keys. Any word behind an unknown option may be such
+ * a key, so only the last word may be unknown. */
+static const struct keyword *safe_keyword_at(const struct command *cmd, uint32_t i,
+					     const struct keyword *options)
+{
+	const struct keyword *o = keyword_at(cmd, i, options);
+	return o && (o->name || i + 1 == cmd->argc) ? o : NULL;
+}
 
 /* clang-format off */
 static const struct keyword sort_options[] = {
@@ -461,7 +472,7 @@ static bool rule_sort(struct finder *f)
 	uint32_t store = 0;
 	const struct keyword *o;
 	for (uint32_t i = (uint32_t)f->row->last; i < cmd->argc; i += 1u + o->args) {
-		o = keyword_at(cmd, i, sort_options);
+		o = safe_keyword_at(cmd, i, sort_options);
 		if (!o || (o->what == STORE && f->row->op.access == OP_READ))
 			return syntax_error(f);
 		if (o->what == STORE) store = i + 1;
@@ -497,7 +508,7 @@ static bool rule_geo(struct finder *f)
 	uint32_t store = 0;
 	const struct keyword *o;
 	for (uint32_t i = (uint32_t)f->row->last; i < f->cmd->argc; i += 1u + o->args) {
-		o = keyword_at(f->cmd, i, geo_options);
+		o = safe_keyword_at(f->cmd, i, geo_options);
 		if (!o) return syntax_error(f);
 		if (o->what == STORE) store = i + 1;
 	}
@@ -513,26 +524,53 @@ static const struct keyword stream_options[] = {
 	{ "count",   1, PLAIN },
 	{ "group",   2, GROUP },
 	{ "noack",   0, GROUP },
+	{ "claim",   1, PLAIN },
 	{ NULL,      0, PLAIN },
 };
 /* clang-format on */
 
+static uint32_t count_word(const struct command *cmd, uint32_t from, uint32_t to, const char *word)
+{
+	uint32_t count = 0;
+	for (uint32_t i = from; i < to; i++) count += resp_is(cmd->argv[i], word);
+	return count;
+}
+
+/* We do not know how many arguments the option at `unknown_at` has, so the server may read the
+ * words behind it in another way than we did. It finds the same keys if only one of these words is
+ * STREAMS, and it cannot block if none is BLOCK but the one that we take out. */
+static bool streams_are_clear(const struct command *cmd, uint32_t unknown_at, uint32_t streams_at,
+			      uint32_t block_at)
+{
+	return count_word(cmd, unknown_at, cmd->argc, "streams") == 1 &&
+	       count_word(cmd, unknown_at, streams_at, "block") == (block_at > unknown_at);
+}
+
+uint32_t resp_find_block(const struct command *cmd)
+{
+	uint32_t i = 1;
+	while (!resp_is(cmd->argv[i], "block")) i += 1u + keyword_at(cmd, i, stream_options)->args;
+	return i;
+}
+
 static bool rule_streams(struct finder *f)
 {
 	struct command *cmd = f->cmd;
-	bool group = false, may_group = f->row->op.id == RESP_XREADGROUP, waits = false;
+	bool group = false, may_group = f->row->op.id == RESP_XREADGROUP;
 	const struct keyword *o = NULL;
-	uint32_t i = (uint32_t)f->row->last;
+	uint32_t i = (uint32_t)f->row->last, unknown_at = 0, block_at = 0;
 	for (; i < cmd->argc; i += 1u + o->args) {
 		o = keyword_at(cmd, i, stream_options);
 		if (!o || (o->what == GROUP && !may_group)) return syntax_error(f);
+		if (!o->name && !unknown_at) unknown_at = i;
 		/* Only one is taken out: the other would block a server. */
-		if (waits && o->what == BLOCK) return syntax_error(f);
-		waits |= o->what == BLOCK;
+		if (block_at && o->what == BLOCK) return syntax_error(f);
+		if (o->what == BLOCK) block_at = i;
 		if (o->what == STREAMS) break;
 		group |= o->args == 2;
 	}
 	uint32_t left = i < cmd->argc ? cmd->argc - i - 1 : 0;
+	if (unknown_at && !streams_are_clear(cmd, unknown_at, i, block_at)) return syntax_error(f);
 	if (left % 2) {
 		resp_refuse(f->p, cmd,
 			    "Unbalanced XREAD list of streams: for each stream key an ID or '$' "
@@ -545,7 +583,7 @@ static bool rule_streams(struct finder *f)
 		return false;
 	}
 	keys_at(cmd, i + 1, 1, left / 2);
-	if (waits)
+	if (block_at)
 		cmd->info =
 		    &resp_command_at(may_group ? RESP_XREADGROUP_BLOCK : RESP_XREAD_BLOCK)->op;
 	return true;
@@ -562,7 +600,7 @@ static bool rule_copy(struct finder *f)
 	/* clang-format on */
 	const struct keyword *o;
 	for (uint32_t i = (uint32_t)f->row->last + 1; i < f->cmd->argc; i += 1u + o->args) {
-		o = keyword_at(f->cmd, i, options);
+		o = safe_keyword_at(f->cmd, i, options);
 		if (!o) return syntax_error(f);
 		if (o->what == STORE)
 			return unsupported_option(f, "DB", resp_why_text(WHY_DATABASE));
@@ -755,13 +793,19 @@ struct slice resp_no_result(uint8_t dialect)
 	return dialect == 3 ? SLICE("_\r\n") : SLICE("*-1\r\n");
 }
 
+static const struct slice flags_name = SLICE(" flags=");
+
+bool resp_tells_flags(struct slice info)
+{
+	return memmem(info.p, info.n, flags_name.p, flags_name.n) != NULL;
+}
+
 /* One line of NAME=VALUE, and among the flags a 'd' for "dirty". */
 bool resp_tells_change(struct slice info)
 {
-	static const struct slice name = SLICE(" flags=");
-	const char *p = memmem(info.p, info.n, name.p, name.n), *end = info.p + info.n;
+	const char *p = memmem(info.p, info.n, flags_name.p, flags_name.n), *end = info.p + info.n;
 	if (!p) return false;
-	for (p += name.n; p < end && *p != ' '; p++)
+	for (p += flags_name.n; p < end && *p != ' '; p++)
 		if (*p == 'd') return true;
 	return false;
 }

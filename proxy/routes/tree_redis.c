@@ -106,12 +106,14 @@ static void tell(struct fan *f, uint32_t child, enum fan_wait wait, enum resp_id
 	"local left = redis.call('PTTL', KEYS[1]) " \
 	"if left == -1 or left > ARGV[1] * 1000 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end"
 
-/* Does it leave an existing value alone? Clients take locks that way, and one that fails to get a
+/* May it leave an existing value alone? Clients take locks that way, and one that fails to get a
  * lock must not renew it. */
-static bool never_overwrites(const struct command *cmd)
+static bool may_keep_value(const struct command *cmd)
 {
+	static const char *const conditions[] = { "nx", "ifeq", "ifne", "ifdeq", "ifdne" };
 	for (uint32_t i = 3; cmd->info->id == RESP_SET && i < cmd->argc; i++)
-		if (resp_is(cmd->argv[i], "nx")) return true;
+		for (size_t k = 0; k < sizeof(conditions) / sizeof(conditions[0]); k++)
+			if (resp_is(cmd->argv[i], conditions[k])) return true;
 	return cmd->info->id == RESP_SETNX || cmd->info->id == RESP_MSETNX ||
 	       cmd->info->id == RESP_HSETNX;
 }
@@ -142,8 +144,7 @@ void redis_limit_lifetimes(struct fan *f, uint32_t child)
 	struct command cmd;
 	while (resp_next_command(&p, &f->parent->pool->limits, &rest, &cmd)) {
 		if (!tree_sets_lifetime(f->by, cmd.info)) continue;
-		const bool only_shortens =
-		    route_only_shortens(f->by->spec) || never_overwrites(&cmd);
+		const bool only_shortens = route_only_shortens(f->by->spec) || may_keep_value(&cmd);
 		for (uint32_t i = 0; i < cmd.key_count; i++)
 			limit_key(f, child, command_key(&cmd, i), only_shortens);
 	}

@@ -874,6 +874,9 @@ def test_redis_waiting_for_a_lock_does_not_renew_it(world):
     r.on("b", "EXPIRE", "lock", "7")
     assert r.call("SET", "lock", "yours", "nx") is None and r.call("SETNX", "lock", "yours") == 0
     assert 0 < r.call("TTL", "lock") <= 7
+    for condition in (("IFEQ", "yours"), ("IFNE", "mine")):  # older servers refuse these
+        r.client.resp("SET", "lock", "yours", *condition)
+        assert 0 < r.call("TTL", "lock") <= 7
     assert r.call("MULTI") == "OK" and r.call("SET", "lock", "yours", "NX") == "QUEUED"
     assert r.call("EXEC") == [None] and 0 < r.call("TTL", "lock") <= 7
     assert r.call("HSETNX", "locks", "a", "mine") == 1 and 90 < r.call("TTL", "locks") <= 100

@@ -347,6 +347,15 @@ static const struct key_row key_rows[] = {
 	{ "ZRANGESTORE d a 0 1", OP_SAME, "d a" },
 	{ "XREAD COUNT 2 STREAMS a b 0 0", OP_SAME, "a b" },
 	{ "XREADGROUP GROUP streams c NOACK STREAMS a >", OP_SAME, "a" },
+	{ "XREADGROUP GROUP g c CLAIM 5 STREAMS streams b > >", OP_SAME, "streams b" },
+	{ "XREADGROUP GROUP block c CLAIM 5 BLOCK 0 STREAMS a >", OP_LOCAL, "a" },
+	/* Options that a later server may have. */
+	{ "XREAD NEW STREAMS a b 0 0", OP_SAME, "a b" },
+	{ "XREAD NEW 1 2 COUNT 3 STREAMS block 0", OP_SAME, "block" },
+	{ "XREADGROUP NEW 1 GROUP g c BLOCK 0 STREAMS a >", OP_LOCAL, "a" },
+	{ "SORT a STORE d NEW", OP_SAME, "a d" },
+	{ "GEORADIUS a 1 2 3 m STORE d NEW", OP_SAME, "a d" },
+	{ "COPY a b NEW", OP_SAME, "a b" },
 	{ "XADD a * f v", OP_KEY, "a" },
 	{ "XGROUP CREATE a g $", OP_KEY, "a" },
 	{ "XINFO stream a", OP_KEY, "a" },
@@ -489,7 +498,9 @@ static const struct refusal_row refusals[] = {
 	{ "SORT a GET x", ELSEWHERE("'sort' with GET") },
 	{ "SORT a STORE", SYNTAX },
 	{ "SORT_RO a STORE b", SYNTAX },
-	{ "SORT a x", SYNTAX },
+	{ "SORT a x b", SYNTAX }, /* b may be a key */
+	{ "GEORADIUS k 1 1 1 m x b", SYNTAX },
+	{ "COPY a b x c", SYNTAX },
 	{ "GEORADIUS k 1 1 1 m STORE", SYNTAX },
 	{ "EVAL x a", NOT_INTEGER },
 	{ "EVAL x 01 a", NOT_INTEGER },
@@ -522,6 +533,11 @@ static const struct refusal_row refusals[] = {
 	{ "XREAD COUNT 1 foo a b c", SYNTAX },
 	{ "XREAD BLOCK 0 BLOCK 0 STREAMS a 0", SYNTAX },
 	{ "XREAD COUNT 1 STREAMS", SYNTAX },
+	/* The word behind NEW may be its argument, or an option. */
+	{ "XREAD NEW streams x STREAMS a 0", SYNTAX },
+	{ "XREAD NEW count STREAMS a streams 0 0", SYNTAX },
+	{ "XREAD NEW count BLOCK 0 STREAMS a 0", SYNTAX },
+	{ "XREAD BLOCK 5 NEW count BLOCK 0 STREAMS a 0", SYNTAX },
 	{ "XREAD GROUP g c STREAMS a 0", SYNTAX },
 	{ "XREADGROUP COUNT 1 STREAMS a b c d", "-ERR Missing GROUP option for XREADGROUP\r\n" },
 };
