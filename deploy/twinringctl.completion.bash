@@ -35,6 +35,7 @@ declare -A _twinringctl_commands=(
 	[transition resume]='pool --dry-run'
 	[transition abort]='pool --yes --dry-run'
 	[transition retry]='pool --dry-run'
+	[transition skip]='pool --yes --dry-run'
 	[transition lose]='pool --yes --lose-keys --dry-run'
 	[transition discard]='pool --dry-run'
 	[init]='none --dry-run'

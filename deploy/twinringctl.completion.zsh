@@ -35,6 +35,7 @@ typeset -ga _twinringctl_names=(
 	'transition resume:go on after a pause, the coordinator'\''s own included'
 	'transition abort:go back to the old ring, without losing anything'
 	'transition retry:begin a change again that was aborted'
+	'transition skip:a cache: stop waiting for keys to be moved, or for old copies to be deleted'
 	'transition lose:go on without a server that is gone for good: its keys are given up'
 	'transition discard:delete keys at a new owner that their present owners do not have'
 	'init:make the tree of a new cluster'
@@ -229,6 +230,11 @@ _twinringctl_command() {
 	'--dry-run[write nothing]'
 	) ;;
 	('transition retry') kind=pool options=(
+	'--dry-run[write nothing]'
+	) ;;
+	('transition skip') kind=pool options=(
+	'--yes[yes, accept the misses]'
+	'-y[yes, accept the misses]'
 	'--dry-run[write nothing]'
 	) ;;
 	('transition lose') kind=pool options=(

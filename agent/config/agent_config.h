@@ -171,6 +171,10 @@ bool agent_secret_read(const char *path, char **text_out, char *why, size_t cap)
 	X(TRANSITION_UNDONE, "transition undone", "the old ring stays in force")                     \
 	X(BIG_KEY,     "big key",     "a value is too large to be moved: with mode storage that "  \
 	  "blocks a transition")                                                                   \
+	X(GIVEN_UP,    "keys given up", "a cache stopped moving its keys: says how many become misses") \
+	X(SWEEP_UNFINISHED, "sweep unfinished", "a transition ended, and a server may still have old copies") \
+	X(SWEPT,       "swept",       "the old copies at such a server are deleted")               \
+	X(EMPTIED,     "emptied",     "such a server was emptied, as it takes over keys of an ejected one") \
 	X(RESTARTED,   "server restarted", "a server restarted while keys move: the transition is paused")             \
 	X(PANIC_BEGUN, "panic begun", "more servers of a pool are bad than may be ejected")        \
 	X(PANIC_ENDED, "panic ended", "fewer servers of the pool are bad again")                                                 \

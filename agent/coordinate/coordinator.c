@@ -106,6 +106,7 @@ static json_t *status_warnings(const struct managed_pool *mp)
 {
 	json_t *out = options_shared_servers(mp);
 	if (ejector_notices(mp)) json_array_extend(out, ejector_notices(mp));
+	walker_add_warnings(mp, out);
 	if (mp->body && mp->body->pools[0].tls.insecure)
 		json_array_append_new(out,
 				      json_string("`tls` has `insecure: true`: the certificates of "
@@ -204,7 +205,7 @@ static void pool_go_on(struct managed_pool *mp, const struct mirror_node *state,
 	barrier_ask(mp, b);
 	ejector_note_acked(mp, b);
 	if (mp->state.transition && options_in_force(mp)) walker_run(mp, state, b);
-	else if (!mp->state.transition) walker_rest(mp, b);
+	else if (!mp->state.transition) walker_rest(mp, state, b);
 	if (!mp->writing) ejector_release_held(mp, state, b);
 	if (!mp->writing) barrier_delete_old(mp, b);
 }

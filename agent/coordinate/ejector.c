@@ -14,7 +14,7 @@
 #include "common/base/mutation.h"
 
 enum {
-	HOLD_MAX_MS = 5000, /* the keys of an ejected server fail for so long at most */
+	HOLD_MAX_MS = 5000, /* the keys of an ejected server wait so long for agents */
 	HOLD_POLL_MS = 50,
 	FLUSH_TIMEOUT_MS = 3000,
 	FLUSH_RETRY_MS = 2000,
@@ -112,6 +112,13 @@ static void check_may_empty(const struct managed_pool *of, const struct server_s
 			 other);
 }
 
+bool ejector_may_empty(const struct managed_pool *mp, const struct server_spec *s)
+{
+	char why[VERDICT_WHY_MAX];
+	check_may_empty(mp, s, why);
+	return !why[0];
+}
+
 /* --- emptying ------------------------------------------------------------------------------ */
 
 /* A server that is being emptied, or has been. */
@@ -189,6 +196,11 @@ static bool empty_server(struct managed_pool *mp, struct managed_pool *of,
 	if (!e->probe && !e->clean) coordination_run_in(mp->c, FLUSH_RETRY_MS);
 	if (!e->clean && e->why[0]) notice_add(mp, s->ring_name, "%s", e->why);
 	return e->clean;
+}
+
+bool ejector_empty(struct managed_pool *mp, const struct server_spec *s)
+{
+	return empty_server(mp, mp, s);
 }
 
 bool ejector_try_empty(struct managed_pool *mp, const struct server_spec *s)
@@ -471,7 +483,9 @@ static void find_newly_lost(struct managed_pool *mp, const struct verdict_output
 static bool state_let_return(struct managed_pool *mp, struct pool_state *next, const char *server)
 {
 	const struct spec *options = options_in_force(mp);
-	if (!transition_returns_by_steps(options, &mp->body->pools[0])) {
+	/* Its keys may wait long for an unswept server. Then no other server has had them. */
+	bool kept = next->unswept[0] && pool_state_ejection(next, server)->held;
+	if (kept || !transition_returns_by_steps(options, &mp->body->pools[0])) {
 		pool_state_restore(next, server);
 		return true;
 	}
@@ -658,6 +672,41 @@ static bool gutter_is_clean(struct managed_pool *mp, bool held)
 	return true;
 }
 
+/* An unswept server may have old copies of the keys that it is about to take over. The sweeper has
+ * until `late` to delete them; then the server is emptied. No time limit ends this wait. True: no
+ * server in the ring has old copies. */
+static bool old_copies_are_gone(struct managed_pool *mp, bool late)
+{
+	bool gone = true;
+	if (!mp->state.unswept[0]) return true;
+	if (!mp->body) return false;
+	const struct pool_spec *ring = &mp->body->pools[0];
+	for (uint32_t i = 0; ring->failover == FAILOVER_RING && i < ring->server_count; i++) {
+		const struct server_spec *s = &ring->servers[i];
+		if (pool_state_is_unswept(&mp->state, s) &&
+		    !pool_state_ejection(&mp->state, s->ring_name))
+			gone &= late && empty_server(mp, mp, s);
+	}
+	return gone;
+}
+
+/* In `next`, the servers that old_copies_are_gone() has emptied are not unswept any more. */
+static void note_emptied(struct managed_pool *mp, struct pool_state *next)
+{
+	if (!mp->state.unswept[0]) return;
+	const struct pool_spec *ring = &mp->body->pools[0];
+	next->unswept[0] = 0;
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		const struct server_spec *s = &ring->servers[i];
+		if (!pool_state_is_unswept(&mp->state, s)) continue;
+		if (!ejector_has_emptied(mp, s->ring_name)) pool_state_add_unswept(next, s);
+		else
+			managed_pool_decide(mp, "emptied", s->ring_name,
+					    "it takes over keys of an ejected server, and may have "
+					    "had old copies of them");
+	}
+}
+
 void ejector_release_held(struct managed_pool *mp, const struct mirror_node *state,
 			  const struct barrier_result *b)
 {
@@ -670,13 +719,15 @@ void ejector_release_held(struct managed_pool *mp, const struct mirror_node *sta
 	bool clean = gutter_is_clean(mp, any);
 	/* While keys move no other server takes over. */
 	if (!any || (mp->state.transition && !transition_is_prepared(mp->state.transition))) return;
-	if ((!b->acked || !clean) && now - ej->held_since_us < HOLD_MAX_MS * 1000ull) {
+	bool late = now - ej->held_since_us >= HOLD_MAX_MS * 1000ull;
+	if (!old_copies_are_gone(mp, late) || ((!b->acked || !clean) && !late)) {
 		coordination_run_in(mp->c, HOLD_POLL_MS);
 		return;
 	}
 	struct pool_state next;
 	pool_state_copy(&next, &mp->state);
 	for (uint32_t i = 0; i < next.ejected_count; i++) next.ejected[i].held = false;
+	note_emptied(mp, &next);
 	next.step++;
 	managed_pool_commit(mp, managed_pool_chain(mp), &next, state->stat.version);
 	pool_state_fini(&next);

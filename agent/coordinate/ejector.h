@@ -22,7 +22,8 @@ void ejector_forget(struct managed_pool *mp);
 void ejector_judge(struct managed_pool *mp, const struct mirror_node *state);
 /* Note whether all agents have acknowledged that a server is to be ejected by hand. */
 void ejector_note_acked(struct managed_pool *mp, const struct barrier_result *b);
-/* Let other servers take over the keys of ejected ones, once no proxy uses those any more. */
+/* Let other servers take over the keys of ejected ones, once no proxy uses those any more, and no
+ * other server has old copies of them. */
 void ejector_release_held(struct managed_pool *mp, const struct mirror_node *state,
 			  const struct barrier_result *b);
 /* What operators should know of servers, though the state is in force: why one stays out, or what
@@ -41,6 +42,10 @@ const json_t *ejector_newly_lost(const struct managed_pool *mp);
 bool ejector_return_failed(const struct managed_pool *mp);
 /* Is the server known not to be out, neither by vote nor by hand? */
 bool ejector_is_well(const struct managed_pool *mp, const char *server);
+/* May keys of this server be deleted: is it known that no store has keys there? */
+bool ejector_may_empty(const struct managed_pool *mp, const struct server_spec *s);
+/* Empty a server of `mp`. True: it is empty. */
+bool ejector_empty(struct managed_pool *mp, const struct server_spec *s);
 /* Empty a server of `mp`. True: it is empty, or has once refused or not answered. */
 bool ejector_try_empty(struct managed_pool *mp, const struct server_spec *s);
 bool ejector_has_emptied(struct managed_pool *mp, const char *server);

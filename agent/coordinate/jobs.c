@@ -167,6 +167,9 @@ struct job {
 	struct survey *survey;
 	uint32_t big_tries; /* in a row that ended with keys too large to be moved */
 	bool met_big;	    /* this one has met such a key                         */
+	uint64_t left;	    /* what its movers said last: see jobs_keys_left()     */
+	bool left_known;
+	json_t *swept; /* ... and see jobs_has_swept()                        */
 	uint32_t told_count;
 	uint64_t told[BIGS_TOLD_MAX]; /* hashes of too large keys that were reported */
 };
@@ -206,7 +209,28 @@ static const struct transition_rules *jobs_rules(const struct jobs *j)
 	return &j->state.transition->rules;
 }
 
+/* Do keys go to the old ring? After an abort in DRAIN not yet: first the sweep has to end. */
+static bool jobs_go_back(const struct jobs *j)
+{
+	return j->state.transition->back && transition_lead(jobs_rules(j)->phases) != PHASE_DRAIN;
+}
+
 /* --- one job ------------------------------------------------------------------------------- */
+
+/* Keep what the mover has found out: it may fail, and the next one may not get as far. */
+static void job_note_mover(struct job *b)
+{
+	struct mover_progress p;
+	if (!b->mover) return;
+	mover_progress(b->mover, &p);
+	if (p.unknown == 0 || !b->left_known) {
+		b->left = p.left;
+		b->left_known = p.unknown == 0;
+	}
+	if (b->kind != JOB_SWEEP) return;
+	if (!b->swept) b->swept = json_object();
+	mover_note_swept(b->mover, b->swept);
+}
 
 static void job_stop(struct job *b)
 {
@@ -262,6 +286,7 @@ static void job_end(struct job *b, bool ok, const char *why)
 	b->state = ok ? JOB_DONE : JOB_FAILED;
 	snprintf(b->why, sizeof(b->why), "%s", why); /* `why` may belong to what is freed now */
 	text_make_valid(b->why);
+	job_note_mover(b);
 	mover_free(&b->mover);
 	jobs_check_free(&b->check);
 	survey_free(&b->survey);
@@ -299,6 +324,7 @@ static const struct {
 static void mover_on_progress(void *ctx)
 {
 	struct job *b = ctx;
+	job_note_mover(b);
 	if (mover_jobs[b->kind].runs) failpoint(mover_jobs[b->kind].runs);
 	b->jobs->events.on_change(b->jobs->events.ctx, NULL);
 }
@@ -347,7 +373,7 @@ static const char **jobs_lost(const struct jobs *j, uint32_t *count_out)
 	*count_out = 0;
 	for (uint32_t i = 0; i < rules->lost_count; i++) {
 		bool lost = true;
-		for (uint32_t k = 0; j->state.transition->back && k < next->server_count; k++)
+		for (uint32_t k = 0; jobs_go_back(j) && k < next->server_count; k++)
 			if (strcmp(next->servers[k].ring_name, rules->lost[i]) == 0)
 				lost = transition_is_lost_box(rules, ring, &next->servers[k]);
 		if (lost) names[(*count_out)++] = rules->lost[i];
@@ -401,12 +427,13 @@ static struct mover_plan jobs_mover_plan(const struct jobs *j, enum mover_kind k
 		.kind = kind,
 		.from = &j->ring->pools[0],
 		.to = &j->next->pools[0],
-		.back = j->state.transition->back,
+		.back = jobs_go_back(j),
 		.storage = rules->storage,
 		.mark = j->redis ? rules->mark : NULL,
 		.discard = j->discard,
 		.move_max_bytes = rules->move_max_bytes,
-		.abandoned = j->abandoned,
+		/* Keys that were given up leave old copies, too. */
+		.abandoned = kind == MOVER_SCRUB_SOURCES ? NULL : j->abandoned,
 		.limits = jobs_limits(j, kind),
 	};
 }
@@ -735,6 +762,9 @@ static void job_set(struct job *b, const char *about)
 	b->begun = false;
 	b->why[0] = 0;
 	b->big_tries = b->told_count = 0;
+	b->left = 0;
+	b->left_known = false;
+	json_object_clear(b->swept);
 	snprintf(b->about, sizeof(b->about), "%s", about);
 }
 
@@ -813,7 +843,7 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 	snprintf(about, sizeof(about), "%llu.%u", epoch, plan->state->step);
 	job_set(&j->job[JOB_FENCE], about);
 	job_set(&j->job[JOB_MARK], about);
-	snprintf(about, sizeof(about), "%llu %s %d %u %zu %llu", epoch, mark, t->back,
+	snprintf(about, sizeof(about), "%llu %s %d %u %zu %llu", epoch, mark, jobs_go_back(j),
 		 r->lost_count, json_object_size(j->abandoned),
 		 (unsigned long long)r->move_max_bytes);
 	job_set(&j->job[JOB_MOVE], about);
@@ -876,9 +906,22 @@ void jobs_progress(const struct jobs *j, struct progress_facts *out)
 		if (b->state == JOB_DONE) out->jobs_done |= 1u << i;
 		if (b->mover) mover_progress(b->mover, &p);
 		out->worked += p.worked;
-		out->listed += p.listed;
+		out->checked += p.checked;
 		if (i == JOB_MOVE) out->share = b->state == JOB_DONE ? 1 : p.share;
 	}
+}
+
+uint64_t jobs_keys_left(struct jobs *j, bool *unknown_out)
+{
+	struct job *b = &j->job[JOB_MOVE];
+	job_note_mover(b);
+	*unknown_out = !b->left_known;
+	return b->left;
+}
+
+bool jobs_has_swept(const struct jobs *j, const char *server)
+{
+	return json_object_get(j->job[JOB_SWEEP].swept, server) != NULL;
 }
 
 const char *jobs_restarted(const struct jobs *j)
@@ -937,6 +980,7 @@ void jobs_free(struct jobs **jobs)
 	io_timer_stop(&j->shut_again);
 	epoch_mark_cancel(&j->shut);
 	io_timer_stop(&j->retry);
+	json_decref(j->job[JOB_SWEEP].swept);
 	json_decref(j->returned);
 	topology_free(&j->ring);
 	topology_free(&j->next);

@@ -68,8 +68,13 @@ uint64_t jobs_done_us(const struct jobs *j, enum transition_job job);
 /* What the job is doing: as mover_describe(), or {"kind", "last_error"}; NULL: nothing. A new
  * reference. */
 json_t *jobs_describe(const struct jobs *j, enum transition_job job);
-/* Set what the jobs know: jobs_done, worked, listed and share. */
+/* Set what the jobs know: jobs_done, worked, checked and share. */
 void jobs_progress(const struct jobs *j, struct progress_facts *out);
+/* JOB_MOVE: about how many keys are not moved. *unknown_out: some servers were never listed, so
+ * that their keys are missing from that number. */
+uint64_t jobs_keys_left(struct jobs *j, bool *unknown_out);
+/* JOB_SWEEP: has this source, by its ring name, no old copies any more? */
+bool jobs_has_swept(const struct jobs *j, const char *server);
 /* A Redis server has lost the mark, so it was restarted and may have lost keys: an operator has to
  * look. NULL: none has. */
 const char *jobs_restarted(const struct jobs *j);

@@ -7,14 +7,6 @@
 #include "common/base/mutation.h"
 #include "common/model/ring_body.h"
 
-enum {
-	/* When a cache leaves DUAL, keys that are not moved yet are lost. The hit ratio of the pool
-	 * may fall by less than a point then. A quarter or a third of all reads are of moving keys,
-	 * so 99 % of these cost a third of a point at most; 95 % would cost 1.6. */
-	HIT_ENOUGH_PERCENT = 99,
-	HIT_NEWS_MS = 1000, /* proxies report so often */
-};
-
 /* --- sets of slices ------------------------------------------------------------------------ */
 
 typedef const enum phase phases_in[TRANSITION_SLICES];
@@ -146,12 +138,21 @@ static void go_on(const struct transition_facts *f, struct transition_choice *c)
 	choose_step(c, "an operator resumes it");
 }
 
+/* Does an operator skip the job of this phase? That wish stays until the phase ends. */
+static bool skips_job(const struct transition_facts *f)
+{
+	enum phase lead = transition_lead(f->phases);
+	if (f->storage || f->paused) return false;
+	if (f->wish == WISH_SKIP_MOVE) return lead == (f->back ? PHASE_DUAL_R : PHASE_DUAL);
+	return f->wish == WISH_SKIP_SWEEP && (lead == PHASE_DRAIN || lead == PHASE_DRAIN_R);
+}
+
 static bool decide_wish(const struct transition_facts *f, struct transition_choice *c)
 {
 	bool soon = f->wish == WISH_RESUME && f->paused && f->redis && !f->acked;
 	bool prepared = count_in(f->phases, PHASE_PREPARE) == TRANSITION_SLICES;
 	bool can_return = !f->back && !(f->one_way && f->dirty);
-	bool counts = (f->wish == WISH_LOSE && f->newly_lost) ||
+	bool counts = skips_job(f) || (f->wish == WISH_LOSE && f->newly_lost) ||
 		      (f->wish == WISH_DISCARD && prepared && !f->back);
 	/* `soon`: resuming needs HOLD, for which all agents have to acknowledge this step first. */
 	c->wish_done = f->wish != WISH_NONE && !soon && !counts;
@@ -192,8 +193,8 @@ static bool decide_failed_hold(const struct transition_facts *f, struct transiti
 /* --- lost servers -------------------------------------------------------------------------- */
 
 /* A source may be skipped only when no proxy reads it any more: so the way leads through HOLD. In
- * DRAIN sources are not read. In PREPARE the keys of a lost source fail, which needs no
- * acknowledgement. */
+ * DRAIN sources are not read, but a cache sweeps them. In PREPARE the keys of a lost source fail,
+ * which needs no acknowledgement. */
 static bool decide_lost(const struct transition_facts *f, struct transition_choice *c)
 {
 	bool dual = any_in(f->phases, PHASE_DUAL), dual_r = any_in(f->phases, PHASE_DUAL_R);
@@ -201,7 +202,8 @@ static bool decide_lost(const struct transition_facts *f, struct transition_choi
 	if (!f->newly_lost) return false;
 	/* After this HOLD, which ends by itself. Any other may wait for the dead server's mark. */
 	if (f->roll && hold && hold_is_fresh(f)) return false;
-	if (!dual && !dual_r && !hold && !hold_r && !any_in(f->phases, PHASE_PREPARE)) {
+	if (f->storage && !dual && !dual_r && !hold && !hold_r &&
+	    !any_in(f->phases, PHASE_PREPARE)) {
 		c->wish_done |= f->wish == WISH_LOSE;
 		return false;
 	}
@@ -244,14 +246,18 @@ static void enter_dual(struct transition_choice *c, enum phase hold, enum phase 
 
 /* --- out of DUAL, DUAL-R ------------------------------------------------------------------- */
 
-/* Only reads since this step began count: so the step lasts at least as long as the window. */
-static bool is_warm(const struct transition_facts *f)
+/* Does a cache stop waiting for its job? Only when the job cannot go on, or an operator asks for
+ * it. Jobs do not run before all agents have acknowledged the step, so that time does not count. */
+static bool gives_up(const struct transition_facts *f, struct transition_choice *c,
+		     enum transition_wish skip)
 {
-	return f->step_ms >= WARMTH_MS && f->hit_percent >= HIT_ENOUGH_PERCENT;
+	uint64_t stalled_ms = f->stalled_ms < f->acked_ms ? f->stalled_ms : f->acked_ms;
+	if (f->wish == skip || stalled_ms >= f->dual_max_ms) return true;
+	ask_again(c, f->dual_max_ms - stalled_ms);
+	return false;
 }
 
-/* A store is moved to the last key. A cache is moved when the mover has finished, when the targets
- * answer almost all reads, or after dual_max_ms. */
+/* A store is moved to the last key. So is a cache, unless it gives up. */
 static bool moved(const struct transition_facts *f, struct transition_choice *c)
 {
 	if (MUTATED(EARLYDRAIN)) return true;
@@ -259,26 +265,43 @@ static bool moved(const struct transition_facts *f, struct transition_choice *c)
 		return job_done(f, c, JOB_MOVE, WAIT_MOVE) && job_done(f, c, JOB_EMPTY, WAIT_EMPTY);
 	/* Proxies then read with classic commands, to which a mover's lease is an empty value. */
 	if (f->cold) return true;
-	if (is_warm(f) || f->step_ms >= f->dual_max_ms) return true;
-	ask_again(c, f->dual_max_ms - f->step_ms);
-	ask_again(c, HIT_NEWS_MS);
-	return job_done(f, c, JOB_MOVE, WAIT_MOVE);
+	return gives_up(f, c, WISH_SKIP_MOVE) || job_done(f, c, JOB_MOVE, WAIT_MOVE);
 }
 
-/* The sources of a cache must not keep old copies: after an ejection keys may go back to them, long
- * before another transition would delete the copies. */
+/* Why moved() is true. `done`: what to say when the mover has finished. */
+static const char *why_moved(const struct transition_facts *f, const char *done)
+{
+	if (f->storage || f->jobs[JOB_MOVE] == JOB_DONE) return done;
+	if (f->cold) return "no key is moved: a server lacks meta commands or cas";
+	if (f->wish == WISH_SKIP_MOVE) return "an operator gives up the keys that are not moved";
+	return "the mover has made no progress for dual_max_ms";
+}
+
+/* The sources of a cache must not keep old copies: after an ejection keys may go back to them. If
+ * the cache gives up, the state remembers which sources are not swept. */
 static bool drained(const struct transition_facts *f, struct transition_choice *c)
 {
-	uint64_t patience_ms = f->drain_min_ms + f->dual_max_ms;
-	bool late = f->acked_ms >= patience_ms;
-	if (f->acked_ms < f->drain_min_ms) {
+	bool early = f->acked_ms < f->drain_min_ms;
+	if (early) {
 		ask_again(c, f->drain_min_ms - f->acked_ms);
 		choose_wait(c, WAIT_DRAIN);
 	}
-	bool swept = f->storage || late || job_done(f, c, JOB_SWEEP, WAIT_SWEEP);
-	if (!swept) ask_again(c, patience_ms - f->acked_ms);
+	bool swept = f->storage || (!early && gives_up(f, c, WISH_SKIP_SWEEP)) ||
+		     job_done(f, c, JOB_SWEEP, WAIT_SWEEP);
 	if (f->stale) choose_wait(c, WAIT_SWEEP);
-	return swept && !f->stale && f->acked_ms >= f->drain_min_ms;
+	return swept && !f->stale && !early;
+}
+
+/* May proxies read the sources again, after DRAIN? In DRAIN a write to Redis leaves the key at the
+ * source as it is, so the keys that a cache has given up are old there. A store has given up none,
+ * and a write to memcached deletes the key at the source. */
+static bool sources_are_clean(const struct transition_facts *f, struct transition_choice *c)
+{
+	if (f->storage || !f->redis || f->emptied) return true;
+	if (!gives_up(f, c, WISH_SKIP_SWEEP)) return job_done(f, c, JOB_SWEEP, WAIT_SWEEP);
+	c->empty_sources = true;
+	choose_wait(c, WAIT_SWEEP);
+	return false;
 }
 
 /* --- forward ------------------------------------------------------------------------------- */
@@ -319,9 +342,7 @@ static void forward_dual(const struct transition_facts *f, struct transition_cho
 		return;
 	}
 	move_all(c->phases, PHASE_DUAL, PHASE_DRAIN);
-	if (f->storage || f->jobs[JOB_MOVE] == JOB_DONE) choose_step(c, "all keys are moved");
-	else if (f->cold) choose_step(c, "no key is moved: a server lacks meta commands or cas");
-	else choose_step(c, "the targets are warm");
+	choose_step(c, why_moved(f, "all keys are moved"));
 }
 
 static void decide_forward(const struct transition_facts *f, struct transition_choice *c)
@@ -362,7 +383,7 @@ static bool back_wave(const struct transition_facts *f, struct transition_choice
 static void decide_back(const struct transition_facts *f, struct transition_choice *c)
 {
 	if (any_in(f->phases, PHASE_DRAIN)) {
-		if (f->paused) return;
+		if (f->paused || !sources_are_clean(f, c)) return;
 		move_all(c->phases, PHASE_DRAIN, PHASE_DUAL);
 		choose_step(c, "on the way back");
 		return;
@@ -371,7 +392,7 @@ static void decide_back(const struct transition_facts *f, struct transition_choi
 	if (any_in(f->phases, PHASE_DUAL_R)) {
 		if (!moved(f, c) || f->paused) return;
 		move_all(c->phases, PHASE_DUAL_R, PHASE_DRAIN_R);
-		choose_step(c, "the sources have their keys back");
+		choose_step(c, why_moved(f, "the sources have their keys back"));
 		return;
 	}
 	if (any_in(f->phases, PHASE_DRAIN_R) && !drained(f, c)) return;
@@ -411,6 +432,8 @@ static void decide(const struct transition_facts *f, struct transition_choice *o
 void transition_decide(const struct transition_facts *f, struct transition_choice *out)
 {
 	decide(f, out);
+	bool same_phases = memcmp(out->phases, f->phases, sizeof(f->phases)) == 0;
+	if (skips_job(f)) out->wish_done = out->move > MOVE_STEP || !same_phases;
 	/* Whatever ends this step, be it an abort or a HOLD that failed: servers that took the mark
 	 * would refuse the one before it. */
 	out->new_mark = out->move == MOVE_STEP && out->dirty && f->marking &&
@@ -537,13 +560,15 @@ void progress_note(struct progress *p, const struct progress_facts *f, uint64_t 
 	if (!same_goal || f->step != best->step) {
 		*best = *f;
 		p->at_us = now_us;
+		p->restarts = 0;
 	} else {
-		if ((f->jobs_done & ~best->jobs_done) || f->worked > best->worked ||
-		    f->listed > best->listed)
-			p->at_us = now_us;
+		bool gains = (f->jobs_done & ~best->jobs_done) || f->worked > best->worked;
+		if (gains) p->restarts = 0;
+		else if (f->checked < best->checked) p->restarts++;
+		if (gains || (f->checked > best->checked && p->restarts <= 1)) p->at_us = now_us;
 		best->jobs_done |= f->jobs_done;
 		best->worked = f->worked;
-		if (f->listed > best->listed) best->listed = f->listed;
+		best->checked = f->checked;
 	}
 	best->share = share;
 }

@@ -15,6 +15,10 @@
  * HOLD, in which no proxy writes, ends by itself when an agent does not follow in time; and an
  * operator can abort in PREPARE, which routes as STABLE does, while a host is silent.
  *
+ * A cache stays in DUAL until its keys are moved, and in DRAIN until the old copies are swept from
+ * the sources. It goes on sooner only when the job has made no progress for dual_max_ms, or when an
+ * operator skips the job. That costs misses, never old values: see sweeper.h.
+ *
  * Slices roll when there are many agents: at most one of them is in HOLD, and one in HOLD-R. On the
  * way forward, a slice in HOLD is one that never was in DUAL unless all that were are in HOLD.
  */
@@ -91,17 +95,19 @@ struct progress_facts {
 	bool back;
 	unsigned jobs_done; /* bits                                                         */
 	uint64_t worked;    /* keys that the jobs under way have moved or deleted           */
-	uint64_t listed;    /* keys that they have listed, in this pass over the servers    */
+	uint64_t checked;   /* see struct mover_progress                                    */
 	double share;	    /* of the moving keys that are where they are to go, 0..1       */
 };
 
 struct progress {
-	struct progress_facts best; /* of this step; `worked`: the last one */
+	struct progress_facts best; /* of this step; `worked`, `checked`: the last ones */
+	uint32_t restarts;	    /* of a job, since a key was moved or deleted */
 	uint64_t at_us;		    /* of the latest progress               */
 };
 
 /* A job that fails and begins again and again makes no progress, though it is busy: it lists the
- * same keys each time. The share never falls on the way to one goal. */
+ * same keys each time. But it may check once more what it has done before. The share never falls on
+ * the way to one goal. */
 void progress_note(struct progress *p, const struct progress_facts *f, uint64_t now_us);
 
 /* What has to be done at the servers. Each job belongs to one step; a successor begins it again. */
@@ -123,8 +129,10 @@ enum transition_wish {
 	WISH_PAUSE,
 	WISH_RESUME,
 	WISH_ABORT,
-	WISH_LOSE,    /* give a server up: `newly_lost`, unless it is lost already     */
-	WISH_DISCARD, /* what targets hold may be deleted; counts until the first HOLD */
+	WISH_LOSE,	 /* give a server up: `newly_lost`, unless it is lost already     */
+	WISH_DISCARD,	 /* what targets hold may be deleted; counts until the first HOLD */
+	WISH_SKIP_MOVE,	 /* a cache in DUAL or DUAL-R: give up the keys that are not moved */
+	WISH_SKIP_SWEEP, /* a cache in DRAIN or DRAIN-R: do not wait for the sweep */
 	WISH_MAX
 };
 
@@ -150,14 +158,15 @@ struct transition_facts {
 	enum transition_wish wish;
 	enum job_state jobs[TRANSITION_JOB_MAX];
 	bool cold;    /* a memcached lacks meta commands or cas: nothing is copied */
+	bool emptied; /* each source is swept, or was emptied: see `empty_sources` */
 	bool marking; /* JOB_MARK has begun in this step: some servers may have its mark already */
 	/* Time, all in ms. */
-	uint64_t step_ms;  /* since this step was first seen                        */
-	uint64_t acked_ms; /* since it was acknowledged; 0: it is not               */
-	uint64_t retry_ms; /* until HOLD may be tried again                         */
-	uint64_t late_ms;  /* agents need no longer than this to follow a step      */
+	uint64_t step_ms;    /* since this step was first seen                        */
+	uint64_t acked_ms;   /* since it was acknowledged; 0: it is not               */
+	uint64_t retry_ms;   /* until HOLD may be tried again                         */
+	uint64_t late_ms;    /* agents need no longer than this to follow a step      */
+	uint64_t stalled_ms; /* since the jobs of this step have made progress */
 	uint64_t hold_max_ms, dual_max_ms, drain_min_ms;
-	int hit_percent; /* of reads of moving keys, at the targets; -1: unknown */
 };
 
 enum transition_move {
@@ -188,12 +197,13 @@ struct transition_choice {
 	const char *why;	   /* with a move: static, for the log */
 	enum phase phases[TRANSITION_SLICES];
 	bool dirty, back, paused;
-	bool new_mark;	   /* the mark that JOB_MARK writes comes into force    */
-	bool take_lost;	   /* the newly lost servers are added to `lost`        */
-	bool hold_failed;  /* HOLD took too long: try again later, not at once  */
-	bool wish_done;	   /* the wish is granted, or has no meaning now        */
-	unsigned jobs;	   /* bits of the jobs that are to run now              */
-	uint64_t again_ms; /* decide again after so long; 0: when a fact changes */
+	bool new_mark;	    /* the mark that JOB_MARK writes comes into force    */
+	bool take_lost;	    /* the newly lost servers are added to `lost`        */
+	bool hold_failed;   /* HOLD took too long: try again later, not at once  */
+	bool empty_sources; /* empty the sources that are not swept */
+	bool wish_done;	    /* the wish is granted, or has no meaning now        */
+	unsigned jobs;	    /* bits of the jobs that are to run now              */
+	uint64_t again_ms;  /* decide again after so long; 0: when a fact changes */
 };
 
 void transition_decide(const struct transition_facts *f, struct transition_choice *out);

@@ -7,6 +7,7 @@
 #include "agent/coordinate/jobs.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/survey.h"
+#include "agent/coordinate/sweeper.h"
 #include "agent/coordinate/transition.h"
 #include "agent/coordinate/way_out.h"
 #include "agent/health/verdict.h"
@@ -34,6 +35,7 @@ struct walker {
 	struct jobs *jobs;		 /* NULL: none yet */
 	struct restart_watch *restarts;	 /* NULL: a cache that is not in transition */
 	struct label_keeper *labels;	 /* NULL: in transition, or none yet */
+	struct sweeper *sweeper;	 /* NULL: in transition, or no server is unswept */
 	char restarted[200];		 /* a server was restarted, which an operator has to look
 					  * at; "": none was */
 	json_t *to_lose;		 /* servers that the next step adds to `lost`; NULL: none */
@@ -79,8 +81,10 @@ static json_t *abandoned_targets(struct managed_pool *mp)
 static enum transition_wish read_wish(struct managed_pool *mp, bool *pending_out)
 {
 	static const char *const words[WISH_MAX] = {
-		[WISH_PAUSE] = "pause", [WISH_RESUME] = "resume",   [WISH_ABORT] = "abort",
-		[WISH_LOSE] = "lose",	[WISH_DISCARD] = "discard",
+		[WISH_PAUSE] = "pause",		  [WISH_RESUME] = "resume",
+		[WISH_ABORT] = "abort",		  [WISH_LOSE] = "lose",
+		[WISH_DISCARD] = "discard",	  [WISH_SKIP_MOVE] = "skip-move",
+		[WISH_SKIP_SWEEP] = "skip-sweep",
 	};
 	struct walker *k = mp->walker;
 	char path[STORE_PATH_MAX];
@@ -193,6 +197,92 @@ static void forget_emptied(struct managed_pool *mp, const struct transition_choi
 	enum phase from = transition_lead(t->rules.phases), to = transition_lead(c->phases);
 	bool ends = to != from && (to == PHASE_DRAIN || to == PHASE_DRAIN_R);
 	if (c->take_lost || c->back != t->back || ends) ejector_forget_emptied(mp);
+}
+
+/* --- what a cache gives up ----------------------------------------------------------------- */
+
+/* In DRAIN and DRAIN-R: the ring whose servers are swept. */
+static const struct pool_spec *swept_ring(const struct managed_pool *mp)
+{
+	bool back = transition_lead(mp->state.transition->rules.phases) == PHASE_DRAIN_R;
+	return back ? &mp->next_body->pools[0] : &mp->body->pools[0];
+}
+
+/* May this server of swept_ring() still have old copies? */
+static bool has_old_copies(struct managed_pool *mp, const struct server_spec *s)
+{
+	const struct server_spec *known = pool_spec_server(&mp->body->pools[0], s->ring_name);
+	bool emptied = known && server_spec_same(known, s) && ejector_has_emptied(mp, s->ring_name);
+	return !emptied && !jobs_has_swept(mp->walker->jobs, s->ring_name);
+}
+
+/* After an abort in DRAIN: are the old copies gone from all sources that proxies would read? With
+ * `empty`, sources that have some are emptied. has_stale() sees to lost servers. */
+static bool sources_are_emptied(struct managed_pool *mp, bool empty)
+{
+	const struct transition_rules *r = &mp->state.transition->rules;
+	const struct pool_spec *ring = &mp->body->pools[0];
+	bool all = true;
+	if (r->storage || transition_lead(r->phases) != PHASE_DRAIN) return false;
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		const struct server_spec *s = &ring->servers[i];
+		if (!has_old_copies(mp, s) || transition_is_lost(r, s->ring_name) ||
+		    pool_state_ejection(&mp->state, s->ring_name))
+			continue;
+		all = false;
+		if (empty) ejector_empty(mp, s);
+	}
+	return all;
+}
+
+/* The transition ends, and `ring` is in force in `next`: note which of its servers are unswept,
+ * from this transition or an earlier one. A server that leaves the ring is cleaned when it joins
+ * again.
+ */
+static void note_unswept(struct managed_pool *mp, const struct pool_spec *ring,
+			 struct pool_state *next)
+{
+	const struct state_transition *t = mp->state.transition;
+	const struct pool_spec *sources = swept_ring(mp);
+	bool sweeps = !t->rules.storage && !transition_is_prepared(t);
+	next->unswept[0] = 0;
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		const struct server_spec *s = &ring->servers[i];
+		bool left = false;
+		for (uint32_t k = 0; sweeps && k < sources->server_count; k++) {
+			const struct server_spec *was = &sources->servers[k];
+			if (was->port == s->port && strcmp(was->host, s->host) == 0)
+				left = has_old_copies(mp, was);
+		}
+		if (left || pool_state_is_unswept(&mp->state, s)) pool_state_add_unswept(next, s);
+		if (left)
+			managed_pool_decide(
+			    mp, "sweep unfinished", s->ring_name,
+			    "it may have old copies: it gets no keys back before it "
+			    "is swept or emptied");
+	}
+}
+
+/* When a cache leaves DUAL or DUAL-R, log how many keys become misses. */
+static void tell_given_up(struct managed_pool *mp, const struct transition_choice *c)
+{
+	const struct state_transition *t = mp->state.transition;
+	enum phase from = transition_lead(t->rules.phases), to = transition_lead(c->phases);
+	bool cold = mp->body->pools[0].protocol != PROTOCOL_REDIS && !t->rules.promote, unknown;
+	char why[VERDICT_WHY_MAX];
+	if (t->rules.storage || cold || from == to || (to != PHASE_DRAIN && to != PHASE_DRAIN_R))
+		return;
+	unsigned long long left = jobs_keys_left(mp->walker->jobs, &unknown);
+	if (left == 0 && jobs_state(mp->walker->jobs, JOB_MOVE) == JOB_DONE) return;
+	if (left == 0 && unknown)
+		snprintf(why, sizeof(why),
+			 "the keys that were not moved become misses; their number is not known, "
+			 "as the mover could not list them");
+	else
+		snprintf(why, sizeof(why), "about %llu keys were not moved and become misses%s",
+			 left,
+			 unknown ? ", and more at servers that the mover could not list" : "");
+	managed_pool_decide(mp, "keys given up", NULL, why);
 }
 
 /* --- jobs ---------------------------------------------------------------------------------- */
@@ -400,7 +490,8 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		.late_ms = FOLLOW_MS + b->registered * 1000ull / HOLD_AGENTS_PER_S,
 		.dual_max_ms = m->dual_max_ms,
 		.drain_min_ms = redis ? 0 : KEY_LEASE_MS,
-		.hit_percent = hit_percent(mp),
+		.stalled_ms = (clock_now_us() - k->progress.at_us) / 1000,
+		.emptied = sources_are_emptied(mp, false),
 	};
 	f->marking = redis && jobs_marking(k->jobs);
 	memcpy(f->phases, t->rules.phases, sizeof(f->phases));
@@ -479,6 +570,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 	case MOVE_STEP:
 		if (t->back) take_back_lost(mp, next.transition);
 		forget_emptied(mp, c);
+		tell_given_up(mp, c);
 		state_set_step(mp, c, &next);
 		snprintf(why, sizeof(why), "%s > %s: %s", from,
 			 phase_name(transition_lead(c->phases)), c->why);
@@ -487,6 +579,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 	case MOVE_FINISH:
 		snprintf(next.ring, sizeof(next.ring), "%s", t->next);
 		finish_ejections(mp, &next);
+		note_unswept(mp, &mp->next_body->pools[0], &next);
 		pool_state_end_transition(&next);
 		snprintf(why, sizeof(why), "ring %.12s, epoch %llu", next.ring,
 			 (unsigned long long)next.epoch);
@@ -497,6 +590,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 		if (strcmp(t->next, mp->state.ring) != 0)
 			pool_label_ring(&mp->next_body->pools[0], next.undone);
 		for (uint32_t i = 0; i < next.ejected_count; i++) next.ejected[i].returning = false;
+		note_unswept(mp, &mp->body->pools[0], &next);
 		pool_state_end_transition(&next);
 		snprintf(why, sizeof(why), "ring %.12s stays, epoch %llu", next.ring,
 			 (unsigned long long)next.epoch);
@@ -572,6 +666,7 @@ static void begin_transition(struct managed_pool *mp)
 	if (!k->jobs) k->jobs = jobs_new(mp->c->loop, &events);
 	if (!k->restarts) k->restarts = restart_watch_new(mp->c->loop, on_restart, mp);
 	label_keeper_free(&k->labels);
+	sweeper_free(&k->sweeper);
 }
 
 void walker_run(struct managed_pool *mp, const struct mirror_node *state,
@@ -612,6 +707,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 			   "and the old ring would use it again",
 			   mp->name);
 	if (c->wish_done) managed_pool_delete_wish(mp);
+	if (c->empty_sources) sources_are_emptied(mp, true);
 	run_jobs(mp, c);
 }
 
@@ -657,7 +753,8 @@ static void watch_at_rest(struct managed_pool *mp, const struct pool_spec *ring)
 	restart_watch_forget(k->restarts);
 }
 
-void walker_rest(struct managed_pool *mp, const struct barrier_result *b)
+void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
+		 const struct barrier_result *b)
 {
 	bool pending;
 	if (b->pending) return;
@@ -673,6 +770,13 @@ void walker_rest(struct managed_pool *mp, const struct barrier_result *b)
 	bool clean = step->acked_ms && now - step->acked_ms >= CLEAN_AFTER_MS;
 	if (step->acked_ms && !clean) coordination_run_in(mp->c, CLEAN_AFTER_MS);
 	keep_labels(mp, clean);
+	sweeper_run(&mp->walker->sweeper, mp, state);
+}
+
+void walker_add_warnings(const struct managed_pool *mp, json_t *out)
+{
+	const char *problem = sweeper_problem(mp->walker->sweeper);
+	if (problem) json_array_append_new(out, json_sprintf("old copies are left: %s", problem));
 }
 
 const char *walker_label_conflict(const struct managed_pool *mp)
@@ -801,6 +905,7 @@ void walker_forget(struct managed_pool *mp)
 {
 	struct walker *k = mp->walker;
 	jobs_free(&k->jobs);
+	sweeper_free(&k->sweeper);
 	label_keeper_free(&k->labels);
 	restart_watch_free(&k->restarts);
 	json_decref(k->to_lose);
@@ -815,5 +920,6 @@ void walker_forget(struct managed_pool *mp)
 
 void walker_stop_watching(struct managed_pool *mp)
 {
+	sweeper_free(&mp->walker->sweeper);
 	if (!mp->state.transition) restart_watch_free(&mp->walker->restarts);
 }

@@ -6,7 +6,7 @@
  * later.
  *
  * For a pool that is not in transition it keeps the labels on its servers, and removes what the
- * last transition has left there.
+ * last transition has left there: marks, and through sweeper.h old copies.
  *
  * Threads:   the agent's loop.
  * Ownership: what is returned stays here, but for new references.
@@ -29,7 +29,10 @@ void walker_stop_watching(struct managed_pool *mp);
 void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 		const struct barrier_result *b);
 /* A pass of a pool that is not in transition. */
-void walker_rest(struct managed_pool *mp, const struct barrier_result *b);
+void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
+		 const struct barrier_result *b);
+/* Append to the array `out` what keeps an unfinished sweep from going on. */
+void walker_add_warnings(const struct managed_pool *mp, json_t *out);
 /* `transition` of pools/P/status: a new reference. */
 json_t *walker_describe(struct managed_pool *mp, const struct barrier_result *b);
 /* The share of the moving keys that have been moved, 0..1; 1: no keys move. *stalled_us_out: since

@@ -69,10 +69,14 @@ static void add_pace(const struct way_out_facts *f, json_t *out)
 
 static void add_stop_waiting(const struct way_out_facts *f, json_t *out)
 {
-	if (f->transition->rules.storage) return;
+	const struct state_transition *t = f->transition;
+	const char *price = "to end the change now, and delete the old copies afterwards";
+	if (t->rules.storage) return;
+	if (f->wait == WAIT_MOVE) price = "to give up the keys that are not moved yet";
+	else if (t->back && t->rules.phases[0] == PHASE_DRAIN)
+		price = "to empty the servers that have old copies";
 	json_array_append_new(
-	    out, json_sprintf("to stop waiting: twinringctl pool set %s moving.dual_max_ms=0",
-			      f->ring->name));
+	    out, json_sprintf("%s: twinringctl transition skip %s --yes", price, f->ring->name));
 }
 
 static void add_abort(const struct way_out_facts *f, json_t *out)

@@ -232,6 +232,83 @@ const struct ctl_command cmd_transition_retry = {
 	.run = retry_run,
 };
 
+/* --- skip ---------------------------------------------------------------------------------- */
+
+/* Say what a skip costs in the phase that the pool is in. Returns the wish; NULL: it skips nothing.
+ */
+static const char *skip_tell(const struct pool_view *v)
+{
+	const struct state_transition *t = v->state.transition;
+	enum phase phase = transition_is_whole(&t->rules) ? t->rules.phases[0] : PHASE_HOLD;
+	if (phase == (t->back ? PHASE_DUAL_R : PHASE_DUAL)) {
+		json_t *walk = walk_json(v);
+		const json_t *left = json_object_get(json_object_get(walk, "job"), "left");
+		if (json_integer_value(left) > 0)
+			out_note("%s: about %lld keys are not moved yet, and become misses",
+				 v->name, (long long)json_integer_value(left));
+		else out_note("%s: the keys that are not moved yet become misses", v->name);
+		json_decref(walk);
+		return "skip-move";
+	}
+	if (phase != PHASE_DRAIN && phase != PHASE_DRAIN_R) return NULL;
+	if (phase == PHASE_DRAIN && t->back)
+		out_note("%s: the servers that still have old copies are emptied: all their keys "
+			 "become misses",
+			 v->name);
+	else
+		out_note(
+		    "%s: the transition ends, and old copies are deleted afterwards. If a server "
+		    "is ejected before that is done, the servers that still have some are "
+		    "emptied",
+		    v->name);
+	return "skip-sweep";
+}
+
+static enum ctl_exit skip_view(struct ctl *c, const struct args *a, const struct pool_view *v)
+{
+	const struct state_transition *t = v->has_state ? v->state.transition : NULL;
+	const char *wish = NULL;
+	if (!t) ctl_say("%s: there is no transition", v->name);
+	else if (t->rules.storage) ctl_say("%s: it is a store: all its keys have to move", v->name);
+	else if (t->paused) ctl_say("%s: it is paused: first 'transition resume'", v->name);
+	else if ((wish = skip_tell(v)) == NULL)
+		ctl_say("%s: there is nothing to skip in this phase: see 'transition status'",
+			v->name);
+	if (wish == NULL) return CTL_REFUSED;
+	if (args_option(a, "yes") != NULL || c->dry_run) return wish_tell(c, v, wish, NULL);
+	ctl_say("%s: if that is what you want, add --yes", v->name);
+	return CTL_REFUSED;
+}
+
+static enum ctl_exit skip_run(struct ctl *c, const struct args *a)
+{
+	struct pool_views views;
+	enum ctl_exit e = views_read(c, a->operands[0], VIEW_STATE | VIEW_STATUS, &views);
+	if (e == CTL_OK) e = skip_view(c, a, views.items);
+	views_fini(&views);
+	return e;
+}
+
+static const struct ctl_option skip_options[] = {
+	{ "yes", 'y', NULL, "yes, accept the misses" },
+	{ NULL, 0, NULL, NULL },
+};
+
+const struct ctl_command cmd_transition_skip = {
+	.name = "transition skip",
+	.operands = "POOL",
+	.help = "a cache: stop waiting for keys to be moved, or for old copies to be deleted",
+	.more = "In dual, the keys that are not moved yet become misses. In drain, the transition\n"
+		"ends, and the old copies are deleted afterwards. Neither brings old values back.\n"
+		"Says what it costs, and asks for --yes.\n",
+	.options = skip_options,
+	.least = 1,
+	.most = 1,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.run = skip_run,
+};
+
 /* --- lose, discard ------------------------------------------------------------------------- */
 
 /* The server in the ring in force or in the one of its transition; NULL: said so. */

@@ -83,8 +83,8 @@ extern const struct ctl_command cmd_init, cmd_pool_add, cmd_pool_set, cmd_pool_h
     cmd_trace, cmd_diff, cmd_validate, cmd_import, cmd_export, cmd_watch, cmd_log, cmd_proxy_list,
     cmd_recover, cmd_expand, cmd_shrink, cmd_replace, cmd_reweight, cmd_transition_status,
     cmd_transition_pause, cmd_transition_resume, cmd_transition_abort, cmd_transition_retry,
-    cmd_transition_lose, cmd_transition_discard, cmd_agent_deregister, cmd_completion, cmd_ring,
-    cmd_route_list, cmd_route_show, cmd_route_set, cmd_route_remove;
+    cmd_transition_skip, cmd_transition_lose, cmd_transition_discard, cmd_agent_deregister,
+    cmd_completion, cmd_ring, cmd_route_list, cmd_route_show, cmd_route_set, cmd_route_remove;
 
 enum args_want { WANT_RUN, WANT_HELP, WANT_VERSION };
 

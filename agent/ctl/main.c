@@ -42,6 +42,7 @@ const struct ctl_command *const commands[] = {
 	&cmd_transition_resume,
 	&cmd_transition_abort,
 	&cmd_transition_retry,
+	&cmd_transition_skip,
 	&cmd_transition_lose,
 	&cmd_transition_discard,
 	&cmd_init,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/move/mover_impl.h"
+#include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -15,6 +16,7 @@ enum {
 	AGAIN_US = SECOND_US,
 	REST_MIN_MS = 200, /* after a pass in which a key has failed; doubled each time */
 	REST_MAX_MS = 10000,
+	IDLE_ROUNDS_MAX = 1,	  /* after more, another round over a server is no progress */
 	SPOOL_LOW = 2000,	  /* with fewer keys in the spool SCAN goes on            */
 	BYTES_GUESS = 16384,	  /* the size of a value, before any was seen             */
 	UNSEEN_BYTES = 256 << 10, /* a source is asked for so much at a time              */
@@ -172,11 +174,12 @@ void mover_progress(const struct mover *m, struct mover_progress *out)
 		const struct mover_node *n = &m->nodes[i];
 		if (n->scan == SCAN_OFF) continue;
 		double weight = (double)(n->total > 0 ? n->total : 1);
-		out->listed += n->pass_listed;
 		keys += weight;
 		done += weight * node_share(n);
 	}
 	out->share = keys > 0 ? done / keys : 0;
+	out->checked = m->tally.checked;
+	mover_count_left(m, out);
 }
 
 static const char *state_name(const struct mover *m)
@@ -234,12 +237,19 @@ static bool is_wanted(const struct mover_node *n, struct slice key)
 	const struct mover *m = n->m;
 	struct mover_node *src, *dst;
 	const bool moves = mover_key_moves(m, key, &src, &dst);
+	if (m->strays) return dst && dst != n;
 	if (m->kind != MOVER_SCRUB_TARGETS) return moves && n == src;
 	/* All that a new server has is left from earlier, also what others have and keep. In a
 	 * cache a server that was out of the ring counts as new, too. */
 	const bool is_new = !m->back && src && (m->storage ? !n->names[0] : !n->in[0]);
-	/* The keys of a lost source are here already, or nowhere. */
-	return (is_new || (moves && n == dst)) && !src->lost;
+	/* In a store the keys of a lost source are here already, or nowhere. What a cache has of
+	 * them is old. */
+	return (is_new || (moves && n == dst)) && !(src->lost && m->storage);
+}
+
+static void node_count_checked(struct mover_node *n)
+{
+	if (n->idle_rounds <= IDLE_ROUNDS_MAX) n->m->tally.checked++;
 }
 
 void mover_node_found(struct mover_node *n, struct slice key, uint64_t cas, uint64_t size)
@@ -247,7 +257,10 @@ void mover_node_found(struct mover_node *n, struct slice key, uint64_t cas, uint
 	struct mover *m = n->m;
 	m->tally.scanned++;
 	n->pass_listed++;
+	/* The list after a failed pass is no progress: the same keys may fail again. */
+	if (n->rest_ms == 0 || n->idle_rounds == 0) node_count_checked(n);
 	if (!is_wanted(n, key)) return;
+	n->pass_wanted++;
 	struct spool_entry e = { .hash = spool_hash(key), .cas = cas, .size = size };
 	if (!spool_takes(&n->spool, e.hash)) return;
 	m->tally.found++;
@@ -260,6 +273,7 @@ void mover_node_found(struct mover_node *n, struct slice key, uint64_t cas, uint
 void mover_node_listed(struct mover_node *n)
 {
 	n->scan = SCAN_LISTED;
+	mover_node_estimate(n);
 }
 
 void mover_node_restart(struct mover_node *n)
@@ -274,7 +288,12 @@ void mover_node_restart(struct mover_node *n)
 
 static void pass_begin(struct mover_node *n)
 {
-	n->pass_listed = n->pass_found = n->pass_failed = 0;
+	uint64_t worked = n->m->tally.moved + n->m->tally.deleted;
+	if (n->spool.lo == 0 && n->pass_listed > 0) {
+		n->idle_rounds = worked == n->worked_at ? n->idle_rounds + 1 : 0;
+		n->worked_at = worked;
+	}
+	n->pass_listed = n->pass_found = n->pass_wanted = n->pass_failed = 0;
 	if (n->spool.lo == 0)
 		n->round_found = n->round_big = n->round_leftover = n->round_others = 0;
 	n->cursor = n->scan_at_us = 0;
@@ -295,6 +314,7 @@ static void pass_end(struct mover_node *n)
 	bool more = spool_next_range(&n->spool), again = more || n->m->ops->again(n);
 	if (!more) {
 		n->rounds++;
+		n->left_counted = false; /* the next round may list other keys */
 		spool_reset(&n->spool);
 	}
 	n->scan = again ? SCAN_START : SCAN_DONE;
@@ -326,7 +346,8 @@ static void key_begin(struct mover_node *n)
 	spool_pop(&n->spool);
 	LIST_INSERT_HEAD(&n->busy, k, link);
 	n->busy_count++;
-	n->m->ops->work(k);
+	if (n->m->strays && n->m->protocol == PROTOCOL_REDIS) mover_stray_unlink(k);
+	else n->m->ops->work(k);
 }
 
 /* Values under way are limited by reading no more from the sources. */
@@ -359,16 +380,7 @@ void mover_key_hold(struct mover_key *k, size_t bytes)
 	job_hold(m);
 }
 
-void mover_key_failed(struct mover_key *k, const char *what, struct slice answer)
-{
-	while (answer.n && (answer.p[answer.n - 1] == '\n' || answer.p[answer.n - 1] == '\r'))
-		answer.n--;
-	mover_error(k->src, "%s: %.*s", what, (int)(answer.n < 120 ? answer.n : 120), answer.p);
-	k->src->pass_failed++;
-	mover_key_done(k);
-}
-
-void mover_key_done(struct mover_key *k)
+static void key_free(struct mover_key *k)
 {
 	struct mover_node *n = k->src;
 	mover_key_release(k);
@@ -377,6 +389,21 @@ void mover_key_done(struct mover_key *k)
 	LIST_REMOVE(k, link);
 	n->busy_count--;
 	free(k);
+}
+
+void mover_key_failed(struct mover_key *k, const char *what, struct slice answer)
+{
+	while (answer.n && (answer.p[answer.n - 1] == '\n' || answer.p[answer.n - 1] == '\r'))
+		answer.n--;
+	mover_error(k->src, "%s: %.*s", what, (int)(answer.n < 120 ? answer.n : 120), answer.p);
+	k->src->pass_failed++;
+	key_free(k);
+}
+
+void mover_key_done(struct mover_key *k)
+{
+	node_count_checked(k->src);
+	key_free(k);
 }
 
 void mover_key_again(struct mover_key *k)
@@ -443,6 +470,7 @@ static void node_turn(struct mover_node *n, uint64_t now)
 	    server_conn_up(n->conn))
 		m->ops->more(n);
 	if (n->scan == SCAN_ASKED || n->scan == SCAN_LISTED) node_work(n, now);
+	mover_node_estimate(n);
 	if (n->scan == SCAN_LISTED && spool_waiting(&n->spool) == 0 && n->busy_count == 0)
 		pass_end(n);
 }
@@ -577,12 +605,13 @@ static void mover_on_timer(int fd, short what, void *owner)
 
 /* --- life ---------------------------------------------------------------------------------- */
 
-static void job_begin(struct mover *m)
+static void job_begin(struct mover *m, const struct mover_plan *plan)
 {
 	bool listed = false;
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		struct mover_node *n = &m->nodes[i];
 		spool_init(&n->spool, MOVER_SPOOL_BYTES);
+		if (m->strays && !names_have(plan->unswept, n->name)) continue;
 		if (n->lost && !mover_node_gets_keys(n)) continue;
 		mover_node_connect(n);
 		if (!mover_node_is_listed(n)) continue;
@@ -605,6 +634,7 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	m->kind = plan->kind;
 	m->protocol = plan->from->protocol;
 	m->back = plan->back;
+	m->strays = plan->unswept != NULL;
 	m->storage = plan->storage && m->protocol == PROTOCOL_REDIS;
 	m->mark = xstrdup(plan->mark ? plan->mark : "");
 	m->move_max_bytes = plan->move_max_bytes;
@@ -618,9 +648,10 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	io_timer_init(&m->timer, l, mover_on_timer, m);
 	io_timer_set(&m->timer, 0);
 	if (!mover_nodes_build(m, plan)) mover_fail(m, NULL, "the rings cannot be built");
-	else if (m->protocol == PROTOCOL_REDIS && !m->mark[0] && m->kind != MOVER_CHECK_EMPTY)
+	else if (m->protocol == PROTOCOL_REDIS && !m->mark[0] && m->kind != MOVER_CHECK_EMPTY &&
+		 !m->strays)
 		mover_fail(m, NULL, "no mark was given");
-	else if (!m->over) job_begin(m);
+	else if (!m->over) job_begin(m, plan);
 	return m;
 }
 

@@ -71,6 +71,10 @@ struct mover_plan {
 				  * are at the target already: not read, and their keys are not
 				  * deleted at the targets */
 	uint32_t lost_count;
+	/* SCRUB_SOURCES of a cache, after its transition: an array of ring names. Only these
+	 * servers are listed, and every key that they do not own by `to` is deleted. `from` is
+	 * `to`, and no mark is needed. NULL: a job of a transition. */
+	const json_t *unswept;
 	/* As keys: ring names of targets that are dead for good. An operator has given up the keys
 	 * that would move there: they stay at their sources. May be NULL. */
 	const json_t *abandoned;
@@ -115,11 +119,18 @@ json_t *mover_describe(const struct mover *m);
 /* How far a job is. */
 struct mover_progress {
 	uint64_t worked; /* keys moved or deleted                                   */
-	uint64_t listed; /* keys listed in the passes under way                     */
 	double share;	 /* of the keys to work on that are done: an estimate, 0..1 */
+	/* Keys that were listed, or worked on without a failure, also if nothing had to be done. It
+	 * stops growing when the job goes over the same keys again and again in vain. */
+	uint64_t checked;
+	uint64_t left;	  /* keys that are not moved, or never will be: an estimate */
+	uint32_t unknown; /* servers whose keys are missing from `left`             */
 };
 
 void mover_progress(const struct mover *m, struct mover_progress *out);
+/* SCRUB_SOURCES: set the ring names of the sources that have no old copies any more in the object
+ * `swept`. A server that cannot list its keys is not among them. */
+void mover_note_swept(const struct mover *m, json_t *swept);
 const char *mover_kind_name(enum mover_kind k);
 /* Sets *m to NULL; NULL is a no-op. No callback comes any more. */
 void mover_free(struct mover **m);

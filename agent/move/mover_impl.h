@@ -4,6 +4,8 @@
  *   mover_nodes.c  the servers of both rings: owners of keys, connections, libraries, saving
  *   mover_redis.c  Redis: listing, moving and deleting keys
  *   mover_mc.c     memcached: the same
+ *   mover_left.c   how many keys are left, and which servers are finished
+ *   mover_strays.c Redis: deleting old copies when the transition is over
  *
  * A pass over a server lists its keys once, and puts those that move into the spool. At the allowed
  * pace they are taken from there and worked on, many at a time. A key that fails is found again by
@@ -99,6 +101,7 @@ struct mover_node {
 	bool in[2];			   /* a live server of from, of to */
 	bool discard_leftovers;		   /* see struct mover_plan */
 	bool lost;			   /* as a source: it may still be a target */
+	bool was_down;			   /* its connection has failed at least once */
 	bool abandoned;			   /* lost as a target, too */
 	char identity[MOVER_IDENTITY_MAX]; /* Redis: its run id; "": not known */
 	bool run_known;			   /* ... a real one, not a substitute */
@@ -120,7 +123,13 @@ struct mover_node {
 	double unseen;	/* bytes of values that it was asked for and has not sent: a guess */
 	uint64_t total; /* keys that it says it has */
 	uint64_t pass_listed, pass_found, pass_failed;
-	uint32_t rounds; /* that are over; a round is one pass for each range of the spool */
+	uint64_t pass_wanted; /* as pass_found, but also outside of the spool's range */
+	uint32_t idle_rounds; /* rounds in a row in which the job moved and deleted nothing */
+	uint64_t worked_at;   /* keys that the job had moved and deleted when this round began */
+	uint64_t left;	      /* see mover_node_estimate() */
+	bool left_known;
+	bool left_counted; /* ... from a whole list */
+	uint32_t rounds;   /* that are over; a round is one pass for each range of the spool */
 	uint64_t round_found, round_big; /* keys of this round: that move; too large ones */
 	uint64_t round_leftover;	 /* ... that their owner does not have          */
 	uint64_t round_others;		 /* ... the same, but they do not move here      */
@@ -166,6 +175,8 @@ struct mover_ops {
 
 struct mover_tally {
 	uint64_t scanned, found, moved, deleted, bytes, errors, passes;
+	uint64_t checked; /* see struct mover_progress                           */
+	uint64_t refused; /* keys that the job gives up, as a server refuses them */
 };
 
 struct mover {
@@ -175,6 +186,7 @@ struct mover {
 	enum mover_kind kind;
 	enum protocol protocol;
 	bool back, storage;
+	bool strays; /* see mover_plan.unswept */
 	enum mover_stage stage;
 	char *mark;
 	uint64_t move_max_bytes;
@@ -234,6 +246,18 @@ void mover_node_ping(struct mover_node *n, uint64_t now_us);
 bool mover_node_is_listed(const struct mover_node *n);
 /* Do keys move there from servers that live? */
 bool mover_node_gets_keys(const struct mover_node *n);
+
+/* --- mover_left.c -------------------------------------------------------------------------- */
+
+/* Update n->left: how many moving keys of this server are not moved. */
+void mover_node_estimate(struct mover_node *n);
+/* Set `left` and `unknown`. */
+void mover_count_left(const struct mover *m, struct mover_progress *out);
+
+/* --- mover_strays.c ------------------------------------------------------------------------ */
+
+/* Redis: delete the key at the server that was listed. */
+void mover_stray_unlink(struct mover_key *k);
 
 /* --- mover_redis.c ------------------------------------------------------------------------- */
 

@@ -114,6 +114,7 @@ static void key_give_up(struct mover_key *k, const char *doing, const struct ser
 {
 	size_t n = a->bytes.n < 80 ? a->bytes.n : 80;
 	mover_error(k->src, "%s: %.*s", doing, (int)(n >= 2 ? n - 2 : n), a->bytes.p);
+	k->src->m->tally.refused++;
 	key_end(k);
 }
 
@@ -247,7 +248,7 @@ static void list_impossible(struct mover_node *n, const char *why)
 	case MOVER_SCRUB_TARGETS: empty = role.takes_keys || !n->in[m->back]; break;
 	case MOVER_SCRUB_SOURCES:
 		empty = !n->in[!m->back]; /* it leaves the ring */
-		skip = role.gives_keys;
+		skip = role.gives_keys || m->strays;
 		break;
 	case MOVER_MOVE: skip = role.gives_keys; break;
 	case MOVER_CHECK_EMPTY:
@@ -430,6 +431,7 @@ static void on_stored(void *ctx, const struct server_answer *a)
 	if (says(a, "HD")) k->src->m->tally.moved++;
 	else if (!says(a, "EX") && !says(a, "NF") && !says(a, "NS")) {
 		mover_error(k->dst, "ms: %.*s", (int)a->bytes.n - 2, a->bytes.p);
+		k->src->m->tally.refused++;
 		lease_return(k);
 		return;
 	}
@@ -529,6 +531,7 @@ static void mc_work(struct mover_key *k)
 	if (k->n > MC_BASE64_KEY_MAX && !is_text(mover_key_slice(k))) {
 		/* No proxy can read or write such a key, so nobody can get an old value of it. */
 		mover_error(k->src, "a key with blanks has more than %d bytes", MC_BASE64_KEY_MAX);
+		k->src->m->tally.refused++;
 		k->src->round_found--;
 		mover_key_done(k);
 	} else if (k->src->m->kind == MOVER_MOVE) promote(k);

@@ -154,6 +154,7 @@ static void node_on_down(void *ctx, const char *why)
 {
 	struct mover_node *n = ctx;
 	n->identity[0] = '\0'; /* it may have been restarted */
+	n->was_down = true;
 	if (n->m->stage == STAGE_DROP) n->save = DROP_ANY;
 	else if (n->save != SAVE_DONE) n->save = SAVE_RUN;
 	if (n->lost && !n->m->storage) return; /* it is not expected to answer */
@@ -257,6 +258,8 @@ bool mover_nodes_ready(struct mover *m)
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		const struct mover_node *n = &m->nodes[i];
 		if (!n->conn || n->lost) continue;
+		/* A server that is down must not keep the others from being swept. */
+		if (m->kind == MOVER_SCRUB_SOURCES && n->was_down) continue;
 		if (m->ops->identify ? !n->identity[0] : !server_conn_addr(n->conn)) return false;
 	}
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {

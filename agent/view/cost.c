@@ -148,7 +148,7 @@ void cost_text(const struct cost *cost, struct scratch *out)
 		scratch_printf(out, ": they are moved step by step");
 		if (cost->store) scratch_printf(out, ", none is lost");
 		else
-			scratch_printf(out, "; those not moved within %u s become misses",
+			scratch_printf(out, "; misses only if the move stalls for %u s",
 				       cost->carried_s);
 		break;
 	case COST_MISSES: scratch_printf(out, " at once and become misses (%s)", why); break;

@@ -26,7 +26,7 @@ struct cost {
 	int64_t keys;	       /* at the servers that answered; -1: none did                */
 	struct scratch silent; /* names of those that did not: "s0, s3"                     */
 	const char *why;       /* why the ring cannot change step by step, static; or NULL  */
-	uint32_t carried_s;    /* a cache's keys are moved for so long at most              */
+	uint32_t carried_s;    /* a cache gives up after so long without progress           */
 	struct memcached_cost memcached; /* of COST_CARRIED */
 };
 

@@ -72,10 +72,24 @@ static json_t *then_json(const struct pool_view *v)
 	return json_null();
 }
 
+/* Servers that may still have old copies from a transition that is over. */
+static json_t *unswept_json(const struct pool_view *v)
+{
+	const struct pool_spec *ring = v->has_state ? view_pool(v) : NULL;
+	json_t *out = json_array();
+	for (uint32_t i = 0; ring != NULL && i < ring->server_count; i++)
+		if (pool_state_is_unswept(&v->state, &ring->servers[i]))
+			json_array_append_new(out, json_string(ring->servers[i].ring_name));
+	return out;
+}
+
 json_t *walk_json(const struct pool_view *v)
 {
 	const struct state_transition *t = v->has_state ? v->state.transition : NULL;
-	if (!t) return json_pack("{s:s, s:s}", "pool", v->name, "phase", "stable");
+	json_t *unswept = v->has_state && v->state.unswept[0] ? unswept_json(v) : NULL;
+	if (!t)
+		return json_pack("{s:s, s:s, s:o*}", "pool", v->name, "phase", "stable", "unswept",
+				 unswept);
 	json_t *told = json_object_get(v->status, "transition");
 	bool fresh =
 	    json_integer_value(json_object_get(v->status, "epoch")) == (json_int_t)v->state.epoch &&
@@ -88,6 +102,7 @@ json_t *walk_json(const struct pool_view *v)
 		      t->back ? "back" : "forward", "paused", t->paused, "mode",
 		      t->rules.storage ? "storage" : "cache", "from", v->state.ring, "to", t->next,
 		      "lost", lost_json(&t->rules));
+	if (unswept) json_object_set_new(out, "unswept", unswept);
 	if (!whole) json_object_set_new(out, "slices", slices_json(&t->rules));
 	json_t *blocked = fresh ? json_object_get(told, "blocked_on") : NULL;
 	json_t *job = fresh ? json_object_get(told, "job") : NULL;
@@ -968,6 +983,11 @@ static void print_one(const json_t *w)
 	const char *pool = out_string(w, "pool"), *name;
 	json_t *e, *job = json_object_get(w, "job");
 	size_t i;
+	json_array_foreach (json_object_get(w, "unswept"), i, e)
+		out_line(
+		    "%s: server %s may have old copies: it is swept, or emptied before it gets "
+		    "keys back",
+		    pool, json_string_value(e));
 	if (strcmp(out_string(w, "phase"), "stable") == 0) return;
 	out_line("%s: transition %lld.%lld, %s, %s%s", pool,
 		 (long long)json_integer_value(json_object_get(w, "epoch")),

@@ -12,6 +12,9 @@
 #define SERVER_NAME_MAX (NAME_BYTES_MAX + 6) /* host:port */
 
 enum { DOUBT_CHARS = 8 };
+#define DOUBT_ALL "*"
+
+enum { FORMAT_MEMORY = 2, FORMAT_UNSWEPT = 3 };
 
 /* --- tables -------------------------------------------------------------------------------- */
 
@@ -48,17 +51,28 @@ static bool sum_set(void *field, const struct node *value, char *why, size_t cap
 	return false;
 }
 
-static bool stale_set(void *field, const struct node *value, char *why, size_t cap)
+static bool text_set(void *field, size_t max, const struct node *value, char *why, size_t cap)
 {
-	if (value->kind == NODE_STRING && strlen(value->text) <= STALE_DATA_MAX) {
+	if (value->kind == NODE_STRING && strlen(value->text) <= max) {
 		memcpy(field, value->text, strlen(value->text) + 1);
 		return true;
 	}
-	snprintf(why, cap, "must be a text of at most %d characters", STALE_DATA_MAX);
+	snprintf(why, cap, "must be a text of at most %zu characters", max);
 	return false;
 }
 
+static bool stale_set(void *field, const struct node *value, char *why, size_t cap)
+{
+	return text_set(field, STALE_DATA_MAX, value, why, cap);
+}
+
+static bool unswept_set(void *field, const struct node *value, char *why, size_t cap)
+{
+	return text_set(field, UNSWEPT_MAX, value, why, cap);
+}
+
 static const struct setting_ops stale_ops = { .set = stale_set, .to_json = name_to_json };
+static const struct setting_ops unswept_ops = { .set = unswept_set, .to_json = name_to_json };
 static const struct setting_ops policy_ops = { .set = ring_set, .to_json = name_to_json };
 static const struct setting_ops sum_ops = { .set = sum_set, .to_json = name_to_json };
 
@@ -91,6 +105,7 @@ static const struct setting memory_items[] = {
 	{ .key = "undone", .type = SETTING_CUSTOM, FIELD(undone), .ops = &sum_ops },
 	{ .key = "spec_sum", .type = SETTING_CUSTOM, FIELD(spec_sum), .ops = &sum_ops },
 	{ .key = "stale_data", .type = SETTING_CUSTOM, FIELD(stale_data), .ops = &stale_ops },
+	{ .key = "unswept", .type = SETTING_CUSTOM, FIELD(unswept), .ops = &unswept_ops },
 };
 #undef FIELD
 
@@ -217,7 +232,7 @@ enum err pool_state_parse(struct slice text, struct pool_state *out, struct err_
 
 /* --- out ----------------------------------------------------------------------------------- */
 
-enum detail { DETAIL_ALL, DETAIL_SINCE, DETAIL_NAMES, DETAIL_MAX };
+enum detail { DETAIL_ALL, DETAIL_SINCE, DETAIL_NAMES, DETAIL_LEAST, DETAIL_MAX };
 
 static json_t *ejection_to_json(const struct ejection *e, enum detail detail)
 {
@@ -248,8 +263,11 @@ static json_t *state_to_json(const struct pool_state *s, enum detail detail)
 	json_t *memory = settings_to_json(&memory_settings, s);
 	int failed = json_object_update(out, memory);
 	json_decref(memory);
-	if (s->format < POOL_STATE_FORMAT)
-		failed |= json_object_set_new(out, "format", json_integer(POOL_STATE_FORMAT));
+	if (s->format <= POOL_STATE_FORMAT)
+		failed |= json_object_set_new(
+		    out, "format", json_integer(s->unswept[0] ? FORMAT_UNSWEPT : FORMAT_MEMORY));
+	if (detail == DETAIL_LEAST && s->unswept[0])
+		failed |= json_object_set_new(out, "unswept", json_string(DOUBT_ALL));
 	for (uint32_t i = 0; i < s->ejected_count; i++)
 		failed |= json_array_append_new(ejected, ejection_to_json(&s->ejected[i], detail));
 	failed |= json_object_set_new(out, "ejected", ejected);
@@ -350,32 +368,51 @@ void pool_state_end_transition(struct pool_state *s)
 
 /* --- data that may be outdated: eight digits for each box; DOUBT_ALL when they do not fit --- */
 
-#define DOUBT_ALL "*"
-
-static void doubt_print(const struct server_spec *box, char out[DOUBT_CHARS + 1])
+static void doubt_print(const char *name, const struct server_spec *box, char out[DOUBT_CHARS + 1])
 {
 	struct scratch text = { 0 };
-	scratch_printf(&text, "%s %s %u", box->ring_name, box->host, box->port);
+	scratch_printf(&text, "%s %s %u", name, box->host, box->port);
 	snprintf(out, DOUBT_CHARS + 1, "%08x", (uint32_t)XXH3_64bits(text.p, text.n));
 	scratch_fini(&text);
 }
 
-bool pool_state_doubts(const struct pool_state *s, const struct server_spec *box)
+static bool doubts_have(const char *list, const char *name, const struct server_spec *box)
 {
 	char digits[DOUBT_CHARS + 1];
-	if (strcmp(s->stale_data, DOUBT_ALL) == 0) return true;
-	doubt_print(box, digits);
-	for (const char *p = s->stale_data; strlen(p) >= DOUBT_CHARS; p += DOUBT_CHARS)
+	if (strcmp(list, DOUBT_ALL) == 0) return true;
+	doubt_print(name, box, digits);
+	for (const char *p = list; strlen(p) >= DOUBT_CHARS; p += DOUBT_CHARS)
 		if (memcmp(p, digits, DOUBT_CHARS) == 0) return true;
 	return false;
 }
 
+static void doubts_add(char *list, size_t max, const char *name, const struct server_spec *box)
+{
+	size_t n = strlen(list);
+	if (doubts_have(list, name, box)) return;
+	if (n + DOUBT_CHARS <= max) doubt_print(name, box, list + n);
+	else snprintf(list, max + 1, DOUBT_ALL);
+}
+
+bool pool_state_doubts(const struct pool_state *s, const struct server_spec *box)
+{
+	return doubts_have(s->stale_data, box->ring_name, box);
+}
+
 void pool_state_doubt(struct pool_state *s, const struct server_spec *box)
 {
-	size_t n = strlen(s->stale_data);
-	if (pool_state_doubts(s, box)) return;
-	if (n + DOUBT_CHARS <= STALE_DATA_MAX) doubt_print(box, s->stale_data + n);
-	else snprintf(s->stale_data, sizeof(s->stale_data), DOUBT_ALL);
+	doubts_add(s->stale_data, STALE_DATA_MAX, box->ring_name, box);
+}
+
+/* Without the name: a server that is renamed keeps its old copies. */
+bool pool_state_is_unswept(const struct pool_state *s, const struct server_spec *server)
+{
+	return s->unswept[0] && doubts_have(s->unswept, "", server);
+}
+
+void pool_state_add_unswept(struct pool_state *s, const struct server_spec *server)
+{
+	doubts_add(s->unswept, UNSWEPT_MAX, "", server);
 }
 
 void pool_state_copy(struct pool_state *to, const struct pool_state *from)

@@ -19,11 +19,13 @@
 #include "common/model/transition.h"
 #define POOL_STATE_BYTES_MAX 2048
 
-/* The format that this program writes. A coordinator must not write a state that has a higher
- * format: it would drop fields that it does not know. Agents may follow such a state. */
-enum { POOL_STATE_FORMAT = 2 };
+/* The highest format that this program knows. A coordinator must not write a state that has a
+ * higher format: it would drop fields that it does not know. Agents may follow such a state. A
+ * state is written in the lowest format that has its fields, so that older coordinators can go on
+ * from it. */
+enum { POOL_STATE_FORMAT = 3 };
 
-enum { STALE_DATA_MAX = 128 };
+enum { STALE_DATA_MAX = 128, UNSWEPT_MAX = 256 };
 
 /* One ejected server. */
 struct ejection {
@@ -65,6 +67,8 @@ struct pool_state {
 	char spec_sum[17];   /* of the text of the spec that was taken up last: in a copied tree
 			      * modification ids mean nothing; "": not known                     */
 	char stale_data[STALE_DATA_MAX + 1]; /* see pool_state_doubt(); "": nothing  */
+	/* Since format 3. */
+	char unswept[UNSWEPT_MAX + 1]; /* see pool_state_add_unswept(); "": no server */
 };
 
 /* ERR_INVALID with a JSON path in *where_out (may be NULL) for anything that is not a whole state
@@ -72,8 +76,8 @@ struct pool_state {
 enum err pool_state_parse(struct slice text, struct pool_state *out, struct err_at *where_out);
 
 /* Write the state over *out. If it is longer than POOL_STATE_BYTES_MAX, the reasons of the
- * ejections are left out, then their times. ERR_INVALID: it is still too long, so the pool cannot
- * eject one more server. */
+ * ejections are left out, then their times, and then all servers count as unswept if any is.
+ * ERR_INVALID: it is still too long, so the pool cannot eject one more server. */
 enum err pool_state_print(const struct pool_state *s, struct scratch *out);
 
 enum pool_state_order {
@@ -110,6 +114,12 @@ void pool_state_restore(struct pool_state *s, const char *server);
  * too many notes for the state, all such words count as no longer true. */
 void pool_state_doubt(struct pool_state *s, const struct server_spec *box);
 bool pool_state_doubts(const struct pool_state *s, const struct server_spec *box);
+
+/* A server of a cache is unswept while it may have old copies of keys that other servers own: a
+ * transition has ended before its sweep. Such a server must not get keys back. The state knows it
+ * by its address. If there are too many for the state, all servers count as unswept. */
+void pool_state_add_unswept(struct pool_state *s, const struct server_spec *server);
+bool pool_state_is_unswept(const struct pool_state *s, const struct server_spec *server);
 
 /* A deep copy. What *to had is not freed. */
 void pool_state_copy(struct pool_state *to, const struct pool_state *from);

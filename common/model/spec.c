@@ -681,8 +681,9 @@ static const struct setting moving_items[] = {
 	  .help = "how long such a write waits before it fails" },
 	{ .key = "dual_max_ms", .type = SETTING_U32, FIELD(moving.dual_max_ms), .max = NUMBER_MAX,
 	  .def = "600000", .unit = "ms",
-	  .help = "with mode cache: after this time the new ring is used alone, even if not all keys "
-		  "have moved" },
+	  .help = "with mode cache: how long the move may make no progress; then the keys that have "
+		  "not moved become misses. If the deletion of old copies makes no progress for so "
+		  "long, the transition ends, and the deletion goes on afterwards" },
 	{ .key = "value_max", .type = SETTING_BYTES64, FIELD(moving.value_max_bytes), .min = 1,
 	  .max = INT64_MAX, .def = "64m", .unit = "bytes",
 	  .help = "Redis: larger values are not moved, but reported; with mode storage an operator "

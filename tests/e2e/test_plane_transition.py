@@ -179,41 +179,30 @@ def test_a_server_that_fails_to_say_what_it_can_is_asked_again(world, plane):
     assert plane.state()["transition"].get("promote")
 
 
-def test_a_warm_cache_leaves_dual_before_its_mover_is_through(world, plane):
-    """What clients ask for has moved by being asked for, and nobody misses the rest."""
+def test_a_warm_cache_stays_in_dual_until_its_mover_is_through(world, plane):
+    """What clients ask for has moved by being asked for. That says nothing of the other keys."""
     servers = world.memcached(3)
-    options = {"transition": "two_ring", "moving": {"keys_per_s": 1}}
-    plane.set_spec(spec("memcached", servers[:2], **options))
+    plane.set_spec(spec("memcached", servers[:2], transition="two_ring"))
     proxy = plane.proxy(*plane.agents(1))
     plane.wait_status("ok")
-    percents, told = [], set()
     with proxy.raw() as c:
         for i in range(KEYS):
             assert c.mc_set(b"k%d" % i, b"v%d" % i) == b"STORED\r\n"
-        plane.set_spec(spec("memcached", servers, **options))
-        wait_for(lambda: (plane.state().get("transition") or {}).get("phase") == "dual", 10, "dual")
+        plane.set_spec(spec("memcached", servers, transition="two_ring", moving={"keys_per_s": 1}))
+        wait_for(lambda: ("hold", "dual") in phases(plane), 10, "dual")
 
-        def look():
-            percents.append((plane.status().get("transition") or {}).get("hit_percent"))
-            told.update(re.findall(r"hits (\d+) %", ctl(plane, "transition", "status", "p")))
-            return percents[-1]
-
-        def drains():
-            # A few keys more each time, so that some seconds have reads of both kinds.
-            for i in range(min(KEYS, 10 + 10 * len(percents))):
+        def is_warm():
+            for i in range(KEYS // 10):
                 if c.mc_get(b"k%d" % i) != b"v%d" % i:  # wait_for() would try again after an assert
                     pytest.fail(f"k{i} is missing while the ring changes")
-            look()
-            return plane.state()["transition"]["phase"] == "drain"
-        wait_for(drains, scaled(60), "the cache to be warm", every=0.1)
-    # The status and the log follow the state.
-    wait_for(lambda: (look() or 0) >= 98 and str(percents[-1]) in told, 5, "the status to say so")
-    wait_for(lambda: any("the targets are warm" in e["why"] for e in plane.log()), 5, "the log")
-    took = (step_time(plane, "drain") - step_time(plane, "dual")) / 1000
-    print(f"in dual for {took:.1f} s, hits {percents}")
-    assert took > 7
-    assert percents[0] is None and any(0 <= p < 99 for p in percents if p is not None)
-    wait_for(lambda: not plane.state().get("transition"), scaled(20), "the end", every=0.05)
+            return (plane.status().get("transition") or {}).get("hit_percent") == 100
+        wait_for(is_warm, scaled(30), "all reads to hit at the new server", every=0.05)
+        wait_for(lambda: is_warm() and time.time() * 1000 - step_time(plane, "dual") > 9000,
+                 scaled(30), "longer than the hits are counted", every=0.05)
+    assert re.search(r"hits 100 %", ctl(plane, "transition", "status", "p"))
+    assert plane.state()["transition"]["phase"] == "dual"
+    plane.set_spec(spec("memcached", servers, transition="two_ring"))
+    wait_for(lambda: ("dual", "drain") in phases(plane), scaled(20), "drain", every=0.05)
     with proxy.raw() as c:
         assert all(c.mc_get(b"k%d" % i) == b"v%d" % i for i in range(KEYS))
 

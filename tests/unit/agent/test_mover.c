@@ -1425,7 +1425,7 @@ START_TEST(pace_and_pause)
 	double share = (double)number(m, "moved") / (double)moving_count(20000);
 	mover_progress(m, &p);
 	ck_assert_uint_eq(p.worked, (uint64_t)number(m, "moved"));
-	ck_assert_uint_gt(p.listed, 0);
+	ck_assert_uint_gt(p.checked, 0);
 	ck_assert_double_eq_tol(p.share, share, 0.1);
 	mover_pause(m, true);
 	run_ms(300, true);

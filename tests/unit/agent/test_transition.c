@@ -57,8 +57,7 @@ static struct transition_facts facts_of(const struct world *w, const struct setu
 				      .roll = s->roll,
 				      .hold_max_ms = 2000,
 				      .dual_max_ms = 600000,
-				      .drain_min_ms = 5000,
-				      .hit_percent = -1 };
+				      .drain_min_ms = 5000 };
 	for (int i = 0; i < SLICES; i++) f.phases[i] = (enum phase)w->phases[i];
 	return f;
 }
@@ -202,6 +201,7 @@ static bool facts_vary(struct transition_facts *f, unsigned n)
 	f->newly_lost = n & 1, n >>= 1;
 	f->step_ms = n & 1 ? LONG_MS : 0, n >>= 1;
 	f->acked_ms = n & 1 && f->acked ? LONG_MS : 0, n >>= 1;
+	f->stalled_ms = f->step_ms;
 	f->retry_ms = n & 1 ? 5000 : 0, n >>= 1;
 	for (int j = 0; j < TRANSITION_JOB_MAX; j++, n >>= 1)
 		f->jobs[j] = n & 1 ? JOB_DONE : JOB_RUNS;
@@ -451,8 +451,7 @@ START_TEST(storage_leaves_dual_only_when_nothing_is_left)
 {
 	struct transition_facts f = facts_in(PHASE_DUAL, &storage);
 	f.acked = true;
-	f.step_ms = LONG_MS * 100ull;
-	f.hit_percent = 100;
+	f.step_ms = f.acked_ms = f.stalled_ms = LONG_MS * 100ull;
 	ck_assert_int_eq(decide(&f).wait, WAIT_MOVE);
 	f.jobs[JOB_MOVE] = JOB_FAILED;
 	ck_assert_int_eq(decide(&f).wait, WAIT_MOVE);
@@ -465,38 +464,68 @@ START_TEST(storage_leaves_dual_only_when_nothing_is_left)
 }
 END_TEST
 
-START_TEST(a_cache_leaves_dual_when_it_is_warm_or_time_is_up)
+START_TEST(a_cache_stays_in_dual_while_its_move_makes_progress)
 {
-	struct transition_facts f = facts_in(PHASE_DUAL, &cache);
+	struct transition_facts f = facts_in(_i ? PHASE_DUAL_R : PHASE_DUAL, &cache);
+	enum phase drain = _i ? PHASE_DRAIN_R : PHASE_DRAIN;
 	f.acked = true;
-	ck_assert(decide(&f).wait == WAIT_MOVE && decide(&f).again_ms == 1000);
-	f.step_ms = 599900;
+	f.step_ms = f.acked_ms = LONG_MS * 100ull;
+	f.stalled_ms = 599900;
+	ck_assert(decide(&f).wait == WAIT_MOVE && decide(&f).jobs == 1u << JOB_MOVE);
 	ck_assert_uint_eq(decide(&f).again_ms, 100);
-	f.hit_percent = 98;
-	ck_assert_int_eq(decide(&f).move, MOVE_NONE);
-	f.hit_percent = 99;
-	ck_assert_int_eq(decide(&f).phases[0], PHASE_DRAIN);
-	f.hit_percent = -1;
-	f.step_ms = 600000;
-	ck_assert_int_eq(decide(&f).phases[0], PHASE_DRAIN);
-	f.step_ms = 0;
+	f.stalled_ms = 600000;
+	ck_assert_int_eq(decide(&f).phases[0], drain);
+	ck_assert_ptr_nonnull(strstr(decide(&f).why, "no progress"));
+	f.acked_ms = 10; /* until now the step waited for an agent, and no mover ran */
+	ck_assert_int_eq(decide(&f).wait, WAIT_MOVE);
 	f.jobs[JOB_MOVE] = JOB_DONE;
-	ck_assert_int_eq(decide(&f).phases[0], PHASE_DRAIN);
+	ck_assert_int_eq(decide(&f).phases[0], drain);
 }
 END_TEST
 
-/* What is counted reaches back that far, and may be of the step before. */
-START_TEST(a_cache_is_not_warm_by_reads_before_this_step)
+START_TEST(an_operator_skips_only_the_job_that_was_meant)
 {
 	struct transition_facts f = facts_in(PHASE_DUAL, &cache);
+	f.wish = WISH_SKIP_MOVE;
+	ck_assert(decide(&f).wait == WAIT_AGENTS && !decide(&f).wish_done);
 	f.acked = true;
-	f.hit_percent = 100;
-	f.step_ms = WARMTH_MS - 1;
-	ck_assert(decide(&f).wait == WAIT_MOVE && decide(&f).jobs == 1u << JOB_MOVE);
-	f.step_ms = WARMTH_MS;
-	ck_assert_int_eq(decide(&f).phases[0], PHASE_DRAIN);
-	f.acked = false;
-	ck_assert_int_eq(decide(&f).wait, WAIT_AGENTS);
+	ck_assert(decide(&f).phases[0] == PHASE_DRAIN && decide(&f).wish_done);
+	f.storage = true;
+	ck_assert(decide(&f).wait == WAIT_MOVE && decide(&f).wish_done);
+	f = facts_in(PHASE_DRAIN, &cache);
+	f.acked = true;
+	f.wish = WISH_SKIP_SWEEP;
+	ck_assert(decide(&f).wait == WAIT_DRAIN && !decide(&f).wish_done);
+	f.acked_ms = 5000;
+	ck_assert(decide(&f).move == MOVE_FINISH && decide(&f).wish_done);
+	f.wish = WISH_SKIP_MOVE; /* it came late */
+	ck_assert(decide(&f).wait == WAIT_SWEEP && decide(&f).wish_done);
+}
+END_TEST
+
+START_TEST(a_redis_cache_goes_back_from_drain_only_without_old_copies)
+{
+	struct transition_facts f = facts_in(PHASE_DRAIN, &cache);
+	f.acked = f.back = true;
+	f.acked_ms = LONG_MS;
+	ck_assert_int_eq(decide(&f).phases[0], PHASE_DUAL); /* memcached */
+	f.redis = true;
+	ck_assert(decide(&f).wait == WAIT_SWEEP && decide(&f).jobs == 1u << JOB_SWEEP);
+	ck_assert(!decide(&f).empty_sources);
+	f.stalled_ms = f.dual_max_ms;
+	ck_assert(decide(&f).move == MOVE_NONE && decide(&f).empty_sources);
+	f.stalled_ms = 0;
+	f.wish = WISH_SKIP_SWEEP;
+	ck_assert(decide(&f).empty_sources && !decide(&f).wish_done);
+	f.emptied = true;
+	ck_assert(decide(&f).phases[0] == PHASE_DUAL && decide(&f).wish_done);
+	f.emptied = false;
+	f.wish = WISH_NONE;
+	f.newly_lost = true; /* a source that is dead holds nothing up */
+	ck_assert(decide(&f).take_lost && decide(&f).phases[0] == PHASE_DRAIN);
+	f.newly_lost = false;
+	f.jobs[JOB_SWEEP] = JOB_DONE;
+	ck_assert_int_eq(decide(&f).phases[0], PHASE_DUAL);
 }
 END_TEST
 
@@ -516,6 +545,8 @@ START_TEST(drain_lasts_its_time_after_the_last_one_is_there)
 	/* Sources that cannot be swept do not keep it for ever; a store has nothing to sweep. */
 	f.jobs[JOB_SWEEP] = JOB_FAILED;
 	f.acked_ms = 5000 + f.dual_max_ms;
+	ck_assert_int_eq(decide(&f).wait, WAIT_SWEEP);
+	f.stalled_ms = f.dual_max_ms;
 	ck_assert_int_eq(decide(&f).move, MOVE_FINISH);
 	f.acked_ms = 5000;
 	f.storage = true;
@@ -593,6 +624,9 @@ START_TEST(lost_servers_are_taken_through_hold)
 	ck_assert(decide(&f).take_lost && decide(&f).phases[0] == PHASE_HOLD);
 	f = facts_in(PHASE_DRAIN, &cache);
 	f.acked = f.newly_lost = true;
+	ck_assert(decide(&f).take_lost &&
+		  decide(&f).phases[0] == PHASE_DRAIN); /* it is not swept */
+	f.storage = true;
 	ck_assert(!decide(&f).take_lost);
 	f = facts_in(PHASE_DUAL_R, &cache);
 	f.acked = f.newly_lost = true;
@@ -631,18 +665,24 @@ START_TEST(a_job_that_begins_again_and_again_makes_no_progress)
 	struct progress_facts f = { .epoch = 3, .step = 2 };
 	progress_note(&p, &f, 1000);
 	ck_assert_uint_eq(p.at_us, 1000);
-	f.listed = 500;
+	f.checked = 500;
 	progress_note(&p, &f, 2000);
 	ck_assert_uint_eq(p.at_us, 2000);
-	for (uint64_t t = 3000; t < 9000; t += 1000) { /* it fails, and lists the same keys */
-		f.listed = t % 2000 ? 0 : 500;
+	f.checked = 0; /* it begins again, and may check once more what it has done */
+	progress_note(&p, &f, 2100);
+	f.checked = 10;
+	progress_note(&p, &f, 2200);
+	ck_assert_uint_eq(p.at_us, 2200);
+	for (uint64_t t = 3000; t < 9000; t += 1000) { /* it fails, and lists ever more keys */
+		f.checked = t % 2000 ? 0 : t;
 		progress_note(&p, &f, t);
-		ck_assert_uint_eq(p.at_us, 2000);
+		ck_assert_uint_eq(p.at_us, 2200);
 	}
 	f.worked = 1; /* now one was moved */
 	progress_note(&p, &f, 9000);
 	ck_assert_uint_eq(p.at_us, 9000);
 	f.worked = 0;
+	f.checked = 0;
 	progress_note(&p, &f, 10000);
 	ck_assert_uint_eq(p.at_us, 9000);
 	f.jobs_done = 1u << JOB_MOVE;
@@ -700,8 +740,9 @@ int main(void)
 	tcase_add_test(t, redis_marks_before_dual_and_does_not_hold_for_ever_for_it);
 	tcase_add_test(t, a_mark_that_servers_may_have_is_in_force_after_any_step);
 	tcase_add_test(t, storage_leaves_dual_only_when_nothing_is_left);
-	tcase_add_test(t, a_cache_leaves_dual_when_it_is_warm_or_time_is_up);
-	tcase_add_test(t, a_cache_is_not_warm_by_reads_before_this_step);
+	tcase_add_loop_test(t, a_cache_stays_in_dual_while_its_move_makes_progress, 0, 2);
+	tcase_add_test(t, an_operator_skips_only_the_job_that_was_meant);
+	tcase_add_test(t, a_redis_cache_goes_back_from_drain_only_without_old_copies);
 	tcase_add_test(t, drain_lasts_its_time_after_the_last_one_is_there);
 	tcase_add_test(t, a_pause_holds_everywhere_but_in_hold);
 	tcase_add_test(t, a_restarted_server_pauses_once);

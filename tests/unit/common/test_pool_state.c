@@ -117,6 +117,32 @@ START_TEST(outdated_data)
 }
 END_TEST
 
+/* Older coordinators would forget these servers, so only then the state has a format of its own. */
+START_TEST(unswept_servers)
+{
+	struct server_spec box = { .ring_name = "s0", .host = "h", .port = 1 }, other = box;
+	good(GOOD(""));
+	pool_state_add_unswept(&state, &box);
+	struct pool_state read;
+	ck_assert_int_eq(pool_state_print(&state, &text), ERR_NONE);
+	ck_assert_int_eq(pool_state_parse(scratch_slice(&text), &read, &at), ERR_NONE);
+	pool_state_fini(&state);
+	state = read;
+	ck_assert_uint_eq(state.format, 3);
+	other.ring_name = "renamed";
+	ck_assert(pool_state_is_unswept(&state, &other));
+	other.port = 2;
+	for (box.port = 10; box.port < 41; box.port++) pool_state_add_unswept(&state, &box);
+	ck_assert(!pool_state_is_unswept(&state, &other));
+	pool_state_add_unswept(&state, &box); /* one more than fits */
+	ck_assert(pool_state_is_unswept(&state, &other));
+	state.unswept[0] = 0;
+	ck_assert_int_eq(pool_state_print(&state, &text), ERR_NONE);
+	ck_assert_ptr_nonnull(memmem(text.p, text.n, "\"format\":2", 10));
+	ck_assert_int_ne(parse(GOOD(", 'unswept': 5")), ERR_NONE);
+}
+END_TEST
+
 START_TEST(whole_state)
 {
 	good(STATE("5", "'" RING "'", "[{'server': 'a', 'since': 9, 'why': 'x'}, {'server': 'b'}]",
@@ -390,6 +416,7 @@ int main(void)
 	tcase_add_checked_fixture(tc, NULL, teardown);
 	tcase_add_test(tc, whole_state);
 	tcase_add_test(tc, outdated_data);
+	tcase_add_test(tc, unswept_servers);
 	tcase_add_test(tc, state_of_an_older_program);
 	tcase_add_test(tc, slices_of_a_transition);
 	tcase_add_test(tc, bad_transitions);

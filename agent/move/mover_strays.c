@@ -1,0 +1,29 @@
+/* mover_strays.c - how a job deletes old copies at a Redis cache when the transition is over.
+ *
+ * The marks of the transition are gone by then, so the key is deleted without one. Should the
+ * request arrive after the server has become the key's owner again, that costs a miss. */
+#include "agent/move/mover_impl.h"
+
+static void stray_on_unlinked(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	struct mover_node *n = k->src;
+	int64_t deleted;
+	if (a->why || !resp_integer(a->bytes, &deleted)) {
+		mover_key_failed(k, "UNLINK", a->why ? slice_of(a->why) : a->bytes);
+		return;
+	}
+	n->m->tally.deleted += deleted > 0;
+	mover_key_done(k);
+	if (mover_awake(n->m)) mover_node_refill(n);
+}
+
+void mover_stray_unlink(struct mover_key *k)
+{
+	struct scratch request = { 0 };
+	resp_put_head(&request, '*', 2);
+	resp_put_bulk(&request, SLICE("UNLINK"));
+	resp_put_bulk(&request, mover_key_slice(k));
+	server_conn_ask(k->src->conn, SERVER_RESP, scratch_slice(&request), stray_on_unlinked, k);
+	scratch_fini(&request);
+}
