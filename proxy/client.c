@@ -9,6 +9,7 @@
 #include "common/proto/resp_prefix.h"
 #include "proxy/inbuf.h"
 #include "proxy/destination.h"
+#include "proxy/client_all.h"
 #include "proxy/multi.h"
 #include "proxy/pubsub.h"
 #include "proxy/routes/flow.h"
@@ -440,9 +441,12 @@ static void request_start(struct client_conn *c, const struct route *entry,
 		client_say(c, info, cmd->error);
 		break;
 	case OP_KEY: route_send(entry, client_request(c, entry, cmd, in)); break;
+	case OP_ALL:
+		if (!client_all_answer(c, entry, cmd))
+			multi_send(core, entry, client_request(c, entry, cmd, in), cmd);
+		break;
 	case OP_SAME:
 	case OP_SPLIT:
-	case OP_ALL:
 		if (cmd->head.n > LONG_READ_BYTES && client_begin_long_read(c, entry, cmd)) break;
 		multi_send(core, entry, client_request(c, entry, cmd, in), cmd);
 		break;

@@ -155,7 +155,8 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
  * always. */
 bool client_answer_in_state(struct client_conn *c, const struct route *entry,
 			    const struct command *cmd);
-/* KEYS and RANDOMKEY; in a database that is a key prefix, DBSIZE and FLUSHDB as well. */
+/* KEYS and RANDOMKEY; DBSIZE while keys move; in a database that is a key prefix, DBSIZE and
+ * FLUSHDB. */
 void client_answer_keys(struct client_conn *c, const struct route *entry,
 			const struct command *cmd);
 /* Redis: ask a server of the pool what this command is, which our table lacks; the client is looked

@@ -10,6 +10,7 @@
 #include "common/proto/resp_prefix.h"
 #include "proxy/client.h"
 #include "proxy/local_redis.h"
+#include "proxy/multi_all.h"
 #include "proxy/pubsub.h"
 
 enum {
@@ -199,17 +200,6 @@ static void scan_on_answer(struct frame *f, struct request *req, const struct an
 	if (told.err || told.kind == REPLY_ERROR) client_stop_reading(c);
 }
 
-/* A server that is out and keeps its keys: a scan would pass over them in silence. */
-static const char *scan_misses(const struct server_pool *pool)
-{
-	const struct pool_spec *p = pool->spec;
-	for (uint32_t i = 0; i < p->server_count; i++) {
-		const struct server_spec *s = &p->servers[i];
-		if (s->ejected && (s->held || p->failover != FAILOVER_RING)) return s->ring_name;
-	}
-	return pool->next ? scan_misses(pool->next) : NULL;
-}
-
 /* The options of SCAN. Each has one argument, and of several patterns the last counts: so ours
  * comes first. */
 static void scan_put_options(const struct command *cmd, struct slice prefix, struct scratch *out)
@@ -236,7 +226,7 @@ static void answer_scan(struct client_conn *c, const struct route *entry, const 
 		return;
 	}
 	const struct route *leaf = scan_find(c, entry, cursor, &s);
-	const char *missing = scan_misses(entry->pool);
+	const char *missing = all_unlisted_server(entry->pool);
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->bottom.reply = scan_on_answer;
 	req->prefix_bytes = c->session.prefix_bytes;
@@ -290,12 +280,20 @@ static struct keys_walk *keys_walk_of(const struct request *req)
 	return (struct keys_walk *)req->sent_buf->data;
 }
 
+/* FLUSHDB also walks through the failover pools: they may have keys from an earlier ejection. */
+static void keys_find_leaves(const struct keys_walk *w, struct scan_leaves *l)
+{
+	const bool deletes = w->info && w->info->id == RESP_FLUSHDB;
+	for (const struct route *r = w->entry; r; r = deletes ? r->pool->failover : NULL)
+		r->type->each(r, scan_leaf, l);
+}
+
 /* To the server whose turn it is. */
 static void keys_send(struct request *req, struct slice head)
 {
 	const struct keys_walk *w = keys_walk_of(req);
 	struct scan_leaves l = { .view = req->view, .at = w->server };
-	w->entry->type->each(w->entry, scan_leaf, &l);
+	keys_find_leaves(w, &l);
 	req->top = &req->bottom;
 	req->deadline_us = 0; /* each server has its own time */
 	req->head = head;
@@ -337,6 +335,12 @@ static void keys_end(struct request *req, const struct answer *a)
 	client_on_answer(&req->bottom, req, a);
 }
 
+static void keys_on_refusal(struct frame *f, struct request *req, const struct answer *a)
+{
+	(void)f;
+	keys_end(req, a);
+}
+
 static void keys_finish(struct request *req)
 {
 	const struct keys_walk *w = keys_walk_of(req);
@@ -352,19 +356,39 @@ static void keys_finish(struct request *req)
 
 static void pages_ask(struct request *req);
 
+/* True: FLUSHDB cannot reach all servers, or must not, and the request has its answer. */
+static bool keys_refuse_flush(struct request *req, const struct route *entry)
+{
+	struct all_plan plan;
+	req->head = SLICE("*1\r\n$7\r\nFLUSHDB\r\n");
+	all_plan_init(&plan, entry, req->view, req->info, req->head);
+	if (!plan.err && plan.ejected) plan.err = ERR_TKO;
+	const bool is_refused = plan.err || plan.refusal.n > 0;
+	if (is_refused) {
+		/* The walk is over: the answer goes straight to the client. */
+		buf_unref(req->sent_buf);
+		req->sent_buf = NULL;
+		req->bottom.reply = keys_on_refusal;
+		req->top = &req->bottom;
+		all_plan_refuses(&plan, req);
+	}
+	all_plan_fini(&plan);
+	return is_refused;
+}
+
 /* Ask the first server. */
 static void keys_begin(struct request *req, const struct route *entry)
 {
+	if (req->info->id == RESP_FLUSHDB && keys_refuse_flush(req, entry)) return;
 	struct client_conn *c = req->bottom.owner;
 	struct keys_walk *w = keys_walk_of(req);
 	struct scan_leaves l = { .view = req->view, .at = UINT32_MAX };
-	const char *missing = scan_misses(entry->pool);
+	const char *missing = all_unlisted_server(entry->pool);
 	enum err e = missing ? ERR_TKO : ERR_NONE;
 	w->entry = entry;
-	entry->type->each(entry, scan_leaf, &l);
+	keys_find_leaves(w, &l);
 	if (l.count == 0) e = ERR_NO_SERVER;
 	else if (w->starts++ == KEYS_STARTS) e = ERR_MOVING;
-	else if (entry->pool->in_transition && req->info->id == RESP_FLUSHDB) e = ERR_MOVING;
 	if (e) {
 		req->top = &req->bottom;
 		request_fail_later(&c->worker->core, req, e, missing);
@@ -457,7 +481,8 @@ static void keys_on_answer(struct frame *f, struct request *req, const struct an
 /* --- RANDOMKEY, DBSIZE and FLUSHDB of a database that is a key prefix ----------------------- */
 
 /* Servers know no such database, so they are asked for its keys, a page at a time: KEYS would hold
- * them up. They may tell a key twice, so DBSIZE counts each digest once. */
+ * them up. They may tell a key twice, so DBSIZE counts each digest once. While keys move, DBSIZE
+ * counts a whole pool in the same way. */
 
 enum { SLOTS_MIN = 1024 };
 
@@ -581,11 +606,10 @@ static void pages_on_answer(struct frame *f, struct request *req, const struct a
 	if (!a->err && a->kind != REPLY_ERROR && !deleted &&
 	    !scan_read(a->bytes, &w->cursor, &keys, &count))
 		failure.err = ERR_DESYNC;
-	for (struct slice rest = keys; rest.n > 0 && counts;)
-		if (!count_key(req, resp_text(resp_next_value(&rest)))) {
-			failure.err = ERR_NOMEM;
-			break;
-		}
+	for (struct slice rest = keys; rest.n > 0 && counts && !failure.err;) {
+		const struct slice key = resp_text(resp_next_value(&rest));
+		if (!resp_key_is_ours(key) && !count_key(req, key)) failure.err = ERR_NOMEM;
+	}
 	if (failure.err || a->kind == REPLY_ERROR) keys_end(req, &failure);
 	else if (count > 0 && req->info->id == RESP_FLUSHDB) pages_delete(req, keys, count);
 	else if (count > 0 && req->info->id == RESP_RANDOMKEY) pages_tell_one(req, keys, count);
@@ -613,9 +637,10 @@ void client_answer_keys(struct client_conn *c, const struct route *entry, const 
 	struct request *req = client_request(c, entry, cmd, NULL);
 	struct scratch text = { 0 };
 	struct keys_walk w = { 0 };
-	if (c->session.prefix_bytes) keys_put_command(cmd, client_prefix(c), &text);
+	const bool translates = c->session.prefix_bytes || cmd->info->id == RESP_DBSIZE;
+	if (translates) keys_put_command(cmd, client_prefix(c), &text);
 	else scratch_puts(&text, cmd->head);
-	if (c->session.prefix_bytes && cmd->info->id != RESP_KEYS) w.info = cmd->info;
+	if (translates && cmd->info->id != RESP_KEYS) w.info = cmd->info;
 	w.command_bytes = (uint32_t)text.n;
 	c->holds |= HOLD_KEYS;
 	req->bottom.reply = w.info ? pages_on_answer : keys_on_answer;

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/proto/codec_resp.h"
+#include "proxy/multi_all.h"
 
 enum { PARTS_MAX = 65535 };
 
@@ -344,47 +345,35 @@ static void multi_split(struct core *core, struct multi_scratch *s, struct reque
 	}
 }
 
-struct multi_leaves {
-	const struct route **leaf;
-	uint32_t count;
-};
-
-static void multi_count_leaf(const struct route *leaf, void *ctx)
+static void multi_send_planned(struct core *core, const struct all_plan *plan, struct request *req)
 {
-	struct multi_leaves *l = ctx;
-	if (l->leaf) l->leaf[l->count] = leaf;
-	l->count++;
-}
-
-static __attribute__((noinline)) void multi_send_all(struct core *core, const struct route *root,
-						     struct request *req)
-{
-	struct multi_leaves leaves = { 0 };
-	root->type->each(root, multi_count_leaf, &leaves);
-	if (leaves.count == 0 || leaves.count > PARTS_MAX) {
-		request_fail_later(core, req, ERR_NO_SERVER, NULL);
-		return;
-	}
-	struct buf *memory = buf_get(&core->bufs, leaves.count * sizeof(*leaves.leaf));
-	leaves.leaf = (const struct route **)memory->data;
-	leaves.count = 0;
-	root->type->each(root, multi_count_leaf, &leaves);
-	struct multi *m = multi_new(core, req, 0, leaves.count);
-	const struct codec *codec = req->pool->codec;
-	for (uint32_t p = 0; p < leaves.count; p++) {
+	struct multi *m = multi_new(core, req, 0, plan->leaf_count + (plan->ejected != NULL));
+	struct scratch head = { 0 };
+	for (uint32_t p = 0; p < plan->leaf_count; p++) {
 		struct request *child = multi_child(m, p);
-		/* Pools that an agent has sent. */
-		const struct server_pool *pool = leaves.leaf[p]->pool;
-		const bool has_ours = codec->without_own && pool->checks_labels && pool->cluster[0];
-		child->head = has_ours ? codec->without_own(req->info, req->head) : req->head;
+		scratch_clear(&head);
+		all_put_command(plan->leaves[p]->pool, req->info, req->head, &head);
+		child->head = scratch_slice(&head);
 		child->body = req->body;
 		if (req->info->slow) {
 			child->resp = DEST_SLOW;
 			child->deadline_us = core_now(core) + SLOW_REQUEST_MS * 1000ull;
 		}
-		route_send(leaves.leaf[p], child);
+		route_send(plan->leaves[p], child);
 	}
-	buf_unref(memory);
+	if (plan->ejected)
+		request_fail_later(core, multi_child(m, plan->leaf_count), ERR_TKO, plan->ejected);
+	scratch_fini(&head);
+}
+
+static __attribute__((noinline)) void multi_send_all(struct core *core, const struct route *root,
+						     struct request *req)
+{
+	struct all_plan plan;
+	all_plan_init(&plan, root, req->view, req->info, req->head);
+	if (plan.leaf_count > PARTS_MAX) plan.err = ERR_NO_SERVER;
+	if (!all_plan_refuses(&plan, req)) multi_send_planned(core, &plan, req);
+	all_plan_fini(&plan);
 }
 
 /* Not inline: a request with one key would pay for the registers that this needs. */

@@ -300,7 +300,8 @@ struct server_pool {
 	bool arithmetic_errors_stay, groups_errors;
 	/* Redis, when there may be an agent: read the label of each server that we connect to */
 	bool checks_labels;
-	bool needs_labels;   /* the topology is too old to serve by without one      */
+	bool is_labelled;    /* a store whose servers have all been given their label */
+	bool needs_labels;   /* the topology may be too old to serve by without one  */
 	bool asks_first;     /* nobody is served yet: one worker asks all servers now */
 	const char *cluster; /* the topology's lineage; "" when it comes from a file */
 	const struct pool_spec *label_spec; /* whose epoch counts: the pool, also for its `next` */
@@ -343,9 +344,13 @@ struct route_ops {
 	 * exactly one answer comes, later. NULL: it takes none, and keys are located one by one. */
 	bool (*send_keys)(const struct route *r, struct request *req, const struct command *cmd);
 
-	/* Call fn for each server handle below, for commands that go to every server. */
+	/* Call fn for each server handle below whose server is not ejected. */
 	void (*each)(const struct route *r, void (*fn)(const struct route *leaf, void *ctx),
 		     void *ctx);
+
+	/* Call fn for each pool below. NULL: the handle stands for its own pool alone. */
+	void (*each_pool)(const struct route *r,
+			  void (*fn)(const struct server_pool *pool, void *ctx), void *ctx);
 
 	/* What it would do with `key`, as JSON for people; NULL key: what it is. New reference. */
 	json_t *(*describe)(const struct route *r, const struct slice *key);

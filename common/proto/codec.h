@@ -338,9 +338,6 @@ struct codec {
 			  struct scratch *out);
 	/* Is this error the server's fault, so that another one may do better? */
 	bool (*is_servers_fault)(struct slice error);
-	/* What a server is to be asked that has keys of ours, too, which clients must not count.
-	 * NULL: there are none. */
-	struct slice (*without_own)(const struct op_info *info, struct slice head);
 
 	/* A request that any healthy server answers with REPLY_HIT and that changes nothing. */
 	const struct op_info *(*probe)(struct scratch *out);

@@ -330,17 +330,6 @@ enum op_group resp_group_of(const struct op_info *info)
 	}
 }
 
-/* While keys move there are more of ours, which count. */
-static struct slice resp_without_own(const struct op_info *info, struct slice head)
-{
-	return info->id != RESP_DBSIZE
-		   ? head
-		   : SLICE("*5\r\n$4\r\nEVAL\r\n$64\r\n"
-			   "return redis.call('DBSIZE')-redis.call('EXISTS',KEYS[1],KEYS[2])\r\n"
-			   "$1\r\n2\r\n$14\r\n" REDIS_LABEL_KEY "\r\n$14\r\n" REDIS_EPOCH_KEY
-			   "\r\n");
-}
-
 const struct codec codec_resp = {
 	.protocol = PROTOCOL_REDIS,
 	.name = "redis",
@@ -355,7 +344,6 @@ const struct codec codec_resp = {
 	.group = resp_group_of,
 	.put_empty = resp_put_empty,
 	.is_servers_fault = resp_is_servers_fault,
-	.without_own = resp_without_own,
 	.probe = resp_probe,
 };
 

@@ -164,10 +164,12 @@ static const struct route *dual_locate(const struct route *r, struct slice key, 
 	return moving ? &d->moving : route_locate(d->plain, key, rng);
 }
 
-static bool dual_has_box(const struct dual_route *d, uint64_t box)
+/* A server that returns is ejected in the old ring, and takes keys in the new one. */
+static bool dual_old_ring_serves(const struct dual_route *d, uint64_t box)
 {
-	for (uint32_t i = 0; i < d->base.pool->spec->server_count; i++)
-		if (d->boxes[i] == box) return true;
+	const struct pool_spec *spec = d->base.pool->spec;
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		if (d->boxes[i] == box && !spec->servers[i].ejected) return true;
 	return false;
 }
 
@@ -179,7 +181,7 @@ static void dual_each(const struct route *r, void (*fn)(const struct route *, vo
 	d->plain->type->each(d->plain, fn, ctx);
 	for (uint32_t i = 0; i < next->spec->server_count; i++) {
 		const struct route *leaf = route_hash_leaf(d->next, i);
-		if (!next->servers[i].spec->ejected && !dual_has_box(d, d->next_boxes[i]))
+		if (!next->servers[i].spec->ejected && !dual_old_ring_serves(d, d->next_boxes[i]))
 			leaf->type->each(leaf, fn, ctx);
 	}
 }

@@ -555,6 +555,15 @@ static void tree_each(const struct route *r, void (*fn)(const struct route *, vo
 	free(pools.roots);
 }
 
+static void tree_each_pool(const struct route *r, void (*fn)(const struct server_pool *, void *),
+			   void *ctx)
+{
+	struct tree_pools pools = { 0 };
+	tree_collect(r, &pools);
+	for (uint32_t i = 0; i < pools.count; i++) fn(pools.roots[i]->pool, ctx);
+	free(pools.roots);
+}
+
 /* While a ring changes, a pool refuses what is for all of its servers. */
 static __attribute__((noinline)) bool tree_send_all(const struct route *r, struct request *req,
 						    const struct command *cmd)
@@ -697,6 +706,7 @@ const struct route_ops tree_ops = {
 	.locate_keys = tree_locate_keys,
 	.send_keys = tree_send_keys,
 	.each = tree_each,
+	.each_pool = tree_each_pool,
 	.describe = tree_describe,
 	.free = tree_free,
 };

@@ -412,6 +412,13 @@ static void admin_each(const struct route *r, void (*fn)(const struct route *, v
 	below->type->each(below, fn, ctx);
 }
 
+static void admin_each_pool(const struct route *r, void (*fn)(const struct server_pool *, void *),
+			    void *ctx)
+{
+	const struct route *below = admin_of(r)->below;
+	below->type->each_pool(below, fn, ctx);
+}
+
 static json_t *admin_describe(const struct route *r, const struct slice *key)
 {
 	const struct route *below = admin_of(r)->below;
@@ -431,6 +438,7 @@ static const struct route_ops admin_ops = {
 	.locate_keys = admin_locate_keys,
 	.send_keys = admin_send_keys,
 	.each = admin_each,
+	.each_pool = admin_each_pool,
 	.describe = admin_describe,
 	.free = admin_free,
 };
