@@ -691,7 +691,11 @@ static void agent_on_topology(void *ctx, const json_t *doc, uint64_t version, bo
 	struct agent *a = ctx;
 	struct err_at at = { 0 };
 	struct topology *t;
-	if (topology_from_json(doc, &t, &at) != ERR_NONE) {
+	json_t *plain = json_copy((json_t *)(uintptr_t)doc);
+	json_object_del(plain, "labelled"); /* only for proxies */
+	const enum err e = topology_from_json(plain, &t, &at);
+	json_decref(plain);
+	if (e != ERR_NONE) {
 		log_error("topology %llu: %s: %s", (unsigned long long)version, at.where, at.why);
 		return;
 	}

@@ -35,10 +35,11 @@ static void addresses_wait(struct addresses *a, uint32_t ms);
 static void addresses_free(struct addresses **a);
 
 static enum err topology_file_save(const struct proxy_spec *spec, const struct topology *t,
-				   struct err_at *where_out);
+				   struct labelled *labelled, struct err_at *where_out);
 static void topology_file_distrust(const struct proxy_spec *spec);
 static void topology_file_confirm(const struct proxy_spec *spec);
-static struct topology *topology_file_load(const struct proxy_spec *spec, uint64_t *age_s_out);
+static struct topology *topology_file_load(const struct proxy_spec *spec, struct labelled *labelled,
+					   uint64_t *age_s_out);
 
 enum {
 	SECOND_US = 1000000,
@@ -101,6 +102,8 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 				     .routes = p->config->topology->routes,
 				     .about = options_mcrouter_about(p->options, p->config),
 				     .stale = p->stale,
+				     .labelled = &p->labelled,
+				     .is_unconfirmed = !p->confirmed,
 				     .resolve = proxy_resolve,
 				     .ctx = p };
 	struct snapshot *s;
@@ -210,10 +213,11 @@ enum err proxy_confirm(struct proxy *p, struct err_at *where_out)
 	/* The file that we started from may have been the older one, or damaged since. */
 	if (p->pushed && first) proxy_save(p);
 	else proxy_touch_saved(p);
-	if (!p->stale) return ERR_NONE;
+	const bool was_stale = p->stale;
+	if (!was_stale && !p->snapshot->needs_labels) return ERR_NONE;
 	p->stale = false;
 	enum err e = proxy_publish(p, where_out);
-	if (e != ERR_NONE) p->stale = true;
+	if (e != ERR_NONE) p->stale = was_stale;
 	else
 		log_notice("topology %llu is confirmed: serving by it",
 			   (unsigned long long)p->topology->version);
@@ -225,7 +229,7 @@ void proxy_save(struct proxy *p)
 	struct err_at at = { 0 };
 	if (p->left) return;
 	bool before = p->unsaved[0] != 0;
-	enum err e = topology_file_save(&p->config->proxy, p->topology, &at);
+	enum err e = topology_file_save(&p->config->proxy, p->topology, &p->labelled, &at);
 	if (e == ERR_NONE) {
 		if (before) log_notice("the topology is saved again");
 		p->unsaved[0] = 0;
@@ -545,7 +549,7 @@ static void proxy_name_process(struct proxy *p)
 static bool proxy_take_saved(struct proxy *p)
 {
 	uint64_t age_s, max_ms = p->config->proxy.saved_max_age_ms;
-	p->topology = topology_file_load(&p->config->proxy, &age_s);
+	p->topology = topology_file_load(&p->config->proxy, &p->labelled, &age_s);
 	p->pushed = p->topology != NULL;
 	if (!p->pushed) return false;
 	p->stale = max_ms > 0 && age_s * 1000 > max_ms;
@@ -667,6 +671,7 @@ void proxy_fini(struct proxy *p)
 	if (p->signal_fd >= 0) close(p->signal_fd);
 	ejections_fini(&p->ejections);
 	labels_clear(&p->labels);
+	labelled_fini(&p->labelled);
 	spool_free(&p->shared.spool);
 	mcrouter_history_free(&p->shared.history);
 	identities_free(&p->identities);
@@ -689,7 +694,7 @@ static char *topology_file_path(const struct proxy_spec *spec)
 
 /* ERR_NONE also when none is to be kept. */
 static enum err topology_file_save(const struct proxy_spec *spec, const struct topology *t,
-				   struct err_at *where_out)
+				   struct labelled *labelled, struct err_at *where_out)
 {
 	char *path = topology_file_path(spec);
 	if (!path) return ERR_NONE;
@@ -698,6 +703,7 @@ static enum err topology_file_save(const struct proxy_spec *spec, const struct t
 	/* Not sorted: the order of a PrefixRoute's routes says whose answer counts. */
 	if (doc) json_text_write(doc, JSON_COMPACT, &text);
 	enum err e = doc ? saved_write(path, scratch_slice(&text), where_out) : ERR_NOMEM;
+	if (e == ERR_NONE) e = labelled_save(labelled, path, where_out);
 	scratch_fini(&text);
 	json_decref(doc);
 	free(path);
@@ -759,7 +765,8 @@ static bool same_lineage(const struct topology *a, const struct topology *b)
 }
 
 /* NULL: there is no usable one. Problems are logged. */
-static struct topology *topology_file_load(const struct proxy_spec *spec, uint64_t *age_s_out)
+static struct topology *topology_file_load(const struct proxy_spec *spec, struct labelled *labelled,
+					   uint64_t *age_s_out)
 {
 	uint64_t old_age_s = 0;
 	char *path = topology_file_path(spec);
@@ -776,6 +783,7 @@ static struct topology *topology_file_load(const struct proxy_spec *spec, uint64
 		*age_s_out = old_age_s;
 	}
 	topology_free(&old);
+	labelled_load(labelled, path);
 	free(path);
 	return t;
 }

@@ -10,6 +10,7 @@
 #ifndef TWINRING_PROXY_PROXY_H
 #define TWINRING_PROXY_PROXY_H
 
+#include "proxy/labelled.h"
 #include "proxy/listener.h"
 #include "proxy/options.h"
 
@@ -83,6 +84,7 @@ struct proxy {
 	struct identities *identities;
 	struct ejections ejections;
 	struct told_labels labels;
+	struct labelled labelled;
 	struct addresses *addresses;
 	struct exporter *exporter;
 	struct control *control;

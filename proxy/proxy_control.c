@@ -80,6 +80,7 @@ static enum err control_hello(void *ctx, const json_t *params, json_t **result_o
 	    "boot_id", p->boot_id, "client_name", p->client_name, "started_us",
 	    (json_int_t)p->process.started_us, "threads", (int)p->worker_count, "listeners",
 	    listeners_to_json(&p->listeners), "topology", topology_state(p));
+	json_object_set_new(*result_out, "takes_labelled", json_true());
 	return ERR_NONE;
 }
 
@@ -168,7 +169,8 @@ static enum err control_take(struct proxy *p, struct topology *t, bool stale,
 	return e;
 }
 
-/* "stale": true says that the agent itself has not been able to confirm it for too long. */
+/* "stale": true says that the agent itself has not been able to confirm it for too long.
+ * "labelled": see labelled.h. */
 static enum err control_apply(void *ctx, const json_t *params, json_t **result_out,
 			      struct err_at *where_out)
 {
@@ -178,14 +180,23 @@ static enum err control_apply(void *ctx, const json_t *params, json_t **result_o
 	bool stale = json_is_true(json_object_get(params, "stale"));
 	uint32_t lease_ms = 0;
 	if (leased && !control_lease_ms(params, &lease_ms, where_out)) return ERR_INVALID;
+	const json_t *labelled = json_object_get(params, "labelled");
+	if (!labelled_is_valid(labelled))
+		return control_refuse(where_out, "$.labelled", "a list of names of pools");
 	json_t *doc = json_copy((json_t *)(uintptr_t)params);
 	json_object_del(doc, "stale");
+	json_object_del(doc, "labelled");
 	enum err e = topology_from_json(doc, &t, where_out);
 	json_decref(doc);
 	if (e != ERR_NONE) return e;
 	e = control_check_order(p, t, stale, &again, where_out);
+	const bool other_labelled =
+	    e == ERR_NONE && labelled_set(&p->labelled, t->lineage, labelled);
 	if (e != ERR_NONE || again) {
 		topology_free(&t);
+		/* An older agent or an older proxy had this version without the names. */
+		if (other_labelled) proxy_save(p);
+		if (other_labelled) e = proxy_publish(p, where_out);
 	} else {
 		if (leased && !proxy_lease_has_lapsed(p)) proxy_lease(p, lease_ms);
 		e = control_take(p, t, stale, where_out);

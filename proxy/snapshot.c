@@ -8,6 +8,7 @@
 #include "common/model/topology.h"
 #include "common/model/ring_body.h"
 #include "proxy/destination.h"
+#include "proxy/labelled.h"
 #include "proxy/routes/dual.h"
 #include "proxy/routes/hash.h"
 #include "proxy/routes/tree.h"
@@ -207,10 +208,15 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 		give_way_each(32, i);
 	}
 	p->checks_labels = in->checks_labels && spec->protocol == PROTOCOL_REDIS;
-	p->needs_labels = p->checks_labels && in->stale;
 	p->asks_first = p->checks_labels && in->asks_first;
 	p->label_spec = spec;
 	p->cluster = s->topology->lineage ? s->topology->lineage : "";
+	/* The new servers of a next ring get their labels only in the course of the change. */
+	const bool is_in_force = p < s->pools + s->topology->pool_count;
+	p->is_labelled = p->checks_labels && in->labelled &&
+			 labelled_has(in->labelled, p->cluster, spec->name) && is_in_force;
+	p->needs_labels = (p->checks_labels && in->stale) || (p->is_labelled && in->is_unconfirmed);
+	s->needs_labels |= p->needs_labels;
 	enum err e = pool_build_ring(p, where_out);
 	return e == ERR_NONE && p->checks_labels ? pool_build_label(p) : e;
 }

@@ -33,10 +33,13 @@ struct snapshot {
 	json_t *about;		      /* for mcrouter's operators: route_admin_new(); or NULL */
 	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
 	uint32_t entry_count;
+	bool needs_labels; /* some pool refuses servers that have no label */
 	/* Called on the thread that drops the last reference; main frees it from there. */
 	void (*on_unused)(void *ctx, struct snapshot *s);
 	void *ctx;
 };
+
+struct labelled;
 
 /* What a snapshot is made from, besides the topology. */
 struct snapshot_input {
@@ -55,6 +58,9 @@ struct snapshot_input {
 	json_t *about;			  /* the answers to mcrouter's operators; or NULL */
 	/* It may be too old: only servers whose label confirms it are served. */
 	bool stale;
+	/* The agent has not confirmed it yet: the servers of these pools need a label, too. */
+	bool is_unconfirmed;
+	const struct labelled *labelled; /* or NULL */
 	/* The address of a server; *addr_out->len 0 when it is not known (yet). */
 	void (*resolve)(void *ctx, const struct server_spec *server, struct net_addr *addr_out);
 	void *ctx;

@@ -26,6 +26,7 @@ struct push_env {
 	/* The newest topology; none while text is empty. */
 	struct push_key newest;
 	struct scratch text;
+	struct scratch labelled; /* its member of this name, which `text` lacks; or empty */
 	uint64_t since_us;
 	bool walks;	   /* some pool of it is in transition */
 	bool stale;	   /* not confirmed for too long */
@@ -46,7 +47,8 @@ struct push_peer {
 	char *name;
 	struct proxy_link *link;
 	bool foreign, replaced;
-	bool unspoken; /* speaks no version of the control protocol that we do */
+	bool unspoken;	     /* speaks no version of the control protocol that we do */
+	bool takes_labelled; /* an older proxy refuses a topology with that member */
 	int pid;
 	uint64_t running; /* version; 0: unknown */
 	char error[256];
@@ -312,6 +314,9 @@ static bool peer_send(struct push_peer *p)
 	else if (lease_ms)
 		scratch_printf(&s, "{\"lease_ms\":%u,\"lease_until_us\":%llu,", lease_ms,
 			       (unsigned long long)(now + lease_ms * 1000ULL));
+	if (p->takes_labelled && p->env->labelled.n)
+		scratch_printf(&s, "%s\"labelled\":%.*s,", s.n ? "" : "{", (int)p->env->labelled.n,
+			       p->env->labelled.p);
 	if (s.n) scratch_put(&s, text->p + 1, text->n - 1);
 	bool sent = proxy_link_call(p->link, "topology.apply",
 				    s.n ? scratch_slice(&s) : scratch_slice(text), peer_on_apply);
@@ -387,6 +392,7 @@ static void peer_on_up(void *ctx, const json_t *hello)
 	const char *version = json_string_value(json_object_get(hello, "version"));
 	const char *client = json_string_value(json_object_get(hello, "client_name"));
 	snprintf(p->client_name, sizeof(p->client_name), "%.120s", client ? client : "");
+	p->takes_labelled = json_is_true(json_object_get(hello, "takes_labelled"));
 	p->unspoken = !ctlmsg_agree(json_object_get(hello, "protocol"), p->error, sizeof(p->error));
 	if (p->unspoken) {
 		log_warn("%s: process %d, version %s: %s", p->name, p->pid, version ? version : "?",
@@ -799,7 +805,13 @@ void push_topology(struct push *p, const json_t *topology)
 	if (!push_supersedes(&p->env, &key)) return;
 	bool restored = p->env.text.n && strcmp(key.lineage, p->env.newest.lineage) != 0;
 	scratch_fini(&p->env.text); /* one may be large, the next small */
-	ctlmsg_put(topology, &p->env.text);
+	const json_t *labelled = json_object_get(topology, "labelled");
+	json_t *rest = json_copy((json_t *)(uintptr_t)topology);
+	json_object_del(rest, "labelled");
+	ctlmsg_put(rest, &p->env.text);
+	json_decref(rest);
+	scratch_clear(&p->env.labelled);
+	if (labelled) json_text_write(labelled, JSON_COMPACT, &p->env.labelled);
 	p->env.text.n--; /* the newline */
 	p->env.newest = key;
 	p->env.walks = json_object_size(json_object_get(topology, "transitions")) > 0;
@@ -970,6 +982,7 @@ void push_free(struct push **push)
 	free(p->missing);
 	run_dir_free(&p->dir);
 	scratch_fini(&p->env.text);
+	scratch_fini(&p->env.labelled);
 	free(p);
 	*push = NULL;
 }
