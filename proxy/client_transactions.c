@@ -4,9 +4,11 @@
 
 #include "common/proto/codec_resp.h"
 #include "proxy/client.h"
+#include "proxy/client_all.h"
 #include "proxy/conn.h"
 #include "proxy/local_redis.h"
 #include "proxy/multi.h"
+#include "proxy/multi_all.h"
 #include "proxy/routes/dual.h"
 #include "proxy/scripts.h"
 
@@ -65,7 +67,7 @@ void client_spoil_transaction(struct client_conn *c)
 static bool has_one_server(const struct route *entry)
 {
 	return entry == entry->pool->root && entry->pool->spec->server_count == 1 &&
-	       !entry->pool->in_transition;
+	       !entry->pool->in_transition && !entry->pool->failover;
 }
 
 /* Those that change or ask for the state of a connection would do so with one that is shared. */
@@ -121,6 +123,8 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 	} else if (c->session.prefix_bytes &&
 		   (cmd->info->id == RESP_DBSIZE || cmd->info->id == RESP_FLUSHDB)) {
 		refuse(c, cmd, "this database is a key prefix, of which servers know nothing");
+	} else if (cmd->info->route == OP_ALL && client_all_refuse_queued(c, entry, cmd)) {
+		client_spoil_transaction(c);
 	} else if (t->text->len + cmd->head.n > limits->request_max_bytes ||
 		   t->keys + cmd->key_count > limits->args_max) {
 		refuse(c, cmd, "the transaction would be larger than a request may be");
@@ -236,11 +240,18 @@ static void run(struct client_conn *c, const struct route *entry, const struct c
 			"its commands\r\n"));
 		return;
 	}
-	struct request *req = client_request(c, entry, &cmd, t->spread.n > 0 ? NULL : t->text);
+	struct scratch for_server = { 0 };
+	if (t->for_all) {
+		client_all_put_transaction(core, entry->pool, text, &for_server);
+		cmd.head = scratch_slice(&for_server);
+	}
+	struct request *req =
+	    client_request(c, entry, &cmd, t->spread.n > 0 || t->for_all ? NULL : t->text);
 	req->bottom.reply = on_result;
 	expect_results(req, t);
 	request_keep_key(req);
 	multi_send(core, entry, req, &cmd);
+	scratch_fini(&for_server);
 }
 
 /* --- WATCH --------------------------------------------------------------------------------- */
@@ -757,7 +768,7 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 		}
 		uint32_t part = exec_find_part(x, leaf);
 		x->parts[part].commands++;
-		scratch_puts(&x->parts[part].text, cmd.head);
+		all_put_command(entry->pool, cmd.info, cmd.head, &x->parts[part].text);
 		x->part_of = xreallocarray(x->part_of, x->command_count + 1, sizeof(uint32_t));
 		x->part_of[x->command_count++] = part;
 	}
@@ -978,7 +989,10 @@ void client_await_replicas(struct client_conn *c, const struct route *entry,
 	req->bottom.reply = replicas_on_answer;
 	req->sent_buf = buf_get(&core->bufs, sizeof(r));
 	memcpy(req->sent_buf->data, &r, sizeof(r));
-	replicas_ask(req);
+	/* The client may have written to this server before it was ejected, or to its stand-in. */
+	const char *ejected = all_unlisted_server(entry->pool);
+	if (ejected) request_fail_later(core, req, ERR_TKO, ejected);
+	else replicas_ask(req);
 }
 
 static void answer_exec(struct client_conn *c, const struct route *entry, const struct command *cmd)
