@@ -17,6 +17,7 @@
 #include <zookeeper/zookeeper.h>
 
 #include "agent/store/store_backend.h"
+#include "agent/store/zk_addresses.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -24,7 +25,7 @@
 
 /* --- handles, kept away from the loop ------------------------------------------------------ */
 
-/* A handle is the library's: it resolves names when it is opened, it takes seconds to close, and it
+/* A handle is the library's: it takes seconds to close, and it
  * calls back on threads of its own until it is closed. So opening and closing are jobs of one
  * keeper thread, and whatever a handle has to say is copied and posted to the loop as mail, with
  * the handle's generation in mail.number. A handle that was dropped posts nothing any more; mail
@@ -35,14 +36,14 @@
  * delivered, then to the receiver. */
 
 enum zk_mail {
-	ZK_OPENED,  /* p: zhandle_t *, or NULL with an errno in fd; auth is added */
-	ZK_SESSION, /* fd: the new state (ZOO_*_STATE); id: of the session       */
-	ZK_CHANGED, /* p: the path, malloc'ed: now the receiver's                */
-	ZK_REPLY,   /* p: struct zk_ticket, now the receiver's                    */
+	ZK_OPENED,    /* p: zhandle_t *, or NULL with an errno in fd; auth is added */
+	ZK_SESSION,   /* fd: the new state (ZOO_*_STATE); id: of the session       */
+	ZK_CHANGED,   /* p: the path, malloc'ed: now the receiver's                */
+	ZK_REPLY,     /* p: struct zk_ticket, now the receiver's                    */
+	ZK_ADDRESSES, /* p: see zk_addresses.h; of no generation */
 };
 
 struct zk_config {
-	char *hosts;  /* "host:port,..." without chroot */
 	char *digest; /* "user:password" or NULL        */
 	uint32_t session_ms;
 };
@@ -71,7 +72,8 @@ static struct zk_keeper *zk_keeper_new(const struct zk_config *config, struct ma
 static void zk_keeper_end(struct zk_keeper *k, uint64_t wait_us);
 
 /* Begin to open; ZK_OPENED follows, and maybe ZK_SESSION before it. */
-static struct zk_handle *zk_handle_open(struct zk_keeper *k, uint32_t generation);
+static struct zk_handle *zk_handle_open(struct zk_keeper *k, const char *addresses,
+					uint32_t generation);
 /* Close it some time later. */
 static void zk_handle_drop(struct zk_handle *h);
 /* Log a line of the library's. Any thread. */
@@ -106,8 +108,11 @@ struct store_zk {
 	bool digest;
 	struct mailbox box;
 	struct zk_keeper *keeper;
-	struct zk_handle *h; /* NULL between handles */
-	zhandle_t *zh;	     /* NULL until it is opened */
+	struct zk_addresses *lookup;
+	char *addresses;	/* of the servers; NULL: none is known yet */
+	bool addresses_are_new; /* the handle has others */
+	struct zk_handle *h;	/* NULL between handles */
+	zhandle_t *zh;		/* NULL until it is opened */
 	uint32_t generation;
 	bool connected; /* as the library says */
 	bool fresh;	/* this session was not told of yet */
@@ -130,9 +135,17 @@ static void zk_tell(struct store_zk *z, enum store_session what)
 	if (z->s.events.on_session) z->s.events.on_session(z->s.events.ctx, what);
 }
 
+/* A connection that works is left alone, whatever DNS says. */
+static void zk_pass_addresses(struct store_zk *z)
+{
+	if (!z->zh || z->connected || !z->addresses_are_new) return;
+	z->addresses_are_new = zoo_set_servers(z->zh, z->addresses) != ZOK;
+}
+
 static void zk_lost(struct store_zk *z)
 {
 	z->connected = z->ready = false;
+	zk_addresses_set_connected(z->lookup, false);
 	if (!z->told) return;
 	/* An ensemble that was wiped or restored refuses, silently and for ever, a handle that has
 	 * seen later transactions. A session this old has expired, or its servers were all down. */
@@ -147,7 +160,8 @@ static void zk_open(struct store_zk *z)
 {
 	z->generation++;
 	z->fresh = true;
-	z->h = zk_handle_open(z->keeper, z->generation);
+	z->addresses_are_new = false;
+	z->h = zk_handle_open(z->keeper, z->addresses, z->generation);
 }
 
 /* From here on nothing of this handle is heard. */
@@ -426,12 +440,13 @@ static void zk_on_reply(struct store_zk *z, struct zk_ticket *t)
 static void zk_on_opened(struct store_zk *z, const struct mail *m)
 {
 	if (!m->p) {
-		log_error("ZooKeeper: no server's name resolves, or %s", strerror(m->fd));
+		log_error("ZooKeeper: cannot begin to connect: %s", strerror(m->fd));
 		zk_drop(z);
 		zk_retry_later(z);
 		return;
 	}
 	z->zh = m->p;
+	zk_pass_addresses(z);
 	zk_prepare(z);
 }
 
@@ -440,6 +455,7 @@ static void zk_on_state(struct store_zk *z, const struct mail *m)
 	if (m->fd == ZOO_CONNECTED_STATE) {
 		io_timer_stop(&z->stale);
 		z->connected = true;
+		zk_addresses_set_connected(z->lookup, true);
 		z->session = (int64_t)m->id;
 		zk_prepare(z);
 	} else if (m->fd == ZOO_EXPIRED_SESSION_STATE) {
@@ -448,7 +464,19 @@ static void zk_on_state(struct store_zk *z, const struct mail *m)
 		zk_renew(z, "the digest was refused");
 	} else {
 		zk_lost(z);
+		zk_pass_addresses(z);
 	}
+}
+
+static void zk_on_addresses(struct store_zk *z, char *addresses)
+{
+	const bool first = !z->addresses;
+	free(z->addresses);
+	z->addresses = addresses;
+	z->addresses_are_new = true;
+	if (!z->lookup) return; /* the store is being freed */
+	if (first) zk_open(z);
+	else zk_pass_addresses(z);
 }
 
 static void zk_on_mail(void *owner, const struct mail *m)
@@ -456,6 +484,7 @@ static void zk_on_mail(void *owner, const struct mail *m)
 	struct store_zk *z = owner;
 	bool old = m->number != z->generation;
 	switch ((enum zk_mail)m->kind) {
+	case ZK_ADDRESSES: zk_on_addresses(z, m->p); return;
 	case ZK_OPENED:
 		if (!old) zk_on_opened(z, m);
 		return;
@@ -482,8 +511,10 @@ static void zk_free(struct store *s)
 	io_timer_stop(&z->retry);
 	io_timer_stop(&z->stale);
 	if (z->h) zk_drop(z);
+	zk_addresses_free(&z->lookup);
 	if (z->keeper) zk_keeper_end(z->keeper, ZK_CLOSE_WAIT_US);
 	mailbox_fini(&z->box);
+	free(z->addresses);
 }
 
 static const struct store_ops zk_ops = { zk_start, zk_free };
@@ -544,14 +575,11 @@ enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest
 	io_timer_init(&z->retry, l, zk_on_retry, z);
 	io_timer_init(&z->stale, l, zk_on_stale, z);
 	z->digest = digest != NULL;
-	z->keeper =
-	    zk_keeper_new(&(struct zk_config){ hosts, (char *)digest, session_ms }, &z->box);
+	z->keeper = zk_keeper_new(&(struct zk_config){ (char *)digest, session_ms }, &z->box);
+	if (z->keeper) z->lookup = zk_addresses_new(hosts, &z->box, ZK_ADDRESSES);
 	free(hosts);
 	*store_out = &z->s;
-	if (z->keeper) {
-		zk_open(z);
-		return ERR_NONE;
-	}
+	if (z->lookup) return ERR_NONE;
 	zk_bad(where_out, "thread", "cannot be started");
 	store_free(store_out);
 	return ERR_IO;
@@ -571,6 +599,7 @@ enum { ZK_LOG_EVERY_US = 5000000 };
 struct zk_handle {
 	struct zk_keeper *keeper;
 	uint32_t generation;
+	char *addresses;
 	zhandle_t *zh; /* keeper's thread only */
 	pthread_mutex_t lock;
 	struct mailbox *box; /* NULL once dropped */
@@ -764,7 +793,7 @@ static void zk_keeper_open(struct zk_keeper *k, struct zk_handle *h)
 	if (!wanted) return;
 	const struct zk_config *c = &k->config;
 	errno = 0;
-	h->zh = zookeeper_init2(c->hosts, zk_on_session, (int)c->session_ms, NULL, h,
+	h->zh = zookeeper_init2(h->addresses, zk_on_session, (int)c->session_ms, NULL, h,
 				ZOO_NO_LOG_CLIENTENV, zk_log);
 	int problem = errno ? errno : EINVAL;
 	if (h->zh && c->digest)
@@ -782,6 +811,7 @@ static void zk_keeper_close(struct zk_handle *h)
 		zk_ticket_release(t);
 	}
 	pthread_mutex_destroy(&h->lock);
+	free(h->addresses);
 	free(h);
 }
 
@@ -790,7 +820,6 @@ static void zk_keeper_free(struct zk_keeper *k)
 	pthread_mutex_destroy(&k->lock);
 	pthread_cond_destroy(&k->more);
 	pthread_cond_destroy(&k->ended);
-	free(k->config.hosts);
 	free(k->config.digest);
 	free(k);
 }
@@ -840,8 +869,7 @@ static bool zk_keeper_start(struct zk_keeper *k)
 static struct zk_keeper *zk_keeper_new(const struct zk_config *config, struct mailbox *box)
 {
 	struct zk_keeper *k = xcalloc(1, sizeof(*k));
-	k->config = (struct zk_config){ strdup(config->hosts),
-					config->digest ? strdup(config->digest) : NULL,
+	k->config = (struct zk_config){ config->digest ? strdup(config->digest) : NULL,
 					config->session_ms };
 	k->box = box;
 	STAILQ_INIT(&k->jobs);
@@ -888,10 +916,12 @@ static void zk_keeper_do(struct zk_keeper *k, struct zk_handle *h, bool closing)
 	pthread_mutex_unlock(&k->lock);
 }
 
-static struct zk_handle *zk_handle_open(struct zk_keeper *k, uint32_t generation)
+static struct zk_handle *zk_handle_open(struct zk_keeper *k, const char *addresses,
+					uint32_t generation)
 {
 	struct zk_handle *h = xcalloc(1, sizeof(*h));
 	h->keeper = k;
+	h->addresses = xstrdup(addresses);
 	h->generation = generation;
 	h->box = k->box;
 	LIST_INIT(&h->tickets);
