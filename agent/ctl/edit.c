@@ -78,6 +78,18 @@ static void edit_remove(json_t *doc, json_t *parent, const struct edit *e)
 	edit_remove(doc, edit_parent(doc, &up), &up);
 }
 
+/* jansson makes no value of a text that is not UTF-8, and takes no such key. */
+static bool edit_is_utf8(const struct edit *e)
+{
+	bool good = e->op == EDIT_REMOVE || e->value != NULL;
+	for (unsigned i = 0; i < e->depth && good; i++) {
+		json_t *key = json_string(e->path[i].key != NULL ? e->path[i].key : "");
+		good = key != NULL;
+		json_decref(key);
+	}
+	return good;
+}
+
 static bool edit_json(json_t *doc, const struct edit *e)
 {
 	const struct edit_step *last = &e->path[e->depth - 1];
@@ -135,8 +147,9 @@ static void edit_rewrite(const json_t *doc, struct scratch *out)
 	yaml_emit(doc, 0, out);
 	if (out->n > 0 && edit_reads_as(out, doc)) return;
 	scratch_clear(out);
-	json_text_write(doc, JSON_INDENT(2), out);
-	scratch_puts(out, SLICE("\n"));
+	char *text = yaml_json_take(json_deep_copy(doc), JSON_INDENT(2));
+	scratch_printf(out, "%s\n", text);
+	free(text);
 }
 
 /* One edit of *text, in place. */
@@ -149,10 +162,12 @@ static enum err edit_one(struct scratch *text, const struct edit *e, struct repo
 	enum err result = ERR_NONE;
 	if (doc == NULL) result = ERR_INVALID;
 	else if (!edit_json(doc, e)) {
-		report_error(r, root, AT_VALUE, "'%s' cannot be set here", e->path[0].key);
+		report_error(r, root, AT_VALUE, "'%s' cannot be set%s", e->path[0].key,
+			     edit_is_utf8(e) ? " here" : ": the text is not valid UTF-8");
 		result = ERR_INVALID;
 	} else if (!edit_reads_as(text, doc)) {
-		bool good = root != NULL && edit_text(scratch_slice(text), root, e, &edited) &&
+		bool good = root != NULL && !root->from_json &&
+			    edit_text(scratch_slice(text), root, e, &edited) &&
 			    edit_reads_as(&edited, doc);
 		if (!good) {
 			edit_rewrite(doc, &edited);

@@ -118,12 +118,30 @@ void pool_path(char path[STORE_PATH_MAX], const char *pool, const char *format, 
 	va_end(args);
 }
 
+/* ZooKeeper refuses U+0080 to U+009F, U+E000 to U+F8FF, and all from U+FFF0. Returns the bytes of
+ * such a character at `p`, else 0. */
+static size_t refused_character(const unsigned char *p)
+{
+	if (p[0] == 0xc2) return p[1] < 0xa0 ? 2 : 0;
+	if (p[0] == 0xef) return p[1] < 0xa4 || (p[1] == 0xbf && p[2] >= 0xb0) ? 3 : 0;
+	return p[0] == 0xee ? 3 : p[0] >= 0xf0 ? 4 : 0;
+}
+
+/* A tree of files takes these names for hidden files, backups, or its own. */
+static bool makes_special_file(const char *name, const char *at)
+{
+	return (at == name && (*at == '.' || *at == '#')) || strcmp(at, "~") == 0 ||
+	       strcmp(at, ".data") == 0;
+}
+
 void node_name(char out[NODE_NAME_MAX], const char *server)
 {
-	size_t n = 0;
+	size_t n = 0, refused = 0;
 	for (const unsigned char *p = (const unsigned char *)server; *p && n + 4 < NODE_NAME_MAX;
 	     p++) {
-		if (*p == '/' || *p == '%' || *p < 0x20 || *p == 0x7f)
+		refused = refused > 1 ? refused - 1 : refused_character(p);
+		if (*p == '/' || *p == '%' || *p < 0x20 || *p == 0x7f || refused > 0 ||
+		    makes_special_file(server, (const char *)p))
 			n += (size_t)snprintf(out + n, 4, "%%%02x", *p);
 		else out[n++] = (char)*p;
 	}

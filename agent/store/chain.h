@@ -30,7 +30,8 @@ void pool_path(char path[STORE_PATH_MAX], const char *pool, const char *format, 
     __attribute__((format(printf, 3, 4)));
 
 enum { NODE_NAME_MAX = 800 };
-/* '/', '%' and control characters become %XX, so that any ring name is a node's name. */
+/* '/', '%' and the bytes that ZooKeeper or a tree of files refuses become %XX, so that any ring
+ * name is a node's name. */
 void node_name(char out[NODE_NAME_MAX], const char *server);
 
 #endif

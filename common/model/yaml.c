@@ -195,12 +195,26 @@ static void yaml_syntax_error(struct yaml_build *b)
 			  p->context != NULL ? " " : "", p->context != NULL ? p->context : "");
 }
 
+/* JSON allows some things that libyaml refuses: U+009B and its like without an escape, surrogate
+ * pairs, keys of more than 1,024 characters. Earlier releases have stored such texts. */
+static bool yaml_read_as_json(struct yaml_build *b, struct slice text)
+{
+	json_t *doc = json_loadb(text.p, text.n, JSON_REJECT_DUPLICATES, NULL);
+	if (doc == NULL) return false;
+	node_free(&b->root);
+	b->root = node_from_json(doc, b->report);
+	json_decref(doc);
+	return true;
+}
+
 /* False when the text cannot be read to its end. */
-static bool yaml_build_tree(struct yaml_build *b)
+static bool yaml_build_tree(struct yaml_build *b, struct slice text)
 {
 	yaml_event_t event;
 	while (!b->stop) {
 		if (!yaml_parser_parse(&b->parser, &event)) {
+			if (text.n <= YAML_NODES_MAX && yaml_read_as_json(b, text))
+				return b->root != NULL;
 			yaml_syntax_error(b);
 			return false;
 		}
@@ -222,7 +236,7 @@ struct node *yaml_parse(const char *text, size_t n, struct report *r)
 	if (!yaml_parser_initialize(&b.parser)) abort();
 	/* An empty text may have no bytes at all, which libyaml does not take. */
 	yaml_parser_set_input_string(&b.parser, (const unsigned char *)(n ? text : ""), n);
-	bool whole = yaml_build_tree(&b);
+	bool whole = yaml_build_tree(&b, (struct slice){ text, n });
 	yaml_parser_delete(&b.parser);
 	free(b.key);
 	if (whole && b.root == NULL) report_error(r, NULL, AT_VALUE, "the file is empty");
@@ -272,6 +286,10 @@ static size_t emit_escape(const unsigned char *s, unsigned *code_out)
 		*code_out = 0x2000u | (s[2] & 0x3fu);
 		return 3;
 	}
+	if (s[0] == 0xef && s[1] == 0xbf && s[2] >= 0xbe) {
+		*code_out = 0xffc0u | (s[2] & 0x3fu);
+		return 3;
+	}
 	*code_out = 0xfeff;
 	return s[0] == 0xef && s[1] == 0xbb && s[2] == 0xbf ? 3 : 0;
 }
@@ -289,6 +307,24 @@ static void emit_quoted(const char *text, struct scratch *out)
 		s += n == 0 ? 1 : n;
 	}
 	scratch_put(out, "\"", 1);
+}
+
+char *yaml_json_take(json_t *value, size_t flags)
+{
+	struct scratch out = { 0 };
+	char *plain = json_text_take(value, flags);
+	for (const char *s = plain; *s != '\0';) {
+		unsigned code;
+		size_t n =
+		    (unsigned char)*s < 0x7f ? 0 : emit_escape((const unsigned char *)s, &code);
+		if (n == 0) scratch_put(&out, s, 1);
+		else scratch_printf(&out, "\\u%04x", code);
+		s += n == 0 ? 1 : n;
+	}
+	free(plain);
+	char *text = xstrndup(out.p, out.n);
+	scratch_fini(&out);
+	return text;
 }
 
 static void emit_flow(const json_t *value, struct scratch *out)

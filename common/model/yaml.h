@@ -30,6 +30,10 @@ struct node *yaml_parse(const char *text, size_t n, struct report *r);
 /* Append `doc`, an object, as block mappings; `indent` blanks before each key of it. */
 void yaml_emit(const json_t *doc, unsigned indent, struct scratch *out);
 
+/* As json_text_take(), for a text that yaml_parse() will read: it escapes the characters that YAML
+ * refuses, or takes for the end of a line. */
+char *yaml_json_take(json_t *value, size_t flags);
+
 enum yaml_style {
 	YAML_BLOCK, /* texts without quotes where possible               */
 	YAML_FLOW,  /* as JSON                                           */
