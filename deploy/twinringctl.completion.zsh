@@ -211,11 +211,13 @@ _twinringctl_command() {
 	('route show') kind=none options=(
 	) ;;
 	('route set') kind=file options=(
+	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--dry-run[write nothing]'
 	) ;;
 	('route remove') kind=none options=(
 	'--yes[yes, remove it]'
 	'-y[yes, remove it]'
+	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--dry-run[write nothing]'
 	) ;;
 	('transition pause') kind=pool options=(
@@ -252,6 +254,7 @@ _twinringctl_command() {
 	('import') kind=file options=(
 	'--update[replace routes that differ; pools that exist stay as they are]'
 	'-u[replace routes that differ; pools that exist stay as they are]'
+	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--prefix=[put before the name of each pool and route of the file]:P:'
 	'-p+[put before the name of each pool and route of the file]:P:'
 	'--name=[of the route that mcrouter'\''s file becomes; default mcrouter]:NAME:'

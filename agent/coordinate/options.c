@@ -5,12 +5,14 @@
 #include <xxhash.h>
 
 #include "agent/config/agent_config.h"
+#include "agent/coordinate/spec_guard.h"
 #include "agent/coordinate/transition.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/model/pool_text.h"
 #include "common/model/ring_body.h"
+#include "common/model/yaml.h"
 
 enum {
 	OTHER_POOLS_MAX = 4096,
@@ -25,6 +27,8 @@ struct pool_options {
 	char spec_ring[LABEL_RING_CHARS + 1]; /* pool_label_ring() of the ring that it wants */
 	char spec_sum[LABEL_RING_CHARS + 1];  /* of its text                                 */
 	struct err_at refusal;
+	int64_t
+	    confirmed_id; /* a spec whose confirm_loss named the epoch when it was first judged */
 	bool refused_now; /* in this pass */
 	bool retry;	  /* an operator wants its ring, though it was aborted before */
 	/* The options in force. */
@@ -131,7 +135,7 @@ static void chain_policy(struct managed_pool *mp, struct chain *chain, const str
 			 struct pool_state *next)
 {
 	char path[STORE_PATH_MAX];
-	char *text = json_text_take(spec_to_json(s), JSON_COMPACT | JSON_SORT_KEYS);
+	char *text = yaml_json_take(spec_to_json(s), JSON_COMPACT | JSON_SORT_KEYS);
 	ring_body_hash(slice_of(text), next->policy);
 	pool_path(path, mp->name, "policies/%s", next->policy);
 	chain_create(chain, path, slice_of(text), STORE_PARENTS);
@@ -258,7 +262,7 @@ void options_write_spec(struct managed_pool *mp)
 	json_t *doc = spec_to_json(&wanted), *pool = pool_text_native(wanted.pool);
 	json_object_set(doc, "servers", json_object_get(pool, "servers"));
 	json_decref(pool);
-	char *text = json_text_take(doc, JSON_INDENT(2) | JSON_SORT_KEYS);
+	char *text = yaml_json_take(doc, JSON_INDENT(2) | JSON_SORT_KEYS);
 	struct chain *chain = managed_pool_chain(mp);
 	pool_path(path, mp->name, "spec");
 	chain_create(chain, path, slice_of(text), STORE_PARENTS);
@@ -746,6 +750,18 @@ static bool read_retry(struct managed_pool *mp, bool *pending_out)
 	return true;
 }
 
+/* The options in force are read from the policy: one that cannot be read would be written again and
+ * again. */
+static bool policy_reads_back(struct managed_pool *mp)
+{
+	char *text = yaml_json_take(spec_to_json(mp->options->spec), JSON_COMPACT);
+	struct spec *copy = parse_policy(mp, slice_of(text), "policy");
+	const bool good = copy != NULL;
+	spec_free(&copy);
+	free(text);
+	return good;
+}
+
 /* What can only be judged next to what is there. `current`: NULL when the ring does not change. */
 static bool check_spec(struct managed_pool *mp, const struct pool_spec *current)
 {
@@ -753,6 +769,12 @@ static bool check_spec(struct managed_pool *mp, const struct pool_spec *current)
 	struct err_at at = { 0 };
 	const struct pool_spec *others[OTHER_POOLS_MAX];
 	uint32_t count = 0;
+	if (!policy_reads_back(mp)) {
+		refuse(mp, &(struct err_at){ .where = "spec",
+					     .why = "with all its values spelled out it cannot be "
+						    "read back: is it too large?" });
+		return false;
+	}
 	if (current && spec_check_shrink(spec, current, &at) != ERR_NONE) {
 		refuse(mp, &at);
 		return false;
@@ -782,6 +804,34 @@ static struct topology *read_ring_before(const struct managed_pool *mp)
 	return ring;
 }
 
+/* May the spec's databases and hash tag come into force? False: it is refused, or the routes are
+ * not read yet. `current`: the pool in force, or as it was before it was removed. */
+static bool keys_stay_in_reach(struct managed_pool *mp, const struct pool_spec *current,
+			       const struct pool_spec *wanted)
+{
+	struct pool_options *o = mp->options;
+	struct scratch loss = { 0 };
+	struct err_at at = { 0 };
+	const unsigned long long epoch = mp->has_state ? mp->state.epoch : mp->epoch_floor;
+	/* The other options of a spec take an epoch of their own before its ring does. */
+	if (o->spec->confirm_loss && o->spec->confirm_loss == epoch) o->confirmed_id = o->spec_id;
+	if (o->confirmed_id == o->spec_id) return true;
+	const struct spec_guard_question q = { mp, current, wanted,
+					       o->spec->mode == MODE_STORAGE || is_store(mp),
+					       is_store };
+	const enum spec_guard_answer answer = spec_guard_ask(&q, &loss);
+	if (answer == GUARD_LOSES_KEYS) {
+		snprintf(at.where, sizeof(at.where), "%.150s", o->spec->label);
+		snprintf(
+		    at.why, sizeof(at.why),
+		    "%.*s would be out of reach at once; if that is meant, add confirm_loss: %llu",
+		    loss.n < 150 ? (int)loss.n : 150, loss.p, epoch);
+		refuse(mp, &at);
+	}
+	scratch_fini(&loss);
+	return answer == GUARD_HARMLESS;
+}
+
 /* The first state of a pool. The spec may have been edited since the pool was made: then that is a
  * change like any other, from the ring in which the keys are. */
 static void apply_first(struct managed_pool *mp, const struct mirror_node *state)
@@ -790,6 +840,10 @@ static void apply_first(struct managed_pool *mp, const struct mirror_node *state
 	char ring_id[LABEL_RING_CHARS + 1] = "";
 	struct topology *before = read_ring_before(mp);
 	if (before) pool_label_ring(&before->pools[0], ring_id);
+	if (before && !keys_stay_in_reach(mp, &before->pools[0], o->spec->pool)) {
+		topology_free(&before);
+		return;
+	}
 	if (before && strcmp(ring_id, o->spec_ring) != 0) {
 		struct pool_spec first = keep_ring(&before->pools[0], o->spec->pool);
 		apply_at_once(mp, &first, PART_FIRST, state);
@@ -807,9 +861,11 @@ static void apply_checked(struct managed_pool *mp, const struct pool_spec *curre
 	bool held = false;
 	if (is_aborted(mp, current)) {
 		struct pool_spec options = keep_ring(current, o->spec->pool);
-		apply_at_once(mp, &options, PART_OPTIONS, state);
+		if (keys_stay_in_reach(mp, current, &options))
+			apply_at_once(mp, &options, PART_OPTIONS, state);
 		return;
 	}
+	if (current && !keys_stay_in_reach(mp, current, o->spec->pool)) return;
 	for (uint32_t i = 0; i < mp->state.ejected_count; i++) held |= mp->state.ejected[i].held;
 	switch (plan_change(mp, current, &at)) {
 	case CHANGE_AT_ONCE:
@@ -883,7 +939,7 @@ void options_forget(struct managed_pool *mp)
 {
 	struct pool_options *o = mp->options;
 	spec_free(&o->spec);
-	o->spec_id = 0;
+	o->spec_id = o->confirmed_id = 0;
 	spec_free(&o->in_force);
 	o->in_force_id = 0;
 }

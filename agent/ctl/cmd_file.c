@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/cmd_route.h"
+#include "agent/ctl/reach_guard.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "agent/ctl/spec_change.h"
@@ -177,6 +178,7 @@ struct import_list {
 	json_t *routes;	       /* of the file, by their names in the tree */
 	struct tree_routes before;
 	bool updates; /* --update */
+	bool lose_keys;
 };
 
 static void imports_fini(struct import_list *all)
@@ -298,9 +300,10 @@ static enum ctl_exit import_check(struct ctl *c, struct import *in, bool updates
 	return e;
 }
 
-static enum ctl_exit import_write(struct ctl *c, struct import *in)
+static enum ctl_exit import_write(struct ctl *c, struct import *in, bool lose_keys)
 {
-	enum ctl_exit e = pool_create(c, in->name, scratch_slice(&in->text), false, &in->tombstone);
+	enum ctl_exit e =
+	    pool_create(c, in->name, scratch_slice(&in->text), lose_keys, &in->tombstone);
 	in->made = e == CTL_OK;
 	return e;
 }
@@ -336,9 +339,9 @@ static enum ctl_exit imports_write(struct ctl *c, struct import_list *all)
 		e = import_check(c, &all->items[i], all->updates);
 	if (e == CTL_OK) e = imports_check_routes(c, all);
 	for (struct import *in = all->items; in < all->items + all->count && e == CTL_OK; in++)
-		if (!in->same && !in->stays && !c->dry_run) e = import_write(c, in);
+		if (!in->same && !in->stays && !c->dry_run) e = import_write(c, in, all->lose_keys);
 	if (e == CTL_OK && json_object_size(all->routes) > 0)
-		e = routes_write(c, &all->before, all->routes, &all->pools);
+		e = routes_write(c, &all->before, all->routes, &all->pools, all->lose_keys);
 	/* After a lost connection the routes may have been written, and need their pools. */
 	if (e != CTL_OK && (e != CTL_AWAY || json_object_size(all->routes) == 0))
 		imports_undo(c, all);
@@ -396,7 +399,8 @@ static enum ctl_exit import_config(struct ctl *c, const struct args *a, const st
 	const struct topology *t = config->topology;
 	struct import_list all = { .count = t->pool_count,
 				   .routes = config_routes(a, config),
-				   .updates = args_option(a, "update") != NULL };
+				   .updates = args_option(a, "update") != NULL,
+				   .lose_keys = lose_keys_given(a) };
 	enum ctl_exit e = all.routes != NULL ? CTL_OK : CTL_USAGE;
 	all.items = xcalloc(all.count + 1, sizeof(*all.items));
 	all.pools.pools = xcalloc(all.count + 1, sizeof(*all.pools.pools));
@@ -434,6 +438,7 @@ static enum ctl_exit import_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option import_options[] = {
 	{ "update", 'u', NULL, "replace routes that differ; pools that exist stay as they are" },
+	LOSE_KEYS_OPTION,
 	FILE_OPTIONS,
 };
 
@@ -712,6 +717,7 @@ static enum ctl_exit diff_views(struct ctl *c, const struct args *a, const struc
 		struct cost cost;
 		json_t *diff = compare_pools(view_pool(v), spec->pool), *doc = edit_document(text);
 		cost_find(v, spec, doc, json_object_get(doc, "confirm_loss") != NULL, &cost);
+		e = reach_price_of_spec(c, v, spec, &cost);
 		json_object_set_new(diff, "cost", cost_json(&cost));
 		json_object_set_new(diff, "pool", json_string(v->name));
 		json_object_set_new(diff, "differs", json_boolean(compare_differs(diff)));
@@ -731,9 +737,14 @@ static enum ctl_exit diff_route(struct ctl *c, const char *name, json_t *wanted)
 	enum ctl_exit e = routes_read(c, &now);
 	json_t *diff = route_compare(json_object_get(now.all, name), wanted);
 	const bool differs = json_array_size(diff) > 0;
+	struct cost cost = { .keys = -1 };
+	if (e == CTL_OK && differs) {
+		json_object_set(now.all, name, wanted);
+		e = reach_price(c, &(struct reach_edit){ .routes = now.all }, &cost);
+	}
 	if (e == CTL_OK && c->json) {
-		out_json(json_pack("{s:s, s:b, s:O}", "route", name, "differs", differs,
-				   "differences", diff));
+		out_json(json_pack("{s:s, s:b, s:O, s:o}", "route", name, "differs", differs,
+				   "differences", diff, "cost", cost_json(&cost)));
 	} else if (e == CTL_OK) {
 		out_line("route %s: %s", name, differs ? "differs" : "no difference");
 		route_compare_print(diff);

@@ -3,13 +3,12 @@
 
 #include <stdlib.h>
 
+#include "agent/ctl/reach_guard.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/view/out.h"
 #include "common/base/memory.h"
 #include "common/model/route_spec.h"
 #include "common/model/yaml.h"
-
-#define NODE "routes"
 
 /* --- the names that a route uses ----------------------------------------------------------- */
 
@@ -199,46 +198,6 @@ void route_compare_print(const json_t *differences)
 
 /* --- the node ------------------------------------------------------------------------------ */
 
-/* Print the problems of `r`, and free it. */
-static enum ctl_exit report_end(struct report *r)
-{
-	struct config_issues issues = { 0 };
-	const enum ctl_exit e = r->error_count > 0 ? CTL_REFUSED : CTL_OK;
-	config_issues_take(&issues, r);
-	out_issues(&issues);
-	config_issues_fini(&issues);
-	report_fini(r);
-	return e;
-}
-
-/* YAML or JSON. The caller releases *routes_out, also after an error. */
-static enum ctl_exit routes_parse(struct slice text, const char *label, json_t **routes_out)
-{
-	struct report r = { .label = label };
-	struct node *n = yaml_parse(text.p, text.n, &r);
-	const bool is_map = n != NULL && settings_expect(n, NODE_MAP, "routes", &r);
-	if (is_map) report_duplicate_keys_deep(&r, n);
-	*routes_out = is_map && r.error_count == 0 ? node_to_json(n) : json_object();
-	node_free(&n);
-	return report_end(&r);
-}
-
-enum ctl_exit routes_read(struct ctl *c, struct tree_routes *out)
-{
-	*out = (struct tree_routes){ 0 };
-	enum ctl_exit e = ctl_open(c);
-	if (e != CTL_OK) return e;
-	struct client_node n = client_get(c->client, NODE, CLIENT_ONCE);
-	out->has_node = n.rc == STORE_OK;
-	out->version = n.stat.version;
-	if (n.rc != STORE_NO_NODE) e = ctl_exit_of(n.rc, NODE);
-	if (out->has_node && n.n > 0)
-		e = routes_parse((struct slice){ n.data, n.n }, NODE, &out->all);
-	else out->all = json_object();
-	client_node_fini(&n);
-	return e;
-}
-
 /* The pools of the tree and those that are `coming`. Their texts are borrowed; the caller frees
  * the array. */
 static struct topology pools_together(const struct pool_views *views, const struct topology *coming)
@@ -268,7 +227,7 @@ static enum ctl_exit routes_check(struct ctl *c, const json_t *routes,
 		struct node *n = node_from_json(routes, &r);
 		if (n != NULL) topology_read_routes(&t, n, &r);
 		node_free(&n);
-		e = report_end(&r);
+		e = routes_report(&r);
 	}
 	json_decref(t.routes);
 	free(t.pools);
@@ -279,22 +238,24 @@ static enum ctl_exit routes_check(struct ctl *c, const json_t *routes,
 /* An empty mapping is written, too: agents keep their routes when the node is missing. */
 static enum ctl_exit routes_put(struct ctl *c, const struct tree_routes *now, json_t *routes)
 {
-	char *text = json_text_take(json_incref(routes), JSON_INDENT(1));
-	enum store_rc rc = now->has_node
-			       ? client_put(c->client, NODE, slice_of(text), now->version, NULL)
-			       : client_create(c->client, NODE, slice_of(text), STORE_PARENTS);
+	char *text = yaml_json_take(json_incref(routes), JSON_INDENT(1));
+	enum store_rc rc =
+	    now->has_node ? client_put(c->client, ROUTES_NODE, slice_of(text), now->version, NULL)
+			  : client_create(c->client, ROUTES_NODE, slice_of(text), STORE_PARENTS);
 	free(text);
-	return ctl_exit_of(rc == STORE_NODE_EXISTS ? STORE_BAD_VERSION : rc, NODE);
+	return ctl_exit_of(rc == STORE_NODE_EXISTS ? STORE_BAD_VERSION : rc, ROUTES_NODE);
 }
 
 enum ctl_exit routes_write(struct ctl *c, const struct tree_routes *now, json_t *changes,
-			   const struct topology *coming)
+			   const struct topology *coming, bool lose_keys)
 {
 	const char *name;
 	json_t *route, *next = json_copy(now->all);
 	json_object_update(next, changes);
 	const bool differs = !json_equal(next, now->all);
 	enum ctl_exit e = differs ? routes_check(c, next, coming) : CTL_OK;
+	const struct reach_edit edit = { .routes = next, .coming = coming };
+	if (e == CTL_OK && differs) e = reach_guard(c, &edit, lose_keys);
 	if (e == CTL_OK && differs && !c->dry_run) e = routes_put(c, now, next);
 	json_decref(next);
 	if (e != CTL_OK || c->dry_run) return e;
@@ -439,7 +400,7 @@ static enum ctl_exit route_set_run(struct ctl *c, const struct args *a)
 	enum ctl_exit e = text_read(a->operands[0], &text);
 	if (e == CTL_OK) e = routes_parse(scratch_slice(&text), a->operands[0], &changes);
 	if (e == CTL_OK) e = routes_read(c, &now);
-	if (e == CTL_OK) e = routes_write(c, &now, changes, NULL);
+	if (e == CTL_OK) e = routes_write(c, &now, changes, NULL, lose_keys_given(a));
 	if (e == CTL_OK) routes_tell(c, &now, changes, list);
 	if (e == CTL_OK && c->json) out_json(json_incref(list));
 	json_decref(list);
@@ -456,7 +417,8 @@ const struct ctl_command cmd_route_set = {
 	.more =
 	    "FILE is a mapping of names to routes, as `routes` in a proxy's configuration. Routes\n"
 	    "that it does not name stay. All proxies use the new routes at once, and no keys\n"
-	    "are moved.\n",
+	    "are moved: a change that sends the keys of a store elsewhere needs --lose-keys.\n",
+	.options = lose_keys_options,
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_FILE,
@@ -478,7 +440,9 @@ static enum ctl_exit route_remove(struct ctl *c, const struct args *a, struct tr
 		return CTL_REFUSED;
 	}
 	json_object_del(now->all, name);
-	enum ctl_exit e = c->dry_run ? CTL_OK : routes_put(c, now, now->all);
+	const struct reach_edit edit = { .routes = now->all };
+	enum ctl_exit e = reach_guard(c, &edit, lose_keys_given(a));
+	if (e == CTL_OK && !c->dry_run) e = routes_put(c, now, now->all);
 	if (e != CTL_OK) return e;
 	if (!c->dry_run) operator_log(c, name, "route removed", "");
 	if (c->json) out_json(json_pack("{s:s, s:b}", "route", name, "removed", !c->dry_run));
@@ -497,6 +461,7 @@ static enum ctl_exit route_remove_run(struct ctl *c, const struct args *a)
 
 static const struct ctl_option remove_options[] = {
 	{ "yes", 'y', NULL, "yes, remove it" },
+	LOSE_KEYS_OPTION,
 	{ NULL, 0, NULL, NULL },
 };
 

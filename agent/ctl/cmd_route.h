@@ -7,21 +7,13 @@
 #ifndef TWINRING_AGENT_CTL_CMD_ROUTE_H
 #define TWINRING_AGENT_CTL_CMD_ROUTE_H
 
-#include "agent/ctl/ctl.h"
+#include "agent/ctl/routes_node.h"
 
-struct tree_routes {
-	json_t *all; /* empty if the tree has none */
-	bool has_node;
-	int32_t version; /* of the node */
-};
-
-/* The caller releases out->all, also after an error. */
-enum ctl_exit routes_read(struct ctl *c, struct tree_routes *out);
 /* Add the routes of `changes` to those that were read, or replace them. Refused if a route would be
- * invalid. `coming` has pools that are about to be made, or is NULL. With --dry-run, or if nothing
- * differs, nothing is written. */
+ * invalid, or would put stored keys out of reach without `lose_keys`. `coming` has pools that are
+ * about to be made, or is NULL. With --dry-run, or if nothing differs, nothing is written. */
 enum ctl_exit routes_write(struct ctl *c, const struct tree_routes *now, json_t *changes,
-			   const struct topology *coming);
+			   const struct topology *coming, bool lose_keys);
 /* Say what routes_write() has done with each route; with --json append it to `list`. */
 void routes_tell(const struct ctl *c, const struct tree_routes *now, json_t *changes, json_t *list);
 

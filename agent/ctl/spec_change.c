@@ -11,7 +11,9 @@
 
 #include "agent/view/cost.h"
 #include "agent/ctl/edit.h"
+#include "agent/ctl/reach_guard.h"
 #include "agent/view/out.h"
+#include "agent/view/reach.h"
 #include "agent/view/report.h"
 #include "common/base/clock.h"
 #include "common/base/disk.h"
@@ -478,9 +480,15 @@ static enum ctl_exit draft_confirm(struct draft *d)
 static bool ring_is_undone(const struct pool_view *now, const struct spec *wanted)
 {
 	char id[LABEL_RING_CHARS + 1];
-	if (!now->has_state || now->state.undone[0] == '\0') return false;
+	char undone[LABEL_RING_CHARS + 1];
+	if (!now->has_state) return false;
+	snprintf(undone, sizeof(undone), "%s", now->state.undone);
+	if (now->state.transition != NULL && now->state.transition->back && now->next != NULL &&
+	    strcmp(now->state.transition->next, now->state.ring) != 0)
+		pool_label_ring(now->next->pools, undone);
+	if (undone[0] == '\0') return false;
 	pool_label_ring(wanted->pool, id);
-	return strcmp(id, now->state.undone) == 0;
+	return strcmp(id, undone) == 0;
 }
 
 static void hint_retry(const struct pool_view *now)
@@ -491,12 +499,17 @@ static void hint_retry(const struct pool_view *now)
 }
 
 /* Say what it costs. CTL_REFUSED: stored keys, and the operator has not accepted that. */
-static enum ctl_exit draft_weigh(struct draft *d, const struct spec *wanted)
+static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct spec *wanted)
 {
 	struct spec stays = *wanted;
+	struct pool_spec options = *wanted->pool;
 	if (ring_is_undone(d->now, wanted)) {
 		hint_retry(d->now);
-		stays.pool = view_pool(d->now); /* but a pin, for instance, takes effect */
+		/* But a pin takes effect, and so do other databases. */
+		if (view_pool(d->now) != NULL) options = *view_pool(d->now);
+		options.databases = wanted->pool->databases;
+		options.database_count = wanted->pool->database_count;
+		stays.pool = &options;
 		wanted = &stays;
 	}
 	json_t *doc = edit_document(scratch_slice(&d->text));
@@ -512,6 +525,8 @@ static enum ctl_exit draft_weigh(struct draft *d, const struct spec *wanted)
 		out_note("%s: %.*s", d->now->name, (int)text.n, text.p);
 		scratch_fini(&text);
 	}
+	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);
+	if (e != CTL_OK) return e;
 	if (d->cost.kind == COST_AWAY) {
 		if (lose) return CTL_OK;
 		ctl_say("%s: to accept that, add --lose-keys; the keys are back when the server "
@@ -702,7 +717,7 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 		e = spec_check(c, now, scratch_slice(&d.text),
 			       change->label != NULL ? change->label : path, &wanted, NULL);
 	if (wanted != NULL) {
-		e = draft_weigh(&d, wanted);
+		e = draft_weigh(c, &d, wanted);
 		if (e == CTL_OK) draft_try_new(&d, wanted);
 		draft_warn(&d, wanted);
 	}
@@ -850,7 +865,8 @@ static void refuse_ring(const char *pool, const struct pool_spec *was, double pe
 }
 
 /* Are the keys that are still there found by the new pool? */
-static enum ctl_exit ring_fits(const char *pool, const json_t *doc, struct slice text)
+static enum ctl_exit ring_fits(struct ctl *c, const char *pool, const json_t *doc,
+			       struct slice text)
 {
 	struct topology *was = ring_body_removed(doc, pool);
 	struct config_issues issues;
@@ -864,6 +880,9 @@ static enum ctl_exit ring_fits(const char *pool, const json_t *doc, struct slice
 		refuse_ring(pool, was->pools, moves.moved * 100.0 / RING_SAMPLES);
 		e = CTL_REFUSED;
 	}
+	if (e == CTL_OK && spec != NULL && spec->mode == MODE_STORAGE &&
+	    reach_depends_on(was->pools, spec->pool))
+		e = reach_guard(c, &(struct reach_edit){ .spec = spec, .was = was->pools }, false);
 	key_moves_fini(&moves);
 	config_issues_fini(&issues);
 	spec_free(&spec);
@@ -881,7 +900,7 @@ static enum ctl_exit tombstone_read(struct ctl *c, const char *pool, struct slic
 	if (n.rc == STORE_OK) {
 		json_t *doc = json_loadb(n.data, n.n, 0, NULL);
 		scratch_put(&out->text, n.data, n.n);
-		if (!lose_keys) e = ring_fits(pool, doc, spec);
+		if (!lose_keys) e = ring_fits(c, pool, doc, spec);
 		json_decref(doc);
 	}
 	client_node_fini(&n);
@@ -914,6 +933,12 @@ enum ctl_exit pool_create(struct ctl *c, const char *pool, struct slice spec, bo
 {
 	char path[STORE_PATH_MAX];
 	*out = (struct tombstone){ 0 };
+	json_t *name = json_string(pool);
+	if (name == NULL) {
+		ctl_say("a pool's name must be valid UTF-8");
+		return CTL_REFUSED;
+	}
+	json_decref(name);
 	enum ctl_exit e = tombstone_read(c, pool, spec, lose_keys, out);
 	if (e != CTL_OK) return e;
 	enum store_rc rc = before_write(c, pool, out, lose_keys);

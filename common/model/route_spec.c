@@ -912,6 +912,19 @@ const struct pool_spec *route_first_pool(const struct topology *t, const char *n
 	return p;
 }
 
+void route_modify_key(const struct route_spec *s, struct slice key, struct scratch *out)
+{
+	const struct slice replaced = slice_of(s->replaced ? s->replaced : ""),
+			   wanted = slice_of(s->text ? s->text : "");
+	size_t cut = slice_begins(key, replaced) ? replaced.n : 0;
+	if (cut > 0 || !slice_begins(key, wanted)) {
+		scratch_puts(out, wanted);
+		if (cut == 0 && s->numbers[0] && key.n >= wanted.n) cut = wanted.n; /* in place */
+	}
+	scratch_put(out, key.p + cut, key.n - cut);
+	if (s->suffix) scratch_puts(out, slice_of(s->suffix));
+}
+
 bool route_has_type(const struct topology *t, const char *name, enum route_type type)
 {
 	struct route_spec *s = route_spec_get(t, name);

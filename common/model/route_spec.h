@@ -14,6 +14,7 @@
 #ifndef TWINRING_COMMON_MODEL_ROUTE_SPEC_H
 #define TWINRING_COMMON_MODEL_ROUTE_SPEC_H
 
+#include "common/base/scratch.h"
 #include "common/model/route_policy.h"
 #include "common/model/topology.h"
 
@@ -159,6 +160,9 @@ void route_spec_free(struct route_spec **s);
 /* The pool that the route `name` asks first, borrowed from `t`: it decides what clients of the
  * route may do. NULL: there is no such route, or it has no pool, or Redis pools where it cannot. */
 const struct pool_spec *route_first_pool(const struct topology *t, const char *name);
+
+/* Append the name that the ModifyKeyRoute `s` gives to `key`. */
+void route_modify_key(const struct route_spec *s, struct slice key, struct scratch *out);
 
 /* Is there such a one in the route `name`? */
 bool route_has_type(const struct topology *t, const char *name, enum route_type type);

@@ -504,15 +504,7 @@ static void region_begin(struct fan *f)
 
 void modify_key(const struct route_spec *s, struct slice key, struct scratch *out)
 {
-	const struct slice replaced = slice_of(s->replaced ? s->replaced : ""),
-			   wanted = slice_of(s->text ? s->text : "");
-	size_t cut = slice_begins(key, replaced) ? replaced.n : 0;
-	if (cut > 0 || !slice_begins(key, wanted)) {
-		scratch_puts(out, wanted);
-		if (cut == 0 && s->numbers[0] && key.n >= wanted.n) cut = wanted.n; /* in place */
-	}
-	scratch_put(out, key.p + cut, key.n - cut);
-	if (s->suffix) scratch_puts(out, slice_of(s->suffix));
+	route_modify_key(s, key, out);
 }
 
 /* ModifyKeyRoute, KeepPrefixRoute: only servers see the new name. */
