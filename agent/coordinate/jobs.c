@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "agent/coordinate/survey.h"
+#include "agent/coordinate/target_check.h"
 #include "agent/move/epoch_mark.h"
 #include "agent/move/mover.h"
 #include "agent/server/probe.h"
@@ -18,7 +19,7 @@
 #include "common/model/topology.h"
 #include "common/net/io.h"
 
-/* --- JOB_CHECK, but for a store on Redis: do the targets answer? --------------------------- */
+/* --- JOB_CHECK for memcached: do the targets answer? --------------------------------------- */
 
 struct jobs_check;
 /* ok: every target can be used. promote: all servers also know leases on keys. Called once, later;
@@ -40,7 +41,6 @@ struct jobs_check {
 	struct checked_server *servers;
 	uint32_t count, begun, ended;
 	/* Of the pool, for all probes. */
-	enum probe_kind kind;
 	struct server_login login;
 	bool ok, promote;
 	char why[200];
@@ -71,7 +71,7 @@ static void check_more(struct jobs_check *c)
 {
 	while (c->begun < c->count && c->begun - c->ended < AT_ONCE) {
 		struct checked_server *a = &c->servers[c->begun++];
-		struct probe_target t = { .kind = c->kind,
+		struct probe_target t = { .kind = PROBE_MEMCACHED,
 					  .host = a->host,
 					  .port = a->port,
 					  .pool = "",
@@ -110,7 +110,6 @@ static struct jobs_check *jobs_check_new(struct io_loop *l, const struct pool_sp
 	*c = (struct jobs_check){
 		.loop = l,
 		.servers = calloc(ring->server_count + next->server_count + 1, sizeof(*c->servers)),
-		.kind = next->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED,
 		.ok = true,
 		.promote = true,
 		.done = done,
@@ -159,7 +158,7 @@ struct job {
 	enum job_state state;
 	bool begun;	 /* for `about`: servers may have changed already */
 	char about[160]; /* the facts that its result depends on: when they change, do it again */
-	char why[400];	 /* it failed, or what it waits for */
+	char why[600];	 /* it failed, or what it waits for */
 	uint64_t retry_us, done_us;
 	struct mover *mover;
 	struct epoch_mark *mark;
@@ -201,7 +200,7 @@ struct jobs {
 	/* Of JOB_CHECK, for a store. */
 	json_t *has_data;
 	bool away_once; /* a server that its copy replaces did not answer the last time, either */
-	char notes[400];
+	char notes[SURVEY_NOTES_MAX];
 };
 
 static const struct transition_rules *jobs_rules(const struct jobs *j)
@@ -664,9 +663,9 @@ static void check_on_surveyed(void *ctx, const struct surveyed *servers, uint32_
 	check_be_sure(j, &answer);
 	json_decref(j->has_data);
 	j->has_data = answer.has_data;
-	if (strcmp(j->notes, answer.notes) != 0) log_warn("%s", answer.notes);
+	text_make_valid(answer.notes);
+	if (answer.notes[0] && strcmp(j->notes, answer.notes) != 0) log_warn("%s", answer.notes);
 	memcpy(j->notes, answer.notes, sizeof(j->notes));
-	text_make_valid(j->notes);
 	check_on_done(b, answer.ok, true, answer.why);
 }
 
@@ -675,7 +674,7 @@ static void begin_check(struct job *b)
 	struct jobs *j = b->jobs;
 	const struct pool_spec *ring = &j->ring->pools[0], *next = &j->next->pools[0];
 	failpoint("check begins");
-	if (j->redis && jobs_rules(j)->storage)
+	if (j->redis)
 		b->survey =
 		    survey_new(j->loop, ring, next, jobs_rules(j), j->watch, check_on_surveyed, b);
 	else b->check = jobs_check_new(j->loop, ring, next, check_on_done, b);

@@ -6,7 +6,7 @@
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/jobs.h"
 #include "agent/coordinate/options.h"
-#include "agent/coordinate/survey.h"
+#include "agent/coordinate/restart_watch.h"
 #include "agent/coordinate/sweeper.h"
 #include "agent/coordinate/transition.h"
 #include "agent/coordinate/way_out.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/server/redis_needs.h"
 #include "agent/server/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -16,6 +17,8 @@ enum {
 	MARK_ANSWER_MAX = 64 << 20, /* CLIENT LIST of some 100,000 clients */
 	MARK_WHY_MAX = 500,
 	KILL_ROUNDS = 50,
+	SETTLE_MS = 40, /* without CLIENT KILL: for requests that are on their way */
+	SETTLE_ROUNDS = 4,
 	SCAN_COUNT = 1000,
 	LOST_RETRY_MS = 5, /* reach a lost server before proxies that still know it do */
 };
@@ -35,7 +38,9 @@ struct mark_node {
 	uint32_t round;	    /* of closing connections                             */
 	int64_t highest_id; /* of the clients in the second list; later ones stay */
 	uint32_t killing;
-	bool listing; /* its hashes are being deleted */
+	bool kill_refused;
+	uint64_t settled_us; /* without CLIENT KILL: wait until then */
+	bool listing;	     /* its hashes are being deleted */
 	uint64_t cursor;
 };
 
@@ -163,6 +168,45 @@ static void node_done(struct mark_node *n)
 	mark_go_on(n->e);
 }
 
+/* --- where connections cannot be closed ---------------------------------------------------- */
+
+/* Our connection is newer than those of dead proxies, so the server has accepted them. Between two
+ * of our PINGs it reads from every connection that has data. */
+static void settle_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mark_node *n = ctx;
+	if (!node_goes_on(n, a)) return;
+	if (++n->round >= SETTLE_ROUNDS && clock_now_us() >= n->settled_us) node_done(n);
+	else NODE_ASK(n, settle_on_answer, "PING");
+}
+
+static void settle_begin(struct mark_node *n)
+{
+	const uint64_t ms = SETTLE_MS + (n->e->labelled ? LABEL_REREAD_MS : 0);
+	n->round = 0;
+	n->settled_us = clock_now_us() + ms * 1000;
+	NODE_ASK(n, settle_on_answer, "PING");
+}
+
+static void kill_all_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mark_node *n = ctx;
+	if (!node_goes_on(n, a)) return;
+	if (resp_is_error(a->bytes) && !redis_refuses_command(a->bytes))
+		node_refused(n, "CLIENT KILL", a->bytes);
+	else settle_begin(n);
+}
+
+/* The server does not tell its connections apart for us. If it allows CLIENT KILL, proxies rely on
+ * that to learn of a label, so a store has to close the connections of live proxies, too. */
+static void kill_unlisted(struct mark_node *n, const char *doing, struct slice answer)
+{
+	if (!redis_refuses_command(answer)) node_refused(n, doing, answer);
+	else if (n->e->labelled)
+		NODE_ASK(n, kill_all_on_answer, "CLIENT", "KILL", "TYPE", "normal");
+	else settle_begin(n);
+}
+
 /* --- closing connections ------------------------------------------------------------------- */
 
 static void kill_round(struct mark_node *n);
@@ -194,8 +238,11 @@ static void kill_on_answer(void *ctx, const struct server_answer *a)
 	struct mark_node *n = ctx;
 	n->killing--;
 	if (!node_goes_on(n, a)) return;
-	/* :0 or an error: that client has gone by itself */
-	if (n->killing == 0) kill_round(n);
+	/* :0 or another error: that client has gone by itself */
+	n->kill_refused |= redis_refuses_command(a->bytes);
+	if (n->killing > 0) return;
+	if (n->kill_refused) settle_begin(n);
+	else kill_round(n);
 }
 
 /* Close the connection in this line of CLIENT LIST, unless it may stay. True: it is being closed.
@@ -225,7 +272,7 @@ static void list_on_answer(void *ctx, const struct server_answer *a)
 	if (!node_goes_on(n, a)) return;
 	struct slice list = resp_text(a->bytes);
 	if (!list.p) {
-		node_refused(n, "CLIENT LIST", a->bytes);
+		kill_unlisted(n, "CLIENT LIST", a->bytes);
 		return;
 	}
 	uint32_t left = 0;
@@ -251,13 +298,14 @@ static void id_on_answer(void *ctx, const struct server_answer *a)
 	struct mark_node *n = ctx;
 	if (!node_goes_on(n, a)) return;
 	if (resp_integer(a->bytes, &n->own_id)) kill_round(n);
-	else node_refused(n, "CLIENT ID", a->bytes);
+	else kill_unlisted(n, "CLIENT ID", a->bytes);
 }
 
 static void kill_begin(struct mark_node *n)
 {
 	n->round = 0;
 	n->highest_id = 0;
+	n->kill_refused = false;
 	NODE_ASK(n, id_on_answer, "CLIENT", "ID");
 }
 
@@ -283,8 +331,7 @@ static const char write_script[] =
 		    " if ok and d.ring and d.ring~='' and tonumber(d.epoch)>=f then\n"
 		    "  return redis.error_reply('LABEL is of epoch '..d.epoch)\n"
 		    " end\n"
-		    "end\n"
-		    "return redis.call('SET',KEYS[1],ARGV[1])";
+		    "end\n" REDIS_WRITE_EVEN_IF_FULL "return redis.call('SET',KEYS[1],ARGV[1])";
 
 static void set_on_answer(void *ctx, const struct server_answer *a)
 {
@@ -317,7 +364,7 @@ static const char clean_script[] =
 		    "if not ok or (d.pool and d.pool~=ARGV[2]) then\n"
 		    " return redis.error_reply('LABEL is of another pool')\n"
 		    "end\n"
-		    "return redis.call('DEL',KEYS[1])";
+		    "return redis.call('UNLINK',KEYS[1])";
 
 static const char *mark_pool(const struct epoch_mark *e)
 {

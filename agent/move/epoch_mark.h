@@ -4,7 +4,10 @@
  * imports or deletes moving keys compares its own mark with that key, and does nothing when they
  * differ. So requests that were sent under an older mark have no effect any more, however late they
  * arrive. Plain commands that a dead proxy has left in the socket of a server that had halted are
- * discarded by closing that connection.
+ * discarded by closing that connection. That also makes every proxy read the label again.
+ *
+ * Where a server refuses CLIENT KILL, the task waits instead: until the server has run what had
+ * arrived, and until every proxy has to read the label again (LABEL_REREAD_MS in label.h).
  *
  * Threads:   the loop's; nothing blocks.
  * Ownership: the plan is copied. `done` is called once, later; the task is gone when it returns.

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 
 #include "agent/notify/external.h"
+#include "agent/server/redis_needs.h"
 #include "agent/server/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -66,6 +67,7 @@ static void copy_target(struct probe *p, const struct probe_target *t)
 	server_login_copy(&to->login, &t->login);
 	to->http_path = xstrdup(t->http_path);
 	to->script = xstrdup(t->script);
+	to->incarnation = xstrdup(t->incarnation);
 }
 
 static void free_target(struct probe_target *t)
@@ -76,6 +78,7 @@ static void free_target(struct probe_target *t)
 	server_login_copy(&t->login, NULL);
 	free((char *)t->http_path);
 	free((char *)t->script);
+	free((char *)t->incarnation);
 }
 
 /* --- life ---------------------------------------------------------------------------------- */
@@ -243,7 +246,9 @@ static void alive_on_answer(void *ctx, const struct server_answer *a)
 	struct probe *p = ctx;
 	struct slice good = p->target.kind == PROBE_REDIS ? SLICE("+PONG\r\n") : SLICE("VERSION ");
 	if (p->over || a->why) return;
-	if (!slice_begins(a->bytes, good)) {
+	/* The pool's user may not send PING. The server lives, and has accepted the login. */
+	const bool forbidden = slice_begins(a->bytes, SLICE("-NOPERM "));
+	if (!slice_begins(a->bytes, good) && !forbidden) {
 		conn_refused(p, a->bytes);
 		return;
 	}
@@ -302,12 +307,37 @@ bool redis_info_field(struct slice info, const char *name, char *out, size_t siz
 	return false;
 }
 
+static void token_on_loaded(void *ctx, const struct server_answer *a)
+{
+	struct probe *p = ctx;
+	if (p->over || a->why) return;
+	const struct slice sha = resp_text(a->bytes);
+	if (sha.n > 0 && sha.n < sizeof(p->result.incarnation))
+		memcpy(p->result.incarnation, sha.p, sha.n);
+	probe_finish(p, PROBE_GOOD, "well");
+}
+
+static void token_on_found(void *ctx, const struct server_answer *a)
+{
+	struct probe *p = ctx;
+	struct probe_result *r = &p->result;
+	if (p->over || a->why) return;
+	if (slice_eq(a->bytes, SLICE(REDIS_HAS_TOKEN)))
+		snprintf(r->incarnation, sizeof(r->incarnation), "%s", p->target.incarnation);
+	if (r->incarnation[0] || resp_is_error(a->bytes)) probe_finish(p, PROBE_GOOD, "well");
+	else redis_load_token(p->conn, token_on_loaded, p);
+}
+
 static void info_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct probe *p = ctx;
 	struct probe_result *r = &p->result;
 	char offset[24];
 	if (p->over || a->why) return;
+	if (p->target.incarnation && redis_refuses_command(a->bytes)) {
+		redis_find_token(p->conn, slice_of(p->target.incarnation), token_on_found, p);
+		return;
+	}
 	redis_info_field(a->bytes, "run_id", r->incarnation, sizeof(r->incarnation));
 	redis_info_field(a->bytes, "master_replid", r->written.id, sizeof(r->written.id));
 	if (redis_info_field(a->bytes, "master_repl_offset", offset, sizeof(offset)))
@@ -374,16 +404,28 @@ struct probe *probe_caps(struct io_loop *l, const struct probe_target *t, probe_
 /* --- empty a cache ------------------------------------------------------------------------- */
 
 /* Looking and emptying are one step, so that no label can come in between. With ASYNC the server is
- * empty at once for everybody, and gives its memory back in the background. */
+ * empty at once for everybody, and gives its memory back in the background. ARGV[1]: a cursor. A
+ * server that refuses FLUSHDB is emptied key by key: the script then returns the next cursor. */
 static const char flush_script[] =
     "if redis.call('EXISTS',KEYS[1])==1 then "
     "return redis.error_reply('it belongs to a store: it has the key '..KEYS[1]) end "
-    "redis.call('FLUSHDB','ASYNC') return redis.status_reply('OK')";
+    "if redis.replicate_commands then redis.replicate_commands() end "
+    "if ARGV[1]=='0' and redis.pcall('FLUSHDB','ASYNC').ok then return {ok='OK'} end "
+    "local r=redis.call('SCAN',ARGV[1],'COUNT',1000) "
+    "for _,k in ipairs(r[2]) do redis.call('UNLINK',k) end "
+    "return r[1]=='0' and {ok='OK'} or r[1]";
+
+static void flush_redis(struct probe *p, struct slice cursor);
 
 static void flush_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct probe *p = ctx;
 	if (p->over || a->why) return;
+	if (p->target.kind == PROBE_REDIS && resp_text(a->bytes).n > 0) {
+		io_timer_set(&p->timer, p->target.timeout_ms * 1000ull);
+		flush_redis(p, resp_text(a->bytes));
+		return;
+	}
 	if (slice_begins(a->bytes, p->target.kind == PROBE_REDIS ? SLICE("+OK") : SLICE("OK")))
 		probe_finish(p, PROBE_GOOD, "flushed");
 	else conn_refused(p, a->bytes);
@@ -398,11 +440,17 @@ static void flush_on_up(void *ctx)
 		server_conn_ask(p->conn, SERVER_META, SLICE("flush_all\r\n"), flush_on_answer, p);
 		return;
 	}
+	flush_redis(p, SLICE("0"));
+}
+
+static void flush_redis(struct probe *p, struct slice cursor)
+{
 	/* The label alone would keep the data, and hide that these rules are off. */
 	const char *label = MUTATED(FLUSHSTORE) || MUTATED(ASSUMECACHE) ? "none" : REDIS_LABEL_KEY;
 	struct scratch request = { 0 };
-	scratch_printf(&request, "*4\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n$%zu\r\n%s\r\n",
+	scratch_printf(&request, "*5\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n$%zu\r\n%s\r\n",
 		       sizeof(flush_script) - 1, flush_script, strlen(label), label);
+	resp_put_bulk(&request, cursor);
 	server_conn_ask(p->conn, SERVER_RESP, scratch_slice(&request), flush_on_answer, p);
 	scratch_fini(&request);
 }

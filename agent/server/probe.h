@@ -32,6 +32,10 @@ struct probe_target {
 	const char *script;    /* path of the program                                    */
 	uint32_t timeout_ms;   /* for all together                                       */
 	bool asks_position;    /* Redis: set `written` in the result                     */
+	/* Redis: the last incarnation, or "". With this a restart is noticed without INFO, too: the
+	 * incarnation is then the SHA-1 of a script that we have loaded, which a restart forgets.
+	 * NULL: load no script. */
+	const char *incarnation;
 };
 
 /* A place in the stream of writes that a Redis sends to its replicas. */
@@ -81,7 +85,8 @@ struct probe *probe_caps(struct io_loop *l, const struct probe_target *t, probe_
 /* --- empty a cache before it serves again -------------------------------------------------- */
 
 /* A server that was ejected has missed deletes, so that its old values must go. memcached:
- * flush_all. Redis: FLUSHDB in the pool's database, unless that has the label of a store (label.h).
+ * flush_all. Redis: FLUSHDB in the pool's database, unless that has the label of a store (label.h);
+ * without FLUSHDB, SCAN and UNLINK, and then the timeout counts for each round.
  * The coordinator decides before whether the server may be emptied. PROBE_GOOD: the server is
  * empty. */
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/server/redis_needs.h"
 #include "common/base/mutation.h"
 #include "common/proto/codec_resp.h"
 #include "common/proto/redis_import.h"
@@ -68,10 +69,11 @@ enum label_change server_label_change(const struct label *there, const struct la
 
 /* 1: written; 0: what is there is not what was read. A mark that stands beside no label, or beside
  * that of another cluster, has numbers that mean nothing here. */
-static const char put_script[] = "if (redis.call('GET',KEYS[1]) or '')~=ARGV[1] then return 0 end\n"
-				 "if ARGV[3]=='1' then redis.call('DEL',KEYS[2]) end\n"
-				 "redis.call('SET',KEYS[1],ARGV[2])\n"
-				 "return 1";
+static const char put_script[] =
+    "if (redis.call('GET',KEYS[1]) or '')~=ARGV[1] then return 0 end\n" REDIS_WRITE_EVEN_IF_FULL
+    "if ARGV[3]=='1' then redis.call('UNLINK',KEYS[2]) end\n"
+    "redis.call('SET',KEYS[1],ARGV[2])\n"
+    "return 1";
 
 static void label_read(struct server_label *w);
 

@@ -114,6 +114,8 @@ json_t *walk_json(const struct pool_view *v)
 	json_object_set_new(out, "obstacles", obstacles ? json_incref(obstacles) : json_array());
 	json_t *way_out = fresh ? json_object_get(told, "way_out") : NULL;
 	json_object_set_new(out, "way_out", way_out ? json_incref(way_out) : json_array());
+	json_t *notes = fresh ? json_object_get(told, "notes") : NULL;
+	json_object_set_new(out, "notes", notes ? json_incref(notes) : json_null());
 	json_object_set_new(out, "change", change_json(v));
 	json_object_set_new(out, "then", then_json(v));
 	return out;
@@ -1005,6 +1007,12 @@ static void print_one(const json_t *w)
 	json_array_foreach (json_object_get(w, "blocked_on"), i, e)
 		if (json_is_string(e)) out_line("%s: waits for %s", pool, json_string_value(e));
 	if (json_is_object(job)) print_job(pool, job);
+	for (const char *p = out_string(w, "notes"); *p;) {
+		const char *end = strstr(p, "; ");
+		const size_t n = end ? (size_t)(end - p) : strlen(p);
+		out_line("%s: note: %.*s", pool, (int)n, p);
+		p += end ? n + 2 : n;
+	}
 	json_array_foreach (json_object_get(w, "way_out"), i, e)
 		if (json_is_string(e)) out_line("%s: %s", pool, json_string_value(e));
 }

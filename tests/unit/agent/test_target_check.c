@@ -1,6 +1,6 @@
 #include <check.h>
 
-#include "agent/coordinate/survey.h"
+#include "agent/coordinate/target_check.h"
 
 /* s0, s1 and s2 at ports 1, 2 and 3; in the next ring s2 is at port 4. */
 static struct server_spec old_servers[3], new_servers[3];
@@ -38,9 +38,8 @@ static void setup(void)
 					      .answers = true,
 					      .policy = "noeviction",
 					      .persistence = PERSISTENCE_SOME,
-					      .keys = i < 3 ? 100 : 0,
-					      .reads_dumps = true };
-	transition = (struct state_transition){ 0 };
+					      .keys = i < 3 ? 100 : 0 };
+	transition = (struct state_transition){ .rules.storage = true };
 	state = (struct pool_state){
 		.lineage = "c", .epoch = 7, .ring_epoch = 7, .transition = &transition
 	};
@@ -82,9 +81,11 @@ START_TEST(targets_are_as_good_as_sources)
 	ck_assert(refused("s2 writes nothing to disk"));
 	facts[3].persistence = PERSISTENCE_UNKNOWN;
 	ck_assert(good());
-	facts[3].reads_dumps = false;
-	ck_assert(refused("cannot read what the other servers write"));
-	facts[3].reads_dumps = true;
+	facts[3].cannot_read = "s0";
+	ck_assert(good());
+	ck_assert_ptr_nonnull(
+	    strstr(answer.notes, "dumps of s0: keys are copied by their contents"));
+	facts[3].cannot_read = NULL;
 	strcpy(facts[3].master, "h:3");
 	ck_assert(refused("REPLICAOF NO ONE first"));
 	facts[3].master[0] = 0;

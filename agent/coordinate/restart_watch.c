@@ -1,0 +1,217 @@
+#include "agent/coordinate/restart_watch.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/model/ring_body.h"
+
+enum { WATCH_EVERY_MS = 3000, WATCH_TIMEOUT_MS = 1000, WATCH_AT_ONCE = 64, WATCH_KEY_MAX = 600 };
+
+struct watched_server {
+	struct restart_watch *owner;
+	char *key; /* "host port name" */
+	char *host, *name;
+	uint16_t port;
+	struct probe *probe;
+	char incarnation[PROBE_INCARNATION_MAX];
+	char last[PROBE_INCARNATION_MAX]; /* the same, but never forgotten: for the next probe */
+	struct replication_position written;
+	bool wanted, due;
+	bool out;		     /* ejected or lost: not asked, but `written` is kept */
+	uint64_t begun_us, asked_us; /* the latest probe, and the latest that has ended */
+	UT_hash_handle hh;
+};
+
+struct restart_watch {
+	struct io_loop *loop;
+	struct watched_server *servers;
+	struct io_timer round;
+	uint32_t running;
+	enum probe_kind kind;
+	struct server_login login;
+	void (*on_restart)(void *ctx, const char *server, const char *why);
+	void *ctx;
+};
+
+static void watch_probe_due(struct restart_watch *w);
+
+static void watched_on_probed(void *ctx, const struct probe_result *r)
+{
+	struct watched_server *x = ctx;
+	struct restart_watch *w = x->owner;
+	x->probe = NULL;
+	x->asked_us = x->begun_us;
+	w->running--;
+	bool known = r->outcome == PROBE_GOOD && r->incarnation[0];
+	bool other = known && x->incarnation[0] && strcmp(x->incarnation, r->incarnation) != 0;
+	if (known) snprintf(x->incarnation, sizeof(x->incarnation), "%s", r->incarnation);
+	if (known) snprintf(x->last, sizeof(x->last), "%s", r->incarnation);
+	if (known) x->written = r->written;
+	watch_probe_due(w);
+	if (other) w->on_restart(w->ctx, x->name, "was restarted: what it held may be gone");
+}
+
+static void watch_probe_due(struct restart_watch *w)
+{
+	struct watched_server *x, *next;
+	HASH_ITER (hh, w->servers, x, next) {
+		if (w->running >= WATCH_AT_ONCE) return;
+		if (!x->due || x->probe || x->out) continue;
+		struct probe_target t = { .kind = w->kind,
+					  .host = x->host,
+					  .port = x->port,
+					  .pool = "",
+					  .server = x->name,
+					  .login = w->login,
+					  .timeout_ms = WATCH_TIMEOUT_MS,
+					  .asks_position = true,
+					  .incarnation = x->last };
+		x->due = false;
+		x->begun_us = clock_now_us();
+		w->running++;
+		x->probe = probe_start(w->loop, &t, watched_on_probed, x);
+	}
+}
+
+static void watch_on_timer(int fd, short what, void *owner)
+{
+	(void)fd;
+	(void)what;
+	struct restart_watch *w = owner;
+	struct watched_server *x, *next;
+	HASH_ITER (hh, w->servers, x, next) {
+		x->due = true;
+	}
+	watch_probe_due(w);
+	io_timer_set(&w->round, WATCH_EVERY_MS * 1000ull);
+}
+
+static void watched_stop(struct watched_server *x)
+{
+	if (x->probe) x->owner->running--;
+	probe_cancel(&x->probe);
+	x->incarnation[0] = 0;
+	x->due = true;
+}
+
+static void watched_free(struct watched_server *x)
+{
+	watched_stop(x);
+	HASH_DEL(x->owner->servers, x);
+	free(x->key);
+	free(x->host);
+	free(x->name);
+	free(x);
+}
+
+static struct watched_server *watched_find(const struct restart_watch *w,
+					   const struct server_spec *s, char key_out[WATCH_KEY_MAX])
+{
+	struct watched_server *x;
+	snprintf(key_out, WATCH_KEY_MAX, "%.250s %u %.250s", s->host, s->port, s->ring_name);
+	HASH_FIND_STR(w->servers, key_out, x);
+	return x;
+}
+
+struct replication_position restart_watch_position(const struct restart_watch *w,
+						   const struct server_spec *s)
+{
+	char key[WATCH_KEY_MAX];
+	const struct watched_server *x = watched_find(w, s, key);
+	return x ? x->written : (struct replication_position){ 0 };
+}
+
+static void watched_want(struct restart_watch *w, const struct server_spec *s, bool out)
+{
+	char key[WATCH_KEY_MAX];
+	struct watched_server *x = watched_find(w, s, key);
+	if (!x) {
+		x = calloc(1, sizeof(*x));
+		if (!x || !(x->key = strdup(key)) || !(x->host = strdup(s->host)) ||
+		    !(x->name = strdup(s->ring_name)))
+			abort();
+		x->owner = w;
+		x->port = s->port;
+		x->due = true;
+		HASH_ADD_KEYPTR(hh, w->servers, x->key, strlen(x->key), x);
+	}
+	x->out = out && (x->out || !x->wanted); /* only if it is out in both rings */
+	x->wanted = true;
+}
+
+static void watch_ring(struct restart_watch *w, const struct pool_state *state,
+		       const struct pool_spec *ring, const struct pool_spec *p, bool is_next)
+{
+	for (uint32_t i = 0; i < p->server_count; i++) {
+		const struct server_spec *s = &p->servers[i];
+		const bool lost =
+		    state->transition && transition_is_lost_box(&state->transition->rules, ring, s);
+		watched_want(w, s, lost || tree_server_ejection(state, ring, s, is_next));
+	}
+}
+
+void restart_watch_set(struct restart_watch *w, const struct pool_state *state,
+		       const struct pool_spec *ring, const struct pool_spec *next)
+{
+	struct watched_server *x, *after;
+	w->kind = next->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
+	const struct server_login login = server_login_of(next);
+	server_login_copy(&w->login, &login);
+	HASH_ITER (hh, w->servers, x, after) {
+		x->wanted = false;
+	}
+	watch_ring(w, state, ring, ring, false);
+	watch_ring(w, state, ring, next, true);
+	HASH_ITER (hh, w->servers, x, after) {
+		if (!x->wanted) watched_free(x);
+		else if (x->out) watched_stop(x);
+	}
+	if (!io_timer_armed(&w->round)) watch_on_timer(0, 0, w);
+	else watch_probe_due(w);
+}
+
+bool restart_watch_asked_since(struct restart_watch *w, uint64_t since_us)
+{
+	bool all = true;
+	struct watched_server *x, *next;
+	HASH_ITER (hh, w->servers, x, next) {
+		if (x->out || x->asked_us >= since_us) continue;
+		x->due |= x->begun_us < since_us;
+		all = false;
+	}
+	if (!all) watch_probe_due(w);
+	return all;
+}
+
+void restart_watch_forget(struct restart_watch *w)
+{
+	struct watched_server *x, *next;
+	HASH_ITER (hh, w->servers, x, next) {
+		x->incarnation[0] = 0;
+	}
+}
+
+struct restart_watch *
+restart_watch_new(struct io_loop *l,
+		  void (*on_restart)(void *ctx, const char *server, const char *why), void *ctx)
+{
+	struct restart_watch *w = xcalloc(1, sizeof(*w));
+	*w = (struct restart_watch){ .loop = l, .on_restart = on_restart, .ctx = ctx };
+	io_timer_init(&w->round, l, watch_on_timer, w);
+	return w;
+}
+
+void restart_watch_free(struct restart_watch **w)
+{
+	if (!*w) return;
+	struct watched_server *x, *next;
+	io_timer_stop(&(*w)->round);
+	HASH_ITER (hh, (*w)->servers, x, next) {
+		watched_free(x);
+	}
+	server_login_copy(&(*w)->login, NULL);
+	free(*w);
+	*w = NULL;
+}

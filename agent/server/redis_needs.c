@@ -1,0 +1,228 @@
+#include "agent/server/redis_needs.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+
+#define KEY(name) " " REDIS_TEST_PREFIX name
+
+enum place { IN_SCRIPT, ALONE };
+
+/* Rows run in this order, and may use what earlier rows have written. */
+static const struct row {
+	const char *command, *arguments;
+	enum redis_need need;
+	enum place place;
+} rows[] = {
+	{ "UNLINK", KEY("none"), NEED_ALWAYS, IN_SCRIPT }, /* first: REDIS_WRITE_EVEN_IF_FULL */
+	{ "SCAN", " 0 COUNT 1", NEED_ALWAYS, IN_SCRIPT },
+	{ "DBSIZE", "", NEED_ALWAYS, IN_SCRIPT },
+	{ "TIME", "", NEED_ALWAYS, IN_SCRIPT },
+	{ "SET", KEY("old") " x", NEED_ALWAYS, IN_SCRIPT },
+	{ "RENAME", KEY("old") KEY("string"), NEED_ALWAYS, IN_SCRIPT },
+	{ "GET", KEY("string"), NEED_ALWAYS, IN_SCRIPT },
+	{ "EXISTS", KEY("string"), NEED_ALWAYS, IN_SCRIPT },
+	{ "TYPE", KEY("string"), NEED_ALWAYS, IN_SCRIPT },
+	{ "PTTL", KEY("string"), NEED_ALWAYS, IN_SCRIPT },
+	{ "PEXPIREAT", KEY("none") " 1", NEED_ALWAYS, IN_SCRIPT },
+	{ "HSET", KEY("hash") " f x", NEED_ALWAYS, IN_SCRIPT },
+	{ "HGET", KEY("hash") " f", NEED_ALWAYS, IN_SCRIPT },
+	{ "HEXISTS", KEY("hash") " f", NEED_ALWAYS, IN_SCRIPT },
+	{ "HLEN", KEY("hash"), NEED_ALWAYS, IN_SCRIPT },
+	{ "HSCAN", KEY("hash") " 0", NEED_ALWAYS, IN_SCRIPT },
+	{ "HDEL", KEY("hash") " f", NEED_ALWAYS, IN_SCRIPT },
+	{ "SADD", KEY("set") " x", NEED_ALWAYS, IN_SCRIPT },
+	{ "SCARD", KEY("set"), NEED_ALWAYS, IN_SCRIPT },
+	{ "SMEMBERS", KEY("set"), NEED_ALWAYS, IN_SCRIPT },
+	{ "SSCAN", KEY("set") " 0", NEED_ALWAYS, IN_SCRIPT },
+	{ "INCRBY", KEY("number") " 1", NEED_ALWAYS, IN_SCRIPT },
+	{ "STRLEN", KEY("string"), NEED_STRINGS, IN_SCRIPT },
+	{ "GETRANGE", KEY("string") " 0 0", NEED_STRINGS, IN_SCRIPT },
+	{ "SETRANGE", KEY("string") " 1 x", NEED_STRINGS, IN_SCRIPT },
+	{ "RPUSH", KEY("list") " x", NEED_LISTS, IN_SCRIPT },
+	{ "LLEN", KEY("list"), NEED_LISTS, IN_SCRIPT },
+	{ "LRANGE", KEY("list") " 0 0", NEED_LISTS, IN_SCRIPT },
+	{ "ZADD", KEY("zset") " 1 x", NEED_ALWAYS, IN_SCRIPT },
+	{ "ZSCORE", KEY("zset") " x", NEED_ALWAYS, IN_SCRIPT },
+	{ "ZRANGEBYLEX", KEY("zset") " - +", NEED_ALWAYS, IN_SCRIPT },
+	{ "ZREM", KEY("zset") " x", NEED_ALWAYS, IN_SCRIPT },
+	{ "ZCARD", KEY("zset"), NEED_SORTED_SETS, IN_SCRIPT },
+	{ "ZRANGE", KEY("zset") " 0 0", NEED_SORTED_SETS, IN_SCRIPT },
+	{ "XADD", KEY("stream") " 1-1 f x", NEED_STREAMS, IN_SCRIPT },
+	{ "XLEN", KEY("stream"), NEED_STREAMS, IN_SCRIPT },
+	{ "XRANGE", KEY("stream") " - +", NEED_STREAMS, IN_SCRIPT },
+	{ "XGROUP", " CREATE" KEY("stream") " g 0", NEED_STREAMS, IN_SCRIPT },
+	{ "XINFO", " GROUPS" KEY("stream"), NEED_STREAMS, IN_SCRIPT },
+	{ "XCLAIM", KEY("stream") " g c 0 1-1 FORCE JUSTID", NEED_STREAMS, IN_SCRIPT },
+	{ "XPENDING", KEY("stream") " g", NEED_STREAMS, IN_SCRIPT },
+	{ "XSETID", KEY("stream") " 2-2", NEED_STREAMS, IN_SCRIPT },
+	{ "XDEL", KEY("stream") " 1-1", NEED_STREAMS, IN_SCRIPT },
+	{ "XTRIM", KEY("stream") " MAXLEN 0", NEED_STREAMS, IN_SCRIPT },
+	{ "MEMORY", " USAGE" KEY("string"), NEED_DUMPS, IN_SCRIPT },
+	{ "DUMP", KEY("string"), NEED_DUMPS, IN_SCRIPT },
+	{ "RESTORE", KEY("string") " 0 x", NEED_DUMPS, IN_SCRIPT }, /* allowed: BUSYKEY */
+	{ "HPTTL", KEY("hash") " FIELDS 1 f", NEED_FIELD_LIFETIMES, IN_SCRIPT },
+	{ "HPEXPIREAT", KEY("hash") " 1 FIELDS 1 f", NEED_FIELD_LIFETIMES, IN_SCRIPT },
+	{ "EXISTS", " ~no-pattern-names-this-key~", NEED_ANY_KEY, IN_SCRIPT },
+	{ "PING", "", NEED_ALWAYS, ALONE },
+	{ "MULTI", "", NEED_ALWAYS, ALONE },
+	{ "EXEC", "", NEED_ALWAYS, ALONE },
+	{ "CLIENT KILL", " ID 9223372036854775807", NEED_KILL, ALONE },
+	{ "CLIENT TRACKING", " OFF", NEED_TRACKING, ALONE },
+	{ "INFO", " server", NEED_INFO, ALONE },
+	{ "SCRIPT", " EXISTS none", NEED_TOKENS, ALONE },
+	{ "BGSAVE", " no-such-option", NEED_SNAPSHOTS, ALONE }, /* allowed: a syntax error */
+	{ "FUNCTION", " LIST LIBRARYNAME none", NEED_FUNCTIONS, ALONE },
+};
+
+enum { ROWS = sizeof(rows) / sizeof(rows[0]) };
+
+/* ARGV: commands. Returns a dump or "", then for each command its error or "". Without UNLINK
+ * nothing is written, as it could not be deleted. An error that only follows from an earlier one
+ * does not count. */
+static const char script[] =
+    "if redis.replicate_commands then redis.replicate_commands() end\n"
+    "local out,keys={''},{}\n"
+    "for i,line in ipairs(ARGV) do\n"
+    " local words={}\n"
+    " for w in string.gmatch(line,'%S+') do\n"
+    "  words[#words+1]=w\n"
+    "  if string.find(w,'" REDIS_TEST_PREFIX "',1,true) then keys[w]=true end\n"
+    " end\n"
+    " local r=redis.pcall(unpack(words))\n"
+    " local e=type(r)=='table' and r.err or ''\n"
+    " for _,s in ipairs({'BUSYKEY','NOGROUP','no such key','key to exist','payload'}) do\n"
+    "  if string.find(e,s,1,true) then e='' end\n"
+    " end\n"
+    " if words[1]=='DUMP' and type(r)=='string' then out[1]=r end\n"
+    " out[i+1]=e\n"
+    " if i==1 and e~='' then return out end\n"
+    "end\n"
+    "for k in pairs(keys) do redis.pcall('UNLINK',k) end\n"
+    "return out";
+
+const char *redis_need_type(enum redis_need need)
+{
+	static const char *const types[NEED_MAX] = { [NEED_STRINGS] = "string",
+						     [NEED_LISTS] = "list",
+						     [NEED_SORTED_SETS] = "zset",
+						     [NEED_STREAMS] = "stream" };
+	return types[need];
+}
+
+bool redis_refuses_command(struct slice reply)
+{
+	static const char *const signs[] = { "noperm",	    "unknown command", "unknown subcommand",
+					     "not allowed", "disabled",	       "not supported",
+					     "unsupported", "no permission" };
+	char text[200];
+	if (!resp_is_error(reply) || slice_begins(reply, SLICE("-OOM "))) return false;
+	snprintf(text, sizeof(text), "%.*s", (int)(reply.n < sizeof(text) ? reply.n : sizeof(text)),
+		 reply.p);
+	for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+		if (strcasestr(text, signs[i])) return true;
+	return false;
+}
+
+static void note_lack(struct redis_lacks *l, enum redis_need need, const char *command,
+		      struct slice error)
+{
+	char *list = l->commands[need];
+	const size_t at = strlen(list);
+	snprintf(list + at, sizeof(l->commands[need]) - at, "%s%s", at ? ", " : "", command);
+	if (need != NEED_ALWAYS || l->error[0]) return;
+	error = slice_trim_newline(error);
+	snprintf(l->error, sizeof(l->error), "%.*s",
+		 (int)(error.n < sizeof(l->error) ? error.n : sizeof(l->error)), error.p);
+	text_make_printable(l->error);
+}
+
+static void trial_on_script(void *ctx, const struct server_answer *a)
+{
+	struct redis_trial *t = ctx;
+	size_t head;
+	uint64_t count;
+	if (a->why) return;
+	if (redis_refuses_command(a->bytes)) note_lack(&t->lacks, NEED_ALWAYS, "EVAL", a->bytes);
+	if (!resp_array(a->bytes, &head, &count) || count == 0) return;
+	struct slice rest = { a->bytes.p + head, a->bytes.n - head };
+	const struct slice dump = resp_text(resp_next_value(&rest));
+	if (dump.n > 0) scratch_puts(&t->dump, dump);
+	for (size_t i = 0; i < ROWS && rest.n > 0; i++) {
+		if (rows[i].place != IN_SCRIPT) continue;
+		const struct slice error = resp_text(resp_next_value(&rest));
+		if (error.n == 0) continue;
+		/* Where fields may have lifetimes, we must be allowed to copy them. */
+		const bool forbidden =
+		    rows[i].need == NEED_FIELD_LIFETIMES && !memmem(error.p, error.n, "Unknown", 7);
+		note_lack(&t->lacks, forbidden ? NEED_ALWAYS : rows[i].need, rows[i].command,
+			  error);
+	}
+}
+
+static void trial_on_alone(void *ctx, const struct server_answer *a)
+{
+	struct redis_trial *t = ctx;
+	if (a->why) return;
+	while (rows[t->next].place != ALONE) t->next++;
+	const struct row *r = &rows[t->next++];
+	if (redis_refuses_command(a->bytes)) note_lack(&t->lacks, r->need, r->command, a->bytes);
+}
+
+void redis_trial_begin(struct redis_trial *t, struct server_conn *c)
+{
+	struct scratch request = { 0 }, line = { 0 };
+	uint64_t count = 0;
+	redis_trial_fini(t);
+	for (size_t i = 0; i < ROWS; i++) count += rows[i].place == IN_SCRIPT;
+	resp_put_head(&request, '*', 3 + count);
+	resp_put_bulk(&request, SLICE("EVAL"));
+	resp_put_bulk(&request, slice_of(script));
+	resp_put_bulk(&request, SLICE("0"));
+	for (size_t i = 0; i < ROWS; i++) {
+		scratch_clear(&line);
+		scratch_printf(&line, "%s%s", rows[i].command, rows[i].arguments);
+		if (rows[i].place == IN_SCRIPT) {
+			resp_put_bulk(&request, scratch_slice(&line));
+			continue;
+		}
+		scratch_puts(&line, SLICE("\r\n"));
+		server_conn_ask(c, SERVER_RESP, scratch_slice(&line), trial_on_alone, t);
+	}
+	server_conn_ask(c, SERVER_RESP, scratch_slice(&request), trial_on_script, t);
+	scratch_fini(&request);
+	scratch_fini(&line);
+}
+
+void redis_trial_fini(struct redis_trial *t)
+{
+	scratch_fini(&t->dump);
+	*t = (struct redis_trial){ 0 };
+}
+
+static void ask_script(struct server_conn *c, const char *verb, struct slice argument,
+		       server_answer_fn fn, void *ctx)
+{
+	struct scratch request = { 0 };
+	resp_put_head(&request, '*', 3);
+	resp_put_bulk(&request, SLICE("SCRIPT"));
+	resp_put_bulk(&request, slice_of(verb));
+	resp_put_bulk(&request, argument);
+	server_conn_ask(c, SERVER_RESP, scratch_slice(&request), fn, ctx);
+	scratch_fini(&request);
+}
+
+void redis_load_token(struct server_conn *c, server_answer_fn fn, void *ctx)
+{
+	char text[80];
+	snprintf(text, sizeof(text), "return 'twinring %d %llu'", (int)getpid(),
+		 (unsigned long long)clock_wall_us());
+	ask_script(c, "LOAD", slice_of(text), fn, ctx);
+}
+
+void redis_find_token(struct server_conn *c, struct slice sha, server_answer_fn fn, void *ctx)
+{
+	ask_script(c, "EXISTS", sha, fn, ctx);
+}

@@ -1,0 +1,81 @@
+/* redis_needs.h - the commands that a ring change sends to Redis servers, and a trial of them.
+ *
+ * Managed servers lack some commands, and ACLs forbid some. The trial runs each command once, on
+ * keys of its own. One script writes and deletes these keys, so no client sees them, and the trial
+ * also works on a full server. deploy/servers.md lists the same commands for operators.
+ *
+ * Threads:   the loop's.
+ * Ownership: the caller owns a trial. It must last until its connection is freed.
+ * Errors:    if the connection breaks, the result is incomplete: begin again on the next one.
+ */
+#ifndef TWINRING_AGENT_SERVER_REDIS_NEEDS_H
+#define TWINRING_AGENT_SERVER_REDIS_NEEDS_H
+
+#include "agent/server/server_conn.h"
+#include "common/base/scratch.h"
+#include "common/proto/codec_resp.h"
+
+/* Names that begin with this text are free for trials. */
+#define REDIS_TEST_PREFIX RESP_OWN_PREFIX "test:"
+
+/* Lua, before a script's first write. A full server refuses a script's first write if that needs
+ * memory, but never stops a script that has written. UNLINK needs no memory. Use this only for our
+ * own small keys. */
+#define REDIS_WRITE_EVEN_IF_FULL "redis.call('UNLINK','" REDIS_TEST_PREFIX "none')\n"
+
+/* What a command is needed for. */
+enum redis_need {
+	NEED_ALWAYS,
+	NEED_STRINGS, /* to copy keys of this type by their contents */
+	NEED_LISTS,
+	NEED_SORTED_SETS,
+	NEED_STREAMS,
+	NEED_DUMPS,	      /* to copy a key in one piece                    */
+	NEED_FIELD_LIFETIMES, /* of hash fields                                */
+	NEED_ANY_KEY,	      /* lacking: an ACL limits the user to some keys  */
+	NEED_KILL,	      /* to close the connections of forgotten proxies */
+	NEED_TRACKING,	      /* to hear of new keys                           */
+	NEED_INFO,
+	NEED_TOKENS, /* to notice a restart without INFO */
+	NEED_SNAPSHOTS,
+	NEED_FUNCTIONS,
+	NEED_MAX
+};
+
+/* What one server has refused. */
+struct redis_lacks {
+	char commands[NEED_MAX][200]; /* "XADD, XDEL"; "": none         */
+	char error[160];	      /* its first error for NEED_ALWAYS */
+};
+
+struct redis_trial {
+	struct redis_lacks lacks;
+	struct scratch dump; /* of a small string, in this server's format; empty: it gave none */
+	size_t next;	     /* the row of the table that the next answer belongs to            */
+};
+
+/* Send the trial. `t` is complete when a request that is sent after this call is answered. */
+void redis_trial_begin(struct redis_trial *t, struct server_conn *c);
+void redis_trial_fini(struct redis_trial *t);
+
+static inline bool redis_lacks(const struct redis_lacks *l, enum redis_need need)
+{
+	return l->commands[need][0] != '\0';
+}
+
+/* The answer of TYPE for the keys that this need is about; NULL: it is about no type. */
+const char *redis_need_type(enum redis_need need);
+/* True if the reply says that the command is unknown or forbidden, so that asking again is of no
+ * use. */
+bool redis_refuses_command(struct slice reply);
+
+/* For servers without INFO: load a script that no server has yet. The answer is its SHA-1. If a
+ * server has lost this script, it was restarted, or a client has sent SCRIPT FLUSH. */
+void redis_load_token(struct server_conn *c, server_answer_fn fn, void *ctx);
+/* Does the server still have that script? The answer is REDIS_HAS_TOKEN, another array, or an
+ * error. */
+void redis_find_token(struct server_conn *c, struct slice sha, server_answer_fn fn, void *ctx);
+
+#define REDIS_HAS_TOKEN "*1\r\n:1\r\n"
+
+#endif
