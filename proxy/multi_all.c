@@ -277,14 +277,23 @@ bool all_plan_refuses(const struct all_plan *plan, struct request *req)
 /* --- what a server gets -------------------------------------------------------------------- */
 
 /* A script is atomic, so no client sees the server without its label. A server that is short of
- * memory lets a script go on after its first write. */
+ * memory lets a script go on after its first write. The mark of the last ring change must not stay:
+ * without the records of what has moved, it would let a late import bring a key back. */
 #define FLUSH_SCRIPT                                        \
-	"local kept = redis.call('MGET', unpack(KEYS)) "    \
+	"local label = redis.call('GET', KEYS[1]) "         \
 	"local said = redis.call('FLUSHDB', unpack(ARGV)) " \
-	"for i, key in ipairs(KEYS) do "                    \
-	"if kept[i] then redis.call('SET', key, kept[i]) end end return said"
+	"if label then redis.call('SET', KEYS[1], label) end return said"
 
-#define COUNT_SCRIPT "return redis.call('DBSIZE')-redis.call('EXISTS',unpack(KEYS))"
+/* The records of a ring change stay on the servers for some seconds after its end, and the values
+ * of conflicts stay until an operator deletes them. ARGV[1] is the epoch of the change. */
+#define COUNT_SCRIPT                                                                          \
+	"local conflicts = '" RESP_OWN_PREFIX "conflicts' "                                   \
+	"local n = redis.call('DBSIZE') - redis.call('EXISTS', KEYS[1], KEYS[2], conflicts) " \
+	"for _, word in ipairs({'moved', 'kept', 'tags', 'parts', 'room'}) do "               \
+	"local key = '" RESP_OWN_PREFIX "' .. word .. ':' .. ARGV[1] "                        \
+	"n = n - redis.call('EXISTS', key, key .. '-r') end "                                 \
+	"for _, key in ipairs(redis.call('HKEYS', conflicts)) do "                            \
+	"n = n - redis.call('EXISTS', key) end return n"
 
 bool all_has_own_keys(const struct server_pool *pool)
 {
@@ -297,12 +306,11 @@ static void put_flush(const struct server_pool *pool, struct slice mode, struct 
 	/* Only stores have labels, and a store always has `failover: error`. The servers of other
 	 * pools need not allow scripts for a flush. */
 	if (all_has_own_keys(pool) && pool->spec->failover == FAILOVER_ERROR) {
-		resp_put_head(out, '*', mode.n > 0 ? 6 : 5);
+		resp_put_head(out, '*', mode.n > 0 ? 5 : 4);
 		resp_put_bulk(out, SLICE("EVAL"));
 		resp_put_bulk(out, SLICE(FLUSH_SCRIPT));
-		resp_put_bulk(out, SLICE("2"));
+		resp_put_bulk(out, SLICE("1"));
 		resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
-		resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
 	} else {
 		resp_put_head(out, '*', mode.n > 0 ? 2 : 1);
 		resp_put_bulk(out, SLICE("FLUSHDB"));
@@ -310,26 +318,18 @@ static void put_flush(const struct server_pool *pool, struct slice mode, struct 
 	if (mode.n > 0) resp_put_bulk(out, mode);
 }
 
-/* The records of the latest ring change stay on the servers for some seconds after its end. */
 static void put_count(const struct server_pool *pool, struct scratch *out)
 {
-	static const char *const prefixes[] = { REDIS_MOVED_PREFIX, REDIS_KEPT_PREFIX };
-	char mark[32];
-	struct scratch name = { 0 };
-	snprintf(mark, sizeof(mark), "%llu.0", (unsigned long long)pool->label_spec->ring_epoch);
-	resp_put_head(out, '*', 9);
+	struct scratch epoch = { 0 };
+	scratch_put_u64(&epoch, pool->label_spec->ring_epoch);
+	resp_put_head(out, '*', 6);
 	resp_put_bulk(out, SLICE("EVAL"));
 	resp_put_bulk(out, SLICE(COUNT_SCRIPT));
-	resp_put_bulk(out, SLICE("6"));
+	resp_put_bulk(out, SLICE("2"));
 	resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
 	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
-	for (unsigned i = 0; i < 4; i++) {
-		const struct redis_import import = { .mark = mark, .back = i % 2 };
-		scratch_clear(&name);
-		redis_import_put_name(&name, prefixes[i / 2], &import);
-		resp_put_bulk(out, scratch_slice(&name));
-	}
-	scratch_fini(&name);
+	resp_put_bulk(out, scratch_slice(&epoch));
+	scratch_fini(&epoch);
 }
 
 void all_put_command(const struct server_pool *pool, const struct op_info *info, struct slice head,

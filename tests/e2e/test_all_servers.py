@@ -258,6 +258,7 @@ def test_a_flush_keeps_the_label(world, run, words):
     led = Led(world, {"p": described("redis", [server], **STORE)})
     led.fill()
     assert run(led.client, "DBSIZE") == b":%d\r\n" % len(KEYS)
+    assert server.call("SET", "twinring:epoch", "7.3") == OK  # it must go with the records
     if run is alone:
         assert server.call("CONFIG", "SET", "maxmemory", "1") == OK
     assert run(led.client, *words) == OK
@@ -272,6 +273,8 @@ def test_dbsize_counts_each_key_once_while_keys_move_and_afterwards(world):
     led = Led(world, {"p": before})
     led.fill()
     assert servers[1].call("HSET", "twinring:moved:7", KEYS[1], "1") == b":1\r\n"
+    assert servers[1].call("HSET", "twinring:conflicts", "twinring:conflict-1", "k") == b":1\r\n"
+    assert servers[1].call("SET", "twinring:conflict-1", "v") == OK
     assert servers[1].call("SET", KEYS[1], "old") == OK  # copied, and not yet deleted at the source
     led.apply({"p": before}, transitions={"p": {"phase": "prepare", "next": after}})
     assert led.resp("DBSIZE") == b":%d\r\n" % len(KEYS)
