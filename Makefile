@@ -102,14 +102,14 @@ recording: all ## record the terminal of the README anew: deploy/doc/expand.svg
 
 # --- check: everything, ending in "N passed, N failed" ------------------------------------------------
 .PHONY: check check-unit check-e2e check-long check-mutations check-asan check-tsan check-build-unit check-build-sim
-check: ## run every test (about 18 minutes on two cores)
+check: ## the tests for every change: at most 10 minutes on two cores
 	@MODE=$(MODE) tests/check.sh
 check-unit: ## unit and simulation tests only
 	@MODE=$(MODE) tests/check.sh unit sim
 check-e2e: ## end-to-end tests only; PYTEST_ARGS='-k swap' picks some
 	@MODE=$(MODE) tests/check.sh e2e
-check-long: ## the end-to-end tests that run long, in full size, and half an hour of chaos
-	@MODE=$(MODE) TWINRING_LONG=1 PYTEST_ARGS="-m long $$PYTEST_ARGS" tests/check.sh e2e chaos
+check-long: ## the other tests: full sizes, frameworks, the browser, models, chaos; about 35 minutes
+	@MODE=$(MODE) tests/check.sh long
 .PHONY: check-servers
 check-servers: all ## ring changes over each server program, and mixed; SERVERS='PATH PATH ...'
 	@MODE=$(MODE) SERVERS='$(SERVERS)' tests/check_servers.sh
@@ -117,7 +117,7 @@ check-servers: all ## ring changes over each server program, and mixed; SERVERS=
 check-alerts: all ## metrics, alerts and dashboards with a real Prometheus, whose package it installs
 	@deploy/install-deps.sh alerts
 	@TWINRING_BUILD=$(MODE) /usr/bin/python3 -m pytest -q tests/e2e/alerts.py
-check-asan: ## every test under AddressSanitizer and UndefinedBehaviorSanitizer
+check-asan: ## the tests of make check under AddressSanitizer and UndefinedBehaviorSanitizer
 	@MODE=asan tests/check.sh
 check-tsan: ## unit tests and the threaded end-to-end tests under ThreadSanitizer
 	@MODE=tsan tests/check.sh
@@ -125,7 +125,7 @@ check-tsan: ## unit tests and the threaded end-to-end tests under ThreadSanitize
 check-model: ## the protocol's models, small: each rule holds, and breaks something when removed
 	@tests/check.sh model
 model: ## the protocol's models, large: about half an hour and up to 8 GB; MODEL='--only LOCK'
-	@deploy/install-deps.sh && tests/model/check deep $(MODEL)
+	@deploy/install-deps.sh check && tests/model/check deep $(MODEL)
 model-table: ## write tests/model/table.txt again, from the models
 	@tests/model/check table >tests/model/table.new && mv tests/model/table.new tests/model/table.txt
 check-mutations: ## each rule of a transition switched off in turn: the tests must notice

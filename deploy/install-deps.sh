@@ -3,10 +3,14 @@
 # Quick when nothing is missing. Else it says how much it installs, and shows progress. Needs root or
 # sudo.
 #
-#   deploy/install-deps.sh             build + test + lint (the default)
+#   deploy/install-deps.sh             what all tests and linters need (the default)
 #   deploy/install-deps.sh build       only what `make` needs
 #   deploy/install-deps.sh demo        what `make demo` needs
 #   deploy/install-deps.sh unit        what `make check-unit` needs
+#   deploy/install-deps.sh check       what `make check` needs
+#   deploy/install-deps.sh long        what `make check-long` needs: also PHP, Ruby, Go, Node, Chromium
+#   deploy/install-deps.sh lint        what `make lint` needs
+#   deploy/install-deps.sh ci          what .ci/run needs
 #   deploy/install-deps.sh bench       what `make bench` needs
 #   deploy/install-deps.sh alerts      what `make check-alerts` needs: also Prometheus
 #   deploy/install-deps.sh deb         what `make deb` needs
@@ -20,17 +24,17 @@ unit="check"
 demo="memcached redis-server redis-tools libmemcached-tools python3-minimal python3 python3-redis
 	python3-pymemcache"
 test="$unit $demo nutcracker libhiredis-dev python3-pytest python3-pytest-xdist python3-hiredis
-	redis-redisearch python3-pylibmc python3-yaml php-cli php-memcached php-redis procps psmisc
-	iproute2 iptables socat curl netcat-openbsd git ca-certificates gdb
-	zookeeper libzookeeper-java default-jre-headless python3-kazoo spin chromium chromium-driver
-	python3-celery python3-rq python3-django-redis ruby-sidekiq ruby-activesupport
-	php-laravel-framework php-symfony-cache ruby-dalli stunnel4 php-predis ruby-redis golang-go
-	golang-github-gomodule-redigo-dev"
+	redis-redisearch python3-pylibmc python3-yaml procps psmisc iproute2 iptables socat curl
+	netcat-openbsd git ca-certificates gdb openssl stunnel4 zookeeper libzookeeper-java
+	default-jre-headless python3-kazoo spin"
+long="chromium chromium-driver python3-celery python3-rq python3-django-redis php-cli php-memcached
+	php-redis php-predis php-laravel-framework php-symfony-cache ruby-sidekiq ruby-activesupport
+	ruby-dalli ruby-redis golang-go golang-github-gomodule-redigo-dev clang libclang-rt-14-dev"
 bench="memcached redis-server nutcracker python3-minimal python3 valgrind binutils strace"
 alerts="prometheus"
 deb="build-essential debhelper"
 check_deb="$deb debootstrap iproute2 lintian"
-lint="clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev flake8 mypy"
+lint="clang-format clang-tidy cppcheck shellcheck flake8 mypy git python3 python3-yaml"
 
 only_name=
 if [ "${1:-}" = -n ]; then
@@ -45,8 +49,12 @@ bench) want="$build $bench" ;;
 alerts) want="$build $test $alerts" ;;
 deb) want="$build $deb" ;;
 check-deb) want="$build $check_deb" ;;
-all) want="$build $test $lint" ;;
-*) echo "usage: $0 [-n] [build|demo|unit|bench|alerts|deb|check-deb|all]" >&2; exit 2 ;;
+check) want="$build $test" ;;
+long) want="$build $test $long" ;;
+lint) want="$build $unit libhiredis-dev $lint" ;;
+ci) want="$build $test $lint" ;;
+all) want="$build $test $long $lint" ;;
+*) echo "usage: $0 [-n] [build|demo|unit|check|long|lint|ci|bench|alerts|deb|check-deb|all]" >&2; exit 2 ;;
 esac
 
 missing=
@@ -55,7 +63,7 @@ for package in $want; do
 		missing="$missing $package"
 done
 # Node comes with npm in some images and as two packages in Debian.
-if [ "${1:-all}" = all ] && ! command -v npm >/dev/null 2>&1; then
+if { [ "${1:-all}" = all ] || [ "$1" = long ]; } && ! command -v npm >/dev/null 2>&1; then
 	missing="$missing nodejs npm"
 fi
 if [ -n "$only_name" ]; then

@@ -1,35 +1,48 @@
 #!/usr/bin/env bash
-# check.sh - build and run the tests; the last line is "N passed, N failed", over all of them.
+# check.sh - build and run the tests. It ends with the 30 slowest tests, the seconds of each part, and
+# the line "N passed, N failed" over all parts; ", N skipped" follows if any test was skipped.
 #
-#   tests/check.sh              unit, simulation, models, corpus replay, end-to-end, chaos
-#   tests/check.sh unit e2e     only these (lint unit sim model fuzz e2e chaos)
-#   tests/check.sh lint all     everything, after the checks of the source text
+#   tests/check.sh              make check: unit, simulation, corpora, quick models, end-to-end
+#   tests/check.sh long         make check-long: what is slow or needs other languages, in full size
+#   tests/check.sh unit e2e     only these parts (lint unit sim fuzz model e2e chaos)
 #
-# MODE=asan|tsan builds and tests with sanitizers, MODE=mutations with rules switched off;
-# TWINRING_LONG=1 runs the long tests in full size; PYTEST_ARGS is passed on. Begins by naming the
-# packages that are missing. Only a run of everything installs them, so that it works in a fresh clone
-# on a fresh Debian machine. A test that did not run, or crashed before it could say anything, counts
-# as failed.
+# MODE=asan|tsan builds and tests with sanitizers, MODE=mutations with rules switched off.
+# PYTEST_ARGS is passed on, and E2E_JOBS is the number of end-to-end tests that run at a time.
+# Only `all` (the default) and `long` install missing packages; the other parts name them.
+# A test that did not run, or crashed before it could say anything, counts as failed.
+# shellcheck disable=SC2317  # it does not see that `timed` calls its arguments
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
 mode=${MODE:-release}
 jobs=$(nproc)
+parts=("${@:-all}")
 out=build/check-$mode
-passed=0
-failed=0
-complaints=()
+# Parts run in processes of their own, so they write their results to files in this folder.
+results=$out/results
+background=()
 
-count() { # count PASSED FAILED NAME
-	passed=$((passed + $1))
-	failed=$((failed + $2))
-	if [ "$2" -ne 0 ]; then complaints+=("$3: $2 failed"); fi
+count() { # PASSED FAILED NAME [SKIPPED]
+	echo "$1 $2 ${4:-0} $3" >>"$results/counts"
 }
 
 finish() {
-	for c in "${complaints[@]}"; do echo "  $c"; done
-	echo "$passed passed, $failed failed"
-	[ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
+	local good bad left name passed=0 failed=0 skipped=0
+	if [ -s "$results/tests" ]; then
+		step "the slowest tests"
+		sort -rn "$results/tests" | awk 'NR <= 30 { s = $1; $1 = ""; printf "%6d s %s\n", s, $0 }'
+	fi
+	step "seconds of each part (some run at the same time)"
+	cat "$results/parts"
+	printf '%6d s  in all\n' "$SECONDS"
+	sed 's/^/  passed only at the second try: /' "$results/second-try"
+	while read -r good bad left name; do
+		passed=$((passed + good)) failed=$((failed + bad)) skipped=$((skipped + left))
+		[ "$left" -eq 0 ] || echo "  $name: $left skipped"
+		[ "$bad" -eq 0 ] || echo "  $name: $bad failed"
+	done <"$results/counts"
+	echo "$passed passed, $failed failed$([ "$skipped" -eq 0 ] || echo ", $skipped skipped")"
+	[ "$failed" -eq 0 ] && [ $((passed + skipped)) -gt 0 ]
 	exit
 }
 
@@ -40,15 +53,51 @@ give_up() { # a step that everything else needs
 
 step() { printf '== %s\n' "$*"; }
 
-build() { make --no-print-directory -j"$jobs" "$@"; }
-
-# One libcheck program; its output goes to $out/NAME.log.
-run_program() { # NAME PROGRAM
-	CK_VERBOSITY=normal CK_FORK=$([ "$mode" = release ] && echo yes || echo no) \
-		timeout 300 "$2" >"$out/$1.log" 2>&1 || printf '\nexit status %s\n' "$?" >>"$out/$1.log"
+timed() { # NAME COMMAND...
+	local began=$SECONDS status=0
+	step "$1"
+	"${@:2}" || status=$?
+	printf '%6d s  %s\n' $((SECONDS - began)) "$1" >>"$results/parts"
+	return $status
 }
 
-# Its own summary line says how many checks there were.
+# Warnings and errors go to standard error, and still show.
+build() { make --no-print-directory -j"$jobs" MODE="$mode" "$@" >/dev/null; }
+
+# Runs parts one after another, beside whatever follows. wait_for_background prints their output.
+in_background() { # PART...
+	local log=$results/background-${#background[@]}.log
+	set -m # a process group of its own, which stop_background can end
+	run_parts "$@" </dev/null >"$log" 2>&1 &
+	background+=($!)
+	set +m
+}
+
+wait_for_background() {
+	local i
+	for i in "${!background[@]}"; do
+		wait "${background[i]}" || count 0 1 "a part that ended early"
+		cat "$results/background-$i.log"
+	done
+	background=()
+}
+
+stop_background() {
+	local pid
+	for pid in "${background[@]}"; do kill -- "-$pid" 2>/dev/null; done
+}
+
+# One libcheck program; its output goes to $out/NAME.log. The time limits only end a test that hangs.
+run_program() { # NAME PROGRAM
+	local began=$SECONDS
+	CK_VERBOSITY=normal CK_FORK=$([ "$mode" = release ] && echo yes || echo no) \
+		CK_DEFAULT_TIMEOUT=30 CK_TIMEOUT_MULTIPLIER=4 \
+		timeout --foreground 1200 "$2" >"$out/$1.log" 2>&1 ||
+		printf '\nexit status %s\n' "$?" >>"$out/$1.log"
+	echo "$((SECONDS - began)) $2" >>"$results/tests"
+}
+
+# Its own summary line says how many checks there were. It prints "skipped: " for each that it leaves out.
 count_program() { # NAME
 	local log=$out/$1.log summary checks failures errors
 	summary=$(grep -aE '^[0-9]+%: Checks: [0-9]+, Failures: [0-9]+, Errors: [0-9]+$' "$log" | tail -n 1)
@@ -62,29 +111,28 @@ count_program() { # NAME
 		tail -n 60 "$log"
 		[ $((failures + errors)) -ne 0 ] || failures=1
 	fi
-	count $((checks > failures + errors ? checks - failures - errors : 0)) $((failures + errors)) "$1"
+	count $((checks > failures + errors ? checks - failures - errors : 0)) $((failures + errors)) "$1" \
+		"$(grep -ac '^skipped: ' "$log")"
 }
 
-# One program for each CPU at a time.
-run_folder() { # unit|sim
-	step "$1 tests ($mode)"
+# Two programs for each CPU at a time, because many wait for timers.
+run_folder() ( # unit|sim
 	local source name names=()
-	build MODE="$mode" "check-build-$1" || { count 0 1 "building the $1 tests"; return; }
+	build "check-build-$1" || { count 0 1 "building the $1 tests"; return; }
 	while IFS= read -r source; do
 		name=${source#tests/}
 		name=${name%.c}
 		names+=("$(tr / - <<<"$name")")
-		while [ "$(jobs -rp | wc -l)" -ge "$jobs" ]; do wait -n; done
+		while [ "$(jobs -rp | wc -l)" -ge $((2 * jobs)) ]; do wait -n; done
 		run_program "${names[-1]}" "build/$mode/tests/$name" &
 	done < <(find "tests/$1" -name 'test_*.c' 2>/dev/null | sort)
 	wait
 	for name in "${names[@]}"; do count_program "$name"; done
-}
+)
 
-# Formatting, and what no compiler says, without the slow part of `make lint`: clang-tidy.
+# All of `make lint` but its slow part: clang-tidy for the old files.
 run_lint() {
 	local word name
-	step "source text"
 	if build format FORMAT_CHECK=1 >"$out/format.log" 2>&1; then
 		count 1 0 "format"
 	else
@@ -100,33 +148,30 @@ run_lint() {
 	done <"$out/lint.log"
 }
 
-# Every input that fuzzing ever found interesting, once more, under ASan and UBSan.
-run_fuzz() {
-	local source name corpus
-	step "fuzzing corpora"
+# Every input that fuzzing ever found interesting, once more.
+run_corpora() { # MODE PREFIX-OF-THE-PROGRAMS MAKE-TARGET [ARGUMENT]
+	local source name corpus log
+	build MODE="$1" T=all "$3" || { count 0 1 "building the fuzzing programs"; return; }
 	for source in tests/fuzz/fuzz_*.c; do
-		[ -e "$source" ] || continue
 		name=$(basename "$source" .c)
-		corpus=tests/fuzz/corpus/${name#fuzz_}
-		if ! build MODE=fuzz "build/fuzz/tests/fuzz/$name" >"$out/$name.log" 2>&1; then
-			tail -n 20 "$out/$name.log"
-			count 0 1 "building $name"
-		elif [ ! -d "$corpus" ]; then
-			count 0 1 "$name has no corpus"
-		elif ! timeout 300 "build/fuzz/tests/fuzz/$name" -runs=0 "$corpus" >"$out/$name.log" 2>&1; then
-			tail -n 40 "$out/$name.log"
-			count 0 1 "$name"
+		name=${name#fuzz_}
+		corpus=tests/fuzz/corpus/$name
+		log=$out/$2_$name.log
+		if [ ! -d "$corpus" ]; then
+			count 0 1 "fuzz_$name has no corpus"
+		elif ! timeout --foreground 900 "build/$1/tests/fuzz/$2_$name" "${@:4}" "$corpus" >"$log" 2>&1; then
+			tail -n 40 "$log"
+			count 0 1 "$2_$name"
 		else
-			count 1 0 "$name"
+			count 1 0 "$2_$name"
 		fi
 	done
 }
 
 # The protocol itself: the models say whether it is right, table.txt what the code must do for it.
-run_model() {
+run_model() { # quick|small
 	local log=$out/model.log good bad
-	step "models"
-	timeout 900 tests/model/check small | tee "$log"
+	tests/model/check "$1" | tee "$log"
 	if read -r good _ bad _ < <(grep -E '^[0-9]+ passed, [0-9]+ failed$' "$log"); then
 		count "$good" "$bad" "models"
 	else
@@ -135,8 +180,7 @@ run_model() {
 }
 
 run_e2e() {
-	step "end-to-end tests ($mode)"
-	local xml=$out/e2e.xml good bad late=() args=() more=()
+	local xml=$out/e2e.xml good bad left late=() args=() more=()
 	eval "more=(${PYTEST_ARGS:-})" || { count 0 1 "PYTEST_ARGS"; return; }
 	# Under TSan only what makes threads meet; the rest would say nothing new, slowly.
 	if [ "$mode" = tsan ]; then
@@ -144,24 +188,29 @@ run_e2e() {
 			tests/e2e/test_limits.py tests/e2e/test_protocol_mc.py tests/e2e/test_protocol_redis.py)
 	elif [ "$mode" = mutations ]; then
 		args=(tests/e2e/test_transition_races.py tests/e2e/test_transition_mutations.py)
+	elif [ "${TWINRING_LONG:-}" = 1 ]; then
+		args=(tests/e2e -m "long or slow")
 	else
-		args=(tests/e2e)
+		args=(tests/e2e -m "not slow")
 	fi
 	rm -f "$xml"
-	build MODE="$mode" check-build-e2e || { count 0 1 "building the end-to-end tests"; return; }
-	run_pytest "$xml" -n "${E2E_JOBS:-4}" "${args[@]}" "${more[@]}"
-	{ read -r good bad && mapfile -t late; } < <(tests/e2e_result.py "$xml") ||
+	# This compiles the test files once. Otherwise each worker would compile them all.
+	PYTHONDONTWRITEBYTECODE='' run_pytest /dev/null --collect-only tests/e2e >/dev/null
+	# Most tests wait for timers most of the time, so many more run than there are CPUs.
+	run_pytest "$xml" -n "${E2E_JOBS:-8}" "${args[@]}" "${more[@]}"
+	{ read -r good bad left && mapfile -t late; } < <(tests/e2e_result.py "$xml" "$results/tests") ||
 		{ count 0 1 "pytest gave no result"; return; }
-	# A test that only ran out of time may have wanted a processor that others had: once more, alone.
-	# One that saw something wrong has failed.
+	# A test that only ran out of time gets a second try, and the last lines name it. A test that saw
+	# something wrong has failed.
 	if [ ${#late[@]} -gt 0 ] && [ ${#late[@]} -le 3 ]; then
-		step "once more, alone: ${late[*]}"
+		step "second try: ${late[*]}"
 		if run_pytest "$out/e2e-again.xml" "${late[@]}"; then
 			good=$((good + ${#late[@]}))
 			bad=$((bad - ${#late[@]}))
+			printf '%s\n' "${late[@]}" >>"$results/second-try"
 		fi
 	fi
-	count "$good" "$bad" "end-to-end"
+	count "$good" "$bad" "end-to-end" "$left"
 }
 
 # With Debian's Python, which has Debian's modules; another may come first in PATH.
@@ -169,25 +218,20 @@ run_pytest() { # XML ARGUMENTS
 	TWINRING_BUILD=$mode /usr/bin/python3 -m pytest -q --junitxml="$1" "${@:2}"
 }
 
-# The whole system at random. Two minutes of known actions, so that a failure is of the last change;
-# half an hour of new ones, and nobody may keep growing, in the long tests.
-run_chaos() {
-	local args=(--seconds 120 --seed 2002) slow=1 as_root=()
-	step "the whole system at random ($mode)"
-	[ "${TWINRING_LONG:-}" != 1 ] || args=(--seconds 1800 --watch-memory)
+run_chaos() { # ARGUMENT...
+	local slow=1
 	[ "$mode" = release ] || slow=4
-	[ "$(id -u)" = 0 ] || as_root=(sudo) # it makes namespaces
-	build check-build-chaos || { count 0 1 "building the clients of chaos"; return; }
-	if "${as_root[@]}" tests/chaos/run.py --build "build/$mode" --slow "$slow" "${args[@]}"; then
+	if [ "$(id -u)" != 0 ]; then
+		count 0 0 "chaos (needs root)" 1
+	elif tests/chaos/run.py --build "build/$mode" --slow "$slow" "$@"; then
 		count 1 0 "chaos"
 	else
-		count 0 1 "chaos"
+		count 0 1 "chaos $*"
 	fi
 }
 
-# Every metric moved in some test, so that none counts nothing. Only after all tests of a release.
+# Every metric moved in some test, so that none counts nothing.
 run_moved() {
-	step "metrics"
 	if tests/moved.py "$TWINRING_MOVED"; then
 		count 1 0 "metrics"
 	else
@@ -195,53 +239,81 @@ run_moved() {
 	fi
 }
 
-parts=("${@:-all}")
+run_parts() { # PART...
+	local part
+	for part; do
+		case $part in
+		lint) timed "linters" run_lint ;;
+		unit) timed "unit tests" run_folder unit ;;
+		sim) timed "simulation" run_folder sim ;;
+		fuzz) timed "fuzzing corpora" run_corpora "$mode" replay replay-build ;;
+		libfuzzer) timed "fuzzing corpora, with libFuzzer" run_corpora fuzz fuzz fuzz-build -runs=0 ;;
+		model-quick) timed "quick models" run_model quick ;;
+		model) timed "models" run_model small ;;
+		e2e) timed "end-to-end tests" run_e2e ;;
+		# Known actions, so that a failure comes from the last change.
+		chaos) timed "the whole system at random" run_chaos --seconds 120 --seed 2002 ;;
+		# New actions, and no program may keep growing.
+		chaos-long) timed "half an hour at random" run_chaos --seconds 1800 --watch-memory ;;
+		all) run_all ;;
+		long) run_long ;;
+		*) give_up "usage: $0 [all|long|lint|unit|sim|fuzz|model|e2e|chaos]..." ;;
+		esac
+	done
+	return 0
+}
+
+# The end-to-end tests mostly wait, and the others mostly compute.
+run_all() {
+	export TWINRING_MOVED=$PWD/$results/moved
+	if [ "$mode" = release ]; then
+		in_background unit sim fuzz model-quick
+	else
+		run_parts unit sim fuzz # no build changes the models
+	fi
+	run_parts e2e
+	wait_for_background
+	if [ "$mode" = release ] && [ -z "${PYTEST_ARGS:-}" ]; then timed "metrics" run_moved; fi
+}
+
+run_long() {
+	export TWINRING_LONG=1
+	in_background chaos-long
+	in_background chaos model libfuzzer
+	run_parts e2e
+	wait_for_background
+}
+
+asked() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; } # PART|PART...
+
 # So that later complaints are about the code and not about the machine.
 check_packages() {
-	local missing need=all
-	[[ " ${parts[*]} " =~ \ (lint|model|fuzz|e2e|chaos|all)\  ]] || need=unit
+	local missing need=unit
+	! asked 'model|model-quick|e2e|chaos|chaos-long|all' || need=check
+	! asked 'long|libfuzzer' || need=long
+	if asked lint; then need=$([ ${#parts[@]} -eq 1 ] && echo lint || echo all); fi
 	missing=$(deploy/install-deps.sh -n "$need")
 	[ -n "$missing" ] || return 0
 	echo "missing: $missing"
-	if [[ " ${parts[*]} " = *" all "* ]]; then
-		deploy/install-deps.sh || give_up "deploy/install-deps.sh"
+	if asked 'all|long'; then
+		deploy/install-deps.sh "$need"
 	else
 		echo "deploy/install-deps.sh $need installs them"
 	fi
 }
 
-step "packages"
-check_packages
-mkdir -p "$out"
-step "build ($mode)"
-build MODE="$mode" all || give_up "the build"
+# Before any part starts, because two runs of make must not write the same file.
+build_programs() {
+	local targets=(all)
+	! asked 'e2e|all|long' || targets+=(check-build-e2e)
+	build "${targets[@]}" || return
+	! asked 'chaos|chaos-long|long' || build MODE=release check-build-chaos
+}
 
-for part in "${parts[@]}"; do
-	case $part in
-	lint) run_lint ;;
-	unit | sim) run_folder "$part" ;;
-	model) run_model ;;
-	fuzz) run_fuzz ;;
-	e2e) run_e2e ;;
-	chaos) run_chaos ;;
-	all)
-		export TWINRING_MOVED=$PWD/$out/moved
-		rm -f "$TWINRING_MOVED"
-		run_folder unit
-		run_folder sim
-		# Release builds have no sanitizer of their own; the others need no second one. No build
-		# changes the models.
-		if [ "$mode" = release ]; then
-			run_model
-			run_fuzz
-		fi
-		run_e2e
-		if [ "$mode" = release ]; then
-			[ -n "${PYTEST_ARGS:-}" ] || run_moved
-			run_chaos
-		fi
-		;;
-	*) give_up "usage: $0 [lint] [unit] [sim] [model] [fuzz] [e2e] [chaos]" ;;
-	esac
-done
+trap stop_background EXIT
+rm -rf "$results"
+mkdir -p "$results" && touch "$results"/{counts,parts,tests,second-try} || exit 1
+timed "packages" check_packages || give_up "deploy/install-deps.sh"
+timed "build ($mode)" build_programs || give_up "the build"
+run_parts "${parts[@]}"
 finish

@@ -1,14 +1,22 @@
 #!/usr/bin/python3
-"""What pytest's XML says: a line "PASSED FAILED", then the names of tests that only ran out of time."""
+"""e2e_result.py XML SECONDS - reads pytest's XML.
+
+Prints a line "PASSED FAILED SKIPPED", then the names of tests that only ran out of time. Appends the
+seconds and the name of each test to the file SECONDS.
+"""
 
 import sys
 import xml.etree.ElementTree as tree
 
 suite = tree.parse(sys.argv[1]).getroot().find("testsuite")
 bad = int(suite.get("failures")) + int(suite.get("errors"))
-print(max(0, int(suite.get("tests")) - bad - int(suite.get("skipped"))), bad)
-for case in suite.iter("testcase"):
-    failures = case.findall("failure") + case.findall("error")
-    # The name of the exception is harness.env.OutOfTime.
-    if failures and all("OutOfTime" in f.get("message", "") for f in failures):
-        print("tests/e2e/%s.py::%s" % (case.get("classname").replace(".", "/"), case.get("name")))
+skipped = int(suite.get("skipped"))
+print(max(0, int(suite.get("tests")) - bad - skipped), bad, skipped)
+with open(sys.argv[2], "a", buffering=1) as seconds:  # other parts append lines at the same time
+    for case in suite.iter("testcase"):
+        name = "tests/e2e/%s.py::%s" % (case.get("classname", "").replace(".", "/"), case.get("name"))
+        seconds.write(f"{case.get('time')} {name}\n")
+        failures = case.findall("failure") + case.findall("error")
+        # The name of the exception is harness.env.OutOfTime.
+        if failures and all("OutOfTime" in f.get("message", "") for f in failures):
+            print(name)

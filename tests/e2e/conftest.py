@@ -14,7 +14,7 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).parent))
 
-from harness import env  # noqa: E402
+from harness import env, schedule  # noqa: E402
 from harness.agent import Plane  # noqa: E402
 from harness.fake import FakeServer  # noqa: E402
 from harness.proxy import Proxy  # noqa: E402
@@ -121,10 +121,14 @@ def module_world(request):
         w.end(keep=bool(os.environ.get("TWINRING_KEEP")))
 
 
-@pytest.fixture(scope="module")
-def zookeeper(module_world):
-    """One ZooKeeper server for tests that do not harm it."""
-    return module_world.add(Ensemble(module_world.dir, "zk")).launch()
+@pytest.fixture(scope="session")
+def zookeeper():
+    """One ZooKeeper server for all tests of this worker that do not harm it."""
+    w = World(0)
+    try:
+        yield w.add(Ensemble(w.dir, "zk")).launch()
+    finally:
+        w.end(keep=bool(os.environ.get("TWINRING_KEEP")))
 
 
 @pytest.fixture
@@ -159,7 +163,7 @@ def pytest_runtest_protocol(item, nextitem):
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    limit = int(env.scaled(900 if env.LONG and item.get_closest_marker("long") else 300))
+    limit = int(env.scaled(1500 if env.LONG and item.get_closest_marker("long") else 600))
     before = signal.signal(signal.SIGALRM, _too_long)
     # Again and again: the first may be swallowed by code that retries.
     signal.setitimer(signal.ITIMER_REAL, limit, 10)
@@ -179,13 +183,20 @@ def pytest_runtest_makereport(item, call):
                 report.sections.append(("processes", world.describe()))
 
 
+@pytest.hookimpl(tryfirst=True)  # before -m selects by markers
 def pytest_collection_modifyitems(items):
-    """Workers take long runs of neighbouring tests, and slow files have names that begin alike: one worker
-    could get them all, and end minutes after the others. So files are sorted by the ends of their names."""
-    items.sort(key=lambda item: item.path.name[::-1])
+    for item in items:
+        if {"node_clients", "browser"} & set(item.fixturenames):
+            item.add_marker("slow")
+    items.sort(key=lambda item: schedule.rank(item.nodeid))
+
+
+def pytest_xdist_make_scheduler(config, log):
+    return schedule.SmallBatches(config, log) if config.getvalue("dist") == "load" else None
 
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
+    config.addinivalue_line("markers", "slow: only in check-long: it takes long, or needs its packages")
     if env.UNDER_TEST == "twinring" and not env.PROXY.exists():
         raise pytest.UsageError(f"{env.PROXY} is not built: run make MODE={env.BUILD}")

@@ -41,15 +41,18 @@ def test_memccapable(mc):
     assert "All tests passed" in out and out.count("[pass]") == 27, out
 
 
+@pytest.mark.slow
 def test_php(mc):
     """Also PHP's sessions, which speak binary by default."""
     assert run(["php", HERE / "php/memcached.php", *mc, "binary"]) == "ok\n"
 
 
+@pytest.mark.slow
 def test_symfony(mc):
     assert run(["php", HERE / "frameworks/symfony_cache.php", "%s:%d" % mc]) == "ok\n"
 
 
+@pytest.mark.slow
 def test_dalli(mc):
     assert run(["ruby", HERE / "frameworks/dalli_client.rb", "%s:%d" % mc]) == "ok\n"
 

@@ -110,6 +110,7 @@ def test_pylibmc(mc):
         c.disconnect_all()
 
 
+@pytest.mark.slow
 def test_php_memcached(mc):
     assert run(["php", HERE / "php/memcached.php", *mc]) == "ok\n"
 
@@ -200,6 +201,7 @@ def test_hiredis_c(rd, tmp_path):
     assert run([exe, *rd]) == "ok\n"
 
 
+@pytest.mark.slow
 def test_phpredis(rd):
     assert run(["php", HERE / "php/redis.php", *rd]) == "ok\n"
 

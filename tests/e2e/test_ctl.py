@@ -128,10 +128,9 @@ class ZooKeeperTree(Tree):
 
 
 @pytest.fixture(scope="module")
-def zookeeper(module_world):
-    ensemble = module_world.add(Ensemble(module_world.dir, "zk")).launch()
-    with ensemble.client() as client:
-        yield ensemble, client
+def zookeeper(zookeeper):
+    with zookeeper.client() as client:
+        yield zookeeper, client
 
 
 @pytest.fixture(params=["file", "zookeeper"])

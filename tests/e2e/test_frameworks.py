@@ -13,7 +13,7 @@ from harness.proxy import pool
 HERE = env.ROOT / "tests/e2e/frameworks"
 PYTHON = "/usr/bin/python3"  # which has Debian's modules
 
-pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")]
 
 
 @pytest.mark.parametrize("worker, client", [

@@ -101,7 +101,7 @@ def test_no_reload(world):
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not env.LONG, reason="waits for the slow comparison")
+@pytest.mark.slow
 def test_change_without_an_event(world):
     """A file that stays open tells inotify nothing that the proxy listens for."""
     (world.dir / "pool.json").write_text(pool_at(1))

@@ -233,7 +233,9 @@ def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     wait_for(lambda: "transition done" in browser.text("#log"), 10, "the decision")
 
     caches[1].kill()
-    assert wait_summary(browser, "red", "DEGRADED").startswith("sessions: cache2 is out since ")
+    # The page is red as soon as the server fails, before the agents have ejected it.
+    wait_for(lambda: wait_summary(browser, "red", "DEGRADED").startswith("sessions: cache2 is out since "),
+             15, "the page to show the ejection")
     wait_for(lambda: "back when it answers again" in browser.text("#text"), 10, "what will help")
     assert servers(browser, "sessions")["cache2"][2].startswith("out")
     assert browser.text('[data-pool="sessions"] .ring .big') == "3 of 4"

@@ -71,7 +71,7 @@ class Rig:
 def test_row_55_one_of_three_zookeepers_dies(world):
     rig = Rig(world, 3)
     rig.ensemble.wait_leader().kill()
-    wait_for(lambda: rig.ensemble.leader() and rig.plane.answers(), 15, "a new leader")
+    wait_for(lambda: rig.ensemble.leader() and rig.plane.answers(), 60, "a new leader")
     rig.works(1)
     calm(rig.checker)
 
@@ -96,7 +96,7 @@ def test_row_56_no_quorum(world):
     assert rig.proxy.shown() == before == fresh.shown()
     assert rig.checker.ops > since + 20 * AWAY_S
     rig.ensemble.restart()
-    wait_for(lambda: rig.plane.answers(), 15, "the quorum")
+    wait_for(lambda: rig.plane.answers(), 60, "the quorum")
     rig.works(1)
     follows(fresh, 3001)
     wait_for(lambda: rig.plane.names("live") == [rig.agent.id], 5, "the agent's registration")
@@ -122,7 +122,7 @@ def test_row_58_everything_dies(world):
     assert other.hello()["topology"]["version"] == version
     second = load(world, other, 1)
     rig.ensemble.restart()
-    wait_for(lambda: rig.plane.answers(), 15, "ZooKeeper")
+    wait_for(lambda: rig.plane.answers(), 60, "ZooKeeper")
     rig.works(1)
     follows(other, 3001)
     # The session of the agent that was killed ends only now, and its node with it.

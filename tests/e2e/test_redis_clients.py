@@ -42,7 +42,9 @@ def filled_proxy(world, servers):
     return proxy
 
 
-@pytest.mark.parametrize("name", [*SCRIPTS, "hiredis", "redigo"])
+@pytest.mark.parametrize("name", [
+    name if name in ("redis-py", "hiredis") else pytest.param(name, marks=pytest.mark.slow)
+    for name in [*SCRIPTS, "hiredis", "redigo"]])
 def test_library(world, request, name):
     argv, servers = command_line(name, world.dir), world.redis(3)
     proxy = filled_proxy(world, servers)

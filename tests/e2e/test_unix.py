@@ -59,13 +59,16 @@ def test_the_page_has_a_line_for_each_client():
         assert line in MANUAL
 
 
-@pytest.mark.parametrize("client", PROGRAMS)
-def test_line_of_the_page(sockets, node_clients, client):  # noqa: F811
+@pytest.mark.parametrize("client", [
+    name if argv is PYTHON else pytest.param(name, marks=pytest.mark.slow)
+    for name, (argv, _) in PROGRAMS.items()])
+def test_line_of_the_page(sockets, request, client):
     line = LINES[client]
     for name, path in sockets.items():
         line = line.replace(name, path)
     argv, text = PROGRAMS[client]
-    run([*argv, text.replace("LINE", line)], environ=node_clients)
+    environ = request.getfixturevalue("node_clients") if argv is NODE else {}
+    run([*argv, text.replace("LINE", line)], environ=environ)
 
 
 def listening(world, listen, **kw):

@@ -51,6 +51,18 @@ def scaled(seconds):
     return seconds * SLOW
 
 
+def busy():
+    """How many processes compete for each CPU, now or in the last minute: from 1 to 10."""
+    fields = Path("/proc/loadavg").read_text().split()
+    runnable = max(float(fields[0]), int(fields[3].partition("/")[0]))
+    return min(max(runnable / len(os.sched_getaffinity(0)), 1.0), 10.0)
+
+
+def patience(seconds):
+    """How long to wait for something that takes at most `seconds` on a quiet machine."""
+    return scaled(seconds) * busy()
+
+
 def program(name):
     """Path of an installed program, or a failure that says what to do."""
     for path in (shutil.which(name), f"/usr/sbin/{name}"):
@@ -64,8 +76,10 @@ class OutOfTime(AssertionError):
 
 
 def wait_for(check, seconds=10.0, what="condition", every=0.01):
-    """Poll check() until it is true; returns what it returned. Fails with the last exception."""
-    deadline = time.monotonic() + scaled(seconds)
+    """Poll check() until it is true; returns what it returned. Fails with the last exception.
+
+    `seconds` is the bound on a quiet machine; on a busy one it waits longer."""
+    began = time.monotonic()
     last = None
     while True:
         try:
@@ -75,6 +89,7 @@ def wait_for(check, seconds=10.0, what="condition", every=0.01):
             last = got
         except (OSError, AssertionError, EOFError) as e:
             last = e
-        if time.monotonic() > deadline:
-            raise OutOfTime(f"waited {scaled(seconds):g} s for {what}; last: {last!r}")
+        waited = time.monotonic() - began
+        if waited > scaled(seconds) and waited > patience(seconds):
+            raise OutOfTime(f"waited {waited:.1f} s for {what}; last: {last!r}")
         time.sleep(every)

@@ -10,7 +10,7 @@ import threading
 import time
 from pathlib import Path
 
-from .env import scaled
+from .env import patience
 
 _libc = ctypes.CDLL(None, use_errno=True)
 PR_SET_PDEATHSIG = 1
@@ -81,7 +81,7 @@ class Process:
     def pause(self):
         """SIGSTOP, and wait until the kernel says that it is stopped."""
         self.signal(signal.SIGSTOP)
-        deadline = time.monotonic() + 5
+        deadline = time.monotonic() + patience(5)
         while self.state() != "T":
             assert time.monotonic() < deadline, f"{self.name} did not stop"
             time.sleep(0.001)
@@ -102,10 +102,10 @@ class Process:
         """kill -9, reaped."""
         if self.alive():
             self.popen.kill()
-        self.popen.wait(10)
+        self.popen.wait(patience(10))
 
     def wait(self, seconds=10.0):
-        return self.popen.wait(scaled(seconds))
+        return self.popen.wait(patience(seconds))
 
     def stop(self):
         """Ask, then insist. Safe to call twice and on a stopped (SIGSTOP) process."""
@@ -114,7 +114,7 @@ class Process:
         self.popen.terminate()
         self.resume()
         try:
-            self.popen.wait(scaled(3))
+            self.popen.wait(patience(3))
         except subprocess.TimeoutExpired:
             self.kill()
 

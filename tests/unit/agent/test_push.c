@@ -636,7 +636,6 @@ END_TEST
 /* Needs root. A socket shows who its owner was when it began to listen. */
 START_TEST(other_users_are_no_proxies)
 {
-	if (geteuid() != 0) return;
 	struct fake *f = fake_new(&loop, dir, "a", 1);
 	fake_take_lock(f);
 	ck_assert_int_eq(chmod(dir, 0777), 0);
@@ -883,7 +882,10 @@ int main(void)
 	tcase_add_test(t, connection_lost_and_made_again);
 	tcase_add_test(t, two_processes_of_one_name);
 	tcase_add_loop_test(t, garbage_closes, 0, (int)(sizeof(garbage) / sizeof(garbage[0])));
-	tcase_add_test(t, other_users_are_no_proxies);
+	if (geteuid() == 0)
+		tcase_add_test(t, other_users_are_no_proxies);
+	else
+		fputs("skipped: other_users_are_no_proxies needs root\n", stderr);
 	tcase_add_test(t, endless_line_closes);
 	tcase_add_loop_test(t, proxy_of_another_version, 0, 4);
 	tcase_add_test(t, leases);

@@ -501,7 +501,6 @@ START_TEST(other_users_are_turned_away)
 {
 	const uint64_t end = clock_now_us() + 5000000;
 	int status;
-	if (geteuid() != 0) return; /* only root can be somebody else */
 	/* Suppose that somebody opened up the file's mode. */
 	ck_assert_int_eq(chmod(dir, 0755) | chmod(path, 0666), 0);
 	pid_t child = fork();
@@ -531,7 +530,10 @@ int main(void)
 	tcase_add_test(t, one_process_per_socket);
 	tcase_add_test(t, a_dead_process_socket_is_replaced);
 	tcase_add_test(t, last_words_arrive);
-	tcase_add_test(t, other_users_are_turned_away);
+	if (geteuid() == 0)
+		tcase_add_test(t, other_users_are_turned_away);
+	else
+		fputs("skipped: other_users_are_turned_away needs root\n", stderr);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_ENV);

@@ -1,0 +1,31 @@
+"""The order of the tests, and how pytest-xdist shares them among its workers.
+
+The tests of slowest.txt start first, so that no worker begins a slow test when the others are done.
+"""
+
+from pathlib import Path
+
+from xdist.scheduler import LoadScheduling
+
+_LINES = (Path(__file__).parents[1] / "slowest.txt").read_text().splitlines()
+RANKS = {name: rank for rank, name in enumerate(_LINES) if not name.startswith("#")}
+LAST = len(_LINES)
+# Neighbouring tests share the servers of their module, so a worker gets several at a time.
+BATCH = 10
+
+
+def rank(nodeid):
+    """The test's place in slowest.txt, by its name or else by its file; LAST for all others."""
+    name = nodeid.partition("[")[0].rpartition("/")[2]
+    return RANKS.get(name, RANKS.get(name.partition("::")[0], LAST))
+
+
+class SmallBatches(LoadScheduling):
+    """The standard scheduler gives a worker up to a hundred neighbouring tests, however slow."""
+
+    def _send_tests(self, node, num):
+        # A worker starts a test only when it knows the next one, so it must have two.
+        missing = 2 - len(self.node2pending[node])
+        if missing > 0 and self.pending:
+            is_slow = rank(self.collection[self.pending[0]]) != LAST
+            super()._send_tests(node, min(num, missing if is_slow else BATCH))
