@@ -144,6 +144,29 @@ static bool is_last_in_use(const struct pool_view *now, const char *server)
 	return ring != NULL;
 }
 
+/* Name the servers that have old copies: they are emptied before they take over keys. */
+static void eject_tell_emptied(const struct pool_view *now, const char *server)
+{
+	const struct pool_spec *ring = view_pool(now);
+	struct scratch names = { 0 };
+	if (ring == NULL || !now->has_state || ring->failover != FAILOVER_RING ||
+	    pool_state_ejection(&now->state, server) != NULL)
+		return;
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		const char *other = ring->servers[i].ring_name;
+		if (pool_state_is_unswept(&now->state, &ring->servers[i]) &&
+		    strcmp(other, server) != 0 && pool_state_ejection(&now->state, other) == NULL)
+			scratch_printf(&names, "%s%s", names.n > 0 ? ", " : "", other);
+	}
+	if (names.n > 0)
+		out_note(
+		    "%s: these servers may have old copies of the keys of %s. Unless the copies "
+		    "can be deleted within seconds, the servers are emptied, and ALL their keys "
+		    "become misses: %.*s",
+		    now->name, server, (int)names.n, names.p);
+	scratch_fini(&names);
+}
+
 static enum ctl_exit eject_plan(const struct args *a, const struct pool_view *now,
 				struct edit *edits, uint32_t *count)
 {
@@ -154,6 +177,7 @@ static enum ctl_exit eject_plan(const struct args *a, const struct pool_view *no
 			a->operands[1]);
 		return CTL_REFUSED;
 	}
+	if (e == CTL_OK) eject_tell_emptied(now, a->operands[1]);
 	edits[(*count)++] = pin_edit(EDIT_SET, a->operands[1], "out");
 	return e;
 }

@@ -90,6 +90,20 @@ static enum ctl_exit resume_run(struct ctl *c, const struct args *a)
 	return wish_run(c, a, "resume");
 }
 
+/* Say what the way back costs where memcached servers cannot list their keys, or have no cas. */
+static void abort_tell_memcached(const struct pool_view *v)
+{
+	struct memcached_cost cost;
+	struct scratch text = { 0 };
+	if (!v->state.transition->dirty || !view_pool(v) || !view_goal(v)) return;
+	memcached_cost_of_abort(view_pool(v), view_goal(v), &v->state, &cost);
+	memcached_cost_text(&cost, &text);
+	if (text.n > 0)
+		out_note("%s: keys go back to their old servers%.*s", v->name, (int)text.n, text.p);
+	scratch_fini(&text);
+	memcached_cost_fini(&cost);
+}
+
 /* Say what an abort takes back, and what happens then. */
 static void abort_tell(const struct pool_view *v)
 {
@@ -132,6 +146,7 @@ static enum ctl_exit abort_view(struct ctl *c, const struct args *a, const struc
 		return CTL_OK;
 	}
 	abort_tell(v);
+	abort_tell_memcached(v);
 	/* A script knows what it wants. A person may have an earlier change in mind. */
 	if (args_option(a, "yes") != NULL || c->dry_run || !isatty(STDIN_FILENO))
 		return wish_tell(c, v, "abort", NULL);

@@ -38,6 +38,8 @@ enum {
 	MOVER_TIMEOUT_MS = 10000,  /* without an answer for so long a connection ends     */
 	MOVER_SPOOL_BYTES = 32 << 20,
 	MOVER_ANSWER_MAX = 256 << 20, /* without move_max_bytes                             */
+	/* memcached cannot send a value in pieces, and its largest item (-I) has 1 GiB. */
+	MOVER_MC_ANSWER_MAX = (1 << 30) + (1 << 20),
 	MOVER_WHY_MAX = 200,
 	MOVER_IDENTITY_MAX = 64,
 };
@@ -110,7 +112,8 @@ struct mover_node {
 	 * may stop while its answers as a target still arrive. list: memcached's list of keys.
 	 * ping: PINGs. */
 	struct server_conn *conn, *sink, *list, *ping;
-	uint64_t pinged_us; /* when the PING was sent; 0: none is under way */
+	struct server_conn *binary; /* see mover_mc_binary.h; NULL: not needed so far */
+	uint64_t pinged_us;	    /* when the PING was sent; 0: none is under way */
 	uint64_t ping_at_us;
 	struct mover_rate rate;
 
@@ -146,10 +149,11 @@ struct mover_node {
 	struct scratch functions; /* Redis: its answer to FUNCTION LIST          */
 	uint32_t functions_asked; /* questions on functions without an answer    */
 	bool functions_known;
-	bool busy_lister; /* memcached: it is listing for another client */
-	bool no_list;	  /* memcached: its list is of no use             */
-	bool list_all;	  /* memcached: LRU by LRU, not by the hash table */
-	bool has_meta;	  /* memcached: its version knows the meta commands */
+	bool busy_lister;	     /* memcached: it is listing for another client */
+	bool no_list;		     /* memcached: it gives keys away, and cannot list them */
+	bool gives_keys, takes_keys; /* memcached: valid with mover.handovers_known */
+	bool list_all;		     /* memcached: LRU by LRU, not by the hash table */
+	bool has_meta;		     /* memcached: its version knows the meta commands */
 };
 
 struct mover_big {
@@ -208,6 +212,7 @@ struct mover {
 	bool told;     /* ... and on_done was called */
 	bool ready;    /* it is known which server each node is */
 	bool functions_given;
+	bool handovers_known;
 	bool held_up; /* nothing is read from the sources: too many values are under way */
 	bool revived; /* copies have taken the place of lost keys, and are not saved yet */
 	char why[MOVER_WHY_MAX];

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_mc_binary.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -25,6 +26,11 @@ enum {
 static bool is_text(struct slice key)
 {
 	return mc_span(key.p, key.p + key.n) == key.p + key.n;
+}
+
+static bool needs_binary(struct slice key)
+{
+	return key.n > MC_BASE64_KEY_MAX && !is_text(key);
 }
 
 /* A meta command about one key. */
@@ -188,21 +194,14 @@ static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
 /* Such a server hands over only the keys that clients ask for, and keeps its old copies. So it is
  * emptied before it gets keys: here in a ring change, and by the coordinator in an ejection. */
 
-/* What the change means for one server. */
-struct role {
-	const struct mover_node *node;
-	bool gives_keys, takes_keys;
-};
-
-static void role_note(void *ctx, uint32_t from, uint32_t to)
+static void note_handover(void *ctx, uint32_t from, uint32_t to)
 {
-	struct role *role = ctx;
-	const struct mover *m = role->node->m;
-	const bool in_old = &m->nodes[m->node_of[0][from]] == role->node;
-	const bool in_new = &m->nodes[m->node_of[1][to]] == role->node;
-	if (in_old == in_new) return;
-	if (in_old != m->back) role->gives_keys = true;
-	else role->takes_keys = true;
+	struct mover *m = ctx;
+	struct mover_node *old = &m->nodes[m->node_of[0][from]];
+	struct mover_node *new = &m->nodes[m->node_of[1][to]];
+	if (old == new) return;
+	(m->back ? new : old)->gives_keys = true;
+	(m->back ? old : new)->takes_keys = true;
 }
 
 /* Go on without the keys of this server. */
@@ -241,16 +240,16 @@ static void list_impossible(struct mover_node *n, const char *why)
 {
 	struct mover *m = n->m;
 	spool_reset(&n->spool);
-	struct role role = { .node = n };
-	ring_handover_each(m->rings[0], m->rings[1], role_note, &role);
+	if (!m->handovers_known) ring_handover_each(m->rings[0], m->rings[1], note_handover, m);
+	m->handovers_known = true;
 	bool empty = false, skip = false;
 	switch (m->kind) {
-	case MOVER_SCRUB_TARGETS: empty = role.takes_keys || !n->in[m->back]; break;
+	case MOVER_SCRUB_TARGETS: empty = n->takes_keys || !n->in[m->back]; break;
 	case MOVER_SCRUB_SOURCES:
 		empty = !n->in[!m->back]; /* it leaves the ring */
-		skip = role.gives_keys || m->strays;
+		skip = n->gives_keys || m->strays;
 		break;
-	case MOVER_MOVE: skip = role.gives_keys; break;
+	case MOVER_MOVE: skip = n->gives_keys; break;
 	case MOVER_CHECK_EMPTY:
 	case MOVER_KIND_MAX: mover_fail(m, n, "cannot list its keys: %s", why); return;
 	}
@@ -279,7 +278,10 @@ static void list_on_key(struct mover_node *n, struct slice line)
 		return;
 	}
 	struct slice rest = { blank, (size_t)(line.p + line.n - blank) };
-	line_number(rest, " cas=", &cas);
+	/* See mover_mc_binary_work(). "exp=-1" leaves the number at 0. */
+	const bool needs_expiry =
+	    n->m->kind == MOVER_MOVE && needs_binary((struct slice){ key, key_n });
+	line_number(rest, needs_expiry ? " exp=" : " cas=", &cas);
 	line_number(rest, " size=", &size);
 	mover_node_found(n, (struct slice){ key, key_n }, cas, size);
 }
@@ -528,13 +530,8 @@ static void promote(struct mover_key *k)
 
 static void mc_work(struct mover_key *k)
 {
-	if (k->n > MC_BASE64_KEY_MAX && !is_text(mover_key_slice(k))) {
-		/* No proxy can read or write such a key, so nobody can get an old value of it. */
-		mover_error(k->src, "a key with blanks has more than %d bytes", MC_BASE64_KEY_MAX);
-		k->src->m->tally.refused++;
-		k->src->round_found--;
-		mover_key_done(k);
-	} else if (k->src->m->kind == MOVER_MOVE) promote(k);
+	if (needs_binary(mover_key_slice(k))) mover_mc_binary_work(k);
+	else if (k->src->m->kind == MOVER_MOVE) promote(k);
 	else key_delete(k, k->src->conn, on_deleted);
 }
 

@@ -83,6 +83,7 @@ void mover_nodes_free(struct mover *m)
 		server_conn_free(&n->conn);
 		server_conn_free(&n->sink);
 		server_conn_free(&n->list);
+		server_conn_free(&n->binary);
 		server_conn_free(&n->ping);
 		struct mover_key *k;
 		while ((k = LIST_FIRST(&n->busy))) {
@@ -198,8 +199,7 @@ void mover_node_connect(struct mover_node *n)
 	/* What DUMP returns may be larger than the value in memory, but not by much. */
 	if (m->move_max_bytes && m->move_max_bytes < MOVER_ANSWER_MAX / 4)
 		peer.answer_max = (size_t)m->move_max_bytes * 2 + (1 << 20);
-	/* memcached has no way to send a value in pieces. Its largest item (-I) has 1 GiB. */
-	if (m->protocol == PROTOCOL_MEMCACHED) peer.answer_max = (1 << 30) + (1 << 20);
+	if (m->protocol == PROTOCOL_MEMCACHED) peer.answer_max = MOVER_MC_ANSWER_MAX;
 	n->conn = server_conn_new(m->loop, &peer, &node, n);
 	if (m->kind == MOVER_MOVE) n->sink = server_conn_new(m->loop, &peer, &sink, n);
 	bool listed = mover_node_is_listed(n);

@@ -1,6 +1,7 @@
 #include "agent/server/server_conn.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -297,6 +298,17 @@ static enum parse_result meta_parse(struct server_conn *c, struct slice in, size
 	return in.p[*n_out - 2] == '\r' && in.p[*n_out - 1] == '\n' ? PARSE_OK : PARSE_FATAL;
 }
 
+/* The header begins with 0x81, and has the length of the body in its bytes 8 to 11. */
+static enum parse_result binary_parse(struct server_conn *c, struct slice in, size_t *n_out)
+{
+	uint32_t body_bytes;
+	if ((unsigned char)in.p[0] != 0x81) return PARSE_FATAL;
+	if (in.n < SERVER_BINARY_HEADER) return PARSE_NEED;
+	memcpy(&body_bytes, in.p + 8, sizeof(body_bytes));
+	*n_out = c->resume.base.need = SERVER_BINARY_HEADER + (size_t)be32toh(body_bytes);
+	return in.n < *n_out ? PARSE_NEED : PARSE_OK;
+}
+
 static enum parse_result resp_parse(struct server_conn *c, struct slice in, size_t *n_out)
 {
 	/* A script may answer anything, so that row's rules fit every reply. */
@@ -317,6 +329,7 @@ static enum parse_result conn_parse(struct server_conn *c, struct server_answer 
 	switch (asked_first(c)->kind) {
 	case SERVER_RESP: r = resp_parse(c, in, &out->bytes.n); break;
 	case SERVER_META: r = meta_parse(c, in, &out->bytes.n); break;
+	case SERVER_BINARY: r = binary_parse(c, in, &out->bytes.n); break;
 	case SERVER_LINES:
 		r = line_parse(in, &out->bytes.n);
 		out->more = slice_begins(in, SLICE("key=")) || slice_begins(in, SLICE("STAT ")) ||

@@ -21,6 +21,7 @@
 #include "common/proto/codec.h"
 
 enum { SERVER_RETRY_MIN_MS = 50, SERVER_RETRY_MAX_MS = 2000 };
+enum { SERVER_BINARY_HEADER = 24 }; /* bytes */
 
 /* What the servers of a pool want to know before they listen to us. */
 struct server_login {
@@ -51,10 +52,11 @@ struct server_peer {
 
 /* What an answer looks like. */
 enum server_answer_kind {
-	SERVER_RESP,  /* any Redis reply                                                   */
-	SERVER_META,  /* memcached: one line, and behind "VA n" n bytes more               */
-	SERVER_LINES, /* memcached: each line that is "OK", or begins with "key=" or
-		       * "STAT ", by itself; then the first other line                     */
+	SERVER_RESP,   /* any Redis reply                                                   */
+	SERVER_META,   /* memcached: one line, and behind "VA n" n bytes more               */
+	SERVER_LINES,  /* memcached: each line that is "OK", or begins with "key=" or
+			* "STAT ", by itself; then the first other line                     */
+	SERVER_BINARY, /* memcached: one reply of the binary protocol */
 };
 
 struct server_answer {

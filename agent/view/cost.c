@@ -82,7 +82,8 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 		else out->kind = out->why != NULL || instant ? COST_MISSES : COST_CARRIED;
 		if (away && out->kind == COST_CARRIED) out->kind = COST_AWAY;
 		cost_count(from, &moves, out);
-		if (out->kind == COST_CARRIED) memcached_cost_find(from, to, &out->memcached);
+		if (out->kind == COST_CARRIED)
+			memcached_cost_find(from, to, &now->state, &out->memcached);
 	}
 	key_moves_fini(&moves);
 }

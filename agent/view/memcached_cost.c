@@ -50,9 +50,27 @@ static void boxes_note_handover(void *ctx, uint32_t from, uint32_t to)
 	all->at[all->of_new[to]].takes_keys = true;
 }
 
-static void boxes_init(struct boxes *all, const struct pool_spec *from, const struct pool_spec *to)
+/* The ring of `pool` without the servers that are ejected from `now`; NULL: it cannot be built. */
+static struct ring *ring_in_use(const struct pool_spec *pool, const struct pool_spec *now,
+				const struct pool_state *state)
 {
-	struct ring *old = NULL, *new = NULL;
+	struct ring *ring = NULL;
+	struct pool_spec copy = *pool;
+	copy.servers = xcalloc((size_t)pool->server_count + 1, sizeof(*copy.servers));
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		copy.servers[i] = pool->servers[i];
+		copy.servers[i].ejected =
+		    tree_server_ejection(state, now, &pool->servers[i], false) != NULL;
+	}
+	pool_ring_build(&copy, &ring);
+	free(copy.servers);
+	return ring;
+}
+
+static void boxes_init(struct boxes *all, const struct pool_spec *from, const struct pool_spec *to,
+		       const struct pool_state *state)
+{
+	struct ring *old = ring_in_use(from, from, state), *new = ring_in_use(to, from, state);
 	*all = (struct boxes){
 		.at = xcalloc((size_t)from->server_count + to->server_count + 1, sizeof(*all->at)),
 		.of_old = xcalloc((size_t)from->server_count + 1, sizeof(*all->of_old)),
@@ -66,8 +84,7 @@ static void boxes_init(struct boxes *all, const struct pool_spec *from, const st
 		all->of_new[i] = boxes_add(all, to, &to->servers[i]);
 		all->at[all->of_new[i]].in_new = true;
 	}
-	if (pool_ring_build(from, &old) == ERR_NONE && pool_ring_build(to, &new) == ERR_NONE)
-		ring_handover_each(old, new, boxes_note_handover, all);
+	if (old != NULL && new != NULL) ring_handover_each(old, new, boxes_note_handover, all);
 	ring_free(&old);
 	ring_free(&new);
 }
@@ -162,12 +179,12 @@ static void names_add(json_t **names, const struct box *b)
 }
 
 void memcached_cost_find(const struct pool_spec *from, const struct pool_spec *to,
-			 struct memcached_cost *out)
+			 const struct pool_state *state, struct memcached_cost *out)
 {
 	struct boxes all;
 	*out = (struct memcached_cost){ 0 };
 	if (from->protocol != PROTOCOL_MEMCACHED || to->protocol != PROTOCOL_MEMCACHED) return;
-	boxes_init(&all, from, to);
+	boxes_init(&all, from, to, state);
 	boxes_ask(&all);
 	for (uint32_t i = 0; i < all.count; i++) {
 		const struct box *b = &all.at[i];
@@ -180,6 +197,15 @@ void memcached_cost_find(const struct pool_spec *from, const struct pool_spec *t
 		if (gets_more) names_add(&out->emptied, b);
 	}
 	boxes_fini(&all);
+}
+
+void memcached_cost_of_abort(const struct pool_spec *ring, const struct pool_spec *next,
+			     const struct pool_state *state, struct memcached_cost *out)
+{
+	memcached_cost_find(next, ring, state, out);
+	json_decref(out->emptied);
+	json_decref(out->silent);
+	out->emptied = out->silent = NULL;
 }
 
 /* ". TEXT: s0, s1"; nothing without names. */

@@ -13,6 +13,7 @@
 #include <jansson.h>
 
 #include "common/base/scratch.h"
+#include "common/model/pool_state.h"
 #include "common/model/topology.h"
 
 enum { MEMCACHED_COST_MS = 1500, MEMCACHED_COST_SERVERS = 500 };
@@ -26,9 +27,14 @@ struct memcached_cost {
 	json_t *silent;	     /* they are in both rings and get keys, but did not answer      */
 };
 
-/* Ask the servers of both rings. For a Redis pool the result is empty. */
+/* Ask the servers of both rings. `state` says which servers are ejected. For a Redis pool the
+ * result is empty. */
 void memcached_cost_find(const struct pool_spec *from, const struct pool_spec *to,
-			 struct memcached_cost *out);
+			 const struct pool_state *state, struct memcached_cost *out);
+/* The cost of aborting the change from `ring` to `next`. No server is emptied for that: until a
+ * change ends, proxies delete the old copy of each key that clients write. */
+void memcached_cost_of_abort(const struct pool_spec *ring, const struct pool_spec *next,
+			     const struct pool_state *state, struct memcached_cost *out);
 /* Append a sentence for each kind of server, each behind a full stop and a blank. */
 void memcached_cost_text(const struct memcached_cost *cost, struct scratch *out);
 void memcached_cost_fini(struct memcached_cost *cost);

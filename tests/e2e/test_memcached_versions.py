@@ -2,13 +2,15 @@
 
 import base64
 import json
+import re
 import subprocess
+import time
 
 import pytest
 
 from harness import agent as agents
 from harness.agent import spec
-from harness.binary import Binary, store
+from harness.binary import Binary, request, store
 from harness.diff import same
 from harness.env import scaled, wait_for
 from harness.memcached_versions import OtherVersion
@@ -95,6 +97,32 @@ def test_a_moved_key_is_returned_in_the_form_that_it_was_written_in(world, plane
         got = [(c.mc(b"mg %s k%s\r\n" % name), b"HD k%s%s\r\n" % name) for name in names]
     found = [pair for pair in got if not pair[0].startswith(b"EN")]
     assert len(found) > 10 and all(said == right for said, right in found), found
+
+
+@pytest.mark.parametrize("protocols", ["auto", "ascii"])
+def test_keys_that_only_binary_can_name_are_moved_and_swept(world, plane, protocols):
+    """They are too long for base64. A new server that speaks no binary does not stop the change."""
+    servers = world.memcached(1) + world.memcached(1, options=["-B", protocols])
+    cache, keys = Cache(plane, servers, 1), [b"\n%249d" % i for i in range(40)]
+    with Binary(servers[0].addr) as c:
+        for key in keys:
+            c.set(key, key + b"!", flags=7, exptime=5000)
+    cache.ctl("expand", "p", servers[1].text, "s1")
+    cache.wait_phase("drain")
+    left = wait_for(lambda: (h := held(servers[0], keys)) != set(keys) and h, scaled(20), "a sweep")
+    if protocols == "ascii":
+        return
+    moved = held(servers[1], keys)
+    assert len(moved) > 5 and moved | left == set(keys)
+    wait_for(lambda: not moved & held(servers[0], keys), scaled(20), "the whole sweep")
+    with Binary(servers[1].addr) as c:
+        for key in moved:
+            got = c.ask(request("get", key))
+            assert (got.extras, got.value) == (b"\0\0\0\7", key + b"!")
+    with servers[1].raw() as c:
+        listed = c.send(b"lru_crawler metadump hash\r\n").until(b"END\r\n")
+    ends = [int(end) - time.time() for end in re.findall(rb" exp=(-?\d+)", listed)]
+    assert len(ends) == len(moved) and all(4800 < end < 5010 for end in ends)
 
 
 def test_the_proxy_promotes_keys_with_blanks(world):
@@ -188,6 +216,25 @@ def test_servers_that_cannot_list_are_emptied_before_they_get_keys_back(world, p
         assert not {"mg", "ms", "md"} & (servers[0].verbs | servers[2].verbs)
 
 
+@pytest.mark.parametrize("how", ["dies", "by hand"])
+def test_servers_that_cannot_list_are_emptied_before_they_take_over(world, plane, how):
+    servers = limited(world, "-X")
+    cache = Cache(plane, servers, 2)
+    cache.write(PLAIN, b"old")
+    cache.expand()
+    cache.wait_end()
+    cache.write(PLAIN, b"new")
+    if how == "dies":
+        plane.agents(3, nanny=True)
+        servers[2].kill()
+    else:
+        assert "ALL their keys become misses: s0, s1" in cache.ctl("server", "eject", "p", "s2")
+    wait_for(lambda: "s2" not in cache.proxy.ring(), scaled(30), "s2 to be out", every=0.1)
+    assert set(cache.read(PLAIN)) <= {b"new", None}
+    if how == "dies":  # the others have its keys already
+        assert "ALL their keys" not in cache.ctl("shrink", "p", "s2", "--dry-run")
+
+
 @pytest.mark.parametrize("kind", ["-X", "-C"])
 def test_an_abort_brings_back_no_old_value(world, plane, kind):
     cache = Cache(plane, limited(world, kind), 2)
@@ -195,7 +242,9 @@ def test_an_abort_brings_back_no_old_value(world, plane, kind):
     cache.expand()
     cache.wait_phase("drain")
     cache.write(PLAIN + ODD, b"new")
-    cache.ctl("transition", "abort", "p")
+    said = cache.ctl("transition", "abort", "p")
+    assert {"-X": "leave them become misses: s2", "-C": "No key is moved"}[kind] in said
+    assert "ALL their keys" not in said
     cache.wait_phase("drain-r")
     got = cache.read(PLAIN + ODD)
     assert set(got) == {b"new", None} and got.count(b"new") > len(got) / 2

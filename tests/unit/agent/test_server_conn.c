@@ -182,6 +182,22 @@ START_TEST(breaks_and_comes_again)
 }
 END_TEST
 
+/* Text from a server that speaks no binary, and a body of 4 GiB. */
+START_TEST(wrong_binary_replies)
+{
+	static const char *const replies[] = { "ERROR\r\n",
+					       "\x81-------\xff\xff\xff\xff------------" };
+	struct server_peer peer = peer_of(PROTOCOL_MEMCACHED);
+	struct server_conn *c = open_conn(&peer);
+	fake.replies[0] = replies[_i];
+	server_conn_ask(c, SERVER_BINARY, SLICE("a\r\n"), on_answer, NULL);
+	run(&seen.down, 1, 5000);
+	ck_assert_str_eq(seen.why, "answer: invalid or too long");
+	ck_assert_int_eq(seen.answers, 0);
+	server_conn_free(&c);
+}
+END_TEST
+
 START_TEST(idle_is_no_fault)
 {
 	struct server_peer peer = peer_of(PROTOCOL_MEMCACHED);
@@ -250,6 +266,7 @@ int main(void)
 	tcase_add_test(t, greeting);
 	tcase_add_test(t, greeting_refused);
 	tcase_add_loop_test(t, breaks_and_comes_again, 0, sizeof(breaks) / sizeof(breaks[0]));
+	tcase_add_loop_test(t, wrong_binary_replies, 0, 2);
 	tcase_add_test(t, idle_is_no_fault);
 	tcase_add_test(t, held);
 	tcase_add_test(t, names);
