@@ -99,7 +99,7 @@ def test_a_moved_key_is_returned_in_the_form_that_it_was_written_in(world, plane
     assert len(found) > 10 and all(said == right for said, right in found), found
 
 
-@pytest.mark.parametrize("protocols", ["auto", "ascii"])
+@pytest.mark.parametrize("protocols", ["auto", pytest.param("ascii", marks=pytest.mark.slow)])
 def test_keys_that_only_binary_can_name_are_moved_and_swept(world, plane, protocols):
     """They are too long for base64. A new server that speaks no binary does not stop the change."""
     servers = world.memcached(1) + world.memcached(1, options=["-B", protocols])
@@ -195,7 +195,7 @@ def limited(world, kind):
     return world.memcached(3, options=kind.split())
 
 
-@pytest.mark.parametrize("kind", ["-X", "1.5.22"])
+@pytest.mark.parametrize("kind", ["-X", pytest.param("1.5.22", marks=pytest.mark.slow)])
 def test_servers_that_cannot_list_are_emptied_before_they_get_keys_back(world, plane, kind):
     servers = limited(world, kind)
     cache = Cache(plane, servers, 2)
@@ -216,6 +216,7 @@ def test_servers_that_cannot_list_are_emptied_before_they_get_keys_back(world, p
         assert not {"mg", "ms", "md"} & (servers[0].verbs | servers[2].verbs)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["dies", "by hand"])
 def test_servers_that_cannot_list_are_emptied_before_they_take_over(world, plane, how):
     servers = limited(world, "-X")
