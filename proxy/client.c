@@ -7,6 +7,7 @@
 #include "common/net/net.h"
 #include "common/proto/codec_mc_binary.h"
 #include "common/proto/resp_prefix.h"
+#include "proxy/client_hello.h"
 #include "proxy/inbuf.h"
 #include "proxy/destination.h"
 #include "proxy/client_all.h"
@@ -182,6 +183,15 @@ static void client_learn_size(struct client_conn *c, const struct answer *a, siz
 	}
 }
 
+static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
+							struct pool_slot *slot, enum err e)
+{
+	metric_add(&slot->m[POOL_forward_error], 1);
+	/* The server was down or not in the pool when HELLO 3 was accepted. On its next connection
+	 * the client is refused, and can use RESP2. */
+	if (e == ERR_NO_RESP3) client_stop_reading(c);
+}
+
 static void client_count_answer(struct client_conn *c, const struct request *req,
 				const struct answer *a)
 {
@@ -189,7 +199,7 @@ static void client_count_answer(struct client_conn *c, const struct request *req
 	uint64_t took_us = core_now(&c->worker->core) - req->start_us;
 	if (took_us >= c->worker->core.slow_us) client_note_slow(c, req, a);
 	hist_record(&slot->latency, took_us);
-	if (a->err) metric_add(&slot->m[POOL_forward_error], 1);
+	if (a->err) client_on_failure(c, slot, a->err);
 	else client_learn_size(c, a, req->key_count);
 	if (req->info->access != OP_READ || a->kind == REPLY_ERROR) return;
 	if (a->kind == REPLY_MISS) metric_add(&slot->m[POOL_misses], 1);
@@ -567,6 +577,17 @@ static void client_guess_codec(const struct client_conn *c, struct client_way *w
 	way->limits = limits;
 }
 
+/* For a Redis command that the proxy carries out itself. */
+static __attribute__((noinline)) bool client_local_must_wait(struct client_conn *c,
+							     const struct command *cmd)
+{
+	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
+	/* These go by another connection, and would overtake what their client has asked for
+	 * before. Each answer has the client looked at again. */
+	return (cmd->info->id == RESP_WATCH || cmd->info->local == LOCAL_REPLICAS) &&
+	       c->in_flight > 0;
+}
+
 /* One request at the start of data[0..n). Returns its length; 0: there is none, or no more of them
  * are wanted. */
 static size_t client_parse_one(struct client_conn *c, const struct client_way *way, struct buf *b,
@@ -588,10 +609,8 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
-	/* These go by another connection, and would overtake what their client has asked for
-	 * before. Each answer has the client looked at again. */
-	if (r == PARSE_OK && (cmd.info->id == RESP_WATCH || cmd.info->local == LOCAL_REPLICAS) &&
-	    c->in_flight > 0 && way->codec->protocol == PROTOCOL_REDIS) {
+	if (r == PARSE_OK && cmd.info->route == OP_LOCAL &&
+	    way->codec->protocol == PROTOCOL_REDIS && client_local_must_wait(c, &cmd)) {
 		client_pause(c);
 		return 0;
 	}

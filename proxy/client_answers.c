@@ -9,6 +9,7 @@
 #include "common/proto/resp_learnt.h"
 #include "common/proto/resp_prefix.h"
 #include "proxy/client.h"
+#include "proxy/client_hello.h"
 #include "proxy/local_redis.h"
 #include "proxy/multi_all.h"
 #include "proxy/pubsub.h"
@@ -983,8 +984,11 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 	case LOCAL_PUBLISH: answer_channels(c, cmd); return;
 	case LOCAL_SELECT: answer_select(c, cmd); return;
 	case LOCAL_CLIENT_TOUR: client_begin_tour(c, entry, cmd); return;
-	case LOCAL_AUTH:
-	case LOCAL_HELLO: entry = client_home(c, entry); break;
+	case LOCAL_AUTH: entry = client_home(c, entry); break;
+	case LOCAL_HELLO:
+		if (client_refuses_hello(c, cmd)) return;
+		entry = client_home(c, entry);
+		break;
 	case LOCAL_RESET:
 		client_select(c, 0);
 		entry = client_home(c, entry);

@@ -10,6 +10,7 @@
 #include "common/net/net.h"
 #include "common/net/tls.h"
 #include "common/proto/codec_mc.h"
+#include "common/proto/resp_commands.h"
 #include "proxy/inbuf.h"
 
 enum {
@@ -180,7 +181,8 @@ static bool conn_end_is_failure(const struct conn *c, enum err e)
 	if (e == ERR_NONE || e == ERR_SHUTDOWN) return false;
 	/* Clients cause these: they ask for a reply over our limit, or for RESP3 from an old
 	 * server. */
-	if (e == ERR_REPLY_TOO_LARGE || e == ERR_LATE || e == ERR_NO_META) return false;
+	if (e == ERR_REPLY_TOO_LARGE || e == ERR_LATE || e == ERR_NO_META || e == ERR_NO_RESP3)
+		return false;
 	/* Our topology is at fault. */
 	if (e == ERR_OLD_RING || e == ERR_STALE) return false;
 	if (e == ERR_CONNECT && c->state == CONN_GREETING && c->resp == 3) return false;
@@ -616,6 +618,9 @@ static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struc
 		if (e == ERR_NONE) conn_greet(c);
 		return e;
 	}
+	if (c->greeting_info == &resp_command_at(RESP_HELLO)->op &&
+	    dest_resp3_on_hello(c->dest, bytes))
+		return ERR_NO_RESP3;
 	if (reply->kind == REPLY_ERROR) {
 		int n = bytes.n > 120 ? 120 : (int)bytes.n;
 		log_warn("server %s refused our %s: %.*s", c->dest->server->spec->ring_name,

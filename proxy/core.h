@@ -105,6 +105,8 @@ struct core {
 	/* It is known of one more server whether it knows memcached's meta commands. At once: the
 	 * next request must not be checked by what was known before. */
 	void (*on_meta)(struct core *core);
+	/* A Redis server has answered whether it speaks RESP3. NULL: no client waits for that. */
+	void (*on_resp3)(struct core *core);
 	/* What the client of this request sends later must wait until it is answered. */
 	void (*hold_client)(struct request *req);
 	/* multi.c; NULL: there was no request with several keys yet */

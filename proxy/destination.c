@@ -405,6 +405,7 @@ void dest_on_conn_gone(struct dest *d, struct conn *c)
 {
 	dest_on_label(d);
 	if (d->meta == DEST_META_ASKED && d->lanes[0] == c) dest_set_meta(d, DEST_META_SILENT);
+	dest_resp3_on_conn_gone(d, c);
 	if (d->probe == c) d->probe = NULL;
 	if (d->lanes[c->lane] == c) d->lanes[c->lane] = NULL;
 }

@@ -23,6 +23,7 @@
 #ifndef TWINRING_PROXY_DESTINATION_H
 #define TWINRING_PROXY_DESTINATION_H
 
+#include "proxy/destination_resp3.h"
 #include "proxy/request.h"
 
 struct label;
@@ -65,6 +66,7 @@ struct dest {
 	uint64_t *abandoned; /* connections, by the server's numbers: conn_redis_abandon()     */
 	uint32_t abandoned_count;
 	uint64_t in_queue_bytes, out_queue_bytes; /* as they stand in `stats` */
+	struct dest_resp3 resp3;
 	struct garbage garbage;
 	struct conn *lanes[]; /* [lane_count]; NULL: not connected */
 };

@@ -35,6 +35,7 @@
 	X(ERR_NOAUTH,         "Authentication required")                         \
 	X(ERR_WRONGPASS,      "invalid username-password pair or user is disabled") \
 	X(ERR_NO_META,        "meta commands need memcached 1.6.10 or later")    \
+	X(ERR_NO_RESP3,       "the server does not speak RESP3: connect again")  \
 	X(ERR_SHUTDOWN,       "proxy is shutting down")                          \
 	X(ERR_NO_POOL,        "pool was removed")                                \
 	X(ERR_CROSS_SLOT,     "keys of this command live on different servers") \

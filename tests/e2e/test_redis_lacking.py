@@ -4,16 +4,92 @@ import threading
 
 import pytest
 
+from harness.env import scaled, wait_for
 from harness.fake import redis_like
 from harness.proxy import pool
 from harness.relay import ChaosRelay
-from harness.wire import decode
+from harness.walk import Walk
+from harness.wire import command, decode
 
 NIL = b"*-1\r\n"
 
 
 def without(name):
     return ["--rename-command", name, ""]
+
+
+# --- HELLO 3 --------------------------------------------------------------------------------------
+
+REFUSED = b"-ERR unknown command 'HELLO'"
+KEYS = [b"k%d" % i for i in range(20)]
+
+
+def hello(proxy, name="p"):
+    with proxy.raw(name) as c:
+        return c.resp("HELLO", "3")
+
+
+@pytest.mark.parametrize("able", [0, 2], ids=["all-old", "mixed"])
+def test_the_first_hello_is_refused_and_resp2_works(world, able):
+    servers = world.redis(able, password="sesame")
+    servers += world.redis(1, password="sesame", options=without("HELLO"))
+    proxy = world.proxy({"p": pool("redis", servers, hash="md5", auth={"password": "sesame"})})
+    for _ in range(2):  # one client for each thread
+        c = world.add(proxy.raw())
+        c.send(command("HELLO", "3", "AUTH", "default", "sesame") + command("AUTH", "sesame") +
+               b"".join(command("GET", key) for key in KEYS))
+        assert c.resp_raw().startswith(REFUSED)
+        assert [c.resp_raw() for _ in range(21)] == [b"+OK\r\n"] + [b"$-1\r\n"] * 20
+        assert c.resp("HELLO", "2").startswith(b"*14\r\n")
+    assert "does not speak RESP3" in proxy.log() and "sesame" not in proxy.log()
+
+
+def test_hello_is_refused_if_select_leads_to_an_old_server(world):
+    [new], [old] = world.redis(1), world.redis(1, options=without("HELLO"))
+    proxy = world.proxy({"p": pool("redis", [new], databases={1: "old"}),
+                         "old": pool("redis", [old]), "new": pool("redis", [new])})
+    assert hello(proxy).startswith(REFUSED)
+    assert hello(proxy, "new").startswith(b"%")
+
+
+def test_hello_is_accepted_after_an_upgrade(world):
+    [server] = world.redis(1, options=without("HELLO"))
+    proxy = world.proxy({"p": pool("redis", [server])}, threads=1)
+    assert hello(proxy).startswith(REFUSED)
+    server.stop()
+    server.options = []
+    server.argv = server.arguments()
+    server.restart()
+    wait_for(lambda: hello(proxy).startswith(b"%"), 20, "HELLO 3 to be accepted")
+
+
+@pytest.mark.parametrize("fault", ["stop", "pause"])
+def test_a_server_that_does_not_answer_does_not_stop_hello(world, fault):
+    servers = world.redis(2)
+    proxy = world.proxy({"p": pool("redis", servers, timeout_ms=int(scaled(300)))})
+    getattr(servers[1], fault)()
+    assert hello(proxy).startswith(b"%")
+    if fault == "pause":
+        servers[1].resume()
+
+
+def test_an_old_server_joins_the_ring(world):
+    """A client that speaks RESP3 already is closed when it needs that server, and starts anew."""
+    servers = world.redis(1) + world.redis(1, options=without("HELLO"))
+    ring, target = (pool("redis", servers[:n], hash="md5") for n in (1, 2))
+    proxy = world.proxy({"p": ring}, threads=1)
+    walk = Walk([proxy], ring, target, servers, KEYS)
+    with proxy.raw() as c:
+        assert c.resp("HELLO", "3").startswith(b"%")
+        walk.to("prepare")
+        assert hello(proxy).startswith(REFUSED)
+        assert c.resp("GET", walk.moving[0]) == b"_\r\n"
+        walk.to("hold").to("dual").to("drain").finish()
+        assert c.resp("GET", walk.moving[0]).startswith(b"-ERR the server does not speak RESP3")
+        assert c.closed()
+    assert hello(proxy).startswith(REFUSED)
+    walk.forward()  # the old server leaves
+    assert hello(proxy).startswith(b"%")
 
 
 # --- WATCH without CLIENT INFO --------------------------------------------------------------------

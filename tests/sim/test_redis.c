@@ -194,16 +194,17 @@ START_TEST(each_dialect_has_its_lane)
 	sim_start("redis", 1, "", "");
 	struct sock *c = sim_client(), *c3 = sim_client();
 	sim_send(c3, HELLO_3);
+	struct sock *s3 = sim_server(0);
+	sim_expect(s3, HELLO_3);
+	ck_assert_uint_eq(c3->out_n, 0);
+	sim_send(s3, HELLO_REPLY);
 	ck_assert_uint_gt(c3->out_n, 0);
 	sock_take(c3, c3->out_n);
 	send_get(c, "a");
 	struct sock *s2 = sim_server(0);
 	expect_get(s2, "a");
 	send_get(c3, "a");
-	struct sock *s3 = sim_server(0);
 	ck_assert_ptr_ne(s2, s3);
-	sim_expect(s3, HELLO_3);
-	sim_send(s3, HELLO_REPLY);
 	expect_get(s3, "a");
 	sim_send(s3, "_\r\n");
 	sim_expect(c3, "_\r\n");
@@ -218,13 +219,12 @@ START_TEST(a_server_without_resp3_still_serves_resp2)
 {
 	sim_start("redis", 1, "", "");
 	struct sock *c = sim_client(), *c3 = sim_client();
-	sim_send(c3, HELLO_3);
-	sock_take(c3, c3->out_n);
 	for (int i = 0; i < 5; i++) {
-		send_get(c3, "a");
+		sim_pass_ms(1000); /* so long an answer holds */
+		sim_send(c3, HELLO_3);
 		sim_expect(sim_server(0), HELLO_3);
 		sim_send(sim_server(0), "-ERR unknown command `HELLO`\r\n");
-		ck_assert_int_eq(memcmp(c3->out, "-ERR Connection failed", 22), 0);
+		ck_assert_int_eq(memcmp(c3->out, "-ERR unknown command", 20), 0);
 		sock_take(c3, c3->out_n);
 	}
 	send_get(c, "a");
@@ -237,18 +237,23 @@ END_TEST
 START_TEST(clients_are_spread_over_lanes_and_stay_there)
 {
 	sim_start("redis", 1, "    server_connections: 200\n", "");
-	struct sock *c[200];
+	struct sock *c[200], *asked = NULL;
 	for (int i = 0; i < 200; i++) {
 		c[i] = sim_client();
 		if (i % 2) sim_send(c[i], HELLO_3);
+		if (i == 1) { /* the first HELLO opens the lane of the last client */
+			asked = sim_server(0);
+			sim_expect(asked, HELLO_3);
+			sim_send(asked, HELLO_REPLY);
+		}
 		sock_take(c[i], c[i]->out_n);
 	}
 	for (int i = 0; i < 200; i++) {
 		uint32_t before = fake_connection_count(SIM_PORT);
 		send_get(c[i], "a");
-		ck_assert_uint_eq(fake_connection_count(SIM_PORT), before + 1);
-		struct sock *s = sim_server(0);
-		if (i % 2) {
+		ck_assert_uint_eq(fake_connection_count(SIM_PORT), before + (i < 199));
+		struct sock *s = i < 199 ? sim_server(0) : asked;
+		if (i % 2 && s != asked) {
 			sim_expect(s, HELLO_3);
 			sim_send(s, HELLO_REPLY);
 		}
