@@ -18,7 +18,7 @@ pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not bu
 
 PROTOCOLS = ["memcached", "redis"]
 KEYS = 1200
-HEALTH = {"interval_ms": 500, "timeout_ms": 500, "fall": 3, "rise": 3}
+HEALTH = {"interval_ms": 1000, "timeout_ms": 1000, "fall": 3, "rise": 3}
 
 
 class Cache:
@@ -29,7 +29,7 @@ class Cache:
         self.servers = world.redis(4) if protocol == "redis" else world.memcached(4)
         self.count = 3
         self.set()
-        self.agent = plane.agent(session_timeout_ms=4000)
+        self.agent = plane.agent(nanny=True, session_timeout_ms=4000)
         self.proxy = plane.proxy(self.agent)
         plane.wait_status("ok")
         self.write(b"old")
@@ -153,13 +153,13 @@ def test_keys_that_are_there_already_count_as_progress(world, plane):
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_an_operator_gives_keys_up_and_the_log_says_how_many(world, plane, protocol):
     cache = Cache(world, plane, protocol)
-    assert "no transition" in cache.ctl("transition", "skip", "p", "--yes", code=1)
+    assert "no transition" in cache.ctl("transition", "skip", "p", "--yes", code=3)
     cache.set(4, keys_per_s=1)
     cache.wait_phase("dual")
     cache.wait_job("move")
     assert "twinringctl transition skip p --yes" in cache.ctl("transition", "status", "p")
     assert re.search(r"about \d+ keys are not moved yet.*add --yes",
-                     cache.ctl("transition", "skip", "p", code=1), re.S)
+                     cache.ctl("transition", "skip", "p", code=3), re.S)
     assert cache.phase() == "dual"
     cache.ctl("transition", "skip", "p", "--yes")
     told = given_up(cache)
