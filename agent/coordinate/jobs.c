@@ -233,6 +233,7 @@ static void job_note_mover(struct job *b)
 
 static void job_stop(struct job *b)
 {
+	job_note_mover(b);
 	mover_free(&b->mover);
 	epoch_mark_cancel(&b->mark);
 	jobs_check_free(&b->check);
@@ -878,7 +879,10 @@ const char *jobs_mark(const struct jobs *j)
 
 bool jobs_marking(const struct jobs *j)
 {
-	return j->job[JOB_MARK].begun;
+	/* The mover of a cache meets a higher mark when a predecessor had begun to write one. */
+	const char *why = j->job[JOB_MOVE].why;
+	return j->job[JOB_MARK].begun || (!jobs_rules(j)->storage && strstr(why, "-EPOCH is ") &&
+					  !strstr(why, "-EPOCH is not "));
 }
 
 void jobs_mark_obstacle(const struct jobs *j, char *out, size_t size)

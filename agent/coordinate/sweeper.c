@@ -139,8 +139,16 @@ static bool is_unswept(const struct sweeper *w, const struct server_spec *server
 {
 	return options_in_force(w->mp)->mode == MODE_CACHE &&
 	       pool_state_is_unswept(&w->mp->state, server) &&
-	       !json_object_get(w->swept, server->ring_name) &&
-	       !ejector_has_emptied(w->mp, server->ring_name);
+	       !json_object_get(w->swept, server->ring_name);
+}
+
+/* An ejected server is swept after its return. One that was emptied for held keys is taken off the
+ * list by the ejector, when it releases them. */
+static bool waits_for_ejector(struct sweeper *w, const char *server)
+{
+	const struct pool_state *state = &w->mp->state;
+	return pool_state_ejection(state, server) ||
+	       (w->out < state->ejected_count && ejector_has_emptied(w->mp, server));
 }
 
 /* Take the servers that are finished off the list in the state. */
@@ -184,7 +192,7 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 	for (uint32_t i = 0; i < w->count; i++) {
 		const struct server_spec *server = &ring->servers[i];
 		struct sweep *s = &w->sweeps[i];
-		if (!is_unswept(w, server) || pool_state_ejection(&mp->state, server->ring_name)) {
+		if (!is_unswept(w, server) || waits_for_ejector(w, server->ring_name)) {
 			mover_free(&s->mover);
 			s->why[0] = 0;
 		} else if (s->mover || !ejector_may_empty(mp, server)) {

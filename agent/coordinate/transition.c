@@ -230,7 +230,7 @@ static void fence_lost(const struct transition_facts *f, struct transition_choic
 bool transition_needs_new_mark(phases_in p)
 {
 	if (any_in(p, PHASE_HOLD_R)) return !any_in(p, PHASE_DUAL_R);
-	return !any_in(p, PHASE_DUAL);
+	return !any_in(p, PHASE_DUAL) || !any_in(p, PHASE_HOLD);
 }
 
 static bool marked(const struct transition_facts *f, struct transition_choice *c)
@@ -252,9 +252,19 @@ static bool gives_up(const struct transition_facts *f, struct transition_choice 
 		     enum transition_wish skip)
 {
 	uint64_t stalled_ms = f->stalled_ms < f->acked_ms ? f->stalled_ms : f->acked_ms;
+	if (f->paused) return false;
 	if (f->wish == skip || stalled_ms >= f->dual_max_ms) return true;
 	ask_again(c, f->dual_max_ms - stalled_ms);
 	return false;
+}
+
+/* A Redis cache leaves keys at their sources. A proxy in DRAIN may delete such a key at its target,
+ * and a proxy that is still in DUAL would then import the old value. So the servers get a new mark
+ * first, and refuse these imports. A server that does not take the mark is not waited for: an
+ * import needs the old mark at both of its servers. */
+static bool imports_are_stopped(const struct transition_facts *f, struct transition_choice *c)
+{
+	return !f->redis || f->jobs[JOB_MARK] == JOB_FAILED || job_done(f, c, JOB_MARK, WAIT_MARK);
 }
 
 /* A store is moved to the last key. So is a cache, unless it gives up. */
@@ -265,13 +275,19 @@ static bool moved(const struct transition_facts *f, struct transition_choice *c)
 		return job_done(f, c, JOB_MOVE, WAIT_MOVE) && job_done(f, c, JOB_EMPTY, WAIT_EMPTY);
 	/* Proxies then read with classic commands, to which a mover's lease is an empty value. */
 	if (f->cold) return true;
-	return gives_up(f, c, WISH_SKIP_MOVE) || job_done(f, c, JOB_MOVE, WAIT_MOVE);
+	bool done = f->jobs[JOB_MOVE] == JOB_DONE;
+	/* `marking`: it has given up already, and the mover would be refused. */
+	bool leaves_keys = done ? f->keys_left : f->marking || gives_up(f, c, WISH_SKIP_MOVE);
+	if (leaves_keys) return !f->paused && imports_are_stopped(f, c);
+	return job_done(f, c, JOB_MOVE, WAIT_MOVE);
 }
 
 /* Why moved() is true. `done`: what to say when the mover has finished. */
 static const char *why_moved(const struct transition_facts *f, const char *done)
 {
-	if (f->storage || f->jobs[JOB_MOVE] == JOB_DONE) return done;
+	if (f->storage) return done;
+	if (f->jobs[JOB_MOVE] == JOB_DONE)
+		return f->keys_left ? "the other keys cannot be moved" : done;
 	if (f->cold) return "no key is moved: a server lacks meta commands or cas";
 	if (f->wish == WISH_SKIP_MOVE) return "an operator gives up the keys that are not moved";
 	return "the mover has made no progress for dual_max_ms";

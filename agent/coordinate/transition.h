@@ -157,8 +157,9 @@ struct transition_facts {
 	bool restored;	 /* the old ring is wanted again                             */
 	enum transition_wish wish;
 	enum job_state jobs[TRANSITION_JOB_MAX];
-	bool cold;    /* a memcached lacks meta commands or cas: nothing is copied */
-	bool emptied; /* each source is swept, or was emptied: see `empty_sources` */
+	bool cold;	/* a memcached lacks meta commands or cas: nothing is copied */
+	bool keys_left; /* JOB_MOVE is done, but some keys had to stay at their sources */
+	bool emptied;	/* each source is swept, or was emptied: see `empty_sources` */
 	bool marking; /* JOB_MARK has begun in this step: some servers may have its mark already */
 	/* Time, all in ms. */
 	uint64_t step_ms;    /* since this step was first seen                        */
@@ -208,8 +209,8 @@ struct transition_choice {
 
 void transition_decide(const struct transition_facts *f, struct transition_choice *out);
 
-/* Does this step into DUAL (or DUAL-R) need a new mark? Not if other slices are there already: they
- * keep theirs. */
+/* Is the mark that JOB_MARK writes in these phases a new one? Not for a slice that enters DUAL (or
+ * DUAL-R) while others are there already: they keep theirs. */
 bool transition_needs_new_mark(const enum phase phases[TRANSITION_SLICES]);
 
 /* May a slice go from `from` to `to`? dirty: it has been in DUAL. */

@@ -494,6 +494,8 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		.emptied = sources_are_emptied(mp, false),
 	};
 	f->marking = redis && jobs_marking(k->jobs);
+	bool unknown;
+	f->keys_left = jobs_keys_left(k->jobs, &unknown) > 0;
 	memcpy(f->phases, t->rules.phases, sizeof(f->phases));
 	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++)
 		f->jobs[i] = jobs_state(k->jobs, (enum transition_job)i);

@@ -3,6 +3,7 @@ never old values. A slow pace stands for a large cache."""
 
 import collections
 import re
+import signal
 import subprocess
 import threading
 
@@ -255,6 +256,44 @@ def test_an_abort_in_drain_undoes_no_write_and_no_delete(world, plane, way):
     assert not cache.read()["old"] and not cache.read(deleted)["new"]
     if way == "swept":
         assert cache.read() == {"new": len(written), "miss": len(deleted)}
+
+
+def test_a_proxy_that_is_still_in_dual_brings_no_deleted_key_back(world, plane):
+    cache = Cache(world, plane, "redis")
+    late_agent = plane.agent(coordinator=False, session_timeout_ms=20000)
+    late_proxy = plane.proxy(late_agent)
+    cache.set(4, keys_per_s=1)
+    cache.wait_phase("dual")
+    cache.wait_job("move")
+    late_agent.popen.send_signal(signal.SIGSTOP)
+    try:
+        cache.ctl("transition", "skip", "p", "--yes")
+        wait_for(lambda: cache.proxy.shown()["transitions"]["p"]["phase"] == "drain", scaled(20),
+                 "one proxy to be in drain")
+        with cache.proxy.raw() as c:
+            assert all(c.resp("DEL", f"k{i}").startswith(b":") for i in range(KEYS))
+        assert late_proxy.shown()["transitions"]["p"]["phase"] == "dual"
+        assert cache.old_copies() > KEYS // 10
+        assert not cache.read(at=late_proxy)["old"]
+    finally:
+        late_agent.popen.send_signal(signal.SIGCONT)
+    cache.wait_log("transition done")
+    assert cache.read(at=late_proxy) == {"miss": KEYS}
+
+
+def test_the_next_coordinator_goes_on_when_imports_are_stopped_already(world, plane):
+    """As if its predecessor had written the new mark, and died before it published drain."""
+    cache = Cache(world, plane, "redis")
+    cache.set(4, keys_per_s=1)
+    cache.wait_phase("dual")
+    cache.wait_job("move")
+    cache.agent.stop()
+    state = plane.state()
+    for server in cache.servers:
+        server.call("SET", "twinring:epoch", f"{state['epoch']}.{state['step'] + 1}")
+    cache.agent.launch()
+    cache.wait_log("transition done")
+    assert plane.decided("keys given up") and not cache.read()["error"]
 
 
 @pytest.mark.long

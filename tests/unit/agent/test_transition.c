@@ -483,6 +483,27 @@ START_TEST(a_cache_stays_in_dual_while_its_move_makes_progress)
 }
 END_TEST
 
+START_TEST(a_redis_cache_stops_imports_before_it_leaves_keys_behind)
+{
+	struct transition_facts f = facts_in(PHASE_DUAL, &cache);
+	f.acked = f.redis = true;
+	f.jobs[JOB_MOVE] = JOB_DONE;
+	ck_assert(decide(&f).phases[0] == PHASE_DRAIN && !decide(&f).new_mark);
+	f.keys_left = true;
+	ck_assert(decide(&f).wait == WAIT_MARK && decide(&f).jobs == 1u << JOB_MARK);
+	f.jobs[JOB_MOVE] = JOB_RUNS;
+	f.wish = WISH_SKIP_MOVE;
+	ck_assert(decide(&f).wait == WAIT_MARK && decide(&f).jobs == 1u << JOB_MARK);
+	f.wish = WISH_NONE;
+	f.marking = true;
+	ck_assert_int_eq(decide(&f).wait, WAIT_MARK);
+	f.jobs[JOB_MARK] = JOB_DONE;
+	ck_assert(decide(&f).phases[0] == PHASE_DRAIN && decide(&f).new_mark);
+	f.jobs[JOB_MARK] = JOB_FAILED;
+	ck_assert(decide(&f).phases[0] == PHASE_DRAIN && decide(&f).new_mark);
+}
+END_TEST
+
 START_TEST(an_operator_skips_only_the_job_that_was_meant)
 {
 	struct transition_facts f = facts_in(PHASE_DUAL, &cache);
@@ -741,6 +762,7 @@ int main(void)
 	tcase_add_test(t, a_mark_that_servers_may_have_is_in_force_after_any_step);
 	tcase_add_test(t, storage_leaves_dual_only_when_nothing_is_left);
 	tcase_add_loop_test(t, a_cache_stays_in_dual_while_its_move_makes_progress, 0, 2);
+	tcase_add_test(t, a_redis_cache_stops_imports_before_it_leaves_keys_behind);
 	tcase_add_test(t, an_operator_skips_only_the_job_that_was_meant);
 	tcase_add_test(t, a_redis_cache_goes_back_from_drain_only_without_old_copies);
 	tcase_add_test(t, drain_lasts_its_time_after_the_last_one_is_there);
