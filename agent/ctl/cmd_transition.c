@@ -254,7 +254,12 @@ const struct ctl_command cmd_transition_retry = {
 static const char *skip_tell(const struct pool_view *v)
 {
 	const struct state_transition *t = v->state.transition;
-	enum phase phase = transition_is_whole(&t->rules) ? t->rules.phases[0] : PHASE_HOLD;
+	const enum phase phase = t->rules.phases[0];
+	/* Do slices still roll? On the way back, those that never left PREPARE stay there. */
+	for (int i = 1; i < TRANSITION_SLICES; i++) {
+		const enum phase other = t->rules.phases[i];
+		if (other != phase && !(t->back && other == PHASE_PREPARE)) return NULL;
+	}
 	if (phase == (t->back ? PHASE_DUAL_R : PHASE_DUAL)) {
 		json_t *walk = walk_json(v);
 		const json_t *left = json_object_get(json_object_get(walk, "job"), "left");

@@ -18,6 +18,8 @@ from harness.wire import command
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 PROTOCOLS = ["memcached", "redis"]
+# The drain of memcached alone takes 5 s.
+MOSTLY_REDIS = [pytest.param("memcached", marks=pytest.mark.slow), "redis"]
 KEYS = 1200
 HEALTH = {"interval_ms": 1000, "timeout_ms": 1000, "fall": 3, "rise": 3}
 
@@ -123,7 +125,7 @@ def given_up(cache):
     return int(re.match(r"about (\d+) keys were not moved", cache.wait_log("keys given up"))[1])
 
 
-@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize("protocol", MOSTLY_REDIS)
 def test_move_and_sweep_outlast_dual_max_ms_while_they_make_progress(world, plane, protocol):
     cache = Cache(world, plane, protocol, keys_per_s=20, scrub_keys_per_s=15, dual_max_ms=2500)
     cache.set(4)
@@ -137,6 +139,7 @@ def test_move_and_sweep_outlast_dual_max_ms_while_they_make_progress(world, plan
     assert "unswept" not in plane.state() and plane.state()["format"] == 2
 
 
+@pytest.mark.slow
 def test_keys_that_are_there_already_count_as_progress(world, plane):
     """memcached keeps the keys at their sources, so on the way back the mover has none to copy."""
     cache = Cache(world, plane, "memcached", scrub_keys_per_s=1, dual_max_ms=2500)
@@ -169,7 +172,7 @@ def test_an_operator_gives_keys_up_and_the_log_says_how_many(world, plane, proto
     assert told > KEYS // 10 and abs(cache.read()["miss"] - told) <= 6
 
 
-@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize("protocol", MOSTLY_REDIS)
 def test_a_move_that_cannot_go_on_ends_and_the_other_keys_stay(world, plane, protocol):
     cache = Cache(world, plane, protocol, dual_max_ms=2500)
     cache.set(4, keys_per_s=2)
@@ -187,7 +190,7 @@ def test_a_move_that_cannot_go_on_ends_and_the_other_keys_stay(world, plane, pro
     assert not plane.decided("emptied")
 
 
-@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize("protocol", MOSTLY_REDIS)
 def test_an_unfinished_sweep_goes_on_under_the_next_coordinator(world, plane, protocol):
     cache = Cache(world, plane, protocol)
     cache.grow_and_skip_all()
@@ -212,7 +215,7 @@ def test_an_unswept_server_is_emptied_before_it_takes_over_keys(world, plane, pr
     assert "unswept" not in plane.state()
 
 
-@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize("protocol", MOSTLY_REDIS)
 def test_the_next_change_gives_an_unswept_server_keys_only_without_old_copies(
         world, plane, protocol):
     cache = Cache(world, plane, protocol)
