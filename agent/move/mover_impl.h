@@ -63,13 +63,15 @@ enum mover_stage {
 
 /* What a server is at in STAGE_SAVE and STAGE_DROP. */
 enum save_step {
-	SAVE_RUN,      /* ask: is it the process that took the first keys under this mark? */
-	SAVE_GOT,      /* ask: did it get any keys?                                   */
-	SAVE_HOW,      /* ask: does it write an AOF?                                  */
-	SAVE_SYNC,     /* it does: wait until the AOF is on the disk                  */
-	SAVE_CONFIG,   /* it does not; ask: does it write snapshots?                  */
-	SAVE_SNAPSHOT, /* tell it to write one                                        */
-	SAVE_WAIT,     /* wait until the snapshot is written                          */
+	SAVE_RUN,	 /* ask: is it the process that took the first keys under this mark? */
+	SAVE_GOT,	 /* ask: did it get any keys?                                   */
+	SAVE_HOW,	 /* ask: does it write an AOF?                                  */
+	SAVE_SYNC,	 /* it does: wait until the AOF is on the disk                  */
+	SAVE_CONFIG,	 /* it does not; ask: does it write snapshots?                  */
+	SAVE_SNAPSHOT,	 /* tell it to write one                                        */
+	SAVE_WAIT,	 /* wait until the snapshot is written                          */
+	SAVE_BLIND,	 /* no INFO: tell it to write one ...                           */
+	SAVE_BLIND_WAIT, /* ... which is written when it accepts BGSAVE again         */
 	SAVE_DONE,
 	DROP_ANY,   /* ask: does it keep copies?              */
 	DROP_SCAN,  /* find and delete them                   */

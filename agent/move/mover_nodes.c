@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_impl.h"
+#include "agent/server/redis_needs.h"
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -315,7 +316,7 @@ void mover_node_ping(struct mover_node *n, uint64_t now_us)
  *
  * A target that writes an AOF has its data on disk after two seconds at most. One that writes only
  * snapshots is told to write one. One that writes neither is left alone: its operator has chosen
- * so.
+ * so. One that refuses both INFO and BGSAVE gets the two seconds, as it may write an AOF.
  *
  * After an abort there may be copies of keys that have not come back, because the target has lost
  * them. These copies take the place of the keys.
@@ -325,7 +326,8 @@ void mover_node_ping(struct mover_node *n, uint64_t now_us)
  *
  * A target that was restarted meanwhile may have lost keys. Its run id, which was written to it
  * beside the mark, shows that. The job then fails as if the mark were gone, the transition goes on
- * under a new mark, and the copies are moved again where the target lacks them. */
+ * under a new mark, and the copies are moved again where the target lacks them. Without INFO a
+ * token (agent/server/redis_needs.h) takes the place of the run id. */
 
 enum {
 	SECOND_US = 1000000,
@@ -349,33 +351,61 @@ static bool says(struct slice text, const char *word)
 
 /* --- which process it is ------------------------------------------------------------------- */
 
-/* KEYS: the epoch key, the key for the run id. ARGV: the mark, the run id. */
+/* KEYS: the epoch key, the key for the run id. ARGV: the mark, the run id or "". */
 static const char run_script[] = "if redis.call('GET',KEYS[1])~=ARGV[1] then\n"
 				 " return redis.error_reply('EPOCH is not '..ARGV[1])\n"
-				 "end\n"
-				 "redis.call('SET',KEYS[2],ARGV[2],'NX')\n"
+				 "end\n" REDIS_WRITE_EVEN_IF_FULL
+				 "if ARGV[2]~='' then redis.call('SET',KEYS[2],ARGV[2],'NX') end\n"
 				 "return redis.call('GET',KEYS[2])";
+
+static void run_ask(struct mover_node *n, struct slice run);
+
+/* False: the answer is an error, or there is none. */
+static bool run_goes_on(struct mover_node *n, const struct server_answer *a)
+{
+	n->save_asked = false;
+	if (a->why || !mover_awake(n->m)) return false;
+	if (!resp_is_error(a->bytes)) return true;
+	const struct slice text = mover_text(a->bytes);
+	if (says(text, "-EPOCH ")) mover_mark_gone(n);
+	else mover_error(n, "its run id cannot be written: %.*s", (int)text.n, text.p);
+	return false;
+}
+
+static void run_judge(struct mover_node *n, bool same)
+{
+	if (!same) mover_mark_gone(n);
+	else if (n->save == SAVE_RUN) save_step(n, SAVE_GOT, 0);
+}
+
+static void token_on_loaded(void *ctx, const struct server_answer *a)
+{
+	if (run_goes_on(ctx, a) && resp_text(a->bytes).n > 0) run_ask(ctx, resp_text(a->bytes));
+}
+
+static void token_on_found(void *ctx, const struct server_answer *a)
+{
+	if (run_goes_on(ctx, a)) run_judge(ctx, slice_eq(a->bytes, SLICE(REDIS_HAS_TOKEN)));
+}
 
 static void run_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
-	n->save_asked = false;
-	if (a->why || !mover_awake(n->m)) return;
-	struct slice run = resp_text(a->bytes), text = mover_text(a->bytes);
-	if (says(text, "-EPOCH ") || (run.n && !slice_eq(run, slice_of(n->identity))))
-		mover_mark_gone(n);
-	else if (!run.n) mover_error(n, "its run id cannot be written: %.*s", (int)text.n, text.p);
-	else if (n->save == SAVE_RUN) save_step(n, SAVE_GOT, 0);
+	if (!run_goes_on(n, a)) return;
+	const struct slice run = resp_text(a->bytes);
+	if (n->run_known) {
+		run_judge(n, slice_eq(run, slice_of(n->identity)));
+		return;
+	}
+	n->save_asked = true;
+	if (run.n > 0) redis_find_token(n->conn, run, token_on_found, n);
+	else redis_load_token(n->conn, token_on_loaded, n);
 }
 
-void mover_save_check_run(struct mover_node *n)
+static void run_ask(struct mover_node *n, struct slice run)
 {
 	struct redis_import im = mover_import(n->m);
 	struct scratch request = { 0 }, name = { 0 };
-	if (!n->run_known) { /* we have no right to ask */
-		n->save = SAVE_GOT;
-		return;
-	}
 	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
 	scratch_printf(&name, ":%s", im.mark);
 	resp_put_head(&request, '*', 7);
@@ -385,11 +415,16 @@ void mover_save_check_run(struct mover_node *n)
 	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
 	resp_put_bulk(&request, scratch_slice(&name));
 	resp_put_bulk(&request, slice_of(im.mark));
-	resp_put_bulk(&request, slice_of(n->identity));
+	resp_put_bulk(&request, run);
 	n->save_asked = true;
 	server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), run_on_answer, n);
 	scratch_fini(&request);
 	scratch_fini(&name);
+}
+
+void mover_save_check_run(struct mover_node *n)
+{
+	run_ask(n, n->run_known ? slice_of(n->identity) : SLICE(""));
 }
 
 /* --- saving -------------------------------------------------------------------------------- */
@@ -406,11 +441,18 @@ static void save_on_got(struct mover_node *n, struct slice answer)
 	}
 }
 
+static void save_await_aof(struct mover_node *n)
+{
+	const bool changed = n->m->kind == MOVER_MOVE || n->m->tally.deleted;
+	save_step(n, changed ? SAVE_SYNC : SAVE_DONE, AOF_SYNC_US);
+}
+
 static void save_on_how(struct mover_node *n, struct slice answer)
 {
 	bool moves = n->m->kind == MOVER_MOVE;
-	if (says(answer, "aof_enabled:1"))
-		save_step(n, moves || n->m->tally.deleted ? SAVE_SYNC : SAVE_DONE, AOF_SYNC_US);
+	if (redis_refuses_command(answer))
+		save_step(n, moves || n->m->tally.deleted ? SAVE_BLIND : SAVE_DONE, 0);
+	else if (says(answer, "aof_enabled:1")) save_await_aof(n);
 	else if (!moves && says(answer, "rdb_changes_since_last_save:0\r"))
 		save_step(n, SAVE_DONE, 0);
 	else save_step(n, SAVE_CONFIG, 0);
@@ -428,13 +470,26 @@ static void save_on_snapshot(struct mover_node *n, struct slice answer)
 	struct slice text = mover_text(answer);
 	if (text.n && text.p[0] == '+') {
 		save_step(n, SAVE_WAIT, POLL_US);
-	} else if (says(text, "NOPERM") || says(text, "unknown command")) {
+	} else if (redis_refuses_command(answer)) {
 		log_warn("%s: it cannot be told to save the keys that it got: %.*s", n->name,
 			 (int)text.n, text.p);
 		save_step(n, SAVE_DONE, 0);
 	} else { /* another snapshot is under way, or there is no memory to begin one */
 		mover_error(n, "BGSAVE: %.*s", (int)text.n, text.p);
 		save_step(n, SAVE_SNAPSHOT, SECOND_US);
+	}
+}
+
+static void save_on_blind(struct mover_node *n, struct slice answer)
+{
+	if (redis_refuses_command(answer)) {
+		save_await_aof(n);
+	} else if (!resp_is_error(answer)) {
+		save_step(n, n->save == SAVE_BLIND ? SAVE_BLIND_WAIT : SAVE_DONE, POLL_US);
+	} else {
+		const struct slice text = mover_text(answer);
+		if (n->save == SAVE_BLIND) mover_error(n, "BGSAVE: %.*s", (int)text.n, text.p);
+		save_step(n, n->save, SECOND_US);
 	}
 }
 
@@ -572,10 +627,11 @@ static void drop_on_marks(struct mover_node *n, struct slice answer)
 /* --- one step after the other -------------------------------------------------------------- */
 
 static void (*const on_answer[])(struct mover_node *n, struct slice answer) = {
-	[SAVE_GOT] = save_on_got,	[SAVE_HOW] = save_on_how,
-	[SAVE_CONFIG] = save_on_config, [SAVE_SNAPSHOT] = save_on_snapshot,
-	[SAVE_WAIT] = save_on_wait,	[DROP_ANY] = drop_on_any,
-	[DROP_SCAN] = drop_on_scan,	[DROP_MARKS] = drop_on_marks,
+	[SAVE_GOT] = save_on_got,	   [SAVE_HOW] = save_on_how,
+	[SAVE_CONFIG] = save_on_config,	   [SAVE_SNAPSHOT] = save_on_snapshot,
+	[SAVE_WAIT] = save_on_wait,	   [SAVE_BLIND] = save_on_blind,
+	[SAVE_BLIND_WAIT] = save_on_blind, [DROP_ANY] = drop_on_any,
+	[DROP_SCAN] = drop_on_scan,	   [DROP_MARKS] = drop_on_marks,
 };
 
 static void save_on_answer(void *ctx, const struct server_answer *a)
@@ -634,6 +690,8 @@ static void save_go_on(struct mover_node *n)
 	case SAVE_WAIT: save_ask(n, "INFO persistence"); break;
 	case SAVE_SYNC: n->save = SAVE_DONE; break;
 	case SAVE_CONFIG: save_ask(n, "CONFIG GET save"); break;
+	case SAVE_BLIND:
+	case SAVE_BLIND_WAIT:
 	case SAVE_SNAPSHOT: save_ask(n, "BGSAVE"); break;
 	case DROP_ANY: save_ask_sets(n, "EXISTS"); break;
 	case DROP_SCAN:
