@@ -338,6 +338,7 @@ static void conn_tag(struct conn *c, struct request *req)
 void conn_queue(struct conn *c, struct request *req)
 {
 	struct core *core = c->core;
+	if (c->label_due_us) conn_redis_reread_label(c, req);
 	if (req->info->scripts) conn_look_for_scripts(c, req);
 	req->queued_at = c->queued_bytes;
 	c->queued_bytes += req->head.n + req->body.n;

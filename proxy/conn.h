@@ -25,6 +25,7 @@ enum conn_question {
 	CONN_ASKS_NOTHING, /* the handshake is still under way, or nothing is to be asked */
 	CONN_ASKS_VERSION, /* memcached: dest.meta */
 	CONN_ASKS_ID,
+	CONN_ASKS_MAY_KILL,
 	CONN_ASKS_KILL,
 	CONN_ASKS_LABEL,
 	CONN_HAS_ASKED,
@@ -45,6 +46,7 @@ struct conn {
 	uint16_t tag;  /* of the process behind it: codec.tag(); 0: not known (yet) */
 	uint32_t lane;
 	int fd;
+	uint64_t label_due_us; /* conn_redis_reread_label() from then on; 0: never */
 
 	struct request *head, **tail;	   /* unanswered, oldest first                  */
 	struct request *cursor;		   /* the oldest that has not timed out         */
@@ -103,6 +105,7 @@ void conns_close(struct core *core);
 /* Only in pools with `checks_labels`, behind the codec's own handshake, in this order:
  *
  *   CLIENT ID            the number that the server gives this connection
+ *   CLIENT KILL ID none  closes nothing, and shows whether a coordinator could close this one
  *   CLIENT KILL ID n     for each earlier connection that may still bring the server a write which
  *                        timed out: it must not run after a later write on this connection
  *   GET twinring:label   which ring the server has seen: common/model/label.h
@@ -116,6 +119,11 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out);
 /* The answer to it. Other than ERR_NONE: this connection must not be used. ERR_OLD_RING, ERR_STALE:
  * nor must the server be, by this topology. */
 enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct reply *reply);
+
+/* No coordinator can close this connection, so it has to notice a new label by itself. If that is
+ * due, queue GET twinring:label in front of `req`. When the label stops this proxy, the requests
+ * behind it fail. */
+void conn_redis_reread_label(struct conn *c, const struct request *req);
 
 /* No client waits for replies from this connection any more, but the server may still read writes
  * from it. The next connection to that server has it closed (CLIENT KILL). */

@@ -152,13 +152,67 @@ static enum err conn_judge_label(struct conn *c, struct slice bytes, const struc
 	return e;
 }
 
+/* --- the label again, where connections cannot be closed ----------------------------------- */
+
+enum { NO_LABEL_REREAD_MS = 1000 }; /* a cache, or a store that gets its first label */
+
+/* The label of a step is written just before the step is published, and the connections of proxies
+ * that follow stay open. So one step behind is not too old. But a label that is written in PREPARE
+ * is meant to stop every proxy that does not know its step. */
+static bool label_is_of_next_step(const struct label *l, const struct server_pool *pool)
+{
+	const struct pool_spec *spec = pool->label_spec;
+	if (!spec->transition || strcmp(l->cluster, pool->cluster) != 0 ||
+	    label_compare(l, spec->ring_epoch, spec->ring_step + 1) != 0)
+		return false;
+	const struct transition_rules *r = &spec->transition->rules;
+	return l->ring[0] || !transition_is_whole(r) || r->phases[0] != PHASE_PREPARE;
+}
+
+static void on_label_reread(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct dest *d = f->owner;
+	struct label label;
+	if (req->flags & REQ_QUEUED) { /* a timeout: requests behind it may still be answered */
+		req->wants_late = true;
+		req->top = &req->bottom;
+		return;
+	}
+	const struct slice text = a->err ? (struct slice){ 0 } : resp_text(a->bytes);
+	request_drop(d->core, req);
+	if (text.n == 0 || !label_parse(text, &label) || label_is_of_next_step(&label, d->pool))
+		return;
+	dest_learn_label(d, text);
+	const enum err e = dest_label_verdict(d);
+	if (e == ERR_NONE) return;
+	if (!dest_is_foreign_newcomer(d)) dest_post_label(d);
+	dest_on_later_label(d, e);
+}
+
+void conn_redis_reread_label(struct conn *c, const struct request *req)
+{
+	struct scratch head = { 0 };
+	if (core_now(c->core) < c->label_due_us) return;
+	c->label_due_us =
+	    core_now(c->core) + (c->dest->label ? LABEL_REREAD_MS : NO_LABEL_REREAD_MS) * 1000ull;
+	struct request *get = request_new(c->core, resp_put_get_label(&head));
+	get->bottom = (struct frame){ .reply = on_label_reread, .owner = c->dest };
+	get->start_us = core_now(c->core);
+	get->deadline_us = req->deadline_us;
+	get->head = scratch_slice(&head);
+	get->resp = c->resp;
+	conn_queue(c, get);
+	scratch_fini(&head);
+}
+
 /* --- the questions ------------------------------------------------------------------------- */
 
 static enum conn_question conn_next_question(const struct conn *c)
 {
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_NOTHING: return CONN_ASKS_ID;
-	case CONN_ASKS_ID:
+	case CONN_ASKS_ID: return CONN_ASKS_MAY_KILL;
+	case CONN_ASKS_MAY_KILL:
 	case CONN_ASKS_KILL:
 		if (c->server_id && c->dest->abandoned_count > 0) return CONN_ASKS_KILL;
 		return CONN_ASKS_LABEL;
@@ -175,6 +229,7 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	c->question = (uint8_t)conn_next_question(c);
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_ID: return resp_put_own_id(out);
+	case CONN_ASKS_MAY_KILL: return resp_put_kill_id(out, INT64_MAX);
 	case CONN_ASKS_KILL:
 		c->kill_id = c->dest->abandoned[0];
 		return resp_put_kill_id(out, c->kill_id);
@@ -194,6 +249,9 @@ enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct repl
 	case CONN_ASKS_ID:
 		if (known && number > 0) c->server_id = (uint64_t)number;
 		dest_drop_restarted(c->dest, c->server_id);
+		break;
+	case CONN_ASKS_MAY_KILL:
+		if (!known) c->label_due_us = core_now(c->core) + LABEL_REREAD_MS * 1000ull;
 		break;
 	case CONN_ASKS_KILL: dest_on_killed(c->dest, c->kill_id, known); break;
 	case CONN_ASKS_LABEL: return conn_judge_label(c, bytes, reply);

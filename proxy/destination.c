@@ -380,6 +380,14 @@ void dest_on_old_topology(struct dest *d, struct conn *c, enum err e)
 	dest_fence(d, e);
 }
 
+void dest_on_later_label(struct dest *d, enum err e)
+{
+	dest_ref(d);
+	dest_fence(d, e);
+	while (!LIST_EMPTY(&d->quarantine)) conn_close(LIST_FIRST(&d->quarantine), e);
+	dest_unref(d);
+}
+
 void dest_on_label(struct dest *d)
 {
 	if (!d->is_awaited) return;

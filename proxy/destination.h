@@ -168,5 +168,7 @@ void dest_on_old_topology(struct dest *d, struct conn *c, enum err e);
 void dest_on_conn_gone(struct dest *d, struct conn *c);
 /* A quarantined connection got all that it was owed: the server may well be back. */
 void dest_on_drained(struct dest *d);
+/* A label says that our topology is too old: serve no more, and fail all requests under way. */
+void dest_on_later_label(struct dest *d, enum err e);
 
 #endif

@@ -6,6 +6,7 @@
 #define ASK_ID	  "*2\r\n$6\r\nCLIENT\r\n$2\r\nID\r\n"
 #define ASK_LABEL "*2\r\n$3\r\nGET\r\n$14\r\ntwinring:label\r\n"
 #define KILL(id)  "*4\r\n$6\r\nCLIENT\r\n$4\r\nKILL\r\n$2\r\nID\r\n$1\r\n" id "\r\n"
+#define MAY_KILL  "*4\r\n$6\r\nCLIENT\r\n$4\r\nKILL\r\n$2\r\nID\r\n$19\r\n9223372036854775807\r\n"
 #define PING	  "*1\r\n$4\r\nPING\r\n"
 #define OLD_RING  "-TRYAGAIN this proxy's topology is older than the ring that the servers have seen"
 
@@ -50,6 +51,8 @@ static struct sock *asked(uint32_t server, unsigned id)
 	struct sock *s = sim_server(server);
 	sim_expect(s, ASK_ID);
 	sim_send(s, ":%u\r\n", id);
+	sim_expect(s, MAY_KILL);
+	sim_send(s, ":0\r\n");
 	sim_expect(s, ASK_LABEL);
 	return s;
 }
@@ -185,6 +188,8 @@ START_TEST(a_write_that_timed_out_is_stopped_before_the_next_request)
 	ck_assert(s != old && !old->closed);
 	sim_expect(s, ASK_ID);
 	sim_send(s, ":9\r\n");
+	sim_expect(s, MAY_KILL);
+	sim_send(s, ":0\r\n");
 	sim_expect(s, KILL("7"));
 	sim_send(s, ":1\r\n");
 	ck_assert_msg(old->closed, "it waits for replies that cannot come");
@@ -195,6 +200,59 @@ START_TEST(a_write_that_timed_out_is_stopped_before_the_next_request)
 	ck_assert_int_eq(sim_dest(0)->state, DEST_READY);
 	sock_take(old, old->out_n);
 	sim_stop();
+}
+END_TEST
+
+static struct sock *asked_without_client(uint32_t server)
+{
+	struct sock *s = sim_server(server);
+	sim_expect(s, ASK_ID);
+	sim_send(s, "-ERR unknown command 'CLIENT'\r\n");
+	sim_expect(s, MAY_KILL);
+	sim_send(s, "-ERR unknown command 'CLIENT'\r\n");
+	sim_expect(s, ASK_LABEL);
+	return s;
+}
+
+static void expect_label_and_get(struct sock *s, uint32_t server)
+{
+	const char *key = sim_key(server, 0);
+	sim_expect(s, ASK_LABEL "*2\r\n$3\r\nGET\r\n$%zu\r\n%s\r\n", strlen(key), key);
+}
+
+/* The second time the label comes after its own timeout, but in time for a later request. */
+START_TEST(the_label_is_read_again_where_connections_cannot_be_closed)
+{
+	for (int late = 0; late < 2; late++) {
+		start("    timeout_ms: 60\n    server_failure_limit: 10\n");
+		struct sock *c = sim_client();
+		get(c, 0);
+		struct sock *s = asked_without_client(0);
+		tell(s, 0, "");
+		expect_get(s, 0);
+		sim_send(s, "$-1\r\n");
+		sim_expect(c, "$-1\r\n");
+		sim_pass_ms(LABEL_REREAD_MS);
+		get(c, 0);
+		expect_label_and_get(s, 0);
+		tell(s, 0, "");
+		sim_send(s, "$-1\r\n");
+		sim_expect(c, "$-1\r\n");
+		sim_pass_ms(LABEL_REREAD_MS);
+		get(c, 0);
+		expect_label_and_get(s, 0);
+		if (late) {
+			sim_pass_ms(80);
+			begins(c, "-ERR Connection timed out");
+			get(c, 0);
+			expect_get(s, 0);
+		}
+		tell(s, 5, "");
+		begins(c, OLD_RING);
+		ck_assert(s->closed);
+		ck_assert_int_eq(sim_dest(0)->state, DEST_FENCED);
+		sim_stop();
+	}
 }
 END_TEST
 
@@ -225,5 +283,6 @@ int main(void)
 	tcase_add_test(t, a_server_that_loads_may_have_a_label);
 	tcase_add_test(t, a_write_that_timed_out_is_stopped_before_the_next_request);
 	tcase_add_test(t, a_restarted_server_closes_nobody);
+	tcase_add_test(t, the_label_is_read_again_where_connections_cannot_be_closed);
 	return sim_run("labels", t);
 }
