@@ -29,7 +29,7 @@ enum { LABEL_RING_CHARS = 16, LABEL_NAME_MAX = 256 };
 /* A coordinator makes proxies read a new label by closing their connections. Where a server refuses
  * CLIENT KILL, proxies read the label again before a request if they have not for this long, and
  * the coordinator waits for longer than this. */
-enum { LABEL_REREAD_MS = 100 };
+enum { LABEL_REREAD_MS = 50 };
 
 struct label {
 	char cluster[LABEL_NAME_MAX]; /* lineage of the tree                                   */

@@ -224,7 +224,7 @@ static void expect_label_and_get(struct sock *s, uint32_t server)
 START_TEST(the_label_is_read_again_where_connections_cannot_be_closed)
 {
 	for (int late = 0; late < 2; late++) {
-		start("    timeout_ms: 60\n    server_failure_limit: 10\n");
+		start("    timeout_ms: 20\n    server_failure_limit: 10\n");
 		struct sock *c = sim_client();
 		get(c, 0);
 		struct sock *s = asked_without_client(0);
@@ -242,7 +242,7 @@ START_TEST(the_label_is_read_again_where_connections_cannot_be_closed)
 		get(c, 0);
 		expect_label_and_get(s, 0);
 		if (late) {
-			sim_pass_ms(80);
+			sim_pass_ms(40);
 			begins(c, "-ERR Connection timed out");
 			get(c, 0);
 			expect_get(s, 0);
