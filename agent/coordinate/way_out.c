@@ -19,31 +19,54 @@ static const struct server_spec *server_in_error(const struct pool_spec *pool, c
 	return NULL;
 }
 
-static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
+static bool can_abort(const struct way_out_facts *f)
 {
 	const struct state_transition *t = f->transition;
-	const char *pool = f->ring->name, *error = f->error;
-	const struct server_spec *target = server_in_error(t->back ? f->ring : f->next, error),
-				 *source = server_in_error(t->back ? f->next : f->ring, error);
-	const struct server_spec *s = target ? target : source;
-	if (!s) return;
-	if (!transition_is_lost(&t->rules, s->ring_name)) {
-		json_array_append_new(
-		    out,
-		    json_sprintf("if %s is gone for good: twinringctl transition lose %s %s --yes",
-				 s->ring_name, pool, s->ring_name));
-		return;
-	}
-	if (!target) return;
+	return !t->back && !(t->dirty && pool_change_is_one_way(&t->rules, f->ring, f->next));
+}
+
+/* `word`: the server's name or address. */
+static void add_lose(const struct way_out_facts *f, const char *word, json_t *out)
+{
 	json_array_append_new(
-	    out, json_sprintf("keys are to move to %s: start a server at %s:%u, even an empty one; "
-			      "when the change pauses: twinringctl transition resume %s",
-			      s->ring_name, s->host, s->port, pool));
-	if (!transition_is_lost_box(&t->rules, f->ring, s)) return;
+	    out, json_sprintf("if %s is gone for good: twinringctl transition lose %s %s --yes",
+			      word, f->ring->name, word));
+}
+
+static void add_for_lost_target(const struct way_out_facts *f, const struct server_spec *s,
+				bool replaced, json_t *out)
+{
+	if (f->transition->rules.storage && can_abort(f)) return; /* that loses less */
+	if (!replaced)
+		json_array_append_new(
+		    out, json_sprintf(
+			     "keys are to move to %s: start a server at %s:%u, even an empty one; "
+			     "when the change pauses: twinringctl transition resume %s",
+			     s->ring_name, s->host, s->port, f->ring->name));
 	json_array_append_new(out,
 			      json_sprintf("to give up the keys that are to move there: "
 					   "twinringctl transition lose %s %s --yes --lose-keys",
-					   pool, s->ring_name));
+					   f->ring->name, s->ring_name));
+}
+
+static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
+{
+	const struct state_transition *t = f->transition;
+	const struct server_spec *target = server_in_error(t->back ? f->ring : f->next, f->error),
+				 *source = server_in_error(t->back ? f->next : f->ring, f->error);
+	const struct server_spec *s = target ? target : source;
+	if (!s) return;
+	/* A name that gets another address stands for two servers. */
+	const bool replaced = target && source && !server_spec_same(target, source);
+	if (transition_is_lost_box(&t->rules, f->ring, s)) {
+		if (target) add_for_lost_target(f, target, replaced, out);
+	} else if (replaced && transition_is_lost_box(&t->rules, f->ring, source)) {
+		char *address = xasprintf("%s:%u", s->host, s->port);
+		add_lose(f, address, out);
+		free(address);
+	} else if (t->dirty || !replaced) {
+		add_lose(f, s->ring_name, out);
+	}
 }
 
 static void add_for_agent(const struct way_out_facts *f, json_t *out)
@@ -81,8 +104,7 @@ static void add_stop_waiting(const struct way_out_facts *f, json_t *out)
 
 static void add_abort(const struct way_out_facts *f, json_t *out)
 {
-	const struct state_transition *t = f->transition;
-	if (t->back || (t->dirty && pool_change_is_one_way(&t->rules, f->ring, f->next))) return;
+	if (!can_abort(f)) return;
 	json_array_append_new(
 	    out, json_sprintf("to go back: twinringctl transition abort %s --yes", f->ring->name));
 }

@@ -383,14 +383,72 @@ static void lose_tell(const struct pool_view *v, const struct pool_spec *pool, u
 	free(held);
 }
 
-/* --lose-keys: do not wait for a server at this address either. */
-static enum ctl_exit lose_incoming(struct ctl *c, const struct args *a, const struct pool_view *v)
+static bool has_address(const struct server_spec *s, const char *word)
 {
-	const char *name = a->operands[1];
-	const struct pool_spec *ring = view_pool(v), *goal = view_goal(v);
-	const struct server_spec *was = ring != NULL ? pool_spec_server(ring, name) : NULL,
-				 *target = goal != NULL ? pool_spec_server(goal, name) : NULL;
-	if (target == NULL || (was != NULL && !server_spec_same(was, target))) {
+	char *address = xasprintf("%s:%u", s->host, s->port);
+	const bool same = strcmp(address, word) == 0;
+	free(address);
+	return same;
+}
+
+static bool answers(const struct pool_spec *pool, const struct server_spec *s)
+{
+	struct pool_spec one = *pool;
+	struct server_spec server = *s;
+	int64_t keys;
+	one.servers = &server;
+	one.server_count = 1;
+	key_count(&one, NULL, &keys);
+	return keys >= 0;
+}
+
+/* The old or the new ring, whichever has the server that the operator means by a name that gets
+ * another address: the one that does not answer. NULL: that is not clear, which is printed. */
+static const struct pool_spec *
+ring_of_dead(const struct pool_view *v, const struct server_spec *was, const struct server_spec *is)
+{
+	const struct state_transition *t = v->state.transition;
+	const struct pool_spec *ring = view_pool(v), *next = v->next->pools;
+	if (!t->dirty || transition_is_lost(&t->rules, was->ring_name)) return ring;
+	if (transition_is_lost_box(&t->rules, ring, is)) return next;
+	const bool old_answers = answers(ring, was), new_answers = answers(next, is);
+	if (old_answers && !new_answers) return next;
+	if (new_answers && (!old_answers || !t->back)) return ring;
+	ctl_say("%s: %s has two servers, and %s from here: name the lost one by its address, %s:%u "
+		"(old) or %s:%u (new)",
+		v->name, was->ring_name, old_answers ? "both answer" : "neither answers", was->host,
+		was->port, is->host, is->port);
+	return NULL;
+}
+
+/* The ring with the server that `word`, a name or an address, means. NULL: said why. */
+static const struct pool_spec *ring_to_lose_from(const struct pool_view *v, const char *word,
+						 bool incoming, uint32_t *index)
+{
+	const struct pool_spec *ring = view_pool(v), *next = v->next ? v->next->pools : NULL;
+	if (ring == NULL || next == NULL) return pool_with(v, word, index);
+	const struct server_spec *was = pool_spec_server(ring, word),
+				 *is = pool_spec_server(next, word);
+	if (was != NULL && is != NULL && !server_spec_same(was, is)) {
+		const struct pool_spec *pool = incoming ? view_goal(v) : ring_of_dead(v, was, is);
+		if (pool != NULL) *index = (uint32_t)(pool_spec_server(pool, word) - pool->servers);
+		return pool;
+	}
+	const struct pool_spec *both[] = { ring, next };
+	for (int k = 0; k < 2 && was == NULL && is == NULL; k++)
+		for (*index = 0; *index < both[k]->server_count; ++*index)
+			if (has_address(&both[k]->servers[*index], word)) return both[k];
+	return pool_with(v, word, index);
+}
+
+/* --lose-keys: do not wait for a server at this address either. */
+static enum ctl_exit lose_incoming(struct ctl *c, const struct args *a, const struct pool_view *v,
+				   const struct server_spec *s, const char *entry)
+{
+	const char *name = s->ring_name;
+	const struct pool_spec *goal = view_goal(v);
+	const struct server_spec *target = goal != NULL ? pool_spec_server(goal, name) : NULL;
+	if (target == NULL || !server_spec_same(s, target)) {
 		ctl_say("%s: no key is to move to the lost server %s: leave out --lose-keys",
 			v->name, name);
 		return CTL_REFUSED;
@@ -403,8 +461,8 @@ static enum ctl_exit lose_incoming(struct ctl *c, const struct args *a, const st
 		ctl_say("%s: if that is what you want, add --yes", v->name);
 		return CTL_REFUSED;
 	}
-	enum ctl_exit e = wish_write_lose_incoming(c, v, name);
-	if (e == CTL_OK && !c->dry_run) wish_print(c, v, "lose", name);
+	enum ctl_exit e = wish_write_lose_incoming(c, v, entry);
+	if (e == CTL_OK && !c->dry_run) wish_print(c, v, "lose", entry);
 	return e;
 }
 
@@ -415,12 +473,20 @@ static enum ctl_exit lose_view(struct ctl *c, const struct args *a, const struct
 		ctl_say("%s: there is no transition", v->name);
 		return CTL_REFUSED;
 	}
-	const struct pool_spec *pool = pool_with(v, a->operands[1], &index);
+	const struct pool_spec *pool =
+	    ring_to_lose_from(v, a->operands[1], lose_keys_given(a), &index);
 	if (pool == NULL) return CTL_REFUSED;
+	char room[LOST_ENTRY_MAX];
+	const struct server_spec *s = &pool->servers[index];
+	const char *entry = view_pool(v) != NULL ? lost_entry(view_pool(v), s, room) : s->ring_name;
+	if (entry == room && !v->state.transition->dirty) {
+		ctl_say("%s: no key has moved there yet: twinringctl transition abort %s", v->name,
+			v->name);
+		return CTL_REFUSED;
+	}
 	lose_tell(v, pool, index);
-	if (lose_keys_given(a)) return lose_incoming(c, a, v);
-	if (args_option(a, "yes") != NULL || c->dry_run)
-		return wish_tell(c, v, "lose", a->operands[1]);
+	if (lose_keys_given(a)) return lose_incoming(c, a, v, s, entry);
+	if (args_option(a, "yes") != NULL || c->dry_run) return wish_tell(c, v, "lose", entry);
 	ctl_say("%s: if its data is lost for good, add --yes; otherwise start %s again, and the "
 		"transition goes on",
 		v->name, a->operands[1]);
@@ -450,6 +516,8 @@ const struct ctl_command cmd_transition_lose = {
 	    "A transition of a store waits for a server that is away, as nobody else has its "
 	    "keys.\n"
 	    "This says how many they are, as far as known, and asks for --yes.\n"
+	    "SERVER is a name or HOST:PORT. Of a name that gets another address, the server that "
+	    "does not answer is meant.\n"
 	    "If keys are to move to that server, too, the transition waits for one that answers "
 	    "at its address, if need be an empty one. Then it pauses: 'transition resume' goes "
 	    "on; if it pauses again, 'transition abort' goes back. With --lose-keys it does not "

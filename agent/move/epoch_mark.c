@@ -519,18 +519,12 @@ static void node_add(struct epoch_mark *e, const struct pool_spec *pool,
 	n->conn = server_conn_new(e->loop, &peer, &events, n);
 }
 
-/* A name that has another address in the next ring is another box there: only the old one is lost.
- */
 static bool is_lost(const struct epoch_mark_plan *plan, const struct server_spec *s)
 {
-	const struct pool_spec *from = plan->from;
-	bool listed = false;
+	char room[LOST_ENTRY_MAX];
 	for (uint32_t i = 0; i < plan->lost_count; i++)
-		listed |= strcmp(plan->lost[i], s->ring_name) == 0;
-	for (uint32_t i = 0; listed && i < from->server_count; i++)
-		if (strcmp(from->servers[i].ring_name, s->ring_name) == 0)
-			return server_spec_same(&from->servers[i], s);
-	return listed;
+		if (strcmp(plan->lost[i], lost_entry(plan->from, s, room)) == 0) return true;
+	return false;
 }
 
 /* A mark is a key, and so belongs to one database of a server. */

@@ -94,14 +94,24 @@ bool server_spec_same(const struct server_spec *a, const struct server_spec *b)
 	       strcmp(a->host, b->host) == 0;
 }
 
+const char *lost_entry(const struct pool_spec *ring, const struct server_spec *s,
+		       char room[LOST_ENTRY_MAX])
+{
+	const struct server_spec *was = pool_spec_server(ring, s->ring_name);
+	if (was == NULL || server_spec_same(was, s)) return s->ring_name;
+	snprintf(room, LOST_ENTRY_MAX, "%s (new address)", s->ring_name);
+	return room;
+}
+
 bool transition_is_lost_box(const struct transition_rules *t, const struct pool_spec *ring,
 			    const struct server_spec *s)
 {
-	if (!transition_is_lost(t, s->ring_name)) return false;
-	for (uint32_t i = 0; i < ring->server_count; i++)
-		if (strcmp(ring->servers[i].ring_name, s->ring_name) == 0)
-			return server_spec_same(&ring->servers[i], s);
-	return true;
+	char room[LOST_ENTRY_MAX];
+	/* Proxies ask for each request: most servers begin no entry. */
+	for (uint32_t i = 0; i < t->lost_count; i++)
+		if (slice_begins(slice_of(t->lost[i]), slice_of(s->ring_name)))
+			return transition_is_lost(t, lost_entry(ring, s, room));
+	return false;
 }
 
 static void pool_fini(struct pool_spec *p);

@@ -148,6 +148,14 @@ static inline const struct server_spec *pool_spec_doubled(const struct pool_spec
 	return NULL;
 }
 
+/* How a transition's list `lost` names `s`, a server of either ring; `ring` is the old one. A name
+ * that gets another address stands for two machines: the plain name is the old one, and "NAME (new
+ * address)" is the new one. Older programs find no server of that name, and go on waiting for the
+ * machine. The result may be `room`. */
+enum { LOST_ENTRY_MAX = 300 };
+const char *lost_entry(const struct pool_spec *ring, const struct server_spec *s,
+		       char room[LOST_ENTRY_MAX]);
+
 /* transition_is_lost() of a server of either ring; `ring` is the old one. A lost name with another
  * address in the next ring is another machine, which is not lost. */
 bool transition_is_lost_box(const struct transition_rules *t, const struct pool_spec *ring,

@@ -648,7 +648,7 @@ static void trace_children(const struct tree_route *t, const struct ask *ask, js
 	struct slice rest = { ask->key.p + region.n, ask->key.n - region.n };
 	struct scratch changed = { 0 };
 	if (t->spec->type == ROUTE_KEY && chosen == SEES_ITSELF) {
-		modify_key(t->spec, ask->key, &changed);
+		route_modify_key(t->spec, ask->key, &changed);
 		rest = scratch_slice(&changed);
 	}
 	const uint32_t first = region.n > 0 ? region_nearest(t, region) : 0;

@@ -502,11 +502,6 @@ static void region_begin(struct fan *f)
 	fan_free(f);
 }
 
-void modify_key(const struct route_spec *s, struct slice key, struct scratch *out)
-{
-	route_modify_key(s, key, out);
-}
-
 /* ModifyKeyRoute, KeepPrefixRoute: only servers see the new name. */
 static void key_begin(struct fan *f)
 {
@@ -518,7 +513,7 @@ static void key_begin(struct fan *f)
 	}
 	if (s->region) f->prefix = slice_of(s->region);
 	if (s->type == ROUTE_KEEP_PREFIX) scratch_puts(&key, f->prefix);
-	modify_key(s, f->key, &key);
+	route_modify_key(s, f->key, &key);
 	if (slice_eq(scratch_slice(&key), f->key)) {
 		fan_ask(f, 0, FAN_AWAITED);
 	} else if (!fan_ask_renamed(f, 0, scratch_slice(&key))) {

@@ -84,8 +84,6 @@ const struct route *tree_pool_below(const struct route *r);
 /* Which server of that pool has the key? UINT32_MAX: that is open. */
 uint32_t tree_server(const struct route *r, const struct ask *ask);
 
-/* ModifyKeyRoute: append the key as servers have it. */
-void modify_key(const struct route_spec *s, struct slice key, struct scratch *out);
 /* KeySplitRoute: append the name of this copy of the key. */
 void name_copy(struct slice key, uint32_t copy, struct scratch *out);
 /* KeySplitRoute: does such a request go to all copies of its key? */

@@ -166,7 +166,7 @@ void redis_check_lifetime(const struct fan *f, const struct request *req, const 
 static void put_modified_key(const void *spec, struct slice key, struct scratch *out)
 {
 	struct scratch name = { 0 };
-	modify_key(spec, key, &name);
+	route_modify_key(spec, key, &name);
 	resp_put_bulk(out, scratch_slice(&name));
 	scratch_fini(&name);
 }

@@ -138,7 +138,8 @@ def test_parts_of_routes_removal_and_import_are_guarded(world):
     said = t.err("route", "set", "-", stdin=json.dumps({"part": B}), expect=REFUSED)
     assert "route main: 100.00 %" in said
     file = t.file("proxy.json", json.dumps({
-        "listeners": [{"listen": "127.0.0.1:1", "route": "part"}], "routes": {"part": "PoolRoute|d"},
+        "listeners": [{"listen": "127.0.0.1:1", "route": "part"}],
+        "routes": {"part": "PoolRoute|d"},
         "pools": {"d": {"protocol": "redis", "servers": ["127.0.0.1:2:1"]}}}))
     assert t.json("diff", "main", t.file("other.json", file.read_text().replace(
         '"part"', '"main"').replace("|d", "|b").replace('"d"', '"b"')))["cost"]["percent"] == 100
