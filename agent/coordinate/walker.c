@@ -781,6 +781,11 @@ void walker_add_warnings(const struct managed_pool *mp, json_t *out)
 	if (problem) json_array_append_new(out, json_sprintf("old copies are left: %s", problem));
 }
 
+const struct label_keeper *walker_labels(const struct managed_pool *mp)
+{
+	return mp->walker->labels;
+}
+
 const char *walker_label_conflict(const struct managed_pool *mp)
 {
 	return mp->walker->labels ? label_keeper_conflict(mp->walker->labels) : NULL;

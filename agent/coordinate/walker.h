@@ -41,5 +41,7 @@ double walker_progress(const struct managed_pool *mp, uint64_t *stalled_us_out);
 /* "s0: ...": a server has a label that is not ours to replace, and an operator has to look; NULL:
  * none is known. */
 const char *walker_label_conflict(const struct managed_pool *mp);
+/* Who writes the labels of the pool's servers; NULL: nobody does now. */
+const struct label_keeper *walker_labels(const struct managed_pool *mp);
 
 #endif

@@ -323,6 +323,17 @@ static struct tree_pool *reader_parts(const struct tree_reader *r)
 	return parts;
 }
 
+/* Name the stores whose servers have labels. push.c sends this only to proxies that know it. */
+static void reader_add_labelled(const struct tree_reader *r, json_t *doc)
+{
+	json_t *names = json_array();
+	for (uint32_t i = 0; i < r->pools.count; i++)
+		if (r->pools.at[i].state.labelled)
+			json_array_append_new(names, json_string(r->pools.at[i].name));
+	if (json_array_size(names) > 0) json_object_set(doc, "labelled", names);
+	json_decref(names);
+}
+
 /* Put together what is in force and tell, if it is not what was told last. */
 static void reader_compose(struct tree_reader *r, uint64_t at_least, bool confirmed)
 {
@@ -343,6 +354,7 @@ static void reader_compose(struct tree_reader *r, uint64_t at_least, bool confir
 		return;
 	}
 	if (!doc) return;
+	reader_add_labelled(r, doc);
 	if (r->doc && version == r->version && !json_equal(doc, r->doc)) {
 		/* Something changed that has no modification id of its own. */
 		json_object_set_new(doc, "version", json_integer((json_int_t)++version));

@@ -105,6 +105,7 @@ static const struct setting memory_items[] = {
 	{ .key = "undone", .type = SETTING_CUSTOM, FIELD(undone), .ops = &sum_ops },
 	{ .key = "spec_sum", .type = SETTING_CUSTOM, FIELD(spec_sum), .ops = &sum_ops },
 	{ .key = "stale_data", .type = SETTING_CUSTOM, FIELD(stale_data), .ops = &stale_ops },
+	{ .key = "labelled", .type = SETTING_BOOL, FIELD(labelled), .def = "false", .late = true },
 	{ .key = "unswept", .type = SETTING_CUSTOM, FIELD(unswept), .ops = &unswept_ops },
 };
 #undef FIELD

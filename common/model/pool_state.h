@@ -67,6 +67,9 @@ struct pool_state {
 	char spec_sum[17];   /* of the text of the spec that was taken up last: in a copied tree
 			      * modification ids mean nothing; "": not known                     */
 	char stale_data[STALE_DATA_MAX + 1]; /* see pool_state_doubt(); "": nothing  */
+	/* A store whose servers have all been given their label. An older coordinator drops this
+	 * field, and a newer one writes it again. */
+	bool labelled;
 	/* Since format 3. */
 	char unswept[UNSWEPT_MAX + 1]; /* see pool_state_add_unswept(); "": no server */
 };
