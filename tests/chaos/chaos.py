@@ -15,11 +15,13 @@ import unfit_boxes
 from clients import LONG_TTL_MS, Clients
 from ending import come_to_rest, help_pool, look_at_store, mend
 from explanation import explain
+from features import Features
 from harness.judge import INF, Violation
 from losses import Losses
 from memory import MemoryWatch
 from odd_keys import OddKeys
-from settings import BOXES, BOXES_AT_START, CACHE, OWN_OPTIONS, POOL_OPTIONS, SERVER_NAMES, STORE
+from settings import (BOXES, BOXES_AT_START, CACHE, FEATURE_OPTIONS, OWN_OPTIONS, POOL_OPTIONS,
+                      SERVER_NAMES, STORE, VALUE_MAX)
 from steps import ALWAYS, Journal, Steps
 from system import System
 
@@ -53,6 +55,7 @@ class Chaos:
         self.clients = {pool: Clients(tools / "e2e/load", pool, self.system.hosts,
                                       f"{folder}/log", arguments.seed, arguments.rate,
                                       int(6000 * arguments.slow)) for pool in (CACHE, STORE)}
+        self.features = Features(self)
         self.memory = MemoryWatch(list(self.system.programs()))
         self.reserved = set()  # names of programs and addresses of boxes that somebody is at
         self.unfit = itertools.cycle(in_turn(unfit_boxes.KINDS, arguments.seed // 2))
@@ -123,6 +126,9 @@ class Chaos:
                 self._import(options)
             else:
                 self._must("pool", "add", pool, *[f"{k}={v}" for k, v in options.items()])
+            more = FEATURE_OPTIONS[pool] | (
+                {} if os.environ.get("OLD_BUILD") else {"moving.value_max": VALUE_MAX})
+            self._must("pool", "set", pool, *[f"{k}={v}" for k, v in more.items()])
         left = self._finish(come_to_rest(system, self._actor(operator_actions.Operator), 60))
         if left:
             raise RuntimeError(f"the pools did not start: {left}")
@@ -132,7 +138,7 @@ class Chaos:
         path = f"{self.folder}/nutcracker.yml"
         with open(path, "w") as f:
             json.dump({STORE: {"listen": "127.0.0.1:6379", "hash": "fnv1a_64", "redis": True,
-                               "distribution": "ketama", "auto_eject_hosts": False,
+                               "distribution": "ketama", "auto_eject_hosts": False, "hash_tag": "{}",
                                "timeout": 1000, "servers": json.loads(options["servers"])}}, f)
         self._must("import", path)
         self._must("pool", "set", STORE, *[f"{name}={value}" for name, value, _ in POOL_OPTIONS])
@@ -157,6 +163,7 @@ class Chaos:
         self.odd_keys = OddKeys(self.system.hosts[0].proxy_addr(STORE), self.boxes_at_start)
         for clients in self.clients.values():
             clients.start()
+        self.features.start()
         began = time.monotonic()
         self.plan()
         if self.arguments.watch_memory:
@@ -172,6 +179,9 @@ class Chaos:
         self.counts["ring changes"] = self.ring_changes()
         for pool in self.clients:
             self.counts["violations"] += self.judge(pool, left.get(pool))
+        times = self.features.judge()
+        self.counts["violations"] += len(times)
+        self.first_s = min([self.first_s, *times])
         for v in [*self.memory.growing(), *self.broken_programs()]:
             self.counts["violations"] += 1
             print(f"--- {v.key}: {v.rule}: {v.text}")
@@ -184,6 +194,7 @@ class Chaos:
         time.sleep(3)  # clients read at rest, too
         for clients in self.clients.values():
             self.counts["requests"] += clients.stop()["ops"]
+        self.counts["requests"] += self.features.stop()
         return left
 
     def broken_programs(self):

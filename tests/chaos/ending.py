@@ -7,6 +7,7 @@ import time
 import redis
 import yaml
 from clients import KEYS
+from feature_client import MARK as FEATURE_MARK
 from harness import oracle
 from harness.judge import Violation
 from settings import CACHE, STORE
@@ -67,7 +68,7 @@ def help_pool(system, operator, pool, status):
         named = re.search(r"transition discard \S+ ([^\s;]+)", why)
         # A key of our clients: it was deleted while this box was away, or they will miss it.
         left = re.search(r"(\S+) holds \d+ keys? that .* (\S+): the only cop", why)
-        if left and oracle.parse_key(left[2].encode()):
+        if left and (oracle.parse_key(left[2].encode()) or FEATURE_MARK.decode() in why):
             named = left
         if named:
             yield from operator.ctl("transition", "discard", pool, named[1])

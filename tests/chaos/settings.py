@@ -21,7 +21,16 @@ AGENT_OPTIONS = [
     ("deregister_after_ms", 20000, "never by default: a host that is gone waits for an operator. The"
      " leases of its proxies make it more than a minute here, too"),
 ]
-OWN_OPTIONS = {CACHE: {}, STORE: {"protocol": "redis", "mode": "storage"}}
+OWN_OPTIONS = {CACHE: {}, STORE: {"protocol": "redis", "mode": "storage", "hash_tag": '"{}"'}}
+# What the clients of features.py need, besides that hash tag.
+KEPT_DATABASE, FLUSHED_DATABASE = 2, 3
+FEATURE_OPTIONS = {
+    CACHE: {"allow_flush": "true"},
+    STORE: {"allow_flush": "true",
+            f"databases.{KEPT_DATABASE}": '{"prefix": "kept:"}',
+            f"databases.{FLUSHED_DATABASE}": '{"prefix": "flushed:"}'}}
+# 64 MiB by default: the large keys of this test shall move in pieces. Older programs cannot do that.
+VALUE_MAX = 1 << 20
 
 # Names in the ring. A server's name says nothing about its box, and is used again.
 SERVER_NAMES = """alder ash aspen beech birch cedar cherry elder elm fir hazel hickory holly juniper
