@@ -10,6 +10,6 @@ xml=build/$TWINRING_BUILD/check-servers.xml
 rm -f "$xml"
 /usr/bin/python3 -m pytest -v -n "${E2E_JOBS:-2}" --junitxml="$xml" tests/e2e/server_programs.py "$@"
 status=$?
-read -r passed failed _ < <(tests/e2e_result.py "$xml") || { passed=0 failed=1; }
+read -r passed failed _ < <(tests/e2e_result.py "$xml" /dev/null) || { passed=0 failed=1; }
 echo "$passed passed, $failed failed"
 [ "$status" -eq 0 ] && [ "$passed" -gt 0 ]
