@@ -12,7 +12,7 @@
 
 enum {
 	RETRY_MS = 2000,
-	UNLISTED_RETRY_MS = 60000, /* a server that cannot list its keys may be upgraded */
+	UNLISTED_RETRY_MS = 3600000, /* a server that cannot list its keys may be upgraded */
 	LEAD_POLL_MS = 50,
 };
 
@@ -97,6 +97,20 @@ static void sweep_begin(struct sweep *s, const char *server)
 	s->mover = mover_new(mp->c->loop, &plan, &events, s);
 	json_decref(names);
 	topology_free(&copy);
+}
+
+static void sweep_run(struct sweep *s, const char *server)
+{
+	struct coordination *c = s->sweeper->mp->c;
+	const uint64_t now = clock_now_us();
+	if (!s->mover && now < s->retry_us) {
+		coordination_run_in(c, (s->retry_us - now) / 1000 + 1);
+		return;
+	}
+	coordination_confirm_leadership(c);
+	if (s->mover) return;
+	if (coordination_leads(c)) sweep_begin(s, server);
+	else coordination_run_in(c, LEAD_POLL_MS);
 }
 
 /* --- all servers --------------------------------------------------------------------------- */
@@ -188,21 +202,14 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 	if (!*slot) *slot = sweeper_new(mp);
 	struct sweeper *w = *slot;
 	sweeper_set_limits(w);
-	coordination_confirm_leadership(mp->c);
 	for (uint32_t i = 0; i < w->count; i++) {
 		const struct server_spec *server = &ring->servers[i];
 		struct sweep *s = &w->sweeps[i];
 		if (!is_unswept(w, server) || waits_for_ejector(w, server->ring_name)) {
 			mover_free(&s->mover);
 			s->why[0] = 0;
-		} else if (s->mover || !ejector_may_empty(mp, server)) {
-			continue;
-		} else if (clock_now_us() < s->retry_us) {
-			coordination_run_in(mp->c, RETRY_MS);
-		} else if (coordination_leads(mp->c)) {
-			sweep_begin(s, server->ring_name);
-		} else {
-			coordination_run_in(mp->c, LEAD_POLL_MS);
+		} else if (ejector_may_empty(mp, server)) {
+			sweep_run(s, server->ring_name);
 		}
 	}
 	sweeper_publish(w, state);
