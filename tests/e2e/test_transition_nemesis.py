@@ -22,8 +22,10 @@ SMALL = {"memcached": {"REGISTER": 800, "COUNTER": 20, "LOCK": 30, "APPEND": 30}
 
 
 @pytest.fixture
-def ensemble(world):
-    """ZooKeeper of its own, which a nemesis may kill."""
+def ensemble(world, request, nemesis):
+    """The nemesis that kills ZooKeeper gets one of its own."""
+    if nemesis != "zookeeper":
+        return request.getfixturevalue("zookeeper")
     return world.add(Ensemble(world.dir, "zk")).launch()
 
 

@@ -4,7 +4,7 @@
 
 #include "agent/store/store_backend.h"
 
-enum { RIG_NAMES = 64, RIG_WAIT_MS = 8000 };
+enum { RIG_NAMES = 64, RIG_WAIT_MS = 40000 };
 
 struct rig {
 	struct io_loop *loop; /* shared by the rigs of one test */

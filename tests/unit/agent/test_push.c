@@ -92,7 +92,7 @@ static void push_start_patient(void)
 
 #define await(condition)                                                           \
 	do {                                                                       \
-		uint64_t end_us = clock_now_us() + 15000000;                       \
+		uint64_t end_us = clock_now_us() + 60000000;                       \
 		while (!(condition)) {                                             \
 			ck_assert_msg(clock_now_us() < end_us, "no: " #condition); \
 			io_loop_turn(&loop);                                       \

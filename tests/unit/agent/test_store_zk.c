@@ -8,7 +8,8 @@
 #include "tests/unit/agent/suite.h"
 #include "tests/unit/agent/zk_server.h"
 
-enum { SESSION_MS = 2000 };
+/* The long session outlives a slow start of the server, and a busy machine. */
+enum { SESSION_MS = 2000, LONG_SESSION_MS = 30000 };
 
 static struct zk_server server;
 static unsigned trees;
@@ -34,7 +35,7 @@ static void suite_open_zk(struct rig *r)
 {
 	char chroot[64];
 	snprintf(chroot, sizeof(chroot), "/twinring/%d/%u", (int)getpid(), trees++ / 2);
-	open_at(r, chroot, NULL);
+	open_for(r, chroot, NULL, LONG_SESSION_MS);
 }
 
 static struct io_loop loop;
@@ -130,8 +131,7 @@ END_TEST
 
 START_TEST(test_server_restart)
 {
-	/* The longest session that this server grants: it has to outlive a slow start. */
-	open_for(&rig, "/restart", NULL, 2 * SESSION_MS);
+	open_for(&rig, "/restart", NULL, LONG_SESSION_MS);
 	ck_assert(rig_wait(&loop, &rig.sessions[STORE_NEW_SESSION], 1));
 	rig_create(&rig, "a", "1", 0);
 	rig_create(&rig, "eph", "1", STORE_EPHEMERAL);

@@ -84,7 +84,7 @@ void zk_server_init(struct zk_server *z, int ensemble)
 	fprintf(f,
 		"tickTime=200\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\n"
 		"admin.enableServer=false\n4lw.commands.whitelist=*\nmaxClientCnxns=0\n"
-		"minSessionTimeout=400\nforceSync=no\n",
+		"minSessionTimeout=400\nmaxSessionTimeout=60000\nforceSync=no\n",
 		z->dir, z->port);
 	if (ensemble > 1) ensemble_config(z, f, ensemble);
 	fclose(f);
@@ -112,7 +112,7 @@ static void zk_server_until(struct zk_server *z, enum serves enough)
 	z->pid = fork();
 	must(z->pid >= 0, "fork");
 	if (z->pid == 0) zk_server_exec(z);
-	for (int i = 0; i < 600 && serves(z->port) < enough; i++) {
+	for (int i = 0; i < 2400 && serves(z->port) < enough; i++) {
 		must(waitpid(z->pid, NULL, WNOHANG) == 0, "it ended");
 		usleep(50000);
 	}

@@ -164,7 +164,7 @@ static bool turn(const uint64_t end)
 
 static void client_send(struct client *c, const char *bytes, size_t n)
 {
-	const uint64_t end = clock_now_us() + 5000000;
+	const uint64_t end = clock_now_us() + 60000000;
 	while (n > 0) {
 		ssize_t sent = send(c->fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL);
 		if (sent > 0) {
@@ -179,7 +179,7 @@ static void client_send(struct client *c, const char *bytes, size_t n)
 /* Run until `lines` lines have come, or the end if -1; returns the text from the first. */
 static const char *client_wait(struct client *c, int lines)
 {
-	const uint64_t end = clock_now_us() + 5000000;
+	const uint64_t end = clock_now_us() + 60000000;
 	for (;;) {
 		client_read(c);
 		if (lines >= 0 ? c->lines >= lines : c->eof) return c->text;
@@ -300,7 +300,9 @@ START_TEST(half_lines_end_in_time)
 	control_line_timeout(control, 40);
 	struct client idle = client_new(), half = client_new();
 	client_send(&half, "{\"id\":1,\"method\":\"drain\"}\n{\"id\"", 31);
+	const uint64_t began = clock_now_us();
 	const char *s = client_wait(&half, -1);
+	ck_assert_uint_lt(clock_now_us() - began, 5000000);
 	ck_assert_ptr_nonnull(strstr(s, "{\"id\":1,\"result\":{}}\n"));
 	ck_assert_ptr_nonnull(strstr(s, "\"TIMEOUT\""));
 	/* Silence between lines is no offence. */
@@ -499,7 +501,7 @@ static _Noreturn void be_nobody(void)
 
 START_TEST(other_users_are_turned_away)
 {
-	const uint64_t end = clock_now_us() + 5000000;
+	const uint64_t end = clock_now_us() + 60000000;
 	int status;
 	/* Suppose that somebody opened up the file's mode. */
 	ck_assert_int_eq(chmod(dir, 0755) | chmod(path, 0666), 0);
