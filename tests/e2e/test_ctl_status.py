@@ -188,8 +188,9 @@ def test_servers_shows_what_the_local_proxies_measure(world, files):
         with proxy.raw() as c:
             c.mc_set(b"k0", b"v")
             while not halt.is_set():
-                c.mc_get(b"k0")
-                c.mc_get(b"k1")
+                c.send(b"get k0\r\nget k1\r\n" * 20)  # a slow round trip still makes many requests
+                for _ in range(40):
+                    c.mc()
     clients = [threading.Thread(target=read, args=(p,)) for p in proxies]
     for t in clients:
         t.start()

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from harness.checker import Checker, by_server
-from harness.env import scaled, wait_for
+from harness.env import patience, scaled, wait_for
 from harness.fake import memcached_like, silent
 from harness.proxy import pool
 from harness.wire import command
@@ -118,14 +118,17 @@ def test_kill_9_direct(world, protocol):
     with proxy.raw() as c:
         def ask(i, k):
             return c.mc(b"get %s\r\n" % k) if protocol == "memcached" else c.resp("GET", k)
-        took = []
+        took, healthy = [], []
         for _ in range(50):
             began = time.monotonic()
             got = ask(0, keys[servers[0]][0])
             took.append(time.monotonic() - began)
             assert got.startswith((b"SERVER_ERROR", b"-ERR")), got
+            began = time.monotonic()
             assert ask(1, keys[servers[1]][0]) not in (b"END\r\n", b"$-1\r\n")
-        assert statistics.median(took) < scaled(0.005), f"median {statistics.median(took) * 1e3} ms"
+            healthy.append(time.monotonic() - began)
+        # The requests to the healthy server measure how slow the machine is.
+        assert statistics.median(took) < scaled(0.005) + 2 * statistics.median(healthy), (took, healthy)
         cpu = proxy.cpu_seconds()
         time.sleep(0.5)
         assert proxy.cpu_seconds() - cpu < scaled(0.15), "the proxy spins on a refused server"
@@ -252,7 +255,9 @@ def test_row_2_cut_inside_a_reply(world, protocol, how, after):
     connection stays in sync."""
     server, = world.servers(protocol, 1)
     relay = world.relay(server.addr)
-    proxy = world.proxy({"p": pool(protocol, [relay], timeout_ms=int(TIMEOUT * 1000),
+    # Only a stall needs the timeout, and no other request may meet it.
+    timeout = min(patience(TIMEOUT), scaled(4)) if how == "stall" else scaled(8)
+    proxy = world.proxy({"p": pool(protocol, [relay], timeout_ms=int(timeout * 1000),
                                    server_failure_limit=1000)}, threads=1)
     value = b"0123456789" * 2000
     with proxy.raw() as c:

@@ -34,8 +34,8 @@ class Store:
 
     def missing(self):
         with self.proxy.raw() as c:
-            return [i for i in range(KEYS)
-                    if c.resp("GET", f"k{i}") != b"$%d\r\nv%d\r\n" % (len(f"v{i}"), i)]
+            return [i for i, got in enumerate(c.resp_all([("GET", f"k{i}") for i in range(KEYS)]))
+                    if got != b"$%d\r\nv%d\r\n" % (len(f"v{i}"), i)]
 
     def ring(self):
         """How many servers the ring in force has, once no transition is under way."""

@@ -37,8 +37,9 @@ def crash(g, server, wish):
 
 
 def write(c, value):
-    """To every key; while the ring changes some must be tried again."""
-    for i in range(KEYS):
+    """To every key at once, before the mover is done; while the ring changes some must be tried again."""
+    replies = c.resp_all([("SET", f"k{i}", f"{value}{i}") for i in range(KEYS)])
+    for i in (i for i, reply in enumerate(replies) if reply != b"+OK\r\n"):
         wait_for(lambda i=i: c.resp("SET", f"k{i}", f"{value}{i}") == b"+OK\r\n", 10, f"k{i} to be set")
 
 
@@ -116,11 +117,10 @@ def test_a_source_with_an_old_snapshot_undoes_no_delete(world, plane):
             assert c.resp("DEL", key) == b":1\r\n"
         g.set(g.new)
         g.wait_phase("dual")
-        for i in range(0, KEYS, 2):
-            assert c.resp("DEL", f"k{i}") == b":1\r\n"
-        for key in never:
-            assert c.resp("SET", key, "new") == b"+OK\r\n"
-            assert c.resp("DEL", key) == b":1\r\n"
+        # Few round trips, so that the crash comes before the mover is done.
+        assert set(c.resp_all([("DEL", f"k{i}") for i in range(0, KEYS, 2)])) == {b":1\r\n"}
+        assert set(c.resp_all([("SET", key, "new") for key in never])) == {b"+OK\r\n"}
+        assert set(c.resp_all([("DEL", key) for key in never])) == {b":1\r\n"}
     crash(g, source, "resume")
     back = {s.name: [k for k in never + [f"k{i}" for i in range(0, KEYS, 2)]
                      if s.call("EXISTS", k) == b":1\r\n"] for s in g.servers[1:]}
@@ -139,7 +139,9 @@ def test_an_abort_after_a_source_came_back_with_an_old_snapshot_keeps_new_values
         g.set(g.new)
         g.wait_phase("dual")
         write(c, "new")
-        moved = [i for i in range(KEYS) if g.servers[-1].call("EXISTS", f"k{i}") == b":1\r\n"]
+        with g.servers[-1].raw() as new:
+            there = new.resp_all([("EXISTS", f"k{i}") for i in range(KEYS)])
+        moved = [i for i in range(KEYS) if there[i] == b":1\r\n"]
         crash(g, source, "abort")
         wrong = {i: c.resp("GET", f"k{i}") for i in moved}
     wrong = {i: v for i, v in wrong.items() if not v.endswith(b"new%d\r\n" % i)}

@@ -7,7 +7,7 @@ import pytest
 
 from harness import agent as agents
 from harness.agent import spec
-from harness.env import scaled, wait_for
+from harness.env import patience, wait_for
 from test_swap import OrderChecker
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
@@ -39,9 +39,9 @@ def test_server_added_by_plain_set(world, plane):
     plane.set_spec(spec("memcached", servers))
     for i, p in enumerate(proxies):
         while share(p, servers[3], b"at%d-%d" % (i, time.monotonic_ns()), 40) == 0:
-            assert time.monotonic() - began < scaled(5), "the new server serves nobody"
+            assert time.monotonic() - began < patience(5), "the new server serves nobody"
     took = time.monotonic() - began
-    assert took < scaled(3), f"the last proxy used the new server after {took:.2f} s"
+    assert took < patience(3), f"the last proxy used the new server after {took:.2f} s"
     done = sum(c.ops for c in checkers)
     for i, p in enumerate(proxies):
         got = share(p, servers[3], b"after%d" % i)

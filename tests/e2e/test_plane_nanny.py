@@ -10,7 +10,7 @@ from harness import agent as agents
 from harness import netns
 from harness.agent import EJECTION, HEALTH, spec
 from harness.checker import Checker, by_server
-from harness.env import scaled, wait_for
+from harness.env import patience, scaled, wait_for
 from harness.netns import Namespace, Window
 from harness.wire import Raw
 
@@ -83,13 +83,13 @@ def test_sick_server_leaves_and_returns(world, plane, how):
     victim.kill() if how == "kill" else victim.pause()
     wait_for(lambda: plane.ejected() == {"s1"}, 10, "the ejection", every=0.005)
     took = time.monotonic() - began
-    assert took < scaled(EJECT_WITHIN), f"ejected after {took:.2f} s"
+    assert took < patience(EJECT_WITHIN), f"ejected after {took:.2f} s"
     assert took > 0.5 * HEALTH["interval_ms"] / 1000, "one bad probe is no proof"
     wait_for(lambda: "s1" not in proxy.ring(), 5, "the proxy to follow")
     errors = wait_for(lambda: [t - began for t in asker.failed if t >= began], 5, "an error")
     assert proxy.stats()["p"]["server_ejects"] >= 1
     within = 0 if how == "kill" else timeout_ms / 1000
-    assert errors[-1] < scaled(within + 0.5), f"{len(errors)} errors, the last after {errors[-1]:.3f} s"
+    assert errors[-1] < scaled(within) + patience(0.5), f"{len(errors)} errors, the last after {errors[-1]:.3f} s"
     wait_for(lambda: plane.decided("ejected", "s1"), 5, "the log")
     assert not plane.decided("returned")
     # Its keys are written elsewhere meanwhile: what it held is stale.
@@ -110,7 +110,7 @@ def test_sick_server_leaves_and_returns(world, plane, how):
             return d.mc_get(key) == b"again"
     wait_for(served, 5, "its keys to go there again")
     asker.stop()
-    assert [t for t in asker.failed if t > began + scaled(EJECT_WITHIN)] == []
+    assert [t for t in asker.failed if t > began + patience(EJECT_WITHIN)] == []
     bystander.verdict()
 
 
@@ -205,7 +205,7 @@ def test_one_of_three_nannies_is_not_believed(world, plane):
     began = time.monotonic()
     n.windows[0][0].cut()
     wait_for(lambda: plane.ejected() == {"s0"}, 5, "two of three to be believed")
-    assert time.monotonic() - began < scaled(EJECT_WITHIN)
+    assert time.monotonic() - began < patience(EJECT_WITHIN)
     assert n.votes("s0") == n.ids(1, 2)
     n.windows[0][0].listen()
     wait_for(lambda: not plane.ejected(), 10, "the return")

@@ -231,6 +231,7 @@ def test_a_store_of_redis_changes_below_the_handles(world, plane):
     ctl = Tree(world, plane.source)
     ctl.run_dir = agent.run_dir
     ctl("pool", "add", "p", "protocol=redis", "mode=storage", "hash=md5",  # fnv1a spreads these keys badly
+        "moving.keys_per_s=10",
         "servers=" + json.dumps([s.text for s in old]))
     ctl("route", "set", "-", stdin=json.dumps({"r": {
         "type": "ModifyKeyRoute", "ensure_key_prefix": "app:",
@@ -239,6 +240,8 @@ def test_a_store_of_redis_changes_below_the_handles(world, plane):
     wait_for(lambda: "r" in proxy.shown().get("routes", {}), 10, "the route")
     c, counts = world.add(proxy.raw()), {f"k{i}": 0 for i in range(200)}
     wait_for(lambda: c.resp("SET", "first", "v") == b"+OK\r\n", 10, "the store")
+    # The writes below move their keys at once. These keys keep the mover busy until the abort.
+    assert set(c.resp_all([("SET", f"idle{i}", "v") for i in range(1200)])) == {b"+OK\r\n"}
 
     def is_done(answer, expected):
         """A write may be refused while the ring changes. Then it must have had no effect."""
@@ -254,16 +257,16 @@ def test_a_store_of_redis_changes_below_the_handles(world, plane):
             if is_done(c.line(), b"+OK\r\n"):
                 written.append("s" + k)
             counts[k] += is_done(c.line(), b":%d\r\n" % (counts[k] + 1))
-        lifetimes = [decode(c.resp("TTL", k)) for k in written]
+        lifetimes = [decode(reply) for reply in c.resp_all([("TTL", k) for k in written])]
         assert [left for left in lifetimes if left != -1 and not 500 < left <= 600] == []
         assert lifetimes.count(-1) <= proxy.metric("twinring_pool_lifetimes_failed_total") - failed_before
 
     def keys_on(server):
-        return decode(server.call("KEYS", "app:*"))
+        return decode(server.call("KEYS", "app:[^i]*"))  # without the idle keys
 
     def write_until(condition, what):
         """Not wait_for(): that would try again after a wrong answer."""
-        end = time.monotonic() + env.scaled(60)
+        end = time.monotonic() + env.patience(60)
         while True:
             write_all()
             if condition():
@@ -281,6 +284,7 @@ def test_a_store_of_redis_changes_below_the_handles(world, plane):
     ctl("transition", "abort", "p", "--yes")
     write_until_stable(lambda: not keys_on(new), "the old ring")
     ctl("transition", "retry", "p")
+    ctl("pool", "set", "p", "moving.keys_per_s=5000")
     write_until_stable(lambda: len(keys_on(new)) > 50, "the new ring")
     before = set(keys_on(new))
     ctl("server", "rename", "p", "new", "other")

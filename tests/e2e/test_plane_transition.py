@@ -58,8 +58,7 @@ class Growth:
 
     def fill(self):
         with self.proxies[0].raw() as c:
-            for i in range(KEYS):
-                assert c.resp("SET", f"k{i}", f"v{i}") == b"+OK\r\n"
+            assert c.resp_all([("SET", f"k{i}", f"v{i}") for i in range(KEYS)]) == [b"+OK\r\n"] * KEYS
 
     def check(self):
         """Every key is there, by every living proxy, and at exactly one server."""
@@ -67,16 +66,11 @@ class Growth:
             if not p.alive():
                 continue
             with p.raw() as c:
-                for i in range(KEYS):
-                    got = c.resp("GET", f"k{i}")
+                for i, got in enumerate(c.resp_all([("GET", f"k{i}") for i in range(KEYS)])):
                     assert got == b"$%d\r\nv%d\r\n" % (len(f"v{i}"), i), (i, got)
-        there = []
-        for s in self.servers:
-            with s.raw() as c:
-                there += [int(c.resp("EXISTS", f"k{i}").strip(b":\r\n")) for i in range(KEYS)]
+        there = [int(s.call("EXISTS", *(f"k{i}" for i in range(KEYS))).strip(b":\r\n")) for s in self.servers]
         assert sum(there) == KEYS, f"{sum(there)} copies of {KEYS} keys"
-        with self.servers[-1].raw() as c:
-            return sum(c.resp("EXISTS", f"k{i}") == b":1\r\n" for i in range(KEYS))
+        return there[-1]
 
     def phase(self):
         t = (self.plane.state() or {}).get("transition")

@@ -127,7 +127,7 @@ def test_redis(world, ours, server_pair):
         c.send(sent)
         assert c.exactly(5 * 3000) == b"+OK\r\n" * 3000
         subscriber.resp("SUBSCRIBE", "news")
-        c.resp("PUBLISH", "news", b"y" * 50_000)
+        wait_for(lambda: c.resp("PUBLISH", "news", b"y" * 50_000) == b":1\r\n", 10, "the subscription")
         assert subscriber.resp_raw().endswith(b"y" * 50_000 + b"\r\n")
     assert all(s.call("DBSIZE") != b":0\r\n" for s in servers)
     said = subprocess.run(["redis-cli", "-p", str(proxy.addr()[1]), "--tls", "--cacert", ours.ca, "GET",

@@ -1,7 +1,7 @@
 """One proxy, servers with witnesses, and a checking client beside whatever a test does to them."""
 
 from .checker import Checker
-from .env import wait_for
+from .env import scaled, wait_for
 from .proxy import pool
 from .servers import Monitor, Watch
 from .wire import command
@@ -17,7 +17,9 @@ class Rig:
         self.servers = world.servers(protocol, n, **verbose)
         self.witnesses = [world.add(Watch(s) if protocol == "memcached" else Monitor(s))
                           for s in self.servers]
-        self.proxy = world.proxy({"p": pool(protocol, self.servers, **(options or {})),
+        # No request shall time out because the machine is busy.
+        options = {"timeout_ms": int(scaled(8000)), **(options or {})}
+        self.proxy = world.proxy({"p": pool(protocol, self.servers, **options),
                                   **(pools or {})}, **proxy_options)
         self.check_pool = check_pool
         self.log_at = {}

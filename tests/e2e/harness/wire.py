@@ -121,6 +121,11 @@ class Raw:
 
     # --- Redis -------------------------------------------------------------------------------
 
+    def resp_all(self, commands):
+        """Send the commands together, and return their replies: one round trip for all."""
+        self.send(b"".join(command(*words) for words in commands))
+        return [self.resp_raw() for _ in commands]
+
     def resp_raw(self):
         """One whole reply, as bytes: RESP2 and RESP3."""
         line = self.line()

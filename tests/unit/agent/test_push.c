@@ -882,10 +882,8 @@ int main(void)
 	tcase_add_test(t, connection_lost_and_made_again);
 	tcase_add_test(t, two_processes_of_one_name);
 	tcase_add_loop_test(t, garbage_closes, 0, (int)(sizeof(garbage) / sizeof(garbage[0])));
-	if (geteuid() == 0)
-		tcase_add_test(t, other_users_are_no_proxies);
-	else
-		fputs("skipped: other_users_are_no_proxies needs root\n", stderr);
+	if (geteuid() == 0) tcase_add_test(t, other_users_are_no_proxies);
+	else fputs("skipped: other_users_are_no_proxies needs root\n", stderr);
 	tcase_add_test(t, endless_line_closes);
 	tcase_add_loop_test(t, proxy_of_another_version, 0, 4);
 	tcase_add_test(t, leases);

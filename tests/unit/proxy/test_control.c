@@ -532,10 +532,8 @@ int main(void)
 	tcase_add_test(t, one_process_per_socket);
 	tcase_add_test(t, a_dead_process_socket_is_replaced);
 	tcase_add_test(t, last_words_arrive);
-	if (geteuid() == 0)
-		tcase_add_test(t, other_users_are_turned_away);
-	else
-		fputs("skipped: other_users_are_turned_away needs root\n", stderr);
+	if (geteuid() == 0) tcase_add_test(t, other_users_are_turned_away);
+	else fputs("skipped: other_users_are_turned_away needs root\n", stderr);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_ENV);
