@@ -9,6 +9,7 @@
 #include "agent/coordinate/newer.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/walker.h"
+#include "agent/move/epoch_mark.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -198,6 +199,27 @@ static void pool_free(struct managed_pool *mp)
 	managed_pool_free(mp);
 }
 
+/* Note in the state that a store's servers have labels. From then on a proxy that starts without
+ * its agent refuses a server that has none. The note stays until the pool is no store any more. */
+static void pool_note_labels(struct managed_pool *mp, const struct mirror_node *state)
+{
+	const struct spec *options = options_in_force(mp);
+	if (!options || mp->state.transition) return;
+	const struct label_keeper *keeper = walker_labels(mp);
+	const bool has_written = keeper && label_keeper_has_labelled(keeper);
+	const bool labelled = options->mode == MODE_STORAGE && (mp->state.labelled || has_written);
+	if (labelled == mp->state.labelled) return;
+	struct pool_state next;
+	struct scratch text = { 0 };
+	pool_state_copy(&next, &mp->state);
+	next.labelled = labelled;
+	/* A state that is full of ejections has no room for the note. */
+	if (pool_state_print(&next, &text) == ERR_NONE)
+		managed_pool_commit(mp, managed_pool_chain(mp), &next, state->stat.version);
+	scratch_fini(&text);
+	pool_state_fini(&next);
+}
+
 /* Which agents have followed, and what comes next. */
 static void pool_go_on(struct managed_pool *mp, const struct mirror_node *state,
 		       struct barrier_result *b)
@@ -207,6 +229,7 @@ static void pool_go_on(struct managed_pool *mp, const struct mirror_node *state,
 	if (mp->state.transition && options_in_force(mp)) walker_run(mp, state, b);
 	else if (!mp->state.transition) walker_rest(mp, state, b);
 	if (!mp->writing) ejector_release_held(mp, state, b);
+	if (!mp->writing) pool_note_labels(mp, state);
 	if (!mp->writing) barrier_delete_old(mp, b);
 }
 

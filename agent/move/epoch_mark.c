@@ -754,6 +754,11 @@ void label_keeper_run(struct label_keeper *k, const struct label_keeper_plan *pl
 	keeper_begin(k, plan);
 }
 
+bool label_keeper_has_labelled(const struct label_keeper *k)
+{
+	return k->store && k->ended && !k->why[0];
+}
+
 const char *label_keeper_conflict(const struct label_keeper *k)
 {
 	return k->conflict[0] ? k->conflict : NULL;

@@ -92,6 +92,8 @@ void label_keeper_run(struct label_keeper *k, const struct label_keeper_plan *pl
 /* A server has a label that is not ours to replace: "s0: it belongs to ..."; NULL: none is known.
  */
 const char *label_keeper_conflict(const struct label_keeper *k);
+/* True if the last run has found or written the label on every server of a store. */
+bool label_keeper_has_labelled(const struct label_keeper *k);
 /* Sets *k to NULL; NULL is a no-op. */
 void label_keeper_free(struct label_keeper **k);
 
