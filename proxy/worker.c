@@ -11,6 +11,7 @@
 #include "proxy/pubsub.h"
 #include "proxy/routes/dual.h"
 #include "proxy/routes/flow.h"
+#include "proxy/routes/imports.h"
 #include "proxy/routes/tree.h"
 #include "proxy/spool.h"
 

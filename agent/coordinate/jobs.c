@@ -8,6 +8,7 @@
 #include "agent/coordinate/target_check.h"
 #include "agent/move/epoch_mark.h"
 #include "agent/move/mover.h"
+#include "agent/move/tag_list.h"
 #include "agent/server/probe.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -146,7 +147,7 @@ enum {
 	RETRY_MS = 2000,
 	SHUT_MS = 400,		  /* then try again: a lost server may come back at any moment */
 	RETRY_MARK_MS = 100,	  /* a cache has evicted the mark: requests for moving keys fail */
-	RETRY_BIG_MAX_MS = 32000, /* too large keys: each try lists all keys of a server again */
+	RETRY_BIG_MAX_MS = 32000, /* keys that stay: each try lists all keys of a server again */
 	EPOCH_TIMEOUT_MS = 10000,
 	MARK_TIMEOUT_MS = 2000,
 	BIGS_TOLD_MAX = 64,
@@ -164,13 +165,13 @@ struct job {
 	struct epoch_mark *mark;
 	struct jobs_check *check;
 	struct survey *survey;
-	uint32_t big_tries; /* in a row that ended with keys too large to be moved */
+	uint32_t big_tries; /* in a row that ended with keys that cannot be moved */
 	bool met_big;	    /* this one has met such a key                         */
 	uint64_t left;	    /* what its movers said last: see jobs_keys_left()     */
 	bool left_known;
 	json_t *swept; /* ... and see jobs_has_swept()                        */
 	uint32_t told_count;
-	uint64_t told[BIGS_TOLD_MAX]; /* hashes of too large keys that were reported */
+	uint64_t told[BIGS_TOLD_MAX]; /* hashes of such keys that were reported */
 };
 
 struct jobs {
@@ -178,6 +179,7 @@ struct jobs {
 	struct jobs_events events;
 	struct job job[TRANSITION_JOB_MAX];
 	struct io_timer retry;
+	struct tag_list *tags[2]; /* forward, back; NULL: not needed */
 	/* Closes lost servers that come back: see jobs_shut_lost(). */
 	struct epoch_mark *shut;
 	struct io_timer shut_again;
@@ -346,10 +348,10 @@ static void mover_on_big_key(void *ctx, const struct mover_big_key *big)
 	struct scratch text = { 0 };
 	b->met_big = true;
 	if (!job_may_tell(b, big->key)) return;
-	scratch_printf(&text,
-		       "%.120s: a value of %llu bytes is too large to be moved: ", big->server,
-		       (unsigned long long)big->bytes);
+	scratch_printf(
+	    &text, "%.120s: a key stays there, as its new server cannot hold it: ", big->server);
 	scratch_put_printable(&text, big->key, 100);
+	scratch_printf(&text, " (%s)", big->why);
 	scratch_put(&text, "", 1);
 	b->jobs->events.on_change(b->jobs->events.ctx, text.p);
 	scratch_fini(&text);
@@ -482,9 +484,11 @@ static void mark_begin(struct job *b, enum epoch_task task, const char *mark, ui
 	struct jobs *j = b->jobs;
 	const struct transition_rules *rules = jobs_rules(j);
 	size_t count = json_array_size(j->names);
-	const char **names = xcalloc(count + 1, sizeof(*names));
+	const char **names = xcalloc(count + 2, sizeof(*names));
 	for (size_t i = 0; i < count; i++)
 		names[i] = json_string_value(json_array_get(j->names, i));
+	for (int back = 0; back < 2; back++)
+		if (j->tags[back]) names[count++] = tag_list_client_name(j->tags[back]);
 	struct label_order order;
 	uint32_t lost_count;
 	const char **lost = jobs_lost(j, &lost_count);
@@ -854,6 +858,34 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 	jobs_shut_lost(j);
 }
 
+static void tags_on_change(void *ctx)
+{
+	const struct jobs *j = ctx;
+	j->events.on_change(j->events.ctx, NULL);
+}
+
+bool jobs_list_tags(struct jobs *j, enum job_state check)
+{
+	const struct tag_list_events events = { tags_on_change, j };
+	const struct state_transition *t = j->state.transition;
+	/* Nothing is written to a server before the check has accepted it. */
+	if (!t->dirty && transition_is_prepared(t) && check != JOB_DONE) {
+		jobs_end_tags(j);
+		return false;
+	}
+	for (int back = 0; back < 2; back++) {
+		const struct tag_list_plan plan = { &j->ring->pools[0], &j->next->pools[0],
+						    &j->state, back };
+		tag_list_follow(&j->tags[back], j->loop, &plan, &events);
+	}
+	return tag_list_is_behind(j->tags[t->back]);
+}
+
+void jobs_end_tags(struct jobs *j)
+{
+	for (int back = 0; back < 2; back++) tag_list_free(&j->tags[back]);
+}
+
 enum job_state jobs_state(const struct jobs *j, enum transition_job job)
 {
 	return j->job[job].state;
@@ -984,6 +1016,7 @@ void jobs_free(struct jobs **jobs)
 	epoch_mark_cancel(&j->shut);
 	io_timer_stop(&j->retry);
 	json_decref(j->job[JOB_SWEEP].swept);
+	jobs_end_tags(j);
 	json_decref(j->returned);
 	topology_free(&j->ring);
 	topology_free(&j->next);

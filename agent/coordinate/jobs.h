@@ -33,7 +33,7 @@ struct jobs_plan {
 };
 
 struct jobs_events {
-	/* Run a pass. big_key: a key that is too large to be moved, to be reported; or NULL. */
+	/* Run a pass. big_key: a key that cannot be moved, to be reported; or NULL. */
 	void (*on_change)(void *ctx, const char *big_key);
 	/* Does this agent certainly still lead the transition? See mover.h. */
 	bool (*may_go_on)(void *ctx);
@@ -43,6 +43,11 @@ struct jobs_events {
 struct jobs *jobs_new(struct io_loop *l, const struct jobs_events *events);
 /* Set the plan, in each pass. Jobs whose result would be another one now are idle again. */
 void jobs_set(struct jobs *j, const struct jobs_plan *plan);
+/* Keep the lists of keys by hash tag (agent/move/tag_list.h), in each pass after jobs_set().
+ * `check`: the state of JOB_CHECK. True: keys should not change hands yet. */
+bool jobs_list_tags(struct jobs *j, enum job_state check);
+/* The transition is over. */
+void jobs_end_tags(struct jobs *j);
 enum job_state jobs_state(const struct jobs *j, enum transition_job job);
 /* Begin the jobs whose bits are set, unless they run or are done; stop all others. names: those of
  * the connections of proxies that follow, for JOB_FENCE and JOB_MARK. */

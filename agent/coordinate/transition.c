@@ -328,6 +328,10 @@ static bool may_hold(const struct transition_facts *f, struct transition_choice 
 	/* Once a slice has been in DUAL the targets have keys of their own, which must stay. */
 	if (!f->dirty && !job_done(f, c, JOB_CHECK, WAIT_CHECK)) return false;
 	if (!f->dirty && !MUTATED(NOSCRUB) && !job_done(f, c, JOB_SCRUB, WAIT_SCRUB)) return false;
+	if (f->lists_tags) {
+		choose_wait(c, WAIT_TAGS);
+		return false;
+	}
 	if (!f->retry_ms) return true;
 	ask_again(c, f->retry_ms);
 	choose_wait(c, WAIT_RETRY);
@@ -387,8 +391,10 @@ static bool back_wave(const struct transition_facts *f, struct transition_choice
 	if (any_in(f->phases, PHASE_HOLD_R)) enter_dual(c, PHASE_HOLD_R, PHASE_DUAL_R);
 	if (MUTATED(SHORTABORT)) move_all(c->phases, PHASE_HOLD, PHASE_PREPARE);
 	move_all(c->phases, PHASE_HOLD, PHASE_HOLD_R);
-	if (!f->paused && !f->retry_ms) move_some(c->phases, PHASE_DUAL, PHASE_HOLD, !f->roll);
+	if (!f->paused && !f->retry_ms && !f->lists_tags)
+		move_some(c->phases, PHASE_DUAL, PHASE_HOLD, !f->roll);
 	if (memcmp(c->phases, f->phases, sizeof(c->phases)) != 0) choose_step(c, "on the way back");
+	else if (f->lists_tags) choose_wait(c, WAIT_TAGS);
 	else if (f->retry_ms) {
 		ask_again(c, f->retry_ms);
 		choose_wait(c, WAIT_RETRY);
@@ -551,6 +557,7 @@ const char *transition_wait_text(enum transition_wait w)
 		[WAIT_MOVE] = "keys to be moved",
 		[WAIT_EMPTY] = "proof that no keys are left at the sources",
 		[WAIT_DRAIN] = "about 5 s until the old ring is released",
+		[WAIT_TAGS] = "one scan of the servers, which lists the keys by hash tag",
 		[WAIT_SWEEP] = "copies left at the sources to be deleted",
 	};
 	return w < TRANSITION_WAIT_MAX ? texts[w] : NULL;

@@ -142,13 +142,14 @@ struct transition_facts {
 	bool dirty; /* some slice has been in DUAL                               */
 	bool back;  /* on the way back to the old ring                           */
 	bool paused;
-	bool storage; /* no key may be lost                                        */
-	bool redis;   /* imports need a mark                                       */
-	bool roll;    /* keys change hands slice by slice                          */
-	bool lost;    /* some servers are lost                                     */
-	bool one_way; /* see pool_change_is_one_way(); known if the old ring is wanted */
-	bool stale;   /* a cache's lost server may have old values of moving keys: it has missed
-		       * deletes, and has not been emptied since                   */
+	bool storage;	 /* no key may be lost                                        */
+	bool redis;	 /* imports need a mark                                       */
+	bool roll;	 /* keys change hands slice by slice                          */
+	bool lost;	 /* some servers are lost                                     */
+	bool one_way;	 /* see pool_change_is_one_way(); known if the old ring is wanted */
+	bool stale;	 /* a cache's lost server may have old values of moving keys: it has missed
+			  * deletes, and has not been emptied since                   */
+	bool lists_tags; /* the keys are being listed by hash tag: see tag_list_is_behind() */
 	/* What has happened. */
 	bool acked;	 /* all agents that count have acknowledged this step           */
 	bool restarted;	 /* a server was restarted and may have lost keys: an operator must look */
@@ -189,6 +190,7 @@ enum transition_wait {
 	WAIT_EMPTY,
 	WAIT_DRAIN,
 	WAIT_SWEEP,
+	WAIT_TAGS,
 	TRANSITION_WAIT_MAX
 };
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/coordinate/conflicts.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/jobs.h"
 #include "agent/coordinate/options.h"
@@ -36,6 +37,7 @@ struct walker {
 	struct restart_watch *restarts;	 /* NULL: a cache that is not in transition */
 	struct label_keeper *labels;	 /* NULL: in transition, or none yet */
 	struct sweeper *sweeper;	 /* NULL: in transition, or no server is unswept */
+	struct conflicts *conflicts;	 /* NULL: a cache */
 	char restarted[200];		 /* a server was restarted, which an operator has to look
 					  * at; "": none was */
 	json_t *to_lose;		 /* servers that the next step adds to `lost`; NULL: none */
@@ -504,6 +506,7 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 	if (begins && !options_may_move(mp)) f->jobs[JOB_CHECK] = JOB_RUNS;
 	if (f->jobs[JOB_SCRUB] == JOB_DONE && transition_is_prepared(t) && !is_scrubbed(mp))
 		f->jobs[JOB_SCRUB] = JOB_RUNS;
+	f->lists_tags = redis && jobs_list_tags(k->jobs, f->jobs[JOB_CHECK]);
 }
 
 /* --- a step -------------------------------------------------------------------------------- */
@@ -661,6 +664,25 @@ static void note_progress(struct managed_pool *mp)
 
 /* --- a pass of a pool in transition -------------------------------------------------------- */
 
+static void conflicts_on_change(void *ctx)
+{
+	const struct managed_pool *mp = ctx;
+	coordination_run_in(mp->c, 0);
+}
+
+/* `next`: NULL at rest. */
+static void watch_conflicts(struct managed_pool *mp, bool store, const struct pool_spec *next)
+{
+	struct walker *k = mp->walker;
+	const struct pool_spec *ring = &mp->body->pools[0];
+	if (!store || ring->protocol != PROTOCOL_REDIS) {
+		conflicts_free(&k->conflicts);
+		return;
+	}
+	if (!k->conflicts) k->conflicts = conflicts_new(mp->c->loop, conflicts_on_change, mp);
+	conflicts_follow(k->conflicts, mp->state.epoch, ring, next);
+}
+
 static void begin_transition(struct managed_pool *mp)
 {
 	struct walker *k = mp->walker;
@@ -669,6 +691,8 @@ static void begin_transition(struct managed_pool *mp)
 	if (!k->restarts) k->restarts = restart_watch_new(mp->c->loop, on_restart, mp);
 	label_keeper_free(&k->labels);
 	sweeper_free(&k->sweeper);
+	if (mp->state.transition->dirty)
+		watch_conflicts(mp, mp->state.transition->rules.storage, &mp->next_body->pools[0]);
 }
 
 void walker_run(struct managed_pool *mp, const struct mirror_node *state,
@@ -762,10 +786,12 @@ void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
 	if (b->pending) return;
 	const struct step_times *step = barrier_note_step(mp, b->acked);
 	mp->walker->restarted[0] = 0;
+	if (mp->walker->jobs) jobs_end_tags(mp->walker->jobs);
 	read_wish(mp, &pending);
 	if (!pending) managed_pool_delete_wish(mp); /* it was about a transition that is over */
 	if (!options_in_force(mp) || !managed_pool_ring(mp, &pending)) return;
 	watch_at_rest(mp, &mp->body->pools[0]);
+	watch_conflicts(mp, options_in_force(mp)->mode == MODE_STORAGE, NULL);
 	/* Labels are written at once: a host that does not follow must not write by its old ring.
 	 * Marks of the transition are deleted only when all agents follow. */
 	uint64_t now = now_ms();
@@ -779,6 +805,7 @@ void walker_add_warnings(const struct managed_pool *mp, json_t *out)
 {
 	const char *problem = sweeper_problem(mp->walker->sweeper);
 	if (problem) json_array_append_new(out, json_sprintf("old copies are left: %s", problem));
+	conflicts_describe(mp->walker->conflicts, out);
 }
 
 const struct label_keeper *walker_labels(const struct managed_pool *mp)
@@ -912,6 +939,7 @@ void walker_forget(struct managed_pool *mp)
 {
 	struct walker *k = mp->walker;
 	jobs_free(&k->jobs);
+	conflicts_free(&k->conflicts);
 	sweeper_free(&k->sweeper);
 	label_keeper_free(&k->labels);
 	restart_watch_free(&k->restarts);
@@ -928,5 +956,6 @@ void walker_forget(struct managed_pool *mp)
 void walker_stop_watching(struct managed_pool *mp)
 {
 	sweeper_free(&mp->walker->sweeper);
+	conflicts_free(&mp->walker->conflicts);
 	if (!mp->state.transition) restart_watch_free(&mp->walker->restarts);
 }

@@ -117,6 +117,7 @@ json_t *way_out_list(const struct way_out_facts *f)
 	case WAIT_NOTHING:
 	case TRANSITION_WAIT_MAX: return out;
 	case WAIT_CHECK: /* the check's own error says what to mend */
+	case WAIT_TAGS:
 	case WAIT_DRAIN: break;
 	case WAIT_AGENTS: add_for_agent(f, out); break;
 	case WAIT_PAUSED:

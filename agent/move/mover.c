@@ -84,7 +84,7 @@ void mover_error(struct mover_node *n, const char *format, ...)
 	m->tally.errors++;
 }
 
-void mover_big(struct mover_node *n, struct slice key, uint64_t bytes)
+void mover_big(struct mover_node *n, struct slice key, uint64_t bytes, struct slice why)
 {
 	struct mover *m = n->m;
 	n->round_big++;
@@ -96,9 +96,11 @@ void mover_big(struct mover_node *n, struct slice key, uint64_t bytes)
 	}
 	if (m->big_count == MOVER_BIG_KEYS_MAX) return;
 	struct mover_big *b = &m->bigs[m->big_count++];
-	*b = (struct mover_big){ n->name, malloc(key.n + 1), (uint32_t)key.n, bytes };
+	*b = (struct mover_big){ n->name, malloc(key.n + 1), (uint32_t)key.n, bytes, "" };
 	if (!b->key) abort();
 	memcpy(b->key, key.p, key.n);
+	snprintf(b->why, sizeof(b->why), "%.*s", (int)why.n, why.p);
+	text_make_printable(b->why);
 	/* on_big_key is called in the next turn: the owner may free the job in it. */
 }
 
@@ -117,9 +119,10 @@ static json_t *describe_bigs(const struct mover *m)
 	json_t *list = json_array();
 	for (uint32_t i = 0; i < m->big_count; i++) {
 		const struct mover_big *b = &m->bigs[i];
-		json_array_append_new(list, json_pack("{s:s,s:o,s:I}", "server", b->server, "key",
-						      printable((struct slice){ b->key, b->n }),
-						      "bytes", (json_int_t)b->bytes));
+		json_array_append_new(list,
+				      json_pack("{s:s,s:o,s:I,s:s}", "server", b->server, "key",
+						printable((struct slice){ b->key, b->n }), "bytes",
+						(json_int_t)b->bytes, "why", b->why));
 	}
 	return list;
 }
@@ -420,7 +423,7 @@ void mover_key_again(struct mover_key *k)
 
 /* --- the turn ------------------------------------------------------------------------------ */
 
-static bool bytes_allow(struct mover *m, uint64_t now)
+bool mover_bytes_allow(struct mover *m, uint64_t now)
 {
 	if (m->limits.bytes_per_s == 0) return true;
 	double per_s = (double)m->limits.bytes_per_s, most = per_s / 10;
@@ -438,7 +441,7 @@ static bool key_may_begin(struct mover_node *n, uint64_t now)
 	if (spool_first(&n->spool)->not_before_us > now) return false;
 	/* A server answers all requests that it has before it listens to other clients. */
 	if (n->unseen > UNSEEN_BYTES) return false;
-	return bytes_allow(m, now) && rate_allows(&n->rate, now, m->limits.keys_per_s);
+	return mover_bytes_allow(m, now) && rate_allows(&n->rate, now, m->limits.keys_per_s);
 }
 
 static void node_work(struct mover_node *n, uint64_t now)
@@ -463,6 +466,7 @@ static void node_turn(struct mover_node *n, uint64_t now)
 	if (n->scan == SCAN_RESTING && now >= n->rest_until_us && n->busy_count == 0)
 		n->scan = SCAN_START;
 	if (m->paused) return;
+	if (m->ops->turn) m->ops->turn(n);
 	bool ready = server_conn_up(n->conn) && (!n->list || server_conn_up(n->list)) &&
 		     (!m->ops->identify || n->identity[0]);
 	if (n->scan == SCAN_START && ready) pass_begin(n);
@@ -480,8 +484,9 @@ static void mover_fail_by_big(struct mover *m, uint64_t bigs)
 	const struct mover_big *b = &m->bigs[0];
 	struct scratch key = { 0 };
 	scratch_put_printable(&key, (struct slice){ b->key, b->n }, 80);
-	mover_fail(m, NULL, "%llu keys are too large to be moved, like %.*s at %s",
-		   (unsigned long long)bigs, (int)key.n, key.p, b->server);
+	mover_fail(m, NULL, "%llu %s because the new server cannot hold %s, like %.*s at %s: %s",
+		   (unsigned long long)bigs, bigs == 1 ? "key stays" : "keys stay",
+		   bigs == 1 ? "it" : "them", (int)key.n, key.p, b->server, b->why);
 	scratch_fini(&key);
 }
 
@@ -563,7 +568,7 @@ static bool turn_big(struct mover *m)
 {
 	if (m->big_told == m->big_count || !m->events->on_big_key) return false;
 	const struct mover_big *b = &m->bigs[m->big_told++];
-	struct mover_big_key big = { b->server, { b->key, b->n }, b->bytes };
+	struct mover_big_key big = { b->server, { b->key, b->n }, b->bytes, b->why };
 	io_timer_set(&m->timer, 0);
 	m->events->on_big_key(m->ctx, &big);
 	return true;

@@ -66,7 +66,7 @@ struct mover_plan {
 	/* SCRUB_TARGETS: an operator says that keys which their sources do not have are of no use:
 	 * delete them, too. Ring names of targets: see names_apply_to(). */
 	const json_t *discard;
-	uint64_t move_max_bytes; /* larger values are reported, not moved; 0: no such limit    */
+	uint64_t move_max_bytes; /* Redis: larger values go in pieces; 0: REDIS_PIECE_BYTES    */
 	const char *const *lost; /* ring names of sources that are dead for good, or whose data
 				  * are at the target already: not read, and their keys are not
 				  * deleted at the targets */
@@ -81,10 +81,12 @@ struct mover_plan {
 	struct mover_limits limits;
 };
 
+/* A Redis key that its target cannot hold, such as one of a module that the target lacks. */
 struct mover_big_key {
-	const char *server; /* ring name */
+	const char *server; /* ring name of its source */
 	struct slice key;
-	uint64_t bytes;
+	uint64_t bytes;	 /* that were read of it */
+	const char *why; /* what the target said */
 };
 
 struct mover_events {
@@ -94,7 +96,7 @@ struct mover_events {
 	bool (*may_go_on)(void *ctx);
 	/* About once a second. */
 	void (*on_progress)(void *ctx);
-	/* A key is too large to be moved. Once for each of the first MOVER_BIG_KEYS_MAX. */
+	/* A key cannot be moved. Once for each of the first MOVER_BIG_KEYS_MAX. */
 	void (*on_big_key)(void *ctx, const struct mover_big_key *big);
 	/* Once, later than mover_new(). `why` is borrowed for the call, "" when ok. */
 	void (*on_done)(void *ctx, bool ok, const char *why);
@@ -112,8 +114,8 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 void mover_pause(struct mover *m, bool paused);
 void mover_throttle(struct mover *m, const struct mover_limits *limits);
 /* {kind, state, passes, scanned, found, moved, deleted, bytes, held, left, rate, eta_s, pace,
- * errors, last_error, big_key_count, big_keys: [{server, key, bytes}]}: a new reference. `left` and
- * `eta_s` are estimates, null as long as none can be made. */
+ * errors, last_error, big_key_count, big_keys: [{server, key, bytes, why}]}: a new reference.
+ * `left` and `eta_s` are estimates, null as long as none can be made. */
 json_t *mover_describe(const struct mover *m);
 
 /* How far a job is. */

@@ -3,6 +3,7 @@
  *   mover.c        the job: its life, its turns, its pace, the keys that wait, its description
  *   mover_nodes.c  the servers of both rings: owners of keys, connections, libraries, saving
  *   mover_redis.c  Redis: listing, moving and deleting keys
+ *   mover_pieces.c Redis: copying a key by its contents
  *   mover_mc.c     memcached: the same
  *   mover_left.c   how many keys are left, and which servers are finished
  *   mover_strays.c Redis: deleting old copies when the transition is over
@@ -37,7 +38,9 @@ enum {
 	MOVER_WINDOW = 128,	   /* keys worked on at a time, per server that is listed */
 	MOVER_TIMEOUT_MS = 10000,  /* without an answer for so long a connection ends     */
 	MOVER_SPOOL_BYTES = 32 << 20,
-	MOVER_ANSWER_MAX = 256 << 20, /* without move_max_bytes                             */
+	/* The largest item of memcached (-I), or a field of Redis with its value: neither is cut.
+	 */
+	MOVER_ANSWER_MAX = (1 << 30) + (16 << 20),
 	/* memcached cannot send a value in pieces, and its largest item (-I) has 1 GiB. */
 	MOVER_MC_ANSWER_MAX = (1 << 30) + (1 << 20),
 	MOVER_WHY_MAX = 200,
@@ -82,6 +85,17 @@ enum save_step {
 struct mover;
 struct mover_node;
 
+struct mover_key;
+
+/* A key's state in mover_pieces.c. */
+struct mover_pieces {
+	enum { PIECES_OFF, PIECES_WAIT, PIECES_RUN } state;
+	bool large;	 /* it goes in pieces because of its size */
+	char cursor[48]; /* of the next piece; a stream's id is the longest */
+	uint64_t bytes;	 /* read so far */
+	void (*copied)(struct mover_key *k);
+};
+
 /* One key that is being worked on. */
 struct mover_key {
 	LIST_ENTRY(mover_key) link;   /* of src->busy */
@@ -91,6 +105,7 @@ struct mover_key {
 	uint32_t tries;
 	double charged; /* taken from mover.byte_tokens for a value of unknown size */
 	size_t held;	/* bytes of its value under way to dst: counted in mover.held */
+	struct mover_pieces pieces;
 	uint32_t n;
 	char key[];
 };
@@ -135,7 +150,7 @@ struct mover_node {
 	bool left_known;
 	bool left_counted; /* ... from a whole list */
 	uint32_t rounds;   /* that are over; a round is one pass for each range of the spool */
-	uint64_t round_found, round_big; /* keys of this round: that move; too large ones */
+	uint64_t round_found, round_big; /* keys of this round: that move; that stay */
 	uint64_t round_leftover;	 /* ... that their owner does not have          */
 	uint64_t round_others;		 /* ... the same, but they do not move here      */
 	char *leftover;			 /* one of the latter, printable                */
@@ -163,6 +178,7 @@ struct mover_big {
 	char *key;
 	uint32_t n;
 	uint64_t bytes;
+	char why[MOVER_WHY_MAX / 2];
 };
 
 struct mover_ops {
@@ -173,6 +189,8 @@ struct mover_ops {
 	void (*more)(struct mover_node *n);
 	/* Begin with a key: k->src and what the spool knew are set; k is mover_key_done()'s. */
 	void (*work)(struct mover_key *k);
+	/* In each turn, unless the job is paused: go on with busy keys that wait. May be NULL. */
+	void (*turn)(struct mover_node *n);
 	/* Nothing failed in this round: must there be another one all the same? */
 	bool (*again)(const struct mover_node *n);
 	/* A connection to this node was made: find out which server it is. May be NULL. */
@@ -305,8 +323,10 @@ void mover_node_found(struct mover_node *n, struct slice key, uint64_t cas, uint
 void mover_node_listed(struct mover_node *n); /* no key follows in this pass */
 /* The pass has failed: begin another one after a while. */
 void mover_node_restart(struct mover_node *n);
-/* The key is too large to be moved. */
-void mover_big(struct mover_node *n, struct slice key, uint64_t bytes);
+/* The target cannot hold the key, and has said `why`. */
+void mover_big(struct mover_node *n, struct slice key, uint64_t bytes, struct slice why);
+/* Does limits.bytes_per_s allow more? */
+bool mover_bytes_allow(struct mover *m, uint64_t now_us);
 /* Its value is on the way between source and target, and then at the target. */
 void mover_key_hold(struct mover_key *k, size_t bytes);
 void mover_key_release(struct mover_key *k);

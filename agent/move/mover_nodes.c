@@ -197,10 +197,6 @@ void mover_node_connect(struct mover_node *n)
 				    .login = n->login,
 				    .timeout_ms = MOVER_TIMEOUT_MS,
 				    .answer_max = MOVER_ANSWER_MAX };
-	/* What DUMP returns may be larger than the value in memory, but not by much. */
-	if (m->move_max_bytes && m->move_max_bytes < MOVER_ANSWER_MAX / 4)
-		peer.answer_max = (size_t)m->move_max_bytes * 2 + (1 << 20);
-	if (m->protocol == PROTOCOL_MEMCACHED) peer.answer_max = MOVER_MC_ANSWER_MAX;
 	n->conn = server_conn_new(m->loop, &peer, &node, n);
 	if (m->kind == MOVER_MOVE) n->sink = server_conn_new(m->loop, &peer, &sink, n);
 	bool listed = mover_node_is_listed(n);

@@ -3,9 +3,12 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_pieces.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
+#include "common/proto/redis_pieces.h"
+#include "common/proto/redis_tags.h"
 
 /* A key is imported as a proxy does it, or deleted. common/proto/redis_import.h says what each
  * script does, and why nothing can come twice or too late.
@@ -64,7 +67,6 @@ static void info_on_answer(void *ctx, const struct server_answer *a)
 	}
 	if (len == 0 || len >= MOVER_IDENTITY_MAX) {
 		/* We have no right to ask: its address tells it apart from others. */
-		mover_error(n, "INFO: no run_id");
 		id = "unknown";
 		len = 0;
 	}
@@ -87,12 +89,19 @@ static void forget_on_answer(void *ctx, const struct server_answer *a)
  * backup uses the same epochs again. */
 static void forget_moved(struct mover_node *n)
 {
-	static const char *const prefixes[] = { REDIS_MOVED_PREFIX, REDIS_KEPT_PREFIX };
+	/* Not the list of tags for the way forward: it is being made right now, from empty. */
+	static const struct {
+		const char *prefix;
+		bool back;
+	} names[] = { { REDIS_MOVED_PREFIX, false }, { REDIS_MOVED_PREFIX, true },
+		      { REDIS_KEPT_PREFIX, false },  { REDIS_KEPT_PREFIX, true },
+		      { REDIS_PARTS_PREFIX, false }, { REDIS_PARTS_PREFIX, true },
+		      { REDIS_ROOM_PREFIX, false },  { REDIS_TAGS_PREFIX, true } };
 	struct redis_import im = mover_import(n->m);
-	for (int i = 0; i < 4; i++) {
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		struct scratch name = { 0 }, request = { 0 };
-		im.back = i % 2;
-		redis_import_put_name(&name, prefixes[i / 2], &im);
+		im.back = names[i].back;
+		redis_import_put_name(&name, names[i].prefix, &im);
 		im.back = false;
 		redis_import_put_unlink(&request, scratch_slice(&name), &im);
 		ask(n->conn, &request, forget_on_answer, n);
@@ -273,7 +282,9 @@ static void redis_list(struct mover_node *n)
 
 /* --- answers about one key ----------------------------------------------------------------- */
 
-/* True: the next step may follow. Else `k` is gone. */
+static void on_copied(struct mover_key *k);
+
+/* True: the next step may follow. Else `k` is gone, or goes in pieces. */
 static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a,
 			      enum redis_import_step step, struct mover_node *asked,
 			      struct redis_dump *dump_out)
@@ -288,7 +299,8 @@ static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a
 		mover_key_done(k);
 		return false;
 	}
-	switch (redis_import_read(step, a->bytes, dump_out)) {
+	const enum redis_import_result result = redis_import_read(step, a->bytes, dump_out);
+	switch (result) {
 	case IMPORT_OK: return true;
 	case IMPORT_ABSENT: {
 		if (dump_out->given) return true; /* it was deleted: delete it at the target, too */
@@ -297,12 +309,8 @@ static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a
 		mover_node_refill(n);
 		return false;
 	}
-	case IMPORT_BIG: {
-		const char *digits = memchr(a->bytes.p, ' ', a->bytes.n);
-		mover_big(k->src, mover_key_slice(k), digits ? strtoull(digits, NULL, 10) : 0);
-		mover_key_done(k);
-		return false;
-	}
+	case IMPORT_BIG:
+	case IMPORT_UNREADABLE: mover_pieces_begin(k, result, on_copied); return false;
 	case IMPORT_REFUSED:
 		mover_mark_gone(asked);
 		mover_key_done(k);
@@ -343,12 +351,16 @@ static void unlink_key(struct mover_key *k)
 	scratch_fini(&request);
 }
 
+static void on_copied(struct mover_key *k)
+{
+	if (key_can_ask(k, k->src->conn, "unlink")) unlink_key(k);
+}
+
 static void on_restored(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	mover_key_release(k);
-	if (!redis_key_goes_on(k, a, IMPORT_RESTORE, k->dst, NULL)) return;
-	if (key_can_ask(k, k->src->conn, "unlink")) unlink_key(k);
+	if (redis_key_goes_on(k, a, IMPORT_RESTORE, k->dst, NULL)) on_copied(k);
 }
 
 static void on_dumped(void *ctx, const struct server_answer *a)
@@ -446,6 +458,7 @@ const struct mover_ops mover_redis_ops = {
 	.list = redis_list,
 	.more = redis_more,
 	.work = redis_work,
+	.turn = mover_pieces_turn,
 	.again = redis_again,
 	.identify = redis_identify,
 };

@@ -44,6 +44,8 @@ struct server_conn {
 	uint32_t retry_ms, retry_min_ms, retry_max_ms;
 	uint64_t heard_us; /* when the server last said something, or was asked while idle */
 	bool held;
+	bool in_push; /* the message at `parsed` is one for on_push */
+	void (*on_push)(void *ctx, struct slice message);
 	const struct server_conn_events *events;
 	void *ctx;
 	struct question *asked; /* a ring of asked_cap, a power of two */
@@ -108,6 +110,7 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	scratch_trim(&c->in, KEEP_BYTES);
 	scratch_trim(&c->out, KEEP_BYTES);
 	c->sent = c->parsed = 0;
+	c->in_push = false;
 	reply_resume_reset(&c->resume);
 	io_timer_set(&c->timer, c->retry_ms * 1000ull);
 	c->retry_ms = c->retry_ms * 2 < c->retry_max_ms ? c->retry_ms * 2 : c->retry_max_ms;
@@ -355,13 +358,45 @@ static bool conn_refused(struct server_conn *c, const struct server_answer *a)
 	return true;
 }
 
+/* Pass on the pushed messages at the front of what was read. False: one is not complete yet, or the
+ * connection has failed. */
+static bool conn_pass_pushes(struct server_conn *c)
+{
+	while (c->on_push && c->parsed < c->in.n && (c->in_push || c->in.p[c->parsed] == '>')) {
+		struct slice in = { c->in.p + c->parsed, c->in.n - c->parsed }, message = in;
+		/* The codec refuses pushes, which have the form of arrays. */
+		c->in.p[c->parsed] = '*';
+		const enum parse_result r = resp_parse(c, in, &message.n);
+		c->in_push = r == PARSE_NEED && in.n <= c->answer_max;
+		if (c->in_push) return false;
+		if (r != PARSE_OK) {
+			conn_fail(c, conn_doing(c), 0, "invalid or too long");
+			return false;
+		}
+		c->parsed += message.n;
+		reply_resume_reset(&c->resume);
+		c->on_push(c->ctx, message);
+	}
+	return true;
+}
+
+/* Do other bytes than a pushed message follow the next `n`? */
+static bool conn_has_more(const struct server_conn *c, size_t n)
+{
+	return c->parsed + n < c->in.n && !(c->on_push && c->in.p[c->parsed + n] == '>');
+}
+
 /* Callbacks may ask more, but what was read before cannot answer that. */
 static void conn_pass_on(struct server_conn *c)
 {
 	uint32_t open = c->asked_count;
-	if (open == 0) conn_fail(c, conn_doing(c), 0, "more data than requested");
-	while (open > 0 && !c->held) {
+	while (!c->held && conn_pass_pushes(c)) {
 		struct server_answer a = { 0 };
+		if (open == 0) {
+			if (conn_has_more(c, 0))
+				conn_fail(c, conn_doing(c), 0, "more data than requested");
+			return;
+		}
 		enum parse_result r = conn_parse(c, &a);
 		if (r == PARSE_NEED) return;
 		if (r != PARSE_OK) {
@@ -369,7 +404,7 @@ static void conn_pass_on(struct server_conn *c)
 			return;
 		}
 		if (conn_refused(c, &a)) return;
-		if (open == 1 && !a.more && c->parsed + a.bytes.n < c->in.n) {
+		if (open == 1 && !a.more && conn_has_more(c, a.bytes.n)) {
 			conn_fail(c, conn_doing(c), 0, "more data than requested");
 			return;
 		}
@@ -452,6 +487,7 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->retry_max_ms = peer->retry_ms ? peer->retry_ms : SERVER_RETRY_MAX_MS;
 	c->retry_ms = c->retry_min_ms;
 	c->events = events;
+	c->on_push = peer->on_push;
 	c->ctx = ctx;
 	c->host = xstrdup(peer->host);
 	const struct server_login *login = &peer->login;

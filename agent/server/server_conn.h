@@ -48,6 +48,9 @@ struct server_peer {
 	uint32_t timeout_ms; /* without any data, while an answer is due                        */
 	size_t answer_max;   /* bytes; a longer answer breaks the connection                   */
 	uint32_t retry_ms;   /* always so long between attempts; 0: as the top of this file says */
+	/* Redis, after HELLO 3: gets each message that the server sends unasked, as an array. NULL:
+	 * such a message breaks the connection. */
+	void (*on_push)(void *ctx, struct slice message);
 };
 
 /* What an answer looks like. */

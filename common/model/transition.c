@@ -16,9 +16,14 @@ const char *phase_name(enum phase p)
 	return (unsigned)p < PHASE_MAX ? phase_names[p] : NULL;
 }
 
+uint8_t transition_slice(struct slice routed)
+{
+	return XXH3_64bits(routed.p, routed.n) >> 60;
+}
+
 enum phase transition_phase(const struct transition_rules *t, struct slice routed)
 {
-	return t->phases[XXH3_64bits(routed.p, routed.n) >> 60];
+	return t->phases[transition_slice(routed)];
 }
 
 bool transition_is_whole(const struct transition_rules *t)

@@ -41,7 +41,7 @@ struct transition_rules {
 	char **lost;  /* servers, by ring name, that are dead for good                */
 	uint32_t lost_count;
 	uint32_t hold_park_ms;	 /* a write waits so long for HOLD to end                        */
-	uint64_t move_max_bytes; /* Redis: larger keys are not moved by proxies                */
+	uint64_t move_max_bytes; /* Redis: larger keys go in pieces of at most this size       */
 };
 
 /* A transition as a proxy knows it. */
@@ -61,7 +61,9 @@ static inline bool phase_is_forward(enum phase p)
 	return p >= PHASE_HOLD && p <= PHASE_DRAIN;
 }
 
-/* The phase of a key. `routed` is the part of it that is hashed: see hash_cut_apply(). */
+/* The slice of a key, and its phase. `routed` is the part of it that the old ring hashes: see
+ * hash_cut_apply(). */
+uint8_t transition_slice(struct slice routed);
 enum phase transition_phase(const struct transition_rules *t, struct slice routed);
 /* All slices are in the same phase. */
 bool transition_is_whole(const struct transition_rules *t);

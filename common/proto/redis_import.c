@@ -1,92 +1,29 @@
 #include "common/proto/redis_import.h"
 
 #include "common/base/mutation.h"
-
-/* KEYS: the key, the epoch key, the hash of moved keys, the set of marks with kept copies.
- * ARGV: the mark, then as each script says. */
-#define EPOCH_OR_REFUSE                                       \
-	"if redis.call('GET',KEYS[2])~=ARGV[1] then\n"        \
-	" return redis.error_reply('EPOCH is not '..ARGV[1])" \
-	" end\n"
+#include "common/proto/redis_import_lua.h"
 
 /* clang-format off */
 
-/* ARGV[2]: most bytes. ARGV[3]: "1": look for a copy that was kept under an earlier mark, too; the
- * target knows whether it still has the key. ARGV[4]: on the way back, the hash of keys that were
- * moved here before; else "". MEMORY USAGE shows a key that has expired, DUMP does not. */
+/* ARGV[3]: most bytes. */
 static const char dump_script[] =
-	EPOCH_OR_REFUSE
-	"local k=KEYS[1]\n"
-	"if ARGV[3]=='1' and redis.call('EXISTS',k)==0 then\n"
-	" for _,m in ipairs(redis.call('SMEMBERS',KEYS[4])) do\n"
-	"  local c='" REDIS_KEPT_PREFIX "'..m..':'..KEYS[1]\n"
-	"  if m~=ARGV[1] and redis.call('EXISTS',c)==1 then k=c end\n"
-	" end\n"
-	"end\n"
-	"local given=ARGV[4]~='' and redis.call('HEXISTS',ARGV[4],KEYS[1]) or 0\n"
-	"local none=given==1 and 'GIVEN'\n"
-	"local n=redis.call('MEMORY','USAGE',k)\n"
-	"if not n then return none end\n"
-	"local max=tonumber(ARGV[2])\n"
-	"if max>0 and n>max then return redis.error_reply('BIGKEY '..n..' bytes') end\n"
-	"local v=redis.call('DUMP',k)\n"
-	"local left=redis.call('PTTL',k)\n"
-	"if not v or left==-2 then return none end\n"
-	"return {v,left,given}";
+	LUA_BEGIN LUA_DUMP
+	"local k,t,given=find(KEYS[1])\n"
+	"if t=='none' then return given==1 and 'GIVEN' end\n"
+	"local v=dump(k,t,ARGV[3]+0)\n"
+	"if not v then return redis.error_reply('BIGKEY goes in pieces') end\n"
+	"return {v,call('PTTL',k),given}";
 
-/* ARGV[2]: milliseconds to live. ARGV[3]: on the way back, the set of marks under which copies were
- * kept here; else "". ARGV[4]: "1": the source was given the key, and what is here is out of date.
- * "0", on the way back: it knows nothing of the key, so a copy takes its place. ARGV[5]: the value.
- * RESTORE is given a date of this server's clock: it takes 0 ms for "no expiry", and older servers
- * write a relative time to their AOF, which begins anew with each restart. Before 7.0 a script that
- * writes after TIME must say so before it writes anything. The field of the hash comes last: were
- * it first, a RESTORE that fails would leave a key that counts as moved and is nowhere but at the
- * source, where it is unlinked next. */
+/* ARGV[3]: milliseconds to live. ARGV[4], ARGV[5]: `given` and `dropped` of struct redis_dump.
+ * ARGV[6]: the value. */
 static const char restore_script[] =
-	EPOCH_OR_REFUSE
-	"if redis.call('HEXISTS',KEYS[3],KEYS[1])==1 then return 0 end\n"
-	"if redis.replicate_commands then redis.replicate_commands() end\n"
-	"local n,given,here=0,ARGV[4]=='1',redis.call('EXISTS',KEYS[1])==1\n"
-	"if given and here then redis.call('UNLINK',KEYS[1]) end\n"
-	"if ARGV[3]~='' and (given or not here) then\n"
-	" for _,m in ipairs(redis.call('SMEMBERS',ARGV[3])) do\n"
-	"  local c='" REDIS_KEPT_PREFIX "'..m..':'..KEYS[1]\n"
-	"  if redis.call('EXISTS',c)==1 then\n"
-	"   if given then redis.call('UNLINK',c) else redis.call('RENAME',c,KEYS[1]) end\n"
-	"  end\n"
-	" end\n"
-	"end\n"
-	"if ARGV[5]~='' and redis.call('EXISTS',KEYS[1])==0 then\n"
-	" local left=tonumber(ARGV[2])\n"
-	" if left<0 then redis.call('RESTORE',KEYS[1],0,ARGV[5])\n"
-	" else\n"
-	"  local t=redis.call('TIME')\n"
-	"  local at=string.format('%.0f',t[1]*1000+math.floor(t[2]/1000)+left)\n"
-	"  redis.call('RESTORE',KEYS[1],at,ARGV[5],'ABSTTL')\n"
-	" end\n"
-	" n=1\n"
-	"end\n"
-	"redis.call('HSET',KEYS[3],KEYS[1],1)\n"
-	"return n";
+	LUA_BEGIN LUA_RESTORE
+	"local drops=ARGV[5]=='1' and call('HEXISTS',KEYS[3],KEYS[1])==0\n"
+	"if drops then " LUA_WRITE_WHEN_FULL "end\n"
+	"local r=restore(KEYS[1],ARGV[3],ARGV[4]=='1',ARGV[6])\n"
+	"return drops and 1 or r";
 
-/* ARGV[2]: "1": keep a copy, which takes the place of an earlier one. RENAME comes before SADD,
- * which a server without free memory refuses as the first write of a script. */
-static const char unlink_script[] =
-	EPOCH_OR_REFUSE
-	"if redis.call('HEXISTS',KEYS[3],KEYS[1])==1 then return 0 end\n"
-	"if ARGV[2]~='1' then return redis.call('UNLINK',KEYS[1]) end\n"
-	"local function name(m) return '" REDIS_KEPT_PREFIX "'..m..':'..KEYS[1] end\n"
-	"local did=redis.call('EXISTS',KEYS[1])\n"
-	"if did==1 then redis.call('RENAME',KEYS[1],name(ARGV[1])) end\n"
-	"for _,m in ipairs(redis.call('SMEMBERS',KEYS[4])) do\n"
-	" if m~=ARGV[1] and redis.call('EXISTS',name(m))==1 then\n"
-	"  if did==1 then redis.call('UNLINK',name(m))\n"
-	"  else redis.call('RENAME',name(m),name(ARGV[1])) end\n"
-	"  did=1\n"
-	" end\n"
-	"end\n"
-	"if did==1 then redis.call('SADD',KEYS[4],ARGV[1]) end\n"
-	"return did";
+static const char unlink_script[] = LUA_BEGIN LUA_UNLINK "return unlink(KEYS[1])";
 
 /* clang-format on */
 
@@ -94,12 +31,12 @@ static const char unlink_script[] =
 /* The scripts with a rule off. They return what follows first. */
 static const char *without_epoch(const char *script)
 {
-	return script + sizeof(EPOCH_OR_REFUSE) - 1;
+	return script + sizeof(LUA_EPOCH_OR_REFUSE) - 1;
 }
 
 static const char restore_without_mark[] =
     "if redis.call('EXISTS',KEYS[1])==1 then return 0 end\n"
-    "redis.call('RESTORE',KEYS[1],math.max(0,tonumber(ARGV[2])),ARGV[5])\n"
+    "redis.call('RESTORE',KEYS[1],math.max(0,tonumber(ARGV[3])),ARGV[6])\n"
     "return 1";
 
 static struct slice in_force(const char *script)
@@ -117,9 +54,9 @@ static struct slice in_force(const char *script)
 const struct op_info *redis_import_op(enum redis_import_step step)
 {
 	static const uint16_t ids[] = {
-		[IMPORT_DUMP] = RESP_IMPORT_DUMP,
-		[IMPORT_RESTORE] = RESP_IMPORT_RESTORE,
-		[IMPORT_UNLINK] = RESP_IMPORT_UNLINK,
+		[IMPORT_DUMP] = RESP_IMPORT_DUMP,     [IMPORT_RESTORE] = RESP_IMPORT_RESTORE,
+		[IMPORT_UNLINK] = RESP_IMPORT_UNLINK, [IMPORT_PIECE] = RESP_IMPORT_PIECE,
+		[IMPORT_TAG] = RESP_IMPORT_TAG,
 	};
 	return &resp_command_at(ids[step])->op;
 }
@@ -141,7 +78,7 @@ static void put_own_key(struct scratch *out, const char *prefix, const struct re
 	scratch_puts(out, SLICE("\r\n"));
 }
 
-static void put_number(struct scratch *out, int64_t v)
+void redis_import_put_number(struct scratch *out, int64_t v)
 {
 	char digits[24], *p = digits + sizeof(digits);
 	uint64_t left = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
@@ -151,48 +88,47 @@ static void put_number(struct scratch *out, int64_t v)
 	resp_put_bulk(out, (struct slice){ p, (size_t)(digits + sizeof(digits) - p) });
 }
 
-/* EVAL with the four keys and the mark; `more` arguments follow. */
-static void put_eval(struct scratch *out, struct slice script, struct slice key,
-		     const struct redis_import *im, uint32_t more)
+void redis_import_put_eval(struct scratch *out, const char *script, struct slice key,
+			   const struct redis_import *im, uint64_t more)
 {
-	resp_put_head(out, '*', 8 + more);
+	resp_put_head(out, '*', 9 + more);
 	resp_put_bulk(out, SLICE("EVAL"));
-	resp_put_bulk(out, script);
+	resp_put_bulk(out, in_force(script));
 	resp_put_bulk(out, SLICE("4"));
 	resp_put_bulk(out, key);
 	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
 	put_own_key(out, REDIS_MOVED_PREFIX, im);
 	put_own_key(out, REDIS_KEPT_PREFIX, im);
 	resp_put_bulk(out, slice_of(im->mark));
+	redis_import_put_number(out, im->keep);
+}
+
+void redis_import_put_limit(struct scratch *out, uint64_t max_bytes)
+{
+	const bool lower = max_bytes > 0 && max_bytes < REDIS_PIECE_BYTES;
+	redis_import_put_number(out, lower ? (int64_t)max_bytes : REDIS_PIECE_BYTES);
 }
 
 void redis_import_put_dump(struct scratch *out, struct slice key, const struct redis_import *im,
 			   uint64_t max_bytes)
 {
-	const struct redis_import forward = { .mark = im->mark };
-	put_eval(out, in_force(dump_script), key, im, 3);
-	put_number(out, max_bytes > INT64_MAX ? INT64_MAX : (int64_t)max_bytes);
-	put_number(out, im->keep);
-	if (im->back) put_own_key(out, REDIS_MOVED_PREFIX, &forward);
-	else resp_put_bulk(out, (struct slice){ 0 });
+	redis_import_put_eval(out, dump_script, key, im, 1);
+	redis_import_put_limit(out, max_bytes);
 }
 
 void redis_import_put_restore(struct scratch *out, struct slice key, const struct redis_import *im,
 			      const struct redis_dump *dump)
 {
-	const struct redis_import forward = { .mark = im->mark };
-	put_eval(out, in_force(restore_script), key, im, 4);
-	put_number(out, dump->left_ms);
-	if (im->back) put_own_key(out, REDIS_KEPT_PREFIX, &forward);
-	else resp_put_bulk(out, (struct slice){ 0 });
-	put_number(out, dump->given);
+	redis_import_put_eval(out, restore_script, key, im, 4);
+	redis_import_put_number(out, dump->left_ms);
+	redis_import_put_number(out, dump->given);
+	redis_import_put_number(out, dump->dropped);
 	resp_put_head(out, '$', dump->value.n - 2);
 }
 
 void redis_import_put_unlink(struct scratch *out, struct slice key, const struct redis_import *im)
 {
-	put_eval(out, in_force(unlink_script), key, im, 1);
-	put_number(out, im->keep);
+	redis_import_put_eval(out, unlink_script, key, im, 0);
 }
 
 bool redis_import_is_kept(struct slice name, struct slice *mark_out, struct slice *key_out)
@@ -239,13 +175,27 @@ enum redis_import_result redis_import_read(enum redis_import_step step, struct s
 {
 	if (says(reply, "-EPOCH ")) return IMPORT_REFUSED;
 	if (says(reply, "-BIGKEY ")) return IMPORT_BIG;
+	if (says(reply, "-UNREADABLE ")) return IMPORT_UNREADABLE;
 	int64_t did;
 	if (reply.n == 0 || reply.p[0] == '-' || reply.p[0] == '!') return IMPORT_FAILED;
 	if (step != IMPORT_DUMP) return resp_integer(reply, &did) ? IMPORT_OK : IMPORT_FAILED;
-	*dump_out =
-	    (struct redis_dump){ SLICE("\r\n"), -1, slice_eq(resp_text(reply), SLICE("GIVEN")) };
+	*dump_out = redis_dump_none();
+	dump_out->given = slice_eq(resp_text(reply), SLICE("GIVEN"));
 	if (resp_is_nil(reply) || dump_out->given) return IMPORT_ABSENT;
 	return read_dump(reply, dump_out);
+}
+
+bool redis_import_read_texts(struct slice reply, struct redis_texts *out)
+{
+	size_t head;
+	if (!resp_array(reply, &head, &out->count)) return false;
+	out->bytes = (struct slice){ reply.p + head, reply.n - head };
+	struct slice rest = out->bytes;
+	for (uint64_t i = 0; i < out->count; i++) {
+		const struct slice value = resp_next_value(&rest);
+		if (value.n == 0 || value.p[0] != '$' || resp_is_nil(value)) return false;
+	}
+	return true;
 }
 
 bool redis_import_did(struct slice reply)

@@ -2,7 +2,7 @@
  *
  *   dump     at the source: the value, and how long it has to live
  *   restore  at the target: put the value there, unless the key was moved there before in this
- *            transition, or exists there
+ *            transition
  *   unlink   at the source, only after restore was answered: take the key away
  *
  * Each script runs whole or not at all, refuses when the epoch key of its server is not the mark it
@@ -25,7 +25,11 @@
  * One server that both rings name differently keeps its keys: unlink finds the key among those that
  * were moved to this very server.
  *
- * Values go as DUMP gives them, so every type keeps all it has. Expiry goes as the time that is
+ * A key may be at the target without a record of its move, for instance if somebody wrote it past
+ * the proxies. It stays. If the source has another value, a store keeps that under a name of ours.
+ *
+ * Small values go as DUMP gives them. Large ones, and those whose dump the target cannot read, go
+ * by their contents in place of dump and restore: redis_pieces.h. Expiry goes as the time that is
  * left, so the clocks of two servers may differ; a key lives longer by the time that its value is
  * on the way. Servers: 5.0 or newer.
  *
@@ -47,6 +51,19 @@
 /* + epoch, and "-r" as above: set of the marks under which copies were kept.
  * + mark + ":" + key: such a copy */
 #define REDIS_KEPT_PREFIX  RESP_OWN_PREFIX "kept:"
+/* + epoch, "-r" as above, ":" and key: a value that is not complete yet */
+#define REDIS_PART_PREFIX  RESP_OWN_PREFIX "part:"
+/* + epoch: how many keys this server of a store may take while it is full */
+#define REDIS_ROOM_PREFIX  RESP_OWN_PREFIX "room:"
+
+/* These two outlast the transition, whose clean-up deletes only names with a second colon. */
+/* + 40 digits: the source's value of a key that the target had, too */
+#define REDIS_CONFLICT_PREFIX RESP_OWN_PREFIX "conflict-"
+/* hash: from these names to the keys */
+#define REDIS_CONFLICTS_KEY   RESP_OWN_PREFIX "conflicts"
+
+/* The most bytes of a dump or a piece. A server needs about a millisecond for them. */
+enum { REDIS_PIECE_BYTES = 512 << 10 };
 
 static inline bool redis_import_is_ours(struct slice key)
 {
@@ -63,7 +80,7 @@ struct redis_import {
 	bool keep;	  /* a store: the source keeps a copy                          */
 };
 
-enum redis_import_step { IMPORT_DUMP, IMPORT_RESTORE, IMPORT_UNLINK };
+enum redis_import_step { IMPORT_DUMP, IMPORT_RESTORE, IMPORT_UNLINK, IMPORT_PIECE, IMPORT_TAG };
 
 /* What to take the reply for, in talk_ask() or a request. */
 const struct op_info *redis_import_op(enum redis_import_step step);
@@ -73,10 +90,17 @@ struct redis_dump {
 	int64_t left_ms;    /* to live; < 0: for ever                           */
 	bool given;	    /* on the way back: the source was given this key before, so what the
 			     * target has is out of date. Set with IMPORT_ABSENT, too */
+	bool dropped;	    /* the source has a value, but it is given up */
 };
 
-/* Each appends one request to `out`. max_bytes: more (by MEMORY USAGE, with its samples) is not
- * dumped; 0: no limit. */
+/* No value. */
+static inline struct redis_dump redis_dump_none(void)
+{
+	return (struct redis_dump){ .value = SLICE("\r\n"), .left_ms = -1 };
+}
+
+/* Each appends one request to `out`. max_bytes: a larger key is not dumped; never more than
+ * REDIS_PIECE_BYTES, which 0 stands for. */
 void redis_import_put_dump(struct scratch *out, struct slice key, const struct redis_import *im,
 			   uint64_t max_bytes);
 /* All but the end, which is dump->value. With an empty one ("\r\n"): the source does not have the
@@ -88,18 +112,38 @@ void redis_import_put_unlink(struct scratch *out, struct slice key, const struct
 /* The names of our own keys: "twinring:moved:7-r", "twinring:kept:7-r". */
 void redis_import_put_name(struct scratch *out, const char *prefix, const struct redis_import *im);
 
+/* For redis_pieces.c and redis_tags.c. */
+/* EVAL with the arguments that all scripts have; the caller appends `more`. */
+void redis_import_put_eval(struct scratch *out, const char *script, struct slice key,
+			   const struct redis_import *im, uint64_t more);
+void redis_import_put_number(struct scratch *out, int64_t v);
+/* max_bytes, as redis_import_put_dump() takes it. */
+void redis_import_put_limit(struct scratch *out, uint64_t max_bytes);
+
 enum redis_import_result {
-	IMPORT_OK,	/* dump: *dump_out is set; restore, unlink: done or not needed       */
-	IMPORT_ABSENT,	/* dump: the source has no such key (any more); dump_out->given is set */
-	IMPORT_BIG,	/* dump: over the limit                                              */
-	IMPORT_REFUSED, /* the server's epoch key is not this mark                           */
-	IMPORT_FAILED,	/* the server's own error: out of memory, a payload it cannot read...*/
+	IMPORT_OK,	   /* dump: *dump_out is set; restore, unlink: done or not needed       */
+	IMPORT_ABSENT,	   /* dump: the source has no such key (any more); dump_out->given is set */
+	IMPORT_BIG,	   /* dump: the key has to go in pieces                                 */
+	IMPORT_UNREADABLE, /* restore: the target cannot read the dump; pieces may do        */
+	IMPORT_REFUSED,	   /* the server's epoch key is not this mark                           */
+	IMPORT_FAILED,	   /* the server's own error: out of memory, no permission...   */
 };
 
 /* `reply`: whole and legal. *dump_out points into it. */
 enum redis_import_result redis_import_read(enum redis_import_step step, struct slice reply,
 					   struct redis_dump *dump_out);
-/* restore, unlink: did it change anything? */
+
+/* Bulk strings, one after the other: what one script answers, and the next one gets as arguments.
+ */
+struct redis_texts {
+	struct slice bytes;
+	uint64_t count;
+};
+
+/* False: `reply` is not an array of bulk strings. *out points into it. */
+bool redis_import_read_texts(struct slice reply, struct redis_texts *out);
+/* restore, unlink: did it change anything? With `dropped`: was it this request that gave the value
+ * up? */
 bool redis_import_did(struct slice reply);
 
 #endif

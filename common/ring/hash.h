@@ -67,6 +67,11 @@ static inline bool hash_cut_is_whole(const struct hash_cut *cut)
 	return cut->tag[0] == 0 && cut->stop[0] == 0 && !cut->skips_prefix;
 }
 
+static inline bool hash_cut_equal(const struct hash_cut *a, const struct hash_cut *b)
+{
+	return memcmp(a, b, sizeof(*a)) == 0;
+}
+
 /* What to hash of `key`. The result points into it. */
 static inline struct slice hash_cut_apply(struct slice key, const struct hash_cut *cut)
 {

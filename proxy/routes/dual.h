@@ -51,8 +51,6 @@ void dual_redis_send(const struct dual_way *way, struct request *req);
 /* A request for a key that stays, at the owner, behind all that its client has asked for before. */
 void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
 		     struct request *req);
-/* What the worker's imports keep, at its end. */
-void imports_free(struct core *core);
 
 /* Do all its keys belong to one server, or will they? */
 bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,

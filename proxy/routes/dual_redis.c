@@ -4,63 +4,22 @@
  */
 
 #include <stdlib.h>
-#include <xxhash.h>
 
 #include "common/base/mutation.h"
 #include "common/base/memory.h"
 #include "common/proto/codec_resp.h"
-#include "common/proto/redis_import.h"
 #include "proxy/routes/dual.h"
-#include "proxy/routes/flow.h"
+#include "proxy/routes/import_key.h"
+#include "proxy/routes/import_tag.h"
+#include "proxy/routes/imports.h"
 
-struct redis_flow;
-/* A key that moves, of a flow. */
-struct redis_key {
-	struct slice name;
-	struct dest *source; /* where it may still be; NULL: that server is lost, and the key with
-			      * it, unless import_recalls() */
+enum {
+	PIECES_WAIT_US = 4000000, /* a command waits so long for a large key ...          */
+	TAGS_WAIT_US = 30000000,  /* ... and a script so long for the keys of its tags    */
+	UNLISTED_POLL_MS = 5,
+	KEYS_PER_NAME = 3, /* a key that a script names, the key named as its tag, the tag */
 };
-/* How an import ended. Good only during the call. */
-struct import_end {
-	enum import_how {
-		IMPORT_MOVED,	/* the source does not have the key (any more)                 */
-		IMPORT_TOO_BIG, /* it is as it was, at the source                             */
-		IMPORT_UNSURE,	/* it may be at the source, at the owner, or both: nothing may be
-				   done */
-	} how;
-	enum err err;	    /* UNSURE: a request failed in the proxy ...             */
-	const char *server; /* ... and at whom; ring name                            */
-	bool brought;	    /* MOVED: the source had the key until now                        */
-	bool unrecorded;    /* MOVED: a store, and the owner does not count the key as moved  */
-	struct slice text;  /* UNSURE and err is ERR_NONE: the error for the client  */
-};
-typedef void (*import_done_fn)(struct redis_flow *f, const struct import_end *end);
-struct redis_flow {
-	struct flow base;
-	const struct transition *transition;
-	const struct op_info *info; /* the client's command */
-	struct redis_key *keys;	    /* those that move: &one, or in `memory` */
-	struct redis_key one;
-	struct buf *memory;
-	uint32_t key_count;
-	uint32_t imported; /* of these, so far */
-	uint8_t rule;	   /* enum redis_rule */
-	bool whole;	   /* `keys` are all that the command names, and all end up at the owner */
-	bool brought;	   /* some of them were at the source until now */
-	bool unrecorded;   /* of some the owner does not know that they count as moved */
 
-	/* of a key's import, while it is waited for */
-	const struct redis_key *key;
-	import_done_fn done;
-	bool drops;  /* The owner only records the key as moved: the value is given up */
-	bool absent; /* ... there is none                                        */
-	uint64_t key_hash;
-	LIST_ENTRY(redis_flow) leader;	     /* it imports, and others wait for it ... */
-	STAILQ_HEAD(, redis_flow) followers; /* ... in the order in which they came    */
-	STAILQ_ENTRY(redis_flow) follower;
-};
-/* A flow for a request whose moving keys are keys[0..count), which are copied; all have the owner
- * the owner in the end. `rule` as below. */
 enum redis_rule {
 	REDIS_AT_A,   /* the authority has it                                        */
 	REDIS_HELD,   /* a read while nobody writes: at the source; what the source has not, at the
@@ -70,16 +29,6 @@ enum redis_rule {
 	REDIS_REFUSE, /* this proxy has lost touch                                   */
 	REDIS_RULES
 };
-
-static void import_start(struct redis_flow *f, const struct redis_key *key, import_done_fn done);
-static bool import_is_done(struct core *core, const struct transition *t, struct slice key,
-			   const struct dest *owner, const struct dest *source,
-			   enum op_access access);
-static bool import_recalls(const struct redis_flow *f, const struct redis_key *key);
-static bool import_may_drop(const struct redis_flow *f);
-static void dual_redis_start(const struct transition *t, const struct server_pool *pool,
-			     enum redis_rule rule, struct dest *owner, const struct redis_key *keys,
-			     uint32_t count, bool whole, struct request *req);
 
 /* --- the rules ----------------------------------------------------------------------------- */
 
@@ -95,11 +44,72 @@ static const uint8_t rules[PHASE_MAX][2] = {
 	[PHASE_DRAIN_R] = { REDIS_AT_A, REDIS_AT_A },
 };
 
-static enum redis_rule dual_redis_rule(enum phase phase, bool fenced, const struct op_info *info)
+/* `tags`: see tags_needed(). A script that only reads waits in HOLD all the same: nobody can say
+ * whether the keys that it makes up are still at the source. */
+static enum redis_rule dual_redis_rule(const struct dual_way *way, const struct op_info *info,
+				       const struct hash_cut *tags)
 {
-	if (fenced && !MUTATED(NOFENCE)) return REDIS_REFUSE;
+	const enum phase phase = way->phase;
+	if (way->fenced && !MUTATED(NOFENCE)) return REDIS_REFUSE;
 	if (MUTATED(NOHOLD) && (phase == PHASE_HOLD || phase == PHASE_HOLD_R)) return REDIS_IMPORT;
-	return rules[phase][info->access == OP_READ ? 0 : 1];
+	return rules[phase][info->access == OP_READ && !tags ? 0 : 1];
+}
+
+/* --- scripts ------------------------------------------------------------------------------- */
+
+static bool has_script(struct slice transaction)
+{
+	while (transaction.n > 0) {
+		const struct slice request = resp_next_value(&transaction);
+		size_t head;
+		uint64_t count;
+		if (!resp_array(request, &head, &count) || count == 0) return false;
+		const struct resp_command *row =
+		    resp_command_find(resp_text(resp_value(request.p + head, request.n - head)));
+		if (row && row->rule == RULE_SCRIPT) return true;
+	}
+	return false;
+}
+
+/* A script may make up more keys under the tags of those that it names. So it needs all keys of
+ * these tags, and so does a transaction with a script. Returns what cuts the tag out of a key;
+ * NULL: the request needs only the keys that it names. */
+static const struct hash_cut *tags_needed(const struct server_pool *pool, const struct request *req)
+{
+	const struct op_info *info = req->info;
+	const bool several = info->id == RESP_TRANSACTION || info->id == RESP_TRANSACTION_PARTS;
+	if (!several && resp_command_of(info)->rule != RULE_SCRIPT) return NULL;
+	const struct hash_cut *cut = redis_tags_cut(pool->spec, pool->next->spec);
+	return cut && (!several || has_script(req->head)) ? cut : NULL;
+}
+
+static struct redis_key key_on(const struct dual_way *way, struct slice name)
+{
+	return (struct redis_key){ .name = name,
+				   .source = way->source,
+				   .lost = way->source_lost,
+				   .back = !phase_is_forward(way->phase) };
+}
+
+/* Append the tags of keys[0..count), for which there is room; returns the new count. "{a}b" has the
+ * tag of "a", which no list has: that key is appended, too. */
+static uint32_t add_tags(const struct server_pool *pool, const struct hash_cut *tags,
+			 struct redis_key *keys, uint32_t count)
+{
+	const bool alike = hash_cut_equal(&pool->spec->cut, &pool->next->spec->cut);
+	uint32_t n = count;
+	for (uint32_t i = 0; i < count; i++) {
+		struct redis_key tag = keys[i];
+		tag.name = hash_cut_apply(keys[i].name, tags);
+		if (alike && n > count && slice_eq(keys[n - 1].name, tag.name)) continue;
+		if (alike && tag.name.n < keys[i].name.n && !redis_import_is_ours(tag.name) &&
+		    hash_cut_apply(tag.name, tags).n == tag.name.n)
+			keys[n++] = tag;
+		tag.is_tag = true;
+		tag.slice = transition_slice(hash_cut_apply(keys[i].name, &pool->spec->cut));
+		keys[n++] = tag;
+	}
+	return n;
 }
 
 /* --- at the owner -------------------------------------------------------------------------- */
@@ -115,7 +125,9 @@ static void redis_on_reply(struct flow *flow, const struct answer *a)
 {
 	const struct redis_flow *f = (const struct redis_flow *)flow;
 	redis_count_read(f, a, f->brought ? POOL_moving_misses : POOL_moving_hits);
-	flow_answer(flow, a);
+	if (f->deleted && slice_eq(a->bytes, SLICE(":0\r\n")))
+		flow_say(flow, REPLY_HIT, SLICE(":1\r\n"));
+	else flow_answer(flow, a);
 }
 
 static const struct flow_type redis_flow_type;
@@ -133,6 +145,7 @@ static void redis_skip_next_import(const struct redis_flow *f)
 	if (f->unrecorded && next->info->access != OP_READ) return;
 	if (f->rule != REDIS_IMPORT || next->rule != REDIS_IMPORT) return;
 	next->imported = 1;
+	next->may_read_at_source = false;
 	next->unrecorded = f->unrecorded;
 }
 
@@ -174,6 +187,46 @@ static void redis_answer_held(struct redis_flow *f, struct slice value, const st
 	flow_answer(&f->base, &held);
 }
 
+static void redis_import_next(struct redis_flow *f);
+
+/* The source has only `present` of the keys. */
+static void redis_not_held(struct redis_flow *f, int64_t present)
+{
+	f->may_read_at_source = false;
+	if (f->rule == REDIS_IMPORT) redis_import_next(f);
+	else if (present == 0 && f->whole) redis_at_a(f);
+	else redis_try_again(f, "some keys have moved to another server, others not yet");
+}
+
+static void redis_on_exists(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	int64_t present;
+	if (a->err || !resp_integer(a->bytes, &present)) flow_answer(flow, a);
+	else if (present == f->key_count) redis_answer_held(f, f->held.bytes, &f->held);
+	else redis_not_held(f, present);
+}
+
+/* A full server refuses MULTI. There the read runs by itself, and EXISTS follows: keys only leave
+ * the source, so those that it has now it had during the read. */
+static void redis_on_read_alone(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	struct scratch *out = &flow->core->text;
+	if (a->err) {
+		flow_answer(flow, a);
+		return;
+	}
+	if (f->held.buf) buf_unref(f->held.buf);
+	f->held.buf = buf_hold(&flow->core->bufs, a->buf, a->bytes, &f->held.bytes);
+	scratch_clear(out);
+	resp_put_head(out, '*', 1 + f->key_count);
+	resp_put_bulk(out, SLICE("EXISTS"));
+	for (uint32_t i = 0; i < f->key_count; i++) resp_put_bulk(out, f->keys[i].name);
+	flow_call(flow, f->keys[0].source, &resp_command_at(RESP_EXISTS)->op, scratch_slice(out),
+		  (struct slice){ 0 }, NULL, redis_on_exists);
+}
+
 static void redis_on_held(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *f = (struct redis_flow *)flow;
@@ -182,18 +235,27 @@ static void redis_on_held(struct flow *flow, const struct answer *a)
 		return;
 	}
 	struct resp_held held = resp_read_held(a->bytes);
-	if (held.present < 0) {
+	if (held.present < 0 && slice_begins(held.value, SLICE("-OOM "))) {
+		flow_call(flow, f->keys[0].source, f->info, flow->head, flow->body, flow->in,
+			  redis_on_read_alone);
+	} else if (held.present < 0) {
 		flow_answer(flow, &(struct answer){ .bytes = held.value,
 						    .buf = a->buf,
 						    .kind = REPLY_ERROR,
 						    .server = a->server });
 	} else if (held.present == f->key_count) {
 		redis_answer_held(f, held.value, a);
-	} else if (held.present == 0 && f->whole) {
-		redis_at_a(f);
 	} else {
-		redis_try_again(f, "some keys have moved to another server, others not yet");
+		redis_not_held(f, held.present);
 	}
+}
+
+static bool redis_has_one_source(const struct redis_flow *f)
+{
+	for (uint32_t i = 1; i < f->key_count; i++)
+		if (f->keys[i].source != f->keys[0].source && !(f->keys[i].lost && f->keys[0].lost))
+			return false;
+	return true;
 }
 
 /* At the source, and whether the source has the key, at one moment. At the source first: what the
@@ -204,12 +266,11 @@ static void redis_held(struct redis_flow *f)
 	struct dest *source = f->keys[0].source;
 	struct scratch *out = &flow->core->text;
 	struct scratch names = { 0 };
-	for (uint32_t i = 1; i < f->key_count; i++) {
-		if (f->keys[i].source == source) continue;
+	if (!redis_has_one_source(f)) {
 		redis_try_again(f, "the keys are on their way from several servers to one");
 		return;
 	}
-	if (!source) { /* lost */
+	if (f->keys[0].lost) {
 		if (f->whole) redis_at_a(f);
 		else redis_try_again(f, "the server that had the keys is lost");
 		return;
@@ -227,24 +288,35 @@ static void redis_held(struct redis_flow *f)
 
 /* --- imports ------------------------------------------------------------------------------- */
 
-static void redis_import_next(struct redis_flow *f);
+/* The import takes long. The client gets an error in the end, but the work done is not lost. */
+static void redis_wait(struct redis_flow *f, enum import_how how)
+{
+	struct flow *flow = &f->base;
+	const bool script = f->keys[f->key_count - 1].is_tag;
+	const uint64_t waited_us = core_now(flow->core) - flow->parent->start_us;
+	if (waited_us < (script ? TAGS_WAIT_US : PIECES_WAIT_US))
+		flow_sleep(flow, how == IMPORT_UNLISTED ? UNLISTED_POLL_MS : 0);
+	else if (script) redis_try_again(f, "the keys of this hash tag are still being moved");
+	else redis_try_again(f, "the key is large, and is still being moved");
+}
 
 static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 {
 	switch (end->how) {
 	case IMPORT_MOVED:
+		import_tag_forget(f);
 		f->imported++;
+		f->may_read_at_source = false;
 		f->brought |= end->brought;
 		f->unrecorded |= end->unrecorded;
 		redis_import_next(f);
 		break;
-	case IMPORT_TOO_BIG:
-		if (import_may_drop(f)) redis_import_next(f); /* the leader was a read */
-		else if (f->info->access == OP_READ && f->imported == 0 && f->whole) redis_held(f);
-		else
-			redis_try_again(f, "the key is over the pool's move_max_bytes: it cannot "
-					   "be written to before it was moved");
+	case IMPORT_STAYS:
+		if (f->may_read_at_source) redis_held(f);
+		else flow_say(&f->base, REPLY_ERROR, end->text);
 		break;
+	case IMPORT_UNFINISHED:
+	case IMPORT_UNLISTED: redis_wait(f, end->how); break;
 	case IMPORT_UNSURE:
 		if (end->err) flow_fail(&f->base, end->err, end->server);
 		else flow_say(&f->base, REPLY_ERROR, end->text);
@@ -254,22 +326,25 @@ static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 
 static bool redis_needs_none(struct redis_flow *f, const struct redis_key *key)
 {
-	if (!key->source && !import_recalls(f, key)) return true; /* lost */
+	if (key->lost && !import_key_recalls(f, key)) return true;
 	struct core *core = f->base.core;
-	if (!import_is_done(core, f->transition, key->name, f->base.owner, key->source,
-			    f->info->access))
+	if (!imports_is_done(core, f->transition, key, f->base.owner, f->info->access))
 		return false;
-	f->unrecorded |=
-	    !import_is_done(core, f->transition, key->name, f->base.owner, key->source, OP_WRITE);
+	f->unrecorded |= !imports_is_done(core, f->transition, key, f->base.owner, OP_WRITE);
 	return true;
 }
 
 static void redis_import_next(struct redis_flow *f)
 {
-	while (f->imported < f->key_count && redis_needs_none(f, &f->keys[f->imported]))
+	while (f->imported < f->key_count && redis_needs_none(f, &f->keys[f->imported])) {
+		import_tag_forget(f);
 		f->imported++;
+		f->may_read_at_source = false;
+	}
+	const struct redis_key *key = &f->keys[f->imported];
 	if (f->imported == f->key_count) redis_at_a(f);
-	else import_start(f, &f->keys[f->imported], redis_on_import);
+	else if (key->is_tag) import_tag(f, key, redis_on_import);
+	else import_key(f, key, redis_on_import);
 }
 
 static void redis_on_target_first(struct flow *flow, const struct answer *a)
@@ -304,7 +379,12 @@ static void redis_start(struct flow *flow)
 	case REDIS_AT_A: redis_at_a(f); break;
 	case REDIS_HELD: redis_held(f); break;
 	case REDIS_PARK: flow_park(flow, f->transition->rules.hold_park_ms); break;
-	case REDIS_IMPORT: redis_import(f); break;
+	case REDIS_IMPORT:
+		/* The lease may have run out while the flow waited. */
+		if (dual_is_fenced(flow->core, f->transition) && !MUTATED(NOFENCE))
+			flow_fail(flow, ERR_FENCED, NULL);
+		else redis_import(f);
+		break;
 	case REDIS_REFUSE:
 	case REDIS_RULES: flow_fail(flow, ERR_FENCED, NULL); break;
 	}
@@ -318,6 +398,8 @@ static void redis_on_unpark(struct flow *flow)
 static void redis_fini(struct flow *flow)
 {
 	struct redis_flow *f = (struct redis_flow *)flow;
+	import_tag_forget(f);
+	if (f->held.buf) buf_unref(f->held.buf);
 	if (f->memory) buf_unref(f->memory);
 }
 
@@ -346,13 +428,8 @@ static struct redis_key *redis_keep_keys(struct redis_flow *f, const struct redi
 	return kept;
 }
 
-void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
-		     struct request *req)
-{
-	struct redis_key key = { req->key, NULL };
-	dual_redis_start(t, pool, REDIS_AT_A, owner, &key, 1, true, req);
-}
-
+/* A flow for a request whose moving keys are keys[0..count), which are copied; all end up at
+ * `owner`. */
 static void dual_redis_start(const struct transition *t, const struct server_pool *pool,
 			     enum redis_rule rule, struct dest *owner, const struct redis_key *keys,
 			     uint32_t count, bool whole, struct request *req)
@@ -369,6 +446,15 @@ static void dual_redis_start(const struct transition *t, const struct server_poo
 	f->one.name = f->base.key;
 	/* The only one that moves need not be the command's first. */
 	if (count > 1 || keys[0].name.p != req->key.p) f->keys = redis_keep_keys(f, keys, count);
+	f->may_read_at_source = req->info->access == OP_READ && whole && !keys[count - 1].is_tag &&
+				redis_has_one_source(f);
+}
+
+void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
+		     struct request *req)
+{
+	struct redis_key key = { .name = req->key };
+	dual_redis_start(t, pool, REDIS_AT_A, owner, &key, 1, true, req);
 }
 
 /* A server that would have to be asked, and is ejected: nothing can be done now. Or NULL. */
@@ -382,11 +468,15 @@ static const struct dest *dual_redis_out(const struct dual_way *way, enum redis_
 void dual_redis_send(const struct dual_way *way, struct request *req)
 {
 	struct core *core = req->view->core;
-	enum redis_rule rule = dual_redis_rule(way->phase, way->fenced, req->info);
-	struct redis_key key = { req->key, way->source_lost ? NULL : way->source };
-	bool done = rule == REDIS_IMPORT && !way->source_lost &&
-		    import_is_done(core, way->transition, req->key, way->owner, way->source,
-				   req->info->access);
+	const struct hash_cut *tags = tags_needed(way->pool, req);
+	enum redis_rule rule = dual_redis_rule(way, req->info, tags);
+	struct redis_key keys[KEYS_PER_NAME] = { key_on(way, req->key) };
+	const uint32_t count =
+	    tags && rule == REDIS_IMPORT ? add_tags(way->pool, tags, keys, 1) : 1;
+	bool done = rule == REDIS_IMPORT && !way->source_lost;
+	for (uint32_t i = 0; i < count && done; i++)
+		done =
+		    imports_is_done(core, way->transition, &keys[i], way->owner, req->info->access);
 	if (done) rule = REDIS_AT_A;
 	const struct dest *out = dual_redis_out(way, rule);
 	if (rule == REDIS_REFUSE) {
@@ -400,326 +490,9 @@ void dual_redis_send(const struct dual_way *way, struct request *req)
 			dual_count(way->pool, core, POOL_moving_hits);
 		dest_send(way->owner, req);
 	} else {
-		dual_redis_start(way->transition, way->pool, rule, way->owner, &key, 1, true, req);
+		dual_redis_start(way->transition, way->pool, rule, way->owner, keys, count, true,
+				 req);
 	}
-}
-
-/* --- a key is brought from the source to the owner ----------------------------------------- */
-
-/* dump, restore, unlink.
- *
- * The order is what makes it safe (common/proto/redis_import.h,
- * tests/model/transition_storage.pml): the source keeps the key until the owner has it and its
- * mark, and the client's command waits until the source has let go. Should any step fail, the
- * command fails as well; the next one that touches the key takes it up where this one stopped.
- *
- * A key that is too large to be moved while clients wait stays where it is, readable. A cache
- * cannot wait for a mover: there a write drops it, with the same steps and no value. */
-
-enum { IMPORT_BUCKETS = 256, MOVED_SLOTS = 4096, MOVED_KEY_MAX = 46 };
-
-/* A key that the source was found not to have. Under one mark that stays so: nobody writes to the
- * source, and what could still reach it is refused. Only a new epoch may bring keys there. */
-struct moved {
-	uint64_t key_hash, mark_hash;
-	uint64_t owner, source; /* dest.id: never used again for another server */
-	uint8_t recorded;	/* The owner has it among the keys that were moved there: see
-				   import_on_dump() */
-	uint8_t n;
-	char key[MOVED_KEY_MAX];
-};
-_Static_assert(sizeof(struct moved) == 80, "compared as a whole: it has no gaps");
-
-/* Of one worker: the flows that import, by key; and some of the keys that need no import. */
-struct key_imports {
-	LIST_HEAD(, redis_flow) buckets[IMPORT_BUCKETS];
-	struct moved moved[MOVED_SLOTS];
-};
-
-static struct key_imports *imports_get(struct core *core)
-{
-	if (!core->imports) core->imports = xcalloc(1, sizeof(*core->imports));
-	return core->imports;
-}
-
-static uint64_t hash_of(struct slice s)
-{
-	return XXH3_64bits(s.p, s.n);
-}
-
-/* `source`: NULL: lost. */
-static struct moved moved_entry(const struct transition *t, struct slice key,
-				const struct dest *owner, const struct dest *source)
-{
-	struct moved m = { .key_hash = hash_of(key),
-			   .owner = owner->id,
-			   .source = source ? source->id : 0,
-			   .recorded = true,
-			   .n = (uint8_t)key.n };
-	m.mark_hash = hash_of(slice_of(t->rules.mark ? t->rules.mark : ""));
-	memcpy(m.key, key.p, key.n);
-	return m;
-}
-
-/* May a command with this access run at the owner without an import: is it known that the source
- * does not have the key, and will not before the next mark? */
-static bool import_is_done(struct core *core, const struct transition *t, struct slice key,
-			   const struct dest *owner, const struct dest *source,
-			   enum op_access access)
-{
-	if (!core->imports || key.n > MOVED_KEY_MAX) return false;
-	struct moved m = moved_entry(t, key, owner, source);
-	const struct moved *known = &core->imports->moved[m.key_hash % MOVED_SLOTS];
-	if (memcmp(known, &m, sizeof(m)) == 0) return true;
-	m.recorded = false;
-	return access == OP_READ && memcmp(known, &m, sizeof(m)) == 0;
-}
-
-static void import_remember(const struct redis_flow *f, bool recorded)
-{
-	struct key_imports *all = f->base.core->imports;
-	struct slice key = f->key->name;
-	if (key.n > MOVED_KEY_MAX) return;
-	struct moved m = moved_entry(f->transition, key, f->base.owner, f->key->source);
-	m.recorded = recorded;
-	all->moved[m.key_hash % MOVED_SLOTS] = m;
-}
-
-static const char *import_mark(const struct redis_flow *f)
-{
-	const char *mark = f->transition->rules.mark;
-	return mark ? mark : "";
-}
-
-static bool import_is_back(const struct redis_flow *f, struct slice key)
-{
-	struct slice routed = hash_cut_apply(key, &f->base.pool->spec->cut);
-	return !phase_is_forward(transition_phase(&f->transition->rules, routed));
-}
-
-static struct redis_import import_rules(const struct redis_flow *f)
-{
-	return (struct redis_import){ .mark = import_mark(f),
-				      .back = import_is_back(f, f->key->name),
-				      .keep = f->transition->rules.storage };
-}
-
-/* The flow that brings the same key the same way under the same mark, if there is one. A newer
- * snapshot's does not count for one of an older: the epoch may be another. */
-static struct redis_flow *import_leader(struct key_imports *all, const struct redis_flow *f)
-{
-	struct redis_flow *l;
-	LIST_FOREACH (l, &all->buckets[f->key_hash % IMPORT_BUCKETS], leader) {
-		if (l->key_hash == f->key_hash && slice_eq(l->key->name, f->key->name) &&
-		    l->base.owner == f->base.owner && l->key->source == f->key->source &&
-		    strcmp(import_mark(l), import_mark(f)) == 0)
-			return l;
-	}
-	return NULL;
-}
-
-static void import_count(const struct redis_flow *f, enum pool_metric m)
-{
-	dual_count(f->base.pool, f->base.core, m);
-}
-
-static void import_tell(struct redis_flow *f, const struct import_end *end)
-{
-	import_done_fn done = f->done;
-	f->done = NULL;
-	f->key = NULL;
-	done(f, end);
-}
-
-static void import_finish(struct redis_flow *f, const struct import_end *end)
-{
-	STAILQ_HEAD(, redis_flow) followers = STAILQ_HEAD_INITIALIZER(followers);
-	struct redis_flow *next;
-	if (end->how == IMPORT_UNSURE) import_count(f, POOL_import_errors);
-	if (end->how == IMPORT_MOVED) import_remember(f, !end->unrecorded);
-	LIST_REMOVE(f, leader);
-	STAILQ_CONCAT(&followers, &f->followers);
-	import_tell(f, end); /* which may end it */
-	while ((next = STAILQ_FIRST(&followers))) {
-		STAILQ_REMOVE_HEAD(&followers, follower);
-		import_tell(next, end);
-	}
-}
-
-static void import_fail(struct redis_flow *f, const struct answer *a)
-{
-	import_finish(
-	    f, &(struct import_end){ .how = IMPORT_UNSURE, .err = a->err, .server = a->server });
-}
-
-static void import_refuse(struct redis_flow *f, const char *why, const struct answer *a)
-{
-	char text[256];
-	struct slice said = a->bytes;
-	if (said.n > 120) said.n = 120;
-	int n = snprintf(text, sizeof(text) - 2, "-TRYAGAIN %s: server %s said %.*s", why,
-			 a->server ? a->server : "", (int)said.n, said.p);
-	if (n > (int)sizeof(text) - 3) n = sizeof(text) - 3; /* the server has a long name */
-	/* One line, whatever it said. */
-	while (n > 0 && (text[n - 1] == '\r' || text[n - 1] == '\n')) n--;
-	for (int i = 0; i < n; i++)
-		if ((unsigned char)text[i] < ' ') text[i] = ' ';
-	memcpy(text + n, "\r\n", 2);
-	import_finish(
-	    f, &(struct import_end){ .how = IMPORT_UNSURE, .text = { text, (size_t)n + 2 } });
-}
-
-/* What an answer means that is not simply good. true: the import has ended. */
-static bool import_ends(struct redis_flow *f, enum redis_import_result result,
-			const struct answer *a)
-{
-	switch (result) {
-	case IMPORT_OK: return false;
-	case IMPORT_ABSENT:
-		import_finish(f,
-			      &(struct import_end){ .how = IMPORT_MOVED,
-						    .unrecorded = f->transition->rules.storage });
-		return true;
-	case IMPORT_BIG:
-		import_finish(f, &(struct import_end){ .how = IMPORT_TOO_BIG });
-		return true;
-	case IMPORT_REFUSED:
-		import_refuse(f, "the transition has gone on, and the key is not moved yet", a);
-		return true;
-	case IMPORT_FAILED: import_refuse(f, "the key cannot be moved", a); return true;
-	}
-	return true;
-}
-
-/* A store's key is on its way back: the owner may have kept a copy, should the source have lost it.
- */
-static bool import_recalls(const struct redis_flow *f, const struct redis_key *key)
-{
-	return f->transition->rules.storage && import_is_back(f, key->name);
-}
-
-static bool import_has_writer(const struct redis_flow *f)
-{
-	const struct redis_flow *other;
-	if (f->info->access != OP_READ) return true;
-	STAILQ_FOREACH (other, &f->followers, follower)
-		if (other->info->access != OP_READ) return true;
-	return false;
-}
-
-static void import_on_unlink(struct flow *flow, const struct answer *a)
-{
-	struct redis_flow *f = (struct redis_flow *)flow;
-	if (a->err) {
-		import_fail(f, a);
-	} else if (!import_ends(f, redis_import_read(IMPORT_UNLINK, a->bytes, NULL), a)) {
-		import_count(f, f->drops ? POOL_import_drops : POOL_imported);
-		import_finish(f, &(struct import_end){ .how = IMPORT_MOVED, .brought = true });
-	}
-}
-
-static void import_on_restore(struct flow *flow, const struct answer *a)
-{
-	struct redis_flow *f = (struct redis_flow *)flow;
-	struct scratch *out = &flow->core->text;
-	if (a->err) {
-		import_fail(f, a);
-		return;
-	}
-	enum redis_import_result result = redis_import_read(IMPORT_RESTORE, a->bytes, NULL);
-	/* Without free memory it cannot remember that there is no such key: for reads it need not.
-	 */
-	if (result == IMPORT_FAILED && f->absent && !import_has_writer(f)) result = IMPORT_ABSENT;
-	if (import_ends(f, result, a)) return;
-	if (f->absent) {
-		import_finish(f, &(struct import_end){ .how = IMPORT_MOVED });
-		return;
-	}
-	struct redis_import im = import_rules(f);
-	scratch_clear(out);
-	redis_import_put_unlink(out, f->key->name, &im);
-	flow_call(flow, f->key->source, redis_import_op(IMPORT_UNLINK), scratch_slice(out),
-		  (struct slice){ 0 }, NULL, import_on_unlink);
-}
-
-/* Too large to be moved is no obstacle for it. */
-static bool import_may_drop(const struct redis_flow *f)
-{
-	return !f->transition->rules.storage && f->info->access != OP_READ;
-}
-
-/* The source does not have the key: must the owner be told so? A source of a store that crashes may
- * come back with an old snapshot, and so with a key that it did not have any more. Before such a
- * key is written to at the owner, the owner records it as moved: else the old value would return
- * once the key is deleted there. On the way forward reads need no record. On the way back it is the
- * owner that may have an old value, or a copy of what the source has lost. */
-static bool import_tells_absence(const struct redis_flow *f, const struct redis_dump *dump)
-{
-	return dump->given || import_recalls(f, f->key) ||
-	       (f->transition->rules.storage && import_has_writer(f));
-}
-
-/* Bring what the source said to the owner; `from`: whose bytes that are, or NULL. */
-static void import_restore(struct redis_flow *f, const struct redis_dump *dump, struct buf *from)
-{
-	struct scratch *out = &f->base.core->text;
-	struct redis_import im = import_rules(f);
-	scratch_clear(out);
-	redis_import_put_restore(out, f->key->name, &im, dump);
-	flow_call(&f->base, f->base.owner, redis_import_op(IMPORT_RESTORE), scratch_slice(out),
-		  dump->value, from, import_on_restore);
-}
-
-static void import_on_dump(struct flow *flow, const struct answer *a)
-{
-	struct redis_flow *f = (struct redis_flow *)flow;
-	struct redis_dump dump;
-	if (a->err) {
-		import_fail(f, a);
-		return;
-	}
-	enum redis_import_result result = redis_import_read(IMPORT_DUMP, a->bytes, &dump);
-	f->drops = result == IMPORT_BIG && import_may_drop(f);
-	f->absent = result == IMPORT_ABSENT && import_tells_absence(f, &dump);
-	if (f->drops) dump = (struct redis_dump){ SLICE("\r\n"), -1, import_rules(f).back };
-	else if (!f->absent && import_ends(f, result, a)) return;
-	import_restore(f, &dump, a->buf);
-}
-
-/* Bring `key` from key->source to f->base.owner, or wait for the flow that is at it. `done` is
- * called later, once. */
-static void import_start(struct redis_flow *f, const struct redis_key *key, import_done_fn done)
-{
-	struct core *core = f->base.core;
-	struct key_imports *all = imports_get(core);
-	struct scratch *out = &core->text;
-	f->key = key;
-	f->done = done;
-	f->key_hash = hash_of(key->name);
-	struct redis_flow *leader = import_leader(all, f);
-	if (leader) {
-		STAILQ_INSERT_TAIL(&leader->followers, f, follower);
-		return;
-	}
-	STAILQ_INIT(&f->followers);
-	LIST_INSERT_HEAD(&all->buckets[f->key_hash % IMPORT_BUCKETS], f, leader);
-	if (!key->source) {
-		f->drops = false;
-		f->absent = true;
-		import_restore(f, &(struct redis_dump){ SLICE("\r\n"), -1, false }, NULL);
-		return;
-	}
-	struct redis_import im = import_rules(f);
-	scratch_clear(out);
-	redis_import_put_dump(out, key->name, &im, f->transition->rules.move_max_bytes);
-	flow_call(&f->base, key->source, redis_import_op(IMPORT_DUMP), scratch_slice(out),
-		  (struct slice){ 0 }, NULL, import_on_dump);
-}
-
-void imports_free(struct core *core)
-{
-	free(core->imports);
-	core->imports = NULL;
 }
 
 /* Redis requests with several keys, of which some move; and those for all
@@ -731,7 +504,8 @@ void imports_free(struct core *core)
 
 /* What the keys of one request have in common. */
 struct redis_survey {
-	struct dual_way first; /* of the first key that moves          */
+	const struct hash_cut *tags; /* see tags_needed() */
+	struct dual_way first;	     /* of the first key that moves          */
 	uint32_t moving, staying;
 	uint32_t rules[REDIS_RULES];  /* how many of the moving have each     */
 	struct dest *owner, *source;  /* the first key's                      */
@@ -755,16 +529,16 @@ static void survey_add(struct redis_survey *s, const struct dual_way *way, bool 
 		s->staying++;
 		return;
 	}
-	enum redis_rule rule = dual_redis_rule(way->phase, way->fenced, info);
+	enum redis_rule rule = dual_redis_rule(way, info, s->tags);
 	if (s->moving++ == 0) s->first = *way;
 	s->rules[rule]++;
 	if (!s->out) s->out = dual_redis_out(way, rule);
 }
 
 static struct redis_survey survey(const struct route *r, struct snapshot_view *view,
-				  const struct command *cmd)
+				  const struct command *cmd, const struct hash_cut *tags)
 {
-	struct redis_survey s = { 0 };
+	struct redis_survey s = { .tags = tags };
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		struct dual_way way;
 		bool moves = dual_way_of(r, view, command_key(cmd, i), &way);
@@ -776,7 +550,7 @@ static struct redis_survey survey(const struct route *r, struct snapshot_view *v
 bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
 			       const struct command *cmd)
 {
-	const struct redis_survey s = survey(r, view, cmd);
+	const struct redis_survey s = survey(r, view, cmd, NULL);
 	return s.same_owner && !s.homeless;
 }
 
@@ -786,7 +560,8 @@ static enum err survey_verdict(const struct redis_survey *s, const struct op_inf
 	bool whole = info->route == OP_SAME;
 	if (s->rules[REDIS_REFUSE]) return ERR_FENCED;
 	if (whole && !s->same_owner && !s->same_source) return ERR_CROSS_SLOT;
-	if (s->rules[REDIS_PARK]) return ERR_MOVING;
+	/* What runs whole waits for HOLD to end, as a command with one key does. */
+	if (s->rules[REDIS_PARK]) return whole && s->same_owner ? ERR_NONE : ERR_MOVING;
 	if (s->out) return ERR_TKO;
 	if (!whole) return ERR_NONE;
 	/* Some are read where they are and some where they go: not of one moment. */
@@ -805,8 +580,8 @@ static uint32_t keys_of(const struct route *r, struct snapshot_view *view,
 		struct dual_way way;
 		struct slice key = command_key(cmd, i);
 		if (!dual_way_of(r, view, key, &way)) continue;
-		if (dual_redis_rule(way.phase, way.fenced, cmd->info) == REDIS_AT_A) continue;
-		keys[n++] = (struct redis_key){ key, way.source_lost ? NULL : way.source };
+		if (dual_redis_rule(&way, cmd->info, NULL) == REDIS_AT_A) continue;
+		keys[n++] = key_on(&way, key);
 	}
 	return n;
 }
@@ -820,14 +595,17 @@ static void send_whole(const struct route *r, struct request *req, const struct 
 		dest_send(s->owner, req);
 		return;
 	}
-	enum redis_rule rule = s->rules[REDIS_HELD]	? REDIS_HELD
+	enum redis_rule rule = s->rules[REDIS_PARK]	? REDIS_PARK
+			       : s->rules[REDIS_HELD]	? REDIS_HELD
 			       : s->rules[REDIS_IMPORT] ? REDIS_IMPORT
 							: REDIS_AT_A;
-	struct buf *memory = buf_get(&core->bufs, (asked + 1) * sizeof(struct redis_key));
+	const size_t most = (size_t)(asked + 1) * (s->tags ? KEYS_PER_NAME : 1);
+	struct buf *memory = buf_get(&core->bufs, most * sizeof(struct redis_key));
 	struct redis_key *keys = (struct redis_key *)memory->data;
-	keys[0] = (struct redis_key){ req->key, NULL };
+	keys[0] = (struct redis_key){ .name = req->key };
 	uint32_t count = keys_of(r, req->view, cmd, keys);
 	bool all = s->same_owner && count == cmd->key_count;
+	if (s->tags && rule == REDIS_IMPORT) count = add_tags(r->pool, s->tags, keys, count);
 	dual_redis_start(s->first.transition, s->first.pool, rule, s->owner, keys,
 			 count ? count : 1, all, req);
 	buf_unref(memory);
@@ -853,7 +631,7 @@ bool dual_redis_send_keys(const struct route *r, struct request *req, const stru
 		route_send(r, req);
 		return true;
 	}
-	struct redis_survey s = survey(r, req->view, cmd);
+	struct redis_survey s = survey(r, req->view, cmd, tags_needed(r->pool, req));
 	if (info->route == OP_SAME && s.moving == 0 && s.same_owner && !s.homeless &&
 	    flow_wide_is_ahead(core, req) && !s.owner->server->spec->ejected) {
 		dual_redis_wait(r->pool->spec->transition, r->pool, s.owner, req);

@@ -210,6 +210,8 @@ static void flow_leave(struct flows *all, struct flow *f)
 {
 	struct flow *next = f->behind, *wide;
 	assert(f->in_table);
+	if (f->is_parked) TAILQ_REMOVE(&all->parked, f, parked);
+	f->is_parked = false;
 	if (f->wide) {
 		flow_leave_wide(all, f);
 		return;
@@ -218,8 +220,6 @@ static void flow_leave(struct flows *all, struct flow *f)
 	if (wide && --wide->ahead == 0) flow_ready(all, wide);
 	LIST_REMOVE(f, bucket);
 	f->in_table = false;
-	if (f->is_parked) TAILQ_REMOVE(&all->parked, f, parked);
-	f->is_parked = false;
 	f->behind = NULL;
 	if (!next) return;
 	next->last = f->last;
@@ -384,6 +384,20 @@ void flow_park(struct flow *f, uint32_t ms)
 	if (!io_timer_armed(&all->timer)) flows_set_timer(all);
 }
 
+void flow_sleep(struct flow *f, uint32_t ms)
+{
+	struct flows *all = f->core->flows;
+	assert(f->in_table && !f->is_parked && !f->on_answer);
+	if (ms == 0 || all->closing) {
+		flow_ready(all, f);
+		return;
+	}
+	f->is_parked = f->sleeps = true;
+	f->until_us = core_now(f->core) + ms * 1000ull;
+	TAILQ_INSERT_TAIL(&all->parked, f, parked);
+	flows_set_timer(all);
+}
+
 static void flows_on_timer(int fd, short what, void *owner)
 {
 	(void)fd;
@@ -396,7 +410,8 @@ static void flows_on_timer(int fd, short what, void *owner)
 		TAILQ_REMOVE(&all->parked, f, parked);
 		f->is_parked = false;
 		f->started_us = now;
-		f->type->on_unpark(f);
+		if (f->sleeps) flow_ready(all, f);
+		else f->type->on_unpark(f);
 	}
 	flows_set_timer(all);
 }

@@ -69,6 +69,7 @@ struct flow {
 	LIST_ENTRY(flow) bucket;
 	TAILQ_ENTRY(flow) parked;
 	bool is_parked, in_table;
+	bool sleeps; /* it is parked by flow_sleep() */
 	bool wide;
 	uint32_t ahead;		     /* wide: flows of its lane that it waits for        */
 	TAILQ_ENTRY(flow) wide_next; /* wide, in order ...                               */
@@ -98,6 +99,8 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 void flow_pass(struct flow *f);
 /* Do nothing until the snapshot changes or `ms` have passed. */
 void flow_park(struct flow *f, uint32_t ms);
+/* Start again after `ms`, or be routed again by a newer snapshot. FLOW_MAX_US begins anew. */
+void flow_sleep(struct flow *f, uint32_t ms);
 
 /* Answer the client, if it is still there, and end. */
 void flow_answer(struct flow *f, const struct answer *a);

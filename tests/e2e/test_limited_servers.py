@@ -85,7 +85,7 @@ class Pool:
 
 
 @pytest.mark.parametrize("mode", ["storage", "cache"])
-@pytest.mark.parametrize("limits", [MANAGED, user("~* +@all -@dangerous +restore")],
+@pytest.mark.parametrize("limits", [MANAGED, user("~* +@all -@dangerous")],
                          ids=["managed", "not-dangerous"])
 def test_a_pool_grows_without(world, plane, limits, mode):
     p = Pool(world, plane, limits, mode)
@@ -104,7 +104,7 @@ def test_a_store_grows_with_half_of_client(world, plane, refused):
 
 def test_the_user_of_the_manual_moves_every_type(world, plane):
     rules = re.search(r"^ACL SETUSER twinring on >PASSWORD (.*)$", MANUAL, re.M)[1]
-    p = Pool(world, plane, user(rules + " +dump +restore +memory"))
+    p = Pool(world, plane, user(rules))
     types = [(("RPUSH", "x"), ("LRANGE", 0, -1)), (("SADD", "x"), ("SMEMBERS",)),
              (("HSET", "f", "x"), ("HGET", "f")), (("ZADD", 1, "x"), ("ZRANGE", 0, -1)),
              (("XADD", "1-1", "f", "x"), ("XRANGE", "-", "+"))]
@@ -211,7 +211,7 @@ def test_a_restart_is_noticed_without_info(world, plane):
 
 
 def test_a_cache_server_is_emptied_without_flushdb(world, plane):
-    p = Pool(world, plane, user("~* +@all -@dangerous +restore"), "cache")
+    p = Pool(world, plane, user("~* +@all -@dangerous"), "cache")
     out = p.servers[1]
     p.set(2, pins={"s1": "out"})
     wait_for(plane.ejected, scaled(20), "the ejection")

@@ -90,8 +90,7 @@ def digest(server, key):
 
 @pytest.mark.long
 def test_row_79_big_key(world, zookeeper):
-    """A key over the limit is reported and holds back DRAIN, the others move; with a higher limit, or
-    without the key, all is well."""
+    """A key over the limit moves in pieces, and no other request fails."""
     c = Cluster(world, zookeeper, total=4, n=3, rate=2000,
                 options={"moving": {"value_max": "4m", "keys_per_s": 0}}, **STORE)
     c.load.go()
@@ -103,18 +102,11 @@ def test_row_79_big_key(world, zookeeper):
     big_hash(at[before[key]], key, 8 if not LONG else 200)
     was = digest(at[before[key]], key)
     c.set_ring(range(4))
-
-    wait_for(lambda: any(key.decode() in e["why"] for e in c.plane.decided("big key")), 30,
-             "the big key to be reported", every=0.1)
-
-    def alone():
-        walk = c.plane.status().get("transition") or {}
-        return walk.get("phase") == "dual" and any("too large" in w for w in walk["blocked_on"])
-    wait_for(alone, 30, "DRAIN to wait for it", every=0.1)
-    assert digest(at[before[key]], key) == was, "it was touched"
-    with at[before[key]].raw() as d:
-        d.resp("UNLINK", key)  # the operator's way out
+    wait_for(lambda: digest(at[after[key]], key), 120, "the big key to arrive", every=0.1)
     c.wait_stable(60)
+    assert (digest(at[before[key]], key), digest(at[after[key]], key)) == (None, was)
+    with at[after[key]].raw() as d:
+        d.resp("UNLINK", key)
     c.prove()
     assert not c.load.read().errors(), c.load.figures()
 

@@ -332,10 +332,11 @@ def test_large_keys_stay_readable(walk):
     walk.push("hold", **limit)
     walk.push("dual", **limit)
     assert walk.client.resp("STRLEN", big) == b":50001\r\n"
-    assert walk.client.resp("APPEND", big, "y").startswith(b"-TRYAGAIN ")
     assert walk.client.resp("APPEND", small, "y") == b":102\r\n"
     assert walk.where(big) == [walk.owners(big)[0]]
     moved(walk, small)
+    assert walk.client.resp("APPEND", big, "y") == b":50002\r\n"
+    moved(walk, big)
 
 
 def test_connections_have_the_proxys_name(walk):

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/redis_import.h"
+#include "common/proto/redis_pieces.h"
 #include "proxy/routes/flow.h"
 #include "tests/sim/sim.h"
 
@@ -91,7 +91,7 @@ static void asked_dump(struct sock *s, const char *key)
 
 static void asked_restore(struct sock *s, const char *key)
 {
-	struct redis_dump dump = { SLICE("DUMP\r\n"), -1, false };
+	struct redis_dump dump = { .value = SLICE("DUMP\r\n"), .left_ms = -1 };
 	struct scratch want = { 0 };
 	redis_import_put_restore(&want, slice_of(key), &im, &dump);
 	scratch_puts(&want, dump.value);
@@ -102,7 +102,7 @@ static void asked_restore(struct sock *s, const char *key)
 /* The source of a store has no such key: the target records it as moved before a write. */
 static void asked_record(struct sock *s, const char *key)
 {
-	struct redis_dump none = { SLICE("\r\n"), -1, false };
+	struct redis_dump none = redis_dump_none();
 	struct scratch want = { 0 };
 	redis_import_put_restore(&want, slice_of(key), &im, &none);
 	scratch_puts(&want, none.value);
@@ -118,6 +118,28 @@ static void asked_unlink(struct sock *s, const char *key)
 	sim_expect_bytes(s, want.p, want.n);
 	scratch_fini(&want);
 }
+
+/* `piece`: its texts; "": the proxy only asks for the cursor. */
+static void asked_write(struct sock *s, const char *key, const char *piece)
+{
+	struct redis_texts texts = { slice_of(piece), piece[0] ? 7 : 0 };
+	struct scratch want = { 0 };
+	redis_pieces_put_write(&want, slice_of(key), &im, &texts);
+	scratch_puts(&want, texts.bytes);
+	sim_expect_bytes(s, want.p, want.n);
+	scratch_fini(&want);
+}
+
+static void asked_read(struct sock *s, const char *key, const char *cursor)
+{
+	struct scratch want = { 0 };
+	redis_pieces_put_read(&want, slice_of(key), &im, slice_of(cursor), 1000);
+	sim_expect_bytes(s, want.p, want.n);
+	scratch_fini(&want);
+}
+
+#define TEXT  "$1\r\nx\r\n"
+#define PIECE TEXT TEXT TEXT TEXT TEXT TEXT TEXT
 
 static void asked_held(struct sock *s, const char *key, const char *verb)
 {
@@ -349,7 +371,9 @@ static const struct {
 	{ "-EPOCH is not 7.3\r\n", NULL, NULL, "-TRYAGAIN the transition has gone on" },
 	{ DUMP, "-EPOCH is not 7.3\r\n", NULL, "-TRYAGAIN the transition has gone on" },
 	{ DUMP, ":1\r\n", "-EPOCH is not 7.3\r\n", "-TRYAGAIN the transition has gone on" },
-	{ "-BIGKEY 2000 bytes\r\n", NULL, NULL, "-TRYAGAIN the key is over" },
+	{ "-BIGKEY 2000 bytes\r\n", "-EPOCH is not 7.3\r\n", NULL, "-TRYAGAIN the transition has" },
+	{ "-BIGKEY 2000 bytes\r\n", "$0\r\n\r\n", "*1\r\n:1\r\n", "-TRYAGAIN the key cannot be" },
+	{ DUMP, "-UNREADABLE no\r\n", "", "-ERR Connection timed out (server s1)" },
 	{ "-NOPERM no\r\n", NULL, NULL, "-TRYAGAIN the key cannot be moved: server s0 said" },
 	{ DUMP, "-OOM no\r\n", NULL, "-TRYAGAIN the key cannot be moved: server s1 said" },
 	{ DUMP, ":0\r\n", "-NOPERM no\r\n", "-TRYAGAIN the key cannot be moved: server s0 said" },
@@ -393,6 +417,8 @@ START_TEST(large_keys_are_read_where_they_are)
 	ask(c, "GET %s", k);
 	asked_dump(OLD, k);
 	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
+	asked_write(NEW, k, "");
+	sim_send(NEW, "$0\r\n\r\n");
 	asked_held(OLD, k, "GET");
 	sim_send(OLD, HELD("1", "$1\r\nx\r\n"));
 	sim_expect(c, "$1\r\nx\r\n");
@@ -401,10 +427,57 @@ START_TEST(large_keys_are_read_where_they_are)
 }
 END_TEST
 
-/* A cache has no mover to wait for: the write drops the key, marked as any other. */
-START_TEST(large_keys_of_a_cache_are_dropped_by_writes)
+/* The target's cursor counts: somebody else may be copying the key, too. */
+START_TEST(a_write_copies_a_large_key_in_pieces)
 {
-	struct redis_dump none = { SLICE("\r\n"), -1, false };
+	struct sock *c = start(RULES("dual"));
+	ask(c, "INCR %s", k);
+	asked_dump(OLD, k);
+	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
+	asked_write(NEW, k, "");
+	sim_send(NEW, "$2\r\n17\r\n");
+	asked_read(OLD, k, "17");
+	sim_send(OLD, "*7\r\n" PIECE);
+	asked_write(NEW, k, PIECE);
+	sim_send(NEW, ":1\r\n");
+	asked_unlink(OLD, k);
+	silent(NEW);
+	sim_send(OLD, ":1\r\n");
+	asked(NEW, "INCR %s", k);
+	sim_send(NEW, ":8\r\n");
+	sim_expect(c, ":8\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* _i: a new step of the transition comes, and the write follows it after one more piece. */
+START_TEST(a_copy_without_end_holds_up_neither_its_client_nor_the_transition)
+{
+	struct sock *c = start(RULES("dual"));
+	uint32_t ms = 0;
+	ask(c, "INCR %s", k);
+	for (; ms < 10000 && c->out_n == 0; ms += 50) {
+		const bool dumps = memmem(OLD->out, OLD->out_n, "BIGKEY", 6), asks = OLD->out_n > 0;
+		sock_take(OLD, OLD->out_n);
+		sim_pass_ms(50);
+		if (_i && ms == 500) phase(RULES("hold"));
+		if (!asks) continue;
+		sim_send(OLD, "%s", dumps ? "-BIGKEY 2000 bytes\r\n" : "*7\r\n" PIECE);
+		sock_take(NEW, NEW->out_n);
+		sim_send(NEW, "$2\r\n17\r\n");
+	}
+	error_is(c, _i ? "-TRYAGAIN " : "-TRYAGAIN the key is large");
+	ck_assert_uint_ge(ms, _i ? 750 : 4000);
+	ck_assert_uint_le(ms, _i ? 900 : 5200);
+	nothing_left();
+}
+END_TEST
+
+/* A cache cannot wait for an operator: the write drops the key, marked as any other. */
+START_TEST(keys_that_a_cache_cannot_hold_are_dropped_by_writes)
+{
+	struct redis_dump none = redis_dump_none();
+	none.dropped = true;
 	struct scratch want = { 0 };
 	struct sock *c = start("\"phase\": \"dual\", \"mode\": \"cache\", \"mark\": \"7.3\", "
 			       "\"move_max_bytes\": 1000");
@@ -413,9 +486,13 @@ START_TEST(large_keys_of_a_cache_are_dropped_by_writes)
 	ask(d, "SET %s x", k);
 	asked_dump(OLD, k);
 	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
+	asked_write(NEW, k, "");
+	sim_send(NEW, "$0\r\n\r\n");
 	sock_take(OLD, OLD->out_n); /* the held read, and a dump for the write */
 	sim_send(OLD, HELD("1", "$1\r\no\r\n") "-BIGKEY 2000 bytes\r\n");
 	sim_expect(c, "$1\r\no\r\n");
+	asked_write(NEW, k, "");
+	sim_send(NEW, "-CANNOT RESTORE: no such module\r\n");
 	redis_import_put_restore(&want, slice_of(k), &im, &none);
 	scratch_puts(&want, none.value);
 	sim_expect_bytes(NEW, want.p, want.n);
@@ -457,9 +534,10 @@ START_TEST(each_read_counts_for_the_server_that_it_needed)
 	ask(c, "INCR %s", k);
 	sim_send(NEW, ":1\r\n");
 	sim_moving_reads(2, 2);
-	/* It is too large to be moved. */
+	/* It is large, and is read where it is. */
 	ask(c, "GET %s", sim_moving(0, 1, 3));
 	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
+	sim_send(NEW, "$0\r\n\r\n");
 	sim_send(OLD, HELD("1", "$1\r\nz\r\n"));
 	sim_moving_reads(2, 3);
 	/* Where only one of them is asked there is nothing to compare. */
@@ -575,7 +653,7 @@ START_TEST(on_the_way_back_a_lost_server_may_have_left_a_copy)
 {
 	struct sock *c = start(RULES("dual-r") ", \"lost\": [\"s1\"]");
 	struct redis_import way = { im.mark, true, true };
-	struct redis_dump none = { SLICE("\r\n"), -1, false };
+	struct redis_dump none = redis_dump_none();
 	struct scratch want = { 0 };
 	redis_import_put_restore(&want, slice_of(k), &way, &none);
 	scratch_puts(&want, none.value);
@@ -889,20 +967,19 @@ static bool serve(struct world *w, int server)
 	}
 	const char *reply = "+OK\r\n", *what = "write";
 	bool had = w->has[server];
-	if (has_word(s, "redis.call('RESTORE'") &&
-	    memcmp(s->out + s->out_n - 6, "$0\r\n\r\n", 6) == 0) {
+	if (has_word(s, "'RESTORE'") && memcmp(s->out + s->out_n - 6, "$0\r\n\r\n", 6) == 0) {
 		sock_take(s, s->out_n); /* the model's target need not remember such keys */
 		sim_send(s, ":0\r\n");
 		return true;
 	}
-	if (has_word(s, "redis.call('RESTORE'")) {
+	if (has_word(s, "'RESTORE'")) {
 		what = "restore";
 		w->has[server] = true;
 		reply = ":1\r\n";
-	} else if (has_word(s, "redis.call('DUMP'")) {
+	} else if (has_word(s, "'DUMP'")) {
 		what = "dump";
 		reply = had ? DUMP : "$-1\r\n";
-	} else if (has_word(s, "redis.call('UNLINK'")) {
+	} else if (has_word(s, "'UNLINK'")) {
 		what = "unlink";
 		w->has[server] = false;
 		reply = ":1\r\n";
@@ -1062,7 +1139,11 @@ static const char *chaos_reply(const struct command *cmd, bool *multi)
 	}
 	if (*multi) return "+QUEUED\r\n";
 	if (roll(50) == 0) return "-EPOCH is not 7.3\r\n";
-	if (resp_is(verb, "eval") && memmem(first.p, first.n, "'DUMP'", 6))
+	if (resp_is(verb, "eval") && memmem(first.p, first.n, "CANNOT", 6))
+		return roll(3) ? "$1\r\n7\r\n" : roll(2) ? ":1\r\n" : "-CANNOT hold it\r\n";
+	if (resp_is(verb, "eval") && memmem(first.p, first.n, "GETRANGE", 8))
+		return roll(5) ? "*7\r\n" PIECE : "$-1\r\n";
+	if (resp_is(verb, "eval") && memmem(first.p, first.n, "BIGKEY", 6))
 		return roll(3) ? "$-1\r\n" : roll(5) ? DUMP : "-BIGKEY 2000 bytes\r\n";
 	if (resp_is(verb, "eval") || resp_is(verb, "incr") || resp_is(verb, "del")) return ":1\r\n";
 	if (resp_is(verb, "sunion")) return "*0\r\n";
@@ -1216,7 +1297,10 @@ int main(void)
 	tcase_add_loop_test(t, a_step_that_fails_is_the_commands_failure, 0,
 			    sizeof(failures) / sizeof(failures[0]));
 	tcase_add_test(t, large_keys_are_read_where_they_are);
-	tcase_add_test(t, large_keys_of_a_cache_are_dropped_by_writes);
+	tcase_add_test(t, a_write_copies_a_large_key_in_pieces);
+	tcase_add_loop_test(t, a_copy_without_end_holds_up_neither_its_client_nor_the_transition, 0,
+			    2);
+	tcase_add_test(t, keys_that_a_cache_cannot_hold_are_dropped_by_writes);
 	tcase_add_test(t, each_read_counts_for_the_server_that_it_needed);
 	tcase_add_test(t, our_own_keys_are_refused);
 	tcase_add_test(t, one_import_for_all_who_wait);

@@ -876,19 +876,12 @@ START_TEST(redis_big_keys)
 	plan.move_max_bytes = 100000;
 	struct mover *m = begin(&plan);
 	run_ms(60000, true);
-	ck_assert_msg(strncmp(job.why, "1 keys are too large to be moved, like ", 39) == 0, "%s",
-		      job.why);
-	ck_assert_int_eq(number(m, "moved"), moving_count(KEYS) - 1);
-	ck_assert_int_eq(number(m, "big_key_count"), 1);
+	ck_assert_msg(job.ok, "%s", job.why);
+	ck_assert_int_eq(number(m, "moved"), moving_count(KEYS));
+	ck_assert_int_eq(number(m, "big_key_count"), 0);
 	mover_free(&m);
-	snprintf(big, sizeof(big), "c%d %s", (int)(source_of(key) - clients), key);
-	ck_assert_int_eq(job.bigs, 1);
-	ck_assert_str_eq(job.big, big);
-	ck_assert_uint_gt(job.big_bytes, 200000);
-	ck_assert_int_eq(redis_number(source_of(key), "EXISTS", key), 1);
-	plan.move_max_bytes = 300000;
-	ck_assert_int_eq(run_plan(&plan), 1);
-	ck_assert(job.ok);
+	ck_assert_int_eq(redis_number(source_of(key), "EXISTS", key), 0);
+	ck_assert_int_eq(redis_number(target_of(key), "STRLEN", key), 200000);
 }
 END_TEST
 

@@ -401,13 +401,16 @@ START_TEST(a_server_that_is_its_own_target_keeps_the_key)
 	keep = _i;
 	says(TARGET, "SET k v", "+OK\r\n");
 	struct redis_import im = { "7.3", false, keep };
-	struct redis_dump d = { SLICE("any\r\n"), -1, false };
+	struct redis_dump d;
 	bool did;
+	says(SOURCE, "SET k v", "+OK\r\n"); /* only to get its dump */
+	ck_assert_int_eq(dump("k", "7.3", 0, &d), IMPORT_OK);
 	ck_assert_int_eq(restore("k", "7.3", &d, &did), IMPORT_OK);
 	ck_assert(!did);
 	redis_import_put_unlink(&out, SLICE("k"), &im);
 	ck_assert(!redis_import_did(ask(TARGET, redis_import_op(IMPORT_UNLINK))));
 	says(TARGET, "GET k", "$1\r\nv\r\n");
+	says(TARGET, "EXISTS twinring:conflicts", ":0\r\n");
 }
 END_TEST
 
@@ -444,6 +447,14 @@ START_TEST(large_keys_are_not_dumped)
 	ck_assert_int_eq(dump("k", "7.3", 20000, &d), IMPORT_BIG);
 	ck_assert_int_eq(dump("k", "7.3", 0, &d), IMPORT_OK);
 	ck_assert_int_eq(dump("k", "7.3", 1000000, &d), IMPORT_OK);
+	say(SOURCE, "SETRANGE k 600000 x");
+	ck_assert_int_eq(dump("k", "7.3", 1000000, &d), IMPORT_BIG);
+	/* A sample of its elements would not show the large one. */
+	for (int i = 0; i < 2000; i++) {
+		say(SOURCE, "RPUSH list a-small-element-of-a-long-list");
+		if (i == 1000) say(SOURCE, "EVAL redis.call('RPUSH','list',('x'):rep(600000)) 0");
+	}
+	ck_assert_int_eq(dump("list", "7.3", 0, &d), IMPORT_BIG);
 }
 END_TEST
 
@@ -488,9 +499,11 @@ START_TEST(moved_once_is_moved_for_the_epoch)
 }
 END_TEST
 
+/* A store keeps the source's value, too. */
 START_TEST(present_target_is_kept_and_marked)
 {
 	fresh();
+	keep = _i;
 	says(SOURCE, "SET k old", "+OK\r\n");
 	says(TARGET, "SET k new", "+OK\r\n");
 	struct redis_dump d;
@@ -500,6 +513,12 @@ START_TEST(present_target_is_kept_and_marked)
 	ck_assert(!did);
 	says(TARGET, "GET k", "$3\r\nnew\r\n");
 	says(TARGET, "HGETALL twinring:moved:7", "*2\r\n$1\r\nk\r\n$1\r\n1\r\n");
+	says(TARGET, "HVALS twinring:conflicts", keep ? "*1\r\n$1\r\nk\r\n" : "*0\r\n");
+	if (keep)
+		says(TARGET,
+		     "EVAL return(redis.call('GET',redis.call('HKEYS',KEYS[1])[1])) 1 "
+		     "twinring:conflicts",
+		     "$3\r\nold\r\n");
 }
 END_TEST
 
@@ -512,7 +531,7 @@ START_TEST(failed_restore_leaves_no_mark)
 	bool did;
 	ck_assert_int_eq(dump("k", "7.3", 0, &d), IMPORT_OK);
 	struct redis_dump broken = { .value = SLICE("not a dump\r\n"), .left_ms = -1 };
-	ck_assert_int_eq(restore("k", "7.3", &broken, &did), IMPORT_FAILED);
+	ck_assert_int_eq(restore("k", "7.3", &broken, &did), IMPORT_UNREADABLE);
 	says(TARGET, "EXISTS k twinring:moved:7", ":0\r\n");
 	says(TARGET, "CONFIG SET maxmemory 1000", "+OK\r\n");
 	enum redis_import_result r = restore("k", "7.3", &d, &did);
@@ -570,7 +589,7 @@ int main(void)
 	tcase_add_test(t, large_keys_are_not_dumped);
 	tcase_add_test(t, each_step_wants_its_epoch);
 	tcase_add_test(t, moved_once_is_moved_for_the_epoch);
-	tcase_add_test(t, present_target_is_kept_and_marked);
+	tcase_add_loop_test(t, present_target_is_kept_and_marked, 0, 2);
 	tcase_add_test(t, failed_restore_leaves_no_mark);
 	tcase_add_test(t, a_mark_without_a_value);
 	tcase_add_test(t, our_keys_are_known);

@@ -1,0 +1,124 @@
+#include "agent/move/mover_pieces.h"
+
+#include "common/base/clock.h"
+#include "common/proto/redis_pieces.h"
+
+enum { LARGE_AT_ONCE = 2 };
+
+/* False: `k` is gone. */
+static bool has_answer(struct mover_key *k, const struct server_answer *a)
+{
+	if (a->why) mover_key_failed(k, "copy", slice_of(a->why));
+	else if (!mover_awake(k->src->m)) mover_key_done(k);
+	else return true;
+	return false;
+}
+
+static void ask(struct mover_key *k, const struct mover_node *at, struct server_conn *c,
+		struct scratch *request, server_answer_fn fn)
+{
+	if (c && server_conn_up(c)) server_conn_ask(c, SERVER_RESP, scratch_slice(request), fn, k);
+	else mover_key_failed(k, at->name, SLICE("not connected"));
+	scratch_fini(request);
+}
+
+static void fail(struct mover_key *k, enum redis_piece_result result, struct mover_node *asked,
+		 struct slice answer)
+{
+	if (result == PIECE_FAILED) {
+		mover_key_failed(k, "copy", answer);
+		return;
+	}
+	if (result == PIECE_REFUSED) mover_mark_gone(asked);
+	else mover_big(k->src, mover_key_slice(k), k->pieces.bytes, mover_text(answer));
+	mover_key_done(k);
+}
+
+static void on_written(void *ctx, const struct server_answer *a);
+
+static void write_piece(struct mover_key *k, const struct redis_texts *piece)
+{
+	const struct redis_import im = mover_import(k->src->m);
+	struct scratch request = { 0 };
+	redis_pieces_put_write(&request, mover_key_slice(k), &im, piece);
+	scratch_puts(&request, piece->bytes);
+	ask(k, k->dst, k->dst->sink, &request, on_written);
+}
+
+static void on_read(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	struct redis_texts piece;
+	if (!has_answer(k, a)) return;
+	const enum redis_piece_result result = redis_pieces_on_read(a->bytes, &piece);
+	if (result == PIECE_MORE) {
+		mover_key_hold(k, piece.bytes.n);
+		k->pieces.bytes += piece.bytes.n;
+		write_piece(k, &piece);
+	} else if (result == PIECE_OVER) {
+		mover_key_done(k); /* it has expired, or a proxy has moved it */
+	} else {
+		fail(k, result, k->src, a->bytes);
+	}
+}
+
+static void read_piece(struct mover_key *k)
+{
+	const struct mover *m = k->src->m;
+	const struct redis_import im = mover_import(m);
+	struct scratch request = { 0 };
+	k->pieces.state = PIECES_RUN;
+	redis_pieces_put_read(&request, mover_key_slice(k), &im, slice_of(k->pieces.cursor),
+			      m->move_max_bytes);
+	ask(k, k->src, k->src->conn, &request, on_read);
+}
+
+static bool may_go_on(struct mover *m)
+{
+	return !m->over && !m->paused && mover_bytes_allow(m, clock_now_us());
+}
+
+void mover_pieces_turn(struct mover_node *n)
+{
+	struct mover_key *k, *next;
+	uint32_t large = 0;
+	LIST_FOREACH (k, &n->busy, link) large += k->pieces.large && k->pieces.state == PIECES_RUN;
+	LIST_FOREACH_SAFE (k, &n->busy, link, next) {
+		if (k->pieces.state != PIECES_WAIT) continue;
+		if (k->pieces.large && large >= LARGE_AT_ONCE) continue;
+		if (!may_go_on(n->m)) return;
+		large += k->pieces.large;
+		read_piece(k);
+	}
+}
+
+static void on_written(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	struct mover_node *n = k->src;
+	struct slice cursor;
+	mover_key_release(k);
+	if (!has_answer(k, a)) return;
+	enum redis_piece_result result = redis_pieces_on_write(a->bytes, &cursor);
+	if (result == PIECE_MORE && cursor.n >= sizeof(k->pieces.cursor)) result = PIECE_FAILED;
+	if (result == PIECE_MORE) {
+		memcpy(k->pieces.cursor, cursor.p, cursor.n);
+		k->pieces.cursor[cursor.n] = '\0';
+		n->m->tally.checked += cursor.n > 0;
+		if (k->pieces.state == PIECES_RUN && may_go_on(n->m)) read_piece(k);
+		else k->pieces.state = PIECES_WAIT;
+	} else if (result == PIECE_OVER) {
+		k->pieces.state = PIECES_OFF;
+		k->pieces.copied(k);
+	} else {
+		fail(k, result, k->dst, a->bytes);
+	}
+	mover_pieces_turn(n);
+}
+
+void mover_pieces_begin(struct mover_key *k, enum redis_import_result why,
+			void (*copied)(struct mover_key *k))
+{
+	k->pieces = (struct mover_pieces){ .large = why == IMPORT_BIG, .copied = copied };
+	write_piece(k, &(struct redis_texts){ 0 });
+}

@@ -1,0 +1,190 @@
+"""Scripts that make up key names under the hash tag of their KEYS, while the ring changes."""
+
+import threading
+
+import pytest
+
+from harness.operated import OperatedPool
+from harness.wire import command, decode
+from test_transition_redis import RedisWalk
+
+ADD = ("local id=redis.call('INCR',KEYS[2]) redis.call('HSET',ARGV[1]..id,'data',ARGV[2]) "
+       "redis.call('LPUSH',KEYS[1],id) return id")
+# As job queues do, it writes to the job before it reads it: that would leave a stub.
+TAKE = ("local id=redis.call('RPOP',KEYS[1]) if not id then return nil end "
+        "redis.call('HINCRBY',ARGV[1]..id,'tries',1) return redis.call('HGET',ARGV[1]..id,'data')")
+NO_TRACKING = ["--rename-command", "HELLO", ""]
+
+
+class Queues:
+    """Queues as BullMQ has them, and what they must hand out."""
+
+    def __init__(self, client, count, jobs):
+        self.client = client
+        self.waiting = {f"bull:{{q{i * 7919}}}:": [] for i in range(count)}
+        self.added = 0
+        self.add(jobs)
+
+    def _run(self, commands):
+        self.client.send(b"".join(command(*words) for words in commands))
+        replies = [self.client.resp_raw() for _ in commands]
+        assert not [r for r in replies if r.startswith(b"-")]
+        return [decode(r) for r in replies]
+
+    def add(self, jobs, size=1):
+        commands = []
+        for name, waiting in self.waiting.items():
+            for _ in range(jobs):
+                self.added += 1
+                waiting.append(b"job %d" % self.added * size)
+                commands.append(("EVAL", ADD, 2, name + "wait", name + "id", name, waiting[-1]))
+        self._run(commands)
+
+    def take(self, jobs, names=None):
+        for name in names or self.waiting:
+            wanted = self.waiting[name][:jobs]
+            del self.waiting[name][:jobs]
+            assert self._run([("EVAL", TAKE, 1, name + "wait", name)] * len(wanted)) == wanted
+
+    def take_in_transactions(self):
+        for name, waiting in self.waiting.items():
+            replies = self._run([("MULTI",), ("EVAL", TAKE, 1, name + "wait", name),
+                                 ("LLEN", name + "wait"), ("EXEC",)])
+            assert replies[-1] == [waiting.pop(0), len(waiting)]
+
+    def take_all(self):
+        self.take(10**6)
+
+
+def tagged_pool(world, servers, mode="storage", **moving):
+    """The mover is so slow that the scripts have to bring their keys."""
+    pool = OperatedPool(world, "redis", servers, mode=mode, hash_tag="{}",
+                        moving={"keys_per_s": 1, **moving})
+    return pool, world.add(pool.proxies[0].raw(timeout=60))
+
+
+def finish(pool, servers, state="ok"):
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest(state)
+    for server in servers:
+        pool.wait(lambda s=server: set(decode(s.call("KEYS", "twinring:*"))) <= {b"twinring:label"},
+                  "the clean-up, and no key with two values")
+
+
+def scans(server):
+    stats = server.call("INFO", "commandstats").partition(b"cmdstat_scan:calls=")[2]
+    return int(stats.partition(b",")[0] or 0)
+
+
+@pytest.mark.parametrize("mode, options, slices", [
+    ("storage", [], 1), ("storage", [], 16), ("storage", NO_TRACKING, 1), ("cache", [], 1)],
+    ids=["store", "slices", "no_tracking", "cache"])
+def test_jobs_keep_their_data_forward_and_back(world, mode, options, slices):
+    """A client adds and takes jobs through all steps of the change and of its abort."""
+    servers = world.redis(4, options=options)
+    pool, client = tagged_pool(world, servers[:2], mode, slices=slices, value_max=2000)
+    queues = Queues(client, 12, 150)
+    queues.add(1, size=1000)
+    stop, failures = threading.Event(), []
+
+    def work():
+        try:
+            while not stop.is_set():
+                queues.add(1)
+                queues.take(1)
+                queues.take_in_transactions()
+                queues.add(1)
+        except AssertionError as e:
+            failures.append(e)
+    worker = threading.Thread(target=work)
+    worker.start()
+    try:
+        pool.begin("expand", "p", servers[2].text, "s2", servers[3].text, "s3")
+        pool.wait(lambda: failures or (pool.transition().get("phase") == "dual"
+                                       and "slices" not in pool.transition()), "DUAL")
+        added = queues.added
+        pool.wait(lambda: failures or queues.added > added + 50, "work at the new servers")
+        pool.abort()
+        pool.wait(lambda: failures or (pool.transition().get("phase") == "dual-r"
+                                       and "slices" not in pool.transition()), "DUAL-R")
+    finally:
+        stop.set()
+        worker.join()
+    assert not failures
+    queues.take_all()
+    finish(pool, servers[:2], "undone")
+
+
+def test_a_script_waits_for_no_scan(world):
+    """Once the slices are about to change hands, the old server refuses SCAN. Jobs that are added
+    after the scan of PREPARE are known by the server's reports alone."""
+    old, new = world.redis(2)
+    pool, client = tagged_pool(world, [old], scrub_keys_per_s=1)
+    queues = Queues(client, 3, 50)
+    for i in range(1000):  # slow work for the scrub, which keeps the change in PREPARE
+        client.resp("SET", f"k{i}", 1)
+        new.call("SET", f"k{i}", 1)
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait(lambda: any(decode(new.call("ZCARD", name)) > 3 * 52
+                          for name in decode(new.call("KEYS", "twinring:tags:*"))), "the list")
+    assert pool.transition()["phase"] == "prepare"
+    queues.add(50)
+    pool.ctl("pool", "set", "p", "moving.scrub_keys_per_s=0")
+    pool.wait_phase("dual")
+    pool.ctl("transition", "pause", "p")
+    pool.wait(lambda: pool.transition()["paused"], "the pause")
+    assert old.call("ACL", "SETUSER", "default", "-scan") == b"+OK\r\n"
+    queues.take_all()
+    assert old.call("ACL", "SETUSER", "default", "+scan") == b"+OK\r\n"
+    assert scans(old) <= 2 + 3 + 2  # one scan each of the list and the mover, and the survey's
+
+
+def test_a_new_coordinator_and_a_lost_list(world):
+    old, new = world.redis(2)
+    pool, client = tagged_pool(world, [old])
+    queues = Queues(client, 4, 200)
+    names = list(queues.waiting)
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    queues.take(5, names[:1])
+    pool.agent.kill()
+    queues.take(5, names[1:2])
+    [name] = decode(new.call("KEYS", "twinring:tags:*"))
+    assert new.call("DEL", name) == b":1\r\n"
+    queues.take(5, names[2:3])  # by the proxy's own scan
+    pool.agent.launch()
+    pool.wait(lambda: new.call("EXISTS", name) == b":1\r\n", "a new list")
+    queues.take_all()
+    finish(pool, [new])
+
+
+def test_after_the_new_server_is_lost_scripts_find_the_kept_copies(world):
+    old, new = world.redis(2)
+    pool, client = tagged_pool(world, [old])
+    queues = Queues(client, 2, 100)
+    for i in range(500):
+        client.resp("SET", f"k{i}", 1)
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    for name in queues.waiting:
+        assert client.resp("EVAL", "return 1", 1, name) == b":1\r\n"
+    assert len(decode(old.call("KEYS", "twinring:kept:*bull*"))) == 2 * 102
+    new.kill()
+    pool.abort()
+    pool.ctl("transition", "lose", "p", "s0", "--yes")
+    pool.wait(lambda: pool.transition().get("phase") in ("dual-r", "drain-r", None), "the way back")
+    queues.take_all()
+
+
+def test_the_key_that_is_named_as_the_tag_belongs_to_it(world):
+    """Without an agent: the proxy scans. A script that only reads waits in HOLD."""
+    walk = RedisWalk(world, hash_tag="{}")
+    a, b = walk.keys(2)
+    read = "return redis.call('GET',ARGV[1])"
+    for name in (a, b"{%s}[*x" % b):
+        assert walk.client.resp("SET", name, "v") == b"+OK\r\n"
+    walk.push("hold")
+    assert walk.client.resp("EVAL_RO", read, 1, b"{%s}x" % a, a).startswith(b"-TRYAGAIN")
+    walk.push("dual")
+    assert walk.client.resp("EVAL_RO", read, 1, b"{%s}x" % a, a) == b"$1\r\nv\r\n"
+    assert walk.client.resp("EVAL", read, 1, b, b"{%s}[*x" % b) == b"$1\r\nv\r\n"
