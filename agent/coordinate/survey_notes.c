@@ -7,13 +7,13 @@
 
 enum { CLOCK_NOTE_MS = 5000 };
 
-struct notes {
+struct note_text {
 	const struct surveyed *servers, *end;
 	char *text;
 };
 
-__attribute__((format(printf, 2, 3))) static void note(const struct notes *n, const char *format,
-						       ...)
+__attribute__((format(printf, 2, 3))) static void note(const struct note_text *n,
+						       const char *format, ...)
 {
 	if (n->text[0]) strlcat(n->text, "; ", SURVEY_NOTES_MAX);
 	const size_t at = strlen(n->text);
@@ -29,20 +29,21 @@ static bool was_tried(const struct surveyed *f)
 	return f->answers && !redis_lacks(&f->lacks, NEED_ALWAYS);
 }
 
-static const struct surveyed *first_with(const struct notes *n, enum redis_need need, bool lacking)
+static const struct surveyed *first_with(const struct note_text *n, enum redis_need need,
+					 bool lacking)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++)
 		if (was_tried(f) && redis_lacks(&f->lacks, need) == lacking) return f;
 	return NULL;
 }
 
-static void note_lack(const struct notes *n, enum redis_need need, const char *consequence)
+static void note_lack(const struct note_text *n, enum redis_need need, const char *consequence)
 {
 	const struct surveyed *f = first_with(n, need, true);
 	if (f) note(n, "%.60s has no %s: %s", f->name, f->lacks.commands[need], consequence);
 }
 
-static void note_clocks(const struct notes *n)
+static void note_clocks(const struct note_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!f->answers || llabs(f->clock_ms) < CLOCK_NOTE_MS) continue;
@@ -52,7 +53,7 @@ static void note_clocks(const struct notes *n)
 	}
 }
 
-static void note_dumps(const struct notes *n)
+static void note_dumps(const struct note_text *n)
 {
 	static const char by_contents[] = "keys are copied by their contents";
 	note_lack(n, NEED_DUMPS, by_contents);
@@ -77,7 +78,7 @@ static struct slice module_only_at(const struct surveyed *a, const struct survey
 	return (struct slice){ 0 };
 }
 
-static void note_modules(const struct notes *n)
+static void note_modules(const struct note_text *n)
 {
 	for (const struct surveyed *a = n->servers; a < n->end; a++) {
 		for (const struct surveyed *b = n->servers; b < n->end; b++) {
@@ -90,7 +91,7 @@ static void note_modules(const struct notes *n)
 	}
 }
 
-static void note_differences(const struct notes *n)
+static void note_differences(const struct note_text *n)
 {
 	if (first_with(n, NEED_FIELD_LIFETIMES, false))
 		note_lack(n, NEED_FIELD_LIFETIMES,
@@ -100,7 +101,7 @@ static void note_differences(const struct notes *n)
 	note_modules(n);
 }
 
-static void note_snapshots(const struct notes *n)
+static void note_snapshots(const struct note_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
 		if (!redis_lacks(&f->lacks, NEED_SNAPSHOTS) || f->persistence == PERSISTENCE_NONE)
@@ -117,7 +118,7 @@ static void note_snapshots(const struct notes *n)
 void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
 		  char out[SURVEY_NOTES_MAX])
 {
-	const struct notes n = { servers, servers + count, out };
+	const struct note_text n = { servers, servers + count, out };
 	out[0] = '\0';
 	note_clocks(&n);
 	note_dumps(&n);

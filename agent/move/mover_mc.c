@@ -34,7 +34,7 @@ static bool needs_binary(struct slice key)
 }
 
 /* A meta command about one key. */
-struct key_request {
+struct mc_key_request {
 	struct server_conn *to;
 	const char *verb;
 	struct slice body; /* with its CRLF */
@@ -43,8 +43,8 @@ struct key_request {
 };
 
 /* Send "VERB KEY", then what `format` says, and the body. */
-__attribute__((format(printf, 3, 4))) static void key_ask(struct mover_key *k, struct key_request r,
-							  const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void
+key_ask(struct mover_key *k, struct mc_key_request r, const char *format, ...)
 {
 	const struct slice key = mover_key_slice(k);
 	const bool base64 = r.base64 || !is_text(key);
@@ -66,7 +66,7 @@ __attribute__((format(printf, 3, 4))) static void key_ask(struct mover_key *k, s
 /* Delete the key if it still has k->cas; without a cas, in any case. */
 static void key_delete(struct mover_key *k, struct server_conn *c, server_answer_fn fn)
 {
-	const struct key_request r = { c, "md", .fn = fn };
+	const struct mc_key_request r = { c, "md", .fn = fn };
 	if (k->cas) key_ask(k, r, " C%llu", (unsigned long long)k->cas);
 	else key_ask(k, r, "%s", "");
 }
@@ -75,7 +75,7 @@ static void key_delete(struct mover_key *k, struct server_conn *c, server_answer
  * that has expired already, stored under the same cas, has the same effect on all versions. */
 static void key_expire(struct mover_key *k, struct server_conn *c, server_answer_fn fn)
 {
-	key_ask(k, (struct key_request){ c, "ms", SLICE("\r\n"), .fn = fn }, " 0 T-1 C%llu",
+	key_ask(k, (struct mc_key_request){ c, "ms", SLICE("\r\n"), .fn = fn }, " 0 T-1 C%llu",
 		(unsigned long long)k->cas);
 }
 
@@ -469,7 +469,7 @@ static void store(struct mover_key *k, const struct server_answer *a)
 	struct slice body = { a->bytes.p + a->bytes.n - bytes - 2, bytes + 2 };
 	mover_key_hold(k, bytes);
 	const bool base64 = k->n <= MC_BASE64_KEY_MAX && mc_flag(flags, 'b', &ignored);
-	key_ask(k, (struct key_request){ k->dst->sink, "ms", body, base64, on_stored },
+	key_ask(k, (struct mc_key_request){ k->dst->sink, "ms", body, base64, on_stored },
 		" %zu C%llu F%.*s%s", bytes, (unsigned long long)k->cas, (int)client.n, client.p,
 		expires);
 }
@@ -490,7 +490,7 @@ static void source_read(struct mover_key *k)
 	bool printable = true;
 	for (uint32_t i = 0; i < k->n; i++) printable &= k->key[i] > ' ' && k->key[i] < 0x7f;
 	const bool asks_form = !printable && is_text(mover_key_slice(k));
-	key_ask(k, (struct key_request){ k->src->conn, "mg", .fn = on_read }, " v f t%s",
+	key_ask(k, (struct mc_key_request){ k->src->conn, "mg", .fn = on_read }, " v f t%s",
 		asks_form ? " k" : "");
 }
 
@@ -524,7 +524,7 @@ static void promote(struct mover_key *k)
 		mover_key_failed(k, k->dst->name, SLICE("not connected"));
 		return;
 	}
-	key_ask(k, (struct key_request){ k->dst->sink, "mg", .fn = on_lease }, " t c N%d",
+	key_ask(k, (struct mc_key_request){ k->dst->sink, "mg", .fn = on_lease }, " t c N%d",
 		MOVER_LEASE_S);
 }
 

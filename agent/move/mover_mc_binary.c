@@ -22,7 +22,7 @@ struct header {
 
 _Static_assert(sizeof(struct header) == SERVER_BINARY_HEADER, "the header has no padding");
 
-struct binary_request {
+struct mc_binary_ask {
 	enum opcode opcode;
 	uint64_t cas;
 	struct slice extras, value;
@@ -43,7 +43,7 @@ static bool node_is_connected(struct mover_node *n)
 	return server_conn_up(n->binary);
 }
 
-static void key_ask(struct mover_key *k, struct mover_node *n, struct binary_request r,
+static void key_ask(struct mover_key *k, struct mover_node *n, struct mc_binary_ask r,
 		    server_answer_fn fn)
 {
 	const struct header header = {
@@ -133,7 +133,7 @@ static void on_read(void *ctx, const struct server_answer *a)
 		return;
 	}
 	memcpy(&extras[0], a->bytes.p + sizeof(header), sizeof(extras[0]));
-	const struct binary_request add = {
+	const struct mc_binary_ask add = {
 		.opcode = OPCODE_ADD,
 		.extras = { (const char *)extras, sizeof(extras) },
 		.value = { a->bytes.p + value_at, a->bytes.n - value_at },
@@ -147,10 +147,8 @@ void mover_mc_binary_work(struct mover_key *k)
 	const bool moves = k->src->m->kind == MOVER_MOVE;
 	if (moves) node_is_connected(k->dst); /* connect to both servers at the same time */
 	if (!node_is_connected(k->src)) key_retry(k, k->src, "not connected");
-	else if (moves)
-		key_ask(k, k->src, (struct binary_request){ .opcode = OPCODE_GET }, on_read);
+	else if (moves) key_ask(k, k->src, (struct mc_binary_ask){ .opcode = OPCODE_GET }, on_read);
 	else
-		key_ask(k, k->src,
-			(struct binary_request){ .opcode = OPCODE_DELETE, .cas = k->cas },
+		key_ask(k, k->src, (struct mc_binary_ask){ .opcode = OPCODE_DELETE, .cas = k->cas },
 			on_deleted);
 }

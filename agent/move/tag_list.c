@@ -58,7 +58,7 @@ struct list_node {
 };
 
 /* The ring that keys leave, and the one that they go to. */
-enum side { FROM, TO };
+enum ring_side { FROM, TO };
 
 struct tag_list {
 	struct io_loop *loop;
@@ -168,7 +168,7 @@ static void on_awaited(void *ctx, const struct server_answer *a)
 
 /* --- keys ---------------------------------------------------------------------------------- */
 
-static struct list_node *owner(const struct tag_list *t, enum side side, struct slice key)
+static struct list_node *owner(const struct tag_list *t, enum ring_side side, struct slice key)
 {
 	const uint32_t server = ring_lookup(t->ring[side], key, NULL);
 	return server == RING_NONE ? NULL : t->node_of[side][server];
@@ -564,7 +564,7 @@ static struct list_node *node_for(struct tag_list *t, const struct server_spec *
 	return &t->nodes[t->node_count++];
 }
 
-static void add_ring(struct tag_list *t, enum side side, const struct tag_list_plan *plan)
+static void add_ring(struct tag_list *t, enum ring_side side, const struct tag_list_plan *plan)
 {
 	const struct transition_rules *rules = &plan->state->transition->rules;
 	const struct pool_spec *pool = t->pool[side];
@@ -595,7 +595,7 @@ static struct tag_list *list_new(struct io_loop *l, const struct tag_list_plan *
 	    xcalloc(plan->ring->server_count + plan->next->server_count + 1, sizeof(*t->nodes));
 	put_random(t->name, sizeof(t->name), "twinring-tags-");
 	io_timer_init(&t->timer, l, on_timer, t);
-	for (enum side side = FROM; side <= TO; side++) {
+	for (enum ring_side side = FROM; side <= TO; side++) {
 		add_ring(t, side, plan);
 		if (pool_ring_build(t->pool[side], &t->ring[side]) == ERR_NONE) continue;
 		tag_list_free(&t);

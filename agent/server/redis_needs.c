@@ -8,13 +8,13 @@
 
 #define KEY(name) " " REDIS_TEST_PREFIX name
 
-enum place { IN_SCRIPT, ALONE };
+enum trial_place { IN_SCRIPT, ALONE };
 
 /* Rows run in this order, and may use what earlier rows have written. */
 static const struct row {
 	const char *command, *arguments;
 	enum redis_need need;
-	enum place place;
+	enum trial_place place;
 } rows[] = {
 	{ "UNLINK", KEY("none"), NEED_ALWAYS, IN_SCRIPT }, /* first: REDIS_WRITE_EVEN_IF_FULL */
 	{ "SCAN", " 0 COUNT 1", NEED_ALWAYS, IN_SCRIPT },

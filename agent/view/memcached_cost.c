@@ -13,7 +13,7 @@
 enum { ANSWER_MAX = 65536, TICK_US = 50000, NAMES_SHOWN = 8 };
 
 /* One memcached process, in one ring or in both. */
-struct box {
+struct asked_memcached {
 	const struct server_spec *spec;
 	const struct pool_spec *pool; /* has its login */
 	bool in_old, in_new, gives_keys, takes_keys;
@@ -23,28 +23,28 @@ struct box {
 	bool lacks_cas, lacks_list;
 };
 
-struct boxes {
-	struct box *at;
+struct memcached_census {
+	struct asked_memcached *at;
 	uint32_t count;
 	uint32_t *of_old, *of_new; /* server of a ring -> box */
 };
 
 /* --- who gives keys, who takes keys -------------------------------------------------------- */
 
-static uint32_t boxes_add(struct boxes *all, const struct pool_spec *pool,
+static uint32_t boxes_add(struct memcached_census *all, const struct pool_spec *pool,
 			  const struct server_spec *s)
 {
 	for (uint32_t i = 0; i < all->count; i++) {
 		const struct server_spec *other = all->at[i].spec;
 		if (other->port == s->port && strcmp(other->host, s->host) == 0) return i;
 	}
-	all->at[all->count] = (struct box){ .spec = s, .pool = pool };
+	all->at[all->count] = (struct asked_memcached){ .spec = s, .pool = pool };
 	return all->count++;
 }
 
 static void boxes_note_handover(void *ctx, uint32_t from, uint32_t to)
 {
-	struct boxes *all = ctx;
+	struct memcached_census *all = ctx;
 	if (all->of_old[from] == all->of_new[to]) return;
 	all->at[all->of_old[from]].gives_keys = true;
 	all->at[all->of_new[to]].takes_keys = true;
@@ -67,11 +67,11 @@ static struct ring *ring_in_use(const struct pool_spec *pool, const struct pool_
 	return ring;
 }
 
-static void boxes_init(struct boxes *all, const struct pool_spec *from, const struct pool_spec *to,
-		       const struct pool_state *state)
+static void boxes_init(struct memcached_census *all, const struct pool_spec *from,
+		       const struct pool_spec *to, const struct pool_state *state)
 {
 	struct ring *old = ring_in_use(from, from, state), *new = ring_in_use(to, from, state);
-	*all = (struct boxes){
+	*all = (struct memcached_census){
 		.at = xcalloc((size_t)from->server_count + to->server_count + 1, sizeof(*all->at)),
 		.of_old = xcalloc((size_t)from->server_count + 1, sizeof(*all->of_old)),
 		.of_new = xcalloc((size_t)to->server_count + 1, sizeof(*all->of_new)),
@@ -89,7 +89,7 @@ static void boxes_init(struct boxes *all, const struct pool_spec *from, const st
 	ring_free(&new);
 }
 
-static void boxes_fini(struct boxes *all)
+static void boxes_fini(struct memcached_census *all)
 {
 	free(all->at);
 	free(all->of_old);
@@ -100,14 +100,14 @@ static void boxes_fini(struct boxes *all)
 
 static void box_on_version(void *ctx, const struct server_answer *a)
 {
-	struct box *b = ctx;
+	struct asked_memcached *b = ctx;
 	if (a->why == NULL && !codec_mc_text.knows_meta(a->bytes))
 		b->lacks_cas = b->lacks_list = true;
 }
 
 static void box_on_setting(void *ctx, const struct server_answer *a)
 {
-	struct box *b = ctx;
+	struct asked_memcached *b = ctx;
 	b->settled = !a->more;
 	if (a->why != NULL) return;
 	b->answered = !a->more;
@@ -118,7 +118,7 @@ static void box_on_setting(void *ctx, const struct server_answer *a)
 
 static void box_on_up(void *ctx)
 {
-	struct box *b = ctx;
+	struct asked_memcached *b = ctx;
 	if (b->settled) return;
 	server_conn_ask(b->conn, SERVER_META, SLICE("version\r\n"), box_on_version, b);
 	server_conn_ask(b->conn, SERVER_LINES, SLICE("stats settings\r\n"), box_on_setting, b);
@@ -128,11 +128,11 @@ static void box_on_up(void *ctx)
 static void box_on_down(void *ctx, const char *why)
 {
 	(void)why;
-	struct box *b = ctx;
+	struct asked_memcached *b = ctx;
 	b->settled |= server_conn_addr(b->conn) != NULL;
 }
 
-static void box_connect(struct box *b, struct io_loop *loop)
+static void box_connect(struct asked_memcached *b, struct io_loop *loop)
 {
 	static const struct server_conn_events events = { box_on_up, box_on_down };
 	const struct server_peer peer = { .host = b->spec->host,
@@ -149,7 +149,7 @@ static void on_tick(int fd, short what, void *owner)
 	(void)fd, (void)what, (void)owner;
 }
 
-static void boxes_ask(struct boxes *all)
+static void boxes_ask(struct memcached_census *all)
 {
 	struct io_loop loop;
 	struct io_timer tick;
@@ -172,7 +172,7 @@ static void boxes_ask(struct boxes *all)
 
 /* --- the result ---------------------------------------------------------------------------- */
 
-static void names_add(json_t **names, const struct box *b)
+static void names_add(json_t **names, const struct asked_memcached *b)
 {
 	if (*names == NULL) *names = json_array();
 	json_array_append_new(*names, json_string(b->spec->ring_name));
@@ -181,13 +181,13 @@ static void names_add(json_t **names, const struct box *b)
 void memcached_cost_find(const struct pool_spec *from, const struct pool_spec *to,
 			 const struct pool_state *state, struct memcached_cost *out)
 {
-	struct boxes all;
+	struct memcached_census all;
 	*out = (struct memcached_cost){ 0 };
 	if (from->protocol != PROTOCOL_MEMCACHED || to->protocol != PROTOCOL_MEMCACHED) return;
 	boxes_init(&all, from, to, state);
 	boxes_ask(&all);
 	for (uint32_t i = 0; i < all.count; i++) {
-		const struct box *b = &all.at[i];
+		const struct asked_memcached *b = &all.at[i];
 		const bool gets_more = b->in_old && b->takes_keys;
 		if (!b->answered && gets_more) names_add(&out->silent, b);
 		if (b->lacks_cas) names_add(&out->without_cas, b);

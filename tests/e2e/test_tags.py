@@ -4,6 +4,7 @@ import threading
 
 import pytest
 
+from harness.env import wait_for
 from harness.operated import OperatedPool
 from harness.wire import command, decode
 from test_transition_redis import RedisWalk
@@ -19,15 +20,25 @@ NO_TRACKING = ["--rename-command", "HELLO", ""]
 class Queues:
     """Queues as BullMQ has them, and what they must hand out."""
 
-    def __init__(self, client, count, jobs):
-        self.client = client
+    def __init__(self, client, count, jobs, patient=False):
+        self.client, self.patient = client, patient
         self.waiting = {f"bull:{{q{i * 7919}}}:": [] for i in range(count)}
         self.added = 0
         self.add(jobs)
 
-    def _run(self, commands):
+    def _send(self, commands):
         self.client.send(b"".join(command(*words) for words in commands))
-        replies = [self.client.resp_raw() for _ in commands]
+        return [self.client.resp_raw() for _ in commands]
+
+    def _again(self, commands, reply):
+        """While slices turn back one by one, a request may meet a new mark, and does not run."""
+        if self.patient and reply.startswith(b"-TRYAGAIN the transition has gone on"):
+            return wait_for(lambda: (r := self._send(commands)[-1])[:9] != b"-TRYAGAIN" and r, 30,
+                            "the request to run")
+        return reply
+
+    def _run(self, commands):
+        replies = [self._again([words], r) for words, r in zip(commands, self._send(commands))]
         assert not [r for r in replies if r.startswith(b"-")]
         return [decode(r) for r in replies]
 
@@ -48,9 +59,10 @@ class Queues:
 
     def take_in_transactions(self):
         for name, waiting in self.waiting.items():
-            replies = self._run([("MULTI",), ("EVAL", TAKE, 1, name + "wait", name),
-                                 ("LLEN", name + "wait"), ("EXEC",)])
-            assert replies[-1] == [waiting.pop(0), len(waiting)]
+            commands = [("MULTI",), ("EVAL", TAKE, 1, name + "wait", name),
+                        ("LLEN", name + "wait"), ("EXEC",)]
+            reply = self._again(commands, self._send(commands)[-1])
+            assert decode(reply) == [waiting.pop(0), len(waiting)]
 
     def take_all(self):
         self.take(10**6)
@@ -83,7 +95,7 @@ def test_jobs_keep_their_data_forward_and_back(world, mode, options, slices):
     """A client adds and takes jobs through all steps of the change and of its abort."""
     servers = world.redis(4, options=options)
     pool, client = tagged_pool(world, servers[:2], mode, slices=slices, value_max=2000)
-    queues = Queues(client, 12, 150)
+    queues = Queues(client, 12, 150, patient=slices > 1)
     queues.add(1, size=1000)
     stop, failures = threading.Event(), []
 
