@@ -179,7 +179,7 @@ run_model() { # quick|small
 	fi
 }
 
-run_e2e() {
+run_e2e() { # MARKERS JOBS
 	local xml=$out/e2e.xml good bad left late=() args=() more=()
 	eval "more=(${PYTEST_ARGS:-})" || { count 0 1 "PYTEST_ARGS"; return; }
 	# Under TSan only what makes threads meet; the rest would say nothing new, slowly.
@@ -188,16 +188,13 @@ run_e2e() {
 			tests/e2e/test_limits.py tests/e2e/test_protocol_mc.py tests/e2e/test_protocol_redis.py)
 	elif [ "$mode" = mutations ]; then
 		args=(tests/e2e/test_transition_races.py tests/e2e/test_transition_mutations.py)
-	elif [ "${TWINRING_LONG:-}" = 1 ]; then
-		args=(tests/e2e -m "long or slow")
 	else
-		args=(tests/e2e -m "not slow")
+		args=(tests/e2e -m "$1")
 	fi
 	rm -f "$xml"
 	# This compiles the test files once. Otherwise each worker would compile them all.
 	PYTHONDONTWRITEBYTECODE='' run_pytest /dev/null --collect-only tests/e2e >/dev/null
-	# Most tests wait for timers most of the time, so many more run than there are CPUs.
-	run_pytest "$xml" -n "${E2E_JOBS:-8}" "${args[@]}" "${more[@]}"
+	run_pytest "$xml" -n "$2" "${args[@]}" "${more[@]}"
 	{ read -r good bad left && mapfile -t late; } < <(tests/e2e_result.py "$xml" "$results/tests") ||
 		{ count 0 1 "pytest gave no result"; return; }
 	# A test that only ran out of time gets a second try, and the last lines name it. A test that saw
@@ -250,7 +247,8 @@ run_parts() { # PART...
 		libfuzzer) timed "fuzzing corpora, with libFuzzer" run_corpora fuzz fuzz fuzz-build -runs=0 ;;
 		model-quick) timed "quick models" run_model quick ;;
 		model) timed "models" run_model small ;;
-		e2e) timed "end-to-end tests" run_e2e ;;
+		# Most tests wait for timers most of the time, so many more run than there are CPUs.
+		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-8}" ;;
 		# Known actions, so that a failure comes from the last change.
 		chaos) timed "the whole system at random" run_chaos --seconds 120 --seed 2002 ;;
 		# New actions, and no program may keep growing.
@@ -278,9 +276,10 @@ run_all() {
 
 run_long() {
 	export TWINRING_LONG=1
+	timed "end-to-end tests that measure latency" run_e2e alone 0
 	in_background chaos-long
 	in_background chaos model libfuzzer
-	run_parts e2e
+	timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-6}"
 	wait_for_background
 }
 

@@ -168,6 +168,7 @@ class HeavyLoad:
 
 
 @pytest.mark.long
+@pytest.mark.alone
 def test_a_server_is_killed_under_load(world):
     """Wikimedia's routes and options. Each server has a value of its own for every key, so the value
     tells who has answered, and a miss is an error."""
@@ -255,6 +256,7 @@ def test_the_own_region_answers_a_broadcast(world):
 
 
 @pytest.mark.long
+@pytest.mark.alone
 @pytest.mark.parametrize("kind", BROADCASTS)
 def test_nobody_waits_for_a_site_that_is_far_away(world, kind):
     route, prefix, reply = BROADCASTS[kind]
