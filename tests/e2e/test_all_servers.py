@@ -34,7 +34,7 @@ class Led:
         run_dir.mkdir()
         self.version = 0
         self.proxy = world.add(FollowingProxy(world.dir, "fp", run_dir, list(pools))).begin()
-        wait_for(self.proxy.control_path.exists, scaled(10), "the control socket")
+        wait_for(self.proxy.hello, scaled(10), "the control socket")
         self.apply(pools, **more)
         wait_for(lambda: self.proxy.ready, scaled(10), "the proxy")
         self.client = world.add(self.proxy.raw("p"))
@@ -174,7 +174,7 @@ def test_a_route_does_not_flush_a_pool_that_forbids_it(world):
     run_dir = world.dir / "run"
     run_dir.mkdir()
     proxy = world.add(FollowingProxy(world.dir, "fp", run_dir, ["r"], leads_to="route")).begin()
-    wait_for(proxy.control_path.exists, scaled(10), "the control socket")
+    wait_for(proxy.hello, scaled(10), "the control socket")
     route = {"type": "AllSyncRoute", "children": ["PoolRoute|cache", "PoolRoute|store"]}
     with Control(proxy.control_path) as c:
         c.call("topology.apply", lineage="l", version=1, routes={"r": route},

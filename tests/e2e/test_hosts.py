@@ -50,6 +50,8 @@ def come_back(g, agent, proxy):
     wait_for(lambda: agent.id in g.plane.names("agents"), 10, "the host to be registered")
     wait_for(lambda: proxy.ready, 15, "its proxy to serve")
     g.plane.wait_status("ok", seconds=20)
+    with proxy.raw() as c:  # it is ready with its saved topology, before the agent has sent the new one
+        wait_for(lambda: not c.resp("GET", "k0").startswith(b"-TRYAGAIN"), 10, "its proxy to follow")
     assert g.check() > 0
 
 

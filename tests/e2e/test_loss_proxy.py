@@ -24,7 +24,7 @@ class Store:
         run_dir = world.dir / "run"
         run_dir.mkdir()
         self.proxy = world.add(FollowingProxy(world.dir, "fp", run_dir, ["p"])).begin()
-        wait_for(self.proxy.control_path.exists, 10, "the control socket")
+        wait_for(self.proxy.hello, 10, "the control socket")
         self.push(5)
         wait_for(lambda: self.proxy.ready, 10, "the proxy")
 

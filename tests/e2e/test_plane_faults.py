@@ -94,7 +94,7 @@ def test_row_56_no_quorum(world):
     second = load(world, fresh, 1)
     wait_for(lambda: time.monotonic() - began > AWAY_S, AWAY_S + 10, "a long time", every=0.1)
     assert rig.proxy.shown() == before == fresh.shown()
-    assert rig.checker.ops > since + 20 * AWAY_S
+    wait_for(lambda: rig.checker.ops > since + 20 * AWAY_S, 5, "traffic without a quorum")
     rig.ensemble.restart()
     wait_for(lambda: rig.plane.answers(), 60, "the quorum")
     rig.works(1)

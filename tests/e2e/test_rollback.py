@@ -39,7 +39,8 @@ class Operator:
 
 
 # Of the cache nothing is deleted, and nothing written because it was missed: a lost key stays lost.
-@pytest.mark.parametrize("kind", [{"protocol": "memcached", "refill": False, "deletes": 0},
+@pytest.mark.parametrize("kind", [pytest.param({"protocol": "memcached", "refill": False, "deletes": 0},
+                                               marks=pytest.mark.slow),
                                   {"protocol": "redis", "storage": True}],
                          ids=["cache", "store"])
 def test_the_last_three_specs_come_back_under_load(world, zookeeper, kind):

@@ -279,6 +279,8 @@ class Plane:
 
     def describe(self):
         """The tree, for the report of a failed test."""
+        if not self.zk.connected:  # a request would wait until ZooKeeper is back
+            return "no connection to ZooKeeper"
         out = []
 
         def walk(path):

@@ -75,10 +75,11 @@ class OutOfTime(AssertionError):
     """What a test waited for did not come. tests/check.sh gives it one more go, alone."""
 
 
-def wait_for(check, seconds=10.0, what="condition", every=0.01):
+def wait_for(check, seconds=10.0, what="condition", every=None):
     """Poll check() until it is true; returns what it returned. Fails with the last exception.
 
-    `seconds` is the bound on a quiet machine; on a busy one it waits longer."""
+    `seconds` is the bound on a quiet machine; on a busy one it waits longer. Without `every`
+    it polls each 10 ms at first, and each 50 ms after a few seconds."""
     began = time.monotonic()
     last = None
     while True:
@@ -92,4 +93,4 @@ def wait_for(check, seconds=10.0, what="condition", every=0.01):
         waited = time.monotonic() - began
         if waited > scaled(seconds) and waited > patience(seconds):
             raise OutOfTime(f"waited {waited:.1f} s for {what}; last: {last!r}")
-        time.sleep(every)
+        time.sleep(min(max(waited / 50, 0.01), 0.05) if every is None else every)

@@ -108,7 +108,7 @@ class Load(Process):
         loaded = tuple(self.preload)
         return Terms(storage=self.storage, preload=loaded,
                      preload_ttl_ms=3600000 if self.ttls else 0,
-                     slack_s=env.scaled(2.5 if self.protocol == "memcached" else 1.0), **kw)
+                     slack_s=env.scaled(1.5 if self.protocol == "memcached" else 0) + env.patience(1), **kw)
 
     def read(self):
         if self.history is None:

@@ -10,7 +10,7 @@ import threading
 import time
 from pathlib import Path
 
-from .env import patience
+from .env import patience, program
 
 _libc = ctypes.CDLL(None, use_errno=True)
 PR_SET_PDEATHSIG = 1
@@ -48,9 +48,15 @@ class Process:
         self.argv = [str(a) for a in self.argv]
         log = open(self.log_path, "ab")
         out = subprocess.PIPE if self.on_line else log
+        # With a preexec_fn, Python copies this large process, which costs more than most tests. So
+        # setpriv does the same, except where a preloaded library would act on setpriv too.
+        if self.nofile or "LD_PRELOAD" in self.env:
+            argv, prepare = self.argv, lambda: _child(self.nofile)
+        else:
+            argv, prepare = [program("setpriv"), "--pdeathsig", "KILL", "--", *self.argv], None
         self.popen = subprocess.Popen(
-            self.argv, stdin=subprocess.PIPE if self.stdin else subprocess.DEVNULL, stdout=out,
-            stderr=log, env=self.env, cwd=self.workdir, preexec_fn=lambda: _child(self.nofile))
+            argv, stdin=subprocess.PIPE if self.stdin else subprocess.DEVNULL, stdout=out,
+            stderr=log, env=self.env, cwd=self.workdir, preexec_fn=prepare)
         if self.on_line:
             threading.Thread(target=self._read_lines, args=(self.popen, log), daemon=True).start()
         else:

@@ -3,22 +3,23 @@
 import select
 import socket
 
-from .env import scaled
+from .env import patience, scaled
 
 
 class Raw:
     """A blocking client that sends exactly the bytes it is given."""
 
-    def __init__(self, addr, timeout=10.0, source=None):
+    def __init__(self, addr, timeout=None, source=None):
         """addr: (host, port), or the path of a unix socket."""
+        timeout = patience(10) if timeout is None else scaled(timeout)
         if isinstance(addr, tuple):
-            self.sock = socket.create_connection(addr, scaled(timeout), source)
+            self.sock = socket.create_connection(addr, timeout, source)
             self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         else:
             self.sock = socket.socket(socket.AF_UNIX)
-            self.sock.settimeout(scaled(timeout))
+            self.sock.settimeout(timeout)
             self.sock.connect(str(addr))
-        self.sock.settimeout(scaled(timeout))
+        self.sock.settimeout(timeout)
         self.buf = bytearray()
 
     def __enter__(self):
