@@ -364,22 +364,17 @@ static void mover_on_done(void *ctx, bool ok, const char *why)
 	job_end(b, ok, why);
 }
 
-/* Names of lost sources. On the way back the sources are the servers of the next ring: one that has
- * the name of a lost server, but another address, is not lost itself. The caller frees the list,
- * not the names. */
+/* Names of lost sources. On the way back the sources are the servers of the next ring. The caller
+ * frees the list, not the names. */
 static const char **jobs_lost(const struct jobs *j, uint32_t *count_out)
 {
-	const struct transition_rules *rules = jobs_rules(j);
-	const struct pool_spec *next = &j->next->pools[0], *ring = &j->ring->pools[0];
-	const char **names = xcalloc(rules->lost_count + 1, sizeof(*names));
+	const struct pool_spec *ring = &j->ring->pools[0];
+	const struct pool_spec *sources = jobs_go_back(j) ? &j->next->pools[0] : ring;
+	const char **names = xcalloc(sources->server_count + 1, sizeof(*names));
 	*count_out = 0;
-	for (uint32_t i = 0; i < rules->lost_count; i++) {
-		bool lost = true;
-		for (uint32_t k = 0; jobs_go_back(j) && k < next->server_count; k++)
-			if (strcmp(next->servers[k].ring_name, rules->lost[i]) == 0)
-				lost = transition_is_lost_box(rules, ring, &next->servers[k]);
-		if (lost) names[(*count_out)++] = rules->lost[i];
-	}
+	for (uint32_t i = 0; i < sources->server_count; i++)
+		if (transition_is_lost_box(jobs_rules(j), ring, &sources->servers[i]))
+			names[(*count_out)++] = sources->servers[i].ring_name;
 	return names;
 }
 
@@ -416,7 +411,8 @@ static void jobs_set_abandoned(struct jobs *j, const json_t *names)
 	j->abandoned = json_object();
 	for (uint32_t i = 0; json_object_size(names) > 0 && i < targets->server_count; i++) {
 		const struct server_spec *s = &targets->servers[i];
-		if (json_object_get(names, s->ring_name) &&
+		char room[LOST_ENTRY_MAX];
+		if (json_object_get(names, lost_entry(ring, s, room)) &&
 		    transition_is_lost_box(jobs_rules(j), ring, s))
 			json_object_set_new(j->abandoned, s->ring_name, json_true());
 	}
@@ -490,8 +486,9 @@ static void mark_begin(struct job *b, enum epoch_task task, const char *mark, ui
 	for (int back = 0; back < 2; back++)
 		if (j->tags[back]) names[count++] = tag_list_client_name(j->tags[back]);
 	struct label_order order;
-	uint32_t lost_count;
-	const char **lost = jobs_lost(j, &lost_count);
+	uint32_t lost_count = rules->lost_count;
+	const char **lost = xcalloc(lost_count + 1, sizeof(*lost));
+	for (uint32_t i = 0; i < lost_count; i++) lost[i] = rules->lost[i];
 	/* In a store a server that is back gets only a new mark: it may have lost keys that it got
 	 * under the old one. */
 	const bool marks_returned = b->kind == JOB_MARK || !rules->storage;

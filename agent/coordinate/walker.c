@@ -47,7 +47,7 @@ struct walker {
 	unsigned hold_failures;
 	char hold_obstacle[400]; /* "SERVER: why" if a server made the last HOLD fail; else "" */
 	/* pools/P/wish as read in this pass: which server it means; "": all. */
-	char wish_server[256];
+	char wish_server[LOST_ENTRY_MAX];
 	/* An operator says that what the targets of this transition hold is of no use. */
 	uint64_t discard_epoch;
 	json_t *discard; /* names of targets; empty: all */
@@ -127,12 +127,23 @@ static void note_discard(struct managed_pool *mp, enum transition_wish wish)
 
 /* --- lost servers -------------------------------------------------------------------------- */
 
+/* Does `entry` stand for the new machine of a name? Before keys move, an abort does without it. */
+static bool names_new_box(const struct managed_pool *mp, const char *entry)
+{
+	const struct pool_spec *next = &mp->next_body->pools[0];
+	char room[LOST_ENTRY_MAX];
+	for (uint32_t i = 0; mp->state.transition->dirty && i < next->server_count; i++)
+		if (strcmp(lost_entry(&mp->body->pools[0], &next->servers[i], room), entry) == 0)
+			return true;
+	return false;
+}
+
 static void lose(struct managed_pool *mp, const char *server)
 {
 	struct walker *k = mp->walker;
 	if (transition_is_lost(&mp->state.transition->rules, server)) return;
 	if (!pool_spec_server(&mp->body->pools[0], server) &&
-	    !pool_spec_server(&mp->next_body->pools[0], server))
+	    !pool_spec_server(&mp->next_body->pools[0], server) && !names_new_box(mp, server))
 		return;
 	if (!k->to_lose) k->to_lose = json_array();
 	json_array_append_new(k->to_lose, json_string(server));

@@ -5,7 +5,7 @@
 #include "common/base/memory.h"
 
 struct walk {
-	const struct key_request *request;
+	const struct sample_request *request;
 	struct key_places *out;
 	bool after_miss;
 };
@@ -116,7 +116,7 @@ static void arrive(struct walk w, const struct route_spec *s, struct slice key)
 
 static void follow(struct walk w, const struct route_spec *s, struct slice key)
 {
-	const struct key_request *r = w.request;
+	const struct sample_request *r = w.request;
 	const bool reads = r->group == OP_GET_LIKE;
 	uint32_t child = 0;
 	switch (s ? s->type : ROUTE_ERROR) {
@@ -166,7 +166,7 @@ static void follow(struct walk w, const struct route_spec *s, struct slice key)
 	follow_child(w, s, child, key);
 }
 
-void key_places_find(const struct route_spec *route, const struct key_request *request,
+void key_places_find(const struct route_spec *route, const struct sample_request *request,
 		     struct slice key, struct key_places *out)
 {
 	*out = (struct key_places){ 0 };

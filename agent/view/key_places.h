@@ -14,7 +14,7 @@
 #include "common/model/route_spec.h"
 #include "common/proto/codec.h"
 
-struct key_request {
+struct sample_request {
 	const struct topology *topology;
 	const char *operation;
 	enum op_group group;
@@ -35,7 +35,7 @@ struct key_places {
 };
 
 /* `route` NULL: it leads nowhere. */
-void key_places_find(const struct route_spec *route, const struct key_request *request,
+void key_places_find(const struct route_spec *route, const struct sample_request *request,
 		     struct slice key, struct key_places *out);
 /* The place in `all` that has the same pool name and key name; NULL: there is none. */
 const struct key_place *key_places_get(const struct key_places *all, const struct key_place *place);

@@ -12,14 +12,14 @@ enum {
 };
 
 /* How the requests of a client enter, before or after the change. */
-struct side {
+struct way_in {
 	const struct topology *topology;
 	const struct route_spec *route; /* NULL: they fail */
 	const char *prefix;		/* of its database */
 };
 
 struct comparison {
-	struct side from, to;
+	struct way_in from, to;
 	const bool *stores;
 	json_t *operations; /* NAME: enum op_group; a read comes first */
 	json_t *words;	    /* as keys: the operations that the routes name */
@@ -42,7 +42,7 @@ static bool is_stored(const struct comparison *c, const struct key_place *old)
 
 /* --- one key ------------------------------------------------------------------------------- */
 
-static void places_of(const struct side *s, struct key_request request, const char *key,
+static void places_of(const struct way_in *s, struct sample_request request, const char *key,
 		      struct key_places *out)
 {
 	char *name = xasprintf("%s%s", s->prefix, key);
@@ -90,10 +90,10 @@ static const struct pool_spec *key_lost_at(const struct comparison *c, const cha
 	json_t *group;
 	json_object_foreach (c->operations, operation, group) {
 		struct key_places before, after;
-		struct key_request r = { .operation = operation,
-					 .group = (enum op_group)json_integer_value(group),
-					 .lot = lot,
-					 .time_s = from_s };
+		struct sample_request r = { .operation = operation,
+					    .group = (enum op_group)json_integer_value(group),
+					    .lot = lot,
+					    .time_s = from_s };
 		places_of(&c->from, r, key, &before);
 		r.time_s = to_s;
 		places_of(&c->to, r, key, &after);
@@ -256,15 +256,15 @@ static bool leads_to_store(const struct comparison *c, const struct route_spec *
 	return found;
 }
 
-static bool is_same_pool(struct side from, struct side to)
+static bool is_same_pool(struct way_in from, struct way_in to)
 {
 	return from.route->type == ROUTE_POOL && to.route && to.route->type == ROUTE_POOL &&
 	       to.route->text && strcmp(from.route->text, to.route->text) == 0 &&
 	       strcmp(from.prefix, to.prefix) == 0;
 }
 
-static void compare_sides(const char *entry, struct side from, const bool *stores, struct side to,
-			  struct reach *out)
+static void compare_sides(const char *entry, struct way_in from, const bool *stores,
+			  struct way_in to, struct reach *out)
 {
 	struct comparison c = { .from = from, .to = to, .stores = stores };
 	struct reach_loss loss = { 0 };
@@ -299,8 +299,8 @@ static const struct database_spec *find_database(const struct pool_spec *p, uint
 }
 
 /* Where SELECT leads. The result may point to `room`. */
-static struct side select_database(struct side s, const struct database_spec *d,
-				   struct route_spec *room)
+static struct way_in select_database(struct way_in s, const struct database_spec *d,
+				     struct route_spec *room)
 {
 	*room = (struct route_spec){ .type = ROUTE_POOL, .text = d ? d->pool : NULL };
 	if (!d) s.route = NULL;
@@ -310,8 +310,8 @@ static struct side select_database(struct side s, const struct database_spec *d,
 }
 
 /* The clients of a route have the databases of its first pool: `was` before, `is` afterwards. */
-static void compare_databases(const char *entry, struct side from, const struct pool_spec *was,
-			      const bool *stores, struct side to, const struct pool_spec *is,
+static void compare_databases(const char *entry, struct way_in from, const struct pool_spec *was,
+			      const bool *stores, struct way_in to, const struct pool_spec *is,
 			      struct reach *out)
 {
 	for (uint32_t i = 0; i < was->database_count; i++) {
@@ -329,8 +329,8 @@ static void compare_pool(const struct topology *from, const bool *stores, const 
 {
 	const struct route_spec route = { .type = ROUTE_POOL, .text = was->name };
 	char *entry = xasprintf("pool %s", was->name);
-	compare_databases(entry, (struct side){ from, &route, "" }, was, stores,
-			  (struct side){ to, &route, "" }, topology_pool(to, slice_of(was->name)),
+	compare_databases(entry, (struct way_in){ from, &route, "" }, was, stores,
+			  (struct way_in){ to, &route, "" }, topology_pool(to, slice_of(was->name)),
 			  out);
 	free(entry);
 }
@@ -343,7 +343,7 @@ static void compare_route(const struct topology *from, const bool *stores,
 	const struct pool_spec *is = route_first_pool(to, name);
 	struct route_spec *old = route_spec_get(from, name);
 	struct route_spec *new = is ? route_spec_get(to, name) : NULL;
-	const struct side before = { from, old, "" }, after = { to, new, "" };
+	const struct way_in before = { from, old, "" }, after = { to, new, "" };
 	const uint32_t count = out->count;
 	char *entry = xasprintf("route %s", name);
 	compare_sides(entry, before, stores, after, out);

@@ -108,3 +108,41 @@ def test_the_way_back_ends_without_an_old_server_that_is_gone(world, plane):
         got = [c.resp("GET", f"k{i}") for i in range(KEYS)]
     served = [i for i, value in enumerate(got) if value[:1] != b"-"]
     assert served and all(got[i].endswith(b"\r\nv%d\r\n" % i) for i in served)
+
+
+def replacing(world, plane):
+    """s1 gets another machine. Reads have moved its keys, and the mover has not found out yet."""
+    s = Store(world, plane, in_ring=2, boxes=3)
+    s.fill()
+    s.set({**s.now, "s1": s.boxes[2]}, moving={"keys_per_s": 1})
+    wait_for(lambda: s.boxes[2].call("KEYS", "k*") != b"*0\r\n", scaled(30), "keys to move")
+    assert s.missing() == []
+    return s
+
+
+@pytest.mark.parametrize("aborts_first", [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_of_a_replaced_server_the_dead_machine_is_given_up(world, plane, aborts_first):
+    s = replacing(world, plane)
+    s.boxes[2].kill()
+    if aborts_first:
+        going_back(s)
+    obey(s, "if s1 is gone for good")
+    wait_for(lambda: s.transition().get("lost") == ["s1 (new address)"], scaled(20), "the word")
+    if not aborts_first:
+        obey(s, "to go back")
+        wait_for(lambda: plane_goal(s) == "back", scaled(20), "the abort")
+    ctl(s, "pool", "set", "p", "moving.keys_per_s=0")
+    wait_for(lambda: not s.transition(), scaled(60), "the old ring")
+    wait_for(lambda: s.missing() == [], scaled(20), "the copies that the old machine has kept")
+
+
+def test_a_change_ends_when_both_machines_of_a_name_are_dead(world, plane):
+    s = replacing(world, plane)
+    s.boxes[1].kill()
+    obey(s, "if s1 is gone for good")
+    wait_for(lambda: s.transition().get("lost") == ["s1"], scaled(20), "the word")
+    s.boxes[2].kill()
+    obey(s, f"if {s.boxes[2].text} is gone for good")
+    obey(s, "to give up the keys that are to move there")
+    ctl(s, "pool", "set", "p", "moving.keys_per_s=0")
+    wait_for(lambda: not s.transition(), scaled(60), "the end")
