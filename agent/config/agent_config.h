@@ -169,8 +169,8 @@ bool agent_secret_read(const char *path, char **text_out, char *why, size_t cap)
 	X(STEP,        "step",        "a transition entered its next phase")                                  \
 	X(TRANSITION_DONE, "transition done", "the new ring is in force")                                     \
 	X(TRANSITION_UNDONE, "transition undone", "the old ring stays in force")                     \
-	X(BIG_KEY,     "big key",     "a value is too large to be moved: with mode storage that "  \
-	  "blocks a transition")                                                                   \
+	X(BIG_KEY,     "big key",     "the new server cannot hold a key, so it stays where it is; " \
+	  "a store's transition waits")                                                            \
 	X(GIVEN_UP,    "keys given up", "a cache stopped moving its keys: says how many become misses") \
 	X(SWEEP_UNFINISHED, "sweep unfinished", "a transition ended, and a server may still have old copies") \
 	X(SWEPT,       "swept",       "the old copies at such a server are deleted")               \

@@ -686,8 +686,8 @@ static const struct setting moving_items[] = {
 		  "long, the transition ends, and the deletion goes on afterwards" },
 	{ .key = "value_max", .type = SETTING_BYTES64, FIELD(moving.value_max_bytes), .min = 1,
 	  .max = INT64_MAX, .def = "64m", .unit = "bytes",
-	  .help = "Redis: larger values are not moved, but reported; with mode storage an operator "
-		  "has to deal with them" },
+	  .help = "Redis: a larger key is copied in pieces of this size, and a larger element goes "
+		  "alone. Anything above 512k counts as 512k" },
 	{ .key = "keys_per_s", .type = SETTING_U32, FIELD(moving.keys_per_s), .max = NUMBER_MAX,
 	  .def = "5000",
 	  .help = "keys that are moved from each server in a second; 0: no limit" },

@@ -72,7 +72,7 @@ struct moving_spec {
 	uint32_t hold_max_ms;	   /* 0: by the number of agents                                 */
 	uint32_t hold_park_ms;	   /* a write waits so long for HOLD to end                      */
 	uint32_t dual_max_ms;	   /* a cache gives up after so long without progress            */
-	uint64_t value_max_bytes;  /* Redis: larger values are not moved                         */
+	uint64_t value_max_bytes;  /* Redis: larger values go in pieces                          */
 	uint32_t keys_per_s;	   /* of each server that is scanned; 0: no limit                */
 	uint32_t scrub_keys_per_s; /* the same, when old copies are deleted                      */
 	uint64_t bytes_per_s;	   /* of values in all; 0: no limit                              */

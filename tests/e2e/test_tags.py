@@ -83,11 +83,6 @@ def finish(pool, servers, state="ok"):
                   "the clean-up, and no key with two values")
 
 
-def scans(server):
-    stats = server.call("INFO", "commandstats").partition(b"cmdstat_scan:calls=")[2]
-    return int(stats.partition(b",")[0] or 0)
-
-
 @pytest.mark.parametrize("mode, options, slices", [
     ("storage", [], 1), ("storage", [], 16), ("storage", NO_TRACKING, 1), ("cache", [], 1)],
     ids=["store", "slices", "no_tracking", "cache"])
@@ -128,27 +123,31 @@ def test_jobs_keep_their_data_forward_and_back(world, mode, options, slices):
 
 
 def test_a_script_waits_for_no_scan(world):
-    """Once the slices are about to change hands, the old server refuses SCAN. Jobs that are added
-    after the scan of PREPARE are known by the server's reports alone."""
+    """Jobs that are added after the scan of PREPARE are known by the server's reports alone."""
     old, new = world.redis(2)
     pool, client = tagged_pool(world, [old], scrub_keys_per_s=1)
-    queues = Queues(client, 3, 50)
+    queues = Queues(client, 12, 20)
     for i in range(1000):  # slow work for the scrub, which keeps the change in PREPARE
         client.resp("SET", f"k{i}", 1)
         new.call("SET", f"k{i}", 1)
-    pool.begin("replace", "p", "s0", new.text)
-    pool.wait(lambda: any(decode(new.call("ZCARD", name)) > 3 * 52
-                          for name in decode(new.call("KEYS", "twinring:tags:*"))), "the list")
+    pool.begin("expand", "p", new.text, "s1")
+
+    def listed():
+        return sum(decode(new.call("ZCARD", name))
+                   for name in decode(new.call("KEYS", "twinring:tags:*")))
+    pool.wait(lambda: listed() > 22 and pool.transition().get("job", {}).get("deleted"), "the list")
+    pool.wait(lambda: listed() % 22 == 1, "the scan to end")  # 22 keys of each queue that moves
+    assert old.call("CONFIG", "SET", "slowlog-log-slower-than", 0,
+                    "slowlog-max-len", 10**6) == b"+OK\r\n"
+    queues.add(20)
     assert pool.transition()["phase"] == "prepare"
-    queues.add(50)
     pool.ctl("pool", "set", "p", "moving.scrub_keys_per_s=0")
     pool.wait_phase("dual")
-    pool.ctl("transition", "pause", "p")
-    pool.wait(lambda: pool.transition()["paused"], "the pause")
-    assert old.call("ACL", "SETUSER", "default", "-scan") == b"+OK\r\n"
     queues.take_all()
-    assert old.call("ACL", "SETUSER", "default", "+scan") == b"+OK\r\n"
-    assert scans(old) <= 2 + 3 + 2  # one scan each of the list and the mover, and the survey's
+    assert decode(new.call("KEYS", "bull:*"))
+    commands = [entry[3] for entry in decode(old.call("SLOWLOG", "GET", -1))]
+    assert [b"PING"] in commands
+    assert {words[-1] for words in commands if words[0] == b"SCAN"} <= {b"500"}, "the mover's"
 
 
 def test_a_new_coordinator_and_a_lost_list(world):
