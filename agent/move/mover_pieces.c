@@ -56,7 +56,9 @@ static void on_read(void *ctx, const struct server_answer *a)
 		k->pieces.bytes += piece.bytes.n;
 		write_piece(k, &piece);
 	} else if (result == PIECE_OVER) {
-		mover_key_done(k); /* it has expired, or a proxy has moved it */
+		/* A proxy has moved it, or it has expired: on the way back the target must learn
+		 * that, or its kept copy would take the key's place. */
+		mover_key_again(k);
 	} else {
 		fail(k, result, k->src, a->bytes);
 	}
