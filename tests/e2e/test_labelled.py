@@ -5,6 +5,7 @@ import pytest
 
 from harness import agent as agents
 from harness.env import scaled, wait_for
+from harness.operated import OperatedPool
 from harness.proxy import Control, ControlError
 from test_all_servers import KEYS, OK, STORE, Led, described, put_labels
 from test_loss_label import Store
@@ -76,3 +77,35 @@ def test_the_agent_says_that_it_has_written_labels(world, plane):
     assert answers(s.proxy) == {REFUSED}
     s.agent.launch()
     wait_for(lambda: answers(s.proxy) == {b"+OK"}, scaled(10), "all servers to be served")
+
+
+def test_labels_count_through_a_ring_change_and_its_abort(world):
+    servers = world.redis(4)
+    pool = OperatedPool(world, "redis", servers[:2], mode="storage", moving={"keys_per_s": 1})
+    proxy = pool.proxies[0]
+
+    def all_served():
+        pool.wait(lambda: answers(proxy) == {b"+OK"}, "all servers to be served")
+    all_served()
+    with proxy.raw("p") as c:
+        for i in range(1000):  # work for the slow mover
+            assert c.resp("SET", f"other{i}", i) == OK
+    pool.begin("expand", "p", servers[2].text, "s2")
+    pool.wait_phase("dual")
+    restart(proxy)
+    all_served()
+    pool.abort()
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest("undone")
+    pool.begin("expand", "p", servers[3].text, "s3")
+    pool.wait_at_rest()
+    all_served()
+    pool.wait(lambda: "all up to date" in pool.ctl("status"), "the proxies to follow")
+
+    pool.agent.kill()
+    servers[3].flush()
+    restart(proxy)
+    assert REFUSED in answers(proxy)
+    assert servers[3].call("DBSIZE") == b":0\r\n"
+    pool.agent.launch()
+    all_served()
