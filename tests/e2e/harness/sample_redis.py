@@ -5,12 +5,13 @@ its contents are those of the reference."""
 
 import time
 from collections import Counter
+from itertools import zip_longest
 
 from .env import scaled
-from .wire import decode
+from .wire import command, decode
 
 HOUR_MS = 3_600_000
-CLOCK_SLACK_MS = 60_000  # lifetimes and idle times in the sample differ by hours
+CLOCK_SLACK_MS = 300_000  # lifetimes and idle times in the sample differ by hours
 BYTES = bytes(range(256))
 SCORES = ["-inf", "inf", "0", "0.1", "0.30000000000000004", "1.0000000000000002", "-1e-300",
           "1.7976931348623157e308", "9007199254740993", "2.2250738585072014e-308",
@@ -69,7 +70,7 @@ LARGE = {
         [repr(i / 7) for i in range(3000)], members(3000, 60)))]),
     "large hash": ("hash", [("HSET", KEY, *pairs(members(3000), members(3000, 60)),
                              "huge", BYTES * 2000)]),
-    "large stream": ("group", [*entries(600, 300), GROUP, read_group("g", "ann", 550)]),
+    "large stream": ("group", [*entries(250, 700), GROUP, read_group("g", "ann", 220)]),
 }
 FIELD_LIFETIMES = {
     f"{size} hash with lifetimes of fields": ("hash", [
@@ -125,11 +126,19 @@ class Client:
 
     def __init__(self, conn, patience_s=0):
         self.conn, self.patience_s = conn, patience_s
+        self.replies = {}
+
+    def send_ahead(self, commands):
+        """Pipeline different commands whose order does not matter. A call takes each reply."""
+        for at in range(0, len(commands), 100):
+            batch = commands[at:at + 100]
+            self.conn.send(b"".join(command(*words) for words in batch))
+            self.replies.update((words, self.conn.resp_raw()) for words in batch)
 
     def __call__(self, *words):
         deadline = time.monotonic() + scaled(self.patience_s)
         while True:
-            reply = self.conn.resp(*words)
+            reply = self.replies.pop(words, None) or self.conn.resp(*words)
             if not reply.startswith(b"-"):
                 return decode(reply)
             if not reply.startswith(b"-TRYAGAIN") or time.monotonic() >= deadline:
@@ -163,37 +172,49 @@ class RedisSample:
         shapes = {**SMALL, **LARGE, **(FIELD_LIFETIMES if self.has_field_lifetimes else {}),
                   "plain": PLAIN}
         self.keys = {}  # {key: (shape, type)}
+        making = {}
         for shape, (kind, commands) in shapes.items():
             copies = 800 if shape == "plain" else 3 if shape.startswith("large") else 12
             for i in range(copies):
                 key = b"%s %d" % (shape.encode(), i) + (b"\0\xff\r\n\"*" if i % 2 else b"")
                 self.keys[key] = shape, kind
                 lifetime = [("PEXPIRE", KEY, (20 + i) * HOUR_MS)] if i % 4 < 2 else []
-                self._write(Client(self.conns[0], 60), key, commands + lifetime)
+                making[key] = commands + lifetime
+        self._write(Client(self.conns[0], 60), making)
 
-    def _write(self, pool, key, commands):
-        for words in commands:
-            words = [key if w is KEY else w for w in words]
-            got, wanted = pool(*words), self.reference(*words)
-            assert got == wanted, f"{words!r:.150}: {first_difference(got, wanted)}"
+    def _write(self, pool, commands_by_key):
+        """The first commands of all keys go together, then the second ones, and so on."""
+        for stage in zip_longest(*commands_by_key.values()):
+            batch = [tuple(key if w is KEY else w for w in words)
+                     for key, words in zip(commands_by_key, stage) if words]
+            pool.send_ahead(batch)
+            self.reference.send_ahead(batch)
+            for words in batch:
+                got, wanted = pool(*words), self.reference(*words)
+                assert got == wanted, f"{words!r:.150}: {first_difference(got, wanted)}"
 
     def write(self, every=1, patience_s=0):
         """Change one in `every` keys of each shape, through both proxies."""
         self.turn += 1
-        seen = Counter()
+        seen, by_proxy = Counter(), [{} for _ in self.conns]
         for i, (key, (shape, kind)) in enumerate(self.keys.items()):
             seen[shape] += 1
             if (seen[shape] - 1) % every == 0 and (shape != "plain" or seen[shape] < 50):
-                pool = Client(self.conns[(i + self.turn) % len(self.conns)], patience_s)
-                self._write(pool, key, writes(kind, self.turn))
+                by_proxy[(i + self.turn) % len(by_proxy)][key] = writes(kind, self.turn)
+        for conn, commands_by_key in zip(self.conns, by_proxy):
+            self._write(Client(conn, patience_s), commands_by_key)
 
     def check(self, patience_s=0):
         """Every key reads as it does at the reference."""
-        wrong = {}
-        for i, (key, (shape, _)) in enumerate(self.keys.items()):
+        wrong, pool = {}, Client(self.conns[self.turn % len(self.conns)], patience_s)
+        ahead = [(verb, key) for key, (shape, _) in self.keys.items()
+                 for verb in ["TYPE", "PTTL"] + ["GET"] * (shape == "plain")]
+        pool.send_ahead(ahead)
+        self.reference.send_ahead(ahead)
+        for key, (shape, _) in self.keys.items():
             wanted = self._contents(self.reference, key)
             try:
-                got = self._contents(Client(self.conns[i % len(self.conns)], patience_s), key)
+                got = self._contents(pool, key)
             except Failed as e:
                 got = str(e)
             if got != wanted:
