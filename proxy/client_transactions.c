@@ -670,11 +670,12 @@ static bool exec_take_spare(struct guarded_exec *x)
 	struct worker *w = x->guard->worker;
 	for (uint32_t lane = CLIENT_LANES; lane < OWN_LANES && !x->spare; lane++) {
 		if (w->guards[lane]) continue;
-		x->spare = w->guards[lane] = xcalloc(1, sizeof(*x->spare));
-		*x->spare = (struct guard){ .worker = w,
-					    .lane = lane,
-					    .resp = dest_own_resp(lane, x->guard->resp & 3),
-					    .exec = x };
+		struct guard *spare = xcalloc(1, sizeof(*spare));
+		x->spare = w->guards[lane] = spare;
+		*spare = (struct guard){ .worker = w,
+					 .lane = lane,
+					 .resp = dest_own_resp(lane, x->guard->resp & 3),
+					 .exec = x };
 	}
 	if (!x->spare) metric_add(&x->pool->stats->slots[w->core.index].m[POOL_private_denied], 1);
 	return x->spare != NULL;

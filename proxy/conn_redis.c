@@ -178,7 +178,8 @@ static void on_label_reread(struct frame *f, struct request *req, const struct a
 		req->top = &req->bottom;
 		return;
 	}
-	const struct slice text = a->err ? (struct slice){ 0 } : resp_text(a->bytes);
+	struct slice text = { 0 };
+	if (!a->err) text = resp_text(a->bytes);
 	request_drop(d->core, req);
 	if (text.n == 0 || !label_parse(text, &label) || label_is_of_next_step(&label, d->pool))
 		return;
