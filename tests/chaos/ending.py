@@ -14,7 +14,8 @@ from settings import CACHE, STORE
 
 AT_REST = ("ok", "undone", "rejected")
 # Of a transition, on its servers.
-MARKS = (b"twinring:epoch", b"twinring:moved:", b"twinring:kept:")
+MARKS = (b"twinring:epoch", b"twinring:moved:", b"twinring:kept:", b"twinring:tags:", b"twinring:part:",
+         b"twinring:parts:", b"twinring:room:")
 OURS = b"twinring:label"  # stays on each server of a store
 TRACED_KEYS = 10
 LOOKS = 3  # of 2 s: in a restored tree the agents of that time seem to live for a moment
