@@ -8,6 +8,7 @@
 #include "common/model/pool_state.h"
 #include "common/model/ring_body.h"
 #include "common/proto/codec_resp.h"
+#include "common/proto/redis_import.h"
 
 enum {
 	TIMEOUT_MS = 3000,

@@ -8,13 +8,13 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/ring_body.h"
-#include "common/proto/redis_import_lua.h"
 #include "common/proto/redis_tags.h"
 
 enum {
 	TIMEOUT_MS = 10000,
 	ANSWER_MAX = 256 << 20,
 	RETRY_MS = 200,
+	MARK_BYTES = 48,
 	SEAL_AGAIN_US = 1000000, /* a cache may evict the list                              */
 	SCAN_COUNT = 1000,
 	SCAN_PAUSE_US = 4000,	/* between two, unless scripts wait: a SCAN takes about 1 ms */
@@ -73,7 +73,7 @@ struct tag_list {
 	uint32_t node_count;
 	const struct hash_cut *tags;
 	bool back, storage;
-	char mark[48], name[40];
+	char mark[MARK_BYTES], name[40];
 
 	/* Sets of slices, one bit for each. */
 	uint32_t coming;  /* they are still to enter DUAL                       */
@@ -271,8 +271,8 @@ static void on_sync_written(void *ctx, const struct server_answer *a)
 /* Write a key of our own at each source: when it is reported, all earlier writes are. */
 static void sync_begin(struct tag_list *t)
 {
-	static const char script[] =
-	    LUA_WRITE_WHEN_FULL "redis.call('SET',KEYS[1],1) return redis.call('UNLINK',KEYS[1])";
+	static const char script[] = REDIS_WRITE_EVEN_IF_FULL
+	    "redis.call('SET',KEYS[1],1) return redis.call('UNLINK',KEYS[1])";
 	struct scratch key = { 0 };
 	put_sync_key(&key, t);
 	t->state = LIST_SYNCS;
@@ -654,7 +654,7 @@ void tag_list_follow(struct tag_list **list, struct io_loop *l, const struct tag
 {
 	const char *mark = plan->state->transition->rules.mark;
 	struct scratch about = { 0 };
-	char mark_now[sizeof((*list)->mark)];
+	char mark_now[MARK_BYTES];
 	uint32_t coming, frozen;
 	read_slices(plan, &coming, &frozen);
 	if (!(coming | frozen) || !redis_tags_cut(plan->ring, plan->next)) {

@@ -18,11 +18,6 @@
 /* Names that begin with this text are free for trials. */
 #define REDIS_TEST_PREFIX RESP_OWN_PREFIX "test:"
 
-/* Lua, before a script's first write. A full server refuses a script's first write if that needs
- * memory, but never stops a script that has written. UNLINK needs no memory. Use this only for our
- * own small keys. */
-#define REDIS_WRITE_EVEN_IF_FULL "redis.call('UNLINK','" REDIS_TEST_PREFIX "none')\n"
-
 /* What a command is needed for. */
 enum redis_need {
 	NEED_ALWAYS,

@@ -19,7 +19,7 @@ static const char dump_script[] =
 static const char restore_script[] =
 	LUA_BEGIN LUA_RESTORE
 	"local drops=ARGV[5]=='1' and call('HEXISTS',KEYS[3],KEYS[1])==0\n"
-	"if drops then " LUA_WRITE_WHEN_FULL "end\n"
+	"if drops then " REDIS_WRITE_EVEN_IF_FULL "end\n"
 	"local r=restore(KEYS[1],ARGV[3],ARGV[4]=='1',ARGV[6])\n"
 	"return drops and 1 or r";
 

@@ -32,9 +32,6 @@
 	"local len={string='STRLEN',list='LLEN',set='SCARD',zset='ZCARD',hash='HLEN'," \
 	"stream='XLEN'}\n"
 
-/* A full server refuses only the first write of a script, and only if that needs memory. */
-#define LUA_WRITE_WHEN_FULL "redis.call('UNLINK','" RESP_OWN_PREFIX "none') "
-
 /* At the source. find() returns the name under which the value is, its type, and 1 if this server
  * was given the key on the way forward. A store also looks for a copy that was kept under an
  * earlier mark: the target knows whether it still has the key. */
@@ -80,7 +77,7 @@
 	"local function write(...)\n" \
 	" local r=try(...)\n" \
 	" if not full(r) or (tonumber(call('GET',room)) or 0)<=0 then return r end\n" \
-	" over=true " LUA_WRITE_WHEN_FULL "return try(...)\n" \
+	" over=true " REDIS_WRITE_EVEN_IF_FULL "return try(...)\n" \
 	"end\n" \
 	"local function date(ms)\n" \
 	" local t=call('TIME') return num(t[1]*1000+math.floor(t[2]/1000)+ms)\n" \
@@ -118,7 +115,7 @@
 	" if call('HEXISTS',KEYS[3],key)==1 then return 0 end\n" \
 	" local here=has(key)\n" \
 	" if v=='' or (here and not given and (not store or try('DUMP',key)==v)) then\n" \
-	"  if fwd or v~='' then " LUA_WRITE_WHEN_FULL "end\n" \
+	"  if fwd or v~='' then " REDIS_WRITE_EVEN_IF_FULL "end\n" \
 	"  return settle(key,nil,given)\n" \
 	" end\n" \
 	" local to=(fwd or here) and staged(key) or key\n" \

@@ -15,11 +15,11 @@
 /* KEYS: the list, the epoch key. ARGV: the mark, the run, then as each script says. The list is
  * small beside the keys that it names, and scripts wait for it: so a full server takes it, too. */
 #define LUA_RUN_OR_GONE \
-	"if not redis.call('ZSCORE',KEYS[1],'r'..ARGV[2]) then return 0 end\n" LUA_WRITE_WHEN_FULL
+	"if not redis.call('ZSCORE',KEYS[1],'r'..ARGV[2]) then return 0 end\n" REDIS_WRITE_EVEN_IF_FULL
 
 /* ARGV[3]: "1": from empty. */
 static const char begin_script[] =
-	"if ARGV[3]=='1' then redis.call('UNLINK',KEYS[1]) else " LUA_WRITE_WHEN_FULL "end\n"
+	"if ARGV[3]=='1' then redis.call('UNLINK',KEYS[1]) else " REDIS_WRITE_EVEN_IF_FULL "end\n"
 	"redis.call('ZADD',KEYS[1],0,'r'..ARGV[2])\n"
 	"return 1";
 

@@ -108,8 +108,9 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 /* A follower may be able to do what the leader could not: it tries by itself. */
 static void tell_follower(struct import_turn *turn, const struct import_end *end)
 {
+	static const struct import_end again = { .how = IMPORT_UNFINISHED };
 	const bool tries = end->how == IMPORT_STAYS && !turn->flow->may_read_at_source;
-	turn->done(turn->flow, tries ? &(struct import_end){ .how = IMPORT_UNFINISHED } : end);
+	turn->done(turn->flow, tries ? &again : end);
 }
 
 void imports_end(struct import_turn *turn, const struct import_end *end)
