@@ -1302,7 +1302,7 @@ static bool redis_import_key(struct rig_client *o, struct rig_client *n, const c
 			     struct slice key)
 {
 	struct redis_import im = { .mark = mark, .keep = true };
-	struct redis_dump none = { SLICE("\r\n"), -1, false };
+	struct redis_dump none = redis_dump_none();
 	char line[200], value[300];
 	struct scratch request = { 0 };
 	bool good = false;
@@ -1314,7 +1314,8 @@ static bool redis_import_key(struct rig_client *o, struct rig_client *n, const c
 		good = script_ask(n, &request, line, sizeof(line))[0] == ':';
 	} else if (line[0] == '*') {
 		rig_line(o, line, sizeof(line));
-		struct redis_dump dump = { { value, strtoull(line + 1, NULL, 10) + 2 }, -1, false };
+		struct redis_dump dump = { .value = { value, strtoull(line + 1, NULL, 10) + 2 },
+					   .left_ms = -1 };
 		bool read = fread(value, 1, dump.value.n, o->in) == dump.value.n;
 		rig_line(o, line, sizeof(line)); /* how long it has to live */
 		rig_line(o, line, sizeof(line)); /* not on the way back     */
