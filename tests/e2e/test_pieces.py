@@ -214,6 +214,7 @@ def test_a_key_at_both_servers_keeps_both_values_and_is_named(world):
     pool.wait(lambda: not named(), "status to forget them")
 
 
+@pytest.mark.slow
 @pytest.mark.long
 def test_a_million_fields_and_100_mb_move_and_no_other_request_fails(world):
     """The pool has the default timeout of 1 s and the default limits."""
