@@ -646,7 +646,8 @@ static void save_ask(struct mover_node *n, const char *command)
 	scratch_fini(&request);
 }
 
-/* The sets of marks of both directions: an aborted transition leaves copies of both. */
+/* The sets of marks of both directions: an aborted transition leaves copies of both. And the count
+ * of keys that a full server may take, which stands for the memory of these copies. */
 static void save_ask_sets(struct mover_node *n, const char *verb)
 {
 	struct redis_import im = mover_import(n->m);
@@ -657,6 +658,9 @@ static void save_ask_sets(struct mover_node *n, const char *verb)
 		scratch_puts(&command, SLICE(" "));
 		redis_import_put_name(&command, REDIS_KEPT_PREFIX, &im);
 	}
+	im.back = false;
+	scratch_puts(&command, SLICE(" "));
+	redis_import_put_name(&command, REDIS_ROOM_PREFIX, &im);
 	scratch_put(&command, "", 1);
 	save_ask(n, command.p);
 	scratch_fini(&command);
