@@ -10,7 +10,7 @@ import pytest
 from harness import agent as agents
 from harness import env
 from harness.agent import mntr, spec
-from harness.env import scaled, wait_for
+from harness.env import wait_for
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 COUNT = 300 if env.LONG else 60
@@ -44,7 +44,7 @@ def test_an_edit_reaches_all(world, plane, capsys):
         took.append(time.monotonic() - began)
         plane.wait_status("ok")
     assert plane.names(barrier) == sorted(a.id for a in fleet)
-    assert statistics.median(took) < scaled(2), took
+    assert statistics.median(took) < env.patience(2), took
     version = max(plane.zk.exists("pools/p/state").mzxid, 0)
     wait_for(lambda: all((plane.read(f"agents/{a.id}") or {}).get("topology") == version for a in fleet), 10,
              "all reports", every=0.2)

@@ -19,7 +19,7 @@ static void store_keys(void)
 /* Each key is read through the proxy, and is at its owner in the ring and nowhere else. */
 static void expect_keys_in_ring_of(uint32_t servers)
 {
-	char key[16], value[16], answer[64];
+	char key[16], value[24], answer[64];
 	for (int i = 0; i < KEYS; i++) {
 		snprintf(key, sizeof(key), "key%02d", i);
 		snprintf(value, sizeof(value), "value%02d", i);

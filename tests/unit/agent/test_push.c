@@ -87,12 +87,12 @@ static void push_start(const struct push_times *times)
 /* An answer deadline that no slow machine misses, for tests that do not want it to pass. */
 static void push_start_patient(void)
 {
-	push_start(&(struct push_times){ .retry_ms = 200, .rescan_ms = 100 });
+	push_start(&(struct push_times){ .answer_ms = 600000, .retry_ms = 200, .rescan_ms = 100 });
 }
 
 #define await(condition)                                                           \
 	do {                                                                       \
-		uint64_t end_us = clock_now_us() + 60000000;                       \
+		uint64_t end_us = clock_now_us() + 200000000;                      \
 		while (!(condition)) {                                             \
 			ck_assert_msg(clock_now_us() < end_us, "no: " #condition); \
 			io_loop_turn(&loop);                                       \

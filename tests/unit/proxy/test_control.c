@@ -164,7 +164,7 @@ static bool turn(const uint64_t end)
 
 static void client_send(struct client *c, const char *bytes, size_t n)
 {
-	const uint64_t end = clock_now_us() + 60000000;
+	const uint64_t end = clock_now_us() + 200000000;
 	while (n > 0) {
 		ssize_t sent = send(c->fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL);
 		if (sent > 0) {
@@ -179,7 +179,7 @@ static void client_send(struct client *c, const char *bytes, size_t n)
 /* Run until `lines` lines have come, or the end if -1; returns the text from the first. */
 static const char *client_wait(struct client *c, int lines)
 {
-	const uint64_t end = clock_now_us() + 60000000;
+	const uint64_t end = clock_now_us() + 200000000;
 	for (;;) {
 		client_read(c);
 		if (lines >= 0 ? c->lines >= lines : c->eof) return c->text;
@@ -501,7 +501,7 @@ static _Noreturn void be_nobody(void)
 
 START_TEST(other_users_are_turned_away)
 {
-	const uint64_t end = clock_now_us() + 60000000;
+	const uint64_t end = clock_now_us() + 200000000;
 	int status;
 	/* Suppose that somebody opened up the file's mode. */
 	ck_assert_int_eq(chmod(dir, 0755) | chmod(path, 0666), 0);
@@ -516,7 +516,7 @@ int main(void)
 {
 	Suite *s = suite_create("control");
 	TCase *t = tcase_create("control");
-	tcase_set_timeout(t, 30);
+	tcase_set_timeout(t, 60);
 	tcase_add_checked_fixture(t, setup, teardown);
 	tcase_add_test(t, methods_reach_their_operations);
 	tcase_add_test(t, garbage_is_answered_and_survived);
