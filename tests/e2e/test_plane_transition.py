@@ -411,6 +411,7 @@ FAILPOINTS = [line.split('"')[1] for line in
               (env.ROOT / "common/base/failpoint.def").read_text().splitlines()
               if line.startswith("FAILPOINT(")]
 ON_THE_WAY_BACK = {"back before", "back after", "return before", "return after", "wish granted"}
+ONLY_IN_CACHES = ["sweep begins", "sweep done"]
 # Those that `make check` tries; the rest is for check-long.
 FEW = ["start after", "scrub begins", "mark done", "dual before", "mover runs", "finish after",
        "back after"]
@@ -436,7 +437,7 @@ def die_and_go_on(g, point, options):
     leader.launch()
     if point == "elected":
         return
-    wait_for(lambda: g.stable() and plane.state()["epoch"] > before["epoch"] + 1, scaled(40),
+    wait_for(lambda: plane.state()["epoch"] > before["epoch"] + 1 and g.stable(), scaled(40),
              "the end")
     servers = {s.split(" ")[-1] if isinstance(s, str) else s["name"]
                for s in plane.read(f"pools/p/rings/{plane.state()['ring']}")["pool"]["servers"]}
@@ -458,12 +459,21 @@ def test_row_70_the_coordinator_dies_at(world, plane):
     for a in plane.agents(2, coordinator=False):
         g.agents.append(a)
         g.proxies.append(plane.proxy(a))
-    for point in FAILPOINTS if env.LONG else FEW:
+    for point in [p for p in FAILPOINTS if p not in ONLY_IN_CACHES] if env.LONG else FEW:
         began = time.monotonic()
         die_and_go_on(g, point, lambda back: {
             "moving": {"keys_per_s": 20 if back or point == "mover runs" else 1000},
             "timeout_ms": 3000 + len(point) * 10 + g.size})
         print(f"{point}: {time.monotonic() - began:.1f} s")
+
+
+@pytest.mark.long
+@pytest.mark.slow
+def test_row_70_the_coordinator_of_a_cache_dies_in_its_sweep(world, plane):
+    g = Growth(world, plane, n_agents=1, mode="cache")
+    g.size = len(g.old)
+    for point in ONLY_IN_CACHES:
+        die_and_go_on(g, point, lambda back: {"timeout_ms": 3000 + g.size})
 
 
 def test_an_abort_while_a_resumed_transition_takes_its_new_mark(world, plane):
@@ -508,7 +518,7 @@ def test_servers_know_a_later_step_than_the_tree(world, plane):
     ctl(plane, "transition", "abort", "p", "--yes")
     g.wait_stable()
     ctl(plane, "transition", "retry", "p")
-    wait_for(lambda: g.stable() and plane.state()["epoch"] > int(later.split(".")[0]), scaled(30),
+    wait_for(lambda: plane.state()["epoch"] > int(later.split(".")[0]) and g.stable(), scaled(30),
              "the new ring")
     plane.wait_status("ok", seconds=20)
     assert g.check() > 0
