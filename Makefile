@@ -108,7 +108,7 @@ check-unit: ## unit and simulation tests only
 	@MODE=$(MODE) tests/check.sh unit sim
 check-e2e: ## end-to-end tests only; PYTEST_ARGS='-k swap' picks some
 	@MODE=$(MODE) tests/check.sh e2e
-check-long: ## the other tests: full sizes, frameworks, the browser, models, chaos; about 35 minutes
+check-long: ## the other tests: full sizes, frameworks, the browser, models, chaos; more than an hour on two cores
 	@MODE=$(MODE) tests/check.sh long
 .PHONY: check-servers
 check-servers: all ## ring changes over each server program, and mixed; SERVERS='PATH PATH ...'
