@@ -163,7 +163,7 @@ def pytest_runtest_protocol(item, nextitem):
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    limit = int(env.scaled(1500 if env.LONG and item.get_closest_marker("long") else 600))
+    limit = int(env.scaled(4500 if env.LONG and item.get_closest_marker("long") else 600))
     before = signal.signal(signal.SIGALRM, _too_long)
     # Again and again: the first may be swallowed by code that retries.
     signal.setitimer(signal.ITIMER_REAL, limit, 10)

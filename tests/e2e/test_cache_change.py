@@ -335,8 +335,11 @@ def test_a_large_memcached_is_replaced_and_all_keys_arrive(world, plane):
     reader.start()
     try:
         plane.set_spec(pool_of(new))
-        wait_for(lambda: any(" > drain" in e["why"] for e in plane.decided("step")),
-                 scaled(800 if env.LONG else 60), "the end of the move", every=1)
+        for part in range(1, 10):  # on a busy machine the mover slows down, but never stops
+            wait_for(lambda n=part: int(new.stats()["curr_items"]) >= count * n // 10, 500,
+                     f"{part} tenths of the keys", every=0.2)
+        wait_for(lambda: any(" > drain" in e["why"] for e in plane.decided("step")), 500,
+                 "the end of the move", every=1)
     finally:
         stop.set()
         reader.join()

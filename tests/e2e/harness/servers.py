@@ -136,6 +136,13 @@ class Redis(Server):
         return c
 
     def call(self, *args):
+        """A new mark closes the connections of foreign clients, so a read gets a second try."""
+        try:
+            with self.client() as c:
+                return c.resp(*args)
+        except (EOFError, ConnectionResetError):
+            if args[0] not in ("KEYS", "DBSIZE", "EXISTS", "GET"):
+                raise
         with self.client() as c:
             return c.resp(*args)
 

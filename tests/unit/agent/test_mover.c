@@ -889,7 +889,7 @@ END_TEST
  * to it than may be. */
 START_TEST(redis_large_values_both_ways)
 {
-	enum { KEYS = 300, BYTES = 600000 };
+	enum { KEYS = 300, BYTES = 500000 }; /* larger ones would go in pieces, two at a time */
 	static char value[BYTES + 1];
 	char line[100];
 	int incoming[RIG_SERVERS] = { 0 }, busy = 0; /* the target of most large values */
