@@ -27,11 +27,12 @@ LDLIBS := $(shell pkg-config --libs $(pkgs) 2>/dev/null) -lm
 # only what runs the agent links these; the proxy never does
 AGENT_LDLIBS := $(shell pkg-config --libs libcurl 2>/dev/null) -lzookeeper_mt
 
+sources = $(sort $(shell find $(1) -name '*.c'))
 obj = $(patsubst %.c,$(B)/%.o,$(wildcard $(1)))
 PAGE   := $(B)/common/net/page/files.o
-COMMON := $(call obj,common/*/*.c) $(PAGE)
+COMMON := $(call obj,$(call sources,common)) $(PAGE)
 AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/%,$(call obj,agent/*.c agent/*/*.c))
-PROXY  := $(filter-out $(B)/proxy/main.o,$(call obj,proxy/*.c proxy/routes/*.c))
+PROXY  := $(filter-out $(B)/proxy/main.o,$(call obj,$(call sources,proxy)))
 
 Q := $(if $(V),,@)
 say = $(if $(V),,@printf '  %-6s %s\n' $(1) $@)
@@ -220,7 +221,7 @@ fuzz-replay: ## try every known input again, with the sanitizers of any compiler
 	@tests/fuzz/run.sh replay
 
 # --- lint and format ------------------------------------------------------------------------------------
-TIDY := $(patsubst %.c,build/lint/%.tidy,$(wildcard common/*/*.c proxy/*.c proxy/*/*.c agent/*.c agent/*/*.c))
+TIDY := $(patsubst %.c,build/lint/%.tidy,$(call sources,common proxy agent))
 build/lint/%.tidy: %.c .clang-tidy $(B)/%.o
 	$(call say,TIDY)
 	@mkdir -p $(@D)

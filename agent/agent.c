@@ -23,7 +23,7 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/base/log.h"
-#include "common/model/spec.h"
+#include "common/model/pool/spec.h"
 #include "common/net/net.h"
 
 struct suspicion;

@@ -7,10 +7,10 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/net/net.h"
-#include "common/model/pool_text.h"
-#include "proxy/exporter.h"
-#include "proxy/proxy.h"
-#include "proxy/options.h"
+#include "common/model/pool/pool_text.h"
+#include "proxy/process/control/exporter.h"
+#include "proxy/process/proxy.h"
+#include "proxy/process/options.h"
 
 static void print_issues(const struct config_issues *issues)
 {

@@ -20,7 +20,7 @@ ROW = re.compile(r"^METRIC\((\w+), (\w+),", re.M)
 
 def metrics():
     """Every metric there is, as FILE names it."""
-    for _, name in ROW.findall((ROOT / "proxy/metrics.def").read_text()):
+    for _, name in ROW.findall((ROOT / "proxy/stats/metrics.def").read_text()):
         yield "proxy " + name
     for scope, name in ROW.findall((ROOT / "agent/notify/agent_metrics.def").read_text()):
         yield f"agent {'' if scope == 'AGENT' else 'pool_'}{name}"

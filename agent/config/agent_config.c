@@ -12,7 +12,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/config.h"
-#include "common/model/yaml.h"
+#include "common/model/document/yaml.h"
 #define POOL_MARK "{pool}"
 
 /* --- webhooks and outputs ------------------------------------------------------------------ */

@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 #include "common/model/config.h"
-#include "common/model/settings.h"
+#include "common/model/document/settings.h"
 
 /* --- the command line of twinring-agent ---------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 #include "agent/server/server_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/proto/redis_import.h"
+#include "common/proto/redis/redis_import.h"
 
 enum { ASK_EVERY_US = 2000000, TIMEOUT_MS = 10000, ANSWER_MAX = 1 << 20, KEY_SHOWN = 120 };
 

@@ -1,8 +1,8 @@
 /* conflicts.h - finds the keys of a store that have two values, for the pool's status.
  *
  * When a key is both at its source and, without a record of its move, at its target, the import
- * keeps both values (common/proto/redis_import.h). Servers are asked for such keys while keys move,
- * once afterwards, and from then on for as long as they have some. An operator ends that by
+ * keeps both values (common/proto/redis/redis_import.h). Servers are asked for such keys while keys
+ * move, once afterwards, and from then on for as long as they have some. An operator ends that by
  * deleting the second value.
  *
  * Threads:   the loop's; nothing blocks. on_change comes from the loop, never from within a call.
@@ -14,7 +14,7 @@
 
 #include <jansson.h>
 
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
 struct conflicts;

@@ -15,9 +15,9 @@
 #include "common/base/mutation.h"
 #include "common/base/log.h"
 #include "common/base/scratch.h"
-#include "common/model/pool_state.h"
-#include "common/model/ring_body.h"
-#include "common/model/topology.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
 /* --- JOB_CHECK for memcached: do the targets answer? --------------------------------------- */

@@ -15,8 +15,8 @@
 
 #include "agent/coordinate/transition.h"
 #include "common/net/io.h"
-#include "common/model/pool_state.h"
-#include "common/model/spec.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/spec.h"
 
 struct jobs;
 struct restart_watch;

@@ -9,7 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 enum {
 	LOG_KEEP = 500,

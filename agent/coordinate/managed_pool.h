@@ -18,8 +18,8 @@
 #include "agent/store/chain.h"
 #include "agent/store/mirror.h"
 #include "common/base/err.h"
-#include "common/model/label.h"
-#include "common/model/pool_state.h"
+#include "common/model/pool/label.h"
+#include "common/model/pool/pool_state.h"
 #include "common/net/io.h"
 
 struct managed_pool;

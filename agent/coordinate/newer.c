@@ -13,7 +13,7 @@
 #include "agent/store/chain.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 /* --- every agent --------------------------------------------------------------------------- */
 

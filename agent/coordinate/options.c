@@ -10,9 +10,9 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
-#include "common/model/pool_text.h"
-#include "common/model/ring_body.h"
-#include "common/model/yaml.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/document/yaml.h"
 
 enum {
 	OTHER_POOLS_MAX = 4096,

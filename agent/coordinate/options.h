@@ -17,7 +17,7 @@
 #include <jansson.h>
 
 #include "agent/coordinate/managed_pool.h"
-#include "common/model/spec.h"
+#include "common/model/pool/spec.h"
 
 struct pool_options *options_new(void);
 void options_forget(struct managed_pool *mp);

@@ -5,7 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 enum { WATCH_EVERY_MS = 3000, WATCH_TIMEOUT_MS = 1000, WATCH_AT_ONCE = 64, WATCH_KEY_MAX = 600 };
 

@@ -11,8 +11,8 @@
 #define TWINRING_AGENT_COORDINATE_RESTART_WATCH_H
 
 #include "agent/server/probe.h"
-#include "common/model/pool_state.h"
-#include "common/model/topology.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
 struct restart_watch;

@@ -4,7 +4,7 @@
 
 #include "agent/view/reach.h"
 #include "common/base/memory.h"
-#include "common/model/yaml.h"
+#include "common/model/document/yaml.h"
 
 /* NULL: there are none, or they cannot be read. */
 static json_t *parse_routes(const struct mirror_node *node)

@@ -5,10 +5,10 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/pool_state.h"
-#include "common/model/ring_body.h"
-#include "common/proto/codec_resp.h"
-#include "common/proto/redis_import.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/ring_body.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
 
 enum {
 	TIMEOUT_MS = 3000,

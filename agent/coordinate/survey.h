@@ -18,9 +18,9 @@
 #include "agent/coordinate/restart_watch.h"
 #include "agent/server/probe.h"
 #include "agent/server/redis_needs.h"
-#include "common/model/label.h"
-#include "common/model/pool_state.h"
-#include "common/model/topology.h"
+#include "common/model/pool/label.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
 enum persistence { PERSISTENCE_UNKNOWN, PERSISTENCE_NONE, PERSISTENCE_SOME };

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "agent/coordinate/transition.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 /* --- helpers ------------------------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 
 #include "common/base/list.h"
 #include "common/base/mutation.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 /* --- sets of slices ------------------------------------------------------------------------ */
 

@@ -27,9 +27,9 @@
 
 #include <stdint.h>
 
-#include "common/model/pool_state.h"
-#include "common/model/spec.h"
-#include "common/model/transition.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/spec.h"
+#include "common/model/pool/transition.h"
 
 /* --- how a ring is changed, and how that begins -------------------------------------------- */
 

@@ -17,7 +17,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 enum {
 	ROLL_AGENTS = 500,	  /* with more agents, keys change hands slice by slice   */

@@ -4,7 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 /* The errors of jobs begin with "SERVER: ". */
 static const struct server_spec *server_in_error(const struct pool_spec *pool, const char *error)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/ctl/ctl.h"
-#include "common/model/settings.h"
+#include "common/model/document/settings.h"
 
 const struct ctl_option global_options[] = {
 	{ "source", 's', "SOURCE",

@@ -14,11 +14,11 @@
 #include "agent/notify/outputs.h"
 #include "common/base/memory.h"
 #include "common/model/config.h"
-#include "common/model/mcrouter.h"
-#include "common/model/node.h"
-#include "common/model/pool_text.h"
-#include "common/model/route_spec.h"
-#include "common/model/yaml.h"
+#include "common/import/mcrouter/reader.h"
+#include "common/model/document/node.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/routes/route_spec.h"
+#include "common/model/document/yaml.h"
 
 /* --- reading a whole configuration --------------------------------------------------------- */
 

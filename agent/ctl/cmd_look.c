@@ -10,9 +10,9 @@
 #include "agent/view/view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/label.h"
-#include "common/model/pool_text.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/label.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/ring_body.h"
 
 /* --- everything that there is to know, with --verbose -------------------------------------- */
 

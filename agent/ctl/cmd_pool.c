@@ -11,7 +11,7 @@
 #include "agent/view/view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/pool_text.h"
+#include "common/model/pool/pool_text.h"
 
 enum { ASSIGNS_MAX = CTL_OPERANDS_MAX, REMOVE_ROUNDS = 10 };
 

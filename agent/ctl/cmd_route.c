@@ -7,8 +7,8 @@
 #include "agent/ctl/spec_change.h"
 #include "agent/view/out.h"
 #include "common/base/memory.h"
-#include "common/model/route_spec.h"
-#include "common/model/yaml.h"
+#include "common/model/routes/route_spec.h"
+#include "common/model/document/yaml.h"
 
 /* --- the names that a route uses ----------------------------------------------------------- */
 

@@ -10,8 +10,8 @@
 #include "agent/view/out.h"
 #include "agent/ctl/spec_change.h"
 #include "common/base/clock.h"
-#include "common/model/ring_body.h"
-#include "common/model/topology.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/pool/topology.h"
 
 enum { SERVER_EDITS_MAX = 4 };
 

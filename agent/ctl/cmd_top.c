@@ -11,7 +11,7 @@
 #include "agent/view/view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 
 /* --- what proxies say ---------------------------------------------------------------------- */
 

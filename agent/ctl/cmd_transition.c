@@ -13,7 +13,7 @@
 #include "agent/view/view.h"
 #include "agent/ctl/spec_change.h"
 #include "common/base/memory.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 /* --- status -------------------------------------------------------------------------------- */
 

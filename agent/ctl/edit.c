@@ -4,11 +4,11 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "common/model/node.h"
-#include "common/model/pool_text.h"
-#include "common/model/spec.h"
-#include "common/model/topology.h"
-#include "common/model/yaml.h"
+#include "common/model/document/node.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/spec.h"
+#include "common/model/pool/topology.h"
+#include "common/model/document/yaml.h"
 
 static bool edit_text(struct slice text, const struct node *root, const struct edit *e,
 		      struct scratch *out);

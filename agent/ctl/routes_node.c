@@ -1,7 +1,7 @@
 #include "agent/ctl/routes_node.h"
 
 #include "agent/view/out.h"
-#include "common/model/yaml.h"
+#include "common/model/document/yaml.h"
 
 enum ctl_exit routes_report(struct report *r)
 {

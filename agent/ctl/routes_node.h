@@ -8,7 +8,7 @@
 #define TWINRING_AGENT_CTL_ROUTES_NODE_H
 
 #include "agent/ctl/ctl.h"
-#include "common/model/node.h"
+#include "common/model/document/node.h"
 
 #define ROUTES_NODE "routes"
 

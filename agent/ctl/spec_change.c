@@ -18,10 +18,10 @@
 #include "common/base/clock.h"
 #include "common/base/disk.h"
 #include "common/base/memory.h"
-#include "common/model/label.h"
-#include "common/model/pool_text.h"
-#include "common/model/ring_body.h"
-#include "common/model/yaml.h"
+#include "common/model/pool/label.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/document/yaml.h"
 
 enum { CHANGE_ROUNDS = 5 };
 

@@ -7,10 +7,10 @@
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/model/pool_state.h"
-#include "common/model/ring_body.h"
-#include "common/model/route_spec.h"
-#include "common/model/yaml.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/routes/route_spec.h"
+#include "common/model/document/yaml.h"
 
 struct pool_list {
 	struct reader_pool *at;

@@ -14,8 +14,8 @@
 #define TWINRING_AGENT_FOLLOW_READER_H
 
 #include "agent/store/store.h"
-#include "common/model/pool_state.h"
-#include "common/model/topology.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/topology.h"
 
 /* One pool as it is in force. Borrowed; good until the next turn of the loop. */
 struct reader_pool {

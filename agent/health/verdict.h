@@ -36,7 +36,7 @@
 #define TWINRING_AGENT_HEALTH_VERDICT_H
 
 #include <jansson.h>
-#include "common/model/spec.h"
+#include "common/model/pool/spec.h"
 
 enum {
 	VERDICT_WHY_MAX = 200,

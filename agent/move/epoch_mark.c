@@ -10,7 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
-#include "common/proto/redis_import.h"
+#include "common/proto/redis/redis_import.h"
 
 enum {
 	MARK_TIMEOUT_MS = 10000,

@@ -18,8 +18,8 @@
 
 #include "agent/server/server_label.h"
 #include "common/net/io.h"
-#include "common/model/pool_state.h"
-#include "common/model/topology.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/topology.h"
 
 enum epoch_task {
 	EPOCH_WRITE,	      /* write the mark, unless the server has a higher one         */

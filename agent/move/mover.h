@@ -24,7 +24,7 @@
 #include <jansson.h>
 
 #include "common/net/io.h"
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 
 enum mover_kind {
 	/* Delete what a target still has of the keys that it is about to get. Before HOLD: no proxy

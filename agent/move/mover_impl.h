@@ -24,7 +24,7 @@
 #include "common/base/list.h"
 #include "common/base/scratch.h"
 #include "common/net/net.h"
-#include "common/proto/redis_import.h"
+#include "common/proto/redis/redis_import.h"
 #include "common/ring/ring.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* mover_left.c - how many keys a job has left undone, and which servers it has finished. */
 #include "agent/move/mover_impl.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 /* Which part of this server's keys moves, by a sample of the rings: 0..1. */
 static double moving_part(const struct mover_node *n)

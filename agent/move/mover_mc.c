@@ -8,7 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/proto/codec_mc.h"
+#include "common/proto/memcached/codec_mc.h"
 #include "common/ring/ring_handover.h"
 
 /* A key is promoted as a proxy does it: take a lease at the target (`mg N`), which only the first

@@ -7,7 +7,7 @@
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 /* --- servers ------------------------------------------------------------------------------- */
 
@@ -229,7 +229,7 @@ void mover_node_check(struct mover_node *n)
 
 /* `gone` is the same server as `n`, by another host name. With memcached the job fails: proxies do
  * not know that it is one server, and would delete the only copy of a key as the old one. Redis
- * refuses that (common/proto/redis_import.h). */
+ * refuses that (common/proto/redis/redis_import.h). */
 static void nodes_join(struct mover *m, struct mover_node *n, struct mover_node *gone)
 {
 	if (m->protocol != PROTOCOL_REDIS || (n->names[0] && gone->names[0]) ||
@@ -306,8 +306,8 @@ void mover_node_ping(struct mover_node *n, uint64_t now_us)
 
 /* --- Redis: a store's moved keys are saved to disk ----------------------------------------- */
 
-/* The sources of a store keep a copy of each moved key (common/proto/redis_import.h) until the
- * targets have written it to disk. Then the sources are scanned for these copies, which are
+/* The sources of a store keep a copy of each moved key (common/proto/redis/redis_import.h) until
+ * the targets have written it to disk. Then the sources are scanned for these copies, which are
  * deleted.
  *
  * A target that writes an AOF has its data on disk after two seconds at most. One that writes only

@@ -1,7 +1,7 @@
 #include "agent/move/mover_pieces.h"
 
 #include "common/base/clock.h"
-#include "common/proto/redis_pieces.h"
+#include "common/proto/redis/redis_pieces.h"
 
 enum { LARGE_AT_ONCE = 2 };
 

@@ -1,4 +1,5 @@
-/* mover_pieces.h - the mover copies a Redis key by its contents (common/proto/redis_pieces.h).
+/* mover_pieces.h - the mover copies a Redis key by its contents
+ * (common/proto/redis/redis_pieces.h).
  *
  * Only a few large keys of a server are copied at a time, so that its clients wait for a few
  * pieces at most. A pause and the limit on bytes count from the next piece on.

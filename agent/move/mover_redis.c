@@ -7,11 +7,11 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
-#include "common/proto/redis_pieces.h"
-#include "common/proto/redis_tags.h"
+#include "common/proto/redis/redis_pieces.h"
+#include "common/proto/redis/redis_tags.h"
 
-/* A key is imported as a proxy does it, or deleted. common/proto/redis_import.h says what each
- * script does, and why nothing can come twice or too late.
+/* A key is imported as a proxy does it, or deleted. common/proto/redis/redis_import.h says what
+ * each script does, and why nothing can come twice or too late.
  *
  * SCAN returns every key that is there from its beginning to its end, and no new moving key comes
  * to a source while its keys are moved; so a whole SCAN without one proves that none is left. A

@@ -7,8 +7,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/model/ring_body.h"
-#include "common/proto/redis_tags.h"
+#include "common/model/pool/ring_body.h"
+#include "common/proto/redis/redis_tags.h"
 
 enum {
 	TIMEOUT_MS = 10000,

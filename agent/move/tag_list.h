@@ -1,6 +1,6 @@
 /* tag_list.h - lists the moving keys of a Redis pool by hash tag, for the proxies' scripts.
  *
- * common/proto/redis_tags.h says what the list is for. A list is of one direction, and the
+ * common/proto/redis/redis_tags.h says what the list is for. A list is of one direction, and the
  * coordinator makes it while clients still write at the sources: each source reports the keys that
  * are written (CLIENT TRACKING), and is scanned once. When a slice has entered DUAL, the last
  * reports are awaited, and the slice is sealed. So scripts wait for no scan.
@@ -16,8 +16,8 @@
 #ifndef TWINRING_AGENT_MOVE_TAG_LIST_H
 #define TWINRING_AGENT_MOVE_TAG_LIST_H
 
-#include "common/model/pool_state.h"
-#include "common/model/topology.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
 struct tag_list_plan {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "common/model/config.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 
 #define POOL_MARK "{pool}"
 

@@ -15,7 +15,7 @@
 #include "agent/config/agent_config.h"
 #include "common/base/scratch.h"
 #include "common/net/io.h"
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 
 enum { OUTPUT_COMMAND_MS = 30000 };
 

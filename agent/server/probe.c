@@ -15,9 +15,9 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/base/scratch.h"
-#include "common/model/label.h"
+#include "common/model/pool/label.h"
 #include "common/net/resolver.h"
-#include "common/proto/codec_mc.h"
+#include "common/proto/memcached/codec_mc.h"
 
 enum { ANSWER_MAX = 256 * 1024 };
 

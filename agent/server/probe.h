@@ -15,7 +15,7 @@
 #define TWINRING_AGENT_SERVER_PROBE_H
 
 #include "agent/server/server_conn.h"
-#include "common/model/spec.h"
+#include "common/model/pool/spec.h"
 #include "common/net/io.h"
 #include "common/net/net.h"
 

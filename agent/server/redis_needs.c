@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/proto/redis_import.h"
+#include "common/proto/redis/redis_import.h"
 
 #define KEY(name) " " REDIS_TEST_PREFIX name
 

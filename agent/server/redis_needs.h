@@ -13,7 +13,7 @@
 
 #include "agent/server/server_conn.h"
 #include "common/base/scratch.h"
-#include "common/proto/codec_resp.h"
+#include "common/proto/redis/codec_resp.h"
 
 /* Names that begin with this text are free for trials. */
 #define REDIS_TEST_PREFIX RESP_OWN_PREFIX "test:"

@@ -11,7 +11,7 @@
 #include "common/net/tls.h"
 #include "common/net/resolver.h"
 #include "common/proto/codec.h"
-#include "common/proto/resp_commands.h"
+#include "common/proto/redis/resp_commands.h"
 
 enum { READ_BYTES = 65536, LINE_MAX_BYTES = 4096, CONN_WHY_MAX = 160, KEEP_BYTES = 1 << 20 };
 

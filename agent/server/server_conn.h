@@ -15,7 +15,7 @@
 #define TWINRING_AGENT_SERVER_SERVER_CONN_H
 
 #include "common/base/list.h"
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 #include "common/net/io.h"
 #include "common/net/net.h"
 #include "common/proto/codec.h"

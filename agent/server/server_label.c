@@ -5,8 +5,8 @@
 
 #include "agent/server/redis_needs.h"
 #include "common/base/mutation.h"
-#include "common/proto/codec_resp.h"
-#include "common/proto/redis_import.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
 
 enum { TRIES_MAX = 5 };
 

@@ -1,4 +1,4 @@
-/* server_label.h - write the label of one server of a store (common/model/label.h).
+/* server_label.h - write the label of one server of a store (common/model/pool/label.h).
  *
  * The writer first reads the label, and replaces only the text that it has read. Two coordinators
  * can therefore not overwrite each other's label unnoticed. The label of another pool or cluster
@@ -15,7 +15,7 @@
 #include <jansson.h>
 
 #include "agent/server/server_conn.h"
-#include "common/model/label.h"
+#include "common/model/pool/label.h"
 
 struct label_order {
 	struct label label;   /* `server` is set for each server                               */

@@ -7,8 +7,8 @@
 #include "agent/server/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/pool_text.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/ring_body.h"
 
 /* Why keys cannot be moved from one ring to the other while both are in use; NULL: they can. */
 static const char *no_steps_because(const struct pool_spec *from, const struct pool_spec *to)

@@ -9,7 +9,7 @@
 
 #include "agent/view/memcached_cost.h"
 #include "agent/view/view.h"
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 
 enum cost_kind {
 	COST_NONE,	  /* no key changes its server                          */

@@ -11,7 +11,7 @@
 #define TWINRING_AGENT_VIEW_KEY_PLACES_H
 
 #include "common/base/scratch.h"
-#include "common/model/route_spec.h"
+#include "common/model/routes/route_spec.h"
 #include "common/proto/codec.h"
 
 struct sample_request {

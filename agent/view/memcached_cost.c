@@ -6,8 +6,8 @@
 #include "agent/server/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/ring_body.h"
-#include "common/proto/codec_mc.h"
+#include "common/model/pool/ring_body.h"
+#include "common/proto/memcached/codec_mc.h"
 #include "common/ring/ring_handover.h"
 
 enum { ANSWER_MAX = 65536, TICK_US = 50000, NAMES_SHOWN = 8 };

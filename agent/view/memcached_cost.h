@@ -13,8 +13,8 @@
 #include <jansson.h>
 
 #include "common/base/scratch.h"
-#include "common/model/pool_state.h"
-#include "common/model/topology.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/topology.h"
 
 enum { MEMCACHED_COST_MS = 1500, MEMCACHED_COST_SERVERS = 500 };
 

@@ -12,7 +12,7 @@
 #define TWINRING_AGENT_VIEW_REACH_H
 
 #include "common/base/scratch.h"
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 
 /* Keys that the clients of one pool or route would not find any more. */
 struct reach_loss {

@@ -7,9 +7,9 @@
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"
-#include "common/model/label.h"
-#include "common/model/ring_body.h"
-#include "common/model/transition.h"
+#include "common/model/pool/label.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/pool/transition.h"
 
 /* --- a transition ------------------------------------------------------------------------- */
 

@@ -12,8 +12,8 @@
 #include "agent/store/ephemeral.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/pool_text.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/ring_body.h"
 #include "common/net/ctlmsg.h"
 
 void view_path(const char *pool, const char *part, char path_out[STORE_PATH_MAX])

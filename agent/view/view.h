@@ -11,8 +11,8 @@
 #include <jansson.h>
 
 #include "agent/store/store.h"
-#include "common/model/pool_state.h"
-#include "common/model/spec.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/spec.h"
 
 enum view_part {
 	VIEW_SPEC = 1,

@@ -12,9 +12,9 @@
 #include "common/base/clock.h"
 #include "common/base/disk.h"
 #include "common/base/memory.h"
-#include "common/model/mcrouter.h"
-#include "common/model/route_spec.h"
-#include "common/model/yaml.h"
+#include "common/import/mcrouter/reader.h"
+#include "common/model/routes/route_spec.h"
+#include "common/model/document/yaml.h"
 
 #define DEFAULT_ROUTE "default" /* the name of the top-level `route` */
 

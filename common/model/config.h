@@ -11,10 +11,10 @@
 #include <sys/socket.h>
 
 #include "common/base/scratch.h"
-#include "common/model/node.h"
-#include "common/model/settings.h"
-#include "common/model/sources.h"
-#include "common/model/topology.h"
+#include "common/model/document/node.h"
+#include "common/model/document/settings.h"
+#include "common/model/document/sources.h"
+#include "common/model/pool/topology.h"
 
 enum config_syntax { CONFIG_NATIVE, CONFIG_NUTCRACKER, CONFIG_MCROUTER };
 
@@ -102,8 +102,8 @@ enum err config_load_sources(struct sources *sources, const struct mcrouter_opti
 enum err config_parse(const char *text, size_t n, const char *label, struct config **config_out,
 		      struct config_issues *issues_out);
 
-/* The same for a file of mcrouter with mcrouter's command line `o` (mcrouter.h), which says where
- * to listen. With NULL the text may have any of the forms; if it is mcrouter's, there are no
+/* The same for a file of mcrouter with mcrouter's command line `o` (mcrouter/reader.h), which says
+ * where to listen. With NULL the text may have any of the forms; if it is mcrouter's, there are no
  * listeners.
  */
 enum err config_parse_mcrouter(const char *text, size_t n, const char *label,

@@ -17,7 +17,7 @@
 #ifndef TWINRING_COMMON_NET_TLS_H
 #define TWINRING_COMMON_NET_TLS_H
 
-#include "common/model/tls_spec.h"
+#include "common/model/pool/tls_spec.h"
 #include "common/net/io.h"
 #include "common/net/net.h"
 

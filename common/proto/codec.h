@@ -24,7 +24,7 @@
 #include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 
 enum op_access { OP_READ, OP_WRITE, OP_ADMIN };
 

@@ -4,12 +4,12 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
-#include "common/proto/codec_mc.h"
-#include "common/proto/resp_commands.h"
+#include "common/proto/memcached/codec_mc.h"
+#include "common/proto/redis/resp_commands.h"
 #include "common/ring/hash.h"
-#include "proxy/destination.h"
-#include "proxy/multi.h"
-#include "proxy/routes/hash.h"
+#include "proxy/server/destination.h"
+#include "proxy/routes/multi.h"
+#include "proxy/routes/pool.h"
 #include "proxy/routes/tree_handle.h"
 
 /* A pool that the agent has not named, or no longer. */

@@ -1,8 +1,9 @@
 /* tree.h - mcrouter's routes: handles above pools, which choose among them or ask several.
  *
- * common/model/route_spec.h has the kinds. Each handle either names one child for a request, which
- * then goes there as if the handle did not exist, or it has to see the request. Then it changes it,
- * answers it, or asks several children, one after the other or all at once (struct fan).
+ * common/model/routes/route_spec.h has the kinds. Each handle either names one child for a request,
+ * which then goes there as if the handle did not exist, or it has to see the request. Then it
+ * changes it, answers it, or asks several children, one after the other or all at once (struct
+ * fan).
  *
  * Threads:   any; a handle never changes once it is built. A fan belongs to its worker.
  * Ownership: part of a snapshot. The pools' own routes are borrowed.
@@ -11,8 +12,8 @@
 #ifndef TWINRING_PROXY_ROUTES_TREE_H
 #define TWINRING_PROXY_ROUTES_TREE_H
 
-#include "common/model/route_spec.h"
-#include "proxy/request.h"
+#include "common/model/routes/route_spec.h"
+#include "proxy/core/request.h"
 
 /* Where requests of a pool enter; `ctx` is the caller's. */
 typedef const struct route *tree_pool_fn(void *ctx, const char *pool);

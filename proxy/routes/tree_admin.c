@@ -7,9 +7,9 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/model/mcrouter.h"
-#include "common/proto/codec_mc.h"
-#include "proxy/routes/hash.h"
+#include "common/import/mcrouter/reader.h"
+#include "common/proto/memcached/codec_mc.h"
+#include "proxy/routes/pool.h"
 #include "proxy/routes/tree_handle.h"
 
 struct admin_route {

@@ -5,9 +5,9 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "proxy/multi.h"
+#include "proxy/routes/multi.h"
 #include "proxy/routes/tree_fan.h"
-#include "proxy/spool.h"
+#include "proxy/spool/spool.h"
 
 void fan_say_error(struct request *req, const char *text)
 {

@@ -3,7 +3,7 @@
 #define TWINRING_PROXY_ROUTES_TREE_HANDLE_H
 
 #include "common/base/scratch.h"
-#include "common/proto/codec_mc.h"
+#include "common/proto/memcached/codec_mc.h"
 #include "proxy/routes/tree.h"
 
 /* Where a kind of command goes from a handle while all is well, whatever its key is. It saves

@@ -6,9 +6,9 @@
 #include <stdio.h>
 
 #include "common/base/log.h"
-#include "common/proto/codec_resp.h"
-#include "common/proto/resp_prefix.h"
-#include "proxy/multi.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_prefix.h"
+#include "proxy/routes/multi.h"
 #include "proxy/routes/tree_fan.h"
 
 /* --- several keys in one request ----------------------------------------------------------- */

@@ -30,7 +30,7 @@ enum {
 	SERVERS_MAX = 16,
 	EVENTS_MAX = 256,
 	HELD_MAX = 64 << 10,	 /* bytes of replies that a client may wait with */
-	MODERATE_IN_FLIGHT = 12, /* these four as proxy/worker.h                 */
+	MODERATE_IN_FLIGHT = 12, /* these four as proxy/worker/worker.h                 */
 	MODERATE_REPLIES = 16,
 	MODERATE_DEPTH = 2,
 	MODERATE_TIMES_MAX = 4,

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_mc.h"
-#include "common/proto/codec_mc_binary.h"
+#include "common/proto/memcached/codec_mc.h"
+#include "common/proto/memcached/codec_mc_binary.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n);
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_mc.h"
+#include "common/proto/memcached/codec_mc.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t n);
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_resp.h"
+#include "common/proto/redis/codec_resp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Any bytes as mcrouter's file, with its command line: never a crash, always a reason; and what was
  * accepted means the same in our own form. The files come from their packed copy, as at a start
  * with the last good configuration. */
-#include "common/model/mcrouter.h"
+#include "common/import/mcrouter/reader.h"
 #include "tests/fuzz/config_checks.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

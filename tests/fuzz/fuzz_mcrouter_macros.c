@@ -2,7 +2,7 @@
  * within the budget. */
 #include <stdlib.h>
 
-#include "common/model/mcrouter.h"
+#include "common/import/mcrouter/reader.h"
 #include "tests/fuzz/config_checks.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/proto/redis_pieces.h"
-#include "common/proto/redis_tags.h"
+#include "common/proto/redis/redis_pieces.h"
+#include "common/proto/redis/redis_tags.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

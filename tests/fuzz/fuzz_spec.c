@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/model/ring_body.h"
-#include "common/model/spec.h"
-#include "common/model/pool_state.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/pool/spec.h"
+#include "common/model/pool/pool_state.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

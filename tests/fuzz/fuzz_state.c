@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/model/pool_state.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/ring_body.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/model/topology.h"
+#include "common/model/pool/topology.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -53,7 +53,7 @@ version=$("$BUILD/twinring-proxy" --version | grep -oE '[0-9][0-9.]*[0-9]' | hea
 	complain "deploy/debian/changelog does not begin with version $version"
 
 # Metrics.
-missing=$(sed -n 's/^METRIC([A-Z]*, \([a-z_0-9]*\),.*/\1/p' proxy/metrics.def | while read -r name; do
+missing=$(sed -n 's/^METRIC([A-Z]*, \([a-z_0-9]*\),.*/\1/p' proxy/stats/metrics.def | while read -r name; do
 	grep -q "^| .\(worker_\)\?$name. |" deploy/metrics.md || echo "deploy/metrics.md: no $name"
 done)
 [ -z "$missing" ] || complain "$missing"

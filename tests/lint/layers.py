@@ -15,7 +15,7 @@ def read_table(path):
     modules, up, event2 = [], set(), set()
     for line in open(path, encoding="utf-8"):
         words = line.split("#")[0].split()
-        if not words:
+        if not words or words[0] == "circle":
             continue
         if words[0] == "up":
             up.add((words[1], words[2]))

@@ -3,7 +3,7 @@
 
 A module is a header with the source of the same name, and with headers that only its own files include:
 ring.[ch] with ring_variant.h, for ring.c and ring_kinds.c. layers.py keeps the layers in order; this
-finds circles inside a layer, too. What layers.txt joins by "+" is one module with several headers.
+finds circles inside a layer, too. The files of a "circle" line in layers.txt count as one module.
 """
 
 import os
@@ -11,15 +11,13 @@ import re
 import sys
 from pathlib import Path
 
-import layers
-
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
 
 
 def modules(includes):
     """{file: module}"""
-    table, _, _ = layers.read_table("tests/lint/layers.txt")
-    joined = {name: group for name, _, group in table if "+" in group}
+    rows = [line.split("#")[0].split() for line in Path("tests/lint/layers.txt").read_text().splitlines()]
+    joined = {name: row[1] for row in rows if row[:1] == ["circle"] for name in row[1:]}
     found = {path: path.rpartition(".")[0] for path in includes}
     found = {path: joined.get(name, name) for path, name in found.items()}
     for header in [h for h in found if h.endswith(".h")]:

@@ -16,12 +16,12 @@ COPIES = Path("build/lint/settings")
 TABLE = re.compile(r"#define FIELD\(name\) \.offset = offsetof\(struct (\w+), name\)")
 ROW = re.compile(r"\bFIELD\(([\w.]+)\)")
 DEFINED = re.compile(r"^SETTING\(([^,]+), (\w+)(?=,)", re.M)
-STRUCTS = {"common/model/pool_settings.def": "pool_spec", "common/model/proxy_settings.def": "proxy_spec"}
+STRUCTS = {"common/model/pool/pool_settings.def": "pool_spec", "common/model/proxy_settings.def": "proxy_spec"}
 COMMENT = re.compile(r"/\*.*?\*/", re.S)
 USE = re.compile(r"^([^:\n]+):(\d+):\d+: warning: .* is deprecated: (\S+)", re.M)
 # Beside the files with the tables: whoever reads a field here only checks or converts it.
-PARSERS = {"common/model/topology_check.c", "common/model/config_nutcracker.c"}
-NO_SETTINGS = {"common/model/pool_state.c"}  # its tables are of what programs write
+PARSERS = {"common/model/pool/topology_check.c", "common/import/nutcracker.c"}
+NO_SETTINGS = {"common/model/pool/pool_state.c"}  # its tables are of what programs write
 IS_A_CHECK = {"spec.confirm_shrink_to"}      # all its effect is that a spec is refused or not
 
 

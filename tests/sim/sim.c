@@ -131,7 +131,7 @@ static void sim_write_moved(const char *path)
 #define POOL(name)   moved_pool[POOL_##name]
 #define SERVER(name) moved_server[SERVER_##name]
 #define WORKER(name) moved_worker[WORKER_##name]
-#include "proxy/metrics.def"
+#include "proxy/stats/metrics.def"
 	/* clang-format on */
 	int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
 	ck_assert_int_eq(write(fd, text.p, text.n), (ssize_t)text.n);

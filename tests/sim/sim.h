@@ -11,9 +11,9 @@
 
 #include <check.h>
 
-#include "proxy/client.h"
-#include "proxy/conn.h"
-#include "proxy/worker.h"
+#include "proxy/worker/client.h"
+#include "proxy/server/conn.h"
+#include "proxy/worker/worker.h"
 #include "tests/sim/fake_io.h"
 
 enum { SIM_PORT = 1000 };

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_mc.h"
+#include "common/proto/memcached/codec_mc.h"
 #include "tests/sim/sim.h"
 
 #define A(n)	sim_key(0, n)

@@ -2,8 +2,8 @@
  * before the client hears anything. Server 0 is the old owner, server 1 the new one. */
 #include <stdlib.h>
 
-#include "proxy/routes/dual_mc.h"
-#include "proxy/routes/flow.h"
+#include "proxy/routes/moving/dual_mc.h"
+#include "proxy/routes/moving/flow.h"
 #include "tests/sim/sim.h"
 
 #define OPTIONS	 "    timeout_ms: 100\n"

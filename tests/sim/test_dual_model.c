@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_mc.h"
+#include "common/proto/memcached/codec_mc.h"
 #include "tests/sim/sim.h"
 
 #define OPTIONS "    timeout_ms: 100\n    cas_tags: true\n"

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/redis_pieces.h"
-#include "proxy/routes/flow.h"
+#include "common/proto/redis/redis_pieces.h"
+#include "proxy/routes/moving/flow.h"
 #include "tests/sim/sim.h"
 
 #define OPTIONS "    timeout_ms: 100\n"

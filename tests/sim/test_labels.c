@@ -1,6 +1,6 @@
 /* What a server of a Redis pool is asked before it gets a request, when an agent may exist: which
  * connection this is, that it closes earlier ones, and which ring it has seen. */
-#include "common/model/label.h"
+#include "common/model/pool/label.h"
 #include "tests/sim/sim.h"
 
 #define ASK_ID	  "*2\r\n$6\r\nCLIENT\r\n$2\r\nID\r\n"

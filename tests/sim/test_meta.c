@@ -1,4 +1,4 @@
-/* memcached's meta commands where the pool's option says `auto`: proxy/worker.h. */
+/* memcached's meta commands where the pool's option says `auto`: proxy/worker/worker.h. */
 #include "tests/sim/sim.h"
 
 #define A(n)	sim_key(0, n)

@@ -7,7 +7,7 @@
 #include <jansson.h>
 
 #include "common/ring/ring.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/ring_body.h"
 #include "tests/unit/agent/fake.h"
 
 enum { RIG_SERVERS = 4 };

@@ -4,7 +4,7 @@
 
 #include "agent/move/mover.h"
 #include "common/base/log.h"
-#include "common/proto/redis_import.h"
+#include "common/proto/redis/redis_import.h"
 #include "tests/unit/agent/mover_rig.h"
 
 #define MARK "7.3"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_mc.h"
+#include "common/proto/memcached/codec_mc.h"
 
 static const struct codec *const mc = &codec_mc_text;
 

@@ -5,8 +5,8 @@
 #include <endian.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_mc.h"
-#include "common/proto/codec_mc_binary.h"
+#include "common/proto/memcached/codec_mc.h"
+#include "common/proto/memcached/codec_mc_binary.h"
 
 static const struct codec_limits limits = {
 	.value_max_bytes = 1000,

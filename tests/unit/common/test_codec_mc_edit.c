@@ -1,7 +1,7 @@
 /* What routes change in memcached's requests. */
 #include <check.h>
 
-#include "common/proto/codec_mc.h"
+#include "common/proto/memcached/codec_mc.h"
 
 enum { NOW = 1800000000 };
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_resp.h"
+#include "common/proto/redis/codec_resp.h"
 
 static const struct codec *const resp = &codec_resp;
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "common/model/config.h"
-#include "common/model/route_spec.h"
-#include "common/model/spec.h"
+#include "common/model/routes/route_spec.h"
+#include "common/model/pool/spec.h"
 #include "common/base/scratch.h"
 
 /* Paths are relative to the top of the source tree, where the tests are run. */

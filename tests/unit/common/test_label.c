@@ -2,8 +2,8 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "common/model/label.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/label.h"
+#include "common/model/pool/ring_body.h"
 
 static const char *const two = "{'lineage':'l','epoch':0,'step':0,'version':1,'pools':{'store':"
 			       "{'protocol':'redis','ring_epoch':5,'ring_step':3,'servers':%s}}}";

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "common/model/mcrouter.h"
-#include "common/model/yaml.h"
+#include "common/import/mcrouter/reader.h"
+#include "common/model/document/yaml.h"
 
 #define COUNT(array) ((int)(sizeof(array) / sizeof((array)[0])))
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/model/pool_state.h"
-#include "common/model/topology.h"
+#include "common/model/pool/pool_state.h"
+#include "common/model/pool/topology.h"
 
 static struct pool_state state;
 static struct scratch text;

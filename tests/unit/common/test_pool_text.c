@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/model/pool_text.h"
-#include "common/model/spec.h"
-#include "common/model/yaml.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/spec.h"
+#include "common/model/document/yaml.h"
 
 static struct spec *spec;
 static struct scratch out;

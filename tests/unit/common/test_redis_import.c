@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/proto/redis_import.h"
+#include "common/proto/redis/redis_import.h"
 
 enum { SOURCE, TARGET, NODES };
 

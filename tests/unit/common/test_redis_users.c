@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/model/redis_users.h"
-#include "common/proto/resp_commands.h"
+#include "common/model/pool/redis_users.h"
+#include "common/proto/redis/resp_commands.h"
 
 /* SHA-256 of "pw" */
 #define PW "#30c952fab122c3f9759f02a6d95c3758b246b4fee239957b2d4fee46e26170c4"

@@ -4,8 +4,8 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "common/proto/codec_resp.h"
-#include "common/proto/resp_learnt.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_learnt.h"
 
 static struct learnt_commands *all;
 static struct parser parser;

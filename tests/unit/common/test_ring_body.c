@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/model/ring_body.h"
-#include "common/model/spec.h"
-#include "common/model/pool_state.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/pool/spec.h"
+#include "common/model/pool/pool_state.h"
 
 static struct spec *spec;
 static struct topology *topology;

@@ -1,7 +1,7 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "common/model/pool_text.h"
+#include "common/model/pool/pool_text.h"
 
 static const struct {
 	const char *text, *known, *shown;

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/model/spec.h"
+#include "common/model/pool/spec.h"
 
 static struct spec *spec;
 static struct config_issues issues;

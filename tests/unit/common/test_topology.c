@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/model/topology.h"
-#include "common/model/ring_body.h"
+#include "common/model/pool/topology.h"
+#include "common/model/pool/ring_body.h"
 
 static struct topology *topology;
 static struct err_at at;

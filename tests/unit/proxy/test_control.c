@@ -12,7 +12,7 @@
 #include "common/base/daemon.h"
 #include "common/base/log.h"
 #include "common/net/net.h"
-#include "proxy/control.h"
+#include "proxy/process/control/socket.h"
 
 static struct io_loop loop;
 static struct control *control;

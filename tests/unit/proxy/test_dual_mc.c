@@ -1,7 +1,7 @@
 /* The rules of memcached keys on the move, as tables: total, and sound in themselves. */
 #include <check.h>
 
-#include "proxy/routes/dual_mc.h"
+#include "proxy/routes/moving/dual_mc.h"
 
 static bool in(const struct mc_sequence *s, enum mc_act act)
 {

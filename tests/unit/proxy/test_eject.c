@@ -1,5 +1,5 @@
 /* Local ejection: who leaves the ring, for how long, and what brings a server back. */
-#include "proxy/proxy.h"
+#include "proxy/process/proxy.h"
 
 #include <check.h>
 

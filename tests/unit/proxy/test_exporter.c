@@ -10,7 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/net/net.h"
-#include "proxy/exporter.h"
+#include "proxy/process/control/exporter.h"
 
 static struct event_base *base;
 static struct stats *stats;

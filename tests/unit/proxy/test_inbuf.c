@@ -1,5 +1,5 @@
 /* Reading messages from a socket: however they are cut, they are whole when they are parsed. */
-#include "proxy/inbuf.h"
+#include "proxy/core/inbuf.h"
 
 #include <check.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* Accepting: which worker gets a client, what a limit does, what a reload leaves alone. */
-#include "proxy/listener.h"
+#include "proxy/process/listener.h"
 
 #include <arpa/inet.h>
 #include <check.h>

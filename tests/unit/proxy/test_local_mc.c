@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/clock.h"
-#include "proxy/local.h"
+#include "proxy/session/local.h"
 
 static void figures(void *ctx, struct local_figures *out)
 {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/local_redis.h"
+#include "proxy/redis/local.h"
 
 static const struct codec_limits limits = {
 	.value_max_bytes = 1 << 20,
@@ -261,7 +261,7 @@ START_TEST(every_local_row_answers)
 	session.resp = (uint8_t)_i;
 	for (uint32_t i = 0; i < RESP_COUNT; i++) {
 		const struct resp_command *row = resp_command_at(i);
-		/* proxy/client_answers.c answers these. */
+		/* proxy/redis/answers.c answers these. */
 		if (row->op.route != OP_LOCAL || row->op.local >= LOCAL_TRANSACTION) continue;
 		char line[128];
 		int n = snprintf(line, sizeof(line), "%s", row->op.name);

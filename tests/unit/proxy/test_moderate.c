@@ -1,5 +1,5 @@
 /* When a worker pauses, and for how long. */
-#include "proxy/worker.h"
+#include "proxy/worker/worker.h"
 
 #include <check.h>
 #include <stdlib.h>

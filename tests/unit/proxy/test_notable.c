@@ -1,5 +1,5 @@
 /* Which slow requests are kept, and which keys count as hot. */
-#include "proxy/notable.h"
+#include "proxy/stats/notable.h"
 
 #include <check.h>
 #include <stdio.h>

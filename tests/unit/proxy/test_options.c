@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "proxy/options.h"
+#include "proxy/process/options.h"
 
 static struct options o;
 static char *messages;

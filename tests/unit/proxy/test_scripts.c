@@ -1,5 +1,5 @@
 /* Which scripts are remembered, and which are forgotten first. */
-#include "proxy/scripts.h"
+#include "proxy/stats/scripts.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "proxy/stats.h"
+#include "proxy/stats/stats.h"
 
 /* Codecs of two commands each: only their names and counts matter here. */
 static const struct op_info ops[] = { { .name = "get", .id = 0 }, { .name = "set", .id = 1 } };

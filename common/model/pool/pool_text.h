@@ -1,0 +1,38 @@
+/* pool_text.h - write a pool as people write it, and hide its passwords.
+ *
+ * Threads:   none shared; the functions are pure.
+ * Ownership: returned JSON is a new reference.
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_POOL_TEXT_H
+#define TWINRING_COMMON_MODEL_POOL_POOL_TEXT_H
+
+#include <jansson.h>
+
+#include "common/base/scratch.h"
+#include "common/model/pool/topology.h"
+
+/* As people write it: only what differs from the defaults, servers as "host:port:weight name". A
+ * new reference that reads back to an equal pool. */
+json_t *pool_text_native(const struct pool_spec *p);
+
+/* Append the server as "host:port:weight name"; a name is left out when the ring derives it. False,
+ * and nothing is appended: only a mapping can say it (a name with blanks, a path with a colon). */
+bool pool_text_server(const struct server_spec *s, struct scratch *out);
+
+/* Append "10.0.0.1:11211", "[::1]:11211" or "/path". */
+void pool_text_address(const struct server_spec *s, struct scratch *out);
+/* The same as a new reference. */
+json_t *address_json(const struct server_spec *s);
+
+/* --- passwords of pools, hidden where people read configuration ---------------------------- */
+
+/* SECRET_MASK stands in their place. Threads: any. Out of memory aborts. */
+
+/* Replace each password in `doc`, at any depth. */
+void secret_mask_json(json_t *doc);
+/* Append `text`, a pool in YAML or JSON as somebody wrote it, with each password replaced. `known`:
+ * the password that a parser found in it, or NULL; needed for values of several lines. */
+void secret_mask_text(struct slice text, const char *known, struct scratch *out);
+
+#endif

@@ -1,0 +1,66 @@
+/* redis_users.h - the users of a pool, and what each may do: the options `redis_users` and
+ * `sasl_users`.
+ *
+ * Their rules are written as for ACL SETUSER, and read from left to right:
+ *
+ *	app: "on #HASH ~user:* &news +@read +set"
+ *
+ * The user `app` has the password whose SHA-256 is HASH. He may use keys that begin with "user:",
+ * the channel "news", every command that only reads, and SET.
+ *
+ * One thing differs from Redis. The servers run scripts with the rights of the proxy, and so a
+ * script could use any key and any command. That is why `+@all` gives a user no scripts if anything
+ * else is kept from him: he needs `+@scripting`, or the name of a command.
+ *
+ * The users of a memcached pool stand in `sasl_users`. Who has logged in may do everything, so
+ * their rules are only `#HASH`, `on` and `off`, and they are `on` if nothing is said.
+ *
+ * Threads:   constant once read.
+ * Ownership: a pool_spec owns its users.
+ * Errors:    a text that says which rule is wrong.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_REDIS_USERS_H
+#define TWINRING_COMMON_MODEL_POOL_REDIS_USERS_H
+
+#include "common/base/list.h"
+#include "common/model/document/settings.h"
+
+struct redis_user;
+
+struct redis_users {
+	struct redis_user **list;
+	uint32_t count;
+};
+
+/* The settings: {NAME: RULES}. */
+extern const struct setting_ops redis_users_ops, sasl_users_ops;
+
+/* The user of this name, or NULL. */
+const struct redis_user *redis_users_find(const struct redis_users *users, struct slice name);
+
+const char *redis_user_name(const struct redis_user *u);
+/* Have both the same name and the same rules? */
+bool redis_user_same(const struct redis_user *a, const struct redis_user *b);
+/* He is `on`, and this is one of his passwords, or he needs none. */
+bool redis_user_may_enter(const struct redis_user *u, struct slice password);
+/* He is `on`, and `nopass`. */
+bool redis_user_needs_no_password(const struct redis_user *u);
+
+/* Is there a command of Redis with this name, in lower case? */
+bool redis_command_exists(const char *name);
+
+/* The categories of a command, as Redis has them: at most so many names. `id`: enum resp_id of
+ * resp_commands.h, here and below. */
+enum { REDIS_CATEGORIES = 21 };
+uint32_t redis_categories(uint16_t id, const char *names_out[REDIS_CATEGORIES]);
+
+/* Every command, key and channel. */
+bool redis_user_may_all(const struct redis_user *u);
+bool redis_user_may_run(const struct redis_user *u, uint16_t id);
+bool redis_user_may_use_all_keys(const struct redis_user *u);
+bool redis_user_may_use_key(const struct redis_user *u, struct slice key);
+bool redis_user_may_use_channel(const struct redis_user *u, struct slice channel);
+/* PSUBSCRIBE: the pattern must be one of his own. */
+bool redis_user_may_use_pattern(const struct redis_user *u, struct slice pattern);
+
+#endif

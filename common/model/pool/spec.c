@@ -1,0 +1,786 @@
+#include "common/model/pool/spec.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/routes/route_spec.h"
+#include "common/model/pool/topology.h"
+#include "common/model/document/yaml.h"
+#define PIN_HINTS_MAX 20000 /* names compared for "did you mean", in all */
+
+/* --- names of servers, sorted -------------------------------------------------------------- */
+
+struct server_names {
+	const char **names; /* borrowed */
+	uint32_t count;
+};
+
+static int server_name_cmp(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Servers that could not be read have no name. */
+static void server_names_init(struct server_names *s, const struct pool_spec *p)
+{
+	s->count = 0;
+	s->names = xmalloc((p->server_count + 1) * sizeof(*s->names));
+	for (uint32_t i = 0; i < p->server_count; i++)
+		if (p->servers[i].ring_name != NULL) s->names[s->count++] = p->servers[i].ring_name;
+	qsort(s->names, s->count, sizeof(*s->names), server_name_cmp);
+}
+
+static bool server_names_have(const struct server_names *s, const char *name)
+{
+	return bsearch(&name, s->names, s->count, sizeof(*s->names), server_name_cmp) != NULL;
+}
+
+/* --- pins ---------------------------------------------------------------------------------- */
+
+static const char *const pin_words[] = { [PIN_OUT] = "out", [PIN_IN] = "in" };
+
+static enum pin pin_read(const struct node *n, struct report *r)
+{
+	for (unsigned i = PIN_OUT; i <= PIN_IN; i++)
+		if (n->kind == NODE_STRING && strcmp(n->text, pin_words[i]) == 0)
+			return (enum pin)i;
+	if (n->kind != NODE_BAD)
+		report_error(r, n, AT_VALUE, "a pin must be 'out' or 'in', not %s%.40s%s",
+			     n->kind == NODE_STRING ? "'" : "",
+			     n->kind == NODE_STRING ? n->text : node_kind_name(n),
+			     n->kind == NODE_STRING ? "'" : "");
+	return PIN_NONE;
+}
+
+static void pin_report_no_server(const struct server_names *s, const struct node *n,
+				 uint32_t *hints_left, struct report *r)
+{
+	const char *best = NULL;
+	unsigned best_distance = UINT_MAX;
+	for (uint32_t i = 0; *hints_left > 0 && i < s->count; i++, --*hints_left) {
+		unsigned d = settings_distance(n->key, s->names[i]);
+		if (d >= best_distance) continue;
+		best_distance = d;
+		best = s->names[i];
+	}
+	report_error(r, n, AT_KEY, "'%.80s' is no server of the pool%s%.80s%s", n->key,
+		     best != NULL ? " (did you mean '" : "", best != NULL ? best : "",
+		     best != NULL ? "'?)" : "");
+}
+
+static int spec_pin_cmp(const void *a, const void *b)
+{
+	return strcmp(((const struct spec_pin *)a)->server, ((const struct spec_pin *)b)->server);
+}
+
+static void spec_read_pins(struct spec *s, const struct node *doc, struct report *r)
+{
+	const struct node *pins = node_get(doc, "pins");
+	if (pins == NULL || !settings_expect(pins, NODE_MAP, "pins", r)) return;
+	struct server_names servers;
+	s->pins = xcalloc(pins->count + 1, sizeof(*s->pins));
+	server_names_init(&servers, s->pool);
+	/* a server that cannot be read may be the one that is meant */
+	bool complete = servers.count > 0 && servers.count == s->pool->server_count;
+	uint32_t out = 0, hints_left = PIN_HINTS_MAX;
+	NODE_FOREACH (child, pins) {
+		enum pin pin = pin_read(child, r);
+		if (complete && !server_names_have(&servers, child->key))
+			pin_report_no_server(&servers, child, &hints_left, r);
+		else if (pin != PIN_NONE)
+			s->pins[s->pin_count++] = (struct spec_pin){ xstrdup(child->key), pin };
+		if (pin == PIN_OUT) out++;
+	}
+	if (complete && out >= servers.count)
+		report_error(r, pins, AT_KEY, "the pins leave no server in the ring");
+	qsort(s->pins, s->pin_count, sizeof(*s->pins), spec_pin_cmp);
+	free(servers.names);
+}
+
+enum pin spec_pin(const struct spec *s, const char *server)
+{
+	struct spec_pin key = { .server = (char *)(uintptr_t)server };
+	const struct spec_pin *found =
+	    s->pin_count > 0 ? bsearch(&key, s->pins, s->pin_count, sizeof(*s->pins), spec_pin_cmp)
+			     : NULL;
+	return found != NULL ? found->pin : PIN_NONE;
+}
+
+/* --- has_data ------------------------------------------------------------------------------ */
+
+static bool address_is(const struct server_spec *s, const char *text)
+{
+	struct listen_spec l = { 0 };
+	const char *why;
+	bool same =
+	    listen_spec_parse(text, &l, &why) && strcmp(l.host, s->host) == 0 && l.port == s->port;
+	listen_spec_fini(&l);
+	return same;
+}
+
+/* The address is given so that the word cannot be taken for a later box. */
+static void spec_read_has_data(struct spec *s, const struct node *doc, struct report *r)
+{
+	const struct node *map = node_get(doc, "has_data");
+	if (map == NULL || !settings_expect(map, NODE_MAP, "has_data", r)) return;
+	s->has_data = xcalloc(map->count + 1, sizeof(*s->has_data));
+	NODE_FOREACH (child, map) {
+		const struct server_spec *server = pool_spec_server(s->pool, child->key);
+		if (child->kind == NODE_BAD) continue;
+		if (server == NULL || server->host == NULL || child->kind != NODE_STRING ||
+		    !address_is(server, child->text)) {
+			report_error(r, child, server == NULL ? AT_KEY : AT_VALUE,
+				     "%s '%.80s' in has_data: write the name and the address of a "
+				     "server of this pool",
+				     server == NULL ? "no server is called" : "not the address of",
+				     child->key);
+			continue;
+		}
+		s->has_data[s->has_data_count++] =
+		    (struct spec_data){ xstrdup(child->key), xstrdup(child->text) };
+	}
+}
+
+bool spec_has_data(const struct spec *s, const struct server_spec *server)
+{
+	for (uint32_t i = 0; i < s->has_data_count; i++)
+		if (strcmp(s->has_data[i].server, server->ring_name) == 0 &&
+		    address_is(server, s->has_data[i].address))
+			return true;
+	return false;
+}
+
+/* --- rules across options ------------------------------------------------------------------ */
+
+static bool rule_slices(const struct spec *s)
+{
+	return s->moving.slices > 1 && s->moving.slices != TRANSITION_SLICES;
+}
+
+static bool rule_storage_memcached(const struct spec *s)
+{
+	return s->mode == MODE_STORAGE && s->pool->protocol == PROTOCOL_MEMCACHED;
+}
+
+static bool rule_storage_failover(const struct spec *s)
+{
+	return s->mode == MODE_STORAGE && s->pool->failover != FAILOVER_ERROR;
+}
+
+static bool rule_storage_flush(const struct spec *s)
+{
+	return s->mode == MODE_STORAGE && s->on_rejoin == REJOIN_FLUSH;
+}
+
+/* Every proxy would have a ring of its own. */
+static bool rule_storage_auto_eject(const struct spec *s)
+{
+	return s->mode == MODE_STORAGE && s->pool->auto_eject_hosts;
+}
+
+static bool rule_storage_random(const struct spec *s)
+{
+	return s->mode == MODE_STORAGE && s->pool->distribution == RING_RANDOM;
+}
+
+static int server_address_cmp(const void *a, const void *b)
+{
+	const struct server_spec *x = *(const struct server_spec *const *)a;
+	const struct server_spec *y = *(const struct server_spec *const *)b;
+	int order = strcmp(x->host, y->host);
+	return order != 0 ? order : (int)x->port - (int)y->port;
+}
+
+static bool rule_storage_two_names(const struct spec *s)
+{
+	uint32_t count = 0;
+	if (s->mode != MODE_STORAGE) return false;
+	const struct server_spec **sorted = xcalloc(s->pool->server_count + 1, sizeof(*sorted));
+	for (uint32_t i = 0; i < s->pool->server_count; i++)
+		if (s->pool->servers[i].host != NULL) sorted[count++] = &s->pool->servers[i];
+	qsort(sorted, count, sizeof(*sorted), server_address_cmp);
+	bool twice = false;
+	for (uint32_t i = 1; i < count; i++)
+		twice |= server_address_cmp(&sorted[i - 1], &sorted[i]) == 0;
+	free(sorted);
+	return twice;
+}
+
+static bool rule_failover_self(const struct spec *s)
+{
+	return s->pool->failover == FAILOVER_POOL &&
+	       strcmp(s->pool->failover_pool, s->pool->name) == 0;
+}
+
+static bool rule_probe_protocol(const struct spec *s)
+{
+	return (s->health.probe == PROBE_MEMCACHED && s->pool->protocol != PROTOCOL_MEMCACHED) ||
+	       (s->health.probe == PROBE_REDIS && s->pool->protocol != PROTOCOL_REDIS);
+}
+
+static bool rule_probe_timeout(const struct spec *s)
+{
+	return s->health.timeout_ms > s->health.interval_ms;
+}
+
+static bool rule_http_path(const struct spec *s)
+{
+	return s->health.http_path != NULL && s->health.http_path[0] != '/';
+}
+
+static bool rule_script_missing(const struct spec *s)
+{
+	return s->health.probe == PROBE_SCRIPT && s->health.script == NULL;
+}
+
+/* Who may write a spec must not choose what runs on the nannies' hosts. */
+static bool rule_script_path(const struct spec *s)
+{
+	const char *script = s->health.script;
+	return script != NULL && (script[0] == '.' || strchr(script, '/') != NULL);
+}
+
+static bool rule_backoff(const struct spec *s)
+{
+	return s->ejection.backoff_max_ms < s->ejection.backoff_ms;
+}
+
+static const struct spec_rule {
+	const char *group; /* NULL: at the top */
+	const char *key;
+	bool (*broken)(const struct spec *s);
+	const char *why;
+} spec_rules[] = {
+	{ "moving", "slices", rule_slices,
+	  "'slices' must be 1, 16, or 0: by the number of agents" },
+	{ NULL, "mode", rule_storage_memcached, "mode 'storage' is for Redis pools only" },
+	{ NULL, "failover", rule_storage_failover,
+	  "with mode 'storage' keys never move on an ejection: 'failover' must be error" },
+	{ NULL, "auto_eject_hosts", rule_storage_auto_eject,
+	  "with mode 'storage' no proxy ejects servers by itself: 'auto_eject_hosts' must be "
+	  "false" },
+	{ NULL, "distribution", rule_storage_random,
+	  "with mode 'storage' every key needs one server: 'distribution' cannot be random" },
+	{ NULL, "servers", rule_storage_two_names,
+	  "with mode 'storage' no address may belong to two servers" },
+	{ NULL, "failover", rule_failover_self, "a pool cannot take over from itself" },
+	{ NULL, "on_rejoin", rule_storage_flush,
+	  "with mode 'storage' no server is ever flushed: 'on_rejoin' must be keep" },
+	{ "health", "probe", rule_probe_protocol,
+	  "the pool speaks another protocol than the probe" },
+	{ "health", "timeout_ms", rule_probe_timeout,
+	  "a probe's 'timeout_ms' must not be longer than 'interval_ms'" },
+	{ "health", "http_path", rule_http_path, "'http_path' must begin with /" },
+	{ "health", "probe", rule_script_missing, "probe 'script' needs the option 'script'" },
+	{ "health", "script", rule_script_path,
+	  "'script' is the name of a file in the agent's folder of scripts, not a path" },
+	{ "ejection", "backoff_max_ms", rule_backoff,
+	  "'backoff_max_ms' must not be less than 'backoff_ms'" },
+};
+
+/* The option's own place, else its group's, else the whole spec's. */
+static const struct node *spec_place_of(const struct node *doc, const char *group, const char *key)
+{
+	const struct node *at = group != NULL ? node_get(doc, group) : doc;
+	if (at == NULL) return doc;
+	const struct node *option = node_get(at, key);
+	return option != NULL ? option : at;
+}
+
+/* Only an operator knows whether the data can be had again. A wrong guess empties servers. */
+static void spec_check_mode(const struct spec *s, const struct node *doc, struct report *r)
+{
+	if (s->pool->protocol != PROTOCOL_REDIS || node_get(doc, "mode") != NULL) return;
+	report_error(
+	    r, spec_place_of(doc, NULL, "protocol"), AT_KEY,
+	    "a Redis pool must say its mode: add 'mode: storage' when nothing in it may be "
+	    "lost, or 'mode: cache' when its servers may be emptied");
+}
+
+static void spec_check_rules(const struct spec *s, const struct node *doc, struct report *r)
+{
+	for (size_t i = 0; i < sizeof(spec_rules) / sizeof(spec_rules[0]); i++) {
+		const struct spec_rule *rule = &spec_rules[i];
+		if (!rule->broken(s)) continue;
+		report_error(r, spec_place_of(doc, rule->group, rule->key), AT_VALUE, "%s",
+			     rule->why);
+	}
+}
+
+/* --- servers ------------------------------------------------------------------------------- */
+
+static void spec_check_servers(const struct spec *s, const struct node *doc, struct report *r)
+{
+	const struct node *list = node_get(doc, "servers");
+	if (list == NULL || s->pool->server_count != list->count) return;
+	NODE_FOREACH (n, list) {
+		const struct server_spec *server = &s->pool->servers[n->index];
+		if (server->ejected)
+			report_error(
+			    r, n, AT_VALUE,
+			    "'ejected' is the coordinator's word: write pins: {%.80s: out}",
+			    server->ring_name != NULL ? server->ring_name : "NAME");
+		if (server->ring_name != NULL && server->ring_name[0] == '\0')
+			report_error(r, n, AT_VALUE, "the server's name is empty");
+	}
+}
+
+/* What the coordinator makes of it must fit into a znode too. */
+static void spec_check_size(const struct spec *s, const struct node *doc, struct report *r)
+{
+	if (r->error_count > 0) return;
+	json_t *pool = pool_spec_to_json(s->pool);
+	size_t bytes = json_dumpb(pool, NULL, 0, JSON_COMPACT);
+	json_decref(pool);
+	if (bytes > RING_BODY_MAX - RING_BODY_ROOM)
+		report_error(r, spec_place_of(doc, NULL, "servers"), AT_KEY,
+			     "the servers of one pool must fit into %u KiB of JSON, not %zu",
+			     RING_BODY_MAX >> 10, bytes >> 10);
+}
+
+/* --- parsing ------------------------------------------------------------------------------- */
+
+static struct spec *spec_new(const char *label)
+{
+	struct spec *s = xcalloc(1, sizeof(*s));
+	s->label = xstrdup(label);
+	s->topology = topology_new();
+	topology_reserve(s->topology, 1, NULL, NULL);
+	settings_defaults(&spec_settings, s, SETTING_NATIVE);
+	s->pool = &s->topology->pools[0];
+	return s;
+}
+
+/* What was not given and depends on other options. */
+static void spec_finish(struct spec *s, const struct node *doc)
+{
+	struct pool_spec *p = &s->topology->pools[0];
+	if (s->mode == MODE_STORAGE) {
+		if (node_get(doc, "failover") == NULL) p->failover = FAILOVER_ERROR;
+		if (node_get(doc, "on_rejoin") == NULL) s->on_rejoin = REJOIN_KEEP;
+	}
+	if (s->mode == MODE_CACHE && p->protocol == PROTOCOL_REDIS &&
+	    p->transactions == TRANSACTIONS_UNSAID)
+		p->transactions = TRANSACTIONS_PER_SERVER;
+	/* Without them a token given by one owner of a key could match at the other. */
+	if (s->transition == TRANSITION_TWO_RING && p->protocol == PROTOCOL_MEMCACHED &&
+	    node_get(doc, "cas_tags") == NULL)
+		p->cas_tags = true;
+	if (s->health.probe == PROBE_AUTO)
+		s->health.probe = p->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
+}
+
+static void spec_keep_places(struct spec *s, const struct node *doc)
+{
+	static const char *const keys[SPEC_PLACE_MAX] = { [SPEC_AT_SERVERS] = "servers",
+							  [SPEC_AT_FAILOVER] = "failover",
+							  [SPEC_AT_PROTOCOL] = "protocol" };
+	for (unsigned i = 0; i < SPEC_PLACE_MAX; i++) {
+		const struct node *at = spec_place_of(doc, NULL, keys[i]);
+		s->places[i].line = at != doc ? at->key_line : at->line;
+		s->places[i].column = at != doc ? at->key_column : at->column;
+	}
+}
+
+static void spec_read(struct spec *s, const char *pool_name, const struct node *doc,
+		      struct report *r)
+{
+	if (!settings_expect(doc, NODE_MAP, "the spec", r)) return;
+	report_duplicate_keys_deep(r, doc);
+	NODE_FOREACH (child, doc) {
+		const struct setting *item = settings_find(&spec_settings, child->key);
+		if (item != NULL) setting_read(item, s, child, r);
+	}
+	pool_read_native(&s->topology->pools[0], pool_name, doc, &spec_settings, r);
+	spec_finish(s, doc);
+	spec_read_pins(s, doc, r);
+	spec_read_has_data(s, doc, r);
+	spec_check_servers(s, doc, r);
+	spec_check_mode(s, doc, r);
+	spec_check_rules(s, doc, r);
+	spec_check_size(s, doc, r);
+	spec_keep_places(s, doc);
+}
+
+static struct node *spec_parse_text(const char *text, size_t n, struct report *r)
+{
+	if (n <= SPEC_TEXT_MAX) return yaml_parse(text, n, r);
+	report_error(r, NULL, AT_VALUE, "a spec may have %u KiB at most, not %zu",
+		     SPEC_TEXT_MAX >> 10, (n + 1023) >> 10);
+	return NULL;
+}
+
+enum err spec_parse(const char *text, size_t n, const char *pool_name, const char *label,
+		    struct spec **out, struct config_issues *issues_out)
+{
+	struct report r = { .label = label };
+	struct spec *s = spec_new(label);
+	struct node *doc = spec_parse_text(text, n, &r);
+	*out = NULL;
+	*issues_out = (struct config_issues){ 0 };
+	if (doc != NULL) spec_read(s, pool_name, doc, &r);
+	node_free(&doc);
+
+	enum err e = report_outcome(&r, NULL);
+	config_issues_take(issues_out, &r);
+	report_fini(&r);
+	if (e != ERR_NONE) spec_free(&s);
+	*out = s;
+	return e;
+}
+
+/* --- checks against other pools ------------------------------------------------------------ */
+
+#define SPEC_REPORT(r, s, place, ...) \
+	report_error_line(r, (s)->places[place].line, (s)->places[place].column, __VA_ARGS__)
+
+static enum err spec_outcome(struct report *r, struct err_at *where_out)
+{
+	enum err e = report_outcome(r, where_out);
+	report_fini(r);
+	return e;
+}
+
+static void spec_check_loss(const struct spec *wanted, const char *what, uint64_t lost,
+			    uint64_t total, struct report *r)
+{
+	if (lost * 100 <= total * wanted->max_shrink_percent) return;
+	if (wanted->confirm_shrink_to == wanted->pool->server_count) return;
+	char confirmed[80] = "";
+	if (wanted->confirm_shrink_to != 0)
+		snprintf(confirmed, sizeof(confirmed), ", not %u", wanted->confirm_shrink_to);
+	SPEC_REPORT(r, wanted, SPEC_AT_SERVERS,
+		    "%llu of %llu %s would be lost at once, more than %u %%: if that is meant, add "
+		    "confirm_shrink_to: %u%s",
+		    (unsigned long long)lost, (unsigned long long)total, what,
+		    wanted->max_shrink_percent, wanted->pool->server_count, confirmed);
+}
+
+enum err spec_check_shrink(const struct spec *wanted, const struct pool_spec *current,
+			   struct err_at *where_out)
+{
+	struct server_names names;
+	server_names_init(&names, wanted->pool);
+	uint64_t lost = 0, weight = 0, lost_weight = 0;
+	for (uint32_t i = 0; i < current->server_count; i++) {
+		const struct server_spec *s = &current->servers[i];
+		weight += s->weight;
+		if (server_names_have(&names, s->ring_name)) continue;
+		lost++;
+		lost_weight += s->weight;
+	}
+	free(names.names);
+
+	struct report r = { .label = wanted->label };
+	spec_check_loss(wanted, "servers", lost, current->server_count, &r);
+	if (r.error_count == 0)
+		spec_check_loss(wanted, "parts of the weight", lost_weight, weight, &r);
+	return spec_outcome(&r, where_out);
+}
+
+/* The target of `p`'s failover among the pools; NULL when it has none or that is not there. */
+static const struct pool_spec *failover_find(const struct spec *wanted, const struct pool_spec *p,
+					     const struct pool_spec *const *pools, uint32_t count)
+{
+	if (p->failover != FAILOVER_POOL) return NULL;
+	if (strcmp(p->failover_pool, wanted->pool->name) == 0) return wanted->pool;
+	for (uint32_t i = 0; i < count; i++)
+		if (strcmp(pools[i]->name, p->failover_pool) == 0) return pools[i];
+	return NULL;
+}
+
+static void failover_check_forward(const struct spec *wanted, const struct pool_spec *const *pools,
+				   uint32_t count, struct report *r)
+{
+	const struct pool_spec *p = wanted->pool, *target = failover_find(wanted, p, pools, count);
+	if (p->failover != FAILOVER_POOL) return;
+	if (target == NULL) {
+		SPEC_REPORT(r, wanted, SPEC_AT_FAILOVER, "pool '%.80s' does not exist",
+			    p->failover_pool);
+		return;
+	}
+	if (target->protocol != p->protocol)
+		SPEC_REPORT(r, wanted, SPEC_AT_FAILOVER, "pool '%.80s' speaks %s, not %s",
+			    target->name, protocol_name(target->protocol),
+			    protocol_name(p->protocol));
+	/* a circle without the wanted pool is not its fault, but must not trap us either */
+	for (uint32_t steps = 0; target != NULL && target != p && steps <= count; steps++)
+		target = failover_find(wanted, target, pools, count);
+	if (target == p)
+		SPEC_REPORT(r, wanted, SPEC_AT_FAILOVER,
+			    "the failover through pool '%.80s' leads back to this one",
+			    p->failover_pool);
+}
+
+enum err spec_check_failover(const struct spec *wanted, const struct pool_spec *const *pools,
+			     uint32_t count, struct err_at *where_out)
+{
+	struct report r = { .label = wanted->label };
+	failover_check_forward(wanted, pools, count, &r);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct pool_spec *p = pools[i], *self = wanted->pool;
+		if (strcmp(p->name, self->name) == 0 || p->protocol == self->protocol) continue;
+		if (failover_find(wanted, p, pools, 0) == self)
+			SPEC_REPORT(&r, wanted, SPEC_AT_PROTOCOL,
+				    "pool '%.80s' has this one as its failover and speaks %s",
+				    p->name, protocol_name(p->protocol));
+	}
+	return spec_outcome(&r, where_out);
+}
+
+/* --- out and the end ----------------------------------------------------------------------- */
+
+json_t *spec_to_json(const struct spec *s)
+{
+	json_t *out = pool_spec_to_json(s->pool), *more = settings_to_json(&spec_settings, s);
+	json_t *pins = json_object(), *has_data = json_object();
+	json_object_update(out, more);
+	json_decref(more);
+	for (uint32_t i = 0; i < s->has_data_count; i++)
+		json_object_set_new(has_data, s->has_data[i].server,
+				    json_string(s->has_data[i].address));
+	for (uint32_t i = 0; i < s->pin_count; i++)
+		json_object_set_new(pins, s->pins[i].server,
+				    json_string(pin_words[s->pins[i].pin]));
+	json_object_set_new(out, "has_data", has_data);
+	json_object_set_new(out, "pins", pins);
+	return out;
+}
+
+void spec_free(struct spec **s)
+{
+	if (*s == NULL) return;
+	for (uint32_t i = 0; i < (*s)->pin_count; i++) free((*s)->pins[i].server);
+	free((*s)->pins);
+	for (uint32_t i = 0; i < (*s)->has_data_count; i++) {
+		free((*s)->has_data[i].server);
+		free((*s)->has_data[i].address);
+	}
+	free((*s)->has_data);
+	settings_fini(&spec_settings, *s);
+	topology_free(&(*s)->topology);
+	free((*s)->label);
+	free(*s);
+	*s = NULL;
+}
+
+/* Enums are stored through an unsigned by settings.c. */
+_Static_assert(sizeof(enum pool_mode) == sizeof(unsigned), "enum size");
+_Static_assert(sizeof(enum transition_kind) == sizeof(unsigned), "enum size");
+_Static_assert(sizeof(enum on_rejoin) == sizeof(unsigned), "enum size");
+_Static_assert(sizeof(enum probe_kind) == sizeof(unsigned), "enum size");
+
+/* clang-format off */
+#define COUNT(a) (sizeof(a) / sizeof((a)[0]))
+/* clang-format on */
+
+const char *pool_mode_name(unsigned mode)
+{
+	static const char *const words[] = { [MODE_CACHE] = "cache", [MODE_STORAGE] = "storage" };
+	return mode < COUNT(words) ? words[mode] : NULL;
+}
+
+const char *transition_name(unsigned transition)
+{
+	static const char *const words[] = {
+		[TRANSITION_INSTANT] = "instant", [TRANSITION_TWO_RING] = "two_ring"
+	};
+	return transition < COUNT(words) ? words[transition] : NULL;
+}
+
+const char *on_rejoin_name(unsigned on_rejoin)
+{
+	static const char *const words[] = { [REJOIN_FLUSH] = "flush", [REJOIN_KEEP] = "keep" };
+	return on_rejoin < COUNT(words) ? words[on_rejoin] : NULL;
+}
+
+const char *probe_kind_name(unsigned probe)
+{
+	static const char *const words[PROBE_KIND_MAX] = {
+		[PROBE_AUTO] = "auto", [PROBE_MEMCACHED] = "memcached", [PROBE_REDIS] = "redis",
+		[PROBE_TCP] = "tcp",   [PROBE_HTTP] = "http",		[PROBE_SCRIPT] = "script",
+		[PROBE_NONE] = "none",
+	};
+	return probe < COUNT(words) ? words[probe] : NULL;
+}
+
+/* clang-format off */
+#define FIELD(name) .offset = offsetof(struct spec, name)
+
+static const struct setting health_items[] = {
+	{ .key = "probe", .type = SETTING_ENUM, FIELD(health.probe), .words = probe_kind_name,
+	  .def = "auto",
+	  .help = "what a nanny asks of a server; auto: what the pool's protocol has for it; none: "
+		  "the server is never ejected by vote" },
+	{ .key = "interval_ms", .type = SETTING_U32, FIELD(health.interval_ms), .min = 10,
+	  .max = 3600000, .def = "1000", .unit = "ms",
+	  .help = "from the start of one probe to the start of the next" },
+	{ .key = "timeout_ms", .type = SETTING_U32, FIELD(health.timeout_ms), .min = 1,
+	  .max = 3600000, .def = "300", .unit = "ms",
+	  .help = "a probe without an answer by then is bad; not longer than `interval_ms`" },
+	{ .key = "fall", .type = SETTING_U32, FIELD(health.fall), .min = 1, .max = 1000,
+	  .def = "3", .help = "bad probes in a row until a nanny votes against the server" },
+	{ .key = "rise", .type = SETTING_U32, FIELD(health.rise), .min = 1, .max = 1000,
+	  .def = "5", .help = "good probes in a row until the nanny withdraws its vote" },
+	{ .key = "http_path", .type = SETTING_NAME, FIELD(health.http_path), .min = 1, .max = 2000,
+	  .def = "/", .help = "with `probe: http`, what to GET: a 2xx status is good" },
+	{ .key = "http_port", .type = SETTING_U16, FIELD(health.http_port), .max = PORT_MAX,
+	  .def = "0", .help = "with `probe: http`, the port; 0: the server's own" },
+	{ .key = "script", .type = SETTING_NAME, FIELD(health.script), .min = 1,
+	  .max = NAME_BYTES_MAX,
+	  .help = "with `probe: script`, the name of a file in the folder of scripts that the agent's "
+		  "own options name; a path is refused" },
+};
+
+const struct settings spec_health_settings = {
+	.title = "pool spec health",
+	.intro = "`health` of a pool spec: how nannies probe each server.",
+	.items = health_items, .count = COUNT(health_items),
+};
+
+static const struct setting ejection_items[] = {
+	{ .key = "cap_percent", .type = SETTING_U32, FIELD(ejection.cap_percent), .max = 100,
+	  .def = "20",
+	  .help = "votes never eject more of the pool's servers at the same time; one server may "
+		  "always be ejected" },
+	{ .key = "min_interval_ms", .type = SETTING_U32, FIELD(ejection.min_interval_ms),
+	  .max = NUMBER_MAX, .def = "10000", .unit = "ms", .help = "between two ejections" },
+	{ .key = "backoff_ms", .type = SETTING_U32, FIELD(ejection.backoff_ms), .max = NUMBER_MAX,
+	  .def = "30000", .unit = "ms",
+	  .help = "an ejected server stays out for at least this time, and twice as long each time it "
+		  "fails again; a store's server returns at once the first time" },
+	{ .key = "backoff_max_ms", .type = SETTING_U32, FIELD(ejection.backoff_max_ms),
+	  .max = NUMBER_MAX, .def = "900000", .unit = "ms",
+	  .help = "the longest such time; not less than `backoff_ms`" },
+	{ .key = "quarantine_after", .type = SETTING_U32, FIELD(ejection.quarantine_after),
+	  .max = 1000, .def = "3",
+	  .help = "after more ejections than this in an hour, the server stays out until an operator "
+		  "acts; 0: never, as in a store" },
+};
+
+const struct settings spec_ejection_settings = {
+	.title = "pool spec ejection",
+	.intro = "`ejection` of a pool spec: how far votes may go.",
+	.items = ejection_items, .count = COUNT(ejection_items),
+};
+
+static const struct setting moving_items[] = {
+	{ .key = "slices", .type = SETTING_U32, FIELD(moving.slices), .max = TRANSITION_SLICES,
+	  .def = "0",
+	  .help = "16: the moving keys change their server in 16 parts, one after the other; 1: all "
+		  "together; 0: 16 when there are more than 500 agents" },
+	{ .key = "hold_max_ms", .type = SETTING_U32, FIELD(moving.hold_max_ms), .max = 3600000,
+	  .def = "0", .unit = "ms",
+	  .help = "the longest time for which writes of moving keys wait; then the transition goes "
+		  "back one phase. 0: 2 s, and 1 s more for each 2,000 agents" },
+	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(moving.hold_park_ms), .max = 60000,
+	  .def = "250", .unit = "ms",
+	  .help = "how long such a write waits before it fails" },
+	{ .key = "dual_max_ms", .type = SETTING_U32, FIELD(moving.dual_max_ms), .max = NUMBER_MAX,
+	  .def = "600000", .unit = "ms",
+	  .help = "with mode cache: how long the move may make no progress; then the keys that have "
+		  "not moved become misses. If the deletion of old copies makes no progress for so "
+		  "long, the transition ends, and the deletion goes on afterwards" },
+	{ .key = "value_max", .type = SETTING_BYTES64, FIELD(moving.value_max_bytes), .min = 1,
+	  .max = INT64_MAX, .def = "64m", .unit = "bytes",
+	  .help = "Redis: a larger key is copied in pieces of this size, and a larger element goes "
+		  "alone. Anything above 512k counts as 512k" },
+	{ .key = "keys_per_s", .type = SETTING_U32, FIELD(moving.keys_per_s), .max = NUMBER_MAX,
+	  .def = "5000",
+	  .help = "keys that are moved from each server in a second; 0: no limit" },
+	{ .key = "scrub_keys_per_s", .type = SETTING_U32, FIELD(moving.scrub_keys_per_s),
+	  .max = NUMBER_MAX, .def = "5000",
+	  .help = "old copies that are deleted on each server in a second; 0: no limit" },
+	{ .key = "bytes_per_s", .type = SETTING_BYTES64, FIELD(moving.bytes_per_s), .max = INT64_MAX,
+	  .def = "0", .unit = "bytes",
+	  .help = "bytes that are moved in a second, from all servers together; 0: no limit" },
+	{ .key = "latency_max_ms", .type = SETTING_U32, FIELD(moving.latency_max_ms),
+	  .max = NUMBER_MAX, .def = "50", .unit = "ms",
+	  .help = "move half as fast while a server needs longer than this to answer; 0: no such "
+		  "limit" },
+	{ .key = "accept_worse", .type = SETTING_BOOL, FIELD(moving.accept_worse), .def = "false",
+	  .help = "with mode storage: keys may move to a server that writes nothing to disk, or that "
+		  "evicts keys, even if their old server does not" },
+};
+
+const struct settings spec_moving_settings = {
+	.title = "pool spec moving",
+	.intro = "`moving` of a pool spec: how keys move from one ring to the next.",
+	.items = moving_items, .count = COUNT(moving_items),
+};
+
+static const struct setting spec_items[] = {
+	{ .key = "mode", .type = SETTING_ENUM, FIELD(mode), .words = pool_mode_name,
+	  .def = "(cache with memcached; a Redis pool must say it)",
+	  .help = "storage: Redis as a store, where no key may be lost, and no old value read; cache: "
+		  "its servers may be emptied" },
+	{ .key = "transition", .type = SETTING_ENUM, FIELD(transition), .words = transition_name,
+	  .def = "two_ring",
+	  .help = "how a pool gets another ring. two_ring: in phases, so that no key is lost and no "
+		  "old value read: see `moving`. instant: at once, and keys that change their server "
+		  "are lost. Distribution random, auto_eject_hosts, another protocol or redis_db "
+		  "always change at once. With mode storage, a change at once needs `confirm_loss`" },
+	{ .key = "moving", .type = SETTING_GROUP, .group = &spec_moving_settings,
+	  .help = "with transition two_ring" },
+	{ .key = "max_shrink_percent", .type = SETTING_U32, FIELD(max_shrink_percent), .max = 100,
+	  .def = "50",
+	  .help = "a change that removes a larger part of the servers, or of their weight, needs "
+		  "`confirm_shrink_to`" },
+	{ .key = "confirm_shrink_to", .type = SETTING_U32, FIELD(confirm_shrink_to),
+	  .max = 65535, .def = "0",
+	  .help = "the number of servers that remain, to confirm such a change; 0: nothing is "
+		  "confirmed" },
+	{ .key = "confirm_loss", .type = SETTING_U64, FIELD(confirm_loss), .max = INT64_MAX,
+	  .def = "0",
+	  .help = "with mode storage, the pool's present epoch: this one change may put keys out of "
+		  "reach; 0: no change may" },
+	{ .key = "on_rejoin", .type = SETTING_ENUM, FIELD(on_rejoin), .words = on_rejoin_name,
+	  .def = "(flush; keep with mode storage)",
+	  .help = "what happens to the data of an ejected server before it serves again" },
+	{ .key = "pins", .type = SETTING_READER, .unit = "mapping of server names to out or in",
+	  .help = "out: ejected by hand; in: never ejected" },
+	{ .key = "has_data", .type = SETTING_READER,
+	  .unit = "mapping of server names to their addresses",
+	  .help = "for one change: these servers have a new address, and the server there has their "
+		  "keys already, like a promoted replica. Nothing is moved or deleted there" },
+	{ .key = "lease_ms", .type = SETTING_U32, FIELD(lease_ms), .max = NUMBER_MAX,
+	  .def = "60000", .unit = "ms",
+	  .help = "how long a proxy may serve a pool in a transition without news from its agent; 0: "
+		  "no limit, and the coordinator waits for every agent" },
+	{ .key = "health", .type = SETTING_GROUP, .group = &spec_health_settings,
+	  .help = "probes" },
+	{ .key = "ejection", .type = SETTING_GROUP, .group = &spec_ejection_settings,
+	  .help = "limits for ejections by vote" },
+};
+#undef FIELD
+
+const struct settings spec_settings = {
+	.title = "pool spec",
+	.intro = "What `pools/NAME/spec` in the agent's tree may hold beside the options of *pool*.",
+	.items = spec_items, .count = COUNT(spec_items),
+};
+/* clang-format on */
+
+void spec_document(FILE *out)
+{
+	static const struct settings *const sections[] = {
+		&config_settings,	 &proxy_settings,	&listener_settings,
+		&listener_tls_settings,	 &pool_settings,	&server_settings,
+		&pool_auth_settings,	 &pool_tls_settings,	&topology_settings,
+		&spec_settings,		 &spec_moving_settings, &spec_health_settings,
+		&spec_ejection_settings,
+	};
+	fputs(
+	    "# Options\n\n"
+	    "Every option of a configuration file (YAML or JSON). Numbers are whole and unquoted; "
+	    "sizes may end in k, m or g (powers of 1024). A wrong value is an error, never a "
+	    "default. The fourth column names the option in nutcracker.yml and its default there "
+	    "where it differs.\n\n",
+	    out);
+	for (size_t i = 0; i < COUNT(sections); i++)
+		settings_document(sections[i], SETTINGS_WITH_ALIASES, out);
+	route_types_document(out);
+}

@@ -1,0 +1,168 @@
+/* spec.h - what operators want of one pool: the content of pools/P/spec.
+ *
+ * A spec has the options of the pool itself, and options that say how the pool may change: mode,
+ * transition, failover, pins, health checks, ejection. Only the coordinator acts on a spec: it
+ * makes a ring body and a state from it, which the agents follow. twinringctl checks a spec before
+ * it writes it.
+ *
+ * Threads:   a parsed spec never changes; any thread may read it.
+ * Ownership: the caller frees it with spec_free().
+ * Errors:    every problem is reported as label:line:column and a reason.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_SPEC_H
+#define TWINRING_COMMON_MODEL_POOL_SPEC_H
+
+#include "common/model/config.h"
+#include "common/model/document/settings.h"
+#define SPEC_TEXT_MAX (512u << 10) /* bytes; a znode holds 1 MiB with all that travels with it */
+
+enum pool_mode {
+	MODE_CACHE,   /* lost values can be read from elsewhere */
+	MODE_STORAGE, /* Redis as a store: nothing may be lost  */
+};
+
+enum transition_kind {
+	TRANSITION_INSTANT,  /* the new ring at once                    */
+	TRANSITION_TWO_RING, /* step by step, keys are moved meanwhile  */
+};
+
+/* What happens to a server before it serves again. */
+enum on_rejoin { REJOIN_FLUSH, REJOIN_KEEP };
+
+enum pin {
+	PIN_NONE, /* by votes of the nannies */
+	PIN_OUT,  /* ejected by hand         */
+	PIN_IN,	  /* never ejected           */
+};
+
+enum probe_kind {
+	PROBE_AUTO, /* the pool's protocol                    */
+	PROBE_MEMCACHED,
+	PROBE_REDIS,
+	PROBE_TCP,
+	PROBE_HTTP,
+	PROBE_SCRIPT,
+	PROBE_NONE, /* not probed, so never ejected by vote   */
+	PROBE_KIND_MAX
+};
+
+struct health_spec {
+	enum probe_kind probe; /* never PROBE_AUTO once parsed                               */
+	uint32_t interval_ms;  /* from the start of one probe to the start of the next       */
+	uint32_t timeout_ms;   /* <= interval_ms                                             */
+	uint32_t fall;	       /* bad probes in a row until it is down, >= 1                 */
+	uint32_t rise;	       /* good probes in a row until it is up, >= 1                  */
+	char *http_path;       /* begins with '/'                                            */
+	uint16_t http_port;    /* 0: the server's own                                        */
+	char *script;	       /* a file's name in the agent's own folder of scripts, or NULL */
+};
+
+struct ejection_spec {
+	uint32_t cap_percent; /* of the pool's servers, though always one                      */
+	uint32_t min_interval_ms;  /* between two ejections                                     */
+	uint32_t backoff_ms;	   /* out for so long at least, doubled each time               */
+	uint32_t backoff_max_ms;   /* >= backoff_ms                                             */
+	uint32_t quarantine_after; /* ejections within an hour after which only a person lets it
+				    * back; 0: never                                           */
+};
+
+/* How a pool comes from one ring to the next, with TRANSITION_TWO_RING. */
+struct moving_spec {
+	uint32_t slices;	   /* of the moving keys: 1, 16, or 0: by the number of agents   */
+	uint32_t hold_max_ms;	   /* 0: by the number of agents                                 */
+	uint32_t hold_park_ms;	   /* a write waits so long for HOLD to end                      */
+	uint32_t dual_max_ms;	   /* a cache gives up after so long without progress            */
+	uint64_t value_max_bytes;  /* Redis: larger values go in pieces                          */
+	uint32_t keys_per_s;	   /* of each server that is scanned; 0: no limit                */
+	uint32_t scrub_keys_per_s; /* the same, when old copies are deleted                      */
+	uint64_t bytes_per_s;	   /* of values in all; 0: no limit                              */
+	uint32_t latency_max_ms;   /* half the pace when a server takes longer; 0: no such limit */
+	bool accept_worse;	   /* a store's new servers may keep its data less well          */
+};
+
+struct spec_pin {
+	char *server; /* its name in the ring */
+	enum pin pin;
+};
+
+/* The operator says: at this new address the server has its keys already, like a promoted replica.
+ */
+struct spec_data {
+	char *server;  /* its name in the ring                      */
+	char *address; /* as written, and the server's own: checked */
+};
+
+/* Where in the text something stood, for checks that come later. */
+enum spec_place { SPEC_AT_SERVERS, SPEC_AT_FAILOVER, SPEC_AT_PROTOCOL, SPEC_PLACE_MAX };
+
+struct spec {
+	struct topology *topology;    /* of exactly one pool                                  */
+	const struct pool_spec *pool; /* that one; no server of it is ejected                 */
+	enum pool_mode mode;
+	enum transition_kind transition;
+	uint32_t max_shrink_percent; /* 0..100                                                */
+	uint32_t confirm_shrink_to;  /* servers that shall be left; 0: not confirmed          */
+	uint64_t confirm_loss; /* epoch of the state that may lose keys by this change; 0: none */
+	enum on_rejoin on_rejoin;
+	struct spec_pin *pins; /* sorted by server                                            */
+	uint32_t pin_count;
+	struct spec_data *has_data; /* servers whose new box has their keys already            */
+	uint32_t has_data_count;
+	uint32_t lease_ms; /* 0: strict                                                       */
+	struct moving_spec moving;
+	struct health_spec health;
+	struct ejection_spec ejection;
+
+	char *label; /* of the text, for messages */
+	struct {
+		uint32_t line, column;
+	} places[SPEC_PLACE_MAX];
+};
+
+/* Parse and check the spec of the pool `pool_name`, YAML or JSON; `label` stands for the text in
+ * messages. *out is set only when no issue is an error; free *issues_out either way. ERR_INVALID
+ * otherwise. What needs the other pools is left to spec_check_failover. */
+enum err spec_parse(const char *text, size_t n, const char *pool_name, const char *label,
+		    struct spec **out, struct config_issues *issues_out);
+
+/* ERR_INVALID with *where_out when `wanted` loses more than max_shrink_percent of the servers, or
+ * of the weight, that `current` has, and confirm_shrink_to is not the number of servers left. A
+ * server is lost when its name is: an address may change. */
+enum err spec_check_shrink(const struct spec *wanted, const struct pool_spec *current,
+			   struct err_at *where_out);
+
+/* ERR_INVALID with *where_out when the pool that the failover names is not among the `count` pools
+ * (one called like the wanted one is skipped), speaks another protocol or leads back; or when a
+ * pool that names the wanted one speaks another protocol. */
+enum err spec_check_failover(const struct spec *wanted, const struct pool_spec *const *pools,
+			     uint32_t count, struct err_at *where_out);
+
+/* How the server called `server` in the ring is pinned. */
+enum pin spec_pin(const struct spec *s, const char *server);
+
+/* Is this server, with this address, in has_data? */
+bool spec_has_data(const struct spec *s, const struct server_spec *server);
+
+/* All options with their values, as spec_parse() reads them: a new reference. */
+json_t *spec_to_json(const struct spec *s);
+
+/* Frees and sets *s to NULL; NULL is a no-op. */
+void spec_free(struct spec **s);
+
+/* The word for a value in a spec; NULL: there is no such value. */
+const char *pool_mode_name(unsigned mode);
+const char *transition_name(unsigned transition);
+const char *on_rejoin_name(unsigned on_rejoin);
+const char *probe_kind_name(unsigned probe);
+
+/* The manual of all options, those of configuration files and those of specs, in Markdown. */
+void spec_document(FILE *out);
+
+/* --- the options of a spec beside the pool's own, as tables for settings.h ----------------- */
+
+extern const struct settings spec_settings;	     /* struct spec                    */
+extern const struct settings spec_moving_settings;   /* struct spec, fields of moving  */
+extern const struct settings spec_health_settings;   /* struct spec, fields of health  */
+extern const struct settings spec_ejection_settings; /* struct spec, those of ejection */
+
+#endif

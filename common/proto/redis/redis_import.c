@@ -1,0 +1,205 @@
+#include "common/proto/redis/redis_import.h"
+
+#include "common/base/mutation.h"
+#include "common/proto/redis/redis_import_lua.h"
+
+/* clang-format off */
+
+/* ARGV[3]: most bytes. */
+static const char dump_script[] =
+	LUA_BEGIN LUA_DUMP
+	"local k,t,given=find(KEYS[1])\n"
+	"if t=='none' then return given==1 and 'GIVEN' end\n"
+	"local v=dump(k,t,ARGV[3]+0)\n"
+	"if not v then return redis.error_reply('BIGKEY goes in pieces') end\n"
+	"return {v,call('PTTL',k),given}";
+
+/* ARGV[3]: milliseconds to live. ARGV[4], ARGV[5]: `given` and `dropped` of struct redis_dump.
+ * ARGV[6]: the value. */
+static const char restore_script[] =
+	LUA_BEGIN LUA_RESTORE
+	"local drops=ARGV[5]=='1' and call('HEXISTS',KEYS[3],KEYS[1])==0\n"
+	"if drops then " REDIS_WRITE_EVEN_IF_FULL "end\n"
+	"local r=restore(KEYS[1],ARGV[3],ARGV[4]=='1',ARGV[6])\n"
+	"return drops and 1 or r";
+
+static const char unlink_script[] = LUA_BEGIN LUA_UNLINK "return unlink(KEYS[1])";
+
+/* clang-format on */
+
+#ifdef TWINRING_MUTATIONS
+/* The scripts with a rule off. They return what follows first. */
+static const char *without_epoch(const char *script)
+{
+	return script + sizeof(LUA_EPOCH_OR_REFUSE) - 1;
+}
+
+static const char restore_without_mark[] =
+    "if redis.call('EXISTS',KEYS[1])==1 then return 0 end\n"
+    "redis.call('RESTORE',KEYS[1],math.max(0,tonumber(ARGV[3])),ARGV[6])\n"
+    "return 1";
+
+static struct slice in_force(const char *script)
+{
+	if (MUTATED(NOMARK) && script == restore_script) return slice_of(restore_without_mark);
+	return slice_of(MUTATED(NOEPOCH) ? without_epoch(script) : script);
+}
+#else
+static struct slice in_force(const char *script)
+{
+	return slice_of(script);
+}
+#endif
+
+const struct op_info *redis_import_op(enum redis_import_step step)
+{
+	static const uint16_t ids[] = {
+		[IMPORT_DUMP] = RESP_IMPORT_DUMP,     [IMPORT_RESTORE] = RESP_IMPORT_RESTORE,
+		[IMPORT_UNLINK] = RESP_IMPORT_UNLINK, [IMPORT_PIECE] = RESP_IMPORT_PIECE,
+		[IMPORT_TAG] = RESP_IMPORT_TAG,
+	};
+	return &resp_command_at(ids[step])->op;
+}
+
+/* --- requests ------------------------------------------------------------------------------ */
+
+void redis_import_put_name(struct scratch *out, const char *prefix, const struct redis_import *im)
+{
+	scratch_puts(out, slice_of(prefix));
+	scratch_put(out, im->mark, strcspn(im->mark, "."));
+	if (im->back) scratch_puts(out, SLICE("-r"));
+}
+
+static void put_own_key(struct scratch *out, const char *prefix, const struct redis_import *im)
+{
+	size_t epoch = strcspn(im->mark, ".");
+	resp_put_head(out, '$', strlen(prefix) + epoch + (im->back ? 2 : 0));
+	redis_import_put_name(out, prefix, im);
+	scratch_puts(out, SLICE("\r\n"));
+}
+
+void redis_import_put_number(struct scratch *out, int64_t v)
+{
+	char digits[24], *p = digits + sizeof(digits);
+	uint64_t left = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
+	do *--p = (char)('0' + left % 10);
+	while (left /= 10);
+	if (v < 0) *--p = '-';
+	resp_put_bulk(out, (struct slice){ p, (size_t)(digits + sizeof(digits) - p) });
+}
+
+void redis_import_put_eval(struct scratch *out, const char *script, struct slice key,
+			   const struct redis_import *im, uint64_t more)
+{
+	resp_put_head(out, '*', 9 + more);
+	resp_put_bulk(out, SLICE("EVAL"));
+	resp_put_bulk(out, in_force(script));
+	resp_put_bulk(out, SLICE("4"));
+	resp_put_bulk(out, key);
+	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
+	put_own_key(out, REDIS_MOVED_PREFIX, im);
+	put_own_key(out, REDIS_KEPT_PREFIX, im);
+	resp_put_bulk(out, slice_of(im->mark));
+	redis_import_put_number(out, im->keep);
+}
+
+void redis_import_put_limit(struct scratch *out, uint64_t max_bytes)
+{
+	const bool lower = max_bytes > 0 && max_bytes < REDIS_PIECE_BYTES;
+	redis_import_put_number(out, lower ? (int64_t)max_bytes : REDIS_PIECE_BYTES);
+}
+
+void redis_import_put_dump(struct scratch *out, struct slice key, const struct redis_import *im,
+			   uint64_t max_bytes)
+{
+	redis_import_put_eval(out, dump_script, key, im, 1);
+	redis_import_put_limit(out, max_bytes);
+}
+
+void redis_import_put_restore(struct scratch *out, struct slice key, const struct redis_import *im,
+			      const struct redis_dump *dump)
+{
+	redis_import_put_eval(out, restore_script, key, im, 4);
+	redis_import_put_number(out, dump->left_ms);
+	redis_import_put_number(out, dump->given);
+	redis_import_put_number(out, dump->dropped);
+	resp_put_head(out, '$', dump->value.n - 2);
+}
+
+void redis_import_put_unlink(struct scratch *out, struct slice key, const struct redis_import *im)
+{
+	redis_import_put_eval(out, unlink_script, key, im, 0);
+}
+
+bool redis_import_is_kept(struct slice name, struct slice *mark_out, struct slice *key_out)
+{
+	size_t prefix = sizeof(REDIS_KEPT_PREFIX) - 1;
+	if (name.n < prefix || memcmp(name.p, REDIS_KEPT_PREFIX, prefix) != 0) return false;
+	const char *mark = name.p + prefix, *end = name.p + name.n;
+	const char *colon = memchr(mark, ':', (size_t)(end - mark));
+	if (!colon) return false; /* the set of marks */
+	*mark_out = (struct slice){ mark, (size_t)(colon - mark) };
+	*key_out = (struct slice){ colon + 1, (size_t)(end - colon - 1) };
+	return true;
+}
+
+/* --- replies ------------------------------------------------------------------------------- */
+
+static bool says(struct slice reply, const char *word)
+{
+	size_t n = strlen(word);
+	return reply.n >= n && memcmp(reply.p, word, n) == 0;
+}
+
+/* "*3\r\n$3\r\nabc\r\n:-1\r\n:0\r\n" */
+static enum redis_import_result read_dump(struct slice reply, struct redis_dump *out)
+{
+	size_t head;
+	uint64_t count;
+	int64_t given;
+	if (!resp_array(reply, &head, &count) || count != 3) return IMPORT_FAILED;
+	struct slice value = resp_value(reply.p + head, reply.n - head);
+	struct slice left = resp_value(value.p + value.n, reply.n - head - value.n);
+	size_t before = head + value.n + left.n;
+	if (!resp_integer((struct slice){ reply.p + before, reply.n - before }, &given))
+		return IMPORT_FAILED;
+	out->given = given == 1;
+	const char *line = value.n ? memchr(value.p, '\n', value.n) : NULL;
+	if (!line || value.p[0] != '$' || resp_is_nil(value)) return IMPORT_FAILED;
+	out->value = (struct slice){ line + 1, value.n - (size_t)(line + 1 - value.p) };
+	return resp_integer(left, &out->left_ms) ? IMPORT_OK : IMPORT_FAILED;
+}
+
+enum redis_import_result redis_import_read(enum redis_import_step step, struct slice reply,
+					   struct redis_dump *dump_out)
+{
+	if (says(reply, "-EPOCH ")) return IMPORT_REFUSED;
+	if (says(reply, "-BIGKEY ")) return IMPORT_BIG;
+	if (says(reply, "-UNREADABLE ")) return IMPORT_UNREADABLE;
+	int64_t did;
+	if (reply.n == 0 || reply.p[0] == '-' || reply.p[0] == '!') return IMPORT_FAILED;
+	if (step != IMPORT_DUMP) return resp_integer(reply, &did) ? IMPORT_OK : IMPORT_FAILED;
+	*dump_out = redis_dump_none();
+	dump_out->given = slice_eq(resp_text(reply), SLICE("GIVEN"));
+	if (resp_is_nil(reply) || dump_out->given) return IMPORT_ABSENT;
+	return read_dump(reply, dump_out);
+}
+
+bool redis_import_read_texts(struct slice reply, struct redis_texts *out)
+{
+	size_t head;
+	if (!resp_array(reply, &head, &out->count)) return false;
+	out->bytes = (struct slice){ reply.p + head, reply.n - head };
+	struct slice rest = out->bytes;
+	for (uint64_t i = 0; i < out->count; i++) {
+		const struct slice value = resp_next_value(&rest);
+		if (value.n == 0 || value.p[0] != '$' || resp_is_nil(value)) return false;
+	}
+	return true;
+}
+
+bool redis_import_did(struct slice reply)
+{
+	int64_t n;
+	return resp_integer(reply, &n) && n > 0;
+}

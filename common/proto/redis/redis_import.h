@@ -1,0 +1,153 @@
+/* redis_import.h - how one key moves from one Redis server to another: three scripts.
+ *
+ *   dump     at the source: the value, and how long it has to live
+ *   restore  at the target: put the value there, unless the key was moved there before in this
+ *            transition
+ *   unlink   at the source, only after restore was answered: take the key away
+ *
+ * Each script runs whole or not at all, refuses when the epoch key of its server is not the mark it
+ * was sent with, and may be repeated. A command that was left in the socket of a dead proxy, and is
+ * executed at any later time, thus does nothing.
+ *
+ * The target remembers which keys were moved to it, for the whole transition and for each of its
+ * two directions: not for each mark, as a source may come back with an old snapshot, and the
+ * transition then goes on under a new mark. What was deleted at the target since does not return.
+ * At the end of a transition the epoch key has to go before these hashes do.
+ *
+ * On the way back, after an abort, the servers that were the targets are the sources. Of a key that
+ * they were given their word counts until it has moved back, also that they have deleted it:
+ * whatever an old snapshot has brought back at the other side.
+ *
+ * A store's source keeps a copy of what it gave away, under another name, until the targets have
+ * saved their data. A target that crashes and has lost a key gets it from there, once the
+ * transition goes on under a new mark.
+ *
+ * One server that both rings name differently keeps its keys: unlink finds the key among those that
+ * were moved to this very server.
+ *
+ * A key may be at the target without a record of its move, for instance if somebody wrote it past
+ * the proxies. It stays. If the source has another value, a store keeps that under a name of ours.
+ *
+ * Small values go as DUMP gives them. Large ones, and those whose dump the target cannot read, go
+ * by their contents in place of dump and restore: redis_pieces.h. Expiry goes as the time that is
+ * left, so the clocks of two servers may differ; a key lives longer by the time that its value is
+ * on the way. Servers: 5.0 or newer.
+ *
+ * The agent's mover and the proxy both use it.
+ *
+ * Threads:   any.
+ * Ownership: nothing is kept; requests are appended to the caller's buffer.
+ * Errors:    enum redis_import_result.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_IMPORT_H
+#define TWINRING_COMMON_PROTO_REDIS_REDIS_IMPORT_H
+
+#include "common/proto/redis/codec_resp.h"
+
+/* Keys of ours on each server of a pool in transition; no proxy and no mover moves them. */
+#define REDIS_EPOCH_KEY	   RESP_OWN_PREFIX "epoch" /* string: the mark imports are made under */
+/* + epoch, and "-r" for keys on their way back: hash, its fields the keys moved here */
+#define REDIS_MOVED_PREFIX RESP_OWN_PREFIX "moved:"
+/* + epoch, and "-r" as above: set of the marks under which copies were kept.
+ * + mark + ":" + key: such a copy */
+#define REDIS_KEPT_PREFIX  RESP_OWN_PREFIX "kept:"
+/* + epoch, "-r" as above, ":" and key: a value that is not complete yet */
+#define REDIS_PART_PREFIX  RESP_OWN_PREFIX "part:"
+/* + epoch: how many keys this server of a store may take while it is full */
+#define REDIS_ROOM_PREFIX  RESP_OWN_PREFIX "room:"
+
+/* These two outlast the transition, whose clean-up deletes only names with a second colon. */
+/* + 40 digits: the source's value of a key that the target had, too */
+#define REDIS_CONFLICT_PREFIX RESP_OWN_PREFIX "conflict-"
+/* hash: from these names to the keys */
+#define REDIS_CONFLICTS_KEY   RESP_OWN_PREFIX "conflicts"
+
+/* Lua, before a script's first write. A full server refuses a script's first write if that needs
+ * memory, but never stops a script that has written. UNLINK needs no memory. */
+#define REDIS_WRITE_EVEN_IF_FULL "redis.call('UNLINK','" RESP_OWN_PREFIX "none')\n"
+
+/* The most bytes of a dump or a piece. A server needs about a millisecond for them. */
+enum { REDIS_PIECE_BYTES = 512 << 10 };
+
+static inline bool redis_import_is_ours(struct slice key)
+{
+	return resp_key_is_ours(key);
+}
+
+/* Is `name` the copy of a key that a source keeps? Both parts point into `name`. */
+bool redis_import_is_kept(struct slice name, struct slice *mark_out, struct slice *key_out);
+
+/* What all imports have in common that go the same way at the same time. */
+struct redis_import {
+	const char *mark; /* "EPOCH.STEP"                                              */
+	bool back;	  /* to the old ring again: the transition was aborted         */
+	bool keep;	  /* a store: the source keeps a copy                          */
+};
+
+enum redis_import_step { IMPORT_DUMP, IMPORT_RESTORE, IMPORT_UNLINK, IMPORT_PIECE, IMPORT_TAG };
+
+/* What to take the reply for, in talk_ask() or a request. */
+const struct op_info *redis_import_op(enum redis_import_step step);
+
+struct redis_dump {
+	struct slice value; /* with the CRLF behind it, as it lies in the reply */
+	int64_t left_ms;    /* to live; < 0: for ever                           */
+	bool given;	    /* on the way back: the source was given this key before, so what the
+			     * target has is out of date. Set with IMPORT_ABSENT, too */
+	bool dropped;	    /* the source has a value, but it is given up */
+};
+
+/* No value. */
+static inline struct redis_dump redis_dump_none(void)
+{
+	return (struct redis_dump){ .value = SLICE("\r\n"), .left_ms = -1 };
+}
+
+/* Each appends one request to `out`. max_bytes: a larger key is not dumped; never more than
+ * REDIS_PIECE_BYTES, which 0 stands for. */
+void redis_import_put_dump(struct scratch *out, struct slice key, const struct redis_import *im,
+			   uint64_t max_bytes);
+/* All but the end, which is dump->value. With an empty one ("\r\n"): the source does not have the
+ * key. The target remembers that, so that no later restore brings it; on the way back it takes the
+ * copy that it kept, unless dump->given. */
+void redis_import_put_restore(struct scratch *out, struct slice key, const struct redis_import *im,
+			      const struct redis_dump *dump);
+void redis_import_put_unlink(struct scratch *out, struct slice key, const struct redis_import *im);
+/* The names of our own keys: "twinring:moved:7-r", "twinring:kept:7-r". */
+void redis_import_put_name(struct scratch *out, const char *prefix, const struct redis_import *im);
+
+/* For redis_pieces.c and redis_tags.c. */
+/* EVAL with the arguments that all scripts have; the caller appends `more`. */
+void redis_import_put_eval(struct scratch *out, const char *script, struct slice key,
+			   const struct redis_import *im, uint64_t more);
+void redis_import_put_number(struct scratch *out, int64_t v);
+/* max_bytes, as redis_import_put_dump() takes it. */
+void redis_import_put_limit(struct scratch *out, uint64_t max_bytes);
+
+enum redis_import_result {
+	IMPORT_OK,	   /* dump: *dump_out is set; restore, unlink: done or not needed       */
+	IMPORT_ABSENT,	   /* dump: the source has no such key (any more); dump_out->given is set */
+	IMPORT_BIG,	   /* dump: the key has to go in pieces                                 */
+	IMPORT_UNREADABLE, /* restore: the target cannot read the dump; pieces may do        */
+	IMPORT_REFUSED,	   /* the server's epoch key is not this mark                           */
+	IMPORT_FAILED,	   /* the server's own error: out of memory, no permission...   */
+};
+
+/* `reply`: whole and legal. *dump_out points into it. */
+enum redis_import_result redis_import_read(enum redis_import_step step, struct slice reply,
+					   struct redis_dump *dump_out);
+
+/* Bulk strings, one after the other: what one script answers, and the next one gets as arguments.
+ */
+struct redis_texts {
+	struct slice bytes;
+	uint64_t count;
+};
+
+/* False: `reply` is not an array of bulk strings. *out points into it. */
+bool redis_import_read_texts(struct slice reply, struct redis_texts *out);
+/* restore, unlink: did it change anything? With `dropped`: was it this request that gave the value
+ * up? */
+bool redis_import_did(struct slice reply);
+
+#endif

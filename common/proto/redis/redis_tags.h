@@ -1,0 +1,79 @@
+/* redis_tags.h - the list of the keys that come to a Redis server, by hash tag; and how a proxy
+ * brings all keys of one tag.
+ *
+ * A script may make up the names of keys, under the tag of those that it declares. So it may run at
+ * the new server only when all keys of its tags are there. The coordinator lists them
+ * (agent/move/tag_list.h), in one sorted set at each target. It seals a slice of the list when no
+ * more keys of that slice can appear at the sources. A seal holds for one mark.
+ *
+ * A proxy takes a batch of a tag's keys from the list, and then runs dump, restore and unlink
+ * (redis_import.h) for the whole batch. The answer of each step is the argument of the next, and
+ * has only the keys for which it has worked. The next call of `take` deletes these from the list.
+ *
+ * The list may name keys that do not exist. It is safe to lose the whole list: the seals go with
+ * it.
+ *
+ * Threads:   any.
+ * Ownership: nothing is kept; requests are appended to the caller's buffer.
+ * Errors:    the servers' own, and "-EPOCH" as in redis_import.h.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_TAGS_H
+#define TWINRING_COMMON_PROTO_REDIS_REDIS_TAGS_H
+
+#include "common/proto/redis/redis_import.h"
+
+/* + epoch, and "-r" on the way back: the list */
+#define REDIS_TAGS_PREFIX RESP_OWN_PREFIX "tags:"
+
+/* Keys that move together. If the hash tag is another in the next ring, the keys of one tag may
+ * have several sources and slices. */
+struct redis_tag {
+	struct slice name;
+	const struct server_spec *source;
+	uint32_t slice; /* transition_slice() */
+};
+
+/* What says the tag of a key in this transition. NULL: no script depends on tags. */
+const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct pool_spec *next);
+
+/* --- for the coordinator; `run` names one attempt to make the list ------------------------- */
+
+enum redis_tags_start { TAGS_ADD_TO_OLD, TAGS_FROM_EMPTY };
+
+/* Each appends one request, whose answer is 1; or 0 if the list of this run is gone. */
+void redis_tags_put_begin(struct scratch *out, const struct redis_import *im, const char *run,
+			  enum redis_tags_start start);
+void redis_tags_put_add(struct scratch *out, const struct redis_import *im, const char *run,
+			const struct redis_texts *entries);
+/* `slices`: one bit for each. */
+void redis_tags_put_seal(struct scratch *out, const struct redis_import *im, const char *run,
+			 uint32_t slices);
+/* Append one of the `entries` above. */
+void redis_tags_put_entry(struct scratch *out, const struct redis_tag *tag, struct slice key);
+
+/* --- for proxies --------------------------------------------------------------------------- */
+
+enum redis_tags_step { TAGS_TAKE, TAGS_DUMP, TAGS_RESTORE, TAGS_UNLINK };
+
+/* What TAGS_TAKE answers in place of keys. */
+enum { TAGS_NO_LIST = 0, TAGS_NOT_SEALED = 1 };
+
+/* All but the end, which is last->bytes: the answer of the step before. max_bytes: see
+ * redis_import_put_dump(). */
+void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
+			 const struct redis_import *im, const struct redis_tag *tag,
+			 uint64_t max_bytes, const struct redis_texts *last);
+/* Without a list: SCAN for names in which the tag appears. */
+void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor);
+
+enum { REDIS_CURSOR_MAX = 24 };
+
+struct redis_scan {
+	char cursor[REDIS_CURSOR_MAX]; /* "0": this was the last answer */
+	struct redis_texts names;      /* points into the reply */
+};
+
+/* False: `reply` is no answer to SCAN or HSCAN. */
+bool redis_tags_read_scan(struct slice reply, struct redis_scan *out);
+
+#endif

@@ -1,0 +1,87 @@
+#include "proxy/core/core.h"
+
+#include "common/base/log.h"
+
+enum { READ_ROOM_MIN = 64 * 1024 /* INBUF_SPARE and 48 KiB; with less, more reads end full */ };
+
+uint64_t core_begin_turn(struct core *core)
+{
+	core->now_us = clock_now_us();
+	core->traces = core->trace || log_on(LOG_LEVEL_VERB);
+	core->inspects = core->traces || core->now_us >= core->sample_us;
+	core->now_taken = true;
+	return core->now_us;
+}
+
+bool core_init(struct core *core, uint32_t index, struct worker_slot *stats)
+{
+	*core = (struct core){ .index = index, .stats = stats };
+	core->rng = clock_now_us() * 0x9e3779b97f4a7c15u + index + 1;
+	core->reply_max = UINT32_MAX;
+	core_limit_buffers(core, 0);
+	buf_pool_init(&core->bufs);
+	return io_loop_init(&core->loop);
+}
+
+void core_free_garbage(struct core *core)
+{
+	while (core->garbage) {
+		struct garbage *g = core->garbage;
+		core->garbage = g->next;
+		g->free(g);
+	}
+}
+
+void core_fini(struct core *core)
+{
+	core_free_garbage(core);
+	if (core->rbuf) buf_unref(core->rbuf);
+	parser_fini(&core->parser);
+	scratch_fini(&core->text);
+	scratch_fini(&core->aside);
+	buf_pool_fini(&core->bufs);
+	io_loop_fini(&core->loop);
+}
+
+void core_limit_buffers(struct core *core, uint64_t max_bytes)
+{
+	core->buffer_max = max_bytes;
+	core->buffer_quarter = max_bytes ? max_bytes / 4 / core->peer_count : UINT64_MAX / 8;
+	core->buffer_low = core->buffer_quarter * 4;
+}
+
+/* Each worker says what it holds when it asks, and at the end of its turns. */
+static uint64_t core_room_now(const struct core *core, uint32_t quarters)
+{
+	uint64_t most = core->buffer_max / 4 * quarters, share = most / core->peer_count;
+	uint64_t own = core->bufs.bytes, all = own;
+	metric_set(&core->stats->m[WORKER_buffer_bytes], own);
+	for (uint32_t i = 0; i < core->peer_count; i++)
+		if (i != core->index) all += metric_get(&core->peers[i].m[WORKER_buffer_bytes]);
+	uint64_t of_all = all < most ? most - all : 0, of_share = own < share ? share - own : 0;
+	return of_all > of_share ? of_all : of_share;
+}
+
+uint64_t core_buffer_room(struct core *core, uint32_t quarters, uint64_t wanted)
+{
+	if (!core->buffer_max) return UINT64_MAX;
+	uint64_t room = core_room_now(core, quarters);
+	if (room >= wanted) return room;
+	/* What lies in free lists is no reason to make clients wait. */
+	buf_pool_squeeze(&core->bufs);
+	return core_room_now(core, quarters);
+}
+
+struct buf *core_read_buffer(struct core *core)
+{
+	struct buf *b = core->rbuf;
+	bool in_use = b && b->refs > 1;
+	if (in_use && buf_room(b) < READ_ROOM_MIN) {
+		buf_unref(b);
+		b = NULL;
+	}
+	if (!b) core->rbuf = b = buf_get(&core->bufs, BUF_READ);
+	else if (!in_use) b->len = 0;
+	core->rbuf_at = b->len;
+	return b;
+}

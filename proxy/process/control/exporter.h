@@ -1,0 +1,45 @@
+/* exporter.h - shows the metrics: JSON on the stats port as twemproxy does, and HTTP with
+ * /metrics, /healthz, /readyz, /stats, and /status.json for the web page.
+ *
+ * Threads:   main only. It never blocks: a reader that is too slow is cut off, and the memory for
+ *            all readers is limited.
+ * Ownership: borrows base, stats and ctx until exporter_free().
+ * Errors:    exporter_listen() says why an address cannot be used.
+ */
+#ifndef TWINRING_PROXY_PROCESS_CONTROL_EXPORTER_H
+#define TWINRING_PROXY_PROCESS_CONTROL_EXPORTER_H
+
+#include "common/model/config.h"
+#include "proxy/stats/stats.h"
+
+struct event_base;
+struct exporter;
+
+enum {
+	EXPORTER_JSON_CONNECTIONS = 64,	   /* one more, and the oldest has to go     */
+	EXPORTER_JSON_DEADLINE_MS = 10000, /* to read the whole object               */
+};
+
+typedef void (*exporter_process_fn)(void *ctx, struct stats_process *out);
+
+/* What the web page shows: a new reference. `traffic`: see ctlmsg.h; `last`: the answer before, or
+ * NULL. */
+typedef json_t *(*exporter_describe_fn)(void *ctx, const json_t *traffic, const json_t *last);
+
+struct exporter *exporter_new(struct event_base *base, const struct stats *stats,
+			      exporter_process_fn process, exporter_describe_fn describe,
+			      void *ctx);
+
+enum exporter_port { EXPORTER_JSON, EXPORTER_HTTP, EXPORTER_MAX };
+
+/* Listen there, and no longer where it did before. NULL, or one with text NULL: nowhere. The same
+ * text as before changes nothing. On error all stays as it was. */
+enum err exporter_listen(struct exporter *s, enum exporter_port which,
+			 const struct listen_spec *spec, struct err_at *where_out);
+/* The listening descriptor, for its address; -1: off. Borrowed. */
+int exporter_fd(const struct exporter *s, enum exporter_port which);
+
+/* Stops listening and drops all readers; sets *s to NULL, NULL is a no-op. */
+void exporter_free(struct exporter **s);
+
+#endif

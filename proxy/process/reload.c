@@ -1,0 +1,140 @@
+/* reload.c - read the configuration again, while the proxy serves. */
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/daemon.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "proxy/process/control/exporter.h"
+#include "proxy/process/proxy.h"
+
+bool proxy_override(const struct options *o, struct config *c, struct err_at *where_out)
+{
+	struct proxy_spec *spec = &c->proxy;
+	char text[300];
+	const char *why = "";
+	if (o->threads != OPTION_UNSET) spec->threads = o->threads;
+	if (o->log_level != OPTION_UNSET) spec->log_level = o->log_level;
+	if (o->pipeline_max > 0) spec->pipeline_max = o->pipeline_max;
+	if (o->log_file) {
+		free(spec->log_file);
+		spec->log_file = strdup(o->log_file);
+	}
+	if (o->control) {
+		free(spec->control);
+		spec->control = strdup(o->control);
+	}
+	if (options_stats_listen(o, text, sizeof(text))) {
+		listen_spec_fini(&spec->stats);
+		if (!listen_spec_parse(text, &spec->stats, &why)) {
+			snprintf(where_out->where, sizeof(where_out->where), "%.150s", text);
+			snprintf(where_out->why, sizeof(where_out->why), "%s", why);
+			return false;
+		}
+	}
+	if (o->metrics) {
+		listen_spec_fini(&spec->metrics);
+		if (!listen_spec_parse(o->metrics, &spec->metrics, &why)) {
+			snprintf(where_out->where, sizeof(where_out->where), "%.150s", o->metrics);
+			snprintf(where_out->why, sizeof(where_out->why), "%s", why);
+			return false;
+		}
+	}
+	if (spec->threads == 0) {
+		cpu_set_t cpus;
+		spec->threads =
+		    sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? (uint32_t)CPU_COUNT(&cpus) : 1;
+	}
+	return true;
+}
+
+static void proxy_log_issues(const struct config_issues *issues, struct err_at *first_out)
+{
+	bool found = false;
+	for (uint32_t i = 0; i < issues->count; i++) {
+		const struct config_issue *it = &issues->items[i];
+		if (it->warning) log_warn("%s: %s", it->at.where, it->at.why);
+		else log_error("%s: %s", it->at.where, it->at.why);
+		if (!it->warning && !found) {
+			*first_out = it->at;
+			found = true;
+		}
+	}
+}
+
+/* What a running process cannot change. */
+static void proxy_keep_fixed(const struct proxy *p, struct config *c)
+{
+	if (c->proxy.threads != p->worker_count)
+		log_warn("threads: %u takes effect at the next start", c->proxy.threads);
+	c->proxy.threads = p->worker_count;
+}
+
+enum err proxy_export(struct proxy *p, struct err_at *where_out)
+{
+	const struct proxy_spec *spec = &p->config->proxy;
+	enum err e = exporter_listen(p->exporter, EXPORTER_JSON, &spec->stats, where_out);
+	if (e != ERR_NONE) return e;
+	return exporter_listen(p->exporter, EXPORTER_HTTP, &spec->metrics, where_out);
+}
+
+static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err_at *where_out)
+{
+	enum err e = listeners_open(&p->listeners, c, where_out);
+	if (e != ERR_NONE) return e;
+	struct config *old = p->config;
+	p->config = c;
+	struct topology *t = p->pushed ? topology_copy(p->topology) : topology_copy(c->topology);
+	if (!t) abort();
+	t->version = p->pushed ? t->version : p->topology->version + 1;
+	listeners_prune(&p->listeners, c);
+	e = proxy_apply(p, t, where_out);
+	if (e != ERR_NONE) {
+		p->config = old;
+		return e;
+	}
+	config_free(&old);
+	listeners_start(&p->listeners);
+	struct err_at at = { 0 };
+	if (proxy_export(p, &at) != ERR_NONE)
+		log_error("stats stay where they were: %s: %s", at.where, at.why);
+	return ERR_NONE;
+}
+
+enum err proxy_reload(struct proxy *p, struct err_at *where_out)
+{
+	struct config *c = NULL;
+	struct config_issues issues = { 0 };
+	if (p->stopping) return ERR_INVALID; /* its listeners are closed */
+	p->process.config_reloads++;
+	__atomic_store_n(&p->shared.config_tried_s, clock_wall_us() / 1000000, __ATOMIC_RELAXED);
+	daemon_notify("RELOADING=1");
+	enum err e = options_load_config(p->options, NULL, &c, &issues);
+	proxy_log_issues(&issues, where_out);
+	config_files_tried(p->files, c ? &c->sources : &issues.tried);
+	config_issues_fini(&issues);
+	if (e == ERR_NONE && !proxy_override(p->options, c, where_out)) e = ERR_INVALID;
+	if (e == ERR_NONE) {
+		proxy_keep_fixed(p, c);
+		e = proxy_adopt_config(p, c, where_out);
+	}
+	if (e != ERR_NONE) {
+		config_free(&c);
+		p->process.config_failures++;
+		__atomic_add_fetch(&p->shared.config_failures, 1, __ATOMIC_RELAXED);
+		p->process.config_ok = false;
+		log_error("the configuration stays as it was: %s: %s", where_out->where,
+			  where_out->why);
+	} else {
+		p->process.config_ok = true;
+		config_files_keep(p->files);
+		p->process.config_at_us = clock_wall_us();
+		log_level_set((int)p->config->proxy.log_level);
+		log_notice("configuration reloaded%s",
+			   p->pushed ? "; the pools stay as the control socket set them" : "");
+	}
+	daemon_notify("READY=1");
+	return e;
+}

@@ -1,0 +1,57 @@
+#include "proxy/redis/all_servers.h"
+
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/worker/client.h"
+#include "proxy/routes/multi_all.h"
+
+/* FLUSHALL promises to empty every database that the client can SELECT, but no command may reach
+ * beyond its own pool. */
+static bool refuse_flushall(struct client_conn *c, const struct command *cmd)
+{
+	const struct route *home = worker_entry(c->worker, c->home);
+	if (cmd->info->id != RESP_FLUSHALL || !home) return false;
+	const struct pool_spec *spec = home->pool->spec;
+	for (uint32_t i = 0; i < spec->database_count; i++) {
+		if (!spec->databases[i].pool) continue;
+		client_say(c, cmd->info,
+			   SLICE("-ERR 'flushall' is not supported by this proxy: other databases "
+				 "are other pools; FLUSHDB deletes the keys of this one\r\n"));
+		return true;
+	}
+	return false;
+}
+
+bool client_all_answer(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	const struct server_pool *pool = entry->pool;
+	if (pool->codec->protocol != PROTOCOL_REDIS) return false;
+	if (refuse_flushall(c, cmd)) return true;
+	/* While keys move, the sum of the servers' numbers counts a key twice or not at all. */
+	if (cmd->info->id != RESP_DBSIZE || entry != pool->root || !pool->in_transition ||
+	    !all_has_own_keys(pool))
+		return false;
+	client_answer_keys(c, entry, cmd);
+	return true;
+}
+
+bool client_all_refuse_queued(struct client_conn *c, const struct route *entry,
+			      const struct command *cmd)
+{
+	if (refuse_flushall(c, cmd)) return true;
+	struct all_plan plan;
+	all_plan_init(&plan, entry, c->worker->core.view, cmd->info, cmd->head);
+	const bool is_refused = plan.refusal.n > 0;
+	if (is_refused) client_say(c, cmd->info, scratch_slice(&plan.refusal));
+	all_plan_fini(&plan);
+	return is_refused;
+}
+
+void client_all_put_transaction(struct core *core, const struct server_pool *pool,
+				struct slice text, struct scratch *out)
+{
+	struct parser p = { .learnt = core->parser.learnt };
+	struct command cmd;
+	while (resp_next_command(&p, &pool->limits, &text, &cmd))
+		all_put_command(pool, cmd.info, cmd.head, out);
+	parser_fini(&p);
+}

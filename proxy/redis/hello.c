@@ -1,0 +1,73 @@
+#include "proxy/redis/hello.h"
+
+#include "proxy/worker/client.h"
+#include "proxy/server/destination.h"
+
+struct resp3_survey {
+	const struct snapshot_view *view;
+	const struct server_pool *last; /* that a route has led to */
+	enum resp3_verdict verdict;
+};
+
+/* Keys may also go to the servers that the pool is changing to, or that stand in for it. */
+static void survey_pool(struct resp3_survey *s, const struct server_pool *pool)
+{
+	for (; pool; pool = pool->failover ? pool->failover->pool : NULL) {
+		for (const struct server_pool *p = pool; p; p = p->next) {
+			for (uint32_t i = 0; i < p->spec->server_count; i++) {
+				const enum resp3_verdict v =
+				    dest_resp3_verdict(s->view->dests[p->dest_base + i]);
+				if (v > s->verdict) s->verdict = v;
+			}
+		}
+	}
+}
+
+static void survey_leaf(const struct route *leaf, void *ctx)
+{
+	struct resp3_survey *s = ctx;
+	if (leaf->pool != s->last) survey_pool(s, leaf->pool);
+	s->last = leaf->pool;
+}
+
+/* Of the client's listener: its pool, the pools below its route, and those that SELECT leads to. */
+static enum resp3_verdict survey(const struct client_conn *c, const struct command *cmd)
+{
+	const struct route *home = worker_entry(c->worker, c->home);
+	struct resp3_survey s = { .view = c->worker->core.view, .verdict = RESP3_ABLE };
+	if (cmd->argc < 2 || !slice_eq(cmd->argv[1], SLICE("3"))) return RESP3_ABLE;
+	if (!home || home->pool->codec->protocol != PROTOCOL_REDIS) return RESP3_ABLE;
+	survey_pool(&s, home->pool);
+	if (home != home->pool->root) home->type->each(home, survey_leaf, &s);
+	const struct pool_spec *spec = home->pool->spec;
+	for (uint32_t i = 0; i < spec->database_count; i++) {
+		const char *name = spec->databases[i].pool;
+		const struct route *root = name ? view_pool_root(s.view, name) : NULL;
+		if (root && root->pool->codec->protocol == PROTOCOL_REDIS)
+			survey_pool(&s, root->pool);
+	}
+	return s.verdict;
+}
+
+static void on_answer(struct core *core)
+{
+	core->on_resp3 = NULL;
+	worker_look_at_paused(worker_of(core));
+}
+
+bool client_hello_must_wait(struct client_conn *c, const struct command *cmd)
+{
+	if (survey(c, cmd) != RESP3_ASKED) return false;
+	c->worker->core.on_resp3 = on_answer;
+	return true;
+}
+
+bool client_refuses_hello(struct client_conn *c, const struct command *cmd)
+{
+	if (survey(c, cmd) != RESP3_LACKING) return false;
+	/* It begins as the error of Redis 5 does: clients look for these words. */
+	client_say(c, cmd->info,
+		   SLICE("-ERR unknown command 'HELLO': a server behind this proxy does not speak "
+			 "RESP3\r\n"));
+	return true;
+}

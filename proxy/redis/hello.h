@@ -1,0 +1,25 @@
+/* hello.h - HELLO 3 is accepted only if the servers speak RESP3.
+ *
+ * The proxy does not translate replies. Many clients begin with HELLO 3, and go on with RESP2 if it
+ * is refused. So HELLO 3 waits until each server that the client can reach has answered it, or
+ * cannot be asked: destination_resp3.h.
+ *
+ * Threads:   the worker's own.
+ * Ownership: no state.
+ * Errors:    the client gets the error of a Redis without HELLO.
+ */
+#ifndef TWINRING_PROXY_REDIS_HELLO_H
+#define TWINRING_PROXY_REDIS_HELLO_H
+
+#include <stdbool.h>
+
+struct client_conn;
+struct command;
+
+/* For a HELLO that is about to start. True: servers have been asked. Pause the client; it is looked
+ * at again when a server has answered. */
+bool client_hello_must_wait(struct client_conn *c, const struct command *cmd);
+/* For a HELLO that need not wait. True: it was answered with an error. */
+bool client_refuses_hello(struct client_conn *c, const struct command *cmd);
+
+#endif

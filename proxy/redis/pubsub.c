@@ -1,0 +1,796 @@
+#include "proxy/redis/pubsub.h"
+
+#include <errno.h>
+#include <xxhash.h>
+
+#include "common/base/log.h"
+#include "common/net/tls.h"
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/server/destination.h"
+#include "proxy/core/inbuf.h"
+
+enum {
+	RETRY_MIN_MS = 100,
+	RETRY_MAX_MS = 2000,
+	CONNECT_MS = 1000,
+	ANSWER_MS = 5000, /* a server that does not answer for so long is given up */
+	PING_MS = 5000,	  /* is an idle server still there?                        */
+};
+
+/* Redis has three kinds of channels with names of their own. */
+static const struct channel_kind {
+	uint16_t subscribe, unsubscribe; /* enum resp_id */
+	struct slice message;
+} kinds[] = {
+	{ RESP_SUBSCRIBE, RESP_UNSUBSCRIBE, { "message", 7 } },
+	{ RESP_PSUBSCRIBE, RESP_PUNSUBSCRIBE, { "pmessage", 8 } },
+	{ RESP_SSUBSCRIBE, RESP_SUNSUBSCRIBE, { "smessage", 8 } },
+};
+
+enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
+
+struct channel {
+	UT_hash_handle hh; /* hub.channels[kind], by name */
+	LIST_HEAD(, subscription) subscriptions;
+	const struct channel_kind *kind;
+	uint32_t refs;	 /* subscriptions, and clients that wait for theirs */
+	uint64_t serial; /* hub.serial when servers were asked for it       */
+	char *refused;	 /* what a server said that does not allow it; NULL: none does */
+	struct slice name;
+	char text[]; /* name.p */
+};
+
+/* A client and a channel. */
+struct subscription {
+	UT_hash_handle hh; /* hub.subscriptions, by `of` */
+	struct {
+		struct subscriber *subscriber;
+		struct channel *channel;
+	} of;
+	LIST_ENTRY(subscription) by_channel;
+	TAILQ_ENTRY(subscription) by_client;
+};
+
+struct subscriber {
+	LIST_ENTRY(subscriber) entry;
+	struct hub *hub;
+	struct client_conn *client;
+	TAILQ_HEAD(, subscription) subscriptions;
+	uint32_t counts[KINDS];
+	/* HOLD_SUBSCRIBING: it waits for servers to confirm these */
+	TAILQ_ENTRY(subscriber) waiting;
+	const struct channel_kind *kind;
+	const struct op_info *info;
+	struct scratch asked; /* names, as bulk strings */
+	uint64_t serial;      /* the last of their channels' */
+};
+
+enum feed_state { FEED_DOWN, FEED_CONNECTING, FEED_GREETING, FEED_UP };
+
+/* A worker's connection to a server, for messages.
+ *
+ * Commands go out in batches: while one waits for its answers, others gather for the next. So two
+ * numbers say which channels a server has confirmed. */
+struct feed {
+	LIST_ENTRY(feed) entry;
+	struct hub *hub;
+	uint64_t server_id; /* pool_server.id */
+	char *server;	    /* its name       */
+	struct io_watch watch;
+	struct io_timer timer; /* the next try, the end of a wait, or the next PING */
+	uint32_t retry_ms;
+	uint8_t state; /* enum feed_state */
+	bool doubtful; /* it has failed, and confirmed nothing since */
+	uint32_t greeting;
+	const struct op_info *greeting_info;
+	struct buf *in;
+	struct reply_resume resume;
+	struct scratch batch, next; /* commands */
+	size_t sent, answered;	    /* bytes of `batch` */
+	uint64_t covers, confirmed; /* hub.serial: with this batch, and with the one before */
+	struct garbage garbage;
+};
+
+/* The subscribers of one pool. */
+struct hub {
+	LIST_ENTRY(hub) entry;
+	struct worker *worker;
+	char *pool;
+	LIST_HEAD(, feed) feeds;
+	LIST_HEAD(, subscriber) subscribers;
+	TAILQ_HEAD(, subscriber) waiting;
+	struct channel *channels[KINDS];
+	struct subscription *subscriptions;
+	uint64_t serial; /* counts the commands for servers */
+};
+
+static struct core *core_of(const struct feed *f)
+{
+	return &f->hub->worker->core;
+}
+
+/* --- feeds --------------------------------------------------------------------------------- */
+
+static void hub_answer_waiting(struct hub *h);
+
+static bool feed_waits(const struct feed *f)
+{
+	return f->answered < f->batch.n;
+}
+
+/* `why`: for the log; NULL: nobody needs it any more. */
+static void feed_close(struct feed *f, const char *why)
+{
+	if (f->state == FEED_DOWN) return;
+	if (why && (f->state == FEED_UP || f->retry_ms == RETRY_MIN_MS))
+		log_warn("server %s: no messages for subscribers: %s", f->server, why);
+	f->state = FEED_DOWN;
+	f->doubtful = true;
+	io_watch_stop(&f->watch);
+	io_close(io_watch_fd(&f->watch));
+	if (f->in) buf_unref(f->in);
+	f->in = NULL;
+	scratch_clear(&f->batch);
+	scratch_clear(&f->next);
+	f->sent = f->answered = 0;
+	io_timer_set(&f->timer, f->retry_ms * 1000ull);
+	f->retry_ms = f->retry_ms * 2 < RETRY_MAX_MS ? f->retry_ms * 2 : RETRY_MAX_MS;
+}
+
+static void feed_flush(struct feed *f)
+{
+	while (f->sent < f->batch.n) {
+		struct iovec iov = { f->batch.p + f->sent, f->batch.n - f->sent };
+		ssize_t n = io_writev(io_watch_fd(&f->watch), &iov, 1);
+		if (n < 0 && errno == EINTR) continue;
+		if (n < 0 && errno != EAGAIN) {
+			feed_close(f, strerror(errno));
+			return;
+		}
+		if (n < 0) break;
+		f->sent += (size_t)n;
+	}
+	io_watch_set(&f->watch, f->sent < f->batch.n ? IO_READ | IO_WRITE : IO_READ);
+}
+
+/* Send what has gathered, when all before it is answered. */
+static void feed_go_on(struct feed *f)
+{
+	if (f->state != FEED_UP || feed_waits(f)) return;
+	struct scratch done = f->batch;
+	f->confirmed = f->covers;
+	if (f->confirmed > 0) f->doubtful = false;
+	f->covers = f->hub->serial;
+	f->batch = f->next;
+	f->next = done;
+	scratch_clear(&f->next);
+	f->sent = f->answered = 0;
+	if (f->batch.n == 0) f->confirmed = f->covers;
+	io_timer_set(&f->timer, (f->batch.n ? ANSWER_MS : PING_MS) * 1000ull);
+	feed_flush(f);
+}
+
+static void feed_put(struct feed *f, enum resp_id id, const struct channel *ch)
+{
+	resp_put_head(&f->next, '*', ch ? 2 : 1);
+	resp_put_bulk(&f->next, slice_of(resp_command_at(id)->op.name));
+	if (ch) resp_put_bulk(&f->next, ch->name);
+}
+
+/* The next step of the handshake, or the channels. */
+static void feed_greet(struct feed *f, const struct pool_spec *spec)
+{
+	scratch_clear(&f->batch);
+	f->sent = f->answered = 0;
+	f->greeting_info =
+	    codec_resp.handshake(spec, core_of(f)->client_name, 2, f->greeting, &f->batch);
+	if (f->greeting_info) {
+		f->state = FEED_GREETING;
+		feed_flush(f);
+		return;
+	}
+	f->state = FEED_UP;
+	f->retry_ms = RETRY_MIN_MS;
+	f->covers = 0;
+	feed_put(f, RESP_PING, NULL);
+	for (uint32_t i = 0; i < KINDS; i++)
+		for (const struct channel *ch = f->hub->channels[i]; ch; ch = ch->hh.next)
+			feed_put(f, (enum resp_id)kinds[i].subscribe, ch);
+	feed_go_on(f);
+}
+
+/* The server as the newest snapshot has it; NULL: it is gone. */
+static const struct dest *feed_dest(const struct feed *f)
+{
+	const struct snapshot_view *v = core_of(f)->view;
+	for (uint32_t i = 0; i < v->dest_count; i++)
+		if (v->dests[i]->id == f->server_id) return v->dests[i];
+	return NULL;
+}
+
+static void feed_on_event(int fd, short what, void *owner);
+
+static void feed_connect(struct feed *f)
+{
+	const struct dest *d = feed_dest(f);
+	bool pending;
+	int fd = -1;
+	if (d && d->server->addr.len > 0)
+		fd = tls_connect(d->pool->tls, d->server->spec->host, &d->server->addr,
+				 d->pool->spec->keepalive, &pending);
+	if (fd < 0) {
+		io_timer_set(&f->timer, RETRY_MAX_MS * 1000ull);
+		return;
+	}
+	io_watch_init(&f->watch, &core_of(f)->loop, fd, feed_on_event, f);
+	io_timer_set(&f->timer, CONNECT_MS * 1000ull);
+	reply_resume_reset(&f->resume);
+	f->greeting = 0;
+	f->state = FEED_CONNECTING;
+	if (pending) io_watch_set(&f->watch, IO_WRITE);
+	else feed_greet(f, d->pool->spec);
+}
+
+static void hub_end_if_unused(struct hub *h);
+
+static void feed_on_timer(int fd, short what, void *owner)
+{
+	(void)fd;
+	(void)what;
+	struct feed *f = owner;
+	struct hub *h = f->hub;
+	if (f->state == FEED_DOWN) {
+		feed_connect(f);
+	} else if (f->state != FEED_UP || feed_waits(f)) {
+		feed_close(f, "it does not answer");
+	} else {
+		feed_put(f, RESP_PING, NULL);
+		feed_go_on(f);
+	}
+	hub_answer_waiting(h);
+	hub_end_if_unused(h);
+}
+
+static void feed_new(struct hub *h, const struct pool_server *server)
+{
+	struct feed *f = xcalloc(1, sizeof(*f));
+	f->hub = h;
+	f->server_id = server->id;
+	f->server = xstrdup(server->spec->ring_name);
+	f->retry_ms = RETRY_MIN_MS;
+	io_timer_init(&f->timer, &h->worker->core.loop, feed_on_timer, f);
+	LIST_INSERT_HEAD(&h->feeds, f, entry);
+	feed_connect(f);
+}
+
+static void feed_on_garbage(struct garbage *g)
+{
+	free((char *)g - offsetof(struct feed, garbage));
+}
+
+static void feed_free(struct feed *f)
+{
+	feed_close(f, NULL);
+	io_timer_stop(&f->timer);
+	LIST_REMOVE(f, entry);
+	scratch_fini(&f->batch);
+	scratch_fini(&f->next);
+	free(f->server);
+	core_discard(core_of(f), &f->garbage, feed_on_garbage);
+}
+
+/* --- channels ------------------------------------------------------------------------------ */
+
+static struct channel *channel_find(const struct hub *h, const struct channel_kind *kind,
+				    struct slice name)
+{
+	struct channel *ch;
+	HASH_FIND(hh, h->channels[kind - kinds], name.p, name.n, ch);
+	return ch;
+}
+
+/* Tell all servers. */
+static void channel_ask(struct hub *h, const struct channel *ch, enum resp_id id)
+{
+	struct feed *f;
+	h->serial++;
+	LIST_FOREACH (f, &h->feeds, entry) {
+		if (f->state != FEED_UP) continue; /* it gets all channels when it is */
+		feed_put(f, id, ch);
+		feed_go_on(f);
+	}
+}
+
+static struct channel *channel_hold(struct hub *h, const struct channel_kind *kind,
+				    struct slice name)
+{
+	struct channel *ch = channel_find(h, kind, name);
+	if (!ch) {
+		ch = xcalloc(1, sizeof(*ch) + name.n);
+		ch->kind = kind;
+		ch->name = (struct slice){ ch->text, name.n };
+		memcpy(ch->text, name.p, name.n);
+		HASH_ADD_KEYPTR(hh, h->channels[kind - kinds], ch->name.p, name.n, ch);
+		channel_ask(h, ch, (enum resp_id)kind->subscribe);
+		ch->serial = h->serial;
+	}
+	ch->refs++;
+	return ch;
+}
+
+static void channel_release(struct hub *h, struct channel *ch)
+{
+	if (--ch->refs > 0) return;
+	HASH_DELETE(hh, h->channels[ch->kind - kinds], ch);
+	channel_ask(h, ch, (enum resp_id)ch->kind->unsubscribe);
+	free(ch->refused);
+	free(ch);
+}
+
+/* --- subscriptions ------------------------------------------------------------------------- */
+
+/* Takes the caller's hold of the channel. */
+static void subscription_new(struct subscriber *s, struct channel *ch)
+{
+	struct hub *h = s->hub;
+	struct subscription *x = xcalloc(1, sizeof(*x));
+	x->of.subscriber = s;
+	x->of.channel = ch;
+	HASH_ADD(hh, h->subscriptions, of, sizeof(x->of), x);
+	LIST_INSERT_HEAD(&ch->subscriptions, x, by_channel);
+	TAILQ_INSERT_TAIL(&s->subscriptions, x, by_client);
+	s->counts[ch->kind - kinds]++;
+}
+
+static struct subscription *subscription_find(struct subscriber *s, struct channel *ch)
+{
+	struct subscription *x, key = { .of = { s, ch } };
+	HASH_FIND(hh, s->hub->subscriptions, &key.of, sizeof(key.of), x);
+	return x;
+}
+
+static void subscription_free(struct subscription *x)
+{
+	struct subscriber *s = x->of.subscriber;
+	struct channel *ch = x->of.channel;
+	HASH_DELETE(hh, s->hub->subscriptions, x);
+	LIST_REMOVE(x, by_channel);
+	TAILQ_REMOVE(&s->subscriptions, x, by_client);
+	s->counts[ch->kind - kinds]--;
+	free(x);
+	channel_release(s->hub, ch);
+}
+
+/* --- subscribers --------------------------------------------------------------------------- */
+
+static struct hub *hub_of(struct worker *w, const struct server_pool *pool);
+
+static struct subscriber *subscriber_of(struct client_conn *c, const struct route *entry)
+{
+	if (c->subscriber) return c->subscriber;
+	struct subscriber *s = c->subscriber = xcalloc(1, sizeof(*s));
+	s->hub = hub_of(c->worker, entry->pool);
+	s->client = c;
+	TAILQ_INIT(&s->subscriptions);
+	LIST_INSERT_HEAD(&s->hub->subscribers, s, entry);
+	return s;
+}
+
+/* It waits no longer. */
+static void subscriber_stop_waiting(struct subscriber *s)
+{
+	TAILQ_REMOVE(&s->hub->waiting, s, waiting);
+	s->client->holds &= (uint8_t)~HOLD_SUBSCRIBING;
+	scratch_fini(&s->asked);
+}
+
+void client_end_subscriptions(struct client_conn *c)
+{
+	struct subscriber *s = c->subscriber;
+	if (!s) return;
+	if (c->holds & HOLD_SUBSCRIBING) {
+		struct slice rest = scratch_slice(&s->asked);
+		while (rest.n > 0)
+			channel_release(s->hub, channel_find(s->hub, s->kind,
+							     resp_text(resp_next_value(&rest))));
+		subscriber_stop_waiting(s);
+	}
+	while (!TAILQ_EMPTY(&s->subscriptions)) subscription_free(TAILQ_FIRST(&s->subscriptions));
+	LIST_REMOVE(s, entry);
+	free(s);
+	c->subscriber = NULL;
+	c->session.subscribed = false;
+}
+
+/* "subscribe", the channel, and how many there are now: of this client, shard channels apart. */
+static void put_change(struct scratch *out, const struct client_conn *c, enum resp_id id,
+		       const struct channel_kind *kind, struct slice name)
+{
+	static const uint32_t none[KINDS] = { 0 };
+	const uint32_t *counts = c->subscriber ? c->subscriber->counts : none;
+	uint32_t n = kind == &kinds[2] ? counts[2] : counts[0] + counts[1];
+	resp_put_head(out, c->session.resp == 3 ? '>' : '*', 3);
+	resp_put_bulk(out, slice_of(resp_command_at(id)->op.name));
+	if (name.p) resp_put_bulk(out, name);
+	else scratch_puts(out, c->session.resp == 3 ? SLICE("_\r\n") : SLICE("$-1\r\n"));
+	resp_put_head(out, ':', n);
+}
+
+/* The servers have confirmed what it asked for, or `failed`: none can be reached. */
+static void subscriber_answer(struct subscriber *s, bool failed)
+{
+	struct client_conn *c = s->client;
+	struct scratch out = { 0 };
+	struct slice rest = scratch_slice(&s->asked);
+	bool good = !failed;
+	if (failed)
+		scratch_printf(&out, "-ERR no server of pool '%s' can be reached\r\n",
+			       s->hub->pool);
+	while (rest.n > 0) {
+		struct slice name = resp_text(resp_next_value(&rest));
+		struct channel *ch = channel_find(s->hub, s->kind, name);
+		if (ch->refused && !failed) scratch_puts(&out, slice_of(ch->refused));
+		if (failed || ch->refused) {
+			good = false;
+			channel_release(s->hub, ch);
+			continue;
+		}
+		if (subscription_find(s, ch)) channel_release(s->hub, ch);
+		else subscription_new(s, ch);
+		put_change(&out, c, (enum resp_id)s->kind->subscribe, s->kind, name);
+	}
+	subscriber_stop_waiting(s);
+	c->session.subscribed = !TAILQ_EMPTY(&s->subscriptions);
+	client_look_again(c);
+	if (c->session.silent == 0) client_push_text(c, s->info, scratch_slice(&out));
+	else if (good) c->session.silent--; /* another process has told it already */
+	else client_close(c);		    /* it would wait for messages that do not come */
+	scratch_fini(&out);
+}
+
+static void unsubscribe(struct client_conn *c, const struct channel_kind *kind,
+			const struct command *cmd)
+{
+	struct subscriber *s = c->subscriber;
+	struct subscription *x, *next;
+	struct scratch out = { 0 };
+	for (uint32_t i = 1; i < cmd->argc; i++) {
+		struct channel *ch = s ? channel_find(s->hub, kind, cmd->argv[i]) : NULL;
+		x = ch ? subscription_find(s, ch) : NULL;
+		if (x) subscription_free(x);
+		put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, cmd->argv[i]);
+	}
+	if (cmd->argc == 1 && s) {
+		TAILQ_FOREACH_SAFE (x, &s->subscriptions, by_client, next) {
+			struct channel *ch = x->of.channel;
+			if (ch->kind != kind) continue;
+			ch->refs++;
+			subscription_free(x);
+			put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, ch->name);
+			channel_release(s->hub, ch);
+		}
+	}
+	if (out.n == 0)
+		put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, (struct slice){ 0 });
+	/* An ordinary client again, which does not have to go when its listener gets another pool.
+	 */
+	if (s && TAILQ_EMPTY(&s->subscriptions)) client_end_subscriptions(c);
+	client_push_text(c, cmd->info, scratch_slice(&out));
+	scratch_fini(&out);
+}
+
+void client_subscribe(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	const struct channel_kind *kind = kinds;
+	while (kind->subscribe != cmd->info->id && kind->unsubscribe != cmd->info->id) kind++;
+	if (kind->unsubscribe == cmd->info->id) {
+		unsubscribe(c, kind, cmd);
+		return;
+	}
+	struct subscriber *s = subscriber_of(c, entry);
+	s->kind = kind;
+	s->info = cmd->info;
+	s->serial = 0;
+	for (uint32_t i = 1; i < cmd->argc; i++) {
+		const struct channel *ch = channel_hold(s->hub, kind, cmd->argv[i]);
+		if (ch->serial > s->serial) s->serial = ch->serial;
+		resp_put_bulk(&s->asked, cmd->argv[i]);
+	}
+	c->holds |= HOLD_SUBSCRIBING;
+	TAILQ_INSERT_TAIL(&s->hub->waiting, s, waiting);
+	hub_answer_waiting(s->hub);
+}
+
+bool client_answer_subscribed(struct client_conn *c, const struct command *cmd)
+{
+	struct scratch out = { 0 };
+	if (c->session.resp == 3 || cmd->info->route == OP_REFUSED ||
+	    cmd->info->local == LOCAL_SUBSCRIBE || cmd->info->id == RESP_QUIT ||
+	    cmd->info->id == RESP_RESET)
+		return false;
+	if (cmd->info->id == RESP_PING) {
+		resp_put_head(&out, '*', 2);
+		resp_put_bulk(&out, SLICE("pong"));
+		resp_put_bulk(&out, cmd->argc > 1 ? cmd->argv[1] : SLICE(""));
+	} else {
+		scratch_printf(&out,
+			       "-ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / "
+			       "PING / QUIT / RESET are allowed in this context\r\n",
+			       cmd->info->name);
+	}
+	client_say(c, cmd->info, scratch_slice(&out));
+	scratch_fini(&out);
+	return true;
+}
+
+uint8_t client_put_subscriptions(const struct client_conn *c, struct scratch *out)
+{
+	const struct subscriber *s = c->subscriber;
+	const struct subscription *x;
+	uint8_t commands = 0;
+	for (uint32_t i = 0; s && i < KINDS; i++) {
+		if (s->counts[i] == 0) continue;
+		commands++;
+		resp_put_head(out, '*', 1 + s->counts[i]);
+		resp_put_bulk(out, slice_of(resp_command_at(kinds[i].subscribe)->op.name));
+		TAILQ_FOREACH (x, &s->subscriptions, by_client) {
+			if (x->of.channel->kind == &kinds[i])
+				resp_put_bulk(out, x->of.channel->name);
+		}
+	}
+	return commands;
+}
+
+/* --- what servers send --------------------------------------------------------------------- */
+
+/* NULL: the value is no message but an answer. */
+static const struct channel_kind *message_kind(struct slice value, struct slice *name_out)
+{
+	size_t head;
+	uint64_t count;
+	if (!resp_array(value, &head, &count) || count < 3) return NULL;
+	struct slice rest = { value.p + head, value.n - head };
+	struct slice word = resp_text(resp_next_value(&rest));
+	*name_out = resp_text(resp_next_value(&rest));
+	for (uint32_t i = 0; i < KINDS; i++)
+		if (slice_eq(word, kinds[i].message)) return &kinds[i];
+	return NULL;
+}
+
+static void feed_on_message(const struct feed *f, const struct channel_kind *kind,
+			    struct slice name, struct slice message, struct buf *in)
+{
+	struct subscription *x, *next;
+	const struct channel *ch = channel_find(f->hub, kind, name);
+	if (!ch) return; /* nobody is left who listens to it */
+	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
+		client_pass_message(x->of.subscriber->client, message, in);
+	}
+}
+
+/* The answer to the oldest command of the batch. */
+static void feed_on_answer(struct feed *f, struct slice value)
+{
+	struct slice rest = { f->batch.p + f->answered, f->sent - f->answered };
+	struct slice command = resp_next_value(&rest), words = command;
+	size_t head;
+	uint64_t count;
+	f->answered += command.n;
+	if (!resp_is_error(value) || !resp_array(command, &head, &count) || count != 2) return;
+	words = (struct slice){ command.p + head, command.n - head };
+	struct slice verb = resp_text(resp_next_value(&words));
+	for (uint32_t i = 0; i < KINDS; i++) {
+		if (resp_command_find(verb) != resp_command_at(kinds[i].subscribe)) continue;
+		struct channel *ch = channel_find(f->hub, &kinds[i], resp_text(words));
+		if (ch && !ch->refused) ch->refused = strndup(value.p, value.n);
+	}
+}
+
+/* Returns the length of one value at the start of data[0..n); 0: it is not whole, or the feed is
+ * closed. */
+static size_t feed_parse_one(struct feed *f, struct buf *in, const char *data, size_t n)
+{
+	struct reply reply = { 0 };
+	struct slice name;
+	const struct op_info *info =
+	    f->state == FEED_UP ? &resp_command_at(RESP_SUBSCRIBE)->op : f->greeting_info;
+	enum parse_result r =
+	    codec_resp.parse_reply(info, (struct slice){ 0 }, data, n, &f->resume, &reply);
+	if (r == PARSE_NEED && f->resume.base.need <= core_of(f)->reply_max) return 0;
+	if (r != PARSE_OK) {
+		feed_close(f, r == PARSE_NEED ? "a message is over reply_max" : "no legal reply");
+		return 0;
+	}
+	reply_resume_reset(&f->resume);
+	struct slice value = { data, reply.n };
+	const struct channel_kind *kind = f->state == FEED_UP ? message_kind(value, &name) : NULL;
+	if (kind) {
+		feed_on_message(f, kind, name, value, in);
+	} else if (f->answered >= f->sent) {
+		feed_close(f, "it sent what nobody asked for");
+		return 0;
+	} else if (f->state == FEED_UP) {
+		feed_on_answer(f, value);
+	} else if (reply.kind == REPLY_ERROR &&
+		   !(resp_command_of(f->greeting_info)->flags & RESP_OPTIONAL)) {
+		char why[120];
+		snprintf(why, sizeof(why), "%.*s", (int)(value.n - 2), value.p);
+		feed_close(f, why);
+		return 0;
+	} else {
+		const struct dest *d = feed_dest(f);
+		f->greeting++;
+		if (d) feed_greet(f, d->pool->spec);
+	}
+	return reply.n;
+}
+
+static void feed_read(struct feed *f)
+{
+	struct core *core = core_of(f);
+	ssize_t got;
+	bool full;
+	struct buf *b =
+	    inbuf_read(core, io_watch_fd(&f->watch), &f->in, f->resume.base.need, &got, &full);
+	if (!b) {
+		if (got == 0) feed_close(f, "the server has closed the connection");
+		else if (errno != EAGAIN && errno != EINTR) feed_close(f, strerror(errno));
+		return;
+	}
+	size_t at = inbuf_at(core, b), n, answered = f->answered;
+	/* A message may close a client, and so make us write, which may fail. */
+	while (at < b->len && f->state != FEED_DOWN &&
+	       (n = feed_parse_one(f, b, b->data + at, b->len - at)) > 0)
+		at += n;
+	/* Many channels may take long: each answer shows that the server is there. */
+	if (f->state == FEED_UP && f->answered > answered)
+		io_timer_set(&f->timer, ANSWER_MS * 1000ull);
+	if (f->state != FEED_DOWN) inbuf_keep(core, b, at, f->resume.base.need, &f->in);
+	else if (b != core->rbuf) buf_unref(b);
+}
+
+static void feed_on_event(int fd, short what, void *owner)
+{
+	struct feed *f = owner;
+	if (f->state == FEED_DOWN) return;
+	if (f->state == FEED_CONNECTING) {
+		int why = io_connect_result(fd);
+		const struct dest *d = feed_dest(f);
+		if (why != 0 || !d) feed_close(f, strerror(why));
+		else feed_greet(f, d->pool->spec);
+	} else {
+		if (what & IO_WRITE) feed_flush(f);
+		if ((what & IO_READ) && f->state != FEED_DOWN) feed_read(f);
+		feed_go_on(f);
+	}
+	hub_answer_waiting(f->hub);
+}
+
+/* --- hubs ---------------------------------------------------------------------------------- */
+
+/* Answer those for whom every server has confirmed that can be reached. One that accepts
+ * connections but hangs holds up nobody twice: it is awaited only if there is no other. */
+static void hub_answer_waiting(struct hub *h)
+{
+	struct subscriber *s;
+	while ((s = TAILQ_FIRST(&h->waiting))) {
+		const struct feed *f;
+		bool any = false, perhaps = false;
+		LIST_FOREACH (f, &h->feeds, entry) {
+			if (f->state == FEED_DOWN) continue;
+			bool good = f->state == FEED_UP && f->confirmed >= s->serial;
+			if (!good && !f->doubtful) return;
+			any |= good;
+			perhaps |= !good;
+		}
+		if (!any && perhaps) return;
+		subscriber_answer(s, !any);
+	}
+}
+
+static const struct server_pool *hub_pool(const struct hub *h)
+{
+	const struct route *root = view_pool_root(h->worker->core.view, h->pool);
+	return root && root->pool->codec->protocol == PROTOCOL_REDIS ? root->pool : NULL;
+}
+
+static bool pool_has_server(const struct server_pool *pool, uint64_t id)
+{
+	for (uint32_t i = 0; i < pool->spec->server_count; i++)
+		if (pool->servers[i].id == id) return true;
+	return pool->next && pool_has_server(pool->next, id);
+}
+
+static void hub_add_feeds(struct hub *h, const struct server_pool *pool)
+{
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		const struct feed *f;
+		LIST_FOREACH (f, &h->feeds, entry)
+			if (f->server_id == pool->servers[i].id) break;
+		if (!f) feed_new(h, &pool->servers[i]);
+	}
+	if (pool->next) hub_add_feeds(h, pool->next);
+}
+
+static struct hub *hub_of(struct worker *w, const struct server_pool *pool)
+{
+	struct hub *h;
+	LIST_FOREACH (h, &w->hubs, entry)
+		if (strcmp(h->pool, pool->spec->name) == 0) return h;
+	h = xcalloc(1, sizeof(*h));
+	h->worker = w;
+	h->pool = xstrdup(pool->spec->name);
+	TAILQ_INIT(&h->waiting);
+	LIST_INSERT_HEAD(&w->hubs, h, entry);
+	hub_add_feeds(h, pool);
+	return h;
+}
+
+static void hub_end_if_unused(struct hub *h)
+{
+	if (!LIST_EMPTY(&h->subscribers)) return;
+	while (!LIST_EMPTY(&h->feeds)) feed_free(LIST_FIRST(&h->feeds));
+	LIST_REMOVE(h, entry);
+	free(h->pool);
+	free(h);
+}
+
+void pubsub_adopt(struct worker *w)
+{
+	struct hub *h, *next_hub;
+	struct subscriber *s, *next;
+	struct feed *f, *next_feed;
+	LIST_FOREACH_SAFE (h, &w->hubs, entry, next_hub) {
+		const struct server_pool *pool = hub_pool(h);
+		LIST_FOREACH_SAFE (s, &h->subscribers, entry, next) {
+			const struct route *entry = worker_entry(w, s->client->home);
+			if (!pool || !entry || strcmp(entry->pool->spec->name, h->pool) != 0)
+				client_close(s->client);
+		}
+		LIST_FOREACH_SAFE (f, &h->feeds, entry, next_feed) {
+			if (!pool || !pool_has_server(pool, f->server_id)) feed_free(f);
+		}
+		if (pool) hub_add_feeds(h, pool);
+		hub_answer_waiting(h);
+		hub_end_if_unused(h);
+	}
+}
+
+void pubsub_close(struct worker *w)
+{
+	while (!LIST_EMPTY(&w->hubs)) hub_end_if_unused(LIST_FIRST(&w->hubs));
+}
+
+/* --- publishing ---------------------------------------------------------------------------- */
+
+/* Every server would do. The same one for all messages of a channel, while it is up. */
+static struct dest *choose_server(const struct snapshot_view *v, const struct server_pool *pool,
+				  struct slice channel)
+{
+	const struct transition *t = pool->spec->transition;
+	struct dest *best = NULL;
+	uint64_t most = 0;
+	/* Proxies that are a step behind or ahead subscribe to the servers of both rings. */
+	if (pool->next && phase_is_forward(t->rules.phases[0])) pool = pool->next;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		struct dest *d = v->dests[pool->dest_base + i];
+		const char *name = pool->servers[i].spec->ring_name;
+		uint64_t weight =
+		    XXH3_64bits_withSeed(name, strlen(name), XXH3_64bits(channel.p, channel.n)) >>
+		    1;
+		if (d->state == DEST_READY) weight += UINT64_C(1) << 63;
+		if (best && weight < most) continue;
+		best = d;
+		most = weight;
+	}
+	return best;
+}
+
+void client_publish(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	struct core *core = &c->worker->core;
+	struct dest *d = choose_server(core->view, entry->pool, cmd->argv[1]);
+	struct request *req = client_request(c, entry, cmd, NULL);
+	if (d) dest_send(d, req);
+	else request_fail_later(core, req, ERR_NO_SERVER, NULL);
+}

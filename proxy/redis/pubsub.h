@@ -1,0 +1,44 @@
+/* pubsub.h - Redis clients that subscribe to channels, and messages for them.
+ *
+ * Each worker has one connection to each server of a pool for this (a feed), whatever the number of
+ * its subscribers, and subscribes to every channel on every server. So a message reaches them
+ * whichever server it was published on: nobody misses one because the ring changes, or because
+ * another proxy still has the old one. A message is published on one server only, and that is the
+ * same for all messages of a channel while it is up, so they keep their order.
+ *
+ * As with Redis itself, a message that is published while a connection is broken is lost for those
+ * behind it.
+ *
+ * Threads:   the worker's own.
+ * Ownership: a hub (one for each pool with subscribers) is the worker's; a subscriber, the
+ * client's. Errors:    are replies. A client that reads too slowly is closed, as Redis does.
+ */
+#ifndef TWINRING_PROXY_REDIS_PUBSUB_H
+#define TWINRING_PROXY_REDIS_PUBSUB_H
+
+#include "proxy/worker/client.h"
+
+/* SUBSCRIBE, UNSUBSCRIBE and their like. The answer comes when each server that can be reached has
+ * confirmed; until then no more requests of this client are read: HOLD_SUBSCRIBING. */
+void client_subscribe(struct client_conn *c, const struct route *entry, const struct command *cmd);
+
+/* PUBLISH, SPUBLISH and PUBSUB: to one server. */
+void client_publish(struct client_conn *c, const struct route *entry, const struct command *cmd);
+
+/* A client with subscriptions that speaks RESP2 may only change them, or leave, as it could not
+ * tell a message from a reply. True: the command is answered. */
+bool client_answer_subscribed(struct client_conn *c, const struct command *cmd);
+
+/* Forget all its subscriptions. */
+void client_end_subscriptions(struct client_conn *c);
+
+/* For a client that goes on in another process: append the commands that subscribe it again, and
+ * return how many they are. */
+uint8_t client_put_subscriptions(const struct client_conn *c, struct scratch *out);
+
+/* The worker has another snapshot: connect to new servers, leave those that are gone. */
+void pubsub_adopt(struct worker *w);
+/* The worker ends, and has no clients any more. */
+void pubsub_close(struct worker *w);
+
+#endif

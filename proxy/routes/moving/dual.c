@@ -1,0 +1,344 @@
+#include "proxy/routes/moving/dual.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "proxy/routes/multi.h"
+#include "proxy/routes/moving/flow.h"
+#include "proxy/routes/pool.h"
+
+struct dual_route {
+	struct route base;
+	struct route *plain;  /* by the ring as it is; owned */
+	struct route *next;   /* by the ring to come; owned  */
+	struct route moving;  /* stands for keys that move; asks the one above */
+	bool one_point;	      /* both rings hash a key alike                   */
+	uint64_t *next_boxes; /* [servers of pool->next] */
+	uint64_t boxes[];     /* [servers]: equal numbers are the same box: see box_number() */
+};
+
+/* Both owners of a key. */
+struct owners {
+	uint32_t old, new; /* places in pool->servers and pool->next->servers, or RING_NONE */
+	bool moves;
+};
+
+static struct owners dual_owners(const struct route *r, struct slice key, uint64_t *rng)
+{
+	const struct dual_route *d = (const struct dual_route *)r;
+	const struct ring *old = r->pool->ring, *new = r->pool->next->ring;
+	struct owners o;
+	if (d->one_point) {
+		uint32_t point = ring_point(old, key);
+		o.old = ring_owner(old, point);
+		o.new = ring_owner(new, point);
+	} else {
+		o.old = ring_lookup(old, key, rng);
+		o.new = ring_lookup(new, key, rng);
+	}
+	o.moves =
+	    o.old != RING_NONE && o.new != RING_NONE && d->boxes[o.old] != d->next_boxes[o.new];
+	return o;
+}
+
+/* This clock goes on while the machine sleeps, so that a proxy which wakes up late is fenced. A
+ * proxy that never got a lease runs by a saved topology, or its agent has no connection to the
+ * store. */
+bool dual_is_fenced(const struct core *core, const struct transition *t)
+{
+	if (t->lease_ms == 0) return false;
+	return clock_boot_us() >= __atomic_load_n(core->lease_until_us, __ATOMIC_RELAXED);
+}
+
+static bool phase_is_plain(enum phase p)
+{
+	return p == PHASE_STABLE || p == PHASE_PREPARE;
+}
+
+static void dual_fill(struct dual_way *way, const struct snapshot_view *view,
+		      const struct server_pool *pool, const struct owners *o)
+{
+	const struct server_pool *next = pool->next;
+	struct dest *old = view->dests[pool->dest_base + o->old];
+	struct dest *new = view->dests[next->dest_base + o->new];
+	bool old_out = pool->servers[o->old].spec->ejected;
+	bool new_out = next->servers[o->new].spec->ejected;
+	bool forward = phase_is_forward(way->phase);
+	old_out |=
+	    !forward && phase_is_plain(way->phase) &&
+	    transition_is_lost_box(&way->transition->rules, pool->spec, pool->servers[o->old].spec);
+	way->pool = pool;
+	way->owner = forward ? new : old;
+	way->source = forward ? old : new;
+	way->owner_out = forward ? new_out : old_out;
+	way->source_out = forward ? old_out : new_out;
+	/* Only a server that keys leave can be lost; the one that takes them over may have the same
+	 * name. */
+	const struct pool_server *leaving =
+	    forward ? &pool->servers[o->old] : &next->servers[o->new];
+	way->source_lost =
+	    transition_is_lost_box(&way->transition->rules, pool->spec, leaving->spec);
+	way->source_out |= way->source_lost;
+}
+
+static enum phase dual_phase(const struct route *r, struct slice key)
+{
+	const struct pool_spec *spec = r->pool->spec;
+	return transition_phase(&spec->transition->rules, hash_cut_apply(key, &spec->cut));
+}
+
+/* Another server already has the data of this one, or the data was given up. If this server comes
+ * back, anything written to it would be lost. */
+static bool dual_is_given_up(const struct route *r, uint32_t server)
+{
+	const struct pool_spec *spec = r->pool->spec;
+	const struct transition_rules *rules = &spec->transition->rules;
+	return rules->lost_count > 0 && rules->storage &&
+	       transition_is_lost_box(rules, spec, &spec->servers[server]);
+}
+
+/* The phase of a key that moves away from `old`, in *way. true: the rules of a transition apply. */
+static bool dual_is_moving(const struct route *r, const struct core *core, struct slice key,
+			   uint32_t old, struct dual_way *way)
+{
+	way->transition = r->pool->spec->transition;
+	way->phase = dual_phase(r, key);
+	way->fenced = dual_is_fenced(core, way->transition);
+	return !phase_is_plain(way->phase) || way->fenced || dual_is_given_up(r, old);
+}
+
+bool dual_way_of(const struct route *r, struct snapshot_view *view, struct slice key,
+		 struct dual_way *way_out)
+{
+	struct owners o = dual_owners(r, key, &view->core->rng);
+	*way_out = (struct dual_way){ 0 };
+	if (o.moves && dual_is_moving(r, view->core, key, o.old, way_out)) {
+		dual_fill(way_out, view, r->pool, &o);
+		return true;
+	}
+	if (o.old != RING_NONE)
+		way_out->owner = way_out->source = view->dests[r->pool->dest_base + o.old];
+	return false;
+}
+
+void dual_count(const struct server_pool *pool, const struct core *core, enum pool_metric m)
+{
+	metric_add(&pool->stats->slots[core->index].m[m], 1);
+}
+
+/* A request of several keys, this one among them, may still be on its way to the server. */
+static void dual_send_plain(const struct dual_route *d, struct request *req, uint32_t server)
+{
+	const struct server_pool *pool = d->base.pool;
+	struct core *core = req->view->core;
+	if (core->wide_flows > 0 && server != RING_NONE && !pool->servers[server].spec->ejected &&
+	    flow_is_ahead(core, req))
+		dual_redis_wait(pool->spec->transition, pool,
+				req->view->dests[pool->dest_base + server], req);
+	else route_hash_send_to(d->plain, req, server);
+}
+
+static void dual_send(const struct route *r, struct request *req)
+{
+	const struct dual_route *d = (const struct dual_route *)r;
+	struct core *core = req->view->core;
+	struct owners o = dual_owners(r, req->key, &core->rng);
+	struct dual_way way = { 0 };
+	/* Without a key any server will do. "" is a key, and has a place. */
+	if (!o.moves || !req->key.p || !dual_is_moving(r, core, req->key, o.old, &way)) {
+		dual_send_plain(d, req, o.old);
+		return;
+	}
+	dual_fill(&way, req->view, r->pool, &o);
+	if (r->pool->codec->protocol == PROTOCOL_REDIS) dual_redis_send(&way, req);
+	else dual_mc_send(&way, req);
+}
+
+static const struct route *dual_locate(const struct route *r, struct slice key, uint64_t *rng)
+{
+	const struct dual_route *d = (const struct dual_route *)r;
+	struct owners o = dual_owners(r, key, rng);
+	if (o.old == RING_NONE) return d->plain;
+	bool moving =
+	    o.moves && (!phase_is_plain(dual_phase(r, key)) || dual_is_given_up(r, o.old));
+	return moving ? &d->moving : route_locate(d->plain, key, rng);
+}
+
+/* A server that returns is ejected in the old ring, and takes keys in the new one. */
+static bool dual_old_ring_serves(const struct dual_route *d, uint64_t box)
+{
+	const struct pool_spec *spec = d->base.pool->spec;
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		if (d->boxes[i] == box && !spec->servers[i].ejected) return true;
+	return false;
+}
+
+/* The servers of both rings. */
+static void dual_each(const struct route *r, void (*fn)(const struct route *, void *), void *ctx)
+{
+	const struct dual_route *d = (const struct dual_route *)r;
+	const struct server_pool *pool = r->pool, *next = pool->next;
+	d->plain->type->each(d->plain, fn, ctx);
+	for (uint32_t i = 0; i < next->spec->server_count; i++) {
+		const struct route *leaf = route_hash_leaf(d->next, i);
+		if (!next->servers[i].spec->ejected && !dual_old_ring_serves(d, d->next_boxes[i]))
+			leaf->type->each(leaf, fn, ctx);
+	}
+}
+
+static bool dual_send_keys(const struct route *r, struct request *req, const struct command *cmd)
+{
+	const struct dual_route *d = (const struct dual_route *)r;
+	struct core *core = req->view->core;
+	if (r->pool->codec->protocol == PROTOCOL_REDIS) {
+		if (dual_redis_send_keys(r, req, cmd)) return true;
+		if (cmd->info->route != OP_SPLIT || !flow_wide_is_ahead(core, req)) return false;
+		/* Key by key, they wait for it. */
+		multi_send(core, &d->moving, req, cmd);
+		return true;
+	}
+	if (cmd->info->route == OP_ALL) {
+		request_fail_later(core, req, ERR_MOVING, NULL);
+		return true;
+	}
+	if (cmd->key_count < 2 || !dual_is_fenced(core, r->pool->spec->transition)) return false;
+	/* Key by key: dual_locate() knows only the phase, and in PREPARE names the old server. */
+	multi_send(core, &d->moving, req, cmd);
+	return true;
+}
+
+static json_t *dual_describe_server(const struct server_pool *pool, uint32_t i, const char *why)
+{
+	const struct server_spec *s = pool->servers[i].spec;
+	return json_pack("{s:s, s:s, s:s, s:i, s:b, s:s*}", "type", "ServerRoute", "server",
+			 s->ring_name, "host", s->host, "port", (int)s->port, "ejected", s->ejected,
+			 "why", why);
+}
+
+static json_t *dual_describe(const struct route *r, const struct slice *key)
+{
+	const struct dual_route *d = (const struct dual_route *)r;
+	const struct transition *t = r->pool->spec->transition;
+	json_t *out =
+	    json_pack("{s:s, s:s, s:o}", "type", r->type->name, "pool", r->pool->spec->name,
+		      "current", d->plain->type->describe(d->plain, key));
+	if (!key) {
+		json_object_set_new(out, "phase", json_string(phase_name(t->rules.phases[0])));
+		return out;
+	}
+	uint64_t rng = 1;
+	struct owners o = dual_owners(r, *key, &rng);
+	enum phase phase = dual_phase(r, *key);
+	bool forward = phase_is_forward(phase);
+	const struct server_pool *pool = o.moves && forward ? r->pool->next : r->pool;
+	uint32_t i = o.moves && forward ? o.new : o.old;
+	json_object_set_new(out, "phase", json_string(phase_name(phase)));
+	json_object_set_new(out, "moves", json_boolean(o.moves));
+	if (o.new != RING_NONE)
+		json_object_set_new(out, "next",
+				    json_string(r->pool->next->servers[o.new].spec->ring_name));
+	if (i == RING_NONE) {
+		json_object_set_new(out, "child", json_null());
+		return out;
+	}
+	json_object_set_new(out, "child", dual_describe_server(pool, i, NULL));
+	if (o.moves && !phase_is_plain(phase))
+		json_object_set_new(
+		    out, "children",
+		    json_pack("[o, o]", dual_describe_server(pool, i, "the key moves to here"),
+			      dual_describe_server(forward ? r->pool : r->pool->next,
+						   forward ? o.old : o.new,
+						   "the key moves from here")));
+	return out;
+}
+
+static void dual_free(struct route *r)
+{
+	struct dual_route *d = (struct dual_route *)r;
+	route_free(d->plain);
+	route_free(d->next);
+	free(d);
+}
+
+static const struct route_ops dual_route = {
+	.name = "DualRoute",
+	.send = dual_send,
+	.locate = dual_locate,
+	.send_keys = dual_send_keys,
+	.each = dual_each,
+	.describe = dual_describe,
+	.free = dual_free,
+};
+
+/* --- keys that move, of a request with several --------------------------------------------- */
+
+static const struct route *moving_parent(const struct route *r)
+{
+	return &((const struct dual_route *)((const char *)r - offsetof(struct dual_route, moving)))
+		    ->base;
+}
+
+static void moving_send(const struct route *r, struct request *req)
+{
+	dual_send(moving_parent(r), req);
+}
+
+static const struct route *moving_locate(const struct route *r, struct slice key, uint64_t *rng)
+{
+	(void)key, (void)rng;
+	return r;
+}
+
+static void moving_each(const struct route *r, void (*fn)(const struct route *, void *), void *ctx)
+{
+	dual_each(moving_parent(r), fn, ctx);
+}
+
+static json_t *moving_describe(const struct route *r, const struct slice *key)
+{
+	return dual_describe(moving_parent(r), key);
+}
+
+static const struct route_ops moving_route = {
+	.name = "MovingRoute",
+	.send = moving_send,
+	.locate = moving_locate,
+	.each = moving_each,
+	.describe = moving_describe,
+};
+
+/* A server is its address and database, not its name: if only the name changes, its keys stay. The
+ * agent's mover has the same rule; otherwise it would move keys that the proxy still serves from
+ * their old place. */
+static uint64_t box_number(const struct server_pool *pool, uint32_t i, struct scratch *text)
+{
+	const struct server_spec *s = pool->servers[i].spec;
+	scratch_clear(text);
+	scratch_printf(text, "%s\n%u\n%u", s->host, s->port, pool->spec->redis_db);
+	return XXH3_64bits(text->p, text->n);
+}
+
+struct route *route_dual_new(struct route *plain)
+{
+	const struct server_pool *pool = plain->pool;
+	uint32_t servers = pool->spec->server_count, others = pool->next->spec->server_count;
+	struct dual_route *d = calloc(1, sizeof(*d) + (servers + others) * sizeof(d->boxes[0]));
+	struct scratch text = { 0 };
+	struct route *next = route_hash_new(plain->pool->next);
+	if (!d || !next) {
+		route_free(plain);
+		route_free(next);
+		free(d);
+		return NULL;
+	}
+	d->base = (struct route){ .type = &dual_route, .pool = plain->pool };
+	d->moving = (struct route){ .type = &moving_route, .pool = plain->pool, .per_key = true };
+	d->plain = plain;
+	d->next = next;
+	d->one_point = ring_shares_points(pool->ring, pool->next->ring);
+	d->next_boxes = d->boxes + servers;
+	for (uint32_t i = 0; i < servers; i++) d->boxes[i] = box_number(pool, i, &text);
+	for (uint32_t i = 0; i < others; i++) d->next_boxes[i] = box_number(pool->next, i, &text);
+	scratch_fini(&text);
+	return &d->base;
+}

@@ -1,0 +1,61 @@
+/* dual.h - DualRoute: routes the keys of a pool whose ring is changing.
+ *
+ * It takes the place of the pool's PoolRoute during a transition. Each key has two servers then:
+ * its *owner*, whose data counts, and its *source*, from which the data still has to be brought.
+ * If both are the same address and database, the key stays, and is served as always. Otherwise the
+ * phase decides which of them is asked what, and in which order: dual_mc.c and dual_redis.c have a
+ * table each. In those tables, and in tests/model/, A is the owner and B is the source.
+ *
+ * Threads:   the worker's own; a route never changes once it is built.
+ * Ownership: part of a snapshot.
+ * Errors:    requests are answered with them.
+ */
+#ifndef TWINRING_PROXY_ROUTES_MOVING_DUAL_H
+#define TWINRING_PROXY_ROUTES_MOVING_DUAL_H
+
+#include "proxy/core/request.h"
+
+/* `plain`, the PoolRoute of a pool that has a `next`; taken, also on failure. NULL: no memory. */
+struct route *route_dual_new(struct route *plain);
+
+/* Where a key that moves stands. */
+struct dual_way {
+	const struct server_pool *pool; /* as it is; pool->next as it is to become          */
+	const struct transition *transition;
+	enum phase phase;
+	bool fenced; /* this proxy has lost touch: it may act on moving keys no more */
+	struct dest *owner, *source; /* whose data counts; from which the data is brought:
+					common/model/pool/transition.h */
+	bool owner_out;		     /* ejected: not to be asked                                  */
+	bool source_out;	     /* ejected, or lost for good: not to be asked                */
+	bool source_lost;	     /* lost for good: its keys count as deleted */
+};
+
+/* The way of any key of `r`, a DualRoute. true: it moves, and is not in STABLE or an unfenced
+ * PREPARE. false: it is served by the owner, which is also the source; NULL: there is no server for
+ * it. */
+bool dual_way_of(const struct route *r, struct snapshot_view *view, struct slice key,
+		 struct dual_way *way_out);
+
+/* This proxy has lost touch: it may act on keys that move no more. */
+bool dual_is_fenced(const struct core *core, const struct transition *t);
+
+/* Of the pool, on this worker. */
+void dual_count(const struct server_pool *pool, const struct core *core, enum pool_metric m);
+
+/* A request for a key that moves, in any phase but STABLE and an unfenced PREPARE. Exactly one
+ * answer comes, later. */
+void dual_mc_send(const struct dual_way *way, struct request *req);
+void dual_redis_send(const struct dual_way *way, struct request *req);
+
+/* A request for a key that stays, at the owner, behind all that its client has asked for before. */
+void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
+		     struct request *req);
+
+/* Do all its keys belong to one server, or will they? */
+bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
+			       const struct command *cmd);
+/* A request with several keys, or for all servers: see route_type.send_keys. */
+bool dual_redis_send_keys(const struct route *r, struct request *req, const struct command *cmd);
+
+#endif

@@ -1,0 +1,650 @@
+/* dual_redis.c - what a Redis command on a key that moves does, in which phase, at which server.
+ *
+ * Tests hold the table below against tests/model/table.txt, line by line.
+ */
+
+#include <stdlib.h>
+
+#include "common/base/mutation.h"
+#include "common/base/memory.h"
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/routes/moving/dual.h"
+#include "proxy/routes/moving/import_key.h"
+#include "proxy/routes/moving/import_tag.h"
+#include "proxy/routes/moving/imports.h"
+
+enum {
+	PIECES_WAIT_US = 4000000, /* a command waits so long for a large key ...          */
+	TAGS_WAIT_US = 30000000,  /* ... and a script so long for the keys of its tags    */
+	UNLISTED_POLL_MS = 5,
+	KEYS_PER_NAME = 3, /* a key that a script names, the key named as its tag, the tag */
+};
+
+enum redis_rule {
+	REDIS_AT_A,   /* the authority has it                                        */
+	REDIS_HELD,   /* a read while nobody writes: at the source; what the source has not, at the
+			 owner      */
+	REDIS_PARK,   /* a write, and nobody may                                     */
+	REDIS_IMPORT, /* first bring it to the owner                                         */
+	REDIS_REFUSE, /* this proxy has lost touch                                   */
+	REDIS_RULES
+};
+
+/* --- the rules ----------------------------------------------------------------------------- */
+
+static const uint8_t rules[PHASE_MAX][2] = {
+	/*		      a read,	    any other      */
+	[PHASE_STABLE] = { REDIS_AT_A, REDIS_AT_A },
+	[PHASE_PREPARE] = { REDIS_AT_A, REDIS_AT_A },
+	[PHASE_HOLD] = { REDIS_HELD, REDIS_PARK },
+	[PHASE_DUAL] = { REDIS_IMPORT, REDIS_IMPORT },
+	[PHASE_DRAIN] = { REDIS_AT_A, REDIS_AT_A },
+	[PHASE_HOLD_R] = { REDIS_HELD, REDIS_PARK },
+	[PHASE_DUAL_R] = { REDIS_IMPORT, REDIS_IMPORT },
+	[PHASE_DRAIN_R] = { REDIS_AT_A, REDIS_AT_A },
+};
+
+/* `tags`: see tags_needed(). A script that only reads waits in HOLD all the same: nobody can say
+ * whether the keys that it makes up are still at the source. */
+static enum redis_rule dual_redis_rule(const struct dual_way *way, const struct op_info *info,
+				       const struct hash_cut *tags)
+{
+	const enum phase phase = way->phase;
+	if (way->fenced && !MUTATED(NOFENCE)) return REDIS_REFUSE;
+	if (MUTATED(NOHOLD) && (phase == PHASE_HOLD || phase == PHASE_HOLD_R)) return REDIS_IMPORT;
+	return rules[phase][info->access == OP_READ && !tags ? 0 : 1];
+}
+
+/* --- scripts ------------------------------------------------------------------------------- */
+
+static bool has_script(struct slice transaction)
+{
+	while (transaction.n > 0) {
+		const struct slice request = resp_next_value(&transaction);
+		size_t head;
+		uint64_t count;
+		if (!resp_array(request, &head, &count) || count == 0) return false;
+		const struct resp_command *row =
+		    resp_command_find(resp_text(resp_value(request.p + head, request.n - head)));
+		if (row && row->rule == RULE_SCRIPT) return true;
+	}
+	return false;
+}
+
+/* A script may make up more keys under the tags of those that it names. So it needs all keys of
+ * these tags, and so does a transaction with a script. Returns what cuts the tag out of a key;
+ * NULL: the request needs only the keys that it names. */
+static const struct hash_cut *tags_needed(const struct server_pool *pool, const struct request *req)
+{
+	const struct op_info *info = req->info;
+	const bool several = info->id == RESP_TRANSACTION || info->id == RESP_TRANSACTION_PARTS;
+	if (!several && resp_command_of(info)->rule != RULE_SCRIPT) return NULL;
+	const struct hash_cut *cut = redis_tags_cut(pool->spec, pool->next->spec);
+	return cut && (!several || has_script(req->head)) ? cut : NULL;
+}
+
+static struct redis_key key_on(const struct dual_way *way, struct slice name)
+{
+	return (struct redis_key){ .name = name,
+				   .source = way->source,
+				   .lost = way->source_lost,
+				   .back = !phase_is_forward(way->phase) };
+}
+
+/* Append the tags of keys[0..count), for which there is room; returns the new count. "{a}b" has the
+ * tag of "a", which no list has: that key is appended, too. */
+static uint32_t add_tags(const struct server_pool *pool, const struct hash_cut *tags,
+			 struct redis_key *keys, uint32_t count)
+{
+	const bool alike = hash_cut_equal(&pool->spec->cut, &pool->next->spec->cut);
+	uint32_t n = count;
+	for (uint32_t i = 0; i < count; i++) {
+		struct redis_key tag = keys[i];
+		tag.name = hash_cut_apply(keys[i].name, tags);
+		if (alike && n > count && slice_eq(keys[n - 1].name, tag.name)) continue;
+		if (alike && tag.name.n < keys[i].name.n && !redis_import_is_ours(tag.name) &&
+		    hash_cut_apply(tag.name, tags).n == tag.name.n)
+			keys[n++] = tag;
+		tag.is_tag = true;
+		tag.slice = transition_slice(hash_cut_apply(keys[i].name, &pool->spec->cut));
+		keys[n++] = tag;
+	}
+	return n;
+}
+
+/* --- at the owner -------------------------------------------------------------------------- */
+
+/* Which server a read needed that found something: that says how warm the new one is. */
+static void redis_count_read(const struct redis_flow *f, const struct answer *a, enum pool_metric m)
+{
+	if (f->rule != REDIS_IMPORT || f->info->access != OP_READ) return;
+	if (!a->err && a->kind == REPLY_HIT) dual_count(f->base.pool, f->base.core, m);
+}
+
+static void redis_on_reply(struct flow *flow, const struct answer *a)
+{
+	const struct redis_flow *f = (const struct redis_flow *)flow;
+	redis_count_read(f, a, f->brought ? POOL_moving_misses : POOL_moving_hits);
+	if (f->deleted && slice_eq(a->bytes, SLICE(":0\r\n")))
+		flow_say(flow, REPLY_HIT, SLICE(":1\r\n"));
+	else flow_answer(flow, a);
+}
+
+static const struct flow_type redis_flow_type;
+
+/* What the source has let go of does not come back there: the client's next command on the key need
+ * not ask again. (A newer snapshot's must: roles may have changed.) */
+static void redis_skip_next_import(const struct redis_flow *f)
+{
+	struct flow *behind = f->base.behind;
+	struct redis_flow *next = (struct redis_flow *)behind;
+	if (!behind || behind->type != &redis_flow_type || f->base.wide) return;
+	if (behind->parent->view != f->base.parent->view) return;
+	if (behind->parent->pool != f->base.parent->pool) return; /* SELECT came between */
+	if (behind->pool != f->base.pool) return;		  /* behind a route with several */
+	if (f->unrecorded && next->info->access != OP_READ) return;
+	if (f->rule != REDIS_IMPORT || next->rule != REDIS_IMPORT) return;
+	next->imported = 1;
+	next->may_read_at_source = false;
+	next->unrecorded = f->unrecorded;
+}
+
+/* A client's commands for one server go one way, so the next can be sent at once. */
+static void redis_at_a(struct redis_flow *f)
+{
+	struct flow *flow = &f->base;
+	flow_call(flow, flow->owner, f->info, flow->head, flow->body, flow->in, redis_on_reply);
+	redis_skip_next_import(f);
+	flow_pass(flow);
+}
+
+static void redis_try_again(struct redis_flow *f, const char *why)
+{
+	char text[160];
+	int n = snprintf(text, sizeof(text), "-TRYAGAIN %s\r\n", why);
+	flow_say(&f->base, REPLY_ERROR, (struct slice){ text, (size_t)n });
+}
+
+/* --- reads at the source ------------------------------------------------------------------ */
+
+/* The reply as the client's command would have had it outside MULTI. */
+static void redis_answer_held(struct redis_flow *f, struct slice value, const struct answer *a)
+{
+	struct reply_resume resume = { 0 };
+	struct reply reply;
+	if (codec_resp.parse_reply(f->info, (struct slice){ 0 }, value.p, value.n, &resume,
+				   &reply) != PARSE_OK ||
+	    reply.n != value.n) {
+		flow_fail(&f->base, ERR_DESYNC, a->server);
+		return;
+	}
+	struct answer held = { .bytes = value,
+			       .buf = a->buf,
+			       .kind = reply.kind,
+			       .hits = reply.hits,
+			       .server = a->server };
+	redis_count_read(f, &held, POOL_moving_misses);
+	flow_answer(&f->base, &held);
+}
+
+static void redis_import_next(struct redis_flow *f);
+
+/* The source has only `present` of the keys. */
+static void redis_not_held(struct redis_flow *f, int64_t present)
+{
+	f->may_read_at_source = false;
+	if (f->rule == REDIS_IMPORT) redis_import_next(f);
+	else if (present == 0 && f->whole) redis_at_a(f);
+	else redis_try_again(f, "some keys have moved to another server, others not yet");
+}
+
+static void redis_on_exists(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	int64_t present;
+	if (a->err || !resp_integer(a->bytes, &present)) flow_answer(flow, a);
+	else if (present == f->key_count) redis_answer_held(f, f->held.bytes, &f->held);
+	else redis_not_held(f, present);
+}
+
+/* A full server refuses MULTI. There the read runs by itself, and EXISTS follows: keys only leave
+ * the source, so those that it has now it had during the read. */
+static void redis_on_read_alone(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	struct scratch *out = &flow->core->text;
+	if (a->err) {
+		flow_answer(flow, a);
+		return;
+	}
+	if (f->held.buf) buf_unref(f->held.buf);
+	f->held.buf = buf_hold(&flow->core->bufs, a->buf, a->bytes, &f->held.bytes);
+	scratch_clear(out);
+	resp_put_head(out, '*', 1 + f->key_count);
+	resp_put_bulk(out, SLICE("EXISTS"));
+	for (uint32_t i = 0; i < f->key_count; i++) resp_put_bulk(out, f->keys[i].name);
+	flow_call(flow, f->keys[0].source, &resp_command_at(RESP_EXISTS)->op, scratch_slice(out),
+		  (struct slice){ 0 }, NULL, redis_on_exists);
+}
+
+static void redis_on_held(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	if (a->err) {
+		flow_answer(flow, a);
+		return;
+	}
+	struct resp_held held = resp_read_held(a->bytes);
+	if (held.present < 0 && slice_begins(held.value, SLICE("-OOM "))) {
+		flow_call(flow, f->keys[0].source, f->info, flow->head, flow->body, flow->in,
+			  redis_on_read_alone);
+	} else if (held.present < 0) {
+		flow_answer(flow, &(struct answer){ .bytes = held.value,
+						    .buf = a->buf,
+						    .kind = REPLY_ERROR,
+						    .server = a->server });
+	} else if (held.present == f->key_count) {
+		redis_answer_held(f, held.value, a);
+	} else {
+		redis_not_held(f, held.present);
+	}
+}
+
+static bool redis_has_one_source(const struct redis_flow *f)
+{
+	for (uint32_t i = 1; i < f->key_count; i++)
+		if (f->keys[i].source != f->keys[0].source && !(f->keys[i].lost && f->keys[0].lost))
+			return false;
+	return true;
+}
+
+/* At the source, and whether the source has the key, at one moment. At the source first: what the
+ * source has not may have moved in the meantime, but nothing moves back. */
+static void redis_held(struct redis_flow *f)
+{
+	struct flow *flow = &f->base;
+	struct dest *source = f->keys[0].source;
+	struct scratch *out = &flow->core->text;
+	struct scratch names = { 0 };
+	if (!redis_has_one_source(f)) {
+		redis_try_again(f, "the keys are on their way from several servers to one");
+		return;
+	}
+	if (f->keys[0].lost) {
+		if (f->whole) redis_at_a(f);
+		else redis_try_again(f, "the server that had the keys is lost");
+		return;
+	}
+	char *room = scratch_reserve(&names, f->key_count * sizeof(struct slice));
+	struct slice *keys = (struct slice *)room;
+	for (uint32_t i = 0; i < f->key_count; i++) keys[i] = f->keys[i].name;
+	scratch_clear(out);
+	resp_put_held(out, keys, f->key_count, flow->head);
+	scratch_fini(&names);
+	flow_call(flow, MUTATED(READORDER) ? flow->owner : source,
+		  &resp_command_at(RESP_HELD_READ)->op, scratch_slice(out), (struct slice){ 0 },
+		  NULL, redis_on_held);
+}
+
+/* --- imports ------------------------------------------------------------------------------- */
+
+/* The import takes long. The client gets an error in the end, but the work done is not lost. */
+static void redis_wait(struct redis_flow *f, enum import_how how)
+{
+	struct flow *flow = &f->base;
+	const bool script = f->keys[f->key_count - 1].is_tag;
+	const uint64_t waited_us = core_now(flow->core) - flow->parent->start_us;
+	if (waited_us < (script ? TAGS_WAIT_US : PIECES_WAIT_US))
+		flow_sleep(flow, how == IMPORT_UNLISTED ? UNLISTED_POLL_MS : 0);
+	else if (script) redis_try_again(f, "the keys of this hash tag are still being moved");
+	else redis_try_again(f, "the key is large, and is still being moved");
+}
+
+static void redis_on_import(struct redis_flow *f, const struct import_end *end)
+{
+	switch (end->how) {
+	case IMPORT_MOVED:
+		import_tag_forget(f);
+		f->imported++;
+		f->may_read_at_source = false;
+		f->brought |= end->brought;
+		f->unrecorded |= end->unrecorded;
+		redis_import_next(f);
+		break;
+	case IMPORT_STAYS:
+		if (f->may_read_at_source) redis_held(f);
+		else flow_say(&f->base, REPLY_ERROR, end->text);
+		break;
+	case IMPORT_UNFINISHED:
+	case IMPORT_UNLISTED: redis_wait(f, end->how); break;
+	case IMPORT_UNSURE:
+		if (end->err) flow_fail(&f->base, end->err, end->server);
+		else flow_say(&f->base, REPLY_ERROR, end->text);
+		break;
+	}
+}
+
+static bool redis_needs_none(struct redis_flow *f, const struct redis_key *key)
+{
+	if (key->lost && !import_key_recalls(f, key)) return true;
+	struct core *core = f->base.core;
+	if (!imports_is_done(core, f->transition, key, f->base.owner, f->info->access))
+		return false;
+	f->unrecorded |= !imports_is_done(core, f->transition, key, f->base.owner, OP_WRITE);
+	return true;
+}
+
+static void redis_import_next(struct redis_flow *f)
+{
+	while (f->imported < f->key_count && redis_needs_none(f, &f->keys[f->imported])) {
+		import_tag_forget(f);
+		f->imported++;
+		f->may_read_at_source = false;
+	}
+	const struct redis_key *key = &f->keys[f->imported];
+	if (f->imported == f->key_count) redis_at_a(f);
+	else if (key->is_tag) import_tag(f, key, redis_on_import);
+	else import_key(f, key, redis_on_import);
+}
+
+static void redis_on_target_first(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	if (a->kind == REPLY_HIT) redis_at_a(f);
+	else redis_import_next(f);
+}
+
+static void redis_import(struct redis_flow *f)
+{
+	struct flow *flow = &f->base;
+	struct scratch *out = &flow->core->text;
+	if (!MUTATED(TARGETFIRST)) {
+		redis_import_next(f);
+		return;
+	}
+	scratch_clear(out);
+	resp_put_head(out, '*', 2);
+	resp_put_bulk(out, SLICE("EXISTS"));
+	resp_put_bulk(out, f->keys[0].name);
+	flow_call(flow, flow->owner, &resp_command_at(RESP_EXISTS)->op, scratch_slice(out),
+		  (struct slice){ 0 }, NULL, redis_on_target_first);
+}
+
+/* --- the flow ------------------------------------------------------------------------------ */
+
+static void redis_start(struct flow *flow)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	switch ((enum redis_rule)f->rule) {
+	case REDIS_AT_A: redis_at_a(f); break;
+	case REDIS_HELD: redis_held(f); break;
+	case REDIS_PARK: flow_park(flow, f->transition->rules.hold_park_ms); break;
+	case REDIS_IMPORT:
+		/* The lease may have run out while the flow waited. */
+		if (dual_is_fenced(flow->core, f->transition) && !MUTATED(NOFENCE))
+			flow_fail(flow, ERR_FENCED, NULL);
+		else redis_import(f);
+		break;
+	case REDIS_REFUSE:
+	case REDIS_RULES: flow_fail(flow, ERR_FENCED, NULL); break;
+	}
+}
+
+static void redis_on_unpark(struct flow *flow)
+{
+	flow_fail(flow, ERR_MOVING, NULL);
+}
+
+static void redis_fini(struct flow *flow)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	import_tag_forget(f);
+	if (f->held.buf) buf_unref(f->held.buf);
+	if (f->memory) buf_unref(f->memory);
+}
+
+static const struct flow_type redis_flow_type = {
+	.size = sizeof(struct redis_flow),
+	.start = redis_start,
+	.on_unpark = redis_on_unpark,
+	.fini = redis_fini,
+};
+
+/* Keys that outlive the request's way down, with their names. */
+static struct redis_key *redis_keep_keys(struct redis_flow *f, const struct redis_key *keys,
+					 uint32_t count)
+{
+	size_t size = count * sizeof(*keys);
+	for (uint32_t i = 0; i < count; i++) size += keys[i].name.n;
+	f->memory = buf_get(&f->base.core->bufs, size);
+	struct redis_key *kept = (struct redis_key *)f->memory->data;
+	char *name = (char *)(kept + count);
+	for (uint32_t i = 0; i < count; i++) {
+		kept[i] = keys[i];
+		kept[i].name.p = name;
+		if (keys[i].name.n) memcpy(name, keys[i].name.p, keys[i].name.n);
+		name += keys[i].name.n;
+	}
+	return kept;
+}
+
+/* A flow for a request whose moving keys are keys[0..count), which are copied; all end up at
+ * `owner`. */
+static void dual_redis_start(const struct transition *t, const struct server_pool *pool,
+			     enum redis_rule rule, struct dest *owner, const struct redis_key *keys,
+			     uint32_t count, bool whole, struct request *req)
+{
+	struct redis_flow *f =
+	    (struct redis_flow *)flow_new(&redis_flow_type, pool, owner, keys[0].source, req);
+	f->transition = t;
+	f->info = req->info;
+	f->rule = (uint8_t)rule;
+	f->key_count = count;
+	f->whole = whole;
+	f->keys = &f->one;
+	f->one = keys[0];
+	f->one.name = f->base.key;
+	/* The only one that moves need not be the command's first. */
+	if (count > 1 || keys[0].name.p != req->key.p) f->keys = redis_keep_keys(f, keys, count);
+	f->may_read_at_source = req->info->access == OP_READ && whole && !keys[count - 1].is_tag &&
+				redis_has_one_source(f);
+}
+
+void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
+		     struct request *req)
+{
+	struct redis_key key = { .name = req->key };
+	dual_redis_start(t, pool, REDIS_AT_A, owner, &key, 1, true, req);
+}
+
+/* A server that would have to be asked, and is ejected: nothing can be done now. Or NULL. */
+static const struct dest *dual_redis_out(const struct dual_way *way, enum redis_rule rule)
+{
+	bool asks_source = rule == REDIS_HELD || rule == REDIS_IMPORT;
+	if (way->owner_out) return way->owner;
+	return asks_source && way->source_out && !way->source_lost ? way->source : NULL;
+}
+
+void dual_redis_send(const struct dual_way *way, struct request *req)
+{
+	struct core *core = req->view->core;
+	const struct hash_cut *tags = tags_needed(way->pool, req);
+	enum redis_rule rule = dual_redis_rule(way, req->info, tags);
+	struct redis_key keys[KEYS_PER_NAME] = { key_on(way, req->key) };
+	const uint32_t count =
+	    tags && rule == REDIS_IMPORT ? add_tags(way->pool, tags, keys, 1) : 1;
+	bool done = rule == REDIS_IMPORT && !way->source_lost;
+	for (uint32_t i = 0; i < count && done; i++)
+		done =
+		    imports_is_done(core, way->transition, &keys[i], way->owner, req->info->access);
+	if (done) rule = REDIS_AT_A;
+	const struct dest *out = dual_redis_out(way, rule);
+	if (rule == REDIS_REFUSE) {
+		request_fail_later(core, req, ERR_FENCED, NULL);
+	} else if (out) {
+		request_fail_later(core, req, ERR_TKO, out->server->spec->ring_name);
+	} else if (rule == REDIS_AT_A && !flow_is_ahead(core, req)) {
+		/* Whether it finds something is not looked at: what counts is that the source,
+		 * which has nothing, was not needed. */
+		if (done && req->info->access == OP_READ)
+			dual_count(way->pool, core, POOL_moving_hits);
+		dest_send(way->owner, req);
+	} else {
+		dual_redis_start(way->transition, way->pool, rule, way->owner, keys, count, true,
+				 req);
+	}
+}
+
+/* Redis requests with several keys, of which some move; and those for all
+ * servers.
+ *
+ * What can be split is split key by key, once it is sure that all parts may run. What must run
+ * whole needs all its keys on one server: in the end, by the ring to come, or, for reads while
+ * nobody writes, still. */
+
+/* What the keys of one request have in common. */
+struct redis_survey {
+	const struct hash_cut *tags; /* see tags_needed() */
+	struct dual_way first;	     /* of the first key that moves          */
+	uint32_t moving, staying;
+	uint32_t rules[REDIS_RULES];  /* how many of the moving have each     */
+	struct dest *owner, *source;  /* the first key's                      */
+	bool same_owner, same_source; /* all others' too                      */
+	bool homeless;		      /* some key has no server               */
+	const struct dest *out;	      /* one that is needed, and ejected      */
+};
+
+static void survey_add(struct redis_survey *s, const struct dual_way *way, bool moves,
+		       const struct op_info *info)
+{
+	if (!way->owner) s->homeless = true;
+	if (s->moving + s->staying == 0) {
+		s->owner = way->owner;
+		s->source = way->source;
+		s->same_owner = s->same_source = true;
+	}
+	s->same_owner &= way->owner == s->owner;
+	s->same_source &= way->source == s->source;
+	if (!moves) {
+		s->staying++;
+		return;
+	}
+	enum redis_rule rule = dual_redis_rule(way, info, s->tags);
+	if (s->moving++ == 0) s->first = *way;
+	s->rules[rule]++;
+	if (!s->out) s->out = dual_redis_out(way, rule);
+}
+
+static struct redis_survey survey(const struct route *r, struct snapshot_view *view,
+				  const struct command *cmd, const struct hash_cut *tags)
+{
+	struct redis_survey s = { .tags = tags };
+	for (uint32_t i = 0; i < cmd->key_count; i++) {
+		struct dual_way way;
+		bool moves = dual_way_of(r, view, command_key(cmd, i), &way);
+		survey_add(&s, &way, moves, cmd->info);
+	}
+	return s;
+}
+
+bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
+			       const struct command *cmd)
+{
+	const struct redis_survey s = survey(r, view, cmd, NULL);
+	return s.same_owner && !s.homeless;
+}
+
+/* Why it cannot run now, or ever; ERR_NONE: it can. */
+static enum err survey_verdict(const struct redis_survey *s, const struct op_info *info)
+{
+	bool whole = info->route == OP_SAME;
+	if (s->rules[REDIS_REFUSE]) return ERR_FENCED;
+	if (whole && !s->same_owner && !s->same_source) return ERR_CROSS_SLOT;
+	/* What runs whole waits for HOLD to end, as a command with one key does. */
+	if (s->rules[REDIS_PARK]) return whole && s->same_owner ? ERR_NONE : ERR_MOVING;
+	if (s->out) return ERR_TKO;
+	if (!whole) return ERR_NONE;
+	/* Some are read where they are and some where they go: not of one moment. */
+	if (s->rules[REDIS_HELD] && (s->rules[REDIS_HELD] < s->moving || !s->same_source))
+		return ERR_MOVING;
+	if (!s->rules[REDIS_HELD] && !s->same_owner) return ERR_CROSS_SLOT;
+	return ERR_NONE;
+}
+
+/* The keys that have to be read at the source, or brought from there. */
+static uint32_t keys_of(const struct route *r, struct snapshot_view *view,
+			const struct command *cmd, struct redis_key *keys)
+{
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < cmd->key_count; i++) {
+		struct dual_way way;
+		struct slice key = command_key(cmd, i);
+		if (!dual_way_of(r, view, key, &way)) continue;
+		if (dual_redis_rule(&way, cmd->info, NULL) == REDIS_AT_A) continue;
+		keys[n++] = key_on(&way, key);
+	}
+	return n;
+}
+
+static void send_whole(const struct route *r, struct request *req, const struct command *cmd,
+		       const struct redis_survey *s)
+{
+	struct core *core = req->view->core;
+	uint32_t asked = s->moving - s->rules[REDIS_AT_A];
+	if (asked == 0 && !flow_is_ahead(core, req)) {
+		dest_send(s->owner, req);
+		return;
+	}
+	enum redis_rule rule = s->rules[REDIS_PARK]	? REDIS_PARK
+			       : s->rules[REDIS_HELD]	? REDIS_HELD
+			       : s->rules[REDIS_IMPORT] ? REDIS_IMPORT
+							: REDIS_AT_A;
+	const size_t most = (size_t)(asked + 1) * (s->tags ? KEYS_PER_NAME : 1);
+	struct buf *memory = buf_get(&core->bufs, most * sizeof(struct redis_key));
+	struct redis_key *keys = (struct redis_key *)memory->data;
+	keys[0] = (struct redis_key){ .name = req->key };
+	uint32_t count = keys_of(r, req->view, cmd, keys);
+	bool all = s->same_owner && count == cmd->key_count;
+	if (s->tags && rule == REDIS_IMPORT) count = add_tags(r->pool, s->tags, keys, count);
+	dual_redis_start(s->first.transition, s->first.pool, rule, s->owner, keys,
+			 count ? count : 1, all, req);
+	buf_unref(memory);
+}
+
+/* Emptying the servers would take the epoch with it, and marks of what has moved. */
+static bool is_forbidden(const struct op_info *info)
+{
+	return resp_command_of(info)->rule == RULE_FLUSH;
+}
+
+bool dual_redis_send_keys(const struct route *r, struct request *req, const struct command *cmd)
+{
+	struct core *core = req->view->core;
+	const struct op_info *info = cmd->info;
+	if (info->route == OP_ALL) {
+		if (!is_forbidden(info)) return false;
+		request_fail_later(core, req, ERR_MOVING, NULL);
+		return true;
+	}
+	/* DEL or EVAL of one key has nobody to wait for: it may park, as any other command. */
+	if (cmd->key_count < 2) {
+		route_send(r, req);
+		return true;
+	}
+	struct redis_survey s = survey(r, req->view, cmd, tags_needed(r->pool, req));
+	if (info->route == OP_SAME && s.moving == 0 && s.same_owner && !s.homeless &&
+	    flow_wide_is_ahead(core, req) && !s.owner->server->spec->ejected) {
+		dual_redis_wait(r->pool->spec->transition, r->pool, s.owner, req);
+		return true;
+	}
+	if (s.moving == 0 || s.homeless) return false;
+	enum err verdict = survey_verdict(&s, info);
+	if (verdict == ERR_NONE && info->route == OP_SPLIT) return false;
+	if (verdict != ERR_NONE) {
+		const char *name = verdict == ERR_TKO ? s.out->server->spec->ring_name : NULL;
+		request_fail_later(core, req, verdict, name);
+	} else {
+		send_whole(r, req, cmd, &s);
+	}
+	return true;
+}

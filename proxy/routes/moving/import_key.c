@@ -1,0 +1,248 @@
+#include "proxy/routes/moving/import_key.h"
+
+#include "common/proto/redis/redis_pieces.h"
+#include "proxy/routes/moving/imports.h"
+
+static const struct redis_key *key_of(const struct redis_flow *f)
+{
+	return f->key.turn.key;
+}
+
+static void count(const struct redis_flow *f, enum pool_metric m)
+{
+	metric_add(&f->base.pool->stats->slots[f->base.core->index].m[m], 1);
+}
+
+/* The buffer for the next request, empty. */
+static struct scratch *request_text(const struct redis_flow *f)
+{
+	scratch_clear(&f->base.core->text);
+	return &f->base.core->text;
+}
+
+static void ask_source(struct redis_flow *f, enum redis_import_step step, flow_answer_fn fn)
+{
+	flow_call(&f->base, key_of(f)->source, redis_import_op(step),
+		  scratch_slice(&f->base.core->text), (struct slice){ 0 }, NULL, fn);
+}
+
+static bool is_delete(const struct redis_flow *f)
+{
+	return (f->info->id == RESP_DEL || f->info->id == RESP_UNLINK) && f->key_count == 1;
+}
+
+static bool has_writer(const struct redis_flow *f)
+{
+	const struct import_turn *other;
+	if (f->info->access != OP_READ) return true;
+	STAILQ_FOREACH (other, &f->key.turn.followers, follower)
+		if (other->flow->info->access != OP_READ) return true;
+	return false;
+}
+
+/* --- unlink -------------------------------------------------------------------------------- */
+
+static void on_unlink(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	if (a->err) {
+		imports_fail(&f->key.turn, a);
+	} else if (redis_import_read(IMPORT_UNLINK, a->bytes, NULL) != IMPORT_OK) {
+		imports_fail_by_server(&f->key.turn, a);
+	} else {
+		count(f, f->key.drops && !is_delete(f) ? POOL_import_drops : POOL_imported);
+		imports_end(&f->key.turn,
+			    &(struct import_end){ .how = IMPORT_MOVED, .brought = true });
+	}
+}
+
+static void unlink_key(struct redis_flow *f)
+{
+	const struct redis_import im = redis_flow_import(f, key_of(f));
+	redis_import_put_unlink(request_text(f), key_of(f)->name, &im);
+	ask_source(f, IMPORT_UNLINK, on_unlink);
+}
+
+/* --- a key that is not moved --------------------------------------------------------------- */
+
+static void restore(struct redis_flow *f, const struct redis_dump *dump, struct buf *from);
+
+/* The same steps without the value. */
+static void drop(struct redis_flow *f)
+{
+	struct redis_dump none = redis_dump_none();
+	none.given = key_of(f)->back;
+	none.dropped = f->key.drops = true;
+	restore(f, &none, NULL);
+}
+
+/* The owner has no record of the key, and does not take it. `a` says why. */
+static void leave_at_source(struct redis_flow *f, const struct answer *a)
+{
+	const bool cache_write = !f->transition->rules.storage && f->info->access != OP_READ;
+	if (cache_write || is_delete(f)) drop(f);
+	else imports_refuse(&f->key.turn, IMPORT_STAYS, "the key cannot be moved", a);
+}
+
+/* Only an error of the script itself proves that the owner has no record of the key. */
+static bool is_full(const struct answer *a)
+{
+	return resp_is_error(a->bytes) && memmem(a->bytes.p, a->bytes.n, "OOM ", 4);
+}
+
+/* --- pieces -------------------------------------------------------------------------------- */
+
+static void dump(struct redis_flow *f);
+static void on_piece_written(struct flow *flow, const struct answer *a);
+
+/* `from`: whose bytes the piece is, or NULL. */
+static void write_piece(struct redis_flow *f, const struct redis_texts *piece, struct buf *from)
+{
+	const struct redis_import im = redis_flow_import(f, key_of(f));
+	struct scratch *out = request_text(f);
+	redis_pieces_put_write(out, key_of(f)->name, &im, piece);
+	flow_call(&f->base, f->base.owner, redis_import_op(IMPORT_PIECE), scratch_slice(out),
+		  piece->bytes, from, on_piece_written);
+}
+
+static void on_piece_read(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	struct redis_texts piece;
+	if (a->err) {
+		imports_fail(&f->key.turn, a);
+		return;
+	}
+	const enum redis_piece_result result = redis_pieces_on_read(a->bytes, &piece);
+	if (result == PIECE_MORE) write_piece(f, &piece, a->buf);
+	else if (result == PIECE_OVER) dump(f); /* it has expired, or somebody else has moved it */
+	else imports_fail_by_server(&f->key.turn, a);
+}
+
+static void read_piece(struct redis_flow *f, struct slice cursor)
+{
+	const struct redis_import im = redis_flow_import(f, key_of(f));
+	if (f->key.large && f->may_read_at_source) {
+		imports_end(&f->key.turn, &(struct import_end){ .how = IMPORT_STAYS });
+	} else if (is_delete(f)) {
+		drop(f);
+	} else if (!imports_yield(&f->key.turn)) {
+		redis_pieces_put_read(request_text(f), key_of(f)->name, &im, cursor,
+				      f->transition->rules.move_max_bytes);
+		ask_source(f, IMPORT_PIECE, on_piece_read);
+	}
+}
+
+static void on_piece_written(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	struct slice cursor;
+	if (a->err) {
+		imports_fail(&f->key.turn, a);
+		return;
+	}
+	const enum redis_piece_result result = redis_pieces_on_write(a->bytes, &cursor);
+	if (result == PIECE_MORE) read_piece(f, cursor);
+	else if (result == PIECE_OVER) unlink_key(f);
+	else if (result == PIECE_CANNOT || is_full(a)) leave_at_source(f, a);
+	else imports_fail_by_server(&f->key.turn, a);
+}
+
+/* First ask the owner how far the copy is. A read needs that, too: if the owner has recorded the
+ * key, the value at the source is from an old snapshot. */
+static void begin_pieces(struct redis_flow *f, enum redis_import_result why)
+{
+	f->key.large = why == IMPORT_BIG;
+	write_piece(f, &(struct redis_texts){ 0 }, NULL);
+}
+
+/* --- dump and restore ---------------------------------------------------------------------- */
+
+static void end_absent(struct redis_flow *f, bool recorded)
+{
+	const bool unrecorded = !recorded && f->transition->rules.storage;
+	imports_end(&f->key.turn,
+		    &(struct import_end){ .how = IMPORT_MOVED, .unrecorded = unrecorded });
+}
+
+static void on_restore(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	const bool has_value = !f->key.absent && !f->key.drops;
+	if (a->err) {
+		imports_fail(&f->key.turn, a);
+		return;
+	}
+	const enum redis_import_result result = redis_import_read(IMPORT_RESTORE, a->bytes, NULL);
+	if (result == IMPORT_OK && f->key.absent) {
+		end_absent(f, true);
+	} else if (result == IMPORT_OK) {
+		f->deleted = f->key.drops && is_delete(f) && redis_import_did(a->bytes);
+		unlink_key(f);
+	} else if (result == IMPORT_UNREADABLE && has_value) {
+		begin_pieces(f, result);
+	} else if (is_full(a) && has_value) {
+		leave_at_source(f, a);
+	} else if (result == IMPORT_FAILED && f->key.absent && !has_writer(f)) {
+		/* A full owner cannot record that there is no such key: for reads it need not. */
+		end_absent(f, false);
+	} else {
+		imports_fail_by_server(&f->key.turn, a);
+	}
+}
+
+/* Bring what the source said to the owner; `from`: whose bytes that are, or NULL. */
+static void restore(struct redis_flow *f, const struct redis_dump *dump, struct buf *from)
+{
+	const struct redis_import im = redis_flow_import(f, key_of(f));
+	struct scratch *out = request_text(f);
+	redis_import_put_restore(out, key_of(f)->name, &im, dump);
+	flow_call(&f->base, f->base.owner, redis_import_op(IMPORT_RESTORE), scratch_slice(out),
+		  dump->value, from, on_restore);
+}
+
+/* The source does not have the key: must the owner be told so? A source of a store that crashes may
+ * come back with an old snapshot, and so with a key that it did not have any more. Before such a
+ * key is written to at the owner, the owner records it as moved: else the old value would return
+ * once the key is deleted there. On the way forward reads need no record. On the way back it is the
+ * owner that may have an old value, or a copy of what the source has lost. */
+static bool tells_absence(const struct redis_flow *f, const struct redis_dump *dump)
+{
+	return dump->given || import_key_recalls(f, key_of(f)) ||
+	       (f->transition->rules.storage && has_writer(f));
+}
+
+static void on_dump(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	struct redis_dump value;
+	if (a->err) {
+		imports_fail(&f->key.turn, a);
+		return;
+	}
+	const enum redis_import_result result = redis_import_read(IMPORT_DUMP, a->bytes, &value);
+	f->key.absent = result == IMPORT_ABSENT;
+	if (result == IMPORT_OK || (f->key.absent && tells_absence(f, &value)))
+		restore(f, &value, a->buf);
+	else if (f->key.absent) end_absent(f, false);
+	else if (result == IMPORT_BIG) begin_pieces(f, result);
+	else imports_fail_by_server(&f->key.turn, a);
+}
+
+static void dump(struct redis_flow *f)
+{
+	const struct redis_import im = redis_flow_import(f, key_of(f));
+	redis_import_put_dump(request_text(f), key_of(f)->name, &im,
+			      f->transition->rules.move_max_bytes);
+	ask_source(f, IMPORT_DUMP, on_dump);
+}
+
+void import_key(struct redis_flow *f, const struct redis_key *key, import_done_fn done)
+{
+	const struct redis_dump none = redis_dump_none();
+	if (!imports_join(&f->key.turn, f, key, done)) return;
+	f->key.drops = false;
+	f->key.absent = key->lost;
+	if (key->lost) restore(f, &none, NULL);
+	else dump(f);
+}

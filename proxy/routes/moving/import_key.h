@@ -1,0 +1,33 @@
+/* import_key.h - bring one Redis key from its source to its owner: dump, restore, unlink.
+ *
+ * The order is what makes it safe (common/proto/redis/redis_import.h,
+ * tests/model/transition_storage.pml): the source keeps the key until the owner has it and its
+ * record, and the client's command waits until the source has let go. Should any step fail, the
+ * command fails as well; the next one that touches the key takes it up where this one stopped.
+ *
+ * A key that is large, or whose dump the owner cannot read, goes in pieces
+ * (common/proto/redis/redis_pieces.h). Two commands need not wait for a large key: a read, which
+ * runs at the source, and DEL, which gives the value up. A key that the owner cannot take stays at
+ * the source, readable; in a cache any write gives it up.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the state is part of the flow.
+ * Errors:    struct import_end.
+ */
+#ifndef TWINRING_PROXY_ROUTES_MOVING_IMPORT_KEY_H
+#define TWINRING_PROXY_ROUTES_MOVING_IMPORT_KEY_H
+
+#include "proxy/routes/moving/redis_flow.h"
+
+/* Bring `key` to f->base.owner, or wait for the flow that is at it. `done` is called later, once;
+ * `key` must last until then. */
+void import_key(struct redis_flow *f, const struct redis_key *key, import_done_fn done);
+
+/* A store's key is on its way back: the owner may have kept a copy, should the source have lost it.
+ */
+static inline bool import_key_recalls(const struct redis_flow *f, const struct redis_key *key)
+{
+	return f->transition->rules.storage && key->back;
+}
+
+#endif

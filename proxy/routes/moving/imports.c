@@ -1,0 +1,182 @@
+#include "proxy/routes/moving/imports.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "common/base/memory.h"
+
+enum {
+	IMPORT_BUCKETS = 256,
+	MOVED_SLOTS = 4096,
+	MOVED_KEY_MAX = 46,
+	STINT_US = 1000000, /* well below FLOW_MAX_US */
+};
+
+enum moved_kind {
+	MOVED_UNRECORDED, /* the owner does not count the key as moved: enough for reads */
+	MOVED_RECORDED,
+	MOVED_TAG, /* + its slice */
+};
+
+/* A key that the source was found not to have. Under one mark that stays so: nobody writes to the
+ * source, and what could still reach it is refused. Only a new epoch may bring keys there. */
+struct moved {
+	uint64_t key_hash, mark_hash;
+	uint64_t owner, source; /* dest.id: never used again for another server */
+	uint8_t kind;		/* enum moved_kind */
+	uint8_t n;
+	char key[MOVED_KEY_MAX];
+};
+_Static_assert(sizeof(struct moved) == 80, "compared as a whole: it has no gaps");
+
+struct key_imports {
+	LIST_HEAD(, import_turn) leaders[IMPORT_BUCKETS];
+	struct moved moved[MOVED_SLOTS];
+};
+
+static uint64_t hash_of(const struct redis_key *key)
+{
+	return XXH3_64bits_withSeed(key->name.p, key->name.n, key->is_tag ? 1U + key->slice : 0);
+}
+
+/* --- done ---------------------------------------------------------------------------------- */
+
+static struct moved moved_entry(const struct transition *t, const struct redis_key *key,
+				const struct dest *owner)
+{
+	const char *mark = t->rules.mark ? t->rules.mark : "";
+	struct moved m = { .key_hash = hash_of(key),
+			   .mark_hash = XXH3_64bits(mark, strlen(mark)),
+			   .owner = owner->id,
+			   .source = key->lost ? 0 : key->source->id,
+			   .kind = key->is_tag ? MOVED_TAG + key->slice : MOVED_RECORDED,
+			   .n = (uint8_t)key->name.n };
+	memcpy(m.key, key->name.p, key->name.n);
+	return m;
+}
+
+bool imports_is_done(struct core *core, const struct transition *t, const struct redis_key *key,
+		     const struct dest *owner, enum op_access access)
+{
+	if (!core->imports || key->name.n > MOVED_KEY_MAX) return false;
+	struct moved m = moved_entry(t, key, owner);
+	const struct moved *known = &core->imports->moved[m.key_hash % MOVED_SLOTS];
+	if (memcmp(known, &m, sizeof(m)) == 0) return true;
+	m.kind = MOVED_UNRECORDED;
+	return access == OP_READ && !key->is_tag && memcmp(known, &m, sizeof(m)) == 0;
+}
+
+static void remember(const struct import_turn *turn, const struct import_end *end)
+{
+	const struct redis_flow *f = turn->flow;
+	if (turn->key->name.n > MOVED_KEY_MAX) return;
+	struct moved m = moved_entry(f->transition, turn->key, f->base.owner);
+	if (end->unrecorded) m.kind = MOVED_UNRECORDED;
+	f->base.core->imports->moved[m.key_hash % MOVED_SLOTS] = m;
+}
+
+/* --- under way ----------------------------------------------------------------------------- */
+
+/* Do both bring the same key the same way under the same mark? */
+static bool is_same_import(const struct import_turn *a, const struct import_turn *b)
+{
+	const struct redis_key *x = a->key, *y = b->key;
+	return a->hash == b->hash && slice_eq(x->name, y->name) && x->is_tag == y->is_tag &&
+	       x->slice == y->slice && x->source == y->source && x->lost == y->lost &&
+	       a->flow->base.owner == b->flow->base.owner &&
+	       strcmp(redis_flow_import(a->flow, x).mark, redis_flow_import(b->flow, y).mark) == 0;
+}
+
+bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct redis_key *key,
+		  import_done_fn done)
+{
+	struct core *core = f->base.core;
+	struct import_turn *leader;
+	if (!core->imports) core->imports = xcalloc(1, sizeof(*core->imports));
+	*turn = (struct import_turn){ .flow = f, .key = key, .done = done, .hash = hash_of(key) };
+	LIST_FOREACH (leader, &core->imports->leaders[turn->hash % IMPORT_BUCKETS], leader) {
+		if (!is_same_import(leader, turn)) continue;
+		STAILQ_INSERT_TAIL(&leader->followers, turn, follower);
+		return false;
+	}
+	STAILQ_INIT(&turn->followers);
+	LIST_INSERT_HEAD(&core->imports->leaders[turn->hash % IMPORT_BUCKETS], turn, leader);
+	return true;
+}
+
+/* A follower may be able to do what the leader could not: it tries by itself. */
+static void tell_follower(struct import_turn *turn, const struct import_end *end)
+{
+	static const struct import_end again = { .how = IMPORT_UNFINISHED };
+	const bool tries = end->how == IMPORT_STAYS && !turn->flow->may_read_at_source;
+	turn->done(turn->flow, tries ? &again : end);
+}
+
+void imports_end(struct import_turn *turn, const struct import_end *end)
+{
+	STAILQ_HEAD(, import_turn) followers = STAILQ_HEAD_INITIALIZER(followers);
+	struct import_turn *next;
+	if (end->how == IMPORT_MOVED) remember(turn, end);
+	LIST_REMOVE(turn, leader);
+	STAILQ_CONCAT(&followers, &turn->followers);
+	turn->done(turn->flow, end);
+	while ((next = STAILQ_FIRST(&followers))) {
+		STAILQ_REMOVE_HEAD(&followers, follower);
+		tell_follower(next, end);
+	}
+}
+
+static void count_error(const struct flow *f)
+{
+	metric_add(&f->pool->stats->slots[f->core->index].m[POOL_import_errors], 1);
+}
+
+void imports_fail(struct import_turn *turn, const struct answer *a)
+{
+	count_error(&turn->flow->base);
+	imports_end(
+	    turn, &(struct import_end){ .how = IMPORT_UNSURE, .err = a->err, .server = a->server });
+}
+
+void imports_refuse(struct import_turn *turn, enum import_how how, const char *why,
+		    const struct answer *a)
+{
+	char text[256];
+	struct slice said = a->bytes;
+	if (said.n > 120) said.n = 120;
+	int n = snprintf(text, sizeof(text) - 2, "-TRYAGAIN %s: server %s said %.*s", why,
+			 a->server ? a->server : "", (int)said.n, said.p);
+	if (n > (int)sizeof(text) - 3) n = sizeof(text) - 3; /* the server has a long name */
+	/* One line, whatever it said. */
+	while (n > 0 && (text[n - 1] == '\r' || text[n - 1] == '\n')) n--;
+	for (int i = 0; i < n; i++)
+		if ((unsigned char)text[i] < ' ') text[i] = ' ';
+	memcpy(text + n, "\r\n", 2);
+	count_error(&turn->flow->base);
+	imports_end(turn, &(struct import_end){ .how = how, .text = { text, (size_t)n + 2 } });
+}
+
+void imports_fail_by_server(struct import_turn *turn, const struct answer *a)
+{
+	imports_refuse(turn, IMPORT_UNSURE,
+		       slice_begins(a->bytes, SLICE("-EPOCH "))
+			   ? "the transition has gone on, and the key is not moved yet"
+			   : "the key cannot be moved",
+		       a);
+}
+
+bool imports_yield(struct import_turn *turn)
+{
+	struct flow *f = &turn->flow->base;
+	if (f->core->view == f->parent->view && core_now(f->core) - f->started_us < STINT_US)
+		return false;
+	imports_end(turn, &(struct import_end){ .how = IMPORT_UNFINISHED });
+	return true;
+}
+
+void imports_free(struct core *core)
+{
+	free(core->imports);
+	core->imports = NULL;
+}

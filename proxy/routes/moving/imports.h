@@ -1,0 +1,37 @@
+/* imports.h - the imports of one worker: which are under way, and some that are done.
+ *
+ * Threads:   the worker's own.
+ * Ownership: core.imports, made with the first import.
+ * Errors:    struct import_end.
+ */
+#ifndef TWINRING_PROXY_ROUTES_MOVING_IMPORTS_H
+#define TWINRING_PROXY_ROUTES_MOVING_IMPORTS_H
+
+#include "proxy/routes/moving/redis_flow.h"
+
+/* May a command with this access run at the owner without an import: is it known that the source
+ * does not have the key, or any key of the tag, and will not before the next mark? */
+bool imports_is_done(struct core *core, const struct transition *t, const struct redis_key *key,
+		     const struct dest *owner, enum op_access access);
+
+/* `f` needs `key` at its owner; `done` is called later, once. True: `turn` leads this import, and
+ * ends it with imports_end(). False: it follows another flow. */
+bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct redis_key *key,
+		  import_done_fn done);
+/* The leader and its followers may be gone afterwards. */
+void imports_end(struct import_turn *turn, const struct import_end *end);
+/* End with an error of the proxy. */
+void imports_fail(struct import_turn *turn, const struct answer *a);
+/* End with "-TRYAGAIN", `why` and what the server said. `how`: IMPORT_STAYS or IMPORT_UNSURE. */
+void imports_refuse(struct import_turn *turn, enum import_how how, const char *why,
+		    const struct answer *a);
+/* The same with IMPORT_UNSURE, for an answer that no step expects. */
+void imports_fail_by_server(struct import_turn *turn, const struct answer *a);
+/* A flow that imports for long would hold up the next step of the transition. True: the import
+ * was ended with IMPORT_UNFINISHED. */
+bool imports_yield(struct import_turn *turn);
+
+/* At the worker's end. */
+void imports_free(struct core *core);
+
+#endif

@@ -1,0 +1,107 @@
+/* redis_flow.h - one Redis command whose keys move: what dual_redis.c, import_key.c and
+ * import_tag.c share.
+ *
+ * Threads:   the worker's own.
+ * Ownership: as flow.h.
+ * Errors:    struct import_end.
+ */
+#ifndef TWINRING_PROXY_ROUTES_MOVING_REDIS_FLOW_H
+#define TWINRING_PROXY_ROUTES_MOVING_REDIS_FLOW_H
+
+#include "common/proto/redis/redis_tags.h"
+#include "proxy/routes/moving/flow.h"
+
+/* A key that moves; or all keys of a hash tag. */
+struct redis_key {
+	struct slice name;
+	struct dest *source; /* where it may still be */
+	bool lost;	     /* the source is lost for good, and is not asked */
+	bool back;	     /* on the way back, after an abort */
+	bool is_tag;
+	uint8_t slice; /* of a tag: transition_slice() */
+};
+
+/* How an import ended. Good only during the call. */
+struct import_end {
+	enum import_how {
+		IMPORT_MOVED,	   /* the source does not have the key (any more)              */
+		IMPORT_STAYS,	   /* the key is at the source, and its value there counts     */
+		IMPORT_UNFINISHED, /* this takes long: start the flow again, and go on         */
+		IMPORT_UNLISTED,   /* the keys of the tag are not known yet: ask again soon    */
+		IMPORT_UNSURE,	   /* it may be at the source, at the owner, or both: nothing may
+				      be done */
+	} how;
+	enum err err;	    /* UNSURE: a request failed in the proxy ...                      */
+	const char *server; /* ... and at whom; ring name                                     */
+	bool brought;	    /* MOVED: the source had the key until now                        */
+	bool unrecorded;    /* MOVED: a store, and the owner does not count the key as moved  */
+	struct slice text;  /* STAYS, and UNSURE without `err`: the error for the client      */
+};
+
+struct redis_flow;
+typedef void (*import_done_fn)(struct redis_flow *f, const struct import_end *end);
+
+/* A flow's part in an import. Of the flows that need the same one, the first leads it, and the
+ * others follow: they get the leader's end, in the order in which they came. */
+struct import_turn {
+	struct redis_flow *flow;
+	const struct redis_key *key;
+	import_done_fn done;
+	uint64_t hash;
+	LIST_ENTRY(import_turn) leader;
+	STAILQ_HEAD(, import_turn) followers;
+	STAILQ_ENTRY(import_turn) follower;
+};
+
+/* The state of import_key.c. */
+struct key_import {
+	struct import_turn turn;
+	bool drops;  /* the owner only records the key as moved: the value is given up */
+	bool absent; /* the owner only records the key as moved: it has no value       */
+	bool large;  /* it goes in pieces because of its size                          */
+};
+
+/* The state of import_tag.c. It lasts from one start of the flow to the next. */
+struct tag_import {
+	struct import_turn turn;
+	uint8_t step;	      /* enum redis_tags_step: under way                        */
+	struct scratch names; /* of the batch, as bulk strings                          */
+	uint64_t name_count;
+	bool one_by_one;      /* the batch goes key by key ...                          */
+	size_t names_done;    /* ... and is done up to this byte                        */
+	struct redis_key one; /* ... and this key is on its way                         */
+	char
+	    cursor[REDIS_CURSOR_MAX]; /* nobody lists the keys, so we scan the source; "": not so */
+};
+
+struct redis_flow {
+	struct flow base;
+	const struct transition *transition;
+	const struct op_info *info; /* the client's command */
+	struct redis_key *keys;	    /* those that move, then tags: &one, or in `memory` */
+	struct redis_key one;
+	struct buf *memory;
+	uint32_t key_count;
+	uint32_t imported; /* of these, so far */
+	uint8_t rule;	   /* enum redis_rule of dual_redis.c */
+	bool whole;	   /* `keys` are all that the command names, and all end up at the owner */
+	bool may_read_at_source; /* if the first key stays there */
+	bool brought;		 /* some of the keys were at the source until now */
+	bool unrecorded;	 /* of some the owner does not know that they count as moved */
+	bool deleted;		 /* DEL has deleted its key at the source, without moving it */
+	struct answer held;	 /* a read at the source, until the source says that it counts */
+
+	struct key_import key;
+	struct tag_import tag;
+};
+
+static inline struct redis_import redis_flow_import(const struct redis_flow *f,
+						    const struct redis_key *key)
+{
+	const struct transition_rules *rules = &f->transition->rules;
+	return (struct redis_import){ .mark = rules->mark ? rules->mark : "",
+				      .back = key->back,
+				      .keep = rules->storage };
+}
+
+#endif

@@ -1,0 +1,344 @@
+#include "proxy/routes/multi_all.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/proto/memcached/codec_mc.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
+
+/* --- what a command does ------------------------------------------------------------------- */
+
+enum all_effect {
+	EFFECT_NONE, /* it only asks, or the proxy repeats it for a server that has missed it */
+	EFFECT_COUNTS_KEYS,
+	EFFECT_DELETES_KEYS,
+	EFFECT_DELETES_SCRIPTS,
+	EFFECT_DELETES_FUNCTIONS, /* all of them */
+	EFFECT_CHANGES_FUNCTIONS,
+	EFFECT_CHANGES_CONFIG,
+};
+
+/* Argument `i` of a request to Redis; empty if there is none. */
+static struct slice argument(struct slice head, uint64_t i)
+{
+	size_t begin = 0;
+	uint64_t count = 0;
+	if (!resp_array(head, &begin, &count) || i >= count) return (struct slice){ 0 };
+	struct slice rest = { head.p + begin, head.n - begin };
+	for (; i > 0; i--) resp_next_value(&rest);
+	return resp_text(resp_next_value(&rest));
+}
+
+static enum all_effect effect_of(const struct server_pool *pool, const struct op_info *info,
+				 struct slice head)
+{
+	if (pool->codec->protocol != PROTOCOL_REDIS)
+		return info->id == MC_FLUSH_ALL ? EFFECT_DELETES_KEYS : EFFECT_NONE;
+	switch (info->id) {
+	case RESP_DBSIZE: return EFFECT_COUNTS_KEYS;
+	case RESP_FLUSHALL:
+	case RESP_FLUSHDB: return EFFECT_DELETES_KEYS;
+	/* Clients send these two after NOSCRIPT, so they have to work while a server is out. That
+	 * server gets the script before the first EVALSHA that needs it: see conn_scripts.c. */
+	case RESP_SCRIPT_EXISTS:
+	case RESP_SCRIPT_LOAD: return EFFECT_NONE;
+	case RESP_SCRIPT_FLUSH: return EFFECT_DELETES_SCRIPTS;
+	case RESP_FUNCTION_FLUSH: return EFFECT_DELETES_FUNCTIONS;
+	case RESP_FUNCTION_RESTORE:
+		return resp_is(argument(head, 3), "flush") ? EFFECT_DELETES_FUNCTIONS
+							   : EFFECT_CHANGES_FUNCTIONS;
+	case RESP_FUNCTION_DELETE:
+	case RESP_FUNCTION_LOAD: return EFFECT_CHANGES_FUNCTIONS;
+	default: return EFFECT_CHANGES_CONFIG;
+	}
+}
+
+static bool changes_servers(enum all_effect effect)
+{
+	return effect != EFFECT_NONE && effect != EFFECT_COUNTS_KEYS;
+}
+
+/* The option that the pool lacks for such a command, or NULL. */
+static const char *missing_option(const struct pool_spec *spec, enum all_effect effect)
+{
+	switch (effect) {
+	case EFFECT_NONE:
+	case EFFECT_COUNTS_KEYS: break;
+	case EFFECT_DELETES_KEYS: return spec->allow_flush ? NULL : "allow_flush";
+	case EFFECT_DELETES_SCRIPTS:
+	case EFFECT_DELETES_FUNCTIONS:
+		if (!spec->allow_flush) return "allow_flush";
+		return spec->allow_scripts ? NULL : "allow_scripts";
+	case EFFECT_CHANGES_FUNCTIONS: return spec->allow_scripts ? NULL : "allow_scripts";
+	case EFFECT_CHANGES_CONFIG: return spec->allow_config ? NULL : "allow_config";
+	}
+	return NULL;
+}
+
+/* --- pools --------------------------------------------------------------------------------- */
+
+struct pool_set {
+	const struct server_pool **at;
+	uint32_t count;
+};
+
+static bool set_has(const struct pool_set *set, const struct server_pool *pool)
+{
+	for (uint32_t i = 0; i < set->count; i++)
+		if (set->at[i] == pool) return true;
+	return false;
+}
+
+static void set_add(const struct server_pool *pool, void *ctx)
+{
+	struct pool_set *set = ctx;
+	if (set_has(set, pool)) return;
+	set->at = xreallocarray(set->at, set->count + 1, sizeof(*set->at));
+	set->at[set->count++] = pool;
+}
+
+/* The name of an ejected server of either ring, or NULL. */
+static const char *ejected_server(const struct server_pool *pool)
+{
+	for (; pool; pool = pool->next)
+		for (uint32_t i = 0; i < pool->spec->server_count; i++)
+			if (pool->spec->servers[i].ejected) return pool->spec->servers[i].ring_name;
+	return NULL;
+}
+
+const char *all_unlisted_server(const struct server_pool *pool)
+{
+	for (; pool; pool = pool->next) {
+		const struct pool_spec *p = pool->spec;
+		for (uint32_t i = 0; i < p->server_count; i++) {
+			const struct server_spec *s = &p->servers[i];
+			if (s->ejected && (s->held || p->failover != FAILOVER_RING))
+				return s->ring_name;
+		}
+	}
+	return NULL;
+}
+
+static void find_pools(const struct route *entry, enum all_effect effect, struct pool_set *set)
+{
+	if (entry->type->each_pool) entry->type->each_pool(entry, set_add, set);
+	else set_add(entry->pool, set);
+	/* The set grows in this loop: a failover pool may have a failover pool of its own. */
+	for (uint32_t i = 0; i < set->count; i++) {
+		const struct server_pool *pool = set->at[i];
+		if (pool->failover && (changes_servers(effect) || ejected_server(pool)))
+			set_add(pool->failover->pool, set);
+	}
+}
+
+static bool has_address(const struct server_pool *pool, const struct server_spec *server)
+{
+	for (; pool; pool = pool->next)
+		for (uint32_t i = 0; i < pool->spec->server_count; i++)
+			if (server_spec_same_address(&pool->spec->servers[i], server)) return true;
+	return false;
+}
+
+static bool share_a_server(const struct server_pool *a, const struct server_pool *b)
+{
+	for (; a; a = a->next)
+		for (uint32_t i = 0; i < a->spec->server_count; i++)
+			if (has_address(b, &a->spec->servers[i])) return true;
+	return false;
+}
+
+/* Would the command, sent to `pool`, delete what `other` protects? All databases of a server have
+ * the same functions. Two pools in one database have the same keys: they may differ in allow_flush
+ * on purpose, so there only a store is protected. */
+static bool harms(const struct server_pool *pool, const struct server_pool *other,
+		  enum all_effect effect)
+{
+	if (other->spec->allow_flush || other->codec != pool->codec) return false;
+	const bool same_database = other->spec->redis_db == pool->spec->redis_db;
+	if (effect == EFFECT_DELETES_KEYS)
+		return same_database && other->is_labelled && share_a_server(pool, other);
+	return effect == EFFECT_DELETES_FUNCTIONS && (!same_database || other->is_labelled) &&
+	       share_a_server(pool, other);
+}
+
+static void refuse(struct all_plan *plan, const struct server_pool *pool, const char *option)
+{
+	const bool is_redis = pool->codec->protocol == PROTOCOL_REDIS;
+	const size_t begin = plan->refusal.n;
+	scratch_printf(&plan->refusal, "%s this command would reach pool '%.80s', where %s is off",
+		       is_redis ? "-ERR" : "SERVER_ERROR", pool->spec->name, option);
+	for (size_t i = begin; i < plan->refusal.n; i++)
+		if ((unsigned char)plan->refusal.p[i] < ' ') plan->refusal.p[i] = '?';
+	scratch_puts(&plan->refusal, SLICE("\r\n"));
+}
+
+/* False: the pool's options, or those of a pool on the same servers, forbid the command. */
+static bool check_options(struct all_plan *plan, const struct server_pool *pool,
+			  const struct snapshot_view *view, enum all_effect effect)
+{
+	const char *option = missing_option(pool->spec, effect);
+	if (option) {
+		refuse(plan, pool, option);
+		return false;
+	}
+	for (uint32_t i = 0; i < view->pool_count; i++) {
+		const struct server_pool *other = &view->pools[i];
+		if (!other->root || !harms(pool, other, effect)) continue;
+		refuse(plan, other, "allow_flush");
+		return false;
+	}
+	return true;
+}
+
+static void check_state(struct all_plan *plan, const struct server_pool *pool,
+			enum all_effect effect)
+{
+	if (effect == EFFECT_DELETES_KEYS && pool->in_transition) plan->err = ERR_MOVING;
+	if (effect == EFFECT_NONE || plan->err) return;
+	const char *out =
+	    changes_servers(effect) ? ejected_server(pool) : all_unlisted_server(pool);
+	if (!out) return;
+	plan->ejected = out;
+	/* It is better for a cache to lose the old values on the other servers than to keep them.
+	 * In all other cases nothing is changed, so that the servers stay alike. */
+	const bool may_be_store =
+	    pool->codec->protocol == PROTOCOL_REDIS && pool->spec->failover == FAILOVER_ERROR;
+	if (effect != EFFECT_DELETES_KEYS || may_be_store) plan->err = ERR_TKO;
+}
+
+/* --- servers ------------------------------------------------------------------------------- */
+
+struct leaf_finder {
+	struct all_plan *plan;
+	uint32_t room;
+	struct pool_set done; /* leave out the addresses of these pools */
+};
+
+static void add_leaf(const struct route *leaf, void *ctx)
+{
+	struct leaf_finder *f = ctx;
+	struct all_plan *plan = f->plan;
+	const struct server_pool *pool = leaf->pool;
+	/* The only leaf of a fenced pool is its root, which answers with an error. */
+	for (uint32_t i = 0; leaf != pool->root && i < f->done.count; i++)
+		if (has_address(f->done.at[i], &pool->spec->servers[leaf->leaf - pool->dest_base]))
+			return;
+	if (plan->leaf_count == f->room) {
+		f->room = f->room ? 2 * f->room : 16;
+		plan->leaves = xreallocarray(plan->leaves, f->room, sizeof(*plan->leaves));
+	}
+	plan->leaves[plan->leaf_count++] = leaf;
+}
+
+static void find_leaves(struct all_plan *plan, const struct pool_set *pools, enum all_effect effect)
+{
+	struct leaf_finder f = { .plan = plan, .done = { .at = pools->at } };
+	/* A server that is in two pools would answer the second FUNCTION LOAD with an error. */
+	const bool once = effect == EFFECT_CHANGES_FUNCTIONS;
+	for (uint32_t i = 0; i < pools->count; i++) {
+		const struct route *root = pools->at[i]->root;
+		f.done.count = once ? i : 0;
+		root->type->each(root, add_leaf, &f);
+	}
+}
+
+void all_plan_init(struct all_plan *plan, const struct route *entry,
+		   const struct snapshot_view *view, const struct op_info *info, struct slice head)
+{
+	const enum all_effect effect = effect_of(entry->pool, info, head);
+	struct pool_set pools = { 0 };
+	*plan = (struct all_plan){ 0 };
+	find_pools(entry, effect, &pools);
+	for (uint32_t i = 0; i < pools.count && check_options(plan, pools.at[i], view, effect); i++)
+		check_state(plan, pools.at[i], effect);
+	find_leaves(plan, &pools, effect);
+	if (!plan->err && plan->leaf_count == 0) plan->err = ERR_NO_SERVER;
+	free(pools.at);
+}
+
+void all_plan_fini(struct all_plan *plan)
+{
+	free(plan->leaves);
+	scratch_fini(&plan->refusal);
+}
+
+bool all_plan_refuses(const struct all_plan *plan, struct request *req)
+{
+	struct core *core = req->view->core;
+	if (plan->refusal.n > 0)
+		request_say_later(core, req, REPLY_ERROR, scratch_slice(&plan->refusal));
+	else if (plan->err)
+		request_fail_later(core, req, plan->err,
+				   plan->err == ERR_TKO ? plan->ejected : NULL);
+	return plan->refusal.n > 0 || plan->err;
+}
+
+/* --- what a server gets -------------------------------------------------------------------- */
+
+/* A script is atomic, so no client sees the server without its label. A server that is short of
+ * memory lets a script go on after its first write. The mark of the last ring change must not stay:
+ * without the records of what has moved, it would let a late import bring a key back. */
+#define FLUSH_SCRIPT                                        \
+	"local label = redis.call('GET', KEYS[1]) "         \
+	"local said = redis.call('FLUSHDB', unpack(ARGV)) " \
+	"if label then redis.call('SET', KEYS[1], label) end return said"
+
+/* The records of a ring change stay on the servers for some seconds after its end, and the values
+ * of conflicts stay until an operator deletes them. ARGV[1] is the epoch of the change. */
+#define COUNT_SCRIPT                                                                          \
+	"local conflicts = '" RESP_OWN_PREFIX "conflicts' "                                   \
+	"local n = redis.call('DBSIZE') - redis.call('EXISTS', KEYS[1], KEYS[2], conflicts) " \
+	"for _, word in ipairs({'moved', 'kept', 'tags', 'parts', 'room'}) do "               \
+	"local key = '" RESP_OWN_PREFIX "' .. word .. ':' .. ARGV[1] "                        \
+	"n = n - redis.call('EXISTS', key, key .. '-r') end "                                 \
+	"for _, key in ipairs(redis.call('HKEYS', conflicts)) do "                            \
+	"n = n - redis.call('EXISTS', key) end return n"
+
+bool all_has_own_keys(const struct server_pool *pool)
+{
+	return pool->checks_labels && pool->cluster[0];
+}
+
+/* `mode`: SYNC, ASYNC or empty. */
+static void put_flush(const struct server_pool *pool, struct slice mode, struct scratch *out)
+{
+	/* Only stores have labels, and a store always has `failover: error`. The servers of other
+	 * pools need not allow scripts for a flush. */
+	if (all_has_own_keys(pool) && pool->spec->failover == FAILOVER_ERROR) {
+		resp_put_head(out, '*', mode.n > 0 ? 5 : 4);
+		resp_put_bulk(out, SLICE("EVAL"));
+		resp_put_bulk(out, SLICE(FLUSH_SCRIPT));
+		resp_put_bulk(out, SLICE("1"));
+		resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
+	} else {
+		resp_put_head(out, '*', mode.n > 0 ? 2 : 1);
+		resp_put_bulk(out, SLICE("FLUSHDB"));
+	}
+	if (mode.n > 0) resp_put_bulk(out, mode);
+}
+
+static void put_count(const struct server_pool *pool, struct scratch *out)
+{
+	struct scratch epoch = { 0 };
+	scratch_put_u64(&epoch, pool->label_spec->ring_epoch);
+	resp_put_head(out, '*', 6);
+	resp_put_bulk(out, SLICE("EVAL"));
+	resp_put_bulk(out, SLICE(COUNT_SCRIPT));
+	resp_put_bulk(out, SLICE("2"));
+	resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
+	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
+	resp_put_bulk(out, scratch_slice(&epoch));
+	scratch_fini(&epoch);
+}
+
+void all_put_command(const struct server_pool *pool, const struct op_info *info, struct slice head,
+		     struct scratch *out)
+{
+	const bool is_redis = pool->codec->protocol == PROTOCOL_REDIS;
+	if (is_redis && (info->id == RESP_FLUSHALL || info->id == RESP_FLUSHDB))
+		put_flush(pool, argument(head, 1), out);
+	else if (is_redis && info->id == RESP_DBSIZE && all_has_own_keys(pool))
+		put_count(pool, out);
+	else scratch_puts(out, head);
+}

@@ -1,0 +1,46 @@
+/* multi_all.h - commands for all servers: which servers get one, and what each server is sent.
+ *
+ * A command that changes the servers (a flush, FUNCTION LOAD, CONFIG SET) must reach every server
+ * that can answer for a key, now or later. Those are the servers of each pool behind the listener's
+ * route, of both rings while a ring changes, and of the pools that `failover` names. An ejected
+ * server gets no requests, so such a command fails until the server is back.
+ *
+ * Other commands (DBSIZE, SCRIPT LOAD, `stats items`) go to the servers that answer for keys now.
+ *
+ * Threads:   the worker's own.
+ * Ownership: a plan borrows from the snapshot, and owns its arrays until all_plan_fini().
+ * Errors:    a plan says why the command must not be sent.
+ */
+#ifndef TWINRING_PROXY_ROUTES_MULTI_ALL_H
+#define TWINRING_PROXY_ROUTES_MULTI_ALL_H
+
+#include "proxy/core/request.h"
+
+struct all_plan {
+	const struct route **leaves; /* the servers that get the command */
+	uint32_t leaf_count;
+	/* The name of an ejected server that misses the command, or NULL. The client must get an
+	 * error. Unless `err` is set, the other servers get the command all the same. */
+	const char *ejected;
+	enum err err;		/* send nothing, and fail with this error */
+	struct scratch refusal; /* if not empty: send nothing, and give this reply */
+};
+
+/* Plan the command `info`, whose text is `head`, for a client that enters at `entry`. */
+void all_plan_init(struct all_plan *plan, const struct route *entry,
+		   const struct snapshot_view *view, const struct op_info *info, struct slice head);
+void all_plan_fini(struct all_plan *plan);
+/* If the plan forbids the command, answer `req` at the end of the turn and return true. */
+bool all_plan_refuses(const struct all_plan *plan, struct request *req);
+
+/* The name of an ejected server whose keys a listing of the pool would leave out, or NULL. */
+const char *all_unlisted_server(const struct server_pool *pool);
+/* True if the pool's servers may hold keys of Twinring itself, which clients must not count. */
+bool all_has_own_keys(const struct server_pool *pool);
+
+/* Append what a server of `pool` gets for the command. FLUSHALL empties only the pool's database.
+ * A flush keeps the label of a store, and DBSIZE does not count it. */
+void all_put_command(const struct server_pool *pool, const struct op_info *info, struct slice head,
+		     struct scratch *out);
+
+#endif

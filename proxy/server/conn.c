@@ -1,0 +1,866 @@
+#include "proxy/server/conn.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/base/mutation.h"
+#include "common/net/net.h"
+#include "common/net/tls.h"
+#include "common/proto/memcached/codec_mc.h"
+#include "common/proto/redis/resp_commands.h"
+#include "proxy/core/inbuf.h"
+
+enum {
+	CONN_CHUNK = 4096 - 64, /* bytes of requests gathered in one piece, once there are many */
+	CONN_BIG_CHUNK = 16384 - 64,
+	CONN_IOV = 64,
+	CONNECT_TIMEOUT_MS = 1000, /* when the pool names none */
+	/* Bytes of replies that nobody awaits, and that are read all the same: while all replies
+	 * come too late, and while they are in time. */
+	LATE_MAX = 4 * 1024 * 1024,
+	UNWANTED_MAX = 64 * 1024 * 1024,
+	/* Memory of requests that no client waits for, once the oldest request has waited so long.
+	 * With what buffers waste, a server that stands still then costs less than 8 MiB. */
+	UNHEARD_MAX = 6 * 1024 * 1024,
+	UNHEARD_BURST_US = 10000,
+	TURN_BYTES = 128 * 1024, /* of one server, before it is the turn of the others */
+	SWEEP_US = 10000,	 /* how exact timeouts are                            */
+};
+
+static void conn_count(struct conn *c, enum server_metric m, uint64_t n)
+{
+	metric_add(&c->dest->stats->m[m], n);
+}
+
+static void conn_set_active(struct conn *c, bool active)
+{
+	if (c->is_active == active) return;
+	c->is_active = active;
+	if (!active) {
+		LIST_REMOVE(c, active);
+		return;
+	}
+	LIST_INSERT_HEAD(&c->core->active_conns, c, active);
+	if (!io_timer_armed(&c->core->sweep)) io_timer_set(&c->core->sweep, SWEEP_US);
+}
+
+static void conn_set_state(struct conn *c, enum conn_state state)
+{
+	assert(c->state != CONN_CLOSED);
+	c->state = (uint8_t)state;
+	conn_set_active(c, state != CONN_CLOSED && (state != CONN_READY || c->count > 0));
+}
+
+static void conn_mark_dirty(struct conn *c)
+{
+	if (c->dirty) return;
+	c->dirty = true;
+	c->dirty_next = c->core->dirty_conns;
+	c->core->dirty_conns = c;
+}
+
+static uint32_t conn_connect_timeout_ms(const struct conn *c)
+{
+	const struct pool_spec *spec = c->dest->pool->spec;
+	if (spec->connect_timeout_ms) return spec->connect_timeout_ms;
+	return spec->timeout_ms ? spec->timeout_ms : CONNECT_TIMEOUT_MS;
+}
+
+/* --- opening ------------------------------------------------------------------------------- */
+
+static void conn_on_event(int fd, short what, void *owner);
+
+/* XOR the tag of the server process into the cas tokens of all waiting requests. A second call
+ * restores them. */
+static void conn_tag_queue(struct conn *c)
+{
+	for (struct request *req = c->head; req; req = req->dest_next)
+		if (req->info->tags & OP_TAGS_SENT)
+			c->dest->pool->codec->tag_sent((char *)req->sent.p, req->sent.n, c->tag);
+}
+
+/* Learn from the last reply of the handshake which server process is behind the connection. */
+static void conn_learn_tag(struct conn *c, struct slice reply)
+{
+	const struct server_pool *pool = c->dest->pool;
+	const struct server_spec *server = c->dest->server->spec;
+	if (!pool->spec->cas_tags || !pool->codec->tag || MUTATED(CASTAG)) return;
+	struct scratch name = { 0 };
+	scratch_printf(&name, "%s %s:%u", server->ring_name, server->host, server->port);
+	c->tag = pool->codec->tag(reply, scratch_slice(&name));
+	scratch_fini(&name);
+}
+
+static const struct op_info *conn_ask(struct conn *c, struct scratch *out)
+{
+	const struct codec *codec = c->dest->pool->codec;
+	if (!codec->knows_meta) return conn_redis_ask(c, out);
+	if (c->dest->meta == DEST_META_UNASKED || c->question == CONN_HAS_ASKED) return NULL;
+	c->question = CONN_ASKS_VERSION;
+	return codec->probe(out);
+}
+
+/* Send the next handshake request, or begin to carry requests when there is none left. */
+static void conn_greet(struct conn *c)
+{
+	struct core *core = c->core;
+	scratch_clear(&core->aside);
+	const struct server_pool *pool = c->dest->pool;
+	c->greeting_info = pool->codec->handshake(pool->spec, core->client_name, c->resp,
+						  c->greeting, &core->aside);
+	if (!c->greeting_info) c->greeting_info = conn_ask(c, &core->aside);
+	if (c->greeting_info) {
+		conn_set_state(c, CONN_GREETING);
+		outq_copy(&core->bufs, &c->hello, core->aside.p, core->aside.n, BUF_SMALL);
+	} else {
+		conn_set_state(c, CONN_READY);
+		c->deadline_us = 0;
+		if (c->tag) conn_tag_queue(c);
+	}
+	conn_mark_dirty(c);
+}
+
+static void conn_on_connected(struct conn *c)
+{
+	io_watch_set(&c->watch, IO_READ);
+	c->greeting = 0;
+	conn_greet(c);
+}
+
+struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
+{
+	const struct pool_server *server = d->server;
+	if (server->addr.len == 0) {
+		*err_out = ERR_UNRESOLVED;
+		return NULL;
+	}
+	metric_add(&d->stats->m[SERVER_connects], 1);
+	bool pending;
+	int fd = tls_connect(d->pool->tls, server->spec->host, &server->addr,
+			     d->pool->spec->keepalive, &pending);
+	if (fd < 0) {
+		*err_out = net_err(errno);
+		metric_add(&d->stats->m[SERVER_connect_err], 1);
+		return NULL;
+	}
+	struct conn *c = xcalloc(1, sizeof(*c));
+	c->dest = d;
+	c->core = d->core;
+	c->fd = fd;
+	c->lane = lane;
+	c->resp = dest_lane_dialect(d, lane);
+	c->tail = &c->head;
+	io_watch_init(&c->watch, &c->core->loop, fd, conn_on_event, c);
+	metric_add(&d->stats->m[SERVER_server_connections], 1);
+	c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
+	if (pending) {
+		conn_set_state(c, CONN_CONNECTING);
+		io_watch_set(&c->watch, IO_WRITE);
+	} else {
+		conn_on_connected(c);
+	}
+	return c;
+}
+
+/* --- closing ------------------------------------------------------------------------------- */
+
+static void conn_free(struct garbage *g)
+{
+	struct conn *c = (struct conn *)((char *)g - offsetof(struct conn, garbage));
+	free(c->scripts);
+	free(c);
+}
+
+/* Does the end of this connection count as a failure of the server? */
+static bool conn_end_is_failure(const struct conn *c, enum err e)
+{
+	const struct dest *d = c->dest;
+	if (e == ERR_NONE || e == ERR_SHUTDOWN) return false;
+	/* Clients cause these: they ask for a reply over our limit, or for RESP3 from an old
+	 * server. */
+	if (e == ERR_REPLY_TOO_LARGE || e == ERR_LATE || e == ERR_NO_META || e == ERR_NO_RESP3)
+		return false;
+	/* Our topology is at fault. */
+	if (e == ERR_OLD_RING || e == ERR_STALE) return false;
+	if (e == ERR_CONNECT && c->state == CONN_GREETING && c->resp == 3) return false;
+	/* Once a server is marked down, only its probe can add to its failures. */
+	return d->state == DEST_READY || d->probe == c;
+}
+
+static void conn_fail(const struct conn *c, struct request *req, enum err e)
+{
+	const char *server = c->dest->server->spec->ring_name;
+	const bool was_sent = req->queued_at < c->sent_bytes;
+	if (!was_sent) req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
+	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
+	/* An open connection still sends a request that has timed out. */
+	if (was_sent || c->state != CONN_CLOSED) request_fail_in_doubt(req, e, server);
+	else request_fail(req, e, server);
+}
+
+/* Answer the requests of a closed connection with the reason. */
+static void conn_fail_queue(struct conn *c, struct request *req, enum err e)
+{
+	while (req) {
+		struct request *next = req->dest_next;
+		if (req->flags & REQ_EXPIRED) metric_sub(&c->dest->stats->m[SERVER_unresolved], 1);
+		else c->core->in_flight--;
+		if ((req->flags & REQ_AWAITED) &&
+		    (!(req->flags & REQ_EXPIRED) || req->wants_late)) {
+			req->flags &= (uint8_t)~REQ_QUEUED;
+			conn_fail(c, req, e);
+		} else {
+			request_unqueue(c->core, req);
+		}
+		req = next;
+	}
+}
+
+void conn_close(struct conn *c, enum err e)
+{
+	if (c->state == CONN_CLOSED) return;
+	struct dest *d = c->dest;
+	struct core *core = c->core;
+	bool quarantined = c->state == CONN_QUARANTINE;
+	bool blame = !quarantined && conn_end_is_failure(c, e);
+	if (e == ERR_DESYNC || e == ERR_REPLY_TOO_LARGE) conn_count(c, SERVER_desync, 1);
+	conn_redis_abandon(c);
+	conn_set_state(c, CONN_CLOSED);
+	if (quarantined) LIST_REMOVE(c, quarantine);
+	io_watch_stop(&c->watch);
+	io_close(c->fd);
+	metric_sub(&d->stats->m[SERVER_server_connections], 1);
+	metric_sub(&d->stats->m[SERVER_in_queue], c->unsent);
+	metric_sub(&d->stats->m[SERVER_out_queue], c->count - c->unsent);
+	struct request *orphans = c->head;
+	c->head = c->cursor = NULL;
+	c->count = c->unsent = 0;
+	outq_clear(&core->bufs, &c->out);
+	outq_clear(&core->bufs, &c->hello);
+	if (c->in) buf_unref(c->in);
+	c->in = NULL;
+	dest_ref(d); /* the last request may be what keeps it */
+	dest_on_conn_gone(d, c);
+	if (blame) dest_on_failure(d, e);
+	conn_fail_queue(c, orphans, e == ERR_NONE ? ERR_CLOSED : e);
+	core_discard(core, &c->garbage, conn_free);
+	dest_unref(d);
+}
+
+void conn_retire(struct conn *c, uint64_t grace_us)
+{
+	if (c->state != CONN_READY || c->count == 0) {
+		conn_close(c, c->count ? ERR_TIMEOUT : ERR_NONE);
+		return;
+	}
+	conn_redis_abandon(c);
+	conn_set_state(c, CONN_QUARANTINE);
+	c->deadline_us = core_now(c->core) + grace_us;
+	LIST_INSERT_HEAD(&c->dest->quarantine, c, quarantine);
+	dest_on_conn_gone(c->dest, c);
+}
+
+/* A server may close an idle connection at the moment when it is needed again. If no byte of the
+ * waiting requests has been sent, another connection can carry them. */
+static bool conn_move_queue(struct conn *c)
+{
+	struct dest *d = c->dest;
+	enum err e;
+	if (c->state != CONN_READY || !c->carried || !c->head || dest_lane_is_own(d, c->lane) ||
+	    c->head->queued_at != c->sent_bytes || d->lanes[c->lane] != c)
+		return false;
+	struct conn *fresh = conn_open(d, c->lane, &e);
+	if (!fresh) return false;
+	if (c->tag) conn_tag_queue(c);
+	d->lanes[c->lane] = fresh;
+	fresh->head = c->head;
+	fresh->tail = c->tail;
+	fresh->cursor = c->cursor;
+	fresh->count = c->count;
+	fresh->unsent = c->unsent;
+	fresh->out = c->out;
+	fresh->queued_bytes = c->queued_bytes;
+	fresh->sent_bytes = c->sent_bytes;
+	c->out = (struct outq){ 0 };
+	c->head = c->cursor = NULL;
+	c->tail = &c->head;
+	c->count = c->unsent = 0;
+	conn_set_active(fresh, true);
+	conn_mark_dirty(fresh);
+	return true;
+}
+
+/* The connection is broken, by them or on the way. */
+static void conn_break(struct conn *c, bool eof)
+{
+	if (eof || errno == ECONNRESET || errno == EPIPE) conn_redis_forget(c);
+	conn_count(c, eof ? SERVER_server_eof : SERVER_server_err, 1);
+	bool idle = c->count == 0 && c->state != CONN_GREETING;
+	if (eof) dest_ask_again(c->dest);
+	if (c->carried) dest_look_again(c->dest);
+	conn_close(c, idle || conn_move_queue(c) ? ERR_NONE : ERR_CLOSED);
+}
+
+/* --- sending ------------------------------------------------------------------------------- */
+
+static bool buf_contains(const struct buf *b, struct slice s)
+{
+	return b && s.p >= b->data && s.p < b->data + b->cap;
+}
+
+/* Some requests are kept until their reply, with their whole chunk. So the first one is small. */
+static size_t conn_chunk(const struct outq *q)
+{
+	return q->bytes == 0 ? BUF_SMALL : q->bytes < CONN_CHUNK ? CONN_CHUNK : CONN_BIG_CHUNK;
+}
+
+/* kept: the bytes are needed until the reply comes, which may take long. */
+static inline void conn_put(struct conn *c, struct request *req, struct slice bytes, bool kept)
+{
+	bool refer = bytes.n >= BUF_REF_MIN && buf_contains(req->in, bytes);
+	struct buf *in = refer ? req->in : NULL;
+	if (kept && in && !buf_is_fair(in, bytes.n)) in = NULL;
+	outq_put(&c->core->bufs, &c->out, in, bytes, conn_chunk(&c->out));
+}
+
+/* Tag the cas token now, or when the handshake has told the tag of the server process. */
+static void conn_tag(struct conn *c, struct request *req)
+{
+	bool known = c->state == CONN_READY && c->tag;
+	if (req->info->tags & (OP_TAGS_REPLY | OP_TAGS_TELL)) req->flags |= REQ_TAGGED;
+	if (known && (req->info->tags & OP_TAGS_SENT))
+		c->dest->pool->codec->tag_sent((char *)req->sent.p, req->sent.n, c->tag);
+}
+
+void conn_queue(struct conn *c, struct request *req)
+{
+	struct core *core = c->core;
+	if (c->label_due_us) conn_redis_reread_label(c, req);
+	if (req->info->scripts) conn_look_for_scripts(c, req);
+	req->queued_at = c->queued_bytes;
+	c->queued_bytes += req->head.n + req->body.n;
+	conn_put(c, req, req->head, req->info->keep_sent);
+	if (req->info->keep_sent) {
+		const struct seg *s = c->out.tail;
+		req->sent =
+		    (struct slice){ s->buf->data + s->off + s->len - req->head.n, req->head.n };
+		req->sent_buf = buf_ref(s->buf);
+		if (req->info->tags) conn_tag(c, req);
+	}
+	if (req->body.n > 0) conn_put(c, req, req->body, false);
+	uint32_t timeout_ms = c->dest->pool->spec->timeout_ms;
+	if (!req->deadline_us && timeout_ms)
+		req->deadline_us = core_now(core) + timeout_ms * 1000ull;
+	req->flags |= REQ_QUEUED;
+	req->dest_next = NULL;
+	*c->tail = req;
+	c->tail = &req->dest_next;
+	if (!c->cursor) c->cursor = req;
+	c->count++;
+	c->unsent++;
+	core->in_flight++;
+	conn_count(c, SERVER_requests, 1);
+	conn_count(c, SERVER_in_queue, 1);
+	conn_set_active(c, true);
+	conn_mark_dirty(c);
+}
+
+bool conn_takes_unheard(struct conn *c, const struct request *req)
+{
+	/* Replies do not count down, which would cost every request something. So the sum is made
+	 * anew when it seems too large, unless the queue has stood still since the last time. */
+	const uint64_t oldest_at = c->head ? c->head->queued_at : c->queued_bytes;
+	if (c->unheard_bytes >= UNHEARD_MAX && c->unheard_from != oldest_at) {
+		c->unheard_from = oldest_at;
+		c->unheard_bytes = 0;
+		for (const struct request *r = c->head; r; r = r->dest_next)
+			c->unheard_bytes += r->unheard_bytes;
+	}
+	if (c->unheard_bytes >= UNHEARD_MAX && c->head &&
+	    core_now(c->core) >= c->head->start_us + UNHEARD_BURST_US) {
+		conn_count(c, SERVER_unheard_dropped, 1);
+		return false;
+	}
+	c->unheard_bytes += req->unheard_bytes;
+	return true;
+}
+
+/* The queue has to wait: copy what would keep large buffers. */
+static void conn_settle(struct conn *c)
+{
+	outq_settle(&c->core->bufs, &c->out, conn_chunk(&c->out));
+}
+
+/* Tell the requests that have just left how long they had to wait. */
+static __attribute__((cold, noinline)) void conn_end_stall(struct conn *c)
+{
+	uint32_t earlier = c->count - c->unsent;
+	uint64_t now = core_now(c->core);
+	c->stalled = false;
+	for (struct request *req = c->head; req; req = req->dest_next) {
+		if (earlier > 0) earlier--;
+		else req->waited_us = (uint32_t)(now - req->start_us);
+	}
+}
+
+/* Everything queued has left. */
+static void conn_all_sent(struct conn *c)
+{
+	if (c->stalled) conn_end_stall(c);
+	metric_sub(&c->dest->stats->m[SERVER_in_queue], c->unsent);
+	conn_count(c, SERVER_out_queue, c->unsent);
+	c->unsent = 0;
+}
+
+/* Also what hash_send() and dest_send() did in this turn: one look here costs less than one for
+ * each request there. */
+static __attribute__((cold, noinline)) void conn_trace_flush(const struct conn *c)
+{
+	const char *server = c->dest->server->spec->ring_name;
+	for (const struct request *req = c->head; req; req = req->dest_next) {
+		if (!(req->flags & REQ_TRACED) || req->queued_at < c->sent_bytes) continue;
+		if (req->cmd) trace_line(req, "hash_send", "to server %s", server);
+		trace_line(req, "dest_send", "%u requests wait for server %s", c->count, server);
+		trace_line(req, "conn_flush", "%u requests leave together", c->unsent);
+	}
+}
+
+void conn_flush(struct conn *c)
+{
+	if (c->state == CONN_CLOSED) return;
+	if (c->core->traces && c->state == CONN_READY) conn_trace_flush(c);
+	if (c->state != CONN_READY && c->state != CONN_QUARANTINE) {
+		conn_settle(c);
+		c->stalled = true;
+	}
+	if (c->state == CONN_CONNECTING) return;
+	struct outq *q = c->state == CONN_GREETING ? &c->hello : &c->out;
+	while (q->bytes > 0) {
+		struct iovec iov[CONN_IOV];
+		int n = outq_iov(q, iov, CONN_IOV);
+		ssize_t sent = io_writev(c->fd, iov, n);
+		if (sent < 0) {
+			if (errno == EINTR) continue;
+			if (errno == EAGAIN) {
+				conn_settle(c);
+				c->stalled = true;
+				io_watch_set(&c->watch, IO_READ | IO_WRITE);
+				return;
+			}
+			conn_break(c, false);
+			return;
+		}
+		if (q == &c->out) { /* a greeting is nobody's request */
+			conn_count(c, SERVER_request_bytes, (uint64_t)sent);
+			c->sent_bytes += (uint64_t)sent;
+		}
+		outq_consume(&c->core->bufs, q, (size_t)sent);
+	}
+	io_watch_set(&c->watch, IO_READ);
+	if (c->state != CONN_GREETING) conn_all_sent(c);
+}
+
+/* --- receiving ----------------------------------------------------------------------------- */
+
+static void conn_pop(struct conn *c, struct request *req)
+{
+	c->head = req->dest_next;
+	if (!c->head) c->tail = &c->head;
+	if (c->cursor == req) c->cursor = req->dest_next;
+	c->count--;
+	/* A server may answer before the last byte of what it refuses has left. */
+	if (c->count < c->unsent) {
+		c->unsent--;
+		metric_sub(&c->dest->stats->m[SERVER_in_queue], 1);
+	} else {
+		metric_sub(&c->dest->stats->m[SERVER_out_queue], 1);
+	}
+	if (c->count > 0) return;
+	c->late_bytes = 0;
+	if (c->state == CONN_READY) conn_set_active(c, false);
+}
+
+static void conn_tag_answer(struct conn *c, const struct request *req, struct answer *a)
+{
+	struct scratch *out = &c->core->aside;
+	a->tag = c->tag;
+	if (!c->tag || a->kind != REPLY_HIT || !(req->info->tags & OP_TAGS_REPLY)) return;
+	scratch_clear(out);
+	c->dest->pool->codec->tag_reply(req->info, a->bytes, c->tag, out);
+	a->bytes = scratch_slice(out);
+	a->buf = NULL;
+	if (req->ends) req->ends->known = false;
+}
+
+/* While a ring changes, what was sent must be known to be done, or never to be, before the next
+ * step: a connection waits for its replies as long as it takes. */
+static bool conn_must_wait(const struct conn *c)
+{
+	return c->dest->pool->in_transition;
+}
+
+static bool conn_is_awaited(const struct request *req)
+{
+	return (req->flags & (REQ_AWAITED | REQ_EXPIRED)) == REQ_AWAITED;
+}
+
+/* `n` bytes of a large reply are here that no client waits for, and it holds up all replies behind
+ * it: better close the connection. But not if a write on it could run after later writes on the
+ * next connection. With a server_id it cannot: the next connection has this one closed first. */
+static bool conn_should_give_up(const struct conn *c, const struct request *req, size_t n)
+{
+	if (conn_is_awaited(req)) return false;
+	uint32_t most = req->flags & REQ_EXPIRED ? LATE_MAX : UNWANTED_MAX;
+	if (c->late_bytes + n <= most || conn_must_wait(c)) return false;
+	return c->server_id || !conn_redis_has_writes(c);
+}
+
+static __attribute__((cold, noinline)) void
+conn_trace_reply(struct conn *c, struct request *req, size_t bytes, const struct reply *reply)
+{
+	static const char *const kinds[] = {
+		[REPLY_HIT] = "hit", [REPLY_MISS] = "miss", [REPLY_ERROR] = "error"
+	};
+	request_trace(req, "conn_on_read", "from server %s", c->dest->server->spec->ring_name);
+	request_trace(req, "codec->parse_reply", "%zu bytes: %s", bytes, kinds[reply->kind]);
+	request_trace(req, "request_reply", "after %llu us%s",
+		      (unsigned long long)(core_now(c->core) - req->start_us),
+		      req->flags & REQ_EXPIRED	 ? ", too late"
+		      : req->flags & REQ_AWAITED ? ""
+						 : ", and the client is gone");
+}
+
+/* True: it came too late, and is dropped, but for requests that want it. */
+static __attribute__((cold, noinline)) bool conn_deliver_rare(struct conn *c, struct request *req,
+							      struct slice bytes,
+							      const struct reply *reply)
+{
+	if (req->flags & REQ_TRACED) conn_trace_reply(c, req, bytes.n, reply);
+	if (!(req->flags & REQ_EXPIRED)) return false;
+	conn_count(c, SERVER_late_replies, 1);
+	metric_sub(&c->dest->stats->m[SERVER_unresolved], 1);
+	if (!(req->flags & REQ_AWAITED) || !req->wants_late) {
+		request_unqueue(c->core, req);
+		return true;
+	}
+	req->flags &= (uint8_t)~REQ_QUEUED;
+	request_reply(req, &(struct answer){ .bytes = bytes,
+					     .kind = reply->kind,
+					     .server = c->dest->server->spec->ring_name });
+	return true;
+}
+
+static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
+			 const struct reply *reply)
+{
+	struct request *req = c->head;
+	struct core *core = c->core;
+	conn_pop(c, req);
+	conn_count(c, SERVER_responses, 1);
+	if (!conn_is_awaited(req)) c->late_bytes += bytes.n;
+	if (reply->kind == REPLY_ERROR) conn_count(c, SERVER_error_replies, 1);
+	if (reply->kind == REPLY_ERROR && req->info->scripts) conn_on_script_error(c, bytes);
+	/* One look for what is rare. */
+	if (req->flags & (REQ_EXPIRED | REQ_TRACED) && conn_deliver_rare(c, req, bytes, reply))
+		return;
+	/* A server that loads its data answers with errors that clients understand. It counts as
+	 * down only where auto_eject_hosts lets the pool go on without it. */
+	if (reply->unhealthy && c->dest->pool->spec->auto_eject_hosts)
+		dest_on_failure(c->dest, ERR_UNFIT);
+	else dest_on_success(c->dest, req, bytes, reply);
+	c->carried = true;
+	core->in_flight--;
+	core->turn_replies++;
+	hist_record(&c->dest->stats->latency, core_now(core) - req->start_us);
+	if (!(req->flags & REQ_AWAITED)) {
+		request_unqueue(core, req);
+		return;
+	}
+	req->flags &= (uint8_t)~REQ_QUEUED;
+	struct answer a = { .bytes = bytes,
+			    .buf = buf,
+			    .kind = reply->kind,
+			    .hits = reply->hits,
+			    .server = c->dest->server->spec->ring_name };
+	if (req->flags & REQ_TAGGED) conn_tag_answer(c, req, &a);
+	request_reply(req, &a);
+}
+
+static bool conn_holds_meta(const struct conn *c)
+{
+	for (const struct request *req = c->head; req; req = req->dest_next)
+		if (mc_shape_is_meta(req->info->shape)) return true;
+	return false;
+}
+
+/* The waiting requests may hold meta commands, as the server was thought to know them. An old
+ * memcached would run their values as commands, so the connection has to be closed. */
+static enum err conn_on_version(struct conn *c, struct slice bytes)
+{
+	struct dest *d = c->dest;
+	bool was_lacking = d->meta == DEST_META_LACKING;
+	c->question = CONN_HAS_ASKED;
+	dest_on_version(d, bytes);
+	if (d->meta == DEST_META_LACKING && !was_lacking && conn_holds_meta(c)) return ERR_NO_META;
+	conn_greet(c);
+	return ERR_NONE;
+}
+
+/* One handshake reply. Other than ERR_NONE: the connection is of no use. */
+static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struct reply *reply)
+{
+	if (c->question == CONN_ASKS_VERSION) return conn_on_version(c, bytes);
+	if (c->question != CONN_ASKS_NOTHING) {
+		enum err e = conn_redis_answer(c, bytes, reply);
+		if (e == ERR_OLD_RING || e == ERR_STALE) dest_on_old_topology(c->dest, c, e);
+		if (e == ERR_NONE) conn_greet(c);
+		return e;
+	}
+	if (c->greeting_info == &resp_command_at(RESP_HELLO)->op &&
+	    dest_resp3_on_hello(c->dest, bytes))
+		return ERR_NO_RESP3;
+	if (reply->kind == REPLY_ERROR) {
+		int n = bytes.n > 120 ? 120 : (int)bytes.n;
+		log_warn("server %s refused our %s: %.*s", c->dest->server->spec->ring_name,
+			 c->greeting_info->name, n, bytes.p);
+		return conn_refusal(bytes);
+	}
+	conn_learn_tag(c, bytes);
+	c->greeting++;
+	conn_greet(c);
+	return ERR_NONE;
+}
+
+/* Cut one reply off data[0..n). Returns its length, or 0 when it is incomplete or when the
+ * connection was closed because it cannot be trusted. */
+static size_t conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n)
+{
+	bool greeting = c->state == CONN_GREETING;
+	struct request *req = c->head;
+	const struct op_info *info = greeting ? c->greeting_info : req ? req->info : NULL;
+	/* A reply cannot come before its request was sent. */
+	if (!info || (!greeting && req->queued_at >= c->sent_bytes)) {
+		log_warn("server %s sent %zu bytes that answer no request",
+			 c->dest->server->spec->ring_name, n);
+		conn_close(c, ERR_DESYNC);
+		return 0;
+	}
+	struct reply reply = { 0 };
+	struct slice sent = { 0 };
+	if (!greeting) sent = req->sent;
+	c->resume.ends = greeting ? NULL : req->ends;
+	enum parse_result r =
+	    c->dest->pool->codec->parse_reply(info, sent, data, n, &c->resume, &reply);
+	if (r == PARSE_NEED) {
+		if (!greeting && conn_should_give_up(c, req, n)) {
+			log_warn("server %s: connection closed, as clients do not wait for its "
+				 "large replies",
+				 c->dest->server->spec->ring_name);
+			conn_close(c, ERR_LATE);
+			return 0;
+		}
+		size_t least = c->resume.base.need > n ? c->resume.base.need : n + 1;
+		if (least <= c->core->reply_max) return 0;
+		log_warn("server %s: a reply of %zu bytes or more is over the limit",
+			 c->dest->server->spec->ring_name, least);
+		conn_close(c, ERR_REPLY_TOO_LARGE);
+		return 0;
+	}
+	if (r != PARSE_OK) {
+		log_warn("server %s sent no legal reply to %s", c->dest->server->spec->ring_name,
+			 info->name);
+		conn_close(c, ERR_DESYNC);
+		return 0;
+	}
+	reply_resume_reset(&c->resume);
+	struct slice bytes = { data, reply.n };
+	if (!greeting) {
+		conn_deliver(c, bytes, b, &reply);
+		if (reply.close) conn_close(c, c->count > 0 ? ERR_CLOSED : ERR_NONE);
+	} else {
+		enum err e = conn_on_greeting(c, bytes, &reply);
+		if (e != ERR_NONE) conn_close(c, e);
+		if (e != ERR_NONE) return 0;
+	}
+	return reply.n;
+}
+
+static void conn_on_end(struct conn *c, ssize_t got)
+{
+	if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
+	conn_break(c, got == 0);
+}
+
+static bool conn_read_rest(struct conn *c, struct buf *b, size_t at)
+{
+	if (c->state == CONN_CLOSED) return false;
+	size_t got = inbuf_read_rest(c->core, c->fd, b, at, c->resume.base.need);
+	if (got > 0) conn_count(c, SERVER_response_bytes, got);
+	return got > 0;
+}
+
+/* Read once, and deliver each whole reply. Returns how many bytes were read; 0: none, or the
+ * connection is closed. *full_out: there may be more to read. */
+static size_t conn_read(struct conn *c, bool *full_out)
+{
+	ssize_t got;
+	struct buf *b = inbuf_read(c->core, c->fd, &c->in, c->resume.base.need, &got, full_out);
+	if (!b) {
+		conn_on_end(c, got);
+		return 0;
+	}
+	if (c->state != CONN_GREETING) conn_count(c, SERVER_response_bytes, (uint64_t)got);
+	size_t at = inbuf_at(c->core, b);
+	while (at < b->len && c->state != CONN_CLOSED) {
+		size_t n = conn_parse_one(c, b, b->data + at, b->len - at);
+		if (n == 0 && !conn_read_rest(c, b, at)) break;
+		at += n;
+	}
+	if (c->state == CONN_CLOSED) {
+		if (b != c->core->rbuf) buf_unref(b);
+		return 0;
+	}
+	inbuf_keep(c->core, b, at, c->resume.base.need, &c->in);
+	return (size_t)got;
+}
+
+/* A read ends where a large reply ends. The next ones are read in the same turn: with one reply in
+ * each turn, and pauses in between, a queue of large replies took seconds. */
+static void conn_on_read(struct conn *c)
+{
+	size_t sum = 0, got;
+	bool full;
+	do sum += got = conn_read(c, &full);
+	while (got > 0 && full && c->count > 0 && sum < TURN_BYTES);
+	if (got > 0 && full && c->count > 0) c->core->turn_left_some = true;
+	if (c->state == CONN_QUARANTINE && c->count == 0) {
+		struct dest *d = c->dest;
+		conn_redis_forget(c);
+		conn_close(c, ERR_NONE);
+		dest_on_drained(d);
+	}
+}
+
+static void conn_on_event(int fd, short what, void *owner)
+{
+	struct conn *c = owner;
+	if (c->state == CONN_CLOSED) return;
+	if (c->state == CONN_CONNECTING) {
+		int why = io_connect_result(fd);
+		if (why != 0) {
+			conn_count(c, SERVER_connect_err, 1);
+			conn_close(c, net_err(why));
+			return;
+		}
+		conn_on_connected(c);
+		return;
+	}
+	if (what & IO_WRITE) conn_flush(c);
+	if ((what & IO_READ) && c->state != CONN_CLOSED) conn_on_read(c);
+}
+
+/* --- timing out ---------------------------------------------------------------------------- */
+
+void conn_shorten(struct conn *c, uint64_t deadline_us)
+{
+	c->cursor = NULL;
+	for (struct request *req = c->head; req; req = req->dest_next) {
+		if (req->flags & REQ_EXPIRED) continue;
+		if (!c->cursor) c->cursor = req;
+		if (!req->deadline_us || req->deadline_us > deadline_us)
+			req->deadline_us = deadline_us;
+	}
+}
+
+/* Take a watched request out of the queue, where `link` leads to it or to one before it. Returns
+ * where to begin the search for the next. */
+static struct request **conn_release(struct conn *c, struct request **link, struct request *req)
+{
+	while (*link != req) link = &(*link)->dest_next;
+	*link = request_stand_in(c->core, req);
+	if (c->tail == &req->dest_next) c->tail = &(*link)->dest_next;
+	return link;
+}
+
+static void conn_expire(struct conn *c, uint64_t now_us)
+{
+	if (c->state == CONN_CLOSED) return;
+	if (c->deadline_us && c->deadline_us <= now_us) {
+		if (c->state == CONN_QUARANTINE && conn_must_wait(c)) return;
+		if (c->state != CONN_QUARANTINE) conn_count(c, SERVER_connect_err, 1);
+		conn_close(c, c->state == CONN_QUARANTINE ? ERR_NONE : ERR_CONNECT_TIMEOUT);
+		return;
+	}
+	uint32_t expired = 0;
+	struct request **link = &c->head;
+	while (c->cursor && c->cursor->deadline_us <= now_us) {
+		struct request *req = c->cursor;
+		c->cursor = req->dest_next;
+		if (req->deadline_us == 0 || (req->flags & REQ_EXPIRED)) continue;
+		req->flags |= REQ_EXPIRED;
+		c->core->in_flight--;
+		expired++;
+		/* The request keeps its place: the reply may still come, and is dropped then. */
+		if (!(req->flags & REQ_AWAITED)) continue;
+		if (req->watch) link = conn_release(c, link, req);
+		conn_fail(c, req, ERR_TIMEOUT);
+	}
+	if (expired > 0) {
+		conn_count(c, SERVER_server_timedout, expired);
+		conn_count(c, SERVER_unresolved, expired);
+		if (c->state == CONN_READY) dest_on_timeouts(c->dest, expired);
+	}
+	/* Too few failed to mark the server down, and nobody asks it any more. */
+	struct request *oldest = c->head;
+	if (c->state == CONN_READY && oldest && (oldest->flags & REQ_EXPIRED) &&
+	    oldest->deadline_us + CONN_OWED_US <= now_us) {
+		if (conn_must_wait(c)) conn_retire(c, CONN_OWED_US);
+		else conn_close(c, ERR_TIMEOUT);
+	}
+}
+
+/* One timer for all timeouts of a worker; it stops when nothing is awaited. */
+static void conns_on_sweep(int fd, short what, void *owner)
+{
+	(void)fd;
+	(void)what;
+	struct core *core = owner;
+	uint64_t now = core_now(core);
+	struct conn *c, *next;
+	LIST_FOREACH_SAFE (c, &core->active_conns, active, next) {
+		conn_expire(c, now);
+	}
+	if (!LIST_EMPTY(&core->active_conns)) io_timer_set(&core->sweep, SWEEP_US);
+}
+
+/* --- all connections of a worker ----------------------------------------------------------- */
+
+void conns_init(struct core *core)
+{
+	LIST_INIT(&core->active_conns);
+	io_timer_init(&core->sweep, &core->loop, conns_on_sweep, core);
+}
+
+void conns_fini(struct core *core)
+{
+	io_timer_stop(&core->sweep);
+}
+
+void conns_flush(struct core *core)
+{
+	while (core->dirty_conns) {
+		struct conn *c = core->dirty_conns;
+		core->dirty_conns = c->dirty_next;
+		c->dirty = false;
+		conn_flush(c);
+	}
+}
+
+void conns_close(struct core *core)
+{
+	while (!LIST_EMPTY(&core->active_conns))
+		conn_close(LIST_FIRST(&core->active_conns), ERR_SHUTDOWN);
+}

@@ -1,0 +1,153 @@
+/* conn.h - one connection to a server: connect, handshake, send in batches, match replies to
+ * requests.
+ *
+ * Threads:   its worker's own.
+ * Ownership: its destination's. A connection that closes is freed at the end of the turn.
+ * Errors:    when a connection fails, each of its requests is answered with the reason, and the
+ *            destination counts the failure.
+ */
+#ifndef TWINRING_PROXY_SERVER_CONN_H
+#define TWINRING_PROXY_SERVER_CONN_H
+
+#include "common/model/pool/label.h"
+#include "proxy/server/destination.h"
+
+enum conn_state {
+	CONN_CONNECTING, /* waits for the kernel                                      */
+	CONN_GREETING,	 /* handshake under way: only its bytes are sent              */
+	CONN_READY,	 /* carries requests                                          */
+	CONN_QUARANTINE, /* takes no new requests; waits for the replies it is owed   */
+	CONN_CLOSED,
+};
+
+/* What a fresh connection asks after the handshake. For Redis see the end of this file. */
+enum conn_question {
+	CONN_ASKS_NOTHING, /* the handshake is still under way, or nothing is to be asked */
+	CONN_ASKS_VERSION, /* memcached: dest.meta */
+	CONN_ASKS_ID,
+	CONN_ASKS_MAY_KILL,
+	CONN_ASKS_KILL,
+	CONN_ASKS_LABEL,
+	CONN_HAS_ASKED,
+};
+
+struct conn {
+	struct io_watch watch;
+	struct dest *dest;
+	struct core *core;
+	LIST_ENTRY(conn) active;     /* core.active_conns, while something is awaited */
+	LIST_ENTRY(conn) quarantine; /* dest.quarantine                               */
+	struct conn *dirty_next;
+	bool dirty, is_active;
+	bool carried;  /* it has answered something in time */
+	bool stalled;  /* requests wait: it is not open yet, or its socket is full */
+	uint8_t state; /* enum conn_state; written by conn_set_state() */
+	uint8_t resp;  /* dialect it speaks: 2 or 3 */
+	uint16_t tag;  /* of the process behind it: codec.tag(); 0: not known (yet) */
+	uint32_t lane;
+	int fd;
+	uint64_t label_due_us; /* conn_redis_reread_label() from then on; 0: never */
+
+	struct request *head, **tail;	   /* unanswered, oldest first                  */
+	struct request *cursor;		   /* the oldest that has not timed out         */
+	uint32_t count;			   /* in the queue                              */
+	uint32_t unsent;		   /* of these, not wholly handed to the kernel */
+	uint64_t queued_bytes, sent_bytes; /* of requests, since it was opened */
+	uint64_t late_bytes;	/* of replies that nobody awaited, since the queue was empty */
+	uint64_t unheard_bytes; /* at least the sum of request.unheard_bytes in the queue ... */
+	uint64_t unheard_from;	/* ... last made when the oldest had this `queued_at`         */
+	uint64_t deadline_us;	/* CONNECTING, GREETING: give up then; QUARANTINE: close then */
+
+	uint32_t greeting;		     /* handshake requests answered so far */
+	const struct op_info *greeting_info; /* of the one under way, or NULL */
+	uint8_t question;		     /* enum conn_question: that under way */
+	uint64_t server_id; /* the server's number for it; 0: not known              */
+	uint64_t kill_id;   /* CONN_ASKS_KILL: which connection is to be closed      */
+	struct outq out;    /* requests       */
+	struct outq hello;  /* handshake      */
+	struct buf *in;	    /* an incomplete reply */
+	struct reply_resume resume;
+	struct conn_scripts *scripts; /* conn_scripts.c; NULL: it had nothing to do with any yet */
+	uint64_t idle_since_us, idle_from; /* since then queued_bytes has been idle_from */
+	struct garbage garbage;
+};
+
+enum { CONN_OWED_US = 10000000 /* how long a connection may owe replies that nobody awaits */ };
+
+/* NULL: the attempt failed at once; *err_out says how. The destination is not told. */
+struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out);
+/* Append to the queue and to the output. */
+void conn_queue(struct conn *c, struct request *req);
+/* For a request with `unheard_bytes`, before conn_queue(). No client holds such requests back, so
+ * false means: the server is too far behind, and the request has to be dropped. */
+bool conn_takes_unheard(struct conn *c, const struct request *req);
+/* Send what is queued: once per turn. */
+void conn_flush(struct conn *c);
+/* Fail what is unanswered with `e` and close. The destination learns of it when `e` is a failure
+ * of the server's. */
+void conn_close(struct conn *c, enum err e);
+/* Take no more requests; stay open until what is owed has come, or for `grace_us`. */
+void conn_retire(struct conn *c, uint64_t grace_us);
+/* Let nothing in the queue wait beyond `deadline_us`: a deadline must not be earlier than that of
+ * the request before. */
+void conn_shorten(struct conn *c, uint64_t deadline_us);
+
+/* For the worker: before the first connection, and after the last. */
+void conns_init(struct core *core);
+void conns_fini(struct core *core);
+/* At the end of the turn: send what is queued on any of them. */
+void conns_flush(struct core *core);
+/* Close all that wait for something; their requests fail. */
+void conns_close(struct core *core);
+
+/* --- what a connection to a Redis server asks before it carries requests ------------------- */
+
+/* Only in pools with `checks_labels`, behind the codec's own handshake, in this order:
+ *
+ *   CLIENT ID            the number that the server gives this connection
+ *   CLIENT KILL ID none  closes nothing, and shows whether a coordinator could close this one
+ *   CLIENT KILL ID n     for each earlier connection that may still bring the server a write which
+ *                        timed out: it must not run after a later write on this connection
+ *   GET twinring:label   which ring the server has seen: common/model/pool/label.h
+ *
+ * A server that does not know or not allow one of them is used without it.
+ *
+ * Threads and lifetimes: as destination.h. */
+
+/* Append the next question to `out`. NULL: all is asked, and the connection may carry requests. */
+const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out);
+/* The answer to it. Other than ERR_NONE: this connection must not be used. ERR_OLD_RING, ERR_STALE:
+ * nor must the server be, by this topology. */
+enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct reply *reply);
+
+/* No coordinator can close this connection, so it has to notice a new label by itself. If that is
+ * due, queue GET twinring:label in front of `req`. When the label stops this proxy, the requests
+ * behind it fail. */
+void conn_redis_reread_label(struct conn *c, const struct request *req);
+
+/* No client waits for replies from this connection any more, but the server may still read writes
+ * from it. The next connection to that server has it closed (CLIENT KILL). */
+void conn_redis_abandon(const struct conn *c);
+/* The server will read nothing more from it: all is answered, or the server has closed it. */
+void conn_redis_forget(const struct conn *c);
+
+/* Has it sent writes that are not answered? */
+bool conn_redis_has_writes(const struct conn *c);
+/* What clients are told when a server refuses the handshake: its reason if that is known, else
+ * ERR_CONNECT. */
+enum err conn_refusal(struct slice reply);
+
+/* --- conn_scripts.c ------------------------------------------------------------------------ */
+
+/* For requests with op_info.scripts, before they are queued: remember the scripts that they bring,
+ * and queue those that the server may lack. */
+void conn_look_for_scripts(struct conn *c, const struct request *req);
+/* The server has refused such a request. After NOSCRIPT it gets all scripts again: somebody has
+ * emptied its cache. */
+void conn_on_script_error(struct conn *c, struct slice error);
+
+/* Why the server must not be served by the newest topology, as far as its label is known:
+ * ERR_OLD_RING or ERR_STALE. ERR_NONE: it may be. */
+enum err dest_label_verdict(const struct dest *d);
+
+#endif

@@ -1,0 +1,264 @@
+/* conn_redis.c - what a connection to a Redis server asks before it carries requests: conn.h. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/base/mutation.h"
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/server/conn.h"
+
+/* --- earlier connections ------------------------------------------------------------------- */
+
+static void dest_drop_abandoned(struct dest *d, uint64_t id)
+{
+	for (uint32_t i = 0; i < d->abandoned_count; i++)
+		if (d->abandoned[i] == id) d->abandoned[i--] = d->abandoned[--d->abandoned_count];
+}
+
+bool conn_redis_has_writes(const struct conn *c)
+{
+	for (const struct request *req = c->head; req; req = req->dest_next)
+		if (req->info->access == OP_WRITE && req->queued_at < c->sent_bytes) return true;
+	return false;
+}
+
+void conn_redis_abandon(const struct conn *c)
+{
+	struct dest *d = c->dest;
+	if (!c->server_id || !conn_redis_has_writes(c)) return;
+	dest_drop_abandoned(d, c->server_id);
+	size_t size = (d->abandoned_count + 1) * sizeof(*d->abandoned);
+	d->abandoned = xrealloc(d->abandoned, size);
+	d->abandoned[d->abandoned_count++] = c->server_id;
+}
+
+void conn_redis_forget(const struct conn *c)
+{
+	if (c->server_id) dest_drop_abandoned(c->dest, c->server_id);
+}
+
+/* The numbers of connections only grow until the server restarts. A number above ours is from
+ * before a restart, and may belong to another client now. */
+static void dest_drop_restarted(struct dest *d, uint64_t own_id)
+{
+	for (uint32_t i = 0; i < d->abandoned_count; i++)
+		if (d->abandoned[i] >= own_id)
+			d->abandoned[i--] = d->abandoned[--d->abandoned_count];
+}
+
+/* The server has closed it, or would not. If it has, no reply will come: do not wait for one. */
+static void dest_on_killed(struct dest *d, uint64_t id, bool closed)
+{
+	struct conn *old, *next;
+	dest_drop_abandoned(d, id);
+	if (!closed) return;
+	LIST_FOREACH_SAFE (old, &d->quarantine, quarantine, next) {
+		if (old->server_id != id) continue;
+		old->server_id = 0; /* no connection of the server's any more */
+		conn_close(old, ERR_NONE);
+	}
+}
+
+enum err conn_refusal(struct slice reply)
+{
+	static const struct {
+		struct slice begin;
+		enum err e;
+	} known[] = {
+		{ { "-NOAUTH ", 8 }, ERR_NOAUTH },
+		{ { "-WRONGPASS ", 11 }, ERR_WRONGPASS },
+		{ { "-ERR invalid password", 21 }, ERR_WRONGPASS }, /* before 6.0 */
+		{ { "-ERR AUTH ", 10 }, ERR_NO_PASSWORD },
+		{ { "-ERR Client sent AUTH", 21 }, ERR_NO_PASSWORD }, /* before 6.0 */
+		{ { "-ERR DB index ", 14 }, ERR_NO_DB },
+		{ { "CLIENT_ERROR unauthenticated", 28 }, ERR_NOAUTH },
+		{ { "CLIENT_ERROR authentication failure", 35 }, ERR_WRONGPASS },
+	};
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		if (slice_begins(reply, known[i].begin)) return known[i].e;
+	return ERR_CONNECT;
+}
+
+/* --- the label ----------------------------------------------------------------------------- */
+
+enum err dest_label_verdict(const struct dest *d)
+{
+	const struct server_pool *pool = d->pool;
+	if (!pool->checks_labels || !d->has_told || MUTATED(NOLABELCHECK)) return ERR_NONE;
+	if (!d->label) return pool->needs_labels ? ERR_STALE : ERR_NONE;
+	return label_allows(d->label, pool->cluster, pool->label_spec, pool->ring_label)
+		   ? ERR_NONE
+		   : ERR_OLD_RING;
+}
+
+static void dest_learn_label(struct dest *d, struct slice text)
+{
+	struct label label;
+	d->has_told = true;
+	if (text.n == 0 || !label_parse(text, &label)) {
+		free(d->label);
+		d->label = NULL;
+		return;
+	}
+	if (!d->label) d->label = xmalloc(sizeof(*d->label));
+	*d->label = label;
+}
+
+/* A server that loads its data, or runs a long script, may have a label that it does not tell yet.
+ * Any other error means that it has none for us. */
+static bool label_is_hidden(struct slice reply)
+{
+	static const char *const words[] = { "-LOADING ", "-BUSY ", "-MASTERDOWN " };
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+		size_t n = strlen(words[i]);
+		if (reply.n >= n && memcmp(reply.p, words[i], n) == 0) return true;
+	}
+	return false;
+}
+
+static void dest_post_label(const struct dest *d)
+{
+	struct told_label *t = xcalloc(1, sizeof(*t));
+	t->label = *d->label;
+	snprintf(t->pool, sizeof(t->pool), "%s", d->pool->spec->name);
+	snprintf(t->server, sizeof(t->server), "%s", d->server->spec->ring_name);
+	mailbox_post(d->core->main, &(struct mail){ .kind = MAIN_LABEL, .p = t });
+}
+
+/* An operator wants to add a server that another cluster uses. Its label says nothing about our
+ * topology, and the coordinator moves no key there. */
+static bool dest_is_foreign_newcomer(const struct dest *d)
+{
+	const bool is_only_in_next_ring = d->pool->label_spec != d->pool->spec;
+	return is_only_in_next_ring && strcmp(d->label->cluster, d->pool->cluster) != 0;
+}
+
+static enum err conn_judge_label(struct conn *c, struct slice bytes, const struct reply *reply)
+{
+	struct dest *d = c->dest;
+	const char *name = d->server->spec->ring_name;
+	if (label_is_hidden(bytes)) {
+		log_info("server %s does not tell its label yet: %.*s", name,
+			 bytes.n > 120 ? 120 : (int)bytes.n, bytes.p);
+		return ERR_CONNECT;
+	}
+	dest_learn_label(d, reply->kind == REPLY_HIT ? resp_text(bytes) : (struct slice){ 0 });
+	enum err e = dest_label_verdict(d);
+	/* Main keeps the whole pool from being served, or allows it again. */
+	if (d->label && (e != ERR_NONE || d->state == DEST_FENCED) && !dest_is_foreign_newcomer(d))
+		dest_post_label(d);
+	dest_on_label(d);
+	return e;
+}
+
+/* --- the label again, where connections cannot be closed ----------------------------------- */
+
+enum { NO_LABEL_REREAD_MS = 1000 }; /* a cache, or a store that gets its first label */
+
+/* The label of a step is written just before the step is published, and the connections of proxies
+ * that follow stay open. So one step behind is not too old. But a label that is written in PREPARE
+ * is meant to stop every proxy that does not know its step. */
+static bool label_is_of_next_step(const struct label *l, const struct server_pool *pool)
+{
+	const struct pool_spec *spec = pool->label_spec;
+	if (!spec->transition || strcmp(l->cluster, pool->cluster) != 0 ||
+	    label_compare(l, spec->ring_epoch, spec->ring_step + 1) != 0)
+		return false;
+	const struct transition_rules *r = &spec->transition->rules;
+	return l->ring[0] || !transition_is_whole(r) || r->phases[0] != PHASE_PREPARE;
+}
+
+static void on_label_reread(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct dest *d = f->owner;
+	struct label label;
+	if (req->flags & REQ_QUEUED) { /* a timeout: requests behind it may still be answered */
+		req->wants_late = true;
+		req->top = &req->bottom;
+		return;
+	}
+	struct slice text = { 0 };
+	if (!a->err) text = resp_text(a->bytes);
+	request_drop(d->core, req);
+	if (text.n == 0 || !label_parse(text, &label) || label_is_of_next_step(&label, d->pool))
+		return;
+	dest_learn_label(d, text);
+	const enum err e = dest_label_verdict(d);
+	if (e == ERR_NONE) return;
+	if (!dest_is_foreign_newcomer(d)) dest_post_label(d);
+	dest_on_later_label(d, e);
+}
+
+void conn_redis_reread_label(struct conn *c, const struct request *req)
+{
+	struct scratch head = { 0 };
+	if (core_now(c->core) < c->label_due_us) return;
+	c->label_due_us =
+	    core_now(c->core) + (c->dest->label ? LABEL_REREAD_MS : NO_LABEL_REREAD_MS) * 1000ull;
+	struct request *get = request_new(c->core, resp_put_get_label(&head));
+	get->bottom = (struct frame){ .reply = on_label_reread, .owner = c->dest };
+	get->start_us = core_now(c->core);
+	get->deadline_us = req->deadline_us;
+	get->head = scratch_slice(&head);
+	get->resp = c->resp;
+	conn_queue(c, get);
+	scratch_fini(&head);
+}
+
+/* --- the questions ------------------------------------------------------------------------- */
+
+static enum conn_question conn_next_question(const struct conn *c)
+{
+	switch ((enum conn_question)c->question) {
+	case CONN_ASKS_NOTHING: return CONN_ASKS_ID;
+	case CONN_ASKS_ID: return CONN_ASKS_MAY_KILL;
+	case CONN_ASKS_MAY_KILL:
+	case CONN_ASKS_KILL:
+		if (c->server_id && c->dest->abandoned_count > 0) return CONN_ASKS_KILL;
+		return CONN_ASKS_LABEL;
+	case CONN_ASKS_LABEL:
+	case CONN_ASKS_VERSION:
+	case CONN_HAS_ASKED: break;
+	}
+	return CONN_HAS_ASKED;
+}
+
+const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
+{
+	if (!c->dest->pool->checks_labels) return NULL;
+	c->question = (uint8_t)conn_next_question(c);
+	switch ((enum conn_question)c->question) {
+	case CONN_ASKS_ID: return resp_put_own_id(out);
+	case CONN_ASKS_MAY_KILL: return resp_put_kill_id(out, INT64_MAX);
+	case CONN_ASKS_KILL:
+		c->kill_id = c->dest->abandoned[0];
+		return resp_put_kill_id(out, c->kill_id);
+	case CONN_ASKS_LABEL: return resp_put_get_label(out);
+	case CONN_ASKS_NOTHING:
+	case CONN_ASKS_VERSION:
+	case CONN_HAS_ASKED: break;
+	}
+	return NULL;
+}
+
+enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct reply *reply)
+{
+	int64_t number = 0;
+	bool known = resp_integer(bytes, &number);
+	switch ((enum conn_question)c->question) {
+	case CONN_ASKS_ID:
+		if (known && number > 0) c->server_id = (uint64_t)number;
+		dest_drop_restarted(c->dest, c->server_id);
+		break;
+	case CONN_ASKS_MAY_KILL:
+		if (!known) c->label_due_us = core_now(c->core) + LABEL_REREAD_MS * 1000ull;
+		break;
+	case CONN_ASKS_KILL: dest_on_killed(c->dest, c->kill_id, known); break;
+	case CONN_ASKS_LABEL: return conn_judge_label(c, bytes, reply);
+	case CONN_ASKS_NOTHING:
+	case CONN_ASKS_VERSION:
+	case CONN_HAS_ASKED: break;
+	}
+	return ERR_NONE;
+}

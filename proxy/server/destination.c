@@ -1,0 +1,700 @@
+#include "proxy/server/destination.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "proxy/server/conn.h"
+
+enum {
+	ASK_AGAIN_US = 1000,	/* the broken connection is gone by then */
+	FENCED_FIRST_MS = 1000, /* a newer topology ends the wait */
+	PROBE_TIMEOUT_MS = 1000,
+	PROBE_AGAIN_MS = 50,	      /* answered, but an old connection still owes replies */
+	TRY_AGAIN_US = 10000,	      /* from a refused connection to the next           */
+	QUARANTINE_WAIT_US = 1000000, /* how long a healthy server waits for them          */
+};
+
+static void dest_on_probe_timer(int fd, short what, void *owner);
+static void dest_set_state(struct dest *d, enum dest_state state, const char *why);
+static void dest_fence(struct dest *d, enum err e);
+static void dest_begin_probes(struct dest *d);
+
+struct dest *dest_new(struct core *core, const struct server_pool *pool,
+		      const struct pool_server *server)
+{
+	struct dest *d = xcalloc(1, sizeof(*d) + pool->lanes * sizeof(d->lanes[0]));
+	d->core = core;
+	d->id = server->id;
+	d->refs = 1;
+	d->lane_count = pool->lanes;
+	LIST_INIT(&d->quarantine);
+	io_timer_init(&d->probe_timer, &core->loop, dest_on_probe_timer, d);
+	dest_update(d, pool, server);
+	return d;
+}
+
+/* The timeout is shorter now: requests with the longer one must not delay those behind them. */
+static void dest_shorten(struct dest *d, const struct pool_spec *was, const struct pool_spec *is)
+{
+	if (!is->timeout_ms || (was->timeout_ms && was->timeout_ms <= is->timeout_ms)) return;
+	uint64_t deadline_us = core_now(d->core) + is->timeout_ms * 1000ull;
+	const bool has_slow_lane = d->pool->codec->protocol == PROTOCOL_MEMCACHED;
+	for (uint32_t i = 0; i < d->lane_count - has_slow_lane; i++)
+		if (d->lanes[i]) conn_shorten(d->lanes[i], deadline_us);
+}
+
+static void conn_add_gauges(const struct conn *c, uint64_t *sums)
+{
+	sums[SERVER_server_connections]++;
+	sums[SERVER_in_queue] += c->unsent;
+	sums[SERVER_out_queue] += c->count - c->unsent;
+	sums[SERVER_in_queue_bytes] += c->queued_bytes - c->sent_bytes;
+	if (c->head && c->head->queued_at < c->sent_bytes)
+		sums[SERVER_out_queue_bytes] += c->sent_bytes - c->head->queued_at;
+	for (const struct request *req = c->head; req; req = req->dest_next)
+		if (req->flags & REQ_EXPIRED) sums[SERVER_unresolved]++;
+}
+
+static void dest_sum_gauges(const struct dest *d, uint64_t *sums)
+{
+	const struct conn *c;
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i]) conn_add_gauges(d->lanes[i], sums);
+	if (d->probe) conn_add_gauges(d->probe, sums);
+	LIST_FOREACH (c, &d->quarantine, quarantine) conn_add_gauges(c, sums);
+}
+
+void dest_count_bytes(struct dest *d)
+{
+	uint64_t sums[SERVER_METRIC_MAX] = { 0 };
+	dest_sum_gauges(d, sums);
+	/* Other servers may count under the same name. */
+	metric_add(&d->stats->m[SERVER_in_queue_bytes],
+		   sums[SERVER_in_queue_bytes] - d->in_queue_bytes);
+	metric_add(&d->stats->m[SERVER_out_queue_bytes],
+		   sums[SERVER_out_queue_bytes] - d->out_queue_bytes);
+	d->in_queue_bytes = sums[SERVER_in_queue_bytes];
+	d->out_queue_bytes = sums[SERVER_out_queue_bytes];
+}
+
+void dest_close_idle(struct dest *d)
+{
+	const struct pool_spec *spec = d->pool->spec;
+	const uint64_t now = core_now(d->core);
+	if (!spec->server_idle_timeout_ms || spec->preconnect || d->pool->in_transition) return;
+	for (uint32_t i = 0; i < d->lane_count && !dest_lane_is_own(d, i); i++) {
+		struct conn *c = d->lanes[i];
+		if (!c || c->state != CONN_READY) continue;
+		if (c->count > 0 || c->idle_from != c->queued_bytes || !c->idle_since_us) {
+			c->idle_from = c->queued_bytes;
+			c->idle_since_us = now;
+		} else if (now - c->idle_since_us >= spec->server_idle_timeout_ms * 1000ull) {
+			conn_close(c, ERR_NONE);
+		}
+	}
+}
+
+/* The server has another name now, and other counters: move what is open and in flight to them. */
+static void dest_move_gauges(struct dest *d, struct server_slot *to)
+{
+	uint64_t sums[SERVER_METRIC_MAX] = { 0 };
+	dest_count_bytes(d);
+	dest_sum_gauges(d, sums);
+	sums[SERVER_tko_workers] = d->state == DEST_TKO;
+	sums[SERVER_fenced_workers] = d->state == DEST_FENCED;
+	for (uint32_t m = 0; m < SERVER_METRIC_MAX; m++) {
+		if (sums[m] == 0) continue;
+		metric_sub(&d->stats->m[m], sums[m]);
+		metric_add(&to->m[m], sums[m]);
+	}
+}
+
+void dest_update(struct dest *d, const struct server_pool *pool, const struct pool_server *server)
+{
+	const bool other_probes =
+	    d->pool && (d->pool->spec->probe_initial_ms != pool->spec->probe_initial_ms ||
+			d->pool->spec->probe_max_ms != pool->spec->probe_max_ms);
+	struct server_slot *stats = &server->stats->slots[d->core->index];
+	assert(d->lane_count == pool->lanes && d->id == server->id);
+	server_pool_hold(pool);
+	if (d->pool) dest_shorten(d, d->pool->spec, pool->spec);
+	if (d->pool && stats != d->stats) dest_move_gauges(d, stats);
+	if (d->pool) server_pool_release(d->pool);
+	d->pool = pool;
+	d->server = server;
+	d->stats = stats;
+	d->sees_replies |= pool->limits.as_mcrouter;
+	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
+		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
+	if (d->state == DEST_TKO && other_probes && !d->probe) dest_begin_probes(d);
+	enum err e = dest_label_verdict(d);
+	if (e == ERR_NONE && d->state == DEST_FENCED)
+		dest_set_state(d, DEST_READY, "there is a newer topology");
+	if (e != ERR_NONE && d->state == DEST_READY) dest_fence(d, e);
+}
+
+static void dest_free(struct garbage *g)
+{
+	struct dest *d = (struct dest *)((char *)g - offsetof(struct dest, garbage));
+	free(d->label);
+	free(d->abandoned);
+	free(d);
+}
+
+static void dest_leave_state(const struct dest *d)
+{
+	if (d->state == DEST_TKO) metric_sub(&d->stats->m[SERVER_tko_workers], 1);
+	if (d->state == DEST_FENCED) metric_sub(&d->stats->m[SERVER_fenced_workers], 1);
+}
+
+void dest_unref(struct dest *d)
+{
+	if (--d->refs > 0) return;
+	d->refs = 1; /* closing takes and drops references of its own */
+	io_timer_stop(&d->probe_timer);
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i]) conn_close(d->lanes[i], ERR_SHUTDOWN);
+	if (d->probe) conn_close(d->probe, ERR_SHUTDOWN);
+	while (!LIST_EMPTY(&d->quarantine)) conn_close(LIST_FIRST(&d->quarantine), ERR_SHUTDOWN);
+	dest_count_bytes(d);
+	dest_leave_state(d);
+	io_timer_stop(&d->probe_timer);
+	server_pool_release(d->pool);
+	core_discard(d->core, &d->garbage, dest_free);
+}
+
+/* --- state --------------------------------------------------------------------------------- */
+
+static bool dest_is_shared(const struct dest *d)
+{
+	return d->pool->spec->tko == TKO_MCROUTER;
+}
+
+/* A little later than asked for, so that workers and proxies do not all probe at the same time. */
+static void dest_schedule_probe(struct dest *d, uint32_t delay_ms)
+{
+	const uint64_t us = delay_ms * 1000ull;
+	const uint64_t least = dest_is_shared(d) ? us / 20 : 0;
+	const uint64_t most = dest_is_shared(d) ? us / 2 : us / 5;
+	io_timer_set(&d->probe_timer, us + least + core_random(d->core) % (most - least + 1));
+}
+
+static void dest_begin_probes(struct dest *d)
+{
+	d->probe_delay_ms = d->pool->spec->probe_initial_ms;
+	dest_schedule_probe(d, d->probe_delay_ms);
+}
+
+/* For dest_on_news() of all workers. */
+static void dest_post_news(const struct dest *d, enum err why)
+{
+	if (!dest_is_shared(d)) return;
+	mailbox_post(d->core->main, &(struct mail){ .kind = MAIN_TKO, .id = d->id, .number = why });
+}
+
+/* The main thread decides about auto_eject_hosts: tell it that the server has failed as often as
+ * the pool allows, or that it is well again. */
+static void dest_post_state(const struct dest *d)
+{
+	bool failing = d->state == DEST_TKO && d->failures >= d->pool->spec->server_failure_limit;
+	if (d->state == DEST_TKO && !failing) return;
+	mailbox_post(d->core->main, &(struct mail){ .kind = MAIN_DEST,
+						    .id = d->id,
+						    .number = failing,
+						    .fd = (int)d->core->index });
+}
+
+static void dest_retire_lanes(struct dest *d)
+{
+	for (uint32_t i = 0; i < d->lane_count; i++) {
+		struct conn *c = d->lanes[i];
+		/* Its requests have not left. They fail for the reason that another worker found.
+		 */
+		if (c && c->state == CONN_CONNECTING && dest_is_shared(d))
+			conn_close(c, d->last_error);
+		else if (c) conn_retire(c, CONN_OWED_US);
+	}
+}
+
+static void dest_set_state(struct dest *d, enum dest_state state, const char *why)
+{
+	if (d->state == state) return;
+	dest_leave_state(d);
+	d->state = (uint8_t)state;
+	const char *name = d->server->spec->ring_name;
+	switch (state) {
+	case DEST_READY:
+		d->failures = 0;
+		io_timer_stop(&d->probe_timer);
+		log_notice("server %s is back: %s", name, why);
+		break;
+	case DEST_TKO:
+		metric_add(&d->stats->m[SERVER_tko], 1);
+		metric_add(&d->stats->m[SERVER_tko_workers], 1);
+		d->answered_us = 0;
+		d->heard_up = false;
+		dest_begin_probes(d);
+		log_warn("server %s marked down: %s", name, why);
+		dest_retire_lanes(d);
+		break;
+	case DEST_FENCED:
+		metric_add(&d->stats->m[SERVER_fenced_workers], 1);
+		d->answered_us = 0;
+		d->probe_delay_ms = FENCED_FIRST_MS;
+		dest_schedule_probe(d, d->probe_delay_ms);
+		log_warn("server %s is not served: %s", name, why);
+		dest_retire_lanes(d);
+		break;
+	}
+	dest_post_state(d);
+}
+
+/* Requests of clients only: probes have no view. Returns how many keys that were. */
+static uint32_t dest_count_sent(struct dest *d, const struct request *req)
+{
+	const uint32_t keys = !req->view ? 0 : req->key_count ? req->key_count : 1;
+	const uint32_t first = req->is_extra ? COUNT_OUT_EXTRA : COUNT_OUT;
+	metric_add(&d->core->stats->mcrouter[first + req->info->id], keys);
+	return keys;
+}
+
+static void dest_count_result(struct dest *d, const struct request *req,
+			      enum mcrouter_result result)
+{
+	const uint32_t keys = dest_count_sent(d, req);
+	const uint32_t first = req->is_extra ? COUNT_ERROR_EXTRA : COUNT_ERROR;
+	metric_add(&d->stats->results[result], keys);
+	if (result >= RESULT_CLIENT_ERROR)
+		metric_add(&d->core->stats->mcrouter[first + result], keys);
+}
+
+void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_result result)
+{
+	if (d->pool->limits.as_mcrouter) dest_count_result(d, req, result);
+}
+
+static void dest_count_reply(struct dest *d, const struct request *req, struct slice bytes,
+			     uint32_t hits)
+{
+	struct server_slot *slot = d->stats;
+	const uint64_t took_us = core_now(d->core) - req->start_us, was = slot->recent_latency;
+	metric_set(&slot->recent_latency,
+		   was ? was - was / RECENT_REPLIES + took_us : took_us * RECENT_REPLIES);
+	/* A reply to a read without values is "END", or an error. */
+	if (!mc_shape_is_values(req->info->shape) || (hits == 0 && bytes.n != strlen("END\r\n"))) {
+		dest_count_result(d, req, mcrouter_result_of_reply(req->info, bytes));
+		return;
+	}
+	const uint32_t keys = dest_count_sent(d, req);
+	metric_add(&slot->results[RESULT_FOUND], hits);
+	if (keys > hits) metric_add(&slot->results[RESULT_NOT_FOUND], keys - hits);
+}
+
+void dest_see_reply(struct dest *d, const struct request *req, struct slice bytes, uint32_t hits)
+{
+	if (d->state == DEST_READY) d->failures = 0;
+	if (d->pool->limits.as_mcrouter) dest_count_reply(d, req, bytes, hits);
+	else d->sees_replies = d->failures > 0;
+}
+
+/* One such failure is enough: nothing listens there, or it does not speak the protocol. mcrouter
+ * forgives one wrong reply, but no connect timeout. */
+static bool dest_failure_is_hard(const struct dest *d, enum err e)
+{
+	return e == ERR_REFUSED || e == (dest_is_shared(d) ? ERR_CONNECT_TIMEOUT : ERR_DESYNC);
+}
+
+/* When many servers of a pool fail, the fault may well be ours, or the network's. Then the pool
+ * "fails open": from `tko_upper` down to `tko_lower` no more servers are marked down. */
+static bool dest_may_go_down(const struct dest *d)
+{
+	const struct server_pool *pool = d->pool;
+	const struct pool_spec *spec = pool->spec;
+	if (spec->tko == TKO_NEVER) return false;
+	if (!spec->tko_upper || stats_server_sum(d->server->stats, SERVER_tko_workers) > 0)
+		return true;
+	uint32_t down = 0;
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		down += stats_server_sum(pool->servers[i].stats, SERVER_tko_workers) > 0;
+	const bool was_open = __atomic_load_n(&pool->stats->fails_open, __ATOMIC_RELAXED);
+	const bool is_open = down >= spec->tko_upper || (was_open && down > spec->tko_lower);
+	__atomic_store_n(&pool->stats->fails_open, is_open, __ATOMIC_RELAXED);
+	if (is_open && !was_open)
+		log_warn("pool %s: %u servers are marked down; no more will be marked", spec->name,
+			 down);
+	return !is_open;
+}
+
+/* A worker that counts alone takes requests that fail together for one failure. */
+static void dest_count_failures(struct dest *d, enum err e, uint32_t requests)
+{
+	const uint32_t limit = d->pool->spec->server_failure_limit;
+	const uint32_t of_all = stats_server_fail(d->server->stats, e, requests);
+	d->failures++;
+	d->sees_replies = true;
+	d->last_error = e;
+	d->failed_us = core_now(d->core);
+	if (d->state == DEST_TKO) {
+		if (d->failures == limit) dest_post_state(d);
+		return;
+	}
+	const uint32_t in_row = dest_is_shared(d) ? of_all : d->failures;
+	if ((in_row < limit && !dest_failure_is_hard(d, e)) || !dest_may_go_down(d)) return;
+	dest_post_news(d, e);
+	dest_set_state(d, DEST_TKO, err_text(e));
+}
+
+void dest_on_failure(struct dest *d, enum err e)
+{
+	dest_count_failures(d, e, 1);
+}
+
+void dest_on_timeouts(struct dest *d, uint32_t count)
+{
+	dest_count_failures(d, ERR_TIMEOUT, count);
+}
+
+void dest_on_news(struct dest *d, enum err why)
+{
+	if (why == ERR_NONE && d->state == DEST_TKO) {
+		/* By a probe of its own: old connections of this worker may still owe replies. */
+		d->heard_up = true;
+		if (!d->probe) dest_schedule_probe(d, 0);
+	} else if (why != ERR_NONE && d->state == DEST_READY && dest_may_go_down(d)) {
+		d->last_error = why;
+		dest_set_state(d, DEST_TKO, err_text(why));
+	}
+}
+
+static void dest_fence(struct dest *d, enum err e)
+{
+	d->last_error = e;
+	dest_set_state(d, DEST_FENCED, err_text(e));
+}
+
+void dest_on_old_topology(struct dest *d, struct conn *c, enum err e)
+{
+	dest_on_conn_gone(d, c);
+	dest_fence(d, e);
+}
+
+void dest_on_later_label(struct dest *d, enum err e)
+{
+	dest_ref(d);
+	dest_fence(d, e);
+	while (!LIST_EMPTY(&d->quarantine)) conn_close(LIST_FIRST(&d->quarantine), e);
+	dest_unref(d);
+}
+
+void dest_on_label(struct dest *d)
+{
+	if (!d->is_awaited) return;
+	d->is_awaited = false;
+	if (__atomic_sub_fetch(&d->core->labels_awaited, 1, __ATOMIC_RELEASE) == 0)
+		mailbox_post(d->core->main, &(struct mail){ .kind = MAIN_LABELS_TOLD });
+}
+
+static void dest_set_meta(struct dest *d, enum dest_meta meta)
+{
+	if (d->meta == meta) return;
+	d->meta = (uint8_t)meta;
+	d->core->on_meta(d->core);
+}
+
+void dest_on_version(struct dest *d, struct slice reply)
+{
+	bool known = d->pool->codec->knows_meta(reply);
+	dest_set_meta(d, known ? DEST_META_KNOWN : DEST_META_LACKING);
+}
+
+void dest_on_conn_gone(struct dest *d, struct conn *c)
+{
+	dest_on_label(d);
+	if (d->meta == DEST_META_ASKED && d->lanes[0] == c) dest_set_meta(d, DEST_META_SILENT);
+	dest_resp3_on_conn_gone(d, c);
+	if (d->probe == c) d->probe = NULL;
+	if (d->lanes[c->lane] == c) d->lanes[c->lane] = NULL;
+}
+
+void dest_on_drained(struct dest *d)
+{
+	/* With `tko: mcrouter` the first probe waits for its time, whatever comes before. */
+	if (d->state == DEST_TKO && !d->probe && !dest_is_shared(d)) dest_schedule_probe(d, 0);
+}
+
+/* --- probing ------------------------------------------------------------------------------- */
+
+static void dest_probe_failed(struct dest *d, enum err e)
+{
+	const uint32_t most_ms = d->pool->spec->probe_max_ms;
+	d->answered_us = 0;
+	d->heard_up = false;
+	d->probe_delay_ms += dest_is_shared(d) ? (d->probe_delay_ms + 1) / 2 : d->probe_delay_ms;
+	if (d->probe_delay_ms > most_ms) d->probe_delay_ms = most_ms;
+	if (e != ERR_NONE) dest_on_failure(d, e);
+	dest_schedule_probe(d, d->probe_delay_ms);
+}
+
+/* After an outage of the network the kernel still sends what was on its way then: an old write
+ * would replace a new one. Redis is told to close such connections; and while keys move, nobody may
+ * be sure that an old request will never run. */
+static void dest_forget_owed(struct dest *d)
+{
+	struct conn *c;
+	if (d->pool->codec->protocol == PROTOCOL_REDIS || d->pool->in_transition) return;
+	while ((c = LIST_FIRST(&d->quarantine))) {
+		io_forget_unsent(c->fd);
+		conn_close(c, ERR_LATE);
+	}
+}
+
+/* A good reply marks the server as up again, unless a quarantined connection still owes replies:
+ * requests on it could run after new ones. That wait is limited. */
+static void dest_on_probe_reply(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct dest *d = f->owner;
+	struct conn *c = d->probe;
+	request_drop(d->core, req);
+	if (d->state == DEST_READY) return;
+	if (!c || a->kind != REPLY_HIT) {
+		/* A connection that is gone has counted its own failure. */
+		d->probe = NULL;
+		dest_probe_failed(d, c ? (a->err ? a->err : ERR_CONNECT) : ERR_NONE);
+		if (c) conn_retire(c, 0);
+		return;
+	}
+	uint64_t now = core_now(d->core);
+	d->failures = 0;
+	if (!d->answered_us) d->answered_us = now;
+	if (!LIST_EMPTY(&d->quarantine) && now - d->answered_us < QUARANTINE_WAIT_US) {
+		dest_schedule_probe(d, PROBE_AGAIN_MS);
+		return;
+	}
+	dest_ref(d); /* the last old request may be what keeps it */
+	dest_forget_owed(d);
+	const bool is_last = d->refs == 1;
+	dest_unref(d);
+	if (is_last) return;
+	d->probe = NULL;
+	/* Those that have waited for this are sent now. */
+	for (struct request *next = c->head; next; next = next->dest_next) next->was_down = false;
+	if (!d->lanes[0]) d->lanes[0] = c;
+	if (!d->heard_up) dest_post_news(d, ERR_NONE);
+	dest_set_state(d, DEST_READY, "it answered a probe");
+}
+
+static struct request *dest_probe_request(struct dest *d,
+					  void (*reply)(struct frame *f, struct request *req,
+							const struct answer *a))
+{
+	struct core *core = d->core;
+	scratch_clear(&core->aside);
+	struct request *req = request_new(core, d->pool->codec->probe(&core->aside));
+	req->bottom = (struct frame){ .reply = reply, .owner = d };
+	req->start_us = core_now(core);
+	/* With `tko: mcrouter`, a server that is too slow for requests stays down. */
+	const uint32_t timeout_ms = dest_is_shared(d) ? d->pool->spec->timeout_ms : 0;
+	req->deadline_us = req->start_us + (timeout_ms ? timeout_ms : PROBE_TIMEOUT_MS) * 1000ull;
+	req->head = scratch_slice(&core->aside);
+	return req;
+}
+
+static void dest_probe(struct dest *d)
+{
+	enum err e = ERR_NONE;
+	metric_add(&d->stats->m[SERVER_probes], 1);
+	if (!d->probe) d->probe = conn_open(d, 0, &e);
+	if (!d->probe) {
+		dest_probe_failed(d, e);
+		return;
+	}
+	conn_queue(d->probe, dest_probe_request(d, dest_on_probe_reply));
+}
+
+static void dest_on_probe_timer(int fd, short what, void *owner)
+{
+	(void)fd;
+	(void)what;
+	struct dest *d = owner;
+	if (d->state != DEST_READY) dest_probe(d);
+	else dest_preconnect(d);
+}
+
+void dest_ask_again(struct dest *d)
+{
+	if (d->state == DEST_READY && d->pool->checks_labels)
+		io_timer_set(&d->probe_timer, ASK_AGAIN_US);
+}
+
+void dest_look_again(struct dest *d)
+{
+	if (d->state == DEST_READY && dest_is_shared(d))
+		io_timer_set(&d->probe_timer, ASK_AGAIN_US);
+}
+
+/* --- sending ------------------------------------------------------------------------------- */
+
+static uint32_t dest_own_lane(const struct dest *d, uint8_t own_resp)
+{
+	return 2 * (d->pool->spec->server_connections + (own_resp >> 2) - 1u) + (own_resp & 1);
+}
+
+static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d,
+							   const struct request *req)
+{
+	uint32_t n = d->pool->spec->server_connections;
+	if (req->resp > 3) return dest_own_lane(d, req->resp);
+	if (req->resp == DEST_SLOW) return d->lane_count - 1;
+	return req->lane % n + (req->resp == 3 ? n : 0);
+}
+
+static inline bool dest_has_one_lane_for(const struct dest *d, const struct request *req)
+{
+	return req->resp == 2 && d->pool->spec->server_connections == 1;
+}
+
+/* A client's requests to one server always use the same connection, or they could overtake each
+ * other. */
+static inline uint32_t dest_lane(const struct dest *d, const struct request *req)
+{
+	return dest_has_one_lane_for(d, req) ? 0 : dest_choose_lane(d, req);
+}
+
+struct conn *dest_own_conn(const struct dest *d, uint8_t own_resp)
+{
+	return d->lanes[dest_own_lane(d, own_resp)];
+}
+
+static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *req, enum err e)
+{
+	dest_count_error(d, req, req->was_down ? RESULT_TKO : mcrouter_result_of_error(e));
+	request_fail_later(d->core, req, e, d->server->spec->ring_name);
+}
+
+/* There is no connection yet: open one. NULL: that failed, and the request will be answered with
+ * the error. */
+static __attribute__((noinline)) struct conn *dest_open_lane(struct dest *d, uint32_t lane,
+							     struct request *req)
+{
+	enum err e = ERR_NONE;
+	struct conn *c = d->lanes[lane] = conn_open(d, lane, &e);
+	if (c) return c;
+	dest_on_failure(d, e);
+	dest_fail(d, req, e);
+	return NULL;
+}
+
+/* The server refused connections a moment ago. Trying again costs next to nothing, and so the first
+ * request after its return finds the server: it waits behind a probe, on the connection that later
+ * requests will use. Not with auto_eject_hosts or `tko: mcrouter`, which leave a failed server
+ * alone for a while. */
+static bool dest_send_after_probe(struct dest *d, struct request *req)
+{
+	const struct pool_spec *spec = d->pool->spec;
+	if (d->state != DEST_TKO || d->last_error != ERR_REFUSED || spec->auto_eject_hosts ||
+	    dest_is_shared(d) || !LIST_EMPTY(&d->quarantine) || dest_lane(d, req) != 0)
+		return false;
+	if (!d->probe && core_now(d->core) >= d->failed_us + TRY_AGAIN_US) {
+		/* If this extra probe fails, the regular ones must not become rarer. */
+		if (d->probe_delay_ms > spec->probe_initial_ms) d->probe_delay_ms /= 2;
+		dest_probe(d);
+	}
+	if (!d->probe || d->probe->count >= spec->inflight_max) return false;
+	conn_queue(d->probe, req);
+	return true;
+}
+
+/* The server keeps old values until it gets the deletes that it has missed. So while deletes fail,
+ * the next probe comes as soon as the first one did. */
+static void dest_keep_probes_frequent(struct dest *d, const struct request *req)
+{
+	const uint32_t first_ms = d->pool->spec->probe_initial_ms;
+	if (d->probe_delay_ms <= first_ms || d->pool->codec->group(req->info) != OP_DELETE_LIKE)
+		return;
+	const uint64_t waited_ms = (core_now(d->core) - d->failed_us) / 1000;
+	d->probe_delay_ms = first_ms;
+	if (d->probe) return;
+	dest_schedule_probe(d, waited_ms < first_ms ? first_ms - (uint32_t)waited_ms : 0);
+}
+
+/* The server is down. */
+static __attribute__((noinline)) void dest_refuse(struct dest *d, struct request *req)
+{
+	req->was_down = true;
+	if (dest_send_after_probe(d, req)) return;
+	if (d->state == DEST_TKO && dest_is_shared(d)) dest_keep_probes_frequent(d, req);
+	metric_add(&d->stats->m[SERVER_fast_fails], 1);
+	dest_fail(d, req, d->last_error);
+}
+
+static __attribute__((noinline)) void dest_send_any(struct dest *d, struct request *req)
+{
+	if (d->state != DEST_READY) {
+		dest_refuse(d, req);
+		return;
+	}
+	uint32_t lane = dest_lane(d, req);
+	struct conn *c = d->lanes[lane];
+	if (!c) c = dest_open_lane(d, lane, req);
+	if (!c) return;
+	if (c->count < d->pool->spec->inflight_max &&
+	    (req->unheard_bytes == 0 || conn_takes_unheard(c, req)))
+		conn_queue(c, req);
+	else dest_fail(d, req, ERR_QUEUE_FULL);
+}
+
+/* The usual case needs no stack frame. That saves 1 % of the instructions at pipeline 16. */
+void dest_send(struct dest *d, struct request *req)
+{
+	struct conn *c = d->lanes[0];
+	if (d->state == DEST_READY && dest_has_one_lane_for(d, req) && c &&
+	    c->count < d->pool->spec->inflight_max && req->unheard_bytes == 0)
+		conn_queue(c, req);
+	else dest_send_any(d, req);
+}
+
+uint16_t dest_tag(const struct dest *d, const struct request *req)
+{
+	const struct conn *c = d->lanes[dest_lane(d, req)];
+	return c && c->state == CONN_READY ? c->tag : 0;
+}
+
+void dest_preconnect(struct dest *d)
+{
+	enum err e = ERR_NONE;
+	if (d->state != DEST_READY || d->lanes[0]) return;
+	d->lanes[0] = conn_open(d, 0, &e);
+	if (!d->lanes[0]) dest_on_failure(d, e);
+}
+
+static void dest_on_meta_reply(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct dest *d = f->owner;
+	if (!a->err) dest_on_version(d, a->bytes);
+	/* The connection is still open, but whether the server knows meta commands is not known:
+	 * ask again. */
+	else if (d->meta == DEST_META_ASKED) dest_set_meta(d, DEST_META_UNASKED);
+	request_drop(d->core, req);
+}
+
+void dest_ask_meta(struct dest *d)
+{
+	if (d->meta != DEST_META_UNASKED) return;
+	d->meta = DEST_META_ASKED;
+	dest_preconnect(d);
+	struct conn *c = d->lanes[0];
+	if (!c) d->meta = DEST_META_SILENT;
+	/* Others ask before they carry requests. */
+	if (c && c->state == CONN_READY) conn_queue(c, dest_probe_request(d, dest_on_meta_reply));
+}
+
+void dest_ask_first(struct dest *d)
+{
+	if (d->has_told || d->is_awaited || d->state != DEST_READY) return;
+	d->is_awaited = true;
+	__atomic_add_fetch(&d->core->labels_awaited, 1, __ATOMIC_RELAXED);
+	dest_preconnect(d);
+	if (!d->lanes[0]) dest_on_label(d);
+}

@@ -1,0 +1,175 @@
+/* destination.h - one server as one worker sees it: its connections, and whether it is up.
+ *
+ * Order:     replies come in the order of the requests, which is the only way to match them. A
+ *            client always uses the same connection to a server, so that its requests run in their
+ *            order.
+ * States:    READY -> TKO (down) after server_failure_limit failures in a row, or at once when the
+ *            server refuses connections or breaks the protocol. In TKO requests fail at once, and
+ *            probes are sent at growing intervals; the first that is answered leads back to READY.
+ *            Connections that still owe replies take no new requests, but stay open (quarantine):
+ *            what was sent on them may still be executed. READY -> FENCED when the server's label
+ *            says that our topology is out of date (conn.h). Requests fail at once. A newer
+ *            topology or another label leads back to READY.
+ * Sharing:   with `tko: mcrouter` the workers count failures together (stats_server_fail()). A
+ *            worker that marks a server down, or finds it up again, tells the others by way of the
+ *            main thread: dest_on_news(). Each keeps its own state and sends its own probes, so
+ *            requests read nothing that is shared.
+ *
+ * Threads:   its worker's own.
+ * Ownership: views hold references; the last dest_unref() closes it. A request borrows a
+ *            destination from its view.
+ * Errors:    requests are answered with them; nothing is returned.
+ */
+#ifndef TWINRING_PROXY_SERVER_DESTINATION_H
+#define TWINRING_PROXY_SERVER_DESTINATION_H
+
+#include "proxy/server/destination_resp3.h"
+#include "proxy/core/request.h"
+
+struct label;
+
+enum dest_state { DEST_READY, DEST_TKO, DEST_FENCED };
+
+/* Does a memcached know the meta commands? Only asked when a client uses them:
+ * proxy/worker/worker.h. From then on each new connection asks first, as another program may have
+ * taken the server's place. */
+enum dest_meta {
+	DEST_META_UNASKED,
+	DEST_META_ASKED,
+	DEST_META_KNOWN,
+	DEST_META_LACKING,
+	DEST_META_SILENT, /* it cannot be reached: the next connection asks */
+};
+
+struct dest {
+	struct core *core;
+	const struct server_pool *pool; /* of the newest snapshot that names it */
+	const struct pool_server *server;
+	struct server_slot *stats;
+	uint64_t id; /* pool_server.id */
+	uint32_t refs;
+	uint8_t state;	   /* enum dest_state; written by dest_set_state() */
+	uint8_t meta;	   /* enum dest_meta */
+	bool sees_replies; /* failures > 0, or mcrouter's results are counted */
+	bool heard_up;	   /* TKO: another worker has found it up, and has told the rest */
+	enum err last_error;
+	uint32_t failures; /* in a row */
+	uint32_t lane_count;
+	uint64_t answered_us; /* TKO: when a probe was first answered; 0: not yet */
+	uint64_t failed_us;   /* the last time */
+	uint32_t probe_delay_ms;
+	struct io_timer probe_timer;
+	struct conn *probe; /* a connection that is being tried */
+	LIST_HEAD(, conn) quarantine;
+	struct label *label; /* what the server said last; NULL: it has none, or ...           */
+	bool has_told;	     /* ... false: it has not been asked                               */
+	bool is_awaited;     /* counted in core.labels_awaited                                 */
+	uint64_t *abandoned; /* connections, by the server's numbers: conn_redis_abandon()     */
+	uint32_t abandoned_count;
+	uint64_t in_queue_bytes, out_queue_bytes; /* as they stand in `stats` */
+	struct dest_resp3 resp3;
+	struct garbage garbage;
+	struct conn *lanes[]; /* [lane_count]; NULL: not connected */
+};
+
+struct dest *dest_new(struct core *core, const struct server_pool *pool,
+		      const struct pool_server *server);
+/* A newer snapshot names the same server: follow its options from here on. */
+void dest_update(struct dest *d, const struct server_pool *pool, const struct pool_server *server);
+static inline void dest_ref(struct dest *d)
+{
+	d->refs++;
+}
+void dest_unref(struct dest *d);
+
+/* Lanes are numbered so: those that clients share, the same for RESP3, and for each of OWN_LANES
+ * one of both kinds. An own lane is for one client at a time, whose server has to remember
+ * something of it (WATCH). Requests with resp = dest_own_resp() go there, and to no other
+ * connection if that one is closed before they are sent. Clients get the first CLIENT_LANES. The
+ * others are spares, which a client has only during EXEC: redis/transaction.c. */
+enum { CLIENT_LANES = 32, OWN_LANES = CLIENT_LANES + 16 };
+
+static inline uint8_t dest_own_resp(uint32_t own_lane, uint8_t dialect)
+{
+	return (uint8_t)((own_lane + 1) << 2 | dialect);
+}
+
+static inline bool dest_lane_is_own(const struct dest *d, uint32_t lane)
+{
+	return lane >= 2 * d->pool->spec->server_connections;
+}
+
+static inline uint8_t dest_lane_dialect(const struct dest *d, uint32_t lane)
+{
+	if (dest_lane_is_own(d, lane)) return 2 + (lane & 1);
+	return lane < d->pool->spec->server_connections ? 2 : 3;
+}
+
+/* The connection of an own lane; NULL: there is none (any more). */
+struct conn *dest_own_conn(const struct dest *d, uint8_t own_resp);
+
+/* Bring the figures of bytes that wait to be sent, and for replies, up to date: once a second, as
+ * nobody needs them for each request. */
+void dest_count_bytes(struct dest *d);
+
+/* Once a second: close connections that have had no request for `server_idle_timeout_ms`. */
+void dest_close_idle(struct dest *d);
+
+/* For mcrouter's `stats`: this request for the server has got no reply. */
+void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_result result);
+
+/* Queue the request; its bytes leave at the end of this turn. Never blocks, never answers inline.
+ * Copies or references what it needs of key, head and body. */
+void dest_send(struct dest *d, struct request *req);
+
+/* The tag of the process that a request like this would go to: codec.tag(); 0: not known. */
+uint16_t dest_tag(const struct dest *d, const struct request *req);
+
+/* Open the lanes that the pool wants open from the start. */
+void dest_preconnect(struct dest *d);
+/* DEST_META_UNASKED: ask it, or find that it cannot be reached. core.on_meta tells when the answer
+ * is there. */
+void dest_ask_meta(struct dest *d);
+/* For conn.c: how the server answered the probe on a connection that had to ask. */
+void dest_on_version(struct dest *d, struct slice reply);
+
+/* Open one and ask for the server's label, if it has not told it: core.labels_awaited. */
+void dest_ask_first(struct dest *d);
+
+/* The server has closed a connection, perhaps because the topology has changed: then it will say so
+ * on the next one. Ask now: the next request may go to a server that does not know, such as an old
+ * master that comes back. */
+void dest_ask_again(struct dest *d);
+
+/* A connection that was in use has broken. With `tko: mcrouter` open another one soon: if the
+ * server is gone, no request of a client has to fail to find that out. */
+void dest_look_again(struct dest *d);
+
+/* Some worker has marked this address down, for this reason; ERR_NONE: has found it up again. */
+void dest_on_news(struct dest *d, enum err why);
+
+/* --- between destination.c and conn.c ------------------------------------------------------ */
+
+/* A connection delivered a good reply, or failed. */
+void dest_see_reply(struct dest *d, const struct request *req, struct slice bytes, uint32_t hits);
+static inline void dest_on_success(struct dest *d, const struct request *req, struct slice bytes,
+				   const struct reply *reply)
+{
+	if (d->sees_replies) dest_see_reply(d, req, bytes, reply->hits);
+}
+void dest_on_failure(struct dest *d, enum err e);
+/* So many requests of one connection have timed out at the same moment. */
+void dest_on_timeouts(struct dest *d, uint32_t count);
+/* It has told its label, or has none. */
+void dest_on_label(struct dest *d);
+/* The server must not be served by our topology: ERR_OLD_RING or ERR_STALE. `c` found that out, and
+ * is to be closed. */
+void dest_on_old_topology(struct dest *d, struct conn *c, enum err e);
+/* A connection takes no more requests: it is closed, or quarantined. */
+void dest_on_conn_gone(struct dest *d, struct conn *c);
+/* A quarantined connection got all that it was owed: the server may well be back. */
+void dest_on_drained(struct dest *d);
+/* A label says that our topology is too old: serve no more, and fail all requests under way. */
+void dest_on_later_label(struct dest *d, enum err e);
+
+#endif

@@ -1,0 +1,42 @@
+/* labelled.h - the stores whose servers have all been given their label
+ *(common/model/pool/label.h).
+ *
+ * Until the agent has confirmed the topology, the proxy refuses a server of such a store that has
+ * no label: the label that is gone may have named a newer ring.
+ *
+ * The agent sends the names as the member "labelled" of a topology. Older proxies refuse a topology
+ * with a member that they do not know. So the agent sends it only to a proxy that asks for it in
+ * `hello`, and the proxy saves it in a file of its own beside the saved topology, PATH.labelled:
+ *
+ *	{"format": 1, "lineage": LINEAGE, "pools": ["store"]}
+ *
+ * Threads:   main.
+ * Ownership: the struct owns its document until labelled_fini(). A zeroed struct names no pool.
+ * Errors:    a file that cannot be read is logged, and names no pool.
+ */
+#ifndef TWINRING_PROXY_SNAPSHOT_LABELLED_H
+#define TWINRING_PROXY_SNAPSHOT_LABELLED_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "common/base/err.h"
+
+struct labelled {
+	json_t *doc; /* as in the file; NULL: no pool */
+	bool is_unsaved;
+};
+
+/* True if `pools` is NULL or a list of texts. */
+bool labelled_is_valid(const json_t *pools);
+/* Replace the names with `pools`, which is valid. True: they have changed. */
+bool labelled_set(struct labelled *l, const char *lineage, const json_t *pools);
+bool labelled_has(const struct labelled *l, const char *lineage, const char *pool);
+
+/* `topology_path` is the path of the saved topology. */
+void labelled_load(struct labelled *l, const char *topology_path);
+/* Write the file if the names have changed. */
+enum err labelled_save(struct labelled *l, const char *topology_path, struct err_at *where_out);
+void labelled_fini(struct labelled *l);
+
+#endif

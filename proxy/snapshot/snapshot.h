@@ -1,0 +1,90 @@
+/* snapshot.h - a topology made ready to route: rings built, names resolved, counters found.
+ *
+ * The main thread builds a snapshot and posts it to every worker. Each worker takes it over
+ * between two turns of its loop, and drops the one before when the last request that was routed by
+ * it is answered. When all workers have dropped it, no such request is in flight anywhere, and the
+ * main thread frees it.
+ *
+ * Threads:   built and freed on the main thread. It never changes in between, so all threads read
+ *            it without locks; only its reference count changes.
+ * Ownership: counted references.
+ * Errors:    enum err, with place and reason in *where_out.
+ */
+#ifndef TWINRING_PROXY_SNAPSHOT_SNAPSHOT_H
+#define TWINRING_PROXY_SNAPSHOT_SNAPSHOT_H
+
+#include "common/model/config.h"
+#include "common/model/pool/label.h"
+#include "proxy/core/request.h"
+
+struct identities;
+
+struct snapshot {
+	uint32_t refs;	 /* atomic: one per worker that still uses it, one of main's */
+	uint64_t serial; /* counts up with every snapshot of this process             */
+	struct topology *topology;
+	struct proxy_spec limits;  /* its numbers; its strings are not here           */
+	struct server_pool *pools; /* [pool_count]: the topology's, then those that pools become */
+	uint32_t pool_count;
+	uint32_t dest_count;
+	bool fenced; /* some pool is not served at all: the topology is out of date */
+	const struct route **entries; /* where listener number i leads; NULL: nowhere */
+	struct route **trees;	      /* entries[i], when that is no pool's own route; or NULL   */
+	json_t *about;		      /* for mcrouter's operators: route_admin_new(); or NULL */
+	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
+	uint32_t entry_count;
+	bool needs_labels; /* some pool refuses servers that have no label */
+	/* Called on the thread that drops the last reference; main frees it from there. */
+	void (*on_unused)(void *ctx, struct snapshot *s);
+	void *ctx;
+};
+
+struct labelled;
+
+/* What a snapshot is made from, besides the topology. */
+struct snapshot_input {
+	struct stats *stats;
+	struct identities *identities;
+	const struct proxy_spec *proxy;
+	/* Listener number -> the pool (or route) that it leads to; NULL names: not in use. */
+	const struct listener_spec *const *listeners;
+	uint32_t listener_count;
+	/* An agent pushed the topology, or may push one: servers of Redis pools are asked for their
+	 * labels. */
+	bool checks_labels;
+	bool asks_first;		  /* ... all of them now, before clients are served */
+	const struct told_labels *labels; /* what they have said; NULL: nothing */
+	const json_t *routes;		  /* of the file: an agent names pools only; or NULL */
+	json_t *about;			  /* the answers to mcrouter's operators; or NULL */
+	/* It may be too old: only servers whose label confirms it are served. */
+	bool stale;
+	/* The agent has not confirmed it yet: the servers of these pools need a label, too. */
+	bool is_unconfirmed;
+	const struct labelled *labelled; /* or NULL */
+	/* The address of a server; *addr_out->len 0 when it is not known (yet). */
+	void (*resolve)(void *ctx, const struct server_spec *server, struct net_addr *addr_out);
+	void *ctx;
+};
+
+/* Takes `t`, also on failure. One reference, the caller's. */
+enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
+			struct snapshot **snapshot_out, struct err_at *where_out);
+void snapshot_ref(struct snapshot *s);
+void snapshot_unref(struct snapshot *s);
+void snapshot_free(struct snapshot *s);
+
+const struct codec *codec_of(enum protocol p);
+/* Where requests of pool `name` enter, or NULL. */
+const struct route *snapshot_pool_route(const struct snapshot *s, const char *name);
+
+/* Numbers for servers: the same pool, address and credentials keep the same number from one
+ * snapshot to the next, and with it their connections. Main only. */
+struct identities *identities_new(void);
+void identities_free(struct identities **ids);
+
+/* route_tree_trace() of the route `name`, on the main thread. `own_routes`: as in snapshot_input.
+ * NULL: *where_out says why. */
+json_t *snapshot_trace(struct snapshot *s, const json_t *own_routes, const char *name,
+		       const char *command, struct slice key, struct err_at *where_out);
+
+#endif

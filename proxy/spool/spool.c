@@ -1,0 +1,723 @@
+#include "proxy/spool/spool.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/disk.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/model/pool/pool_text.h"
+#include "common/ring/hash.h"
+#include "proxy/server/destination.h"
+
+#define DELETES	      ".deletes"
+#define PENDING	      ".pending"
+#define MCROUTER_NAME "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]T[0-9][0-9]*-[0-9]*"
+
+enum {
+	FILE_BYTES_MAX = 1 << 30,    /* of deletes for one server */
+	REFUSED_BYTES_MAX = 8 << 20, /* of lines that wait in memory for the end of their file */
+	BATCH_BYTES = 65536,
+	KEYS_MAX = BATCH_BYTES / 32,
+	AT_ONCE = 64,	      /* requests of a batch that are on their way */
+	NOTE_BYTES = 1024,    /* no note lies in two pages, so a kill cannot cut its write */
+	AGAIN_US = 1000000,   /* a server that is still down is tried again after this time */
+	FORGET_S = 7 * 86400, /* for deletes that are refused, or whose server is in no pool */
+	MCROUTER_WRITES_S = 16 * 60, /* it writes to a file for 15 minutes at most */
+	TOLD_US = 60000000,
+};
+
+_Static_assert(sizeof(struct kept_delete) <= NOTE_BYTES, "a note holds a delete");
+
+enum key_state {
+	KEY_OPEN,    /* not sent, or its server did not answer: those behind it wait */
+	KEY_REFUSED, /* to be tried again after all others of the file               */
+	KEY_DONE,
+};
+
+struct batch_key {
+	struct spool_batch *batch;
+	struct slice line; /* in batch->text, with its newline */
+	uint32_t key_at;   /* in batch->keys_text              */
+	uint16_t key_bytes;
+	uint8_t state; /* enum key_state */
+	bool is_old;   /* kept for more than FORGET_S */
+};
+
+struct spool_batch {
+	struct spool_file *file;
+	struct kept_delete first; /* all have its pool and server */
+	bool forwards;		  /* no pool has the server: only to the keys' present servers */
+	char text[BATCH_BYTES + 1];
+	uint32_t bytes; /* of `text` that the batch stands for */
+	struct scratch keys_text;
+	struct batch_key keys[KEYS_MAX];
+	uint32_t count;
+	/* The worker's, while it sends. */
+	struct core *core;
+	struct snapshot_view *view;	/* one reference */
+	const struct server_pool *pool; /* whose ring says where keys are now; or NULL */
+	struct dest *dest;		/* NULL: no pool has the server */
+	uint32_t next, pending, at_once;
+	bool stops;
+};
+
+struct spool_file {
+	struct spool_file *next;
+	char *path;
+	bool is_mcrouters, has_told_refusal;
+	/* Of the file that the offsets are about, or -1. While it is open, no new file can get the
+	 * same inode number. */
+	int fd;
+	off_t sent;		   /* bytes from its beginning on that are done, or in `refused` */
+	struct scratch refused;	   /* lines */
+	bool is_unknown;	   /* no pool has the server, and ...                            */
+	off_t forwarded;	   /* ... so many bytes went to the keys' present servers        */
+	uint64_t again_us;	   /* not before that time                                       */
+	struct spool_batch *batch; /* on its way, or NULL */
+};
+
+/* A worker's file of pending deletes. */
+struct notes {
+	int fd; /* -1: none yet */
+	char *path;
+	uint32_t count; /* places in the file */
+	uint32_t *unused, unused_count;
+};
+
+struct spool {
+	char *folder;
+	enum spool_format format;
+	struct spool_file *files;
+	uint64_t looked_us; /* for new files */
+	uint64_t told_us;   /* atomic: when the log last had a problem */
+	uint32_t worker_count;
+	struct notes notes[];
+};
+
+static void tell(struct spool *s, const char *path)
+{
+	const int why = errno;
+	const uint64_t now = clock_now_us(), told = __atomic_load_n(&s->told_us, __ATOMIC_RELAXED);
+	if (told && now - told < TOLD_US) return;
+	__atomic_store_n(&s->told_us, now, __ATOMIC_RELAXED);
+	log_error("deletes for servers that are down cannot be kept: %s: %s", path, strerror(why));
+}
+
+static bool is_older(uint64_t time_s, uint64_t seconds)
+{
+	return time_s + seconds < clock_wall_us() / 1000000;
+}
+
+/* --- keeping ------------------------------------------------------------------------------- */
+
+static void put_encoded(struct scratch *out, struct slice name)
+{
+	for (size_t i = 0; i < name.n; i++) {
+		const unsigned char c = (unsigned char)name.p[i];
+		scratch_printf(out, isalnum(c) || strchr(".:-_[]", c) ? "%c" : "%%%02X", c);
+	}
+}
+
+/* "FOLDER/SERVER@POOL.deletes". The caller frees it. */
+static char *file_path(const struct spool *s, const struct kept_delete *d)
+{
+	struct scratch name = { 0 }, address = { 0 };
+	pool_text_address(&(struct server_spec){ .host = (char *)d->host, .port = d->port },
+			  &address);
+	put_encoded(&name, scratch_slice(&address));
+	scratch_puts(&name, SLICE("@"));
+	put_encoded(&name, slice_of(d->pool));
+	/* A file's name may have 255 bytes: a hash stands for the end of longer ones. */
+	const unsigned long long digest = hash_murmur64a(scratch_slice(&name), 0);
+	char *path = name.n < 200
+			 ? xasprintf("%s/%.*s" DELETES, s->folder, (int)name.n, name.p)
+			 : xasprintf("%s/%.180s%016llx" DELETES, s->folder, name.p, digest);
+	scratch_fini(&name);
+	scratch_fini(&address);
+	return path;
+}
+
+/* AS1.0 names no pool, but the name of our file does. */
+static void pool_of_path(const char *path, struct kept_delete *d)
+{
+	const char *p = strchr(strrchr(path, '/'), '@'), *end = strrchr(path, '.');
+	size_t n = 0;
+	for (p = p ? p + 1 : end; p < end && n + 1 < sizeof(d->pool); p++) {
+		const char digits[3] = { p[1], p[2], '\0' };
+		const bool is_encoded = *p == '%' && end - p > 2;
+		d->pool[n++] = is_encoded ? (char)strtoul(digits, NULL, 16) : *p;
+		if (is_encoded) p += 2;
+	}
+}
+
+/* Locked: no other thread or process writes to it, or removes it. -1: errno says why. */
+static int file_open(const char *path, int flags)
+{
+	struct stat st = { 0 };
+	while (st.st_nlink == 0) {
+		const int fd = open(path, flags | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
+		const bool good = fd >= 0 && flock(fd, LOCK_EX) == 0 && fstat(fd, &st) == 0;
+		if (good && st.st_nlink > 0) return fd;
+		const int why = errno;
+		if (fd >= 0) close(fd);
+		errno = why;
+		if (!good) return -1;
+	}
+	return -1;
+}
+
+/* All of it or nothing. */
+static bool file_append(int fd, struct slice line)
+{
+	struct stat st;
+	char last = '\n';
+	if (fstat(fd, &st) != 0) return false;
+	if (st.st_size > FILE_BYTES_MAX) {
+		errno = EFBIG;
+		return false;
+	}
+	/* A crash of the host may have cut the last line. */
+	if (st.st_size > 0 && pread(fd, &last, 1, st.st_size - 1) < 0) return false;
+	if (last != '\n' && write(fd, "\n", 1) != 1) return false;
+	const ssize_t n = write(fd, line.p, line.n);
+	if (n == (ssize_t)line.n) return true;
+	if (n >= 0) errno = ENOSPC;
+	const int why = errno;
+	if (n > 0 && ftruncate(fd, st.st_size) != 0) log_error("%s", strerror(errno));
+	errno = why;
+	return false;
+}
+
+bool spool_keep(struct spool *s, const struct kept_delete *d)
+{
+	if (!s) return false;
+	struct scratch line = { 0 };
+	char *path = file_path(s, d);
+	spool_line_write(d, s->format, &line);
+	const int fd = file_open(path, O_RDWR | O_APPEND | O_CREAT);
+	const bool kept = fd >= 0 && file_append(fd, scratch_slice(&line));
+	if (!kept) tell(s, path);
+	if (fd >= 0) close(fd);
+	scratch_fini(&line);
+	free(path);
+	return kept;
+}
+
+/* --- pending deletes ----------------------------------------------------------------------- */
+
+static bool notes_open(struct spool *s, struct notes *n, uint32_t worker)
+{
+	free(n->path);
+	n->path = xasprintf("%s/%llu-%d-%u" PENDING, s->folder, (unsigned long long)clock_wall_us(),
+			    (int)getpid(), worker);
+	n->fd = file_open(n->path, O_RDWR | O_CREAT | O_EXCL);
+	return n->fd >= 0;
+}
+
+uint32_t spool_note(const struct core *core, const struct kept_delete *d)
+{
+	struct spool *s = core->spool;
+	struct notes *n = s ? &s->notes[core->index] : NULL;
+	if (!n) return 0;
+	const uint32_t place = n->unused_count > 0 ? n->unused[n->unused_count - 1] : n->count;
+	if ((n->fd < 0 && !notes_open(s, n, core->index)) ||
+	    pwrite(n->fd, d, sizeof(*d), (off_t)place * NOTE_BYTES) != (ssize_t)sizeof(*d)) {
+		tell(s, n->path);
+		return 0;
+	}
+	if (n->unused_count > 0) n->unused_count--;
+	else n->unused = xreallocarray(n->unused, ++n->count, sizeof(*n->unused));
+	return place + 1;
+}
+
+/* A time of 0 marks a place as unused. */
+static bool note_clear(int fd, uint32_t place)
+{
+	const uint64_t none = 0;
+	return pwrite(fd, &none, sizeof(none), (off_t)place * NOTE_BYTES) == (ssize_t)sizeof(none);
+}
+
+void spool_forget(const struct core *core, uint32_t note)
+{
+	if (note == 0) return;
+	struct notes *n = &core->spool->notes[core->index];
+	if (!note_clear(n->fd, note - 1)) tell(core->spool, n->path);
+	n->unused[n->unused_count++] = note - 1;
+}
+
+static void notes_fini(struct notes *n)
+{
+	if (n->fd >= 0 && n->unused_count == n->count) unlink(n->path);
+	if (n->fd >= 0) close(n->fd);
+	free(n->unused);
+	free(n->path);
+}
+
+/* If nobody has the file locked, its process has died: keep what was on its way. */
+static void notes_adopt(struct spool *s, const char *path)
+{
+	struct kept_delete d;
+	uint32_t count = 0;
+	const int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	bool good = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
+	for (uint32_t place = 0; good; place++) {
+		const ssize_t n = pread(fd, &d, sizeof(d), (off_t)place * NOTE_BYTES);
+		good = n >= 0;
+		if (n < (ssize_t)sizeof(d)) break;
+		if (d.time_s == 0 || d.key_bytes == 0 || d.key_bytes > MC_KEY_MAX) continue;
+		d.host[sizeof(d.host) - 1] = d.pool[sizeof(d.pool) - 1] = '\0';
+		good = spool_keep(s, &d) && note_clear(fd, place);
+		count += good;
+	}
+	if (count > 0)
+		log_notice("%u deletes were on their way when a proxy died: they are kept", count);
+	if (good) unlink(path);
+	if (fd >= 0) close(fd);
+}
+
+/* --- reading ------------------------------------------------------------------------------- */
+
+static void batch_free(struct spool_batch **b)
+{
+	if (*b) scratch_fini(&(*b)->keys_text);
+	free(*b);
+	*b = NULL;
+}
+
+/* The whole lines from `at` on. `is_whole`: nobody is writing, so the file's end ends a line. */
+static struct spool_batch *batch_read(struct spool_file *f, off_t at, bool is_whole)
+{
+	struct spool_batch *b = xcalloc(1, sizeof(*b));
+	const ssize_t n = pread(f->fd, b->text, BATCH_BYTES, at);
+	const char *end = n > 0 ? memrchr(b->text, '\n', (size_t)n) : NULL;
+	b->file = f;
+	if (end) b->bytes = (uint32_t)(end + 1 - b->text);
+	else if (n == BATCH_BYTES || (n > 0 && is_whole)) b->bytes = (uint32_t)n;
+	return b;
+}
+
+/* The delete in the next line, which begins at *at; false: there is no more. A line that makes no
+ * sense is skipped. */
+static bool batch_next_line(const struct spool_batch *b, uint32_t *at, struct slice *line_out,
+			    struct kept_delete *out)
+{
+	while (*at < b->bytes) {
+		const char *p = b->text + *at, *end = memchr(p, '\n', b->bytes - *at);
+		*line_out = (struct slice){ p, end ? (size_t)(end + 1 - p) : b->bytes - *at };
+		*at += (uint32_t)line_out->n;
+		if (spool_line_read(*line_out, out)) return true;
+		log_warn("%s: a line is skipped, as it is no delete: %.80s", b->file->path, p);
+	}
+	return false;
+}
+
+static void batch_find_keys(struct spool_batch *b)
+{
+	struct kept_delete d;
+	struct slice line;
+	for (uint32_t at = 0; batch_next_line(b, &at, &line, &d);) {
+		if (b->count == 0) b->first = d;
+		if (b->count == KEYS_MAX || d.port != b->first.port ||
+		    strcmp(d.host, b->first.host) != 0) {
+			b->bytes = (uint32_t)(line.p - b->text);
+			break;
+		}
+		b->keys[b->count++] = (struct batch_key){ .batch = b,
+							  .line = line,
+							  .key_at = (uint32_t)b->keys_text.n,
+							  .key_bytes = d.key_bytes,
+							  .is_old = is_older(d.time_s, FORGET_S) };
+		scratch_put(&b->keys_text, d.key, d.key_bytes);
+	}
+	if (!b->first.pool[0]) pool_of_path(b->file->path, &b->first);
+}
+
+static void file_rewind(struct spool_file *f)
+{
+	f->sent = f->forwarded = 0;
+	scratch_fini(&f->refused);
+}
+
+static void file_close(struct spool_file *f)
+{
+	if (f->fd >= 0) close(f->fd);
+	f->fd = -1;
+	file_rewind(f);
+}
+
+/* Lock the file that has the name now. Another process may have sent the same deletes and removed
+ * the file, and a new one may have taken its place. False: errno says why. */
+static bool file_lock(struct spool_file *f, struct stat *st_out)
+{
+	if (f->fd >= 0 && flock(f->fd, LOCK_EX) == 0 && fstat(f->fd, st_out) == 0 &&
+	    st_out->st_nlink > 0 && st_out->st_size >= f->sent)
+		return true;
+	file_close(f);
+	f->fd = file_open(f->path, O_RDONLY);
+	if (f->fd >= 0 && fstat(f->fd, st_out) == 0) return true;
+	const int why = errno;
+	file_close(f);
+	errno = why;
+	return false;
+}
+
+enum file_step { FILE_WAITS, FILE_HAS_BATCH, FILE_IS_DONE };
+
+/* All lines were sent: only those that were refused stay. */
+static enum file_step file_end(struct spool_file *f, const struct stat *st)
+{
+	if (f->refused.n == 0) return unlink(f->path) == 0 ? FILE_IS_DONE : FILE_WAITS;
+	/* If this fails, all lines are sent once more. */
+	if (f->refused.n != (size_t)st->st_size)
+		disk_replace(f->path, scratch_slice(&f->refused), 0600);
+	file_rewind(f);
+	return FILE_WAITS;
+}
+
+static enum file_step file_step_ours(struct spool_file *f, const struct stat *st)
+{
+	const bool forwards = f->is_unknown && f->forwarded < st->st_size;
+	if (st->st_size == f->sent) return file_end(f, st);
+	f->batch = batch_read(f, forwards ? f->forwarded : f->sent, true);
+	f->batch->forwards = forwards;
+	return FILE_HAS_BATCH;
+}
+
+/* mcrouter has all servers in one file, and may still be writing to it. */
+static enum file_step file_step_mcrouters(struct spool *s, struct spool_file *f,
+					  const struct stat *st)
+{
+	const bool is_closed = is_older((uint64_t)st->st_mtime, MCROUTER_WRITES_S);
+	struct spool_batch *b = batch_read(f, f->sent, is_closed);
+	struct kept_delete d;
+	struct slice line;
+	uint32_t at = 0, done = b->bytes;
+	while (done == b->bytes && batch_next_line(b, &at, &line, &d))
+		if (!spool_keep(s, &d)) done = (uint32_t)(line.p - b->text);
+	batch_free(&b);
+	f->sent += done;
+	if (done > 0) f->again_us = s->looked_us = 0;
+	if (f->sent < st->st_size || !is_closed || unlink(f->path) != 0) return FILE_WAITS;
+	*strrchr(f->path, '/') = '\0';
+	rmdir(f->path); /* stays while it has other files */
+	return FILE_IS_DONE;
+}
+
+static enum file_step file_step(struct spool *s, struct spool_file *f, uint64_t now_us)
+{
+	struct stat st;
+	if (f->batch || now_us < f->again_us) return FILE_WAITS;
+	f->again_us = now_us + AGAIN_US;
+	if (!file_lock(f, &st)) {
+		if (errno == ENOENT) return FILE_IS_DONE;
+		tell(s, f->path);
+		return FILE_WAITS;
+	}
+	const enum file_step step =
+	    f->is_mcrouters ? file_step_mcrouters(s, f, &st) : file_step_ours(f, &st);
+	flock(f->fd, LOCK_UN);
+	if (f->batch) batch_find_keys(f->batch);
+	return step;
+}
+
+static void file_free(struct spool_file *f)
+{
+	batch_free(&f->batch);
+	file_close(f);
+	free(f->path);
+	free(f);
+}
+
+/* --- the folder ---------------------------------------------------------------------------- */
+
+static void spool_add(struct spool *s, const char *path, bool is_mcrouters)
+{
+	struct spool_file *f = s->files;
+	while (f && strcmp(f->path, path) != 0) f = f->next;
+	if (f) return;
+	f = xmalloc(sizeof(*f));
+	*f = (struct spool_file){
+		.next = s->files, .path = xstrdup(path), .is_mcrouters = is_mcrouters, .fd = -1
+	};
+	s->files = f;
+}
+
+static bool name_is(const char *name, const char *pattern)
+{
+	return fnmatch(pattern, name, 0) == 0;
+}
+
+static void spool_look(struct spool *s, const char *folder)
+{
+	const bool is_top = folder == s->folder;
+	DIR *d = opendir(folder);
+	for (const struct dirent *e; d && (e = readdir(d));) {
+		char *path = xasprintf("%s/%s", folder, e->d_name);
+		if (is_top && name_is(e->d_name, "*" DELETES)) spool_add(s, path, false);
+		else if (is_top && name_is(e->d_name, "*" PENDING)) notes_adopt(s, path);
+		else if (is_top && name_is(e->d_name, MCROUTER_NAME)) spool_look(s, path);
+		else if (name_is(e->d_name, MCROUTER_NAME)) spool_add(s, path, true);
+		free(path);
+	}
+	if (d) closedir(d);
+}
+
+struct spool_batch *spool_next(struct spool *s)
+{
+	const uint64_t now = clock_now_us();
+	/* The caller comes once a second, and not exactly. */
+	if (now - s->looked_us >= AGAIN_US / 2) {
+		s->looked_us = now;
+		spool_look(s, s->folder);
+	}
+	for (struct spool_file **at = &s->files, *f; (f = *at);) {
+		const enum file_step step = file_step(s, f, now);
+		if (step == FILE_HAS_BATCH) return f->batch;
+		if (step == FILE_WAITS) {
+			at = &f->next;
+			continue;
+		}
+		*at = f->next;
+		file_free(f);
+	}
+	return NULL;
+}
+
+/* How many bytes of the batch are settled? Refused lines among them go to f->refused. */
+static uint32_t batch_settle(const struct spool_batch *b, struct spool_file *f)
+{
+	for (const struct batch_key *k = b->keys; k < b->keys + b->count; k++) {
+		if (k->state == KEY_OPEN || (k->state == KEY_REFUSED && b->forwards))
+			return (uint32_t)(k->line.p - b->text);
+		if (k->state == KEY_DONE) continue;
+		if (k->is_old || !f->has_told_refusal)
+			log_warn("%s: a kept delete is refused, and %s: %.*s", f->path,
+				 k->is_old ? "given up after a week" : "tried again later",
+				 (int)k->key_bytes, b->keys_text.p + k->key_at);
+		f->has_told_refusal |= !k->is_old;
+		if (!k->is_old) scratch_puts(&f->refused, k->line);
+	}
+	return b->bytes;
+}
+
+/* Nobody knows the server: it may come back, or another process has it. */
+static void file_forget_if_old(struct spool_file *f)
+{
+	struct stat st;
+	if (!file_lock(f, &st)) return;
+	if (is_older((uint64_t)st.st_mtime, FORGET_S) && unlink(f->path) == 0)
+		log_warn("%s is removed, as no pool has had its server for a week", f->path);
+	flock(f->fd, LOCK_UN);
+}
+
+void spool_finished(struct spool_batch *b)
+{
+	struct spool_file *f = b->file;
+	const bool is_unknown = b->count > 0 ? !b->dest : f->is_unknown;
+	const uint32_t settled = batch_settle(b, f);
+	*(b->forwards ? &f->forwarded : &f->sent) += settled;
+	const bool goes_on = settled > 0 || is_unknown != f->is_unknown;
+	if (is_unknown && !f->is_unknown) {
+		if (f->refused.n > 0) file_rewind(f);
+		f->forwarded = f->sent;
+	}
+	f->is_unknown = is_unknown;
+	batch_free(&f->batch);
+	if (f->refused.n > REFUSED_BYTES_MAX) file_rewind(f);
+	else if (goes_on) f->again_us = 0;
+	else if (is_unknown) file_forget_if_old(f);
+	/* Many servers may be down: a file that is at its beginning needs no descriptor. */
+	if (f->sent == 0 && f->forwarded == 0) file_close(f);
+}
+
+struct spool *spool_open(const char *folder, enum spool_format format, uint32_t worker_count)
+{
+	struct spool *s = xcalloc(1, sizeof(*s) + worker_count * sizeof(s->notes[0]));
+	s->folder = xstrdup(folder);
+	s->format = format;
+	s->worker_count = worker_count;
+	for (uint32_t i = 0; i < worker_count; i++) s->notes[i].fd = -1;
+	if ((mkdir(folder, 0700) == 0 || errno == EEXIST) && access(folder, W_OK | X_OK) == 0)
+		return s;
+	tell(s, folder);
+	spool_free(&s);
+	return NULL;
+}
+
+void spool_free(struct spool **s)
+{
+	if (!*s) return;
+	while ((*s)->files) {
+		struct spool_file *f = (*s)->files;
+		(*s)->files = f->next;
+		file_free(f);
+	}
+	for (uint32_t i = 0; i < (*s)->worker_count; i++) notes_fini(&(*s)->notes[i]);
+	free((*s)->folder);
+	free(*s);
+	*s = NULL;
+}
+
+/* --- sending, on a worker ------------------------------------------------------------------ */
+
+const struct server_spec *spool_find_server(const struct server_pool *pool, const char *name)
+{
+	const struct server_spec *s = name ? pool_spec_server(pool->spec, name) : NULL;
+	return s || !name || !pool->next ? s : pool_spec_server(pool->next->spec, name);
+}
+
+/* The server may be on the ring or not, and in any pool: mcrouter's lines do not always name ours.
+ */
+static void batch_find_server(struct spool_batch *b)
+{
+	const struct snapshot_view *view = b->view;
+	const struct server_pool *other = NULL;
+	for (const struct server_pool *p = view->pools; p < view->pools + view->pool_count; p++) {
+		const bool is_named = strcmp(p->spec->name, b->first.pool) == 0;
+		if (p->spec->protocol != PROTOCOL_MEMCACHED) continue;
+		if (is_named && p->root) b->pool = p;
+		for (uint32_t i = 0; i < p->spec->server_count && (is_named || !b->dest); i++) {
+			if (!kept_delete_is_for(&b->first, &p->spec->servers[i])) continue;
+			b->dest = view->dests[p->dest_base + i];
+			if (p->root) other = p;
+		}
+	}
+	if (!b->pool) b->pool = other;
+}
+
+static struct slice key_of(const struct batch_key *k)
+{
+	return (struct slice){ k->batch->keys_text.p + k->key_at, k->key_bytes };
+}
+
+/* A key with blanks or control characters has to be sent in base64, which only meta commands take.
+ */
+static const struct op_info *put_delete(struct slice key, struct scratch *out)
+{
+	if (key_is_plain(key)) {
+		scratch_printf(out, "delete %.*s\r\n", (int)key.n, key.p);
+		return &mc_ops[MC_DELETE];
+	}
+	char text[2 * MC_KEY_MAX];
+	const int n =
+	    EVP_EncodeBlock((unsigned char *)text, (const unsigned char *)key.p, (int)key.n);
+	scratch_printf(out, "md %.*s b\r\n", n, text);
+	return &mc_ops[MC_MD];
+}
+
+static void on_server_answer(struct frame *frame, struct request *req, const struct answer *a);
+static void on_pool_answer(struct frame *frame, struct request *req, const struct answer *a);
+
+enum key_target { TO_SERVER, TO_POOL };
+
+static void key_send(struct batch_key *k, enum key_target to)
+{
+	struct spool_batch *b = k->batch;
+	struct scratch head = { 0 };
+	struct request *req = request_new(b->core, put_delete(key_of(k), &head));
+	req->bottom.reply = to == TO_SERVER ? on_server_answer : on_pool_answer;
+	req->bottom.owner = k;
+	req->pool = to == TO_SERVER ? b->dest->pool : b->pool;
+	req->view = b->view;
+	req->view->refs++;
+	req->start_us = core_now(b->core);
+	req->key = key_of(k);
+	req->key_count = 1;
+	req->head = scratch_slice(&head);
+	b->pending++;
+	if (to == TO_SERVER) dest_send(b->dest, req);
+	else route_send(b->pool->root, req);
+	scratch_fini(&head);
+}
+
+/* Go on, or give it back when all is answered. A newer topology ends the batch. */
+static void batch_go_on(struct spool_batch *b)
+{
+	b->stops |= b->view != b->core->view;
+	while (!b->stops && b->next < b->count && b->pending < b->at_once)
+		key_send(&b->keys[b->next++], b->forwards ? TO_POOL : TO_SERVER);
+	if (b->pending > 0) return;
+	if (b->view) view_unref(b->view);
+	mailbox_post(b->core->main, &(struct mail){ .kind = MAIN_REPLAYED, .p = b });
+}
+
+static void key_answered(struct batch_key *k, struct request *req, enum key_state state)
+{
+	struct spool_batch *b = k->batch;
+	k->state = (uint8_t)state;
+	if (state == KEY_DONE)
+		metric_add(&req->pool->stats->slots[b->core->index].m[POOL_replayed], 1);
+	request_drop(b->core, req);
+	b->pending--;
+	batch_go_on(b);
+}
+
+/* Other errors are about the key itself, and will not be better next time. */
+static bool is_refusal(const struct answer *a)
+{
+	return a->kind == REPLY_ERROR && slice_begins(a->bytes, SLICE("SERVER_ERROR"));
+}
+
+/* May another server than the batch's have the key by now? */
+static bool key_has_moved(const struct batch_key *k)
+{
+	const struct spool_batch *b = k->batch;
+	if (!b->pool) return false;
+	const uint32_t i = ring_lookup(b->pool->ring, key_of(k), &b->core->rng);
+	return b->pool->in_transition ||
+	       (i != RING_NONE && !kept_delete_is_for(&b->first, &b->pool->spec->servers[i]));
+}
+
+static void on_server_answer(struct frame *frame, struct request *req, const struct answer *a)
+{
+	struct batch_key *k = frame->owner;
+	struct spool_batch *b = k->batch;
+	enum key_state state = KEY_OPEN;
+	if (a->err != ERR_NONE) b->stops = true;
+	else if (is_refusal(a)) state = KEY_REFUSED;
+	else if (b->view != b->core->view) state = KEY_OPEN; /* the ring may be another one */
+	else if (key_has_moved(k)) key_send(k, TO_POOL);
+	else state = KEY_DONE;
+	key_answered(k, req, state);
+}
+
+/* If the key's present server fails, too, the delete is kept for that one. */
+static void on_pool_answer(struct frame *frame, struct request *req, const struct answer *a)
+{
+	struct batch_key *k = frame->owner;
+	struct spool_batch *b = k->batch;
+	const struct server_spec *server = spool_find_server(b->pool, a->server);
+	bool is_done = a->err == ERR_NONE && !is_refusal(a);
+	if (a->err != ERR_NONE && server && !kept_delete_is_for(&b->first, server)) {
+		struct kept_delete d;
+		kept_delete_init(&d, b->pool->spec->name, server, key_of(k));
+		is_done = spool_keep(b->core->spool, &d);
+	}
+	b->stops |= a->err == ERR_SHUTDOWN || (b->forwards && !is_done);
+	key_answered(k, req, is_done ? KEY_DONE : KEY_REFUSED);
+}
+
+void spool_send(struct core *core, struct spool_batch *b)
+{
+	b->core = core;
+	b->view = core->view;
+	if (b->view) b->view->refs++;
+	if (b->view && b->count > 0) batch_find_server(b);
+	const struct server_pool *pool = b->dest ? b->dest->pool : b->pool;
+	/* Clients need the queue as well. */
+	const uint32_t queue = pool ? pool->spec->inflight_max : 0;
+	b->at_once = queue > 0 && queue < 2 * AT_ONCE ? (queue + 1) / 2 : AT_ONCE;
+	b->stops = b->forwards ? b->dest || !b->pool : !b->dest;
+	batch_go_on(b);
+}

@@ -1,0 +1,86 @@
+/* notable.h - what operators ask about first when a pool is slow: its latest slow requests, and the
+ * keys that clients ask for most.
+ *
+ * Slow requests are those that took `slow_ms` or longer. The newest 128 are kept.
+ *
+ * Hot keys are found by samples: each worker looks at one request about every 50 ms (request.h) and
+ * hands its samples over once a second. 64 keys are counted. A key that is new takes the place of
+ * the one with the lowest count, and begins with that count, which is its possible error:
+ * "Efficient Computation of Frequent and Top-k Elements in Data Streams" (Metwally, Agrawal, El
+ * Abbadi, 2005). All counts are halved every 30 s, so that they tell of the last minute.
+ *
+ * Threads:   any. A mutex guards each pool's; no request waits for it unless it was slow.
+ * Ownership: part of struct stats_pool, so that it outlives a reload.
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_PROXY_STATS_NOTABLE_H
+#define TWINRING_PROXY_STATS_NOTABLE_H
+
+#include "common/net/net.h"
+#include "common/proto/codec.h"
+
+enum {
+	NOTABLE_SLOW = 128,
+	NOTABLE_HOT = 64,
+	NOTABLE_KEY_BYTES = 64, /* of each key; the rest is cut off */
+	NOTABLE_NAME_BYTES = 64,
+};
+
+/* The beginning of a key. */
+struct noted_key {
+	uint32_t bytes; /* of the whole key */
+	char text[NOTABLE_KEY_BYTES];
+};
+
+struct slow_request {
+	uint64_t id;		    /* counts up in its pool: notable_add_slow() */
+	uint64_t at_ms;		    /* unix time: when it was answered           */
+	uint64_t took_us;	    /* from its arrival to its reply             */
+	uint64_t server_us;	    /* of that: from the moment it was sent      */
+	const struct op_info *info; /* static, or a learnt command's, which stays */
+	enum err err;		    /* the proxy answered with this error        */
+	uint32_t key_count;
+	struct noted_key key;		 /* the first              */
+	char server[NOTABLE_NAME_BYTES]; /* that answered last; "": none */
+	struct net_addr client;
+	char client_name[NOTABLE_NAME_BYTES]; /* as the client calls itself; or "" */
+};
+
+struct hot_key {
+	uint64_t hash;	/* of the whole key                      */
+	uint64_t count; /* samples; 0: this place is free        */
+	uint64_t error; /* so many of them may be of other keys  */
+	struct noted_key key;
+};
+
+struct notable;
+
+struct notable *notable_new(void);
+/* Sets *n to NULL; NULL is a no-op. */
+void notable_free(struct notable **n);
+
+struct noted_key noted_key(struct slice key);
+/* The part that is known, and at its end how much is not: "user:1... (20 more bytes)". */
+void noted_key_put(const struct noted_key *k, struct scratch *out);
+
+/* Keep a copy, with the next id. */
+void notable_add_slow(struct notable *n, const struct slow_request *r);
+/* The newest first; returns how many there are. */
+uint32_t notable_slow(struct notable *n, struct slow_request out[NOTABLE_SLOW]);
+uint32_t notable_slow_count(struct notable *n);
+/* Forget them. Ids go on. */
+void notable_reset_slow(struct notable *n);
+
+/* `now_us`: monotonic. `count` of a sample: how often the key was asked for. */
+void notable_add_hot(struct notable *n, const struct hot_key *samples, uint32_t sample_count,
+		     uint64_t now_us);
+
+struct hot_share {
+	struct noted_key key;
+	double percent; /* of all keys that the pool was asked for */
+};
+
+/* Keys with 1 % or more, the hottest first; returns how many. */
+uint32_t notable_hot(struct notable *n, uint64_t now_us, struct hot_share out[NOTABLE_HOT]);
+
+#endif

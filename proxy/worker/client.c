@@ -1,0 +1,982 @@
+#include "proxy/worker/client.h"
+
+#include <assert.h>
+#include <errno.h>
+
+#include "common/base/log.h"
+#include "common/net/net.h"
+#include "common/proto/memcached/codec_mc_binary.h"
+#include "common/proto/redis/resp_prefix.h"
+#include "proxy/redis/hello.h"
+#include "proxy/core/inbuf.h"
+#include "proxy/server/destination.h"
+#include "proxy/redis/all_servers.h"
+#include "proxy/routes/multi.h"
+#include "proxy/redis/pubsub.h"
+#include "proxy/routes/moving/flow.h"
+
+enum {
+	WINDOW = 1024 * 1024,	/* bytes that servers may owe one client: others wait behind them */
+	KEY_BYTES = 1024,	/* a multi-key request counts at least this for each key */
+	FIRST_BITS = 16,	/* 16 requests, until a reply shows how large they are       */
+	REPLY_BITS_UNSURE = 13, /* a larger guess is given up after a few smaller replies  */
+	CLIENT_CHUNK = 4096 - 64, /* bytes of replies gathered in one piece, once there are many */
+	CLIENT_BIG_CHUNK = 16384 - 64,
+	CLIENT_IOV = 64,
+	CORK_BYTES = 16384, /* a batch of replies that is worth sending by itself */
+	CORK_US = 1000,
+	READS_PER_TURN = 4,	     /* of one client, before it is the turn of the others */
+	LARGE_PER_TURN = 256 * 1024, /* bytes of large requests, from all clients */
+	SENT_PER_TURN = 512 * 1024,  /* bytes of replies, to one client           */
+	UNREAD = 1024 * 1024, /* who does not read so many bytes of replies needs no more of them */
+	SMALL_REPLY = 8192,   /* bytes; smaller ones are let pass when memory is short */
+};
+
+/* The client does not read its replies. It may want to send all its requests first. */
+static bool client_sends_ahead(const struct client_conn *c)
+{
+	const int both = CLIENT_PAUSED | CLIENT_BLOCKED;
+	if ((c->flags & (both | CLIENT_CLOSING | CLIENT_DEAD)) != both) return false;
+	return !c->ahead || c->ahead->bytes < worker_limits(c->worker)->client_input_max_bytes;
+}
+
+/* Watch the socket for what the flags allow. */
+static void client_watch(struct client_conn *c)
+{
+	bool read = !(c->flags & (CLIENT_PAUSED | CLIENT_CLOSING)) || (c->flags & CLIENT_LINGER) ||
+		    client_sends_ahead(c) || c->waiter; /* which may go at any time: IO_END */
+	short want = c->flags & CLIENT_BLOCKED ? IO_WRITE : IO_NONE;
+	io_watch_set(&c->watch, read ? want | IO_READ | IO_EDGE : want);
+}
+
+static void client_mark_dirty(struct client_conn *c)
+{
+	if (c->flags & (CLIENT_DIRTY | CLIENT_CORKED | CLIENT_DEAD)) return;
+	c->flags |= CLIENT_DIRTY;
+	c->dirty_next = c->worker->dirty_clients;
+	c->worker->dirty_clients = c;
+}
+
+/* --- the order of requests ----------------------------------------------------------------- */
+
+static struct request *client_oldest(const struct client_conn *c)
+{
+	return c->last ? c->last->client_next : NULL;
+}
+
+static void client_push(struct client_conn *c, struct request *req)
+{
+	if (c->last) {
+		req->client_next = c->last->client_next;
+		c->last->client_next = req;
+	} else {
+		req->client_next = req;
+	}
+	c->last = req;
+}
+
+static void client_pop(struct client_conn *c)
+{
+	struct request *oldest = c->last->client_next;
+	if (oldest == c->last) c->last = NULL;
+	else c->last->client_next = oldest->client_next;
+}
+
+/* --- replies ------------------------------------------------------------------------------- */
+
+static size_t client_chunk(const struct outq *q)
+{
+	return q->bytes == 0		 ? BUF_SMALL
+	       : q->bytes < CLIENT_CHUNK ? CLIENT_CHUNK
+					 : CLIENT_BIG_CHUNK;
+}
+
+/* Memory is short although clients are paused: send an error instead of a large reply. A client
+ * with no other replies waiting may use a quarter more. */
+inline bool client_is_over_limit(const struct client_conn *c, size_t n)
+{
+	bool more = c->out.bytes + c->held > SMALL_REPLY;
+	return n >= SMALL_REPLY &&
+	       core_is_short(&c->worker->core, 0, more ? SHORTAGE_ALL : SHORTAGE_ALL + 1);
+}
+
+/* memcached's flag q: misses of reads and successes of writes are not sent. */
+static bool client_is_quiet(const struct request *req, const struct answer *a)
+{
+	if (req->flags & REQ_NOREPLY) return true;
+	bool reads = req->info->access == OP_READ;
+	if (a->err) return reads && req->pool->spec->on_error == ON_ERROR_MISS;
+	return a->kind == (reads ? REPLY_MISS : REPLY_HIT);
+}
+
+/* Write the reply into `q`: the client's output if it is this request's turn, else the request's
+ * own. */
+static void client_write_answer(struct client_conn *c, struct request *req, const struct answer *a,
+				struct outq *q)
+{
+	struct core *core = &c->worker->core;
+	if ((req->flags & (REQ_NOREPLY | REQ_QUIET)) && client_is_quiet(req, a)) return;
+	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
+	/* A long read checks the limit itself, because an error has to end it. */
+	enum err e = client_is_over_limit(c, n) && !c->long_read ? ERR_NOMEM : a->err;
+	/* It is sent in this turn. Otherwise it waits for earlier replies, or for the client to
+	 * read. */
+	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);
+	if (e) {
+		if ((c->session.apart & APART_BINARY) &&
+		    a->chain) { /* memcached/binary.c has written the error */
+			outq_move(&core->bufs, q, a->chain, client_chunk(q));
+			return;
+		}
+		scratch_clear(&core->text);
+		req->pool->codec->encode_failure(req->info, e, a->server, req->pool->spec->on_error,
+						 req->key_count, &core->text);
+		outq_copy(&core->bufs, q, core->text.p, core->text.n, client_chunk(q));
+	} else if (a->chain) {
+		outq_move(&core->bufs, q, a->chain, client_chunk(q));
+		if (!leaves) outq_settle(&core->bufs, q, client_chunk(q));
+	} else {
+		bool refer = n >= BUF_REF_MIN && a->buf && (leaves || buf_is_fair(a->buf, n));
+		outq_put(&core->bufs, q, refer ? a->buf : NULL, a->bytes,
+			 q == &c->out ? client_chunk(q) : n);
+	}
+}
+
+/* The reply has to wait for earlier ones. */
+static void client_hold_answer(struct client_conn *c, struct request *req, const struct answer *a)
+{
+	bool whole = !a->err && !a->chain && !(req->flags & (REQ_NOREPLY | REQ_QUIET));
+	if (whole && a->bytes.n > 0 && a->bytes.n <= sizeof(req->short_reply)) {
+		copy_short(req->short_reply, a->bytes.p, a->bytes.n);
+		req->short_reply_n = (uint8_t)a->bytes.n;
+	} else {
+		client_write_answer(c, req, a, &req->out);
+	}
+}
+
+static __attribute__((cold, noinline)) void
+client_note_slow(const struct client_conn *c, const struct request *req, const struct answer *a)
+{
+	struct net_addr peer = { .len = sizeof(peer.ss) };
+	const struct session_names *names = c->session.names;
+	if (io_peer_addr(io_watch_fd(&c->watch), (struct sockaddr *)&peer.ss, &peer.len) != 0)
+		peer.len = 0;
+	request_note_slow(&c->worker->core, req, a, &peer, names ? names->name : NULL);
+}
+
+/* Guess how large the next replies will be. The guess grows at once and shrinks slowly, as a client
+ * that asked for large values may do so again. Errors of the proxy do not count. */
+static void client_learn_size(struct client_conn *c, const struct answer *a, size_t keys)
+{
+	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
+	if (keys > 1 && n < keys * KEY_BYTES) n = keys * KEY_BYTES;
+	uint8_t bits = (uint8_t)(64 - __builtin_clzll(n | 1));
+	if (bits == c->reply_bits) return;
+	if (bits > c->reply_bits) {
+		uint8_t *large = &c->worker->large_bits[c->listener];
+		c->reply_bits = bits;
+		if (bits > FIRST_BITS && bits > *large) *large = bits;
+	} else if (c->reply_bits > REPLY_BITS_UNSURE) {
+		c->reply_bits = (uint8_t)((c->reply_bits + 3 * REPLY_BITS_UNSURE) / 4);
+	} else if ((core_random(&c->worker->core) & 7) == 0) {
+		c->reply_bits--;
+	}
+}
+
+static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
+							struct pool_slot *slot, enum err e)
+{
+	metric_add(&slot->m[POOL_forward_error], 1);
+	/* The server was down or not in the pool when HELLO 3 was accepted. On its next connection
+	 * the client is refused, and can use RESP2. */
+	if (e == ERR_NO_RESP3) client_stop_reading(c);
+}
+
+static void client_count_answer(struct client_conn *c, const struct request *req,
+				const struct answer *a)
+{
+	struct pool_slot *slot = client_pool_slot(c, req->pool);
+	uint64_t took_us = core_now(&c->worker->core) - req->start_us;
+	if (took_us >= c->worker->core.slow_us) client_note_slow(c, req, a);
+	hist_record(&slot->latency, took_us);
+	if (a->err) client_on_failure(c, slot, a->err);
+	else client_learn_size(c, a, req->key_count);
+	if (req->info->access != OP_READ || a->kind == REPLY_ERROR) return;
+	if (a->kind == REPLY_MISS) metric_add(&slot->m[POOL_misses], 1);
+	else metric_add(&slot->m[POOL_hits], a->hits ? a->hits : 1);
+}
+
+/* Replies whose turn has come, because the one before was just written. */
+static void client_write_ready(struct client_conn *c)
+{
+	struct request *req;
+	while ((req = client_oldest(c)) && (req->flags & REQ_DONE)) {
+		client_pop(c);
+		c->held -= req->out.bytes + sizeof(*req);
+		if (req->short_reply_n > 0)
+			outq_copy(&c->worker->core.bufs, &c->out, req->short_reply,
+				  req->short_reply_n, client_chunk(&c->out));
+		else outq_move(&c->worker->core.bufs, &c->out, &req->out, client_chunk(&c->out));
+		request_drop(&c->worker->core, req);
+	}
+}
+
+/* The bottom frame of every request of a client. */
+void client_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct client_conn *c = f->owner;
+	c->in_flight--;
+	client_count_answer(c, req, a);
+	if (client_oldest(c) == req) {
+		client_write_answer(c, req, a, &c->out);
+		client_pop(c);
+		request_drop(&c->worker->core, req);
+		client_write_ready(c);
+	} else {
+		client_hold_answer(c, req, a);
+		req->flags |= REQ_DONE;
+		/* The reply may wait long for its turn. Until then the request must not keep an old
+		 * topology in use. */
+		if (!(req->flags & REQ_QUEUED)) request_leave_view(req);
+		c->held += req->out.bytes + sizeof(*req);
+	}
+	client_mark_dirty(c);
+}
+
+void client_say(struct client_conn *c, const struct op_info *info, struct slice text)
+{
+	if (!(c->session.muted & MUTED)) client_push_text(c, info, text);
+}
+
+void client_push_text(struct client_conn *c, const struct op_info *info, struct slice text)
+{
+	struct core *core = &c->worker->core;
+	if (text.n == 0) return;
+	if (!c->last) {
+		outq_copy(&core->bufs, &c->out, text.p, text.n, client_chunk(&c->out));
+	} else {
+		struct request *req = request_new(core, info);
+		req->flags |= REQ_DONE;
+		outq_copy(&core->bufs, &req->out, text.p, text.n, text.n);
+		c->held += text.n + sizeof(*req);
+		client_push(c, req);
+	}
+	client_mark_dirty(c);
+}
+
+/* Where a message goes with RESP3, which may come between any two replies, but not in front of the
+ * one that confirms the subscription. */
+static struct outq *client_message_queue(struct client_conn *c)
+{
+	struct outq *q = &c->out;
+	struct request *req = client_oldest(c);
+	for (; req; req = req == c->last ? NULL : req->client_next)
+		if (req->info->local == LOCAL_SUBSCRIBE) q = &req->out;
+	return q;
+}
+
+static void client_put_message(struct client_conn *c, struct outq *q, struct slice message,
+			       struct buf *in)
+{
+	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);
+	bool refer = leaves || buf_is_fair(in, message.n);
+	outq_put(&c->worker->core.bufs, q, refer ? in : NULL, message, client_chunk(q));
+}
+
+void client_pass_message(struct client_conn *c, struct slice message, struct buf *in)
+{
+	struct core *core = &c->worker->core;
+	if (c->flags & CLIENT_CLOSING) return;
+	client_count(c, POOL_messages, 1);
+	size_t unread = c->out.bytes + c->held; /* without this one, which may be large */
+	if (c->session.resp == 3) {
+		struct outq *q = client_message_queue(c);
+		outq_copy(&core->bufs, q, ">", 1, client_chunk(q));
+		client_put_message(c, q, (struct slice){ message.p + 1, message.n - 1 }, in);
+		if (q != &c->out) c->held += message.n;
+	} else if (!c->last) {
+		client_put_message(c, &c->out, message, in);
+	} else {
+		client_push_text(c, c->last->info, message);
+	}
+	client_mark_dirty(c);
+	if (unread <= worker_limits(c->worker)->client_output_max_bytes &&
+	    !client_is_over_limit(c, unread))
+		return;
+	log_warn("client %u closed: it has subscribed, and does not read %zu bytes of messages",
+		 c->id, unread);
+	client_count(c, POOL_subscribers_closed, 1);
+	client_close(c);
+}
+
+/* --- closing ------------------------------------------------------------------------------- */
+
+static void client_free(struct garbage *g)
+{
+	struct client_conn *c =
+	    (struct client_conn *)((char *)g - offsetof(struct client_conn, garbage));
+	freelist_put(&c->worker->client_pool, c);
+}
+
+static void client_forget_requests(struct client_conn *c)
+{
+	while (c->last) {
+		struct request *req = client_oldest(c);
+		client_pop(c);
+		request_drop(&c->worker->core, req);
+	}
+}
+
+static void client_forget_input(struct client_conn *c)
+{
+	if (c->in) buf_unref(c->in);
+	c->in = NULL;
+	ahead_drop(&c->worker->core, &c->ahead);
+}
+
+void client_close(struct client_conn *c)
+{
+	if (c->flags & CLIENT_DEAD) return;
+	struct worker *w = c->worker;
+	c->flags |= CLIENT_DEAD;
+	LIST_REMOVE(c, all);
+	io_watch_stop(&c->watch);
+	io_close(io_watch_fd(&c->watch));
+	client_end_wait(c);
+	client_end_subscriptions(c);
+	client_end_guard(c);
+	client_end_long_read(c);
+	client_forget_requests(c);
+	outq_clear(&c->worker->core.bufs, &c->out);
+	client_forget_input(c);
+	session_fini(&c->session);
+	client_end_transaction(c);
+	const struct route *entry = worker_entry(w, c->listener);
+	if (entry) metric_sub(&client_pool_slot(c, entry->pool)->m[POOL_client_connections], 1);
+	w->entry_clients[c->listener]--;
+	__atomic_sub_fetch(&w->shared->listener_clients[c->home], 1, __ATOMIC_RELAXED);
+	__atomic_sub_fetch(&w->client_count, 1, __ATOMIC_RELAXED);
+	/* It may stand in a list of this turn; clients_flush() passes it over. */
+	core_discard(&c->worker->core, &c->garbage, client_free);
+}
+
+/* All replies are sent. Closing at once could destroy the last one on its way, if the client has
+ * sent more than we have read. So stop sending, and wait a moment for the client to close. */
+static void client_linger(struct client_conn *c)
+{
+	if (c->flags & CLIENT_LINGER) return;
+	/* The next proxy can use our port only when all clients are gone. */
+	if (c->worker->draining) {
+		client_close(c);
+		return;
+	}
+	c->flags |= CLIENT_LINGER;
+	c->active_s = client_now_s(c);
+	io_shutdown_write(io_watch_fd(&c->watch));
+	client_watch(c);
+}
+
+void client_stop_reading(struct client_conn *c)
+{
+	client_end_wait(c);
+	c->flags |= CLIENT_CLOSING;
+	client_forget_input(c);
+	c->skip = 0;
+	client_watch(c);
+	client_mark_dirty(c);
+}
+
+/* --- requests ------------------------------------------------------------------------------ */
+
+/* Sample the keys of this request, or trace it, if it is one of the few that are chosen. */
+static __attribute__((cold, noinline)) void client_inspect(struct client_conn *c,
+							   struct request *req)
+{
+	char name[NET_NAME_MAX];
+	request_sample(&c->worker->core, req);
+	if (!c->worker->core.traces) return;
+	net_peer_name(io_watch_fd(&c->watch), name);
+	c->traced |= trace_begin(&c->worker->core, req, c->id, name);
+}
+
+/* Inline in this file: 1 % of the instructions at pipeline 16. */
+inline __attribute__((always_inline)) struct request *client_request(struct client_conn *c,
+								     const struct route *entry,
+								     const struct command *cmd,
+								     struct buf *in)
+{
+	struct request *req = request_new(&c->worker->core, cmd->info);
+	req->bottom = (struct frame){ .reply = client_on_answer, .owner = c };
+	req->pool = entry->pool;
+	req->view = c->worker->core.view;
+	req->view->refs++;
+	req->start_us = core_now(&c->worker->core);
+	req->key = cmd->key;
+	req->head = cmd->head;
+	req->body = cmd->body;
+	req->cmd = cmd;
+	req->in = in;
+	req->key_count = cmd->key_count;
+	req->lane = c->id;
+	req->resp = c->session.resp;
+	if (cmd->flags | c->session.muted) {
+		if (cmd->flags & CMD_NOREPLY || c->session.muted & MUTED) req->flags |= REQ_NOREPLY;
+		if (cmd->flags & CMD_QUIET) req->flags |= REQ_QUIET;
+		if (cmd->flags & CMD_ECHOES) client_keep_miss(c, req);
+	}
+	client_push(c, req);
+	c->in_flight++;
+	if (!cmd->info->keep_sent) request_keep_key(req);
+	if (c->worker->core.inspects) client_inspect(c, req);
+	return req;
+}
+
+/* One good request, found in `in`. */
+static void request_start(struct client_conn *c, const struct route *entry,
+			  const struct command *cmd, struct buf *in)
+{
+	const struct op_info *info = cmd->info;
+	struct core *core = &c->worker->core;
+	client_count_request(c, entry->pool, info);
+	if (!c->session.unlimited && !client_may(c, entry, cmd)) return;
+	/* One test for all, as nearly always none is true. */
+	if ((c->session.in_transaction | c->session.subscribed | c->session.muted |
+	     c->session.prefix_bytes) &&
+	    client_answer_in_state(c, entry, cmd))
+		return;
+	switch ((enum op_route)info->route) {
+	case OP_LOCAL: client_answer_local(c, entry, cmd); break;
+	case OP_REFUSED:
+		client_count(c, POOL_client_protocol_err, 1);
+		client_say(c, info, cmd->error);
+		break;
+	case OP_KEY: route_send(entry, client_request(c, entry, cmd, in)); break;
+	case OP_ALL:
+		if (!client_all_answer(c, entry, cmd))
+			multi_send(core, entry, client_request(c, entry, cmd, in), cmd);
+		break;
+	case OP_SAME:
+	case OP_SPLIT:
+		if (cmd->head.n > LONG_READ_BYTES && client_begin_long_read(c, entry, cmd)) break;
+		multi_send(core, entry, client_request(c, entry, cmd, in), cmd);
+		break;
+	}
+	if (cmd->flags & CMD_CLOSE) client_stop_reading(c);
+}
+
+static inline bool client_is_full(const struct client_conn *c, const struct proxy_spec *limits)
+{
+	uint64_t coming = (uint64_t)c->in_flight << c->reply_bits;
+	return c->in_flight >= limits->pipeline_max || coming >= WINDOW ||
+	       c->out.bytes + c->held + coming > limits->client_output_max_bytes;
+}
+
+/* After a change of the ring, or behind a BLPOP or SUBSCRIBE, new requests could overtake older
+ * ones of the same client. */
+static inline bool client_may_overtake(struct client_conn *c)
+{
+	return (c->holds && client_is_held(c)) ||
+	       (c->worker->core.older_flows > 0 && flow_is_of_older(&c->worker->core, c->id));
+}
+
+static bool client_leaves_much_unread(const struct client_conn *c)
+{
+	return (c->flags & CLIENT_BLOCKED) && c->out.bytes >= UNREAD;
+}
+
+static bool client_must_wait(struct client_conn *c)
+{
+	return client_leaves_much_unread(c) || client_is_full(c, worker_limits(c->worker)) ||
+	       client_lacks_memory(c) || client_may_overtake(c);
+}
+
+void client_look_again(struct client_conn *c)
+{
+	client_mark_dirty(c);
+}
+
+void client_pause(struct client_conn *c)
+{
+	c->flags |= CLIENT_PAUSED;
+	client_count(c, POOL_paused, 1);
+	client_watch(c);
+	if (c->waiter) io_watch_again(&c->watch); /* its end may have been told already */
+}
+
+void client_enter(struct client_conn *c, uint16_t listener)
+{
+	struct worker *w = c->worker;
+	const struct route *from = worker_entry(w, c->listener), *to = worker_entry(w, listener);
+	if (from) metric_sub(&client_pool_slot(c, from->pool)->m[POOL_client_connections], 1);
+	if (to) metric_add(&client_pool_slot(c, to->pool)->m[POOL_client_connections], 1);
+	w->entry_clients[c->listener]--;
+	w->entry_clients[listener]++;
+	c->listener = listener;
+	/* What it has sent already is for the new pool: parse it anew. */
+	client_pause(c);
+	client_mark_dirty(c);
+}
+
+static void client_pause_for_memory(struct client_conn *c)
+{
+	client_pause(c);
+	shortage_watch(c->worker);
+}
+
+__attribute__((cold)) void client_refuse(struct client_conn *c, const struct route *entry,
+					 enum parse_result r, const struct command *cmd,
+					 size_t skip)
+{
+	if (entry) {
+		metric_add(&client_pool_slot(c, entry->pool)->m[POOL_client_protocol_err], 1);
+		metric_add(&client_pool_slot(c, entry->pool)->m[POOL_client_err], 1);
+	}
+	client_spoil_transaction(c);
+	if (!(c->session.apart & APART_BINARY))
+		log_debug("client %u: %.*s", c->id, cmd->error.n > 2 ? (int)cmd->error.n - 2 : 0,
+			  cmd->error.p);
+	if (entry && cmd->head.n > 0) {
+		struct request *req = client_request(c, entry, cmd, NULL);
+		req->flags |= REQ_NOREPLY;
+		route_send(entry, req);
+	}
+	if (!(cmd->flags & CMD_NOREPLY)) client_say(c, cmd->info, cmd->error);
+	if (r == PARSE_SKIP) c->skip = (uint32_t)skip;
+	if (r == PARSE_FATAL) client_stop_reading(c);
+}
+
+/* Where this client's requests go, and which codec and limits apply. */
+struct client_way {
+	const struct route *entry; /* NULL: nowhere */
+	const struct codec *codec;
+	const struct codec_limits *limits;
+};
+
+static struct client_way client_way(const struct client_conn *c)
+{
+	const struct worker *w = c->worker;
+	struct client_way way = { .entry = worker_entry(w, c->listener),
+				  .codec = w->codecs[c->listener],
+				  .limits = &w->limits[c->listener] };
+	if (c->session.apart && way.codec) way.codec = &codec_mc_binary;
+	return way;
+}
+
+/* The listener has never had a pool, so that nothing says which protocol its clients speak. Redis
+ * clients begin each request with '*'. `limits`: memory for way->limits. */
+static void client_guess_codec(const struct client_conn *c, struct client_way *way,
+			       struct codec_limits *limits, char first)
+{
+	uint32_t max = worker_limits(c->worker)->request_max_bytes;
+	way->codec = codec_of(first == '*' ? PROTOCOL_REDIS : PROTOCOL_MEMCACHED);
+	*limits = (struct codec_limits){ .value_max_bytes = max,
+					 .request_max_bytes = max,
+					 .args_max = UINT32_MAX,
+					 .allow_flush = true,
+					 .meta_commands = true };
+	way->limits = limits;
+}
+
+/* For a Redis command that the proxy carries out itself. */
+static __attribute__((noinline)) bool client_local_must_wait(struct client_conn *c,
+							     const struct command *cmd)
+{
+	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
+	/* These go by another connection, and would overtake what their client has asked for
+	 * before. Each answer has the client looked at again. */
+	return (cmd->info->id == RESP_WATCH || cmd->info->local == LOCAL_REPLICAS) &&
+	       c->in_flight > 0;
+}
+
+/* One request at the start of data[0..n). Returns its length; 0: there is none, or no more of them
+ * are wanted. */
+static size_t client_parse_one(struct client_conn *c, const struct client_way *way, struct buf *b,
+			       const char *data, size_t n, struct parse_resume *resume)
+{
+	struct command cmd;
+	size_t skip = 0;
+	enum parse_result r = way->codec->parse_request(&c->worker->core.parser, way->limits, data,
+							n, resume, &cmd, &skip);
+	if (r == PARSE_NEED) return 0;
+	*resume = (struct parse_resume){ 0 };
+	if (r >= PARSE_UNSURE) {
+		if (r == PARSE_BINARY) return client_parse_binary(c, data, n, resume);
+		if (way->codec->protocol == PROTOCOL_MEMCACHED) {
+			client_await_meta(c);
+			return 0;
+		}
+		client_learn(c, way->entry, way->limits, &cmd);
+		client_pause(c);
+		return 0;
+	}
+	if (r == PARSE_OK && cmd.info->route == OP_LOCAL &&
+	    way->codec->protocol == PROTOCOL_REDIS && client_local_must_wait(c, &cmd)) {
+		client_pause(c);
+		return 0;
+	}
+	if (r == PARSE_OK && (c->holds & HOLD_WRITES) && client_pause_stops(&cmd)) {
+		client_pause(c);
+		return 0;
+	}
+	if (r != PARSE_OK) client_refuse(c, way->entry, r, &cmd, skip);
+	else if (way->entry) request_start(c, way->entry, &cmd, b);
+	else client_answer_nowhere(c, way->codec, &cmd);
+	return cmd.consumed;
+}
+
+static bool client_read_rest(struct client_conn *c, struct buf *b, size_t at,
+			     const struct parse_resume *resume)
+{
+	if (c->flags & (CLIENT_CLOSING | CLIENT_DEAD | CLIENT_PAUSED)) return false;
+	size_t got = inbuf_read_rest(&c->worker->core, io_watch_fd(&c->watch), b, at, resume->need);
+	if (got > 0) client_count(c, POOL_client_request_bytes, got);
+	return got > 0;
+}
+
+/* A large request has begun: is there no memory for the rest of it? */
+static bool client_must_not_grow(const struct client_conn *c, size_t need)
+{
+	enum { AT_ONCE = 1024 * 1024 };
+	if (need <= INBUF_LARGE || (c->flags & (CLIENT_PAUSED | CLIENT_GRANTED))) return false;
+	return core_is_short(&c->worker->core, need < AT_ONCE ? need : AT_ONCE, SHORTAGE_QUARTERS);
+}
+
+/* Start every complete request in `b`, and keep the rest. */
+static void client_parse(struct client_conn *c, struct buf *b, struct parse_resume resume)
+{
+	struct core *core = &c->worker->core;
+	const size_t start = inbuf_at(core, b);
+	/* No snapshot is taken over during an event, so this stays valid. */
+	struct client_way way = client_way(c);
+	const struct proxy_spec *limits = worker_limits(c->worker);
+	const bool guess = !way.codec;
+	struct codec_limits own;
+	if (c->session.prefix_bytes && !guess) {
+		own = client_prefix_limits(c, way.limits);
+		way = (struct client_way){ way.entry, &codec_resp_prefixed, &own };
+	}
+	size_t at = start;
+	while (at < b->len && !(c->flags & (CLIENT_CLOSING | CLIENT_DEAD | CLIENT_PAUSED))) {
+		if (c->skip > 0) {
+			size_t n = b->len - at < c->skip ? b->len - at : c->skip;
+			c->skip -= (uint32_t)n;
+			at += n;
+			continue;
+		}
+		/* The grant was for one request. Nearly always there is memory without it. */
+		bool low = core_is_low(core);
+		if (low && at > start) c->flags &= (uint8_t)~CLIENT_GRANTED;
+		if (client_is_full(c, limits) || (low && client_lacks_memory(c)) ||
+		    client_may_overtake(c)) {
+			client_pause(c);
+			client_mark_dirty(c);
+			break;
+		}
+		if (guess) client_guess_codec(c, &way, &own, b->data[at]);
+		size_t n = client_parse_one(c, &way, b, b->data + at, b->len - at, &resume);
+		if (n == 0 && c->skip == 0 && !client_read_rest(c, b, at, &resume)) break;
+		at += n;
+	}
+	if (at > start) c->flags &= (uint8_t)~CLIENT_GRANTED;
+	if (at == b->len || (c->flags & (CLIENT_CLOSING | CLIENT_DEAD))) {
+		if (b != core->rbuf) buf_unref(b);
+		return;
+	}
+	uint32_t since_s = at == start && b->since_s ? b->since_s : client_now_s(c);
+	bool moves = b == core->rbuf || at > start;
+	bool waits = moves && client_must_not_grow(c, resume.need);
+	inbuf_keep(core, b, at, waits ? 0 : resume.need, &c->in);
+	memcpy(c->in->note, &resume, sizeof(resume));
+	c->in->since_s = since_s;
+	if (resume.need > BUF_READ) c->reads_much = false;
+	if (waits) client_pause_for_memory(c);
+}
+
+/* Parse what was kept while it had to wait, up to where it has to wait again. */
+static void client_unpause(struct client_conn *c)
+{
+	const int no_reading = CLIENT_DEAD | CLIENT_PAUSED | CLIENT_CLOSING;
+	c->flags &= (uint8_t)~CLIENT_PAUSED;
+	bool again = c->ahead || (c->watch.want & IO_READ);
+	for (bool first = true; (c->in || c->ahead) && !(c->flags & no_reading); first = false) {
+		struct parse_resume resume = client_resume(c);
+		struct buf *b = c->in;
+		bool last = !c->ahead;
+		/* Whole requests may still be in `b`. If it grew faster than they are parsed, each
+		 * pause would copy megabytes. */
+		if (!last && !(first && b))
+			b = ahead_take(&c->worker->core, &c->ahead, b, resume.need);
+		c->in = NULL;
+		client_parse(c, b, resume);
+		if (last) break;
+	}
+	if (c->flags & CLIENT_DEAD) return;
+	client_watch(c);
+	/* The end of the stream may have come behind what was read ahead; the kernel does not
+	 * report it twice. */
+	if (again && !(c->flags & no_reading)) io_watch_again(&c->watch);
+}
+
+/* --- reading ------------------------------------------------------------------------------- */
+
+static void client_on_end(struct client_conn *c, ssize_t got)
+{
+	if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
+	if (got < 0 && errno == EPROTO) client_count(c, POOL_client_tls_err, 1);
+	client_count(c, got == 0 ? POOL_client_eof : POOL_client_err, 1);
+	/* A client that only shut down its side still gets its answers, but no element that it may
+	 * never read. */
+	client_end_wait(c);
+	if (got < 0 || (!c->last && c->out.bytes == 0)) client_close(c);
+	else client_stop_reading(c);
+}
+
+/* Others must not wait while many clients send a large request each. */
+static bool client_may_read_large(struct client_conn *c, size_t need)
+{
+	if (buf_room(c->in) == 0 && need > INBUF_LARGE && client_lacks_memory(c)) {
+		client_pause_for_memory(c);
+		return false;
+	}
+	if (c->worker->core.turn_large_bytes < LARGE_PER_TURN) return true;
+	io_watch_again(&c->watch);
+	c->worker->core.turn_left_some = true;
+	return false;
+}
+
+/* Read once and parse. false: nothing was there; *full_out: perhaps there is more. */
+static bool client_read(struct client_conn *c, bool *full_out)
+{
+	struct core *core = &c->worker->core;
+	struct parse_resume resume = client_resume(c);
+	const bool large = c->in && (c->in->len > INBUF_SMALL || resume.need > INBUF_LARGE);
+	if (large && !client_may_read_large(c, resume.need)) return false;
+	ssize_t got;
+	struct buf *b =
+	    c->in || c->reads_much
+		? inbuf_read(core, io_watch_fd(&c->watch), &c->in, resume.need, &got, full_out)
+		: inbuf_read_head(core, io_watch_fd(&c->watch), &got, full_out);
+	if (!b) {
+		client_on_end(c, got);
+		return false;
+	}
+	if (large) core->turn_large_bytes += (size_t)got;
+	else if (*full_out) c->reads_much = true;
+	c->active_s = client_now_s(c);
+	client_count(c, POOL_client_request_bytes, (uint64_t)got);
+	client_parse(c, b, resume);
+	return true;
+}
+
+/* The client is paused until it reads its replies, but it may want to send all its requests first:
+ * keep them. */
+static __attribute__((noinline)) void client_read_ahead(struct client_conn *c)
+{
+	for (int i = 0; client_sends_ahead(c); i++) {
+		if (i == READS_PER_TURN) {
+			io_watch_again(&c->watch);
+			return;
+		}
+		ssize_t got = ahead_read(&c->worker->core, io_watch_fd(&c->watch), &c->ahead);
+		if (got < 0 && errno != EAGAIN && errno != EINTR) client_on_end(c, got);
+		if (got <= 0) return;
+		c->active_s = client_now_s(c);
+		client_count(c, POOL_client_request_bytes, (uint64_t)got);
+	}
+	client_watch(c);
+}
+
+/* What a client sends after its last answer is read and thrown away. */
+static bool client_drain(struct client_conn *c, bool *full_out)
+{
+	struct buf *b = core_read_buffer(&c->worker->core);
+	size_t room = buf_room(b);
+	ssize_t got = io_read(io_watch_fd(&c->watch), b->data + b->len, room);
+	if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) client_close(c);
+	*full_out = got == (ssize_t)room;
+	return got > 0;
+}
+
+/* Read all there is, but only a few times in one turn, so that other clients get theirs. `over`:
+ * the stream ends behind it. */
+static void client_on_read(struct client_conn *c, bool over)
+{
+	const bool lingers = c->flags & CLIENT_LINGER;
+	const int no_reading = lingers ? CLIENT_DEAD : CLIENT_DEAD | CLIENT_PAUSED | CLIENT_CLOSING;
+	for (int i = 0; !(c->flags & no_reading); i++) {
+		if (i == READS_PER_TURN) {
+			io_watch_again(&c->watch);
+			c->worker->core.turn_left_some = true;
+			return;
+		}
+		bool full;
+		bool any = lingers ? client_drain(c, &full) : client_read(c, &full);
+		if (!any || (!full && !over)) return;
+	}
+}
+
+/* --- writing ------------------------------------------------------------------------------- */
+
+/* The rest is sent once the socket can take it, in another turn. */
+static void client_send_later(struct client_conn *c)
+{
+	c->flags |= CLIENT_BLOCKED;
+	outq_settle(&c->worker->core.bufs, &c->out, client_chunk(&c->out));
+	client_watch(c);
+}
+
+/* false: the socket is full, it was enough for one turn, or the client is gone. */
+static bool client_send(struct client_conn *c)
+{
+	while (c->out.bytes > 0) {
+		struct iovec iov[CLIENT_IOV];
+		int n = outq_iov(&c->out, iov, CLIENT_IOV);
+		const bool much = c->out.bytes > SENT_PER_TURN;
+		if (much) n = iov_cut(iov, n, SENT_PER_TURN);
+		ssize_t sent = io_writev(io_watch_fd(&c->watch), iov, n);
+		if (sent < 0 && errno == EINTR) continue;
+		if (sent < 0 && errno == EAGAIN) {
+			client_send_later(c);
+			return false;
+		}
+		if (sent < 0) {
+			client_count(c, POOL_client_err, 1);
+			client_close(c);
+			return false;
+		}
+		client_count(c, POOL_client_response_bytes, (uint64_t)sent);
+		outq_consume(&c->worker->core.bufs, &c->out, (size_t)sent);
+		c->active_s = client_now_s(c);
+		if (!much) continue;
+		client_send_later(c);
+		return false;
+	}
+	return true;
+}
+
+/* It does not read: others must not wait for the replies that it asks for. */
+static __attribute__((cold, noinline)) void client_hold_up(struct client_conn *c)
+{
+	bool reads = !(c->flags & (CLIENT_PAUSED | CLIENT_CLOSING));
+	if (reads && client_leaves_much_unread(c)) client_pause(c);
+}
+
+static void client_flush(struct client_conn *c)
+{
+	if (c->traced) {
+		trace_line(NULL, "client_flush", "%zu bytes to client %u", c->out.bytes, c->id);
+		c->traced = c->last != NULL;
+	}
+	if (c->flags & CLIENT_BLOCKED) client_hold_up(c);
+	else if (!client_send(c)) return;
+	if (!(c->flags & (CLIENT_PAUSED | CLIENT_CLOSING))) return;
+	if (c->long_read) client_continue_long_read(c);
+	else if ((c->flags & CLIENT_CLOSING) && !c->last && c->out.bytes == 0) client_linger(c);
+	else if (c->flags & CLIENT_CLOSING) return;
+	else if (!client_must_wait(c)) client_unpause(c);
+	else if (client_lacks_memory(c)) shortage_watch(c->worker);
+}
+
+static void client_on_writable(struct client_conn *c)
+{
+	c->flags &= (uint8_t)~CLIENT_BLOCKED;
+	client_watch(c);
+	client_mark_dirty(c);
+}
+
+/* Hold the replies of a client that waits for more: they leave together. */
+static bool client_may_cork(struct client_conn *c)
+{
+	if (!c->last || c->out.bytes >= CORK_BYTES || (c->flags & (CLIENT_CLOSING | CLIENT_PAUSED)))
+		return false;
+	uint32_t now_us = (uint32_t)core_now(&c->worker->core);
+	if (!(c->flags & CLIENT_CORKED)) {
+		c->cork_us = now_us + CORK_US;
+		return true;
+	}
+	return (int32_t)(c->cork_us - now_us) > 0;
+}
+
+/* Flush the list, but keep those that may wait. */
+static void clients_flush_list(struct worker *w, struct client_conn *list)
+{
+	while (list) {
+		struct client_conn *c = list;
+		list = c->dirty_next;
+		bool cork = !(c->flags & CLIENT_DEAD) && c->out.bytes > 0 && client_may_cork(c);
+		c->flags &= (uint8_t) ~(CLIENT_DIRTY | CLIENT_CORKED);
+		if (cork) {
+			c->flags |= CLIENT_CORKED;
+			c->dirty_next = w->corked;
+			w->corked = c;
+		} else if (!(c->flags & CLIENT_DEAD)) {
+			client_flush(c);
+		}
+	}
+}
+
+void clients_flush(struct worker *w)
+{
+	struct client_conn *corked = w->corked, *dirty = w->dirty_clients;
+	w->corked = NULL;
+	w->dirty_clients = NULL;
+	clients_flush_list(w, corked);
+	clients_flush_list(w, dirty);
+	if (w->corked && !io_timer_armed(&w->cork_timer)) io_timer_set(&w->cork_timer, CORK_US);
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+static void client_on_event(int fd, short what, void *owner)
+{
+	(void)fd;
+	struct client_conn *c = owner;
+	if (c->flags & CLIENT_DEAD) return;
+	if (what & IO_WRITE) client_on_writable(c);
+	if (!(what & IO_READ)) return;
+	if (client_sends_ahead(c)) client_read_ahead(c);
+	else if (c->waiter && (c->flags & CLIENT_PAUSED) && (what & IO_END)) client_on_end(c, 0);
+	else client_on_read(c, what & IO_END);
+}
+
+void client_new(struct worker *w, int fd, uint16_t listener)
+{
+	struct client_conn *c = freelist_get(&w->client_pool);
+	memset(c, 0, sizeof(*c));
+	c->worker = w;
+	c->listener = c->home = listener;
+	c->id = w->next_client_id++;
+	c->since_s = c->active_s = client_now_s(c);
+	c->session.resp = 2;
+	c->reply_bits = FIRST_BITS;
+	if (w->large_bits[listener] > FIRST_BITS) c->reply_bits = w->large_bits[listener];
+	const struct route *entry = worker_entry(w, listener);
+	if (entry) session_begin(&c->session, entry->pool->spec);
+	if (!LIST_EMPTY(&w->pauses)) client_join_pause(c);
+	LIST_INSERT_HEAD(&w->clients, c, all);
+	w->entry_clients[listener]++;
+	client_count(c, POOL_client_connections, 1);
+	client_count(c, POOL_client_accepted, 1);
+	io_watch_init(&c->watch, &w->core.loop, fd, client_on_event, c);
+	client_watch(c);
+}
+
+void client_finish(struct client_conn *c)
+{
+	if (c->flags & (CLIENT_DEAD | CLIENT_CLOSING)) return;
+	/* Requests that have arrived already are still answered. */
+	client_on_read(c, false);
+	if (c->flags & CLIENT_DEAD) return;
+	client_end_wait(c);
+	if (!c->last && c->out.bytes == 0 && !c->long_read) client_close(c);
+	else client_stop_reading(c);
+}
+
+void client_check(struct client_conn *c, uint32_t now_s)
+{
+	if (!c->worker->core.view) return;
+	if (c->holds & HOLD_GUESSED) client_tell_guess(c);
+	if (client_is_overdue(c, now_s)) client_close(c);
+	else if ((c->flags & CLIENT_PAUSED) && !client_is_full(c, worker_limits(c->worker)))
+		client_mark_dirty(c); /* memory may have become free */
+}
