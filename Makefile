@@ -89,7 +89,7 @@ unit: $(UNIT) ## build the unit tests
 pictures: all ## take the pictures of the web page in deploy/doc again
 	@mkdir -p deploy/doc
 	@TWINRING_BUILD=$(MODE) TWINRING_PICTURES=$(CURDIR)/deploy/doc /usr/bin/python3 -m pytest -q \
-		tests/e2e/test_page.py -k grows
+		tests/e2e/operators/test_page.py -k grows
 
 # --- demo: make demo; make demo KEEP=1 ---------------------------------------------------------------
 .PHONY: demo
@@ -117,7 +117,7 @@ check-servers: all ## ring changes over each server program, and mixed; SERVERS=
 .PHONY: check-alerts
 check-alerts: all ## metrics, alerts and dashboards with a real Prometheus, whose package it installs
 	@deploy/install-deps.sh alerts
-	@TWINRING_BUILD=$(MODE) /usr/bin/python3 -m pytest -q tests/e2e/alerts.py
+	@TWINRING_BUILD=$(MODE) /usr/bin/python3 -m pytest -q tests/e2e/operators/alerts.py
 check-asan: ## the tests of make check under AddressSanitizer and UndefinedBehaviorSanitizer
 	@MODE=asan tests/check.sh
 check-tsan: ## unit tests and the threaded end-to-end tests under ThreadSanitizer

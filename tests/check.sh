@@ -184,10 +184,10 @@ run_e2e() { # MARKERS JOBS
 	eval "more=(${PYTEST_ARGS:-})" || { count 0 1 "PYTEST_ARGS"; return; }
 	# Under TSan only what makes threads meet; the rest would say nothing new, slowly.
 	if [ "$mode" = tsan ]; then
-		args=(tests/e2e/test_swap.py tests/e2e/test_scale.py tests/e2e/test_faults.py
-			tests/e2e/test_limits.py tests/e2e/test_protocol_mc.py tests/e2e/test_protocol_redis.py)
+		args=(tests/e2e/faults/test_swap.py tests/e2e/faults/test_scale.py tests/e2e/faults/test_faults.py
+			tests/e2e/faults/test_limits.py tests/e2e/memcached/test_protocol_mc.py tests/e2e/redis/test_protocol_redis.py)
 	elif [ "$mode" = mutations ]; then
-		args=(tests/e2e/test_transition_races.py tests/e2e/test_transition_mutations.py)
+		args=(tests/e2e/transition/test_transition_races.py tests/e2e/transition/test_transition_mutations.py)
 	else
 		args=(tests/e2e -m "$1")
 	fi

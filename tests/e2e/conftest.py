@@ -12,7 +12,8 @@ from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))
+# A test may import helpers from a test file of any folder.
+sys.path[:0] = [str(Path(__file__).parent), *sorted({str(p.parent) for p in Path(__file__).parent.glob("*/test_*.py")})]
 
 from harness import env, schedule  # noqa: E402
 from harness.agent import Plane  # noqa: E402

@@ -61,7 +61,7 @@ done)
 # The fault catalogue and the list of mcrouter's test modules name tests that exist.
 missing=$(grep -owE 'test_[a-z0-9_]+' tests/README.md tests/mcrouter.md | sort -u |
 	while IFS=: read -r page name; do
-		grep -qrE "^def $name\(" tests/e2e || [ -e "tests/e2e/$name.py" ] ||
+		grep -qrE "^def $name\(" tests/e2e || [ -n "$(find tests/e2e -name "$name.py")" ] ||
 			echo "$page: no test $name"
 	done)
 [ -z "$missing" ] || complain "$missing"

@@ -1,5 +1,5 @@
 /* Commands that only servers know. What Redis 7 says of its own is compared with our table by
- * tests/e2e/test_redis_forms.py; here are older servers, and descriptions that leave something
+ * tests/e2e/redis/test_redis_forms.py; here are older servers, and descriptions that leave something
  * open. */
 #include <check.h>
 #include <stdlib.h>

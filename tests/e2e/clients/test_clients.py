@@ -17,7 +17,7 @@ from harness import env
 from harness.proxy import pool
 from harness.wire import command
 
-HERE = Path(__file__).parent
+HERE = Path(__file__).parents[1]
 
 
 @pytest.fixture(scope="module")

@@ -232,7 +232,7 @@ def test_unknown_keys(world):
 def placements():
     """(count of servers, `hash` of a PoolRoute, {key: index of its server}) as mcrouter's own functions say."""
     def load(name):
-        return json.loads((Path(__file__).parents[1] / "data" / f"{name}.json").read_text(encoding="utf-8"))
+        return json.loads((Path(__file__).parents[2] / "data" / f"{name}.json").read_text(encoding="utf-8"))
 
     def whole(keys, places):
         """These files hash all of a key. The unit tests have those that a route would cut, or are too long."""
