@@ -127,21 +127,22 @@ static void want_server(struct conflicts *c, const struct pool_spec *pool,
 			const struct server_spec *s)
 {
 	static const struct server_conn_events events = { .on_up = box_ask };
-	const struct server_peer peer = { .host = s->host,
-					  .port = s->port,
+	const struct server_peer peer = { .endpoint = s->endpoint,
 					  .protocol = PROTOCOL_REDIS,
 					  .login = server_login_of(pool),
 					  .timeout_ms = TIMEOUT_MS,
 					  .answer_max = ANSWER_MAX };
 	struct asked_box *b;
 	LIST_FOREACH (b, &c->boxes, link)
-		if (b->port == s->port && b->db == pool->redis_db && strcmp(b->host, s->host) == 0)
+		if (b->port == s->endpoint.port && b->db == pool->redis_db &&
+		    strcmp(b->host, s->endpoint.host) == 0)
 			break;
 	if (!b) {
 		b = xcalloc(1, sizeof(*b));
-		*b = (struct asked_box){
-			.all = c, .host = xstrdup(s->host), .port = s->port, .db = pool->redis_db
-		};
+		*b = (struct asked_box){ .all = c,
+					 .host = xstrdup(s->endpoint.host),
+					 .port = s->endpoint.port,
+					 .db = pool->redis_db };
 		LIST_INSERT_HEAD(&c->boxes, b, link);
 	}
 	free(b->name);

@@ -157,8 +157,7 @@ static void emptying_start(struct emptying *e, struct managed_pool *of, const st
 	char why[VERDICT_WHY_MAX];
 	struct probe_target t = { .kind = pool->protocol == PROTOCOL_REDIS ? PROBE_REDIS
 									   : PROBE_MEMCACHED,
-				  .host = s->host,
-				  .port = s->port,
+				  .endpoint = s->endpoint,
 				  .pool = pool->name,
 				  .server = s->ring_name,
 				  .login = server_login_of(pool),
@@ -425,7 +424,8 @@ static void evidence_read_servers(struct managed_pool *mp, struct evidence *ev)
 		const struct server_spec *s = &ring->servers[i];
 		char node[NODE_NAME_MAX];
 		node_name(node, s->ring_name);
-		snprintf(ev->addresses[i], sizeof(ev->addresses[i]), "%.280s:%u", s->host, s->port);
+		snprintf(ev->addresses[i], sizeof(ev->addresses[i]), "%.280s:%u", s->endpoint.host,
+			 s->endpoint.port);
 		ev->servers[i] = (struct verdict_server){
 			.name = s->ring_name,
 			.address = ev->addresses[i],

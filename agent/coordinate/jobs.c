@@ -73,8 +73,7 @@ static void check_more(struct jobs_check *c)
 	while (c->begun < c->count && c->begun - c->ended < AT_ONCE) {
 		struct checked_server *a = &c->servers[c->begun++];
 		struct probe_target t = { .kind = PROBE_MEMCACHED,
-					  .host = a->host,
-					  .port = a->port,
+					  .endpoint = { a->host, a->port },
 					  .pool = "",
 					  .server = a->name,
 					  .login = c->login,
@@ -96,9 +95,9 @@ static void check_add(struct jobs_check *c, const struct pool_spec *p, bool targ
 		const struct server_spec *s = &p->servers[i];
 		if (s->ejected) continue;
 		c->servers[c->count++] = (struct checked_server){ .check = c,
-								  .host = copy_of(s->host),
+								  .host = copy_of(s->endpoint.host),
 								  .name = copy_of(s->ring_name),
-								  .port = s->port,
+								  .port = s->endpoint.port,
 								  .target = target };
 	}
 }

@@ -285,7 +285,7 @@ static bool is_store(const struct managed_pool *mp)
 static bool same_data(const struct pool_spec *p, const struct server_spec *a,
 		      const struct pool_spec *q, const struct server_spec *b)
 {
-	return a->port == b->port && strcmp(a->host, b->host) == 0 && p->protocol == q->protocol &&
+	return endpoint_equal(&a->endpoint, &b->endpoint) && p->protocol == q->protocol &&
 	       p->redis_db == q->redis_db;
 }
 
@@ -661,8 +661,7 @@ static bool ring_with_copies(const struct managed_pool *mp, const struct pool_sp
 		    (!doubted && pool_state_doubts(&mp->state, wanted)))
 			continue;
 		s->name = wanted->name; /* a name that came from the old address */
-		s->host = wanted->host;
-		s->port = wanted->port;
+		s->endpoint = wanted->endpoint;
 		any = true;
 	}
 	if (!any) free(out->servers);

@@ -60,8 +60,7 @@ static void watch_probe_due(struct restart_watch *w)
 		if (w->running >= WATCH_AT_ONCE) return;
 		if (!x->due || x->probe || x->out) continue;
 		struct probe_target t = { .kind = w->kind,
-					  .host = x->host,
-					  .port = x->port,
+					  .endpoint = { x->host, x->port },
 					  .pool = "",
 					  .server = x->name,
 					  .login = w->login,
@@ -110,7 +109,8 @@ static struct watched_server *watched_find(const struct restart_watch *w,
 					   const struct server_spec *s, char key_out[WATCH_KEY_MAX])
 {
 	struct watched_server *x;
-	snprintf(key_out, WATCH_KEY_MAX, "%.250s %u %.250s", s->host, s->port, s->ring_name);
+	snprintf(key_out, WATCH_KEY_MAX, "%.250s %u %.250s", s->endpoint.host, s->endpoint.port,
+		 s->ring_name);
 	HASH_FIND_STR(w->servers, key_out, x);
 	return x;
 }
@@ -129,11 +129,11 @@ static void watched_want(struct restart_watch *w, const struct server_spec *s, b
 	struct watched_server *x = watched_find(w, s, key);
 	if (!x) {
 		x = calloc(1, sizeof(*x));
-		if (!x || !(x->key = strdup(key)) || !(x->host = strdup(s->host)) ||
+		if (!x || !(x->key = strdup(key)) || !(x->host = strdup(s->endpoint.host)) ||
 		    !(x->name = strdup(s->ring_name)))
 			abort();
 		x->owner = w;
-		x->port = s->port;
+		x->port = s->endpoint.port;
 		x->due = true;
 		HASH_ADD_KEYPTR(hh, w->servers, x->key, strlen(x->key), x);
 	}

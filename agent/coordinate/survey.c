@@ -433,7 +433,8 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 		if (transition_is_lost_box(rules, ring, server)) continue;
 		if (server->ejected && !s->store) continue;
 		while (a < s->asked + s->count &&
-		       (a->facts.port != server->port || strcmp(a->facts.host, server->host) != 0))
+		       (a->facts.port != server->endpoint.port ||
+			strcmp(a->facts.host, server->endpoint.host) != 0))
 			a++;
 		a->facts.is_target |= is_next;
 		a->facts.is_source |= !is_next;
@@ -441,12 +442,11 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 		s->count++;
 		a->survey = s;
 		a->facts.name = xstrdup(server->ring_name);
-		a->facts.host = xstrdup(server->host);
+		a->facts.host = xstrdup(server->endpoint.host);
 		a->facts.written = restart_watch_position(watch, server);
-		a->facts.port = server->port;
+		a->facts.port = server->endpoint.port;
 		snprintf(a->facts.why, sizeof(a->facts.why), "no answer in time");
-		struct server_peer peer = { .host = server->host,
-					    .port = server->port,
+		struct server_peer peer = { .endpoint = server->endpoint,
 					    .protocol = PROTOCOL_REDIS,
 					    .login = server_login_of(pool),
 					    .timeout_ms = TIMEOUT_MS,

@@ -16,7 +16,8 @@ static bool is_store(const struct target_question *q)
 static const struct surveyed *facts_of(const struct target_question *q, const struct server_spec *s)
 {
 	for (uint32_t i = 0; i < q->count; i++)
-		if (q->servers[i].port == s->port && strcmp(q->servers[i].host, s->host) == 0)
+		if (q->servers[i].port == s->endpoint.port &&
+		    strcmp(q->servers[i].host, s->endpoint.host) == 0)
 			return &q->servers[i];
 	return NULL;
 }
@@ -123,7 +124,7 @@ static void check_replaced(const struct target_question *q, const struct server_
 	       "%.60s: %s. If the new one has its data, as a promoted replica has, write has_data: "
 	       "{%.60s: \"%.80s:%u\"} into the spec; if what it holds is of no use: twinringctl "
 	       "transition discard %.60s %.60s",
-	       name, why, name, now->host, now->port, q->ring->name, name);
+	       name, why, name, now->endpoint.host, now->endpoint.port, q->ring->name, name);
 }
 
 /* --- commands ------------------------------------------------------------------------------ */
@@ -188,7 +189,7 @@ static void check_source(const struct target_question *q, const struct server_sp
 	    out,
 	    "%.60s (%.80s:%u) does not answer, and its keys are nowhere else: %.100s. This waits "
 	    "for it; to give its keys up: twinringctl transition lose %.60s %.60s",
-	    s->ring_name, s->host, s->port, f->why, q->ring->name, s->ring_name);
+	    s->ring_name, s->endpoint.host, s->endpoint.port, f->why, q->ring->name, s->ring_name);
 }
 
 /* --- targets ------------------------------------------------------------------------------- */
@@ -243,7 +244,7 @@ static void check_target(const struct target_question *q, const struct server_sp
 		    out,
 		    "%.60s (%.80s:%u) is a replica of %s: what is written there would be gone with "
 		    "the next sync; REPLICAOF NO ONE first",
-		    s->ring_name, s->host, s->port, f->master);
+		    s->ring_name, s->endpoint.host, s->endpoint.port, f->master);
 	if (refuse_lacks(f, out)) return;
 	/* check_source() says more about a store's source that does not answer. */
 	if (!f->answers && (!f->is_source || !is_store(q)))

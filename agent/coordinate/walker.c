@@ -264,7 +264,7 @@ static void note_unswept(struct managed_pool *mp, const struct pool_spec *ring,
 		bool left = false;
 		for (uint32_t k = 0; sweeps && k < sources->server_count; k++) {
 			const struct server_spec *was = &sources->servers[k];
-			if (was->port == s->port && strcmp(was->host, s->host) == 0)
+			if (endpoint_equal(&was->endpoint, &s->endpoint))
 				left = has_old_copies(mp, was);
 		}
 		if (left || pool_state_is_unswept(&mp->state, s)) pool_state_add_unswept(next, s);

@@ -42,7 +42,7 @@ static void add_for_lost_target(const struct way_out_facts *f, const struct serv
 		    out, json_sprintf(
 			     "keys are to move to %s: start a server at %s:%u, even an empty one; "
 			     "when the change pauses: twinringctl transition resume %s",
-			     s->ring_name, s->host, s->port, f->ring->name));
+			     s->ring_name, s->endpoint.host, s->endpoint.port, f->ring->name));
 	json_array_append_new(out,
 			      json_sprintf("to give up the keys that are to move there: "
 					   "twinringctl transition lose %s %s --yes --lose-keys",
@@ -61,7 +61,7 @@ static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
 	if (transition_is_lost_box(&t->rules, f->ring, s)) {
 		if (target) add_for_lost_target(f, target, replaced, out);
 	} else if (replaced && transition_is_lost_box(&t->rules, f->ring, source)) {
-		char *address = xasprintf("%s:%u", s->host, s->port);
+		char *address = xasprintf("%s:%u", s->endpoint.host, s->endpoint.port);
 		add_lose(f, address, out);
 		free(address);
 	} else if (t->dirty || !replaced) {

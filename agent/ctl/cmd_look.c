@@ -550,8 +550,8 @@ static void trace_flatten(const json_t *step, const char *above, const struct po
 		trace_flatten(json_array_get(children, i), why, all, rows);
 	if (json_array_size(children) == 0) {
 		struct scratch text = { 0 };
-		const struct server_spec s = { .host = (char *)host,
-					       .port = (uint16_t)out_integer(step, "port") };
+		const struct server_spec s = { .endpoint = { (char *)host, (uint16_t)out_integer(
+									       step, "port") } };
 		scratch_printf(&text, "%s", *why != '\0' ? why : "the only way");
 		if (*host != '\0') trace_put_state(step, all, &text);
 		else scratch_printf(&text, " (%s names no server)", out_string(step, "type"));

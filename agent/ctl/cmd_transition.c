@@ -385,7 +385,7 @@ static void lose_tell(const struct pool_view *v, const struct pool_spec *pool, u
 
 static bool has_address(const struct server_spec *s, const char *word)
 {
-	char *address = xasprintf("%s:%u", s->host, s->port);
+	char *address = xasprintf("%s:%u", s->endpoint.host, s->endpoint.port);
 	const bool same = strcmp(address, word) == 0;
 	free(address);
 	return same;
@@ -416,8 +416,8 @@ ring_of_dead(const struct pool_view *v, const struct server_spec *was, const str
 	if (new_answers && (!old_answers || !t->back)) return ring;
 	ctl_say("%s: %s has two servers, and %s from here: name the lost one by its address, %s:%u "
 		"(old) or %s:%u (new)",
-		v->name, was->ring_name, old_answers ? "both answer" : "neither answers", was->host,
-		was->port, is->host, is->port);
+		v->name, was->ring_name, old_answers ? "both answer" : "neither answers",
+		was->endpoint.host, was->endpoint.port, is->endpoint.host, is->endpoint.port);
 	return NULL;
 }
 

@@ -641,8 +641,8 @@ enum ctl_exit server_edit_address(const struct pool_view *now, uint32_t index, c
 	bool good = listen_spec_parse(address, &l, &why) && *l.host != '\0' && l.mode == 0;
 	if (good) {
 		struct server_spec s = now->spec->pool->servers[index];
-		s.host = l.host;
-		s.port = l.port;
+		s.endpoint.host = l.host;
+		s.endpoint.port = l.port;
 		s.name = s.ring_name; /* stays, also where it came from the old address */
 		*edit_out = server_edit_set(&s, index);
 	} else ctl_say("'%s' is not HOST:PORT", address);

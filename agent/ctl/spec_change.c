@@ -101,10 +101,10 @@ static void check_addresses(const struct pool_view *now, const struct spec *want
 		struct err_at at;
 		bool known = false;
 		for (uint32_t k = 0; old != NULL && k < old->server_count && !known; k++)
-			known = strcmp(old->servers[k].host, s->host) == 0;
-		if (known || host_is_possible(s->host)) continue;
+			known = strcmp(old->servers[k].endpoint.host, s->endpoint.host) == 0;
+		if (known || host_is_possible(s->endpoint.host)) continue;
 		snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
-		snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", s->host);
+		snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", s->endpoint.host);
 		issues_add(issues, &at);
 	}
 }
@@ -121,7 +121,7 @@ static void check_doubled(const struct pool_view *now, const struct spec *wanted
 	snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
 	snprintf(at.why, sizeof(at.why),
 		 "%.100s:%u is in the pool twice, under two names: give it a higher weight instead",
-		 s->host, s->port);
+		 s->endpoint.host, s->endpoint.port);
 	issues_add(issues, &at);
 }
 
@@ -556,16 +556,15 @@ static void draft_try_new(const struct draft *d, const struct spec *wanted)
 		const struct server_spec *s = &to->servers[i];
 		new[i] = 1;
 		for (uint32_t k = 0; k < from->server_count && new[i] != 0; k++)
-			new[i] = from->servers[k].port != s->port ||
-				 strcmp(from->servers[k].host, s->host) != 0;
+			new[i] = !endpoint_equal(&from->servers[k].endpoint, &s->endpoint);
 	}
 	key_count(to, new, keys);
 	for (uint32_t i = 0; i < to->server_count; i++)
 		if (new[i] != 0 && keys[i] < 0)
 			out_note("warning: %s (%s, port %u) does not answer from here; no key "
 				 "moves before it answers",
-				 to->servers[i].ring_name, to->servers[i].host,
-				 to->servers[i].port);
+				 to->servers[i].ring_name, to->servers[i].endpoint.host,
+				 to->servers[i].endpoint.port);
 	free(new);
 	free(keys);
 }

@@ -376,8 +376,7 @@ static void server_probe(struct probed_server *ps, const struct net_addr *addr)
 	}
 	struct probe_target t = {
 		.kind = h->probe,
-		.host = ps->host,
-		.port = port,
+		.endpoint = { ps->host, port },
 		.addr = addr,
 		.pool = pp->pool.name,
 		.server = ps->name,

@@ -506,8 +506,7 @@ static void node_add(struct epoch_mark *e, const struct pool_spec *pool,
 {
 	static const struct server_conn_events events = { node_on_up, node_on_down };
 	struct mark_node *n = &e->nodes[e->node_count++];
-	struct server_peer peer = { .host = s->host,
-				    .port = s->port,
+	struct server_peer peer = { .endpoint = s->endpoint,
 				    .protocol = PROTOCOL_REDIS,
 				    .login = server_login_of(pool),
 				    .timeout_ms = e->timeout_ms,
@@ -531,8 +530,7 @@ static bool is_lost(const struct epoch_mark_plan *plan, const struct server_spec
 static bool pool_has(const struct pool_spec *pool, const struct server_spec *s, uint32_t db)
 {
 	for (uint32_t i = 0; i < pool->server_count && pool->redis_db == db; i++)
-		if (pool->servers[i].port == s->port && !strcmp(pool->servers[i].host, s->host))
-			return true;
+		if (endpoint_equal(&pool->servers[i].endpoint, &s->endpoint)) return true;
 	return false;
 }
 

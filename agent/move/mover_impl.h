@@ -113,9 +113,9 @@ struct mover_key {
 /* One server: an address and a database, whatever its names. */
 struct mover_node {
 	struct mover *m;
-	const char *name, *host; /* texts of the job's own copy */
-	const char *names[2];	 /* in from and to; NULL: not part of that ring */
-	uint16_t port;
+	const char *name;     /* texts of the job's own copy */
+	const char *names[2]; /* in from and to; NULL: not part of that ring */
+	struct endpoint endpoint;
 	struct server_login login;
 	bool in[2];			   /* a live server of from, of to */
 	bool discard_leftovers;		   /* see struct mover_plan */

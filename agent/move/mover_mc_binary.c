@@ -33,8 +33,7 @@ struct mc_binary_ask {
 static bool node_is_connected(struct mover_node *n)
 {
 	static const struct server_conn_events no_events = { 0 };
-	const struct server_peer peer = { .host = n->host,
-					  .port = n->port,
+	const struct server_peer peer = { .endpoint = n->endpoint,
 					  .protocol = PROTOCOL_MEMCACHED,
 					  .login = { .tls = n->login.tls },
 					  .timeout_ms = MOVER_TIMEOUT_MS,

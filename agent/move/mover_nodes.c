@@ -20,8 +20,8 @@ static void fail_by_two_names(struct mover *m, const char *name, const char *oth
  */
 static bool same_place(const struct mover_node *n, const struct server_spec *s, uint32_t db)
 {
-	assert(n->host && s->host);
-	return n->port == s->port && n->login.db == db && !strcmp(n->host, s->host);
+	assert(n->endpoint.host && s->endpoint.host);
+	return n->login.db == db && endpoint_equal(&n->endpoint, &s->endpoint);
 }
 
 static struct mover_node *node_of(struct mover *m, const struct pool_spec *pool,
@@ -32,8 +32,7 @@ static struct mover_node *node_of(struct mover *m, const struct pool_spec *pool,
 	struct mover_node *n = &m->nodes[m->node_count++];
 	*n = (struct mover_node){ .m = m,
 				  .name = s->ring_name,
-				  .host = s->host,
-				  .port = s->port,
+				  .endpoint = s->endpoint,
 				  .login = server_login_of(pool) };
 	LIST_INIT(&n->busy);
 	return n;
@@ -191,8 +190,7 @@ void mover_node_connect(struct mover_node *n)
 					       list = { NULL, list_on_down },
 					       ping = { NULL, ping_on_down };
 	struct mover *m = n->m;
-	struct server_peer peer = { .host = n->host,
-				    .port = n->port,
+	struct server_peer peer = { .endpoint = n->endpoint,
 				    .protocol = m->protocol,
 				    .login = n->login,
 				    .timeout_ms = MOVER_TIMEOUT_MS,

@@ -399,8 +399,7 @@ static void run_connect(struct tag_list *t)
 	t->state = LIST_CONNECTS;
 	for (uint32_t i = 0; i < t->node_count; i++) {
 		struct list_node *n = &t->nodes[i];
-		const struct server_peer peer = { .host = n->spec->host,
-						  .port = n->spec->port,
+		const struct server_peer peer = { .endpoint = n->spec->endpoint,
 						  .protocol = PROTOCOL_REDIS,
 						  .login = server_login_of(
 						      t->pool[n->in[TO] ? TO : FROM]),
@@ -557,9 +556,7 @@ static void on_timer(int fd, short what, void *owner)
 static struct list_node *node_for(struct tag_list *t, const struct server_spec *s)
 {
 	for (uint32_t i = 0; i < t->node_count; i++)
-		if (t->nodes[i].spec->port == s->port &&
-		    strcmp(t->nodes[i].spec->host, s->host) == 0)
-			return &t->nodes[i];
+		if (endpoint_equal(&t->nodes[i].spec->endpoint, &s->endpoint)) return &t->nodes[i];
 	t->nodes[t->node_count] = (struct list_node){ .list = t, .spec = s };
 	return &t->nodes[t->node_count++];
 }

@@ -23,7 +23,7 @@ static bool output_take_back(struct scratch *out, size_t start, bool good)
 
 static bool server_is_v6(const struct server_spec *s)
 {
-	return s->port != 0 && strchr(s->host, ':') != NULL;
+	return s->endpoint.port != 0 && strchr(s->endpoint.host, ':') != NULL;
 }
 
 /* --- libketama ----------------------------------------------------------------------------- */
@@ -34,13 +34,13 @@ bool output_ketama(const struct pool_spec *p, struct scratch *out, char *why, si
 	for (uint32_t i = 0; i < p->server_count; i++) {
 		const struct server_spec *s = &p->servers[i];
 		if (pool_server_is_off_ring(p, s)) continue;
-		if (s->port == 0) {
+		if (s->endpoint.port == 0) {
 			output_take_back(out, start, false);
 			return output_fault(why, cap, "libketama knows no unix sockets");
 		}
 		bool v6 = server_is_v6(s);
-		scratch_printf(out, "%s%s%s:%u\t%u\n", v6 ? "[" : "", s->host, v6 ? "]" : "",
-			       s->port, s->weight);
+		scratch_printf(out, "%s%s%s:%u\t%u\n", v6 ? "[" : "", s->endpoint.host,
+			       v6 ? "]" : "", s->endpoint.port, s->weight);
 	}
 	return out->n > start || output_fault(why, cap, "no server is left");
 }
@@ -117,9 +117,12 @@ static bool nutcracker_server(const struct server_spec *s, struct scratch *out, 
 			      size_t cap)
 {
 	char text[1024];
-	int n = s->port != 0 ? snprintf(text, sizeof(text), "%s:%u:%u", s->host, s->port, s->weight)
-			     : snprintf(text, sizeof(text), "%s:%u", s->host, s->weight);
-	if (strchr(s->host, ' ') || (s->port == 0 && strchr(s->host, ':')))
+	int n = s->endpoint.port != 0
+		    ? snprintf(text, sizeof(text), "%s:%u:%u", s->endpoint.host, s->endpoint.port,
+			       s->weight)
+		    : snprintf(text, sizeof(text), "%s:%u", s->endpoint.host, s->weight);
+	if (strchr(s->endpoint.host, ' ') ||
+	    (s->endpoint.port == 0 && strchr(s->endpoint.host, ':')))
 		return output_fault(why, cap, "nutcracker could not read a server's address");
 	if (s->name && (s->name[0] == '\0' || strchr(s->name, ' ')))
 		return output_fault(why, cap, "nutcracker could not read a server's name");

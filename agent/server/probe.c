@@ -60,7 +60,7 @@ static void copy_target(struct probe *p, const struct probe_target *t)
 	struct probe_target *to = &p->target;
 	*to = *t;
 	to->addr = NULL;
-	to->host = xstrdup(t->host);
+	to->endpoint = endpoint_copy(&t->endpoint);
 	to->pool = xstrdup(t->pool);
 	to->server = xstrdup(t->server);
 	to->login = (struct server_login){ 0 };
@@ -72,7 +72,7 @@ static void copy_target(struct probe *p, const struct probe_target *t)
 
 static void free_target(struct probe_target *t)
 {
-	free((char *)t->host);
+	endpoint_fini(&t->endpoint);
 	free((char *)t->pool);
 	free((char *)t->server);
 	server_login_copy(&t->login, NULL);
@@ -167,7 +167,7 @@ static void probe_look_up(struct probe *p)
 	struct resolver_config config = { .on_change = probe_on_address, .ctx = p };
 	p->doing = "name lookup";
 	p->resolver = resolver_new(io_loop_base(p->loop), &config);
-	resolver_watch(p->resolver, p->target.host, p->target.port);
+	resolver_watch(p->resolver, p->target.endpoint.host, p->target.endpoint.port);
 }
 
 static struct probe *probe_begin(struct io_loop *l, const struct probe_ops *ops,
@@ -184,9 +184,10 @@ static struct probe *probe_begin(struct io_loop *l, const struct probe_ops *ops,
 	io_timer_init(&p->timer, l, probe_on_timer, p);
 	io_timer_set(&p->timer, t->timeout_ms * 1000ull);
 	if (t->addr) p->addr = *t->addr;
-	if (t->addr || !ops->wants_addr || net_addr_numeric(t->host, t->port, &p->addr))
+	if (t->addr || !ops->wants_addr ||
+	    net_addr_numeric(t->endpoint.host, t->endpoint.port, &p->addr))
 		probe_go(p);
-	else if (t->port == 0) probe_finish(p, PROBE_UNKNOWN, "no path of a unix socket");
+	else if (t->endpoint.port == 0) probe_finish(p, PROBE_UNKNOWN, "no path of a unix socket");
 	else probe_look_up(p);
 	return p;
 }
@@ -205,7 +206,7 @@ static void conn_start(struct probe *p, const struct server_conn_events *events)
 	const struct probe_target *t = &p->target;
 	bool redis = t->kind == PROBE_REDIS;
 	struct server_peer peer = { .addr = &p->addr,
-				    .host = t->host,
+				    .endpoint = t->endpoint,
 				    .protocol = redis ? PROTOCOL_REDIS : PROTOCOL_MEMCACHED,
 				    .login = t->login,
 				    .timeout_ms = t->timeout_ms,
@@ -516,16 +517,16 @@ static void http_set_target(struct http *h)
 	struct net_addr numeric;
 	net_addr_name(&p->addr, name);
 	if (p->addr.ss.ss_family == AF_UNIX) {
-		bool abstract = t->host[0] == '@';
+		bool abstract = t->endpoint.host[0] == '@';
 		curl_easy_setopt(h->easy,
 				 abstract ? CURLOPT_ABSTRACT_UNIX_SOCKET : CURLOPT_UNIX_SOCKET_PATH,
-				 t->host + abstract);
+				 t->endpoint.host + abstract);
 		snprintf(url, sizeof(url), "http://localhost%s", t->http_path);
 	} else {
-		bool is_name = !net_addr_numeric(t->host, t->port, &numeric);
+		bool is_name = !net_addr_numeric(t->endpoint.host, t->endpoint.port, &numeric);
 		if (is_name)
-			snprintf(url, sizeof(url), "http://%s:%u%s", t->host, t->port,
-				 t->http_path);
+			snprintf(url, sizeof(url), "http://%s:%u%s", t->endpoint.host,
+				 t->endpoint.port, t->http_path);
 		else snprintf(url, sizeof(url), "http://%s%s", name, t->http_path);
 		snprintf(to, sizeof(to), "::%s", name);
 		h->connect_to = curl_slist_append(NULL, to);
@@ -611,9 +612,9 @@ static void script_start(struct probe *p)
 {
 	const struct probe_target *t = &p->target;
 	char port[8];
-	snprintf(port, sizeof(port), "%u", t->port);
+	snprintf(port, sizeof(port), "%u", t->endpoint.port);
 	char *argv[] = { (char *)t->script,
-			 (char *)t->host,
+			 t->endpoint.host,
 			 port,
 			 (char *)(t->pool ? t->pool : ""),
 			 (char *)(t->server ? t->server : ""),

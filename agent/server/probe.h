@@ -23,9 +23,8 @@ enum { PROBE_WHY_MAX = 160, PROBE_INCARNATION_MAX = 64 };
 
 struct probe_target {
 	enum probe_kind kind; /* neither PROBE_AUTO nor PROBE_NONE                      */
-	const char *host;
-	uint16_t port;		     /* 0: `host` is the path of a unix socket                 */
-	const struct net_addr *addr; /* NULL: look `host` up; better not for every probe       */
+	struct endpoint endpoint;
+	const struct net_addr *addr; /* NULL: look its host up; better not for every probe       */
 	const char *pool, *server;   /* for scripts                                            */
 	struct server_login login;
 	const char *http_path; /* begins with '/'                                        */

@@ -489,7 +489,7 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->events = events;
 	c->on_push = peer->on_push;
 	c->ctx = ctx;
-	c->host = xstrdup(peer->host);
+	c->host = xstrdup(peer->endpoint.host);
 	const struct server_login *login = &peer->login;
 	if (login->tls) c->tls = tls_context_get(login->tls, TLS_CLIENT);
 	c->pool.auth_user = xstrdup(login->user);
@@ -500,7 +500,7 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	} else {
 		struct resolver_config config = { .on_change = conn_on_address, .ctx = c };
 		c->resolver = resolver_new(io_loop_base(l), &config);
-		c->name = resolver_watch(c->resolver, peer->host, peer->port);
+		c->name = resolver_watch(c->resolver, peer->endpoint.host, peer->endpoint.port);
 	}
 	io_timer_init(&c->timer, l, conn_on_timer, c);
 	io_timer_set(&c->timer, 0);

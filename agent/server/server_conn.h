@@ -40,9 +40,8 @@ static inline struct server_login server_login_of(const struct pool_spec *p)
 void server_login_copy(struct server_login *to, const struct server_login *from);
 
 struct server_peer {
-	const struct net_addr *addr; /* NULL: look up `host` */
-	const char *host;	     /* texts and addresses are copied */
-	uint16_t port;		     /* 0: `host` is the path of a unix socket */
+	const struct net_addr *addr; /* NULL: look up the endpoint's host */
+	struct endpoint endpoint;    /* texts and addresses are copied */
 	enum protocol protocol;
 	struct server_login login; /* copied, too */
 	uint32_t timeout_ms; /* without any data, while an answer is due                        */

@@ -224,8 +224,7 @@ static void counted_begin(struct counted *s, struct io_loop *loop, const struct 
 			  const struct server_spec *server)
 {
 	static const struct server_conn_events events = { counted_on_up, counted_on_down };
-	struct server_peer peer = { .host = server->host,
-				    .port = server->port,
+	struct server_peer peer = { .endpoint = server->endpoint,
 				    .protocol = pool->protocol,
 				    .login = server_login_of(pool),
 				    .timeout_ms = KEY_COUNT_MS,
@@ -309,7 +308,7 @@ static void compare_server(const struct server_spec *from, const struct server_s
 		json_array_append_new(json_object_get(out, "reweighted"),
 				      json_pack("{s:s, s:i, s:i}", "server", to->ring_name, "from",
 						(int)from->weight, "to", (int)to->weight));
-	if (strcmp(from->host, to->host) != 0 || from->port != to->port)
+	if (!endpoint_equal(&from->endpoint, &to->endpoint))
 		json_array_append_new(json_object_get(out, "moved"),
 				      json_pack("{s:s, s:o, s:o}", "server", to->ring_name, "from",
 						address_json(from), "to", address_json(to)));
@@ -457,7 +456,7 @@ static uint32_t *boxes_match(const struct pool_spec *from, const struct pool_spe
 		for (uint32_t k = 0; data_stays && k < from->server_count; k++) {
 			const struct server_spec *f = &from->servers[k];
 			if (is_filled ? strcmp(f->ring_name, t->ring_name) == 0
-				      : f->port == t->port && strcmp(f->host, t->host) == 0)
+				      : endpoint_equal(&f->endpoint, &t->endpoint))
 				same[i] = k;
 		}
 	}

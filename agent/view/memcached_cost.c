@@ -36,7 +36,7 @@ static uint32_t boxes_add(struct memcached_census *all, const struct pool_spec *
 {
 	for (uint32_t i = 0; i < all->count; i++) {
 		const struct server_spec *other = all->at[i].spec;
-		if (other->port == s->port && strcmp(other->host, s->host) == 0) return i;
+		if (endpoint_equal(&other->endpoint, &s->endpoint)) return i;
 	}
 	all->at[all->count] = (struct asked_memcached){ .spec = s, .pool = pool };
 	return all->count++;
@@ -135,8 +135,7 @@ static void box_on_down(void *ctx, const char *why)
 static void box_connect(struct asked_memcached *b, struct io_loop *loop)
 {
 	static const struct server_conn_events events = { box_on_up, box_on_down };
-	const struct server_peer peer = { .host = b->spec->host,
-					  .port = b->spec->port,
+	const struct server_peer peer = { .endpoint = b->spec->endpoint,
 					  .protocol = PROTOCOL_MEMCACHED,
 					  .login = server_login_of(b->pool),
 					  .timeout_ms = MEMCACHED_COST_MS,

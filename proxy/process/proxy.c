@@ -62,7 +62,7 @@ static void proxy_on_snapshot_unused(void *ctx, struct snapshot *s)
 static void proxy_resolve(void *ctx, const struct server_spec *server, struct net_addr *addr_out)
 {
 	struct proxy *p = ctx;
-	addresses_lookup(p->addresses, server->host, server->port, addr_out);
+	addresses_lookup(p->addresses, server->endpoint.host, server->endpoint.port, addr_out);
 }
 
 /* Descriptors that clients must leave: one for each connection to a server, and those of the
@@ -872,8 +872,8 @@ static void addresses_want_pool(struct addresses *a, const struct pool_spec *poo
 {
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
-		struct address *x = addresses_find(a, s->host, s->port);
-		if (!x) x = addresses_add(a, s->host, s->port);
+		struct address *x = addresses_find(a, s->endpoint.host, s->endpoint.port);
+		if (!x) x = addresses_add(a, s->endpoint.host, s->endpoint.port);
 		x->wanted = a->round;
 		give_way_each(64, i);
 	}

@@ -93,7 +93,8 @@ static void scan_leaf(const struct route *leaf, void *ctx)
 {
 	struct scan_leaves *l = ctx;
 	const struct server_spec *s = l->view->dests[leaf->leaf]->server->spec;
-	l->digest = XXH3_64bits_withSeed(s->host, strlen(s->host), l->digest + s->port);
+	l->digest = XXH3_64bits_withSeed(s->endpoint.host, strlen(s->endpoint.host),
+					 l->digest + s->endpoint.port);
 	if (l->count++ == l->at) l->wanted = leaf;
 }
 

@@ -216,7 +216,7 @@ static void feed_connect(struct feed *f)
 	bool pending;
 	int fd = -1;
 	if (d && d->server->addr.len > 0)
-		fd = tls_connect(d->pool->tls, d->server->spec->host, &d->server->addr,
+		fd = tls_connect(d->pool->tls, d->server->spec->endpoint.host, &d->server->addr,
 				 d->pool->spec->keepalive, &pending);
 	if (fd < 0) {
 		io_timer_set(&f->timer, RETRY_MAX_MS * 1000ull);

@@ -47,8 +47,8 @@ static json_t *server_describe(const struct route *r, const struct slice *key)
 	(void)key;
 	const struct server_spec *spec = r->pool->servers[r->leaf - r->pool->dest_base].spec;
 	return json_pack("{s:s, s:s, s:s, s:i, s:b}", "type", r->type->name, "server",
-			 spec->ring_name, "host", spec->host, "port", (int)spec->port, "ejected",
-			 spec->ejected);
+			 spec->ring_name, "host", spec->endpoint.host, "port",
+			 (int)spec->endpoint.port, "ejected", spec->ejected);
 }
 
 static const struct route_ops server_route = {

@@ -89,7 +89,8 @@ static void conn_learn_tag(struct conn *c, struct slice reply)
 	const struct server_spec *server = c->dest->server->spec;
 	if (!pool->spec->cas_tags || !pool->codec->tag || MUTATED(CASTAG)) return;
 	struct scratch name = { 0 };
-	scratch_printf(&name, "%s %s:%u", server->ring_name, server->host, server->port);
+	scratch_printf(&name, "%s %s:%u", server->ring_name, server->endpoint.host,
+		       server->endpoint.port);
 	c->tag = pool->codec->tag(reply, scratch_slice(&name));
 	scratch_fini(&name);
 }
@@ -139,7 +140,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
 	}
 	metric_add(&d->stats->m[SERVER_connects], 1);
 	bool pending;
-	int fd = tls_connect(d->pool->tls, server->spec->host, &server->addr,
+	int fd = tls_connect(d->pool->tls, server->spec->endpoint.host, &server->addr,
 			     d->pool->spec->keepalive, &pending);
 	if (fd < 0) {
 		*err_out = net_err(errno);

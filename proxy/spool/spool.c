@@ -133,7 +133,7 @@ static void put_encoded(struct scratch *out, struct slice name)
 static char *file_path(const struct spool *s, const struct kept_delete *d)
 {
 	struct scratch name = { 0 }, address = { 0 };
-	pool_text_address(&(struct server_spec){ .host = (char *)d->host, .port = d->port },
+	pool_text_address(&(struct server_spec){ .endpoint = { (char *)d->host, d->port } },
 			  &address);
 	put_encoded(&name, scratch_slice(&address));
 	scratch_puts(&name, SLICE("@"));

@@ -11,20 +11,21 @@ void kept_delete_init(struct kept_delete *d, const char *pool, const struct serv
 		      struct slice key)
 {
 	*d = (struct kept_delete){ .time_s = clock_wall_us() / 1000000,
-				   .port = server->port,
+				   .port = server->endpoint.port,
 				   .key_bytes = (uint16_t)key.n };
 	memcpy(d->key, key.p, key.n);
-	strlcpy(d->host, server->host, sizeof(d->host));
+	strlcpy(d->host, server->endpoint.host, sizeof(d->host));
 	strlcpy(d->pool, pool, sizeof(d->pool));
 }
 
 bool kept_delete_is_for(const struct kept_delete *d, const struct server_spec *server)
 {
 	struct in6_addr a, b;
-	if (d->port != server->port) return false;
-	return strcmp(d->host, server->host) == 0 ||
+	if (d->port != server->endpoint.port) return false;
+	return strcmp(d->host, server->endpoint.host) == 0 ||
 	       (inet_pton(AF_INET6, d->host, &a) == 1 &&
-		inet_pton(AF_INET6, server->host, &b) == 1 && memcmp(&a, &b, sizeof(a)) == 0);
+		inet_pton(AF_INET6, server->endpoint.host, &b) == 1 &&
+		memcmp(&a, &b, sizeof(a)) == 0);
 }
 
 bool key_is_plain(struct slice key)

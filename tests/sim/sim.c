@@ -16,7 +16,7 @@ struct sim sim;
 static void sim_resolve(void *ctx, const struct server_spec *server, struct net_addr *addr_out)
 {
 	(void)ctx;
-	struct sockaddr_in in = { .sin_family = AF_INET, .sin_port = htons(server->port) };
+	struct sockaddr_in in = { .sin_family = AF_INET, .sin_port = htons(server->endpoint.port) };
 	in.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	*addr_out = (struct net_addr){ .len = sizeof(in) };
 	memcpy(&addr_out->ss, &in, sizeof(in));

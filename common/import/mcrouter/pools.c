@@ -38,7 +38,7 @@ bool mcrouter_may_convert(struct mcrouter_pools *p, const struct node *n)
 
 /* --- servers ------------------------------------------------------------------------------- */
 
-struct endpoint {
+struct written_address {
 	char *host; /* a path when port is 0 */
 	uint32_t port;
 	bool tls;
@@ -130,10 +130,10 @@ static struct address_rules rules_of(const struct mcrouter_pools *p, const struc
 }
 
 /* "10.0.0.1:11211:ascii:ssl", "[::1]:11211", "unix:/path". */
-static struct endpoint read_address(const struct mcrouter_pools *p,
-				    const struct address_rules *rules, const struct node *n)
+static struct written_address read_address(const struct mcrouter_pools *p,
+					   const struct address_rules *rules, const struct node *n)
 {
-	struct endpoint a = { 0 };
+	struct written_address a = { 0 };
 	uint64_t port = 0;
 	const bool is_path = strncmp(n->text, "unix:", 5) == 0;
 	const char *at = is_path ? n->text + 5 : n->text;
@@ -212,7 +212,7 @@ static void put_weight(const struct mcrouter_pools *p, struct node *server, cons
 }
 
 /* A pool can list one address twice. The second gets a name of its own; `seen` counts them. */
-static void put_name(struct node *server, const struct endpoint *a, json_t *seen,
+static void put_name(struct node *server, const struct written_address *a, json_t *seen,
 		     const struct node *at)
 {
 	char *address = xasprintf("%s:%u", a->host, a->port);
@@ -255,7 +255,7 @@ static void put_servers(struct mcrouter_pools *p, struct node *pool,
 	     n = u->only ? NULL : n->next) {
 		if (!settings_expect(n, NODE_STRING, "a server", p->r)) continue;
 		if (!spend(p, 5 * bytes_of(n) + (tag ? bytes_of(tag) : 0), n)) break;
-		struct endpoint a = read_address(p, &rules, n);
+		struct written_address a = read_address(p, &rules, n);
 		struct node *server = node_new_at(to, NODE_MAP, NULL, NULL, n);
 		node_put_text(server, "host", a.host, n);
 		if (a.port > 0) node_put_number(server, "port", a.port, n);
@@ -290,7 +290,7 @@ bool mcrouter_pool_fits(struct mcrouter_pools *p, const struct mcrouter_pool_use
 	NODE_FOREACH (n, servers) {
 		routes += n->kind == NODE_MAP;
 		if (n->kind != NODE_STRING) continue;
-		struct endpoint a =
+		struct written_address a =
 		    read_address(&(struct mcrouter_pools){ .r = &unheard }, &rules, n);
 		with_tls += a.tls;
 		free(a.host);

@@ -14,8 +14,8 @@ void label_ring(const struct pool_spec *pool, const struct ring *ring,
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
 		scratch_clear(&text);
-		scratch_printf(&text, "%s\n%s\n%u\n%u\n%.2s", s->ring_name, s->host, s->port,
-			       pool->redis_db, pool->cut.tag);
+		scratch_printf(&text, "%s\n%s\n%u\n%u\n%.2s", s->ring_name, s->endpoint.host,
+			       s->endpoint.port, pool->redis_db, pool->cut.tag);
 		sum += XXH3_64bits(text.p, text.n);
 	}
 	scratch_fini(&text);

@@ -372,7 +372,7 @@ void pool_state_end_transition(struct pool_state *s)
 static void doubt_print(const char *name, const struct server_spec *box, char out[DOUBT_CHARS + 1])
 {
 	struct scratch text = { 0 };
-	scratch_printf(&text, "%s %s %u", name, box->host, box->port);
+	scratch_printf(&text, "%s %s %u", name, box->endpoint.host, box->endpoint.port);
 	snprintf(out, DOUBT_CHARS + 1, "%08x", (uint32_t)XXH3_64bits(text.p, text.n));
 	scratch_fini(&text);
 }

@@ -8,9 +8,9 @@
 
 void pool_text_address(const struct server_spec *s, struct scratch *out)
 {
-	bool v6 = s->port != 0 && strchr(s->host, ':') != NULL;
-	scratch_printf(out, v6 ? "[%s]" : "%s", s->host);
-	if (s->port != 0) scratch_printf(out, ":%u", s->port);
+	bool v6 = s->endpoint.port != 0 && strchr(s->endpoint.host, ':') != NULL;
+	scratch_printf(out, v6 ? "[%s]" : "%s", s->endpoint.host);
+	if (s->endpoint.port != 0) scratch_printf(out, ":%u", s->endpoint.port);
 }
 
 json_t *address_json(const struct server_spec *s)
@@ -24,7 +24,8 @@ json_t *address_json(const struct server_spec *s)
 
 bool pool_text_server(const struct server_spec *s, struct scratch *out)
 {
-	if (strchr(s->host, ' ') != NULL || (s->port == 0 && strchr(s->host, ':') != NULL) ||
+	if (strchr(s->endpoint.host, ' ') != NULL ||
+	    (s->endpoint.port == 0 && strchr(s->endpoint.host, ':') != NULL) ||
 	    (s->name != NULL && (strchr(s->name, ' ') != NULL || *s->name == '\0')))
 		return false;
 	pool_text_address(s, out);

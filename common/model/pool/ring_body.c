@@ -190,9 +190,10 @@ enum err pool_ring_build(const struct pool_spec *pool, struct ring **ring_out)
 	struct ring_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
-		servers[i] = (struct ring_server){
-			.name = s->name, .host = s->host, .port = s->port, .weight = s->weight
-		};
+		servers[i] = (struct ring_server){ .name = s->name,
+						   .host = s->endpoint.host,
+						   .port = s->endpoint.port,
+						   .weight = s->weight };
 		if (!pool_server_is_off_ring(pool, s)) continue;
 		/* auto_eject_hosts promises twemproxy's ring, which computes all points anew.
 		 * Otherwise keys of healthy servers must stay where they are: with every further

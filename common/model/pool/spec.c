@@ -115,8 +115,8 @@ static bool address_is(const struct server_spec *s, const char *text)
 {
 	struct listen_spec l = { 0 };
 	const char *why;
-	bool same =
-	    listen_spec_parse(text, &l, &why) && strcmp(l.host, s->host) == 0 && l.port == s->port;
+	bool same = listen_spec_parse(text, &l, &why) && strcmp(l.host, s->endpoint.host) == 0 &&
+		    l.port == s->endpoint.port;
 	listen_spec_fini(&l);
 	return same;
 }
@@ -130,7 +130,7 @@ static void spec_read_has_data(struct spec *s, const struct node *doc, struct re
 	NODE_FOREACH (child, map) {
 		const struct server_spec *server = pool_spec_server(s->pool, child->key);
 		if (child->kind == NODE_BAD) continue;
-		if (server == NULL || server->host == NULL || child->kind != NODE_STRING ||
+		if (server == NULL || server->endpoint.host == NULL || child->kind != NODE_STRING ||
 		    !address_is(server, child->text)) {
 			report_error(r, child, server == NULL ? AT_KEY : AT_VALUE,
 				     "%s '%.80s' in has_data: write the name and the address of a "
@@ -190,8 +190,8 @@ static int server_address_cmp(const void *a, const void *b)
 {
 	const struct server_spec *x = *(const struct server_spec *const *)a;
 	const struct server_spec *y = *(const struct server_spec *const *)b;
-	int order = strcmp(x->host, y->host);
-	return order != 0 ? order : (int)x->port - (int)y->port;
+	int order = strcmp(x->endpoint.host, y->endpoint.host);
+	return order != 0 ? order : (int)x->endpoint.port - (int)y->endpoint.port;
 }
 
 static bool rule_storage_two_names(const struct spec *s)
@@ -200,7 +200,8 @@ static bool rule_storage_two_names(const struct spec *s)
 	if (s->mode != MODE_STORAGE) return false;
 	const struct server_spec **sorted = xcalloc(s->pool->server_count + 1, sizeof(*sorted));
 	for (uint32_t i = 0; i < s->pool->server_count; i++)
-		if (s->pool->servers[i].host != NULL) sorted[count++] = &s->pool->servers[i];
+		if (s->pool->servers[i].endpoint.host != NULL)
+			sorted[count++] = &s->pool->servers[i];
 	qsort(sorted, count, sizeof(*sorted), server_address_cmp);
 	bool twice = false;
 	for (uint32_t i = 1; i < count; i++)

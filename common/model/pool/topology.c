@@ -90,8 +90,8 @@ const struct server_spec *pool_spec_server(const struct pool_spec *p, const char
 
 bool server_spec_same(const struct server_spec *a, const struct server_spec *b)
 {
-	return a->port == b->port && strcmp(a->ring_name, b->ring_name) == 0 &&
-	       strcmp(a->host, b->host) == 0;
+	return a->endpoint.port == b->endpoint.port && strcmp(a->ring_name, b->ring_name) == 0 &&
+	       strcmp(a->endpoint.host, b->endpoint.host) == 0;
 }
 
 const char *lost_entry(const struct pool_spec *ring, const struct server_spec *s,
@@ -603,9 +603,10 @@ const struct settings pool_settings = {
 #define FIELD(name) .offset = offsetof(struct server_spec, name)
 
 static const struct setting server_items[] = {
-	{ .key = "host", .type = SETTING_NAME, FIELD(host), .min = 1, .max = NAME_BYTES_MAX,
+	{ .key = "host", .type = SETTING_NAME, FIELD(endpoint.host), .min = 1,
+	  .max = NAME_BYTES_MAX,
 	  .help = "name, IPv4 or IPv6 address (no brackets), or a unix socket's path" },
-	{ .key = "port", .type = SETTING_U16, FIELD(port), .max = PORT_MAX,
+	{ .key = "port", .type = SETTING_U16, FIELD(endpoint.port), .max = PORT_MAX,
 	  .help = "TCP port; leave it out for a unix socket" },
 	{ .key = "weight", .type = SETTING_U32, FIELD(weight), .min = 1, .max = NUMBER_MAX,
 	  .def = "1", .help = "share of the keys, relative to the other servers" },
@@ -735,16 +736,17 @@ static void server_strip_brackets(struct server_parts *p)
 /* Checks that do not depend on the spelling. */
 static bool server_check(const struct node *n, const struct server_spec *s, struct report *r)
 {
-	bool path = s->host[0] == '/';
+	bool path = s->endpoint.host[0] == '/';
 	size_t path_max = sizeof(((struct sockaddr_un *)0)->sun_path) - 1;
 	uint32_t errors = r->error_count;
-	if (path && s->port != 0) report_error(r, n, AT_VALUE, "a unix socket has no port");
-	if (path && strlen(s->host) > path_max)
+	if (path && s->endpoint.port != 0)
+		report_error(r, n, AT_VALUE, "a unix socket has no port");
+	if (path && strlen(s->endpoint.host) > path_max)
 		report_error(r, n, AT_VALUE, "a unix socket's path may have %zu bytes at most",
 			     path_max);
-	if (!path && s->port == 0)
+	if (!path && s->endpoint.port == 0)
 		report_error(r, n, AT_VALUE, "the port is missing: write host:port:weight");
-	if (strlen(s->host) > NAME_BYTES_MAX)
+	if (strlen(s->endpoint.host) > NAME_BYTES_MAX)
 		report_error(r, n, AT_VALUE, "the host is longer than %d bytes", NAME_BYTES_MAX);
 	if (s->name != NULL && strlen(s->name) > NAME_BYTES_MAX)
 		report_error(r, n, AT_VALUE, "the name is longer than %d bytes", NAME_BYTES_MAX);
@@ -761,7 +763,9 @@ static bool server_check(const struct node *n, const struct server_spec *s, stru
 /* The label without an explicit name. */
 static void server_derive_ring_name(struct server_spec *s)
 {
-	struct ring_server as = { .name = s->name, .host = s->host, .port = s->port };
+	struct ring_server as = { .name = s->name,
+				  .host = s->endpoint.host,
+				  .port = s->endpoint.port };
 	size_t n = ring_server_name(&as, NULL, 0);
 	s->ring_name = xmalloc(n + 1);
 	ring_server_name(&as, s->ring_name, n + 1);
@@ -793,8 +797,8 @@ static bool server_from_parts(const struct node *n, const struct server_parts *p
 	if (p->port.p != NULL) good = server_read_number(n, "port", p->port, PORT_MAX, &port, r);
 	if (!server_read_number(n, "weight", p->weight, NUMBER_MAX, &out->weight, r)) good = false;
 	if (!good) return false;
-	out->port = (uint16_t)port;
-	out->host = xstrndup(p->host.p, p->host.n);
+	out->endpoint.port = (uint16_t)port;
+	out->endpoint.host = xstrndup(p->host.p, p->host.n);
 	out->name = p->name.p != NULL ? xstrndup(p->name.p, p->name.n) : NULL;
 	return true;
 }
@@ -815,9 +819,9 @@ static bool server_read_map(const struct node *n, struct server_spec *out, struc
 	uint32_t errors = r->error_count;
 	settings_defaults(&server_settings, out, SETTING_NATIVE);
 	settings_read(&server_settings, out, n, r);
-	if (out->host == NULL && node_get(n, "host") == NULL)
+	if (out->endpoint.host == NULL && node_get(n, "host") == NULL)
 		report_error(r, n, AT_VALUE, "the server has no 'host'");
-	return out->host != NULL && errors == r->error_count;
+	return out->endpoint.host != NULL && errors == r->error_count;
 }
 
 static bool server_read_text(const struct node *n, struct server_spec *out, struct report *r)
@@ -856,7 +860,7 @@ static void server_keep_typed_name(const struct server_parts *p, const char *tex
 
 	struct slice typed = { text, (size_t)(p->host.p + p->host.n - text) };
 	if (p->bracketed) typed.n++;
-	if (out->port != 11211) typed.n += 1 + p->port.n;
+	if (out->endpoint.port != 11211) typed.n += 1 + p->port.n;
 	if (slice_eq(typed, slice_of(out->ring_name))) return;
 	out->name = xstrndup(typed.p, typed.n);
 	free(out->ring_name);
@@ -867,8 +871,8 @@ static void server_keep_typed_name(const struct server_parts *p, const char *tex
 static void server_on_this_machine(const struct node *n, struct server_spec *out, struct report *r)
 {
 	report_warning(r, n, AT_VALUE, "the host is empty: taken as 127.0.0.1");
-	free(out->host);
-	out->host = xstrdup("127.0.0.1");
+	free(out->endpoint.host);
+	out->endpoint.host = xstrdup("127.0.0.1");
 }
 
 void server_read_nutcracker(const struct node *n, struct server_spec *out, struct report *r)
@@ -884,7 +888,7 @@ void server_read_nutcracker(const struct node *n, struct server_spec *out, struc
 	}
 	server_strip_brackets(&parts);
 	if (!server_from_parts(n, &parts, out, r)) return;
-	if (out->host[0] == '\0') server_on_this_machine(n, out, r);
+	if (out->endpoint.host[0] == '\0') server_on_this_machine(n, out, r);
 	server_keep_typed_name(&parts, n->text, out);
 	if (server_check(n, out, r)) return;
 	free(out->ring_name);

@@ -15,6 +15,7 @@
 #include "common/base/err.h"
 #include "common/base/list.h"
 #include "common/model/document/node.h"
+#include "common/model/pool/endpoint.h"
 #include "common/model/pool/redis_users.h"
 #include "common/model/document/settings.h"
 #include "common/model/pool/tls_spec.h"
@@ -50,8 +51,7 @@ enum failover {
 struct server_spec {
 	char *name;	 /* explicit ring label, or NULL             */
 	char *ring_name; /* label the ring uses; unique in its pool  */
-	char *host;	 /* as typed; a path when port is 0          */
-	uint16_t port;	 /* 0: unix socket                           */
+	struct endpoint endpoint;
 	uint32_t weight; /* >= 1                                     */
 	bool ejected;	 /* ejected ...                              */
 	bool held;	 /* ... but no other server has its keys yet */
@@ -134,7 +134,7 @@ bool server_spec_same(const struct server_spec *a, const struct server_spec *b);
 static inline bool server_spec_same_address(const struct server_spec *a,
 					    const struct server_spec *b)
 {
-	return a->port == b->port && strcmp(a->host, b->host) == 0;
+	return endpoint_equal(&a->endpoint, &b->endpoint);
 }
 
 /* A server whose address another one of the pool has as well; NULL: there is none. Then it is not

@@ -92,8 +92,8 @@ const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct
 
 static void put_group(struct scratch *out, const struct redis_tag *tag)
 {
-	scratch_printf(out, "k%u %s:%u %zu:", tag->slice, tag->source->host, tag->source->port,
-		       tag->name.n);
+	scratch_printf(out, "k%u %s:%u %zu:", tag->slice, tag->source->endpoint.host,
+		       tag->source->endpoint.port, tag->name.n);
 	scratch_puts(out, tag->name);
 }
 

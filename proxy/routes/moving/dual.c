@@ -211,8 +211,8 @@ static json_t *dual_describe_server(const struct server_pool *pool, uint32_t i, 
 {
 	const struct server_spec *s = pool->servers[i].spec;
 	return json_pack("{s:s, s:s, s:s, s:i, s:b, s:s*}", "type", "ServerRoute", "server",
-			 s->ring_name, "host", s->host, "port", (int)s->port, "ejected", s->ejected,
-			 "why", why);
+			 s->ring_name, "host", s->endpoint.host, "port", (int)s->endpoint.port,
+			 "ejected", s->ejected, "why", why);
 }
 
 static json_t *dual_describe(const struct route *r, const struct slice *key)
@@ -314,7 +314,8 @@ static uint64_t box_number(const struct server_pool *pool, uint32_t i, struct sc
 {
 	const struct server_spec *s = pool->servers[i].spec;
 	scratch_clear(text);
-	scratch_printf(text, "%s\n%u\n%u", s->host, s->port, pool->spec->redis_db);
+	scratch_printf(text, "%s\n%u\n%u", s->endpoint.host, s->endpoint.port,
+		       pool->spec->redis_db);
 	return XXH3_64bits(text->p, text->n);
 }
 

@@ -30,18 +30,18 @@ static inline void rig_pool_init(struct rig_pool *p, enum protocol protocol,
 				      .server_count = count,
 				      .server_connections = 1 };
 	for (uint32_t i = 0; i < count; i++)
-		p->servers[i] = (struct server_spec){ .name = names[which[i]],
-						      .ring_name = names[which[i]],
-						      .host = "127.0.0.1",
-						      .port = servers[which[i]].port,
-						      .weight = 1 };
+		p->servers[i] =
+		    (struct server_spec){ .name = names[which[i]],
+					  .ring_name = names[which[i]],
+					  .endpoint = { "127.0.0.1", servers[which[i]].port },
+					  .weight = 1 };
 	ck_assert_int_eq(pool_ring_build(&p->spec, &p->ring), ERR_NONE);
 }
 
 /* The port of a key's owner. */
 static inline uint16_t rig_owner(const struct rig_pool *p, const char *key)
 {
-	return p->servers[ring_lookup(p->ring, slice_of(key), NULL)].port;
+	return p->servers[ring_lookup(p->ring, slice_of(key), NULL)].endpoint.port;
 }
 
 static inline void rig_pool_fini(struct rig_pool *p)

@@ -549,14 +549,14 @@ START_TEST(mc_what_is_newer_stays)
 	slow.meanwhile = races[_i].meanwhile;
 	slow.key = strdup(moving_key());
 	struct server_spec *source = from.servers;
-	while (source->port != rig_owner(&from, slow.key)) source++;
+	while (source->endpoint.port != rig_owner(&from, slow.key)) source++;
 	/* the names stay, and so does the ring; only where the source is changes */
 	slow.fake.fd = fake_bind(&slow.fake.port);
 	ck_assert_int_eq(listen(slow.fake.fd, 16), 0);
 	io_watch_init(&slow.fake.watch, &loop, slow.fake.fd, slow_on_accept, &slow);
 	io_watch_set(&slow.fake.watch, IO_READ);
-	to.servers[source - from.servers].port = slow.fake.port;
-	source->port = slow.fake.port;
+	to.servers[source - from.servers].endpoint.port = slow.fake.port;
+	source->endpoint.port = slow.fake.port;
 	ck_assert_int_eq(run_job(MOVER_MOVE), races[_i].moved);
 	ck_assert_int_eq(slow.reads, 1);
 	ck_assert_str_eq(mc_get(client_of(rig_owner(&to, slow.key)), slow.key, NULL, NULL),
@@ -1524,7 +1524,7 @@ START_TEST(another_name_moves_nothing)
 	rig_pool_init(&to, PROTOCOL_REDIS, servers, (const int[]){ 0, 1 }, 2);
 	rig_pool_fini(&to);
 	to.servers[0].ring_name = to.servers[0].name = "renamed";
-	to.servers[0].host = _i % 2 ? "localhost" : "127.0.0.1";
+	to.servers[0].endpoint.host = _i % 2 ? "localhost" : "127.0.0.1";
 	ck_assert_int_eq(pool_ring_build(&to.spec, &to.ring), ERR_NONE);
 	int moving = moving_count(500);
 	ck_assert_int_gt(moving, 0);
@@ -1546,12 +1546,12 @@ START_TEST(two_names_for_one_server)
 {
 	struct mover_plan plan = plan_of(MOVER_MOVE);
 	redis_fill(500);
-	to.servers[2].host = "localhost";
-	to.servers[2].port = servers[0].port;
+	to.servers[2].endpoint.host = "localhost";
+	to.servers[2].endpoint.port = servers[0].port;
 	run_plan(&plan);
 	ck_assert(!job.ok);
 	ck_assert_ptr_nonnull(strstr(job.why, "it is the same server as"));
-	to.servers[2].host = "127.0.0.1";
+	to.servers[2].endpoint.host = "127.0.0.1";
 	run_fails(&plan, "c0: it is the same server as c2");
 	ck_assert_int_eq(redis_number(&clients[0], "DBSIZE", "") +
 			     redis_number(&clients[1], "DBSIZE", ""),

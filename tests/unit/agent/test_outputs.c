@@ -213,8 +213,8 @@ static uint64_t ring_sum(const struct pool_spec *p)
 	for (uint32_t i = 0; i < p->server_count; i++) {
 		const struct server_spec *s = &p->servers[i];
 		servers[i] = (struct ring_server){ .name = s->name,
-						   .host = s->host,
-						   .port = s->port,
+						   .host = s->endpoint.host,
+						   .port = s->endpoint.port,
 						   .weight = s->weight,
 						   .ejected = s->ejected };
 	}

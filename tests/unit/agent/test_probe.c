@@ -54,8 +54,7 @@ static struct probe_target target(enum probe_kind kind, uint16_t port)
 {
 	return (struct probe_target){
 		.kind = kind,
-		.host = "127.0.0.1",
-		.port = port,
+		.endpoint = { "127.0.0.1", port },
 		.pool = "main",
 		.server = "cache1",
 		.http_path = "/health",
@@ -131,7 +130,7 @@ START_TEST(a_real_memcached)
 	real_stop(&mine);
 	expect_ill(&t, "connect: Connection refused");
 	real_memcached(&mine);
-	t.port = mine.port;
+	t.endpoint.port = mine.port;
 	ck_assert_int_eq(ask(&t), PROBE_GOOD);
 	ck_assert_str_ne(answer.r.incarnation, first);
 	real_stop(&mine);
@@ -433,9 +432,9 @@ END_TEST
 START_TEST(names)
 {
 	struct probe_target t = target(PROBE_MEMCACHED, memcached.port);
-	t.host = "localhost";
+	t.endpoint.host = "localhost";
 	ck_assert_int_eq(ask(&t), PROBE_GOOD);
-	t.host = "no-such-host.invalid";
+	t.endpoint.host = "no-such-host.invalid";
 	t.timeout_ms = 60;
 	ck_assert_int_eq(ask(&t), PROBE_UNKNOWN);
 	ck_assert_str_eq(answer.r.why, "name lookup: no answer within 60 ms");
@@ -450,13 +449,13 @@ END_TEST
 START_TEST(unix_sockets)
 {
 	struct probe_target t = target(PROBE_TCP, 0);
-	t.host = "/nonexistent/socket";
+	t.endpoint.host = "/nonexistent/socket";
 	expect_ill(&t, "connect: No such file or directory");
 	char path[300];
 	memset(path, 'x', sizeof(path));
 	path[0] = '/';
 	path[sizeof(path) - 1] = '\0';
-	t.host = path;
+	t.endpoint.host = path;
 	ck_assert_int_eq(ask(&t), PROBE_UNKNOWN);
 }
 END_TEST
@@ -481,7 +480,7 @@ START_TEST(tcp_only_connects)
 	fake.welcome = "220 hello\r\n";
 	ck_assert_int_eq(ask(&t), PROBE_GOOD);
 	ck_assert_uint_eq(fake.got_n, 0);
-	t.port = free_port();
+	t.endpoint.port = free_port();
 	expect_ill(&t, "connect: Connection refused");
 }
 END_TEST
@@ -532,8 +531,8 @@ START_TEST(http_elsewhere)
 {
 	struct probe_target t = target(PROBE_HTTP, free_port());
 	ck_assert_int_eq(ask(&t), PROBE_ILL);
-	t.port = fake.port;
-	t.host = "localhost"; /* the name is for the Host: only */
+	t.endpoint.port = fake.port;
+	t.endpoint.host = "localhost"; /* the name is for the Host: only */
 	struct net_addr addr;
 	ck_assert(net_addr_numeric("127.0.0.1", fake.port, &addr));
 	t.addr = &addr;
@@ -626,7 +625,7 @@ START_TEST(cancelled_probes_say_nothing)
 			answer.calls = 0;
 		}
 	struct probe_target t = target(PROBE_TCP, 1);
-	t.host = "localhost";
+	t.endpoint.host = "localhost";
 	struct probe *p = probe_start(&loop, &t, on_done, &answer);
 	probe_cancel(&p);
 	ck_assert_ptr_null(p);

@@ -74,8 +74,7 @@ static void teardown(void)
 
 static struct server_peer peer_of(enum protocol protocol)
 {
-	return (struct server_peer){ .host = "127.0.0.1",
-				     .port = fake.port,
+	return (struct server_peer){ .endpoint = { "127.0.0.1", fake.port },
 				     .protocol = protocol,
 				     .timeout_ms = 5000,
 				     .answer_max = 1000 };
@@ -242,12 +241,12 @@ END_TEST
 START_TEST(names)
 {
 	struct server_peer peer = peer_of(PROTOCOL_MEMCACHED);
-	peer.host = "localhost";
+	peer.endpoint.host = "localhost";
 	struct server_conn *c = open_conn(&peer);
 	ck_assert_ptr_nonnull(server_conn_addr(c));
 	server_conn_free(&c);
 	memset(&seen, 0, sizeof(seen));
-	peer.host = "no-such-host.invalid";
+	peer.endpoint.host = "no-such-host.invalid";
 	c = server_conn_new(&loop, &peer, &events, &seen);
 	run(&seen.down, 2, 5000);
 	ck_assert_str_eq(seen.why, "name lookup: no address yet");

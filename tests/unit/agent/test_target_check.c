@@ -18,12 +18,11 @@ static void setup(void)
 	for (int i = 0; i < 3; i++) {
 		old_servers[i] = (struct server_spec){ .name = names[i],
 						       .ring_name = names[i],
-						       .host = "h",
-						       .port = (uint16_t)(i + 1),
+						       .endpoint = { "h", (uint16_t)(i + 1) },
 						       .weight = 1 };
 		new_servers[i] = old_servers[i];
 	}
-	new_servers[2].port = 4;
+	new_servers[2].endpoint.port = 4;
 	ring = (struct pool_spec){
 		.name = "p", .protocol = PROTOCOL_REDIS, .servers = old_servers, .server_count = 3
 	};

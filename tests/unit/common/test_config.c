@@ -169,14 +169,16 @@ START_TEST(nutcracker_server)
 	snprintf(text, sizeof(text), "p:\n  listen: h:1\n  servers:\n   - %s\n", servers[_i].typed);
 	parse_good(text);
 	const struct server_spec *s = &pool("p")->servers[0];
-	ck_assert_str_eq(s->host, servers[_i].host);
+	ck_assert_str_eq(s->endpoint.host, servers[_i].host);
 	ck_assert_str_eq(s->ring_name, servers[_i].ring_name);
-	ck_assert_uint_eq(s->port, servers[_i].port);
+	ck_assert_uint_eq(s->endpoint.port, servers[_i].port);
 	ck_assert_uint_eq(s->weight, servers[_i].weight);
 
 	/* the ring is built from name, host and port */
 	char name[64];
-	struct ring_server as = { .name = s->name, .host = s->host, .port = s->port };
+	struct ring_server as = { .name = s->name,
+				  .host = s->endpoint.host,
+				  .port = s->endpoint.port };
 	ring_server_name(&as, name, sizeof(name));
 	ck_assert_str_eq(name, s->ring_name);
 }
@@ -394,9 +396,9 @@ START_TEST(native_servers)
 	const struct pool_spec *p = pool("a");
 	ck_assert_uint_eq(p->server_count, sizeof(want) / sizeof(want[0]));
 	for (uint32_t i = 0; i < p->server_count; i++) {
-		ck_assert_str_eq(p->servers[i].host, want[i].host);
+		ck_assert_str_eq(p->servers[i].endpoint.host, want[i].host);
 		ck_assert_str_eq(p->servers[i].ring_name, want[i].ring_name);
-		ck_assert_uint_eq(p->servers[i].port, want[i].port);
+		ck_assert_uint_eq(p->servers[i].endpoint.port, want[i].port);
 		ck_assert_uint_eq(p->servers[i].weight, want[i].weight);
 		ck_assert_int_eq(p->servers[i].ejected, i == 7);
 	}

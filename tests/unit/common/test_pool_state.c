@@ -101,8 +101,8 @@ END_TEST
 
 START_TEST(outdated_data)
 {
-	struct server_spec box = { .ring_name = "s0", .host = "h", .port = 1 }, other = box;
-	other.port = 2;
+	struct server_spec box = { .ring_name = "s0", .endpoint = { "h", 1 } }, other = box;
+	other.endpoint.port = 2;
 	good(GOOD(""));
 	ck_assert(!pool_state_doubts(&state, &box));
 	pool_state_doubt(&state, &box);
@@ -110,7 +110,8 @@ START_TEST(outdated_data)
 	ck_assert_uint_eq(strlen(state.stale_data), 8);
 	ck_assert(pool_state_doubts(&state, &box));
 	ck_assert(!pool_state_doubts(&state, &other));
-	for (box.port = 10; box.port < 25; box.port++) pool_state_doubt(&state, &box);
+	for (box.endpoint.port = 10; box.endpoint.port < 25; box.endpoint.port++)
+		pool_state_doubt(&state, &box);
 	ck_assert(!pool_state_doubts(&state, &other));
 	pool_state_doubt(&state, &box); /* one more than fits */
 	ck_assert(pool_state_doubts(&state, &other));
@@ -120,7 +121,7 @@ END_TEST
 /* Older coordinators would forget these servers, so only then the state has a format of its own. */
 START_TEST(unswept_servers)
 {
-	struct server_spec box = { .ring_name = "s0", .host = "h", .port = 1 }, other = box;
+	struct server_spec box = { .ring_name = "s0", .endpoint = { "h", 1 } }, other = box;
 	good(GOOD(""));
 	pool_state_add_unswept(&state, &box);
 	struct pool_state read;
@@ -131,8 +132,9 @@ START_TEST(unswept_servers)
 	ck_assert_uint_eq(state.format, 3);
 	other.ring_name = "renamed";
 	ck_assert(pool_state_is_unswept(&state, &other));
-	other.port = 2;
-	for (box.port = 10; box.port < 41; box.port++) pool_state_add_unswept(&state, &box);
+	other.endpoint.port = 2;
+	for (box.endpoint.port = 10; box.endpoint.port < 41; box.endpoint.port++)
+		pool_state_add_unswept(&state, &box);
 	ck_assert(!pool_state_is_unswept(&state, &other));
 	pool_state_add_unswept(&state, &box); /* one more than fits */
 	ck_assert(pool_state_is_unswept(&state, &other));

@@ -93,8 +93,8 @@ END_TEST
 
 START_TEST(data_that_are_there)
 {
-	struct server_spec here = { .ring_name = "a", .host = "h", .port = 1 }, old = here;
-	old.port = 9;
+	struct server_spec here = { .ring_name = "a", .endpoint = { "h", 1 } }, old = here;
+	old.endpoint.port = 9;
 	for (int again = 0; again < 2; again++) {
 		if (!again) {
 			good(SERVERS "has_data: {a: \"h:1\"}\n");

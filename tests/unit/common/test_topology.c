@@ -91,7 +91,7 @@ static void check_full(const struct topology *t)
 	ck_assert_int_eq(b->on_error, ON_ERROR_MISS);
 	ck_assert_int_eq(b->distribution, RING_KETAMA_RJ);
 	ck_assert_int_eq(b->hash, HASH_MD5);
-	ck_assert_uint_eq(b->servers[0].port, 0);
+	ck_assert_uint_eq(b->servers[0].endpoint.port, 0);
 	ck_assert_int_eq(a->failover, FAILOVER_RING);
 	ck_assert_ptr_null(topology_failover(t, a));
 	ck_assert_int_eq(b->failover, FAILOVER_POOL);
