@@ -7,8 +7,9 @@ enum { READ_ROOM_MIN = 64 * 1024 /* INBUF_SPARE and 48 KiB; with less, more read
 uint64_t core_begin_turn(struct core *core)
 {
 	core->now_us = clock_now_us();
-	core->traces = core->trace || log_on(LOG_LEVEL_VERB);
-	core->inspects = core->traces || core->now_us >= core->sample_us;
+	core->inspection.traces = core->inspection.trace || log_on(LOG_LEVEL_VERB);
+	core->inspection.is_due =
+	    core->inspection.traces || core->now_us >= core->inspection.sample_us;
 	core->now_taken = true;
 	return core->now_us;
 }
@@ -45,26 +46,27 @@ void core_fini(struct core *core)
 
 void core_limit_buffers(struct core *core, uint64_t max_bytes)
 {
-	core->buffer_max = max_bytes;
-	core->buffer_quarter = max_bytes ? max_bytes / 4 / core->peer_count : UINT64_MAX / 8;
-	core->buffer_low = core->buffer_quarter * 4;
+	core->limit.max = max_bytes;
+	core->limit.quarter = max_bytes ? max_bytes / 4 / core->limit.peer_count : UINT64_MAX / 8;
+	core->limit.low = core->limit.quarter * 4;
 }
 
 /* Each worker says what it holds when it asks, and at the end of its turns. */
 static uint64_t core_room_now(const struct core *core, uint32_t quarters)
 {
-	uint64_t most = core->buffer_max / 4 * quarters, share = most / core->peer_count;
+	uint64_t most = core->limit.max / 4 * quarters, share = most / core->limit.peer_count;
 	uint64_t own = core->bufs.bytes, all = own;
 	metric_set(&core->stats->m[WORKER_buffer_bytes], own);
-	for (uint32_t i = 0; i < core->peer_count; i++)
-		if (i != core->index) all += metric_get(&core->peers[i].m[WORKER_buffer_bytes]);
+	for (uint32_t i = 0; i < core->limit.peer_count; i++)
+		if (i != core->index)
+			all += metric_get(&core->limit.peers[i].m[WORKER_buffer_bytes]);
 	uint64_t of_all = all < most ? most - all : 0, of_share = own < share ? share - own : 0;
 	return of_all > of_share ? of_all : of_share;
 }
 
 uint64_t core_buffer_room(struct core *core, uint32_t quarters, uint64_t wanted)
 {
-	if (!core->buffer_max) return UINT64_MAX;
+	if (!core->limit.max) return UINT64_MAX;
 	uint64_t room = core_room_now(core, quarters);
 	if (room >= wanted) return room;
 	/* What lies in free lists is no reason to make clients wait. */

@@ -110,8 +110,8 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	enum err e = snapshot_build(t, &in, &s, where_out);
 	json_decref(in.about);
 	if (e != ERR_NONE) return e;
-	s->on_unused = proxy_on_snapshot_unused;
-	s->ctx = p;
+	s->life.on_unused = proxy_on_snapshot_unused;
+	s->life.ctx = p;
 	p->snapshots_alive++;
 	for (uint32_t i = 0; i < p->worker_count; i++) {
 		snapshot_ref(s);
@@ -610,7 +610,7 @@ bool proxy_all_adopted(const struct proxy *p)
 static bool proxy_has_asked(const struct proxy *p, uint64_t since_us)
 {
 	if (p->confirmed || clock_now_us() - since_us >= LABELS_WAIT_US) return true;
-	return __atomic_load_n(&p->workers[0]->core.labels_awaited, __ATOMIC_ACQUIRE) == 0;
+	return __atomic_load_n(&p->workers[0]->core.servers.labels_awaited, __ATOMIC_ACQUIRE) == 0;
 }
 
 /* Start each listener as soon as it has its pool, and after a while also those without one, whose

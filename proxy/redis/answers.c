@@ -351,7 +351,7 @@ static void keys_finish(struct request *req)
 	struct scratch reply = { 0 };
 	if (req->info->id == RESP_KEYS) keys_put_reply(w, told, &reply);
 	else if (w->key_count > 0) scratch_puts(&reply, told);
-	else scratch_puts(&reply, req->resp == 3 ? SLICE("_\r\n") : SLICE("$-1\r\n"));
+	else scratch_puts(&reply, req->via.dialect == 3 ? SLICE("_\r\n") : SLICE("$-1\r\n"));
 	keys_end(req, &(struct answer){ .bytes = scratch_slice(&reply), .kind = REPLY_HIT });
 	scratch_fini(&reply);
 }
@@ -568,7 +568,7 @@ static void pages_finish(struct request *req)
 	if (req->info->id == RESP_DBSIZE)
 		snprintf(text, sizeof(text), ":%u\r\n", keys_walk_of(req)->key_count);
 	if (req->info->id == RESP_RANDOMKEY)
-		snprintf(text, sizeof(text), "%s", req->resp == 3 ? "_\r\n" : "$-1\r\n");
+		snprintf(text, sizeof(text), "%s", req->via.dialect == 3 ? "_\r\n" : "$-1\r\n");
 	keys_end(req, &(struct answer){ .bytes = slice_of(text), .kind = REPLY_HIT });
 }
 
@@ -694,7 +694,7 @@ static void inquiry_end(struct request *req)
 		.own = { own, s->own_bytes },
 		.replies = { replies,
 			     (size_t)(req->sent_buf->data + req->sent_buf->len - replies) },
-		.resp = req->resp,
+		.resp = req->via.dialect,
 		/* Servers count the keys of all databases that are prefixes together. */
 		.database = c->session.prefix_bytes ? 0 : c->session.database,
 	};
@@ -771,16 +771,12 @@ static void learning_ask(struct client_conn *c, const struct route *entry, const
 {
 	struct core *core = &c->worker->core;
 	struct learning *l = xcalloc(1, sizeof(*l));
-	struct request *req = request_new(core, &resp_command_at(RESP_COMMAND_INFO)->op);
+	const struct frame bottom = { .reply = learning_on_answer, .owner = l };
+	struct request *req =
+	    request_new_own(core, &resp_command_at(RESP_COMMAND_INFO)->op, bottom, question);
 	*l = (struct learning){ c->worker, command };
-	req->bottom = (struct frame){ .reply = learning_on_answer, .owner = l };
-	req->pool = entry->pool;
-	req->view = core->view;
-	req->view->refs++;
-	req->start_us = core_now(core);
-	req->head = question;
+	request_enter_view(req, entry->pool, core->view);
 	req->lane = c->id;
-	req->resp = 2;
 	if (c->worker->stopping) request_fail_later(core, req, ERR_SHUTDOWN, NULL);
 	else route_send(leaf, req);
 }

@@ -300,18 +300,13 @@ static bool wait_send(const struct wait_sender *by, const struct wait_question *
 			       .first_key = q->first_key,
 			       .key_step = 1,
 			       .key_count = q->key_count };
-	struct request *req = request_new(core, info);
-	req->bottom = bottom;
-	req->pool = entry->pool;
-	req->view = core->view;
-	req->view->refs++;
-	req->start_us = core_now(core);
+	struct request *req = request_new_own(core, info, bottom, cmd.head);
+	request_enter_view(req, entry->pool, core->view);
 	req->key = cmd.key;
-	req->head = cmd.head;
 	req->cmd = &cmd;
 	req->key_count = q->key_count;
 	req->lane = by->lane;
-	req->resp = by->resp;
+	req->via.dialect = by->resp;
 	request_keep_key(req);
 	by->worker->takes++;
 	const char *owing = server_owing_pop(entry->pool, &q->argv[q->first_key], q->popped_count);

@@ -354,7 +354,7 @@ static void answer(struct client_conn *c, struct tour *r)
 {
 	struct scratch text = { 0 };
 	if (r->what == RESP_CLIENT_LIST) {
-		struct session session = { .resp = r->req->resp };
+		struct session session = { .resp = r->req->via.dialect };
 		struct local_env env = { .session = &session };
 		put_text(&(struct local_reply){ .env = &env, .out = &text },
 			 scratch_slice(&r->lines));

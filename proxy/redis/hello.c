@@ -51,14 +51,14 @@ static enum resp3_verdict survey(const struct client_conn *c, const struct comma
 
 static void on_answer(struct core *core)
 {
-	core->on_resp3 = NULL;
+	core->servers.on_resp3 = NULL;
 	worker_look_at_paused(worker_of(core));
 }
 
 bool client_hello_must_wait(struct client_conn *c, const struct command *cmd)
 {
 	if (survey(c, cmd) != RESP3_ASKED) return false;
-	c->worker->core.on_resp3 = on_answer;
+	c->worker->core.servers.on_resp3 = on_answer;
 	return true;
 }
 

@@ -278,20 +278,14 @@ struct guard {
 	struct worker *worker;
 	struct client_conn *client; /* NULL: it has gone while its EXEC was under way     */
 	uint32_t lane;		    /* its place in worker.guards; OWN_LANES: it has none */
-	uint8_t resp;		    /* dest_own_resp() of the lane                        */
-	uint64_t since_us;	    /* when it got the lane                               */
-	bool broken;		    /* a key may have changed                             */
-	size_t key_bytes;	    /* of all keys that it was to keep                    */
+	struct lane_choice via;
+	uint64_t since_us; /* when it got the lane                               */
+	bool broken;	   /* a key may have changed                             */
+	size_t key_bytes;  /* of all keys that it was to keep                    */
 	uint32_t count;
 	struct guarded_server *servers;
 	struct guarded_exec *exec; /* under way; or NULL */
 };
-
-static void on_unwatched(struct frame *f, struct request *req, const struct answer *a)
-{
-	(void)a;
-	request_drop(f->owner, req);
-}
 
 /* Give the connections back. */
 static void guard_leave(struct guard *g)
@@ -299,14 +293,13 @@ static void guard_leave(struct guard *g)
 	struct core *core = &g->worker->core;
 	for (uint32_t i = 0; i < g->count; i++) {
 		struct dest *d = g->servers[i].dest;
-		struct conn *conn = dest_own_conn(d, g->resp);
+		struct conn *conn = dest_own_conn(d, g->via);
 		scratch_fini(&g->servers[i].keys);
 		if (!conn || conn != g->servers[i].conn) continue;
-		struct request *req = request_new(core, &resp_command_at(RESP_UNWATCH)->op);
-		req->bottom = (struct frame){ .reply = on_unwatched, .owner = core };
-		req->start_us = core_now(core);
-		req->head = SLICE("*1\r\n$7\r\nUNWATCH\r\n");
-		req->resp = g->resp;
+		struct request *req =
+		    request_new_own(core, &resp_command_at(RESP_UNWATCH)->op,
+				    request_unheeded(core), SLICE("*1\r\n$7\r\nUNWATCH\r\n"));
+		req->via = g->via;
 		dest_send(d, req);
 		if (g->lane % CLIENT_LANES >= OWN_LANES_KEPT && conn->state == CONN_READY)
 			conn_retire(conn, CONN_OWED_US);
@@ -367,7 +360,7 @@ static struct guard *guard_of(struct client_conn *c)
 	g->broken = g->lane == OWN_LANES;
 	client_count(c, g->broken ? POOL_private_denied : POOL_private_lent, 1);
 	if (g->broken) return g;
-	g->resp = dest_own_resp(g->lane, c->session.resp);
+	g->via = dest_own_choice(g->lane, c->session.resp);
 	g->since_us = core_now(&c->worker->core);
 	c->worker->guards[g->lane] = g;
 	return g;
@@ -407,7 +400,7 @@ static void guard_keep_key(struct guard *g, const struct server_pool *pool,
 /* The connection to this server was lost: nobody knows what has changed since. */
 static bool guard_has_lost(const struct guard *g, const struct guarded_server *s)
 {
-	return !s->conn || dest_own_conn(s->dest, g->resp) != s->conn;
+	return !s->conn || dest_own_conn(s->dest, g->via) != s->conn;
 }
 
 static bool guard_is_torn(const struct guard *g)
@@ -415,7 +408,7 @@ static bool guard_is_torn(const struct guard *g)
 	for (uint32_t i = 0; i < g->count; i++)
 		if (guard_has_lost(g, &g->servers[i])) return true;
 	/* After HELLO its connections speak another dialect than the client. */
-	return g->broken || (g->resp & 3) != g->client->session.resp;
+	return g->broken || g->via.dialect != g->client->session.resp;
 }
 
 static void on_watching(struct frame *f, struct request *req, const struct answer *a)
@@ -449,11 +442,11 @@ static void watch(struct client_conn *c, const struct route *entry, const struct
 	}
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->bottom.reply = on_watching;
-	req->resp = g->resp;
+	req->via = g->via;
 	if (one) route_send(leaf, req);
 	else multi_send(core, entry, req, cmd);
 	for (uint32_t i = 0; i < g->count; i++)
-		g->servers[i].conn = dest_own_conn(g->servers[i].dest, g->resp);
+		g->servers[i].conn = dest_own_conn(g->servers[i].dest, g->via);
 }
 
 /* EXEC of a client that watches keys. Each server runs its part as a transaction of its own, one
@@ -614,16 +607,12 @@ static void exec_send(struct guarded_exec *x, const struct exec_part *p, const s
 		      void (*reply)(struct frame *, struct request *, const struct answer *))
 {
 	struct core *core = &x->guard->worker->core;
-	struct request *req = request_new(core, &resp_command_at(id)->op);
+	const struct frame bottom = { .reply = reply, .owner = x };
+	struct request *req = request_new_own(core, &resp_command_at(id)->op, bottom, text);
 	const struct transition *t = p->leaf->pool->spec->transition;
-	req->bottom = (struct frame){ .reply = reply, .owner = x };
-	req->pool = x->pool;
-	req->view = x->view;
-	req->view->refs++;
-	req->start_us = core_now(core);
-	req->head = text;
+	request_enter_view(req, x->pool, x->view);
 	req->lane = x->lane;
-	req->resp = p->watched ? by->resp : by->resp & 3;
+	req->via = p->watched ? by->via : lane_shared(by->via.dialect);
 	/* The route that would refuse it is above this one. */
 	if (t && dual_is_fenced(core, t)) request_fail_later(core, req, ERR_FENCED, NULL);
 	else if (x->guard->worker->stopping) request_fail_later(core, req, ERR_SHUTDOWN, NULL);
@@ -633,7 +622,7 @@ static void exec_send(struct guarded_exec *x, const struct exec_part *p, const s
 /* A watched key has changed, or may have. No server has run anything. */
 static void exec_refuse(struct guarded_exec *x)
 {
-	exec_finish(x, resp_no_result(x->guard->resp & 3));
+	exec_finish(x, resp_no_result(x->guard->via.dialect));
 }
 
 /* A server without CLIENT INFO tells only by EXEC whether a key has changed, and EXEC ends the
@@ -674,7 +663,7 @@ static bool exec_take_spare(struct guarded_exec *x)
 		x->spare = w->guards[lane] = spare;
 		*spare = (struct guard){ .worker = w,
 					 .lane = lane,
-					 .resp = dest_own_resp(lane, x->guard->resp & 3),
+					 .via = dest_own_choice(lane, x->guard->via.dialect),
 					 .exec = x };
 	}
 	if (!x->spare) metric_add(&x->pool->stats->slots[w->core.index].m[POOL_private_denied], 1);
@@ -695,7 +684,7 @@ static void exec_watch_on_spare(struct guarded_exec *x)
 	scratch_puts(&text, scratch_slice(&s->keys));
 	guard_add(x->spare, p->leaf, s->dest);
 	exec_send(x, p, x->spare, RESP_WATCH, scratch_slice(&text), exec_on_spare_watching);
-	guard_find(x->spare, p->leaf)->conn = dest_own_conn(s->dest, x->spare->resp);
+	guard_find(x->spare, p->leaf)->conn = dest_own_conn(s->dest, x->spare->via);
 	scratch_fini(&text);
 }
 
@@ -741,7 +730,7 @@ static void exec_go_on(struct guarded_exec *x)
 	if (p->commands > 0 && !x->has_run && exec_ask_others(x)) return;
 	p->sent = true;
 	if (exec_has_lost(x, p)) {
-		if (!exec_fail(x, resp_no_result(x->guard->resp & 3))) exec_go_on(x);
+		if (!exec_fail(x, resp_no_result(x->guard->via.dialect))) exec_go_on(x);
 		return;
 	}
 	scratch_puts(&p->text, resp_exec);
@@ -861,7 +850,7 @@ static void replicas_end(struct request *req, const struct answer *a)
 	struct client_conn *c = req->bottom.owner;
 	c->holds &= (uint8_t)~HOLD_KEYS;
 	if (!replica_wait_of(req)->watches) client_end_guard(c);
-	req->resp = c->session.resp;
+	req->via = lane_shared(c->session.resp);
 	client_on_answer(&req->bottom, req, a);
 }
 
@@ -875,13 +864,12 @@ static void replicas_tell(struct request *req, struct replica_counts counts)
 	replicas_end(req, &(struct answer){ .bytes = { text, (size_t)n }, .kind = REPLY_HIT });
 }
 
-static void replicas_ping(struct core *core, struct dest *d, uint8_t resp)
+static void replicas_ping(struct core *core, struct dest *d, struct lane_choice via)
 {
-	struct request *req = request_new(core, &resp_command_at(RESP_PING)->op);
-	req->bottom = (struct frame){ .reply = on_unwatched, .owner = core };
-	req->start_us = core_now(core);
-	req->head = SLICE("*1\r\n$4\r\nPING\r\n");
-	req->resp = resp;
+	struct request *req =
+	    request_new_own(core, &resp_command_at(RESP_PING)->op, request_unheeded(core),
+			    SLICE("*1\r\n$4\r\nPING\r\n"));
+	req->via = via;
 	dest_send(d, req);
 }
 
@@ -902,7 +890,7 @@ static void replicas_ask(struct request *req)
 	}
 	struct dest *d = req->view->dests[s.found->leaf];
 	if (!r->watches) guard_add(g, s.found, d);
-	replicas_ping(core, d, g->resp);
+	replicas_ping(core, d, g->via);
 	scratch_clear(&core->text);
 	if (req->info->id == RESP_WAITAOF)
 		scratch_printf(&core->text, "WAITAOF %lld %lld %u\r\n", (long long)r->wanted.local,
@@ -914,9 +902,9 @@ static void replicas_ask(struct request *req)
 	req->deadline_us = 0;
 	req->head = scratch_slice(&core->text);
 	req->body = (struct slice){ 0 };
-	req->resp = g->resp;
+	req->via = g->via;
 	route_send(s.found, req);
-	if (!r->watches) guard_find(g, s.found)->conn = dest_own_conn(d, g->resp);
+	if (!r->watches) guard_find(g, s.found)->conn = dest_own_conn(d, g->via);
 }
 
 /* What a server has said. False: it is an error. */

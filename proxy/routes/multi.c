@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/core/trace.h"
 #include "proxy/routes/multi_all.h"
 
 enum { PARTS_MAX = 65535 };
@@ -37,8 +38,8 @@ struct multi_slot {
 	uint16_t part;
 };
 
-/* Working memory for splitting: core.multi. A part may go to a route that splits it again, which
- * then uses the next one. */
+/* Working memory for splitting: core.multi.scratch. A part may go to a route that splits it again,
+ * which then uses the next one. */
 struct multi_scratch {
 	struct multi_scratch *next;
 	struct multi_slot *slots; /* leaf -> part, of the request with this stamp */
@@ -315,7 +316,7 @@ static struct request *multi_child(struct multi *m, uint32_t part)
 	child->view->refs++;
 	child->start_us = parent->start_us;
 	child->lane = parent->lane;
-	child->resp = parent->resp;
+	child->via = parent->via;
 	child->is_extra = parent->is_extra;
 	child->unheard_bytes = parent->unheard_bytes;
 	child->flags |= parent->flags & REQ_TRACED;
@@ -356,7 +357,7 @@ static void multi_send_planned(struct core *core, const struct all_plan *plan, s
 		child->head = scratch_slice(&head);
 		child->body = req->body;
 		if (req->info->slow) {
-			child->resp = DEST_SLOW;
+			child->via.kind = LANE_SLOW;
 			child->deadline_us = core_now(core) + SLOW_REQUEST_MS * 1000ull;
 		}
 		route_send(plan->leaves[p], child);
@@ -381,18 +382,18 @@ static __attribute__((noinline)) void multi_send_keys(struct core *core, const s
 						      struct request *req,
 						      const struct command *cmd)
 {
-	struct multi_scratch *s = core->multi;
+	struct multi_scratch *s = core->multi.scratch;
 	if (!s) s = xcalloc(1, sizeof(*s));
-	core->multi = s->next;
-	core->splits++;
+	core->multi.scratch = s->next;
+	core->multi.splits++;
 	uint32_t parts = multi_assign(req->view, s, root, cmd);
 	if (parts == 1) route_send(s->leaves[0], req);
 	else if (cmd->info->route == OP_SAME) request_fail_later(core, req, ERR_CROSS_SLOT, NULL);
 	else if (parts > PARTS_MAX) request_fail_later(core, req, ERR_QUEUE_FULL, NULL);
 	else multi_split(core, s, req, cmd, parts);
-	core->splits--;
-	s->next = core->multi;
-	core->multi = s;
+	core->multi.splits--;
+	s->next = core->multi.scratch;
+	core->multi.scratch = s;
 }
 
 void multi_send(struct core *core, const struct route *root, struct request *req,
@@ -442,8 +443,8 @@ void multi_send_again(struct core *core, const struct route *root, struct reques
 
 void multi_fini(struct core *core)
 {
-	for (struct multi_scratch *s; (s = core->multi);) {
-		core->multi = s->next;
+	for (struct multi_scratch *s; (s = core->multi.scratch);) {
+		core->multi.scratch = s->next;
 		free(s->slots);
 		free(s->located);
 		free(s->index);

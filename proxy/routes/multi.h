@@ -11,7 +11,7 @@
 #ifndef TWINRING_PROXY_ROUTES_MULTI_H
 #define TWINRING_PROXY_ROUTES_MULTI_H
 
-#include "proxy/core/request.h"
+#include "proxy/core/route.h"
 
 /* Route `req`, made from `cmd`, whose route is OP_SAME, OP_SPLIT or OP_ALL. Exactly one answer
  * comes, later. */
@@ -25,7 +25,7 @@ bool multi_read_again(const struct request *req, struct slice head, struct parse
 		      struct command *cmd_out);
 /* The request that `part` is a part of; NULL: of none, or it has its answer. */
 struct request *multi_parent(const struct request *part);
-/* Free the working memory, core.multi. */
+/* Free the working memory, core.multi.scratch. */
 void multi_fini(struct core *core);
 
 #endif

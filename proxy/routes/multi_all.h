@@ -14,7 +14,7 @@
 #ifndef TWINRING_PROXY_ROUTES_MULTI_ALL_H
 #define TWINRING_PROXY_ROUTES_MULTI_ALL_H
 
-#include "proxy/core/request.h"
+#include "proxy/core/route.h"
 
 struct all_plan {
 	const struct route **leaves; /* the servers that get the command */

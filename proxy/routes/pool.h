@@ -7,7 +7,7 @@
 #ifndef TWINRING_PROXY_ROUTES_POOL_H
 #define TWINRING_PROXY_ROUTES_POOL_H
 
-#include "proxy/core/request.h"
+#include "proxy/core/route.h"
 
 /* `pool` belongs to the snapshot that the route will be part of. NULL: out of memory. */
 struct route *route_hash_new(const struct server_pool *pool);

@@ -432,7 +432,7 @@ static const struct route_ops leg_ops = { .name = "Leg", .send = leg_send };
 static const struct route *leg_get(struct core *core, const struct tree_route *by, uint32_t child,
 				   const struct route *to)
 {
-	struct tree_legs *all = core->legs;
+	struct tree_legs *all = core->routes.legs;
 	for (uint32_t i = 0; i < all->count; i++) {
 		const struct leg *l = &all->legs[i];
 		if (l->to == to && l->by == by && l->child == child) return &l->base;
@@ -499,9 +499,9 @@ static void tree_locate_keys(const struct route *r, const struct command *cmd,
 			     const struct snapshot_view *view, const struct route **out)
 {
 	struct core *core = view->core;
-	if (!core->legs) core->legs = xmalloc(sizeof(*core->legs));
+	if (!core->routes.legs) core->routes.legs = xmalloc(sizeof(*core->routes.legs));
 	/* Those of the request that this is a part of are still needed. */
-	if (core->splits < 2) core->legs->count = 0;
+	if (core->multi.splits < 2) core->routes.legs->count = 0;
 	if (tree_is_redis(tree_of(r))) {
 		redis_locate_keys(r, cmd, view, out);
 		return;

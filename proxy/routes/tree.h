@@ -13,7 +13,7 @@
 #define TWINRING_PROXY_ROUTES_TREE_H
 
 #include "common/model/routes/route_spec.h"
-#include "proxy/core/request.h"
+#include "proxy/core/route.h"
 
 /* Where requests of a pool enter; `ctx` is the caller's. */
 typedef const struct route *tree_pool_fn(void *ctx, const char *pool);

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "proxy/core/trace.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/tree_fan.h"
 #include "proxy/spool/spool.h"
@@ -70,7 +71,7 @@ static struct request *request_of_client(struct request *req)
 void fan_hold_client(struct fan *f)
 {
 	struct request *req = request_of_client(f->parent);
-	if (req) f->core->hold_client(req);
+	if (req) f->core->routes.hold_client(req);
 }
 
 static struct fan *fan_new(const struct tree_route *by, struct request *req)
@@ -134,7 +135,7 @@ static struct request *fan_request(struct fan *f, enum fan_wait wait, const stru
 	req->view->refs++;
 	req->start_us = core_now(f->core);
 	req->lane = parent->lane;
-	req->resp = parent->resp;
+	req->via = parent->via;
 	req->flags |= parent->flags & REQ_TRACED;
 	req->key = f->key;
 	req->key_count = f->key_count;

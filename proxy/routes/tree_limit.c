@@ -63,11 +63,11 @@ static struct turns *turns_get(struct fan *f)
 	struct core *core = f->core;
 	const struct turns_of of = { f->by, f->server };
 	struct turns *t;
-	HASH_FIND(hh, core->turns, &of, sizeof(of), t);
+	HASH_FIND(hh, core->routes.turns, &of, sizeof(of), t);
 	if (t) return t;
 	t = xcalloc(1, sizeof(*t));
 	t->of = of;
-	HASH_ADD(hh, core->turns, of, sizeof(of), t);
+	HASH_ADD(hh, core->routes.turns, of, sizeof(of), t);
 	return t;
 }
 
@@ -132,7 +132,7 @@ void turns_on_answer(struct fan *f, const struct answer *a)
 		fan_free(next);
 	}
 	if (t->running > 0) return;
-	HASH_DEL(core->turns, t);
+	HASH_DEL(core->routes.turns, t);
 	free(t);
 }
 
@@ -223,7 +223,7 @@ void latency_on_answer(struct fan *f, const struct answer *a)
 		       total_us = ms[LATENCY_TOTAL_MS] * 1000ull;
 	uint64_t wait_us = (ms[LATENCY_BEFORE_MS] + ms[LATENCY_AFTER_MS]) * 1000ull;
 	if (total_us > took_us + wait_us) wait_us = total_us - took_us;
-	if (wait_us == 0 || f->core->hurries) {
+	if (wait_us == 0 || f->core->routes.hurries) {
 		fan_answer(f, a);
 		return;
 	}
@@ -231,13 +231,13 @@ void latency_on_answer(struct fan *f, const struct answer *a)
 	d->fan = f;
 	fan_keep(f, a);
 	f->pending++; /* as if there were one more answer to come: so the fan stays */
-	LIST_INSERT_HEAD(&f->core->delays, d, all);
+	LIST_INSERT_HEAD(&f->core->routes.delays, d, all);
 	io_timer_init(&d->timer, &f->core->loop, delay_on_time, d);
 	io_timer_set(&d->timer, wait_us);
 }
 
 void route_trees_close(struct core *core)
 {
-	core->hurries = true;
-	while (!LIST_EMPTY(&core->delays)) delay_end(LIST_FIRST(&core->delays));
+	core->routes.hurries = true;
+	while (!LIST_EMPTY(&core->routes.delays)) delay_end(LIST_FIRST(&core->routes.delays));
 }

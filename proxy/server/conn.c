@@ -12,6 +12,7 @@
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/core/inbuf.h"
+#include "proxy/core/trace.h"
 
 enum {
 	CONN_CHUNK = 4096 - 64, /* bytes of requests gathered in one piece, once there are many */
@@ -43,8 +44,8 @@ static void conn_set_active(struct conn *c, bool active)
 		LIST_REMOVE(c, active);
 		return;
 	}
-	LIST_INSERT_HEAD(&c->core->active_conns, c, active);
-	if (!io_timer_armed(&c->core->sweep)) io_timer_set(&c->core->sweep, SWEEP_US);
+	LIST_INSERT_HEAD(&c->core->conns.active, c, active);
+	if (!io_timer_armed(&c->core->conns.sweep)) io_timer_set(&c->core->conns.sweep, SWEEP_US);
 }
 
 static void conn_set_state(struct conn *c, enum conn_state state)
@@ -58,8 +59,8 @@ static void conn_mark_dirty(struct conn *c)
 {
 	if (c->dirty) return;
 	c->dirty = true;
-	c->dirty_next = c->core->dirty_conns;
-	c->core->dirty_conns = c;
+	c->dirty_next = c->core->conns.dirty;
+	c->core->conns.dirty = c;
 }
 
 static uint32_t conn_connect_timeout_ms(const struct conn *c)
@@ -208,7 +209,7 @@ static void conn_fail_queue(struct conn *c, struct request *req, enum err e)
 	while (req) {
 		struct request *next = req->dest_next;
 		if (req->flags & REQ_EXPIRED) metric_sub(&c->dest->stats->m[SERVER_unresolved], 1);
-		else c->core->in_flight--;
+		else c->core->conns.in_flight--;
 		if ((req->flags & REQ_AWAITED) &&
 		    (!(req->flags & REQ_EXPIRED) || req->wants_late)) {
 			req->flags &= (uint8_t)~REQ_QUEUED;
@@ -362,7 +363,7 @@ void conn_queue(struct conn *c, struct request *req)
 	if (!c->cursor) c->cursor = req;
 	c->count++;
 	c->unsent++;
-	core->in_flight++;
+	core->conns.in_flight++;
 	conn_count(c, SERVER_requests, 1);
 	conn_count(c, SERVER_in_queue, 1);
 	conn_set_active(c, true);
@@ -432,7 +433,7 @@ static __attribute__((cold, noinline)) void conn_trace_flush(const struct conn *
 void conn_flush(struct conn *c)
 {
 	if (c->state == CONN_CLOSED) return;
-	if (c->core->traces && c->state == CONN_READY) conn_trace_flush(c);
+	if (c->core->inspection.traces && c->state == CONN_READY) conn_trace_flush(c);
 	if (c->state != CONN_READY && c->state != CONN_QUARANTINE) {
 		conn_settle(c);
 		c->stalled = true;
@@ -573,8 +574,8 @@ static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
 		dest_on_failure(c->dest, ERR_UNFIT);
 	else dest_on_success(c->dest, req, bytes, reply);
 	c->carried = true;
-	core->in_flight--;
-	core->turn_replies++;
+	core->conns.in_flight--;
+	core->turn.replies++;
 	hist_record(&c->dest->stats->latency, core_now(core) - req->start_us);
 	if (!(req->flags & REQ_AWAITED)) {
 		request_unqueue(core, req);
@@ -736,7 +737,7 @@ static void conn_on_read(struct conn *c)
 	bool full;
 	do sum += got = conn_read(c, &full);
 	while (got > 0 && full && c->count > 0 && sum < TURN_BYTES);
-	if (got > 0 && full && c->count > 0) c->core->turn_left_some = true;
+	if (got > 0 && full && c->count > 0) c->core->turn.left_some = true;
 	if (c->state == CONN_QUARANTINE && c->count == 0) {
 		struct dest *d = c->dest;
 		conn_redis_forget(c);
@@ -802,7 +803,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 		c->cursor = req->dest_next;
 		if (req->deadline_us == 0 || (req->flags & REQ_EXPIRED)) continue;
 		req->flags |= REQ_EXPIRED;
-		c->core->in_flight--;
+		c->core->conns.in_flight--;
 		expired++;
 		/* The request keeps its place: the reply may still come, and is dropped then. */
 		if (!(req->flags & REQ_AWAITED)) continue;
@@ -831,30 +832,30 @@ static void conns_on_sweep(int fd, short what, void *owner)
 	struct core *core = owner;
 	uint64_t now = core_now(core);
 	struct conn *c, *next;
-	LIST_FOREACH_SAFE (c, &core->active_conns, active, next) {
+	LIST_FOREACH_SAFE (c, &core->conns.active, active, next) {
 		conn_expire(c, now);
 	}
-	if (!LIST_EMPTY(&core->active_conns)) io_timer_set(&core->sweep, SWEEP_US);
+	if (!LIST_EMPTY(&core->conns.active)) io_timer_set(&core->conns.sweep, SWEEP_US);
 }
 
 /* --- all connections of a worker ----------------------------------------------------------- */
 
 void conns_init(struct core *core)
 {
-	LIST_INIT(&core->active_conns);
-	io_timer_init(&core->sweep, &core->loop, conns_on_sweep, core);
+	LIST_INIT(&core->conns.active);
+	io_timer_init(&core->conns.sweep, &core->loop, conns_on_sweep, core);
 }
 
 void conns_fini(struct core *core)
 {
-	io_timer_stop(&core->sweep);
+	io_timer_stop(&core->conns.sweep);
 }
 
 void conns_flush(struct core *core)
 {
-	while (core->dirty_conns) {
-		struct conn *c = core->dirty_conns;
-		core->dirty_conns = c->dirty_next;
+	while (core->conns.dirty) {
+		struct conn *c = core->conns.dirty;
+		core->conns.dirty = c->dirty_next;
 		c->dirty = false;
 		conn_flush(c);
 	}
@@ -862,6 +863,6 @@ void conns_flush(struct core *core)
 
 void conns_close(struct core *core)
 {
-	while (!LIST_EMPTY(&core->active_conns))
-		conn_close(LIST_FIRST(&core->active_conns), ERR_SHUTDOWN);
+	while (!LIST_EMPTY(&core->conns.active))
+		conn_close(LIST_FIRST(&core->conns.active), ERR_SHUTDOWN);
 }

@@ -35,7 +35,7 @@ struct conn {
 	struct io_watch watch;
 	struct dest *dest;
 	struct core *core;
-	LIST_ENTRY(conn) active;     /* core.active_conns, while something is awaited */
+	LIST_ENTRY(conn) active;     /* core.conns.active, while something is awaited */
 	LIST_ENTRY(conn) quarantine; /* dest.quarantine                               */
 	struct conn *dirty_next;
 	bool dirty, is_active;

@@ -196,12 +196,11 @@ void conn_redis_reread_label(struct conn *c, const struct request *req)
 	if (core_now(c->core) < c->label_due_us) return;
 	c->label_due_us =
 	    core_now(c->core) + (c->dest->label ? LABEL_REREAD_MS : NO_LABEL_REREAD_MS) * 1000ull;
-	struct request *get = request_new(c->core, resp_put_get_label(&head));
-	get->bottom = (struct frame){ .reply = on_label_reread, .owner = c->dest };
-	get->start_us = core_now(c->core);
+	const struct op_info *info = resp_put_get_label(&head);
+	const struct frame bottom = { .reply = on_label_reread, .owner = c->dest };
+	struct request *get = request_new_own(c->core, info, bottom, scratch_slice(&head));
 	get->deadline_us = req->deadline_us;
-	get->head = scratch_slice(&head);
-	get->resp = c->resp;
+	get->via.dialect = c->resp;
 	conn_queue(c, get);
 	scratch_fini(&head);
 }

@@ -86,16 +86,15 @@ static void send_script(struct conn *c, struct slice text, uint64_t deadline_us)
 {
 	struct core *core = c->core;
 	struct scratch head = { 0 };
-	struct request *req = request_new(core, &resp_command_at(RESP_SCRIPT_LOAD)->op);
 	resp_put_head(&head, '*', 3);
 	resp_put_bulk(&head, SLICE("SCRIPT"));
 	resp_put_bulk(&head, SLICE("LOAD"));
 	resp_put_bulk(&head, text);
-	req->bottom = (struct frame){ .reply = on_loaded, .owner = core };
-	req->start_us = core_now(core);
+	const struct frame bottom = { .reply = on_loaded, .owner = core };
+	struct request *req = request_new_own(core, &resp_command_at(RESP_SCRIPT_LOAD)->op, bottom,
+					      scratch_slice(&head));
 	req->deadline_us = deadline_us;
-	req->head = scratch_slice(&head);
-	req->resp = c->resp;
+	req->via.dialect = c->resp;
 	conn_queue(c, req);
 	scratch_fini(&head);
 }

@@ -392,7 +392,7 @@ void dest_on_label(struct dest *d)
 {
 	if (!d->is_awaited) return;
 	d->is_awaited = false;
-	if (__atomic_sub_fetch(&d->core->labels_awaited, 1, __ATOMIC_RELEASE) == 0)
+	if (__atomic_sub_fetch(&d->core->servers.labels_awaited, 1, __ATOMIC_RELEASE) == 0)
 		mailbox_post(d->core->main, &(struct mail){ .kind = MAIN_LABELS_TOLD });
 }
 
@@ -400,7 +400,7 @@ static void dest_set_meta(struct dest *d, enum dest_meta meta)
 {
 	if (d->meta == meta) return;
 	d->meta = (uint8_t)meta;
-	d->core->on_meta(d->core);
+	d->core->servers.on_meta(d->core);
 }
 
 void dest_on_version(struct dest *d, struct slice reply)
@@ -491,13 +491,12 @@ static struct request *dest_probe_request(struct dest *d,
 {
 	struct core *core = d->core;
 	scratch_clear(&core->aside);
-	struct request *req = request_new(core, d->pool->codec->probe(&core->aside));
-	req->bottom = (struct frame){ .reply = reply, .owner = d };
-	req->start_us = core_now(core);
+	const struct op_info *info = d->pool->codec->probe(&core->aside);
+	const struct frame bottom = { .reply = reply, .owner = d };
+	struct request *req = request_new_own(core, info, bottom, scratch_slice(&core->aside));
 	/* With `tko: mcrouter`, a server that is too slow for requests stays down. */
 	const uint32_t timeout_ms = dest_is_shared(d) ? d->pool->spec->timeout_ms : 0;
 	req->deadline_us = req->start_us + (timeout_ms ? timeout_ms : PROBE_TIMEOUT_MS) * 1000ull;
-	req->head = scratch_slice(&core->aside);
 	return req;
 }
 
@@ -536,23 +535,24 @@ void dest_look_again(struct dest *d)
 
 /* --- sending ------------------------------------------------------------------------------- */
 
-static uint32_t dest_own_lane(const struct dest *d, uint8_t own_resp)
+static uint32_t dest_own_lane(const struct dest *d, struct lane_choice via)
 {
-	return 2 * (d->pool->spec->server_connections + (own_resp >> 2) - 1u) + (own_resp & 1);
+	return 2 * (d->pool->spec->server_connections + via.own) + (via.dialect & 1);
 }
 
 static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d,
 							   const struct request *req)
 {
 	uint32_t n = d->pool->spec->server_connections;
-	if (req->resp > 3) return dest_own_lane(d, req->resp);
-	if (req->resp == DEST_SLOW) return d->lane_count - 1;
-	return req->lane % n + (req->resp == 3 ? n : 0);
+	if (req->via.kind == LANE_OWN) return dest_own_lane(d, req->via);
+	if (req->via.kind == LANE_SLOW) return d->lane_count - 1;
+	return req->lane % n + (req->via.dialect == 3 ? n : 0);
 }
 
 static inline bool dest_has_one_lane_for(const struct dest *d, const struct request *req)
 {
-	return req->resp == 2 && d->pool->spec->server_connections == 1;
+	return req->via.dialect == 2 && req->via.kind == LANE_SHARED &&
+	       d->pool->spec->server_connections == 1;
 }
 
 /* A client's requests to one server always use the same connection, or they could overtake each
@@ -562,9 +562,9 @@ static inline uint32_t dest_lane(const struct dest *d, const struct request *req
 	return dest_has_one_lane_for(d, req) ? 0 : dest_choose_lane(d, req);
 }
 
-struct conn *dest_own_conn(const struct dest *d, uint8_t own_resp)
+struct conn *dest_own_conn(const struct dest *d, struct lane_choice via)
 {
-	return d->lanes[dest_own_lane(d, own_resp)];
+	return d->lanes[dest_own_lane(d, via)];
 }
 
 static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *req, enum err e)
@@ -694,7 +694,7 @@ void dest_ask_first(struct dest *d)
 {
 	if (d->has_told || d->is_awaited || d->state != DEST_READY) return;
 	d->is_awaited = true;
-	__atomic_add_fetch(&d->core->labels_awaited, 1, __ATOMIC_RELAXED);
+	__atomic_add_fetch(&d->core->servers.labels_awaited, 1, __ATOMIC_RELAXED);
 	dest_preconnect(d);
 	if (!d->lanes[0]) dest_on_label(d);
 }

@@ -63,7 +63,7 @@ struct dest {
 	LIST_HEAD(, conn) quarantine;
 	struct label *label; /* what the server said last; NULL: it has none, or ...           */
 	bool has_told;	     /* ... false: it has not been asked                               */
-	bool is_awaited;     /* counted in core.labels_awaited                                 */
+	bool is_awaited;     /* counted in core.servers.labels_awaited     */
 	uint64_t *abandoned; /* connections, by the server's numbers: conn_redis_abandon()     */
 	uint32_t abandoned_count;
 	uint64_t in_queue_bytes, out_queue_bytes; /* as they stand in `stats` */
@@ -84,14 +84,15 @@ void dest_unref(struct dest *d);
 
 /* Lanes are numbered so: those that clients share, the same for RESP3, and for each of OWN_LANES
  * one of both kinds. An own lane is for one client at a time, whose server has to remember
- * something of it (WATCH). Requests with resp = dest_own_resp() go there, and to no other
+ * something of it (WATCH). Requests with via = dest_own_choice() go there, and to no other
  * connection if that one is closed before they are sent. Clients get the first CLIENT_LANES. The
  * others are spares, which a client has only during EXEC: redis/transaction.c. */
 enum { CLIENT_LANES = 32, OWN_LANES = CLIENT_LANES + 16 };
 
-static inline uint8_t dest_own_resp(uint32_t own_lane, uint8_t dialect)
+static inline struct lane_choice dest_own_choice(uint32_t own_lane, uint8_t dialect)
 {
-	return (uint8_t)((own_lane + 1) << 2 | dialect);
+	return (
+	    struct lane_choice){ .dialect = dialect, .kind = LANE_OWN, .own = (uint8_t)own_lane };
 }
 
 static inline bool dest_lane_is_own(const struct dest *d, uint32_t lane)
@@ -106,7 +107,7 @@ static inline uint8_t dest_lane_dialect(const struct dest *d, uint32_t lane)
 }
 
 /* The connection of an own lane; NULL: there is none (any more). */
-struct conn *dest_own_conn(const struct dest *d, uint8_t own_resp);
+struct conn *dest_own_conn(const struct dest *d, struct lane_choice via);
 
 /* Bring the figures of bytes that wait to be sent, and for replies, up to date: once a second, as
  * nobody needs them for each request. */
@@ -127,13 +128,13 @@ uint16_t dest_tag(const struct dest *d, const struct request *req);
 
 /* Open the lanes that the pool wants open from the start. */
 void dest_preconnect(struct dest *d);
-/* DEST_META_UNASKED: ask it, or find that it cannot be reached. core.on_meta tells when the answer
- * is there. */
+/* DEST_META_UNASKED: ask it, or find that it cannot be reached. core.servers.on_meta tells when the
+ * answer is there. */
 void dest_ask_meta(struct dest *d);
 /* For conn.c: how the server answered the probe on a connection that had to ask. */
 void dest_on_version(struct dest *d, struct slice reply);
 
-/* Open one and ask for the server's label, if it has not told it: core.labels_awaited. */
+/* Open one and ask for the server's label, if it has not told it: core.servers.labels_awaited. */
 void dest_ask_first(struct dest *d);
 
 /* The server has closed a connection, perhaps because the topology has changed: then it will say so

@@ -22,7 +22,7 @@ static void end_question(struct dest *d)
 	const uint64_t now = core_now(core), asked_us = d->resp3.asked_us;
 	d->resp3.until_us = now + ANSWER_HOLDS_US + (asked_us ? now - asked_us : 0) * PAUSE_FACTOR;
 	d->resp3.asked_us = 0;
-	if (asked_us && core->on_resp3) core->on_resp3(core);
+	if (asked_us && core->servers.on_resp3) core->servers.on_resp3(core);
 }
 
 static void ask(struct dest *d)

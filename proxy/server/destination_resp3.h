@@ -24,7 +24,7 @@ struct dest_resp3 {
 /* In rising order of what counts for a pool. */
 enum resp3_verdict {
 	RESP3_ABLE,
-	RESP3_ASKED, /* core.on_resp3 is called when the answer is there */
+	RESP3_ASKED, /* core.servers.on_resp3 is called when the answer is there */
 	RESP3_LACKING,
 };
 

@@ -123,16 +123,6 @@ static enum err pool_build_ring(struct server_pool *p, struct err_at *where_out)
 	return e;
 }
 
-void server_pool_hold(const struct server_pool *p)
-{
-	snapshot_ref(p->snapshot);
-}
-
-void server_pool_release(const struct server_pool *p)
-{
-	snapshot_unref(p->snapshot);
-}
-
 /* What labels are compared with. An ejection takes a server off the ring for a while; whose keys it
  * has does not change by that. */
 static enum err pool_build_label(struct server_pool *p)
@@ -170,13 +160,14 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 			   const struct snapshot_input *in, struct err_at *where_out)
 {
 	p->snapshot = s;
+	p->life = &s->life;
 	p->spec = spec;
 	p->codec = codec_of(spec->protocol);
 	p->dest_base = s->dest_count;
 	s->dest_count += spec->server_count;
 	p->lanes = spec->server_connections;
 	if (spec->protocol == PROTOCOL_REDIS) p->lanes = 2 * (p->lanes + OWN_LANES);
-	else p->lanes++; /* DEST_SLOW */
+	else p->lanes++; /* LANE_SLOW */
 	bool one_server = spec->server_count == 1 && !spec->transition;
 	p->limits =
 	    (struct codec_limits){ .value_max_bytes = spec->value_max_bytes,
@@ -390,7 +381,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 			struct snapshot **snapshot_out, struct err_at *where_out)
 {
 	struct snapshot *s = xcalloc(1, sizeof(*s));
-	s->refs = 1;
+	s->life = (struct snapshot_life){ .refs = 1, .snapshot = s };
 	s->topology = t;
 	if (json_object_size(t->routes) == 0 && in->routes) {
 		json_decref(t->routes);
@@ -448,10 +439,10 @@ void snapshot_free(struct snapshot *s)
 
 void snapshot_ref(struct snapshot *s)
 {
-	__atomic_add_fetch(&s->refs, 1, __ATOMIC_RELAXED);
+	snapshot_life_ref(&s->life);
 }
 
 void snapshot_unref(struct snapshot *s)
 {
-	if (__atomic_sub_fetch(&s->refs, 1, __ATOMIC_ACQ_REL) == 0) s->on_unused(s->ctx, s);
+	snapshot_life_unref(&s->life);
 }

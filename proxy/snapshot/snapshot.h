@@ -15,12 +15,12 @@
 
 #include "common/model/config.h"
 #include "common/model/pool/label.h"
-#include "proxy/core/request.h"
+#include "proxy/core/route.h"
 
 struct identities;
 
 struct snapshot {
-	uint32_t refs;	 /* atomic: one per worker that still uses it, one of main's */
+	struct snapshot_life life;
 	uint64_t serial; /* counts up with every snapshot of this process             */
 	struct topology *topology;
 	struct proxy_spec limits;  /* its numbers; its strings are not here           */
@@ -34,9 +34,6 @@ struct snapshot {
 	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
 	uint32_t entry_count;
 	bool needs_labels; /* some pool refuses servers that have no label */
-	/* Called on the thread that drops the last reference; main frees it from there. */
-	void (*on_unused)(void *ctx, struct snapshot *s);
-	void *ctx;
 };
 
 struct labelled;

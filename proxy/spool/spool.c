@@ -18,6 +18,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/pool_text.h"
 #include "common/ring/hash.h"
+#include "proxy/core/route.h"
 #include "proxy/server/destination.h"
 
 #define DELETES	      ".deletes"
@@ -625,16 +626,13 @@ static void key_send(struct batch_key *k, enum key_target to)
 {
 	struct spool_batch *b = k->batch;
 	struct scratch head = { 0 };
-	struct request *req = request_new(b->core, put_delete(key_of(k), &head));
-	req->bottom.reply = to == TO_SERVER ? on_server_answer : on_pool_answer;
-	req->bottom.owner = k;
-	req->pool = to == TO_SERVER ? b->dest->pool : b->pool;
-	req->view = b->view;
-	req->view->refs++;
-	req->start_us = core_now(b->core);
+	const struct op_info *info = put_delete(key_of(k), &head);
+	const struct frame bottom = { .reply = to == TO_SERVER ? on_server_answer : on_pool_answer,
+				      .owner = k };
+	struct request *req = request_new_own(b->core, info, bottom, scratch_slice(&head));
+	request_enter_view(req, to == TO_SERVER ? b->dest->pool : b->pool, b->view);
 	req->key = key_of(k);
 	req->key_count = 1;
-	req->head = scratch_slice(&head);
 	b->pending++;
 	if (to == TO_SERVER) dest_send(b->dest, req);
 	else route_send(b->pool->root, req);

@@ -9,6 +9,8 @@
 #include "common/proto/redis/resp_prefix.h"
 #include "proxy/redis/hello.h"
 #include "proxy/core/inbuf.h"
+#include "proxy/core/sample.h"
+#include "proxy/core/trace.h"
 #include "proxy/server/destination.h"
 #include "proxy/redis/all_servers.h"
 #include "proxy/routes/multi.h"
@@ -197,7 +199,7 @@ static void client_count_answer(struct client_conn *c, const struct request *req
 {
 	struct pool_slot *slot = client_pool_slot(c, req->pool);
 	uint64_t took_us = core_now(&c->worker->core) - req->start_us;
-	if (took_us >= c->worker->core.slow_us) client_note_slow(c, req, a);
+	if (took_us >= c->worker->core.inspection.slow_us) client_note_slow(c, req, a);
 	hist_record(&slot->latency, took_us);
 	if (a->err) client_on_failure(c, slot, a->err);
 	else client_learn_size(c, a, req->key_count);
@@ -394,7 +396,7 @@ static __attribute__((cold, noinline)) void client_inspect(struct client_conn *c
 {
 	char name[NET_NAME_MAX];
 	request_sample(&c->worker->core, req);
-	if (!c->worker->core.traces) return;
+	if (!c->worker->core.inspection.traces) return;
 	net_peer_name(io_watch_fd(&c->watch), name);
 	c->traced |= trace_begin(&c->worker->core, req, c->id, name);
 }
@@ -418,7 +420,7 @@ inline __attribute__((always_inline)) struct request *client_request(struct clie
 	req->in = in;
 	req->key_count = cmd->key_count;
 	req->lane = c->id;
-	req->resp = c->session.resp;
+	req->via.dialect = c->session.resp;
 	if (cmd->flags | c->session.muted) {
 		if (cmd->flags & CMD_NOREPLY || c->session.muted & MUTED) req->flags |= REQ_NOREPLY;
 		if (cmd->flags & CMD_QUIET) req->flags |= REQ_QUIET;
@@ -427,7 +429,7 @@ inline __attribute__((always_inline)) struct request *client_request(struct clie
 	client_push(c, req);
 	c->in_flight++;
 	if (!cmd->info->keep_sent) request_keep_key(req);
-	if (c->worker->core.inspects) client_inspect(c, req);
+	if (c->worker->core.inspection.is_due) client_inspect(c, req);
 	return req;
 }
 
@@ -476,7 +478,7 @@ static inline bool client_is_full(const struct client_conn *c, const struct prox
 static inline bool client_may_overtake(struct client_conn *c)
 {
 	return (c->holds && client_is_held(c)) ||
-	       (c->worker->core.older_flows > 0 && flow_is_of_older(&c->worker->core, c->id));
+	       (c->worker->core.flows.older_count > 0 && flow_is_of_older(&c->worker->core, c->id));
 }
 
 static bool client_leaves_much_unread(const struct client_conn *c)
@@ -738,9 +740,9 @@ static bool client_may_read_large(struct client_conn *c, size_t need)
 		client_pause_for_memory(c);
 		return false;
 	}
-	if (c->worker->core.turn_large_bytes < LARGE_PER_TURN) return true;
+	if (c->worker->core.turn.large_bytes < LARGE_PER_TURN) return true;
 	io_watch_again(&c->watch);
-	c->worker->core.turn_left_some = true;
+	c->worker->core.turn.left_some = true;
 	return false;
 }
 
@@ -760,7 +762,7 @@ static bool client_read(struct client_conn *c, bool *full_out)
 		client_on_end(c, got);
 		return false;
 	}
-	if (large) core->turn_large_bytes += (size_t)got;
+	if (large) core->turn.large_bytes += (size_t)got;
 	else if (*full_out) c->reads_much = true;
 	c->active_s = client_now_s(c);
 	client_count(c, POOL_client_request_bytes, (uint64_t)got);
@@ -806,7 +808,7 @@ static void client_on_read(struct client_conn *c, bool over)
 	for (int i = 0; !(c->flags & no_reading); i++) {
 		if (i == READS_PER_TURN) {
 			io_watch_again(&c->watch);
-			c->worker->core.turn_left_some = true;
+			c->worker->core.turn.left_some = true;
 			return;
 		}
 		bool full;

@@ -282,7 +282,7 @@ void client_join_pause(struct client_conn *c);
 bool client_refuses_behind_route(struct client_conn *c, const struct route *entry,
 				 const struct command *cmd);
 
-/* HOLD_STEPS, if a client has sent the request: core.hold_client. */
+/* HOLD_STEPS, if a client has sent the request: core.routes.hold_client. */
 void client_hold(struct request *req);
 /* For one with `holds`: must its next request wait? When all are answered, HOLD_STEPS ends. */
 bool client_is_held(struct client_conn *c);

@@ -19,6 +19,8 @@
 #include "common/base/memory.h"
 #include "common/net/tls.h"
 #include "common/proto/redis/resp_learnt.h"
+#include "proxy/core/sample.h"
+#include "proxy/core/trace.h"
 
 enum {
 	SECOND_US = 1000000,
@@ -182,7 +184,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 	w->core.reply_max = s->limits.reply_max_bytes;
 	core_limit_buffers(&w->core, s->limits.memory_max_bytes);
 	metric_add(&w->core.stats->m[WORKER_snapshots], 1);
-	w->core.slow_us = s->limits.slow_ms ? s->limits.slow_ms * 1000ull : UINT64_MAX;
+	w->core.inspection.slow_us = s->limits.slow_ms ? s->limits.slow_ms * 1000ull : UINT64_MAX;
 	if (old) {
 		samples_hand_over(&w->core);
 		worker_move_gauges(w, old->snapshot, s);
@@ -260,7 +262,7 @@ void worker_look_at_paused(struct worker *w)
 		if (c->flags & CLIENT_PAUSED) client_look_again(c);
 }
 
-/* For core.on_meta. */
+/* For core.servers.on_meta. */
 static void meta_on_change(struct core *core)
 {
 	struct worker *w = worker_of(core);
@@ -440,7 +442,7 @@ static void shortage_on_look(int fd, short what, void *owner)
 	struct look l = { .w = w,
 			  .now_s = (uint32_t)(core_now(core) / 1000000),
 			  .largest_bytes = HOLDS_MUCH };
-	uint64_t room = core_buffer_room(core, SHORTAGE_ALL, core->buffer_max);
+	uint64_t room = core_buffer_room(core, SHORTAGE_ALL, core->limit.max);
 	struct client_conn *c, *next;
 	LIST_FOREACH (c, &w->clients, all) look_at_holders(&l, c);
 	LIST_FOREACH_SAFE (c, &w->clients, all, next) {
@@ -459,7 +461,7 @@ static void shortage_on_look(int fd, short what, void *owner)
 
 void shortage_watch(struct worker *w)
 {
-	if (w->core.buffer_max && !io_timer_armed(&w->short_timer))
+	if (w->core.limit.max && !io_timer_armed(&w->short_timer))
 		io_timer_set(&w->short_timer, LOOK_US);
 }
 
@@ -577,7 +579,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	(void)fd;
 	(void)what;
 	struct worker *w = owner;
-	const struct trace *trace = w->core.trace;
+	const struct trace *trace = w->core.inspection.trace;
 	if (trace && core_now(&w->core) >= trace->until_us) trace_set(&w->core, NULL);
 	uint32_t now_s = (uint32_t)(core_now(&w->core) / SECOND_US);
 	struct client_conn *c, *next;
@@ -611,10 +613,10 @@ static void worker_on_cork_timer(int fd, short what, void *owner)
 static void worker_moderate(struct worker *w)
 {
 	/* Without a snapshot nothing is in flight. */
-	if (!w->core.view || w->core.turn_left_some) return;
+	if (!w->core.view || w->core.turn.left_some) return;
 	uint32_t clients = __atomic_load_n(&w->client_count, __ATOMIC_RELAXED);
-	uint32_t us = moderate_pause_us(worker_limits(w)->moderation_us, w->core.in_flight, clients,
-					w->core.turn_replies);
+	uint32_t us = moderate_pause_us(worker_limits(w)->moderation_us, w->core.conns.in_flight,
+					clients, w->core.turn.replies);
 	if (us == 0) return;
 	metric_add(&w->core.stats->m[WORKER_moderated], 1);
 	clock_sleep_us(us);
@@ -636,9 +638,10 @@ static void worker_end_turn(struct worker *w)
 	do {
 		requests_tell_deferred(core);
 		conns_flush(core);
-		if (core->ready) flows_run(core);
+		if (core->flows.ready) flows_run(core);
 		clients_flush(w);
-	} while (core->deferred || core->dirty_conns || w->dirty_clients || core->ready);
+	} while (core->deferred.first || core->conns.dirty || w->dirty_clients ||
+		 core->flows.ready);
 	if (core->garbage) {
 		worker_forget_dead(w);
 		core_free_garbage(core);
@@ -650,9 +653,9 @@ static void worker_end_turn(struct worker *w)
 void worker_turn(struct worker *w)
 {
 	w->core.now_taken = false;
-	w->core.turn_replies = 0;
-	w->core.turn_left_some = false;
-	w->core.turn_large_bytes = 0;
+	w->core.turn.replies = 0;
+	w->core.turn.left_some = false;
+	w->core.turn.large_bytes = 0;
 	io_loop_turn(&w->core.loop);
 	worker_end_turn(w);
 	if (w->leaving) clients_leave(w);
@@ -714,14 +717,14 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	requests_init(&w->core);
 	conns_init(&w->core);
 	w->core.main = shared->main;
-	w->core.peers = stats_worker(shared->stats, 0);
-	w->core.peer_count = shared->threads;
+	w->core.limit.peers = stats_worker(shared->stats, 0);
+	w->core.limit.peer_count = shared->threads;
 	w->core.client_name = shared->client_name;
 	w->core.spool = shared->spool;
 	w->core.scripts = stats_scripts(shared->stats);
 	w->core.lease_until_us = &shared->lease_until_us;
-	w->core.on_meta = meta_on_change;
-	w->core.hold_client = client_hold;
+	w->core.servers.on_meta = meta_on_change;
+	w->core.routes.hold_client = client_hold;
 	io_timer_init(&w->second, &w->core.loop, worker_on_second, w);
 	io_timer_init(&w->cork_timer, &w->core.loop, worker_on_cork_timer, w);
 	io_timer_set(&w->second, SECOND_US);
@@ -738,7 +741,7 @@ void worker_free(struct worker **w)
 	io_timer_stop(&(*w)->short_timer);
 	pauses_free(*w);
 	multi_fini(&(*w)->core);
-	free((*w)->core.legs);
+	free((*w)->core.routes.legs);
 	flows_free(&(*w)->core);
 	imports_free(&(*w)->core);
 	conns_fini(&(*w)->core);

@@ -83,7 +83,7 @@ static void sim_publish(const struct config *c, const struct listener_spec *list
 	struct snapshot *s;
 	struct err_at at;
 	ck_assert_int_eq(snapshot_build(topology_copy(c->topology), &in, &s, &at), ERR_NONE);
-	s->on_unused = sim_on_snapshot_unused;
+	s->life.on_unused = sim_on_snapshot_unused;
 	sim.snapshots_alive++;
 	snapshot_ref(s);
 	if (sim.snapshot) snapshot_unref(sim.snapshot);
@@ -210,8 +210,8 @@ static void sim_check_nothing_left(void)
 {
 	struct core *core = &sim.w->core;
 	ck_assert_uint_eq(core->requests.live, 0);
-	ck_assert_uint_eq(core->in_flight, 0);
-	ck_assert(LIST_EMPTY(&core->active_conns));
+	ck_assert_uint_eq(core->conns.in_flight, 0);
+	ck_assert(LIST_EMPTY(&core->conns.active));
 	ck_assert_uint_eq(sim.w->client_pool.live, 0);
 	ck_assert_uint_eq(sim.w->client_count, 0);
 	if (core->rbuf) buf_unref(core->rbuf);

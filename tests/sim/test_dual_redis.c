@@ -37,7 +37,7 @@ static void nothing_left(void)
 {
 	ck_assert_uint_eq(sim_live(), 0);
 	ck_assert_uint_eq(flows_live(&sim.w->core), 0);
-	ck_assert_uint_eq(sim.w->core.wide_flows, 0);
+	ck_assert_uint_eq(sim.w->core.flows.wide_count, 0);
 	sim_stop();
 }
 
@@ -1276,7 +1276,7 @@ START_TEST(every_request_is_answered_once)
 	ck_assert_uint_gt(chaos.good, (chaos.asked[0] + chaos.asked[1] + chaos.asked[2]) / 2);
 	ck_assert(chaos.held > 50 && chaos.dumps > 100 && chaos.unions > 100);
 	ck_assert_uint_eq(flows_live(&sim.w->core), 0);
-	ck_assert_uint_eq(sim.w->core.wide_flows, 0);
+	ck_assert_uint_eq(sim.w->core.flows.wide_count, 0);
 	parser_fini(&chaos.parser);
 	sim_stop();
 }

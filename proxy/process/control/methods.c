@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_text.h"
+#include "proxy/core/trace.h"
 #include "proxy/process/control/socket.h"
 
 enum { ADOPT_WAIT_MS = 2000, ADOPT_POLL_US = 50, LEASE_MAX_MS = 86400000 };

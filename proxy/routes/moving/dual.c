@@ -131,8 +131,8 @@ static void dual_send_plain(const struct dual_route *d, struct request *req, uin
 {
 	const struct server_pool *pool = d->base.pool;
 	struct core *core = req->view->core;
-	if (core->wide_flows > 0 && server != RING_NONE && !pool->servers[server].spec->ejected &&
-	    flow_is_ahead(core, req))
+	if (core->flows.wide_count > 0 && server != RING_NONE &&
+	    !pool->servers[server].spec->ejected && flow_is_ahead(core, req))
 		dual_redis_wait(pool->spec->transition, pool,
 				req->view->dests[pool->dest_base + server], req);
 	else route_hash_send_to(d->plain, req, server);

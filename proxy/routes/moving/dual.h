@@ -13,7 +13,7 @@
 #ifndef TWINRING_PROXY_ROUTES_MOVING_DUAL_H
 #define TWINRING_PROXY_ROUTES_MOVING_DUAL_H
 
-#include "proxy/core/request.h"
+#include "proxy/core/route.h"
 
 /* `plain`, the PoolRoute of a pool that has a `next`; taken, also on failure. NULL: no memory. */
 struct route *route_dual_new(struct route *plain);

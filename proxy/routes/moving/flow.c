@@ -30,19 +30,19 @@ static void flows_on_timer(int fd, short what, void *owner);
 
 static struct flows *flows_get(struct core *core)
 {
-	if (core->flows) return core->flows;
+	if (core->flows.all) return core->flows.all;
 	struct flows *all = xcalloc(1, sizeof(*all));
 	all->core = core;
-	all->ready_tail = &core->ready;
+	all->ready_tail = &core->flows.ready;
 	TAILQ_INIT(&all->parked);
 	TAILQ_INIT(&all->wides);
 	io_timer_init(&all->timer, &core->loop, flows_on_timer, all);
-	return core->flows = all;
+	return core->flows.all = all;
 }
 
 uint32_t flows_live(const struct core *core)
 {
-	return core->flows ? core->flows->live : 0;
+	return core->flows.all ? core->flows.all->live : 0;
 }
 
 /* --- order --------------------------------------------------------------------------------- */
@@ -96,7 +96,7 @@ static uint32_t flow_count(struct flows *all, uint32_t lane)
 
 bool flow_is_ahead(struct core *core, const struct request *req)
 {
-	struct flows *all = core->flows;
+	struct flows *all = core->flows.all;
 	if (!all || all->live == 0) return false;
 	if (flow_wide(all, req->lane)) return true;
 	if (flow_is_wide(req)) return flow_count(all, req->lane) > 0;
@@ -105,12 +105,12 @@ bool flow_is_ahead(struct core *core, const struct request *req)
 
 bool flow_wide_is_ahead(struct core *core, const struct request *req)
 {
-	return core->wide_flows > 0 && flow_wide(core->flows, req->lane) != NULL;
+	return core->flows.wide_count > 0 && flow_wide(core->flows.all, req->lane) != NULL;
 }
 
 static bool is_older(const struct flow *f)
 {
-	return f->generation != f->core->flow_generation;
+	return f->generation != f->core->flows.generation;
 }
 
 static void flow_mark_lane(struct flows *all, uint32_t lane)
@@ -131,7 +131,7 @@ static void flows_mark_lanes(struct flows *all)
 
 bool flow_is_of_older(const struct core *core, uint32_t lane)
 {
-	struct flows *all = core->flows;
+	struct flows *all = core->flows.all;
 	const struct flow *head, *f, *wide;
 	if (!(all->older_lanes[lane % LANE_BITS / 8] >> lane % 8 & 1)) return false;
 	wide = flow_wide(all, lane);
@@ -158,7 +158,7 @@ static void flow_enter_wide(struct flows *all, struct flow *f)
 	f->ahead = flow_count(all, f->parent->lane);
 	STAILQ_INIT(&f->gated);
 	TAILQ_INSERT_TAIL(&all->wides, f, wide_next);
-	f->core->wide_flows++;
+	f->core->flows.wide_count++;
 	f->in_table = true;
 	if (f->ahead == 0) flow_ready(all, f);
 }
@@ -191,7 +191,7 @@ static void flow_enter(struct flows *all, struct flow *f)
 static void flow_take_wide(struct flows *all, struct flow *f)
 {
 	TAILQ_REMOVE(&all->wides, f, wide_next);
-	f->core->wide_flows--;
+	f->core->flows.wide_count--;
 	f->in_table = false;
 }
 
@@ -263,15 +263,15 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 	else f->in = buf_hold(&core->bufs, req->in, req->body, &f->body);
 	req->flags |= REQ_QUEUED; /* as if it were in a connection's queue, until it is answered */
 	all->live++;
-	f->generation = core->flow_generation;
+	f->generation = core->flows.generation;
 	flow_enter(all, f);
 	return f;
 }
 
 static void flow_free(struct flow *f)
 {
-	f->core->flows->live--;
-	if (is_older(f)) f->core->older_flows--;
+	f->core->flows.all->live--;
+	if (is_older(f)) f->core->flows.older_count--;
 	if (f->type->fini) f->type->fini(f);
 	if (f->in) buf_unref(f->in);
 	buf_unref(f->memory);
@@ -281,7 +281,7 @@ void flow_answer(struct flow *f, const struct answer *a)
 {
 	struct request *parent = f->parent;
 	struct core *core = f->core;
-	if (f->in_table) flow_leave(core->flows, f);
+	if (f->in_table) flow_leave(core->flows.all, f);
 	/* The answer may lie in what the flow keeps, and the parent's view keeps its servers. */
 	if (parent->flags & REQ_AWAITED) {
 		struct snapshot_view *view = parent->view;
@@ -346,8 +346,8 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 	req->in = in;
 	req->key_count = 1;
 	req->lane = parent->lane;
-	req->resp = parent->resp;
-	if (f->core->flows->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
+	req->via = parent->via;
+	if (f->core->flows.all->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
 	else if (req->start_us - f->started_us > FLOW_MAX_US)
 		request_fail_later(f->core, req, ERR_TIMEOUT, d->server->spec->ring_name);
 	else dest_send(d, req);
@@ -355,7 +355,7 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 
 void flow_pass(struct flow *f)
 {
-	flow_leave(f->core->flows, f);
+	flow_leave(f->core->flows.all, f);
 }
 
 /* --- parking, and the next snapshot -------------------------------------------------------- */
@@ -374,7 +374,7 @@ static void flows_set_timer(struct flows *all)
 
 void flow_park(struct flow *f, uint32_t ms)
 {
-	struct flows *all = f->core->flows;
+	struct flows *all = f->core->flows.all;
 	assert(f->in_table && !f->is_parked && !f->on_answer);
 	f->started_us = 0;
 	f->is_parked = true;
@@ -386,7 +386,7 @@ void flow_park(struct flow *f, uint32_t ms)
 
 void flow_sleep(struct flow *f, uint32_t ms)
 {
-	struct flows *all = f->core->flows;
+	struct flows *all = f->core->flows.all;
 	assert(f->in_table && !f->is_parked && !f->on_answer);
 	if (ms == 0 || all->closing) {
 		flow_ready(all, f);
@@ -468,12 +468,12 @@ static void flows_reroute_chain(struct flows *all, struct flow *head)
 
 void flows_adopt(struct core *core)
 {
-	struct flows *all = core->flows;
+	struct flows *all = core->flows.all;
 	if (!all) return;
 	struct flow_parking parked;
 	struct flow *f;
-	core->flow_generation++;
-	core->older_flows = all->live;
+	core->flows.generation++;
+	core->flows.older_count = all->live;
 	TAILQ_INIT(&parked);
 	/* A parked flow's request may be parked again by the snapshot it is sent to now. */
 	TAILQ_CONCAT(&parked, &all->parked, parked);
@@ -489,11 +489,11 @@ void flows_adopt(struct core *core)
 
 void flows_run(struct core *core)
 {
-	struct flows *all = core->flows;
-	while (core->ready) {
-		struct flow *f = core->ready;
-		core->ready = f->ready_next;
-		if (!core->ready) all->ready_tail = &core->ready;
+	struct flows *all = core->flows.all;
+	while (core->flows.ready) {
+		struct flow *f = core->flows.ready;
+		core->flows.ready = f->ready_next;
+		if (!core->flows.ready) all->ready_tail = &core->flows.ready;
 		if (all->closing) {
 			flow_fail(f, ERR_SHUTDOWN, NULL);
 		} else if (core->view && core->view != f->parent->view) {
@@ -507,7 +507,7 @@ void flows_run(struct core *core)
 
 void flows_close(struct core *core)
 {
-	struct flows *all = core->flows;
+	struct flows *all = core->flows.all;
 	if (!all) return;
 	all->closing = true;
 	struct flow *f;
@@ -517,9 +517,9 @@ void flows_close(struct core *core)
 
 void flows_free(struct core *core)
 {
-	if (!core->flows) return;
-	assert(core->flows->live == 0);
-	io_timer_stop(&core->flows->timer);
-	free(core->flows);
-	core->flows = NULL;
+	if (!core->flows.all) return;
+	assert(core->flows.all->live == 0);
+	io_timer_stop(&core->flows.all->timer);
+	free(core->flows.all);
+	core->flows.all = NULL;
 }

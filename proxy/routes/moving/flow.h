@@ -27,7 +27,7 @@
 #define TWINRING_PROXY_FLOW_H
 
 #include "proxy/server/destination.h"
-#include "proxy/core/request.h"
+#include "proxy/core/route.h"
 
 enum { FLOW_MAX_US = 5000000 };
 
@@ -62,7 +62,7 @@ struct flow {
 	uint64_t until_us;   /* parked until then                         */
 	uint64_t server_us;  /* its calls have taken so long              */
 	uint64_t hash;	     /* of lane and key                           */
-	uint32_t generation; /* core.flow_generation when it was made     */
+	uint32_t generation; /* core.flows.generation when it was made     */
 	flow_answer_fn on_answer;
 	struct flow *ready_next;
 	struct flow *behind, *last; /* waiting for it, in order; the last of them: head only */
@@ -86,7 +86,7 @@ bool flow_is_ahead(struct core *core, const struct request *req);
 /* One with several keys, which any key may have to wait for. */
 bool flow_wide_is_ahead(struct core *core, const struct request *req);
 
-/* Has this client flows that an earlier snapshot made? For core.older_flows > 0. */
+/* Has this client flows that an earlier snapshot made? For core.flows.older_count > 0. */
 bool flow_is_of_older(const struct core *core, uint32_t lane);
 
 /* Send a request to `d`; what comes of it, an error too, is told to `fn`, later. One at a time.
@@ -111,7 +111,7 @@ void flow_fail(struct flow *f, enum err e, const char *server);
 
 /* --- for the worker ------------------------------------------------------------------------ */
 
-/* Start the flows whose turn has come: core.ready. */
+/* Start the flows whose turn has come: core.flows.ready. */
 void flows_run(struct core *core);
 /* core.view is that of a newer snapshot now. */
 void flows_adopt(struct core *core);

@@ -59,9 +59,9 @@ static struct moved moved_entry(const struct transition *t, const struct redis_k
 bool imports_is_done(struct core *core, const struct transition *t, const struct redis_key *key,
 		     const struct dest *owner, enum op_access access)
 {
-	if (!core->imports || key->name.n > MOVED_KEY_MAX) return false;
+	if (!core->flows.imports || key->name.n > MOVED_KEY_MAX) return false;
 	struct moved m = moved_entry(t, key, owner);
-	const struct moved *known = &core->imports->moved[m.key_hash % MOVED_SLOTS];
+	const struct moved *known = &core->flows.imports->moved[m.key_hash % MOVED_SLOTS];
 	if (memcmp(known, &m, sizeof(m)) == 0) return true;
 	m.kind = MOVED_UNRECORDED;
 	return access == OP_READ && !key->is_tag && memcmp(known, &m, sizeof(m)) == 0;
@@ -73,7 +73,7 @@ static void remember(const struct import_turn *turn, const struct import_end *en
 	if (turn->key->name.n > MOVED_KEY_MAX) return;
 	struct moved m = moved_entry(f->transition, turn->key, f->base.owner);
 	if (end->unrecorded) m.kind = MOVED_UNRECORDED;
-	f->base.core->imports->moved[m.key_hash % MOVED_SLOTS] = m;
+	f->base.core->flows.imports->moved[m.key_hash % MOVED_SLOTS] = m;
 }
 
 /* --- under way ----------------------------------------------------------------------------- */
@@ -93,15 +93,15 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 {
 	struct core *core = f->base.core;
 	struct import_turn *leader;
-	if (!core->imports) core->imports = xcalloc(1, sizeof(*core->imports));
+	if (!core->flows.imports) core->flows.imports = xcalloc(1, sizeof(*core->flows.imports));
 	*turn = (struct import_turn){ .flow = f, .key = key, .done = done, .hash = hash_of(key) };
-	LIST_FOREACH (leader, &core->imports->leaders[turn->hash % IMPORT_BUCKETS], leader) {
+	LIST_FOREACH (leader, &core->flows.imports->leaders[turn->hash % IMPORT_BUCKETS], leader) {
 		if (!is_same_import(leader, turn)) continue;
 		STAILQ_INSERT_TAIL(&leader->followers, turn, follower);
 		return false;
 	}
 	STAILQ_INIT(&turn->followers);
-	LIST_INSERT_HEAD(&core->imports->leaders[turn->hash % IMPORT_BUCKETS], turn, leader);
+	LIST_INSERT_HEAD(&core->flows.imports->leaders[turn->hash % IMPORT_BUCKETS], turn, leader);
 	return true;
 }
 
@@ -177,6 +177,6 @@ bool imports_yield(struct import_turn *turn)
 
 void imports_free(struct core *core)
 {
-	free(core->imports);
-	core->imports = NULL;
+	free(core->flows.imports);
+	core->flows.imports = NULL;
 }

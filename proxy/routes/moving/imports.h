@@ -1,7 +1,7 @@
 /* imports.h - the imports of one worker: which are under way, and some that are done.
  *
  * Threads:   the worker's own.
- * Ownership: core.imports, made with the first import.
+ * Ownership: core.flows.imports, made with the first import.
  * Errors:    struct import_end.
  */
 #ifndef TWINRING_PROXY_ROUTES_MOVING_IMPORTS_H

@@ -1,0 +1,98 @@
+/* core_parts.h - the parts of struct core: one small struct for each module that keeps state there.
+ *
+ * They are embedded, so a field costs no pointer more than a field of struct core itself. Only the
+ * module that is named writes its part; the worker reads some fields to see whether a turn is over.
+ *
+ * Threads:   the worker's own, but for what is marked as atomic.
+ */
+#ifndef TWINRING_PROXY_CORE_CORE_PARTS_H
+#define TWINRING_PROXY_CORE_CORE_PARTS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/list.h"
+#include "common/net/io.h"
+
+struct core;
+struct request;
+
+/* core.c: the limit on the buffers of all workers. */
+struct buffer_limit {
+	uint64_t max;			 /* bytes; 0: no limit */
+	uint64_t quarter;		 /* of this worker's share; without a limit: out of reach */
+	uint64_t low;			 /* all of this share: see core_is_low() */
+	const struct worker_slot *peers; /* [peer_count]: all workers, this one among them */
+	uint32_t peer_count;
+};
+
+/* What has happened in this turn of the loop. The worker resets it. */
+struct core_turn {
+	uint32_t replies;
+	bool left_some;	    /* a client or server has sent more than was read */
+	size_t large_bytes; /* that were read of large requests */
+};
+
+/* request.c: requests that failed at once. They are answered at the end of the turn. */
+struct core_deferred {
+	struct request *first, **tail;
+};
+
+/* server/conn.c */
+struct core_conns {
+	struct conn *dirty;	  /* have bytes to send at the end of this turn */
+	LIST_HEAD(, conn) active; /* wait for a reply or for the connection */
+	struct io_timer sweep;	  /* runs while `active` is not empty */
+	uint32_t in_flight;	  /* requests that wait for a server */
+};
+
+/* trace.c and sample.c: which requests get a closer look. core_now() sets the two flags. */
+struct core_inspection {
+	bool traces;		 /* some requests write their way to the log: REQ_TRACED */
+	bool is_due;		 /* requests are traced, or a sample of keys is due */
+	struct trace *trace;	 /* which requests, beside those of verbosity 8; or NULL */
+	uint64_t slow_us;	 /* a request that took this long is kept: stats/notable.h */
+	uint64_t sample_us;	 /* when the next sample is due */
+	uint32_t sample_skip;	 /* requests to pass over after that time */
+	struct samples *samples; /* NULL before the first sample */
+};
+
+/* server/destination.c: what servers must still tell, and who waits for it. */
+struct core_servers {
+	/* Atomic: servers that must tell their label before clients are served. */
+	uint32_t labels_awaited;
+	/* One more server has told whether it knows memcached's meta commands. Called at once: the
+	 * next request must not be checked by what was known before. */
+	void (*on_meta)(struct core *core);
+	/* A Redis server has told whether it speaks RESP3. NULL: no client waits for that. */
+	void (*on_resp3)(struct core *core);
+};
+
+/* routes/multi.c */
+struct core_multi {
+	struct multi_scratch *scratch; /* NULL before the first request with several keys */
+	uint32_t splits;	       /* requests that are being split now, one inside the other */
+};
+
+/* The route types. */
+struct core_routes {
+	struct tree_legs *legs;	   /* NULL before the first request that needs it */
+	struct turns *turns;	   /* NULL: no request waits at an OutstandingLimitRoute */
+	LIST_HEAD(, delay) delays; /* answers that a LatencyInjectionRoute holds back */
+	bool hurries;		   /* the worker ends, so no answer is held back any more */
+	/* Makes later requests of this request's client wait until it is answered. */
+	void (*hold_client)(struct request *req);
+};
+
+/* routes/moving */
+struct core_flows {
+	struct flows *all;	     /* NULL before the first flow */
+	struct flow *ready;	     /* flows that start or go on in this turn */
+	uint32_t wide_count;	     /* flows that hold back all later requests of their client */
+	uint32_t older_count;	     /* flows that were made under an earlier snapshot */
+	uint32_t generation;	     /* counts snapshots */
+	struct key_imports *imports; /* keys that are being moved; NULL before the first */
+};
+
+#endif

@@ -1,0 +1,94 @@
+/* server_pool.h - one pool as a snapshot holds it, and a snapshot as one worker sees it.
+ *
+ * A pool has its servers, its ring, its codec, its counters.
+ *
+ * Ownership: part of a snapshot, built by main, immutable, read by every worker until the snapshot
+ * dies. `spec` points into the snapshot's topology.
+ */
+#ifndef TWINRING_PROXY_CORE_SERVER_POOL_H
+#define TWINRING_PROXY_CORE_SERVER_POOL_H
+
+#include "common/model/pool/label.h"
+#include "common/model/pool/topology.h"
+#include "common/net/net.h"
+#include "proxy/core/core.h"
+
+struct dest;
+struct route;
+struct snapshot;
+
+/* Counts who still uses a snapshot. */
+struct snapshot_life {
+	uint32_t refs; /* atomic: one per worker that still uses it, one of main's */
+	struct snapshot *snapshot;
+	/* Called on the thread that drops the last reference; main frees it from there. */
+	void (*on_unused)(void *ctx, struct snapshot *s);
+	void *ctx;
+};
+
+void snapshot_life_ref(struct snapshot_life *life);
+void snapshot_life_unref(struct snapshot_life *life);
+
+struct pool_server {
+	const struct server_spec *spec;
+	struct net_addr addr; /* len 0: the name does not resolve (yet)                       */
+	uint64_t id;	      /* same id: same address and credentials; never reused          */
+	struct stats_server *stats;
+};
+
+struct server_pool {
+	struct snapshot *snapshot;  /* that it is part of */
+	struct snapshot_life *life; /* of that snapshot */
+	const struct pool_spec *spec;
+	const struct codec *codec;
+	struct codec_limits limits;
+	struct ring *ring;
+	struct tls_context *tls;     /* to the servers; NULL: none                   */
+	struct pool_server *servers; /* [spec->server_count]                         */
+	uint32_t dest_base;	     /* server i is destination dest_base + i        */
+	uint32_t lanes;		     /* connections a worker may hold to each server */
+	struct stats_pool *stats;
+	struct route *root; /* where its requests enter; NULL: of a pool that is still to come */
+	const struct server_pool *next; /* as it is to become; NULL: stable                      */
+	bool in_transition;		/* it, or the pool that it is the next of, is          */
+	/* With limits.as_mcrouter: --disable-miss-on-arith-errors, --group-remote-errors */
+	bool arithmetic_errors_stay, groups_errors;
+	/* Redis, when there may be an agent: read the label of each server that we connect to */
+	bool checks_labels;
+	bool is_labelled;    /* a store whose servers have all been given their label */
+	bool needs_labels;   /* the topology may be too old to serve by without one  */
+	bool asks_first;     /* nobody is served yet: one worker asks all servers now */
+	const char *cluster; /* the topology's lineage; "" when it comes from a file */
+	const struct pool_spec *label_spec; /* whose epoch counts: the pool, also for its `next` */
+	char ring_label[LABEL_RING_CHARS + 1]; /* label_ring() of `ring` without ejections */
+	const struct route *failover; /* takes the keys of ejected servers; NULL: none does */
+};
+
+/* Keep the pool's snapshot without a view: a destination may outlive the newest view that names it,
+ * as long as a request of an older view uses it. Any thread. */
+void server_pool_hold(const struct server_pool *p);
+void server_pool_release(const struct server_pool *p);
+
+/* A snapshot as one worker sees it: with the worker's destinations. The worker holds a reference to
+ * the newest, and each request to the one that it is routed by. When the last reference is gone, no
+ * request that was routed by that snapshot is in flight here any more. */
+struct snapshot_view {
+	struct snapshot *snapshot;
+	const struct server_pool *pools; /* [pool_count], the snapshot's */
+	uint32_t pool_count;
+	struct dest **dests; /* [dest_count]; server i of a pool is dests[dest_base + i] */
+	uint32_t dest_count;
+	uint32_t refs;
+	void (*on_unused)(struct snapshot_view *v);
+	struct core *core;
+};
+
+static inline void view_unref(struct snapshot_view *v)
+{
+	if (--v->refs == 0) v->on_unused(v);
+}
+
+/* Where requests of the pool of this name enter, or NULL. */
+const struct route *view_pool_root(const struct snapshot_view *v, const char *pool);
+
+#endif
