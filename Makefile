@@ -86,9 +86,8 @@ $(UNIT):
 unit: $(UNIT) ## build the unit tests
 
 .PHONY: pictures
-pictures: all ## take the pictures of the web page in deploy/doc again
-	@mkdir -p deploy/doc
-	@TWINRING_BUILD=$(MODE) TWINRING_PICTURES=$(CURDIR)/deploy/doc /usr/bin/python3 -m pytest -q \
+pictures: all ## take the pictures of the web page in deploy/doc/images again
+	@TWINRING_BUILD=$(MODE) TWINRING_PICTURES=$(CURDIR)/deploy/doc/images /usr/bin/python3 -m pytest -q \
 		tests/e2e/operators/test_page.py -k grows
 
 # --- demo: make demo; make demo KEEP=1 ---------------------------------------------------------------
@@ -97,9 +96,9 @@ demo: ## packages, build, then proxy and control plane with real servers and cli
 	@MAKE='$(MAKE)' KEEP='$(KEEP)' deploy/demo.sh
 
 .PHONY: recording
-recording: all ## record the terminal of the README anew: deploy/doc/expand.svg
-	@unshare --map-root-user --net sh -c 'ip link set lo up && exec /usr/bin/python3 -B deploy/recording.py $(B)' \
-		>build/expand.svg && mv build/expand.svg deploy/doc/expand.svg
+recording: all ## record the terminal of the README anew: deploy/doc/images/expand.svg
+	@unshare --map-root-user --net sh -c 'ip link set lo up && exec /usr/bin/python3 -B deploy/demo/recording.py $(B)' \
+		>build/expand.svg && mv build/expand.svg deploy/doc/images/expand.svg
 
 # --- check: everything, ending in "N passed, N failed" ------------------------------------------------
 .PHONY: check check-unit check-e2e check-long check-mutations check-asan check-tsan check-build-unit check-build-sim
@@ -250,25 +249,22 @@ INSTALL := \
 	755:$(B)/twinring-proxy:$(PREFIX)/bin/twinring-proxy \
 	755:$(B)/twinring-agent:$(PREFIX)/bin/twinring-agent \
 	755:$(B)/twinringctl:$(PREFIX)/bin/twinringctl \
-	644:deploy/twinring-agent.8:$(PREFIX)/share/man/man8/twinring-agent.8 \
-	644:deploy/twinring-agent.completion.bash:$(PREFIX)/share/bash-completion/completions/twinring-agent \
-	644:deploy/twinring-agent.service:$(PREFIX)/lib/systemd/system/twinring-agent.service \
-	644:deploy/twinringctl.8:$(PREFIX)/share/man/man8/twinringctl.8 \
-	644:deploy/twinringctl.completion.bash:$(PREFIX)/share/bash-completion/completions/twinringctl \
-	644:deploy/twinring-proxy.8:$(PREFIX)/share/man/man8/twinring-proxy.8 \
-	644:deploy/twinring-proxy.yml.5:$(PREFIX)/share/man/man5/twinring-proxy.yml.5 \
-	644:deploy/bash-completion:$(PREFIX)/share/bash-completion/completions/twinring-proxy \
-	644:deploy/twinring-proxy.service:$(PREFIX)/lib/systemd/system/twinring-proxy.service \
-	$(foreach p,twinring-proxy twinring-agent,\
-		644:deploy/$(p).sysusers:$(PREFIX)/lib/sysusers.d/$(p).conf \
-		644:deploy/$(p).logrotate:$(SYSCONFDIR)/logrotate.d/$(p)) \
+	644:deploy/man/twinring-agent.8:$(PREFIX)/share/man/man8/twinring-agent.8 \
+	644:deploy/completion/twinring-agent.bash:$(PREFIX)/share/bash-completion/completions/twinring-agent \
+	644:deploy/systemd/twinring-agent.service:$(PREFIX)/lib/systemd/system/twinring-agent.service \
+	644:deploy/man/twinringctl.8:$(PREFIX)/share/man/man8/twinringctl.8 \
+	644:deploy/completion/twinringctl.bash:$(PREFIX)/share/bash-completion/completions/twinringctl \
+	644:deploy/man/twinring-proxy.8:$(PREFIX)/share/man/man8/twinring-proxy.8 \
+	644:deploy/man/twinring-proxy.yml.5:$(PREFIX)/share/man/man5/twinring-proxy.yml.5 \
+	644:deploy/completion/twinring-proxy.bash:$(PREFIX)/share/bash-completion/completions/twinring-proxy \
+	644:deploy/systemd/twinring-proxy.service:$(PREFIX)/lib/systemd/system/twinring-proxy.service \
+	$(foreach p,twinring-proxy twinring-agent twinring,\
+		644:deploy/systemd/$(p).sysusers:$(PREFIX)/lib/sysusers.d/$(p).conf \
+		644:deploy/systemd/$(p).logrotate:$(SYSCONFDIR)/logrotate.d/$(p)) \
 	$(foreach p,twinring-proxy twinring-agent twinringctl,\
-		644:deploy/$(p).completion.zsh:$(PREFIX)/share/zsh/site-functions/_$(p)) \
-	644:deploy/README.md:$(PREFIX)/share/doc/twinring/INSTALL.md \
-	644:agent/README.md:$(PREFIX)/share/doc/twinring/control-plane.md \
-	$(foreach f,README.md LICENSE $(filter-out deploy/README.md,$(wildcard deploy/*.md \
-		deploy/samples/*.yml deploy/prometheus/*.yml deploy/grafana/*.json deploy/doc/*)),\
-		644:$(f):$(PREFIX)/share/doc/twinring/$(patsubst deploy/%,%,$(f)))
+		644:deploy/completion/$(p).zsh:$(PREFIX)/share/zsh/site-functions/_$(p))
+DOC := $(PREFIX)/share/doc/twinring
+DOC_FILES = $(addprefix $(DOC)/,$(shell deploy/tools/install-doc.sh --list))
 
 # Where Debian's package has nutcracker, and its service starts it. That program is moved aside, and
 # comes back with `make uninstall`. A package (DESTDIR) has to divert it in its own scripts.
@@ -277,12 +273,13 @@ DIVERT := dpkg-divert --local --rename --divert $(NUTCRACKER_PATH).twemproxy
 
 .PHONY: install uninstall install-list
 install-list: ## list what install writes, one path a line
-	@printf '%s\n' $(foreach entry,$(INSTALL),$(lastword $(subst :, ,$(entry))))
+	@printf '%s\n' $(foreach entry,$(INSTALL),$(lastword $(subst :, ,$(entry)))) $(DOC_FILES)
 install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1 also in place of those
 	@for entry in $(INSTALL); do \
 		from=$${entry#*:}; to=$(DESTDIR)$${from#*:}; from=$${from%%:*}; \
 		install -D -m $${entry%%:*} $$from $$to && echo "  $$to" || exit 1; \
 	done
+	@deploy/tools/install-doc.sh $(DESTDIR)$(DOC) && echo "  $(DESTDIR)$(DOC)/"
 	@sed -i 's,/usr/bin/twinring,$(PREFIX)/bin/twinring,' \
 		$(DESTDIR)$(PREFIX)/lib/systemd/system/twinring-*.service
 	$(if $(MCROUTER),ln -sf twinring-proxy $(DESTDIR)$(PREFIX)/bin/mcrouter)
@@ -295,6 +292,7 @@ install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1 also 
 	$(if $(NUTCRACKER),ln -sf $(PREFIX)/bin/twinring-proxy $(DESTDIR)$(NUTCRACKER_PATH))
 uninstall: ## remove what install put there, configuration and data excepted
 	@for entry in $(INSTALL); do rm -f $(DESTDIR)$${entry##*:}; done
+	@rm -f $(addprefix $(DESTDIR),$(DOC_FILES))
 	@for name in nutcracker mcrouter; do \
 		if [ "$$(readlink $(DESTDIR)$(PREFIX)/bin/$$name)" = twinring-proxy ]; then \
 			rm -f $(DESTDIR)$(PREFIX)/bin/$$name; fi; done
@@ -302,8 +300,7 @@ uninstall: ## remove what install put there, configuration and data excepted
 		rm -f $(DESTDIR)$(NUTCRACKER_PATH); \
 		if [ -z "$(DESTDIR)" ] && command -v dpkg-divert >/dev/null; then \
 			$(DIVERT) --remove $(NUTCRACKER_PATH); fi; fi
-	@cd $(DESTDIR)$(PREFIX)/share/doc && \
-		rmdir twinring/samples twinring/prometheus twinring/grafana twinring/doc twinring
+	@[ ! -d $(DESTDIR)$(DOC) ] || find $(DESTDIR)$(DOC) -type d -empty -delete
 
 # --- Debian packages: sudo apt install ./build/deb/twinring-proxy_*.deb ----------------------------------
 # Built in a copy of the source, because their tools want debian/ at the top and write into it. The
@@ -328,11 +325,11 @@ docs: all $(DOC_TESTS) ## write all pages that are made from tables of the code
 	@for t in $(DOC_TESTS); do \
 		out=$$(TWINRING_WRITE_DOCS=1 $$t) || { echo "$$out"; exit 1; }; \
 	done
-	@deploy/man5.py >deploy/twinring-proxy.yml.5
-	@deploy/sample.py
-	@deploy/grafana.py
-	@$(B)/twinringctl completion bash >deploy/twinringctl.completion.bash
-	@$(B)/twinringctl completion zsh >deploy/twinringctl.completion.zsh
+	@deploy/tools/man5.py >deploy/man/twinring-proxy.yml.5
+	@deploy/tools/sample.py
+	@deploy/tools/grafana.py
+	@$(B)/twinringctl completion bash >deploy/completion/twinringctl.bash
+	@$(B)/twinringctl completion zsh >deploy/completion/twinringctl.zsh
 
 compile_commands.json: Makefile $(patsubst $(B)/%.o,%.c,$(filter-out $(PAGE),$(COMMON))) $(PROXY:$(B)/%.o=%.c) $(AGENT:$(B)/%.o=%.c) $(CTL:$(B)/%.o=%.c) ## for editors
 	@/usr/bin/python3 -c 'import json, os, sys; at = sys.argv.index("--"); print(json.dumps([ \

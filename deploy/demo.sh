@@ -12,5 +12,5 @@ echo "== build (about a minute the first time)"
 # The compiler's warnings and errors still show: they go to standard error.
 "${MAKE:-make}" --no-print-directory -j"$(nproc)" MODE=release all >/dev/null
 # Debian's own Python, which has Debian's client libraries; another may come first in PATH.
-/usr/bin/python3 -B deploy/demo.py build/release/twinring-proxy
-exec /usr/bin/python3 -B deploy/demo_plane.py build/release
+/usr/bin/python3 -B deploy/demo/demo.py build/release/twinring-proxy
+exec /usr/bin/python3 -B deploy/demo/demo_plane.py build/release

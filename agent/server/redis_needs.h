@@ -2,7 +2,7 @@
  *
  * Managed servers lack some commands, and ACLs forbid some. The trial runs each command once, on
  * keys of its own. One script writes and deletes these keys, so no client sees them, and the trial
- * also works on a full server. deploy/servers.md lists the same commands for operators.
+ * also works on a full server. deploy/doc/reference/servers.md lists the same commands.
  *
  * Threads:   the loop's.
  * Ownership: the caller owns a trial. It must last until its connection is freed.

@@ -8,13 +8,13 @@ complain() { echo "$1"; status=1; }
 # Command line: every long option in the manual page and in the completion.
 options() { # PROGRAM COMPLETION
 	for option in $("$BUILD/$1" --help | grep -oE '^ .*--[a-z-]+' | grep -oE '[a-z-]+$' | sed 's/^--//'); do
-		grep -qF -- "\\-\\-$(echo "$option" | sed 's/-/\\-/g')" "deploy/$1.8" ||
-			complain "deploy/$1.8: no --$option"
+		grep -qF -- "\\-\\-$(echo "$option" | sed 's/-/\\-/g')" "deploy/man/$1.8" ||
+			complain "deploy/man/$1.8: no --$option"
 		grep -qF -- "--$option" "$2" || complain "$2: no --$option"
 	done
 }
-options twinring-proxy deploy/bash-completion
-options twinring-agent deploy/twinring-agent.completion.bash
+options twinring-proxy deploy/completion/twinring-proxy.bash
+options twinring-agent deploy/completion/twinring-agent.bash
 
 # twinringctl: every command and option in the manual page; the completion is what it prints.
 ctl=$BUILD/twinringctl
@@ -22,21 +22,21 @@ ctl=$BUILD/twinringctl
 	# shellcheck disable=SC2086
 	"$ctl" $words --help | grep -oE '^ .*--[a-z-]+' | grep -oE '[a-z-]+$' | sed 's/^--//;s/-/\\-/g' |
 		while read -r option; do
-			grep -qF -- "\-\-$option" deploy/twinringctl.8 ||
-				echo "deploy/twinringctl.8: no --$option"
+			grep -qF -- "\-\-$option" deploy/man/twinringctl.8 ||
+				echo "deploy/man/twinringctl.8: no --$option"
 		done
-	grep -q "^\.B[RI]* \"*$words" deploy/twinringctl.8 || echo "deploy/twinringctl.8: no $words"
+	grep -q "^\.B[RI]* \"*$words" deploy/man/twinringctl.8 || echo "deploy/man/twinringctl.8: no $words"
 done | sort -u | { ! grep .; } || status=1
 for shell in bash zsh; do
-	"$ctl" completion $shell | cmp -s - "deploy/twinringctl.completion.$shell" ||
-		complain "deploy/twinringctl.completion.$shell is old: make docs"
+	"$ctl" completion $shell | cmp -s - "deploy/completion/twinringctl.$shell" ||
+		complain "deploy/completion/twinringctl.$shell is old: make docs"
 done
 
 # Settings: the manual page is made from settings.md; the sample shows every one of ours.
-deploy/man5.py | cmp -s - deploy/twinring-proxy.yml.5 ||
-	complain "deploy/twinring-proxy.yml.5 is old: make docs"
-deploy/grafana.py --check || status=1
-missing=$(sed -n '/^## proxy/,/^## server$/p' deploy/settings.md | tr '\140' ' ' |
+deploy/tools/man5.py | cmp -s - deploy/man/twinring-proxy.yml.5 ||
+	complain "deploy/man/twinring-proxy.yml.5 is old: make docs"
+deploy/tools/grafana.py --check || status=1
+missing=$(sed -n '/^## proxy/,/^## server$/p' deploy/doc/reference/proxy-options.md | tr '\140' ' ' |
 	sed -n 's/^|  \([a-z_]*\)  |.*/\1/p' | while read -r name; do
 		grep -qE "(^|[ {])$name:" deploy/samples/twinring.yml ||
 			echo "deploy/samples/twinring.yml: no $name: make docs"
@@ -54,7 +54,7 @@ version=$("$BUILD/twinring-proxy" --version | grep -oE '[0-9][0-9.]*[0-9]' | hea
 
 # Metrics.
 missing=$(sed -n 's/^METRIC([A-Z]*, \([a-z_0-9]*\),.*/\1/p' proxy/stats/metrics.def | while read -r name; do
-	grep -q "^| .\(worker_\)\?$name. |" deploy/metrics.md || echo "deploy/metrics.md: no $name"
+	grep -q "^| .\(worker_\)\?$name. |" deploy/doc/reference/metrics.md || echo "deploy/doc/reference/metrics.md: no $name"
 done)
 [ -z "$missing" ] || complain "$missing"
 

@@ -11,8 +11,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-LISTS = ["deploy/metrics.md", "deploy/agent-metrics.md"]
-USERS = [*Path("deploy/grafana").glob("*.json"), *Path("deploy/prometheus").glob("*.yml")]
+LISTS = ["deploy/doc/reference/metrics.md", "deploy/doc/reference/agent-metrics.md"]
+USERS = [*Path("deploy/monitoring/grafana").glob("*.json"),
+         *Path("deploy/monitoring/prometheus").glob("*.yml")]
 METRIC = re.compile(r"\b(?:twinring|process)_\w+")
 COMMAND = re.compile(r"\btwinringctl ([a-z]+(?: [a-z]+)?)")
 

@@ -15,8 +15,8 @@ from harness.proxy import pool
 from harness.wire import Raw
 from test_clients import run
 
-PAGE = (ROOT / "deploy/one-proxy.md").read_text(encoding="utf-8")
-MANUAL = (ROOT / "deploy/twinring-proxy.8").read_text(encoding="utf-8").replace("\\-", "-")
+PAGE = (ROOT / "deploy/doc/guides/one-proxy.md").read_text(encoding="utf-8")
+MANUAL = (ROOT / "deploy/man/twinring-proxy.8").read_text(encoding="utf-8").replace("\\-", "-")
 LINES = dict(re.findall(r"^\| (\w+, [\w-]+) \| `(.*)` \|$", PAGE, re.M))
 
 PYTHON = [sys.executable, "-c"]

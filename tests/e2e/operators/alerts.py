@@ -14,7 +14,7 @@ from harness.agent import spec
 from harness.env import program, wait_for
 from harness.servers import Server
 
-DEPLOY = env.ROOT / "deploy"
+DEPLOY = env.ROOT / "deploy/monitoring"
 RULES = DEPLOY / "prometheus/alerts.yml"
 
 

@@ -893,7 +893,7 @@ def test_export_native_and_ketama(tree):
 
 def complete(line, source):
     script = f"""
-        source {env.ROOT}/deploy/twinringctl.completion.bash
+        source {env.ROOT}/deploy/completion/twinringctl.bash
         PATH={CTL.parent}:$PATH
         COMP_WORDS=({line}"${{2-}}"); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
         _twinringctl; printf '%s\\n' "${{COMPREPLY[@]}}"
@@ -908,7 +908,7 @@ def complete(line, source):
 
 def test_the_completion_is_the_one_that_the_program_prints(files):
     for shell in ("bash", "zsh"):
-        committed = (env.ROOT / f"deploy/twinringctl.completion.{shell}").read_text()
+        committed = (env.ROOT / f"deploy/completion/twinringctl.{shell}").read_text()
         assert files.out("completion", shell) == committed
 
 

@@ -1,4 +1,4 @@
-"""deploy/gdb/twinring.py, on a core file of a proxy under load."""
+"""deploy/tools/gdb/twinring.py, on a core file of a proxy under load."""
 
 import os
 import re
@@ -10,7 +10,7 @@ from harness.proxy import pool
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring" or env.BUILD != "release",
                                 reason="sanitizers reserve terabytes of address space")
-SCRIPT = env.ROOT / "deploy/gdb/twinring.py"
+SCRIPT = env.ROOT / "deploy/tools/gdb/twinring.py"
 CORE_MAX = 64 << 20  # bytes
 
 

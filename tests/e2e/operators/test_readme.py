@@ -27,9 +27,9 @@ REDIS = "redis-server --daemonize yes --save '' --port %d --logfile /dev/null"
 READERS_HAVE = {  # before they begin to read
     "README.md": ["mount -t tmpfs none /etc/nutcracker",  # Debian's package has made the folder
                   page.nutcracker_yml("/etc/nutcracker/nutcracker.yml", 22122)],
-    "deploy/one-proxy.md": [page.nutcracker_yml("nutcracker.yml", 22121), MEMCACHED % 11211, MEMCACHED % 11212,
+    "deploy/doc/guides/one-proxy.md": [page.nutcracker_yml("nutcracker.yml", 22121), MEMCACHED % 11211, MEMCACHED % 11212,
                             REDIS % 6379, REDIS % 6380],
-    "deploy/many-proxies.md": ["mount -t tmpfs none /run && mount -t tmpfs none /var/lib",
+    "deploy/doc/guides/fleet.md": ["mount -t tmpfs none /run && mount -t tmpfs none /var/lib",
                                *(MEMCACHED % port for port in (11211, 11212, 11213))],
 }
 

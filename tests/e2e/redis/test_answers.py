@@ -310,14 +310,14 @@ def test_config_reaches_all_servers_by_option(world):
         assert b"xE" in s.call("CONFIG", "GET", "notify-keyspace-events")
 
 
-# What the commands of "Not yet" in deploy/twemproxy.md need behind them to be well-formed.
+# What the commands of "Not yet" in deploy/doc/start/from-twemproxy.md need behind them to be well-formed.
 ARGUMENTS = {"MOVE": ["k", "1"], "SWAPDB": ["0", "1"],
              "EVAL": ["return 1", "0"], "SORT": ["l", "BY", "w_*"], "CLIENT TRACKING": ["ON"]}
 
 
 def test_what_is_refused_is_documented(world):
     """Whoever makes the proxy serve one of them removes it from the list."""
-    text = (env.ROOT / "deploy/twemproxy.md").read_text()
+    text = (env.ROOT / "deploy/doc/start/from-twemproxy.md").read_text()
     section = text.partition("## Not yet\n")[2].partition("\n## ")[0]
     row = next(line for line in section.splitlines() if line.startswith("| Redis |"))
     names = re.findall(r"`([A-Z]+(?: [A-Z]+)?)`", row)

@@ -17,7 +17,7 @@ KEYS = 120
 ADMIN = ["--user", "admin", "on", ">secret", "~*", "&*", "+@all"]
 MANAGED = ["--rename-command", "CLIENT", "", "--rename-command", "CONFIG", "",
            "--rename-command", "BGSAVE", ""]
-MANUAL = (env.ROOT / "deploy/servers.md").read_text()
+MANUAL = (env.ROOT / "deploy/doc/reference/servers.md").read_text()
 SLOW = {"keys_per_s": 5}
 
 

@@ -462,18 +462,18 @@ static char *read_all(const char *name)
 START_TEST(every_option_is_documented)
 {
 	if (getenv("TWINRING_WRITE_DOCS") != NULL) {
-		FILE *f = fopen("deploy/agent-settings.md", "w");
+		FILE *f = fopen("deploy/doc/reference/agent-options.md", "w");
 		ck_assert_ptr_nonnull(f);
 		agent_config_document(f);
 		fclose(f);
 	}
-	char *want = NULL, *have = read_all("deploy/agent-settings.md");
+	char *want = NULL, *have = read_all("deploy/doc/reference/agent-options.md");
 	size_t n;
 	FILE *f = open_memstream(&want, &n);
 	agent_config_document(f);
 	fclose(f);
 	ck_assert_msg(strcmp(want, have) == 0,
-		      "deploy/agent-settings.md is not what the tables say");
+		      "deploy/doc/reference/agent-options.md is not what the tables say");
 
 	const struct settings *const tables[] = { &agent_settings, &webhook_settings,
 						  &output_settings };

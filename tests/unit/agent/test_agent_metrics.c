@@ -192,17 +192,17 @@ START_TEST(documented)
 {
 	agent_metrics_document(&out);
 	if (getenv("TWINRING_WRITE_DOCS") != NULL) {
-		FILE *f = fopen("deploy/agent-metrics.md", "w");
+		FILE *f = fopen("deploy/doc/reference/agent-metrics.md", "w");
 		ck_assert_ptr_nonnull(f);
 		fwrite(out.p, 1, out.n, f);
 		fclose(f);
 	}
-	FILE *f = fopen("deploy/agent-metrics.md", "r");
+	FILE *f = fopen("deploy/doc/reference/agent-metrics.md", "r");
 	ck_assert_ptr_nonnull(f);
 	size_t n = fread(text, 1, sizeof(text), f);
 	fclose(f);
 	ck_assert_msg(slice_eq(scratch_slice(&out), (struct slice){ text, n }),
-		      "deploy/agent-metrics.md is not what the table says");
+		      "deploy/doc/reference/agent-metrics.md is not what the table says");
 }
 END_TEST
 

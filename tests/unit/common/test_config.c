@@ -890,17 +890,18 @@ START_TEST(every_option_is_documented)
 {
 	bool writes = getenv("TWINRING_WRITE_DOCS") != NULL;
 	if (writes) {
-		FILE *f = fopen("deploy/settings.md", "w");
+		FILE *f = fopen("deploy/doc/reference/proxy-options.md", "w");
 		ck_assert_ptr_nonnull(f);
 		spec_document(f);
 		fclose(f);
 	}
-	char *want = NULL, *have = read_all("deploy/settings.md");
+	char *want = NULL, *have = read_all("deploy/doc/reference/proxy-options.md");
 	size_t n;
 	FILE *f = open_memstream(&want, &n);
 	spec_document(f);
 	fclose(f);
-	ck_assert_msg(strcmp(want, have) == 0, "deploy/settings.md is not what the tables say");
+	ck_assert_msg(strcmp(want, have) == 0,
+		      "deploy/doc/reference/proxy-options.md is not what the tables say");
 
 	const struct settings *const tables[] = { &config_settings, &proxy_settings,
 						  &listener_settings };

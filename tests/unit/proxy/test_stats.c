@@ -480,7 +480,7 @@ static void doc_path(char *path, size_t size)
 	ck_assert_int_gt(n, 0);
 	exe[n] = 0;
 	for (int i = 0; i < 6; i++) *strrchr(exe, '/') = 0;
-	snprintf(path, size, "%s/deploy/metrics.md", exe);
+	snprintf(path, size, "%s/deploy/doc/reference/metrics.md", exe);
 }
 
 START_TEST(documentation_is_up_to_date)
@@ -501,7 +501,7 @@ START_TEST(documentation_is_up_to_date)
 	size_t n = fread(have, 1, out.n + 1, f);
 	fclose(f);
 	ck_assert_msg(n == out.n && memcmp(have, out.p, n) == 0,
-		      "deploy/metrics.md is old: make docs");
+		      "deploy/doc/reference/metrics.md is old: make docs");
 	free(have);
 }
 END_TEST

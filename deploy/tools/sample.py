@@ -8,7 +8,7 @@ have written there stays as it is.
 import re
 from pathlib import Path
 
-HERE = Path(__file__).parent
+DEPLOY = Path(__file__).resolve().parents[1]
 SECTIONS = {"proxy": "proxy:", "listener": "listeners:", "pool": "pools:"}  # to their place in the sample
 ROW = re.compile(r"^\| `(\w+)` \| [^|]* \| ([^|]*) \| [^|]* \| (.*) \|$", re.M)
 
@@ -20,9 +20,9 @@ def find(lines, name, start=0):
 
 
 def main():
-    path = HERE / "samples/twinring.yml"
+    path = DEPLOY / "samples/twinring.yml"
     lines = path.read_text(encoding="utf-8").splitlines()
-    manual = (HERE / "settings.md").read_text(encoding="utf-8")
+    manual = (DEPLOY / "doc/reference/proxy-options.md").read_text(encoding="utf-8")
     for title, top in SECTIONS.items():
         at = lines.index(top)
         section = manual.partition(f"\n## {title}\n")[2].partition("\n## ")[0]

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """recording.py - record a terminal while a cache grows under load, and print it as an SVG.
 
-    make recording        writes deploy/doc/expand.svg
+    make recording        writes deploy/doc/images/expand.svg
 
 Everything in the picture is real: four memcached servers, an agent, a proxy, an application that reads
 without a pause, and what twinringctl prints on a terminal. The SVG plays in real time, and begins in the

@@ -9,7 +9,7 @@ import re
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
-HEAD = r""".\" Made by deploy/man5.py from deploy/settings.md; do not edit.
+HEAD = r""".\" Made by deploy/tools/man5.py from deploy/doc/reference/proxy-options.md; do not edit.
 .TH TWINRING\-PROXY.YML 5 "" "Twinring" "File Formats"
 .SH NAME
 twinring\-proxy.yml \- configuration of twinring\-proxy
@@ -111,7 +111,7 @@ def body(lines):
 
 
 def main():
-    with open(os.path.join(HERE, "settings.md"), encoding="utf-8") as f:
+    with open(os.path.join(HERE, "../doc/reference/proxy-options.md"), encoding="utf-8") as f:
         lines = f.read().splitlines()
     first = next(i for i, line in enumerate(lines) if line.startswith("## "))
     print(HEAD + "\n".join(body(lines[first:])) + "\n" + TAIL, end="")

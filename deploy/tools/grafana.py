@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""grafana.py - writes the dashboards in deploy/grafana/. With --check: says which ones are old.
+"""grafana.py - writes the dashboards in deploy/monitoring/grafana/. With --check: says which ones are old.
 
 Each dashboard is a list of lines, each line a list of panels, which share its width. What is wrong comes
 first: figures that are green, and 0 or "yes", while all is well.
@@ -9,7 +9,7 @@ import json
 import sys
 from pathlib import Path
 
-FOLDER = Path(__file__).parent / "grafana"
+FOLDER = Path(__file__).resolve().parents[1] / "monitoring/grafana"
 SOURCE = {"type": "prometheus", "uid": "${source}"}
 WIDTH = 24  # of Grafana's grid
 
@@ -252,7 +252,7 @@ def main():
         if sys.argv[1:] != ["--check"]:
             path.write_text(text)
         elif not path.exists() or path.read_text() != text:
-            print(f"deploy/grafana/{name}.json is old: make docs")
+            print(f"deploy/monitoring/grafana/{name}.json is old: make docs")
             old = 1
     return old
 

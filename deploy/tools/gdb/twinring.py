@@ -1,6 +1,6 @@
 """twinring.py - gdb commands for twinring-proxy: a core file, or a process that runs.
 
-    gdb -x deploy/gdb/twinring.py build/release/twinring-proxy CORE
+    gdb -x deploy/tools/gdb/twinring.py build/release/twinring-proxy CORE
     (gdb) twinring clients
 
 `twinring servers` and `twinring clients` print the addresses of requests for `twinring request`. Ages

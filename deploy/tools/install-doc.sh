@@ -1,0 +1,61 @@
+#!/bin/sh
+# install-doc.sh - installs the manual, the samples and the files for monitoring into one folder.
+# The folder has another layout than the source, so the links of each page are rewritten.
+#
+#   deploy/tools/install-doc.sh FOLDER             for `make install`
+#   deploy/tools/install-doc.sh --debian FOLDER    for a Debian package, whose samples are in examples/
+#   deploy/tools/install-doc.sh --list             only print the paths that `make install` gets
+set -eu
+umask 022
+mode=install
+case $1 in --debian | --list) mode=${1#--} && shift ;; esac
+case ${1:-/} in /*) folder=${1:-} ;; *) folder=$PWD/$1 ;; esac
+cd "$(dirname "$0")/../.."
+
+# Prints "SOURCE TARGET" for each file. A third word marks a file that another tool installs.
+layout() {
+	echo README.md README.md
+	if [ "$mode" = debian ]; then
+		samples=examples
+		echo LICENSE copyright debhelper
+		echo deploy/debian/changelog changelog.gz debhelper
+	else
+		samples=samples
+		echo LICENSE LICENSE
+		echo deploy/debian/changelog changelog
+	fi
+	find deploy/doc deploy/samples deploy/monitoring/*/ -type f | sort |
+		sed "s,^deploy/\(.*\),& \1,; s, monitoring/, ,; s, samples/, $samples/,"
+}
+
+moved() { grep -v '^#' deploy/tools/moved-pages.txt; }
+
+# Prints the page that stands at an old path. The arguments are the pages that replace it.
+page_of_links() {
+	printf '# This page has moved\n\n'
+	for page; do printf -- '- [%s](%s)\n' "$(sed -n '1s/^# //p' "$folder/$page")" "$page"; done
+	printf '\nAll pages: [contents](doc/README.md).\n'
+}
+
+if [ "$mode" = list ]; then
+	layout | cut -d ' ' -f 2
+	moved | cut -d ' ' -f 1
+	exit
+fi
+
+files=$(layout)
+echo "$files" | while read -r source target installer; do
+	[ -z "$installer" ] || continue
+	install -D -m 644 "$source" "$folder/$target"
+	case $source in *.md)
+		echo "$files" | awk -v source="$source" -v target="$target" \
+			-f deploy/tools/relink.awk - "$source" >"$folder/$target" ;;
+	esac
+done
+moved | while read -r old new; do
+	# shellcheck disable=SC2086 # several pages may replace one
+	case $old in
+	*.md) page_of_links $new >"$folder/$old" ;;
+	*) ln -sf "$new" "$folder/$old" ;;
+	esac
+done
