@@ -2,7 +2,7 @@
 MODE    ?= release
 B       := build/$(MODE)
 PREFIX  ?= /usr/local
-VERSION := 0.1.0
+VERSION := 0.2.0
 
 CFLAGS ?= -O2 -g
 ifeq ($(MODE),fuzz)
@@ -59,6 +59,9 @@ $(B)/%.o: %.c
 	$(call say,CC)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) -c -o $@ $<
+
+# make does not see that a flag has changed: what names the version depends on this file.
+$(call obj,$(shell grep -rls --include='*.c' TWINRING_VERSION agent common proxy tests/unit)): Makefile
 
 $(PAGE): $(wildcard common/net/page/*)
 	$(call say,EMBED)
