@@ -8,9 +8,14 @@
 #include "common/base/memory.h"
 #include "common/net/net.h"
 #include "common/model/pool/pool_text.h"
+#include "proxy/process/config_watch.h"
 #include "proxy/process/control/exporter.h"
-#include "proxy/process/proxy.h"
+#include "proxy/process/control/hooks.h"
 #include "proxy/process/options.h"
+#include "proxy/process/proxy.h"
+#include "proxy/process/reload.h"
+#include "proxy/process/takeover.h"
+#include "proxy/process/where.h"
 
 static void print_issues(const struct config_issues *issues)
 {
@@ -124,7 +129,7 @@ static void on_alone(void *ctx)
 static void on_ready(struct proxy *p, void *ctx)
 {
 	struct start *start = ctx;
-	if (start->channel >= 0) takeover_ready(p, start->channel, on_alone, start);
+	if (start->channel >= 0) takeover_ready(p, start->channel, proxy_drain, on_alone, start);
 	log_notice("twinring-proxy " TWINRING_VERSION " serves with %u threads", p->worker_count);
 	if (start->options->daemonize) daemon_ready(&start->ready_fd);
 	else if (!start->options->nutcracker) print_ready(p);
@@ -158,7 +163,7 @@ static int serve(const struct options *o, struct config *c)
 	daemon_raise_nofile();
 	struct proxy p;
 	int status = 0;
-	enum err e = proxy_init(&p, o, c, &at);
+	enum err e = proxy_init(&p, o, c, &control_hooks, &at);
 	net_inherited_close();
 	if (e == ERR_NONE) {
 		p.succeeds = start.channel >= 0;

@@ -5,6 +5,8 @@
  * one, changes a ConfigMap by renaming a link in the middle of that way. Events only say when to
  * look: the contents decide whether there is a reload. A slow timer looks as well, because inotify
  * does not see what another host writes to a network file system. */
+#include "proxy/process/config_watch.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <sys/inotify.h>
@@ -15,7 +17,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/ring/hash.h"
-#include "proxy/process/proxy.h"
+#include "proxy/process/options.h"
 
 #define DEFAULT_DUMP_ROOT "/var/mcrouter/config"
 #define FOLDER_EVENTS	  (IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO | IN_ONLYDIR)
@@ -35,6 +37,7 @@ struct watched_name {
 
 struct config_files {
 	struct proxy *proxy;
+	config_reload_fn reload;
 	struct sources tried; /* by the last load, whether it took them or not */
 	int fd;		      /* inotify; -1: none */
 	struct io_watch events;
@@ -252,7 +255,7 @@ static void on_look(int fd, short what, void *owner)
 	io_timer_set(&f->look, f->blind_errno ? LOOK_BLIND_US : LOOK_US);
 	if (!sources_have_changed(&f->tried)) {
 		if (p->process.config_ok) copy_confirm(f);
-	} else if (f->reloads) proxy_reload(p, &at);
+	} else if (f->reloads) f->reload(p, &at);
 }
 
 void config_files_tried(struct config_files *f, const struct sources *sources)
@@ -278,7 +281,7 @@ static void inotify_start(struct config_files *f)
 	io_watch_set(&f->events, IO_READ);
 }
 
-struct config_files *config_files_new(struct proxy *p)
+struct config_files *config_files_new(struct proxy *p, config_reload_fn reload)
 {
 	const struct options *o = p->options;
 	struct stat st;
@@ -288,9 +291,11 @@ struct config_files *config_files_new(struct proxy *p)
 	    !S_ISDIR(st.st_mode))
 		return NULL;
 	struct config_files *f = xmalloc(sizeof(*f));
-	*f = (struct config_files){
-		.proxy = p, .fd = -1, .reloads = !o->never_reloads, .copy = copy_path(o)
-	};
+	*f = (struct config_files){ .proxy = p,
+				    .reload = reload,
+				    .fd = -1,
+				    .reloads = !o->never_reloads,
+				    .copy = copy_path(o) };
 	io_timer_init(&f->look, &p->loop, on_look, f);
 	if (f->reloads) inotify_start(f);
 	if (p->config->sources.is_closed) {

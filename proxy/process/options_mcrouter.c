@@ -1,4 +1,5 @@
-/* options_mcrouter.c - the command line of mcrouter, when the program is called by that name. */
+#include "proxy/process/options_mcrouter.h"
+
 #include <fcntl.h>
 #include <getopt.h>
 #include <stdlib.h>
@@ -8,7 +9,6 @@
 #include "common/base/memory.h"
 #include "common/net/net.h"
 #include "common/ring/hash.h"
-#include "proxy/process/options.h"
 
 enum kind {
 	TOGGLE,	  /* bool; "=0" takes it back          */

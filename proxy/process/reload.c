@@ -1,4 +1,5 @@
-/* reload.c - read the configuration again, while the proxy serves. */
+#include "proxy/process/reload.h"
+
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,8 +8,9 @@
 #include "common/base/daemon.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "proxy/process/control/exporter.h"
-#include "proxy/process/proxy.h"
+#include "proxy/process/config_watch.h"
+#include "proxy/process/options.h"
+#include "proxy/process/publish.h"
 
 bool proxy_override(const struct options *o, struct config *c, struct err_at *where_out)
 {
@@ -72,14 +74,6 @@ static void proxy_keep_fixed(const struct proxy *p, struct config *c)
 	c->proxy.threads = p->worker_count;
 }
 
-enum err proxy_export(struct proxy *p, struct err_at *where_out)
-{
-	const struct proxy_spec *spec = &p->config->proxy;
-	enum err e = exporter_listen(p->exporter, EXPORTER_JSON, &spec->stats, where_out);
-	if (e != ERR_NONE) return e;
-	return exporter_listen(p->exporter, EXPORTER_HTTP, &spec->metrics, where_out);
-}
-
 static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err_at *where_out)
 {
 	enum err e = listeners_open(&p->listeners, c, where_out);
@@ -98,7 +92,7 @@ static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err
 	config_free(&old);
 	listeners_start(&p->listeners);
 	struct err_at at = { 0 };
-	if (proxy_export(p, &at) != ERR_NONE)
+	if (p->hooks->open_ports(p, &at) != ERR_NONE)
 		log_error("stats stay where they were: %s: %s", at.where, at.why);
 	return ERR_NONE;
 }

@@ -13,6 +13,8 @@
  *	old: {"client": ADDRESS, ...} with a descriptor, for each; or {"stop": true}
  * The channel lasts as long as the old process.
  */
+#include "proxy/process/takeover.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -30,9 +32,9 @@
 #include "common/base/scratch.h"
 #include "common/net/net.h"
 #include "proxy/worker/client.h"
-#include "proxy/process/control/socket.h"
-#include "proxy/process/control/exporter.h"
-#include "proxy/process/proxy.h"
+#include "proxy/process/lease.h"
+#include "proxy/process/publish.h"
+#include "proxy/process/saved_topology.h"
 
 enum {
 	CHILD_FD = 3, /* where the new process finds its end of the channel */
@@ -53,6 +55,7 @@ struct takeover {
 	bool lost;		  /* old: ... or would, but nobody takes them */
 	void (*alone)(void *ctx); /* new: the old process has ended */
 	void *ctx;
+	void (*stop)(struct proxy *p); /* new: the old process was told to stop */
 };
 
 extern char **environ;
@@ -171,7 +174,6 @@ static void takeover_send_sockets(const struct proxy *p, int channel)
 {
 	const struct proxy_spec *spec = &p->config->proxy;
 	const struct listen_spec *ports[] = { &spec->stats, &spec->metrics };
-	static const enum exporter_port which[] = { EXPORTER_JSON, EXPORTER_HTTP };
 	for (uint32_t i = 0; i < p->listeners.count; i++) {
 		const struct listener *l = p->listeners.by_number[i];
 		if (!l) continue;
@@ -179,7 +181,7 @@ static void takeover_send_sockets(const struct proxy *p, int channel)
 			      (struct slice){ 0 }, l->fd);
 	}
 	for (int i = 0; i < 2; i++) {
-		int fd = exporter_fd(p->exporter, which[i]);
+		int fd = p->hooks->port_fd(p, ports[i]);
 		if (fd < 0 || !ports[i]->text) continue;
 		takeover_send(channel, json_pack("{s:s}", "socket", ports[i]->text),
 			      (struct slice){ 0 }, fd);
@@ -195,7 +197,7 @@ static void takeover_leave(struct proxy *p, int pid)
 	log_notice("process %d serves: clients go over to it", pid);
 	p->takeover->leaving = p->stopping = true;
 	listeners_leave(&p->listeners);
-	exporter_free(&p->exporter);
+	p->hooks->close_ports(p);
 	for (uint32_t i = 0; i < p->worker_count; i++)
 		mailbox_post(&p->workers[i]->mail, &(struct mail){ .kind = WORKER_LEAVE });
 	io_timer_set(&p->deadline, p->config->proxy.shutdown_timeout_ms * 1000ull);
@@ -204,7 +206,7 @@ static void takeover_leave(struct proxy *p, int pid)
 static void takeover_failed(struct proxy *p)
 {
 	takeover_free(p);
-	if (p->control) proxy_control_stay(p);
+	if (p->control) p->hooks->stay(p);
 	log_error("the new process ended before it was ready: this one goes on");
 }
 
@@ -254,7 +256,7 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out)
 	takeover_watch(p, ends[0], takeover_on_new);
 	p->takeover->old = true;
 	takeover_send_sockets(p, ends[0]);
-	if (p->control) proxy_control_leave(p);
+	if (p->control) p->hooks->leave(p);
 	takeover_send(ends[0], json_pack("{s:b}", "begin", 1), (struct slice){ 0 }, -1);
 	return ERR_NONE;
 }
@@ -360,8 +362,9 @@ static void takeover_on_old(int fd, short what, void *owner)
 		bool stop = json_is_true(json_object_get(head, "stop"));
 		json_decref(head);
 		if (stop) {
+			void (*drain)(struct proxy *) = p->takeover->stop;
 			takeover_free(p);
-			proxy_drain(p);
+			drain(p);
 			return;
 		}
 		if (gone) takeover_alone(p);
@@ -414,9 +417,11 @@ void takeover_await_agent(struct proxy *p)
 	while (!p->stopped && !proxy_all_adopted(p)) io_loop_turn(&p->loop);
 }
 
-void takeover_ready(struct proxy *p, int channel, void (*alone)(void *ctx), void *ctx)
+void takeover_ready(struct proxy *p, int channel, void (*stop)(struct proxy *p),
+		    void (*alone)(void *ctx), void *ctx)
 {
 	takeover_watch(p, channel, takeover_on_old);
+	p->takeover->stop = stop;
 	p->takeover->alone = alone;
 	p->takeover->ctx = ctx;
 	takeover_send(channel, json_pack("{s:i}", "ready", (int)getpid()), (struct slice){ 0 }, -1);

@@ -1,4 +1,4 @@
-#include "proxy/process/proxy.h"
+#include "proxy/process/control/methods.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +8,13 @@
 #include "common/base/memory.h"
 #include "common/model/pool/pool_text.h"
 #include "proxy/core/trace.h"
-#include "proxy/process/control/socket.h"
+#include "proxy/process/control/notable_json.h"
+#include "proxy/process/lease.h"
+#include "proxy/process/proxy.h"
+#include "proxy/process/publish.h"
+#include "proxy/process/saved_topology.h"
+#include "proxy/process/takeover.h"
+#include "proxy/stats/stats.h"
 
 enum { ADOPT_WAIT_MS = 2000, ADOPT_POLL_US = 50, LEASE_MAX_MS = 86400000 };
 
@@ -409,82 +415,6 @@ void proxy_control_health(struct proxy *p)
 
 /* --- slow requests, hot keys --------------------------------------------------------------- */
 
-/* Printable, as keys may have any bytes. */
-static json_t *noted_key_json(const struct noted_key *key)
-{
-	struct scratch raw = { 0 }, text = { 0 };
-	noted_key_put(key, &raw);
-	scratch_put_printable(&text, scratch_slice(&raw), raw.n * 4);
-	json_t *out = json_stringn(text.p ? text.p : "", text.n);
-	scratch_fini(&raw);
-	scratch_fini(&text);
-	return out;
-}
-
-struct pool_slow {
-	const char *pool;
-	struct slow_request request;
-};
-
-static int pool_slow_cmp(const void *a, const void *b)
-{
-	const struct slow_request *x = &((const struct pool_slow *)a)->request;
-	const struct slow_request *y = &((const struct pool_slow *)b)->request;
-	if (x->at_ms != y->at_ms) return x->at_ms < y->at_ms ? 1 : -1;
-	return (x->id < y->id) - (x->id > y->id);
-}
-
-static json_t *pool_slow_json(const struct pool_slow *s)
-{
-	const struct slow_request *r = &s->request;
-	char client[NET_NAME_MAX], server[sizeof(r->server)];
-	net_addr_name(&r->client, client);
-	memcpy(server, r->server, sizeof(server));
-	text_make_valid(server);
-	return json_pack("{s:I, s:s, s:s, s:o, s:i, s:s, s:I, s:I, s:s, s:s?}", "at_ms",
-			 (json_int_t)r->at_ms, "pool", s->pool, "command", r->info->name, "key",
-			 noted_key_json(&r->key), "keys", (int)r->key_count, "server", server,
-			 "took_us", (json_int_t)r->took_us, "server_us", (json_int_t)r->server_us,
-			 "client", client, "error", r->err ? err_text(r->err) : NULL);
-}
-
-/* The newest first, of all pools together as many as one pool keeps. */
-static json_t *slow_json(const struct snapshot *s)
-{
-	uint32_t pools = s ? s->topology->pool_count : 0, count = 0;
-	struct pool_slow *all = NULL;
-	struct slow_request *list = xcalloc(NOTABLE_SLOW, sizeof(*list));
-	for (uint32_t p = 0; p < pools; p++) {
-		uint32_t n = notable_slow(s->pools[p].stats->notable, list);
-		all = xreallocarray(all, count + n + 1, sizeof(*all));
-		for (uint32_t i = 0; i < n; i++)
-			all[count++] = (struct pool_slow){ s->pools[p].spec->name, list[i] };
-	}
-	if (count > 0) qsort(all, count, sizeof(*all), pool_slow_cmp);
-	json_t *out = json_array();
-	for (uint32_t i = 0; i < count && i < NOTABLE_SLOW; i++)
-		json_array_append_new(out, pool_slow_json(&all[i]));
-	free(list);
-	free(all);
-	return out;
-}
-
-/* Pool by pool, the hottest key first. */
-static json_t *hot_json(const struct snapshot *s)
-{
-	struct hot_share list[NOTABLE_HOT];
-	json_t *out = json_array();
-	for (uint32_t p = 0; s && p < s->topology->pool_count; p++) {
-		uint32_t n = notable_hot(s->pools[p].stats->notable, clock_now_us(), list);
-		for (uint32_t i = 0; i < n; i++)
-			json_array_append_new(out, json_pack("{s:s, s:o, s:f}", "pool",
-							     s->pools[p].spec->name, "key",
-							     noted_key_json(&list[i].key),
-							     "percent", list[i].percent));
-	}
-	return out;
-}
-
 static enum err control_slow(void *ctx, const json_t *params, json_t **result_out,
 			     struct err_at *where_out)
 {
@@ -501,179 +431,6 @@ static enum err control_hot(void *ctx, const json_t *params, json_t **result_out
 	(void)where_out;
 	*result_out = json_pack("{s:o}", "hot", hot_json(((struct proxy *)ctx)->snapshot));
 	return ERR_NONE;
-}
-
-/* --- the web page -------------------------------------------------------------------------- */
-
-/* {"from": "proxy", "name", "version", "at_ms", "serial", "words", "status": {"pools"}, "servers"}:
- * the shape that the agent's page has, with what a proxy knows. */
-
-/* The pool of this name in a list; NULL: it is not there. */
-static const json_t *describe_find(const json_t *pools, const char *name)
-{
-	size_t i;
-	const json_t *pool;
-	json_array_foreach (pools, i, pool) {
-		const char *is = json_string_value(json_object_get(pool, "pool"));
-		if (is && strcmp(is, name) == 0) return pool;
-	}
-	return NULL;
-}
-
-static const char *describe_state(const struct pool_server *s)
-{
-	if (s->spec->ejected) return "out";
-	return stats_server_sum(s->stats, SERVER_tko_workers) > 0 ? "failing" : "up";
-}
-
-static json_t *describe_server(const struct pool_server *s, json_t *share, json_t *traffic)
-{
-	return json_pack("{s:s, s:o, s:i, s:s, s:n, s:n, s:o, s:n, s:o}", "server",
-			 s->spec->ring_name, "address", address_json(s->spec), "weight",
-			 (int)s->spec->weight, "state", describe_state(s), "since", "why",
-			 "share_percent", share, "next_share_percent", "traffic",
-			 traffic ? json_incref(traffic) : json_null());
-}
-
-/* `same`: the pool in the answer before, by the same snapshot; its shares still hold. NULL: compute
- * them. */
-static json_t *describe_servers(const struct server_pool *pool, const json_t *traffic,
-				const json_t *same)
-{
-	const json_t *measured = json_object_get(traffic, pool->spec->name);
-	const json_t *before = json_object_get(same, "servers");
-	json_t *hits = json_object_get(measured, "hit_percent"), *list = json_array();
-	bool random = pool->spec->distribution == RING_RANDOM;
-	double *shares = same || random ? NULL : ring_shares(pool->ring, pool->spec->server_count);
-	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
-		const struct pool_server *s = &pool->servers[i];
-		json_t *known = json_object_get(json_array_get(before, i), "share_percent");
-		json_t *share = shares ? json_real(shares[i]) : known ? json_incref(known) : NULL;
-		json_array_append_new(
-		    list, describe_server(s, share ? share : json_null(),
-					  json_object_get(json_object_get(measured, "servers"),
-							  s->spec->ring_name)));
-	}
-	free(shares);
-	return json_pack("{s:s, s:o, s:o}", "pool", pool->spec->name, "hit_percent",
-			 hits ? json_incref(hits) : json_null(), "servers", list);
-}
-
-/* {"pool", "word", "color", "lines", "moved_percent"} */
-static json_t *describe_story(const struct server_pool *pool)
-{
-	const struct pool_spec *spec = pool->spec;
-	json_t *lines = json_array();
-	const char *word = "OK", *color = "green";
-	for (uint32_t i = 0; i < spec->server_count; i++) {
-		const struct pool_server *s = &pool->servers[i];
-		const char *state = describe_state(s);
-		if (strcmp(state, "up") == 0) continue;
-		word = "DEGRADED";
-		color = "red";
-		json_array_append_new(
-		    lines, json_sprintf("%s %s", s->spec->ring_name,
-					strcmp(state, "out") == 0
-					    ? "is out of the ring, back when it answers again"
-					    : "does not answer: requests for its keys fail until "
-					      "it does. Look after that server"));
-	}
-	if (spec->transition) {
-		if (json_array_size(lines) == 0) {
-			word = "MOVING";
-			color = "yellow";
-		}
-		json_array_append_new(lines, json_string("keys are moving; the agent's page and "
-							 "twinringctl status say how far"));
-	}
-	if (json_array_size(lines) == 0)
-		json_array_append_new(lines, json_sprintf("%u server%s", spec->server_count,
-							  spec->server_count == 1 ? "" : "s"));
-	return json_pack("{s:s, s:s, s:s, s:o, s:n}", "pool", spec->name, "word", word, "color",
-			 color, "lines", lines, "moved_percent");
-}
-
-/* What is wrong with the process itself. */
-static json_t *describe_troubles(const struct proxy *p)
-{
-	json_t *out = json_array();
-	if (p->process.draining)
-		json_array_append_new(out, json_string("this proxy is shutting down"));
-	if (proxy_is_fenced(p))
-		json_array_append_new(out, json_string("the topology may be out of date, and not "
-						       "all is served: look after the agent"));
-	if (!p->process.config_ok)
-		json_array_append_new(out, json_string("the configuration was refused, and the one "
-						       "before stays in force: see the log"));
-	if (p->no_pool[0]) json_array_append_new(out, json_string(p->no_pool));
-	if (p->unsaved[0])
-		json_array_append_new(out, json_sprintf("the topology is not kept for the next "
-							"start: %s",
-							p->unsaved));
-	return out;
-}
-
-/* As report_words() of the agent. */
-static json_t *describe_words(const struct proxy *p, json_t *stories)
-{
-	json_t *troubles = describe_troubles(p), *text = NULL;
-	const char *color = json_array_size(troubles) > 0 ? "yellow" : "green";
-	const char *word = json_array_size(troubles) > 0 ? "ATTENTION" : "OK";
-	size_t i, count = json_array_size(stories);
-	const json_t *story;
-	json_t *sum = json_sprintf("%zu pool%s", count, count == 1 ? "" : "s");
-	json_array_foreach (stories, i, story) {
-		const char *is = json_string_value(json_object_get(story, "color"));
-		if (strcmp(is, "green") == 0 || strcmp(color, "red") == 0) continue;
-		if (strcmp(is, "red") != 0 && text) continue;
-		color = is;
-		word = json_string_value(json_object_get(story, "word"));
-		json_decref(text);
-		text = json_sprintf(
-		    "%s: %s", json_string_value(json_object_get(story, "pool")),
-		    json_string_value(json_array_get(json_object_get(story, "lines"), 0)));
-	}
-	if (!text && json_array_size(troubles) > 0) text = json_copy(json_array_get(troubles, 0));
-	if (!text) text = json_sprintf("%s, all servers answer", json_string_value(sum));
-	return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "word", word, "color", color, "text",
-			 text, "pools", stories, "hosts", troubles, "sum", sum);
-}
-
-/* Slow requests or hot keys for the page, which has no password. Takes `list`. */
-static json_t *describe_keys(const struct proxy *p, json_t *list)
-{
-	size_t i;
-	json_t *item;
-	if (p->config->proxy.page_keys) return list;
-	json_array_foreach (list, i, item)
-		json_object_set_new(item, "key", json_string("(hidden)"));
-	return list;
-}
-
-json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
-{
-	const struct proxy *p = ctx;
-	const struct snapshot *s = p->snapshot;
-	json_t *stories = json_array(), *servers = json_array(), *pools = json_array();
-	/* There is none while the proxy starts. */
-	json_int_t serial = s ? (json_int_t)s->serial : 0;
-	bool same = json_integer_value(json_object_get(last, "serial")) == serial;
-	const json_t *before = same ? json_object_get(last, "servers") : NULL;
-	for (uint32_t i = 0; s && i < s->topology->pool_count; i++) {
-		const struct server_pool *pool = &s->pools[i];
-		const char *name = pool->spec->name;
-		json_array_append_new(stories, describe_story(pool));
-		json_array_append_new(servers,
-				      describe_servers(pool, traffic, describe_find(before, name)));
-		json_array_append_new(pools, json_pack("{s:s, s:i}", "pool", name, "servers",
-						       (int)pool->spec->server_count));
-	}
-	return json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:{s:o}, s:o, s:o, s:o}", "from", "proxy",
-			 "name", p->client_name, "version", TWINRING_VERSION, "at_ms",
-			 (json_int_t)(clock_wall_us() / 1000), "serial", serial, "words",
-			 describe_words(p, stories), "status", "pools", pools, "servers", servers,
-			 "slow", describe_keys(p, slow_json(s)), "hot",
-			 describe_keys(p, hot_json(s)));
 }
 
 /* --- the rest ------------------------------------------------------------------------------ */
@@ -775,7 +532,7 @@ static enum err control_takeover(void *ctx, const json_t *params, json_t **resul
 	return takeover_begin(ctx, where_out);
 }
 
-static const struct control_ops ops = {
+const struct control_ops control_methods = {
 	.hello = control_hello,
 	.topology_apply = control_apply,
 	.topology_show = control_topology_show,
@@ -792,116 +549,3 @@ static const struct control_ops ops = {
 	.shutdown = control_shutdown,
 	.takeover = control_takeover,
 };
-
-enum err proxy_control_start(struct proxy *p, const char *path, struct err_at *where_out)
-{
-	const char *group = p->config->proxy.control_group;
-	return control_new(&p->loop, path, group, &ops, p, &p->control, where_out);
-}
-
-void proxy_control_restore_files(struct proxy *p)
-{
-	if (p->left) return;
-	if (control_restore_files(p->control) && p->pushed) proxy_save(p);
-}
-
-void proxy_control_leave(struct proxy *p)
-{
-	p->left = true;
-	control_leave(p->control);
-}
-
-void proxy_control_stay(struct proxy *p)
-{
-	p->left = false;
-	proxy_control_restore_files(p);
-}
-
-void proxy_control_stop(struct proxy *p)
-{
-	control_free(&p->control);
-}
-
-/* --- auto_eject_hosts: servers that fail leave their ring for a while ---------------------- */
-
-static struct local_ejection *ejections_find(const struct ejections *e, const char *pool,
-					     const char *server)
-{
-	struct local_ejection *x;
-	LIST_FOREACH (x, &e->list, list) {
-		if (strcmp(x->pool, pool) == 0 && strcmp(x->server, server) == 0) return x;
-	}
-	return NULL;
-}
-
-static void ejection_free(struct local_ejection *x)
-{
-	LIST_REMOVE(x, list);
-	free(x->pool);
-	free(x->server);
-	free(x->failing);
-	free(x);
-}
-
-bool ejections_report(struct ejections *e, const struct pool_spec *pool, const char *server,
-		      uint32_t worker, bool failing, uint64_t now_us)
-{
-	struct local_ejection *x = ejections_find(e, pool->name, server);
-	if (x) {
-		x->failing[worker] = failing;
-		return false;
-	}
-	if (!failing || !pool->auto_eject_hosts) return false;
-	x = calloc(1, sizeof(*x));
-	if (!x || !(x->pool = strdup(pool->name)) || !(x->server = strdup(server)) ||
-	    !(x->failing = calloc(e->worker_count, 1)))
-		abort();
-	x->failing[worker] = true;
-	x->since_us = now_us;
-	x->until_us = now_us + pool->server_retry_timeout_ms * 1000ull;
-	LIST_INSERT_HEAD(&e->list, x, list);
-	log_warn("pool %s: server %s leaves the ring for at least %u ms", pool->name, server,
-		 pool->server_retry_timeout_ms);
-	return true;
-}
-
-static bool ejection_may_end(const struct local_ejection *x, uint32_t worker_count, uint64_t now_us)
-{
-	for (uint32_t i = 0; i < worker_count; i++)
-		if (x->failing[i]) return false;
-	return now_us >= x->until_us;
-}
-
-bool ejections_expire(struct ejections *e, uint64_t now_us)
-{
-	bool any = false;
-	struct local_ejection *x, *next;
-	LIST_FOREACH_SAFE (x, &e->list, list, next) {
-		if (!ejection_may_end(x, e->worker_count, now_us)) continue;
-		log_notice("pool %s: server %s is back in the ring", x->pool, x->server);
-		ejection_free(x);
-		any = true;
-	}
-	return any;
-}
-
-void ejections_mark(const struct ejections *e, struct topology *t)
-{
-	for (uint32_t p = 0; p < t->pool_count; p++) {
-		struct pool_spec *pool = &t->pools[p];
-		for (uint32_t i = 0; pool->auto_eject_hosts && i < pool->server_count; i++) {
-			struct server_spec *s = &pool->servers[i];
-			if (!ejections_find(e, pool->name, s->ring_name)) continue;
-			s->ejected = true;
-			s->held = false; /* its keys have moved: nothing is left to wait for */
-		}
-	}
-}
-
-void ejections_fini(struct ejections *e)
-{
-	struct local_ejection *x, *next;
-	LIST_FOREACH_SAFE (x, &e->list, list, next) {
-		ejection_free(x);
-	}
-}

@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/spec.h"
+#include "proxy/process/control/hooks.h"
 #include "proxy/process/proxy.h"
 #include "tests/sim/cluster/cache_server.h"
 #include "tests/sim/cluster/store_memory.h"
@@ -219,7 +220,8 @@ static void proxy_on_ready(struct proxy *p, void *ctx)
 static void *proxy_main(void *config)
 {
 	struct err_at at = { 0 };
-	enum err e = proxy_init(&cluster.proxy, &cluster.proxy_options, config, &at);
+	enum err e =
+	    proxy_init(&cluster.proxy, &cluster.proxy_options, config, &control_hooks, &at);
 	ck_assert_msg(e == ERR_NONE, "%s: %s", at.where, at.why);
 	proxy_run(&cluster.proxy, proxy_on_ready, NULL);
 	proxy_fini(&cluster.proxy);

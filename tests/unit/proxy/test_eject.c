@@ -1,5 +1,5 @@
 /* Local ejection: who leaves the ring, for how long, and what brings a server back. */
-#include "proxy/process/proxy.h"
+#include "proxy/process/auto_eject.h"
 
 #include <check.h>
 

@@ -1,0 +1,26 @@
+/* config_watch.h - watch the files of mcrouter's configuration, and keep the last good ones.
+ *
+ * Threads:   main only.
+ * Ownership: struct proxy owns its `struct config_files`.
+ * Errors:    are logged.
+ */
+#ifndef TWINRING_PROXY_PROCESS_CONFIG_WATCH_H
+#define TWINRING_PROXY_PROCESS_CONFIG_WATCH_H
+
+#include "proxy/process/state.h"
+
+typedef enum err (*config_reload_fn)(struct proxy *p, struct err_at *where_out);
+
+/* Watch the files of p->config, reload when they change, and keep a copy for the next start. NULL:
+ * the program is not called mcrouter. */
+struct config_files *config_files_new(struct proxy *p, config_reload_fn reload);
+/* A reload has read these files, whether it took them or not. `f` may be NULL. */
+void config_files_tried(struct config_files *f, const struct sources *sources);
+/* Keep a copy of the files of the configuration that is in force. `f` may be NULL. */
+void config_files_keep(struct config_files *f);
+void config_files_free(struct config_files **f);
+/* For a start whose files are broken: the last good configuration. NULL: there is none that may be
+ * used. Says on stderr what it does. */
+struct config *config_files_last_good(const struct options *o);
+
+#endif

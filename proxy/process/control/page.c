@@ -1,0 +1,179 @@
+#include "proxy/process/control/page.h"
+
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/model/pool/pool_text.h"
+#include "proxy/process/control/notable_json.h"
+#include "proxy/process/publish.h"
+
+/* {"from": "proxy", "name", "version", "at_ms", "serial", "words", "status": {"pools"}, "servers"}:
+ * the shape that the agent's page has, with what a proxy knows. */
+
+/* The pool of this name in a list; NULL: it is not there. */
+static const json_t *describe_find(const json_t *pools, const char *name)
+{
+	size_t i;
+	const json_t *pool;
+	json_array_foreach (pools, i, pool) {
+		const char *is = json_string_value(json_object_get(pool, "pool"));
+		if (is && strcmp(is, name) == 0) return pool;
+	}
+	return NULL;
+}
+
+static const char *describe_state(const struct pool_server *s)
+{
+	if (s->spec->ejected) return "out";
+	return stats_server_sum(s->stats, SERVER_tko_workers) > 0 ? "failing" : "up";
+}
+
+static json_t *describe_server(const struct pool_server *s, json_t *share, json_t *traffic)
+{
+	return json_pack("{s:s, s:o, s:i, s:s, s:n, s:n, s:o, s:n, s:o}", "server",
+			 s->spec->ring_name, "address", address_json(s->spec), "weight",
+			 (int)s->spec->weight, "state", describe_state(s), "since", "why",
+			 "share_percent", share, "next_share_percent", "traffic",
+			 traffic ? json_incref(traffic) : json_null());
+}
+
+/* `same`: the pool in the answer before, by the same snapshot; its shares still hold. NULL: compute
+ * them. */
+static json_t *describe_servers(const struct server_pool *pool, const json_t *traffic,
+				const json_t *same)
+{
+	const json_t *measured = json_object_get(traffic, pool->spec->name);
+	const json_t *before = json_object_get(same, "servers");
+	json_t *hits = json_object_get(measured, "hit_percent"), *list = json_array();
+	bool random = pool->spec->distribution == RING_RANDOM;
+	double *shares = same || random ? NULL : ring_shares(pool->ring, pool->spec->server_count);
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		const struct pool_server *s = &pool->servers[i];
+		json_t *known = json_object_get(json_array_get(before, i), "share_percent");
+		json_t *share = shares ? json_real(shares[i]) : known ? json_incref(known) : NULL;
+		json_array_append_new(
+		    list, describe_server(s, share ? share : json_null(),
+					  json_object_get(json_object_get(measured, "servers"),
+							  s->spec->ring_name)));
+	}
+	free(shares);
+	return json_pack("{s:s, s:o, s:o}", "pool", pool->spec->name, "hit_percent",
+			 hits ? json_incref(hits) : json_null(), "servers", list);
+}
+
+/* {"pool", "word", "color", "lines", "moved_percent"} */
+static json_t *describe_story(const struct server_pool *pool)
+{
+	const struct pool_spec *spec = pool->spec;
+	json_t *lines = json_array();
+	const char *word = "OK", *color = "green";
+	for (uint32_t i = 0; i < spec->server_count; i++) {
+		const struct pool_server *s = &pool->servers[i];
+		const char *state = describe_state(s);
+		if (strcmp(state, "up") == 0) continue;
+		word = "DEGRADED";
+		color = "red";
+		json_array_append_new(
+		    lines, json_sprintf("%s %s", s->spec->ring_name,
+					strcmp(state, "out") == 0
+					    ? "is out of the ring, back when it answers again"
+					    : "does not answer: requests for its keys fail until "
+					      "it does. Look after that server"));
+	}
+	if (spec->transition) {
+		if (json_array_size(lines) == 0) {
+			word = "MOVING";
+			color = "yellow";
+		}
+		json_array_append_new(lines, json_string("keys are moving; the agent's page and "
+							 "twinringctl status say how far"));
+	}
+	if (json_array_size(lines) == 0)
+		json_array_append_new(lines, json_sprintf("%u server%s", spec->server_count,
+							  spec->server_count == 1 ? "" : "s"));
+	return json_pack("{s:s, s:s, s:s, s:o, s:n}", "pool", spec->name, "word", word, "color",
+			 color, "lines", lines, "moved_percent");
+}
+
+/* What is wrong with the process itself. */
+static json_t *describe_troubles(const struct proxy *p)
+{
+	json_t *out = json_array();
+	if (p->process.draining)
+		json_array_append_new(out, json_string("this proxy is shutting down"));
+	if (proxy_is_fenced(p))
+		json_array_append_new(out, json_string("the topology may be out of date, and not "
+						       "all is served: look after the agent"));
+	if (!p->process.config_ok)
+		json_array_append_new(out, json_string("the configuration was refused, and the one "
+						       "before stays in force: see the log"));
+	if (p->no_pool[0]) json_array_append_new(out, json_string(p->no_pool));
+	if (p->unsaved[0])
+		json_array_append_new(out, json_sprintf("the topology is not kept for the next "
+							"start: %s",
+							p->unsaved));
+	return out;
+}
+
+/* As report_words() of the agent. */
+static json_t *describe_words(const struct proxy *p, json_t *stories)
+{
+	json_t *troubles = describe_troubles(p), *text = NULL;
+	const char *color = json_array_size(troubles) > 0 ? "yellow" : "green";
+	const char *word = json_array_size(troubles) > 0 ? "ATTENTION" : "OK";
+	size_t i, count = json_array_size(stories);
+	const json_t *story;
+	json_t *sum = json_sprintf("%zu pool%s", count, count == 1 ? "" : "s");
+	json_array_foreach (stories, i, story) {
+		const char *is = json_string_value(json_object_get(story, "color"));
+		if (strcmp(is, "green") == 0 || strcmp(color, "red") == 0) continue;
+		if (strcmp(is, "red") != 0 && text) continue;
+		color = is;
+		word = json_string_value(json_object_get(story, "word"));
+		json_decref(text);
+		text = json_sprintf(
+		    "%s: %s", json_string_value(json_object_get(story, "pool")),
+		    json_string_value(json_array_get(json_object_get(story, "lines"), 0)));
+	}
+	if (!text && json_array_size(troubles) > 0) text = json_copy(json_array_get(troubles, 0));
+	if (!text) text = json_sprintf("%s, all servers answer", json_string_value(sum));
+	return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "word", word, "color", color, "text",
+			 text, "pools", stories, "hosts", troubles, "sum", sum);
+}
+
+/* Slow requests or hot keys for the page, which has no password. Takes `list`. */
+static json_t *describe_keys(const struct proxy *p, json_t *list)
+{
+	size_t i;
+	json_t *item;
+	if (p->config->proxy.page_keys) return list;
+	json_array_foreach (list, i, item)
+		json_object_set_new(item, "key", json_string("(hidden)"));
+	return list;
+}
+
+json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
+{
+	const struct proxy *p = ctx;
+	const struct snapshot *s = p->snapshot;
+	json_t *stories = json_array(), *servers = json_array(), *pools = json_array();
+	/* There is none while the proxy starts. */
+	json_int_t serial = s ? (json_int_t)s->serial : 0;
+	bool same = json_integer_value(json_object_get(last, "serial")) == serial;
+	const json_t *before = same ? json_object_get(last, "servers") : NULL;
+	for (uint32_t i = 0; s && i < s->topology->pool_count; i++) {
+		const struct server_pool *pool = &s->pools[i];
+		const char *name = pool->spec->name;
+		json_array_append_new(stories, describe_story(pool));
+		json_array_append_new(servers,
+				      describe_servers(pool, traffic, describe_find(before, name)));
+		json_array_append_new(pools, json_pack("{s:s, s:i}", "pool", name, "servers",
+						       (int)pool->spec->server_count));
+	}
+	return json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:{s:o}, s:o, s:o, s:o}", "from", "proxy",
+			 "name", p->client_name, "version", TWINRING_VERSION, "at_ms",
+			 (json_int_t)(clock_wall_us() / 1000), "serial", serial, "words",
+			 describe_words(p, stories), "status", "pools", pools, "servers", servers,
+			 "slow", describe_keys(p, slow_json(s)), "hot",
+			 describe_keys(p, hot_json(s)));
+}

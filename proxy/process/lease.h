@@ -1,0 +1,21 @@
+/* lease.h - how long this proxy may act on a transition without hearing from its agent.
+ *
+ * Threads:   main only. Workers read the end of the lease from `struct worker_shared`.
+ * Ownership: the state is part of struct proxy.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_PROCESS_LEASE_H
+#define TWINRING_PROXY_PROCESS_LEASE_H
+
+#include "proxy/process/state.h"
+
+/* This proxy may act on transitions for so long. A lease that had run out begins anew only when no
+ * request of an older snapshot is under way. */
+void proxy_lease(struct proxy *p, uint32_t ms);
+bool proxy_lease_has_lapsed(const struct proxy *p);
+uint64_t proxy_lease_left_ms(const struct proxy *p);
+/* No request of an older snapshot is in flight any more: a lease that waited for this now begins,
+ * counted from when it was granted. */
+void proxy_lease_begin(struct proxy *p);
+
+#endif

@@ -1,0 +1,60 @@
+/* option_values.h - what the command line says. options.c and options_mcrouter.c fill it in.
+ *
+ * Threads:   written before any other thread starts.
+ * Ownership: strings are argv's and live as long.
+ * Errors:    none; this header has only types.
+ */
+#ifndef TWINRING_PROXY_PROCESS_OPTION_VALUES_H
+#define TWINRING_PROXY_PROCESS_OPTION_VALUES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/import/mcrouter/reader.h"
+
+enum { OPTION_UNSET = UINT32_MAX };
+enum { OPTION_MBUF_MIN = 512, OPTION_MBUF_MAX = 16777216 };
+
+struct options {
+	bool nutcracker;  /* called by that name: its defaults, its streams    */
+	bool is_mcrouter; /* called by that name: `mcrouter` counts           */
+	bool help;	  /* these three: see options_inform()                 */
+	bool version;
+	bool describe_stats;
+	bool test_config; /* say whether the file is right, and exit           */
+	bool dump_config; /* print the effective configuration, and exit       */
+	bool secrets;	  /* print passwords as they are                       */
+	bool daemonize;
+	char **argv;
+	const char *config_file; /* never NULL                                  */
+	const char *where_pool;	 /* say which server owns each key, and exit    */
+	char **where_keys;
+	uint32_t where_key_count;
+
+	/* What the command line says here goes before the configuration file. */
+	const char *log_file;	    /* NULL: not given                          */
+	uint32_t log_level;	    /* OPTION_UNSET: not given; else 0..11      */
+	const char *stats_addr;	    /* NULL: not given                          */
+	uint32_t stats_port;	    /* OPTION_UNSET: not given                  */
+	uint32_t stats_interval_ms; /* OPTION_UNSET: not given; unused          */
+	const char *pid_file;	    /* NULL: none                               */
+	const char *control;	    /* NULL: not given                          */
+	const char *metrics;	    /* NULL: not given; "host:port" or a path   */
+	uint32_t threads;	    /* OPTION_UNSET: not given; 0: one per core */
+	uint32_t mbuf_size;	    /* accepted for nutcracker's sake, unused   */
+
+	uint32_t pipeline_max; /* 0: not given                             */
+
+	struct mcrouter_options mcrouter;
+	const char *config_text;  /* instead of a file; or NULL */
+	bool validates;		  /* --validate-config, also with "=run" */
+	bool never_reloads;	  /* --disable-reload-configs */
+	uint32_t reload_delay_ms; /* --reconfiguration-delay-ms */
+	const char *dump_root;	  /* --config-dump-root; NULL: not given */
+	uint32_t dump_max_age_s;  /* --max-dumped-config-age; 0: no copy is kept */
+	bool arithmetic_errors_stay, groups_errors; /* of mcrouter's command line, too */
+	uint32_t verbosity, listen_fd;
+	char no_effect[1024]; /* such options that were given: " --stats-root --debug-fifo-root" */
+};
+
+#endif

@@ -1,0 +1,144 @@
+#include "proxy/process/publish.h"
+
+#include "common/base/log.h"
+#include "common/base/mutation.h"
+#include "proxy/process/lease.h"
+#include "proxy/process/options_mcrouter.h"
+#include "proxy/process/saved_topology.h"
+#include "proxy/snapshot/addresses.h"
+
+/* Runs on the thread that dropped the last reference. */
+static void proxy_on_snapshot_unused(void *ctx, struct snapshot *s)
+{
+	struct proxy *p = ctx;
+	mailbox_post(&p->mail, &(struct mail){ .kind = MAIN_SNAPSHOT_DEAD, .p = s });
+}
+
+static void proxy_resolve(void *ctx, const struct server_spec *server, struct net_addr *addr_out)
+{
+	struct proxy *p = ctx;
+	addresses_lookup(p->addresses, server->endpoint.host, server->endpoint.port, addr_out);
+}
+
+/* Descriptors that clients must leave: one for each connection to a server, and those of the
+ * process itself: loops, listeners, control socket, statistics, log, files being saved. */
+static uint32_t proxy_own_fds(const struct proxy *p)
+{
+	enum { OWN = 32, PER_WORKER = 4 };
+	uint64_t n = OWN + p->listeners.count + PER_WORKER * (uint64_t)p->worker_count;
+	for (uint32_t i = 0; i < p->topology->pool_count; i++) {
+		const struct pool_spec *pool = &p->topology->pools[i];
+		n += (uint64_t)pool->server_count * pool->server_connections * p->worker_count;
+	}
+	return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
+}
+
+enum err proxy_publish(struct proxy *p, struct err_at *where_out)
+{
+	struct topology *t = topology_copy(p->topology);
+	ejections_mark(&p->ejections, t);
+	struct snapshot_input in = { .stats = p->stats,
+				     .identities = p->identities,
+				     .proxy = &p->config->proxy,
+				     .listeners = p->listeners.specs,
+				     .listener_count = p->listeners.count,
+				     .checks_labels = p->pushed || p->config->proxy.control,
+				     .asks_first = !p->confirmed && !p->process.ready,
+				     .labels = &p->labels,
+				     .routes = p->config->topology->routes,
+				     .about = options_mcrouter_about(p->options, p->config),
+				     .stale = p->stale,
+				     .labelled = &p->labelled,
+				     .is_unconfirmed = !p->confirmed,
+				     .resolve = proxy_resolve,
+				     .ctx = p };
+	struct snapshot *s;
+	enum err e = snapshot_build(t, &in, &s, where_out);
+	json_decref(in.about);
+	if (e != ERR_NONE) return e;
+	s->life.on_unused = proxy_on_snapshot_unused;
+	s->life.ctx = p;
+	p->snapshots_alive++;
+	for (uint32_t i = 0; i < p->worker_count; i++) {
+		snapshot_ref(s);
+		mailbox_post(&p->workers[i]->mail,
+			     &(struct mail){ .kind = WORKER_SNAPSHOT, .p = s });
+	}
+	if (p->snapshot) snapshot_unref(p->snapshot);
+	p->snapshot = s;
+	p->undrained = p->snapshots_alive > 1 && !MUTATED(NODRAIN);
+	p->process.topology_version = p->topology->version;
+	listeners_reserve(&p->listeners, proxy_own_fds(p));
+	return ERR_NONE;
+}
+
+bool proxy_is_fenced(const struct proxy *p)
+{
+	if (!p->snapshot || p->snapshot->fenced) return p->snapshot != NULL;
+	for (uint32_t i = 0; i < p->snapshot->pool_count; i++) {
+		const struct server_pool *pool = &p->snapshot->pools[i];
+		for (uint32_t k = 0; pool->checks_labels && k < pool->spec->server_count; k++)
+			if (stats_server_sum(pool->servers[k].stats, SERVER_fenced_workers) > 0)
+				return true;
+	}
+	return false;
+}
+
+void proxy_publish_or_log(struct proxy *p)
+{
+	struct err_at at = { 0 };
+	if (proxy_publish(p, &at) != ERR_NONE)
+		log_error("the topology stays as it was: %s: %s", at.where, at.why);
+}
+
+enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_out)
+{
+	struct topology *old = p->topology;
+	p->topology = t;
+	addresses_want(p->addresses, t);
+	enum err e = proxy_publish(p, where_out);
+	if (e != ERR_NONE) {
+		p->topology = old;
+		addresses_want(p->addresses, old);
+		topology_free(&t);
+		return e;
+	}
+	topology_free(&old);
+	return ERR_NONE;
+}
+
+enum err proxy_confirm(struct proxy *p, struct err_at *where_out)
+{
+	bool first = !p->confirmed;
+	p->confirmed = true;
+	/* The file that we started from may have been the older one, or damaged since. */
+	if (p->pushed && first) proxy_save(p);
+	else proxy_touch_saved(p);
+	const bool was_stale = p->stale;
+	if (!was_stale && !p->snapshot->needs_labels) return ERR_NONE;
+	p->stale = false;
+	enum err e = proxy_publish(p, where_out);
+	if (e != ERR_NONE) p->stale = was_stale;
+	else
+		log_notice("topology %llu is confirmed: serving by it",
+			   (unsigned long long)p->topology->version);
+	return e;
+}
+
+void proxy_on_snapshot_dead(struct proxy *p, struct snapshot *s)
+{
+	snapshot_free(s);
+	if (--p->snapshots_alive > 1 || !p->undrained) return;
+	p->undrained = false;
+	proxy_lease_begin(p);
+	if (p->control) p->hooks->drained(p);
+}
+
+bool proxy_all_adopted(const struct proxy *p)
+{
+	for (uint32_t i = 0; i < p->worker_count; i++)
+		if (__atomic_load_n(&p->workers[i]->adopted_serial, __ATOMIC_ACQUIRE) <
+		    p->snapshot->serial)
+			return false;
+	return true;
+}

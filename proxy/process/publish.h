@@ -1,0 +1,27 @@
+/* publish.h - build snapshots of the topology, and hand them to the workers.
+ *
+ * Threads:   main only.
+ * Ownership: struct proxy holds the newest snapshot. A snapshot is freed after its last request.
+ * Errors:    enum err, with place and reason in *where_out. What was in force stays in force.
+ */
+#ifndef TWINRING_PROXY_PROCESS_PUBLISH_H
+#define TWINRING_PROXY_PROCESS_PUBLISH_H
+
+#include "proxy/process/state.h"
+
+/* Route by `t` from now on. Takes it, also on failure, when nothing changes. */
+enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_out);
+/* Whoever may command us says that the topology in force is current, not stale. */
+enum err proxy_confirm(struct proxy *p, struct err_at *where_out);
+/* Is some pool or server not served, because the topology is out of date, or may be? */
+bool proxy_is_fenced(const struct proxy *p);
+/* Does every worker route by the newest snapshot? */
+bool proxy_all_adopted(const struct proxy *p);
+/* Build a snapshot of the wanted topology and hand it to all workers. */
+enum err proxy_publish(struct proxy *p, struct err_at *where_out);
+/* As proxy_publish(), but an error goes to the log. */
+void proxy_publish_or_log(struct proxy *p);
+/* MAIN_SNAPSHOT_DEAD: free a snapshot that nothing uses any more. */
+void proxy_on_snapshot_dead(struct proxy *p, struct snapshot *s);
+
+#endif

@@ -1,0 +1,22 @@
+/* saved_topology.h - keep the agent's topology on the disk, for the next start.
+ *
+ * Threads:   main only.
+ * Ownership: the state is part of struct proxy.
+ * Errors:    are logged; p->unsaved says why the topology is not saved.
+ */
+#ifndef TWINRING_PROXY_PROCESS_SAVED_TOPOLOGY_H
+#define TWINRING_PROXY_PROCESS_SAVED_TOPOLOGY_H
+
+#include "proxy/process/state.h"
+
+/* Keep the topology for the next start; if that fails, it is tried again until it does not. */
+void proxy_save(struct proxy *p);
+/* What is saved is what serves: a new process may start with it as if it had just been confirmed.
+ */
+void proxy_touch_saved(const struct proxy *p);
+/* Load the topology that the agent sent last, so that the proxy need not wait for the agent. If it
+ * is too old, caches are not served by it: the cluster may have changed without this host. A store
+ * is served at any age if the labels of its servers confirm the ring. */
+bool proxy_take_saved(struct proxy *p);
+
+#endif

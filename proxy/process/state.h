@@ -1,0 +1,97 @@
+/* state.h - the state of the main thread, which all files of this folder share.
+ *
+ * Threads:   main only. It posts to the workers' mailboxes, and they post to its own.
+ * Ownership: struct proxy owns all that it points to, but `options` and `hooks`.
+ * Errors:    none; this header has only types.
+ */
+#ifndef TWINRING_PROXY_PROCESS_STATE_H
+#define TWINRING_PROXY_PROCESS_STATE_H
+
+#include "proxy/process/auto_eject.h"
+#include "proxy/process/listener.h"
+#include "proxy/process/option_values.h"
+#include "proxy/snapshot/labelled.h"
+
+struct control;
+struct exporter;
+struct takeover;
+struct addresses;
+struct config_files;
+struct proxy;
+
+/* What the process needs from control/, which is the layer above it. main() passes the table of
+ * control/hooks.c to proxy_init(). */
+struct control_hooks {
+	/* Open the ports for statistics, and the control socket if the configuration has one. */
+	enum err (*start)(struct proxy *p, struct err_at *where_out);
+	/* Move the ports for statistics to where the configuration wants them now. */
+	enum err (*open_ports)(struct proxy *p, struct err_at *where_out);
+	/* The listening descriptor of `spec`, which is `stats` or `metrics` of p->config; or -1. */
+	int (*port_fd)(const struct proxy *p, const struct listen_spec *spec);
+	void (*close_ports)(struct proxy *p);
+
+	/* The others need p->control. */
+
+	/* The control socket, its lock and the saved topology lie in a directory that others may
+	 * empty: make again what is missing. */
+	void (*restore_files)(struct proxy *p);
+	/* Tell subscribers that no request of an older topology is in flight any more. */
+	void (*drained)(struct proxy *p);
+	/* Tell subscribers how the servers are: once a second, and at once when one goes down or
+	 * comes back. */
+	void (*health)(struct proxy *p);
+	/* Give up the socket and its lock for another process. Connections stay open. */
+	void (*leave)(struct proxy *p);
+	/* Take both back, because that process has failed. */
+	void (*stay)(struct proxy *p);
+	void (*stop)(struct proxy *p);
+};
+
+struct proxy {
+	const struct options *options;
+	const struct control_hooks *hooks;
+	struct config *config;	    /* in force; replaced as a whole */
+	struct config_files *files; /* of that configuration; or NULL */
+	struct io_loop loop;
+	struct mailbox mail;
+	struct stats *stats;
+	struct stats_process process;
+	char boot_id[64];     /* the kernel's name for this boot; "": unknown                 */
+	char client_name[64]; /* of connections to servers: no other process ever has the same */
+	struct worker_shared shared;
+	struct worker **workers;
+	uint32_t worker_count;
+	struct listeners listeners;
+	struct identities *identities;
+	struct ejections ejections;
+	struct told_labels labels;
+	struct labelled labelled;
+	struct addresses *addresses;
+	struct exporter *exporter;
+	struct control *control;
+	struct takeover *takeover; /* NULL: none is under way                                     */
+	bool succeeds;		   /* it takes the place of a process that serves until we do    */
+	bool left; /* control socket, lock and saved topology are another process's */
+
+	struct topology *topology; /* wanted; the snapshot's is a copy with local ejections       */
+	bool pushed;		   /* it came through the control socket, not from the file       */
+	bool confirmed;		   /* by the control socket, in this process's life               */
+	bool stale;		   /* too old to serve by, but where servers' labels confirm it   */
+	char unsaved[240];	   /* why it is not kept for the next start; "": it is            */
+	uint64_t save_again_us;	   /* monotonic                                                   */
+	char no_pool[240];	   /* listeners whose pools do not exist; "": all do              */
+	struct snapshot *snapshot; /* newest; one reference                                       */
+	uint32_t snapshots_alive;
+	bool undrained;		 /* older snapshots are still in use                            */
+	uint64_t health_told_us; /* monotonic: when subscribers last heard of it                */
+	uint32_t lease_late_ms;	 /* a lease that begins once all is drained; 0: none            */
+	uint64_t lease_late_us;	 /* boot clock: when it was granted                             */
+
+	int signal_fd;
+	struct io_watch signals;
+	struct io_timer second, deadline;
+	uint32_t drained_workers;
+	bool stopping, stopped;
+};
+
+#endif

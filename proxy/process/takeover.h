@@ -1,0 +1,31 @@
+/* takeover.h - a new process takes the place of this one. takeover.c describes the steps.
+ *
+ * Threads:   main only.
+ * Ownership: struct proxy owns its `struct takeover`.
+ * Errors:    with place and reason in *where_out. The old process then goes on.
+ */
+#ifndef TWINRING_PROXY_PROCESS_TAKEOVER_H
+#define TWINRING_PROXY_PROCESS_TAKEOVER_H
+
+#include "proxy/process/state.h"
+
+/* Start the new process. ERR_INVALID: not now. */
+enum err takeover_begin(struct proxy *p, struct err_at *where_out);
+/* We are told to stop: so is the new process, if there is one. */
+void takeover_stop_both(struct proxy *p);
+/* MAIN_MOVED: send a client over. Takes it. */
+void takeover_client(struct proxy *p, struct moved_client *m);
+
+/* In the new process, before proxy_init(): was it started for this? *channel_out -1: no. Then it
+ * gets the old one's sockets. false: *where_out says why not. */
+bool takeover_join(int *channel_out, struct err_at *where_out);
+/* The old process still serves: wait for the agent to confirm what is in force, and for how long we
+ * may act on a transition. */
+void takeover_await_agent(struct proxy *p);
+/* We serve: the old process may send its clients. `alone` is called when it has ended, and `stop`
+ * when it passes on a SIGTERM. */
+void takeover_ready(struct proxy *p, int channel, void (*stop)(struct proxy *p),
+		    void (*alone)(void *ctx), void *ctx);
+void takeover_end(struct proxy *p);
+
+#endif
