@@ -12,6 +12,7 @@
 
 #include "agent/agent.h"
 #include "agent/config/agent_config.h"
+#include "agent/config/agent_options.h"
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
 #include "common/base/log.h"

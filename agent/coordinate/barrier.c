@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/config/agent_config.h"
+#include "agent/config/agent_events.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"

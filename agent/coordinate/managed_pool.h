@@ -130,7 +130,7 @@ struct managed_pool {
 	struct barrier *barrier;      /* barrier.c     */
 	struct ejector *ejector;      /* ejector.c     */
 	struct walker *walker;	      /* walker.c      */
-	struct pool_status *status;   /* coordinator.c */
+	struct pool_status *status;   /* pool_status.c */
 
 	/* managed_pool.c alone. */
 	char body_hex[65];    /* the name of `body` */

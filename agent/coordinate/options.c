@@ -5,14 +5,15 @@
 #include <xxhash.h>
 
 #include "agent/config/agent_config.h"
+#include "agent/config/agent_events.h"
 #include "agent/coordinate/spec_guard.h"
 #include "agent/coordinate/transition.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
+#include "common/model/document/yaml.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
-#include "common/model/document/yaml.h"
 
 enum {
 	OTHER_POOLS_MAX = 4096,

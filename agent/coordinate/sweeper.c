@@ -6,6 +6,7 @@
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/options.h"
 #include "agent/move/mover.h"
+#include "agent/move/mover_report.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"

@@ -13,6 +13,7 @@
 #include "agent/coordinate/way_out.h"
 #include "agent/health/verdict.h"
 #include "agent/move/epoch_mark.h"
+#include "agent/move/label_keeper.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"

@@ -3,11 +3,16 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "agent/ctl/cmd_route.h"
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands.h"
 #include "agent/ctl/edit.h"
-#include "agent/view/out.h"
-#include "agent/view/report.h"
+#include "agent/ctl/route_names.h"
+#include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec_change.h"
+#include "agent/store/store_client.h"
+#include "agent/view/out.h"
+#include "agent/view/status_json.h"
+#include "agent/view/status_text.h"
 #include "agent/view/view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"

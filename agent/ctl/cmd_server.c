@@ -5,10 +5,15 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "agent/view/cost.h"
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands.h"
 #include "agent/ctl/edit.h"
-#include "agent/view/out.h"
 #include "agent/ctl/spec_change.h"
+#include "agent/store/store_client.h"
+#include "agent/view/cost.h"
+#include "agent/view/local_proxies.h"
+#include "agent/view/out.h"
+#include "agent/view/server_list.h"
 #include "common/base/clock.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/topology.h"

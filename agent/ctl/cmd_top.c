@@ -6,8 +6,13 @@
 #include <stdlib.h>
 #include <sys/ioctl.h>
 
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
+#include "agent/store/store_client.h"
+#include "agent/view/local_proxies.h"
 #include "agent/view/out.h"
+#include "agent/view/server_list.h"
 #include "agent/view/view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"

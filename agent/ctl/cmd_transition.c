@@ -7,11 +7,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands.h"
+#include "agent/ctl/spec_change.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
-#include "agent/view/report.h"
+#include "agent/view/status_json.h"
+#include "agent/view/status_text.h"
 #include "agent/view/view.h"
-#include "agent/ctl/spec_change.h"
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
 

@@ -2,8 +2,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
 #include "agent/ctl/spec_change.h"
+#include "agent/store/store_client.h"
 #include "agent/view/out.h"
 #include "agent/view/view.h"
 

@@ -1,7 +1,11 @@
 /* completion_zsh.c - what `twinringctl completion zsh` prints, from the tables of commands and
  * options. */
+#include "agent/ctl/completion_zsh.h"
+
 #include <stdio.h>
 
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
 
 /* Inside single quotes. A backslash goes before each character of `special`. */

@@ -13,7 +13,7 @@
 
 #include "agent/store/file_tree.h"
 #include "agent/view/out.h"
-#include "agent/view/report.h"
+#include "agent/view/status_json.h"
 
 enum { DIGEST_MAX = 1024 };
 

@@ -1,12 +1,5 @@
 /* ctl.h - the parts that all commands of twinringctl use.
  *
- *	main.c  ->  args.c          reads the command line, by the table of each command
- *	        ->  cmd_*.c         one file for each group of commands
- *	              view.c        reads pools from the tree
- *	              spec_change.c writes specs
- *	              ctl.c         talks to the store and to proxies
- *	              out.c         prints tables for people, JSON for programs
- *
  * Threads:   one; calls block.
  * Ownership: see each type.
  * Errors:    the function that finds an error prints it on stderr and returns the exit status. Its
@@ -17,6 +10,7 @@
 
 #include <jansson.h>
 
+#include "agent/store/store_client.h"
 #include "agent/view/view.h"
 
 enum ctl_exit {
@@ -73,31 +67,6 @@ struct ctl_command {
 	const struct ctl_option *options; /* its own, or NULL             */
 	enum ctl_exit (*run)(struct ctl *c, const struct args *a);
 };
-
-extern const struct ctl_command *const commands[]; /* ends in NULL */
-extern const struct ctl_option global_options[];
-
-extern const struct ctl_command cmd_init, cmd_pool_add, cmd_pool_set, cmd_pool_history,
-    cmd_pool_rollback, cmd_pool_show, cmd_pool_list, cmd_pool_remove, cmd_server_rename,
-    cmd_server_eject, cmd_server_restore, cmd_server_pin, cmd_servers, cmd_top, cmd_status,
-    cmd_trace, cmd_diff, cmd_validate, cmd_import, cmd_export, cmd_watch, cmd_log, cmd_proxy_list,
-    cmd_recover, cmd_expand, cmd_shrink, cmd_replace, cmd_reweight, cmd_transition_status,
-    cmd_transition_pause, cmd_transition_resume, cmd_transition_abort, cmd_transition_retry,
-    cmd_transition_skip, cmd_transition_lose, cmd_transition_discard, cmd_agent_deregister,
-    cmd_completion, cmd_ring, cmd_route_list, cmd_route_show, cmd_route_set, cmd_route_remove;
-
-enum args_want { WANT_RUN, WANT_HELP, WANT_VERSION };
-
-/* Read the command line into *c and *a. a->command may be NULL with WANT_HELP. */
-enum ctl_exit args_parse(int argc, char **argv, struct ctl *c, struct args *a,
-			 enum args_want *want_out);
-/* Print the completion for zsh. */
-void completion_zsh(void);
-/* The value of an option of the command's own; "" for one without; NULL when not given. */
-const char *args_option(const struct args *a, const char *name);
-/* Read a whole number from `least` to `most`. False: it is none, which is printed. */
-bool args_number(const char *what, const char *text, uint32_t least, uint32_t most,
-		 uint32_t *number_out);
 
 /* False: the source is a directory that does not exist. ZooKeeper is not asked. */
 bool ctl_tree_exists(const struct ctl *c);

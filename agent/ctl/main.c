@@ -1,59 +1,14 @@
-/* main.c - twinringctl: the table of commands, and what happens before and after one. */
+/* main.c - twinringctl: help, and what happens before and after a command. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
+#include "agent/store/store_client.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-
-/* In the order in which --help prints them. */
-const struct ctl_command *const commands[] = {
-	&cmd_status,
-	&cmd_watch,
-	&cmd_servers,
-	&cmd_top,
-	&cmd_log,
-	&cmd_trace,
-	&cmd_transition_status,
-	&cmd_pool_list,
-	&cmd_pool_show,
-	&cmd_pool_history,
-	&cmd_proxy_list,
-	&cmd_expand,
-	&cmd_shrink,
-	&cmd_replace,
-	&cmd_reweight,
-	&cmd_server_rename,
-	&cmd_server_eject,
-	&cmd_server_restore,
-	&cmd_server_pin,
-	&cmd_diff,
-	&cmd_validate,
-	&cmd_pool_set,
-	&cmd_pool_rollback,
-	&cmd_pool_add,
-	&cmd_pool_remove,
-	&cmd_route_list,
-	&cmd_route_show,
-	&cmd_route_set,
-	&cmd_route_remove,
-	&cmd_transition_pause,
-	&cmd_transition_resume,
-	&cmd_transition_abort,
-	&cmd_transition_retry,
-	&cmd_transition_skip,
-	&cmd_transition_lose,
-	&cmd_transition_discard,
-	&cmd_init,
-	&cmd_import,
-	&cmd_export,
-	&cmd_agent_deregister,
-	&cmd_recover,
-	&cmd_completion,
-	&cmd_ring,
-	NULL,
-};
 
 /* The tasks of the help, each with its first command. */
 static const struct {

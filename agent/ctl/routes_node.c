@@ -1,5 +1,6 @@
 #include "agent/ctl/routes_node.h"
 
+#include "agent/store/store_client.h"
 #include "agent/view/out.h"
 #include "common/model/document/yaml.h"
 

@@ -9,19 +9,21 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "agent/view/cost.h"
+#include "agent/ctl/args.h"
 #include "agent/ctl/edit.h"
 #include "agent/ctl/reach_guard.h"
+#include "agent/store/store_client.h"
+#include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "agent/view/reach.h"
-#include "agent/view/report.h"
+#include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/base/disk.h"
 #include "common/base/memory.h"
+#include "common/model/document/yaml.h"
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
-#include "common/model/document/yaml.h"
 
 enum { CHANGE_ROUNDS = 5 };
 

@@ -13,24 +13,10 @@
 #ifndef TWINRING_AGENT_FOLLOW_READER_H
 #define TWINRING_AGENT_FOLLOW_READER_H
 
+#include "agent/follow/pool_list.h"
 #include "agent/store/store.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/topology.h"
-
-/* One pool as it is in force. Borrowed; good until the next turn of the loop. */
-struct reader_pool {
-	char *name;
-	struct pool_state state;
-	int64_t mzxid;	       /* when the tree got that state */
-	struct topology *body; /* of exactly this pool */
-	struct topology *next; /* the other ring's of a transition; NULL: stable */
-	char *problem;	       /* why a newer state is not in force; NULL: none */
-	/* The texts in the tree, unchanged: they may have fields that this program does not know.
-	 * `policy` is the node that the state names; NULL: there is none, or it cannot be read. */
-	char *state_text, *policy;
-	uint64_t behind_us; /* monotonic: since then the tree has no state for this pool, or an
-			     * older one; 0: it is not so */
-};
 
 struct reader_events {
 	/* There is a new topology; `doc` is for the proxies. At the start it comes from the cache,

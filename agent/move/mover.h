@@ -113,26 +113,6 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 /* Finish the keys that are under way, and begin no others. */
 void mover_pause(struct mover *m, bool paused);
 void mover_throttle(struct mover *m, const struct mover_limits *limits);
-/* {kind, state, passes, scanned, found, moved, deleted, bytes, held, left, rate, eta_s, pace,
- * errors, last_error, big_key_count, big_keys: [{server, key, bytes, why}]}: a new reference.
- * `left` and `eta_s` are estimates, null as long as none can be made. */
-json_t *mover_describe(const struct mover *m);
-
-/* How far a job is. */
-struct mover_progress {
-	uint64_t worked; /* keys moved or deleted                                   */
-	double share;	 /* of the keys to work on that are done: an estimate, 0..1 */
-	/* Keys that were listed, or worked on without a failure, also if nothing had to be done. It
-	 * stops growing when the job goes over the same keys again and again in vain. */
-	uint64_t checked;
-	uint64_t left;	  /* keys that are not moved, or never will be: an estimate */
-	uint32_t unknown; /* servers whose keys are missing from `left`             */
-};
-
-void mover_progress(const struct mover *m, struct mover_progress *out);
-/* SCRUB_SOURCES: set the ring names of the sources that have no old copies any more in the object
- * `swept`. A server that cannot list its keys is not among them. */
-void mover_note_swept(const struct mover *m, json_t *swept);
 const char *mover_kind_name(enum mover_kind k);
 /* Sets *m to NULL; NULL is a no-op. No callback comes any more. */
 void mover_free(struct mover **m);

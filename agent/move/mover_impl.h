@@ -1,12 +1,4 @@
-/* mover_impl.h - what the files of the mover share.
- *
- *   mover.c        the job: its life, its turns, its pace, the keys that wait, its description
- *   mover_nodes.c  the servers of both rings: owners of keys, connections, libraries, saving
- *   mover_redis.c  Redis: listing, moving and deleting keys
- *   mover_pieces.c Redis: copying a key by its contents
- *   mover_mc.c     memcached: the same
- *   mover_left.c   how many keys are left, and which servers are finished
- *   mover_strays.c Redis: deleting old copies when the transition is over
+/* mover_impl.h - the state of a job, which the files of the mover share. README.md lists them.
  *
  * A pass over a server lists its keys once, and puts those that move into the spool. At the allowed
  * pace they are taken from there and worked on, many at a time. A key that fails is found again by
@@ -249,96 +241,7 @@ struct mover {
 	uint32_t big_told;  /* of them  */
 };
 
-extern const struct mover_ops mover_mc_ops, mover_redis_ops;
-
-/* --- mover_nodes.c ------------------------------------------------------------------------- */
-
-/* False: no memory for the rings, or they cannot be built. */
-bool mover_nodes_build(struct mover *m, const struct mover_plan *plan);
-void mover_nodes_free(struct mover *m);
-/* False: it does not move, or nobody owns it. */
-bool mover_key_moves(const struct mover *m, struct slice key, struct mover_node **src_out,
-		     struct mover_node **dst_out);
-void mover_node_connect(struct mover_node *n);
-/* Is it known of every node which server it is? Then nodes that are the same server become one; the
- * job fails when both are in one ring. */
-bool mover_nodes_ready(struct mover *m);
-/* n->identity or its address has become known. The job fails when it runs already, and another node
- * is the same server. */
-void mover_node_check(struct mover_node *n);
-void mover_node_ping(struct mover_node *n, uint64_t now_us);
-/* May keys be listed from it in this job? */
-bool mover_node_is_listed(const struct mover_node *n);
-/* Do keys move there from servers that live? */
-bool mover_node_gets_keys(const struct mover_node *n);
-
-/* --- mover_left.c -------------------------------------------------------------------------- */
-
-/* Update n->left: how many moving keys of this server are not moved. */
-void mover_node_estimate(struct mover_node *n);
-/* Set `left` and `unknown`. */
-void mover_count_left(const struct mover *m, struct mover_progress *out);
-
-/* --- mover_strays.c ------------------------------------------------------------------------ */
-
-/* Redis: delete the key at the server that was listed. */
-void mover_stray_unlink(struct mover_key *k);
-
-/* --- mover_redis.c ------------------------------------------------------------------------- */
-
-struct redis_import mover_import(const struct mover *m);
-/* An answer without its line end, and not too long for a message. */
-struct slice mover_text(struct slice answer);
-/* The cursor in an answer to SCAN, and the array behind it. False: it is no such answer. */
-bool mover_scan_read(struct slice answer, uint64_t *cursor_out, struct slice *keys_out);
-/* The job fails: the server was restarted, or another transition has begun. */
-void mover_mark_gone(struct mover_node *n);
-
-/* --- mover_nodes.c: saving ----------------------------------------------------------------- */
-
-/* Write to a target which process it is. If another process was there before under this mark, the
- * keys that it got may be lost, and the job fails. */
-void mover_save_check_run(struct mover_node *n);
-/* STAGE_SAVE and STAGE_DROP; true: both are done. */
-bool mover_save_turn(struct mover *m, uint64_t now_us);
-
-/* --- mover_nodes.c: function libraries ----------------------------------------------------- */
-
-/* STAGE_FUNCTIONS; true: done. */
-bool mover_functions_turn(struct mover *m);
-
-/* --- mover.c ------------------------------------------------------------------------------- */
-
-/* May the job go on? Ask in every callback before anything else: the process may have been stopped
- * since the last turn, and another agent may lead the transition by now. */
-bool mover_awake(struct mover *m);
-/* The job is over; on_done is called in the next turn. */
-void mover_fail(struct mover *m, const struct mover_node *n, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-/* Something failed, and is tried again: for mover_describe(). */
-void mover_error(struct mover_node *n, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-/* The server has this key: count it, and put it into the spool if the job works on it. */
-void mover_node_found(struct mover_node *n, struct slice key, uint64_t cas, uint64_t size);
-void mover_node_listed(struct mover_node *n); /* no key follows in this pass */
-/* The pass has failed: begin another one after a while. */
-void mover_node_restart(struct mover_node *n);
-/* The target cannot hold the key, and has said `why`. */
-void mover_big(struct mover_node *n, struct slice key, uint64_t bytes, struct slice why);
-/* Does limits.bytes_per_s allow more? */
-bool mover_bytes_allow(struct mover *m, uint64_t now_us);
-/* Its value is on the way between source and target, and then at the target. */
-void mover_key_hold(struct mover_key *k, size_t bytes);
-void mover_key_release(struct mover_key *k);
-/* Give `k` up; the next pass finds the key again. */
-void mover_key_failed(struct mover_key *k, const char *what, struct slice answer);
-void mover_key_done(struct mover_key *k);
-/* Try the key again after a while. `k` is gone. */
-void mover_key_again(struct mover_key *k);
-/* Begin with more keys, if that is allowed. Call it last in a callback that has ended a key. */
-void mover_node_refill(struct mover_node *n);
-/* Keys/s that it may be worked on now. */
-double mover_node_pace(const struct mover_node *n);
+extern const struct mover_ops mover_mc_ops;
 
 static inline struct slice mover_key_slice(const struct mover_key *k)
 {

@@ -1,6 +1,8 @@
-/* mover_left.c - how many keys a job has left undone, and which servers it has finished. */
+/* mover_left.c - how many keys a job has left undone. */
+#include "agent/move/mover_left.h"
+
 #include "agent/move/mover_impl.h"
-#include "common/model/pool/ring_body.h"
+#include "agent/move/mover_nodes.h"
 
 /* Which part of this server's keys moves, by a sample of the rings: 0..1. */
 static double moving_part(const struct mover_node *n)
@@ -45,28 +47,4 @@ void mover_node_estimate(struct mover_node *n)
 	if (!n->left_counted || (listed && left < n->left)) n->left = left;
 	n->left_known = true;
 	n->left_counted |= listed;
-}
-
-void mover_count_left(const struct mover *m, struct mover_progress *out)
-{
-	out->left = m->tally.refused;
-	out->unknown = 0;
-	for (uint32_t i = 0; i < m->node_count; i++) {
-		const struct mover_node *n = &m->nodes[i];
-		if (n->scan == SCAN_OFF) continue;
-		out->left += n->left;
-		out->unknown += !n->left_known;
-	}
-}
-
-void mover_note_swept(const struct mover *m, json_t *swept)
-{
-	for (uint32_t i = 0; i < m->node_count; i++) {
-		const struct mover_node *n = &m->nodes[i];
-		const char *name = n->names[m->back];
-		/* A server that was out of the ring had no keys to give away. */
-		const bool was_out = !n->in[m->back] && !m->strays;
-		if (name && (was_out || (n->scan == SCAN_DONE && !n->no_list)))
-			json_object_set_new(swept, name, json_true());
-	}
 }

@@ -5,6 +5,8 @@
 
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_mc_binary.h"
+#include "agent/move/mover_outcome.h"
+#include "agent/move/mover_pass.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"

@@ -3,6 +3,8 @@
 #include <endian.h>
 #include <string.h>
 
+#include "agent/move/mover_outcome.h"
+#include "agent/move/mover_pass.h"
 #include "common/base/log.h"
 
 enum { TRIES_MAX = 4 /* a second apart */ };

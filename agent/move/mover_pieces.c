@@ -1,5 +1,8 @@
 #include "agent/move/mover_pieces.h"
 
+#include "agent/move/mover_outcome.h"
+#include "agent/move/mover_pass.h"
+#include "agent/move/mover_redis.h"
 #include "common/base/clock.h"
 #include "common/proto/redis/redis_pieces.h"
 

@@ -1,9 +1,15 @@
 /* mover_redis.c - how a job lists the keys of a Redis server, and what it does with each. */
+#include "agent/move/mover_redis.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_nodes.h"
+#include "agent/move/mover_outcome.h"
+#include "agent/move/mover_pass.h"
 #include "agent/move/mover_pieces.h"
+#include "agent/move/mover_redis_save.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"

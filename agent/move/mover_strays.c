@@ -2,7 +2,11 @@
  *
  * The marks of the transition are gone by then, so the key is deleted without one. Should the
  * request arrive after the server has become the key's owner again, that costs a miss. */
+#include "agent/move/mover_strays.h"
+
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_outcome.h"
+#include "agent/move/mover_pass.h"
 
 static void stray_on_unlinked(void *ctx, const struct server_answer *a)
 {

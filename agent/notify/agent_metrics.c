@@ -3,10 +3,11 @@
 #include <stdlib.h>
 
 #include "agent/config/agent_config.h"
+#include "agent/config/agent_events.h"
 #include "common/base/clock.h"
+#include "common/base/daemon.h"
 #include "common/base/memory.h"
 #include "common/net/http_pages.h"
-#include "common/base/daemon.h"
 
 /* clang-format off */
 #define COUNTER METRIC_COUNTER

@@ -1,4 +1,4 @@
-#include "agent/notify/outputs.h"
+#include "agent/notify/output_text.h"
 
 #include <stdio.h>
 #include <stdlib.h>

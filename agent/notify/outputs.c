@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 
 #include "agent/notify/external.h"
+#include "agent/notify/output_text.h"
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"

@@ -4,6 +4,7 @@
 #include <openssl/hmac.h>
 #include <stdlib.h>
 
+#include "agent/config/agent_values.h"
 #include "agent/notify/external.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"

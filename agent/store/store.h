@@ -73,18 +73,6 @@ struct store_events {
 
 struct store;
 
-/* "zk:HOST:PORT[,...][/chroot]". digest: "user:password" or NULL; with it, everything that is made
- * is for that digest only. The chroot is made when it is missing. Returns at once, connected or
- * not; on_session tells. */
-enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest,
-		      uint32_t session_ms, const struct store_events *events,
-		      struct store **store_out, struct err_at *where_out);
-/* A node is a file NAME, or a directory NAME with its data, if any, in NAME.data beside it; people
- * may also write spec.yml, spec.yaml or spec.json. Ephemeral nodes live as long as this process.
- * The hidden directory .twinring holds versions and owners. Calls do their work, which may wait
- * for the disk, before they return. The directory is made when only its last part is missing. */
-enum err store_file_new(struct io_loop *l, const char *dir, const struct store_events *events,
-			struct store **store_out, struct err_at *where_out);
 /* NULL is a no-op. Ends the session, so that ephemeral nodes go; waits for that a second or two at
  * most. Not from within one of the store's callbacks. */
 void store_free(struct store **s);
@@ -102,61 +90,5 @@ void store_delete(struct store *s, const char *path, int32_t version, store_done
 void store_sync(struct store *s, store_done_fn fn, void *ctx);
 
 const char *store_rc_text(enum store_rc rc);
-
-/* --- requests to the store that wait for their answer -------------------------------------- */
-
-/* Not for the agent's loop: each call waits for its answer. After one timeout every later call
- * returns STORE_AWAY at once. The caller frees results with client_node_fini() and
- * client_names_fini(). */
-
-struct store_client;
-
-struct client_node {
-	enum store_rc rc;
-	char *data; /* ends in NUL; NULL unless rc is STORE_OK */
-	size_t n;
-	struct store_stat stat;
-};
-
-struct client_names {
-	char **names; /* sorted */
-	uint32_t count;
-};
-
-/* Connect to "zk:..." or "file:...", `timeout_ms` at most, which then bounds each call as well.
- * ERR_INVALID: no such kind of source; ERR_TIMEOUT: not reached; others as the store says. */
-enum err store_client_open(const char *source, const char *digest, uint32_t timeout_ms,
-			   struct store_client **client_out, struct err_at *where_out);
-/* NULL is a no-op. */
-void store_client_close(struct store_client **c);
-bool client_is_zookeeper(const struct store_client *c);
-/* Has no call timed out yet? */
-bool client_lives(const struct store_client *c);
-
-enum client_watch { CLIENT_ONCE, CLIENT_WATCH };
-
-struct client_node client_get(struct store_client *c, const char *path, enum client_watch watch);
-/* `count` of them at once. */
-void client_get_many(struct store_client *c, char *const *paths, uint32_t count,
-		     enum client_watch watch, struct client_node *nodes_out);
-void client_node_fini(struct client_node *n);
-enum store_rc client_list(struct store_client *c, const char *path, enum client_watch watch,
-			  struct client_names *out);
-void client_names_fini(struct client_names *n);
-
-/* stat_out may be NULL. */
-enum store_rc client_put(struct store_client *c, const char *path, struct slice data,
-			 int32_t version, struct store_stat *stat_out);
-enum store_rc client_create(struct store_client *c, const char *path, struct slice data,
-			    uint32_t flags);
-enum store_rc client_delete(struct store_client *c, const char *path, int32_t version);
-/* Delete the node and all below it. STORE_OK also when there is none. */
-enum store_rc client_delete_tree(struct store_client *c, const char *path);
-/* Later reads see everything that was written before this call. */
-enum store_rc client_sync(struct store_client *c);
-
-/* Wait until a watched node may have changed, for `most_ms` (0: as long as it takes), or until
- * *stop is not 0. False: *stop. */
-bool client_wait_change(struct store_client *c, uint32_t most_ms, const volatile int *stop);
 
 #endif

@@ -72,7 +72,4 @@ bool store_path_ok(const char *path);
 /* All that are pending end with STORE_AWAY, now. */
 void store_calls_fail(struct store *s);
 
-/* For tests: whose session a ZooKeeper store has; false when none. */
-bool store_zk_session(struct store *s, int64_t *id_out, char password_out[16]);
-
 #endif

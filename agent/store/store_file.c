@@ -4,6 +4,8 @@
  * was given; whenever something stirs below the directory, and every second besides, all watched
  * paths are looked at again and those that differ are told.
  */
+#include "agent/store/store_file.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,6 +8,8 @@
  * next one is opened. The chroot is put before every path here, not by the library, so that it can
  * be made over the same handle.
  */
+#include "agent/store/store_zk.h"
+
 #include <errno.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -671,8 +673,6 @@ static void zk_log(const char *line)
 #ifdef __SANITIZE_ADDRESS__
 /* The library forgets what was outstanding when a handle is closed: a few hundred bytes each time.
  * What it passes to us is in the handle's list of tickets. */
-const char *__lsan_default_suppressions(void);
-
 const char *__lsan_default_suppressions(void)
 {
 	return "leak:libzookeeper_mt";

@@ -3,7 +3,11 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "agent/view/report.h"
+#include "agent/store/store_client.h"
+#include "agent/view/local_proxies.h"
+#include "agent/view/server_list.h"
+#include "agent/view/status_json.h"
+#include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 

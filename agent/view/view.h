@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #include "agent/store/store.h"
+#include "agent/store/store_client.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/spec.h"
 
@@ -81,39 +82,5 @@ enum store_rc decisions_read(struct store_client *c, uint32_t most, json_t **out
 
 /* As a table: a line for each proxy, and one for each agent that has none. */
 void agents_print(const json_t *agents);
-
-/* --- ask the proxies of this host, over their control sockets ------------------------------ */
-
-/* Only sockets of root, of our own user, and of the directory's owner are used. */
-
-/* The answer's result, a new reference; NULL: *why_out says why. Steals `params`. */
-json_t *proxy_call(const char *socket_path, const char *method, json_t *params, uint32_t timeout_ms,
-		   struct err_at *why_out);
-
-/* The names of all *.sock in `dir`, sorted; none if it cannot be read. */
-void proxy_sockets(const char *dir, struct client_names *out);
-
-/* The paths of those sockets. */
-void proxies_find(const char *run_dir, struct client_names *out);
-/* What these proxies answer to `method`, {PATH: result}: a new reference. One that does not answer
- * is left out, and *why_out says why. */
-json_t *proxies_ask(const struct client_names *paths, const char *method, uint32_t timeout_ms,
-		    struct err_at *why_out);
-
-/* What all proxies of this host answer to "stats.show": a new reference. */
-json_t *proxies_stats(const char *run_dir, uint32_t timeout_ms);
-/* The traffic between two such answers (ctlmsg.h): a new reference. */
-json_t *traffic_between(const json_t *before, json_t *now, uint64_t took_us);
-/* Ask twice, a second apart. An empty object: no proxy answers, and then nothing is waited for. */
-json_t *traffic_read(const char *run_dir, uint32_t timeout_ms);
-
-/* The servers of a pool, {"pool", "hit_percent", "servers": [{"server", "address", "weight",
- * "share_percent", "next_share_percent", "state", "since", "why", "traffic"}]}: a new reference.
- * While keys move it also has the servers that join. The state is up, failing (a proxy of this host
- * does not use it now), out, returning, joining or leaving. Counting the shares takes some
- * milliseconds; `known`, an object, keeps them for the next call, or is NULL. */
-json_t *servers_json(const struct pool_view *v, const json_t *traffic, json_t *known);
-/* Only the list of servers, as a proxy has them in force. */
-json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic);
 
 #endif

@@ -10,6 +10,8 @@
 #include <xxhash.h>
 
 #include "agent/agent.h"
+#include "agent/config/agent_options.h"
+#include "agent/store/store_zk.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/model/pool/ring_body.h"

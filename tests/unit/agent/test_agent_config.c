@@ -6,6 +6,9 @@
 #include <unistd.h>
 
 #include "agent/config/agent_config.h"
+#include "agent/config/agent_events.h"
+#include "agent/config/agent_options.h"
+#include "agent/config/agent_values.h"
 #include "agent/health/verdict.h"
 
 #define ZK "source: zk:h:2181/t\n"

@@ -7,8 +7,9 @@
 #include <unistd.h>
 
 #include "agent/coordinate/coordinator.h"
-#include "agent/store/ephemeral.h"
 #include "agent/follow/reader.h"
+#include "agent/store/ephemeral.h"
+#include "agent/store/store_file.h"
 #include "common/base/clock.h"
 #include "tests/unit/agent/rig.h"
 

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 
 #include "agent/move/mover.h"
+#include "agent/move/mover_report.h"
 #include "common/base/log.h"
 #include "common/proto/redis/redis_import.h"
 #include "tests/unit/agent/mover_rig.h"

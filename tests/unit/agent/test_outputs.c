@@ -1,5 +1,3 @@
-#include "agent/notify/outputs.h"
-
 #include <check.h>
 #include <dirent.h>
 #include <event2/event.h>
@@ -9,6 +7,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/config/agent_options.h"
+#include "agent/notify/output_text.h"
+#include "agent/notify/outputs.h"
 #include "common/base/clock.h"
 #include "common/base/disk.h"
 #include "common/base/log.h"

@@ -1,6 +1,6 @@
 #include <fcntl.h>
-#include <stdarg.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/store/store_file.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "tests/unit/agent/suite.h"

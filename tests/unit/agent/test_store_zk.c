@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include <zookeeper/zookeeper.h>
 
+#include "agent/store/store_zk.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "tests/unit/agent/suite.h"

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agent/config/agent_values.h"
 #include "agent/notify/webhook.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"

@@ -1,0 +1,184 @@
+#include "agent/coordinate/pool_pass.h"
+
+#include "agent/coordinate/barrier.h"
+#include "agent/coordinate/ejector.h"
+#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/newer.h"
+#include "agent/coordinate/options.h"
+#include "agent/coordinate/pool_status.h"
+#include "agent/coordinate/walker.h"
+#include "agent/move/label_keeper.h"
+
+/* What the steps of one pass share. */
+struct pool_pass {
+	struct managed_pool *mp;
+	const struct mirror_node *spec, *state;
+	struct barrier_result barrier; /* which agents have followed the state */
+};
+
+/* --- first: find out what is in force, and what is wanted ---------------------------------- */
+
+enum pass_next {
+	PASS_GO_ON,
+	PASS_REPORT, /* skip the other steps, and write the status */
+	PASS_END,    /* skip the status, too */
+};
+
+/* Agents may have a newer state than the tree, for example after a restore from a backup. */
+static enum pass_next restore_newer_state(struct pool_pass *p)
+{
+	if (newer_put_back(p->mp, p->spec, p->state)) return PASS_GO_ON;
+	managed_pool_tell_problem(p->mp);
+	return p->mp->problem.why[0] ? PASS_REPORT : PASS_END;
+}
+
+static enum pass_next read_options(struct pool_pass *p)
+{
+	options_read_spec(p->mp, p->spec);
+	return options_read_in_force(p->mp, p->spec) ? PASS_GO_ON : PASS_END;
+}
+
+/* After a state was restored, nothing else is written until all agents have acknowledged it. */
+static enum pass_next await_restored_state(struct pool_pass *p)
+{
+	if (newer_all_heard(p->mp, &p->barrier)) return PASS_GO_ON;
+	walker_forget(p->mp); /* its jobs were for an earlier state */
+	return PASS_REPORT;
+}
+
+static enum pass_next restore_lost_spec(struct pool_pass *p)
+{
+	if (p->mp->has_spec) return PASS_GO_ON;
+	newer_write_spec(p->mp);
+	return PASS_END;
+}
+
+static enum pass_next apply_spec(struct pool_pass *p)
+{
+	return options_apply_spec(p->mp, p->state) ? PASS_GO_ON : PASS_END;
+}
+
+static enum pass_next (*const preparations[])(struct pool_pass *p) = {
+	restore_newer_state, read_options, await_restored_state, restore_lost_spec, apply_spec,
+};
+
+/* --- then: act, until a step begins to write ----------------------------------------------- */
+
+static void write_options(struct pool_pass *p)
+{
+	options_write_in_force(p->mp, p->state);
+}
+
+/* Also under a spec that is refused: the one before is in force, and its servers may fail. */
+static void judge_servers(struct pool_pass *p)
+{
+	if (options_in_force(p->mp)) ejector_judge(p->mp, p->state);
+}
+
+/* Finds out which agents have followed, and takes the next step of a transition. */
+static void walk(struct pool_pass *p)
+{
+	struct managed_pool *mp = p->mp;
+	barrier_ask(mp, &p->barrier);
+	ejector_note_acked(mp, &p->barrier);
+	if (!mp->state.transition) walker_rest(mp, p->state, &p->barrier);
+	else if (options_in_force(mp)) walker_run(mp, p->state, &p->barrier);
+}
+
+static void release_held_servers(struct pool_pass *p)
+{
+	ejector_release_held(p->mp, p->state, &p->barrier);
+}
+
+/* Note in the state that a store's servers have labels. From then on a proxy that starts without
+ * its agent refuses a server that has none. The note stays until the pool is no store any more. */
+static void note_labels(struct pool_pass *p)
+{
+	struct managed_pool *mp = p->mp;
+	const struct spec *options = options_in_force(mp);
+	if (!options || mp->state.transition) return;
+	const struct label_keeper *keeper = walker_labels(mp);
+	const bool has_written = keeper && label_keeper_has_labelled(keeper);
+	const bool labelled = options->mode == MODE_STORAGE && (mp->state.labelled || has_written);
+	if (labelled == mp->state.labelled) return;
+	struct pool_state next;
+	struct scratch text = { 0 };
+	pool_state_copy(&next, &mp->state);
+	next.labelled = labelled;
+	/* A state that is full of ejections has no room for the note. */
+	if (pool_state_print(&next, &text) == ERR_NONE)
+		managed_pool_commit(mp, managed_pool_chain(mp), &next, p->state->stat.version);
+	scratch_fini(&text);
+	pool_state_fini(&next);
+}
+
+static void delete_old_barriers(struct pool_pass *p)
+{
+	barrier_delete_old(p->mp, &p->barrier);
+}
+
+static void delete_unused_bodies(struct pool_pass *p)
+{
+	managed_pool_delete_unused(p->mp, p->state);
+}
+
+/* The most urgent one first. The end of a write starts another pass, which gets further. */
+static const struct {
+	void (*run)(struct pool_pass *p);
+	bool needs_state; /* skipped while the pool has no state yet */
+} actions[] = {
+	{ .run = write_options },
+	{ .run = judge_servers },
+	{ .run = walk, .needs_state = true },
+	{ .run = release_held_servers, .needs_state = true },
+	{ .run = note_labels, .needs_state = true },
+	{ .run = delete_old_barriers, .needs_state = true },
+	{ .run = delete_unused_bodies },
+};
+
+/* --- the pass ------------------------------------------------------------------------------ */
+
+/* The steps only run for a pool whose state is valid, or which has none yet. */
+static enum pass_next read_state(struct pool_pass *p)
+{
+	struct managed_pool *mp = p->mp;
+	mp->has_spec = p->spec->state == MIRROR_OK;
+	mp->known |= p->spec->state == MIRROR_NONE;
+	if (mp->writing || p->spec->state == MIRROR_PENDING) return PASS_END;
+	if (!mp->has_spec && !newer_is_lost(mp, p->state)) {
+		walker_stop_watching(mp);
+		return PASS_END;
+	}
+	const bool good = managed_pool_read_state(mp, p->state);
+	if ((!good && !mp->problem.why[0]) || !managed_pool_read_epoch(mp)) return PASS_END;
+	mp->known |= !good || managed_pool_knows_rings(mp);
+	if (good) return PASS_GO_ON;
+	return mp->has_spec ? PASS_REPORT : PASS_END;
+}
+
+static enum pass_next run_steps(struct pool_pass *p)
+{
+	enum pass_next next = read_state(p);
+	for (size_t i = 0; next == PASS_GO_ON && i < sizeof(preparations) / sizeof(*preparations);
+	     i++)
+		next = preparations[i](p);
+	if (next != PASS_GO_ON) return next;
+	for (size_t i = 0; !p->mp->writing && i < sizeof(actions) / sizeof(*actions); i++)
+		if (p->mp->has_state || !actions[i].needs_state) actions[i].run(p);
+	return PASS_REPORT;
+}
+
+void pool_pass(struct managed_pool *mp)
+{
+	char spec_path[STORE_PATH_MAX], state_path[STORE_PATH_MAX];
+	pool_path(spec_path, mp->name, "spec");
+	pool_path(state_path, mp->name, "state");
+	struct pool_pass p = { .mp = mp };
+	p.spec = mirror_data(mp->c->mirror, spec_path);
+	p.state = mirror_data(mp->c->mirror, state_path);
+	if (run_steps(&p) == PASS_REPORT) {
+		managed_pool_tell_problem(mp);
+		pool_report(mp, p.spec, &p.barrier);
+	}
+	barrier_result_fini(&p.barrier);
+}

@@ -1,0 +1,16 @@
+/* pool_pass.h - one pass of the coordinator over one pool.
+ *
+ * Threads:   the loop's.
+ * Ownership: borrows the pool.
+ * Errors:    written to the pool's status.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_POOL_PASS_H
+#define TWINRING_AGENT_COORDINATE_POOL_PASS_H
+
+#include "agent/coordinate/managed_pool.h"
+
+/* Reads the spec and the state from the mirror, and begins at most one write of the state. The
+ * coordinator calls it again whenever a node changes or a write ends. */
+void pool_pass(struct managed_pool *mp);
+
+#endif

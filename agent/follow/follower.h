@@ -1,0 +1,26 @@
+/* follower.h - the parts of an agent that bring the tree to this host's proxies. The lease and the
+ * registration both read them.
+ *
+ * Threads:   the loop's.
+ * Ownership: agent.c makes and frees the parts.
+ */
+#ifndef TWINRING_AGENT_FOLLOW_FOLLOWER_H
+#define TWINRING_AGENT_FOLLOW_FOLLOWER_H
+
+#include "agent/config/agent_config.h"
+#include "agent/follow/identity.h"
+#include "agent/follow/push.h"
+#include "agent/follow/reader.h"
+#include "agent/store/ephemeral.h"
+
+struct follower {
+	const struct agent_config *config;
+	struct store *store;
+	struct tree_reader *reader;
+	struct push *push;
+	struct agent_identity *identity; /* the id that this agent uses in the tree */
+	struct keeper *keeper;		 /* writes nodes, only while that id is ours */
+	bool connected;			 /* to the tree */
+};
+
+#endif

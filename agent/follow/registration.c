@@ -1,0 +1,165 @@
+#include "agent/follow/registration.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "agent/follow/identity.h"
+#include "agent/follow/pool_list.h"
+#include "agent/follow/push.h"
+#include "agent/follow/reader.h"
+#include "agent/store/chain.h"
+#include "agent/store/ephemeral.h"
+#include "common/base/mutation.h"
+
+/* JSON refuses a text that was cut inside a UTF-8 character: leave out what is left of it. */
+static json_t *json_cut_text(const char *text)
+{
+	size_t n = strlen(text);
+	json_t *out = json_stringn(text, n);
+	while (!out && n > 0) out = json_stringn(text, --n);
+	return out;
+}
+
+/* What the proxies of this host have applied and drained. */
+static json_t *report_proxies(const struct registration *r)
+{
+	struct push_proxy proxies[PUSH_PROXIES_MAX];
+	uint32_t count = push_list(r->host->push, proxies, PUSH_PROXIES_MAX);
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++)
+		json_array_append_new(
+		    list,
+		    json_pack("{s:s, s:i, s:I, s:s, s:o, s:O*, s:O*}", "name", proxies[i].name,
+			      "pid", proxies[i].pid, "version", (json_int_t)proxies[i].version,
+			      "state", push_state_text(proxies[i].state), "error",
+			      json_cut_text(proxies[i].error), "blocked_on", proxies[i].blocked_on,
+			      "listens", proxies[i].listens));
+	return list;
+}
+
+/* The highest of all pools, and the lineage that it counts in: what a tree that was made anew or
+ * restored has to go beyond before we follow it. */
+static uint64_t report_epoch(const struct registration *r, const char **lineage_out)
+{
+	uint64_t epoch = 0;
+	for (uint32_t i = 0; i < reader_pool_count(r->host->reader); i++) {
+		const struct pool_state *s = &reader_pool(r->host->reader, i)->state;
+		if (s->epoch < epoch) continue;
+		epoch = s->epoch;
+		*lineage_out = s->lineage;
+	}
+	return epoch;
+}
+
+static void report_self(struct registration *r)
+{
+	char path[STORE_PATH_MAX];
+	const char *problem = reader_problem(r->host->reader), *lineage = NULL;
+	if (!problem) problem = reader_cache_problem(r->host->reader);
+	uint64_t epoch = report_epoch(r, &lineage);
+	json_t *doc = json_pack(
+	    "{s:s, s:s, s:s, s:I, s:s?, s:I, s:o, s:O?, s:o}", "host", r->host->config->host,
+	    "rack", r->host->config->rack ? r->host->config->rack : "", "version", TWINRING_VERSION,
+	    "topology", (json_int_t)reader_version(r->host->reader), "lineage", lineage, "epoch",
+	    (json_int_t)epoch, "problem", problem ? json_cut_text(problem) : json_null(), "armed",
+	    r->armed, "proxies", report_proxies(r));
+	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
+	snprintf(path, sizeof(path), "agents/%.255s", r->host->config->id);
+	if (text && !r->left) keeper_set(r->host->keeper, path, slice_of(text), false);
+	free(text);
+	json_decref(doc);
+}
+
+bool registration_leave(struct registration *r)
+{
+	char path[STORE_PATH_MAX];
+	r->left = push_end_proxies(r->host->push);
+	if (!r->left) return false;
+	snprintf(path, sizeof(path), "agents/%.255s", r->host->config->id);
+	keeper_unset(r->host->keeper, path);
+	/* While another agent has our id, that registration is its own. */
+	return identity_leave(r->host->identity) &&
+	       (identity_problem(r->host->identity) || keeper_has_deleted(r->host->keeper, path));
+}
+
+struct stale {
+	struct registration *r;
+	const char *keep;
+};
+
+static void report_drop_stale(void *ctx, const char *path)
+{
+	struct stale *s = ctx;
+	if (strcmp(path, s->keep) != 0) keeper_unset(s->r->host->keeper, path);
+}
+
+/* {"proxies": [{"name", "client_name"}], "drained_ms"} */
+static char *report_barrier_text(const struct registration *r)
+{
+	struct push_proxy proxies[PUSH_PROXIES_MAX];
+	uint32_t count = push_list(r->host->push, proxies, PUSH_PROXIES_MAX);
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++)
+		json_array_append_new(list, json_pack("{s:s, s:s}", "name", proxies[i].name,
+						      "client_name", proxies[i].client_name));
+	json_t *doc = json_pack("{s:o, s:I}", "proxies", list, "drained_ms",
+				(json_int_t)push_drained_ms(r->host->push));
+	return json_text_take(doc, JSON_COMPACT | JSON_SORT_KEYS);
+}
+
+/* Of a pool in transition the coordinator may go on without us only once our proxies' leases have
+ * run out: so they need one. Which transition that is true of stands in agents/ID, as it outlives
+ * our session. */
+static bool report_armed(struct registration *r, const struct reader_pool *p)
+{
+	json_t *was = json_object_get(r->armed, p->name);
+	if (!p->state.transition) {
+		if (was) json_object_del(r->armed, p->name);
+		return true;
+	}
+	if (p->state.lease_ms && !push_leased(r->host->push, reader_version(r->host->reader)))
+		return false;
+	if (!r->armed) r->armed = json_object();
+	if (!was || (uint64_t)json_integer_value(was) != p->state.epoch)
+		json_object_set_new(r->armed, p->name, json_integer((json_int_t)p->state.epoch));
+	return true;
+}
+
+static void report_barrier(struct registration *r, const struct reader_pool *p, const char *text)
+{
+	char path[STORE_PATH_MAX], prefix[STORE_PATH_MAX];
+	pool_path(prefix, p->name, "barrier/");
+	pool_path(path, p->name, "barrier/%llu.%u/%.200s", (unsigned long long)p->state.epoch,
+		  p->state.step, r->host->config->id);
+	failpoint("agent acks");
+	/* Once said it stays as it is: how a proxy is called later is for the next step. */
+	if (!keeper_wants(r->host->keeper, path))
+		keeper_set(r->host->keeper, path, slice_of(text), true);
+	keeper_each(r->host->keeper, prefix, report_drop_stale, &(struct stale){ r, path });
+}
+
+/* Nothing routed by an older topology is in flight on this host: say so for each pool. */
+static void report_barriers(struct registration *r)
+{
+	if (!push_all(r->host->push, reader_version(r->host->reader), PUSH_DRAINED)) return;
+	char *text = report_barrier_text(r);
+	for (uint32_t i = 0; i < reader_pool_count(r->host->reader); i++) {
+		const struct reader_pool *p = reader_pool(r->host->reader, i);
+		/* what is in force is not what the tree says */
+		if (!p->problem && report_armed(r, p)) report_barrier(r, p, text);
+	}
+	free(text);
+}
+
+void registration_update(struct registration *r)
+{
+	/* From the cache, nothing is known of what the others run by now. */
+	if (r->host->connected && reader_confirmed_us(r->host->reader)) report_barriers(r);
+	report_self(r);
+}
+
+void registration_fini(struct registration *r)
+{
+	json_decref(r->armed);
+}

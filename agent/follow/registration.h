@@ -1,0 +1,26 @@
+/* registration.h - writes what this host's proxies run into the tree: the node agents/ID, and an
+ * acknowledgement in each pool's barrier/.
+ *
+ * Threads:   the loop's.
+ * Ownership: borrows the follower.
+ * Errors:    the keeper repeats writes that fail.
+ */
+#ifndef TWINRING_AGENT_FOLLOW_REGISTRATION_H
+#define TWINRING_AGENT_FOLLOW_REGISTRATION_H
+
+#include "agent/follow/follower.h"
+
+/* The owner sets `host` and leaves the other fields zero. */
+struct registration {
+	const struct follower *host;
+	json_t *armed; /* {pool: epoch} of transitions that our proxies have leases for */
+	bool left;     /* registration_leave() has deregistered this agent, or is about to */
+};
+
+/* Call it whenever the topology or the state of a proxy may have changed. */
+void registration_update(struct registration *r);
+/* Ends the proxies of this host, and then deletes the registration. Call it until it is true. */
+bool registration_leave(struct registration *r);
+void registration_fini(struct registration *r);
+
+#endif

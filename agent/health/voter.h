@@ -1,0 +1,32 @@
+/* voter.h - connects a nanny to the tree: tells it which servers to probe, and writes its votes.
+ *
+ * Threads:   the loop's.
+ * Ownership: the owner frees `nanny` with nanny_free(). All other parts are borrowed.
+ * Errors:    a pool whose health settings are invalid is logged and not probed.
+ */
+#ifndef TWINRING_AGENT_HEALTH_VOTER_H
+#define TWINRING_AGENT_HEALTH_VOTER_H
+
+#include "agent/config/agent_config.h"
+#include "agent/health/nanny.h"
+#include "agent/notify/agent_metrics.h"
+#include "agent/store/ephemeral.h"
+#include "agent/store/mirror.h"
+
+/* The owner sets the first four fields and leaves the others zero. */
+struct voter {
+	const struct agent_config *config;
+	struct keeper *keeper;
+	struct mirror *mirror; /* for pools/P/health; nobody else may use it */
+	struct agent_metrics *metrics;
+	struct nanny *nanny; /* NULL until voter_start() */
+	char doubt[200];     /* why the nanny abstains; empty: it does not */
+};
+
+void voter_start(struct voter *voter, struct io_loop *loop);
+/* Writes lock/nanny/ID, which gives this agent a vote. */
+void voter_register(struct voter *voter);
+/* Probes the servers of `t` from now on. Call it again when the mirror changes. NULL is a no-op. */
+void voter_follow(struct voter *voter, const struct topology *t);
+
+#endif

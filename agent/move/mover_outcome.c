@@ -1,0 +1,85 @@
+#include "agent/move/mover_outcome.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/move/mover.h"
+#include "agent/move/mover_impl.h"
+#include "common/base/clock.h"
+
+enum { SECOND_US = 1000000 };
+
+void mover_end(struct mover *m, bool ok)
+{
+	m->over = true;
+	m->ok = ok;
+	io_timer_set(&m->timer, 0);
+}
+
+void mover_fail(struct mover *m, const struct mover_node *n, const char *format, ...)
+{
+	if (m->over) return;
+	int at = n ? snprintf(m->why, sizeof(m->why), "%s: ", n->name) : 0;
+	if (at < 0 || at >= MOVER_WHY_MAX) at = 0;
+	va_list args;
+	va_start(args, format);
+	vsnprintf(m->why + at, sizeof(m->why) - (size_t)at, format, args);
+	va_end(args);
+	text_make_printable(m->why);
+	mover_end(m, false);
+}
+
+bool mover_awake(struct mover *m)
+{
+	if (m->over) return false;
+	uint64_t now = clock_now_us(), wall = clock_wall_us();
+	/* Steady time stands still while the machine is suspended. */
+	uint64_t slept = now - m->turn_us;
+	if (wall > m->turn_wall_us && wall - m->turn_wall_us > slept)
+		slept = wall - m->turn_wall_us;
+	if (slept <= MOVER_ASLEEP_US) return true;
+	mover_fail(m, NULL, "the agent was stopped for %u s", (unsigned)(slept / SECOND_US));
+	return false;
+}
+
+void mover_error(struct mover_node *n, const char *format, ...)
+{
+	struct mover *m = n->m;
+	int at = snprintf(m->last_error, sizeof(m->last_error), "%s: ", n->name);
+	if (at < 0 || at >= MOVER_WHY_MAX) at = 0;
+	va_list args;
+	va_start(args, format);
+	vsnprintf(m->last_error + at, sizeof(m->last_error) - (size_t)at, format, args);
+	va_end(args);
+	text_make_printable(m->last_error);
+	m->tally.errors++;
+}
+
+void mover_big(struct mover_node *n, struct slice key, uint64_t bytes, struct slice why)
+{
+	struct mover *m = n->m;
+	n->round_big++;
+	for (uint32_t i = 0; i < m->big_count; i++) {
+		struct mover_big *b = &m->bigs[i];
+		if (b->n != key.n || memcmp(b->key, key.p, key.n) != 0) continue;
+		b->bytes = bytes;
+		return;
+	}
+	if (m->big_count == MOVER_BIG_KEYS_MAX) return;
+	struct mover_big *b = &m->bigs[m->big_count++];
+	*b = (struct mover_big){ n->name, malloc(key.n + 1), (uint32_t)key.n, bytes, "" };
+	if (!b->key) abort();
+	memcpy(b->key, key.p, key.n);
+	snprintf(b->why, sizeof(b->why), "%.*s", (int)why.n, why.p);
+	text_make_printable(b->why);
+	/* on_big_key is called in the next turn: the owner may free the job in it. */
+}
+
+uint64_t mover_big_count(const struct mover *m)
+{
+	uint64_t bigs = 0;
+	for (uint32_t i = 0; i < m->node_count; i++) bigs += m->nodes[i].round_big;
+	return bigs;
+}

@@ -1,0 +1,28 @@
+/* mover_outcome.h - records how a job goes: its end, its errors, and the keys that cannot move.
+ *
+ * Threads:   the loop's.
+ * Ownership: the job owns all state (mover_impl.h).
+ * Errors:    none of its own.
+ */
+#ifndef TWINRING_AGENT_MOVE_MOVER_OUTCOME_H
+#define TWINRING_AGENT_MOVE_MOVER_OUTCOME_H
+
+#include "agent/move/mover_impl.h"
+
+/* May the job go on? Ask in every callback before anything else: the process may have been stopped
+ * since the last turn, and another agent may lead the transition by now. */
+bool mover_awake(struct mover *m);
+/* The job is over; on_done is called in the next turn. */
+void mover_fail(struct mover *m, const struct mover_node *n, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Something failed, and is tried again: for mover_describe(). */
+void mover_error(struct mover_node *n, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* The target cannot hold the key, and has said `why`. */
+void mover_big(struct mover_node *n, struct slice key, uint64_t bytes, struct slice why);
+/* Ends the job. on_done is called in the next turn. */
+void mover_end(struct mover *m, bool ok);
+/* How many keys of this round stay, because their targets cannot hold them. */
+uint64_t mover_big_count(const struct mover *m);
+
+#endif

@@ -1,0 +1,37 @@
+/* mover_pass.h - a pass over one server: its keys wait in the spool, and are worked on at the
+ * allowed pace.
+ *
+ * Threads:   the loop's.
+ * Ownership: the job owns all state (mover_impl.h).
+ * Errors:    reported through mover_outcome.h.
+ */
+#ifndef TWINRING_AGENT_MOVE_MOVER_PASS_H
+#define TWINRING_AGENT_MOVE_MOVER_PASS_H
+
+#include "agent/move/mover_impl.h"
+
+/* The server has this key: count it, and put it into the spool if the job works on it. */
+void mover_node_found(struct mover_node *n, struct slice key, uint64_t cas, uint64_t size);
+void mover_node_listed(struct mover_node *n); /* no key follows in this pass */
+/* The pass has failed: begin another one after a while. */
+void mover_node_restart(struct mover_node *n);
+/* Does limits.bytes_per_s allow more? */
+bool mover_bytes_allow(struct mover *m, uint64_t now_us);
+/* Its value is on the way between source and target, and then at the target. */
+void mover_key_hold(struct mover_key *k, size_t bytes);
+void mover_key_release(struct mover_key *k);
+/* Give `k` up; the next pass finds the key again. */
+void mover_key_failed(struct mover_key *k, const char *what, struct slice answer);
+void mover_key_done(struct mover_key *k);
+/* Try the key again after a while. `k` is gone. */
+void mover_key_again(struct mover_key *k);
+/* Begin with more keys, if that is allowed. Call it last in a callback that has ended a key. */
+void mover_node_refill(struct mover_node *n);
+/* Keys/s that it may be worked on now. */
+double mover_node_pace(const struct mover_node *n);
+/* Values under way are limited by reading no more from the sources. */
+void mover_limit_held(struct mover *m);
+/* STAGE_KEYS: list more keys of this server, and begin with those that may. */
+void mover_node_turn(struct mover_node *n, uint64_t now);
+
+#endif

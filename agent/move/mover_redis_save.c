@@ -1,0 +1,453 @@
+#include "agent/move/mover_redis_save.h"
+
+#include <stdio.h>
+
+#include "agent/move/mover_impl.h"
+#include "agent/move/mover_nodes.h"
+#include "agent/move/mover_outcome.h"
+#include "agent/move/mover_pass.h"
+#include "agent/move/mover_redis.h"
+#include "agent/server/redis_needs.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+
+/* The sources of a store keep a copy of each moved key (common/proto/redis/redis_import.h) until
+ * the targets have written it to disk. Then the sources are scanned for these copies, which are
+ * deleted.
+ *
+ * A target that writes an AOF has its data on disk after two seconds at most. One that writes only
+ * snapshots is told to write one. One that writes neither is left alone: its operator has chosen
+ * so. One that refuses both INFO and BGSAVE gets the two seconds, as it may write an AOF.
+ *
+ * After an abort there may be copies of keys that have not come back, because the target has lost
+ * them. These copies take the place of the keys.
+ *
+ * Before the first key moves targets save, too, unless nothing has changed since they did: a crash
+ * must not bring back old copies of the keys that they are about to get.
+ *
+ * A target that was restarted meanwhile may have lost keys. Its run id, which was written to it
+ * beside the mark, shows that. The job then fails as if the mark were gone, the transition goes on
+ * under a new mark, and the copies are moved again where the target lacks them. Without INFO a
+ * token (agent/server/redis_needs.h) takes the place of the run id. */
+
+enum {
+	SECOND_US = 1000000,
+	AOF_SYNC_US = 2 * SECOND_US, /* appendfsync everysec may be late by a second */
+	POLL_US = 200000,
+	RETRY_US = 5 * SECOND_US, /* a snapshot has failed: the disk may be full */
+	DROP_SCAN_COUNT = 1000,
+	DROP_PER_KEY = 100, /* keys scanned, and copies deleted, at the cost of one key moved */
+};
+
+static void save_step(struct mover_node *n, enum save_step step, uint64_t wait_us)
+{
+	n->save = step;
+	n->save_at_us = clock_now_us() + wait_us;
+}
+
+static bool says(struct slice text, const char *word)
+{
+	return text.n && memmem(text.p, text.n, word, strlen(word));
+}
+
+/* --- which process it is ------------------------------------------------------------------- */
+
+/* KEYS: the epoch key, the key for the run id. ARGV: the mark, the run id or "". */
+static const char run_script[] = "if redis.call('GET',KEYS[1])~=ARGV[1] then\n"
+				 " return redis.error_reply('EPOCH is not '..ARGV[1])\n"
+				 "end\n" REDIS_WRITE_EVEN_IF_FULL
+				 "if ARGV[2]~='' then redis.call('SET',KEYS[2],ARGV[2],'NX') end\n"
+				 "return redis.call('GET',KEYS[2])";
+
+static void run_ask(struct mover_node *n, struct slice run);
+
+/* False: the answer is an error, or there is none. */
+static bool run_goes_on(struct mover_node *n, const struct server_answer *a)
+{
+	n->save_asked = false;
+	if (a->why || !mover_awake(n->m)) return false;
+	if (!resp_is_error(a->bytes)) return true;
+	const struct slice text = mover_text(a->bytes);
+	if (says(text, "-EPOCH ")) mover_mark_gone(n);
+	else mover_error(n, "its run id cannot be written: %.*s", (int)text.n, text.p);
+	return false;
+}
+
+static void run_judge(struct mover_node *n, bool same)
+{
+	if (!same) mover_mark_gone(n);
+	else if (n->save == SAVE_RUN) save_step(n, SAVE_GOT, 0);
+}
+
+static void token_on_loaded(void *ctx, const struct server_answer *a)
+{
+	if (run_goes_on(ctx, a) && resp_text(a->bytes).n > 0) run_ask(ctx, resp_text(a->bytes));
+}
+
+static void token_on_found(void *ctx, const struct server_answer *a)
+{
+	if (run_goes_on(ctx, a)) run_judge(ctx, slice_eq(a->bytes, SLICE(REDIS_HAS_TOKEN)));
+}
+
+static void run_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	if (!run_goes_on(n, a)) return;
+	const struct slice run = resp_text(a->bytes);
+	if (n->run_known) {
+		run_judge(n, slice_eq(run, slice_of(n->identity)));
+		return;
+	}
+	n->save_asked = true;
+	if (run.n > 0) redis_find_token(n->conn, run, token_on_found, n);
+	else redis_load_token(n->conn, token_on_loaded, n);
+}
+
+static void run_ask(struct mover_node *n, struct slice run)
+{
+	struct redis_import im = mover_import(n->m);
+	struct scratch request = { 0 }, name = { 0 };
+	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
+	scratch_printf(&name, ":%s", im.mark);
+	resp_put_head(&request, '*', 7);
+	resp_put_bulk(&request, SLICE("EVAL"));
+	resp_put_bulk(&request, slice_of(run_script));
+	resp_put_bulk(&request, SLICE("2"));
+	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
+	resp_put_bulk(&request, scratch_slice(&name));
+	resp_put_bulk(&request, slice_of(im.mark));
+	resp_put_bulk(&request, run);
+	n->save_asked = true;
+	server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), run_on_answer, n);
+	scratch_fini(&request);
+	scratch_fini(&name);
+}
+
+void mover_save_check_run(struct mover_node *n)
+{
+	run_ask(n, n->run_known ? slice_of(n->identity) : SLICE(""));
+}
+
+/* --- saving -------------------------------------------------------------------------------- */
+
+static void save_on_got(struct mover_node *n, struct slice answer)
+{
+	int64_t keys;
+	if (!resp_integer(answer, &keys)) {
+		struct slice text = mover_text(answer);
+		mover_error(n, "HLEN: %.*s", (int)text.n, text.p);
+		save_step(n, SAVE_GOT, SECOND_US);
+	} else {
+		save_step(n, keys > 0 ? SAVE_HOW : SAVE_DONE, 0);
+	}
+}
+
+static void save_await_aof(struct mover_node *n)
+{
+	const bool changed = n->m->kind == MOVER_MOVE || n->m->tally.deleted;
+	save_step(n, changed ? SAVE_SYNC : SAVE_DONE, AOF_SYNC_US);
+}
+
+static void save_on_how(struct mover_node *n, struct slice answer)
+{
+	bool moves = n->m->kind == MOVER_MOVE;
+	if (redis_refuses_command(answer))
+		save_step(n, moves || n->m->tally.deleted ? SAVE_BLIND : SAVE_DONE, 0);
+	else if (says(answer, "aof_enabled:1")) save_await_aof(n);
+	else if (!moves && says(answer, "rdb_changes_since_last_save:0\r"))
+		save_step(n, SAVE_DONE, 0);
+	else save_step(n, SAVE_CONFIG, 0);
+}
+
+/* "*2\r\n$4\r\nsave\r\n$0\r\n\r\n": no snapshots. A server that does not say may write some. */
+static void save_on_config(struct mover_node *n, struct slice answer)
+{
+	bool none = slice_eq(answer, SLICE("*2\r\n$4\r\nsave\r\n$0\r\n\r\n"));
+	save_step(n, none ? SAVE_DONE : SAVE_SNAPSHOT, 0);
+}
+
+static void save_on_snapshot(struct mover_node *n, struct slice answer)
+{
+	struct slice text = mover_text(answer);
+	if (text.n && text.p[0] == '+') {
+		save_step(n, SAVE_WAIT, POLL_US);
+	} else if (redis_refuses_command(answer)) {
+		log_warn("%s: it cannot be told to save the keys that it got: %.*s", n->name,
+			 (int)text.n, text.p);
+		save_step(n, SAVE_DONE, 0);
+	} else { /* another snapshot is under way, or there is no memory to begin one */
+		mover_error(n, "BGSAVE: %.*s", (int)text.n, text.p);
+		save_step(n, SAVE_SNAPSHOT, SECOND_US);
+	}
+}
+
+static void save_on_blind(struct mover_node *n, struct slice answer)
+{
+	if (redis_refuses_command(answer)) {
+		save_await_aof(n);
+	} else if (!resp_is_error(answer)) {
+		save_step(n, n->save == SAVE_BLIND ? SAVE_BLIND_WAIT : SAVE_DONE, POLL_US);
+	} else {
+		const struct slice text = mover_text(answer);
+		if (n->save == SAVE_BLIND) mover_error(n, "BGSAVE: %.*s", (int)text.n, text.p);
+		save_step(n, n->save, SECOND_US);
+	}
+}
+
+static void save_on_wait(struct mover_node *n, struct slice answer)
+{
+	if (says(answer, "rdb_bgsave_in_progress:1")) {
+		save_step(n, SAVE_WAIT, POLL_US);
+	} else if (says(answer, "rdb_last_bgsave_status:ok")) {
+		save_step(n, SAVE_DONE, 0);
+	} else {
+		mover_error(n, "its snapshot could not be written");
+		save_step(n, SAVE_SNAPSHOT, RETRY_US);
+	}
+}
+
+/* --- deleting the copies that were kept ---------------------------------------------------- */
+
+static void drop_on_any(struct mover_node *n, struct slice answer)
+{
+	int64_t sets;
+	n->cursor = 0;
+	if (!resp_integer(answer, &sets)) save_step(n, DROP_ANY, SECOND_US);
+	else save_step(n, sets > 0 ? DROP_SCAN : DROP_DONE, 0);
+}
+
+static void dropped_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	int64_t revived;
+	n->dropping--;
+	if (a->why) return; /* with the next connection it begins anew */
+	if (says(a->bytes, "-EPOCH ")) {
+		mover_mark_gone(n);
+	} else if (!resp_integer(a->bytes, &revived)) {
+		struct slice text = mover_text(a->bytes);
+		mover_error(n, "copies: %.*s", (int)text.n, text.p);
+		n->drop_failed = true;
+	} else if (revived > 0) {
+		n->m->revived = true;
+	}
+}
+
+/* On the way back: does the key return to this server, and is the copy of this transition? Only
+ * then may the copy take the place of a lost key. */
+static bool copy_is_home(const struct mover_node *n, struct slice mark, struct slice key)
+{
+	struct mover_node *src, *dst;
+	size_t epoch = strcspn(n->m->mark, ".") + 1;
+	return n->m->back && mark.n > epoch && memcmp(mark.p, n->m->mark, epoch) == 0 &&
+	       mover_key_moves(n->m, key, &src, &dst) && dst == n;
+}
+
+/* Delete the copies among `keys` by one script, which checks the mark once more. KEYS: the epoch
+ * key, the hash of keys that have come back, copies. ARGV: the mark, then for each copy "0", or "1"
+ * and the name of its key, whose place it takes when the key is lost. */
+static uint32_t drop_copies(struct mover_node *n, struct slice keys)
+{
+	static const char script[] =
+	    "if redis.call('GET',KEYS[1])~=ARGV[1] then\n"
+	    " return redis.error_reply('EPOCH is not '..ARGV[1])\n"
+	    "end\n"
+	    "local n=0\n"
+	    "for i=3,#KEYS do\n"
+	    " local k=string.sub(ARGV[i-1],2)\n"
+	    " if ARGV[i-1]~='0' and redis.call('HEXISTS',KEYS[2],k)==0\n"
+	    "   and redis.call('EXISTS',k)==0 and redis.call('EXISTS',KEYS[i])==1 then\n"
+	    "  redis.call('RENAME',KEYS[i],k)\n"
+	    "  n=n+1\n"
+	    " else redis.call('UNLINK',KEYS[i]) end\n"
+	    "end\n"
+	    "return n";
+	struct redis_import im = mover_import(n->m);
+	struct scratch names = { 0 }, of = { 0 }, request = { 0 }, word = { 0 };
+	struct slice mark, key;
+	size_t head;
+	uint64_t count;
+	uint32_t copies = 0;
+	char digits[12];
+	if (!resp_array(keys, &head, &count)) return 0;
+	for (size_t at = head; count > 0; count--) {
+		struct slice value = resp_value(keys.p + at, keys.n - at);
+		at += value.n;
+		if (!redis_import_is_kept(resp_text(value), &mark, &key)) continue;
+		scratch_puts(&names, value);
+		scratch_clear(&word);
+		scratch_puts(&word, copy_is_home(n, mark, key) ? SLICE("1") : SLICE("0"));
+		if (word.p[0] == '1') scratch_puts(&word, key);
+		resp_put_bulk(&of, scratch_slice(&word));
+		copies++;
+	}
+	if (copies) {
+		snprintf(digits, sizeof(digits), "%u", copies + 2);
+		resp_put_head(&request, '*', 6 + 2ull * copies);
+		resp_put_bulk(&request, SLICE("EVAL"));
+		resp_put_bulk(&request, slice_of(script));
+		resp_put_bulk(&request, slice_of(digits));
+		resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
+		scratch_clear(&word);
+		redis_import_put_name(&word, REDIS_MOVED_PREFIX, &im);
+		resp_put_bulk(&request, scratch_slice(&word));
+		scratch_puts(&request, scratch_slice(&names));
+		resp_put_bulk(&request, slice_of(n->m->mark));
+		scratch_puts(&request, scratch_slice(&of));
+		n->dropping++;
+		server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), dropped_on_answer,
+				n);
+	}
+	scratch_fini(&names);
+	scratch_fini(&of);
+	scratch_fini(&word);
+	scratch_fini(&request);
+	return copies;
+}
+
+static void drop_on_scan(struct mover_node *n, struct slice answer)
+{
+	struct slice keys;
+	if (!mover_scan_read(answer, &n->cursor, &keys)) {
+		struct slice text = mover_text(answer);
+		mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
+		save_step(n, DROP_ANY, SECOND_US);
+		return;
+	}
+	double work = (double)(DROP_SCAN_COUNT + drop_copies(n, keys)) / DROP_PER_KEY;
+	save_step(n, n->cursor ? DROP_SCAN : DROP_MARKS,
+		  (uint64_t)(work * SECOND_US / mover_node_pace(n)));
+}
+
+static void drop_on_marks(struct mover_node *n, struct slice answer)
+{
+	(void)answer;
+	save_step(n, DROP_DONE, 0);
+}
+
+/* --- one step after the other -------------------------------------------------------------- */
+
+static void (*const on_answer[])(struct mover_node *n, struct slice answer) = {
+	[SAVE_GOT] = save_on_got,	   [SAVE_HOW] = save_on_how,
+	[SAVE_CONFIG] = save_on_config,	   [SAVE_SNAPSHOT] = save_on_snapshot,
+	[SAVE_WAIT] = save_on_wait,	   [SAVE_BLIND] = save_on_blind,
+	[SAVE_BLIND_WAIT] = save_on_blind, [DROP_ANY] = drop_on_any,
+	[DROP_SCAN] = drop_on_scan,	   [DROP_MARKS] = drop_on_marks,
+};
+
+static void save_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	n->save_asked = false;
+	if (!a->why && mover_awake(n->m)) on_answer[n->save](n, a->bytes);
+}
+
+static void save_ask(struct mover_node *n, const char *command)
+{
+	struct scratch request = { 0 };
+	scratch_printf(&request, "%s\r\n", command);
+	n->save_asked = true;
+	server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), save_on_answer, n);
+	scratch_fini(&request);
+}
+
+/* The sets of marks of both directions: an aborted transition leaves copies of both. And the count
+ * of keys that a full server may take, which stands for the memory of these copies. */
+static void save_ask_sets(struct mover_node *n, const char *verb)
+{
+	struct redis_import im = mover_import(n->m);
+	struct scratch command = { 0 };
+	scratch_puts(&command, slice_of(verb));
+	for (int back = 0; back < 2; back++) {
+		im.back = back;
+		scratch_puts(&command, SLICE(" "));
+		redis_import_put_name(&command, REDIS_KEPT_PREFIX, &im);
+	}
+	im.back = false;
+	scratch_puts(&command, SLICE(" "));
+	redis_import_put_name(&command, REDIS_ROOM_PREFIX, &im);
+	scratch_put(&command, "", 1);
+	save_ask(n, command.p);
+	scratch_fini(&command);
+}
+
+static void save_ask_got(struct mover_node *n)
+{
+	struct redis_import im = mover_import(n->m);
+	struct scratch command = { 0 };
+	scratch_puts(&command, SLICE("HLEN "));
+	redis_import_put_name(&command, REDIS_MOVED_PREFIX, &im);
+	scratch_put(&command, "", 1);
+	save_ask(n, command.p);
+	scratch_fini(&command);
+}
+
+static void save_go_on(struct mover_node *n)
+{
+	char command[80];
+	switch (n->save) {
+	case SAVE_RUN:
+		if (n->m->kind == MOVER_MOVE) mover_save_check_run(n);
+		else n->save = SAVE_HOW;
+		break;
+	case SAVE_GOT: save_ask_got(n); break;
+	case SAVE_HOW:
+	case SAVE_WAIT: save_ask(n, "INFO persistence"); break;
+	case SAVE_SYNC: n->save = SAVE_DONE; break;
+	case SAVE_CONFIG: save_ask(n, "CONFIG GET save"); break;
+	case SAVE_BLIND:
+	case SAVE_BLIND_WAIT:
+	case SAVE_SNAPSHOT: save_ask(n, "BGSAVE"); break;
+	case DROP_ANY: save_ask_sets(n, "EXISTS"); break;
+	case DROP_SCAN:
+		snprintf(command, sizeof(command),
+			 "SCAN %llu MATCH " REDIS_KEPT_PREFIX "* COUNT %d",
+			 (unsigned long long)n->cursor, DROP_SCAN_COUNT);
+		save_ask(n, command);
+		break;
+	case DROP_MARKS:
+		if (n->dropping > 0) break;
+		if (n->drop_failed) {
+			n->drop_failed = false;
+			save_step(n, DROP_ANY, SECOND_US);
+		} else {
+			save_ask_sets(n, "UNLINK");
+		}
+		break;
+	case SAVE_DONE:
+	case DROP_DONE: break;
+	}
+}
+
+/* Has every server reached `step`? */
+static bool all_at(const struct mover *m, enum save_step step)
+{
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		const struct mover_node *n = &m->nodes[i];
+		if (n->conn && n->save != step) return false;
+	}
+	return true;
+}
+
+bool mover_save_turn(struct mover *m, uint64_t now_us)
+{
+	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
+		struct mover_node *n = &m->nodes[i];
+		if (!n->conn || n->save_asked || now_us < n->save_at_us) continue;
+		if (!server_conn_up(n->conn) || !n->identity[0]) continue;
+		if (m->stage == STAGE_SAVE && !n->names[!m->back]) n->save = SAVE_DONE;
+		save_go_on(n);
+	}
+	if (m->stage == STAGE_DROP) {
+		if (!all_at(m, DROP_DONE) || !m->revived) return all_at(m, DROP_DONE);
+		m->revived = false; /* save them, too */
+		m->stage = STAGE_SAVE;
+		for (uint32_t i = 0; i < m->node_count; i++) m->nodes[i].save = SAVE_HOW;
+		return false;
+	}
+	if (!all_at(m, SAVE_DONE)) return false;
+	if (m->kind != MOVER_MOVE) return true;
+	m->stage = STAGE_DROP;
+	for (uint32_t i = 0; i < m->node_count; i++) m->nodes[i].save = DROP_ANY;
+	return false;
+}

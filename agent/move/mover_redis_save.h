@@ -1,0 +1,19 @@
+/* mover_redis_save.h - Redis targets save the moved keys to disk, and then the sources delete
+ * their copies.
+ *
+ * Threads:   the loop's.
+ * Ownership: the job owns all state (mover_impl.h).
+ * Errors:    reported through mover_outcome.h.
+ */
+#ifndef TWINRING_AGENT_MOVE_MOVER_REDIS_SAVE_H
+#define TWINRING_AGENT_MOVE_MOVER_REDIS_SAVE_H
+
+#include "agent/move/mover_impl.h"
+
+/* Write to a target which process it is. If another process was there before under this mark, the
+ * keys that it got may be lost, and the job fails. */
+void mover_save_check_run(struct mover_node *n);
+/* STAGE_SAVE and STAGE_DROP; true: both are done. */
+bool mover_save_turn(struct mover *m, uint64_t now_us);
+
+#endif

@@ -1,0 +1,27 @@
+/* store_zk.h - the tree in ZooKeeper.
+ *
+ * Threads:   the loop's.
+ * Ownership: the caller frees the store with store_free().
+ * Errors:    *where_out says what is wrong with an argument.
+ */
+#ifndef TWINRING_AGENT_STORE_STORE_ZK_H
+#define TWINRING_AGENT_STORE_STORE_ZK_H
+
+#include "agent/store/store.h"
+
+/* "zk:HOST:PORT[,...][/chroot]". digest: "user:password" or NULL; with it, everything that is made
+ * is for that digest only. The chroot is made when it is missing. Returns at once, connected or
+ * not; on_session tells. */
+enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest,
+		      uint32_t session_ms, const struct store_events *events,
+		      struct store **store_out, struct err_at *where_out);
+
+/* For tests: whose session a ZooKeeper store has; false when none. */
+bool store_zk_session(struct store *s, int64_t *id_out, char password_out[16]);
+
+#ifdef __SANITIZE_ADDRESS__
+/* LeakSanitizer calls it. */
+const char *__lsan_default_suppressions(void);
+#endif
+
+#endif

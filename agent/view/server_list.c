@@ -1,0 +1,171 @@
+#include "agent/view/server_list.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "agent/view/out.h"
+#include "agent/view/view.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/ring_body.h"
+
+/* The servers of a pool, now and after its transition. */
+struct rings {
+	const struct pool_spec *now, *then; /* `then` NULL: no transition             */
+	json_t *now_shares, *then_shares;   /* lists, in per cent; NULL: not known    */
+};
+
+/* Takes `ring`. */
+static json_t *shares_json(struct ring *ring, uint32_t count)
+{
+	double *shares = ring_shares(ring, count);
+	json_t *out = json_array();
+	for (uint32_t i = 0; i < count; i++) json_array_append_new(out, json_real(shares[i]));
+	free(shares);
+	ring_free(&ring);
+	return out;
+}
+
+/* Takes `ring`: of the pool as it is now; NULL: not known. */
+static void rings_count(struct ring *ring, struct rings *r)
+{
+	if (ring != NULL) r->now_shares = shares_json(ring, r->now->server_count);
+	ring = NULL;
+	if (r->then != NULL && pool_ring_build(r->then, &ring) == ERR_NONE)
+		r->then_shares = shares_json(ring, r->then->server_count);
+}
+
+/* False: a ring says nothing of its servers' shares. */
+static bool rings_begin(const struct pool_spec *now, const struct pool_spec *then,
+			struct rings *out)
+{
+	*out = (struct rings){ .now = now };
+	if (now == NULL || now->distribution == RING_RANDOM) return false;
+	if (then != now) out->then = then;
+	return true;
+}
+
+/* `known`: {POOL: {"state", "now", "then"}}, the shares by that version of its state; or NULL. */
+static void rings_read(const struct pool_view *v, json_t *known, struct rings *out)
+{
+	struct ring *ring = NULL;
+	json_int_t state = v->state_node.stat.mzxid;
+	const json_t *kept = json_object_get(known, v->name);
+	if (!rings_begin(view_pool(v), view_goal(v), out)) return;
+	if (kept != NULL && out_integer(kept, "state") == state) {
+		out->now_shares = json_incref(json_object_get(kept, "now"));
+		out->then_shares = json_incref(json_object_get(kept, "then"));
+		return;
+	}
+	view_ring(v, VIEW_EJECTED, &ring);
+	rings_count(ring, out);
+	if (known != NULL)
+		json_object_set_new(known, v->name,
+				    json_pack("{s:I, s:O*, s:O*}", "state", state, "now",
+					      out->now_shares, "then", out->then_shares));
+}
+
+static void rings_fini(struct rings *r)
+{
+	json_decref(r->now_shares);
+	json_decref(r->then_shares);
+}
+
+/* RING_NONE: the pool has no such server. */
+static uint32_t place_of(const struct pool_spec *pool, const char *name)
+{
+	for (uint32_t i = 0; pool != NULL && i < pool->server_count; i++)
+		if (strcmp(pool->servers[i].ring_name, name) == 0) return i;
+	return RING_NONE;
+}
+
+static json_t *share_json(const json_t *shares, uint32_t place)
+{
+	if (shares == NULL) return json_null();
+	return place != RING_NONE ? json_incref(json_array_get(shares, place)) : json_real(0);
+}
+
+/* `pool`: its state in the tree; NULL: only a proxy was asked. */
+static json_t *server_state(const struct pool_state *pool, const struct rings *r,
+			    const struct server_spec *s, const json_t *traffic)
+{
+	const char *state = "up", *name = s->ring_name;
+	const struct ejection *e = pool != NULL ? pool_state_ejection(pool, name) : NULL;
+	json_int_t since_ms = e != NULL ? (json_int_t)e->since_ms : 0;
+	if (e != NULL) state = e->returning ? "returning" : "out";
+	else if (pool == NULL && s->ejected) {
+		state = "out";
+		since_ms = out_integer(traffic, "ejected_at_us") / 1000;
+	} else if (place_of(r->now, name) == RING_NONE) state = "joining";
+	else if (r->then != NULL && place_of(r->then, name) == RING_NONE) state = "leaving";
+	else if (json_is_true(json_object_get(traffic, "marked_down"))) state = "failing";
+	return json_pack("{s:s, s:o, s:s?}", "state", state, "since",
+			 since_ms > 0 ? json_integer(since_ms) : json_null(), "why",
+			 e != NULL ? e->why : NULL);
+}
+
+static json_t *server_json(const struct pool_state *state, const struct rings *r,
+			   const struct server_spec *s, json_t *traffic)
+{
+	json_t *out = server_state(state, r, s, traffic);
+	json_object_set_new(out, "server", json_string(s->ring_name));
+	json_object_set_new(out, "address", address_json(s));
+	json_object_set_new(out, "weight", json_integer(s->weight));
+	json_object_set_new(out, "share_percent",
+			    share_json(r->now_shares, place_of(r->now, s->ring_name)));
+	json_object_set_new(out, "next_share_percent",
+			    r->then != NULL
+				? share_json(r->then_shares, place_of(r->then, s->ring_name))
+				: json_null());
+	json_object_set(out, "traffic", traffic != NULL ? traffic : json_null());
+	return out;
+}
+
+/* Those of both rings, each once. `measured`: the traffic of this pool's servers. */
+static json_t *servers_of(const struct pool_state *state, const struct rings *r,
+			  const json_t *measured)
+{
+	json_t *out = json_array();
+	for (uint32_t i = 0; r->now != NULL && i < r->now->server_count; i++) {
+		const struct server_spec *s = &r->now->servers[i];
+		json_array_append_new(
+		    out, server_json(state, r, s, json_object_get(measured, s->ring_name)));
+	}
+	for (uint32_t i = 0; r->then != NULL && i < r->then->server_count; i++) {
+		const struct server_spec *s = &r->then->servers[i];
+		if (place_of(r->now, s->ring_name) != RING_NONE) continue;
+		json_array_append_new(
+		    out, server_json(state, r, s, json_object_get(measured, s->ring_name)));
+	}
+	return out;
+}
+
+json_t *servers_json(const struct pool_view *v, const json_t *traffic, json_t *known)
+{
+	struct rings r;
+	const json_t *pool = json_object_get(traffic, v->name);
+	json_t *hits = json_object_get(pool, "hit_percent");
+	rings_read(v, known, &r);
+	json_t *servers = servers_of(&v->state, &r, json_object_get(pool, "servers"));
+	rings_fini(&r);
+	return json_pack("{s:s, s:o, s:o}", "pool", v->name, "hit_percent",
+			 hits != NULL ? json_incref(hits) : json_null(), "servers", servers);
+}
+
+json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic)
+{
+	struct rings r;
+	struct ring *ring = NULL;
+	const struct pool_spec *then = pool->transition != NULL ? pool->transition->next : NULL;
+	if (rings_begin(pool, then, &r)) {
+		pool_ring_build(pool, &ring);
+		rings_count(ring, &r);
+	}
+	const json_t *measured = json_object_get(traffic, pool->name);
+	json_t *out = servers_of(NULL, &r, json_object_get(measured, "servers"));
+	rings_fini(&r);
+	return out;
+}

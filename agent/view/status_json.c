@@ -1,0 +1,453 @@
+
+#include "agent/view/status_json.h"
+
+#include <stdio.h>
+
+#include "agent/store/chain.h"
+#include "agent/view/cost.h"
+#include "agent/view/out.h"
+#include "common/model/pool/label.h"
+#include "common/model/pool/transition.h"
+
+/* --- a transition ------------------------------------------------------------------------- */
+
+static json_t *lost_json(const struct transition_rules *r)
+{
+	json_t *out = json_array();
+	for (uint32_t i = 0; i < r->lost_count; i++)
+		json_array_append_new(out, json_string(r->lost[i]));
+	return out;
+}
+
+/* {"dual": 3, "hold": 1, ...} */
+static json_t *slices_json(const struct transition_rules *r)
+{
+	json_t *out = json_object();
+	for (int i = 0; i < TRANSITION_SLICES; i++) {
+		const char *name = phase_name(r->phases[i]);
+		json_int_t n = json_integer_value(json_object_get(out, name));
+		json_object_set_new(out, name, json_integer(n + 1));
+	}
+	return out;
+}
+
+/* Servers that an ejection had taken out, and that are back in the ring after the transition. */
+static json_t *returning_json(const struct pool_state *s)
+{
+	json_t *out = json_array();
+	for (uint32_t i = 0; i < s->ejected_count; i++)
+		if (s->ejected[i].returning)
+			json_array_append_new(out, json_string(s->ejected[i].server));
+	return out;
+}
+
+/* What the transition makes of the servers; null: a ring cannot be read. */
+static json_t *change_json(const struct pool_view *v)
+{
+	const struct pool_spec *from = view_pool(v);
+	bool same = strcmp(v->state.transition->next, v->state.ring) == 0;
+	if (from == NULL || (v->next == NULL && !same)) return json_null();
+	json_t *out = compare_servers(from, v->next != NULL ? &v->next->pools[0] : from);
+	json_object_set_new(out, "returning", returning_json(&v->state));
+	return out;
+}
+
+/* What the spec wants beyond this transition, and begins after it; null: nothing. A ring that is
+ * being aborted is not tried again. */
+static json_t *then_json(const struct pool_view *v)
+{
+	const struct pool_spec *goal = view_goal(v);
+	char wanted[LABEL_RING_CHARS + 1], aborted[LABEL_RING_CHARS + 1];
+	if (v->spec == NULL || goal == NULL) return json_null();
+	if (v->state.transition->back && v->next != NULL) {
+		pool_label_ring(v->spec->pool, wanted);
+		pool_label_ring(&v->next->pools[0], aborted);
+		if (strcmp(wanted, aborted) == 0) return json_null();
+	}
+	json_t *out = compare_servers(goal, v->spec->pool);
+	if (compare_differs(out)) return out;
+	json_decref(out);
+	return json_null();
+}
+
+/* Servers that may still have old copies from a transition that is over. */
+static json_t *unswept_json(const struct pool_view *v)
+{
+	const struct pool_spec *ring = v->has_state ? view_pool(v) : NULL;
+	json_t *out = json_array();
+	for (uint32_t i = 0; ring != NULL && i < ring->server_count; i++)
+		if (pool_state_is_unswept(&v->state, &ring->servers[i]))
+			json_array_append_new(out, json_string(ring->servers[i].ring_name));
+	return out;
+}
+
+json_t *walk_json(const struct pool_view *v)
+{
+	const struct state_transition *t = v->has_state ? v->state.transition : NULL;
+	json_t *unswept = v->has_state && v->state.unswept[0] ? unswept_json(v) : NULL;
+	if (!t)
+		return json_pack("{s:s, s:s, s:o*}", "pool", v->name, "phase", "stable", "unswept",
+				 unswept);
+	json_t *told = json_object_get(v->status, "transition");
+	bool fresh =
+	    json_integer_value(json_object_get(v->status, "epoch")) == (json_int_t)v->state.epoch &&
+	    json_integer_value(json_object_get(v->status, "step")) == v->state.step;
+	bool whole = transition_is_whole(&t->rules);
+	json_t *out =
+	    json_pack("{s:s, s:I, s:I, s:s, s:s, s:b, s:s, s:s, s:s, s:o}", "pool", v->name,
+		      "epoch", (json_int_t)v->state.epoch, "step", (json_int_t)v->state.step,
+		      "phase", whole ? phase_name(t->rules.phases[0]) : "rolling", "goal",
+		      t->back ? "back" : "forward", "paused", t->paused, "mode",
+		      t->rules.storage ? "storage" : "cache", "from", v->state.ring, "to", t->next,
+		      "lost", lost_json(&t->rules));
+	if (unswept) json_object_set_new(out, "unswept", unswept);
+	if (!whole) json_object_set_new(out, "slices", slices_json(&t->rules));
+	json_t *blocked = fresh ? json_object_get(told, "blocked_on") : NULL;
+	json_t *job = fresh ? json_object_get(told, "job") : NULL;
+	json_t *hits = fresh ? json_object_get(told, "hit_percent") : NULL;
+	json_object_set_new(out, "hit_percent", hits ? json_incref(hits) : json_null());
+	json_object_set_new(out, "blocked_on", blocked ? json_incref(blocked) : json_array());
+	json_object_set_new(out, "job", job ? json_incref(job) : json_null());
+	json_t *obstacles = fresh ? json_object_get(told, "obstacles") : NULL;
+	json_object_set_new(out, "obstacles", obstacles ? json_incref(obstacles) : json_array());
+	json_t *way_out = fresh ? json_object_get(told, "way_out") : NULL;
+	json_object_set_new(out, "way_out", way_out ? json_incref(way_out) : json_array());
+	json_t *notes = fresh ? json_object_get(told, "notes") : NULL;
+	json_object_set_new(out, "notes", notes ? json_incref(notes) : json_null());
+	json_object_set_new(out, "change", change_json(v));
+	json_object_set_new(out, "then", then_json(v));
+	return out;
+}
+
+/* --- one pool as JSON ---------------------------------------------------------------------- */
+
+/* As the coordinator names a spec: by the change that made it. */
+static int64_t spec_id(const struct pool_view *v)
+{
+	return v->spec_node.stat.mzxid;
+}
+
+/* What to call it, worst first. */
+static const char *pool_condition(const struct pool_view *v)
+{
+	const char *told = out_string(v->status, "state");
+	int64_t seen = json_integer_value(json_object_get(v->status, "spec_version"));
+	bool current =
+	    json_is_integer(json_object_get(v->status, "spec_version")) && seen == spec_id(v);
+	if (v->spec_node.rc != STORE_OK) return "no spec";
+	if (strcmp(told, "broken") == 0) return told;
+	if (v->spec == NULL) return "rejected";
+	if (!v->has_state || v->ring == NULL)
+		return v->state_node.rc == STORE_OK ? "broken" : "new";
+	if (!current && v->state.spec_version != (uint64_t)spec_id(v)) return "pending";
+	return *told != '\0' ? told : "ok";
+}
+
+/* The record of this server in pools/P/verdict, or NULL: when it may return, at the earliest. */
+static const json_t *verdict_record(const json_t *verdict, const char *server)
+{
+	size_t i;
+	const json_t *record;
+	json_array_foreach (json_object_get(verdict, "ejected"), i, record)
+		if (strcmp(out_string(record, "server"), server) == 0) return record;
+	return NULL;
+}
+
+/* What clients get for the keys of a server that is out. */
+static const char *keys_meanwhile(const struct pool_view *v)
+{
+	const struct pool_spec *p = view_pool(v);
+	if (p == NULL) return "";
+	switch (p->failover) {
+	case FAILOVER_RING: return "other servers take its keys";
+	case FAILOVER_ERROR: return "clients get errors for its keys";
+	case FAILOVER_POOL: return "another pool takes its keys";
+	}
+	return "";
+}
+
+static json_t *ejection_json(const struct pool_view *v, const struct ejection *e,
+			     const json_t *verdict)
+{
+	const json_t *record = verdict_record(verdict, e->server);
+	json_t *until = json_object_get(record, "until");
+	bool by_hand = v->spec != NULL && spec_pin(v->spec, e->server) == PIN_OUT;
+	return json_pack("{s:s, s:I, s:s?, s:o, s:b, s:b, s:b, s:s}", "server", e->server, "since",
+			 (json_int_t)e->since_ms, "why", e->why, "until",
+			 until != NULL ? json_incref(until) : json_null(), "by_hand", by_hand,
+			 "quarantined", json_is_true(json_object_get(record, "quarantined")),
+			 "returning", e->returning, "meanwhile", keys_meanwhile(v));
+}
+
+static json_t *pool_ejected(struct store_client *c, const struct pool_view *v)
+{
+	json_t *out = json_array();
+	if (!v->has_state || v->state.ejected_count == 0) return out;
+	char path[STORE_PATH_MAX];
+	view_path(v->name, "verdict", path);
+	struct client_node n = client_get(c, path, CLIENT_ONCE);
+	json_t *verdict = n.rc == STORE_OK ? json_loadb(n.data, n.n, 0, NULL) : NULL;
+	for (uint32_t i = 0; i < v->state.ejected_count; i++)
+		json_array_append_new(out, ejection_json(v, &v->state.ejected[i], verdict));
+	json_decref(verdict);
+	client_node_fini(&n);
+	return out;
+}
+
+/* The coordinator's word, or our own when it has not come to it. */
+static json_t *pool_rejected(const struct pool_view *v)
+{
+	json_t *told = json_object_get(v->status, "rejected");
+	if (json_is_object(told) &&
+	    json_integer_value(json_object_get(v->status, "spec_version")) == spec_id(v))
+		return json_incref(told);
+	for (uint32_t i = 0; v->spec == NULL && i < v->issues.count; i++)
+		if (!v->issues.items[i].warning)
+			return json_pack("{s:s, s:s}", "where", v->issues.items[i].at.where, "why",
+					 v->issues.items[i].at.why);
+	return json_null();
+}
+
+/* A list of the coordinator's; empty when it has not written one. */
+static json_t *told_list(const struct pool_view *v, const char *key)
+{
+	json_t *told = json_object_get(v->status, key);
+	return json_is_array(told) ? json_incref(told) : json_array();
+}
+
+/* {"where", "why"}; null: nothing is wrong. */
+static json_t *pool_problem(const struct pool_view *v)
+{
+	json_t *told = json_object_get(v->status, "problem");
+	if (json_is_object(told)) return json_incref(told);
+	if (json_is_string(told)) return json_pack("{s:s, s:O}", "where", "pool", "why", told);
+	if (v->state_node.rc != STORE_OK || v->problem.why[0] == '\0') return json_null();
+	return json_pack("{s:s, s:s}", "where", v->problem.where, "why", v->problem.why);
+}
+
+static json_t *integer_or_null(bool known, uint64_t n)
+{
+	return known ? json_integer((json_int_t)n) : json_null();
+}
+
+static json_t *pool_json(struct store_client *c, const struct pool_view *v)
+{
+	const struct pool_spec *now = view_pool(v);
+	bool there = v->spec_node.rc == STORE_OK;
+	json_t *out = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:s?, s:o, s:o, s:o, s:o}", "pool",
+				v->name, "state", pool_condition(v), "spec_version",
+				integer_or_null(there, (uint64_t)spec_id(v)), "applied_version",
+				integer_or_null(v->has_state, v->state.spec_version), "epoch",
+				integer_or_null(v->has_state, v->state.epoch), "step",
+				integer_or_null(v->has_state, v->state.step), "ring",
+				v->has_state ? v->state.ring : NULL, "servers",
+				integer_or_null(now != NULL, now != NULL ? now->server_count : 0),
+				"ejected", pool_ejected(c, v), "rejected", pool_rejected(v),
+				"blocked_on", told_list(v, "blocked_on"));
+	json_object_set_new(out, "aborted",
+			    json_boolean(v->has_state && v->state.undone[0] != '\0'));
+	json_object_set_new(out, "problem", pool_problem(v));
+	json_t *label = json_object_get(v->status, "server_problem");
+	json_object_set(out, "server_problem", label != NULL ? label : json_null());
+	json_object_set_new(out, "warnings", told_list(v, "warnings"));
+	json_object_set_new(out, "transition",
+			    v->has_state && v->state.transition ? walk_json(v) : json_null());
+	return out;
+}
+
+/* --- votes --------------------------------------------------------------------------------- */
+
+static void votes_read_server(struct store_client *c, const char *pool, const char *kind,
+			      const char *server, json_t *out)
+{
+	char path[STORE_PATH_MAX];
+	struct client_names names;
+	snprintf(path, sizeof(path), "pools/%s/%s/%s", pool, kind, server);
+	client_list(c, path, CLIENT_ONCE, &names);
+	for (uint32_t i = 0; i < names.count; i++) {
+		char voter[STORE_PATH_MAX];
+		if (snprintf(voter, sizeof(voter), "%s/%s", path, names.names[i]) >=
+		    (int)sizeof(voter))
+			continue;
+		struct client_node n = client_get(c, voter, CLIENT_ONCE);
+		json_t *body = n.rc == STORE_OK ? json_loadb(n.data, n.n, 0, NULL) : NULL;
+		if (!json_is_object(body)) {
+			json_decref(body);
+			body = json_object();
+		}
+		json_object_set_new(body, "server", json_string(server));
+		json_object_set_new(body, "agent", json_string(names.names[i]));
+		json_array_append_new(out, body);
+		client_node_fini(&n);
+	}
+	client_names_fini(&names);
+}
+
+/* `kind`: "votes" or "suspects". */
+static json_t *votes_json(struct store_client *c, const char *pool, const char *kind)
+{
+	char path[STORE_PATH_MAX];
+	struct client_names servers;
+	json_t *out = json_array();
+	view_path(pool, kind, path);
+	client_list(c, path, CLIENT_ONCE, &servers);
+	for (uint32_t i = 0; i < servers.count; i++)
+		votes_read_server(c, pool, kind, servers.names[i], out);
+	client_names_fini(&servers);
+	return out;
+}
+
+/* `server`: as the tree has it. */
+static bool is_ejected(const json_t *pool, const char *server)
+{
+	size_t i;
+	const json_t *e;
+	json_array_foreach (json_object_get(pool, "ejected"), i, e) {
+		char node[NODE_NAME_MAX];
+		node_name(node, out_string(e, "server"));
+		if (strcmp(node, server) == 0) return true;
+	}
+	return false;
+}
+
+/* Add to pool["silent"] the servers that more than half of the voters have in this list. */
+static void find_silent(json_t *pool, const json_t *list, const json_t *voters)
+{
+	json_t *silent = json_object_get(pool, "silent");
+	size_t i, k;
+	const json_t *one, *other;
+	json_array_foreach (list, i, one) {
+		const char *server = out_string(one, "server"), *why = out_string(one, "why");
+		size_t count = 0;
+		json_array_foreach (list, k, other)
+			count += strcmp(out_string(other, "server"), server) == 0 &&
+				 json_object_get(voters, out_string(other, "agent")) != NULL;
+		if (count * 2 > json_object_size(voters) && !is_ejected(pool, server))
+			json_object_set_new(silent, server, json_string(why));
+	}
+}
+
+/* Servers that do not answer, and stay in the ring: votes never take out the last one, for
+ * instance, nor more than cap_percent. */
+static void note_silent(const json_t *doc)
+{
+	size_t i;
+	json_t *one, *agents = json_object(), *nannies = json_object();
+	json_array_foreach (json_object_get(doc, "agents"), i, one)
+		if (json_is_true(json_object_get(one, "live")))
+			json_object_set_new(agents, out_string(one, "agent"), json_true());
+	json_array_foreach (json_object_get(doc, "nannies"), i, one)
+		if (!json_is_true(json_object_get(one, "abstains")))
+			json_object_set_new(nannies, out_string(one, "agent"), json_true());
+	json_array_foreach (json_object_get(doc, "pools"), i, one) {
+		json_object_set_new(one, "silent", json_object());
+		find_silent(one, json_object_get(one, "suspects"), agents);
+		find_silent(one, json_object_get(one, "votes"), nannies);
+	}
+	json_decref(agents);
+	json_decref(nannies);
+}
+
+/* --- the whole ----------------------------------------------------------------------------- */
+
+bool report_is_good(const json_t *doc)
+{
+	size_t i, k;
+	json_t *one, *p;
+	json_array_foreach (json_object_get(doc, "pools"), i, one)
+		if (strcmp(out_string(one, "state"), "ok") != 0 ||
+		    json_is_object(json_object_get(one, "problem")) ||
+		    json_array_size(json_object_get(one, "blocked_on")) > 0 ||
+		    json_object_size(json_object_get(one, "silent")) > 0 ||
+		    json_array_size(json_object_get(one, "ejected")) > 0)
+			return false;
+	json_array_foreach (json_object_get(doc, "agents"), i, one) {
+		if (!json_is_true(json_object_get(one, "live")) ||
+		    *out_string(one, "problem") != '\0')
+			return false;
+		json_array_foreach (json_object_get(one, "proxies"), k, p)
+			if (json_integer_value(json_object_get(p, "lag")) > 0 ||
+			    *out_string(p, "error") != '\0')
+				return false;
+	}
+	return true;
+}
+
+/* `gone`: gets {AGENT: when the coordinator deregisters it}. */
+static json_t *report_pools(struct store_client *c, const struct pool_views *views,
+			    int64_t *version, json_t *gone)
+{
+	json_t *out = json_array();
+	for (uint32_t i = 0; i < views->count; i++) {
+		const struct pool_view *v = &views->items[i];
+		json_t *one = pool_json(c, v),
+		       *times = json_object_get(v->status, "deregistered_at");
+		if (json_is_object(times)) json_object_update(gone, times);
+		json_object_set_new(one, "votes", votes_json(c, v->name, "votes"));
+		json_object_set_new(one, "suspects", votes_json(c, v->name, "suspects"));
+		json_array_append_new(out, one);
+		if (v->has_state && v->state_node.stat.mzxid > *version)
+			*version = v->state_node.stat.mzxid;
+	}
+	return out;
+}
+
+/* Proxies report listeners without a pool themselves, but not if the tree has no pool at all: then
+ * agents send them nothing. */
+static void note_no_pools(const json_t *agents)
+{
+	size_t i, k;
+	const json_t *agent;
+	json_t *p;
+	json_array_foreach (agents, i, agent) {
+		json_array_foreach (json_object_get(agent, "proxies"), k, p) {
+			const json_t *first = json_array_get(json_object_get(p, "listens"), 0);
+			if (!json_is_string(first) || *out_string(p, "error") != '\0') continue;
+			json_object_set_new(
+			    p, "error",
+			    json_sprintf("it listens for pool '%s', but there are no pools: its "
+					 "clients wait, or are served as before",
+					 json_string_value(first)));
+		}
+	}
+}
+
+enum store_rc report_of(struct store_client *c, const struct pool_views *views, json_t **out)
+{
+	int64_t version = 0;
+	size_t i;
+	json_t *doc = *out = json_object(), *part = NULL, *agent, *gone = json_object();
+	json_object_set_new(doc, "pools", report_pools(c, views, &version, gone));
+	json_object_set_new(doc, "version", json_integer(version));
+	enum store_rc e = coordinator_read(c, &part);
+	json_object_set_new(doc, "coordinator", part);
+	if (e == STORE_OK) {
+		e = nannies_read(c, &part);
+		json_object_set_new(doc, "nannies", part);
+	}
+	if (e == STORE_OK) {
+		e = hosts_read(c, version, &part);
+		json_object_set_new(doc, "agents", part);
+		if (views->count == 0) note_no_pools(part);
+		json_array_foreach (part, i, agent) {
+			json_t *at = json_object_get(gone, out_string(agent, "agent"));
+			if (at != NULL && !json_is_true(json_object_get(agent, "live")))
+				json_object_set(agent, "deregistered_at", at);
+		}
+	}
+	json_decref(gone);
+	note_silent(doc);
+	return e;
+}
+
+enum store_rc report_make(struct store_client *c, const char *pool, enum client_watch watch,
+			  json_t **out)
+{
+	struct pool_views views;
+	unsigned parts = REPORT_PARTS | (watch == CLIENT_WATCH ? VIEW_WATCH : 0);
+	enum store_rc e = pools_read(c, pool, parts, &views);
+	*out = NULL;
+	if (e == STORE_OK) e = report_of(c, &views, out);
+	views_fini(&views);
+	return e;
+}
