@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "proxy/process/options_mcrouter.h"
-#include "proxy/stats/stats.h"
+#include "proxy/stats/manual.h"
 
 #define DEBIAN_CONFIG "/etc/nutcracker/nutcracker.yml"
 

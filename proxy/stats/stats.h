@@ -73,7 +73,6 @@ struct worker_slot {
 
 struct notable;
 struct scripts;
-struct stats;
 
 struct stats_pool {
 	char *name;
@@ -81,7 +80,7 @@ struct stats_pool {
 	struct pool_slot *slots; /* [worker] */
 	struct notable *notable; /* its slow requests and hot keys */
 	uint32_t workers;
-	struct stats_pool *next;      /* private to stats.c from here */
+	struct stats_pool *next;      /* private to this folder from here */
 	struct stats_server *servers; /* in the order they came: hh.next */
 	struct stats *owner;	      /* NULL: replaced, or the registry is gone */
 	uint32_t refs;
@@ -92,12 +91,25 @@ struct stats_pool {
 struct stats_server {
 	char *name;		   /* ring name */
 	struct server_slot *slots; /* [worker]  */
-	UT_hash_handle hh;	   /* private to stats.c from here: by name, in its pool */
+	UT_hash_handle hh;	   /* private to this folder from here: by name, in its pool */
 	struct stats_pool *pool;
 	uint32_t refs;
 	uint32_t last_error; /* atomic: enum err */
 	uint64_t failures;   /* atomic: see stats_server_fail() */
 };
+
+struct stats {
+	uint32_t workers;
+	struct worker_slot *slots; /* [worker]                                        */
+	struct stats_pool *pools;  /* in order of creation; one per name              */
+	uint64_t retired_total;	   /* connections ever made by entries that are gone  */
+	struct scripts *scripts;
+};
+
+/* The rows of metrics.def. */
+extern const struct metric_info stats_pool_metrics[POOL_METRIC_MAX];
+extern const struct metric_info stats_server_metrics[SERVER_METRIC_MAX];
+extern const struct metric_info stats_worker_metrics[WORKER_METRIC_MAX];
 
 struct stats *stats_new(uint32_t workers);
 void stats_free(struct stats **s);
@@ -126,6 +138,15 @@ uint32_t stats_server_fail(struct stats_server *s, enum err e, uint32_t n);
 /* The failures in a row; *last_out is the reason of the latest one. */
 uint32_t stats_server_failures(const struct stats_server *s, enum err *last_out);
 uint64_t stats_worker_sum(const struct stats *s, enum worker_metric m);
+/* Sums over all workers. The histogram is written over. */
+void stats_pool_latency(const struct stats_pool *p, struct hist *out);
+void stats_server_latency(const struct stats_server *s, struct hist *out);
+
+/* Connections with clients and servers, now and ever. */
+struct stats_connections {
+	uint64_t current, total;
+};
+struct stats_connections stats_connections(const struct stats *s);
 
 /* What only the process knows; read when stats are shown. Main thread. */
 struct stats_process {
@@ -140,18 +161,5 @@ struct stats_process {
 	bool unsaved;	 /* the topology is not kept for the next start */
 	bool nutcracker; /* called by that name: the JSON port has twemproxy's keys only */
 };
-
-/* twemproxy's schema with ours added: one JSON object, newline at its end. */
-void stats_render_json(const struct stats *s, const struct stats_process *p, struct scratch *out);
-/* Only what twemproxy 0.5 has: one of its Prometheus exporters takes any other key for a pool. */
-void stats_render_twemproxy(const struct stats *s, const struct stats_process *p,
-			    struct scratch *out);
-/* Prometheus text format 0.0.4. */
-void stats_render_prometheus(const struct stats *s, const struct stats_process *p,
-			     struct scratch *out);
-/* Markdown table of every metric: the documentation is made from the same table. */
-void stats_render_doc(struct scratch *out);
-/* The same as plain text, in the layout of `nutcracker -D`. */
-void stats_render_description(struct scratch *out);
 
 #endif

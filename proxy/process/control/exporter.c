@@ -15,6 +15,8 @@
 #include "common/net/ctlmsg.h"
 #include "common/net/http_pages.h"
 #include "common/net/net.h"
+#include "proxy/stats/json.h"
+#include "proxy/stats/prometheus.h"
 
 struct exporter_env {
 	const struct stats *stats;

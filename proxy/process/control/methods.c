@@ -14,7 +14,7 @@
 #include "proxy/process/publish.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/process/takeover.h"
-#include "proxy/stats/stats.h"
+#include "proxy/stats/json.h"
 
 enum { ADOPT_WAIT_MS = 2000, ADOPT_POLL_US = 50, LEASE_MAX_MS = 86400000 };
 

@@ -7,6 +7,9 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "proxy/stats/json.h"
+#include "proxy/stats/manual.h"
+#include "proxy/stats/prometheus.h"
 #include "proxy/stats/stats.h"
 
 /* Codecs of two commands each: only their names and counts matter here. */

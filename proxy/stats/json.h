@@ -1,0 +1,18 @@
+/* json.h - the metrics as the JSON object of twemproxy's stats port.
+ *
+ * Threads:   main only.
+ * Ownership: text is appended to `out`, which the caller owns.
+ * Errors:    none; without memory the process aborts.
+ */
+#ifndef TWINRING_PROXY_STATS_JSON_H
+#define TWINRING_PROXY_STATS_JSON_H
+
+#include "proxy/stats/stats.h"
+
+/* twemproxy's schema with ours added: one JSON object, newline at its end. */
+void stats_render_json(const struct stats *s, const struct stats_process *p, struct scratch *out);
+/* Only what twemproxy 0.5 has: one of its Prometheus exporters takes any other key for a pool. */
+void stats_render_twemproxy(const struct stats *s, const struct stats_process *p,
+			    struct scratch *out);
+
+#endif
