@@ -17,6 +17,7 @@
 #include "proxy/process/saved_topology.h"
 #include "proxy/process/takeover.h"
 #include "proxy/snapshot/addresses.h"
+#include "proxy/snapshot/identities.h"
 #include "proxy/spool/spool.h"
 #include "proxy/worker/client.h"
 

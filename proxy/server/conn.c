@@ -13,6 +13,8 @@
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/trace.h"
+#include "proxy/server/conn_redis.h"
+#include "proxy/server/conn_scripts.h"
 
 enum {
 	CONN_CHUNK = 4096 - 64, /* bytes of requests gathered in one piece, once there are many */

@@ -20,7 +20,7 @@ enum conn_state {
 	CONN_CLOSED,
 };
 
-/* What a fresh connection asks after the handshake. For Redis see the end of this file. */
+/* What a fresh connection asks after the handshake. For Redis see conn_redis.h. */
 enum conn_question {
 	CONN_ASKS_NOTHING, /* the handshake is still under way, or nothing is to be asked */
 	CONN_ASKS_VERSION, /* memcached: dest.meta */
@@ -99,55 +99,5 @@ void conns_fini(struct core *core);
 void conns_flush(struct core *core);
 /* Close all that wait for something; their requests fail. */
 void conns_close(struct core *core);
-
-/* --- what a connection to a Redis server asks before it carries requests ------------------- */
-
-/* Only in pools with `checks_labels`, behind the codec's own handshake, in this order:
- *
- *   CLIENT ID            the number that the server gives this connection
- *   CLIENT KILL ID none  closes nothing, and shows whether a coordinator could close this one
- *   CLIENT KILL ID n     for each earlier connection that may still bring the server a write which
- *                        timed out: it must not run after a later write on this connection
- *   GET twinring:label   which ring the server has seen: common/model/pool/label.h
- *
- * A server that does not know or not allow one of them is used without it.
- *
- * Threads and lifetimes: as destination.h. */
-
-/* Append the next question to `out`. NULL: all is asked, and the connection may carry requests. */
-const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out);
-/* The answer to it. Other than ERR_NONE: this connection must not be used. ERR_OLD_RING, ERR_STALE:
- * nor must the server be, by this topology. */
-enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct reply *reply);
-
-/* No coordinator can close this connection, so it has to notice a new label by itself. If that is
- * due, queue GET twinring:label in front of `req`. When the label stops this proxy, the requests
- * behind it fail. */
-void conn_redis_reread_label(struct conn *c, const struct request *req);
-
-/* No client waits for replies from this connection any more, but the server may still read writes
- * from it. The next connection to that server has it closed (CLIENT KILL). */
-void conn_redis_abandon(const struct conn *c);
-/* The server will read nothing more from it: all is answered, or the server has closed it. */
-void conn_redis_forget(const struct conn *c);
-
-/* Has it sent writes that are not answered? */
-bool conn_redis_has_writes(const struct conn *c);
-/* What clients are told when a server refuses the handshake: its reason if that is known, else
- * ERR_CONNECT. */
-enum err conn_refusal(struct slice reply);
-
-/* --- conn_scripts.c ------------------------------------------------------------------------ */
-
-/* For requests with op_info.scripts, before they are queued: remember the scripts that they bring,
- * and queue those that the server may lack. */
-void conn_look_for_scripts(struct conn *c, const struct request *req);
-/* The server has refused such a request. After NOSCRIPT it gets all scripts again: somebody has
- * emptied its cache. */
-void conn_on_script_error(struct conn *c, struct slice error);
-
-/* Why the server must not be served by the newest topology, as far as its label is known:
- * ERR_OLD_RING or ERR_STALE. ERR_NONE: it may be. */
-enum err dest_label_verdict(const struct dest *d);
 
 #endif

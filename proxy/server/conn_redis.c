@@ -1,4 +1,5 @@
-/* conn_redis.c - what a connection to a Redis server asks before it carries requests: conn.h. */
+#include "proxy/server/conn_redis.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -6,7 +7,6 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/server/conn.h"
 
 /* --- earlier connections ------------------------------------------------------------------- */
 

@@ -1,17 +1,10 @@
-/* conn_scripts.c - send a Redis server the scripts that it may lack, before the request that needs
- * them.
- *
- * EVALSHA names a script by its digest. A server that has joined or restarted since the client
- * loaded the script does not have it. So the first EVALSHA of each script on each connection goes
- * behind a SCRIPT LOAD, if scripts.h has the text. A server runs the requests of a connection in
- * their order, so nothing waits, nothing is sent twice, and it also works inside MULTI.
- */
+#include "proxy/server/conn_scripts.h"
+
 #include <stdlib.h>
 #include <xxhash.h>
 
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/server/conn.h"
 #include "proxy/stats/scripts.h"
 
 /* What is known of a script. It stands in the lowest bits of its entry. */

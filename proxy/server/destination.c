@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "proxy/server/conn.h"
+#include "proxy/server/conn_redis.h"
 
 enum {
 	ASK_AGAIN_US = 1000,	/* the broken connection is gone by then */

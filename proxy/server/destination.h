@@ -8,8 +8,8 @@
  *            probes are sent at growing intervals; the first that is answered leads back to READY.
  *            Connections that still owe replies take no new requests, but stay open (quarantine):
  *            what was sent on them may still be executed. READY -> FENCED when the server's label
- *            says that our topology is out of date (conn.h). Requests fail at once. A newer
- *            topology or another label leads back to READY.
+ *            says that our topology is out of date (conn_redis.h). Requests fail at once. A
+ *            newer topology or another label leads back to READY.
  * Sharing:   with `tko: mcrouter` the workers count failures together (stats_server_fail()). A
  *            worker that marks a server down, or finds it up again, tells the others by way of the
  *            main thread: dest_on_news(). Each keeps its own state and sends its own probes, so

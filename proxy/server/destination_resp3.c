@@ -2,6 +2,7 @@
 
 #include "common/base/log.h"
 #include "proxy/server/conn.h"
+#include "proxy/server/conn_redis.h"
 
 enum {
 	ANSWER_HOLDS_US = 1000000,

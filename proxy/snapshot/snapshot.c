@@ -8,6 +8,7 @@
 #include "common/model/pool/topology.h"
 #include "common/model/pool/ring_body.h"
 #include "proxy/server/destination.h"
+#include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/labelled.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/pool.h"
@@ -15,89 +16,6 @@
 
 #include "common/base/memory.h"
 #include "common/net/tls.h"
-
-/* --- identities ---------------------------------------------------------------------------- */
-
-struct server_identity {
-	char *key;
-	uint64_t id, last_serial;
-	UT_hash_handle hh;
-};
-
-struct identities {
-	struct server_identity *by_key;
-	uint64_t next_id, serial;
-};
-
-struct identities *identities_new(void)
-{
-	struct identities *ids = calloc(1, sizeof(*ids));
-	if (ids) ids->next_id = 1;
-	return ids;
-}
-
-static void identity_drop(struct identities *ids, struct server_identity *i)
-{
-	HASH_DEL(ids->by_key, i);
-	free(i->key);
-	free(i);
-}
-
-void identities_free(struct identities **ids)
-{
-	struct server_identity *i, *next;
-	if (!*ids) return;
-	HASH_ITER (hh, (*ids)->by_key, i, next) {
-		identity_drop(*ids, i);
-	}
-	free(*ids);
-	*ids = NULL;
-}
-
-/* All that makes a connection to this server different from one to another. A server that gets
- * another name keeps its connections, so that a client's requests keep their order; but tags of cas
- * tokens are made of the name when a connection opens, and have to be the same for all proxies. */
-static uint64_t identity_of(struct identities *ids, const struct server_pool *p,
-			    const struct pool_server *server)
-{
-	const struct pool_spec *pool = p->spec;
-	const char *lineage = p->snapshot->topology->lineage;
-	struct scratch key = { 0 };
-	/* Pools of mcrouter's file share a server, as one pool there can be several here: a read by
-	 * "PoolRoute|A" must not overtake a write by "Pool|A". The first pool counts for all. */
-	if (p->limits.as_mcrouter && (!lineage || !*lineage))
-		scratch_printf(&key, "\n%s\n%u\n%u", server->spec->ring_name, pool->timeout_ms,
-			       pool->connect_timeout_ms);
-	else scratch_puts(&key, slice_of(pool->name));
-	scratch_printf(&key, "\n%s\n%d\n%u\n%s\n%s\n%u\n%d\n%d\n",
-		       pool->cas_tags ? server->spec->ring_name : "", (int)pool->protocol, p->lanes,
-		       pool->auth_user ? pool->auth_user : "",
-		       pool->auth_password ? pool->auth_password : "", pool->redis_db,
-		       (int)pool->keepalive, (int)pool->cas_tags);
-	tls_spec_put(&pool->tls, &key);
-	scratch_put(&key, &server->addr.ss, server->addr.len);
-	struct server_identity *i;
-	HASH_FIND(hh, ids->by_key, key.p, key.n, i);
-	if (!i) {
-		i = xcalloc(1, sizeof(*i));
-		i->id = ids->next_id++;
-		i->key = key.p;
-		HASH_ADD_KEYPTR(hh, ids->by_key, i->key, key.n, i);
-	} else {
-		scratch_fini(&key);
-	}
-	i->last_serial = ids->serial;
-	return i->id;
-}
-
-/* Forget what the newest snapshot does not name. Numbers are never used again. */
-static void identities_prune(struct identities *ids)
-{
-	struct server_identity *i, *next;
-	HASH_ITER (hh, ids->by_key, i, next) {
-		if (i->last_serial != ids->serial) identity_drop(ids, i);
-	}
-}
 
 /* --- building ------------------------------------------------------------------------------ */
 
@@ -194,7 +112,7 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 		struct pool_server *server = &p->servers[i];
 		server->spec = &spec->servers[i];
 		in->resolve(in->ctx, server->spec, &server->addr);
-		server->id = identity_of(in->identities, p, server);
+		server->id = identity_of(in->identities, p, server, s->topology->lineage);
 		server->stats = stats_server_get(p->stats, server->spec->ring_name);
 		give_way_each(32, i);
 	}
@@ -388,7 +306,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 		t->routes = json_deep_copy(in->routes);
 	}
 	s->about = json_incref(in->about);
-	s->serial = ++in->identities->serial;
+	s->serial = identities_begin_snapshot(in->identities);
 	s->pools = calloc(t->pool_count * 2 + 1, sizeof(*s->pools));
 	s->limits = *in->proxy;
 	s->limits.control = s->limits.control_group = s->limits.log_file = NULL;

@@ -74,11 +74,6 @@ const struct codec *codec_of(enum protocol p);
 /* Where requests of pool `name` enter, or NULL. */
 const struct route *snapshot_pool_route(const struct snapshot *s, const char *name);
 
-/* Numbers for servers: the same pool, address and credentials keep the same number from one
- * snapshot to the next, and with it their connections. Main only. */
-struct identities *identities_new(void);
-void identities_free(struct identities **ids);
-
 /* route_tree_trace() of the route `name`, on the main thread. `own_routes`: as in snapshot_input.
  * NULL: *where_out says why. */
 json_t *snapshot_trace(struct snapshot *s, const json_t *own_routes, const char *name,

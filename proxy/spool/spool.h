@@ -13,8 +13,8 @@
  *
  * Several processes can share the folder: each sends what is for servers of its own pools.
  *
- * Threads:   spool_keep(): any. spool_note(), spool_forget() and spool_send(): the worker whose
- *            core they get. All else: main.
+ * Threads:   spool_keep(): any. spool_note() and spool_forget(): the worker whose core they get.
+ *            All else: main.
  * Ownership: batches belong to the spool.
  * Errors:    go to the log, once a minute at most.
  */
@@ -44,11 +44,8 @@ bool spool_keep(struct spool *s, const struct kept_delete *d);
 uint32_t spool_note(const struct core *core, const struct kept_delete *d);
 void spool_forget(const struct core *core, uint32_t note);
 
-/* What is to be sent now; NULL: nothing. Each batch goes to a worker, and comes back. */
+/* What is to be sent now; NULL: nothing. A worker sends each batch (spool_send.h). */
 struct spool_batch *spool_next(struct spool *s);
-/* Send each delete to its server, and then to the key's present server, if that is another one: the
- * old value may have been moved there. When all is answered, main gets MAIN_REPLAYED. */
-void spool_send(struct core *core, struct spool_batch *b);
 /* For MAIN_REPLAYED: what has failed is tried again later. */
 void spool_finished(struct spool_batch *b);
 

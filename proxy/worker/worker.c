@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 
+#include "proxy/spool/spool_send.h"
 #include "proxy/worker/client.h"
 #include "proxy/server/conn.h"
 #include "proxy/core/inbuf.h"

@@ -1,0 +1,28 @@
+/* identities.h - numbers for servers: pool_server.id.
+ *
+ * The same pool, address and credentials keep the same number from one snapshot to the next, and
+ * with it their connections. Numbers are never used again.
+ *
+ * Threads:   main.
+ * Ownership: the caller frees the table with identities_free().
+ * Errors:    identities_new() returns NULL when there is no memory.
+ */
+#ifndef TWINRING_PROXY_SNAPSHOT_IDENTITIES_H
+#define TWINRING_PROXY_SNAPSHOT_IDENTITIES_H
+
+#include "proxy/core/server_pool.h"
+
+struct identities;
+
+struct identities *identities_new(void);
+void identities_free(struct identities **ids);
+
+/* Returns the serial number of the snapshot that is built next. */
+uint64_t identities_begin_snapshot(struct identities *ids);
+/* The number of a server of that snapshot. `lineage`: of its topology, or NULL. */
+uint64_t identity_of(struct identities *ids, const struct server_pool *p,
+		     const struct pool_server *server, const char *lineage);
+/* Forget the servers that the newest snapshot does not name. */
+void identities_prune(struct identities *ids);
+
+#endif

@@ -1,0 +1,152 @@
+#include "proxy/spool/spool_send.h"
+
+#include <openssl/evp.h>
+
+#include "common/base/log.h"
+#include "proxy/core/route.h"
+#include "proxy/server/destination.h"
+#include "proxy/spool/spool_batch.h"
+
+enum { AT_ONCE = 64 }; /* requests of a batch that are on their way */
+
+/* The server may be on the ring or not, and in any pool: mcrouter's lines do not always name ours.
+ */
+static void batch_find_server(struct spool_batch *b)
+{
+	const struct snapshot_view *view = b->view;
+	const struct server_pool *other = NULL;
+	for (const struct server_pool *p = view->pools; p < view->pools + view->pool_count; p++) {
+		const bool is_named = strcmp(p->spec->name, b->first.pool) == 0;
+		if (p->spec->protocol != PROTOCOL_MEMCACHED) continue;
+		if (is_named && p->root) b->pool = p;
+		for (uint32_t i = 0; i < p->spec->server_count && (is_named || !b->dest); i++) {
+			if (!kept_delete_is_for(&b->first, &p->spec->servers[i])) continue;
+			b->dest = view->dests[p->dest_base + i];
+			if (p->root) other = p;
+		}
+	}
+	if (!b->pool) b->pool = other;
+}
+
+static struct slice key_of(const struct batch_key *k)
+{
+	return (struct slice){ k->batch->keys_text.p + k->key_at, k->key_bytes };
+}
+
+/* A key with blanks or control characters has to be sent in base64, which only meta commands take.
+ */
+static const struct op_info *put_delete(struct slice key, struct scratch *out)
+{
+	if (key_is_plain(key)) {
+		scratch_printf(out, "delete %.*s\r\n", (int)key.n, key.p);
+		return &mc_ops[MC_DELETE];
+	}
+	char text[2 * MC_KEY_MAX];
+	const int n =
+	    EVP_EncodeBlock((unsigned char *)text, (const unsigned char *)key.p, (int)key.n);
+	scratch_printf(out, "md %.*s b\r\n", n, text);
+	return &mc_ops[MC_MD];
+}
+
+static void on_server_answer(struct frame *frame, struct request *req, const struct answer *a);
+static void on_pool_answer(struct frame *frame, struct request *req, const struct answer *a);
+
+enum key_target { TO_SERVER, TO_POOL };
+
+static void key_send(struct batch_key *k, enum key_target to)
+{
+	struct spool_batch *b = k->batch;
+	struct scratch head = { 0 };
+	const struct op_info *info = put_delete(key_of(k), &head);
+	const struct frame bottom = { .reply = to == TO_SERVER ? on_server_answer : on_pool_answer,
+				      .owner = k };
+	struct request *req = request_new_own(b->core, info, bottom, scratch_slice(&head));
+	request_enter_view(req, to == TO_SERVER ? b->dest->pool : b->pool, b->view);
+	req->key = key_of(k);
+	req->key_count = 1;
+	b->pending++;
+	if (to == TO_SERVER) dest_send(b->dest, req);
+	else route_send(b->pool->root, req);
+	scratch_fini(&head);
+}
+
+/* Go on, or give it back when all is answered. A newer topology ends the batch. */
+static void batch_go_on(struct spool_batch *b)
+{
+	b->stops |= b->view != b->core->view;
+	while (!b->stops && b->next < b->count && b->pending < b->at_once)
+		key_send(&b->keys[b->next++], b->forwards ? TO_POOL : TO_SERVER);
+	if (b->pending > 0) return;
+	if (b->view) view_unref(b->view);
+	mailbox_post(b->core->main, &(struct mail){ .kind = MAIN_REPLAYED, .p = b });
+}
+
+static void key_answered(struct batch_key *k, struct request *req, enum key_state state)
+{
+	struct spool_batch *b = k->batch;
+	k->state = (uint8_t)state;
+	if (state == KEY_DONE)
+		metric_add(&req->pool->stats->slots[b->core->index].m[POOL_replayed], 1);
+	request_drop(b->core, req);
+	b->pending--;
+	batch_go_on(b);
+}
+
+/* Other errors are about the key itself, and will not be better next time. */
+static bool is_refusal(const struct answer *a)
+{
+	return a->kind == REPLY_ERROR && slice_begins(a->bytes, SLICE("SERVER_ERROR"));
+}
+
+/* May another server than the batch's have the key by now? */
+static bool key_has_moved(const struct batch_key *k)
+{
+	const struct spool_batch *b = k->batch;
+	if (!b->pool) return false;
+	const uint32_t i = ring_lookup(b->pool->ring, key_of(k), &b->core->rng);
+	return b->pool->in_transition ||
+	       (i != RING_NONE && !kept_delete_is_for(&b->first, &b->pool->spec->servers[i]));
+}
+
+static void on_server_answer(struct frame *frame, struct request *req, const struct answer *a)
+{
+	struct batch_key *k = frame->owner;
+	struct spool_batch *b = k->batch;
+	enum key_state state = KEY_OPEN;
+	if (a->err != ERR_NONE) b->stops = true;
+	else if (is_refusal(a)) state = KEY_REFUSED;
+	else if (b->view != b->core->view) state = KEY_OPEN; /* the ring may be another one */
+	else if (key_has_moved(k)) key_send(k, TO_POOL);
+	else state = KEY_DONE;
+	key_answered(k, req, state);
+}
+
+/* If the key's present server fails, too, the delete is kept for that one. */
+static void on_pool_answer(struct frame *frame, struct request *req, const struct answer *a)
+{
+	struct batch_key *k = frame->owner;
+	struct spool_batch *b = k->batch;
+	const struct server_spec *server = spool_find_server(b->pool, a->server);
+	bool is_done = a->err == ERR_NONE && !is_refusal(a);
+	if (a->err != ERR_NONE && server && !kept_delete_is_for(&b->first, server)) {
+		struct kept_delete d;
+		kept_delete_init(&d, b->pool->spec->name, server, key_of(k));
+		is_done = spool_keep(b->core->spool, &d);
+	}
+	b->stops |= a->err == ERR_SHUTDOWN || (b->forwards && !is_done);
+	key_answered(k, req, is_done ? KEY_DONE : KEY_REFUSED);
+}
+
+void spool_send(struct core *core, struct spool_batch *b)
+{
+	b->core = core;
+	b->view = core->view;
+	if (b->view) b->view->refs++;
+	if (b->view && b->count > 0) batch_find_server(b);
+	const struct server_pool *pool = b->dest ? b->dest->pool : b->pool;
+	/* Clients need the queue as well. */
+	const uint32_t queue = pool ? pool->spec->inflight_max : 0;
+	b->at_once = queue > 0 && queue < 2 * AT_ONCE ? (queue + 1) / 2 : AT_ONCE;
+	b->stops = b->forwards ? b->dest || !b->pool : !b->dest;
+	batch_go_on(b);
+}

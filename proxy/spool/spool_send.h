@@ -1,0 +1,16 @@
+/* spool_send.h - a worker sends a batch of kept deletes to their server.
+ *
+ * Threads:   the worker whose core it gets.
+ * Ownership: borrows the batch until it posts MAIN_REPLAYED.
+ * Errors:    deletes that fail stay in their file, and are sent again later.
+ */
+#ifndef TWINRING_PROXY_SPOOL_SPOOL_SEND_H
+#define TWINRING_PROXY_SPOOL_SPOOL_SEND_H
+
+#include "proxy/spool/spool.h"
+
+/* Send each delete to its server, and then to the key's present server, if that is another one: the
+ * old value may have been moved there. When all is answered, main gets MAIN_REPLAYED. */
+void spool_send(struct core *core, struct spool_batch *b);
+
+#endif
