@@ -32,6 +32,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/topology_message.h"
 #include "common/net/net.h"
 
 struct agent {

@@ -6,6 +6,7 @@
 #include "common/base/daemon.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/secret_mask.h"
 #include "common/net/net.h"
 #include "common/model/pool/pool_text.h"
 #include "proxy/process/config_watch.h"

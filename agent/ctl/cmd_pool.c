@@ -17,6 +17,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/pool/secret_mask.h"
 
 enum { ASSIGNS_MAX = CTL_OPERANDS_MAX, REMOVE_ROUNDS = 10 };
 

@@ -17,6 +17,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/topology.h"
+#include "common/model/topology_message.h"
 
 /* --- what proxies say ---------------------------------------------------------------------- */
 

@@ -8,6 +8,7 @@
 #include "agent/view/out.h"
 #include "agent/view/view.h"
 #include "common/base/memory.h"
+#include "common/import/load.h"
 #include "common/model/config.h"
 
 /* "dir/alpha.yml" is likely the pool alpha's. */

@@ -7,6 +7,7 @@
 #include "agent/ctl/route_names.h"
 #include "agent/view/out.h"
 #include "common/base/memory.h"
+#include "common/import/load.h"
 #include "common/import/mcrouter/reader.h"
 #include "common/model/config.h"
 #include "common/model/document/node.h"
@@ -62,7 +63,7 @@ enum file_form form_of(struct slice text)
 	struct node *root = yaml_parse(plain.p, text.n, &r);
 	if (root != NULL && mcrouter_is(root)) form = FORM_MCROUTER;
 	else if (root != NULL && root->kind == NODE_MAP &&
-		 (node_get(root, "pools") != NULL || config_is_nutcracker(root)))
+		 (node_get(root, "pools") != NULL || config_syntax_of(root) == CONFIG_NUTCRACKER))
 		form = FORM_CONFIG;
 	node_free(&root);
 	report_fini(&r);

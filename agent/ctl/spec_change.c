@@ -24,6 +24,7 @@
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
+#include "common/model/pool/secret_mask.h"
 
 enum { CHANGE_ROUNDS = 5 };
 

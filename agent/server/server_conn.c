@@ -11,6 +11,8 @@
 #include "common/net/tls.h"
 #include "common/net/resolver.h"
 #include "common/proto/codec.h"
+#include "common/proto/memcached/codec_mc.h"
+#include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_commands.h"
 
 enum { READ_BYTES = 65536, LINE_MAX_BYTES = 4096, CONN_WHY_MAX = 160, KEEP_BYTES = 1 << 20 };

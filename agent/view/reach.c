@@ -5,6 +5,7 @@
 #include "agent/view/key_places.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/proto/redis/codec_resp.h"
 
 enum {
 	PLAIN_SAMPLES = 5000,

@@ -1,13 +1,23 @@
-#include "common/base/memory.h"
-#include "common/model/config.h"
-
+/* nutcracker.c - nutcracker.yml, as it is, into our model.
+ *
+ * Every file that nutcracker 0.5.0 takes is taken and means the same. Refused nevertheless, because
+ * it cannot work or hides a mistake: names with control characters or over 255 bytes, paths of unix
+ * sockets that no socket can have, weights whose sum exceeds 32 bits, one address spelt in two ways
+ * (port 022121: nutcracker -t takes it, and fails at start). What nutcracker does silently (numbers
+ * that wrap around at 32 bits, a mode that is no number, an empty host) draws a warning.
+ * Also taken, though nutcracker refuses it: flow style, "---", IPv6 in brackets, `reuseport`, our
+ * other distributions, a single server that is no list.
+ */
 #include <stdlib.h>
 #include <sys/un.h>
 
-#include "common/model/pool/topology.h"
+#include "common/base/memory.h"
+#include "common/import/importer.h"
+#include "common/import/load.h"
+#include "common/model/pool/topology_check.h"
 
-/* One pool being read. */
-struct nutcracker_pool {
+    /* One pool being read. */
+    struct nutcracker_pool {
 	struct pool_spec *pool;
 	struct listener_spec *listener;
 	struct listen_spec listen;   /* becomes the listener's only address */
@@ -25,7 +35,7 @@ static bool nutcracker_has(const struct node *map, const char *key)
 	return value != NULL && value->kind != NODE_MAP;
 }
 
-bool config_is_nutcracker(const struct node *doc)
+static bool config_is_nutcracker(const struct node *doc)
 {
 	bool native = false, attempt = false;
 	if (doc->kind != NODE_MAP) return false;
@@ -303,8 +313,10 @@ static void nutcracker_pool_read(struct pool_spec *p, struct listener_spec *l, c
 	free(np.servers);
 }
 
-void config_read_nutcracker(struct config *c, const struct node *doc, struct report *r)
+static void config_read_nutcracker(struct config *c, const struct node *doc,
+				   const struct mcrouter_options *o, struct report *r)
 {
+	(void)o;
 	report_duplicate_keys(r, doc, NULL);
 	if (doc->count > LISTENERS_MAX) {
 		report_error(r, doc, AT_VALUE, "there must be up to %d pools, not %u",
@@ -317,4 +329,11 @@ void config_read_nutcracker(struct config *c, const struct node *doc, struct rep
 	NODE_FOREACH (child, doc)
 		nutcracker_pool_read(&c->topology->pools[child->index], &c->listeners[child->index],
 				     child, r);
+	config_check_addresses(c, doc, doc, r);
 }
+
+const struct importer importer_nutcracker = {
+	.syntax = CONFIG_NUTCRACKER,
+	.recognizes = config_is_nutcracker,
+	.read = config_read_nutcracker,
+};

@@ -1,20 +1,12 @@
 #include "common/model/config.h"
 
-#include <arpa/inet.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/un.h>
-#include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/base/disk.h"
 #include "common/base/memory.h"
-#include "common/import/mcrouter/reader.h"
+#include "common/model/pool/topology_check.h"
 #include "common/model/routes/route_spec.h"
-#include "common/model/document/yaml.h"
 
 #define DEFAULT_ROUTE "default" /* the name of the top-level `route` */
 
@@ -140,7 +132,7 @@ static bool config_is_native(const struct node *doc)
 	return false;
 }
 
-static void config_read_native(struct config *c, const struct node *doc, struct report *r)
+void config_read_native(struct config *c, const struct node *doc, struct report *r)
 {
 	if (!settings_expect(doc, NODE_MAP, "the file", r)) return;
 	if (!config_is_native(doc)) {
@@ -180,11 +172,10 @@ struct listen_place {
 	uint32_t listener, index;
 };
 
-static const struct node *config_listen_node(const struct config *c, const struct node *doc,
+static const struct node *config_listen_node(const struct node *listeners,
 					     const struct listen_place *place)
 {
-	const struct node *n = c->syntax == CONFIG_NUTCRACKER ? doc : node_get(doc, "listeners");
-	const struct node *listen = node_get(node_child(n, place->listener), "listen");
+	const struct node *listen = node_get(node_child(listeners, place->listener), "listen");
 	return listen->kind == NODE_LIST ? node_child(listen, place->index) : listen;
 }
 
@@ -215,7 +206,8 @@ static struct listen_place *config_sort_addresses(const struct config *c, uint32
 
 /* The kernel finds what is spelt in two ways, such as a name and its address. Port 0 is checked,
  * too: an address is known by its text, over reloads and to whoever reads the ready line. */
-static void config_check_addresses(const struct config *c, const struct node *doc, struct report *r)
+void config_check_addresses(const struct config *c, const struct node *doc,
+			    const struct node *listeners, struct report *r)
 {
 	uint32_t n;
 	struct listen_place *places = config_sort_addresses(c, &n);
@@ -225,7 +217,7 @@ static void config_check_addresses(const struct config *c, const struct node *do
 	for (uint32_t i = 1; i < n; i++) {
 		const struct listen_place *a = &places[i - 1], *b = &places[i];
 		if (listen_spec_compare(a->at, b->at) != 0) continue;
-		report_error(r, config_listen_node(c, doc, b), AT_VALUE,
+		report_error(r, config_listen_node(listeners, b), AT_VALUE,
 			     a->listener == b->listener
 				 ? "the listener has the address '%.80s' twice"
 				 : "two listeners have the address '%.80s'",
@@ -234,7 +226,7 @@ static void config_check_addresses(const struct config *c, const struct node *do
 	free(places);
 }
 
-static struct config *config_new(void)
+struct config *config_new_empty(void)
 {
 	struct config *c = xcalloc(1, sizeof(*c));
 	c->topology = topology_new();
@@ -243,128 +235,16 @@ static struct config *config_new(void)
 	return c;
 }
 
-static void config_read(struct config *c, const struct node *doc, const struct mcrouter_options *o,
-			struct report *r)
-{
-	struct node *expanded = NULL, *converted = NULL;
-	if (config_is_nutcracker(doc) && !o) {
-		c->syntax = CONFIG_NUTCRACKER;
-		config_read_nutcracker(c, doc, r);
-	} else if (mcrouter_is(doc) || o) {
-		c->syntax = CONFIG_MCROUTER;
-		expanded = mcrouter_expand(doc, o, &c->sources, r);
-		if (!expanded) return;
-		doc = converted = mcrouter_convert(expanded, o, &c->sources, r);
-		/* What is missing after an error would only be reported again. */
-		if (r->error_count == 0) config_read_native(c, doc, r);
-	} else config_read_native(c, doc, r);
-	if (r->error_count == 0 || !converted) config_check_addresses(c, doc, r);
-	node_free(&expanded);
-	node_free(&converted);
-}
-
-void config_issues_take(struct config_issues *issues, struct report *r)
-{
-	report_sort(r);
-	if (r->dropped > 0)
-		report_error(r, NULL, AT_VALUE, "%u more problems are not shown", r->dropped);
-	issues->items = xcalloc(r->count + 1, sizeof(*issues->items));
-	for (uint32_t i = 0; i < r->count; i++)
-		issues->items[i] = (struct config_issue){ r->items[i].warning, r->items[i].at };
-	issues->count = r->count;
-	issues->error_count = r->error_count;
-}
-
-/* Takes what *sources has. */
-static enum err config_parse_text(struct slice whole, const char *label, struct sources *sources,
-				  const struct mcrouter_options *o, struct config **config_out,
-				  struct config_issues *issues_out)
-{
-	struct report r = { .label = label };
-	struct config *c = config_new();
-	const size_t n = whole.n;
-	c->sources = *sources;
-	*sources = (struct sources){ 0 };
-	char *plain = memcpy(xmalloc(n + 1), whole.p, n);
-	mcrouter_blank_comments(plain, n);
-	struct node *doc = yaml_parse(plain, n, &r);
-	*config_out = NULL;
-	*issues_out = (struct config_issues){ 0 };
-	hash_md5_text(whole, c->digest);
-	if (doc != NULL) config_read(c, doc, o, &r);
-	free(plain);
-	node_free(&doc);
-
-	enum err e = report_outcome(&r, NULL);
-	config_issues_take(issues_out, &r);
-	report_fini(&r);
-	if (e != ERR_NONE) {
-		issues_out->tried = c->sources;
-		c->sources = (struct sources){ 0 };
-		config_free(&c);
-	}
-	*config_out = c;
-	return e;
-}
-
-enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
-			       const struct mcrouter_options *o, struct config **config_out,
-			       struct config_issues *issues_out)
-{
-	struct sources none = { 0 };
-	return config_parse_text((struct slice){ text, n }, label, &none, o, config_out,
-				 issues_out);
-}
-
-enum err config_load_sources(struct sources *sources, const struct mcrouter_options *o,
-			     struct config **config_out, struct config_issues *issues_out)
-{
-	const struct source *file = sources->first;
-	return config_parse_text(scratch_slice(&file->text), file->path, sources, o, config_out,
-				 issues_out);
-}
-
-enum err config_parse(const char *text, size_t n, const char *label, struct config **config_out,
-		      struct config_issues *issues_out)
-{
-	return config_parse_mcrouter(text, n, label, NULL, config_out, issues_out);
-}
-
-/* --- files --------------------------------------------------------------------------------- */
-
-bool config_read_file(const char *path, struct scratch *text_out, struct config_issues *issues_out)
-{
-	*issues_out = (struct config_issues){ 0 };
-	/* It may be a pipe. */
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	bool good = fd >= 0 && disk_read_fd(fd, YAML_TEXT_MAX, text_out);
-	int why = errno;
-	if (fd >= 0) close(fd);
-	if (good) return true;
-	struct report r = { .label = path };
-	report_error(&r, NULL, AT_VALUE, "cannot be read: %s", strerror(why));
-	config_issues_take(issues_out, &r);
-	report_fini(&r);
-	sources_put(&issues_out->tried, path, SLICE(""), why);
-	return false;
-}
-
-enum err config_load(const char *path, const struct mcrouter_options *o, struct config **config_out,
-		     struct config_issues *issues_out)
-{
-	struct scratch text = { 0 };
-	*config_out = NULL;
-	enum err e = ERR_IO;
-	if (config_read_file(path, &text, issues_out)) {
-		struct sources sources = { 0 };
-		sources_put(&sources, path, scratch_slice(&text), 0);
-		e = config_load_sources(&sources, o, config_out, issues_out);
-	}
-	scratch_fini(&text);
-	return e;
-}
-
 /* --- out and the end ----------------------------------------------------------------------- */
+
+char *listener_spec_text(const struct listener_spec *l)
+{
+	char *addresses = listen_list_text(&l->listen);
+	char *text = xasprintf("listener %s leads to %s '%s'", addresses,
+			       l->pool != NULL ? "pool" : "route", l->pool ? l->pool : l->route);
+	free(addresses);
+	return text;
+}
 
 json_t *config_to_json(const struct config *c)
 {
@@ -394,13 +274,6 @@ void config_free(struct config **c)
 	sources_fini(&(*c)->sources);
 	free(*c);
 	*c = NULL;
-}
-
-void config_issues_fini(struct config_issues *issues)
-{
-	free(issues->items);
-	sources_fini(&issues->tried);
-	*issues = (struct config_issues){ 0 };
 }
 
 /* --- the tables ---------------------------------------------------------------------------- */
@@ -562,369 +435,3 @@ const struct settings config_settings = {
 	.items = config_items, .count = COUNT(config_items),
 };
 /* clang-format on */
-
-/* --- addresses ----------------------------------------------------------------------------- */
-
-static bool listen_read(const struct node *value, struct listen_spec *out, char *why, size_t cap)
-{
-	const char *reason;
-	if (value->kind != NODE_STRING) {
-		snprintf(why, cap, "must be an address to listen on, not %s",
-			 node_kind_name(value));
-		return false;
-	}
-	if (listen_spec_parse(value->text, out, &reason)) return true;
-	snprintf(why, cap, "%s: '%.80s'", reason, value->text);
-	return false;
-}
-
-static bool listen_set(void *field, const struct node *value, char *why, size_t cap)
-{
-	struct listen_spec parsed;
-	if (!listen_read(value, &parsed, why, cap)) return false;
-	listen_spec_fini(field);
-	*(struct listen_spec *)field = parsed;
-	return true;
-}
-
-/* The word that switches a default off again. */
-static bool listen_set_optional(void *field, const struct node *value, char *why, size_t cap)
-{
-	if (value->kind != NODE_STRING || strcmp(value->text, "off") != 0)
-		return listen_set(field, value, why, cap);
-	listen_spec_fini(field);
-	return true;
-}
-
-static json_t *listen_to_json(const void *field)
-{
-	const struct listen_spec *l = field;
-	if (l->text == NULL) return NULL;
-	char *text = listen_spec_text(l);
-	json_t *out = json_string(text);
-	free(text);
-	return out;
-}
-
-static void listen_fini(void *field)
-{
-	listen_spec_fini(field);
-}
-
-const struct setting_ops listen_ops = { .set = listen_set,
-					.to_json = listen_to_json,
-					.fini = listen_fini };
-const struct setting_ops optional_listen_ops = { .set = listen_set_optional,
-						 .to_json = listen_to_json,
-						 .fini = listen_fini };
-
-static bool listen_list_set(void *field, const struct node *value, char *why, size_t cap)
-{
-	struct listen_spec parsed;
-	if (!listen_read(value, &parsed, why, cap)) return false;
-	listen_list_add(field, parsed);
-	return true;
-}
-
-/* One address as a text, as most people write it. */
-static json_t *listen_list_to_json(const void *field)
-{
-	const struct listen_list *l = field;
-	if (l->count <= 1) return l->count == 0 ? NULL : listen_to_json(&l->items[0]);
-	json_t *out = json_array();
-	for (uint32_t i = 0; i < l->count; i++)
-		json_array_append_new(out, listen_to_json(&l->items[i]));
-	return out;
-}
-
-static void listen_list_fini(void *field)
-{
-	struct listen_list *l = field;
-	for (uint32_t i = 0; i < l->count; i++) listen_spec_fini(&l->items[i]);
-	free(l->items);
-	*l = (struct listen_list){ 0 };
-}
-
-static void listen_list_copy(void *field, const void *from)
-{
-	const struct listen_list *source = from;
-	struct listen_list *l = field;
-	*l = (struct listen_list){ 0 };
-	for (uint32_t i = 0; i < source->count; i++) {
-		struct listen_spec item = source->items[i];
-		item.text = xstrdup(item.text);
-		item.host = xstrdup(item.host);
-		listen_list_add(l, item);
-	}
-}
-
-const struct setting_ops listen_list_ops = { .list = true,
-					     .set = listen_list_set,
-					     .to_json = listen_list_to_json,
-					     .fini = listen_list_fini,
-					     .copy = listen_list_copy };
-
-/* --- log level ----------------------------------------------------------------------------- */
-
-static const struct {
-	const char *word;
-	uint32_t level; /* on nutcracker's scale */
-} log_levels[] = {
-	{ "error", 3 }, { "warn", 4 }, { "notice", 5 }, { "info", 6 }, { "debug", 7 },
-};
-
-static bool log_level_set(void *field, const struct node *value, char *why, size_t cap)
-{
-	for (size_t i = 0; i < sizeof(log_levels) / sizeof(log_levels[0]); i++) {
-		if (value->kind != NODE_STRING || strcmp(value->text, log_levels[i].word) != 0)
-			continue;
-		*(uint32_t *)field = log_levels[i].level;
-		return true;
-	}
-	if (value->kind == NODE_INT && strlen(value->text) <= 2) {
-		int level = atoi(value->text);
-		if (level >= 0 && level <= 11) {
-			*(uint32_t *)field = (uint32_t)level;
-			return true;
-		}
-	}
-	snprintf(why, cap, "must be error, warn, notice, info, debug or a number from 0 to 11");
-	return false;
-}
-
-static json_t *log_level_to_json(const void *field)
-{
-	return json_integer(*(const uint32_t *)field);
-}
-
-const struct setting_ops log_level_ops = { .set = log_level_set, .to_json = log_level_to_json };
-
-static bool listen_digits(const char *text, const char *digits)
-{
-	return *text != '\0' && text[strspn(text, digits)] == '\0';
-}
-
-static bool listen_parse_port(const char *text, struct listen_spec *out)
-{
-	if (!listen_digits(text, "0123456789") || strlen(text) > 5) return false;
-	unsigned long port = strtoul(text, NULL, 10);
-	if (port > 65535) return false;
-	out->port = (uint16_t)port;
-	out->port_any = port == 0;
-	return true;
-}
-
-/* "/path" or "/path mode": after a space there must be a mode, so that a path with spaces needs
- * one. */
-static const char *listen_parse_path(const char *text, struct listen_spec *out)
-{
-	const char *space = strrchr(text, ' ');
-	size_t n = space != NULL ? (size_t)(space - text) : strlen(text);
-	if (n >= sizeof(((struct sockaddr_un *)0)->sun_path))
-		return "has a path longer than 107 bytes";
-	if (space != NULL) {
-		unsigned long mode = strtoul(space + 1, NULL, 8);
-		if (!listen_digits(space + 1, "01234567") || strlen(space + 1) > 4 || mode > 0777)
-			return "must end in an octal mode from 0 to 0777, as in /path 0770";
-		out->mode = (uint32_t)mode;
-	}
-	out->host = xstrndup(text, n);
-	return NULL;
-}
-
-static const char *listen_parse_tcp(const char *text, struct listen_spec *out)
-{
-	const char *colon = strrchr(text, ':');
-	if (colon == NULL || strchr(text, ' ') != NULL)
-		return "must be host:port, [v6]:port, :port or /path mode";
-	if (!listen_parse_port(colon + 1, out)) return "must end in a port from 0 to 65535";
-
-	size_t n = (size_t)(colon - text);
-	if (n > 255) return "has a host longer than 255 bytes";
-	if (text[0] == '[') {
-		if (n < 3 || text[n - 1] != ']') return "must be [v6]:port";
-		out->host = xstrndup(text + 1, n - 2);
-	} else if (memchr(text, ':', n) != NULL) {
-		return "must have an IPv6 address in brackets, as in [::1]:22121";
-	} else {
-		/* "*" as people write it elsewhere */
-		out->host = n == 1 && text[0] == '*' ? xstrdup("") : xstrndup(text, n);
-	}
-	return NULL;
-}
-
-bool listen_spec_parse(const char *text, struct listen_spec *out, const char **why_out)
-{
-	*out = (struct listen_spec){ 0 };
-	for (const unsigned char *p = (const unsigned char *)text; *p != '\0'; p++) {
-		if (*p >= 0x20 && *p != 0x7f) continue;
-		*why_out = "holds a control character";
-		return false;
-	}
-	*why_out = text[0] == '/' ? listen_parse_path(text, out) : listen_parse_tcp(text, out);
-	if (*why_out == NULL) {
-		out->text = xstrdup(text);
-		return true;
-	}
-	listen_spec_fini(out);
-	return false;
-}
-
-void listen_spec_fini(struct listen_spec *l)
-{
-	free(l->text);
-	free(l->host);
-	*l = (struct listen_spec){ 0 };
-}
-
-char *listen_spec_text(const struct listen_spec *l)
-{
-	bool path = l->port == 0 && !l->port_any;
-	if (path && (l->mode != 0 || strchr(l->host, ' ') != NULL))
-		return xasprintf("%s 0%o", l->host, l->mode);
-	if (path) return xstrdup(l->host);
-	bool v6 = strchr(l->host, ':') != NULL;
-	return xasprintf(v6 ? "[%s]:%u" : "%s:%u", l->host, l->port);
-}
-
-int listen_spec_compare(const struct listen_spec *a, const struct listen_spec *b)
-{
-	int c = strcmp(a->host, b->host);
-	return c != 0 ? c : (a->port > b->port) - (a->port < b->port);
-}
-
-void listen_list_add(struct listen_list *l, struct listen_spec address)
-{
-	l->items = xreallocarray(l->items, l->count + 1, sizeof(*l->items));
-	l->items[l->count++] = address;
-}
-
-char *listen_list_text(const struct listen_list *l)
-{
-	struct scratch out = { 0 };
-	for (uint32_t i = 0; i < l->count; i++)
-		scratch_printf(&out, "%s%s", i > 0 ? ", " : "", l->items[i].text);
-	return out.p;
-}
-
-char *listener_spec_text(const struct listener_spec *l)
-{
-	char *addresses = listen_list_text(&l->listen);
-	char *text = xasprintf("listener %s leads to %s '%s'", addresses,
-			       l->pool != NULL ? "pool" : "route", l->pool ? l->pool : l->route);
-	free(addresses);
-	return text;
-}
-
-/* --- networks ------------------------------------------------------------------------------ */
-
-enum { IP_BYTES = 16, IP_BITS = 8 * IP_BYTES, V4_BYTES = 4, V4_AT = IP_BYTES - V4_BYTES };
-
-/* IPv4 is ::ffff:0:0/96. */
-struct network {
-	unsigned char bytes[IP_BYTES];
-	uint8_t bits; /* so many of them count */
-	bool v4;
-};
-
-static const unsigned char v4_begins[V4_AT] = { [10] = 0xff, [11] = 0xff };
-
-static void put_v4(unsigned char bytes[IP_BYTES], const void *v4)
-{
-	memcpy(bytes, v4_begins, V4_AT);
-	memcpy(bytes + V4_AT, v4, V4_BYTES);
-}
-
-static bool is_in(const struct network *n, const unsigned char bytes[IP_BYTES])
-{
-	const unsigned whole = n->bits / 8, rest = n->bits % 8;
-	if (memcmp(n->bytes, bytes, whole) != 0) return false;
-	return rest == 0 || (n->bytes[whole] ^ bytes[whole]) >> (8 - rest) == 0;
-}
-
-bool networks_have(const struct networks *n, const struct sockaddr_storage *address)
-{
-	unsigned char bytes[IP_BYTES];
-	if (address->ss_family == AF_INET)
-		put_v4(bytes, &((const struct sockaddr_in *)address)->sin_addr);
-	else if (address->ss_family == AF_INET6)
-		memcpy(bytes, &((const struct sockaddr_in6 *)address)->sin6_addr, IP_BYTES);
-	else return false;
-	for (uint32_t i = 0; i < n->count; i++)
-		if (is_in(&n->items[i], bytes)) return true;
-	return false;
-}
-
-/* "10.0.0.0/8", or an address alone. */
-static bool network_read(const char *text, struct network *out)
-{
-	char address[INET6_ADDRSTRLEN];
-	unsigned char v4[V4_BYTES];
-	const char *slash = strchr(text, '/');
-	const size_t n = slash ? (size_t)(slash - text) : strlen(text);
-	uint64_t bits;
-	if (n >= sizeof(address)) return false;
-	memcpy(address, text, n);
-	address[n] = 0;
-	out->v4 = inet_pton(AF_INET, address, v4) == 1;
-	if (out->v4) put_v4(out->bytes, v4);
-	else if (inet_pton(AF_INET6, address, out->bytes) != 1) return false;
-	const unsigned most = out->v4 ? 8 * V4_BYTES : IP_BITS;
-	if (!slash) bits = most;
-	else if (!slice_number(slice_of(slash + 1), &bits) || bits > most) return false;
-	out->bits = (uint8_t)(IP_BITS - most + bits);
-	return true;
-}
-
-static bool networks_set(void *field, const struct node *value, char *why, size_t cap)
-{
-	struct networks *n = field;
-	struct network read = { .bits = 0 };
-	if (value->kind != NODE_STRING || !network_read(value->text, &read)) {
-		snprintf(why, cap, "must be networks such as 10.0.0.0/8 or \"::1\", not '%.80s'",
-			 value->text ? value->text : node_kind_name(value));
-		return false;
-	}
-	n->items = xreallocarray(n->items, n->count + 1, sizeof(*n->items));
-	n->items[n->count++] = read;
-	return true;
-}
-
-static json_t *network_to_json(const struct network *n)
-{
-	char address[INET6_ADDRSTRLEN];
-	unsigned bits = n->v4 ? n->bits - 8u * V4_AT : n->bits;
-	inet_ntop(n->v4 ? AF_INET : AF_INET6, n->v4 ? n->bytes + V4_AT : n->bytes, address,
-		  sizeof(address));
-	return json_sprintf("%s/%u", address, bits);
-}
-
-static json_t *networks_to_json(const void *field)
-{
-	const struct networks *n = field;
-	json_t *out = n->count > 0 ? json_array() : NULL;
-	for (uint32_t i = 0; i < n->count; i++)
-		json_array_append_new(out, network_to_json(&n->items[i]));
-	return out;
-}
-
-static void networks_fini(void *field)
-{
-	struct networks *n = field;
-	free(n->items);
-	*n = (struct networks){ 0 };
-}
-
-static void networks_copy(void *field, const void *from)
-{
-	const struct networks *had = from;
-	struct networks *n = field;
-	n->items = xcalloc(had->count + 1, sizeof(*n->items));
-	for (uint32_t i = 0; i < had->count; i++) n->items[i] = had->items[i];
-}
-
-const struct setting_ops networks_ops = { .list = true,
-					  .set = networks_set,
-					  .to_json = networks_to_json,
-					  .fini = networks_fini,
-					  .copy = networks_copy };

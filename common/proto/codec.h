@@ -346,7 +346,4 @@ struct codec {
 	bool (*knows_meta)(struct slice probe_reply);
 };
 
-extern const struct codec codec_mc_text;
-extern const struct codec codec_resp;
-
 #endif

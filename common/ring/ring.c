@@ -11,6 +11,8 @@
 #include "common/base/memory.h"
 #include "common/ring/ring_variant.h"
 
+static const struct ring_variant *ring_kind_variant(enum ring_kind kind);
+
 static inline uint32_t ring_hash(const struct ring *r, struct slice key)
 {
 	if (!r->whole_keys && key.n > 0) key = hash_cut_find(key, &r->cut);
@@ -109,7 +111,7 @@ void ring_free(struct ring **r)
 /* --- from a list of servers to the tables of a ring ---------------------------------------- */
 
 /* Rounds that take some 50 us: a point to make, to sort, to look at. */
-enum { PLACE_ROUNDS = 1024, SORT_ROUNDS = 16384, FILL_ROUNDS = 8192, SUM_ROUNDS = 2048 };
+enum { SORT_ROUNDS = 16384, FILL_ROUNDS = 8192, SUM_ROUNDS = 2048 };
 enum { HUGE_PAGE = 2 * 1024 * 1024 };
 
 struct ring_draft { /* everything of a build that does not outlive it */
@@ -195,16 +197,6 @@ static enum err draft_collect(struct ring_draft *d)
 }
 
 /* --- their points -------------------------------------------------------------------------- */
-
-void ring_plan_add(struct ring_plan *p, uint32_t point, uint32_t member)
-{
-	if (p->count == p->capacity) {
-		p->capacity = p->capacity ? 2 * p->capacity : 1024;
-		p->at = xreallocarray(p->at, p->capacity, sizeof(*p->at));
-	}
-	p->at[p->count++] = (uint64_t)point << 32 | member;
-	give_way_each(PLACE_ROUNDS, p->count);
-}
 
 /* One pass of a byte-wise radix sort. */
 static void sort_pass(const uint64_t *from, uint64_t *to, size_t count, unsigned shift)
@@ -455,7 +447,7 @@ static const struct {
 	[RING_WEIGHTED_RENDEZVOUS] = { "weighted_rendezvous", &ring_weighted_rendezvous },
 };
 
-const struct ring_variant *ring_kind_variant(enum ring_kind kind)
+static const struct ring_variant *ring_kind_variant(enum ring_kind kind)
 {
 	return kinds[kind].variant;
 }

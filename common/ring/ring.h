@@ -122,9 +122,4 @@ double ring_sample_percent(uint32_t keys);
 /* Frees and sets *ring to NULL. NULL is a no-op. */
 void ring_free(struct ring **ring);
 
-/* twemproxy's name of a server: its explicit name; `host` on port 11211; else `host:port`. An
- * unnamed unix socket is `path:`. Returns the full length; what fits in `cap` is written and ends
- * in NUL, as snprintf does. */
-size_t ring_server_name(const struct ring_server *server, char *buf, size_t cap);
-
 #endif

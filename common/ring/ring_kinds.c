@@ -1,5 +1,5 @@
-/* ring_kinds.c - what each kind of ring does: where it places points, how it names and orders
- * servers.
+/* ring_kinds.c - what each kind of ring does: where it places points, and how it finds a
+ * key's point.
  *
  * Ketama with MD5 points: twemproxy, libmemcached, last.fm's libketama.
  *
@@ -15,6 +15,8 @@
 #include <xxhash.h>
 
 #include "common/base/memory.h"
+#include "common/ring/ring_names.h"
+#include "common/ring/ring_plan.h"
 #include "common/ring/ring_variant.h"
 
 _Static_assert(FLT_EVAL_METHOD == 0, "point counts need float expressions rounded to float");
@@ -387,46 +389,3 @@ const struct ring_variant ring_wayfair_lib = {
 	.key_hash = fnv1a_to_nul,
 	.hashes_empty_key = true,
 };
-
-/* --- how the originals name and order servers ---------------------------------------------- */
-
-/* The names are what ketama hashes. */
-
-enum { PORT_MEMCACHED = 11211 };
-
-/* Any snprintf failure would be an encoding error, which %s and %u cannot have. */
-#define NAME(...) ((size_t)snprintf(buf, cap, __VA_ARGS__))
-
-size_t ring_server_name(const struct ring_server *s, char *buf, size_t cap)
-{
-	if (s->name) return NAME("%s", s->name);
-	if (s->port == PORT_MEMCACHED) return NAME("%s", s->host);
-	if (s->port == 0) return NAME("%s:", s->host); /* twemproxy's trailing colon */
-	return NAME("%s:%u", s->host, s->port);
-}
-
-/* As above, but a unix socket has port 0 like any other. */
-size_t ring_name_libmemcached(const struct ring_server *s, char *buf, size_t cap)
-{
-	if (s->name || s->port == PORT_MEMCACHED) return ring_server_name(s, buf, cap);
-	return NAME("%s:%u", s->host, s->port);
-}
-
-/* The libketama file holds host:port and hashes it as typed, 11211 included. */
-size_t ring_name_libketama(const struct ring_server *s, char *buf, size_t cap)
-{
-	if (s->name) return NAME("%s", s->name);
-	if (s->port == 0) return NAME("%s", s->host);
-	return NAME("%s:%u", s->host, s->port);
-}
-
-int ring_order_twemproxy(const struct ring_member *a, const struct ring_member *b)
-{
-	if (a->name.n != b->name.n) return a->name.n < b->name.n ? -1 : 1;
-	return memcmp(a->name.p, b->name.p, a->name.n);
-}
-
-int ring_order_strcmp(const struct ring_member *a, const struct ring_member *b)
-{
-	return strcmp(a->name.p, b->name.p);
-}

@@ -38,9 +38,6 @@ struct ring_plan {
 	uint32_t modulus; /* 0: points lie on the whole 32-bit circle */
 };
 
-/* `member` is an index into the set. */
-void ring_plan_add(struct ring_plan *plan, uint32_t point, uint32_t member);
-
 /* The point of a key where no hash alone decides. `rng`: see ring_lookup(). */
 typedef uint32_t ring_choose_fn(const struct ring *ring, struct slice key, uint64_t *rng);
 
@@ -58,9 +55,6 @@ struct ring_variant {
 	ring_choose_fn *choose; /* NULL: a key's point is its hash */
 };
 
-/* ring.c; the kind must be valid */
-const struct ring_variant *ring_kind_variant(enum ring_kind kind);
-
 /* ring_kinds.c */
 extern const struct ring_variant ring_ketama, ring_ketama_libmemcached,
     ring_ketama_libmemcached_weighted, ring_ketama_rj;
@@ -68,10 +62,6 @@ extern const struct ring_variant ring_wayfair, ring_wayfair_lib;
 extern const struct ring_variant ring_modula, ring_modula_libmemcached, ring_random;
 extern const struct ring_variant ring_ch3, ring_crc32, ring_weighted_ch3, ring_rendezvous,
     ring_weighted_rendezvous;
-
-/* ring_server_name() is the third */
-ring_name_fn ring_name_libmemcached, ring_name_libketama;
-ring_order_fn ring_order_twemproxy, ring_order_strcmp;
 
 /* What most lookups need to know of a bucket, in one cache line: a large ring is in no cache. */
 struct ring_slot {

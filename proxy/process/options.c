@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/import/load.h"
 #include "proxy/process/options_mcrouter.h"
 #include "proxy/stats/manual.h"
 

@@ -7,6 +7,7 @@
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/scratch.h"
+#include "common/model/topology_message.h"
 
 enum { SAVE_AGAIN_US = 2000000 };
 

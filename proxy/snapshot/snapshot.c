@@ -7,6 +7,8 @@
 #include "common/base/clock.h"
 #include "common/model/pool/topology.h"
 #include "common/model/pool/ring_body.h"
+#include "common/model/pool/topology_check.h"
+#include "common/proto/redis/codec_resp.h"
 #include "proxy/server/destination.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/labelled.h"

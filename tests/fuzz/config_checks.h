@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/import/load.h"
 #include "common/model/config.h"
 
 static inline void check_issues(const struct config_issues *issues, enum err e)

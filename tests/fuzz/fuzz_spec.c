@@ -6,6 +6,7 @@
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/spec.h"
 #include "common/model/pool/pool_state.h"
+#include "common/model/tree_topology.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

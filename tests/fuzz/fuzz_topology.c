@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/model/pool/topology.h"
+#include "common/model/topology_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -15,6 +15,7 @@ NOT_CODE = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'
 DIRECTIVE = re.compile(r"^[ \t]*#(?:.*\\\n)*.*", re.M)
 ATTRIBUTE = re.compile(r"__attribute__\(\((?:[^()]|\([^()]*\))*\)\)")
 FUNCTION = re.compile(r"\b([a-z_]\w*)\((?!\*)")
+BY_TYPE = re.compile(r"\w+_fn\s+([\w\s,]+)")  # hash_fn hash_md5, hash_crc32;
 VARIABLE = re.compile(r"(\w+)\s*(?:\[[^]]*\]\s*)*(?:=|$)")
 
 
@@ -37,7 +38,9 @@ def symbols(path: Path) -> dict[str, set[str]]:
             continue
         function = FUNCTION.search(head.partition("=")[0])
         variable = VARIABLE.search(head)
-        if function:
+        if by_type := BY_TYPE.fullmatch(head):
+            found["declared"] |= set(re.findall(r"\w+", by_type[1]))
+        elif function:
             found["functions" if has_body else "declared"].add(function[1])
         elif variable and head.startswith("extern"):
             found["declared"] |= set(VARIABLE.findall(head.replace(",", "=")))

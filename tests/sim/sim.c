@@ -131,6 +131,8 @@ static void sim_write_moved(const char *path)
 #define POOL(name)   moved_pool[POOL_##name]
 #define SERVER(name) moved_server[SERVER_##name]
 #define WORKER(name) moved_worker[WORKER_##name]
+#include "common/import/load.h"
+#include "common/model/topology_message.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/stats/metrics.def"
 	/* clang-format on */

@@ -1,11 +1,11 @@
-/* node.h - a parsed document as a tree, and a report of what is wrong with it.
+/* node.h - a parsed document as a tree.
  *
  * Every node knows its line and column. The same checks therefore serve files, where messages say
  * file:line:column, and JSON messages, where they say a JSON path.
  *
  * Threads:   none shared.
- * Ownership: a node owns its children; node_free() frees the whole tree. A report owns its items.
- * Errors:    problems go into the report, and reading goes on.
+ * Ownership: a node owns its children; node_free() frees the whole tree.
+ * Errors:    problems go into a report (report.h), and reading goes on.
  */
 #ifndef TWINRING_COMMON_MODEL_DOCUMENT_NODE_H
 #define TWINRING_COMMON_MODEL_DOCUMENT_NODE_H
@@ -79,61 +79,5 @@ bool node_is_scalar(const struct node *n);
 struct node *node_from_json(const json_t *doc, struct report *r);
 /* To JSON, a new reference. Duplicate keys: the last wins. */
 json_t *node_to_json(const struct node *n);
-
-/* --- what is wrong with a document, each problem with its place ---------------------------- */
-
-/* Functions that read a document add each problem and go on. At the end their caller asks for
- * report_outcome(). A zeroed struct is an empty report. */
-
-#define REPORT_ITEMS_MAX 10000 /* kept; the rest is only counted */
-
-struct report_item {
-	struct err_at at;
-	bool warning;
-	uint32_t line, column; /* sort key */
-	uint32_t order;
-};
-
-/* What to do with a key that no table has. People's files: it is an error, probably a typing
- * mistake. Messages of programs: ignore it, because a later version may have added it. */
-enum report_unknown { UNKNOWN_REFUSED, UNKNOWN_IGNORED };
-
-struct report {
-	const char *label; /* file name for messages, borrowed; NULL: JSON paths */
-	struct report_item *items;
-	uint32_t count, capacity;
-	uint32_t error_count;
-	uint32_t dropped; /* beyond REPORT_ITEMS_MAX */
-	enum report_unknown unknown_keys;
-};
-
-enum report_at { AT_VALUE, AT_KEY };
-
-/* Text shown to people is made safe first: control characters and broken UTF-8 become '?'.
- * `n` may be NULL: the document as a whole. */
-void report_error(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-void report_warning(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-/* For a place without a node. */
-void report_error_line(struct report *r, uint32_t line, uint32_t column, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-
-/* Warn that each key of the map has no effect, except those in `known`: " a b ". */
-void report_other_keys(struct report *r, const struct node *map, const char *known);
-
-/* Report each key that occurs twice in this map, except the key `except` (may be NULL). */
-void report_duplicate_keys(struct report *r, const struct node *map, const char *except);
-/* Also in all maps inside `n`. */
-void report_duplicate_keys_deep(struct report *r, const struct node *n);
-
-/* true: further problems are only counted. */
-bool report_is_full(const struct report *r);
-
-/* Sort the items by their place in the file. */
-void report_sort(struct report *r);
-/* ERR_NONE or ERR_INVALID; the first error, if any, is copied to *first_out. */
-enum err report_outcome(const struct report *r, struct err_at *first_out);
-void report_fini(struct report *r);
 
 #endif

@@ -12,7 +12,7 @@
 
 #include <stdio.h>
 
-#include "common/model/document/node.h"
+#include "common/model/document/report.h"
 
 enum setting_type {
 	SETTING_BOOL,	 /* bool                                                       */

@@ -14,7 +14,7 @@
 #include <jansson.h>
 
 #include "common/base/scratch.h"
-#include "common/model/document/node.h"
+#include "common/model/document/report.h"
 #define YAML_TEXT_MAX  (16u << 20) /* bytes */
 #define YAML_NODES_MAX (2u << 20)  /* a node costs some 150 bytes */
 

@@ -129,11 +129,7 @@ void pool_state_copy(struct pool_state *to, const struct pool_state *from);
 /* Free what the state owns, and leave an empty one. */
 void pool_state_fini(struct pool_state *s);
 
-/* --- what an agent pushes to its proxies, made of what it read from the tree --------------- */
-
-/* A topology has each pool of the tree as its ring body describes it, with the ejections of its
- * state, and the routes. An ejected server that is not in the ring is ignored. */
-
+/* One pool as an agent has read it from the tree. */
 struct tree_pool {
 	const char *name;
 	const struct pool_state *state;
@@ -147,13 +143,5 @@ struct tree_pool {
 const struct ejection *tree_server_ejection(const struct pool_state *state,
 					    const struct pool_spec *ring,
 					    const struct server_spec *s, bool in_next);
-
-/* Compose and validate. `routes` may be NULL or JSON null. ERR_INVALID with a JSON path in
- * *where_out (may be NULL): no pools, states of different lineages, or what topology_from_json
- * refuses; both results are then NULL. *doc_out is a new reference, equal for equal parts; each
- * result may be left out by passing NULL. */
-enum err tree_topology(const struct tree_pool *pools, uint32_t count, const json_t *routes,
-		       uint64_t version, json_t **doc_out, struct topology **topology_out,
-		       struct err_at *where_out);
 
 #endif

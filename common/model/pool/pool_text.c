@@ -1,8 +1,9 @@
 #include "common/model/pool/pool_text.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "common/model/pool/topology_check.h"
 
 /* --- servers ------------------------------------------------------------------------------- */
 
@@ -80,91 +81,4 @@ json_t *pool_text_native(const struct pool_spec *p)
 	json_object_set_new(out, "servers", servers);
 	json_decref(defaults);
 	return out;
-}
-
-static const char *const secret_keys[] = { "password", "redis_auth" };
-enum { SECRET_KEYS = sizeof(secret_keys) / sizeof(secret_keys[0]) };
-
-void secret_mask_json(json_t *doc)
-{
-	const char *key;
-	json_t *value;
-	size_t i;
-	if (json_is_array(doc)) {
-		json_array_foreach (doc, i, value) secret_mask_json(value);
-		return;
-	}
-	json_object_foreach (doc, key, value) {
-		bool secret = false;
-		for (int k = 0; k < SECRET_KEYS; k++) secret |= strcmp(key, secret_keys[k]) == 0;
-		if (secret && json_is_string(value)) json_string_set(value, SECRET_MASK);
-		else secret_mask_json(value);
-	}
-}
-
-static bool is_word(char c)
-{
-	return isalnum((unsigned char)c) || c == '_' || c == '-';
-}
-
-/* A key of ours at `p`, with its colon: returns where its value begins, else NULL. */
-static const char *secret_value(const char *text, const char *p, const char *end)
-{
-	if (p > text && is_word(p[-1])) return NULL;
-	for (int k = 0; k < SECRET_KEYS; k++) {
-		size_t n = strlen(secret_keys[k]);
-		if ((size_t)(end - p) <= n || memcmp(p, secret_keys[k], n) != 0) continue;
-		const char *at = p + n;
-		if (*at == '"' || *at == '\'') at++;
-		while (at < end && (*at == ' ' || *at == '\t')) at++;
-		if (at == end || *at != ':') continue;
-		for (at++; at < end && (*at == ' ' || *at == '\t');) at++;
-		return at;
-	}
-	return NULL;
-}
-
-/* Where the known password ends, if nothing but layout stands before it; else NULL. */
-static const char *secret_known_end(const char *p, const char *end, const char *known)
-{
-	const char *at = known ? memmem(p, (size_t)(end - p), known, strlen(known)) : NULL;
-	for (const char *s = p; at && s < at; s++)
-		if (!strchr(" \t\r\n|>+-\"'", *s)) return NULL;
-	return at ? at + strlen(known) : NULL;
-}
-
-static const char *secret_end(const char *p, const char *end)
-{
-	char quote = p < end && (*p == '"' || *p == '\'') ? *p : 0;
-	if (!quote) {
-		while (p < end && !strchr(",}\r\n", *p) &&
-		       !(*p == ' ' && p + 1 < end && p[1] == '#'))
-			p++;
-		return p;
-	}
-	for (p++; p < end; p++) {
-		bool doubled = quote == '\'' && *p == quote && p + 1 < end && p[1] == quote;
-		if (doubled || (quote == '"' && *p == '\\')) p++;
-		else if (*p == quote) return p + 1;
-	}
-	return end;
-}
-
-void secret_mask_text(struct slice text, const char *known, struct scratch *out)
-{
-	const char *end = text.p + text.n, *copied = text.p;
-	for (const char *p = text.p; p < end; p++) {
-		const char *value = secret_value(text.p, p, end);
-		if (!value) continue;
-		const char *after = secret_known_end(value, end, known);
-		if (after && after < end && (*after == '"' || *after == '\'')) after++;
-		if (!after) after = secret_end(value, end);
-		if (after == value) continue; /* `password:` alone */
-		scratch_put(out, copied, (size_t)(value - copied));
-		if (*value == '\r' || *value == '\n') scratch_puts(out, SLICE(" "));
-		scratch_puts(out, SLICE("\"" SECRET_MASK "\""));
-		copied = after;
-		p = after - 1;
-	}
-	scratch_put(out, copied, (size_t)(end - copied));
 }

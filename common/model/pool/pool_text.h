@@ -1,4 +1,4 @@
-/* pool_text.h - write a pool as people write it, and hide its passwords.
+/* pool_text.h - write a pool as people write it.
  *
  * Threads:   none shared; the functions are pure.
  * Ownership: returned JSON is a new reference.
@@ -24,15 +24,5 @@ bool pool_text_server(const struct server_spec *s, struct scratch *out);
 void pool_text_address(const struct server_spec *s, struct scratch *out);
 /* The same as a new reference. */
 json_t *address_json(const struct server_spec *s);
-
-/* --- passwords of pools, hidden where people read configuration ---------------------------- */
-
-/* SECRET_MASK stands in their place. Threads: any. Out of memory aborts. */
-
-/* Replace each password in `doc`, at any depth. */
-void secret_mask_json(json_t *doc);
-/* Append `text`, a pool in YAML or JSON as somebody wrote it, with each password replaced. `known`:
- * the password that a parser found in it, or NULL; needed for values of several lines. */
-void secret_mask_text(struct slice text, const char *known, struct scratch *out);
 
 #endif

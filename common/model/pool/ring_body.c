@@ -6,6 +6,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/pool/topology.h"
+#include "common/model/pool/topology_check.h"
 #define CHECKSUM_HEX_CHARS 16
 
 bool ring_hex_is_valid(const char *hex)

@@ -6,8 +6,8 @@
 
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
-#include "common/model/routes/route_spec.h"
-#include "common/model/pool/topology.h"
+#include "common/model/address/listen_spec.h"
+#include "common/model/pool/topology_check.h"
 #include "common/model/document/yaml.h"
 #define PIN_HINTS_MAX 20000 /* names compared for "did you mean", in all */
 
@@ -764,24 +764,3 @@ const struct settings spec_settings = {
 	.items = spec_items, .count = COUNT(spec_items),
 };
 /* clang-format on */
-
-void spec_document(FILE *out)
-{
-	static const struct settings *const sections[] = {
-		&config_settings,	 &proxy_settings,	&listener_settings,
-		&listener_tls_settings,	 &pool_settings,	&server_settings,
-		&pool_auth_settings,	 &pool_tls_settings,	&topology_settings,
-		&spec_settings,		 &spec_moving_settings, &spec_health_settings,
-		&spec_ejection_settings,
-	};
-	fputs(
-	    "# Options\n\n"
-	    "Every option of a configuration file (YAML or JSON). Numbers are whole and unquoted; "
-	    "sizes may end in k, m or g (powers of 1024). A wrong value is an error, never a "
-	    "default. The fourth column names the option in nutcracker.yml and its default there "
-	    "where it differs.\n\n",
-	    out);
-	for (size_t i = 0; i < COUNT(sections); i++)
-		settings_document(sections[i], SETTINGS_WITH_ALIASES, out);
-	route_types_document(out);
-}

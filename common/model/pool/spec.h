@@ -12,8 +12,10 @@
 #ifndef TWINRING_COMMON_MODEL_POOL_SPEC_H
 #define TWINRING_COMMON_MODEL_POOL_SPEC_H
 
-#include "common/model/config.h"
+#include "common/model/document/issues.h"
 #include "common/model/document/settings.h"
+#include "common/model/pool/topology.h"
+
 #define SPEC_TEXT_MAX (512u << 10) /* bytes; a znode holds 1 MiB with all that travels with it */
 
 enum pool_mode {
@@ -154,9 +156,6 @@ const char *pool_mode_name(unsigned mode);
 const char *transition_name(unsigned transition);
 const char *on_rejoin_name(unsigned on_rejoin);
 const char *probe_kind_name(unsigned probe);
-
-/* The manual of all options, those of configuration files and those of specs, in Markdown. */
-void spec_document(FILE *out);
 
 /* --- the options of a spec beside the pool's own, as tables for settings.h ----------------- */
 

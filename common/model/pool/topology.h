@@ -1,6 +1,6 @@
 /* topology.h - all pools and routes that a proxy serves, as plain data.
  *
- * A topology is read from a file (config.h) or from a control message (topology_from_json()), and
+ * A topology is read from a file (config.h) or from a control message (topology_message.h), and
  * never changes afterwards.
  *
  * Threads:   any thread may read a topology.
@@ -107,18 +107,14 @@ struct topology {
 
 const char *protocol_name(enum protocol p);
 
+/* An empty topology. */
+struct topology *topology_new(void);
+
 /* The pool called `name`, or NULL. Borrowed from `t`. */
 const struct pool_spec *topology_pool(const struct topology *t, struct slice name);
 
 /* The pool that takes over from `p`'s ejected servers, or NULL when `failover` names none. */
 const struct pool_spec *topology_failover(const struct topology *t, const struct pool_spec *p);
-
-/* Parse and validate a whole snapshot ({lineage, epoch, step, version, pools: {NAME: {...}},
- * transitions: {NAME: {phase, next: {...}, ...}}, routes}); pools in the native spelling. On error
- * nothing is allocated, the first problem is in *where_out with a JSON path, and *count_out (may be
- * NULL) says how many there were. */
-enum err topology_from_json(const json_t *doc, struct topology **topology_out,
-			    struct err_at *where_out);
 
 /* The JSON that topology_from_json() reads, with all defaults: a new reference. */
 json_t *topology_to_json(const struct topology *t);
@@ -168,6 +164,8 @@ struct topology *topology_copy(const struct topology *t);
  * transition, and no failover pool. */
 struct topology *topology_copy_rings(const struct pool_spec *from, const struct pool_spec *to);
 
+void server_fini(struct server_spec *s);
+
 /* Frees and sets *t to NULL; NULL is a no-op. */
 void topology_free(struct topology **t);
 
@@ -176,6 +174,9 @@ void topology_free(struct topology **t);
 #define NAME_BYTES_MAX 255 /* pools, servers, routes, hosts                     */
 #define PORT_MAX       65535
 #define NUMBER_MAX     INT32_MAX /* what nutcracker's options can hold, so ours do too */
+#define ROUTES_MAX     4096
+#define POOLS_MAX      4096
+#define SERVERS_MAX    65535
 
 extern const struct settings topology_settings; /* struct topology   */
 extern const struct settings pool_settings;	/* struct pool_spec  */
@@ -186,73 +187,5 @@ extern const struct settings server_settings; /* struct server_spec */
 /* Stands for a password where people read configuration: pool_text.h. It is no valid password, so
  * that a masked text which is used as configuration is refused. */
 #define SECRET_MASK "<masked>"
-
-/* --- a server as people write it: "host:port:weight name" ---------------------------------- */
-
-/* Read one entry of a `servers` list into the zeroed *out. After an error, which is reported,
- * out->ring_name is NULL. The caller always calls server_fini(). */
-typedef void server_read_fn(const struct node *n, struct server_spec *out, struct report *r);
-
-/* Our own spelling: text or mapping; the weight may be missing (1), IPv6 in brackets or not. */
-server_read_fn server_read_native;
-/* Exactly what nutcracker takes, with the ring name that it would use. */
-server_read_fn server_read_nutcracker;
-
-void server_fini(struct server_spec *s);
-
-/* Read a number as nutcracker does: decimal digits into 32 bits, where a larger number overflows
- * without a message. *wrapped_out: it did. False: no number, or one that overflows to below 0. */
-bool nutcracker_number(const char *text, size_t n, uint32_t *number_out, bool *wrapped_out);
-
-/* --- from a tree of nodes to a topology, every problem reported ----------------------------- */
-
-/* The one place that decides what a valid pool is (topology_check.c): proxy, agent and twinringctl
- * refuse the same input with the same words, whether it came from a file or in a message. */
-
-#define ROUTES_MAX  4096
-#define POOLS_MAX   4096
-#define SERVERS_MAX 65535
-
-/* Like topology_from_json(), but reports all problems. `r` may have a label; the caller frees it.
- */
-enum err topology_read_json(const json_t *doc, struct topology **topology_out, struct report *r);
-
-/* An empty topology. */
-struct topology *topology_new(void);
-
-/* Read the native `pools` mapping into `t`, which has none yet. `pools` may be NULL: reported as
- * missing in `doc`. */
-void topology_read_pools(struct topology *t, const struct node *doc, const struct node *pools,
-			 struct report *r);
-
-/* For other spellings of a pool. Make room for `count` pools, all zeroed. False: too many, or
- * none; `r` has it. */
-bool topology_reserve(struct topology *t, uint32_t count, const struct node *at, struct report *r);
-/* Name the pool, which is at `n`, and fill in defaults. */
-void pool_init(struct pool_spec *p, const char *name, const struct node *n, enum setting_dialect d,
-	       struct report *r);
-/* Read one pool in our own form from the mapping `n`. Keys of the table `beside`, which may be
- * NULL, are skipped. Whether the failover pool exists is not checked. */
-void pool_read_native(struct pool_spec *p, const char *name, const struct node *n,
-		      const struct settings *beside, struct report *r);
-/* Read one server from each of `count` nodes and check them as a set; `at` is the pool. */
-void pool_read_servers(struct pool_spec *p, const struct node *at, const struct node *const *nodes,
-		       uint32_t count, server_read_fn *read, struct report *r);
-/* Computed defaults, and checks across options. */
-void pool_finish(struct pool_spec *p, const struct node *at, struct report *r);
-
-/* The pool whose name differs least from `name`, in less than `below` letters; NULL: none does. */
-const char *topology_nearest_pool(const struct topology *t, const char *name, unsigned below);
-/* Report that pool `name` does not exist, and suggest a similar name. */
-void topology_report_no_pool(const struct topology *t, const char *name, const struct node *at,
-			     struct report *r);
-
-/* Check that each failover pool exists, speaks the same protocol, and does not lead back to its
- * first pool. `nodes` has one child for each pool. */
-void topology_check_failover(const struct topology *t, const struct node *nodes, struct report *r);
-
-/* A name must have 1 to 255 bytes, and no control characters. */
-bool topology_check_name(const struct node *n, enum report_at at, const char *name,
-			 const char *what, struct report *r);
 
 #endif

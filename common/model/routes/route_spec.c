@@ -4,6 +4,7 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/topology_check.h"
 
 enum {
 	ROUTES_IN_ONE = 4096,

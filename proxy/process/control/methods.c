@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/topology_message.h"
 #include "proxy/core/trace.h"
 #include "proxy/process/control/notable_json.h"
 #include "proxy/process/lease.h"

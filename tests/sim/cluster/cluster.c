@@ -14,6 +14,7 @@
 #include "agent/store/store_zk.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/import/load.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/spec.h"
 #include "proxy/process/control/hooks.h"

@@ -13,6 +13,8 @@
 #include "common/base/clock.h"
 #include "common/base/disk.h"
 #include "common/base/log.h"
+#include "common/import/load.h"
+#include "common/model/topology_message.h"
 
 #define DATA	  "tests/data/outputs/"
 #define ONE(more) "{\"pools\": {\"a\": {\"servers\": [\"h:1:1\"" more "]}}}"

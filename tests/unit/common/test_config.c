@@ -5,10 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/import/load.h"
 #include "common/model/config.h"
+#include "common/model/manual.h"
 #include "common/model/routes/route_spec.h"
 #include "common/model/pool/spec.h"
 #include "common/base/scratch.h"
+#include "common/ring/ring_names.h"
 
 /* Paths are relative to the top of the source tree, where the tests are run. */
 #define DATA "tests/data/nutcracker_yml/"

@@ -4,6 +4,7 @@
 
 #include "common/model/pool/label.h"
 #include "common/model/pool/ring_body.h"
+#include "common/model/topology_message.h"
 
 static const char *const two = "{'lineage':'l','epoch':0,'step':0,'version':1,'pools':{'store':"
 			       "{'protocol':'redis','ring_epoch':5,'ring_step':3,'servers':%s}}}";

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "common/ring/ring_names.h"
 #include "common/ring/ring_variant.h"
 
 /* --- helpers ------------------------------------------------------------------------------- */

@@ -7,6 +7,8 @@
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/spec.h"
 #include "common/model/pool/pool_state.h"
+#include "common/model/topology_message.h"
+#include "common/model/tree_topology.h"
 
 static struct spec *spec;
 static struct topology *topology;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/model/pool/pool_text.h"
+#include "common/model/pool/secret_mask.h"
 
 static const struct {
 	const char *text, *known, *shown;

@@ -5,6 +5,7 @@
 
 #include "common/model/pool/topology.h"
 #include "common/model/pool/ring_body.h"
+#include "common/model/topology_message.h"
 
 static struct topology *topology;
 static struct err_at at;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/clock.h"
+#include "common/proto/memcached/codec_mc.h"
 #include "proxy/session/local.h"
 
 static void figures(void *ctx, struct local_figures *out)

@@ -1,0 +1,24 @@
+/* importer.c - read mcrouter's file: expand its macros, convert it to our own form, read that. */
+#include "common/import/importer.h"
+
+#include "common/import/mcrouter/reader.h"
+
+static void read_mcrouter(struct config *c, const struct node *doc,
+			  const struct mcrouter_options *o, struct report *r)
+{
+	struct node *expanded = mcrouter_expand(doc, o, &c->sources, r);
+	if (!expanded) return;
+	struct node *converted = mcrouter_convert(expanded, o, &c->sources, r);
+	/* What is missing after an error would only be reported again. */
+	if (r->error_count == 0) config_read_native(c, converted, r);
+	if (r->error_count == 0)
+		config_check_addresses(c, converted, node_get(converted, "listeners"), r);
+	node_free(&expanded);
+	node_free(&converted);
+}
+
+const struct importer importer_mcrouter = {
+	.syntax = CONFIG_MCROUTER,
+	.recognizes = mcrouter_is,
+	.read = read_mcrouter,
+};

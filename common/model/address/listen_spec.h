@@ -1,0 +1,46 @@
+/* listen_spec.h - addresses to listen on: read them from text, compare and print them.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: a listen_spec owns its texts; free them with listen_spec_fini().
+ * Errors:    false, with a reason.
+ */
+#ifndef TWINRING_COMMON_MODEL_ADDRESS_LISTEN_SPEC_H
+#define TWINRING_COMMON_MODEL_ADDRESS_LISTEN_SPEC_H
+
+#include "common/model/document/settings.h"
+
+/* An address to listen on, as typed and taken apart. */
+struct listen_spec {
+	char *text;    /* as typed: "host:port", "[v6]:port", "/path" or "/path mode" */
+	char *host;    /* or the socket's path when port is 0; "" means every address */
+	uint16_t port; /* 0: unix socket, unless port_any                              */
+	bool port_any; /* "host:0": the kernel picks; for tests                        */
+	uint32_t mode; /* of a unix socket's file; 0: leave to umask                   */
+	uint32_t gid;  /* its group; 0: leave it                                       */
+};
+
+/* The addresses of one listener. */
+struct listen_list {
+	struct listen_spec *items;
+	uint32_t count;
+};
+
+/* Parse "host:port", "[v6]:port", ":port" or "/path [mode]". false: *why_out says why (static). */
+bool listen_spec_parse(const char *text, struct listen_spec *out, const char **why_out);
+void listen_spec_fini(struct listen_spec *l);
+
+/* The text that listen_spec_parse() reads. The caller frees it. */
+char *listen_spec_text(const struct listen_spec *l);
+/* Only one socket can have both. By spelling of the host: "localhost" is not "127.0.0.1". */
+int listen_spec_compare(const struct listen_spec *a, const struct listen_spec *b);
+
+/* Takes what `address` owns. */
+void listen_list_add(struct listen_list *l, struct listen_spec address);
+/* Addresses as typed: "127.0.0.1:22121, /run/cache.sock 0660". The caller frees it. */
+char *listen_list_text(const struct listen_list *l);
+
+extern const struct setting_ops listen_ops;	     /* struct listen_spec                   */
+extern const struct setting_ops optional_listen_ops; /* the same, or the word `off`          */
+extern const struct setting_ops listen_list_ops;     /* struct listen_list                   */
+
+#endif

@@ -1,0 +1,66 @@
+/* report.h - what is wrong with a document, each problem with its place.
+ *
+ * Functions that read a document add each problem and go on. At the end their caller asks for
+ * report_outcome(). A zeroed struct is an empty report.
+ *
+ * Threads:   none shared.
+ * Ownership: a report owns its items until report_fini().
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_COMMON_MODEL_DOCUMENT_REPORT_H
+#define TWINRING_COMMON_MODEL_DOCUMENT_REPORT_H
+
+#include "common/model/document/node.h"
+
+#define REPORT_ITEMS_MAX 10000 /* kept; the rest is only counted */
+
+struct report_item {
+	struct err_at at;
+	bool warning;
+	uint32_t line, column; /* sort key */
+	uint32_t order;
+};
+
+/* What to do with a key that no table has. People's files: it is an error, probably a typing
+ * mistake. Messages of programs: ignore it, because a later version may have added it. */
+enum report_unknown { UNKNOWN_REFUSED, UNKNOWN_IGNORED };
+
+struct report {
+	const char *label; /* file name for messages, borrowed; NULL: JSON paths */
+	struct report_item *items;
+	uint32_t count, capacity;
+	uint32_t error_count;
+	uint32_t dropped; /* beyond REPORT_ITEMS_MAX */
+	enum report_unknown unknown_keys;
+};
+
+enum report_at { AT_VALUE, AT_KEY };
+
+/* Text shown to people is made safe first: control characters and broken UTF-8 become '?'.
+ * `n` may be NULL: the document as a whole. */
+void report_error(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+void report_warning(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+/* For a place without a node. */
+void report_error_line(struct report *r, uint32_t line, uint32_t column, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* Warn that each key of the map has no effect, except those in `known`: " a b ". */
+void report_other_keys(struct report *r, const struct node *map, const char *known);
+
+/* Report each key that occurs twice in this map, except the key `except` (may be NULL). */
+void report_duplicate_keys(struct report *r, const struct node *map, const char *except);
+/* Also in all maps inside `n`. */
+void report_duplicate_keys_deep(struct report *r, const struct node *n);
+
+/* true: further problems are only counted. */
+bool report_is_full(const struct report *r);
+
+/* Sort the items by their place in the file. */
+void report_sort(struct report *r);
+/* ERR_NONE or ERR_INVALID; the first error, if any, is copied to *first_out. */
+enum err report_outcome(const struct report *r, struct err_at *first_out);
+void report_fini(struct report *r);
+
+#endif

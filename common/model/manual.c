@@ -1,0 +1,28 @@
+#include "common/model/manual.h"
+
+#include "common/model/config.h"
+#include "common/model/pool/spec.h"
+#include "common/model/routes/route_spec.h"
+
+#define COUNT(a) (sizeof(a) / sizeof((a)[0]))
+
+void spec_document(FILE *out)
+{
+	static const struct settings *const sections[] = {
+		&config_settings,	 &proxy_settings,	&listener_settings,
+		&listener_tls_settings,	 &pool_settings,	&server_settings,
+		&pool_auth_settings,	 &pool_tls_settings,	&topology_settings,
+		&spec_settings,		 &spec_moving_settings, &spec_health_settings,
+		&spec_ejection_settings,
+	};
+	fputs(
+	    "# Options\n\n"
+	    "Every option of a configuration file (YAML or JSON). Numbers are whole and unquoted; "
+	    "sizes may end in k, m or g (powers of 1024). A wrong value is an error, never a "
+	    "default. The fourth column names the option in nutcracker.yml and its default there "
+	    "where it differs.\n\n",
+	    out);
+	for (size_t i = 0; i < COUNT(sections); i++)
+		settings_document(sections[i], SETTINGS_WITH_ALIASES, out);
+	route_types_document(out);
+}

@@ -1,0 +1,22 @@
+/* secret_mask.h - hide the passwords of pools where people read configuration.
+ *
+ * SECRET_MASK stands in their place.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: arguments are borrowed.
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_SECRET_MASK_H
+#define TWINRING_COMMON_MODEL_POOL_SECRET_MASK_H
+
+#include <jansson.h>
+
+#include "common/base/scratch.h"
+
+/* Replace each password in `doc`, at any depth. */
+void secret_mask_json(json_t *doc);
+/* Append `text`, a pool in YAML or JSON as somebody wrote it, with each password replaced. `known`:
+ * the password that a parser found in it, or NULL; needed for values of several lines. */
+void secret_mask_text(struct slice text, const char *known, struct scratch *out);
+
+#endif

@@ -1,0 +1,25 @@
+/* server_text.h - read a server as people write it: "host:port:weight name", or a mapping.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the caller frees the server with server_fini().
+ * Errors:    reported at the server's place in the file.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_SERVER_TEXT_H
+#define TWINRING_COMMON_MODEL_POOL_SERVER_TEXT_H
+
+#include "common/model/pool/topology.h"
+
+/* Read one entry of a `servers` list into the zeroed *out. After an error, which is reported,
+ * out->ring_name is NULL. The caller always calls server_fini(). */
+typedef void server_read_fn(const struct node *n, struct server_spec *out, struct report *r);
+
+/* Our own spelling: text or mapping; the weight may be missing (1), IPv6 in brackets or not. */
+server_read_fn server_read_native;
+/* Exactly what nutcracker takes, with the ring name that it would use. */
+server_read_fn server_read_nutcracker;
+
+/* Read a number as nutcracker does: decimal digits into 32 bits, where a larger number overflows
+ * without a message. *wrapped_out: it did. False: no number, or one that overflows to below 0. */
+bool nutcracker_number(const char *text, size_t n, uint32_t *number_out, bool *wrapped_out);
+
+#endif

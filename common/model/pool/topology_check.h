@@ -1,0 +1,51 @@
+/* topology_check.h - read pools from a tree of nodes, and check them.
+ *
+ * This is the one place that decides what a valid pool is. Proxy, agent and twinringctl refuse the
+ * same input with the same words, whether it came from a file or in a message.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the topology owns what is read into it, also after an error.
+ * Errors:    every problem is reported.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_TOPOLOGY_CHECK_H
+#define TWINRING_COMMON_MODEL_POOL_TOPOLOGY_CHECK_H
+
+#include "common/model/pool/server_text.h"
+#include "common/model/pool/topology.h"
+
+/* Read the native `pools` mapping into `t`, which has none yet. `pools` may be NULL: reported as
+ * missing in `doc`. */
+void topology_read_pools(struct topology *t, const struct node *doc, const struct node *pools,
+			 struct report *r);
+
+/* For other spellings of a pool. Make room for `count` pools, all zeroed. False: too many, or
+ * none; `r` has it. */
+bool topology_reserve(struct topology *t, uint32_t count, const struct node *at, struct report *r);
+/* Name the pool, which is at `n`, and fill in defaults. */
+void pool_init(struct pool_spec *p, const char *name, const struct node *n, enum setting_dialect d,
+	       struct report *r);
+/* Read one pool in our own form from the mapping `n`. Keys of the table `beside`, which may be
+ * NULL, are skipped. Whether the failover pool exists is not checked. */
+void pool_read_native(struct pool_spec *p, const char *name, const struct node *n,
+		      const struct settings *beside, struct report *r);
+/* Read one server from each of `count` nodes and check them as a set; `at` is the pool. */
+void pool_read_servers(struct pool_spec *p, const struct node *at, const struct node *const *nodes,
+		       uint32_t count, server_read_fn *read, struct report *r);
+/* Computed defaults, and checks across options. */
+void pool_finish(struct pool_spec *p, const struct node *at, struct report *r);
+
+/* The pool whose name differs least from `name`, in less than `below` letters; NULL: none does. */
+const char *topology_nearest_pool(const struct topology *t, const char *name, unsigned below);
+/* Report that pool `name` does not exist, and suggest a similar name. */
+void topology_report_no_pool(const struct topology *t, const char *name, const struct node *at,
+			     struct report *r);
+
+/* Check that each failover pool exists, speaks the same protocol, and does not lead back to its
+ * first pool. `nodes` has one child for each pool. */
+void topology_check_failover(const struct topology *t, const struct node *nodes, struct report *r);
+
+/* A name must have 1 to 255 bytes, and no control characters. */
+bool topology_check_name(const struct node *n, enum report_at at, const char *name,
+			 const char *what, struct report *r);
+
+#endif

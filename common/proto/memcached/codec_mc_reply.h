@@ -1,0 +1,36 @@
+/* codec_mc_reply.h - parse and merge memcached's replies; split requests with several keys.
+ *
+ * Threads, ownership, errors: as codec.h.
+ */
+#ifndef TWINRING_COMMON_PROTO_MEMCACHED_CODEC_MC_REPLY_H
+#define TWINRING_COMMON_PROTO_MEMCACHED_CODEC_MC_REPLY_H
+
+#include "common/proto/memcached/codec_mc_types.h"
+
+extern const struct codec codec_mc_text;
+
+enum parse_result mc_parse_reply(const struct op_info *info, struct slice sent, const char *data,
+				 size_t n, struct reply_resume *resume, struct reply *reply_out);
+void mc_encode_part(const struct command *cmd, const uint32_t *index, uint32_t count,
+		    struct scratch *out);
+enum reply_kind mc_merge(const struct op_info *info, const uint16_t *part_of_key,
+			 uint32_t key_count, struct merge_part *parts, uint32_t part_count,
+			 enum on_server_error on_error, struct merge_sink *sink);
+/* Append "SERVER_ERROR text (server NAME)". */
+void mc_put_failure(enum err e, const char *server, struct scratch *out);
+
+/* False: not a number, or out of range. Flags beyond 32 bits are cut off, as memcached does, so
+ * that the server never sees a number that it might refuse. *plain is only ever cleared. */
+bool mc_parse_flags(struct slice s, uint32_t *out, bool *plain);
+/* Also cut to 32 bits, as memcached does. */
+bool mc_parse_exptime(struct slice s, int32_t *out, bool *plain);
+/* The length of a value: 0 to 2^31 - 3, what memcached can hold in an int with its CRLF. */
+bool mc_parse_length(struct slice s, uint32_t *out, bool *plain);
+bool mc_parse_u64(struct slice s, uint64_t *out, bool *plain);
+/* Does memcached of the version that `text` begins with, such as 1.6.18, know the meta commands as
+ * we send them? Before 1.6.10 `ms` had the length of its value in a flag, and a server that does
+ * not find it there runs the value as commands. Other programs count their versions in other ways,
+ * and are taken not to know them. */
+bool mc_version_has_meta(struct slice text);
+
+#endif

@@ -1,0 +1,51 @@
+/* codec_resp_reply.h - parse and merge Redis replies; split requests with several keys.
+ *
+ * Threads, ownership, errors: as codec.h.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_CODEC_RESP_REPLY_H
+#define TWINRING_COMMON_PROTO_REDIS_CODEC_RESP_REPLY_H
+
+#include "common/proto/redis/codec_resp_types.h"
+
+enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent, const char *data,
+				   size_t n, struct reply_resume *resume, struct reply *reply_out);
+
+/* One value inside a reply that was already found legal: its bytes, attributes included. */
+struct slice resp_value(const char *data, size_t n);
+
+/* The value at the start of *rest, which is cut off there. */
+struct slice resp_next_value(struct slice *rest);
+bool resp_is_error(struct slice value);
+
+/* A line of the form ":123\r\n"; false when it is something else or out of range. */
+bool resp_integer(struct slice reply, int64_t *value_out);
+
+/* "*3\r\n": how many bytes the head of an array takes and how many values follow. Attributes in
+ * front count as head. False: not an array. */
+bool resp_array(struct slice reply, size_t *head_out, uint64_t *count_out);
+
+/* $-1, *-1 or _ */
+bool resp_is_nil(struct slice value);
+
+void resp_encode_part(const struct command *cmd, const uint32_t *index, uint32_t count,
+		      struct scratch *out);
+enum reply_kind resp_merge(const struct op_info *info, const uint16_t *part_of_key,
+			   uint32_t key_count, struct merge_part *parts, uint32_t part_count,
+			   enum on_server_error on_error, struct merge_sink *sink);
+void resp_encode_failure(const struct op_info *info, enum err e, const char *server,
+			 enum on_server_error on_error, uint32_t key_count, struct scratch *out);
+
+bool resp_put_empty(const struct op_info *info, struct slice head, uint32_t key_count,
+		    struct scratch *out);
+bool resp_is_servers_fault(struct slice error);
+
+/* What is sent behind the request; static. */
+struct slice resp_fence(void);
+/* How many bytes of data[0..n) are the reply; 0: not all is here yet. *end_out: where the reply to
+ * the fence ends. *seen: 0 at first, kept from call to call while more comes. */
+size_t resp_fenced(const char *data, size_t n, size_t *seen, size_t *end_out);
+
+void resp_put_bulk(struct scratch *out, struct slice s);
+void resp_put_head(struct scratch *out, char type, uint64_t n); /* "*3\r\n" */
+
+#endif

@@ -1,0 +1,34 @@
+/* codec_resp_request.h - parse Redis requests, as arrays or as typed lines.
+ *
+ * Threads, ownership, errors: as codec.h.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_CODEC_RESP_REQUEST_H
+#define TWINRING_COMMON_PROTO_REDIS_CODEC_RESP_REQUEST_H
+
+#include "common/proto/redis/codec_resp_types.h"
+
+extern const struct codec codec_resp;
+
+enum parse_result resp_parse_request(struct parser *p, const struct codec_limits *limits,
+				     const char *data, size_t n, struct parse_resume *resume,
+				     struct command *cmd, size_t *skip_out);
+
+/* A line, found at data[at..n); `at` is where it begins. */
+enum parse_result resp_parse_inline(struct parser *p, const struct codec_limits *limits,
+				    const char *data, size_t at, size_t n, struct command *cmd);
+
+/* For the vtable: codec.h. */
+enum op_group resp_group_of(const struct op_info *info);
+
+/* The number that the server gives the connection: an integer. */
+const struct op_info *resp_put_own_id(struct scratch *out);
+/* Have the server close another connection of ours. */
+const struct op_info *resp_put_kill_id(struct scratch *out, uint64_t id);
+/* The server's label (common/model/pool/label.h): a string, or nil. */
+const struct op_info *resp_put_get_label(struct scratch *out);
+
+/* What is inside "$3\r\nabc\r\n"; p is NULL for nil, and for what is no bulk string. `reply`:
+ * whole and legal. */
+struct slice resp_text(struct slice reply);
+
+#endif

@@ -1,0 +1,15 @@
+/* ring_plan.h - collect the points that a kind of ring places.
+ *
+ * Threads:   one thread for each plan.
+ * Ownership: the caller frees plan->at.
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_COMMON_RING_RING_PLAN_H
+#define TWINRING_COMMON_RING_RING_PLAN_H
+
+#include "common/ring/ring_variant.h"
+
+/* `member` is an index into the set. */
+void ring_plan_add(struct ring_plan *plan, uint32_t point, uint32_t member);
+
+#endif
