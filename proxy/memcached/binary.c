@@ -1,13 +1,13 @@
-/* binary.c - clients that speak memcached's binary protocol.
- *
- * Each of their requests goes to servers as one of the text protocol, or is answered by the proxy
- * as such. The client's own frame of the request then writes the binary reply. What it needs for
- * that lies in the request's `out`, which is empty until there is a reply.
- */
+#include "proxy/memcached/binary.h"
+
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/memcached/codec_mc_binary.h"
-#include "proxy/worker/client.h"
+#include "proxy/memcached/local.h"
+#include "proxy/memcached/login.h"
+#include "proxy/memcached/meta.h"
 #include "proxy/routes/multi.h"
+#include "proxy/session/local.h"
+#include "proxy/session/replies.h"
 
 enum { REPLY_CHUNK = 4096 - 64 };
 
@@ -83,7 +83,7 @@ static void binary_answer_local(struct client_conn *c, const struct route *entry
 {
 	const bool plain = b->cmd.info->id == MC_MN || b->cmd.info->id == MC_QUIT;
 	if (plain) metric_add(&client_pool_slot(c, entry->pool)->m[POOL_local_requests], 1);
-	else client_ask_proxy(c, entry, &b->cmd);
+	else client_ask_local_mc(c, entry, &b->cmd);
 	binary_say(c, b, plain ? SLICE("OK\r\n") : scratch_slice(&c->worker->core.text));
 	if (b->cmd.flags & CMD_CLOSE) client_stop_reading(c);
 }

@@ -1,4 +1,4 @@
-#include "proxy/session/local.h"
+#include "proxy/memcached/local.h"
 
 #include <stdio.h>
 #include <sys/resource.h>
@@ -7,6 +7,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "proxy/memcached/mcrouter_stats.h"
 
 /* Clients take the first three numbers for what the server can do. */
 #define MC_VERSION_TEXT "1.6.18-twinring-" TWINRING_VERSION
@@ -217,4 +218,12 @@ enum local_result local_mc(struct local_env *env, const struct command *cmd, str
 	case MC_LOCAL_NOOP: scratch_puts(out, SLICE("MN\r\n")); break;
 	}
 	return LOCAL_ANSWERED;
+}
+
+enum local_result client_ask_local_mc(struct client_conn *c, const struct route *entry,
+				      const struct command *cmd)
+{
+	struct local_env env = client_begin_local(c, entry);
+	if (entry->pool->snapshot->about) env.put_stats = client_put_mcrouter_stats;
+	return local_mc(&env, cmd, &c->worker->core.text);
 }

@@ -1,15 +1,8 @@
-/* long_read.c - a memcached read of very many keys is served in batches.
- *
- * The proxy holds each reply as a whole, and the reply to such a read may have gigabytes. So
- * it asks for the next keys only when the socket has taken the values of the last ones. The client
- * is paused meanwhile, and sees one reply: all batches but the last lose their END.
- *
- * A long `gat` is served so for another reason: memcached takes long lines only for `get` and
- * `gets`, and would close the connection that all clients share.
- */
+#include "proxy/memcached/long_read.h"
+
 #include "common/proto/memcached/codec_mc.h"
-#include "proxy/worker/client.h"
 #include "proxy/routes/multi.h"
+#include "proxy/session/replies.h"
 
 enum {
 	LONG_READ_KEYS = 1000, /* the most that servers are asked for at a time */

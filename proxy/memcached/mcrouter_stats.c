@@ -1,12 +1,11 @@
-/* mcrouter_stats.c - `stats` with the names that mcrouter has, for its exporters. A name that ends
- * in _count is a total; the same name without that is a rate per second. */
+#include "proxy/memcached/mcrouter_stats.h"
+
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
 #include "common/model/pool/pool_text.h"
-#include "proxy/worker/client.h"
 
 static void stat_u64(struct scratch *out, const char *name, uint64_t v)
 {

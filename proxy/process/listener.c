@@ -10,6 +10,7 @@
 #include "common/net/net.h"
 #include "common/net/tls.h"
 #include "proxy/worker/client.h"
+#include "proxy/worker/handover.h"
 
 enum {
 	ACCEPTS_PER_TURN = 64,

@@ -11,6 +11,7 @@
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "proxy/memcached/mcrouter_stats.h"
 #include "proxy/process/config_watch.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"

@@ -31,10 +31,11 @@
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
 #include "common/net/net.h"
-#include "proxy/worker/client.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/saved_topology.h"
+#include "proxy/worker/handover.h"
+#include "proxy/worker/login.h"
 
 enum {
 	CHILD_FD = 3, /* where the new process finds its end of the channel */

@@ -1,8 +1,10 @@
 #include "proxy/redis/all_servers.h"
 
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/worker/client.h"
+#include "proxy/redis/keys.h"
 #include "proxy/routes/multi_all.h"
+#include "proxy/session/replies.h"
+#include "proxy/session/worker_state.h"
 
 /* FLUSHALL promises to empty every database that the client can SELECT, but no command may reach
  * beyond its own pool. */

@@ -1,15 +1,4 @@
-/* blocking.c - commands that wait for an element: BLPOP and its like, XREAD with BLOCK.
- *
- * A connection that blocks could not be shared, so servers are asked again and again, without
- * blocking. Clients that wait for the same stand in one line, and servers are asked for the first
- * of them alone: a thousand idle workers of a queue cost one short request every 100 ms. Keys may
- * be on different servers; they are asked in the client's order, and only one element is ever
- * taken. Should its client have gone meanwhile, it is the next one's, or is put back.
- *
- * A pop that gets no answer may have taken an element. The first client of the line gets the
- * error, also if it waits for other keys too. After a timeout no pop is sent for that key until
- * the answer has come or the connection is closed: owed_pops.h.
- */
+#include "proxy/redis/blocking.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -18,9 +7,9 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/worker/client.h"
-#include "proxy/server/destination.h"
+#include "proxy/redis/prefix.h"
 #include "proxy/routes/multi.h"
+#include "proxy/session/replies.h"
 #include "proxy/stats/owed_pops.h"
 
 enum {
@@ -187,7 +176,7 @@ static struct wait_line *line_new(struct client_conn *c, const struct wait_order
 	}
 	TAILQ_INIT(&l->waiters);
 	io_timer_init(&l->timer, &w->core.loop, line_on_timer, l);
-	LIST_INSERT_HEAD(&w->lines[line_bucket(o->cmd->key)], l, entry);
+	LIST_INSERT_HEAD(&w->waits.lines[line_bucket(o->cmd->key)], l, entry);
 	return l;
 }
 
@@ -308,7 +297,7 @@ static bool wait_send(const struct wait_sender *by, const struct wait_question *
 	req->lane = by->lane;
 	req->via.dialect = by->resp;
 	request_keep_key(req);
-	by->worker->takes++;
+	by->worker->waits.takes++;
 	const char *owing = server_owing_pop(entry->pool, &q->argv[q->first_key], q->popped_count);
 	if (owing) request_fail_later(core, req, ERR_TIMEOUT, owing);
 	else multi_send(core, entry, req, &cmd);
@@ -456,7 +445,7 @@ static bool found_nothing(const struct answer *a)
 
 static void line_drop(struct core *core, struct request *req)
 {
-	worker_of(core)->takes--;
+	worker_of(core)->waits.takes--;
 	request_drop(core, req);
 }
 
@@ -545,7 +534,7 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 		pool_count(core, req->pool, POOL_put_back);
 		put_back_free(b);
 	} else if (was_not_done(req, a) && ++b->tries < PUT_BACK_TRIES) {
-		b->by.worker->takes++; /* until it is sent again */
+		b->by.worker->waits.takes++; /* until it is sent again */
 		io_timer_set(&b->timer, PUT_BACK_US);
 	} else {
 		put_back_lose(b, doubt ? "its server did not confirm that it took it back"
@@ -568,14 +557,14 @@ static void put_back_on_timer(int fd, short what, void *owner)
 	struct worker *w = b->by.worker;
 	(void)fd, (void)what;
 	put_back_send(b);
-	w->takes--;
+	w->waits.takes--;
 }
 
 void waits_close(struct worker *w)
 {
-	while (!LIST_EMPTY(&w->put_backs)) {
-		w->takes--;
-		put_back_lose(LIST_FIRST(&w->put_backs), "the proxy ends");
+	while (!LIST_EMPTY(&w->waits.put_backs)) {
+		w->waits.takes--;
+		put_back_lose(LIST_FIRST(&w->waits.put_backs), "the proxy ends");
 	}
 }
 
@@ -595,7 +584,7 @@ static void put_back_new(const struct wait_line *l, const char *pool, const stru
 	}
 	b->pool = strcpy(text, pool);
 	io_timer_init(&b->timer, &l->worker->core.loop, put_back_on_timer, b);
-	LIST_INSERT_HEAD(&l->worker->put_backs, b, entry);
+	LIST_INSERT_HEAD(&l->worker->waits.put_backs, b, entry);
 	put_back_send(b);
 }
 
@@ -895,7 +884,7 @@ void client_wait(struct client_conn *c, const struct route *entry, const struct 
 		client_say(c, cmd->info, slice_of(wrong));
 		return;
 	}
-	struct wait_line *l = LIST_FIRST(&c->worker->lines[line_bucket(cmd->key)]);
+	struct wait_line *l = LIST_FIRST(&c->worker->waits.lines[line_bucket(cmd->key)]);
 	while (l && !line_fits(l, c, &order)) l = LIST_NEXT(l, entry);
 	if (!l) l = line_new(c, &order);
 	struct waiter *x = xcalloc(1, sizeof(*x));

@@ -1,13 +1,13 @@
-/* client_commands.c - commands about other clients of the pool: CLIENT LIST, KILL, UNBLOCK and
- * PAUSE.
- *
- * The clients are spread over the workers, and only a client's own worker may look at it. So the
- * question goes round: from worker to worker, and back to where it came from.
- */
+#include "proxy/redis/client_commands.h"
+
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/worker/client.h"
-#include "proxy/redis/local.h"
+#include "proxy/redis/blocking.h"
+#include "proxy/redis/own_client.h"
+#include "proxy/redis/pause.h"
+#include "proxy/redis/reply.h"
+#include "proxy/session/local.h"
+#include "proxy/session/replies.h"
 
 enum {
 	IDS_MAX = 1000, /* of one command: each client is compared with all of them */
@@ -195,104 +195,6 @@ static bool read_arguments(const struct command *cmd, struct tour *r, uint64_t n
 	}
 }
 
-/* --- pauses -------------------------------------------------------------------------------- */
-
-/* The clients of one pool are not served, or may only read, until the time is over. They wait with
- * all that they have sent, and notice nothing but the delay. */
-struct pause {
-	LIST_ENTRY(pause) list;
-	struct worker *worker;
-	char *pool;
-	bool for_all;
-	uint64_t end_us;
-	struct io_timer end;
-};
-
-bool client_pause_stops(const struct command *cmd)
-{
-	switch (cmd->info->id) {
-	case RESP_EVAL:
-	case RESP_EVALSHA:
-	case RESP_EXEC:
-	case RESP_FCALL:
-	case RESP_PFCOUNT: /* it may note its result */
-	case RESP_PUBLISH:
-	case RESP_SPUBLISH: return true;
-	default: return cmd->info->access == OP_WRITE;
-	}
-}
-
-static bool is_of_pool(const struct client_conn *c, const char *pool)
-{
-	const struct route *home = worker_entry(c->worker, c->home);
-	return home && strcmp(home->pool->spec->name, pool) == 0;
-}
-
-static struct pause *pause_of(struct worker *w, const char *pool)
-{
-	struct pause *p;
-	LIST_FOREACH (p, &w->pauses, list) {
-		if (strcmp(p->pool, pool) == 0) break;
-	}
-	return p;
-}
-
-void client_join_pause(struct client_conn *c)
-{
-	const struct route *home = worker_entry(c->worker, c->home);
-	const struct pause *p = home ? pause_of(c->worker, home->pool->spec->name) : NULL;
-	if (p) c->holds |= p->for_all ? HOLD_STOPPED : HOLD_WRITES;
-}
-
-/* A listener may have got another pool since: so look at every client that is held. */
-static void pause_end(struct pause *p)
-{
-	struct client_conn *c;
-	LIST_REMOVE(p, list);
-	LIST_FOREACH (c, &p->worker->clients, all) {
-		if (!(c->holds & (HOLD_STOPPED | HOLD_WRITES))) continue;
-		c->holds &= (uint8_t) ~(HOLD_STOPPED | HOLD_WRITES);
-		client_join_pause(c);
-		client_look_again(c);
-	}
-	io_timer_stop(&p->end);
-	free(p->pool);
-	free(p);
-}
-
-static void pause_on_end(int fd, short what, void *owner)
-{
-	(void)fd;
-	(void)what;
-	pause_end(owner);
-}
-
-void pauses_free(struct worker *w)
-{
-	while (!LIST_EMPTY(&w->pauses)) pause_end(LIST_FIRST(&w->pauses));
-}
-
-/* A second one never makes the first shorter, nor lets more through. */
-static void pause_begin(struct worker *w, const struct tour *r)
-{
-	struct pause *p = pause_of(w, r->pool);
-	uint64_t now_us = core_now(&w->core);
-	if (!p) {
-		p = xcalloc(1, sizeof(*p));
-		p->worker = w;
-		p->pool = xstrdup(r->pool);
-		io_timer_init(&p->end, &w->core.loop, pause_on_end, p);
-		LIST_INSERT_HEAD(&w->pauses, p, list);
-	}
-	p->for_all |= r->for_all;
-	if (r->end_us > p->end_us) p->end_us = r->end_us;
-	io_timer_set(&p->end, p->end_us > now_us ? p->end_us - now_us : 0);
-	struct client_conn *c;
-	LIST_FOREACH (c, &w->clients, all) {
-		if (is_of_pool(c, p->pool)) client_join_pause(c);
-	}
-}
-
 /* --- going round --------------------------------------------------------------------------- */
 
 static bool has_id(const struct whom *w, uint64_t id)
@@ -332,12 +234,12 @@ static void visit(struct tour *r, struct client_conn *c, const struct local_env 
 static void visit_all(struct worker *w, struct tour *r)
 {
 	struct client_conn *c, *next;
-	struct pause *p = pause_of(w, r->pool);
-	if (r->what == RESP_CLIENT_PAUSE) pause_begin(w, r);
-	if (r->what == RESP_CLIENT_UNPAUSE && p) pause_end(p);
+	if (r->what == RESP_CLIENT_PAUSE) pause_begin(w, r->pool, r->for_all, r->end_us);
+	if (r->what == RESP_CLIENT_UNPAUSE) pause_cancel(w, r->pool);
 	if (r->what == RESP_CLIENT_PAUSE || r->what == RESP_CLIENT_UNPAUSE) return;
 	LIST_FOREACH_SAFE (c, &w->clients, all, next) {
-		if (!has_id(&r->whom, client_long_id(c)) || !is_of_pool(c, r->pool)) continue;
+		if (!has_id(&r->whom, client_long_id(c)) || !client_is_of_pool(c, r->pool))
+			continue;
 		struct local_env env = client_env(c, worker_entry(w, c->home));
 		if (is_meant(r, c, &env)) visit(r, c, &env);
 	}
@@ -407,21 +309,4 @@ void worker_on_tour(struct worker *w, struct tour *r)
 		if (c) answer(c, r);
 		tour_free(&r);
 	}
-}
-
-/* --- requests that take several steps ------------------------------------------------------ */
-
-void client_hold(struct request *req)
-{
-	/* Only a client's own requests have a command, and the client may have gone. */
-	if (!req->cmd || !(req->flags & REQ_AWAITED)) return;
-	struct client_conn *c = req->bottom.owner;
-	c->holds |= HOLD_STEPS;
-}
-
-bool client_is_held(struct client_conn *c)
-{
-	if (c->in_flight > 0) return true;
-	c->holds &= (uint8_t)~HOLD_STEPS;
-	return c->holds & HOLD_WAITING;
 }

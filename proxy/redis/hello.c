@@ -1,7 +1,7 @@
 #include "proxy/redis/hello.h"
 
-#include "proxy/worker/client.h"
-#include "proxy/server/destination.h"
+#include "proxy/session/replies.h"
+#include "proxy/session/worker_state.h"
 
 struct resp3_survey {
 	const struct snapshot_view *view;

@@ -1,77 +1,15 @@
-/* local.h - what the files share that answer Redis commands in the proxy itself.
+/* local.h - the Redis commands that the proxy answers itself, and which function answers each.
  *
- *   local.c        which function answers what; AUTH, HELLO, CLIENT
- *   about.c  COMMAND, X HELP, CONFIG GET, INFO
- *
- * A client that asks what it talks to gets the answers of a standalone Redis of the version below.
- *
- * Threads, ownership, errors: as local.h.
+ * Threads:   the worker's own.
+ * Errors:    are replies.
  */
 #ifndef TWINRING_PROXY_REDIS_LOCAL_H
 #define TWINRING_PROXY_REDIS_LOCAL_H
 
-#include "common/proto/redis/codec_resp.h"
 #include "proxy/session/local.h"
 
-#define LOCAL_REDIS_VERSION "7.0.15"
-
-struct local_reply {
-	struct local_env *env;
-	const struct command *cmd;
-	struct scratch *out;
-	bool ask_servers;    /* LOCAL_ASK            */
-	bool wrong_password; /* LOCAL_WRONG_PASSWORD */
-};
-
-void answer_auth(struct local_reply *a);
-void answer_client_caching(struct local_reply *a);
-void answer_client_getname(struct local_reply *a);
-void answer_client_getredir(struct local_reply *a);
-void answer_client_id(struct local_reply *a);
-void answer_client_info(struct local_reply *a);
-void answer_client_reply(struct local_reply *a);
-void answer_client_setinfo(struct local_reply *a);
-void answer_client_setname(struct local_reply *a);
-void answer_client_switch(struct local_reply *a);
-void answer_client_tracking(struct local_reply *a);
-void answer_client_trackinginfo(struct local_reply *a);
-void answer_command(struct local_reply *a);
-void answer_command_count(struct local_reply *a);
-void answer_command_docs(struct local_reply *a);
-void answer_command_getkeys(struct local_reply *a);
-void answer_command_info(struct local_reply *a);
-void answer_command_list(struct local_reply *a);
-void answer_config_get(struct local_reply *a);
-void answer_hello(struct local_reply *a);
-void answer_help(struct local_reply *a);
-void answer_info(struct local_reply *a);
-
-/* "-ERR ..."; the code is part of the text. What the text quotes may hold line ends. */
-void put_error(struct local_reply *a, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void put_status(struct local_reply *a, const char *text);
-void put_int(struct local_reply *a, int64_t v);
-void put_bulk(struct local_reply *a, const char *text);
-void put_nil(struct local_reply *a);
-void put_array(struct local_reply *a, uint64_t n);
-/* Maps and sets in RESP3; arrays, of twice as many in case of a map, in RESP2. */
-void put_map(struct local_reply *a, uint64_t pairs);
-void put_set(struct local_reply *a, uint64_t n);
-/* For people: a verbatim string in RESP3, a bulk in RESP2. */
-void put_text(struct local_reply *a, struct slice text);
-
-/* Argument i of the command; cmd->argc was checked. */
-static inline struct slice arg(const struct local_reply *a, uint32_t i)
-{
-	return a->cmd->argv[i];
-}
-
-/* -?[0-9]+ within 64 bits, nothing else. */
-bool arg_integer(struct slice s, int64_t *value_out);
-
-/* CLIENT SETNAME, HELLO SETNAME: false when the name is no good, with the error written. */
-bool check_client_name(struct local_reply *a, struct slice name);
-/* An empty one takes the name away. */
-void session_set_name(struct session *s, struct slice name);
+/* Appends the reply to an OP_LOCAL command to *out. */
+enum local_result local_redis(struct local_env *env, const struct command *cmd,
+			      struct scratch *out);
 
 #endif

@@ -1,14 +1,11 @@
-/* prefix.c - clients whose database is a key prefix: the option `databases`.
- *
- * Their requests have got the prefix when they come here: resp_prefix.h. What is left to do is to
- * take it out of replies. A client may SELECT another database while a reply is under way, so the
- * request remembers how long the prefix is.
- */
+#include "proxy/redis/prefix.h"
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_prefix.h"
-#include "proxy/worker/client.h"
+#include "proxy/redis/keys.h"
+#include "proxy/redis/leaves.h"
 #include "proxy/routes/multi.h"
+#include "proxy/session/replies.h"
 
 struct codec_limits client_prefix_limits(const struct client_conn *c,
 					 const struct codec_limits *limits)

@@ -6,8 +6,8 @@
 #include "common/base/log.h"
 #include "common/net/tls.h"
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/server/destination.h"
 #include "proxy/core/inbuf.h"
+#include "proxy/session/replies.h"
 
 enum {
 	RETRY_MIN_MS = 100,
@@ -715,13 +715,13 @@ static void hub_add_feeds(struct hub *h, const struct server_pool *pool)
 static struct hub *hub_of(struct worker *w, const struct server_pool *pool)
 {
 	struct hub *h;
-	LIST_FOREACH (h, &w->hubs, entry)
+	LIST_FOREACH (h, &w->pubsub.hubs, entry)
 		if (strcmp(h->pool, pool->spec->name) == 0) return h;
 	h = xcalloc(1, sizeof(*h));
 	h->worker = w;
 	h->pool = xstrdup(pool->spec->name);
 	TAILQ_INIT(&h->waiting);
-	LIST_INSERT_HEAD(&w->hubs, h, entry);
+	LIST_INSERT_HEAD(&w->pubsub.hubs, h, entry);
 	hub_add_feeds(h, pool);
 	return h;
 }
@@ -740,7 +740,7 @@ void pubsub_adopt(struct worker *w)
 	struct hub *h, *next_hub;
 	struct subscriber *s, *next;
 	struct feed *f, *next_feed;
-	LIST_FOREACH_SAFE (h, &w->hubs, entry, next_hub) {
+	LIST_FOREACH_SAFE (h, &w->pubsub.hubs, entry, next_hub) {
 		const struct server_pool *pool = hub_pool(h);
 		LIST_FOREACH_SAFE (s, &h->subscribers, entry, next) {
 			const struct route *entry = worker_entry(w, s->client->home);
@@ -758,7 +758,7 @@ void pubsub_adopt(struct worker *w)
 
 void pubsub_close(struct worker *w)
 {
-	while (!LIST_EMPTY(&w->hubs)) hub_end_if_unused(LIST_FIRST(&w->hubs));
+	while (!LIST_EMPTY(&w->pubsub.hubs)) hub_end_if_unused(LIST_FIRST(&w->pubsub.hubs));
 }
 
 /* --- publishing ---------------------------------------------------------------------------- */

@@ -16,7 +16,7 @@
 #ifndef TWINRING_PROXY_REDIS_PUBSUB_H
 #define TWINRING_PROXY_REDIS_PUBSUB_H
 
-#include "proxy/worker/client.h"
+#include "proxy/session/client_state.h"
 
 /* SUBSCRIBE, UNSUBSCRIBE and their like. The answer comes when each server that can be reached has
  * confirmed; until then no more requests of this client are read: HOLD_SUBSCRIBING. */

@@ -1,13 +1,8 @@
-/* results.c - the reply to EXEC, where servers have not run quite what the client queued.
- *
- * In a database that is a key prefix, the keys in the results lose that prefix. And a transaction
- * may be spread: MSET, MGET, DEL and their like become one command for each key, so that each can
- * run on its own server. Their results are joined again.
- */
+#include "proxy/redis/results.h"
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_prefix.h"
-#include "proxy/worker/client.h"
+#include "proxy/session/replies.h"
 
 /* One for each queued command. They lie in the request's `out`, which has no other use until the
  * answer comes. */

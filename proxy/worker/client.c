@@ -7,23 +7,32 @@
 #include "common/net/net.h"
 #include "common/proto/memcached/codec_mc_binary.h"
 #include "common/proto/redis/resp_prefix.h"
-#include "proxy/redis/hello.h"
 #include "proxy/core/inbuf.h"
-#include "proxy/core/sample.h"
 #include "proxy/core/trace.h"
-#include "proxy/server/destination.h"
+#include "proxy/memcached/binary.h"
+#include "proxy/memcached/long_read.h"
+#include "proxy/memcached/meta.h"
 #include "proxy/redis/all_servers.h"
-#include "proxy/routes/multi.h"
+#include "proxy/redis/blocking.h"
+#include "proxy/redis/hello.h"
+#include "proxy/redis/learning.h"
+#include "proxy/redis/pause.h"
+#include "proxy/redis/prefix.h"
 #include "proxy/redis/pubsub.h"
+#include "proxy/redis/queued.h"
+#include "proxy/redis/watch.h"
 #include "proxy/routes/moving/flow.h"
+#include "proxy/routes/multi.h"
+#include "proxy/session/guesses.h"
+#include "proxy/session/holds.h"
+#include "proxy/session/replies.h"
+#include "proxy/worker/dispatch.h"
+#include "proxy/worker/login.h"
+#include "proxy/worker/memory.h"
+#include "proxy/worker/timeouts.h"
 
 enum {
-	WINDOW = 1024 * 1024,	/* bytes that servers may owe one client: others wait behind them */
-	KEY_BYTES = 1024,	/* a multi-key request counts at least this for each key */
-	FIRST_BITS = 16,	/* 16 requests, until a reply shows how large they are       */
-	REPLY_BITS_UNSURE = 13, /* a larger guess is given up after a few smaller replies  */
-	CLIENT_CHUNK = 4096 - 64, /* bytes of replies gathered in one piece, once there are many */
-	CLIENT_BIG_CHUNK = 16384 - 64,
+	WINDOW = 1024 * 1024, /* bytes that servers may owe one client: others wait behind them */
 	CLIENT_IOV = 64,
 	CORK_BYTES = 16384, /* a batch of replies that is worth sending by itself */
 	CORK_US = 1000,
@@ -31,407 +40,9 @@ enum {
 	LARGE_PER_TURN = 256 * 1024, /* bytes of large requests, from all clients */
 	SENT_PER_TURN = 512 * 1024,  /* bytes of replies, to one client           */
 	UNREAD = 1024 * 1024, /* who does not read so many bytes of replies needs no more of them */
-	SMALL_REPLY = 8192,   /* bytes; smaller ones are let pass when memory is short */
 };
 
-/* The client does not read its replies. It may want to send all its requests first. */
-static bool client_sends_ahead(const struct client_conn *c)
-{
-	const int both = CLIENT_PAUSED | CLIENT_BLOCKED;
-	if ((c->flags & (both | CLIENT_CLOSING | CLIENT_DEAD)) != both) return false;
-	return !c->ahead || c->ahead->bytes < worker_limits(c->worker)->client_input_max_bytes;
-}
-
-/* Watch the socket for what the flags allow. */
-static void client_watch(struct client_conn *c)
-{
-	bool read = !(c->flags & (CLIENT_PAUSED | CLIENT_CLOSING)) || (c->flags & CLIENT_LINGER) ||
-		    client_sends_ahead(c) || c->waiter; /* which may go at any time: IO_END */
-	short want = c->flags & CLIENT_BLOCKED ? IO_WRITE : IO_NONE;
-	io_watch_set(&c->watch, read ? want | IO_READ | IO_EDGE : want);
-}
-
-static void client_mark_dirty(struct client_conn *c)
-{
-	if (c->flags & (CLIENT_DIRTY | CLIENT_CORKED | CLIENT_DEAD)) return;
-	c->flags |= CLIENT_DIRTY;
-	c->dirty_next = c->worker->dirty_clients;
-	c->worker->dirty_clients = c;
-}
-
-/* --- the order of requests ----------------------------------------------------------------- */
-
-static struct request *client_oldest(const struct client_conn *c)
-{
-	return c->last ? c->last->client_next : NULL;
-}
-
-static void client_push(struct client_conn *c, struct request *req)
-{
-	if (c->last) {
-		req->client_next = c->last->client_next;
-		c->last->client_next = req;
-	} else {
-		req->client_next = req;
-	}
-	c->last = req;
-}
-
-static void client_pop(struct client_conn *c)
-{
-	struct request *oldest = c->last->client_next;
-	if (oldest == c->last) c->last = NULL;
-	else c->last->client_next = oldest->client_next;
-}
-
-/* --- replies ------------------------------------------------------------------------------- */
-
-static size_t client_chunk(const struct outq *q)
-{
-	return q->bytes == 0		 ? BUF_SMALL
-	       : q->bytes < CLIENT_CHUNK ? CLIENT_CHUNK
-					 : CLIENT_BIG_CHUNK;
-}
-
-/* Memory is short although clients are paused: send an error instead of a large reply. A client
- * with no other replies waiting may use a quarter more. */
-inline bool client_is_over_limit(const struct client_conn *c, size_t n)
-{
-	bool more = c->out.bytes + c->held > SMALL_REPLY;
-	return n >= SMALL_REPLY &&
-	       core_is_short(&c->worker->core, 0, more ? SHORTAGE_ALL : SHORTAGE_ALL + 1);
-}
-
-/* memcached's flag q: misses of reads and successes of writes are not sent. */
-static bool client_is_quiet(const struct request *req, const struct answer *a)
-{
-	if (req->flags & REQ_NOREPLY) return true;
-	bool reads = req->info->access == OP_READ;
-	if (a->err) return reads && req->pool->spec->on_error == ON_ERROR_MISS;
-	return a->kind == (reads ? REPLY_MISS : REPLY_HIT);
-}
-
-/* Write the reply into `q`: the client's output if it is this request's turn, else the request's
- * own. */
-static void client_write_answer(struct client_conn *c, struct request *req, const struct answer *a,
-				struct outq *q)
-{
-	struct core *core = &c->worker->core;
-	if ((req->flags & (REQ_NOREPLY | REQ_QUIET)) && client_is_quiet(req, a)) return;
-	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
-	/* A long read checks the limit itself, because an error has to end it. */
-	enum err e = client_is_over_limit(c, n) && !c->long_read ? ERR_NOMEM : a->err;
-	/* It is sent in this turn. Otherwise it waits for earlier replies, or for the client to
-	 * read. */
-	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);
-	if (e) {
-		if ((c->session.apart & APART_BINARY) &&
-		    a->chain) { /* memcached/binary.c has written the error */
-			outq_move(&core->bufs, q, a->chain, client_chunk(q));
-			return;
-		}
-		scratch_clear(&core->text);
-		req->pool->codec->encode_failure(req->info, e, a->server, req->pool->spec->on_error,
-						 req->key_count, &core->text);
-		outq_copy(&core->bufs, q, core->text.p, core->text.n, client_chunk(q));
-	} else if (a->chain) {
-		outq_move(&core->bufs, q, a->chain, client_chunk(q));
-		if (!leaves) outq_settle(&core->bufs, q, client_chunk(q));
-	} else {
-		bool refer = n >= BUF_REF_MIN && a->buf && (leaves || buf_is_fair(a->buf, n));
-		outq_put(&core->bufs, q, refer ? a->buf : NULL, a->bytes,
-			 q == &c->out ? client_chunk(q) : n);
-	}
-}
-
-/* The reply has to wait for earlier ones. */
-static void client_hold_answer(struct client_conn *c, struct request *req, const struct answer *a)
-{
-	bool whole = !a->err && !a->chain && !(req->flags & (REQ_NOREPLY | REQ_QUIET));
-	if (whole && a->bytes.n > 0 && a->bytes.n <= sizeof(req->short_reply)) {
-		copy_short(req->short_reply, a->bytes.p, a->bytes.n);
-		req->short_reply_n = (uint8_t)a->bytes.n;
-	} else {
-		client_write_answer(c, req, a, &req->out);
-	}
-}
-
-static __attribute__((cold, noinline)) void
-client_note_slow(const struct client_conn *c, const struct request *req, const struct answer *a)
-{
-	struct net_addr peer = { .len = sizeof(peer.ss) };
-	const struct session_names *names = c->session.names;
-	if (io_peer_addr(io_watch_fd(&c->watch), (struct sockaddr *)&peer.ss, &peer.len) != 0)
-		peer.len = 0;
-	request_note_slow(&c->worker->core, req, a, &peer, names ? names->name : NULL);
-}
-
-/* Guess how large the next replies will be. The guess grows at once and shrinks slowly, as a client
- * that asked for large values may do so again. Errors of the proxy do not count. */
-static void client_learn_size(struct client_conn *c, const struct answer *a, size_t keys)
-{
-	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
-	if (keys > 1 && n < keys * KEY_BYTES) n = keys * KEY_BYTES;
-	uint8_t bits = (uint8_t)(64 - __builtin_clzll(n | 1));
-	if (bits == c->reply_bits) return;
-	if (bits > c->reply_bits) {
-		uint8_t *large = &c->worker->large_bits[c->listener];
-		c->reply_bits = bits;
-		if (bits > FIRST_BITS && bits > *large) *large = bits;
-	} else if (c->reply_bits > REPLY_BITS_UNSURE) {
-		c->reply_bits = (uint8_t)((c->reply_bits + 3 * REPLY_BITS_UNSURE) / 4);
-	} else if ((core_random(&c->worker->core) & 7) == 0) {
-		c->reply_bits--;
-	}
-}
-
-static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
-							struct pool_slot *slot, enum err e)
-{
-	metric_add(&slot->m[POOL_forward_error], 1);
-	/* The server was down or not in the pool when HELLO 3 was accepted. On its next connection
-	 * the client is refused, and can use RESP2. */
-	if (e == ERR_NO_RESP3) client_stop_reading(c);
-}
-
-static void client_count_answer(struct client_conn *c, const struct request *req,
-				const struct answer *a)
-{
-	struct pool_slot *slot = client_pool_slot(c, req->pool);
-	uint64_t took_us = core_now(&c->worker->core) - req->start_us;
-	if (took_us >= c->worker->core.inspection.slow_us) client_note_slow(c, req, a);
-	hist_record(&slot->latency, took_us);
-	if (a->err) client_on_failure(c, slot, a->err);
-	else client_learn_size(c, a, req->key_count);
-	if (req->info->access != OP_READ || a->kind == REPLY_ERROR) return;
-	if (a->kind == REPLY_MISS) metric_add(&slot->m[POOL_misses], 1);
-	else metric_add(&slot->m[POOL_hits], a->hits ? a->hits : 1);
-}
-
-/* Replies whose turn has come, because the one before was just written. */
-static void client_write_ready(struct client_conn *c)
-{
-	struct request *req;
-	while ((req = client_oldest(c)) && (req->flags & REQ_DONE)) {
-		client_pop(c);
-		c->held -= req->out.bytes + sizeof(*req);
-		if (req->short_reply_n > 0)
-			outq_copy(&c->worker->core.bufs, &c->out, req->short_reply,
-				  req->short_reply_n, client_chunk(&c->out));
-		else outq_move(&c->worker->core.bufs, &c->out, &req->out, client_chunk(&c->out));
-		request_drop(&c->worker->core, req);
-	}
-}
-
-/* The bottom frame of every request of a client. */
-void client_on_answer(struct frame *f, struct request *req, const struct answer *a)
-{
-	struct client_conn *c = f->owner;
-	c->in_flight--;
-	client_count_answer(c, req, a);
-	if (client_oldest(c) == req) {
-		client_write_answer(c, req, a, &c->out);
-		client_pop(c);
-		request_drop(&c->worker->core, req);
-		client_write_ready(c);
-	} else {
-		client_hold_answer(c, req, a);
-		req->flags |= REQ_DONE;
-		/* The reply may wait long for its turn. Until then the request must not keep an old
-		 * topology in use. */
-		if (!(req->flags & REQ_QUEUED)) request_leave_view(req);
-		c->held += req->out.bytes + sizeof(*req);
-	}
-	client_mark_dirty(c);
-}
-
-void client_say(struct client_conn *c, const struct op_info *info, struct slice text)
-{
-	if (!(c->session.muted & MUTED)) client_push_text(c, info, text);
-}
-
-void client_push_text(struct client_conn *c, const struct op_info *info, struct slice text)
-{
-	struct core *core = &c->worker->core;
-	if (text.n == 0) return;
-	if (!c->last) {
-		outq_copy(&core->bufs, &c->out, text.p, text.n, client_chunk(&c->out));
-	} else {
-		struct request *req = request_new(core, info);
-		req->flags |= REQ_DONE;
-		outq_copy(&core->bufs, &req->out, text.p, text.n, text.n);
-		c->held += text.n + sizeof(*req);
-		client_push(c, req);
-	}
-	client_mark_dirty(c);
-}
-
-/* Where a message goes with RESP3, which may come between any two replies, but not in front of the
- * one that confirms the subscription. */
-static struct outq *client_message_queue(struct client_conn *c)
-{
-	struct outq *q = &c->out;
-	struct request *req = client_oldest(c);
-	for (; req; req = req == c->last ? NULL : req->client_next)
-		if (req->info->local == LOCAL_SUBSCRIBE) q = &req->out;
-	return q;
-}
-
-static void client_put_message(struct client_conn *c, struct outq *q, struct slice message,
-			       struct buf *in)
-{
-	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);
-	bool refer = leaves || buf_is_fair(in, message.n);
-	outq_put(&c->worker->core.bufs, q, refer ? in : NULL, message, client_chunk(q));
-}
-
-void client_pass_message(struct client_conn *c, struct slice message, struct buf *in)
-{
-	struct core *core = &c->worker->core;
-	if (c->flags & CLIENT_CLOSING) return;
-	client_count(c, POOL_messages, 1);
-	size_t unread = c->out.bytes + c->held; /* without this one, which may be large */
-	if (c->session.resp == 3) {
-		struct outq *q = client_message_queue(c);
-		outq_copy(&core->bufs, q, ">", 1, client_chunk(q));
-		client_put_message(c, q, (struct slice){ message.p + 1, message.n - 1 }, in);
-		if (q != &c->out) c->held += message.n;
-	} else if (!c->last) {
-		client_put_message(c, &c->out, message, in);
-	} else {
-		client_push_text(c, c->last->info, message);
-	}
-	client_mark_dirty(c);
-	if (unread <= worker_limits(c->worker)->client_output_max_bytes &&
-	    !client_is_over_limit(c, unread))
-		return;
-	log_warn("client %u closed: it has subscribed, and does not read %zu bytes of messages",
-		 c->id, unread);
-	client_count(c, POOL_subscribers_closed, 1);
-	client_close(c);
-}
-
-/* --- closing ------------------------------------------------------------------------------- */
-
-static void client_free(struct garbage *g)
-{
-	struct client_conn *c =
-	    (struct client_conn *)((char *)g - offsetof(struct client_conn, garbage));
-	freelist_put(&c->worker->client_pool, c);
-}
-
-static void client_forget_requests(struct client_conn *c)
-{
-	while (c->last) {
-		struct request *req = client_oldest(c);
-		client_pop(c);
-		request_drop(&c->worker->core, req);
-	}
-}
-
-static void client_forget_input(struct client_conn *c)
-{
-	if (c->in) buf_unref(c->in);
-	c->in = NULL;
-	ahead_drop(&c->worker->core, &c->ahead);
-}
-
-void client_close(struct client_conn *c)
-{
-	if (c->flags & CLIENT_DEAD) return;
-	struct worker *w = c->worker;
-	c->flags |= CLIENT_DEAD;
-	LIST_REMOVE(c, all);
-	io_watch_stop(&c->watch);
-	io_close(io_watch_fd(&c->watch));
-	client_end_wait(c);
-	client_end_subscriptions(c);
-	client_end_guard(c);
-	client_end_long_read(c);
-	client_forget_requests(c);
-	outq_clear(&c->worker->core.bufs, &c->out);
-	client_forget_input(c);
-	session_fini(&c->session);
-	client_end_transaction(c);
-	const struct route *entry = worker_entry(w, c->listener);
-	if (entry) metric_sub(&client_pool_slot(c, entry->pool)->m[POOL_client_connections], 1);
-	w->entry_clients[c->listener]--;
-	__atomic_sub_fetch(&w->shared->listener_clients[c->home], 1, __ATOMIC_RELAXED);
-	__atomic_sub_fetch(&w->client_count, 1, __ATOMIC_RELAXED);
-	/* It may stand in a list of this turn; clients_flush() passes it over. */
-	core_discard(&c->worker->core, &c->garbage, client_free);
-}
-
-/* All replies are sent. Closing at once could destroy the last one on its way, if the client has
- * sent more than we have read. So stop sending, and wait a moment for the client to close. */
-static void client_linger(struct client_conn *c)
-{
-	if (c->flags & CLIENT_LINGER) return;
-	/* The next proxy can use our port only when all clients are gone. */
-	if (c->worker->draining) {
-		client_close(c);
-		return;
-	}
-	c->flags |= CLIENT_LINGER;
-	c->active_s = client_now_s(c);
-	io_shutdown_write(io_watch_fd(&c->watch));
-	client_watch(c);
-}
-
-void client_stop_reading(struct client_conn *c)
-{
-	client_end_wait(c);
-	c->flags |= CLIENT_CLOSING;
-	client_forget_input(c);
-	c->skip = 0;
-	client_watch(c);
-	client_mark_dirty(c);
-}
-
 /* --- requests ------------------------------------------------------------------------------ */
-
-/* Sample the keys of this request, or trace it, if it is one of the few that are chosen. */
-static __attribute__((cold, noinline)) void client_inspect(struct client_conn *c,
-							   struct request *req)
-{
-	char name[NET_NAME_MAX];
-	request_sample(&c->worker->core, req);
-	if (!c->worker->core.inspection.traces) return;
-	net_peer_name(io_watch_fd(&c->watch), name);
-	c->traced |= trace_begin(&c->worker->core, req, c->id, name);
-}
-
-/* Inline in this file: 1 % of the instructions at pipeline 16. */
-inline __attribute__((always_inline)) struct request *client_request(struct client_conn *c,
-								     const struct route *entry,
-								     const struct command *cmd,
-								     struct buf *in)
-{
-	struct request *req = request_new(&c->worker->core, cmd->info);
-	req->bottom = (struct frame){ .reply = client_on_answer, .owner = c };
-	req->pool = entry->pool;
-	req->view = c->worker->core.view;
-	req->view->refs++;
-	req->start_us = core_now(&c->worker->core);
-	req->key = cmd->key;
-	req->head = cmd->head;
-	req->body = cmd->body;
-	req->cmd = cmd;
-	req->in = in;
-	req->key_count = cmd->key_count;
-	req->lane = c->id;
-	req->via.dialect = c->session.resp;
-	if (cmd->flags | c->session.muted) {
-		if (cmd->flags & CMD_NOREPLY || c->session.muted & MUTED) req->flags |= REQ_NOREPLY;
-		if (cmd->flags & CMD_QUIET) req->flags |= REQ_QUIET;
-		if (cmd->flags & CMD_ECHOES) client_keep_miss(c, req);
-	}
-	client_push(c, req);
-	c->in_flight++;
-	if (!cmd->info->keep_sent) request_keep_key(req);
-	if (c->worker->core.inspection.is_due) client_inspect(c, req);
-	return req;
-}
 
 /* One good request, found in `in`. */
 static void request_start(struct client_conn *c, const struct route *entry,
@@ -492,59 +103,10 @@ static bool client_must_wait(struct client_conn *c)
 	       client_lacks_memory(c) || client_may_overtake(c);
 }
 
-void client_look_again(struct client_conn *c)
-{
-	client_mark_dirty(c);
-}
-
-void client_pause(struct client_conn *c)
-{
-	c->flags |= CLIENT_PAUSED;
-	client_count(c, POOL_paused, 1);
-	client_watch(c);
-	if (c->waiter) io_watch_again(&c->watch); /* its end may have been told already */
-}
-
-void client_enter(struct client_conn *c, uint16_t listener)
-{
-	struct worker *w = c->worker;
-	const struct route *from = worker_entry(w, c->listener), *to = worker_entry(w, listener);
-	if (from) metric_sub(&client_pool_slot(c, from->pool)->m[POOL_client_connections], 1);
-	if (to) metric_add(&client_pool_slot(c, to->pool)->m[POOL_client_connections], 1);
-	w->entry_clients[c->listener]--;
-	w->entry_clients[listener]++;
-	c->listener = listener;
-	/* What it has sent already is for the new pool: parse it anew. */
-	client_pause(c);
-	client_mark_dirty(c);
-}
-
 static void client_pause_for_memory(struct client_conn *c)
 {
 	client_pause(c);
 	shortage_watch(c->worker);
-}
-
-__attribute__((cold)) void client_refuse(struct client_conn *c, const struct route *entry,
-					 enum parse_result r, const struct command *cmd,
-					 size_t skip)
-{
-	if (entry) {
-		metric_add(&client_pool_slot(c, entry->pool)->m[POOL_client_protocol_err], 1);
-		metric_add(&client_pool_slot(c, entry->pool)->m[POOL_client_err], 1);
-	}
-	client_spoil_transaction(c);
-	if (!(c->session.apart & APART_BINARY))
-		log_debug("client %u: %.*s", c->id, cmd->error.n > 2 ? (int)cmd->error.n - 2 : 0,
-			  cmd->error.p);
-	if (entry && cmd->head.n > 0) {
-		struct request *req = client_request(c, entry, cmd, NULL);
-		req->flags |= REQ_NOREPLY;
-		route_send(entry, req);
-	}
-	if (!(cmd->flags & CMD_NOREPLY)) client_say(c, cmd->info, cmd->error);
-	if (r == PARSE_SKIP) c->skip = (uint32_t)skip;
-	if (r == PARSE_FATAL) client_stop_reading(c);
 }
 
 /* Where this client's requests go, and which codec and limits apply. */
@@ -620,6 +182,7 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
+	if (r != PARSE_OK) client_spoil_transaction(c);
 	if (r != PARSE_OK) client_refuse(c, way->entry, r, &cmd, skip);
 	else if (way->entry) request_start(c, way->entry, &cmd, b);
 	else client_answer_nowhere(c, way->codec, &cmd);
@@ -856,6 +419,22 @@ static bool client_send(struct client_conn *c)
 	return true;
 }
 
+/* All replies are sent. Closing at once could destroy the last one on its way, if the client has
+ * sent more than we have read. So stop sending, and wait a moment for the client to close. */
+static void client_linger(struct client_conn *c)
+{
+	if (c->flags & CLIENT_LINGER) return;
+	/* The next proxy can use our port only when all clients are gone. */
+	if (c->worker->draining) {
+		client_close(c);
+		return;
+	}
+	c->flags |= CLIENT_LINGER;
+	c->active_s = client_now_s(c);
+	io_shutdown_write(io_watch_fd(&c->watch));
+	client_watch(c);
+}
+
 /* It does not read: others must not wait for the replies that it asks for. */
 static __attribute__((cold, noinline)) void client_hold_up(struct client_conn *c)
 {
@@ -909,8 +488,8 @@ static void clients_flush_list(struct worker *w, struct client_conn *list)
 		c->flags &= (uint8_t) ~(CLIENT_DIRTY | CLIENT_CORKED);
 		if (cork) {
 			c->flags |= CLIENT_CORKED;
-			c->dirty_next = w->corked;
-			w->corked = c;
+			c->dirty_next = w->output.corked;
+			w->output.corked = c;
 		} else if (!(c->flags & CLIENT_DEAD)) {
 			client_flush(c);
 		}
@@ -919,12 +498,13 @@ static void clients_flush_list(struct worker *w, struct client_conn *list)
 
 void clients_flush(struct worker *w)
 {
-	struct client_conn *corked = w->corked, *dirty = w->dirty_clients;
-	w->corked = NULL;
-	w->dirty_clients = NULL;
+	struct client_conn *corked = w->output.corked, *dirty = w->output.dirty;
+	w->output.corked = NULL;
+	w->output.dirty = NULL;
 	clients_flush_list(w, corked);
 	clients_flush_list(w, dirty);
-	if (w->corked && !io_timer_armed(&w->cork_timer)) io_timer_set(&w->cork_timer, CORK_US);
+	if (w->output.corked && !io_timer_armed(&w->output.cork_timer))
+		io_timer_set(&w->output.cork_timer, CORK_US);
 }
 
 /* --- life ---------------------------------------------------------------------------------- */
@@ -941,6 +521,19 @@ static void client_on_event(int fd, short what, void *owner)
 	else client_on_read(c, what & IO_END);
 }
 
+static void client_end_commands(struct client_conn *c)
+{
+	client_end_wait(c);
+	client_end_subscriptions(c);
+	client_end_guard(c);
+	client_end_long_read(c);
+	client_end_transaction(c);
+}
+
+const struct client_hooks client_hooks = { .end_wait = client_end_wait,
+					   .end_commands = client_end_commands,
+					   .keep_miss = client_keep_miss };
+
 void client_new(struct worker *w, int fd, uint16_t listener)
 {
 	struct client_conn *c = freelist_get(&w->client_pool);
@@ -954,7 +547,7 @@ void client_new(struct worker *w, int fd, uint16_t listener)
 	if (w->large_bits[listener] > FIRST_BITS) c->reply_bits = w->large_bits[listener];
 	const struct route *entry = worker_entry(w, listener);
 	if (entry) session_begin(&c->session, entry->pool->spec);
-	if (!LIST_EMPTY(&w->pauses)) client_join_pause(c);
+	if (!LIST_EMPTY(&w->pauses.list)) client_join_pause(c);
 	LIST_INSERT_HEAD(&w->clients, c, all);
 	w->entry_clients[listener]++;
 	client_count(c, POOL_client_connections, 1);

@@ -1,6 +1,6 @@
-/* timeouts.c - when a client has taken too long to send, to read, or to leave. */
+#include "proxy/worker/timeouts.h"
+
 #include "common/base/log.h"
-#include "proxy/worker/client.h"
 #include "proxy/core/inbuf.h"
 
 enum {

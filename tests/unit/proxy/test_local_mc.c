@@ -4,6 +4,7 @@
 
 #include "common/base/clock.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "proxy/memcached/local.h"
 #include "proxy/session/local.h"
 
 static void figures(void *ctx, struct local_figures *out)

@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proxy/redis/info.h"
 #include "proxy/redis/local.h"
+#include "proxy/redis/users.h"
 
 static const struct codec_limits limits = {
 	.value_max_bytes = 1 << 20,

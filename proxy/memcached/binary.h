@@ -1,0 +1,19 @@
+/* binary.h - clients that speak memcached's binary protocol.
+ *
+ * Each of their requests goes to servers as one of the text protocol, or is answered by the proxy
+ * as such. The client's own frame of the request then writes the binary reply. What it needs for
+ * that lies in the request's `out`, which is empty until there is a reply.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_MEMCACHED_BINARY_H
+#define TWINRING_PROXY_MEMCACHED_BINARY_H
+
+#include "proxy/session/client_state.h"
+
+/* Of a client that speaks memcached's binary protocol: find one request at the start of data[0..n),
+ * and start it. Returns its length; 0: it is not whole, or has to wait. */
+size_t client_parse_binary(struct client_conn *c, const char *data, size_t n,
+			   struct parse_resume *resume);
+
+#endif

@@ -1,0 +1,18 @@
+/* about.h - COMMAND and HELP: what clients ask about commands before they begin.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_ABOUT_H
+#define TWINRING_PROXY_REDIS_ABOUT_H
+
+#include "proxy/redis/reply.h"
+
+void answer_command(struct local_reply *a);
+void answer_command_count(struct local_reply *a);
+void answer_command_info(struct local_reply *a);
+void answer_command_docs(struct local_reply *a);
+void answer_command_getkeys(struct local_reply *a);
+void answer_command_list(struct local_reply *a);
+void answer_help(struct local_reply *a);
+
+#endif

@@ -1,0 +1,26 @@
+/* info.h - INFO and CONFIG GET: the proxy's part, and how the servers' replies join it.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_INFO_H
+#define TWINRING_PROXY_REDIS_INFO_H
+
+#include "proxy/redis/reply.h"
+
+void answer_config_get(struct local_reply *a);
+void answer_info(struct local_reply *a);
+
+/* INFO and CONFIG GET: our own answer, and the servers'. */
+struct local_told {
+	const struct op_info *info;
+	const struct pool_spec *pool;
+	struct slice own;     /* of local_redis()           */
+	struct slice replies; /* one behind the other       */
+	uint8_t resp;	      /* 2 or 3; of all the replies */
+	uint32_t database;    /* as the client calls it     */
+};
+
+/* Write both as one reply: sums, the oldest version, and what is the same on all servers. */
+void local_redis_complete(const struct local_told *t, struct scratch *out);
+
+#endif

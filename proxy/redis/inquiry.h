@@ -1,0 +1,14 @@
+/* inquiry.h - asks the servers for their part of INFO and CONFIG GET.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_INQUIRY_H
+#define TWINRING_PROXY_REDIS_INQUIRY_H
+
+#include "proxy/session/client_state.h"
+
+/* `own`: the proxy's part of the reply. False: no server is up, and nothing was asked. */
+bool inquiry_begin(struct client_conn *c, const struct route *entry, const struct command *cmd,
+		   struct slice own);
+
+#endif

@@ -1,0 +1,419 @@
+#include "proxy/redis/keys.h"
+
+#include <xxhash.h>
+
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_prefix.h"
+#include "proxy/redis/leaves.h"
+#include "proxy/redis/scan.h"
+#include "proxy/routes/multi_all.h"
+#include "proxy/session/holds.h"
+#include "proxy/session/replies.h"
+
+/* Append to what the request holds as its sent_buf. */
+static void keep(struct request *req, const void *p, size_t n)
+{
+	struct buf *b = req->sent_buf;
+	if (buf_room(b) < n) req->sent_buf = b = buf_grow(b, 2 * (b->len + n));
+	memcpy(b->data + b->len, p, n);
+	b->len += (uint32_t)n;
+}
+
+/* --- KEYS and RANDOMKEY -------------------------------------------------------------------- */
+
+/* They ask one server after the other, too. While keys are moving, KEYS asks each twice for the
+ * same reason, and leaves out what it was told twice. RANDOMKEY begins with any server and ends
+ * with the first key. */
+
+enum {
+	RANDOM_TRIES = 20, /* of one server: it may tell keys of ours */
+	KEYS_STARTS = 10,  /* of one KEYS, while the topology changes under it */
+	KEYS_BYTES_MAX = 512 << 20,
+};
+
+/* The request holds it as its sent_buf. Behind it lie the command for the servers, and the keys
+ * that they have told. */
+struct keys_walk {
+	const struct route *entry;
+	uint32_t server, server_count;
+	uint32_t left; /* how many are still to be asked */
+	uint32_t tries, starts;
+	uint32_t command_bytes;
+	uint32_t key_count;
+	bool twice;
+	/* For pages_ask(): */
+	const struct op_info *info; /* the client's command; NULL: servers get it as it is */
+	uint64_t cursor;	    /* the server's                                        */
+	uint32_t slots;		    /* places for digests of keys: see count_key()         */
+};
+
+static struct keys_walk *keys_walk_of(const struct request *req)
+{
+	return (struct keys_walk *)req->sent_buf->data;
+}
+
+/* FLUSHDB also walks through the failover pools: they may have keys from an earlier ejection. */
+static void keys_find_leaves(const struct keys_walk *w, struct scan_leaves *l)
+{
+	const bool deletes = w->info && w->info->id == RESP_FLUSHDB;
+	for (const struct route *r = w->entry; r; r = deletes ? r->pool->failover : NULL)
+		r->type->each(r, scan_leaf, l);
+}
+
+/* To the server whose turn it is. */
+static void keys_send(struct request *req, struct slice head)
+{
+	const struct keys_walk *w = keys_walk_of(req);
+	struct scan_leaves l = { .view = req->view, .at = w->server };
+	keys_find_leaves(w, &l);
+	req->top = &req->bottom;
+	req->deadline_us = 0; /* each server has its own time */
+	req->head = head;
+	route_send(l.wanted, req);
+}
+
+static void keys_ask(struct request *req)
+{
+	const struct keys_walk *w = keys_walk_of(req);
+	keys_send(req, (struct slice){ (const char *)(w + 1), w->command_bytes });
+}
+
+static int compare_slices(const void *a, const void *b)
+{
+	const struct slice *x = a, *y = b;
+	if (x->n != y->n) return x->n < y->n ? -1 : 1;
+	return memcmp(x->p, y->p, x->n);
+}
+
+/* An array of them, each once. */
+static void keys_put_reply(const struct keys_walk *w, struct slice told, struct scratch *out)
+{
+	struct slice *keys = xcalloc(w->key_count + 1, sizeof(*keys));
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < w->key_count; i++) keys[i] = resp_next_value(&told);
+	if (w->twice) qsort(keys, w->key_count, sizeof(*keys), compare_slices);
+	for (uint32_t i = 0; i < w->key_count; i++)
+		if (!w->twice || n == 0 || compare_slices(&keys[i], &keys[n - 1]) != 0)
+			keys[n++] = keys[i];
+	resp_put_head(out, '*', n);
+	for (uint32_t i = 0; i < n; i++) scratch_puts(out, keys[i]);
+	free(keys);
+}
+
+static void keys_on_refusal(struct frame *f, struct request *req, const struct answer *a)
+{
+	(void)f;
+	client_end_walk(req, a);
+}
+
+static void keys_finish(struct request *req)
+{
+	const struct keys_walk *w = keys_walk_of(req);
+	size_t begin = sizeof(*w) + w->command_bytes;
+	struct slice told = { req->sent_buf->data + begin, req->sent_buf->len - begin };
+	struct scratch reply = { 0 };
+	if (req->info->id == RESP_KEYS) keys_put_reply(w, told, &reply);
+	else if (w->key_count > 0) scratch_puts(&reply, told);
+	else scratch_puts(&reply, req->via.dialect == 3 ? SLICE("_\r\n") : SLICE("$-1\r\n"));
+	client_end_walk(req, &(struct answer){ .bytes = scratch_slice(&reply), .kind = REPLY_HIT });
+	scratch_fini(&reply);
+}
+
+static void pages_ask(struct request *req);
+
+/* True: FLUSHDB cannot reach all servers, or must not, and the request has its answer. */
+static bool keys_refuse_flush(struct request *req, const struct route *entry)
+{
+	struct all_plan plan;
+	req->head = SLICE("*1\r\n$7\r\nFLUSHDB\r\n");
+	all_plan_init(&plan, entry, req->view, req->info, req->head);
+	if (!plan.err && plan.ejected) plan.err = ERR_TKO;
+	const bool is_refused = plan.err || plan.refusal.n > 0;
+	if (is_refused) {
+		/* The walk is over: the answer goes straight to the client. */
+		buf_unref(req->sent_buf);
+		req->sent_buf = NULL;
+		req->bottom.reply = keys_on_refusal;
+		req->top = &req->bottom;
+		all_plan_refuses(&plan, req);
+	}
+	all_plan_fini(&plan);
+	return is_refused;
+}
+
+/* Ask the first server. */
+static void keys_begin(struct request *req, const struct route *entry)
+{
+	if (req->info->id == RESP_FLUSHDB && keys_refuse_flush(req, entry)) return;
+	struct client_conn *c = req->bottom.owner;
+	struct keys_walk *w = keys_walk_of(req);
+	struct scan_leaves l = { .view = req->view, .at = UINT32_MAX };
+	const char *missing = all_unlisted_server(entry->pool);
+	enum err e = missing ? ERR_TKO : ERR_NONE;
+	w->entry = entry;
+	keys_find_leaves(w, &l);
+	if (l.count == 0) e = ERR_NO_SERVER;
+	else if (w->starts++ == KEYS_STARTS) e = ERR_MOVING;
+	if (e) {
+		req->top = &req->bottom;
+		request_fail_later(&c->worker->core, req, e, missing);
+		return;
+	}
+	req->sent_buf->len = (uint32_t)sizeof(*w) + w->command_bytes;
+	w->key_count = w->tries = w->server = w->slots = 0;
+	w->cursor = 0;
+	w->twice = entry->pool->in_transition;
+	w->server_count = l.count;
+	w->left = w->twice ? 2 * l.count : l.count;
+	if (req->info->id == RESP_RANDOMKEY)
+		w->server = (uint32_t)(core_random(&c->worker->core) % l.count);
+	if (w->info && req->info->id == RESP_RANDOMKEY) {
+		/* From anywhere to the end, and later the whole server. */
+		w->cursor = core_random(&c->worker->core) >> 1;
+		w->left++;
+	}
+	if (w->info) pages_ask(req);
+	else keys_ask(req);
+}
+
+static void keep_short(struct request *req, struct slice key)
+{
+	struct scratch text = { 0 };
+	resp_put_short_key(&text, key, req->prefix_bytes);
+	keep(req, text.p, text.n);
+	scratch_fini(&text);
+}
+
+/* Keep what a server has told. False: there is no memory for it. */
+static bool keys_take(struct request *req, struct slice told)
+{
+	uint64_t count = 1;
+	size_t head;
+	if (req->sent_buf->len + told.n > KEYS_BYTES_MAX ||
+	    core_is_short(req->view->core, told.n, SHORTAGE_ALL))
+		return false;
+	if (req->info->id == RESP_KEYS && resp_array(told, &head, &count))
+		told = (struct slice){ told.p + head, told.n - head };
+	for (; count > 0; count--) {
+		struct slice key = resp_next_value(&told);
+		if (resp_is_nil(key) || resp_key_is_ours(resp_text(key))) continue;
+		if (req->prefix_bytes) keep_short(req, key);
+		else keep(req, key.p, key.n);
+		keys_walk_of(req)->key_count++;
+	}
+	return true;
+}
+
+/* The topology has changed: the old one must not stay in use as long as this may take. */
+static void keys_begin_again(struct request *req)
+{
+	const struct client_conn *c = req->bottom.owner;
+	const struct route *entry = worker_entry(c->worker, c->listener);
+	struct snapshot_view *old = req->view;
+	if (!entry || entry->pool->codec->protocol != PROTOCOL_REDIS) {
+		client_end_walk(req, &(struct answer){ .err = ERR_NO_POOL });
+		return;
+	}
+	req->pool = entry->pool;
+	req->view = c->worker->core.view;
+	req->view->refs++;
+	view_unref(old);
+	keys_begin(req, entry);
+}
+
+static void keys_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	const struct client_conn *c = f->owner;
+	const bool all = req->info->id == RESP_KEYS;
+	if (a->err || a->kind == REPLY_ERROR || !keys_take(req, a->bytes)) {
+		struct answer failure = *a;
+		if (!a->err && a->kind != REPLY_ERROR) failure.err = ERR_NOMEM;
+		client_end_walk(req, &failure);
+		return;
+	}
+	struct keys_walk *w = keys_walk_of(req);
+	bool again = !all && !resp_is_nil(a->bytes) && ++w->tries < RANDOM_TRIES;
+	if (!again) {
+		w->server = (w->server + 1) % w->server_count;
+		w->tries = 0;
+		w->left--;
+	}
+	if (w->left == 0 || (!all && w->key_count > 0)) keys_finish(req);
+	else if (req->view != c->worker->core.view) keys_begin_again(req);
+	else keys_ask(req);
+}
+
+/* --- RANDOMKEY, DBSIZE and FLUSHDB of a database that is a key prefix ----------------------- */
+
+/* Servers know no such database, so they are asked for its keys, a page at a time: KEYS would hold
+ * them up. They may tell a key twice, so DBSIZE counts each digest once. While keys move, DBSIZE
+ * counts a whole pool in the same way. */
+
+enum { SLOTS_MIN = 1024 };
+
+static uint64_t *slots_of(const struct request *req)
+{
+	size_t begin = sizeof(struct keys_walk) + keys_walk_of(req)->command_bytes;
+	return (uint64_t *)(req->sent_buf->data + (begin + 7) / 8 * 8);
+}
+
+static void add_digest(struct request *req, uint64_t digest)
+{
+	struct keys_walk *w = keys_walk_of(req);
+	uint64_t *slots = slots_of(req), at = digest & (w->slots - 1);
+	while (slots[at] && slots[at] != digest) at = (at + 1) & (w->slots - 1);
+	w->key_count += !slots[at];
+	slots[at] = digest;
+}
+
+/* Twice as many slots. False: there is no memory for them. */
+static bool add_slots(struct request *req)
+{
+	struct buf *old = req->sent_buf;
+	const struct keys_walk *w = keys_walk_of(req);
+	const uint64_t *digests = slots_of(req);
+	const size_t begin = (size_t)((const char *)digests - old->data);
+	const uint32_t count = w->slots, more = count ? 2 * count : SLOTS_MIN;
+	const size_t bytes = more * sizeof(*digests);
+	if (bytes > KEYS_BYTES_MAX || core_is_short(req->view->core, bytes, SHORTAGE_ALL))
+		return false;
+	req->sent_buf = buf_get(&req->view->core->bufs, begin + bytes);
+	memcpy(req->sent_buf->data, old->data, begin);
+	memset(req->sent_buf->data + begin, 0, bytes);
+	req->sent_buf->len = (uint32_t)begin;
+	keys_walk_of(req)->slots = more;
+	keys_walk_of(req)->key_count = 0;
+	for (uint32_t i = 0; i < count; i++)
+		if (digests[i]) add_digest(req, digests[i]);
+	buf_unref(old);
+	return true;
+}
+
+static bool count_key(struct request *req, struct slice key)
+{
+	const struct keys_walk *w = keys_walk_of(req);
+	uint64_t digest = XXH3_64bits(key.p, key.n);
+	if (2 * w->key_count >= w->slots && !add_slots(req)) return false;
+	add_digest(req, digest ? digest : 1);
+	return true;
+}
+
+static void pages_ask(struct request *req)
+{
+	struct scratch *text = &req->view->core->text;
+	struct scratch digits = { 0 };
+	const struct keys_walk *w = keys_walk_of(req);
+	scratch_put_u64(&digits, w->cursor);
+	scratch_clear(text);
+	resp_put_head(text, '*', 6);
+	resp_put_bulk(text, SLICE("SCAN"));
+	resp_put_bulk(text, scratch_slice(&digits));
+	scratch_put(text, w + 1, w->command_bytes);
+	scratch_fini(&digits);
+	req->info = &resp_command_at(RESP_SCAN)->op;
+	keys_send(req, scratch_slice(text));
+}
+
+static void pages_delete(struct request *req, struct slice keys, uint64_t count)
+{
+	struct scratch *text = &req->view->core->text;
+	scratch_clear(text);
+	resp_put_head(text, '*', 1 + count);
+	resp_put_bulk(text, SLICE("UNLINK"));
+	scratch_puts(text, keys);
+	req->info = &resp_command_at(RESP_UNLINK)->op;
+	keys_send(req, scratch_slice(text));
+}
+
+static void pages_finish(struct request *req)
+{
+	char text[32] = "+OK\r\n";
+	if (req->info->id == RESP_DBSIZE)
+		snprintf(text, sizeof(text), ":%u\r\n", keys_walk_of(req)->key_count);
+	if (req->info->id == RESP_RANDOMKEY)
+		snprintf(text, sizeof(text), "%s", req->via.dialect == 3 ? "_\r\n" : "$-1\r\n");
+	client_end_walk(req, &(struct answer){ .bytes = slice_of(text), .kind = REPLY_HIT });
+}
+
+static void pages_tell_one(struct request *req, struct slice keys, uint64_t count)
+{
+	struct scratch text = { 0 };
+	uint64_t skip = core_random(req->view->core) % count;
+	while (skip-- > 0) resp_next_value(&keys);
+	resp_put_short_key(&text, resp_next_value(&keys), req->prefix_bytes);
+	client_end_walk(req, &(struct answer){ .bytes = scratch_slice(&text), .kind = REPLY_HIT });
+	scratch_fini(&text);
+}
+
+static void pages_go_on(struct request *req)
+{
+	const struct client_conn *c = req->bottom.owner;
+	struct keys_walk *w = keys_walk_of(req);
+	if (w->cursor == 0) {
+		w->server = (w->server + 1) % w->server_count;
+		w->left--;
+	}
+	if (w->left == 0) pages_finish(req);
+	else if (req->view != c->worker->core.view) keys_begin_again(req);
+	else pages_ask(req);
+}
+
+static void pages_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	(void)f;
+	struct keys_walk *w = keys_walk_of(req);
+	const bool deleted = req->info->id == RESP_UNLINK, counts = w->info->id == RESP_DBSIZE;
+	struct slice keys = { 0 };
+	struct answer failure = *a;
+	uint64_t count = 0;
+	/* After a timeout its connection still waits for the reply to what was asked. */
+	if (!(req->flags & REQ_QUEUED)) req->info = w->info;
+	if (!a->err && a->kind != REPLY_ERROR && !deleted &&
+	    !scan_read(a->bytes, &w->cursor, &keys, &count))
+		failure.err = ERR_DESYNC;
+	for (struct slice rest = keys; rest.n > 0 && counts && !failure.err;) {
+		const struct slice key = resp_text(resp_next_value(&rest));
+		if (!resp_key_is_ours(key) && !count_key(req, key)) failure.err = ERR_NOMEM;
+	}
+	if (failure.err || a->kind == REPLY_ERROR) client_end_walk(req, &failure);
+	else if (count > 0 && req->info->id == RESP_FLUSHDB) pages_delete(req, keys, count);
+	else if (count > 0 && req->info->id == RESP_RANDOMKEY) pages_tell_one(req, keys, count);
+	else pages_go_on(req);
+}
+
+/* What servers get of the command in such a database: a part of SCAN, or KEYS. */
+static void keys_put_command(const struct command *cmd, struct slice prefix, struct scratch *out)
+{
+	if (cmd->info->id == RESP_KEYS) {
+		resp_put_head(out, '*', 2);
+		resp_put_bulk(out, SLICE("KEYS"));
+		resp_put_pattern(out, prefix, cmd->argv[1]);
+		return;
+	}
+	resp_put_bulk(out, SLICE("MATCH"));
+	resp_put_pattern(out, prefix, SLICE("*"));
+	resp_put_bulk(out, SLICE("COUNT"));
+	resp_put_bulk(out, SLICE("1000"));
+}
+
+void client_answer_keys(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	struct core *core = &c->worker->core;
+	struct request *req = client_request(c, entry, cmd, NULL);
+	struct scratch text = { 0 };
+	struct keys_walk w = { 0 };
+	const bool translates = c->session.prefix_bytes || cmd->info->id == RESP_DBSIZE;
+	if (translates) keys_put_command(cmd, client_prefix(c), &text);
+	else scratch_puts(&text, cmd->head);
+	if (translates && cmd->info->id != RESP_KEYS) w.info = cmd->info;
+	w.command_bytes = (uint32_t)text.n;
+	c->holds |= HOLD_WALK;
+	req->bottom.reply = w.info ? pages_on_answer : keys_on_answer;
+	req->prefix_bytes = c->session.prefix_bytes;
+	req->body = (struct slice){ 0 };
+	req->sent_buf = buf_get(&core->bufs, sizeof(w) + text.n);
+	keep(req, &w, sizeof(w));
+	keep(req, text.p, text.n);
+	scratch_fini(&text);
+	keys_begin(req, entry);
+}

@@ -1,0 +1,42 @@
+#include "proxy/redis/leaves.h"
+
+#include <xxhash.h>
+
+#include "common/proto/redis/resp_commands.h"
+#include "proxy/session/replies.h"
+
+void scan_leaf(const struct route *leaf, void *ctx)
+{
+	struct scan_leaves *l = ctx;
+	const struct server_spec *s = l->view->dests[leaf->leaf]->server->spec;
+	l->digest = XXH3_64bits_withSeed(s->endpoint.host, strlen(s->endpoint.host),
+					 l->digest + s->endpoint.port);
+	if (l->count++ == l->at) l->wanted = leaf;
+}
+
+const struct route *leaf_next_up(const struct route *entry, const struct snapshot_view *view,
+				 uint32_t *next)
+{
+	for (;;) {
+		struct scan_leaves l = { .view = view, .at = (*next)++ };
+		entry->type->each(entry, scan_leaf, &l);
+		if (!l.wanted || view->dests[l.wanted->leaf]->state == DEST_READY) return l.wanted;
+	}
+}
+
+bool client_refuses_behind_route(struct client_conn *c, const struct route *entry,
+				 const struct command *cmd)
+{
+	const unsigned l = cmd->info->local, id = cmd->info->id;
+	if (entry == entry->pool->root ||
+	    (l != LOCAL_WAIT && l != LOCAL_REPLICAS && l != LOCAL_SCAN && l != LOCAL_KEYS &&
+	     id != RESP_WATCH && id != RESP_DBSIZE && id != RESP_FLUSHDB))
+		return false;
+	struct scratch text = { 0 };
+	scratch_printf(
+	    &text, "-ERR '%s' is not supported behind a route, but by a listener of the pool\r\n",
+	    cmd->info->name);
+	client_say(c, cmd->info, scratch_slice(&text));
+	scratch_fini(&text);
+	return true;
+}

@@ -1,0 +1,29 @@
+/* leaves.h - walks through the servers of one pool, for commands that ask one after the other.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_LEAVES_H
+#define TWINRING_PROXY_REDIS_LEAVES_H
+
+#include "proxy/session/client_state.h"
+
+/* For route_ops.each with scan_leaf(): counts the servers, and finds number `at`. */
+struct scan_leaves {
+	const struct route *wanted;
+	uint64_t digest;
+	uint32_t at, count;
+	const struct snapshot_view *view;
+};
+
+void scan_leaf(const struct route *leaf, void *ctx);
+
+/* The first server from number *next on that is up; NULL: there is none. Advances *next. */
+const struct route *leaf_next_up(const struct route *entry, const struct snapshot_view *view,
+				 uint32_t *next);
+
+/* Some commands are for all keys of one pool, or need a server for themselves. Above several pools
+ * this answers them with an error. False: it is none of them. */
+bool client_refuses_behind_route(struct client_conn *c, const struct route *entry,
+				 const struct command *cmd);
+
+#endif

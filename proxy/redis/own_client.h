@@ -1,0 +1,31 @@
+/* own_client.h - the CLIENT commands about the client's own connection.
+ *
+ * client_commands.h has those about other clients.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_OWN_CLIENT_H
+#define TWINRING_PROXY_REDIS_OWN_CLIENT_H
+
+#include "proxy/redis/reply.h"
+
+void answer_client_setname(struct local_reply *a);
+void answer_client_getname(struct local_reply *a);
+void answer_client_setinfo(struct local_reply *a);
+void answer_client_id(struct local_reply *a);
+void answer_client_info(struct local_reply *a);
+void answer_client_switch(struct local_reply *a);
+void answer_client_reply(struct local_reply *a);
+void answer_client_tracking(struct local_reply *a);
+void answer_client_trackinginfo(struct local_reply *a);
+void answer_client_getredir(struct local_reply *a);
+void answer_client_caching(struct local_reply *a);
+
+/* CLIENT SETNAME, HELLO SETNAME: false when the name is no good, with the error written. */
+bool check_client_name(struct local_reply *a, struct slice name);
+/* An empty one takes the name away. */
+void session_set_name(struct session *s, struct slice name);
+/* A line of CLIENT LIST. `command`: its last one. */
+void session_describe(const struct local_env *env, const char *command, struct scratch *line);
+
+#endif

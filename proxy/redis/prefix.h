@@ -1,0 +1,24 @@
+/* prefix.h - clients whose database is a key prefix: the option `databases`.
+ *
+ * Their requests have got the prefix when they come here: resp_prefix.h. What is left to do is to
+ * take it out of replies. A client may SELECT another database while a reply is under way, so the
+ * request remembers how long the prefix is.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_PREFIX_H
+#define TWINRING_PROXY_REDIS_PREFIX_H
+
+#include "proxy/session/client_state.h"
+
+/* Its requests are read with these limits, and by codec_resp_prefixed. `limits`: the pool's. */
+struct codec_limits client_prefix_limits(const struct client_conn *c,
+					 const struct codec_limits *limits);
+/* Answer a command that is another one in such a database, or whose reply may tell keys. False: it
+ * is answered as always. */
+bool client_answer_prefixed(struct client_conn *c, const struct route *entry,
+			    const struct command *cmd);
+/* Give the client this answer to the command `id`, with the keys as the client knows them. */
+void client_tell_keys(struct request *req, uint16_t id, const struct answer *a);
+
+#endif

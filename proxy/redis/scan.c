@@ -1,0 +1,175 @@
+#include "proxy/redis/scan.h"
+
+#include <xxhash.h>
+
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_prefix.h"
+#include "proxy/redis/leaves.h"
+#include "proxy/routes/multi_all.h"
+#include "proxy/session/replies.h"
+
+/* One server after the other. The cursor that a client gets has four parts: the server's own
+ * cursor, the number of the server, the round, and a digest of the servers and their ring. When
+ * that digest no longer fits, keys may have changed places, and the scan begins anew: clients may
+ * get a key twice, but miss none that was there all the time. While keys are moving a key may go
+ * from a server that is still to come to one that is done, so there are two rounds. */
+
+enum { SCAN_DIGEST_BITS = 10 };
+
+struct scan {
+	uint64_t cursor; /* the server's */
+	uint32_t server, server_count;
+	uint32_t round, rounds;
+	uint32_t digest; /* never 0 */
+};
+
+static uint32_t scan_digest(const struct server_pool *pool, const struct scan_leaves *l)
+{
+	const struct transition *t = pool->spec->transition;
+	uint64_t moving = t ? 1 + phase_is_forward(t->rules.phases[0]) : 0;
+	uint64_t digest =
+	    XXH3_64bits_withSeed(pool->ring_label, strlen(pool->ring_label), l->digest + moving);
+	return 1 + (uint32_t)(digest % ((1u << SCAN_DIGEST_BITS) - 1));
+}
+
+/* Where to go on; NULL: there is no server. */
+static const struct route *scan_find(struct client_conn *c, const struct route *entry,
+				     uint64_t cursor, struct scan *s)
+{
+	struct scan_leaves l = { .view = c->worker->core.view, .at = UINT32_MAX };
+	entry->type->each(entry, scan_leaf, &l);
+	if (l.count == 0) return NULL;
+	*s = (struct scan){ .server_count = l.count,
+			    .rounds = 1 + entry->pool->in_transition,
+			    .digest = scan_digest(entry->pool, &l) };
+	if ((cursor & ((1u << SCAN_DIGEST_BITS) - 1)) == s->digest) {
+		cursor >>= SCAN_DIGEST_BITS;
+		s->round = (uint32_t)(cursor % s->rounds);
+		cursor /= s->rounds;
+		s->server = (uint32_t)(cursor % l.count);
+		s->cursor = cursor / l.count;
+	}
+	l.at = s->server;
+	l.count = 0;
+	entry->type->each(entry, scan_leaf, &l);
+	return l.wanted;
+}
+
+/* The client's next cursor; 0: all was told. */
+static uint64_t scan_next(struct scan *s)
+{
+	if (s->cursor == 0 && ++s->server == s->server_count) {
+		s->server = 0;
+		if (++s->round == s->rounds) return 0;
+	}
+	uint64_t cursor = (s->cursor * s->server_count + s->server) * s->rounds + s->round;
+	return cursor << SCAN_DIGEST_BITS | s->digest;
+}
+
+/* What a server has answered. False: it is no such reply. */
+bool scan_read(struct slice reply, uint64_t *cursor_out, struct slice *keys_out,
+	       uint64_t *count_out)
+{
+	size_t head;
+	if (!resp_array(reply, &head, count_out) || *count_out != 2) return false;
+	struct slice rest = { reply.p + head, reply.n - head };
+	if (!slice_number(resp_text(resp_next_value(&rest)), cursor_out) ||
+	    !resp_array(rest, &head, count_out))
+		return false;
+	*keys_out = (struct slice){ rest.p + head, rest.n - head };
+	return true;
+}
+
+/* The server's reply with our cursor, and without our own keys. False: it is no such reply. */
+static bool scan_put_reply(struct scan *s, struct slice reply, size_t prefix_bytes,
+			   struct scratch *out)
+{
+	struct scratch keys = { 0 }, digits = { 0 };
+	struct slice rest;
+	uint64_t count, told = 0;
+	if (!scan_read(reply, &s->cursor, &rest, &count)) return false;
+	for (; count > 0; count--) {
+		struct slice key = resp_next_value(&rest);
+		if (resp_key_is_ours(resp_text(key))) continue;
+		if (prefix_bytes) resp_put_short_key(&keys, key, prefix_bytes);
+		else scratch_puts(&keys, key);
+		told++;
+	}
+	scratch_put_u64(&digits, scan_next(s));
+	resp_put_head(out, '*', 2);
+	resp_put_bulk(out, scratch_slice(&digits));
+	resp_put_head(out, '*', told);
+	scratch_puts(out, scratch_slice(&keys));
+	scratch_fini(&keys);
+	scratch_fini(&digits);
+	return true;
+}
+
+static void scan_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct client_conn *c = f->owner;
+	struct core *core = &c->worker->core;
+	const struct seg *seg = req->out.head;
+	struct scan s;
+	struct answer told = *a;
+	memcpy(&s, seg->buf->data + seg->off, sizeof(s));
+	outq_clear(&core->bufs, &req->out);
+	scratch_clear(&core->text);
+	if (!a->err && a->kind != REPLY_ERROR) {
+		bool good = scan_put_reply(&s, a->bytes, req->prefix_bytes, &core->text);
+		told = (struct answer){ .bytes = scratch_slice(&core->text),
+					.kind = REPLY_HIT,
+					.err = good ? ERR_NONE : ERR_DESYNC };
+	}
+	client_on_answer(f, req, &told);
+	/* phpredis 5.3 leaves an error to SCAN half read, and would take each later reply for that
+	 * of the next request. On a new connection it is right again. */
+	if (told.err || told.kind == REPLY_ERROR) client_stop_reading(c);
+}
+
+/* The options of SCAN. Each has one argument, and of several patterns the last counts: so ours
+ * comes first. */
+static void scan_put_options(const struct command *cmd, struct slice prefix, struct scratch *out)
+{
+	if (prefix.n > 0) {
+		resp_put_bulk(out, SLICE("MATCH"));
+		resp_put_pattern(out, prefix, SLICE("*"));
+	}
+	for (uint32_t i = 2; i < cmd->argc; i++) {
+		bool pattern = prefix.n > 0 && i % 2 == 1 && resp_is(cmd->argv[i - 1], "match");
+		if (pattern) resp_put_pattern(out, prefix, cmd->argv[i]);
+		else resp_put_bulk(out, cmd->argv[i]);
+	}
+}
+
+void answer_scan(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	struct core *core = &c->worker->core;
+	struct scan s;
+	struct scratch digits = { 0 };
+	uint64_t cursor;
+	if (!slice_number(cmd->argv[1], &cursor)) {
+		client_say(c, cmd->info, SLICE("-ERR invalid cursor\r\n"));
+		return;
+	}
+	const struct route *leaf = scan_find(c, entry, cursor, &s);
+	const char *missing = all_unlisted_server(entry->pool);
+	struct request *req = client_request(c, entry, cmd, NULL);
+	req->bottom.reply = scan_on_answer;
+	req->prefix_bytes = c->session.prefix_bytes;
+	outq_copy(&core->bufs, &req->out, &s, sizeof(s), sizeof(s));
+	if (!leaf || missing) {
+		request_fail_later(core, req, leaf ? ERR_TKO : ERR_NO_SERVER, missing);
+		return;
+	}
+	scratch_put_u64(&digits, s.cursor);
+	scratch_clear(&core->text);
+	resp_put_head(&core->text, '*', cmd->argc + (req->prefix_bytes ? 2 : 0));
+	resp_put_bulk(&core->text, SLICE("SCAN"));
+	resp_put_bulk(&core->text, scratch_slice(&digits));
+	scan_put_options(cmd, client_prefix(c), &core->text);
+	scratch_fini(&digits);
+	req->head = scratch_slice(&core->text);
+	req->body = (struct slice){ 0 };
+	route_send(leaf, req);
+}

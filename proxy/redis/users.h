@@ -1,0 +1,18 @@
+/* users.h - AUTH and HELLO, and what the user of a client may do.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_USERS_H
+#define TWINRING_PROXY_REDIS_USERS_H
+
+#include "proxy/redis/reply.h"
+
+void answer_auth(struct local_reply *a);
+void answer_hello(struct local_reply *a);
+
+/* Before routing any Redis command: false, with the reply -NOAUTH or -NOPERM in *out, when the
+ * client must authenticate first, or when its user may not do this. */
+bool local_redis_may(const struct session *s, const struct pool_spec *pool,
+		     const struct command *cmd, struct scratch *out);
+
+#endif

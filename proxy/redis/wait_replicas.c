@@ -1,0 +1,189 @@
+#include "proxy/redis/wait_replicas.h"
+
+#include "proxy/redis/reply.h"
+#include "proxy/redis/watch.h"
+#include "proxy/routes/multi_all.h"
+#include "proxy/session/replies.h"
+
+/* A server waits for its replicas to have all that it had done when the last command on the same
+ * connection ran. So once the client's earlier requests are answered, each server gets a PING and a
+ * WAIT on an own lane: as the client does not say where it has written, all of them are asked, one
+ * after the other, and the least counts. A server is asked again and again for a short while, as a
+ * connection that is silent for long would be given up. Each is asked once, also when the client's
+ * time is over, as replicas need a moment to say what they have.
+ *
+ * WAITAOF also counts whether the server itself has written all to its disk. Of both numbers the
+ * least counts. */
+
+enum { REPLICAS_STEP_MS = 50 };
+
+/* What a client waits for, and what a server says. */
+struct replica_counts {
+	int64_t local; /* WAITAOF: servers with all on their disk, 0 or 1; WAIT: 0 */
+	int64_t replicas;
+};
+
+/* The request holds it as its sent_buf. */
+struct replica_wait {
+	const struct route *entry;
+	uint32_t server;
+	struct replica_counts wanted, least;
+	uint32_t step_ms;  /* for one question                    */
+	uint64_t until_us; /* 0: for ever                         */
+	bool watches;	   /* keys: it had its lane before, and keeps it */
+};
+
+struct leaf_search {
+	uint32_t left;
+	const struct route *found;
+};
+
+static void find_leaf(const struct route *leaf, void *ctx)
+{
+	struct leaf_search *s = ctx;
+	if (s->left-- == 0) s->found = leaf;
+}
+
+static struct replica_wait *replica_wait_of(const struct request *req)
+{
+	return (struct replica_wait *)req->sent_buf->data;
+}
+
+static void replicas_end(struct request *req, const struct answer *a)
+{
+	struct client_conn *c = req->bottom.owner;
+	c->holds &= (uint8_t)~HOLD_WALK;
+	if (!replica_wait_of(req)->watches) client_end_guard(c);
+	req->via = lane_shared(c->session.resp);
+	client_on_answer(&req->bottom, req, a);
+}
+
+static void replicas_tell(struct request *req, struct replica_counts counts)
+{
+	char text[64];
+	const bool both = req->info->id == RESP_WAITAOF;
+	int n = both ? snprintf(text, sizeof(text), "*2\r\n:%lld\r\n:%lld\r\n",
+				(long long)counts.local, (long long)counts.replicas)
+		     : snprintf(text, sizeof(text), ":%lld\r\n", (long long)counts.replicas);
+	replicas_end(req, &(struct answer){ .bytes = { text, (size_t)n }, .kind = REPLY_HIT });
+}
+
+static void replicas_ping(struct core *core, struct dest *d, struct lane_choice via)
+{
+	struct request *req =
+	    request_new_own(core, &resp_command_at(RESP_PING)->op, request_unheeded(core),
+			    SLICE("*1\r\n$4\r\nPING\r\n"));
+	req->via = via;
+	dest_send(d, req);
+}
+
+static void replicas_ask(struct request *req)
+{
+	struct client_conn *c = req->bottom.owner;
+	struct core *core = &c->worker->core;
+	const struct replica_wait *r = replica_wait_of(req);
+	struct leaf_search s = { .left = r->server };
+	r->entry->type->each(r->entry, find_leaf, &s);
+	struct guard *g = c->guard;
+	if (!s.found || !g || g->lane == OWN_LANES) {
+		/* All were asked; or the lane is taken, or the topology has changed: nobody knows.
+		 */
+		static const struct replica_counts none;
+		replicas_tell(req, s.found ? none : r->least);
+		return;
+	}
+	struct dest *d = req->view->dests[s.found->leaf];
+	if (!r->watches) guard_add(g, s.found, d);
+	replicas_ping(core, d, g->via);
+	scratch_clear(&core->text);
+	if (req->info->id == RESP_WAITAOF)
+		scratch_printf(&core->text, "WAITAOF %lld %lld %u\r\n", (long long)r->wanted.local,
+			       (long long)r->wanted.replicas, r->step_ms);
+	else
+		scratch_printf(&core->text, "WAIT %lld %u\r\n", (long long)r->wanted.replicas,
+			       r->step_ms);
+	req->top = &req->bottom;
+	req->deadline_us = 0;
+	req->head = scratch_slice(&core->text);
+	req->body = (struct slice){ 0 };
+	req->via = g->via;
+	route_send(s.found, req);
+	if (!r->watches) guard_find(g, s.found)->conn = dest_own_conn(d, g->via);
+}
+
+/* What a server has said. False: it is an error. */
+static bool replicas_read(struct slice reply, struct replica_counts *out)
+{
+	size_t head;
+	uint64_t count;
+	*out = (struct replica_counts){ 0 };
+	if (resp_integer(reply, &out->replicas)) return true;
+	if (!resp_array(reply, &head, &count) || count != 2) return false;
+	struct slice rest = { reply.p + head, reply.n - head };
+	return resp_integer(resp_next_value(&rest), &out->local) &&
+	       resp_integer(rest, &out->replicas);
+}
+
+static void replicas_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct core *core = &((struct client_conn *)f->owner)->worker->core;
+	struct replica_wait *r = replica_wait_of(req);
+	struct replica_counts now;
+	if (a->err || !replicas_read(a->bytes, &now)) {
+		replicas_end(req, a);
+		return;
+	}
+	bool enough = now.local >= r->wanted.local && now.replicas >= r->wanted.replicas;
+	if (enough || (r->until_us && core_now(core) >= r->until_us)) {
+		if (r->server == 0 || now.local < r->least.local) r->least.local = now.local;
+		if (r->server == 0 || now.replicas < r->least.replicas)
+			r->least.replicas = now.replicas;
+		r->server++;
+	}
+	replicas_ask(req);
+}
+
+/* The arguments of WAIT or WAITAOF. NULL, or what is wrong with them. */
+static const char *replicas_arguments(const struct command *cmd, struct replica_counts *wanted,
+				      int64_t *ms)
+{
+	const bool both = cmd->info->id == RESP_WAITAOF;
+	if ((both && !arg_integer(cmd->argv[1], &wanted->local)) ||
+	    !arg_integer(cmd->argv[1 + both], &wanted->replicas))
+		return "-ERR value is not an integer or out of range\r\n";
+	if (wanted->local < 0 || wanted->local > 1)
+		return "-ERR value is out of range, value must between 0 and 1\r\n";
+	if (both && wanted->replicas < 0) return "-ERR value is out of range, must be positive\r\n";
+	if (!arg_integer(cmd->argv[2 + both], ms) || *ms > INT32_MAX)
+		return "-ERR timeout is not an integer or out of range\r\n";
+	return *ms < 0 ? "-ERR timeout is negative\r\n" : NULL;
+}
+
+void client_await_replicas(struct client_conn *c, const struct route *entry,
+			   const struct command *cmd)
+{
+	struct core *core = &c->worker->core;
+	struct replica_wait r = { .entry = entry,
+				  .step_ms = REPLICAS_STEP_MS,
+				  .watches = c->guard != NULL };
+	uint32_t timeout_ms = entry->pool->spec->timeout_ms;
+	int64_t ms = 0;
+	const char *wrong = replicas_arguments(cmd, &r.wanted, &ms);
+	if (wrong) {
+		client_say(c, cmd->info, slice_of(wrong));
+		return;
+	}
+	if (timeout_ms && timeout_ms / 2 < r.step_ms) r.step_ms = 1 + timeout_ms / 2;
+	if (ms > 0 && ms < r.step_ms) r.step_ms = (uint32_t)ms;
+	if (ms > 0) r.until_us = core_now(core) + (uint64_t)ms * 1000;
+	guard_of(c);
+	struct request *req = client_request(c, entry, cmd, NULL);
+	c->holds |= HOLD_WALK;
+	req->bottom.reply = replicas_on_answer;
+	req->sent_buf = buf_get(&core->bufs, sizeof(r));
+	memcpy(req->sent_buf->data, &r, sizeof(r));
+	/* The client may have written to this server before it was ejected, or to its stand-in. */
+	const char *ejected = all_unlisted_server(entry->pool);
+	if (ejected) request_fail_later(core, req, ERR_TKO, ejected);
+	else replicas_ask(req);
+}

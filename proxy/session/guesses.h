@@ -1,0 +1,19 @@
+/* guesses.h - slows down clients that guess passwords.
+ *
+ * Each wrong password counts for a second. While many do, the next ones are answered only when a
+ * second is over: each connection can try one a second. Who knows his password never waits.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_SESSION_GUESSES_H
+#define TWINRING_PROXY_SESSION_GUESSES_H
+
+#include "proxy/session/client_state.h"
+
+/* Answer a wrong password: at once, or in client_tell_guess(). */
+void client_tell_wrong_password(struct client_conn *c, const struct route *entry,
+				const struct command *cmd, struct slice error);
+/* For HOLD_GUESSED. */
+void client_tell_guess(struct client_conn *c);
+
+#endif

@@ -1,0 +1,25 @@
+#include "proxy/session/holds.h"
+
+#include "proxy/session/replies.h"
+
+void client_hold(struct request *req)
+{
+	/* Only a client's own requests have a command, and the client may have gone. */
+	if (!req->cmd || !(req->flags & REQ_AWAITED)) return;
+	struct client_conn *c = req->bottom.owner;
+	c->holds |= HOLD_STEPS;
+}
+
+bool client_is_held(struct client_conn *c)
+{
+	if (c->in_flight > 0) return true;
+	c->holds &= (uint8_t)~HOLD_STEPS;
+	return c->holds & HOLD_WAITING;
+}
+
+void client_end_walk(struct request *req, const struct answer *a)
+{
+	struct client_conn *c = req->bottom.owner;
+	c->holds &= (uint8_t)~HOLD_WALK;
+	client_on_answer(&req->bottom, req, a);
+}

@@ -1,0 +1,398 @@
+#include "proxy/session/replies.h"
+
+#include "common/base/log.h"
+#include "common/net/net.h"
+#include "common/proto/redis/resp_commands.h"
+#include "proxy/core/inbuf.h"
+#include "proxy/core/sample.h"
+#include "proxy/core/trace.h"
+
+enum {
+	KEY_BYTES = 1024,	  /* a multi-key request counts at least this for each key */
+	REPLY_BITS_UNSURE = 13,	  /* a larger guess is given up after a few smaller replies  */
+	CLIENT_CHUNK = 4096 - 64, /* bytes of replies gathered in one piece, once there are many */
+	CLIENT_BIG_CHUNK = 16384 - 64,
+	SMALL_REPLY = 8192, /* bytes; smaller ones are let pass when memory is short */
+};
+
+/* The client does not read its replies. It may want to send all its requests first. */
+bool client_sends_ahead(const struct client_conn *c)
+{
+	const int both = CLIENT_PAUSED | CLIENT_BLOCKED;
+	if ((c->flags & (both | CLIENT_CLOSING | CLIENT_DEAD)) != both) return false;
+	return !c->ahead || c->ahead->bytes < worker_limits(c->worker)->client_input_max_bytes;
+}
+
+/* Watch the socket for what the flags allow. */
+void client_watch(struct client_conn *c)
+{
+	bool read = !(c->flags & (CLIENT_PAUSED | CLIENT_CLOSING)) || (c->flags & CLIENT_LINGER) ||
+		    client_sends_ahead(c) || c->waiter; /* which may go at any time: IO_END */
+	short want = c->flags & CLIENT_BLOCKED ? IO_WRITE : IO_NONE;
+	io_watch_set(&c->watch, read ? want | IO_READ | IO_EDGE : want);
+}
+
+/* --- the order of requests ----------------------------------------------------------------- */
+
+static struct request *client_oldest(const struct client_conn *c)
+{
+	return c->last ? c->last->client_next : NULL;
+}
+
+static void client_pop(struct client_conn *c)
+{
+	struct request *oldest = c->last->client_next;
+	if (oldest == c->last) c->last = NULL;
+	else c->last->client_next = oldest->client_next;
+}
+
+/* --- replies ------------------------------------------------------------------------------- */
+
+size_t client_chunk(const struct outq *q)
+{
+	return q->bytes == 0		 ? BUF_SMALL
+	       : q->bytes < CLIENT_CHUNK ? CLIENT_CHUNK
+					 : CLIENT_BIG_CHUNK;
+}
+
+/* Memory is short although clients are paused: send an error instead of a large reply. A client
+ * with no other replies waiting may use a quarter more. */
+inline bool client_is_over_limit(const struct client_conn *c, size_t n)
+{
+	bool more = c->out.bytes + c->held > SMALL_REPLY;
+	return n >= SMALL_REPLY &&
+	       core_is_short(&c->worker->core, 0, more ? SHORTAGE_ALL : SHORTAGE_ALL + 1);
+}
+
+/* memcached's flag q: misses of reads and successes of writes are not sent. */
+static bool client_is_quiet(const struct request *req, const struct answer *a)
+{
+	if (req->flags & REQ_NOREPLY) return true;
+	bool reads = req->info->access == OP_READ;
+	if (a->err) return reads && req->pool->spec->on_error == ON_ERROR_MISS;
+	return a->kind == (reads ? REPLY_MISS : REPLY_HIT);
+}
+
+/* Write the reply into `q`: the client's output if it is this request's turn, else the request's
+ * own. */
+static void client_write_answer(struct client_conn *c, struct request *req, const struct answer *a,
+				struct outq *q)
+{
+	struct core *core = &c->worker->core;
+	if ((req->flags & (REQ_NOREPLY | REQ_QUIET)) && client_is_quiet(req, a)) return;
+	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
+	/* A long read checks the limit itself, because an error has to end it. */
+	enum err e = client_is_over_limit(c, n) && !c->long_read ? ERR_NOMEM : a->err;
+	/* It is sent in this turn. Otherwise it waits for earlier replies, or for the client to
+	 * read. */
+	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);
+	if (e) {
+		if ((c->session.apart & APART_BINARY) &&
+		    a->chain) { /* memcached/binary.c has written the error */
+			outq_move(&core->bufs, q, a->chain, client_chunk(q));
+			return;
+		}
+		scratch_clear(&core->text);
+		req->pool->codec->encode_failure(req->info, e, a->server, req->pool->spec->on_error,
+						 req->key_count, &core->text);
+		outq_copy(&core->bufs, q, core->text.p, core->text.n, client_chunk(q));
+	} else if (a->chain) {
+		outq_move(&core->bufs, q, a->chain, client_chunk(q));
+		if (!leaves) outq_settle(&core->bufs, q, client_chunk(q));
+	} else {
+		bool refer = n >= BUF_REF_MIN && a->buf && (leaves || buf_is_fair(a->buf, n));
+		outq_put(&core->bufs, q, refer ? a->buf : NULL, a->bytes,
+			 q == &c->out ? client_chunk(q) : n);
+	}
+}
+
+/* The reply has to wait for earlier ones. */
+static void client_hold_answer(struct client_conn *c, struct request *req, const struct answer *a)
+{
+	bool whole = !a->err && !a->chain && !(req->flags & (REQ_NOREPLY | REQ_QUIET));
+	if (whole && a->bytes.n > 0 && a->bytes.n <= sizeof(req->short_reply)) {
+		copy_short(req->short_reply, a->bytes.p, a->bytes.n);
+		req->short_reply_n = (uint8_t)a->bytes.n;
+	} else {
+		client_write_answer(c, req, a, &req->out);
+	}
+}
+
+static __attribute__((cold, noinline)) void
+client_note_slow(const struct client_conn *c, const struct request *req, const struct answer *a)
+{
+	struct net_addr peer = { .len = sizeof(peer.ss) };
+	const struct session_names *names = c->session.names;
+	if (io_peer_addr(io_watch_fd(&c->watch), (struct sockaddr *)&peer.ss, &peer.len) != 0)
+		peer.len = 0;
+	request_note_slow(&c->worker->core, req, a, &peer, names ? names->name : NULL);
+}
+
+/* Guess how large the next replies will be. The guess grows at once and shrinks slowly, as a client
+ * that asked for large values may do so again. Errors of the proxy do not count. */
+static void client_learn_size(struct client_conn *c, const struct answer *a, size_t keys)
+{
+	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
+	if (keys > 1 && n < keys * KEY_BYTES) n = keys * KEY_BYTES;
+	uint8_t bits = (uint8_t)(64 - __builtin_clzll(n | 1));
+	if (bits == c->reply_bits) return;
+	if (bits > c->reply_bits) {
+		uint8_t *large = &c->worker->large_bits[c->listener];
+		c->reply_bits = bits;
+		if (bits > FIRST_BITS && bits > *large) *large = bits;
+	} else if (c->reply_bits > REPLY_BITS_UNSURE) {
+		c->reply_bits = (uint8_t)((c->reply_bits + 3 * REPLY_BITS_UNSURE) / 4);
+	} else if ((core_random(&c->worker->core) & 7) == 0) {
+		c->reply_bits--;
+	}
+}
+
+static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
+							struct pool_slot *slot, enum err e)
+{
+	metric_add(&slot->m[POOL_forward_error], 1);
+	/* The server was down or not in the pool when HELLO 3 was accepted. On its next connection
+	 * the client is refused, and can use RESP2. */
+	if (e == ERR_NO_RESP3) client_stop_reading(c);
+}
+
+static void client_count_answer(struct client_conn *c, const struct request *req,
+				const struct answer *a)
+{
+	struct pool_slot *slot = client_pool_slot(c, req->pool);
+	uint64_t took_us = core_now(&c->worker->core) - req->start_us;
+	if (took_us >= c->worker->core.inspection.slow_us) client_note_slow(c, req, a);
+	hist_record(&slot->latency, took_us);
+	if (a->err) client_on_failure(c, slot, a->err);
+	else client_learn_size(c, a, req->key_count);
+	if (req->info->access != OP_READ || a->kind == REPLY_ERROR) return;
+	if (a->kind == REPLY_MISS) metric_add(&slot->m[POOL_misses], 1);
+	else metric_add(&slot->m[POOL_hits], a->hits ? a->hits : 1);
+}
+
+/* Replies whose turn has come, because the one before was just written. */
+static void client_write_ready(struct client_conn *c)
+{
+	struct request *req;
+	while ((req = client_oldest(c)) && (req->flags & REQ_DONE)) {
+		client_pop(c);
+		c->held -= req->out.bytes + sizeof(*req);
+		if (req->short_reply_n > 0)
+			outq_copy(&c->worker->core.bufs, &c->out, req->short_reply,
+				  req->short_reply_n, client_chunk(&c->out));
+		else outq_move(&c->worker->core.bufs, &c->out, &req->out, client_chunk(&c->out));
+		request_drop(&c->worker->core, req);
+	}
+}
+
+/* The bottom frame of every request of a client. */
+void client_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct client_conn *c = f->owner;
+	c->in_flight--;
+	client_count_answer(c, req, a);
+	if (client_oldest(c) == req) {
+		client_write_answer(c, req, a, &c->out);
+		client_pop(c);
+		request_drop(&c->worker->core, req);
+		client_write_ready(c);
+	} else {
+		client_hold_answer(c, req, a);
+		req->flags |= REQ_DONE;
+		/* The reply may wait long for its turn. Until then the request must not keep an old
+		 * topology in use. */
+		if (!(req->flags & REQ_QUEUED)) request_leave_view(req);
+		c->held += req->out.bytes + sizeof(*req);
+	}
+	client_mark_dirty(c);
+}
+
+void client_say(struct client_conn *c, const struct op_info *info, struct slice text)
+{
+	if (!(c->session.muted & MUTED)) client_push_text(c, info, text);
+}
+
+void client_push_text(struct client_conn *c, const struct op_info *info, struct slice text)
+{
+	struct core *core = &c->worker->core;
+	if (text.n == 0) return;
+	if (!c->last) {
+		outq_copy(&core->bufs, &c->out, text.p, text.n, client_chunk(&c->out));
+	} else {
+		struct request *req = request_new(core, info);
+		req->flags |= REQ_DONE;
+		outq_copy(&core->bufs, &req->out, text.p, text.n, text.n);
+		c->held += text.n + sizeof(*req);
+		client_push(c, req);
+	}
+	client_mark_dirty(c);
+}
+
+/* Where a message goes with RESP3, which may come between any two replies, but not in front of the
+ * one that confirms the subscription. */
+static struct outq *client_message_queue(struct client_conn *c)
+{
+	struct outq *q = &c->out;
+	struct request *req = client_oldest(c);
+	for (; req; req = req == c->last ? NULL : req->client_next)
+		if (req->info->local == LOCAL_SUBSCRIBE) q = &req->out;
+	return q;
+}
+
+static void client_put_message(struct client_conn *c, struct outq *q, struct slice message,
+			       struct buf *in)
+{
+	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);
+	bool refer = leaves || buf_is_fair(in, message.n);
+	outq_put(&c->worker->core.bufs, q, refer ? in : NULL, message, client_chunk(q));
+}
+
+void client_pass_message(struct client_conn *c, struct slice message, struct buf *in)
+{
+	struct core *core = &c->worker->core;
+	if (c->flags & CLIENT_CLOSING) return;
+	client_count(c, POOL_messages, 1);
+	size_t unread = c->out.bytes + c->held; /* without this one, which may be large */
+	if (c->session.resp == 3) {
+		struct outq *q = client_message_queue(c);
+		outq_copy(&core->bufs, q, ">", 1, client_chunk(q));
+		client_put_message(c, q, (struct slice){ message.p + 1, message.n - 1 }, in);
+		if (q != &c->out) c->held += message.n;
+	} else if (!c->last) {
+		client_put_message(c, &c->out, message, in);
+	} else {
+		client_push_text(c, c->last->info, message);
+	}
+	client_mark_dirty(c);
+	if (unread <= worker_limits(c->worker)->client_output_max_bytes &&
+	    !client_is_over_limit(c, unread))
+		return;
+	log_warn("client %u closed: it has subscribed, and does not read %zu bytes of messages",
+		 c->id, unread);
+	client_count(c, POOL_subscribers_closed, 1);
+	client_close(c);
+}
+
+/* --- closing ------------------------------------------------------------------------------- */
+
+static void client_free(struct garbage *g)
+{
+	struct client_conn *c =
+	    (struct client_conn *)((char *)g - offsetof(struct client_conn, garbage));
+	freelist_put(&c->worker->client_pool, c);
+}
+
+static void client_forget_requests(struct client_conn *c)
+{
+	while (c->last) {
+		struct request *req = client_oldest(c);
+		client_pop(c);
+		request_drop(&c->worker->core, req);
+	}
+}
+
+static void client_forget_input(struct client_conn *c)
+{
+	if (c->in) buf_unref(c->in);
+	c->in = NULL;
+	ahead_drop(&c->worker->core, &c->ahead);
+}
+
+void client_close(struct client_conn *c)
+{
+	if (c->flags & CLIENT_DEAD) return;
+	struct worker *w = c->worker;
+	c->flags |= CLIENT_DEAD;
+	LIST_REMOVE(c, all);
+	io_watch_stop(&c->watch);
+	io_close(io_watch_fd(&c->watch));
+	w->hooks->end_commands(c);
+	client_forget_requests(c);
+	outq_clear(&c->worker->core.bufs, &c->out);
+	client_forget_input(c);
+	session_fini(&c->session);
+	const struct route *entry = worker_entry(w, c->listener);
+	if (entry) metric_sub(&client_pool_slot(c, entry->pool)->m[POOL_client_connections], 1);
+	w->entry_clients[c->listener]--;
+	__atomic_sub_fetch(&w->shared->listener_clients[c->home], 1, __ATOMIC_RELAXED);
+	__atomic_sub_fetch(&w->client_count, 1, __ATOMIC_RELAXED);
+	/* It may stand in a list of this turn; clients_flush() passes it over. */
+	core_discard(&c->worker->core, &c->garbage, client_free);
+}
+
+void client_stop_reading(struct client_conn *c)
+{
+	c->worker->hooks->end_wait(c);
+	c->flags |= CLIENT_CLOSING;
+	client_forget_input(c);
+	c->skip = 0;
+	client_watch(c);
+	client_mark_dirty(c);
+}
+
+/* --- requests ------------------------------------------------------------------------------ */
+
+/* Sample the keys of this request, or trace it, if it is one of the few that are chosen. */
+__attribute__((cold, noinline)) void client_inspect(struct client_conn *c, struct request *req)
+{
+	char name[NET_NAME_MAX];
+	request_sample(&c->worker->core, req);
+	if (!c->worker->core.inspection.traces) return;
+	net_peer_name(io_watch_fd(&c->watch), name);
+	c->traced |= trace_begin(&c->worker->core, req, c->id, name);
+}
+
+void client_look_again(struct client_conn *c)
+{
+	client_mark_dirty(c);
+}
+
+void client_pause(struct client_conn *c)
+{
+	c->flags |= CLIENT_PAUSED;
+	client_count(c, POOL_paused, 1);
+	client_watch(c);
+	if (c->waiter) io_watch_again(&c->watch); /* its end may have been told already */
+}
+
+void client_enter(struct client_conn *c, uint16_t listener)
+{
+	struct worker *w = c->worker;
+	const struct route *from = worker_entry(w, c->listener), *to = worker_entry(w, listener);
+	if (from) metric_sub(&client_pool_slot(c, from->pool)->m[POOL_client_connections], 1);
+	if (to) metric_add(&client_pool_slot(c, to->pool)->m[POOL_client_connections], 1);
+	w->entry_clients[c->listener]--;
+	w->entry_clients[listener]++;
+	c->listener = listener;
+	/* What it has sent already is for the new pool: parse it anew. */
+	client_pause(c);
+	client_mark_dirty(c);
+}
+
+__attribute__((cold)) void client_refuse(struct client_conn *c, const struct route *entry,
+					 enum parse_result r, const struct command *cmd,
+					 size_t skip)
+{
+	if (entry) {
+		metric_add(&client_pool_slot(c, entry->pool)->m[POOL_client_protocol_err], 1);
+		metric_add(&client_pool_slot(c, entry->pool)->m[POOL_client_err], 1);
+	}
+	if (!(c->session.apart & APART_BINARY))
+		log_debug("client %u: %.*s", c->id, cmd->error.n > 2 ? (int)cmd->error.n - 2 : 0,
+			  cmd->error.p);
+	if (entry && cmd->head.n > 0) {
+		struct request *req = client_request(c, entry, cmd, NULL);
+		req->flags |= REQ_NOREPLY;
+		route_send(entry, req);
+	}
+	if (!(cmd->flags & CMD_NOREPLY)) client_say(c, cmd->info, cmd->error);
+	if (r == PARSE_SKIP) c->skip = (uint32_t)skip;
+	if (r == PARSE_FATAL) client_stop_reading(c);
+}
+
+void worker_look_at_paused(struct worker *w)
+{
+	struct client_conn *c;
+	LIST_FOREACH (c, &w->clients, all)
+		if (c->flags & CLIENT_PAUSED) client_look_again(c);
+}

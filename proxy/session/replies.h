@@ -1,0 +1,104 @@
+/* replies.h - keeps the replies of a client in order; pauses and closes clients.
+ *
+ * The commands of redis/ and memcached/ answer through these functions. A client's requests form a
+ * ring in the order in which they came. A reply that comes early waits in its request.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_SESSION_REPLIES_H
+#define TWINRING_PROXY_SESSION_REPLIES_H
+
+#include "proxy/session/client_state.h"
+
+enum {
+	FIRST_BITS = 16, /* 16 requests, until a reply shows how large they are       */
+};
+
+/* A reply that the proxy makes itself, in its place among the others. */
+void client_say(struct client_conn *c, const struct op_info *info, struct slice text);
+/* The same for what CLIENT REPLY OFF does not hold back: messages, and what confirms SUBSCRIBE. */
+void client_push_text(struct client_conn *c, const struct op_info *info, struct slice text);
+/* A message of a channel, as a server has sent it with RESP2. Closes a client that reads too
+ * slowly. `in`: as for answer.buf. */
+void client_pass_message(struct client_conn *c, struct slice message, struct buf *in);
+/* The bottom frame of every request of a client. */
+void client_on_answer(struct frame *f, struct request *req, const struct answer *a);
+/* A request that the codec refused: say why. `entry` may be NULL. */
+void client_refuse(struct client_conn *c, const struct route *entry, enum parse_result r,
+		   const struct command *cmd, size_t skip);
+/* Memory is too short for a reply of `n` bytes. */
+bool client_is_over_limit(const struct client_conn *c, size_t n);
+/* How many bytes of replies are gathered in one piece of this queue. */
+size_t client_chunk(const struct outq *q);
+
+/* Its requests go to the pool of this listener from now on. */
+void client_enter(struct client_conn *c, uint16_t listener);
+/* Read no more requests, until the end of a turn finds that the client may go on. */
+void client_pause(struct client_conn *c);
+/* Take no more requests, and close when all is answered. */
+void client_stop_reading(struct client_conn *c);
+/* Close now; what is in flight is answered to nobody. */
+void client_close(struct client_conn *c);
+/* Check at the end of this turn whether the client can be read again. */
+void client_look_again(struct client_conn *c);
+/* At the end of this turn see whether clients can be read again that had to wait. */
+void worker_look_at_paused(struct worker *w);
+/* Watches the socket for what the client's flags allow. */
+void client_watch(struct client_conn *c);
+/* True if the client reads no replies and may want to send all its requests first. */
+bool client_sends_ahead(const struct client_conn *c);
+/* For client_request(): samples or traces the request. */
+void client_inspect(struct client_conn *c, struct request *req) __attribute__((cold));
+
+static inline void client_mark_dirty(struct client_conn *c)
+{
+	if (c->flags & (CLIENT_DIRTY | CLIENT_CORKED | CLIENT_DEAD)) return;
+	c->flags |= CLIENT_DIRTY;
+	c->dirty_next = c->worker->output.dirty;
+	c->worker->output.dirty = c;
+}
+
+static inline void client_push(struct client_conn *c, struct request *req)
+{
+	if (c->last) {
+		req->client_next = c->last->client_next;
+		c->last->client_next = req;
+	} else {
+		req->client_next = req;
+	}
+	c->last = req;
+}
+
+/* A request for servers, in its place among the others. The caller sends it. Inline: that saves 1 %
+ * of the instructions at pipeline 16. */
+static inline __attribute__((always_inline)) struct request *
+client_request(struct client_conn *c, const struct route *entry, const struct command *cmd,
+	       struct buf *in)
+{
+	struct request *req = request_new(&c->worker->core, cmd->info);
+	req->bottom = (struct frame){ .reply = client_on_answer, .owner = c };
+	req->pool = entry->pool;
+	req->view = c->worker->core.view;
+	req->view->refs++;
+	req->start_us = core_now(&c->worker->core);
+	req->key = cmd->key;
+	req->head = cmd->head;
+	req->body = cmd->body;
+	req->cmd = cmd;
+	req->in = in;
+	req->key_count = cmd->key_count;
+	req->lane = c->id;
+	req->via.dialect = c->session.resp;
+	if (cmd->flags | c->session.muted) {
+		if (cmd->flags & CMD_NOREPLY || c->session.muted & MUTED) req->flags |= REQ_NOREPLY;
+		if (cmd->flags & CMD_QUIET) req->flags |= REQ_QUIET;
+		if (cmd->flags & CMD_ECHOES) c->worker->hooks->keep_miss(c, req);
+	}
+	client_push(c, req);
+	c->in_flight++;
+	if (!cmd->info->keep_sent) request_keep_key(req);
+	if (c->worker->core.inspection.is_due) client_inspect(c, req);
+	return req;
+}
+
+#endif

@@ -1,0 +1,155 @@
+/* worker_state.h - what a worker keeps for its clients. worker/worker.h has its thread and its
+ * loop.
+ *
+ * Threads:   the worker's own, but for what is marked as atomic or shared.
+ * Ownership: the main thread's, from worker_start() to workers_join().
+ */
+#ifndef TWINRING_PROXY_SESSION_WORKER_STATE_H
+#define TWINRING_PROXY_SESSION_WORKER_STATE_H
+
+#include <stdint.h>
+
+#include "common/net/mailbox.h"
+#include "proxy/server/destination.h"
+#include "proxy/snapshot/snapshot.h"
+
+/* For core_is_short(): worker/memory.h says who may use how much. */
+enum {
+	SHORTAGE_QUARTERS = 3, /* of memory_max, for large requests that are not whole yet */
+	SHORTAGE_ALL = 4,
+};
+
+enum { LINE_BUCKETS = 256 };
+
+enum worker_mail {
+	WORKER_CLIENT,	 /* fd, number: listener                                       */
+	WORKER_SNAPSHOT, /* p: struct snapshot, one reference                          */
+	WORKER_MOVED,	 /* p: struct moved_client, the receiver's                     */
+	WORKER_DRAIN,	 /* finish what clients have sent, then close them             */
+	WORKER_LEAVE,	 /* the same, but clients go to another process: process/takeover.c    */
+	WORKER_TRACE,	 /* p: struct trace, one reference                             */
+	WORKER_TOUR,	 /* p: struct tour, the receiver's: redis/client_commands.c           */
+	WORKER_REPLAY,	 /* p: struct spool_batch: send it, and give it back           */
+	WORKER_TKO,	 /* id: index of a destination; number: as of MAIN_TKO         */
+	WORKER_STOP,	 /* close what is left and end the thread                      */
+};
+
+/* Shared by all workers, made by main before they start, constant but where noted. */
+struct worker_shared {
+	uint32_t threads;
+	struct worker **workers; /* [threads]; for their mailboxes, once there are clients */
+	struct stats *stats;
+	struct mailbox *main;
+	uint32_t *listener_clients;	  /* [LISTENERS_MAX], atomic: open clients */
+	uint64_t started_us;		  /* wall clock */
+	const char *client_name;	  /* of our connections to servers; NULL: none */
+	uint64_t lease_until_us;	  /* atomic; clock_boot_us(); 0: never granted */
+	struct spool *spool;		  /* deletes for servers that are down; or NULL */
+	struct mcrouter_history *history; /* NULL: the program is not called mcrouter */
+	uint64_t config_tried_s;	  /* atomic; wall clock: the last reload; 0: none */
+	uint64_t config_failures;	  /* atomic: reloads that were refused */
+};
+
+struct client_conn;
+
+/* What session/ needs of the commands, which lie above it. */
+struct client_hooks {
+	/* Ends the client's BLPOP or its like, if there is one. */
+	void (*end_wait)(struct client_conn *c);
+	/* The client is closed: frees what any command keeps for it. */
+	void (*end_commands)(struct client_conn *c);
+	/* CMD_ECHOES: prepares the miss that stands for a failure of this request. */
+	void (*keep_miss)(struct client_conn *c, struct request *req);
+};
+
+/* session/replies.c and worker/client.c: clients that have replies to send. */
+struct worker_output {
+	struct client_conn *dirty;  /* are flushed at the end of this turn */
+	struct client_conn *corked; /* may wait for more replies */
+	struct io_timer cork_timer;
+};
+
+/* redis/blocking.c: clients that wait for an element. */
+struct worker_waits {
+	LIST_HEAD(, wait_line) lines[LINE_BUCKETS]; /* by their first key */
+	LIST_HEAD(, put_back) put_backs;
+	uint32_t takes; /* requests that may bring an element, or put one back */
+};
+
+/* redis/watch.c: clients that watch keys. */
+struct worker_watches {
+	struct guard *guards[OWN_LANES]; /* by own lane; NULL: the lane is free */
+	uint32_t next_guard;		 /* whose lane is taken next, when none is free */
+};
+
+/* redis/pubsub.c */
+struct worker_pubsub {
+	LIST_HEAD(, hub) hubs; /* one for each pool that has subscribers */
+};
+
+/* redis/pause.c */
+struct worker_pauses {
+	LIST_HEAD(, pause) list; /* one for each pool under CLIENT PAUSE */
+};
+
+/* worker/memory.c: while memory_max is reached. */
+struct worker_shortage {
+	struct io_timer timer; /* runs while clients wait for memory */
+	uint32_t told_s;       /* when the log last said that memory is short */
+};
+
+struct worker {
+	struct core core;
+	struct worker_shared *shared;
+	const struct client_hooks *hooks;
+	struct mailbox mail;
+	LIST_HEAD(, client_conn) clients;
+	struct freelist client_pool;
+	struct worker_output output;
+	struct worker_waits waits;
+	struct worker_watches watches;
+	struct worker_pubsub pubsub;
+	struct worker_pauses pauses;
+	struct worker_shortage shortage;
+	struct io_timer second;
+	uint32_t client_count; /* atomic: main reads it to choose a worker */
+	uint32_t next_client_id;
+	uint32_t entry_clients[LISTENERS_MAX];	/* this worker's, by listener */
+	struct pool_slot *slots[LISTENERS_MAX]; /* metrics of the listener's pool; NULL: none */
+	/* The largest replies of the last seconds had up to 2^this bytes; 0: they were small. New
+	 * clients begin with so few requests at a time that others do not wait long behind them. */
+	uint8_t large_bits[LISTENERS_MAX];
+	/* How clients of a listener speak, also when it leads nowhere any more. */
+	const struct codec *codecs[LISTENERS_MAX];
+	struct codec_limits limits[LISTENERS_MAX]; /* the pool's, and meta_find_out()'s */
+	bool meta_waits;			   /* clients are paused until servers answer */
+	uint64_t adopted_serial;  /* atomic: the snapshot that new requests are routed by */
+	uint32_t wrong_passwords; /* of late: guesses.c */
+	bool draining, leaving, stopping;
+	bool drained; /* main was told */
+	pthread_t thread;
+};
+
+/* Whose core this is. */
+static inline struct worker *worker_of(struct core *core)
+{
+	return (struct worker *)((char *)core - offsetof(struct worker, core));
+}
+
+/* Of the newest snapshot. */
+static inline const struct proxy_spec *worker_limits(const struct worker *w)
+{
+	return &w->core.view->snapshot->limits;
+}
+
+/* Where requests from a listener go now; NULL: nowhere any more. */
+static inline const struct route *worker_entry(const struct worker *w, uint16_t listener)
+{
+	const struct snapshot *s = w->core.view ? w->core.view->snapshot : NULL;
+	return s && listener < s->entry_count ? s->entries[listener] : NULL;
+}
+
+/* Set `codecs` and `limits` to what the snapshot says. */
+void worker_set_codecs(struct worker *w, const struct snapshot *s);
+
+#endif

@@ -1,0 +1,118 @@
+#include "proxy/worker/dispatch.h"
+
+#include "common/proto/redis/resp_commands.h"
+#include "proxy/memcached/local.h"
+#include "proxy/redis/blocking.h"
+#include "proxy/redis/client_commands.h"
+#include "proxy/redis/hello.h"
+#include "proxy/redis/inquiry.h"
+#include "proxy/redis/keys.h"
+#include "proxy/redis/leaves.h"
+#include "proxy/redis/local.h"
+#include "proxy/redis/prefix.h"
+#include "proxy/redis/pubsub.h"
+#include "proxy/redis/queued.h"
+#include "proxy/redis/scan.h"
+#include "proxy/redis/select.h"
+#include "proxy/redis/transaction.h"
+#include "proxy/redis/wait_replicas.h"
+#include "proxy/redis/watch.h"
+#include "proxy/session/guesses.h"
+#include "proxy/session/local.h"
+#include "proxy/session/replies.h"
+
+/* Channels belong to all databases, so they are those of the pool that the client came to. */
+static void answer_channels(struct client_conn *c, const struct command *cmd)
+{
+	const struct route *home = worker_entry(c->worker, c->home);
+	if (!home) client_say(c, cmd->info, SLICE("-ERR the pool of this client was removed\r\n"));
+	else if (cmd->info->local == LOCAL_SUBSCRIBE) client_subscribe(c, home, cmd);
+	else client_publish(c, home, cmd);
+}
+
+void client_answer_nowhere(struct client_conn *c, const struct codec *codec,
+			   const struct command *cmd)
+{
+	struct core *core = &c->worker->core;
+	const bool redis = codec->protocol == PROTOCOL_REDIS;
+	client_spoil_transaction(c);
+	if (redis && (cmd->info->id == RESP_EXEC || cmd->info->id == RESP_DISCARD))
+		client_end_transaction(c);
+	scratch_clear(&core->text);
+	scratch_printf(&core->text, "%s%s\r\n", redis ? "-ERR " : "SERVER_ERROR ",
+		       client_no_pool(c));
+	if (!(cmd->flags & (CMD_NOREPLY | CMD_CLOSE)))
+		client_say(c, cmd->info, scratch_slice(&core->text));
+	if (cmd->flags & CMD_CLOSE) client_stop_reading(c);
+}
+
+bool client_answer_in_state(struct client_conn *c, const struct route *entry,
+			    const struct command *cmd)
+{
+	struct session *s = &c->session;
+	if (entry->pool->codec->protocol != PROTOCOL_REDIS) return false;
+	session_count_muted(s);
+	if (s->subscribed && client_answer_subscribed(c, cmd)) return true;
+	if (!s->in_transaction) return client_answer_prefixed(c, entry, cmd);
+	if (cmd->info->id == RESP_QUIT || cmd->info->id == RESP_RESET) {
+		client_end_transaction(c);
+		client_answer_local(c, entry, cmd);
+	} else {
+		client_answer_transaction(c, entry, cmd);
+	}
+	return true;
+}
+
+/* The reply is in core.text. */
+static enum local_result ask_local_redis(struct client_conn *c, const struct route *entry,
+					 const struct command *cmd)
+{
+	struct local_env env = client_begin_local(c, entry);
+	return local_redis(&env, cmd, &c->worker->core.text);
+}
+
+void client_answer_local(struct client_conn *c, const struct route *entry,
+			 const struct command *cmd)
+{
+	struct core *core = &c->worker->core;
+	const bool redis = entry->pool->codec->protocol == PROTOCOL_REDIS;
+	if (redis && client_refuses_behind_route(c, entry, cmd)) return;
+	switch (redis ? cmd->info->local : 0) {
+	case LOCAL_TRANSACTION: client_answer_transaction(c, entry, cmd); return;
+	case LOCAL_WAIT: client_wait(c, entry, cmd); return;
+	case LOCAL_REPLICAS: client_await_replicas(c, entry, cmd); return;
+	case LOCAL_SCAN: answer_scan(c, entry, cmd); return;
+	case LOCAL_KEYS: client_answer_keys(c, entry, cmd); return;
+	case LOCAL_SUBSCRIBE:
+	case LOCAL_PUBLISH: answer_channels(c, cmd); return;
+	case LOCAL_SELECT: answer_select(c, cmd); return;
+	case LOCAL_CLIENT_TOUR: client_begin_tour(c, entry, cmd); return;
+	case LOCAL_AUTH: entry = client_home(c, entry); break;
+	case LOCAL_HELLO:
+		if (client_refuses_hello(c, cmd)) return;
+		entry = client_home(c, entry);
+		break;
+	case LOCAL_RESET:
+		client_select(c, 0);
+		entry = client_home(c, entry);
+		client_end_subscriptions(c);
+		client_end_guard(c);
+		break;
+	default: break; /* local_redis() or local_mc() answers */
+	}
+	enum local_result r =
+	    redis ? ask_local_redis(c, entry, cmd) : client_ask_local_mc(c, entry, cmd);
+	if (r == LOCAL_ASK && inquiry_begin(c, entry, cmd, scratch_slice(&core->text))) return;
+	if (r == LOCAL_WRONG_PASSWORD) {
+		client_tell_wrong_password(c, entry, cmd, scratch_slice(&core->text));
+		return;
+	}
+	/* Who logs in as somebody else may not be let into the pool that he has selected before. */
+	const bool enters =
+	    redis && (cmd->info->local == LOCAL_AUTH || cmd->info->local == LOCAL_HELLO);
+	const char *wrong =
+	    enters && c->session.database != 0 ? client_select(c, c->session.database) : NULL;
+	if (wrong) client_say(c, cmd->info, slice_of(wrong));
+	else if (!(cmd->flags & CMD_NOREPLY)) client_say(c, cmd->info, scratch_slice(&core->text));
+	if (wrong || r == LOCAL_CLOSE) client_stop_reading(c);
+}

@@ -1,0 +1,28 @@
+/* handover.h - passes clients to a new process, and takes them from an old one: process/takeover.c.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_WORKER_HANDOVER_H
+#define TWINRING_PROXY_WORKER_HANDOVER_H
+
+#include "proxy/session/client_state.h"
+
+/* A client without a request under way. */
+struct moved_client {
+	int fd;
+	uint16_t listener;
+	struct session session;
+	char *user; /* the name of session.user, or NULL                */
+	uint32_t n; /* bytes of its next request that have come already */
+	char bytes[];
+};
+
+/* For the end of a turn: every client that can go is closed here and posted to main (MAIN_MOVED).
+ * From the others no new requests are read. */
+void clients_leave(struct worker *w);
+/* Such a client goes on here. Takes it. */
+void client_arrive(struct worker *w, struct moved_client *m);
+/* Also closes its socket. Sets *m to NULL. */
+void moved_client_free(struct moved_client **m);
+
+#endif

@@ -1,0 +1,13 @@
+/* timeouts.h - when a client has taken too long to send, to read, or to leave.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_WORKER_TIMEOUTS_H
+#define TWINRING_PROXY_WORKER_TIMEOUTS_H
+
+#include "proxy/session/client_state.h"
+
+/* True: the caller is to close it, and the log says why. */
+bool client_is_overdue(struct client_conn *c, uint32_t now_s);
+
+#endif
