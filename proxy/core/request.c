@@ -45,10 +45,24 @@ void request_leave_view(struct request *req)
 	if (view) view_unref(view);
 }
 
+void *request_new_state(struct request *req, size_t size, void (*fini)(struct request_state *))
+{
+	assert(!req->state);
+	req->state = xcalloc(1, size);
+	req->state->fini = fini;
+	return req->state;
+}
+
+static __attribute__((cold, noinline)) void request_free_state(struct request_state *state)
+{
+	if (state->fini) state->fini(state);
+	free(state);
+}
+
 static void request_free(struct core *core, struct request *req)
 {
 	if (req->sent_buf) buf_unref(req->sent_buf);
-	if (req->state) req->state->free(req->state);
+	if (req->state) request_free_state(req->state);
 	if (req->out.head) outq_clear(&core->bufs, &req->out);
 	struct snapshot_view *view = req->view;
 	freelist_put(&core->requests, req);

@@ -104,9 +104,9 @@ static inline struct lane_choice lane_shared(uint8_t dialect)
 }
 
 /* What a command of several steps keeps with its request. This is the first field of the command's
- * own struct. `free` is called when the request is freed, also if its client has gone. */
+ * own struct. It is freed with the request, also if the client has gone. */
 struct request_state {
-	void (*free)(struct request_state *state);
+	void (*fini)(struct request_state *state); /* frees what it points to; or NULL */
 };
 
 /* Fields that a reply needs come first: with deep pipelines hundreds of requests are in flight, and
@@ -177,6 +177,9 @@ struct request *request_new_own(struct core *core, const struct op_info *info, s
 				struct slice head);
 /* A bottom frame for request_new_own() when the answer does not matter. */
 struct frame request_unheeded(struct core *core);
+
+/* Gives the request a zeroed struct of `size` bytes that begins with a struct request_state. */
+void *request_new_state(struct request *req, size_t size, void (*fini)(struct request_state *));
 
 /* Before route_send(): the request belongs to this pool, and keeps this view in use. */
 static inline void request_enter_view(struct request *req, const struct server_pool *pool,

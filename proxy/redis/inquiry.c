@@ -1,5 +1,6 @@
 #include "proxy/redis/inquiry.h"
 
+#include "proxy/redis/gather.h"
 #include "proxy/redis/info.h"
 #include "proxy/redis/leaves.h"
 #include "proxy/session/holds.h"
@@ -11,42 +12,38 @@ enum {
 	CONFIG_BYTES_MAX = 32 * 1024,
 };
 
-/* Append to what the request holds as its sent_buf. */
-static void keep(struct request *req, const void *p, size_t n)
-{
-	struct buf *b = req->sent_buf;
-	if (buf_room(b) < n) req->sent_buf = b = buf_grow(b, 2 * (b->len + n));
-	memcpy(b->data + b->len, p, n);
-	b->len += (uint32_t)n;
-}
-
 /* The proxy has made its part of the answer, and asks one server after the other for theirs. Those
- * that are down are left out. The request holds this as its sent_buf; behind it lie the command,
- * the proxy's part, and the servers' replies. */
+ * that are down are left out. */
 struct inquiry {
+	struct request_state base;
 	const struct route *entry;
 	uint32_t server; /* which one comes next */
-	uint32_t command_bytes, own_bytes;
+	struct buf *command, *own, *replies;
 };
+
+static void inquiry_fini(struct request_state *state)
+{
+	struct inquiry *s = (struct inquiry *)state;
+	buf_unref(s->command);
+	buf_unref(s->own);
+	buf_unref(s->replies);
+}
 
 static struct inquiry *inquiry_of(const struct request *req)
 {
-	return (struct inquiry *)req->sent_buf->data;
+	return (struct inquiry *)req->state;
 }
 
 static void inquiry_end(struct request *req)
 {
 	const struct client_conn *c = req->bottom.owner;
 	const struct inquiry *s = inquiry_of(req);
-	const char *command = (const char *)(s + 1), *own = command + s->command_bytes;
-	const char *replies = own + s->own_bytes;
 	struct scratch text = { 0 };
 	struct local_told told = {
 		.info = req->info,
 		.pool = req->pool->spec,
-		.own = { own, s->own_bytes },
-		.replies = { replies,
-			     (size_t)(req->sent_buf->data + req->sent_buf->len - replies) },
+		.own = buf_slice(s->own),
+		.replies = buf_slice(s->replies),
 		.resp = req->via.dialect,
 		/* Servers count the keys of all databases that are prefixes together. */
 		.database = c->session.prefix_bytes ? 0 : c->session.database,
@@ -60,7 +57,7 @@ static void inquiry_ask(struct request *req, const struct route *leaf)
 {
 	struct inquiry *s = inquiry_of(req);
 	req->top = &req->bottom;
-	req->head = (struct slice){ (const char *)(s + 1), s->command_bytes };
+	req->head = buf_slice(s->command);
 	req->deadline_us = 0; /* the pool's: another one would hold up, or blame, the server */
 	route_send(leaf, req);
 }
@@ -70,7 +67,7 @@ static void inquiry_on_answer(struct frame *f, struct request *req, const struct
 	struct core *core = &((struct client_conn *)f->owner)->worker->core;
 	size_t most = req->info->local == LOCAL_INFO ? INFO_BYTES_MAX : CONFIG_BYTES_MAX;
 	if (!a->err && a->kind != REPLY_ERROR && a->bytes.n <= most)
-		keep(req, a->bytes.p, a->bytes.n);
+		buf_append(&inquiry_of(req)->replies, a->bytes);
 	/* After a timeout it still stands in the queue of a connection, and can go nowhere else. */
 	bool over =
 	    req->flags & REQ_QUEUED || core_now(core) >= req->start_us + INQUIRY_MS * 1000ull;
@@ -84,19 +81,19 @@ bool inquiry_begin(struct client_conn *c, const struct route *entry, const struc
 		   struct slice own)
 {
 	struct core *core = &c->worker->core;
-	struct inquiry s = { .entry = entry,
-			     .command_bytes = (uint32_t)cmd->head.n,
-			     .own_bytes = (uint32_t)own.n };
-	const struct route *first = leaf_next_up(entry, core->view, &s.server);
+	uint32_t next = 0;
+	const struct route *first = leaf_next_up(entry, core->view, &next);
 	if (!first) return false;
 	struct request *req = client_request(c, entry, cmd, NULL);
 	c->holds |= HOLD_WALK; /* CONFIG SET must not overtake it */
 	req->bottom.reply = inquiry_on_answer;
 	req->body = (struct slice){ 0 };
-	req->sent_buf = buf_get(&core->bufs, sizeof(s) + cmd->head.n + own.n);
-	keep(req, &s, sizeof(s));
-	keep(req, cmd->head.p, cmd->head.n);
-	keep(req, own.p, own.n);
+	struct inquiry *s = request_new_state(req, sizeof(*s), inquiry_fini);
+	s->entry = entry;
+	s->server = next;
+	s->command = buf_of(&core->bufs, cmd->head);
+	s->own = buf_of(&core->bufs, own);
+	s->replies = buf_get(&core->bufs, BUF_SMALL);
 	inquiry_ask(req, first);
 	return true;
 }

@@ -4,20 +4,12 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_prefix.h"
+#include "proxy/redis/gather.h"
 #include "proxy/redis/leaves.h"
 #include "proxy/redis/scan.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
-
-/* Append to what the request holds as its sent_buf. */
-static void keep(struct request *req, const void *p, size_t n)
-{
-	struct buf *b = req->sent_buf;
-	if (buf_room(b) < n) req->sent_buf = b = buf_grow(b, 2 * (b->len + n));
-	memcpy(b->data + b->len, p, n);
-	b->len += (uint32_t)n;
-}
 
 /* --- KEYS and RANDOMKEY -------------------------------------------------------------------- */
 
@@ -31,25 +23,34 @@ enum {
 	KEYS_BYTES_MAX = 512 << 20,
 };
 
-/* The request holds it as its sent_buf. Behind it lie the command for the servers, and the keys
- * that they have told. */
 struct keys_walk {
+	struct request_state base;
+	struct buf *command; /* for the servers */
+	struct buf *keys;    /* that they have told */
 	const struct route *entry;
 	uint32_t server, server_count;
 	uint32_t left; /* how many are still to be asked */
 	uint32_t tries, starts;
-	uint32_t command_bytes;
 	uint32_t key_count;
 	bool twice;
 	/* For pages_ask(): */
 	const struct op_info *info; /* the client's command; NULL: servers get it as it is */
 	uint64_t cursor;	    /* the server's                                        */
+	struct buf *digests;	    /* of the keys that were counted; or NULL */
 	uint32_t slots;		    /* places for digests of keys: see count_key()         */
 };
 
 static struct keys_walk *keys_walk_of(const struct request *req)
 {
-	return (struct keys_walk *)req->sent_buf->data;
+	return (struct keys_walk *)req->state;
+}
+
+static void keys_walk_fini(struct request_state *state)
+{
+	struct keys_walk *w = (struct keys_walk *)state;
+	buf_unref(w->command);
+	buf_unref(w->keys);
+	if (w->digests) buf_unref(w->digests);
 }
 
 /* FLUSHDB also walks through the failover pools: they may have keys from an earlier ejection. */
@@ -75,7 +76,7 @@ static void keys_send(struct request *req, struct slice head)
 static void keys_ask(struct request *req)
 {
 	const struct keys_walk *w = keys_walk_of(req);
-	keys_send(req, (struct slice){ (const char *)(w + 1), w->command_bytes });
+	keys_send(req, buf_slice(w->command));
 }
 
 static int compare_slices(const void *a, const void *b)
@@ -109,8 +110,7 @@ static void keys_on_refusal(struct frame *f, struct request *req, const struct a
 static void keys_finish(struct request *req)
 {
 	const struct keys_walk *w = keys_walk_of(req);
-	size_t begin = sizeof(*w) + w->command_bytes;
-	struct slice told = { req->sent_buf->data + begin, req->sent_buf->len - begin };
+	struct slice told = buf_slice(w->keys);
 	struct scratch reply = { 0 };
 	if (req->info->id == RESP_KEYS) keys_put_reply(w, told, &reply);
 	else if (w->key_count > 0) scratch_puts(&reply, told);
@@ -131,8 +131,6 @@ static bool keys_refuse_flush(struct request *req, const struct route *entry)
 	const bool is_refused = plan.err || plan.refusal.n > 0;
 	if (is_refused) {
 		/* The walk is over: the answer goes straight to the client. */
-		buf_unref(req->sent_buf);
-		req->sent_buf = NULL;
 		req->bottom.reply = keys_on_refusal;
 		req->top = &req->bottom;
 		all_plan_refuses(&plan, req);
@@ -159,7 +157,7 @@ static void keys_begin(struct request *req, const struct route *entry)
 		request_fail_later(&c->worker->core, req, e, missing);
 		return;
 	}
-	req->sent_buf->len = (uint32_t)sizeof(*w) + w->command_bytes;
+	w->keys->len = 0;
 	w->key_count = w->tries = w->server = w->slots = 0;
 	w->cursor = 0;
 	w->twice = entry->pool->in_transition;
@@ -180,7 +178,7 @@ static void keep_short(struct request *req, struct slice key)
 {
 	struct scratch text = { 0 };
 	resp_put_short_key(&text, key, req->prefix_bytes);
-	keep(req, text.p, text.n);
+	buf_append(&keys_walk_of(req)->keys, scratch_slice(&text));
 	scratch_fini(&text);
 }
 
@@ -189,7 +187,7 @@ static bool keys_take(struct request *req, struct slice told)
 {
 	uint64_t count = 1;
 	size_t head;
-	if (req->sent_buf->len + told.n > KEYS_BYTES_MAX ||
+	if (keys_walk_of(req)->keys->len + told.n > KEYS_BYTES_MAX ||
 	    core_is_short(req->view->core, told.n, SHORTAGE_ALL))
 		return false;
 	if (req->info->id == RESP_KEYS && resp_array(told, &head, &count))
@@ -198,7 +196,7 @@ static bool keys_take(struct request *req, struct slice told)
 		struct slice key = resp_next_value(&told);
 		if (resp_is_nil(key) || resp_key_is_ours(resp_text(key))) continue;
 		if (req->prefix_bytes) keep_short(req, key);
-		else keep(req, key.p, key.n);
+		else buf_append(&keys_walk_of(req)->keys, key);
 		keys_walk_of(req)->key_count++;
 	}
 	return true;
@@ -251,16 +249,17 @@ static void keys_on_answer(struct frame *f, struct request *req, const struct an
 
 enum { SLOTS_MIN = 1024 };
 
-static uint64_t *slots_of(const struct request *req)
+_Static_assert(offsetof(struct buf, data) % sizeof(uint64_t) == 0, "a buf can hold digests");
+
+static uint64_t *slots_of(const struct buf *digests)
 {
-	size_t begin = sizeof(struct keys_walk) + keys_walk_of(req)->command_bytes;
-	return (uint64_t *)(req->sent_buf->data + (begin + 7) / 8 * 8);
+	return (uint64_t *)digests->data;
 }
 
 static void add_digest(struct request *req, uint64_t digest)
 {
 	struct keys_walk *w = keys_walk_of(req);
-	uint64_t *slots = slots_of(req), at = digest & (w->slots - 1);
+	uint64_t *slots = slots_of(w->digests), at = digest & (w->slots - 1);
 	while (slots[at] && slots[at] != digest) at = (at + 1) & (w->slots - 1);
 	w->key_count += !slots[at];
 	slots[at] = digest;
@@ -269,23 +268,19 @@ static void add_digest(struct request *req, uint64_t digest)
 /* Twice as many slots. False: there is no memory for them. */
 static bool add_slots(struct request *req)
 {
-	struct buf *old = req->sent_buf;
-	const struct keys_walk *w = keys_walk_of(req);
-	const uint64_t *digests = slots_of(req);
-	const size_t begin = (size_t)((const char *)digests - old->data);
+	struct keys_walk *w = keys_walk_of(req);
+	struct buf *old = w->digests;
 	const uint32_t count = w->slots, more = count ? 2 * count : SLOTS_MIN;
-	const size_t bytes = more * sizeof(*digests);
+	const size_t bytes = more * sizeof(uint64_t);
 	if (bytes > KEYS_BYTES_MAX || core_is_short(req->view->core, bytes, SHORTAGE_ALL))
 		return false;
-	req->sent_buf = buf_get(&req->view->core->bufs, begin + bytes);
-	memcpy(req->sent_buf->data, old->data, begin);
-	memset(req->sent_buf->data + begin, 0, bytes);
-	req->sent_buf->len = (uint32_t)begin;
-	keys_walk_of(req)->slots = more;
-	keys_walk_of(req)->key_count = 0;
+	w->digests = buf_get(&req->view->core->bufs, bytes);
+	memset(w->digests->data, 0, bytes);
+	w->slots = more;
+	w->key_count = 0;
 	for (uint32_t i = 0; i < count; i++)
-		if (digests[i]) add_digest(req, digests[i]);
-	buf_unref(old);
+		if (slots_of(old)[i]) add_digest(req, slots_of(old)[i]);
+	if (old) buf_unref(old);
 	return true;
 }
 
@@ -308,7 +303,7 @@ static void pages_ask(struct request *req)
 	resp_put_head(text, '*', 6);
 	resp_put_bulk(text, SLICE("SCAN"));
 	resp_put_bulk(text, scratch_slice(&digits));
-	scratch_put(text, w + 1, w->command_bytes);
+	scratch_puts(text, buf_slice(w->command));
 	scratch_fini(&digits);
 	req->info = &resp_command_at(RESP_SCAN)->op;
 	keys_send(req, scratch_slice(text));
@@ -401,19 +396,17 @@ void client_answer_keys(struct client_conn *c, const struct route *entry, const 
 	struct core *core = &c->worker->core;
 	struct request *req = client_request(c, entry, cmd, NULL);
 	struct scratch text = { 0 };
-	struct keys_walk w = { 0 };
+	struct keys_walk *w = request_new_state(req, sizeof(*w), keys_walk_fini);
 	const bool translates = c->session.prefix_bytes || cmd->info->id == RESP_DBSIZE;
 	if (translates) keys_put_command(cmd, client_prefix(c), &text);
 	else scratch_puts(&text, cmd->head);
-	if (translates && cmd->info->id != RESP_KEYS) w.info = cmd->info;
-	w.command_bytes = (uint32_t)text.n;
+	if (translates && cmd->info->id != RESP_KEYS) w->info = cmd->info;
 	c->holds |= HOLD_WALK;
-	req->bottom.reply = w.info ? pages_on_answer : keys_on_answer;
+	req->bottom.reply = w->info ? pages_on_answer : keys_on_answer;
 	req->prefix_bytes = c->session.prefix_bytes;
 	req->body = (struct slice){ 0 };
-	req->sent_buf = buf_get(&core->bufs, sizeof(w) + text.n);
-	keep(req, &w, sizeof(w));
-	keep(req, text.p, text.n);
+	w->command = buf_of(&core->bufs, scratch_slice(&text));
+	w->keys = buf_get(&core->bufs, BUF_SMALL);
 	scratch_fini(&text);
 	keys_begin(req, entry);
 }

@@ -17,6 +17,7 @@
 enum { SCAN_DIGEST_BITS = 10 };
 
 struct scan {
+	struct request_state base;
 	uint64_t cursor; /* the server's */
 	uint32_t server, server_count;
 	uint32_t round, rounds;
@@ -109,14 +110,11 @@ static void scan_on_answer(struct frame *f, struct request *req, const struct an
 {
 	struct client_conn *c = f->owner;
 	struct core *core = &c->worker->core;
-	const struct seg *seg = req->out.head;
-	struct scan s;
+	struct scan *s = (struct scan *)req->state;
 	struct answer told = *a;
-	memcpy(&s, seg->buf->data + seg->off, sizeof(s));
-	outq_clear(&core->bufs, &req->out);
 	scratch_clear(&core->text);
 	if (!a->err && a->kind != REPLY_ERROR) {
-		bool good = scan_put_reply(&s, a->bytes, req->prefix_bytes, &core->text);
+		bool good = scan_put_reply(s, a->bytes, req->prefix_bytes, &core->text);
 		told = (struct answer){ .bytes = scratch_slice(&core->text),
 					.kind = REPLY_HIT,
 					.err = good ? ERR_NONE : ERR_DESYNC };
@@ -145,24 +143,23 @@ static void scan_put_options(const struct command *cmd, struct slice prefix, str
 void answer_scan(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
-	struct scan s;
 	struct scratch digits = { 0 };
 	uint64_t cursor;
 	if (!slice_number(cmd->argv[1], &cursor)) {
 		client_say(c, cmd->info, SLICE("-ERR invalid cursor\r\n"));
 		return;
 	}
-	const struct route *leaf = scan_find(c, entry, cursor, &s);
-	const char *missing = all_unlisted_server(entry->pool);
 	struct request *req = client_request(c, entry, cmd, NULL);
+	struct scan *s = request_new_state(req, sizeof(*s), NULL);
+	const struct route *leaf = scan_find(c, entry, cursor, s);
+	const char *missing = all_unlisted_server(entry->pool);
 	req->bottom.reply = scan_on_answer;
 	req->prefix_bytes = c->session.prefix_bytes;
-	outq_copy(&core->bufs, &req->out, &s, sizeof(s), sizeof(s));
 	if (!leaf || missing) {
 		request_fail_later(core, req, leaf ? ERR_TKO : ERR_NO_SERVER, missing);
 		return;
 	}
-	scratch_put_u64(&digits, s.cursor);
+	scratch_put_u64(&digits, s->cursor);
 	scratch_clear(&core->text);
 	resp_put_head(&core->text, '*', cmd->argc + (req->prefix_bytes ? 2 : 0));
 	resp_put_bulk(&core->text, SLICE("SCAN"));

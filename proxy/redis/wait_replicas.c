@@ -3,6 +3,7 @@
 #include "proxy/redis/reply.h"
 #include "proxy/redis/watch.h"
 #include "proxy/routes/multi_all.h"
+#include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
 
 /* A server waits for its replicas to have all that it had done when the last command on the same
@@ -23,8 +24,8 @@ struct replica_counts {
 	int64_t replicas;
 };
 
-/* The request holds it as its sent_buf. */
 struct replica_wait {
+	struct request_state base;
 	const struct route *entry;
 	uint32_t server;
 	struct replica_counts wanted, least;
@@ -46,16 +47,15 @@ static void find_leaf(const struct route *leaf, void *ctx)
 
 static struct replica_wait *replica_wait_of(const struct request *req)
 {
-	return (struct replica_wait *)req->sent_buf->data;
+	return (struct replica_wait *)req->state;
 }
 
 static void replicas_end(struct request *req, const struct answer *a)
 {
 	struct client_conn *c = req->bottom.owner;
-	c->holds &= (uint8_t)~HOLD_WALK;
 	if (!replica_wait_of(req)->watches) client_end_guard(c);
 	req->via = lane_shared(c->session.resp);
-	client_on_answer(&req->bottom, req, a);
+	client_end_walk(req, a);
 }
 
 static void replicas_tell(struct request *req, struct replica_counts counts)
@@ -180,8 +180,7 @@ void client_await_replicas(struct client_conn *c, const struct route *entry,
 	struct request *req = client_request(c, entry, cmd, NULL);
 	c->holds |= HOLD_WALK;
 	req->bottom.reply = replicas_on_answer;
-	req->sent_buf = buf_get(&core->bufs, sizeof(r));
-	memcpy(req->sent_buf->data, &r, sizeof(r));
+	*(struct replica_wait *)request_new_state(req, sizeof(r), NULL) = r;
 	/* The client may have written to this server before it was ejected, or to its stand-in. */
 	const char *ejected = all_unlisted_server(entry->pool);
 	if (ejected) request_fail_later(core, req, ERR_TKO, ejected);
