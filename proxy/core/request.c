@@ -1,8 +1,10 @@
 #include "proxy/core/request.h"
 
 #include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
 
-#include "proxy/core/trace.h"
+#include "common/base/log.h"
 
 void requests_init(struct core *core)
 {
@@ -191,4 +193,15 @@ void request_keep_other_key(struct request *req)
 {
 	size_t n = req->key.n < NOTABLE_KEY_BYTES ? req->key.n : NOTABLE_KEY_BYTES;
 	copy_short(req->kept_key, req->key.p, n);
+}
+
+void trace_line(const struct request *req, const char *function, const char *format, ...)
+{
+	static struct log_site here = { .file = __FILE_NAME__, .level = LOG_LEVEL_VERB };
+	char text[512];
+	va_list args;
+	va_start(args, format);
+	vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
+	log_write(&here, "%p %s: %s", (const void *)req, function, text);
 }

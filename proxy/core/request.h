@@ -243,4 +243,14 @@ void requests_fini(struct core *core);
 /* At the end of the turn: answer those that request_fail_later() was called for. */
 void requests_tell_deferred(struct core *core);
 
+/* Write a line of a trace (trace.h), whatever the verbosity. `req` is only printed; NULL: one that
+ * was answered. */
+void trace_line(const struct request *req, const char *function, const char *format, ...)
+    __attribute__((cold, format(printf, 3, 4)));
+
+#define request_trace(req, function, ...)                                                  \
+	do {                                                                               \
+		if ((req)->flags & REQ_TRACED) trace_line((req), (function), __VA_ARGS__); \
+	} while (0)
+
 #endif

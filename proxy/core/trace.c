@@ -1,8 +1,5 @@
 #include "proxy/core/trace.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #include "common/base/log.h"
 #include "proxy/core/route.h"
 
@@ -53,15 +50,4 @@ bool trace_begin(struct core *core, struct request *req, uint32_t id, const char
 	trace_line(req, "request_start", "pool %s", req->pool->spec->name);
 	trace_line(req, "route_send", "%s", req->pool->root->type->name);
 	return true;
-}
-
-void trace_line(const struct request *req, const char *function, const char *format, ...)
-{
-	static struct log_site here = { .file = __FILE_NAME__, .level = LOG_LEVEL_VERB };
-	char text[512];
-	va_list args;
-	va_start(args, format);
-	vsnprintf(text, sizeof(text), format, args);
-	va_end(args);
-	log_write(&here, "%p %s: %s", (const void *)req, function, text);
 }

@@ -28,13 +28,5 @@ void trace_set(struct core *core, struct trace *t);
 /* The client `id` at this address has sent `req`. If it is to be traced, it
  * gets REQ_TRACED and the lines of all functions up to here. */
 bool trace_begin(struct core *core, struct request *req, uint32_t id, const char *client);
-/* Write a line, whatever the verbosity. `req` is only printed; NULL: one that was answered. */
-void trace_line(const struct request *req, const char *function, const char *format, ...)
-    __attribute__((cold, format(printf, 3, 4)));
-
-#define request_trace(req, function, ...)                                                  \
-	do {                                                                               \
-		if ((req)->flags & REQ_TRACED) trace_line((req), (function), __VA_ARGS__); \
-	} while (0)
 
 #endif

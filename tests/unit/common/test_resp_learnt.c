@@ -1,6 +1,6 @@
 /* Commands that only servers know. What Redis 7 says of its own is compared with our table by
- * tests/e2e/redis/test_redis_forms.py; here are older servers, and descriptions that leave something
- * open. */
+ * tests/e2e/redis/test_redis_forms.py; here are older servers, and descriptions that leave
+ * something open. */
 #include <check.h>
 #include <stdlib.h>
 
