@@ -8,6 +8,9 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/import/load.h"
+#include "common/model/topology_message.h"
+#include "proxy/snapshot/identities.h"
 
 struct sim sim;
 
@@ -131,9 +134,6 @@ static void sim_write_moved(const char *path)
 #define POOL(name)   moved_pool[POOL_##name]
 #define SERVER(name) moved_server[SERVER_##name]
 #define WORKER(name) moved_worker[WORKER_##name]
-#include "common/import/load.h"
-#include "common/model/topology_message.h"
-#include "proxy/snapshot/identities.h"
 #include "proxy/stats/metrics.def"
 	/* clang-format on */
 	int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
