@@ -11,6 +11,7 @@
 
 #include "common/model/address/listen_spec.h"
 #include "common/model/address/networks.h"
+#include "common/model/dialect.h"
 #include "common/model/document/issues.h"
 #include "common/model/document/log_level.h"
 #include "common/model/pool/topology.h"
@@ -47,6 +48,8 @@ struct config {
 	uint64_t loaded_s;	/* wall clock */
 	struct sources sources; /* the files that it is made of */
 	struct proxy_spec proxy;
+	bool has_memory_max; /* the file sets it; else it is the default */
+	struct dialect dialect;
 	struct listener_spec *listeners;
 	uint32_t listener_count;
 	struct topology *topology;

@@ -24,6 +24,7 @@
 #include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
+#include "common/model/dialect.h"
 #include "common/model/pool/topology.h"
 
 enum op_access { OP_READ, OP_WRITE, OP_ADMIN };
@@ -165,10 +166,11 @@ struct codec_limits {
 	bool allow_config;
 	bool one_server; /* what only a server can answer has one answer */
 	bool cas_tags;
-	bool makes_misses;   /* a read that fails may be answered with a miss                   */
-	bool as_mcrouter;    /* the program is called mcrouter, and uses its words              */
-	bool meta_commands;  /* memcached's: a server that does not know them would run bodies */
-	bool meta_unsure;    /* ... and whether they are allowed is not known yet: PARSE_UNSURE */
+	bool makes_misses;     /* a read that fails may be answered with a miss                   */
+	bool meta_commands;    /* memcached's: a server that does not know them would run bodies */
+	bool meta_unsure;      /* ... and whether they are allowed is not known yet: PARSE_UNSURE */
+	enum wording refusals; /* these two: see struct dialect */
+	const char *version_suffix;
 	uint64_t pool;	     /* a digest of its name, for what is learnt from its servers       */
 	struct slice prefix; /* Redis: of the client's keys on the servers: resp_prefix.h */
 };

@@ -51,8 +51,8 @@ struct server_pool {
 	struct route *root; /* where its requests enter; NULL: of a pool that is still to come */
 	const struct server_pool *next; /* as it is to become; NULL: stable                      */
 	bool in_transition;		/* it, or the pool that it is the next of, is          */
-	/* With limits.as_mcrouter: --disable-miss-on-arith-errors, --group-remote-errors */
-	bool arithmetic_errors_stay, groups_errors;
+	/* Copies from struct dialect, for the path of a request. */
+	bool counts_results, shares_connections, arithmetic_errors_stay, groups_errors;
 	/* Redis, when there may be an agent: read the label of each server that we connect to */
 	bool checks_labels;
 	bool is_labelled;    /* a store whose servers have all been given their label */

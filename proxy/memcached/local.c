@@ -208,7 +208,7 @@ enum local_result local_mc(struct local_env *env, const struct command *cmd, str
 	case MC_LOCAL_NONE: scratch_puts(out, SLICE("ERROR\r\n")); break;
 	case MC_LOCAL_VERSION:
 		scratch_printf(out, "VERSION " MC_VERSION_TEXT "%s\r\n",
-			       env->limits->as_mcrouter ? " mcrouter" : "");
+			       env->limits->version_suffix ? env->limits->version_suffix : "");
 		break;
 	case MC_LOCAL_VERBOSITY:
 		if (!(cmd->flags & CMD_NOREPLY)) scratch_puts(out, SLICE("OK\r\n"));
@@ -224,6 +224,7 @@ enum local_result client_ask_local_mc(struct client_conn *c, const struct route 
 				      const struct command *cmd)
 {
 	struct local_env env = client_begin_local(c, entry);
-	if (entry->pool->snapshot->about) env.put_stats = client_put_mcrouter_stats;
+	if (entry->pool->snapshot->dialect.stats_names == WORDING_MCROUTER)
+		env.put_stats = client_put_mcrouter_stats;
 	return local_mc(&env, cmd, &c->worker->core.text);
 }

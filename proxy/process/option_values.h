@@ -52,7 +52,6 @@ struct options {
 	uint32_t reload_delay_ms; /* --reconfiguration-delay-ms */
 	const char *dump_root;	  /* --config-dump-root; NULL: not given */
 	uint32_t dump_max_age_s;  /* --max-dumped-config-age; 0: no copy is kept */
-	bool arithmetic_errors_stay, groups_errors; /* of mcrouter's command line, too */
 	uint32_t verbosity, listen_fd;
 	char no_effect[1024]; /* such options that were given: " --stats-root --debug-fifo-root" */
 };

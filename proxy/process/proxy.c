@@ -286,7 +286,8 @@ static enum err proxy_start_workers(struct proxy *p)
 					    .main = &p->mail,
 					    .started_us = p->process.started_us,
 					    .client_name = p->client_name };
-	if (p->options->is_mcrouter) p->shared.history = mcrouter_history_new(clock_now_us());
+	if (p->config->dialect.stats_names == WORDING_MCROUTER)
+		p->shared.history = mcrouter_history_new(clock_now_us());
 	const char *spool = p->config->proxy.spool;
 	p->shared.spool = spool ? spool_open(spool, p->config->proxy.spool_format, n) : NULL;
 	p->shared.listener_clients = calloc(LISTENERS_MAX, sizeof(uint32_t));

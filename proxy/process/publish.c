@@ -40,6 +40,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	struct snapshot_input in = { .stats = p->stats,
 				     .identities = p->identities,
 				     .proxy = &p->config->proxy,
+				     .dialect = p->config->dialect,
 				     .listeners = p->listeners.specs,
 				     .listener_count = p->listeners.count,
 				     .checks_labels = p->pushed || p->config->proxy.control,

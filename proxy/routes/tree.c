@@ -205,7 +205,7 @@ bool tree_is_up(const struct route *r, const struct ask *ask)
 
 void tree_count_passed(const struct route *r, const struct ask *ask, const struct request *req)
 {
-	if (!req->pool->limits.as_mcrouter) return;
+	if (!req->pool->counts_results) return;
 	const struct route *found = tree_find(r, ask);
 	const struct tree_route *t = tree_of(found);
 	if (t && t->count > 0) tree_count_passed(t->to[0], ask, req);

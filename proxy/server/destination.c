@@ -126,7 +126,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->pool = pool;
 	d->server = server;
 	d->stats = stats;
-	d->sees_replies |= pool->limits.as_mcrouter;
+	d->sees_replies |= pool->counts_results;
 	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
 		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
 	if (d->state == DEST_TKO && other_probes && !d->probe) dest_begin_probes(d);
@@ -273,7 +273,7 @@ static void dest_count_result(struct dest *d, const struct request *req,
 
 void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_result result)
 {
-	if (d->pool->limits.as_mcrouter) dest_count_result(d, req, result);
+	if (d->pool->counts_results) dest_count_result(d, req, result);
 }
 
 static void dest_count_reply(struct dest *d, const struct request *req, struct slice bytes,
@@ -296,7 +296,7 @@ static void dest_count_reply(struct dest *d, const struct request *req, struct s
 void dest_see_reply(struct dest *d, const struct request *req, struct slice bytes, uint32_t hits)
 {
 	if (d->state == DEST_READY) d->failures = 0;
-	if (d->pool->limits.as_mcrouter) dest_count_reply(d, req, bytes, hits);
+	if (d->pool->counts_results) dest_count_reply(d, req, bytes, hits);
 	else d->sees_replies = d->failures > 0;
 }
 

@@ -50,7 +50,7 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 	struct scratch key = { 0 };
 	/* Pools of mcrouter's file share a server, as one pool there can be several here: a read by
 	 * "PoolRoute|A" must not overtake a write by "Pool|A". The first pool counts for all. */
-	if (p->limits.as_mcrouter && (!lineage || !*lineage))
+	if (p->shares_connections && (!lineage || !*lineage))
 		scratch_printf(&key, "\n%s\n%u\n%u", server->spec->ring_name, pool->timeout_ms,
 			       pool->connect_timeout_ms);
 	else scratch_puts(&key, slice_of(pool->name));

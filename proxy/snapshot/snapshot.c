@@ -69,13 +69,6 @@ static uint32_t request_max_bytes(const struct proxy_spec *limits)
 }
 
 /* An option of mcrouter's command line; `about` may be NULL. */
-static bool is_switched_on(const json_t *about, const char *option)
-{
-	const char *value =
-	    json_string_value(json_object_get(json_object_get(about, "options"), option));
-	return value && strcmp(value, "1") == 0;
-}
-
 static enum err pool_build(struct snapshot *s, struct server_pool *p, const struct pool_spec *spec,
 			   const struct snapshot_input *in, struct err_at *where_out)
 {
@@ -99,13 +92,16 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 				   .allow_config = spec->allow_config,
 				   .one_server = one_server,
 				   .cas_tags = spec->cas_tags,
-				   .as_mcrouter = s->about != NULL,
+				   .refusals = s->dialect.refusals,
+				   .version_suffix = s->dialect.version_suffix,
 				   .makes_misses = spec->on_error == ON_ERROR_MISS || in->stale,
 				   .meta_commands = spec->meta_commands == META_ALLOWED,
 				   .meta_unsure = spec->meta_commands == META_AUTO,
 				   .pool = XXH3_64bits(spec->name, strlen(spec->name)) };
-	p->arithmetic_errors_stay = is_switched_on(s->about, "disable_miss_on_arith_errors");
-	p->groups_errors = is_switched_on(s->about, "group_remote_errors");
+	p->counts_results = s->dialect.counts_results;
+	p->shares_connections = s->dialect.pools_share_connections;
+	p->arithmetic_errors_stay = s->dialect.arithmetic_errors_stay;
+	p->groups_errors = s->dialect.groups_errors;
 	p->servers = calloc(spec->server_count, sizeof(*p->servers));
 	if (!p->servers) return ERR_NOMEM;
 	p->tls = tls_context_get(&spec->tls, TLS_CLIENT);
@@ -177,8 +173,8 @@ static const struct route *snapshot_enter_route(struct snapshot *s, const struct
 	struct route_spec *spec = route_spec_get(t, name);
 	/* One without any pool is only good as a part of others. In mcrouter's file it switches the
 	 * cache off, and all pools there speak the same protocol. */
-	const bool is_mcrouter = s->about && t->pool_count > 0;
-	if (spec && spec->type != ROUTE_POOL && (is_mcrouter || route_first_pool(t, name)))
+	const bool needs_no_pool = s->dialect.allows_route_without_pool && t->pool_count > 0;
+	if (spec && spec->type != ROUTE_POOL && (needs_no_pool || route_first_pool(t, name)))
 		return *tree_out = route_tree_new(spec, snapshot_find_pool, s, &s->pools[0]);
 	const struct route *root =
 	    spec && spec->type == ROUTE_POOL ? snapshot_pool_route(s, spec->text) : NULL;
@@ -307,6 +303,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 		json_decref(t->routes);
 		t->routes = json_deep_copy(in->routes);
 	}
+	s->dialect = in->dialect;
 	s->about = json_incref(in->about);
 	s->serial = identities_begin_snapshot(in->identities);
 	s->pools = calloc(t->pool_count * 2 + 1, sizeof(*s->pools));

@@ -23,7 +23,8 @@ struct snapshot {
 	struct snapshot_life life;
 	uint64_t serial; /* counts up with every snapshot of this process             */
 	struct topology *topology;
-	struct proxy_spec limits;  /* its numbers; its strings are not here           */
+	struct proxy_spec limits; /* its numbers; its strings are not here           */
+	struct dialect dialect;
 	struct server_pool *pools; /* [pool_count]: the topology's, then those that pools become */
 	uint32_t pool_count;
 	uint32_t dest_count;
@@ -43,6 +44,7 @@ struct snapshot_input {
 	struct stats *stats;
 	struct identities *identities;
 	const struct proxy_spec *proxy;
+	struct dialect dialect;
 	/* Listener number -> the pool (or route) that it leads to; NULL names: not in use. */
 	const struct listener_spec *const *listeners;
 	uint32_t listener_count;

@@ -3,11 +3,24 @@
 
 #include "common/import/mcrouter/reader.h"
 
+static struct dialect dialect_of(const struct mcrouter_options *o)
+{
+	return (struct dialect){ .refusals = WORDING_MCROUTER,
+				 .stats_names = WORDING_MCROUTER,
+				 .version_suffix = " mcrouter",
+				 .counts_results = true,
+				 .pools_share_connections = true,
+				 .allows_route_without_pool = true,
+				 .arithmetic_errors_stay = o->arithmetic_errors_stay,
+				 .groups_errors = o->groups_errors };
+}
+
 static void read_mcrouter(struct config *c, const struct node *doc,
 			  const struct mcrouter_options *o, struct report *r)
 {
 	struct node *expanded = mcrouter_expand(doc, o, &c->sources, r);
 	if (!expanded) return;
+	if (o) c->dialect = dialect_of(o);
 	struct node *converted = mcrouter_convert(expanded, o, &c->sources, r);
 	/* What is missing after an error would only be reported again. */
 	if (r->error_count == 0) config_read_native(c, converted, r);

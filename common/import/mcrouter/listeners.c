@@ -1,6 +1,7 @@
 /* listeners.c - where to listen, as mcrouter's command line says it. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
@@ -19,11 +20,19 @@ static void put_tls(struct node *to, const struct mcrouter_options *o, const str
 	node_put_text(tls, "ca", ca, at);
 }
 
+/* The kernel may lack IPv6, or a sandbox may forbid it. */
+bool mcrouter_host_has_ipv6(void)
+{
+	const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (fd >= 0) close(fd);
+	return fd >= 0;
+}
+
 /* Each of the ports at each of the addresses. */
 static void put_ports(struct node *list, const char *ports, const char *addresses,
 		      const struct node *at)
 {
-	const bool has_v6 = access("/proc/net/if_inet6", F_OK) == 0;
+	const bool has_v6 = mcrouter_host_has_ipv6();
 	const char *hosts = addresses ? addresses : has_v6 ? "::" : ""; /* with IPv4 as well */
 	for (const char *port = ports; *port; port += strspn(port, ",")) {
 		const int port_bytes = (int)strcspn(port, ",");

@@ -28,10 +28,12 @@ struct mcrouter_options {
 	bool spools_as2;	   /* --use-asynclog-version2                                 */
 	const char *delete_policy; /* --delete-policy: as in a SpoolRoute */
 
-	bool only_gets;		 /* --allow-only-gets                              */
-	bool logs_requests;	 /* --enable-logging-route                         */
-	uint32_t piece_bytes;	 /* --big-value-split-threshold: of larger values  */
-	uint32_t pieces_at_once; /* --big-value-batch-size                         */
+	bool only_gets;		     /* --allow-only-gets                              */
+	bool logs_requests;	     /* --enable-logging-route                         */
+	bool arithmetic_errors_stay; /* --disable-miss-on-arith-errors */
+	bool groups_errors;	     /* --group-remote-errors */
+	uint32_t piece_bytes;	     /* --big-value-split-threshold: of larger values  */
+	uint32_t pieces_at_once;     /* --big-value-batch-size                         */
 
 	/* For macros. */
 	const char *params;    /* --config-params: "a:1,b:2"                     */
@@ -80,6 +82,9 @@ char *mcrouter_region_text(const char *text);
 
 /* The route that all listeners lead to. */
 #define MCROUTER_ROUTE "mcrouter"
+
+/* Can this host open IPv6 sockets? (listeners.c) */
+bool mcrouter_host_has_ipv6(void);
 
 /* Add `listeners` to the document (listeners.c). */
 void mcrouter_put_listeners(struct node *out, const struct mcrouter_options *o,

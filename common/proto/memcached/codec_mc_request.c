@@ -12,7 +12,7 @@ static const struct slice too_many_keys = SLICE("CLIENT_ERROR too many keys\r\n"
 
 enum parse_result mc_refuse(struct mc_request *r, enum parse_result how, struct slice text)
 {
-	if (r->limits->as_mcrouter) how = mc_refusal_of_mcrouter(r, how, &text);
+	if (r->limits->refusals == WORDING_MCROUTER) how = mc_refusal_of_mcrouter(r, how, &text);
 	r->cmd->consumed = r->line_n;
 	r->cmd->error = r->cmd->flags & CMD_NOREPLY ? SLICE("") : text;
 	return how;
