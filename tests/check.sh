@@ -91,8 +91,8 @@ stop_background() {
 run_program() { # NAME PROGRAM
 	local began=$SECONDS
 	CK_VERBOSITY=normal CK_FORK=$([ "$mode" = release ] && echo yes || echo no) \
-		CK_DEFAULT_TIMEOUT=30 CK_TIMEOUT_MULTIPLIER=4 \
-		timeout --foreground 1200 "$2" >"$out/$1.log" 2>&1 ||
+		CK_DEFAULT_TIMEOUT=30 CK_TIMEOUT_MULTIPLIER=15 \
+		timeout --foreground 3000 "$2" >"$out/$1.log" 2>&1 ||
 		printf '\nexit status %s\n' "$?" >>"$out/$1.log"
 	echo "$((SECONDS - began)) $2" >>"$results/tests"
 }

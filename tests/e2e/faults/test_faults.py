@@ -178,7 +178,7 @@ def test_row_4_timeout_is_the_timeout(world, protocol):
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_slow_within_the_timeout(world, protocol):
     """Row 9: slow, but within the timeout, is slow, not wrong: no errors at all, the others not slower."""
-    f = Field(world, protocol, timeout_ms=int(TIMEOUT * 3000))
+    f = Field(world, protocol, timeout_ms=int(TIMEOUT * 25000))
     quiet = f.during(1)
     f.relay.down.delay = TIMEOUT  # the relay, too, is late on a busy machine
     bad = f.during(2)

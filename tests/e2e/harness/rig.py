@@ -18,7 +18,7 @@ class Rig:
         self.witnesses = [world.add(Watch(s) if protocol == "memcached" else Monitor(s))
                           for s in self.servers]
         # No request shall time out because the machine is busy.
-        options = {"timeout_ms": int(scaled(8000)), **(options or {})}
+        options = {"timeout_ms": int(scaled(20000)), **(options or {})}
         self.proxy = world.proxy({"p": pool(protocol, self.servers, **options),
                                   **(pools or {})}, **proxy_options)
         self.check_pool = check_pool

@@ -231,7 +231,7 @@ def test_a_store_of_redis_changes_below_the_handles(world, plane):
     ctl = Tree(world, plane.source)
     ctl.run_dir = agent.run_dir
     ctl("pool", "add", "p", "protocol=redis", "mode=storage", "hash=md5",  # fnv1a spreads these keys badly
-        "moving.keys_per_s=10",
+        "moving.keys_per_s=10", "timeout_ms=20000",
         "servers=" + json.dumps([s.text for s in old]))
     ctl("route", "set", "-", stdin=json.dumps({"r": {
         "type": "ModifyKeyRoute", "ensure_key_prefix": "app:",

@@ -427,11 +427,17 @@ def test_more_who_watch_than_there_are_connections(world):
     """They must not take the connections from each other so fast that nobody comes to an end."""
     proxy = world.proxy({"p": pool("redis", world.redis(1))}, threads=1)
     clients = [proxy.raw("p") for _ in range(40)]
-    ended = 0
-    for i in range(400):
+    began, ended, quick = {}, 0, 0
+    for i in range(4000):
         c = clients[i % 40]
         if i >= 40:
-            ended += run(c, ("INCR", f"n{i % 40}")) != b"*-1\r\n"
+            has_run = run(c, ("INCR", f"n{i % 40}")) != b"*-1\r\n"
+            # A client keeps its connection for one second, so slower transactions do not count.
+            if time.monotonic() - began[c] < 1:
+                ended, quick = ended + has_run, quick + 1
+        if quick == 360:
+            break
+        began[c] = time.monotonic()
         assert c.resp("WATCH", f"n{i % 40}") == b"+OK\r\n"
     assert ended > 200
     lent, denied = (proxy.metric(f"twinring_pool_private_{what}_total") for what in ("lent", "denied"))
