@@ -441,7 +441,7 @@ def test_more_who_watch_than_there_are_connections(world):
         assert c.resp("WATCH", f"n{i % 40}") == b"+OK\r\n"
     assert ended > 200
     lent, denied = (proxy.metric(f"twinring_pool_private_{what}_total") for what in ("lent", "denied"))
-    assert lent + denied == 400 and denied > 0
+    assert lent + denied == i and denied > 0
     for c in clients:
         c.close()
 
