@@ -1,4 +1,4 @@
-# A configuration with every option. Options behind a # have their default value. settings.md
+# A configuration with every option. Options behind a # have their default value. The manual
 # explains them all. Check a file before use: twinring-proxy -t -c twinring.yml
 # JSON is accepted as well. Sizes may end in k, m or g.
 

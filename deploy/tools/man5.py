@@ -1,15 +1,16 @@
 #!/usr/bin/python3
-"""man5.py - twinring-proxy.yml(5) from settings.md, on standard output: `make docs` keeps it.
+"""man5.py - twinring-proxy.yml(5) from the manual, on standard output: `make docs` keeps it.
 
-settings.md itself is made from the proxy's own tables, so that manual and parser cannot disagree.
+Those pages are made from the proxy's own tables, so that manual and parser cannot disagree.
 """
 
 import os
 import re
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+PAGES = ["proxy-options.md", "pool-options.md", "route-types.md"]
 
-HEAD = r""".\" Made by deploy/tools/man5.py from deploy/doc/reference/proxy-options.md; do not edit.
+HEAD = r""".\" Made by deploy/tools/man5.py from deploy/doc/reference/; do not edit.
 .TH TWINRING\-PROXY.YML 5 "" "Twinring" "File Formats"
 .SH NAME
 twinring\-proxy.yml \- configuration of twinring\-proxy
@@ -111,10 +112,12 @@ def body(lines):
 
 
 def main():
-    with open(os.path.join(HERE, "../doc/reference/proxy-options.md"), encoding="utf-8") as f:
-        lines = f.read().splitlines()
-    first = next(i for i, line in enumerate(lines) if line.startswith("## "))
-    print(HEAD + "\n".join(body(lines[first:])) + "\n" + TAIL, end="")
+    sections = []
+    for page in PAGES:
+        with open(os.path.join(HERE, "../doc/reference", page), encoding="utf-8") as f:
+            lines = f.read().splitlines()
+        sections += lines[next(i for i, line in enumerate(lines) if line.startswith("## ")):]
+    print(HEAD + "\n".join(body(sections)) + "\n" + TAIL, end="")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""sample.py - add to samples/twinring.yml what settings.md has and it lacks: `make docs` calls it.
+"""sample.py - add to samples/twinring.yml what the manual has and it lacks: `make docs` calls it.
 
-A new option comes behind the one before it in settings.md, commented out, with its default. What people
+A new option comes behind the one before it in the manual, commented out, with its default. What people
 have written there stays as it is.
 """
 
@@ -22,7 +22,8 @@ def find(lines, name, start=0):
 def main():
     path = DEPLOY / "samples/twinring.yml"
     lines = path.read_text(encoding="utf-8").splitlines()
-    manual = (DEPLOY / "doc/reference/proxy-options.md").read_text(encoding="utf-8")
+    manual = "".join((DEPLOY / "doc/reference" / page).read_text(encoding="utf-8")
+                     for page in ("proxy-options.md", "pool-options.md"))
     for title, top in SECTIONS.items():
         at = lines.index(top)
         section = manual.partition(f"\n## {title}\n")[2].partition("\n## ")[0]

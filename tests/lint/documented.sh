@@ -1,5 +1,5 @@
 #!/bin/sh
-# documented.sh - every option and metric is in the manuals. That settings.md and metrics.md are
+# documented.sh - every option and metric is in the manuals. That the pages of the reference are
 # what the tables say is for the unit tests (test_config, test_stats); here is the rest.
 : "${BUILD:=build/release}"
 status=0
@@ -32,11 +32,14 @@ for shell in bash zsh; do
 		complain "deploy/completion/twinringctl.$shell is old: make docs"
 done
 
-# Settings: the manual page is made from settings.md; the sample shows every one of ours.
+# Settings: the manual page is made from the reference; the sample shows every one of ours.
 deploy/tools/man5.py | cmp -s - deploy/man/twinring-proxy.yml.5 ||
 	complain "deploy/man/twinring-proxy.yml.5 is old: make docs"
 deploy/tools/grafana.py --check || status=1
-missing=$(sed -n '/^## proxy/,/^## server$/p' deploy/doc/reference/proxy-options.md | tr '\140' ' ' |
+deploy/tools/redis_commands.py | cmp -s - deploy/doc/reference/redis-commands.md ||
+	complain "deploy/doc/reference/redis-commands.md is old: make docs"
+missing=$(cat deploy/doc/reference/proxy-options.md deploy/doc/reference/pool-options.md |
+	sed -n '/^## proxy/,/^## server$/p' | tr '\140' ' ' |
 	sed -n 's/^|  \([a-z_]*\)  |.*/\1/p' | while read -r name; do
 		grep -qE "(^|[ {])$name:" deploy/samples/twinring.yml ||
 			echo "deploy/samples/twinring.yml: no $name: make docs"
@@ -58,7 +61,13 @@ missing=$(sed -n 's/^METRIC([A-Z]*, \([a-z_0-9]*\),.*/\1/p' proxy/stats/metrics.
 done)
 [ -z "$missing" ] || complain "$missing"
 
-# The fault catalogue and the list of mcrouter's test modules name tests that exist.
+# Every alert has its section in the manual.
+missing=$(sed -n 's/.*- alert: //p' deploy/monitoring/prometheus/alerts.yml | while read -r name; do
+	grep -qx "## $name" deploy/doc/operate/alerts.md || echo "deploy/doc/operate/alerts.md: no $name"
+done)
+[ -z "$missing" ] || complain "$missing"
+
+# The list of faults and that of mcrouter's test modules name tests that exist.
 missing=$(grep -owE 'test_[a-z0-9_]+' tests/README.md tests/mcrouter.md | sort -u |
 	while IFS=: read -r page name; do
 		grep -qrE "^def $name\(" tests/e2e || [ -n "$(find tests/e2e -name "$name.py")" ] ||

@@ -359,8 +359,8 @@ class ByTunnel(Ensemble):
 
 @pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_zookeeper_by_stunnel(world, ours, server_pair):
-    """As deploy/doc/guides/one-proxy.md has it, but for addresses and paths."""
-    text = (env.ROOT / "deploy/doc/guides/one-proxy.md").read_text()
+    """As deploy/doc/guides/tls.md has it, but for addresses and paths."""
+    text = (env.ROOT / "deploy/doc/guides/tls.md").read_text()
     certificate, key = server_pair
     both = ours.folder / "both.pem"
     both.write_text(subprocess.run(["openssl", "pkcs8", "-topk8", "-nocrypt", "-in", key], check=True,

@@ -16,9 +16,6 @@ SKIPPED = {
     "deploy/install.sh memcached netcat-openbsd": "make check-readme",
     "deploy/install-deps.sh build        # compiler and libraries": "it is the build that is tested",
     "listeners:": "a part of a file: test_unix.py has such listeners",
-    "secureClientPort=2281": "test_tls.py runs both",
-    "[zookeeper1]": "test_tls.py runs both",
-    "   operator ── pools/P/spec ──▶ ZooKeeper, or a directory ◀── votes, state, barriers ──┐": "a picture",
 }
 
 MEMCACHED = 'memcached -d -u "$(id -un)" -l 127.0.0.1 -p %d'
@@ -27,10 +24,13 @@ REDIS = "redis-server --daemonize yes --save '' --port %d --logfile /dev/null"
 READERS_HAVE = {  # before they begin to read
     "README.md": ["mount -t tmpfs none /etc/nutcracker",  # Debian's package has made the folder
                   page.nutcracker_yml("/etc/nutcracker/nutcracker.yml", 22122)],
-    "deploy/doc/guides/one-proxy.md": [page.nutcracker_yml("nutcracker.yml", 22121), MEMCACHED % 11211, MEMCACHED % 11212,
-                            REDIS % 6379, REDIS % 6380],
+    "deploy/doc/guides/one-proxy.md": [page.nutcracker_yml("nutcracker.yml", 22121),
+                                       MEMCACHED % 11211, MEMCACHED % 11212,
+                                       REDIS % 6379, REDIS % 6380],
     "deploy/doc/guides/fleet.md": ["mount -t tmpfs none /run && mount -t tmpfs none /var/lib",
-                               *(MEMCACHED % port for port in (11211, 11212, 11213))],
+                                   *(MEMCACHED % port for port in (11211, 11212, 11213))],
+    "deploy/doc/guides/routes.md": [],
+    "deploy/doc/start/quick-start.md": [],
 }
 
 

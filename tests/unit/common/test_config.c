@@ -888,23 +888,54 @@ static char *read_all(const char *path)
 	return text;
 }
 
-/* To write it anew: TWINRING_WRITE_DOCS=1 build/release/tests/unit/common/test_config */
+#define REFERENCE "deploy/doc/reference/"
+
+/* A page of the manual: `head`, and then what spec_document() writes from `first` up to `end`. */
+static const struct manual_page {
+	const char *path, *first, *end, *head;
+} manual_pages[] = {
+	{ REFERENCE "proxy-options.md", "Every option", "## pool\n",
+	  "# Options of the proxy\n\n"
+	  "[Options of a pool](pool-options.md) and [route types](route-types.md) have their own "
+	  "pages.\n\n" },
+	{ REFERENCE "pool-options.md", "## pool\n", "## routes\n",
+	  "# Options of a pool\n\n"
+	  "A pool stands in the [proxy's file](proxy-options.md), or as a spec in the tree of a "
+	  "fleet. Only a spec has the options under [pool spec](#pool-spec).\n\n" },
+	{ REFERENCE "route-types.md", "## routes\n", NULL, "# Route types\n\n" },
+};
+
+static void check_page(const struct manual_page *page, const char *document, bool writes)
+{
+	const char *first = strstr(document, page->first);
+	ck_assert_ptr_nonnull(first);
+	const char *end = page->end ? strstr(first, page->end) : strchr(first, '\0');
+	ck_assert_ptr_nonnull(end);
+	char *want = NULL;
+	ck_assert_int_gt(asprintf(&want, "%s%.*s", page->head, (int)(end - first), first), 0);
+	if (writes) {
+		FILE *f = fopen(page->path, "w");
+		ck_assert_ptr_nonnull(f);
+		fputs(want, f);
+		fclose(f);
+	}
+	char *have = read_all(page->path);
+	ck_assert_msg(strcmp(want, have) == 0, "%s is not what the tables say", page->path);
+	free(want);
+	free(have);
+}
+
+/* To write them anew: TWINRING_WRITE_DOCS=1 build/release/tests/unit/common/test_config */
 START_TEST(every_option_is_documented)
 {
 	bool writes = getenv("TWINRING_WRITE_DOCS") != NULL;
-	if (writes) {
-		FILE *f = fopen("deploy/doc/reference/proxy-options.md", "w");
-		ck_assert_ptr_nonnull(f);
-		spec_document(f);
-		fclose(f);
-	}
-	char *want = NULL, *have = read_all("deploy/doc/reference/proxy-options.md");
+	char *have = NULL;
 	size_t n;
-	FILE *f = open_memstream(&want, &n);
+	FILE *f = open_memstream(&have, &n);
 	spec_document(f);
 	fclose(f);
-	ck_assert_msg(strcmp(want, have) == 0,
-		      "deploy/doc/reference/proxy-options.md is not what the tables say");
+	for (size_t i = 0; i < sizeof(manual_pages) / sizeof(manual_pages[0]); i++)
+		check_page(&manual_pages[i], have, writes);
 
 	const struct settings *const tables[] = { &config_settings, &proxy_settings,
 						  &listener_settings };
@@ -920,7 +951,6 @@ START_TEST(every_option_is_documented)
 				      cell);
 		}
 	}
-	free(want);
 	free(have);
 	free(sample);
 }

@@ -1,0 +1,105 @@
+#!/usr/bin/python3
+"""redis_commands.py - prints the manual's list of Redis commands. `make docs` keeps it.
+
+The list comes from the proxy's own table, whose shorthands the C preprocessor expands.
+"""
+
+import re
+import subprocess
+from pathlib import Path
+from typing import Callable, NamedTuple
+
+TABLE = Path(__file__).resolve().parents[2] / "common/proto/redis/resp_commands.def"
+
+HEAD = """# Redis commands
+
+What the proxy does with each command that it knows. `make docs` writes this page from the proxy's \
+table. Commands of modules and of newer Redis versions go to the server of their keys. \
+The [Redis guide](../guides/redis.md) explains the differences to one Redis.
+"""
+
+# Refusals that depend on a command's arguments, and so are not in the table.
+BY_ARGUMENTS = """
+Some other commands are refused in part:
+
+| command | refused |
+|---|---|
+| `CLIENT TRACKING` | with `ON` |
+| `COPY` | with `DB` |
+| `SELECT` | a number other than 0 that the pool's `databases` does not have |
+| `SORT`, `SORT_RO` | with patterns in `BY` or `GET`, in a pool with several servers |
+| `EVAL`, `EVALSHA`, `FCALL` | without `allow_scripts`; without keys in a pool with several \
+servers, unless it has `keyless_scripts` |
+| `SCRIPT FLUSH`, `FUNCTION FLUSH` | also without `allow_flush` |
+"""
+
+CONDITIONS = {
+    "ONE": "the pool has one server",
+    "UPKEEP": "the pool has one server, and `allow_config`",
+    "CONFIG": "the pool has `allow_config`",
+    "FLUSH": "the pool has `allow_flush`",
+    "CODE": "the pool has `allow_scripts`, which is the default",
+}
+
+ROUTES = {
+    "OP_KEY": ("Sent to one server", "The command goes to the server of its key, or to any server "
+               "if it has no key."),
+    "OP_SPLIT": ("Split among servers", "Each server gets its keys, and the proxy merges the "
+                 "replies. The command is not atomic across servers."),
+    "OP_SAME": ("Sent to one server with all keys", "If the keys are on several servers, the "
+                "answer is `-CROSSSLOT`."),
+    "OP_ALL": ("Sent to all servers", "See [commands for all servers]"
+               "(../guides/redis.md#commands-for-all-servers)."),
+    "OP_LOCAL": ("Carried out by the proxy", "The proxy answers itself, or asks the servers in "
+                 "several steps."),
+}
+
+
+class Command(NamedTuple):
+    name: str
+    route: str
+    rule: str
+    group: str
+    why: str
+
+
+def read_commands() -> list[Command]:
+    """Leaves out the proxy's internal rows, and those that only lead to subcommands."""
+    text, internal, _ = TABLE.read_text().partition("/* Not commands:")
+    assert internal, f"{TABLE} no longer says where its internal rows begin"
+    text = re.sub(r"^FAMILY\(.*?\)", "", text, flags=re.M)
+    expanded = subprocess.run(
+        ["cc", "-E", "-P", "-DRESP_LETTER(c)=", "-DROW(...)=ROW: __VA_ARGS__", "-x", "c", "-"],
+        input=text, capture_output=True, text=True, check=True).stdout
+    rows = [[cell.strip() for cell in row.split(",")] for row in expanded.split("ROW:")[1:]]
+    return [Command(name=row[1].strip('"').replace("|", " ").upper(), route=row[4], rule=row[8],
+                    group=row[12].lower().replace("_", " "), why=row[14]) for row in rows]
+
+
+def table(title: str, commands: list[Command], label: Callable[[Command], str]) -> str:
+    """One row for each label, with all commands that have it."""
+    names: dict[str, set[str]] = {}
+    for command in commands:
+        names.setdefault(label(command), set()).add(command.name)
+    rows = [f"| {key} | `{'`, `'.join(sorted(names[key]))}` |" for key in sorted(names)]
+    return "\n".join([f"| {title} | commands |", "|---|---|", *rows])
+
+
+def main() -> None:
+    commands = read_commands()
+    reasons = dict(re.findall(r'\[WHY_(\w+)\] = "(.*)"', TABLE.with_suffix(".c").read_text()))
+    print(HEAD)
+    print("## Refused\n\nThese get an error with the reason. The connection stays open.\n")
+    refused = [c for c in commands if c.route == "OP_REFUSED"]
+    print(table("reason", refused, lambda c: reasons[c.why]))
+    print("\nSubcommands that are not on this page are refused, too.\n")
+    conditional = [c for c in commands if c.rule in CONDITIONS]
+    print(table("refused unless", conditional, lambda c: CONDITIONS[c.rule]))
+    print(BY_ARGUMENTS, end="")
+    for route, (title, meaning) in ROUTES.items():
+        print(f"\n## {title}\n\n{meaning}\n")
+        print(table("group", [c for c in commands if c.route == route], lambda c: c.group))
+
+
+if __name__ == "__main__":
+    main()
