@@ -10,8 +10,8 @@ NONE = 0.001  # per request: timers and other threads do something now and then
 class Line:
     """One target. figure(result) -> number, or None: not measured in this run."""
 
-    def __init__(self, number, text, figure, limit, digits=2, beside=None, at_least=False):
-        self.number, self.text, self.figure, self.limit = number, text, figure, limit
+    def __init__(self, text, figure, limit, digits=2, beside=None, at_least=False):
+        self.text, self.figure, self.limit = text, figure, limit
         self.digits, self.beside, self.at_least = digits, beside, at_least
 
     def row(self, result):
@@ -19,10 +19,10 @@ class Line:
         sign = "≥" if self.at_least else "≤"
         target = f"{sign} {self.limit:.{self.digits}f}"
         if value is None:
-            return [self.number, self.text, "-", target, "not measured", ""]
+            return [self.text, "-", target, "not measured", ""]
         met = value >= self.limit if self.at_least else value <= self.limit
         beside = self.beside(result) if self.beside else ""
-        return [self.number, self.text, f"{value:.{self.digits}f}", target,
+        return [self.text, f"{value:.{self.digits}f}", target,
                 "met" if met else "NOT met", beside]
 
 
@@ -129,35 +129,35 @@ def cpu_lines():
             beside = several(
                 text("the floor's", ratio(proto, "main", w, "floor", "nutcracker")),
                 text("beside -v 4", ratio(proto, "main", w, OURS, "nutcracker-v4")))
-            yield Line("1", f"{proto} {w}: CPU / nutcracker's",
+            yield Line(f"{proto} {w}: CPU / nutcracker's",
                        ratio(proto, "main", w, OURS, "nutcracker"), limit, beside=beside)
     for proto in CPU_TARGETS:
         for w, limit in FLOOR_TARGETS.items():
-            yield Line("2", f"{proto} {w}: CPU / the floor's",
+            yield Line(f"{proto} {w}: CPU / the floor's",
                        ratio(proto, "main", w, OURS, "floor"), limit)
 
 
 def call_lines():
     for proto in CPU_TARGETS:
-        yield Line("3", f"{proto} get: system calls per request",
+        yield Line(f"{proto} get: system calls per request",
                    value(proto, "main", "get", OURS, "syscalls"), 2.6,
                    beside=several(
                        text("nutcracker", value(proto, "main", "get", "nutcracker", "syscalls")),
                        text("floor", value(proto, "main", "get", "floor", "syscalls"))))
         for call in ("epoll_ctls", "peer_names"):
-            yield Line("3", f"{proto} get: {call} per request",
+            yield Line(f"{proto} get: {call} per request",
                        exact(proto, "get", OURS, "calls", call), NONE, digits=3)
 
 
 def latency_lines():
     for proto in CPU_TARGETS:
-        yield Line("4", f"{proto} get-30k, clients apart: p50 over direct, us",
+        yield Line(f"{proto} get-30k, clients apart: p50 over direct, us",
                    added_p50(proto, "apart", OURS), 20, digits=0,
                    beside=several(text("the floor", added_p50(proto, "apart", "floor"), 0),
                                   text("proxy alone on its CPU",
                                        added_p50(proto, "paced", OURS), 0),
                                   text("the floor there", added_p50(proto, "paced", "floor"), 0)))
-        yield Line("4", f"{proto} get-30k, clients apart: p99 / nutcracker's",
+        yield Line(f"{proto} get-30k, clients apart: p99 / nutcracker's",
                    ratio(proto, "apart", "get-30k", OURS, "nutcracker", "p99_us"), 1,
                    beside=several(
                        text("the floor's", ratio(proto, "apart", "get-30k", "floor",
@@ -177,7 +177,7 @@ def added_p50(proto, group, proxy):
 def moderation_line(proto, workload, figure):
     """Whether it costs latency: beyond the spread of medians, that is."""
     name = figure.removesuffix("_us")
-    return Line("10", f"{proto} {workload}: {name} with / without moderation",
+    return Line(f"{proto} {workload}: {name} with / without moderation",
                 ratio(proto, "paced", workload, OURS, "twinring-unmoderated", figure),
                 MODERATION_NOISE[figure],
                 beside=several(text("us with", value(proto, "paced", workload, OURS, figure), 0),
@@ -187,29 +187,29 @@ def moderation_line(proto, workload, figure):
 
 def memory_lines():
     for proto in CPU_TARGETS:
-        yield Line("5", f"{proto}: bytes per idle connection", idle_bytes(proto), 1024, digits=0)
-        yield Line("5", f"{proto} get-p16: RSS, MiB", value(proto, "main", "get-p16", OURS,
+        yield Line(f"{proto}: bytes per idle connection", idle_bytes(proto), 1024, digits=0)
+        yield Line(f"{proto} get-p16: RSS, MiB", value(proto, "main", "get-p16", OURS,
                                                             "rss_mib"), 6, digits=1,
                    beside=text("nutcracker", value(proto, "main", "get-p16", "nutcracker",
                                                    "rss_mib"), 1))
-    yield Line("5", "MiB kept after a burst of 512 KiB values", burst_kept, 4, digits=1)
+    yield Line("MiB kept after a burst of 512 KiB values", burst_kept, 4, digits=1)
 
 
 def cost_lines():
     for proto in CPU_TARGETS:
-        yield Line("6", f"{proto} get: CPU with a ring of 1,000 / of 3",
+        yield Line(f"{proto} get: CPU with a ring of 1,000 / of 3",
                    ratio(proto, "rings", "get", "twinring-ring1000", "twinring-ring3"), 1.02,
                    beside=text("instructions",
                                exact_ratio(proto, "get", "twinring-ring1000", "twinring-ring3"),
                                3))
-        yield Line("6", f"{proto}: p99.9 with a ring of 1,000 swapped / still",
+        yield Line(f"{proto}: p99.9 with a ring of 1,000 swapped / still",
                    swap_ratio(proto), 1.10)
-        yield Line("7", f"{proto} get: CPU with metrics scraped / off",
+        yield Line(f"{proto} get: CPU with metrics scraped / off",
                    ratio(proto, "metrics", "get", "twinring-metrics", "twinring-quiet"), 1.02)
-        yield Line("7, issue 4", f"{proto} get-stay: CPU in a transition / before",
+        yield Line(f"{proto} get-stay: CPU in a transition / before",
                    ratio(proto, "transition", "get-stay", "twinring-dual", "twinring-still"),
                    1.03)
-        yield Line("8, issue 15", f"{proto} get: CPU by Unix socket / by TCP",
+        yield Line(f"{proto} get: CPU by Unix socket / by TCP",
                    ratio(proto, "unix", "get", "twinring-unix", "twinring-quiet"), 0.70,
                    beside=text("throughput", ratio(proto, "unix", "get", "twinring-unix",
                                                    "twinring-quiet", "req_s")))
@@ -223,7 +223,7 @@ def workers_line(proto, figure, limit, at_least):
     def two_of_one(group, workload, suffix=""):
         return ratio(proto, group, workload, f"twinring-2w{suffix}", f"twinring-1w{suffix}", figure)
 
-    return Line("8", f"{proto} get-c500, a fifth of a CPU per worker: {name}, two / one",
+    return Line(f"{proto} get-c500, a fifth of a CPU per worker: {name}, two / one",
                 two_of_one("fifths", "get-c500", "-fifth"), limit, at_least=at_least,
                 beside=several(text("50 clients", two_of_one("fifths", "get", "-fifth")),
                                text("whole CPUs, no room", two_of_one("workers", "get-c500")),
@@ -235,12 +235,12 @@ def plain_path_lines():
     for proto in CPU_TARGETS:
         for call in ("allocations", "locks"):
             for w in PLAIN:
-                yield Line("9", f"{proto} {w}: {call} per request",
+                yield Line(f"{proto} {w}: {call} per request",
                            exact(proto, w, OURS, "calls", call), NONE, digits=3)
         for w in ("get2k", "get4k", "set4k"):
-            yield Line("9", f"{proto} {w}: copies over 1 KiB per request",
+            yield Line(f"{proto} {w}: copies over 1 KiB per request",
                        exact(proto, w, OURS, "calls", "large_copies"), NONE, digits=3)
-        yield Line("9", f"{proto} get: atomic instructions per request",
+        yield Line(f"{proto} get: atomic instructions per request",
                    exact(proto, "get", OURS, "atomics", "per_request"), NONE, digits=3,
                    beside=text("around libc's system calls",
                                exact(proto, "get", OURS, "atomics", "libc_per_request")))
@@ -248,36 +248,35 @@ def plain_path_lines():
 
 def feature_lines():
     plain = "twinring-quiet"
-    for number, proto, group, workload, base, limit in (
-            ("7, issue 16", "redis", "multi", "get3", plain, 2),
-            ("4, issue 17", "memcached", "binary", "get", plain, 1.10),
-            ("6, issue 17", "memcached", "tls", "get", plain, 1.6),
-            ("6, issue 17", "redis", "tls", "get", plain, 1.6),
-            ("6, issue 17", "memcached", "tls", "get512k", plain, 3),
-            ("9, issue 18", "memcached", "wikimedia", "get", plain, 1.10),
-            ("9, issue 18", "memcached", "wikimedia", "mget100", "nutcracker", 0.60)):
-        yield Line(number, f"{proto} {workload}: CPU of twinring-{group} / {base}",
+    for proto, group, workload, base, limit in (
+            ("redis", "multi", "get3", plain, 2),
+            ("memcached", "binary", "get", plain, 1.10),
+            ("memcached", "tls", "get", plain, 1.6),
+            ("redis", "tls", "get", plain, 1.6),
+            ("memcached", "tls", "get512k", plain, 3),
+            ("memcached", "wikimedia", "get", plain, 1.10),
+            ("memcached", "wikimedia", "mget100", "nutcracker", 0.60)):
+        yield Line(f"{proto} {workload}: CPU of twinring-{group} / {base}",
                    ratio(proto, group, workload, f"twinring-{group}", base), limit)
-    yield Line("6, issue 17", "bytes per idle TLS connection",
+    yield Line("bytes per idle TLS connection",
                idle_bytes("memcached", "twinring-tls", "trickle"), 20 * 1024, digits=0)
     for proxy, limit in (("twinring-failover-tko", 100), ("twinring-failover", 250)):
         counts = (exact("memcached", "get", p, "instructions", "per_request") for p in (proxy, plain))
-        yield Line("1, issue 18", f"memcached get: instructions that {proxy} adds", minus(*counts), limit,
+        yield Line(f"memcached get: instructions that {proxy} adds", minus(*counts), limit,
                    digits=0)
 
 
 def rows(result):
     lines = [*cpu_lines(), *call_lines(), *latency_lines(), *memory_lines(), *cost_lines(),
              *plain_path_lines(), *feature_lines()]
-    lines.sort(key=lambda line: int(line.number.split(",")[0]))
     return [line.row(result) for line in lines]
 
 
 def markdown(result):
     table = rows(result)
-    measured = [r for r in table if r[4] != "not measured"]
-    met = sum(r[4] == "met" for r in measured)
-    out = ["## Must show", "",
+    measured = [r for r in table if r[3] != "not measured"]
+    met = sum(r[3] == "met" for r in measured)
+    out = ["## Targets", "",
            f"{met} of {len(measured)} measured targets met; {len(table) - len(measured)} not "
            "measured in this run."]
     if result["reps"] < PAIRS_WANTED:
@@ -285,6 +284,6 @@ def markdown(result):
     if result["machine"]["load"] > 1:
         out.append(f"The machine was busy (load {result['machine']['load']:.1f}): times are not "
                    "to be trusted; counts are.")
-    out += ["", "| line | what | figure | target | | beside it |", "|---|---|---|---|---|---|"]
+    out += ["", "| what | figure | target | | beside it |", "|---|---|---|---|---|"]
     out += ["| " + " | ".join(r) + " |" for r in table]
     return "\n".join(out) + "\n"

@@ -36,6 +36,12 @@ in_root() { DEBIAN_FRONTEND=noninteractive chroot "$root" "$@"; }
 step "lintian"
 lintian --allow-root --fail-on error,warning "${packages[@]}"
 
+step "links of the manual"
+mkdir -p "$work"
+for package in "${packages[@]}"; do dpkg-deb -x "$package" "$work/unpacked"; done
+tests/lint/pages.py "$work"/unpacked/usr/share/doc/twinring-{proxy,agent}
+rm -rf "$work/unpacked"
+
 step "a clean Debian"
 trap 'rm -rf "$root"' EXIT
 tests/deb/root.sh "$root"

@@ -1,4 +1,4 @@
-"""Must show 3: the clients that people use work through the proxy against three real servers."""
+"""The clients that people use work through the proxy against three real servers."""
 
 import os
 import re

@@ -1,4 +1,4 @@
-"""Must show 2: nutcracker and our proxy, in front of the same four servers with the same file, put
+"""nutcracker and our proxy, in front of the same four servers with the same file, put
 10,000 random keys on the same servers. A key that moved would be a cold cache on the day of the
 migration, so this is the promise that makes the proxy a drop-in replacement."""
 

@@ -1,4 +1,4 @@
-"""Must show 5: one of three servers is killed, stopped, slow or mad, under load. Requests to the
+"""One of three servers is killed, stopped, slow or mad, under load. Requests to the
 others see no error and no added latency beyond noise; requests to the bad one get a clear error
 within the timeout; it comes back by itself; and the proxy closes no client connection."""
 

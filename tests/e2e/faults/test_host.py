@@ -1,5 +1,5 @@
 """What the host does to a proxy: ports run out, strangers at its control socket, a clock that jumps,
-names that resolve elsewhere. Rows 46, 74, 80 and 82 of the fault catalogue."""
+names that resolve elsewhere. Rows 46, 74, 80 and 82 of tests/faults.md."""
 
 import ctypes
 import json

@@ -1,4 +1,4 @@
-"""Must show 4: 8,000 client connections in front of three servers. The proxy holds at most workers
+"""8,000 client connections in front of three servers. The proxy holds at most workers
 x servers server connections, at most 300 bytes of heap and less than 1 KiB of RSS per idle client,
 and all 8,000 get correct replies."""
 

@@ -1,5 +1,5 @@
-"""Must show 6: nothing a client sends can make a server execute what the proxy did not mean, and no
-client disturbs another. Rows 18-38 of the fault catalogue, each a test; witnesses are memcached's
+"""Nothing a client sends can make a server execute what the proxy did not mean, and no
+client disturbs another. Rows 18-38 of tests/faults.md, each a test; witnesses are memcached's
 `watch` and -vv logs and Redis' MONITOR, and a checking client beside all of it."""
 
 import random

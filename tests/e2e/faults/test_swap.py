@@ -1,4 +1,4 @@
-"""Must show 7: a hundred topology swaps in a row under load. Zero errors, zero lost or reordered
+"""A hundred topology swaps in a row under load. Zero errors, zero lost or reordered
 replies, no memory growth, and clients undisturbed; through the control socket and by HUP.
 
 Swapping moves keys between servers, so values come and go as misses: the checking clients here ask

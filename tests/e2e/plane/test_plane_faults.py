@@ -1,4 +1,4 @@
-"""Must show 4 and 6: ZooKeeper, agents and proxies die in every combination; traffic goes on at the last
+"""ZooKeeper, agents and proxies die in every combination; traffic goes on at the last
 good topology, each recovers by itself, and the state is right after it."""
 
 import itertools

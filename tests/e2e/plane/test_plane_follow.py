@@ -1,4 +1,4 @@
-"""Must show 1: what an operator writes into the tree is what every proxy serves, at once and without
+"""What an operator writes into the tree is what every proxy serves, at once and without
 one failed request."""
 
 import time

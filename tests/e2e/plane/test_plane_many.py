@@ -1,4 +1,4 @@
-"""Must show 7: many agents on one ZooKeeper. An edit reaches all in under two seconds, and costs what
+"""Many agents on one ZooKeeper. An edit reaches all in under two seconds, and costs what
 tests/README.md says."""
 
 import statistics

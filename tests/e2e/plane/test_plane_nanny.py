@@ -1,4 +1,4 @@
-"""Must show 2 and 3: sick servers leave the ring by vote and come back by proof; doubt ejects nobody."""
+"""Sick servers leave the ring by vote and come back by proof; doubt ejects nobody."""
 
 import subprocess
 import threading

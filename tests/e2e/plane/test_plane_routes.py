@@ -154,7 +154,7 @@ def values(server, keys):
 
 
 def test_the_same_file_routes_alike(world, plane):
-    """Must show 12: each of 10,000 keys lands on the same servers as with the program called mcrouter."""
+    """Each of 10,000 keys lands on the same servers as with the program called mcrouter."""
     site = Imported(world, plane, sizes=(4, 1, 3, 2))
     alone = Mcrouter(world, site.config, *WIKIMEDIA)
     prefixes = [b"", b"/eqiad/mw/", b"/codfw/mw/", b"/*/mw-wan/", b"/codfw/mw-wan/", b"/eqiad/wf-wan/",

@@ -1,5 +1,5 @@
 """What is kept on disk for a start without ZooKeeper, and what may be made of it. Rows 52, 53, 54 and
-73 of the fault catalogue: full disks, damaged and foreign files, old ones, and programs of another
+73 of tests/faults.md: full disks, damaged and foreign files, old ones, and programs of another
 version."""
 
 import json

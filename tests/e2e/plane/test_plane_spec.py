@@ -1,4 +1,4 @@
-"""Must show 5: whatever an operator writes, proxies serve on, and the status says what is wrong with it
+"""Whatever an operator writes, proxies serve on, and the status says what is wrong with it
 and where; putting it right clears that."""
 
 import json

@@ -374,7 +374,7 @@ def test_purge_that_went_to_the_gutter(world):
 
 @pytest.mark.long
 def test_a_site_is_cut_off(world, plane):
-    """Must show 5: 1,000 purges a second while the other site is silent. Proxy and agent are killed twice:
+    """1,000 purges a second while the other site is silent. Proxy and agent are killed twice:
     before the first request has timed out, and half way."""
     seconds, rate = 60 if env.LONG else 2, 1000
     site = Imported(world, plane, sizes=(2, 1, 2, 1), far=lambda server: world.relay(server.addr))
