@@ -21,6 +21,7 @@
 #include "agent/store/store_backend.h"
 #include "agent/store/zk_addresses.h"
 #include "common/base/clock.h"
+#include "common/base/crash.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/net/mailbox.h"
@@ -827,6 +828,7 @@ static void zk_keeper_free(struct zk_keeper *k)
 static void *zk_keeper_main(void *arg)
 {
 	struct zk_keeper *k = arg;
+	crash_prepare_thread();
 	pthread_mutex_lock(&k->lock);
 	for (;;) {
 		struct zk_job *job = STAILQ_FIRST(&k->jobs);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/crash.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
@@ -93,6 +94,7 @@ static void addresses_post(const struct zk_addresses *a)
 static void *addresses_main(void *arg)
 {
 	struct zk_addresses *a = arg;
+	crash_prepare_thread();
 	pthread_mutex_lock(&a->lock);
 	while (a->box) {
 		struct timespec until;

@@ -9,6 +9,7 @@
 #include "agent/view/status_json.h"
 #include "agent/view/status_text.h"
 #include "common/base/clock.h"
+#include "common/base/crash.h"
 #include "common/base/memory.h"
 
 enum {
@@ -153,6 +154,7 @@ static void end(struct page *p)
 static void *page_main(void *arg)
 {
 	struct page *p = arg;
+	crash_prepare_thread();
 	struct reader r = { .source = &p->source, .shares = json_object() };
 	do {
 		uint64_t began_us = clock_now_us();

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/crash.h"
 #include "common/base/memory.h"
 
 int log_level_now = LOG_LEVEL_NOTICE;
@@ -259,24 +259,20 @@ void log_close(void)
 
 /* --- the end ------------------------------------------------------------------------------- */
 
-/* In the thread that called abort(), which may have the lock: so it is not taken. */
-static void log_on_abort(int signal_number)
+/* Runs in the thread that crashed, which may have the lock: so the lock is not taken. */
+static void log_crash_line(const char *text)
 {
 	static const struct log_site here = { .file = __FILE_NAME__, .level = LOG_LEVEL_EMERG };
 	struct line l;
-	(void)signal_number;
-	const char *why = errno == ENOMEM ? "out of memory: this process ends"
-					  : "this process ends: it has found an error in itself";
 	line_start(&l, &here, the_log.journald);
-	line_add(&l, why);
+	line_add(&l, text);
 	line_write(&l);
 }
 
 void log_last_words(void)
 {
-	struct sigaction action = { .sa_handler = log_on_abort, .sa_flags = (int)SA_RESETHAND };
-	sigemptyset(&action.sa_mask);
-	sigaction(SIGABRT, &action, NULL);
+	tzset(); /* reads a file and allocates, which the first line would do in the handler */
+	crash_catch(log_crash_line);
 }
 
 /* --- levels -------------------------------------------------------------------------------- */

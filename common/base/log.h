@@ -50,7 +50,7 @@ enum err log_reopen(void);
 void log_flush(void);
 /* Flush, go back to stderr and close the file. */
 void log_close(void);
-/* From now on abort() writes its reason to the log, such as "out of memory". */
+/* From now on a crash writes its signal, its reason and a backtrace to the log. */
 void log_last_words(void);
 
 void log_level_set(int level);

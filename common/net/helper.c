@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "common/base/crash.h"
 #include "common/base/memory.h"
 #include "common/net/mailbox.h"
 
@@ -47,6 +48,7 @@ static void lower_priority(void)
 static void *helper_main(void *arg)
 {
 	struct helper *h = arg;
+	crash_prepare_thread();
 	lower_priority();
 	pthread_mutex_lock(&h->lock);
 	while (!h->ends) {
