@@ -113,6 +113,11 @@ static void agent_close_metrics(struct agent *a)
 	agent_metrics_fini(&a->metrics);
 }
 
+void agent_close_port(struct agent *a)
+{
+	http_pages_free(&a->pages);
+}
+
 bool agent_metrics_name(const struct agent *a, char name[NET_NAME_MAX])
 {
 	if (http_pages_fd(a->pages) < 0) return false;

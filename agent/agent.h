@@ -23,6 +23,9 @@ bool agent_metrics_name(const struct agent *a, char name[NET_NAME_MAX]);
 /* This host is retired: end its proxies, then deregister it, so that no change waits for it. True:
  * done, free the agent. False: call it again soon. */
 bool agent_leave(struct agent *a);
+/* Stop listening at the address of /metrics, ahead of agent_free(), which may wait for ZooKeeper.
+ */
+void agent_close_port(struct agent *a);
 /* Stop and free the agent. Sets *a to NULL; does nothing for NULL. */
 void agent_free(struct agent **a);
 

@@ -29,6 +29,7 @@ struct program {
 	struct agent *agent;
 	struct io_timer leave;
 	struct lock_file lock; /* in state_dir, for --leave */
+	struct lock_file pid_file;
 	int signal_fd;
 	struct io_watch signals;
 	struct io_timer watchdog;
@@ -95,8 +96,10 @@ static void program_take_lock(struct program *p, const struct agent_config *c)
 {
 	struct err_at at;
 	char *path = leave_lock_path(c);
-	if (lock_file_take(path, &p->lock, &at) != ERR_NONE ||
-	    lock_file_write_pid(&p->lock, &at) != ERR_NONE)
+	/* The agent before this one gives up its pid file first, and this lock at its very end. */
+	const enum err e = p->pid_file.fd >= 0 ? lock_file_take_over(path, &p->lock, &at)
+					       : lock_file_take(path, &p->lock, &at);
+	if (e != ERR_NONE || lock_file_write_pid(&p->lock, &at) != ERR_NONE)
 		log_warn("%s: %s", at.where, at.why);
 	free(path);
 }
@@ -223,14 +226,15 @@ static int run(struct program *p, const struct agent_options *o, const struct ag
 	while (!p->stopped) io_loop_turn(&p->loop);
 	daemon_notify("STOPPING=1");
 	io_timer_stop(&p->leave);
+	agent_close_port(p->agent);
+	lock_file_release(&p->pid_file);
 	agent_free(&p->agent);
 	return p->left ? LEAVE_STATUS : 0;
 }
 
 static int serve(const struct agent_options *o, const struct agent_config *c)
 {
-	struct program p = { .signal_fd = -1, .lock = LOCK_FILE_NONE };
-	struct lock_file pid_file = LOCK_FILE_NONE;
+	struct program p = { .signal_fd = -1, .lock = LOCK_FILE_NONE, .pid_file = LOCK_FILE_NONE };
 	struct err_at at = { 0 };
 	int ready_fd = -1;
 	if (log_open(c->log_file, (int)c->log_level) != ERR_NONE) {
@@ -238,8 +242,8 @@ static int serve(const struct agent_options *o, const struct agent_config *c)
 		return 1;
 	}
 	if (o->daemonize && daemon_detach(&ready_fd, &at) != ERR_NONE) return fail(&at);
-	if (o->pid_file && (lock_file_take_over(o->pid_file, &pid_file, &at) != ERR_NONE ||
-			    lock_file_write_pid(&pid_file, &at) != ERR_NONE))
+	if (o->pid_file && (lock_file_take_over(o->pid_file, &p.pid_file, &at) != ERR_NONE ||
+			    lock_file_write_pid(&p.pid_file, &at) != ERR_NONE))
 		return fail(&at);
 	daemon_raise_nofile();
 	curl_global_init(CURL_GLOBAL_DEFAULT);
@@ -256,7 +260,7 @@ static int serve(const struct agent_options *o, const struct agent_config *c)
 	lock_file_release(&p.lock);
 	io_loop_fini(&p.loop);
 	curl_global_cleanup();
-	lock_file_release(&pid_file);
+	lock_file_release(&p.pid_file);
 	log_close();
 	return status;
 }

@@ -1,6 +1,8 @@
 /* main.c - twinring-proxy: read the command line and the configuration, then serve. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/base/daemon.h"
@@ -130,7 +132,8 @@ static void on_alone(void *ctx)
 static void on_ready(struct proxy *p, void *ctx)
 {
 	struct start *start = ctx;
-	if (start->channel >= 0) takeover_ready(p, start->channel, proxy_drain, on_alone, start);
+	if (start->channel >= 0)
+		takeover_ready(p, start->channel, proxy_terminate, on_alone, start);
 	log_notice("twinring-proxy " TWINRING_VERSION " serves with %u threads", p->worker_count);
 	if (start->options->daemonize) daemon_ready(&start->ready_fd);
 	else if (!start->options->nutcracker) print_ready(p);
@@ -142,16 +145,32 @@ static int fail(const struct err_at *at)
 	return 1;
 }
 
+/* mcrouter goes on without its log file; nutcracker does not. */
+static bool open_log(const struct options *o, const struct proxy_spec *spec)
+{
+	if (log_open(spec->log_file, (int)spec->log_level) != ERR_NONE) {
+		const char *why = strerror(errno);
+		if (!o->is_mcrouter) {
+			fprintf(stderr, "%s: %s\n", spec->log_file, why);
+			return false;
+		}
+		log_open(NULL, (int)spec->log_level);
+		log_error("--log-path %s: %s: the log goes to standard error", spec->log_file, why);
+		return true;
+	}
+	/* Standard error has these lines already. */
+	for (size_t i = 0; spec->log_file && i < json_array_size(o->warnings); i++)
+		log_warn("%s", json_string_value(json_array_get(o->warnings, i)));
+	return true;
+}
+
 static int serve(const struct options *o, struct config *c)
 {
 	struct start start = {
 		.options = o, .ready_fd = -1, .channel = -1, .pid_file = LOCK_FILE_NONE
 	};
 	struct err_at at = { 0 };
-	if (log_open(c->proxy.log_file, (int)c->proxy.log_level) != ERR_NONE) {
-		perror(c->proxy.log_file);
-		return 1;
-	}
+	if (!open_log(o, &c->proxy)) return 1;
 	if (o->daemonize && daemon_detach(&start.ready_fd, &at) != ERR_NONE) return fail(&at);
 	if (!takeover_join(&start.channel, &at)) return fail(&at);
 	/* The old process has it until it ends. */
@@ -160,13 +179,13 @@ static int serve(const struct options *o, struct config *c)
 	if (o->stats_interval_ms != OPTION_UNSET)
 		log_notice("--stats-interval is ignored: statistics are always current");
 	if (o->no_effect[0]) log_notice("these options have no effect here:%s", o->no_effect);
-	log_last_words();
 	daemon_raise_nofile();
 	struct proxy p;
 	int status = 0;
 	enum err e = proxy_init(&p, o, c, &control_hooks, &at);
 	net_inherited_close();
 	if (e == ERR_NONE) {
+		p.pid_file = &start.pid_file;
 		p.succeeds = start.channel >= 0;
 		proxy_run(&p, on_ready, &start);
 	} else {
@@ -179,19 +198,26 @@ static int serve(const struct options *o, struct config *c)
 	return status;
 }
 
-int main(int argc, char **argv)
+static int run(const struct options *o)
 {
-	memory_abort_when_out();
-	struct options o;
-	if (!options_parse(argc, argv, &o, stderr)) return 1;
-	if (options_inform(&o)) return 0;
-	if (o.test_config) return test_config(&o);
-	struct config *c = load(&o);
+	if (options_inform(o)) return 0;
+	if (o->test_config) return test_config(o);
+	struct config *c = load(o);
 	if (!c) return 1;
 	int status;
-	if (o.dump_config) status = dump_config(c, o.secrets);
-	else if (o.where_pool) status = where_print(c->topology, &o);
-	else return serve(&o, c); /* takes c */
+	if (o->dump_config) status = dump_config(c, o->secrets);
+	else if (o->where_pool) status = where_print(c->topology, o);
+	else return serve(o, c); /* takes c */
 	config_free(&c);
+	return status;
+}
+
+int main(int argc, char **argv)
+{
+	log_last_words();
+	memory_abort_when_out();
+	struct options o;
+	const int status = options_parse(argc, argv, &o, stderr) ? run(&o) : o.is_mcrouter ? 3 : 1;
+	options_fini(&o);
 	return status;
 }

@@ -35,6 +35,8 @@ static void config_read(struct config *c, const struct node *doc, const struct m
 		return;
 	}
 	config_read_native(c, doc, r);
+	const struct node *proxy = node_get(doc, "proxy");
+	c->has_memory_max = proxy != NULL && node_get(proxy, "memory_max") != NULL;
 	config_check_addresses(c, doc, node_get(doc, "listeners"), r);
 }
 

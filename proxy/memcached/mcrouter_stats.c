@@ -388,6 +388,12 @@ static void put_parts(const struct worker_shared *shared, const struct snapshot 
 	scratch_puts(out, SLICE("END\r\n"));
 }
 
+void mcrouter_stats_put_all(const struct worker_shared *shared, const struct snapshot *s,
+			    struct scratch *out)
+{
+	put_parts(shared, s, PROCESS | REQUESTS | RESULTS, out);
+}
+
 void client_put_mcrouter_stats(void *ctx, struct slice group, struct scratch *out)
 {
 	const struct client_conn *c = ctx;

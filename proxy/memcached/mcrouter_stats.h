@@ -1,7 +1,7 @@
 /* mcrouter_stats.h - `stats` with the names that mcrouter has, for its exporters. A name that ends
  * in _count is a total; the same name without that is a rate per second.
  *
- * Threads:   the worker's own, but for the sampling.
+ * Threads:   the worker's own, unless a function says otherwise.
  */
 #ifndef TWINRING_PROXY_MEMCACHED_MCROUTER_STATS_H
 #define TWINRING_PROXY_MEMCACHED_MCROUTER_STATS_H
@@ -12,5 +12,8 @@
 void client_put_mcrouter_stats(void *ctx, struct slice group, struct scratch *out);
 /* For the rates among them: once a second, on the main thread. */
 void client_sample_mcrouter_stats(const struct worker_shared *shared, const struct snapshot *s);
+/* The lines of `stats all`, for the files of --stats-root; on the main thread. */
+void mcrouter_stats_put_all(const struct worker_shared *shared, const struct snapshot *s,
+			    struct scratch *out);
 
 #endif

@@ -1,7 +1,7 @@
 /* option_values.h - what the command line says. options.c and options_mcrouter.c fill it in.
  *
  * Threads:   written before any other thread starts.
- * Ownership: strings are argv's and live as long.
+ * Ownership: strings live until options_fini().
  * Errors:    none; this header has only types.
  */
 #ifndef TWINRING_PROXY_PROCESS_OPTION_VALUES_H
@@ -40,7 +40,7 @@ struct options {
 	const char *pid_file;	    /* NULL: none                               */
 	const char *control;	    /* NULL: not given                          */
 	const char *metrics;	    /* NULL: not given; "host:port" or a path   */
-	uint32_t threads;	    /* OPTION_UNSET: not given; 0: one per core */
+	uint32_t threads;	    /* OPTION_UNSET: not given; 0: automatic    */
 	uint32_t mbuf_size;	    /* accepted for nutcracker's sake, unused   */
 
 	uint32_t pipeline_max; /* 0: not given                             */
@@ -53,7 +53,12 @@ struct options {
 	const char *dump_root;	  /* --config-dump-root; NULL: not given */
 	uint32_t dump_max_age_s;  /* --max-dumped-config-age; 0: no copy is kept */
 	uint32_t verbosity, listen_fd;
-	char no_effect[1024]; /* such options that were given: " --stats-root --debug-fifo-root" */
+	const char *stats_root;			/* --stats-root; NULL: not given */
+	uint32_t stats_files_ms;		/* --stats-logging-interval; 0: no files */
+	const char *service_name, *router_name; /* for the names of these files, and for macros */
+	json_t *warnings;			/* texts about values that are ignored; or NULL */
+	json_t *texts;				/* holds the strings that are not argv's; or NULL */
+	char no_effect[1024]; /* such options that were given: " --max-conns --debug-fifo-root" */
 };
 
 #endif

@@ -50,8 +50,8 @@ static const struct proxy_option rows[] = {
 	{ "pid-file", 'p', FILE_NAME, FIELD(pid_file), 0, 0, "set pid file", "off", "off" },
 	{ "mbuf-size", 'm', NUMBER, FIELD(mbuf_size), OPTION_MBUF_MIN, OPTION_MBUF_MAX,
 	  "set size of mbuf chunk in bytes (ignored)", "16384 bytes", NULL },
-	{ "threads", 0, NUMBER, FIELD(threads), 0, 1024, "set number of workers", NULL,
-	  "one per core" },
+	{ "threads", 0, NUMBER, FIELD(threads), 0, 1024, "set number of workers",
+	  "one per usable core", "one per usable core" },
 	{ "control", 0, FILE_NAME, FIELD(control), 0, 0, "set control socket", NULL, "off" },
 	{ "metrics", 0, STRING, FIELD(metrics), 0, 0, "set address of /metrics (HTTP)", NULL,
 	  "off" },
@@ -69,10 +69,10 @@ static const char *options_program(const struct options *o)
 	return o->nutcracker ? "nutcracker" : "twinring-proxy";
 }
 
-/* nutcracker does not know the rows without a letter. */
+/* Of the rows without a letter, nutcracker has only --threads. */
 static bool options_has(const struct options *o, const struct proxy_option *row)
 {
-	return row->letter || !o->nutcracker;
+	return row->letter || !o->nutcracker || row->field == FIELD(threads);
 }
 
 /* --- defaults ------------------------------------------------------------------------------ */
@@ -111,7 +111,8 @@ static void options_usage(const struct options *o, FILE *f)
 	if (o->nutcracker) {
 		fputs("Usage: nutcracker [-?hVdDt] [-v verbosity level] [-o output file]\n"
 		      "                  [-c conf file] [-s stats port] [-a stats addr]\n"
-		      "                  [-i stats interval] [-p pid file] [-m mbuf size]\n",
+		      "                  [-i stats interval] [-p pid file] [-m mbuf size]\n"
+		      "                  [--threads N]\n",
 		      f);
 	} else {
 		fputs("Usage: twinring-proxy [-hVdDt] [-c file] [-v level] [-o file] [-p file]\n"
@@ -285,6 +286,13 @@ bool options_parse(int argc, char **argv, struct options *out, FILE *messages)
 	ok = ok && options_operands(out, argc, argv, messages);
 	if (!ok) options_usage(out, messages);
 	return ok;
+}
+
+void options_fini(struct options *o)
+{
+	json_decref(o->warnings);
+	json_decref(o->texts);
+	o->warnings = o->texts = NULL;
 }
 
 /* mcrouter's configuration does not say where to listen, so that it can only be used with its

@@ -2,7 +2,7 @@
  * the program has that name.
  *
  * Threads:   main only: getopt(3) has global variables.
- * Ownership: strings are argv's and live as long.
+ * Ownership: strings live until options_fini().
  * Errors:    are written to `messages`, with the usage.
  */
 #ifndef TWINRING_PROXY_PROCESS_OPTIONS_H
@@ -16,8 +16,9 @@
 #include "common/model/config.h"
 #include "proxy/process/option_values.h"
 
-/* false: the reason and the usage were written to `messages`; exit with 1. */
+/* false: the reason and the usage were written to `messages`; exit with an error. */
 bool options_parse(int argc, char **argv, struct options *out, FILE *messages);
+void options_fini(struct options *o);
 
 /* Read the configuration that the command line names, as config_load() does. If `kept` is not NULL,
  * its files are taken instead of those on the disk. */

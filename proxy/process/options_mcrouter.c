@@ -2,13 +2,18 @@
 
 #include <fcntl.h>
 #include <getopt.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/base/host_limits.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/net/net.h"
 #include "common/ring/hash.h"
+#include "proxy/process/flavor.h"
+#include "proxy/process/option_text.h"
 
 enum kind {
 	TOGGLE,	  /* bool; "=0" takes it back          */
@@ -60,7 +65,8 @@ static const struct row rows[] = {
 	{ "route-prefix", 'R', TEXT, ROUTES(region), "/region/cluster/ of this host" },
 	{ "send-invalid-route-to-default", 0, TOGGLE, ROUTES(unknown_is_region),
 	  "keys with an unknown prefix go to that of this host" },
-	{ "num-proxies", 0, NUMBER, OWN(threads), "threads; auto: one for each core" },
+	{ "num-proxies", 0, NUMBER, OWN(threads),
+	  "threads; auto: one for each usable core; default: 1" },
 	{ "proxy-threads", 0, NUMBER, OWN(threads), "the same" },
 	{ "server-timeout", 't', NUMBER, ROUTES(timeout_ms), "milliseconds for an answer" },
 	{ "within-cluster-timeout-ms", 0, NUMBER, ROUTES(same_cluster_ms),
@@ -73,6 +79,7 @@ static const struct row rows[] = {
 	  "timeouts in a row until a server counts as down" },
 	{ "probe-timeout-initial", 'r', NUMBER, ROUTES(probe_initial_ms),
 	  "milliseconds until its first probe; default: 10000" },
+	{ "retry-timeout", 0, NUMBER, ROUTES(probe_initial_ms), "the same" },
 	{ "probe-timeout-max", 0, NUMBER, ROUTES(probe_max_ms),
 	  "the most between two probes; default: 60000" },
 	{ "disable-tko-tracking", 0, TOGGLE, ROUTES(marks_none_down), "no server counts as down" },
@@ -116,11 +123,14 @@ static const struct row rows[] = {
 	  "so many of them at the same time" },
 	{ "log-path", 'L', TEXT, OWN(log_file), "file for the log" },
 	{ "verbosity", 'v', NUMBER, OWN(verbosity), "1 or 2: the log says more" },
+	{ "stats-root", 0, TEXT, OWN(stats_root),
+	  "folder for files with statistics; default: /var/mcrouter/stats" },
+	{ "stats-logging-interval", 0, NUMBER, OWN(stats_files_ms),
+	  "milliseconds between their updates; 0: no files; default: 10000" },
+	{ "service-name", 0, TEXT, OWN(service_name), "a part of their names; default: mcrouter" },
 	{ "control", 0, TEXT, OWN(control), "control socket, for twinringctl (not mcrouter's)" },
 	{ "metrics", 0, TEXT, OWN(metrics), "address of /metrics (not mcrouter's)" },
 
-	{ "stats-root", 0, TUNING, 0, NULL },
-	{ "stats-logging-interval", 0, TUNING, 0, NULL },
 	{ "debug-fifo-root", 0, TUNING, 0, NULL },
 	{ "destination-rate-limiting", 0, TUNING_TOGGLE, 0, NULL }, /* `rates` always count */
 	{ "runtime-vars-file", 0, TUNING, 0, NULL },
@@ -140,7 +150,7 @@ enum { ROWS = sizeof(rows) / sizeof(rows[0]), FIRST_LONG = 256, REST = 1 };
 
 void options_mcrouter_usage(FILE *f)
 {
-	fputs("Usage: mcrouter -p PORT --config file:PATH [options]\n\n", f);
+	fputs("Usage: mcrouter -p PORT --config file:PATH [options] [FLAVOR]\n\n", f);
 	for (int i = 0; i < ROWS && rows[i].kind < TUNING; i++) {
 		static const char *const values[] = { "", "=N", "=TEXT", "=TEXT", "" };
 		char name[64];
@@ -157,49 +167,158 @@ static bool is_toggle(const struct row *row)
 	return row->kind == TOGGLE || row->kind == TUNING_TOGGLE || row->kind == VALIDATE;
 }
 
-static bool set_number(const struct row *row, uint32_t *field, const char *text, FILE *messages)
+/* Inside mcrouter and in its flavor files, some options have other names than on its command line.
+ */
+static const char *const inner_names[][2] = {
+	{ "server_timeout", "server_timeout_ms" },
+	{ "timeouts_until_tko", "failures_until_tko" },
+	{ "probe_timeout_initial", "probe_delay_initial_ms" },
+	{ "probe_timeout_max", "probe_delay_max_ms" },
+	{ "async_dir", "async_spool" },
+	{ "keepalive_count", "keepalive_cnt" },
+	{ "keepalive_idle", "keepalive_idle_s" },
+	{ "keepalive_interval", "keepalive_interval_s" },
+	{ "route_prefix", "default_route" },
+	{ "port", "ports" },
+	{ "ssl_port", "ssl_ports" },
+	{ "log_path", "log_file" },
+};
+enum { INNER_NAMES = sizeof(inner_names) / sizeof(inner_names[0]), THREADS_MAX = 1024 };
+
+/* --- values -------------------------------------------------------------------------------- */
+
+/* Takes `text`, which may be NULL, and returns a copy that lives as long as the options. */
+static const char *keep(struct options *o, char *text)
 {
-	uint64_t n;
-	if (strcmp(text, "auto") == 0) n = 0;
-	else if (!slice_number(slice_of(text), &n) || n > INT32_MAX) {
-		fprintf(messages, "mcrouter: --%s must be a number, not '%s'\n", row->name, text);
-		return false;
-	}
-	*field = (uint32_t)n;
-	return true;
+	if (!text) return NULL;
+	json_t *kept = json_string_nocheck(text);
+	json_array_append_new(o->texts, kept);
+	free(text);
+	return json_string_value(kept);
 }
 
-static bool is_no(const char *text)
+__attribute__((format(printf, 2, 3))) static void add_warning(struct options *o, const char *format,
+							      ...)
 {
-	static const char *const words[] = { "0", "false", "no", "off" };
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		if (strcmp(text, words[i]) == 0) return true;
-	return false;
+	char text[400];
+	va_list args;
+	va_start(args, format);
+	vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
+	text_make_printable(text);
+	json_array_append_new(o->warnings, json_string(text));
 }
 
-static bool set(struct options *o, const struct row *row, const char *text, FILE *messages)
+/* The texts that have a form of their own. All others are paths or names. */
+static const struct form {
+	size_t field;
+	char *(*clean)(const char *text);
+	const char *wanted;
+} forms[] = {
+	{ ROUTES(ports), option_ports, "a list of ports" },
+	{ ROUTES(tls_ports), option_ports, "a list of ports" },
+	{ ROUTES(addresses), option_list, "a list of addresses" },
+	{ ROUTES(params), option_list, "a list of name:value" },
+	{ ROUTES(region), option_route_prefix, "/region/cluster/" },
+	{ ROUTES(delete_policy), option_delete_policy, "both, spool or failover" },
+};
+
+/* The setters return NULL, or what the value should have been. */
+
+static const char *set_text_value(struct options *o, const struct row *row, const char *text)
 {
-	char *field = (char *)o + row->field;
+	struct form form = { row->field, option_name, "a path or a name" };
+	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)
+		if (forms[i].field == row->field) form = forms[i];
+	/* An empty folder switches these two off. */
+	const bool is_off =
+	    !*text && (row->field == OWN(dump_root) || row->field == OWN(stats_root));
+	const char *value = is_off ? "" : keep(o, form.clean(text));
+	if (!value) return form.wanted;
+	memcpy((char *)o + row->field, &value, sizeof(value));
+	return NULL;
+}
+
+static const char *set_number(struct options *o, const struct row *row, const char *text)
+{
+	const bool is_threads = row->field == OWN(threads);
+	const bool is_auto = strcmp(text, "auto") == 0 && row->field != OWN(listen_fd);
+	const char *digits =
+	    is_auto ? "0" : keep(o, option_number(text, is_threads ? THREADS_MAX : INT32_MAX));
+	if (!digits) return is_threads ? "a number up to 1024" : "a number up to 2147483647";
+	const uint32_t n = (uint32_t)strtoul(digits, NULL, 10);
+	memcpy((char *)o + row->field, &n, sizeof(n));
+	return NULL;
+}
+
+static const char *set_toggle(struct options *o, const struct row *row, const char *text)
+{
+	const char *digit = keep(o, option_toggle(text));
+	if (!digit) return "0 or 1";
+	*(bool *)(void *)((char *)o + row->field) = *digit == '1';
+	return NULL;
+}
+
+/* JSON stays as it was written, because config_md5_digest is made of it. */
+static const char *set_config(struct options *o, const struct row *row, const char *text,
+			      const char *written)
+{
+	const bool is_file = row->kind == CONFIG && strncmp(text, "file:", 5) == 0;
+	if (!*(is_file ? text + 5 : text)) return "a configuration";
+	if (is_file) o->config_file = text + 5;
+	o->config_text = is_file ? NULL : written;
+	return NULL;
+}
+
+static const char *set_value(struct options *o, const struct row *row, const char *written)
+{
+	const char *text = keep(o, option_trim(written));
 	switch (row->kind) {
-	case TOGGLE: *(bool *)(void *)field = !text || !is_no(text); return true;
-	case NUMBER: return set_number(row, (uint32_t *)(void *)field, text, messages);
-	case TEXT: *(const char **)(void *)field = text; return true;
-	case CONFIG:
-		if (strncmp(text, "file:", 5) == 0) o->config_file = text + 5;
-		else o->config_text = text;
-		return true;
+	case TOGGLE: return set_toggle(o, row, text);
+	case NUMBER: return set_number(o, row, text);
+	case TEXT:
+		if (row->field == OWN(config_text)) return set_config(o, row, text, written);
+		return set_text_value(o, row, text);
+	case CONFIG: return set_config(o, row, text, written);
 	case VALIDATE:
+		/* A mistyped check must not start a server. */
 		o->validates = true;
-		o->test_config = !text || strcmp(text, "run") != 0;
-		return true;
+		o->test_config = strcmp(text, "run") != 0;
+		break;
 	case TUNING:
 	case TUNING_TOGGLE:
-		if (strstr(o->no_effect, row->name)) return true;
 		strlcat(o->no_effect, " --", sizeof(o->no_effect));
 		strlcat(o->no_effect, row->name, sizeof(o->no_effect));
-		return true;
+		break;
 	}
-	return false;
+	return NULL;
+}
+
+static void set(struct options *o, const struct row *row, const char *given)
+{
+	const char *text = keep(o, option_put_cores(given, host_cores()));
+	const char *wanted = set_value(o, row, text);
+	if (wanted)
+		add_warning(o, "--%s must be %s, not '%.100s': the default stays", row->name,
+			    wanted, text);
+}
+
+/* --- command line and flavor --------------------------------------------------------------- */
+
+/* What was written, before any value is checked. Of an option that is given twice, the last value
+ * counts. */
+struct written {
+	const char *values[ROWS]; /* NULL: not given */
+	const char *flavor;	  /* NULL: none */
+	bool may_be_value; /* the argument before this one was an unknown option without "=" */
+};
+
+/* Two rows may be names of one option. Its value is kept at the first. */
+static int first_row(int i)
+{
+	const bool is_second =
+	    i > 0 && rows[i].kind == NUMBER && rows[i - 1].field == rows[i].field;
+	return is_second ? i - 1 : i;
 }
 
 /* getopt's own tables: the long option of each row has its index. */
@@ -219,20 +338,106 @@ static void fill_tables(struct option longs[ROWS + 1], char letters[2 * ROWS + 3
 	*l = '\0';
 }
 
-/* What mcrouter does not know it ignores, with a word about it. */
-static bool take(struct options *o, int c, char **argv, FILE *messages)
+/* A word that belongs to no option names the flavor. */
+static void take_word(struct options *o, struct written *w, const char *word)
 {
+	if (!*word) return;
+	const bool is_first = !w->flavor && !w->may_be_value;
+	if (is_first || (flavor_exists(word) && !(w->flavor && flavor_exists(w->flavor))))
+		w->flavor = word;
+	else add_warning(o, "'%.200s' is unknown, and ignored", word);
+}
+
+/* What mcrouter does not know it ignores, with a word about it. */
+static void take(struct options *o, struct written *w, int c, char **argv)
+{
+	const char *argument = argv[optind - 1];
 	int i = c >= FIRST_LONG ? c - FIRST_LONG : 0;
 	while (c < FIRST_LONG && i < ROWS && rows[i].letter != c) i++;
-	if (c == ':') {
-		fprintf(messages, "mcrouter: '%s' needs a value\n", argv[optind - 1]);
-		return false;
-	}
-	if (c != REST && c != '?' && i < ROWS) return set(o, &rows[i], optarg, messages);
-	fprintf(messages, "mcrouter: '%s' is unknown, and ignored\n",
-		c == REST ? optarg : argv[optind - 1]);
-	return true;
+	if (c == REST) take_word(o, w, keep(o, option_trim(optarg)));
+	else if (c == ':') add_warning(o, "'%.200s' needs a value, and is ignored", argument);
+	else if (c == '?' && optopt > 0 && optopt < FIRST_LONG)
+		add_warning(o, "'-%c' is unknown, and ignored", optopt);
+	else if (i == ROWS) add_warning(o, "'%.200s' is unknown, and ignored", argument);
+	else if (!optarg) w->values[i] = "1";
+	else w->values[first_row(i)] = c < FIRST_LONG && *optarg == '=' ? optarg + 1 : optarg;
+	w->may_be_value = c == '?' && !strchr(argument, '=');
 }
+
+/* Lists of arguments, as in Kubernetes, often have an option and its value in one: "-p 5000".
+ * Returns arguments as a shell would have made them. The caller frees the array. */
+static char **split_arguments(struct options *o, int *argc, char **argv)
+{
+	char **out = xcalloc(2 * (size_t)*argc + 1, sizeof(*out));
+	int n = 0;
+	for (int i = 0; i < *argc; i++) {
+		const char *text = keep(o, option_join_long(argv[i]));
+		const char *start = text + strspn(text, " \t");
+		if (start[0] == '-' && start[1] && start[1] != '-') {
+			const bool has_blank = start[2] == ' ' || start[2] == '\t';
+			if (has_blank) out[n++] = (char *)keep(o, xstrndup(start, 2));
+			text = has_blank ? start + 3 : start;
+			if (has_blank && !*text && i + 1 < *argc && argv[i + 1][0] != '-') continue;
+		}
+		out[n++] = (char *)text;
+	}
+	*argc = n;
+	return out;
+}
+
+static void read_arguments(struct options *o, struct written *w, int argc, char **argv)
+{
+	struct option longs[ROWS + 1];
+	char letters[2 * ROWS + 3];
+	char **arguments = split_arguments(o, &argc, argv);
+	int c;
+	fill_tables(longs, letters);
+	optind = 0; /* start over, should this not be the first time */
+	opterr = 0;
+	while ((c = getopt_long(argc, arguments, letters, longs, NULL)) != -1)
+		take(o, w, c, arguments);
+	for (int i = optind; i < argc; i++) take_word(o, w, arguments[i]); /* behind "--" */
+	free(arguments);
+}
+
+/* The row of an option of a flavor file; ROWS: there is none. */
+static int row_of_inner_name(const char *inner)
+{
+	char name[64];
+	for (int i = 0; i < INNER_NAMES; i++)
+		if (strcmp(inner, inner_names[i][1]) == 0) inner = inner_names[i][0];
+	snprintf(name, sizeof(name), "%s", inner);
+	for (char *p = name; *p; p++)
+		if (*p == '_') *p = '-';
+	int i = 0;
+	while (i < ROWS && strcmp(rows[i].name, name) != 0) i++;
+	return i;
+}
+
+/* The command line goes before the flavor. */
+static void read_flavor(struct options *o, struct written *w)
+{
+	json_t *values = json_object(), *value;
+	const char *name;
+	flavor_read(w->flavor, values, o->warnings);
+	json_object_foreach (values, name, value) {
+		const char *text = keep(o, xstrdup(json_string_value(value)));
+		const char *toggle = keep(o, option_toggle(text));
+		int i = row_of_inner_name(name);
+		if (i == ROWS && toggle) {
+			/* miss_on_get_errors is the opposite of --disable-miss-on-get-errors. */
+			i = row_of_inner_name(keep(o, xasprintf("disable_%s", name)));
+			text = *toggle == '1' ? "0" : "1";
+		}
+		if (i == ROWS)
+			add_warning(o, "'%.200s' of the flavor is unknown, and ignored", name);
+		else if (!w->values[first_row(i)]) w->values[first_row(i)] = text;
+	}
+	json_decref(values);
+	o->router_name = keep(o, flavor_router_name(w->flavor));
+}
+
+/* --- where to listen ----------------------------------------------------------------------- */
 
 /* --listen-sock-fd: listen at the socket's own address, by that socket. A process that takes our
  * place has the same command line, but gets its sockets from us: it finds the address in its
@@ -260,35 +465,136 @@ static bool take_listen_fd(struct options *o, FILE *messages)
 	return true;
 }
 
-/* What follows from the options, once all are read. */
-static bool conclude(struct options *o, FILE *messages)
+static bool refuse(FILE *messages, const char *option, const char *value, const char *why)
 {
+	fprintf(messages, "mcrouter: %s: '%.200s' %s\n", option, value, why);
+	return false;
+}
+
+static bool can_listen_at(const char *text, const char **why_out)
+{
+	struct listen_spec spec;
+	const bool is_good = listen_spec_parse(text, &spec, why_out);
+	listen_spec_fini(&spec);
+	return is_good;
+}
+
+static bool list_has(struct options *o, const char *list, const char *item)
+{
+	return list && strstr(keep(o, xasprintf(",%s,", list)), keep(o, xasprintf(",%s,", item)));
+}
+
+/* A wrong address is an error: the default, all addresses, would open the port too widely. */
+static bool check_addresses(struct options *o, FILE *messages)
+{
+	const char *given = o->mcrouter.addresses, *usable = "", *why = "";
+	const bool has_v6 = mcrouter_host_has_ipv6();
+	const bool has_all = list_has(o, given, "::") || list_has(o, given, "[::]");
+	for (const char *rest = given; *rest; rest += strspn(rest, ",")) {
+		const char *host = keep(o, xstrndup(rest, strcspn(rest, ",")));
+		const bool is_v6 = strchr(host, ':') != NULL;
+		rest += strlen(host);
+		if (!can_listen_at(
+			keep(o, xasprintf(is_v6 && *host != '[' ? "[%s]:1" : "%s:1", host)),
+			&why) ||
+		    *host == '/')
+			return refuse(messages, "--listen-addresses", host,
+				      "is no address or host name");
+		if (is_v6 && !has_v6)
+			add_warning(o, "--listen-addresses: %s is left out: this host has no IPv6",
+				    host);
+		else usable = keep(o, xasprintf("%s,%s", usable, host));
+	}
+	/* Our socket for "::" takes IPv4 clients too, and would collide with any other. */
+	o->mcrouter.addresses = !has_all ? keep(o, option_list(usable)) : has_v6 ? "::" : "0.0.0.0";
+	return o->mcrouter.addresses || refuse(messages, "--listen-addresses", given, "needs IPv6");
+}
+
+static bool check_socket(struct options *o, FILE *messages)
+{
+	const char *path = o->mcrouter.socket, *why = "";
+	if (can_listen_at(path, &why)) return true;
+	const char *here = *path == '/' ? NULL : keep(o, getcwd(NULL, 0));
+	if (here) path = keep(o, xasprintf("%s/%s", here, path));
+	/* Behind a blank, an address has the mode of its file. 0 leaves the mode to the umask. */
+	o->mcrouter.socket = strchr(path, ' ') ? keep(o, xasprintf("%s 0", path)) : path;
+	return can_listen_at(o->mcrouter.socket, &why) ||
+	       refuse(messages, "--unix-domain-sock", path, why);
+}
+
+static bool check_tls_ports(struct options *o, FILE *messages)
+{
+	const struct mcrouter_options *m = &o->mcrouter;
+	if (!(m->certificate || m->listener_certificate) || !(m->key || m->listener_key))
+		return refuse(messages, "--ssl-port", m->tls_ports,
+			      "needs --pem-cert-path and --pem-key-path");
+	if (m->checks_clients && !m->ca && !m->listener_ca)
+		return refuse(messages, "--ssl-port", m->tls_ports,
+			      "needs --pem-ca-path for --ssl-require-peer-certs");
+	for (const char *rest = m->tls_ports; *rest; rest += strspn(rest, ",")) {
+		const char *port = keep(o, xstrndup(rest, strcspn(rest, ",")));
+		rest += strlen(port);
+		if (list_has(o, m->ports, port))
+			return refuse(messages, "--ssl-port", port, "is a port of --port, too");
+	}
+	return true;
+}
+
+static bool check_listeners(struct options *o, FILE *messages)
+{
+	struct mcrouter_options *m = &o->mcrouter;
+	if (m->addresses && !check_addresses(o, messages)) return false;
+	if (m->socket && !check_socket(o, messages)) return false;
+	if (m->tls_ports && !check_tls_ports(o, messages)) return false;
+	if (o->listen_fd != OPTION_UNSET && !o->test_config) return take_listen_fd(o, messages);
+	if (m->ports || m->tls_ports || m->socket) return true;
+	if (o->listen_fd != OPTION_UNSET) {
+		m->ports = "0"; /* a check opens no port, and need not have the socket */
+		return true;
+	}
+	fputs("mcrouter: no port to listen on: -p PORT\n", messages);
+	return false;
+}
+
+/* What follows from the options, once all are read. */
+static bool conclude(struct options *o, const char *default_file, FILE *messages)
+{
+	const char *ports = o->mcrouter.ports ? o->mcrouter.ports : "0";
 	if (o->verbosity > 0) o->log_level = o->verbosity > 1 ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO;
-	return o->listen_fd == OPTION_UNSET || o->test_config || take_listen_fd(o, messages);
+	if (o->threads == 0) o->threads = host_usable_cores();
+	if (!o->router_name) o->router_name = keep(o, xstrndup(ports, strcspn(ports, ",")));
+	if (o->help || o->version) return true;
+	if (!check_listeners(o, messages)) return false;
+	if (o->config_text || o->config_file != default_file || access(default_file, F_OK) == 0)
+		return true;
+	fputs("mcrouter: no configuration: --config file:PATH\n", messages);
+	return false;
 }
 
 bool options_parse_mcrouter(int argc, char **argv, struct options *out, FILE *messages)
 {
-	struct option longs[ROWS + 1];
-	char letters[2 * ROWS + 3];
-	bool ok = true;
-	int c;
+	const char *default_file = out->config_file;
+	struct written w = { 0 };
 	out->mcrouter = (struct mcrouter_options){ MCROUTER_DEFAULTS, .idle_ms = 60000 };
 	out->listen_fd = OPTION_UNSET;
-	fill_tables(longs, letters);
 	out->reload_delay_ms = 1000;
 	out->dump_max_age_s = 12 * 3600;
-	optind = 0; /* start over, should this not be the first time */
-	opterr = 0;
-	while (ok && (c = getopt_long(argc, argv, letters, longs, NULL)) != -1)
-		ok = take(out, c, argv, messages);
-	ok = ok && conclude(out, messages);
-	const struct mcrouter_options *m = &out->mcrouter;
-	if (ok && !out->help && !out->version && !out->test_config && !m->ports && !m->tls_ports &&
-	    !m->socket) {
-		fputs("mcrouter: no port to listen on: -p PORT\n", messages);
-		return false;
-	}
+	out->threads = 1;
+	out->stats_files_ms = 10000;
+	out->service_name = "mcrouter";
+	out->warnings = json_array();
+	out->texts = json_array();
+	read_arguments(out, &w, argc, argv);
+	if (w.flavor) read_flavor(out, &w);
+	for (int i = 0; i < ROWS; i++)
+		if (w.values[i] && rows[i].kind != CONFIG) set(out, &rows[i], w.values[i]);
+	/* --config goes before --config-file and --config-str. */
+	const int config = row_of_inner_name("config");
+	if (w.values[config]) set(out, &rows[config], w.values[config]);
+	const bool ok = conclude(out, default_file, messages);
+	for (size_t i = 0; i < json_array_size(out->warnings); i++)
+		fprintf(messages, "mcrouter: %s\n",
+			json_string_value(json_array_get(out->warnings, i)));
 	return ok;
 }
 
@@ -313,19 +619,12 @@ static char *value_text(const struct options *o, const struct row *row)
 	return NULL;
 }
 
-/* Inside mcrouter, some options have other names than on its command line. */
 static void add_inner_names(const struct options *o, json_t *options)
 {
-	static const char *const names[][2] = {
-		{ "server_timeout", "server_timeout_ms" },
-		{ "timeouts_until_tko", "failures_until_tko" },
-		{ "probe_timeout_initial", "probe_delay_initial_ms" },
-		{ "probe_timeout_max", "probe_delay_max_ms" },
-		{ "async_dir", "async_spool" },
-		{ "keepalive_count", "keepalive_cnt" },
-	};
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		json_object_set(options, names[i][1], json_object_get(options, names[i][0]));
+	for (int i = 0; i < INNER_NAMES; i++)
+		json_object_set(options, inner_names[i][1],
+				json_object_get(options, inner_names[i][0]));
+	json_object_set_new(options, "router_name", json_string(o->router_name));
 	char *region = mcrouter_region_text(o->mcrouter.region);
 	json_object_set_new(options, "default_route", json_string(region));
 	json_object_set_new(options, "miss_on_get_errors",

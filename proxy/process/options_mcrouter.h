@@ -1,8 +1,8 @@
 /* options_mcrouter.h - the command line of mcrouter, when the program is called by that name.
  *
  * Threads:   main only: getopt(3) has global variables.
- * Ownership: strings are argv's and live as long.
- * Errors:    are written to `messages`.
+ * Ownership: strings live until options_fini().
+ * Errors:    are written to `messages`. A wrong value is only a warning, as in mcrouter.
  */
 #ifndef TWINRING_PROXY_PROCESS_OPTIONS_MCROUTER_H
 #define TWINRING_PROXY_PROCESS_OPTIONS_MCROUTER_H

@@ -16,6 +16,7 @@
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
+#include "proxy/process/stats_files.h"
 #include "proxy/process/takeover.h"
 #include "proxy/snapshot/addresses.h"
 #include "proxy/snapshot/identities.h"
@@ -223,6 +224,16 @@ void proxy_drain(struct proxy *p)
 	io_timer_set(&p->deadline, p->config->proxy.shutdown_timeout_ms * 1000ull);
 }
 
+void proxy_terminate(struct proxy *p)
+{
+	proxy_drain(p);
+	p->hooks->close_ports(p);
+	/* A connected agent stays connected, and so still knows of the requests in flight. */
+	if (p->control && !p->left) p->hooks->leave(p);
+	/* Last, because scripts start the next process when this file is gone. */
+	if (p->pid_file) lock_file_release(p->pid_file);
+}
+
 /* --- signals ------------------------------------------------------------------------------- */
 
 static void proxy_on_signal(int fd, short what, void *owner)
@@ -245,7 +256,7 @@ static void proxy_on_signal(int fd, short what, void *owner)
 	case SIGTTIN: log_notice("log level is %d", log_level_add(1)); break;
 	case SIGTTOU: log_notice("log level is %d", log_level_add(-1)); break;
 	case SIGTERM:
-	case SIGINT: proxy_drain(p); break;
+	case SIGINT: proxy_terminate(p); break;
 	case SIGQUIT: /* a new process that serves already goes on */
 		if (!p->stopping) takeover_stop_both(p);
 		proxy_stop_workers(p);
@@ -391,10 +402,12 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 	}
 	if (p->succeeds) takeover_await_agent(p);
 	proxy_start_listeners(p);
+	while (p->stopping && !p->stopped) io_loop_turn(&p->loop);
 	if (p->stopped) return;
 	proxy_note_no_pool(p);
 	p->process.ready = true;
 	p->files = config_files_new(p, proxy_reload);
+	p->stats_files = stats_files_new(p);
 	daemon_notify("READY=1");
 	ready(p, ctx);
 	while (!p->stopped) io_loop_turn(&p->loop);
@@ -404,6 +417,7 @@ void proxy_fini(struct proxy *p)
 {
 	takeover_end(p);
 	config_files_free(&p->files);
+	stats_files_free(&p->stats_files);
 	if (p->worker_count) listeners_fini(&p->listeners);
 	if (p->control) p->hooks->stop(p);
 	p->hooks->close_ports(p);

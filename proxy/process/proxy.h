@@ -22,5 +22,8 @@ void proxy_fini(struct proxy *p);
 void proxy_status(void *ctx, struct stats_process *out);
 /* Stop accepting, let clients finish, then end. The second call ends at once. */
 void proxy_drain(struct proxy *p);
+/* SIGTERM: drain, and free at once all that a new process needs: every port, the control socket
+ * and the pid file. */
+void proxy_terminate(struct proxy *p);
 
 #endif

@@ -26,17 +26,30 @@ static uint32_t proxy_own_fds(const struct proxy *p)
 {
 	enum { OWN = 32, PER_WORKER = 4 };
 	uint64_t n = OWN + p->listeners.count + PER_WORKER * (uint64_t)p->worker_count;
-	for (uint32_t i = 0; i < p->topology->pool_count; i++) {
-		const struct pool_spec *pool = &p->topology->pools[i];
+	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
+		const struct pool_spec *pool = &p->snapshot->topology->pools[i];
 		n += (uint64_t)pool->server_count * pool->server_connections * p->worker_count;
 	}
 	return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
+}
+
+/* Give each worker its share of `server_connections`: rounded down, but at least one. */
+static void divide_connections(struct topology *t, uint32_t workers)
+{
+	for (uint32_t i = 0; i < t->pool_count; i++) {
+		struct pool_spec *pool = &t->pools[i];
+		const uint32_t share = pool->server_connections / workers;
+		pool->server_connections = share > 0 ? share : 1;
+		if (pool->transition)
+			pool->transition->next->server_connections = pool->server_connections;
+	}
 }
 
 enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 {
 	struct topology *t = topology_copy(p->topology);
 	ejections_mark(&p->ejections, t);
+	if (p->config->dialect.divides_connections) divide_connections(t, p->worker_count);
 	struct snapshot_input in = { .stats = p->stats,
 				     .identities = p->identities,
 				     .proxy = &p->config->proxy,

@@ -1,11 +1,11 @@
 #include "proxy/process/reload.h"
 
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
+#include "common/base/host_limits.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "proxy/process/config_watch.h"
@@ -39,16 +39,20 @@ bool proxy_override(const struct options *o, struct config *c, struct err_at *wh
 	if (o->metrics) {
 		listen_spec_fini(&spec->metrics);
 		if (!listen_spec_parse(o->metrics, &spec->metrics, &why)) {
-			snprintf(where_out->where, sizeof(where_out->where), "%.150s", o->metrics);
+			snprintf(where_out->where, sizeof(where_out->where), "--metrics %.140s",
+				 o->metrics);
 			snprintf(where_out->why, sizeof(where_out->why), "%s", why);
 			return false;
 		}
 	}
-	if (spec->threads == 0) {
-		cpu_set_t cpus;
-		spec->threads =
-		    sched_getaffinity(0, sizeof(cpus), &cpus) == 0 ? (uint32_t)CPU_COUNT(&cpus) : 1;
+	if (spec->threads == 0) spec->threads = host_usable_cores();
+	if (!c->has_memory_max) {
+		/* The other half is for the rest of the process, and for the kernel's socket
+		 * buffers. */
+		const uint64_t half = cgroup_limits_read("").memory_bytes / 2;
+		if (half < spec->memory_max_bytes) spec->memory_max_bytes = half;
 	}
+	c->dialect.divides_connections = o->nutcracker;
 	return true;
 }
 

@@ -1,7 +1,7 @@
 /* state.h - the state of the main thread, which all files of this folder share.
  *
  * Threads:   main only. It posts to the workers' mailboxes, and they post to its own.
- * Ownership: struct proxy owns all that it points to, but `options` and `hooks`.
+ * Ownership: struct proxy owns all that it points to, but `options`, `hooks` and `pid_file`.
  * Errors:    none; this header has only types.
  */
 #ifndef TWINRING_PROXY_PROCESS_STATE_H
@@ -17,7 +17,9 @@ struct exporter;
 struct takeover;
 struct addresses;
 struct config_files;
+struct lock_file;
 struct proxy;
+struct stats_files;
 
 /* What the process needs from control/, which is the layer above it. main() passes the table of
  * control/hooks.c to proxy_init(). */
@@ -50,8 +52,10 @@ struct control_hooks {
 struct proxy {
 	const struct options *options;
 	const struct control_hooks *hooks;
-	struct config *config;	    /* in force; replaced as a whole */
-	struct config_files *files; /* of that configuration; or NULL */
+	struct config *config;		 /* in force; replaced as a whole */
+	struct config_files *files;	 /* of that configuration; or NULL */
+	struct stats_files *stats_files; /* or NULL */
+	struct lock_file *pid_file;	 /* main()'s, set before proxy_run(); or NULL */
 	struct io_loop loop;
 	struct mailbox mail;
 	struct stats *stats;

@@ -207,7 +207,7 @@ static void takeover_leave(struct proxy *p, int pid)
 static void takeover_failed(struct proxy *p)
 {
 	takeover_free(p);
-	if (p->control) p->hooks->stay(p);
+	if (p->control && !p->stopping) p->hooks->stay(p);
 	log_error("the new process ended before it was ready: this one goes on");
 }
 
@@ -340,7 +340,7 @@ static void takeover_alone(struct proxy *p)
 	const struct takeover t = *p->takeover;
 	takeover_free(p);
 	log_notice("the old process has ended");
-	if (t.alone) t.alone(t.ctx);
+	if (t.alone && !p->stopping) t.alone(t.ctx);
 }
 
 static void takeover_on_old(int fd, short what, void *owner)

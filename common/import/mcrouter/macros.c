@@ -773,6 +773,8 @@ static void globals_add(struct expansion *x, const struct mcrouter_options *o)
 {
 	struct macro_heap *h = &x->heap;
 	const char *threads = json_string_value(json_object_get(o->by_name, "num_proxies"));
+	const char *router = json_string_value(json_object_get(o->by_name, "router_name"));
+	const char *service = json_string_value(json_object_get(o->by_name, "service_name"));
 	const char *ports = o->ports ? o->ports : "0";
 	const int count = threads ? atoi(threads) : 1;
 	char *route = mcrouter_region_text(o->region);
@@ -784,8 +786,10 @@ static void globals_add(struct expansion *x, const struct mcrouter_options *o)
 	global_add(x, SLICE("default-cluster"), macro_text(h, take_field(&rest, "/")));
 	global_add(x, SLICE("hostid"), macro_int(h, mcrouter_host_id()));
 	global_add(x, SLICE("num-proxies"), macro_int(h, count > 0 ? count : get_nprocs()));
-	global_add(x, SLICE("router-name"), macro_text(h, take_field(&ports, ",")));
-	global_add(x, SLICE("service-name"), macro_text(h, SLICE("mcrouter")));
+	global_add(x, SLICE("router-name"),
+		   macro_text(h, router ? slice_of(router) : take_field(&ports, ",")));
+	global_add(x, SLICE("service-name"),
+		   macro_text(h, slice_of(service ? service : "mcrouter")));
 	global_add(x, SLICE("router-info-name"), macro_text(h, SLICE("Memcache")));
 	global_add(x, SLICE("service-router-capable"), macro_int(h, 0));
 	free(route);

@@ -35,7 +35,8 @@ class Mcrouter:
         self.proxy = world.proxy(config_path=self.path, argv=[
             str(self.name), "--listen-addresses", "127.0.0.1", "-p", "0", "--config",
             f"file:{self.path}", "--async-dir", str(world.dir / "deletes"),
-            "--config-dump-root", str(world.dir / "good"), "--reconfiguration-delay-ms=20", *options])
+            "--config-dump-root", str(world.dir / "good"), "--reconfiguration-delay-ms=20",
+            "--num-proxies=2", *options, "--stats-root="])
         self.client = world.add(self.proxy.raw())
         self.mc, self.get, self.set = self.client.mc, self.client.mc_get, self.client.mc_set
 
@@ -140,7 +141,7 @@ def test_configuration_as_option(world):
     name.symlink_to(os.path.abspath(env.PROXY))
     text = json.dumps({"pools": {"A": {"servers": [server.text]}}, "route": "PoolRoute|A"})
     proxy = world.proxy(argv=[str(name), "--listen-addresses=127.0.0.1", "-p", "0", f"--config-str={text}",
-                              "--asynclog-disable"])
+                              "--asynclog-disable", "--num-proxies=2"])
     with proxy.raw() as c:
         assert c.mc_set(b"k", b"v") == b"STORED\r\n" and on(server, b"k") == b"v"
 
@@ -359,13 +360,14 @@ def test_wrong_configuration(world, config, wanted):
 
 def test_command_line(world):
     good = {"pools": {"A": {"servers": ["h:1"], "qos": 5}}, "routes": {"/a/b/": "PoolRoute|A"}}
-    status, said = check(world, good, "-R", "/a/b/", "--no-such-option", "--stats-root", "/x")
+    status, said = check(world, good, "-R", "/a/b/", "--no-such-option", "--debug-fifo-root", "/x")
     assert status == 0 and "'qos' has no effect" in said, said
-    assert "'--no-such-option' is unknown" in said and "no effect here: --stats-root" in said
+    assert "'--no-such-option' is unknown" in said and "no effect here: --debug-fifo-root" in said
     status, said = check(world, good, "-R", "/a/c/")
     assert status == 3 and "no route has the alias '/a/c/'" in said
-    for wrong in (["-t", "x"], ["--config"]):
-        assert check(world, good, *wrong)[0] != 0
+    for wrong, named in ((["-t", "x"], "--server-timeout must be"), (["--config"], "needs a value")):
+        status, said = check(world, good, "-R", "/a/b/", *wrong)
+        assert status == 0 and named in said, said
     name = world.dir / "mcrouter"
     for options, wanted in ((["--help"], "--route-prefix"), (["--version"], "mcrouter, by twinring-proxy")):
         r = subprocess.run([name, *options], capture_output=True, text=True, timeout=30)

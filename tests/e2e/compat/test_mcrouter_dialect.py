@@ -198,13 +198,14 @@ def test_options_that_become_settings(world):
     log = world.dir / "own.log"
     r = Mcrouter(world, one_pool(world.fake(silent)), "--max-client-outstanding-reqs=7", "-K", "0", "-v", "1",
                  "--target-max-inflight-requests=1", "--target-max-pending-requests=1", "--tcp-listen-backlog=77",
-                 "-t", "60000", "-R", "a/b", "-L", str(log), "--stats-root=/x", "-I", "5", "--stats-root=/y")
+                 "-t", "60000", "-R", "a/b", "-L", str(log), "--debug-fifo-root=/x", "-I", "5",
+                 "--debug-fifo-root=/y")
     own = json.loads(r.ask("preprocessed_config"))
     assert own["proxy"]["pipeline_max"] == 7 and own["listeners"][0]["backlog"] == 77
     assert own["pools"]["A"]["keepalive"] is False
     assert [r.ask(q) for q in ("verbosity", "options(default_route)", "options(server_timeout_ms)")] == [
         "1", "/a/b/", "60000"]
-    assert log.read_text().count("no effect here: --stats-root --keepalive-idle\n") == 1
+    assert log.read_text().count("no effect here: --debug-fifo-root --keepalive-idle\n") == 1
     r.client.send(b"set k 0 0 1 noreply\r\nv\r\n" * 3)
     asking = world.add(r.proxy.raw())
     wait_for(lambda: b"STAT result_local_error_count 1\r\n" in asking.mc(b"stats\r\n"), 10, "one request too many")

@@ -332,7 +332,7 @@ def test_row_50_sigterm_answers_what_was_asked(world, protocol):
                          if isinstance(v, dict)) >= 500, 10, "all to be in flight")
     began = time.monotonic()
     proxy.signal(signal.SIGTERM)
-    wait_for(lambda: proxy.http("/readyz")[0] == 503, 5, "the drain")
+    wait_for(lambda: "draining: no new clients" in proxy.log(), 5, "the drain")
     relay.down.flow()
     want = (b"END\r\n" if protocol == "memcached" else b"$-1\r\n") * 50
     for i, c in enumerate(conns):
@@ -361,7 +361,8 @@ def test_row_50_sigterm_under_load(world):
             f"half a reply: {c.problems}"
 
 
-def test_second_sigterm_ends_at_once(world):
+@pytest.mark.parametrize("by_signal", [True, False])
+def test_second_sigterm_ends_at_once(world, by_signal):
     """A drain that waits for a stuck server is cut short by a second signal."""
     server, = world.memcached(1)
     proxy = world.proxy({"p": pool("memcached", [server], timeout_ms=60000)})
@@ -371,9 +372,14 @@ def test_second_sigterm_ends_at_once(world):
         c.send(b"get a\r\n")
         wait_for(lambda: any(v["out_queue"] for v in proxy.stats()["p"].values()
                              if isinstance(v, dict)), 10, "the request to be sent")
-        proxy.signal(signal.SIGTERM)
-        wait_for(lambda: proxy.http("/readyz")[0] == 503 or not proxy.alive(), 5, "the drain")
-        assert proxy.http("/healthz")[0] == 200
+        if by_signal:
+            proxy.signal(signal.SIGTERM)
+            wait_for(lambda: not proxy.control_path.exists(), 5, "the drain")
+            assert proxy.alive()
+        else:  # the method keeps the ports for statistics open
+            with proxy.control() as control:
+                control.call("drain")
+            assert proxy.http("/readyz")[0] == 503 and proxy.http("/healthz")[0] == 200
         proxy.signal(signal.SIGTERM)
         proxy.wait(3)
 

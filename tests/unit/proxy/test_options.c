@@ -122,7 +122,7 @@ START_TEST(errors_say_why_and_show_usage)
 		{ "twinring-proxy -v 12", "option --verbose must be between 0 and 11, not 12\n" },
 		{ "twinring-proxy -v -1", "option --verbose requires a number, not '-1'\n" },
 		{ "nutcracker -x", "nutcracker: invalid option -- 'x'\n" },
-		{ "nutcracker --threads 2", "nutcracker: invalid option '--threads'\n" },
+		{ "nutcracker --control /c", "nutcracker: invalid option '--control'\n" },
 		{ "nutcracker -v", "requires a number\n" },
 		{ "nutcracker -v x", "requires a number, not 'x'\n" },
 		{ "nutcracker -s 0", "must be between 1 and 65535, not 0\n" },
@@ -179,7 +179,8 @@ START_TEST(information_goes_where_each_program_puts_it)
 	ck_assert_int_eq(strncmp(err, "This is nutcracker-0.5.0 (", 26), 0);
 	ck_assert_ptr_nonnull(strstr(err, "\n\nUsage: nutcracker [-?hVdDt] [-v verbosity level]"));
 	ck_assert_ptr_nonnull(strstr(err, "(default: 0.0.0.0)\n"));
-	ck_assert_ptr_null(strstr(err, "--threads"));
+	ck_assert_ptr_null(strstr(err, "--control"));
+	ck_assert_ptr_nonnull(strstr(err, "--threads"));
 	ck_assert(parse("nutcracker -D"));
 	inform(out, err, sizeof(out));
 	ck_assert_ptr_nonnull(strstr(err, "\n\npool stats:\n  client_eof            \""));
