@@ -60,7 +60,8 @@ def mcrouter_argv(program):
             os.symlink(program, link)
         return [link, "-p", str(s.port), "--listen-addresses", "127.0.0.1", "--route-prefix=eqiad/mw",
                 "--config", "file:" + s.write(config.wikimedia(s.ports)), "--async-dir", s.workdir,
-                "--config-dump-root", s.workdir, "--send-invalid-route-to-default"]
+                "--config-dump-root", s.workdir, "--send-invalid-route-to-default",
+                "--num-proxies=auto", "--stats-root", s.workdir]
     return build
 
 

@@ -75,10 +75,10 @@ USUAL = ("-p", "{port}", "--listen-addresses=127.0.0.1", "-f", "{file}")
                   "--send-invalid-route-to-default"], id="daemonset"),
     pytest.param(["mcrouter", "--config-file={file}", "-p", "{port}"], id="name-twice"),
     pytest.param(["-f", "{file}", "-L", "{dir}/log", "-p", "{port}", "-r", "/././"], id="upstart"),
-    pytest.param(["--port {port}", "--config file:{file}", "--asynclog-disable "], id="long-joined"),
-    pytest.param([" -p  {port} ", "-f {file}"], id="short-joined"),
-    pytest.param(["-p={port}", "--config-str {text}"], id="json-joined"),
-    pytest.param(["-p{port}", "--config=file:{file}", "--config-str=x", "-f", "y"], id="config-wins"),
+    pytest.param(["--port {port}", "--config file:{file}", "--asynclog-disable "], id="long"),
+    pytest.param([" -p  {port} ", "-f {file}"], id="short"),
+    pytest.param(["-p={port}", "--config-str {text}"], id="json"),
+    pytest.param(["-p{port}", "--config=file:{file}", "--config-str=x", "-f", "y"], id="config"),
     pytest.param(["-p", "{port}", "-f", "{file}", "--num-proxies"], id="last-value-missing"),
 ])
 def test_lines_that_people_write(site, arguments):
