@@ -313,7 +313,7 @@ DEB := build/deb
 deb: ## build Debian packages into build/deb
 	@rm -rf $(DEB) && mkdir -p $(DEB)/source
 	@cp -a Makefile LICENSE README.md agent common deploy proxy $(DEB)/source
-	@mv $(DEB)/source/deploy/debian $(DEB)/source/debian
+	@cp -a $(DEB)/source/deploy/debian $(DEB)/source/debian
 	@cd $(DEB)/source && env -u MAKEFLAGS -u MFLAGS -u MAKELEVEL -u MODE dpkg-buildpackage -b -us -uc
 	@rm -rf $(DEB)/source && ls $(DEB)/*.deb
 check-deb: deb ## install, start, upgrade and purge the packages in a clean Debian; needs root
