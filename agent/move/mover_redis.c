@@ -170,37 +170,15 @@ static bool lists_given(const struct mover_node *n)
 	return n->m->kind == MOVER_MOVE && n->m->back && n->rounds == 0;
 }
 
-static void scan_keys(struct mover_node *n, struct slice keys)
+static void scan_keys(struct mover_node *n, struct redis_texts keys)
 {
-	size_t head;
-	uint64_t count;
 	bool given = lists_given(n); /* HSCAN: every second text is a value, not a key */
-	if (!resp_array(keys, &head, &count)) return;
-	for (size_t at = head, i = 0; i < count; i++) {
-		struct slice value = resp_value(keys.p + at, keys.n - at);
-		struct slice key = resp_text(value);
-		at += value.n;
+	for (uint64_t i = 0; i < keys.count; i++) {
+		struct slice key = resp_text(resp_next_value(&keys.bytes));
 		if (given && i % 2 == 1) continue;
 		if (!redis_import_is_ours(key) || is_kept_before(n, key, &key))
 			mover_node_found(n, key, 0, 0);
 	}
-}
-
-/* "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n" */
-bool mover_scan_read(struct slice answer, uint64_t *cursor_out, struct slice *keys_out)
-{
-	size_t head;
-	uint64_t count;
-	char digits[24];
-	if (!resp_array(answer, &head, &count) || count != 2) return false;
-	struct slice value = resp_value(answer.p + head, answer.n - head),
-		     cursor = resp_text(value);
-	if (cursor.n == 0 || cursor.n >= sizeof(digits)) return false;
-	memcpy(digits, cursor.p, cursor.n);
-	digits[cursor.n] = '\0';
-	*cursor_out = strtoull(digits, NULL, 10);
-	*keys_out = (struct slice){ value.p + value.n, answer.n - head - value.n };
-	return true;
 }
 
 static void scan_on_answer(void *ctx, const struct server_answer *a)
@@ -208,14 +186,15 @@ static void scan_on_answer(void *ctx, const struct server_answer *a)
 	struct mover_node *n = ctx;
 	n->scan_asked = false;
 	if (a->why || n->scan != SCAN_ASKED || !mover_awake(n->m)) return;
-	struct slice keys;
-	if (!mover_scan_read(a->bytes, &n->cursor, &keys)) {
+	struct redis_scan scan;
+	if (!redis_tags_read_scan(a->bytes, &scan)) {
 		struct slice text = mover_text(a->bytes);
 		mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
 		mover_node_restart(n);
 		return;
 	}
-	scan_keys(n, keys);
+	n->cursor = strtoull(scan.cursor, NULL, 10);
+	scan_keys(n, scan.names);
 	if (n->cursor == 0) mover_node_listed(n);
 	mover_node_refill(n);
 }

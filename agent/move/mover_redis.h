@@ -14,8 +14,6 @@ extern const struct mover_ops mover_redis_ops;
 struct redis_import mover_import(const struct mover *m);
 /* An answer without its line end, and not too long for a message. */
 struct slice mover_text(struct slice answer);
-/* The cursor in an answer to SCAN, and the array behind it. False: it is no such answer. */
-bool mover_scan_read(struct slice answer, uint64_t *cursor_out, struct slice *keys_out);
 /* The job fails: the server was restarted, or another transition has begun. */
 void mover_mark_gone(struct mover_node *n);
 

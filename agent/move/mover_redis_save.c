@@ -1,6 +1,7 @@
 #include "agent/move/mover_redis_save.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_nodes.h"
@@ -10,6 +11,7 @@
 #include "agent/server/redis_needs.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/proto/redis/redis_tags.h"
 
 /* The sources of a store keep a copy of each moved key (common/proto/redis/redis_import.h) until
  * the targets have written it to disk. Then the sources are scanned for these copies, which are
@@ -246,7 +248,7 @@ static bool copy_is_home(const struct mover_node *n, struct slice mark, struct s
 /* Delete the copies among `keys` by one script, which checks the mark once more. KEYS: the epoch
  * key, the hash of keys that have come back, copies. ARGV: the mark, then for each copy "0", or "1"
  * and the name of its key, whose place it takes when the key is lost. */
-static uint32_t drop_copies(struct mover_node *n, struct slice keys)
+static uint32_t drop_copies(struct mover_node *n, struct redis_texts keys)
 {
 	static const char script[] =
 	    "if redis.call('GET',KEYS[1])~=ARGV[1] then\n"
@@ -265,14 +267,10 @@ static uint32_t drop_copies(struct mover_node *n, struct slice keys)
 	struct redis_import im = mover_import(n->m);
 	struct scratch names = { 0 }, of = { 0 }, request = { 0 }, word = { 0 };
 	struct slice mark, key;
-	size_t head;
-	uint64_t count;
 	uint32_t copies = 0;
 	char digits[12];
-	if (!resp_array(keys, &head, &count)) return 0;
-	for (size_t at = head; count > 0; count--) {
-		struct slice value = resp_value(keys.p + at, keys.n - at);
-		at += value.n;
+	for (; keys.count > 0; keys.count--) {
+		struct slice value = resp_next_value(&keys.bytes);
 		if (!redis_import_is_kept(resp_text(value), &mark, &key)) continue;
 		scratch_puts(&names, value);
 		scratch_clear(&word);
@@ -307,14 +305,15 @@ static uint32_t drop_copies(struct mover_node *n, struct slice keys)
 
 static void drop_on_scan(struct mover_node *n, struct slice answer)
 {
-	struct slice keys;
-	if (!mover_scan_read(answer, &n->cursor, &keys)) {
+	struct redis_scan scan;
+	if (!redis_tags_read_scan(answer, &scan)) {
 		struct slice text = mover_text(answer);
 		mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
 		save_step(n, DROP_ANY, SECOND_US);
 		return;
 	}
-	double work = (double)(DROP_SCAN_COUNT + drop_copies(n, keys)) / DROP_PER_KEY;
+	n->cursor = strtoull(scan.cursor, NULL, 10);
+	double work = (double)(DROP_SCAN_COUNT + drop_copies(n, scan.names)) / DROP_PER_KEY;
 	save_step(n, n->cursor ? DROP_SCAN : DROP_MARKS,
 		  (uint64_t)(work * SECOND_US / mover_node_pace(n)));
 }
