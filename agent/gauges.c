@@ -28,6 +28,7 @@ void observe_proxies(const struct push *push, struct agent_metrics *m)
 	for (int i = 0; i <= PUSH_DRAINED; i++) agent_gauge(m, states[i], counts[i]);
 	agent_gauge(m, AGENT_METRIC_proxies, count);
 	agent_gauge(m, AGENT_METRIC_proxies_lag_seconds, lag_ms * 1000);
+	agent_gauge(m, AGENT_METRIC_proxies_lag_ms, lag_ms);
 }
 
 void observe_pools(const struct tree_reader *reader, struct agent_metrics *m)

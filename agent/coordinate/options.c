@@ -92,6 +92,9 @@ bool options_spec_is_applied(const struct managed_pool *mp)
 {
 	const struct pool_options *o = mp->options;
 	if (!mp->has_state || !o->spec_id) return false;
+	/* See read_stand_in(). */
+	if (o->spec && o->spec->mode_assumed && o->in_force && o->in_force->mode != o->spec->mode)
+		return false;
 	bool same_id = mp->state.spec_version == (uint64_t)o->spec_id;
 	/* When the options in force are not known, operators write the same text again. */
 	if (!mp->state.spec_sum[0] || !o->in_force) return same_id;
@@ -173,8 +176,19 @@ static bool spec_can_stand_in(const struct managed_pool *mp)
 	const struct pool_options *o = mp->options;
 	if (!o->spec) return false;
 	if (mp->state.transition && !mp->state.policy[0])
-		return mp->state.transition->rules.storage == (o->spec->mode == MODE_STORAGE);
+		return mp->state.transition->rules.storage ==
+		       (o->spec->mode == MODE_STORAGE && !o->spec->mode_assumed);
 	return mp->state.spec_version == (uint64_t)o->spec_id && !mp->state.undone[0];
+}
+
+/* The first release wrote no policy, and ran a Redis pool without `mode` as a cache. A transition
+ * that it has begun ends that way, though no returning server is emptied. Then the spec is applied
+ * again, like an edit that says `mode: storage`. */
+static struct spec *read_stand_in(struct managed_pool *mp, const struct mirror_node *node)
+{
+	struct spec *spec = parse_policy(mp, node->data, "spec");
+	if (spec && spec->mode_assumed && !mp->state.policy[0]) spec->mode = MODE_CACHE;
+	return spec;
 }
 
 bool options_read_in_force(struct managed_pool *mp, const struct mirror_node *spec)
@@ -190,7 +204,7 @@ bool options_read_in_force(struct managed_pool *mp, const struct mirror_node *sp
 	if (mp->state.policy[0]) o->in_force = read_named_policy(mp, &pending);
 	if (pending) return false;
 	if (!o->in_force && spec_can_stand_in(mp)) {
-		o->in_force = parse_policy(mp, spec->data, "spec");
+		o->in_force = read_stand_in(mp, spec);
 		o->unwritten = o->in_force != NULL;
 	}
 	const bool took_over = !o->in_force_id && mp->state.epoch > 1;
@@ -775,7 +789,8 @@ static bool check_spec(struct managed_pool *mp, const struct pool_spec *current)
 						    "read back: is it too large?" });
 		return false;
 	}
-	if (current && spec_check_shrink(spec, current, &at) != ERR_NONE) {
+	if (spec_check_mode(spec, mp->options->in_force, &at) != ERR_NONE ||
+	    (current && spec_check_shrink(spec, current, &at) != ERR_NONE)) {
 		refuse(mp, &at);
 		return false;
 	}

@@ -180,26 +180,8 @@ static const char *command_near(const char *first, const char *word)
 	return best;
 }
 
-/* What was called otherwise before each command had one name only. */
-static const struct {
-	const char *before, *now;
-} renamed[] = {
-	{ "server add", "expand" },
-	{ "server remove", "shrink" },
-	{ "server move", "replace" },
-	{ "server reweight", "reweight" },
-	{ "proxy forget", "agent deregister" },
-};
-
 static enum ctl_exit say_unknown(const char *first, const char *word)
 {
-	char name[80];
-	snprintf(name, sizeof(name), "%.30s %.40s", first, word);
-	for (size_t i = 0; i < sizeof(renamed) / sizeof(renamed[0]); i++) {
-		if (strcmp(name, renamed[i].before) != 0) continue;
-		ctl_say("'%s' is called '%s' now", name, renamed[i].now);
-		return CTL_USAGE;
-	}
 	const char *near = command_near(first, word);
 	const char *blank = *first != '\0' ? " " : "";
 	if (near != NULL)

@@ -368,6 +368,7 @@ const struct ctl_command cmd_pool_rollback = {
 static json_t *pool_show_effective(const struct ctl *c, const struct pool_view *v)
 {
 	json_t *spec = v->spec != NULL ? spec_to_json(v->spec) : json_null();
+	pool_json_add_auto(spec);
 	if (!c->secrets) secret_mask_json(spec);
 	return spec;
 }

@@ -520,6 +520,81 @@ const struct ctl_command cmd_reweight = {
 	.run = reweight_all_run,
 };
 
+/* --- the names of the first release -------------------------------------------------------- */
+
+/* Unlike `shrink`, `server remove` takes a pinned server: scripts call it after `server eject`. */
+static enum ctl_exit server_remove_plan(const struct args *a, const struct pool_view *now,
+					const char *const *operands, struct edit *edits)
+{
+	uint32_t i = 0;
+	(void)a;
+	enum ctl_exit e = server_find(now, operands[0], &i);
+	if (e == CTL_OK) e = spec_check_settled(now, operands[0]);
+	edits[0] = (struct edit){ .op = EDIT_REMOVE,
+				  .path = { { .key = "servers" }, { .index = i } },
+				  .depth = 2 };
+	if (spec_pin(now->spec, operands[0]) != PIN_NONE)
+		edits[1] = pin_edit(EDIT_REMOVE, operands[0], NULL);
+	return e;
+}
+
+static enum ctl_exit server_remove_run(struct ctl *c, const struct args *a)
+{
+	return change_run(c, &(struct ring_change){ a, 1, server_remove_plan }, "removed");
+}
+
+const struct ctl_command cmd_server_add = {
+	.name = "server add",
+	.operands = "POOL HOST:PORT[:WEIGHT] NAME",
+	.help = "an older name of `expand`, for one server",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.hidden = true,
+	.options = change_options,
+	.run = expand_run,
+};
+
+const struct ctl_command cmd_server_remove = {
+	.name = "server remove",
+	.operands = "POOL NAME",
+	.help = "an older name of `shrink`, for one server",
+	.least = 2,
+	.most = 2,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.hidden = true,
+	.options = shrink_options,
+	.run = server_remove_run,
+};
+
+const struct ctl_command cmd_server_move = {
+	.name = "server move",
+	.operands = "POOL NAME HOST:PORT",
+	.help = "an older name of `replace`, for one server",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.hidden = true,
+	.options = replace_options,
+	.run = replace_run,
+};
+
+const struct ctl_command cmd_server_reweight = {
+	.name = "server reweight",
+	.operands = "POOL NAME WEIGHT",
+	.help = "an older name of `reweight`, for one server",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.hidden = true,
+	.options = change_options,
+	.run = reweight_all_run,
+};
+
 /* --- the list of servers ------------------------------------------------------------------- */
 
 static void put_share(struct table *t, const json_t *s)

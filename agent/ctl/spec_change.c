@@ -140,6 +140,8 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 		check_addresses(now, spec, &issues);
 		check_doubled(now, spec, &issues);
 		check_shrink(now, spec, &issues);
+		struct err_at at;
+		if (spec_check_mode(spec, now->spec, &at) != ERR_NONE) issues_add(&issues, &at);
 	}
 	if (spec != NULL && c->client != NULL) e = check_failover(c, spec, &issues);
 	if (e == CTL_OK && issues.error_count > 0) e = CTL_REFUSED;

@@ -132,6 +132,19 @@ static bool config_is_native(const struct node *doc)
 	return false;
 }
 
+static void config_read_proxy(struct config *c, const struct node *proxy, struct report *r)
+{
+	/* Files of the first release may have this key. */
+	static const struct setting retired_item = { .key = "stats_interval_ms",
+						     .type = SETTING_READER };
+	static const struct settings retired = { .items = &retired_item, .count = 1 };
+	settings_read_beside(&proxy_settings, &c->proxy, proxy, &retired, r);
+	const struct node *interval = node_get(proxy, retired_item.key);
+	if (interval != NULL)
+		report_warning(r, interval, AT_KEY,
+			       "'stats_interval_ms' has no effect: statistics are always current");
+}
+
 void config_read_native(struct config *c, const struct node *doc, struct report *r)
 {
 	if (!settings_expect(doc, NODE_MAP, "the file", r)) return;
@@ -146,7 +159,7 @@ void config_read_native(struct config *c, const struct node *doc, struct report 
 	settings_read(&config_settings, c, doc, r);
 	const struct node *proxy = node_get(doc, "proxy");
 	if (proxy != NULL && settings_expect(proxy, NODE_MAP, "proxy", r))
-		settings_read(&proxy_settings, &c->proxy, proxy, r);
+		config_read_proxy(c, proxy, r);
 	const struct node *pools = node_get(doc, "pools");
 	if (pools != NULL || c->proxy.control == NULL)
 		topology_read_pools(c->topology, doc, pools, r);
@@ -255,6 +268,9 @@ json_t *config_to_json(const struct config *c)
 				      settings_to_json(&listener_settings, &c->listeners[i]));
 	json_object_set_new(out, "proxy", settings_to_json(&proxy_settings, &c->proxy));
 	json_object_set_new(out, "listeners", listeners);
+	for (uint32_t i = 0; i < c->topology->pool_count; i++)
+		pool_json_add_auto(json_object_get(json_object_get(topology, "pools"),
+						   c->topology->pools[i].name));
 	/* Without pools, the agent names them. */
 	if (c->topology->pool_count > 0)
 		json_object_set(out, "pools", json_object_get(topology, "pools"));

@@ -291,14 +291,33 @@ static const struct node *spec_place_of(const struct node *doc, const char *grou
 	return option != NULL ? option : at;
 }
 
-/* Only an operator knows whether the data can be had again. A wrong guess empties servers. */
-static void spec_check_mode(const struct spec *s, const struct node *doc, struct report *r)
+/* The first release wrote Redis pools without `mode`. Only an operator knows whether the data can
+ * be had again, and a cache's servers may be emptied. So such a pool is a storage pool, unless it
+ * has options that only a cache can have. */
+static void spec_assume_mode(struct spec *s, const struct node *doc, struct report *r)
 {
-	if (s->pool->protocol != PROTOCOL_REDIS || node_get(doc, "mode") != NULL) return;
-	report_error(
+	const struct pool_spec *p = s->pool;
+	if (p->protocol != PROTOCOL_REDIS || node_get(doc, "mode") != NULL) return;
+	const bool is_cache =
+	    p->auto_eject_hosts || p->distribution == RING_RANDOM ||
+	    (node_get(doc, "failover") != NULL && p->failover != FAILOVER_ERROR) ||
+	    (node_get(doc, "on_rejoin") != NULL && s->on_rejoin == REJOIN_FLUSH);
+	const char *outcome = "as a storage pool";
+	s->mode_assumed = true;
+	s->mode = is_cache ? MODE_CACHE : MODE_STORAGE;
+	if (is_cache) outcome = "as a cache, because its options do not fit a storage pool";
+	if (rule_storage_two_names(s)) {
+		/* A storage pool cannot have that. Its data is still kept through an ejection. */
+		outcome = "as a cache, because two of its servers have one address";
+		s->mode = MODE_CACHE;
+		s->on_rejoin = REJOIN_KEEP;
+		s->topology->pools[0].failover = FAILOVER_ERROR;
+	}
+	report_warning(
 	    r, spec_place_of(doc, NULL, "protocol"), AT_KEY,
-	    "a Redis pool must say its mode: add 'mode: storage' when nothing in it may be "
-	    "lost, or 'mode: cache' when its servers may be emptied");
+	    "this Redis pool has no 'mode' and counts %s: add 'mode: storage' if nothing in it "
+	    "may be lost, or 'mode: cache' if its servers may be emptied",
+	    outcome);
 }
 
 static void spec_check_rules(const struct spec *s, const struct node *doc, struct report *r)
@@ -396,11 +415,11 @@ static void spec_read(struct spec *s, const char *pool_name, const struct node *
 		if (item != NULL) setting_read(item, s, child, r);
 	}
 	pool_read_native(&s->topology->pools[0], pool_name, doc, &spec_settings, r);
+	spec_assume_mode(s, doc, r);
 	spec_finish(s, doc);
 	spec_read_pins(s, doc, r);
 	spec_read_has_data(s, doc, r);
 	spec_check_servers(s, doc, r);
-	spec_check_mode(s, doc, r);
 	spec_check_rules(s, doc, r);
 	spec_check_size(s, doc, r);
 	spec_keep_places(s, doc);
@@ -443,6 +462,18 @@ static enum err spec_outcome(struct report *r, struct err_at *where_out)
 	enum err e = report_outcome(r, where_out);
 	report_fini(r);
 	return e;
+}
+
+enum err spec_check_mode(const struct spec *wanted, const struct spec *before,
+			 struct err_at *where_out)
+{
+	struct report r = { .label = wanted->label };
+	if (wanted->mode_assumed && wanted->mode == MODE_CACHE && before != NULL &&
+	    before->mode == MODE_STORAGE)
+		SPEC_REPORT(&r, wanted, SPEC_AT_PROTOCOL,
+			    "this is a storage pool, and only a cache can have these options: add "
+			    "'mode: cache' if its servers may be emptied");
+	return spec_outcome(&r, where_out);
 }
 
 static void spec_check_loss(const struct spec *wanted, const char *what, uint64_t lost,
@@ -715,7 +746,7 @@ const struct settings spec_moving_settings = {
 
 static const struct setting spec_items[] = {
 	{ .key = "mode", .type = SETTING_ENUM, FIELD(mode), .words = pool_mode_name,
-	  .def = "(cache with memcached; a Redis pool must say it)",
+	  .def = "(cache with memcached; storage with Redis, with a warning)",
 	  .help = "storage: Redis as a store, where no key may be lost, and no old value read; cache: "
 		  "its servers may be emptied" },
 	{ .key = "transition", .type = SETTING_ENUM, FIELD(transition), .words = transition_name,

@@ -101,6 +101,7 @@ struct spec {
 	struct topology *topology;    /* of exactly one pool                                  */
 	const struct pool_spec *pool; /* that one; no server of it is ejected                 */
 	enum pool_mode mode;
+	bool mode_assumed; /* a Redis pool whose text has no `mode`              */
 	enum transition_kind transition;
 	uint32_t max_shrink_percent; /* 0..100                                                */
 	uint32_t confirm_shrink_to;  /* servers that shall be left; 0: not confirmed          */
@@ -126,6 +127,11 @@ struct spec {
  * otherwise. What needs the other pools is left to spec_check_failover. */
 enum err spec_parse(const char *text, size_t n, const char *pool_name, const char *label,
 		    struct spec **out, struct config_issues *issues_out);
+
+/* Refuses a spec that would turn a storage pool into a cache without saying `mode: cache`. `before`
+ * is the spec in force, or NULL. */
+enum err spec_check_mode(const struct spec *wanted, const struct spec *before,
+			 struct err_at *where_out);
 
 /* ERR_INVALID with *where_out when `wanted` loses more than max_shrink_percent of the servers, or
  * of the weight, that `current` has, and confirm_shrink_to is not the number of servers left. A

@@ -541,6 +541,12 @@ static json_t *meta_commands_to_json(const void *field)
 	return m == META_AUTO ? NULL : json_boolean(m == META_ALLOWED);
 }
 
+void pool_json_add_auto(json_t *pool)
+{
+	if (json_is_object(pool) && json_object_get(pool, "meta_commands") == NULL)
+		json_object_set_new(pool, "meta_commands", json_string("auto"));
+}
+
 static const struct setting_ops meta_commands_ops = { .set = meta_commands_set,
 						      .to_json = meta_commands_to_json };
 

@@ -120,6 +120,9 @@ const struct pool_spec *topology_failover(const struct topology *t, const struct
 json_t *topology_to_json(const struct topology *t);
 /* One pool of it, without its name and its transition: a new reference. */
 json_t *pool_spec_to_json(const struct pool_spec *p);
+/* Adds `meta_commands: auto` to such a document, for people and scripts. Documents for other
+ * programs go without it, because the first release knows only true and false. */
+void pool_json_add_auto(json_t *pool);
 
 /* The server of this name in the ring, or NULL. */
 const struct server_spec *pool_spec_server(const struct pool_spec *p, const char *name);

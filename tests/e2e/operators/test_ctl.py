@@ -184,10 +184,10 @@ def test_a_mistyped_command_is_recognized(files, typed, meant):
 @pytest.mark.parametrize("before,now", [
     ("server add", "expand"), ("server remove", "shrink"), ("server move", "replace"),
     ("server reweight", "reweight"), ("proxy forget", "agent deregister")])
-def test_a_command_has_one_name(files, before, now):
+def test_an_older_name_is_not_listed(files, before, now):
     assert before not in [" ".join(words_of(c)) for c in COMMANDS]
     assert now in [" ".join(words_of(c)) for c in COMMANDS]
-    assert f"'{before}' is called '{now}' now" in files.err(*before.split(), "x", expect=USAGE)
+    assert f"usage: twinringctl {before} " in files.err(*before.split(), expect=USAGE)
 
 
 def test_a_tree_that_does_not_exist_is_said_to_be_missing(tree):

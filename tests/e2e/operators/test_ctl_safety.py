@@ -308,7 +308,9 @@ def test_an_imported_redis_says_what_it_is(files, eject, mode):
     assert ("auto_eject_hosts is left out" in done.stderr) == (eject == "true")
 
 
-def test_a_new_redis_pool_must_say_its_mode(files):
+def test_a_redis_pool_is_a_cache_only_if_it_says_so(files):
     files("init")
-    assert "mode" in files.err("pool", "add", "r", "protocol=redis", 'servers=["h:1"]', expect=REFUSED)
-    files("pool", "add", "r", "protocol=redis", "mode=storage", 'servers=["h:1"]')
+    assert "counts as a storage pool" in files.err("pool", "add", "r", "protocol=redis", 'servers=["h:1"]')
+    assert files.json("pool", "show", "r")["spec"]["mode"] == "storage"
+    assert "add 'mode: cache'" in files.err("pool", "set", "r", "failover=ring", expect=REFUSED)
+    files("pool", "set", "r", "failover=ring", "mode=cache")

@@ -76,7 +76,7 @@ def test_proxies_that_do_not_follow(world, plane):
     move(agent, "proxies_applied")
     proxy.pause()
     plane.set_spec({**good, "timeout_ms": 40000})
-    move(agent, "proxies_behind", "proxies_lag_seconds", "pool_agents_behind")
+    move(agent, "proxies_behind", "proxies_lag_seconds", "proxies_lag_ms", "pool_agents_behind")
     proxy.resume()
     with proxy.control() as c:
         topology = c.call("topology.show")

@@ -192,9 +192,9 @@ def test_refused_clients_are_counted(world):
 
 
 @pytest.mark.parametrize("text,why", [
-    ("proxy: {stats_interval_ms: 100}", "stats_interval_ms"),
+    ("proxy: {stats_period_ms: 100}", "stats_period_ms"),
     ("listeners: [" + ", ".join(f"{{listen: '127.0.0.1:{20000 + i}', pool: p}}" for i in range(1100))
-     + "]", "1 to 1024 listeners")], ids=["option-without-effect", "too-many-listeners"])
+     + "]", "1 to 1024 listeners")], ids=["unknown-option", "too-many-listeners"])
 def test_the_check_refuses_what_the_start_would(world, text, why):
     path = world.dir / "p.yml"
     rest = "" if "listeners" in text else "listeners: [{listen: '127.0.0.1:20000', pool: p}]\n"

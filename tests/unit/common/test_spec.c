@@ -174,6 +174,32 @@ START_TEST(storage_has_defaults_of_its_own)
 }
 END_TEST
 
+static const struct {
+	const char *text;
+	enum pool_mode mode;
+	bool keeps_data;
+} without_mode[] = {
+	{ SERVERS, MODE_STORAGE, true },
+	{ SERVERS "failover: error\non_rejoin: keep\n", MODE_STORAGE, true },
+	{ SERVERS "auto_eject_hosts: true\n", MODE_CACHE, false },
+	{ SERVERS "distribution: random\n", MODE_CACHE, false },
+	{ SERVERS "failover: ring\n", MODE_CACHE, false },
+	{ SERVERS "on_rejoin: flush\n", MODE_CACHE, false },
+	{ "servers: ['h:1:1 a', 'h:1:1 b']\n", MODE_CACHE, true },
+};
+
+START_TEST(a_redis_pool_without_a_mode_keeps_its_data_if_it_can)
+{
+	char text[300];
+	snprintf(text, sizeof(text), "protocol: redis\n%s", without_mode[_i].text);
+	good(text);
+	ck_assert_int_eq(spec->mode, without_mode[_i].mode);
+	ck_assert_int_eq(spec->on_rejoin == REJOIN_KEEP, without_mode[_i].keeps_data);
+	ck_assert_int_eq(spec->pool->failover == FAILOVER_ERROR, without_mode[_i].keeps_data);
+	ck_assert_ptr_nonnull(strstr(issues.items[0].at.why, "has no 'mode'"));
+}
+END_TEST
+
 /* --- what is refused ----------------------------------------------------------------------- */
 
 static const struct {
@@ -271,7 +297,6 @@ static const struct {
 	  "'failover' must be error" },
 	{ SERVERS "protocol: redis\nmode: storage\non_rejoin: flush\n", "f:4:12",
 	  "'on_rejoin' must be keep" },
-	{ SERVERS "protocol: redis\n", "f:2:1", "must say its mode: add 'mode: storage'" },
 	{ SERVERS "protocol: redis\nmode: storage\nauto_eject_hosts: true\n", "f:4:19",
 	  "'auto_eject_hosts' must be false" },
 	{ SERVERS "protocol: redis\nmode: storage\ndistribution: random\n", "f:4:15",
@@ -557,6 +582,8 @@ int main(void)
 	tcase_add_test(tc, data_that_are_there);
 	tcase_add_test(tc, every_option_there_and_back);
 	tcase_add_test(tc, storage_has_defaults_of_its_own);
+	tcase_add_loop_test(tc, a_redis_pool_without_a_mode_keeps_its_data_if_it_can, 0,
+			    sizeof(without_mode) / sizeof(without_mode[0]));
 	ADD_LOOP(tc, refused, refusals);
 	tcase_add_test(tc, json_is_refused_with_its_place_too);
 	tcase_add_test(tc, binary_is_refused);
