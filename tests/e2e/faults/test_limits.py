@@ -1,4 +1,4 @@
-"""Rows 39 to 51 of the fault catalogue: clients that are slow, greedy, rude or too many, and a
+"""Rows 39 to 51 of tests/faults.md: clients that are slow, greedy, rude or too many, and a
 process that runs out of descriptors, memory, disk or time. Service goes on for everybody else."""
 
 import random

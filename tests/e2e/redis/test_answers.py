@@ -310,17 +310,16 @@ def test_config_reaches_all_servers_by_option(world):
         assert b"xE" in s.call("CONFIG", "GET", "notify-keyspace-events")
 
 
-# What the commands of "Not yet" in deploy/doc/start/from-twemproxy.md need behind them to be well-formed.
+# What the "Refused commands" of deploy/doc/guides/redis.md need behind them to be well-formed.
 ARGUMENTS = {"MOVE": ["k", "1"], "SWAPDB": ["0", "1"],
              "EVAL": ["return 1", "0"], "SORT": ["l", "BY", "w_*"], "CLIENT TRACKING": ["ON"]}
 
 
 def test_what_is_refused_is_documented(world):
     """Whoever makes the proxy serve one of them removes it from the list."""
-    text = (env.ROOT / "deploy/doc/start/from-twemproxy.md").read_text()
-    section = text.partition("## Not yet\n")[2].partition("\n## ")[0]
-    row = next(line for line in section.splitlines() if line.startswith("| Redis |"))
-    names = re.findall(r"`([A-Z]+(?: [A-Z]+)?)`", row)
+    text = (env.ROOT / "deploy/doc/guides/redis.md").read_text()
+    section = text.partition("## Refused commands\n")[2].partition("\n## ")[0]
+    names = re.findall(r"`([A-Z]+(?: [A-Z]+)?)`", section)
     assert {"MOVE", "EVAL", "SORT", "MONITOR"} <= set(names)
     proxy = world.proxy({"p": pool("redis", world.redis(2))})
     for name in names:
