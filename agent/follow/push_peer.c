@@ -25,9 +25,10 @@ struct push_peer {
 	int pid;
 	uint64_t running; /* version; 0: unknown */
 	char error[256];
-	char unsaved[256]; /* what it runs is not kept for its next start: why */
-	char no_pool[256]; /* listeners of it whose pools do not exist         */
-	uint64_t lost_us;  /* since when it has not run the newest topology; 0: it does */
+	char unsaved[256];	  /* what it runs is not kept for its next start: why */
+	char no_pool[256];	  /* listeners of it whose pools do not exist         */
+	char server_warning[256]; /* it says that a server is of a kind that cannot work */
+	uint64_t lost_us;	  /* since when it has not run the newest topology; 0: it does */
 	/* What the connection has told; all void when it goes down. */
 	bool applying;	/* `sent` is not answered yet                    */
 	bool refused;	/* `sent` was, and is the newest                 */
@@ -97,7 +98,8 @@ static enum push_state peer_state(const struct push_peer *p)
 static const char *peer_error(const struct push_peer *p)
 {
 	if (p->error[0]) return p->error;
-	return p->unsaved[0] ? p->unsaved : p->no_pool;
+	if (p->unsaved[0]) return p->unsaved;
+	return p->no_pool[0] ? p->no_pool : p->server_warning;
 }
 
 /* A proxy that stays silent fails every two seconds: that is no news. */
@@ -393,7 +395,7 @@ static void peer_on_down(void *ctx, const char *why)
 	if (strcmp(p->error, why) != 0) log_info("%s: %s", p->name, why);
 	snprintf(p->error, sizeof(p->error), "%s", why);
 	p->foreign = p->unspoken = false;
-	p->unsaved[0] = p->no_pool[0] = 0;
+	p->unsaved[0] = p->no_pool[0] = p->server_warning[0] = 0;
 	peer_forget(p);
 	peer_changed(p);
 	p->env->on_look(p->env->ctx);
@@ -422,6 +424,9 @@ static void peer_on_self(struct push_peer *p, const json_t *message)
 {
 	const char *unsaved = json_string_value(json_object_get(message, "unsaved"));
 	const char *no_pool = json_string_value(json_object_get(message, "no_pool"));
+	const char *warning = json_string_value(json_object_get(message, "server_warning"));
+	snprintf(p->server_warning, sizeof(p->server_warning), "%s", warning ? warning : "");
+	text_make_valid(p->server_warning);
 	snprintf(p->unsaved, sizeof(p->unsaved), "%s", unsaved ? unsaved : "");
 	snprintf(p->no_pool, sizeof(p->no_pool), "%s", no_pool ? no_pool : "");
 	peer_tell(p);

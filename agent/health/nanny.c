@@ -334,12 +334,24 @@ static void server_schedule(struct probed_server *ps, uint64_t took_us)
 	io_timer_set(&ps->timer, wait > took_us ? wait - took_us : 0);
 }
 
+/* A server that fails, or is another process than before, may have got another address. */
+static void server_follow_name(const struct probed_server *ps, const struct probe_result *r)
+{
+	struct resolver *resolver = ps->owner->nanny->resolver;
+	const bool is_other = r->incarnation[0] && strcmp(ps->incarnation, r->incarnation) != 0;
+	if (r->outcome == PROBE_GOOD && r->addr.len)
+		resolver_prefer(resolver, ps->address, &r->addr);
+	if (r->outcome != PROBE_GOOD || is_other)
+		resolver_refresh(resolver, ps->address, clock_now_us());
+}
+
 static void server_on_result(void *ctx, const struct probe_result *r)
 {
 	struct probed_server *ps = ctx;
 	struct nanny *n = ps->owner->nanny;
 	ps->probe = NULL;
 	server_schedule(ps, r->took_us);
+	if (ps->address) server_follow_name(ps, r);
 	if (r->outcome == PROBE_UNKNOWN) {
 		server_not_probed(ps, r->why);
 		return;
@@ -360,24 +372,26 @@ static struct net_addr address_at(const struct net_addr *addr, uint16_t port)
 	return a;
 }
 
-/* addr: NULL: the host is numeric. */
-static void server_probe(struct probed_server *ps, const struct net_addr *addr)
+/* addresses: NULL: the host is numeric. */
+static void server_probe(struct probed_server *ps, const struct address_list *addresses)
 {
 	const struct probed_pool *pp = ps->owner;
 	const struct health_spec *h = &pp->pool.health;
-	struct net_addr moved;
+	struct address_list moved;
 	uint16_t port = ps->port;
 	if (h->probe == PROBE_HTTP && h->http_port && port) {
 		port = h->http_port;
-		if (addr) {
-			moved = address_at(addr, port);
-			addr = &moved;
+		if (addresses) {
+			moved = *addresses;
+			for (uint32_t i = 0; i < moved.count; i++)
+				moved.items[i] = address_at(&moved.items[i], port);
+			addresses = &moved;
 		}
 	}
 	struct probe_target t = {
 		.kind = h->probe,
 		.endpoint = { ps->host, port },
-		.addr = addr,
+		.addresses = addresses,
 		.pool = pp->pool.name,
 		.server = ps->name,
 		.login = pp->pool.login,
@@ -392,30 +406,27 @@ static void server_on_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct probed_server *ps = owner;
-	const struct net_addr *addr = NULL;
-	if (ps->address) {
-		addr = resolver_addr(ps->owner->nanny->resolver, ps->address);
-		if (!addr) {
-			server_not_probed(ps, "no address is known for its name");
-			server_schedule(ps, 0);
-			return;
-		}
+	const struct resolver_answer *name =
+	    ps->address ? resolver_answer(ps->owner->nanny->resolver, ps->address) : NULL;
+	if (!name || name->addresses.count > 0) {
+		server_probe(ps, name ? &name->addresses : NULL);
+		return;
 	}
-	server_probe(ps, addr);
+	/* Proxies do not serve a name that is gone, so that counts against the server. */
+	struct probe_result r = { .outcome = name->is_gone ? PROBE_ILL : PROBE_UNKNOWN };
+	snprintf(r.why, sizeof(r.why), "%s",
+		 name->is_gone ? "its name does not exist any more"
+			       : "no address is known for its name");
+	server_on_result(ps, &r);
 }
 
 /* --- servers ------------------------------------------------------------------------------- */
-
-static void nanny_on_address(void *ctx, uint32_t id, const struct net_addr *addr)
-{
-	(void)ctx, (void)id, (void)addr; /* the next probe reads the new address */
-}
 
 static uint32_t nanny_watch(struct nanny *n, const struct nanny_server *s)
 {
 	struct net_addr numeric;
 	if (net_addr_numeric(s->host, s->port, &numeric)) return 0;
-	struct resolver_config config = { .on_change = nanny_on_address };
+	struct resolver_config config = { 0 }; /* the next probe reads the new addresses */
 	if (!n->resolver) n->resolver = resolver_new(io_loop_base(n->loop), &config);
 	return resolver_watch(n->resolver, s->host, s->port);
 }

@@ -211,8 +211,7 @@ static bool same_server(const struct mover_node *a, const struct mover_node *b)
 {
 	if (a->login.db != b->login.db) return false;
 	if (a->identity[0] && !strcmp(a->identity, b->identity)) return true;
-	const struct net_addr *x = server_conn_addr(a->conn), *y = server_conn_addr(b->conn);
-	return x && y && net_addr_equal(x, y);
+	return server_conn_shares_address(a->conn, b->conn);
 }
 
 void mover_node_check(struct mover_node *n)

@@ -22,7 +22,7 @@
 enum { ANSWER_MAX = 256 * 1024 };
 
 struct probe_ops {
-	bool wants_addr;		/* p->addr must be known before start */
+	bool wants_addr;		/* p->addresses must be known first */
 	void (*start)(struct probe *p); /* begin; may call probe_finish()     */
 	void (*stop)(struct probe *p);	/* after start; frees p->own          */
 	/* memcached and Redis: what to ask once the server has answered version or PING. */
@@ -33,7 +33,7 @@ struct probe {
 	struct io_loop *loop;
 	const struct probe_ops *ops;
 	struct probe_target target; /* with texts of its own */
-	struct net_addr addr;
+	struct address_list addresses;
 	struct resolver *resolver; /* while a name is looked up */
 	struct io_timer timer;	   /* the deadline; then, at once, the delivery */
 	uint64_t start_us;
@@ -59,7 +59,7 @@ static void copy_target(struct probe *p, const struct probe_target *t)
 {
 	struct probe_target *to = &p->target;
 	*to = *t;
-	to->addr = NULL;
+	to->addresses = NULL;
 	to->endpoint = endpoint_copy(&t->endpoint);
 	to->pool = xstrdup(t->pool);
 	to->server = xstrdup(t->server);
@@ -108,6 +108,7 @@ static void finish(struct probe *p, enum probe_outcome outcome)
 	if (p->result.outcome == PROBE_GOOD) p->result.why[0] = '\0';
 	text_make_printable(p->result.why);
 	text_make_printable(p->result.incarnation);
+	if (p->conn && server_conn_addr(p->conn)) p->result.addr = *server_conn_addr(p->conn);
 	p->result.took_us = clock_now_us() - p->start_us;
 	io_timer_set(&p->timer, 0);
 }
@@ -153,18 +154,17 @@ static void probe_go(struct probe *p)
 
 /* --- names --------------------------------------------------------------------------------- */
 
-static void probe_on_address(void *ctx, uint32_t id, const struct net_addr *addr)
+static void probe_on_address(void *ctx, uint32_t id, bool has_moved)
 {
-	(void)id;
 	struct probe *p = ctx;
-	if (p->over || p->started) return;
-	p->addr = *addr;
+	if (p->over || p->started || !has_moved) return;
+	p->addresses = resolver_answer(p->resolver, id)->addresses;
 	probe_go(p);
 }
 
 static void probe_look_up(struct probe *p)
 {
-	struct resolver_config config = { .on_change = probe_on_address, .ctx = p };
+	struct resolver_config config = { .on_answer = probe_on_address, .ctx = p };
 	p->doing = "name lookup";
 	p->resolver = resolver_new(io_loop_base(p->loop), &config);
 	resolver_watch(p->resolver, p->target.endpoint.host, p->target.endpoint.port);
@@ -183,10 +183,10 @@ static struct probe *probe_begin(struct io_loop *l, const struct probe_ops *ops,
 	copy_target(p, t);
 	io_timer_init(&p->timer, l, probe_on_timer, p);
 	io_timer_set(&p->timer, t->timeout_ms * 1000ull);
-	if (t->addr) p->addr = *t->addr;
-	if (t->addr || !ops->wants_addr ||
-	    net_addr_numeric(t->endpoint.host, t->endpoint.port, &p->addr))
-		probe_go(p);
+	if (t->addresses) p->addresses = *t->addresses;
+	else if (net_addr_numeric(t->endpoint.host, t->endpoint.port, &p->addresses.items[0]))
+		p->addresses.count = 1;
+	if (p->addresses.count > 0 || !ops->wants_addr) probe_go(p);
 	else if (t->endpoint.port == 0) probe_finish(p, PROBE_UNKNOWN, "no path of a unix socket");
 	else probe_look_up(p);
 	return p;
@@ -205,7 +205,7 @@ static void conn_start(struct probe *p, const struct server_conn_events *events)
 {
 	const struct probe_target *t = &p->target;
 	bool redis = t->kind == PROBE_REDIS;
-	struct server_peer peer = { .addr = &p->addr,
+	struct server_peer peer = { .addresses = &p->addresses,
 				    .endpoint = t->endpoint,
 				    .protocol = redis ? PROTOCOL_REDIS : PROTOCOL_MEMCACHED,
 				    .login = t->login,
@@ -478,7 +478,7 @@ struct http {
 	struct probe *probe;
 	struct curl_loop curl;
 	CURL *easy;
-	struct curl_slist *connect_to;
+	struct curl_slist *addresses;
 	size_t got;
 	bool added;
 	char error[CURL_ERROR_SIZE];
@@ -508,15 +508,33 @@ static size_t http_on_body(char *data, size_t size, size_t n, void *ctx)
 	return h->got > HTTP_BODY_MAX ? 0 : size * n;
 }
 
-/* Whatever the URL says, the connection goes to the server's address: curl looks nothing up. */
+/* Gives curl the addresses of the name, as "HOST:PORT:ADDRESS,ADDRESS". It tries them all. */
+static void http_set_addresses(struct http *h)
+{
+	const struct probe *p = h->probe;
+	struct scratch text = { 0 };
+	scratch_printf(&text, "%s:%u", p->target.endpoint.host, p->target.endpoint.port);
+	for (uint32_t i = 0; i < p->addresses.count; i++) {
+		char name[NET_NAME_MAX];
+		net_addr_name(&p->addresses.items[i], name);
+		scratch_printf(&text, "%c%.*s", i ? ',' : ':', (int)(strrchr(name, ':') - name),
+			       name);
+	}
+	scratch_put(&text, "", 1);
+	h->addresses = curl_slist_append(NULL, text.p);
+	curl_easy_setopt(h->easy, CURLOPT_RESOLVE, h->addresses);
+	scratch_fini(&text);
+}
+
+/* The connection goes to one of the server's addresses: curl looks nothing up. */
 static void http_set_target(struct http *h)
 {
 	const struct probe *p = h->probe;
 	const struct probe_target *t = &p->target;
-	char url[1024], name[NET_NAME_MAX], to[NET_NAME_MAX + 8];
+	char url[1024], name[NET_NAME_MAX];
 	struct net_addr numeric;
-	net_addr_name(&p->addr, name);
-	if (p->addr.ss.ss_family == AF_UNIX) {
+	net_addr_name(&p->addresses.items[0], name);
+	if (p->addresses.items[0].ss.ss_family == AF_UNIX) {
 		bool abstract = t->endpoint.host[0] == '@';
 		curl_easy_setopt(h->easy,
 				 abstract ? CURLOPT_ABSTRACT_UNIX_SOCKET : CURLOPT_UNIX_SOCKET_PATH,
@@ -528,9 +546,7 @@ static void http_set_target(struct http *h)
 			snprintf(url, sizeof(url), "http://%s:%u%s", t->endpoint.host,
 				 t->endpoint.port, t->http_path);
 		else snprintf(url, sizeof(url), "http://%s%s", name, t->http_path);
-		snprintf(to, sizeof(to), "::%s", name);
-		h->connect_to = curl_slist_append(NULL, to);
-		curl_easy_setopt(h->easy, CURLOPT_CONNECT_TO, h->connect_to);
+		if (is_name) http_set_addresses(h);
 	}
 	curl_easy_setopt(h->easy, CURLOPT_URL, url);
 }
@@ -566,7 +582,7 @@ static void http_stop(struct probe *p)
 	if (h->added) curl_loop_remove(&h->curl, h->easy);
 	if (h->easy) curl_easy_cleanup(h->easy);
 	curl_loop_fini(&h->curl);
-	curl_slist_free_all(h->connect_to);
+	curl_slist_free_all(h->addresses);
 	free(h);
 }
 

@@ -24,8 +24,9 @@ enum { PROBE_WHY_MAX = 160, PROBE_INCARNATION_MAX = 64 };
 struct probe_target {
 	enum probe_kind kind; /* neither PROBE_AUTO nor PROBE_NONE                      */
 	struct endpoint endpoint;
-	const struct net_addr *addr; /* NULL: look its host up; better not for every probe       */
-	const char *pool, *server;   /* for scripts                                            */
+	const struct address_list
+	    *addresses;		   /* NULL: look its host up; better not for every probe       */
+	const char *pool, *server; /* for scripts                                            */
 	struct server_login login;
 	const char *http_path; /* begins with '/'                                        */
 	const char *script;    /* path of the program                                    */
@@ -55,6 +56,7 @@ struct probe_result {
 	char incarnation[PROBE_INCARNATION_MAX]; /* "": not known                           */
 	struct replication_position written;
 	uint64_t took_us;
+	struct net_addr addr; /* that was tried last; len 0: not known */
 };
 
 struct probe;

@@ -11,13 +11,21 @@
 #include "common/net/tls.h"
 #include "common/net/resolver.h"
 #include "common/proto/codec.h"
+#include "common/proto/greeting.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_commands.h"
 
 enum { READ_BYTES = 65536, LINE_MAX_BYTES = 4096, CONN_WHY_MAX = 160, KEEP_BYTES = 1 << 20 };
 
-enum server_state { SERVER_DOWN, SERVER_CONNECTING, SERVER_GREETING, SERVER_UP };
+enum server_state {
+	SERVER_DOWN,
+	SERVER_RESOLVING,
+	SERVER_RETRYING /* at once, within the same attempt */,
+	SERVER_CONNECTING,
+	SERVER_GREETING,
+	SERVER_UP
+};
 
 struct question {
 	server_answer_fn fn;
@@ -32,15 +40,19 @@ struct server_conn {
 	int fd;
 	struct io_timer timer; /* down: next attempt; else: when it is too late */
 	struct net_addr addr;
+	struct address_list addresses; /* of this attempt */
+	uint32_t tried;		       /* so many of them have failed */
+	uint64_t attempt_us;	       /* when this attempt began */
 	struct resolver *resolver;
 	uint32_t name;
 	char *host; /* with TLS, its certificate must have this name */
 	struct tls_context *tls;
 	const struct codec *codec;
-	struct pool_spec pool; /* what the greeting wants to know */
-	uint32_t greeted;      /* its requests answered so far    */
-	const char *greeting;  /* the request under way: "auth"   */
-	int error;	       /* see server_conn_errno()         */
+	struct pool_spec pool;		/* what the greeting wants to know */
+	uint32_t greeted;		/* its requests answered so far    */
+	const struct op_info *greeting; /* the request under way */
+	struct greeting_quirks quirks;
+	int error; /* see server_conn_errno()         */
 	uint32_t timeout_ms;
 	size_t answer_max;
 	uint32_t retry_ms, retry_min_ms, retry_max_ms;
@@ -93,6 +105,22 @@ static struct question asked_pop(struct server_conn *c)
 
 /* --- down ---------------------------------------------------------------------------------- */
 
+static void conn_close_socket(struct server_conn *c)
+{
+	if (c->fd >= 0) {
+		io_watch_stop(&c->watch);
+		io_close(c->fd);
+		c->fd = -1;
+	}
+	scratch_clear(&c->out);
+	scratch_clear(&c->in);
+	scratch_trim(&c->in, KEEP_BYTES);
+	scratch_trim(&c->out, KEEP_BYTES);
+	c->sent = c->parsed = 0;
+	c->in_push = false;
+	reply_resume_reset(&c->resume);
+}
+
 /* Close the connection and tell everyone who waits. `e`: an errno, or 0 and `why`. Callers return
  * at once, because callbacks have run. */
 static void conn_fail(struct server_conn *c, const char *doing, int e, const char *why)
@@ -101,19 +129,10 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	snprintf(text, sizeof(text), "%s: %s", doing, e ? strerror(e) : why);
 	text_make_printable(text); /* a server may have written it */
 	c->error = e;
-	if (c->fd >= 0) {
-		io_watch_stop(&c->watch);
-		io_close(c->fd);
-		c->fd = -1;
-	}
+	conn_close_socket(c);
 	c->state = SERVER_DOWN;
-	scratch_clear(&c->out);
-	scratch_clear(&c->in);
-	scratch_trim(&c->in, KEEP_BYTES);
-	scratch_trim(&c->out, KEEP_BYTES);
-	c->sent = c->parsed = 0;
-	c->in_push = false;
-	reply_resume_reset(&c->resume);
+	c->quirks = (struct greeting_quirks){ 0 };
+	c->attempt_us = 0;
 	io_timer_set(&c->timer, c->retry_ms * 1000ull);
 	c->retry_ms = c->retry_ms * 2 < c->retry_max_ms ? c->retry_ms * 2 : c->retry_max_ms;
 	struct server_answer none = { .why = text };
@@ -124,42 +143,89 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	if (c->events->on_down) c->events->on_down(c->ctx, text);
 }
 
+/* Connect again in the next turn, without telling anybody. Only a greeting can be under way. */
+static void conn_retry(struct server_conn *c)
+{
+	conn_close_socket(c);
+	c->asked_count = 0;
+	c->state = SERVER_RETRYING;
+	io_timer_set(&c->timer, 0);
+}
+
+/* False: all addresses have failed. */
+static bool conn_try_next_address(struct server_conn *c)
+{
+	if (c->tried + 1 >= c->addresses.count) return false;
+	c->tried++;
+	conn_retry(c);
+	return true;
+}
+
 static void conn_connect(struct server_conn *c)
 {
 	bool pending;
-	const struct net_addr *addr = c->resolver ? resolver_addr(c->resolver, c->name) : &c->addr;
-	if (!addr) {
-		conn_fail(c, "name lookup", 0, "no address yet");
-		return;
-	}
-	c->addr = *addr;
+	c->addr = c->addresses.items[c->tried];
 	c->fd = tls_connect(c->tls, c->host, &c->addr, true, &pending);
 	if (c->fd < 0) {
-		conn_fail(c, "connect", errno, NULL);
+		/* A family that this host lacks says less than the failure of an earlier address.
+		 */
+		const int e = c->tried > 0 && (errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT)
+				  ? ENETUNREACH
+				  : errno;
+		if (!conn_try_next_address(c)) conn_fail(c, "connect", e, NULL);
 		return;
 	}
 	c->state = SERVER_CONNECTING;
 	c->greeted = 0;
 	c->heard_us = clock_now_us();
-	io_timer_set(&c->timer, c->timeout_ms * 1000ull);
+	/* The addresses share the time. */
+	io_timer_set(&c->timer, c->timeout_ms * 1000ull / c->addresses.count);
 	io_watch_init(&c->watch, c->loop, c->fd, conn_on_event, c);
 	io_watch_set(&c->watch, IO_WRITE); /* connected or not: that is said by the loop */
 }
 
-/* The first address comes later than the first attempt: do not let it wait for the next. */
-static void conn_on_address(void *ctx, uint32_t id, const struct net_addr *addr)
+static void conn_begin_attempt(struct server_conn *c)
 {
-	(void)id, (void)addr;
+	const struct resolver_answer *a =
+	    c->resolver ? resolver_answer(c->resolver, c->name) : NULL;
+	if (a) c->addresses = a->addresses;
+	c->tried = 0;
+	if (c->addresses.count > 0) conn_connect(c);
+	else conn_fail(c, "name lookup", 0, a && a->why ? a->why : "no address yet");
+}
+
+/* The server may have another address by now, and another server may have its old one. */
+static void conn_look_up(struct server_conn *c)
+{
+	if (!c->attempt_us) c->attempt_us = clock_now_us();
+	if (!c->resolver || !resolver_refresh(c->resolver, c->name, c->attempt_us)) {
+		conn_begin_attempt(c);
+		return;
+	}
+	const bool has_address = resolver_addr(c->resolver, c->name) != NULL;
+	c->state = SERVER_RESOLVING;
+	io_timer_set(&c->timer, (has_address ? RESOLVER_PATIENCE_MS : c->timeout_ms) * 1000ull);
+}
+
+static void conn_on_lookup(void *ctx, uint32_t id, bool has_moved)
+{
 	struct server_conn *c = ctx;
-	if (c->state == SERVER_DOWN && c->addr.len == 0) io_timer_set(&c->timer, 0);
+	const struct resolver_answer *a = resolver_answer(c->resolver, id);
+	if (c->state == SERVER_DOWN) {
+		if (has_moved) io_timer_set(&c->timer, 0);
+	} else if (c->state == SERVER_RESOLVING) {
+		if (a->asked_us >= c->attempt_us) conn_begin_attempt(c);
+	} else if (!address_list_has(&a->addresses, &c->addr)) {
+		conn_fail(c, "name lookup", 0, a->why ? a->why : "the server has another address");
+	}
 }
 
 /* --- time ---------------------------------------------------------------------------------- */
 
 static const char *conn_doing(const struct server_conn *c)
 {
-	static const char *const doing[] = { "connect", "connect", "", "answer" };
-	return c->state == SERVER_GREETING ? c->greeting : doing[c->state];
+	if (c->state == SERVER_GREETING) return c->greeting->name;
+	return c->state == SERVER_UP ? "answer" : "connect";
 }
 
 static void conn_on_timer(int fd, short what, void *owner)
@@ -167,9 +233,18 @@ static void conn_on_timer(int fd, short what, void *owner)
 	(void)fd, (void)what;
 	struct server_conn *c = owner;
 	if (c->state == SERVER_DOWN) {
+		conn_look_up(c);
+		return;
+	}
+	if (c->state == SERVER_RESOLVING) {
+		conn_begin_attempt(c);
+		return;
+	}
+	if (c->state == SERVER_RETRYING) {
 		conn_connect(c);
 		return;
 	}
+	if (c->state == SERVER_CONNECTING && conn_try_next_address(c)) return;
 	uint64_t now = clock_now_us(), limit = c->timeout_ms * 1000ull;
 	bool idle = c->state == SERVER_UP && (c->asked_count == 0 || c->held);
 	if (idle) return; /* whoever asks or goes on sets it again */
@@ -262,8 +337,9 @@ static void conn_on_greeted(void *ctx, const struct server_answer *a)
 static void conn_greet(struct server_conn *c)
 {
 	struct scratch request = { 0 };
-	const struct op_info *info = c->codec->handshake(&c->pool, NULL, 2, c->greeted, &request);
-	if (info) c->greeting = info->name;
+	const struct op_info *info =
+	    greeting_next(c->codec, &c->pool, &c->quirks, NULL, 2, &c->greeted, &request);
+	if (info) c->greeting = info;
 	enum server_answer_kind kind =
 	    c->codec->protocol == PROTOCOL_REDIS ? SERVER_RESP : SERVER_META;
 	if (info) conn_put(c, kind, scratch_slice(&request), conn_on_greeted, c);
@@ -353,10 +429,13 @@ static bool conn_refused(struct server_conn *c, const struct server_answer *a)
 	const bool redis = c->codec->protocol == PROTOCOL_REDIS;
 	if (c->state != SERVER_GREETING) return false;
 	if (redis ? a->bytes.p[0] != '-' : slice_begins(a->bytes, SLICE("STORED"))) return false;
+	if (greeting_step_of(&c->pool, c->greeting) == GREETING_AUTH &&
+	    greeting_needs_no_password(a->bytes))
+		return false;
 	char why[CONN_WHY_MAX];
 	struct slice text = slice_trim_newline(a->bytes);
 	snprintf(why, sizeof(why), "%.*s", (int)text.n, text.p);
-	conn_fail(c, c->greeting, 0, why);
+	conn_fail(c, c->greeting->name, 0, why);
 	return true;
 }
 
@@ -406,6 +485,9 @@ static void conn_pass_on(struct server_conn *c)
 			return;
 		}
 		if (conn_refused(c, &a)) return;
+		/* The server has become a replica: its name may lead to the new primary. */
+		if (c->resolver && slice_begins(a.bytes, SLICE("-READONLY ")))
+			resolver_refresh(c->resolver, c->name, c->heard_us);
 		if (open == 1 && !a.more && conn_has_more(c, a.bytes.n)) {
 			conn_fail(c, conn_doing(c), 0, "more data than requested");
 			return;
@@ -429,12 +511,24 @@ static void conn_compact(struct server_conn *c)
 	if (rest == 0) scratch_trim(&c->in, KEEP_BYTES);
 }
 
+/* The server has closed the connection. True: it may not know the greeting, and we try again. */
+static bool conn_greet_again(struct server_conn *c)
+{
+	if (c->state != SERVER_GREETING) return false;
+	const enum greeting_step step = greeting_step_of(&c->pool, c->greeting);
+	if (step == GREETING_NEEDED) return false;
+	greeting_on_hangup(&c->quirks, step);
+	conn_retry(c);
+	return true;
+}
+
 static void conn_read(struct server_conn *c)
 {
 	if (c->parsed > 0) conn_compact(c);
 	ssize_t n = io_read(c->fd, scratch_reserve(&c->in, READ_BYTES), READ_BYTES);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
 	if (n <= 0) {
+		if ((n == 0 || errno == ECONNRESET) && conn_greet_again(c)) return;
 		conn_fail(c, conn_doing(c), n < 0 ? errno : 0, "closed by the server");
 		return;
 	}
@@ -450,9 +544,10 @@ static void conn_on_event(int fd, short what, void *owner)
 	if (c->state == SERVER_CONNECTING) {
 		int e = io_connect_result(fd);
 		if (e) {
-			conn_fail(c, "connect", e, NULL);
+			if (!conn_try_next_address(c)) conn_fail(c, "connect", e, NULL);
 			return;
 		}
+		if (c->resolver) resolver_prefer(c->resolver, c->name, &c->addr);
 		c->state = SERVER_GREETING;
 		conn_greet(c);
 		return;
@@ -497,10 +592,12 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->pool.auth_user = xstrdup(login->user);
 	c->pool.auth_password = xstrdup(login->password);
 	c->pool.redis_db = login->db;
-	if (peer->addr) {
-		c->addr = *peer->addr;
+	c->pool.protocol = peer->protocol;
+	if (peer->addresses) {
+		c->addresses = *peer->addresses;
 	} else {
-		struct resolver_config config = { .on_change = conn_on_address, .ctx = c };
+		struct resolver_config config = { .on_answer = conn_on_lookup, .ctx = c };
+		c->attempt_us = clock_now_us(); /* the first lookup will do for the first attempt */
 		c->resolver = resolver_new(io_loop_base(l), &config);
 		c->name = resolver_watch(c->resolver, peer->endpoint.host, peer->endpoint.port);
 	}
@@ -527,6 +624,11 @@ uint32_t server_conn_asked(const struct server_conn *c)
 const struct net_addr *server_conn_addr(const struct server_conn *c)
 {
 	return c->addr.len ? &c->addr : NULL;
+}
+
+bool server_conn_shares_address(const struct server_conn *a, const struct server_conn *b)
+{
+	return address_lists_overlap(&a->addresses, &b->addresses);
 }
 
 int server_conn_errno(const struct server_conn *c)

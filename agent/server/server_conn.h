@@ -1,6 +1,7 @@
 /* server_conn.h - a connection from the agent to one cache server.
  *
- * It looks up the server's name, connects, and sends AUTH and SELECT where the pool needs them.
+ * Before each attempt it looks up the server's name, and then tries all its addresses. It sends
+ * AUTH and SELECT where the pool needs them. It breaks when the name leads elsewhere, or is gone.
  * When the connection breaks, it connects again, after a pause that grows from SERVER_RETRY_MIN_MS
  * to SERVER_RETRY_MAX_MS. Many requests may wait at the same time; answers come in the order of
  * the requests. After a break the server may or may not have executed the requests that were sent:
@@ -17,7 +18,7 @@
 #include "common/base/list.h"
 #include "common/model/pool/topology.h"
 #include "common/net/io.h"
-#include "common/net/net.h"
+#include "common/net/address_list.h"
 #include "common/proto/codec.h"
 
 enum { SERVER_RETRY_MIN_MS = 50, SERVER_RETRY_MAX_MS = 2000 };
@@ -40,8 +41,8 @@ static inline struct server_login server_login_of(const struct pool_spec *p)
 void server_login_copy(struct server_login *to, const struct server_login *from);
 
 struct server_peer {
-	const struct net_addr *addr; /* NULL: look up the endpoint's host */
-	struct endpoint endpoint;    /* texts and addresses are copied */
+	const struct address_list *addresses; /* NULL: look up the endpoint's host */
+	struct endpoint endpoint;	      /* texts and addresses are copied */
 	enum protocol protocol;
 	struct server_login login; /* copied, too */
 	uint32_t timeout_ms; /* without any data, while an answer is due                        */
@@ -89,8 +90,10 @@ void server_conn_hold(struct server_conn *c, bool hold);
 size_t server_conn_unsent(const struct server_conn *c);
 /* Requests without an answer. */
 uint32_t server_conn_asked(const struct server_conn *c);
-/* The server's address; NULL: its name is not resolved yet. */
+/* The address that was tried last; NULL: its name is not resolved yet. */
 const struct net_addr *server_conn_addr(const struct server_conn *c);
+/* True if the two servers have an address in common. */
+bool server_conn_shares_address(const struct server_conn *a, const struct server_conn *b);
 /* Why the last connection broke: an errno, or 0 when the server sent something wrong or nothing. */
 int server_conn_errno(const struct server_conn *c);
 /* Close and free; no callback follows. Sets *c to NULL; does nothing for NULL. */

@@ -1,5 +1,6 @@
 #include "common/net/resolver.h"
 
+#include <errno.h>
 #include <event2/event.h>
 #include <netdb.h>
 #include <pthread.h>
@@ -9,6 +10,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -18,10 +20,9 @@ struct resolver_job {
 	uint32_t id;
 	uint64_t serial; /* tells an id's earlier use from the present one */
 	uint16_t port;
-	bool ok;
-	const char *why; /* static, when not ok */
-	uint32_t count;
-	struct net_addr addrs[RESOLVER_ADDRS_MAX];
+	enum lookup_outcome outcome;
+	const char *why; /* static, when nothing was found */
+	struct address_list found;
 	char host[];
 };
 STAILQ_HEAD(resolver_jobs, resolver_job);
@@ -40,8 +41,11 @@ struct resolver_watch {
 	uint16_t port;
 	uint32_t id;
 	uint64_t serial;
-	bool failed;	      /* the last lookup did: said once, not every 5 s */
-	struct net_addr addr; /* len 0: not known yet                          */
+	bool is_running;       /* a helper thread has its job */
+	uint64_t began_us;     /* of the latest lookup */
+	uint64_t wanted_us;    /* a lookup has to begin then or later: resolver_refresh() */
+	uint32_t follow_up_ms; /* until the next lookup, if that is sooner than usual; or 0 */
+	struct resolver_answer answer;
 };
 
 struct resolver {
@@ -56,27 +60,30 @@ struct resolver {
 
 /* --- lookup -------------------------------------------------------------------------------- */
 
-static bool resolver_getaddrinfo(const char *host, uint16_t port, struct net_addr *addrs,
-				 uint32_t max, uint32_t *count_out, const char **why_out)
+static enum lookup_outcome resolver_getaddrinfo(const char *host, uint16_t port,
+						struct address_list *list_out, const char **why_out)
 {
 	struct addrinfo hints = { .ai_flags = AI_NUMERICSERV, .ai_socktype = SOCK_STREAM };
 	struct addrinfo *list;
 	char service[6];
 	snprintf(service, sizeof(service), "%u", port);
+	errno = 0;
 	int g = getaddrinfo(host, service, &hints, &list);
 	if (g != 0) {
-		*why_out = gai_strerror(g);
-		return false;
+		/* glibc may call a name unknown when it could not even open /etc/hosts. */
+		const bool is_ours = errno == EMFILE || errno == ENFILE || errno == ENOMEM;
+		*why_out =
+		    is_ours ? "no descriptor or memory left to resolve with" : gai_strerror(g);
+		return !is_ours && (g == EAI_NONAME || g == EAI_NODATA) ? LOOKUP_NO_NAME
+									: LOOKUP_NO_ANSWER;
 	}
-	uint32_t n = 0;
-	for (const struct addrinfo *ai = list; ai && n < max; ai = ai->ai_next, n++) {
-		addrs[n] = (struct net_addr){ .len = ai->ai_addrlen };
-		memcpy(&addrs[n].ss, ai->ai_addr, ai->ai_addrlen);
+	for (const struct addrinfo *ai = list; ai; ai = ai->ai_next) {
+		struct net_addr addr = { .len = ai->ai_addrlen };
+		memcpy(&addr.ss, ai->ai_addr, ai->ai_addrlen);
+		address_list_add(list_out, &addr);
 	}
 	freeaddrinfo(list);
-	*count_out = n;
-	*why_out = "no address";
-	return n > 0;
+	return LOOKUP_FOUND;
 }
 
 /* --- answers ------------------------------------------------------------------------------- */
@@ -87,34 +94,60 @@ static void resolver_schedule(struct resolver_watch *w, uint32_t ms)
 	event_add(w->timer, &in);
 }
 
-static bool resolver_contains(const struct resolver_job *job, const struct net_addr *addr)
+static void resolver_schedule_soon(struct resolver_watch *w)
 {
-	for (uint32_t i = 0; i < job->count; i++)
-		if (net_addr_equal(&job->addrs[i], addr)) return true;
-	return false;
+	const uint64_t waited_ms = (clock_now_us() - w->began_us) / 1000;
+	resolver_schedule(w, waited_ms < RESOLVER_PAUSE_MS ? RESOLVER_PAUSE_MS - (uint32_t)waited_ms
+							   : 0);
 }
 
-static void resolver_failed(struct resolver_watch *w, const char *why)
+static void resolver_schedule_next(struct resolver_watch *w)
 {
-	if (!w->failed)
-		log_warn("%s: %s%s", w->host, why, w->addr.len ? "; its last address stays" : "");
-	w->failed = true;
-	resolver_schedule(w, w->resolver->config.retry_ms);
+	const struct resolver_config *config = &w->resolver->config;
+	const uint32_t usual_ms = w->answer.why ? config->retry_ms : config->refresh_ms;
+	if (w->wanted_us > w->began_us) {
+		resolver_schedule_soon(w);
+		return;
+	}
+	if (w->follow_up_ms >= usual_ms) w->follow_up_ms = 0;
+	resolver_schedule(w, w->follow_up_ms ? w->follow_up_ms : usual_ms);
+	w->follow_up_ms *= 2;
+}
+
+/* Once for a row of failures of the same kind. */
+static void resolver_log_failure(const struct resolver_watch *w, enum lookup_outcome outcome,
+				 const char *why)
+{
+	const char *effect = outcome == LOOKUP_NO_NAME ? "; its last address is not used any more"
+						       : "; its last address stays";
+	if (outcome != w->answer.outcome)
+		log_warn("%s: %s%s", w->host, why, w->answer.addresses.count > 0 ? effect : "");
 }
 
 /* The watch may be gone when this returns: the callback may unwatch it. */
 static void resolver_answered(struct resolver_watch *w, const struct resolver_job *job)
 {
 	const struct resolver_config *config = &w->resolver->config;
-	if (w->failed) log_notice("%s: resolved again", w->host);
-	w->failed = false;
-	resolver_schedule(w, config->refresh_ms);
-	if (w->addr.len && resolver_contains(job, &w->addr)) return;
-	char name[NET_NAME_MAX];
-	net_addr_name(&job->addrs[0], name);
-	log_info("%s: %s %s", w->host, w->addr.len ? "moved to" : "is", name);
-	w->addr = job->addrs[0];
-	config->on_change(config->ctx, w->id, &job->addrs[0]);
+	struct resolver_answer *a = &w->answer;
+	const bool is_found = job->outcome == LOOKUP_FOUND;
+	const bool had_address = a->addresses.count > 0;
+	if (!is_found) resolver_log_failure(w, job->outcome, job->why);
+	else if (a->outcome != LOOKUP_FOUND) log_notice("%s: resolved again", w->host);
+	const bool has_moved =
+	    job->outcome != LOOKUP_NO_ANSWER && address_list_update(&a->addresses, &job->found);
+	if (has_moved) a->is_gone = !is_found;
+	if (has_moved && is_found) {
+		char name[NET_NAME_MAX];
+		net_addr_name(&a->addresses.items[0], name);
+		if (had_address) log_notice("%s: moved to %s", w->host, name);
+		else log_info("%s: is %s", w->host, name);
+	}
+	a->asked_us = w->began_us;
+	a->outcome = job->outcome;
+	a->why = is_found ? NULL : job->why;
+	w->is_running = false;
+	resolver_schedule_next(w);
+	if (config->on_answer) config->on_answer(config->ctx, w->id, has_moved);
 }
 
 static void resolver_on_answers(evutil_socket_t fd, short what, void *arg)
@@ -127,10 +160,7 @@ static void resolver_on_answers(evutil_socket_t fd, short what, void *arg)
 	STAILQ_FOREACH_SAFE (job, &done, link, next) {
 		struct resolver_watch *w = job->id <= r->cap ? r->watches[job->id - 1] : NULL;
 		/* Nobody may be interested any more. */
-		if (w && w->serial == job->serial) {
-			if (job->ok) resolver_answered(w, job);
-			else resolver_failed(w, job->why);
-		}
+		if (w && w->serial == job->serial) resolver_answered(w, job);
 		free(job);
 	}
 }
@@ -152,9 +182,13 @@ static bool resolver_start(struct resolver *r)
 static void resolver_ask(struct resolver_watch *w)
 {
 	if (!resolver_start(w->resolver)) {
-		resolver_failed(w, "no descriptor left to resolve with");
+		resolver_log_failure(w, LOOKUP_NO_ANSWER, "no descriptor left to resolve with");
+		w->answer.outcome = LOOKUP_NO_ANSWER;
+		resolver_schedule(w, w->resolver->config.retry_ms);
 		return;
 	}
+	w->is_running = true;
+	w->began_us = clock_now_us();
 	size_t n = strlen(w->host) + 1;
 	struct resolver_job *job = xcalloc(1, sizeof(*job) + n);
 	job->id = w->id;
@@ -194,8 +228,10 @@ uint32_t resolver_watch(struct resolver *r, const char *host, uint16_t port)
 	w->id = slot + 1;
 	w->serial = ++r->serial;
 	r->watches[slot] = w;
-	if (net_addr_numeric(host, port, &w->addr)) return w->id;
-	w->addr.len = 0;
+	if (net_addr_numeric(host, port, &w->answer.addresses.items[0])) {
+		w->answer.addresses.count = 1;
+		return w->id;
+	}
 	if (port == 0) { /* a path that no socket can have: nothing to look up */
 		log_warn("%s: not usable as the path of a unix socket", host);
 		return w->id;
@@ -219,7 +255,27 @@ void resolver_unwatch(struct resolver *r, uint32_t id)
 const struct net_addr *resolver_addr(const struct resolver *r, uint32_t id)
 {
 	const struct resolver_watch *w = id && id <= r->cap ? r->watches[id - 1] : NULL;
-	return w && w->addr.len ? &w->addr : NULL;
+	return w && w->answer.addresses.count > 0 ? &w->answer.addresses.items[0] : NULL;
+}
+
+const struct resolver_answer *resolver_answer(const struct resolver *r, uint32_t id)
+{
+	return &r->watches[id - 1]->answer;
+}
+
+bool resolver_refresh(struct resolver *r, uint32_t id, uint64_t since_us)
+{
+	struct resolver_watch *w = r->watches[id - 1];
+	if (!w->timer || w->answer.asked_us >= since_us) return false;
+	if (since_us > w->wanted_us) w->wanted_us = since_us;
+	w->follow_up_ms = RESOLVER_FOLLOW_UP_MS;
+	if (!w->is_running) resolver_schedule_soon(w);
+	return true;
+}
+
+void resolver_prefer(struct resolver *r, uint32_t id, const struct net_addr *addr)
+{
+	address_list_prefer(&r->watches[id - 1]->answer.addresses, addr);
 }
 
 /* --- life ---------------------------------------------------------------------------------- */
@@ -287,8 +343,7 @@ static void *resolver_pool_main(void *arg)
 		}
 		STAILQ_REMOVE_HEAD(&p->todo, link);
 		pthread_mutex_unlock(&p->lock);
-		job->ok = p->lookup(job->host, job->port, job->addrs, RESOLVER_ADDRS_MAX,
-				    &job->count, &job->why);
+		job->outcome = p->lookup(job->host, job->port, &job->found, &job->why);
 		pthread_mutex_lock(&p->lock);
 		STAILQ_INSERT_TAIL(&p->done, job, link);
 		if (eventfd_write(p->event_fd, 1) != 0) {

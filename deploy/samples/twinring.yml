@@ -22,6 +22,7 @@ proxy:
   # request_max: 512m
   # reply_max: 512m
   # memory_max: 1g                    # all buffers; 0: no limit
+  # unheard_max: 0                    # requests that no client waits for
   # client_idle_timeout_ms: 0         # 0: never
   # client_partial_timeout_ms: 60000
   # resolve_interval_ms: 30000        # names of servers are looked up again

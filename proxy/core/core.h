@@ -33,7 +33,8 @@ enum main_mail {
 	MAIN_LABELS_TOLD, /* core.servers.labels_awaited is 0                                  */
 	MAIN_DRAINED,	  /* id: worker index; it has no clients left                  */
 	MAIN_MOVED,	  /* p: struct moved_client, the receiver's                    */
-	MAIN_REPLAYED,	  /* p: struct spool_batch, back from a worker                 */
+	MAIN_LOOKUP, /* number: the id of a host_name that needs a lookup, or has another address */
+	MAIN_REPLAYED, /* p: struct spool_batch, back from a worker                 */
 };
 
 /* Memory that a callback may still use in this turn of the loop. It is freed at the turn's end. */

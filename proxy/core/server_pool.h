@@ -14,6 +14,7 @@
 #include "proxy/core/core.h"
 
 struct dest;
+struct host_name;
 struct route;
 struct snapshot;
 
@@ -31,8 +32,9 @@ void snapshot_life_unref(struct snapshot_life *life);
 
 struct pool_server {
 	const struct server_spec *spec;
-	struct net_addr addr; /* len 0: the name does not resolve (yet)                       */
-	uint64_t id;	      /* same id: same address and credentials; never reused          */
+	struct net_addr addr;	/* len 0: the name does not resolve (yet)                       */
+	struct host_name *name; /* all its addresses, up to date; NULL: the host is numeric */
+	uint64_t id;		/* same id: same host and credentials; never reused          */
 	struct stats_server *stats;
 };
 
@@ -47,6 +49,7 @@ struct server_pool {
 	struct pool_server *servers; /* [spec->server_count]                         */
 	uint32_t dest_base;	     /* server i is destination dest_base + i        */
 	uint32_t lanes;		     /* connections a worker may hold to each server */
+	uint64_t unheard_max_bytes;  /* for each connection: conn_takes_unheard() */
 	struct stats_pool *stats;
 	struct route *root; /* where its requests enter; NULL: of a pool that is still to come */
 	const struct server_pool *next; /* as it is to become; NULL: stable                      */

@@ -172,6 +172,7 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 		if (++p->drained_workers == p->worker_count) proxy_stop_workers(p);
 		break;
 	case MAIN_MOVED: takeover_client(p, m->p); break;
+	case MAIN_LOOKUP: addresses_on_request(p->addresses, m->number); break;
 	case MAIN_REPLAYED:
 		spool_finished(m->p);
 		proxy_replay(p);
@@ -286,6 +287,13 @@ static void proxy_on_address(void *ctx)
 	if (p->snapshot && !p->stopping) proxy_publish_or_log(p);
 }
 
+static void proxy_on_lookup(void *ctx)
+{
+	const struct proxy *p = ctx;
+	for (uint32_t i = 0; i < p->worker_count; i++)
+		mailbox_post(&p->workers[i]->mail, &(struct mail){ .kind = WORKER_LOOKED_UP });
+}
+
 static enum err proxy_start_workers(struct proxy *p)
 {
 	uint32_t n = p->config->proxy.threads;
@@ -348,8 +356,9 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 		return ERR_NOMEM;
 	io_timer_init(&p->second, &p->loop, proxy_on_second, p);
 	io_timer_init(&p->deadline, &p->loop, proxy_on_deadline, p);
+	const struct addresses_events events = { proxy_on_address, proxy_on_lookup, p };
 	p->addresses =
-	    addresses_new(&p->loop, config->proxy.resolve_interval_ms, proxy_on_address, p);
+	    addresses_new(&p->loop, &p->mail, config->proxy.resolve_interval_ms, &events);
 	enum err e = p->addresses ? proxy_start_workers(p) : ERR_NOMEM;
 	if (e != ERR_NONE) return e;
 	p->ejections.worker_count = p->worker_count;

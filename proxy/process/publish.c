@@ -14,10 +14,10 @@ static void proxy_on_snapshot_unused(void *ctx, struct snapshot *s)
 	mailbox_post(&p->mail, &(struct mail){ .kind = MAIN_SNAPSHOT_DEAD, .p = s });
 }
 
-static void proxy_resolve(void *ctx, const struct server_spec *server, struct net_addr *addr_out)
+static void proxy_resolve(void *ctx, const struct endpoint *endpoint, struct pool_server *server)
 {
 	struct proxy *p = ctx;
-	addresses_lookup(p->addresses, server->endpoint.host, server->endpoint.port, addr_out);
+	addresses_resolve(p->addresses, endpoint, server);
 }
 
 /* Descriptors that clients must leave: one for each connection to a server, and those of the
@@ -142,6 +142,7 @@ enum err proxy_confirm(struct proxy *p, struct err_at *where_out)
 void proxy_on_snapshot_dead(struct proxy *p, struct snapshot *s)
 {
 	snapshot_free(s);
+	addresses_prune(p->addresses);
 	if (--p->snapshots_alive > 1 || !p->undrained) return;
 	p->undrained = false;
 	proxy_lease_begin(p);

@@ -7,6 +7,8 @@
 #include "common/net/tls.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/core/inbuf.h"
+#include "proxy/server/dial.h"
+#include "proxy/server/host_name.h"
 #include "proxy/session/replies.h"
 
 enum {
@@ -81,6 +83,7 @@ struct feed {
 	uint32_t retry_ms;
 	uint8_t state; /* enum feed_state */
 	bool doubtful; /* it has failed, and confirmed nothing since */
+	struct dial dial;
 	uint32_t greeting;
 	const struct op_info *greeting_info;
 	struct buf *in;
@@ -178,12 +181,12 @@ static void feed_put(struct feed *f, enum resp_id id, const struct channel *ch)
 }
 
 /* The next step of the handshake, or the channels. */
-static void feed_greet(struct feed *f, const struct pool_spec *spec)
+static void feed_greet(struct feed *f, const struct dest *d)
 {
 	scratch_clear(&f->batch);
 	f->sent = f->answered = 0;
-	f->greeting_info =
-	    codec_resp.handshake(spec, core_of(f)->client_name, 2, f->greeting, &f->batch);
+	f->greeting_info = greeting_next(&codec_resp, d->pool->spec, &d->quirks.greeting,
+					 core_of(f)->client_name, 2, &f->greeting, &f->batch);
 	if (f->greeting_info) {
 		f->state = FEED_GREETING;
 		feed_flush(f);
@@ -200,7 +203,7 @@ static void feed_greet(struct feed *f, const struct pool_spec *spec)
 }
 
 /* The server as the newest snapshot has it; NULL: it is gone. */
-static const struct dest *feed_dest(const struct feed *f)
+static struct dest *feed_dest(const struct feed *f)
 {
 	const struct snapshot_view *v = core_of(f)->view;
 	for (uint32_t i = 0; i < v->dest_count; i++)
@@ -210,14 +213,17 @@ static const struct dest *feed_dest(const struct feed *f)
 
 static void feed_on_event(int fd, short what, void *owner);
 
-static void feed_connect(struct feed *f)
+/* To the next address of the server. A feed only listens, so it does not wait for a lookup. */
+static void feed_dial(struct feed *f)
 {
 	const struct dest *d = feed_dest(f);
 	bool pending;
 	int fd = -1;
-	if (d && d->server->addr.len > 0)
-		fd = tls_connect(d->pool->tls, d->server->spec->endpoint.host, &d->server->addr,
+	while (d && fd < 0 && dial_next(&f->dial, d->server, 0)) {
+		fd = tls_connect(d->pool->tls, d->server->spec->endpoint.host, &f->dial.addr,
 				 d->pool->spec->keepalive, &pending);
+		if (fd < 0) dial_on_failure(&f->dial, ERR_CONNECT);
+	}
 	if (fd < 0) {
 		io_timer_set(&f->timer, RETRY_MAX_MS * 1000ull);
 		return;
@@ -228,7 +234,46 @@ static void feed_connect(struct feed *f)
 	f->greeting = 0;
 	f->state = FEED_CONNECTING;
 	if (pending) io_watch_set(&f->watch, IO_WRITE);
-	else feed_greet(f, d->pool->spec);
+	else feed_greet(f, d);
+}
+
+static void feed_connect(struct feed *f)
+{
+	dial_begin(&f->dial);
+	feed_dial(f);
+}
+
+static void feed_on_connect_error(struct feed *f, const char *why)
+{
+	const bool has_more = dial_has_more(&f->dial);
+	feed_close(f, has_more ? NULL : why);
+	dial_on_failure(&f->dial, ERR_CONNECT);
+	if (has_more) feed_dial(f);
+}
+
+/* The server has closed the connection, or it broke. */
+static void feed_on_end(struct feed *f, const char *why)
+{
+	struct dest *d = feed_dest(f);
+	const enum greeting_step step = d && f->state == FEED_GREETING
+					    ? greeting_step_of(d->pool->spec, f->greeting_info)
+					    : GREETING_NEEDED;
+	const bool tries_again = step != GREETING_NEEDED && !(d->quirks.greeting.left_out & step);
+	feed_close(f, tries_again ? NULL : why);
+	if (tries_again) {
+		quirks_on_hangup(&d->quirks, d->pool, d->server, step);
+		feed_connect(f);
+	} else if (d) {
+		dest_doubt_address(d);
+	}
+}
+
+/* The server's name has led elsewhere since the feed connected, or is gone. */
+static bool feed_is_astray(const struct feed *f)
+{
+	const struct dest *d = feed_dest(f);
+	return d && d->server->name && f->state != FEED_CONNECTING &&
+	       !net_addr_equal(&f->dial.addr, &d->addr);
 }
 
 static void hub_end_if_unused(struct hub *h);
@@ -241,6 +286,8 @@ static void feed_on_timer(int fd, short what, void *owner)
 	struct hub *h = f->hub;
 	if (f->state == FEED_DOWN) {
 		feed_connect(f);
+	} else if (f->state == FEED_CONNECTING) {
+		feed_on_connect_error(f, "it does not answer");
 	} else if (f->state != FEED_UP || feed_waits(f)) {
 		feed_close(f, "it does not answer");
 	} else {
@@ -276,6 +323,7 @@ static void feed_free(struct feed *f)
 	scratch_fini(&f->batch);
 	scratch_fini(&f->next);
 	free(f->server);
+	dial_fini(&f->dial);
 	core_discard(core_of(f), &f->garbage, feed_on_garbage);
 }
 
@@ -586,6 +634,12 @@ static void feed_on_answer(struct feed *f, struct slice value)
 	}
 }
 
+static bool feed_forgives(const struct feed *f, struct slice error)
+{
+	struct dest *d = feed_dest(f);
+	return d && quirks_forgive_error(&d->quirks, d->pool, d->server, f->greeting_info, error);
+}
+
 /* Returns the length of one value at the start of data[0..n); 0: it is not whole, or the feed is
  * closed. */
 static size_t feed_parse_one(struct feed *f, struct buf *in, const char *data, size_t n)
@@ -612,7 +666,8 @@ static size_t feed_parse_one(struct feed *f, struct buf *in, const char *data, s
 	} else if (f->state == FEED_UP) {
 		feed_on_answer(f, value);
 	} else if (reply.kind == REPLY_ERROR &&
-		   !(resp_command_of(f->greeting_info)->flags & RESP_OPTIONAL)) {
+		   !(resp_command_of(f->greeting_info)->flags & RESP_OPTIONAL) &&
+		   !feed_forgives(f, value)) {
 		char why[120];
 		snprintf(why, sizeof(why), "%.*s", (int)(value.n - 2), value.p);
 		feed_close(f, why);
@@ -620,7 +675,7 @@ static size_t feed_parse_one(struct feed *f, struct buf *in, const char *data, s
 	} else {
 		const struct dest *d = feed_dest(f);
 		f->greeting++;
-		if (d) feed_greet(f, d->pool->spec);
+		if (d) feed_greet(f, d);
 	}
 	return reply.n;
 }
@@ -633,8 +688,8 @@ static void feed_read(struct feed *f)
 	struct buf *b =
 	    inbuf_read(core, io_watch_fd(&f->watch), &f->in, f->resume.base.need, &got, &full);
 	if (!b) {
-		if (got == 0) feed_close(f, "the server has closed the connection");
-		else if (errno != EAGAIN && errno != EINTR) feed_close(f, strerror(errno));
+		if (got == 0) feed_on_end(f, "the server has closed the connection");
+		else if (errno != EAGAIN && errno != EINTR) feed_on_end(f, strerror(errno));
 		return;
 	}
 	size_t at = inbuf_at(core, b), n, answered = f->answered;
@@ -656,8 +711,10 @@ static void feed_on_event(int fd, short what, void *owner)
 	if (f->state == FEED_CONNECTING) {
 		int why = io_connect_result(fd);
 		const struct dest *d = feed_dest(f);
-		if (why != 0 || !d) feed_close(f, strerror(why));
-		else feed_greet(f, d->pool->spec);
+		if (why != 0 || !d) feed_on_connect_error(f, strerror(why));
+		else if (d->server->name && !host_name_on_connected(d->server->name, &f->dial.addr))
+			feed_close(f, "it has another address");
+		else feed_greet(f, d);
 	} else {
 		if (what & IO_WRITE) feed_flush(f);
 		if ((what & IO_READ) && f->state != FEED_DOWN) feed_read(f);
@@ -748,7 +805,8 @@ void pubsub_adopt(struct worker *w)
 				client_close(s->client);
 		}
 		LIST_FOREACH_SAFE (f, &h->feeds, entry, next_feed) {
-			if (!pool || !pool_has_server(pool, f->server_id)) feed_free(f);
+			if (!pool || !pool_has_server(pool, f->server_id) || feed_is_astray(f))
+				feed_free(f);
 		}
 		if (pool) hub_add_feeds(h, pool);
 		hub_answer_waiting(h);

@@ -15,6 +15,7 @@
 #include "proxy/core/trace.h"
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/conn_scripts.h"
+#include "proxy/server/host_name.h"
 
 enum {
 	CONN_CHUNK = 4096 - 64, /* bytes of requests gathered in one piece, once there are many */
@@ -25,10 +26,11 @@ enum {
 	 * come too late, and while they are in time. */
 	LATE_MAX = 4 * 1024 * 1024,
 	UNWANTED_MAX = 64 * 1024 * 1024,
-	/* Memory of requests that no client waits for, once the oldest request has waited so long.
-	 * With what buffers waste, a server that stands still then costs less than 8 MiB. */
-	UNHEARD_MAX = 6 * 1024 * 1024,
+	/* Requests that no client waits for are dropped only when the oldest has waited so long. */
 	UNHEARD_BURST_US = 10000,
+	UNHEARD_SPARED = 1024 * 1024, /* bytes of them that are kept even when memory is short */
+	UNHEARD_LOG_US = 10000000,
+	HANGUPS_MAX = 6,	 /* two for each request of a greeting that can be left out */
 	TURN_BYTES = 128 * 1024, /* of one server, before it is the turn of the others */
 	SWEEP_US = 10000,	 /* how exact timeouts are                            */
 };
@@ -103,6 +105,7 @@ static const struct op_info *conn_ask(struct conn *c, struct scratch *out)
 	const struct codec *codec = c->dest->pool->codec;
 	if (!codec->knows_meta) return conn_redis_ask(c, out);
 	if (c->dest->meta == DEST_META_UNASKED || c->question == CONN_HAS_ASKED) return NULL;
+	if (c->dest->quirks.greeting.left_out & GREETING_VERSION) return NULL;
 	c->question = CONN_ASKS_VERSION;
 	return codec->probe(out);
 }
@@ -113,8 +116,8 @@ static void conn_greet(struct conn *c)
 	struct core *core = c->core;
 	scratch_clear(&core->aside);
 	const struct server_pool *pool = c->dest->pool;
-	c->greeting_info = pool->codec->handshake(pool->spec, core->client_name, c->resp,
-						  c->greeting, &core->aside);
+	c->greeting_info = greeting_next(pool->codec, pool->spec, &c->dest->quirks.greeting,
+					 core->client_name, c->resp, &c->greeting, &core->aside);
 	if (!c->greeting_info) c->greeting_info = conn_ask(c, &core->aside);
 	if (c->greeting_info) {
 		conn_set_state(c, CONN_GREETING);
@@ -127,46 +130,142 @@ static void conn_greet(struct conn *c)
 	conn_mark_dirty(c);
 }
 
+static void conn_close_socket(struct conn *c)
+{
+	if (c->fd < 0) return;
+	io_watch_stop(&c->watch);
+	io_close(c->fd);
+	c->fd = -1;
+}
+
+/* For a connection that has sent no request yet. The new socket is opened at the end of the turn,
+ * when no event of the old one can come any more. */
+static void conn_retry(struct conn *c)
+{
+	conn_close_socket(c);
+	outq_clear(&c->core->bufs, &c->hello);
+	if (c->in) buf_unref(c->in);
+	c->in = NULL;
+	reply_resume_reset(&c->resume);
+	c->greeting = 0;
+	c->question = CONN_ASKS_NOTHING;
+	c->refused_step = GREETING_NEEDED;
+	c->tag = 0;
+	c->server_id = c->label_due_us = c->deadline_us = 0;
+	conn_set_state(c, CONN_RETRYING);
+	conn_mark_dirty(c);
+}
+
+/* The same, from the first address on. */
+static void conn_restart(struct conn *c)
+{
+	dial_begin(&c->dial);
+	conn_retry(c);
+}
+
+/* True: the connection waits for a lookup of its server's name. */
+static bool conn_await_lookup(struct conn *c)
+{
+	const uint64_t until_us =
+	    dial_wait(&c->dial, c->dest->server, conn_connect_timeout_ms(c) * 1000ull);
+	if (!until_us) return false;
+	if (c->fd >= 0) io_watch_set(&c->watch, IO_NONE);
+	c->deadline_us = until_us;
+	conn_set_state(c, CONN_RESOLVING);
+	return true;
+}
+
 static void conn_on_connected(struct conn *c)
 {
+	struct dest *d = c->dest;
+	dial_on_connected(&c->dial);
+	if (conn_await_lookup(c)) return;
+	if (d->server->name) {
+		if (!host_name_on_connected(d->server->name, &c->dial.addr)) conn_restart(c);
+		d->address_skip = 0;
+		dest_follow_name(d);
+		if (c->state == CONN_RETRYING) return;
+		c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
+	}
 	io_watch_set(&c->watch, IO_READ);
-	c->greeting = 0;
 	conn_greet(c);
 }
 
-struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
+/* Connect to the next address that does not fail at once. Other than ERR_NONE: there is none. */
+static enum err conn_dial(struct conn *c)
 {
-	const struct pool_server *server = d->server;
-	if (server->addr.len == 0) {
-		*err_out = ERR_UNRESOLVED;
-		return NULL;
+	const struct dest *d = c->dest;
+	bool pending = false;
+	if (c->dial.tried == 0 && conn_await_lookup(c)) return ERR_NONE;
+	while (c->fd < 0) {
+		if (!dial_next(&c->dial, d->server, d->address_skip)) return c->dial.error;
+		conn_count(c, SERVER_connects, 1);
+		c->fd = tls_connect(d->pool->tls, d->server->spec->endpoint.host, &c->dial.addr,
+				    d->pool->spec->keepalive, &pending);
+		if (c->fd >= 0) break;
+		dial_on_failure(&c->dial, net_err(errno));
+		conn_count(c, SERVER_connect_err, 1);
 	}
-	metric_add(&d->stats->m[SERVER_connects], 1);
-	bool pending;
-	int fd = tls_connect(d->pool->tls, server->spec->endpoint.host, &server->addr,
-			     d->pool->spec->keepalive, &pending);
-	if (fd < 0) {
-		*err_out = net_err(errno);
-		metric_add(&d->stats->m[SERVER_connect_err], 1);
-		return NULL;
-	}
-	struct conn *c = xcalloc(1, sizeof(*c));
-	c->dest = d;
-	c->core = d->core;
-	c->fd = fd;
-	c->lane = lane;
-	c->resp = dest_lane_dialect(d, lane);
-	c->tail = &c->head;
-	io_watch_init(&c->watch, &c->core->loop, fd, conn_on_event, c);
-	metric_add(&d->stats->m[SERVER_server_connections], 1);
-	c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
-	if (pending) {
+	io_watch_init(&c->watch, &c->core->loop, c->fd, conn_on_event, c);
+	/* A silent address leaves half of the time to the next one. */
+	c->deadline_us = core_now(c->core) +
+			 conn_connect_timeout_ms(c) * (dial_has_more(&c->dial) ? 500ull : 1000ull);
+	/* With a name the destination may change its state next, which our caller does not expect.
+	 */
+	if (pending || d->server->name) {
 		conn_set_state(c, CONN_CONNECTING);
 		io_watch_set(&c->watch, IO_WRITE);
 	} else {
 		conn_on_connected(c);
 	}
+	return ERR_NONE;
+}
+
+/* The lookup is there, or the wait for it or for the end of the turn is over. */
+static void conn_go_on(struct conn *c)
+{
+	enum err e = ERR_NONE;
+	if (c->fd >= 0) conn_on_connected(c);
+	else e = conn_dial(c);
+	if (e != ERR_NONE) conn_close(c, e);
+}
+
+static void conn_on_connect_error(struct conn *c, enum err e)
+{
+	const bool has_more = dial_has_more(&c->dial);
+	conn_count(c, SERVER_connect_err, 1);
+	dial_on_failure(&c->dial, e);
+	if (has_more) conn_retry(c);
+	else conn_close(c, c->dial.error);
+}
+
+struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
+{
+	struct conn *c = xcalloc(1, sizeof(*c));
+	c->dest = d;
+	c->core = d->core;
+	c->fd = -1;
+	c->lane = lane;
+	c->resp = dest_lane_dialect(d, lane);
+	c->tail = &c->head;
+	dial_begin(&c->dial);
+	const enum err e = conn_dial(c);
+	if (e != ERR_NONE) {
+		*err_out = e;
+		dial_fini(&c->dial);
+		free(c);
+		return NULL;
+	}
+	conn_count(c, SERVER_server_connections, 1);
 	return c;
+}
+
+void conn_follow_name(struct conn *c, const struct address_list *addresses)
+{
+	const bool is_listed = address_list_has(addresses, &c->dial.addr);
+	if (c->fd < 0 || (is_listed && net_addr_equal(&addresses->items[0], &c->dial.addr))) return;
+	if (c->state == CONN_READY) conn_retire(c, CONN_OWED_US);
+	else if (c->state == CONN_GREETING || !is_listed) conn_restart(c);
 }
 
 /* --- closing ------------------------------------------------------------------------------- */
@@ -175,6 +274,7 @@ static void conn_free(struct garbage *g)
 {
 	struct conn *c = (struct conn *)((char *)g - offsetof(struct conn, garbage));
 	free(c->scripts);
+	dial_fini(&c->dial);
 	free(c);
 }
 
@@ -231,11 +331,17 @@ void conn_close(struct conn *c, enum err e)
 	bool quarantined = c->state == CONN_QUARANTINE;
 	bool blame = !quarantined && conn_end_is_failure(c, e);
 	if (e == ERR_DESYNC || e == ERR_REPLY_TOO_LARGE) conn_count(c, SERVER_desync, 1);
+	/* The next connection begins at another address, or silent ones might use up all its time.
+	 */
+	if (c->state == CONN_CONNECTING && (c->dial.has_timed_out || e == ERR_TIMEOUT))
+		d->address_skip++;
+	/* A server that serves nothing even so has closed its connections for another reason. */
+	if (blame && !c->carried && c->refused_step == GREETING_NEEDED)
+		d->quirks.greeting = (struct greeting_quirks){ 0 };
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_CLOSED);
 	if (quarantined) LIST_REMOVE(c, quarantine);
-	io_watch_stop(&c->watch);
-	io_close(c->fd);
+	conn_close_socket(c);
 	metric_sub(&d->stats->m[SERVER_server_connections], 1);
 	metric_sub(&d->stats->m[SERVER_in_queue], c->unsent);
 	metric_sub(&d->stats->m[SERVER_out_queue], c->count - c->unsent);
@@ -297,11 +403,42 @@ static bool conn_move_queue(struct conn *c)
 	return true;
 }
 
+static bool conn_holds_meta(const struct conn *c)
+{
+	for (const struct request *req = c->head; req; req = req->dest_next)
+		if (mc_shape_is_meta(req->info->shape)) return true;
+	return false;
+}
+
+/* The server has closed a new connection, perhaps because it does not know a request of the
+ * greeting. True: the connection tries again, or is closed. */
+static bool conn_on_hangup(struct conn *c)
+{
+	struct dest *d = c->dest;
+	enum greeting_step step = (enum greeting_step)c->refused_step;
+	if (step != GREETING_NEEDED) d->quirks.greeting.suspected |= step; /* its error is proof */
+	else if (c->state == CONN_GREETING)
+		step = greeting_step_of(d->pool->spec, c->greeting_info);
+	if (step == GREETING_NEEDED || ++c->hangups > HANGUPS_MAX) return false;
+	quirks_on_hangup(&d->quirks, d->pool, d->server, step);
+	if (c->state != CONN_GREETING) return false;
+	const unsigned left_out = d->quirks.greeting.left_out & step;
+	if (left_out == GREETING_VERSION) dest_on_version(d, SLICE("ERROR\r\n"));
+	if (left_out == GREETING_HELLO) dest_resp3_on_hello(d, SLICE("-NOPROTO\r\n"));
+	if (left_out == GREETING_HELLO) conn_close(c, ERR_NO_RESP3);
+	else if (left_out == GREETING_VERSION && conn_holds_meta(c)) conn_close(c, ERR_NO_META);
+	else conn_restart(c);
+	return true;
+}
+
 /* The connection is broken, by them or on the way. */
 static void conn_break(struct conn *c, bool eof)
 {
-	if (eof || errno == ECONNRESET || errno == EPIPE) conn_redis_forget(c);
+	const bool has_hung_up = eof || errno == ECONNRESET || errno == EPIPE;
+	if (has_hung_up) conn_redis_forget(c);
 	conn_count(c, eof ? SERVER_server_eof : SERVER_server_err, 1);
+	if (has_hung_up && !c->carried && conn_on_hangup(c)) return;
+	dest_doubt_address(c->dest);
 	bool idle = c->count == 0 && c->state != CONN_GREETING;
 	if (eof) dest_ask_again(c->dest);
 	if (c->carried) dest_look_again(c->dest);
@@ -372,20 +509,45 @@ void conn_queue(struct conn *c, struct request *req)
 	conn_mark_dirty(c);
 }
 
+/* NULL: there is room for `more` bytes. Else the setting that forbids them. */
+static const char *conn_unheard_limit(const struct conn *c, uint32_t more)
+{
+	if (c->unheard_bytes >= c->dest->pool->unheard_max_bytes) return "unheard_max";
+	/* Many servers may stand still at once. Half of the memory is left to clients that wait. */
+	return c->unheard_bytes >= UNHEARD_SPARED && core_is_short(c->core, more, 2)
+		   ? "half of memory_max"
+		   : NULL;
+}
+
+static void conn_drop_unheard(struct conn *c, const char *limit)
+{
+	struct dest *d = c->dest;
+	conn_count(c, SERVER_unheard_dropped, 1);
+	if (core_now(c->core) < d->unheard_log_us) return;
+	d->unheard_log_us = core_now(c->core) + UNHEARD_LOG_US;
+	log_warn("pool %s: server %s is %u requests behind, and %s is reached: requests that no "
+		 "client waits for are dropped",
+		 d->pool->spec->name, d->server->spec->ring_name, c->count, limit);
+}
+
 bool conn_takes_unheard(struct conn *c, const struct request *req)
 {
+	const char *limit = conn_unheard_limit(c, req->unheard_bytes);
 	/* Replies do not count down, which would cost every request something. So the sum is made
 	 * anew when it seems too large, unless the queue has stood still since the last time. */
 	const uint64_t oldest_at = c->head ? c->head->queued_at : c->queued_bytes;
-	if (c->unheard_bytes >= UNHEARD_MAX && c->unheard_from != oldest_at) {
+	if (limit && c->unheard_from != oldest_at) {
 		c->unheard_from = oldest_at;
 		c->unheard_bytes = 0;
 		for (const struct request *r = c->head; r; r = r->dest_next)
 			c->unheard_bytes += r->unheard_bytes;
+		limit = conn_unheard_limit(c, req->unheard_bytes);
 	}
-	if (c->unheard_bytes >= UNHEARD_MAX && c->head &&
-	    core_now(c->core) >= c->head->start_us + UNHEARD_BURST_US) {
-		conn_count(c, SERVER_unheard_dropped, 1);
+	if (limit && c->head && core_now(c->core) < c->head->start_us + UNHEARD_BURST_US)
+		limit = NULL;
+	if (c->count >= c->dest->pool->spec->inflight_max) limit = "inflight_max";
+	if (limit && c->head) {
+		conn_drop_unheard(c, limit);
 		return false;
 	}
 	c->unheard_bytes += req->unheard_bytes;
@@ -437,10 +599,12 @@ void conn_flush(struct conn *c)
 	if (c->state == CONN_CLOSED) return;
 	if (c->core->inspection.traces && c->state == CONN_READY) conn_trace_flush(c);
 	if (c->state != CONN_READY && c->state != CONN_QUARANTINE) {
+		const bool is_greeting = c->state == CONN_GREETING;
 		conn_settle(c);
 		c->stalled = true;
+		if (c->state == CONN_RETRYING) conn_go_on(c);
+		if (!is_greeting) return;
 	}
-	if (c->state == CONN_CONNECTING) return;
 	struct outq *q = c->state == CONN_GREETING ? &c->hello : &c->out;
 	while (q->bytes > 0) {
 		struct iovec iov[CONN_IOV];
@@ -557,6 +721,23 @@ static __attribute__((cold, noinline)) bool conn_deliver_rare(struct conn *c, st
 	return true;
 }
 
+static __attribute__((cold, noinline)) void
+conn_on_error_reply(struct conn *c, const struct request *req, struct slice error)
+{
+	struct dest *d = c->dest;
+	conn_count(c, SERVER_error_replies, 1);
+	if (d->pool->codec->protocol != PROTOCOL_REDIS) return;
+	if (req->info->scripts) conn_on_script_error(c, error);
+	quirks_see_error(d->pool, d->server, error);
+	if (c->state != CONN_READY || d->probe == c ||
+	    !quirks_close_for_readonly(&d->quirks, d->pool, d->server, error, c->dial.began_us))
+		return;
+	/* The next connection may reach the new primary, where our number is another client's. */
+	c->server_id = 0;
+	dest_doubt_address(d);
+	conn_retire(c, CONN_OWED_US);
+}
+
 static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
 			 const struct reply *reply)
 {
@@ -565,8 +746,7 @@ static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
 	conn_pop(c, req);
 	conn_count(c, SERVER_responses, 1);
 	if (!conn_is_awaited(req)) c->late_bytes += bytes.n;
-	if (reply->kind == REPLY_ERROR) conn_count(c, SERVER_error_replies, 1);
-	if (reply->kind == REPLY_ERROR && req->info->scripts) conn_on_script_error(c, bytes);
+	if (reply->kind == REPLY_ERROR) conn_on_error_reply(c, req, bytes);
 	/* One look for what is rare. */
 	if (req->flags & (REQ_EXPIRED | REQ_TRACED) && conn_deliver_rare(c, req, bytes, reply))
 		return;
@@ -593,13 +773,6 @@ static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
 	request_reply(req, &a);
 }
 
-static bool conn_holds_meta(const struct conn *c)
-{
-	for (const struct request *req = c->head; req; req = req->dest_next)
-		if (mc_shape_is_meta(req->info->shape)) return true;
-	return false;
-}
-
 /* The waiting requests may hold meta commands, as the server was thought to know them. An old
  * memcached would run their values as commands, so the connection has to be closed. */
 static enum err conn_on_version(struct conn *c, struct slice bytes)
@@ -616,6 +789,13 @@ static enum err conn_on_version(struct conn *c, struct slice bytes)
 /* One handshake reply. Other than ERR_NONE: the connection is of no use. */
 static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struct reply *reply)
 {
+	struct dest *d = c->dest;
+	const enum greeting_step step = greeting_step_of(d->pool->spec, c->greeting_info);
+	greeting_on_reply(&d->quirks.greeting, step);
+	quirks_see_error(d->pool, d->server, bytes);
+	/* "unknown command", "unsupported command" */
+	if (step != GREETING_NEEDED && slice_begins(bytes, SLICE("-ERR un")))
+		c->refused_step = step;
 	if (c->question == CONN_ASKS_VERSION) return conn_on_version(c, bytes);
 	if (c->question != CONN_ASKS_NOTHING) {
 		enum err e = conn_redis_answer(c, bytes, reply);
@@ -626,7 +806,8 @@ static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struc
 	if (c->greeting_info == &resp_command_at(RESP_HELLO)->op &&
 	    dest_resp3_on_hello(c->dest, bytes))
 		return ERR_NO_RESP3;
-	if (reply->kind == REPLY_ERROR) {
+	if (reply->kind == REPLY_ERROR &&
+	    !quirks_forgive_error(&d->quirks, d->pool, d->server, c->greeting_info, bytes)) {
 		int n = bytes.n > 120 ? 120 : (int)bytes.n;
 		log_warn("server %s refused our %s: %.*s", c->dest->server->spec->ring_name,
 			 c->greeting_info->name, n, bytes.p);
@@ -752,18 +933,16 @@ static void conn_on_event(int fd, short what, void *owner)
 {
 	struct conn *c = owner;
 	if (c->state == CONN_CLOSED) return;
-	if (c->state == CONN_CONNECTING) {
+	if (c->state <= CONN_CONNECTING) {
+		if (c->state != CONN_CONNECTING)
+			return; /* an event of a socket that is closed by now */
 		int why = io_connect_result(fd);
-		if (why != 0) {
-			conn_count(c, SERVER_connect_err, 1);
-			conn_close(c, net_err(why));
-			return;
-		}
-		conn_on_connected(c);
+		if (why != 0) conn_on_connect_error(c, net_err(why));
+		else conn_on_connected(c);
 		return;
 	}
 	if (what & IO_WRITE) conn_flush(c);
-	if ((what & IO_READ) && c->state != CONN_CLOSED) conn_on_read(c);
+	if ((what & IO_READ) && c->fd >= 0) conn_on_read(c);
 }
 
 /* --- timing out ---------------------------------------------------------------------------- */
@@ -793,9 +972,9 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 {
 	if (c->state == CONN_CLOSED) return;
 	if (c->deadline_us && c->deadline_us <= now_us) {
-		if (c->state == CONN_QUARANTINE && conn_must_wait(c)) return;
-		if (c->state != CONN_QUARANTINE) conn_count(c, SERVER_connect_err, 1);
-		conn_close(c, c->state == CONN_QUARANTINE ? ERR_NONE : ERR_CONNECT_TIMEOUT);
+		if (c->state == CONN_RESOLVING) conn_go_on(c);
+		else if (c->state != CONN_QUARANTINE) conn_on_connect_error(c, ERR_CONNECT_TIMEOUT);
+		else if (!conn_must_wait(c)) conn_close(c, ERR_NONE);
 		return;
 	}
 	uint32_t expired = 0;
@@ -860,6 +1039,14 @@ void conns_flush(struct core *core)
 		core->conns.dirty = c->dirty_next;
 		c->dirty = false;
 		conn_flush(c);
+	}
+}
+
+void conns_on_lookup(struct core *core)
+{
+	struct conn *c, *next;
+	LIST_FOREACH_SAFE (c, &core->conns.active, active, next) {
+		if (c->state == CONN_RESOLVING) conn_go_on(c);
 	}
 }
 

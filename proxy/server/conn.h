@@ -11,8 +11,11 @@
 
 #include "common/model/pool/label.h"
 #include "proxy/server/destination.h"
+#include "proxy/server/dial.h"
 
 enum conn_state {
+	CONN_RESOLVING,	 /* waits for a lookup of the name: dial.h */
+	CONN_RETRYING,	 /* connects again at the end of the turn; keeps its requests */
 	CONN_CONNECTING, /* waits for the kernel                                      */
 	CONN_GREETING,	 /* handshake under way: only its bytes are sent              */
 	CONN_READY,	 /* carries requests                                          */
@@ -45,7 +48,7 @@ struct conn {
 	uint8_t resp;  /* dialect it speaks: 2 or 3 */
 	uint16_t tag;  /* of the process behind it: codec.tag(); 0: not known (yet) */
 	uint32_t lane;
-	int fd;
+	int fd;		       /* -1: none yet, or between two tries */
 	uint64_t label_due_us; /* conn_redis_reread_label() from then on; 0: never */
 
 	struct request *head, **tail;	   /* unanswered, oldest first                  */
@@ -56,7 +59,7 @@ struct conn {
 	uint64_t late_bytes;	/* of replies that nobody awaited, since the queue was empty */
 	uint64_t unheard_bytes; /* at least the sum of request.unheard_bytes in the queue ... */
 	uint64_t unheard_from;	/* ... last made when the oldest had this `queued_at`         */
-	uint64_t deadline_us;	/* CONNECTING, GREETING: give up then; QUARANTINE: close then */
+	uint64_t deadline_us;	/* until READY: stop waiting then; QUARANTINE: close then */
 
 	uint32_t greeting;		     /* handshake requests answered so far */
 	const struct op_info *greeting_info; /* of the one under way, or NULL */
@@ -69,6 +72,10 @@ struct conn {
 	struct reply_resume resume;
 	struct conn_scripts *scripts; /* conn_scripts.c; NULL: it had nothing to do with any yet */
 	uint64_t idle_since_us, idle_from; /* since then queued_bytes has been idle_from */
+	uint8_t
+	    refused_step; /* enum greeting_step that got an error; the server may hang up next */
+	uint8_t hangups;  /* how often the server has closed it during the greeting */
+	struct dial dial;
 	struct garbage garbage;
 };
 
@@ -79,7 +86,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out);
 /* Append to the queue and to the output. */
 void conn_queue(struct conn *c, struct request *req);
 /* For a request with `unheard_bytes`, before conn_queue(). No client holds such requests back, so
- * false means: the server is too far behind, and the request has to be dropped. */
+ * false means: the server is too far behind (`unheard_max`), and the request has to be dropped. */
 bool conn_takes_unheard(struct conn *c, const struct request *req);
 /* Send what is queued: once per turn. */
 void conn_flush(struct conn *c);
@@ -88,6 +95,9 @@ void conn_flush(struct conn *c);
 void conn_close(struct conn *c, enum err e);
 /* Take no more requests; stay open until what is owed has come, or for `grace_us`. */
 void conn_retire(struct conn *c, uint64_t grace_us);
+/* The server's name has these addresses now, and the first is in use. A connection to another one
+ * takes no more requests; if it has sent none yet, it connects again. Answers no request. */
+void conn_follow_name(struct conn *c, const struct address_list *addresses);
 /* Let nothing in the queue wait beyond `deadline_us`: a deadline must not be earlier than that of
  * the request before. */
 void conn_shorten(struct conn *c, uint64_t deadline_us);
@@ -97,6 +107,8 @@ void conns_init(struct core *core);
 void conns_fini(struct core *core);
 /* At the end of the turn: send what is queued on any of them. */
 void conns_flush(struct core *core);
+/* A name has been looked up: connections that waited for it go on. */
+void conns_on_lookup(struct core *core);
 /* Close all that wait for something; their requests fail. */
 void conns_close(struct core *core);
 

@@ -71,6 +71,7 @@ enum err conn_refusal(struct slice reply)
 		{ { "-ERR invalid password", 21 }, ERR_WRONGPASS }, /* before 6.0 */
 		{ { "-ERR AUTH ", 10 }, ERR_NO_PASSWORD },
 		{ { "-ERR Client sent AUTH", 21 }, ERR_NO_PASSWORD }, /* before 6.0 */
+		{ { "-ERR SELECT is not allowed", 26 }, ERR_NO_DB },  /* a node of a cluster */
 		{ { "-ERR DB index ", 14 }, ERR_NO_DB },
 		{ { "CLIENT_ERROR unauthenticated", 28 }, ERR_NOAUTH },
 		{ { "CLIENT_ERROR authentication failure", 35 }, ERR_WRONGPASS },
@@ -227,6 +228,11 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 {
 	if (!c->dest->pool->checks_labels) return NULL;
 	c->question = (uint8_t)conn_next_question(c);
+	if (c->question < CONN_ASKS_LABEL &&
+	    (c->dest->quirks.greeting.left_out & (GREETING_ID | GREETING_KILL))) {
+		c->question = CONN_ASKS_LABEL;
+		c->label_due_us = core_now(c->core) + LABEL_REREAD_MS * 1000ull;
+	}
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_ID: return resp_put_own_id(out);
 	case CONN_ASKS_MAY_KILL: return resp_put_kill_id(out, INT64_MAX);

@@ -7,6 +7,7 @@
 #include "common/base/memory.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/conn_redis.h"
+#include "proxy/server/host_name.h"
 
 enum {
 	ASK_AGAIN_US = 1000,	/* the broken connection is gone by then */
@@ -127,6 +128,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->server = server;
 	d->stats = stats;
 	d->sees_replies |= pool->counts_results;
+	if (server->name) dest_follow_name(d);
 	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
 		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
 	if (d->state == DEST_TKO && other_probes && !d->probe) dest_begin_probes(d);
@@ -213,7 +215,7 @@ static void dest_retire_lanes(struct dest *d)
 		struct conn *c = d->lanes[i];
 		/* Its requests have not left. They fail for the reason that another worker found.
 		 */
-		if (c && c->state == CONN_CONNECTING && dest_is_shared(d))
+		if (c && c->state <= CONN_CONNECTING && dest_is_shared(d))
 			conn_close(c, d->last_error);
 		else if (c) conn_retire(c, CONN_OWED_US);
 	}
@@ -333,6 +335,8 @@ static void dest_count_failures(struct dest *d, enum err e, uint32_t requests)
 {
 	const uint32_t limit = d->pool->spec->server_failure_limit;
 	const uint32_t of_all = stats_server_fail(d->server->stats, e, requests);
+	if (d->server->name) host_name_on_failure(d->server->name);
+	if (e == ERR_REFUSED) quirks_forget(&d->quirks, d->server);
 	d->failures++;
 	d->sees_replies = true;
 	d->last_error = e;
@@ -425,6 +429,42 @@ void dest_on_drained(struct dest *d)
 	if (d->state == DEST_TKO && !d->probe && !dest_is_shared(d)) dest_schedule_probe(d, 0);
 }
 
+/* --- names --------------------------------------------------------------------------------- */
+
+void dest_doubt_address(struct dest *d)
+{
+	if (d->server->name) host_name_on_loss(d->server->name);
+}
+
+/* The numbers of our connections at the old address belong to other clients at the new one. */
+static void dest_forget_connections(struct dest *d)
+{
+	struct conn *c;
+	LIST_FOREACH (c, &d->quarantine, quarantine) c->server_id = 0;
+	d->abandoned_count = 0;
+}
+
+void dest_follow_name(struct dest *d)
+{
+	struct address_list addresses;
+	host_name_read(d->server->name, &addresses);
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i]) conn_follow_name(d->lanes[i], &addresses);
+	/* A probe that is under way at the old address is dealt with when it ends. */
+	if (d->probe && d->probe->state != CONN_READY) conn_follow_name(d->probe, &addresses);
+	if (addresses.count == 0) d->addr.len = 0;
+	if (addresses.count == 0 || net_addr_equal(&d->addr, &addresses.items[0])) return;
+	/* Two addresses that a name has at the same time lead to one server. */
+	if (!address_list_has(&addresses, &d->addr)) dest_forget_connections(d);
+	if (d->addr.len > 0) quirks_forget(&d->quirks, d->server);
+	d->addr = addresses.items[0];
+	d->address_skip = 0;
+	d->has_told = false;
+	d->failures = 0;
+	if (d->state != DEST_READY && !d->probe)
+		dest_set_state(d, DEST_READY, "it has another address");
+}
+
 /* --- probing ------------------------------------------------------------------------------- */
 
 static void dest_probe_failed(struct dest *d, enum err e)
@@ -459,6 +499,13 @@ static void dest_on_probe_reply(struct frame *f, struct request *req, const stru
 	struct conn *c = d->probe;
 	request_drop(d->core, req);
 	if (d->state == DEST_READY) return;
+	if (c && d->server->name && c->state == CONN_READY &&
+	    !net_addr_equal(&c->dial.addr, &d->addr)) {
+		d->probe = NULL; /* the name has moved meanwhile */
+		dest_schedule_probe(d, 0);
+		conn_close(c, ERR_NONE);
+		return;
+	}
 	if (!c || a->kind != REPLY_HIT) {
 		/* A connection that is gone has counted its own failure. */
 		d->probe = NULL;
@@ -640,8 +687,8 @@ static __attribute__((noinline)) void dest_send_any(struct dest *d, struct reque
 	struct conn *c = d->lanes[lane];
 	if (!c) c = dest_open_lane(d, lane, req);
 	if (!c) return;
-	if (c->count < d->pool->spec->inflight_max &&
-	    (req->unheard_bytes == 0 || conn_takes_unheard(c, req)))
+	if (req->unheard_bytes ? conn_takes_unheard(c, req)
+			       : c->count < d->pool->spec->inflight_max)
 		conn_queue(c, req);
 	else dest_fail(d, req, ERR_QUEUE_FULL);
 }

@@ -10,6 +10,8 @@
  *            what was sent on them may still be executed. READY -> FENCED when the server's label
  *            says that our topology is out of date (conn_redis.h). Requests fail at once. A
  *            newer topology or another label leads back to READY.
+ * Names:     a server with a DNS name keeps its destination when the name gets another address. Its
+ *            connections to the old address take no more requests: dest_follow_name().
  * Sharing:   with `tko: mcrouter` the workers count failures together (stats_server_fail()). A
  *            worker that marks a server down, or finds it up again, tells the others by way of the
  *            main thread: dest_on_news(). Each keeps its own state and sends its own probes, so
@@ -24,6 +26,7 @@
 #define TWINRING_PROXY_SERVER_DESTINATION_H
 
 #include "proxy/server/destination_resp3.h"
+#include "proxy/server/quirks.h"
 #include "proxy/core/request.h"
 
 struct label;
@@ -68,6 +71,10 @@ struct dest {
 	uint32_t abandoned_count;
 	uint64_t in_queue_bytes, out_queue_bytes; /* as they stand in `stats` */
 	struct dest_resp3 resp3;
+	struct quirks quirks;
+	struct net_addr addr;	 /* of a name: the one that all of this was learnt from */
+	uint32_t address_skip;	 /* for dial_next() */
+	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */
 	struct garbage garbage;
 	struct conn *lanes[]; /* [lane_count]; NULL: not connected */
 };
@@ -161,6 +168,10 @@ static inline void dest_on_success(struct dest *d, const struct request *req, st
 void dest_on_failure(struct dest *d, enum err e);
 /* So many requests of one connection have timed out at the same moment. */
 void dest_on_timeouts(struct dest *d, uint32_t count);
+/* A connection is lost, or the server is not the primary any more: look its name up again. */
+void dest_doubt_address(struct dest *d);
+/* Follow the server's name to the address that is in use now. Answers no request. */
+void dest_follow_name(struct dest *d);
 /* It has told its label, or has none. */
 void dest_on_label(struct dest *d);
 /* The server must not be served by our topology: ERR_OLD_RING or ERR_STALE. `c` found that out, and

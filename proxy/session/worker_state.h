@@ -22,16 +22,17 @@ enum {
 enum { LINE_BUCKETS = 256 };
 
 enum worker_mail {
-	WORKER_CLIENT,	 /* fd, number: listener                                       */
-	WORKER_SNAPSHOT, /* p: struct snapshot, one reference                          */
-	WORKER_MOVED,	 /* p: struct moved_client, the receiver's                     */
-	WORKER_DRAIN,	 /* finish what clients have sent, then close them             */
-	WORKER_LEAVE,	 /* the same, but clients go to another process: process/takeover.c    */
-	WORKER_TRACE,	 /* p: struct trace, one reference                             */
-	WORKER_TOUR,	 /* p: struct tour, the receiver's: redis/client_commands.c           */
-	WORKER_REPLAY,	 /* p: struct spool_batch: send it, and give it back           */
-	WORKER_TKO,	 /* id: index of a destination; number: as of MAIN_TKO         */
-	WORKER_STOP,	 /* close what is left and end the thread                      */
+	WORKER_CLIENT,	  /* fd, number: listener                                       */
+	WORKER_SNAPSHOT,  /* p: struct snapshot, one reference                          */
+	WORKER_MOVED,	  /* p: struct moved_client, the receiver's                     */
+	WORKER_DRAIN,	  /* finish what clients have sent, then close them             */
+	WORKER_LEAVE,	  /* the same, but clients go to another process: process/takeover.c    */
+	WORKER_TRACE,	  /* p: struct trace, one reference                             */
+	WORKER_TOUR,	  /* p: struct tour, the receiver's: redis/client_commands.c           */
+	WORKER_REPLAY,	  /* p: struct spool_batch: send it, and give it back           */
+	WORKER_TKO,	  /* id: index of a destination; number: as of MAIN_TKO         */
+	WORKER_LOOKED_UP, /* a name that some worker waits for has been looked up */
+	WORKER_STOP,	  /* close what is left and end the thread                      */
 };
 
 /* Shared by all workers, made by main before they start, constant but where noted. */

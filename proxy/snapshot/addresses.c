@@ -7,24 +7,27 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/net/resolver.h"
+#include "proxy/server/host_name.h"
 
 enum { GATHER_US = 20000 }; /* changes that come together make one new snapshot */
 
 struct address {
-	char *key;	 /* "host\nport" */
-	uint32_t id;	 /* the resolver's */
-	uint64_t wanted; /* the round in which a topology last named it */
-	UT_hash_handle hh;
+	char *key;		/* "host\nport" */
+	uint32_t id;		/* the resolver's */
+	uint64_t wanted;	/* the round in which a topology last named it */
+	struct host_name *name; /* NULL: the host is numeric */
+	struct net_addr in_use; /* as on_change was last told; len 0: none */
+	UT_hash_handle hh, id_hh;
 };
 
 struct addresses {
 	struct io_loop *loop;
 	struct resolver *resolver;
-	struct address *by_key;
+	struct mailbox *main;
+	struct address *by_key, *by_id;
 	uint64_t round;
-	struct io_timer gather;
-	void (*on_change)(void *ctx);
-	void *ctx;
+	struct io_timer gather, wake;
+	struct addresses_events events;
 };
 
 static void addresses_on_gathered(int fd, short what, void *owner)
@@ -32,26 +35,68 @@ static void addresses_on_gathered(int fd, short what, void *owner)
 	(void)fd;
 	(void)what;
 	struct addresses *a = owner;
-	a->on_change(a->ctx);
+	a->events.on_change(a->events.ctx);
 }
 
-static void addresses_on_change(void *ctx, uint32_t id, const struct net_addr *addr)
+static void addresses_on_wake(int fd, short what, void *owner)
 {
-	struct addresses *a = ctx;
-	char name[NET_NAME_MAX];
-	net_addr_name(addr, name);
-	log_notice("server name %u has the address %s", id, name);
+	(void)fd;
+	(void)what;
+	struct addresses *a = owner;
+	a->events.on_lookup(a->events.ctx);
+}
+
+static struct address *addresses_find_name(const struct addresses *a, uint32_t id)
+{
+	struct address *found;
+	HASH_FIND(id_hh, a->by_id, &id, sizeof(id), found);
+	return found && found->name ? found : NULL;
+}
+
+static struct net_addr address_in_use(const struct address *x)
+{
+	struct address_list list;
+	host_name_read(x->name, &list);
+	return list.count > 0 ? list.items[0] : (struct net_addr){ 0 };
+}
+
+/* A lookup, or a worker that has reached another address, may have changed the one in use. */
+static void addresses_note_change(struct addresses *a, struct address *x)
+{
+	const struct net_addr addr = address_in_use(x);
+	if (net_addr_equal(&addr, &x->in_use)) return;
+	x->in_use = addr;
+	resolver_prefer(a->resolver, x->id, &addr);
 	if (!io_timer_armed(&a->gather)) io_timer_set(&a->gather, GATHER_US);
 }
 
-struct addresses *addresses_new(struct io_loop *l, uint32_t refresh_ms,
-				void (*on_change)(void *ctx), void *ctx)
+static void addresses_on_answer(void *ctx, uint32_t id, bool has_moved)
+{
+	(void)has_moved;
+	struct addresses *a = ctx;
+	struct address *x = addresses_find_name(a, id);
+	if (!x) return;
+	if (host_name_set(x->name, resolver_answer(a->resolver, id))) io_timer_set(&a->wake, 0);
+	addresses_note_change(a, x);
+}
+
+void addresses_on_request(struct addresses *a, uint32_t id)
+{
+	struct address *x = addresses_find_name(a, id);
+	if (!x) return;
+	resolver_refresh(a->resolver, id, host_name_take_request(x->name));
+	addresses_note_change(a, x);
+}
+
+struct addresses *addresses_new(struct io_loop *l, struct mailbox *main, uint32_t refresh_ms,
+				const struct addresses_events *events)
 {
 	struct addresses *a = calloc(1, sizeof(*a));
 	if (!a) return NULL;
-	*a = (struct addresses){ .loop = l, .on_change = on_change, .ctx = ctx };
+	*a = (struct addresses){ .loop = l, .main = main, .events = *events };
 	io_timer_init(&a->gather, l, addresses_on_gathered, a);
-	struct resolver_config config = { .on_change = addresses_on_change, .ctx = a };
+	io_timer_init(&a->wake, l, addresses_on_wake, a);
+	struct resolver_config config = { .on_answer = addresses_on_answer, .ctx = a };
 	config.refresh_ms = refresh_ms;
 	if (refresh_ms < RESOLVER_RETRY_MS) config.retry_ms = refresh_ms;
 	a->resolver = resolver_new(io_loop_base(l), &config);
@@ -74,13 +119,18 @@ static struct address *addresses_add(struct addresses *a, const char *host, uint
 	struct address *n = calloc(1, sizeof(*n));
 	if (!n || asprintf(&n->key, "%.500s\n%u", host, port) < 0) abort();
 	n->id = resolver_watch(a->resolver, host, port);
+	if (port != 0 && !resolver_addr(a->resolver, n->id))
+		n->name = host_name_new(a->main, n->id);
 	HASH_ADD_KEYPTR(hh, a->by_key, n->key, strlen(n->key), n);
+	HASH_ADD(id_hh, a->by_id, id, sizeof(n->id), n);
 	return n;
 }
 
 static void addresses_drop(struct addresses *a, struct address *gone)
 {
 	HASH_DEL(a->by_key, gone);
+	HASH_DELETE(id_hh, a->by_id, gone);
+	host_name_unref(gone->name);
 	resolver_unwatch(a->resolver, gone->id);
 	free(gone->key);
 	free(gone);
@@ -105,18 +155,29 @@ void addresses_want(struct addresses *a, const struct topology *t)
 		addresses_want_pool(a, pool);
 		if (pool->transition) addresses_want_pool(a, pool->transition->next);
 	}
+	addresses_prune(a);
+}
+
+void addresses_prune(struct addresses *a)
+{
 	struct address *x, *next;
 	HASH_ITER (hh, a->by_key, x, next) {
-		if (x->wanted != a->round) addresses_drop(a, x);
+		if (x->wanted != a->round && !(x->name && host_name_is_shared(x->name)))
+			addresses_drop(a, x);
 	}
 }
 
-void addresses_lookup(const struct addresses *a, const char *host, uint16_t port,
-		      struct net_addr *addr_out)
+void addresses_resolve(const struct addresses *a, const struct endpoint *endpoint,
+		       struct pool_server *server)
 {
-	const struct address *x = addresses_find(a, host, port);
+	const struct address *x = addresses_find(a, endpoint->host, endpoint->port);
 	const struct net_addr *addr = x ? resolver_addr(a->resolver, x->id) : NULL;
-	*addr_out = addr ? *addr : (struct net_addr){ 0 };
+	if (x && x->name) {
+		server->name = host_name_ref(x->name);
+		server->addr = address_in_use(x);
+	} else if (addr) {
+		server->addr = *addr;
+	}
 }
 
 static bool addresses_known(const struct addresses *a)
@@ -152,6 +213,7 @@ void addresses_free(struct addresses **a)
 		addresses_drop(*a, x);
 	}
 	io_timer_stop(&(*a)->gather);
+	io_timer_stop(&(*a)->wake);
 	resolver_free(&(*a)->resolver);
 	free(*a);
 	*a = NULL;

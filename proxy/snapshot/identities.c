@@ -60,7 +60,12 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 		       pool->auth_password ? pool->auth_password : "", pool->redis_db,
 		       (int)pool->keepalive, (int)pool->cas_tags);
 	tls_spec_put(&pool->tls, &key);
-	scratch_put(&key, &server->addr.ss, server->addr.len);
+	/* A name keeps its number when it moves, so that requests which wait for the lookup go to
+	 * the new address in their order. */
+	if (server->name)
+		scratch_printf(&key, "name %s %u", server->spec->endpoint.host,
+			       server->spec->endpoint.port);
+	else scratch_put(&key, &server->addr.ss, server->addr.len);
 	struct server_identity *i;
 	HASH_FIND(hh, ids->by_key, key.p, key.n, i);
 	if (!i) {

@@ -1,6 +1,6 @@
 /* identities.h - numbers for servers: pool_server.id.
  *
- * The same pool, address and credentials keep the same number from one snapshot to the next, and
+ * The same pool, endpoint and credentials keep the same number from one snapshot to the next, and
  * with it their connections. Numbers are never used again.
  *
  * Threads:   main.

@@ -10,6 +10,7 @@
 #include "common/model/pool/topology_check.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/server/destination.h"
+#include "proxy/server/host_name.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/labelled.h"
 #include "proxy/routes/moving/dual.h"
@@ -68,7 +69,14 @@ static uint32_t request_max_bytes(const struct proxy_spec *limits)
 							: limits->request_max_bytes;
 }
 
-/* An option of mcrouter's command line; `about` may be NULL. */
+static uint64_t unheard_max_bytes(const struct proxy_spec *limits)
+{
+	enum { SHARE_OF_MEMORY = 4, WITHOUT_MEMORY_MAX = 256 << 20 };
+	if (limits->unheard_max_bytes) return limits->unheard_max_bytes;
+	return limits->memory_max_bytes ? limits->memory_max_bytes / SHARE_OF_MEMORY
+					: WITHOUT_MEMORY_MAX;
+}
+
 static enum err pool_build(struct snapshot *s, struct server_pool *p, const struct pool_spec *spec,
 			   const struct snapshot_input *in, struct err_at *where_out)
 {
@@ -102,6 +110,7 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 	p->shares_connections = s->dialect.pools_share_connections;
 	p->arithmetic_errors_stay = s->dialect.arithmetic_errors_stay;
 	p->groups_errors = s->dialect.groups_errors;
+	p->unheard_max_bytes = unheard_max_bytes(in->proxy);
 	p->servers = calloc(spec->server_count, sizeof(*p->servers));
 	if (!p->servers) return ERR_NOMEM;
 	p->tls = tls_context_get(&spec->tls, TLS_CLIENT);
@@ -109,7 +118,7 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 	for (uint32_t i = 0; i < spec->server_count; i++) {
 		struct pool_server *server = &p->servers[i];
 		server->spec = &spec->servers[i];
-		in->resolve(in->ctx, server->spec, &server->addr);
+		in->resolve(in->ctx, &server->spec->endpoint, server);
 		server->id = identity_of(in->identities, p, server, s->topology->lineage);
 		server->stats = stats_server_get(p->stats, server->spec->ring_name);
 		give_way_each(32, i);
@@ -126,6 +135,17 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 	s->needs_labels |= p->needs_labels;
 	enum err e = pool_build_ring(p, where_out);
 	return e == ERR_NONE && p->checks_labels ? pool_build_label(p) : e;
+}
+
+json_t *snapshot_cluster_warning(const struct snapshot *s)
+{
+	for (const struct server_pool *p = s->pools; p < s->pools + s->pool_count; p++)
+		for (uint32_t i = 0; i < p->spec->server_count; i++)
+			if (__atomic_load_n(&p->servers[i].stats->is_cluster_node,
+					    __ATOMIC_RELAXED))
+				return json_sprintf("pool %s: server %s " CLUSTER_NODE_TEXT,
+						    p->spec->name, p->servers[i].spec->ring_name);
+	return NULL;
 }
 
 const struct route *snapshot_pool_route(const struct snapshot *s, const char *name)
@@ -331,8 +351,10 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 
 static void server_pool_fini(struct server_pool *p)
 {
-	for (uint32_t k = 0; p->servers && k < p->spec->server_count; k++)
+	for (uint32_t k = 0; p->servers && k < p->spec->server_count; k++) {
 		if (p->servers[k].stats) stats_server_unref(p->servers[k].stats);
+		host_name_unref(p->servers[k].name);
+	}
 	if (p->stats) stats_pool_unref(p->stats);
 	tls_context_unref(&p->tls);
 	free(p->servers);

@@ -60,8 +60,9 @@ struct snapshot_input {
 	/* The agent has not confirmed it yet: the servers of these pools need a label, too. */
 	bool is_unconfirmed;
 	const struct labelled *labelled; /* or NULL */
-	/* The address of a server; *addr_out->len 0 when it is not known (yet). */
-	void (*resolve)(void *ctx, const struct server_spec *server, struct net_addr *addr_out);
+	/* Sets `addr` of the server that is reached at this endpoint. For a DNS name it also sets
+	 * `name`, with a reference for the snapshot. */
+	void (*resolve)(void *ctx, const struct endpoint *endpoint, struct pool_server *server);
 	void *ctx;
 };
 
@@ -73,6 +74,8 @@ void snapshot_unref(struct snapshot *s);
 void snapshot_free(struct snapshot *s);
 
 const struct codec *codec_of(enum protocol p);
+/* Says which server has answered as a node of a Redis Cluster; NULL: none has. A new reference. */
+json_t *snapshot_cluster_warning(const struct snapshot *s);
 /* Where requests of pool `name` enter, or NULL. */
 const struct route *snapshot_pool_route(const struct snapshot *s, const char *name);
 

@@ -153,6 +153,9 @@ static void worker_on_mail(void *owner, const struct mail *m)
 	case WORKER_TKO:
 		if (!w->stopping) dest_on_news(w->core.view->dests[m->id], (enum err)m->number);
 		break;
+	case WORKER_LOOKED_UP:
+		if (!w->stopping) conns_on_lookup(&w->core);
+		break;
 	case WORKER_STOP: w->stopping = true; break;
 	}
 }

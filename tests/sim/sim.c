@@ -16,10 +16,11 @@ struct sim sim;
 
 /* --- the topology -------------------------------------------------------------------------- */
 
-static void sim_resolve(void *ctx, const struct server_spec *server, struct net_addr *addr_out)
+static void sim_resolve(void *ctx, const struct endpoint *endpoint, struct pool_server *server)
 {
+	struct net_addr *addr_out = &server->addr;
 	(void)ctx;
-	struct sockaddr_in in = { .sin_family = AF_INET, .sin_port = htons(server->endpoint.port) };
+	struct sockaddr_in in = { .sin_family = AF_INET, .sin_port = htons(endpoint->port) };
 	in.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
 	*addr_out = (struct net_addr){ .len = sizeof(in) };
 	memcpy(&addr_out->ss, &in, sizeof(in));

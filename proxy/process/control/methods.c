@@ -289,6 +289,8 @@ static json_t *control_describe_server(const struct server_pool *pool, uint32_t 
 	if (s->addr.len) net_addr_name(&s->addr, address);
 	json_object_set_new(d, "server", json_string(s->spec->ring_name));
 	json_object_set_new(d, "address", json_string(address));
+	if (__atomic_load_n(&s->stats->is_cluster_node, __ATOMIC_RELAXED))
+		json_object_set_new(d, "cluster_node", json_true());
 	json_object_set_new(d, "weight", json_integer(s->spec->weight));
 	json_object_set_new(d, "ejected", json_boolean(s->spec->ejected));
 	json_object_set_new(
@@ -410,6 +412,8 @@ void proxy_control_health(struct proxy *p)
 		      (int)p->worker_count, "pools", pools, "hits", health_hits(p), "fenced",
 		      proxy_is_fenced(p), "unsaved", p->unsaved[0] ? p->unsaved : NULL, "no_pool",
 		      p->no_pool[0] ? p->no_pool : NULL);
+	json_t *warning = snapshot_cluster_warning(p->snapshot);
+	if (warning) json_object_set_new(event, "server_warning", warning);
 	control_broadcast(p->control, CONTROL_HEALTH, event);
 	json_decref(event);
 }

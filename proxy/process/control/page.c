@@ -108,6 +108,8 @@ static json_t *describe_troubles(const struct proxy *p)
 		json_array_append_new(out, json_string("the configuration was refused, and the one "
 						       "before stays in force: see the log"));
 	if (p->no_pool[0]) json_array_append_new(out, json_string(p->no_pool));
+	json_t *warning = p->snapshot ? snapshot_cluster_warning(p->snapshot) : NULL;
+	if (warning) json_array_append_new(out, warning);
 	if (p->unsaved[0])
 		json_array_append_new(out, json_sprintf("the topology is not kept for the next "
 							"start: %s",

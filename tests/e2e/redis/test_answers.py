@@ -217,13 +217,9 @@ def test_a_wrong_password_is_named(world):
         assert c.resp("GET", "k").startswith(b"-WRONGPASS ")
 
 
-def test_a_password_or_database_that_a_server_does_not_have_is_named(world):
+def test_a_database_that_a_server_does_not_have_is_named(world):
     server = world.redis(1)[0]
-    proxy = world.proxy({"auth": pool("redis", [server], auth={"password": "pw"}),
-                         "db": pool("redis", [server], redis_db=99)})
-    with proxy.raw("auth") as c:
-        assert c.resp("AUTH", "pw") == b"+OK\r\n"
-        assert c.resp("GET", "k").startswith(b"-ERR the server asks for no password, but its pool has one")
+    proxy = world.proxy({"db": pool("redis", [server], redis_db=99)})
     with proxy.raw("db") as c:
         assert c.resp("GET", "k").startswith(b"-ERR the server does not have the pool's redis_db")
 

@@ -190,7 +190,8 @@ def test_a_large_value_goes_to_five_places_from_one_buffer(world):
 def test_a_server_that_nobody_waits_for_stands_still(world, size):
     """The pool has a long timeout, so that only the bound on memory helps."""
     seconds, rate = 60 if env.LONG else 1.5, min(10_000, 100_000_000 // size)
-    r = Routed(world, {"type": "AllInitialRoute", "children": [A, B]}, timeout_ms=120_000)
+    r = Routed(world, {"type": "AllInitialRoute", "children": [A, B]}, timeout_ms=120_000,
+               proxy_options={"unheard_max": "6m"})
     batch = max(1, rate // 100)
     requests = b"set k 0 0 %d\r\n%s\r\n" % (size, b"v" * size) * batch
 

@@ -22,7 +22,8 @@ class Routed:
     """Pools `a`, `b`, `c`, and a proxy whose listener has this route. `a` has so many memcached, the
     others one."""
 
-    def __init__(self, world, route, named=None, count=1, environ=None, **options):
+    def __init__(self, world, route, named=None, count=1, environ=None, proxy_options=None,
+                 **options):
         *self.all_of_a, b, c = world.memcached(count + 2)
         self.servers = {"a": self.all_of_a[0], "b": b, "c": c}
         pools = {name: pool("memcached", self.all_of_a if name == "a" else [s], **options)
@@ -30,7 +31,7 @@ class Routed:
         path = world.dir / "routes.yml"
         path.write_text(yaml.safe_dump({
             "proxy": {"threads": 1, "stats": "127.0.0.1:0", "metrics": "127.0.0.1:0",
-                      "control": str(world.dir / "control")},
+                      "control": str(world.dir / "control"), **(proxy_options or {})},
             "listeners": [{"listen": "127.0.0.1:0", "route": "r"}],
             "routes": {**(named or {}), "r": route}, "pools": pools}, sort_keys=False))
         self.proxy = world.proxy(pools, config_path=path, environ=environ)

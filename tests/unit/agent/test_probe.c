@@ -438,9 +438,9 @@ START_TEST(names)
 	t.timeout_ms = 60;
 	ck_assert_int_eq(ask(&t), PROBE_UNKNOWN);
 	ck_assert_str_eq(answer.r.why, "name lookup: no answer within 60 ms");
-	struct net_addr addr;
-	ck_assert(net_addr_numeric("127.0.0.1", memcached.port, &addr));
-	t.addr = &addr;
+	struct address_list addresses = { .count = 1 };
+	ck_assert(net_addr_numeric("127.0.0.1", memcached.port, &addresses.items[0]));
+	t.addresses = &addresses;
 	t.timeout_ms = 5000;
 	ck_assert_int_eq(ask(&t), PROBE_GOOD);
 }
@@ -533,9 +533,9 @@ START_TEST(http_elsewhere)
 	ck_assert_int_eq(ask(&t), PROBE_ILL);
 	t.endpoint.port = fake.port;
 	t.endpoint.host = "localhost"; /* the name is for the Host: only */
-	struct net_addr addr;
-	ck_assert(net_addr_numeric("127.0.0.1", fake.port, &addr));
-	t.addr = &addr;
+	struct address_list addresses = { .count = 1 };
+	ck_assert(net_addr_numeric("127.0.0.1", fake.port, &addresses.items[0]));
+	t.addresses = &addresses;
 	fake.replies[0] = HTTP("200 OK", "Content-Length: 0\r\n\r\n");
 	ck_assert_int_eq(ask(&t), PROBE_GOOD);
 	ck_assert_ptr_nonnull(strstr(fake.got, "\r\nHost: localhost:"));

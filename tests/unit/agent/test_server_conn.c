@@ -249,7 +249,7 @@ START_TEST(names)
 	peer.endpoint.host = "no-such-host.invalid";
 	c = server_conn_new(&loop, &peer, &events, &seen);
 	run(&seen.down, 2, 5000);
-	ck_assert_str_eq(seen.why, "name lookup: no address yet");
+	ck_assert_msg(strncmp(seen.why, "name lookup: ", 13) == 0, "%s", seen.why);
 	ck_assert_ptr_null(server_conn_addr(c));
 	server_conn_free(&c);
 }

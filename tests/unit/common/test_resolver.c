@@ -17,6 +17,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t unblock = PTHREAD_COND_INITIALIZER;
 static struct {
 	uint8_t last[4]; /* 0 ends; none: failure */
+	bool denies;	 /* the failure is that the name does not exist */
 	unsigned lookups;
 	bool blocked; /* lookups of "slow" hang */
 } dns;
@@ -28,38 +29,41 @@ static struct {
 	uint32_t unwatch; /* from within the callback */
 } seen;
 
-static bool lookup(const char *host, uint16_t port, struct net_addr *addrs, uint32_t max,
-		   uint32_t *count_out, const char **why_out)
+static enum lookup_outcome lookup(const char *host, uint16_t port, struct address_list *list_out,
+				  const char **why_out)
 {
 	char text[32];
 	uint32_t n = 0;
 	pthread_mutex_lock(&lock);
 	while (dns.blocked && !strcmp(host, "slow")) pthread_cond_wait(&unblock, &lock);
-	while (n < max && n < 4 && dns.last[n]) {
+	while (n < 4 && dns.last[n]) {
 		snprintf(text, sizeof(text), "10.0.0.%u", dns.last[n]);
-		if (!net_addr_numeric(text, port, &addrs[n++]))
+		if (!net_addr_numeric(text, port, &list_out->items[n++]))
 			abort(); /* a thread may not ck_assert */
 	}
 	dns.lookups++;
+	const enum lookup_outcome failure = dns.denies ? LOOKUP_NO_NAME : LOOKUP_NO_ANSWER;
 	pthread_mutex_unlock(&lock);
-	*count_out = n;
+	list_out->count = n;
 	*why_out = "Name or service not known";
-	return n > 0;
+	return n > 0 ? LOOKUP_FOUND : failure;
 }
 
-static void on_change(void *ctx, uint32_t id, const struct net_addr *addr)
+static void on_answer(void *ctx, uint32_t id, bool has_moved)
 {
+	const struct net_addr *addr = resolver_addr(resolver, id);
+	if (!has_moved) return;
 	ck_assert_ptr_eq(ctx, &seen);
 	seen.changes++;
 	seen.id = id;
-	net_addr_name(addr, seen.name);
+	if (addr) net_addr_name(addr, seen.name);
 	if (seen.unwatch) resolver_unwatch(resolver, seen.unwatch);
 }
 
 static void setup(void)
 {
 	static const struct resolver_config config = {
-		.on_change = on_change,
+		.on_answer = on_answer,
 		.ctx = &seen,
 		.refresh_ms = 2,
 		.retry_ms = 1,
@@ -194,6 +198,70 @@ START_TEST(failure_keeps_the_old_address)
 }
 END_TEST
 
+START_TEST(a_name_that_does_not_exist_loses_its_address)
+{
+	dns.denies = true;
+	uint32_t id = resolver_watch(resolver, "cache", 1);
+	wait_lookups(2);
+	ck_assert(!resolver_answer(resolver, id)->is_gone); /* it never had one */
+	answer("\1");
+	wait_changes(1);
+	answer("");
+	wait_changes(2);
+	must_be(id, NULL);
+	ck_assert(resolver_answer(resolver, id)->is_gone);
+	answer("\1");
+	wait_changes(3);
+	must_be(id, "10.0.0.1:1");
+	ck_assert(!resolver_answer(resolver, id)->is_gone);
+}
+END_TEST
+
+START_TEST(a_preferred_address_stays_first)
+{
+	answer("\1\2\3");
+	uint32_t id = resolver_watch(resolver, "cache", 1);
+	wait_changes(1);
+	resolver_prefer(resolver, id, &resolver_answer(resolver, id)->addresses.items[2]);
+	wait_lookups(3);
+	must_be(id, "10.0.0.3:1");
+	ck_assert_uint_eq(resolver_answer(resolver, id)->addresses.count, 3);
+	ck_assert_uint_eq(seen.changes, 1);
+}
+END_TEST
+
+START_TEST(a_refresh_looks_up_at_once_with_a_pause)
+{
+	const struct resolver_config config = { .on_answer = on_answer,
+						.ctx = &seen,
+						.lookup = lookup };
+	resolver_free(&resolver);
+	resolver = resolver_new(base, &config);
+	ck_assert(
+	    !resolver_refresh(resolver, resolver_watch(resolver, "10.0.0.9", 1), clock_now_us()));
+	answer("\1");
+	uint32_t id = resolver_watch(resolver, "cache", 1);
+	wait_changes(1);
+	answer("\2");
+	const uint64_t since_us = clock_now_us();
+	ck_assert(resolver_refresh(resolver, id, since_us));
+	wait_changes(2);
+	ck_assert(!resolver_refresh(resolver, id, since_us));
+	/* DNS learns of this move late. A lookup that follows by itself finds it. */
+	answer("\3");
+	wait_changes(3);
+
+	const unsigned before = lookups();
+	const uint64_t began_us = clock_now_us();
+	for (int i = 0; i < 100; i++) {
+		resolver_refresh(resolver, id, clock_now_us());
+		turn(began_us + 10000000);
+	}
+	ck_assert_uint_le(lookups() - before,
+			  (clock_now_us() - began_us) / 1000 / (RESOLVER_PAUSE_MS / 2) + 1);
+}
+END_TEST
+
 START_TEST(a_name_that_comes_late)
 {
 	uint32_t id = resolver_watch(resolver, "cache", 1);
@@ -271,7 +339,7 @@ END_TEST
 
 START_TEST(the_system_knows_localhost)
 {
-	static const struct resolver_config config = { .on_change = on_change, .ctx = &seen };
+	static const struct resolver_config config = { .on_answer = on_answer, .ctx = &seen };
 	struct resolver *r = resolver_new(base, &config);
 	uint32_t id = resolver_watch(r, "localhost", 80);
 	wait_changes(1);
@@ -290,6 +358,9 @@ int main(void)
 	tcase_add_test(t, numeric_at_once);
 	tcase_add_test(t, names_are_reported_once_and_when_they_move);
 	tcase_add_test(t, failure_keeps_the_old_address);
+	tcase_add_test(t, a_name_that_does_not_exist_loses_its_address);
+	tcase_add_test(t, a_preferred_address_stays_first);
+	tcase_add_test(t, a_refresh_looks_up_at_once_with_a_pause);
 	tcase_add_test(t, a_name_that_comes_late);
 	tcase_add_test(t, one_slow_name_does_not_hold_up_others);
 	tcase_add_test(t, answers_to_nobody_are_dropped);

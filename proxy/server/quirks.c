@@ -1,0 +1,80 @@
+#include "proxy/server/quirks.h"
+
+#include <string.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+
+enum {
+	READONLY_PAUSE_US = 250000, /* a server that stays a replica gets few new connections */
+	READONLY_LOG_US = 60000000,
+};
+
+void quirks_on_hangup(struct quirks *q, const struct server_pool *pool,
+		      const struct pool_server *server, enum greeting_step step)
+{
+	if (!greeting_on_hangup(&q->greeting, step) || (q->logged_steps & step)) return;
+	q->logged_steps |= (uint8_t)step;
+	log_notice("pool %s: server %s closes connections on %s; going on without that command",
+		   pool->spec->name, server->spec->ring_name, greeting_step_name(step));
+}
+
+bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
+			  const struct pool_server *server, const struct op_info *info,
+			  struct slice error)
+{
+	if (greeting_step_of(pool->spec, info) != GREETING_AUTH ||
+	    !greeting_needs_no_password(error))
+		return false;
+	if (!q->has_logged_password)
+		log_warn(
+		    "pool %s: server %s has no password; the pool's password guards only the proxy",
+		    pool->spec->name, server->spec->ring_name);
+	q->has_logged_password = true;
+	return true;
+}
+
+/* The errors of a script and of a transaction hold the server's own error further in. */
+static bool contains(struct slice error, const char *text)
+{
+	return memmem(error.p, error.n, text, strlen(text)) != NULL;
+}
+
+void quirks_see_error(const struct server_pool *pool, const struct pool_server *server,
+		      struct slice error)
+{
+	static const char *const signs[] = { "-MOVED ", "-ASK ", "-CLUSTERDOWN ", "-CROSSSLOT ",
+					     "-ERR SELECT is not allowed in cluster mode" };
+	for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++) {
+		if (!slice_begins(error, slice_of(signs[i]))) continue;
+		if (!__atomic_exchange_n(&server->stats->is_cluster_node, true, __ATOMIC_RELAXED))
+			log_error("pool %s: server %s " CLUSTER_NODE_TEXT, pool->spec->name,
+				  server->spec->ring_name);
+	}
+}
+
+bool quirks_close_for_readonly(struct quirks *q, const struct server_pool *pool,
+			       const struct pool_server *server, struct slice error,
+			       uint64_t opened_us)
+{
+	if (!slice_begins(error, SLICE("-READONLY ")) &&
+	    !contains(error, "READONLY You can't write"))
+		return false;
+	const uint64_t now = clock_now_us();
+	if (q->readonly_us && opened_us >= q->readonly_us &&
+	    now < q->readonly_us + READONLY_PAUSE_US)
+		return false;
+	q->readonly_us = now;
+	if (!q->readonly_logged_us || now >= q->readonly_logged_us + READONLY_LOG_US) {
+		q->readonly_logged_us = now;
+		log_warn("pool %s: server %s is a read-only replica; connecting again",
+			 pool->spec->name, server->spec->ring_name);
+	}
+	return true;
+}
+
+void quirks_forget(struct quirks *q, const struct pool_server *server)
+{
+	q->greeting = (struct greeting_quirks){ 0 };
+	__atomic_store_n(&server->stats->is_cluster_node, false, __ATOMIC_RELAXED);
+}

@@ -1,0 +1,249 @@
+"""Servers that are given by DNS name: they move, swap addresses, vanish, or have several addresses.
+
+The proxy's periodic lookup is 30 s away in all these tests, so it helps none of them."""
+
+import os
+import socket
+import time
+
+import pytest
+
+from harness import agent as agents
+from harness import mounts
+from harness.agent import spec
+from harness.dns import Dns
+from harness.env import wait_for
+from harness.proxy import Proxy, pool
+from harness.servers import Memcached, Redis
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not mounts.available(), reason="needs root")
+needs_agent = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
+# The C library sorts the addresses of a name. It keeps these in the order of the answer.
+ONE, TWO, THREE = "127.0.0.17", "127.0.0.18", "127.0.0.19"
+OK, NIL = b"+OK\r\n", b"$-1\r\n"
+KEYS = [f"{i * 7919}:order" for i in range(20)]
+
+
+@pytest.fixture
+def dns(world):
+    return world.add(Dns(world))
+
+
+def start(world, *hosts, kind=Redis):
+    """A server at each address, all on the same port."""
+    made = []
+    for host in hosts:
+        server = world.add(kind(world.dir, world.name("server")))
+        server.host = host
+        if made:
+            server.port = made[0].port
+            server.argv = server.arguments()
+        made.append(server.restart() if made else server.launch())
+    return made
+
+
+def behind(dns, proxy):
+    proxy.argv = [*dns.run, *proxy.argv]
+    return proxy.launch()
+
+
+def proxy_of(world, dns, port, names="a", protocol="redis", threads=2, **options):
+    servers = [f"{name}.test:{port}" for name in names]
+    pools = {"p": pool(protocol, servers, names=list(names), **{"timeout_ms": 5000, **options})}
+    return behind(dns, world.add(Proxy(world.dir, world.name("proxy"), pools, threads=threads)))
+
+
+def ask(proxy, *words):
+    with proxy.raw() as c:
+        return c.resp(*words)
+
+
+def holds(server, key):
+    with server.raw() as c:
+        return c.resp("GET", key) != NIL
+
+
+def address_of(proxy, server="a"):
+    with proxy.control() as c:
+        return c.call("server.show", pool="p", server=server)["address"].rpartition(":")[0]
+
+
+@pytest.mark.parametrize("moment", ["idle", "never connected", "under traffic", "slow DNS"])
+def test_no_write_goes_astray_when_two_servers_swap_addresses(world, dns, moment):
+    one, two = start(world, ONE, TWO)
+    dns.names = {"a.test": [ONE], "b.test": [TWO]}
+    proxy = proxy_of(world, dns, one.port, "ab")
+    if moment != "never connected":
+        assert all(ask(proxy, "SET", key, "old") == OK for key in KEYS)
+    one.kill()
+    two.kill()
+    if moment == "under traffic":  # the proxy has just been told the old addresses again
+        assert all(ask(proxy, "SET", key, "lost").startswith(b"-") for key in KEYS)
+    dns.names = {"a.test": [TWO], "b.test": [ONE]}
+    dns.delay = 0.3 if moment == "slow DNS" else 0
+    one.restart()
+    two.restart()
+    with proxy.control() as c:
+        owners = {key: c.call("route.trace", pool="p", key=key)["server"] for key in KEYS}
+    assert set(owners.values()) == {"a", "b"}
+    for key, owner in owners.items():
+        wait_for(lambda key=key: ask(proxy, "SET", key, "new") == OK, 10, "a write")
+        assert (holds(one, key), holds(two, key)) == (owner == "b", owner == "a"), key
+
+
+def test_a_server_that_has_moved_costs_no_error_and_keeps_the_order(world, dns):
+    one, two = start(world, ONE, TWO)
+    dns.names = {"a.test": [ONE]}
+    proxy = proxy_of(world, dns, one.port, threads=1)
+    with proxy.raw() as c:
+        assert c.resp("SET", "k", "v") == OK
+        dns.names, dns.delay = {"a.test": [TWO]}, 0.1
+        asked = dns.questions
+        one.kill()
+        wait_for(lambda: dns.questions > asked, 10, "the lookup after the loss")
+        assert c.resp_all([("INCR", "n")] * 50) == [b":%d\r\n" % n for n in range(1, 51)]
+    assert holds(two, "n")
+
+
+@pytest.mark.parametrize("write", [
+    [("SET", "k", "v")], [("EVAL", "return redis.call('set', KEYS[1], 'v')", 1, "k")],
+    [("MULTI",), ("SET", "k", "v"), ("EXEC",)]], ids=["plain", "script", "transaction"])
+def test_readonly_leads_to_the_new_primary(world, dns, write):
+    """The old primary keeps its connections open."""
+    one, two = start(world, ONE, TWO)
+    dns.names = {"a.test": [ONE]}
+    proxy = proxy_of(world, dns, one.port, threads=1)
+    with proxy.raw() as c, one.raw() as old:
+        assert c.resp("SET", "first", "v") == OK
+        assert old.resp("REPLICAOF", ONE, 0) == OK
+        dns.names = {"a.test": [TWO]}
+        assert c.resp_all(write)[-1].startswith(b"-")
+        assert c.resp_all(write)[-1].endswith(OK)
+    assert holds(two, "k") and "server a is a read-only replica" in proxy.log()
+
+
+def test_a_name_that_is_gone_is_not_served_until_it_is_back(world, dns):
+    [one] = start(world, ONE)
+    dns.names = {"a.test": [ONE]}
+    proxy = proxy_of(world, dns, one.port, threads=1)
+    assert ask(proxy, "SET", "before", "v") == OK
+    dns.names = {}
+    one.kill()
+    one.restart()  # somebody else's server has the address now
+    for _ in range(5):
+        assert ask(proxy, "SET", "k", "v").startswith(b"-ERR ")
+    assert not holds(one, "k") and "its last address is not used any more" in proxy.log()
+    dns.names = {"a.test": [ONE]}
+    wait_for(lambda: ask(proxy, "SET", "k", "v") == OK, 10, "the name to be back")
+
+
+@pytest.mark.parametrize("failure", ["error", "silent"])
+def test_the_last_address_stays_while_dns_does_not_answer(world, dns, failure):
+    [one] = start(world, ONE)
+    dns.names = {"a.test": [ONE]}
+    proxy = proxy_of(world, dns, one.port, threads=1)
+    assert ask(proxy, "SET", "k", "v") == OK
+    dns.failure = failure
+    one.kill()
+    one.restart()
+    assert ask(proxy, "SET", "k", "v") == OK and holds(one, "k")
+
+
+def test_a_server_that_stays_down_causes_few_lookups(world, dns):
+    [one] = start(world, ONE)
+    dns.names = {"a.test": [ONE]}
+    proxy = proxy_of(world, dns, one.port)
+    one.kill()
+    began, before = time.monotonic(), dns.questions
+    with proxy.raw() as c:
+        while time.monotonic() < began + 0.6:
+            assert c.resp("GET", "k").startswith(b"-ERR Connection refused")
+            time.sleep(0.002)
+    assert 0 < dns.questions - before <= 5 + 12 * (time.monotonic() - began)
+
+
+def test_all_addresses_are_tried_and_all_workers_stay_with_one(world, dns):
+    two, three = start(world, TWO, THREE)
+    dns.names = {"a.test": [ONE, TWO, THREE]}
+    proxy = proxy_of(world, dns, two.port, threads=3)
+    with proxy.raw() as c:  # a private connection, too, keeps its place from try to try
+        assert c.resp_all([("WATCH", "k"), ("MULTI",), ("SET", "k", "v")])[0] == OK
+    wait_for(lambda: address_of(proxy) == TWO, 10, "the second address")
+    dns.names = {"a.test": [THREE, ONE, TWO]}
+    clients = [world.add(proxy.raw()) for _ in range(6)]
+    assert [c.resp("INCR", "n") for c in clients] == [b":%d\r\n" % n for n in range(1, 7)]
+    assert holds(two, "n") and not holds(three, "n")
+
+
+def test_an_address_that_is_silent_is_passed_over(world, dns):
+    [two] = start(world, TWO)
+    full = world.add(socket.create_server((ONE, two.port), backlog=0))
+    world.add(socket.create_connection(full.getsockname()))  # now the kernel drops each SYN
+    dns.names = {"a.test": [ONE, TWO]}
+    proxy = proxy_of(world, dns, two.port, connect_timeout_ms=400)
+    assert ask(proxy, "SET", "k", "v") == OK and holds(two, "k")
+
+
+def test_subscribers_reach_the_second_address_and_follow_a_move(world, dns):
+    two, three = start(world, TWO, THREE)
+    dns.names = {"a.test": [ONE, TWO]}
+    proxy = proxy_of(world, dns, two.port)
+    with proxy.raw() as c, two.raw() as old, three.raw() as new:
+        assert c.resp("SUBSCRIBE", "news").endswith(b":1\r\n")
+        assert old.resp("PUBLISH", "news", "first") == b":1\r\n" and b"first" in c.resp_raw()
+        dns.names = {"a.test": [THREE]}
+        two.kill()
+        wait_for(lambda: new.resp("PUBLISH", "news", "second") == b":1\r\n", 10, "the feed")
+        assert b"second" in c.resp_raw()
+
+
+def test_a_cas_token_holds_at_another_address_of_the_same_server(world, dns):
+    one = world.add(Memcached(world.dir, world.name("server"), options=["-l", TWO]))
+    one.host = ONE
+    one.launch()
+    dns.names = {"a.test": [ONE]}
+    first = proxy_of(world, dns, one.port, protocol="memcached", cas_tags=True)
+    with first.raw() as c:
+        assert c.mc_set(b"k", b"v") == b"STORED\r\n"
+        token = c.mc(b"gets k\r\n").split()[4]
+    dns.names = {"a.test": [THREE, TWO]}
+    with proxy_of(world, dns, one.port, protocol="memcached", cas_tags=True).raw() as c:
+        assert c.mc(b"cas k 0 0 1 %s\r\nw\r\n" % token) == b"STORED\r\n"
+
+
+def named(port, *names):
+    return [{"name": name, "host": f"{name}.test", "port": port} for name in names]
+
+
+@needs_agent
+def test_keys_move_between_servers_whose_first_address_is_dead(world, dns, plane):
+    two, three = start(world, TWO, THREE)
+    dns.names = {"a.test": [ONE, TWO], "b.test": ["127.0.0.20", THREE]}
+    storage = spec("redis", [], mode="storage")
+    plane.set_spec({**storage, "servers": named(two.port, "a")})
+    agent = plane.agent(run=dns.run)
+    proxy = behind(dns, plane.proxy_unstarted(agent))
+    plane.wait_status("ok")
+    assert all(ask(proxy, "SET", key, "v") == OK for key in KEYS)
+    plane.set_spec({**storage, "servers": named(two.port, "a", "b")})
+    wait_for(lambda: proxy.ring() == {"a", "b"}, 30, "the new ring")
+    plane.wait_status("ok", seconds=30)
+    assert all(ask(proxy, "GET", key) == b"$1\r\nv\r\n" for key in KEYS)
+    assert any(holds(three, key) for key in KEYS)
+
+
+@needs_agent
+def test_the_agent_ejects_a_name_that_is_gone_and_finds_it_at_its_new_address(world, dns, plane):
+    one, _, _ = start(world, ONE, TWO, THREE, kind=Memcached)
+    dns.names = {"a.test": [ONE], "b.test": [TWO], "c.test": ["127.0.0.20", THREE]}
+    plane.set_spec({**spec("memcached", []), "servers": named(one.port, "a", "b", "c")})
+    agent = plane.agent(run=dns.run, nanny=True)
+    wait_for(lambda: f"a.test: is {ONE}" in agent.log(), 10, "the first lookup")
+    del dns.names["a.test"]
+    one.kill()
+    wait_for(lambda: set(plane.ejected()) == {"a"}, 15, "the ejection")
+    one.host = "127.0.0.21"
+    one.argv = one.arguments()
+    one.restart()
+    dns.names["a.test"] = [one.host]
+    wait_for(lambda: not plane.ejected(), 15, "the return")
