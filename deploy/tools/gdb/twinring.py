@@ -191,7 +191,7 @@ class Snapshots(Subcommand):
                         found.setdefault(int(r["view"]["snapshot"]), r["view"]["snapshot"])
         for s in sorted(found.values(), key=lambda s: -int(s["serial"])):
             t = s["topology"]
-            print(f"{hex(int(s))} serial {int(s['serial'])} references {int(s['refs'])} topology"
+            print(f"{hex(int(s))} serial {int(s['serial'])} references {int(s['life']['refs'])} topology"
                   f" {int(t['version'])} epoch {int(t['epoch'])}.{int(t['step'])} pools"
                   f" {int(t['pool_count'])}" + (" newest" if s == p["snapshot"] else ""))
         print(f"alive: {int(p['snapshots_alive'])}")

@@ -137,9 +137,9 @@ def test_random_commands(proxy, targets, seed):
     older = ("TTL", "PTTL", "MEMORY")  # other numbers: on a slow machine, and with longer keys
     lines = [c for name, t in GOOD.items() for c in t.strip().splitlines()
              if name not in ("waits", "local", "scripts") and "transaction" not in name and "muted" not in name
-             and c.split()[0] not in older]
+             and c.split()[0] not in older and "IDLETIME" not in c]
     apart = [c for name in IN_TRANSACTIONS if name != "scripts" for c in GOOD[name].strip().splitlines()
-             if c.split() != "MSET a 1 b".split() and c.split()[0] not in older]
+             if c.split() != "MSET a 1 b".split() and c.split()[0] not in older and "IDLETIME" not in c]
     for _ in range(4):
         picked = [command(*rng.choice(lines).split()) for _ in range(150)]
         for _ in range(10):

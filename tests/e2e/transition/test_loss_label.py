@@ -162,6 +162,7 @@ def test_a_dead_master_comes_back_while_nobody_leads(world, plane):
     cut_off.pause()
     s.set({**s.now, "s0": new}, has_data={"s0": new.text})
     wait_for(lambda: (s.transition() or {}).get("lost") == ["s0"], scaled(10), "the change to begin")
+    wait_for(lambda: all(s.label(b)["ring"] == "" for b in s.boxes[1:3]), 10, "the labels of the other servers")
     time.sleep(scaled(1))
     s.agent.kill()
     s.boxes[0].restart()

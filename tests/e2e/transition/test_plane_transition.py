@@ -352,7 +352,8 @@ def test_row_65_a_host_that_never_followed_blocks_prepare_until_it_is_deregister
     assert g.phase() == "prepare"
     plane.zk.delete("agents/ghost")
     g.wait_stable()
-    assert g.check() > 0
+    # With so short a lease, a proxy may refuse moving keys until it hears that the change is over.
+    wait_for(lambda: g.check() > 0, 10, "every key")
 
 
 def test_row_72_an_armed_host_that_dies_is_passed_over_when_its_leases_have_run_out(world, plane):
