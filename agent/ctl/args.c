@@ -7,6 +7,7 @@
 
 #include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
+#include "common/model/document/lookalike.h"
 #include "common/model/document/settings.h"
 
 const struct ctl_option global_options[] = {
@@ -238,12 +239,24 @@ static enum ctl_exit parse_check(const struct parse *p)
 	return CTL_USAGE;
 }
 
+/* Commands get copied from web pages. The warning shows no text: it may be a password. */
+static void warn_of_lookalikes(int argc, char **argv)
+{
+	struct lookalike found;
+	for (int i = 1; i < argc; i++)
+		if (lookalike_find(slice_of(argv[i]), &found))
+			ctl_say(
+			    "warning: argument %d holds %s (U+%04X), which counts as part of it", i,
+			    found.what, found.code);
+}
+
 enum ctl_exit args_parse(int argc, char **argv, struct ctl *c, struct args *a,
 			 enum args_want *want_out)
 {
 	struct parse p = { .c = c, .a = a, .argc = argc, .argv = argv, .want = want_out };
 	*a = (struct args){ 0 };
 	*want_out = WANT_RUN;
+	warn_of_lookalikes(argc, argv);
 	for (p.at = 1; p.at < argc; p.at++) {
 		enum ctl_exit e = parse_word(&p);
 		if (e != CTL_OK) return e;

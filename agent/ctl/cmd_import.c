@@ -170,6 +170,8 @@ static enum ctl_exit import_config(struct ctl *c, const struct args *a, const st
 		all.pools.pools[all.pools.pool_count++].name = all.items[i].name;
 	}
 	if (e == CTL_OK && (c->source != NULL || !c->dry_run)) e = imports_write(c, &all);
+	for (uint32_t i = 0; i < all.count && e == CTL_OK; i++)
+		if (!all.items[i].stays) import_explain(&all.items[i], &t->pools[i]);
 	if (e == CTL_OK) imports_print(c, &all);
 	if (e == CTL_OK && !c->json) import_note_listeners(a, config);
 	imports_fini(&all);
@@ -202,6 +204,8 @@ const struct ctl_command cmd_import = {
 	    "Every server keeps its name in the ring, so that no key moves. All pools are made\n"
 	    "or none; a pool that is there already, just so, is left alone. A proxy's native\n"
 	    "configuration is taken as well. mcrouter's file needs the options that mcrouter had.\n"
+	    "libketama's list of servers becomes one pool with distribution ketama_rj, called as\n"
+	    "the file or as --name says.\n"
 	    "Redis becomes a store (mode: storage), or a cache where auto_eject_hosts is true.\n"
 	    "auto_eject_hosts itself is left out: with it no keys can be moved.\n",
 	.least = 1,

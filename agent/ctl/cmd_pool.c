@@ -203,11 +203,11 @@ const struct ctl_command cmd_pool_set = {
 	.help = "change a pool's spec",
 	.more =
 	    "KEY is an option of the spec, or GROUP.KEY: timeout_ms=200 health.fall=5\n"
-	    "pins.s1=out. VALUE is text for options that are text, else JSON. KEY= removes the\n"
-	    "key, so that the default holds. Comments and layout of the spec are kept; where\n"
-	    "that is not possible, it says so. Words that were meant for an earlier change alone\n"
-	    "are taken out: confirm_loss, confirm_shrink_to, has_data, and transition=instant of\n"
-	    "a store.\n",
+	    "pins.s1=out. VALUE is text for options that are text, else JSON, or YAML on one\n"
+	    "line: 'databases={1: sessions}'. KEY= removes the key, so that the default holds.\n"
+	    "Comments and layout of the spec are kept; where that is not possible, it says so.\n"
+	    "Words that were meant for an earlier change alone are taken out: confirm_loss,\n"
+	    "confirm_shrink_to, has_data, and transition=instant of a store.\n",
 	.least = 1,
 	.most = CTL_OPERANDS_MAX,
 	.first = OPERAND_POOL,

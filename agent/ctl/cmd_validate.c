@@ -8,17 +8,9 @@
 #include "agent/view/out.h"
 #include "agent/view/view.h"
 #include "common/base/memory.h"
+#include "common/import/ketama.h"
 #include "common/import/load.h"
 #include "common/model/config.h"
-
-/* "dir/alpha.yml" is likely the pool alpha's. */
-static char *name_of_file(const char *path)
-{
-	const char *base = strrchr(path, '/');
-	base = base != NULL ? base + 1 : path;
-	size_t n = strcspn(base, ".");
-	return n > 0 && *base != '-' ? xstrndup(base, n) : xstrdup("pool");
-}
 
 /* A spec in a file; against the tree when --pool says which one it is for. */
 static enum ctl_exit validate_spec(struct ctl *c, const struct args *a, struct slice text,
@@ -43,9 +35,14 @@ static enum ctl_exit validate_file(struct ctl *c, const struct args *a,
 {
 	struct scratch text = { 0 };
 	enum ctl_exit e = text_read(a->operands[0], &text);
-	if (e == CTL_OK && form_of(scratch_slice(&text)) != FORM_SPEC) {
+	const enum file_form form = e == CTL_OK ? form_of(scratch_slice(&text)) : FORM_SPEC;
+	if (form != FORM_SPEC) {
 		struct config *config;
-		enum err parsed = config_parse(text.p, text.n, a->operands[0], &config, issues);
+		const char *path = a->operands[0];
+		enum err parsed =
+		    form == FORM_KETAMA
+			? ketama_list_parse(scratch_slice(&text), path, "pool", &config, issues)
+			: config_parse(text.p, text.n, path, &config, issues);
 		e = parsed == ERR_NONE ? CTL_OK : CTL_REFUSED;
 		config_free(&config);
 	} else if (e == CTL_OK) e = validate_spec(c, a, scratch_slice(&text), issues);

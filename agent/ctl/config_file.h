@@ -42,15 +42,17 @@
 /* clang-format off */
 #define FILE_OPTIONS \
 	{ "prefix", 'p', "P", "put before the name of each pool and route of the file" }, \
-	{ "name", 0, "NAME", "of the route that mcrouter's file becomes; default " MCROUTER_ROUTE }, \
+	{ "name", 0, "NAME", "of the route that mcrouter's file becomes (default " MCROUTER_ROUTE "), or of libketama's pool" }, \
 	MCROUTER_OPTIONS(AS_OPTION) \
 	{ NULL, 0, NULL, NULL }
 /* clang-format on */
 
-enum file_form { FORM_SPEC, FORM_CONFIG, FORM_MCROUTER };
+enum file_form { FORM_SPEC, FORM_CONFIG, FORM_MCROUTER, FORM_KETAMA };
 
 /* A proxy's configuration has pools in it, a spec is one. */
 enum file_form form_of(struct slice text);
+/* "dir/alpha.yml" is likely the file of the pool alpha. The caller frees the name. */
+char *name_of_file(const char *path);
 /* Prints every problem. */
 enum ctl_exit config_take(const struct args *a, const char *path, struct slice text,
 			  struct config **config_out);

@@ -531,17 +531,35 @@ static bool assign_is_text(const struct setting *s)
 		s->type == SETTING_BYTES32 || s->type == SETTING_BYTES64);
 }
 
-/* Text in quotes is JSON, and so is a mapping that begins with a key in quotes. A size in digits is
- * a number. All else of a text option is the text, such as the hash tag {}. */
+/* A list or a mapping as a file would have it: {1: sessions}. NULL: the text is none. */
+static json_t *assign_yaml(const char *text)
+{
+	struct report r = { .label = "" };
+	struct node *root = yaml_parse(text, strlen(text), &r);
+	if (root != NULL) report_duplicate_keys_deep(&r, root);
+	json_t *value = root != NULL && r.error_count == 0 ? node_to_json(root) : NULL;
+	node_free(&root);
+	report_fini(&r);
+	return value;
+}
+
+/* Text in quotes is JSON. Lists and mappings are JSON or YAML. A size in digits is a number. All
+ * else of a text option is the text, such as the hash tag {}. */
 static json_t *assign_value(const struct setting *s, const char *text)
 {
 	bool sized = s != NULL && (s->type == SETTING_BYTES32 || s->type == SETTING_BYTES64);
-	bool mapping = s != NULL && s->type == SETTING_CUSTOM && text[0] == '{' &&
-		       text[1 + strspn(text + 1, " ")] == '"';
+	bool mapping = s != NULL && s->type == SETTING_CUSTOM && s->unit != NULL &&
+		       slice_begins(slice_of(s->unit), SLICE("mapping"));
 	bool as_json = !assign_is_text(s) || text[0] == '"' || mapping ||
 		       (sized && text[strspn(text, "0123456789")] == '\0');
+	const struct node word = { .kind = NODE_STRING, .text = (char *)(uintptr_t)text };
+	bool truth;
 	json_t *value = NULL;
+	if (s != NULL && s->type == SETTING_BOOL && node_truth(&word, &truth))
+		return json_boolean(truth);
 	if (as_json) value = json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
+	if (as_json && value == NULL && (text[0] == '{' || text[0] == '['))
+		value = assign_yaml(text);
 	return value != NULL ? value : json_string(text);
 }
 

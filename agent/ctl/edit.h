@@ -56,7 +56,7 @@ json_t *edit_document(struct slice text);
 /* --- KEY=VALUE on a command line, as edits of a spec --------------------------------------- */
 
 /* Read "key=value", "group.key=value" or "key=" (which removes the key). Options whose value is
- * text take it as it stands, all others read it as JSON. On success *edit_out borrows from
+ * text take it as it stands, all others read it as JSON or YAML. On success *edit_out borrows from
  * *owner_out, which the caller frees with assign_fini. False: *why_out says why. */
 struct assign {
 	char *key;

@@ -21,6 +21,11 @@ static bool import_is_faithful(const struct import *in, const struct pool_spec *
 		/* Tokens of cas are tagged where rings change by steps: a pool here can grow. */
 		json_object_del(a, "cas_tags");
 		json_object_del(b, "cas_tags");
+		/* The name of a failover pool may have got a prefix. */
+		if (pool->failover == FAILOVER_POOL) {
+			json_object_del(a, "failover");
+			json_object_del(b, "failover");
+		}
 		same = a != NULL && b != NULL && json_equal(a, b);
 		json_decref(a);
 		json_decref(b);
@@ -39,7 +44,7 @@ static bool import_is_store(const struct pool_spec *p)
 	       p->failover != FAILOVER_POOL && p->distribution != RING_RANDOM;
 }
 
-static void import_explain(const struct import *in, const struct pool_spec *p)
+void import_explain(const struct import *in, const struct pool_spec *p)
 {
 	if (import_is_store(p))
 		out_note("%s: imported as a store (mode: storage): its servers are never emptied, "
@@ -56,6 +61,22 @@ static void import_explain(const struct import *in, const struct pool_spec *p)
 		    "%s: auto_eject_hosts is left out, as no keys can be moved with it. Agents "
 		    "with `nanny: true` eject failing servers instead, for all proxies at once",
 		    in->name);
+}
+
+/* Several shards on one Redis: the mover could not tell whose a key is. */
+static bool import_has_own_addresses(const struct import *in, const struct pool_spec *p)
+{
+	const struct server_spec *second = pool_spec_doubled(p), *first = p->servers;
+	if (second == NULL) return true;
+	while (!server_spec_same_address(first, second)) first++;
+	struct scratch address = { 0 };
+	pool_text_address(second, &address);
+	ctl_say("pool '%s' is refused, and nothing was changed: its servers '%s' and '%s' are both "
+		"%.*s. A storage pool needs one Redis for each server. Give each its own Redis, or "
+		"let the proxies read this file themselves",
+		in->name, first->ring_name, second->ring_name, (int)address.n, address.p);
+	scratch_fini(&address);
+	return false;
 }
 
 /* The pool as people write it, with its mode first. */
@@ -88,8 +109,8 @@ enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
 	yaml_emit(doc, 0, &in->text);
 	json_decref(doc);
 	if (!view_name_ok(in->name)) return CTL_REFUSED;
-	import_explain(in, from);
-	if (pool.failover == FAILOVER_POOL || import_is_faithful(in, &pool)) return CTL_OK;
+	if (store && !import_has_own_addresses(in, from)) return CTL_REFUSED;
+	if (import_is_faithful(in, &pool)) return CTL_OK;
 	ctl_say("pool '%s' cannot be written as a spec that means the same", pool.name);
 	return CTL_REFUSED;
 }

@@ -22,5 +22,7 @@ struct import {
 
 enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
 			  enum config_syntax syntax, const char *prefix);
+/* Tell the operator how the spec differs from the pool `p` of the file. */
+void import_explain(const struct import *in, const struct pool_spec *p);
 
 #endif

@@ -20,6 +20,7 @@
 #include "common/base/clock.h"
 #include "common/base/disk.h"
 #include "common/base/memory.h"
+#include "common/model/document/lookalike.h"
 #include "common/model/document/yaml.h"
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
@@ -105,9 +106,15 @@ static void check_addresses(const struct pool_view *now, const struct spec *want
 		bool known = false;
 		for (uint32_t k = 0; old != NULL && k < old->server_count && !known; k++)
 			known = strcmp(old->servers[k].endpoint.host, s->endpoint.host) == 0;
-		if (known || host_is_possible(s->endpoint.host)) continue;
+		const char *host = s->endpoint.host;
+		struct lookalike found;
+		const bool pasted = host[0] != '/' && lookalike_find(slice_of(host), &found);
+		if (known || (!pasted && host_is_possible(host))) continue;
 		snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
-		snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", s->endpoint.host);
+		if (pasted)
+			snprintf(at.why, sizeof(at.why),
+				 "the host '%.100s' holds %s: type it again", host, found.what);
+		else snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", host);
 		issues_add(issues, &at);
 	}
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/model/config.h"
+#include "common/model/document/yaml.h"
 #include "common/model/pool/ring_body.h"
 
 #define POOL_MARK "{pool}"
@@ -98,7 +99,9 @@ static void yaml_put(struct scratch *out, const char *text)
 static void yaml_text(struct scratch *out, const char *key, const char *text)
 {
 	scratch_printf(out, "  %s: ", key);
-	yaml_put(out, text);
+	/* A password or a hash tag may look like a number or like `no`; an address never does. */
+	if (strcmp(key, "listen") == 0) yaml_put(out, text);
+	else yaml_emit_key(text, YAML_BLOCK, out);
 	scratch_puts(out, SLICE("\n"));
 }
 
@@ -201,7 +204,7 @@ bool output_nutcracker(const struct pool_spec *p, const char *listen, struct scr
 {
 	size_t start = out->n;
 	if (!nutcracker_can(p, why, cap)) return false;
-	yaml_put(out, p->name);
+	yaml_emit_key(p->name, YAML_BLOCK, out);
 	scratch_puts(out, SLICE(":\n"));
 	bool good = nutcracker_listen(listen, out, why, cap);
 	nutcracker_options(p, out);

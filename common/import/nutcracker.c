@@ -6,7 +6,7 @@
  * (port 022121: nutcracker -t takes it, and fails at start). What nutcracker does silently (numbers
  * that wrap around at 32 bits, a mode that is no number, an empty host) draws a warning.
  * Also taken, though nutcracker refuses it: flow style, "---", IPv6 in brackets, `reuseport`, our
- * other distributions, a single server that is no list.
+ * other distributions, a single server that is no list, True and FALSE.
  */
 #include <stdlib.h>
 #include <sys/un.h>
@@ -16,8 +16,8 @@
 #include "common/import/load.h"
 #include "common/model/pool/topology_check.h"
 
-    /* One pool being read. */
-    struct nutcracker_pool {
+/* One pool being read. */
+struct nutcracker_pool {
 	struct pool_spec *pool;
 	struct listener_spec *listener;
 	struct listen_spec listen;   /* becomes the listener's only address */
@@ -83,9 +83,9 @@ static void nutcracker_number_value(struct nutcracker_pool *np, const struct set
 static void nutcracker_bool_value(struct nutcracker_pool *np, const struct setting *s, bool *field,
 				  const struct node *n)
 {
-	bool yes = strcmp(n->text, "true") == 0;
-	if (yes || strcmp(n->text, "false") == 0) *field = yes;
-	else
+	/* nutcracker takes them in quotes, too. */
+	const struct node plain = { .kind = node_kind_of_plain(n->text), .text = n->text };
+	if (!node_truth(&plain, field))
 		report_error(np->report, n, AT_VALUE, "'%s' must be true or false, not '%.40s'",
 			     s->alias, n->text);
 }
@@ -210,8 +210,9 @@ static void nutcracker_values(struct nutcracker_pool *np, const struct setting *
 	/* a list is the same key given several times: right for servers, and else if it has one */
 	if (n->kind == NODE_MAP || (!many && n->count != 1)) {
 		if (many) np->servers_refused = true;
-		report_error(np->report, n, AT_VALUE, "'%s' must be %s, not %s", s->alias,
-			     many ? "a list of host:port:weight" : "one value", node_kind_name(n));
+		report_error(np->report, n, AT_VALUE, "'%s' must be %s, not %s%s", s->alias,
+			     many ? "a list of host:port:weight" : "one value", node_kind_name(n),
+			     !many && n->count == 0 ? ": put it in quotes" : "");
 		return;
 	}
 	NODE_FOREACH (child, n) {

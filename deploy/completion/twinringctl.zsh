@@ -147,7 +147,7 @@ _twinringctl_command() {
 	('diff') kind=pool options=(
 	'--prefix=[put before the name of each pool and route of the file]:P:'
 	'-p+[put before the name of each pool and route of the file]:P:'
-	'--name=[of the route that mcrouter'\''s file becomes; default mcrouter]:NAME:'
+	'--name=[of the route that mcrouter'\''s file becomes (default mcrouter), or of libketama'\''s pool]:NAME:'
 	'--route-prefix=[mcrouter: region and cluster of keys without a prefix]:R/C:'
 	'-R+[mcrouter: region and cluster of keys without a prefix]:R/C:'
 	'--send-invalid-route-to-default[mcrouter: an unknown prefix counts as none]'
@@ -257,7 +257,7 @@ _twinringctl_command() {
 	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--prefix=[put before the name of each pool and route of the file]:P:'
 	'-p+[put before the name of each pool and route of the file]:P:'
-	'--name=[of the route that mcrouter'\''s file becomes; default mcrouter]:NAME:'
+	'--name=[of the route that mcrouter'\''s file becomes (default mcrouter), or of libketama'\''s pool]:NAME:'
 	'--route-prefix=[mcrouter: region and cluster of keys without a prefix]:R/C:'
 	'-R+[mcrouter: region and cluster of keys without a prefix]:R/C:'
 	'--send-invalid-route-to-default[mcrouter: an unknown prefix counts as none]'

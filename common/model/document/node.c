@@ -24,6 +24,16 @@ bool node_is_scalar(const struct node *n)
 	return n->kind <= NODE_STRING;
 }
 
+bool node_truth(const struct node *n, bool *truth_out)
+{
+	static const char *const words[] = { "False", "True", "FALSE", "TRUE" };
+	bool known = n->kind == NODE_BOOL;
+	for (size_t i = 0; n->kind == NODE_STRING && i < sizeof(words) / sizeof(words[0]); i++)
+		known |= strcmp(n->text, words[i]) == 0;
+	if (known) *truth_out = n->text[0] == 't' || n->text[0] == 'T';
+	return known;
+}
+
 static size_t node_digits(const char *s)
 {
 	return strspn(s, "0123456789");

@@ -73,6 +73,9 @@ bool node_key_is_among(const struct node *n, const char *words);
 /* "a list", "a string" ..., for messages. */
 const char *node_kind_name(const struct node *n);
 bool node_is_scalar(const struct node *n);
+/* Read true or false, also spelt True, TRUE, False or FALSE. False: the node is none of them. Those
+ * four spellings stay NODE_STRING, because they are also valid names. */
+bool node_truth(const struct node *n, bool *truth_out);
 
 /* From JSON; NULL when nested deeper than NODE_DEPTH_MAX. Text with NUL inside
  * becomes NODE_BAD and is reported in `r`. */

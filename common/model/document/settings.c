@@ -176,20 +176,54 @@ static bool setting_parse_number(const struct setting *s, const struct node *val
 	return errno == 0;
 }
 
+/* Advice for a size whose unit we do not take, such as 512Mi or "64 MB". */
+static void setting_size_hint(const char *text, char *out, size_t cap)
+{
+	const size_t digits = strspn(text, "0123456789");
+	const char unit = (char)tolower((unsigned char)text[digits + strspn(text + digits, " ")]);
+	const int n = snprintf(
+	    out, cap, ": a size is a whole number with the suffix k, m or g (powers of 1024)");
+	if (digits <= 12 && unit != '\0' && strchr("kmg", unit) != NULL)
+		snprintf(out + n, cap - (size_t)n, "; write %.*s%c", (int)digits, text, unit);
+}
+
+/* Why a value that begins like a number is none. Empty when there is nothing to add. */
+static void setting_number_hint(const struct setting *s, const struct node *value, char *out,
+				size_t cap)
+{
+	uint64_t bytes;
+	out[0] = '\0';
+	if (value->text == NULL || !isdigit((unsigned char)value->text[0])) return;
+	const char *rest = value->text + strspn(value->text, "0123456789");
+	if (setting_is_bytes(s)) {
+		if (!settings_parse_bytes(value->text, &bytes) && *rest != '\0')
+			setting_size_hint(value->text, out, cap);
+	} else if (*rest == '\0') {
+		if (value->kind == NODE_STRING) snprintf(out, cap, ": leave out the quotes");
+		else if (value->text[0] == '0' && value->text[1] != '\0')
+			snprintf(out, cap, ": leave out the leading zero");
+	} else if (s->unit != NULL && s->unit[0] != '\0') {
+		snprintf(out, cap, ": write only digits; the unit is %s", s->unit);
+	} else {
+		snprintf(out, cap, ": write only digits");
+	}
+}
+
 static void setting_read_number(const struct setting *s, void *field, const struct node *value,
 				struct report *r)
 {
 	uint64_t number;
-	char range[80];
+	char range[80], hint[120];
 	if (!setting_parse_number(s, value, &number) || number < (uint64_t)s->min ||
 	    number > (uint64_t)s->max) {
 		bool quoted = value->kind == NODE_STRING;
+		setting_number_hint(s, value, hint, sizeof(hint));
 		report_error(
-		    r, value, AT_VALUE, "'%s' must be a whole number %s, not %s%.40s%s", s->key,
+		    r, value, AT_VALUE, "'%s' must be a whole number %s, not %s%.40s%s%s", s->key,
 		    setting_range(s, range, sizeof(range)), quoted ? "the text '" : "",
 		    node_is_scalar(value) && value->kind != NODE_NULL ? value->text
 								      : node_kind_name(value),
-		    quoted ? "'" : "");
+		    quoted ? "'" : "", hint);
 		return;
 	}
 	if (s->type == SETTING_U16) *(uint16_t *)field = (uint16_t)number;
@@ -201,8 +235,13 @@ static void setting_read_number(const struct setting *s, void *field, const stru
 static void setting_read_bool(const struct setting *s, void *field, const struct node *value,
 			      struct report *r)
 {
-	if (!settings_expect(value, NODE_BOOL, s->key, r)) return;
-	*(bool *)field = strcmp(value->text, "true") == 0;
+	if (node_truth(value, field)) return;
+	if (value->kind != NODE_STRING) settings_expect(value, NODE_BOOL, s->key, r);
+	else
+		report_error(
+		    r, value, AT_VALUE, "'%s' must be true or false, not a string: '%.40s'%s",
+		    s->key, value->text,
+		    node_kind_of_plain(value->text) == NODE_BOOL ? "; leave out the quotes" : "");
 }
 
 static bool setting_has_control(const char *text)
@@ -218,6 +257,13 @@ static void setting_read_text(const struct setting *s, void *field, const struct
 	/* an unquoted 12345 or true in a file is the text that it looks like */
 	bool usable = value->kind == NODE_STRING ||
 		      (!value->from_json && value->kind != NODE_NULL && node_is_scalar(value));
+	if (!usable && value->kind == NODE_LIST && value->count == 1 && !value->from_json) {
+		report_error(r, value, AT_VALUE,
+			     "'%s' must be a string, not a list: YAML takes brackets for a list, "
+			     "so put the value in quotes",
+			     s->key);
+		return;
+	}
 	if (!usable) {
 		settings_expect(value, NODE_STRING, s->key, r);
 		return;

@@ -6,7 +6,9 @@
 #include <yaml.h>
 
 #include "common/base/memory.h"
+#include "common/model/document/lookalike.h"
 #include "common/model/document/node.h"
+#include "common/model/document/yaml_hint.h"
 
 /* The tree under construction. */
 struct yaml_build {
@@ -113,7 +115,11 @@ static void yaml_on_open(struct yaml_build *b, enum node_kind kind, const yaml_e
 		tag = e->data.sequence_start.tag;
 	}
 	if (yaml_wants_key(b)) {
-		yaml_error_at(b, e->start_mark, "a key must be plain text, not a list or mapping");
+		yaml_error_at(b, e->start_mark,
+			      kind == NODE_MAP
+				  ? "a key must be plain text, not a list or mapping"
+				  : "a key must be plain text, not a list or mapping; YAML takes "
+				    "an IPv6 address without quotes for such a key");
 		b->skip = 1;
 		return;
 	}
@@ -171,18 +177,28 @@ static void yaml_on_event(struct yaml_build *b, const yaml_event_t *e)
 	}
 }
 
-static void yaml_syntax_error(struct yaml_build *b)
+/* The reader knows only the offset of the byte. In UTF-8 that gives its line. */
+static void yaml_encoding_error(struct yaml_build *b, struct slice text, const char *problem)
+{
+	const size_t offset = b->parser.problem_offset;
+	const bool counts = b->parser.encoding == YAML_UTF8_ENCODING;
+	uint32_t line = 1, column = 1;
+	for (size_t i = 0; counts && i < offset && i < text.n; i++) {
+		line += text.p[i] == '\n';
+		column = text.p[i] == '\n' ? 1 : column + 1;
+	}
+	report_error_line(b->report, line, column,
+			  "%s (byte %zu of the file): the file must be plain text in UTF-8",
+			  problem, offset);
+}
+
+static void yaml_syntax_error(struct yaml_build *b, struct slice text)
 {
 	const yaml_parser_t *p = &b->parser;
 	const char *problem = p->problem != NULL ? p->problem : "the text cannot be read";
 	switch (p->error) {
 	case YAML_MEMORY_ERROR: abort();
-	case YAML_READER_ERROR:
-		/* the reader knows bytes only: the mark is where the parser had come to */
-		report_error_line(b->report, (uint32_t)p->mark.line + 1,
-				  (uint32_t)p->mark.column + 1, "%s (byte %zu of the file)",
-				  problem, p->problem_offset);
-		return;
+	case YAML_READER_ERROR: yaml_encoding_error(b, text, problem); return;
 	case YAML_NO_ERROR:
 	case YAML_SCANNER_ERROR:
 	case YAML_PARSER_ERROR:
@@ -190,9 +206,18 @@ static void yaml_syntax_error(struct yaml_build *b)
 	case YAML_WRITER_ERROR:
 	case YAML_EMITTER_ERROR: break;
 	}
-	report_error_line(b->report, (uint32_t)p->problem_mark.line + 1,
-			  (uint32_t)p->problem_mark.column + 1, "%s%s%s", problem,
-			  p->context != NULL ? " " : "", p->context != NULL ? p->context : "");
+	/* libyaml often notices a mistake only in the line after it. */
+	char hint[120];
+	const uint32_t line = (uint32_t)p->problem_mark.line + 1;
+	const bool hinted =
+	    yaml_hint(text, line, hint, sizeof(hint)) ||
+	    (line > 1 && yaml_hint(text, line - 1, hint, sizeof(hint))) ||
+	    (p->context != NULL &&
+	     yaml_hint(text, (uint32_t)p->context_mark.line + 1, hint, sizeof(hint)));
+	report_error_line(b->report, line, (uint32_t)p->problem_mark.column + 1, "%s%s%s%s%s",
+			  problem, p->context != NULL ? " " : "",
+			  p->context != NULL ? p->context : "", hinted ? ": " : "",
+			  hinted ? hint : "");
 }
 
 /* JSON allows some things that libyaml refuses: U+009B and its like without an escape, surrogate
@@ -215,7 +240,7 @@ static bool yaml_build_tree(struct yaml_build *b, struct slice text)
 		if (!yaml_parser_parse(&b->parser, &event)) {
 			if (text.n <= YAML_NODES_MAX && yaml_read_as_json(b, text))
 				return b->root != NULL;
-			yaml_syntax_error(b);
+			yaml_syntax_error(b, text);
 			return false;
 		}
 		bool end = event.type == YAML_STREAM_END_EVENT;
@@ -241,6 +266,7 @@ struct node *yaml_parse(const char *text, size_t n, struct report *r)
 	free(b.key);
 	if (whole && b.root == NULL) report_error(r, NULL, AT_VALUE, "the file is empty");
 	if (!whole) node_free(&b.root);
+	if (b.root != NULL) lookalike_warn(b.root, r);
 	return b.root;
 }
 
@@ -259,6 +285,14 @@ static bool emit_is_word(const char *text)
 	return false;
 }
 
+/* YAML 1.1 takes "2024-01-31 10:00:00" and "2024-01-31T10:00:00Z" for a time. */
+static bool emit_is_timestamp(const char *text)
+{
+	const size_t date = strspn(text, "0123456789-");
+	return date >= 8 && text[4] == '-' && text[date] != '\0' &&
+	       strchr("Tt ", text[date]) != NULL && isdigit((unsigned char)text[date + 1]);
+}
+
 /* Nobody may take it for a number, a date, a key or a comment. */
 static bool emit_is_plain(const char *text, size_t n)
 {
@@ -269,7 +303,8 @@ static bool emit_is_plain(const char *text, size_t n)
 	if (isdigit((unsigned char)text[0]) &&
 	    text[strspn(text, "0123456789abcdefABCDEFxXoO_.:-")] == '\0')
 		return false;
-	return !emit_is_word(text) && node_kind_of_plain(text) == NODE_STRING;
+	return !emit_is_word(text) && !emit_is_timestamp(text) &&
+	       node_kind_of_plain(text) == NODE_STRING;
 }
 
 /* --- in quotes ----------------------------------------------------------------------------- */

@@ -521,13 +521,17 @@ static const struct setting_ops databases_ops = { .set = databases_set,
 
 static bool meta_commands_set(void *field, const struct node *value, char *why, size_t cap)
 {
-	static const char *const words[] = {
-		[META_REFUSED] = "false", [META_ALLOWED] = "true", [META_AUTO] = "auto"
-	};
-	bool text = value->kind == NODE_STRING || value->kind == NODE_BOOL;
-	for (unsigned i = 0; text && i < sizeof(words) / sizeof(words[0]); i++) {
-		if (strcmp(value->text, words[i]) != 0) continue;
-		*(enum meta_commands *)field = (enum meta_commands)i;
+	if (value->kind == NODE_STRING && strcmp(value->text, "auto") == 0) {
+		*(enum meta_commands *)field = META_AUTO;
+		return true;
+	}
+	/* Also in quotes: `pool set` writes the value as text. */
+	bool allowed;
+	const struct node plain = { .kind =
+					value->text ? node_kind_of_plain(value->text) : NODE_NULL,
+				    .text = value->text };
+	if (node_truth(&plain, &allowed)) {
+		*(enum meta_commands *)field = allowed ? META_ALLOWED : META_REFUSED;
 		return true;
 	}
 	snprintf(why, cap, "must be true, false or auto");

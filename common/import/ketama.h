@@ -1,0 +1,24 @@
+/* ketama.h - libketama's list of servers, as one pool.
+ *
+ * Each line has "host:port", blanks and a weight; '#' begins a comment. The list is no YAML and
+ * names no listener, so it is no `struct importer`: only twinringctl reads it.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the caller frees the configuration with config_free(), and the issues with
+ *            config_issues_fini().
+ * Errors:    every problem is reported, with its line.
+ */
+#ifndef TWINRING_COMMON_IMPORT_KETAMA_H
+#define TWINRING_COMMON_IMPORT_KETAMA_H
+
+#include "common/model/config.h"
+
+/* True if some line is a server with a weight, and no line begins a mapping of YAML or JSON. */
+bool ketama_list_is(struct slice text);
+
+/* Make a configuration without listeners. Its one pool is called `pool_name` and places keys as
+ * libketama does. Messages call the text `label`. *config_out is NULL after an error. */
+enum err ketama_list_parse(struct slice text, const char *label, const char *pool_name,
+			   struct config **config_out, struct config_issues *issues_out);
+
+#endif

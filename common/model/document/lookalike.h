@@ -1,0 +1,26 @@
+/* lookalike.h - find characters that are invisible, or that look like ASCII but are not.
+ *
+ * Web pages and word processors put them into text that people copy. In the name of a server such a
+ * character changes the ring. Readers only warn of them, because releases have stored such names.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: texts in results are static.
+ * Errors:    none.
+ */
+#ifndef TWINRING_COMMON_MODEL_DOCUMENT_LOOKALIKE_H
+#define TWINRING_COMMON_MODEL_DOCUMENT_LOOKALIKE_H
+
+#include "common/model/document/report.h"
+
+struct lookalike {
+	uint32_t code;	  /* the Unicode code point */
+	const char *what; /* such as "a no-break space" */
+};
+
+/* Find the first such character. False: `text` has none. `text` need not be valid UTF-8. */
+bool lookalike_find(struct slice text, struct lookalike *out);
+
+/* Warn of each key and each value in `doc` that has one. A warning never shows a password. */
+void lookalike_warn(const struct node *doc, struct report *r);
+
+#endif

@@ -1,0 +1,21 @@
+/* yaml_hint.h - name the likely cause of a YAML syntax error.
+ *
+ * libyaml says what its scanner expected. People need to hear what they typed wrong.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: arguments are borrowed.
+ * Errors:    none.
+ */
+#ifndef TWINRING_COMMON_MODEL_DOCUMENT_YAML_HINT_H
+#define TWINRING_COMMON_MODEL_DOCUMENT_YAML_HINT_H
+
+#include <stdint.h>
+
+#include "common/base/list.h"
+
+/* Look at line `line` (from 1) of `text` for a tab, a lookalike character, an IPv6 address without
+ * quotes, or a missing space. True: `out` has the advice. It never quotes the line, which may hold
+ * a password. */
+bool yaml_hint(struct slice text, uint32_t line, char *out, size_t cap);
+
+#endif
