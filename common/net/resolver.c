@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/crash.h"
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -331,6 +332,7 @@ static void resolver_pool_unref(struct resolver_pool *p)
 static void *resolver_pool_main(void *arg)
 {
 	struct resolver_pool *p = arg;
+	crash_prepare_thread();
 	struct resolver_job *job;
 	pthread_mutex_lock(&p->lock);
 	while (!p->stop) {

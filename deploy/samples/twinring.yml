@@ -3,7 +3,7 @@
 # JSON is accepted as well. Sizes may end in k, m or g.
 
 proxy:
-  # threads: 0                        # workers; 0: one per core
+  # threads: 0                        # workers; 0: one per usable core
   control: /run/twinring/proxy.sock   # for the agent and for operators
   # control_group: twinring           # members of this group may use the socket, too
   # saved_topology: /run/twinring/proxy.sock.topology   # the agent's last topology, for the next start

@@ -124,7 +124,7 @@ char *option_route_prefix(const char *text)
 	const char *slash = strchr(region, '/');
 	if (!slash || slash == region || strlen(text) > PREFIX_MAX_BYTES) return NULL;
 	const char *end = strchrnul(slash + 1, '/');
-	if (end == slash + 1 || strlen(end) > 1 || strchr(text, ' ')) return NULL;
+	if (end == slash + 1 || strlen(end) > 1 || strpbrk(text, " *")) return NULL;
 	return option_name(text);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 
+#include "common/base/crash.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/net/tls.h"
@@ -273,6 +274,7 @@ void worker_close(struct worker *w)
 static void *worker_main(void *arg)
 {
 	struct worker *w = arg;
+	crash_prepare_thread();
 	char name[24]; /* for `top -H` and the like */
 	snprintf(name, sizeof(name), "worker-%u", w->core.index);
 	prctl(PR_SET_NAME, name);

@@ -117,7 +117,7 @@ def test_wrong_values_are_logged_and_the_default_stays(site):
     assert (site.option("disable_tko_tracking"), site.option("asynclog_disable")) == ("1", "0")
 
 
-@pytest.mark.parametrize("value", ["", "0", "1", "2147483647", "x y", "a\tb", "x" * 5000],
+@pytest.mark.parametrize("value", ["", "0", "1", "2147483647", "x y", "a\tb", "/*/*/", "x" * 5000],
                          ids=lambda v: v[:10])
 def test_no_value_is_blamed_on_the_file(site, value):
     usage = subprocess.check_output([site.argv[0], "--help"], text=True, timeout=30)
