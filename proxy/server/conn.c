@@ -734,6 +734,7 @@ conn_on_error_reply(struct conn *c, const struct request *req, struct slice erro
 		return;
 	/* The next connection may reach the new primary, where our number is another client's. */
 	c->server_id = 0;
+	d->address_skip = 1; /* another address of the name may be the primary */
 	dest_doubt_address(d);
 	conn_retire(c, CONN_OWED_US);
 }

@@ -3,7 +3,9 @@
 The proxy's periodic lookup is 30 s away in all these tests, so it helps none of them."""
 
 import os
+import re
 import socket
+import subprocess
 import time
 
 import pytest
@@ -13,6 +15,7 @@ from harness import mounts
 from harness.agent import spec
 from harness.dns import Dns
 from harness.env import wait_for
+from harness.operated import CTL
 from harness.proxy import Proxy, pool
 from harness.servers import Memcached, Redis
 
@@ -122,6 +125,15 @@ def test_readonly_leads_to_the_new_primary(world, dns, write):
     assert holds(two, "k") and "server a is a read-only replica" in proxy.log()
 
 
+def test_readonly_leads_to_the_other_address_of_the_name(world, dns):
+    one, two = start(world, ONE, TWO)
+    dns.names = {"a.test": [ONE, TWO]}
+    with proxy_of(world, dns, one.port, threads=1).raw() as c, one.raw() as old:
+        assert c.resp("SET", "first", "v") == old.resp("REPLICAOF", ONE, 0) == OK
+        assert c.resp("SET", "k", "v").startswith(b"-READONLY ")
+        assert c.resp("SET", "k", "v") == OK and holds(two, "k")
+
+
 def test_a_name_that_is_gone_is_not_served_until_it_is_back(world, dns):
     [one] = start(world, ONE)
     dns.names = {"a.test": [ONE]}
@@ -225,6 +237,10 @@ def test_keys_move_between_servers_whose_first_address_is_dead(world, dns, plane
     proxy = behind(dns, plane.proxy_unstarted(agent))
     plane.wait_status("ok")
     assert all(ask(proxy, "SET", key, "v") == OK for key in KEYS)
+    expand = [CTL, "--source", plane.source, "expand", "p", f"b.test:{two.port}", "b", "--dry-run"]
+    said = subprocess.run([*dns.run, *expand], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, check=True).stdout
+    assert re.search(r"about \d+ keys", said), "twinringctl has counted the keys: " + said
     plane.set_spec({**storage, "servers": named(two.port, "a", "b")})
     wait_for(lambda: proxy.ring() == {"a", "b"}, 30, "the new ring")
     plane.wait_status("ok", seconds=30)
@@ -247,3 +263,31 @@ def test_the_agent_ejects_a_name_that_is_gone_and_finds_it_at_its_new_address(wo
     one.restart()
     dns.names["a.test"] = [one.host]
     wait_for(lambda: not plane.ejected(), 15, "the return")
+
+
+@needs_agent
+def test_the_mover_follows_a_swap_of_addresses_in_the_middle_of_a_ring_change(world, dns, plane):
+    one, two = start(world, ONE, TWO)
+    dns.names = {"a.test": [ONE], "b.test": [TWO]}
+    storage = spec("redis", [], mode="storage", transition="two_ring", moving={"keys_per_s": 20})
+    plane.set_spec({**storage, "servers": named(one.port, "a")})
+    proxy = behind(dns, plane.proxy_unstarted(plane.agent(run=dns.run)))
+    plane.wait_status("ok")
+    keys = [f"{i * 7919}:order" for i in range(60)]
+    assert all(ask(proxy, "SET", key, "v") == OK for key in keys)
+    plane.set_spec({**storage, "servers": named(one.port, "a", "b")})
+    wait_for(lambda: any(holds(two, key) for key in keys), 30, "the first key to move")
+    # The processes keep their data, as when a network gives two machines each other's address.
+    with one.raw() as a, two.raw() as b:
+        assert a.resp("CONFIG", "SET", "bind", THREE) == OK
+        assert b.resp("CONFIG", "SET", "bind", "127.0.0.20") == OK
+        dns.names = {"a.test": [TWO], "b.test": [ONE]}
+        assert a.resp("CONFIG", "SET", "bind", TWO) == b.resp("CONFIG", "SET", "bind", ONE) == OK
+        one.host, two.host = TWO, ONE
+        assert all(c.resp("CLIENT", "KILL", "TYPE", "normal").startswith(b":") for c in (a, b))
+    wait_for(lambda: proxy.ring() == {"a", "b"}, 30, "the new ring")
+    plane.wait_status("ok", seconds=30)
+    with proxy.control() as c:
+        owners = {key: c.call("route.trace", pool="p", key=key)["server"] for key in keys}
+    for key, owner in owners.items():
+        assert (holds(one, key), holds(two, key)) == (owner == "a", owner == "b"), key

@@ -40,7 +40,7 @@ def twemproxy(world, server, is_redis):
     port, path = free_port(), world.dir / "leaf.yml"
     path.write_text(f"leaf:\n  listen: 127.0.0.1:{port}\n  redis: {str(is_redis).lower()}\n"
                     f"  servers:\n   - {server.text}:1\n")
-    world.nutcracker(path, [("127.0.0.1", port)])
+    world.leaf = world.nutcracker(path, [("127.0.0.1", port)])
     return f"127.0.0.1:{port}"
 
 
@@ -168,3 +168,15 @@ def test_the_agent_changes_the_ring_of_servers_without_the_pools_password(world,
         wait_for(lambda: proxy.ring() == {"s0", "s1"}, 30, "the new ring")
         plane.wait_status("ok", seconds=30)
         assert all(c.resp("GET", k) == b"$1\r\nv\r\n" for k in keys)
+
+
+@needs_agent
+def test_an_agent_finds_a_twemproxy_well(world, plane):
+    leaf = twemproxy(world, world.redis(1)[0], True)
+    plane.set_spec(spec("redis", [leaf], auth=PASSWORD))
+    agent = plane.agent(nanny=True)
+    with plane.proxy(agent).raw() as c:
+        plane.wait_status("ok")
+        assert c.resp("AUTH", "pw") == c.resp("SET", "k", "v") == OK
+        wait_for(lambda: world.leaf.stats()["total_connections"] > 15, 10, "some probes")
+    assert "is bad" not in agent.log() and not plane.ejected()

@@ -527,6 +527,24 @@ START_TEST(http_endless_page)
 }
 END_TEST
 
+START_TEST(all_addresses_are_tried)
+{
+	struct address_list addresses = { .count = 2 };
+	struct probe_target t =
+	    _i ? target(PROBE_HTTP, fake.port) : target(PROBE_MEMCACHED, memcached.port);
+	t.endpoint.host = "both.test";
+	t.addresses = &addresses;
+	ck_assert(net_addr_numeric("127.0.0.2", t.endpoint.port, &addresses.items[0]));
+	ck_assert(net_addr_numeric("127.0.0.1", t.endpoint.port, &addresses.items[1]));
+	fake.replies[0] = HTTP("200 OK", "Content-Length: 0\r\n\r\n");
+	ck_assert_int_eq(ask(&t), PROBE_GOOD);
+	if (t.kind == PROBE_MEMCACHED)
+		ck_assert(net_addr_equal(&answer.r.addr, &addresses.items[1]));
+	addresses.count = 1;
+	ck_assert_int_eq(ask(&t), PROBE_ILL);
+}
+END_TEST
+
 START_TEST(http_elsewhere)
 {
 	struct probe_target t = target(PROBE_HTTP, free_port());
@@ -684,6 +702,7 @@ int main(void)
 	tcase_add_loop_test(t, http_answers, 0, sizeof(pages) / sizeof(pages[0]));
 	tcase_add_test(t, http_endless_page);
 	tcase_add_test(t, http_elsewhere);
+	tcase_add_loop_test(t, all_addresses_are_tried, 0, 2);
 	tcase_add_test(t, script_arguments_and_reasons);
 	tcase_add_test(t, script_is_killed_with_its_children);
 	tcase_add_test(t, script_is_not_there);
