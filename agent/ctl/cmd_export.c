@@ -13,7 +13,7 @@
 #include "common/base/memory.h"
 #include "common/model/document/yaml.h"
 #include "common/model/pool/pool_text.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/routes/topology_routes.h"
 
 #define EXPORT_SPOOL "/var/lib/twinring-proxy/deletes"
 

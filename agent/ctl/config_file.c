@@ -9,6 +9,7 @@
 #include "common/base/memory.h"
 #include "common/import/ketama.h"
 #include "common/import/load.h"
+#include "common/import/mcrouter/macros.h"
 #include "common/import/mcrouter/reader.h"
 #include "common/model/config.h"
 #include "common/model/document/node.h"

@@ -4,7 +4,7 @@
 
 #include "agent/view/out.h"
 #include "common/base/memory.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/routes/route_types.h"
 
 /* A walk through one route, as it is written. It does not enter the routes that this one names. */
 struct name_walk {

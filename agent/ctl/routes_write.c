@@ -9,7 +9,7 @@
 #include "agent/view/out.h"
 #include "common/base/memory.h"
 #include "common/model/document/yaml.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/routes/topology_routes.h"
 
 /* The pools of the tree and those that are `coming`. Their texts are borrowed; the caller frees
  * the array. */

@@ -12,7 +12,7 @@
 #include "common/model/document/yaml.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/ring_body.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/routes/topology_routes.h"
 #include "common/model/tree_topology.h"
 
 /* --- reading the tree ---------------------------------------------------------------------- */

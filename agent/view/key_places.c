@@ -12,50 +12,16 @@ struct walk {
 
 static void follow(struct walk w, const struct route_spec *s, struct slice key);
 
-static const struct pool_spec *first_pool(const struct topology *t, const struct route_spec *s)
-{
-	const struct pool_spec *p = NULL;
-	if (s->type == ROUTE_POOL) return s->text ? topology_pool(t, slice_of(s->text)) : NULL;
-	for (uint32_t i = 0; i < s->count && !p; i++) p = first_pool(t, s->children[i].route);
-	return p;
-}
-
 /* Above Redis a route hashes the part of a key that its first pool hashes. */
 static struct slice hashed_part(struct walk w, const struct route_spec *s, struct slice key)
 {
-	const struct pool_spec *p = first_pool(w.request->topology, s);
+	const struct pool_spec *p = route_spec_first_pool(w.request->topology, s);
 	return p ? hash_cut_apply(key, &p->cut) : key;
 }
 
 static void follow_child(struct walk w, const struct route_spec *s, uint32_t i, struct slice key)
 {
 	follow(w, i < s->count ? s->children[i].route : NULL, key);
-}
-
-/* The child for `word`, else the one for all other cases, else s->count. */
-static uint32_t child_for(const struct route_spec *s, struct slice word)
-{
-	uint32_t other = s->count;
-	for (uint32_t i = 0; i < s->count; i++) {
-		if (!s->children[i].when) other = i;
-		else if (slice_eq(slice_of(s->children[i].when), word)) return i;
-	}
-	return other;
-}
-
-static uint32_t child_by_prefix(const struct route_spec *s, struct slice key)
-{
-	uint32_t best = s->count;
-	size_t longest = 0;
-	for (uint32_t i = 0; i < s->count; i++) {
-		const struct slice prefix =
-		    slice_of(s->children[i].when ? s->children[i].when : "");
-		if (!slice_begins(key, prefix) || (best < s->count && prefix.n <= longest))
-			continue;
-		best = i;
-		longest = prefix.n;
-	}
-	return best;
 }
 
 static uint32_t child_by_group(const struct route_spec *s, enum op_group group)
@@ -65,21 +31,14 @@ static uint32_t child_by_group(const struct route_spec *s, enum op_group group)
 					     [OP_DELETE_LIKE] = "delete_like",
 					     [OP_ARITHMETIC_LIKE] = "arithmetic_like",
 					     [OP_NO_GROUP] = "" };
-	return child_for(s, slice_of(words[group]));
+	return route_child_by_word(s, words[group]);
 }
 
 /* The same host gets the same child as long as the number of children and the salt stay. */
 static uint32_t child_by_lot(const struct route_spec *s, uint32_t lot)
 {
-	return s->count ? hash_spooky32(slice_of(s->text ? s->text : ""), lot) % s->count : 0;
-}
-
-static uint32_t child_by_time(struct walk w, const struct route_spec *s, struct slice key)
-{
-	const uint64_t start = s->numbers[MIGRATE_START_S],
-		       interval = s->numbers[MIGRATE_INTERVAL_S];
-	const uint32_t hash = hash_spooky32(hashed_part(w, s, key), 0);
-	return w.request->time_s >= start + interval + hash % interval;
+	const char *salt = route_option_text(s, "salt");
+	return s->count ? hash_spooky32(slice_of(salt ? salt : ""), lot) % s->count : 0;
 }
 
 static void follow_renamed(struct walk w, const struct route_spec *s, struct slice key)
@@ -107,7 +66,7 @@ static void follow_all(struct walk w, const struct route_spec *s, struct slice k
 static void arrive(struct walk w, const struct route_spec *s, struct slice key)
 {
 	struct key_places *out = w.out;
-	const struct pool_spec *pool = first_pool(w.request->topology, s);
+	const struct pool_spec *pool = route_spec_first_pool(w.request->topology, s);
 	out->fails |= !pool;
 	if (!pool) return;
 	out->items = xreallocarray(out->items, out->count + 1, sizeof(*out->items));
@@ -119,49 +78,34 @@ static void follow(struct walk w, const struct route_spec *s, struct slice key)
 	const struct sample_request *r = w.request;
 	const bool reads = r->group == OP_GET_LIKE;
 	uint32_t child = 0;
-	switch (s ? s->type : ROUTE_ERROR) {
-	case ROUTE_POOL: arrive(w, s, key); return;
-	case ROUTE_REGION: /* these six are for memcached only */
-	case ROUTE_ALL_ASYNC:
-	case ROUTE_KEEP_PREFIX:
-	case ROUTE_KEY_SPLIT:
-	case ROUTE_BIG_VALUE:
-	case ROUTE_BY_SIZE:
-	case ROUTE_ERROR: w.out->fails = true; return;
-	case ROUTE_NULL:
-	case ROUTE_DEV_NULL:
-	case ROUTE_TYPE_MAX: return;
-	case ROUTE_KEY: follow_renamed(w, s, key); return;
-	case ROUTE_MISS_FAILOVER:
-	case ROUTE_WARM_UP:
-	case ROUTE_LEVELS: follow_in_turn(w, s, key); return;
-	case ROUTE_ALL_SYNC:
-	case ROUTE_ALL_FASTEST:
-	case ROUTE_ALL_MAJORITY: follow_all(w, s, key); return;
-	case ROUTE_ALL_INITIAL:
+	const struct route_rule *rule = s ? &route_rules[s->type] : NULL;
+	if (!rule || rule->memcached_only) {
+		w.out->fails = true;
+		return;
+	}
+	switch (rule->spread) {
+	case SPREAD_POOL: arrive(w, s, key); return;
+	case SPREAD_ERROR: w.out->fails = true; return;
+	case SPREAD_NOWHERE: return;
+	case SPREAD_RENAMED: follow_renamed(w, s, key); return;
+	case SPREAD_AFTER_MISS: follow_in_turn(w, s, key); return;
+	case SPREAD_ALL: follow_all(w, s, key); return;
+	case SPREAD_WRITES_TO_ALL:
 		if (reads) break;
 		follow_all(w, s, key);
 		return;
-	case ROUTE_HASH:
-		child = route_hash_choose(&s->hash, hashed_part(w, s, key), s->text);
+	case SPREAD_BY_HASH:
+		child = route_hash_choose(&s->options.hash.function, hashed_part(w, s, key),
+					  s->options.hash.salt);
 		break;
-	case ROUTE_RANDOM:
-	case ROUTE_HOST_ID:
-	case ROUTE_LATEST: child = child_by_lot(s, r->lot); break;
-	case ROUTE_PREFIX: child = child_by_prefix(s, key); break;
-	case ROUTE_OPERATION: child = child_for(s, slice_of(r->operation)); break;
-	case ROUTE_GROUP: child = child_by_group(s, r->group); break;
-	case ROUTE_MIGRATE: child = child_by_time(w, s, key); break;
-	case ROUTE_SPOOL:
-	case ROUTE_FAILOVER:
-	case ROUTE_FAILOVER_EXPTIME:
-	case ROUTE_EXPTIME:
-	case ROUTE_SHADOW:
-	case ROUTE_RATE_LIMIT:
-	case ROUTE_TURNS:
-	case ROUTE_SLOW_START:
-	case ROUTE_LATENCY:
-	case ROUTE_LOGGING: break;
+	case SPREAD_BY_LOT: child = child_by_lot(s, r->lot); break;
+	case SPREAD_BY_PREFIX: child = route_child_by_prefix(s, key); break;
+	case SPREAD_BY_OPERATION: child = route_child_by_word(s, r->operation); break;
+	case SPREAD_BY_GROUP: child = child_by_group(s, r->group); break;
+	case SPREAD_BY_TIME:
+		child = route_has_migrated(s, hashed_part(w, s, key), r->time_s);
+		break;
+	case SPREAD_FIRST_CHILD: break;
 	}
 	follow_child(w, s, child, key);
 }

@@ -1,7 +1,7 @@
 /* key_places.h - to which Redis pools does a route send a key, and under which name?
  *
- * This follows proxy/routes/tree.c for the case that all servers are up. Copies that no client
- * reads, such as those of a ShadowRoute, are left out.
+ * This follows each type's `spread` (route_types.h) for the case that all servers are up. Copies
+ * that no client reads, such as those of a ShadowRoute, are left out.
  *
  * Threads:   any; the functions are pure.
  * Ownership: places borrow the pools of the topology, and own their key names.
@@ -11,7 +11,7 @@
 #define TWINRING_AGENT_VIEW_KEY_PLACES_H
 
 #include "common/base/scratch.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/routes/topology_routes.h"
 #include "common/proto/codec.h"
 
 struct sample_request {

@@ -145,18 +145,18 @@ static void note_cut(struct comparison *c, const struct hash_cut *cut)
 static void note_route(struct comparison *c, const struct topology *t, const struct route_spec *s)
 {
 	if (!s) return;
-	const struct pool_spec *pool =
-	    s->type == ROUTE_POOL && s->text ? topology_pool(t, slice_of(s->text)) : NULL;
+	const enum route_spread spread = route_rules[s->type].spread;
+	const struct pool_spec *pool = spread == SPREAD_POOL ? route_spec_first_pool(t, s) : NULL;
 	if (pool) note_cut(c, &pool->cut);
-	c->migrates |= s->type == ROUTE_MIGRATE;
-	if (s->type == ROUTE_KEY) {
-		note(c->stems, s->text);
-		note(c->replaced, s->replaced);
+	c->migrates |= spread == SPREAD_BY_TIME;
+	if (spread == SPREAD_RENAMED) {
+		note(c->stems, s->options.key.prefix);
+		note(c->replaced, s->options.key.replaced);
 	}
 	for (uint32_t i = 0; i < s->count; i++) {
 		const char *when = s->children[i].when;
-		if (s->type == ROUTE_OPERATION) note(c->words, when);
-		if (s->type == ROUTE_PREFIX) note(c->stems, when);
+		if (spread == SPREAD_BY_OPERATION) note(c->words, when);
+		if (spread == SPREAD_BY_PREFIX) note(c->stems, when);
 		note_route(c, t, s->children[i].route);
 	}
 }
@@ -248,9 +248,10 @@ static bool try_families(struct comparison *c, struct reach_loss *out)
 
 static bool leads_to_store(const struct comparison *c, const struct route_spec *s)
 {
-	const struct pool_spec *p = s->type == ROUTE_POOL && s->text
-					? topology_pool(c->from.topology, slice_of(s->text))
-					: NULL;
+	const struct pool_spec *p =
+	    s->type == ROUTE_POOL && s->options.pool.name
+		? topology_pool(c->from.topology, slice_of(s->options.pool.name))
+		: NULL;
 	bool found = p && c->stores[pool_index(c, p)];
 	for (uint32_t i = 0; i < s->count && !found; i++)
 		found = leads_to_store(c, s->children[i].route);
@@ -260,7 +261,8 @@ static bool leads_to_store(const struct comparison *c, const struct route_spec *
 static bool is_same_pool(struct way_in from, struct way_in to)
 {
 	return from.route->type == ROUTE_POOL && to.route && to.route->type == ROUTE_POOL &&
-	       to.route->text && strcmp(from.route->text, to.route->text) == 0 &&
+	       to.route->options.pool.name &&
+	       strcmp(from.route->options.pool.name, to.route->options.pool.name) == 0 &&
 	       strcmp(from.prefix, to.prefix) == 0;
 }
 
@@ -303,7 +305,7 @@ static const struct database_spec *find_database(const struct pool_spec *p, uint
 static struct way_in select_database(struct way_in s, const struct database_spec *d,
 				     struct route_spec *room)
 {
-	*room = (struct route_spec){ .type = ROUTE_POOL, .text = d ? d->pool : NULL };
+	*room = (struct route_spec){ .type = ROUTE_POOL, .options.pool.name = d ? d->pool : NULL };
 	if (!d) s.route = NULL;
 	else if (d->pool) s.route = room;
 	else s.prefix = d->prefix;
@@ -328,7 +330,7 @@ static void compare_databases(const char *entry, struct way_in from, const struc
 static void compare_pool(const struct topology *from, const bool *stores, const struct topology *to,
 			 const struct pool_spec *was, struct reach *out)
 {
-	const struct route_spec route = { .type = ROUTE_POOL, .text = was->name };
+	const struct route_spec route = { .type = ROUTE_POOL, .options.pool.name = was->name };
 	char *entry = xasprintf("pool %s", was->name);
 	compare_databases(entry, (struct way_in){ from, &route, "" }, was, stores,
 			  (struct way_in){ to, &route, "" }, topology_pool(to, slice_of(was->name)),

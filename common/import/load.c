@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/import/importer.h"
+#include "common/import/mcrouter/macros.h"
 #include "common/import/mcrouter/reader.h"
 #include "common/model/document/yaml.h"
 

@@ -6,7 +6,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/topology_check.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/routes/topology_routes.h"
 
 #define DEFAULT_ROUTE "default" /* the name of the top-level `route` */
 

@@ -2,7 +2,7 @@
 
 #include "common/model/config.h"
 #include "common/model/pool/spec.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/routes/route_manual.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 

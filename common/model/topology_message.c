@@ -4,7 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/model/pool/topology_check.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/routes/topology_routes.h"
 
 /* --- transitions --------------------------------------------------------------------------- */
 

@@ -88,10 +88,11 @@ def cells(row):
 
 
 def option(row):
-    name, values, default, nutcracker, meaning = cells(row)
+    name, values, *more, meaning = cells(row)
+    default, nutcracker = more or ("", "")  # the options of routes have neither column
     yield ".TP"
     yield styled(name)
-    yield styled(meaning + ".")
+    yield styled(meaning.rstrip(".") + ".")
     yield ".br"
     facts = "Takes: " + values + "."
     if default not in ("", "none"):
@@ -102,13 +103,21 @@ def option(row):
 
 
 def body(lines):
+    in_example = False
     for line in lines:
-        if line.startswith("## "):
+        if line.startswith("```"):
+            in_example = not in_example
+            yield ".PP\n.nf\n.RS" if in_example else ".RE\n.fi"
+        elif in_example:
+            yield plain(line)
+        elif line.startswith("- "):
+            yield ".IP \\(bu 2\n" + styled(line[2:])
+        elif line.startswith("## "):
             yield ".SH " + plain(line[3:]).upper().replace("\\E", "\\e")
         elif line.startswith("| `"):
             yield from option(line)
         elif line and not line.startswith(("#", "|")):
-            yield styled(line)
+            yield ".PP\n" + styled(line)
 
 
 def main():
@@ -116,8 +125,12 @@ def main():
     for page in PAGES:
         with open(os.path.join(HERE, "../doc/reference", page), encoding="utf-8") as f:
             lines = f.read().splitlines()
-        sections += lines[next(i for i, line in enumerate(lines) if line.startswith("## ")):]
-    print(HEAD + "\n".join(body(sections)) + "\n" + TAIL, end="")
+        first = next(i for i, line in enumerate(lines) if line.startswith("## "))
+        if page == "route-types.md":
+            sections += ["## routes"] + [line for line in lines[:first] if "](" not in line]
+        sections += lines[first:]
+    text = re.sub(r"^(\.SH .*\n)\.PP\n", r"\1", "\n".join(body(sections)), flags=re.M)
+    print(HEAD + text + "\n" + TAIL, end="")
 
 
 if __name__ == "__main__":

@@ -50,7 +50,8 @@ struct route {
 	const struct route_ops *type;
 	const struct server_pool *pool; /* whose codec and limits apply; never NULL */
 	uint32_t leaf;			/* destination number of a server handle    */
-	bool per_key; /* a request that can be split goes to it key by key          */
+	bool per_key;	/* a request that can be split goes to it key by key          */
+	bool is_handle; /* it is a struct tree_route: routes/handle.h */
 };
 
 static inline void route_send(const struct route *r, struct request *req)

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/import/mcrouter/macros.h"
 #include "common/import/mcrouter/reader.h"
 
 static const char *file_name(const char *path)

@@ -10,6 +10,8 @@
 #include "common/base/host_limits.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/import/mcrouter/listeners.h"
+#include "common/import/mcrouter/macros.h"
 #include "common/net/net.h"
 #include "common/ring/hash.h"
 #include "proxy/process/flavor.h"

@@ -7,6 +7,7 @@
 #include "proxy/redis/watch.h"
 #include "proxy/redis/watched_exec.h"
 #include "proxy/routes/moving/dual.h"
+#include "proxy/routes/moving/dual_redis.h"
 #include "proxy/routes/multi.h"
 #include "proxy/session/replies.h"
 #include "proxy/stats/scripts.h"

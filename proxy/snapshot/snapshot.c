@@ -8,14 +8,17 @@
 #include "common/model/pool/topology.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/topology_check.h"
+#include "common/model/routes/topology_routes.h"
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/routes/admin.h"
+#include "proxy/routes/tree_trace.h"
+#include "proxy/routes/types/build.h"
 #include "proxy/server/destination.h"
 #include "proxy/server/host_name.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/labelled.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/pool.h"
-#include "proxy/routes/tree.h"
 
 #include "common/base/memory.h"
 #include "common/net/tls.h"
@@ -196,8 +199,9 @@ static const struct route *snapshot_enter_route(struct snapshot *s, const struct
 	const bool needs_no_pool = s->dialect.allows_route_without_pool && t->pool_count > 0;
 	if (spec && spec->type != ROUTE_POOL && (needs_no_pool || route_first_pool(t, name)))
 		return *tree_out = route_tree_new(spec, snapshot_find_pool, s, &s->pools[0]);
-	const struct route *root =
-	    spec && spec->type == ROUTE_POOL ? snapshot_pool_route(s, spec->text) : NULL;
+	const struct route *root = spec && spec->type == ROUTE_POOL
+				       ? snapshot_pool_route(s, spec->options.pool.name)
+				       : NULL;
 	route_spec_free(&spec);
 	return root;
 }

@@ -22,7 +22,7 @@
 #include "proxy/routes/moving/flow.h"
 #include "proxy/routes/moving/imports.h"
 #include "proxy/routes/multi.h"
-#include "proxy/routes/tree.h"
+#include "proxy/routes/types/latency.h"
 #include "proxy/server/conn.h"
 #include "proxy/session/client_state.h"
 #include "proxy/session/holds.h"
@@ -262,7 +262,7 @@ void worker_close(struct worker *w)
 	/* Requests that nobody awaits any more keep views, and views keep destinations. */
 	worker_end_turn(w);
 	pubsub_close(w);
-	route_trees_close(&w->core);
+	latency_close(&w->core);
 	flows_close(&w->core);
 	conns_close(&w->core);
 	if (w->core.view) view_unref(w->core.view);

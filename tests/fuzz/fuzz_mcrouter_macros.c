@@ -2,6 +2,7 @@
  * within the budget. */
 #include <stdlib.h>
 
+#include "common/import/mcrouter/macros.h"
 #include "common/import/mcrouter/reader.h"
 #include "tests/fuzz/config_checks.h"
 

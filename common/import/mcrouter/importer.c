@@ -1,6 +1,7 @@
 /* importer.c - read mcrouter's file: expand its macros, convert it to our own form, read that. */
 #include "common/import/importer.h"
 
+#include "common/import/mcrouter/macros.h"
 #include "common/import/mcrouter/reader.h"
 
 static struct dialect dialect_of(const struct mcrouter_options *o)

@@ -1,11 +1,11 @@
-/* listeners.c - where to listen, as mcrouter's command line says it. */
+#include "common/import/mcrouter/listeners.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/base/memory.h"
-#include "common/import/mcrouter/reader.h"
 
 static void put_tls(struct node *to, const struct mcrouter_options *o, const struct node *at)
 {

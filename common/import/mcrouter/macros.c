@@ -5,8 +5,10 @@
  *
  * A call is replaced by the result of its macro. %name% is replaced by a parameter, by one of the
  * `vars` of a mapping around it, or by a constant. A backslash takes the meaning from the next
- * character. The built-in macros that decide what is expanded are here; values.c has all
+ * character. The built-in macros that decide what is expanded are here; builtins.c has all
  * others. The first error ends the expansion. */
+#include "common/import/mcrouter/macros.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,8 +16,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
-#include "common/import/mcrouter/values.h"
-#include "common/import/mcrouter/reader.h"
+#include "common/import/mcrouter/builtins.h"
 #include "common/model/document/yaml.h"
 #include "common/ring/hash.h"
 

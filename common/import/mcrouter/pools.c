@@ -6,7 +6,9 @@
 #include <strings.h>
 
 #include "common/base/memory.h"
-#include "common/model/routes/route_spec.h"
+#include "common/import/mcrouter/macros.h"
+#include "common/model/document/settings.h"
+#include "common/model/pool/topology.h"
 
 #define WEIGHT_UNIT 1000000 /* mcrouter's weights are parts of 1, ours are whole */
 

@@ -10,7 +10,7 @@
 #ifndef TWINRING_COMMON_IMPORT_MCROUTER_POOLS_H
 #define TWINRING_COMMON_IMPORT_MCROUTER_POOLS_H
 
-#include "common/import/mcrouter/reader.h"
+#include "common/import/mcrouter/macros.h"
 
 struct made_pool;
 

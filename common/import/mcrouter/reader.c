@@ -5,8 +5,11 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/import/mcrouter/listeners.h"
+#include "common/import/mcrouter/macros.h"
 #include "common/import/mcrouter/pools.h"
-#include "common/model/routes/route_spec.h"
+#include "common/model/pool/topology.h"
+#include "common/model/routes/route_types.h"
 
 #define DEFAULT_SPOOL "/var/spool/mcrouter"
 

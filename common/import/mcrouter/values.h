@@ -1,5 +1,4 @@
-/* values.h - the values that mcrouter's macros compute with, and the built-in macros that
- * need nothing but their arguments.
+/* values.h - the values that mcrouter's macros compute with.
  *
  * A value never changes once it is complete, so that lists and mappings can share their members.
  * A few lines of macros could describe gigabytes or years of work. Each byte that is allocated or
@@ -13,6 +12,8 @@
 #define TWINRING_COMMON_IMPORT_MCROUTER_VALUES_H
 
 #include "common/model/document/node.h"
+
+enum { MACRO_STEP_COST = 4 }; /* one round of a loop, in bytes of the budget */
 
 /* Where a value was written. */
 struct macro_place {
@@ -56,6 +57,7 @@ const struct macro_value *macro_fail(struct macro_heap *h, const char *format, .
 
 const struct macro_value *macro_text(struct macro_heap *h, struct slice text);
 const struct macro_value *macro_int(struct macro_heap *h, int64_t number);
+const struct macro_value *macro_real(struct macro_heap *h, double real);
 const struct macro_value *macro_bool(struct macro_heap *h, bool yes);
 
 /* A list or a mapping is made empty, filled with macro_add(), and completed by macro_close(). */
@@ -69,6 +71,12 @@ const struct macro_value *macro_close(struct macro_heap *h, struct macro_value *
 
 /* Are the two texts equal? The comparison is paid from the budget. */
 bool macro_same_text(struct macro_heap *h, struct slice a, struct slice b);
+/* Both are like strcmp(), and are paid from the budget. */
+int macro_text_order(struct macro_heap *h, struct slice a, struct slice b);
+int macro_value_order(struct macro_heap *h, const struct macro_value *a,
+		      const struct macro_value *b);
+/* False: the text is not a whole number of 64 bits. */
+bool macro_read_int(const char *text, int64_t *number_out);
 /* NULL: `map` has no such key, or is no mapping. That is no error. */
 const struct macro_value *macro_get(struct macro_heap *h, const struct macro_value *map,
 				    struct slice key);
@@ -80,40 +88,5 @@ const struct macro_value *macro_from_node(struct macro_heap *h, const struct nod
 					  const char *file, const struct macro_place *import);
 /* A new tree. What comes from another file has the place of its import. */
 struct node *macro_to_node(struct macro_heap *h, const struct macro_value *v);
-
-/* --- built-in macros ----------------------------------------------------------------------- */
-
-/* The kinds that an argument may have, and how it is passed. */
-enum {
-	TAKES_BOOL = 1 << NODE_BOOL,
-	TAKES_INT = 1 << NODE_INT,
-	TAKES_REAL = 1 << NODE_REAL,
-	TAKES_TEXT = 1 << NODE_STRING,
-	TAKES_LIST = 1 << NODE_LIST,
-	TAKES_MAP = 1 << NODE_MAP,
-	TAKES_MEMBERS = TAKES_LIST | TAKES_MAP,
-	TAKES_ANY = (1 << NODE_BAD) - 1,
-	TAKES_NONE = 1 << 16,	   /* it may be missing, and is NULL then */
-	TAKES_UNEXPANDED = 1 << 17 /* the macro expands it, if it needs it */
-};
-
-enum { MACRO_PARAMS_MAX = 7 };
-
-struct macro_param {
-	const char *name; /* NULL: there are no more */
-	unsigned takes;
-};
-
-struct macro_builtin {
-	const char *name;
-	/* The arguments are in the order of `params`, and have the kinds that those allow. */
-	const struct macro_value *(*compute)(struct macro_heap *h, const struct macro_builtin *self,
-					     const struct macro_value *const *args);
-	int variant; /* for a function that serves several macros */
-	struct macro_param params[4];
-};
-
-/* NULL: there is none of this name. */
-const struct macro_builtin *macro_builtin_find(const char *name);
 
 #endif

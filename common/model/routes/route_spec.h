@@ -1,66 +1,26 @@
-/* route_spec.h - named routes: trees that say to which servers a request goes.
+/* route_spec.h - a route as a tree of typed options, and what follows from those options alone.
  *
- * A topology keeps them as JSON, as they were written. Here they are checked, and turned into specs
- * that the proxy builds its handles from. One table (route_spec.c) has the kinds of routes and what
- * each takes; names and meanings are mcrouter's.
- *
- * A route is written as a mapping with `type`, or as text: "Type", "Type|first argument", or the
- * name of another route.
+ * route_reader.h makes such a tree from a document. The proxy builds its handles from it, and the
+ * agent uses it to see where keys go. route_types.def lists the types and their options.
  *
  * Threads:   any; a call touches only its arguments.
- * Ownership: a spec owns all below it.
- * Errors:    are reported with their place.
+ * Ownership: a spec owns its texts and its children.
+ * Errors:    none.
  */
 #ifndef TWINRING_COMMON_MODEL_ROUTES_ROUTE_SPEC_H
 #define TWINRING_COMMON_MODEL_ROUTES_ROUTE_SPEC_H
 
 #include "common/base/scratch.h"
 #include "common/model/routes/route_policy.h"
-#include "common/model/pool/topology.h"
 
 enum route_type {
-	ROUTE_POOL,
-	/* One of the children gets the request. */
-	ROUTE_HASH,
-	ROUTE_RANDOM,
-	ROUTE_HOST_ID,
-	ROUTE_PREFIX,
-	ROUTE_REGION,
-	ROUTE_OPERATION,
-	ROUTE_GROUP,
-	/* One after the other. */
-	ROUTE_FAILOVER,
-	ROUTE_FAILOVER_EXPTIME,
-	ROUTE_LATEST,
-	ROUTE_MISS_FAILOVER,
-	ROUTE_WARM_UP,
-	ROUTE_LEVELS,
-	/* All of them. */
-	ROUTE_ALL_SYNC,
-	ROUTE_ALL_ASYNC,
-	ROUTE_ALL_INITIAL,
-	ROUTE_ALL_FASTEST,
-	ROUTE_ALL_MAJORITY,
-	/* Others. */
-	ROUTE_EXPTIME,
-	ROUTE_KEY,
-	ROUTE_KEEP_PREFIX,
-	ROUTE_KEY_SPLIT,
-	ROUTE_BIG_VALUE,
-	ROUTE_BY_SIZE,
-	ROUTE_MIGRATE,
-	ROUTE_SHADOW,
-	ROUTE_SPOOL,
-	ROUTE_RATE_LIMIT,
-	ROUTE_TURNS,
-	ROUTE_SLOW_START,
-	ROUTE_LATENCY,
-	ROUTE_LOGGING,
-	ROUTE_NULL,
-	ROUTE_DEV_NULL,
-	ROUTE_ERROR,
+#define ROUTE_TYPE(id, ...) ROUTE_##id,
+#include "common/model/routes/route_types.def"
+#undef ROUTE_TYPE
 	ROUTE_TYPE_MAX
 };
+
+/* --- values of options ----------------------------------------------------------------------- */
 
 /* Kinds of commands that have rates and failover errors of their own. */
 enum route_kind { ROUTE_GETS, ROUTE_SETS, ROUTE_DELETES, ROUTE_OTHERS, ROUTE_KINDS };
@@ -70,23 +30,42 @@ struct route_rate {
 	double burst; /* so many at once, after a quiet second */
 };
 
-/* Places in route_spec.numbers, of routes that have several. */
-enum { FAILOVER_TAG, FAILOVER_EXPTIME, LATEST_COUNT = FAILOVER_EXPTIME };
-enum { MIGRATE_START_S, MIGRATE_INTERVAL_S };
-enum { SPLIT_COPIES, SPLIT_ALL_SYNC, SPLIT_FIRST_HIT };
-enum { WARM_EXPTIME, WARM_KEEPS_EXPTIME };
-enum { LEVELS_EXPTIME, LEVELS_NONE_EXPTIME, LEVELS_NONE_PERIOD };
-enum { BIG_CHUNK_BYTES, BIG_AT_ONCE };
-enum { SIZE_BYTES, SIZE_EXPTIME, SIZE_FAILED_EXPTIME, SIZE_BOTH };
-enum { LATENCY_BEFORE_MS, LATENCY_AFTER_MS, LATENCY_TOTAL_MS };
-enum { ROUTE_NUMBERS_MAX = 4 };
-
-/* ROUTE_SLOW_START: when is a server cold, and how much does it get? Parts of 1. */
+/* SlowWarmUpRoute: when is a server cold, and how much does it get? Parts of 1. */
 struct route_warmth {
 	double cold_below, warm_from; /* hits of all reads */
 	double least, step;	      /* of all reads: least + step * hits */
 	double reads;		      /* so many, before anything is known */
 };
+
+struct route_keys {
+	char **keys; /* sorted by strcmp() */
+	uint32_t count;
+};
+
+/* The first member in the options of each type that fails over. */
+struct failover_options {
+	uint32_t errors[ROUTE_KINDS]; /* that cause a failover: 1 << enum route_error */
+	struct failover_policy policy;
+	bool tags_keys;
+};
+
+/* In the order of their words in route_types.def. */
+enum unknown_prefix { UNKNOWN_PREFIX_ERROR, UNKNOWN_PREFIX_DEFAULT };
+enum exptime_action { EXPTIME_SET, EXPTIME_MIN };
+enum delete_policy { DELETE_POLICY_BOTH, DELETE_POLICY_SPOOL, DELETE_POLICY_FAILOVER };
+
+/* One struct for each type. A text that the route does not give is NULL. */
+union route_options {
+#define ROUTE_FIELDS(...) __VA_ARGS__
+#define ROUTE_TYPE(id, name, fields, ...) \
+	struct {                          \
+		ROUTE_FIELDS fields       \
+	} name;
+#include "common/model/routes/route_types.def"
+#undef ROUTE_TYPE
+};
+
+/* --- the tree -------------------------------------------------------------------------------- */
 
 struct route_spec;
 
@@ -97,87 +76,27 @@ struct route_child {
 
 struct route_spec {
 	enum route_type type;
-	char *name;	/* the text that stands for the route; NULL: it is a mapping */
-	char *text;	/* the pool, the answer, what is hashed with the key; or NULL */
-	char *replaced; /* ROUTE_KEY: a prefix that goes; or NULL                      */
-	char *suffix;	/* ROUTE_KEY: what is added to the key; or NULL                */
-	char *region;	/* ROUTE_KEY: the key's new routing prefix; NULL: it stays     */
-	/* Seconds, how many children and so on, in the order of the table in route_spec.c; of what
-	 * is true or false 1 or 0. */
-	uint32_t numbers[ROUTE_NUMBERS_MAX];
-	bool is_second;		      /* of two words, the second was chosen: `min`, or `default` */
-	uint32_t errors[ROUTE_KINDS]; /* 1 << enum route_error */
-	double keys[2];		      /* from, below: a part of all keys                          */
-	char **listed;		      /* ROUTE_SHADOW: only these keys, sorted; NULL: any */
-	uint32_t listed_count;
-	double fraction;     /* of all requests                                          */
-	uint32_t servers[2]; /* from, below: of the pool's, by their place               */
-	struct route_rate rates[ROUTE_KINDS]; /* none of ROUTE_OTHERS */
-	struct route_warmth warmth;
-	struct route_hash hash;		 /* ROUTE_HASH; ROUTE_LATEST: weights only */
-	struct failover_policy failover; /* those that fail over                   */
-	struct route_child *children;	 /* in their order */
+	char *name;	 /* the text that stands for the route; NULL: it is a mapping */
+	bool needs_pool; /* the first child must lead straight to a pool */
+	struct route_child *children; /* in the order of the type's options */
 	uint32_t count;
+	union route_options options;
 };
 
-static inline bool route_fails_over(enum route_type type)
-{
-	return type == ROUTE_FAILOVER || type == ROUTE_FAILOVER_EXPTIME || type == ROUTE_LATEST;
-}
+/* True if the tree has a route of this type. */
+bool route_spec_has_type(const struct route_spec *s, enum route_type type);
 
-/* ROUTE_EXPTIME, ROUTE_FAILOVER_EXPTIME: the lifetime in seconds; 0: for ever, less: expired. */
-static inline int32_t route_exptime(const struct route_spec *s)
-{
-	return (int32_t)s->numbers[s->type == ROUTE_EXPTIME ? 0 : FAILOVER_EXPTIME];
-}
-
-/* Of the same two: does a shorter lifetime stay as it is? */
-static inline bool route_only_shortens(const struct route_spec *s)
-{
-	return s->is_second || s->type == ROUTE_FAILOVER_EXPTIME;
-}
-
-/* As in configurations: "PoolRoute". */
-const char *route_type_name(enum route_type type);
-bool route_is_type(const char *name);
-
-/* What a key in the mapping of a route holds, for those who write such mappings. */
-enum route_value {
-	ROUTE_VALUE_NONE,    /* the type has no such key  */
-	ROUTE_VALUE_PLAIN,   /* a text, a number, a list  */
-	ROUTE_VALUE_ROUTE,   /* one route                 */
-	ROUTE_VALUE_ROUTES,  /* several                   */
-	ROUTE_VALUE_CHOICES, /* a mapping of words to one */
-};
-enum route_value route_value_of(const char *type, const char *key);
-/* The key that "Type|..." stands for; NULL: there is no such type, or it takes nothing. */
-const char *route_first_key(const char *type);
-
-/* The tree called `name` of a topology that was checked; NULL: there is none. */
-struct route_spec *route_spec_get(const struct topology *t, const char *name);
-void route_spec_free(struct route_spec **s);
-
-/* The pool that the route `name` asks first, borrowed from `t`: it decides what clients of the
- * route may do. NULL: there is no such route, or it has no pool, or Redis pools where it cannot. */
-const struct pool_spec *route_first_pool(const struct topology *t, const char *name);
+/* The child with the longest prefix of `key`, else the wildcard, else s->count. */
+uint32_t route_child_by_prefix(const struct route_spec *s, struct slice key);
+/* The child for this operation or group, else the default child, else s->count. */
+uint32_t route_child_by_word(const struct route_spec *s, const char *word);
+/* True if the MigrateRoute `s` sends a key with this hash to its new child at this Unix time. */
+bool route_has_migrated(const struct route_spec *s, struct slice hashed_key, uint64_t now_s);
 
 /* Append the name that the ModifyKeyRoute `s` gives to `key`. */
 void route_modify_key(const struct route_spec *s, struct slice key, struct scratch *out);
 
-/* Is there such a one in the route `name`? */
-bool route_has_type(const struct topology *t, const char *name, enum route_type type);
-
-/* Check the mapping NAME -> route against t's pools and keep it in t->routes. */
-void topology_read_routes(struct topology *t, const struct node *routes, struct report *r);
-/* The same for the tree's: one that is wrong, or whose pool was removed, is left out, and the log
- * says why. It must not keep the pools from all proxies. */
-void topology_read_good_routes(struct topology *t, const struct node *routes);
-/* Check one more and add it as `name`; at `n` is the route. It may name those of `routes`, which
- * may be NULL. */
-void topology_read_route(struct topology *t, const char *name, const struct node *n,
-			 const struct node *routes, struct report *r);
-
-/* The section of the manual, in Markdown. */
-void route_types_document(FILE *out);
+/* True if the text has the form "/region/cluster/". */
+bool route_is_region(const char *text);
 
 #endif

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "proxy/routes/moving/dual_mc.h"
+#include "proxy/routes/moving/dual_redis.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/moving/flow.h"
 #include "proxy/routes/pool.h"

@@ -43,19 +43,4 @@ bool dual_is_fenced(const struct core *core, const struct transition *t);
 /* Of the pool, on this worker. */
 void dual_count(const struct server_pool *pool, const struct core *core, enum pool_metric m);
 
-/* A request for a key that moves, in any phase but STABLE and an unfenced PREPARE. Exactly one
- * answer comes, later. */
-void dual_mc_send(const struct dual_way *way, struct request *req);
-void dual_redis_send(const struct dual_way *way, struct request *req);
-
-/* A request for a key that stays, at the owner, behind all that its client has asked for before. */
-void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
-		     struct request *req);
-
-/* Do all its keys belong to one server, or will they? */
-bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
-			       const struct command *cmd);
-/* A request with several keys, or for all servers: see route_type.send_keys. */
-bool dual_redis_send_keys(const struct route *r, struct request *req, const struct command *cmd);
-
 #endif

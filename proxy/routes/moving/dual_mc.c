@@ -4,6 +4,7 @@
 
 #include "common/base/mutation.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "proxy/routes/moving/dual_mc_acts.h"
 
 /* --- the rules ----------------------------------------------------------------------------- */
 

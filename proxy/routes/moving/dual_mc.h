@@ -139,11 +139,14 @@ struct mc_flow {
 	enum reply_kind own_kind;
 };
 
+/* A request for a key that moves, in any phase but STABLE and an unfenced PREPARE. Exactly one
+ * answer comes, later. */
+void dual_mc_send(const struct dual_way *way, struct request *req);
+
 /* Do the next action of the sequence. */
 void mc_flow_next(struct mc_flow *f);
 /* Start again from the first, or give up. */
 void mc_flow_retry(struct mc_flow *f);
-void mc_act(struct mc_flow *f, enum mc_act act);
 
 /* --- answers: each ends the flow ----------------------------------------------------------- */
 

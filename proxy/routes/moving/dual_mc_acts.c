@@ -1,7 +1,8 @@
+#include "proxy/routes/moving/dual_mc_acts.h"
+
 #include <inttypes.h>
 
 #include "common/base/mutation.h"
-#include "proxy/routes/moving/dual_mc.h"
 
 static struct mc_flow *mc_flow(struct flow *base)
 {

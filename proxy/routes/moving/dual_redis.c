@@ -3,12 +3,13 @@
  * Tests hold the table below against tests/model/table.txt, line by line.
  */
 
+#include "proxy/routes/moving/dual_redis.h"
+
 #include <stdlib.h>
 
 #include "common/base/mutation.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/routes/moving/dual.h"
 #include "proxy/routes/moving/import_key.h"
 #include "proxy/routes/moving/import_tag.h"
 #include "proxy/routes/moving/imports.h"

@@ -8,9 +8,9 @@
 #include "common/import/load.h"
 #include "common/model/config.h"
 #include "common/model/manual.h"
-#include "common/model/routes/route_spec.h"
 #include "common/model/pool/spec.h"
 #include "common/base/scratch.h"
+#include "common/model/routes/topology_routes.h"
 #include "common/ring/ring_names.h"
 
 /* Paths are relative to the top of the source tree, where the tests are run. */
@@ -617,6 +617,31 @@ START_TEST(native_routes_are_checked)
 }
 END_TEST
 
+/* The example is printed in the manual, so it must be a valid route of its type. */
+START_TEST(example_of_each_route_type)
+{
+	const struct route_rule *rule = &route_rules[_i];
+	struct scratch text = { 0 };
+	ck_assert_msg(rule->summary && rule->example, "%s lacks its texts", rule->name);
+	ROUTE_PARAM_FOREACH (p, rule) {
+		ck_assert_msg(p->help != NULL, "%s: %s has no help", rule->name, p->key);
+		ck_assert_msg(p->type != PARAM_NUMBER || p->unit, "%s has no unit", p->key);
+	}
+	scratch_puts(&text,
+		     SLICE("listeners: [{listen: ':1', pool: main}]\n"
+			   "pools: {main: {servers: ['h:1:1']}, spare: {servers: ['h:2:1']}}\n"
+			   "routes:\n  example:\n    "));
+	for (const char *c = rule->example; *c; c++)
+		scratch_printf(&text, "%c%s", *c, *c == '\n' ? "    " : "");
+	scratch_put(&text, "", 1);
+	parse_good(text.p);
+	struct route_spec *s = route_spec_get(config->topology, "example");
+	ck_assert_int_eq(s->type, _i);
+	route_spec_free(&s);
+	scratch_fini(&text);
+}
+END_TEST
+
 START_TEST(native_route_trees)
 {
 	parse_good(
@@ -628,12 +653,13 @@ START_TEST(native_route_trees)
 	struct route_spec *s = route_spec_get(config->topology, "r");
 	ck_assert_int_eq(s->type, ROUTE_FAILOVER_EXPTIME);
 	ck_assert_uint_eq(s->count, 3);
-	ck_assert_uint_eq(s->numbers[FAILOVER_EXPTIME], 60);
-	ck_assert_uint_eq(s->errors[ROUTE_GETS], (1u << ROUTE_ERROR_MAX) - 1);
+	ck_assert_uint_eq(s->options.failover_exptime.exptime_s, 60);
+	ck_assert_uint_eq(s->options.failover_exptime.base.errors[ROUTE_GETS],
+			  (1u << ROUTE_ERROR_MAX) - 1);
 	ck_assert_int_eq(s->children[0].route->type, ROUTE_POOL); /* `normal` */
 	const struct route_spec *other = s->children[2].route;
 	ck_assert_str_eq(other->children[0].when, "get");
-	ck_assert_str_eq(other->children[0].route->text, "no");
+	ck_assert_str_eq(other->children[0].route->options.error.response, "no");
 	route_spec_free(&s);
 	ck_assert_str_eq(route_first_pool(config->topology, "r")->name, "a");
 	ck_assert_ptr_null(route_first_pool(config->topology, "other"));
@@ -898,11 +924,11 @@ static const struct manual_page {
 	  "# Options of the proxy\n\n"
 	  "[Options of a pool](pool-options.md) and [route types](route-types.md) have their own "
 	  "pages.\n\n" },
-	{ REFERENCE "pool-options.md", "## pool\n", "## routes\n",
+	{ REFERENCE "pool-options.md", "## pool\n", "# Route types\n",
 	  "# Options of a pool\n\n"
 	  "A pool stands in the [proxy's file](proxy-options.md), or as a spec in the tree of a "
 	  "fleet. Only a spec has the options under [pool spec](#pool-spec).\n\n" },
-	{ REFERENCE "route-types.md", "## routes\n", NULL, "# Route types\n\n" },
+	{ REFERENCE "route-types.md", "# Route types\n", NULL, "" },
 };
 
 static void check_page(const struct manual_page *page, const char *document, bool writes)
@@ -984,6 +1010,7 @@ int main(void)
 	tcase_add_test(tc, listener_with_several_addresses);
 	tcase_add_test(tc, native_routes);
 	tcase_add_test(tc, native_route_trees);
+	tcase_add_loop_test(tc, example_of_each_route_type, 0, ROUTE_TYPE_MAX);
 	tcase_add_loop_test(tc, native_routes_are_checked, 0,
 			    sizeof(bad_routes) / sizeof(bad_routes[0]));
 	tcase_add_test(tc, native_unsafe_yaml);

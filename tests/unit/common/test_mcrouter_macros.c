@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/import/mcrouter/macros.h"
 #include "common/import/mcrouter/reader.h"
 #include "common/model/document/yaml.h"
 

@@ -1,215 +1,9 @@
-/* tree_value.c - routes that look at values: they bring one from another cache, or cut it up. */
+/* big_value.c - BigValueRoute and L1L2SizeSplitRoute: a large value is stored under other keys. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "proxy/routes/tree_fan.h"
-
-/* --- cold and warm ------------------------------------------------------------------------- */
-
-enum { COLD, WARM };
-
-/* What is asked, one after the other. */
-enum {
-	STEP_COLD,     /* the client's request                                         */
-	STEP_TOKEN,    /* L1L2CacheRoute: the token of an entry that is to be replaced */
-	STEP_LIFETIME, /* `enable_metaget`: how long the warm child's value will live  */
-	STEP_WARM,     /* the value, which is then added to the cold child             */
-	STEP_ADDED,    /* see answers_from_cold()                                      */
-	STEP_AGAIN,    /* the client's request again                                   */
-	STEP_REDIS,    /* tree_redis.c has steps of its own                            */
-};
-
-/* mcrouter's sign of a value that the warm child did not have. */
-enum { FLAG_NONE = 0x10000 };
-#define NONE SLICE("ncache\r\n")
-
-static bool remembers_none(const struct route_spec *s)
-{
-	return s->type == ROUTE_LEVELS && s->numbers[LEVELS_NONE_PERIOD] > 0;
-}
-
-/* `get` knows no keys in base64. */
-static bool is_plain_key(const struct op_info *info, struct slice head, struct slice key)
-{
-	struct scratch same = { 0 };
-	const bool is_plain = mc_put_key(info, head, key, key, &same);
-	scratch_fini(&same);
-	return is_plain;
-}
-
-bool warm_up_takes(const struct route_spec *s, const struct ask *ask)
-{
-	/* The answer to `mg` need not show whether an entry says "none". */
-	if (ask->info->id == MC_MG) return !remembers_none(s);
-	return mc_shape_is_values(ask->info->shape);
-}
-
-/* The lifetime that `gat` and `gats` give to the value; false: it is another command. */
-static bool read_gat_exptime(const struct fan *f, int32_t *out)
-{
-	struct slice words[2];
-	bool plain = true;
-	return (f->info->id == MC_GAT || f->info->id == MC_GATS) &&
-	       mc_split_line(f->head, 2, words) == 2 && mc_parse_exptime(words[1], out, &plain);
-}
-
-void warm_up_begin(struct fan *f)
-{
-	f->step = tree_is_redis(f->by) ? STEP_REDIS : STEP_COLD;
-	fan_ask(f, COLD, FAN_AWAITED);
-}
-
-/* A token must be of the server that a later `cas` goes to, and `mg` has an answer of its own form.
- * For these the cold child gets the value first, and then the client's request again. */
-static bool answers_from_cold(const struct fan *f)
-{
-	return f->info->id != MC_GET && f->info->id != MC_GAT;
-}
-
-/* Does this answer stand for "the warm child has none"? */
-static bool says_none(const struct fan *f, struct slice reply, struct mc_value *out)
-{
-	return remembers_none(f->by->spec) && mc_read_value(reply, out) && out->flags & FLAG_NONE &&
-	       slice_eq(out->body, NONE);
-}
-
-/* Is it time to ask the warm child again? Every so many reads of such values. */
-static bool asks_again(const struct fan *f)
-{
-	const uint32_t period = f->by->spec->numbers[LEVELS_NONE_PERIOD];
-	return __atomic_add_fetch(f->by->shared, 1, __ATOMIC_RELAXED) % period == 0;
-}
-
-/* "VERB KEY", with `before` and `behind` around the key. */
-static void ask_line(struct fan *f, uint32_t child, enum mc_op op, const char *before,
-		     const char *behind)
-{
-	struct scratch line = { 0 };
-	scratch_printf(&line, "%s %s%.*s%s\r\n", mc_ops[op].name, before, (int)f->key.n, f->key.p,
-		       behind);
-	fan_send(f, child, FAN_AWAITED, &mc_ops[op], scratch_slice(&line), (struct slice){ 0 },
-		 NULL);
-	scratch_fini(&line);
-}
-
-/* A WarmUpRoute never changes its warm child, so the copy gets the lifetime of a `gat`. The second
- * level of an L1L2CacheRoute has the lasting value, so the `gat` goes there. */
-static void ask_warm(struct fan *f)
-{
-	const struct route_spec *s = f->by->spec;
-	int32_t asked;
-	const bool is_gat = read_gat_exptime(f, &asked);
-	f->step = STEP_WARM;
-	f->exptime = (int32_t)s->numbers[WARM_EXPTIME];
-	if (is_gat && s->type == ROUTE_LEVELS) {
-		char exptime[16];
-		snprintf(exptime, sizeof(exptime), "%d ", asked);
-		if (asked < 0) f->exptime = asked;
-		ask_line(f, WARM, MC_GAT, exptime, "");
-	} else if (!is_gat && s->type == ROUTE_WARM_UP && s->numbers[WARM_KEEPS_EXPTIME]) {
-		f->step = STEP_LIFETIME;
-		ask_line(f, WARM, MC_MG, "", " t");
-	} else {
-		if (is_gat) f->exptime = asked;
-		ask_line(f, WARM, MC_GET, "", "");
-	}
-}
-
-/* "HD t60", or "HD t-1" for ever. A value whose lifetime is unknown is not copied. */
-static void on_lifetime(struct fan *f, const struct answer *a)
-{
-	const struct slice start = SLICE("HD t");
-	uint64_t left_s = 0;
-	f->exptime = -1;
-	if (class_of(a) == CLASS_HIT && slice_begins(a->bytes, SLICE("HD t-1\r\n"))) f->exptime = 0;
-	else if (class_of(a) == CLASS_HIT && slice_begins(a->bytes, start) &&
-		 mc_digits(a->bytes.p + start.n, a->bytes.p + a->bytes.n, INT32_MAX, &left_s) &&
-		 left_s > 0)
-		f->exptime = mc_exptime_of(left_s, clock_wall_us() / 1000000);
-	f->step = STEP_WARM;
-	ask_line(f, WARM, MC_GET, "", "");
-}
-
-static void on_cold(struct fan *f, const struct answer *a)
-{
-	struct mc_value v;
-	if (class_of(a) != CLASS_HIT && is_plain_key(f->info, f->head, f->key)) {
-		fan_keep(f, a);
-		ask_warm(f);
-	} else if (!says_none(f, a->bytes, &v)) {
-		fan_answer(f, a);
-	} else if (asks_again(f)) {
-		f->step = STEP_TOKEN;
-		ask_line(f, COLD, MC_GETS, "", "");
-	} else {
-		fan_answer_empty(f, false);
-	}
-}
-
-/* Unless somebody has stored a value meanwhile. */
-static void on_token(struct fan *f, const struct answer *a)
-{
-	struct mc_value v;
-	if (class_of(a) != CLASS_HIT || !says_none(f, a->bytes, &v) ||
-	    !slice_number(v.token, &f->token)) {
-		fan_answer_empty(f, false);
-		return;
-	}
-	f->replaces = true;
-	ask_warm(f);
-}
-
-/* Store the value in the cold child, if nobody else has. */
-static void bring(struct fan *f, uint32_t flags, int32_t exptime, struct slice body, struct buf *in)
-{
-	const enum mc_op op = f->replaces ? MC_CAS : MC_ADD;
-	struct scratch line = { 0 };
-	scratch_printf(&line, "%s %.*s %u %d %zu", mc_ops[op].name, (int)f->key.n, f->key.p, flags,
-		       exptime, body.n - 2);
-	if (f->replaces) scratch_printf(&line, " %llu", (unsigned long long)f->token);
-	scratch_puts(&line, SLICE("\r\n"));
-	f->step = STEP_ADDED;
-	fan_send(f, COLD, answers_from_cold(f) ? FAN_AWAITED : FAN_IGNORED, &mc_ops[op],
-		 scratch_slice(&line), body, in);
-	scratch_fini(&line);
-}
-
-static void on_warm(struct fan *f, const struct answer *a)
-{
-	const struct route_spec *s = f->by->spec;
-	struct mc_value v;
-	if (class_of(a) == CLASS_HIT && f->exptime >= 0 && mc_read_value(a->bytes, &v)) {
-		bring(f, v.flags, f->exptime, v.body, a->buf);
-		if (!answers_from_cold(f)) fan_answer(f, a);
-		return;
-	}
-	if (class_of(a) == CLASS_MISS && remembers_none(s))
-		bring(f, FLAG_NONE, (int32_t)s->numbers[LEVELS_NONE_EXPTIME], NONE, NULL);
-	if (!answers_from_cold(f)) fan_answer(f, a);
-	else if (f->replaces) fan_answer_empty(f, false);
-	else fan_answer_worst(f);
-}
-
-void warm_up_on_answer(struct fan *f, const struct answer *a)
-{
-	struct answer whole = *a;
-	struct buf *joined = answer_join(f->core, &whole);
-	switch (f->step) {
-	case STEP_REDIS: redis_warm_up_on_answer(f, &whole); break;
-	case STEP_COLD: on_cold(f, &whole); break;
-	case STEP_TOKEN: on_token(f, &whole); break;
-	case STEP_LIFETIME: on_lifetime(f, &whole); break;
-	case STEP_WARM: on_warm(f, &whole); break;
-	case STEP_ADDED:
-		f->step = STEP_AGAIN;
-		fan_ask(f, COLD, FAN_AWAITED);
-		break;
-	default: fan_answer(f, &whole); break;
-	}
-	if (joined) buf_unref(joined);
-}
-
-/* --- large values in pieces ---------------------------------------------------------------- */
+#include "proxy/routes/fan.h"
 
 /* As mcrouter has it: the key holds "1-COUNT-NUMBER", with a flag that says so, and the pieces are
  * the values of KEY:0:NUMBER, KEY:1:NUMBER ...
@@ -230,6 +24,8 @@ struct piece {
 };
 
 struct big_value {
+	bool is_begun;	 /* the value is known to be in pieces */
+	bool has_looked; /* `append`, `prepend`: the key's own item has been read */
 	uint64_t number;
 	struct slice exptime; /* as the client wrote it; empty: the request has none */
 	uint32_t flags;	      /* of the client's value                               */
@@ -240,15 +36,18 @@ struct big_value {
 	uint32_t room; /* for so many of them: who names many need not have them */
 };
 
-void big_free(struct big_value **big)
+static struct big_value *big_of(struct fan *f)
 {
-	struct big_value *b = *big;
+	return fan_state(f);
+}
+
+static void big_fini(struct fan *f)
+{
+	const struct big_value *b = big_of(f);
 	for (uint32_t i = 0; i < b->room; i++)
 		if (b->pieces[i].buf) buf_unref(b->pieces[i].buf);
 	if (b->memory) buf_unref(b->memory);
 	free(b->pieces);
-	free(b);
-	*big = NULL;
 }
 
 static struct piece *big_piece(struct big_value *b, uint32_t i)
@@ -267,7 +66,7 @@ enum { WORD_VERB, WORD_KEY, WORD_FLAGS, WORD_EXPTIME, WORD_BYTES, WORD_TOKEN, WO
 
 static uint32_t pieces_of(const struct route_spec *s, uint64_t bytes)
 {
-	const uint64_t piece = s->numbers[BIG_CHUNK_BYTES];
+	const uint64_t piece = s->options.big_value.piece_bytes;
 	const uint64_t count = (bytes + piece - 1) / piece;
 	return count <= PIECES_MAX ? (uint32_t)count : 0;
 }
@@ -277,13 +76,15 @@ static bool is_for_other(const struct route_spec *s, const struct slice words[WO
 			 uint64_t bytes)
 {
 	uint64_t exptime;
-	if (s->numbers[SIZE_BYTES] == 0 || bytes < s->numbers[SIZE_BYTES]) return false;
+	if (s->options.by_size.threshold_bytes == 0 || bytes < s->options.by_size.threshold_bytes)
+		return false;
 	/* 0: for ever; negative: not at all. */
 	return slice_number(words[WORD_EXPTIME], &exptime) &&
-	       (exptime == 0 || exptime >= s->numbers[SIZE_EXPTIME]);
+	       (exptime == 0 || exptime >= s->options.by_size.ttl_threshold_s);
 }
 
-bool big_is_split(const struct route_spec *s, const struct ask *ask)
+/* Is this a value that does not stay whole in the first child? */
+static bool big_is_split(const struct route_spec *s, const struct ask *ask)
 {
 	struct slice words[WORDS];
 	uint64_t bytes;
@@ -301,9 +102,9 @@ static bool is_by_size(const struct fan *f)
 	return f->by->spec->type == ROUTE_BY_SIZE;
 }
 
-static void name_piece(const struct fan *f, uint32_t i, struct scratch *out)
+static void name_piece(struct fan *f, uint32_t i, struct scratch *out)
 {
-	const unsigned long long number = f->big->number;
+	const unsigned long long number = big_of(f)->number;
 	scratch_puts(out, f->key);
 	if (is_by_size(f)) scratch_printf(out, "|==|x%016llx", number);
 	else scratch_printf(out, ":%u:%llu", i, number);
@@ -312,7 +113,7 @@ static void name_piece(const struct fan *f, uint32_t i, struct scratch *out)
 /* Store or read the next piece. */
 static void big_ask_piece(struct fan *f)
 {
-	struct big_value *b = f->big;
+	struct big_value *b = big_of(f);
 	const uint32_t i = b->asked++;
 	const struct slice own = f->key;
 	struct scratch key = { 0 }, line = { 0 };
@@ -342,13 +143,14 @@ static void big_ask_piece(struct fan *f)
 /* Begin with as many as may be on their way at the same time. */
 static void big_ask_first(struct fan *f)
 {
-	const uint32_t most = is_by_size(f) ? 1 : f->by->spec->numbers[BIG_AT_ONCE];
-	while (f->big->asked < f->big->count && f->big->asked < most) big_ask_piece(f);
+	const uint32_t most = is_by_size(f) ? 1 : f->by->spec->options.big_value.batch_size;
+	while (big_of(f)->asked < big_of(f)->count && big_of(f)->asked < most) big_ask_piece(f);
 }
 
-static struct big_value *big_new(uint32_t count, uint64_t number)
+static struct big_value *big_start(struct fan *f, uint32_t count, uint64_t number)
 {
-	struct big_value *b = xcalloc(1, sizeof(*b));
+	struct big_value *b = big_of(f);
+	b->is_begun = true;
 	b->count = count;
 	b->number = number;
 	return b;
@@ -365,12 +167,12 @@ static void big_cut(struct fan *f, const struct slice words[WORDS])
 		? f->body
 		: (struct slice){ newline + 1, (size_t)(f->head.p + f->head.n - newline - 1) };
 	value.n -= 2;
-	const size_t most = is_by_size(f) ? value.n : f->by->spec->numbers[BIG_CHUNK_BYTES];
+	const size_t most = is_by_size(f) ? value.n : f->by->spec->options.big_value.piece_bytes;
 	const uint32_t count = is_by_size(f) ? 1 : pieces_of(f->by->spec, value.n);
 	uint64_t flags = 0;
 	/* A new number each time: pieces of the old value must stay good until the key names these.
 	 */
-	struct big_value *b = f->big = big_new(count, core_random(f->core));
+	struct big_value *b = big_start(f, count, core_random(f->core));
 	b->exptime = words[WORD_EXPTIME];
 	slice_number(words[WORD_FLAGS], &flags);
 	b->flags = (uint32_t)flags;
@@ -391,14 +193,14 @@ static void big_put_index(struct fan *f)
 {
 	struct slice words[WORDS];
 	const uint32_t count = mc_split_line(f->head, WORDS, words);
-	const unsigned long long number = f->big->number;
+	const unsigned long long number = big_of(f)->number;
 	struct scratch line = { 0 };
 	char index[64];
-	const int n = is_by_size(f)
-			  ? snprintf(index, sizeof(index), "x%016llx\r\n", number)
-			  : snprintf(index, sizeof(index), "1-%u-%llu\r\n", f->big->count, number);
+	const int n = is_by_size(f) ? snprintf(index, sizeof(index), "x%016llx\r\n", number)
+				    : snprintf(index, sizeof(index), "1-%u-%llu\r\n",
+					       big_of(f)->count, number);
 	scratch_printf(&line, "%s %.*s %u %.*s %d", f->info->name, (int)f->key.n, f->key.p,
-		       f->big->flags | (is_by_size(f) ? FLAG_ELSEWHERE : FLAG_BIG),
+		       big_of(f)->flags | (is_by_size(f) ? FLAG_ELSEWHERE : FLAG_BIG),
 		       (int)words[WORD_EXPTIME].n, words[WORD_EXPTIME].p, n - 2);
 	if (count > WORD_TOKEN)
 		scratch_printf(&line, " %.*s", (int)words[WORD_TOKEN].n, words[WORD_TOKEN].p);
@@ -412,7 +214,7 @@ static void big_put_index(struct fan *f)
 static void big_put_whole(struct fan *f)
 {
 	struct scratch head = { 0 };
-	mc_put_exptime(f->info, f->head, (int32_t)f->by->spec->numbers[SIZE_FAILED_EXPTIME], true,
+	mc_put_exptime(f->info, f->head, (int32_t)f->by->spec->options.by_size.failure_ttl_s, true,
 		       clock_wall_us() / 1000000, &head);
 	fan_send(f, 0, FAN_AWAITED, f->info, scratch_slice(&head), f->body, f->in);
 	scratch_fini(&head);
@@ -420,8 +222,8 @@ static void big_put_whole(struct fan *f)
 
 static void big_on_stored(struct fan *f, const struct answer *a)
 {
-	struct big_value *b = f->big;
-	if (!b) {
+	struct big_value *b = big_of(f);
+	if (!b->is_begun) {
 		fan_answer(f, a);
 		return;
 	}
@@ -489,7 +291,7 @@ static bool big_is_named(struct fan *f, const struct answer *a)
 	uint32_t count;
 	uint64_t number = 0;
 	if (!names_pieces(f, a, &v, &count, &number)) return false;
-	struct big_value *b = f->big = big_new(count, number);
+	struct big_value *b = big_start(f, count, number);
 	b->flags = v.flags & ~(uint32_t)FLAG_BIG;
 	if (v.token.n > 0) b->memory = buf_hold(&f->core->bufs, NULL, v.token, &b->token);
 	return true;
@@ -507,9 +309,9 @@ static void big_on_index(struct fan *f, const struct answer *a)
 	struct slice words[3];
 	const uint32_t count = mc_split_line(f->head, 3, words);
 	if (big_is_named(f, a)) {
-		if (f->info->id == MC_TOUCH && count > 2) f->big->exptime = words[2];
+		if (f->info->id == MC_TOUCH && count > 2) big_of(f)->exptime = words[2];
 		else if (f->info->id == MC_GAT || f->info->id == MC_GATS)
-			f->big->exptime = words[1];
+			big_of(f)->exptime = words[1];
 		big_ask_first(f);
 	} else if (f->info->id != MC_TOUCH || class_of(a) == CLASS_FAILED) {
 		fan_answer(f, a);
@@ -523,7 +325,9 @@ static void big_on_index(struct fan *f, const struct answer *a)
 /* `append` and `prepend` would change the names of the pieces. */
 static void big_on_look(struct fan *f, const struct answer *a)
 {
-	if (f->step++ > 0 || class_of(a) == CLASS_FAILED) fan_answer(f, a);
+	const bool has_looked = big_of(f)->has_looked;
+	big_of(f)->has_looked = true;
+	if (has_looked || class_of(a) == CLASS_FAILED) fan_answer(f, a);
 	else if (big_is_named(f, a))
 		say(f, REPLY_ERROR, SLICE("CLIENT_ERROR the value is stored in pieces\r\n"));
 	else fan_ask(f, 0, FAN_AWAITED);
@@ -531,7 +335,7 @@ static void big_on_look(struct fan *f, const struct answer *a)
 
 static void big_answer_whole(struct fan *f)
 {
-	const struct big_value *b = f->big;
+	const struct big_value *b = big_of(f);
 	struct scratch line = { 0 };
 	struct outq out = { 0 };
 	size_t bytes = 0;
@@ -557,18 +361,19 @@ static void big_answer_whole(struct fan *f)
 }
 
 /* Which piece is this? "VALUE KEY:17:NUMBER ..." */
-static struct piece *big_piece_of(const struct fan *f, struct slice key)
+static struct piece *big_piece_of(struct fan *f, struct slice key)
 {
 	const char *p = key.p + f->key.n + 1, *end = key.p + key.n;
 	uint64_t i;
-	if (is_by_size(f)) return f->big->pieces;
-	return key.n > f->key.n && mc_digits(p, end, f->big->asked - 1, &i) ? &f->big->pieces[i]
-									    : NULL;
+	if (is_by_size(f)) return big_of(f)->pieces;
+	return key.n > f->key.n && mc_digits(p, end, big_of(f)->asked - 1, &i)
+		   ? &big_of(f)->pieces[i]
+		   : NULL;
 }
 
 static void big_on_piece(struct fan *f, const struct answer *a)
 {
-	struct big_value *b = f->big;
+	struct big_value *b = big_of(f);
 	struct mc_value v;
 	struct piece *piece = NULL;
 	if (class_of(a) == CLASS_HIT && mc_read_value(a->bytes, &v)) piece = big_piece_of(f, v.key);
@@ -592,7 +397,7 @@ static bool big_looks_first(const struct fan *f)
 	return op == MC_APPEND || op == MC_PREPEND;
 }
 
-void big_begin(struct fan *f)
+static void big_begin(struct fan *f)
 {
 	const struct ask ask = fan_question(f);
 	struct slice words[WORDS];
@@ -603,14 +408,14 @@ void big_begin(struct fan *f)
 			       (int)f->key.n, f->key.p);
 		fan_send(f, 0, FAN_AWAITED, &mc_ops[MC_GAT], scratch_slice(&line),
 			 (struct slice){ 0 }, NULL);
-	} else if (big_looks_first(f) && !is_plain_key(f->info, f->head, f->key)) {
-		fan_say_error(f->parent, "this route does not know keys in base64");
+	} else if (big_looks_first(f) && !fan_has_plain_key(f)) {
+		tree_say_error(f->parent, "this route does not know keys in base64");
 		fan_free(f);
 	} else if (big_looks_first(f)) {
 		scratch_printf(&line, "get %.*s\r\n", (int)f->key.n, f->key.p);
 		fan_send(f, 0, FAN_AWAITED, &mc_ops[MC_GET], scratch_slice(&line),
 			 (struct slice){ 0 }, NULL);
-	} else if (is_by_size(f) && f->by->spec->numbers[SIZE_BOTH] &&
+	} else if (is_by_size(f) && f->by->spec->options.by_size.writes_both &&
 		   mc_group(f->info) == OP_UPDATE_LIKE) {
 		fan_ask(f, 0, FAN_AWAITED);
 		fan_ask(f, 1, FAN_IGNORED);
@@ -628,13 +433,36 @@ void big_begin(struct fan *f)
 	scratch_fini(&line);
 }
 
-void big_on_answer(struct fan *f, const struct answer *a)
+static void big_on_answer(struct fan *f, const struct answer *a)
 {
 	struct answer whole = *a;
 	struct buf *joined = answer_join(f->core, &whole);
 	if (big_looks_first(f)) big_on_look(f, &whole);
 	else if (mc_group(f->info) == OP_UPDATE_LIKE) big_on_stored(f, &whole);
-	else if (f->big) big_on_piece(f, &whole);
+	else if (big_of(f)->is_begun) big_on_piece(f, &whole);
 	else big_on_index(f, &whole);
 	if (joined) buf_unref(joined);
 }
+
+/* Reads have to look whether the value is in pieces. A meta command would be shown their names. */
+static uint32_t choose_by_size(const struct tree_route *t, const struct ask *ask)
+{
+	const uint16_t op = mc_plain_op(ask->info, ask->head)->id;
+	if (ask->info->id == MC_MG) return t->count;
+	if (mc_group(ask->info) == OP_GET_LIKE && ask->info->id != MC_ME) return SEES_ITSELF;
+	if (op == MC_TOUCH || op == MC_APPEND || op == MC_PREPEND) return SEES_ITSELF;
+	return big_is_split(t->spec, ask) ? SEES_ITSELF : 0;
+}
+
+#define BIG_MEMBERS                                                      \
+	.choose = choose_by_size, .is_up = tree_first_is_up,             \
+	.fan_state_bytes = sizeof(struct big_value), .begin = big_begin, \
+	.on_answer = big_on_answer, .fan_fini = big_fini, .has_steps = true
+
+const struct handle_type big_value_handle = { BIG_MEMBERS };
+
+const struct handle_type by_size_handle = {
+	BIG_MEMBERS,
+	.asks_several = true,
+	.reasons = { "l1, asked first", "l2, for large values" },
+};

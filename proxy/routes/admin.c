@@ -1,16 +1,14 @@
-/* tree_admin.c - the topmost handle when the program is called mcrouter. It answers
- * `get __mcrouter__.NAME`, where an error is a value, too: "ERROR: ...". All other requests it
- * counts, and gives them their errors as mcrouter would. */
+#include "proxy/routes/admin.h"
+
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/import/mcrouter/reader.h"
-#include "common/proto/memcached/codec_mc.h"
-#include "proxy/routes/pool.h"
-#include "proxy/routes/tree_handle.h"
+#include "common/import/mcrouter/macros.h"
+#include "proxy/routes/dialect.h"
+#include "proxy/routes/tree_trace.h"
 
 struct admin_route {
 	struct route base;
@@ -31,73 +29,6 @@ static const struct admin_route *admin_of(const struct route *r)
 }
 
 /* --- where a request would go -------------------------------------------------------------- */
-
-json_t *trace_pool(const struct route *pool, const struct ask *ask)
-{
-	const struct route *leaf = route_locate(pool, ask->key, &ask->view->core->rng);
-	const uint32_t server = route_leaf_server(leaf, leaf->pool);
-	json_t *way = leaf->type->describe(leaf, &ask->key), *child;
-	json_t *about = json_pack("{s:s, s:s}", "pool", leaf->pool->spec->name, "entered",
-				  pool->pool->spec->name);
-	size_t i;
-	json_object_set_new(about, "key", json_stringn(ask->key.p, ask->key.n));
-	if (server != UINT32_MAX &&
-	    stats_server_sum(leaf->pool->servers[server].stats, SERVER_tko_workers) > 0)
-		json_object_set_new(about, "down", json_true());
-	json_array_foreach (json_object_get(way, "children"), i, child)
-		json_object_update(child, about);
-	json_object_update_new(way, about);
-	return way;
-}
-
-/* Why the first child of a handle gets a request, and why the others do. */
-static const char *const reasons[ROUTE_TYPE_MAX][2] = {
-	[ROUTE_HASH] = { "by the key's hash", "by the key's hash" },
-	[ROUTE_RANDOM] = { "at random", "at random" },
-	[ROUTE_HOST_ID] = { "chosen for this host", "chosen for this host" },
-	[ROUTE_FAILOVER] = { "asked first", "failover" },
-	[ROUTE_FAILOVER_EXPTIME] = { "asked first", "failover, with a short lifetime" },
-	[ROUTE_LATEST] = { "asked first by this host", "failover" },
-	[ROUTE_MISS_FAILOVER] = { "asked first", "after a miss" },
-	[ROUTE_WARM_UP] = { "cold, asked first", "warm, after a miss" },
-	[ROUTE_LEVELS] = { "l1, asked first", "l2, after a miss" },
-	[ROUTE_ALL_SYNC] = { "to all, the worst answer counts", "to all, the worst answer counts" },
-	[ROUTE_ALL_ASYNC] = { "to all, nobody waits", "to all, nobody waits" },
-	[ROUTE_ALL_INITIAL] = { "to all, this answer counts", "to all, nobody waits" },
-	[ROUTE_ALL_FASTEST] = { "to all, the fastest counts", "to all, the fastest counts" },
-	[ROUTE_ALL_MAJORITY] = { "to all, the majority counts", "to all, the majority counts" },
-	[ROUTE_BY_SIZE] = { "l1, asked first", "l2, for large values" },
-	[ROUTE_MIGRATE] = { "migrates from here", "migrates to here" },
-	[ROUTE_SHADOW] = { NULL, "shadow, nobody waits" },
-	[ROUTE_RATE_LIMIT] = { "within the rate limit" },
-	[ROUTE_SLOW_START] = { NULL, "while the first server is cold" },
-};
-
-/* NULL: there is nothing to say. The caller frees it. */
-static char *reason_for(const struct tree_route *t, uint32_t child, const struct ask *ask)
-{
-	const enum route_type type = t->spec->type;
-	const char *when = t->spec->children[child].when;
-	const struct slice region = hash_routing_prefix(ask->key);
-	if (type == ROUTE_REGION)
-		return xasprintf("%s %s",
-				 region.n == 0		     ? "default prefix"
-				 : region_fits(region, when) ? "prefix"
-							     : "unknown prefix, so",
-				 when);
-	if (type == ROUTE_PREFIX)
-		return when ? xasprintf("key begins with %s", when) : xstrdup("wildcard");
-	if (type == ROUTE_OPERATION || type == ROUTE_GROUP)
-		return when ? xasprintf("policy for %s", when) : xstrdup("default policy");
-	return xstrdup(reasons[type][child > 0]);
-}
-
-void trace_explain(const struct tree_route *t, uint32_t child, const struct ask *ask, json_t *way)
-{
-	char *why = reason_for(t, child, ask);
-	if (why) json_object_set_new(way, "why", json_string(why));
-	free(why);
-}
 
 static void put_address(const json_t *server, struct scratch *out)
 {
@@ -241,105 +172,6 @@ static void answer(const struct admin_question *q, struct scratch *out)
 	else scratch_printf(out, "ERROR: there is no command '%s'", name);
 }
 
-/* --- errors: some become misses, and the others get the words of mcrouter of July 2023 ------- */
-
-static void count(const struct request *req, uint32_t what)
-{
-	metric_add(&req->view->core->stats->mcrouter[what], req->key_count ? req->key_count : 1);
-}
-
-/* What follows "SERVER_ERROR " for a request that has failed in the proxy. */
-static void put_failure(enum err e, bool was_down, struct scratch *out)
-{
-	static const char *const texts[RESULT_MAX] = {
-		[RESULT_TIMEOUT] = "Reply timeout",
-		[RESULT_CONNECT_ERROR] = "connection error",
-		[RESULT_CONNECT_TIMEOUT] = "connection timeout",
-		[RESULT_REMOTE_ERROR] = "remote error",
-		[RESULT_TKO] = "unavailable",
-	};
-	const enum mcrouter_result result = mcrouter_result_of_error(e);
-	if (was_down)
-		scratch_printf(out, "Server unavailable. Reason: mc_res_%s",
-			       mcrouter_result_name(result));
-	else if (e == ERR_SHUTDOWN) scratch_puts(out, SLICE("301 shutdown"));
-	else scratch_puts(out, slice_of(texts[result] ? texts[result] : err_text(e)));
-}
-
-/* A counter that holds no number, or that is being moved, has not been lost. mcrouter has no meta
- * commands, so they follow the rules of any other pool. */
-static bool becomes_miss(const struct request *req, const struct answer *a)
-{
-	if (mc_shape_is_values(req->info->shape)) return req->pool->spec->on_error == ON_ERROR_MISS;
-	return req->info->shape == MC_SHAPE_COUNT && !req->pool->arithmetic_errors_stay &&
-	       !err_is_final(a->err) && mc_is_servers_fault(a->bytes);
-}
-
-/* Append what the client gets instead of this error; nothing: it gets the error as it is. */
-static enum reply_kind reword(const struct request *req, const struct answer *a,
-			      struct scratch *out)
-{
-	const enum err e = a->err ? a->err : a->part_err;
-	if (slice_begins(a->bytes, SLICE("SERVER_ERROR " TREE_NO_PREFIX))) {
-		scratch_puts(out, SLICE("SERVER_ERROR local error\r\n"));
-	} else if (slice_begins(a->bytes, SLICE("SERVER_ERROR " TREE_NO_ROUTE))) {
-		scratch_printf(out, "SERVER_ERROR unexpected result mc_res_unknown (0) for %s\r\n",
-			       req->info->name);
-	} else if (becomes_miss(req, a)) {
-		mc_put_empty(req->info, SLICE("\r\n"), req->key_count, out);
-		return REPLY_MISS;
-	} else if (req->pool->groups_errors && mc_is_servers_fault(a->bytes)) {
-		scratch_puts(out, SLICE("SERVER_ERROR remote error\r\n"));
-	} else if (e) {
-		scratch_puts(out, SLICE("SERVER_ERROR "));
-		put_failure(e, a->was_down, out);
-		scratch_puts(out, SLICE("\r\n"));
-	}
-	return REPLY_ERROR;
-}
-
-static __attribute__((cold, noinline)) void dialect_on_error(struct request *req,
-							     const struct answer *a)
-{
-	struct core *core = req->view->core;
-	struct scratch text = { 0 };
-	struct answer whole = *a;
-	/* The client's frame makes a miss of these, as for any pool. */
-	if (a->err && req->info->access == OP_READ &&
-	    mc_failure_is_miss(a->err, req->pool->spec->on_error)) {
-		request_reply(req, a);
-		return;
-	}
-	struct buf *joined = answer_join(core, &whole);
-	struct answer told = { .kind = reword(req, &whole, &text), .server = a->server };
-	told.bytes = scratch_slice(&text);
-	if (told.kind == REPLY_ERROR) count(req, COUNT_FAILED);
-	if (a->err) metric_add(&req->pool->stats->slots[core->index].m[POOL_forward_error], 1);
-	request_reply(req, text.n > 0 ? &told : &whole);
-	scratch_fini(&text);
-	if (joined) buf_unref(joined);
-}
-
-static void dialect_on_answer(struct frame *f, struct request *req, const struct answer *a)
-{
-	(void)f;
-	req->top = &req->bottom;
-	count(req, COUNT_REPLIED);
-	if (a->kind == REPLY_ERROR) dialect_on_error(req, a);
-	else request_reply(req, a);
-}
-
-/* Count a request that has just come from a client, and see its answer. A second call for the same
- * request does nothing. */
-static void dialect_watch(struct request *req)
-{
-	/* One frame serves all requests, as the next one is always the request's bottom frame. */
-	static struct frame frame = { .reply = dialect_on_answer };
-	if (req->top != &req->bottom) return;
-	req->top = &frame;
-	count(req, COUNT_IN + req->info->id);
-}
-
 /* --- the handle ---------------------------------------------------------------------------- */
 
 #define QUESTION "__mcrouter__."
@@ -448,6 +280,7 @@ struct route *route_admin_new(struct route *below, const json_t *about)
 	struct admin_route *a = xcalloc(1, sizeof(*a));
 	a->base = *below;
 	a->base.type = &admin_ops;
+	a->base.is_handle = false;
 	a->below = below;
 	a->about = about;
 	return &a->base;

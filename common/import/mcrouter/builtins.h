@@ -1,0 +1,45 @@
+/* builtins.h - mcrouter's built-in macros that need nothing but their arguments.
+ *
+ * Threads:   one owner for each heap.
+ * Ownership: results belong to the heap.
+ * Errors:    a macro returns NULL, and the heap has the reason.
+ */
+#ifndef TWINRING_COMMON_IMPORT_MCROUTER_BUILTINS_H
+#define TWINRING_COMMON_IMPORT_MCROUTER_BUILTINS_H
+
+#include "common/import/mcrouter/values.h"
+
+/* The kinds that an argument may have, and how it is passed. */
+enum {
+	TAKES_BOOL = 1 << NODE_BOOL,
+	TAKES_INT = 1 << NODE_INT,
+	TAKES_REAL = 1 << NODE_REAL,
+	TAKES_TEXT = 1 << NODE_STRING,
+	TAKES_LIST = 1 << NODE_LIST,
+	TAKES_MAP = 1 << NODE_MAP,
+	TAKES_MEMBERS = TAKES_LIST | TAKES_MAP,
+	TAKES_ANY = (1 << NODE_BAD) - 1,
+	TAKES_NONE = 1 << 16,	   /* it may be missing, and is NULL then */
+	TAKES_UNEXPANDED = 1 << 17 /* the macro expands it, if it needs it */
+};
+
+enum { MACRO_PARAMS_MAX = 7 };
+
+struct macro_param {
+	const char *name; /* NULL: there are no more */
+	unsigned takes;
+};
+
+struct macro_builtin {
+	const char *name;
+	/* The arguments are in the order of `params`, and have the kinds that those allow. */
+	const struct macro_value *(*compute)(struct macro_heap *h, const struct macro_builtin *self,
+					     const struct macro_value *const *args);
+	int variant; /* for a function that serves several macros */
+	struct macro_param params[4];
+};
+
+/* NULL: there is none of this name. */
+const struct macro_builtin *macro_builtin_find(const char *name);
+
+#endif

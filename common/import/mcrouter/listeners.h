@@ -1,0 +1,19 @@
+/* listeners.h - where to listen, as mcrouter's command line says it.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the new nodes belong to the document.
+ * Errors:    none here; the reader of the document finds them.
+ */
+#ifndef TWINRING_COMMON_IMPORT_MCROUTER_LISTENERS_H
+#define TWINRING_COMMON_IMPORT_MCROUTER_LISTENERS_H
+
+#include "common/import/mcrouter/options.h"
+
+/* Can this host open IPv6 sockets? */
+bool mcrouter_host_has_ipv6(void);
+
+/* Add `listeners` to the document. */
+void mcrouter_put_listeners(struct node *out, const struct mcrouter_options *o,
+			    const struct node *at);
+
+#endif

@@ -1,0 +1,36 @@
+/* macros.h - expands the macros of mcrouter's file, and reads the files that it names.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the caller frees each new document with node_free().
+ * Errors:    go into the report. The first error ends an expansion.
+ */
+#ifndef TWINRING_COMMON_IMPORT_MCROUTER_MACROS_H
+#define TWINRING_COMMON_IMPORT_MCROUTER_MACROS_H
+
+#include "common/import/mcrouter/options.h"
+#include "common/model/document/report.h"
+#include "common/model/document/sources.h"
+
+/* The bytes that the macros of one configuration may allocate or compare. That takes less than a
+ * second, and is enough for 100,000 servers. */
+enum { MCROUTER_MACRO_BUDGET = 128 << 20 };
+
+/* A copy of the document with its macros expanded; NULL: an error is reported. r->label is the path
+ * of the document. Imported files are taken from `sources`. `o` may be NULL. */
+struct node *mcrouter_expand(const struct node *doc, const struct mcrouter_options *o,
+			     struct sources *sources, struct report *r);
+
+/* Another file as a tree, with its macros as they are. NULL: why_out->why has the reason. */
+struct node *mcrouter_read(struct sources *sources, const char *path, struct err_at *why_out);
+
+/* The number of this host: %hostid%. */
+uint32_t mcrouter_host_id(void);
+
+/* Replace comments by blanks, if the text is JSON: our reader knows only those
+ * of YAML. */
+void mcrouter_blank_comments(char *text, size_t n);
+
+/* "/region/cluster/" for a --route-prefix, which may be NULL. The caller frees it. */
+char *mcrouter_region_text(const char *text);
+
+#endif

@@ -1,0 +1,67 @@
+/* options.h - mcrouter's command line, as far as it changes pools, routes and listeners.
+ *
+ * Threads:   any; it is plain data.
+ * Ownership: all texts are borrowed.
+ * Errors:    none.
+ */
+#ifndef TWINRING_COMMON_IMPORT_MCROUTER_OPTIONS_H
+#define TWINRING_COMMON_IMPORT_MCROUTER_OPTIONS_H
+
+#include "common/model/document/node.h"
+
+/* mcrouter's command line. Texts are borrowed; NULL or 0: not given. */
+struct mcrouter_options {
+	const char *region;	   /* --route-prefix: "/region/cluster/", or "region/cluster" */
+	bool unknown_is_region;	   /* --send-invalid-route-to-default                         */
+	bool errors_stay;	   /* --disable-miss-on-get-errors                            */
+	bool allows_flush;	   /* --enable-flush-cmd                                      */
+	bool loses_deletes;	   /* --asynclog-disable: none are kept for dead servers      */
+	const char *spool;	   /* --async-dir, where they are kept                        */
+	bool spools_as2;	   /* --use-asynclog-version2                                 */
+	const char *delete_policy; /* --delete-policy: as in a SpoolRoute */
+
+	bool only_gets;		     /* --allow-only-gets                              */
+	bool logs_requests;	     /* --enable-logging-route                         */
+	bool arithmetic_errors_stay; /* --disable-miss-on-arith-errors */
+	bool groups_errors;	     /* --group-remote-errors */
+	uint32_t piece_bytes;	     /* --big-value-split-threshold: of larger values  */
+	uint32_t pieces_at_once;     /* --big-value-batch-size                         */
+
+	/* For macros. */
+	const char *params;    /* --config-params: "a:1,b:2"                     */
+	json_t *by_name;       /* all options as texts, for %mcr_opts-NAME%      */
+	uint32_t macro_budget; /* instead of MCROUTER_MACRO_BUDGET               */
+
+	/* Where to listen; several with commas between them. */
+	const char *ports, *tls_ports, *addresses, *socket;
+
+	uint32_t timeout_ms;	  /* of servers; and of those ...    */
+	uint32_t same_cluster_ms; /* ... of our region and cluster   */
+	uint32_t same_region_ms;  /* ... of another cluster          */
+	uint32_t other_region_ms; /* ... of another region           */
+
+	uint32_t timeouts_until_down;
+	uint32_t probe_initial_ms, probe_max_ms;
+	bool marks_none_down; /* --disable-tko-tracking */
+
+	uint32_t sent_max, unsent_max; /* --target-max-inflight-requests, -pending-requests */
+	uint32_t idle_ms;	       /* --reset-inactive-connection-interval              */
+	uint32_t keepalive_count;      /* 0: no keepalive                                   */
+	uint32_t backlog;	       /* --tcp-listen-backlog                              */
+
+	/* Files. Listeners use those of clients when they have none of their own. */
+	const char *certificate, *key, *ca;
+	const char *listener_certificate, *listener_key, *listener_ca;
+	bool checks_servers; /* --ssl-verify-peers        */
+	bool checks_clients; /* --ssl-require-peer-certs  */
+};
+
+/* For an initializer: what counts when the command line says nothing. */
+#define MCROUTER_DEFAULTS                                                        \
+	.timeout_ms = 1000, .timeouts_until_down = 3, .probe_initial_ms = 10000, \
+	.probe_max_ms = 60000, .unsent_max = 100000, .keepalive_count = 3
+
+/* The route that all listeners lead to. */
+#define MCROUTER_ROUTE "mcrouter"
+
+#endif

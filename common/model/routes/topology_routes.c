@@ -1,0 +1,149 @@
+#include "common/model/routes/topology_routes.h"
+
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/model/pool/redis_users.h"
+#include "common/model/pool/topology_check.h"
+
+static void check_pool(const void *topology, const char *name, const struct node *n,
+		       struct report *r)
+{
+	const struct topology *t = topology;
+	/* In a file without pools they are the agent's to name. */
+	if (t->pool_count > 0 && !topology_pool(t, slice_of(name)))
+		topology_report_no_pool(t, name, n, r);
+}
+
+static struct route_spec *route_read(const struct topology *t, const struct node *routes,
+				     const struct node *n, struct report *r)
+{
+	const struct route_names names = { routes, check_pool, t, redis_command_exists };
+	return route_spec_read(n, &names, r);
+}
+
+const struct pool_spec *route_spec_first_pool(const struct topology *t, const struct route_spec *s)
+{
+	const struct pool_spec *p = NULL;
+	if (s->type == ROUTE_POOL)
+		return s->options.pool.name ? topology_pool(t, slice_of(s->options.pool.name))
+					    : NULL;
+	for (uint32_t i = 0; i < s->count && !p; i++)
+		p = route_spec_first_pool(t, s->children[i].route);
+	return p;
+}
+
+/* Why the route itself is not for Redis, or NULL. The caller frees it. */
+static char *redis_misfit(const struct route_spec *s)
+{
+	const struct route_rule *rule = &route_rules[s->type];
+	if (rule->memcached_only) return xasprintf("%s is for pools of memcached only", rule->name);
+	ROUTE_PARAM_FOREACH (p, rule)
+		if (p->memcached_only && route_param_number(p, &s->options) > 0)
+			return xasprintf("'%s' is for pools of memcached only", p->key);
+	return rule->redis_misfit ? xstrdup(rule->redis_misfit(s)) : NULL;
+}
+
+/* Why requests of this protocol cannot go through the tree, or NULL. The caller frees it. */
+static char *route_misfit(const struct topology *t, const struct route_spec *s,
+			  enum protocol protocol)
+{
+	const struct pool_spec *p = s->type == ROUTE_POOL ? route_spec_first_pool(t, s) : NULL;
+	const bool is_redis = protocol == PROTOCOL_REDIS,
+		   names_operations = route_rules[s->type].spread == SPREAD_BY_OPERATION;
+	if (p && p->protocol != protocol) return xstrdup("its pools have different protocols");
+	char *why = is_redis ? redis_misfit(s) : NULL;
+	for (uint32_t i = 0; i < s->count && !why; i++) {
+		const char *when = names_operations ? s->children[i].when : NULL;
+		if (when &&
+		    !(is_redis ? redis_command_exists(when) : route_is_memcached_operation(when)))
+			return xstrdup("an operation that its pools do not have");
+		why = route_misfit(t, s->children[i].route, protocol);
+	}
+	return why;
+}
+
+static struct route_spec *route_check(const struct topology *t, const struct node *routes,
+				      const struct node *n, struct report *r)
+{
+	struct route_spec *s = route_read(t, routes, n, r);
+	const struct pool_spec *first = s ? route_spec_first_pool(t, s) : NULL;
+	char *why = first ? route_misfit(t, s, first->protocol) : NULL;
+	/* The pools of an agent may change. Then such a route leads nowhere, and all others do. */
+	if (why && r->unknown_keys == UNKNOWN_REFUSED) report_error(r, n, AT_VALUE, "%s", why);
+	free(why);
+	return s;
+}
+
+void topology_read_route(struct topology *t, const char *name, const struct node *n,
+			 const struct node *routes, struct report *r)
+{
+	const uint32_t before = r->error_count;
+	struct route_spec *s = route_check(t, routes, n, r);
+	route_spec_free(&s);
+	if (r->error_count > before) return;
+	if (!t->routes) t->routes = json_object();
+	json_object_set_new(t->routes, name, node_to_json(n));
+}
+
+void topology_read_routes(struct topology *t, const struct node *routes, struct report *r)
+{
+	if (!settings_expect(routes, NODE_MAP, "routes", r)) return;
+	if (routes->count > ROUTES_MAX) {
+		report_error(r, routes, AT_VALUE, "there may be %d routes at most", ROUTES_MAX);
+		return;
+	}
+	NODE_FOREACH (child, routes) {
+		if (topology_check_name(child, AT_KEY, child->key, "route", r))
+			topology_read_route(t, child->key, child, routes, r);
+	}
+}
+
+void topology_read_good_routes(struct topology *t, const struct node *routes)
+{
+	if (routes->kind != NODE_MAP || routes->count > ROUTES_MAX) {
+		log_warn("all routes are left out: they must be a mapping, with %d at most",
+			 ROUTES_MAX);
+		return;
+	}
+	NODE_FOREACH (child, routes) {
+		struct report r = { 0 };
+		if (topology_check_name(child, AT_KEY, child->key, "route", &r))
+			topology_read_route(t, child->key, child, routes, &r);
+		if (r.error_count > 0)
+			log_warn("the route '%.80s' is left out: %s", child->key,
+				 r.items[0].at.why);
+		report_fini(&r);
+	}
+}
+
+struct route_spec *route_spec_get(const struct topology *t, const char *name)
+{
+	struct report r = { .unknown_keys = UNKNOWN_IGNORED };
+	struct node *routes = t->routes ? node_from_json(t->routes, &r) : NULL;
+	const struct node *n = routes ? node_get(routes, name) : NULL;
+	struct route_spec *s = n ? route_read(t, routes, n, &r) : NULL;
+	node_free(&routes);
+	report_fini(&r);
+	return s;
+}
+
+const struct pool_spec *route_first_pool(const struct topology *t, const char *name)
+{
+	struct route_spec *s = route_spec_get(t, name);
+	const struct pool_spec *p = s ? route_spec_first_pool(t, s) : NULL;
+	char *why = p ? route_misfit(t, s, p->protocol) : NULL;
+	if (why) p = NULL;
+	free(why);
+	route_spec_free(&s);
+	return p;
+}
+
+bool route_has_type(const struct topology *t, const char *name, enum route_type type)
+{
+	struct route_spec *s = route_spec_get(t, name);
+	const bool has = s && route_spec_has_type(s, type);
+	route_spec_free(&s);
+	return has;
+}

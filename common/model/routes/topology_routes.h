@@ -1,0 +1,38 @@
+/* topology_routes.h - the named routes of a topology, checked against its pools.
+ *
+ * A topology keeps its routes as JSON, as they were written.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the caller frees a spec with route_spec_free(). Pools are borrowed from the topology.
+ * Errors:    go into the report, with their place.
+ */
+#ifndef TWINRING_COMMON_MODEL_ROUTES_TOPOLOGY_ROUTES_H
+#define TWINRING_COMMON_MODEL_ROUTES_TOPOLOGY_ROUTES_H
+
+#include "common/model/pool/topology.h"
+#include "common/model/routes/route_reader.h"
+
+/* The tree called `name` of a topology that was checked; NULL: there is none. */
+struct route_spec *route_spec_get(const struct topology *t, const char *name);
+
+/* The pool that the route `name` asks first, borrowed from `t`: it decides what clients of the
+ * route may do. NULL: there is no such route, or it has no pool, or Redis pools where it cannot. */
+const struct pool_spec *route_first_pool(const struct topology *t, const char *name);
+
+/* The first pool of `t` that the tree names, or NULL. */
+const struct pool_spec *route_spec_first_pool(const struct topology *t, const struct route_spec *s);
+
+/* Is there such a one in the route `name`? */
+bool route_has_type(const struct topology *t, const char *name, enum route_type type);
+
+/* Check the mapping NAME -> route against t's pools and keep it in t->routes. */
+void topology_read_routes(struct topology *t, const struct node *routes, struct report *r);
+/* The same for the tree's: one that is wrong, or whose pool was removed, is left out, and the log
+ * says why. It must not keep the pools from all proxies. */
+void topology_read_good_routes(struct topology *t, const struct node *routes);
+/* Check one more and add it as `name`; at `n` is the route. It may name those of `routes`, which
+ * may be NULL. */
+void topology_read_route(struct topology *t, const char *name, const struct node *n,
+			 const struct node *routes, struct report *r);
+
+#endif

@@ -1,0 +1,15 @@
+/* dual_mc_acts.h - the single actions of a memcached request whose key moves.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the flow owns what an action sends.
+ * Errors:    end the flow with an answer.
+ */
+#ifndef TWINRING_PROXY_ROUTES_MOVING_DUAL_MC_ACTS_H
+#define TWINRING_PROXY_ROUTES_MOVING_DUAL_MC_ACTS_H
+
+#include "proxy/routes/moving/dual_mc.h"
+
+/* Start this action. When its answer has come, the flow goes on or ends. */
+void mc_act(struct mc_flow *f, enum mc_act act);
+
+#endif

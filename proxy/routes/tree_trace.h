@@ -1,0 +1,23 @@
+/* tree_trace.h - tells people where a request would go, without sending it.
+ *
+ * Threads:   any.
+ * Ownership: each result is a new reference.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_ROUTES_TREE_TRACE_H
+#define TWINRING_PROXY_ROUTES_TREE_TRACE_H
+
+#include "proxy/routes/handle.h"
+
+/* The handles and servers that such a request for *key could come to, each as describe() of
+ * route_ops makes it, with `children`: a new reference. `r` is a tree, or part of one. */
+json_t *route_tree_trace(const struct route *r, const struct op_info *info, const struct slice *key,
+			 const struct snapshot_view *view);
+
+/* For handle_type.trace: append the trace of one child, which knows the key as `key`. */
+void trace_child(const struct tree_route *t, uint32_t child, const struct ask *ask,
+		 struct slice key, json_t *children);
+/* A handle_type.trace that lists every child. */
+void trace_all_children(const struct tree_route *t, const struct ask *ask, json_t *children);
+
+#endif

@@ -1,0 +1,15 @@
+/* host.h - a number that stands for this host, for routes whose choice depends on the host.
+ *
+ * Threads:   any.
+ * Ownership: none.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_ROUTES_TYPES_HOST_H
+#define TWINRING_PROXY_ROUTES_TYPES_HOST_H
+
+#include <stdint.h>
+
+/* A hash of the host's name and `salt`, which may be NULL. */
+uint64_t host_number(const char *salt);
+
+#endif

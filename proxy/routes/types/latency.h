@@ -1,0 +1,17 @@
+/* latency.h - LatencyInjectionRoute: answers are held back for a while.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the worker owns the answers that wait.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_ROUTES_TYPES_LATENCY_H
+#define TWINRING_PROXY_ROUTES_TYPES_LATENCY_H
+
+#include "proxy/routes/handle.h"
+
+extern const struct handle_type latency_handle;
+
+/* For the worker, when its clients are gone: give all answers that wait, and hold back no more. */
+void latency_close(struct core *core);
+
+#endif

@@ -1,0 +1,34 @@
+/* miss_failover.c - MissFailoverRoute: ask one child after the other until the key is found. */
+#include "proxy/routes/fan.h"
+
+struct miss_request {
+	uint32_t child; /* that was asked last */
+};
+
+static uint32_t miss_failover_choose(const struct tree_route *t, const struct ask *ask)
+{
+	const enum route_kind kind = route_kind_of(t, ask->info);
+	return kind == ROUTE_GETS || kind == ROUTE_DELETES ? SEES_ITSELF : 0;
+}
+
+static void miss_failover_on_answer(struct fan *f, const struct answer *a)
+{
+	struct miss_request *m = fan_state(f);
+	const bool wants_best = f->by->spec->options.miss_failover.prefers_miss;
+	if (wants_best && class_of(a) == CLASS_MISS) fan_keep(f, a);
+	if (class_of(a) != CLASS_HIT && m->child + 1 < f->by->count)
+		fan_ask(f, ++m->child, FAN_AWAITED);
+	else if (class_of(a) == CLASS_FAILED && f->kept[CLASS_MISS].count > 0)
+		fan_answer_kept(f, CLASS_MISS);
+	else fan_answer(f, a);
+}
+
+const struct handle_type miss_failover_handle = {
+	.choose = miss_failover_choose,
+	.fan_state_bytes = sizeof(struct miss_request),
+	.begin = fan_ask_first,
+	.on_answer = miss_failover_on_answer,
+	.takes_redis_keys_singly = true,
+	.asks_several = true,
+	.reasons = { "asked first", "after a miss" },
+};

@@ -1,0 +1,45 @@
+/* rate_limit.c - RateLimitRoute: so many requests a second, for all workers together. */
+#include "proxy/routes/handle.h"
+
+struct rate_state {
+	uint64_t taken_until_ns[ROUTE_KINDS]; /* atomic */
+};
+
+/* Each request takes its share of a second, `step`. The state says until when all shares so far
+ * last: at most a burst ahead of now. */
+static bool rate_allows(const struct tree_route *t, const struct op_info *info, uint64_t now_us)
+{
+	struct rate_state *state = t->state;
+	const enum route_kind kind = route_kind_of(t, info);
+	const struct route_rate *rate = &t->spec->options.rate_limit.rates[kind];
+	const uint64_t step = (uint64_t)(1e9 / rate->per_s), now = now_us * 1000;
+	const uint64_t ahead = (uint64_t)((rate->burst - 1) * (double)step);
+	uint64_t taken = __atomic_load_n(&state->taken_until_ns[kind], __ATOMIC_RELAXED), from;
+	do {
+		from = taken > now ? taken : now;
+		if (from - now > ahead) return false;
+	} while (!__atomic_compare_exchange_n(&state->taken_until_ns[kind], &taken, from + step,
+					      true, __ATOMIC_RELAXED, __ATOMIC_RELAXED));
+	return true;
+}
+
+static uint32_t rate_choose(const struct tree_route *t, const struct ask *ask)
+{
+	return t->spec->options.rate_limit.rates[route_kind_of(t, ask->info)].per_s > 0
+		   ? SEES_ITSELF
+		   : 0;
+}
+
+static void rate_send(const struct tree_route *t, struct request *req)
+{
+	if (rate_allows(t, req->info, core_now(req->view->core))) tree_pass(t, 0, req);
+	else tree_say_empty(req);
+}
+
+const struct handle_type rate_limit_handle = {
+	.state_bytes = sizeof(struct rate_state),
+	.choose = rate_choose,
+	.send = rate_send,
+	.is_up = tree_first_is_up,
+	.reasons = { "within the rate limit" },
+};

@@ -1,0 +1,108 @@
+/* slow_warm_up.c - SlowWarmUpRoute: a server with a low hit rate is spared most reads. */
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "proxy/routes/fan.h"
+
+/* Of one server, for all workers; atomic. */
+struct server_warmth {
+	uint64_t reads, hits;
+	bool is_cold;
+};
+
+struct slow_state {
+	struct server_warmth *servers; /* by their index in the pool */
+	uint32_t count;
+};
+
+struct slow_read {
+	struct server_warmth *server; /* that was asked; NULL: the answer says nothing about one */
+};
+
+static const double SHARE_MIN = 0.01; /* else nobody would learn that a server is warm */
+
+/* Only the last reads count, so that a restart shows. Workers that write at the same time lose a
+ * few of them, which does not matter. */
+static void warmth_add(const struct fan *f, struct server_warmth *w, bool is_hit)
+{
+	const uint64_t reads = __atomic_add_fetch(&w->reads, 1, __ATOMIC_RELAXED);
+	const uint64_t hits = __atomic_add_fetch(&w->hits, is_hit, __ATOMIC_RELAXED);
+	if ((double)reads < 2 * f->by->spec->options.slow_warm_up.warmth.reads + 2) return;
+	__atomic_store_n(&w->reads, reads / 2, __ATOMIC_RELAXED);
+	__atomic_store_n(&w->hits, hits / 2, __ATOMIC_RELAXED);
+}
+
+/* Is the server cold, and does this read not belong to those that it gets meanwhile? */
+static bool is_spared(const struct fan *f, struct server_warmth *w)
+{
+	const struct route_warmth *s = &f->by->spec->options.slow_warm_up.warmth;
+	const double reads = (double)__atomic_load_n(&w->reads, __ATOMIC_RELAXED),
+		     hits = (double)__atomic_load_n(&w->hits, __ATOMIC_RELAXED);
+	if (reads < s->reads || reads == 0) return false;
+	const bool was_cold = __atomic_load_n(&w->is_cold, __ATOMIC_RELAXED);
+	const bool is_cold = hits / reads < (was_cold ? s->warm_from : s->cold_below);
+	if (is_cold != was_cold) __atomic_store_n(&w->is_cold, is_cold, __ATOMIC_RELAXED);
+	const double share = s->least + s->step * hits / reads;
+	return is_cold && (double)core_random(f->core) / (double)UINT64_MAX >=
+			      (share > SHARE_MIN ? share : SHARE_MIN);
+}
+
+/* `cas` needs a token of the server that it goes to. */
+static bool may_read_elsewhere(const struct tree_route *t, const struct op_info *info)
+{
+	if (tree_is_redis(t)) return route_kind_of(t, info) == ROUTE_GETS;
+	return info->id == MC_GET || info->id == MC_GAT;
+}
+
+static uint32_t slow_choose(const struct tree_route *t, const struct ask *ask)
+{
+	return may_read_elsewhere(t, ask->info) ? SEES_ITSELF : 0;
+}
+
+static void slow_begin(struct fan *f)
+{
+	const struct slow_state *state = f->by->state;
+	struct slow_read *request = fan_state(f);
+	const struct ask ask = fan_question(f);
+	/* While keys move, it is open which server has the key. */
+	const uint32_t server = tree_server(f->by->to[0], &ask);
+	struct server_warmth *w = server < state->count ? &state->servers[server] : NULL;
+	const bool spares = w && is_spared(f, w);
+	request->server = spares ? NULL : w;
+	fan_ask(f, spares ? 1 : 0, FAN_AWAITED);
+}
+
+static void slow_on_answer(struct fan *f, const struct answer *a)
+{
+	const struct slow_read *request = fan_state(f);
+	if (request->server && class_of(a) != CLASS_FAILED)
+		warmth_add(f, request->server, class_of(a) == CLASS_HIT);
+	fan_answer(f, a);
+}
+
+static void slow_init(struct tree_route *t)
+{
+	const struct route *pool = tree_pool_below(t->to[0]);
+	struct slow_state *state = t->state;
+	state->count = tree_of(pool) ? 0 : pool->pool->spec->server_count;
+	state->servers = xcalloc(state->count + 1, sizeof(*state->servers));
+}
+
+static void slow_fini(struct tree_route *t)
+{
+	const struct slow_state *state = t->state;
+	free(state->servers);
+}
+
+const struct handle_type slow_warm_up_handle = {
+	.state_bytes = sizeof(struct slow_state),
+	.init = slow_init,
+	.fini = slow_fini,
+	.choose = slow_choose,
+	.fan_state_bytes = sizeof(struct slow_read),
+	.begin = slow_begin,
+	.on_answer = slow_on_answer,
+	.takes_redis_keys_singly = true,
+	.asks_several = true,
+	.reasons = { NULL, "while the first server is cold" },
+};
