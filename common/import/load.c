@@ -6,6 +6,7 @@
 #include "common/import/importer.h"
 #include "common/import/mcrouter/macros.h"
 #include "common/import/mcrouter/reader.h"
+#include "common/model/document/json_reader.h"
 #include "common/model/document/yaml.h"
 
 /* The first one that recognizes a file reads it. */
@@ -53,6 +54,8 @@ static enum err config_parse_text(struct slice whole, const char *label, struct 
 	*sources = (struct sources){ 0 };
 	char *plain = memcpy(xmalloc(n + 1), whole.p, n);
 	mcrouter_blank_comments(plain, n);
+	if (o != NULL)
+		json_replace_nuls(plain, n); /* mcrouter takes them, in a note for instance */
 	struct node *doc = yaml_parse(plain, n, &r);
 	*config_out = NULL;
 	*issues_out = (struct config_issues){ 0 };

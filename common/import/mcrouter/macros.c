@@ -17,6 +17,7 @@
 
 #include "common/base/memory.h"
 #include "common/import/mcrouter/builtins.h"
+#include "common/model/document/json_reader.h"
 #include "common/model/document/yaml.h"
 #include "common/ring/hash.h"
 
@@ -317,6 +318,7 @@ struct node *mcrouter_read(struct sources *sources, const char *path, struct err
 	struct err_at at;
 	char *plain = memcpy(xmalloc(file->text.n + 1), file->text.p, file->text.n);
 	mcrouter_blank_comments(plain, file->text.n);
+	json_replace_nuls(plain, file->text.n);
 	struct node *doc = yaml_parse(plain, file->text.n, &r);
 	if (report_outcome(&r, &at) != ERR_NONE) {
 		snprintf(why_out->why, sizeof(why_out->why), "%.120s: %.110s", at.where, at.why);
@@ -876,7 +878,7 @@ static bool is_in_url(const char *text, const char *slash)
 
 void mcrouter_blank_comments(char *text, size_t n)
 {
-	char *p = text;
+	char *p = text + json_mark_bytes(text, n);
 	const char *end = text + n;
 	while (p < end && (strchr(" \t\r\n", *p) || blank_comment(p, end))) p++;
 	if (p == end || (*p != '{' && *p != '[')) return;

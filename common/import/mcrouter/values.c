@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <float.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -267,6 +268,11 @@ static struct node *put_node(struct macro_heap *h, struct node *parent, struct m
 {
 	const struct macro_value *v = m.value;
 	const struct macro_place *at = in_main_file(v), *key_at = m.key ? in_main_file(m.key) : at;
+	/* Some writers of JSON give 1000 as 1e3. Options that take fractions take whole numbers
+	 * too. */
+	const bool is_whole = v->kind == NODE_REAL && strpbrk(v->text.p, "eE") &&
+			      fabs(v->real) < 0x1p53 && v->real == floor(v->real);
+	if (is_whole) v = macro_int(h, (int64_t)v->real);
 	struct node *n = node_new(parent, v->kind, m.key ? m.key->text.p : NULL, v->text.p);
 	n->line = at->line;
 	n->column = at->column;

@@ -6,6 +6,7 @@
 #include <yaml.h>
 
 #include "common/base/memory.h"
+#include "common/model/document/json_reader.h"
 #include "common/model/document/lookalike.h"
 #include "common/model/document/node.h"
 #include "common/model/document/yaml_hint.h"
@@ -220,26 +221,12 @@ static void yaml_syntax_error(struct yaml_build *b, struct slice text)
 			  hinted ? hint : "");
 }
 
-/* JSON allows some things that libyaml refuses: U+009B and its like without an escape, surrogate
- * pairs, keys of more than 1,024 characters. Earlier releases have stored such texts. */
-static bool yaml_read_as_json(struct yaml_build *b, struct slice text)
-{
-	json_t *doc = json_loadb(text.p, text.n, JSON_REJECT_DUPLICATES, NULL);
-	if (doc == NULL) return false;
-	node_free(&b->root);
-	b->root = node_from_json(doc, b->report);
-	json_decref(doc);
-	return true;
-}
-
 /* False when the text cannot be read to its end. */
 static bool yaml_build_tree(struct yaml_build *b, struct slice text)
 {
 	yaml_event_t event;
 	while (!b->stop) {
 		if (!yaml_parser_parse(&b->parser, &event)) {
-			if (text.n <= YAML_NODES_MAX && yaml_read_as_json(b, text))
-				return b->root != NULL;
 			yaml_syntax_error(b, text);
 			return false;
 		}
@@ -257,6 +244,13 @@ struct node *yaml_parse(const char *text, size_t n, struct report *r)
 	if (n > YAML_TEXT_MAX) {
 		report_error(r, NULL, AT_VALUE, "the file is larger than 16 MiB");
 		return NULL;
+	}
+	/* libyaml refuses or misreads some valid JSON, and earlier releases have stored such texts.
+	 */
+	struct node *json = json_read_nodes(text, n, YAML_NODES_MAX);
+	if (json != NULL) {
+		lookalike_warn(json, r);
+		return json;
 	}
 	if (!yaml_parser_initialize(&b.parser)) abort();
 	/* An empty text may have no bytes at all, which libyaml does not take. */
