@@ -9,13 +9,19 @@
  * the values of KEY:0:NUMBER, KEY:1:NUMBER ...
  *
  * L1L2SizeSplitRoute does the same with a single piece, in its other child: the key holds
- * "xNUMBER", and the piece is KEY|==|xNUMBER. */
+ * "xNUMBER", and the piece is KEY|==|xNUMBER. mcrouter's markers are read too: an empty one
+ * stands for KEY in the other child, and one of digits for KEY|==|DIGITS.
+ *
+ * NUMBER is a hash of the value. So the pieces of an old value stay good until the key names the
+ * new ones, and writing the same value again adds no items. */
 
 enum {
 	FLAG_BIG = 0x8000,
 	FLAG_ELSEWHERE = 0x20,
 	PIECES_MAX = 99999,
-	PIECE_NAME_MAX = 27, /* bytes behind the key: ":99999:", and a number of 64 bits */
+	MARKER_MAX = 20,      /* bytes of an L1L2SizeSplitRoute's marker: a number of 64 bits */
+	SHORT_NUMBER_MAX = 6, /* digits; mcrouter's markers are random, and almost never so short */
+	PIECE_NAME_MAX = 27,  /* bytes behind the key: ":99999:", and a number of 64 bits */
 };
 
 struct piece {
@@ -27,6 +33,11 @@ struct big_value {
 	bool is_begun;	 /* the value is known to be in pieces */
 	bool has_looked; /* `append`, `prepend`: the key's own item has been read */
 	uint64_t number;
+	char marker[MARKER_MAX + 1]; /* L1L2SizeSplitRoute: in place of `number` */
+	/* `add`, `replace` and `cas` may fail, and must then leave the stored value alone, which
+	 * may have the same pieces. So they add the pieces, and renew those that existed
+	 * afterwards. */
+	bool adds_pieces, pieces_existed, is_stored;
 	struct slice exptime; /* as the client wrote it; empty: the request has none */
 	uint32_t flags;	      /* of the client's value                               */
 	struct slice token;   /* the same; it lies in `memory`                       */
@@ -83,7 +94,38 @@ static bool is_for_other(const struct route_spec *s, const struct slice words[WO
 	       (exptime == 0 || exptime >= s->options.by_size.ttl_threshold_s);
 }
 
-/* Is this a value that does not stay whole in the first child? */
+static bool has_only(struct slice text, const char *bytes)
+{
+	for (size_t i = 0; i < text.n; i++)
+		if (text.p[i] == '\0' || !strchr(bytes, text.p[i])) return false;
+	return true;
+}
+
+/* L1L2SizeSplitRoute: is an item with this text and FLAG_ELSEWHERE a marker? */
+static bool is_marker(struct slice text)
+{
+	enum { HEX_DIGITS = 16 };
+	if (text.n == 1 + HEX_DIGITS && text.p[0] == 'x')
+		return has_only((struct slice){ text.p + 1, HEX_DIGITS }, "0123456789abcdef");
+	return text.n <= MARKER_MAX && has_only(text, "0123456789");
+}
+
+/* Such a marker is more likely a client's own value. It counts as one if the other child has
+ * nothing for it. */
+static bool is_short_number(struct slice marker)
+{
+	return marker.n > 0 && marker.n <= SHORT_NUMBER_MAX;
+}
+
+/* A client's value that looks like a marker goes to the other child, whatever its size. */
+static bool may_look_like_marker(const struct slice words[WORDS], uint64_t bytes)
+{
+	uint64_t flags;
+	return bytes <= MARKER_MAX && slice_number(words[WORD_FLAGS], &flags) &&
+	       flags & FLAG_ELSEWHERE;
+}
+
+/* Is this a value that may not stay whole in the first child? */
 static bool big_is_split(const struct route_spec *s, const struct ask *ask)
 {
 	struct slice words[WORDS];
@@ -94,7 +136,8 @@ static bool big_is_split(const struct route_spec *s, const struct ask *ask)
 	if (mc_split_line(ask->head, WORDS, words) <= WORD_BYTES ||
 	    !slice_number(words[WORD_BYTES], &bytes))
 		return false;
-	return s->type == ROUTE_BY_SIZE ? is_for_other(s, words, bytes) : pieces_of(s, bytes) > 1;
+	if (s->type != ROUTE_BY_SIZE) return pieces_of(s, bytes) > 1;
+	return is_for_other(s, words, bytes) || may_look_like_marker(words, bytes);
 }
 
 static bool is_by_size(const struct fan *f)
@@ -104,10 +147,10 @@ static bool is_by_size(const struct fan *f)
 
 static void name_piece(struct fan *f, uint32_t i, struct scratch *out)
 {
-	const unsigned long long number = big_of(f)->number;
+	const struct big_value *b = big_of(f);
 	scratch_puts(out, f->key);
-	if (is_by_size(f)) scratch_printf(out, "|==|x%016llx", number);
-	else scratch_printf(out, ":%u:%llu", i, number);
+	if (!is_by_size(f)) scratch_printf(out, ":%u:%llu", i, (unsigned long long)b->number);
+	else if (b->marker[0]) scratch_printf(out, "|==|%s", b->marker);
 }
 
 /* Store or read the next piece. */
@@ -118,11 +161,11 @@ static void big_ask_piece(struct fan *f)
 	const struct slice own = f->key;
 	struct scratch key = { 0 }, line = { 0 };
 	const struct piece *piece = big_piece(b, i);
-	enum mc_op op = MC_SET;
+	enum mc_op op = b->adds_pieces ? MC_ADD : MC_SET;
 	name_piece(f, i, &key);
 	f->key = scratch_slice(&key);
 	if (mc_group(f->info) == OP_UPDATE_LIKE) {
-		scratch_printf(&line, "set %.*s %u %.*s %zu\r\n", (int)key.n, key.p,
+		scratch_printf(&line, "%s %.*s %u %.*s %zu\r\n", mc_ops[op].name, (int)key.n, key.p,
 			       is_by_size(f) ? b->flags : 0, (int)b->exptime.n, b->exptime.p,
 			       piece->bytes.n - 2);
 	} else if (b->exptime.n > 0) {
@@ -158,25 +201,33 @@ static struct big_value *big_start(struct fan *f, uint32_t count, uint64_t numbe
 
 /* --- ... writing */
 
+/* The value of a write, without its line end. A short value stands behind the line. */
+static struct slice value_of(const struct fan *f)
+{
+	const char *newline = memchr(f->head.p, '\n', f->head.n);
+	struct slice value = f->body;
+	if (value.n == 0)
+		value =
+		    (struct slice){ newline + 1, (size_t)(f->head.p + f->head.n - newline - 1) };
+	value.n -= 2;
+	return value;
+}
+
 static void big_cut(struct fan *f, const struct slice words[WORDS])
 {
-	/* A short value stands behind the line. */
-	const char *newline = memchr(f->head.p, '\n', f->head.n);
-	struct slice value =
-	    f->body.n > 0
-		? f->body
-		: (struct slice){ newline + 1, (size_t)(f->head.p + f->head.n - newline - 1) };
-	value.n -= 2;
+	struct slice value = value_of(f);
 	const size_t most = is_by_size(f) ? value.n : f->by->spec->options.big_value.piece_bytes;
 	const uint32_t count = is_by_size(f) ? 1 : pieces_of(f->by->spec, value.n);
 	uint64_t flags = 0;
-	/* A new number each time: pieces of the old value must stay good until the key names these.
-	 */
-	struct big_value *b = big_start(f, count, core_random(f->core));
-	b->exptime = words[WORD_EXPTIME];
 	slice_number(words[WORD_FLAGS], &flags);
+	/* Equal names must mean equal pieces. They also depend on the size, or hold the flags. */
+	struct big_value *b =
+	    big_start(f, count, hash_spooky64(value, (uint32_t)(is_by_size(f) ? flags : most)));
+	snprintf(b->marker, sizeof(b->marker), "x%016llx", (unsigned long long)b->number);
+	b->exptime = words[WORD_EXPTIME];
+	b->adds_pieces = f->info->id != MC_SET && !f->is_unheard;
 	b->flags = (uint32_t)flags;
-	for (uint32_t i = 0; value.n > 0; i++) {
+	for (uint32_t i = 0; i < count; i++) {
 		const size_t n = value.n < most ? value.n : most;
 		struct piece *p = big_piece(b, i);
 		p->buf = buf_get(&f->core->bufs, n + 2);
@@ -196,7 +247,7 @@ static void big_put_index(struct fan *f)
 	const unsigned long long number = big_of(f)->number;
 	struct scratch line = { 0 };
 	char index[64];
-	const int n = is_by_size(f) ? snprintf(index, sizeof(index), "x%016llx\r\n", number)
+	const int n = is_by_size(f) ? snprintf(index, sizeof(index), "%s\r\n", big_of(f)->marker)
 				    : snprintf(index, sizeof(index), "1-%u-%llu\r\n",
 					       big_of(f)->count, number);
 	scratch_printf(&line, "%s %.*s %u %.*s %d", f->info->name, (int)f->key.n, f->key.p,
@@ -214,52 +265,85 @@ static void big_put_index(struct fan *f)
 static void big_put_whole(struct fan *f)
 {
 	struct scratch head = { 0 };
+	big_of(f)->is_begun = false;
 	mc_put_exptime(f->info, f->head, (int32_t)f->by->spec->options.by_size.failure_ttl_s, true,
 		       clock_wall_us() / 1000000, &head);
 	fan_send(f, 0, FAN_AWAITED, f->info, scratch_slice(&head), f->body, f->in);
 	scratch_fini(&head);
 }
 
-static void big_on_stored(struct fan *f, const struct answer *a)
+static void say(struct fan *f, enum reply_kind kind, struct slice text)
+{
+	const struct answer a = { .bytes = text, .kind = kind };
+	fan_answer(f, &a);
+}
+
+/* The same after a conditional write has stored its marker: the value takes the marker's place. */
+static void big_replace_marker(struct fan *f)
 {
 	struct big_value *b = big_of(f);
-	if (!b->is_begun) {
-		fan_answer(f, a);
-		return;
-	}
-	if (f->is_unheard) {
-		if (b->answered++ == b->count) fan_answer(f, a);
-		else if (b->asked < b->count) big_ask_piece(f);
-		return;
-	}
-	if (b->answered == b->count) {
-		fan_answer(f, a); /* of the key itself */
-		return;
-	}
-	if (++b->answered < b->count && class_of(a) == CLASS_HIT) {
+	struct scratch line = { 0 }, head = { 0 };
+	scratch_printf(&line, "set %.*s %u %.*s %zu\r\n", (int)f->key.n, f->key.p, b->flags,
+		       (int)b->exptime.n, b->exptime.p, b->pieces->bytes.n - 2);
+	mc_put_exptime(&mc_ops[MC_SET], scratch_slice(&line),
+		       (int32_t)f->by->spec->options.by_size.failure_ttl_s, true,
+		       clock_wall_us() / 1000000, &head);
+	b->is_begun = false;
+	fan_send(f, 0, FAN_AWAITED, &mc_ops[MC_SET], scratch_slice(&head), b->pieces->bytes,
+		 b->pieces->buf);
+	scratch_fini(&line);
+	scratch_fini(&head);
+}
+
+/* A conditional write has stored the key. Now set all pieces, with its lifetime. */
+static void big_renew_pieces(struct fan *f)
+{
+	struct big_value *b = big_of(f);
+	b->is_stored = true;
+	b->adds_pieces = false;
+	b->asked = b->answered = 0;
+	big_ask_first(f);
+}
+
+/* No client waits, so the key was sent first. A conditional write has not sent any piece yet. */
+static void big_on_unheard(struct fan *f, const struct answer *a)
+{
+	struct big_value *b = big_of(f);
+	if (b->asked == 0 && class_of(a) == CLASS_HIT) big_renew_pieces(f);
+	else if (b->asked == 0 || b->answered++ == b->count) fan_answer(f, a);
+	else if (b->asked < b->count) big_ask_piece(f);
+}
+
+static void big_on_piece_stored(struct fan *f, const struct answer *a)
+{
+	struct big_value *b = big_of(f);
+	const bool existed = b->adds_pieces && class_of(a) == CLASS_MISS;
+	b->pieces_existed |= existed;
+	b->answered++;
+	if (class_of(a) != CLASS_HIT && !existed) {
+		if (!is_by_size(f) || f->is_unheard) fan_answer(f, a);
+		else if (b->is_stored) big_replace_marker(f);
+		else big_put_whole(f);
+	} else if (b->answered < b->count) {
 		if (b->asked < b->count) big_ask_piece(f);
-	} else if (class_of(a) == CLASS_HIT) {
-		big_put_index(f);
-	} else if (is_by_size(f)) {
-		big_put_whole(f);
+	} else if (b->is_stored) {
+		say(f, REPLY_HIT, SLICE("STORED\r\n"));
 	} else {
-		fan_answer(f, a);
+		big_put_index(f);
 	}
+}
+
+static void big_on_stored(struct fan *f, const struct answer *a)
+{
+	const struct big_value *b = big_of(f);
+	if (!b->is_begun) fan_answer(f, a);
+	else if (f->is_unheard && !b->is_stored) big_on_unheard(f, a);
+	else if (b->answered < b->count) big_on_piece_stored(f, a);
+	else if (b->pieces_existed && class_of(a) == CLASS_HIT) big_renew_pieces(f);
+	else fan_answer(f, a); /* of the key itself */
 }
 
 /* --- ... reading */
-
-/* "x0123456789abcdef": nobody's value looks like that by accident, and has the flag, too. */
-static bool read_elsewhere(struct slice index, uint64_t *number_out)
-{
-	enum { DIGITS = 16 };
-	char digits[DIGITS + 1] = "";
-	if (index.n != DIGITS + 3 || *index.p != 'x') return false;
-	memcpy(digits, index.p + 1, DIGITS);
-	if (strspn(digits, "0123456789abcdef") != DIGITS) return false;
-	*number_out = strtoull(digits, NULL, 16);
-	return true;
-}
 
 static bool big_read_index(struct slice index, uint32_t *count_out, uint64_t *number_out)
 {
@@ -272,35 +356,24 @@ static bool big_read_index(struct slice index, uint32_t *count_out, uint64_t *nu
 	return mc_digits(p + 1, end, UINT64_MAX, number_out) == end;
 }
 
-/* The key's own value: the client's, or one that names the pieces? */
-static bool names_pieces(const struct fan *f, const struct answer *a, struct mc_value *out,
-			 uint32_t *count_out, uint64_t *number_out)
-{
-	const uint32_t flag = is_by_size(f) ? FLAG_ELSEWHERE : FLAG_BIG;
-	if (class_of(a) != CLASS_HIT || !mc_read_value(a->bytes, out) || !(out->flags & flag))
-		return false;
-	*count_out = 1;
-	return is_by_size(f) ? read_elsewhere(out->body, number_out)
-			     : big_read_index(out->body, count_out, number_out);
-}
-
-/* Then the pieces are asked for. */
+/* Is the key's own value one that names the pieces? Then note them. */
 static bool big_is_named(struct fan *f, const struct answer *a)
 {
+	const uint32_t flag = is_by_size(f) ? FLAG_ELSEWHERE : FLAG_BIG;
 	struct mc_value v;
-	uint32_t count;
+	uint32_t count = 1;
 	uint64_t number = 0;
-	if (!names_pieces(f, a, &v, &count, &number)) return false;
+	if (class_of(a) != CLASS_HIT || !mc_read_value(a->bytes, &v) || !(v.flags & flag))
+		return false;
+	const struct slice text = { v.body.p, v.body.n - 2 };
+	if (is_by_size(f) ? !is_marker(text) : !big_read_index(v.body, &count, &number))
+		return false;
 	struct big_value *b = big_start(f, count, number);
+	if (is_by_size(f)) memcpy(b->marker, text.p, text.n);
+	if (is_by_size(f) && is_short_number(text)) fan_keep(f, a);
 	b->flags = v.flags & ~(uint32_t)FLAG_BIG;
 	if (v.token.n > 0) b->memory = buf_hold(&f->core->bufs, NULL, v.token, &b->token);
 	return true;
-}
-
-static void say(struct fan *f, enum reply_kind kind, struct slice text)
-{
-	const struct answer a = { .bytes = text, .kind = kind };
-	fan_answer(f, &a);
 }
 
 /* `get` and its like; and `touch`, which has to reach all pieces, and so reads them. */
@@ -328,7 +401,7 @@ static void big_on_look(struct fan *f, const struct answer *a)
 	const bool has_looked = big_of(f)->has_looked;
 	big_of(f)->has_looked = true;
 	if (has_looked || class_of(a) == CLASS_FAILED) fan_answer(f, a);
-	else if (big_is_named(f, a))
+	else if (big_is_named(f, a) && f->kept[CLASS_HIT].count == 0)
 		say(f, REPLY_ERROR, SLICE("CLIENT_ERROR the value is stored in pieces\r\n"));
 	else fan_ask(f, 0, FAN_AWAITED);
 }
@@ -377,7 +450,10 @@ static void big_on_piece(struct fan *f, const struct answer *a)
 	struct mc_value v;
 	struct piece *piece = NULL;
 	if (class_of(a) == CLASS_HIT && mc_read_value(a->bytes, &v)) piece = big_piece_of(f, v.key);
-	if (class_of(a) == CLASS_FAILED) {
+	if (!piece && f->kept[CLASS_HIT].count > 0) { /* see is_short_number() */
+		if (f->info->id == MC_TOUCH) say(f, REPLY_HIT, SLICE("TOUCHED\r\n"));
+		else fan_answer_kept(f, CLASS_HIT);
+	} else if (class_of(a) == CLASS_FAILED) {
 		fan_answer(f, a);
 	} else if (!piece || piece->buf) {
 		fan_answer_empty(f, false); /* it was evicted */
@@ -397,9 +473,37 @@ static bool big_looks_first(const struct fan *f)
 	return op == MC_APPEND || op == MC_PREPEND;
 }
 
-static void big_begin(struct fan *f)
+/* L1L2SizeSplitRoute: true if it has sent the value whole. */
+static bool by_size_writes_whole(struct fan *f, const struct slice words[WORDS])
 {
 	const struct ask ask = fan_question(f);
+	const struct slice value = value_of(f);
+	const bool is_ambiguous =
+	    may_look_like_marker(words, value.n) && is_marker(value) && !is_short_number(value);
+	if (!is_ambiguous && !is_for_other(f->by->spec, words, value.n)) {
+		fan_ask(f, 0, FAN_AWAITED);
+	} else if (!is_ambiguous && f->by->spec->options.by_size.writes_both) {
+		fan_ask(f, 0, FAN_AWAITED);
+		fan_ask(f, 1, FAN_IGNORED);
+	} else if (f->is_unheard && !tree_is_up(f->by->to[1], &ask)) {
+		big_put_whole(f);
+	} else {
+		return false;
+	}
+	return true;
+}
+
+static void big_write(struct fan *f, const struct slice words[WORDS])
+{
+	if (is_by_size(f) && by_size_writes_whole(f, words)) return;
+	big_cut(f, words);
+	/* The client may already send the next value: that must be the last. */
+	if (f->is_unheard) big_put_index(f);
+	if (!f->is_unheard || f->info->id == MC_SET) big_ask_first(f);
+}
+
+static void big_begin(struct fan *f)
+{
 	struct slice words[WORDS];
 	struct scratch line = { 0 };
 	mc_split_line(f->head, WORDS, words);
@@ -415,18 +519,8 @@ static void big_begin(struct fan *f)
 		scratch_printf(&line, "get %.*s\r\n", (int)f->key.n, f->key.p);
 		fan_send(f, 0, FAN_AWAITED, &mc_ops[MC_GET], scratch_slice(&line),
 			 (struct slice){ 0 }, NULL);
-	} else if (is_by_size(f) && f->by->spec->options.by_size.writes_both &&
-		   mc_group(f->info) == OP_UPDATE_LIKE) {
-		fan_ask(f, 0, FAN_AWAITED);
-		fan_ask(f, 1, FAN_IGNORED);
-	} else if (is_by_size(f) && f->is_unheard && mc_group(f->info) == OP_UPDATE_LIKE &&
-		   !tree_is_up(f->by->to[1], &ask)) {
-		big_put_whole(f);
 	} else if (mc_group(f->info) == OP_UPDATE_LIKE) {
-		big_cut(f, words);
-		/* The client may already send the next value: that must be the last. */
-		if (f->is_unheard) big_put_index(f);
-		big_ask_first(f);
+		big_write(f, words);
 	} else {
 		fan_ask(f, 0, FAN_AWAITED);
 	}
