@@ -106,6 +106,11 @@ static __attribute__((noinline)) bool tree_send_all(const struct route *r, struc
 	bool moving = false;
 	const struct tree_route *t = tree_of(r);
 	if (tree_is_redis(t) && redis_send_all(t, req, cmd)) return true;
+	/* The configuration has no server at all, so there is nothing to flush. */
+	if (r->pool->spec->server_count == 0 && cmd->info == &mc_ops[MC_FLUSH_ALL]) {
+		request_say_later(req->view->core, req, REPLY_HIT, SLICE("OK\r\n"));
+		return true;
+	}
 	tree_collect(r, &pools);
 	for (uint32_t i = 0; i < pools.count; i++) moving |= pools.roots[i]->pool->in_transition;
 	free(pools.roots);

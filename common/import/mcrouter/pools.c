@@ -6,9 +6,8 @@
 #include <strings.h>
 
 #include "common/base/memory.h"
-#include "common/import/mcrouter/macros.h"
 #include "common/model/document/settings.h"
-#include "common/model/pool/topology.h"
+#include "common/model/pool/topology_check.h"
 
 #define WEIGHT_UNIT 1000000 /* mcrouter's weights are parts of 1, ours are whole */
 
@@ -36,6 +35,33 @@ static bool spend(struct mcrouter_pools *p, uint64_t bytes, const struct node *a
 bool mcrouter_may_convert(struct mcrouter_pools *p, const struct node *n)
 {
 	return p->work <= WORK_MAX && spend(p, bytes_of(n), n);
+}
+
+bool mcrouter_is_at_limit(const struct mcrouter_pools *p)
+{
+	return p->work > WORK_MAX;
+}
+
+/* --- errors that may not count ------------------------------------------------------------- */
+
+const char *mcrouter_first_error(const struct report *part)
+{
+	for (uint32_t i = 0; i < part->count; i++)
+		if (!part->items[i].warning) return part->items[i].at.why;
+	return "it has errors";
+}
+
+void mcrouter_report_again(struct report *to, const struct report *part)
+{
+	const uint32_t before = to->error_count;
+	for (uint32_t i = 0; i < part->count && !report_is_full(to); i++) {
+		const struct report_item *item = &part->items[i];
+		const struct node at = { .line = item->line, .column = item->column };
+		if (item->warning) report_warning(to, &at, AT_VALUE, "%s", item->at.why);
+		else report_error(to, &at, AT_VALUE, "%s", item->at.why);
+	}
+	if (part->error_count > 0 && to->error_count == before)
+		report_error(to, NULL, AT_VALUE, "%s", mcrouter_first_error(part));
 }
 
 /* --- servers ------------------------------------------------------------------------------- */
@@ -165,6 +191,16 @@ struct made_pool {
 	struct mcrouter_pool_use use;
 	char *name;
 };
+
+struct bad_pool {
+	struct bad_pool *next;
+	const struct node *pool;
+	struct report faults;
+	bool is_used;
+};
+
+static const struct node *pool_lookup(const struct mcrouter_pools *p, const char *name,
+				      const struct node *at);
 
 static const struct {
 	const char *theirs, *ours;
@@ -350,9 +386,12 @@ static void check_pool(const struct mcrouter_pools *p, const struct node *pool)
 {
 	const struct node *from = node_get(pool, "inherit"), *last = pool;
 	report_other_keys(p->r, pool, KNOWN_IN_POOL);
-	if (from && settings_expect(from, NODE_STRING, "inherit", p->r))
-		mcrouter_pool_find(p, from->text, from);
-	for (int i = 0; last && i < INHERIT_MAX; i++) last = parent_of(p, last);
+	for (int i = 0; last && i < INHERIT_MAX; i++) {
+		const struct node *parent = node_get(last, "inherit");
+		const bool is_name =
+		    parent && settings_expect(parent, NODE_STRING, "inherit", p->r);
+		last = is_name ? pool_lookup(p, parent->text, parent) : NULL;
+	}
 	if (last)
 		report_error(p->r, from, AT_VALUE,
 			     "pools inherit in a circle, or more than %d times", INHERIT_MAX - 1);
@@ -408,6 +447,13 @@ static void put_connections(const struct mcrouter_options *o, struct node *to,
 	if (o->keepalive_count == 0) node_new_at(to, NODE_BOOL, "keepalive", "false", at);
 }
 
+static void put_client_options(const struct mcrouter_pools *p, struct node *to,
+			       const struct node *at)
+{
+	if (!p->o || !p->o->errors_stay) node_put_text(to, "on_error", "miss", at);
+	if (p->o && p->o->allows_flush) node_put_true(to, "allow_flush", at);
+}
+
 static void put_pool(struct mcrouter_pools *p, const char *name, const struct mcrouter_pool_use *u,
 		     const struct node *at)
 {
@@ -416,8 +462,7 @@ static void put_pool(struct mcrouter_pools *p, const char *name, const struct mc
 	put_distribution(p, to, u, at);
 	if (mcrouter_pool_keeps_prefix(p, u->pool)) node_put_true(to, "hash_skips_prefix", at);
 	put_times(p, to, u->pool, at);
-	if (!p->o || !p->o->errors_stay) node_put_text(to, "on_error", "miss", at);
-	if (p->o && p->o->allows_flush) node_put_true(to, "allow_flush", at);
+	put_client_options(p, to, at);
 	put_tko(p, to, u->pool, at);
 	if (p->o) put_connections(p->o, to, at);
 	put_servers(p, to, u, at);
@@ -510,6 +555,55 @@ static void note_inline_pools(struct mcrouter_pools *p, const struct node *n)
 	NODE_FOREACH (child, n) note_inline_pools(p, child);
 }
 
+/* Report what the reader of our own form finds in these pools. Its warnings come later. */
+static void check_as_ours(const struct node *pools, struct report *r)
+{
+	struct report found = { .label = r->label };
+	struct topology *t = xcalloc(1, sizeof(*t));
+	topology_read_pools(t, pools, pools, &found);
+	if (found.error_count > 0) mcrouter_report_again(r, &found);
+	topology_free(&t);
+	report_fini(&found);
+}
+
+static void forget_last_made(struct mcrouter_pools *p)
+{
+	struct made_pool *m = p->made;
+	p->made = m->next;
+	free(m->name);
+	free(m);
+}
+
+/* Make our pool for the usual use of `pool`, or keep its errors until a route uses it. */
+static void put_given(struct mcrouter_pools *p, const struct node *pool)
+{
+	struct report *outer = p->r, faults = { .label = outer->label };
+	struct node *own = p->own, *made = node_new_at(NULL, NODE_MAP, NULL, NULL, pool);
+	const struct made_pool *before = p->made;
+	p->r = &faults;
+	p->own = made;
+	if (settings_expect(pool, NODE_MAP, pool->key, p->r)) {
+		check_pool(p, pool); /* reads the files that it inherits from */
+		const struct mcrouter_pool_use u = mcrouter_pool_usual_use(p, pool);
+		if (!mcrouter_pool_is_empty(p, pool) && mcrouter_pool_fits(p, &u))
+			mcrouter_pool_for(p, pool->key, &u, pool);
+	}
+	p->r = outer;
+	p->own = own;
+	if (made->first && faults.error_count == 0) check_as_ours(made, &faults);
+	if (faults.error_count == 0 || mcrouter_is_at_limit(p)) {
+		if (made->first) node_copy(own, pool->key, made->first);
+		mcrouter_report_again(outer, &faults);
+		report_fini(&faults);
+	} else {
+		struct bad_pool *bad = xcalloc(1, sizeof(*bad));
+		*bad = (struct bad_pool){ .next = p->bad, .pool = pool, .faults = faults };
+		p->bad = bad;
+		if (p->made != before) forget_last_made(p);
+	}
+	node_free(&made);
+}
+
 void mcrouter_pools_put_all(struct mcrouter_pools *p, const struct node *doc)
 {
 	p->others = node_new(NULL, NODE_MAP, NULL, NULL);
@@ -522,14 +616,20 @@ void mcrouter_pools_put_all(struct mcrouter_pools *p, const struct node *doc)
 	NODE_FOREACH (pool, p->others)
 		if (pool->index < inline_count) check_pool(p, pool);
 	if (!p->given || !settings_expect(p->given, NODE_MAP, "pools", p->r)) return;
-	NODE_FOREACH (pool, p->given)
-		check_pool(p, pool); /* reads the files that they inherit from */
-	NODE_FOREACH (pool, p->given) {
-		if (!settings_expect(pool, NODE_MAP, pool->key, p->r)) continue;
-		const struct mcrouter_pool_use u = mcrouter_pool_usual_use(p, pool);
-		if (!mcrouter_pool_is_empty(p, pool) && mcrouter_pool_fits(p, &u))
-			mcrouter_pool_for(p, pool->key, &u, pool);
-	}
+	NODE_FOREACH (pool, p->given) put_given(p, pool);
+}
+
+void mcrouter_pools_finish(struct mcrouter_pools *p, const struct node *doc)
+{
+	for (const struct bad_pool *bad = p->bad; bad; bad = bad->next)
+		if (!bad->is_used)
+			report_warning(p->r, bad->pool, AT_KEY,
+				       "the unused pool '%.60s' is left out: %s", bad->pool->key,
+				       mcrouter_first_error(&bad->faults));
+	if (p->own->count > 0) return;
+	struct node *to = node_new_at(p->own, NODE_MAP, POOL_WITHOUT_SERVERS, NULL, doc);
+	put_client_options(p, to, doc);
+	node_new_at(to, NODE_LIST, "servers", NULL, doc);
 }
 
 const struct node *mcrouter_pool_known(const struct mcrouter_pools *p, const char *name,
@@ -565,7 +665,7 @@ static const struct node *read_pool_file(const struct mcrouter_pools *p, const c
 	return pool;
 }
 
-const struct node *mcrouter_pool_find(const struct mcrouter_pools *p, const char *name,
+static const struct node *pool_lookup(const struct mcrouter_pools *p, const char *name,
 				      const struct node *at)
 {
 	const struct node *pool = mcrouter_pool_known(p, name, NULL);
@@ -575,12 +675,26 @@ const struct node *mcrouter_pool_find(const struct mcrouter_pools *p, const char
 	return pool;
 }
 
+const struct node *mcrouter_pool_find(const struct mcrouter_pools *p, const char *name,
+				      const struct node *at)
+{
+	const struct node *pool = pool_lookup(p, name, at);
+	for (struct bad_pool *bad = p->bad; bad; bad = bad->next) {
+		if (bad->pool != pool) continue;
+		bad->is_used = true;
+		mcrouter_report_again(p->r, &bad->faults);
+		return NULL;
+	}
+	return pool;
+}
+
 void mcrouter_pools_fini(struct mcrouter_pools *p)
 {
 	node_free(&p->others);
-	for (struct made_pool *m; (m = p->made);) {
-		p->made = m->next;
-		free(m->name);
-		free(m);
+	while (p->made) forget_last_made(p);
+	for (struct bad_pool *bad; (bad = p->bad);) {
+		p->bad = bad->next;
+		report_fini(&bad->faults);
+		free(bad);
 	}
 }

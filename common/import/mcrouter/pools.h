@@ -12,6 +12,7 @@
 
 #include "common/import/mcrouter/macros.h"
 
+struct bad_pool;
 struct made_pool;
 
 /* The caller fills in all above `made`. */
@@ -23,26 +24,36 @@ struct mcrouter_pools {
 	const struct node *given; /* `pools` of mcrouter's file, or NULL */
 	struct node *own;	  /* `pools` of our document */
 	struct made_pool *made;	  /* one for each child of `own` */
-	struct node *others; /* pools that stand in a route or in a file of their own, by name */
-	uint64_t work;	     /* bytes that were converted, in pools and routes */
+	struct node *others;  /* pools that stand in a route or in a file of their own, by name */
+	struct bad_pool *bad; /* pools of the file that have errors */
+	uint64_t work;	      /* bytes that were converted, in pools and routes */
 };
 
 void mcrouter_pools_fini(struct mcrouter_pools *p);
 
-/* Call it first: check each pool of the file `doc`, and make our pool for its usual use. */
+/* Call it first: check each pool of the file `doc`, and make our pool for its usual use. As in
+ * mcrouter, the errors of a pool count only if a route uses it. */
 void mcrouter_pools_put_all(struct mcrouter_pools *p, const struct node *doc);
+/* Call it after the routes: warn of the bad pools that no route uses. If no pool of ours was made,
+ * add one without servers, which holds the options that apply to clients. */
+void mcrouter_pools_finish(struct mcrouter_pools *p, const struct node *doc);
+
+/* For parts of the file whose errors may not count, and so go into a report of their own. */
+const char *mcrouter_first_error(const struct report *part);
+void mcrouter_report_again(struct report *to, const struct report *part);
 
 /* A short file can use a part of itself again and again, so the work has a limit. Count `n`. false:
  * the limit is reached, which is reported once. */
 bool mcrouter_may_convert(struct mcrouter_pools *p, const struct node *n);
+bool mcrouter_is_at_limit(const struct mcrouter_pools *p);
 
 /* The name of a pool that is written out in a route; NULL: it has none. */
 const char *mcrouter_inline_pool_name(const struct node *n);
 /* The pool of this name in the file; if there is none, `otherwise`. */
 const struct node *mcrouter_pool_known(const struct mcrouter_pools *p, const char *name,
 				       const struct node *otherwise);
-/* The pool of this name, which may be "file:PATH"; NULL: there is none, which is reported at `at`.
- */
+/* The pool of this name, which may be "file:PATH", for a route that uses it. NULL: it is missing or
+ * bad, which is reported. */
 const struct node *mcrouter_pool_find(const struct mcrouter_pools *p, const char *name,
 				      const struct node *at);
 /* A key of a pool, or of the pools that it inherits from; NULL: none has the key. */

@@ -20,9 +20,11 @@ struct conversion {
 	struct mcrouter_pools pools;
 	struct node *own_routes;
 	struct report *r;
-	unsigned depth;	  /* of routes in one another */
-	bool is_too_deep; /* reported: no further route is converted */
-	char *region;	  /* the default one          */
+	json_t *names;	   /* the set of all names that routes have in the file */
+	bool is_in_shadow; /* the target of a shadow is being converted */
+	unsigned depth;	   /* of routes in one another */
+	bool is_too_deep;  /* reported: no further route is converted */
+	char *region;	   /* the default one          */
 };
 
 /* --- routes -------------------------------------------------------------------------------- */
@@ -190,6 +192,10 @@ static void put_route_text(struct conversion *c, struct node *to, const char *ke
 {
 	const size_t bytes = strcspn(text, "|");
 	if (text[bytes] == '\0') {
+		/* Elsewhere the reader of our own form finds this, and refuses the file. */
+		if (c->is_in_shadow && !route_is_type(type_name(text)) &&
+		    !json_object_get(c->names, text))
+			report_error(c->r, at, AT_VALUE, "there is no route '%.60s'", text);
 		node_put_text(to, key, type_name(text), at);
 		return;
 	}
@@ -299,6 +305,28 @@ static void check_shadows(const struct conversion *c, const struct node *shadows
 	}
 }
 
+/* A list with the converted target of the shadow `n`, which the caller frees. NULL: the target is
+ * wrong. mcrouter then leaves the shadow out and goes on. */
+static struct node *convert_shadow_target(struct conversion *c, const struct node *n, bool warns)
+{
+	struct report *outer = c->r, faults = { .label = outer->label };
+	struct node *list = node_new(NULL, NODE_LIST, NULL, NULL);
+	const bool was_in_shadow = c->is_in_shadow;
+	c->r = c->pools.r = &faults;
+	c->is_in_shadow = true;
+	put_route(c, list, NULL, node_get(n, "target"));
+	c->is_in_shadow = was_in_shadow;
+	c->r = c->pools.r = outer;
+	if (faults.error_count == 0 || c->is_too_deep || mcrouter_is_at_limit(&c->pools))
+		mcrouter_report_again(outer, &faults);
+	else if (warns)
+		report_warning(outer, n, AT_VALUE, "the shadow is left out: %s",
+			       mcrouter_first_error(&faults));
+	if (faults.error_count > 0 || list->count == 0) node_free(&list);
+	report_fini(&faults);
+	return list;
+}
+
 /* One for each shadow. `index`: of a single server, or ALL_SERVERS. */
 static struct place put_shadows(struct conversion *c, struct place at, const struct node *shadows,
 				int index)
@@ -314,8 +342,13 @@ static struct place put_shadows(struct conversion *c, struct place at, const str
 		if (servers && index != ALL_SERVERS &&
 		    (index < atoi(servers->first->text) || index >= atoi(servers->last->text)))
 			continue;
+		const bool is_first_use =
+		    index == ALL_SERVERS || index == (servers ? atoi(servers->first->text) : 0);
+		struct node *target = convert_shadow_target(c, n, is_first_use);
+		if (!target) continue;
 		at = put_above(&at, "ShadowRoute", n);
-		put_route(c, at.to, "shadow", node_get(n, "target"));
+		node_copy(at.to, "shadow", target->first);
+		node_free(&target);
 		if (listed) node_copy(at.to, "keys_to_shadow", listed);
 		else node_copy(at.to, "key_fraction_range", node_get(n, "key_fraction_range"));
 		if (fraction) node_copy(at.to, "requests_fraction", fraction);
@@ -324,16 +357,22 @@ static struct place put_shadows(struct conversion *c, struct place at, const str
 	return at;
 }
 
+/* Append each of the converted `children` to `list`, below the shadows that cover its index. */
+static void put_each_shadowed(struct conversion *c, struct node *list, const struct node *children,
+			      const struct node *shadows)
+{
+	NODE_FOREACH (child, children) {
+		const struct place here = { list, NULL };
+		const struct place at = put_shadows(c, here, shadows, (int)child->index);
+		node_copy(at.to, at.key, child);
+	}
+}
+
 static void put_shadowed(struct conversion *c, struct node *list, const struct node *n)
 {
 	struct node *children = node_new(NULL, NODE_LIST, NULL, NULL);
 	put_routes(c, children, node_get(n, "children"));
-	NODE_FOREACH (child, children) {
-		const struct place here = { list, NULL };
-		const struct place at =
-		    put_shadows(c, here, node_get(n, "shadows"), (int)child->index);
-		node_copy(at.to, at.key, child);
-	}
+	put_each_shadowed(c, list, children, node_get(n, "shadows"));
 	node_free(&children);
 }
 
@@ -351,10 +390,11 @@ static struct place put_slow_start(struct conversion *c, struct place at, const 
 	return at;
 }
 
-static struct place put_limits(struct conversion *c, struct place at, const struct node *n)
+static struct place put_limits(struct conversion *c, struct place at, const struct node *n,
+			       const struct node *shadows)
 {
 	const struct node *rates = node_get(n, "rates"), *most = node_get(n, "max_outstanding"),
-			  *shadows = node_get(n, "shadows"), *start = node_get(n, "slow_warmup");
+			  *start = node_get(n, "slow_warmup");
 	if (rates) {
 		at = put_above(&at, "RateLimitRoute", rates);
 		node_copy(at.to, "rates", rates);
@@ -386,16 +426,20 @@ static void use_hash(const struct conversion *c, struct mcrouter_pool_use *u,
 }
 
 /* What no pool of ours can do, a route to each of its servers can: a salt, `ConstShard`, `Latest`,
- * `WeightedCh4`, and pools that do not fit. `n` is the PoolRoute's `hash` if it has one, else the
- * PoolRoute. */
-static bool put_as_route(struct conversion *c, const struct place *at, const char *name,
+ * `WeightedCh4`, and pools that do not fit. */
+static bool needs_route(struct conversion *c, const struct mcrouter_pool_use *u,
+			const struct node *salt)
+{
+	return salt || strcmp(u->hash, "Latest") == 0 || strcmp(u->hash, "ConstShard") == 0 ||
+	       strcmp(u->hash, "WeightedCh4") == 0 || !mcrouter_pool_fits(&c->pools, u);
+}
+
+/* `n` is the PoolRoute's `hash` if it has one, else the PoolRoute. `shadows` may be NULL. */
+static void put_as_route(struct conversion *c, const struct place *at, const char *name,
 			 const struct mcrouter_pool_use *u, const struct node *salt,
-			 const struct node *n)
+			 const struct node *n, const struct node *shadows)
 {
 	const bool is_latest = strcmp(u->hash, "Latest") == 0;
-	const bool needs_route =
-	    strcmp(u->hash, "ConstShard") == 0 || strcmp(u->hash, "WeightedCh4") == 0;
-	if (!salt && !is_latest && !needs_route && mcrouter_pool_fits(&c->pools, u)) return false;
 	const struct place below = put_above(at, is_latest ? "LatestRoute" : "HashRoute", n);
 	if (salt) node_copy(below.to, "salt", salt);
 	if (u->weights && mcrouter_may_convert(&c->pools, u->weights))
@@ -403,23 +447,32 @@ static bool put_as_route(struct conversion *c, const struct place *at, const cha
 	if (!is_latest) node_put_text(below.to, "hash_func", u->hash, n);
 	if (!is_latest && u->tags && mcrouter_may_convert(&c->pools, u->tags))
 		node_copy(below.to, "tags", u->tags);
-	put_each_server(c, node_new_at(below.to, NODE_LIST, "children", NULL, n), name, u->pool, n);
-	return true;
+	struct node *list = node_new_at(below.to, NODE_LIST, "children", NULL, n);
+	struct node *servers = shadows ? node_new(NULL, NODE_LIST, NULL, NULL) : NULL;
+	put_each_server(c, servers ? servers : list, name, u->pool, n);
+	if (servers) put_each_shadowed(c, list, servers, shadows);
+	node_free(&servers);
 }
 
 static void put_hashed(struct conversion *c, struct node *to, const char *key, const char *name,
 		       const struct node *pool, const struct node *n)
 {
-	const struct node *hash = node_get(n, "hash");
+	const struct node *hash = node_get(n, "hash"), *shadows = node_get(n, "shadows"),
+			  *salt = hash ? node_get(hash, "salt") : NULL;
 	if (mcrouter_pool_is_empty(&c->pools, pool)) {
 		node_put_text(to, key, mcrouter_pool_if_empty(&c->pools, pool), n);
 		return;
 	}
-	const struct place at = put_limits(c, (struct place){ to, key }, n);
 	struct mcrouter_pool_use u = mcrouter_pool_usual_use(&c->pools, pool);
 	if (hash) use_hash(c, &u, hash);
-	if (put_as_route(c, &at, name, &u, hash ? node_get(hash, "salt") : NULL, hash ? hash : n))
+	/* Above such a route `index_range` could not tell the servers apart. */
+	const bool is_route = needs_route(c, &u, salt);
+	const struct place here = { to, key };
+	const struct place at = put_limits(c, here, n, is_route ? NULL : shadows);
+	if (is_route) {
+		put_as_route(c, &at, name, &u, salt, hash ? hash : n, shadows);
 		return;
+	}
 	char *own = hash ? xasprintf("%s.%s", name, u.hash) : xstrdup(name);
 	put_pool_route(c, at.to, at.key, pool,
 		       mcrouter_pool_for(&c->pools, own, &u, hash ? hash : pool), n);
@@ -478,7 +531,8 @@ static void put_errors(const struct conversion *c, struct node *to, const struct
 /* Stock servers do not know these, and our clients cannot send them. */
 static bool is_of_facebook(const char *operation)
 {
-	return strncmp(operation, "lease-", 6) == 0 || strcmp(operation, "metaget") == 0;
+	return strncmp(operation, "lease-", 6) == 0 || strcmp(operation, "metaget") == 0 ||
+	       strcmp(operation, "flushre") == 0;
 }
 
 static void put_choices(struct conversion *c, struct node *to, const struct node *n)
@@ -564,6 +618,12 @@ static void put_route(struct conversion *c, struct node *to, const char *key, co
 		node_put_text(to, key, name_of_route(n), n);
 	else put_route_map(c, to, key, n);
 	c->depth--;
+}
+
+static void note_names(struct conversion *c, const struct node *n)
+{
+	if (name_of_route(n)) json_object_set_new_nocheck(c->names, name_of_route(n), json_true());
+	NODE_FOREACH (child, n) note_names(c, child);
 }
 
 /* All routes with a name, wherever they stand. The first of a name counts. */
@@ -664,7 +724,7 @@ struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_opti
 			      struct sources *sources, struct report *r)
 {
 	struct node *out = node_new(NULL, NODE_MAP, NULL, NULL);
-	struct conversion c = { .o = o, .r = r };
+	struct conversion c = { .o = o, .r = r, .names = json_object() };
 	const struct node *pools = node_get(doc, "pools"), *named = node_get(doc, "named_handles");
 	out->line = out->column = 1;
 	c.region = mcrouter_region_text(o ? o->region : NULL);
@@ -678,18 +738,19 @@ struct node *mcrouter_convert(const struct node *doc, const struct mcrouter_opti
 	c.own_routes = node_new_at(out, NODE_MAP, "routes", NULL, doc);
 	report_other_keys(r, doc, " pools route routes named_handles ");
 	mcrouter_pools_put_all(&c.pools, doc);
+	note_names(&c, doc);
+	if (named && named->kind == NODE_MAP)
+		NODE_FOREACH (n, named) json_object_set_new_nocheck(c.names, n->key, json_true());
 	if (named && named->kind == NODE_MAP)
 		NODE_FOREACH (n, named) put_route(&c, c.own_routes, n->key, n);
 	if (named) put_named_routes(&c, named);
 	put_named_routes(&c, doc);
 	put_main_route(&c, doc);
-	if (c.pools.own->count == 0 && r->error_count == 0)
-		report_error(r, c.pools.own, AT_VALUE,
-			     "a file without any server is not supported: add a pool with one, "
-			     "which no route has to use");
+	mcrouter_pools_finish(&c.pools, doc);
 	if (o) mcrouter_put_listeners(out, o, doc);
 	put_spool(&c, out, doc);
 	mcrouter_pools_fini(&c.pools);
+	json_decref(c.names);
 	free(c.region);
 	return out;
 }

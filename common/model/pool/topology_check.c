@@ -116,6 +116,7 @@ static void pool_read_server_list(struct pool_spec *p, const struct node *pool, 
 		return;
 	}
 	if (!settings_expect(list, NODE_LIST, "servers", r)) return;
+	if (list->count == 0 && strcmp(p->name, POOL_WITHOUT_SERVERS) == 0) return;
 	const struct node **nodes = xmalloc((list->count + 1) * sizeof(*nodes));
 	NODE_FOREACH (child, list) nodes[child->index] = child;
 	pool_read_servers(p, list, nodes, list->count, server_read_native, r);

@@ -13,6 +13,10 @@
 #include "common/model/pool/server_text.h"
 #include "common/model/pool/topology.h"
 
+/* The only pool that may have no servers. mcrouter's file gets it when it has no other pool: a
+ * listener needs a pool for its protocol, its limits and its counters. */
+#define POOL_WITHOUT_SERVERS "(no servers)"
+
 /* Read the native `pools` mapping into `t`, which has none yet. `pools` may be NULL: reported as
  * missing in `doc`. */
 void topology_read_pools(struct topology *t, const struct node *doc, const struct node *pools,

@@ -171,7 +171,7 @@ static struct route_spec *route_read_map(struct reading *in, const struct node *
 
 static bool route_is_pool(const struct route_spec *s)
 {
-	while (s->needs_pool && s->count > 0) s = s->children[0].route;
+	while (route_rules[s->type].wraps_pool && s->count > 0) s = s->children[0].route;
 	return s->type == ROUTE_POOL;
 }
 

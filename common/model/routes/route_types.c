@@ -10,11 +10,14 @@ static bool is_among(const char *word, const char *const *words)
 	return *words != NULL;
 }
 
+/* As in mcrouter, `flush_all` goes to every pool of the tree. A policy for "flushall" only adds its
+ * pools to the tree. */
 bool route_is_memcached_operation(const char *name)
 {
-	static const char *const operations[] = { "get",    "gets",    "gat",  "gats",	 "set",
-						  "add",    "replace", "cas",  "append", "prepend",
-						  "delete", "touch",   "incr", "decr",	 NULL };
+	static const char *const operations[] = { "get",    "gets",    "gat",	   "gats",
+						  "set",    "add",     "replace",  "cas",
+						  "append", "prepend", "delete",   "touch",
+						  "incr",   "decr",    "flushall", NULL };
 	return is_among(name, operations);
 }
 
@@ -133,20 +136,31 @@ enum { LATENCY_MAX_MS = 10000, ALL_ERRORS = (1 << ROUTE_ERROR_MAX) - 1 };
 /* clang-format off */
 /* The offset of a field. The compiler warns if the field has another type. */
 #define AT(type, field) \
-	(offsetof(union route_options, field) + 0 * sizeof(&((union route_options *)0)->field == (type *)0))
+	(offsetof(union route_options, field) + \
+	 0 * sizeof(&((union route_options *)0)->field == (type *)0))
 
 /* What follows the help text goes into the `struct route_param`, such as `.required = true`. */
-#define CHILD(key, text)                    { key, PARAM_ROUTE, .help = text, .required = true }
-#define OPTIONAL_CHILD(key, text)           { key, PARAM_ROUTE, .help = text }
-#define CHOICES(key, text, ...)             { key, PARAM_CHOICES, .help = text, __VA_ARGS__ }
-#define NUMBER(key, field, of, text, ...)   { key, PARAM_NUMBER, AT(uint32_t, field), .help = text, .unit = of, __VA_ARGS__ }
-#define FLAG(key, field, text, ...)         { key, PARAM_BOOL, AT(bool, field), .help = text, __VA_ARGS__ }
-#define TEXT(key, field, text, ...)         { key, PARAM_TEXT, AT(char *, field), .help = text, __VA_ARGS__ }
-#define KEY_PART(key, field, text)          { key, PARAM_KEY_PART, AT(char *, field), .help = text }
-#define WORD(key, field, text, ...)         { key, PARAM_WORD, AT(unsigned, field), .help = text, .words = { __VA_ARGS__ } }
-#define LATE(key, kind, text)               { key, PARAM_LATE, .help = text, .unit = kind }
+#define CHILD(key, text) \
+	{ key, PARAM_ROUTE, .help = text, .required = true }
+#define OPTIONAL_CHILD(key, text) \
+	{ key, PARAM_ROUTE, .help = text }
+#define CHOICES(key, text, ...) \
+	{ key, PARAM_CHOICES, .help = text, __VA_ARGS__ }
+#define NUMBER(key, field, of, text, ...) \
+	{ key, PARAM_NUMBER, AT(uint32_t, field), .help = text, .unit = of, __VA_ARGS__ }
+#define FLAG(key, field, text, ...) \
+	{ key, PARAM_BOOL, AT(bool, field), .help = text, __VA_ARGS__ }
+#define TEXT(key, field, text, ...) \
+	{ key, PARAM_TEXT, AT(char *, field), .help = text, __VA_ARGS__ }
+#define KEY_PART(key, field, text) \
+	{ key, PARAM_KEY_PART, AT(char *, field), .help = text }
+#define WORD(key, field, text, ...) \
+	{ key, PARAM_WORD, AT(unsigned, field), .help = text, .words = { __VA_ARGS__ } }
+#define LATE(key, kind, text) \
+	{ key, PARAM_LATE, .help = text, .unit = kind }
 
-#define CHILDREN     { "children", PARAM_ROUTES, .help = "The routes below this one.", .required = true }
+#define CHILDREN \
+	{ "children", PARAM_ROUTES, .help = "The routes below this one.", .required = true }
 #define TARGET       CHILD("target", "Gets the requests.")
 #define POOL_TARGET  CHILD("target", "A PoolRoute.")
 #define TWO_CHILDREN "children: [PoolRoute|main, PoolRoute|spare]"
@@ -156,8 +170,10 @@ enum { LATENCY_MAX_MS = 10000, ALL_ERRORS = (1 << ROUTE_ERROR_MAX) - 1 };
 	{ "failover_errors", PARAM_ERRORS, AT(uint32_t, failover.base.errors[0]), \
 	  .help = "The errors that cause a failover. Default: all." }, \
 	LATE("failover_policy", "mapping", "The order of the children. Default: as written."), \
-	LATE("failover_limit", "mapping", "The share of requests that may fail over. Default: all."), \
-	FLAG("failover_tag", failover.base.tags_keys, "Mark keys that fail over.", .memcached_only = true)
+	LATE("failover_limit", "mapping", \
+	     "The share of requests that may fail over. Default: all."), \
+	FLAG("failover_tag", failover.base.tags_keys, "Mark keys that fail over.", \
+	     .memcached_only = true)
 /* clang-format on */
 
 const struct route_rule route_rules[ROUTE_TYPE_MAX] = {

@@ -144,7 +144,7 @@ def test_routes_that_lead_to_no_server(site, route):
     assert r.set(b"k", b"v") == NOT_STORED and r.mc(b"get k l\r\n") == b"END\r\n"
     assert r.mc(b"delete k\r\n") == NOT_FOUND and site.holders(b"k") == ""
     status, said = check(site.world, {"pools": {"none": {"servers": []}}, "route": route})
-    assert status == 3 and "a file without any server is not supported" in said, said
+    assert status == 0, said
 
 
 def test_port_from_the_command_line(site):
