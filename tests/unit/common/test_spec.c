@@ -348,7 +348,7 @@ START_TEST(binary_is_refused)
 	bad_n(junk, sizeof(junk), "f:1:1", "control characters are not allowed");
 	bad_n("\0\0\0\0", 4, "f:1:1", "control characters are not allowed");
 	bad_n("\xff\xfe\xfd", 3, "f:1:1", "incomplete UTF-16");
-	bad_n("mode: \xc3\x28\n", 9, "f:1:1", "UTF-8");
+	bad_n("mode: \xc3\x28\n", 9, "f:1:8", "UTF-8");
 	bad_n("\x7f"
 	      "ELF\x02\x01\x01",
 	      7, "f:1:1", "control characters");
