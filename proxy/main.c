@@ -8,6 +8,7 @@
 #include "common/base/daemon.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/credentials.h"
 #include "common/model/pool/secret_mask.h"
 #include "common/net/net.h"
 #include "common/model/pool/pool_text.h"
@@ -59,6 +60,11 @@ static void print_listeners(const struct config *c)
 static int test_config(const struct options *o)
 {
 	struct config *c = load(o);
+	struct err_at at;
+	if (c && topology_read_passwords(c->topology, NULL, &at) != ERR_NONE) {
+		fprintf(stderr, "%s: error: %s\n", at.where, at.why);
+		config_free(&c);
+	}
 	if (o->no_effect[0])
 		fprintf(stderr, "these options have no effect here:%s\n", o->no_effect);
 	if (c && !o->nutcracker) print_listeners(c);

@@ -129,7 +129,7 @@ static void want_server(struct conflicts *c, const struct pool_spec *pool,
 	static const struct server_conn_events events = { .on_up = box_ask };
 	const struct server_peer peer = { .endpoint = s->endpoint,
 					  .protocol = PROTOCOL_REDIS,
-					  .login = server_login_of(pool),
+					  .login = server_login_of(pool, s),
 					  .timeout_ms = TIMEOUT_MS,
 					  .answer_max = ANSWER_MAX };
 	struct asked_box *b;

@@ -160,7 +160,7 @@ static void emptying_start(struct emptying *e, struct managed_pool *of, const st
 				  .endpoint = s->endpoint,
 				  .pool = pool->name,
 				  .server = s->ring_name,
-				  .login = server_login_of(pool),
+				  .login = server_login_of(pool, s),
 				  .timeout_ms = FLUSH_TIMEOUT_MS };
 	check_may_empty(of, s, why);
 	if (why[0]) emptying_failed(e, "must not be emptied", why);

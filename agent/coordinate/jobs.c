@@ -36,14 +36,13 @@ struct checked_server {
 	char *host, *name;
 	uint16_t port;
 	bool target;
+	struct server_login login;
 };
 
 struct jobs_check {
 	struct io_loop *loop;
 	struct checked_server *servers;
 	uint32_t count, begun, ended;
-	/* Of the pool, for all probes. */
-	struct server_login login;
 	bool ok, promote;
 	char why[200];
 	jobs_check_fn done;
@@ -77,7 +76,7 @@ static void check_more(struct jobs_check *c)
 					  .endpoint = { a->host, a->port },
 					  .pool = "",
 					  .server = a->name,
-					  .login = c->login,
+					  .login = a->login,
 					  .timeout_ms = CHECK_TIMEOUT_MS };
 		a->probe = probe_caps(c->loop, &t, check_on_probed, a);
 	}
@@ -100,6 +99,8 @@ static void check_add(struct jobs_check *c, const struct pool_spec *p, bool targ
 								  .name = copy_of(s->ring_name),
 								  .port = s->endpoint.port,
 								  .target = target };
+		const struct server_login login = server_login_of(p, s);
+		server_login_copy(&c->servers[c->count - 1].login, &login);
 	}
 }
 
@@ -117,8 +118,6 @@ static struct jobs_check *jobs_check_new(struct io_loop *l, const struct pool_sp
 		.ctx = ctx,
 	};
 	if (!c->servers) abort();
-	const struct server_login login = server_login_of(next);
-	server_login_copy(&c->login, &login);
 	check_add(c, next, true);
 	check_add(c, ring, false);
 	check_more(c);
@@ -134,9 +133,9 @@ static void jobs_check_free(struct jobs_check **check)
 		probe_cancel(&c->servers[i].probe);
 		free(c->servers[i].host);
 		free(c->servers[i].name);
+		server_login_copy(&c->servers[i].login, NULL);
 	}
 	free(c->servers);
-	server_login_copy(&c->login, NULL);
 	free(c);
 	*check = NULL;
 }

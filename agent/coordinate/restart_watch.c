@@ -14,6 +14,7 @@ struct watched_server {
 	char *key; /* "host port name" */
 	char *host, *name;
 	uint16_t port;
+	struct server_login login;
 	struct probe *probe;
 	char incarnation[PROBE_INCARNATION_MAX];
 	char last[PROBE_INCARNATION_MAX]; /* the same, but never forgotten: for the next probe */
@@ -30,7 +31,6 @@ struct restart_watch {
 	struct io_timer round;
 	uint32_t running;
 	enum probe_kind kind;
-	struct server_login login;
 	void (*on_restart)(void *ctx, const char *server, const char *why);
 	void *ctx;
 };
@@ -63,7 +63,7 @@ static void watch_probe_due(struct restart_watch *w)
 					  .endpoint = { x->host, x->port },
 					  .pool = "",
 					  .server = x->name,
-					  .login = w->login,
+					  .login = x->login,
 					  .timeout_ms = WATCH_TIMEOUT_MS,
 					  .asks_position = true,
 					  .incarnation = x->last };
@@ -100,6 +100,7 @@ static void watched_free(struct watched_server *x)
 	watched_stop(x);
 	HASH_DEL(x->owner->servers, x);
 	free(x->key);
+	server_login_copy(&x->login, NULL);
 	free(x->host);
 	free(x->name);
 	free(x);
@@ -123,7 +124,8 @@ struct replication_position restart_watch_position(const struct restart_watch *w
 	return x ? x->written : (struct replication_position){ 0 };
 }
 
-static void watched_want(struct restart_watch *w, const struct server_spec *s, bool out)
+static void watched_want(struct restart_watch *w, const struct pool_spec *p,
+			 const struct server_spec *s, bool out)
 {
 	char key[WATCH_KEY_MAX];
 	struct watched_server *x = watched_find(w, s, key);
@@ -139,6 +141,8 @@ static void watched_want(struct restart_watch *w, const struct server_spec *s, b
 	}
 	x->out = out && (x->out || !x->wanted); /* only if it is out in both rings */
 	x->wanted = true;
+	const struct server_login login = server_login_of(p, s);
+	server_login_copy(&x->login, &login);
 }
 
 static void watch_ring(struct restart_watch *w, const struct pool_state *state,
@@ -148,7 +152,7 @@ static void watch_ring(struct restart_watch *w, const struct pool_state *state,
 		const struct server_spec *s = &p->servers[i];
 		const bool lost =
 		    state->transition && transition_is_lost_box(&state->transition->rules, ring, s);
-		watched_want(w, s, lost || tree_server_ejection(state, ring, s, is_next));
+		watched_want(w, p, s, lost || tree_server_ejection(state, ring, s, is_next));
 	}
 }
 
@@ -157,8 +161,6 @@ void restart_watch_set(struct restart_watch *w, const struct pool_state *state,
 {
 	struct watched_server *x, *after;
 	w->kind = next->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
-	const struct server_login login = server_login_of(next);
-	server_login_copy(&w->login, &login);
 	HASH_ITER (hh, w->servers, x, after) {
 		x->wanted = false;
 	}
@@ -211,7 +213,6 @@ void restart_watch_free(struct restart_watch **w)
 	HASH_ITER (hh, (*w)->servers, x, next) {
 		watched_free(x);
 	}
-	server_login_copy(&(*w)->login, NULL);
 	free(*w);
 	*w = NULL;
 }

@@ -448,7 +448,7 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 		snprintf(a->facts.why, sizeof(a->facts.why), "no answer in time");
 		struct server_peer peer = { .endpoint = server->endpoint,
 					    .protocol = PROTOCOL_REDIS,
-					    .login = server_login_of(pool),
+					    .login = server_login_of(pool, server),
 					    .timeout_ms = TIMEOUT_MS,
 					    .answer_max = ANSWER_MAX };
 		a->conn = server_conn_new(s->loop, &peer, &events, a);

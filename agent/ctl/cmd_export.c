@@ -39,6 +39,10 @@ static struct pool_spec export_pool(struct export *x, const struct pool_view *v)
 	p.servers = xcalloc(p.server_count + 1, sizeof(*p.servers));
 	for (uint32_t i = 0; i < p.server_count; i++) {
 		p.servers[i] = view_pool(v)->servers[i];
+		if (p.servers[i].auth_password != NULL && !x->ctl->secrets) {
+			p.servers[i].auth_password = mask;
+			x->masked = true;
+		}
 		const struct ejection *e = pool_state_ejection(&v->state, p.servers[i].ring_name);
 		p.servers[i].ejected = e != NULL;
 		p.servers[i].held = e != NULL && e->held;

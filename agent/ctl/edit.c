@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/document/node.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/pool/secret_mask.h"
 #include "common/model/pool/spec.h"
 #include "common/model/pool/topology.h"
 #include "common/model/document/yaml.h"
@@ -524,6 +525,16 @@ static bool assign_has_secret(const struct setting *s)
 	return s->type == SETTING_SECRET;
 }
 
+/* As in servers=[{host: a, port: 1, auth: {password: b}}]. */
+static bool holds_password(const json_t *value)
+{
+	json_t *masked = json_deep_copy(value);
+	secret_mask_json(masked);
+	const bool holds = value != NULL && !json_equal(masked, value);
+	json_decref(masked);
+	return holds;
+}
+
 static bool assign_is_text(const struct setting *s)
 {
 	return s != NULL &&
@@ -582,15 +593,16 @@ bool assign_parse(const char *text, struct assign *owner_out, struct edit *edit_
 	if (inner != NULL) *inner++ = '\0';
 
 	const struct setting *s = assign_setting(key, inner);
-	if (s != NULL && assign_has_secret(s))
-		return assign_refuse(why_out, text,
-				     "a secret must not be on a command line, where others "
-				     "see it: use --from");
+	static const char in_public[] = "a secret must not be on a command line, where others see "
+					"it: use --from, or auth.password_file";
+	if (s != NULL && assign_has_secret(s) && text[n + 1] != '\0')
+		return assign_refuse(why_out, text, in_public);
 	*edit_out = (struct edit){ .op = text[n + 1] == '\0' ? EDIT_REMOVE : EDIT_SET,
 				   .path = { { .key = key }, { .key = inner } },
 				   .depth = inner != NULL ? 2 : 1 };
 	if (edit_out->op == EDIT_REMOVE) return true;
 	owner_out->value = edit_out->value = assign_value(s, text + n + 1);
+	if (holds_password(owner_out->value)) return assign_refuse(why_out, text, in_public);
 	return owner_out->value != NULL || assign_refuse(why_out, text, "the value is no UTF-8");
 }
 

@@ -173,7 +173,7 @@ void spec_show_text(const struct ctl *c, struct slice text, struct scratch *out)
 		return;
 	}
 	spec_parse(text.p, text.n, "pool", "", &spec, &issues);
-	secret_mask_text(text, spec != NULL ? spec->pool->auth_password : NULL, out);
+	secret_mask_text(text, spec != NULL ? spec->pool : NULL, out);
 	config_issues_fini(&issues);
 	spec_free(&spec);
 }

@@ -14,6 +14,7 @@ struct probed_server {
 	LIST_ENTRY(probed_server) link; /* of owner->servers */
 	struct probed_pool *owner;
 	char *name, *host;
+	struct server_login login;
 	uint16_t port;
 	uint32_t address; /* the resolver's id; 0: the host is numeric */
 	struct io_timer timer;
@@ -86,7 +87,6 @@ static void pool_set(struct probed_pool *pp, const struct nanny_pool *p)
 	own->health.http_path = (char *)path;
 	own->health.script = NULL;
 	pool_set_script(pp, p->health.script);
-	server_login_copy(&own->login, &p->login);
 }
 
 static struct probed_pool *pool_find_or_add(struct nanny *n, const char *name)
@@ -107,7 +107,6 @@ static void pool_free(struct probed_pool *pp, bool tell)
 	while (!LIST_EMPTY(&pp->servers)) server_free(LIST_FIRST(&pp->servers), tell);
 	LIST_REMOVE(pp, link);
 	free((char *)pp->pool.name);
-	server_login_copy(&pp->pool.login, NULL);
 	free(pp->pool.health.http_path);
 	free(pp->script);
 	free(pp);
@@ -134,8 +133,12 @@ static void pool_want(struct probed_pool *pp, const struct nanny_pool *p)
 		if ((ps = server_find(pp, &p->servers[i]))) ps->wanted = true;
 	LIST_FOREACH_SAFE (ps, &pp->servers, link, next)
 		if (!ps->wanted) server_free(ps, true);
-	for (uint32_t i = 0; i < p->server_count; i++)
-		if (!server_find(pp, &p->servers[i])) server_new(pp, &p->servers[i])->wanted = true;
+	for (uint32_t i = 0; i < p->server_count; i++) {
+		ps = server_find(pp, &p->servers[i]);
+		if (!ps) ps = server_new(pp, &p->servers[i]);
+		ps->wanted = true;
+		server_login_copy(&ps->login, &p->servers[i].login);
+	}
 }
 
 void nanny_want(struct nanny *n, const struct nanny_pool *pools, uint32_t count)
@@ -394,7 +397,7 @@ static void server_probe(struct probed_server *ps, const struct address_list *ad
 		.addresses = addresses,
 		.pool = pp->pool.name,
 		.server = ps->name,
-		.login = pp->pool.login,
+		.login = ps->login,
 		.http_path = h->http_path ? h->http_path : "/",
 		.script = pp->script,
 		.timeout_ms = h->timeout_ms,
@@ -466,6 +469,7 @@ static void server_free(struct probed_server *ps, bool tell)
 	if (ps->address) resolver_unwatch(ps->owner->nanny->resolver, ps->address);
 	free(ps->name);
 	free(ps->host);
+	server_login_copy(&ps->login, NULL);
 	free(ps);
 }
 

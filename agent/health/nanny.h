@@ -27,12 +27,12 @@ struct nanny_server {
 	uint16_t port;
 	bool ejected; /* when the nanny does not know the server yet, it counts as bad until probes
 		       * find it good: a new nanny must not vote for a dead server */
+	struct server_login login;
 };
 
 struct nanny_pool {
 	const char *name;
 	struct health_spec health; /* PROBE_NONE: not probed */
-	struct server_login login;
 	const struct nanny_server *servers;
 	uint32_t server_count;
 };

@@ -99,13 +99,13 @@ static void fill_pool(const struct pool_spec *pool, const struct spec *spec,
 		      struct nanny_server *servers, struct nanny_pool *out)
 {
 	for (uint32_t i = 0; i < pool->server_count; i++)
-		servers[i] = (struct nanny_server){ pool->servers[i].ring_name,
-						    pool->servers[i].endpoint.host,
-						    pool->servers[i].endpoint.port,
-						    pool->servers[i].ejected };
+		servers[i] =
+		    (struct nanny_server){ pool->servers[i].ring_name,
+					   pool->servers[i].endpoint.host,
+					   pool->servers[i].endpoint.port, pool->servers[i].ejected,
+					   server_login_of(pool, &pool->servers[i]) };
 	*out = (struct nanny_pool){ .name = pool->name,
 				    .health = spec->health,
-				    .login = server_login_of(pool),
 				    .servers = servers,
 				    .server_count = pool->server_count };
 }

@@ -506,7 +506,7 @@ static void node_add(struct epoch_mark *e, const struct pool_spec *pool,
 	struct mark_node *n = &e->nodes[e->node_count++];
 	struct server_peer peer = { .endpoint = s->endpoint,
 				    .protocol = PROTOCOL_REDIS,
-				    .login = server_login_of(pool),
+				    .login = server_login_of(pool, s),
 				    .timeout_ms = e->timeout_ms,
 				    .answer_max = MARK_ANSWER_MAX };
 	if (e->task == EPOCH_LABEL_AND_KILL) peer.retry_ms = LOST_RETRY_MS;

@@ -34,7 +34,7 @@ static struct mover_node *node_of(struct mover *m, const struct pool_spec *pool,
 	*n = (struct mover_node){ .m = m,
 				  .name = s->ring_name,
 				  .endpoint = s->endpoint,
-				  .login = server_login_of(pool) };
+				  .login = server_login_of(pool, s) };
 	LIST_INIT(&n->busy);
 	return n;
 }

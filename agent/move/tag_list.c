@@ -402,7 +402,7 @@ static void run_connect(struct tag_list *t)
 		const struct server_peer peer = { .endpoint = n->spec->endpoint,
 						  .protocol = PROTOCOL_REDIS,
 						  .login = server_login_of(
-						      t->pool[n->in[TO] ? TO : FROM]),
+						      t->pool[n->in[TO] ? TO : FROM], n->spec),
 						  .timeout_ms = TIMEOUT_MS,
 						  .answer_max = ANSWER_MAX,
 						  .retry_ms = RETRY_MS,

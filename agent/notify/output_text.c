@@ -5,6 +5,7 @@
 
 #include "common/model/config.h"
 #include "common/model/document/yaml.h"
+#include "common/model/pool/credentials.h"
 #include "common/model/pool/ring_body.h"
 
 #define POOL_MARK "{pool}"
@@ -172,6 +173,9 @@ static bool nutcracker_can(const struct pool_spec *p, char *why, size_t cap)
 {
 	if (p->auth_user || p->users.count > 0 || p->sasl_users.count > 0)
 		return output_fault(why, cap, "nutcracker knows no users");
+	if (pool_has_extended_auth(p))
+		return output_fault(why, cap,
+				    "nutcracker knows only one password, written in its file");
 	if (p->cut.stop[0]) return output_fault(why, cap, "nutcracker knows no hash_stop");
 	if (p->cut.skips_prefix)
 		return output_fault(why, cap, "nutcracker knows no hash_skips_prefix");

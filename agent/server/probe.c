@@ -124,11 +124,12 @@ static void probe_finish(struct probe *p, enum probe_outcome outcome, const char
 	finish(p, outcome);
 }
 
-/* This host lacks something, such as descriptors: that says nothing about the server. */
+/* This host lacks something, such as descriptors or a password: that says nothing about the server.
+ */
 static bool errno_is_ours(int e)
 {
 	return e == EMFILE || e == ENFILE || e == ENOBUFS || e == ENOMEM || e == EADDRNOTAVAIL ||
-	       e == EAFNOSUPPORT || e == EAGAIN;
+	       e == EAFNOSUPPORT || e == EAGAIN || e == ENOKEY;
 }
 
 static void probe_on_timer(int fd, short what, void *owner)

@@ -121,12 +121,12 @@ static void conn_close_socket(struct server_conn *c)
 	reply_resume_reset(&c->resume);
 }
 
-/* Close the connection and tell everyone who waits. `e`: an errno, or 0 and `why`. Callers return
- * at once, because callbacks have run. */
+/* Close the connection and tell everyone who waits. `e`: an errno, or 0. `why`: NULL for the text
+ * of `e`. Callers return at once, because callbacks have run. */
 static void conn_fail(struct server_conn *c, const char *doing, int e, const char *why)
 {
 	char text[CONN_WHY_MAX];
-	snprintf(text, sizeof(text), "%s: %s", doing, e ? strerror(e) : why);
+	snprintf(text, sizeof(text), "%s: %s", doing, why ? why : strerror(e));
 	text_make_printable(text); /* a server may have written it */
 	c->error = e;
 	conn_close_socket(c);
@@ -334,11 +334,28 @@ static void conn_on_greeted(void *ctx, const struct server_answer *a)
 	conn_greet(c);
 }
 
+/* Read the password's file or variable, if there is one. False: the connection has failed. */
+static bool conn_read_password(struct server_conn *c)
+{
+	char why[CONN_WHY_MAX];
+	const struct credentials source = credentials_of(&c->pool, NULL);
+	if (!source.file && !source.env) return true;
+	char *password = credentials_read(&source, c->codec->protocol, why, sizeof(why));
+	if (!password) {
+		conn_fail(c, "login", ENOKEY, why);
+		return false;
+	}
+	free(c->pool.auth_password);
+	c->pool.auth_password = password;
+	return true;
+}
+
 static void conn_greet(struct server_conn *c)
 {
+	if (c->greeted == 0 && !conn_read_password(c)) return;
 	struct scratch request = { 0 };
 	const struct op_info *info =
-	    greeting_next(c->codec, &c->pool, &c->quirks, NULL, 2, &c->greeted, &request);
+	    greeting_next(c->codec, &c->pool, NULL, &c->quirks, NULL, 2, &c->greeted, &request);
 	if (info) c->greeting = info;
 	enum server_answer_kind kind =
 	    c->codec->protocol == PROTOCOL_REDIS ? SERVER_RESP : SERVER_META;
@@ -429,7 +446,7 @@ static bool conn_refused(struct server_conn *c, const struct server_answer *a)
 	const bool redis = c->codec->protocol == PROTOCOL_REDIS;
 	if (c->state != SERVER_GREETING) return false;
 	if (redis ? a->bytes.p[0] != '-' : slice_begins(a->bytes, SLICE("STORED"))) return false;
-	if (greeting_step_of(&c->pool, c->greeting) == GREETING_AUTH &&
+	if (greeting_step_of(&c->pool, NULL, c->greeting) == GREETING_AUTH &&
 	    greeting_needs_no_password(a->bytes))
 		return false;
 	char why[CONN_WHY_MAX];
@@ -515,7 +532,7 @@ static void conn_compact(struct server_conn *c)
 static bool conn_greet_again(struct server_conn *c)
 {
 	if (c->state != SERVER_GREETING) return false;
-	const enum greeting_step step = greeting_step_of(&c->pool, c->greeting);
+	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
 	if (step == GREETING_NEEDED) return false;
 	greeting_on_hangup(&c->quirks, step);
 	conn_retry(c);
@@ -564,10 +581,16 @@ void server_login_copy(struct server_login *to, const struct server_login *from)
 	static const struct server_login none = { 0 };
 	struct server_login had = *to;
 	if (!from) from = &none;
-	*to = (struct server_login){ xstrdup(from->user), xstrdup(from->password), from->db,
-				     from->tls ? tls_spec_copy(from->tls) : NULL };
+	*to = (struct server_login){ xstrdup(from->user),
+				     xstrdup(from->password),
+				     from->db,
+				     from->tls ? tls_spec_copy(from->tls) : NULL,
+				     xstrdup(from->password_file),
+				     xstrdup(from->password_env) };
 	free((char *)had.user);
 	free((char *)had.password);
+	free((char *)had.password_file);
+	free((char *)had.password_env);
 	tls_spec_free((struct tls_spec *)had.tls);
 }
 
@@ -591,6 +614,8 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	if (login->tls) c->tls = tls_context_get(login->tls, TLS_CLIENT);
 	c->pool.auth_user = xstrdup(login->user);
 	c->pool.auth_password = xstrdup(login->password);
+	c->pool.auth_password_file = xstrdup(login->password_file);
+	c->pool.auth_password_env = xstrdup(login->password_env);
 	c->pool.redis_db = login->db;
 	c->pool.protocol = peer->protocol;
 	if (peer->addresses) {
@@ -650,6 +675,8 @@ void server_conn_free(struct server_conn **conn)
 	free(c->host);
 	free(c->pool.auth_user);
 	free(c->pool.auth_password);
+	free(c->pool.auth_password_file);
+	free(c->pool.auth_password_env);
 	free(c->asked);
 	scratch_fini(&c->out);
 	scratch_fini(&c->in);

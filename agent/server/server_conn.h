@@ -16,6 +16,7 @@
 #define TWINRING_AGENT_SERVER_SERVER_CONN_H
 
 #include "common/base/list.h"
+#include "common/model/pool/credentials.h"
 #include "common/model/pool/topology.h"
 #include "common/net/io.h"
 #include "common/net/address_list.h"
@@ -24,17 +25,21 @@
 enum { SERVER_RETRY_MIN_MS = 50, SERVER_RETRY_MAX_MS = 2000 };
 enum { SERVER_BINARY_HEADER = 24 }; /* bytes */
 
-/* What the servers of a pool want to know before they listen to us. */
+/* What a server wants to know before it listens to us. */
 struct server_login {
 	const char *user, *password; /* NULL: none */
 	uint32_t db;		     /* Redis only */
 	const struct tls_spec *tls;  /* NULL: none */
+	/* In place of `password`; read for each connection. NULL: none. */
+	const char *password_file, *password_env;
 };
 
-/* Borrows everything. */
-static inline struct server_login server_login_of(const struct pool_spec *p)
+/* The login at the server `s` of the pool `p`. Borrows everything. */
+static inline struct server_login server_login_of(const struct pool_spec *p,
+						  const struct server_spec *s)
 {
-	return (struct server_login){ p->auth_user, p->auth_password, p->redis_db, &p->tls };
+	const struct credentials c = credentials_of(p, s);
+	return (struct server_login){ c.user, c.password, p->redis_db, &p->tls, c.file, c.env };
 }
 
 /* Frees what *to had, and gives it copies of its own; `from` NULL: nothing. */

@@ -7,6 +7,7 @@
 #include "agent/server/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/credentials.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
 
@@ -226,7 +227,7 @@ static void counted_begin(struct counted *s, struct io_loop *loop, const struct 
 	static const struct server_conn_events events = { counted_on_up, counted_on_down };
 	struct server_peer peer = { .endpoint = server->endpoint,
 				    .protocol = pool->protocol,
-				    .login = server_login_of(pool),
+				    .login = server_login_of(pool, server),
 				    .timeout_ms = KEY_COUNT_MS,
 				    .answer_max = ANSWER_MAX };
 	s->protocol = pool->protocol;
@@ -358,6 +359,35 @@ static void compare_option(json_t *out, const char *key, json_t *from, json_t *t
 	json_object_set_new(json_object_get(out, "options"), key, pair);
 }
 
+static bool same_text(const char *a, const char *b)
+{
+	return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
+}
+
+/* The server's own `auth`, with the password as options_of() shows it. NULL: it has none. */
+static json_t *server_auth_of(const struct server_spec *s, const struct server_spec *than)
+{
+	if (!server_has_own_password(s)) return NULL;
+	json_t *out = settings_to_json(&server_auth_settings, s);
+	const bool same = than == NULL || than->auth_password == NULL ||
+			  same_text(s->auth_password, than->auth_password);
+	if (s->auth_password != NULL)
+		json_object_set_new(out, "password",
+				    json_string(same ? "(hidden)" : "(hidden, another)"));
+	return out;
+}
+
+static void compare_server_auth(const struct server_spec *from, const struct server_spec *to,
+				json_t *out)
+{
+	json_t *old = server_auth_of(from, NULL), *new = server_auth_of(to, from);
+	char *key = xasprintf("auth of %s", to->ring_name);
+	compare_option(out, key, old, new);
+	free(key);
+	json_decref(old);
+	json_decref(new);
+}
+
 static void compare_options(const struct pool_spec *from, const struct pool_spec *to, json_t *out)
 {
 	json_t *old = options_of(from, NULL), *new = options_of(to, from), *value;
@@ -366,6 +396,11 @@ static void compare_options(const struct pool_spec *from, const struct pool_spec
 		compare_option(out, key, json_object_get(old, key), value);
 	json_object_foreach (old, key, value)
 		if (json_object_get(new, key) == NULL) compare_option(out, key, value, NULL);
+	const bool has_own = pool_has_extended_auth(from) || pool_has_extended_auth(to);
+	for (uint32_t i = 0; has_own && i < to->server_count; i++) {
+		const struct server_spec *before = pool_spec_server(from, to->servers[i].ring_name);
+		if (before != NULL) compare_server_auth(before, &to->servers[i], out);
+	}
 	json_decref(old);
 	json_decref(new);
 }

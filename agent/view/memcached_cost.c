@@ -137,7 +137,7 @@ static void box_connect(struct asked_memcached *b, struct io_loop *loop)
 	static const struct server_conn_events events = { box_on_up, box_on_down };
 	const struct server_peer peer = { .endpoint = b->spec->endpoint,
 					  .protocol = PROTOCOL_MEMCACHED,
-					  .login = server_login_of(b->pool),
+					  .login = server_login_of(b->pool, b->spec),
 					  .timeout_ms = MEMCACHED_COST_MS,
 					  .answer_max = ANSWER_MAX };
 	b->conn = server_conn_new(loop, &peer, &events, b);

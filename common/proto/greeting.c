@@ -1,16 +1,18 @@
 #include "common/proto/greeting.h"
 
+#include "common/model/pool/credentials.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/resp_commands.h"
 
-enum greeting_step greeting_step_of(const struct pool_spec *pool, const struct op_info *info)
+enum greeting_step greeting_step_of(const struct pool_spec *pool, const struct server_spec *server,
+				    const struct op_info *info)
 {
 	if (pool->protocol == PROTOCOL_MEMCACHED) {
 		if (info->id == MC_INCARNATION) return GREETING_STATS;
 		return info->id == MC_PROBE ? GREETING_VERSION : GREETING_NEEDED;
 	}
 	switch (info->id) {
-	case RESP_AUTH: return pool->auth_user ? GREETING_NEEDED : GREETING_AUTH;
+	case RESP_AUTH: return credentials_of(pool, server).user ? GREETING_NEEDED : GREETING_AUTH;
 	case RESP_HELLO: return GREETING_HELLO;
 	case RESP_SETNAME: return GREETING_SETNAME;
 	case RESP_OWN_ID: return GREETING_ID;
@@ -35,14 +37,16 @@ const char *greeting_step_name(enum greeting_step step)
 }
 
 const struct op_info *greeting_next(const struct codec *codec, const struct pool_spec *pool,
+				    const struct server_spec *server,
 				    const struct greeting_quirks *quirks, const char *client_name,
 				    uint8_t resp, uint32_t *n, struct scratch *out)
 {
+	const struct pool_spec login = pool_spec_for_server(pool, server);
 	const unsigned left_out = quirks->left_out & ~(unsigned)GREETING_HELLO;
-	const struct op_info *info = codec->handshake(pool, client_name, resp, *n, out);
-	while (info && (greeting_step_of(pool, info) & left_out)) {
+	const struct op_info *info = codec->handshake(&login, client_name, resp, *n, out);
+	while (info && (greeting_step_of(pool, server, info) & left_out)) {
 		scratch_clear(out);
-		info = codec->handshake(pool, client_name, resp, ++*n, out);
+		info = codec->handshake(&login, client_name, resp, ++*n, out);
 	}
 	return info;
 }

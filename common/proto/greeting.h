@@ -33,13 +33,16 @@ struct greeting_quirks {
 	uint8_t left_out;
 };
 
-enum greeting_step greeting_step_of(const struct pool_spec *pool, const struct op_info *info);
+/* In both functions `server` may have credentials of its own. NULL: those of the pool count. */
+enum greeting_step greeting_step_of(const struct pool_spec *pool, const struct server_spec *server,
+				    const struct op_info *info);
 /* The command, for the log. */
 const char *greeting_step_name(enum greeting_step step);
 
 /* As codec.handshake(), but passes over the requests that are left out, and adds their number to
  * *n. `out` must be empty. HELLO is always sent: a connection for RESP3 is useless without it. */
 const struct op_info *greeting_next(const struct codec *codec, const struct pool_spec *pool,
+				    const struct server_spec *server,
 				    const struct greeting_quirks *quirks, const char *client_name,
 				    uint8_t resp, uint32_t *n, struct scratch *out);
 

@@ -11,6 +11,7 @@
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/credentials.h"
 #include "proxy/memcached/mcrouter_stats.h"
 #include "proxy/process/config_watch.h"
 #include "proxy/process/publish.h"
@@ -365,6 +366,8 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	listeners_init(&p->listeners, &p->loop, &p->shared, p->workers, p->worker_count);
 	p->listeners.on_refused = proxy_on_refused;
 	p->listeners.ctx = p;
+	e = topology_read_passwords(p->topology, NULL, where_out);
+	if (e != ERR_NONE) return e;
 	e = listeners_open(&p->listeners, config, where_out);
 	if (e == ERR_NONE) e = hooks->start(p, where_out);
 	if (e != ERR_NONE) return e;

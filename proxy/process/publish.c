@@ -2,6 +2,7 @@
 
 #include "common/base/log.h"
 #include "common/base/mutation.h"
+#include "common/model/pool/credentials.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/options_mcrouter.h"
 #include "proxy/process/saved_topology.h"
@@ -108,6 +109,10 @@ void proxy_publish_or_log(struct proxy *p)
 enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_out)
 {
 	struct topology *old = p->topology;
+	if (topology_read_passwords(t, old, where_out) != ERR_NONE) {
+		topology_free(&t);
+		return ERR_INVALID;
+	}
 	p->topology = t;
 	addresses_want(p->addresses, t);
 	enum err e = proxy_publish(p, where_out);

@@ -8,6 +8,7 @@
 #include "common/base/host_limits.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/credentials.h"
 #include "proxy/process/config_watch.h"
 #include "proxy/process/options.h"
 #include "proxy/process/publish.h"
@@ -80,12 +81,17 @@ static void proxy_keep_fixed(const struct proxy *p, struct config *c)
 
 static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err_at *where_out)
 {
-	enum err e = listeners_open(&p->listeners, c, where_out);
-	if (e != ERR_NONE) return e;
-	struct config *old = p->config;
-	p->config = c;
 	struct topology *t = p->pushed ? topology_copy(p->topology) : topology_copy(c->topology);
 	if (!t) abort();
+	/* Who reloads wants to hear of a broken password file, so no old password stands in. */
+	enum err e = topology_read_passwords(t, NULL, where_out);
+	if (e == ERR_NONE) e = listeners_open(&p->listeners, c, where_out);
+	if (e != ERR_NONE) {
+		topology_free(&t);
+		return e;
+	}
+	struct config *old = p->config;
+	p->config = c;
 	t->version = p->pushed ? t->version : p->topology->version + 1;
 	listeners_prune(&p->listeners, c);
 	e = proxy_apply(p, t, where_out);

@@ -185,8 +185,9 @@ static void feed_greet(struct feed *f, const struct dest *d)
 {
 	scratch_clear(&f->batch);
 	f->sent = f->answered = 0;
-	f->greeting_info = greeting_next(&codec_resp, d->pool->spec, &d->quirks.greeting,
-					 core_of(f)->client_name, 2, &f->greeting, &f->batch);
+	f->greeting_info =
+	    greeting_next(&codec_resp, d->pool->spec, d->server->spec, &d->quirks.greeting,
+			  core_of(f)->client_name, 2, &f->greeting, &f->batch);
 	if (f->greeting_info) {
 		f->state = FEED_GREETING;
 		feed_flush(f);
@@ -255,9 +256,10 @@ static void feed_on_connect_error(struct feed *f, const char *why)
 static void feed_on_end(struct feed *f, const char *why)
 {
 	struct dest *d = feed_dest(f);
-	const enum greeting_step step = d && f->state == FEED_GREETING
-					    ? greeting_step_of(d->pool->spec, f->greeting_info)
-					    : GREETING_NEEDED;
+	const enum greeting_step step =
+	    d && f->state == FEED_GREETING
+		? greeting_step_of(d->pool->spec, d->server->spec, f->greeting_info)
+		: GREETING_NEEDED;
 	const bool tries_again = step != GREETING_NEEDED && !(d->quirks.greeting.left_out & step);
 	feed_close(f, tries_again ? NULL : why);
 	if (tries_again) {

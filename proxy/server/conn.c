@@ -116,8 +116,9 @@ static void conn_greet(struct conn *c)
 	struct core *core = c->core;
 	scratch_clear(&core->aside);
 	const struct server_pool *pool = c->dest->pool;
-	c->greeting_info = greeting_next(pool->codec, pool->spec, &c->dest->quirks.greeting,
-					 core->client_name, c->resp, &c->greeting, &core->aside);
+	c->greeting_info =
+	    greeting_next(pool->codec, pool->spec, c->dest->server->spec, &c->dest->quirks.greeting,
+			  core->client_name, c->resp, &c->greeting, &core->aside);
 	if (!c->greeting_info) c->greeting_info = conn_ask(c, &core->aside);
 	if (c->greeting_info) {
 		conn_set_state(c, CONN_GREETING);
@@ -418,7 +419,7 @@ static bool conn_on_hangup(struct conn *c)
 	enum greeting_step step = (enum greeting_step)c->refused_step;
 	if (step != GREETING_NEEDED) d->quirks.greeting.suspected |= step; /* its error is proof */
 	else if (c->state == CONN_GREETING)
-		step = greeting_step_of(d->pool->spec, c->greeting_info);
+		step = greeting_step_of(d->pool->spec, d->server->spec, c->greeting_info);
 	if (step == GREETING_NEEDED || ++c->hangups > HANGUPS_MAX) return false;
 	quirks_on_hangup(&d->quirks, d->pool, d->server, step);
 	if (c->state != CONN_GREETING) return false;
@@ -791,7 +792,8 @@ static enum err conn_on_version(struct conn *c, struct slice bytes)
 static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struct reply *reply)
 {
 	struct dest *d = c->dest;
-	const enum greeting_step step = greeting_step_of(d->pool->spec, c->greeting_info);
+	const enum greeting_step step =
+	    greeting_step_of(d->pool->spec, d->server->spec, c->greeting_info);
 	greeting_on_reply(&d->quirks.greeting, step);
 	quirks_see_error(d->pool, d->server, bytes);
 	/* "unknown command", "unsupported command" */

@@ -23,7 +23,7 @@ bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
 			  const struct pool_server *server, const struct op_info *info,
 			  struct slice error)
 {
-	if (greeting_step_of(pool->spec, info) != GREETING_AUTH ||
+	if (greeting_step_of(pool->spec, server->spec, info) != GREETING_AUTH ||
 	    !greeting_needs_no_password(error))
 		return false;
 	if (!q->has_logged_password)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/pool/credentials.h"
 #include "common/model/pool/topology_check.h"
 
 /* --- servers ------------------------------------------------------------------------------- */
@@ -25,7 +26,7 @@ json_t *address_json(const struct server_spec *s)
 
 bool pool_text_server(const struct server_spec *s, struct scratch *out)
 {
-	if (strchr(s->endpoint.host, ' ') != NULL ||
+	if (server_has_own_password(s) || strchr(s->endpoint.host, ' ') != NULL ||
 	    (s->endpoint.port == 0 && strchr(s->endpoint.host, ':') != NULL) ||
 	    (s->name != NULL && (strchr(s->name, ' ') != NULL || *s->name == '\0')))
 		return false;

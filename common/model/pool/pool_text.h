@@ -17,7 +17,8 @@
 json_t *pool_text_native(const struct pool_spec *p);
 
 /* Append the server as "host:port:weight name"; a name is left out when the ring derives it. False,
- * and nothing is appended: only a mapping can say it (a name with blanks, a path with a colon). */
+ * and nothing is appended: only a mapping can say it (a name with blanks, a path with a colon, a
+ * password). */
 bool pool_text_server(const struct server_spec *s, struct scratch *out);
 
 /* Append "10.0.0.1:11211", "[::1]:11211" or "/path". */

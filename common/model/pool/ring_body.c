@@ -5,9 +5,14 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/model/pool/credentials.h"
 #include "common/model/pool/topology.h"
 #include "common/model/pool/topology_check.h"
-#define CHECKSUM_HEX_CHARS 16
+
+/* Releases before 0.2.0 ignore keys that they do not know, and would connect without the password.
+ * So a ring with pool_has_extended_auth() has this before its checksum, and they refuse it. */
+#define FORMAT_2_MARK  "format-2-needs-0.2.0:"
+#define CHECKSUM_CHARS (sizeof(FORMAT_2_MARK) - 1 + 16)
 
 bool ring_hex_is_valid(const char *hex)
 {
@@ -46,7 +51,7 @@ static json_t *ring_body_pool_json(const struct pool_spec *pool)
 
 /* What a ring without ejections looks like. */
 static enum err ring_body_measure(const struct pool_spec *pool, uint32_t *points_out,
-				  char checksum_out[CHECKSUM_HEX_CHARS + 1])
+				  char checksum_out[CHECKSUM_CHARS + 1])
 {
 	struct ring *ring;
 	struct pool_spec whole = *pool;
@@ -59,7 +64,8 @@ static enum err ring_body_measure(const struct pool_spec *pool, uint32_t *points
 	free(whole.servers);
 	if (e != ERR_NONE) return e;
 	*points_out = ring_point_count(ring);
-	snprintf(checksum_out, CHECKSUM_HEX_CHARS + 1, "%016llx",
+	snprintf(checksum_out, CHECKSUM_CHARS + 1, "%s%016llx",
+		 pool_has_extended_auth(pool) ? FORMAT_2_MARK : "",
 		 (unsigned long long)ring_checksum(ring));
 	ring_free(&ring);
 	return ERR_NONE;
@@ -81,7 +87,7 @@ enum err ring_body_print(const struct pool_spec *pool, struct scratch *out,
 			 char hex_out[RING_HEX_CHARS + 1])
 {
 	uint32_t points;
-	char checksum[CHECKSUM_HEX_CHARS + 1];
+	char checksum[CHECKSUM_CHARS + 1];
 	enum err e = ring_body_measure(pool, &points, checksum);
 	if (e != ERR_NONE) return e;
 	json_t *body = json_pack("{s:o, s:I, s:s}", "pool", ring_body_pool_json(pool), "points",
@@ -118,7 +124,7 @@ static json_t *ring_body_load(struct slice body, const char *hex, struct report 
 static void ring_body_check(const struct pool_spec *pool, const struct node *doc, struct report *r)
 {
 	uint32_t points;
-	char checksum[CHECKSUM_HEX_CHARS + 1], number[16];
+	char checksum[CHECKSUM_CHARS + 1], number[16];
 	const struct node *want_points = node_get(doc, "points");
 	const struct node *want_checksum = node_get(doc, "checksum");
 	if (want_points == NULL || want_checksum == NULL) {
@@ -159,6 +165,7 @@ static void ring_body_read(struct topology *t, const char *pool_name, const stru
 		report_error(r, pool, AT_VALUE, "a ring knows no ejections, yet server %u is", i);
 		break;
 	}
+	pool_check_password_names(p, pool, r);
 	ring_body_check(p, doc, r);
 }
 

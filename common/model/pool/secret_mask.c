@@ -3,8 +3,6 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/model/pool/topology.h"
-
 static const char *const secret_keys[] = { "password", "redis_auth" };
 enum { SECRET_KEYS = sizeof(secret_keys) / sizeof(secret_keys[0]) };
 
@@ -50,10 +48,23 @@ static const char *secret_value(const char *text, const char *p, const char *end
 /* Where the known password ends, if nothing but layout stands before it; else NULL. */
 static const char *secret_known_end(const char *p, const char *end, const char *known)
 {
-	const char *at = known ? memmem(p, (size_t)(end - p), known, strlen(known)) : NULL;
-	for (const char *s = p; at && s < at; s++)
-		if (!strchr(" \t\r\n|>+-\"'", *s)) return NULL;
-	return at ? at + strlen(known) : NULL;
+	const size_t n = known ? strlen(known) : 0;
+	for (; n > 0 && (size_t)(end - p) >= n; p++) {
+		if (memcmp(p, known, n) == 0) return p + n;
+		if (!strchr(" \t\r\n|>+-\"'", *p)) break;
+	}
+	return NULL;
+}
+
+/* The same for the longest of the passwords of a pool and its servers. `pool` may be NULL. */
+static const char *secret_longest_end(const char *p, const char *end, const struct pool_spec *pool)
+{
+	const char *longest = pool ? secret_known_end(p, end, pool->auth_password) : NULL;
+	for (uint32_t i = 0; pool && i < pool->server_count; i++) {
+		const char *at = secret_known_end(p, end, pool->servers[i].auth_password);
+		if (at && (!longest || at > longest)) longest = at;
+	}
+	return longest;
 }
 
 static const char *secret_end(const char *p, const char *end)
@@ -73,13 +84,13 @@ static const char *secret_end(const char *p, const char *end)
 	return end;
 }
 
-void secret_mask_text(struct slice text, const char *known, struct scratch *out)
+void secret_mask_text(struct slice text, const struct pool_spec *known, struct scratch *out)
 {
 	const char *end = text.p + text.n, *copied = text.p;
 	for (const char *p = text.p; p < end; p++) {
 		const char *value = secret_value(text.p, p, end);
 		if (!value) continue;
-		const char *after = secret_known_end(value, end, known);
+		const char *after = secret_longest_end(value, end, known);
 		if (after && after < end && (*after == '"' || *after == '\'')) after++;
 		if (!after) after = secret_end(value, end);
 		if (after == value) continue; /* `password:` alone */

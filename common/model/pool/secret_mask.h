@@ -12,11 +12,12 @@
 #include <jansson.h>
 
 #include "common/base/scratch.h"
+#include "common/model/pool/topology.h"
 
 /* Replace each password in `doc`, at any depth. */
 void secret_mask_json(json_t *doc);
 /* Append `text`, a pool in YAML or JSON as somebody wrote it, with each password replaced. `known`:
- * the password that a parser found in it, or NULL; needed for values of several lines. */
-void secret_mask_text(struct slice text, const char *known, struct scratch *out);
+ * the pool that a parser found in it, or NULL; needed for values of several lines. */
+void secret_mask_text(struct slice text, const struct pool_spec *known, struct scratch *out);
 
 #endif

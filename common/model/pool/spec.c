@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/model/pool/credentials.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/address/listen_spec.h"
 #include "common/model/pool/topology_check.h"
@@ -420,6 +421,7 @@ static void spec_read(struct spec *s, const char *pool_name, const struct node *
 	spec_read_pins(s, doc, r);
 	spec_read_has_data(s, doc, r);
 	spec_check_servers(s, doc, r);
+	pool_check_password_names(s->pool, doc, r);
 	spec_check_rules(s, doc, r);
 	spec_check_size(s, doc, r);
 	spec_keep_places(s, doc);

@@ -39,14 +39,24 @@ const struct pool_spec *topology_failover(const struct topology *t, const struct
 
 /* --- to JSON ------------------------------------------------------------------------------- */
 
+/* A password that was read from a file or the environment is never written out. */
+static json_t *without_read_password(json_t *object)
+{
+	json_t *auth = json_object_get(object, "auth");
+	if (json_object_get(auth, "password_file") || json_object_get(auth, "password_env"))
+		json_object_del(auth, "password");
+	return object;
+}
+
 json_t *pool_spec_to_json(const struct pool_spec *p)
 {
 	json_t *servers = json_array();
 	for (uint32_t i = 0; i < p->server_count; i++) {
-		json_array_append_new(servers, settings_to_json(&server_settings, &p->servers[i]));
+		json_array_append_new(servers, without_read_password(settings_to_json(
+						   &server_settings, &p->servers[i])));
 		give_way_each(64, i);
 	}
-	json_t *out = settings_to_json(&pool_settings, p);
+	json_t *out = without_read_password(settings_to_json(&pool_settings, p));
 	json_object_set_new(out, "servers", servers);
 	return out;
 }
@@ -565,8 +575,17 @@ static const struct setting auth_items[] = {
 		  "needs one" },
 	{ .key = "password", .type = SETTING_SECRET, FIELD(auth_password), .min = 1, .max = 4096,
 	  .alias = "redis_auth",
-	  .help = "sent to every server. Redis: also demanded of clients; for memcached see "
+	  .help = "sent to every server that has none of its own. Redis: also demanded of clients; for memcached see "
 		  "`sasl_users`" },
+	{ .key = "password_file", .type = SETTING_NAME, FIELD(auth_password_file), .min = 1,
+	  .max = 4095, .alias = "redis_auth_file",
+	  .help = "in place of `password`: absolute path of a file whose one line is the password. "
+		  "Proxies, agents and twinringctl read it on their own hosts; a reload reads it "
+		  "again. In a spec its name must end in `.password`" },
+	{ .key = "password_env", .type = SETTING_NAME, FIELD(auth_password_env), .min = 1,
+	  .max = NAME_BYTES_MAX, .alias = "redis_auth_env",
+	  .help = "in place of `password`: an environment variable that proxies, agents and "
+		  "twinringctl have. In a spec its name must begin with `TWINRING_PASSWORD`" },
 };
 
 const struct settings pool_auth_settings = {
@@ -619,6 +638,23 @@ const struct settings pool_settings = {
 
 #define FIELD(name) .offset = offsetof(struct server_spec, name)
 
+static const struct setting server_auth_items[] = {
+	{ .key = "user", .type = SETTING_SECRET, FIELD(auth_user), .min = 1, .max = 4096,
+	  .def = "(that of the pool)", .help = "the user at this server" },
+	{ .key = "password", .type = SETTING_SECRET, FIELD(auth_password), .min = 1,
+	  .max = PASSWORD_BYTES_MAX, .help = "the password of this server" },
+	{ .key = "password_file", .type = SETTING_NAME, FIELD(auth_password_file), .min = 1,
+	  .max = 4095, .help = "or a file that has it, as in *pool auth*" },
+	{ .key = "password_env", .type = SETTING_NAME, FIELD(auth_password_env), .min = 1,
+	  .max = NAME_BYTES_MAX, .help = "or an environment variable that has it, as in *pool auth*" },
+};
+
+const struct settings server_auth_settings = {
+	.title = "server auth",
+	.intro = "`auth` of a server. Clients still log in with the password of the pool.",
+	.items = server_auth_items, .count = COUNT(server_auth_items),
+};
+
 static const struct setting server_items[] = {
 	{ .key = "host", .type = SETTING_NAME, FIELD(endpoint.host), .min = 1,
 	  .max = NAME_BYTES_MAX,
@@ -631,6 +667,8 @@ static const struct setting server_items[] = {
 	  .def = "(`host` on port 11211, else `host:port`)",
 	  .help = "its name in the ring. Names place the keys, so that the address of a server may "
 		  "change" },
+	{ .key = "auth", .type = SETTING_GROUP, .group = &server_auth_settings,
+	  .help = "credentials for this server, in place of the pool's" },
 	{ .key = "ejected", .type = SETTING_BOOL, FIELD(ejected), .def = "false",
 	  .help = "keep the server out of the ring" },
 	{ .key = "held", .type = SETTING_BOOL, FIELD(held), .def = "false",

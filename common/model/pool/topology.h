@@ -55,6 +55,8 @@ struct server_spec {
 	uint32_t weight; /* >= 1                                     */
 	bool ejected;	 /* ejected ...                              */
 	bool held;	 /* ... but no other server has its keys yet */
+	/* Its own `auth`, in place of the pool's: credentials.h. NULL: not set. */
+	char *auth_user, *auth_password, *auth_password_file, *auth_password_env;
 };
 
 enum transactions {
@@ -78,8 +80,9 @@ struct pool_spec {
 	struct hash_cut cut; /* `hash_tag`, `hash_stop` */
 	struct server_spec *servers;
 	uint32_t server_count;
-	char *auth_user;		 /* NULL: none                                      */
-	char *auth_password;		 /* NULL: none; sent upstream; Redis: clients need it */
+	char *auth_user;     /* NULL: none                                      */
+	char *auth_password; /* NULL: none; sent upstream; Redis: clients need it */
+	char *auth_password_file, *auth_password_env; /* where it is read: credentials.h */
 	struct redis_users users;	 /* who else may come, and what each may do         */
 	struct redis_users sasl_users;	 /* memcached: who may come; none: everybody        */
 	struct tls_spec tls;		 /* to the servers */
@@ -174,17 +177,19 @@ void topology_free(struct topology **t);
 
 /* --- the options of pools and servers, as tables for settings.h ---------------------------- */
 
-#define NAME_BYTES_MAX 255 /* pools, servers, routes, hosts                     */
-#define PORT_MAX       65535
-#define NUMBER_MAX     INT32_MAX /* what nutcracker's options can hold, so ours do too */
-#define ROUTES_MAX     4096
-#define POOLS_MAX      4096
-#define SERVERS_MAX    65535
+#define NAME_BYTES_MAX	   255 /* pools, servers, routes, hosts                     */
+#define PASSWORD_BYTES_MAX 4096
+#define PORT_MAX	   65535
+#define NUMBER_MAX	   INT32_MAX /* what nutcracker's options can hold, so ours do too */
+#define ROUTES_MAX	   4096
+#define POOLS_MAX	   4096
+#define SERVERS_MAX	   65535
 
 extern const struct settings topology_settings; /* struct topology   */
 extern const struct settings pool_settings;	/* struct pool_spec  */
 extern const struct settings pool_auth_settings;
 extern const struct settings pool_tls_settings;
+extern const struct settings server_auth_settings;
 extern const struct settings server_settings; /* struct server_spec */
 
 /* Stands for a password where people read configuration: pool_text.h. It is no valid password, so

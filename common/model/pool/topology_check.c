@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/credentials.h"
 
 /* What people use each distribution with; the key hash of the program that it reproduces. */
 static const enum hash_kind default_hash[RING_KIND_MAX] = {
@@ -146,11 +147,6 @@ void pool_init(struct pool_spec *p, const char *name, const struct node *n, enum
 	topology_check_name(n, AT_KEY, name, "pool", r);
 }
 
-static bool text_has_blanks(const char *text)
-{
-	return text != NULL && strpbrk(text, " \t\r\n") != NULL;
-}
-
 static void pool_check_tls(const struct pool_spec *p, const struct node *at, struct report *r)
 {
 	const struct tls_spec *t = &p->tls;
@@ -175,16 +171,6 @@ static void pool_check_users(const struct pool_spec *p, const struct node *at, s
 		report_error(r, at, AT_KEY,
 			     "pool '%.60s' is a memcached pool: its users belong in 'sasl_users'",
 			     p->name);
-	if (p->auth_password != NULL && p->auth_user == NULL)
-		report_error(r, at, AT_KEY,
-			     "pool '%.60s' is a memcached pool: its 'auth' needs a user, too",
-			     p->name);
-	/* memcached reads them as two words of a line. */
-	if (text_has_blanks(p->auth_user) || text_has_blanks(p->auth_password))
-		report_error(r, at, AT_KEY,
-			     "pool '%.60s' is a memcached pool: user and password of its 'auth' "
-			     "must not have blanks",
-			     p->name);
 }
 
 void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)
@@ -197,14 +183,7 @@ void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)
 		report_warning(r, at, AT_KEY,
 			       "hash crc32 has 15 bits only: with ketama nearly all "
 			       "keys go to one server; crc32a does not");
-	if (p->auth_user != NULL && p->auth_password == NULL)
-		report_error(r, at, AT_KEY, "pool '%.60s' has an 'auth' user but no password",
-			     p->name);
-	if (p->auth_password != NULL && strcmp(p->auth_password, SECRET_MASK) == 0)
-		report_error(r, at, AT_KEY,
-			     "the password of pool '%.60s' is masked: print the configuration "
-			     "again with --secrets",
-			     p->name);
+	pool_check_credentials(p, at, r);
 	if (p->cut.tag[0] && p->cut.stop[0])
 		report_error(
 		    r, at, AT_KEY,

@@ -161,8 +161,8 @@ static void policy_read_salts(struct failover_policy *p, const struct node *n, u
 			  *others = node_get(n, "ignore_normal_reply_index");
 	p->children_max = read_tries(n, "max_tries", r);
 	p->errors_max = read_tries(n, "max_error_tries", r);
-	if (others && settings_expect(others, NODE_BOOL, others->key, r))
-		p->has_other_servers = strcmp(others->text, "true") == 0;
+	if (others && !node_truth(others, &p->has_other_servers))
+		settings_expect(others, NODE_BOOL, others->key, r);
 	if (!hash) hash_read_as(&p->hash, ROUTE_CH3, n, count, r);
 	else if (settings_expect(hash, NODE_MAP, "hash", r))
 		route_hash_read(&p->hash, hash, count, r);

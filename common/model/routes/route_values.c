@@ -216,8 +216,7 @@ void route_value_read(union route_options *options, const struct route_param *p,
 	case PARAM_NUMBER:
 	case PARAM_SIGNED: param_read_number(field, p, n, r); break;
 	case PARAM_BOOL:
-		if (settings_expect(n, NODE_BOOL, p->key, r))
-			*(bool *)field = strcmp(n->text, "true") == 0;
+		if (!node_truth(n, field)) settings_expect(n, NODE_BOOL, p->key, r);
 		break;
 	case PARAM_ERRORS: param_read_errors(field, n, r); break;
 	case PARAM_KEYS: param_read_keys(field, n, r); break;

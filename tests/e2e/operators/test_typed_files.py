@@ -48,7 +48,8 @@ def test_booleans_in_capitals_in_specs_and_routes(world):
     spec = tree.json("pool", "show", "True")["spec"]
     assert spec["preconnect"] is True and spec["allow_flush"] is True
     assert spec["servers"][0]["name"] == "True"  # as a name it stays text
-    tree("route", "set", "-", stdin="r: {type: ModifyExptimeRoute, exptime: 1, "
+    tree("route", "set", "-", stdin="r: {type: ModifyKeyRoute, modify_inplace: True, "
+                                    "ensure_key_prefix: a, "
                                     "target: {type: PoolRoute, pool: True}}\n")
     assert tree.json("route", "show")["r"]["target"]["pool"] == "True"
 

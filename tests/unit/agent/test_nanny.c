@@ -75,7 +75,9 @@ static void setup(void)
 	for (int i = 0; i < SERVERS; i++) {
 		fake_is_well(&fakes[i]);
 		fake_up(&fakes[i], &loop);
-		servers[i] = (struct nanny_server){ names[i], "127.0.0.1", fakes[i].port, false };
+		servers[i] = (struct nanny_server){ .name = names[i],
+						    .host = "127.0.0.1",
+						    .port = fakes[i].port };
 	}
 	pool = (struct nanny_pool){ .name = "main",
 				    .health = { .probe = PROBE_MEMCACHED,

@@ -24,7 +24,8 @@ static const struct {
 START_TEST(texts_are_masked)
 {
 	struct scratch out = { 0 };
-	secret_mask_text(slice_of(texts[_i].text), texts[_i].known, &out);
+	const struct pool_spec known = { .auth_password = (char *)(uintptr_t)texts[_i].known };
+	secret_mask_text(slice_of(texts[_i].text), &known, &out);
 	scratch_put(&out, "", 1);
 	ck_assert_str_eq(out.p, texts[_i].shown);
 	scratch_fini(&out);

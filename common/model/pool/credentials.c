@@ -1,0 +1,227 @@
+#include "common/model/pool/credentials.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/disk.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+
+#define TREE_FILE_SUFFIX ".password"
+#define TREE_ENV_PREFIX	 "TWINRING_PASSWORD"
+
+static struct credentials own_credentials(const struct server_spec *s)
+{
+	return (struct credentials){ s->auth_user, s->auth_password, s->auth_password_file,
+				     s->auth_password_env };
+}
+
+bool server_has_own_password(const struct server_spec *server)
+{
+	return server->auth_password || server->auth_password_file || server->auth_password_env;
+}
+
+struct credentials credentials_of(const struct pool_spec *pool, const struct server_spec *server)
+{
+	if (server == NULL || !server_has_own_password(server))
+		return (struct credentials){ pool->auth_user, pool->auth_password,
+					     pool->auth_password_file, pool->auth_password_env };
+	struct credentials own = own_credentials(server);
+	if (own.user == NULL) own.user = pool->auth_user;
+	return own;
+}
+
+struct pool_spec pool_spec_for_server(const struct pool_spec *pool,
+				      const struct server_spec *server)
+{
+	struct pool_spec copy = *pool;
+	if (server == NULL || !server_has_own_password(server)) return copy;
+	if (server->auth_user != NULL) copy.auth_user = server->auth_user;
+	copy.auth_password = server->auth_password;
+	return copy;
+}
+
+bool pool_has_extended_auth(const struct pool_spec *pool)
+{
+	bool has = pool->auth_password_file || pool->auth_password_env;
+	for (uint32_t i = 0; i < pool->server_count && !has; i++)
+		has = server_has_own_password(&pool->servers[i]);
+	return has;
+}
+
+/* --- reading ------------------------------------------------------------------------------- */
+
+/* Editors and `echo` add a line end, and some add a byte order mark. */
+static struct slice without_framing(struct slice text)
+{
+	const struct slice mark = SLICE("\xef\xbb\xbf");
+	if (text.n >= mark.n && slice_begins(text, mark))
+		text = (struct slice){ text.p + mark.n, text.n - mark.n };
+	while (text.n > 0 && (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == '\r')) text.n--;
+	return text;
+}
+
+/* NULL: the password can be used. */
+static const char *password_fault(struct slice password, enum protocol protocol)
+{
+	if (password.n == 0) return "is empty";
+	if (password.n > PASSWORD_BYTES_MAX) return "has more than 4096 bytes";
+	if (memchr(password.p, '\0', password.n)) return "holds a NUL byte: it must be UTF-8 text";
+	if (memchr(password.p, '\n', password.n)) return "has more than one line";
+	for (size_t i = 0; protocol == PROTOCOL_MEMCACHED && i < password.n; i++)
+		if (strchr(" \t\r", password.p[i]))
+			return "has blanks, which memcached does not allow";
+	return NULL;
+}
+
+char *credentials_read(const struct credentials *c, enum protocol protocol, char *why, size_t cap)
+{
+	struct scratch text = { 0 };
+	char *password = NULL;
+	const char *value = c->file == NULL ? getenv(c->env) : NULL;
+	if (value != NULL) scratch_puts(&text, slice_of(value));
+	if (c->file == NULL && value == NULL) {
+		snprintf(why, cap, "the password variable %.120s is not set", c->env);
+	} else if (c->file != NULL &&
+		   !disk_read(c->file, 2 * (size_t)PASSWORD_BYTES_MAX, &text, NULL)) {
+		snprintf(why, cap, "the password file %.160s cannot be read: %s", c->file,
+			 errno == EINVAL ? "it is no regular file" : strerror(errno));
+	} else {
+		const struct slice found = without_framing(scratch_slice(&text));
+		const char *fault = password_fault(found, protocol);
+		if (fault == NULL) password = xstrndup(found.p, found.n);
+		else
+			snprintf(why, cap, "the password %s %.160s %s",
+				 c->file ? "file" : "variable", c->file ? c->file : c->env, fault);
+	}
+	scratch_fini(&text);
+	return password;
+}
+
+/* What `pool` or its next ring has read from `file`; NULL: nothing. */
+static const char *known_in_pool(const struct pool_spec *pool, const char *file)
+{
+	for (uint32_t i = 0; i <= pool->server_count; i++) {
+		const struct credentials c =
+		    credentials_of(pool, i < pool->server_count ? &pool->servers[i] : NULL);
+		if (c.file != NULL && strcmp(c.file, file) == 0) return c.password;
+	}
+	return pool->transition != NULL ? known_in_pool(pool->transition->next, file) : NULL;
+}
+
+/* Replace *password by what the file or variable of `c` holds now, if `c` has one. */
+static bool refresh(const struct pool_spec *pool, struct credentials c, char **password,
+		    const struct topology *before, struct err_at *where_out)
+{
+	char why[sizeof(where_out->why)];
+	if (c.file == NULL && c.env == NULL) return true;
+	char *read = credentials_read(&c, pool->protocol, why, sizeof(why));
+	const struct pool_spec *old = before ? topology_pool(before, slice_of(pool->name)) : NULL;
+	if (read == NULL && c.file != NULL && old != NULL) {
+		read = xstrdup(known_in_pool(old, c.file));
+		if (read != NULL) log_warn("pool %s keeps its password: %s", pool->name, why);
+	}
+	if (read == NULL) {
+		snprintf(where_out->where, sizeof(where_out->where), "pool %.100s", pool->name);
+		memcpy(where_out->why, why, sizeof(why));
+		return false;
+	}
+	free(*password);
+	*password = read;
+	return true;
+}
+
+static bool pool_read_passwords(struct pool_spec *pool, const struct topology *before,
+				struct err_at *where_out)
+{
+	bool good =
+	    refresh(pool, credentials_of(pool, NULL), &pool->auth_password, before, where_out);
+	for (uint32_t i = 0; i < pool->server_count && good; i++) {
+		struct server_spec *s = &pool->servers[i];
+		good = refresh(pool, own_credentials(s), &s->auth_password, before, where_out);
+	}
+	return good && (pool->transition == NULL ||
+			pool_read_passwords(pool->transition->next, before, where_out));
+}
+
+enum err topology_read_passwords(struct topology *t, const struct topology *before,
+				 struct err_at *where_out)
+{
+	for (uint32_t i = 0; i < t->pool_count; i++)
+		if (!pool_read_passwords(&t->pools[i], before, where_out)) return ERR_INVALID;
+	return ERR_NONE;
+}
+
+/* --- checks -------------------------------------------------------------------------------- */
+
+/* Each returns the message for a mistake, which follows "pool 'NAME'", or NULL. */
+typedef const char *credentials_rule_fn(const struct pool_spec *pool, const struct credentials *c);
+
+static bool has_blanks(const char *text)
+{
+	return text != NULL && strpbrk(text, " \t\r\n") != NULL;
+}
+
+static const char *rule_auth(const struct pool_spec *pool, const struct credentials *c)
+{
+	const int sources = (c->password != NULL) + (c->file != NULL) + (c->env != NULL);
+	if (sources == 0) return c->user != NULL ? "has an 'auth' user but no password" : NULL;
+	if (sources > 1)
+		return "may have only one of 'password', 'password_file' and 'password_env'";
+	if (c->password != NULL && strcmp(c->password, SECRET_MASK) == 0)
+		return "has a password that is masked: print the configuration again with "
+		       "--secrets";
+	if (c->file != NULL && c->file[0] != '/')
+		return "needs an absolute path in 'password_file'";
+	if (c->env != NULL && strpbrk(c->env, "$={} ") != NULL)
+		return "needs the bare name of a variable in 'password_env', such as "
+		       "TWINRING_PASSWORD";
+	if (pool->protocol != PROTOCOL_MEMCACHED) return NULL;
+	if (c->user == NULL && pool->auth_user == NULL)
+		return "is a memcached pool: its 'auth' needs a user, too";
+	/* memcached reads them as two words of a line. */
+	if (has_blanks(c->user) || has_blanks(c->password))
+		return "is a memcached pool: user and password of its 'auth' must not have blanks";
+	return NULL;
+}
+
+static const char *rule_tree_names(const struct pool_spec *pool, const struct credentials *c)
+{
+	(void)pool;
+	const char *suffix = c->file != NULL ? strrchr(c->file, '.') : NULL;
+	if (c->file != NULL && (suffix == NULL || strcmp(suffix, TREE_FILE_SUFFIX) != 0))
+		return "is in the tree: the name of a 'password_file' must end in " TREE_FILE_SUFFIX
+		       ", so that a spec cannot read other files";
+	if (c->env != NULL && !slice_begins(slice_of(c->env), SLICE(TREE_ENV_PREFIX)))
+		return "is in the tree: a 'password_env' must begin with " TREE_ENV_PREFIX
+		       ", so that a spec cannot read other variables";
+	return NULL;
+}
+
+static void check_each(const struct pool_spec *pool, credentials_rule_fn *rule,
+		       const struct node *at, struct report *r)
+{
+	struct credentials c = credentials_of(pool, NULL);
+	const char *fault = rule(pool, &c);
+	if (fault != NULL) report_error(r, at, AT_KEY, "pool '%.60s' %s", pool->name, fault);
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		const struct server_spec *s = &pool->servers[i];
+		c = own_credentials(s);
+		fault = s->ring_name != NULL ? rule(pool, &c) : NULL;
+		if (fault != NULL)
+			report_error(r, at, AT_KEY, "server '%.40s': pool '%.40s' %s", s->ring_name,
+				     pool->name, fault);
+	}
+}
+
+void pool_check_credentials(const struct pool_spec *pool, const struct node *at, struct report *r)
+{
+	check_each(pool, rule_auth, at, r);
+}
+
+void pool_check_password_names(const struct pool_spec *pool, const struct node *at,
+			       struct report *r)
+{
+	check_each(pool, rule_tree_names, at, r);
+}

@@ -1,0 +1,59 @@
+/* credentials.h - the user and password for a server, and where the password comes from.
+ *
+ * A pool has `auth`, and each of its servers may have its own. The password stands in the
+ * configuration, in a file, or in an environment variable. Only the name of the file or variable
+ * travels through the tree and the control socket: each process reads the password on its own host.
+ *
+ * Threads:   any. credentials_read() and topology_read_passwords() block on the disk.
+ * Ownership: a struct credentials borrows its texts from the pool and the server.
+ * Errors:    messages name the file or the variable, never the password.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_CREDENTIALS_H
+#define TWINRING_COMMON_MODEL_POOL_CREDENTIALS_H
+
+#include "common/model/pool/topology.h"
+
+/* At most one of password, file and env is configured. After topology_read_passwords(), `password`
+ * also has what the file or the variable held. NULL: not set. */
+struct credentials {
+	const char *user;
+	const char *password;
+	const char *file;
+	const char *env;
+};
+
+/* The server's own credentials, else the pool's. `server` may be NULL. A server without a user of
+ * its own has the pool's user. */
+struct credentials credentials_of(const struct pool_spec *pool, const struct server_spec *server);
+
+/* A shallow copy of `pool` with the user and password of `server`, for a codec's handshake.
+ * `server` may be NULL. */
+struct pool_spec pool_spec_for_server(const struct pool_spec *pool,
+				      const struct server_spec *server);
+
+/* True if the server has a password of its own, from any source. */
+bool server_has_own_password(const struct server_spec *server);
+
+/* True if the pool has a password file, a password variable, or a server with its own password.
+ * Releases before 0.2.0 know none of these. */
+bool pool_has_extended_auth(const struct pool_spec *pool);
+
+/* Read the password from c->file or c->env; one of them must be set. The caller frees the result.
+ * NULL: `why` has the reason. */
+char *credentials_read(const struct credentials *c, enum protocol protocol, char *why, size_t cap);
+
+/* Read all password files and variables of `t`, also those of the next rings. If a file cannot be
+ * read and `before` (may be NULL) has its password, that password stays and a warning is logged.
+ * ERR_INVALID: a password is missing; *where_out says which. */
+enum err topology_read_passwords(struct topology *t, const struct topology *before,
+				 struct err_at *where_out);
+
+/* Report mistakes in the `auth` of the pool and of its servers. */
+void pool_check_credentials(const struct pool_spec *pool, const struct node *at, struct report *r);
+
+/* For a pool of the tree: report files and variables that are not named as passwords. Whoever may
+ * write the tree chooses the servers, and must not get other secrets of the hosts sent there. */
+void pool_check_password_names(const struct pool_spec *pool, const struct node *at,
+			       struct report *r);
+
+#endif
