@@ -265,6 +265,12 @@ static enum err control_topology_show(void *ctx, const json_t *params, json_t **
 	struct proxy *p = ctx;
 	/* As it is routed by: with the ejections of this proxy. */
 	*result_out = topology_to_json(p->snapshot->topology);
+	const char *name;
+	json_t *member;
+	json_object_foreach (json_object_get(*result_out, "pools"), name, member)
+		pool_json_add_auto(member);
+	json_object_foreach (json_object_get(*result_out, "transitions"), name, member)
+		pool_json_add_auto(json_object_get(member, "next"));
 	return *result_out ? ERR_NONE : ERR_NOMEM;
 }
 

@@ -1,0 +1,158 @@
+"""What was written against a release keeps working, and what a release has stored opens whole.
+
+The real programs of each release wrote tests/data/releases: see the README there.
+"""
+
+import json
+import re
+import subprocess
+
+import pytest
+
+from harness import env, offered
+from harness.agent import AGENT
+from harness.env import wait_for
+from harness.release import JOINING, KEYS, POOLS, RELEASES, Site, address
+from test_ctl import FileTree
+
+pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
+NAMES = sorted(p.name for p in RELEASES.iterdir() if p.is_dir())
+each_release = pytest.mark.parametrize("release", NAMES)
+
+
+def lines(release, file):
+    return (RELEASES / release / file).read_text().splitlines()
+
+
+def document(release, file):
+    return json.loads((RELEASES / release / file).read_text())
+
+
+def restored(world, release, moment):
+    site = Site(world)
+    site.restore(document(release, f"{moment}.json"))
+    return site
+
+
+def check_whole(site, servers):
+    """The pools come to rest on these servers, each key on one of them, and `status` is content."""
+    def rests():
+        assert all(site.proxy.ring(pool) == set(servers[pool]) for pool in POOLS)
+        done = site.try_ctl("status", "--check")
+        assert done.returncode == 0, done.stdout
+        return all(p["state"] == "ok" for p in site.status().values())
+    wait_for(rests, 40, "all pools to be ok", every=0.2)
+    assert site.unreadable() == []
+    for pool, names in servers.items():
+        assert sum(site.servers[name].count() for name in names) == len(KEYS), pool
+
+
+def test_every_name_of_every_release_is_offered(world):
+    wanted = {name for release in NAMES for name in lines(release, "names.txt")}
+    site = Site(world)
+    site.found()
+    have = offered.everything(site, env.ROOT, offered.named(wanted, "control"),
+                              offered.named(wanted, "twinringctl"))
+    # This key is still accepted. A dump that had it would warn when it is read again.
+    missing = sorted(n for n in wanted - have if not n.endswith("config: proxy.stats_interval_ms"))
+    assert wanted and not missing, "\n".join(missing)
+
+
+@each_release
+def test_every_key_is_still_an_option(release):
+    """The reference pages are made from the tables that the programs read files with."""
+    text = "".join(p.read_text() for p in (env.ROOT / "deploy/doc/reference").glob("*.md"))
+    known = set(re.findall(r"(?=`([\w ]+)`)", text)) | set(re.findall(r"^#+ (\w+)$", text, re.M))
+    assert set(lines(release, "keys.txt")) - known <= {"stats_interval_ms"}  # see the next test
+
+
+@each_release
+def test_configurations_are_accepted(world, release):
+    """The dumps spell out every key."""
+    for program, files in document(release, "configurations.json").items():
+        for name, text in files.items():
+            (world.dir / name).write_text(text)
+            done = subprocess.run([AGENT.with_name(program), "-t", "-c", world.dir / name],
+                                  capture_output=True, text=True, timeout=env.patience(30))
+            assert done.returncode == 0, done.stderr
+            assert ('"stats_interval_ms"' in text) == ("_ms' has no effect" in done.stderr)
+
+
+def test_the_older_commands_change_the_spec(world):
+    tree = FileTree(world)
+    tree("init")
+    tree("pool", "add", "p", "protocol=memcached", 'servers=["h:1:1 a", "h:2:1 b"]')
+    tree("server", "add", "p", "h:3:2", "c")
+    tree("server", "move", "p", "a", "h:4")
+    tree("server", "reweight", "p", "a", "3")
+    tree("server", "eject", "p", "b")
+    tree("server", "remove", "p", "b")
+    spec = tree.json("pool", "show", "p")["spec"]
+    servers = [(s["name"], s["port"], s["weight"]) for s in spec["servers"]]
+    assert servers == [("a", 4, 3), ("c", 3, 2)]
+    assert not spec.get("pins") and spec["meta_commands"] == "auto"
+    tree.write("agents/gone", "{}")
+    assert tree.json("proxy", "forget", "gone")["forgotten"] is True
+    assert not tree.exists("agents/gone")
+
+
+@each_release
+def test_a_cluster_at_rest_opens(world, release):
+    site = restored(world, release, "at-rest")
+    site.proxy.launch()
+    assert site.unreadable() == [], "by the proxy's saved topology alone"
+    site.agent.launch()
+    assert "starting from the cache: 4 pools" in site.agent.log()
+    check_whole(site, POOLS)
+
+    # The first release imported `sessions` without a mode.
+    modes = {p["pool"]: p["mode"] for p in json.loads(site.ctl("pool", "list", "--json"))}
+    assert modes == dict(pages="cache", sessions="storage", orders="storage", limits="cache")
+    assert site.proxy.shown()["pools"]["sessions"]["failover"] == "error"
+    assert site.try_ctl("server", "eject", "sessions", "r0").returncode == 3
+
+
+@each_release
+def test_a_transition_goes_on_to_its_end(world, release):
+    site = restored(world, release, "moving")
+    before = site.keys_at_new_servers()
+    site.agent.launch()
+    site.proxy.launch()
+    check_whole(site, {p: POOLS[p] + ([JOINING[p]] if p in JOINING else []) for p in POOLS})
+    assert all(0 < a < b for a, b in zip(before, site.keys_at_new_servers())), "it was half way"
+    assert site.proxy.shown()["pools"]["sessions"]["failover"] == "error"
+
+
+@pytest.mark.parametrize("release", [n for n in NAMES if (RELEASES / n / "spool.json").exists()])
+def test_spooled_deletes_are_done(world, release):
+    site = restored(world, release, "spool")
+    assert site.servers["m0"].count() == len(KEYS)
+    site.spooling_proxy()
+    wait_for(lambda: set(site.servers["m0"].dump()) == set(KEYS[1::2]), 20, "the deletes")
+
+
+@pytest.mark.slow
+@each_release
+def test_a_transition_can_be_aborted(world, release):
+    site = restored(world, release, "moving")
+    for pool in JOINING:
+        site.ctl("transition", "abort", pool)
+    site.agent.launch()
+    site.proxy.launch()
+    wait_for(lambda: all(site.status()[p]["state"] == "undone" for p in JOINING), 60,
+             "the way back", every=0.2)
+    assert site.unreadable() == []
+    for pool, server in JOINING.items():
+        site.ctl("shrink", pool, server)
+    check_whole(site, POOLS)
+
+
+@pytest.mark.slow
+def test_a_pool_without_a_mode_grows_as_a_storage_pool(world):
+    site = restored(world, "c378957", "at-rest")
+    site.agent.launch()
+    site.proxy.launch()
+    site.ctl("server", "add", "sessions", f"{address('r2')}:1", "r2")
+    moving = wait_for(lambda: site.status()["sessions"]["transition"], 20, "the transition")
+    assert moving["mode"] == "storage"
+    check_whole(site, {**POOLS, "sessions": ["r0", "r1", "r2"]})
