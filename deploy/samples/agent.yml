@@ -1,5 +1,5 @@
 # A configuration of twinring-agent with every option. Options behind a # have their default value.
-# agent-settings.md explains them all. To check a file, run twinring-agent -t -c agent.yml
+# The manual explains them all. To check a file, run twinring-agent -t -c agent.yml
 # JSON is accepted as well.
 
 source: zk:127.0.0.1:2181/twinring/main   # or, without ZooKeeper, file:/var/lib/twinring/tree

@@ -56,7 +56,7 @@ pools:
   alpha:
     # protocol: memcached
     # distribution: ketama            # also ketama_libmemcached, ketama_rj, modula, random...
-    # hash: fnv1a_64                  # default depends on the distribution: see settings.md
+    # hash: fnv1a_64                  # default depends on the distribution: see the manual
     hash_tag: "{}"                    # "user:{42}:name" and "user:{42}:mail" share a server
     # hash_stop: ...                  # hash only what stands before this text in a key
     # hash_skips_prefix: false        # do not hash `/region/cluster/` at the start of a key
