@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/redis_import.h"

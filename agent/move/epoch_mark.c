@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "agent/server/redis_needs.h"
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/redis_import.h"

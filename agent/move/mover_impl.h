@@ -12,7 +12,7 @@
 
 #include "agent/move/mover.h"
 #include "agent/move/spool.h"
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/base/list.h"
 #include "common/base/scratch.h"
 #include "common/net/net.h"

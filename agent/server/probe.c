@@ -10,7 +10,7 @@
 
 #include "agent/notify/external.h"
 #include "agent/server/redis_needs.h"
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"

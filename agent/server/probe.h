@@ -14,7 +14,7 @@
 #ifndef TWINRING_AGENT_SERVER_PROBE_H
 #define TWINRING_AGENT_SERVER_PROBE_H
 
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/model/pool/spec.h"
 #include "common/net/io.h"
 #include "common/net/net.h"

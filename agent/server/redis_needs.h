@@ -11,7 +11,7 @@
 #ifndef TWINRING_AGENT_SERVER_REDIS_NEEDS_H
 #define TWINRING_AGENT_SERVER_REDIS_NEEDS_H
 
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/base/scratch.h"
 #include "common/proto/redis/codec_resp.h"
 

@@ -14,7 +14,7 @@
 
 #include <jansson.h>
 
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/model/pool/label.h"
 
 struct label_order {

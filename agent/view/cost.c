@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/view/out.h"
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"

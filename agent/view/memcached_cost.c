@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/replication_check.h"
 #include "common/model/pool/topology_check.h"
 #include "common/model/routes/topology_routes.h"
 
@@ -163,6 +164,11 @@ void config_read_native(struct config *c, const struct node *doc, struct report 
 	const struct node *pools = node_get(doc, "pools");
 	if (pools != NULL || c->proxy.control == NULL)
 		topology_read_pools(c->topology, doc, pools, r);
+	if (c->topology->pool_count > 0)
+		NODE_FOREACH (pool, pools)
+			pool_check_no_coordinator(&c->topology->pools[pool->index],
+						  "a storage pool that an agent serves from a tree",
+						  pool, r);
 	config_read_routes(c, doc, r);
 	/* Those of mcrouter stand in its command line. */
 	if (c->syntax != CONFIG_MCROUTER || node_get(doc, "listeners"))

@@ -14,8 +14,10 @@ void label_ring(const struct pool_spec *pool, const struct ring *ring,
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
 		scratch_clear(&text);
-		scratch_printf(&text, "%s\n%s\n%u\n%u\n%.2s", s->ring_name, s->endpoint.host,
-			       s->endpoint.port, pool->redis_db, pool->cut.tag);
+		const bool by_name = s->replicas.count > 0;
+		scratch_printf(&text, "%s\n%s\n%u\n%u\n%.2s", s->ring_name,
+			       by_name ? "" : s->endpoint.host, by_name ? 0 : s->endpoint.port,
+			       pool->redis_db, pool->cut.tag);
 		sum += XXH3_64bits(text.p, text.n);
 	}
 	scratch_fini(&text);
@@ -51,6 +53,9 @@ bool label_parse(struct slice text, struct label *out)
 		    json_is_integer(step) && json_integer_value(step) >= 0;
 	if (good) out->epoch = (uint64_t)json_integer_value(epoch);
 	if (good) out->step = (uint32_t)json_integer_value(step);
+	const json_int_t term = json_integer_value(json_object_get(doc, "term"));
+	if (good && term > 0) out->term = (uint64_t)term;
+	if (good) text_take(doc, "process", out->process, sizeof(out->process));
 	json_decref(doc);
 	return good;
 }
@@ -60,6 +65,8 @@ void label_print(const struct label *l, struct scratch *out)
 	json_t *doc = json_pack("{s:s, s:s, s:s, s:I, s:I, s:s}", "cluster", l->cluster, "pool",
 				l->pool, "server", l->server, "epoch", (json_int_t)l->epoch, "step",
 				(json_int_t)l->step, "ring", l->ring);
+	if (l->term > 0) json_object_set_new(doc, "term", json_integer((json_int_t)l->term));
+	if (l->process[0]) json_object_set_new(doc, "process", json_string(l->process));
 	scratch_clear(out);
 	json_text_write(doc, JSON_COMPACT, out);
 	json_decref(doc);

@@ -11,6 +11,9 @@
  * Proxies read it when they connect: a proxy with an old topology notices before it serves a key.
  * A replica has the label of its master, which proves whose data it has.
  *
+ * The label of a server with replicas also has "term" and "process". The primary is the master
+ * whose label has the highest term, and its own run_id as process.
+ *
  * Threads:   none shared; the functions are pure.
  * Ownership: all texts are inside struct label.
  * Errors:    a text that is no label returns false.
@@ -24,7 +27,7 @@
 
 #define REDIS_LABEL_KEY "twinring:label"
 
-enum { LABEL_RING_CHARS = 16, LABEL_NAME_MAX = 256 };
+enum { LABEL_RING_CHARS = 16, LABEL_NAME_MAX = 256, LABEL_PROCESS_MAX = 64 };
 
 /* A coordinator makes proxies read a new label by closing their connections. Where a server refuses
  * CLIENT KILL, proxies read the label again before a request if they have not for this long, and
@@ -38,10 +41,14 @@ struct label {
 	uint64_t epoch;			 /* the pool's ring_epoch: see pool_state.h ...        */
 	uint32_t step;			 /* ... and ring_step, when the label was written      */
 	char ring[LABEL_RING_CHARS + 1]; /* label_ring() of the ring in force; "": keys move   */
+	/* Only for a server with replicas; else 0 and "". */
+	uint64_t term;			 /* grows with each promotion */
+	char process[LABEL_PROCESS_MAX]; /* run_id of the Redis that is the primary in this term */
 };
 
 /* The identity of a ring. Two pools have the same one if every key has the same server, address and
- * database in both. `ring` is built from `pool`. */
+ * database in both. The addresses of a server with replicas do not count. `ring` is built from
+ * `pool`. */
 void label_ring(const struct pool_spec *pool, const struct ring *ring,
 		char out[LABEL_RING_CHARS + 1]);
 /* The same, with the ring that pool_ring_build() makes; "": none can be made of this pool. */

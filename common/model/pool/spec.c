@@ -8,6 +8,7 @@
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/address/listen_spec.h"
+#include "common/model/pool/replication_check.h"
 #include "common/model/pool/topology_check.h"
 #include "common/model/document/yaml.h"
 #define PIN_HINTS_MAX 20000 /* names compared for "did you mean", in all */
@@ -423,6 +424,7 @@ static void spec_read(struct spec *s, const char *pool_name, const struct node *
 	spec_check_servers(s, doc, r);
 	pool_check_password_names(s->pool, doc, r);
 	spec_check_rules(s, doc, r);
+	if (s->mode != MODE_STORAGE) pool_check_no_coordinator(s->pool, "'mode: storage'", doc, r);
 	spec_check_size(s, doc, r);
 	spec_keep_places(s, doc);
 }

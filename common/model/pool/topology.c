@@ -621,6 +621,19 @@ const struct settings pool_tls_settings = {
 	.items = tls_items, .count = COUNT(tls_items),
 };
 
+static const struct setting sentinel_auth_items[] = {
+	{ .key = "user", .type = SETTING_SECRET, FIELD(sentinel_user), .min = 1, .max = 4096,
+	  .help = "ACL user at the Sentinels; without it their default user" },
+	{ .key = "password", .type = SETTING_SECRET, FIELD(sentinel_password), .min = 1, .max = 4096,
+	  .help = "sent to every Sentinel" },
+};
+
+const struct settings sentinel_auth_settings = {
+	.title = "sentinel auth",
+	.intro = "`sentinel_auth` of a pool. The servers still get the pool's `auth`.",
+	.items = sentinel_auth_items, .count = COUNT(sentinel_auth_items),
+};
+
 #define SETTING(type, name, ...) { FIELD(name), __VA_ARGS__ },
 #define COMPOUND(...) { __VA_ARGS__ },
 static const struct setting pool_items[] = {
@@ -674,6 +687,12 @@ static const struct setting server_items[] = {
 	{ .key = "held", .type = SETTING_BOOL, FIELD(held), .def = "false",
 	  .help = "no other server may take the keys of this ejected server yet, whatever `failover` "
 		  "says, because some proxies may still use it" },
+	{ .key = "rack", .type = SETTING_CUSTOM, FIELD(rack), .ops = &rack_ops, .unit = "name",
+	  .help = "the rack or zone of `host`, for `reads: near` and `primary_racks`; Redis only" },
+	{ .key = "replicas", .type = SETTING_CUSTOM, FIELD(replicas), .ops = &replicas_ops,
+	  .unit = "list of up to 15 addresses",
+	  .help = "the other copies of this server, each `host:port` or `host:port rack`. `host` is "
+		  "the first primary; after a promotion it is only one of the addresses. Redis only" },
 };
 #undef FIELD
 

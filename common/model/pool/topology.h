@@ -15,6 +15,7 @@
 #include "common/base/err.h"
 #include "common/base/list.h"
 #include "common/model/document/node.h"
+#include "common/model/pool/copy_list.h"
 #include "common/model/pool/endpoint.h"
 #include "common/model/pool/redis_users.h"
 #include "common/model/document/settings.h"
@@ -52,6 +53,10 @@ struct server_spec {
 	char *name;	 /* explicit ring label, or NULL             */
 	char *ring_name; /* label the ring uses; unique in its pool  */
 	struct endpoint endpoint;
+
+	char *rack;		   /* of `endpoint`; NULL: not known */
+	struct copy_list replicas; /* its other addresses: replication.h */
+
 	uint32_t weight; /* >= 1                                     */
 	bool ejected;	 /* ejected ...                              */
 	bool held;	 /* ... but no other server has its keys yet */
@@ -90,6 +95,7 @@ struct pool_spec {
 	uint32_t database_count;
 	enum failover failover;
 	char *failover_pool; /* a pool of the same topology and protocol; NULL unless _POOL */
+	char *sentinel_user, *sentinel_password; /* NULL: none */
 	struct transition *transition; /* on its way to another ring; NULL: stable. Owned */
 #define SETTING(type, name, ...) type name;
 #define COMPOUND(...)
@@ -187,6 +193,7 @@ void topology_free(struct topology **t);
 
 extern const struct settings topology_settings; /* struct topology   */
 extern const struct settings pool_settings;	/* struct pool_spec  */
+extern const struct settings sentinel_auth_settings;
 extern const struct settings pool_auth_settings;
 extern const struct settings pool_tls_settings;
 extern const struct settings server_auth_settings;

@@ -6,6 +6,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
+#include "common/model/pool/replication_check.h"
 
 /* What people use each distribution with; the key hash of the program that it reproduces. */
 static const enum hash_kind default_hash[RING_KIND_MAX] = {
@@ -201,6 +202,7 @@ void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)
 			    p->name, p->databases[i].number, begins,
 			    p->cut.tag[0] ? "a hash_tag" : "the hash_stop");
 	pool_check_users(p, at, r);
+	pool_check_replication(p, at, r);
 	if (p->protocol == PROTOCOL_REDIS) return;
 	if (p->redis_db != 0)
 		report_error(r, at, AT_KEY,

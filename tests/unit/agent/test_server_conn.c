@@ -1,6 +1,6 @@
 #include <check.h>
 
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 #include "common/base/log.h"
 #include "tests/unit/agent/fake.h"
 

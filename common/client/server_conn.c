@@ -1,4 +1,4 @@
-#include "agent/server/server_conn.h"
+#include "common/client/server_conn.h"
 
 #include <assert.h>
 #include <endian.h>

@@ -1,4 +1,4 @@
-/* server_conn.h - a connection from the agent to one cache server.
+/* server_conn.h - a connection for our own questions to one server.
  *
  * Before each attempt it looks up the server's name, and then tries all its addresses. It sends
  * AUTH and SELECT where the pool needs them. It breaks when the name leads elsewhere, or is gone.
@@ -12,8 +12,8 @@
  * Ownership: texts and requests are copied.
  * Errors:    a break ends every open request, with a reason.
  */
-#ifndef TWINRING_AGENT_SERVER_SERVER_CONN_H
-#define TWINRING_AGENT_SERVER_SERVER_CONN_H
+#ifndef TWINRING_COMMON_CLIENT_SERVER_CONN_H
+#define TWINRING_COMMON_CLIENT_SERVER_CONN_H
 
 #include "common/base/list.h"
 #include "common/model/pool/credentials.h"

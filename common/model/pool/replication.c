@@ -1,0 +1,79 @@
+#include "common/model/pool/replication.h"
+
+#include <string.h>
+
+enum promoted_by pool_promoted_by(const struct pool_spec *p)
+{
+	if (p->promoted_by != PROMOTED_BY_UNSAID) return p->promoted_by;
+	return p->sentinels.count > 0 ? PROMOTED_BY_SENTINEL : PROMOTED_BY_AGENT;
+}
+
+bool pool_is_coordinated(const struct pool_spec *p)
+{
+	const enum promoted_by who = pool_promoted_by(p);
+	return who == PROMOTED_BY_AGENT || who == PROMOTED_BY_OPERATOR;
+}
+
+uint32_t pool_write_copies(const struct pool_spec *p)
+{
+	if (p->write_copies != 0) return p->write_copies;
+	return pool_is_coordinated(p) || p->write_copies_min == 2 ? 2 : 1;
+}
+
+bool server_is_replicated(const struct pool_spec *p, const struct server_spec *s)
+{
+	return s->replicas.count > 0 || !pool_is_coordinated(p);
+}
+
+bool pool_is_replicated(const struct pool_spec *p)
+{
+	for (uint32_t i = 0; i < p->server_count; i++)
+		if (server_is_replicated(p, &p->servers[i])) return true;
+	return false;
+}
+
+const char *pool_replication_setting(const struct pool_spec *p)
+{
+	for (uint32_t i = 0; i < p->server_count; i++) {
+		if (p->servers[i].replicas.count > 0) return "replicas";
+		if (p->servers[i].rack != NULL) return "rack";
+	}
+	if (p->promoted_by != PROMOTED_BY_UNSAID) return "promoted_by";
+	if (p->sentinels.count > 0) return "sentinels";
+	if (p->sentinel_user != NULL || p->sentinel_password != NULL) return "sentinel_auth";
+	if (p->write_copies != 0) return "write_copies";
+	if (p->write_copies_min > 1) return "write_copies_min";
+	if (p->reads != READS_PRIMARY) return "reads";
+	return p->primary_racks.count > 0 ? "primary_racks" : NULL;
+}
+
+uint32_t server_copy_count(const struct server_spec *s)
+{
+	return 1 + s->replicas.count;
+}
+
+struct copy_spec server_copy_at(const struct server_spec *s, uint32_t index)
+{
+	if (index > 0) return s->replicas.items[index - 1];
+	return (struct copy_spec){ s->endpoint, s->rack };
+}
+
+int server_copy_index(const struct server_spec *s, const struct endpoint *endpoint)
+{
+	for (uint32_t i = 0; i < server_copy_count(s); i++) {
+		const struct copy_spec copy = server_copy_at(s, i);
+		if (endpoint_equal(&copy.endpoint, endpoint)) return (int)i;
+	}
+	return -1;
+}
+
+bool server_copies_equal(const struct server_spec *a, const struct server_spec *b)
+{
+	if (a->replicas.count != b->replicas.count) return false;
+	for (uint32_t i = 0; i < server_copy_count(a); i++) {
+		const struct copy_spec x = server_copy_at(a, i), y = server_copy_at(b, i);
+		if (!endpoint_equal(&x.endpoint, &y.endpoint)) return false;
+		if (strcmp(x.rack ? x.rack : "", y.rack ? y.rack : "") != 0) return false;
+	}
+	return true;
+}

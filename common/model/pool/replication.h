@@ -1,0 +1,48 @@
+/* replication.h - what the settings of a pool say about its primaries and replicas.
+ *
+ * A server of the ring has one or more copies. Copy 0 is its `host` and `port`, the others are its
+ * `replicas`. The order says nothing about which copy is the primary now.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: results borrow their texts from the pool or the server.
+ * Errors:    none. replication_check.h checks the settings.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_REPLICATION_H
+#define TWINRING_COMMON_MODEL_POOL_REPLICATION_H
+
+#include "common/model/pool/topology.h"
+
+/* A string key on the primary: how many copies must have a write before the proxy acknowledges it,
+ * "1" or "2". The coordinator writes it. A channel has the same name. */
+#define REDIS_COPIES_KEY "twinring:copies"
+
+enum { COPIES_MAX = REPLICAS_MAX + 1 };
+
+/* The values in force, with their defaults. `write_copies_min` and `reads` are plain fields. */
+enum promoted_by pool_promoted_by(const struct pool_spec *p);
+uint32_t pool_write_copies(const struct pool_spec *p);
+
+/* True with `promoted_by: agent` and `operator`: the coordinator sets up replication, and the
+ * label names the primary. */
+bool pool_is_coordinated(const struct pool_spec *p);
+
+/* True if the primary of `s` has to be searched for: `s` has `replicas`, or `promoted_by` is
+ * `sentinel` or `other`, where the replicas need not be listed. Other servers are used as they are
+ * in a pool without replicas. */
+bool server_is_replicated(const struct pool_spec *p, const struct server_spec *s);
+/* True if server_is_replicated() is true for any server of this ring. */
+bool pool_is_replicated(const struct pool_spec *p);
+
+/* The first setting for replicas that the pool or one of its servers has, such as "replicas" or
+ * "reads". NULL: it has none, so programs that do not know replicas understand all of it. */
+const char *pool_replication_setting(const struct pool_spec *p);
+
+/* Walk all copies: for (i = 0; i < server_copy_count(s); i++) server_copy_at(s, i). */
+uint32_t server_copy_count(const struct server_spec *s);
+struct copy_spec server_copy_at(const struct server_spec *s, uint32_t index);
+/* The index of the copy with this endpoint, or -1. */
+int server_copy_index(const struct server_spec *s, const struct endpoint *endpoint);
+/* True if both servers have the same copies in the same order, with the same racks. */
+bool server_copies_equal(const struct server_spec *a, const struct server_spec *b);
+
+#endif

@@ -1,0 +1,20 @@
+/* replication_check.h - check the settings for replicas against each other.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: nothing is kept.
+ * Errors:    every problem is reported. `at` is the pool's mapping.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_REPLICATION_CHECK_H
+#define TWINRING_COMMON_MODEL_POOL_REPLICATION_CHECK_H
+
+#include "common/model/pool/topology.h"
+
+/* The rules for every pool, wherever it comes from. */
+void pool_check_replication(const struct pool_spec *p, const struct node *at, struct report *r);
+
+/* For a pool that has no coordinator to promote its replicas: report `promoted_by: agent` and
+ * `operator`. `needs` is what they lack here, such as "'mode: storage'". */
+void pool_check_no_coordinator(const struct pool_spec *p, const char *needs, const struct node *at,
+			       struct report *r);
+
+#endif
