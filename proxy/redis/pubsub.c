@@ -7,6 +7,7 @@
 #include "common/net/tls.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/core/inbuf.h"
+#include "proxy/redis/hidden_channel.h"
 #include "proxy/server/dial.h"
 #include "proxy/server/host_name.h"
 #include "proxy/session/replies.h"
@@ -175,6 +176,7 @@ static void feed_go_on(struct feed *f)
 
 static void feed_put(struct feed *f, enum resp_id id, const struct channel *ch)
 {
+	if (ch && ch->kind->subscribe == RESP_SUBSCRIBE && channel_is_hidden(ch->name)) return;
 	resp_put_head(&f->next, '*', ch ? 2 : 1);
 	resp_put_bulk(&f->next, slice_of(resp_command_at(id)->op.name));
 	if (ch) resp_put_bulk(&f->next, ch->name);
@@ -613,6 +615,7 @@ static void feed_on_message(const struct feed *f, const struct channel_kind *kin
 	struct subscription *x, *next;
 	const struct channel *ch = channel_find(f->hub, kind, name);
 	if (!ch) return; /* nobody is left who listens to it */
+	if (kind->subscribe == RESP_PSUBSCRIBE && channel_hides_message(message)) return;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
 		client_pass_message(x->of.subscriber->client, message, in);
 	}
@@ -851,6 +854,8 @@ void client_publish(struct client_conn *c, const struct route *entry, const stru
 	struct core *core = &c->worker->core;
 	struct dest *d = choose_server(core->view, entry->pool, cmd->argv[1]);
 	struct request *req = client_request(c, entry, cmd, NULL);
+	if (cmd->info->id == RESP_PUBSUB_CHANNELS || cmd->info->id == RESP_PUBSUB_NUMSUB)
+		req->bottom.reply = channel_hide_in_answer;
 	if (d) dest_send(d, req);
 	else request_fail_later(core, req, ERR_NO_SERVER, NULL);
 }

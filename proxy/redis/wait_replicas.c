@@ -1,17 +1,22 @@
 #include "proxy/redis/wait_replicas.h"
 
+#include "common/model/pool/replication.h"
 #include "proxy/redis/reply.h"
 #include "proxy/redis/watch.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
 
-/* A server waits for its replicas to have all that it had done when the last command on the same
- * connection ran. So once the client's earlier requests are answered, each server gets a PING and a
- * WAIT on an own lane: as the client does not say where it has written, all of them are asked, one
- * after the other, and the least counts. A server is asked again and again for a short while, as a
- * connection that is silent for long would be given up. Each is asked once, also when the client's
- * time is over, as replicas need a moment to say what they have.
+/* Once the client's earlier requests are answered, each server gets a WAIT on an own lane. The
+ * client does not say where it has written, so all servers are asked, one after the other, and the
+ * least counts. A server is asked again and again for a short while, as a connection that is silent
+ * for long would be given up. Each is asked once, also when the client's time is over, as replicas
+ * need a moment to say what they have.
+ *
+ * The own lane has not carried the client's writes. Before Redis 7.2, WAIT covers all that the
+ * server had done at the connection's last command. Since then it covers only what the server had
+ * done at the connection's last change. So the lane first sends a command that counts as a change
+ * and changes nothing: see enum replica_step.
  *
  * WAITAOF also counts whether the server itself has written all to its disk. Of both numbers the
  * least counts. */
@@ -24,10 +29,20 @@ struct replica_counts {
 	int64_t replicas;
 };
 
+/* What one server is sent, in this order. A step that succeeds leads to STEP_WAIT. */
+enum replica_step {
+	STEP_VERSION, /* HELLO, which every user may send; enough before Redis 7.2 */
+	STEP_RESTORE, /* FUNCTION RESTORE of nothing: no subscriber hears it, and it needs no key */
+	STEP_PUBLISH, /* for a server that is full or refuses writes: hidden_channel.h */
+	STEP_WAIT,
+};
+
 struct replica_wait {
 	struct request_state base;
 	const struct route *entry;
 	uint32_t server;
+	enum replica_step step;
+	bool is_old; /* the server knows neither HELLO nor FUNCTION */
 	struct replica_counts wanted, least;
 	uint32_t step_ms;  /* for one question                    */
 	uint64_t until_us; /* 0: for ever                         */
@@ -68,20 +83,31 @@ static void replicas_tell(struct request *req, struct replica_counts counts)
 	replicas_end(req, &(struct answer){ .bytes = { text, (size_t)n }, .kind = REPLY_HIT });
 }
 
-static void replicas_ping(struct core *core, struct dest *d, struct lane_choice via)
+/* The request of the current step. */
+static void replicas_put_step(const struct request *req, struct scratch *out)
 {
-	struct request *req =
-	    request_new_own(core, &resp_command_at(RESP_PING)->op, request_unheeded(core),
-			    SLICE("*1\r\n$4\r\nPING\r\n"));
-	req->via = via;
-	dest_send(d, req);
+	/* The dump of no functions: RDB version 10, and its checksum. */
+	static const char restore[] = "*3\r\n$8\r\nFUNCTION\r\n$7\r\nRESTORE\r\n$10\r\n"
+				      "\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda\r\n";
+	const struct replica_wait *r = replica_wait_of(req);
+	switch (r->step) {
+	case STEP_VERSION: scratch_puts(out, SLICE("HELLO\r\n")); break;
+	case STEP_RESTORE: scratch_put(out, restore, sizeof(restore) - 1); break;
+	case STEP_PUBLISH: scratch_puts(out, SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n")); break;
+	case STEP_WAIT:
+		if (req->info->id == RESP_WAITAOF)
+			scratch_printf(out, "WAITAOF %lld ", (long long)r->wanted.local);
+		else scratch_puts(out, SLICE("WAIT "));
+		scratch_printf(out, "%lld %u\r\n", (long long)r->wanted.replicas, r->step_ms);
+		break;
+	}
 }
 
 static void replicas_ask(struct request *req)
 {
 	struct client_conn *c = req->bottom.owner;
 	struct core *core = &c->worker->core;
-	const struct replica_wait *r = replica_wait_of(req);
+	struct replica_wait *r = replica_wait_of(req);
 	struct leaf_search s = { .left = r->server };
 	r->entry->type->each(r->entry, find_leaf, &s);
 	struct guard *g = c->guard;
@@ -94,14 +120,10 @@ static void replicas_ask(struct request *req)
 	}
 	struct dest *d = req->view->dests[s.found->leaf];
 	if (!r->watches) guard_add(g, s.found, d);
-	replicas_ping(core, d, g->via);
+	/* A new connection would wait for nothing. */
+	if (r->step == STEP_WAIT && !dest_own_conn(d, g->via)) r->step = STEP_VERSION;
 	scratch_clear(&core->text);
-	if (req->info->id == RESP_WAITAOF)
-		scratch_printf(&core->text, "WAITAOF %lld %lld %u\r\n", (long long)r->wanted.local,
-			       (long long)r->wanted.replicas, r->step_ms);
-	else
-		scratch_printf(&core->text, "WAIT %lld %u\r\n", (long long)r->wanted.replicas,
-			       r->step_ms);
+	replicas_put_step(req, &core->text);
 	req->top = &req->bottom;
 	req->deadline_us = 0;
 	req->head = scratch_slice(&core->text);
@@ -124,11 +146,53 @@ static bool replicas_read(struct slice reply, struct replica_counts *out)
 	       resp_integer(rest, &out->replicas);
 }
 
+/* `hello`: a server's reply to HELLO. False also if it names no version. */
+static bool is_before_7_2(struct slice hello)
+{
+	const struct slice field = SLICE("$7\r\nversion\r\n");
+	const char *at = memmem(hello.p, hello.n, field.p, field.n);
+	if (!at || resp_is_error(hello)) return false;
+	struct slice rest = { at + field.n, hello.n - (size_t)(at + field.n - hello.p) };
+	const struct slice version = resp_text(resp_next_value(&rest));
+	return slice_begins(version, SLICE("6.")) || slice_begins(version, SLICE("7.0."));
+}
+
+/* The answer to a step before STEP_WAIT. */
+static void replicas_on_step(struct request *req, const struct answer *a)
+{
+	static const struct slice refused =
+	    SLICE("-ERR cannot wait for earlier writes: a server allows the pool's user neither "
+		  "FUNCTION RESTORE nor PUBLISH on the channel " REDIS_COPIES_KEY "\r\n");
+	struct replica_wait *r = replica_wait_of(req);
+	const bool has_failed = a->kind == REPLY_ERROR;
+	if (r->step == STEP_VERSION) {
+		r->is_old = has_failed;
+		r->step = is_before_7_2(a->bytes) ? STEP_WAIT : STEP_RESTORE;
+	} else if (r->step == STEP_RESTORE) {
+		r->is_old &= slice_begins(a->bytes, SLICE("-ERR unknown command"));
+		r->step = has_failed ? STEP_PUBLISH : STEP_WAIT;
+	} else if (has_failed && !r->is_old) {
+		replicas_end(req, &(struct answer){ .bytes = refused, .kind = REPLY_ERROR });
+		return;
+	} else {
+		r->step = STEP_WAIT;
+	}
+	replicas_ask(req);
+}
+
 static void replicas_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct core *core = &((struct client_conn *)f->owner)->worker->core;
 	struct replica_wait *r = replica_wait_of(req);
 	struct replica_counts now;
+	/* A server that is busy or loads its data would refuse every step: the client gets its
+	 * error. */
+	const bool is_unfit =
+	    slice_begins(a->bytes, SLICE("-BUSY ")) || slice_begins(a->bytes, SLICE("-LOADING "));
+	if (r->step != STEP_WAIT && !is_unfit && (!a->err || a->err == ERR_NO_REPLICAS)) {
+		replicas_on_step(req, a);
+		return;
+	}
 	if (a->err || !replicas_read(a->bytes, &now)) {
 		replicas_end(req, a);
 		return;
@@ -139,6 +203,7 @@ static void replicas_on_answer(struct frame *f, struct request *req, const struc
 		if (r->server == 0 || now.replicas < r->least.replicas)
 			r->least.replicas = now.replicas;
 		r->server++;
+		r->step = STEP_VERSION;
 	}
 	replicas_ask(req);
 }
