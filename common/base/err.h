@@ -10,6 +10,8 @@
 #ifndef TWINRING_COMMON_BASE_ERR_H
 #define TWINRING_COMMON_BASE_ERR_H
 
+#include <stdbool.h>
+
 /* clang-format off */
 #define ERR_TABLE(X)                                                             \
 	X(ERR_NONE,           "ok")                                              \
@@ -49,7 +51,23 @@
 	X(ERR_NO_PASSWORD,    "the server asks for no password, but its pool has one") \
 	X(ERR_NO_DB,          "the server does not have the pool's redis_db")     \
 	/* no connection in time; twemproxy has one text for both timeouts */    \
-	X(ERR_CONNECT_TIMEOUT,"Connection timed out")
+	X(ERR_CONNECT_TIMEOUT,"Connection timed out")                            \
+	/* a pool with replicas: err_is_not_run() */                             \
+	X(ERR_NO_PRIMARY,     "the server has no primary")                       \
+	X(ERR_UNREACHABLE,    "the server cannot be reached")                    \
+	X(ERR_NO_ANSWER,      "the server does not answer in time")              \
+	X(ERR_READONLY,       "the server is not the primary any more")          \
+	X(ERR_LOADING,        "the server is loading its data")                  \
+	X(ERR_NO_REPLICAS,    "no replica is in step, so the primary refuses writes") \
+	/* a pool with replicas: err_is_unconfirmed() */                         \
+	X(ERR_UNCONFIRMED,         "written to 1 of 2 copies")                   \
+	X(ERR_UNCONFIRMED_READ,    "read from 1 of 2 copies")                    \
+	X(ERR_UNCONFIRMED_REFUSED, "the request has run, but the server did not count its copies; see the proxy's log") \
+	X(ERR_UNCONFIRMED_TIMEOUT, "the request timed out, and may have run")    \
+	X(ERR_UNCONFIRMED_LOST,    "the connection was lost, and the request may have run") \
+	X(ERR_UNCONFIRMED_SCRIPT,  "the server refused a write of the script, which may have run in part") \
+	X(ERR_UNCONFIRMED_NOMEM,   "the request has run, but the proxy has no memory for its reply") \
+	X(ERR_UNCONFIRMED_PART,    "the request may have run in part")
 /* clang-format on */
 
 enum err {
@@ -70,6 +88,18 @@ static inline const char *err_text(enum err e)
 	case ERR_MAX: break;
 	}
 	return "unknown error";
+}
+
+/* The request has changed nothing. Redis clients see -TRYAGAIN. */
+static inline bool err_is_not_run(enum err e)
+{
+	return e >= ERR_NO_PRIMARY && e <= ERR_NO_REPLICAS;
+}
+
+/* The request has run, or may have, and must not be repeated. Redis clients see -UNCONFIRMED. */
+static inline bool err_is_unconfirmed(enum err e)
+{
+	return e >= ERR_UNCONFIRMED && e <= ERR_UNCONFIRMED_PART;
 }
 
 /* Where and why an input was refused. Parsers fill it, their callers print it. `where` is

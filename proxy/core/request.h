@@ -49,11 +49,22 @@ struct answer {
 /* The answer in one piece. The caller has a reference to what it lies in, or NULL. */
 struct buf *answer_join(struct core *core, struct answer *a);
 
-/* Another server can do no better, or must not: keys are being moved, or the request is wrong. */
+/* Another server can do no better, or must not: keys are being moved, the request is wrong, or it
+ * may have run. */
 static inline bool err_is_final(enum err e)
 {
 	return e == ERR_CROSS_SLOT || e == ERR_MOVING || e == ERR_FENCED || e == ERR_STALE ||
-	       e == ERR_OLD_RING || e == ERR_INVALID || e == ERR_REPLY_TOO_LARGE;
+	       e == ERR_OLD_RING || e == ERR_INVALID || e == ERR_REPLY_TOO_LARGE ||
+	       err_is_unconfirmed(e);
+}
+
+/* Does a Redis client get -TRYAGAIN for this error or, with ERR_NONE, for this reply? That word
+ * promises that no part of its request has run. */
+static inline bool answer_says_try_again(enum err e, struct slice reply)
+{
+	if (e == ERR_NONE) return slice_begins(reply, SLICE("-TRYAGAIN "));
+	return err_is_not_run(e) || e == ERR_MOVING || e == ERR_FENCED || e == ERR_STALE ||
+	       e == ERR_OLD_RING;
 }
 
 /* Who wants to see the answer on its way back. `reply` either passes it on (request_reply) or does
@@ -96,6 +107,9 @@ struct lane_choice {
 	uint8_t dialect; /* of the reply: 2 or 3 */
 	uint8_t kind;	 /* enum lane_kind */
 	uint8_t own;	 /* LANE_OWN: the number of the lane */
+	/* It looks for an element on behalf of a blocking command. If it takes one that no replica
+	 * confirms, the answer has the reply in `bytes` besides its `err`. */
+	bool is_poll;
 } __attribute__((aligned(4)));
 
 static inline struct lane_choice lane_shared(uint8_t dialect)

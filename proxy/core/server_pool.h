@@ -54,6 +54,7 @@ struct server_pool {
 	struct route *root; /* where its requests enter; NULL: of a pool that is still to come */
 	const struct server_pool *next; /* as it is to become; NULL: stable                      */
 	bool in_transition;		/* it, or the pool that it is the next of, is          */
+	bool has_replicas;		/* in this ring, or in the other one of its transition */
 	/* Copies from struct dialect, for the path of a request. */
 	bool counts_results, shares_connections, arithmetic_errors_stay, groups_errors;
 	/* Redis, when there may be an agent: read the label of each server that we connect to */

@@ -88,7 +88,9 @@ struct wait_line {
 	uint32_t failed; /* how many could not be asked, in this round                */
 	uint32_t owed;	 /* answers that did not come in time, and may bring elements */
 	bool asking;
-	bool moves; /* in this round some keys could not be looked at, as they are moving */
+	/* Why some keys could not be looked at in this round: they move, or their primary changes.
+	 * ERR_NONE: all could. */
+	enum err delay;
 	uint8_t resp;
 	uint16_t listener;
 	uint32_t first_key, key_count; /* argv[first_key] and those behind it */
@@ -296,10 +298,12 @@ static bool wait_send(const struct wait_sender *by, const struct wait_question *
 	req->key_count = q->key_count;
 	req->lane = by->lane;
 	req->via.dialect = by->resp;
+	req->via.is_poll = q->popped_count > 0;
 	request_keep_key(req);
 	by->worker->waits.takes++;
 	const char *owing = server_owing_pop(entry->pool, &q->argv[q->first_key], q->popped_count);
-	if (owing) request_fail_later(core, req, ERR_TIMEOUT, owing);
+	const enum err late = entry->pool->has_replicas ? ERR_NO_ANSWER : ERR_TIMEOUT;
+	if (owing) request_fail_later(core, req, late, owing);
 	else multi_send(core, entry, req, &cmd);
 	return true;
 }
@@ -376,7 +380,7 @@ static void line_ask(struct wait_line *l)
 static void line_begin(struct wait_line *l)
 {
 	l->at = l->failed = 0;
-	l->moves = false;
+	l->delay = ERR_NONE;
 	line_ask(l);
 }
 
@@ -406,12 +410,12 @@ static void line_pause(struct wait_line *l)
 	uint64_t now = core_now(&l->worker->core), us = l->pause_us;
 	struct waiter *x, *next;
 	TAILQ_FOREACH_SAFE (x, &l->waiters, entry, next) {
-		x->has_waited |= !l->moves && l->failed == 0 && !x->joined_late;
+		x->has_waited |= !l->delay && l->failed == 0 && !x->joined_late;
 		x->joined_late = false;
 		if (x->until_us == 0) continue;
-		/* There may be elements among the keys that are moving. */
-		if (x->until_us <= now && l->moves)
-			waiter_tell(x, NULL, &(struct answer){ .err = ERR_MOVING });
+		/* There may be elements among the keys that could not be looked at. */
+		if (x->until_us <= now && l->delay)
+			waiter_tell(x, NULL, &(struct answer){ .err = l->delay });
 		else if (x->until_us <= now) waiter_give_up(x);
 		else if (x->until_us - now < us) us = x->until_us - now;
 	}
@@ -429,13 +433,10 @@ static void line_on_timer(int fd, short what, void *owner)
 
 /* --- answers ------------------------------------------------------------------------------- */
 
-/* The ring is changing: later there will be an answer. */
+/* The ring or a primary is changing: later there will be an answer. */
 static bool must_try_again(const struct answer *a)
 {
-	struct slice word = SLICE("-TRYAGAIN ");
-	return a->err == ERR_MOVING || a->err == ERR_FENCED || a->err == ERR_STALE ||
-	       a->err == ERR_OLD_RING ||
-	       (!a->err && a->bytes.n > word.n && memcmp(a->bytes.p, word.p, word.n) == 0);
+	return answer_says_try_again(a->err, a->bytes);
 }
 
 static bool found_nothing(const struct answer *a)
@@ -490,6 +491,9 @@ struct put_back {
 	struct io_timer timer;
 	struct wait_question q;
 	const char *pool; /* its listener may lead to another one later */
+	/* Only this server (pool_server.id) may get the elements; 0: any may. Its replica may have
+	 * missed the pop, and would have the elements twice. */
+	uint64_t primary_id;
 	uint32_t tries;
 	struct slice argv[];
 };
@@ -506,8 +510,10 @@ static void put_back_lose(struct put_back *b, const char *why)
 	const struct core *core = &b->by.worker->core;
 	const struct route *root = core->view ? view_pool_root(core->view, b->pool) : NULL;
 	if (root) pool_count(core, root->pool, POOL_pops_lost);
-	log_warn("an element of '%.*s' is lost: the client that it was taken for has gone, and %s",
-		 key_shown(b->q.argv[0]), b->q.argv[0].p, why);
+	log_warn("an element of '%.*s' %s, and %s", key_shown(b->q.argv[0]), b->q.argv[0].p,
+		 b->primary_id ? "may be lost: no replica confirmed its pop"
+			       : "is lost: the client that it was taken for has gone",
+		 why);
 	put_back_free(b);
 }
 
@@ -518,6 +524,7 @@ static bool was_not_done(const struct request *req, const struct answer *a)
 	if (slice_begins(a->bytes, SLICE("-WRONGTYPE ")) ||
 	    slice_begins(a->bytes, SLICE("-NOPERM ")))
 		return false;
+	if (err_is_unconfirmed(a->err) && a->err != ERR_UNCONFIRMED_READ) return false;
 	return a->was_down || !request_in_doubt(req, a);
 }
 
@@ -530,7 +537,10 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 		await_late(core, req, doubt, *f);
 		return;
 	}
-	if (!a->err && a->kind != REPLY_ERROR) {
+	if (a->err == ERR_UNCONFIRMED && !b->primary_id)
+		log_warn("an element of '%.*s' was put back, but no replica confirmed that",
+			 key_shown(b->q.argv[0]), b->q.argv[0].p);
+	if (a->err == ERR_UNCONFIRMED || (!a->err && a->kind != REPLY_ERROR)) {
 		pool_count(core, req->pool, POOL_put_back);
 		put_back_free(b);
 	} else if (was_not_done(req, a) && ++b->tries < PUT_BACK_TRIES) {
@@ -543,12 +553,22 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 	line_drop(core, req);
 }
 
+static bool pool_has_primary(const struct server_pool *pool, uint64_t id)
+{
+	for (uint32_t i = 0; i < pool->spec->server_count; i++)
+		if (pool->servers[i].id == id) return true;
+	return (pool->next && pool_has_primary(pool->next, id)) ||
+	       (pool->failover && pool_has_primary(pool->failover->pool, id));
+}
+
 static void put_back_send(struct put_back *b)
 {
 	const struct route *entry = worker_entry(b->by.worker, b->by.listener);
-	if (!entry || strcmp(entry->pool->spec->name, b->pool) != 0 ||
-	    !wait_send(&b->by, &b->q, (struct frame){ .reply = on_put_back, .owner = b }))
-		put_back_lose(b, "so has its pool");
+	if (entry && b->primary_id && !pool_has_primary(entry->pool, b->primary_id))
+		put_back_lose(b, "its server has another primary");
+	else if (!entry || strcmp(entry->pool->spec->name, b->pool) != 0 ||
+		 !wait_send(&b->by, &b->q, (struct frame){ .reply = on_put_back, .owner = b }))
+		put_back_lose(b, b->primary_id ? "its pool is gone" : "so has its pool");
 }
 
 static void put_back_on_timer(int fd, short what, void *owner)
@@ -569,7 +589,8 @@ void waits_close(struct worker *w)
 }
 
 /* `q` and what it points to are copied. */
-static void put_back_new(const struct wait_line *l, const char *pool, const struct wait_question *q)
+static void put_back_new(const struct wait_line *l, const char *pool, const struct wait_question *q,
+			 uint64_t primary_id)
 {
 	size_t bytes = strlen(pool) + 1;
 	for (uint32_t i = 0; i < q->argc; i++) bytes += q->argv[i].n;
@@ -577,6 +598,7 @@ static void put_back_new(const struct wait_line *l, const char *pool, const stru
 	char *text = (char *)(b->argv + q->argc);
 	b->by = line_sender(l);
 	b->q = *q;
+	b->primary_id = primary_id;
 	b->q.argv = b->argv;
 	for (uint32_t i = 0; i < q->argc; i++) {
 		b->argv[i] = (struct slice){ text, q->argv[i].n };
@@ -605,8 +627,10 @@ static struct slice text_of(struct slice value)
 						: resp_text(value);
 }
 
-/* Nobody is left whom it could be given to. Elements go back in the reverse order. */
-static void put_back(struct wait_line *l, const struct request *req, struct slice reply)
+/* Nobody is left whom it could be given to. Elements go back in the reverse order.
+ * `primary_id`: see struct put_back. */
+static void put_back(struct wait_line *l, const struct request *req, struct slice reply,
+		     uint64_t primary_id)
 {
 	uint64_t count = 1;
 	if (is_whole(l)) {
@@ -638,7 +662,7 @@ static void put_back(struct wait_line *l, const struct request *req, struct slic
 	}
 	q.argv = argv;
 	q.argc = (uint32_t)(1 + count * (1 + scores));
-	put_back_new(l, req->pool->spec->name, &q);
+	put_back_new(l, req->pool->spec->name, &q, primary_id);
 	free(argv);
 }
 
@@ -673,7 +697,7 @@ static void hand_over(struct wait_line *l, const struct request *req, const stru
 {
 	struct waiter *first = TAILQ_FIRST(&l->waiters);
 	if (first) give(l, first, req, a);
-	else put_back(l, req, a->bytes);
+	else put_back(l, req, a->bytes, 0);
 }
 
 static void count_lost_pop(const struct wait_line *l, const struct request *req,
@@ -682,6 +706,23 @@ static void count_lost_pop(const struct wait_line *l, const struct request *req,
 	pool_count(&l->worker->core, req->pool, POOL_pops_lost);
 	log_warn("an element of '%.*s' may be lost: server %s did not answer a pop: %s",
 		 key_shown(req->key), req->key.p, a->server, err_text(a->err));
+}
+
+/* The pool_server.id of the server that gave an answer, or 0. The pointers are compared: servers of
+ * other pools may have the same name. */
+static uint64_t server_id_of(const struct snapshot_view *view, const char *server)
+{
+	for (uint32_t i = 0; i < view->dest_count; i++)
+		if (view->dests[i]->server->spec->ring_name == server) return view->dests[i]->id;
+	return 0;
+}
+
+/* No client gets the result of this pop. If its element is known, it goes back to its primary. */
+static void undo_pop(struct wait_line *l, const struct request *req, const struct answer *a)
+{
+	const uint64_t primary_id = a->bytes.n > 0 ? server_id_of(req->view, a->server) : 0;
+	if (primary_id) put_back(l, req, a->bytes, primary_id);
+	else count_lost_pop(l, req, a);
 }
 
 /* A pop that has timed out. */
@@ -700,7 +741,7 @@ static void line_on_late(struct frame *f, struct request *req, const struct answ
 	owed_pop_free(pop->owed);
 	free(pop);
 	l->owed--;
-	if (a->in_doubt) count_lost_pop(l, req, a);
+	if (a->in_doubt) undo_pop(l, req, a);
 	if (!a->err && a->kind != REPLY_ERROR && !found_nothing(a)) hand_over(l, req, a);
 	line_drop(&l->worker->core, req);
 	line_is_over(l);
@@ -713,13 +754,8 @@ static struct frame line_expect_late(struct wait_line *l, const struct snapshot_
 {
 	struct late_pop *pop = xcalloc(1, sizeof(*pop));
 	*pop = (struct late_pop){ .line = l, .key = line_key(l) };
-	for (uint32_t i = 0; i < view->dest_count && !pop->owed; i++) {
-		const struct dest *d = view->dests[i];
-		/* The pointers are compared: servers of other pools may have the same name. */
-		if (d->server->spec->ring_name != server) continue;
-		pop->owed =
-		    owed_pop_new(d->id, &l->argv[l->first_key + l->at], popped_key_count(l));
-	}
+	const uint64_t id = server_id_of(view, server);
+	if (id) pop->owed = owed_pop_new(id, &l->argv[l->first_key + l->at], popped_key_count(l));
 	l->owed++;
 	return (struct frame){ .reply = line_on_late, .owner = pop };
 }
@@ -731,11 +767,13 @@ static void line_on_doubt(struct wait_line *l, struct request *req, const struct
 	struct core *core = &l->worker->core;
 	struct waiter *first = TAILQ_FIRST(&l->waiters);
 	pool_count(core, req->pool, POOL_pops_unanswered);
-	if (first) waiter_tell(first, req, a);
+	struct answer failure = *a;
+	failure.bytes = (struct slice){ 0 };
+	if (first) waiter_tell(first, req, &failure);
 	if (may_come_late(a->in_doubt)) {
 		await_late(core, req, a->in_doubt, line_expect_late(l, req->view, a->server));
 	} else {
-		count_lost_pop(l, req, a);
+		undo_pop(l, req, a);
 		line_drop(core, req);
 	}
 }
@@ -774,7 +812,7 @@ static void line_on_answer(struct frame *f, struct request *req, const struct an
 	const bool only_new = is_only_for_new(l, a);
 	bool nothing = must_try_again(a) || a->err || found_nothing(a) || only_new;
 	l->asking = false;
-	l->moves |= must_try_again(a);
+	if (must_try_again(a)) l->delay = err_is_not_run(a->err) ? a->err : ERR_MOVING;
 	l->failed += a->err && !must_try_again(a);
 	req->key = line_key(l); /* a flow may have put its own there */
 	if (is_pop(l) && request_in_doubt(req, a)) {

@@ -38,6 +38,7 @@ struct keys_walk {
 	uint64_t cursor;	    /* the server's                                        */
 	struct buf *digests;	    /* of the keys that were counted; or NULL */
 	uint32_t slots;		    /* places for digests of keys: see count_key()         */
+	bool has_deleted;	    /* FLUSHDB: some keys are gone */
 };
 
 static struct keys_walk *keys_walk_of(const struct request *req)
@@ -370,6 +371,8 @@ static void pages_on_answer(struct frame *f, struct request *req, const struct a
 		const struct slice key = resp_text(resp_next_value(&rest));
 		if (!resp_key_is_ours(key) && !count_key(req, key)) failure.err = ERR_NOMEM;
 	}
+	if (w->has_deleted && err_is_not_run(failure.err)) failure.err = ERR_UNCONFIRMED_PART;
+	w->has_deleted |= deleted;
 	if (failure.err || a->kind == REPLY_ERROR) client_end_walk(req, &failure);
 	else if (count > 0 && req->info->id == RESP_FLUSHDB) pages_delete(req, keys, count);
 	else if (count > 0 && req->info->id == RESP_RANDOMKEY) pages_tell_one(req, keys, count);

@@ -96,6 +96,8 @@ static bool exec_fail(struct guarded_exec *x, struct slice why)
 	if (resp_is_nil(why))
 		why = SLICE("-EXECABORT a watched key has changed, so this server has not run its "
 			    "part\r\n");
+	if (x->pool->has_replicas && answer_says_try_again(ERR_NONE, why))
+		why = SLICE("-UNCONFIRMED the request may have run in part\r\n");
 	for (uint32_t i = 0; i < p->commands; i++) scratch_puts(&p->reply, why);
 	return false;
 }

@@ -126,6 +126,7 @@ static struct request *fan_request(struct fan *f, enum fan_wait wait, const stru
 	if (wait == FAN_IGNORED || (wait == FAN_AWAITED && f->is_unheard))
 		req->unheard_bytes = fan_request_bytes(f, head, body, in);
 	f->pending++;
+	f->may_have_run += info == f->info;
 	return req;
 }
 
@@ -199,6 +200,11 @@ bool fan_ask_renamed(struct fan *f, uint32_t child, struct slice key, fan_ask_fn
 	return fits;
 }
 
+static bool has_not_run(const struct answer *a)
+{
+	return err_is_not_run(a->err ? a->err : a->part_err);
+}
+
 void fan_answer(struct fan *f, const struct answer *a)
 {
 	struct request *parent = f->parent;
@@ -212,7 +218,10 @@ void fan_answer(struct fan *f, const struct answer *a)
 		parent->sent = f->head;
 		parent->sent_buf = buf_ref(f->memory);
 	}
-	request_reply(parent, a);
+	/* -TRYAGAIN would promise that no child has run the request. */
+	if (f->may_have_run > 0 && f->info->access != OP_READ && has_not_run(a))
+		request_fail(parent, ERR_UNCONFIRMED_PART, a->server);
+	else request_reply(parent, a);
 }
 
 void fan_answer_empty(struct fan *f, bool is_kept)
@@ -302,7 +311,7 @@ static bool err_is_of_connection(enum err e)
 {
 	return e == ERR_REFUSED || e == ERR_CONNECT || e == ERR_CLOSED || e == ERR_UNRESOLVED ||
 	       e == ERR_TLS || e == ERR_DESYNC || e == ERR_LATE || e == ERR_NOAUTH ||
-	       e == ERR_WRONGPASS || e == ERR_CONNECT_TIMEOUT;
+	       e == ERR_WRONGPASS || e == ERR_CONNECT_TIMEOUT || e == ERR_UNREACHABLE;
 }
 
 /* The beginning of what a server has said. */
@@ -317,8 +326,9 @@ enum route_error fan_error_of(const struct fan *f, const struct answer *a)
 	const enum err err = a->err ? a->err : a->part_err;
 	if ((class_of(a) != CLASS_FAILED && !a->part_err) || err_is_final(err))
 		return ROUTE_ERROR_MAX;
-	if (err == ERR_TKO || err == ERR_NO_SERVER || a->was_down) return ROUTE_ERROR_TKO;
-	if (err == ERR_TIMEOUT) return ROUTE_ERROR_TIMEOUT;
+	if (err == ERR_TKO || err == ERR_NO_SERVER || err == ERR_NO_PRIMARY || a->was_down)
+		return ROUTE_ERROR_TKO;
+	if (err == ERR_TIMEOUT || err == ERR_NO_ANSWER) return ROUTE_ERROR_TIMEOUT;
 	if (err == ERR_QUEUE_FULL) return ROUTE_ERROR_BUSY;
 	if (err_is_of_connection(err)) return ROUTE_ERROR_CONNECT;
 	/* Only the client can be wrong, with any server. */
@@ -359,6 +369,7 @@ static void fan_on_answer(struct frame *frame, struct request *req, const struct
 	struct fan *f = frame->owner;
 	struct core *core = f->core;
 	f->pending--;
+	if (has_not_run(a) && req->info == f->info) f->may_have_run--;
 	if (f->parent) {
 		f->parent->waited_us = req->waited_us;
 		/* When the proxy ends, nobody else can be asked. */

@@ -13,9 +13,11 @@
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/trace.h"
+#include "proxy/server/conn_confirm.h"
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/conn_scripts.h"
 #include "proxy/server/host_name.h"
+#include "proxy/server/outcome.h"
 
 enum {
 	CONN_CHUNK = 4096 - 64, /* bytes of requests gathered in one piece, once there are many */
@@ -57,14 +59,6 @@ static void conn_set_state(struct conn *c, enum conn_state state)
 	assert(c->state != CONN_CLOSED);
 	c->state = (uint8_t)state;
 	conn_set_active(c, state != CONN_CLOSED && (state != CONN_READY || c->count > 0));
-}
-
-static void conn_mark_dirty(struct conn *c)
-{
-	if (c->dirty) return;
-	c->dirty = true;
-	c->dirty_next = c->core->conns.dirty;
-	c->core->conns.dirty = c;
 }
 
 static uint32_t conn_connect_timeout_ms(const struct conn *c)
@@ -258,6 +252,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
 		return NULL;
 	}
 	conn_count(c, SERVER_server_connections, 1);
+	conn_confirm_begin(c);
 	return c;
 }
 
@@ -275,6 +270,7 @@ static void conn_free(struct garbage *g)
 {
 	struct conn *c = (struct conn *)((char *)g - offsetof(struct conn, garbage));
 	free(c->scripts);
+	free(c->confirm);
 	dial_fini(&c->dial);
 	free(c);
 }
@@ -302,7 +298,14 @@ static void conn_fail(const struct conn *c, struct request *req, enum err e)
 	if (!was_sent) req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
 	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
 	/* An open connection still sends a request that has timed out. */
-	if (was_sent || c->state != CONN_CLOSED) request_fail_in_doubt(req, e, server);
+	const bool in_doubt = was_sent || c->state != CONN_CLOSED;
+	if (c->dest->pool->has_replicas && req->view) {
+		e = in_doubt ? outcome_of_unanswered(req, e) : outcome_of_unsent(e);
+		/* A request that wants its late reply was counted when it timed out. */
+		if (err_is_unconfirmed(e) && !req->wants_late)
+			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
+	}
+	if (in_doubt) request_fail_in_doubt(req, e, server);
 	else request_fail(req, e, server);
 }
 
@@ -346,6 +349,7 @@ void conn_close(struct conn *c, enum err e)
 	metric_sub(&d->stats->m[SERVER_server_connections], 1);
 	metric_sub(&d->stats->m[SERVER_in_queue], c->unsent);
 	metric_sub(&d->stats->m[SERVER_out_queue], c->count - c->unsent);
+	if (c->confirm) conn_confirm_end(c);
 	struct request *orphans = c->head;
 	c->head = c->cursor = NULL;
 	c->count = c->unsent = 0;
@@ -395,6 +399,12 @@ static bool conn_move_queue(struct conn *c)
 	fresh->out = c->out;
 	fresh->queued_bytes = c->queued_bytes;
 	fresh->sent_bytes = c->sent_bytes;
+	if (c->confirm) { /* it knows which checks are in the queue */
+		free(fresh->confirm);
+		fresh->confirm = c->confirm;
+		fresh->inspects_requests = true;
+		c->confirm = NULL;
+	}
 	c->out = (struct outq){ 0 };
 	c->head = c->cursor = NULL;
 	c->tail = &c->head;
@@ -477,10 +487,16 @@ static void conn_tag(struct conn *c, struct request *req)
 		c->dest->pool->codec->tag_sent((char *)req->sent.p, req->sent.n, c->tag);
 }
 
+static __attribute__((noinline)) void conn_inspect(struct conn *c, const struct request *req)
+{
+	if (c->label_due_us) conn_redis_reread_label(c, req);
+	if (c->confirm) conn_confirm_on_queue(c, req);
+}
+
 void conn_queue(struct conn *c, struct request *req)
 {
 	struct core *core = c->core;
-	if (c->label_due_us) conn_redis_reread_label(c, req);
+	if (c->inspects_requests) conn_inspect(c, req);
 	if (req->info->scripts) conn_look_for_scripts(c, req);
 	req->queued_at = c->queued_bytes;
 	c->queued_bytes += req->head.n + req->body.n;
@@ -598,6 +614,7 @@ static __attribute__((cold, noinline)) void conn_trace_flush(const struct conn *
 void conn_flush(struct conn *c)
 {
 	if (c->state == CONN_CLOSED) return;
+	if (c->confirm) conn_confirm_on_flush(c);
 	if (c->core->inspection.traces && c->state == CONN_READY) conn_trace_flush(c);
 	if (c->state != CONN_READY && c->state != CONN_QUARANTINE) {
 		const bool is_greeting = c->state == CONN_GREETING;
@@ -634,7 +651,7 @@ void conn_flush(struct conn *c)
 
 /* --- receiving ----------------------------------------------------------------------------- */
 
-static void conn_pop(struct conn *c, struct request *req)
+static inline __attribute__((always_inline)) void conn_pop(struct conn *c, struct request *req)
 {
 	c->head = req->dest_next;
 	if (!c->head) c->tail = &c->head;
@@ -740,8 +757,8 @@ conn_on_error_reply(struct conn *c, const struct request *req, struct slice erro
 	conn_retire(c, CONN_OWED_US);
 }
 
-static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
-			 const struct reply *reply)
+static inline __attribute__((always_inline)) void
+conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct reply *reply)
 {
 	struct request *req = c->head;
 	struct core *core = c->core;
@@ -773,6 +790,12 @@ static void conn_deliver(struct conn *c, struct slice bytes, struct buf *buf,
 			    .server = c->dest->server->spec->ring_name };
 	if (req->flags & REQ_TAGGED) conn_tag_answer(c, req, &a);
 	request_reply(req, &a);
+}
+
+void conn_deliver_oldest(struct conn *c, struct slice bytes, struct buf *buf,
+			 const struct reply *reply)
+{
+	conn_deliver(c, bytes, buf, reply);
 }
 
 /* The waiting requests may hold meta commands, as the server was thought to know them. An old
@@ -823,11 +846,13 @@ static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struc
 }
 
 /* Cut one reply off data[0..n). Returns its length, or 0 when it is incomplete or when the
- * connection was closed because it cannot be trusted. */
-static size_t conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n)
+ * connection was closed because it cannot be trusted. `confirms` is a constant, so that connections
+ * without conn.confirm test nothing for each reply. */
+static inline __attribute__((always_inline)) size_t
+conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n, bool confirms)
 {
 	bool greeting = c->state == CONN_GREETING;
-	struct request *req = c->head;
+	struct request *req = confirms ? conn_confirm_next(c) : c->head;
 	const struct op_info *info = greeting ? c->greeting_info : req ? req->info : NULL;
 	/* A reply cannot come before its request was sent. */
 	if (!info || (!greeting && req->queued_at >= c->sent_bytes)) {
@@ -866,7 +891,8 @@ static size_t conn_parse_one(struct conn *c, struct buf *b, const char *data, si
 	reply_resume_reset(&c->resume);
 	struct slice bytes = { data, reply.n };
 	if (!greeting) {
-		conn_deliver(c, bytes, b, &reply);
+		if (confirms) conn_confirm_on_reply(c, bytes, b, &reply);
+		else conn_deliver(c, bytes, b, &reply);
 		if (reply.close) conn_close(c, c->count > 0 ? ERR_CLOSED : ERR_NONE);
 	} else {
 		enum err e = conn_on_greeting(c, bytes, &reply);
@@ -890,6 +916,24 @@ static bool conn_read_rest(struct conn *c, struct buf *b, size_t at)
 	return got > 0;
 }
 
+/* Returns where the incomplete rest of `b` begins. */
+static inline __attribute__((always_inline)) size_t conn_parse_all(struct conn *c, struct buf *b,
+								   bool confirms)
+{
+	size_t at = inbuf_at(c->core, b);
+	while (at < b->len && c->state != CONN_CLOSED) {
+		size_t n = conn_parse_one(c, b, b->data + at, b->len - at, confirms);
+		if (n == 0 && !conn_read_rest(c, b, at)) break;
+		at += n;
+	}
+	return at;
+}
+
+static __attribute__((noinline)) size_t conn_parse_all_to_confirm(struct conn *c, struct buf *b)
+{
+	return conn_parse_all(c, b, true);
+}
+
 /* Read once, and deliver each whole reply. Returns how many bytes were read; 0: none, or the
  * connection is closed. *full_out: there may be more to read. */
 static size_t conn_read(struct conn *c, bool *full_out)
@@ -901,12 +945,8 @@ static size_t conn_read(struct conn *c, bool *full_out)
 		return 0;
 	}
 	if (c->state != CONN_GREETING) conn_count(c, SERVER_response_bytes, (uint64_t)got);
-	size_t at = inbuf_at(c->core, b);
-	while (at < b->len && c->state != CONN_CLOSED) {
-		size_t n = conn_parse_one(c, b, b->data + at, b->len - at);
-		if (n == 0 && !conn_read_rest(c, b, at)) break;
-		at += n;
-	}
+	const size_t at =
+	    c->confirm ? conn_parse_all_to_confirm(c, b) : conn_parse_all(c, b, false);
 	if (c->state == CONN_CLOSED) {
 		if (b != c->core->rbuf) buf_unref(b);
 		return 0;
@@ -967,6 +1007,7 @@ static struct request **conn_release(struct conn *c, struct request **link, stru
 {
 	while (*link != req) link = &(*link)->dest_next;
 	*link = request_stand_in(c->core, req);
+	if (c->confirm) conn_confirm_on_stand_in(c, req, *link);
 	if (c->tail == &req->dest_next) c->tail = &(*link)->dest_next;
 	return link;
 }

@@ -42,11 +42,12 @@ struct conn {
 	LIST_ENTRY(conn) quarantine; /* dest.quarantine                               */
 	struct conn *dirty_next;
 	bool dirty, is_active;
-	bool carried;  /* it has answered something in time */
-	bool stalled;  /* requests wait: it is not open yet, or its socket is full */
-	uint8_t state; /* enum conn_state; written by conn_set_state() */
-	uint8_t resp;  /* dialect it speaks: 2 or 3 */
-	uint16_t tag;  /* of the process behind it: codec.tag(); 0: not known (yet) */
+	bool carried;		/* it has answered something in time */
+	bool stalled;		/* requests wait: it is not open yet, or its socket is full */
+	bool inspects_requests; /* it has `label_due_us` or `confirm`, or had */
+	uint8_t state;		/* enum conn_state; written by conn_set_state() */
+	uint8_t resp;		/* dialect it speaks: 2 or 3 */
+	uint16_t tag;		/* of the process behind it: codec.tag(); 0: not known (yet) */
 	uint32_t lane;
 	int fd;		       /* -1: none yet, or between two tries */
 	uint64_t label_due_us; /* conn_redis_reread_label() from then on; 0: never */
@@ -71,6 +72,7 @@ struct conn {
 	struct buf *in;	    /* an incomplete reply */
 	struct reply_resume resume;
 	struct conn_scripts *scripts; /* conn_scripts.c; NULL: it had nothing to do with any yet */
+	struct conn_confirm *confirm; /* conn_confirm.h; NULL: its pool never had replicas */
 	uint64_t idle_since_us, idle_from; /* since then queued_bytes has been idle_from */
 	uint8_t
 	    refused_step; /* enum greeting_step that got an error; the server may hang up next */
@@ -88,6 +90,17 @@ void conn_queue(struct conn *c, struct request *req);
 /* For a request with `unheard_bytes`, before conn_queue(). No client holds such requests back, so
  * false means: the server is too far behind (`unheard_max`), and the request has to be dropped. */
 bool conn_takes_unheard(struct conn *c, const struct request *req);
+/* Have conn_flush() called at the end of this turn. */
+static inline void conn_mark_dirty(struct conn *c)
+{
+	if (c->dirty) return;
+	c->dirty = true;
+	c->dirty_next = c->core->conns.dirty;
+	c->core->conns.dirty = c;
+}
+/* For conn_confirm.c: take the oldest request out of the queue, and give it this reply. */
+void conn_deliver_oldest(struct conn *c, struct slice bytes, struct buf *buf,
+			 const struct reply *reply);
 /* Send what is queued: once per turn. */
 void conn_flush(struct conn *c);
 /* Fail what is unanswered with `e` and close. The destination learns of it when `e` is a failure

@@ -191,6 +191,12 @@ static void on_label_reread(struct frame *f, struct request *req, const struct a
 	dest_on_later_label(d, e);
 }
 
+static void conn_begin_rereading(struct conn *c)
+{
+	c->label_due_us = core_now(c->core) + LABEL_REREAD_MS * 1000ull;
+	c->inspects_requests = true;
+}
+
 void conn_redis_reread_label(struct conn *c, const struct request *req)
 {
 	struct scratch head = { 0 };
@@ -231,7 +237,7 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	if (c->question < CONN_ASKS_LABEL &&
 	    (c->dest->quirks.greeting.left_out & (GREETING_ID | GREETING_KILL))) {
 		c->question = CONN_ASKS_LABEL;
-		c->label_due_us = core_now(c->core) + LABEL_REREAD_MS * 1000ull;
+		conn_begin_rereading(c);
 	}
 	switch ((enum conn_question)c->question) {
 	case CONN_ASKS_ID: return resp_put_own_id(out);
@@ -257,7 +263,7 @@ enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct repl
 		dest_drop_restarted(c->dest, c->server_id);
 		break;
 	case CONN_ASKS_MAY_KILL:
-		if (!known) c->label_due_us = core_now(c->core) + LABEL_REREAD_MS * 1000ull;
+		if (!known) conn_begin_rereading(c);
 		break;
 	case CONN_ASKS_KILL: dest_on_killed(c->dest, c->kill_id, known); break;
 	case CONN_ASKS_LABEL: return conn_judge_label(c, bytes, reply);

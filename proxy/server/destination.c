@@ -6,8 +6,10 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "proxy/server/conn.h"
+#include "proxy/server/conn_confirm.h"
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/host_name.h"
+#include "proxy/server/outcome.h"
 
 enum {
 	ASK_AGAIN_US = 1000,	/* the broken connection is gone by then */
@@ -113,6 +115,16 @@ static void dest_move_gauges(struct dest *d, struct server_slot *to)
 	}
 }
 
+/* The pool may have got its first replica while these connections were open. */
+static void dest_begin_confirming(struct dest *d)
+{
+	struct conn *c;
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i]) conn_confirm_begin(d->lanes[i]);
+	if (d->probe) conn_confirm_begin(d->probe);
+	LIST_FOREACH (c, &d->quarantine, quarantine) conn_confirm_begin(c);
+}
+
 void dest_update(struct dest *d, const struct server_pool *pool, const struct pool_server *server)
 {
 	const bool other_probes =
@@ -128,6 +140,8 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->server = server;
 	d->stats = stats;
 	d->sees_replies |= pool->counts_results;
+	d->fast_count_max = pool->spec->server_connections == 1 ? pool->spec->inflight_max : 0;
+	if (pool->has_replicas) dest_begin_confirming(d);
 	if (server->name) dest_follow_name(d);
 	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
 		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
@@ -618,6 +632,7 @@ struct conn *dest_own_conn(const struct dest *d, struct lane_choice via)
 static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *req, enum err e)
 {
 	dest_count_error(d, req, req->was_down ? RESULT_TKO : mcrouter_result_of_error(e));
+	if (d->pool->has_replicas && req->view) e = outcome_of_unsent(e);
 	request_fail_later(d->core, req, e, d->server->spec->ring_name);
 }
 
@@ -697,8 +712,8 @@ static __attribute__((noinline)) void dest_send_any(struct dest *d, struct reque
 void dest_send(struct dest *d, struct request *req)
 {
 	struct conn *c = d->lanes[0];
-	if (d->state == DEST_READY && dest_has_one_lane_for(d, req) && c &&
-	    c->count < d->pool->spec->inflight_max && req->unheard_bytes == 0)
+	if (d->state == DEST_READY && req->via.dialect == 2 && req->via.kind == LANE_SHARED && c &&
+	    c->count < d->fast_count_max && req->unheard_bytes == 0)
 		conn_queue(c, req);
 	else dest_send_any(d, req);
 }

@@ -58,8 +58,9 @@ struct dest {
 	enum err last_error;
 	uint32_t failures; /* in a row */
 	uint32_t lane_count;
-	uint64_t answered_us; /* TKO: when a probe was first answered; 0: not yet */
-	uint64_t failed_us;   /* the last time */
+	uint32_t fast_count_max; /* `inflight_max` if clients share one lane, else 0: dest_send() */
+	uint64_t answered_us;	 /* TKO: when a probe was first answered; 0: not yet */
+	uint64_t failed_us;	 /* the last time */
 	uint32_t probe_delay_ms;
 	struct io_timer probe_timer;
 	struct conn *probe; /* a connection that is being tried */
@@ -75,6 +76,7 @@ struct dest {
 	struct net_addr addr;	 /* of a name: the one that all of this was learnt from */
 	uint32_t address_skip;	 /* for dial_next() */
 	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */
+	uint64_t confirm_log_us; /* the log may tell of a refused check again from then on */
 	struct garbage garbage;
 	struct conn *lanes[]; /* [lane_count]; NULL: not connected */
 };

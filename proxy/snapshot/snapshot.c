@@ -6,6 +6,7 @@
 
 #include "common/base/clock.h"
 #include "common/model/pool/topology.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/topology_check.h"
 #include "common/model/routes/topology_routes.h"
@@ -129,6 +130,7 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 	p->checks_labels = in->checks_labels && spec->protocol == PROTOCOL_REDIS;
 	p->asks_first = p->checks_labels && in->asks_first;
 	p->label_spec = spec;
+	p->has_replicas = pool_is_replicated(spec);
 	p->cluster = s->topology->lineage ? s->topology->lineage : "";
 	/* The new servers of a next ring get their labels only in the course of the change. */
 	const bool is_in_force = p < s->pools + s->topology->pool_count;
@@ -282,6 +284,8 @@ static enum err snapshot_build_next(struct snapshot *s, const struct snapshot_in
 		s->pools[i].next = next;
 		s->pools[i].in_transition = next->in_transition = true;
 		next->label_spec = s->pools[i].spec;
+		next->has_replicas |= s->pools[i].has_replicas;
+		s->pools[i].has_replicas = next->has_replicas;
 	}
 	return ERR_NONE;
 }

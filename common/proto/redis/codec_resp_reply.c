@@ -638,7 +638,8 @@ static const char *const miss_texts[MISS_MAX] = {
 static bool may_miss(enum err e)
 {
 	return e != ERR_CROSS_SLOT && e != ERR_REPLY_TOO_LARGE && e != ERR_INVALID &&
-	       e != ERR_MOVING && e != ERR_FENCED && e != ERR_STALE && e != ERR_OLD_RING;
+	       e != ERR_MOVING && e != ERR_FENCED && e != ERR_STALE && e != ERR_OLD_RING &&
+	       !err_is_unconfirmed(e);
 }
 
 static const char *error_code(enum err e)
@@ -649,6 +650,8 @@ static const char *error_code(enum err e)
 		[ERR_FENCED] = "TRYAGAIN",	[ERR_STALE] = "TRYAGAIN",
 		[ERR_OLD_RING] = "TRYAGAIN"
 	};
+	if (err_is_not_run(e)) return "TRYAGAIN";
+	if (err_is_unconfirmed(e)) return "UNCONFIRMED";
 	return codes[e] ? codes[e] : "ERR";
 }
 
@@ -663,7 +666,9 @@ static bool part_may_miss(const struct merge_part *part)
 static void put_failure(enum err e, const char *server, struct scratch *out)
 {
 	const char *code = error_code(e);
-	if (server) scratch_printf(out, "-%s %s (server %s)\r\n", code, err_text(e), server);
+	/* The text of ERR_UNCONFIRMED is fixed, so that applications can compare it. */
+	if (server && e != ERR_UNCONFIRMED)
+		scratch_printf(out, "-%s %s (server %s)\r\n", code, err_text(e), server);
 	else scratch_printf(out, "-%s %s\r\n", code, err_text(e));
 }
 

@@ -122,12 +122,21 @@ static void redis_count_read(const struct redis_flow *f, const struct answer *a,
 	if (!a->err && a->kind == REPLY_HIT) dual_count(f->base.pool, f->base.core, m);
 }
 
+/* An import that gives a value up is a part of the client's command. With replicas, no error after
+ * that may be -TRYAGAIN. */
+static bool redis_has_run_in_part(const struct redis_flow *f)
+{
+	return f->has_dropped && f->base.pool->has_replicas;
+}
+
 static void redis_on_reply(struct flow *flow, const struct answer *a)
 {
 	const struct redis_flow *f = (const struct redis_flow *)flow;
 	redis_count_read(f, a, f->brought ? POOL_moving_misses : POOL_moving_hits);
 	if (f->deleted && slice_eq(a->bytes, SLICE(":0\r\n")))
 		flow_say(flow, REPLY_HIT, SLICE(":1\r\n"));
+	else if (err_is_not_run(a->err) && redis_has_run_in_part(f))
+		flow_fail(flow, ERR_UNCONFIRMED_PART, a->server);
 	else flow_answer(flow, a);
 }
 
@@ -319,7 +328,11 @@ static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 	case IMPORT_UNFINISHED:
 	case IMPORT_UNLISTED: redis_wait(f, end->how); break;
 	case IMPORT_UNSURE:
-		if (end->err) flow_fail(&f->base, end->err, end->server);
+		if (redis_has_run_in_part(f))
+			flow_fail(&f->base, ERR_UNCONFIRMED_PART, end->server);
+		/* A step of the import is not confirmed, so the client's command was not sent. */
+		else if (err_is_unconfirmed(end->err)) flow_fail(&f->base, ERR_MOVING, end->server);
+		else if (end->err) flow_fail(&f->base, end->err, end->server);
 		else flow_say(&f->base, REPLY_ERROR, end->text);
 		break;
 	}

@@ -72,7 +72,7 @@ static void drop(struct redis_flow *f)
 {
 	struct redis_dump none = redis_dump_none();
 	none.given = key_of(f)->back;
-	none.dropped = f->key.drops = true;
+	none.dropped = f->key.drops = f->has_dropped = true;
 	restore(f, &none, NULL);
 }
 

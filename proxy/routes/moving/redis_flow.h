@@ -89,6 +89,7 @@ struct redis_flow {
 	bool brought;		 /* some of the keys were at the source until now */
 	bool unrecorded;	 /* of some the owner does not know that they count as moved */
 	bool deleted;		 /* DEL has deleted its key at the source, without moving it */
+	bool has_dropped;	 /* an import has given a value up, or has tried to */
 	struct answer held;	 /* a read at the source, until the source says that it counts */
 
 	struct key_import key;

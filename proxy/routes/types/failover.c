@@ -250,6 +250,7 @@ static __attribute__((cold, noinline)) void watch_fail(struct watch *w, struct r
 	req->in = NULL;
 	if (req->ends) req->ends->known = false;
 	struct fan *f = fan_new(w->frame.owner, req);
+	f->may_have_run = a->in_doubt != NULL;
 	failover_begin_at(f, 0);
 	failover_on_answer(f, a);
 	if (f->pending == 0) fan_free(f);

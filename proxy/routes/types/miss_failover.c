@@ -15,6 +15,10 @@ static void miss_failover_on_answer(struct fan *f, const struct answer *a)
 {
 	struct miss_request *m = fan_state(f);
 	const bool wants_best = f->by->spec->options.miss_failover.prefers_miss;
+	if (err_is_unconfirmed(a->err)) { /* the key may have been found */
+		fan_answer(f, a);
+		return;
+	}
 	if (wants_best && class_of(a) == CLASS_MISS) fan_keep(f, a);
 	if (class_of(a) != CLASS_HIT && m->child + 1 < f->by->count)
 		fan_ask(f, ++m->child, FAN_AWAITED);

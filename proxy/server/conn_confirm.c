@@ -1,0 +1,355 @@
+#include "proxy/server/conn_confirm.h"
+
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/server/outcome.h"
+
+enum {
+	WAIT_DEFAULT_MS = 1000,	  /* in a pool without `timeout_ms` */
+	LARGE_REPLY_BYTES = 8192, /* smaller replies are held even when memory is short */
+	ALL_QUARTERS = 4,	  /* of `memory_max`: core_is_short() */
+	REFUSAL_LOG_US = 10000000,
+	REFUSAL_SHOWN_BYTES = 160,
+};
+
+struct held_reply {
+	struct slice bytes;
+	struct buf *buf; /* `bytes` lie in it; NULL: they were dropped */
+	struct reply reply;
+	enum err err;	      /* what the request gets in place of the reply; or ERR_NONE */
+	bool needs_check;     /* if the check fails, the request fails too */
+	bool has_not_written; /* with `needs_check`: it waits only because of `reads: confirmed` */
+};
+
+struct conn_confirm {
+	/* The replies to the oldest requests of the queue. The first one needs a check. */
+	struct held_reply *held;
+	uint32_t held_count, held_cap;
+	struct request *last_held; /* the request of the last of them; NULL: none is held */
+
+	uint32_t copies;	  /* how many were needed at the last check */
+	uint32_t check_replies;	  /* replies that the open check is owed; 0: none is open */
+	bool has_unchecked_queue; /* a request that needs a check was queued since the last one */
+	/* The last check has failed, or the server refuses writes. A WAIT would hold up the
+	 * connection for long, so the next check is sent only when a reply needs it. */
+	bool is_failing;
+};
+
+void conn_confirm_begin(struct conn *c)
+{
+	if (c->confirm || !c->dest->pool->has_replicas) return;
+	c->confirm = xcalloc(1, sizeof(*c->confirm));
+	c->confirm->copies = 1;
+	c->inspects_requests = true;
+}
+
+/* Takes the held replies away from the connection. The caller frees the array. */
+static struct held_reply *take_held(struct conn_confirm *state, uint32_t *count_out)
+{
+	struct held_reply *held = state->held;
+	*count_out = state->held_count;
+	state->held = NULL;
+	state->held_count = state->held_cap = 0;
+	state->last_held = NULL;
+	return held;
+}
+
+void conn_confirm_end(struct conn *c)
+{
+	uint32_t count = 0;
+	struct held_reply *held = take_held(c->confirm, &count);
+	for (uint32_t i = 0; i < count; i++)
+		if (held[i].buf) buf_unref(held[i].buf);
+	free(held);
+}
+
+void conn_confirm_on_stand_in(struct conn *c, const struct request *req, struct request *stand_in)
+{
+	if (c->confirm->last_held == req) c->confirm->last_held = stand_in;
+}
+
+struct request *conn_confirm_next(const struct conn *c)
+{
+	return c->confirm->last_held ? c->confirm->last_held->dest_next : c->head;
+}
+
+/* --- which requests need a check ----------------------------------------------------------- */
+
+/* Every step counts. A source that loses its UNLINK would offer the old value again, and the dump
+ * may have found no key only because of such an UNLINK. */
+static bool is_import(const struct op_info *info)
+{
+	return info->id == RESP_IMPORT_DUMP || info->id == RESP_IMPORT_RESTORE ||
+	       info->id == RESP_IMPORT_UNLINK || info->id == RESP_IMPORT_PIECE ||
+	       info->id == RESP_IMPORT_TAG;
+}
+
+/* With `promoted_by: other` a server may have no replica at all, and its keys must still move. */
+static bool imports_need_check(const struct dest *d)
+{
+	const struct pool_spec *spec = d->pool->spec;
+	return pool_promoted_by(spec) != PROMOTED_BY_OTHER || pool_write_copies(spec) > 1 ||
+	       server_copy_count(d->server->spec) > 1;
+}
+
+static bool confirms_reads(const struct dest *d)
+{
+	return d->pool->spec->reads == READS_CONFIRMED;
+}
+
+/* Requests without a view are the connection's own, such as probes and checks. */
+static bool request_needs_check(const struct dest *d, const struct request *req)
+{
+	if (!req->view || !server_is_replicated(d->pool->spec, d->server->spec)) return false;
+	if (is_import(req->info)) return imports_need_check(d);
+	if (confirms_reads(d)) return req->info->access != OP_ADMIN || req->info->id == RESP_LEARNT;
+	return pool_write_copies(d->pool->spec) > 1 && outcome_effect(req) == EFFECT_WRITE;
+}
+
+void conn_confirm_on_queue(struct conn *c, const struct request *req)
+{
+	/* Most polls find nothing, and then need no check. */
+	if (!c->confirm->has_unchecked_queue && !req->via.is_poll)
+		c->confirm->has_unchecked_queue = request_needs_check(c->dest, req);
+}
+
+/* --- sending a check ----------------------------------------------------------------------- */
+
+/* Marks the requests of a check. Their replies are read before they are delivered. */
+static void on_check_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	(void)a;
+	request_drop(f->owner, req);
+}
+
+static void queue_check_request(struct conn *c, enum resp_id id, const struct slice *words,
+				uint32_t count)
+{
+	struct scratch head = { 0 };
+	resp_put_head(&head, '*', count);
+	for (uint32_t i = 0; i < count; i++) resp_put_bulk(&head, words[i]);
+	const struct frame bottom = { .reply = on_check_answer, .owner = c->core };
+	struct request *req =
+	    request_new_own(c->core, &resp_command_at(id)->op, bottom, scratch_slice(&head));
+	req->via.dialect = c->resp;
+	c->confirm->check_replies++;
+	conn_queue(c, req);
+	scratch_fini(&head);
+}
+
+/* Half of the time that the oldest request has left. It may have waited for an earlier WAIT, and
+ * it must not time out: a silent replica would then count as a failure of the primary. */
+static uint64_t wait_ms(const struct conn *c)
+{
+	const uint64_t timeout_ms = c->dest->pool->spec->timeout_ms;
+	const uint64_t now_us = core_now(c->core);
+	if (timeout_ms == 0) return WAIT_DEFAULT_MS;
+	uint64_t left_ms = timeout_ms;
+	if (c->cursor && c->cursor->deadline_us > now_us)
+		left_ms = (c->cursor->deadline_us - now_us) / 1000;
+	if (left_ms < timeout_ms / 4) left_ms = timeout_ms / 4;
+	return left_ms < 2 ? 1 : left_ms / 2; /* 0 would wait for ever */
+}
+
+static void queue_check(struct conn *c)
+{
+	struct conn_confirm *state = c->confirm;
+	const struct slice name = SLICE(REDIS_COPIES_KEY);
+	const bool asks_key = pool_is_coordinated(c->dest->pool->spec);
+	state->has_unchecked_queue = false;
+	const struct slice get[] = { SLICE("GET"), name };
+	if (asks_key) queue_check_request(c, RESP_GET, get, 2);
+	if (asks_key && state->copies == 1) return;
+
+	struct scratch digits = { 0 };
+	scratch_put_u64(&digits, wait_ms(c));
+	const struct slice publish[] = { SLICE("PUBLISH"), name, SLICE("") };
+	const struct slice wait[] = { SLICE("WAIT"), SLICE("1"), scratch_slice(&digits) };
+	queue_check_request(c, RESP_PUBLISH, publish, 3);
+	queue_check_request(c, RESP_WAIT, wait, 3);
+	metric_add(&c->dest->stats->m[SERVER_copy_waits], 1);
+	scratch_fini(&digits);
+}
+
+static bool check_is_due(const struct conn_confirm *state)
+{
+	if (state->check_replies > 0) return false;
+	return state->held_count > 0 || (state->has_unchecked_queue && !state->is_failing);
+}
+
+void conn_confirm_on_flush(struct conn *c)
+{
+	const bool is_open = c->state == CONN_READY || c->state == CONN_QUARANTINE;
+	if (is_open && c->count > 0 && check_is_due(c->confirm)) queue_check(c);
+}
+
+/* --- delivering ---------------------------------------------------------------------------- */
+
+/* A timeout has answered a request already, unless it wants the late reply too. */
+static bool is_awaited(const struct request *req)
+{
+	return (req->flags & REQ_AWAITED) && (!(req->flags & REQ_EXPIRED) || req->wants_late);
+}
+
+static void replace_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	const enum err *e = f->owner;
+	struct answer failure = { .kind = REPLY_ERROR, .err = *e, .server = a->server };
+	if (err_is_unconfirmed(*e) && *e != ERR_UNCONFIRMED_READ) {
+		failure.in_doubt = req;
+		if (req->via.is_poll && a->kind == REPLY_HIT) failure.bytes = a->bytes;
+	}
+	request_reply(req, &failure);
+}
+
+static void deliver(struct conn *c, struct held_reply *h)
+{
+	struct request *req = c->head;
+	struct frame frame = { .next = req->top, .reply = replace_answer, .owner = &h->err };
+	if (h->err && is_awaited(req)) {
+		req->top = &frame;
+		if (err_is_unconfirmed(h->err))
+			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
+	}
+	conn_deliver_oldest(c, h->bytes, h->buf, &h->reply);
+}
+
+/* Deliver all held replies. Those that need a check fail with `e`, unless it is ERR_NONE. */
+static void release(struct conn *c, enum err e)
+{
+	uint32_t count = 0;
+	struct held_reply *held = take_held(c->confirm, &count);
+	for (struct held_reply *h = held; h < held + count; h++) {
+		if (e && h->needs_check) h->err = h->has_not_written ? ERR_UNCONFIRMED_READ : e;
+		if (c->state != CONN_CLOSED) deliver(c, h);
+		if (h->buf) buf_unref(h->buf);
+	}
+	free(held);
+}
+
+/* --- the replies to a check ---------------------------------------------------------------- */
+
+static void check_fail(struct conn *c, enum err e)
+{
+	c->confirm->is_failing = true;
+	dest_doubt_address(c->dest);
+	release(c, e);
+}
+
+static void check_on_refusal(struct conn *c, const char *command, struct slice reply)
+{
+	struct dest *d = c->dest;
+	const size_t shown = reply.n - 2 < REFUSAL_SHOWN_BYTES ? reply.n - 2 : REFUSAL_SHOWN_BYTES;
+	if (c->confirm->held_count > 0 && core_now(c->core) >= d->confirm_log_us) {
+		d->confirm_log_us = core_now(c->core) + REFUSAL_LOG_US;
+		log_warn("pool %s: server %s cannot confirm writes: it answers %s with %.*s",
+			 d->pool->spec->name, d->server->spec->ring_name, command, (int)shown,
+			 reply.p);
+	}
+	check_fail(c, ERR_UNCONFIRMED_REFUSED);
+}
+
+static void check_on_copies(struct conn *c, struct slice reply)
+{
+	struct conn_confirm *state = c->confirm;
+	const struct slice text = resp_text(reply);
+	if (!slice_eq(text, SLICE("1")) && !slice_eq(text, SLICE("2"))) {
+		check_on_refusal(c, "GET " REDIS_COPIES_KEY,
+				 resp_is_nil(reply) ? SLICE("nil\r\n") : reply);
+		return;
+	}
+	state->copies = (text.p[0] == '2' || c->dest->pool->spec->write_copies_min > 1) ? 2 : 1;
+	if (state->copies > 1) return; /* if this check has no WAIT, the next one has */
+	state->is_failing = false;
+	release(c, ERR_NONE);
+}
+
+static void check_on_wait(struct conn *c, struct slice reply)
+{
+	int64_t replicas = 0;
+	if (!resp_integer(reply, &replicas)) {
+		check_on_refusal(c, "WAIT", reply);
+	} else if (replicas < 1) {
+		/* If one copy has become enough meanwhile, nothing is held. */
+		if (c->confirm->held_count > 0) check_fail(c, ERR_UNCONFIRMED);
+	} else {
+		c->confirm->is_failing = false;
+		release(c, ERR_NONE);
+	}
+}
+
+/* The first failure releases all held replies. The rest of the check then decides nothing, as no
+ * client's request lies between its requests. */
+static void check_on_reply(struct conn *c, enum resp_id id, struct slice reply)
+{
+	c->confirm->check_replies--;
+	if (id == RESP_GET) check_on_copies(c, reply);
+	else if (id == RESP_WAIT) check_on_wait(c, reply);
+	else if (resp_is_error(reply)) check_on_refusal(c, "PUBLISH " REDIS_COPIES_KEY, reply);
+}
+
+/* --- the replies to other requests --------------------------------------------------------- */
+
+static void judge(struct conn *c, const struct request *req, struct held_reply *h)
+{
+	const struct dest *d = c->dest;
+	const enum reply_kind kind = h->reply.kind;
+	if (kind == REPLY_ERROR && req->view && d->pool->has_replicas)
+		h->err = outcome_of_refusal(req, h->bytes);
+	if (h->err) {
+		c->confirm->is_failing = true;
+		return;
+	}
+	if (!request_needs_check(d, req)) return;
+	h->has_not_written = (req->via.is_poll && kind == REPLY_MISS && !is_import(req->info)) ||
+			     outcome_is_unchanged(req, h->bytes, kind);
+	h->needs_check = !h->has_not_written || confirms_reads(d);
+	h->has_not_written |= confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE;
+}
+
+/* Keep the bytes of a reply that has to wait. The reply to a poll has an element that must not be
+ * lost. Other large replies are dropped when memory is short, as they are for a slow client. */
+static void keep_bytes(struct conn *c, const struct request *req, struct held_reply *h)
+{
+	const bool is_large = h->bytes.n >= LARGE_REPLY_BYTES;
+	if (is_large && is_awaited(req) && !req->via.is_poll &&
+	    core_is_short(c->core, h->bytes.n, ALL_QUARTERS) && !h->err)
+		h->err = outcome_effect(req) == EFFECT_NONE ? ERR_NOMEM : ERR_UNCONFIRMED_NOMEM;
+	if (is_large && (h->err || !is_awaited(req))) {
+		h->buf = NULL;
+		h->bytes = (struct slice){ "", 0 };
+		h->reply.kind = REPLY_MISS;
+		return;
+	}
+	h->buf = buf_hold(&c->core->bufs, h->buf, h->bytes, &h->bytes);
+}
+
+static void hold(struct conn *c, struct request *req, struct held_reply *h)
+{
+	struct conn_confirm *state = c->confirm;
+	keep_bytes(c, req, h);
+	if (state->held_count == state->held_cap) {
+		state->held_cap = state->held_cap ? 2 * state->held_cap : 16;
+		state->held = xreallocarray(state->held, state->held_cap, sizeof(*state->held));
+	}
+	state->held[state->held_count++] = *h;
+	state->last_held = req;
+}
+
+void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,
+			   const struct reply *reply)
+{
+	struct conn_confirm *state = c->confirm;
+	struct request *req = conn_confirm_next(c);
+	struct held_reply h = { .bytes = bytes, .buf = buf, .reply = *reply };
+	if (req->bottom.reply == on_check_answer) check_on_reply(c, req->info->id, bytes);
+	else if (is_awaited(req)) judge(c, req, &h);
+	if (c->state == CONN_CLOSED) return;
+	if (h.needs_check || state->held_count > 0) hold(c, req, &h);
+	else deliver(c, &h);
+	if (c->state != CONN_CLOSED && check_is_due(state)) conn_mark_dirty(c);
+}

@@ -1,0 +1,48 @@
+/* conn_confirm.h - hold the replies of a Redis primary until a replica has the data behind them.
+ *
+ * Each connection of a pool with replicas has this state. Behind the writes of a turn the
+ * connection sends a check:
+ *
+ *   GET twinring:copies         how many copies are needed; only in a pool with a coordinator
+ *   PUBLISH twinring:copies ""  since Redis 7.2, WAIT covers only what its own connection has
+ *                               changed. A message counts as a change, so WAIT then covers all that
+ *                               the server has done, also the data that a command has only seen
+ *   WAIT 1 ms                   how many replicas have it
+ *
+ * The check confirms every reply that came before it. A connection has one open check at most;
+ * later writes share the next one. While one copy is enough, the check is the GET alone.
+ *
+ * A request whose reply is held stays in the connection's queue. So it times out, and fails with
+ * its connection, like any other request. Replies behind a held one are held too, to keep their
+ * order.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the connection owns the state. Held replies lie in the worker's buffers, and count
+ *            for `memory_max`.
+ * Errors:    a reply that is not confirmed is replaced by an error: outcome.h.
+ */
+#ifndef TWINRING_PROXY_SERVER_CONN_CONFIRM_H
+#define TWINRING_PROXY_SERVER_CONN_CONFIRM_H
+
+#include "proxy/server/conn.h"
+
+/* Give the connection this state, if its pool has replicas and it has no state yet. The other
+ * functions are only for connections that have the state. */
+void conn_confirm_begin(struct conn *c);
+/* The connection is closed: drop the held replies. The caller frees `c->confirm` later. */
+void conn_confirm_end(struct conn *c);
+
+/* `req` is about to be queued. */
+void conn_confirm_on_queue(struct conn *c, const struct request *req);
+/* Before the connection sends: queue a check if one is due. */
+void conn_confirm_on_flush(struct conn *c);
+/* `stand_in` has taken the place of `req` in the queue. */
+void conn_confirm_on_stand_in(struct conn *c, const struct request *req, struct request *stand_in);
+
+/* The request that the next reply belongs to, or NULL. */
+struct request *conn_confirm_next(const struct conn *c);
+/* Deliver or hold the reply to that request. `bytes` lie in `buf`. May close the connection. */
+void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,
+			   const struct reply *reply);
+
+#endif

@@ -1,0 +1,134 @@
+#include "proxy/server/outcome.h"
+
+#include <string.h>
+
+#include "common/proto/redis/codec_resp.h"
+
+/* --- what a request can change ------------------------------------------------------------- */
+
+static bool is_transaction(const struct op_info *info)
+{
+	return info->shape == REPLY_T_EXEC;
+}
+
+/* A module's command that says neither "readonly" nor "write" may run a script. */
+static bool may_run_script(const struct op_info *info)
+{
+	if (info->id == RESP_LEARNT) return info->access == OP_ADMIN;
+	return resp_command_of(info)->rule == RULE_SCRIPT;
+}
+
+static enum effect effect_of_command(const struct op_info *info)
+{
+	if (info->access == OP_READ) return EFFECT_NONE;
+	if (info->access == OP_WRITE || may_run_script(info)) return EFFECT_WRITE;
+	const enum resp_group group = resp_command_of(info)->group;
+	return group == GROUP_TRANSACTIONS || group == GROUP_CONNECTION ? EFFECT_NONE
+									: EFFECT_OTHER;
+}
+
+/* A command that the table lacks counts as a write. */
+static enum effect effect_of_text(struct slice request)
+{
+	size_t head = 0;
+	uint64_t count = 0;
+	if (!resp_array(request, &head, &count)) return EFFECT_WRITE;
+	struct slice words = { request.p + head, request.n - head };
+	const struct resp_command *row = resp_command_find(resp_text(resp_next_value(&words)));
+	if (row && (row->flags & RESP_CONTAINER))
+		row = resp_subcommand_find(row, resp_text(resp_next_value(&words)));
+	return row ? effect_of_command(&row->op) : EFFECT_WRITE;
+}
+
+enum effect outcome_effect(const struct request *req)
+{
+	if (!is_transaction(req->info)) return effect_of_command(req->info);
+	enum effect strongest = EFFECT_NONE;
+	for (struct slice rest = req->sent; rest.n > 0 && strongest != EFFECT_WRITE;) {
+		const enum effect effect = effect_of_text(resp_next_value(&rest));
+		if (effect > strongest) strongest = effect;
+	}
+	return strongest;
+}
+
+/* --- requests without a reply -------------------------------------------------------------- */
+
+/* Errors that point to a wrong setting, such as a wrong password, keep their text. */
+enum err outcome_of_unsent(enum err cause)
+{
+	if (cause == ERR_TIMEOUT) return ERR_NO_ANSWER;
+	const bool is_unreachable = cause == ERR_REFUSED || cause == ERR_CLOSED ||
+				    cause == ERR_CONNECT || cause == ERR_CONNECT_TIMEOUT ||
+				    cause == ERR_UNRESOLVED || cause == ERR_TKO ||
+				    cause == ERR_LATE;
+	return is_unreachable ? ERR_UNREACHABLE : cause;
+}
+
+enum err outcome_of_unanswered(const struct request *req, enum err cause)
+{
+	if (outcome_effect(req) == EFFECT_NONE) return outcome_of_unsent(cause);
+	return cause == ERR_TIMEOUT ? ERR_UNCONFIRMED_TIMEOUT : ERR_UNCONFIRMED_LOST;
+}
+
+/* --- replies ------------------------------------------------------------------------------- */
+
+/* `text`: an error without its '-'. */
+static enum err refusal_in(struct slice text)
+{
+	if (slice_begins(text, SLICE("READONLY "))) return ERR_READONLY;
+	if (slice_begins(text, SLICE("NOREPLICAS "))) return ERR_NO_REPLICAS;
+	if (slice_begins(text, SLICE("LOADING ")) || slice_begins(text, SLICE("MASTERDOWN ")))
+		return ERR_LOADING;
+	return ERR_NONE;
+}
+
+static enum err refusal_of_command(struct slice reply)
+{
+	const struct slice discarded = SLICE("-EXECABORT Transaction discarded because of: ");
+	if (!slice_begins(reply, SLICE("-"))) return ERR_NONE;
+	const size_t skip = slice_begins(reply, discarded) ? discarded.n : 1;
+	return refusal_in((struct slice){ reply.p + skip, reply.n - skip });
+}
+
+/* If the server refuses MULTI itself, it runs the commands one by one. */
+static bool was_discarded(const struct request *req, struct slice reply)
+{
+	if (resp_is_error(reply)) return false;
+	const struct slice result = resp_exec_result(req->sent, reply);
+	return resp_is_nil(result) || slice_begins(result, SLICE("-EXECABORT "));
+}
+
+/* The reason stands in the reply to a queued command, or in the reply to EXEC. */
+static enum err refusal_of_transaction(const struct request *req, struct slice reply)
+{
+	enum err e = ERR_NONE;
+	if (!was_discarded(req, reply)) return ERR_NONE;
+	while (reply.n > 0 && e == ERR_NONE) e = refusal_of_command(resp_next_value(&reply));
+	return e;
+}
+
+static bool contains(struct slice text, const char *part)
+{
+	return memmem(text.p, text.n, part, strlen(part)) != NULL;
+}
+
+/* Redis 6 puts its own words in front of the error that stops a script. */
+static bool has_stopped_script(struct slice error)
+{
+	return contains(error, "READONLY You can't write") ||
+	       contains(error, "NOREPLICAS Not enough good");
+}
+
+enum err outcome_of_refusal(const struct request *req, struct slice reply)
+{
+	if (is_transaction(req->info)) return refusal_of_transaction(req, reply);
+	if (!may_run_script(req->info) || req->info->access == OP_READ)
+		return refusal_of_command(reply);
+	return has_stopped_script(reply) ? ERR_UNCONFIRMED_SCRIPT : ERR_NONE;
+}
+
+bool outcome_is_unchanged(const struct request *req, struct slice reply, enum reply_kind kind)
+{
+	if (is_transaction(req->info)) return was_discarded(req, reply);
+	return kind == REPLY_ERROR && !may_run_script(req->info);
+}
