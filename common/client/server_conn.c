@@ -636,6 +636,11 @@ bool server_conn_up(const struct server_conn *c)
 	return c->state == SERVER_UP;
 }
 
+void server_conn_hurry(struct server_conn *c)
+{
+	if (c->state == SERVER_DOWN) io_timer_set(&c->timer, 0);
+}
+
 size_t server_conn_unsent(const struct server_conn *c)
 {
 	return c->out.n - c->sent;

@@ -86,6 +86,8 @@ struct server_conn;
 struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer *peer,
 				    const struct server_conn_events *events, void *ctx);
 bool server_conn_up(const struct server_conn *c);
+/* If it waits for its next attempt to connect, make that attempt now. */
+void server_conn_hurry(struct server_conn *c);
 /* Send a request; `fn` gets its answer. Only while server_conn_up(). */
 void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
 		     server_answer_fn fn, void *ctx);

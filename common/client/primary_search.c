@@ -1,0 +1,636 @@
+#include "common/client/primary_search.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/client/sentinel_probe.h"
+#include "common/model/pool/replication.h"
+
+enum {
+	TIMEOUT_MS = 1000, /* for an answer, unless `connect_timeout_ms` is longer */
+	ANSWER_MAX = 65536,
+	DOUBT_US = 2000000,   /* how long one doubt hurries the search */
+	IN_STEP_US = 3000000, /* a replica is in step if it has what the primary had so long ago */
+	ORPHAN_US = 15000000, /* the same while no primary answers: long enough for a promotion */
+	LOOKUP_US = 500000,   /* between two lookups of a name, in a hurry */
+};
+
+/* An endpoint whose addresses are asked. */
+struct source {
+	struct copy_spec spec;
+	uint32_t name; /* the resolver's; 0: this source is not in use */
+};
+
+struct copy {
+	struct found_copy found; /* must be first */
+	bool is_listed;
+	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
+	uint64_t goal, goal_us; /* the primary's offset that it is to reach next, and its time */
+	uint64_t stream;	/* hash of its process and history, to which those three belong */
+};
+
+struct primary_search {
+	struct search_options options;
+	struct resolver *own_resolver;
+	struct search_result result;
+	struct found_copy *copies, *primary;
+
+	char *cluster, *pool, *server;
+	enum promoted_by promoted_by;
+	struct server_login login;
+	uint32_t timeout_ms;
+	uint64_t login_hash, sentinel_hash; /* of the settings of open connections */
+
+	struct source sources[COPIES_MAX];
+	uint32_t source_count;
+	struct source named; /* the master by the Sentinels */
+	struct sentinel_probe *sentinels;
+	uint32_t sentinel_count;
+
+	struct net_addr last_primary;	 /* len 0: there never was one */
+	char history[LABEL_PROCESS_MAX]; /* of that primary */
+	uint64_t began_us, asked_us, hurry_until_us;
+	uint64_t told; /* hash of the result at the last on_change */
+	struct io_timer tick, judge;
+};
+
+static struct copy *copy_of(struct found_copy *found)
+{
+	return (struct copy *)found;
+}
+
+const char *found_role_name(enum found_role role)
+{
+	static const char *const names[] = { [FOUND_AWAY] = "away",
+					     [FOUND_SYNCING] = "syncing",
+					     [FOUND_REPLICA] = "replica",
+					     [FOUND_PRIMARY] = "primary" };
+	return names[role];
+}
+
+static bool is_coordinated(const struct primary_search *s)
+{
+	return s->promoted_by == PROMOTED_BY_AGENT || s->promoted_by == PROMOTED_BY_OPERATOR;
+}
+
+static bool has_answering_primary(const struct primary_search *s)
+{
+	return s->primary != NULL && s->primary->probe.is_answering;
+}
+
+/* --- the addresses ------------------------------------------------------------------------- */
+
+static void on_news(void *ctx, bool has_lost_connection)
+{
+	struct primary_search *s = ctx;
+	if (has_lost_connection) primary_search_doubt(s);
+	if (!io_timer_armed(&s->judge)) io_timer_set(&s->judge, 0);
+}
+
+static struct copy_spec spec_copy(const struct copy_spec *from)
+{
+	return (struct copy_spec){ endpoint_copy(&from->endpoint), xstrdup(from->rack) };
+}
+
+static struct source source_new(const struct primary_search *s, const struct copy_spec *spec)
+{
+	return (struct source){ spec_copy(spec),
+				resolver_watch(s->options.resolver, spec->endpoint.host,
+					       spec->endpoint.port) };
+}
+
+static void source_fini(const struct primary_search *s, struct source *source)
+{
+	if (source->name != 0) resolver_unwatch(s->options.resolver, source->name);
+	copy_spec_fini(&source->spec);
+	source->name = 0;
+}
+
+static void copy_connect(struct primary_search *s, struct found_copy *c)
+{
+	const struct address_list one = { .count = 1, .items = { c->addr } };
+	const struct server_peer peer = { .addresses = &one,
+					  .endpoint = c->spec.endpoint,
+					  .protocol = PROTOCOL_REDIS,
+					  .login = s->login,
+					  .timeout_ms = s->timeout_ms,
+					  .answer_max = ANSWER_MAX };
+	copy_probe_open(&c->probe, s->options.loop, &peer, is_coordinated(s), on_news, s);
+}
+
+static void copy_free(struct found_copy *c)
+{
+	copy_probe_fini(&c->probe);
+	copy_spec_fini(&c->spec);
+	free(c);
+}
+
+/* The first source that has an address gives it its host name and its rack. */
+static void list_address(struct primary_search *s, const struct source *source,
+			 const struct net_addr *addr)
+{
+	struct found_copy **link = &s->copies;
+	while (*link != NULL && !net_addr_equal(&(*link)->addr, addr)) link = &(*link)->next;
+	if (*link == NULL) *link = xcalloc(1, sizeof(struct copy));
+	struct found_copy *c = *link;
+	if (copy_of(c)->is_listed) return;
+	const bool is_new =
+	    c->addr.len == 0 || !endpoint_equal(&c->spec.endpoint, &source->spec.endpoint);
+	copy_of(c)->is_listed = true;
+	c->addr = *addr;
+	copy_spec_fini(&c->spec);
+	c->spec = spec_copy(&source->spec);
+	if (is_new) copy_connect(s, c);
+}
+
+/* False: the first lookup of its name has not ended. */
+static bool list_source(struct primary_search *s, const struct source *source)
+{
+	if (source->name == 0) return true;
+	const struct resolver_answer answer = *resolver_answer(s->options.resolver, source->name);
+	for (uint32_t i = 0; i < answer.addresses.count; i++)
+		list_address(s, source, &answer.addresses.items[i]);
+	return answer.addresses.count > 0 || answer.asked_us != 0;
+}
+
+/* Have one copy for each address of the sources. False: some name is still being looked up. */
+static bool list_copies(struct primary_search *s)
+{
+	bool is_complete = true;
+	for (struct found_copy *c = s->copies; c != NULL; c = c->next)
+		copy_of(c)->is_listed = false;
+	for (uint32_t i = 0; i < s->source_count; i++)
+		is_complete &= list_source(s, &s->sources[i]);
+	is_complete &= list_source(s, &s->named);
+	for (struct found_copy **link = &s->copies; *link != NULL;) {
+		struct found_copy *c = *link;
+		if (copy_of(c)->is_listed) {
+			link = &c->next;
+			continue;
+		}
+		*link = c->next;
+		if (s->primary == c) s->primary = NULL;
+		copy_free(c);
+	}
+	s->result.copies = s->copies;
+	s->result.primary = s->primary;
+	return is_complete;
+}
+
+/* --- who is the primary -------------------------------------------------------------------- */
+
+#define NO_PRIMARY(s, ...) snprintf((s)->result.why, sizeof((s)->result.why), __VA_ARGS__)
+
+static bool is_master(const struct found_copy *c)
+{
+	return c->probe.is_answering && c->probe.facts.role.is_master;
+}
+
+static bool is_same_process(const struct found_copy *a, const struct found_copy *b)
+{
+	const char *process = a->probe.facts.role.process;
+	return a == b || (process[0] != '\0' && strcmp(process, b->probe.facts.role.process) == 0);
+}
+
+/* The present primary, if it has only stopped answering. */
+static struct found_copy *silent_primary(const struct primary_search *s)
+{
+	return s->primary != NULL && !s->primary->probe.is_answering ? s->primary : NULL;
+}
+
+/* Say why there is no primary, with the first address that does not answer. */
+static void explain(struct primary_search *s, const char *what)
+{
+	const struct found_copy *c = s->copies;
+	char address[NET_NAME_MAX];
+	while (c != NULL && c->probe.why[0] == '\0') c = c->next;
+	if (c != NULL) net_addr_name(&c->addr, address);
+	if (c != NULL) NO_PRIMARY(s, "%.80s (%.60s: %s)", what, address, c->probe.why);
+	else NO_PRIMARY(s, "%s", s->copies != NULL ? what : "its names have no address");
+}
+
+static uint64_t term_of(const struct primary_search *s, const struct found_copy *c)
+{
+	const struct label *l = &c->probe.facts.label;
+	const bool is_ours = strcmp(l->cluster, s->cluster) == 0 && strcmp(l->pool, s->pool) == 0 &&
+			     strcmp(l->server, s->server) == 0;
+	return is_ours ? l->term : 0;
+}
+
+static struct found_copy *choose_by_label(struct primary_search *s)
+{
+	struct found_copy *chosen = NULL;
+	/* A replica has its primary's label, so it also proves that a term has begun. */
+	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+		if (term_of(s, c) > s->result.term) s->result.term = term_of(s, c);
+	for (struct found_copy *c = s->copies; c != NULL; c = c->next) {
+		const struct copy_facts *facts = &c->probe.facts;
+		if (!is_master(c) || term_of(s, c) == 0 || term_of(s, c) < s->result.term ||
+		    !redis_role_is_labelled_primary(&facts->role, &facts->label))
+			continue;
+		if (chosen == NULL || c == s->primary) chosen = c;
+	}
+	if (chosen != NULL) return chosen;
+	chosen = silent_primary(s);
+	if (chosen != NULL && term_of(s, chosen) == s->result.term) return chosen;
+	explain(s, "no master has a label of the newest term with its own run_id");
+	return NULL;
+}
+
+static struct found_copy *choose_only_master(struct primary_search *s)
+{
+	struct found_copy *first = NULL, *second = NULL;
+	for (struct found_copy *c = s->copies; c != NULL; c = c->next) {
+		if (!is_master(c)) continue;
+		if (net_addr_equal(&c->addr, &s->last_primary)) return c;
+		if (first == NULL) first = c;
+		else if (!is_same_process(first, c)) second = c;
+	}
+	if (first != NULL && second == NULL) return first;
+	if (second == NULL) {
+		explain(s, "no address is a master");
+	} else {
+		char one[NET_NAME_MAX], other[NET_NAME_MAX];
+		net_addr_name(&first->addr, one);
+		net_addr_name(&second->addr, other);
+		NO_PRIMARY(s, "both %s and %s are masters", one, other);
+	}
+	return silent_primary(s);
+}
+
+static void name_master(struct primary_search *s, const struct endpoint *master, uint64_t epoch)
+{
+	s->result.term = epoch;
+	if (s->named.name != 0 && endpoint_equal(&s->named.spec.endpoint, master)) return;
+	source_fini(s, &s->named);
+	s->named = source_new(s, &(struct copy_spec){ .endpoint = *master });
+	primary_search_doubt(s);
+}
+
+static bool names_our_master(const struct primary_search *s, const struct sentinel_probe *sentinel)
+{
+	return s->named.name != 0 && sentinel->master.host != NULL &&
+	       endpoint_equal(&sentinel->master, &s->named.spec.endpoint);
+}
+
+static bool is_named(const struct primary_search *s, const struct found_copy *c)
+{
+	if (s->named.name == 0) return false;
+	return address_list_has(&resolver_answer(s->options.resolver, s->named.name)->addresses,
+				&c->addr);
+}
+
+/* Sentinels that are set up anew count from 0 again. We count with them if all of them agree, and
+ * they name our primary, or our primary says that it is a replica now. */
+static bool sentinels_were_reset(const struct primary_search *s, const struct sentinel_probe *best)
+{
+	for (uint32_t i = 0; i < s->sentinel_count; i++) {
+		const struct endpoint *master = &s->sentinels[i].master;
+		if (master->host == NULL || !endpoint_equal(master, &best->master)) return false;
+	}
+	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+		if (is_named(s, c) && c->probe.is_answering && !is_master(c)) return true;
+	return names_our_master(s, best);
+}
+
+static void hear_sentinels(struct primary_search *s)
+{
+	const struct sentinel_probe *best = NULL;
+	for (uint32_t i = 0; i < s->sentinel_count; i++) {
+		const struct sentinel_probe *one = &s->sentinels[i];
+		if (one->master.host == NULL) continue;
+		if (best == NULL || one->epoch > best->epoch ||
+		    (one->epoch == best->epoch && names_our_master(s, one)))
+			best = one;
+	}
+	if (best == NULL) return;
+	/* Within one epoch, one Sentinel alone does not take us away from a working primary. */
+	const bool is_newer = best->epoch > s->result.term ||
+			      (best->epoch == s->result.term && !has_answering_primary(s));
+	if (!is_newer && !sentinels_were_reset(s, best)) return;
+	if (best->epoch < s->result.term)
+		log_warn("pool %s: server %s: all Sentinels have gone back from epoch %llu to %llu",
+			 s->pool, s->server, (unsigned long long)s->result.term,
+			 (unsigned long long)best->epoch);
+	name_master(s, &best->master, best->epoch);
+}
+
+static struct found_copy *choose_by_sentinels(struct primary_search *s)
+{
+	struct found_copy *chosen = NULL;
+	for (struct found_copy *c = s->copies; c != NULL; c = c->next)
+		if (is_master(c) && is_named(s, c) && (chosen == NULL || c == s->primary))
+			chosen = c;
+	if (chosen != NULL) return chosen;
+	chosen = silent_primary(s);
+	if (chosen != NULL && is_named(s, chosen)) return chosen;
+	if (s->named.name != 0) explain(s, "the address that the Sentinels name is no master");
+	else
+		NO_PRIMARY(s, "no Sentinel names its master (%s)",
+			   s->sentinel_count > 0 ? s->sentinels[0].why : "there is none");
+	return NULL;
+}
+
+static struct found_copy *choose(struct primary_search *s)
+{
+	if (is_coordinated(s)) return choose_by_label(s);
+	return s->promoted_by == PROMOTED_BY_SENTINEL ? choose_by_sentinels(s)
+						      : choose_only_master(s);
+}
+
+/* --- which replicas are in step ------------------------------------------------------------ */
+
+static uint64_t hash_text(uint64_t seed, const char *text)
+{
+	return text != NULL ? XXH3_64bits_withSeed(text, strlen(text) + 1, seed) : seed + 1;
+}
+
+/* A link can be up and stand still for a minute, so only offsets prove that a replica follows. */
+static void measure_lag(struct copy *c, const struct copy_probe *primary)
+{
+	const uint64_t has = c->found.probe.facts.role.offset, all = primary->facts.role.offset;
+	c->found.lag_bytes = all > has ? all - has : 0;
+	if (has >= all) c->proven_us = primary->facts_us;
+	else if (c->goal_us != 0 && has >= c->goal && c->goal_us > c->proven_us)
+		c->proven_us = c->goal_us;
+	if (c->goal_us != 0 && has < c->goal) return;
+	c->goal = all;
+	c->goal_us = primary->facts_us;
+}
+
+static enum found_role role_of(const struct primary_search *s, struct copy *c)
+{
+	const struct redis_role *role = &c->found.probe.facts.role;
+	if (&c->found == s->primary) return FOUND_PRIMARY;
+	if (!c->found.probe.is_answering || !role->is_replica) return FOUND_AWAY;
+	const uint64_t stream = hash_text(hash_text(0, role->process), role->history);
+	if (stream != c->stream) c->proven_us = c->goal_us = 0;
+	c->stream = stream;
+	if (role->is_syncing) return FOUND_SYNCING;
+	if (role->history[0] == '\0' || strcmp(role->history, s->history) != 0) return FOUND_AWAY;
+	uint64_t allowed_us = ORPHAN_US, now_us = clock_now_us();
+	if (has_answering_primary(s)) {
+		measure_lag(c, &s->primary->probe);
+		if (!role->is_linked) return FOUND_SYNCING;
+		allowed_us = IN_STEP_US;
+		now_us = s->primary->probe.facts_us;
+	}
+	return c->proven_us != 0 && now_us <= c->proven_us + allowed_us ? FOUND_REPLICA
+									: FOUND_SYNCING;
+}
+
+/* --- rounds -------------------------------------------------------------------------------- */
+
+static bool all_are_tried(const struct primary_search *s)
+{
+	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
+		if (!c->probe.is_tried) return false;
+	for (uint32_t i = 0; i < s->sentinel_count; i++)
+		if (!s->sentinels[i].is_tried) return false;
+	return true;
+}
+
+static uint64_t result_hash(const struct primary_search *s)
+{
+	uint64_t hash = s->result.term + 1;
+	for (const struct found_copy *c = s->copies; c != NULL; c = c->next) {
+		hash = XXH3_64bits_withSeed(&c->addr.ss, c->addr.len, hash + c->role);
+		hash = hash_text(hash_text(hash, c->probe.facts.role.process), c->spec.rack);
+	}
+	return hash;
+}
+
+static void on_judge(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct primary_search *s = owner;
+	hear_sentinels(s);
+	const bool is_listed = list_copies(s);
+	/* The first to answer may be an old primary that does not know of its successor. */
+	s->result.is_settled |= (is_listed && all_are_tried(s)) ||
+				clock_now_us() - s->began_us > s->timeout_ms * 1500ULL;
+	if (!s->result.is_settled) return;
+	s->result.primary = s->primary = choose(s);
+	if (s->primary != NULL) {
+		s->result.why[0] = '\0';
+		s->last_primary = s->primary->addr;
+		memcpy(s->history, s->primary->probe.facts.role.history, sizeof(s->history));
+	}
+	for (struct found_copy *c = s->copies; c != NULL; c = c->next)
+		c->role = role_of(s, copy_of(c));
+	const uint64_t told = s->told;
+	s->told = result_hash(s);
+	s->options.on_change(s->options.ctx, s->told != told);
+}
+
+static void on_tick(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct primary_search *s = owner;
+	s->asked_us = clock_now_us();
+	const bool hurries = !has_answering_primary(s) || s->asked_us < s->hurry_until_us;
+	const uint64_t since_us = s->asked_us > LOOKUP_US ? s->asked_us - LOOKUP_US : 0;
+	for (uint32_t i = 0; hurries && i <= s->source_count; i++) {
+		const struct source *source = i < s->source_count ? &s->sources[i] : &s->named;
+		if (source->name != 0)
+			resolver_refresh(s->options.resolver, source->name, since_us);
+	}
+	for (struct found_copy *c = s->copies; c != NULL; c = c->next) copy_probe_ask(&c->probe);
+	for (uint32_t i = 0; i < s->sentinel_count; i++) sentinel_probe_ask(&s->sentinels[i]);
+	io_timer_set(&s->tick, (hurries ? SEARCH_HURRY_MS : s->options.interval_ms) * 1000ULL);
+	on_news(s, false); /* names may have other addresses, and time has passed */
+}
+
+void primary_search_doubt(struct primary_search *s)
+{
+	const uint64_t now_us = clock_now_us(), next_us = s->asked_us + SEARCH_HURRY_MS * 1000ULL;
+	s->hurry_until_us = now_us + DOUBT_US;
+	io_timer_set(&s->tick, next_us > now_us ? next_us - now_us : 0);
+}
+
+const struct search_result *primary_search_result(const struct primary_search *s)
+{
+	return &s->result;
+}
+
+/* --- settings ------------------------------------------------------------------------------ */
+
+/* Sources that stay keep their addresses, so that a reload loses no primary. */
+static void update_sources(struct primary_search *s, const struct server_spec *server)
+{
+	struct source fresh[COPIES_MAX] = { 0 };
+	for (uint32_t i = 0; i < s->source_count; i++) {
+		const int at = server_copy_index(server, &s->sources[i].spec.endpoint);
+		if (at >= 0 && fresh[at].name == 0) fresh[at] = s->sources[i];
+		else source_fini(s, &s->sources[i]);
+	}
+	s->source_count = server_copy_count(server);
+	for (uint32_t i = 0; i < s->source_count; i++) {
+		const struct copy_spec spec = server_copy_at(server, i);
+		s->sources[i] = fresh[i].name != 0 ? fresh[i] : source_new(s, &spec);
+		free(s->sources[i].spec.rack);
+		s->sources[i].spec.rack = xstrdup(spec.rack);
+	}
+}
+
+static uint64_t login_hash(const struct server_login *login, uint32_t timeout_ms)
+{
+	struct scratch tls = { 0 };
+	tls_spec_put(login->tls, &tls);
+	uint64_t hash = XXH3_64bits_withSeed(tls.p, tls.n, (uint64_t)login->db << 32 | timeout_ms);
+	scratch_fini(&tls);
+	hash = hash_text(hash_text(hash, login->user), login->password);
+	return hash_text(hash_text(hash, login->password_file), login->password_env);
+}
+
+static void close_sentinels(struct primary_search *s)
+{
+	for (uint32_t i = 0; i < s->sentinel_count; i++) sentinel_probe_fini(&s->sentinels[i]);
+	free(s->sentinels);
+}
+
+static void update_sentinels(struct primary_search *s, const struct pool_spec *pool)
+{
+	struct server_peer peer = { .protocol = PROTOCOL_REDIS,
+				    .login = { .user = pool->sentinel_user,
+					       .password = pool->sentinel_password,
+					       .tls = &pool->tls },
+				    .timeout_ms = s->timeout_ms,
+				    .answer_max = ANSWER_MAX };
+	uint64_t hash = login_hash(&peer.login, s->timeout_ms);
+	for (uint32_t i = 0; i < pool->sentinels.count; i++) {
+		const struct endpoint *endpoint = &pool->sentinels.items[i].endpoint;
+		hash = hash_text(hash + endpoint->port, endpoint->host);
+	}
+	if (hash == s->sentinel_hash) return;
+	s->sentinel_hash = hash;
+	close_sentinels(s);
+	s->sentinel_count = pool->sentinels.count;
+	s->sentinels = xcalloc(s->sentinel_count + 1, sizeof(*s->sentinels));
+	for (uint32_t i = 0; i < s->sentinel_count; i++) {
+		peer.endpoint = pool->sentinels.items[i].endpoint;
+		sentinel_probe_open(&s->sentinels[i], s->options.loop, &peer, s->server, on_news,
+				    s);
+	}
+}
+
+void primary_search_update(struct primary_search *s, const struct pool_spec *pool,
+			   const struct server_spec *server)
+{
+	const struct server_login login = server_login_of(pool, server);
+	const bool was_coordinated = is_coordinated(s);
+	const enum promoted_by before = s->promoted_by;
+	s->promoted_by = pool_promoted_by(pool);
+	s->timeout_ms =
+	    pool->connect_timeout_ms > TIMEOUT_MS ? pool->connect_timeout_ms : TIMEOUT_MS;
+	/* Terms and config-epochs cannot be compared. */
+	if (s->promoted_by != before && !(was_coordinated && is_coordinated(s))) {
+		s->result.term = 0;
+		source_fini(s, &s->named);
+	}
+	const uint64_t hash = login_hash(&login, s->timeout_ms) + is_coordinated(s);
+	if (hash != s->login_hash) {
+		s->login_hash = hash;
+		server_login_copy(&s->login, &login);
+		for (struct found_copy *c = s->copies; c != NULL; c = c->next) copy_connect(s, c);
+	}
+	update_sources(s, server);
+	update_sentinels(s, pool);
+	list_copies(s);
+	on_news(s, false);
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+struct primary_search *primary_search_new(const struct search_options *options, const char *cluster,
+					  const struct pool_spec *pool,
+					  const struct server_spec *server)
+{
+	struct primary_search *s = xcalloc(1, sizeof(*s));
+	s->options = *options;
+	if (options->interval_ms == 0) s->options.interval_ms = SEARCH_INTERVAL_MS;
+	if (options->resolver == NULL) {
+		const struct resolver_config config = { 0 };
+		s->own_resolver = resolver_new(io_loop_base(options->loop), &config);
+		s->options.resolver = s->own_resolver;
+	}
+	s->cluster = xstrdup(cluster != NULL ? cluster : "");
+	s->pool = xstrdup(pool->name);
+	s->server = xstrdup(server->ring_name);
+	s->began_us = clock_now_us();
+	io_timer_init(&s->tick, options->loop, on_tick, s);
+	io_timer_init(&s->judge, options->loop, on_judge, s);
+	primary_search_update(s, pool, server);
+	primary_search_doubt(s);
+	return s;
+}
+
+static json_t *endpoint_json(const struct endpoint *endpoint)
+{
+	struct scratch text = { 0 };
+	copy_spec_print(&(struct copy_spec){ .endpoint = *endpoint }, &text);
+	json_t *out = json_stringn(text.p, text.n);
+	scratch_fini(&text);
+	return out;
+}
+
+json_t *primary_search_memory(const struct primary_search *s)
+{
+	char address[NET_NAME_MAX];
+	json_t *out = json_pack("{s:I, s:s}", "term", (json_int_t)s->result.term, "promoted_by",
+				is_coordinated(s) ? "agent" : promoted_by_name(s->promoted_by));
+	if (s->named.name != 0)
+		json_object_set_new(out, "named", endpoint_json(&s->named.spec.endpoint));
+	if (s->last_primary.len == 0) return out;
+	net_addr_name(&s->last_primary, address);
+	json_object_set_new(out, "primary", json_string(address));
+	return out;
+}
+
+static bool recall_address(const json_t *memory, const char *key, struct copy_spec *out)
+{
+	const char *text = json_string_value(json_object_get(memory, key));
+	return text != NULL && copy_spec_parse(text, out) == NULL;
+}
+
+void primary_search_recall(struct primary_search *s, const json_t *memory)
+{
+	const char *who = json_string_value(json_object_get(memory, "promoted_by"));
+	const json_int_t term = json_integer_value(json_object_get(memory, "term"));
+	struct copy_spec spec;
+	if (who == NULL || term < 0 ||
+	    strcmp(who, is_coordinated(s) ? "agent" : promoted_by_name(s->promoted_by)) != 0)
+		return;
+	s->result.term = (uint64_t)term;
+	if (recall_address(memory, "named", &spec)) {
+		name_master(s, &spec.endpoint, s->result.term);
+		copy_spec_fini(&spec);
+	}
+	if (recall_address(memory, "primary", &spec)) {
+		net_addr_numeric(spec.endpoint.host, spec.endpoint.port, &s->last_primary);
+		copy_spec_fini(&spec);
+	}
+}
+
+void primary_search_free(struct primary_search **search)
+{
+	struct primary_search *s = *search;
+	if (s == NULL) return;
+	io_timer_stop(&s->tick);
+	io_timer_stop(&s->judge);
+	while (s->source_count > 0) source_fini(s, &s->sources[--s->source_count]);
+	source_fini(s, &s->named);
+	list_copies(s); /* without sources it frees all copies */
+	close_sentinels(s);
+	resolver_free(&s->own_resolver);
+	server_login_copy(&s->login, NULL);
+	free(s->cluster);
+	free(s->pool);
+	free(s->server);
+	free(s);
+	*search = NULL;
+}

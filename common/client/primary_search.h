@@ -1,0 +1,85 @@
+/* primary_search.h - find out which address of a server is its primary, and keep that up to date.
+ *
+ * The search asks every address of every copy, and the Sentinels, over connections that stay open.
+ * It asks at each interval, and every SEARCH_HURRY_MS after a doubt and while no primary answers.
+ * By `promoted_by` the primary is:
+ *
+ *   agent, operator  the master whose label has the highest term, and its own run_id as process
+ *   sentinel         the address with the highest config-epoch at any Sentinel, if it is a master
+ *   other            the only master; of several, the present primary
+ *
+ * The term, or config-epoch, never goes down. A primary that stops answering stays the primary
+ * until another one is found.
+ *
+ * Threads:   the loop's. `on_change` comes from a timer; it must not free the search.
+ * Ownership: all settings are copied. Results are valid until the loop runs again.
+ * Errors:    without a primary, `why` has the reason.
+ */
+#ifndef TWINRING_COMMON_CLIENT_PRIMARY_SEARCH_H
+#define TWINRING_COMMON_CLIENT_PRIMARY_SEARCH_H
+
+#include "common/client/copy_probe.h"
+#include "common/net/resolver.h"
+
+enum { SEARCH_HURRY_MS = 100, SEARCH_INTERVAL_MS = 1000 };
+
+enum found_role {
+	FOUND_AWAY,    /* it does not answer, or is no copy of the primary */
+	FOUND_SYNCING, /* a replica that is not in step */
+	FOUND_REPLICA, /* in step: it may be read */
+	FOUND_PRIMARY,
+};
+
+/* One address of a copy. A DNS name may have several. */
+struct found_copy {
+	struct copy_spec spec; /* as configured, or as a Sentinel names it */
+	struct net_addr addr;
+	enum found_role role;
+	uint64_t lag_bytes;	 /* FOUND_SYNCING and FOUND_REPLICA */
+	struct copy_probe probe; /* has its run_id, and whether it answers */
+	struct found_copy *next;
+};
+
+struct search_result {
+	bool is_settled; /* every address has answered or failed once; no primary before that */
+	const struct found_copy *primary; /* NULL: there is none */
+	const struct found_copy *copies;  /* a list, with the primary */
+	uint64_t term;			  /* the highest that was seen; 0 with `other` */
+	char why[2 * PROBE_WHY_MAX];
+};
+
+struct search_options {
+	struct io_loop *loop;
+	struct resolver *resolver; /* borrowed; NULL: the search makes its own */
+	uint32_t interval_ms;	   /* 0: SEARCH_INTERVAL_MS */
+	/* After each round of answers. `has_changed`: the search has just settled, or the primary,
+	 * the term, or a copy's role or process is another one. */
+	void (*on_change)(void *ctx, bool has_changed);
+	void *ctx;
+};
+
+struct primary_search;
+
+/* `cluster`: the tree's lineage. Labels of another cluster, pool or server do not count. */
+struct primary_search *primary_search_new(const struct search_options *options, const char *cluster,
+					  const struct pool_spec *pool,
+					  const struct server_spec *server);
+/* The same server has other copies, credentials or Sentinels. What was found stays. */
+void primary_search_update(struct primary_search *s, const struct pool_spec *pool,
+			   const struct server_spec *server);
+/* Something has failed: ask now, and often for a while. */
+void primary_search_doubt(struct primary_search *s);
+const struct search_result *primary_search_result(const struct primary_search *s);
+
+/* What a search in another process needs to go on from here: the term and the primary. A new
+ * reference. primary_search_recall() takes it, right after primary_search_new(). */
+json_t *primary_search_memory(const struct primary_search *s);
+void primary_search_recall(struct primary_search *s, const json_t *memory);
+
+/* "away", "syncing", "replica" or "primary". */
+const char *found_role_name(enum found_role role);
+
+/* Sets *s to NULL; does nothing for NULL. */
+void primary_search_free(struct primary_search **s);
+
+#endif

@@ -1,0 +1,53 @@
+#include "common/client/redis_role.h"
+
+#include <string.h>
+
+static void take_id(char out[LABEL_PROCESS_MAX], struct slice value)
+{
+	if (value.n >= LABEL_PROCESS_MAX) return;
+	for (size_t i = 0; i < value.n; i++)
+		if (value.p[i] <= ' ' || value.p[i] > '~') return;
+	memcpy(out, value.p, value.n);
+	out[value.n] = '\0';
+}
+
+static void read_field(struct redis_role *role, struct slice name, struct slice value)
+{
+	uint64_t number = 0;
+	if (slice_eq(name, SLICE("run_id"))) {
+		take_id(role->process, value);
+	} else if (slice_eq(name, SLICE("master_replid"))) {
+		take_id(role->history, value);
+	} else if (slice_eq(name, SLICE("master_repl_offset"))) {
+		if (slice_number(value, &number)) role->offset = number;
+	} else if (slice_eq(name, SLICE("role"))) {
+		role->is_master = slice_eq(value, SLICE("master"));
+		role->is_replica =
+		    slice_eq(value, SLICE("slave")) || slice_eq(value, SLICE("replica"));
+		role->is_linked = role->is_syncing = false; /* a master has no such lines */
+	} else if (slice_eq(name, SLICE("master_link_status"))) {
+		role->is_linked = slice_eq(value, SLICE("up"));
+	} else if (slice_eq(name, SLICE("master_sync_in_progress"))) {
+		role->is_syncing = !slice_eq(value, SLICE("0"));
+	}
+}
+
+void redis_role_read(struct redis_role *role, struct slice info)
+{
+	while (info.n > 0) {
+		const char *newline = memchr(info.p, '\n', info.n);
+		const size_t bytes = newline != NULL ? (size_t)(newline + 1 - info.p) : info.n;
+		const struct slice line = slice_trim_newline((struct slice){ info.p, bytes });
+		info = (struct slice){ info.p + bytes, info.n - bytes };
+		const char *colon = line.n > 0 ? memchr(line.p, ':', line.n) : NULL;
+		if (colon == NULL) continue;
+		const struct slice name = { line.p, (size_t)(colon - line.p) };
+		read_field(role, name, (struct slice){ colon + 1, line.n - name.n - 1 });
+	}
+}
+
+bool redis_role_is_labelled_primary(const struct redis_role *role, const struct label *label)
+{
+	return role->is_master && label->term > 0 && label->process[0] != '\0' &&
+	       strcmp(label->process, role->process) == 0;
+}

@@ -1,0 +1,27 @@
+/* redis_role.h - what a Redis says in INFO about its process and its part in replication.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: a plain value without pointers.
+ * Errors:    lines that are not understood, or too long, are ignored.
+ */
+#ifndef TWINRING_COMMON_CLIENT_REDIS_ROLE_H
+#define TWINRING_COMMON_CLIENT_REDIS_ROLE_H
+
+#include "common/model/pool/label.h"
+
+struct redis_role {
+	char process[LABEL_PROCESS_MAX]; /* run_id; "": not told */
+	char history[LABEL_PROCESS_MAX]; /* master_replid: a master and its replicas share it */
+	uint64_t offset;		 /* bytes of that history that it has */
+	bool is_master, is_replica;	 /* neither: not told */
+	bool is_linked;			 /* replica: connected to its master */
+	bool is_syncing;		 /* replica: it is getting a full copy */
+};
+
+/* Set the fields that this text of INFO has, and leave the others alone. */
+void redis_role_read(struct redis_role *role, struct slice info);
+
+/* With `promoted_by: agent` or `operator`: does the label make this process a primary? */
+bool redis_role_is_labelled_primary(const struct redis_role *role, const struct label *label);
+
+#endif

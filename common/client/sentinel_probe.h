@@ -1,0 +1,40 @@
+/* sentinel_probe.h - ask one Redis Sentinel for the address of one master, again and again.
+ *
+ * Threads:   the loop's. `on_news` must not free the probe.
+ * Ownership: the probe owns its connection and its texts. It must not move in memory.
+ * Errors:    without an answer `master.host` is NULL, and `why` has the reason.
+ */
+#ifndef TWINRING_COMMON_CLIENT_SENTINEL_PROBE_H
+#define TWINRING_COMMON_CLIENT_SENTINEL_PROBE_H
+
+#include "common/client/copy_probe.h"
+
+struct sentinel_probe {
+	struct endpoint master; /* by its last answer */
+	uint64_t epoch;		/* the config-epoch of that address */
+	bool is_tried;		/* it has answered or failed at least once */
+	char why[PROBE_WHY_MAX];
+
+	/* Private. */
+	struct server_conn *conn;
+	char *name;
+	uint64_t coming_epoch;
+	bool has_epoch;
+	void (*on_news)(void *ctx, bool has_lost_connection);
+	void *ctx;
+};
+
+/* Connect, and ask for the master `name` as soon as the connection is open. `probe` is zeroed. */
+void sentinel_probe_open(struct sentinel_probe *probe, struct io_loop *loop,
+			 const struct server_peer *peer, const char *name,
+			 void (*on_news)(void *ctx, bool has_lost_connection), void *ctx);
+/* Ask now, unless a question is open. Without a connection, try to connect now. */
+void sentinel_probe_ask(struct sentinel_probe *probe);
+void sentinel_probe_fini(struct sentinel_probe *probe);
+
+/* Read a legal RESP reply to SENTINEL MASTER. False: it has no config-epoch. */
+bool sentinel_parse_epoch(struct slice reply, uint64_t *epoch_out);
+/* The same for SENTINEL GET-MASTER-ADDR-BY-NAME. The caller frees *out with endpoint_fini(). */
+bool sentinel_parse_address(struct slice reply, struct endpoint *out);
+
+#endif
