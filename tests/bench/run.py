@@ -16,6 +16,7 @@ import tempfile
 import time
 
 import burst
+import confirmed
 import contenders
 import exact
 import idle
@@ -42,6 +43,7 @@ PARTS = {  # name: what it measures
     "swap": "a ring of 1,000 servers, changed under load",
     "takeover": "new processes take over under load",
     "neighbours": "latency beside clients that misbehave",
+    "confirmed": "WAITs and latency of writes that a replica confirms",
 }
 MEMORY_OF = ["nutcracker", "twinring"]
 LOAD_AT_START = os.getloadavg()[0]
@@ -53,7 +55,7 @@ class Bench:
         self.contenders = contenders.find(args)
         self.counter = syscalls.find_counter()
         self.result = {"runs": [], "syscalls": [], "exact": [], "idle": [], "burst": [],
-                       "swap": [], "takeover": [], "neighbours": []}
+                       "swap": [], "takeover": [], "neighbours": [], "confirmed": []}
 
     def present(self, names):
         """Those of them that can be started here, or what --proxies names."""
@@ -78,6 +80,10 @@ class Bench:
             if "takeover" in self.args.parts and "twinring-still" in self.contenders:
                 say(f"{proto} takeover")
                 self.result["takeover"] += takeover.measure(rig)
+            if "confirmed" in self.args.parts and proto == "redis" \
+                    and "twinring" in self.contenders:
+                say(f"{proto} confirmed")
+                self.result["confirmed"] += confirmed.measure(rig)
             if "neighbours" in self.args.parts:
                 for name in self.present(neighbours.CONTENDERS):
                     say(f"{proto} neighbours: {name}")
