@@ -200,9 +200,12 @@ bool fan_ask_renamed(struct fan *f, uint32_t child, struct slice key, fan_ask_fn
 	return fits;
 }
 
-static bool has_not_run(const struct answer *a)
+/* -TRYAGAIN with the meaning that it has in a pool with replicas. */
+static bool has_not_run(const struct request *req, const struct answer *a)
 {
-	return err_is_not_run(a->err ? a->err : a->part_err);
+	if (a->kind != REPLY_ERROR) return false;
+	const enum err e = a->err ? a->err : a->part_err;
+	return err_is_not_run(e) || (req->pool->has_replicas && answer_says_try_again(e, a->bytes));
 }
 
 void fan_answer(struct fan *f, const struct answer *a)
@@ -219,7 +222,7 @@ void fan_answer(struct fan *f, const struct answer *a)
 		parent->sent_buf = buf_ref(f->memory);
 	}
 	/* -TRYAGAIN would promise that no child has run the request. */
-	if (f->may_have_run > 0 && f->info->access != OP_READ && has_not_run(a))
+	if (has_not_run(parent, a) && f->may_have_run > 0 && f->info->access != OP_READ)
 		request_fail(parent, ERR_UNCONFIRMED_PART, a->server);
 	else request_reply(parent, a);
 }
@@ -369,7 +372,7 @@ static void fan_on_answer(struct frame *frame, struct request *req, const struct
 	struct fan *f = frame->owner;
 	struct core *core = f->core;
 	f->pending--;
-	if (has_not_run(a) && req->info == f->info) f->may_have_run--;
+	if (has_not_run(req, a) && req->info == f->info) f->may_have_run--;
 	if (f->parent) {
 		f->parent->waited_us = req->waited_us;
 		/* When the proxy ends, nobody else can be asked. */

@@ -212,7 +212,8 @@ static void deliver(struct conn *c, struct held_reply *h)
 	struct frame frame = { .next = req->top, .reply = replace_answer, .owner = &h->err };
 	if (h->err && is_awaited(req)) {
 		req->top = &frame;
-		if (err_is_unconfirmed(h->err))
+		/* A request that has timed out was counted then. */
+		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED))
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
 	conn_deliver_oldest(c, h->bytes, h->buf, &h->reply);

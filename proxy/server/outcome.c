@@ -44,7 +44,8 @@ enum effect outcome_effect(const struct request *req)
 {
 	if (!is_transaction(req->info)) return effect_of_command(req->info);
 	enum effect strongest = EFFECT_NONE;
-	for (struct slice rest = req->sent; rest.n > 0 && strongest != EFFECT_WRITE;) {
+	struct slice rest = req->sent.n > 0 ? req->sent : req->head;
+	while (rest.n > 0 && strongest != EFFECT_WRITE) {
 		const enum effect effect = effect_of_text(resp_next_value(&rest));
 		if (effect > strongest) strongest = effect;
 	}

@@ -19,8 +19,8 @@ enum effect {
 	EFFECT_WRITE, /* it may change data */
 };
 
-/* A transaction has the strongest effect of its commands. It must have been queued on a
- * connection, which keeps its bytes. */
+/* A transaction has the strongest effect of its commands. The request must be on its way to a
+ * connection, or have been queued on one. */
 enum effect outcome_effect(const struct request *req);
 
 /* The error for a request that failed with `cause` before any server got it. */

@@ -86,7 +86,10 @@ static void sim_publish(const struct config *c, const struct listener_spec *list
 				     .resolve = sim_resolve };
 	struct snapshot *s;
 	struct err_at at;
-	ck_assert_int_eq(snapshot_build(topology_copy(c->topology), &in, &s, &at), ERR_NONE);
+	struct topology *t = topology_copy(c->topology);
+	if (sim.edit_pool) sim.edit_pool(&t->pools[0]);
+	if (sim.edit_pool && t->pools[0].transition) sim.edit_pool(t->pools[0].transition->next);
+	ck_assert_int_eq(snapshot_build(t, &in, &s, &at), ERR_NONE);
 	s->life.on_unused = sim_on_snapshot_unused;
 	sim.snapshots_alive++;
 	snapshot_ref(s);

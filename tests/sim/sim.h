@@ -29,8 +29,9 @@ struct sim {
 	uint32_t snapshots_alive;
 	bool checks_labels;	   /* of the next snapshots, as if an agent had pushed them */
 	struct told_labels labels; /* that the worker has told main */
-	uint32_t dest_mails, dests_failing; /* told to main */
-	bool notes_metrics;		    /* TWINRING_MOVED is set: tests/moved.py */
+	uint32_t dest_mails, dests_failing;	   /* told to main */
+	void (*edit_pool)(struct pool_spec *pool); /* of the next snapshots; or NULL */
+	bool notes_metrics;			   /* TWINRING_MOVED is set: tests/moved.py */
 };
 extern struct sim sim;
 

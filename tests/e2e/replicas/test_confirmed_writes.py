@@ -35,6 +35,10 @@ def key_on(proxy, server):
     return next(key for key, at in places.items() if at == server)
 
 
+def version_of(pair):
+    return decode(pair.primary.call("HELLO"))[3]
+
+
 def transaction(c, *commands):
     return c.resp_all([("MULTI",), *commands, ("EXEC",)])[-1]
 
@@ -83,6 +87,8 @@ def test_every_kind_of_write_waits(world, path):
               *([("FUNCTION", "LOAD", library), ("FCALL", "f", 1, "n")] if has_functions else []),
               ("FLUSHALL",)]
     with proxy.raw() as c, proxy.raw() as watcher:
+        if decode(pair.primary.call("COMMAND", "INFO", "VADD")) != [None]:  # the proxy learns it
+            writes.insert(0, ("VADD", "v", "VALUES", 1, 1, "e"))
         assert watcher.resp("WATCH", "w") == OK
         pair.replica.pause()
         for words, reply in zip(writes, c.resp_all(writes)):
@@ -106,8 +112,10 @@ def test_try_again_only_if_no_part_has_run(world, path):
         assert c.resp("SET", there, 1).startswith(b"-TRYAGAIN no replica is in step")
         assert transaction(c, ("SET", there, 1), ("INCR", there)).startswith(b"-TRYAGAIN ")
         for words in [("MSET", here, 1, there, 1), ("MSET", there, 1, here, 1),
-                      ("DEL", there, here), ("FLUSHALL",), ("EVAL", SET_SCRIPT, 1, there)]:
+                      ("DEL", there, here), ("FLUSHALL",)]:
             assert c.resp(*words).startswith(b"-UNCONFIRMED "), words
+        if not version_of(bad).startswith(b"6."):  # Redis 6 lets scripts write all the same
+            assert c.resp("EVAL", SET_SCRIPT, 1, there).startswith(b"-UNCONFIRMED ")
         for watched in (None, here):
             assert not watched or c.resp("WATCH", watched) == OK
             ran, refused = decode(transaction(c, ("SET", here, 1), ("SET", there, 1)))
@@ -152,25 +160,33 @@ def test_confirmed_reads_return_nothing_that_may_be_lost(world):
         wait_for(lambda: c.resp("GET", "k") == bulk(b"2"), patience(10), "a confirmed read")
 
 
-def test_a_failover_route_does_not_repeat_a_write(world):
-    [pair], [spare] = pairs(world, 1), world.redis(1)
+def start_route(world, kind, pair, spare):
+    """A route of this kind above a pool with a replica, and one without."""
     first = {**pool("redis", [], promoted_by="other", write_copies=2, timeout_ms=TIMEOUT_MS),
              "servers": [pair.entry("s0")]}
-    route = {"type": "FailoverRoute", "children": ["PoolRoute|first", "PoolRoute|spare"]}
+    route = {"type": kind, "children": ["PoolRoute|first", "PoolRoute|spare"]}
     path = world.dir / "routes.yml"
     path.write_text(yaml.safe_dump({
         "proxy": {"threads": 1}, "listeners": [{"listen": "127.0.0.1:0", "route": "r"}],
         "routes": {"r": route}, "pools": {"first": first, "spare": pool("redis", [spare])}}))
-    proxy = world.proxy(config_path=path)
-    with proxy.raw() as c:
-        wait_for(lambda: c.resp("SET", "n", 0) == OK and pair.primary.call("EXISTS", "n")
-                 == b":1\r\n", patience(10), "the primary")
-        spare.flush()
-        pair.replica.pause()
-        assert c.resp("INCR", "n") == UNCONFIRMED
-        pair.primary.pause()
-        assert c.resp("INCR", "n").startswith(b"-UNCONFIRMED the request timed out")
-        assert spare.call("DBSIZE") == b":0\r\n"
+    c = world.add(world.proxy(config_path=path).raw())
+    wait_for(lambda: c.resp("SET", "n", 0) == OK and pair.primary.call("EXISTS", "n") == b":1\r\n",
+             patience(10), "the primary")
+    spare.flush()
+    return c
+
+
+def test_routes_neither_repeat_a_write_nor_deny_it(world):
+    [pair], [spare] = pairs(world, 1), world.redis(1)
+    failover = start_route(world, "FailoverRoute", pair, spare)
+    to_all = start_route(world, "AllSyncRoute", pair, spare)
+    pair.replica.pause()
+    assert failover.resp("INCR", "n") == UNCONFIRMED
+    refuse_writes(pair)
+    assert to_all.resp("INCR", "n").startswith(b"-UNCONFIRMED the request may have run in part")
+    pair.primary.pause()
+    assert failover.resp("INCR", "n").startswith(b"-UNCONFIRMED the request timed out")
+    assert spare.call("GET", "n") == bulk(b"1")
 
 
 @each_program
@@ -209,7 +225,7 @@ def test_a_clients_own_wait_covers_its_writes(world, path, rules):
     """The pool has no `replicas`: WAIT is all that the client has."""
     [pair] = pairs(world, 1, path)
     assert pair.primary.call("ACL", "SETUSER", "app", "on", ">secret", *rules) == OK
-    is_old = decode(pair.primary.call("HELLO"))[3].startswith((b"6.", b"7.0."))
+    is_old = version_of(pair).startswith((b"6.", b"7.0."))
     auth = {"user": "app", "password": "secret"}
     proxy = world.proxy({"p": pool("redis", [pair.primary], auth=auth)})
     with proxy.raw() as c:
