@@ -28,6 +28,9 @@
 	X(SWEPT,       "swept",       "the old copies at such a server are deleted")               \
 	X(EMPTIED,     "emptied",     "such a server was emptied, as it takes over keys of an ejected one") \
 	X(RESTARTED,   "server restarted", "a server restarted while keys move: the transition is paused")             \
+	X(PROMOTED,    "promoted",    "another copy of a server is its primary now")               \
+	X(UNPROTECTED, "unprotected", "a server with replicas has no primary, or no replica that is in step") \
+	X(PROTECTED,   "protected",   "a replica of the server has every acknowledged write")      \
 	X(PANIC_BEGUN, "panic begun", "more servers of a pool are bad than may be ejected")        \
 	X(PANIC_ENDED, "panic ended", "fewer servers of the pool are bad again")                                                 \
 	X(BLIND_BEGUN, "blind begun", "too few nannies vote to eject a pool's servers")            \

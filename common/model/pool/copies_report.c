@@ -1,0 +1,42 @@
+#include "common/model/pool/copies_report.h"
+
+#include "common/base/memory.h"
+
+const char *copy_role_name(enum copy_role role)
+{
+	static const char *const names[] = { [COPY_PRIMARY] = "primary",
+					     [COPY_REPLICA] = "replica",
+					     [COPY_SYNCING] = "syncing",
+					     [COPY_AWAY] = "away" };
+	return names[role];
+}
+
+/* The text may have been cut in the middle of a letter. */
+static json_t *text_or_null(const char *text)
+{
+	if (!text[0]) return json_null();
+	char *valid = xstrdup(text);
+	text_make_valid(valid);
+	json_t *value = json_string(valid);
+	free(valid);
+	return value;
+}
+
+static json_t *copy_to_json(const struct copy_report *c)
+{
+	return json_pack("{s:o, s:o, s:s, s:o, s:o}", "address", text_or_null(c->address), "rack",
+			 text_or_null(c->rack), "role", copy_role_name(c->role), "lag_bytes",
+			 c->lag_bytes < 0 ? json_null() : json_integer(c->lag_bytes), "problem",
+			 text_or_null(c->problem));
+}
+
+json_t *copies_report_to_json(const struct copies_report *r)
+{
+	json_t *copies = json_array();
+	for (uint32_t i = 0; i < r->copy_count; i++)
+		json_array_append_new(copies, copy_to_json(&r->copies[i]));
+	return json_pack("{s:o, s:I, s:b, s:o, s:b, s:o}", "primary", text_or_null(r->primary),
+			 "term", (json_int_t)r->term, "protected", r->is_protected, "why",
+			 text_or_null(r->why), "needs_operator", r->needs_operator, "copies",
+			 copies);
+}

@@ -1,0 +1,55 @@
+/* copies_report.h - what the coordinator tells operators about servers with replicas
+ * (pools/P/copies).
+ *
+ *	{"time": MS, "servers": {"s0": {"primary": "10.0.1.1:6379", "term": 3, "protected": true,
+ *	 "why": null, "needs_operator": false, "copies": [{"address": "10.0.1.1:6379", "rack": "a",
+ *	 "role": "primary", "lag_bytes": 0, "problem": null}, ...]}}}
+ *
+ * The node is for people: no program decides by it. The coordinator writes it for pools with
+ * `promoted_by: agent` or `operator`. It writes at once when anything but a lag changes, and at
+ * most every COPIES_REPORT_LAG_MS for a lag alone.
+ *
+ * Threads:   none shared; the functions are pure.
+ * Ownership: a report has no pointers. JSON that is returned is a new reference.
+ * Errors:    none.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_COPIES_REPORT_H
+#define TWINRING_COMMON_MODEL_POOL_COPIES_REPORT_H
+
+#include <jansson.h>
+
+#include "common/model/pool/primaries.h"
+
+enum { COPIES_REPORT_LAG_MS = 2000, COPIES_WHY_SIZE = 600, COPY_RACK_SIZE = 256 };
+
+enum copy_role {
+	COPY_PRIMARY,
+	COPY_REPLICA, /* in step with the primary                            */
+	COPY_SYNCING, /* has been told to follow, and is not in step yet     */
+	COPY_AWAY,    /* does not answer, or cannot follow: see its problem  */
+};
+
+struct copy_report {
+	char address[COPY_ADDRESS_SIZE];
+	char rack[COPY_RACK_SIZE]; /* "": null */
+	enum copy_role role;
+	int64_t lag_bytes;	       /* below 0: not known, null */
+	char problem[COPIES_WHY_SIZE]; /* "": null */
+};
+
+struct copies_report {
+	char primary[COPY_ADDRESS_SIZE]; /* "": no copy takes writes now, null */
+	uint64_t term;			 /* 0: replication is not set up yet */
+	bool is_protected;		 /* the primary can fail, and no write is lost */
+	char why[COPIES_WHY_SIZE];	 /* why it is not protected, or has no primary; "": null */
+	/* There is no primary until an operator acts. `why` ends with the command. */
+	bool needs_operator;
+	struct copy_report copies[PRIMARIES_FOLLOWERS_MAX + 1];
+	uint32_t copy_count;
+};
+
+const char *copy_role_name(enum copy_role role);
+/* One member of "servers". */
+json_t *copies_report_to_json(const struct copies_report *r);
+
+#endif
