@@ -24,6 +24,7 @@
 #include "agent/notify/agent_metrics.h"
 #include "agent/notify/outputs.h"
 #include "agent/notify/webhook.h"
+#include "agent/server/primary_topology.h"
 #include "agent/store/ephemeral.h"
 #include "agent/store/mirror.h"
 #include "agent/store/store_file.h"
@@ -47,9 +48,11 @@ struct agent {
 	struct coordinator *coordinator; /* the same                */
 	struct webhooks *webhooks;
 	struct outputs *outputs;
-	struct topology *topology; /* newest, parsed; NULL: none yet */
-	struct warmth *warmth;	   /* of pools in transition, by our own proxies */
-	bool joined;		   /* our id was ours in this session: we may be elected */
+	struct primary_topology *primaries;
+	struct topology *at_primaries; /* see agent_on_primaries() */
+	struct topology *topology;     /* newest, parsed; NULL: none yet */
+	struct warmth *warmth;	       /* of pools in transition, by our own proxies */
+	bool joined;		       /* our id was ours in this session: we may be elected */
 	enum store_session session;
 	bool stale; /* what is in force has not been confirmed for too long */
 	struct io_timer second;
@@ -157,6 +160,18 @@ static void agent_on_confirmed(void *ctx)
 	agent_check_age(ctx);
 }
 
+/* Nannies and the files for other programs have one address for each server: its primary's. Until
+ * the first search has ended they stay as they are. */
+static void agent_on_primaries(void *ctx)
+{
+	struct agent *a = ctx;
+	if (!primary_topology_has_searched(a->primaries)) return;
+	topology_free(&a->at_primaries);
+	a->at_primaries = primary_topology_get(a->primaries, a->topology);
+	outputs_update(a->outputs, a->at_primaries);
+	if (a->voter.nanny) voter_follow(&a->voter, a->at_primaries);
+}
+
 static void agent_on_topology(void *ctx, const json_t *doc, uint64_t version, bool confirmed)
 {
 	struct agent *a = ctx;
@@ -182,8 +197,9 @@ static void agent_on_topology(void *ctx, const json_t *doc, uint64_t version, bo
 			lease_confirm(&a->lease);
 			break;
 		}
-	outputs_update(a->outputs, t);
-	if (a->voter.nanny) voter_follow(&a->voter, a->topology);
+	if (!a->voter.nanny && a->host.config->output_count == 0) return;
+	primary_topology_set(a->primaries, t);
+	agent_on_primaries(a);
 }
 
 static void agent_on_refused(void *ctx)
@@ -348,7 +364,7 @@ static void agent_on_change(void *ctx, const char *path)
 static void agent_on_mirror(void *ctx)
 {
 	struct agent *a = ctx;
-	if (a->voter.nanny) voter_follow(&a->voter, a->topology);
+	if (a->voter.nanny) voter_follow(&a->voter, a->at_primaries);
 }
 
 static void agent_on_second(int fd, short what, void *owner)
@@ -398,6 +414,7 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 	agent_start_metrics(a);
 	a->webhooks = webhooks_new(a->loop, c);
 	a->outputs = outputs_new(a->loop, c);
+	a->primaries = primary_topology_new(a->loop, agent_on_primaries, a);
 	a->host.push = push_new(a->loop, c->run_dir, &push, where_out);
 	if (!a->host.push) return ERR_IO;
 	snprintf(proxies, sizeof(proxies), "%.500s/proxies.json", c->state_dir);
@@ -476,6 +493,8 @@ void agent_free(struct agent **a)
 	suspects_fini(&x->suspects);
 	warmth_free(&x->warmth);
 	registration_fini(&x->registration);
+	primary_topology_free(&x->primaries);
+	topology_free(&x->at_primaries);
 	topology_free(&x->topology);
 	free(x);
 	*a = NULL;

@@ -5,6 +5,7 @@
 #include "common/client/server_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/replication.h"
 #include "common/proto/redis/redis_import.h"
 
 enum { ASK_EVERY_US = 2000000, TIMEOUT_MS = 10000, ANSWER_MAX = 1 << 20, KEY_SHOWN = 120 };
@@ -27,9 +28,10 @@ struct asked_box {
 	uint16_t port;
 	uint32_t db;
 	struct server_conn *conn;
-	bool is_wanted; /* it is in one of the rings */
-	bool has_told;	/* since the last change of the pool */
-	char *sentence; /* NULL: it has no such keys */
+	bool is_wanted;	 /* it is in one of the rings */
+	bool is_primary; /* of a server with replicas */
+	bool has_told;	 /* since the last change of the pool */
+	char *sentence;	 /* NULL: it has no such keys */
 };
 
 struct conflicts {
@@ -38,7 +40,7 @@ struct conflicts {
 	void *ctx;
 	struct io_timer timer;
 	LIST_HEAD(, asked_box) boxes;
-	uint64_t epoch;
+	uint64_t epoch, primary_changes;
 	bool follows, moving;
 };
 
@@ -124,40 +126,48 @@ static void on_timer(int fd, short what, void *owner)
 }
 
 static void want_server(struct conflicts *c, const struct pool_spec *pool,
-			const struct server_spec *s)
+			const struct server_spec *s, const struct primary_watch *primaries)
 {
 	static const struct server_conn_events events = { .on_up = box_ask };
-	const struct server_peer peer = { .endpoint = s->endpoint,
-					  .protocol = PROTOCOL_REDIS,
-					  .login = server_login_of(pool, s),
-					  .timeout_ms = TIMEOUT_MS,
-					  .answer_max = ANSWER_MAX };
-	struct asked_box *b;
+	struct server_peer peer = { .protocol = PROTOCOL_REDIS,
+				    .login = server_login_of(pool, s),
+				    .timeout_ms = TIMEOUT_MS,
+				    .answer_max = ANSWER_MAX };
+	struct asked_box *b, *next;
+	primary_watch_aim(primaries, pool, s, &peer);
+	/* Forget a former primary: the present one has the same keys. */
+	LIST_FOREACH_SAFE (b, &c->boxes, link, next)
+		if (!b->is_wanted && b->is_primary && strcmp(b->name, s->ring_name) == 0)
+			box_free(b);
 	LIST_FOREACH (b, &c->boxes, link)
-		if (b->port == s->endpoint.port && b->db == pool->redis_db &&
-		    strcmp(b->host, s->endpoint.host) == 0)
+		if (b->port == peer.endpoint.port && b->db == pool->redis_db &&
+		    strcmp(b->host, peer.endpoint.host) == 0)
 			break;
 	if (!b) {
 		b = xcalloc(1, sizeof(*b));
 		*b = (struct asked_box){ .all = c,
-					 .host = xstrdup(s->endpoint.host),
-					 .port = s->endpoint.port,
+					 .host = xstrdup(peer.endpoint.host),
+					 .port = peer.endpoint.port,
 					 .db = pool->redis_db };
 		LIST_INSERT_HEAD(&c->boxes, b, link);
 	}
 	free(b->name);
 	b->name = xstrdup(s->ring_name);
 	b->is_wanted = true;
+	b->is_primary = server_is_replicated(pool, s);
 	b->has_told = false;
 	server_conn_free(&b->conn); /* the password may be another */
 	b->conn = server_conn_new(c->loop, &peer, &events, b);
 }
 
 void conflicts_follow(struct conflicts *c, uint64_t epoch, const struct pool_spec *ring,
-		      const struct pool_spec *next)
+		      const struct pool_spec *next, const struct primary_watch *primaries)
 {
 	struct asked_box *b;
-	if (c->follows && c->epoch == epoch && c->moving == (next != NULL)) return;
+	if (c->follows && c->epoch == epoch && c->moving == (next != NULL) &&
+	    c->primary_changes == primary_watch_changes(primaries))
+		return;
+	c->primary_changes = primary_watch_changes(primaries);
 	c->follows = true;
 	c->epoch = epoch;
 	c->moving = next != NULL;
@@ -165,9 +175,10 @@ void conflicts_follow(struct conflicts *c, uint64_t epoch, const struct pool_spe
 		b->is_wanted = false;
 		box_ask(b); /* for the last time, if it has left */
 	}
-	for (uint32_t i = 0; i < ring->server_count; i++) want_server(c, ring, &ring->servers[i]);
+	for (uint32_t i = 0; i < ring->server_count; i++)
+		want_server(c, ring, &ring->servers[i], primaries);
 	for (uint32_t i = 0; next && i < next->server_count; i++)
-		want_server(c, next, &next->servers[i]);
+		want_server(c, next, &next->servers[i], primaries);
 	io_timer_set(&c->timer, ASK_EVERY_US);
 }
 

@@ -14,6 +14,7 @@
 
 #include <jansson.h>
 
+#include "agent/server/primary_watch.h"
 #include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
@@ -22,7 +23,7 @@ struct conflicts;
 struct conflicts *conflicts_new(struct io_loop *l, void (*on_change)(void *ctx), void *ctx);
 /* In each pass over a store. `next`: NULL when no keys move. */
 void conflicts_follow(struct conflicts *c, uint64_t epoch, const struct pool_spec *ring,
-		      const struct pool_spec *next);
+		      const struct pool_spec *next, const struct primary_watch *primaries);
 /* Append a sentence for each server that has such keys to the array. `c` may be NULL. */
 void conflicts_describe(const struct conflicts *c, json_t *warnings);
 /* Sets *c to NULL; NULL is a no-op. */

@@ -8,10 +8,12 @@
 #include "agent/coordinate/transition.h"
 #include "agent/health/verdict.h"
 #include "agent/server/probe.h"
+#include "agent/server/primary_watch.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
+#include "common/model/pool/replication.h"
 
 enum {
 	HOLD_MAX_MS = 5000, /* the keys of an ejected server wait so long for agents */
@@ -162,6 +164,15 @@ static void emptying_start(struct emptying *e, struct managed_pool *of, const st
 				  .server = s->ring_name,
 				  .login = server_login_of(pool, s),
 				  .timeout_ms = FLUSH_TIMEOUT_MS };
+	const struct primary_place *primary = primary_watch_find(of->primary_watch, s);
+	if (server_is_replicated(pool, s) && !primary) {
+		emptying_failed(e, "cannot be emptied", "no primary is known");
+		return;
+	}
+	if (server_is_replicated(pool, s)) {
+		t.endpoint = primary->endpoint;
+		t.addresses = &primary->addresses;
+	}
 	check_may_empty(of, s, why);
 	if (why[0]) emptying_failed(e, "must not be emptied", why);
 	else e->probe = rejoin_flush(of->c->loop, &t, emptying_on_done, e);
@@ -434,6 +445,8 @@ static void evidence_read_servers(struct managed_pool *mp, struct evidence *ev)
 			.hold = flush && !ejector_has_emptied(mp, s->ring_name),
 			.serves = !pool_state_ejection(&mp->state, s->ring_name),
 		};
+		/* A failed primary is replaced by a replica; its keys stay with this server. */
+		if (server_is_replicated(ring, s)) continue;
 		if (is_listed(votes, node)) evidence_read_votes(mp, ev, &ev->servers[i], node);
 		if (is_listed(suspects, node))
 			evidence_read_suspects(mp, ev, &ev->servers[i], node);

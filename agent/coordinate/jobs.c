@@ -198,6 +198,8 @@ struct jobs {
 	json_t *discard;
 	json_t *abandoned; /* see struct mover_plan */
 	const struct restart_watch *watch;
+	const struct primary_watch *primaries;
+	uint64_t primary_changes; /* when the unfinished jobs began */
 	/* Of JOB_CHECK, for a store. */
 	json_t *has_data;
 	bool away_once; /* a server that its copy replaces did not answer the last time, either */
@@ -431,6 +433,7 @@ static struct mover_plan jobs_mover_plan(const struct jobs *j, enum mover_kind k
 		.move_max_bytes = rules->move_max_bytes,
 		/* Keys that were given up leave old copies, too. */
 		.abandoned = kind == MOVER_SCRUB_SOURCES ? NULL : j->abandoned,
+		.primaries = j->primaries,
 		.limits = jobs_limits(j, kind),
 	};
 }
@@ -506,6 +509,7 @@ static void mark_begin(struct job *b, enum epoch_task task, const char *mark, ui
 					.spared_count = (uint32_t)count,
 					.lost = lost,
 					.lost_count = lost_count,
+					.primaries = j->primaries,
 					.timeout_ms = timeout };
 	b->mark = epoch_mark_start(j->loop, &plan, done, b);
 	free(lost);
@@ -569,6 +573,7 @@ static void jobs_begin_shut(struct jobs *j)
 					.to = &gone,
 					.mark = "",
 					.label = &order,
+					.primaries = j->primaries,
 					.timeout_ms = SHUT_MS };
 	j->shut_began_us = clock_now_us();
 	if (gone.server_count > 0) j->shut = epoch_mark_start(j->loop, &plan, shut_on_done, j);
@@ -580,8 +585,8 @@ static void jobs_shut_lost(struct jobs *j)
 	char about[80];
 	bool wanted = j->redis && jobs_rules(j)->storage && jobs_rules(j)->lost_count > 0 &&
 		      !MUTATED(NOGUARD);
-	snprintf(about, sizeof(about), "%llu.%u", (unsigned long long)j->state.epoch,
-		 j->state.step);
+	snprintf(about, sizeof(about), "%llu.%u %llu", (unsigned long long)j->state.epoch,
+		 j->state.step, (unsigned long long)j->primary_changes);
 	if (wanted && strcmp(about, j->shut_about) == 0) return;
 	io_timer_stop(&j->shut_again);
 	epoch_mark_cancel(&j->shut);
@@ -676,8 +681,8 @@ static void begin_check(struct job *b)
 	const struct pool_spec *ring = &j->ring->pools[0], *next = &j->next->pools[0];
 	failpoint("check begins");
 	if (j->redis)
-		b->survey =
-		    survey_new(j->loop, ring, next, jobs_rules(j), j->watch, check_on_surveyed, b);
+		b->survey = survey_new(j->loop, ring, next, jobs_rules(j), j->watch, j->primaries,
+				       check_on_surveyed, b);
 	else b->check = jobs_check_new(j->loop, ring, next, check_on_done, b);
 }
 
@@ -805,6 +810,7 @@ static void jobs_keep(struct jobs *j, const struct jobs_plan *plan)
 	jobs_set_pace(j, plan->moving);
 	jobs_set_abandoned(j, plan->abandoned);
 	j->watch = plan->watch;
+	j->primaries = plan->primaries;
 	json_decref(j->former);
 	json_decref(j->pools);
 	json_decref(j->told);
@@ -825,6 +831,19 @@ static bool mark_stays(const struct transition_rules *r)
 	return r->mark && r->mark[0] && !transition_needs_new_mark(r->phases);
 }
 
+/* A job that is done has waited for the replicas, so its work is on the new primary. */
+static void jobs_follow_primaries(struct jobs *j)
+{
+	if (j->primary_changes == primary_watch_changes(j->primaries)) return;
+	j->primary_changes = primary_watch_changes(j->primaries);
+	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
+		struct job *b = &j->job[i];
+		if (b->state == JOB_DONE) continue;
+		job_stop(b);
+		b->state = JOB_IDLE;
+	}
+}
+
 void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 {
 	char about[160], told[80];
@@ -834,6 +853,7 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 	unsigned long long epoch = plan->state->epoch;
 	if (epoch != j->state.epoch) json_object_clear(j->returned);
 	jobs_keep(j, plan);
+	jobs_follow_primaries(j);
 	snprintf(told, sizeof(told), "%u %zu %d %zu", r->lost_count, json_array_size(j->told),
 		 j->discard != NULL, json_array_size(j->discard));
 	snprintf(about, sizeof(about), "%llu %u %u %s", epoch, ejected_sum(&j->ring->pools[0]),
@@ -871,7 +891,7 @@ bool jobs_list_tags(struct jobs *j, enum job_state check)
 	}
 	for (int back = 0; back < 2; back++) {
 		const struct tag_list_plan plan = { &j->ring->pools[0], &j->next->pools[0],
-						    &j->state, back };
+						    &j->state, back, j->primaries };
 		tag_list_follow(&j->tags[back], j->loop, &plan, &events);
 	}
 	return tag_list_is_behind(j->tags[t->back]);

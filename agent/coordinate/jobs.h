@@ -14,6 +14,7 @@
 #include <jansson.h>
 
 #include "agent/coordinate/transition.h"
+#include "agent/server/primary_watch.h"
 #include "common/net/io.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/spec.h"
@@ -29,7 +30,8 @@ struct jobs_plan {
 	/* For a store, what operators say of its servers: see struct target_question. */
 	const json_t *has_data, *had_data, *discard;
 	const json_t *abandoned; /* as keys: lost servers to which no key is to move any more */
-	const struct restart_watch *watch; /* must last as long as jobs are run by this plan */
+	const struct restart_watch *watch;     /* must last as long as jobs are run by this plan */
+	const struct primary_watch *primaries; /* the same; may be NULL */
 };
 
 struct jobs_events {
@@ -41,7 +43,8 @@ struct jobs_events {
 };
 
 struct jobs *jobs_new(struct io_loop *l, const struct jobs_events *events);
-/* Set the plan, in each pass. Jobs whose result would be another one now are idle again. */
+/* Set the plan, in each pass. Jobs whose result would be another one now are idle again,
+ * and so are unfinished jobs when a primary has changed. */
 void jobs_set(struct jobs *j, const struct jobs_plan *plan);
 /* Keep the lists of keys by hash tag (agent/move/tag_list.h), in each pass after jobs_set().
  * `check`: the state of JOB_CHECK. True: keys should not change hands yet. */

@@ -132,6 +132,9 @@ struct managed_pool {
 	struct walker *walker;	      /* walker.c      */
 	struct pool_status *status;   /* pool_status.c */
 
+	/* Written by walker.c: where the other parts reach servers with replicas. May be NULL. */
+	struct primary_watch *primary_watch;
+
 	/* managed_pool.c alone. */
 	char body_hex[65];    /* the name of `body` */
 	char ring_id_hex[65]; /* the body that ring_id was made of */

@@ -6,6 +6,8 @@
 
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
+#include "agent/coordinate/copy_edits.h"
+#include "agent/coordinate/old_programs.h"
 #include "agent/coordinate/spec_guard.h"
 #include "agent/coordinate/transition.h"
 #include "common/base/log.h"
@@ -13,6 +15,7 @@
 #include "common/base/mutation.h"
 #include "common/model/document/yaml.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
 enum {
@@ -300,7 +303,7 @@ static bool is_store(const struct managed_pool *mp)
 static bool same_data(const struct pool_spec *p, const struct server_spec *a,
 		      const struct pool_spec *q, const struct server_spec *b)
 {
-	return endpoint_equal(&a->endpoint, &b->endpoint) && p->protocol == q->protocol &&
+	return servers_share_address(a, b) && p->protocol == q->protocol &&
 	       p->redis_db == q->redis_db;
 }
 
@@ -479,6 +482,14 @@ bool options_may_move(struct managed_pool *mp)
 	return false;
 }
 
+/* Is `current` the ring that the spec wants? */
+static bool is_wanted_ring(struct managed_pool *mp, const struct pool_spec *current)
+{
+	char ring_id[LABEL_RING_CHARS + 1];
+	pool_label_ring(current, ring_id);
+	return strcmp(ring_id, mp->options->spec_ring) == 0;
+}
+
 /* CHANGE_REFUSED: *at says why. */
 static enum change_way plan_change(struct managed_pool *mp, const struct pool_spec *current,
 				   struct err_at *at)
@@ -489,7 +500,7 @@ static enum change_way plan_change(struct managed_pool *mp, const struct pool_sp
 	bool store = o->spec->mode == MODE_STORAGE || (current && is_store(mp));
 	/* Another pool's mover takes all that it finds on a server for keys of its own pool. */
 	const struct server_spec *s = find_shared(mp, store, wanted, true, &other);
-	if (s && (!current || o->retry || strcmp(managed_pool_ring_id(mp), o->spec_ring) != 0))
+	if (s && (!current || o->retry || !is_wanted_ring(mp, current)))
 		return refuse_shared(mp, s, other, true, at);
 	if (!current) return CHANGE_AT_ONCE;
 	struct spec by_steps = *o->spec;
@@ -501,8 +512,7 @@ static enum change_way plan_change(struct managed_pool *mp, const struct pool_sp
 		if (!s) s = find_shared(mp, store, current, false, &other);
 		return s ? refuse_shared(mp, s, other, false, at) : change;
 	}
-	bool same = current->protocol == wanted->protocol &&
-		    strcmp(managed_pool_ring_id(mp), o->spec_ring) == 0;
+	bool same = current->protocol == wanted->protocol && is_wanted_ring(mp, current);
 	return same || !store || confirmed || MUTATED(ATONCE) ? change
 							      : refuse_loss(mp, current, at);
 }
@@ -543,6 +553,7 @@ static void make_next_state(struct managed_pool *mp, const struct pool_spec *poo
 	if (next->epoch != mp->state.epoch || !mp->has_state) next->step = 0;
 	pool_label_ring(pool, ring_id);
 	if (strcmp(ring_id, managed_pool_ring_id(mp)) != 0) next->ring_epoch = next->epoch;
+	next->replicas = pool_replication_setting(pool) != NULL;
 	next->lease_ms = mp->options->spec->lease_ms;
 	pool_state_end_transition(next);
 }
@@ -584,12 +595,40 @@ static void refuse_ring(struct managed_pool *mp)
 	refuse(mp, &at);
 }
 
+/* The new options may not fit the old servers, as `write_copies_min: 2` does not fit a server that
+ * has no replicas and is about to leave. False: the spec is refused. */
+static bool body_reads_back(struct managed_pool *mp, const struct scratch *body, const char *hex)
+{
+	struct topology *t = NULL;
+	struct err_at fault = { 0 }, at = { .where = "spec" };
+	const bool good =
+	    ring_body_parse(scratch_slice(body), hex, mp->name, &t, &fault) == ERR_NONE;
+	topology_free(&t);
+	if (good) return true;
+	snprintf(at.why, sizeof(at.why), "change the servers first, and the options later: %.180s",
+		 fault.why);
+	refuse(mp, &at);
+	return false;
+}
+
 /* How much of a spec takes effect at once. */
 enum spec_part {
 	PART_ALL,
 	PART_FIRST,   /* all but the ring, which follows: the spec counts as new until then */
 	PART_OPTIONS, /* all but the ring, which an operator has aborted before             */
 };
+
+/* Does the spec want the ring that was aborted, but for edits of replicas? A server's first and
+ * last replica give a ring another identity. */
+static bool undoes_other_copies(const struct managed_pool *mp)
+{
+	char ring_id[LABEL_RING_CHARS + 1];
+	const struct pool_spec before =
+	    copy_edits_leave_out(&mp->body->pools[0], mp->options->spec);
+	pool_label_ring(&before, ring_id);
+	free(before.servers);
+	return strcmp(mp->state.undone, ring_id) == 0;
+}
 
 static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
 			  enum spec_part part, const struct mirror_node *state)
@@ -608,10 +647,17 @@ static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
 		scratch_fini(&body);
 		return;
 	}
+	if (part != PART_ALL && pool_replication_setting(pool) != NULL &&
+	    !body_reads_back(mp, &body, hex)) {
+		scratch_fini(&body);
+		return;
+	}
 	make_next_state(mp, pool, hex, &next);
 	if (part != PART_FIRST) state_set_spec(mp, &next);
 	else if (mp->options->retry) state_forget_spec(&next);
 	if (part == PART_ALL) next.undone[0] = 0;
+	if (part == PART_OPTIONS && undoes_other_copies(mp))
+		snprintf(next.undone, sizeof(next.undone), "%s", mp->options->spec_ring);
 	snprintf(why, sizeof(why), "%u servers, ring %.12s, epoch %llu%s", pool->server_count, hex,
 		 (unsigned long long)next.epoch, suffixes[part]);
 	managed_pool_decide(mp, "applied", NULL, why);
@@ -677,6 +723,8 @@ static bool ring_with_copies(const struct managed_pool *mp, const struct pool_sp
 			continue;
 		s->name = wanted->name; /* a name that came from the old address */
 		s->endpoint = wanted->endpoint;
+		s->rack = wanted->rack;
+		s->replicas = wanted->replicas;
 		any = true;
 	}
 	if (!any) free(out->servers);
@@ -689,9 +737,8 @@ static bool is_aborted(struct managed_pool *mp, const struct pool_spec *current)
 	const char *undone = mp->state.undone, *wanted = mp->options->spec_ring;
 	struct pool_spec copies;
 	char first[LABEL_RING_CHARS + 1] = "";
-	if (!undone[0] || mp->options->retry || strcmp(managed_pool_ring_id(mp), wanted) == 0)
-		return false;
-	if (strcmp(undone, wanted) == 0) return true;
+	if (!undone[0] || mp->options->retry || is_wanted_ring(mp, current)) return false;
+	if (strcmp(undone, wanted) == 0 || undoes_other_copies(mp)) return true;
 	if (ring_with_copies(mp, current, true, &copies)) {
 		pool_label_ring(&copies, first);
 		free(copies.servers);
@@ -727,6 +774,7 @@ static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *curr
 		if (!copies_first) state_set_spec(mp, &next);
 		else if (mp->options->retry) state_forget_spec(&next);
 		transition_begin(spec, current, hex, &next);
+		next.replicas |= pool_replication_setting(to) != NULL;
 		struct scratch change = { 0 };
 		put_difference(to, current, "+ ", &change);
 		put_difference(current, to, "- ", &change);
@@ -894,6 +942,34 @@ static void apply_checked(struct managed_pool *mp, const struct pool_spec *curre
 	}
 }
 
+/* False: the spec is refused, or something is not read yet. */
+static bool check_replicas(struct managed_pool *mp, const struct pool_spec *current)
+{
+	const struct spec *spec = mp->options->spec;
+	struct err_at at = { 0 };
+	const enum old_programs old = old_programs_find(mp->c->mirror, spec->pool, &at);
+	if (old == OLD_PROGRAMS_FOUND) refuse(mp, &at);
+	if (old != OLD_PROGRAMS_NONE) return false;
+	const enum copy_edits_verdict edits =
+	    current ? copy_edits_check(mp, current, spec, &at) : COPY_EDITS_GOOD;
+	if (edits == COPY_EDITS_REFUSED) refuse(mp, &at);
+	return edits == COPY_EDITS_GOOD;
+}
+
+/* Edits of replicas move no key, so the rest of the spec is judged as if they were in force. They
+ * are written with the other options, before any transition begins. */
+static void apply_with_copies(struct managed_pool *mp, const struct pool_spec *current,
+			      const struct mirror_node *state)
+{
+	if (!current) {
+		apply_checked(mp, NULL, state);
+		return;
+	}
+	const struct pool_spec edited = copy_edits_apply(current, mp->options->spec);
+	apply_checked(mp, &edited, state);
+	free(edited.servers);
+}
+
 /* While a spec is refused the old servers go on serving, and their copies fall behind. */
 static void doubt_refused(struct managed_pool *mp, const struct mirror_node *state)
 {
@@ -924,7 +1000,8 @@ bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state
 		return false;
 	bool undone = !o->retry && strcmp(mp->state.undone, o->spec_ring) == 0;
 	o->refused_now = false;
-	if (check_spec(mp, undone ? NULL : current)) apply_checked(mp, current, state);
+	if (check_spec(mp, undone ? NULL : current) && check_replicas(mp, current))
+		apply_with_copies(mp, current, state);
 	if (!mp->writing) mp->delete_wish_after = false;
 	if (o->refused_now) doubt_refused(mp, state);
 	else o->refusal = (struct err_at){ 0 };

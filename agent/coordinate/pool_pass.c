@@ -53,13 +53,20 @@ static enum pass_next restore_lost_spec(struct pool_pass *p)
 	return PASS_END;
 }
 
+static enum pass_next watch_primaries(struct pool_pass *p)
+{
+	walker_watch_primaries(p->mp);
+	return PASS_GO_ON;
+}
+
 static enum pass_next apply_spec(struct pool_pass *p)
 {
 	return options_apply_spec(p->mp, p->state) ? PASS_GO_ON : PASS_END;
 }
 
 static enum pass_next (*const preparations[])(struct pool_pass *p) = {
-	restore_newer_state, read_options, await_restored_state, restore_lost_spec, apply_spec,
+	restore_newer_state, read_options,    await_restored_state,
+	restore_lost_spec,   watch_primaries, apply_spec,
 };
 
 /* --- then: act, until a step begins to write ----------------------------------------------- */

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
 enum { WATCH_EVERY_MS = 3000, WATCH_TIMEOUT_MS = 1000, WATCH_AT_ONCE = 64, WATCH_KEY_MAX = 600 };
@@ -15,6 +16,10 @@ struct watched_server {
 	char *host, *name;
 	uint16_t port;
 	struct server_login login;
+	bool is_replicated;		 /* `host` and `port` are those of its primary */
+	bool is_coordinated;		 /* ... and `history` counts, not the process */
+	char history[LABEL_PROCESS_MAX]; /* see struct primary_place; "": no primary is known */
+	struct address_list addresses;	 /* of the primary */
 	struct probe *probe;
 	char incarnation[PROBE_INCARNATION_MAX];
 	char last[PROBE_INCARNATION_MAX]; /* the same, but never forgotten: for the next probe */
@@ -45,12 +50,16 @@ static void watched_on_probed(void *ctx, const struct probe_result *r)
 	x->asked_us = x->begun_us;
 	w->running--;
 	bool known = r->outcome == PROBE_GOOD && r->incarnation[0];
-	bool other = known && x->incarnation[0] && strcmp(x->incarnation, r->incarnation) != 0;
-	if (known) snprintf(x->incarnation, sizeof(x->incarnation), "%s", r->incarnation);
+	const char *is = x->is_coordinated ? x->history : r->incarnation;
+	bool other = known && x->incarnation[0] && strcmp(x->incarnation, is) != 0;
+	if (known) snprintf(x->incarnation, sizeof(x->incarnation), "%s", is);
 	if (known) snprintf(x->last, sizeof(x->last), "%s", r->incarnation);
 	if (known) x->written = r->written;
 	watch_probe_due(w);
-	if (other) w->on_restart(w->ctx, x->name, "was restarted: what it held may be gone");
+	const char *why = x->is_replicated
+			      ? "has another primary, or was restarted: its last writes may be gone"
+			      : "was restarted: what it held may be gone";
+	if (other) w->on_restart(w->ctx, x->name, why);
 }
 
 static void watch_probe_due(struct restart_watch *w)
@@ -59,8 +68,10 @@ static void watch_probe_due(struct restart_watch *w)
 	HASH_ITER (hh, w->servers, x, next) {
 		if (w->running >= WATCH_AT_ONCE) return;
 		if (!x->due || x->probe || x->out) continue;
+		if (x->is_replicated && !x->history[0]) continue;
 		struct probe_target t = { .kind = w->kind,
 					  .endpoint = { x->host, x->port },
+					  .addresses = x->is_replicated ? &x->addresses : NULL,
 					  .pool = "",
 					  .server = x->name,
 					  .login = x->login,
@@ -124,8 +135,30 @@ struct replication_position restart_watch_position(const struct restart_watch *w
 	return x ? x->written : (struct replication_position){ 0 };
 }
 
-static void watched_want(struct restart_watch *w, const struct pool_spec *p,
-			 const struct server_spec *s, bool out)
+static void watched_follow_primary(struct watched_server *x, const struct pool_spec *pool,
+				   const struct server_spec *s,
+				   const struct primary_watch *primaries)
+{
+	x->is_replicated = server_is_replicated(pool, s);
+	x->is_coordinated = x->is_replicated && pool_is_coordinated(pool);
+	const struct primary_place *p = x->is_replicated ? primary_watch_find(primaries, s) : NULL;
+	const struct endpoint *at = p ? &p->endpoint : &s->endpoint;
+	const char *history = p ? p->history : "";
+	if (endpoint_equal(at, &(struct endpoint){ x->host, x->port }) &&
+	    strcmp(history, x->history) == 0)
+		return;
+	if (x->probe) x->owner->running--;
+	probe_cancel(&x->probe);
+	free(x->host);
+	x->host = xstrdup(at->host);
+	x->port = at->port;
+	if (p) x->addresses = p->addresses;
+	snprintf(x->history, sizeof(x->history), "%s", history);
+	x->due = true;
+}
+
+static struct watched_server *watched_want(struct restart_watch *w, const struct pool_spec *p,
+					   const struct server_spec *s, bool out)
 {
 	char key[WATCH_KEY_MAX];
 	struct watched_server *x = watched_find(w, s, key);
@@ -143,29 +176,33 @@ static void watched_want(struct restart_watch *w, const struct pool_spec *p,
 	x->wanted = true;
 	const struct server_login login = server_login_of(p, s);
 	server_login_copy(&x->login, &login);
+	return x;
 }
 
 static void watch_ring(struct restart_watch *w, const struct pool_state *state,
-		       const struct pool_spec *ring, const struct pool_spec *p, bool is_next)
+		       const struct pool_spec *ring, const struct pool_spec *p, bool is_next,
+		       const struct primary_watch *primaries)
 {
 	for (uint32_t i = 0; i < p->server_count; i++) {
 		const struct server_spec *s = &p->servers[i];
 		const bool lost =
 		    state->transition && transition_is_lost_box(&state->transition->rules, ring, s);
-		watched_want(w, p, s, lost || tree_server_ejection(state, ring, s, is_next));
+		const bool out = lost || tree_server_ejection(state, ring, s, is_next);
+		watched_follow_primary(watched_want(w, p, s, out), p, s, primaries);
 	}
 }
 
 void restart_watch_set(struct restart_watch *w, const struct pool_state *state,
-		       const struct pool_spec *ring, const struct pool_spec *next)
+		       const struct pool_spec *ring, const struct pool_spec *next,
+		       const struct primary_watch *primaries)
 {
 	struct watched_server *x, *after;
 	w->kind = next->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
 	HASH_ITER (hh, w->servers, x, after) {
 		x->wanted = false;
 	}
-	watch_ring(w, state, ring, ring, false);
-	watch_ring(w, state, ring, next, true);
+	watch_ring(w, state, ring, ring, false, primaries);
+	watch_ring(w, state, ring, next, true, primaries);
 	HASH_ITER (hh, w->servers, x, after) {
 		if (!x->wanted) watched_free(x);
 		else if (x->out) watched_stop(x);

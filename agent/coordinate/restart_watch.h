@@ -5,11 +5,15 @@
  * mark of its own. The servers of a store are also asked how far they have written, even while no
  * keys move: that shows later whether a promoted replica is up to date.
  *
+ * A server with replicas is asked at its primary. A promotion by the coordinator is no restart,
+ * unless it may have lost writes. Any other promotion is one.
+ *
  * Threads: the loop's; on_restart comes from the loop. Ownership: pools are borrowed for the call.
  */
 #ifndef TWINRING_AGENT_COORDINATE_RESTART_WATCH_H
 #define TWINRING_AGENT_COORDINATE_RESTART_WATCH_H
 
+#include "agent/server/primary_watch.h"
 #include "agent/server/probe.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/topology.h"
@@ -23,7 +27,8 @@ restart_watch_new(struct io_loop *l,
 /* Watch the servers of both rings, but for those that are out or lost, and no others. Cheap when
  * they are the same as before. Without a transition `next` is `ring`. */
 void restart_watch_set(struct restart_watch *w, const struct pool_state *state,
-		       const struct pool_spec *ring, const struct pool_spec *next);
+		       const struct pool_spec *ring, const struct pool_spec *next,
+		       const struct primary_watch *primaries);
 /* Has each server answered or failed to, when asked since then (clock_now_us())? False: they are
  * asked now, come back soon. */
 bool restart_watch_asked_since(struct restart_watch *w, uint64_t since_us);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/server/copy_wait.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_state.h"
@@ -23,6 +24,8 @@ struct asked_server {
 	struct surveyed facts;
 	struct server_conn *conn;
 	struct redis_trial trial;
+	enum copy_rule copy_rule;
+	struct copy_wait copy_wait;
 	struct scratch sample; /* the name of one of its keys; empty: none is known */
 	bool gives_format;     /* it is the first server whose dumps have this format */
 	bool ended;	       /* it has answered all questions of this stage */
@@ -30,6 +33,7 @@ struct asked_server {
 
 struct survey {
 	struct io_loop *loop;
+	const struct primary_watch *primaries; /* only during survey_new() */
 	struct asked_server *asked;
 	uint32_t count;
 	struct surveyed *result;
@@ -407,10 +411,20 @@ static void survey_on_timer(int fd, short what, void *owner)
 	s->done(s->ctx, s->result, s->count);
 }
 
+static void asked_on_copied(void *ctx, const char *why)
+{
+	struct asked_server *a = ctx;
+	snprintf(a->facts.uncopied, sizeof(a->facts.uncopied), "%s", why ? why : "");
+	a->facts.alone = a->copy_wait.alone;
+	if (server_conn_up(a->conn)) ask_facts(a);
+}
+
 static void asked_on_up(void *ctx)
 {
 	struct asked_server *a = ctx;
-	if (a->survey->stage == STAGE_FACTS && !a->ended) ask_facts(a);
+	if (a->survey->stage != STAGE_FACTS || a->ended) return;
+	if (a->copy_rule == COPY_NEVER) ask_facts(a);
+	else copy_wait_start(&a->copy_wait, a->conn, a->copy_rule, asked_on_copied, a);
 }
 
 static void asked_on_down(void *ctx, const char *why)
@@ -446,22 +460,25 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 		a->facts.written = restart_watch_position(watch, server);
 		a->facts.port = server->endpoint.port;
 		snprintf(a->facts.why, sizeof(a->facts.why), "no answer in time");
-		struct server_peer peer = { .endpoint = server->endpoint,
-					    .protocol = PROTOCOL_REDIS,
+		struct server_peer peer = { .protocol = PROTOCOL_REDIS,
 					    .login = server_login_of(pool, server),
 					    .timeout_ms = TIMEOUT_MS,
 					    .answer_max = ANSWER_MAX };
+		primary_watch_aim(s->primaries, pool, server, &peer);
+		a->copy_rule = copy_rule_of(pool, server);
 		a->conn = server_conn_new(s->loop, &peer, &events, a);
 	}
 }
 
 struct survey *survey_new(struct io_loop *l, const struct pool_spec *ring,
 			  const struct pool_spec *next, const struct transition_rules *rules,
-			  const struct restart_watch *watch, survey_fn done, void *ctx)
+			  const struct restart_watch *watch, const struct primary_watch *primaries,
+			  survey_fn done, void *ctx)
 {
 	size_t most = ring->server_count + next->server_count + 1;
 	struct survey *s = xcalloc(1, sizeof(*s));
 	*s = (struct survey){ .loop = l,
+			      .primaries = primaries,
 			      .asked = calloc(most, sizeof(*s->asked)),
 			      .result = calloc(most, sizeof(*s->result)),
 			      .store = rules->storage,

@@ -1,7 +1,8 @@
 /* survey.h - facts about the Redis servers of a transition: which ones answer, which commands they
  * allow, whose data each has, and how well it keeps them.
  *
- * A server is an address: one that is in both rings is asked once. The survey has three stages:
+ * A server is an address: one that is in both rings is asked once. A server with replicas is
+ * asked at its primary. The survey has three stages:
  *
  *   facts    each server describes itself, and every command is tried there
  *   look     each server restores a dump of each format in the pool. If a server lacks the commands
@@ -16,6 +17,7 @@
 #define TWINRING_AGENT_COORDINATE_SURVEY_H
 
 #include "agent/coordinate/restart_watch.h"
+#include "agent/server/primary_watch.h"
 #include "agent/server/probe.h"
 #include "agent/server/redis_needs.h"
 #include "common/model/pool/label.h"
@@ -45,6 +47,8 @@ struct surveyed {
 	const char *cannot_read;   /* name of a server whose dumps it cannot read, or NULL */
 	char stuck_key[100];	   /* printable: a key that cannot be moved; "": none ... */
 	enum redis_need stuck_for; /* ... and what is lacking for it */
+	char uncopied[200]; /* a server with replicas: why the wait for a copy has failed, or "" */
+	bool alone;	    /* a server with replicas: none of them is in step */
 	bool has_label;
 	struct label label;
 };
@@ -56,7 +60,8 @@ typedef void (*survey_fn)(void *ctx, const struct surveyed *servers, uint32_t co
 /* Lost servers (see `rules`), and ejected ones of a cache, are not asked, and not in the result. */
 struct survey *survey_new(struct io_loop *l, const struct pool_spec *ring,
 			  const struct pool_spec *next, const struct transition_rules *rules,
-			  const struct restart_watch *watch, survey_fn done, void *ctx);
+			  const struct restart_watch *watch, const struct primary_watch *primaries,
+			  survey_fn done, void *ctx);
 /* Sets *s to NULL; NULL is a no-op. */
 void survey_free(struct survey **s);
 

@@ -28,8 +28,9 @@ struct sweep {
 
 struct sweeper {
 	struct managed_pool *mp;
-	uint64_t epoch;	      /* of the state that the sweeps are for */
-	uint32_t out;	      /* servers whose keys others had taken over then */
+	uint64_t epoch; /* of the state that the sweeps are for */
+	uint32_t out;	/* servers whose keys others had taken over then */
+	uint64_t primary_changes;
 	struct sweep *sweeps; /* one for each server of the ring */
 	uint32_t count;
 	json_t *swept; /* an object: the names of the servers that are finished */
@@ -93,6 +94,7 @@ static void sweep_begin(struct sweep *s, const char *server)
 					 .from = ring,
 					 .to = ring,
 					 .unswept = names,
+					 .primaries = mp->primary_watch,
 					 .limits = s->sweeper->limits };
 	s->errors = 0;
 	s->mover = mover_new(mp->c->loop, &plan, &events, s);
@@ -128,6 +130,7 @@ static struct sweeper *sweeper_new(struct managed_pool *mp)
 	struct sweeper *w = xcalloc(1, sizeof(*w));
 	w->mp = mp;
 	w->epoch = mp->state.epoch;
+	w->primary_changes = primary_watch_changes(mp->primary_watch);
 	w->out = count_out(&mp->state);
 	w->count = mp->body->pools[0].server_count;
 	w->sweeps = xcalloc(w->count + 1, sizeof(*w->sweeps));
@@ -197,7 +200,8 @@ void sweeper_run(struct sweeper **slot, struct managed_pool *mp, const struct mi
 	const struct sweeper *old = *slot;
 	/* Keys have other owners now, perhaps: begin again. */
 	if (old && (!mp->state.unswept[0] || old->epoch != mp->state.epoch ||
-		    old->out != count_out(&mp->state) || old->count != ring->server_count))
+		    old->out != count_out(&mp->state) || old->count != ring->server_count ||
+		    old->primary_changes != primary_watch_changes(mp->primary_watch)))
 		sweeper_free(slot);
 	if (!mp->state.unswept[0]) return;
 	if (!*slot) *slot = sweeper_new(mp);

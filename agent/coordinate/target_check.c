@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/coordinate/transition.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
 /* --- helpers ------------------------------------------------------------------------------- */
@@ -185,6 +186,9 @@ static void check_source(const struct target_question *q, const struct server_sp
 	check_keys(q, f, out);
 	check_restarts(q, f, out);
 	if (f->answers || !is_store(q)) return;
+	if (server_is_replicated(q->ring, s))
+		refuse(out, "%.60s has no primary that answers: %.100s. This waits for one",
+		       s->ring_name, f->why);
 	refuse(
 	    out,
 	    "%.60s (%.80s:%u) does not answer, and its keys are nowhere else: %.100s. This waits "
@@ -263,10 +267,26 @@ static void check_label(const struct target_question *q, const struct surveyed *
 		refuse(out, "%.60s: %.300s", f->name, why);
 }
 
+/* Marks and moved keys wait for a replica. And keys do not move to a new server that could not
+ * survive the loss of its primary yet. */
+static void check_copies(const struct target_question *q, const struct surveyed *f,
+			 struct target_answer *out)
+{
+	if (f->answers && f->uncopied[0])
+		refuse(out, "%.60s: a ring change needs one of its replicas: %.160s", f->name,
+		       f->uncopied);
+	if (f->answers && f->alone && !f->is_source && !q->accept_worse)
+		refuse(out,
+		       "%.60s: none of its replicas is in step yet. This waits for one; to go on "
+		       "without: moving: {accept_worse: true}",
+		       f->name);
+}
+
 void target_check(const struct target_question *q, struct target_answer *out)
 {
 	*out = (struct target_answer){ .ok = true, .has_data = json_array() };
 	for (uint32_t i = 0; i < q->count && is_store(q); i++) check_label(q, &q->servers[i], out);
+	for (uint32_t i = 0; i < q->count; i++) check_copies(q, &q->servers[i], out);
 	for (uint32_t i = 0; i < q->next->server_count; i++) {
 		const struct server_spec *now = &q->next->servers[i];
 		const struct server_spec *old = pool_spec_server(q->ring, now->ring_name);

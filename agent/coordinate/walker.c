@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/conflicts.h"
+#include "agent/coordinate/copy_edits.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/jobs.h"
 #include "agent/coordinate/options.h"
@@ -18,6 +19,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
 enum {
@@ -29,6 +31,7 @@ enum {
 	HOLD_RETRY_MS = 10000,	  /* after a HOLD that took too long; doubled each time   */
 	HOLD_RETRY_DOUBLINGS = 5,
 	CLEAN_AFTER_MS = 1000, /* after a transition is acknowledged */
+	CLOSE_AFTER_MS = 1500, /* see names_to_spare() */
 	LEAD_POLL_MS = 50,     /* while it is not confirmed that we lead */
 };
 
@@ -46,6 +49,8 @@ struct walker {
 	/* HOLD is not tried again before, by clock_boot_us(). */
 	uint64_t hold_retry_ms;
 	unsigned hold_failures;
+	uint64_t primary_changes;		    /* as of the last pass */
+	char watched_rings[2 * RING_HEX_CHARS + 2]; /* the bodies that mp->primary_watch has */
 	char hold_obstacle[400]; /* "SERVER: why" if a server made the last HOLD fail; else "" */
 	/* pools/P/wish as read in this pass: which server it means; "": all. */
 	char wish_server[LOST_ENTRY_MAX];
@@ -407,10 +412,11 @@ static void set_jobs(struct managed_pool *mp)
 				  .has_data = has_data,
 				  .had_data = had_data,
 				  .watch = k->restarts,
+				  .primaries = mp->primary_watch,
 				  .discard =
 				      k->discard_epoch == mp->state.epoch ? k->discard : NULL };
 	jobs_set(k->jobs, &plan);
-	restart_watch_set(k->restarts, &mp->state, plan.ring, plan.next);
+	restart_watch_set(k->restarts, &mp->state, plan.ring, plan.next, mp->primary_watch);
 	label_lists_fini(&lists);
 	json_decref(has_data);
 	json_decref(had_data);
@@ -453,7 +459,10 @@ static bool old_ring_is_wanted(struct managed_pool *mp)
 	if (strcmp(mp->state.transition->next, mp->state.ring) == 0 &&
 	    options_change_only_moving(mp))
 		return false;
-	return !transition_moves_keys(&mp->body->pools[0], wanted->pool);
+	const struct pool_spec edited = copy_edits_apply(&mp->body->pools[0], wanted);
+	const bool stays = !transition_moves_keys(&edited, wanted->pool);
+	free(edited.servers);
+	return stays;
 }
 
 /* A server that has been restarted since JOB_SCRUB may have back what was deleted there. */
@@ -595,6 +604,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 		break;
 	case MOVE_FINISH:
 		snprintf(next.ring, sizeof(next.ring), "%s", t->next);
+		next.replicas = pool_replication_setting(&mp->next_body->pools[0]) != NULL;
 		finish_ejections(mp, &next);
 		note_unswept(mp, &mp->next_body->pools[0], &next);
 		pool_state_end_transition(&next);
@@ -607,6 +617,7 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 		if (strcmp(t->next, mp->state.ring) != 0)
 			pool_label_ring(&mp->next_body->pools[0], next.undone);
 		for (uint32_t i = 0; i < next.ejected_count; i++) next.ejected[i].returning = false;
+		next.replicas = pool_replication_setting(&mp->body->pools[0]) != NULL;
 		note_unswept(mp, &mp->body->pools[0], &next);
 		pool_state_end_transition(&next);
 		snprintf(why, sizeof(why), "ring %.12s stays, epoch %llu", next.ring,
@@ -692,7 +703,15 @@ static void watch_conflicts(struct managed_pool *mp, bool store, const struct po
 		return;
 	}
 	if (!k->conflicts) k->conflicts = conflicts_new(mp->c->loop, conflicts_on_change, mp);
-	conflicts_follow(k->conflicts, mp->state.epoch, ring, next);
+	conflicts_follow(k->conflicts, mp->state.epoch, ring, next, mp->primary_watch);
+}
+
+/* A HOLD that has failed for want of a primary may be tried again at once. */
+static void note_new_primary(struct managed_pool *mp)
+{
+	struct walker *k = mp->walker;
+	if (k->primary_changes != primary_watch_changes(mp->primary_watch)) k->hold_retry_ms = 0;
+	k->primary_changes = primary_watch_changes(mp->primary_watch);
 }
 
 static void begin_transition(struct managed_pool *mp)
@@ -721,6 +740,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 	const struct step_times *step = barrier_note_step(mp, b->acked);
 	note_discard(mp, wish);
 	if (wish == WISH_RESUME || wish == WISH_LOSE) mp->walker->hold_retry_ms = 0;
+	note_new_primary(mp);
 	set_jobs(mp);
 	note_progress(mp);
 	note_lost_mark(mp);
@@ -757,8 +777,23 @@ static void labels_on_change(void *ctx)
 	coordination_run_in(mp->c, 0);
 }
 
-static void keep_labels(struct managed_pool *mp, bool clean)
+/* A server's first replica changes the ring without a transition. A proxy that does not follow
+ * would go on acknowledging writes that no replica has. So when an agent stays behind, only the
+ * proxies of the others keep their connections. NULL: close none. The caller frees the names. */
+static json_t *names_to_spare(struct managed_pool *mp, const struct step_times *step)
 {
+	if (step->acked_ms || mp->state.epoch != mp->state.ring_epoch || mp->state.step > 0 ||
+	    options_in_force(mp)->mode != MODE_STORAGE || !pool_is_replicated(&mp->body->pools[0]))
+		return NULL;
+	const uint64_t age_ms = now_ms() - step->seen_ms;
+	if (age_ms >= CLOSE_AFTER_MS) return barrier_client_names(mp);
+	coordination_run_in(mp->c, CLOSE_AFTER_MS - age_ms);
+	return NULL;
+}
+
+static void keep_labels(struct managed_pool *mp, const struct step_times *step, bool clean)
+{
+	json_t *spared = names_to_spare(mp, step);
 	struct walker *k = mp->walker;
 	struct label_lists lists = label_lists_read(mp);
 	bool finished = strcmp(mp->state.ring, mp->next_hex) == 0;
@@ -768,6 +803,8 @@ static void keep_labels(struct managed_pool *mp, bool clean)
 					  .state = &mp->state,
 					  .store = options_in_force(mp)->mode == MODE_STORAGE,
 					  .clean = clean,
+					  .primaries = mp->primary_watch,
+					  .spared = spared,
 					  .former = lists.former,
 					  .pools = lists.pools };
 	if (label_keeper_is_due(k->labels, &plan)) {
@@ -776,6 +813,7 @@ static void keep_labels(struct managed_pool *mp, bool clean)
 		else coordination_run_in(mp->c, LEAD_POLL_MS);
 	}
 	label_lists_fini(&lists);
+	json_decref(spared);
 }
 
 /* Follow how far the servers of a store have written. A restart does no harm while no keys move. */
@@ -787,7 +825,7 @@ static void watch_at_rest(struct managed_pool *mp, const struct pool_spec *ring)
 		return;
 	}
 	if (!k->restarts) k->restarts = restart_watch_new(mp->c->loop, on_restart, mp);
-	restart_watch_set(k->restarts, &mp->state, ring, ring);
+	restart_watch_set(k->restarts, &mp->state, ring, ring, mp->primary_watch);
 	restart_watch_forget(k->restarts);
 }
 
@@ -809,7 +847,7 @@ void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
 	uint64_t now = now_ms();
 	bool clean = step->acked_ms && now - step->acked_ms >= CLEAN_AFTER_MS;
 	if (step->acked_ms && !clean) coordination_run_in(mp->c, CLEAN_AFTER_MS);
-	keep_labels(mp, clean);
+	keep_labels(mp, step, clean);
 	sweeper_run(&mp->walker->sweeper, mp, state);
 }
 
@@ -939,6 +977,29 @@ json_t *walker_describe(struct managed_pool *mp, const struct barrier_result *b)
 	return out;
 }
 
+/* --- primaries ----------------------------------------------------------------------------- */
+
+static void primaries_on_change(void *ctx)
+{
+	const struct managed_pool *mp = ctx;
+	coordination_run_in(mp->c, 0);
+}
+
+void walker_watch_primaries(struct managed_pool *mp)
+{
+	bool pending;
+	char rings[sizeof(mp->walker->watched_rings)];
+	const struct pool_spec *ring = managed_pool_ring(mp, &pending);
+	if (!ring || (mp->state.transition && !managed_pool_read_rings(mp))) return;
+	if (!mp->primary_watch)
+		mp->primary_watch = primary_watch_new(mp->c->loop, primaries_on_change, mp);
+	const struct state_transition *t = mp->state.transition;
+	snprintf(rings, sizeof(rings), "%s %s", mp->state.ring, t ? t->next : "");
+	if (strcmp(rings, mp->walker->watched_rings) == 0) return;
+	memcpy(mp->walker->watched_rings, rings, sizeof(rings));
+	primary_watch_set(mp->primary_watch, ring, t ? &mp->next_body->pools[0] : NULL);
+}
+
 /* --- life ---------------------------------------------------------------------------------- */
 
 struct walker *walker_new(void)
@@ -955,6 +1016,8 @@ void walker_forget(struct managed_pool *mp)
 	sweeper_free(&k->sweeper);
 	label_keeper_free(&k->labels);
 	restart_watch_free(&k->restarts);
+	primary_watch_free(&mp->primary_watch);
+	k->watched_rings[0] = 0;
 	json_decref(k->to_lose);
 	json_decref(k->discard);
 	json_decref(k->abandoned);
@@ -969,5 +1032,7 @@ void walker_stop_watching(struct managed_pool *mp)
 {
 	sweeper_free(&mp->walker->sweeper);
 	conflicts_free(&mp->walker->conflicts);
+	if (mp->primary_watch) primary_watch_set(mp->primary_watch, NULL, NULL);
+	mp->walker->watched_rings[0] = 0;
 	if (!mp->state.transition) restart_watch_free(&mp->walker->restarts);
 }

@@ -22,6 +22,8 @@
 
 struct walker *walker_new(void);
 void walker_forget(struct managed_pool *mp);
+/* Keep mp->primary_watch up to date: in each pass, before the other parts use it. */
+void walker_watch_primaries(struct managed_pool *mp);
 /* The pool was removed: its servers are not asked any more. */
 void walker_stop_watching(struct managed_pool *mp);
 

@@ -8,6 +8,7 @@
 #include "agent/ctl/route_names.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/notify/output_text.h"
+#include "agent/server/primary_topology.h"
 #include "agent/view/out.h"
 #include "agent/view/view.h"
 #include "common/base/memory.h"
@@ -103,6 +104,8 @@ static enum ctl_exit export_native(struct export *x)
 	return CTL_OK;
 }
 
+enum { PRIMARY_SEARCH_MS = 3000 };
+
 static enum ctl_exit export_nutcracker(struct export *x)
 {
 	enum ctl_exit e = CTL_OK;
@@ -110,8 +113,15 @@ static enum ctl_exit export_nutcracker(struct export *x)
 		char listen[32], why[200];
 		struct pool_spec p = export_pool(x, &x->views->items[i]);
 		export_listen(x, i, listen);
+		const struct pool_spec *real = view_pool(&x->views->items[i]); /* not masked */
+		struct topology *primaries = primary_topology_look_up(real, PRIMARY_SEARCH_MS);
+		for (uint32_t k = 0; k < p.server_count; k++) {
+			p.servers[k].name = primaries->pools[0].servers[k].name;
+			p.servers[k].endpoint = primaries->pools[0].servers[k].endpoint;
+		}
 		if (!output_nutcracker(&p, listen, x->out, why, sizeof(why)))
 			e = export_refuse(p.name, why);
+		topology_free(&primaries);
 		free(p.servers);
 	}
 	return e;

@@ -23,7 +23,8 @@ struct push_peer {
 	bool unspoken;	     /* speaks no version of the control protocol that we do */
 	bool takes_labelled; /* an older proxy refuses a topology with that member */
 	int pid;
-	uint64_t running; /* version; 0: unknown */
+	uint32_t ring_format; /* see struct push_proxy */
+	uint64_t running;     /* version; 0: unknown */
 	char error[256];
 	char unsaved[256];	  /* what it runs is not kept for its next start: why */
 	char no_pool[256];	  /* listeners of it whose pools do not exist         */
@@ -365,6 +366,8 @@ static void peer_on_up(void *ctx, const json_t *hello)
 	const char *version = json_string_value(json_object_get(hello, "version"));
 	const char *client = json_string_value(json_object_get(hello, "client_name"));
 	snprintf(p->client_name, sizeof(p->client_name), "%.120s", client ? client : "");
+	const json_int_t format = json_integer_value(json_object_get(hello, "ring_format"));
+	p->ring_format = format > 1 && format <= UINT32_MAX ? (uint32_t)format : 1;
 	p->takes_labelled = json_is_true(json_object_get(hello, "takes_labelled"));
 	p->unspoken = !ctlmsg_agree(json_object_get(hello, "protocol"), p->error, sizeof(p->error));
 	if (p->unspoken) {
@@ -498,6 +501,7 @@ void push_peer_describe(const struct push_peer *p, struct push_proxy *out)
 				    .version = p->running,
 				    .error = peer_error(p),
 				    .client_name = p->client_name,
+				    .ring_format = p->ring_format,
 				    .blocked_on = p->blocked_on,
 				    .listens = p->listens };
 	uint64_t since = p->lost_us > p->env->since_us ? p->lost_us : p->env->since_us;

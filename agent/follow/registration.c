@@ -11,6 +11,7 @@
 #include "agent/store/chain.h"
 #include "agent/store/ephemeral.h"
 #include "common/base/mutation.h"
+#include "common/model/pool/ring_body.h"
 
 /* JSON refuses a text that was cut inside a UTF-8 character: leave out what is left of it. */
 static json_t *json_cut_text(const char *text)
@@ -35,6 +36,10 @@ static json_t *report_proxies(const struct registration *r)
 			      "state", push_state_text(proxies[i].state), "error",
 			      json_cut_text(proxies[i].error), "blocked_on", proxies[i].blocked_on,
 			      "listens", proxies[i].listens));
+	for (uint32_t i = 0; i < json_array_size(list); i++)
+		if (proxies[i].ring_format > 0)
+			json_object_set_new(json_array_get(list, i), "ring_format",
+					    json_integer(proxies[i].ring_format));
 	return list;
 }
 
@@ -64,6 +69,7 @@ static void report_self(struct registration *r)
 	    "topology", (json_int_t)reader_version(r->host->reader), "lineage", lineage, "epoch",
 	    (json_int_t)epoch, "problem", problem ? json_cut_text(problem) : json_null(), "armed",
 	    r->armed, "proxies", report_proxies(r));
+	json_object_set_new(doc, "ring_format", json_integer(RING_BODY_FORMAT));
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
 	snprintf(path, sizeof(path), "agents/%.255s", r->host->config->id);
 	if (text && !r->left) keeper_set(r->host->keeper, path, slice_of(text), false);

@@ -409,6 +409,11 @@ static void server_on_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct probed_server *ps = owner;
+	if (!ps->host[0]) {
+		server_on_result(ps, &(struct probe_result){ .outcome = PROBE_ILL,
+							     .why = "no primary is known" });
+		return;
+	}
 	const struct resolver_answer *name =
 	    ps->address ? resolver_answer(ps->owner->nanny->resolver, ps->address) : NULL;
 	if (!name || name->addresses.count > 0) {
@@ -428,7 +433,7 @@ static void server_on_timer(int fd, short what, void *owner)
 static uint32_t nanny_watch(struct nanny *n, const struct nanny_server *s)
 {
 	struct net_addr numeric;
-	if (net_addr_numeric(s->host, s->port, &numeric)) return 0;
+	if (!s->host[0] || net_addr_numeric(s->host, s->port, &numeric)) return 0;
 	struct resolver_config config = { 0 }; /* the next probe reads the new addresses */
 	if (!n->resolver) n->resolver = resolver_new(io_loop_base(n->loop), &config);
 	return resolver_watch(n->resolver, s->host, s->port);

@@ -23,7 +23,7 @@ enum { NANNY_DOUBT_MS = 10000 };
 
 struct nanny_server {
 	const char *name; /* in the ring */
-	const char *host;
+	const char *host; /* "": it has replicas and no primary, so every probe fails */
 	uint16_t port;
 	bool ejected; /* when the nanny does not know the server yet, it counts as bad until probes
 		       * find it good: a new nanny must not vote for a dead server */

@@ -4,10 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/server/copy_wait.h"
 #include "agent/server/redis_needs.h"
 #include "common/client/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/replication.h"
 #include "common/proto/redis/redis_import.h"
 
 enum {
@@ -18,7 +20,8 @@ enum {
 	SETTLE_MS = 40, /* without CLIENT KILL: for requests that are on their way */
 	SETTLE_ROUNDS = 4,
 	SCAN_COUNT = 1000,
-	LOST_RETRY_MS = 5, /* reach a lost server before proxies that still know it do */
+	LOST_RETRY_MS = 5,	  /* reach a lost server before proxies that still know it do */
+	REPLICA_TIMEOUT_MS = 300, /* HOLD waits so long for a replica that does not answer */
 };
 
 enum node_state { NODE_BEGUN, NODE_MARKED, NODE_DONE, NODE_FAILED };
@@ -27,6 +30,12 @@ struct mark_node {
 	struct epoch_mark *e;
 	const char *name; /* text of the task's own copy */
 	bool left;	  /* it is not in the ring in force any more     */
+	const struct pool_spec *pool;
+	const struct server_spec *spec;
+	struct endpoint endpoint; /* of `conn`; a copy */
+	bool is_replica;	  /* only its connections are closed, and it may fail */
+	struct copy_wait copy_wait;
+	bool wait_is_due; /* copy_wait has failed, and is to be repeated */
 	struct server_conn *conn;
 	struct server_label label;
 	enum node_state state;
@@ -111,8 +120,9 @@ __attribute__((format(printf, 2, 3))) static void node_fail(struct mark_node *n,
 	if (e->over) return;
 	/* A server that has left the ring may be gone for good, or belong to another pool by now.
 	 */
-	n->state = n->left ? NODE_DONE : NODE_FAILED;
-	if (n->left || e->why[0]) { /* the first counts */
+	const bool may_fail = n->left || n->is_replica;
+	n->state = may_fail ? NODE_DONE : NODE_FAILED;
+	if (may_fail || e->why[0]) { /* the first counts */
 		mark_go_on(e);
 		return;
 	}
@@ -160,8 +170,36 @@ static bool node_goes_on(struct mark_node *n, const struct server_answer *a)
 	return true;
 }
 
+static void replicas_add(const struct mark_node *primary);
+
+static void node_on_copied(void *ctx, const char *why)
+{
+	struct mark_node *n = ctx;
+	if (n->e->over || n->state == NODE_DONE || n->state == NODE_FAILED) return;
+	if (!why) {
+		replicas_add(n);
+		n->state = NODE_DONE;
+		mark_go_on(n->e);
+		return;
+	}
+	/* Try again until the node's time is up. A new connection begins anew. */
+	snprintf(n->last_why, sizeof(n->last_why), "%s", why);
+	n->wait_is_due = server_conn_up(n->conn);
+}
+
+static void node_await_copy(struct mark_node *n)
+{
+	n->wait_is_due = false;
+	copy_wait_start(&n->copy_wait, n->conn, copy_rule_of(n->pool, n->spec), node_on_copied, n);
+}
+
+/* The wait comes last, so it also covers the last writes of the connections that were closed. */
 static void node_done(struct mark_node *n)
 {
+	if (!n->is_replica && copy_rule_of(n->pool, n->spec) != COPY_NEVER) {
+		node_await_copy(n);
+		return;
+	}
 	n->state = NODE_DONE;
 	mark_go_on(n->e);
 }
@@ -226,6 +264,7 @@ static struct slice field_of(struct slice line, const char *name)
 static bool is_spared(const struct epoch_mark *e, struct slice name)
 {
 	if (name.n == 0) return false;
+	if (slice_begins(name, SLICE(COORDINATOR_CLIENT_PREFIX))) return true;
 	for (uint32_t i = 0; i < e->spared_count; i++)
 		if (slice_eq(name, slice_of(e->spared[i]))) return true;
 	return false;
@@ -481,6 +520,10 @@ static void node_on_up(void *ctx)
 	n->state = NODE_BEGUN;
 	n->killing = 0;
 	n->listing = false;
+	if (n->is_replica) {
+		kill_begin(n);
+		return;
+	}
 	if (!e->labelled || e->task == EPOCH_WRITE) {
 		node_begin(n);
 		return;
@@ -497,23 +540,61 @@ static void node_on_down(void *ctx, const char *why)
 {
 	struct mark_node *n = ctx;
 	snprintf(n->last_why, sizeof(n->last_why), "%s", why);
+	n->wait_is_due = false;
+	if (n->is_replica && n->state != NODE_DONE) node_fail(n, "%s", why);
 }
 
-static void node_add(struct epoch_mark *e, const struct pool_spec *pool,
-		     const struct server_spec *s)
+/* `peer` says where to connect; the rest is set here. */
+static struct mark_node *node_connect(struct epoch_mark *e, const struct pool_spec *pool,
+				      const struct server_spec *s, struct server_peer peer)
 {
 	static const struct server_conn_events events = { node_on_up, node_on_down };
 	struct mark_node *n = &e->nodes[e->node_count++];
-	struct server_peer peer = { .endpoint = s->endpoint,
-				    .protocol = PROTOCOL_REDIS,
-				    .login = server_login_of(pool, s),
-				    .timeout_ms = e->timeout_ms,
-				    .answer_max = MARK_ANSWER_MAX };
-	if (e->task == EPOCH_LABEL_AND_KILL) peer.retry_ms = LOST_RETRY_MS;
+	peer.protocol = PROTOCOL_REDIS;
+	peer.login = server_login_of(pool, s);
+	peer.answer_max = MARK_ANSWER_MAX;
 	n->e = e;
 	n->name = s->ring_name;
+	n->pool = pool;
+	n->spec = s;
+	n->endpoint = endpoint_copy(&peer.endpoint);
 	n->moved_us = clock_now_us();
 	n->conn = server_conn_new(e->loop, &peer, &events, n);
+	return n;
+}
+
+static void node_add(struct epoch_mark *e, const struct epoch_mark_plan *plan,
+		     const struct pool_spec *pool, const struct server_spec *s)
+{
+	struct server_peer peer = { .timeout_ms = e->timeout_ms };
+	if (e->task == EPOCH_LABEL_AND_KILL) peer.retry_ms = LOST_RETRY_MS;
+	primary_watch_aim(plan->primaries, pool, s, &peer);
+	node_connect(e, pool, s, peer);
+}
+
+/* A proxy that does not follow would go on reading moved keys at a replica. When it connects again,
+ * it reads the new label. */
+static void replicas_add(const struct mark_node *primary)
+{
+	struct epoch_mark *e = primary->e;
+	const enum read_from reads = primary->pool->reads;
+	if (e->task != EPOCH_WRITE_AND_KILL && e->task != EPOCH_LABEL_AND_KILL) return;
+	if (reads != READS_NEAR && reads != READS_REPLICAS) return;
+	for (uint32_t i = 0; i < server_copy_count(primary->spec); i++) {
+		const struct server_peer peer = { .endpoint =
+						      server_copy_at(primary->spec, i).endpoint,
+						  .timeout_ms = REPLICA_TIMEOUT_MS };
+		if (!endpoint_equal(&peer.endpoint, &primary->endpoint))
+			node_connect(e, primary->pool, primary->spec, peer)->is_replica = true;
+	}
+}
+
+static uint32_t count_copies(const struct pool_spec *pool)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < pool->server_count; i++)
+		count += server_copy_count(&pool->servers[i]);
+	return count;
 }
 
 static bool is_lost(const struct epoch_mark_plan *plan, const struct server_spec *s)
@@ -528,21 +609,23 @@ static bool is_lost(const struct epoch_mark_plan *plan, const struct server_spec
 static bool pool_has(const struct pool_spec *pool, const struct server_spec *s, uint32_t db)
 {
 	for (uint32_t i = 0; i < pool->server_count && pool->redis_db == db; i++)
-		if (endpoint_equal(&pool->servers[i].endpoint, &s->endpoint)) return true;
+		if (servers_share_data(pool, &pool->servers[i], s)) return true;
 	return false;
 }
 
 static void nodes_add(struct epoch_mark *e, const struct epoch_mark_plan *plan)
 {
 	const struct pool_spec *from = &e->pools->pools[0], *to = &e->pools->pools[1];
-	e->nodes = xcalloc(from->server_count + to->server_count + 1, sizeof(*e->nodes));
+	/* Sentinel may name a primary that is none of the listed copies. */
+	const size_t most = 2 * ((size_t)count_copies(from) + count_copies(to));
+	e->nodes = xcalloc(most + 1, sizeof(*e->nodes));
 	for (uint32_t i = 0; i < from->server_count; i++)
-		if (!is_lost(plan, &from->servers[i])) node_add(e, from, &from->servers[i]);
+		if (!is_lost(plan, &from->servers[i])) node_add(e, plan, from, &from->servers[i]);
 	for (uint32_t i = 0; i < to->server_count; i++) {
 		const struct server_spec *s = &to->servers[i];
 		bool known = pool_has(from, s, to->redis_db);
 		if (known || is_lost(plan, s)) continue;
-		node_add(e, to, s);
+		node_add(e, plan, to, s);
 		e->nodes[e->node_count - 1].left = mark_is_patient(e);
 	}
 }
@@ -552,7 +635,10 @@ static void nodes_add(struct epoch_mark *e, const struct epoch_mark_plan *plan)
 static void mark_free(struct epoch_mark *e)
 {
 	io_timer_stop(&e->timer);
-	for (uint32_t i = 0; i < e->node_count; i++) server_conn_free(&e->nodes[i].conn);
+	for (uint32_t i = 0; i < e->node_count; i++) {
+		server_conn_free(&e->nodes[i].conn);
+		endpoint_fini(&e->nodes[i].endpoint);
+	}
 	for (uint32_t i = 0; i < e->spared_count; i++) free(e->spared[i]);
 	free(e->spared);
 	free(e->nodes);
@@ -575,11 +661,13 @@ static void mark_on_timer(int fd, short what, void *owner)
 	}
 	for (uint32_t i = 0; i < e->node_count && !e->over; i++) {
 		struct mark_node *n = &e->nodes[i];
-		if (n->state == NODE_DONE || n->state == NODE_FAILED ||
-		    now - n->moved_us < e->timeout_ms * 1000ull)
+		if (n->state == NODE_DONE || n->state == NODE_FAILED) continue;
+		if (now - n->moved_us < e->timeout_ms * 1000ull) {
+			if (n->wait_is_due) node_await_copy(n);
 			continue;
+		}
 		/* This one only waits for the others. */
-		if (e->task == EPOCH_CLEAN && n->state == NODE_MARKED) continue;
+		if (e->task == EPOCH_CLEAN && n->state == NODE_MARKED && !n->wait_is_due) continue;
 		node_fail(n, "%s", n->last_why[0] ? n->last_why : "no answer in time");
 	}
 	io_timer_set(&e->timer, e->over ? 0 : e->timeout_ms * 100ull);

@@ -9,6 +9,10 @@
  * Where a server refuses CLIENT KILL, the task waits instead: until the server has run what had
  * arrived, and until every proxy has to read the label again (LABEL_REREAD_MS in label.h).
  *
+ * At a server with replicas the task works at the primary, and ends when a replica has it all. The
+ * owner begins the task again when another copy is the primary. If proxies read from replicas,
+ * their connections are closed there, too; a replica that does not answer is left out.
+ *
  * Threads:   the loop's; nothing blocks.
  * Ownership: the plan is copied. `done` is called once, later; the task is gone when it returns.
  * Errors:    `done` says which server has refused, and why.
@@ -16,6 +20,7 @@
 #ifndef TWINRING_AGENT_MOVE_EPOCH_MARK_H
 #define TWINRING_AGENT_MOVE_EPOCH_MARK_H
 
+#include "agent/server/primary_watch.h"
 #include "agent/server/server_label.h"
 #include "common/net/io.h"
 #include "common/model/pool/pool_state.h"
@@ -45,6 +50,7 @@ struct epoch_mark_plan {
 	const char *const *lost; /* ring names of servers that are lost: they are left out, but not
 				  * a server that has such a name in `to` at another address */
 	uint32_t lost_count;
+	const struct primary_watch *primaries; /* may be NULL */
 	uint32_t timeout_ms; /* a server fails when it makes no progress for so long; 0: 10 s */
 	/* A server has a label that is not to be replaced. Do not cancel the task in this call. May
 	 * be NULL. */

@@ -22,9 +22,10 @@ struct label_keeper {
 	char about[200]; /* the ring, the epochs ... that the last task was for */
 	uint64_t due_us;
 	bool store, ended;
-	char why[500];	    /* the last task failed                  */
-	char conflict[600]; /* found by the last task that has ended */
-	char found[600];    /* ... and by the one under way            */
+	bool closes, has_closed; /* connections: the last task; some task for `about` */
+	char why[500];		 /* the last task failed                  */
+	char conflict[600];	 /* found by the last task that has ended */
+	char found[600];	 /* ... and by the one under way            */
 	void (*on_change)(void *ctx);
 	void *ctx;
 };
@@ -41,6 +42,7 @@ static void keeper_on_done(void *ctx, bool ok, const char *why)
 	struct label_keeper *k = ctx;
 	k->task = NULL;
 	k->ended = true;
+	k->has_closed |= ok && k->closes;
 	if (!ok && strcmp(k->why, why) != 0)
 		log_notice("not all servers have their label, or marks of a transition are left: "
 			   "%s",
@@ -83,23 +85,32 @@ static void keeper_begin(struct label_keeper *k, const struct label_keeper_plan 
 					.from = plan->ring,
 					.to = plan->clean && plan->old ? plan->old : plan->ring,
 					.mark = mark,
+					.primaries = plan->primaries,
 					.timeout_ms = LABEL_TIMEOUT_MS,
 					.on_conflict = keeper_on_conflict };
 	if (plan->store) {
 		make_order(plan, &order);
 		task.label = &order;
 	}
+	const char **spared = xcalloc(json_array_size(plan->spared) + 1, sizeof(*spared));
+	for (size_t i = 0; i < json_array_size(plan->spared); i++)
+		spared[task.spared_count++] = json_string_value(json_array_get(plan->spared, i));
+	task.spared = spared;
+	if (plan->spared && !k->has_closed) task.task = EPOCH_LABEL_AND_KILL;
+	k->closes = task.task == EPOCH_LABEL_AND_KILL;
 	if (plan->clean) failpoint("clean begins");
 	k->ended = false;
 	k->found[0] = 0;
 	k->task = epoch_mark_start(k->loop, &task, keeper_on_done, k);
+	free(spared);
 }
 
 static void keeper_about(const struct label_keeper_plan *plan, char out[200])
 {
-	snprintf(out, 200, "%.64s %llu %llu %d %d", plan->state->ring,
+	snprintf(out, 200, "%.64s %llu %llu %d %d %d %llu", plan->state->ring,
 		 (unsigned long long)plan->state->epoch,
-		 (unsigned long long)plan->state->ring_epoch, plan->store, plan->clean);
+		 (unsigned long long)plan->state->ring_epoch, plan->store, plan->clean,
+		 plan->spared != NULL, (unsigned long long)primary_watch_changes(plan->primaries));
 }
 
 bool label_keeper_is_due(const struct label_keeper *k, const struct label_keeper_plan *plan)
@@ -115,7 +126,10 @@ void label_keeper_run(struct label_keeper *k, const struct label_keeper_plan *pl
 {
 	epoch_mark_cancel(&k->task);
 	io_timer_stop(&k->again);
-	keeper_about(plan, k->about);
+	char about[200];
+	keeper_about(plan, about);
+	k->has_closed &= strcmp(about, k->about) == 0;
+	memcpy(k->about, about, sizeof(about));
 	k->store = plan->store;
 	keeper_begin(k, plan);
 }

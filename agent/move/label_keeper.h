@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 
+#include "agent/server/primary_watch.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/topology.h"
 #include "common/net/io.h"
@@ -26,7 +27,11 @@ struct label_keeper_plan {
 	const struct pool_state *state; /* not in transition                                   */
 	bool store;			/* else a cache                                        */
 	bool clean; /* all agents follow the state: marks of transitions are of no use any more */
-	const json_t *former, *pools; /* see struct label_order */
+	const json_t *former, *pools;	       /* see struct label_order */
+	const struct primary_watch *primaries; /* may be NULL */
+	/* An array: close all connections but those with these names, so that the other proxies
+	 * read the label. NULL: close none. */
+	const json_t *spared;
 };
 
 struct label_keeper *label_keeper_new(struct io_loop *l, void (*on_change)(void *ctx), void *ctx);

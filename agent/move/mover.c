@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/move/mover_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
@@ -62,6 +63,24 @@ static bool must_save(const struct mover *m)
 	return m->storage && (m->kind == MOVER_MOVE || m->kind == MOVER_SCRUB_TARGETS);
 }
 
+static void keys_are_safe(struct mover *m)
+{
+	if (must_save(m)) m->stage = STAGE_SAVE;
+	else mover_end(m, true);
+}
+
+static void turn_after_keys(struct mover *m, uint64_t now)
+{
+	if (m->stage == STAGE_COPY) {
+		if (mover_copies_have_all(m, now)) keys_are_safe(m);
+	} else if (m->stage == STAGE_COPY_LAST) {
+		if (mover_copies_have_all(m, now)) mover_end(m, true);
+	} else if (mover_save_turn(m, now)) {
+		if (mover_copies_begin_all(m)) m->stage = STAGE_COPY_LAST;
+		else mover_end(m, true);
+	}
+}
+
 static void job_ended(struct mover *m)
 {
 	uint64_t bigs = mover_big_count(m), found = 0;
@@ -75,8 +94,8 @@ static void job_ended(struct mover *m)
 			   (unsigned long long)found);
 	else if (m->kind == MOVER_MOVE && bigs && m->protocol == PROTOCOL_REDIS)
 		mover_fail_by_big(m, bigs);
-	else if (must_save(m)) m->stage = STAGE_SAVE;
-	else mover_end(m, true);
+	else if (mover_copies_begin_all(m)) m->stage = STAGE_COPY;
+	else keys_are_safe(m);
 }
 
 static void turn_nodes(struct mover *m, uint64_t now)
@@ -85,6 +104,7 @@ static void turn_nodes(struct mover *m, uint64_t now)
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
 		struct mover_node *n = &m->nodes[i];
 		if (n->conn) mover_node_ping(n, now);
+		mover_copies_turn(n);
 	}
 	if (!m->ready) m->ready = mover_nodes_ready(m);
 	if (!m->ready || m->over) return;
@@ -93,7 +113,7 @@ static void turn_nodes(struct mover *m, uint64_t now)
 		return;
 	}
 	if (m->stage != STAGE_KEYS) {
-		if (!m->paused && mover_save_turn(m, now)) mover_end(m, true);
+		if (!m->paused) turn_after_keys(m, now);
 		return;
 	}
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
@@ -198,6 +218,7 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	m->mark = xstrdup(plan->mark ? plan->mark : "");
 	m->move_max_bytes = plan->move_max_bytes;
 	m->limits = plan->limits;
+	m->primaries = plan->primaries;
 	m->ops = m->protocol == PROTOCOL_REDIS ? &mover_redis_ops : &mover_mc_ops;
 	m->stage = m->kind == MOVER_SCRUB_TARGETS && m->protocol == PROTOCOL_REDIS ? STAGE_FUNCTIONS
 										   : STAGE_KEYS;

@@ -12,6 +12,9 @@
  * server that does not answer, however long, and says so in mover_describe(); it fails only when
  * waiting does not help.
  *
+ * At a server with replicas a job works with one primary. The owner begins the job again when
+ * another copy is the primary.
+ *
  * Threads:   the loop's; nothing blocks.
  * Ownership: the plan is copied. The owner frees the job, also from within its callbacks.
  * Errors:    a job that fails says why in on_done.
@@ -23,6 +26,7 @@
 
 #include <jansson.h>
 
+#include "agent/server/primary_watch.h"
 #include "common/net/io.h"
 #include "common/model/pool/topology.h"
 
@@ -78,6 +82,7 @@ struct mover_plan {
 	/* As keys: ring names of targets that are dead for good. An operator has given up the keys
 	 * that would move there: they stay at their sources. May be NULL. */
 	const json_t *abandoned;
+	const struct primary_watch *primaries; /* must last as long as the job; may be NULL */
 	struct mover_limits limits;
 };
 

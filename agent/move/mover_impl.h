@@ -12,6 +12,7 @@
 
 #include "agent/move/mover.h"
 #include "agent/move/spool.h"
+#include "agent/server/copy_wait.h"
 #include "common/client/server_conn.h"
 #include "common/base/list.h"
 #include "common/base/scratch.h"
@@ -52,8 +53,10 @@ enum scan_state {
 enum mover_stage {
 	STAGE_FUNCTIONS, /* MOVER_SCRUB_TARGETS, Redis: libraries              */
 	STAGE_KEYS,	 /* keys are listed and worked on                        */
+	STAGE_COPY,	 /* the replicas get what was done with the keys */
 	STAGE_SAVE,	 /* a store: targets save                           */
 	STAGE_DROP,
+	STAGE_COPY_LAST, /* the replicas get the rest */
 };
 
 /* What a server is at in STAGE_SAVE and STAGE_DROP. */
@@ -98,8 +101,20 @@ struct mover_key {
 	double charged; /* taken from mover.byte_tokens for a value of unknown size */
 	size_t held;	/* bytes of its value under way to dst: counted in mover.held */
 	struct mover_pieces pieces;
+	LIST_ENTRY(mover_key) copy_link; /* of a list in dst->copies */
+	void (*on_copied)(struct mover_key *k);
 	uint32_t n;
 	char key[];
+};
+
+/* A server's state in mover_copies.c. */
+struct mover_copies {
+	enum copy_rule rule;
+	LIST_HEAD(, mover_key) arrived; /* keys that wait for the next batch */
+	LIST_HEAD(, mover_key) batch;	/* keys of batch_wait */
+	struct copy_wait batch_wait, all_wait;
+	bool is_due;	   /* all_wait has not succeeded yet */
+	uint64_t retry_us; /* of all_wait; 0: it has not failed */
 };
 
 /* One server: an address and a database, whatever its names. */
@@ -108,6 +123,11 @@ struct mover_node {
 	const char *name;     /* texts of the job's own copy */
 	const char *names[2]; /* in from and to; NULL: not part of that ring */
 	struct endpoint endpoint;
+	const struct pool_spec *pool; /* the first ring that has it */
+	const struct server_spec *spec;
+	struct mover_copies copies;
+	/* Where the coordinator promotes: see struct primary_place. Else "". */
+	char history[LABEL_PROCESS_MAX];
 	struct server_login login;
 	bool in[2];			   /* a live server of from, of to */
 	bool discard_leftovers;		   /* see struct mover_plan */
@@ -208,6 +228,7 @@ struct mover {
 	uint64_t move_max_bytes;
 	struct mover_limits limits;
 	const struct mover_ops *ops;
+	const struct primary_watch *primaries;
 
 	struct topology *pools; /* copies of from and to: their texts are borrowed by nodes */
 	struct ring *rings[2];

@@ -34,6 +34,9 @@ static struct mover_node *node_of(struct mover *m, const struct pool_spec *pool,
 	*n = (struct mover_node){ .m = m,
 				  .name = s->ring_name,
 				  .endpoint = s->endpoint,
+				  .pool = pool,
+				  .spec = s,
+				  .copies.rule = copy_rule_of(pool, s),
 				  .login = server_login_of(pool, s) };
 	LIST_INIT(&n->busy);
 	return n;
@@ -191,11 +194,14 @@ void mover_node_connect(struct mover_node *n)
 					       list = { NULL, list_on_down },
 					       ping = { NULL, ping_on_down };
 	struct mover *m = n->m;
-	struct server_peer peer = { .endpoint = n->endpoint,
-				    .protocol = m->protocol,
+	struct server_peer peer = { .protocol = m->protocol,
 				    .login = n->login,
 				    .timeout_ms = MOVER_TIMEOUT_MS,
 				    .answer_max = MOVER_ANSWER_MAX };
+	primary_watch_aim(m->primaries, n->pool, n->spec, &peer);
+	const struct primary_place *primary = primary_watch_find(m->primaries, n->spec);
+	if (primary && n->copies.rule == COPY_BY_KEY)
+		memcpy(n->history, primary->history, sizeof(n->history));
 	n->conn = server_conn_new(m->loop, &peer, &node, n);
 	if (m->kind == MOVER_MOVE) n->sink = server_conn_new(m->loop, &peer, &sink, n);
 	bool listed = mover_node_is_listed(n);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/move/mover_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
@@ -336,9 +337,14 @@ static void unlink_key(struct mover_key *k)
 	scratch_fini(&request);
 }
 
-static void on_copied(struct mover_key *k)
+static void on_safe(struct mover_key *k)
 {
 	if (key_can_ask(k, k->src->conn, "unlink")) unlink_key(k);
+}
+
+static void on_copied(struct mover_key *k)
+{
+	mover_copies_await(k, on_safe);
 }
 
 static void on_restored(void *ctx, const struct server_answer *a)

@@ -30,7 +30,8 @@
  * A target that was restarted meanwhile may have lost keys. Its run id, which was written to it
  * beside the mark, shows that. The job then fails as if the mark were gone, the transition goes on
  * under a new mark, and the copies are moved again where the target lacks them. Without INFO a
- * token (agent/server/redis_needs.h) takes the place of the run id. */
+ * token (agent/server/redis_needs.h) takes the place of the run id. Where the coordinator
+ * promotes replicas, the server's history (agent/server/primary_watch.h) does. */
 
 enum {
 	SECOND_US = 1000000,
@@ -62,6 +63,11 @@ static const char run_script[] = "if redis.call('GET',KEYS[1])~=ARGV[1] then\n"
 				 "return redis.call('GET',KEYS[2])";
 
 static void run_ask(struct mover_node *n, struct slice run);
+
+static struct slice run_of(const struct mover_node *n)
+{
+	return slice_of(n->history[0] ? n->history : n->identity);
+}
 
 /* False: the answer is an error, or there is none. */
 static bool run_goes_on(struct mover_node *n, const struct server_answer *a)
@@ -97,7 +103,7 @@ static void run_on_answer(void *ctx, const struct server_answer *a)
 	if (!run_goes_on(n, a)) return;
 	const struct slice run = resp_text(a->bytes);
 	if (n->run_known) {
-		run_judge(n, slice_eq(run, slice_of(n->identity)));
+		run_judge(n, slice_eq(run, run_of(n)));
 		return;
 	}
 	n->save_asked = true;
@@ -127,7 +133,7 @@ static void run_ask(struct mover_node *n, struct slice run)
 
 void mover_save_check_run(struct mover_node *n)
 {
-	run_ask(n, n->run_known ? slice_of(n->identity) : SLICE(""));
+	run_ask(n, n->run_known ? run_of(n) : SLICE(""));
 }
 
 /* --- saving -------------------------------------------------------------------------------- */

@@ -102,6 +102,7 @@ static const char *state_name(const struct mover *m)
 		bool down =
 		    (n->conn && !server_conn_up(n->conn)) || (n->sink && !server_conn_up(n->sink));
 		if ((down && (!n->lost || m->storage)) || n->scan == SCAN_RESTING) return "waiting";
+		if (n->copies.retry_us) return "waiting";
 	}
 	return m->stage >= STAGE_SAVE ? "saving" : "running";
 }
@@ -141,7 +142,9 @@ void mover_note_swept(const struct mover *m, json_t *swept)
 		const char *name = n->names[m->back];
 		/* A server that was out of the ring had no keys to give away. */
 		const bool was_out = !n->in[m->back] && !m->strays;
-		if (name && (was_out || (n->scan == SCAN_DONE && !n->no_list)))
+		const bool is_copied =
+		    n->copies.rule == COPY_NEVER || (m->stage > STAGE_KEYS && !n->copies.is_due);
+		if (name && (was_out || (n->scan == SCAN_DONE && !n->no_list && is_copied)))
 			json_object_set_new(swept, name, json_true());
 	}
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/client/server_conn.h"
+#include "agent/server/copy_wait.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -46,6 +47,7 @@ struct list_node {
 	struct tag_list *list;
 	const struct server_spec *spec;
 	struct server_conn *conn;
+	struct copy_wait copy_wait;
 	bool in[2];		   /* see `side` */
 	bool skipped;		   /* lost, or ejected from a cache: it is not asked */
 	bool is_source, is_target; /* of some keys */
@@ -63,6 +65,7 @@ enum ring_side { FROM, TO };
 struct tag_list {
 	struct io_loop *loop;
 	struct tag_list_events events;
+	const struct primary_watch *primaries;
 	struct io_timer timer;
 	struct scratch about; /* what the list depends on */
 	struct topology *pools;
@@ -399,14 +402,14 @@ static void run_connect(struct tag_list *t)
 	t->state = LIST_CONNECTS;
 	for (uint32_t i = 0; i < t->node_count; i++) {
 		struct list_node *n = &t->nodes[i];
-		const struct server_peer peer = { .endpoint = n->spec->endpoint,
-						  .protocol = PROTOCOL_REDIS,
-						  .login = server_login_of(
-						      t->pool[n->in[TO] ? TO : FROM], n->spec),
-						  .timeout_ms = TIMEOUT_MS,
-						  .answer_max = ANSWER_MAX,
-						  .retry_ms = RETRY_MS,
-						  .on_push = node_on_push };
+		struct server_peer peer = { .protocol = PROTOCOL_REDIS,
+					    .login = server_login_of(t->pool[n->in[TO] ? TO : FROM],
+								     n->spec),
+					    .timeout_ms = TIMEOUT_MS,
+					    .answer_max = ANSWER_MAX,
+					    .retry_ms = RETRY_MS,
+					    .on_push = node_on_push };
+		primary_watch_aim(t->primaries, t->pool[FROM], n->spec, &peer);
 		if (n->is_source || n->is_target)
 			n->conn = server_conn_new(t->loop, &peer, &events, n);
 	}
@@ -459,13 +462,33 @@ static void seal(struct tag_list *t, uint64_t now)
 	}
 }
 
+static void on_copied(void *ctx, const char *why)
+{
+	struct list_node *n = ctx;
+	n->list->asked--;
+	wake(n->list);
+	if (why) run_fail(n, slice_of(why));
+}
+
+/* A source that was replaced by its replica has not reported the last keys. There the wait fails.
+ */
+static void await_copy(struct list_node *n)
+{
+	const enum copy_rule rule = copy_rule_of(n->list->pool[FROM], n->spec);
+	if (rule == COPY_NEVER || !n->is_source || !server_conn_up(n->conn)) return;
+	n->list->asked++;
+	copy_wait_start(&n->copy_wait, n->conn, rule, on_copied, n);
+}
+
 /* The scan or the sync is over. Reports for other slices may go on without end, so we wait for a
  * PING behind the entries that were sent: if one of them has failed, nothing is sealed. */
 static void flush_begin(struct tag_list *t)
 {
 	t->state = LIST_FLUSHES;
-	for (uint32_t i = 0; i < t->node_count; i++)
+	for (uint32_t i = 0; i < t->node_count; i++) {
 		if (t->nodes[i].is_target) ask_line(&t->nodes[i], "PING", on_any);
+		await_copy(&t->nodes[i]);
+	}
 }
 
 static void run_rest(struct tag_list *t, uint64_t now)
@@ -581,6 +604,7 @@ static struct tag_list *list_new(struct io_loop *l, const struct tag_list_plan *
 	struct tag_list *t = xcalloc(1, sizeof(*t));
 	*t = (struct tag_list){ .loop = l,
 				.events = *events,
+				.primaries = plan->primaries,
 				.pools = topology_copy_rings(plan->ring, plan->next),
 				.back = plan->back,
 				.storage = plan->state->transition->rules.storage,
@@ -607,12 +631,13 @@ static struct tag_list *list_new(struct io_loop *l, const struct tag_list_plan *
 }
 
 /* Which keys move where depends on the epoch, and on the servers that are lost or, in a cache,
- * ejected. */
+ * ejected. A new primary may lack entries, and reports to new connections only. */
 static void put_about(struct scratch *out, const struct tag_list_plan *plan)
 {
 	const struct transition_rules *rules = &plan->state->transition->rules;
 	const struct pool_spec *pools[] = { plan->ring, plan->next };
 	scratch_printf(out, "%llu ", (unsigned long long)plan->state->epoch);
+	scratch_printf(out, "%llu ", (unsigned long long)primary_watch_changes(plan->primaries));
 	for (int k = 0; k < 2; k++) {
 		for (uint32_t i = 0; i < pools[k]->server_count; i++) {
 			const struct server_spec *s = &pools[k]->servers[i];

@@ -16,14 +16,16 @@
 #ifndef TWINRING_AGENT_MOVE_TAG_LIST_H
 #define TWINRING_AGENT_MOVE_TAG_LIST_H
 
+#include "agent/server/primary_watch.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
 struct tag_list_plan {
-	const struct pool_spec *ring, *next; /* with their ejected servers */
-	const struct pool_state *state;	     /* in transition */
-	bool back;			     /* the list for the way back */
+	const struct pool_spec *ring, *next;   /* with their ejected servers */
+	const struct pool_state *state;	       /* in transition */
+	bool back;			       /* the list for the way back */
+	const struct primary_watch *primaries; /* must last as long as the list; may be NULL */
 };
 
 struct tag_list_events {

@@ -6,6 +6,7 @@
 #include "common/model/config.h"
 #include "common/model/document/yaml.h"
 #include "common/model/pool/credentials.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
 #define POOL_MARK "{pool}"
@@ -33,6 +34,9 @@ static bool server_is_v6(const struct server_spec *s)
 bool output_ketama(const struct pool_spec *p, struct scratch *out, char *why, size_t cap)
 {
 	size_t start = out->n;
+	if (pool_is_replicated(p))
+		return output_fault(why, cap,
+				    "libketama places keys by address, which a promotion changes");
 	for (uint32_t i = 0; i < p->server_count; i++) {
 		const struct server_spec *s = &p->servers[i];
 		if (pool_server_is_off_ring(p, s)) continue;
@@ -121,6 +125,10 @@ static bool nutcracker_server(const struct server_spec *s, struct scratch *out, 
 			      size_t cap)
 {
 	char text[1024];
+	if (s->endpoint.host[0] == '\0') {
+		snprintf(why, cap, "server %.80s has no primary", s->ring_name);
+		return false;
+	}
 	int n = s->endpoint.port != 0
 		    ? snprintf(text, sizeof(text), "%s:%u:%u", s->endpoint.host, s->endpoint.port,
 			       s->weight)

@@ -97,11 +97,18 @@ static void label_on_put(void *ctx, const struct server_answer *a)
 	else w->done(w->ctx, "another coordinator writes its label", false);
 }
 
-static void label_put(struct server_label *w, struct slice there, bool foreign)
+/* `there`: the text that was read. `was`: its label; NULL: there is none. */
+static void label_put(struct server_label *w, struct slice there, const struct label *was)
 {
 	struct scratch request = { 0 }, text = { 0 };
 	struct label label = w->order->label;
 	snprintf(label.server, sizeof(label.server), "%s", w->server);
+	const bool foreign = !was || strcmp(was->cluster, label.cluster) != 0;
+	if (was) {
+		label.term = was->term;
+		label.intact_since = was->intact_since;
+		memcpy(label.process, was->process, sizeof(label.process));
+	}
 	label_print(&label, &text);
 	resp_put_head(&request, '*', 8);
 	resp_put_bulk(&request, SLICE("EVAL"));
@@ -125,7 +132,7 @@ static void label_on_read(void *ctx, const struct server_answer *a)
 	if (a->why) return;
 	struct slice text = resp_text(a->bytes);
 	if (!text.p) {
-		if (resp_is_nil(a->bytes)) label_put(w, SLICE(""), true);
+		if (resp_is_nil(a->bytes)) label_put(w, SLICE(""), NULL);
 		else label_refused(w, a->bytes);
 		return;
 	}
@@ -136,8 +143,7 @@ static void label_on_read(void *ctx, const struct server_answer *a)
 	struct label_order order = *w->order;
 	snprintf(order.label.server, sizeof(order.label.server), "%s", w->server);
 	enum label_change change = server_label_change(&there, &order, why);
-	bool foreign = strcmp(there.cluster, order.label.cluster) != 0;
-	if (change == LABEL_REPLACE) label_put(w, text, foreign);
+	if (change == LABEL_REPLACE) label_put(w, text, &there);
 	else w->done(w->ctx, change == LABEL_CONFLICT ? why : NULL, change == LABEL_CONFLICT);
 }
 

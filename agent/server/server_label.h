@@ -3,6 +3,7 @@
  * The writer first reads the label, and replaces only the text that it has read. Two coordinators
  * can therefore not overwrite each other's label unnoticed. The label of another pool or cluster
  * stays, and so does one that names a later ring than the tree does: an operator has to decide.
+ * The members that name the primary of a server with replicas stay as they are.
  *
  * Threads:   the loop's.
  * Ownership: the caller owns the struct. What it points to must last until `done` is called. If

@@ -3,12 +3,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/server/primary_topology.h"
 #include "agent/view/out.h"
 #include "common/client/server_conn.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
 /* Why keys cannot be moved from one ring to the other while both are in use; NULL: they can. */
@@ -242,12 +244,14 @@ void key_count(const struct pool_spec *pool, const uint32_t *only, int64_t *coun
 	struct io_timer tick;
 	uint32_t n = pool->server_count, asked = 0;
 	struct counted *servers = xcalloc(n + 1, sizeof(*servers));
+	struct topology *primaries = primary_topology_look_up(pool, KEY_COUNT_MS);
 	if (!io_loop_init(&loop)) abort();
 	for (uint32_t i = 0; i < n; i++) {
+		const struct server_spec *s = &primaries->pools[0].servers[i];
 		bool wanted = only == NULL || only[i] != 0;
 		servers[i] = (struct counted){ .keys = wanted ? -1 : 0, .settled = true };
-		if (wanted && asked++ < KEY_COUNT_SERVERS)
-			counted_begin(&servers[i], &loop, pool, &pool->servers[i]);
+		if (wanted && s->endpoint.host[0] && asked++ < KEY_COUNT_SERVERS)
+			counted_begin(&servers[i], &loop, pool, s);
 	}
 	uint64_t deadline = clock_now_us() + KEY_COUNT_MS * 1000ull;
 	io_timer_init(&tick, &loop, count_on_tick, NULL);
@@ -261,6 +265,7 @@ void key_count(const struct pool_spec *pool, const uint32_t *only, int64_t *coun
 		server_conn_free(&servers[i].conn);
 	}
 	io_loop_fini(&loop);
+	topology_free(&primaries);
 	free(servers);
 }
 
@@ -491,7 +496,7 @@ static uint32_t *boxes_match(const struct pool_spec *from, const struct pool_spe
 		for (uint32_t k = 0; data_stays && k < from->server_count; k++) {
 			const struct server_spec *f = &from->servers[k];
 			if (is_filled ? strcmp(f->ring_name, t->ring_name) == 0
-				      : endpoint_equal(&f->endpoint, &t->endpoint))
+				      : servers_share_data(from, f, t))
 				same[i] = k;
 		}
 	}

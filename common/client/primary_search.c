@@ -216,8 +216,10 @@ static void explain(struct primary_search *s, const char *what)
 static uint64_t term_of(const struct primary_search *s, const struct found_copy *c)
 {
 	const struct label *l = &c->probe.facts.label;
-	const bool is_ours = strcmp(l->cluster, s->cluster) == 0 && strcmp(l->pool, s->pool) == 0 &&
-			     strcmp(l->server, s->server) == 0;
+	const bool is_our_cluster =
+	    strcmp(l->cluster, s->cluster) == 0 || strcmp(s->cluster, SEARCH_ANY_CLUSTER) == 0;
+	const bool is_ours =
+	    is_our_cluster && strcmp(l->pool, s->pool) == 0 && strcmp(l->server, s->server) == 0;
 	return is_ours ? l->term : 0;
 }
 

@@ -60,6 +60,8 @@ struct search_options {
 
 struct primary_search;
 
+#define SEARCH_ANY_CLUSTER "*" /* as `cluster`: the labels of all clusters count */
+
 /* `cluster`: the tree's lineage. Labels of another cluster, pool or server do not count. */
 struct primary_search *primary_search_new(const struct search_options *options, const char *cluster,
 					  const struct pool_spec *pool,

@@ -24,6 +24,7 @@ enum server_state {
 	SERVER_RETRYING /* at once, within the same attempt */,
 	SERVER_CONNECTING,
 	SERVER_GREETING,
+	SERVER_IDENTIFYING,
 	SERVER_UP
 };
 
@@ -45,7 +46,9 @@ struct server_conn {
 	uint64_t attempt_us;	       /* when this attempt began */
 	struct resolver *resolver;
 	uint32_t name;
-	char *host; /* with TLS, its certificate must have this name */
+	char *host;    /* with TLS, its certificate must have this name */
+	char *process; /* see struct server_peer */
+	const char *unreachable;
 	struct tls_context *tls;
 	const struct codec *codec;
 	struct pool_spec pool;		/* what the greeting wants to know */
@@ -197,6 +200,10 @@ static void conn_begin_attempt(struct server_conn *c)
 /* The server may have another address by now, and another server may have its old one. */
 static void conn_look_up(struct server_conn *c)
 {
+	if (c->unreachable) {
+		conn_fail(c, "connect", 0, c->unreachable);
+		return;
+	}
 	if (!c->attempt_us) c->attempt_us = clock_now_us();
 	if (!c->resolver || !resolver_refresh(c->resolver, c->name, c->attempt_us)) {
 		conn_begin_attempt(c);
@@ -350,6 +357,24 @@ static bool conn_read_password(struct server_conn *c)
 	return true;
 }
 
+static void conn_set_up(struct server_conn *c)
+{
+	c->state = SERVER_UP;
+	c->retry_ms = c->retry_min_ms;
+	conn_watch(c);
+	if (c->events->on_up) c->events->on_up(c->ctx);
+}
+
+static void conn_on_identity(void *ctx, const struct server_answer *a)
+{
+	struct server_conn *c = ctx;
+	char line[128];
+	if (a->why) return;
+	snprintf(line, sizeof(line), "\nrun_id:%s\r", c->process);
+	if (memmem(a->bytes.p, a->bytes.n, line, strlen(line))) conn_set_up(c);
+	else conn_fail(c, "INFO", 0, "another process has the address now");
+}
+
 static void conn_greet(struct server_conn *c)
 {
 	if (c->greeted == 0 && !conn_read_password(c)) return;
@@ -362,10 +387,13 @@ static void conn_greet(struct server_conn *c)
 	if (info) conn_put(c, kind, scratch_slice(&request), conn_on_greeted, c);
 	scratch_fini(&request);
 	if (info) return;
-	c->state = SERVER_UP;
-	c->retry_ms = c->retry_min_ms;
-	conn_watch(c);
-	if (c->events->on_up) c->events->on_up(c->ctx);
+	if (!c->process) {
+		conn_set_up(c);
+		return;
+	}
+	c->state = SERVER_IDENTIFYING;
+	conn_put(c, SERVER_RESP, SLICE("*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n"), conn_on_identity,
+		 c);
 }
 
 /* --- answers ------------------------------------------------------------------------------- */
@@ -610,6 +638,8 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->on_push = peer->on_push;
 	c->ctx = ctx;
 	c->host = xstrdup(peer->endpoint.host);
+	c->process = xstrdup(peer->process);
+	c->unreachable = peer->unreachable;
 	const struct server_login *login = &peer->login;
 	if (login->tls) c->tls = tls_context_get(login->tls, TLS_CLIENT);
 	c->pool.auth_user = xstrdup(login->user);
@@ -620,7 +650,7 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->pool.protocol = peer->protocol;
 	if (peer->addresses) {
 		c->addresses = *peer->addresses;
-	} else {
+	} else if (!peer->unreachable) {
 		struct resolver_config config = { .on_answer = conn_on_lookup, .ctx = c };
 		c->attempt_us = clock_now_us(); /* the first lookup will do for the first attempt */
 		c->resolver = resolver_new(io_loop_base(l), &config);
@@ -678,6 +708,7 @@ void server_conn_free(struct server_conn **conn)
 	resolver_free(&c->resolver);
 	tls_context_unref(&c->tls);
 	free(c->host);
+	free(c->process);
 	free(c->pool.auth_user);
 	free(c->pool.auth_password);
 	free(c->pool.auth_password_file);

@@ -48,6 +48,10 @@ void server_login_copy(struct server_login *to, const struct server_login *from)
 struct server_peer {
 	const struct address_list *addresses; /* NULL: look up the endpoint's host */
 	struct endpoint endpoint;	      /* texts and addresses are copied */
+	/* Redis: the run_id that the server must have. Another process counts as a failed attempt.
+	 * NULL: any process will do. Copied. */
+	const char *process;
+	const char *unreachable; /* static; every attempt fails with this reason. NULL: connect */
 	enum protocol protocol;
 	struct server_login login; /* copied, too */
 	uint32_t timeout_ms; /* without any data, while an answer is due                        */

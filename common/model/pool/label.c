@@ -55,6 +55,8 @@ bool label_parse(struct slice text, struct label *out)
 	if (good) out->step = (uint32_t)json_integer_value(step);
 	const json_int_t term = json_integer_value(json_object_get(doc, "term"));
 	if (good && term > 0) out->term = (uint64_t)term;
+	const json_int_t since = json_integer_value(json_object_get(doc, "intact_since"));
+	if (good && since > 0) out->intact_since = (uint64_t)since;
 	if (good) text_take(doc, "process", out->process, sizeof(out->process));
 	json_decref(doc);
 	return good;
@@ -66,6 +68,8 @@ void label_print(const struct label *l, struct scratch *out)
 				l->pool, "server", l->server, "epoch", (json_int_t)l->epoch, "step",
 				(json_int_t)l->step, "ring", l->ring);
 	if (l->term > 0) json_object_set_new(doc, "term", json_integer((json_int_t)l->term));
+	if (l->intact_since > 0)
+		json_object_set_new(doc, "intact_since", json_integer((json_int_t)l->intact_since));
 	if (l->process[0]) json_object_set_new(doc, "process", json_string(l->process));
 	scratch_clear(out);
 	json_text_write(doc, JSON_COMPACT, out);

@@ -44,6 +44,9 @@ struct label {
 	/* Only for a server with replicas; else 0 and "". */
 	uint64_t term;			 /* grows with each promotion */
 	char process[LABEL_PROCESS_MAX]; /* run_id of the Redis that is the primary in this term */
+	/* The last term that may have begun without acknowledged writes: after a forced promotion,
+	 * or a restart of the primary. A transition pauses when this changes. */
+	uint64_t intact_since;
 };
 
 /* The identity of a ring. Two pools have the same one if every key has the same server, address and

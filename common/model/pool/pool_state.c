@@ -14,7 +14,7 @@
 enum { DOUBT_CHARS = 8 };
 #define DOUBT_ALL "*"
 
-enum { FORMAT_MEMORY = 2, FORMAT_UNSWEPT = 3 };
+enum { FORMAT_MEMORY = 2, FORMAT_UNSWEPT = 3, FORMAT_REPLICAS = 4 };
 
 /* --- tables -------------------------------------------------------------------------------- */
 
@@ -107,6 +107,7 @@ static const struct setting memory_items[] = {
 	{ .key = "stale_data", .type = SETTING_CUSTOM, FIELD(stale_data), .ops = &stale_ops },
 	{ .key = "labelled", .type = SETTING_BOOL, FIELD(labelled), .def = "false", .late = true },
 	{ .key = "unswept", .type = SETTING_CUSTOM, FIELD(unswept), .ops = &unswept_ops },
+	{ .key = "replicas", .type = SETTING_BOOL, FIELD(replicas), .def = "false", .late = true },
 };
 #undef FIELD
 
@@ -257,6 +258,12 @@ static json_t *transition_to_json(const struct state_transition *t)
 	return out;
 }
 
+static uint32_t lowest_format(const struct pool_state *s)
+{
+	if (s->replicas) return FORMAT_REPLICAS;
+	return s->unswept[0] ? FORMAT_UNSWEPT : FORMAT_MEMORY;
+}
+
 /* NULL: a text is not UTF-8. */
 static json_t *state_to_json(const struct pool_state *s, enum detail detail)
 {
@@ -265,8 +272,7 @@ static json_t *state_to_json(const struct pool_state *s, enum detail detail)
 	int failed = json_object_update(out, memory);
 	json_decref(memory);
 	if (s->format <= POOL_STATE_FORMAT)
-		failed |= json_object_set_new(
-		    out, "format", json_integer(s->unswept[0] ? FORMAT_UNSWEPT : FORMAT_MEMORY));
+		failed |= json_object_set_new(out, "format", json_integer(lowest_format(s)));
 	if (detail == DETAIL_LEAST && s->unswept[0])
 		failed |= json_object_set_new(out, "unswept", json_string(DOUBT_ALL));
 	for (uint32_t i = 0; i < s->ejected_count; i++)

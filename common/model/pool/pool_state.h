@@ -23,7 +23,7 @@
  * higher format: it would drop fields that it does not know. Agents may follow such a state. A
  * state is written in the lowest format that has its fields, so that older coordinators can go on
  * from it. */
-enum { POOL_STATE_FORMAT = 3 };
+enum { POOL_STATE_FORMAT = 4 };
 
 enum { STALE_DATA_MAX = 128, UNSWEPT_MAX = 256 };
 
@@ -72,6 +72,8 @@ struct pool_state {
 	bool labelled;
 	/* Since format 3. */
 	char unswept[UNSWEPT_MAX + 1]; /* see pool_state_add_unswept(); "": no server */
+	/* Since format 4. */
+	bool replicas; /* one of its rings has settings for replicas */
 };
 
 /* ERR_INVALID with a JSON path in *where_out (may be NULL) for anything that is not a whole state

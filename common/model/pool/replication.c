@@ -77,3 +77,21 @@ bool server_copies_equal(const struct server_spec *a, const struct server_spec *
 	}
 	return true;
 }
+
+bool servers_share_address(const struct server_spec *a, const struct server_spec *b)
+{
+	for (uint32_t i = 0; i < server_copy_count(a); i++) {
+		const struct copy_spec copy = server_copy_at(a, i);
+		if (server_copy_index(b, &copy.endpoint) >= 0) return true;
+	}
+	return false;
+}
+
+bool servers_share_data(const struct pool_spec *pool, const struct server_spec *a,
+			const struct server_spec *b)
+{
+	if (pool_promoted_by(pool) == PROMOTED_BY_SENTINEL &&
+	    strcmp(a->ring_name, b->ring_name) == 0)
+		return true;
+	return servers_share_address(a, b);
+}

@@ -16,6 +16,10 @@
  * "1" or "2". The coordinator writes it. A channel has the same name. */
 #define REDIS_COPIES_KEY "twinring:copies"
 
+/* How the names of the coordinator's connections to the copies begin. A new mark leaves them open.
+ */
+#define COORDINATOR_CLIENT_PREFIX "twinring-coordinator"
+
 enum { COPIES_MAX = REPLICAS_MAX + 1 };
 
 /* The values in force, with their defaults. `write_copies_min` and `reads` are plain fields. */
@@ -44,5 +48,11 @@ struct copy_spec server_copy_at(const struct server_spec *s, uint32_t index);
 int server_copy_index(const struct server_spec *s, const struct endpoint *endpoint);
 /* True if both servers have the same copies in the same order, with the same racks. */
 bool server_copies_equal(const struct server_spec *a, const struct server_spec *b);
+/* True if a copy of `a` has the address of a copy of `b`. */
+bool servers_share_address(const struct server_spec *a, const struct server_spec *b);
+/* True if `a` and `b`, servers of two rings of `pool`, are one Redis server: they have an address
+ * in common, or they are the same master at the Sentinels. */
+bool servers_share_data(const struct pool_spec *pool, const struct server_spec *a,
+			const struct server_spec *b);
 
 #endif

@@ -6,12 +6,15 @@
 
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/topology.h"
 #include "common/model/pool/topology_check.h"
 
 /* Releases before 0.2.0 ignore keys that they do not know, and would connect without the password.
  * So a ring with pool_has_extended_auth() has this before its checksum, and they refuse it. */
 #define FORMAT_2_MARK  "format-2-needs-0.2.0:"
+/* The same for settings for replicas: they would take `host` for the primary. */
+#define FORMAT_3_MARK  "format-3-needs-0.2.0:"
 #define CHECKSUM_CHARS (sizeof(FORMAT_2_MARK) - 1 + 16)
 
 bool ring_hex_is_valid(const char *hex)
@@ -49,6 +52,12 @@ static json_t *ring_body_pool_json(const struct pool_spec *pool)
 	return out;
 }
 
+static const char *format_mark(const struct pool_spec *pool)
+{
+	if (pool_replication_setting(pool) != NULL) return FORMAT_3_MARK;
+	return pool_has_extended_auth(pool) ? FORMAT_2_MARK : "";
+}
+
 /* What a ring without ejections looks like. */
 static enum err ring_body_measure(const struct pool_spec *pool, uint32_t *points_out,
 				  char checksum_out[CHECKSUM_CHARS + 1])
@@ -64,8 +73,7 @@ static enum err ring_body_measure(const struct pool_spec *pool, uint32_t *points
 	free(whole.servers);
 	if (e != ERR_NONE) return e;
 	*points_out = ring_point_count(ring);
-	snprintf(checksum_out, CHECKSUM_CHARS + 1, "%s%016llx",
-		 pool_has_extended_auth(pool) ? FORMAT_2_MARK : "",
+	snprintf(checksum_out, CHECKSUM_CHARS + 1, "%s%016llx", format_mark(pool),
 		 (unsigned long long)ring_checksum(ring));
 	ring_free(&ring);
 	return ERR_NONE;

@@ -19,6 +19,10 @@
 #define RING_BODY_ROOM 128u	    /* for the members beside "pool"        */
 #define RING_HEX_CHARS 64
 
+/* The format of a body whose pool has a setting for replicas, and the highest that this program
+ * knows. The checksum begins with the format, so programs that do not know it refuse the body. */
+enum { RING_BODY_FORMAT = 3 };
+
 /* Write the body over *out and its name to hex_out. Ejections are left out. ERR_INVALID: larger
  * than RING_BODY_MAX, or no ring can be built from this pool. */
 enum err ring_body_print(const struct pool_spec *pool, struct scratch *out,

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/model/pool/ring_body.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/topology_message.h"
@@ -89,6 +90,7 @@ static enum err control_hello(void *ctx, const json_t *params, json_t **result_o
 	    (json_int_t)p->process.started_us, "threads", (int)p->worker_count, "listeners",
 	    listeners_to_json(&p->listeners), "topology", topology_state(p));
 	json_object_set_new(*result_out, "takes_labelled", json_true());
+	json_object_set_new(*result_out, "ring_format", json_integer(RING_BODY_FORMAT));
 	return ERR_NONE;
 }
 

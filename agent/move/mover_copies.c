@@ -1,0 +1,96 @@
+#include "agent/move/mover_copies.h"
+
+#include "agent/move/mover_outcome.h"
+#include "agent/move/mover_pass.h"
+#include "common/base/clock.h"
+
+enum { RETRY_US = 200000 };
+
+/* --- a batch of keys ----------------------------------------------------------------------- */
+
+static void batch_end(struct mover_node *n, const char *why)
+{
+	struct mover_key *k;
+	while ((k = LIST_FIRST(&n->copies.batch))) {
+		LIST_REMOVE(k, copy_link);
+		if (why) {
+			k->src->pass_failed++;
+			mover_key_done(k);
+		} else if (mover_awake(n->m)) {
+			k->on_copied(k);
+		} else {
+			mover_key_done(k);
+		}
+	}
+	if (why) mover_error(n, "%s", why);
+}
+
+static void batch_on_waited(void *ctx, const char *why)
+{
+	batch_end(ctx, why);
+}
+
+void mover_copies_turn(struct mover_node *n)
+{
+	struct mover_copies *c = &n->copies;
+	struct mover_key *k;
+	if (c->batch_wait.runs || LIST_EMPTY(&c->arrived)) return;
+	while ((k = LIST_FIRST(&c->arrived))) {
+		LIST_REMOVE(k, copy_link);
+		LIST_INSERT_HEAD(&c->batch, k, copy_link);
+	}
+	if (n->sink && server_conn_up(n->sink))
+		copy_wait_start(&c->batch_wait, n->sink, c->rule, batch_on_waited, n);
+	else batch_end(n, "not connected");
+}
+
+void mover_copies_await(struct mover_key *k, void (*copied)(struct mover_key *k))
+{
+	struct mover_node *target = k->dst;
+	if (target->copies.rule == COPY_NEVER) {
+		copied(k);
+		return;
+	}
+	k->on_copied = copied;
+	LIST_INSERT_HEAD(&target->copies.arrived, k, copy_link);
+	/* While more keys are on their way, the next turn starts the wait. */
+	if (server_conn_asked(target->sink) == 0) mover_copies_turn(target);
+}
+
+/* --- all servers --------------------------------------------------------------------------- */
+
+bool mover_copies_begin_all(struct mover *m)
+{
+	bool any = false;
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		struct mover_node *n = &m->nodes[i];
+		/* A cache goes on without a lost server; only a mover writes to unlisted ones. */
+		const bool takes_part = n->conn && (!n->lost || m->storage) &&
+					(n->scan != SCAN_OFF || m->kind == MOVER_MOVE);
+		n->copies.is_due = takes_part && n->copies.rule != COPY_NEVER;
+		any |= n->copies.is_due;
+	}
+	return any;
+}
+
+static void all_on_waited(void *ctx, const char *why)
+{
+	struct mover_node *n = ctx;
+	n->copies.is_due = why != NULL;
+	n->copies.retry_us = why ? clock_now_us() + RETRY_US : 0;
+	if (why) mover_error(n, "%s", why);
+}
+
+bool mover_copies_have_all(struct mover *m, uint64_t now_us)
+{
+	bool all = true;
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		struct mover_node *n = &m->nodes[i];
+		struct mover_copies *c = &n->copies;
+		if (!c->is_due) continue;
+		all = false;
+		if (!c->all_wait.runs && now_us >= c->retry_us && server_conn_up(n->conn))
+			copy_wait_start(&c->all_wait, n->conn, c->rule, all_on_waited, n);
+	}
+	return all;
+}

@@ -1,0 +1,87 @@
+#include "agent/server/copy_wait.h"
+
+#include <stdio.h>
+
+#include "common/base/scratch.h"
+#include "common/model/pool/replication.h"
+#include "common/proto/redis/codec_resp.h"
+
+enum copy_rule copy_rule_of(const struct pool_spec *pool, const struct server_spec *s)
+{
+	if (!server_is_replicated(pool, s)) return COPY_NEVER;
+	if (pool_is_coordinated(pool)) return COPY_BY_KEY;
+	/* Nothing says that such a server has a replica at all. */
+	const bool may_be_single = pool_promoted_by(pool) == PROMOTED_BY_OTHER &&
+				   s->replicas.count == 0 && pool_write_copies(pool) == 1;
+	return may_be_single ? COPY_NEVER : COPY_ALWAYS;
+}
+
+static void note_failure(struct copy_wait *w, const char *command, struct slice why)
+{
+	if (w->why[0]) return;
+	why = slice_trim_newline(why);
+	snprintf(w->why, sizeof(w->why), "%s: %.*s", command, (int)(why.n < 120 ? why.n : 120),
+		 why.p);
+	text_make_printable(w->why);
+}
+
+/* False: the connection broke, or the server refused the command. */
+static bool is_answered(struct copy_wait *w, const char *command, const struct server_answer *a)
+{
+	if (!a->why && !resp_is_error(a->bytes)) return true;
+	note_failure(w, command, a->why ? slice_of(a->why) : a->bytes);
+	return false;
+}
+
+static void finish(struct copy_wait *w)
+{
+	char why[sizeof(w->why)]; /* `done` may start the next wait */
+	memcpy(why, w->why, sizeof(why));
+	w->runs = false;
+	w->done(w->ctx, why[0] ? why : NULL);
+}
+
+static void on_waited(void *ctx, const struct server_answer *a)
+{
+	struct copy_wait *w = ctx;
+	int64_t replicas = 0;
+	if (is_answered(w, "WAIT", a) && (!resp_integer(a->bytes, &replicas) || replicas < 1))
+		note_failure(w, "WAIT", SLICE("no replica has confirmed the writes"));
+	finish(w);
+}
+
+static void on_published(void *ctx, const struct server_answer *a)
+{
+	is_answered(ctx, "PUBLISH", a);
+}
+
+static void ask_replicas(struct copy_wait *w)
+{
+	char wait[32];
+	snprintf(wait, sizeof(wait), "WAIT 1 %d\r\n", COPY_WAIT_MS);
+	server_conn_ask(w->conn, SERVER_RESP, SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n"),
+			on_published, w);
+	server_conn_ask(w->conn, SERVER_RESP, slice_of(wait), on_waited, w);
+}
+
+static void on_copies(void *ctx, const struct server_answer *a)
+{
+	struct copy_wait *w = ctx;
+	if (is_answered(w, "GET " REDIS_COPIES_KEY, a)) {
+		const struct slice copies = resp_text(a->bytes);
+		w->alone = slice_eq(copies, SLICE("1"));
+		if (!copies.p) note_failure(w, REDIS_COPIES_KEY, SLICE("the key is missing"));
+	}
+	if (w->why[0] || w->alone) finish(w);
+	else ask_replicas(w);
+}
+
+void copy_wait_start(struct copy_wait *w, struct server_conn *conn, enum copy_rule rule,
+		     copy_wait_fn done, void *ctx)
+{
+	*w = (struct copy_wait){ .conn = conn, .done = done, .ctx = ctx, .runs = true };
+	if (rule == COPY_ALWAYS) ask_replicas(w);
+	else
+		server_conn_ask(conn, SERVER_RESP, SLICE("GET " REDIS_COPIES_KEY "\r\n"), on_copies,
+				w);
+}

@@ -1,0 +1,154 @@
+#include "agent/server/primary_topology.h"
+
+#include <stdlib.h>
+
+#include "agent/server/primary_watch.h"
+#include "common/base/list.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+
+struct watched_pool {
+	LIST_ENTRY(watched_pool) link;
+	char *name;
+	struct primary_watch *watch;
+};
+
+struct primary_topology {
+	struct io_loop *loop;
+	void (*on_change)(void *ctx);
+	void *ctx;
+	LIST_HEAD(, watched_pool) pools;
+};
+
+static struct watched_pool *pool_find(const struct primary_topology *p, const char *name)
+{
+	struct watched_pool *x;
+	LIST_FOREACH (x, &p->pools, link)
+		if (strcmp(x->name, name) == 0) return x;
+	return NULL;
+}
+
+static void pool_free(struct watched_pool *x)
+{
+	LIST_REMOVE(x, link);
+	primary_watch_free(&x->watch);
+	free(x->name);
+	free(x);
+}
+
+void primary_topology_set(struct primary_topology *p, const struct topology *t)
+{
+	struct watched_pool *x, *next;
+	LIST_FOREACH_SAFE (x, &p->pools, link, next) {
+		const struct pool_spec *pool = topology_pool(t, slice_of(x->name));
+		if (!pool || !pool_is_replicated(pool)) pool_free(x);
+	}
+	for (uint32_t i = 0; i < t->pool_count; i++) {
+		const struct pool_spec *pool = &t->pools[i];
+		if (!pool_is_replicated(pool)) continue;
+		x = pool_find(p, pool->name);
+		if (!x) {
+			x = xcalloc(1, sizeof(*x));
+			x->name = xstrdup(pool->name);
+			x->watch = primary_watch_new(p->loop, p->on_change, p->ctx);
+			LIST_INSERT_HEAD(&p->pools, x, link);
+		}
+		primary_watch_set(x->watch, pool, NULL);
+	}
+}
+
+bool primary_topology_has_searched(const struct primary_topology *p)
+{
+	const struct watched_pool *x;
+	LIST_FOREACH (x, &p->pools, link)
+		if (!primary_watch_has_searched(x->watch)) return false;
+	return true;
+}
+
+/* The caller frees the result with endpoint_fini(). */
+static struct endpoint endpoint_of(const struct primary_place *place)
+{
+	char address[NET_NAME_MAX];
+	struct copy_spec numeric;
+	if (!place) return (struct endpoint){ xstrdup(""), 0 };
+	net_addr_name(&place->addresses.items[0], address);
+	if (place->name_is_shared && copy_spec_parse(address, &numeric) == NULL)
+		return numeric.endpoint;
+	return endpoint_copy(&place->endpoint);
+}
+
+static void move_to_primaries(struct pool_spec *pool, const struct primary_watch *watch)
+{
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		struct server_spec *s = &pool->servers[i];
+		if (!server_is_replicated(pool, s)) continue;
+		const struct primary_place *place = primary_watch_find(watch, s);
+		/* Without a name the address would decide the server's place in the ring. */
+		if (!s->name) s->name = xstrdup(s->ring_name);
+		endpoint_fini(&s->endpoint);
+		s->endpoint = endpoint_of(place);
+	}
+}
+
+struct topology *primary_topology_get(const struct primary_topology *p, const struct topology *t)
+{
+	struct topology *out = topology_copy(t);
+	for (uint32_t i = 0; i < out->pool_count; i++) {
+		const struct watched_pool *x = pool_find(p, out->pools[i].name);
+		if (x) move_to_primaries(&out->pools[i], x->watch);
+	}
+	return out;
+}
+
+struct primary_topology *primary_topology_new(struct io_loop *l, void (*on_change)(void *ctx),
+					      void *ctx)
+{
+	struct primary_topology *p = xcalloc(1, sizeof(*p));
+	*p = (struct primary_topology){ .loop = l, .on_change = on_change, .ctx = ctx };
+	LIST_INIT(&p->pools);
+	return p;
+}
+
+void primary_topology_free(struct primary_topology **p)
+{
+	struct watched_pool *x, *next;
+	if (!*p) return;
+	LIST_FOREACH_SAFE (x, &(*p)->pools, link, next) pool_free(x);
+	free(*p);
+	*p = NULL;
+}
+
+/* --- without a loop ------------------------------------------------------------------------ */
+
+static void ignore_change(void *ctx)
+{
+	(void)ctx;
+}
+
+static void on_deadline(int fd, short what, void *is_late)
+{
+	(void)fd, (void)what;
+	*(bool *)is_late = true;
+}
+
+struct topology *primary_topology_look_up(const struct pool_spec *pool, uint32_t timeout_ms)
+{
+	struct pool_spec borrowed = *pool;
+	struct topology *out =
+	    topology_copy(&(struct topology){ .pools = &borrowed, .pool_count = 1 });
+	struct io_loop loop;
+	struct io_timer deadline;
+	bool is_late = false;
+	if (!pool_is_replicated(pool)) return out;
+	if (!io_loop_init(&loop)) abort();
+	struct primary_watch *watch = primary_watch_new(&loop, ignore_change, NULL);
+	primary_watch_set(watch, pool, NULL);
+	io_timer_init(&deadline, &loop, on_deadline, &is_late);
+	io_timer_set(&deadline, timeout_ms * 1000ull);
+	while (!is_late && !primary_watch_has_searched(watch)) io_loop_turn(&loop);
+	io_timer_stop(&deadline);
+	move_to_primaries(&out->pools[0], watch);
+	primary_watch_free(&watch);
+	io_loop_fini(&loop);
+	return out;
+}
