@@ -118,7 +118,8 @@ static void print_ready(const struct proxy *p)
 struct start {
 	const struct options *options;
 	int ready_fd;
-	int channel; /* to the process whose place we take; -1: none */
+	json_t *primaries; /* what the process before has found */
+	int channel;	   /* to the process whose place we take; -1: none */
 	struct lock_file pid_file;
 };
 
@@ -178,7 +179,8 @@ static int serve(const struct options *o, struct config *c)
 	struct err_at at = { 0 };
 	if (!open_log(o, &c->proxy)) return 1;
 	if (o->daemonize && daemon_detach(&start.ready_fd, &at) != ERR_NONE) return fail(&at);
-	if (!takeover_join(&start.channel, &at)) return fail(&at);
+	start.primaries = json_array();
+	if (!takeover_join(&start.channel, start.primaries, &at)) return fail(&at);
 	/* The old process has it until it ends. */
 	if (start.channel < 0 && take_pid_file(&start, &at) != ERR_NONE) return fail(&at);
 	daemon_inherit_sockets(net_inherit);
@@ -188,7 +190,8 @@ static int serve(const struct options *o, struct config *c)
 	daemon_raise_nofile();
 	struct proxy p;
 	int status = 0;
-	enum err e = proxy_init(&p, o, c, &control_hooks, &at);
+	enum err e = proxy_init(&p, o, c, &control_hooks, start.primaries, &at);
+	json_decref(start.primaries);
 	net_inherited_close();
 	if (e == ERR_NONE) {
 		p.pid_file = &start.pid_file;

@@ -20,7 +20,7 @@ enum {
 };
 
 /* An endpoint whose addresses are asked. */
-struct source {
+struct search_source {
 	struct copy_spec spec;
 	uint32_t name; /* the resolver's; 0: this source is not in use */
 };
@@ -45,9 +45,9 @@ struct primary_search {
 	uint32_t timeout_ms;
 	uint64_t login_hash, sentinel_hash; /* of the settings of open connections */
 
-	struct source sources[COPIES_MAX];
+	struct search_source sources[COPIES_MAX];
 	uint32_t source_count;
-	struct source named; /* the master by the Sentinels */
+	struct search_source named; /* the master by the Sentinels */
 	struct sentinel_probe *sentinels;
 	uint32_t sentinel_count;
 
@@ -96,14 +96,14 @@ static struct copy_spec spec_copy(const struct copy_spec *from)
 	return (struct copy_spec){ endpoint_copy(&from->endpoint), xstrdup(from->rack) };
 }
 
-static struct source source_new(const struct primary_search *s, const struct copy_spec *spec)
+static struct search_source source_new(const struct primary_search *s, const struct copy_spec *spec)
 {
-	return (struct source){ spec_copy(spec),
-				resolver_watch(s->options.resolver, spec->endpoint.host,
-					       spec->endpoint.port) };
+	return (struct search_source){ spec_copy(spec),
+				       resolver_watch(s->options.resolver, spec->endpoint.host,
+						      spec->endpoint.port) };
 }
 
-static void source_fini(const struct primary_search *s, struct source *source)
+static void source_fini(const struct primary_search *s, struct search_source *source)
 {
 	if (source->name != 0) resolver_unwatch(s->options.resolver, source->name);
 	copy_spec_fini(&source->spec);
@@ -130,7 +130,7 @@ static void copy_free(struct found_copy *c)
 }
 
 /* The first source that has an address gives it its host name and its rack. */
-static void list_address(struct primary_search *s, const struct source *source,
+static void list_address(struct primary_search *s, const struct search_source *source,
 			 const struct net_addr *addr)
 {
 	struct found_copy **link = &s->copies;
@@ -148,7 +148,7 @@ static void list_address(struct primary_search *s, const struct source *source,
 }
 
 /* False: the first lookup of its name has not ended. */
-static bool list_source(struct primary_search *s, const struct source *source)
+static bool list_source(struct primary_search *s, const struct search_source *source)
 {
 	if (source->name == 0) return true;
 	const struct resolver_answer answer = *resolver_answer(s->options.resolver, source->name);
@@ -437,7 +437,8 @@ static void on_tick(int fd, short what, void *owner)
 	const bool hurries = !has_answering_primary(s) || s->asked_us < s->hurry_until_us;
 	const uint64_t since_us = s->asked_us > LOOKUP_US ? s->asked_us - LOOKUP_US : 0;
 	for (uint32_t i = 0; hurries && i <= s->source_count; i++) {
-		const struct source *source = i < s->source_count ? &s->sources[i] : &s->named;
+		const struct search_source *source =
+		    i < s->source_count ? &s->sources[i] : &s->named;
 		if (source->name != 0)
 			resolver_refresh(s->options.resolver, source->name, since_us);
 	}
@@ -464,7 +465,7 @@ const struct search_result *primary_search_result(const struct primary_search *s
 /* Sources that stay keep their addresses, so that a reload loses no primary. */
 static void update_sources(struct primary_search *s, const struct server_spec *server)
 {
-	struct source fresh[COPIES_MAX] = { 0 };
+	struct search_source fresh[COPIES_MAX] = { 0 };
 	for (uint32_t i = 0; i < s->source_count; i++) {
 		const int at = server_copy_index(server, &s->sources[i].spec.endpoint);
 		if (at >= 0 && fresh[at].name == 0) fresh[at] = s->sources[i];

@@ -34,6 +34,7 @@ enum main_mail {
 	MAIN_DRAINED,	  /* id: worker index; it has no clients left                  */
 	MAIN_MOVED,	  /* p: struct moved_client, the receiver's                    */
 	MAIN_LOOKUP, /* number: the id of a host_name that needs a lookup, or has another address */
+	MAIN_DOUBT,  /* id: server_copy.search; something has failed at that server */
 	MAIN_REPLAYED, /* p: struct spool_batch, back from a worker                 */
 };
 

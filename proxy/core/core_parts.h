@@ -67,6 +67,7 @@ struct core_servers {
 	void (*on_meta)(struct core *core);
 	/* A Redis server has told whether it speaks RESP3. NULL: no client waits for that. */
 	void (*on_resp3)(struct core *core);
+	struct replica_readers *readers; /* server/replica_reads.c; NULL: no pool reads replicas */
 };
 
 /* routes/multi.c */

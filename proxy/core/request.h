@@ -146,6 +146,7 @@ struct request {
 	/* After a timeout was answered, the reply is passed on as well. The frame that sets this
 	 * becomes the request's bottom frame, and drops the request later. */
 	bool wants_late;
+	bool keeps_dest; /* it is a read that must not be sent to another copy of its server */
 
 	struct slice key, head, body;
 	const struct command *cmd;   /* as long as `key`; NULL: a part of a split request */

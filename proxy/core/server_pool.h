@@ -30,13 +30,35 @@ struct snapshot_life {
 void snapshot_life_ref(struct snapshot_life *life);
 void snapshot_life_unref(struct snapshot_life *life);
 
+/* One copy of a server with replicas, as the search has found it: snapshot/searches.h. */
+struct server_copy {
+	char *host; /* its certificate must have this name; NULL: there is no primary */
+	char process[LABEL_PROCESS_MAX]; /* its run_id */
+	uint64_t search;		 /* for MAIN_DOUBT */
+	bool is_replica;
+	/* Only of the primary: */
+	uint64_t term;
+	struct pool_server *replicas; /* [replica_count]: those that may be read */
+	uint32_t replica_count;
+	uint32_t preferred_count;   /* reads try so many of them before the primary */
+	uint32_t replica_dest_base; /* replica i is destination replica_dest_base + i */
+};
+
 struct pool_server {
 	const struct server_spec *spec;
 	struct net_addr addr;	/* len 0: the name does not resolve (yet)                       */
 	struct host_name *name; /* all its addresses, up to date; NULL: the host is numeric */
 	uint64_t id;		/* same id: same host and credentials; never reused          */
 	struct stats_server *stats;
+	/* With replicas: the copy at `addr`, and `name` is NULL. Else NULL. */
+	struct server_copy *copy;
 };
+
+/* The name that TLS checks. */
+static inline const char *pool_server_host(const struct pool_server *server)
+{
+	return server->copy ? server->copy->host : server->spec->endpoint.host;
+}
 
 struct server_pool {
 	struct snapshot *snapshot;  /* that it is part of */
@@ -55,6 +77,7 @@ struct server_pool {
 	const struct server_pool *next; /* as it is to become; NULL: stable                      */
 	bool in_transition;		/* it, or the pool that it is the next of, is          */
 	bool has_replicas;		/* in this ring, or in the other one of its transition */
+	bool reads_replicas;		/* `reads: near` or `replicas` */
 	/* Copies from struct dialect, for the path of a request. */
 	bool counts_results, shares_connections, arithmetic_errors_stay, groups_errors;
 	/* Redis, when there may be an agent: read the label of each server that we connect to */

@@ -14,6 +14,7 @@
 #include "common/model/pool/credentials.h"
 #include "proxy/memcached/mcrouter_stats.h"
 #include "proxy/process/config_watch.h"
+#include "proxy/process/copies_report.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
@@ -21,6 +22,7 @@
 #include "proxy/process/takeover.h"
 #include "proxy/snapshot/addresses.h"
 #include "proxy/snapshot/identities.h"
+#include "proxy/snapshot/searches.h"
 #include "proxy/spool/spool.h"
 #include "proxy/worker/client.h"
 
@@ -174,6 +176,7 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 		break;
 	case MAIN_MOVED: takeover_client(p, m->p); break;
 	case MAIN_LOOKUP: addresses_on_request(p->addresses, m->number); break;
+	case MAIN_DOUBT: searches_doubt(p->searches, m->id); break;
 	case MAIN_REPLAYED:
 		spool_finished(m->p);
 		proxy_replay(p);
@@ -191,6 +194,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);
 	if (p->control) p->hooks->restore_files(p);
 	proxy_replay(p);
+	copies_report_to_stats(p);
 	if (p->shared.history && p->snapshot) client_sample_mcrouter_stats(&p->shared, p->snapshot);
 	log_flush();
 	if (p->control && clock_now_us() - p->health_told_us >= SECOND_US) p->hooks->health(p);
@@ -281,7 +285,7 @@ static bool proxy_init_signals(struct proxy *p)
 
 /* --- life ---------------------------------------------------------------------------------- */
 
-/* A name has another address now: the server needs new connections. */
+/* A name has another address now, or a server another primary: the server needs new connections. */
 static void proxy_on_address(void *ctx)
 {
 	struct proxy *p = ctx;
@@ -339,7 +343,8 @@ static void proxy_name_process(struct proxy *p)
 }
 
 enum err proxy_init(struct proxy *p, const struct options *o, struct config *config,
-		    const struct control_hooks *hooks, struct err_at *where_out)
+		    const struct control_hooks *hooks, const json_t *primaries,
+		    struct err_at *where_out)
 {
 	*p = (struct proxy){ .options = o, .hooks = hooks, .config = config, .signal_fd = -1 };
 	p->process = (struct stats_process){ .started_us = clock_wall_us(),
@@ -360,6 +365,8 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	const struct addresses_events events = { proxy_on_address, proxy_on_lookup, p };
 	p->addresses =
 	    addresses_new(&p->loop, &p->mail, config->proxy.resolve_interval_ms, &events);
+	p->searches = searches_new(&p->loop, config->proxy.resolve_interval_ms, primaries,
+				   proxy_on_address, p);
 	enum err e = p->addresses ? proxy_start_workers(p) : ERR_NOMEM;
 	if (e != ERR_NONE) return e;
 	p->ejections.worker_count = p->worker_count;
@@ -372,6 +379,7 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	if (e == ERR_NONE) e = hooks->start(p, where_out);
 	if (e != ERR_NONE) return e;
 	addresses_want(p->addresses, p->topology);
+	searches_want(p->searches, p->topology, NULL);
 	addresses_wait(p->addresses, FIRST_ANSWERS_MS);
 	return proxy_publish(p, where_out);
 }
@@ -407,7 +415,8 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 	io_timer_set(&p->second, SECOND_US);
 	if (!proxy_knows_pools(p)) log_notice("waiting for the agent to name the pools");
 	while (!p->stopped &&
-	       (!proxy_knows_pools(p) || !proxy_all_adopted(p) || !proxy_has_asked(p, since_us))) {
+	       (!proxy_knows_pools(p) || !proxy_all_adopted(p) || !proxy_has_asked(p, since_us) ||
+		!searches_are_settled(p->searches))) {
 		io_loop_turn(&p->loop);
 		if (!proxy_knows_pools(p) && clock_now_us() - since_us >= AGENT_WAIT_US)
 			listeners_start(&p->listeners);
@@ -439,6 +448,7 @@ void proxy_fini(struct proxy *p)
 	if (p->snapshot) snapshot_unref(p->snapshot);
 	mailbox_fini(&p->mail); /* frees the last snapshots */
 	addresses_free(&p->addresses);
+	searches_free(&p->searches);
 	io_timer_stop(&p->second);
 	io_timer_stop(&p->deadline);
 	io_watch_stop(&p->signals);

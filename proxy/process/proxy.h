@@ -11,9 +11,11 @@
 
 #include "proxy/process/state.h"
 
-/* Everything up to serving. Takes `config`, also on failure. */
+/* Everything up to serving. Takes `config`, also on failure. `primaries`: from
+ * takeover_join(), or NULL. */
 enum err proxy_init(struct proxy *p, const struct options *o, struct config *config,
-		    const struct control_hooks *hooks, struct err_at *where_out);
+		    const struct control_hooks *hooks, const json_t *primaries,
+		    struct err_at *where_out);
 /* Serve until told to stop; `ready` is called once every listener serves. */
 void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void *ctx);
 void proxy_fini(struct proxy *p);

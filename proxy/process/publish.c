@@ -3,10 +3,13 @@
 #include "common/base/log.h"
 #include "common/base/mutation.h"
 #include "common/model/pool/credentials.h"
+#include "common/model/pool/replication.h"
+#include "proxy/process/copies_report.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/options_mcrouter.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/snapshot/addresses.h"
+#include "proxy/snapshot/searches.h"
 
 /* Runs on the thread that dropped the last reference. */
 static void proxy_on_snapshot_unused(void *ctx, struct snapshot *s)
@@ -21,6 +24,20 @@ static void proxy_resolve(void *ctx, const struct endpoint *endpoint, struct poo
 	addresses_resolve(p->addresses, endpoint, server);
 }
 
+/* Descriptors for the searches of a pool, and for reading its replicas. */
+static uint64_t proxy_copy_fds(const struct server_pool *pool, uint32_t workers)
+{
+	const struct pool_spec *spec = pool->spec;
+	uint64_t n = 0;
+	for (uint32_t i = 0; pool->has_replicas && i < spec->server_count; i++) {
+		const struct server_spec *s = &spec->servers[i];
+		n += server_copy_count(s) + spec->sentinels.count;
+		if (pool->reads_replicas)
+			n += (uint64_t)s->replicas.count * spec->server_connections * workers;
+	}
+	return n;
+}
+
 /* Descriptors that clients must leave: one for each connection to a server, and those of the
  * process itself: loops, listeners, control socket, statistics, log, files being saved. */
 static uint32_t proxy_own_fds(const struct proxy *p)
@@ -30,6 +47,7 @@ static uint32_t proxy_own_fds(const struct proxy *p)
 	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
 		const struct pool_spec *pool = &p->snapshot->topology->pools[i];
 		n += (uint64_t)pool->server_count * pool->server_connections * p->worker_count;
+		n += proxy_copy_fds(&p->snapshot->pools[i], p->worker_count);
 	}
 	return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
 }
@@ -65,6 +83,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 				     .stale = p->stale,
 				     .labelled = &p->labelled,
 				     .is_unconfirmed = !p->confirmed,
+				     .searches = p->searches,
 				     .resolve = proxy_resolve,
 				     .ctx = p };
 	struct snapshot *s;
@@ -83,6 +102,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	p->snapshot = s;
 	p->undrained = p->snapshots_alive > 1 && !MUTATED(NODRAIN);
 	p->process.topology_version = p->topology->version;
+	copies_report_to_stats(p);
 	listeners_reserve(&p->listeners, proxy_own_fds(p));
 	return ERR_NONE;
 }
@@ -115,13 +135,17 @@ enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_o
 	}
 	p->topology = t;
 	addresses_want(p->addresses, t);
+	searches_want(p->searches, t, old);
 	enum err e = proxy_publish(p, where_out);
 	if (e != ERR_NONE) {
 		p->topology = old;
 		addresses_want(p->addresses, old);
+		searches_want(p->searches, old, NULL);
+		searches_prune(p->searches);
 		topology_free(&t);
 		return e;
 	}
+	searches_prune(p->searches);
 	topology_free(&old);
 	return ERR_NONE;
 }

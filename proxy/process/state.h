@@ -18,6 +18,7 @@ struct takeover;
 struct addresses;
 struct config_files;
 struct lock_file;
+struct searches;
 struct proxy;
 struct stats_files;
 
@@ -71,6 +72,7 @@ struct proxy {
 	struct told_labels labels;
 	struct labelled labelled;
 	struct addresses *addresses;
+	struct searches *searches;
 	struct exporter *exporter;
 	struct control *control;
 	struct takeover *takeover; /* NULL: none is under way                                     */

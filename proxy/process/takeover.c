@@ -8,7 +8,8 @@
  *
  * The two talk over a channel: io_channel_send(). A message is a JSON object, a NUL, and the bytes
  * of a client's next request, as far as they have come:
- *	old: {"socket": ADDRESS} with a descriptor, for each; {"begin": true}
+ *	old: {"socket": ADDRESS} with a descriptor, for each; {"primary_of": ...} for each
+ *	     server with replicas; {"begin": true}
  *	new: {"ready": PID}
  *	old: {"client": ADDRESS, ...} with a descriptor, for each; or {"stop": true}
  * The channel lasts as long as the old process.
@@ -34,6 +35,7 @@
 #include "proxy/process/lease.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/saved_topology.h"
+#include "proxy/snapshot/searches.h"
 #include "proxy/worker/handover.h"
 #include "proxy/worker/login.h"
 
@@ -189,6 +191,16 @@ static void takeover_send_sockets(const struct proxy *p, int channel)
 	}
 }
 
+/* The new process must not go back to a lower term either. */
+static void takeover_send_primaries(const struct proxy *p, int channel)
+{
+	json_t *all = searches_memory(p->searches);
+	for (size_t i = 0; i < json_array_size(all); i++)
+		takeover_send(channel, json_incref(json_array_get(all, i)), (struct slice){ 0 },
+			      -1);
+	json_decref(all);
+}
+
 /* The new process is ready: it accepts from now on, and gets our clients. */
 static void takeover_leave(struct proxy *p, int pid)
 {
@@ -257,6 +269,7 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out)
 	takeover_watch(p, ends[0], takeover_on_new);
 	p->takeover->old = true;
 	takeover_send_sockets(p, ends[0]);
+	takeover_send_primaries(p, ends[0]);
 	if (p->control) p->hooks->leave(p);
 	takeover_send(ends[0], json_pack("{s:b}", "begin", 1), (struct slice){ 0 }, -1);
 	return ERR_NONE;
@@ -373,7 +386,7 @@ static void takeover_on_old(int fd, short what, void *owner)
 	}
 }
 
-bool takeover_join(int *channel_out, struct err_at *where_out)
+bool takeover_join(int *channel_out, json_t *primaries, struct err_at *where_out)
 {
 	static const struct timeval patience = { .tv_sec = BEGIN_TIMEOUT_S };
 	char room[MESSAGE_MAX];
@@ -390,6 +403,7 @@ bool takeover_join(int *channel_out, struct err_at *where_out)
 		json_t *head = takeover_receive(channel, true, room, &bytes, &fd, &gone);
 		const char *address = json_string_value(json_object_get(head, "socket"));
 		if (address && fd >= 0) net_inherit(fd, address);
+		if (json_object_get(head, "primary_of")) json_array_append(primaries, head);
 		begun = json_is_true(json_object_get(head, "begin"));
 		json_decref(head);
 		if (head) continue;

@@ -17,8 +17,9 @@ void takeover_stop_both(struct proxy *p);
 void takeover_client(struct proxy *p, struct moved_client *m);
 
 /* In the new process, before proxy_init(): was it started for this? *channel_out -1: no. Then it
- * gets the old one's sockets. false: *where_out says why not. */
-bool takeover_join(int *channel_out, struct err_at *where_out);
+ * gets the old one's sockets, and appends its searches_memory() to `primaries`. false: *where_out
+ * says why not. */
+bool takeover_join(int *channel_out, json_t *primaries, struct err_at *where_out);
 /* The old process still serves: wait for the agent to confirm what is in force, and for how long we
  * may act on a transition. */
 void takeover_await_agent(struct proxy *p);

@@ -297,6 +297,7 @@ static bool wait_send(const struct wait_sender *by, const struct wait_question *
 	req->cmd = &cmd;
 	req->key_count = q->key_count;
 	req->lane = by->lane;
+	req->keeps_dest = true;
 	req->via.dialect = by->resp;
 	req->via.is_poll = q->popped_count > 0;
 	request_keep_key(req);

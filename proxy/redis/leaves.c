@@ -11,6 +11,9 @@ void scan_leaf(const struct route *leaf, void *ctx)
 	const struct server_spec *s = l->view->dests[leaf->leaf]->server->spec;
 	l->digest = XXH3_64bits_withSeed(s->endpoint.host, strlen(s->endpoint.host),
 					 l->digest + s->endpoint.port);
+	/* A cursor of one primary means nothing to the next. */
+	const struct server_copy *copy = l->view->dests[leaf->leaf]->server->copy;
+	if (copy) l->digest = XXH3_64bits_withSeed(copy->process, strlen(copy->process), l->digest);
 	if (l->count++ == l->at) l->wanted = leaf;
 }
 

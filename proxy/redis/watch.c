@@ -4,6 +4,7 @@
 #include "proxy/redis/queued.h"
 #include "proxy/routes/multi.h"
 #include "proxy/server/conn.h"
+#include "proxy/server/replica_reads.h"
 #include "proxy/session/replies.h"
 
 enum {
@@ -46,6 +47,7 @@ void client_end_guard(struct client_conn *c)
 	struct guard *g = c->guard;
 	if (!g) return;
 	c->guard = NULL;
+	replica_reads_note_watch(&c->worker->core, c->id, false);
 	c->holds &= (uint8_t)~HOLD_GUARDED;
 	if (g->exec) g->client = NULL; /* it is freed when that is over */
 	else guard_free(g);
@@ -151,6 +153,7 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 	bool one = true;
 	g->broken = guard_is_torn(g);
 	c->holds |= HOLD_GUARDED;
+	replica_reads_note_watch(core, c->id, true);
 	for (uint32_t i = 0; i < cmd->key_count && !g->broken; i++) {
 		const struct route *at = route_locate(entry, command_key(cmd, i), &core->rng);
 		one = one && (!leaf || leaf == at);

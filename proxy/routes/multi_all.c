@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/model/pool/replication.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
@@ -279,16 +280,19 @@ bool all_plan_refuses(const struct all_plan *plan, struct request *req)
 /* A script is atomic, so no client sees the server without its label. A server that is short of
  * memory lets a script go on after its first write. The mark of the last ring change must not stay:
  * without the records of what has moved, it would let a late import bring a key back. */
-#define FLUSH_SCRIPT                                        \
-	"local label = redis.call('GET', KEYS[1]) "         \
-	"local said = redis.call('FLUSHDB', unpack(ARGV)) " \
+#define FLUSH_SCRIPT                                                            \
+	"local label = redis.call('GET', KEYS[1]) "                             \
+	"local copies = redis.call('GET', '" REDIS_COPIES_KEY "') "             \
+	"local said = redis.call('FLUSHDB', unpack(ARGV)) "                     \
+	"if copies then redis.call('SET', '" REDIS_COPIES_KEY "', copies) end " \
 	"if label then redis.call('SET', KEYS[1], label) end return said"
 
 /* The records of a ring change stay on the servers for some seconds after its end, and the values
  * of conflicts stay until an operator deletes them. ARGV[1] is the epoch of the change. */
 #define COUNT_SCRIPT                                                                          \
 	"local conflicts = '" RESP_OWN_PREFIX "conflicts' "                                   \
-	"local n = redis.call('DBSIZE') - redis.call('EXISTS', KEYS[1], KEYS[2], conflicts) " \
+	"local n = redis.call('DBSIZE') - redis.call('EXISTS', KEYS[1], KEYS[2], conflicts, " \
+	"'" REDIS_COPIES_KEY "') "                                                            \
 	"for _, word in ipairs({'moved', 'kept', 'tags', 'parts', 'room'}) do "               \
 	"local key = '" RESP_OWN_PREFIX "' .. word .. ':' .. ARGV[1] "                        \
 	"n = n - redis.call('EXISTS', key, key .. '-r') end "                                 \

@@ -195,7 +195,7 @@ static enum err conn_dial(struct conn *c)
 	while (c->fd < 0) {
 		if (!dial_next(&c->dial, d->server, d->address_skip)) return c->dial.error;
 		conn_count(c, SERVER_connects, 1);
-		c->fd = tls_connect(d->pool->tls, d->server->spec->endpoint.host, &c->dial.addr,
+		c->fd = tls_connect(d->pool->tls, pool_server_host(d->server), &c->dial.addr,
 				    d->pool->spec->keepalive, &pending);
 		if (c->fd >= 0) break;
 		dial_on_failure(&c->dial, net_err(errno));
@@ -285,7 +285,7 @@ static bool conn_end_is_failure(const struct conn *c, enum err e)
 	if (e == ERR_REPLY_TOO_LARGE || e == ERR_LATE || e == ERR_NO_META || e == ERR_NO_RESP3)
 		return false;
 	/* Our topology is at fault. */
-	if (e == ERR_OLD_RING || e == ERR_STALE) return false;
+	if (e == ERR_OLD_RING || e == ERR_STALE || e == ERR_NO_PRIMARY) return false;
 	if (e == ERR_CONNECT && c->state == CONN_GREETING && c->resp == 3) return false;
 	/* Once a server is marked down, only its probe can add to its failures. */
 	return d->state == DEST_READY || d->probe == c;
@@ -685,7 +685,7 @@ static void conn_tag_answer(struct conn *c, const struct request *req, struct an
  * step: a connection waits for its replies as long as it takes. */
 static bool conn_must_wait(const struct conn *c)
 {
-	return c->dest->pool->in_transition;
+	return c->dest->pool->in_transition && c->dest->detour != DETOUR_DEPOSED;
 }
 
 static bool conn_is_awaited(const struct request *req)

@@ -7,6 +7,7 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/server/outcome.h"
+#include "proxy/server/replica_reads.h"
 
 enum {
 	WAIT_DEFAULT_MS = 1000,	  /* in a pool without `timeout_ms` */
@@ -216,6 +217,7 @@ static void deliver(struct conn *c, struct held_reply *h)
 		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED))
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
+	if (c->dest->pool->reads_replicas) replica_reads_on_reply(c->core, req);
 	conn_deliver_oldest(c, h->bytes, h->buf, &h->reply);
 }
 
@@ -303,6 +305,7 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 		h->err = outcome_of_refusal(req, h->bytes);
 	if (h->err) {
 		c->confirm->is_failing = true;
+		dest_doubt_address(c->dest);
 		return;
 	}
 	if (!request_needs_check(d, req)) return;

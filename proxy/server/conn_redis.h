@@ -8,7 +8,8 @@
  *                        timed out: it must not run after a later write on this connection
  *   GET twinring:label   which ring the server has seen: common/model/pool/label.h
  *
- * A server that does not know or not allow one of them is used without it.
+ * A server that does not know or not allow one of them is used without it. In any pool, a server
+ * with replicas is then asked for its role: conn_role.h.
  *
  * Threads:   the worker's own.
  * Ownership: what is learnt is kept in the connection and in its destination.

@@ -10,8 +10,11 @@
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/host_name.h"
 #include "proxy/server/outcome.h"
+#include "proxy/server/replica_reads.h"
 
 enum {
+	DOUBT_AGAIN_US = 100000,
+	DEPOSED_US = 1000000,
 	ASK_AGAIN_US = 1000,	/* the broken connection is gone by then */
 	FENCED_FIRST_MS = 1000, /* a newer topology ends the wait */
 	PROBE_TIMEOUT_MS = 1000,
@@ -142,6 +145,10 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->sees_replies |= pool->counts_results;
 	d->fast_count_max = pool->spec->server_connections == 1 ? pool->spec->inflight_max : 0;
 	if (pool->has_replicas) dest_begin_confirming(d);
+	const bool is_replica = server->copy && server->copy->is_replica;
+	d->detour = pool->reads_replicas && !is_replica ? DETOUR_READS : DETOUR_NONE;
+	if (d->detour) d->fast_count_max = 0;
+	if (d->detour) replica_reads_begin(d->core);
 	if (server->name) dest_follow_name(d);
 	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
 		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
@@ -240,7 +247,7 @@ static void dest_set_state(struct dest *d, enum dest_state state, const char *wh
 	if (d->state == state) return;
 	dest_leave_state(d);
 	d->state = (uint8_t)state;
-	const char *name = d->server->spec->ring_name;
+	const char *name = d->server->stats->name; /* that of a replica has its address */
 	switch (state) {
 	case DEST_READY:
 		d->failures = 0;
@@ -350,6 +357,7 @@ static void dest_count_failures(struct dest *d, enum err e, uint32_t requests)
 	const uint32_t limit = d->pool->spec->server_failure_limit;
 	const uint32_t of_all = stats_server_fail(d->server->stats, e, requests);
 	if (d->server->name) host_name_on_failure(d->server->name);
+	if (d->server->copy) dest_doubt_address(d);
 	if (e == ERR_REFUSED) quirks_forget(&d->quirks, d->server);
 	d->failures++;
 	d->sees_replies = true;
@@ -448,6 +456,28 @@ void dest_on_drained(struct dest *d)
 void dest_doubt_address(struct dest *d)
 {
 	if (d->server->name) host_name_on_loss(d->server->name);
+	if (!d->server->copy ||
+	    (d->doubted_us && core_now(d->core) < d->doubted_us + DOUBT_AGAIN_US))
+		return;
+	d->doubted_us = core_now(d->core);
+	mailbox_post(d->core->main,
+		     &(struct mail){ .kind = MAIN_DOUBT, .id = d->server->copy->search });
+}
+
+void dest_depose(struct dest *d)
+{
+	const uint64_t deadline_us = core_now(d->core) + DEPOSED_US;
+	struct conn *c;
+	d->detour = DETOUR_DEPOSED;
+	d->fast_count_max = 0;
+	for (uint32_t i = 0; i < d->lane_count; i++) {
+		c = d->lanes[i];
+		if (c && c->state == CONN_READY) conn_retire(c, DEPOSED_US);
+		else if (c) conn_close(c, ERR_NO_PRIMARY);
+	}
+	if (d->probe) conn_close(d->probe, ERR_NO_PRIMARY);
+	LIST_FOREACH (c, &d->quarantine, quarantine)
+		if (c->deadline_us > deadline_us) c->deadline_us = deadline_us;
 }
 
 /* The numbers of our connections at the old address belong to other clients at the new one. */
@@ -579,6 +609,7 @@ static void dest_on_probe_timer(int fd, short what, void *owner)
 	(void)fd;
 	(void)what;
 	struct dest *d = owner;
+	if (d->detour == DETOUR_DEPOSED) return;
 	if (d->state != DEST_READY) dest_probe(d);
 	else dest_preconnect(d);
 }
@@ -692,12 +723,19 @@ static __attribute__((noinline)) void dest_refuse(struct dest *d, struct request
 	dest_fail(d, req, d->last_error);
 }
 
+/* False: the request goes to a connection of `d` after all. */
+static __attribute__((noinline)) bool dest_divert(struct dest *d, struct request *req)
+{
+	if (d->detour == DETOUR_READS && replica_reads_take(d, req)) return true;
+	if (d->detour == DETOUR_DEPOSED) dest_fail(d, req, ERR_NO_PRIMARY);
+	else if (d->state != DEST_READY) dest_refuse(d, req);
+	else return false;
+	return true;
+}
+
 static __attribute__((noinline)) void dest_send_any(struct dest *d, struct request *req)
 {
-	if (d->state != DEST_READY) {
-		dest_refuse(d, req);
-		return;
-	}
+	if ((d->state != DEST_READY || d->detour) && dest_divert(d, req)) return;
 	uint32_t lane = dest_lane(d, req);
 	struct conn *c = d->lanes[lane];
 	if (!c) c = dest_open_lane(d, lane, req);
@@ -728,6 +766,7 @@ void dest_preconnect(struct dest *d)
 {
 	enum err e = ERR_NONE;
 	if (d->state != DEST_READY || d->lanes[0]) return;
+	if (d->detour == DETOUR_DEPOSED || (d->server->copy && d->server->addr.len == 0)) return;
 	d->lanes[0] = conn_open(d, 0, &e);
 	if (!d->lanes[0]) dest_on_failure(d, e);
 }

@@ -44,6 +44,13 @@ enum dest_meta {
 	DEST_META_SILENT, /* it cannot be reached: the next connection asks */
 };
 
+/* Why requests do not go straight to a connection. */
+enum dest_detour {
+	DETOUR_NONE,
+	DETOUR_READS,	/* replicas may answer them: replica_reads.h */
+	DETOUR_DEPOSED, /* dest_depose() */
+};
+
 struct dest {
 	struct core *core;
 	const struct server_pool *pool; /* of the newest snapshot that names it */
@@ -52,6 +59,7 @@ struct dest {
 	uint64_t id; /* pool_server.id */
 	uint32_t refs;
 	uint8_t state;	   /* enum dest_state; written by dest_set_state() */
+	uint8_t detour;	   /* enum dest_detour; next to `state`, so that one test covers both */
 	uint8_t meta;	   /* enum dest_meta */
 	bool sees_replies; /* failures > 0, or mcrouter's results are counted */
 	bool heard_up;	   /* TKO: another worker has found it up, and has told the rest */
@@ -77,6 +85,7 @@ struct dest {
 	uint32_t address_skip;	 /* for dial_next() */
 	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */
 	uint64_t confirm_log_us; /* the log may tell of a refused check again from then on */
+	uint64_t doubted_us;	 /* when it last sent MAIN_DOUBT */
 	struct garbage garbage;
 	struct conn *lanes[]; /* [lane_count]; NULL: not connected */
 };
@@ -90,6 +99,9 @@ static inline void dest_ref(struct dest *d)
 	d->refs++;
 }
 void dest_unref(struct dest *d);
+/* This address is not the primary any more, or not a replica that may be read. Requests under way
+ * get a short time to finish, also without a timeout and while keys move. New ones fail. */
+void dest_depose(struct dest *d);
 
 /* Lanes are numbered so: those that clients share, the same for RESP3, and for each of OWN_LANES
  * one of both kinds. An own lane is for one client at a time, whose server has to remember
@@ -170,7 +182,8 @@ static inline void dest_on_success(struct dest *d, const struct request *req, st
 void dest_on_failure(struct dest *d, enum err e);
 /* So many requests of one connection have timed out at the same moment. */
 void dest_on_timeouts(struct dest *d, uint32_t count);
-/* A connection is lost, or the server is not the primary any more: look its name up again. */
+/* A connection is lost, or the server is not the primary any more: look its name up again, or
+ * search for its primary. */
 void dest_doubt_address(struct dest *d);
 /* Follow the server's name to the address that is in use now. Answers no request. */
 void dest_follow_name(struct dest *d);

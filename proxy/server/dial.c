@@ -36,6 +36,7 @@ bool dial_next(struct dial *dial, const struct pool_server *server, uint32_t ski
 {
 	if (!server->name) {
 		dial->addr = server->addr;
+		if (server->copy && server->addr.len == 0) dial->error = ERR_NO_PRIMARY;
 		return dial->tried == 0 && server->addr.len > 0;
 	}
 	if (!dial->list) { /* a copy, as other workers change the order */

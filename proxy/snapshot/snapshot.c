@@ -18,6 +18,7 @@
 #include "proxy/server/host_name.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/labelled.h"
+#include "proxy/snapshot/server_copies.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/pool.h"
 
@@ -119,12 +120,24 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 	if (!p->servers) return ERR_NOMEM;
 	p->tls = tls_context_get(&spec->tls, TLS_CLIENT);
 	p->stats = stats_pool_get(in->stats, spec->name, p->codec);
+	p->reads_replicas = (spec->reads == READS_NEAR || spec->reads == READS_REPLICAS) &&
+			    pool_is_replicated(spec);
+	const bool is_in_force = p < s->pools + s->topology->pool_count;
 	for (uint32_t i = 0; i < spec->server_count; i++) {
 		struct pool_server *server = &p->servers[i];
 		server->spec = &spec->servers[i];
-		in->resolve(in->ctx, &server->spec->endpoint, server);
+		const struct search_state *found =
+		    in->searches ? searches_find(in->searches, spec, server->spec) : NULL;
+		if (found) server_copies_set_primary(server, found);
+		else in->resolve(in->ctx, &server->spec->endpoint, server);
 		server->id = identity_of(in->identities, p, server, s->topology->lineage);
 		server->stats = stats_server_get(p->stats, server->spec->ring_name);
+		/* While keys move only primaries are read: a replica may lack a key that has come.
+		 */
+		if (found && p->reads_replicas && is_in_force && !spec->transition)
+			s->dest_count +=
+			    server_copies_add_replicas(p, server, found->result, in->proxy->rack,
+						       s->dest_count, in->identities);
 		give_way_each(32, i);
 	}
 	p->checks_labels = in->checks_labels && spec->protocol == PROTOCOL_REDIS;
@@ -133,7 +146,6 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 	p->has_replicas = pool_is_replicated(spec);
 	p->cluster = s->topology->lineage ? s->topology->lineage : "";
 	/* The new servers of a next ring get their labels only in the course of the change. */
-	const bool is_in_force = p < s->pools + s->topology->pool_count;
 	p->is_labelled = p->checks_labels && in->labelled &&
 			 labelled_has(in->labelled, p->cluster, spec->name) && is_in_force;
 	p->needs_labels = (p->checks_labels && in->stale) || (p->is_labelled && in->is_unconfirmed);
@@ -336,7 +348,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	s->serial = identities_begin_snapshot(in->identities);
 	s->pools = calloc(t->pool_count * 2 + 1, sizeof(*s->pools));
 	s->limits = *in->proxy;
-	s->limits.control = s->limits.control_group = s->limits.log_file = NULL;
+	s->limits.control = s->limits.control_group = s->limits.log_file = s->limits.rack = NULL;
 	s->limits.stats = s->limits.metrics = (struct listen_spec){ 0 };
 	s->entry_count = in->listener_count;
 	s->entries = calloc(in->listener_count + 1, sizeof(*s->entries));
@@ -362,6 +374,7 @@ static void server_pool_fini(struct server_pool *p)
 	for (uint32_t k = 0; p->servers && k < p->spec->server_count; k++) {
 		if (p->servers[k].stats) stats_server_unref(p->servers[k].stats);
 		host_name_unref(p->servers[k].name);
+		server_copies_fini(&p->servers[k]);
 	}
 	if (p->stats) stats_pool_unref(p->stats);
 	tls_context_unref(&p->tls);

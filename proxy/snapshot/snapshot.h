@@ -38,6 +38,7 @@ struct snapshot {
 };
 
 struct labelled;
+struct searches;
 
 /* What a snapshot is made from, besides the topology. */
 struct snapshot_input {
@@ -60,6 +61,7 @@ struct snapshot_input {
 	/* The agent has not confirmed it yet: the servers of these pools need a label, too. */
 	bool is_unconfirmed;
 	const struct labelled *labelled; /* or NULL */
+	const struct searches *searches; /* for servers with replicas; or NULL */
 	/* Sets `addr` of the server that is reached at this endpoint. For a DNS name it also sets
 	 * `name`, with a reference for the snapshot. */
 	void (*resolve)(void *ctx, const struct endpoint *endpoint, struct pool_server *server);

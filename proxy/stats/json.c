@@ -58,6 +58,8 @@ static void put_server(struct scratch *out, const struct stats_server *s, bool t
 	for (uint32_t m = 0; m < (twemproxy ? TWEMPROXY_SERVER : SERVER_METRIC_MAX); m++)
 		put_u64(out, stats_server_metrics[m].name, stats_server_sum(s, m));
 	if (!twemproxy) {
+		const char *primary = json_string_value(json_object_get(s->copies, "primary"));
+		if (primary) put_string(out, "primary", primary);
 		stats_server_latency(s, &h);
 		put_latency(out, &h);
 	}

@@ -235,6 +235,29 @@ static void emit_server_up(struct prom_writer *w, const struct prom_family *f)
 	}
 }
 
+static const char *text_of(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+	return text ? text : "";
+}
+
+static void emit_server_copies(struct prom_writer *w, const struct prom_family *f)
+{
+	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
+		for (const struct stats_server *s = p->servers; s; s = s->hh.next) {
+			const json_t *copies = json_object_get(s->copies, "copies");
+			for (size_t i = 0; i < json_array_size(copies); i++) {
+				const json_t *copy = json_array_get(copies, i);
+				prom_series(w->out, f->name, "", "pool", p->name, "server", s->name,
+					    "address", text_of(copy, "address"), "rack",
+					    text_of(copy, "rack"), "role", text_of(copy, "role"),
+					    NULL);
+				prom_value(w->out, 1);
+			}
+		}
+	}
+}
+
 static const struct {
 	const char *kind;
 	enum server_metric metric;
@@ -308,6 +331,10 @@ const struct prom_family prom_families[] = {
 	  emit_client_errors },
 	{ "twinring_server_up", "gauge", "pool, server", "0 while any worker has it marked down",
 	  emit_server_up },
+	{ "twinring_server_copy", "gauge", "pool, server, address, rack, role",
+	  "always 1; one for each copy of a server with replicas. role: primary, replica, syncing "
+	  "or away",
+	  emit_server_copies },
 	{ "twinring_server_errors_total", "counter", "pool, server, kind",
 	  "eof, connection, timeout, connect, reply (an error from the server), desync, "
 	  "marked_down (refused at once)",

@@ -180,6 +180,7 @@ void stats_server_unref(struct stats_server *s)
 	struct stats_pool *p = s->pool;
 	HASH_DEL(p->servers, s);
 	if (p->owner) p->owner->retired_total += stats_server_sum(s, SERVER_connects);
+	json_decref(s->copies);
 	free(s->slots);
 	free(s->name);
 	free(s);

@@ -61,20 +61,57 @@ static struct dest *dest_index_find(struct dest_index *index, uint64_t id)
 	return e ? e->dest : NULL;
 }
 
+static struct dest *view_add_server(struct snapshot_view *v, struct dest_index *index,
+				    const struct server_pool *pool,
+				    const struct pool_server *server, uint32_t number)
+{
+	index->fresh_count = number;
+	struct dest *d = dest_index_find(index, server->id);
+	if (d) dest_ref(d);
+	else dest_index_add(index, d = dest_new(v->core, pool, server));
+	/* A pool and what it is to become share servers: the pool itself decides. */
+	if (d->pool->snapshot != v->snapshot) dest_update(d, pool, server);
+	return v->dests[number] = d;
+}
+
 static void view_add_pool(struct snapshot_view *v, struct dest_index *index,
 			  const struct server_pool *pool)
 {
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
-		const struct pool_server *server = &pool->servers[i];
-		index->fresh_count = pool->dest_base + i;
-		struct dest *d = dest_index_find(index, server->id);
-		if (d) dest_ref(d);
-		else dest_index_add(index, d = dest_new(v->core, pool, server));
-		/* A pool and what it is to become share servers: the pool itself decides. */
-		if (d->pool->snapshot != v->snapshot) dest_update(d, pool, server);
-		v->dests[pool->dest_base + i] = d;
+		struct dest *d =
+		    view_add_server(v, index, pool, &pool->servers[i], pool->dest_base + i);
 		if (pool->asks_first && v->core->index == 0) dest_ask_first(d);
 		if (pool->spec->preconnect || pool->in_transition) dest_preconnect(d);
+	}
+	for (uint32_t i = 0; pool->reads_replicas && i < pool->spec->server_count; i++) {
+		const struct server_copy *copy = pool->servers[i].copy;
+		for (uint32_t k = 0; copy && k < copy->replica_count; k++)
+			view_add_server(v, index, pool, &copy->replicas[k],
+					copy->replica_dest_base + k);
+	}
+}
+
+/* True if `s` has the server of `d` with another primary, or with none. */
+static bool has_other_primary(const struct snapshot *s, const struct dest *d)
+{
+	bool has_other = false;
+	for (const struct server_pool *p = s->pools; p < s->pools + s->pool_count; p++) {
+		if (strcmp(p->spec->name, d->pool->spec->name) != 0) continue;
+		const struct server_spec *spec =
+		    pool_spec_server(p->spec, d->server->spec->ring_name);
+		const struct pool_server *now = spec ? &p->servers[spec - p->spec->servers] : NULL;
+		if (now && net_addr_equal(&now->addr, &d->server->addr)) return false;
+		has_other |= now && now->copy;
+	}
+	return has_other;
+}
+
+void view_depose_old_copies(const struct snapshot_view *old, const struct snapshot *newest)
+{
+	for (uint32_t i = 0; i < old->dest_count; i++) {
+		struct dest *d = old->dests[i];
+		if (!d->server->copy || d->pool->snapshot == newest) continue;
+		if (d->server->copy->is_replica || has_other_primary(newest, d)) dest_depose(d);
 	}
 }
 

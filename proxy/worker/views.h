@@ -9,5 +9,7 @@
 
 /* Takes the caller's reference to `s`. The view has one reference: view_unref(). */
 struct snapshot_view *worker_new_view(struct worker *w, struct snapshot *s);
+/* dest_depose() each primary and replica of `old` that has lost this role in `newest`. */
+void view_depose_old_copies(const struct snapshot_view *old, const struct snapshot *newest);
 
 #endif

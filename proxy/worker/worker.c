@@ -24,6 +24,7 @@
 #include "proxy/routes/multi.h"
 #include "proxy/routes/types/latency.h"
 #include "proxy/server/conn.h"
+#include "proxy/server/replica_reads.h"
 #include "proxy/session/client_state.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
@@ -88,6 +89,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		flows_adopt(&w->core);
 		pubsub_adopt(w);
 		guards_break(w);
+		view_depose_old_copies(old, s);
 		view_unref(old);
 	}
 	__atomic_store_n(&w->adopted_serial, s->serial, __ATOMIC_RELEASE);
@@ -183,6 +185,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	for (uint32_t i = 0; i < LISTENERS_MAX; i++) w->large_bits[i] -= w->large_bits[i] > 0;
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_hand_over(&w->core);
+	replica_reads_sweep(&w->core);
 	learnt_forget_unknown(w->core.parser.learnt);
 	buf_pool_trim(&w->core.bufs);
 	freelist_trim(&w->core.requests);
@@ -335,6 +338,7 @@ void worker_free(struct worker **w)
 	flows_free(&(*w)->core);
 	imports_free(&(*w)->core);
 	conns_fini(&(*w)->core);
+	replica_reads_fini(&(*w)->core);
 	trace_set(&(*w)->core, NULL);
 	requests_fini(&(*w)->core);
 	freelist_fini(&(*w)->client_pool);

@@ -10,6 +10,7 @@
 #include "common/model/pool/pool_text.h"
 #include "common/model/topology_message.h"
 #include "proxy/core/trace.h"
+#include "proxy/process/copies_report.h"
 #include "proxy/process/control/notable_json.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/proxy.h"
@@ -289,7 +290,8 @@ static const struct server_pool *control_pool(const struct proxy *p, const json_
 	return NULL;
 }
 
-static json_t *control_describe_server(const struct server_pool *pool, uint32_t i)
+static json_t *control_describe_server(const struct proxy *p, const struct server_pool *pool,
+				       uint32_t i)
 {
 	const struct pool_server *s = &pool->servers[i];
 	json_t *d = json_object();
@@ -307,6 +309,8 @@ static json_t *control_describe_server(const struct server_pool *pool, uint32_t 
 	json_object_set_new(
 	    d, "connections",
 	    json_integer((json_int_t)stats_server_sum(s->stats, SERVER_server_connections)));
+	json_t *copies = copies_report(p, pool->spec, s->spec);
+	if (copies) json_object_update_new(d, copies);
 	return d;
 }
 
@@ -320,7 +324,7 @@ static enum err control_pool_show(void *ctx, const json_t *params, json_t **resu
 	*result_out = root->type->describe(root, NULL);
 	json_t *servers = json_array();
 	for (uint32_t i = 0; i < pool->spec->server_count; i++)
-		json_array_append_new(servers, control_describe_server(pool, i));
+		json_array_append_new(servers, control_describe_server(ctx, pool, i));
 	json_object_set_new(*result_out, "members", servers);
 	return ERR_NONE;
 }
@@ -333,7 +337,7 @@ static enum err control_server_show(void *ctx, const json_t *params, json_t **re
 	const char *name = json_string_value(json_object_get(params, "server"));
 	for (uint32_t i = 0; name && i < pool->spec->server_count; i++) {
 		if (strcmp(pool->servers[i].spec->ring_name, name) != 0) continue;
-		*result_out = control_describe_server(pool, i);
+		*result_out = control_describe_server(ctx, pool, i);
 		return ERR_NONE;
 	}
 	return control_refuse(where_out, "$.server", "no such server in this pool");

@@ -224,7 +224,7 @@ static void *proxy_main(void *config)
 {
 	struct err_at at = { 0 };
 	enum err e =
-	    proxy_init(&cluster.proxy, &cluster.proxy_options, config, &control_hooks, &at);
+	    proxy_init(&cluster.proxy, &cluster.proxy_options, config, &control_hooks, NULL, &at);
 	ck_assert_msg(e == ERR_NONE, "%s: %s", at.where, at.why);
 	proxy_run(&cluster.proxy, proxy_on_ready, NULL);
 	proxy_fini(&cluster.proxy);

@@ -1,0 +1,36 @@
+/* replica_reads.h - send reads to the copies of a server: `reads: near` and `reads: replicas`.
+ *
+ * Routes lead every request to the destination of the primary, which asks this module first. A read
+ * tries the preferred replicas, then the primary, then the other replicas, until one answers. A
+ * client keeps to one replica, so that its reads do not go back in time.
+ *
+ * The primary answers all reads of a client that has written within a second or watches keys. If a
+ * client writes while a replica still owes it a reply, that read goes to the primary again, ahead
+ * of the write: else it could see the later write.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the worker has the table of clients from its first such pool on. While copies are
+ *            asked, this module holds the client's request as a connection would (REQ_QUEUED).
+ * Errors:    if all copies fail, the read gets the last error.
+ */
+#ifndef TWINRING_PROXY_SERVER_REPLICA_READS_H
+#define TWINRING_PROXY_SERVER_REPLICA_READS_H
+
+#include "proxy/server/destination.h"
+
+/* The worker has a pool that reads replicas. Until then the other functions do nothing. */
+void replica_reads_begin(struct core *core);
+void replica_reads_fini(struct core *core);
+/* Once a second: forget clients of which nothing needs to be known. */
+void replica_reads_sweep(struct core *core);
+
+/* `req` is on its way to the primary `d`. True: it is taken, and exactly one answer comes later. */
+bool replica_reads_take(struct dest *d, struct request *req);
+/* The primary is about to answer `req`. The second after a write begins now. */
+void replica_reads_on_reply(struct core *core, const struct request *req);
+
+/* `client`: its id, which is request.lane. */
+void replica_reads_note_write(struct core *core, uint32_t client);
+void replica_reads_note_watch(struct core *core, uint32_t client, bool is_watching);
+
+#endif

@@ -1,0 +1,312 @@
+#include "proxy/snapshot/searches.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+
+enum { GATHER_US = 5000 }; /* changes that come together make one new snapshot */
+
+struct entry {
+	LIST_ENTRY(entry) link;
+	struct searches *all;
+	struct search_state state;
+	struct primary_search *search;
+	uint64_t key; /* hash of the names of the pool and the server */
+	char *cluster, *pool, *server;
+	uint64_t endpoints[COPIES_MAX]; /* hashes */
+	uint32_t endpoint_count;
+	uint64_t wanted; /* the round in which a topology last named it */
+	bool was_plain;	 /* the topology before had it without replicas */
+	bool reads_replicas;
+	bool has_told;		      /* the fields below are set */
+	uint64_t told_primary;	      /* hash of the primary that snapshots have */
+	struct net_addr last_primary; /* len 0: there never was one */
+	bool lacks_primary;
+};
+
+struct searches {
+	struct io_loop *loop;
+	struct resolver *resolver;
+	uint32_t interval_ms;
+	LIST_HEAD(, entry) entries;
+	uint64_t round, last_id;
+	json_t *memory; /* those not yet used; or NULL */
+	struct io_timer gather;
+	void (*on_change)(void *ctx);
+	void *ctx;
+};
+
+static uint64_t hash_text(uint64_t seed, const char *text)
+{
+	return XXH3_64bits_withSeed(text, strlen(text), seed);
+}
+
+static uint64_t key_of(const struct pool_spec *pool, const struct server_spec *server)
+{
+	return hash_text(hash_text(0, pool->name), server->ring_name);
+}
+
+static uint64_t endpoint_hash(const struct server_spec *server, uint32_t index)
+{
+	const struct endpoint endpoint = server_copy_at(server, index).endpoint;
+	return hash_text(endpoint.port, endpoint.host);
+}
+
+/* A name that gets only new addresses stands for other machines, with terms of their own. But
+ * Sentinels know a master by its name alone. */
+static bool is_entry_of(const struct entry *e, const struct pool_spec *pool,
+			const struct server_spec *server)
+{
+	if (strcmp(e->pool, pool->name) != 0 || strcmp(e->server, server->ring_name) != 0)
+		return false;
+	for (uint32_t i = 0; i < server_copy_count(server); i++)
+		for (uint32_t k = 0; k < e->endpoint_count; k++)
+			if (e->endpoints[k] == endpoint_hash(server, i)) return true;
+	return pool_promoted_by(pool) == PROMOTED_BY_SENTINEL;
+}
+
+/* --- news of a search ---------------------------------------------------------------------- */
+
+static void log_primary(struct entry *e)
+{
+	const struct search_result *result = e->state.result;
+	const bool lacked = e->lacks_primary;
+	char address[NET_NAME_MAX];
+	e->lacks_primary = result->primary == NULL;
+	if (result->primary == NULL) {
+		if (!lacked)
+			log_warn("pool %s: server %s has no primary: %s", e->pool, e->server,
+				 result->why);
+		return;
+	}
+	const bool is_other = !net_addr_equal(&e->last_primary, &result->primary->addr);
+	if (!is_other && !lacked) return;
+	e->state.changes += is_other && e->last_primary.len > 0;
+	e->last_primary = result->primary->addr;
+	net_addr_name(&e->last_primary, address);
+	log_notice("pool %s: the primary of server %s is %s", e->pool, e->server, address);
+}
+
+static uint64_t primary_hash(const struct search_result *result)
+{
+	const struct found_copy *primary = result->primary;
+	if (primary == NULL) return 0;
+	const uint64_t seed = hash_text(result->term, primary->probe.facts.role.process);
+	return XXH3_64bits_withSeed(&primary->addr.ss, primary->addr.len, seed);
+}
+
+/* A new snapshot ends every WATCH, so replicas cause one only where they are read. */
+static void on_search(void *ctx, bool has_changed)
+{
+	struct entry *e = ctx;
+	if (!has_changed) return;
+	log_primary(e);
+	const uint64_t primary = primary_hash(e->state.result);
+	if (e->has_told && primary == e->told_primary && !e->reads_replicas) return;
+	e->has_told = true;
+	e->told_primary = primary;
+	if (!io_timer_armed(&e->all->gather)) io_timer_set(&e->all->gather, GATHER_US);
+}
+
+static void on_gathered(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	const struct searches *all = owner;
+	all->on_change(all->ctx);
+}
+
+/* --- which servers ------------------------------------------------------------------------- */
+
+static json_t *entry_name(const struct entry *e)
+{
+	return json_pack("[s, s, s, I]", e->cluster, e->pool, e->server,
+			 (json_int_t)(e->endpoints[0] >> 1));
+}
+
+/* Prefers the memory with the same first address: both rings of a change may have this name. */
+static void recall(const struct entry *e)
+{
+	json_t *name = entry_name(e), *memory = e->all->memory;
+	size_t found = SIZE_MAX;
+	for (size_t i = 0; i < json_array_size(memory); i++) {
+		const json_t *of = json_object_get(json_array_get(memory, i), "primary_of");
+		size_t same = 0;
+		while (same < json_array_size(name) &&
+		       json_equal(json_array_get(of, same), json_array_get(name, same)))
+			same++;
+		if (same == json_array_size(name) ||
+		    (same + 1 == json_array_size(name) && found == SIZE_MAX))
+			found = i;
+	}
+	json_decref(name);
+	if (found == SIZE_MAX) return;
+	primary_search_recall(e->search, json_array_get(memory, found));
+	json_array_remove(memory, found);
+}
+
+static struct entry *entry_new(struct searches *all, const char *cluster,
+			       const struct pool_spec *pool, const struct server_spec *server)
+{
+	struct entry *e = xcalloc(1, sizeof(*e));
+	const struct search_options options = { .loop = all->loop,
+						.resolver = all->resolver,
+						.interval_ms = all->interval_ms,
+						.on_change = on_search,
+						.ctx = e };
+	e->all = all;
+	e->key = key_of(pool, server);
+	e->cluster = xstrdup(cluster);
+	e->pool = xstrdup(pool->name);
+	e->server = xstrdup(server->ring_name);
+	e->search = primary_search_new(&options, cluster, pool, server);
+	e->state = (struct search_state){ .id = ++all->last_id,
+					  .result = primary_search_result(e->search) };
+	e->endpoints[0] = endpoint_hash(server, 0);
+	recall(e);
+	LIST_INSERT_HEAD(&all->entries, e, link);
+	return e;
+}
+
+static void entry_free(struct entry *e)
+{
+	LIST_REMOVE(e, link);
+	primary_search_free(&e->search);
+	free(e->cluster);
+	free(e->pool);
+	free(e->server);
+	free(e);
+}
+
+static bool was_plain(const struct topology *before, const struct pool_spec *pool,
+		      const struct server_spec *server)
+{
+	const struct pool_spec *old = before ? topology_pool(before, slice_of(pool->name)) : NULL;
+	const struct server_spec *was = old ? pool_spec_server(old, server->ring_name) : NULL;
+	return was != NULL && !server_is_replicated(old, was) &&
+	       endpoint_equal(&was->endpoint, &server->endpoint);
+}
+
+static void want_server(struct searches *all, const char *cluster, const struct pool_spec *pool,
+			const struct server_spec *server, const struct topology *before)
+{
+	const uint64_t key = key_of(pool, server);
+	struct entry *e = NULL;
+	LIST_FOREACH (e, &all->entries, link)
+		if (e->key == key && strcmp(e->cluster, cluster) == 0 &&
+		    is_entry_of(e, pool, server))
+			break;
+	if (e != NULL && e->wanted == all->round) return; /* both rings have it */
+	if (e != NULL) {
+		primary_search_update(e->search, pool, server);
+	} else {
+		e = entry_new(all, cluster, pool, server);
+		e->was_plain = was_plain(before, pool, server);
+	}
+	e->wanted = all->round;
+	e->reads_replicas = pool->reads == READS_NEAR || pool->reads == READS_REPLICAS;
+	e->endpoint_count = server_copy_count(server);
+	for (uint32_t i = 0; i < e->endpoint_count; i++) e->endpoints[i] = endpoint_hash(server, i);
+}
+
+static void want_ring(struct searches *all, const char *cluster, const struct pool_spec *pool,
+		      const struct topology *before)
+{
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		if (!server_is_replicated(pool, &pool->servers[i])) continue;
+		want_server(all, cluster, pool, &pool->servers[i], before);
+		give_way_each(16, i);
+	}
+}
+
+void searches_want(struct searches *all, const struct topology *t, const struct topology *before)
+{
+	const char *cluster = t->lineage != NULL ? t->lineage : "";
+	all->round++;
+	for (const struct pool_spec *pool = t->pools; pool < t->pools + t->pool_count; pool++) {
+		want_ring(all, cluster, pool, before);
+		if (pool->transition != NULL)
+			want_ring(all, cluster, pool->transition->next, before);
+	}
+}
+
+void searches_prune(struct searches *all)
+{
+	struct entry *e = NULL, *next = NULL;
+	LIST_FOREACH_SAFE (e, &all->entries, link, next) {
+		if (e->wanted != all->round) entry_free(e);
+	}
+}
+
+const struct search_state *searches_find(const struct searches *all, const struct pool_spec *pool,
+					 const struct server_spec *server)
+{
+	if (!server_is_replicated(pool, server)) return NULL;
+	const uint64_t key = key_of(pool, server);
+	const struct entry *e = NULL;
+	LIST_FOREACH (e, &all->entries, link)
+		if (e->key == key && e->wanted == all->round && is_entry_of(e, pool, server)) break;
+	return e == NULL || (e->was_plain && !e->state.result->is_settled) ? NULL : &e->state;
+}
+
+void searches_doubt(struct searches *all, uint64_t id)
+{
+	const struct entry *e = NULL;
+	LIST_FOREACH (e, &all->entries, link)
+		if (e->state.id == id) primary_search_doubt(e->search);
+}
+
+bool searches_are_settled(const struct searches *all)
+{
+	const struct entry *e = NULL;
+	LIST_FOREACH (e, &all->entries, link)
+		if (!e->has_told) return false;
+	return !io_timer_armed(&all->gather);
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+json_t *searches_memory(const struct searches *all)
+{
+	json_t *list = json_array();
+	const struct entry *e = NULL;
+	LIST_FOREACH (e, &all->entries, link) {
+		json_t *memory = primary_search_memory(e->search);
+		json_object_set_new(memory, "primary_of", entry_name(e));
+		json_array_append_new(list, memory);
+	}
+	return list;
+}
+
+struct searches *searches_new(struct io_loop *loop, uint32_t refresh_ms, const json_t *memory,
+			      void (*on_change)(void *ctx), void *ctx)
+{
+	struct searches *all = xcalloc(1, sizeof(*all));
+	struct resolver_config config = { .refresh_ms = refresh_ms };
+	if (refresh_ms < RESOLVER_RETRY_MS) config.retry_ms = refresh_ms;
+	*all = (struct searches){ .loop = loop,
+				  .resolver = resolver_new(io_loop_base(loop), &config),
+				  .interval_ms = refresh_ms,
+				  .memory = json_deep_copy(memory),
+				  .on_change = on_change,
+				  .ctx = ctx };
+	if (all->interval_ms > SEARCH_INTERVAL_MS) all->interval_ms = SEARCH_INTERVAL_MS;
+	LIST_INIT(&all->entries);
+	io_timer_init(&all->gather, loop, on_gathered, all);
+	return all;
+}
+
+void searches_free(struct searches **all)
+{
+	if (*all == NULL) return;
+	(*all)->round++;
+	searches_prune(*all);
+	io_timer_stop(&(*all)->gather);
+	resolver_free(&(*all)->resolver);
+	json_decref((*all)->memory);
+	free(*all);
+	*all = NULL;
+}

@@ -1,0 +1,47 @@
+/* searches.h - one search for the primary of each server with replicas, kept across topologies.
+ *
+ * A search outlives reloads and new topologies, and with it the highest term that it has seen.
+ *
+ * Threads:   main only. Workers find the results in their snapshots: server_copies.h.
+ * Ownership: borrows the loop and `ctx` until searches_free().
+ * Errors:    a server without a primary is logged with the reason.
+ */
+#ifndef TWINRING_PROXY_SNAPSHOT_SEARCHES_H
+#define TWINRING_PROXY_SNAPSHOT_SEARCHES_H
+
+#include "common/client/primary_search.h"
+
+struct searches;
+
+/* What is known of one server. */
+struct search_state {
+	uint64_t id;	  /* for searches_doubt(); never used again */
+	uint64_t changes; /* how often its primary has become another address */
+	const struct search_result *result;
+};
+
+/* `on_change` comes soon after a change that needs a new snapshot, once for many changes. Names are
+ * looked up every `refresh_ms`. `memory`: searches_memory() of the process before, or NULL. */
+struct searches *searches_new(struct io_loop *loop, uint32_t refresh_ms, const json_t *memory,
+			      void (*on_change)(void *ctx), void *ctx);
+/* Search for all servers of `t` that need it. `before`: the topology in force, or NULL. */
+void searches_want(struct searches *all, const struct topology *t, const struct topology *before);
+/* End the searches that the last searches_want() did not name. */
+void searches_prune(struct searches *all);
+
+/* NULL: the server is to be used as one without replicas. That includes a server that has just got
+ * its first replica, until its search has settled. */
+const struct search_state *searches_find(const struct searches *all, const struct pool_spec *pool,
+					 const struct server_spec *server);
+/* For MAIN_DOUBT. */
+void searches_doubt(struct searches *all, uint64_t id);
+/* True when every search has settled, and `on_change` has told so. */
+bool searches_are_settled(const struct searches *all);
+
+/* A list with one object for each search: a new reference. */
+json_t *searches_memory(const struct searches *all);
+
+/* Sets *all to NULL; does nothing for NULL. */
+void searches_free(struct searches **all);
+
+#endif

@@ -1,0 +1,25 @@
+/* server_copies.h - put what the search has found of a server's copies into a snapshot.
+ *
+ * Threads:   main only.
+ * Ownership: the server owns its `copy` and its replicas until server_copies_fini().
+ * Errors:    a server without a primary has an address of length 0.
+ */
+#ifndef TWINRING_PROXY_SNAPSHOT_SERVER_COPIES_H
+#define TWINRING_PROXY_SNAPSHOT_SERVER_COPIES_H
+
+#include "proxy/core/server_pool.h"
+#include "proxy/snapshot/identities.h"
+#include "proxy/snapshot/searches.h"
+
+/* Set `addr` and `copy` of the server. */
+void server_copies_set_primary(struct pool_server *server, const struct search_state *state);
+
+/* Add the replicas that may be read. They become the destinations from `dest_base` on. `rack`: the
+ * proxy's own, or NULL. Returns how many there are. */
+uint32_t server_copies_add_replicas(const struct server_pool *pool, struct pool_server *server,
+				    const struct search_result *result, const char *rack,
+				    uint32_t dest_base, struct identities *identities);
+
+void server_copies_fini(struct pool_server *server);
+
+#endif
