@@ -196,8 +196,13 @@ chaos-mutations: check-build-chaos ## does that test notice when a rule is switc
 
 .PHONY: bench bench-tools
 bench-tools: $(BENCH_TOOLS)
-bench: $(B)/twinring-proxy bench-tools ## compare with nutcracker and the floor; BENCH=--quick
+bench: $(B)/twinring-proxy bench-tools ## compare with nutcracker and the floor; BENCH=--quick; with Sentinel: BENCH=failover
+ifeq ($(firstword $(BENCH)),failover)
+	@$(MAKE) --no-print-directory all
+	@/usr/bin/python3 -B tests/bench/failover.py --build $(B) $(wordlist 2,99,$(BENCH))
+else
 	@/usr/bin/python3 tests/bench/run.py --build $(B) $(BENCH)
+endif
 
 # --- fuzzing: make fuzz T=codec_resp_request SECS=60; T=all for each in turn ---------------------------
 FUZZ   := $(patsubst %.c,$(B)/%,$(wildcard tests/fuzz/fuzz_*.c))

@@ -30,7 +30,8 @@ test="$unit $demo nutcracker libhiredis-dev python3-pytest python3-pytest-xdist 
 long="chromium chromium-driver python3-celery python3-rq python3-django-redis php-cli php-memcached
 	php-redis php-predis php-laravel-framework php-symfony-cache ruby-sidekiq ruby-activesupport
 	ruby-dalli ruby-redis golang-go golang-github-gomodule-redigo-dev clang libclang-rt-14-dev"
-bench="memcached redis-server nutcracker python3-minimal python3 valgrind binutils strace"
+bench="memcached redis-server nutcracker python3-minimal python3 valgrind binutils strace
+	python3-redis zookeeper libzookeeper-java iproute2"
 alerts="prometheus"
 deb="build-essential debhelper"
 check_deb="$deb debootstrap iproute2 lintian"

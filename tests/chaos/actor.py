@@ -66,7 +66,8 @@ class Actor:
             at_rest = json.loads(status)["pools"][0]["state"] == "ok"
         except (ValueError, LookupError):
             return False
-        return at_rest and wanted and in_force and box.address not in wanted + in_force
+        return at_rest and wanted and in_force and not any(
+            copy.address in wanted + in_force for copy in self.system.copies_of(box))
 
     def file_with(self, text):
         """The path of a new file."""

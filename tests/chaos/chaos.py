@@ -11,6 +11,7 @@ from pathlib import Path
 
 import faults
 import operator_actions
+import replica_actions
 import unfit_boxes
 from clients import LONG_TTL_MS, Clients
 from ending import come_to_rest, help_pool, look_at_store, mend
@@ -21,7 +22,7 @@ from losses import Losses
 from memory import MemoryWatch
 from odd_keys import OddKeys
 from settings import (BOXES, BOXES_AT_START, CACHE, FEATURE_OPTIONS, OWN_OPTIONS, POOL_OPTIONS,
-                      SERVER_NAMES, STORE, VALUE_MAX)
+                      REPLICA_OPTIONS, SERVER_NAMES, STORE, VALUE_MAX)
 from steps import ALWAYS, Journal, Steps
 from system import System
 
@@ -44,9 +45,11 @@ class Chaos:
         self.random = random.Random(arguments.seed)
         self.counts, self.first_s = Counter(), INF
         self.losses = Losses(arguments.slow)
-        shifted = self._box_with_wrong_clock()
+        shifted = None if arguments.replicas else self._box_with_wrong_clock()
+        self.write_copies_min = 1 + arguments.seed % 2  # with --replicas
         self.system = System(folder, arguments.build, tools / "chaos/relay",
-                             old_build=os.environ.get("OLD_BUILD"), shifted_box=shifted)
+                             old_build=os.environ.get("OLD_BUILD"), shifted_box=shifted,
+                             replicas=arguments.replicas)
         self.journal = Journal(f"{folder}/log/journal")
         if shifted:
             box = self.system.boxes[STORE][shifted[0]]
@@ -79,17 +82,20 @@ class Chaos:
         # These need a store at rest, which it seldom is later on.
         first = in_turn(operator_actions.NEED_REST, self.arguments.seed)[0]
         actor = self._actor(operator_actions.Operator)
-        if not only or first.__name__ in only:
+        tables = ((OPERATOR_EVERY, operator_actions.ACTIONS, operator_actions.Operator),
+                  (FAULT_EVERY, faults.ACTIONS, faults.Faults))
+        if self.arguments.replicas:
+            tables = ((OPERATOR_EVERY, replica_actions.OPERATOR_ACTIONS, replica_actions.ReplicaOperator),
+                      (FAULT_EVERY, replica_actions.FAULT_ACTIONS, replica_actions.ReplicaFaults))
+        elif not only or first.__name__ in only:
             self.steps.start(first.__name__, first(actor, STORE))
-        for every, table, kind in (
-                (OPERATOR_EVERY, operator_actions.ACTIONS, operator_actions.Operator),
-                (FAULT_EVERY, faults.ACTIONS, faults.Faults)):
+        for every, table, kind in tables:
             every /= self.arguments.pace
             at = self.random.uniform(0, every)
             while at < end:
                 action = self.random.choices([a for _, a in table], [w for w, _ in table])[0]
                 arguments = [self.random.choice([CACHE, STORE, STORE])] \
-                    if kind is operator_actions.Operator else []
+                    if issubclass(kind, operator_actions.Operator) else []
                 actor = self._actor(kind)
                 if not only or action.__name__ in only:
                     self.steps.start(action.__name__, action(actor, *arguments), at)
@@ -121,8 +127,12 @@ class Chaos:
             if pool == STORE:
                 self.boxes_at_start = boxes
             options = {name: value for name, value, _ in POOL_OPTIONS} | OWN_OPTIONS[pool]
-            options["servers"] = json.dumps([f"{b.address}:1 {n}" for b, n in zip(boxes, names)])
-            if pool == STORE and self.random.random() < 0.2:
+            has_replicas = pool == STORE and self.arguments.replicas
+            options["servers"] = json.dumps([b.server(n) if has_replicas else f"{b.address}:1 {n}"
+                                             for b, n in zip(boxes, names)])
+            if has_replicas:
+                options |= REPLICA_OPTIONS | {"write_copies_min": self.write_copies_min}
+            if pool == STORE and not has_replicas and self.random.random() < 0.2:
                 self._import(options)
             else:
                 self._must("pool", "add", pool, *[f"{k}={v}" for k, v in options.items()])
@@ -176,7 +186,9 @@ class Chaos:
         self.journal.write("the end: everything is mended")
         mend(self.system)
         left = self.end()
-        self.counts["ring changes"] = self.ring_changes()
+        self.counts["ring changes"] = self.logged(r": pool \S+: transition (?:done|undone):")
+        if self.arguments.replicas:
+            self.counts["promotions"] = self.logged(r": pool \S+: promoted\b")
         for pool in self.clients:
             self.counts["violations"] += self.judge(pool, left.get(pool))
         times = self.features.judge()
@@ -208,10 +220,9 @@ class Chaos:
             if found:
                 yield Violation("SANITIZER", program.name, found[0][:200], None)
 
-    def ring_changes(self):
-        """How many have ended, there or back, as the coordinators have logged."""
-        ended = re.compile(r": pool \S+: transition (?:done|undone):")
-        return sum(len(ended.findall(Path(h.agent.log).read_text(errors="replace")))
+    def logged(self, pattern):
+        """How often the coordinators have logged this."""
+        return sum(len(re.findall(pattern, Path(h.agent.log).read_text(errors="replace")))
                    for h in self.system.hosts)
 
     def judge(self, pool, why_not_at_rest):

@@ -49,6 +49,20 @@ def why_not_at_rest(status):
     return ""
 
 
+def why_not_in_step(system):
+    """Empty when each server of the store has a primary, and all its replicas follow."""
+    if not hasattr(system.boxes[STORE][0], "copies"):
+        return ""
+    _, text = system.ctl("servers", STORE, "-j")
+    try:
+        shown = json.loads(text)
+    except ValueError:
+        return f"no servers: {text[:200]}"
+    behind = [s for s in (shown["servers"] if isinstance(shown, dict) else shown) if "copies" in s and (
+        not s["primary"] or any(c["role"] not in ("primary", "replica") for c in s["copies"]))]
+    return f"not in step: {json.dumps(behind)}" if behind else ""
+
+
 def help_pool(system, operator, pool, status):
     """What an attentive operator does about a pool that waits for one."""
     if status["problem"]:
@@ -83,6 +97,8 @@ def come_to_rest(system, operator, seconds):
     while True:
         statuses = {pool: system.status(pool) for pool in (CACHE, STORE)}
         left = {pool: why for pool, s in statuses.items() if (why := why_not_at_rest(s))}
+        if STORE not in left and (why := why_not_in_step(system)):
+            left[STORE] = why
         calm = 0 if left else calm + 1
         if calm > LOOKS or time.monotonic() > end:
             return left
@@ -102,7 +118,14 @@ def look_at_store(system, history, losses):
     if code:
         return [Violation("STUCK", STORE, f"cannot be exported: {text.strip()[:200]}", None)]
     keys = oracle.load_keys(KEYS[STORE])
-    owner = oracle.owners(yaml.safe_load(text)["pools"][STORE], keys)
+    pool = yaml.safe_load(text)["pools"][STORE]
+    # Replicas move no key, and a proxy's own file cannot have those that agents promote.
+    for server in pool["servers"]:
+        if isinstance(server, dict):
+            server.pop("replicas", None)
+    for option in ("promoted_by", "write_copies", "write_copies_min", "reads"):
+        pool.pop(option, None)
+    owner = {key: system.box_at(at).address for key, at in oracle.owners(pool, keys).items()}
     found = marks_left(system, set(owner.values()))
     found += misplaced(system, owner, losses.leftovers | losses.copies - set(owner.values()))
     found += wrongly_traced(system, owner, keys)
@@ -152,8 +175,8 @@ def wrongly_traced(system, owner, keys):
     for key in keys[::len(keys) // TRACED_KEYS]:
         _, text = system.ctl("trace", STORE, key.decode(), "-j")
         try:
-            said = json.loads(text)["current"]["address"]
-        except (ValueError, LookupError):
+            said = system.box_at(json.loads(text)["current"]["address"]).address
+        except (ValueError, LookupError, StopIteration):
             said = text.strip()[:100]
         if said != owner[key]:
             yield Violation("TRACE", name_of(key), f"says {said}, it is on {owner[key]}", None)

@@ -114,8 +114,9 @@ class Faults(Actor):
         yield from self._cut(ip, ip)
 
     def delay(self):
-        where = self.random.choice([(box_ip(b.number), b.port) for b in
-                                    self.system.boxes[CACHE] + self.system.boxes[STORE]]
+        where = self.random.choice([(box_ip(b.number), b.port)
+                                    for box in self.system.boxes[CACHE] + self.system.boxes[STORE]
+                                    for b in self.system.copies_of(box)]
                                    + [(host_ip(h.number), "zookeeper") for h in self.system.hosts])
         most, seconds = self.random.choice([5, 30, 150]), self.random.choice([3, 8, 15])
         self.say(f"{where[0]}:{where[1]}: late by up to {most} ms, {seconds} s")

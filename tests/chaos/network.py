@@ -75,6 +75,15 @@ class Network:
             run("iptables", "-w", "-A", *rule)
         return rules
 
+    def isolate(self, ip, port, host):
+        """Only this host reaches the server: its replicas and the other hosts do not.
+        Returns what mend() needs."""
+        rules = [["INPUT", "!", "-s", host_ip(host), "-d", ip, "-p", "tcp", "--dport", port, "-j", "DROP"],
+                 ["OUTPUT", "!", "-d", host_ip(host), "-s", ip, "-p", "tcp", "--sport", port, "-j", "DROP"]]
+        for rule in rules:
+            run("iptables", "-w", "-A", *rule)
+        return rules
+
     @staticmethod
     def mend(rules):
         for rule in rules:

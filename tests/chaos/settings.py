@@ -4,6 +4,7 @@ Each deviation from a default has its reason: a run takes minutes, an ordinary c
 
 CACHE, STORE = "cache", "store"  # the two pools: memcached; Redis with mode: storage
 PORTS = {CACHE: 11211, STORE: 6379}
+REPLICA_PORTS = (6380, 6381)  # with --replicas
 HOSTS = 3
 BOXES = 6        # of each kind
 BOXES_AT_START = 3
@@ -22,6 +23,8 @@ AGENT_OPTIONS = [
      " leases of its proxies make it more than a minute here, too"),
 ]
 OWN_OPTIONS = {CACHE: {}, STORE: {"protocol": "redis", "mode": "storage", "hash_tag": '"{}"'}}
+# With --replicas. A plain read of a primary that is cut off may be stale, which the judge forbids.
+REPLICA_OPTIONS = {"reads": "confirmed"}
 # What the clients of features.py need, besides that hash tag.
 KEPT_DATABASE, FLUSHED_DATABASE = 2, 3
 FEATURE_OPTIONS = {

@@ -11,7 +11,8 @@ from harness.clock import Clock
 from harness.wire import Raw
 from network import BEHIND_RELAY, TEST_IP, ZOOKEEPER_IP, ZOOKEEPER_PORT, Network, box_ip, host_ip
 from program import Program, wait_until
-from settings import AGENT_OPTIONS, BOXES, CACHE, HOSTS, PORTS, STORE
+from replica_box import ReplicaBox
+from settings import AGENT_OPTIONS, BOXES, CACHE, HOSTS, PORTS, REPLICA_PORTS, STORE
 
 JARS = ":".join(f"/usr/share/java/{name}.jar" for name in (
     "zookeeper", "zookeeper-jute", "slf4j-api", "slf4j-simple", "netty-all", "commons-io"))
@@ -52,20 +53,21 @@ class Box:
     """One machine with one memcached or one Redis. What Redis has acknowledged survives kill -9:
     it is in the kernel's cache of its append-only file."""
 
-    def __init__(self, kind, number, folder, log):
+    def __init__(self, kind, number, folder, log, port=None):
         self.kind, self.number, self.folder = kind, number, folder
-        self.ip, self.port = box_ip(number), PORTS[kind]
+        self.ip, self.port = box_ip(number), port or PORTS[kind]
         self.address = f"{self.ip}:{self.port}"       # as pools have it: by way of the relay
         self.addr = (self.ip, self.port + BEHIND_RELAY)  # as the test looks into it
         os.makedirs(folder, exist_ok=True)
-        self.program = Program(f"{kind}{number}", self._arguments(), log).start()
+        self.program = Program(os.path.basename(folder), self._arguments(), log).start()
 
     def _arguments(self):
         if self.kind == CACHE:
             return ["memcached", "-u", "root", "-l", self.ip, "-p", self.addr[1], "-U", 0, "-m", 256]
         return ["redis-server", "--bind", self.ip, "--port", self.addr[1], "--dir", self.folder,
                 "--save", "", "--appendonly", "yes", "--protected-mode", "no",
-                "--repl-diskless-sync-delay", "0"]
+                "--repl-diskless-sync-delay", "0", "--replica-announce-ip", self.ip,
+                "--replica-announce-port", self.port]
 
     def redis(self):
         return redis.Redis(*self.addr, socket_timeout=10)
@@ -137,15 +139,20 @@ class System:
     old_build: folder of the programs that one host begins with; shifted_box: (number, seconds) of the
     Redis box whose clock is wrong; environ: of the programs under test."""
 
-    def __init__(self, folder, build, relay, old_build=None, shifted_box=None, environ=None):
+    def __init__(self, folder, build, relay, old_build=None, shifted_box=None, environ=None,
+                 replicas=False):
         self.folder, self.build = folder, build
         self.logs = f"{folder}/log"
         os.makedirs(self.logs)
-        self.network = Network(relay, BOXES, HOSTS, PORTS.values(), f"{self.logs}/relay")
+        ports = [*PORTS.values(), *(REPLICA_PORTS if replicas else ())]
+        self.network = Network(relay, BOXES, HOSTS, ports, f"{self.logs}/relay")
         os.makedirs(f"{folder}/zookeeper")
         self.zookeeper = ZooKeeper(f"{folder}/zookeeper", f"{self.logs}/zookeeper")
         self.boxes = {kind: [Box(kind, i, f"{folder}/{kind}{i}", f"{self.logs}/{kind}{i}")
-                             for i in range(BOXES)] for kind in PORTS}
+                             for i in range(BOXES)] for kind in PORTS if kind == CACHE or not replicas}
+        if replicas:
+            self.boxes[STORE] = [ReplicaBox(Box, i, f"{folder}/{STORE}{i}", f"{self.logs}/{STORE}{i}")
+                                 for i in range(BOXES)]
         if shifted_box:
             self._shift_clock(*shifted_box)
         self.hosts = []
@@ -174,12 +181,17 @@ class System:
         """What a fault may hit, and what must not grow."""
         yield self.zookeeper.program
         for boxes in self.boxes.values():
-            yield from (box.program for box in boxes)
+            yield from (copy.program for box in boxes for copy in self.copies_of(box))
         for host in self.hosts:
             yield from (host.proxy, host.agent)
 
+    @staticmethod
+    def copies_of(box):
+        return getattr(box, "copies", [box])
+
     def box_at(self, address):
-        return next(b for boxes in self.boxes.values() for b in boxes if b.address == address)
+        return next(b for boxes in self.boxes.values() for b in boxes
+                    if address in [copy.address for copy in self.copies_of(b)])
 
     def ctl_arguments(self, *words):
         return [f"{self.build}/twinringctl", "-s",

@@ -1,0 +1,194 @@
+"""What operators do and what goes wrong when the store has replicas: `--replicas`.
+
+One fault at a time meets the copies of a server. The next comes when the server is protected
+again, or a minute later."""
+
+import time
+
+from faults import ACTIONS as FAULTS
+from faults import Faults
+from operator_actions import ACTIONS as OPERATIONS
+from operator_actions import Operator, address
+from settings import CACHE, STORE
+
+RECOVERY_S = 60
+
+
+def servers_of(actor):
+    """What `twinringctl servers` says of the store; [] while nobody can say it."""
+    shown = yield from actor.ask_json("servers", STORE)
+    return (shown["servers"] if isinstance(shown, dict) else shown) or []
+
+
+def server_at(actor, box):
+    for server in (yield from servers_of(actor)):
+        if any(copy["address"] in box.addresses for copy in server.get("copies") or []):
+            return server
+    return None
+
+
+def is_whole(server):
+    roles = {copy["role"] for copy in server["copies"]}
+    return server["protected"] and roles == {"primary", "replica"}
+
+
+def recovers(actor, box):
+    """Waits until all copies are in step, or the server has left the ring."""
+    end = time.monotonic() + RECOVERY_S * actor.run.arguments.slow
+    yield 4  # what the coordinator says may be from before the fault
+    while time.monotonic() < end:
+        server = yield from server_at(actor, box)
+        if is_whole(server) if server else (yield from actor.is_out(box)):
+            return True
+        yield 1
+    return False
+
+
+def choose_server(actor):
+    """(server, box) of a server of the store that no fault is at; or (None, None)."""
+    servers = [s for s in (yield from servers_of(actor)) if s.get("copies") and is_whole(s)]
+    for server in actor.random.sample(servers, len(servers)):
+        box = actor.system.box_at(server["copies"][0]["address"])
+        if actor.free(box.address):
+            return server, box
+    return None, None
+
+
+class ReplicaOperator(Operator):
+    """A server with replicas is neither replaced nor renamed: its copies change instead."""
+
+    def free_boxes(self, pool, servers):
+        used = {self.system.box_at(address(s)).address for s in servers} | self.reserved
+        return [b for b in self.system.boxes[pool] if b.address not in used]
+
+    def expand(self, pool):
+        if pool == CACHE:
+            return (yield from super().expand(pool))
+        servers = yield from self.servers(pool)
+        free = self.free_boxes(pool, servers)
+        if servers and free:
+            box = self.random.choice(free)
+            yield from self.ctl("expand", pool, box.address, self.new_name(servers),
+                                "--replicas", ",".join(box.addresses[1:]))
+
+    def replace(self, pool):
+        yield from super().replace(pool) if pool == CACHE else self.promote(pool)
+
+    def rename(self, pool):
+        yield from super().rename(pool) if pool == CACHE else self.renew_replica(pool)
+
+    def set_servers(self, pool, entries, *options):
+        if pool == STORE:
+            entries = [self._with_replicas(entry) for entry in entries]
+        return (yield from super().set_servers(pool, entries, *options))
+
+    def _with_replicas(self, entry):
+        where, name = entry.split()
+        place, _, weight = where.rpartition(":")
+        return self.system.box_at(place).server(name) | {"weight": int(weight)}
+
+    def eject(self, pool):
+        yield from super().eject(pool) if pool == CACHE else self.promote(pool)
+
+    def promote(self, _pool):
+        """A planned promotion, also while other faults go on."""
+        servers = yield from servers_of(self)
+        if servers:
+            server = self.random.choice(servers)
+            replicas = [c["address"] for c in server.get("copies") or [] if c["role"] == "replica"]
+            target = self.random.sample(replicas, min(len(replicas), self.random.randrange(2)))
+            yield from self.ctl("promote", STORE, server["name"], *target)
+
+    def renew_replica(self, _pool):
+        """A replica is removed, and added again."""
+        server, box = yield from choose_server(self)
+        if not server:
+            return
+        replicas = [c["address"] for c in server["copies"] if c["role"] == "replica"]
+        copy = self.random.choice(replicas)
+        with self.reserve(box.address):
+            code, _ = yield from self.ctl("replica", "remove", STORE, server["name"], copy)
+            if code == 0:
+                yield self.random.uniform(1, 10)
+                yield from self.ctl("replica", "add", STORE, server["name"], copy)
+                yield from recovers(self, box)
+
+
+class ReplicaFaults(Faults):
+    def box(self):
+        box = super().box()
+        return self.random.choice(getattr(box, "copies", [box]))
+
+    def server(self):
+        box = self.random.choice(self.system.boxes[CACHE])
+        if self.free(box.address):
+            yield from self._away(box.program, self.random.choice(["kill", "pause"]),
+                                  self.random.choice([0, 0.5, 2, 5, 8, 12]))
+
+    def _copy_fails(self, role, fault):
+        server, box = yield from choose_server(self)
+        if not server:
+            return
+        at = self.random.choice([c["address"] for c in server["copies"] if c["role"] == role])
+        copy = box.copies[box.addresses.index(at)]
+        with self.reserve(box.address):
+            self.journal.write(f"{copy.program.name} is {at}, a {role} of {server['name']}")
+            yield from fault(copy, self.random.choice([0, 1, 5, 8, 12]))
+            yield from recovers(self, box)
+
+    def _killed_or_paused(self, copy, seconds):
+        yield from self._away(copy.program, self.random.choice(["kill", "pause"]), seconds)
+
+    def _cut_off(self, copy, seconds):
+        """Only one host still reaches it."""
+        host = self.host()
+        self.say(f"{copy.program.name}: cut off with {host.id}, {seconds + 3} s")
+        rules = self.system.network.isolate(copy.ip, copy.port, host.number)
+        yield seconds + 3
+        self.system.network.mend(rules)
+        self.journal.write(f"{copy.program.name}: mended")
+
+    def _emptied(self, copy, seconds):
+        """With `write_copies_min: 1` the replica may have been dropped a moment ago, and then the
+        primary's disk is the only copy."""
+        if self.run.write_copies_min < 2:
+            return (yield from self._killed_or_paused(copy, seconds))
+        self.say(f"{copy.program.name}: killed, comes back empty after {seconds} s")
+        copy.program.kill()
+        copy.empty_disk()
+        yield seconds
+        copy.program.start()
+
+    def _any_fault(self):
+        return self.random.choice([self._killed_or_paused, self._killed_or_paused, self._cut_off,
+                                   self._emptied])
+
+    def primary(self):
+        yield from self._copy_fails("primary", self._any_fault())
+
+    def replica(self):
+        yield from self._copy_fails("replica", self._any_fault())
+
+    def primary_while_keys_move(self):
+        yield from ReplicaOperator(self.run, self.random).wait_for_ring_change(STORE, 25)
+        yield self.random.uniform(0, 5)
+        yield from self.primary()
+
+    def primary_and_coordinator(self):
+        self.run.steps.start("coordinator", self.coordinator(), self.random.uniform(0, 4))
+        yield from self.primary()
+
+
+def table(kind, actions, left_out, more):
+    return [(weight, getattr(kind, action.__name__)) for weight, action in actions
+            if action.__name__ not in left_out] + more
+
+
+# What is left out needs a server that is one box, or pools in a proxy's own file.
+OPERATOR_ACTIONS = table(
+    ReplicaOperator, OPERATIONS, {"expand_by_an_unfit_box", "promote_replica", "remove_and_add"},
+    [(14, ReplicaOperator.expand), (8, ReplicaOperator.shrink), (8, ReplicaOperator.promote)])
+FAULT_ACTIONS = table(
+    ReplicaFaults, FAULTS, {"new_disk", "static_pools", "upgrade"},
+    [(30, ReplicaFaults.primary), (20, ReplicaFaults.replica),
+     (20, ReplicaFaults.primary_while_keys_move), (10, ReplicaFaults.primary_and_coordinator)])
