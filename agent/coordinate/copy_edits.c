@@ -5,6 +5,7 @@
 
 #include "agent/server/primary_watch.h"
 #include "common/base/memory.h"
+#include "common/model/pool/primaries.h"
 #include "common/model/pool/replication.h"
 
 /* --- which servers stay ------------------------------------------------------------------- */
@@ -76,7 +77,7 @@ struct check {
 	const struct managed_pool *mp;
 	const struct pool_spec *current;
 	const struct spec *wanted;
-	json_t *records; /* pools/P/primaries; NULL unless the coordinator promotes */
+	struct primaries records; /* empty unless the coordinator promotes */
 	struct err_at *why;
 	bool refused;
 };
@@ -96,10 +97,8 @@ __attribute__((format(printf, 2, 3))) static void refuse(struct check *c, const 
 static bool find_primary(const struct check *c, const struct server_spec *s, struct copy_spec *out)
 {
 	/* The tree is ahead of the servers. */
-	const json_t *record =
-	    json_object_get(json_object_get(c->records, "servers"), s->ring_name);
-	const char *address = json_string_value(json_object_get(record, "primary"));
-	if (address) return copy_spec_parse(address, out) == NULL;
+	const struct primary_record *record = primaries_find(&c->records, s->ring_name);
+	if (record) return copy_spec_parse(record->primary.address, out) == NULL;
 	const struct primary_place *place = primary_watch_find(c->mp->primary_watch, s);
 	/* Until the coordinator has set up replication, the keys are where they were. */
 	if (!place && !pool_is_coordinated(c->current)) return false;
@@ -192,7 +191,7 @@ static bool read_records(struct check *c)
 	if (!pool_is_coordinated(c->current) || !pool_is_replicated(c->current)) return true;
 	pool_path(path, c->mp->name, "primaries");
 	const struct mirror_node *n = mirror_data(c->mp->c->mirror, path);
-	if (n->state == MIRROR_OK) c->records = json_loadb(n->data.p, n->data.n, 0, NULL);
+	if (n->state == MIRROR_OK) primaries_parse(n->data, &c->records, NULL);
 	return n->state != MIRROR_PENDING;
 }
 
@@ -205,6 +204,6 @@ enum copy_edits_verdict copy_edits_check(const struct managed_pool *mp,
 	if (!read_records(&c)) return COPY_EDITS_NOT_READ_YET;
 	for (uint32_t i = 0; i < current->server_count && !c.refused; i++)
 		check_server(&c, &current->servers[i]);
-	json_decref(c.records);
+	primaries_fini(&c.records);
 	return c.refused ? COPY_EDITS_REFUSED : COPY_EDITS_GOOD;
 }
