@@ -287,13 +287,14 @@ static bool is_named(const struct primary_search *s, const struct found_copy *c)
 }
 
 /* Sentinels that are set up anew count from 0 again. We count with them if all of them agree, and
- * they name our primary, or our primary says that it is a replica now. */
+ * they have our epoch, or name our primary, or our primary says that it is a replica now. */
 static bool sentinels_were_reset(const struct primary_search *s, const struct sentinel_probe *best)
 {
 	for (uint32_t i = 0; i < s->sentinel_count; i++) {
 		const struct endpoint *master = &s->sentinels[i].master;
 		if (master->host == NULL || !endpoint_equal(master, &best->master)) return false;
 	}
+	if (best->epoch == s->result.term) return true;
 	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
 		if (is_named(s, c) && c->probe.is_answering && !is_master(c)) return true;
 	return names_our_master(s, best);

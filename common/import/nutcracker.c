@@ -6,7 +6,9 @@
  * (port 022121: nutcracker -t takes it, and fails at start). What nutcracker does silently (numbers
  * that wrap around at 32 bits, a mode that is no number, an empty host) draws a warning.
  * Also taken, though nutcracker refuses it: flow style, "---", IPv6 in brackets, `reuseport`, our
- * other distributions, a single server that is no list, True and FALSE.
+ * other distributions, a single server that is no list, True and FALSE. And for replicas: our
+ * settings under their own names, a server as a mapping with `replicas` or `rack`, and beside the
+ * pools `proxy: {rack: NAME}`.
  */
 #include <stdlib.h>
 #include <sys/un.h>
@@ -14,6 +16,7 @@
 #include "common/base/memory.h"
 #include "common/import/importer.h"
 #include "common/import/load.h"
+#include "common/model/pool/replication_check.h"
 #include "common/model/pool/topology_check.h"
 
 /* One pool being read. */
@@ -175,6 +178,60 @@ static void nutcracker_server_value(struct nutcracker_pool *np, const struct nod
 	np->servers[np->server_count++] = n;
 }
 
+/* --- replicas ------------------------------------------------------------------------------ */
+
+static bool is_server_with_copies(const struct node *n)
+{
+	return node_get(n, "replicas") != NULL || node_get(n, "rack") != NULL;
+}
+
+static void nutcracker_server_read(const struct node *n, struct server_spec *out, struct report *r)
+{
+	if (is_server_with_copies(n)) server_read_native(n, out, r);
+	else server_read_nutcracker(n, out, r);
+}
+
+/* Forks of twemproxy write a Sentinel like a server, as host:port:weight. */
+static void drop_weight(char *text)
+{
+	if (text == NULL) return;
+	const char *bracket = strchr(text, ']');
+	const char *first = strchr(bracket != NULL ? bracket : text, ':');
+	char *second = first != NULL ? strchr(first + 1, ':') : NULL;
+	uint64_t weight = 0;
+	if (second != NULL && second > first + 1 && slice_number(slice_of(second + 1), &weight))
+		*second = '\0';
+}
+
+static void nutcracker_sentinels(struct nutcracker_pool *np, const struct setting *s,
+				 const struct node *n)
+{
+	struct node *list = node_new_at(NULL, NODE_LIST, n->key, NULL, n);
+	if (n->kind != NODE_LIST) drop_weight(node_copy(list, NULL, n)->text);
+	else
+		NODE_FOREACH (item, n) drop_weight(node_copy(list, NULL, item)->text);
+	if (n->kind != NODE_BAD) setting_read(s, np->pool, list, np->report);
+	node_free(&list);
+}
+
+/* A pool may be called `proxy`, too. */
+static bool is_proxy_section(const struct node *n)
+{
+	return node_get(n, "rack") != NULL && node_get(n, "listen") == NULL &&
+	       node_get(n, "servers") == NULL;
+}
+
+static void nutcracker_proxy_read(struct config *c, const struct node *n, struct report *r)
+{
+	NODE_FOREACH (child, n) {
+		if (strcmp(child->key, "rack") == 0)
+			setting_read(settings_find(&proxy_settings, "rack"), &c->proxy, child, r);
+		else
+			report_error(r, child, AT_KEY,
+				     "in a nutcracker.yml 'proxy' can have only 'rack'");
+	}
+}
+
 /* --- directives ---------------------------------------------------------------------------- */
 
 /* One value of a directive. */
@@ -216,6 +273,10 @@ static void nutcracker_values(struct nutcracker_pool *np, const struct setting *
 		return;
 	}
 	NODE_FOREACH (child, n) {
+		if (many && is_server_with_copies(child)) {
+			nutcracker_server_value(np, child);
+			continue;
+		}
 		if (node_is_scalar(child)) {
 			nutcracker_value(np, s, object, child);
 			continue;
@@ -249,7 +310,10 @@ static void nutcracker_directive(struct nutcracker_pool *np, const struct node *
 {
 	const struct setting *s = settings_find_alias(&pool_settings, n->key);
 	if (s != NULL) {
-		nutcracker_values(np, s, np->pool, n);
+		if (strcmp(n->key, "sentinels") == 0) nutcracker_sentinels(np, s, n);
+		else if (s->type == SETTING_GROUP || strncmp(n->key, "write_copies", 12) == 0)
+			setting_read(s, np->pool, n, np->report);
+		else nutcracker_values(np, s, np->pool, n);
 		return;
 	}
 	s = settings_find_alias(&listener_settings, n->key);
@@ -280,9 +344,11 @@ static void nutcracker_pool_finish(struct nutcracker_pool *np, const struct node
 	if (node_get(n, "servers") == NULL)
 		report_error(np->report, n, AT_KEY, "pool '%.60s' has no 'servers'", n->key);
 	else if (!np->servers_refused)
-		pool_read_servers(p, n, np->servers, np->server_count, server_read_nutcracker,
+		pool_read_servers(p, n, np->servers, np->server_count, nutcracker_server_read,
 				  np->report);
 	pool_finish(p, n, np->report);
+	pool_check_no_coordinator(p, "a storage pool that an agent serves from a tree", n,
+				  np->report);
 }
 
 /* `servers` may be given again and again, one text each, but as a list only once. */
@@ -314,6 +380,17 @@ static void nutcracker_pool_read(struct pool_spec *p, struct listener_spec *l, c
 	free(np.servers);
 }
 
+static void nutcracker_pools_read(struct config *c, const struct node *doc, struct report *r)
+{
+	if (!topology_reserve(c->topology, doc->count, doc, r)) return;
+	c->listeners = xcalloc(doc->count, sizeof(*c->listeners));
+	c->listener_count = doc->count;
+	NODE_FOREACH (child, doc)
+		nutcracker_pool_read(&c->topology->pools[child->index], &c->listeners[child->index],
+				     child, r);
+	config_check_addresses(c, doc, doc, r);
+}
+
 static void config_read_nutcracker(struct config *c, const struct node *doc,
 				   const struct mcrouter_options *o, struct report *r)
 {
@@ -324,13 +401,18 @@ static void config_read_nutcracker(struct config *c, const struct node *doc,
 			     LISTENERS_MAX, doc->count);
 		return;
 	}
-	if (!topology_reserve(c->topology, doc->count, doc, r)) return;
-	c->listeners = xcalloc(doc->count, sizeof(*c->listeners));
-	c->listener_count = doc->count;
-	NODE_FOREACH (child, doc)
-		nutcracker_pool_read(&c->topology->pools[child->index], &c->listeners[child->index],
-				     child, r);
-	config_check_addresses(c, doc, doc, r);
+	const struct node *proxy = node_get(doc, "proxy");
+	if (proxy == NULL || !is_proxy_section(proxy)) {
+		nutcracker_pools_read(c, doc, r);
+		return;
+	}
+	struct node *pools = node_new_at(NULL, NODE_MAP, NULL, NULL, doc);
+	NODE_FOREACH (child, doc) {
+		if (child == proxy) nutcracker_proxy_read(c, child, r);
+		else node_copy(pools, child->key, child);
+	}
+	nutcracker_pools_read(c, pools, r);
+	node_free(&pools);
 }
 
 const struct importer importer_nutcracker = {

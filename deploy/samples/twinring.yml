@@ -11,6 +11,7 @@ proxy:
   stats: 127.0.0.1:22222              # twemproxy's JSON statistics
   metrics: 127.0.0.1:9150             # HTTP: the web page at /, /metrics, /healthz, /readyz
   # page_keys: true                   # the web page shows the hottest keys and the keys of slow requests
+  # rack: ...                         # the rack or zone of this proxy
   # spool: ...                        # folder for deletes whose server is down
   # spool_format: AS2.0               # which of mcrouter's formats the lines in that folder get
   # log_file: /var/log/twinring/proxy.log   # else standard error
@@ -92,6 +93,13 @@ pools:
     # keyless_scripts: false          # run scripts and functions that name no keys
     # allow_config: false             # let CONFIG SET
     # transactions: atomic            # a transaction (MULTI 
+    # promoted_by: agent; sentinel with `sentinels` # who makes a replica the primary
+    # write_copies: 2 with `promoted_by: agent` or `operator`, or with `write_copies_min: 2`; else 1 # 2
+    # write_copies_min: 1             # 2
+    # reads: primary                  # which copy of a server answers reads
+    # sentinels: ...                  # the Redis Sentinels that know the primaries
+    # sentinel_auth: ...              # credentials for the Sentinels
+    # primary_racks: ...              # the racks in which primaries should be
     # failover: ring                   # or error, or pool:NAME: who serves an ejected server's keys
     # cas_tags: false                 # cas tokens are good only at the process that gave them
     # ring_epoch: 0                   # set by the agent, not by people

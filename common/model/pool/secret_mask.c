@@ -60,6 +60,8 @@ static const char *secret_known_end(const char *p, const char *end, const char *
 static const char *secret_longest_end(const char *p, const char *end, const struct pool_spec *pool)
 {
 	const char *longest = pool ? secret_known_end(p, end, pool->auth_password) : NULL;
+	const char *sentinel = pool ? secret_known_end(p, end, pool->sentinel_password) : NULL;
+	if (sentinel && (!longest || sentinel > longest)) longest = sentinel;
 	for (uint32_t i = 0; pool && i < pool->server_count; i++) {
 		const char *at = secret_known_end(p, end, pool->servers[i].auth_password);
 		if (at && (!longest || at > longest)) longest = at;

@@ -50,7 +50,12 @@ END_TEST
 
 START_TEST(label_survives_its_text)
 {
-	struct label l = { "c", "store", "s\"0", 7, 2, "" }, back;
+	struct label l = { .cluster = "c",
+			   .pool = "store",
+			   .server = "s\"0",
+			   .epoch = 7,
+			   .step = 2 },
+		     back;
 	struct scratch text = { 0 };
 	label_print(&l, &text);
 	ck_assert(label_parse(scratch_slice(&text), &back));
@@ -95,6 +100,36 @@ START_TEST(proxies_with_an_older_ring_are_refused)
 }
 END_TEST
 
+START_TEST(a_server_with_replicas_counts_by_its_name)
+{
+	char plain[LABEL_RING_CHARS + 1], one[LABEL_RING_CHARS + 1], other[LABEL_RING_CHARS + 1];
+	ring_of("['a:1:1 s0']", plain);
+	ring_of("[{'name':'s0','host':'a','port':1,'rack':'x','replicas':[]}]", one);
+	ck_assert_str_eq(one, plain);
+	ring_of("[{'name':'s0','host':'a','port':1,'replicas':['b:1']}]", one);
+	ring_of("[{'name':'s0','host':'c','port':2,'replicas':['b:1 x','[::1]:3']}]", other);
+	ck_assert_str_eq(one, other);
+	ck_assert_str_ne(one, plain);
+}
+END_TEST
+
+START_TEST(term_and_process_are_written_only_when_set)
+{
+	struct label l = { .cluster = "l", .pool = "store", .server = "s0" }, back;
+	struct scratch text = { 0 };
+	label_print(&l, &text);
+	ck_assert_ptr_null(memmem(text.p, text.n, "term", 4));
+	ck_assert_ptr_null(memmem(text.p, text.n, "process", 7));
+	l.term = 7;
+	strcpy(l.process, "abc");
+	label_print(&l, &text);
+	ck_assert(label_parse(scratch_slice(&text), &back));
+	ck_assert_uint_eq(back.term, 7);
+	ck_assert_str_eq(back.process, "abc");
+	scratch_fini(&text);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *s = suite_create("label");
@@ -102,6 +137,8 @@ int main(void)
 	tcase_add_test(c, ring_identity_follows_names_and_addresses);
 	tcase_add_test(c, label_survives_its_text);
 	tcase_add_test(c, proxies_with_an_older_ring_are_refused);
+	tcase_add_test(c, a_server_with_replicas_counts_by_its_name);
+	tcase_add_test(c, term_and_process_are_written_only_when_set);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
