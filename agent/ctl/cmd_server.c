@@ -7,14 +7,18 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
+#include "agent/ctl/copy_guard.h"
 #include "agent/ctl/edit.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/store/store_client.h"
+#include "agent/view/copies_text.h"
+#include "agent/view/copies_view.h"
 #include "agent/view/cost.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/out.h"
 #include "agent/view/server_list.h"
 #include "common/base/clock.h"
+#include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/topology.h"
 
@@ -366,6 +370,7 @@ static enum ctl_exit change_run(struct ctl *c, struct ring_change *change, const
 				 .done = done,
 				 .lose_keys = lose_keys_given(a),
 				 .wait = args_option(a, "wait") != NULL };
+	if (args_option(a, "replicas") != NULL) s.copies_of = a->operands[2];
 	return spec_change(c, &s);
 }
 
@@ -377,17 +382,77 @@ static const struct ctl_option change_options[] = {
 
 /* --- expand -------------------------------------------------------------------------------- */
 
+/* `list`: "HOST:PORT,HOST:PORT RACK". The caller frees the items of *out, also after an error. */
+static enum ctl_exit replicas_parse(const char *list, struct copy_list *out)
+{
+	char *all = xstrdup(list), *rest = all;
+	bool good = true;
+	while (good && rest != NULL && out->count < REPLICAS_MAX) {
+		good = copy_parse(strsep(&rest, ","), &out->items[out->count]);
+		out->count += good;
+	}
+	if (good && rest != NULL) ctl_say("a server has at most %d replicas", REPLICAS_MAX);
+	good = good && rest == NULL;
+	free(all);
+	return good ? CTL_OK : CTL_USAGE;
+}
+
+/* Give the server that `edit` appends these replicas. The spec's parser reads its address. */
+static enum ctl_exit expand_add_replicas(const struct pool_view *now, const char *list,
+					 struct edit *edit)
+{
+	struct copy_spec replicas[REPLICAS_MAX];
+	struct copy_list parsed = { .items = replicas };
+	struct scratch text = { 0 };
+	struct spec *spec = NULL;
+	struct config_issues issues = { 0 };
+	enum ctl_exit e = replicas_parse(list, &parsed);
+	if (e == CTL_OK) {
+		json_t *doc =
+		    json_pack("{s:s, s:[O?]}", "protocol", "redis", "servers", edit->value);
+		json_text_write(doc, JSON_COMPACT, &text);
+		json_decref(doc);
+		spec_parse(text.p, text.n, now->name, "the new server", &spec, &issues);
+		if (spec == NULL) out_issues(&issues);
+		if (spec == NULL) e = CTL_REFUSED;
+	}
+	if (spec != NULL) {
+		struct server_spec s = spec->pool->servers[0];
+		s.replicas = parsed;
+		if (now->spec->pool->protocol == PROTOCOL_REDIS) e = copy_guard_new(now, &s, 1);
+		json_decref(edit->value);
+		edit->value = server_edit_set(&s, 0).value;
+	}
+	while (parsed.count > 0) copy_spec_fini(&replicas[--parsed.count]);
+	config_issues_fini(&issues);
+	spec_free(&spec);
+	scratch_fini(&text);
+	return e;
+}
+
 static enum ctl_exit expand_plan(const struct args *a, const struct pool_view *now,
 				 const char *const *operands, struct edit *edits)
 {
-	(void)a;
-	return server_edit_add(now, operands[0], operands[1], &edits[0]);
+	const char *replicas = args_option(a, "replicas");
+	const enum ctl_exit e = server_edit_add(now, operands[0], operands[1], &edits[0]);
+	return e == CTL_OK && replicas != NULL ? expand_add_replicas(now, replicas, &edits[0]) : e;
 }
 
 static enum ctl_exit expand_run(struct ctl *c, const struct args *a)
 {
+	if (args_option(a, "replicas") != NULL && a->count > 3) {
+		ctl_say("--replicas is for one new server; to add several, use pool set --from");
+		return CTL_USAGE;
+	}
 	return change_run(c, &(struct ring_change){ a, 2, expand_plan }, "added");
 }
+
+static const struct ctl_option expand_options[] = {
+	WAIT_OPTION,
+	LOSE_KEYS_OPTION,
+	{ "replicas", 0, "LIST", "the replicas of one new Redis server: HOST:PORT,HOST:PORT" },
+	{ NULL, 0, NULL, NULL },
+};
 
 const struct ctl_command cmd_expand = {
 	.name = "expand",
@@ -398,7 +463,7 @@ const struct ctl_command cmd_expand = {
 	.most = CTL_OPERANDS_MAX - 1,
 	.first = OPERAND_POOL,
 	.writes = true,
-	.options = change_options,
+	.options = expand_options,
 	.run = expand_run,
 };
 
@@ -454,6 +519,12 @@ static enum ctl_exit replace_plan(const struct args *a, const struct pool_view *
 	uint32_t i;
 	enum ctl_exit x = server_find(now, operands[0], &i);
 	if (x == CTL_OK) x = spec_check_settled(now, operands[0]);
+	if (x == CTL_OK && now->spec->pool->servers[i].replicas.count > 0) {
+		ctl_say("%s: %s has replicas, and cannot be replaced. Use replica add with the new "
+			"address, then promote, then replica remove with the old address",
+			now->name, operands[0]);
+		return CTL_REFUSED;
+	}
 	if (x == CTL_OK) x = server_edit_address(now, i, operands[1], &edits[0]);
 	if (x == CTL_OK && args_option(a, "has-data") != NULL)
 		edits[1] = server_edit_has_data(operands[0], operands[1]);
@@ -656,6 +727,7 @@ static void print_pools(const json_t *pools, bool measured)
 		json_array_foreach (json_object_get(p, "servers"), k, s)
 			print_server(&t, out_string(p, "pool"), s);
 	table_print(&t, "no servers are in force");
+	copies_print(pools);
 	json_array_foreach (pools, i, p) {
 		const json_t *hits = json_object_get(p, "hit_percent");
 		if (json_is_integer(hits))
@@ -671,8 +743,12 @@ static enum ctl_exit servers_run(struct ctl *c, const struct args *a)
 	    views_read(c, a->count > 0 ? a->operands[0] : NULL, VIEW_SPEC | VIEW_STATE, &views);
 	if (e == CTL_OK) {
 		json_t *traffic = traffic_read(c->run_dir, c->timeout_ms), *pools = json_array();
-		for (uint32_t i = 0; i < views.count; i++)
-			json_array_append_new(pools, servers_json(&views.items[i], traffic, NULL));
+		for (uint32_t i = 0; i < views.count; i++) {
+			json_t *copies = copies_view(c->client, &views.items[i]);
+			json_array_append_new(pools,
+					      servers_json(&views.items[i], traffic, copies, NULL));
+			json_decref(copies);
+		}
 		if (c->json) out_json(json_incref(pools));
 		else print_pools(pools, json_object_size(traffic) > 0);
 		json_decref(pools);
@@ -691,7 +767,8 @@ const struct ctl_command cmd_servers = {
 	    "reads that found something are what the proxies of this host measure (--run-dir);\n"
 	    "without such a proxy they are left out. STATE: up; failing: a proxy of this host "
 	    "does\n"
-	    "not use it now; out; joining, leaving and returning while keys move.\n",
+	    "not use it now; out; joining, leaving and returning while keys move.\n"
+	    "A second table lists the copies of Redis servers with replicas: role, rack and lag.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.run = servers_run,

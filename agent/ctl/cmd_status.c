@@ -134,6 +134,8 @@ const struct ctl_command cmd_status = {
 	    "  MOVING    servers come or go, and keys move meanwhile; PAUSED: until an operator "
 	    "resumes\n"
 	    "  DEGRADED  servers are out of the ring, or do not answer\n"
+	    "  DOWN      a server with replicas has no primary\n"
+	    "  AT RISK   a server with replicas is not protected: no replica could take over\n"
 	    "  WAITING   for hosts that do not follow yet, or for a coordinator\n"
 	    "  ABORTED   the spec wants other servers than those in force\n"
 	    "  REJECTED  the spec is invalid; what was good before stays in force\n"
@@ -141,7 +143,8 @@ const struct ctl_command cmd_status = {
 	    "  NEW, NO SPEC, PROBLEM: see the text beside it\n"
 	    "With --check the exit status is 1 when any pool is not ok, has a problem, waits for\n"
 	    "something or has ejected servers, and when an agent is dead or has a problem, or a\n"
-	    "proxy lags or has an error. Warnings do not count.\n",
+	    "proxy lags or has an error, and when a server with replicas is not protected.\n"
+	    "Warnings do not count.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.options = status_options,

@@ -18,7 +18,8 @@ extern const struct ctl_command cmd_init, cmd_pool_add, cmd_pool_set, cmd_pool_h
     cmd_recover, cmd_expand, cmd_shrink, cmd_replace, cmd_reweight, cmd_transition_status,
     cmd_transition_pause, cmd_transition_resume, cmd_transition_abort, cmd_transition_retry,
     cmd_transition_skip, cmd_transition_lose, cmd_transition_discard, cmd_agent_deregister,
-    cmd_completion, cmd_ring, cmd_route_list, cmd_route_show, cmd_route_set, cmd_route_remove;
+    cmd_completion, cmd_ring, cmd_route_list, cmd_route_show, cmd_route_set, cmd_route_remove,
+    cmd_replica_add, cmd_replica_remove, cmd_promote;
 
 /* Names of the first release. They work, but help and completion do not list them. */
 extern const struct ctl_command cmd_server_add, cmd_server_remove, cmd_server_move,

@@ -560,7 +560,8 @@ static json_t *assign_value(const struct setting *s, const char *text)
 {
 	bool sized = s != NULL && (s->type == SETTING_BYTES32 || s->type == SETTING_BYTES64);
 	bool mapping = s != NULL && s->type == SETTING_CUSTOM && s->unit != NULL &&
-		       slice_begins(slice_of(s->unit), SLICE("mapping"));
+		       (slice_begins(slice_of(s->unit), SLICE("mapping")) ||
+			(slice_begins(slice_of(s->unit), SLICE("list")) && text[0] == '['));
 	bool as_json = !assign_is_text(s) || text[0] == '"' || mapping ||
 		       (sized && text[strspn(text, "0123456789")] == '\0');
 	const struct node word = { .kind = NODE_STRING, .text = (char *)(uintptr_t)text };
@@ -678,6 +679,15 @@ enum ctl_exit server_edit_address(const struct pool_view *now, uint32_t index, c
 	} else ctl_say("'%s' is not HOST:PORT", address);
 	listen_spec_fini(&l);
 	return good ? CTL_OK : CTL_USAGE;
+}
+
+bool copy_parse(const char *text, struct copy_spec *out)
+{
+	json_t *as_json = json_string(text);
+	const char *fault = as_json != NULL ? copy_spec_parse(text, out) : "it is not valid UTF-8";
+	json_decref(as_json);
+	if (fault != NULL) ctl_say("'%s' is not HOST:PORT: %s", text, fault);
+	return fault == NULL;
 }
 
 struct edit server_edit_has_data(const char *name, const char *address)

@@ -17,6 +17,7 @@ static const struct {
 } tasks[] = {
 	{ &cmd_status, "Look" },
 	{ &cmd_expand, "Change the servers of a pool" },
+	{ &cmd_replica_add, "Replicas of a Redis server" },
 	{ &cmd_diff, "Change a pool" },
 	{ &cmd_route_list, "Routes above pools" },
 	{ &cmd_transition_pause, "While keys move" },

@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "agent/ctl/args.h"
+#include "agent/ctl/copy_guard.h"
+#include "agent/ctl/copy_watch.h"
 #include "agent/ctl/edit.h"
 #include "agent/ctl/reach_guard.h"
 #include "agent/store/store_client.h"
@@ -24,6 +26,7 @@
 #include "common/model/document/yaml.h"
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/secret_mask.h"
 
@@ -94,6 +97,29 @@ static bool host_is_possible(const char *host)
 	return inet_pton(AF_INET6, text, &v6) == 1;
 }
 
+static bool pool_has_host(const struct pool_spec *p, const char *host)
+{
+	for (uint32_t i = 0; p != NULL && i < p->server_count; i++)
+		for (uint32_t k = 0; k < server_copy_count(&p->servers[i]); k++)
+			if (strcmp(server_copy_at(&p->servers[i], k).endpoint.host, host) == 0)
+				return true;
+	return false;
+}
+
+static void check_host(const struct server_spec *s, const char *host, struct config_issues *issues)
+{
+	struct err_at at;
+	struct lookalike found;
+	const bool pasted = host[0] != '/' && lookalike_find(slice_of(host), &found);
+	if (!pasted && host_is_possible(host)) return;
+	snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
+	if (pasted)
+		snprintf(at.why, sizeof(at.why), "the host '%.100s' holds %s: type it again", host,
+			 found.what);
+	else snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", host);
+	issues_add(issues, &at);
+}
+
 /* Only of servers that this spec brings: one that is there already must not prevent other changes.
  */
 static void check_addresses(const struct pool_view *now, const struct spec *wanted,
@@ -102,20 +128,10 @@ static void check_addresses(const struct pool_view *now, const struct spec *want
 	const struct pool_spec *old = now->spec != NULL ? now->spec->pool : NULL;
 	for (uint32_t i = 0; i < wanted->pool->server_count; i++) {
 		const struct server_spec *s = &wanted->pool->servers[i];
-		struct err_at at;
-		bool known = false;
-		for (uint32_t k = 0; old != NULL && k < old->server_count && !known; k++)
-			known = strcmp(old->servers[k].endpoint.host, s->endpoint.host) == 0;
-		const char *host = s->endpoint.host;
-		struct lookalike found;
-		const bool pasted = host[0] != '/' && lookalike_find(slice_of(host), &found);
-		if (known || (!pasted && host_is_possible(host))) continue;
-		snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
-		if (pasted)
-			snprintf(at.why, sizeof(at.why),
-				 "the host '%.100s' holds %s: type it again", host, found.what);
-		else snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", host);
-		issues_add(issues, &at);
+		for (uint32_t k = 0; k < server_copy_count(s); k++) {
+			const char *host = server_copy_at(s, k).endpoint.host;
+			if (!pool_has_host(old, host)) check_host(s, host, issues);
+		}
 	}
 }
 
@@ -150,7 +166,11 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 		struct err_at at;
 		if (spec_check_mode(spec, now->spec, &at) != ERR_NONE) issues_add(&issues, &at);
 	}
-	if (spec != NULL && c->client != NULL) e = check_failover(c, spec, &issues);
+	if (spec != NULL && c->client != NULL) {
+		struct err_at at;
+		if (!copy_guard_spec(c, now, spec->pool, &at)) issues_add(&issues, &at);
+		e = check_failover(c, spec, &issues);
+	}
 	if (e == CTL_OK && issues.error_count > 0) e = CTL_REFUSED;
 	if (issues_out != NULL) *issues_out = issues;
 	else {
@@ -566,9 +586,9 @@ static void draft_try_new(const struct draft *d, const struct spec *wanted)
 	int64_t *keys = xcalloc(to->server_count + 1, sizeof(*keys));
 	for (uint32_t i = 0; i < to->server_count; i++) {
 		const struct server_spec *s = &to->servers[i];
-		new[i] = 1;
+		new[i] = s->replicas.count == 0; /* a server with replicas has no primary as yet */
 		for (uint32_t k = 0; k < from->server_count && new[i] != 0; k++)
-			new[i] = !endpoint_equal(&from->servers[k].endpoint, &s->endpoint);
+			new[i] = !servers_share_data(from, &from->servers[k], s);
 	}
 	key_count(to, new, keys);
 	for (uint32_t i = 0; i < to->server_count; i++)
@@ -660,7 +680,6 @@ static enum ctl_exit finish(struct waiting *w, const json_t *pool)
 			w->pool, w->pool);
 		return CTL_FAILED;
 	}
-	if (!w->ctl->json) out_line("%s: done", w->pool);
 	return CTL_OK;
 }
 
@@ -767,8 +786,11 @@ enum ctl_exit spec_change(struct ctl *c, const struct spec_change *change)
 	if (again)
 		ctl_say("%s: somebody else changed the spec at each attempt; nothing was written",
 			change->pool);
-	if (e == CTL_OK && change->wait && !c->dry_run)
-		e = wait_for_change(c, change->pool, written);
+	if (e != CTL_OK || !change->wait || c->dry_run) return e;
+	e = wait_for_change(c, change->pool, written);
+	if (e == CTL_OK && change->copies_of != NULL)
+		e = copy_watch_in_step(c, change->pool, change->copies_of, change->copy);
+	if (e == CTL_OK && !c->json) out_line("%s: done", change->pool);
 	return e;
 }
 

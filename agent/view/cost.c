@@ -301,10 +301,36 @@ static const struct server_spec *by_name_find(const struct by_name *b, const cha
 
 /* --- servers ------------------------------------------------------------------------------- */
 
+/* "10.0.1.1:6379 a, 10.0.2.1:6379", from the copy `first` on. */
+static json_t *copies_json(const struct server_spec *s, uint32_t first)
+{
+	struct scratch text = { 0 };
+	for (uint32_t i = first; i < server_copy_count(s); i++) {
+		const struct copy_spec copy = server_copy_at(s, i);
+		if (i > first) scratch_printf(&text, ", ");
+		copy_spec_print(&copy, &text);
+	}
+	json_t *out = json_stringn(text.p, text.n);
+	scratch_fini(&text);
+	return out;
+}
+
 static json_t *server_json(const struct server_spec *s)
 {
-	return json_pack("{s:s, s:o, s:i}", "server", s->ring_name, "address", address_json(s),
-			 "weight", (int)s->weight);
+	return json_pack("{s:s, s:o, s:i, s:o*}", "server", s->ring_name, "address",
+			 address_json(s), "weight", (int)s->weight, "replicas",
+			 s->replicas.count > 0 ? copies_json(s, 1) : NULL);
+}
+
+static void compare_copies(const struct server_spec *from, const struct server_spec *to,
+			   json_t *out)
+{
+	if (server_copies_equal(from, to)) return;
+	if (json_object_get(out, "copies") == NULL)
+		json_object_set_new(out, "copies", json_array());
+	json_array_append_new(json_object_get(out, "copies"),
+			      json_pack("{s:s, s:o, s:o}", "server", to->ring_name, "from",
+					copies_json(from, 0), "to", copies_json(to, 0)));
 }
 
 static void compare_server(const struct server_spec *from, const struct server_spec *to,
@@ -314,7 +340,8 @@ static void compare_server(const struct server_spec *from, const struct server_s
 		json_array_append_new(json_object_get(out, "reweighted"),
 				      json_pack("{s:s, s:i, s:i}", "server", to->ring_name, "from",
 						(int)from->weight, "to", (int)to->weight));
-	if (!endpoint_equal(&from->endpoint, &to->endpoint))
+	if (servers_share_address(from, to)) compare_copies(from, to, out);
+	else
 		json_array_append_new(json_object_get(out, "moved"),
 				      json_pack("{s:s, s:o, s:o}", "server", to->ring_name, "from",
 						address_json(from), "to", address_json(to)));
@@ -342,16 +369,22 @@ json_t *compare_servers(const struct pool_spec *from, const struct pool_spec *to
 
 /* --- options ------------------------------------------------------------------------------- */
 
+static void hide_password(json_t *auth, const char *password, const char *other)
+{
+	if (password == NULL) return;
+	const bool same = other == NULL || strcmp(password, other) == 0;
+	json_object_set_new(auth, "password", json_string(same ? "(hidden)" : "(hidden, another)"));
+}
+
 /* Passwords only as the same or another one. */
 static json_t *options_of(const struct pool_spec *p, const struct pool_spec *than)
 {
 	json_t *out = pool_spec_to_json(p);
 	json_object_del(out, "servers");
-	if (p->auth_password == NULL) return out;
-	bool same = than == NULL || than->auth_password == NULL ||
-		    strcmp(p->auth_password, than->auth_password) == 0;
-	json_object_set_new(json_object_get(out, "auth"), "password",
-			    json_string(same ? "(hidden)" : "(hidden, another)"));
+	hide_password(json_object_get(out, "auth"), p->auth_password,
+		      than != NULL ? than->auth_password : NULL);
+	hide_password(json_object_get(out, "sentinel_auth"), p->sentinel_password,
+		      than != NULL ? than->sentinel_password : NULL);
 	return out;
 }
 
@@ -574,7 +607,7 @@ json_t *compare_pools(const struct pool_spec *from, const struct pool_spec *to)
 
 bool compare_differs(const json_t *comparison)
 {
-	static const char *const lists[] = { "added", "removed", "reweighted", "moved" };
+	static const char *const lists[] = { "added", "removed", "reweighted", "moved", "copies" };
 	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
 		if (json_array_size(json_object_get(comparison, lists[i])) > 0) return true;
 	return json_object_size(json_object_get(comparison, "options")) > 0;
@@ -587,8 +620,10 @@ static void print_servers(const json_t *diff)
 	size_t i;
 	json_t *s;
 	json_array_foreach (json_object_get(diff, "added"), i, s)
-		out_line("+ %s %s weight %lld", out_string(s, "server"), out_string(s, "address"),
-			 (long long)json_integer_value(json_object_get(s, "weight")));
+		out_line(
+		    "+ %s %s weight %lld%s%s", out_string(s, "server"), out_string(s, "address"),
+		    (long long)json_integer_value(json_object_get(s, "weight")),
+		    json_object_get(s, "replicas") ? " replicas " : "", out_string(s, "replicas"));
 	json_array_foreach (json_object_get(diff, "removed"), i, s)
 		out_line("- %s %s", out_string(s, "server"), out_string(s, "address"));
 	json_array_foreach (json_object_get(diff, "reweighted"), i, s)
@@ -597,6 +632,9 @@ static void print_servers(const json_t *diff)
 			 (long long)json_integer_value(json_object_get(s, "to")));
 	json_array_foreach (json_object_get(diff, "moved"), i, s)
 		out_line("~ %s %s -> %s", out_string(s, "server"), out_string(s, "from"),
+			 out_string(s, "to"));
+	json_array_foreach (json_object_get(diff, "copies"), i, s)
+		out_line("~ %s copies %s -> %s", out_string(s, "server"), out_string(s, "from"),
 			 out_string(s, "to"));
 }
 

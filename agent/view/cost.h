@@ -53,14 +53,15 @@ void key_count(const struct pool_spec *pool, const uint32_t *only, int64_t *coun
 
 /* --- differences between two pools: servers, options, keys --------------------------------- */
 
-/* The first four members of compare_pools() alone, which take no time. */
+/* The members of compare_pools() about servers, which take no time. */
 json_t *compare_servers(const struct pool_spec *from, const struct pool_spec *to);
 
 /* {"added": [SERVER], "removed": [SERVER], "reweighted": [{"server", "from", "to"}], "moved":
  * [{"server", "from", "to"}], "options": {KEY: {"from", "to"}}, "keys": {"sampled": N, "moved": M,
  * "percent": P, "spread": [{"server", "from", "to"}]}}: a new reference. `from` may be NULL: every
  * server is added then, and "keys" is null, as it is when keys are spread at random. `from` and
- * `to` in spread are per cent of the sample. Passwords are not shown. */
+ * `to` in spread are per cent of the sample. Passwords are not shown. If replicas or racks
+ * change, which moves no key, there is also "copies": [{"server", "from", "to"}]. */
 json_t *compare_pools(const struct pool_spec *from, const struct pool_spec *to);
 
 /* How many of RING_SAMPLES sample keys change their place. A place is an address and a database:

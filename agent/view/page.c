@@ -70,8 +70,12 @@ static json_t *read_all(struct reader *r)
 	enum store_rc rc = pools_read(r->store, NULL, REPORT_PARTS, &views);
 	if (rc == STORE_OK) rc = report_of(r->store, &views, &report);
 	if (rc == STORE_OK) rc = decisions_read(r->store, LOG_ENTRIES, &log);
-	for (uint32_t i = 0; rc == STORE_OK && i < views.count; i++)
-		json_array_append_new(servers, servers_json(&views.items[i], traffic, r->shares));
+	for (uint32_t i = 0; rc == STORE_OK && i < views.count; i++) {
+		const json_t *pool = json_array_get(json_object_get(report, "pools"), i);
+		json_array_append_new(servers,
+				      servers_json(&views.items[i], traffic,
+						   json_object_get(pool, "replicated"), r->shares));
+	}
 	if (rc == STORE_OK) {
 		json_object_set_new(doc, "words", report_words(report));
 		json_object_set(doc, "status", report);

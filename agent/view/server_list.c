@@ -7,6 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "agent/view/copies_view.h"
 #include "agent/view/out.h"
 #include "agent/view/view.h"
 #include "common/model/pool/pool_text.h"
@@ -143,13 +144,34 @@ static json_t *servers_of(const struct pool_state *state, const struct rings *r,
 	return out;
 }
 
-json_t *servers_json(const struct pool_view *v, const json_t *traffic, json_t *known)
+static void add_copies(json_t *server, const struct rings *r, const json_t *copies)
+{
+	static const char *const keys[] = { "primary", "term", "protected", "needs_operator",
+					    "copies" };
+	const char *name = out_string(server, "server");
+	const struct pool_spec *pool = place_of(r->now, name) != RING_NONE ? r->now : r->then;
+	if (pool->protocol != PROTOCOL_REDIS) return;
+	json_t *report = json_incref(json_object_get(copies, name));
+	if (report == NULL) report = copies_of_plain_server(pool_spec_server(pool, name));
+	else if (!json_is_string(json_object_get(report, "primary")) &&
+		 strcmp(out_string(server, "state"), "up") == 0)
+		json_object_set_new(server, "state", json_string("failing"));
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		json_object_set(server, keys[i], json_object_get(report, keys[i]));
+	json_object_set(server, "why_unprotected", json_object_get(report, "why"));
+	json_decref(report);
+}
+
+json_t *servers_json(const struct pool_view *v, const json_t *traffic, const json_t *copies,
+		     json_t *known)
 {
 	struct rings r;
 	const json_t *pool = json_object_get(traffic, v->name);
 	json_t *hits = json_object_get(pool, "hit_percent");
 	rings_read(v, known, &r);
 	json_t *servers = servers_of(&v->state, &r, json_object_get(pool, "servers"));
+	for (size_t i = 0; i < json_array_size(servers); i++)
+		add_copies(json_array_get(servers, i), &r, copies);
 	rings_fini(&r);
 	return json_pack("{s:s, s:o, s:o}", "pool", v->name, "hit_percent",
 			 hits != NULL ? json_incref(hits) : json_null(), "servers", servers);

@@ -4,9 +4,12 @@
 #include <stdio.h>
 
 #include "agent/store/chain.h"
+#include "agent/view/copies_text.h"
+#include "agent/view/copies_view.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "common/model/pool/label.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/transition.h"
 
 /* --- a transition ------------------------------------------------------------------------- */
@@ -230,6 +233,18 @@ static json_t *integer_or_null(bool known, uint64_t n)
 	return known ? json_integer((json_int_t)n) : json_null();
 }
 
+/* Only a pool with replicas gets these members. */
+static void pool_add_copies(struct store_client *c, const struct pool_view *v, json_t *out)
+{
+	json_t *copies = copies_view(c, v);
+	if (json_object_size(copies) > 0) {
+		json_object_set_new(out, "promoted_by",
+				    json_string(promoted_by_name(pool_promoted_by(view_goal(v)))));
+		json_object_set(out, "replicated", copies);
+	}
+	json_decref(copies);
+}
+
 static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 {
 	const struct pool_spec *now = view_pool(v);
@@ -252,6 +267,7 @@ static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 	json_object_set_new(out, "warnings", told_list(v, "warnings"));
 	json_object_set_new(out, "transition",
 			    v->has_state && v->state.transition ? walk_json(v) : json_null());
+	pool_add_copies(c, v, out);
 	return out;
 }
 
@@ -355,7 +371,7 @@ bool report_is_good(const json_t *doc)
 	size_t i, k;
 	json_t *one, *p;
 	json_array_foreach (json_object_get(doc, "pools"), i, one)
-		if (strcmp(out_string(one, "state"), "ok") != 0 ||
+		if (strcmp(out_string(one, "state"), "ok") != 0 || !copies_are_good(one) ||
 		    json_is_object(json_object_get(one, "problem")) ||
 		    json_array_size(json_object_get(one, "blocked_on")) > 0 ||
 		    json_object_size(json_object_get(one, "silent")) > 0 ||

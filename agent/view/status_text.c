@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/view/copies_text.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"
 #include "common/model/pool/transition.h"
@@ -82,6 +83,11 @@ void tell_change(const json_t *change, struct scratch *out)
 		put_separator(start, out);
 		scratch_printf(out, "%s weight %lld -> %lld", out_string(e, "server"),
 			       (long long)out_integer(e, "from"), (long long)out_integer(e, "to"));
+	}
+	json_array_foreach (json_object_get(change, "copies"), i, e) {
+		put_separator(start, out);
+		scratch_printf(out, "%s has the copies %s", out_string(e, "server"),
+			       out_string(e, "to"));
 	}
 	put_names("back in the ring: ", json_object_get(change, "returning"), start, out);
 	if (out->n == start) scratch_printf(out, "keys are placed by other rules");
@@ -221,11 +227,22 @@ static void say_silent(const json_t *pool, struct pool_story *s)
 	json_t *why;
 	json_object_foreach (json_object_get(pool, "silent"), server, why) {
 		const char *text = json_string_value(why);
+		/* What is known of a server's copies says it better. */
+		if (copies_lack_primary(pool, server)) continue;
 		say(s, COLOR_RED, "DEGRADED",
 		    "%s does not answer%s%s%s, and is still in the ring: requests for its keys "
 		    "fail",
 		    server, *text ? " (" : "", text, *text ? ")" : "");
 	}
+}
+
+static void say_copies(const json_t *pool, enum copies_trouble trouble, enum out_color color,
+		       const char *word, struct pool_story *s)
+{
+	json_t *lines = copies_lines(pool, trouble), *line;
+	size_t i;
+	json_array_foreach (lines, i, line) say(s, color, word, "%s", json_string_value(line));
+	json_decref(lines);
 }
 
 static void say_transition(const char *pool, const json_t *t, struct pool_story *s)
@@ -291,17 +308,22 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	size_t i;
 	const json_t *e;
 	*out = (struct pool_story){ .lines = json_array() };
+	say_copies(pool, COPIES_NO_PRIMARY, COLOR_RED, "DOWN", out);
 	say_refused(pool, out);
 	json_array_foreach (json_object_get(pool, "ejected"), i, e)
 		if (!json_is_true(json_object_get(e, "returning"))) say_ejected(name, e, out);
 	say_silent(pool, out);
 	say_transition(name, json_object_get(pool, "transition"), out);
+	say_copies(pool, COPIES_UNPROTECTED, COLOR_YELLOW, "AT RISK", out);
 	say_waits(pool, out);
 	if (out->word == NULL) {
 		json_int_t servers = out_integer(pool, "servers");
-		say(out, COLOR_GREEN, "OK", "%lld server%s", (long long)servers,
-		    servers == 1 ? "" : "s");
+		char protection[COPIES_SUM_MAX];
+		copies_sum(pool, protection);
+		say(out, COLOR_GREEN, "OK", "%lld server%s%s", (long long)servers,
+		    servers == 1 ? "" : "s", protection);
 	}
+	say_copies(pool, COPIES_WARNING, COLOR_NONE, "OK", out);
 	if (*out_string(pool, "server_problem") != '\0')
 		say(out, COLOR_NONE, "OK", "warning: %s", out_string(pool, "server_problem"));
 	json_array_foreach (json_object_get(pool, "warnings"), i, e)

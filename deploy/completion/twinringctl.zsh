@@ -21,6 +21,9 @@ typeset -ga _twinringctl_names=(
 	'server eject:take a server out of the ring at once, without moving its keys'
 	'server restore:take back an eject or a pin: the nannies decide again'
 	'server pin:keep a server in the ring, whatever the nannies find'
+	'replica add:give a Redis server one more replica'
+	'replica remove:take a replica away from a Redis server'
+	'promote:make a replica the primary of its server'
 	'diff:what the spec, or FILE, would change of what is in force'
 	'validate:check a spec: a file, or a pool of the tree'
 	'pool set:change a pool'\''s spec'
@@ -107,6 +110,7 @@ _twinringctl_command() {
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
 	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--replicas=[the replicas of one new Redis server: HOST:PORT,HOST:PORT]:LIST:'
 	'--dry-run[write nothing]'
 	) ;;
 	('shrink') kind=pool options=(
@@ -142,6 +146,23 @@ _twinringctl_command() {
 	'--dry-run[write nothing]'
 	) ;;
 	('server pin') kind=pool options=(
+	'--dry-run[write nothing]'
+	) ;;
+	('replica add') kind=pool options=(
+	'--rack=[the rack of the new replica]:RACK:'
+	'--wait[wait until the replica is in step]'
+	'-w[wait until the replica is in step]'
+	'--dry-run[write nothing]'
+	) ;;
+	('replica remove') kind=pool options=(
+	'--wait[follow the change with progress until it is done]'
+	'-w[follow the change with progress until it is done]'
+	'--dry-run[write nothing]'
+	) ;;
+	('promote') kind=pool options=(
+	'--wait[wait until the new primary takes writes, for a minute at most]'
+	'-w[wait until the new primary takes writes, for a minute at most]'
+	'--lose-writes[yes, promote although acknowledged writes may be lost]'
 	'--dry-run[write nothing]'
 	) ;;
 	('diff') kind=pool options=(

@@ -1,0 +1,28 @@
+/* copy_guard.h - refuse edits of replicas before they are written. The coordinator checks the same.
+ *
+ * Threads:   one; calls block, also while servers are asked.
+ * Ownership: arguments are borrowed.
+ * Errors:    see each function.
+ */
+#ifndef TWINRING_AGENT_CTL_COPY_GUARD_H
+#define TWINRING_AGENT_CTL_COPY_GUARD_H
+
+#include "agent/ctl/ctl.h"
+#include "common/model/pool/primaries.h"
+
+/* False, with the reason: a registered program is too old for `wanted`, or `wanted` drops the
+ * primary of a server, or gives a server with replicas another name. The store is open. */
+bool copy_guard_spec(struct ctl *c, const struct pool_view *now, const struct pool_spec *wanted,
+		     struct err_at *why_out);
+
+/* Ask the addresses of `server`. Its copies from `first_new` on are to become replicas, and so to
+ * lose what they hold. CTL_REFUSED, which is printed: one has keys and is no copy of the server, or
+ * an address forbids the coordinator's commands. A silent address gets a warning. */
+enum ctl_exit copy_guard_new(const struct pool_view *now, const struct server_spec *server,
+			     uint32_t first_new);
+
+/* The server's record in pools/P/primaries. False: it has none. */
+bool copy_record_read(struct ctl *c, const char *pool, const char *server,
+		      struct primary_record *out);
+
+#endif

@@ -1,0 +1,257 @@
+#include "agent/view/copies_survey.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/view/redis_look.h"
+#include "common/base/memory.h"
+#include "common/client/primary_search.h"
+#include "common/model/pool/copies_report.h"
+#include "common/model/pool/replication.h"
+
+enum {
+	SEARCH_US = 2500000,
+	SILENT_S = 3, /* a replica acknowledges its offset every second */
+};
+
+/* --- the replicas as their primary sees them ----------------------------------------------- */
+
+struct linked_replica {
+	char address[COPY_ADDRESS_SIZE];
+	uint64_t offset;
+	bool is_in_step;
+	bool is_listed; /* the spec has this address */
+};
+
+struct linked_replicas {
+	struct linked_replica items[REPLICAS_MAX];
+	uint32_t count;
+};
+
+/* What follows `key` in this line; "" if the line has no such key. */
+static const char *value_of(const char *line, const char *key)
+{
+	const char *at = memmem(line, strcspn(line, "\r\n"), key, strlen(key));
+	return at != NULL ? at + strlen(key) : "";
+}
+
+/* Reads the lines "slave0:ip=10.0.2.1,port=6379,state=online,offset=14,lag=0". */
+static void linked_read(const char *info, struct linked_replicas *out)
+{
+	for (const char *at = strstr(info, "\nslave"); at != NULL && out->count < REPLICAS_MAX;
+	     at = strstr(at + 1, "\nslave")) {
+		const char *line = at + 1, *host = value_of(line, ":ip=");
+		const size_t n = strcspn(host, ",\r\n");
+		if (n == 0 || n > 255) continue;
+		const bool is_v6 = memchr(host, ':', n) != NULL;
+		struct linked_replica *r = &out->items[out->count++];
+		snprintf(r->address, sizeof(r->address), "%s%.*s%s:%hu", is_v6 ? "[" : "", (int)n,
+			 host, is_v6 ? "]" : "",
+			 (unsigned short)strtoul(value_of(line, ",port="), NULL, 10));
+		r->offset = strtoull(value_of(line, ",offset="), NULL, 10);
+		r->is_in_step = strncmp(value_of(line, ",state="), "online", 6) == 0 &&
+				strtoull(value_of(line, ",lag="), NULL, 10) <= SILENT_S;
+	}
+}
+
+/* NULL: the primary has no replica at this address. */
+static struct linked_replica *linked_find(struct linked_replicas *all, const struct net_addr *addr)
+{
+	char address[NET_NAME_MAX];
+	net_addr_name(addr, address);
+	for (uint32_t i = 0; i < all->count; i++)
+		if (strcmp(all->items[i].address, address) == 0) return &all->items[i];
+	return NULL;
+}
+
+/* --- one server ---------------------------------------------------------------------------- */
+
+static void address_text(const struct endpoint *endpoint, char out[COPY_ADDRESS_SIZE])
+{
+	struct scratch text = { 0 };
+	copy_spec_print(&(struct copy_spec){ .endpoint = *endpoint }, &text);
+	snprintf(out, COPY_ADDRESS_SIZE, "%.*s", (int)text.n, text.p);
+	scratch_fini(&text);
+}
+
+/* NULL: the report is full. */
+static struct copy_report *add_copy(struct copies_report *r, const struct copy_spec *spec)
+{
+	if (r->copy_count == COPIES_MAX) return NULL;
+	struct copy_report *c = &r->copies[r->copy_count++];
+	*c = (struct copy_report){ .role = COPY_AWAY, .lag_bytes = -1 };
+	if (spec == NULL) return c;
+	address_text(&spec->endpoint, c->address);
+	snprintf(c->rack, sizeof(c->rack), "%s", spec->rack != NULL ? spec->rack : "");
+	return c;
+}
+
+static void add_found(struct copies_report *r, const struct found_copy *found,
+		      struct linked_replicas *linked)
+{
+	struct copy_report *c = add_copy(r, &found->spec);
+	struct linked_replica *link = linked_find(linked, &found->addr);
+	const struct redis_role *role = &found->probe.facts.role;
+	if (link != NULL) link->is_listed = true;
+	if (c == NULL) return;
+	if (!found->probe.is_answering) {
+		snprintf(c->problem, sizeof(c->problem), "%s", found->probe.why);
+	} else if (found->role == FOUND_PRIMARY) {
+		c->role = COPY_PRIMARY;
+		c->lag_bytes = 0;
+		memcpy(r->primary, c->address, sizeof(r->primary));
+	} else if (found->role == FOUND_AWAY) {
+		snprintf(c->problem, sizeof(c->problem), "it does not follow the primary");
+	} else {
+		/* Under load one round of the search cannot prove that a replica is in step. */
+		const bool follows =
+		    role->is_linked && !role->is_syncing && (link == NULL || link->is_in_step);
+		c->role = follows ? COPY_REPLICA : COPY_SYNCING;
+		if (follows) c->lag_bytes = (int64_t)found->lag_bytes;
+	}
+}
+
+/* A name without an address gives the search nothing to ask. */
+static void add_unresolved(struct copies_report *r, const struct server_spec *s,
+			   const struct search_result *result)
+{
+	for (uint32_t i = 0; i < server_copy_count(s); i++) {
+		const struct copy_spec spec = server_copy_at(s, i);
+		const struct found_copy *found = result->copies;
+		while (found != NULL && !endpoint_equal(&found->spec.endpoint, &spec.endpoint))
+			found = found->next;
+		struct copy_report *c = found == NULL ? add_copy(r, &spec) : NULL;
+		if (c != NULL) snprintf(c->problem, sizeof(c->problem), "its name has no address");
+	}
+}
+
+/* Replicas need not be listed in the spec. Behind NAT the primary knows a listed one by another
+ * address, so only those count that the primary has beyond the listed ones. */
+static void add_unlisted(struct copies_report *r, const struct linked_replicas *linked,
+			 uint64_t offset)
+{
+	uint32_t following = 0;
+	for (uint32_t i = 0; i < r->copy_count; i++)
+		following += r->copies[i].role == COPY_REPLICA || r->copies[i].role == COPY_SYNCING;
+	for (uint32_t i = 0; i < linked->count && following < linked->count; i++) {
+		const struct linked_replica *link = &linked->items[i];
+		struct copy_report *c = link->is_listed ? NULL : add_copy(r, NULL);
+		if (c == NULL) continue;
+		following++;
+		memcpy(c->address, link->address, sizeof(c->address));
+		c->role = link->is_in_step ? COPY_REPLICA : COPY_SYNCING;
+		if (link->is_in_step)
+			c->lag_bytes = offset > link->offset ? (int64_t)(offset - link->offset) : 0;
+	}
+}
+
+static void judge(struct copies_report *r, const struct search_result *result)
+{
+	for (uint32_t i = 0; i < r->copy_count; i++)
+		r->is_protected |= r->primary[0] != '\0' && r->copies[i].role == COPY_REPLICA;
+	if (r->primary[0] == '\0')
+		snprintf(r->why, sizeof(r->why), "as seen from this host, %s",
+			 result->why[0] != '\0' ? result->why : "the primary does not answer");
+	else if (!r->is_protected) snprintf(r->why, sizeof(r->why), "no replica is in step");
+}
+
+/* `primary`: NULL if none answers. */
+static json_t *report_of_server(const struct server_spec *s, const struct search_result *result,
+				const struct redis_look *primary)
+{
+	struct copies_report *r = xcalloc(1, sizeof(*r));
+	struct linked_replicas linked = { 0 };
+	r->term = result->term;
+	if (primary != NULL && primary->info != NULL) linked_read(primary->info, &linked);
+	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+		add_found(r, c, &linked);
+	add_unresolved(r, s, result);
+	if (primary != NULL) add_unlisted(r, &linked, primary->role.offset);
+	judge(r, result);
+	json_t *out = copies_report_to_json(r);
+	free(r);
+	return out;
+}
+
+/* --- all servers --------------------------------------------------------------------------- */
+
+struct surveyed {
+	struct primary_search *search; /* NULL: the server has no replicas */
+	const struct redis_look *primary;
+};
+
+static void ignore_change(void *ctx, bool has_changed)
+{
+	(void)ctx, (void)has_changed;
+}
+
+static void on_deadline(int fd, short what, void *is_late)
+{
+	(void)fd, (void)what;
+	*(bool *)is_late = true;
+}
+
+static void search_all(struct io_loop *loop, const struct surveyed *servers, uint32_t count)
+{
+	struct io_timer deadline;
+	bool is_late = false;
+	io_timer_init(&deadline, loop, on_deadline, &is_late);
+	io_timer_set(&deadline, SEARCH_US);
+	for (const struct surveyed *s = servers; s < servers + count; s++)
+		while (s->search != NULL && !primary_search_result(s->search)->is_settled &&
+		       !is_late)
+			io_loop_turn(loop);
+	io_timer_stop(&deadline);
+}
+
+/* Returns how many of `looks` are used. */
+static uint32_t look_at_primaries(const struct pool_spec *pool, struct surveyed *servers,
+				  struct redis_look *looks)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		if (servers[i].search == NULL) continue;
+		const struct found_copy *found = primary_search_result(servers[i].search)->primary;
+		if (found == NULL || !found->probe.is_answering) continue;
+		looks[count].server = &pool->servers[i];
+		looks[count].endpoint = found->spec.endpoint;
+		servers[i].primary = &looks[count++];
+	}
+	redis_look_all(pool, looks, count);
+	return count;
+}
+
+json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
+{
+	struct io_loop loop;
+	if (!io_loop_init(&loop)) abort();
+	const struct resolver_config config = { 0 };
+	struct resolver *resolver = resolver_new(io_loop_base(&loop), &config);
+	const struct search_options options = { .loop = &loop,
+						.resolver = resolver,
+						.on_change = ignore_change };
+	struct surveyed *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
+	struct redis_look *looks = xcalloc(pool->server_count + 1, sizeof(*looks));
+	json_t *out = json_object();
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		const struct server_spec *s = &pool->servers[i];
+		if (server_is_replicated(pool, s))
+			servers[i].search = primary_search_new(&options, cluster, pool, s);
+	}
+	search_all(&loop, servers, pool->server_count);
+	uint32_t look_count = look_at_primaries(pool, servers, looks);
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		if (servers[i].search == NULL) continue;
+		const struct search_result *result = primary_search_result(servers[i].search);
+		json_object_set_new(
+		    out, pool->servers[i].ring_name,
+		    report_of_server(&pool->servers[i], result, servers[i].primary));
+		primary_search_free(&servers[i].search);
+	}
+	while (look_count > 0) redis_look_fini(&looks[--look_count]);
+	free(looks);
+	free(servers);
+	resolver_free(&resolver);
+	io_loop_fini(&loop);
+	return out;
+}

@@ -1,0 +1,20 @@
+/* copies_survey.h - ask the servers themselves which copy is the primary, and which are in step.
+ *
+ * It is for pools of which no coordinator reports: see copies_view.h.
+ *
+ * Threads:   one. Blocks for some seconds if an address is silent.
+ * Ownership: the pool is borrowed. The result is a new reference.
+ * Errors:    what cannot be reached from this host is `away`, with the reason.
+ */
+#ifndef TWINRING_AGENT_VIEW_COPIES_SURVEY_H
+#define TWINRING_AGENT_VIEW_COPIES_SURVEY_H
+
+#include <jansson.h>
+
+#include "common/model/pool/topology.h"
+
+/* {SERVER: as copies_report_to_json()} for each server with replicas. A server counts as protected
+ * while its primary answers and a replica is in step. `cluster`: the tree's lineage. */
+json_t *copies_survey(const struct pool_spec *pool, const char *cluster);
+
+#endif

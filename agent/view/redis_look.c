@@ -1,0 +1,130 @@
+#include "agent/view/redis_look.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+
+enum { ANSWER_MAX = 262144 };
+
+/* Each has an argument that makes it change nothing. Redis checks the permission first. */
+static const struct {
+	const char *name, *request;
+} trials[] = {
+	{ "REPLICAOF", "*3\r\n$9\r\nREPLICAOF\r\n$4\r\nnone\r\n$4\r\nnone\r\n" },
+	{ "ACL", "*3\r\n$3\r\nACL\r\n$7\r\nDELUSER\r\n$13\r\ntwinring-none\r\n" },
+	{ "CONFIG", "*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$13\r\ntwinring-none\r\n$1\r\n0\r\n" },
+};
+
+enum { TRIALS = sizeof(trials) / sizeof(trials[0]) };
+
+/* The text of a bulk string; empty for any other answer. */
+static struct slice bulk_text(const struct server_answer *a)
+{
+	const char *end = a->why == NULL ? memchr(a->bytes.p, '\n', a->bytes.n) : NULL;
+	const size_t head = end != NULL ? (size_t)(end - a->bytes.p) + 1 : 0;
+	if (end == NULL || a->bytes.p[0] != '$' || a->bytes.n < head + 2) return SLICE("");
+	return (struct slice){ end + 1, a->bytes.n - head - 2 };
+}
+
+/* Adds up the lines "db0:keys=12,expires=0". */
+static uint64_t count_keys(const char *info)
+{
+	static const char word[] = ":keys=";
+	uint64_t keys = 0;
+	for (const char *at = strstr(info, "\ndb"); at != NULL; at = strstr(at + 1, "\ndb")) {
+		const char *rest = at + 3 + strspn(at + 3, "0123456789");
+		if (strncmp(rest, word, strlen(word)) == 0)
+			keys += strtoull(rest + strlen(word), NULL, 10);
+	}
+	return keys;
+}
+
+static void on_trial(void *ctx, const struct server_answer *a)
+{
+	struct redis_look *look = ctx;
+	const char *name = trials[look->answers++].name;
+	if (a->why == NULL && look->forbidden == NULL &&
+	    (slice_begins(a->bytes, SLICE("-NOPERM")) ||
+	     slice_begins(a->bytes, SLICE("-ERR unknown command"))))
+		look->forbidden = name;
+}
+
+static void on_label(void *ctx, const struct server_answer *a)
+{
+	struct redis_look *look = ctx;
+	if (!label_parse(bulk_text(a), &look->label)) look->label = (struct label){ 0 };
+}
+
+static void on_info(void *ctx, const struct server_answer *a)
+{
+	struct redis_look *look = ctx;
+	const struct slice text = bulk_text(a);
+	look->is_over = true;
+	if (text.n == 0) {
+		snprintf(look->why, sizeof(look->why), "%s",
+			 a->why != NULL ? a->why : "it refuses INFO");
+		return;
+	}
+	look->info = xstrndup(text.p, text.n);
+	look->keys = count_keys(look->info);
+	redis_role_read(&look->role, text);
+}
+
+static void on_up(void *ctx)
+{
+	struct redis_look *look = ctx;
+	if (look->is_over) return;
+	for (size_t i = 0; look->tries_commands && i < TRIALS; i++)
+		server_conn_ask(look->conn, SERVER_RESP, slice_of(trials[i].request), on_trial,
+				look);
+	server_conn_ask(look->conn, SERVER_RESP,
+			SLICE("*2\r\n$3\r\nGET\r\n$14\r\n" REDIS_LABEL_KEY "\r\n"), on_label, look);
+	server_conn_ask(look->conn, SERVER_RESP, SLICE("*1\r\n$4\r\nINFO\r\n"), on_info, look);
+}
+
+/* The first attempt fails while the name is being looked up: then wait for the next one. */
+static void on_down(void *ctx, const char *why)
+{
+	struct redis_look *look = ctx;
+	if (look->is_over) return;
+	snprintf(look->why, sizeof(look->why), "%s", why);
+	look->is_over = server_conn_addr(look->conn) != NULL;
+}
+
+static void on_deadline(int fd, short what, void *is_late)
+{
+	(void)fd, (void)what;
+	*(bool *)is_late = true;
+}
+
+void redis_look_all(const struct pool_spec *pool, struct redis_look *looks, uint32_t count)
+{
+	static const struct server_conn_events events = { on_up, on_down };
+	struct io_loop loop;
+	struct io_timer deadline;
+	bool is_late = false;
+	if (!io_loop_init(&loop)) abort();
+	for (struct redis_look *look = looks; look < looks + count; look++) {
+		const struct server_peer peer = { .endpoint = look->endpoint,
+						  .protocol = PROTOCOL_REDIS,
+						  .login = server_login_of(pool, look->server),
+						  .timeout_ms = REDIS_LOOK_MS,
+						  .answer_max = ANSWER_MAX };
+		snprintf(look->why, sizeof(look->why), "no answer in time");
+		look->conn = server_conn_new(&loop, &peer, &events, look);
+	}
+	io_timer_init(&deadline, &loop, on_deadline, &is_late);
+	io_timer_set(&deadline, REDIS_LOOK_MS * 1000ULL);
+	for (uint32_t i = 0; i < count; i++)
+		while (!looks[i].is_over && !is_late) io_loop_turn(&loop);
+	io_timer_stop(&deadline);
+	for (uint32_t i = 0; i < count; i++) server_conn_free(&looks[i].conn);
+	io_loop_fini(&loop);
+}
+
+void redis_look_fini(struct redis_look *look)
+{
+	free(look->info);
+	look->info = NULL;
+}

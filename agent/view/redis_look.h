@@ -1,0 +1,38 @@
+/* redis_look.h - ask some Redis addresses once what they are, and what they hold.
+ *
+ * Threads:   one. Blocks for REDIS_LOOK_MS at most.
+ * Ownership: the pool and the servers are borrowed. redis_look_fini() frees what a look has found.
+ * Errors:    an address that does not answer has the reason in `why`.
+ */
+#ifndef TWINRING_AGENT_VIEW_REDIS_LOOK_H
+#define TWINRING_AGENT_VIEW_REDIS_LOOK_H
+
+#include "common/client/redis_role.h"
+#include "common/client/server_conn.h"
+
+enum { REDIS_LOOK_MS = 1500 };
+
+struct redis_look {
+	/* The caller sets these, and zeroes the rest. */
+	const struct server_spec *server; /* has the credentials */
+	struct endpoint endpoint;
+	bool tries_commands; /* find out whether the coordinator's commands are allowed */
+
+	char *info;    /* the text of INFO; NULL: there was no answer */
+	char why[160]; /* with no `info` */
+	struct redis_role role;
+	struct label label;    /* zeroed: it has none */
+	uint64_t keys;	       /* in all databases */
+	const char *forbidden; /* a command that it refuses; NULL: none */
+
+	/* Private. */
+	struct server_conn *conn;
+	uint32_t answers;
+	bool is_over;
+};
+
+/* Ask all `count` addresses at the same time. Nothing is changed at any of them. */
+void redis_look_all(const struct pool_spec *pool, struct redis_look *looks, uint32_t count);
+void redis_look_fini(struct redis_look *look);
+
+#endif

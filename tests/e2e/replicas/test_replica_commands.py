@@ -1,0 +1,164 @@
+"""twinringctl adds, removes and promotes replicas, refuses what would lose keys, and shows each
+server's copies."""
+
+import json
+import subprocess
+
+import pytest
+
+from harness import agent as agents
+from harness.agent import Agent
+from harness.env import patience, scaled, wait_for
+from harness.operated import CTL
+from harness.pairs import PROGRAMS, AnyRedis, Pair
+from harness.servers import start_all
+
+pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
+
+FAILED, USAGE, REFUSED = 1, 2, 3
+HEALTH = {"interval_ms": int(scaled(400)), "timeout_ms": int(scaled(400)), "fall": 3}
+
+
+def some_redis(world, count):
+    return start_all([world.add(AnyRedis(world.dir, world.name("redis"), PROGRAMS[0]))
+                      for _ in range(count)])
+
+
+def entry(name, host, *replicas):
+    return {"name": name, "host": host.host, "port": host.port, "rack": "a",
+            "replicas": [f"{r.text} b" for r in replicas]}
+
+
+class Tree:
+    """A directory with the storage pool p."""
+
+    def __init__(self, world, servers, **options):
+        self.world, self.path = world, world.dir / "tree"
+        spec = {"protocol": "redis", "mode": "storage", "servers": servers, "health": HEALTH}
+        (world.dir / "p.json").write_text(json.dumps({**spec, **options}))
+        self.ctl("init")
+        self.ctl("pool", "add", "p", "--from", world.dir / "p.json")
+
+    def start(self):
+        self.agent = self.world.add(
+            Agent(self.world.dir, self.world.name("agent"), f"file:{self.path}")).launch()
+        self.wait_good()
+        return self
+
+    def run(self, *words):
+        argv = [CTL, "--source", f"file:{self.path}", "--run-dir", self.world.dir / "none", *words]
+        return subprocess.run([str(a) for a in argv], capture_output=True, text=True, check=False,
+                              errors="replace", timeout=scaled(90))
+
+    def ctl(self, *words):
+        done = self.run(*words)
+        assert done.returncode == 0, (words, done.stdout, done.stderr)
+        return done.stdout
+
+    def refuses(self, *words, status=REFUSED):
+        """Returns the message. The spec stays as it is."""
+        before = self.spec_text()
+        done = self.run(*words)
+        assert done.returncode == status, (words, done.stdout, done.stderr)
+        assert self.spec_text() == before
+        return done.stderr
+
+    def spec_text(self):
+        return (self.path / "pools/p/spec").read_text()
+
+    def server(self, name="s0"):
+        [pool] = json.loads(self.ctl("--json", "servers", "p"))
+        return next(s for s in pool["servers"] if s["server"] == name)
+
+    def roles(self, name="s0"):
+        return {c["address"]: c["role"] for c in self.server(name)["copies"]}
+
+    def wait_good(self):
+        wait_for(lambda: self.run("status", "--check").returncode == 0, patience(30),
+                 "status --check", every=0.1)
+
+    def wait_status(self, text):
+        def says():
+            shown = self.ctl("status")
+            return text in shown and shown
+        return wait_for(says, patience(30), f"status to say {text!r}", every=0.1)
+
+
+def test_bad_edits_are_refused_and_delete_nothing(world):
+    primary, replica, foreign = some_redis(world, 3)
+    tree = Tree(world, [entry("s0", primary, replica)])
+    with foreign.client() as c:
+        c.resp_all([("SELECT", 5), ("SET", "theirs", 1)])
+    add = ("replica", "add", "p", "s0")
+    assert "has 1 key and is no copy of s0" in tree.refuses(*add, foreign.text)
+    assert "is no copy of s1" in tree.refuses("expand", "p", "127.0.0.1:1", "s1",
+                                              "--replicas", foreign.text)
+    assert b"db5:keys=1" in foreign.call("INFO", "keyspace")
+    foreign.call("FLUSHALL")
+    for command in ("REPLICAOF", "CONFIG", "ACL"):
+        foreign.call("ACL", "SETUSER", "default", "+@all", f"-{command}")
+        assert f"refuses the command {command}" in tree.refuses(*add, foreign.text)
+    assert "an address of s0 already" in tree.refuses(*add, replica.text)
+    assert "same Redis" in tree.refuses(*add, f"localhost:{primary.port}")
+    assert "no server 's9'" in tree.refuses("replica", "add", "p", "s9", foreign.text)
+    assert "not HOST:PORT" in tree.refuses(*add, "nothing", status=USAGE)
+    assert "--rack" in tree.refuses(*add, "127.0.0.1:1", "--rack", "a b", status=USAGE)
+    assert "not HOST:PORT" in tree.refuses("expand", "p", "127.0.0.1:1", "s1", "--replicas",
+                                           "127.0.0.1:2,", status=USAGE)
+    assert "no address of s0" in tree.refuses("replica", "remove", "p", "s0", foreign.text)
+    assert "cannot be replaced" in tree.refuses("replace", "p", "s0", foreign.text)
+    assert "no server 's0' in force" in tree.refuses("promote", "p", "s0")
+
+
+def test_programs_that_are_too_old_are_named(world):
+    primary, replica = some_redis(world, 2)
+    tree = Tree(world, [f"{primary.text}:1 s0"])
+    (tree.path / "agents").mkdir(exist_ok=True)
+    (tree.path / "agents/web7").write_text('{"host": "web7", "version": "0.1.0", "proxies": []}')
+    assert "too old for 'replicas': agent web7" in tree.refuses(
+        "replica", "add", "p", "s0", replica.text)
+    assert "too old for 'reads'" in tree.refuses("pool", "set", "p", "reads=near")
+    tree.ctl("pool", "set", "p", "timeout_ms=700")
+
+
+def test_other_edits_keep_racks_and_replicas(world):
+    primary, replica, new, newer = some_redis(world, 4)
+    tree = Tree(world, [entry("s0", primary, replica)])
+    tree.ctl("reweight", "p", "s0", 2)
+    tree.ctl("pool", "set", "p", "primary_racks=[a, b]", "write_copies=2", "promoted_by=operator")
+    tree.ctl("expand", "p", f"{new.text}:3", "s1", "--replicas", f"{newer.text} c")
+    for shown in (tree.spec_text(), tree.ctl("pool", "show", "p", "--effective")):
+        assert f"{replica.text} b" in shown and f"{newer.text} c" in shown
+    assert f"~ s0 copies {primary.text} a, {replica.text} b -> {replica.text} b" in tree.ctl(
+        "replica", "remove", "p", "s0", primary.text, "--dry-run")
+    assert "1 server added: + s1" in tree.ctl("log")
+
+
+def test_a_password_for_the_sentinels_is_not_shown(world):
+    tree = Tree(world, ["127.0.0.1:1:1 s0"], sentinels=["127.0.0.1:2"],
+                sentinel_auth={"password": "first-secret"})
+    (world.dir / "next.json").write_text(tree.spec_text().replace("first-", "second-"))
+    shown = tree.ctl("--json", "pool", "set", "p", "--from", world.dir / "next.json", "--dry-run")
+    assert "hidden, another" in shown and "-secret" not in shown
+    assert "-secret" not in tree.ctl("pool", "show", "p", "--effective")
+
+
+@pytest.mark.parametrize("listed", [True, False])
+def test_the_servers_are_asked_where_others_promote(world, listed):
+    pair = Pair(world).wait_in_step()
+    primary, replica = pair.primary, pair.replica
+    # `host` is the replica, so the order of the addresses cannot give the right answer.
+    servers = [entry("s0", replica, primary) if listed else entry("s0", primary)]
+    tree = Tree(world, servers, promoted_by="other").start()
+    server = tree.server()
+    assert (server["primary"], server["protected"]) == (primary.text, True)
+    assert tree.roles() == {primary.text: "primary", replica.text: "replica"}
+    assert all(isinstance(c["lag_bytes"], int) for c in server["copies"])
+    assert "promoted_by: other" in tree.refuses("promote", "p", "s0")
+    assert "is the primary of s0" in tree.refuses("replica", "remove", "p", "s0", primary.text)
+    replica.kill()
+    wait_for(lambda: not tree.server()["protected"], patience(10), "the replica to be missed")
+    assert tree.run("status", "--check").returncode == (FAILED if listed else 0)
+    primary.kill()
+    assert "DOWN" in tree.wait_status("s0 has no primary")
+    assert tree.server()["primary"] is None
