@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/core/trace.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,7 +6,7 @@ from hashlib import sha1
 
 from .env import ROOT
 
-TABLE = ROOT / "common" / "proto" / "resp_commands.def"
+TABLE = ROOT / "common" / "proto" / "redis" / "resp_commands.def"
 
 # Keys of every type, which seeds() writes. Most commands meet the type that they are made for.
 TYPES = {"string": ["str", "num"], "bitmap": ["bits", "str"], "hyperloglog": ["hll"],

@@ -193,7 +193,9 @@ def test_a_warm_cache_stays_in_dual_until_its_mover_is_through(world, plane):
         wait_for(is_warm, scaled(30), "all reads to hit at the new server", every=0.05)
         wait_for(lambda: is_warm() and time.time() * 1000 - step_time(plane, "dual") > 9000,
                  scaled(30), "longer than the hits are counted", every=0.05)
-    assert re.search(r"hits 100 %", ctl(plane, "transition", "status", "p"))
+        # The figure covers only the last seconds, so the reads have to go on.
+        wait_for(lambda: is_warm() and re.search(r"hits 100 %", ctl(plane, "transition", "status", "p")),
+                 scaled(30), "the hits in twinringctl")
     assert plane.state()["transition"]["phase"] == "dual"
     plane.set_spec(spec("memcached", servers, transition="two_ring"))
     wait_for(lambda: ("dual", "drain") in phases(plane), scaled(20), "drain", every=0.05)
