@@ -48,6 +48,7 @@ const struct op_info *greeting_next(const struct codec *codec, const struct pool
 		scratch_clear(out);
 		info = codec->handshake(&login, client_name, resp, ++*n, out);
 	}
+	/* cppcheck-suppress returnDanglingLifetime ; it is a row of the codec's static table */
 	return info;
 }
 

@@ -318,9 +318,8 @@ struct written {
 /* Two rows may be names of one option. Its value is kept at the first. */
 static int first_row(int i)
 {
-	const bool is_second =
-	    i > 0 && rows[i].kind == NUMBER && rows[i - 1].field == rows[i].field;
-	return is_second ? i - 1 : i;
+	const int before = i > 0 ? i - 1 : i;
+	return rows[i].kind == NUMBER && rows[before].field == rows[i].field ? before : i;
 }
 
 /* getopt's own tables: the long option of each row has its index. */

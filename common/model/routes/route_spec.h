@@ -57,10 +57,11 @@ enum delete_policy { DELETE_POLICY_BOTH, DELETE_POLICY_SPOOL, DELETE_POLICY_FAIL
 /* One struct for each type. A text that the route does not give is NULL. */
 union route_options {
 #define ROUTE_FIELDS(...) __VA_ARGS__
-#define ROUTE_TYPE(id, name, fields, ...) \
-	struct {                          \
-		ROUTE_FIELDS fields       \
-	} name;
+#define ROUTE_STRUCT(...)   \
+	struct {            \
+		__VA_ARGS__ \
+	}
+#define ROUTE_TYPE(id, name, fields, ...) ROUTE_STRUCT(ROUTE_FIELDS fields) name;
 #include "common/model/routes/route_types.def"
 #undef ROUTE_TYPE
 };
