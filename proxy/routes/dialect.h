@@ -11,6 +11,7 @@
 
 #include "proxy/routes/handle.h"
 
+/* Sees the answers to all requests. */
 extern struct frame dialect_frame;
 
 static inline void dialect_count(const struct request *req, uint32_t what)
@@ -22,7 +23,6 @@ static inline void dialect_count(const struct request *req, uint32_t what)
  * request does nothing. */
 static inline void dialect_watch(struct request *req)
 {
-
 	if (req->top != &req->bottom) return;
 	req->top = &dialect_frame;
 	dialect_count(req, COUNT_IN + req->info->id);

@@ -40,8 +40,7 @@ struct fan {
 	struct slice key, head, body;
 	uint32_t key_count; /* more than 1: only reads, and `key` is the first */
 	struct buf *in;	    /* `body` lies in it, or NULL */
-
-	uint32_t pending; /* requests without an answer                         */
+	uint32_t pending;   /* requests without an answer                         */
 	/* When servers know the key by another name: so many bytes of that, or MC_WHOLE_KEY, become
 	 * `region` in what they answer. */
 	size_t added;

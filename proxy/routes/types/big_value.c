@@ -278,7 +278,8 @@ static void say(struct fan *f, enum reply_kind kind, struct slice text)
 	fan_answer(f, &a);
 }
 
-/* The same after a conditional write has stored its marker: the value takes the marker's place. */
+/* L1L2SizeSplitRoute: the second child fails after a conditional write has stored its marker. The
+ * value then takes the marker's place, but not for long. */
 static void big_replace_marker(struct fan *f)
 {
 	struct big_value *b = big_of(f);

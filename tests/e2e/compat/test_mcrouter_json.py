@@ -93,7 +93,8 @@ def test_no_server_at_the_start_and_after_a_reload(site, empty):
 
 
 BAD_POOLS = {
-    "port": {"servers": ["placeholder"]}, "list": {"servers": "h:1"}, "none": {"server_timeout": 100},
+    "port": {"servers": ["placeholder"]}, "list": {"servers": "h:1"},
+    "none": {"server_timeout": 100},
     "text": "later", "caret": {"servers": ["h:1:caret"]}, "parent": {"inherit": "nobody"},
     "child": {"inherit": "parent", "servers": ["h:1"]}, "circle": {"inherit": "circle"},
     "time": {"servers": ["h:1"], "server_timeout": "soon"}, "host": {"servers": [":1"]},
