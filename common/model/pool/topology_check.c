@@ -109,7 +109,8 @@ void pool_read_servers(struct pool_spec *p, const struct node *at, const struct 
 	pool_check_weights(p, at, r);
 }
 
-static void pool_read_server_list(struct pool_spec *p, const struct node *pool, struct report *r)
+static void pool_read_server_list(struct pool_spec *p, const struct node *pool, bool may_be_empty,
+				  struct report *r)
 {
 	const struct node *list = node_get(pool, "servers");
 	if (list == NULL) {
@@ -117,7 +118,7 @@ static void pool_read_server_list(struct pool_spec *p, const struct node *pool, 
 		return;
 	}
 	if (!settings_expect(list, NODE_LIST, "servers", r)) return;
-	if (list->count == 0 && strcmp(p->name, POOL_WITHOUT_SERVERS) == 0) return;
+	if (list->count == 0 && may_be_empty) return;
 	const struct node **nodes = xmalloc((list->count + 1) * sizeof(*nodes));
 	NODE_FOREACH (child, list) nodes[child->index] = child;
 	pool_read_servers(p, list, nodes, list->count, server_read_native, r);
@@ -215,7 +216,9 @@ void pool_read_native(struct pool_spec *p, const char *name, const struct node *
 	pool_init(p, name, n, SETTING_NATIVE, r);
 	if (!settings_expect(n, NODE_MAP, name, r)) return;
 	settings_read_beside(&pool_settings, p, n, beside, r);
-	pool_read_server_list(p, n, r);
+	/* A spec for the tree, which has options beside the pool's, always needs servers. */
+	pool_read_server_list(p, n, beside == NULL && strcmp(p->name, POOL_WITHOUT_SERVERS) == 0,
+			      r);
 	pool_finish(p, n, r);
 }
 

@@ -2,6 +2,7 @@
 items that mcrouter and earlier releases have stored for large values."""
 
 import json
+import subprocess
 
 import pytest
 
@@ -90,6 +91,14 @@ def test_no_server_at_the_start_and_after_a_reload(site, empty):
         wait_for(lambda: r.set(b"k", b"v") == STORED, 10, "the first server")
         r.write(empty)
         wait_for(lambda: r.get(b"k") is None, 10, "the last server to go")
+
+
+def test_a_file_without_servers_is_not_imported(world):
+    path = world.dir / "empty.json"
+    path.write_text('{"route": "NullRoute"}')
+    r = subprocess.run([env.ROOT / "build" / env.BUILD / "twinringctl", "import", path,
+                        "--dry-run"], capture_output=True, text=True, timeout=30)
+    assert r.returncode != 0 and "must have 1 to" in r.stderr, r.stdout + r.stderr
 
 
 BAD_POOLS = {
