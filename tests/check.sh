@@ -276,7 +276,7 @@ run_all() {
 
 run_long() {
 	export TWINRING_LONG=1
-	timed "end-to-end tests that measure latency" run_e2e alone 0
+	timed "end-to-end tests that need the machine" run_e2e alone 0
 	in_background chaos-long
 	# These tests compute. More of them at a time, or the models beside them, overload two cores.
 	timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-4}"

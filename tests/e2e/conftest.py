@@ -199,6 +199,6 @@ def pytest_xdist_make_scheduler(config, log):
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
     config.addinivalue_line("markers", "slow: only in check-long: it takes long, or needs its packages")
-    config.addinivalue_line("markers", "alone: measures latency in full size; check-long runs nothing beside it")
+    config.addinivalue_line("markers", "alone: measures latency, or needs two cores; check-long runs nothing beside it")
     if env.UNDER_TEST == "twinring" and not env.PROXY.exists():
         raise pytest.UsageError(f"{env.PROXY} is not built: run make MODE={env.BUILD}")

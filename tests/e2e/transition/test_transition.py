@@ -163,6 +163,7 @@ def test_row_57_65_66_fenced_and_back(world, ensemble):
 
 @pytest.mark.long
 @pytest.mark.slow
+@pytest.mark.alone
 @pytest.mark.parametrize("before, after", [([3], [4, 3]), ([8], [12])], ids=["3-4-3", "8-12"])
 def test_memcached_full_size(world, zookeeper, before, after):
     """10^6 keys, 90/10 get and set with deletes, from 3 proxies."""
@@ -181,6 +182,7 @@ def test_memcached_full_size(world, zookeeper, before, after):
 
 @pytest.mark.long
 @pytest.mark.slow
+@pytest.mark.alone
 def test_redis_store_full_size(world, zookeeper):
     """10^6 keys of all kinds, some of 50 MB, 3 -> 5 -> 3."""
     keys = {"REGISTER": 600000, "COUNTER": 50000, "LOCK": 1000, "APPEND": 50000, "LIST": 80000,

@@ -263,7 +263,7 @@ START_TEST(every_local_row_answers)
 	session.resp = (uint8_t)_i;
 	for (uint32_t i = 0; i < RESP_COUNT; i++) {
 		const struct resp_command *row = resp_command_at(i);
-		/* proxy/redis/answers.c answers these. */
+		/* proxy/worker/dispatch.c gives these to other files. */
 		if (row->op.route != OP_LOCAL || row->op.local >= LOCAL_TRANSACTION) continue;
 		char line[128];
 		int n = snprintf(line, sizeof(line), "%s", row->op.name);
