@@ -201,6 +201,8 @@ enum copy_edits_verdict copy_edits_check(const struct managed_pool *mp,
 {
 	struct check c = { .mp = mp, .current = current, .wanted = wanted, .why = why_out };
 	if (!may_have_edits(current, wanted)) return COPY_EDITS_GOOD;
+	if (mp->primary_watch && !primary_watch_has_searched(mp->primary_watch))
+		return COPY_EDITS_NOT_READ_YET;
 	if (!read_records(&c)) return COPY_EDITS_NOT_READ_YET;
 	for (uint32_t i = 0; i < current->server_count && !c.refused; i++)
 		check_server(&c, &current->servers[i]);

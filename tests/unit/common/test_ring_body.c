@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/spec.h"
 #include "common/model/pool/pool_state.h"
@@ -68,6 +69,18 @@ START_TEST(bytes_of_a_body)
 	ck_assert_msg(body.n == strlen(want) && memcmp(body.p, want, body.n) == 0, "%.*s",
 		      (int)body.n, body.p);
 	ck_assert_str_eq(hex, "ef324aa1febc6f509553cb50aed86c72692ccc4c43561309fae8c59db7c9170d");
+}
+END_TEST
+
+/* Older programs compare the checksum with their 16 digits, and so refuse the ring. */
+START_TEST(a_body_with_replicas_has_format_3)
+{
+	print("protocol: redis\nmode: storage\n"
+	      "servers: [{name: a, host: h, port: 1, replicas: ['i:2 east']}]\n");
+	ck_assert(slice_begins(scratch_slice(&body),
+			       SLICE("{\"checksum\":\"format-3-needs-0.2.0:")));
+	good();
+	ck_assert(server_copies_equal(&topology->pools[0].servers[0], &spec->pool->servers[0]));
 }
 END_TEST
 
@@ -391,6 +404,7 @@ int main(void)
 	tcase_add_checked_fixture(tc, NULL, teardown);
 	tcase_add_test(tc, bytes_of_a_body);
 	tcase_add_test(tc, there_and_back);
+	tcase_add_test(tc, a_body_with_replicas_has_format_3);
 	tcase_add_test(tc, equal_pools_have_equal_bodies);
 	tcase_add_test(tc, ejections_are_left_out);
 	tcase_add_loop_test(tc, every_kind_of_ring, 0, RING_KIND_MAX);
