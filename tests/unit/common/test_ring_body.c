@@ -252,7 +252,7 @@ START_TEST(later_versions_may_add_keys)
 {
 	forge("\"pool\":{", "\"built_by\":\"x\",\"pool\":{\"zone\":{\"a\":1},");
 	good();
-	forge("\"host\":\"h\"", "\"host\":\"h\",\"rack\":\"r1\"");
+	forge("\"host\":\"h\"", "\"host\":\"h\",\"shelf\":\"r1\"");
 	good();
 }
 END_TEST
