@@ -46,6 +46,7 @@ struct agent {
 	struct newer *newer;		 /* gives the tree back what it has lost */
 	struct election *election;	 /* NULL: never coordinates */
 	struct coordinator *coordinator; /* the same                */
+	struct serial_memory *serials;	 /* the same                */
 	struct webhooks *webhooks;
 	struct outputs *outputs;
 	struct primary_topology *primaries;
@@ -187,6 +188,7 @@ static void agent_on_topology(void *ctx, const json_t *doc, uint64_t version, bo
 	}
 	topology_free(&a->topology);
 	a->topology = t;
+	if (a->serials) serial_memory_follow(a->serials, t);
 	agent_count(&a->metrics, AGENT_METRIC_topologies);
 	log_notice("topology %llu%s", (unsigned long long)version,
 		   confirmed ? "" : ", from the cache, not confirmed");
@@ -338,6 +340,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 	if (a->host.connected) {
 		reader_poke(a->host.reader);
 		mirror_changed(a->voter.mirror, NULL);
+		if (a->serials) serial_memory_changed(a->serials, NULL);
 	}
 	if (a->voter.nanny) nanny_doubt(a->voter.nanny, !a->host.connected, "the store is away");
 	if (was == a->host.connected) return;
@@ -357,6 +360,7 @@ static void agent_on_change(void *ctx, const char *path)
 	identity_changed(a->host.identity, path);
 	reader_changed(a->host.reader, path);
 	mirror_changed(a->voter.mirror, path);
+	if (a->serials) serial_memory_changed(a->serials, path);
 	if (a->coordinator) coordinator_changed(a->coordinator, path);
 	if (a->election) election_changed(a->election, path);
 }
@@ -408,8 +412,9 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 	char cache[600], proxies[600];
 	struct push_events push = { agent_on_push, agent_on_health, a };
 	struct reader_events reader = { agent_on_topology, agent_on_refused, agent_on_read, a };
-	struct coordinator_events coordinates = { agent_on_decision, agent_in_force,
-						  agent_hit_percent, agent_stand_back, a };
+	struct coordinator_events coordinates = {
+		agent_on_decision, agent_in_force, agent_hit_percent, agent_stand_back, a, NULL
+	};
 	a->warmth = warmth_new();
 	agent_start_metrics(a);
 	a->webhooks = webhooks_new(a->loop, c);
@@ -433,6 +438,8 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 	if (c->coordinator) {
 		struct coordinator_times times = { c->ring_grace_ms, c->deregister_after_ms,
 						   LEASE_MS };
+		a->serials = serial_memory_new(a->loop, a->host.store, c->state_dir);
+		coordinates.serials = a->serials;
 		a->coordinator =
 		    coordinator_new(a->loop, a->host.store, c->id, &times, &coordinates);
 		a->election = election_new(a->loop, a->host.store, "lock/coordinator", c->id,
@@ -481,6 +488,7 @@ void agent_free(struct agent **a)
 	store_free(&x->host.store);
 	election_free(&x->election);
 	coordinator_free(&x->coordinator);
+	serial_memory_free(&x->serials);
 	newer_free(&x->newer);
 	reader_free(&x->host.reader);
 	identity_free(&x->host.identity);

@@ -9,6 +9,7 @@
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/pool_pass.h"
 #include "agent/coordinate/pool_status.h"
+#include "agent/coordinate/replicas.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -43,6 +44,7 @@ static void pool_add(struct coordination *c, const char *name)
 	mp->barrier = barrier_new();
 	mp->ejector = ejector_new();
 	mp->walker = walker_new();
+	mp->replicas = replicas_new(mp);
 	mp->status = xcalloc(1, sizeof(*mp->status));
 }
 
@@ -52,6 +54,7 @@ static void pool_forget(struct managed_pool *mp)
 	ejector_forget(mp);
 	barrier_forget(mp);
 	walker_forget(mp);
+	replicas_forget(mp);
 	managed_pool_forget(mp);
 	status_forget(mp->status);
 }
@@ -63,6 +66,7 @@ static void pool_free(struct managed_pool *mp)
 	free(mp->ejector);
 	free(mp->barrier);
 	free(mp->walker);
+	replicas_free(&mp->replicas);
 	free(mp->status);
 	managed_pool_free(mp);
 }

@@ -75,8 +75,25 @@ void coordination_confirm_leadership(struct coordination *c)
 	if (!io_timer_armed(&c->confirm_timer)) confirm_on_timer(0, 0, c);
 }
 
+/* Only an answer to a question from after `boot_us` counts, however young an earlier one is. */
+static bool is_confirmed_since(void *ctx, uint64_t boot_us)
+{
+	struct coordination *c = ctx;
+	if (!c->elected || !c->connected) return false;
+	if (c->confirmed_us > boot_us) return true;
+	if (c->confirming) return false;
+	c->confirming = true;
+	c->asked_us = clock_boot_us();
+	store_sync(c->store, confirm_on_answer, c);
+	return false;
+}
+
 void coordination_elect(struct coordination *c, bool elected)
 {
+	uint64_t token[2];
+	random_bytes(token, sizeof(token));
+	snprintf(c->leadership.token, sizeof(c->leadership.token), "%016llx%016llx",
+		 (unsigned long long)token[0], (unsigned long long)token[1]);
 	c->elected = elected;
 	c->confirmed_us = 0;
 }
@@ -164,6 +181,12 @@ static void announce(struct coordination *c, const char *pool, const char *what,
 void managed_pool_announce(struct managed_pool *mp, const char *what, const char *why)
 {
 	announce(mp->c, mp->name, what, "", why);
+}
+
+void managed_pool_announce_server(struct managed_pool *mp, const char *what, const char *server,
+				  const char *why)
+{
+	announce(mp->c, mp->name, what, server, why);
 }
 
 void coordination_announce(struct coordination *c, const char *what, const char *agent,
@@ -599,6 +622,7 @@ void coordination_init(struct coordination *c, void (*pass)(void *ctx), void *ct
 {
 	c->pass = pass;
 	c->pass_ctx = ctx;
+	c->leadership = (struct leadership){ .is_confirmed_since = is_confirmed_since, .ctx = c };
 	c->mirror = mirror_new(c->loop, c->store, pass, ctx);
 	io_timer_init(&c->pass_timer, c->loop, coordination_on_pass_timer, c);
 	io_timer_init(&c->confirm_timer, c->loop, confirm_on_timer, c);

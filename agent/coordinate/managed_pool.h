@@ -15,6 +15,8 @@
 #ifndef TWINRING_AGENT_COORDINATE_MANAGED_POOL_H
 #define TWINRING_AGENT_COORDINATE_MANAGED_POOL_H
 
+#include "agent/promote/copy_link.h"
+#include "agent/promote/serial_memory.h"
 #include "agent/store/chain.h"
 #include "agent/store/mirror.h"
 #include "common/base/err.h"
@@ -46,6 +48,7 @@ struct coordinator_events {
 	 * NULL. */
 	void (*stand_back)(void *ctx);
 	void *ctx;
+	const struct serial_memory *serials; /* may be NULL */
 };
 
 /* --- what all pools of a coordinator share ------------------------------------------------- */
@@ -82,6 +85,7 @@ struct coordination {
 	struct io_timer confirm_timer;
 	bool confirming; /* a sync is under way; times by clock_boot_us() */
 	uint64_t asked_us, confirmed_us, confirm_until_us;
+	struct leadership leadership; /* for the promoters */
 };
 
 /* `pass` is called when a pass is due. The fields down to on_write_failed are set before. */
@@ -130,6 +134,7 @@ struct managed_pool {
 	struct barrier *barrier;      /* barrier.c     */
 	struct ejector *ejector;      /* ejector.c     */
 	struct walker *walker;	      /* walker.c      */
+	struct replicas *replicas;    /* replicas.c    */
 	struct pool_status *status;   /* pool_status.c */
 
 	/* Written by walker.c: where the other parts reach servers with replicas. May be NULL. */
@@ -185,6 +190,9 @@ void managed_pool_decide(struct managed_pool *mp, const char *what, const char *
 			 const char *why);
 /* Log and report now: for what is not a write of ours. */
 void managed_pool_announce(struct managed_pool *mp, const char *what, const char *why);
+/* The same for one server of the pool. */
+void managed_pool_announce_server(struct managed_pool *mp, const char *what, const char *server,
+				  const char *why);
 /* The same for what concerns an agent and no pool. */
 void coordination_announce(struct coordination *c, const char *what, const char *agent,
 			   const char *why);

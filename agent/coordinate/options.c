@@ -8,6 +8,7 @@
 #include "agent/config/agent_events.h"
 #include "agent/coordinate/copy_edits.h"
 #include "agent/coordinate/old_programs.h"
+#include "agent/coordinate/replicas.h"
 #include "agent/coordinate/spec_guard.h"
 #include "agent/coordinate/transition.h"
 #include "common/base/log.h"
@@ -956,6 +957,28 @@ static bool check_replicas(struct managed_pool *mp, const struct pool_spec *curr
 	return edits == COPY_EDITS_GOOD;
 }
 
+/* False: the spec is refused, or its new copies have not all been asked yet. */
+static bool admit_replicas(struct managed_pool *mp)
+{
+	const struct pool_options *o = mp->options;
+	const struct pool_spec *pool = o->spec->pool;
+	struct err_at at = { .where = "servers" };
+	for (uint32_t i = 0; pool_is_coordinated(pool) && i < pool->server_count; i++) {
+		const struct server_spec *s = &pool->servers[i];
+		const struct managed_pool *other =
+		    s->replicas.count > 0 ? find_neighbour(mp, true, pool, s) : NULL;
+		if (!other) continue;
+		snprintf(at.why, sizeof(at.why),
+			 "server %.60s is used by pool %.60s, too: it cannot have replicas",
+			 s->ring_name, other->name);
+		refuse(mp, &at);
+		return false;
+	}
+	const enum replicas_verdict verdict = replicas_admit(mp, o->in_force, o->spec, &at);
+	if (verdict == REPLICAS_REFUSED) refuse(mp, &at);
+	return verdict == REPLICAS_READY;
+}
+
 /* Edits of replicas move no key, so the rest of the spec is judged as if they were in force. They
  * are written with the other options, before any transition begins. */
 static void apply_with_copies(struct managed_pool *mp, const struct pool_spec *current,
@@ -1000,7 +1023,8 @@ bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state
 		return false;
 	bool undone = !o->retry && strcmp(mp->state.undone, o->spec_ring) == 0;
 	o->refused_now = false;
-	if (check_spec(mp, undone ? NULL : current) && check_replicas(mp, current))
+	if (check_spec(mp, undone ? NULL : current) && check_replicas(mp, current) &&
+	    admit_replicas(mp))
 		apply_with_copies(mp, current, state);
 	if (!mp->writing) mp->delete_wish_after = false;
 	if (o->refused_now) doubt_refused(mp, state);

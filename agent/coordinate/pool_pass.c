@@ -6,6 +6,7 @@
 #include "agent/coordinate/newer.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/pool_status.h"
+#include "agent/coordinate/replicas.h"
 #include "agent/coordinate/walker.h"
 #include "agent/move/label_keeper.h"
 
@@ -38,6 +39,15 @@ static enum pass_next read_options(struct pool_pass *p)
 	return options_read_in_force(p->mp, p->spec) ? PASS_GO_ON : PASS_END;
 }
 
+/* Before any step that can wait for agents: a promotion must not. */
+static enum pass_next keep_replicas(struct pool_pass *p)
+{
+	struct managed_pool *mp = p->mp;
+	const bool may_apply = !(mp->has_state && mp->state.transition);
+	replicas_update(mp, options_in_force(mp), may_apply ? options_wanted(mp) : NULL);
+	return PASS_GO_ON;
+}
+
 /* After a state was restored, nothing else is written until all agents have acknowledged it. */
 static enum pass_next await_restored_state(struct pool_pass *p)
 {
@@ -65,7 +75,7 @@ static enum pass_next apply_spec(struct pool_pass *p)
 }
 
 static enum pass_next (*const preparations[])(struct pool_pass *p) = {
-	restore_newer_state, read_options,    await_restored_state,
+	restore_newer_state, read_options,    keep_replicas, await_restored_state,
 	restore_lost_spec,   watch_primaries, apply_spec,
 };
 
@@ -154,6 +164,7 @@ static enum pass_next read_state(struct pool_pass *p)
 	if (mp->writing || p->spec->state == MIRROR_PENDING) return PASS_END;
 	if (!mp->has_spec && !newer_is_lost(mp, p->state)) {
 		walker_stop_watching(mp);
+		replicas_forget(mp);
 		return PASS_END;
 	}
 	const bool good = managed_pool_read_state(mp, p->state);

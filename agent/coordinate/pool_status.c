@@ -6,6 +6,7 @@
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/managed_pool.h"
 #include "agent/coordinate/options.h"
+#include "agent/coordinate/replicas.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 
@@ -103,6 +104,7 @@ void pool_report(struct managed_pool *mp, const struct mirror_node *spec,
 	mp->status->agents_behind = b->missing;
 	/* What a person has to look at, though agents follow the state all the same. */
 	const char *conflict = walker_label_conflict(mp);
+	if (replicas_problem(mp)) conflict = replicas_problem(mp);
 	json_t *doc = json_pack(
 	    "{s:I, s:s, s:o, s:o, s:o, s:I, s:i, s:o, s:o, s:o, s:o}", "spec_version",
 	    (json_int_t)spec->stat.mzxid, "state", status_word(mp, waiting), "rejected",

@@ -30,6 +30,7 @@ static const char *parse_record(const char *server, const json_t *doc, struct pr
 	const json_int_t intact_since = json_integer_value(json_object_get(doc, "intact_since"));
 	if (intact_since < 0 || intact_since > term) return "`intact_since` must be a past term";
 	out->intact_since = (uint64_t)intact_since;
+	out->is_doubted = json_is_true(json_object_get(doc, "doubted"));
 	if (!take_process(json_string_value(json_object_get(doc, "primary")),
 			  json_object_get(doc, "process"), &out->primary))
 		return "`primary` must be an address, and `process` a run_id";
@@ -96,9 +97,12 @@ static json_t *record_to_json(const struct primary_record *r)
 	for (uint32_t i = 0; i < r->follower_count; i++)
 		json_object_set_new(followers, r->followers[i].address,
 				    json_string(r->followers[i].process));
-	return json_pack("{s:I, s:s, s:s, s:o, s:b, s:I}", "term", (json_int_t)r->term, "primary",
-			 r->primary.address, "process", r->primary.process, "followers", followers,
-			 "alone", r->alone, "intact_since", (json_int_t)r->intact_since);
+	json_t *doc =
+	    json_pack("{s:I, s:s, s:s, s:o, s:b, s:I}", "term", (json_int_t)r->term, "primary",
+		      r->primary.address, "process", r->primary.process, "followers", followers,
+		      "alone", r->alone, "intact_since", (json_int_t)r->intact_since);
+	if (r->is_doubted) json_object_set_new(doc, "doubted", json_true());
+	return doc;
 }
 
 void primaries_print(const struct primaries *p, struct scratch *out)

@@ -42,6 +42,10 @@ struct primary_record {
 	struct copy_process followers[PRIMARIES_FOLLOWERS_MAX];
 	uint32_t follower_count;
 	bool alone; /* the primary may have acknowledged writes that no follower has */
+	/* The record may be older than the servers, as in a tree from a backup. Nothing is changed
+	 * by it until all copies have answered. The key is "doubted", and is left out when false.
+	 */
+	bool is_doubted;
 };
 
 struct primaries {

@@ -1,0 +1,17 @@
+/* veto.h - may the coordinator replace a primary that it cannot reach?
+ *
+ * The coordinator itself may be the one that is cut off. So a majority of the voting nannies that
+ * finds the primary good prevents a promotion. Votes never cause one.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: arguments are borrowed.
+ * Errors:    while the votes have not been read, the veto stands.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_VETO_H
+#define TWINRING_AGENT_COORDINATE_VETO_H
+
+#include "agent/coordinate/managed_pool.h"
+
+bool veto_stands(struct managed_pool *mp, const char *server);
+
+#endif

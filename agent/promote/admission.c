@@ -1,0 +1,270 @@
+#include "agent/promote/admission.h"
+
+#include <stdio.h>
+
+#define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
+
+/* False: the coordinator cannot manage this Redis. */
+static bool is_usable(const struct copy *copy, char why[COPIES_WHY_SIZE])
+{
+	if (copy->is_answering && copy->view.is_too_old)
+		SAY(why, "%s is older than Redis 6.2", copy->address);
+	else if (copy->forbidden[0])
+		SAY(why, "%s forbids %s; allow that, or use `promoted_by: other`", copy->address,
+		    copy->forbidden);
+	else if (copy->is_answering && copy->view.is_cluster)
+		SAY(why, "%s is a node of a Redis Cluster", copy->address);
+	else if (copy->is_answering && copy->view.has_bad_label)
+		SAY(why, "%s has a key " REDIS_LABEL_KEY " that is no label", copy->address);
+	else return true;
+	return false;
+}
+
+static bool shares_history(const struct copy_view *primary, const struct copy_view *v)
+{
+	return v->role.is_replica && (strcmp(v->role.history, primary->role.history) == 0 ||
+				      strcmp(v->role.history, primary->history_before) == 0);
+}
+
+static bool has_same_owner(const struct label *a, const struct label *b)
+{
+	return strcmp(a->cluster, b->cluster) == 0 && strcmp(a->pool, b->pool) == 0 &&
+	       strcmp(a->server, b->server) == 0;
+}
+
+/* Another copy that is the same process, and comes first; NULL: there is none. */
+static const struct copy *twin_of(const struct server_case *c, const struct copy *primary,
+				  const struct copy *copy)
+{
+	const char *process = copy->view.role.process;
+	if (primary != copy && copy_is(primary, process)) return primary;
+	for (uint32_t i = 0; c->copies[i] != copy; i++)
+		if (copy_is(c->copies[i], process)) return c->copies[i];
+	return NULL;
+}
+
+static bool has_no_twin(const struct server_case *c, const struct copy *primary,
+			const struct copy *copy, char why[COPIES_WHY_SIZE])
+{
+	const struct copy *twin = twin_of(c, primary, copy);
+	if (twin) SAY(why, "%.250s and %.250s are the same Redis", twin->address, copy->address);
+	return twin == NULL;
+}
+
+bool admission_may_join(const struct server_case *c, const struct copy *primary,
+			const struct copy *copy, char why[COPIES_WHY_SIZE])
+{
+	const struct copy_view *v = &copy->view;
+	if (!is_usable(copy, why) || !has_no_twin(c, primary, copy, why)) return false;
+	if (shares_history(&primary->view, v)) return true;
+	if (v->is_loading) {
+		SAY(why, "%s is loading its data", copy->address);
+		return false;
+	}
+	if (v->has_label &&
+	    (case_owns_label(c, &v->label) ||
+	     (primary->view.has_label && has_same_owner(&v->label, &primary->view.label))))
+		return true;
+	if (v->has_label && v->label.server[0]) {
+		SAY(why,
+		    "%s has the keys of server %.60s of pool %.60s%s; if it is not used there any "
+		    "more, empty it",
+		    copy->address, v->label.server, v->label.pool,
+		    strcmp(v->label.cluster, c->settings.cluster) == 0 ? ""
+								       : " in another cluster");
+		return false;
+	}
+	if (!copy_view_has_data(v)) return true;
+	SAY(why, "%s has keys and is no copy of %.100s; as a replica it would lose them",
+	    copy->address, c->settings.server);
+	return false;
+}
+
+/* --- the first primary --------------------------------------------------------------------- */
+
+struct census {
+	const struct copy *host, *in_use, *silent;
+	const struct copy *labelled;	   /* the primary of the highest term */
+	const struct copy *full[2];	   /* masters with keys */
+	const struct copy *followed;	   /* a master that another copy follows */
+	const struct copy *latest_replica; /* a replica with a label of the highest term */
+	uint64_t term;
+};
+
+static bool is_followed(const struct server_case *c, const struct copy *master)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (c->copies[i]->is_answering &&
+		    shares_history(&master->view, &c->copies[i]->view))
+			return true;
+	return false;
+}
+
+static void count_copy(const struct server_case *c, const struct copy *copy, struct census *n)
+{
+	const struct copy_view *v = &copy->view;
+	if (copy->is_host) n->host = copy;
+	if (copy->is_in_use) n->in_use = copy;
+	if (!copy->is_answering) {
+		n->silent = copy;
+		return;
+	}
+	const bool is_latest = n->term > 0 && v->label.term == n->term;
+	if (is_latest && case_is_labelled_primary(c, copy)) n->labelled = copy;
+	if (is_latest && v->role.is_replica) n->latest_replica = copy;
+	if (!v->role.is_master) return;
+	if (is_followed(c, copy)) n->followed = copy;
+	if (!copy_view_has_data(v)) return;
+	if (!n->full[0]) n->full[0] = copy;
+	else if (!copy_is(n->full[0], v->role.process)) n->full[1] = copy;
+}
+
+static enum admission take_census(const struct server_case *c, struct census *n,
+				  char why[COPIES_WHY_SIZE])
+{
+	*n = (struct census){ .term = case_highest_term(c) };
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (!is_usable(copy, why)) return ADMISSION_REFUSED;
+		count_copy(c, copy, n);
+	}
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		const struct copy_view *v = &copy->view;
+		if (copy->is_answering ? !v->is_loading || v->role.is_replica
+				       : case_has_failed(c, copy))
+			continue;
+		SAY(why, "%s %s", copy->address,
+		    copy->is_answering ? "is loading its data" : "has not answered yet");
+		return ADMISSION_PENDING;
+	}
+	return ADMISSION_GOOD;
+}
+
+static enum admission choose_first(const struct server_case *c, const struct census *n,
+				   const struct copy **out, char why[COPIES_WHY_SIZE])
+{
+	if (n->full[1] && !c->settings.confirms_loss && (n->in_use || !n->labelled)) {
+		SAY(why,
+		    "%.80s and %.80s are both masters with keys; empty one, or add confirm_loss to "
+		    "keep only the keys of `host`",
+		    n->full[0]->address, n->full[1]->address);
+		return ADMISSION_REFUSED;
+	}
+	const struct copy *first = n->in_use ? n->in_use : n->labelled;
+	if (!first && !n->full[1]) first = n->full[0] ? n->full[0] : n->followed;
+	if (!first) first = n->host;
+	*out = first;
+	if (!first || !first->is_answering) {
+		SAY(why, "%s does not answer: %s", first ? first->address : "its host",
+		    first ? first->why : "");
+		return n->in_use ? ADMISSION_REFUSED : ADMISSION_ABSENT;
+	}
+	if (n->silent && !n->in_use && c->settings.was_labelled && !first->view.has_label &&
+	    c->settings.mode == CASE_IN_FORCE) {
+		SAY(why, "%s may have the keys, and does not answer", n->silent->address);
+		return ADMISSION_ABSENT;
+	}
+	return ADMISSION_GOOD;
+}
+
+static bool may_lead(const struct server_case *c, const struct copy *first,
+		     char why[COPIES_WHY_SIZE])
+{
+	const struct copy_view *v = &first->view;
+	if (!v->role.is_master) {
+		SAY(why,
+		    "%.200s is a replica of %.200s:%llu, and no other address can be the primary",
+		    first->address, v->master_host, (unsigned long long)v->master_port);
+		return false;
+	}
+	if (!v->has_label || first->is_in_use || !v->label.server[0] ||
+	    case_owns_label(c, &v->label))
+		return true;
+	SAY(why,
+	    "%s belongs to server %.60s of pool %.60s; if it is not used there any more, delete "
+	    "its "
+	    "key " REDIS_LABEL_KEY,
+	    first->address, v->label.server, v->label.pool);
+	return false;
+}
+
+/* The tree has lost its record, and the labels name a primary that is not there. */
+static bool has_lost_primary(const struct server_case *c, const struct census *n,
+			     const struct copy *first)
+{
+	if (n->term == 0 || n->labelled || n->in_use) return false;
+	if (!first || !first->is_answering || !first->view.role.is_master) return true;
+	return first->view.label.term < n->term || n->silent ||
+	       (n->latest_replica && !is_followed(c, first));
+}
+
+static enum admission admit_others(const struct server_case *c, const struct copy *first,
+				   struct primary_record *record, char why[COPIES_WHY_SIZE])
+{
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (copy == first || !copy->is_answering || copy->view.is_loading) continue;
+		if (admission_may_join(c, first, copy, why)) continue;
+		/* A running server is not held up by one bad replica: the report names it. */
+		if (c->settings.mode == CASE_IN_FORCE && first->view.label.term > 0) continue;
+		if (!c->settings.confirms_loss || !has_no_twin(c, first, copy, why) ||
+		    record->follower_count == PRIMARIES_FOLLOWERS_MAX)
+			return ADMISSION_REFUSED;
+		/* A follower is not asked for its keys again. */
+		record->followers[record->follower_count++] = copy_process_of(copy);
+	}
+	return ADMISSION_GOOD;
+}
+
+enum admission admission_first_record(const struct server_case *c, struct primary_record *out,
+				      char why[COPIES_WHY_SIZE])
+{
+	struct census n;
+	const struct copy *first = NULL;
+	enum admission verdict = take_census(c, &n, why);
+	if (verdict != ADMISSION_GOOD) return verdict;
+	verdict = choose_first(c, &n, &first, why);
+	*out = (struct primary_record){ .term = n.term + 1, .alone = true };
+	snprintf(out->server, sizeof(out->server), "%s", c->settings.server);
+	if (n.host && has_lost_primary(c, &n, first)) {
+		snprintf(out->primary.address, sizeof(out->primary.address), "%s", n.host->address);
+		snprintf(out->primary.process, sizeof(out->primary.process), "unknown");
+		out->term = n.term;
+		out->is_doubted = true;
+		return ADMISSION_GOOD;
+	}
+	if (verdict != ADMISSION_GOOD) return verdict;
+	if (!may_lead(c, first, why)) return ADMISSION_REFUSED;
+	out->primary = copy_process_of(first);
+	if (first->view.label.term >= out->term) out->term = first->view.label.term + 1;
+	if (first->view.label.intact_since < out->term)
+		out->intact_since = first->view.label.intact_since;
+	return admit_others(c, first, out, why);
+}
+
+static enum admission admit_new_copies(const struct server_case *c, char why[COPIES_WHY_SIZE])
+{
+	const struct copy *primary = case_primary(c);
+	enum admission verdict = ADMISSION_GOOD;
+	for (uint32_t i = 0; primary && i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (!copy->is_wanted || copy->is_listed || copy == primary) continue;
+		if (!is_usable(copy, why)) return ADMISSION_REFUSED;
+		if (!copy->is_tried || copy->is_greeting || !primary->is_tried)
+			verdict = ADMISSION_PENDING;
+		else if (copy->is_answering && !case_is_follower(c, copy) &&
+			 !admission_may_join(c, primary, copy, why))
+			return ADMISSION_REFUSED;
+	}
+	return verdict;
+}
+
+enum admission admission_of_spec(const struct server_case *c, char why[COPIES_WHY_SIZE])
+{
+	struct primary_record first;
+	if (c->has_record) return admit_new_copies(c, why);
+	if (c->settings.mode != CASE_CANDIDATE) return ADMISSION_GOOD;
+	const enum admission verdict = admission_first_record(c, &first, why);
+	return verdict == ADMISSION_ABSENT ? ADMISSION_GOOD : verdict;
+}

@@ -1,0 +1,33 @@
+/* admission.h - which copy is the first primary, and which copies may become its replicas.
+ *
+ * A replica loses the keys that it had. So a Redis with keys may join only if it is a copy of this
+ * server: it has the server's label, or the primary's replication id.
+ *
+ * Threads, ownership: as server_case.h.
+ * Errors:    a refusal comes with its reason.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_ADMISSION_H
+#define TWINRING_AGENT_PROMOTE_ADMISSION_H
+
+#include "agent/promote/server_case.h"
+
+enum admission {
+	ADMISSION_GOOD,
+	ADMISSION_PENDING, /* some copy has not answered yet */
+	ADMISSION_ABSENT,  /* the copies that could be the primary do not answer */
+	ADMISSION_REFUSED,
+};
+
+/* May `copy`, which answers, be made a replica of `primary`? With false, `why` has the reason. */
+bool admission_may_join(const struct server_case *c, const struct copy *primary,
+			const struct copy *copy, char why[COPIES_WHY_SIZE]);
+
+/* The first record of a server that has none. `why` is set unless the result is ADMISSION_GOOD. */
+enum admission admission_first_record(const struct server_case *c, struct primary_record *out,
+				      char why[COPIES_WHY_SIZE]);
+
+/* Judge the copies that the waiting spec adds to this server. Never ADMISSION_ABSENT: a server that
+ * is down is set up when it answers. */
+enum admission admission_of_spec(const struct server_case *c, char why[COPIES_WHY_SIZE]);
+
+#endif

@@ -1,0 +1,16 @@
+/* case_report.h - what operators are told about one server with replicas.
+ *
+ * Threads:   any; the function is pure.
+ * Ownership: the caller owns both arguments.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_CASE_REPORT_H
+#define TWINRING_AGENT_PROMOTE_CASE_REPORT_H
+
+#include "agent/promote/server_case.h"
+
+/* Call it after rules_next(). False: it is too early to say, because a copy has not been tried, or
+ * the primary has missed a probe and has not failed yet. *out is then unchanged. */
+bool case_report(const struct server_case *c, struct copies_report *out);
+
+#endif

@@ -1,0 +1,23 @@
+/* handover.h - the rules of a planned promotion, which loses no write.
+ *
+ * The primary pauses its writes until the target has its offset. Then the coordinator cuts the
+ * primary and the followers, and records the target. A successor that finds the recorded primary
+ * cut makes it a master again, and starts anew.
+ *
+ * It begins at an operator's wish, when the primary is outside `primary_racks`, and when the
+ * primary's address is no longer in the ring.
+ *
+ * Threads, ownership: as server_case.h.
+ * Errors:    the primary goes on, and the wish is refused with the reason.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_HANDOVER_H
+#define TWINRING_AGENT_PROMOTE_HANDOVER_H
+
+#include "agent/promote/server_case.h"
+
+/* The primary is in office, and upkeep has nothing to do. False: no handover begins now. */
+bool handover_begin(struct server_case *c, struct step *out);
+/* A handover is under way, and the primary answers. False: wait. */
+bool handover_next(struct server_case *c, struct step *out);
+
+#endif

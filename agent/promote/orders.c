@@ -1,0 +1,193 @@
+#include "agent/promote/orders.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
+
+enum { NUMBER_SIZE = 24, USER_SIZE = sizeof(REPLICA_USER_PREFIX) + LABEL_PROCESS_MAX };
+
+void batch_add(struct batch *b, const char *word, ...)
+{
+	struct scratch words = { 0 };
+	uint64_t count = 0;
+	va_list args;
+	va_start(args, word);
+	for (; word; word = va_arg(args, const char *), count++)
+		resp_put_bulk(&words, slice_of(word));
+	va_end(args);
+	resp_put_head(&b->bytes, '*', count);
+	scratch_puts(&b->bytes, scratch_slice(&words));
+	scratch_fini(&words);
+	b->count++;
+}
+
+void batch_fini(struct batch *b)
+{
+	scratch_fini(&b->bytes);
+	b->count = 0;
+}
+
+static const char *number(uint64_t n, char out[NUMBER_SIZE])
+{
+	snprintf(out, NUMBER_SIZE, "%llu", (unsigned long long)n);
+	return out;
+}
+
+static const char *user_of(const char *process, char out[USER_SIZE])
+{
+	snprintf(out, USER_SIZE, REPLICA_USER_PREFIX "%s", process);
+	return out;
+}
+
+static void config_set(struct batch *b, const char *name, const char *value)
+{
+	batch_add(b, "CONFIG", "SET", name, value, NULL);
+}
+
+/* The label of a replica tells whose data it has, so it must stay readable without a link. */
+static void make_replica(struct batch *b, const char *host, uint16_t port)
+{
+	char text[NUMBER_SIZE];
+	config_set(b, "replica-read-only", "yes");
+	config_set(b, "replica-serve-stale-data", "yes");
+	batch_add(b, "REPLICAOF", host, number(port, text), NULL);
+}
+
+static void write_guard(const struct server_case *c, const struct copy_view *v, struct slice users,
+			struct batch *b)
+{
+	char id[NUMBER_SIZE];
+	size_t head = 0;
+	uint64_t count = 0;
+	if (resp_array(users, &head, &count))
+		users = (struct slice){ users.p + head, users.n - head };
+	for (uint64_t i = 0; i < count; i++) {
+		const struct slice user = resp_text(resp_next_value(&users));
+		if (!user.p || slice_begins(user, SLICE(REPLICA_USER_PREFIX))) continue;
+		char *name = xstrndup(user.p, user.n);
+		batch_add(b, "ACL", "SETUSER", name, "-sync", "-psync", NULL);
+		free(name);
+	}
+	for (uint32_t i = 0; i < v->replica_count; i++)
+		if (!case_has_follower_process(c, v->replicas[i].process))
+			batch_add(b, "CLIENT", "KILL", "ID", number(v->replicas[i].id, id), NULL);
+}
+
+/* The label is replaced only if it is still the one that was read: the label keeper writes its
+ * other members. */
+static const char mark_script[] =
+    "if (redis.call('GET',KEYS[1]) or '')~=ARGV[1] then return 0 end\n" REDIS_WRITE_EVEN_IF_FULL
+    "redis.call('SET',KEYS[2],ARGV[3])\n"
+    "redis.call('SET',KEYS[1],ARGV[2])\n"
+    "return 1";
+
+static void write_mark(const struct server_case *c, const struct step *step, struct batch *b)
+{
+	const struct copy_view *v = &step->copy->view;
+	struct label label = v->label;
+	struct scratch text = { 0 };
+	char n[NUMBER_SIZE];
+	if (!v->has_label) {
+		snprintf(label.cluster, sizeof(label.cluster), "%s", c->settings.cluster);
+		snprintf(label.pool, sizeof(label.pool), "%s", c->settings.pool);
+	}
+	snprintf(label.server, sizeof(label.server), "%.255s", c->settings.server);
+	snprintf(label.process, sizeof(label.process), "%s", c->record.primary.process);
+	label.term = c->record.term;
+	label.intact_since = c->record.intact_since;
+	label_print(&label, &text);
+	scratch_put(&text, "", 1);
+	/* Without a replica the limit would refuse our own writes, too. */
+	config_set(b, "min-replicas-to-write", "0");
+	batch_add(b, "EVAL", mark_script, "2", REDIS_LABEL_KEY, REDIS_COPIES_KEY, v->label_text,
+		  text.p, number(step->copies, n), NULL);
+	config_set(b, "min-replicas-max-lag", number(REPLICA_LAG_MAX_S, n));
+	config_set(b, "min-replicas-to-write", number(step->copies - 1, n));
+	scratch_fini(&text);
+}
+
+static void write_grant(const struct step *step, const char *password, struct batch *b)
+{
+	char user[USER_SIZE];
+	char *rule = xasprintf(">%s", password);
+	batch_add(b, "ACL", "SETUSER", user_of(step->follower->view.role.process, user), "on",
+		  "resetpass", rule, "-@all", "+ping", "+replconf", "+psync", "+sync", NULL);
+	free(rule);
+}
+
+/* Backups are taken from a replica, by the pool's user. */
+static void allow_sync(const struct order_details *d, struct batch *b)
+{
+	batch_add(b, "ACL", "SETUSER", d->own_user, "+sync", "+psync", NULL);
+}
+
+static void write_follow(const struct server_case *c, const struct copy *copy,
+			 const struct order_details *d, struct batch *b)
+{
+	const struct copy *primary = case_primary(c);
+	const struct copy_view *v = &copy->view;
+	char user[USER_SIZE];
+	config_set(b, "masteruser", user_of(v->role.process, user));
+	config_set(b, "masterauth", d->password);
+	if (d->uses_tls) config_set(b, "tls-replication", "yes");
+	if (v->flushes_before_load) config_set(b, "repl-diskless-load", "disabled");
+	make_replica(b, primary->host, primary->port);
+	for (uint32_t i = 0; i < v->user_count; i++)
+		batch_add(b, "ACL", "DELUSER", user_of(v->users[i], user), NULL);
+	allow_sync(d, b);
+	/* Its clients may take it for the primary. */
+	if (v->role.is_master || copy_view_is_cut(v)) {
+		batch_add(b, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes", NULL);
+		batch_add(b, "CLIENT", "KILL", "TYPE", "pubsub", NULL);
+	}
+}
+
+static void write_lead(struct batch *b)
+{
+	batch_add(b, "REPLICAOF", "NO", "ONE", NULL);
+	config_set(b, "masteruser", "");
+	config_set(b, "masterauth", "");
+}
+
+void orders_write(const struct server_case *c, const struct step *step,
+		  const struct order_details *details, struct batch *out)
+{
+	char text[USER_SIZE];
+	switch (step->kind) {
+	case STEP_NONE:
+	case STEP_RECORD:
+	case STEP_FORGET:
+	case STEP_ANSWER: break;
+	case STEP_CUT:
+		make_replica(out, "127.0.0.1", 0);
+		/* Writes that wait in the pause of a handover get -READONLY now. */
+		if (step->copy == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE", NULL);
+		break;
+	case STEP_LEAD:
+	case STEP_DETACH:
+		config_set(out, "min-replicas-to-write", "0");
+		write_lead(out);
+		break;
+	case STEP_GUARD: write_guard(c, &step->copy->view, details->users, out); break;
+	case STEP_MARK: write_mark(c, step, out); break;
+	case STEP_GRANT: write_grant(step, details->password, out); break;
+	case STEP_REVOKE:
+		batch_add(out, "ACL", "DELUSER", user_of(step->process, text), NULL);
+		break;
+	case STEP_FOLLOW: write_follow(c, step->copy, details, out); break;
+	case STEP_NUDGE: batch_add(out, "PUBLISH", REDIS_COPIES_KEY, "", NULL); break;
+	case STEP_PAUSE:
+		batch_add(out, "CLIENT", "PAUSE", number(HANDOVER_PAUSE_MS, text), "WRITE", NULL);
+		break;
+	case STEP_UNPAUSE: batch_add(out, "CLIENT", "UNPAUSE", NULL); break;
+	case STEP_RELEASE:
+		config_set(out, "min-replicas-to-write", "0");
+		batch_add(out, "UNLINK", REDIS_COPIES_KEY, NULL);
+		allow_sync(details, out);
+		break;
+	}
+}

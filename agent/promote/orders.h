@@ -1,0 +1,33 @@
+/* orders.h - the Redis commands that carry out a step of the rules.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: the caller owns the batch, and frees it with batch_fini().
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_ORDERS_H
+#define TWINRING_AGENT_PROMOTE_ORDERS_H
+
+#include "agent/promote/server_case.h"
+
+/* Commands that are sent together. Zeroed: none. */
+struct batch {
+	struct scratch bytes;
+	uint32_t count;
+};
+
+/* Append one command. Its words end with NULL. */
+void batch_add(struct batch *b, const char *word, ...) __attribute__((sentinel));
+void batch_fini(struct batch *b);
+
+struct order_details {
+	const char *password; /* of the follower's user, for STEP_GRANT and STEP_FOLLOW */
+	const char *own_user; /* the pool's user */
+	struct slice users;   /* the copy's last reply to ACL USERS */
+	bool uses_tls;
+};
+
+/* Append the commands for `step`, which is an order to a copy. */
+void orders_write(const struct server_case *c, const struct step *step,
+		  const struct order_details *details, struct batch *out);
+
+#endif

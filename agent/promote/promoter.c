@@ -1,0 +1,336 @@
+#include "agent/promote/promoter.h"
+
+#include <stdio.h>
+
+#include "agent/config/agent_events.h"
+#include "agent/promote/case_report.h"
+#include "agent/promote/report_node.h"
+#include "agent/promote/upkeep.h"
+#include "agent/store/chain.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/base/mutation.h"
+
+/* One server. */
+struct promoter_entry {
+	struct promoter_entry *next;
+	struct promoter *promoter;
+	struct steward *steward;
+	char name[COPY_SERVER_SIZE];
+	char wish_path[STORE_PATH_MAX];
+	struct store_stat wish_stat; /* of the wish that the steward has */
+	int64_t answered_id;	     /* modification id of the wish that was answered last */
+	bool is_named;
+	bool is_recording; /* `step` is in the ledger, and not in the tree yet */
+	struct step step;
+	bool is_protected;
+	enum admission admission; /* as last told by on_change */
+	bool is_judged;
+};
+
+struct promoter {
+	struct ledger_home home;
+	struct promoter_events events;
+	struct mirror *mirror;
+	char *pool;
+	struct ledger *ledger;
+	struct report_node *report;
+	struct promoter_entry *entries;
+	bool lacks_stewards; /* since promoter_begin() */
+	int64_t node_id;     /* modification id of the ledger's node, when it was last checked */
+};
+
+static struct promoter_entry *find_entry(const struct promoter *p, const char *server)
+{
+	struct promoter_entry *e = p->entries;
+	while (e && strcmp(e->name, server) != 0) e = e->next;
+	return e;
+}
+
+static void announce(const struct promoter_entry *e, enum agent_event event, const char *why)
+{
+	const struct promoter_events *events = &e->promoter->events;
+	events->on_event(events->ctx, agent_event_name(event), e->name, why);
+}
+
+/* --- wishes -------------------------------------------------------------------------------- */
+
+static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *stat,
+			const char *path)
+{
+	(void)stat, (void)path;
+	struct promoter *p = ctx;
+	if (rc == STORE_OK) return;
+	/* A wish that is still open is heard again. */
+	for (struct promoter_entry *e = p->entries; e; e = e->next) e->answered_id = 0;
+	p->events.on_change(p->events.ctx);
+}
+
+static void answer(struct promoter_entry *e, const char *refusal)
+{
+	const struct server_case *c = steward_case(e->steward);
+	struct promotion_wish wish = c->wish;
+	struct scratch text = { 0 };
+	wish.outcome = refusal[0] ? PROMOTION_REFUSED : PROMOTION_DONE;
+	snprintf(wish.why, sizeof(wish.why), "%s", refusal);
+	if (!refusal[0]) memcpy(wish.to, c->record.primary.address, sizeof(wish.to));
+	else log_notice("pool %s: %s is not promoted: %s", e->promoter->pool, e->name, refusal);
+	promotion_wish_print(&wish, &text);
+	store_put(e->promoter->home.store, e->wish_path, scratch_slice(&text), e->wish_stat.version,
+		  on_answered, e->promoter);
+	scratch_fini(&text);
+	e->answered_id = e->wish_stat.mzxid;
+	steward_hear(e->steward, NULL, c->is_vetoed);
+	steward_resume(e->steward, promoter_record(e->promoter, e->name));
+}
+
+static void hear(struct promoter_entry *e, bool is_vetoed)
+{
+	struct promotion_wish wish;
+	const struct mirror_node *node = mirror_data(e->promoter->mirror, e->wish_path);
+	if (node->state == MIRROR_PENDING) return;
+	const bool is_open = node->state == MIRROR_OK && node->stat.mzxid != e->answered_id &&
+			     promotion_wish_parse(node->data, &wish) &&
+			     wish.outcome == PROMOTION_OPEN;
+	if (is_open) e->wish_stat = node->stat;
+	steward_hear(e->steward, is_open ? &wish : NULL, is_vetoed);
+}
+
+/* --- what stewards say --------------------------------------------------------------------- */
+
+static void on_write(void *ctx, struct steward *s, const struct step *step)
+{
+	(void)s;
+	struct promoter_entry *e = ctx;
+	if (step->kind == STEP_ANSWER) {
+		answer(e, step->why);
+		return;
+	}
+	e->step = *step;
+	e->is_recording = true;
+	ledger_change(e->promoter->ledger, e->name,
+		      step->kind == STEP_RECORD ? &step->record : NULL);
+}
+
+static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out,
+				   char why[COPIES_WHY_SIZE])
+{
+	const struct server_case *c = steward_case(e->steward);
+	struct primary_record first;
+	const enum admission verdict = admission_of_spec(c, why);
+	*is_judged_out = verdict == ADMISSION_GOOD;
+	if (verdict != ADMISSION_GOOD || c->settings.mode != CASE_CANDIDATE) return verdict;
+	/* Proxies find a primary only by its label, so that comes before the spec. */
+	if (!c->has_record)
+		return admission_first_record(c, &first, why) == ADMISSION_ABSENT
+			   ? ADMISSION_GOOD
+			   : ADMISSION_PENDING;
+	if (c->record.is_doubted || upkeep_is_in_office(c)) return ADMISSION_GOOD;
+	const struct copy *primary = case_primary(c);
+	if (!primary || !primary->is_answering || !primary->why[0]) return ADMISSION_PENDING;
+	snprintf(why, COPIES_WHY_SIZE, "%s cannot be made a primary: %s", primary->address,
+		 primary->why);
+	return ADMISSION_REFUSED;
+}
+
+static void report(struct promoter_entry *e, const struct server_case *c)
+{
+	struct copies_report r;
+	if (c->settings.mode != CASE_IN_FORCE) {
+		report_node_set(e->promoter->report, e->name, NULL);
+		return;
+	}
+	if (!case_report(c, &r)) return;
+	report_node_set(e->promoter->report, e->name, &r);
+	if (r.is_protected == e->is_protected) return;
+	e->is_protected = r.is_protected;
+	if (r.is_protected) announce(e, AGENT_EVENT_PROTECTED, "a replica is in step");
+	else announce(e, AGENT_EVENT_UNPROTECTED, r.why);
+}
+
+static void on_judged(void *ctx, struct steward *s)
+{
+	struct promoter_entry *e = ctx;
+	char why[COPIES_WHY_SIZE];
+	bool is_judged = false;
+	report(e, steward_case(s));
+	const enum admission admission = admission_of(e, &is_judged, why);
+	if (admission == e->admission && is_judged == e->is_judged) return;
+	e->admission = admission;
+	e->is_judged = is_judged;
+	e->promoter->events.on_change(e->promoter->events.ctx);
+}
+
+enum admission promoter_admission(struct promoter *p, bool *is_judged_out,
+				  char why[COPIES_WHY_SIZE])
+{
+	enum admission all =
+	    ledger_records(p->ledger) && !p->lacks_stewards ? ADMISSION_GOOD : ADMISSION_PENDING;
+	*is_judged_out = all == ADMISSION_GOOD;
+	for (struct promoter_entry *e = p->entries; e; e = e->next) {
+		char reason[COPIES_WHY_SIZE];
+		bool is_judged = false;
+		const enum admission one = admission_of(e, &is_judged, reason);
+		*is_judged_out &= is_judged;
+		if (one == ADMISSION_PENDING) all = one;
+		if (one != ADMISSION_REFUSED) continue;
+		snprintf(why, COPIES_WHY_SIZE, "server %.60s: %.500s", e->name, reason);
+		*is_judged_out = false;
+		return one;
+	}
+	return all;
+}
+
+/* --- what the ledger says ------------------------------------------------------------------ */
+
+static void drop_entries(struct promoter *p, bool keep_named)
+{
+	for (struct promoter_entry **at = &p->entries; *at;) {
+		struct promoter_entry *e = *at;
+		if (keep_named && e->is_named) {
+			at = &e->next;
+			continue;
+		}
+		*at = e->next;
+		if (keep_named) report_node_set(p->report, e->name, NULL);
+		steward_free(&e->steward);
+		free(e);
+	}
+}
+
+static void on_taken(void *ctx)
+{
+	const struct promoter *p = ctx;
+	p->events.on_change(p->events.ctx);
+}
+
+static void on_written(void *ctx)
+{
+	const struct promoter *p = ctx;
+	for (struct promoter_entry *e = p->entries; e; e = e->next) {
+		if (!e->is_recording) continue;
+		e->is_recording = false;
+		const struct server_case *c = steward_case(e->steward);
+		if (e->step.is_promotion) failpoint("primary recorded");
+		else if (c->has_record && e->step.record.term > c->record.term)
+			failpoint("term raised");
+		if (e->step.is_promotion) announce(e, AGENT_EVENT_PROMOTED, e->step.why);
+		else if (e->step.kind == STEP_RECORD)
+			log_notice("pool %s: server %s: %s", p->pool, e->name, e->step.why);
+		steward_resume(e->steward, promoter_record(p, e->name));
+	}
+	p->events.on_change(p->events.ctx);
+}
+
+static void on_lost(void *ctx)
+{
+	struct promoter *p = ctx;
+	drop_entries(p, false);
+	p->events.on_change(p->events.ctx);
+}
+
+/* --- plans --------------------------------------------------------------------------------- */
+
+bool promoter_begin(struct promoter *p, bool has_replicas)
+{
+	char path[STORE_PATH_MAX];
+	pool_path(path, p->pool, "primaries");
+	const struct mirror_node *node = mirror_data(p->mirror, path);
+	if (has_replicas || node->state == MIRROR_OK) ledger_open(p->ledger);
+	if (node->state != MIRROR_PENDING && node->stat.mzxid != p->node_id) {
+		p->node_id = node->stat.mzxid;
+		ledger_check(p->ledger);
+	}
+	for (struct promoter_entry *e = p->entries; e; e = e->next) e->is_named = false;
+	p->lacks_stewards = false;
+	return ledger_records(p->ledger) != NULL;
+}
+
+const struct primary_record *promoter_record(const struct promoter *p, const char *server)
+{
+	return primaries_find(ledger_records(p->ledger), server);
+}
+
+static struct promoter_entry *add_entry(struct promoter *p, const char *server)
+{
+	char node[NODE_NAME_MAX];
+	struct promoter_entry *e = xcalloc(1, sizeof(*e)), **at = &p->entries;
+	const struct steward_events events = { on_write, on_judged, e };
+	const struct primary_record *record = promoter_record(p, server);
+	e->promoter = p;
+	snprintf(e->name, sizeof(e->name), "%s", server);
+	node_name(node, server);
+	pool_path(e->wish_path, p->pool, "promote/%.200s", node);
+	e->is_protected = record && !record->alone;
+	e->admission = ADMISSION_PENDING;
+	e->steward = steward_new(p->home.loop, p->home.leadership, record, &events);
+	while (*at) at = &(*at)->next;
+	*at = e;
+	return e;
+}
+
+void promoter_plan(struct promoter *p, const struct steward_plan *plan, bool is_vetoed)
+{
+	struct promoter_entry *e = find_entry(p, plan->settings.server);
+	/* A new steward must not start from a record that is about to be deleted. */
+	if (!e && ledger_is_writing(p->ledger)) {
+		p->lacks_stewards = true;
+		return;
+	}
+	if (!e) e = add_entry(p, plan->settings.server);
+	e->is_named = true;
+	steward_plan(e->steward, plan);
+	if (plan->settings.mode == CASE_IN_FORCE) report_node_expect(p->report, e->name);
+	hear(e, is_vetoed);
+}
+
+void promoter_end(struct promoter *p)
+{
+	const struct primaries *records = ledger_records(p->ledger);
+	drop_entries(p, true);
+	report_node_start(p->report);
+	if (ledger_is_writing(p->ledger)) return;
+	for (uint32_t i = 0; i < records->count; i++)
+		if (!find_entry(p, records->records[i].server))
+			ledger_change(p->ledger, records->records[i].server, NULL);
+}
+
+const char *promoter_problem(const struct promoter *p)
+{
+	return ledger_problem(p->ledger);
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+struct promoter *promoter_new(const struct ledger_home *home, struct mirror *mirror,
+			      const char *pool, const struct promoter_events *events)
+{
+	struct promoter *p = xcalloc(1, sizeof(*p));
+	const struct ledger_events ledger_events = { on_taken, on_written, on_lost, p };
+	p->home = *home;
+	p->events = *events;
+	p->mirror = mirror;
+	p->pool = xstrdup(pool);
+	p->ledger = ledger_new(home, pool, &ledger_events);
+	p->report = report_node_new(home->loop, home->store, pool);
+	return p;
+}
+
+void promoter_stop(struct promoter *p)
+{
+	drop_entries(p, false);
+	ledger_close(p->ledger);
+	report_node_stop(p->report);
+}
+
+void promoter_free(struct promoter **promoter)
+{
+	struct promoter *p = *promoter;
+	if (!p) return;
+	promoter_stop(p);
+	ledger_free(&p->ledger);
+	report_node_free(&p->report);
+	free(p->pool);
+	free(p);
+	*promoter = NULL;
+}

@@ -1,0 +1,51 @@
+/* promoter.h - replication and promotions for the servers of one pool.
+ *
+ * The promoter holds the pool's ledger and a steward for each server with replicas. It writes what
+ * the stewards decide, answers the wishes of operators, and publishes pools/P/copies.
+ *
+ * Threads:   the loop's. Callbacks never come from within a call.
+ * Ownership: plans are borrowed for the call. Free the promoter after the store.
+ * Errors:    a write that fails ends all stewards; on_change asks for the plans again.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_PROMOTER_H
+#define TWINRING_AGENT_PROMOTE_PROMOTER_H
+
+#include "agent/promote/admission.h"
+#include "agent/promote/ledger.h"
+#include "agent/promote/steward.h"
+#include "agent/store/mirror.h"
+
+struct promoter_events {
+	/* Call promoter_begin() ... promoter_end() again, and ask for admissions again. */
+	void (*on_change)(void *ctx);
+	/* `what` is the name of an event, for the log and for webhooks. */
+	void (*on_event)(void *ctx, const char *what, const char *server, const char *why);
+	void *ctx;
+};
+
+struct promoter;
+
+struct promoter *promoter_new(const struct ledger_home *home, struct mirror *mirror,
+			      const char *pool, const struct promoter_events *events);
+
+/* Name the pool's servers: promoter_begin(), promoter_plan() for each server, promoter_end(). A
+ * server that is not named loses its steward and its record. `has_replicas`: some server needs a
+ * steward. False: there is nothing to do, or the ledger is not taken yet; leave out the rest. */
+bool promoter_begin(struct promoter *p, bool has_replicas);
+/* NULL: the server has none. Only after promoter_begin() has returned true. */
+const struct primary_record *promoter_record(const struct promoter *p, const char *server);
+void promoter_plan(struct promoter *p, const struct steward_plan *plan, bool is_vetoed);
+void promoter_end(struct promoter *p);
+
+/* May the waiting spec be applied? With ADMISSION_GOOD each of its servers that answers has a
+ * primary with a label. *is_judged_out: no server is refused, or still has to be judged. */
+enum admission promoter_admission(struct promoter *p, bool *is_judged_out,
+				  char why[COPIES_WHY_SIZE]);
+/* Why the promoter cannot work; NULL: it can. */
+const char *promoter_problem(const struct promoter *p);
+/* Stop: this agent no longer coordinates, or the pool is gone. */
+void promoter_stop(struct promoter *p);
+/* Sets *p to NULL; does nothing for NULL. */
+void promoter_free(struct promoter **p);
+
+#endif

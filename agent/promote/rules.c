@@ -1,0 +1,188 @@
+#include "agent/promote/rules.h"
+
+#include <stdio.h>
+
+#include "agent/promote/admission.h"
+#include "agent/promote/handover.h"
+#include "agent/promote/succession.h"
+#include "agent/promote/upkeep.h"
+
+enum { FAILING_POLL_MS = 100 };
+
+/* Notes are about processes, not about addresses. */
+static void refresh_notes(struct server_case *c)
+{
+	const bool is_new = strcmp(c->notes.process, c->record.primary.process) != 0;
+	if (is_new) {
+		c->notes = (struct case_notes){ 0 };
+		memcpy(c->notes.process, c->record.primary.process, sizeof(c->notes.process));
+	}
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (!is_new && (!copy->is_answering || copy_is(copy, copy->notes.process)))
+			continue;
+		copy->notes = (struct copy_notes){ 0 };
+		memcpy(copy->notes.process, copy_process_of(copy).process, COPY_PROCESS_SIZE);
+	}
+	if (c->record.alone) c->notes.protected_us = 0;
+	else if (c->notes.protected_us == 0) c->notes.protected_us = c->now_us;
+	if (!c->record.alone) c->notes.two_us = 0;
+	if (c->settings.mode == CASE_IN_FORCE || c->settings.mode == CASE_CANDIDATE) {
+		c->notes.plain_us = 0;
+		c->notes.is_released = false;
+	} else if (c->notes.plain_us == 0) {
+		c->notes.plain_us = c->now_us;
+	}
+	if (!c->has_wish) c->is_wish_granted = false;
+}
+
+static bool set_up(struct server_case *c, struct step *out)
+{
+	struct primary_record first;
+	const struct case_settings *s = &c->settings;
+	if (s->mode != CASE_IN_FORCE && s->mode != CASE_CANDIDATE) return false;
+	const enum admission verdict = admission_first_record(c, &first, c->why);
+	if (verdict == ADMISSION_PENDING) case_hurry(c, FAILING_POLL_MS);
+	if (verdict != ADMISSION_GOOD)
+		return c->has_wish && step_refuse(out, "replication is not set up: %s", c->why);
+	c->why[0] = '\0';
+	if (s->mode == CASE_CANDIDATE && !s->may_set_up) return false;
+	if (first.is_doubted)
+		return step_record(out, &first, "the labels name a primary that is away");
+	return step_record(out, &first, "%s is the first primary", first.primary.address);
+}
+
+/* A label beats the tree, which may come from a backup. */
+static bool follow_labels(const struct server_case *c, struct step *out)
+{
+	const uint64_t term = case_highest_term(c);
+	if (term < c->record.term) return false;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		const struct label *label = &copy->view.label;
+		if (!case_is_labelled_primary(c, copy) || label->term != term) continue;
+		if (!copy->is_listed && copy != case_primary(c)) continue;
+		if (term == c->record.term && copy_is(copy, c->record.primary.process))
+			return false;
+		struct primary_record next = succession_record(c, copy);
+		next.term = term;
+		next.intact_since = label->intact_since <= term ? label->intact_since : term;
+		next.is_doubted = c->record.is_doubted;
+		return step_record(out, &next, "the tree is behind: %s is the primary of term %llu",
+				   copy->address, (unsigned long long)term);
+	}
+	if (term == c->record.term) return false;
+	struct primary_record next = c->record;
+	next.term = term;
+	next.is_doubted = true;
+	return step_record(out, &next, "the tree is behind: a copy has a label of term %llu",
+			   (unsigned long long)term);
+}
+
+/* A primary that was replaced does not know it. Only the labels of all other copies can tell. */
+static bool ends_doubt(const struct server_case *c, const struct copy *primary)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (c->copies[i]->is_listed && !c->copies[i]->is_answering) return false;
+	return primary->is_listed && primary->view.label.term >= case_highest_term(c);
+}
+
+/* NULL: the primary has not failed. */
+static const char *fault_of(const struct server_case *c, const struct copy *primary)
+{
+	if (!primary || case_has_failed(c, primary)) return "does not answer";
+	if (!primary->is_answering) return NULL;
+	if (!copy_is(primary, c->record.primary.process)) return "has restarted";
+	if (!primary->view.role.is_master && !copy_view_is_cut(&primary->view))
+		return "has become a replica";
+	return c->record.is_doubted && !ends_doubt(c, primary) ? "may have been replaced" : NULL;
+}
+
+static bool on_failure(struct server_case *c, const char *fault, struct step *out)
+{
+	const struct copy *primary = case_primary(c);
+	const enum case_mode mode = c->settings.mode;
+	c->notes.well_us = c->notes.two_us = 0;
+	c->notes.handover = (struct handover){ 0 };
+	/* Nothing rests on the record of a server without replicas. */
+	if (mode == CASE_HANDED_OVER || mode == CASE_CANDIDATE ||
+	    (mode == CASE_PLAIN && primary && primary->is_listed))
+		return (mode != CASE_PLAIN || primary->is_answering) &&
+		       step_order(out, STEP_FORGET, NULL);
+	if (c->has_wish && strcmp(c->wish.process, c->record.primary.process) != 0)
+		return step_refuse(out, "%s has become the primary meanwhile, and %s",
+				   c->record.primary.address, fault);
+	return succession_next(c, fault, out);
+}
+
+/* A wish ends when the primary that it was to replace is no longer in office. */
+static bool answer_wish(const struct server_case *c, struct step *out)
+{
+	if (!c->has_wish || !upkeep_is_in_office(c)) return false;
+	const bool is_replaced =
+	    c->is_wish_granted || strcmp(c->wish.process, c->record.primary.process) != 0;
+	if (strcmp(c->wish.to, c->record.primary.address) == 0 || (is_replaced && !c->wish.to[0]))
+		return step_order(out, STEP_ANSWER, NULL);
+	return is_replaced &&
+	       step_refuse(out, "%s has become the primary meanwhile", c->record.primary.address);
+}
+
+static bool on_well(struct server_case *c, struct copy *primary, struct step *out)
+{
+	if (c->notes.well_us == 0) c->notes.well_us = c->now_us;
+	if (c->record.is_doubted) {
+		struct primary_record next = c->record;
+		next.is_doubted = false;
+		next.alone = true;
+		return step_record(out, &next, "%s is still the primary", primary->address);
+	}
+	upkeep_measure(c);
+	if (c->notes.handover.phase != HANDOVER_NONE) return handover_next(c, out);
+	/* The label may get this term now, so the next attempt needs another one. */
+	c->notes.raised_term = 0;
+	if (upkeep_next(c, out) || answer_wish(c, out)) return true;
+	const enum case_mode mode = c->settings.mode;
+	return (mode == CASE_IN_FORCE || mode == CASE_PLAIN) && handover_begin(c, out);
+}
+
+bool rules_next(struct server_case *c, struct step *out)
+{
+	*out = (struct step){ 0 };
+	c->hurry_ms = 0;
+	c->why[0] = '\0';
+	c->needs_operator = false;
+	if (!c->has_record) return set_up(c, out);
+	refresh_notes(c);
+	/* Any copy may have a label of a later term. */
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
+	if (follow_labels(c, out)) return true;
+	struct copy *primary = case_primary(c);
+	const char *fault = fault_of(c, primary);
+	if (fault) return on_failure(c, fault, out);
+	if (!primary->is_answering) case_hurry(c, FAILING_POLL_MS);
+	return primary->is_answering && !primary->is_busy && on_well(c, primary, out);
+}
+
+void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *copy,
+		     struct copy *follower)
+{
+	struct handover *h = &c->notes.handover;
+	const bool at_primary = copy == case_primary(c) && copy_is(copy, c->notes.process);
+	if (kind == STEP_FOLLOW) {
+		copy->notes.granted_us = 0;
+		copy->notes.joined_us = c->now_us;
+	}
+	if (kind == STEP_DETACH) copy->notes.joined_us = 0;
+	if (!at_primary) return;
+	if (kind == STEP_GUARD) c->notes.guarded_us = c->now_us;
+	if (kind == STEP_RELEASE) c->notes.is_released = true;
+	if (kind == STEP_GRANT && follower) follower->notes.granted_us = c->now_us;
+	if (kind == STEP_NUDGE && follower) follower->notes.nudged_us = copy->view.asked_us;
+	if (kind == STEP_PAUSE && h->phase == HANDOVER_PAUSING) {
+		h->phase = HANDOVER_PAUSED;
+		h->paused_us = copy->view.asked_us;
+	}
+	if (kind == STEP_CUT && h->phase == HANDOVER_PAUSED)
+		h->is_cut_in_time = c->now_us < h->pause_sent_us + HANDOVER_PAUSE_MS * 1000ULL;
+}

@@ -1,0 +1,23 @@
+/* rules.h - the next step for one server with replicas.
+ *
+ * Each call looks at the record and at what the copies say now, so a coordinator can stop after any
+ * step, and its successor goes on from there. admission.h makes the first record, upkeep.h acts
+ * while the primary is well, succession.h when it has failed, and handover.h for a planned
+ * promotion.
+ *
+ * Threads, ownership, errors: as server_case.h.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_RULES_H
+#define TWINRING_AGENT_PROMOTE_RULES_H
+
+#include "agent/promote/server_case.h"
+
+/* False: there is nothing to do until a fact changes or time passes. After a write to the tree the
+ * caller must not ask again until it has ended. After an order the caller sets the copy's
+ * `is_busy`, until the copy has a view from after the order. */
+bool rules_next(struct server_case *c, struct step *out);
+/* The copy has carried out this order without an error, by c->now_us. */
+void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *copy,
+		     struct copy *follower);
+
+#endif

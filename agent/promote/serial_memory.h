@@ -1,0 +1,30 @@
+/* serial_memory.h - the highest serial of each pools/P/primaries that this agent has seen.
+ *
+ * Every agent that may coordinate watches these nodes, and keeps the serials in a file. A lower
+ * serial in the tree shows that the tree comes from a backup.
+ *
+ * Threads:   the loop's; a new serial waits for the disk.
+ * Ownership: the store is borrowed. Free the memory after the store.
+ * Errors:    a file that cannot be read or written is logged, and the memory goes on without it.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_SERIAL_MEMORY_H
+#define TWINRING_AGENT_PROMOTE_SERIAL_MEMORY_H
+
+#include "agent/store/store.h"
+#include "common/model/pool/topology.h"
+
+struct serial_memory;
+
+struct serial_memory *serial_memory_new(struct io_loop *loop, struct store *store,
+					const char *state_dir);
+/* Watch the pools of this topology that have replicas. It is borrowed for the call. */
+void serial_memory_follow(struct serial_memory *m, const struct topology *t);
+/* The store says that `path` has changed; NULL: that all may have. */
+void serial_memory_changed(struct serial_memory *m, const char *path);
+/* 0: none was seen under this lineage, or `m` is NULL. */
+uint64_t serial_memory_highest(const struct serial_memory *m, const char *cluster,
+			       const char *pool);
+/* Sets *m to NULL; does nothing for NULL. */
+void serial_memory_free(struct serial_memory **m);
+
+#endif

@@ -1,0 +1,145 @@
+#include "agent/promote/server_case.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "agent/server/server_label.h"
+
+enum { STALE_MIN_MS = 1000, STALE_MIN_PROBES = 3 };
+
+struct copy *case_copy(const struct server_case *c, const char *address)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (strcmp(c->copies[i]->address, address) == 0) return c->copies[i];
+	return NULL;
+}
+
+struct copy *case_primary(const struct server_case *c)
+{
+	return c->has_record ? case_copy(c, c->record.primary.address) : NULL;
+}
+
+bool copy_is(const struct copy *copy, const char *process)
+{
+	return copy && copy->is_answering && strcmp(copy->view.role.process, process) == 0;
+}
+
+bool case_is_follower(const struct server_case *c, const struct copy *copy)
+{
+	const struct copy_process *follower = primary_record_follower(&c->record, copy->address);
+	return follower && copy_is(copy, follower->process);
+}
+
+bool case_has_follower_process(const struct server_case *c, const char *process)
+{
+	for (uint32_t i = 0; i < c->record.follower_count; i++)
+		if (strcmp(c->record.followers[i].process, process) == 0) return true;
+	return false;
+}
+
+bool case_has_failed(const struct server_case *c, const struct copy *copy)
+{
+	const struct case_settings *s = &c->settings;
+	/* A closed connection is a failed probe at once, but the next attempt gets its time. */
+	uint64_t ms = (uint64_t)(s->fall - 1) * s->interval_ms;
+	if (ms < s->timeout_ms) ms = s->timeout_ms;
+	return copy->failing_us != 0 && !copy->is_greeting &&
+	       c->now_us >= copy->failing_us + ms * 1000;
+}
+
+bool case_is_leaving(const struct server_case *c, const struct copy_process *follower)
+{
+	const struct copy *copy = case_copy(c, follower->address);
+	return !copy || !copy->is_listed || case_has_failed(c, copy) ||
+	       (copy->is_answering && !copy_is(copy, follower->process));
+}
+
+bool case_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+{
+	const struct copy_view *primary = &case_primary(c)->view;
+	const struct copy_process *follower = primary_record_follower(&c->record, copy->address);
+	return follower && !case_is_leaving(c, follower) && primary->acking_count > 0 &&
+	       copy->notes.proven_us != 0 && copy->notes.proven_us + age_us >= primary->asked_us;
+}
+
+uint64_t case_stale_us(const struct server_case *c)
+{
+	const struct case_settings *s = &c->settings;
+	const uint64_t probes = s->fall > STALE_MIN_PROBES ? s->fall : STALE_MIN_PROBES;
+	const uint64_t ms = probes * s->interval_ms;
+	return (ms > STALE_MIN_MS ? ms : STALE_MIN_MS) * 1000;
+}
+
+bool case_owns_label(const struct server_case *c, const struct label *label)
+{
+	const struct case_settings *s = &c->settings;
+	if (strcmp(label->server, s->server) != 0) return false;
+	if (strcmp(label->pool, s->pool) == 0 &&
+	    (strcmp(label->cluster, s->cluster) == 0 || names_have(s->former, label->cluster)))
+		return true;
+	/* The same servers under a new tree, or in a pool with a new name. */
+	return !c->has_record && label->ring[0] && strcmp(label->ring, s->ring) == 0;
+}
+
+bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy)
+{
+	const struct copy_view *v = &copy->view;
+	return copy->is_answering && v->role.is_master && v->label.term > 0 &&
+	       case_owns_label(c, &v->label) && strcmp(v->label.process, v->role.process) == 0;
+}
+
+uint64_t case_highest_term(const struct server_case *c)
+{
+	uint64_t term = 0;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		const struct label *label = &copy->view.label;
+		/* A replica that is only proposed must not depose the primary. */
+		if (c->has_record && !copy->is_listed && copy != case_primary(c)) continue;
+		if (copy->is_answering && case_owns_label(c, label) && label->term > term)
+			term = label->term;
+	}
+	return term;
+}
+
+struct copy_process copy_process_of(const struct copy *copy)
+{
+	struct copy_process p;
+	snprintf(p.address, sizeof(p.address), "%s", copy->address);
+	snprintf(p.process, sizeof(p.process), "%.40s", copy->view.role.process);
+	return p;
+}
+
+void case_hurry(struct server_case *c, uint32_t ms)
+{
+	if (c->hurry_ms == 0 || ms < c->hurry_ms) c->hurry_ms = ms;
+}
+
+bool step_order(struct step *out, enum step_kind kind, struct copy *copy)
+{
+	out->kind = kind;
+	out->copy = copy;
+	return true;
+}
+
+bool step_record(struct step *out, const struct primary_record *record, const char *format, ...)
+{
+	va_list args;
+	out->kind = STEP_RECORD;
+	out->record = *record;
+	va_start(args, format);
+	vsnprintf(out->why, sizeof(out->why), format, args);
+	va_end(args);
+	return true;
+}
+
+bool step_refuse(struct step *out, const char *format, ...)
+{
+	va_list args;
+	out->kind = STEP_ANSWER;
+	va_start(args, format);
+	vsnprintf(out->why, sizeof(out->why), format, args);
+	va_end(args);
+	text_make_valid(out->why);
+	return true;
+}

@@ -1,0 +1,196 @@
+/* server_case.h - all that the rules know about one server with replicas, and the steps that they
+ * can ask for.
+ *
+ * The rules (rules.h) do no I/O and read no clock. Their caller fills in the facts, asks for the
+ * next step, carries it out, and asks again. The rules keep notes in the case. A successor starts
+ * without these notes, so no promise may depend on them.
+ *
+ * Threads:   one owner.
+ * Ownership: the caller owns the case and its copies.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_SERVER_CASE_H
+#define TWINRING_AGENT_PROMOTE_SERVER_CASE_H
+
+#include "agent/promote/copy_view.h"
+#include "common/model/pool/promotion_wish.h"
+
+enum {
+	CASE_COPIES_MAX = 3 * (PRIMARIES_FOLLOWERS_MAX + 1), /* in force, wanted, recorded */
+	RACK_NOT_PREFERRED = 1000,
+	COPY_WHY_SIZE = 200,
+};
+
+/* What the rules remember about a copy. It is cleared when the primary or the copy is another
+ * process. */
+struct copy_notes {
+	char process[COPY_PROCESS_SIZE];
+	uint64_t granted_us;	/* the primary has a new password that the copy has not got yet */
+	uint64_t joined_us;	/* it was last told to follow */
+	uint64_t nudged_us;	/* since its link came up, the primary has sent it something */
+	uint64_t revoked_us;	/* the primary was seen without its user */
+	uint64_t goal, goal_us; /* the primary's offset that it is to reach next, and its time */
+	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
+};
+
+struct copy {
+	/* Settings. */
+	char address[COPY_ADDRESS_SIZE], host[COPY_ADDRESS_SIZE], rack[COPY_RACK_SIZE];
+	uint16_t port;
+	uint32_t rack_rank; /* its place in `primary_racks`, or RACK_NOT_PREFERRED */
+	bool is_listed;	    /* in a ring that is in force */
+	bool is_wanted;	    /* in a spec that waits to be applied */
+	bool is_host;	    /* the `host` of the server */
+	bool is_in_use;	    /* proxies use it now, as a server without replicas */
+
+	/* Facts. */
+	struct copy_view view; /* the last one; of no use unless is_answering */
+	bool is_tried;	       /* it has answered or failed at least once */
+	bool is_answering;     /* and no other coordinator can give it orders */
+	bool is_greeting;      /* it is connected, and cannot be believed yet */
+	bool is_busy;	       /* an order is open, or has just failed: `view` may be out of date */
+	uint64_t failing_us;   /* since when it does not answer; 0: it does */
+	char why[COPY_WHY_SIZE];       /* why it does not answer, or its last order failed */
+	char forbidden[COPY_WHY_SIZE]; /* the commands that it refuses */
+
+	struct copy_notes notes;
+};
+
+enum case_mode {
+	CASE_IN_FORCE,
+	CASE_CANDIDATE, /* only a spec that waits gives it replicas: choose and label its primary */
+	CASE_PLAIN,	/* its last replica was removed */
+	CASE_HANDED_OVER, /* Sentinel or another program promotes now */
+};
+
+struct case_settings {
+	char cluster[LABEL_NAME_MAX], pool[LABEL_NAME_MAX], server[COPY_SERVER_SIZE];
+	char ring[LABEL_RING_CHARS + 1]; /* label_ring() of its ring */
+	const json_t *former;		 /* lineages that the cluster had before; may be NULL */
+	enum case_mode mode;
+	bool may_set_up;   /* CASE_CANDIDATE: no server of the spec is refused */
+	bool is_automatic; /* promoted_by: agent */
+	bool needs_two;	   /* write_copies_min: 2 */
+	bool confirms_loss;
+	bool was_labelled; /* the servers of the pool have had labels */
+	uint32_t interval_ms, timeout_ms, fall;
+};
+
+enum handover_phase { HANDOVER_NONE, HANDOVER_PAUSING, HANDOVER_PAUSED, HANDOVER_UNDOING };
+
+/* A planned promotion. */
+struct handover {
+	enum handover_phase phase;
+	struct copy_process target;
+	uint64_t pause_sent_us, paused_us;
+	bool is_drained;     /* the target has all that the primary took before the pause */
+	bool is_cut_in_time; /* the primary was cut before the pause could end */
+	uint64_t wanted_us;  /* since when a wish waits for its target to be in step */
+	uint64_t failed_us;
+	char why[COPY_WHY_SIZE]; /* why it is undone */
+};
+
+/* Cleared when the record names another primary. */
+struct case_notes {
+	char process[COPY_PROCESS_SIZE]; /* of that primary */
+	char history[COPY_PROCESS_SIZE]; /* its replication id, when it was last seen */
+	uint64_t well_us;		 /* since when it has not failed */
+	uint64_t guarded_us;		 /* its other users have last lost SYNC and PSYNC */
+	uint64_t two_us;		 /* since when it is seen to ask for two copies */
+	uint64_t protected_us;		 /* since when `alone` is clear */
+	uint64_t plain_us;		 /* since when it has no replicas in force */
+	bool is_released;
+	uint64_t raised_term; /* the term that was raised for the attempt under way; 0: none */
+	uint64_t raised_us;
+	struct handover handover;
+};
+
+struct server_case {
+	struct case_settings settings;
+	struct copy *copies[CASE_COPIES_MAX];
+	uint32_t copy_count;
+	bool has_record;
+	struct primary_record record;
+	bool has_wish; /* one that is open */
+	struct promotion_wish wish;
+	bool is_vetoed; /* most nannies find the primary good */
+	uint64_t now_us;
+
+	struct case_notes notes;
+	uint64_t expect_until_us; /* after a promotion: wait so long for a replica to follow */
+	bool is_wish_granted;
+
+	/* Results of the last call of rules_next(). */
+	uint32_t hurry_ms;	   /* ask the copies again this soon; 0: at the next interval */
+	char why[COPIES_WHY_SIZE]; /* why there is no primary */
+	bool needs_operator;
+};
+
+enum step_kind {
+	STEP_NONE,
+	/* Writes to the tree. */
+	STEP_RECORD,
+	STEP_FORGET, /* delete the record */
+	STEP_ANSWER, /* end the wish: refused with `why`, else done */
+	/* Orders to a copy. */
+	STEP_CUT,    /* follow nobody and take no writes */
+	STEP_LEAD,   /* become a master */
+	STEP_GUARD,  /* take SYNC and PSYNC from other users, and disconnect unknown replicas */
+	STEP_MARK,   /* set the number of copies, and then the label */
+	STEP_GRANT,  /* give the user of `follower` a new password */
+	STEP_REVOKE, /* delete the user of `process` */
+	STEP_FOLLOW, /* follow the primary, with that password */
+	STEP_NUDGE,  /* send something to the replicas, which proves the link of `follower` */
+	STEP_PAUSE,  /* take no writes for HANDOVER_PAUSE_MS */
+	STEP_UNPAUSE,
+	STEP_RELEASE, /* undo STEP_GUARD and the number of copies */
+	STEP_DETACH,  /* a removed replica becomes a Redis of its own, with its data */
+};
+
+enum { HANDOVER_PAUSE_MS = 1500 };
+
+struct step {
+	enum step_kind kind;
+	struct copy *copy;		 /* gets the order */
+	struct copy *follower;		 /* STEP_GRANT, STEP_NUDGE */
+	char process[COPY_PROCESS_SIZE]; /* STEP_REVOKE */
+	uint32_t copies;		 /* STEP_MARK */
+	struct primary_record record;	 /* STEP_RECORD */
+	bool is_promotion;		 /* STEP_RECORD */
+	char why[COPIES_WHY_SIZE];	 /* STEP_RECORD, STEP_ANSWER */
+};
+
+/* NULL: the case has no such copy. */
+struct copy *case_copy(const struct server_case *c, const char *address);
+/* The copy at the recorded primary's address; NULL: there is no record. */
+struct copy *case_primary(const struct server_case *c);
+/* True if the copy answers, and is this process. */
+bool copy_is(const struct copy *copy, const char *process);
+/* True if the copy answers, and is a follower in the record. */
+bool case_is_follower(const struct server_case *c, const struct copy *copy);
+bool case_has_follower_process(const struct server_case *c, const char *process);
+/* True if the copy has failed `fall` probes. */
+bool case_has_failed(const struct server_case *c, const struct copy *copy);
+/* True if a follower has to leave the record: it has failed, has restarted or was removed. */
+bool case_is_leaving(const struct server_case *c, const struct copy_process *follower);
+/* True if the copy is a follower that has all that the primary had `age_us` before its last view.
+ */
+bool case_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us);
+/* A follower that lags for this long is not waited for any more. */
+uint64_t case_stale_us(const struct server_case *c);
+/* True if the label is of this server, in this cluster or under a former lineage. */
+bool case_owns_label(const struct server_case *c, const struct label *label);
+/* True if the copy is a master that its own label makes a primary of this server. */
+bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy);
+/* The highest term in the labels of the copies that answer. */
+uint64_t case_highest_term(const struct server_case *c);
+struct copy_process copy_process_of(const struct copy *copy);
+void case_hurry(struct server_case *c, uint32_t ms);
+
+/* These fill in *out and return true, so that a rule can end with them. */
+bool step_order(struct step *out, enum step_kind kind, struct copy *copy);
+bool step_record(struct step *out, const struct primary_record *record, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+bool step_refuse(struct step *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+#endif

@@ -1,0 +1,307 @@
+#include "agent/promote/steward.h"
+
+#include <stdio.h>
+#include <xxhash.h>
+
+#include "agent/promote/rules.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/base/mutation.h"
+#include "common/model/pool/replication.h"
+
+enum { PASSWORD_BYTES = 24, FAREWELL_US = 2000000 };
+
+struct member {
+	struct copy copy; /* must be first */
+	struct copy_link *link;
+	char password[2 * PASSWORD_BYTES + 1];
+	char about[COPY_ADDRESS_SIZE]; /* the follower that its open order is about */
+	uint64_t needed_us;	       /* when it was last in a ring, a spec or the record */
+};
+
+struct steward {
+	struct io_loop *loop;
+	const struct leadership *leadership;
+	struct steward_events events;
+	struct server_case c;
+	struct server_login login;
+	uint64_t login_hash;
+	bool is_waiting; /* for a write to the tree */
+	uint64_t asked_us;
+	struct io_timer ask, judge;
+};
+
+static struct member *member_of(struct copy *copy)
+{
+	return (struct member *)copy;
+}
+
+static void judge_soon(struct steward *s)
+{
+	if (!io_timer_armed(&s->judge)) io_timer_set(&s->judge, 0);
+}
+
+/* --- the copies ---------------------------------------------------------------------------- */
+
+static void on_news(void *ctx, struct copy *copy, enum step_kind done)
+{
+	struct steward *s = ctx;
+	s->c.now_us = clock_now_us();
+	if (done != STEP_NONE)
+		rules_note_done(&s->c, done, copy, case_copy(&s->c, member_of(copy)->about));
+	if (done == STEP_PAUSE) failpoint("primary paused");
+	if (done == STEP_CUT) failpoint("copy cut");
+	if (done == STEP_LEAD) failpoint("primary made");
+	judge_soon(s);
+}
+
+static void connect_member(struct steward *s, struct member *m)
+{
+	const struct server_peer peer = { .endpoint = { m->copy.host, m->copy.port },
+					  .protocol = PROTOCOL_REDIS,
+					  .login = s->login,
+					  .timeout_ms = s->c.settings.timeout_ms };
+	const struct copy_link_events events = { on_news, s };
+	copy_link_free(&m->link);
+	m->link = copy_link_new(s->loop, &peer, s->leadership, &m->copy, &events);
+}
+
+/* The copy with this endpoint, which is added if need be. NULL: there is no room. */
+static struct copy *need_copy(struct steward *s, const struct endpoint *endpoint)
+{
+	struct scratch text = { 0 };
+	char address[COPY_ADDRESS_SIZE];
+	copy_spec_print(&(struct copy_spec){ .endpoint = *endpoint }, &text);
+	snprintf(address, sizeof(address), "%.*s", (int)text.n, text.p);
+	scratch_fini(&text);
+	struct copy *copy = case_copy(&s->c, address);
+	if (!copy && s->c.copy_count < CASE_COPIES_MAX) {
+		copy = xcalloc(1, sizeof(struct member));
+		memcpy(copy->address, address, sizeof(address));
+		snprintf(copy->host, sizeof(copy->host), "%s", endpoint->host);
+		copy->port = endpoint->port;
+		copy->rack_rank = RACK_NOT_PREFERRED;
+		s->c.copies[s->c.copy_count++] = copy;
+		connect_member(s, member_of(copy));
+		judge_soon(s);
+	}
+	if (copy) member_of(copy)->needed_us = clock_now_us();
+	return copy;
+}
+
+static void need_address(struct steward *s, const char *address)
+{
+	struct copy_spec spec;
+	struct copy *copy = case_copy(&s->c, address);
+	if (copy) member_of(copy)->needed_us = clock_now_us();
+	if (copy || copy_spec_parse(address, &spec) != NULL) return;
+	need_copy(s, &spec.endpoint);
+	copy_spec_fini(&spec);
+}
+
+static void member_free(struct member *m)
+{
+	copy_link_free(&m->link);
+	free(m);
+}
+
+/* Keep the copies that a ring, the spec or the record names, and a removed replica until it has had
+ * the time to be detached. */
+static void keep_needed_copies(struct steward *s)
+{
+	struct server_case *c = &s->c;
+	const uint64_t now_us = clock_now_us();
+	if (c->has_record) need_address(s, c->record.primary.address);
+	for (uint32_t i = 0; i < c->record.follower_count; i++)
+		need_address(s, c->record.followers[i].address);
+	uint32_t kept = 0;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		struct member *m = member_of(copy);
+		if (copy->is_listed || copy->is_wanted) m->needed_us = now_us;
+		const bool is_owed =
+		    copy->notes.joined_us != 0 && now_us < m->needed_us + FAREWELL_US;
+		if (m->needed_us >= now_us || is_owed) c->copies[kept++] = copy;
+		else member_free(m);
+	}
+	c->copy_count = kept;
+}
+
+static uint32_t rack_rank(const struct pool_spec *pool, const char *rack)
+{
+	for (uint32_t i = 0; rack && i < pool->primary_racks.count; i++)
+		if (strcmp(pool->primary_racks.names[i], rack) == 0) return i;
+	return RACK_NOT_PREFERRED;
+}
+
+static void list_copies(struct steward *s, const struct steward_plan *plan,
+			const struct server_spec *server, bool is_listed)
+{
+	for (uint32_t i = 0; server && i < server_copy_count(server); i++) {
+		const struct copy_spec spec = server_copy_at(server, i);
+		struct copy *copy = need_copy(s, &spec.endpoint);
+		if (!copy) continue;
+		if (is_listed) copy->is_listed = true;
+		else copy->is_wanted = true;
+		if (!is_listed && plan->listed) continue;
+		copy->is_host = i == 0;
+		copy->is_in_use = plan->in_use && endpoint_equal(plan->in_use, &spec.endpoint);
+		snprintf(copy->rack, sizeof(copy->rack), "%s", spec.rack ? spec.rack : "");
+		copy->rack_rank = rack_rank(plan->pool, spec.rack);
+	}
+}
+
+static uint64_t hash_login(const struct server_login *login, uint32_t timeout_ms)
+{
+	const char *const texts[] = { login->user, login->password, login->password_file,
+				      login->password_env };
+	struct scratch all = { 0 };
+	scratch_printf(&all, "%u %u ", login->db, timeout_ms);
+	tls_spec_put(login->tls, &all);
+	for (size_t i = 0; i < sizeof(texts) / sizeof(*texts); i++)
+		scratch_printf(&all, "%s%c", texts[i] ? texts[i] : "", 0);
+	const uint64_t hash = XXH3_64bits(all.p, all.n);
+	scratch_fini(&all);
+	return hash;
+}
+
+void steward_plan(struct steward *s, const struct steward_plan *plan)
+{
+	struct server_case *c = &s->c;
+	const struct server_login login =
+	    server_login_of(plan->pool, plan->listed ? plan->listed : plan->wanted);
+	const uint64_t hash = hash_login(&login, plan->settings.timeout_ms);
+	c->settings = plan->settings;
+	if (hash != s->login_hash) {
+		s->login_hash = hash;
+		server_login_copy(&s->login, &login);
+		for (uint32_t i = 0; i < c->copy_count; i++)
+			connect_member(s, member_of(c->copies[i]));
+	}
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		copy->is_listed = copy->is_wanted = copy->is_host = copy->is_in_use = false;
+	}
+	list_copies(s, plan, plan->listed, true);
+	list_copies(s, plan, plan->wanted, false);
+	keep_needed_copies(s);
+	judge_soon(s);
+}
+
+/* --- steps --------------------------------------------------------------------------------- */
+
+static void new_password(struct member *m)
+{
+	unsigned char bytes[PASSWORD_BYTES];
+	random_bytes(bytes, sizeof(bytes));
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		snprintf(m->password + 2 * i, 3, "%02x", bytes[i]);
+}
+
+static void give_order(struct steward *s, const struct step *step)
+{
+	struct member *m = member_of(step->copy);
+	struct batch commands = { 0 };
+	if (step->kind == STEP_GRANT) new_password(member_of(step->follower));
+	const struct order_details details = {
+		.password = step->follower ? member_of(step->follower)->password : "",
+		.own_user = s->login.user ? s->login.user : "default",
+		.users = copy_link_users(m->link),
+		.uses_tls = s->login.tls->ca != NULL || s->login.tls->insecure,
+	};
+	snprintf(m->about, sizeof(m->about), "%s", step->follower ? step->follower->address : "");
+	orders_write(&s->c, step, &details, &commands);
+	copy_link_order(m->link, step->kind, &commands);
+	batch_fini(&commands);
+}
+
+/* The last call of the rules says whether to ask before the interval is over. */
+static void plan_questions(struct steward *s)
+{
+	const struct server_case *c = &s->c;
+	const uint32_t interval_ms = c->settings.interval_ms;
+	const uint64_t ms =
+	    c->hurry_ms != 0 && c->hurry_ms < interval_ms ? c->hurry_ms : interval_ms;
+	const uint64_t due_us = s->asked_us + ms * 1000;
+	io_timer_set(&s->ask, due_us > c->now_us ? due_us - c->now_us : 0);
+}
+
+static void on_judge(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct steward *s = owner;
+	struct step step;
+	if (s->is_waiting) return;
+	keep_needed_copies(s);
+	s->c.now_us = clock_now_us();
+	/* Each order makes one more copy busy, so this ends. */
+	while (!s->is_waiting && rules_next(&s->c, &step)) {
+		s->is_waiting = step.copy == NULL;
+		if (s->is_waiting) s->events.on_write(s->events.ctx, s, &step);
+		else give_order(s, &step);
+	}
+	plan_questions(s);
+	s->events.on_judged(s->events.ctx, s);
+}
+
+static void on_ask(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct steward *s = owner;
+	s->asked_us = clock_now_us();
+	for (uint32_t i = 0; i < s->c.copy_count; i++)
+		copy_link_ask(member_of(s->c.copies[i])->link);
+	io_timer_set(&s->ask, s->c.settings.interval_ms * 1000ULL);
+	judge_soon(s);
+}
+
+void steward_hear(struct steward *s, const struct promotion_wish *wish, bool is_vetoed)
+{
+	if (wish || s->c.has_wish || is_vetoed != s->c.is_vetoed) judge_soon(s);
+	s->c.has_wish = wish != NULL;
+	if (wish) s->c.wish = *wish;
+	else s->c.is_wish_granted = false;
+	s->c.is_vetoed = is_vetoed;
+}
+
+void steward_resume(struct steward *s, const struct primary_record *record)
+{
+	s->c.has_record = record != NULL;
+	s->c.record = record ? *record : (struct primary_record){ 0 };
+	s->is_waiting = false;
+	judge_soon(s);
+}
+
+const struct server_case *steward_case(struct steward *s)
+{
+	s->c.now_us = clock_now_us();
+	return &s->c;
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+struct steward *steward_new(struct io_loop *loop, const struct leadership *leadership,
+			    const struct primary_record *record,
+			    const struct steward_events *events)
+{
+	struct steward *s = xcalloc(1, sizeof(*s));
+	s->loop = loop;
+	s->leadership = leadership;
+	s->events = *events;
+	io_timer_init(&s->ask, loop, on_ask, s);
+	io_timer_init(&s->judge, loop, on_judge, s);
+	steward_resume(s, record);
+	return s;
+}
+
+void steward_free(struct steward **steward)
+{
+	struct steward *s = *steward;
+	if (!s) return;
+	io_timer_stop(&s->ask);
+	io_timer_stop(&s->judge);
+	for (uint32_t i = 0; i < s->c.copy_count; i++) member_free(member_of(s->c.copies[i]));
+	server_login_copy(&s->login, NULL);
+	free(s);
+	*steward = NULL;
+}
