@@ -908,7 +908,10 @@ static void apply_first(struct managed_pool *mp, const struct mirror_node *state
 		topology_free(&before);
 		return;
 	}
-	if (before && strcmp(ring_id, o->spec_ring) != 0) {
+	/* The identity of a ring leaves out the addresses of servers with replicas. */
+	const bool has_other_hosts = before && pool_is_replicated(&before->pools[0]) &&
+				     transition_moves_keys(&before->pools[0], o->spec->pool);
+	if (has_other_hosts || (before && strcmp(ring_id, o->spec_ring) != 0)) {
 		struct pool_spec first = keep_ring(&before->pools[0], o->spec->pool);
 		apply_at_once(mp, &first, PART_FIRST, state);
 	} else {
