@@ -9,7 +9,7 @@
 enum { AFTER_WRITE_US = 1000000 };
 
 /* One client. */
-struct reader {
+struct reading_client {
 	uint32_t id;
 	uint64_t primary_until_us;
 	bool is_watching;
@@ -18,7 +18,7 @@ struct reader {
 };
 
 struct replica_readers {
-	struct reader *by_id;
+	struct reading_client *by_id;
 };
 
 /* A client's read. Each try is a request of its own, so that it can be given up. */
@@ -26,7 +26,7 @@ struct open_read {
 	struct buf *memory; /* this struct lies in it */
 	struct core *core;
 	struct request *parent, *try;
-	struct reader *reader; /* NULL: it has gone to the primary for good */
+	struct reading_client *reader; /* NULL: it has gone to the primary for good */
 	TAILQ_ENTRY(open_read) link;
 	const struct server_copy *copies; /* in the parent's snapshot */
 	struct dest *primary;		  /* in the parent's view */
@@ -43,9 +43,9 @@ void replica_reads_begin(struct core *core)
 		core->servers.readers = xcalloc(1, sizeof(*core->servers.readers));
 }
 
-static struct reader *reader_of(const struct core *core, uint32_t id)
+static struct reading_client *reader_of(const struct core *core, uint32_t id)
 {
-	struct reader *r = NULL;
+	struct reading_client *r = NULL;
 	HASH_FIND(hh, core->servers.readers->by_id, &id, sizeof(id), r);
 	if (r != NULL) return r;
 	r = xcalloc(1, sizeof(*r));
@@ -57,7 +57,7 @@ static struct reader *reader_of(const struct core *core, uint32_t id)
 
 static void forget_readers(struct core *core, bool all)
 {
-	struct reader *r = NULL, *next = NULL;
+	struct reading_client *r = NULL, *next = NULL;
 	if (core->servers.readers == NULL) return;
 	HASH_ITER (hh, core->servers.readers->by_id, r, next) {
 		const bool is_needed = r->is_watching || !TAILQ_EMPTY(&r->reads) ||
@@ -215,7 +215,7 @@ static void on_answer(struct frame *f, struct request *try, const struct answer 
 	send_try(read);
 }
 
-static void begin_read(struct dest *d, struct request *req, struct reader *reader)
+static void begin_read(struct dest *d, struct request *req, struct reading_client *reader)
 {
 	const size_t bytes = req->head.n + req->body.n;
 	struct buf *memory = buf_get(&d->core->bufs, sizeof(struct open_read) + bytes);
@@ -236,7 +236,7 @@ static void begin_read(struct dest *d, struct request *req, struct reader *reade
 }
 
 /* The client writes: its open reads must run before that. Other servers have other keys. */
-static void move_reads_to_primary(struct reader *reader, const struct dest *d)
+static void move_reads_to_primary(struct reading_client *reader, const struct dest *d)
 {
 	struct open_read *read = NULL, *next = NULL;
 	TAILQ_FOREACH_SAFE (read, &reader->reads, link, next) {
@@ -264,7 +264,7 @@ bool replica_reads_take(struct dest *d, struct request *req)
 	    d->server->copy == NULL || d->server->copy->replica_count == 0 ||
 	    !replica_can_answer(req))
 		return false;
-	struct reader *reader = reader_of(core, req->lane);
+	struct reading_client *reader = reader_of(core, req->lane);
 	if (reader->is_watching || core_now(core) < reader->primary_until_us) return false;
 	begin_read(d, req, reader);
 	return true;

@@ -10,8 +10,8 @@
 
 enum { GATHER_US = 5000 }; /* changes that come together make one new snapshot */
 
-struct entry {
-	LIST_ENTRY(entry) link;
+struct server_search {
+	LIST_ENTRY(server_search) link;
 	struct searches *all;
 	struct search_state state;
 	struct primary_search *search;
@@ -32,7 +32,7 @@ struct searches {
 	struct io_loop *loop;
 	struct resolver *resolver;
 	uint32_t interval_ms;
-	LIST_HEAD(, entry) entries;
+	LIST_HEAD(, server_search) entries;
 	uint64_t round, last_id;
 	json_t *memory; /* those not yet used; or NULL */
 	struct io_timer gather;
@@ -58,7 +58,7 @@ static uint64_t endpoint_hash(const struct server_spec *server, uint32_t index)
 
 /* A name that gets only new addresses stands for other machines, with terms of their own. But
  * Sentinels know a master by its name alone. */
-static bool is_entry_of(const struct entry *e, const struct pool_spec *pool,
+static bool is_entry_of(const struct server_search *e, const struct pool_spec *pool,
 			const struct server_spec *server)
 {
 	if (strcmp(e->pool, pool->name) != 0 || strcmp(e->server, server->ring_name) != 0)
@@ -71,7 +71,7 @@ static bool is_entry_of(const struct entry *e, const struct pool_spec *pool,
 
 /* --- news of a search ---------------------------------------------------------------------- */
 
-static void log_primary(struct entry *e)
+static void log_primary(struct server_search *e)
 {
 	const struct search_result *result = e->state.result;
 	const bool lacked = e->lacks_primary;
@@ -102,7 +102,7 @@ static uint64_t primary_hash(const struct search_result *result)
 /* A new snapshot ends every WATCH, so replicas cause one only where they are read. */
 static void on_search(void *ctx, bool has_changed)
 {
-	struct entry *e = ctx;
+	struct server_search *e = ctx;
 	if (!has_changed) return;
 	log_primary(e);
 	const uint64_t primary = primary_hash(e->state.result);
@@ -121,14 +121,14 @@ static void on_gathered(int fd, short what, void *owner)
 
 /* --- which servers ------------------------------------------------------------------------- */
 
-static json_t *entry_name(const struct entry *e)
+static json_t *entry_name(const struct server_search *e)
 {
 	return json_pack("[s, s, s, I]", e->cluster, e->pool, e->server,
 			 (json_int_t)(e->endpoints[0] >> 1));
 }
 
 /* Prefers the memory with the same first address: both rings of a change may have this name. */
-static void recall(const struct entry *e)
+static void recall(const struct server_search *e)
 {
 	json_t *name = entry_name(e), *memory = e->all->memory;
 	size_t found = SIZE_MAX;
@@ -148,10 +148,11 @@ static void recall(const struct entry *e)
 	json_array_remove(memory, found);
 }
 
-static struct entry *entry_new(struct searches *all, const char *cluster,
-			       const struct pool_spec *pool, const struct server_spec *server)
+static struct server_search *entry_new(struct searches *all, const char *cluster,
+				       const struct pool_spec *pool,
+				       const struct server_spec *server)
 {
-	struct entry *e = xcalloc(1, sizeof(*e));
+	struct server_search *e = xcalloc(1, sizeof(*e));
 	const struct search_options options = { .loop = all->loop,
 						.resolver = all->resolver,
 						.interval_ms = all->interval_ms,
@@ -171,7 +172,7 @@ static struct entry *entry_new(struct searches *all, const char *cluster,
 	return e;
 }
 
-static void entry_free(struct entry *e)
+static void entry_free(struct server_search *e)
 {
 	LIST_REMOVE(e, link);
 	primary_search_free(&e->search);
@@ -194,7 +195,7 @@ static void want_server(struct searches *all, const char *cluster, const struct 
 			const struct server_spec *server, const struct topology *before)
 {
 	const uint64_t key = key_of(pool, server);
-	struct entry *e = NULL;
+	struct server_search *e = NULL;
 	LIST_FOREACH (e, &all->entries, link)
 		if (e->key == key && strcmp(e->cluster, cluster) == 0 &&
 		    is_entry_of(e, pool, server))
@@ -235,7 +236,7 @@ void searches_want(struct searches *all, const struct topology *t, const struct 
 
 void searches_prune(struct searches *all)
 {
-	struct entry *e = NULL, *next = NULL;
+	struct server_search *e = NULL, *next = NULL;
 	LIST_FOREACH_SAFE (e, &all->entries, link, next) {
 		if (e->wanted != all->round) entry_free(e);
 	}
@@ -246,7 +247,7 @@ const struct search_state *searches_find(const struct searches *all, const struc
 {
 	if (!server_is_replicated(pool, server)) return NULL;
 	const uint64_t key = key_of(pool, server);
-	const struct entry *e = NULL;
+	const struct server_search *e = NULL;
 	LIST_FOREACH (e, &all->entries, link)
 		if (e->key == key && e->wanted == all->round && is_entry_of(e, pool, server)) break;
 	return e == NULL || (e->was_plain && !e->state.result->is_settled) ? NULL : &e->state;
@@ -254,14 +255,14 @@ const struct search_state *searches_find(const struct searches *all, const struc
 
 void searches_doubt(struct searches *all, uint64_t id)
 {
-	const struct entry *e = NULL;
+	const struct server_search *e = NULL;
 	LIST_FOREACH (e, &all->entries, link)
 		if (e->state.id == id) primary_search_doubt(e->search);
 }
 
 bool searches_are_settled(const struct searches *all)
 {
-	const struct entry *e = NULL;
+	const struct server_search *e = NULL;
 	LIST_FOREACH (e, &all->entries, link)
 		if (!e->has_told) return false;
 	return !io_timer_armed(&all->gather);
@@ -272,7 +273,7 @@ bool searches_are_settled(const struct searches *all)
 json_t *searches_memory(const struct searches *all)
 {
 	json_t *list = json_array();
-	const struct entry *e = NULL;
+	const struct server_search *e = NULL;
 	LIST_FOREACH (e, &all->entries, link) {
 		json_t *memory = primary_search_memory(e->search);
 		json_object_set_new(memory, "primary_of", entry_name(e));

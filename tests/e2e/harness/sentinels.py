@@ -89,5 +89,6 @@ class Sentinel(Redis):
         return f"{host.decode()}:{port.decode()}"
 
     def good_replicas(self):
-        found = [dict(zip(r[::2], r[1::2])) for r in decode(self.call("SENTINEL", "replicas", "s0"))]
+        replicas = decode(self.call("SENTINEL", "replicas", "s0"))
+        found = [dict(zip(r[::2], r[1::2])) for r in replicas]
         return sum(r[b"flags"] == b"slave" and r[b"master-link-status"] == b"ok" for r in found)
