@@ -25,7 +25,7 @@ struct search_source {
 	uint32_t name; /* the resolver's; 0: this source is not in use */
 };
 
-struct copy {
+struct tracked_copy {
 	struct found_copy found; /* must be first */
 	bool is_listed;
 	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
@@ -58,9 +58,9 @@ struct primary_search {
 	struct io_timer tick, judge;
 };
 
-static struct copy *copy_of(struct found_copy *found)
+static struct tracked_copy *copy_of(struct found_copy *found)
 {
-	return (struct copy *)found;
+	return (struct tracked_copy *)found;
 }
 
 const char *found_role_name(enum found_role role)
@@ -135,7 +135,7 @@ static void list_address(struct primary_search *s, const struct search_source *s
 {
 	struct found_copy **link = &s->copies;
 	while (*link != NULL && !net_addr_equal(&(*link)->addr, addr)) link = &(*link)->next;
-	if (*link == NULL) *link = xcalloc(1, sizeof(struct copy));
+	if (*link == NULL) *link = xcalloc(1, sizeof(struct tracked_copy));
 	struct found_copy *c = *link;
 	if (copy_of(c)->is_listed) return;
 	const bool is_new =
@@ -353,7 +353,7 @@ static uint64_t hash_text(uint64_t seed, const char *text)
 }
 
 /* A link can be up and stand still for a minute, so only offsets prove that a replica follows. */
-static void measure_lag(struct copy *c, const struct copy_probe *primary)
+static void measure_lag(struct tracked_copy *c, const struct copy_probe *primary)
 {
 	const uint64_t has = c->found.probe.facts.role.offset, all = primary->facts.role.offset;
 	c->found.lag_bytes = all > has ? all - has : 0;
@@ -365,7 +365,7 @@ static void measure_lag(struct copy *c, const struct copy_probe *primary)
 	c->goal_us = primary->facts_us;
 }
 
-static enum found_role role_of(const struct primary_search *s, struct copy *c)
+static enum found_role role_of(const struct primary_search *s, struct tracked_copy *c)
 {
 	const struct redis_role *role = &c->found.probe.facts.role;
 	if (&c->found == s->primary) return FOUND_PRIMARY;
