@@ -16,7 +16,7 @@ AT_REST = ("ok", "undone", "rejected")
 # Of a transition, on its servers.
 MARKS = (b"twinring:epoch", b"twinring:moved:", b"twinring:kept:", b"twinring:tags:", b"twinring:part:",
          b"twinring:parts:", b"twinring:room:")
-OURS = b"twinring:label"  # stays on each server of a store
+OURS = (b"twinring:label", b"twinring:copies")  # they stay on each server of a store
 TRACED_KEYS = 10
 LOOKS = 3  # of 2 s: in a restored tree the agents of that time seem to live for a moment
 CLEANED_S = 20  # marks go soon after a transition, but that waits for a server that does not answer
@@ -55,11 +55,11 @@ def why_not_in_step(system):
         return ""
     _, text = system.ctl("servers", STORE, "-j")
     try:
-        shown = json.loads(text)
-    except ValueError:
+        shown = json.loads(text)[0]["servers"]
+    except (ValueError, LookupError):
         return f"no servers: {text[:200]}"
-    behind = [s for s in (shown["servers"] if isinstance(shown, dict) else shown) if "copies" in s and (
-        not s["primary"] or any(c["role"] not in ("primary", "replica") for c in s["copies"]))]
+    behind = [s for s in shown
+              if not s["primary"] or any(c["role"] not in ("primary", "replica") for c in s["copies"])]
     return f"not in step: {json.dumps(behind)}" if behind else ""
 
 
@@ -151,7 +151,7 @@ def misplaced(system, owner, leftovers):
     boxes_of = {}
     for box in system.boxes[STORE]:
         for key in box.redis().scan_iter(count=5000):
-            if not key.startswith((*MARKS, OURS)) and box.address not in leftovers:
+            if not key.startswith((*MARKS, *OURS)) and box.address not in leftovers:
                 boxes_of.setdefault(key, []).append(box.address)
     for key, boxes in boxes_of.items():
         if len(boxes) > 1 or owner.get(key, boxes[0]) != boxes[0]:

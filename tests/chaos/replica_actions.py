@@ -17,7 +17,7 @@ RECOVERY_S = 60
 def servers_of(actor):
     """What `twinringctl servers` says of the store; [] while nobody can say it."""
     shown = yield from actor.ask_json("servers", STORE)
-    return (shown["servers"] if isinstance(shown, dict) else shown) or []
+    return shown[0]["servers"] if shown else []
 
 
 def server_at(actor, box):
@@ -97,7 +97,7 @@ class ReplicaOperator(Operator):
             server = self.random.choice(servers)
             replicas = [c["address"] for c in server.get("copies") or [] if c["role"] == "replica"]
             target = self.random.sample(replicas, min(len(replicas), self.random.randrange(2)))
-            yield from self.ctl("promote", STORE, server["name"], *target)
+            yield from self.ctl("promote", STORE, server["server"], *target)
 
     def renew_replica(self, _pool):
         """A replica is removed, and added again."""
@@ -107,10 +107,10 @@ class ReplicaOperator(Operator):
         replicas = [c["address"] for c in server["copies"] if c["role"] == "replica"]
         copy = self.random.choice(replicas)
         with self.reserve(box.address):
-            code, _ = yield from self.ctl("replica", "remove", STORE, server["name"], copy)
+            code, _ = yield from self.ctl("replica", "remove", STORE, server["server"], copy)
             if code == 0:
                 yield self.random.uniform(1, 10)
-                yield from self.ctl("replica", "add", STORE, server["name"], copy)
+                yield from self.ctl("replica", "add", STORE, server["server"], copy)
                 yield from recovers(self, box)
 
 
@@ -132,7 +132,7 @@ class ReplicaFaults(Faults):
         at = self.random.choice([c["address"] for c in server["copies"] if c["role"] == role])
         copy = box.copies[box.addresses.index(at)]
         with self.reserve(box.address):
-            self.journal.write(f"{copy.program.name} is {at}, a {role} of {server['name']}")
+            self.journal.write(f"{copy.program.name} is {at}, a {role} of {server['server']}")
             yield from fault(copy, self.random.choice([0, 1, 5, 8, 12]))
             yield from recovers(self, box)
 
