@@ -1,0 +1,111 @@
+"""The coordinator sets up replication, and refuses copies whose keys it would destroy."""
+
+import pytest
+
+from harness.env import wait_for
+from harness.promotions import OK, Fleet, info, label, users
+
+slow = pytest.mark.slow
+
+
+def refusal(fleet, **options):
+    fleet.write_spec(**options)
+    return fleet.plane.wait_status("rejected", seconds=20)["rejected"]["why"]
+
+
+def test_two_masters_with_keys_are_refused_unless_the_loss_is_confirmed(world, plane):
+    fleet = Fleet(world, plane)
+    host, other = fleet.copies["s0"]
+    assert host.call("SET", "a", 1) == other.call("SET", "b", 2) == OK
+    plane.agent()
+    assert "both masters with keys" in refusal(fleet)
+    assert host.call("DBSIZE") == other.call("DBSIZE") == b":1\r\n"
+    fleet.write_spec(confirm_loss=1)
+    fleet.wait_whole()
+    assert fleet.primary() is host and other.call("EXISTS", "a", "b") == b":1\r\n"
+
+
+@slow
+@pytest.mark.parametrize("linked", [False, True])
+def test_the_only_master_with_keys_is_the_first_primary(world, plane, linked):
+    fleet = Fleet(world, plane)
+    host, other = fleet.copies["s0"]
+    assert other.call("SET", "a", 1) == OK
+    if linked:
+        assert host.call("REPLICAOF", *other.addr) == OK
+        wait_for(lambda: host.call("EXISTS", "a") == b":1\r\n", 20, "the copy")
+    fleet.start()
+    assert fleet.primary() is other and host.call("EXISTS", "a") == b":1\r\n"
+
+
+@slow
+@pytest.mark.parametrize("command", ["replicaof", "config", "acl"])
+def test_a_server_that_forbids_a_command_is_refused(world, plane, command):
+    fleet = Fleet(world, plane)
+    host, other = fleet.copies["s0"]
+    assert other.call("ACL", "SETUSER", "default", f"-{command}") == OK
+    plane.agent()
+    assert f"{other.text} forbids {command.upper()}" in refusal(fleet)
+    assert host.call("DBSIZE") == b":0\r\n"
+
+
+@slow
+def test_a_replica_with_foreign_keys_is_refused_and_keeps_them(world, plane):
+    fleet = Fleet(world, plane).start().write()
+    foreign = fleet.unstarted_redis().launch()
+    with foreign.client() as c:
+        assert c.resp_all([("SELECT", 3), ("SET", "theirs", 1)]) == [OK, OK]
+    fleet.copies["s0"].append(foreign)
+    assert "has keys and is no copy of s0" in refusal(fleet)
+    assert info(foreign)["role"] == "master" and "db3" in info(foreign, "keyspace")
+    foreign.flush()
+    fleet.wait_whole()
+    fleet.check()
+
+
+@slow
+def test_a_replica_that_comes_up_with_foreign_keys_does_not_join(world, plane):
+    fleet = Fleet(world, plane).start().write()
+    late = fleet.unstarted_redis().launch()
+    assert late.call("SET", "theirs", 1) == late.call("SAVE") == OK
+    late.kill()
+    fleet.copies["s0"].append(late)
+    fleet.write_spec()
+    plane.wait_status("ok", seconds=20)
+    late.restart()
+    fleet.wait_report(lambda r: "no copy of s0" in (r["copies"][-1]["problem"] or ""))
+    assert late.call("KEYS", "*") == b"*1\r\n$6\r\ntheirs\r\n"
+
+
+@slow
+def test_the_first_replica_comes_and_the_last_one_goes_under_load(world, plane):
+    fleet = Fleet(world, plane, copies=1).start().write()
+    (host,), replica = fleet.copies["s0"], fleet.unstarted_redis().launch()
+    terms = []
+    for _ in range(2):
+        fleet.copies["s0"] = [host, replica]
+        fleet.write_spec()
+        terms.append(fleet.wait_whole()["term"])
+        fleet.copies["s0"] = [host]
+        fleet.write_spec()
+        wait_for(lambda: not fleet.record(), 30, "the record to go")
+        assert not users(host) and host.call("EXISTS", "twinring:copies") == b":0\r\n"
+        assert info(replica)["role"] == "master" and label(replica)["server"] == "s0"
+        fleet.wait_writes()
+    assert terms[1] > terms[0] and not fleet.report()
+    fleet.check()
+
+
+@slow
+def test_replication_with_a_password(world, plane):
+    fleet = Fleet(world, plane, auth={"password": "secret"})
+    for copy in fleet.copies["s0"]:
+        assert copy.call("CONFIG", "SET", "requirepass", "secret") == OK
+        copy.password = "secret"
+    fleet.start().write()
+    old = fleet.primary()
+    old.kill()
+    fleet.wait_promoted(old)
+    old.restart()
+    fleet.wait_whole()
+    fleet.check()
