@@ -104,6 +104,8 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 	const enum case_mode mode = c->settings.mode;
 	c->notes.well_us = c->notes.two_us = 0;
 	c->notes.handover = (struct handover){ 0 };
+	/* Set-up would only make the same record again. */
+	if (mode == CASE_CANDIDATE && c->record.is_doubted) return false;
 	/* Nothing rests on the record of a server without replicas. */
 	if (mode == CASE_HANDED_OVER || mode == CASE_CANDIDATE ||
 	    (mode == CASE_PLAIN && primary && primary->is_listed))

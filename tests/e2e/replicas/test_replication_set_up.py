@@ -2,8 +2,10 @@
 
 import pytest
 
+from harness.agent import spec
 from harness.env import wait_for
-from harness.promotions import OK, Fleet, info, label, users
+from harness.promotions import OK, CountingWriter, Fleet, info, label, users
+from test_tls import Certificates, tls_redis
 
 slow = pytest.mark.slow
 
@@ -109,3 +111,22 @@ def test_replication_with_a_password(world, plane):
     old.restart()
     fleet.wait_whole()
     fleet.check()
+
+
+@slow
+def test_replication_over_tls(world, plane):
+    certificates = Certificates(world.dir / "tls")
+    servers, addresses = tls_redis(world, certificates.make("server"), certificates, 2)
+    host, replica = (address.rsplit(":", 1)[0] for address in addresses)
+    fleet = Fleet(world, plane, servers=0, tls={"ca": certificates.ca})
+    entry = {"name": "s0", "host": "localhost", "port": int(host.split(":")[1]),
+             "replicas": [replica]}
+    plane.set_spec({**spec("redis", []), **fleet.options, "servers": [entry]})
+    proxy = plane.proxy(plane.agent())
+    fleet.wait_report(lambda r: r["protected"])
+    writer = world.add(CountingWriter(proxy, "list"))
+    writer.start()
+    writer.wait_writes()
+    servers[0].kill()
+    fleet.wait_report(lambda r: r["primary"] == replica)
+    writer.check()

@@ -12,6 +12,7 @@ static struct server_case c;
 static struct copy copies[3];
 static struct copy *const a = &copies[0], *const b = &copies[1], *const d = &copies[2];
 static struct step step;
+static uint64_t order_us = 1000; /* how long an order takes */
 
 #define SET(field, text) snprintf(field, sizeof(field), "%s", text)
 
@@ -29,7 +30,7 @@ static enum step_kind next(void)
 	pass(1000);
 	if (!rules_next(&c, &step)) return STEP_NONE;
 	if (step.kind == STEP_RECORD) c.record = step.record;
-	pass(1000);
+	pass(order_us);
 	if (step.copy) rules_note_done(&c, step.kind, step.copy, step.follower);
 	if (step.kind == STEP_CUT) {
 		struct copy_view *v = &step.copy->view;
@@ -259,9 +260,10 @@ START_TEST(test_a_planned_promotion)
 		pass(SECOND_US);
 	} else {
 		b->view.role.offset = 200;
-		if (_i == 2) pass(2 * SECOND_US);
-		if (_i == 2) a->view.role.offset = 300;
+		if (_i == 2) order_us = 2 * SECOND_US;
 		expect(STEP_CUT, a);
+		order_us = 1000;
+		if (_i == 2) a->view.role.offset = 300;
 		expect(STEP_CUT, b);
 		expect(STEP_CUT, d);
 	}
