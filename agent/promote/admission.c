@@ -144,7 +144,15 @@ static enum admission take_census(const struct server_case *c, struct census *n,
 static enum admission choose_first(const struct server_case *c, const struct census *n,
 				   const struct copy **out, char why[COPIES_WHY_SIZE])
 {
-	if (n->full[1] && !c->settings.confirms_loss && (n->in_use || !n->labelled)) {
+	/* A replica that was removed is a master with keys, too. Its label tells what it is. */
+	const bool is_known = n->labelled || (n->in_use && n->term > 0);
+	if (n->in_use && n->in_use->is_answering && !copy_view_has_data(&n->in_use->view) &&
+	    n->full[0] && n->full[0]->view.has_label && !c->settings.confirms_loss) {
+		SAY(why, "%.200s has keys, and as a replica of the empty %.200s it would lose them",
+		    n->full[0]->address, n->in_use->address);
+		return ADMISSION_REFUSED;
+	}
+	if (n->full[1] && !c->settings.confirms_loss && !is_known) {
 		SAY(why,
 		    "%.80s and %.80s are both masters with keys; empty one, or add confirm_loss to "
 		    "keep only the keys of `host`",

@@ -176,6 +176,8 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_MARK: write_mark(c, step, out); break;
 	case STEP_GRANT: write_grant(step, details->password, out); break;
 	case STEP_REVOKE:
+		/* DELUSER closes it only later: the next view would show an unknown replica. */
+		batch_add(out, "CLIENT", "KILL", "USER", user_of(step->process, text), NULL);
 		batch_add(out, "ACL", "DELUSER", user_of(step->process, text), NULL);
 		break;
 	case STEP_FOLLOW: write_follow(c, step->copy, details, out); break;

@@ -86,13 +86,14 @@ def test_the_furthest_follower_wins(world, plane):
 
 
 @slow
-def test_a_follower_that_fails_leaves_and_the_other_one_protects(world, plane):
+@pytest.mark.parametrize("fault", ["kill", "pause"])
+def test_a_follower_that_fails_leaves_and_the_other_one_protects(world, plane, fault):
     fleet = Fleet(world, plane, copies=3).start().write()
     old, (dead, other) = fleet.primary(), fleet.replicas()
-    dead.kill()
+    getattr(dead, fault)()
     wait_for(lambda: list(fleet.record()["followers"]) == [other.text], 20, "it to leave")
     assert len(users(old)) == 1 and not fleet.record()["alone"]
-    assert not plane.decided("unprotected")
+    assert "unknown replica" not in fleet.agents[0].log()
     old.kill()
     assert fleet.wait_promoted(old)["primary"] == other.text
     fleet.check()
