@@ -1,6 +1,7 @@
 #!/bin/sh
 # demo.sh - from a bare Debian machine to a proxy with traffic through it: install what is missing,
-# build, then show: the proxy alone (demo.py), then the whole system with the agent (demo_plane.py).
+# build, then show: the proxy alone (demo.py), the whole system with the agent (demo_plane.py), and
+# a Redis primary that dies under load (demo_replicas.py).
 # Run by `make demo`; `make demo KEEP=1` leaves everything of each part running until Enter or a signal.
 # Ends with 0 only if everything it showed was as it should be.
 set -eu
@@ -13,4 +14,5 @@ echo "== build (about a minute the first time)"
 "${MAKE:-make}" --no-print-directory -j"$(nproc)" MODE=release all >/dev/null
 # Debian's own Python, which has Debian's client libraries; another may come first in PATH.
 /usr/bin/python3 -B deploy/demo/demo.py build/release/twinring-proxy
-exec /usr/bin/python3 -B deploy/demo/demo_plane.py build/release
+/usr/bin/python3 -B deploy/demo/demo_plane.py build/release
+exec /usr/bin/python3 -B deploy/demo/demo_replicas.py build/release

@@ -31,8 +31,10 @@ struct coordinator {
 void coordinator_observe(const struct coordinator *c, struct agent_metrics *m)
 {
 	if (!c->shared.elected) return;
-	for (const struct managed_pool *mp = c->shared.pools; mp; mp = mp->next)
+	for (const struct managed_pool *mp = c->shared.pools; mp; mp = mp->next) {
 		if (mp->has_spec) pool_observe(mp, agent_metrics_pool(m, mp->name));
+		replicas_observe(mp, m);
+	}
 }
 
 /* --- a pass -------------------------------------------------------------------------------- */

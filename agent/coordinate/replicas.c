@@ -207,6 +207,13 @@ enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec 
 	return REPLICAS_REFUSED;
 }
 
+void replicas_observe(const struct managed_pool *mp, struct agent_metrics *m)
+{
+	json_t *servers = promoter_reports(mp->replicas->promoter);
+	agent_metrics_copies(m, mp->name, servers);
+	json_decref(servers);
+}
+
 const char *replicas_problem(const struct managed_pool *mp)
 {
 	return promoter_problem(mp->replicas->promoter);

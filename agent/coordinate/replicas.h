@@ -12,6 +12,7 @@
 #define TWINRING_AGENT_COORDINATE_REPLICAS_H
 
 #include "agent/coordinate/managed_pool.h"
+#include "agent/notify/agent_metrics.h"
 #include "common/model/pool/spec.h"
 
 struct replicas *replicas_new(struct managed_pool *mp);
@@ -32,5 +33,7 @@ enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec 
 				     const struct spec *wanted, struct err_at *where_out);
 /* Why nobody can be promoted in this pool at all; NULL: there is no such reason. */
 const char *replicas_problem(const struct managed_pool *mp);
+/* Add the metrics of the servers with replicas. */
+void replicas_observe(const struct managed_pool *mp, struct agent_metrics *m);
 
 #endif

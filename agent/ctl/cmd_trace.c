@@ -7,6 +7,7 @@
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/store/store_client.h"
+#include "agent/view/copies_view.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/out.h"
 #include "agent/view/view.h"
@@ -329,6 +330,20 @@ static void trace_print(const struct pool_view *v, const json_t *doc)
 		out_note("note: nothing is in force (%s: %s)", v->problem.where, v->problem.why);
 }
 
+/* The ring knows only a server's `host`, which need not be its primary. */
+static void trace_show_primary(struct ctl *c, const struct pool_view *v, const json_t *doc)
+{
+	static const char *const rings[] = { "current", "spec" };
+	json_t *copies = copies_view(c->client, v);
+	for (size_t i = 0; i < sizeof(rings) / sizeof(rings[0]); i++) {
+		json_t *trace = json_object_get(doc, rings[i]);
+		const json_t *report = json_object_get(copies, out_string(trace, "server"));
+		if (report != NULL && json_object_get(trace, "by") == NULL)
+			json_object_set(trace, "address", json_object_get(report, "primary"));
+	}
+	json_decref(copies);
+}
+
 enum { TRACE_LOG_MAX = 10000 };
 
 /* Pools that others fail over to matter too: read all of them. */
@@ -351,6 +366,7 @@ static enum ctl_exit trace_run(struct ctl *c, const struct args *a)
 		    "{s:s, s:s?, s:o, s:o, s:o}", "pool", v->name, "key", a->operands[1], "current",
 		    trace_now(v, key, &all, all.count), "spec", trace_wanted(v, key), "proxies",
 		    trace_proxies(c, v->name, a->operands[1]));
+		trace_show_primary(c, v, doc);
 		if (doc == NULL) {
 			ctl_say("the key is not UTF-8");
 			e = CTL_USAGE;

@@ -4,6 +4,7 @@
 
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
+#include "agent/notify/copy_metrics.h"
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
 #include "common/base/memory.h"
@@ -44,8 +45,17 @@ static const struct metric_info managed_rows[AGENT_MANAGED_METRIC_MAX] = {
 
 /* --- pools --------------------------------------------------------------------------------- */
 
+void agent_metrics_copies(struct agent_metrics *m, const char *pool, json_t *servers)
+{
+	if (json_object_size(servers) == 0) return;
+	if (!m->copies) m->copies = json_object();
+	json_object_set(m->copies, pool, servers);
+}
+
 void agent_metrics_begin(struct agent_metrics *m)
 {
+	json_decref(m->copies);
+	m->copies = NULL;
 	for (uint32_t i = 0; i < m->pool_count; i++) free(m->pools[i].name);
 	m->pool_count = 0;
 }
@@ -75,6 +85,7 @@ static const struct {
 	{ AGENT_EVENT_PANIC_BEGUN, AGENT_METRIC_panics },
 	{ AGENT_EVENT_BLIND_BEGUN, AGENT_METRIC_blind },
 	{ AGENT_EVENT_DEREGISTERED, AGENT_METRIC_deregistrations },
+	{ AGENT_EVENT_PROMOTED, AGENT_METRIC_promotions },
 };
 
 void agent_count_decision(struct agent_metrics *m, const char *what)
@@ -201,6 +212,7 @@ void agent_metrics_render(struct agent_metrics *m, struct scratch *out)
 	struct scratch name = { 0 };
 	metrics_fill(m);
 	render_rows(m, &name, out);
+	copy_metrics_render(m->copies, out);
 	render_process(m, out);
 	scratch_fini(&name);
 }
@@ -230,6 +242,7 @@ void agent_metrics_document(struct scratch *out)
 		      AGENT_POOL_METRIC_MAX);
 	document_rows(out, "Per pool (label `pool`), only from the agent that is the coordinator",
 		      POOL_PREFIX, managed_rows, AGENT_MANAGED_METRIC_MAX);
+	copy_metrics_document(out);
 	scratch_puts(out,
 		     SLICE("\n## The process\n\n| name | type | meaning |\n|---|---|---|\n"
 			   "| `" AGENT_PREFIX "build_info` | gauge | always 1; label `version` "

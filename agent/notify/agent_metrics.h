@@ -11,6 +11,8 @@
 #ifndef TWINRING_AGENT_NOTIFY_AGENT_METRICS_H
 #define TWINRING_AGENT_NOTIFY_AGENT_METRICS_H
 
+#include <jansson.h>
+
 #include "common/net/http_pages.h"
 #include "common/base/metric.h"
 
@@ -56,6 +58,7 @@ struct agent_metrics {
 	uint64_t m[AGENT_METRIC_MAX];
 	struct agent_pool_metrics *pools;
 	uint32_t pool_count, pool_capacity;
+	json_t *copies;	     /* see agent_metrics_copies(); may be NULL */
 	uint64_t started_us; /* wall clock */
 	/* Set the gauges; may be NULL. */
 	void (*fill)(void *ctx, struct agent_metrics *m);
@@ -84,6 +87,9 @@ void agent_count_decision(struct agent_metrics *m, const char *what);
 void agent_metrics_begin(struct agent_metrics *m);
 /* The entry of a pool; a new one has zeros. Borrowed until the next call. */
 struct agent_pool_metrics *agent_metrics_pool(struct agent_metrics *m, const char *name);
+
+/* For `fill`: the servers of a pool, as "servers" in copies_report.h. Takes a reference. */
+void agent_metrics_copies(struct agent_metrics *m, const char *pool, json_t *servers);
 
 /* Append all metrics in Prometheus' text format 0.0.4. Calls `fill`. */
 void agent_metrics_render(struct agent_metrics *m, struct scratch *out);

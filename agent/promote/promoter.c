@@ -295,6 +295,11 @@ void promoter_end(struct promoter *p)
 			ledger_change(p->ledger, records->records[i].server, NULL);
 }
 
+json_t *promoter_reports(const struct promoter *p)
+{
+	return report_node_servers(p->report);
+}
+
 const char *promoter_problem(const struct promoter *p)
 {
 	return ledger_problem(p->ledger);

@@ -41,6 +41,8 @@ void promoter_end(struct promoter *p);
  * primary with a label. *is_judged_out: no server is refused, or still has to be judged. */
 enum admission promoter_admission(struct promoter *p, bool *is_judged_out,
 				  char why[COPIES_WHY_SIZE]);
+/* {SERVER: as in copies_report.h}: a new reference. */
+json_t *promoter_reports(const struct promoter *p);
 /* Why the promoter cannot work; NULL: it can. */
 const char *promoter_problem(const struct promoter *p);
 /* Stop: this agent no longer coordinates, or the pool is gone. */

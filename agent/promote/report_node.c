@@ -91,6 +91,15 @@ void report_node_expect(struct report_node *n, const char *server)
 		json_object_set_new(n->servers, server, json_null());
 }
 
+json_t *report_node_servers(const struct report_node *n)
+{
+	const char *server;
+	json_t *known = json_object(), *report;
+	json_object_foreach (n->servers, server, report)
+		if (!json_is_null(report)) json_object_set(known, server, report);
+	return known;
+}
+
 void report_node_start(struct report_node *n)
 {
 	if (n->is_started) return;

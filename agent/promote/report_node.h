@@ -18,6 +18,8 @@ struct report_node *report_node_new(struct io_loop *loop, struct store *store, c
 void report_node_expect(struct report_node *n, const char *server);
 /* `report` NULL: leave the server out. */
 void report_node_set(struct report_node *n, const char *server, const struct copies_report *report);
+/* The member "servers" as it is known now: a new reference. */
+json_t *report_node_servers(const struct report_node *n);
 /* Write from now on. */
 void report_node_start(struct report_node *n);
 /* Write no more, and forget all reports. */

@@ -95,6 +95,21 @@ def traffic(by, **labels):
     ]]
 
 
+def replica_figures(which=""):
+    """`which`: labels of the series that count, such as 'pool="$pool"'."""
+    away = ",".join(filter(None, [which, 'role=~"away|syncing"']))
+    return [
+        figure("Servers without a primary", "Writes of their keys fail: twinringctl status",
+               count(f"avg by (pool, server) (twinring_server_no_primary{{{which}}}) > 0.5")),
+        figure("Servers not protected", "No replica could take over: twinringctl servers",
+               count(f"twinring_agent_server_protected{{{which}}} == 0")),
+        figure("Promotions that wait for you", "twinringctl status gives the reason and the command.",
+               count(f"twinring_agent_server_needs_operator{{{which}}} == 1")),
+        figure("Replicas not in step", "Away or syncing, as some proxy sees them.",
+               count(f"max by (pool, server, address) (twinring_server_copy{{{away}}})")),
+    ]
+
+
 FLEET = [[
     figure("Programs that are down", "Proxies and agents that do not answer Prometheus.",
            count('up{job=~"twinring-(proxy|agent)"} == 0')),
@@ -116,7 +131,7 @@ FLEET = [[
            "max(twinring_agent_pool_agents_behind) or vector(0)"),
     figure("Agents without ZooKeeper", "Their proxies go on with the last pools that they had.",
            count("twinring_agent_store_connected == 0")),
-], *traffic("pool"), [
+], replica_figures(), *traffic("pool"), [
     chart("Servers out of the ring", "Ejected by the agents.", "none", legend="{{pool}}",
           each="max by (pool) (twinring_agent_pool_ejected)"),
     chart("Servers that may still be ejected", "At 0 the next server that fails stays in the ring, and "
@@ -149,7 +164,7 @@ POOL = [[
            'max(twinring_agent_pool_transition_progress_ratio{pool="$pool"})', None, "percentunit"),
     figure("No progress for", "Since when a change of servers stands still.",
            'max(twinring_agent_pool_transition_stalled_seconds{pool="$pool"})', 600, "s"),
-], *traffic("pool", **P), [
+], replica_figures('pool="$pool"'), *traffic("pool", **P), [
     chart("Latency", "From a request read to its reply ready.", "s",
           **{name: quantile(q, "twinring_request_duration_seconds", "", **P)
              for name, q in (("half", 0.5), ("slowest 1 %", 0.99), ("slowest 0.1 %", 0.999))}),
@@ -170,6 +185,15 @@ POOL = [[
           each='avg by (server) (twinring_server_up{pool="$pool"})'),
     chart("Requests that wait for each server", "Sent and not yet answered.", "none", legend="{{server}}",
           each='sum by (server) (twinring_server_out_queue{pool="$pool"})'),
+], [
+    chart("Copies: role and rack", "How many proxies see each copy in this role.", "none",
+          legend="{{server}} {{address}} {{rack}} {{role}}",
+          each='sum by (server, address, rack, role) (twinring_server_copy{pool="$pool"})'),
+    chart("Copies: lag", "What the primary has written and a copy lacks, as the coordinator sees it.",
+          "bytes", legend="{{server}} {{address}} {{rack}}",
+          each='max by (server, address, rack) (twinring_agent_copy_lag_bytes{pool="$pool"})'),
+    chart("Unconfirmed requests", "Per second. Their writes may stay or be lost.", "reqps",
+          legend="{{server}}", each=rate("twinring_server_unconfirmed_total", "server", **P)),
 ]]
 
 I = {"instance": "$instance"}

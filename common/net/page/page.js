@@ -145,15 +145,28 @@ function showShare(server) {
 	return isNumber(next) && show(next, 1) !== now ? `${now} → ${show(next, 1)}` : now;
 }
 
+/* A server without replicas has no list of copies, or only itself in it. */
+const hasReplicas = (server) => (server.copies || []).length > 1;
+
+function showProtection(server) {
+	if (!hasReplicas(server) || typeof server.protected !== "boolean") return "";
+	return server.protected ? "protected" : "not protected";
+}
+
+function copyRows(servers) {
+	return servers.filter(hasReplicas).flatMap((s) =>
+		s.copies.map((c) => [s.server, c.address, c.rack || "–", c.role, show(c.lag_bytes)]));
+}
+
 function fillServer(tr, server, i, pool, atMs) {
 	const traffic = server.traffic || {};
 	setClass(find(".key", tr), "key c" + i % COLORS);
 	setText(find(".name", tr), server.server);
-	setText(find("th small", tr), server.address || "");
+	setText(find("th small", tr), server.primary || server.address || "");
 	setText(find(".share", tr), showShare(server));
 	setClass(find(".state", tr), "state " + (STATE_COLORS[server.state] || ""));
 	setText(find(".state span", tr), server.state);
-	setText(find(".state small", tr), server.since ? "since " + showTime(server.since) : "");
+	setText(find(".state small", tr), server.since ? "since " + showTime(server.since) : showProtection(server));
 	setText(find(".rate", tr), show(traffic.requests_per_s));
 	setText(find(".median", tr), showMs(traffic.latency_p50_us));
 	setText(find(".slowest", tr), showMs(traffic.latency_p99_us));
@@ -174,6 +187,7 @@ function fillPool(section, words, doc) {
 	drawRing(find(".ring", section), words, known.servers);
 	fillList(find("tbody", section), known.servers, copyOf("server"),
 		(tr, server, i) => fillServer(tr, server, i, words.pool, doc.at_ms));
+	fillTable(find(".copies", section), copyRows(known.servers), [4]);
 }
 
 /* --- the rest ------------------------------------------------------------------------------ */

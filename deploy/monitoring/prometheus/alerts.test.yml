@@ -183,3 +183,105 @@ tests:
                 Agents that have not followed the latest change of a pool: 2. The next change
                 waits for them. Which ones: twinringctl status. If a host is gone for good:
                 twinringctl agent deregister AGENT
+
+  - name: a promotion that works, and a replica that only one proxy misses
+    interval: 30s
+    input_series:
+      - series: 'twinring_server_no_primary{pool="shop", server="s0"}'
+        values: '0 1 0x38'
+      - series: 'twinring_agent_server_protected{pool="shop", server="s0"}'
+        values: '1 0 0 1x37'
+      - series: 'twinring_agent_server_needs_operator{pool="shop", server="s0"}'
+        values: '0x40'
+      - series: 'twinring_server_unconfirmed_total{pool="shop", server="s0"}'
+        values: '0 7x39'
+      - series: 'twinring_server_replicas_in_step{pool="shop", server="s0", instance="web1"}'
+        values: '1x40'
+      - series: 'twinring_server_replicas_in_step{pool="shop", server="s0", instance="web2"}'
+        values: '0x40'
+      - series: 'twinring_server_replicas_in_step{pool="shop", server="plain"}'
+        values: '0x40'
+      - series: 'twinring_server_copy{pool="shop", server="s0", address="a:1", role="primary", instance="web1"}'
+        values: '1x40'
+      - series: 'twinring_server_copy{pool="shop", server="s0", address="b:1", role="replica", instance="web1"}'
+        values: '1x40'
+      - series: 'twinring_server_copy{pool="shop", server="s0", address="b:1", role="away", instance="web2"}'
+        values: '1x40'
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 1m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 6m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 18m, exp_samples: []}
+
+  - name: servers with replicas in trouble; Sentinel watches s1
+    interval: 30s
+    input_series:
+      - series: 'twinring_server_no_primary{pool="shop", server="s0"}'
+        values: '1x40'
+      - series: 'twinring_server_up{pool="shop", server="s0"}'
+        values: '0x40'
+      - series: 'twinring_server_copy{pool="shop", server="s0", address="c:1", role="replica", instance="web1"}'
+        values: '1x40'
+      - series: 'twinring_agent_server_needs_operator{pool="shop", server="s0"}'
+        values: '0 1x39'
+      - series: 'twinring_agent_server_protected{pool="shop", server="s0"}'
+        values: '0x40'
+      - series: 'twinring_server_replicas_in_step{pool="shop", server="s1"}'
+        values: '0x40'
+      - series: 'twinring_server_copy{pool="shop", server="s1", address="a:1", role="primary", instance="web1"}'
+        values: '1x40'
+      - series: 'twinring_server_copy{pool="shop", server="s1", address="b:1", role="away", instance="web1"}'
+        values: '1x40'
+      - series: 'twinring_server_unconfirmed_total{pool="shop", server="s1"}'
+        values: '0+9x40'
+    alert_rule_test:
+      - {alertname: TwinringServerDown, eval_time: 5m, exp_alerts: []}
+      - {alertname: TwinringNoPrimary, eval_time: 0s, exp_alerts: []}
+      - alertname: TwinringNoPrimary
+        eval_time: 30s
+        exp_alerts:
+          - exp_labels: {severity: critical, pool: shop, server: s0}
+            exp_annotations:
+              summary: >-
+                Pool shop: server s0 has no primary, and writes of its keys fail.
+                Why: twinringctl status shop
+      - {alertname: TwinringPromotionNeedsOperator, eval_time: 0s, exp_alerts: []}
+      - alertname: TwinringPromotionNeedsOperator
+        eval_time: 30s
+        exp_alerts:
+          - exp_labels: {severity: critical, pool: shop, server: s0}
+            exp_annotations:
+              summary: >-
+                Pool shop: no replica of s0 is promoted until you act.
+                The reason and the command: twinringctl status shop
+      - {alertname: TwinringServerUnprotected, eval_time: 4m, exp_alerts: []}
+      - alertname: TwinringServerUnprotected
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, pool: shop, server: s0}
+            exp_annotations:
+              summary: >-
+                Pool shop: no replica of s0 could take over from its primary.
+                Start or mend a replica. Which one: twinringctl servers shop
+          - exp_labels: {severity: critical, pool: shop, server: s1}
+            exp_annotations:
+              summary: >-
+                Pool shop: no replica of s1 could take over from its primary.
+                Start or mend a replica. Which one: twinringctl servers shop
+      - {alertname: TwinringReplicaAway, eval_time: 14m, exp_alerts: []}
+      - alertname: TwinringReplicaAway
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: shop, server: s1, address: 'b:1'}
+            exp_annotations:
+              summary: >-
+                Pool shop: the copy b:1 of s1 is away, or not in step.
+                Why: twinringctl servers shop
+      - {alertname: TwinringWritesUnconfirmed, eval_time: 4m, exp_alerts: []}
+      - alertname: TwinringWritesUnconfirmed
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: shop, server: s1}
+            exp_annotations:
+              summary: >-
+                Pool shop: clients of s1 keep getting UNCONFIRMED, so they do not know
+                whether their writes stay. Look for a slow replica: twinringctl servers shop

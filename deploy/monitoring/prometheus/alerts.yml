@@ -46,7 +46,9 @@ groups:
       # Agents eject a failing server before this alert fires. So it means proxies without agents, a
       # server that only proxies cannot reach, or one more than may be ejected.
       - alert: TwinringServerDown
-        expr: avg by (pool, server) (twinring_server_up) < 0.5
+        expr: |
+          avg by (pool, server) (twinring_server_up) < 0.5
+            unless on (pool, server) twinring_server_copy
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -132,3 +134,56 @@ groups:
             Agents that have not followed the latest change of a pool: {{ $value }}. The next change
             waits for them. Which ones: twinringctl status. If a host is gone for good:
             twinringctl agent deregister AGENT
+
+  - name: twinring-replicas
+    rules:
+      - alert: TwinringNoPrimary
+        expr: avg by (pool, server) (twinring_server_no_primary) > 0.5
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: server {{ $labels.server }} has no primary, and writes of its keys fail.
+            Why: twinringctl status {{ $labels.pool }}
+
+      - alert: TwinringPromotionNeedsOperator
+        expr: max by (pool, server) (twinring_agent_server_needs_operator) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: no replica of {{ $labels.server }} is promoted until you act.
+            The reason and the command: twinringctl status {{ $labels.pool }}
+
+      # The proxies' view counts too, since no coordinator reports on the pools of Sentinel.
+      - alert: TwinringServerUnprotected
+        expr: |
+          max by (pool, server) (twinring_agent_server_protected) == 0
+            or (max by (pool, server) (twinring_server_replicas_in_step) == 0
+                and count by (pool, server) (count by (pool, server, address) (twinring_server_copy)) > 1)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: no replica of {{ $labels.server }} could take over from its primary.
+            Start or mend a replica. Which one: twinringctl servers {{ $labels.pool }}
+
+      - alert: TwinringReplicaAway
+        expr: |
+          max by (pool, server, address) (twinring_server_copy{role=~"away|syncing"})
+            unless on (pool, server, address) twinring_server_copy{role=~"primary|replica"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: the copy {{ $labels.address }} of {{ $labels.server }} is away, or not in step.
+            Why: twinringctl servers {{ $labels.pool }}
+
+      # A single promotion causes such errors for seconds, and does not make this fire.
+      - alert: TwinringWritesUnconfirmed
+        expr: sum by (pool, server) (rate(twinring_server_unconfirmed_total[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: clients of {{ $labels.server }} keep getting UNCONFIRMED, so they do not know
+            whether their writes stay. Look for a slow replica: twinringctl servers {{ $labels.pool }}

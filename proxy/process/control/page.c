@@ -25,16 +25,56 @@ static const json_t *describe_find(const json_t *pools, const char *name)
 static const char *describe_state(const struct pool_server *s)
 {
 	if (s->spec->ejected) return "out";
+	if (stats_server_sum(s->stats, SERVER_no_primary) > 0) return "failing";
 	return stats_server_sum(s->stats, SERVER_tko_workers) > 0 ? "failing" : "up";
 }
 
 static json_t *describe_server(const struct pool_server *s, json_t *share, json_t *traffic)
 {
-	return json_pack("{s:s, s:o, s:i, s:s, s:n, s:n, s:o, s:n, s:o}", "server",
-			 s->spec->ring_name, "address", address_json(s->spec), "weight",
-			 (int)s->spec->weight, "state", describe_state(s), "since", "why",
-			 "share_percent", share, "next_share_percent", "traffic",
-			 traffic ? json_incref(traffic) : json_null());
+	json_t *out = json_pack("{s:s, s:o, s:i, s:s, s:n, s:n, s:o, s:n, s:o}", "server",
+				s->spec->ring_name, "address", address_json(s->spec), "weight",
+				(int)s->spec->weight, "state", describe_state(s), "since", "why",
+				"share_percent", share, "next_share_percent", "traffic",
+				traffic ? json_incref(traffic) : json_null());
+	const json_t *report = s->stats->copies;
+	if (report == NULL) return out;
+	json_object_set(out, "primary", json_object_get(report, "primary"));
+	json_object_set(out, "term", json_object_get(report, "term"));
+	json_object_set(out, "copies", json_object_get(report, "copies"));
+	return out;
+}
+
+/* Add a line for each server that has no primary. True: there is one. */
+static bool describe_no_primary(const struct server_pool *pool, json_t *lines)
+{
+	bool found = false;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		const struct pool_server *s = &pool->servers[i];
+		const char *why = json_string_value(json_object_get(s->stats->copies, "why"));
+		if (stats_server_sum(s->stats, SERVER_no_primary) == 0) continue;
+		json_array_append_new(lines, json_sprintf("%s has no primary: %s",
+							  s->spec->ring_name, why ? why : ""));
+		found = true;
+	}
+	return found;
+}
+
+/* Add a line for each server that has a primary, and none of whose replicas is in step. */
+static bool describe_no_replica(const struct server_pool *pool, json_t *lines)
+{
+	bool found = false;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		const struct pool_server *s = &pool->servers[i];
+		if (s->spec->replicas.count == 0 ||
+		    stats_server_sum(s->stats, SERVER_no_primary) > 0 ||
+		    stats_server_sum(s->stats, SERVER_replicas_in_step) > 0)
+			continue;
+		json_array_append_new(
+		    lines, json_sprintf("%s is not protected: this proxy sees no replica in step",
+					s->spec->ring_name));
+		found = true;
+	}
+	return found;
 }
 
 /* `same`: the pool in the answer before, by the same snapshot; its shares still hold. NULL: compute
@@ -66,12 +106,14 @@ static json_t *describe_story(const struct server_pool *pool)
 {
 	const struct pool_spec *spec = pool->spec;
 	json_t *lines = json_array();
-	const char *word = "OK", *color = "green";
+	const bool is_down = describe_no_primary(pool, lines);
+	const char *word = is_down ? "DOWN" : "OK", *color = is_down ? "red" : "green";
 	for (uint32_t i = 0; i < spec->server_count; i++) {
 		const struct pool_server *s = &pool->servers[i];
 		const char *state = describe_state(s);
-		if (strcmp(state, "up") == 0) continue;
-		word = "DEGRADED";
+		if (strcmp(state, "up") == 0 || stats_server_sum(s->stats, SERVER_no_primary) > 0)
+			continue;
+		if (!is_down) word = "DEGRADED";
 		color = "red";
 		json_array_append_new(
 		    lines, json_sprintf("%s %s", s->spec->ring_name,
@@ -87,6 +129,10 @@ static json_t *describe_story(const struct server_pool *pool)
 		}
 		json_array_append_new(lines, json_string("keys are moving; the agent's page and "
 							 "twinringctl status say how far"));
+	}
+	if (describe_no_replica(pool, lines) && strcmp(color, "green") == 0) {
+		word = "AT RISK";
+		color = "yellow";
 	}
 	if (json_array_size(lines) == 0)
 		json_array_append_new(lines, json_sprintf("%u server%s", spec->server_count,

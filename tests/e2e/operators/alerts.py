@@ -12,6 +12,7 @@ import yaml
 from harness import env
 from harness.agent import spec
 from harness.env import program, wait_for
+from harness.replicated_store import Store
 from harness.servers import Server
 
 DEPLOY = env.ROOT / "deploy/monitoring"
@@ -103,7 +104,8 @@ def test_a_dead_server_raises_an_alert(world, system):
         return True
     client.mc_set(b"k", b"v")
     for panel, expr in queries(pool="p", instance=proxy.ready["metrics"], __rate_interval="5s"):
-        if not expr.endswith("> 0"):  # errors only, and there are none
+        # "> 0": errors only, and there are none. This pool has no copies.
+        if not expr.endswith("> 0") and "Copies:" not in panel:
             wait_for(lambda: has_data(panel, expr), 10, f"{panel} to show something", every=0.1)
     groups = wait_for(lambda: [g for g in prometheus.api("rules")["groups"]], 5, "the rules")
     assert {r["health"] for g in groups for r in g["rules"]} == {"ok"}
@@ -112,3 +114,24 @@ def test_a_dead_server_raises_an_alert(world, system):
     alerts = wait_for(lambda: "TwinringPoolDegraded" in prometheus.firing() and prometheus.firing(), 15,
                       "the alert")
     assert alerts["TwinringPoolDegraded"].startswith("Pool p: a server is out of the ring; 0 more may be ejected.")
+
+
+def test_a_server_that_loses_its_copies_raises_alerts(world, plane):
+    store = Store(world, plane, [2], 1)
+    primary, replica = store.shards[0].copies
+    targets = {"twinring-proxy": store.proxy.ready["metrics"],
+               "twinring-agent": store.agent.ready["metrics"]}
+    prometheus = world.add(Prometheus(world.dir, targets)).launch()
+    page = store.agent.http("/metrics").splitlines(True)
+    assert promtool("check", "metrics", text="".join(x for x in page if "_lag_ms" not in x)) == ""
+    for panel, expr in queries(pool="p"):
+        if "Copies:" in panel:
+            wait_for(lambda expr=expr: len(prometheus.api("query", query=expr)["result"]) == 2, 20,
+                     panel, every=0.1)
+    wait_for(lambda: prometheus.firing() == {}, 15, "no alert")
+    replica.kill()
+    wait_for(lambda: {"TwinringServerUnprotected", "TwinringReplicaAway"} <= set(prometheus.firing()),
+             20, "the alerts about the replica")
+    primary.kill()
+    wait_for(lambda: {"TwinringNoPrimary", "TwinringPromotionNeedsOperator"} <= set(prometheus.firing()),
+             20, "the alerts about the primary")

@@ -18,6 +18,7 @@ from harness import agent as agents
 from harness.agent import Agent, spec
 from harness.browser import Browser
 from harness.env import scaled, wait_for
+from harness.pairs import Pair
 from harness.proxy import parse_addr, pool
 
 PICTURES = os.environ.get("TWINRING_PICTURES")
@@ -288,3 +289,27 @@ def test_a_store_that_is_away(world, plane):
     assert "does not answer. Proxies go on" in words()["text"]
     way.listen()
     wait_for(lambda: words().get("word") == "OK", 30, "the store to be back")
+
+
+# --- replicas ------------------------------------------------------------------------------------
+
+@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
+@pytest.mark.parametrize("who", ["agent", pytest.param("proxy", marks=pytest.mark.slow)])
+def test_the_copies_of_a_server(world, plane, browser, who):
+    pair = Pair(world).wait_in_step()
+    server = {**pair.entry("s0"), "rack": "a", "replicas": [f"{pair.replica.text} b"]}
+    plane.set_spec({**spec("redis", [], mode="storage", promoted_by="other"), "servers": [server]})
+    agent = plane.agent()
+    shown = plane.proxy(agent) if who == "proxy" else agent
+    browser.complaints()
+    browser.open(f"http://{shown.ready['metrics']}/")
+    wait_summary(browser, "green", "OK")
+    assert [row[:4] for row in browser.rows(".copies")] == [
+        ["s0", pair.primary.text, "a", "primary"], ["s0", pair.replica.text, "b", "replica"]]
+    assert browser.text(".state small") == ("protected" if who == "agent" else "")
+    pair.replica.kill()
+    assert "s0 is not protected" in wait_summary(browser, "yellow", "AT RISK")
+    assert browser.rows(".copies")[1][3:] == ["away", "–"]
+    pair.primary.kill()
+    assert "s0 has no primary" in wait_summary(browser, "red", "DOWN")
+    assert not browser.complaints()

@@ -29,6 +29,7 @@ READERS_HAVE = {  # before they begin to read
                                        REDIS % 6379, REDIS % 6380],
     "deploy/doc/guides/fleet.md": ["mount -t tmpfs none /run && mount -t tmpfs none /var/lib",
                                    *(MEMCACHED % port for port in (11211, 11212, 11213))],
+    "deploy/doc/guides/replicas.md": [],
     "deploy/doc/guides/routes.md": [],
     "deploy/doc/start/quick-start.md": [],
 }

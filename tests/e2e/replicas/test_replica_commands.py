@@ -2,6 +2,7 @@
 server's copies."""
 
 import json
+import re
 import subprocess
 
 import pytest
@@ -11,6 +12,7 @@ from harness.agent import Agent
 from harness.env import patience, scaled, wait_for
 from harness.operated import CTL
 from harness.pairs import PROGRAMS, AnyRedis, Pair
+from harness.sentinels import Sentinel
 from harness.servers import start_all
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
@@ -72,6 +74,13 @@ class Tree:
 
     def roles(self, name="s0"):
         return {c["address"]: c["role"] for c in self.server(name)["copies"]}
+
+    def metric(self, name, **labels):
+        """The values of the agent's series that have these labels."""
+        found = re.findall(rf"^twinring_agent_{name}(?:{{(.*)}})? (\d+)$",
+                           self.agent.http("/metrics"), re.M)
+        return [int(value) for has, value in found
+                if all(f'{k}="{v}"' in has for k, v in labels.items())]
 
     def wait_good(self):
         wait_for(lambda: self.run("status", "--check").returncode == 0, patience(30),
@@ -162,3 +171,112 @@ def test_the_servers_are_asked_where_others_promote(world, listed):
     primary.kill()
     assert "DOWN" in tree.wait_status("s0 has no primary")
     assert tree.server()["primary"] is None
+
+
+@pytest.mark.slow
+def test_servers_follows_a_failover_of_sentinel(world):
+    pair = Pair(world).wait_in_step()
+    sentinel = world.add(Sentinel(world, pair.primary)).launch()
+    tree = Tree(world, [f"{pair.primary.text}:1 s0"], sentinels=[sentinel.text]).start()
+    assert tree.roles() == {pair.primary.text: "primary", pair.replica.text: "replica"}
+    assert "SENTINEL FAILOVER s0" in tree.refuses("promote", "p", "s0")
+    wait_for(lambda: sentinel.good_replicas() == 1, patience(30), "Sentinel to know the replica")
+    pair.primary.kill()
+    wait_for(lambda: tree.server()["primary"] == pair.replica.text, patience(30), "the failover")
+    assert tree.roles() == {pair.primary.text: "away", pair.replica.text: "primary"}
+    assert tree.server()["term"] > 0 and not tree.server()["protected"]
+    assert tree.run("status", "--check").returncode == FAILED
+
+
+def test_a_server_moves_to_another_redis_by_way_of_a_replica(world):
+    old, new = some_redis(world, 2)
+    tree = Tree(world, [f"{old.text}:1 s0"]).start()
+    old.call("SET", "k", "v")
+    assert (tree.server()["protected"], tree.roles()) == (False, {old.text: "primary"})
+    assert "has no replicas" in tree.refuses("promote", "p", "s0")
+    added = tree.run("replica", "add", "p", "s0", new.text, "--rack", "b", "--wait")
+    assert added.returncode == 0 and "change their server" not in added.stderr, added.stderr
+    server = tree.server()
+    assert (server["primary"], server["protected"]) == (old.text, True)
+    assert [(c["address"], c["rack"], c["role"]) for c in server["copies"]] == [
+        (old.text, None, "primary"), (new.text, "b", "replica")]
+    assert re.search(rf"{new.text} +b +replica +\d+ +\d+ +yes", tree.ctl("servers"))
+    assert "1 server, 1 protected by replicas" in tree.ctl("status")
+    assert tree.metric("server_protected", pool="p", server="s0") == [1]
+    assert tree.metric("copy", address=new.text, rack="b", role="replica") == [1]
+    assert len(tree.metric("copy_lag_bytes", address=new.text)) == 1
+
+    assert "is the primary" in tree.refuses("replica", "remove", "p", "s0", old.text)
+    assert "keeps its name" in tree.refuses("server", "rename", "p", "s0", "s9")
+    assert "is no copy of s0" in tree.refuses("promote", "p", "s0", "127.0.0.1:1")
+    assert "already" in tree.ctl("promote", "p", "s0", old.text)
+    tree.ctl("promote", "p", "s0", "--dry-run")
+    assert not (tree.path / "pools/p/promote").exists()
+    assert f"{new.text} is the primary of s0" in tree.ctl("promote", "p", "s0", "--wait")
+    assert tree.server()["primary"] == new.text and tree.server()["term"] > server["term"]
+    assert tree.metric("promotions_total") == [1]
+    assert f" {new.text}" in tree.ctl("trace", "p", "k")
+    tree.ctl("replica", "remove", "p", "s0", old.text, "--wait")
+    assert tree.roles() == {new.text: "primary"}
+    assert new.call("GET", "k") == b"$1\r\nv\r\n"
+    tree.wait_good()
+
+
+def test_status_gives_the_command_when_nobody_can_be_promoted(world):
+    primary, replica = some_redis(world, 2)
+    tree = Tree(world, [entry("s0", primary, replica)]).start()
+    replica.kill()
+    assert "AT RISK" in tree.wait_status(f"s0: {replica.text} in rack b is away")
+    assert tree.run("status", "--check").returncode == FAILED
+    assert tree.metric("server_protected") == [0] and tree.metric("server_has_primary") == [1]
+    wait_for(lambda: primary.call("GET", "twinring:copies") == b"$1\r\n1\r\n", patience(20),
+             "the primary to go on alone")
+    primary.kill()
+    replica.restart()
+    shown = tree.wait_status("twinringctl promote p s0 --lose-writes")
+    assert "DOWN" in shown and tree.server()["primary"] is None
+    assert tree.metric("server_needs_operator") == [1] and tree.metric("server_has_primary") == [0]
+    assert "--lose-writes" in tree.refuses("promote", "p", "s0", "--wait")
+    tree.ctl("promote", "p", "s0", "--lose-writes", "--wait")
+    assert tree.server()["primary"] == replica.text
+
+
+@pytest.mark.slow
+def test_an_operator_promotes_and_a_new_server_comes_with_replicas(world):
+    primary, replica, new, newer = some_redis(world, 4)
+    tree = Tree(world, [entry("s0", primary, replica)], promoted_by="operator").start()
+    tree.ctl("expand", "p", new.text, "s1", "--replicas", newer.text, "--wait")
+    assert tree.roles("s1") == {new.text: "primary", newer.text: "replica"}
+    primary.kill()
+    tree.wait_status("run: twinringctl promote p s0\n")
+    tree.ctl("promote", "p", "s0", replica.text, "--wait")
+    assert tree.server()["primary"] == replica.text
+    tree.agent.stop()
+    assert tree.server("s1")["primary"] == new.text
+    assert "no agent coordinates" in tree.server("s1")["why_unprotected"]
+
+
+@pytest.mark.slow
+def test_the_wait_for_a_replica_that_is_down_ends(world):
+    primary, replica = some_redis(world, 2)
+    tree = Tree(world, [f"{primary.text}:1 s0"]).start()
+    replica.kill()
+    done = tree.run("replica", "add", "p", "s0", replica.text, "--wait")
+    assert done.returncode == FAILED
+    assert f"no longer waiting: {replica.text} is away" in done.stderr
+
+
+@pytest.mark.slow
+def test_the_coordinator_takes_over_from_sentinel(world):
+    """The steps of start/from-sentinel.md, where `host` is not the primary."""
+    pair = Pair(world).wait_in_step()
+    sentinel = world.add(Sentinel(world, pair.primary)).launch()
+    pair.primary.call("SET", "k", "v")
+    tree = Tree(world, [entry("s0", pair.replica, pair.primary)], sentinels=[sentinel.text]).start()
+    sentinel.call("SENTINEL", "REMOVE", "s0")
+    tree.ctl("pool", "set", "p", "sentinels=", "sentinel_auth=", "promoted_by=agent")
+    tree.wait_good()
+    assert tree.roles() == {pair.primary.text: "primary", pair.replica.text: "replica"}
+    pair.primary.kill()
+    wait_for(lambda: tree.server()["primary"] == pair.replica.text, patience(30), "a promotion")
+    assert pair.replica.call("GET", "k") == b"$1\r\nv\r\n"
