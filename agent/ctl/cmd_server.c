@@ -699,7 +699,7 @@ static void print_server(struct table *t, const char *pool, const json_t *s)
 	const json_t *traffic = json_object_get(s, "traffic");
 	table_text(t, pool);
 	table_text(t, out_string(s, "server"));
-	table_text(t, out_string(s, "address"));
+	table_text(t, out_string(s, json_object_get(s, "primary") != NULL ? "primary" : "address"));
 	table_json(t, json_object_get(s, "weight"));
 	put_share(t, s);
 	if (t->columns == TABLE_COLUMNS_MAX) {

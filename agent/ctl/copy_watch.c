@@ -8,7 +8,7 @@
 
 enum { LOOK_MS = 200, LINE_US = 5000000, GIVE_UP_US = 20000000, WHAT_MAX = 1000 };
 
-enum progress { IN_STEP, SYNCING, STUCK };
+enum copy_progress { IN_STEP, SYNCING, STUCK };
 
 enum ctl_exit copy_watch_read(struct ctl *c, const char *pool, const char *server, json_t **out)
 {
@@ -22,7 +22,8 @@ enum ctl_exit copy_watch_read(struct ctl *c, const char *pool, const char *serve
 }
 
 /* Unless the result is IN_STEP, `what_out` says what is missing. */
-static enum progress progress_of(const json_t *server, const char *address, char what_out[WHAT_MAX])
+static enum copy_progress progress_of(const json_t *server, const char *address,
+				      char what_out[WHAT_MAX])
 {
 	const json_t *copy;
 	size_t i;
@@ -51,7 +52,7 @@ enum ctl_exit copy_watch_in_step(struct ctl *c, const char *pool, const char *se
 	do {
 		json_t *report;
 		const enum ctl_exit e = copy_watch_read(c, pool, server, &report);
-		const enum progress progress = progress_of(report, address, what);
+		const enum copy_progress progress = progress_of(report, address, what);
 		const uint64_t now_us = clock_now_us();
 		json_decref(report);
 		if (!follow_goes_on(c, e) || progress == IN_STEP) return e;

@@ -175,7 +175,7 @@ static json_t *report_of_server(const struct server_spec *s, const struct search
 
 /* --- all servers --------------------------------------------------------------------------- */
 
-struct surveyed {
+struct searched_server {
 	struct primary_search *search; /* NULL: the server has no replicas */
 	const struct redis_look *primary;
 };
@@ -191,13 +191,13 @@ static void on_deadline(int fd, short what, void *is_late)
 	*(bool *)is_late = true;
 }
 
-static void search_all(struct io_loop *loop, const struct surveyed *servers, uint32_t count)
+static void search_all(struct io_loop *loop, const struct searched_server *servers, uint32_t count)
 {
 	struct io_timer deadline;
 	bool is_late = false;
 	io_timer_init(&deadline, loop, on_deadline, &is_late);
 	io_timer_set(&deadline, SEARCH_US);
-	for (const struct surveyed *s = servers; s < servers + count; s++)
+	for (const struct searched_server *s = servers; s < servers + count; s++)
 		while (s->search != NULL && !primary_search_result(s->search)->is_settled &&
 		       !is_late)
 			io_loop_turn(loop);
@@ -205,7 +205,7 @@ static void search_all(struct io_loop *loop, const struct surveyed *servers, uin
 }
 
 /* Returns how many of `looks` are used. */
-static uint32_t look_at_primaries(const struct pool_spec *pool, struct surveyed *servers,
+static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_server *servers,
 				  struct redis_look *looks)
 {
 	uint32_t count = 0;
@@ -230,7 +230,7 @@ json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
 	const struct search_options options = { .loop = &loop,
 						.resolver = resolver,
 						.on_change = ignore_change };
-	struct surveyed *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
+	struct searched_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
 	struct redis_look *looks = xcalloc(pool->server_count + 1, sizeof(*looks));
 	json_t *out = json_object();
 	for (uint32_t i = 0; i < pool->server_count; i++) {

@@ -22,12 +22,16 @@ static enum copies_trouble trouble_of(const json_t *pool, const json_t *server)
 static void add_copy_lines(const char *name, const json_t *server, const char *before,
 			   json_t *lines)
 {
+	const char *why = out_string(server, "why");
 	const json_t *copy;
 	size_t i;
 	json_array_foreach (json_object_get(server, "copies"), i, copy) {
 		const char *role = out_string(copy, "role"), *problem = out_string(copy, "problem");
 		const char *rack = out_string(copy, "rack");
 		if (strcmp(role, "primary") == 0 || strcmp(role, "replica") == 0) continue;
+		if (strstr(why, out_string(copy, "address")) != NULL &&
+		    strstr(why, problem) != NULL)
+			continue; /* the line before has said it */
 		json_array_append_new(lines,
 				      json_sprintf("%s%s: %s%s%s is %s%s%s", before, name,
 						   out_string(copy, "address"),

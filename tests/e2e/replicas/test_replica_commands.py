@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from harness import agent as agents
+from harness import env
 from harness.agent import Agent
 from harness.env import patience, scaled, wait_for
 from harness.operated import CTL
@@ -226,7 +227,7 @@ def test_status_gives_the_command_when_nobody_can_be_promoted(world):
     primary, replica = some_redis(world, 2)
     tree = Tree(world, [entry("s0", primary, replica)]).start()
     replica.kill()
-    assert "AT RISK" in tree.wait_status(f"s0: {replica.text} in rack b is away")
+    assert "AT RISK" in tree.wait_status(f"s0 is not protected: no replica is in step: {replica.text}")
     assert tree.run("status", "--check").returncode == FAILED
     assert tree.metric("server_protected") == [0] and tree.metric("server_has_primary") == [1]
     wait_for(lambda: primary.call("GET", "twinring:copies") == b"$1\r\n1\r\n", patience(20),
@@ -280,3 +281,35 @@ def test_the_coordinator_takes_over_from_sentinel(world):
     pair.primary.kill()
     wait_for(lambda: tree.server()["primary"] == pair.replica.text, patience(30), "a promotion")
     assert pair.replica.call("GET", "k") == b"$1\r\nv\r\n"
+
+
+@pytest.mark.slow
+def test_the_manual_names_all_rights_that_replicas_need(world):
+    manual = (env.ROOT / "deploy/doc/reference/servers.md").read_text()
+    rules = re.search(r"^ACL SETUSER twinring on >PASSWORD (.*)$", manual, re.M)[1].split()
+    rules += re.search(r"As rules of an ACL: `(.*?)`", manual)[1].split()
+    first, second = some_redis(world, 2)
+    for copy in (first, second):
+        assert copy.call("ACL", "SETUSER", "twinring", "on", ">pw", *rules) == b"+OK\r\n"
+    tree = Tree(world, [entry("s0", first, second)], auth={"user": "twinring", "password": "pw"})
+    tree.start().ctl("promote", "p", "s0", "--wait")
+    tree.wait_good()
+    second.kill()
+    wait_for(lambda: tree.server()["primary"] == first.text, patience(30), "a promotion")
+
+
+@pytest.mark.slow
+def test_a_backup_is_restored_as_the_manual_says(world):
+    primary, replica = some_redis(world, 2)
+    tree = Tree(world, [entry("s0", primary, replica)]).start()
+    primary.call("SET", "k", "saved")
+    primary.call("SAVE")
+    primary.call("SET", "k", "spoilt")
+    tree.ctl("replica", "remove", "p", "s0", replica.text, "--wait")
+    primary.kill()
+    primary.restart()
+    replica.kill()
+    (world.dir / f"{replica.name}.rdb").unlink(missing_ok=True)
+    replica.restart()
+    tree.ctl("replica", "add", "p", "s0", replica.text, "--wait")
+    assert primary.call("GET", "k") == replica.call("GET", "k") == b"$5\r\nsaved\r\n"
