@@ -167,22 +167,58 @@ static enum ctl_exit recover_cluster(struct ctl *c, const struct origin *o)
 	return ctl_exit_of(rc, "cluster");
 }
 
-/* A state that nobody can go on from makes room for one that is made of the spec. */
-static enum ctl_exit recover_states(struct ctl *c, const struct origin *o, json_t *removed)
+static void add_once(json_t *names, const char *name)
+{
+	for (size_t i = 0; i < json_array_size(names); i++)
+		if (strcmp(json_string_value(json_array_get(names, i)), name) == 0) return;
+	json_array_append_new(names, json_string(name));
+}
+
+/* A state that nobody can go on from makes room for one that is made of the spec.
+ * *is_settled_out: each pool with a valid spec has a good state. */
+static enum ctl_exit recover_states(struct ctl *c, const struct origin *o, json_t *removed,
+				    bool *is_settled_out)
 {
 	struct pool_views views;
-	enum ctl_exit e = views_read(c, NULL, VIEW_STATE, &views);
+	enum ctl_exit e = views_read(c, NULL, VIEW_SPEC | VIEW_STATE, &views);
+	*is_settled_out = true;
 	for (uint32_t i = 0; i < views.count && e == CTL_OK; i++) {
 		const struct pool_view *v = &views.items[i];
 		char path[STORE_PATH_MAX];
-		if (v->state_node.rc != STORE_OK && v->state_node.rc != STORE_TOO_LARGE) continue;
 		if (v->has_state && strcmp(v->state.lineage, o->lineage) == 0) continue;
-		json_array_append_new(removed, json_string(v->name));
+		if (v->spec) *is_settled_out = false;
+		if (v->state_node.rc != STORE_OK && v->state_node.rc != STORE_TOO_LARGE) continue;
+		add_once(removed, v->name);
 		if (c->dry_run) continue;
 		view_path(v->name, "state", path);
-		e = ctl_exit_of(client_delete(c->client, path, v->state_node.stat.version), path);
+		const enum store_rc rc = client_delete(c->client, path, v->state_node.stat.version);
+		/* Somebody else has just changed it: the next round looks again. */
+		if (rc != STORE_BAD_VERSION && rc != STORE_NO_NODE) e = ctl_exit_of(rc, path);
 	}
 	views_fini(&views);
+	return e;
+}
+
+static bool has_coordinator(struct ctl *c)
+{
+	json_t *name = NULL;
+	const bool has = coordinator_read(c->client, &name) == STORE_OK && json_is_string(name);
+	json_decref(name);
+	return has;
+}
+
+/* The coordinator learns of the new `cluster` a moment later, and may still write a state of the
+ * old lineage. So look again until each pool has a good state. The wait is bounded, because a pool
+ * whose spec the coordinator refuses never gets one. */
+static enum ctl_exit recover_all_states(struct ctl *c, const struct origin *o, json_t *removed)
+{
+	enum { ROUNDS = 50, PAUSE_MS = 100 };
+	bool is_settled;
+	enum ctl_exit e = recover_states(c, o, removed, &is_settled);
+	for (int i = 0; i < ROUNDS && e == CTL_OK && !is_settled && !c->dry_run; i++) {
+		if (!has_coordinator(c) || !follow_wait(c, PAUSE_MS)) break;
+		e = recover_states(c, o, removed, &is_settled);
+	}
 	return e;
 }
 
@@ -194,9 +230,9 @@ static enum ctl_exit recover_run(struct ctl *c, const struct args *a)
 	if (e == CTL_OK) e = ctl_exit_of(client_sync(c->client), "sync");
 	if (e == CTL_OK) e = agents_read(c, 0, &agents);
 	if (e == CTL_OK) e = recover_ask(agents, &o);
-	/* In this order: from here on the coordinator makes states of the right lineage only. */
+	/* In this order, so that the coordinator makes the new states in the right lineage. */
 	if (e == CTL_OK) e = recover_cluster(c, &o);
-	if (e == CTL_OK) e = recover_states(c, &o, removed);
+	if (e == CTL_OK) e = recover_all_states(c, &o, removed);
 	if (e == CTL_OK && c->json)
 		out_json(json_pack("{s:s, s:I, s:O}", "lineage", o.lineage, "epoch_floor", o.epoch,
 				   "states_removed", removed));

@@ -15,6 +15,7 @@ struct kept {
 	struct keeper *keeper;
 	char *data;
 	size_t n;
+	int64_t checked_at; /* see keeper_check() */
 	bool ephemeral, wanted;
 	bool founding; /* any content will do */
 	bool there;    /* as far as we know, with the data and of this session */
@@ -181,6 +182,18 @@ void keeper_found(struct keeper *k, const char *path, struct slice data)
 	keeper_set(k, path, data, false);
 	HASH_FIND_STR(k->kept, path, x);
 	if (x) x->founding = true;
+}
+
+void keeper_check(struct keeper *k, const char *path, int64_t version)
+{
+	struct kept *x;
+	HASH_FIND_STR(k->kept, path, x);
+	if (!x || !x->wanted || x->checked_at == version) return;
+	const bool is_first = x->checked_at == 0;
+	x->checked_at = version;
+	if (is_first) return;
+	x->there = false;
+	kept_work(x);
 }
 
 void keeper_unset(struct keeper *k, const char *path)

@@ -21,6 +21,9 @@ struct keeper *keeper_new(struct io_loop *l, struct store *s);
 void keeper_set(struct keeper *k, const char *path, struct slice data, bool ephemeral);
 /* The node shall exist; what is in it is not our affair once it does. */
 void keeper_found(struct keeper *k, const char *path, struct slice data);
+/* Nodes are not watched. If `version` (not 0) is another than at the last call for this path, the
+ * keeper looks whether the node is still there, and creates it again if it is not. */
+void keeper_check(struct keeper *k, const char *path, int64_t version);
 /* It shall not exist. */
 void keeper_unset(struct keeper *k, const char *path);
 /* After keeper_unset(): has the store deleted it? */

@@ -12,6 +12,7 @@ import pytest
 from kazoo.exceptions import NoNodeError
 
 from harness import env
+from harness.agent import Agent
 from harness.env import scaled, wait_for
 from harness.proxy import pool
 from harness.zookeeper import Ensemble
@@ -920,3 +921,45 @@ def test_completion_knows_commands_pools_and_options(files):
     assert "alpha" in complete(f"twinringctl --source {files.source} pool show ", "file:/none")
     assert "--if-version" in complete("twinringctl pool set alpha ", files.source)
     assert "alpha" not in complete("twinringctl trace alpha ", files.source)
+
+
+def test_recover_removes_a_state_that_the_coordinator_writes_meanwhile(world):
+    """The test plays a coordinator that has not seen the new `cluster` yet."""
+    tree = FileTree(world)
+    tree.alpha()
+    tree.apply("alpha")
+    late, path = tree.read("pools/alpha/state"), "pools/alpha/state"
+    tree.write("agents/web1", json.dumps({"lineage": "before", "epoch": 7, "proxies": []}))
+    tree.write("lock/coordinator/n-0000000001", json.dumps({"id": "web1"}))
+    with subprocess.Popen(tree.command("recover", "--json"), stdout=subprocess.PIPE) as recover:
+        wait_for(lambda: not tree.exists(path), 10, "the first state to go")
+        tree.write(path, late)
+        wait_for(lambda: not tree.exists(path), 10, "the late state to go")
+        tree.write(path, json.dumps({**json.loads(late), "lineage": "before", "epoch": 8}))
+        assert json.loads(recover.communicate(timeout=scaled(30))[0])["states_removed"] == ["alpha"]
+    assert recover.returncode == OK and tree.exists(path)
+
+
+def test_recover_after_the_pools_were_deleted_under_a_running_agent(world):
+    """The agent's acknowledgement is deleted too, and the state that is put back waits for it."""
+    tree = FileTree(world)
+    server, = world.redis(1)
+
+    def add_pool():
+        tree("init")
+        tree("pool", "add", "p", "protocol=redis", "mode=storage",
+             f'servers=["127.0.0.1:{server.port}:1 a"]')
+
+    def is_ok():
+        return tree.json("status")["pools"][0]["state"] == "ok"
+
+    add_pool()
+    agent = world.add(Agent(world.dir, "web1", tree.source))
+    agent.write_config()
+    agent.launch()
+    wait_for(is_ok, 20, "the pool")
+    (tree.root / "cluster").unlink()
+    (tree.root / "pools").rename(world.dir / "deleted")
+    add_pool()
+    tree("recover")
+    wait_for(is_ok, 20, "the pool to be back")
