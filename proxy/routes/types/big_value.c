@@ -125,17 +125,43 @@ static bool may_look_like_marker(const struct slice words[WORDS], uint64_t bytes
 	       flags & FLAG_ELSEWHERE;
 }
 
+/* The same of `ms KEY BYTES FLAG...`. */
+static bool meta_may_look_like_marker(struct slice head)
+{
+	enum { META_BYTES = 2, META_WORDS = META_BYTES + 1 + MC_META_FLAGS_MAX };
+	struct slice words[META_WORDS];
+	const uint32_t count = mc_split_line(head, META_WORDS, words);
+	uint64_t bytes, flags;
+	if (count <= META_BYTES || !slice_number(words[META_BYTES], &bytes) || bytes > MARKER_MAX)
+		return false;
+	for (uint32_t i = META_BYTES + 1; i < count && i < META_WORDS; i++)
+		if (slice_begins(words[i], SLICE("F")) &&
+		    slice_number((struct slice){ words[i].p + 1, words[i].n - 1 }, &flags))
+			return flags & FLAG_ELSEWHERE;
+	return false;
+}
+
+/* `ms` is never split, and a long key leaves no room for the name of a piece. */
+static bool can_split(const struct op_info *info, struct slice key)
+{
+	return info->id != MC_MS && key.n + PIECE_NAME_MAX <= MC_KEY_MAX;
+}
+
 /* Is this a value that may not stay whole in the first child? */
 static bool big_is_split(const struct route_spec *s, const struct ask *ask)
 {
 	struct slice words[WORDS];
 	uint64_t bytes;
+	if (ask->info->id == MC_MS)
+		return s->type == ROUTE_BY_SIZE && meta_may_look_like_marker(ask->head);
 	if (ask->info->id < MC_SET || ask->info->id > MC_CAS || ask->info->id == MC_APPEND ||
-	    ask->info->id == MC_PREPEND || ask->key.n + PIECE_NAME_MAX > MC_KEY_MAX)
+	    ask->info->id == MC_PREPEND)
 		return false;
 	if (mc_split_line(ask->head, WORDS, words) <= WORD_BYTES ||
 	    !slice_number(words[WORD_BYTES], &bytes))
 		return false;
+	if (!can_split(ask->info, ask->key))
+		return s->type == ROUTE_BY_SIZE && may_look_like_marker(words, bytes);
 	if (s->type != ROUTE_BY_SIZE) return pieces_of(s, bytes) > 1;
 	return is_for_other(s, words, bytes) || may_look_like_marker(words, bytes);
 }
@@ -494,6 +520,19 @@ static bool by_size_writes_whole(struct fan *f, const struct slice words[WORDS])
 	return true;
 }
 
+/* L1L2SizeSplitRoute: a short value with FLAG_ELSEWHERE that cannot go to the other child. If it
+ * looks like a marker, a read would return what the other child has, so it is refused. */
+static void by_size_write_unsplit(struct fan *f)
+{
+	const struct slice value = value_of(f);
+	if (!is_marker(value) || is_short_number(value)) {
+		fan_ask(f, 0, FAN_AWAITED);
+		return;
+	}
+	tree_say_error(f->parent, "with flag 32, this value would be read as a marker");
+	fan_free(f);
+}
+
 static void big_write(struct fan *f, const struct slice words[WORDS])
 {
 	if (is_by_size(f) && by_size_writes_whole(f, words)) return;
@@ -520,6 +559,8 @@ static void big_begin(struct fan *f)
 		scratch_printf(&line, "get %.*s\r\n", (int)f->key.n, f->key.p);
 		fan_send(f, 0, FAN_AWAITED, &mc_ops[MC_GET], scratch_slice(&line),
 			 (struct slice){ 0 }, NULL);
+	} else if (mc_group(f->info) == OP_UPDATE_LIKE && !can_split(f->info, f->key)) {
+		by_size_write_unsplit(f);
 	} else if (mc_group(f->info) == OP_UPDATE_LIKE) {
 		big_write(f, words);
 	} else {

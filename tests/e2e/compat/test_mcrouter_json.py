@@ -183,6 +183,22 @@ def test_values_that_look_like_markers(site):
         assert r.mc(b"get k\r\n") == b"VALUE k 32 %d\r\n%s\r\nEND\r\n" % (len(value), value)
 
 
+@pytest.mark.parametrize("key, line", [(b"k", b"ms %s %d F33 T0"), (b"k" * 224, b"set %s 33 0 %d")],
+                         ids=["ms", "long key"])
+def test_a_value_that_would_be_read_as_a_marker_is_refused(site, key, line):
+    r = site.start(BY_SIZE)
+    assert store(site.b, key, b"old") == STORED
+
+    def write(value):
+        return r.mc(line % (key, len(value)) + b"\r\n" + value + b"\r\n")
+    for value in (b"", b"3499211612"):
+        assert b"would be read as a marker" in write(value)
+        assert r.mc(b"get %s\r\n" % key) == b"END\r\n"
+    for value in (b"123", b"text"):
+        assert write(value) in (STORED, b"HD\r\n")
+        assert r.get(key) == value
+
+
 @pytest.mark.parametrize("route", [IN_PIECES, BY_SIZE], ids=["pieces", "by size"])
 def test_the_same_value_has_the_same_pieces(site, route):
     r, value = site.start(route), b"0123456789" * 45
