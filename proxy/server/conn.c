@@ -1053,6 +1053,15 @@ void conns_on_lookup(struct core *core)
 	}
 }
 
+bool conns_have_unheard(const struct core *core)
+{
+	const struct conn *c;
+	LIST_FOREACH (c, &core->conns.active, active)
+		for (const struct request *req = c->cursor; req; req = req->dest_next)
+			if (req->unheard_bytes > 0 && !(req->flags & REQ_EXPIRED)) return true;
+	return false;
+}
+
 void conns_close(struct core *core)
 {
 	while (!LIST_EMPTY(&core->conns.active))

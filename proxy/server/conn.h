@@ -109,6 +109,8 @@ void conns_fini(struct core *core);
 void conns_flush(struct core *core);
 /* A name has been looked up: connections that waited for it go on. */
 void conns_on_lookup(struct core *core);
+/* Is a request that no client waits for neither answered nor timed out? */
+bool conns_have_unheard(const struct core *core);
 /* Close all that wait for something; their requests fail. */
 void conns_close(struct core *core);
 

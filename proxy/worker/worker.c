@@ -112,7 +112,7 @@ static void worker_drain(struct worker *w, bool leaving)
 static void worker_tell_drained(struct worker *w)
 {
 	if (w->drained || w->waits.takes > 0 ||
-	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0)
+	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 || conns_have_unheard(&w->core))
 		return;
 	w->drained = true;
 	mailbox_post(w->shared->main, &(struct mail){ .kind = MAIN_DRAINED, .id = w->core.index });
