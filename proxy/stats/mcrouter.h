@@ -1,4 +1,4 @@
-/* mcrouter/reader.h - what is only counted when the program is called mcrouter, for its `stats`.
+/* mcrouter.h - what is only counted when the program is called mcrouter, for its `stats`.
  *
  * mcrouter takes a read of several keys for one request per key, and so do these counters. They
  * belong to the workers and not to pools, so a reload that removes a pool does not lower them.
