@@ -151,7 +151,7 @@ def test_a_script_finds_the_keys_of_its_tag_after_a_promotion(world, plane):
     store.want(store.shards, moving={"keys_per_s": 1})
     store.wait_phase("dual")
     for shard in store.shards:
-        kill_primary(store, shard)
+        kill_primary(store, shard).restart()
     with store.proxy.raw() as c:
         for tag in tags:
             def read(tag=tag):
