@@ -259,7 +259,7 @@ static enum admission admit_new_copies(const struct server_case *c, char why[COP
 		const struct copy *copy = c->copies[i];
 		if (!copy->is_wanted || copy->is_listed || copy == primary) continue;
 		if (!is_usable(copy, why)) return ADMISSION_REFUSED;
-		if (!copy->is_tried || copy->is_greeting || !primary->is_tried)
+		if ((!copy->is_answering && !case_has_failed(c, copy)) || !primary->is_tried)
 			verdict = ADMISSION_PENDING;
 		else if (copy->is_answering && !case_is_follower(c, copy) &&
 			 !admission_may_join(c, primary, copy, why))

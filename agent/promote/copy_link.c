@@ -14,6 +14,9 @@
 enum {
 	ANSWER_MAX = 256 << 20, /* CLIENT LIST has a line for each client */
 	RECONNECT_MS = 100,
+	/* A late answer is a failed probe, but a new connection would cost a slow copy much more.
+	 */
+	CLOSE_AFTER_MS = 5000,
 	CONFIRM_POLL_US = 10000,
 	AFTER_ERROR_US = 1000000,
 };
@@ -36,6 +39,8 @@ struct copy_link {
 	struct io_timer
 	    timer;	   /* by the state: greet again, confirm, or end the wait after an error */
 	uint64_t named_us; /* by clock_boot_us() */
+	struct io_timer late; /* runs while an answer is due */
+	uint32_t timeout_ms;
 	char forbidden[COPY_WHY_SIZE];
 	uint32_t trial_row;
 
@@ -61,6 +66,8 @@ static void note_error(char why[COPY_WHY_SIZE], struct slice reply)
 
 static void send_batch(struct copy_link *l, const struct batch *b, server_answer_fn fn)
 {
+	if (b->count > 0 && !io_timer_armed(&l->late))
+		io_timer_set(&l->late, l->timeout_ms * 1000ULL);
 	for (uint32_t i = 0; i < b->count; i++)
 		server_conn_ask(l->conn, SERVER_RESP, i == 0 ? scratch_slice(&b->bytes) : SLICE(""),
 				fn, l);
@@ -74,6 +81,23 @@ static void fail(struct copy_link *l, const char *why)
 	copy->is_tried = true;
 	copy->is_answering = copy->is_greeting = false;
 	l->events.on_news(l->events.ctx, copy, STEP_NONE);
+}
+
+static void on_late(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct copy_link *l = owner;
+	char why[COPY_WHY_SIZE];
+	if (server_conn_up(l->conn) && server_conn_asked(l->conn) == 0) return;
+	snprintf(why, sizeof(why), "no answer within %u ms", l->timeout_ms);
+	fail(l, why);
+}
+
+/* Questions that are still open get the whole time again. */
+static void note_answer(struct copy_link *l)
+{
+	io_timer_set(&l->late, l->timeout_ms * 1000ULL);
+	if (server_conn_asked(l->conn) == 0) io_timer_stop(&l->late);
 }
 
 /* --- probes -------------------------------------------------------------------------------- */
@@ -116,6 +140,7 @@ static void end_probe(struct copy_link *l)
 	struct copy_view *v = &l->coming;
 	v->asked_us = l->asked_us[0];
 	l->asked_us[0] = l->asked_us[1];
+	note_answer(l);
 	l->probe_count--;
 	l->probe_row = 0;
 	/* A copy whose keys could not be read a moment before INFO was still loading then. */
@@ -211,6 +236,7 @@ static void on_killed(void *ctx, const struct server_answer *a)
 		fail_greeting(l);
 		return;
 	}
+	note_answer(l);
 	l->state = LINK_READY;
 	probe(l);
 }
@@ -284,6 +310,7 @@ static void on_named(void *ctx, const struct server_answer *a)
 {
 	struct copy_link *l = ctx;
 	if (a->why) return;
+	note_answer(l);
 	note_forbidden(l, "CLIENT SETNAME", a->bytes);
 	memcpy(l->copy->forbidden, l->forbidden, sizeof(l->forbidden));
 	note_error(l->error, a->bytes);
@@ -302,6 +329,7 @@ static void on_up(void *ctx)
 	struct copy_link *l = ctx;
 	struct batch b = { 0 };
 	char name[sizeof(LINK_NAME_PREFIX) + COPY_TOKEN_SIZE];
+	note_answer(l);
 	l->state = LINK_NAMING;
 	l->trial_row = 0;
 	l->forbidden[0] = l->error[0] = '\0';
@@ -326,6 +354,7 @@ static void on_down(void *ctx, const char *why)
 	l->copy->is_busy = false;
 	l->copy->forbidden[0] = '\0';
 	io_timer_stop(&l->timer);
+	io_timer_stop(&l->late);
 	fail(l, why);
 }
 
@@ -354,11 +383,15 @@ struct copy_link *copy_link_new(struct io_loop *loop, const struct server_peer *
 	struct server_peer own = *peer;
 	own.answer_max = ANSWER_MAX;
 	own.retry_ms = RECONNECT_MS;
+	if (own.timeout_ms < CLOSE_AFTER_MS) own.timeout_ms = CLOSE_AFTER_MS;
+	l->timeout_ms = peer->timeout_ms;
 	l->leadership = leadership;
 	l->copy = copy;
 	l->events = *events;
 	copy->is_tried = copy->is_answering = copy->is_greeting = copy->is_busy = false;
 	io_timer_init(&l->timer, loop, on_timer, l);
+	io_timer_init(&l->late, loop, on_late, l);
+	io_timer_set(&l->late, l->timeout_ms * 1000ULL);
 	l->conn = server_conn_new(loop, &own, &conn_events, l);
 	return l;
 }
@@ -368,6 +401,7 @@ void copy_link_free(struct copy_link **link)
 	struct copy_link *l = *link;
 	if (!l) return;
 	io_timer_stop(&l->timer);
+	io_timer_stop(&l->late);
 	server_conn_free(&l->conn);
 	scratch_fini(&l->users);
 	free(l);
