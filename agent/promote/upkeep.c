@@ -171,6 +171,10 @@ static bool drop_follower(struct server_case *c, struct copy *primary, uint32_t 
 
 static bool drop_followers(struct server_case *c, struct copy *primary, struct step *out)
 {
+	/* First, so that writes need no replica when the last one is disconnected. With
+	 * `write_copies_min: 2` no write goes on alone, so a follower that lags has them all. */
+	if (!c->record.alone && !c->settings.needs_two && !expects_follower(c))
+		return set_alone(c, "no replica is in step", out);
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct copy_process *follower = &c->record.followers[i];
 		if (case_is_leaving(c, follower)) {
@@ -179,10 +183,7 @@ static bool drop_followers(struct server_case *c, struct copy *primary, struct s
 			case_copy(c, follower->address)->notes.revoked_us = 0;
 		}
 	}
-	/* With `write_copies_min: 2` no write goes on alone, so a follower that lags has them all.
-	 */
-	if (c->record.alone || c->settings.needs_two || expects_follower(c)) return false;
-	return set_alone(c, "no replica is in step", out);
+	return false;
 }
 
 /* --- replicas that join -------------------------------------------------------------------- */

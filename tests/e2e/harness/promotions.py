@@ -87,7 +87,7 @@ class CountingWriter(threading.Thread):
         assert len(stored) == len(set(stored)), "a write ran twice"
         assert set(self.acknowledged) - set(stored) == set(), "acknowledged writes are lost"
         assert self.not_run & set(stored) == set(), "a write ran in spite of -TRYAGAIN"
-        assert self.errors <= {"-TRYAGAIN", "-UNCONFIRMED"}
+        assert self.errors <= {"-TRYAGAIN", "-UNCONFIRMED"}, self.errors
 
 
 class Fleet:

@@ -100,10 +100,13 @@ def test_the_first_replica_comes_and_the_last_one_goes_under_load(world, plane):
 
 @slow
 def test_replication_with_a_password(world, plane):
-    fleet = Fleet(world, plane, auth={"password": "secret"})
+    fleet = Fleet(world, plane)
+    entry = {**fleet.entry("s0"), "auth": {"password": "secret"}}
+    fleet.entry = lambda name: entry
     for copy in fleet.copies["s0"]:
         assert copy.call("CONFIG", "SET", "requirepass", "secret") == OK
         copy.password = "secret"
+        copy.argv = copy.arguments()
     fleet.start().write()
     old = fleet.primary()
     old.kill()
