@@ -119,7 +119,7 @@ def act_count(plane: Plane, writers: list[Writer]) -> None:
     client.close()
     check(acknowledged > 0 and lost == doubled == 0,
           f"{acknowledged} writes were acknowledged: {lost} lost, {doubled} doubled")
-    errors = sum((w.errors for w in writers), Counter())
+    errors: Counter[str] = sum((w.errors for w in writers), Counter())
     check(all(text.startswith(("TRYAGAIN", "UNCONFIRMED")) for text in errors),
           f"each of the {errors.total()} errors said whether its write may have run")
     events = [json.loads(line)["what"]

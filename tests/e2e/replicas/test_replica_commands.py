@@ -227,7 +227,8 @@ def test_status_gives_the_command_when_nobody_can_be_promoted(world):
     primary, replica = some_redis(world, 2)
     tree = Tree(world, [entry("s0", primary, replica)]).start()
     replica.kill()
-    assert "AT RISK" in tree.wait_status(f"s0 is not protected: no replica is in step: {replica.text}")
+    shown = tree.wait_status(f"s0 is not protected: no replica is in step: {replica.text}")
+    assert "AT RISK" in shown
     assert tree.run("status", "--check").returncode == FAILED
     assert tree.metric("server_protected") == [0] and tree.metric("server_has_primary") == [1]
     wait_for(lambda: primary.call("GET", "twinring:copies") == b"$1\r\n1\r\n", patience(20),

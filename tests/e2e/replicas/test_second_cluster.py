@@ -26,7 +26,8 @@ class Site:
     def __init__(self, plane, store, name):
         cache = plane.proxy(store.agent, [name])
         deletes = plane.proxy(store.agent, ["all-caches"], leads_to="route")
-        names = {"contextlib": contextlib, "redis": redis, "store": redis.Redis(*store.proxy.addr()),
+        names = {"contextlib": contextlib, "redis": redis,
+                 "store": redis.Redis(*store.proxy.addr()),
                  "cache": redis.Redis(*cache.addr()), "all_caches": redis.Redis(*deletes.addr())}
         exec(next(b.text for b in BLOCKS if b.kind == "python"), names)
         self.read, self.write, self.cache = names["read"], names["write"], names["cache"]
