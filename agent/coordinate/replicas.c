@@ -16,7 +16,7 @@ struct replicas {
 };
 
 /* All that says which servers there are. Each may be NULL. */
-struct rings {
+struct compared_rings {
 	const struct spec *in_force, *wanted;
 	const struct pool_spec *ring, *next;
 };
@@ -68,7 +68,7 @@ static void fill_settings(struct managed_pool *mp, const struct spec *options, c
 }
 
 /* False: the server needs no steward. */
-static bool choose_mode(const struct rings *from, const char *name, bool has_record,
+static bool choose_mode(const struct compared_rings *from, const char *name, bool has_record,
 			struct steward_plan *plan)
 {
 	const struct server_spec *now = server_in(from->ring, name);
@@ -114,8 +114,8 @@ static bool is_stale(const struct steward_plan *plan, const struct primary_recor
 	return true;
 }
 
-static void plan_server(struct managed_pool *mp, const struct rings *from, const char *name,
-			const char *ring_id)
+static void plan_server(struct managed_pool *mp, const struct compared_rings *from,
+			const char *name, const char *ring_id)
 {
 	struct promoter *promoter = mp->replicas->promoter;
 	const struct primary_record *record = promoter_record(promoter, name);
@@ -134,7 +134,7 @@ static void plan_server(struct managed_pool *mp, const struct rings *from, const
 }
 
 /* False: a ring or the options in force have not been read. */
-static bool read_sources(struct managed_pool *mp, struct rings *from)
+static bool read_sources(struct managed_pool *mp, struct compared_rings *from)
 {
 	bool is_pending = false;
 	if (!mp->has_state) return true;
@@ -150,7 +150,7 @@ static void plan_servers(struct managed_pool *mp, const struct spec *in_force,
 			 const struct spec *wanted)
 {
 	struct replicas *r = mp->replicas;
-	struct rings from = { .in_force = in_force, .wanted = wanted };
+	struct compared_rings from = { .in_force = in_force, .wanted = wanted };
 	char ring_id[LABEL_RING_CHARS + 1] = "";
 	r->has_wanted = false;
 	if (!read_sources(mp, &from)) return;

@@ -21,7 +21,7 @@ enum {
 	AFTER_ERROR_US = 1000000,
 };
 
-enum link_state {
+enum copy_link_state {
 	LINK_DOWN,
 	LINK_REFUSED, /* connected; the greeting has failed, and is tried again */
 	LINK_NAMING,
@@ -35,7 +35,7 @@ struct copy_link {
 	const struct leadership *leadership;
 	struct copy *copy;
 	struct copy_link_events events;
-	enum link_state state;
+	enum copy_link_state state;
 	struct io_timer
 	    timer;	   /* by the state: greet again, confirm, or end the wait after an error */
 	uint64_t named_us; /* by clock_boot_us() */

@@ -30,15 +30,15 @@ static struct copy *choose_target(const struct server_case *c, const char *addre
 
 static bool start(struct server_case *c, const struct copy *target, struct step *out)
 {
-	c->notes.handover =
-	    (struct handover){ .phase = HANDOVER_PAUSING, .target = copy_process_of(target) };
+	c->notes.handover = (struct planned_handover){ .phase = HANDOVER_PAUSING,
+						       .target = copy_process_of(target) };
 	c->notes.raised_term = 0;
 	return succession_raise_term(c, out);
 }
 
 static bool begin_for_wish(struct server_case *c, struct step *out)
 {
-	struct handover *h = &c->notes.handover;
+	struct planned_handover *h = &c->notes.handover;
 	const char *to = c->wish.to;
 	const struct copy *named = to[0] ? case_copy(c, to) : NULL;
 	if (to[0] && (!named || !named->is_listed))
@@ -75,7 +75,7 @@ bool handover_begin(struct server_case *c, struct step *out)
 /* upkeep.c makes a primary that was cut a master again. */
 static bool undo(struct server_case *c, struct copy *primary, const char *why, struct step *out)
 {
-	struct handover *h = &c->notes.handover;
+	struct planned_handover *h = &c->notes.handover;
 	h->phase = HANDOVER_UNDOING;
 	snprintf(h->why, sizeof(h->why), "%.100s %s", h->target.address, why);
 	return step_order(out, STEP_UNPAUSE, primary);
@@ -83,8 +83,8 @@ static bool undo(struct server_case *c, struct copy *primary, const char *why, s
 
 static bool end_undone(struct server_case *c, struct step *out)
 {
-	const struct handover was = c->notes.handover;
-	c->notes.handover = (struct handover){ .failed_us = c->now_us };
+	const struct planned_handover was = c->notes.handover;
+	c->notes.handover = (struct planned_handover){ .failed_us = c->now_us };
 	case_hurry(c, DRAIN_POLL_MS);
 	return c->has_wish && step_refuse(out, "%s; the primary goes on", was.why);
 }
@@ -93,7 +93,7 @@ static bool end_undone(struct server_case *c, struct step *out)
 static bool finish(struct server_case *c, struct copy *primary, struct copy *target,
 		   struct step *out)
 {
-	const struct handover *h = &c->notes.handover;
+	const struct planned_handover *h = &c->notes.handover;
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		struct copy *copy = c->copies[i];
 		if (case_is_follower(c, copy) && !copy->is_busy && !copy->view.is_loading &&
@@ -113,7 +113,7 @@ static bool finish(struct server_case *c, struct copy *primary, struct copy *tar
 
 bool handover_next(struct server_case *c, struct step *out)
 {
-	struct handover *h = &c->notes.handover;
+	struct planned_handover *h = &c->notes.handover;
 	struct copy *primary = case_primary(c), *target = case_copy(c, h->target.address);
 	case_hurry(c, DRAIN_POLL_MS);
 	if (h->phase == HANDOVER_UNDOING) return end_undone(c, out);

@@ -103,7 +103,7 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 	const struct copy *primary = case_primary(c);
 	const enum case_mode mode = c->settings.mode;
 	c->notes.well_us = c->notes.two_us = 0;
-	c->notes.handover = (struct handover){ 0 };
+	c->notes.handover = (struct planned_handover){ 0 };
 	/* Set-up would only make the same record again. */
 	if (mode == CASE_CANDIDATE && c->record.is_doubted) return false;
 	/* Nothing rests on the record of a server without replicas. */
@@ -169,7 +169,7 @@ bool rules_next(struct server_case *c, struct step *out)
 void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *copy,
 		     struct copy *follower)
 {
-	struct handover *h = &c->notes.handover;
+	struct planned_handover *h = &c->notes.handover;
 	const bool at_primary = copy == case_primary(c) && copy_is(copy, c->notes.process);
 	if (kind == STEP_FOLLOW) {
 		copy->notes.granted_us = 0;

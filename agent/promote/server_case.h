@@ -79,7 +79,7 @@ struct case_settings {
 enum handover_phase { HANDOVER_NONE, HANDOVER_PAUSING, HANDOVER_PAUSED, HANDOVER_UNDOING };
 
 /* A planned promotion. */
-struct handover {
+struct planned_handover {
 	enum handover_phase phase;
 	struct copy_process target;
 	uint64_t pause_sent_us, paused_us;
@@ -102,7 +102,7 @@ struct case_notes {
 	bool is_released;
 	uint64_t raised_term; /* the term that was raised for the attempt under way; 0: none */
 	uint64_t raised_us;
-	struct handover handover;
+	struct planned_handover handover;
 };
 
 struct server_case {
