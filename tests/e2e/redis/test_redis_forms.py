@@ -19,7 +19,8 @@ TAGS = [b"t%d" % i for i in range(12)]  # on all of the servers
 
 # Strings of at most 1 MB: a bit at an offset near the end of a string would cost 512 MB each. Sorted
 # sets stay lists: in a skip list ranges BYLEX depend on chance where scores differ.
-REDIS = ["--proto-max-bulk-len", "1mb", "--zset-max-listpack-value", "1000"]
+REDIS = ["--proto-max-bulk-len", "1mb", "--zset-max-listpack-value", "10000000",
+         "--zset-max-listpack-entries", "100000"]
 
 # After these a connection is not what it was, so that each gets one of its own.
 SESSION = {"hello", "reset", "multi", "quit", "scan", "watch", "subscribe", "psubscribe", "ssubscribe",
