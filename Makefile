@@ -70,6 +70,8 @@ $(PAGE): $(wildcard common/net/page/*)
 	$(Q)$(CC) -c -o $@ common/net/page/files.S
 
 # --- tests ---------------------------------------------------------------------------------------
+# A hundred test programs link all objects, and gold does that faster.
+fast_link := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 UNIT := $(patsubst %.c,$(B)/%,$(wildcard tests/unit/*/test_*.c))
 SIM  := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/test_*.c))
 CLUSTER := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/cluster/test_*.c))
@@ -83,7 +85,7 @@ $(AGENT_UNIT): unit_libs := $(AGENT_LDLIBS)
 $(filter-out $(AGENT_UNIT),$(UNIT)): $(B)/%: $(B)/%.o $(PROXY) $(COMMON)
 $(UNIT):
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(LDFLAGS) -o $@ $^ $(unit_libs) $(LDLIBS) \
+	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) $(LDFLAGS) -o $@ $^ $(unit_libs) $(LDLIBS) \
 		$(shell pkg-config --libs check)
 
 .PHONY: unit
@@ -148,7 +150,7 @@ $(CLUSTER): $(B)/%: $(B)/%.o $(CLUSTER_HARNESS) $(PROXY) $(filter-out %/store_zk
 $(CLUSTER): sim_libs := $(filter-out -lzookeeper_mt,$(AGENT_LDLIBS))
 $(SIM) $(CLUSTER):
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(LDFLAGS) -o $@ $^ $(sim_libs) $(LDLIBS) \
+	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) $(LDFLAGS) -o $@ $^ $(sim_libs) $(LDLIBS) \
 		$(shell pkg-config --libs check)
 
 .PHONY: sim
@@ -216,7 +218,7 @@ $(FUZZ): $(B)/%: $(B)/%.o $(PROXY) $(COMMON)
 
 $(REPLAY): $(B)/tests/fuzz/replay_%: $(B)/tests/fuzz/fuzz_%.o $(B)/tests/fuzz/replay.o $(PROXY) $(COMMON)
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread -o $@ $^ $(LDLIBS)
+	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) -o $@ $^ $(LDLIBS)
 
 .PHONY: fuzz fuzz-replay fuzz-build replay-build
 fuzz-build: $(if $(filter all,$(T)),$(FUZZ),$(B)/tests/fuzz/fuzz_$(T))

@@ -23,6 +23,7 @@ def counters(plane):
 
 
 @pytest.mark.long
+@pytest.mark.slow
 def test_an_edit_reaches_all(world, plane, capsys):
     plane.set_spec(spec("memcached", ["127.0.0.1:1", "127.0.0.1:2"]))
     began = time.monotonic()

@@ -199,6 +199,7 @@ def test_recover_refuses_what_it_cannot_know(world):
     site.calm()
 
 
+@pytest.mark.slow
 def test_a_backup_made_while_a_pool_did_not_exist(world):
     """It has a tombstone that is older than the pool."""
     site = Site(world)

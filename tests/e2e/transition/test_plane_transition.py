@@ -203,6 +203,7 @@ def test_a_warm_cache_stays_in_dual_until_its_mover_is_through(world, plane):
         assert all(c.mc_get(b"k%d" % i) == b"v%d" % i for i in range(KEYS))
 
 
+@pytest.mark.slow
 def test_slices_roll(world, plane):
     g = Growth(world, plane, n_agents=2, moving={"slices": 16})
     g.set(g.new)

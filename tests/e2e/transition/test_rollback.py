@@ -43,6 +43,7 @@ class Operator:
                                                marks=pytest.mark.slow),
                                   {"protocol": "redis", "storage": True}],
                          ids=["cache", "store"])
+@pytest.mark.slow
 def test_the_last_three_specs_come_back_under_load(world, zookeeper, kind):
     c = Cluster(world, zookeeper, total=5, n=3, n_agents=2, rate=1500, reads=60,
                 options=AT_FULL_SPEED, **kind)

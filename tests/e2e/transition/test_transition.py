@@ -5,7 +5,7 @@ import pytest
 
 from harness import agent as agents
 from harness.cluster import Cluster
-from harness.env import LONG, wait_for
+from harness.env import LONG, busy, wait_for
 from harness.oracle import load_keys, owners
 from harness.proxy import servers_of
 from harness.zookeeper import Ensemble
@@ -27,6 +27,7 @@ def no_worse(c, before, after, points=1.0):
     operations, as on a busy machine, chance alone makes a larger difference."""
     h = c.load.read()
     level = h.hit_ratio(*before)
+    points *= min(busy(), 2)  # a busy machine makes HOLD longer, in which writes delete their keys
     seconds = [(at, n, r) for at, n, r, _ in h.seconds(0.5)
                if after[0] <= at < after[1] and r is not None and n > 200]
     assert seconds, h.seconds(0.5)
@@ -61,6 +62,7 @@ def test_redis_store_grows_and_shrinks(world, zookeeper):
 
 @pytest.mark.parametrize("kind", [STORE, {"protocol": "memcached"}] if LONG else [STORE],
                          ids=lambda kind: kind["protocol"])
+@pytest.mark.slow
 def test_reweight_and_other_ring(world, zookeeper, kind):
     """Keys move between servers that stay."""
     c = Cluster(world, zookeeper, total=3, n=3, **kind)
@@ -112,6 +114,7 @@ def test_row_79_big_key(world, zookeeper):
 
 
 @pytest.mark.long
+@pytest.mark.slow
 def test_big_keys_move(world, zookeeper):
     """Hashes of many MB, below the limit, arrive whole, with their time to live."""
     size = 50 if LONG else 6
@@ -133,6 +136,7 @@ def test_big_keys_move(world, zookeeper):
     print(c.load.figures())
 
 
+@pytest.mark.slow
 def test_row_57_65_66_fenced_and_back(world, ensemble):
     """Quorum loss in DUAL: when leases run out moving keys are refused, the others are not; back in
     touch all is served and the walk goes on."""
