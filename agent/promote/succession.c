@@ -226,6 +226,7 @@ static bool promote(struct server_case *c, const char *fault, struct step *out)
 	if (succession_raise_term(c, out)) return true;
 	if (!cut_followers(c, out)) return out->kind != STEP_NONE;
 	const struct copy *best = furthest_follower(c);
+	if (!best) return false;
 	if (c->has_wish && c->wish.to[0] && !is_wished(c, best)) {
 		if (c->wish.lose_writes) return promote_with_loss(c, fault, out);
 		return step_refuse(out, "%s may lack acknowledged writes, and %s has them all",

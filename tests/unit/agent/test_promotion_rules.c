@@ -32,7 +32,7 @@ static enum step_kind next(void)
 	if (step.kind == STEP_RECORD) c.record = step.record;
 	pass(order_us);
 	if (step.copy) rules_note_done(&c, step.kind, step.copy, step.follower);
-	if (step.kind == STEP_CUT) {
+	if (step.copy && step.kind == STEP_CUT) {
 		struct copy_view *v = &step.copy->view;
 		v->role.is_replica = true;
 		v->role.is_master = v->role.is_linked = false;
