@@ -145,9 +145,13 @@ def test_a_script_waits_for_no_scan(world):
     pool.wait_phase("dual")
     queues.take_all()
     assert decode(new.call("KEYS", "bull:*"))
-    commands = [entry[3] for entry in decode(old.call("SLOWLOG", "GET", -1))]
-    assert [b"PING"] in commands
-    assert {words[-1] for words in commands if words[0] == b"SCAN"} <= {b"500"}, "the mover's"
+    log = decode(old.call("SLOWLOG", "GET", -1))
+    assert [b"PING"] in [entry[3] for entry in log]
+    scans = [(entry[5], entry[3]) for entry in log if entry[3][0] == b"SCAN"]
+    # The last page of the list's first scan may be in the log, but no new scan may begin.
+    assert not [words for client, words in scans
+                if client.startswith(b"twinring-tags-") and words[1] == b"0"], "the list's"
+    assert not [words for _, words in scans if words[-1] == b"2000"], "a proxy's"
 
 
 def test_a_new_coordinator_and_a_lost_list(world):
