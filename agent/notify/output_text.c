@@ -71,6 +71,7 @@ static const char *nutcracker_distribution(enum ring_kind kind)
 	case RING_WEIGHTED_CH3:
 	case RING_RENDEZVOUS:
 	case RING_WEIGHTED_RENDEZVOUS:
+	case RING_DYNOMITE:
 	case RING_KIND_MAX: break;
 	}
 	return NULL;

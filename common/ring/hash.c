@@ -278,14 +278,15 @@ static inline uint32_t load16(const char *p)
 	return le16toh(v);
 }
 
-/* The one to three bytes left over. Only the third of three is sign-extended. */
-static uint32_t hsieh_tail(uint32_t h, const char *p, size_t n)
+/* The one to three bytes left over. Only the third of three is sign-extended, as far as `mask`
+ * keeps its upper bits. */
+static uint32_t hsieh_tail(uint32_t h, const char *p, size_t n, uint32_t mask)
 {
 	switch (n) {
 	case 3:
 		h += load16(p);
 		h ^= h << 16;
-		h ^= hash_signed_byte(p[2]) << 18;
+		h ^= (hash_signed_byte(p[2]) & mask) << 18;
 		return h + (h >> 11);
 	case 2:
 		h += load16(p);
@@ -299,7 +300,7 @@ static uint32_t hsieh_tail(uint32_t h, const char *p, size_t n)
 	return h;
 }
 
-uint32_t hash_hsieh(struct slice key)
+static inline uint32_t hsieh(struct slice key, uint32_t mask)
 {
 	uint32_t h = 0;
 	if (key.n == 0) return h;
@@ -309,7 +310,7 @@ uint32_t hash_hsieh(struct slice key)
 		h = (h << 16) ^ (load16(key.p + 2) << 11) ^ h;
 		h += h >> 11;
 	}
-	h = hsieh_tail(h, key.p, key.n);
+	h = hsieh_tail(h, key.p, key.n, mask);
 
 	h ^= h << 3;
 	h += h >> 5;
@@ -318,6 +319,56 @@ uint32_t hash_hsieh(struct slice key)
 	h ^= h << 25;
 	h += h >> 6;
 	return h;
+}
+
+uint32_t hash_hsieh(struct slice key)
+{
+	return hsieh(key, UINT32_MAX);
+}
+
+/* --- Dynomite's forms, which take bytes as unsigned ---------------------------------------- */
+
+static uint32_t fnv1_unsigned(uint32_t h, uint32_t prime, struct slice key)
+{
+	for (size_t i = 0; i < key.n; i++) h = (h * prime) ^ (uint8_t)key.p[i];
+	return h;
+}
+
+static uint32_t dynomite_fnv1_32(struct slice key)
+{
+	return fnv1_unsigned(HASH_FNV_32_BASIS, FNV_32_PRIME, key);
+}
+
+static uint32_t dynomite_fnv1_64(struct slice key)
+{
+	return fnv1_unsigned(FNV_64_BASIS_LOW, FNV_64_PRIME_LOW, key);
+}
+
+static uint32_t dynomite_fnv1a_32(struct slice key)
+{
+	return hash_fnv1a_32_unsigned(HASH_FNV_32_BASIS, key);
+}
+
+static uint32_t dynomite_fnv1a_64(struct slice key)
+{
+	uint32_t h = FNV_64_BASIS_LOW;
+	for (size_t i = 0; i < key.n; i++) h = (h ^ (uint8_t)key.p[i]) * FNV_64_PRIME_LOW;
+	return h;
+}
+
+static uint32_t dynomite_hsieh(struct slice key)
+{
+	return hsieh(key, UINT8_MAX);
+}
+
+hash_fn *hash_kind_dynomite_fn(enum hash_kind kind)
+{
+	static hash_fn *const own[HASH_KIND_MAX] = {
+		[HASH_FNV1_32] = dynomite_fnv1_32,   [HASH_FNV1_64] = dynomite_fnv1_64,
+		[HASH_FNV1A_32] = dynomite_fnv1a_32, [HASH_FNV1A_64] = dynomite_fnv1a_64,
+		[HASH_HSIEH] = dynomite_hsieh,
+	};
+	return own[kind] ? own[kind] : hash_kind_fn(kind);
 }
 
 /* --- Austin Appleby's MurmurHash2, 32 bits, read as little-endian -------------------------- */

@@ -41,6 +41,10 @@ const char *hash_kind_name(enum hash_kind kind);
  */
 hash_fn *hash_kind_fn(enum hash_kind kind);
 
+/* The function as Dynomite has it. Its fnv* and hsieh take all bytes as unsigned, so they differ
+ * from twemproxy's for keys with bytes from 0x80 up. */
+hash_fn *hash_kind_dynomite_fn(enum hash_kind kind);
+
 uint32_t hash_key(enum hash_kind kind, struct slice key);
 
 /* Which part of a key is hashed. All of it, if both texts are empty.

@@ -184,6 +184,7 @@ static enum err draft_collect(struct ring_draft *d)
 			.name = { name, length },
 			.name_sum = XXH64(name, length, 0),
 			.weight = s->weight,
+			.token = s->token,
 			.server = i,
 			.bypassed = s->bypassed,
 		};
@@ -341,6 +342,7 @@ static uint64_t draft_checksum(const struct ring_draft *d)
 	const bool spec_hash = d->variant->key_hash == NULL && !d->variant->choose;
 	uint64_t sum =
 	    sum_text(0, spec_hash ? hash_kind_name(spec->hash) : ring_kind_name(spec->kind));
+	if (d->variant->has_dynomite_hashes) sum = sum_text(sum, ring_kind_name(spec->kind));
 	if (spec->cut.tag[0]) sum = XXH64(spec->cut.tag, sizeof(spec->cut.tag), sum);
 	if (spec->cut.stop[0]) sum = sum_text(sum, spec->cut.stop);
 	if (spec->cut.skips_prefix) sum = sum_text(sum, "/region/cluster/");
@@ -396,6 +398,7 @@ enum err ring_build(const struct ring_spec *spec, struct ring **ring_out)
 
 	struct ring_draft d = { .spec = spec, .variant = ring_kind_variant(spec->kind) };
 	d.set.key_hash = d.variant->key_hash ? d.variant->key_hash : hash_kind_fn(spec->hash);
+	if (d.variant->has_dynomite_hashes) d.set.key_hash = hash_kind_dynomite_fn(spec->hash);
 
 	enum err e = draft_collect(&d);
 	if (e == ERR_NONE) {
@@ -445,6 +448,7 @@ static const struct {
 	[RING_WEIGHTED_CH3] = { "weighted_ch3", &ring_weighted_ch3 },
 	[RING_RENDEZVOUS] = { "rendezvous", &ring_rendezvous },
 	[RING_WEIGHTED_RENDEZVOUS] = { "weighted_rendezvous", &ring_weighted_rendezvous },
+	[RING_DYNOMITE] = { "dynomite", &ring_dynomite },
 };
 
 static const struct ring_variant *ring_kind_variant(enum ring_kind kind)

@@ -3,7 +3,8 @@
  * ring_build() computes a ring from a list of servers. A ring never changes: another list, or an
  * ejection, needs a new ring. Each kind of ring places keys exactly as one existing program does,
  * so that keys stay on their servers after a migration. The sources are twemproxy 0.5.0,
- * wayfair/twemproxy, RJ/ketama, wayfair/ketama (its ring file), libmemcached 1.1.4 and mcrouter.
+ * wayfair/twemproxy, RJ/ketama, wayfair/ketama (its ring file), libmemcached 1.1.4, mcrouter and
+ * Dynomite.
  *
  * Our rules, where those programs have none:
  *   live      only servers that are not ejected and have a weight above 0 count. An ejection can
@@ -45,6 +46,7 @@ enum ring_kind {
 	RING_WEIGHTED_CH3,
 	RING_RENDEZVOUS, /* ranks names, which are mcrouter's `tags` */
 	RING_WEIGHTED_RENDEZVOUS,
+	RING_DYNOMITE, /* one point for each server, its `token`; weight ignored */
 	RING_KIND_MAX
 };
 
@@ -56,8 +58,9 @@ struct ring_server {
 	const char *host; /* as typed: the text is hashed, so localhost is not 127.0.0.1 */
 	uint16_t port;	  /* 0: unix socket, and `host` is its path */
 	uint32_t weight;
-	bool ejected;  /* as if it were not in the list */
-	bool bypassed; /* owns no key; the keys of other servers stay where they are */
+	uint32_t token; /* RING_DYNOMITE: the highest hash that the server owns */
+	bool ejected;	/* as if it were not in the list */
+	bool bypassed;	/* owns no key; the keys of other servers stay where they are */
 };
 
 struct ring_spec {

@@ -389,3 +389,18 @@ const struct ring_variant ring_wayfair_lib = {
 	.key_hash = fnv1a_to_nul,
 	.hashes_empty_key = true,
 };
+
+/* --- Dynomite ------------------------------------------------------------------------------ */
+
+/* A server owns the hashes above the next lower token, up to and including its own token. */
+static void dynomite_place(const struct ring_set *set, struct ring_plan *plan)
+{
+	for (uint32_t i = 0; i < set->count; i++) ring_plan_add(plan, set->at[i].token, i);
+}
+
+const struct ring_variant ring_dynomite = {
+	.name = ring_server_name,
+	.order = ring_order_strcmp,
+	.place = dynomite_place,
+	.has_dynomite_hashes = true,
+};

@@ -17,7 +17,7 @@
 
 struct ring_member {	   /* a live server */
 	struct slice name; /* ends in NUL; lives as long as the set */
-	uint32_t weight;
+	uint32_t weight, token;
 	uint32_t server; /* index into the spec's servers */
 	bool bypassed;
 	uint64_t name_sum; /* XXH64 of the name */
@@ -49,10 +49,11 @@ struct ring_variant {
 	ring_name_fn *name;
 	ring_order_fn *order; /* NULL: configuration order */
 	ring_place_fn *place;
-	hash_fn *key_hash;	/* NULL: the spec's */
-	bool hashes_empty_key;	/* false: the empty key hashes to 0 */
-	bool weighs;		/* together with `choose` */
-	ring_choose_fn *choose; /* NULL: a key's point is its hash */
+	hash_fn *key_hash;	  /* NULL: the spec's */
+	bool has_dynomite_hashes; /* the spec's hash is hash_kind_dynomite_fn() */
+	bool hashes_empty_key;	  /* false: the empty key hashes to 0 */
+	bool weighs;		  /* together with `choose` */
+	ring_choose_fn *choose;	  /* NULL: a key's point is its hash */
 };
 
 /* ring_kinds.c */
@@ -62,6 +63,7 @@ extern const struct ring_variant ring_wayfair, ring_wayfair_lib;
 extern const struct ring_variant ring_modula, ring_modula_libmemcached, ring_random;
 extern const struct ring_variant ring_ch3, ring_crc32, ring_weighted_ch3, ring_rendezvous,
     ring_weighted_rendezvous;
+extern const struct ring_variant ring_dynomite;
 
 /* What most lookups need to know of a bucket, in one cache line: a large ring is in no cache. */
 struct ring_slot {

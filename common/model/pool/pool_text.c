@@ -26,7 +26,7 @@ json_t *address_json(const struct server_spec *s)
 
 bool pool_text_server(const struct server_spec *s, struct scratch *out)
 {
-	if (s->rack != NULL || s->replicas.count > 0) return false;
+	if (s->rack != NULL || s->replicas.count > 0 || s->token.is_set) return false;
 	if (server_has_own_password(s) || strchr(s->endpoint.host, ' ') != NULL ||
 	    (s->endpoint.port == 0 && strchr(s->endpoint.host, ':') != NULL) ||
 	    (s->name != NULL && (strchr(s->name, ' ') != NULL || *s->name == '\0')))

@@ -209,7 +209,8 @@ enum err pool_ring_build(const struct pool_spec *pool, struct ring **ring_out)
 		servers[i] = (struct ring_server){ .name = s->name,
 						   .host = s->endpoint.host,
 						   .port = s->endpoint.port,
-						   .weight = s->weight };
+						   .weight = s->weight,
+						   .token = s->token.value };
 		if (!pool_server_is_off_ring(pool, s)) continue;
 		/* auto_eject_hosts promises twemproxy's ring, which computes all points anew.
 		 * Otherwise keys of healthy servers must stay where they are: with every further

@@ -384,6 +384,29 @@ static json_t *ring_count_to_json(const void *field)
 static const struct setting_ops ring_count_ops = { .set = ring_count_set,
 						   .to_json = ring_count_to_json };
 
+/* --- a server's token: left out where there is none, so that stored rings keep their names -- */
+
+static bool token_set(void *field, const struct node *value, char *why, size_t cap)
+{
+	uint64_t number;
+	/* Dynomite's own files have tokens in quotes. */
+	if ((value->kind != NODE_INT && value->kind != NODE_STRING) ||
+	    !slice_number(slice_of(value->text), &number) || number > UINT32_MAX) {
+		snprintf(why, cap, "must be a whole number from 0 to %u", UINT32_MAX);
+		return false;
+	}
+	*(struct server_token *)field = (struct server_token){ true, (uint32_t)number };
+	return true;
+}
+
+static json_t *token_to_json(const void *field)
+{
+	const struct server_token *token = field;
+	return token->is_set ? json_integer(token->value) : NULL;
+}
+
+static const struct setting_ops token_ops = { .set = token_set, .to_json = token_to_json };
+
 /* --- transactions: atomic or per_server ---------------------------------------------------- */
 
 static bool transactions_set(void *field, const struct node *value, char *why, size_t cap)
@@ -676,6 +699,11 @@ static const struct setting server_items[] = {
 	  .help = "TCP port; leave it out for a unix socket" },
 	{ .key = "weight", .type = SETTING_U32, FIELD(weight), .min = 1, .max = NUMBER_MAX,
 	  .def = "1", .help = "share of the keys, relative to the other servers" },
+	{ .key = "token", .type = SETTING_CUSTOM, FIELD(token), .ops = &token_ops,
+	  .unit = "0 to 4294967295",
+	  .help = "with `distribution: dynomite`: the server owns the hashes above the next lower "
+		  "token, up to and including this one. The lowest token also owns all hashes above "
+		  "the highest" },
 	{ .key = "name", .type = SETTING_NAME, FIELD(name), .max = NAME_BYTES_MAX,
 	  .def = "(`host` on port 11211, else `host:port`)",
 	  .help = "its name in the ring. Names place the keys, so that the address of a server may "

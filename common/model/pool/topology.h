@@ -48,6 +48,12 @@ enum failover {
 	FAILOVER_POOL,	/* the pool `failover_pool`, by its own ring              */
 };
 
+/* `distribution: dynomite`: the highest hash that a server owns. */
+struct server_token {
+	bool is_set;
+	uint32_t value;
+};
+
 /* One cache node. The ring is built from names, so an address may change under a name. */
 struct server_spec {
 	char *name;	 /* explicit ring label, or NULL             */
@@ -56,6 +62,8 @@ struct server_spec {
 
 	char *rack;		   /* of `endpoint`; NULL: not known */
 	struct copy_list replicas; /* its other addresses: replication.h */
+
+	struct server_token token;
 
 	uint32_t weight; /* >= 1                                     */
 	bool ejected;	 /* ejected ...                              */

@@ -19,6 +19,7 @@ static const enum hash_kind default_hash[RING_KIND_MAX] = {
 	[RING_MODULA] = HASH_FNV1A_64,
 	[RING_MODULA_LIBMEMCACHED] = HASH_ONE_AT_A_TIME,
 	[RING_RANDOM] = HASH_FNV1A_64,
+	[RING_DYNOMITE] = HASH_MURMUR,
 	/* Not used. */
 	[RING_CH3] = HASH_FNV1A_64,
 	[RING_CRC32] = HASH_FNV1A_64,
@@ -92,6 +93,42 @@ static void pool_check_weights(const struct pool_spec *p, const struct node *at,
 			     p->name, UINT32_MAX);
 }
 
+/* A token in the upper half, and the index of its server in the lower half. */
+static int token_place_cmp(const void *a, const void *b)
+{
+	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+	return (x > y) - (x < y);
+}
+
+/* With `distribution: dynomite` each server has a token of its own; otherwise none has one. */
+static void pool_check_tokens(const struct pool_spec *p, const struct node *const *nodes,
+			      struct report *r)
+{
+	const bool needs_tokens = p->distribution == RING_DYNOMITE;
+	uint64_t *places = xmalloc(p->server_count * sizeof(*places));
+	uint32_t n = 0;
+	for (uint32_t i = 0; i < p->server_count; i++) {
+		const struct server_spec *s = &p->servers[i];
+		if (s->ring_name == NULL) continue; /* it was refused */
+		if (needs_tokens && s->token.is_set)
+			places[n++] = (uint64_t)s->token.value << 32 | i;
+		else if (needs_tokens)
+			report_error(r, nodes[i], AT_VALUE,
+				     "with 'distribution: dynomite' a server needs a token: write "
+				     "{host: HOST, port: PORT, token: NUMBER}");
+		else if (s->token.is_set)
+			report_error(r, nodes[i], AT_VALUE,
+				     "'token' has no effect without 'distribution: dynomite'");
+	}
+	qsort(places, n, sizeof(*places), token_place_cmp);
+	for (uint32_t i = 1; i < n; i++)
+		if (places[i] >> 32 == places[i - 1] >> 32)
+			report_error(r, nodes[(uint32_t)places[i]], AT_VALUE,
+				     "pool '%.60s' has two servers with the token %u", p->name,
+				     (uint32_t)(places[i] >> 32));
+	free(places);
+}
+
 void pool_read_servers(struct pool_spec *p, const struct node *at, const struct node *const *nodes,
 		       uint32_t count, server_read_fn *read, struct report *r)
 {
@@ -108,6 +145,7 @@ void pool_read_servers(struct pool_spec *p, const struct node *at, const struct 
 	}
 	pool_check_ring_names(p, nodes, r);
 	pool_check_weights(p, at, r);
+	pool_check_tokens(p, nodes, r);
 }
 
 static void pool_read_server_list(struct pool_spec *p, const struct node *pool, bool may_be_empty,

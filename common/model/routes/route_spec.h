@@ -52,6 +52,8 @@ struct failover_options {
 /* In the order of their words in route_types.def. */
 enum unknown_prefix { UNKNOWN_PREFIX_ERROR, UNKNOWN_PREFIX_DEFAULT };
 enum exptime_action { EXPTIME_SET, EXPTIME_MIN };
+enum majority_compare { COMPARE_KINDS, COMPARE_BYTES };
+enum on_mismatch { MISMATCH_FIRST, MISMATCH_ERROR };
 enum delete_policy { DELETE_POLICY_BOTH, DELETE_POLICY_SPOOL, DELETE_POLICY_FAILOVER };
 
 /* One struct for each type. A text that the route does not give is NULL. */

@@ -102,6 +102,14 @@ static void region_check(const struct route_spec *s, const struct node *n, struc
 		report_error(r, n, AT_VALUE, "'default' is none of its 'routes': %.60s", wanted);
 }
 
+static void majority_check(const struct route_spec *s, const struct node *n, struct report *r)
+{
+	if (s->options.all_majority.on_mismatch == MISMATCH_ERROR &&
+	    s->options.all_majority.compare != COMPARE_BYTES)
+		report_error(r, n, AT_VALUE,
+			     "'on_mismatch' has no effect without 'compare: bytes'");
+}
+
 static void by_size_check(const struct route_spec *s, const struct node *n, struct report *r)
 {
 	if (s->count > 0 && route_spec_has_type(s->children[0].route, s->type))
@@ -161,6 +169,10 @@ enum { LATENCY_MAX_MS = 10000, ALL_ERRORS = (1 << ROUTE_ERROR_MAX) - 1 };
 
 #define CHILDREN \
 	{ "children", PARAM_ROUTES, .help = "The routes below this one.", .required = true }
+#define COPIES(field) \
+	FLAG("copies", field, "The children are [copies](../concepts/racks-and-sites.md) of the " \
+	     "same keys: an error says how many have a write, missed writes are counted, and " \
+	     "commands that would make them differ are refused.")
 #define TARGET       CHILD("target", "Gets the requests.")
 #define POOL_TARGET  CHILD("target", "A PoolRoute.")
 #define TWO_CHILDREN "children: [PoolRoute|main, PoolRoute|spare]"

@@ -68,7 +68,8 @@ static void pool_init(struct pool *p, enum ring_kind kind, uint32_t count)
 		snprintf(p->hosts[i], sizeof(p->hosts[i]), "10.%u.0.%u", (i * 7) % 20, 250 - i);
 		p->servers[i] = (struct ring_server){ .host = p->hosts[i],
 						      .port = i % 3 ? 11211 : 6379,
-						      .weight = 1 };
+						      .weight = 1,
+						      .token = (i + 1) * 2654435769u };
 	}
 }
 
@@ -326,7 +327,7 @@ END_TEST
 /* No hash alone decides: search_all_edges() cannot bring its own. */
 static bool kind_chooses(enum ring_kind kind)
 {
-	return kind >= RING_RANDOM && kind != RING_CRC32;
+	return kind >= RING_RANDOM && kind != RING_CRC32 && kind != RING_DYNOMITE;
 }
 
 static uint32_t identity_hash_value;
@@ -772,11 +773,67 @@ START_TEST(empty_key)
 	case RING_MODULA:
 	case RING_MODULA_LIBMEMCACHED:
 	case RING_CRC32:
+	case RING_DYNOMITE:
 	case RING_KIND_MAX: identity_hash_value = 0; break;
 	}
 	r->key_hash = identity_hash;
 	ck_assert_uint_eq(empty, lookup(r, "k"));
 	ring_free(&r);
+}
+END_TEST
+
+/* As `dynomite-hash-tool` prints them. */
+static const struct {
+	const char *key;
+	uint32_t hash;
+} dynomite_vectors[] = {
+	{ "foo", 3303027599u },
+	{ "key:1", 3691594071u },
+	{ "user1", 766992236u },
+	{ "a", 1262581116u },
+};
+
+START_TEST(dynomite_token_ends_its_range)
+{
+	const char *key = dynomite_vectors[_i].key;
+	const uint32_t hash = dynomite_vectors[_i].hash;
+	struct pool p;
+	pool_init(&p, RING_DYNOMITE, 3);
+	p.spec.hash = HASH_MURMUR;
+	p.servers[0].token = hash + 1;
+	p.servers[1].token = hash;
+	p.servers[2].token = hash - 1;
+	struct ring *r = build(&p.spec);
+	ck_assert_uint_eq(ring_point(r, slice_of(key)), hash);
+	ck_assert_uint_eq(lookup(r, key), 1);
+	ck_assert_uint_eq(ring_owner(r, hash + 1), 0);
+	/* Above the highest token the ring begins again. */
+	ck_assert_uint_eq(ring_owner(r, hash + 2), 2);
+	ck_assert_uint_eq(ring_owner(r, UINT32_MAX), 2);
+	ck_assert_uint_eq(ring_owner(r, 0), 2);
+	const uint64_t checksum = ring_checksum(r);
+	ring_free(&r);
+
+	p.servers[0].token = UINT32_MAX;
+	p.servers[2].token = 0;
+	r = build(&p.spec);
+	ck_assert_uint_eq(ring_owner(r, 0), 2);
+	ck_assert_uint_eq(ring_owner(r, 1), 1);
+	ck_assert_uint_eq(ring_owner(r, UINT32_MAX), 0);
+	ck_assert_uint_ne(ring_checksum(r), checksum);
+	ring_free(&r);
+}
+END_TEST
+
+START_TEST(dynomite_hashes_unsigned_bytes)
+{
+	const enum hash_kind kind = (enum hash_kind)_i;
+	const bool differs = kind == HASH_FNV1_32 || kind == HASH_FNV1A_32 ||
+			     kind == HASH_FNV1_64 || kind == HASH_FNV1A_64 || kind == HASH_HSIEH;
+	hash_fn *fn = hash_kind_dynomite_fn(kind);
+	ck_assert_uint_eq(fn(SLICE("session:123")), hash_key(kind, SLICE("session:123")));
+	ck_assert_int_eq(fn(SLICE("k\xc3\xa4")) != hash_key(kind, SLICE("k\xc3\xa4")), differs);
+	if (kind == HASH_FNV1A_32) ck_assert_uint_eq(fn(SLICE("\xff")), 0x7a0b824eu);
 }
 END_TEST
 
@@ -1120,6 +1177,9 @@ int main(void)
 	tcase_add_loop_test(t, ties_of_cut_names, 0, sizeof(cuts) / sizeof(cuts[0]));
 	tcase_add_test(t, ties_of_different_names);
 	tcase_add_loop_test(t, empty_key, 0, RING_KIND_MAX);
+	tcase_add_loop_test(t, dynomite_token_ends_its_range, 0,
+			    sizeof(dynomite_vectors) / sizeof(dynomite_vectors[0]));
+	tcase_add_loop_test(t, dynomite_hashes_unsigned_bytes, 0, HASH_KIND_MAX);
 	tcase_add_test(t, empty_key_ignores_hash);
 	tcase_add_test(t, libraries_stop_at_nul);
 	tcase_add_test(t, tag_groups_keys);

@@ -147,9 +147,14 @@ END_TEST
 START_TEST(every_kind_of_ring)
 {
 	char text[200];
-	snprintf(text, sizeof(text), "distribution: %s\n" SERVERS, ring_kind_name(_i));
+	snprintf(text, sizeof(text), "distribution: %s\n%s", ring_kind_name(_i),
+		 _i == RING_DYNOMITE ? "servers: [{host: a, port: 1, token: 0}, "
+				       "{host: b, port: 1, token: '4294967295'}]\n"
+				     : SERVERS);
 	print(text);
 	good();
+	ck_assert_int_eq(topology->pools[0].servers[0].token.is_set, _i == RING_DYNOMITE);
+	ck_assert_int_eq(memmem(body.p, body.n, "token", 5) != NULL, _i == RING_DYNOMITE);
 	ck_assert_int_eq(topology->pools[0].distribution, _i);
 }
 END_TEST
