@@ -149,7 +149,11 @@ enum err topology_read_passwords(struct topology *t, const struct topology *befo
 				 struct err_at *where_out)
 {
 	for (uint32_t i = 0; i < t->pool_count; i++)
-		if (!pool_read_passwords(&t->pools[i], before, where_out)) return ERR_INVALID;
+		/* A shared pool has not changed: it has its passwords, and others are using them.
+		 */
+		if (!pool_spec_is_shared(&t->pools[i]) &&
+		    !pool_read_passwords(&t->pools[i], before, where_out))
+			return ERR_INVALID;
 	return ERR_NONE;
 }
 

@@ -201,7 +201,8 @@ bool pool_server_is_off_ring(const struct pool_spec *pool, const struct server_s
 	return s->ejected && !s->held && pool->failover == FAILOVER_RING;
 }
 
-enum err pool_ring_build(const struct pool_spec *pool, struct ring **ring_out)
+/* The caller frees the list. */
+static struct ring_server *ring_servers_of(const struct pool_spec *pool)
 {
 	struct ring_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
 	for (uint32_t i = 0; i < pool->server_count; i++) {
@@ -218,6 +219,35 @@ enum err pool_ring_build(const struct pool_spec *pool, struct ring **ring_out)
 		servers[i].ejected = pool->auto_eject_hosts;
 		servers[i].bypassed = !pool->auto_eject_hosts;
 	}
+	return servers;
+}
+
+static bool ring_server_equal(const struct ring_server *a, const struct ring_server *b)
+{
+	const bool same_name =
+	    a->name && b->name ? strcmp(a->name, b->name) == 0 : a->name == b->name;
+	return same_name && strcmp(a->host, b->host) == 0 && a->port == b->port &&
+	       a->weight == b->weight && a->token == b->token && a->ejected == b->ejected &&
+	       a->bypassed == b->bypassed;
+}
+
+bool pool_ring_equal(const struct pool_spec *a, const struct pool_spec *b)
+{
+	bool equal = a->distribution == b->distribution && a->hash == b->hash &&
+		     memcmp(&a->cut, &b->cut, sizeof(a->cut)) == 0 &&
+		     a->server_count == b->server_count;
+	if (!equal) return false;
+	struct ring_server *x = ring_servers_of(a), *y = ring_servers_of(b);
+	for (uint32_t i = 0; equal && i < a->server_count; i++)
+		equal = ring_server_equal(&x[i], &y[i]);
+	free(x);
+	free(y);
+	return equal;
+}
+
+enum err pool_ring_build(const struct pool_spec *pool, struct ring **ring_out)
+{
+	struct ring_server *servers = ring_servers_of(pool);
 	struct ring_spec spec = { .kind = pool->distribution,
 				  .hash = pool->hash,
 				  .cut = pool->cut,

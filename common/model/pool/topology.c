@@ -124,20 +124,20 @@ bool transition_is_lost_box(const struct transition_rules *t, const struct pool_
 	return false;
 }
 
-static void pool_fini(struct pool_spec *p);
-
 static void transition_free(struct transition **t)
 {
 	if (*t == NULL) return;
 	settings_fini(&transition_rules_settings, &(*t)->rules);
-	if ((*t)->next != NULL) pool_fini((*t)->next);
+	if ((*t)->next != NULL) pool_spec_fini((*t)->next);
 	free((*t)->next);
 	free(*t);
 	*t = NULL;
 }
 
-static void pool_fini(struct pool_spec *p)
+void pool_spec_fini(struct pool_spec *p)
 {
+	if (p->owners != NULL && --*p->owners > 0) return;
+	free(p->owners);
 	transition_free(&p->transition);
 	for (uint32_t i = 0; i < p->server_count; i++) {
 		server_fini(&p->servers[i]);
@@ -167,6 +167,7 @@ static struct transition *transition_copy(const struct transition *from);
 static void pool_copy(struct pool_spec *to, const struct pool_spec *from)
 {
 	*to = *from;
+	to->owners = NULL;
 	settings_copy(&pool_settings, to, from);
 	to->name = xstrdup(from->name);
 	to->transition = from->transition != NULL ? transition_copy(from->transition) : NULL;
@@ -198,6 +199,48 @@ struct topology *topology_copy(const struct topology *t)
 	return copy;
 }
 
+void pool_spec_share(struct pool_spec *to, const struct pool_spec *from)
+{
+	/* The count is no part of the pool's value, so a constant pool may get one. */
+	struct pool_spec *first = (struct pool_spec *)from;
+	if (first->owners == NULL) {
+		first->owners = xmalloc(sizeof(*first->owners));
+		*first->owners = 1;
+	}
+	++*first->owners;
+	*to = *from;
+}
+
+void pool_spec_unshare(struct pool_spec *p)
+{
+	struct pool_spec shared = *p;
+	pool_copy(p, &shared);
+	pool_spec_fini(&shared);
+}
+
+struct topology *topology_share(const struct topology *t)
+{
+	struct topology *copy = xmalloc(sizeof(*copy));
+	*copy = *t;
+	settings_copy(&topology_settings, copy, t);
+	copy->pools = xcalloc(t->pool_count, sizeof(*copy->pools));
+	json_incref(copy->routes);
+	for (uint32_t i = 0; i < t->pool_count; i++) pool_spec_share(&copy->pools[i], &t->pools[i]);
+	return copy;
+}
+
+const struct pool_spec *topology_same_pool(const struct topology *t, const struct pool_spec *p,
+					   uint32_t *place)
+{
+	for (uint32_t n = 0; t != NULL && pool_spec_is_shared(p) && n < t->pool_count; n++) {
+		const uint32_t i = (*place + n) % t->pool_count;
+		if (!pool_spec_is_same(&t->pools[i], p)) continue;
+		*place = i + 1;
+		return &t->pools[i];
+	}
+	return NULL;
+}
+
 struct topology *topology_copy_rings(const struct pool_spec *from, const struct pool_spec *to)
 {
 	struct pool_spec pools[2] = { *from, *to }; /* their texts are borrowed */
@@ -213,7 +256,7 @@ struct topology *topology_copy_rings(const struct pool_spec *from, const struct 
 void topology_free(struct topology **t)
 {
 	if (*t == NULL) return;
-	for (uint32_t i = 0; i < (*t)->pool_count; i++) pool_fini(&(*t)->pools[i]);
+	for (uint32_t i = 0; i < (*t)->pool_count; i++) pool_spec_fini(&(*t)->pools[i]);
 	free((*t)->pools);
 	json_decref((*t)->routes);
 	settings_fini(&topology_settings, *t);

@@ -105,6 +105,7 @@ struct pool_spec {
 	char *failover_pool; /* a pool of the same topology and protocol; NULL unless _POOL */
 	char *sentinel_user, *sentinel_password; /* NULL: none */
 	struct transition *transition; /* on its way to another ring; NULL: stable. Owned */
+	uint32_t *owners; /* how many specs own all that this one points to; NULL: this one alone */
 #define SETTING(type, name, ...) type name;
 #define COMPOUND(...)
 #include "common/model/pool/pool_settings.def"
@@ -179,6 +180,31 @@ bool transition_is_lost_box(const struct transition_rules *t, const struct pool_
 
 /* A deep copy. */
 struct topology *topology_copy(const struct topology *t);
+
+/* A copy that shares its pools and routes with `t`, so its cost does not depend on their size.
+ * Shared pools must not be written to. One thread must make and free all that share a pool. */
+struct topology *topology_share(const struct topology *t);
+/* The same for one pool. The caller frees *to with pool_spec_fini(), or with its topology. */
+void pool_spec_share(struct pool_spec *to, const struct pool_spec *from);
+/* Replace a shared pool by a deep copy, which may be written to. */
+void pool_spec_unshare(struct pool_spec *p);
+void pool_spec_fini(struct pool_spec *p);
+
+static inline bool pool_spec_is_shared(const struct pool_spec *p)
+{
+	return p->owners != NULL && *p->owners > 1;
+}
+
+/* True if both are the same shared pool, and so are equal. */
+static inline bool pool_spec_is_same(const struct pool_spec *a, const struct pool_spec *b)
+{
+	return a->owners != NULL && a->owners == b->owners;
+}
+
+/* The pool of `t` that is the same shared pool as `p`; NULL: there is none, or `t` is NULL. The
+ * search begins at *place, and sets it: pass 0 first, then ask in the order of the pools. */
+const struct pool_spec *topology_same_pool(const struct topology *t, const struct pool_spec *p,
+					   uint32_t *place);
 
 /* Deep copies of two rings of one pool: pools[0] is `from`, pools[1] is `to`. The copies have no
  * transition, and no failover pool. */
