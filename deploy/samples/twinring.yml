@@ -12,6 +12,7 @@ proxy:
   metrics: 127.0.0.1:9150             # HTTP: the web page at /, /metrics, /healthz, /readyz
   # page_keys: true                   # the web page shows the hottest keys and the keys of slow requests
   # rack: ...                         # the rack or zone of this proxy
+  # site: ...                         # the site (data centre) of this proxy
   # spool: ...                        # folder for deletes whose server is down
   # spool_format: AS2.0               # which of mcrouter's formats the lines in that folder get
   # log_file: /var/log/twinring/proxy.log   # else standard error
@@ -100,6 +101,8 @@ pools:
     # sentinels: ...                  # the Redis Sentinels that know the primaries
     # sentinel_auth: ...              # credentials for the Sentinels
     # primary_racks: ...              # the racks in which primaries should be
+    # filling: false                  # the pool takes writes
+    # store_access: false             # let `twinringctl copies` reach the pool's only server through a listener of this pool
     # failover: ring                   # or error, or pool:NAME: who serves an ejected server's keys
     # cas_tags: false                 # cas tokens are good only at the process that gave them
     # ring_epoch: 0                   # set by the agent, not by people

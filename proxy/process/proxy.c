@@ -177,6 +177,7 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 	case MAIN_MOVED: takeover_client(p, m->p); break;
 	case MAIN_LOOKUP: addresses_on_request(p->addresses, m->number); break;
 	case MAIN_DOUBT: searches_doubt(p->searches, m->id); break;
+	case MAIN_FILL: break;
 	case MAIN_REPLAYED:
 		spool_finished(m->p);
 		proxy_replay(p);

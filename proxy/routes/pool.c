@@ -6,7 +6,7 @@
 
 struct hash_route {
 	struct route base;
-	bool some_ejected;     /* of the servers: else nobody has to look which    */
+	bool has_exceptions;   /* a server is ejected, or the pool is being filled */
 	struct route leaves[]; /* [server_count]: one handle per server */
 };
 
@@ -19,8 +19,17 @@ static bool server_is_out(const struct route *r)
 	return pool->servers[r->leaf - pool->dest_base].spec->ejected;
 }
 
+static bool is_read_while_filling(const struct route *r, const struct request *req)
+{
+	return r->pool->spec->filling && req->info->access == OP_READ;
+}
+
 static void server_send(const struct route *r, struct request *req)
 {
+	if (is_read_while_filling(r, req)) {
+		request_fail_later(req->view->core, req, ERR_LOADING, NULL);
+		return;
+	}
 	if (server_is_out(r)) {
 		const struct server_spec *spec =
 		    r->pool->servers[r->leaf - r->pool->dest_base].spec;
@@ -62,11 +71,11 @@ static const struct route_ops server_route = {
 /* --- a pool -------------------------------------------------------------------------------- */
 
 /* Keys of an ejected server are in the ring only when they do not move along it. */
-static void hash_send_ejected(const struct route *r, struct request *req, uint32_t i)
+static void hash_send_checked(const struct route *r, struct request *req, uint32_t i)
 {
 	const struct hash_route *h = (const struct hash_route *)r;
-	if (r->pool->failover && !r->pool->servers[i].spec->held)
-		route_send(r->pool->failover, req);
+	const struct server_spec *spec = r->pool->servers[i].spec;
+	if (spec->ejected && r->pool->failover && !spec->held) route_send(r->pool->failover, req);
 	else server_send(&h->leaves[i], req);
 }
 
@@ -74,7 +83,7 @@ static inline void hash_send_to(const struct route *r, struct request *req, uint
 {
 	const struct hash_route *h = (const struct hash_route *)r;
 	if (i == RING_NONE) request_fail_later(req->view->core, req, ERR_NO_SERVER, NULL);
-	else if (h->some_ejected && r->pool->servers[i].spec->ejected) hash_send_ejected(r, req, i);
+	else if (h->has_exceptions) hash_send_checked(r, req, i);
 	else dest_send(req->view->dests[r->pool->dest_base + i], req);
 }
 
@@ -191,7 +200,10 @@ struct dest *route_hash_living_dest(const struct route *r, const struct request 
 {
 	const struct hash_route *h = (const struct hash_route *)r;
 	const uint32_t i = ring_lookup(r->pool->ring, req->key, &req->view->core->rng);
-	if (i == RING_NONE || (h->some_ejected && r->pool->servers[i].spec->ejected)) return NULL;
+	if (i == RING_NONE) return NULL;
+	if (h->has_exceptions &&
+	    (r->pool->servers[i].spec->ejected || is_read_while_filling(r, req)))
+		return NULL;
 	struct dest *d = req->view->dests[r->pool->dest_base + i];
 	return d->state == DEST_READY ? d : NULL;
 }
@@ -212,7 +224,7 @@ struct route *route_hash_new(const struct server_pool *pool)
 		h->leaves[i] = (struct route){ .type = &server_route,
 					       .pool = pool,
 					       .leaf = pool->dest_base + i };
-		h->some_ejected |= pool->servers[i].spec->ejected;
+		h->has_exceptions |= pool->servers[i].spec->ejected || pool->spec->filling;
 	}
 	return &h->base;
 }

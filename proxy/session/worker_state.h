@@ -105,6 +105,7 @@ struct worker {
 	const struct client_hooks *hooks;
 	struct mailbox mail;
 	LIST_HEAD(, client_conn) clients;
+	LIST_HEAD(, store_pipe) pipes; /* worker/store_pipe.h */
 	struct freelist client_pool;
 	struct worker_output output;
 	struct worker_waits waits;

@@ -349,6 +349,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	s->pools = calloc(t->pool_count * 2 + 1, sizeof(*s->pools));
 	s->limits = *in->proxy;
 	s->limits.control = s->limits.control_group = s->limits.log_file = s->limits.rack = NULL;
+	s->limits.site = NULL;
 	s->limits.stats = s->limits.metrics = (struct listen_spec){ 0 };
 	s->entry_count = in->listener_count;
 	s->entries = calloc(in->listener_count + 1, sizeof(*s->entries));

@@ -34,6 +34,7 @@
 #include "proxy/worker/login.h"
 #include "proxy/worker/memory.h"
 #include "proxy/worker/views.h"
+#include "proxy/worker/store_pipe.h"
 
 enum {
 	SECOND_US = 1000000,
@@ -328,6 +329,7 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 void worker_free(struct worker **w)
 {
 	if (!*w) return;
+	store_pipes_close(*w);
 	mailbox_fini(&(*w)->mail);
 	io_timer_stop(&(*w)->second);
 	io_timer_stop(&(*w)->output.cork_timer);
