@@ -357,6 +357,7 @@ static void set_latency(json_t *to)
 static void add_server(json_t *to, const json_t *before, const json_t *now, uint64_t took_us)
 {
 	add(to, "requests_per_s", per_second(before, now, "requests", took_us));
+	add(to, "errors_per_s", per_second(before, now, "failed_requests", took_us));
 	add(to, "connections", figure(now, "server_connections"));
 	add_latency(to, before, now);
 	raise_to(to, "latency_p50_us", figure(now, "latency_p50_us"));
@@ -377,7 +378,10 @@ void traffic_add(json_t *traffic, const json_t *before, json_t *now, uint64_t to
 		const json_t *old = json_object_get(before, pool);
 		json_t *sum = member(traffic, pool), *servers = member(sum, "servers");
 		add(sum, "requests_per_s", per_second(old, p, "client_requests", took_us));
-		add(sum, "errors_per_s", per_second(old, p, "forward_error", took_us));
+		/* An older proxy counts only the errors that it makes itself. */
+		const bool counts_refusals = json_object_get(p, "failed_requests") != NULL;
+		const char *errors = counts_refusals ? "failed_requests" : "forward_error";
+		add(sum, "errors_per_s", per_second(old, p, errors, took_us));
 		add(sum, "clients", figure(p, "client_connections"));
 		add_latency(sum, old, p);
 		add(sum, "hits", growth(old, p, "hits"));

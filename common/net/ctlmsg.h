@@ -122,9 +122,9 @@ bool peer_is_genuine(int fd, const char *path, struct ucred *peer_out);
 /* --- what a proxy did between two answers to "stats.show" ----------------------------------- */
 
 /* Traffic is {POOL: {"requests_per_s", "errors_per_s", "hit_percent": N or null, "latency_us": N or
- * null, "clients", "servers": {NAME: {"requests_per_s", "latency_us", "connections",
- * "latency_p50_us", "latency_p99_us", "marked_down", "ejected_at_us"}}}}. Quantiles are those of
- * the slowest proxy since its start; marked_down: a proxy does not use the server now.
+ * null, "clients", "servers": {NAME: {"requests_per_s", "errors_per_s", "latency_us",
+ * "connections", "latency_p50_us", "latency_p99_us", "marked_down", "ejected_at_us"}}}}. Quantiles
+ * are those of the slowest proxy since its start; marked_down: a proxy does not use the server now.
  *
  * Threads: any. */
 

@@ -3,6 +3,7 @@
 #include "common/base/log.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "proxy/session/replies.h"
+#include "proxy/stats/faults.h"
 
 struct meta_count {
 	const struct snapshot_view *view;
@@ -88,6 +89,7 @@ static void miss_on_answer(struct frame *f, struct request *req, const struct an
 	const bool is_miss = a->err && mc_failure_is_miss(a->err, req->pool->spec->on_error);
 	req->out = (struct outq){ 0 };
 	if (is_miss) metric_add(&client_pool_slot(c, req->pool)->m[POOL_forward_error], 1);
+	if (is_miss) faults_count_pool(req->pool->stats, core->index, fault_of_error(a->err));
 	client_on_answer(f, req, is_miss ? &missed : a);
 	outq_clear(&core->bufs, &miss);
 }

@@ -1,4 +1,5 @@
 #include "proxy/routes/dialect.h"
+#include "proxy/stats/faults.h"
 
 /* What follows "SERVER_ERROR " for a request that has failed in the proxy. */
 static void put_failure(enum err e, bool was_down, struct scratch *out)
@@ -67,6 +68,7 @@ static __attribute__((cold, noinline)) void dialect_on_error(struct request *req
 	told.bytes = scratch_slice(&text);
 	if (told.kind == REPLY_ERROR) dialect_count(req, COUNT_FAILED);
 	if (a->err) metric_add(&req->pool->stats->slots[core->index].m[POOL_forward_error], 1);
+	if (a->err) faults_count_pool(req->pool->stats, core->index, fault_of_error(a->err));
 	request_reply(req, text.n > 0 ? &told : &whole);
 	scratch_fini(&text);
 	if (joined) buf_unref(joined);

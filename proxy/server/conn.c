@@ -18,6 +18,7 @@
 #include "proxy/server/conn_scripts.h"
 #include "proxy/server/host_name.h"
 #include "proxy/server/outcome.h"
+#include "proxy/stats/faults.h"
 
 enum {
 	CONN_CHUNK = 4096 - 64, /* bytes of requests gathered in one piece, once there are many */
@@ -297,6 +298,7 @@ static void conn_fail(const struct conn *c, struct request *req, enum err e)
 	const bool was_sent = req->queued_at < c->sent_bytes;
 	if (!was_sent) req->waited_us = (uint32_t)(core_now(c->core) - req->start_us);
 	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
+	if (req->view) faults_count_unanswered(c->dest->server->stats, c->core->index, e);
 	/* An open connection still sends a request that has timed out. */
 	const bool in_doubt = was_sent || c->state != CONN_CLOSED;
 	if (c->dest->pool->has_replicas && req->view) {
@@ -739,11 +741,25 @@ static __attribute__((cold, noinline)) bool conn_deliver_rare(struct conn *c, st
 	return true;
 }
 
+static void conn_count_refusal(const struct conn *c, const struct request *req, struct slice error)
+{
+	static const char no_reason[] = "-EXECABORT Transaction discarded because of previous";
+	const struct dest *d = c->dest;
+	const enum fault f = faults_note_reply(d->server->stats, error);
+	if (!req->view || (req->flags & REQ_EXPIRED)) return;
+	faults_count_server(d->server->stats, c->core->index, f);
+	/* The client gets only the reply to EXEC, so its frame cannot tell who is to blame. With
+	 * replicas it gets an error of the proxy instead. */
+	if (!d->pool->has_replicas && memmem(error.p, error.n, no_reason, strlen(no_reason)))
+		faults_count_pool(req->pool->stats, c->core->index, f);
+}
+
 static __attribute__((cold, noinline)) void
 conn_on_error_reply(struct conn *c, const struct request *req, struct slice error)
 {
 	struct dest *d = c->dest;
 	conn_count(c, SERVER_error_replies, 1);
+	conn_count_refusal(c, req, error);
 	if (d->pool->codec->protocol != PROTOCOL_REDIS) return;
 	if (req->info->scripts) conn_on_script_error(c, error);
 	quirks_see_error(d->pool, d->server, error);
@@ -819,6 +835,7 @@ static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struc
 	    greeting_step_of(d->pool->spec, d->server->spec, c->greeting_info);
 	greeting_on_reply(&d->quirks.greeting, step);
 	quirks_see_error(d->pool, d->server, bytes);
+	if (reply->kind == REPLY_ERROR) faults_note_reply(d->server->stats, bytes);
 	/* "unknown command", "unsupported command" */
 	if (step != GREETING_NEEDED && slice_begins(bytes, SLICE("-ERR un")))
 		c->refused_step = step;

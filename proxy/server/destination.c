@@ -11,6 +11,7 @@
 #include "proxy/server/host_name.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/replica_reads.h"
+#include "proxy/stats/faults.h"
 
 enum {
 	DOUBT_AGAIN_US = 100000,
@@ -663,6 +664,7 @@ struct conn *dest_own_conn(const struct dest *d, struct lane_choice via)
 static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *req, enum err e)
 {
 	dest_count_error(d, req, req->was_down ? RESULT_TKO : mcrouter_result_of_error(e));
+	if (req->view) faults_count_unanswered(d->server->stats, d->core->index, e);
 	if (d->pool->has_replicas && req->view) e = outcome_of_unsent(e);
 	request_fail_later(d->core, req, e, d->server->spec->ring_name);
 }

@@ -6,6 +6,7 @@
 #include "proxy/core/inbuf.h"
 #include "proxy/core/sample.h"
 #include "proxy/core/trace.h"
+#include "proxy/stats/faults.h"
 
 enum {
 	KEY_BYTES = 1024,	  /* a multi-key request counts at least this for each key */
@@ -73,6 +74,16 @@ static bool client_is_quiet(const struct request *req, const struct answer *a)
 	return a->kind == (reads ? REPLY_MISS : REPLY_HIT);
 }
 
+static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
+							const struct request *req, enum err e)
+{
+	metric_add(&client_pool_slot(c, req->pool)->m[POOL_forward_error], 1);
+	faults_count_pool(req->pool->stats, c->worker->core.index, fault_of_error(e));
+	/* The server was down or not in the pool when HELLO 3 was accepted. On its next connection
+	 * the client is refused, and can use RESP2. */
+	if (e == ERR_NO_RESP3) client_stop_reading(c);
+}
+
 /* Write the reply into `q`: the client's output if it is this request's turn, else the request's
  * own. */
 static void client_write_answer(struct client_conn *c, struct request *req, const struct answer *a,
@@ -87,6 +98,9 @@ static void client_write_answer(struct client_conn *c, struct request *req, cons
 	 * read. */
 	bool leaves = q == &c->out && !(c->flags & CLIENT_BLOCKED);
 	if (e) {
+		/* A good reply has turned into an error: client_count_answer() has not seen that.
+		 */
+		if (a->err && a->kind != REPLY_ERROR) client_on_failure(c, req, e);
 		if ((c->session.apart & APART_BINARY) &&
 		    a->chain) { /* memcached/binary.c has written the error */
 			outq_move(&core->bufs, q, a->chain, client_chunk(q));
@@ -147,13 +161,18 @@ static void client_learn_size(struct client_conn *c, const struct answer *a, siz
 	}
 }
 
-static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
-							struct pool_slot *slot, enum err e)
+static __attribute__((cold, noinline)) void
+client_on_error(struct client_conn *c, const struct request *req, const struct answer *a)
 {
-	metric_add(&slot->m[POOL_forward_error], 1);
-	/* The server was down or not in the pool when HELLO 3 was accepted. On its next connection
-	 * the client is refused, and can use RESP2. */
-	if (e == ERR_NO_RESP3) client_stop_reading(c);
+	if (a->err) {
+		client_on_failure(c, req, a->err);
+		return;
+	}
+	const struct seg *first = a->chain ? a->chain->head : NULL;
+	const struct slice text =
+	    first ? (struct slice){ first->buf->data + first->off, first->len } : a->bytes;
+	faults_count_pool(req->pool->stats, c->worker->core.index, fault_of_reply(text));
+	client_learn_size(c, a, req->key_count);
 }
 
 static void client_count_answer(struct client_conn *c, const struct request *req,
@@ -163,9 +182,12 @@ static void client_count_answer(struct client_conn *c, const struct request *req
 	uint64_t took_us = core_now(&c->worker->core) - req->start_us;
 	if (took_us >= c->worker->core.inspection.slow_us) client_note_slow(c, req, a);
 	hist_record(&slot->latency, took_us);
-	if (a->err) client_on_failure(c, slot, a->err);
-	else client_learn_size(c, a, req->key_count);
-	if (req->info->access != OP_READ || a->kind == REPLY_ERROR) return;
+	if (a->kind == REPLY_ERROR) {
+		client_on_error(c, req, a);
+		return;
+	}
+	client_learn_size(c, a, req->key_count);
+	if (req->info->access != OP_READ) return;
 	if (a->kind == REPLY_MISS) metric_add(&slot->m[POOL_misses], 1);
 	else metric_add(&slot->m[POOL_hits], a->hits ? a->hits : 1);
 }

@@ -3,6 +3,7 @@
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
 #include "common/net/http_pages.h"
+#include "proxy/stats/faults.h"
 
 /* A family's samples must stand together under one HELP and TYPE, hence family by family, and pools
  * inside. */
@@ -235,6 +236,29 @@ static void emit_server_up(struct prom_writer *w, const struct prom_family *f)
 	}
 }
 
+static void emit_server_faults(struct prom_writer *w, const struct prom_family *f)
+{
+	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
+		for (const struct stats_server *s = p->servers; s; s = s->hh.next) {
+			if (s->faults->fault == FAULT_NONE) continue;
+			prom_series(w->out, f->name, "", "pool", p->name, "server", s->name,
+				    "error", fault_name(s->faults->fault), NULL);
+			prom_value(w->out, 1);
+		}
+	}
+}
+
+static void emit_server_joining(struct prom_writer *w, const struct prom_family *f)
+{
+	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
+		for (const struct stats_server *s = p->servers; s; s = s->hh.next) {
+			if (!s->faults->is_joining) continue;
+			prom_series(w->out, f->name, "", "pool", p->name, "server", s->name, NULL);
+			prom_value(w->out, 1);
+		}
+	}
+}
+
 static const char *text_of(const json_t *object, const char *key)
 {
 	const char *text = json_string_value(json_object_get(object, key));
@@ -331,6 +355,15 @@ const struct prom_family prom_families[] = {
 	  emit_client_errors },
 	{ "twinring_server_up", "gauge", "pool, server", "0 while any worker has it marked down",
 	  emit_server_up },
+	{ "twinring_server_fault", "gauge", "pool, server, error",
+	  "1 while requests fail at this server; else there is no sample. error: a refusal in "
+	  "capitals, such as READONLY or OOM, or unreachable, timeout, overloaded, tls, protocol",
+	  emit_server_faults },
+	{ "twinring_server_joining", "gauge", "pool, server",
+	  "1 for a server that only the next ring has; else there is no sample. Until a replace "
+	  "has "
+	  "ended, the new address is called NAME@ADDRESS",
+	  emit_server_joining },
 	{ "twinring_server_copy", "gauge", "pool, server, address, rack, role",
 	  "always 1; one for each copy of a server with replicas. role: primary, replica, syncing "
 	  "or away",

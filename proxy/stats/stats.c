@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/stats/fault_state.h"
 #include "proxy/stats/notable.h"
 #include "proxy/stats/scripts.h"
 
@@ -102,6 +103,7 @@ static struct stats_pool *stats_pool_new(struct stats *s, const char *name,
 	p->name = stats_strdup(name);
 	p->codec = codec;
 	p->notable = notable_new();
+	p->faults = stats_alloc(1, sizeof(*p->faults));
 	p->workers = s->workers;
 	p->slots = stats_alloc(s->workers, sizeof(*p->slots));
 	for (uint32_t w = 0; w < s->workers; w++)
@@ -131,6 +133,7 @@ void stats_pool_unref(struct stats_pool *p)
 	for (uint32_t w = 0; w < p->workers; w++) free(p->slots[w].commands);
 	free(p->slots);
 	notable_free(&p->notable);
+	free(p->faults);
 	free(p->name);
 	free(p);
 }
@@ -165,6 +168,7 @@ struct stats_server *stats_server_get(struct stats_pool *p, const char *ring_nam
 		s = stats_alloc(1, sizeof(*s));
 		s->name = stats_strdup(ring_name);
 		s->slots = stats_alloc(p->workers, sizeof(*s->slots));
+		s->faults = stats_alloc(1, sizeof(*s->faults));
 		s->pool = p;
 		p->refs++; /* its slots are as many as the pool's, its place is in the pool's table
 			    */
@@ -181,6 +185,8 @@ void stats_server_unref(struct stats_server *s)
 	HASH_DEL(p->servers, s);
 	if (p->owner) p->owner->retired_total += stats_server_sum(s, SERVER_connects);
 	json_decref(s->copies);
+	free(s->history);
+	free(s->faults);
 	free(s->slots);
 	free(s->name);
 	free(s);

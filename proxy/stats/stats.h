@@ -71,14 +71,17 @@ struct worker_slot {
 	uint64_t mcrouter[COUNT_OF_WORKERS]; /* enum mcrouter_count */
 } __attribute__((aligned(64)));
 
+struct fault_state;
+struct history;
 struct notable;
 struct scripts;
 
 struct stats_pool {
 	char *name;
 	const struct codec *codec;
-	struct pool_slot *slots; /* [worker] */
-	struct notable *notable; /* its slow requests and hot keys */
+	struct pool_slot *slots;    /* [worker] */
+	struct notable *notable;    /* its slow requests and hot keys */
+	struct fault_state *faults; /* of the proxy itself, and what clients get: faults.h */
 	uint32_t workers;
 	struct stats_pool *next;      /* private to this folder from here */
 	struct stats_server *servers; /* in the order they came: hh.next */
@@ -89,15 +92,17 @@ struct stats_pool {
 };
 
 struct stats_server {
-	char *name;		   /* ring name */
-	struct server_slot *slots; /* [worker]  */
-	UT_hash_handle hh;	   /* private to this folder from here: by name, in its pool */
+	char *name;		    /* ring name */
+	struct server_slot *slots;  /* [worker]  */
+	struct fault_state *faults; /* faults.h */
+	UT_hash_handle hh;	    /* private to this folder from here: by name, in its pool */
 	struct stats_pool *pool;
 	uint32_t refs;
-	uint32_t last_error;   /* atomic: enum err */
-	uint64_t failures;     /* atomic: see stats_server_fail() */
-	bool is_cluster_node;  /* atomic: it has answered as a node of a Redis Cluster */
-	struct json_t *copies; /* main only: process/copies_report.h; NULL: it has no replicas */
+	uint32_t last_error;	 /* atomic: enum err */
+	uint64_t failures;	 /* atomic: see stats_server_fail() */
+	bool is_cluster_node;	 /* atomic: it has answered as a node of a Redis Cluster */
+	struct json_t *copies;	 /* main only: process/copies_report.h; NULL: it has no replicas */
+	struct history *history; /* main only: history.h; NULL: no request yet */
 };
 
 struct stats {

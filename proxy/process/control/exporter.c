@@ -15,6 +15,7 @@
 #include "common/net/ctlmsg.h"
 #include "common/net/http_pages.h"
 #include "common/net/net.h"
+#include "proxy/stats/history.h"
 #include "proxy/stats/json.h"
 #include "proxy/stats/prometheus.h"
 
@@ -305,11 +306,20 @@ static void page_status(void *ctx, struct http_page *page)
 	json_text_write(env->described, JSON_COMPACT, &page->body);
 }
 
+static void page_history(void *env, struct http_page *page)
+{
+	json_t *doc = history_json(((const struct exporter_env *)env)->stats);
+	page->type = HTTP_JSON;
+	json_text_write(doc, JSON_COMPACT, &page->body);
+	json_decref(doc);
+}
+
 const struct http_page_row exporter_pages[] = {
 	{ "/metrics", page_metrics, HTTP_FOR_ALL },
 	{ "/healthz", page_healthz, HTTP_FOR_ALL },
 	{ "/readyz", page_readyz, HTTP_FOR_ALL },
 	{ "/stats", page_stats, HTTP_FOR_ALL },
 	{ "/status.json", page_status, HTTP_FOR_OUR_PAGE },
+	{ "/history.json", page_history, HTTP_FOR_OUR_PAGE },
 	{ 0 },
 };

@@ -12,11 +12,13 @@
 #include "proxy/core/trace.h"
 #include "proxy/process/copies_report.h"
 #include "proxy/process/control/notable_json.h"
+#include "proxy/process/fault_watch.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/proxy.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/process/takeover.h"
+#include "proxy/stats/history.h"
 #include "proxy/stats/json.h"
 
 enum { ADOPT_WAIT_MS = 2000, ADOPT_POLL_US = 50, LEASE_MAX_MS = 86400000 };
@@ -381,13 +383,16 @@ static const struct {
 	{ "errors", SERVER_server_err },	{ "desync", SERVER_desync },
 };
 
-static json_t *health_of(const struct stats_server *s)
+static json_t *health_of(const struct pool_server *server)
 {
+	const struct stats_server *s = server->stats;
 	json_t *d = json_object();
 	for (size_t k = 0; k < sizeof(health_figures) / sizeof(health_figures[0]); k++)
 		json_object_set_new(
 		    d, health_figures[k].name,
 		    json_integer((json_int_t)stats_server_sum(s, health_figures[k].metric)));
+	if (stats_server_sum(s, SERVER_tko_workers) > 0)
+		json_object_set_new(d, "address", address_json(server->spec));
 	return d;
 }
 
@@ -416,7 +421,7 @@ void proxy_control_health(struct proxy *p)
 		json_t *servers = json_object();
 		for (uint32_t k = 0; k < pool->spec->server_count; k++)
 			json_object_set_new(servers, pool->spec->servers[k].ring_name,
-					    health_of(pool->servers[k].stats));
+					    health_of(&pool->servers[k]));
 		json_object_set_new(pools, pool->spec->name, servers);
 	}
 	json_t *event =
@@ -426,8 +431,30 @@ void proxy_control_health(struct proxy *p)
 		      p->no_pool[0] ? p->no_pool : NULL);
 	json_t *warning = snapshot_cluster_warning(p->snapshot);
 	if (warning) json_object_set_new(event, "server_warning", warning);
+	json_t *faults = fault_watch_report(p->snapshot);
+	if (json_object_size(faults) > 0) json_object_set(event, "faults", faults);
+	json_decref(faults);
 	control_broadcast(p->control, CONTROL_HEALTH, event);
 	json_decref(event);
+}
+
+static enum err control_faults(void *ctx, const json_t *params, json_t **result_out,
+			       struct err_at *where_out)
+{
+	(void)params;
+	(void)where_out;
+	const struct proxy *p = ctx;
+	*result_out = json_pack("{s:o}", "faults", fault_watch_report(p->snapshot));
+	return ERR_NONE;
+}
+
+static enum err control_history(void *ctx, const json_t *params, json_t **result_out,
+				struct err_at *where_out)
+{
+	(void)params;
+	(void)where_out;
+	*result_out = history_json(((const struct proxy *)ctx)->stats);
+	return ERR_NONE;
 }
 
 /* --- slow requests, hot keys --------------------------------------------------------------- */
@@ -561,6 +588,8 @@ const struct control_ops control_methods = {
 	.stats_show = control_stats_show,
 	.slow = control_slow,
 	.hot = control_hot,
+	.faults = control_faults,
+	.history = control_history,
 	.log_set = control_log_set,
 	.drain = control_drain,
 	.shutdown = control_shutdown,

@@ -3,9 +3,12 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
 #include "proxy/process/control/notable_json.h"
+#include "proxy/process/fault_watch.h"
 #include "proxy/process/publish.h"
+#include "proxy/stats/faults.h"
 
 /* {"from": "proxy", "name", "version", "at_ms", "serial", "words", "status": {"pools"}, "servers"}:
  * the shape that the agent's page has, with what a proxy knows. */
@@ -25,7 +28,8 @@ static const json_t *describe_find(const json_t *pools, const char *name)
 static const char *describe_state(const struct pool_server *s)
 {
 	if (s->spec->ejected) return "out";
-	if (stats_server_sum(s->stats, SERVER_no_primary) > 0) return "failing";
+	if (stats_server_sum(s->stats, SERVER_no_primary) > 0 || fault_watch_is_failing(s))
+		return "failing";
 	return stats_server_sum(s->stats, SERVER_tko_workers) > 0 ? "failing" : "up";
 }
 
@@ -36,6 +40,11 @@ static json_t *describe_server(const struct pool_server *s, json_t *share, json_
 				(int)s->spec->weight, "state", describe_state(s), "since", "why",
 				"share_percent", share, "next_share_percent", "traffic",
 				traffic ? json_incref(traffic) : json_null());
+	if (!s->spec->ejected && fault_watch_is_failing(s)) {
+		const struct fault_state *f = s->stats->faults;
+		json_object_set_new(out, "since", json_integer((json_int_t)f->since_ms));
+		json_object_set_new(out, "why", json_string(fault_description(f->fault)));
+	}
 	const json_t *report = s->stats->copies;
 	if (report == NULL) return out;
 	json_object_set(out, "primary", json_object_get(report, "primary"));
@@ -101,44 +110,86 @@ static json_t *describe_servers(const struct server_pool *pool, const json_t *tr
 			 hits ? json_incref(hits) : json_null(), "servers", list);
 }
 
-/* {"pool", "word", "color", "lines", "moved_percent"} */
-static json_t *describe_story(const struct server_pool *pool)
+static void describe_fault(const struct proxy *p, const struct server_pool *pool,
+			   const json_t *fault, json_t *lines)
+{
+	const char *name = json_string_value(json_object_get(fault, "server"));
+	const struct server_spec *spec = name ? pool_spec_server(pool->spec, name) : NULL;
+	/* describe_no_primary() says it better. */
+	if (spec && stats_server_sum(pool->servers[spec - pool->spec->servers].stats,
+				     SERVER_no_primary) > 0)
+		return;
+	json_array_append_new(lines, fault_sentence(fault));
+	json_array_append_new(lines,
+			      fault_help(fault, pool->spec->name,
+					 p->pushed ? FAULT_POOL_IN_TREE : FAULT_POOL_IN_FILE));
+}
+
+/* Add a line for each server in this state that has no line yet. Returns their number. */
+static uint32_t describe_unused(const struct server_pool *pool, const char *state, const char *text,
+				json_t *lines)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		const struct pool_server *s = &pool->servers[i];
+		if (strcmp(describe_state(s), state) != 0 ||
+		    stats_server_sum(s->stats, SERVER_no_primary) > 0 ||
+		    (!s->spec->ejected && fault_watch_is_failing(s)))
+			continue;
+		json_array_append_new(lines, json_sprintf("%s %s", s->spec->ring_name, text));
+		count++;
+	}
+	return count;
+}
+
+/* The higher, the worse. A pool whose requests fail has RANK_FAILING and their share in per cent.
+ */
+enum { RANK_OK, RANK_NOTE, RANK_OUT, RANK_FAILING };
+
+/* Add the lines about servers that fail or are out. Returns the rank. */
+static int describe_failures(const struct proxy *p, const struct server_pool *pool, json_t *lines)
+{
+	json_t *report = fault_watch_pool(pool), *fault;
+	const int percent = (int)json_integer_value(json_object_get(report, "failed_percent"));
+	const bool keys_fail = pool->spec->failover == FAILOVER_ERROR;
+	size_t i;
+	json_array_foreach (json_object_get(report, "faults"), i, fault)
+		describe_fault(p, pool, fault, lines);
+	json_decref(report);
+	describe_unused(pool, "failing",
+			"does not answer: requests for its keys fail until it does. Start it again",
+			lines);
+	bool is_failing = json_array_size(lines) > 0;
+	const uint32_t out =
+	    describe_unused(pool, "out", "is out of the ring, back when it answers again", lines);
+	is_failing |= out > 0 && keys_fail;
+	if (is_failing && percent > 0)
+		json_array_append_new(lines, json_sprintf("%d %% of requests fail", percent));
+	return is_failing ? RANK_FAILING + percent : out > 0 ? RANK_OUT : RANK_OK;
+}
+
+/* {"pool", "word", "color", "lines", "moved_percent", "rank"} */
+static json_t *describe_story(const struct proxy *p, const struct server_pool *pool)
 {
 	const struct pool_spec *spec = pool->spec;
 	json_t *lines = json_array();
 	const bool is_down = describe_no_primary(pool, lines);
-	const char *word = is_down ? "DOWN" : "OK", *color = is_down ? "red" : "green";
-	for (uint32_t i = 0; i < spec->server_count; i++) {
-		const struct pool_server *s = &pool->servers[i];
-		const char *state = describe_state(s);
-		if (strcmp(state, "up") == 0 || stats_server_sum(s->stats, SERVER_no_primary) > 0)
-			continue;
-		if (!is_down) word = "DEGRADED";
-		color = "red";
-		json_array_append_new(
-		    lines, json_sprintf("%s %s", s->spec->ring_name,
-					strcmp(state, "out") == 0
-					    ? "is out of the ring, back when it answers again"
-					    : "does not answer: requests for its keys fail until "
-					      "it does. Look after that server"));
-	}
+	int rank = describe_failures(p, pool, lines);
+	const char *word = is_down ? "DOWN" : rank > RANK_OK ? "DEGRADED" : NULL;
 	if (spec->transition) {
-		if (json_array_size(lines) == 0) {
-			word = "MOVING";
-			color = "yellow";
-		}
+		if (!word) word = "MOVING";
 		json_array_append_new(lines, json_string("keys are moving; the agent's page and "
 							 "twinringctl status say how far"));
 	}
-	if (describe_no_replica(pool, lines) && strcmp(color, "green") == 0) {
-		word = "AT RISK";
-		color = "yellow";
-	}
-	if (json_array_size(lines) == 0)
+	if (describe_no_replica(pool, lines) && !word) word = "AT RISK";
+	if (word && rank == RANK_OK) rank = RANK_NOTE;
+	if (!word)
 		json_array_append_new(lines, json_sprintf("%u server%s", spec->server_count,
 							  spec->server_count == 1 ? "" : "s"));
-	return json_pack("{s:s, s:s, s:s, s:o, s:n}", "pool", spec->name, "word", word, "color",
-			 color, "lines", lines, "moved_percent");
+	const char *color = rank > RANK_NOTE ? "red" : rank > RANK_OK ? "yellow" : "green";
+	return json_pack("{s:s, s:s, s:s, s:o, s:n, s:i}", "pool", spec->name, "word",
+			 word ? word : "OK", "color", color, "lines", lines, "moved_percent",
+			 "rank", rank);
 }
 
 /* What is wrong with the process itself. */
@@ -170,18 +221,21 @@ static json_t *describe_words(const struct proxy *p, json_t *stories)
 	const char *color = json_array_size(troubles) > 0 ? "yellow" : "green";
 	const char *word = json_array_size(troubles) > 0 ? "ATTENTION" : "OK";
 	size_t i, count = json_array_size(stories);
-	const json_t *story;
+	const json_t *story, *worst = NULL;
+	json_int_t worst_rank = RANK_OK;
 	json_t *sum = json_sprintf("%zu pool%s", count, count == 1 ? "" : "s");
 	json_array_foreach (stories, i, story) {
-		const char *is = json_string_value(json_object_get(story, "color"));
-		if (strcmp(is, "green") == 0 || strcmp(color, "red") == 0) continue;
-		if (strcmp(is, "red") != 0 && text) continue;
-		color = is;
-		word = json_string_value(json_object_get(story, "word"));
-		json_decref(text);
+		const json_int_t rank = json_integer_value(json_object_get(story, "rank"));
+		if (rank <= worst_rank) continue;
+		worst = story;
+		worst_rank = rank;
+	}
+	if (worst) {
+		color = json_string_value(json_object_get(worst, "color"));
+		word = json_string_value(json_object_get(worst, "word"));
 		text = json_sprintf(
-		    "%s: %s", json_string_value(json_object_get(story, "pool")),
-		    json_string_value(json_array_get(json_object_get(story, "lines"), 0)));
+		    "%s: %s", json_string_value(json_object_get(worst, "pool")),
+		    json_string_value(json_array_get(json_object_get(worst, "lines"), 0)));
 	}
 	if (!text && json_array_size(troubles) > 0) text = json_copy(json_array_get(troubles, 0));
 	if (!text) text = json_sprintf("%s, all servers answer", json_string_value(sum));
@@ -212,7 +266,7 @@ json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
 	for (uint32_t i = 0; s && i < s->topology->pool_count; i++) {
 		const struct server_pool *pool = &s->pools[i];
 		const char *name = pool->spec->name;
-		json_array_append_new(stories, describe_story(pool));
+		json_array_append_new(stories, describe_story(p, pool));
 		json_array_append_new(servers,
 				      describe_servers(pool, traffic, describe_find(before, name)));
 		json_array_append_new(pools, json_pack("{s:s, s:i}", "pool", name, "servers",

@@ -47,6 +47,8 @@ struct control_ops {
 	control_fn stats_show;	 /* "stats.show"                                              */
 	control_fn slow;	 /* "slow": the latest slow requests of all pools             */
 	control_fn hot;		 /* "hot": the keys that clients ask for most                 */
+	control_fn faults;	 /* "faults": why requests fail now */
+	control_fn history;	 /* "history": requests and errors of the last minutes */
 	control_fn log_set;	 /* "log.set"      {level}                                    */
 	control_fn drain;	 /* "drain"                                                   */
 	control_fn shutdown;	 /* "shutdown"                                                */

@@ -1,0 +1,93 @@
+/* fault.h - the reasons why requests fail although clients have done nothing wrong, and the words
+ * that operators read about them.
+ *
+ * Proxies report a fault as {"error": NAME, "since": MS, "server", "address", "primary"}. NAME is
+ * that of fault_name(). A fault of the proxy itself has no server and no address. Only a server
+ * with replicas has "primary".
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: names are static. Returned texts are new references.
+ * Errors:    a name from a newer program gets general words.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_FAULT_H
+#define TWINRING_COMMON_MODEL_POOL_FAULT_H
+
+#include <jansson.h>
+
+#include "common/base/err.h"
+#include "common/base/list.h"
+
+enum fault {
+	FAULT_NONE, /* or a client's own mistake */
+	/* The server answers, and refuses. */
+	FAULT_READONLY,
+	FAULT_OOM,
+	FAULT_MISCONF,
+	FAULT_NOREPLICAS,
+	FAULT_NOAUTH,
+	FAULT_WRONGPASS,
+	FAULT_LOADING,
+	FAULT_MASTERDOWN,
+	FAULT_BUSY,
+	FAULT_CLUSTER,
+	FAULT_DENIED,
+	FAULT_MAXCLIENTS,
+	FAULT_NO_DB,
+	/* The server gives no answer that can be used. */
+	FAULT_UNREACHABLE,
+	FAULT_TIMEOUT,
+	FAULT_OVERLOADED,
+	FAULT_TLS,
+	FAULT_PROTOCOL,
+	/* The proxy fails the request itself. */
+	FAULT_OLD_TOPOLOGY,
+	FAULT_MOVING,
+	FAULT_PROXY_MEMORY,
+	FAULT_UNCONFIRMED,
+	FAULT_MAX
+};
+
+static inline bool fault_is_refusal(enum fault f)
+{
+	return f != FAULT_NONE && f < FAULT_UNREACHABLE;
+}
+
+/* Reads still work. */
+static inline bool fault_stops_only_writes(enum fault f)
+{
+	return f != FAULT_NONE && f <= FAULT_NOREPLICAS;
+}
+
+static inline bool fault_is_proxys(enum fault f)
+{
+	return f >= FAULT_OLD_TOPOLOGY;
+}
+
+/* The fault that a server's error reply shows. The reply to a transaction may have several lines.
+ */
+enum fault fault_of_reply(struct slice reply);
+/* The fault behind an error of the proxy. */
+enum fault fault_of_error(enum err e);
+/* The refusal that a text quotes, as in "PING: -LOADING Redis is loading". */
+enum fault fault_quoted_in(const char *text);
+
+/* Refusals have Redis' own word, such as "READONLY". Other names are in lower case. */
+const char *fault_name(enum fault f);
+/* FAULT_NONE: no fault has this name. */
+enum fault fault_by_name(const char *name);
+
+/* What is wrong, with a server's name in front: "answers -BUSY: ...". For a fault of the proxy it
+ * is a whole sentence. */
+const char *fault_description(enum fault f);
+
+/* "s1 answers -BUSY: ... (since 12:00:00)". With `"is_new_address": true` in the report, it also
+ * has the address. */
+json_t *fault_sentence(const json_t *report);
+
+/* Who changes the pool's servers and options. */
+enum fault_pool_source { FAULT_POOL_IN_TREE, FAULT_POOL_IN_FILE };
+
+/* What an operator can do about a reported fault, with the commands. */
+json_t *fault_help(const json_t *report, const char *pool, enum fault_pool_source source);
+
+#endif

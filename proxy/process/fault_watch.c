@@ -1,0 +1,143 @@
+#include "proxy/process/fault_watch.h"
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/model/pool/pool_text.h"
+#include "proxy/stats/faults.h"
+#include "proxy/stats/history.h"
+
+/* The timer is not exact, so a look or a point of the history may come a little early. */
+enum { LOOK_US = 950000, EARLY_US = 100000 };
+
+struct look {
+	uint64_t now_us, wall_ms;
+	uint64_t history_us; /* since the last point of the history; 0: no point is due */
+};
+
+/* --- looking ------------------------------------------------------------------------------- */
+
+static void log_change(const char *pool, const char *server, enum fault was, enum fault is)
+{
+	if (is == was) return;
+	if (is == FAULT_NONE)
+		log_notice("pool %s: requests work again%s%s", pool, server ? " at server " : "",
+			   server ? server : "");
+	else if (server) log_warn("pool %s: server %s %s", pool, server, fault_description(is));
+	else log_warn("pool %s: %s", pool, fault_description(is));
+}
+
+static void look_at_server(const struct server_pool *pool, const struct pool_server *server,
+			   uint64_t pool_writes, const struct look *look)
+{
+	struct stats_server *stats = server->stats;
+	struct fault_state *state = stats->faults;
+	const uint64_t replies = stats_server_replies_in_time(stats);
+	const struct fault_counts now = {
+		.worked = replies - stats_server_sum(stats, SERVER_error_replies),
+		.failed = stats_server_sum(stats, SERVER_failed_requests),
+		.pool_writes = pool_writes,
+	};
+	/* A new address, password or primary does not inherit the failures of the old one. */
+	if (state->server_id != 0 && state->server_id != server->id) faults_reset(state, now);
+	state->server_id = server->id;
+	const enum fault was = state->fault;
+	faults_look(state, now, look->now_us, look->wall_ms);
+	log_change(pool->spec->name, stats->name, was, state->fault);
+	if (look->history_us > 0) history_add(stats, look->history_us);
+}
+
+static void look_at_pool(const struct server_pool *pool, const struct look *look)
+{
+	struct stats_pool *stats = pool->stats;
+	const uint64_t failed = stats_pool_sum(stats, POOL_failed_requests);
+	const uint64_t requests = stats_pool_sum(stats, POOL_client_requests);
+	const uint64_t writes = stats_pool_sum(stats, POOL_writes) / pool->spec->server_count;
+	const struct fault_counts now = { .worked = requests > failed ? requests - failed : 0,
+					  .failed = failed };
+	const enum fault was = stats->faults->fault;
+	faults_look(stats->faults, now, look->now_us, look->wall_ms);
+	log_change(pool->spec->name, NULL, was, stats->faults->fault);
+	/* A server that is in both rings has one state. */
+	const uint32_t next_count = pool->next != NULL ? pool->next->spec->server_count : 0;
+	for (uint32_t i = 0; i < next_count; i++)
+		pool->next->servers[i].stats->faults->is_joining = true;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		pool->servers[i].stats->faults->is_joining = false;
+		look_at_server(pool, &pool->servers[i], writes, look);
+	}
+	for (uint32_t i = 0; i < next_count; i++)
+		if (pool->next->servers[i].stats->faults->is_joining)
+			look_at_server(pool, &pool->next->servers[i], writes, look);
+}
+
+void fault_watch_run(struct fault_watch *w, const struct snapshot *s)
+{
+	struct look look = { .now_us = clock_now_us(), .wall_ms = clock_wall_us() / 1000 };
+	if (s == NULL || look.now_us - w->looked_us < LOOK_US) return;
+	w->looked_us = look.now_us;
+	if (w->sampled_us == 0) w->sampled_us = look.now_us - LOOK_US;
+	if (look.now_us - w->sampled_us + EARLY_US >= HISTORY_STEP_MS * 1000ull) {
+		look.history_us = look.now_us - w->sampled_us;
+		w->sampled_us = look.now_us;
+	}
+	for (uint32_t i = 0; i < s->topology->pool_count; i++)
+		if (s->pools[i].spec->server_count > 0) look_at_pool(&s->pools[i], &look);
+}
+
+/* --- reporting ----------------------------------------------------------------------------- */
+
+bool fault_watch_is_failing(const struct pool_server *server)
+{
+	const struct fault_state *state = server->stats->faults;
+	return state->fault != FAULT_NONE && state->server_id == server->id;
+}
+
+static json_t *fault_json(const struct fault_state *state)
+{
+	return json_pack("{s:s, s:I}", "error", fault_name(state->fault), "since",
+			 (json_int_t)state->since_ms);
+}
+
+static json_t *server_fault_json(const struct pool_server *server)
+{
+	json_t *out = fault_json(server->stats->faults);
+	json_t *primary = json_object_get(server->stats->copies, "primary");
+	json_object_set_new(out, "server", json_string(server->spec->ring_name));
+	json_object_set_new(out, "address", address_json(server->spec));
+	if (json_is_string(primary)) json_object_set(out, "primary", primary);
+	return out;
+}
+
+json_t *fault_watch_pool(const struct server_pool *pool)
+{
+	const struct fault_state *own = pool->stats->faults;
+	json_t *faults = json_array();
+	bool has_ejected = false;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		const struct pool_server *server = &pool->servers[i];
+		has_ejected |= server->spec->ejected;
+		if (fault_watch_is_failing(server) && !server->spec->ejected)
+			json_array_append_new(faults, server_fault_json(server));
+	}
+	for (uint32_t i = 0; pool->next != NULL && i < pool->next->spec->server_count; i++) {
+		const struct pool_server *server = &pool->next->servers[i];
+		if (fault_watch_is_failing(server) && server->stats->faults->is_joining)
+			json_array_append_new(faults, server_fault_json(server));
+	}
+	if (own->fault != FAULT_NONE) json_array_append_new(faults, fault_json(own));
+	const uint32_t percent = faults_percent(own);
+	if (json_array_size(faults) > 0 || (has_ejected && percent > 0))
+		return json_pack("{s:i, s:o}", "failed_percent", (int)percent, "faults", faults);
+	json_decref(faults);
+	return NULL;
+}
+
+json_t *fault_watch_report(const struct snapshot *s)
+{
+	json_t *out = json_object();
+	for (uint32_t i = 0; s != NULL && i < s->topology->pool_count; i++) {
+		json_t *report = fault_watch_pool(&s->pools[i]);
+		if (report != NULL) json_object_set_new(out, s->pools[i].spec->name, report);
+	}
+	return out;
+}

@@ -1,0 +1,30 @@
+/* fault_watch.h - looks at all pools and servers of the snapshot for faults, and reports them.
+ *
+ * Threads:   main only.
+ * Ownership: the state is in the statistics of pools and servers. Reports are new references.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_PROCESS_FAULT_WATCH_H
+#define TWINRING_PROXY_PROCESS_FAULT_WATCH_H
+
+#include "proxy/snapshot/snapshot.h"
+
+/* Begin with zeros. Times are monotonic. */
+struct fault_watch {
+	uint64_t looked_us;
+	uint64_t sampled_us; /* for the servers' history */
+};
+
+/* Call it at least once a second. It also logs faults, and adds to the servers' history. */
+void fault_watch_run(struct fault_watch *w, const struct snapshot *s);
+
+/* {"failed_percent": N, "faults": [FAULT...]}, with faults as in fault.h. NULL: all is well. The
+ * list is empty if only the keys of an ejected server fail. */
+json_t *fault_watch_pool(const struct server_pool *pool);
+/* {POOL: the same} of all pools that have one. `s` may be NULL. */
+json_t *fault_watch_report(const struct snapshot *s);
+
+/* True if `server` has a fault now. */
+bool fault_watch_is_failing(const struct pool_server *server);
+
+#endif

@@ -1,0 +1,131 @@
+#include "proxy/stats/faults.h"
+
+enum {
+	SECOND_FAILURE_US = 5000000, /* two looks with failures are close together */
+	RENAME_US = 5000000, /* a fault keeps its reason so long, so that reports change rarely */
+	BURST_FAILURES = 5,  /* in one look; fewer may be chance */
+	WRITES_AS_PROOF = 3, /* for each server, since the pool does not count whose they are */
+};
+
+static const double OLDER_WEIGHT = 0.7; /* of the requests before the last look */
+
+/* --- workers ------------------------------------------------------------------------------- */
+
+static void faults_note(struct fault_state *s, enum fault f)
+{
+	uint8_t *noted = fault_is_refusal(f) ? &s->noted_refusal : &s->noted_failure;
+	/* Most calls only read, so that workers do not compete for the cache line. */
+	if (__atomic_load_n(noted, __ATOMIC_RELAXED) != f)
+		__atomic_store_n(noted, (uint8_t)f, __ATOMIC_RELAXED);
+}
+
+enum fault faults_note_reply(struct stats_server *s, struct slice error)
+{
+	const enum fault f = fault_of_reply(error);
+	if (f != FAULT_NONE && __atomic_load_n(&s->faults->last_refusal, __ATOMIC_RELAXED) != f)
+		__atomic_store_n(&s->faults->last_refusal, (uint8_t)f, __ATOMIC_RELAXED);
+	return f;
+}
+
+void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f)
+{
+	/* The server is not to blame for a fault of the proxy. */
+	if (f == FAULT_NONE || fault_is_proxys(f)) return;
+	faults_note(s->faults, f);
+	metric_add(&s->slots[worker].m[SERVER_failed_requests], 1);
+}
+
+void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e)
+{
+	/* A refused greeting or probe leads to these two errors. The refusal says more. */
+	const uint8_t refusal = e == ERR_CONNECT || e == ERR_UNFIT
+				    ? __atomic_load_n(&s->faults->last_refusal, __ATOMIC_RELAXED)
+				    : FAULT_NONE;
+	faults_count_server(s, worker, refusal ? (enum fault)refusal : fault_of_error(e));
+}
+
+void faults_count_pool(struct stats_pool *p, uint32_t worker, enum fault f)
+{
+	if (f == FAULT_NONE) return;
+	if (fault_is_proxys(f)) faults_note(p->faults, f);
+	metric_add(&p->slots[worker].m[POOL_failed_requests], 1);
+}
+
+/* --- the main thread ----------------------------------------------------------------------- */
+
+static enum fault take_reason(struct fault_state *s)
+{
+	const uint8_t refusal = __atomic_exchange_n(&s->noted_refusal, 0, __ATOMIC_RELAXED);
+	const uint8_t failure = __atomic_exchange_n(&s->noted_failure, 0, __ATOMIC_RELAXED);
+	return (enum fault)(refusal != FAULT_NONE ? refusal : failure);
+}
+
+/* Counters are read one after the other, so a sum of them may go back a little. */
+static uint64_t growth(uint64_t before, uint64_t now)
+{
+	return now > before ? now - before : 0;
+}
+
+static void set_fault(struct fault_state *s, enum fault f, uint64_t now_us)
+{
+	const bool is_better_known = fault_is_refusal(f) && !fault_is_refusal(s->fault);
+	if (s->fault != FAULT_NONE && !is_better_known && now_us - s->named_us < RENAME_US) return;
+	s->fault = f;
+	s->named_us = now_us;
+}
+
+static bool is_over(const struct fault_state *s, struct fault_counts now, uint64_t now_us)
+{
+	const uint64_t quiet_us = now_us - s->failed_us;
+	const uint64_t writes = growth(s->at_failure.pool_writes, now.pool_writes);
+	const bool works = now.worked > s->at_failure.worked &&
+			   (!fault_stops_only_writes(s->fault) || writes >= WRITES_AS_PROOF);
+	if (works) return quiet_us >= FAULT_QUIET_US;
+	return quiet_us >= (fault_is_refusal(s->fault) ? FAULT_REFUSAL_IDLE_US : FAULT_IDLE_US);
+}
+
+void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us, uint64_t wall_ms)
+{
+	const uint64_t failed = growth(s->last.failed, now.failed);
+	const uint64_t worked = growth(s->last.worked, now.worked);
+	/* A reason stays noted until a request has failed for it. */
+	const enum fault reason = failed > 0 ? take_reason(s) : FAULT_NONE;
+	const bool is_failing = fault_is_refusal(reason) || (failed > 0 && failed * 99 >= worked);
+	s->last = now;
+	if (failed == 0 && worked > 0)
+		__atomic_store_n(&s->last_refusal, FAULT_NONE, __ATOMIC_RELAXED);
+	if (s->failed_us == 0 && !is_failing) return;
+	if (failed + worked > 0) {
+		s->recent_failed = s->recent_failed * OLDER_WEIGHT + (double)failed;
+		s->recent_worked = s->recent_worked * OLDER_WEIGHT + (double)worked;
+	}
+	if (!is_failing) {
+		if (is_over(s, now, now_us)) faults_reset(s, now);
+		return;
+	}
+	const bool is_again = s->failed_us != 0 && now_us - s->failed_us <= SECOND_FAILURE_US;
+	const bool is_burst = failed >= BURST_FAILURES && failed > worked;
+	if (s->fault == FAULT_NONE && !is_again) s->since_ms = wall_ms;
+	if (reason != FAULT_NONE && (fault_is_refusal(reason) || is_again || is_burst))
+		set_fault(s, reason, now_us);
+	/* A pool's requests may go on failing because of a server, which has a fault of its own. */
+	if (reason == FAULT_NONE && now_us - s->named_us > 2ull * RENAME_US) s->fault = FAULT_NONE;
+	s->failed_us = now_us;
+	s->at_failure = now;
+}
+
+void faults_reset(struct fault_state *s, struct fault_counts now)
+{
+	take_reason(s);
+	s->fault = FAULT_NONE;
+	s->failed_us = 0;
+	s->recent_failed = s->recent_worked = 0;
+	s->last = now;
+}
+
+uint32_t faults_percent(const struct fault_state *s)
+{
+	if (s->failed_us == 0) return 0;
+	const double percent = 100 * s->recent_failed / (s->recent_failed + s->recent_worked);
+	return percent < 1 ? 1 : (uint32_t)(percent + 0.5);
+}

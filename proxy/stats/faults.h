@@ -1,0 +1,43 @@
+/* faults.h - decides whether a server or a pool has a fault, from the requests that fail.
+ *
+ * Workers count a failed request, and note its reason. The main thread looks once a second:
+ *
+ * - A refusal, such as -READONLY, begins a fault at once. Other failures begin one when they hit
+ *   1 % of the requests in two looks that are close together, or most requests in one look.
+ * - A fault ends when requests of the kind that failed have worked for a few seconds. Without such
+ *   requests it ends a little later, as no client gets errors any more.
+ *
+ * Threads:   a worker calls the functions that count and note. The rest is for the main thread.
+ * Ownership: nothing is allocated.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_STATS_FAULTS_H
+#define TWINRING_PROXY_STATS_FAULTS_H
+
+#include "proxy/stats/fault_state.h"
+#include "proxy/stats/stats.h"
+
+enum {
+	FAULT_QUIET_US = 3000000,	  /* of requests that work, until a fault ends */
+	FAULT_IDLE_US = 10000000,	  /* without requests, until it ends */
+	FAULT_REFUSAL_IDLE_US = 20000000, /* the same for a refusal: writes may be rare */
+};
+
+/* The server has sent this error, to a client's request or to one of the proxy's own. Returns the
+ * fault that it shows. */
+enum fault faults_note_reply(struct stats_server *s, struct slice error);
+/* A client's request for this server has failed. Does nothing for FAULT_NONE. */
+void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f);
+/* The same for a request that got no reply. */
+void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e);
+/* A client has got an error. Does nothing for FAULT_NONE. */
+void faults_count_pool(struct stats_pool *p, uint32_t worker, enum fault f);
+
+/* Decide, from what has been counted and noted since the last look. `now_us`: monotonic. */
+void faults_look(struct fault_state *s, struct fault_counts now, uint64_t now_us, uint64_t wall_ms);
+/* Forget the fault and all failures so far. */
+void faults_reset(struct fault_state *s, struct fault_counts now);
+/* The share of recent requests that failed, at least 1; 0 when requests do not fail any more. */
+uint32_t faults_percent(const struct fault_state *s);
+
+#endif

@@ -1,0 +1,63 @@
+#include "proxy/stats/history.h"
+
+#include "common/base/clock.h"
+
+enum { POINTS_SHOWN_MAX = 50000 }; /* of all servers together: about 0.5 MB of JSON */
+
+struct history {
+	uint64_t requests, failed; /* the counters at the newest point */
+	uint64_t count;		   /* points ever added */
+	struct {
+		uint32_t requests, errors;
+	} points[HISTORY_POINTS];
+};
+
+static uint32_t per_second(uint64_t count, uint64_t took_us)
+{
+	return (uint32_t)((count * 1000000 + took_us / 2) / took_us);
+}
+
+void history_add(struct stats_server *s, uint64_t took_us)
+{
+	const uint64_t requests = stats_server_sum(s, SERVER_requests);
+	const uint64_t failed = stats_server_sum(s, SERVER_failed_requests);
+	if (s->history == NULL && requests + failed == 0) return;
+	if (s->history == NULL) s->history = xcalloc(1, sizeof(*s->history));
+	struct history *h = s->history;
+	const uint64_t at = h->count++ % HISTORY_POINTS;
+	h->points[at].requests = per_second(requests - h->requests, took_us);
+	h->points[at].errors = per_second(failed - h->failed, took_us);
+	h->requests = requests;
+	h->failed = failed;
+}
+
+static json_t *points_json(const struct history *h, uint64_t most)
+{
+	json_t *requests = json_array(), *errors = json_array();
+	for (uint64_t i = h->count > most ? h->count - most : 0; i < h->count; i++) {
+		json_array_append_new(requests,
+				      json_integer(h->points[i % HISTORY_POINTS].requests));
+		json_array_append_new(errors, json_integer(h->points[i % HISTORY_POINTS].errors));
+	}
+	return json_pack("{s:o, s:o}", "requests", requests, "errors", errors);
+}
+
+json_t *history_json(const struct stats *s)
+{
+	json_t *pools = json_object();
+	uint64_t count = 1, written = 0;
+	for (const struct stats_pool *p = s->pools; p != NULL; p = p->next)
+		count += HASH_COUNT(p->servers);
+	const uint64_t most =
+	    count * HISTORY_POINTS > POINTS_SHOWN_MAX ? POINTS_SHOWN_MAX / count : HISTORY_POINTS;
+	for (const struct stats_pool *p = s->pools; p != NULL; p = p->next) {
+		json_t *servers = json_object();
+		for (const struct stats_server *v = p->servers; v != NULL; v = v->hh.next) {
+			if (v->history == NULL) continue;
+			json_object_set_new(servers, v->name, points_json(v->history, most));
+			give_way_each(16, written++);
+		}
+		json_object_set_new(pools, p->name, servers);
+	}
+	return json_pack("{s:i, s:o}", "step_ms", HISTORY_STEP_MS, "pools", pools);
+}

@@ -1,0 +1,24 @@
+/* history.h - the requests and errors of one server in the last five minutes, for the charts of the
+ * web page.
+ *
+ * Threads:   main only.
+ * Ownership: a struct stats_server owns its history, which begins with its first request.
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_PROXY_STATS_HISTORY_H
+#define TWINRING_PROXY_STATS_HISTORY_H
+
+#include <jansson.h>
+
+#include "proxy/stats/stats.h"
+
+enum { HISTORY_STEP_MS = 2000, HISTORY_POINTS = 150 };
+
+/* Add one point: the rates since the last call, which was `took_us` ago. */
+void history_add(struct stats_server *s, uint64_t took_us);
+
+/* {"step_ms", "pools": {POOL: {SERVER: {"requests": [N...], "errors": [N...]}}}}, per second, the
+ * newest last: a new reference. With many servers the lists are shorter. */
+json_t *history_json(const struct stats *s);
+
+#endif
