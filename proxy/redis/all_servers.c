@@ -2,6 +2,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/keys.h"
+#include "proxy/redis/leaves.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/replies.h"
 #include "proxy/session/worker_state.h"
@@ -25,8 +26,9 @@ static bool refuse_flushall(struct client_conn *c, const struct command *cmd)
 
 bool client_all_answer(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
+	if (entry->pool->codec->protocol != PROTOCOL_REDIS) return false;
+	entry = leaves_entry(entry, cmd->info);
 	const struct server_pool *pool = entry->pool;
-	if (pool->codec->protocol != PROTOCOL_REDIS) return false;
 	if (refuse_flushall(c, cmd)) return true;
 	/* While keys move, the sum of the servers' numbers counts a key twice or not at all. */
 	if (cmd->info->id != RESP_DBSIZE || entry != pool->root || !pool->in_transition ||

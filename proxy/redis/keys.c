@@ -213,6 +213,7 @@ static void keys_begin_again(struct request *req)
 		client_end_walk(req, &(struct answer){ .err = ERR_NO_POOL });
 		return;
 	}
+	entry = leaves_entry(entry, req->info);
 	req->pool = entry->pool;
 	req->view = c->worker->core.view;
 	req->view->refs++;

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "common/proto/redis/resp_commands.h"
+#include "proxy/routes/handle.h"
 #include "proxy/session/replies.h"
 
 void scan_leaf(const struct route *leaf, void *ctx)
@@ -25,6 +26,14 @@ const struct route *leaf_next_up(const struct route *entry, const struct snapsho
 		entry->type->each(entry, scan_leaf, &l);
 		if (!l.wanted || view->dests[l.wanted->leaf]->state == DEST_READY) return l.wanted;
 	}
+}
+
+const struct route *leaves_entry(const struct route *entry, const struct op_info *info)
+{
+	const unsigned l = info->local;
+	const bool walks = l == LOCAL_SCAN || l == LOCAL_KEYS || l == LOCAL_INFO ||
+			   l == LOCAL_CONFIG_GET || info->id == RESP_DBSIZE;
+	return walks ? tree_pool_for(entry, info) : entry;
 }
 
 bool client_refuses_behind_route(struct client_conn *c, const struct route *entry,

@@ -21,6 +21,10 @@ void scan_leaf(const struct route *leaf, void *ctx);
 const struct route *leaf_next_up(const struct route *entry, const struct snapshot_view *view,
 				 uint32_t *next);
 
+/* Where a command enters that asks the servers of a pool in turn, such as KEYS or INFO. A route may
+ * name a pool for it. For all other commands, and without such a route, this is `entry`. */
+const struct route *leaves_entry(const struct route *entry, const struct op_info *info);
+
 /* Some commands are for all keys of one pool, or need a server for themselves. Above several pools
  * this answers them with an error. False: it is none of them. */
 bool client_refuses_behind_route(struct client_conn *c, const struct route *entry,

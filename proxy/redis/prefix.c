@@ -45,6 +45,7 @@ bool client_answer_prefixed(struct client_conn *c, const struct route *entry,
 	const struct op_info *info = cmd->info;
 	if (c->session.prefix_bytes == 0) return false;
 	if (info->id == RESP_DBSIZE || info->id == RESP_FLUSHDB) {
+		entry = leaves_entry(entry, info);
 		if (client_refuses_behind_route(c, entry, cmd)) return true;
 		client_answer_keys(c, entry, cmd);
 		return true;

@@ -52,14 +52,13 @@ void fan_hold_client(struct fan *f)
 	if (req) f->core->routes.hold_client(req);
 }
 
-struct fan *fan_new(const struct tree_route *by, struct request *req)
+struct fan *fan_new_sized(const struct tree_route *by, struct request *req, size_t state_bytes)
 {
 	struct core *core = req->view->core;
 	const bool together = req->body.n < BUF_REF_MIN;
 	const struct fan *above = fan_above(req);
 	const struct slice prefix = above ? above->prefix : (struct slice){ 0 };
 	const size_t copied = prefix.n + req->key.n + req->head.n + (together ? req->body.n : 0);
-	const size_t state_bytes = by->type->fan_state_bytes;
 	struct buf *memory = buf_get(&core->bufs, sizeof(struct fan) + state_bytes + copied);
 	struct fan *f = (struct fan *)memory->data;
 	*f = (struct fan){ .memory = memory,
@@ -70,6 +69,7 @@ struct fan *fan_new(const struct tree_route *by, struct request *req)
 			   .info = req->info };
 	memset(f->state, 0, state_bytes);
 	f->is_unheard = req->unheard_bytes > 0;
+	f->is_copy = above && above->is_copy;
 	f->key_count = req->key_count;
 	char *p = memory->data + sizeof(*f) + state_bytes;
 	f->prefix = copy_to(&p, prefix);
@@ -79,6 +79,11 @@ struct fan *fan_new(const struct tree_route *by, struct request *req)
 	else f->in = buf_hold(&core->bufs, req->in, req->body, &f->body);
 	req->flags |= REQ_QUEUED; /* as if it were in a connection's queue, until it is answered */
 	return f;
+}
+
+struct fan *fan_new(const struct tree_route *by, struct request *req)
+{
+	return fan_new_sized(by, req, by->type->fan_state_bytes);
 }
 
 void fan_free(struct fan *f)
@@ -102,9 +107,8 @@ static uint32_t fan_request_bytes(const struct fan *f, struct slice head, struct
 	return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
 }
 
-/* A request like the parent's, with this head and body. */
-static struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_info *info,
-				   struct slice head, struct slice body, struct buf *in)
+struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_info *info,
+			    struct slice head, struct slice body, struct buf *in)
 {
 	const struct request *parent = f->parent;
 	struct request *req = request_new(f->core, info);
@@ -139,23 +143,37 @@ void fan_send(struct fan *f, uint32_t child, enum fan_wait wait, const struct op
 	tree_pass(f->by, child, req);
 }
 
+/* `req` is a memcached read. */
+static void route_mc_keys(const struct route *to, struct request *req)
+{
+	struct slice *words = xcalloc(req->key_count + 2, sizeof(*words));
+	const uint32_t count = mc_split_keys(req->info, req->head, req->key_count, words);
+	const struct command cmd = { .info = req->info,
+				     .key = req->key,
+				     .head = req->head,
+				     .argv = words,
+				     .argc = count,
+				     .first_key = count - req->key_count,
+				     .key_step = 1,
+				     .key_count = req->key_count };
+	multi_send(req->view->core, to, req, &cmd);
+	free(words);
+}
+
+void fan_route(const struct route *to, struct request *req)
+{
+	if (req->key_count < 2) route_send(to, req);
+	else if (req->pool->codec->protocol == PROTOCOL_REDIS)
+		multi_send_again(req->view->core, to, req);
+	else route_mc_keys(to, req);
+}
+
 void fan_ask_keys(struct fan *f, uint32_t child, enum fan_wait wait)
 {
 	struct request *req = fan_request(f, wait, f->info, f->head, (struct slice){ 0 }, NULL);
-	struct slice *words = xcalloc(f->key_count + 2, sizeof(*words));
-	const uint32_t count = mc_split_keys(f->info, f->head, f->key_count, words);
-	const struct command cmd = { .info = f->info,
-				     .key = f->key,
-				     .head = f->head,
-				     .argv = words,
-				     .argc = count,
-				     .first_key = count - f->key_count,
-				     .key_step = 1,
-				     .key_count = f->key_count };
 	request_trace(req, "fan_ask_keys", "child %u of %s for %p", child,
 		      route_type_name(f->by->spec->type), (const void *)f->parent);
-	multi_send(f->core, f->by->to[child], req, &cmd);
-	free(words);
+	fan_route(f->by->to[child], req);
 }
 
 void fan_ask(struct fan *f, uint32_t child, enum fan_wait wait)
@@ -377,7 +395,7 @@ static void fan_on_answer(struct frame *frame, struct request *req, const struct
 		f->parent->waited_us = req->waited_us;
 		/* When the proxy ends, nobody else can be asked. */
 		if (a->err == ERR_SHUTDOWN && !f->type->sees_shutdown) fan_answer(f, a);
-		else f->type->on_answer(f, a);
+		else if (f->type->on_answer) f->type->on_answer(f, a);
 	}
 	/* The answer may lie in what the request keeps. */
 	const bool is_last = f->pending == 0;

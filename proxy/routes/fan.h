@@ -48,6 +48,7 @@ struct fan {
 	struct slice region;
 	struct slice prefix; /* that a PrefixRoute above has taken off the key */
 	bool is_unheard;     /* the parent has no client that waits for it         */
+	bool is_copy;	     /* it, or a fan above it, counts the copies that have a write */
 	bool is_extra;	     /* from now on its requests are ones that the client did not ask for */
 	struct fan_kept kept[CLASS_COUNT];
 	uint64_t state[]; /* see fan_state() */
@@ -69,6 +70,14 @@ enum fan_wait {
 void fan_begin(const struct tree_route *t, struct request *req);
 /* Only the fan. The caller asks a child, or calls fan_free(). */
 struct fan *fan_new(const struct tree_route *by, struct request *req);
+/* The same with a fan_state() of this size. */
+struct fan *fan_new_sized(const struct tree_route *by, struct request *req, size_t state_bytes);
+
+/* A request like the parent's, with this head and body, for a caller that sends it itself. */
+struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_info *info,
+			    struct slice head, struct slice body, struct buf *in);
+/* Send such a request to `to`, which may have its keys on several servers. */
+void fan_route(const struct route *to, struct request *req);
 
 /* What the client asked, to find out where it would go. */
 struct ask fan_question(const struct fan *f);

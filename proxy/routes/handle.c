@@ -33,6 +33,17 @@ const struct route *tree_descend(const struct route *r, const struct ask *ask)
 	return r;
 }
 
+const struct route *tree_pool_for(const struct route *r, const struct op_info *info)
+{
+	const struct route *to = r;
+	const struct tree_route *t;
+	uint32_t i;
+	while ((t = tree_of(to)) && t->type->child_for_all &&
+	       (i = t->type->child_for_all(t, info)) < t->count)
+		to = t->to[i];
+	return t ? r : to;
+}
+
 /* Where such a request goes: the server that has the key, or a handle that has to see it. */
 static const struct route *tree_find(const struct route *r, const struct ask *ask)
 {

@@ -19,6 +19,9 @@
 /* A result of choose(): the handle has to see the request. */
 #define SEES_ITSELF UINT32_MAX
 
+/* A result of leg_group(): the key goes by itself. */
+#define LEG_ALONE UINT32_MAX
+
 /* Texts of errors that routes answer with. */
 #define TREE_NO_ROUTE  "no route for this command and key"
 #define TREE_NO_PREFIX "no route for this prefix"
@@ -90,7 +93,10 @@ struct handle_type {
 	 */
 	uint32_t (*leg_child)(const struct tree_route *t, const struct ask *ask,
 			      struct slice *key_out);
-	/* Take a request whose keys all have this leg_child(), where `to` takes them together. */
+	/* In place of leg_child(): keys with the same number reach the handle together. */
+	handle_choose_fn *leg_group;
+	/* Take a request whose keys all have this leg_child(), where `to` takes them together; or
+	 * this leg_group(). */
 	void (*send_leg)(const struct tree_route *t, struct request *req, uint32_t child,
 			 const struct route *to);
 	/* The only child that gets a Redis command for all servers; t->count: all children do. */
@@ -145,6 +151,10 @@ enum route_kind route_kind_of(const struct tree_route *t, const struct op_info *
 
 /* The handle that has to see such a request, or where it enters a pool. */
 const struct route *tree_descend(const struct route *r, const struct ask *ask);
+
+/* The pool that an OperationSelectorRoute `r` names for a Redis command without keys, such as SCAN;
+ * else `r` itself. */
+const struct route *tree_pool_for(const struct route *r, const struct op_info *info);
 
 /* Send the whole request to this child. */
 void tree_pass(const struct tree_route *t, uint32_t child, struct request *req);

@@ -66,6 +66,11 @@ static const struct route *tree_find_leg(const struct route *r, const struct ask
 	uint32_t i;
 	while ((t = tree_of(r)) && (i = t->choose(t, ask)) < t->count) r = t->to[i];
 	if (!t) return route_locate(r, ask->key, &ask->view->core->rng);
+	if (i == SEES_ITSELF && t->type->leg_group) {
+		i = t->type->leg_group(t, ask);
+		const struct route *leg = i == LEG_ALONE ? NULL : leg_get(ask->view->core, t, i, r);
+		return leg ? leg : r;
+	}
 	struct ask below = *ask;
 	if (i != SEES_ITSELF || !t->type->leg_child ||
 	    (i = t->type->leg_child(t, ask, &below.key)) == t->count)

@@ -76,6 +76,7 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 {
 	struct core *core = &c->worker->core;
 	const bool redis = entry->pool->codec->protocol == PROTOCOL_REDIS;
+	if (redis) entry = leaves_entry(entry, cmd->info);
 	if (redis && client_refuses_behind_route(c, entry, cmd)) return;
 	switch (redis ? cmd->info->local : 0) {
 	case LOCAL_TRANSACTION: client_answer_transaction(c, entry, cmd); return;

@@ -394,6 +394,24 @@ static bool is_unhealthy(struct slice error)
 	return false;
 }
 
+/* Is the server a proxy, which says that it cannot reach its own server? */
+static bool is_proxy_failure(struct slice error)
+{
+	static const enum err failures[] = {
+		ERR_REFUSED,	 ERR_TIMEOUT, ERR_UNRESOLVED, ERR_CLOSED,   ERR_CONNECT,
+		ERR_TLS,	 ERR_DESYNC,  ERR_UNFIT,      ERR_TKO,	    ERR_NO_SERVER,
+		ERR_QUEUE_FULL,	 ERR_LATE,    ERR_NO_RESP3,   ERR_SHUTDOWN, ERR_NO_POOL,
+		ERR_NO_PASSWORD, ERR_NO_DB,   ERR_LOADING,
+	};
+	const char *blank = memchr(error.p, ' ', error.n);
+	if (!blank || !(starts_with(error, "-ERR ") || starts_with(error, "-TRYAGAIN ")))
+		return false;
+	const struct slice text = { blank + 1, error.n - (size_t)(blank + 1 - error.p) };
+	for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++)
+		if (starts_with(text, err_text(failures[i]))) return true;
+	return starts_with(text, "Dynomite: ");
+}
+
 /* Also when it only cannot write. */
 bool resp_is_servers_fault(struct slice error)
 {
@@ -401,7 +419,7 @@ bool resp_is_servers_fault(struct slice error)
 					     "-NOREPLICAS ", "-BUSY ", "-MOVED " };
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
 		if (starts_with(error, words[i])) return true;
-	return error.n > 0 && is_unhealthy(error);
+	return error.n > 0 && (is_unhealthy(error) || is_proxy_failure(error));
 }
 
 /* Does this say that there is no such key, or that there was nothing to do? */

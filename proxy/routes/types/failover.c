@@ -19,6 +19,10 @@ struct failover_state {
 	uint64_t *cells; /* cells_per_worker for each worker, which alone uses them; or NULL */
 	uint32_t cells_per_worker;
 	bool shortens_lifetimes; /* in all children but the first */
+	/* A handle of the same kind without the first child, or NULL. A read of several keys that
+	 * has failed is split anew there, so that each part fails over by itself. */
+	struct tree_route *rest;
+	bool is_rest; /* the handle that it belongs to has counted its requests */
 };
 
 struct failover_request {
@@ -85,7 +89,8 @@ static void note_result(const struct fan *f, uint32_t child, bool failed)
 
 static void count(const struct fan *f, enum pool_metric m)
 {
-	metric_add(&f->parent->pool->stats->slots[f->core->index].m[m], 1);
+	const struct failover_state *state = f->by->state;
+	if (!state->is_rest) metric_add(&f->parent->pool->stats->slots[f->core->index].m[m], 1);
 }
 
 /* --- the order of the children --------------------------------------------------------------- */
@@ -163,9 +168,29 @@ static bool ask_tagged(struct fan *f, uint32_t child)
 	return is_sent;
 }
 
+/* Leave a read of several keys to the children from the next one on. False: that is not possible.
+ */
+static bool ask_rest(struct fan *f)
+{
+	const struct tree_route *rest = f->by;
+	const uint32_t next = request_of(f)->next;
+	if (f->key_count < 2 || f->info->route != OP_SPLIT || f->info->access != OP_READ ||
+	    next == 0)
+		return false;
+	for (uint32_t i = 0; i < next && rest; i++)
+		rest = ((const struct failover_state *)rest->state)->rest;
+	if (!rest) return false;
+	if (next == 1) count(f, POOL_failovers);
+	f->is_extra = true;
+	request_of(f)->next = f->by->count;
+	fan_route(&rest->base, fan_request(f, FAN_AWAITED, f->info, f->head, f->body, f->in));
+	return true;
+}
+
 /* Ask the child at the next place, or the first behind it whose server is up, or the last. */
 static void ask_next(struct fan *f)
 {
+	if (ask_rest(f)) return;
 	const struct tree_route *t = f->by;
 	const struct ask ask = fan_question(f);
 	const bool has_keys = f->key_count > 1 && !tree_is_redis(t);
@@ -359,7 +384,29 @@ static void failover_trace(const struct tree_route *t, const struct ask *ask, js
 	free(order);
 }
 
-static void failover_init(struct tree_route *t)
+/* With two children the last one needs no such handle. Limits and orders belong to the whole route,
+ * so a route that has them keeps the keys of a failed part together. */
+static void add_rest(struct tree_route *t)
+{
+	enum { CHILDREN_MAX = 256 }; /* the memory of all these handles grows with the square */
+	const struct failover_policy *p = &options_of(t)->policy;
+	struct failover_state *state = t->state;
+	if (t->count < 3 || t->count > CHILDREN_MAX || p->order != ORDER_AS_WRITTEN ||
+	    p->is_limited || p->errors_max > 0 || options_of(t)->tags_keys ||
+	    state->shortens_lifetimes)
+		return;
+	struct tree_route *rest = xmalloc(sizeof(*rest) + (t->count - 1) * sizeof(t->to[0]));
+	struct failover_state *rest_state = xcalloc(1, sizeof(*rest_state));
+	rest_state->is_rest = true;
+	*rest = *t;
+	rest->state = rest_state;
+	rest->count = t->count - 1;
+	memcpy(rest->to, t->to + 1, rest->count * sizeof(t->to[0]));
+	state->rest = rest;
+	add_rest(rest);
+}
+
+static void init_policy(struct tree_route *t)
 {
 	const struct failover_policy *p = &options_of(t)->policy;
 	struct failover_state *state = t->state;
@@ -374,16 +421,26 @@ static void failover_init(struct tree_route *t)
 	t->base.per_key |= failover_policy_needs_key(p);
 }
 
+static void failover_init(struct tree_route *t)
+{
+	init_policy(t);
+	add_rest(t);
+}
+
 static void failover_fini(struct tree_route *t)
 {
 	const struct failover_state *state = t->state;
 	free(state->cells);
+	if (!state->rest) return;
+	failover_fini(state->rest);
+	free(state->rest->state);
+	free(state->rest);
 }
 
 static void failover_exptime_init(struct tree_route *t)
 {
 	struct failover_state *state = t->state;
-	failover_init(t);
+	init_policy(t);
 	state->shortens_lifetimes = true;
 }
 
@@ -408,9 +465,10 @@ static void latest_shuffle(struct tree_route *t)
 
 static void latest_init(struct tree_route *t)
 {
-	failover_init(t);
+	init_policy(t);
 	latest_shuffle(t);
 	if (t->spec->options.latest.count < t->count) t->count = t->spec->options.latest.count;
+	add_rest(t);
 }
 
 #define FAILOVER_MEMBERS                                                             \

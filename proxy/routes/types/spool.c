@@ -45,7 +45,8 @@ static void spool_begin(struct fan *f)
 }
 
 /* The client may forget a delete that is kept: it will be done. Of another write only the old value
- * is deleted, and whoever waits for the answer has to know that it failed. */
+ * is deleted, and whoever waits for the answer has to know that it failed. So has a route that
+ * counts its copies. */
 static void spool_on_answer(struct fan *f, const struct answer *a)
 {
 	struct spool_request *request = fan_state(f);
@@ -63,7 +64,7 @@ static void spool_on_answer(struct fan *f, const struct answer *a)
 	/* Otherwise a server that is up may have the key, and serve it until the delete is done. */
 	const bool is_hidden =
 	    is_kept && !pool->in_transition && spool_find_server(pool, a->server);
-	if (is_hidden && mc_group(f->info) == OP_DELETE_LIKE)
+	if (is_hidden && !f->is_copy && mc_group(f->info) == OP_DELETE_LIKE)
 		fan_answer_empty(f, f->by->spec->options.spool.delete_policy == DELETE_POLICY_BOTH);
 	else fan_answer(f, a);
 }

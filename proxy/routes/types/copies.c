@@ -1,0 +1,405 @@
+/* A request goes to all copies at once, and the plan says when their answers are enough.
+ *
+ * Each copy may divide the keys among its servers in another way. So a request with several keys is
+ * first split into groups of keys that share a server in every copy. A server that fails then fails
+ * for all keys of a group, and the copies are counted for each group.
+ *
+ * A memcached request with a cas token goes to one copy after the other, until one has the key. If
+ * the token fits there, the other copies get the request without it. */
+#include "proxy/routes/types/copies.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/proto/memcached/codec_mc_copies.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_commands.h"
+#include "common/proto/redis/resp_copies.h"
+#include "proxy/routes/multi.h"
+#include "proxy/routes/types/copy_errors.h"
+
+/* With this bit set, a cas token fits no value. */
+enum { SPOILT_TOKEN_TAG = 0x8000 };
+
+struct copies_state {
+	struct copy_plan plan;
+	uint64_t *log_after_us; /* [copy_count], atomic */
+};
+
+/* The memory of the votes follows it. */
+struct copies_request {
+	struct copy_votes votes;
+	uint32_t *winners;     /* [votes.key_count]: the copy whose answer counts ... */
+	uint32_t judged;       /* ... for so many keys so far */
+	uint32_t open;	       /* copies that were asked, and have not answered */
+	bool keeps_order;      /* see copy_ballot */
+	bool seeks_token_copy; /* the request has a cas token, and no copy has judged that yet */
+};
+
+static const struct copy_plan *plan_of(const struct tree_route *t)
+{
+	const struct copies_state *state = t->state;
+	return &state->plan;
+}
+
+static struct copies_request *request_of(struct fan *f)
+{
+	return fan_state(f);
+}
+
+/* --- which keys travel together -------------------------------------------------------------- */
+
+/* Equal for keys that share a server in every copy, also in the next ring of a pool that moves. */
+static uint64_t owners_of(const struct copy_plan *plan, const struct ask *ask)
+{
+	const uint64_t prime = UINT64_C(0x9e3779b97f4a7c15);
+	uint64_t owners = 0, *rng = &ask->view->core->rng;
+	for (uint32_t i = 0; i < plan->copy_count; i++) {
+		const struct route *r = tree_pool_below(tree_descend(plan->copies[i].route, ask));
+		owners = (owners + (uintptr_t)r) * prime;
+		if (tree_of(r)) continue;
+		owners = (owners + ring_lookup(r->pool->ring, ask->key, rng)) * prime;
+		if (r->pool->next)
+			owners = (owners + ring_lookup(r->pool->next->ring, ask->key, rng)) * prime;
+	}
+	return owners;
+}
+
+static uint32_t copies_leg_group(const struct tree_route *t, const struct ask *ask)
+{
+	/* A sum, as of DEL or EXISTS, does not say which of the keys a copy has. */
+	if (plan_of(t)->compares && ask->info->merge == MERGE_SUM) return LEG_ALONE;
+	return (uint32_t)(owners_of(plan_of(t), ask) >> 33);
+}
+
+/* --- what is refused before any copy has it -------------------------------------------------- */
+
+static bool share_servers(const struct tree_route *t, const struct request *req)
+{
+	struct ask ask = {
+		.info = req->info, .key = req->key, .head = req->head, .view = req->view
+	};
+	const uint64_t owners = owners_of(plan_of(t), &ask);
+	struct parser p;
+	struct command cmd;
+	bool share = multi_read_again(req, req->head, &p, &cmd);
+	for (uint32_t i = 0; share && i < cmd.key_count; i++) {
+		ask.key = command_key(&cmd, i);
+		share = owners_of(plan_of(t), &ask) == owners;
+	}
+	parser_fini(&p);
+	return share;
+}
+
+/* If a command of the request would make the copies differ, answer with an error. */
+static bool refuse_differing(struct request *req)
+{
+	struct parser p = { .learnt = req->view->core->parser.learnt };
+	struct slice rest = req->head;
+	struct command cmd;
+	const char *why = NULL;
+	while (!why && resp_next_command(&p, &req->pool->limits, &rest, &cmd))
+		why = resp_why_copies_differ(&cmd);
+	if (why) {
+		char *text =
+		    xasprintf("'%s' is not supported on several copies: %s", cmd.info->name, why);
+		tree_say_error(req, text);
+		free(text);
+	}
+	parser_fini(&p);
+	return why != NULL;
+}
+
+static bool refuse_redis(const struct tree_route *t, struct request *req)
+{
+	if (req->info->route == OP_SAME && req->key_count > 1 && !share_servers(t, req)) {
+		request_fail_later(req->view->core, req, ERR_CROSS_SLOT, NULL);
+		return true;
+	}
+	return (req->info->id == RESP_TRANSACTION || resp_may_make_copies_differ(req->info)) &&
+	       refuse_differing(req);
+}
+
+/* --- the way down ---------------------------------------------------------------------------- */
+
+static void on_copy(struct frame *frame, struct request *req, const struct answer *a);
+
+static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, struct slice head)
+{
+	struct copies_request *r = request_of(f);
+	const struct copy *copy = &r->votes.plan->copies[i];
+	const bool is_awaited = copy->is_needed || r->seeks_token_copy;
+	struct request *req =
+	    fan_request(f, is_awaited ? FAN_AWAITED : FAN_IGNORED, info, head, f->body, f->in);
+	struct frame *frame = &r->votes.answers[i].frame;
+	*frame = (struct frame){ .next = req->top, .reply = on_copy, .owner = f };
+	req->top = frame;
+	r->open++;
+	request_trace(req, "ask_copy", "copy %u for %p", i, (const void *)f->parent);
+	/* A SpoolRoute keeps each write that its copy misses, also when the client hears of that.
+	 */
+	const struct tree_route *below = tree_of(copy->route);
+	if (below && below->type->keeps && info->access == OP_WRITE) fan_begin(below, req);
+	else fan_route(copy->route, req);
+}
+
+static void copies_send(const struct tree_route *t, struct request *req)
+{
+	const struct copy_plan *plan = plan_of(t);
+	const bool is_redis = tree_is_redis(t);
+	if (is_redis && refuse_redis(t, req)) return;
+	const size_t votes_bytes = copy_votes_bytes(plan, req);
+	const size_t winners_bytes = (req->key_count + 1) * sizeof(uint32_t);
+	struct fan *f =
+	    fan_new_sized(t, req, sizeof(struct copies_request) + votes_bytes + winners_bytes);
+	struct copies_request *r = request_of(f);
+	f->is_copy = true;
+	copy_votes_init(&r->votes, plan, req, r + 1);
+	r->winners = (uint32_t *)((char *)(r + 1) + votes_bytes);
+	r->keeps_order =
+	    is_redis ? resp_reply_has_cursor(f->info) : mc_asks_for_token(f->info, f->head);
+	r->seeks_token_copy = !is_redis && mc_has_token(f->info, f->head);
+	if (r->seeks_token_copy) fan_hold_client(f);
+	const uint32_t count = r->seeks_token_copy ? 1 : plan->copy_count;
+	for (uint32_t i = 0; i < count; i++) ask_copy(f, i, f->info, f->head);
+}
+
+static void copies_send_leg(const struct tree_route *t, struct request *req, uint32_t group,
+			    const struct route *to)
+{
+	(void)group, (void)to;
+	copies_send(t, req);
+}
+
+/* --- the client's answer --------------------------------------------------------------------- */
+
+/* Has an earlier copy another value of this key? The client's `cas` will go there, and the winner's
+ * token may fit there by chance. */
+static bool is_token_misleading(const struct copy_votes *v, uint32_t key, uint32_t winner)
+{
+	for (uint32_t i = 0; i < winner; i++) {
+		const struct copy_vote *vote = &copy_votes_of_key(v, key)[i];
+		const bool has_key =
+		    v->key_count > 1 ? vote->bytes > 0 : v->answers[i].kind == REPLY_HIT;
+		if (vote->state == VOTE_GOOD && has_key) return true;
+	}
+	return false;
+}
+
+static bool spoils_token(struct fan *f, uint32_t key)
+{
+	const struct copies_request *r = request_of(f);
+	return r->keeps_order && !tree_is_redis(f->by) && f->info->access == OP_READ &&
+	       is_token_misleading(&r->votes, key, r->winners[key]);
+}
+
+static void answer_as_copy(struct fan *f, uint32_t copy, bool spoils)
+{
+	const struct copy_answer *kept = &request_of(f)->votes.answers[copy];
+	struct answer a = { .bytes = kept->bytes,
+			    .buf = kept->buf,
+			    .kind = kept->kind,
+			    .hits = kept->kind == REPLY_HIT,
+			    .tag = kept->tag };
+	struct scratch text = { 0 };
+	if (spoils) {
+		mc_tag_reply(f->info, kept->bytes, SPOILT_TOKEN_TAG, &text);
+		a.bytes = scratch_slice(&text);
+		a.buf = NULL;
+	}
+	fan_answer(f, &a);
+	scratch_fini(&text);
+}
+
+/* Each key has the value of its own winner. */
+static void answer_by_keys(struct fan *f)
+{
+	const struct copies_request *r = request_of(f);
+	const struct copy_votes *v = &r->votes;
+	const bool is_redis = tree_is_redis(f->by);
+	struct scratch text = { 0 };
+	struct answer a = { 0 };
+	if (is_redis) resp_put_head(&text, '*', v->key_count);
+	for (uint32_t key = 0; key < v->key_count; key++) {
+		const struct copy_vote *vote = &copy_votes_of_key(v, key)[r->winners[key]];
+		const struct slice value = { v->answers[r->winners[key]].bytes.p + vote->at,
+					     vote->bytes };
+		if (value.n == 0) continue;
+		a.hits += !is_redis || !resp_is_nil(value);
+		if (spoils_token(f, key)) mc_tag_reply(f->info, value, SPOILT_TOKEN_TAG, &text);
+		else scratch_puts(&text, value);
+	}
+	if (!is_redis) scratch_puts(&text, SLICE("END\r\n"));
+	a.bytes = scratch_slice(&text);
+	a.kind = a.hits > 0 ? REPLY_HIT : REPLY_MISS;
+	fan_answer(f, &a);
+	scratch_fini(&text);
+}
+
+/* All keys have a winner. `a` is the answer of the copy `latest`. */
+static void answer_client(struct fan *f, uint32_t latest, const struct answer *a)
+{
+	const struct copies_request *r = request_of(f);
+	for (uint32_t key = 0; key < r->votes.key_count; key++) {
+		if (copy_votes_state(&r->votes, r->winners[key]) != VOTE_ERROR) continue;
+		answer_as_copy(f, r->winners[key], false);
+		return;
+	}
+	if (r->votes.key_count > 1) answer_by_keys(f);
+	else if (spoils_token(f, 0)) answer_as_copy(f, r->winners[0], true);
+	else if (r->winners[0] == latest) fan_answer(f, a);
+	else answer_as_copy(f, r->winners[0], false);
+}
+
+/* Judge the keys that have no winner yet, up to the first one that gets none. */
+static enum copy_outcome judge_keys(struct fan *f)
+{
+	struct copies_request *r = request_of(f);
+	for (; r->judged < r->votes.key_count; r->judged++) {
+		const struct copy_ballot ballot = { .votes =
+							copy_votes_of_key(&r->votes, r->judged),
+						    .is_read = f->info->access == OP_READ,
+						    .keeps_order = r->keeps_order };
+		const struct copy_verdict verdict = copy_plan_judge(r->votes.plan, &ballot);
+		if (verdict.outcome != COPY_ANSWERS) return verdict.outcome;
+		r->winners[r->judged] = verdict.copy;
+	}
+	return COPY_ANSWERS;
+}
+
+static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer *a)
+{
+	const struct copies_request *r = request_of(f);
+	const enum copy_outcome outcome = judge_keys(f);
+	if (outcome == COPY_ANSWERS) answer_client(f, latest, a);
+	/* The error of a write counts the copies that have it, so it waits for all of them. */
+	else if (outcome != COPY_OPEN && (f->info->access == OP_READ || r->open == 0))
+		copy_errors_answer(f, &r->votes, outcome);
+}
+
+/* --- cas tokens ------------------------------------------------------------------------------ */
+
+static void ask_others_without_token(struct fan *f, uint32_t fitting)
+{
+	struct copies_request *r = request_of(f);
+	struct scratch head = { 0 };
+	const struct op_info *info = mc_put_without_token(f->info, f->head, &head);
+	r->seeks_token_copy = false;
+	for (uint32_t i = 0; i < r->votes.copy_count; i++) {
+		if (i == fitting) continue;
+		copy_votes_reopen(&r->votes, i);
+		ask_copy(f, i, info, scratch_slice(&head));
+	}
+	scratch_fini(&head);
+}
+
+/* No copy has judged the token. Those that lack the key have not been written to. */
+static void fail_token(struct fan *f)
+{
+	struct copy_votes *v = &request_of(f)->votes;
+	for (uint32_t i = 0; i < v->copy_count; i++)
+		if (copy_votes_state(v, i) == VOTE_GOOD) copy_votes_reopen(v, i);
+	copy_errors_answer(f, v, COPY_TOO_FEW);
+}
+
+static void on_token_answer(struct fan *f, uint32_t copy, const struct answer *a)
+{
+	const struct copy_votes *v = &request_of(f)->votes;
+	const bool has_failed = copy_votes_state(v, copy) == VOTE_FAILED;
+	const enum mc_token_result result =
+	    has_failed ? MC_TOKEN_NO_KEY : mc_token_result_of(a->bytes);
+	if (result == MC_TOKEN_REFUSED) {
+		fan_answer(f, a);
+		return;
+	}
+	if (result == MC_TOKEN_FITS) {
+		ask_others_without_token(f, copy);
+		answer_if_enough(f, copy, a);
+		return;
+	}
+	const enum copy_outcome outcome = judge_keys(f);
+	/* If the token may have fitted in this copy, the next one must not judge it again. */
+	const bool may_go_on =
+	    !v->answers[copy].is_in_doubt && copy + 1 < v->copy_count && a->err != ERR_SHUTDOWN;
+	if (outcome == COPY_ANSWERS) answer_client(f, copy, a);
+	else if (outcome == COPY_OPEN && may_go_on) ask_copy(f, copy + 1, f->info, f->head);
+	else fail_token(f);
+}
+
+/* --- the way back ---------------------------------------------------------------------------- */
+
+/* `last` has got the last answer. */
+static void count_outcome(struct fan *f, const struct request *last)
+{
+	const struct copies_request *r = request_of(f);
+	const struct copies_state *state = f->by->state;
+	if (r->seeks_token_copy) return; /* no copy is known to have changed */
+	if (state->plan.compares && copy_votes_differ(&r->votes))
+		metric_add(&last->pool->stats->slots[f->core->index].m[POOL_quorum_mismatches], 1);
+	if (f->info->access != OP_READ)
+		copy_errors_count_missed(f, &r->votes, last, state->log_after_us);
+}
+
+static void on_copy(struct frame *frame, struct request *req, const struct answer *a)
+{
+	struct fan *f = frame->owner;
+	struct copies_request *r = request_of(f);
+	const uint32_t copy = (uint32_t)((struct copy_answer *)frame - r->votes.answers);
+	struct answer whole = *a;
+	struct buf *joined = a->chain ? answer_join(f->core, &whole) : NULL;
+	r->open--;
+	copy_votes_take(&r->votes, f, copy, req, &whole);
+	if (f->parent) {
+		f->parent->waited_us = req->waited_us;
+		if (r->seeks_token_copy) on_token_answer(f, copy, &whole);
+		else answer_if_enough(f, copy, &whole);
+		if (f->parent) copy_votes_keep(&r->votes, f, copy, &whole);
+		else copy_votes_drop_values(&r->votes);
+	}
+	if (r->open == 0) count_outcome(f, req);
+	request_reply(req, &whole); /* the fan drops the request, and goes with the last one */
+	if (joined) buf_unref(joined);
+}
+
+/* --- the handle ------------------------------------------------------------------------------ */
+
+static void copies_init(struct tree_route *t)
+{
+	struct copies_state *state = t->state;
+	copy_plan_init(&state->plan, t);
+	state->log_after_us = xcalloc(state->plan.copy_count, sizeof(*state->log_after_us));
+}
+
+static void copies_fini(struct tree_route *t)
+{
+	struct copies_state *state = t->state;
+	copy_plan_fini(&state->plan);
+	free(state->log_after_us);
+}
+
+/* What neither reads nor writes keys, such as OBJECT HELP, needs one copy only. */
+static uint32_t copies_choose(const struct tree_route *t, const struct ask *ask)
+{
+	(void)t;
+	return ask->info->access == OP_ADMIN ? 0 : SEES_ITSELF;
+}
+
+static void copies_fan_fini(struct fan *f)
+{
+	copy_votes_fini(&request_of(f)->votes);
+}
+
+const struct handle_type copies_handle = {
+	.state_bytes = sizeof(struct copies_state),
+	.init = copies_init,
+	.fini = copies_fini,
+	.choose = copies_choose,
+	.send = copies_send,
+	.fan_fini = copies_fan_fini,
+	.sees_shutdown = true,
+	.leg_group = copies_leg_group,
+	.send_leg = copies_send_leg,
+	.takes_redis_keys_singly = true,
+	.asks_several = true,
+	.reasons = { "to all copies", "to all copies" },
+};

@@ -1,0 +1,15 @@
+/* copies.h - the handle of routes whose children are copies of the same keys: copy_plan.h.
+ *
+ * Threads:   any; see handle.h.
+ * Ownership: part of a snapshot.
+ * Errors:    requests are answered with them: copy_errors.h.
+ */
+#ifndef TWINRING_PROXY_ROUTES_TYPES_COPIES_H
+#define TWINRING_PROXY_ROUTES_TYPES_COPIES_H
+
+#include "proxy/routes/handle.h"
+
+/* For each route for which route_has_copies() is true, in place of its type's own. */
+extern const struct handle_type copies_handle;
+
+#endif

@@ -1,0 +1,22 @@
+/* copy_errors.h - tells clients and operators which copies have failed.
+ *
+ * Threads:   the worker's own; the times of the log are atomic.
+ * Ownership: all arguments are borrowed.
+ * Errors:    none of its own.
+ */
+#ifndef TWINRING_PROXY_ROUTES_TYPES_COPY_ERRORS_H
+#define TWINRING_PROXY_ROUTES_TYPES_COPY_ERRORS_H
+
+#include "proxy/routes/types/copy_votes.h"
+
+/* Answer the client with an error. `outcome` is COPY_TOO_FEW or COPY_MISMATCH. The error of a write
+ * says how many copies have it, so all copies that were asked must have answered. */
+void copy_errors_answer(struct fan *f, const struct copy_votes *v, enum copy_outcome outcome);
+
+/* Count and log the copies that lack a write which another copy has, or may have. Call it once,
+ * with the request that was answered last. log_after_us[copy]: when the next line may be written.
+ */
+void copy_errors_count_missed(const struct fan *f, const struct copy_votes *v,
+			      const struct request *last, uint64_t *log_after_us);
+
+#endif

@@ -1,0 +1,192 @@
+#include "proxy/routes/types/copy_votes.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/proto/memcached/codec_mc_copies.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_commands.h"
+#include "common/proto/redis/resp_copies.h"
+
+static uint32_t keys_to_judge(const struct copy_plan *plan, const struct request *req)
+{
+	const bool has_values = req->info->merge == MERGE_ARRAY || req->info->merge == MERGE_VALUES;
+	return plan->compares && has_values && req->key_count > 1 ? req->key_count : 1;
+}
+
+size_t copy_votes_bytes(const struct copy_plan *plan, const struct request *req)
+{
+	return plan->copy_count *
+	       (sizeof(struct copy_answer) + keys_to_judge(plan, req) * sizeof(struct copy_vote));
+}
+
+void copy_votes_init(struct copy_votes *v, const struct copy_plan *plan, const struct request *req,
+		     void *memory)
+{
+	struct copy_answer *answers = memory;
+	*v = (struct copy_votes){ .plan = plan,
+				  .copy_count = plan->copy_count,
+				  .key_count = keys_to_judge(plan, req),
+				  .answers = answers,
+				  .votes = (struct copy_vote *)(answers + plan->copy_count) };
+}
+
+static void drop_reply(struct copy_answer *answer)
+{
+	if (answer->buf) buf_unref(answer->buf);
+	answer->buf = NULL;
+	answer->bytes = (struct slice){ 0 };
+}
+
+void copy_votes_fini(struct copy_votes *v)
+{
+	for (uint32_t i = 0; i < v->copy_count; i++)
+		if (v->answers[i].buf) buf_unref(v->answers[i].buf);
+}
+
+void copy_votes_drop_values(struct copy_votes *v)
+{
+	for (uint32_t i = 0; i < v->copy_count; i++)
+		if (copy_votes_state(v, i) == VOTE_GOOD) drop_reply(&v->answers[i]);
+}
+
+void copy_votes_reopen(struct copy_votes *v, uint32_t copy)
+{
+	drop_reply(&v->answers[copy]);
+	for (uint32_t key = 0; key < v->key_count; key++)
+		copy_votes_of_key(v, key)[copy] = (struct copy_vote){ .state = VOTE_OPEN };
+}
+
+/* --- has the copy failed? -------------------------------------------------------------------- */
+
+static bool has_text(struct slice reply, const char *text)
+{
+	return memmem(reply.p, reply.n, text, strlen(text)) != NULL;
+}
+
+/* The copy may be behind another proxy, which reports the failures of its own server as text. */
+static bool error_is_in_doubt(struct slice error)
+{
+	return slice_begins(error, SLICE("-UNCONFIRMED ")) ||
+	       has_text(error, err_text(ERR_TIMEOUT)) || has_text(error, err_text(ERR_CLOSED)) ||
+	       has_text(error, err_text(ERR_LATE));
+}
+
+static bool error_is_failure(const struct codec *codec, struct slice error)
+{
+	return codec->is_servers_fault(error) || answer_says_try_again(ERR_NONE, error) ||
+	       slice_begins(error, SLICE("-UNCONFIRMED "));
+}
+
+/* --- a vote for each key --------------------------------------------------------------------- */
+
+/* False: the reply does not have one element for each key. */
+static bool split_elements(struct copy_votes *v, const struct fan *f, uint32_t copy,
+			   struct slice reply)
+{
+	size_t head;
+	uint64_t count;
+	if (!resp_array(reply, &head, &count) || count != v->key_count) return false;
+	struct slice rest = { reply.p + head, reply.n - head };
+	for (uint32_t key = 0; key < v->key_count; key++) {
+		struct copy_vote *vote = &copy_votes_of_key(v, key)[copy];
+		const struct slice value = resp_next_value(&rest);
+		vote->at = (uint32_t)(value.p - reply.p);
+		vote->bytes = (uint32_t)value.n;
+		vote->digest = resp_reply_digest(f->info, value, &vote->ms);
+	}
+	return true;
+}
+
+/* The values come in the order of the keys. A key without a value keeps `bytes` and `digest` 0. */
+static void split_values(struct copy_votes *v, const struct fan *f, uint32_t copy,
+			 struct slice reply)
+{
+	struct slice *words = xcalloc(v->key_count + 2, sizeof(*words)), rest = reply;
+	const struct slice *keys =
+	    words + mc_split_keys(f->info, f->head, v->key_count, words) - v->key_count;
+	struct mc_value value;
+	for (uint32_t key = 0; key < v->key_count && mc_read_value(rest, &value); key++) {
+		if (!slice_eq(value.key, keys[key])) continue;
+		struct copy_vote *vote = &copy_votes_of_key(v, key)[copy];
+		vote->at = (uint32_t)(rest.p - reply.p);
+		vote->bytes = (uint32_t)(value.body.p + value.body.n - rest.p);
+		vote->digest = mc_reply_digest(f->info, rest);
+		rest = (struct slice){ rest.p + vote->bytes, rest.n - vote->bytes };
+	}
+	free(words);
+}
+
+static void digest_whole(const struct fan *f, const struct request *req, struct slice reply,
+			 struct copy_vote *vote)
+{
+	if (!tree_is_redis(f->by)) {
+		vote->digest = mc_reply_digest(f->info, reply);
+	} else if (f->info->id == RESP_TRANSACTION) {
+		struct parser p = { .learnt = f->core->parser.learnt };
+		vote->digest = resp_result_digest(&p, &req->pool->limits, f->head, reply);
+		parser_fini(&p);
+	} else {
+		vote->digest = resp_reply_digest(f->info, reply, &vote->ms);
+	}
+}
+
+static enum vote_state state_of(const struct fan *f, const struct answer *a, struct slice result)
+{
+	if (a->err || (a->part_err && a->kind == REPLY_ERROR)) return VOTE_FAILED;
+	if (!(tree_is_redis(f->by) ? resp_is_error(result) : a->kind == REPLY_ERROR))
+		return VOTE_GOOD;
+	return error_is_failure(f->by->base.pool->codec, result) ? VOTE_FAILED : VOTE_ERROR;
+}
+
+void copy_votes_take(struct copy_votes *v, const struct fan *f, uint32_t copy,
+		     const struct request *req, const struct answer *a)
+{
+	struct copy_answer *answer = &v->answers[copy];
+	const bool is_transaction = tree_is_redis(f->by) && f->info->id == RESP_TRANSACTION;
+	const struct slice result =
+	    is_transaction && !a->err ? resp_exec_result(f->head, a->bytes) : a->bytes;
+	struct copy_vote vote = { .state = state_of(f, a, result) };
+	const bool is_split = v->key_count > 1 && vote.state == VOTE_GOOD;
+	answer->bytes = vote.state == VOTE_FAILED ? result : a->bytes;
+	answer->kind = a->kind;
+	answer->err = a->err;
+	answer->tag = a->tag;
+	answer->is_in_doubt = vote.state == VOTE_FAILED &&
+			      (a->in_doubt || err_is_unconfirmed(a->err ? a->err : a->part_err) ||
+			       (!a->err && error_is_in_doubt(result)));
+	if (vote.state != VOTE_FAILED && !is_split && v->plan->copies[copy].is_compared)
+		digest_whole(f, req, result, &vote);
+	for (uint32_t key = 0; key < v->key_count; key++) copy_votes_of_key(v, key)[copy] = vote;
+	if (is_split && !tree_is_redis(f->by)) {
+		split_values(v, f, copy, result);
+	} else if (is_split && !split_elements(v, f, copy, result)) {
+		answer->err = ERR_DESYNC;
+		for (uint32_t key = 0; key < v->key_count; key++)
+			copy_votes_of_key(v, key)[copy].state = VOTE_FAILED;
+	}
+	if (copy_votes_state(v, copy) != VOTE_GOOD) copy_votes_keep(v, f, copy, a);
+}
+
+void copy_votes_keep(struct copy_votes *v, const struct fan *f, uint32_t copy,
+		     const struct answer *a)
+{
+	struct copy_answer *answer = &v->answers[copy];
+	if (!answer->buf && answer->bytes.n > 0)
+		answer->buf = buf_hold(&f->core->bufs, a->buf, answer->bytes, &answer->bytes);
+}
+
+bool copy_votes_differ(const struct copy_votes *v)
+{
+	for (uint32_t key = 0; key < v->key_count; key++) {
+		const struct copy_vote *votes = copy_votes_of_key(v, key), *first = NULL;
+		for (uint32_t i = 0; i < v->copy_count; i++) {
+			if (!v->plan->copies[i].is_compared || votes[i].state == VOTE_OPEN ||
+			    votes[i].state == VOTE_FAILED)
+				continue;
+			if (!first) first = &votes[i];
+			else if (votes[i].digest != first->digest) return true;
+		}
+	}
+	return false;
+}
