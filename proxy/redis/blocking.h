@@ -1,14 +1,19 @@
 /* blocking.h - commands that wait for an element: BLPOP and its like, XREAD with BLOCK.
  *
- * A connection that blocks could not be shared, so servers are asked again and again, without
- * blocking. Clients that wait for the same stand in one line, and servers are asked for the first
- * of them alone: a thousand idle workers of a queue cost one short request every 100 ms. Keys may
- * be on different servers; they are asked in the client's order, and only one element is ever
- * taken. Should its client have gone meanwhile, it is the next one's, or is put back.
+ * A connection that blocks could not be shared. So clients wait in the proxy, and servers get the
+ * same pops without blocking, when they have reported a change of the key. Keys may be on different
+ * servers. Only one element is ever taken for a client.
  *
- * A pop that gets no answer may have taken an element. The first client of the line gets the
- * error, also if it waits for other keys too. After a timeout no pop is sent for that key until
- * the answer has come or the connection is closed: owed_pops.h.
+ *   wait_command.h    the client's command, and what servers get in its place
+ *   waiter.h          one client: which key it takes from, and who gets an element
+ *   wait_line.h       one key: its clients in order, and when its server is asked again
+ *   wait_request.h    sends the requests, and awaits late answers
+ *   put_back.h        elements whose client has gone
+ *   server/tracker.h  the connection on which a server reports changes
+ *
+ * A pop that gets no answer may have taken an element. Its client gets the error, also if it waits
+ * for other keys too. After a timeout no pop is sent for that key until the answer has come or the
+ * connection is closed: owed_pops.h.
  *
  * Threads:   the worker's own.
  */
@@ -24,6 +29,8 @@ void client_wait(struct client_conn *c, const struct route *entry, const struct 
 void client_end_wait(struct client_conn *c);
 /* CLIENT UNBLOCK: as if its time were over, or with an error. False: it does not wait. */
 bool client_unblock(struct client_conn *c, bool with_error);
+/* The worker has a new view, and the old one still exists. */
+void waits_adopt(struct worker *w);
 /* The worker ends: elements that are still on their way back to their servers are lost. */
 void waits_close(struct worker *w);
 /* Can it begin to wait anew elsewhere, without losing an element or its place in its replies? */

@@ -15,6 +15,7 @@ static void client_figures(void *ctx, struct local_figures *out)
 		.time_s = clock_wall_us() / 1000000,
 		.uptime_s = (clock_wall_us() - w->shared->started_us) / 1000000,
 		.clients = stats_pool_sum(s, POOL_client_connections),
+		.blocked_clients = stats_pool_sum(s, POOL_blocked_clients),
 		.clients_total = stats_pool_sum(s, POOL_client_accepted),
 		.requests = stats_pool_sum(s, POOL_client_requests),
 		.reads = stats_pool_sum(s, POOL_reads),

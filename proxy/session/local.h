@@ -18,7 +18,7 @@ struct local_figures {
 	uint64_t uptime_s, time_s, rusage_user_us, rusage_system_us, rss_bytes;
 	uint64_t clients, clients_total, requests, reads, writes, touches, hits, misses;
 	uint64_t client_bytes_in, client_bytes_out; /* from and to clients */
-	uint64_t server_connections;
+	uint64_t server_connections, blocked_clients;
 	uint32_t threads, server_count, servers_down;
 };
 

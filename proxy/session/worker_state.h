@@ -19,8 +19,6 @@ enum {
 	SHORTAGE_ALL = 4,
 };
 
-enum { LINE_BUCKETS = 256 };
-
 enum worker_mail {
 	WORKER_CLIENT,	  /* fd, number: listener                                       */
 	WORKER_SNAPSHOT,  /* p: struct snapshot, one reference                          */
@@ -72,7 +70,7 @@ struct worker_output {
 
 /* redis/blocking.c: clients that wait for an element. */
 struct worker_waits {
-	LIST_HEAD(, wait_line) lines[LINE_BUCKETS]; /* by their first key */
+	struct waiters *waiters; /* NULL: no client has waited yet */
 	LIST_HEAD(, put_back) put_backs;
 	uint32_t takes; /* requests that may bring an element, or put one back */
 };

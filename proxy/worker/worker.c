@@ -89,6 +89,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		worker_select_again(w);
 		flows_adopt(&w->core);
 		pubsub_adopt(w);
+		waits_adopt(w);
 		guards_break(w);
 		view_depose_old_copies(old, s);
 		view_unref(old);

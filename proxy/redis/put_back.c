@@ -1,0 +1,226 @@
+#include "proxy/redis/put_back.h"
+
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/base/memory.h"
+
+enum {
+	PUT_BACK_US = 100000,
+	PUT_BACK_TRIES = 600, /* a minute */
+	KEY_SHOWN_MAX = 100,  /* bytes of a key in the log */
+};
+
+static int key_shown(struct slice key)
+{
+	return key.n < KEY_SHOWN_MAX ? (int)key.n : KEY_SHOWN_MAX;
+}
+
+/* Elements on their way back. */
+struct put_back {
+	LIST_ENTRY(put_back) entry;
+	struct wait_sender by;
+	struct io_timer timer;
+	struct wait_question q;
+	const char *pool; /* its listener may lead to another one later */
+	/* Only this server (pool_server.id) may get the elements; 0: any may. Its replica may have
+	 * missed the pop, and would have the elements twice. */
+	uint64_t primary_id;
+	uint32_t tries;
+	bool is_new; /* it has not been sent yet */
+	struct slice argv[];
+};
+
+static void put_back_free(struct put_back *b)
+{
+	io_timer_stop(&b->timer);
+	LIST_REMOVE(b, entry);
+	free(b);
+}
+
+static void put_back_lose(struct put_back *b, const char *why)
+{
+	const struct core *core = &b->by.worker->core;
+	const struct route *root = core->view ? view_pool_root(core->view, b->pool) : NULL;
+	if (root) wait_count(b->by.worker, root->pool, POOL_pops_lost);
+	log_warn("an element of '%.*s' %s, and %s", key_shown(b->q.argv[0]), b->q.argv[0].p,
+		 b->primary_id ? "may be lost: no replica confirmed its pop"
+			       : "is lost: the client that it was taken for has gone",
+		 why);
+	put_back_free(b);
+}
+
+/* Has it not been done, and can a later try succeed? With `was_down` it may have left right behind
+ * a probe, and be done twice: better than not at all. */
+static bool was_not_done(const struct request *req, const struct answer *a)
+{
+	if (slice_begins(a->bytes, SLICE("-WRONGTYPE ")) ||
+	    slice_begins(a->bytes, SLICE("-NOPERM ")))
+		return false;
+	if (err_is_unconfirmed(a->err) && a->err != ERR_UNCONFIRMED_READ) return false;
+	return a->was_down || !wait_request_in_doubt(req, a);
+}
+
+static void on_put_back(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct put_back *b = f->owner;
+	struct worker *w = b->by.worker;
+	struct request *doubt = wait_request_in_doubt(req, a);
+	if (wait_request_may_come_late(doubt)) {
+		wait_request_await_late(w, req, doubt, *f);
+		return;
+	}
+	if (a->err == ERR_UNCONFIRMED && !b->primary_id)
+		log_warn("an element of '%.*s' was put back, but no replica confirmed that",
+			 key_shown(b->q.argv[0]), b->q.argv[0].p);
+	if (a->err == ERR_UNCONFIRMED || (!a->err && a->kind != REPLY_ERROR)) {
+		wait_count(w, req->pool, POOL_put_back);
+		put_back_free(b);
+	} else if (was_not_done(req, a) && ++b->tries < PUT_BACK_TRIES) {
+		w->waits.takes++; /* until it is sent again */
+		io_timer_set(&b->timer, PUT_BACK_US);
+	} else {
+		put_back_lose(b, doubt ? "its server did not confirm that it took it back"
+				       : "its server did not take it back");
+	}
+	wait_request_drop(w, req);
+}
+
+static bool pool_has_primary(const struct server_pool *pool, uint64_t id)
+{
+	for (uint32_t i = 0; i < pool->spec->server_count; i++)
+		if (pool->servers[i].id == id) return true;
+	return (pool->next && pool_has_primary(pool->next, id)) ||
+	       (pool->failover && pool_has_primary(pool->failover->pool, id));
+}
+
+static void put_back_send(struct put_back *b)
+{
+	const struct route *entry = worker_entry(b->by.worker, b->by.listener);
+	if (entry && b->primary_id && !pool_has_primary(entry->pool, b->primary_id))
+		put_back_lose(b, "its server has another primary");
+	else if (!entry || strcmp(entry->pool->spec->name, b->pool) != 0 ||
+		 !wait_request_send(&b->by, &b->q,
+				    (struct frame){ .reply = on_put_back, .owner = b }))
+		put_back_lose(b, b->primary_id ? "its pool is gone" : "so has its pool");
+}
+
+/* It has waited for its timer, or for the end of the turn. */
+static void put_back_resume(struct put_back *b)
+{
+	struct worker *w = b->by.worker;
+	b->is_new = false;
+	put_back_send(b);
+	w->waits.takes--;
+}
+
+static void put_back_on_timer(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	put_back_resume(owner);
+}
+
+void put_backs_send(struct worker *w)
+{
+	struct put_back *b, *next;
+	LIST_FOREACH_SAFE (b, &w->waits.put_backs, entry, next) {
+		if (!b->is_new) break;
+		put_back_resume(b);
+	}
+}
+
+void put_backs_close(struct worker *w)
+{
+	while (!LIST_EMPTY(&w->waits.put_backs)) {
+		w->waits.takes--;
+		put_back_lose(LIST_FIRST(&w->waits.put_backs), "the proxy ends");
+	}
+}
+
+/* `q` and what it points to are copied. */
+static void put_back_new(const struct wait_sender *by, const char *pool,
+			 const struct wait_question *q, uint64_t primary_id)
+{
+	size_t bytes = strlen(pool) + 1;
+	for (uint32_t i = 0; i < q->argc; i++) bytes += q->argv[i].n;
+	struct put_back *b = xcalloc(1, sizeof(*b) + q->argc * sizeof(b->argv[0]) + bytes);
+	char *text = (char *)(b->argv + q->argc);
+	b->by = *by;
+	b->q = *q;
+	b->primary_id = primary_id;
+	b->q.argv = b->argv;
+	for (uint32_t i = 0; i < q->argc; i++) {
+		b->argv[i] = (struct slice){ text, q->argv[i].n };
+		text = mempcpy(text, q->argv[i].p, q->argv[i].n);
+	}
+	b->pool = strcpy(text, pool);
+	io_timer_init(&b->timer, &by->worker->core.loop, put_back_on_timer, b);
+	LIST_INSERT_HEAD(&by->worker->waits.put_backs, b, entry);
+	b->is_new = true;
+	by->worker->waits.takes++; /* until it is sent */
+}
+
+/* Of a bulk or, with RESP3, a double. */
+static struct slice text_of(struct slice value)
+{
+	return value.n > 0 && value.p[0] == ',' ? (struct slice){ value.p + 1, value.n - 3 }
+						: resp_text(value);
+}
+
+/* Elements go back in the reverse order.
+ * `primary_id`: see struct put_back. */
+static void put_back_reply(const struct wait_sender *by, const struct wait_command *c,
+			   const struct request *req, struct slice reply, uint64_t primary_id)
+{
+	uint64_t count = 1;
+	if (wait_command_is_whole(c)) {
+		/* The element stays in BLMOVE's destination, or among the group's pending entries.
+		 */
+		if (wait_command_takes(c)) wait_count(by->worker, req->pool, POOL_pops_lost);
+		return;
+	}
+	struct wait_question q = { .id = (enum resp_id)c->kind->gives, .key_count = 1 };
+	bool scores = q.id == RESP_ZADD;
+	if (c->kind->form == WAIT_MPOP) {
+		wait_enter_array(&reply);
+		resp_next_value(&reply); /* the key */
+		count = wait_enter_array(&reply);
+		if (!scores && resp_is(c->argv[c->first_key + c->key_count], "right"))
+			q.id = RESP_RPUSH;
+	}
+	struct slice *argv = xcalloc(1 + 2 * count, sizeof(*argv));
+	argv[0] = req->key;
+	for (uint64_t i = count; i-- > 0;) {
+		struct slice element = resp_next_value(&reply);
+		if (!scores) {
+			argv[1 + i] = resp_text(element);
+			continue;
+		}
+		wait_enter_array(&element); /* ZADD wants the score first */
+		argv[2 + 2 * i] = resp_text(resp_next_value(&element));
+		argv[1 + 2 * i] = text_of(element);
+	}
+	q.argv = argv;
+	q.argc = (uint32_t)(1 + count * (1 + scores));
+	put_back_new(by, req->pool->spec->name, &q, primary_id);
+	free(argv);
+}
+
+void put_back(const struct wait_sender *by, const struct wait_command *command,
+	      const struct request *req, const struct answer *a)
+{
+	put_back_reply(by, command, req, a->bytes, 0);
+}
+
+void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *command,
+		       const struct request *req, const struct answer *a)
+{
+	const struct dest *primary = a->bytes.n > 0 ? wait_request_server(req, a) : NULL;
+	if (primary) {
+		put_back_reply(by, command, req, a->bytes, primary->id);
+		return;
+	}
+	wait_count(by->worker, req->pool, POOL_pops_lost);
+	log_warn("an element of '%.*s' may be lost: server %s did not answer a pop: %s",
+		 key_shown(req->key), req->key.p, a->server, err_text(a->err));
+}

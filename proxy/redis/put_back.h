@@ -1,0 +1,29 @@
+/* put_back.h - elements that a blocking pop took, and that no client can get, return to their key.
+ *
+ * While keys move, or the server is away, the push is tried again for a minute.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the elements are copied into a list of the worker.
+ * Errors:    an element that may be lost gets a line in the log, and counts in `pops_lost`.
+ */
+#ifndef TWINRING_PROXY_REDIS_PUT_BACK_H
+#define TWINRING_PROXY_REDIS_PUT_BACK_H
+
+#include "proxy/redis/wait_request.h"
+
+/* `a` has the elements that `req`, a pop of req->key for `command`, has taken. They leave with the
+ * next put_backs_send(). */
+void put_back(const struct wait_sender *by, const struct wait_command *command,
+	      const struct request *req, const struct answer *a);
+/* The same for a pop that has failed, and may have run. If its elements are known, they go back to
+ * the primary that gave them. */
+void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *command,
+		       const struct request *req, const struct answer *a);
+
+/* At the end of the turn. The element that was taken last leaves first, so a list gets its order
+ * back. */
+void put_backs_send(struct worker *w);
+/* The worker ends: elements that are still on their way back are lost. */
+void put_backs_close(struct worker *w);
+
+#endif

@@ -1,0 +1,62 @@
+/* tracker.h - a Redis server tells the proxy when a key changes: CLIENT TRACKING.
+ *
+ * A tracker is one extra connection of a worker to a server. It speaks RESP3, and sends EXISTS for
+ * each key that is to be tracked. The server then reports the next change of that key, once. It
+ * also reports FLUSHALL, and a key that it drops from a full tracking table. It does not report
+ * SWAPDB or changes of a stream's groups.
+ *
+ * The connection opens for the first key, and closes a few seconds after the last one has gone.
+ *
+ * Threads:   the worker's own.
+ * Ownership: a struct tracked_key is part of its user, who calls tracked_key_forget() at the end.
+ * Errors:    a server that cannot track is logged once, and tried again after growing pauses. Its
+ *            keys stay at TRACK_OFF meanwhile. No failure here counts as a failure of the server.
+ */
+#ifndef TWINRING_PROXY_SERVER_TRACKER_H
+#define TWINRING_PROXY_SERVER_TRACKER_H
+
+#include "proxy/server/destination.h"
+
+enum track_state {
+	TRACK_OFF,
+	TRACK_ASKED, /* the server has not confirmed it yet */
+	TRACK_ON,
+};
+
+enum track_event {
+	TRACK_FOUND_MISSING, /* tracking has begun, and the key did not exist at that moment */
+	TRACK_FOUND_PRESENT, /* tracking has begun, and the key existed */
+	TRACK_CHANGED,	     /* the key may have changed; TRACK_ON has become TRACK_OFF */
+	TRACK_LOST,	     /* the connection has ended; the state is TRACK_OFF */
+};
+
+struct tracked_key {
+	/* The user sets these two, and zeroes the rest. on_event() must not call this module. */
+	struct slice name;
+	void (*on_event)(struct tracked_key *key, enum track_event event);
+
+	enum track_state state;
+	struct key_users *users; /* in its tracker's table; or NULL */
+	LIST_ENTRY(tracked_key) by_name;
+	TAILQ_ENTRY(tracked_key) asked;
+	uint64_t command_number; /* TRACK_ASKED: of its EXISTS */
+};
+
+/* All trackers of a worker. A zeroed struct has none. */
+struct trackers {
+	struct tracker *by_server;
+};
+
+/* Have the server `d` of the newest view report the next change of the key. Does nothing if that
+ * server has been asked already. */
+void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *key);
+/* Will the server `d` report the next change of the key? `d` may be NULL. */
+bool tracked_key_is_on(const struct tracked_key *key, const struct dest *d);
+/* No event comes for the key any more. */
+void tracked_key_forget(struct tracked_key *key);
+
+/* The worker has a new view, and the old one still exists: drop the servers that have left. */
+void trackers_adopt(struct trackers *all, const struct snapshot_view *view);
+void trackers_close(struct trackers *all);
+
+#endif
