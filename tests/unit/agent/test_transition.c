@@ -34,15 +34,17 @@ struct setup {
 
 static bool adjacent(enum phase x, enum phase y)
 {
-	static const char *const pairs[] = { "prepare hold",  "hold dual",     "dual drain",
-					     "hold hold-r",   "hold-r dual-r", "dual-r drain-r",
-					     "stable prepare" };
-	char one[40], two[40];
-	snprintf(one, sizeof(one), "%s %s", phase_name(x), phase_name(y));
-	snprintf(two, sizeof(two), "%s %s", phase_name(y), phase_name(x));
+	static const char *const pairs[][2] = {
+		{ "prepare", "hold" },	 { "hold", "dual" },	 { "dual", "drain" },
+		{ "hold", "hold-r" },	 { "hold-r", "dual-r" }, { "dual-r", "drain-r" },
+		{ "stable", "prepare" },
+	};
 	if (x == y) return true;
-	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++)
-		if (strcmp(pairs[i], one) == 0 || strcmp(pairs[i], two) == 0) return true;
+	const char *one = phase_name(x), *two = phase_name(y);
+	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+		if (strcmp(pairs[i][0], one) == 0 && strcmp(pairs[i][1], two) == 0) return true;
+		if (strcmp(pairs[i][0], two) == 0 && strcmp(pairs[i][1], one) == 0) return true;
+	}
 	return false;
 }
 
