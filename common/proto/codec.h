@@ -79,6 +79,7 @@ enum command_flag {
 	CMD_CLOSE = 2,	 /* close the client after everything before this is answered            */
 	CMD_QUIET = 4,	 /* the client wants only the less likely answer: see client_is_quiet()  */
 	CMD_ECHOES = 8,	 /* with `makes_misses`: a miss has to repeat flags of this `mg`         */
+	CMD_EMPTY = 16,	 /* PARSE_ERROR: Redis' "*0", which is no request and gets no answer     */
 };
 
 struct command {

@@ -25,6 +25,7 @@ proxy:
   # reply_max: 512m
   # memory_max: 1g                    # all buffers; 0: no limit
   # unheard_max: 0                    # requests that no client waits for
+  # watch_max: 1000                   # Redis clients of one thread that use WATCH or WAIT at the same time
   # client_idle_timeout_ms: 0         # 0: never
   # client_partial_timeout_ms: 60000
   # resolve_interval_ms: 30000        # names of servers are looked up again

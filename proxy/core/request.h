@@ -104,12 +104,12 @@ enum { SLOW_REQUEST_MS = 600000 };
 
 /* Which connection to its server a request takes. Aligned, so that one instruction copies it. */
 struct lane_choice {
-	uint8_t dialect; /* of the reply: 2 or 3 */
-	uint8_t kind;	 /* enum lane_kind */
-	uint8_t own;	 /* LANE_OWN: the number of the lane */
+	uint8_t dialect;   /* of the reply: 2 or 3 */
+	uint8_t kind;	   /* enum lane_kind */
+	uint16_t own : 15; /* LANE_OWN: the number of the lane */
 	/* It looks for an element on behalf of a blocking command. If it takes one that no replica
 	 * confirms, the answer has the reply in `bytes` besides its `err`. */
-	bool is_poll;
+	uint16_t is_poll : 1;
 } __attribute__((aligned(4)));
 
 static inline struct lane_choice lane_shared(uint8_t dialect)

@@ -31,8 +31,7 @@ bool client_all_answer(struct client_conn *c, const struct route *entry, const s
 	const struct server_pool *pool = entry->pool;
 	if (refuse_flushall(c, cmd)) return true;
 	/* While keys move, the sum of the servers' numbers counts a key twice or not at all. */
-	if (cmd->info->id != RESP_DBSIZE || entry != pool->root || !pool->in_transition ||
-	    !all_has_own_keys(pool))
+	if (cmd->info->id != RESP_DBSIZE || entry != pool->root || !pool->in_transition)
 		return false;
 	client_answer_keys(c, entry, cmd);
 	return true;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "proxy/redis/command_stats.h"
 
 /* --- CONFIG GET ---------------------------------------------------------------------------- */
 
@@ -101,6 +102,9 @@ static void section_stats(struct info *i)
 		       "keyspace_misses:%llu\r\n",
 		       (ull)i->f.clients_total, (ull)i->f.requests, (ull)i->f.client_bytes_in,
 		       (ull)i->f.client_bytes_out, (ull)i->f.hits, (ull)i->f.misses);
+	if (i->env->stats)
+		scratch_printf(&i->text, "total_error_replies:%llu\r\n",
+			       (ull)command_stats_error_total(i->env->stats));
 }
 
 static void section_replication(struct info *i)
@@ -118,6 +122,16 @@ static void section_cpu(struct info *i)
 {
 	put_seconds(i, "used_cpu_sys", i->f.rusage_system_us);
 	put_seconds(i, "used_cpu_user", i->f.rusage_user_us);
+}
+
+static void section_commands(struct info *i)
+{
+	if (i->env->stats) command_stats_put(i->env->stats, &i->text);
+}
+
+static void section_errors(struct info *i)
+{
+	if (i->env->stats) command_stats_put_errors(i->env->stats, &i->text);
 }
 
 static void section_cluster(struct info *i)
@@ -147,6 +161,8 @@ static const struct section {
 	{ "stats", "Stats", section_stats, true },
 	{ "replication", "Replication", section_replication, false },
 	{ "cpu", "CPU", section_cpu, false },
+	{ "commandstats", "Commandstats", section_commands, true },
+	{ "errorstats", "Errorstats", section_errors, false },
 	{ "cluster", "Cluster", section_cluster, false },
 	{ "twinring", "Twinring", section_twinring, false },
 	{ "keyspace", "Keyspace", NULL, true },
@@ -154,11 +170,12 @@ static const struct section {
 
 static bool is_wanted(const struct local_reply *a, const char *name)
 {
-	if (a->cmd->argc == 1) return true;
+	const bool is_default = strcmp(name, "commandstats") != 0;
+	if (a->cmd->argc == 1) return is_default;
 	for (uint32_t i = 1; i < a->cmd->argc; i++) {
 		struct slice s = arg(a, i);
-		if (resp_is(s, name) || resp_is(s, "default") || resp_is(s, "all") ||
-		    resp_is(s, "everything"))
+		if (resp_is(s, name) || (is_default && resp_is(s, "default")) ||
+		    resp_is(s, "all") || resp_is(s, "everything"))
 			return true;
 	}
 	return false;
@@ -417,7 +434,9 @@ static void complete_info(struct local_reply *a, struct slice own, const struct 
 		if (!there) continue;
 		if (text.n) scratch_puts(&text, SLICE("\r\n"));
 		scratch_printf(&text, "# %s\r\n", sections[s].title);
-		if (sections[s].write) put_section(&text, ours, &t);
+		if (sections[s].write == section_commands)
+			command_stats_put_timed(ours, t.sections, count, &text);
+		else if (sections[s].write) put_section(&text, ours, &t);
 		else put_keyspace(&text, &t, a->env->session->database, a->env->pool->redis_db);
 	}
 	put_text(a, scratch_slice(&text));

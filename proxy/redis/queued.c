@@ -1,13 +1,13 @@
 #include "proxy/redis/queued.h"
 
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/redis/gather.h"
+#include "proxy/redis/queued_forms.h"
 #include "proxy/redis/results.h"
 
 void transaction_add_text(struct transaction *t, struct slice s)
 {
-	if (buf_room(t->text) < s.n) t->text = buf_grow(t->text, 2 * (t->text->len + s.n));
-	memcpy(t->text->data + t->text->len, s.p, s.n);
-	t->text->len += (uint32_t)s.n;
+	buf_append(&t->text, s);
 }
 
 struct transaction *transaction_of(struct client_conn *c)
@@ -25,6 +25,7 @@ void client_end_transaction(struct client_conn *c)
 	c->session.in_transaction = false;
 	if (!t) return;
 	buf_unref(t->text);
+	scratch_fini(&t->edited);
 	scratch_fini(&t->spread);
 	free(t);
 	c->transaction = NULL;
@@ -64,21 +65,41 @@ bool transaction_runs_per_server(const struct route *entry)
 	       entry == entry->pool->root;
 }
 
+/* Servers get some commands in another form, and those of the proxy not at all. */
+static void transaction_edit(struct client_conn *c, const struct route *entry)
+{
+	struct transaction *t = c->transaction;
+	struct parser p = { .learnt = c->worker->core.parser.learnt };
+	struct slice rest = buf_slice(t->text);
+	struct command cmd;
+	while (resp_next_command(&p, &entry->pool->limits, &rest, &cmd)) {
+		if (queued_form_of(entry, cmd.info) == QUEUED_OWN) t->commands--;
+		else queued_put_request(c, entry, &cmd, &t->edited);
+	}
+	scratch_puts(&t->edited, rest); /* the pool does not allow it any more: EXEC says so */
+	parser_fini(&p);
+}
+
 /* What servers get for the queued commands. They are spread if the keys of one command are on
  * several servers, or are moving. */
-struct slice transaction_text_to_run(struct core *core, const struct route *entry,
-				     struct transaction *t)
+struct slice transaction_text_to_run(struct client_conn *c, const struct route *entry)
 {
-	const struct slice text = { t->text->data, t->text->len };
+	struct core *core = &c->worker->core;
+	struct transaction *t = c->transaction;
+	if (t->has_forms) transaction_edit(c, entry);
+	const struct slice text = t->has_forms ? scratch_slice(&t->edited) : buf_slice(t->text);
 	if (t->splits && transaction_runs_per_server(entry) &&
 	    !transaction_may_part(core, entry, text))
 		client_spread_transaction(core, &entry->pool->limits, text, &t->spread);
 	return t->spread.n > 0 ? scratch_slice(&t->spread) : text;
 }
 
-void transaction_expect_results(struct request *req, const struct transaction *t)
+void transaction_expect_results(struct request *req, const struct route *entry,
+				const struct transaction *t)
 {
-	client_expect_results(req, (struct slice){ t->text->data, t->text->len }, t->spread.n > 0);
+	const struct client_conn *c = req->bottom.owner;
+	if (t->has_forms || t->spread.n > 0 || c->session.prefix_bytes)
+		client_expect_results(req, entry, buf_slice(t->text), t->spread.n > 0);
 }
 
 struct slice transaction_cross_slot(const struct server_pool *pool)

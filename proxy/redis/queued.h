@@ -13,11 +13,13 @@
  * up. */
 
 struct transaction {
-	struct buf *text; /* MULTI, and the commands as the server gets them */
+	struct buf *text; /* MULTI, and the commands as the client has sent them */
 	uint32_t commands, keys;
 	bool spoiled;	       /* a command was refused: nothing of it may run */
 	bool for_all;	       /* a command is for all servers of the pool     */
 	bool splits;	       /* a command is MSET or its like, with several keys */
+	bool has_forms;	       /* a command is not QUEUED_PLAIN: queued_forms.h */
+	struct scratch edited; /* at EXEC: the commands in these forms; or empty */
 	struct scratch spread; /* at EXEC: see client_spread_transaction(); or empty */
 };
 
@@ -34,11 +36,11 @@ void client_end_transaction(struct client_conn *c);
 bool transaction_runs_per_server(const struct route *entry);
 /* True if all keys of each command in `text` are on one server, and do not move. */
 bool transaction_may_part(struct core *core, const struct route *entry, struct slice text);
-/* The commands as servers get them. Valid as long as `t`. */
-struct slice transaction_text_to_run(struct core *core, const struct route *entry,
-				     struct transaction *t);
+/* The client's commands as servers get them. Valid as long as its transaction. */
+struct slice transaction_text_to_run(struct client_conn *c, const struct route *entry);
 /* Call before EXEC is sent as `req`: results.h. */
-void transaction_expect_results(struct request *req, const struct transaction *t);
+void transaction_expect_results(struct request *req, const struct route *entry,
+				const struct transaction *t);
 /* The error for keys on different servers. */
 struct slice transaction_cross_slot(const struct server_pool *pool);
 

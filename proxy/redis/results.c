@@ -2,6 +2,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_prefix.h"
+#include "proxy/redis/queued_forms.h"
 #include "proxy/session/replies.h"
 
 /* One for each queued command. They lie in the request's `out`, which has no other use until the
@@ -9,7 +10,9 @@
 struct expected {
 	uint32_t pieces; /* commands that servers run for it */
 	uint16_t id;
-	uint16_t merge; /* enum op_merge */
+	uint8_t merge;	     /* enum op_merge */
+	uint8_t form;	     /* enum queued_form */
+	uint32_t text_bytes; /* of the command, which follows; 0 for QUEUED_PLAIN */
 };
 
 static const struct slice too_few = SLICE("-ERR the server sent too few results\r\n");
@@ -34,22 +37,42 @@ void client_spread_transaction(struct core *core, const struct codec_limits *lim
 	parser_fini(&p);
 }
 
-void client_expect_results(struct request *req, struct slice text, bool is_spread)
+void client_expect_results(struct request *req, const struct route *entry, struct slice text,
+			   bool is_spread)
 {
-	const struct client_conn *c = req->bottom.owner;
-	if (c->session.prefix_bytes == 0 && !is_spread) return;
+	struct client_conn *c = req->bottom.owner;
 	struct core *core = &c->worker->core;
 	struct parser p = { .learnt = core->parser.learnt };
+	struct scratch form = { 0 };
 	struct command cmd;
 	req->prefix_bytes = c->session.prefix_bytes;
 	resp_next_command(&p, &req->pool->limits, &text, &cmd); /* MULTI */
 	while (resp_next_command(&p, &req->pool->limits, &text, &cmd) &&
 	       cmd.info->id != RESP_EXEC) {
-		const struct expected e = { is_spread ? pieces_of(&cmd) : 1, cmd.info->id,
-					    cmd.info->merge };
+		struct expected e = { .pieces = is_spread ? pieces_of(&cmd) : 1,
+				      .id = cmd.info->id,
+				      .merge = cmd.info->merge,
+				      .form = queued_form_of(entry, cmd.info) };
+		scratch_clear(&form);
+		if (e.form != QUEUED_PLAIN) {
+			queued_put_request(c, entry, &cmd, &form);
+			c->holds |= HOLD_STEPS; /* the result may depend on the client's state */
+		}
+		e.text_bytes = (uint32_t)form.n;
 		outq_copy(&core->bufs, &req->out, &e, sizeof(e), BUF_SMALL);
+		if (form.n > 0) outq_copy(&core->bufs, &req->out, form.p, form.n, BUF_SMALL);
 	}
+	scratch_fini(&form);
 	parser_fini(&p);
+}
+
+/* Cuts the next one off *all. Returns the text of its command. */
+static struct slice next_expected(struct slice *all, struct expected *e)
+{
+	memcpy(e, all->p, sizeof(*e));
+	const struct slice text = { all->p + sizeof(*e), e->text_bytes };
+	*all = (struct slice){ text.p + text.n, all->n - sizeof(*e) - text.n };
+	return text;
 }
 
 /* Take the results of a command's pieces from *rest. If a piece has failed, so has the command. */
@@ -78,18 +101,72 @@ static void put_joined(struct scratch *out, const struct expected *e, struct sli
 	}
 }
 
-/* `rest`: the elements of the array that EXEC has returned. */
-static void put_results(struct scratch *out, struct slice expected, struct slice rest,
-			size_t prefix_bytes)
+static void put_edited(struct scratch *out, const struct request *req, struct slice text,
+		       struct slice result)
+{
+	struct parser p = { 0 };
+	struct command cmd;
+	if (resp_next_command(&p, &req->pool->limits, &text, &cmd))
+		queued_put_result(req, &cmd, result, out);
+	else scratch_puts(out, too_few);
+	parser_fini(&p);
+}
+
+/* `rest`: the elements of the array that EXEC has returned. Appends an array with one element for
+ * each command that servers have run. Returns the number of all commands. */
+static uint32_t put_results(struct scratch *out, const struct request *req, struct slice expected,
+			    struct slice rest)
 {
 	struct expected e;
-	resp_put_head(out, '*', expected.n / sizeof(e));
-	for (size_t at = 0; at < expected.n; at += sizeof(e)) {
-		memcpy(&e, expected.p + at, sizeof(e));
+	uint32_t count = 0, of_servers = 0;
+	for (struct slice all = expected; all.n > 0; count++) {
+		next_expected(&all, &e);
+		of_servers += e.form != QUEUED_OWN;
+	}
+	resp_put_head(out, '*', of_servers);
+	while (expected.n > 0) {
+		const struct slice text = next_expected(&expected, &e);
+		if (e.form == QUEUED_OWN) continue;
 		if (rest.n == 0) scratch_puts(out, too_few);
 		else if (e.pieces > 1) put_joined(out, &e, &rest);
-		else resp_put_without_prefix(out, e.id, resp_next_value(&rest), prefix_bytes);
+		else if (e.form == QUEUED_EDITED)
+			put_edited(out, req, text, resp_next_value(&rest));
+		else resp_put_without_prefix(out, e.id, resp_next_value(&rest), req->prefix_bytes);
 	}
+	return count;
+}
+
+static void run_own(struct client_conn *c, const struct op_info *exec, struct slice text)
+{
+	const struct route *entry = worker_entry(c->worker, c->listener);
+	struct parser p = { 0 };
+	struct command cmd;
+	if (!entry || entry->pool->codec->protocol != PROTOCOL_REDIS ||
+	    !resp_next_command(&p, &entry->pool->limits, &text, &cmd))
+		client_say(c, exec, SLICE("-ERR the pool of this client has changed\r\n"));
+	else if (cmd.info->route == OP_REFUSED) client_say(c, cmd.info, cmd.error);
+	else c->worker->hooks->answer_local(c, entry, &cmd);
+	parser_fini(&p);
+}
+
+/* The client is held, so nothing comes between these replies. The request answers with the head of
+ * the array, and each element follows as a reply of its own. */
+static void tell_with_own(struct request *req, uint32_t count, struct slice expected,
+			  struct slice results)
+{
+	struct client_conn *c = req->bottom.owner;
+	const struct op_info *exec = &resp_command_at(RESP_EXEC)->op;
+	struct scratch head = { 0 };
+	struct expected e;
+	resp_put_head(&head, '*', count);
+	client_on_answer(&req->bottom, req,
+			 &(struct answer){ .bytes = scratch_slice(&head), .kind = REPLY_HIT });
+	while (expected.n > 0) {
+		const struct slice text = next_expected(&expected, &e);
+		if (e.form == QUEUED_OWN) run_own(c, exec, text);
+		else client_say(c, exec, resp_next_value(&results));
+	}
+	scratch_fini(&head);
 }
 
 void client_tell_results(struct request *req, const struct answer *a)
@@ -103,18 +180,21 @@ void client_tell_results(struct request *req, const struct answer *a)
 	struct scratch text = { 0 };
 	struct slice expected;
 	size_t head;
-	uint64_t count;
+	uint64_t count = 0;
+	uint32_t all = 0;
 	struct buf *held = outq_join(&core->bufs, &req->out, &expected);
 	struct buf *joined = answer_join(core, &told);
 	outq_clear(&core->bufs, &req->out);
 	if (!told.err && !resp_is_nil(told.bytes) && resp_array(told.bytes, &head, &count)) {
-		put_results(&text, expected,
-			    (struct slice){ told.bytes.p + head, told.bytes.n - head },
-			    req->prefix_bytes);
+		all = put_results(&text, req, expected,
+				  (struct slice){ told.bytes.p + head, told.bytes.n - head });
 		told.bytes = scratch_slice(&text);
 		told.buf = NULL;
+		resp_array(told.bytes, &head, &count);
 	}
-	client_on_answer(&req->bottom, req, &told);
+	if (all > count)
+		tell_with_own(req, all, expected, (struct slice){ text.p + head, text.n - head });
+	else client_on_answer(&req->bottom, req, &told);
 	scratch_fini(&text);
 	if (joined) buf_unref(joined);
 	buf_unref(held);

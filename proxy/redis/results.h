@@ -2,7 +2,8 @@
  *
  * In a database that is a key prefix, the keys in the results lose that prefix. And a transaction
  * may be spread: MSET, MGET, DEL and their like become one command for each key, so that each can
- * run on its own server. Their results are joined again.
+ * run on its own server. Their results are joined again. Some commands run in another form, and the
+ * proxy runs its own commands only now, when EXEC has succeeded: queued_forms.h.
  *
  * Threads:   the worker's own.
  */
@@ -16,7 +17,8 @@
 void client_spread_transaction(struct core *core, const struct codec_limits *limits,
 			       struct slice text, struct scratch *out);
 /* Before EXEC is sent. `text`: MULTI and the commands, as they were queued. */
-void client_expect_results(struct request *req, struct slice text, bool is_spread);
+void client_expect_results(struct request *req, const struct route *entry, struct slice text,
+			   bool is_spread);
 /* Give the client the answer to EXEC. */
 void client_tell_results(struct request *req, const struct answer *a);
 

@@ -34,10 +34,10 @@ static uint32_t scan_digest(const struct server_pool *pool, const struct scan_le
 }
 
 /* Where to go on; NULL: there is no server. */
-static const struct route *scan_find(struct client_conn *c, const struct route *entry,
+static const struct route *scan_find(const struct snapshot_view *view, const struct route *entry,
 				     uint64_t cursor, struct scan *s)
 {
-	struct scan_leaves l = { .view = c->worker->core.view, .at = UINT32_MAX };
+	struct scan_leaves l = { .view = view, .at = UINT32_MAX };
 	entry->type->each(entry, scan_leaf, &l);
 	if (l.count == 0) return NULL;
 	*s = (struct scan){ .server_count = l.count,
@@ -81,27 +81,33 @@ bool scan_read(struct slice reply, uint64_t *cursor_out, struct slice *keys_out,
 	return true;
 }
 
+void scan_put_keys(struct slice keys, size_t prefix_bytes, struct scratch *out)
+{
+	struct scratch shown = { 0 };
+	uint64_t count = 0;
+	for (struct slice key; keys.n > 0 && (key = resp_next_value(&keys)).n > 0;) {
+		if (resp_key_is_ours(resp_text(key))) continue;
+		if (prefix_bytes) resp_put_short_key(&shown, key, prefix_bytes);
+		else scratch_puts(&shown, key);
+		count++;
+	}
+	resp_put_head(out, '*', count);
+	scratch_puts(out, scratch_slice(&shown));
+	scratch_fini(&shown);
+}
+
 /* The server's reply with our cursor, and without our own keys. False: it is no such reply. */
 static bool scan_put_reply(struct scan *s, struct slice reply, size_t prefix_bytes,
 			   struct scratch *out)
 {
-	struct scratch keys = { 0 }, digits = { 0 };
-	struct slice rest;
-	uint64_t count, told = 0;
-	if (!scan_read(reply, &s->cursor, &rest, &count)) return false;
-	for (; count > 0; count--) {
-		struct slice key = resp_next_value(&rest);
-		if (resp_key_is_ours(resp_text(key))) continue;
-		if (prefix_bytes) resp_put_short_key(&keys, key, prefix_bytes);
-		else scratch_puts(&keys, key);
-		told++;
-	}
+	struct scratch digits = { 0 };
+	struct slice keys;
+	uint64_t count;
+	if (!scan_read(reply, &s->cursor, &keys, &count)) return false;
 	scratch_put_u64(&digits, scan_next(s));
 	resp_put_head(out, '*', 2);
 	resp_put_bulk(out, scratch_slice(&digits));
-	resp_put_head(out, '*', told);
-	scratch_puts(out, scratch_slice(&keys));
-	scratch_fini(&keys);
+	scan_put_keys(keys, prefix_bytes, out);
 	scratch_fini(&digits);
 	return true;
 }
@@ -140,10 +146,44 @@ static void scan_put_options(const struct command *cmd, struct slice prefix, str
 	}
 }
 
+static void scan_put_request(const struct command *cmd, uint64_t cursor, struct slice prefix,
+			     struct scratch *out)
+{
+	struct scratch digits = { 0 };
+	scratch_put_u64(&digits, cursor);
+	resp_put_head(out, '*', cmd->argc + (prefix.n > 0 ? 2 : 0));
+	resp_put_bulk(out, SLICE("SCAN"));
+	resp_put_bulk(out, scratch_slice(&digits));
+	scan_put_options(cmd, prefix, out);
+	scratch_fini(&digits);
+}
+
+bool scan_put_queued(const struct client_conn *c, const struct route *entry,
+		     const struct command *cmd, struct scratch *out)
+{
+	struct scan s;
+	uint64_t cursor;
+	if (!slice_number(cmd->argv[1], &cursor)) {
+		/* Redis may read what we cannot, such as "-1", and would scan without our prefix.
+		 */
+		scratch_puts(out, SLICE("*2\r\n$4\r\nSCAN\r\n$1\r\nx\r\n"));
+		return true;
+	}
+	if (!scan_find(c->worker->core.view, entry, cursor, &s)) return false;
+	scan_put_request(cmd, s.cursor, client_prefix(c), out);
+	return true;
+}
+
+bool scan_put_queued_result(const struct request *exec, struct slice result, struct scratch *out)
+{
+	struct scan s;
+	return scan_find(exec->view, exec->pool->root, 0, &s) &&
+	       scan_put_reply(&s, result, exec->prefix_bytes, out);
+}
+
 void answer_scan(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
-	struct scratch digits = { 0 };
 	uint64_t cursor;
 	if (!slice_number(cmd->argv[1], &cursor)) {
 		client_say(c, cmd->info, SLICE("-ERR invalid cursor\r\n"));
@@ -151,7 +191,7 @@ void answer_scan(struct client_conn *c, const struct route *entry, const struct 
 	}
 	struct request *req = client_request(c, entry, cmd, NULL);
 	struct scan *s = request_new_state(req, sizeof(*s), NULL);
-	const struct route *leaf = scan_find(c, entry, cursor, s);
+	const struct route *leaf = scan_find(core->view, entry, cursor, s);
 	const char *missing = all_unlisted_server(entry->pool);
 	req->bottom.reply = scan_on_answer;
 	req->prefix_bytes = c->session.prefix_bytes;
@@ -159,13 +199,8 @@ void answer_scan(struct client_conn *c, const struct route *entry, const struct 
 		request_fail_later(core, req, leaf ? ERR_TKO : ERR_NO_SERVER, missing);
 		return;
 	}
-	scratch_put_u64(&digits, s->cursor);
 	scratch_clear(&core->text);
-	resp_put_head(&core->text, '*', cmd->argc + (req->prefix_bytes ? 2 : 0));
-	resp_put_bulk(&core->text, SLICE("SCAN"));
-	resp_put_bulk(&core->text, scratch_slice(&digits));
-	scan_put_options(cmd, client_prefix(c), &core->text);
-	scratch_fini(&digits);
+	scan_put_request(cmd, s->cursor, client_prefix(c), &core->text);
 	req->head = scratch_slice(&core->text);
 	req->body = (struct slice){ 0 };
 	route_send(leaf, req);

@@ -12,5 +12,14 @@ void answer_scan(struct client_conn *c, const struct route *entry, const struct 
 /* Reads a server's reply to SCAN. False: it is no such reply. */
 bool scan_read(struct slice reply, uint64_t *cursor_out, struct slice *keys_out,
 	       uint64_t *count_out);
+/* Appends an array of the `keys` that a server has listed, without our own, and without a prefix.
+ */
+void scan_put_keys(struct slice keys, size_t prefix_bytes, struct scratch *out);
+
+/* SCAN in a transaction, in a pool of one server: append what the server gets, and what the client
+ * gets for its result. False: nothing was appended. */
+bool scan_put_queued(const struct client_conn *c, const struct route *entry,
+		     const struct command *cmd, struct scratch *out);
+bool scan_put_queued_result(const struct request *exec, struct slice result, struct scratch *out);
 
 #endif

@@ -3,6 +3,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/all_servers.h"
 #include "proxy/redis/queued.h"
+#include "proxy/redis/queued_forms.h"
 #include "proxy/redis/results.h"
 #include "proxy/redis/watch.h"
 #include "proxy/redis/watched_exec.h"
@@ -11,30 +12,6 @@
 #include "proxy/routes/multi.h"
 #include "proxy/session/replies.h"
 #include "proxy/stats/scripts.h"
-
-static bool has_one_server(const struct route *entry)
-{
-	return entry == entry->pool->root && entry->pool->spec->server_count == 1 &&
-	       !entry->pool->in_transition && !entry->pool->failover;
-}
-
-/* Those that change or ask for the state of a connection would do so with one that is shared. */
-static bool may_queue(const struct route *entry, const struct command *cmd)
-{
-	const struct op_info *info = cmd->info;
-	if (info->shape == REPLY_T_FENCED) return false;
-	switch ((enum op_route)info->route) {
-	case OP_KEY:
-	case OP_SAME:
-	case OP_SPLIT: return true;
-	case OP_ALL: return has_one_server(entry);
-	case OP_LOCAL:
-		return info->id == RESP_PING || info->id == RESP_ECHO || info->id == RESP_TIME ||
-		       info->id == RESP_UNWATCH || info->local == LOCAL_PUBLISH;
-	case OP_REFUSED: break;
-	}
-	return false;
-}
 
 static void refuse(struct client_conn *c, const struct command *cmd, const char *why)
 {
@@ -60,13 +37,8 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 	} else if (cmd->info->route == OP_REFUSED) {
 		client_spoil_transaction(c);
 		client_say(c, cmd->info, cmd->error);
-	} else if (!may_queue(entry, cmd) ||
-		   (cmd->info->local == LOCAL_PUBLISH &&
-		    (c->home != c->listener || entry != entry->pool->root))) {
-		refuse(c, cmd, "it concerns the connection, waits, or needs more than one server");
-	} else if (c->session.prefix_bytes &&
-		   (cmd->info->id == RESP_DBSIZE || cmd->info->id == RESP_FLUSHDB)) {
-		refuse(c, cmd, "this database is a key prefix, of which servers know nothing");
+	} else if (queued_refusal(c, entry, cmd->info)) {
+		refuse(c, cmd, queued_refusal(c, entry, cmd->info));
 	} else if (cmd->info->route == OP_ALL && client_all_refuse_queued(c, entry, cmd)) {
 		client_spoil_transaction(c);
 	} else if (t->text->len + cmd->head.n > limits->request_max_bytes ||
@@ -75,7 +47,8 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 	} else if (core_is_short(&c->worker->core, cmd->head.n, SHORTAGE_ALL)) {
 		refuse(c, cmd, "memory_max is reached");
 	} else {
-		t->for_all |= cmd->info->route == OP_ALL;
+		t->for_all |= queued_needs_one_server(cmd->info);
+		t->has_forms |= queued_form_of(entry, cmd->info) != QUEUED_PLAIN;
 		t->splits |= cmd->info->route == OP_SPLIT && cmd->key_count > 1;
 		t->commands++;
 		t->keys += cmd->key_count;
@@ -126,7 +99,7 @@ static void run(struct client_conn *c, const struct route *entry, const struct c
 	struct transaction *t = c->transaction;
 	struct command cmd;
 	transaction_add_text(t, resp_exec);
-	const struct slice text = transaction_text_to_run(core, entry, t);
+	const struct slice text = transaction_text_to_run(c, entry);
 	bool parts = transaction_runs_per_server(entry) && (t->commands > 1 || t->spread.n > 0) &&
 		     transaction_may_part(core, entry, text) && must_part(core, entry, text);
 	if (!resp_read_transaction(&core->parser, &entry->pool->limits, text,
@@ -146,7 +119,7 @@ static void run(struct client_conn *c, const struct route *entry, const struct c
 	struct request *req =
 	    client_request(c, entry, &cmd, t->spread.n > 0 || t->for_all ? NULL : t->text);
 	req->bottom.reply = on_result;
-	transaction_expect_results(req, t);
+	transaction_expect_results(req, entry, t);
 	request_keep_key(req);
 	multi_send(core, entry, req, &cmd);
 	scratch_fini(&for_server);
@@ -159,7 +132,7 @@ static void answer_exec(struct client_conn *c, const struct route *entry, const 
 		client_say(c, cmd->info,
 			   SLICE("-EXECABORT Transaction discarded because of previous "
 				 "errors.\r\n"));
-	else if (c->transaction && c->transaction->for_all && !has_one_server(entry))
+	else if (c->transaction && c->transaction->for_all && !queued_has_one_server(entry))
 		client_say(
 		    c, cmd->info,
 		    SLICE("-EXECABORT Transaction discarded because of: the pool has got more "

@@ -111,9 +111,8 @@ static void replicas_ask(struct request *req)
 	struct leaf_search s = { .left = r->server };
 	r->entry->type->each(r->entry, find_leaf, &s);
 	struct guard *g = c->guard;
-	if (!s.found || !g || g->lane == OWN_LANES) {
-		/* All were asked; or the lane is taken, or the topology has changed: nobody knows.
-		 */
+	if (!s.found || !g || g->lane == NO_LANE) {
+		/* All were asked; or the topology has changed, and nobody knows. */
 		static const struct replica_counts none;
 		replicas_tell(req, s.found ? none : r->least);
 		return;
@@ -241,7 +240,11 @@ void client_await_replicas(struct client_conn *c, const struct route *entry,
 	if (timeout_ms && timeout_ms / 2 < r.step_ms) r.step_ms = 1 + timeout_ms / 2;
 	if (ms > 0 && ms < r.step_ms) r.step_ms = (uint32_t)ms;
 	if (ms > 0) r.until_us = core_now(core) + (uint64_t)ms * 1000;
-	guard_of(c);
+	if (guard_of(c)->lane == NO_LANE && !r.watches) {
+		client_end_guard(c);
+		client_say(c, cmd->info, guard_denied);
+		return;
+	}
 	struct request *req = client_request(c, entry, cmd, NULL);
 	c->holds |= HOLD_WALK;
 	req->bottom.reply = replicas_on_answer;

@@ -1,16 +1,14 @@
 #include "proxy/redis/watch.h"
 
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/redis/queued.h"
 #include "proxy/routes/multi.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/session/replies.h"
 
-enum {
-	OWN_LANES_KEPT = 4,    /* their connections stay open for the next client */
-	OWN_LANE_US = 1000000, /* nobody takes it from a client sooner, or none would end */
-};
+const struct slice guard_denied =
+    SLICE("-ERR too many clients use WATCH or WAIT at the same time; the proxy's option "
+	  "'watch_max' allows more\r\n");
 
 /* Give the connections back. */
 static void guard_leave(struct guard *g)
@@ -26,11 +24,9 @@ static void guard_leave(struct guard *g)
 				    request_unheeded(core), SLICE("*1\r\n$7\r\nUNWATCH\r\n"));
 		req->via = g->via;
 		dest_send(d, req);
-		if (g->lane % CLIENT_LANES >= OWN_LANES_KEPT && conn->state == CONN_READY)
-			conn_retire(conn, CONN_OWED_US);
 	}
-	if (g->lane < OWN_LANES) g->worker->watches.guards[g->lane] = NULL;
-	g->lane = OWN_LANES;
+	if (g->lane != NO_LANE) own_lanes_give_back(g->worker, g->lane);
+	g->lane = NO_LANE;
 	g->count = 0;
 	g->broken = true;
 }
@@ -53,28 +49,31 @@ void client_end_guard(struct client_conn *c)
 	else guard_free(g);
 }
 
-void guards_break(struct worker *w)
+/* Finds the leaf of `s` in the new topology. False: not all of its keys have stayed there. */
+static bool guard_follow(struct worker *w, struct guarded_server *s)
 {
-	for (uint32_t i = 0; i < OWN_LANES; i++)
-		if (w->watches.guards[i] && !w->watches.guards[i]->exec)
-			guard_leave(w->watches.guards[i]);
+	const struct route *entry = worker_entry(w, s->listener), *leaf = NULL;
+	if (!entry || entry != entry->pool->root) return false;
+	for (struct slice rest = scratch_slice(&s->keys); rest.n > 0;) {
+		leaf = route_locate(entry, resp_text(resp_next_value(&rest)), &w->core.rng);
+		if (leaf->per_key || leaf == entry || w->core.view->dests[leaf->leaf] != s->dest)
+			return false;
+	}
+	if (leaf) s->leaf = leaf;
+	return leaf != NULL;
 }
 
-/* One that is free; or one that a client has had for long and is quiet. OWN_LANES: there is none.
- */
-static uint32_t find_lane(struct worker *w)
+void guards_adopt(struct worker *w)
 {
-	for (uint32_t i = 0; i < CLIENT_LANES; i++)
-		if (!w->watches.guards[i]) return i;
-	for (uint32_t i = 0; i < CLIENT_LANES; i++) {
-		uint32_t lane = w->watches.next_guard++ % CLIENT_LANES;
-		const struct guard *g = w->watches.guards[lane];
-		if (g->exec || g->client->in_flight > 0) continue;
-		if (core_now(&w->core) < g->since_us + OWN_LANE_US) continue;
-		guard_leave(w->watches.guards[lane]);
-		return lane;
+	for (uint32_t lane = 0; lane < w->watches.count; lane++) {
+		struct guard *g = w->watches.guards[lane];
+		if (!g || g->exec) continue;
+		/* A WAIT may last for ever, and must not keep the old topology in use. */
+		bool stays = !g->lacks_keys && !(g->client->holds & HOLD_WALK);
+		for (uint32_t i = 0; stays && i < g->count; i++)
+			stays = guard_follow(w, &g->servers[i]);
+		if (!stays) guard_leave(g);
 	}
-	return OWN_LANES;
 }
 
 struct guard *guard_of(struct client_conn *c)
@@ -83,13 +82,10 @@ struct guard *guard_of(struct client_conn *c)
 	struct guard *g = c->guard = xcalloc(1, sizeof(*g));
 	g->worker = c->worker;
 	g->client = c;
-	g->lane = find_lane(c->worker);
-	g->broken = g->lane == OWN_LANES;
+	g->lane = own_lanes_lend(c->worker, g);
+	g->broken = g->lane == NO_LANE;
 	client_count(c, g->broken ? POOL_private_denied : POOL_private_lent, 1);
-	if (g->broken) return g;
-	g->via = dest_own_choice(g->lane, c->session.resp);
-	g->since_us = core_now(&c->worker->core);
-	c->worker->watches.guards[g->lane] = g;
+	if (!g->broken) g->via = dest_own_choice(g->lane, c->session.resp);
 	return g;
 }
 
@@ -108,16 +104,13 @@ void guard_add(struct guard *g, const struct route *leaf, struct dest *dest)
 }
 
 /* A client may send WATCH again and again. The proxy keeps no more keys than fit into a request. */
-bool guard_has_all_keys(const struct guard *g, const struct server_pool *pool)
-{
-	return g->key_bytes <= pool->limits.request_max_bytes;
-}
-
 static void guard_keep_key(struct guard *g, const struct server_pool *pool,
 			   const struct route *leaf, struct slice key)
 {
 	struct guarded_server *s = guard_find(g, leaf);
-	if (!s || !guard_has_all_keys(g, pool)) return;
+	g->lacks_keys |= g->key_bytes > pool->limits.request_max_bytes;
+	if (!s || g->lacks_keys) return;
+	s->listener = g->client->listener;
 	const size_t before = s->keys.n;
 	resp_put_bulk(&s->keys, key);
 	s->key_count++;
@@ -148,6 +141,8 @@ static void on_watching(struct frame *f, struct request *req, const struct answe
 void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
+	/* A client that got no lane still has its guard, so that a pipelined EXEC does not run. */
+	const bool is_first = !c->guard;
 	struct guard *g = guard_of(c);
 	const struct route *leaf = NULL;
 	bool one = true;
@@ -160,13 +155,13 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 		leaf = at;
 		if (at->per_key) g->broken = true; /* it is being moved */
 		if (!g->broken && at != entry) guard_add(g, at, core->view->dests[at->leaf]);
-		if (transaction_runs_per_server(entry))
-			guard_keep_key(g, entry->pool, at, command_key(cmd, i));
+		guard_keep_key(g, entry->pool, at, command_key(cmd, i));
 	}
 	/* A ring that is changing takes requests for several servers in another way. */
 	g->broken |= !one && entry->pool->in_transition;
 	if (g->broken) {
-		client_say(c, cmd->info, SLICE("+OK\r\n"));
+		const bool is_denied = is_first && g->lane == NO_LANE;
+		client_say(c, cmd->info, is_denied ? guard_denied : SLICE("+OK\r\n"));
 		return;
 	}
 	struct request *req = client_request(c, entry, cmd, NULL);

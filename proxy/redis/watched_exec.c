@@ -210,21 +210,13 @@ static void exec_on_spare_watching(struct frame *f, struct request *req, const s
 			  SLICE("*1\r\n$5\r\nMULTI\r\n*1\r\n$4\r\nEXEC\r\n"), exec_on_empty);
 }
 
-/* False: all spare lanes are in use. */
-static bool exec_take_spare(struct guarded_exec *x)
+static void exec_take_spare(struct guarded_exec *x)
 {
-	struct worker *w = x->guard->worker;
-	for (uint32_t lane = CLIENT_LANES; lane < OWN_LANES && !x->spare; lane++) {
-		if (w->watches.guards[lane]) continue;
-		struct guard *spare = xcalloc(1, sizeof(*spare));
-		x->spare = w->watches.guards[lane] = spare;
-		*spare = (struct guard){ .worker = w,
-					 .lane = lane,
-					 .via = dest_own_choice(lane, x->guard->via.dialect),
-					 .exec = x };
-	}
-	if (!x->spare) metric_add(&x->pool->stats->slots[w->core.index].m[POOL_private_denied], 1);
-	return x->spare != NULL;
+	struct guard *spare = x->spare = xcalloc(1, sizeof(*spare));
+	spare->worker = x->guard->worker;
+	spare->exec = x;
+	spare->lane = own_lanes_lend_spare(spare->worker, spare);
+	spare->via = dest_own_choice(spare->lane, x->guard->via.dialect);
 }
 
 static void exec_watch_on_spare(struct guarded_exec *x)
@@ -232,10 +224,11 @@ static void exec_watch_on_spare(struct guarded_exec *x)
 	const struct exec_part *p = &x->parts[x->asking];
 	const struct guarded_server *s = guard_find(x->guard, p->leaf);
 	struct scratch text = { 0 };
-	if (!guard_has_all_keys(x->guard, x->pool) || !exec_take_spare(x)) {
+	if (x->guard->lacks_keys) {
 		exec_refuse(x);
 		return;
 	}
+	if (!x->spare) exec_take_spare(x);
 	resp_put_head(&text, '*', 1 + (uint64_t)s->key_count);
 	resp_put_bulk(&text, SLICE("WATCH"));
 	scratch_puts(&text, scratch_slice(&s->keys));
@@ -344,15 +337,14 @@ void run_guarded(struct client_conn *c, const struct route *entry, const struct 
 	};
 	x->view->refs++;
 	struct transaction *t = transaction_of(c);
-	const char *wrong =
-	    exec_assign(x, entry, transaction_text_to_run(&c->worker->core, entry, t));
+	const char *wrong = exec_assign(x, entry, transaction_text_to_run(c, entry));
 	if (wrong) {
 		client_say(c, cmd->info, wrong[0] ? slice_of(wrong) : nil);
 		exec_free(x);
 		return;
 	}
 	x->req = client_request(c, entry, cmd, NULL);
-	transaction_expect_results(x->req, t);
+	transaction_expect_results(x->req, entry, t);
 	g->exec = x;
 	exec_go_on(x);
 }

@@ -43,6 +43,7 @@ static enum all_effect effect_of(const struct server_pool *pool, const struct op
 	/* Clients send these two after NOSCRIPT, so they have to work while a server is out. That
 	 * server gets the script before the first EVALSHA that needs it: see conn_scripts.c. */
 	case RESP_SCRIPT_EXISTS:
+	case RESP_FUNCTION_LIST:
 	case RESP_SCRIPT_LOAD: return EFFECT_NONE;
 	case RESP_SCRIPT_FLUSH: return EFFECT_DELETES_SCRIPTS;
 	case RESP_FUNCTION_FLUSH: return EFFECT_DELETES_FUNCTIONS;
@@ -304,6 +305,20 @@ bool all_has_own_keys(const struct server_pool *pool)
 	return pool->checks_labels && pool->cluster[0];
 }
 
+/* A server has few keys of ours, so the script finds another one if there is any. */
+#define RANDOM_SCRIPT                                                                          \
+	"for i = 1, 200 do local key = redis.call('RANDOMKEY') "                               \
+	"if not key or key:find('" RESP_OWN_PREFIX "', 1, true) ~= 1 then return key end end " \
+	"return false"
+
+static void put_random_key(struct scratch *out)
+{
+	resp_put_head(out, '*', 3);
+	resp_put_bulk(out, SLICE("EVAL"));
+	resp_put_bulk(out, SLICE(RANDOM_SCRIPT));
+	resp_put_bulk(out, SLICE("0"));
+}
+
 /* `mode`: SYNC, ASYNC or empty. */
 static void put_flush(const struct server_pool *pool, struct slice mode, struct scratch *out)
 {
@@ -344,5 +359,7 @@ void all_put_command(const struct server_pool *pool, const struct op_info *info,
 		put_flush(pool, argument(head, 1), out);
 	else if (is_redis && info->id == RESP_DBSIZE && all_has_own_keys(pool))
 		put_count(pool, out);
+	else if (is_redis && info->id == RESP_RANDOMKEY && all_has_own_keys(pool))
+		put_random_key(out);
 	else scratch_puts(out, head);
 }

@@ -39,7 +39,7 @@ const char *all_unlisted_server(const struct server_pool *pool);
 bool all_has_own_keys(const struct server_pool *pool);
 
 /* Append what a server of `pool` gets for the command. FLUSHALL empties only the pool's database.
- * A flush keeps the label of a store, and DBSIZE does not count it. */
+ * A flush keeps the label of a store, and DBSIZE and RANDOMKEY leave it out. */
 void all_put_command(const struct server_pool *pool, const struct op_info *info, struct slice head,
 		     struct scratch *out);
 

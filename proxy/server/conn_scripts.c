@@ -128,6 +128,16 @@ static struct slice argument(struct slice request, uint32_t i)
 	return resp_text(resp_next_value(&rest));
 }
 
+/* SCRIPT EXISTS asks every server, and EVAL has brought its script to only one. */
+static void need_all(struct conn *c, const struct request *req, struct slice request)
+{
+	size_t head = 0;
+	uint64_t count = 0;
+	if (!c->dest->pool->spec->allow_scripts || !resp_array(request, &head, &count)) return;
+	struct slice rest = { request.p + head, request.n - head };
+	while (count-- > 0) need(c, req, resp_text(resp_next_value(&rest)));
+}
+
 static void look_at(struct conn *c, const struct request *req, uint16_t id, struct slice request)
 {
 	switch (id) {
@@ -136,6 +146,7 @@ static void look_at(struct conn *c, const struct request *req, uint16_t id, stru
 	case RESP_EVAL:
 	case RESP_EVAL_RO: keep(c, argument(request, 1), false); break;
 	case RESP_SCRIPT_LOAD: keep(c, argument(request, 2), true); break;
+	case RESP_SCRIPT_EXISTS: need_all(c, req, request); break;
 	case RESP_SCRIPT_FLUSH: scripts_forget(c->core->scripts); break;
 	default: break;
 	}

@@ -36,6 +36,7 @@ struct dest *dest_new(struct core *core, const struct server_pool *pool,
 	d->core = core;
 	d->id = server->id;
 	d->refs = 1;
+	d->lanes = d->first_lanes;
 	d->lane_count = pool->lanes;
 	LIST_INIT(&d->quarantine);
 	io_timer_init(&d->probe_timer, &core->loop, dest_on_probe_timer, d);
@@ -135,7 +136,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	    d->pool && (d->pool->spec->probe_initial_ms != pool->spec->probe_initial_ms ||
 			d->pool->spec->probe_max_ms != pool->spec->probe_max_ms);
 	struct server_slot *stats = &server->stats->slots[d->core->index];
-	assert(d->lane_count == pool->lanes && d->id == server->id);
+	assert(d->lane_count >= pool->lanes && d->id == server->id);
 	server_pool_hold(pool);
 	if (d->pool) dest_shorten(d, d->pool->spec, pool->spec);
 	if (d->pool && stats != d->stats) dest_move_gauges(d, stats);
@@ -163,6 +164,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 static void dest_free(struct garbage *g)
 {
 	struct dest *d = (struct dest *)((char *)g - offsetof(struct dest, garbage));
+	if (d->lanes != d->first_lanes) free(d->lanes);
 	free(d->label);
 	free(d->abandoned);
 	free(d);
@@ -658,7 +660,24 @@ static inline uint32_t dest_lane(const struct dest *d, const struct request *req
 
 struct conn *dest_own_conn(const struct dest *d, struct lane_choice via)
 {
-	return d->lanes[dest_own_lane(d, via)];
+	const uint32_t lane = dest_own_lane(d, via);
+	return lane < d->lane_count ? d->lanes[lane] : NULL;
+}
+
+void dest_close_own_lanes(struct dest *d, uint32_t first)
+{
+	for (uint32_t i = dest_own_lane(d, dest_own_choice(first, 2)); i < d->lane_count; i++)
+		if (d->lanes[i]) conn_retire(d->lanes[i], CONN_OWED_US);
+}
+
+/* Most servers never need an own lane, so they get room for these at the first use. */
+static void dest_add_lanes(struct dest *d, uint32_t lane)
+{
+	struct conn **lanes = xcalloc(2 * (size_t)lane, sizeof(*lanes));
+	memcpy(lanes, d->lanes, d->lane_count * sizeof(*lanes));
+	if (d->lanes != d->first_lanes) free(d->lanes);
+	d->lanes = lanes;
+	d->lane_count = 2 * lane;
 }
 
 static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *req, enum err e)
@@ -739,6 +758,7 @@ static __attribute__((noinline)) void dest_send_any(struct dest *d, struct reque
 {
 	if ((d->state != DEST_READY || d->detour) && dest_divert(d, req)) return;
 	uint32_t lane = dest_lane(d, req);
+	if (lane >= d->lane_count) dest_add_lanes(d, lane);
 	struct conn *c = d->lanes[lane];
 	if (!c) c = dest_open_lane(d, lane, req);
 	if (!c) return;
@@ -760,7 +780,8 @@ void dest_send(struct dest *d, struct request *req)
 
 uint16_t dest_tag(const struct dest *d, const struct request *req)
 {
-	const struct conn *c = d->lanes[dest_lane(d, req)];
+	const uint32_t lane = dest_lane(d, req);
+	const struct conn *c = lane < d->lane_count ? d->lanes[lane] : NULL;
 	return c && c->state == CONN_READY ? c->tag : 0;
 }
 

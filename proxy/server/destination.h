@@ -64,7 +64,8 @@ struct dest {
 	bool sees_replies; /* failures > 0, or mcrouter's results are counted */
 	bool heard_up;	   /* TKO: another worker has found it up, and has told the rest */
 	enum err last_error;
-	uint32_t failures; /* in a row */
+	uint32_t failures;   /* in a row */
+	struct conn **lanes; /* [lane_count]; NULL: not connected */
 	uint32_t lane_count;
 	uint32_t fast_count_max; /* `inflight_max` if clients share one lane, else 0: dest_send() */
 	uint64_t answered_us;	 /* TKO: when a probe was first answered; 0: not yet */
@@ -87,7 +88,7 @@ struct dest {
 	uint64_t confirm_log_us; /* the log may tell of a refused check again from then on */
 	uint64_t doubted_us;	 /* when it last sent MAIN_DOUBT */
 	struct garbage garbage;
-	struct conn *lanes[]; /* [lane_count]; NULL: not connected */
+	struct conn *first_lanes[]; /* [pool->lanes]: `lanes`, until an own lane is used */
 };
 
 struct dest *dest_new(struct core *core, const struct server_pool *pool,
@@ -103,17 +104,14 @@ void dest_unref(struct dest *d);
  * get a short time to finish, also without a timeout and while keys move. New ones fail. */
 void dest_depose(struct dest *d);
 
-/* Lanes are numbered so: those that clients share, the same for RESP3, and for each of OWN_LANES
- * one of both kinds. An own lane is for one client at a time, whose server has to remember
- * something of it (WATCH). Requests with via = dest_own_choice() go there, and to no other
- * connection if that one is closed before they are sent. Clients get the first CLIENT_LANES. The
- * others are spares, which a client has only during EXEC: redis/transaction.c. */
-enum { CLIENT_LANES = 32, OWN_LANES = CLIENT_LANES + 16 };
-
+/* Lanes are numbered so: those that clients share, the same for RESP3, and for each own lane one of
+ * both kinds. An own lane is for one client at a time, whose server has to remember something of it
+ * (WATCH). Requests with via = dest_own_choice() go there, and to no other connection if that one
+ * is closed before they are sent. redis/own_lanes.h lends them. */
 static inline struct lane_choice dest_own_choice(uint32_t own_lane, uint8_t dialect)
 {
 	return (
-	    struct lane_choice){ .dialect = dialect, .kind = LANE_OWN, .own = (uint8_t)own_lane };
+	    struct lane_choice){ .dialect = dialect, .kind = LANE_OWN, .own = own_lane & 0x7fff };
 }
 
 static inline bool dest_lane_is_own(const struct dest *d, uint32_t lane)
@@ -129,6 +127,8 @@ static inline uint8_t dest_lane_dialect(const struct dest *d, uint32_t lane)
 
 /* The connection of an own lane; NULL: there is none (any more). */
 struct conn *dest_own_conn(const struct dest *d, struct lane_choice via);
+/* Close the connections of the own lanes from number `first` on. */
+void dest_close_own_lanes(struct dest *d, uint32_t first);
 
 /* Bring the figures of bytes that wait to be sent, and for replies, up to date: once a second, as
  * nobody needs them for each request. */

@@ -35,6 +35,9 @@ enum client_hold {
 	HOLD_WAITING = HOLD_BLOCKED | HOLD_SUBSCRIBING | HOLD_WALK | HOLD_GUESSED | HOLD_STOPPED,
 };
 
+/* A client that needs connections of its own: redis/own_lanes.h. */
+enum lane_turn { LANE_TURN_NONE, LANE_TURN_AWAITED, LANE_TURN_NOW };
+
 /* Of what a client has sent, so much can go with it to a new process: worker/handover.h. */
 enum { MOVED_BYTES_MAX = 32768 };
 
@@ -59,18 +62,19 @@ struct client_conn {
 	struct subscriber *subscriber; /* Redis: it has subscribed to channels; or NULL: pubsub.h */
 	struct long_read *long_read;   /* memcached: it is served in batches; or NULL */
 	uint32_t id;
-	uint32_t since_s;    /* monotonic: when it connected                      */
-	uint32_t skip;	     /* bytes of a refused request's body still to come    */
-	uint32_t active_s;   /* monotonic: when it last sent or took bytes         */
-	uint32_t in_flight;  /* requests not answered yet                         */
-	uint32_t cork_us;    /* CORKED: low bits of the time until when            */
-	uint16_t listener;   /* whose pool gets its requests; SELECT may change it */
-	uint16_t home;	     /* the listener that it came by                       */
-	uint8_t flags;	     /* enum client_flag */
-	uint8_t reply_bits;  /* we expect replies of up to 2^this bytes */
-	uint8_t holds;	     /* enum client_hold */
-	bool traced : 1;     /* some of its requests are: REQ_TRACED  */
-	bool reads_much : 1; /* it sends more than INBUF_HEAD at once: use full reads */
+	uint32_t since_s;      /* monotonic: when it connected                      */
+	uint32_t skip;	       /* bytes of a refused request's body still to come    */
+	uint32_t active_s;     /* monotonic: when it last sent or took bytes         */
+	uint32_t in_flight;    /* requests not answered yet                         */
+	uint32_t cork_us;      /* CORKED: low bits of the time until when            */
+	uint16_t listener;     /* whose pool gets its requests; SELECT may change it */
+	uint16_t home;	       /* the listener that it came by                       */
+	uint8_t flags;	       /* enum client_flag */
+	uint8_t reply_bits;    /* we expect replies of up to 2^this bytes */
+	uint8_t holds;	       /* enum client_hold */
+	bool traced : 1;       /* some of its requests are: REQ_TRACED  */
+	bool reads_much : 1;   /* it sends more than INBUF_HEAD at once: use full reads */
+	uint8_t lane_turn : 2; /* enum lane_turn */
 };
 
 static inline uint32_t client_now_s(const struct client_conn *c)

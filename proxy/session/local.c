@@ -48,7 +48,8 @@ const char *client_no_pool(const struct client_conn *c)
 
 uint64_t client_long_id(const struct client_conn *c)
 {
-	return (uint64_t)c->id << 8 | c->worker->core.index;
+	enum { WORKER_BITS = 10 }; /* `threads` is at most 1,024 */
+	return (uint64_t)c->id << WORKER_BITS | c->worker->core.index;
 }
 
 struct local_env client_env(struct client_conn *c, const struct route *entry)
@@ -57,6 +58,7 @@ struct local_env client_env(struct client_conn *c, const struct route *entry)
 				 .pool = entry->pool->spec,
 				 .limits = &entry->pool->limits,
 				 .notable = entry->pool->stats->notable,
+				 .stats = entry->pool->stats,
 				 .client_id = client_long_id(c),
 				 .now_us = clock_wall_us(),
 				 .connected_s = client_now_s(c) - c->since_s,

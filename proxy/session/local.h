@@ -12,6 +12,7 @@
 
 struct client_conn;
 struct route;
+struct stats_pool;
 
 /* The figures behind `stats` and INFO: sums over all workers, of this pool. */
 struct local_figures {
@@ -24,7 +25,8 @@ struct local_figures {
 
 struct local_env {
 	struct session *session;
-	struct notable *notable; /* the pool's */
+	struct notable *notable;	/* the pool's */
+	const struct stats_pool *stats; /* the pool's; or NULL */
 	const struct pool_spec *pool;
 	const struct codec_limits *limits;
 	uint64_t client_id;

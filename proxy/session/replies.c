@@ -6,6 +6,7 @@
 #include "proxy/core/inbuf.h"
 #include "proxy/core/sample.h"
 #include "proxy/core/trace.h"
+#include "proxy/stats/error_counts.h"
 #include "proxy/stats/faults.h"
 
 enum {
@@ -74,6 +75,14 @@ static bool client_is_quiet(const struct request *req, const struct answer *a)
 	return a->kind == (reads ? REPLY_MISS : REPLY_HIT);
 }
 
+/* For Redis' INFO. `text` may be any reply. */
+static void client_count_error(const struct client_conn *c, const struct server_pool *pool,
+			       const struct op_info *info, struct slice text)
+{
+	if (pool->codec->protocol == PROTOCOL_REDIS && text.n > 0 && text.p[0] == '-')
+		error_counts_add(pool->stats, c->worker->core.index, info->id, text);
+}
+
 static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
 							const struct request *req, enum err e)
 {
@@ -109,6 +118,7 @@ static void client_write_answer(struct client_conn *c, struct request *req, cons
 		scratch_clear(&core->text);
 		req->pool->codec->encode_failure(req->info, e, a->server, req->pool->spec->on_error,
 						 req->key_count, &core->text);
+		client_count_error(c, req->pool, req->info, scratch_slice(&core->text));
 		outq_copy(&core->bufs, q, core->text.p, core->text.n, client_chunk(q));
 	} else if (a->chain) {
 		outq_move(&core->bufs, q, a->chain, client_chunk(q));
@@ -172,6 +182,7 @@ client_on_error(struct client_conn *c, const struct request *req, const struct a
 	const struct slice text =
 	    first ? (struct slice){ first->buf->data + first->off, first->len } : a->bytes;
 	faults_count_pool(req->pool->stats, c->worker->core.index, fault_of_reply(text));
+	client_count_error(c, req->pool, req->info, text);
 	client_learn_size(c, a, req->key_count);
 }
 
@@ -231,6 +242,8 @@ void client_on_answer(struct frame *f, struct request *req, const struct answer 
 
 void client_say(struct client_conn *c, const struct op_info *info, struct slice text)
 {
+	const struct route *entry = worker_entry(c->worker, c->listener);
+	if (entry && info) client_count_error(c, entry->pool, info, text);
 	if (!(c->session.muted & MUTED)) client_push_text(c, info, text);
 }
 

@@ -57,6 +57,9 @@ struct client_hooks {
 	void (*end_wait)(struct client_conn *c);
 	/* The client is closed: frees what any command keeps for it. */
 	void (*end_commands)(struct client_conn *c);
+	/* Answers a command of the proxy itself, which was part of a transaction. */
+	void (*answer_local)(struct client_conn *c, const struct route *entry,
+			     const struct command *cmd);
 	/* CMD_ECHOES: prepares the miss that stands for a failure of this request. */
 	void (*keep_miss)(struct client_conn *c, struct request *req);
 };
@@ -75,10 +78,18 @@ struct worker_waits {
 	uint32_t takes; /* requests that may bring an element, or put one back */
 };
 
-/* redis/watch.c: clients that watch keys. */
+/* redis/own_lanes.c: clients that have connections of their own, or wait for them. */
 struct worker_watches {
-	struct guard *guards[OWN_LANES]; /* by own lane; NULL: the lane is free */
-	uint32_t next_guard;		 /* whose lane is taken next, when none is free */
+	struct guard **guards; /* [count], by own lane; NULL: the lane is free */
+	uint32_t count;
+	uint32_t lent;
+	uint32_t promised; /* to clients that were woken, and have not taken theirs yet */
+	uint32_t limit;	   /* clients wait when so many are lent */
+	uint32_t needed;   /* no lane from this one on was lent since trimmed_s */
+	uint32_t trimmed_s;
+	uint64_t moved_us; /* when a lane last came back, or was lent without a wait */
+	TAILQ_HEAD(, lane_wait) queue;
+	struct io_timer tick; /* runs while clients wait */
 };
 
 /* redis/pubsub.c */

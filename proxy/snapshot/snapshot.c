@@ -92,7 +92,7 @@ static enum err pool_build(struct snapshot *s, struct server_pool *p, const stru
 	p->dest_base = s->dest_count;
 	s->dest_count += spec->server_count;
 	p->lanes = spec->server_connections;
-	if (spec->protocol == PROTOCOL_REDIS) p->lanes = 2 * (p->lanes + OWN_LANES);
+	if (spec->protocol == PROTOCOL_REDIS) p->lanes *= 2;
 	else p->lanes++; /* LANE_SLOW */
 	bool one_server = spec->server_count == 1 && !spec->transition;
 	p->limits =

@@ -130,7 +130,10 @@ void stats_pool_unref(struct stats_pool *p)
 {
 	if (!p || --p->refs > 0) return;
 	stats_pool_unlink(p);
-	for (uint32_t w = 0; w < p->workers; w++) free(p->slots[w].commands);
+	for (uint32_t w = 0; w < p->workers; w++) {
+		free(p->slots[w].commands);
+		free(p->slots[w].errors);
+	}
 	free(p->slots);
 	notable_free(&p->notable);
 	free(p->faults);

@@ -52,8 +52,9 @@ enum worker_metric {
 /* One worker's share; on cache lines of its own. */
 struct pool_slot {
 	uint64_t m[POOL_METRIC_MAX];
-	struct hist latency; /* request parsed to reply ready */
-	uint64_t *commands;  /* requests by op_info.id, codec->op_count entries */
+	struct hist latency;	     /* request parsed to reply ready */
+	uint64_t *commands;	     /* requests by op_info.id, codec->op_count entries */
+	struct error_counts *errors; /* error_counts.h; or NULL */
 } __attribute__((aligned(64)));
 
 enum { RECENT_REPLIES = 64 };

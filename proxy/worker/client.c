@@ -16,6 +16,7 @@
 #include "proxy/redis/blocking.h"
 #include "proxy/redis/hello.h"
 #include "proxy/redis/learning.h"
+#include "proxy/redis/own_lanes.h"
 #include "proxy/redis/pause.h"
 #include "proxy/redis/prefix.h"
 #include "proxy/redis/pubsub.h"
@@ -147,10 +148,11 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 							     const struct command *cmd)
 {
 	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
+	if (cmd->info->id != RESP_WATCH && cmd->info->local != LOCAL_REPLICAS) return false;
 	/* These go by another connection, and would overtake what their client has asked for
 	 * before. Each answer has the client looked at again. */
-	return (cmd->info->id == RESP_WATCH || cmd->info->local == LOCAL_REPLICAS) &&
-	       c->in_flight > 0;
+	if (c->in_flight > 0) return true;
+	return !c->guard && !c->session.in_transaction && own_lanes_must_wait(c);
 }
 
 /* One request at the start of data[0..n). Returns its length; 0: there is none, or no more of them
@@ -184,6 +186,7 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
+	if (r != PARSE_OK && (cmd.flags & CMD_EMPTY)) return cmd.consumed;
 	if (r != PARSE_OK) client_spoil_transaction(c);
 	if (r != PARSE_OK) client_refuse(c, way->entry, r, &cmd, skip);
 	else if (way->entry) request_start(c, way->entry, &cmd, b);
@@ -527,6 +530,7 @@ static void client_end_commands(struct client_conn *c)
 {
 	client_end_wait(c);
 	client_end_subscriptions(c);
+	own_lanes_forget(c);
 	client_end_guard(c);
 	client_end_long_read(c);
 	client_end_transaction(c);
@@ -534,6 +538,7 @@ static void client_end_commands(struct client_conn *c)
 
 const struct client_hooks client_hooks = { .end_wait = client_end_wait,
 					   .end_commands = client_end_commands,
+					   .answer_local = client_answer_local,
 					   .keep_miss = client_keep_miss };
 
 void client_new(struct worker *w, int fd, uint16_t listener)

@@ -13,6 +13,7 @@
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/queued.h"
 #include "proxy/redis/scan.h"
+#include "proxy/redis/script_kill.h"
 #include "proxy/redis/select.h"
 #include "proxy/redis/transaction.h"
 #include "proxy/redis/wait_replicas.h"
@@ -86,6 +87,7 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 	case LOCAL_KEYS: client_answer_keys(c, entry, cmd); return;
 	case LOCAL_SUBSCRIBE:
 	case LOCAL_PUBLISH: answer_channels(c, cmd); return;
+	case LOCAL_SCRIPT_KILL: client_kill_script(c, entry, cmd); return;
 	case LOCAL_SELECT: answer_select(c, cmd); return;
 	case LOCAL_CLIENT_TOUR: client_begin_tour(c, entry, cmd); return;
 	case LOCAL_AUTH: entry = client_home(c, entry); break;

@@ -15,6 +15,7 @@
 #include "proxy/redis/blocking.h"
 #include "proxy/redis/client_commands.h"
 #include "proxy/redis/pause.h"
+#include "proxy/redis/own_lanes.h"
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/reply.h"
 #include "proxy/redis/select.h"
@@ -90,7 +91,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		flows_adopt(&w->core);
 		pubsub_adopt(w);
 		waits_adopt(w);
-		guards_break(w);
+		guards_adopt(w);
 		view_depose_old_copies(old, s);
 		view_unref(old);
 	}
@@ -188,6 +189,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_hand_over(&w->core);
 	replica_reads_sweep(&w->core);
+	own_lanes_trim(w, now_s);
 	learnt_forget_unknown(w->core.parser.learnt);
 	buf_pool_trim(&w->core.bufs);
 	freelist_trim(&w->core.requests);
@@ -324,12 +326,14 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	io_timer_init(&w->output.cork_timer, &w->core.loop, worker_on_cork_timer, w);
 	io_timer_set(&w->second, SECOND_US);
 	shortage_init(w);
+	own_lanes_init(w);
 	return w;
 }
 
 void worker_free(struct worker **w)
 {
 	if (!*w) return;
+	own_lanes_fini(*w);
 	store_pipes_close(*w);
 	mailbox_fini(&(*w)->mail);
 	io_timer_stop(&(*w)->second);

@@ -94,6 +94,10 @@ static void read_stream(struct trace *t, const uint8_t *data, size_t size, size_
 			trace_command(t, &cmd);
 			begin += cmd.consumed;
 			resume = (struct parse_resume){ 0 };
+		} else if (t->last == PARSE_ERROR) {
+			assert(cmd.flags == CMD_EMPTY && cmd.consumed > 0 && cmd.consumed <= n);
+			begin += cmd.consumed;
+			resume = (struct parse_resume){ 0 };
 		} else if (t->last == PARSE_FATAL) {
 			trace_slice(t, cmd.error);
 		} else {

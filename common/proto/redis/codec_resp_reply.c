@@ -960,6 +960,52 @@ static enum reply_kind merge_all_have(struct merger *m)
 	return REPLY_HIT;
 }
 
+/* An element of the reply to FUNCTION LIST is a map or an array. Its second value is the name. */
+static struct slice library_name(struct slice library)
+{
+	const char *line = library.n ? memchr(library.p, '\n', library.n) : NULL;
+	if (!line) return library;
+	struct slice rest = { line + 1, library.n - (size_t)(line + 1 - library.p) };
+	resp_next_value(&rest);
+	return resp_next_value(&rest);
+}
+
+static struct slice elements_of(struct slice reply)
+{
+	size_t head;
+	uint64_t count;
+	if (!resp_array(reply, &head, &count)) return (struct slice){ 0 };
+	return (struct slice){ reply.p + head, reply.n - head };
+}
+
+static bool lists_library(struct slice reply, struct slice name)
+{
+	struct slice rest = elements_of(reply);
+	for (struct slice one; rest.n > 0 && (one = resp_next_value(&rest)).n > 0;)
+		if (slice_eq(library_name(one), name)) return true;
+	return false;
+}
+
+/* FUNCTION LIST: the libraries that every server has, as the first one describes them. */
+static enum reply_kind merge_libraries(struct merger *m)
+{
+	struct scratch common = { 0 };
+	struct slice rest = elements_of(m->parts[0].reply);
+	uint64_t count = 0;
+	for (struct slice one; rest.n > 0 && (one = resp_next_value(&rest)).n > 0;) {
+		bool all = true;
+		for (uint32_t i = 1; all && i < m->part_count; i++)
+			all = lists_library(m->parts[i].reply, library_name(one));
+		if (all) scratch_puts(&common, one);
+		count += all;
+	}
+	resp_put_head(&m->tmp, '*', count);
+	scratch_puts(&m->tmp, scratch_slice(&common));
+	emit_tmp(m);
+	scratch_fini(&common);
+	return REPLY_HIT;
+}
+
 /* Leave out the reply to the fence. */
 static void unfence(struct merger *m)
 {
@@ -978,6 +1024,7 @@ static enum reply_kind merge_ok(struct merger *m)
 	uint32_t failed = first_failed(m);
 	if (failed < m->part_count) return fail(m, failed);
 	if (m->info->id == RESP_SCRIPT_EXISTS) return merge_all_have(m);
+	if (m->info->id == RESP_FUNCTION_LIST) return merge_libraries(m);
 	for (uint32_t i = 1; i < m->part_count; i++)
 		if (!slice_eq(m->parts[i].reply, m->parts[0].reply)) return desync(m, i);
 	emit(m, 0, m->parts[0].reply);

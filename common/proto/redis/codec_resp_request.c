@@ -75,13 +75,19 @@ static inline enum parse_result read_bulk(struct request_reader *r, size_t *at, 
 	return PARSE_OK;
 }
 
-/* The count behind '*'. One is the least: redis skips *0 and *-1 without a word, but no client
- * sends them. */
+/* The count behind '*'. Redis skips *0 and *-1 without a word. */
 static enum parse_result read_count(struct request_reader *r, size_t *at, uint64_t *count_out)
 {
-	size_t i = *at + 1;
+	const bool is_negative = *at + 1 < r->n && r->data[*at + 1] == '-';
+	size_t i = *at + 1 + is_negative;
 	enum parse_result result = header_number(r->data, r->n, &i, count_out);
 	if (result == PARSE_NEED) return PARSE_NEED;
+	if (result == PARSE_OK && is_negative == (*count_out > 0)) {
+		r->cmd->info = &resp_command_at(RESP_NOT_KNOWN)->op;
+		r->cmd->flags = CMD_EMPTY;
+		r->cmd->consumed = i;
+		return PARSE_ERROR;
+	}
 	uint32_t most =
 	    r->limits->args_max < RESP_MULTIBULK_MAX ? r->limits->args_max : RESP_MULTIBULK_MAX;
 	if (result != PARSE_OK || *count_out == 0 || *count_out > most)

@@ -48,7 +48,7 @@ CHECKERS = {"keys"}  # those of the checking client, too
 SLOW = {"latency|latest", "latency|history", "latency|reset"}  # requests that were slow in the proxy
 TYPE_ONLY = RANDOM | CLOCK | HASH_SEED | MEMORY | LISTENERS | CHECKERS | SLOW
 # The hash seed also decides the order of these.
-UNORDERED = {"smembers", "sinter", "sunion", "sdiff", "hgetall", "hkeys", "hvals"}
+UNORDERED = {"smembers", "sinter", "sunion", "sdiff", "hgetall", "hkeys", "hvals", "function|list"}
 
 
 # Redis 7.0 answers SORT so when a command before it has left ERANGE in errno: GEORADIUS with 5e-324.

@@ -423,29 +423,6 @@ def test_watch_needs_the_same_server_where_transactions_are_atomic(proxy):
         assert c.resp("EXISTS", a, b) == b":0\r\n"
 
 
-def test_more_who_watch_than_there_are_connections(world):
-    """They must not take the connections from each other so fast that nobody comes to an end."""
-    proxy = world.proxy({"p": pool("redis", world.redis(1))}, threads=1)
-    clients = [proxy.raw("p") for _ in range(40)]
-    began, ended, quick = {}, 0, 0
-    for i in range(4000):
-        c = clients[i % 40]
-        if i >= 40:
-            has_run = run(c, ("INCR", f"n{i % 40}")) != b"*-1\r\n"
-            # A client keeps its connection for one second, so slower transactions do not count.
-            if time.monotonic() - began[c] < 1:
-                ended, quick = ended + has_run, quick + 1
-        if quick == 360:
-            break
-        began[c] = time.monotonic()
-        assert c.resp("WATCH", f"n{i % 40}") == b"+OK\r\n"
-    assert ended > 200
-    lent, denied = (proxy.metric(f"twinring_pool_private_{what}_total") for what in ("lent", "denied"))
-    assert lent + denied == i and denied > 0
-    for c in clients:
-        c.close()
-
-
 def test_a_connection_lost_while_another_server_runs_its_part(world):
     """The next connection to that server has not watched the key."""
     first, second = world.redis(2)
@@ -546,8 +523,8 @@ def test_counting_with_watch_while_the_ring_changes(world):
 
 def test_commands_of_the_connection_are_refused(proxy):
     with proxy.raw("atomic") as c:
-        for words in (("SELECT", "0"), ("CLIENT", "SETNAME", "x"), ("SCRIPT", "LOAD", "return 1"),
-                      ("HELLO", "3"), ("BLPOP", "x", "1")):
+        for words in (("SELECT", "0"), ("CLIENT", "REPLY", "OFF"), ("SCRIPT", "LOAD", "return 1"),
+                      ("HELLO", "3"), ("SUBSCRIBE", "x")):
             assert c.resp("MULTI") == b"+OK\r\n"
             assert c.resp(*words).startswith(b"-ERR"), words
             assert c.resp("SET", "never", "1") == b"+QUEUED\r\n"

@@ -114,8 +114,8 @@ static const struct request_row requests[] = {
 	LINE("get a\"b c\"\r\n", RESP_GET, "*2\r\n$3\r\nget\r\n$4\r\nab c\r\n"),
 	LINE("get \"\\x0d\\x0a*1\"\r\n", RESP_GET, "*2\r\n$3\r\nget\r\n$4\r\n\r\n*1\r\n"),
 
-	FATAL("*-1\r\n", "invalid multibulk length"),
-	FATAL("*0\r\n", "invalid multibulk length"),
+	FATAL("*-0\r\n", "invalid multibulk length"),
+	FATAL("*--1\r\n", "invalid multibulk length"),
 	FATAL("*+1\r\n$4\r\nPING\r\n", "invalid multibulk length"),
 	FATAL("*01\r\n$4\r\nPING\r\n", "invalid multibulk length"),
 	FATAL("*\r\n", "invalid multibulk length"),
@@ -420,7 +420,7 @@ START_TEST(one_server_answers_for_itself)
 	struct codec_limits one = limits;
 	one.one_server = true;
 	ck_assert_int_eq(command_of("ROLE", &one).info->route, OP_KEY);
-	ck_assert_int_eq(command_of("FUNCTION LIST", &one).info->route, OP_KEY);
+	ck_assert_int_eq(command_of("FUNCTION DUMP", &one).info->route, OP_KEY);
 	ck_assert_int_eq(command_of("ROLE", &limits).info->route, OP_REFUSED);
 }
 END_TEST

@@ -1,0 +1,107 @@
+#include "proxy/redis/command_stats.h"
+
+#include <stdlib.h>
+
+#include "common/proto/redis/resp_commands.h"
+#include "proxy/stats/error_counts.h"
+
+typedef unsigned long long ull;
+
+/* The row that counts the same command of a client besides `id`; or `id`. */
+static uint32_t other_row(uint32_t id)
+{
+	switch (id) {
+	case RESP_XREAD: return RESP_XREAD_BLOCK;
+	case RESP_XREADGROUP: return RESP_XREADGROUP_BLOCK;
+	case RESP_EXEC: return RESP_TRANSACTION;
+	default: return id;
+	}
+}
+
+static void put_command(const struct stats_pool *pool, uint32_t id, struct scratch *out)
+{
+	const struct op_info *info = &resp_command_at(id)->op;
+	uint64_t calls = stats_pool_commands(pool, id), failed = error_counts_of_command(pool, id);
+	if (other_row(id) != id) {
+		calls += stats_pool_commands(pool, other_row(id));
+		failed += error_counts_of_command(pool, other_row(id));
+	}
+	if (id == RESP_EXEC) failed += error_counts_of_command(pool, RESP_TRANSACTION_PARTS);
+	if (calls == 0) return;
+	const bool is_refused = info->route == OP_REFUSED;
+	scratch_printf(out,
+		       "cmdstat_%s:calls=%llu,usec=0,usec_per_call=0.00,rejected_calls=%llu,"
+		       "failed_calls=%llu\r\n",
+		       info->name, (ull)(is_refused ? 0 : calls), (ull)(is_refused ? calls : 0),
+		       (ull)(is_refused ? 0 : failed));
+}
+
+void command_stats_put(const struct stats_pool *pool, struct scratch *out)
+{
+	/* The rows from RESP_NOT_KNOWN on have no names of Redis. */
+	for (uint32_t id = 0; id < RESP_NOT_KNOWN; id++) put_command(pool, id, out);
+}
+
+/* Cuts the first line off *text. */
+static struct slice next_line(struct slice *text)
+{
+	const char *end = memchr(text->p, '\n', text->n);
+	const struct slice line = { text->p, end ? (size_t)(end + 1 - text->p) : text->n };
+	*text = (struct slice){ text->p + line.n, text->n - line.n };
+	return line;
+}
+
+/* `name`: "cmdstat_get:" */
+static double mean_us(struct slice name, const struct slice *servers, uint32_t count)
+{
+	double calls = 0, us = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		const char *at =
+		    servers[i].n ? memmem(servers[i].p, servers[i].n, name.p, name.n) : NULL;
+		if (!at) continue;
+		struct slice rest = { at, servers[i].n - (size_t)(at - servers[i].p) };
+		const struct slice line = next_line(&rest);
+		uint64_t one_calls = 0, one_us = 0;
+		slice_number_after(line, ":calls=", &one_calls);
+		slice_number_after(line, ",usec=", &one_us);
+		calls += (double)one_calls;
+		us += (double)one_us;
+	}
+	return calls > 0 ? us / calls : 0;
+}
+
+void command_stats_put_timed(struct slice own, const struct slice *servers, uint32_t count,
+			     struct scratch *out)
+{
+	const struct slice behind = SLICE(",rejected_calls=");
+	while (own.n > 0) {
+		const struct slice line = next_line(&own);
+		const char *colon = memchr(line.p, ':', line.n);
+		const char *tail = memmem(line.p, line.n, behind.p, behind.n);
+		uint64_t calls = 0;
+		if (!colon || !tail || !slice_number_after(line, ":calls=", &calls)) continue;
+		const struct slice name = { line.p, (size_t)(colon + 1 - line.p) };
+		const double us = mean_us(name, servers, count);
+		scratch_puts(out, name);
+		scratch_printf(out, "calls=%llu,usec=%.0f,usec_per_call=%.2f", (ull)calls,
+			       us * (double)calls, us);
+		scratch_put(out, tail, line.n - (size_t)(tail - line.p));
+	}
+}
+
+void command_stats_put_errors(const struct stats_pool *pool, struct scratch *out)
+{
+	struct error_code_count *codes = xcalloc(ERROR_CODES_MAX, sizeof(*codes));
+	const uint32_t count = error_counts_by_code(pool, codes);
+	for (uint32_t i = 0; i < count; i++)
+		scratch_printf(out, "errorstat_%s:count=%llu\r\n", codes[i].code,
+			       (ull)codes[i].count);
+	free(codes);
+}
+
+uint64_t command_stats_error_total(const struct stats_pool *pool)
+{
+	uint64_t sum = 0;
+	for (uint32_t id = 0; id < RESP_COUNT; id++) sum += error_counts_of_command(pool, id);
+	return sum;
+}

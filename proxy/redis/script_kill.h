@@ -1,0 +1,19 @@
+/* script_kill.h - SCRIPT KILL and FUNCTION KILL: finds the server that is busy, and stops it.
+ *
+ * The connections that clients share wait behind the script, and a busy server counts as down. So
+ * the proxy opens a new connection to each server of the pool, also to ejected ones, and sends
+ * nothing there but its password and the command.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the connections belong to the request's state, and close with it.
+ * Errors:    are replies. -NOTBUSY means that every server has said so.
+ */
+#ifndef TWINRING_PROXY_REDIS_SCRIPT_KILL_H
+#define TWINRING_PROXY_REDIS_SCRIPT_KILL_H
+
+#include "proxy/session/client_state.h"
+
+void client_kill_script(struct client_conn *c, const struct route *entry,
+			const struct command *cmd);
+
+#endif

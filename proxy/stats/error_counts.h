@@ -1,0 +1,31 @@
+/* error_counts.h - counts the error replies that Redis clients get, by code and by command, for
+ * INFO.
+ *
+ * The code is the first word of an error, such as WRONGTYPE. Scripts can make up codes, so a worker
+ * keeps only the first ERROR_CODES_MAX, as Redis does.
+ *
+ * Threads:   a worker counts in its own slot. Any thread may read.
+ * Ownership: pool_slot.errors, made at the first error, and freed with the pool's entry.
+ * Errors:    none; without memory the process aborts.
+ */
+#ifndef TWINRING_PROXY_STATS_ERROR_COUNTS_H
+#define TWINRING_PROXY_STATS_ERROR_COUNTS_H
+
+#include "proxy/stats/stats.h"
+
+enum { ERROR_CODES_MAX = 128, ERROR_CODE_BYTES = 32 };
+
+struct error_code_count {
+	char code[ERROR_CODE_BYTES]; /* letters, digits, '_' and '-' */
+	uint64_t count;
+};
+
+/* `reply`: the error, or its beginning. `op_id`: of the command that got it. */
+void error_counts_add(struct stats_pool *p, uint32_t worker, uint32_t op_id, struct slice reply);
+
+/* Sums over all workers. */
+uint64_t error_counts_of_command(const struct stats_pool *p, uint32_t op_id);
+/* Fills out[ERROR_CODES_MAX], sorted by code. Returns how many there are. */
+uint32_t error_counts_by_code(const struct stats_pool *p, struct error_code_count *out);
+
+#endif
