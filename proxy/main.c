@@ -30,7 +30,8 @@ static void print_issues(const struct config_issues *issues)
 	}
 }
 
-static struct config *load(const struct options *o)
+/* Warnings go to standard error, and are added to `warnings` unless that is NULL. */
+static struct config *load(const struct options *o, json_t *warnings)
 {
 	struct config *c = NULL;
 	struct config_issues issues = { 0 };
@@ -39,6 +40,9 @@ static struct config *load(const struct options *o)
 	print_issues(&issues);
 	if (e != ERR_NONE && issues.error_count == 0)
 		fprintf(stderr, "%s: %s\n", o->config_file, err_text(e));
+	for (uint32_t i = 0; c && warnings && i < issues.count; i++)
+		json_array_append_new(warnings, json_sprintf("%s: %s", issues.items[i].at.where,
+							     issues.items[i].at.why));
 	config_issues_fini(&issues);
 	if (!c) c = config_files_last_good(o);
 	if (c && !proxy_override(o, c, &at)) {
@@ -59,7 +63,7 @@ static void print_listeners(const struct config *c)
 
 static int test_config(const struct options *o)
 {
-	struct config *c = load(o);
+	struct config *c = load(o, NULL);
 	struct err_at at;
 	if (c && topology_read_passwords(c->topology, NULL, &at) != ERR_NONE) {
 		fprintf(stderr, "%s: error: %s\n", at.where, at.why);
@@ -68,8 +72,10 @@ static int test_config(const struct options *o)
 	if (o->no_effect[0])
 		fprintf(stderr, "these options have no effect here:%s\n", o->no_effect);
 	if (c && !o->nutcracker) print_listeners(c);
-	fprintf(stderr, "%sconfiguration file '%s' syntax is %s\n",
-		o->nutcracker ? "nutcracker: " : "", o->config_file, c ? "ok" : "invalid");
+	if (o->nutcracker || o->is_dynomite) fprintf(stderr, "%s: ", options_program(o));
+	const char *good = o->is_dynomite ? "valid" : "ok";
+	fprintf(stderr, "configuration file '%s' syntax is %s\n", o->config_file,
+		c ? good : "invalid");
 	int status = c ? 0 : o->is_mcrouter ? 3 : 1;
 	config_free(&c);
 	return status;
@@ -211,7 +217,7 @@ static int run(const struct options *o)
 {
 	if (options_inform(o)) return 0;
 	if (o->test_config) return test_config(o);
-	struct config *c = load(o);
+	struct config *c = load(o, o->is_dynomite ? o->warnings : NULL);
 	if (!c) return 1;
 	int status;
 	if (o->dump_config) status = dump_config(c, o->secrets);

@@ -23,6 +23,6 @@ struct importer {
 		     struct report *r);
 };
 
-extern const struct importer importer_nutcracker, importer_mcrouter;
+extern const struct importer importer_dynomite, importer_nutcracker, importer_mcrouter;
 
 #endif

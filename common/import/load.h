@@ -12,6 +12,7 @@
 
 #include "common/model/config.h"
 
+struct dynomite_file;
 struct mcrouter_options;
 
 /* The form that a parsed file has; CONFIG_NATIVE if no importer recognizes it. */
@@ -36,5 +37,13 @@ enum err config_parse(const char *text, size_t n, const char *label, struct conf
 enum err config_parse_mcrouter(const char *text, size_t n, const char *label,
 			       const struct mcrouter_options *o, struct config **config_out,
 			       struct config_issues *issues_out);
+
+/* As config_load(), for a file that must be a dyn_o_mite.yml. */
+enum err config_load_dynomite(const char *path, struct config **config_out,
+			      struct config_issues *issues_out);
+/* Only what such a file says. The caller frees *file_out with dynomite_file_fini(); after an error
+ * it is empty. */
+enum err dynomite_file_load(const char *path, struct dynomite_file *file_out,
+			    struct config_issues *issues_out);
 
 #endif

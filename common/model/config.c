@@ -294,6 +294,7 @@ void config_free(struct config **c)
 	settings_fini(&proxy_settings, &(*c)->proxy);
 	topology_free(&(*c)->topology);
 	sources_fini(&(*c)->sources);
+	if ((*c)->dynomite != NULL) (*c)->free_dynomite((*c)->dynomite);
 	free(*c);
 	*c = NULL;
 }

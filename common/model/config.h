@@ -16,7 +16,9 @@
 #include "common/model/document/log_level.h"
 #include "common/model/pool/topology.h"
 
-enum config_syntax { CONFIG_NATIVE, CONFIG_NUTCRACKER, CONFIG_MCROUTER };
+enum config_syntax { CONFIG_NATIVE, CONFIG_NUTCRACKER, CONFIG_MCROUTER, CONFIG_DYNOMITE };
+
+struct dynomite_file;
 
 /* Addresses of all listeners together. Each worker has arrays of this length. */
 enum { LISTENERS_MAX = 1024 };
@@ -53,6 +55,9 @@ struct config {
 	struct listener_spec *listeners;
 	uint32_t listener_count;
 	struct topology *topology;
+	/* What a dyn_o_mite.yml says, for the main thread; else NULL. Its importer frees it. */
+	struct dynomite_file *dynomite;
+	void (*free_dynomite)(struct dynomite_file *f);
 };
 
 /* A configuration with the defaults, and without listeners or pools. */

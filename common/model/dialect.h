@@ -32,6 +32,9 @@ struct dialect {
 	bool arithmetic_errors_stay;
 	/* Every error of a server or a route becomes "remote error". */
 	bool groups_errors;
+	/* No listener leads anywhere: every request gets this error, also PING. NULL: they serve.
+	 */
+	const char *refuses_all;
 };
 
 #endif

@@ -19,6 +19,8 @@
 struct http_pages {
 	const struct http_page_row *rows;
 	void *ctx;
+	http_other_fn other; /* or NULL */
+	void *other_ctx;
 	struct evhttp *http;
 	struct listen_spec spec; /* own copy; text NULL: off */
 	int fd;
@@ -86,14 +88,16 @@ static void pages_missing(const struct http_pages *h, struct http_page *page)
 	scratch_puts(&page->body, SLICE("\n"));
 }
 
-static void pages_make(const struct http_pages *h, const char *path, const char *host,
+static void pages_make(const struct http_pages *h, const struct http_question *question,
 		       struct http_page *page)
 {
+	const char *path = question->path, *host = question->host;
 	const struct http_page_row *row = h->rows;
 	if (path && pages_put_file(path, page)) return;
 	while (row->path && (!path || strcmp(path, row->path) != 0)) row++;
 	if (!row->path) {
-		pages_missing(h, page);
+		if (!path || !h->other || !h->other(h->other_ctx, question, page))
+			pages_missing(h, page);
 	} else if (row->readers == HTTP_FOR_OUR_PAGE && !host_is_ours(host)) {
 		page->code = 403;
 		page->reason = "Forbidden";
@@ -113,13 +117,24 @@ static const struct {
 	{ "X-Content-Type-Options", "nosniff" },
 };
 
+/* Browsers tell who has caused a request; "none" is the user. */
+static bool may_change(struct evhttp_request *req)
+{
+	const struct evkeyvalq *headers = evhttp_request_get_input_headers(req);
+	const char *site = evhttp_find_header(headers, "Sec-Fetch-Site");
+	if (evhttp_request_get_command(req) != EVHTTP_REQ_GET) return false;
+	return site ? strcmp(site, "none") == 0 : !evhttp_find_header(headers, "Referer");
+}
+
 static void pages_on_request(struct evhttp_request *req, void *arg)
 {
 	const struct evhttp_uri *uri = evhttp_request_get_evhttp_uri(req);
 	struct http_page page = { .code = HTTP_OK, .reason = "OK", .type = HTTP_TEXT };
 	struct evkeyvalq *headers = evhttp_request_get_output_headers(req);
 	char length[24];
-	pages_make(arg, uri ? evhttp_uri_get_path(uri) : NULL, evhttp_request_get_host(req), &page);
+	const struct http_question question = { uri ? evhttp_uri_get_path(uri) : NULL,
+						evhttp_request_get_host(req), may_change(req) };
+	pages_make(arg, &question, &page);
 	snprintf(length, sizeof(length), "%zu", page.body.n);
 	evhttp_add_header(headers, "Content-Type", page.type);
 	evhttp_add_header(headers, "Content-Length", length);
@@ -205,6 +220,12 @@ struct http_pages *http_pages_new(struct event_base *base, const struct http_pag
 	evhttp_set_gencb(h->http, pages_on_request, h);
 	event_add(h->again, &second);
 	return h;
+}
+
+void http_pages_set_other(struct http_pages *h, http_other_fn other, void *ctx)
+{
+	h->other = other;
+	h->other_ctx = ctx;
 }
 
 void http_pages_free(struct http_pages **h)

@@ -44,12 +44,25 @@ struct http_page_row {
 	enum http_readers readers;
 };
 
+struct http_question {
+	const char *path;
+	const char *host; /* of the request, without its port; or NULL */
+	bool may_change;  /* a GET that no web site has made a browser send */
+};
+
+/* Makes pages whose paths no row has. False: it has no such page either. */
+typedef bool (*http_other_fn)(void *ctx, const struct http_question *question,
+			      struct http_page *page);
+
 /* 503 with this text. */
 void http_page_unavailable(struct http_page *page, struct slice text);
 
 /* Running out of memory aborts. */
 struct http_pages *http_pages_new(struct event_base *base, const struct http_page_row *rows,
 				  void *ctx);
+
+/* Borrows `ctx`. */
+void http_pages_set_other(struct http_pages *h, http_other_fn other, void *ctx);
 
 /* Listen there, and no longer where it did before. NULL, or one with text NULL: nowhere. The same
  * text as before changes nothing. On error all stays as it was. */

@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
+#include "common/model/pool/shared_key.h"
 #include "common/net/helper.h"
 
 enum {
@@ -99,8 +100,53 @@ static void context_load(struct tls_context *c, const struct tls_spec *s)
 		SSL_CTX_set_client_CA_list(c->ssl, SSL_load_client_CA_file(s->ca));
 }
 
+/* TLS carries a public key only in a certificate. Nobody reads the rest of this one. */
+static X509 *certificate_for(EVP_PKEY *key)
+{
+	static const unsigned char subject[] = "twinring node";
+	X509 *x = X509_new();
+	if (!x) abort();
+	X509_NAME *name = X509_get_subject_name(x);
+	if (X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, subject, -1, -1, 0) &&
+	    X509_set_issuer_name(x, name) && ASN1_INTEGER_set(X509_get_serialNumber(x), 1) &&
+	    X509_gmtime_adj(X509_getm_notBefore(x), 0) &&
+	    ASN1_TIME_set_string(X509_getm_notAfter(x), "99991231235959Z") &&
+	    X509_set_pubkey(x, key) &&
+	    X509_sign(x, key, EVP_PKEY_is_a(key, "ED25519") ? NULL : EVP_sha256()) > 0)
+		return x;
+	X509_free(x);
+	return NULL;
+}
+
+/* The handshake proves that the peer has the private key of its certificate. So it is enough that
+ * the public key is ours. */
+static int verify_shared_key(X509_STORE_CTX *store, void *arg)
+{
+	const struct tls_context *c = arg;
+	const EVP_PKEY *theirs = X509_get0_pubkey(X509_STORE_CTX_get0_cert(store));
+	if (theirs && EVP_PKEY_eq(theirs, SSL_CTX_get0_privatekey(c->ssl)) == 1) return 1;
+	X509_STORE_CTX_set_error(store, X509_V_ERR_APPLICATION_VERIFICATION);
+	return 0;
+}
+
+static void context_load_shared_key(struct tls_context *c, const char *path)
+{
+	char why[SHARED_KEY_WHY_MAX] = "no certificate can be made of it";
+	EVP_PKEY *key = shared_key_read(path, why);
+	X509 *certificate = key ? certificate_for(key) : NULL;
+	/* Debian's default level refuses RSA keys of 1024 bits, of which the importer warns. */
+	SSL_CTX_set_security_level(c->ssl, 1);
+	SSL_CTX_set_cert_verify_callback(c->ssl, verify_shared_key, c);
+	if (!certificate || SSL_CTX_use_certificate(c->ssl, certificate) != 1 ||
+	    SSL_CTX_use_PrivateKey(c->ssl, key) != 1)
+		snprintf(c->fault, sizeof(c->fault), "key '%.80s': %s", path, why);
+	X509_free(certificate);
+	EVP_PKEY_free(key);
+}
+
 static int context_verify_mode(const struct tls_context *c, const struct tls_spec *s)
 {
+	if (s->is_key_shared) return SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
 	if (c->side == TLS_CLIENT) return s->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER;
 	switch (s->client_certificate) {
 	case TLS_CLIENTS_MAY_HAVE: return SSL_VERIFY_PEER;
@@ -141,7 +187,8 @@ static struct tls_context *context_new(const struct tls_spec *s, enum tls_side s
 					       SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
 		SSL_CTX_sess_set_new_cb(c->ssl, session_on_new);
 	}
-	context_load(c, s);
+	if (s->is_key_shared) context_load_shared_key(c, s->key);
+	else context_load(c, s);
 	return c;
 }
 
@@ -150,7 +197,7 @@ struct tls_context *tls_context_get(const struct tls_spec *spec, enum tls_side s
 	bool wanted =
 	    side == TLS_SERVER ? spec->certificate != NULL : spec->ca != NULL || spec->insecure;
 	struct tls_context *c;
-	if (!wanted) return NULL;
+	if (!wanted && !spec->is_key_shared) return NULL;
 	char *about = context_about(spec, side);
 	pthread_mutex_lock(&contexts_lock);
 	LIST_FOREACH (c, &contexts, next)
@@ -313,7 +360,9 @@ static void handshake_failed(struct tls_stream *s)
 		stream_break(s, error, s->host ? NULL : strerror(error));
 		return;
 	}
-	if (verdict != X509_V_OK) why = X509_verify_cert_error_string(verdict);
+	if (verdict == X509_V_ERR_APPLICATION_VERIFICATION)
+		why = "it has another key than this node";
+	else if (verdict != X509_V_OK) why = X509_verify_cert_error_string(verdict);
 	else if (is_plain_text(e)) why = "it does not speak TLS";
 	else if (!e || ERR_GET_REASON(e) == SSL_R_UNEXPECTED_EOF_WHILE_READING)
 		why = "it closed the connection";

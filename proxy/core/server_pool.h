@@ -91,6 +91,13 @@ struct server_pool {
 	const struct route *failover; /* takes the keys of ejected servers; NULL: none does */
 };
 
+/* NULL: connections to this server of the pool are plain. */
+static inline struct tls_context *pool_server_tls(const struct server_pool *pool,
+						  const struct pool_server *server)
+{
+	return server->spec->is_plain ? NULL : pool->tls;
+}
+
 /* Keep the pool's snapshot without a view: a destination may outlive the newest view that names it,
  * as long as a request of an older view uses it. Any thread. */
 void server_pool_hold(const struct server_pool *p);

@@ -18,6 +18,7 @@ enum { OPTION_MBUF_MIN = 512, OPTION_MBUF_MAX = 16777216 };
 struct options {
 	bool nutcracker;  /* called by that name: its defaults, its streams    */
 	bool is_mcrouter; /* called by that name: `mcrouter` counts           */
+	bool is_dynomite; /* called by that name: the file is a dyn_o_mite.yml */
 	bool help;	  /* these three: see options_inform()                 */
 	bool version;
 	bool describe_stats;
@@ -42,6 +43,13 @@ struct options {
 	const char *metrics;	    /* NULL: not given; "host:port" or a path   */
 	uint32_t threads;	    /* OPTION_UNSET: not given; 0: automatic    */
 	uint32_t mbuf_size;	    /* accepted for nutcracker's sake, unused   */
+
+	/* Only as dynomite. */
+	const char *spool;	  /* NULL: not given                           */
+	const char *state;	  /* the node's first state; NULL: normal      */
+	uint32_t max_msgs;	  /* unused                                    */
+	uint32_t admin_operation; /* refused unless 0                          */
+	bool gossip;		  /* refused                                   */
 
 	uint32_t pipeline_max; /* 0: not given                             */
 

@@ -7,10 +7,13 @@
 #include <unistd.h>
 
 #include "common/import/load.h"
+#include "proxy/process/options_dynomite.h"
 #include "proxy/process/options_mcrouter.h"
+#include "proxy/stats/dynomite_info.h"
 #include "proxy/stats/manual.h"
 
-#define DEBIAN_CONFIG "/etc/nutcracker/nutcracker.yml"
+#define DEBIAN_CONFIG	"/etc/nutcracker/nutcracker.yml"
+#define DYNOMITE_CONFIG "conf/dynomite.yml"
 
 enum option_kind { FLAG, NUMBER, PORT, STRING, FILE_NAME };
 
@@ -28,7 +31,7 @@ struct proxy_option {
 
 #define FIELD(name) offsetof(struct options, name)
 
-static const struct proxy_option rows[] = {
+static const struct proxy_option own_rows[] = {
 	{ "help", 'h', FLAG, FIELD(help), 0, 0, "this help", NULL, NULL },
 	{ "version", 'V', FLAG, FIELD(version), 0, 0, "show version and exit", NULL, NULL },
 	{ "test-conf", 't', FLAG, FIELD(test_config), 0, 0,
@@ -62,10 +65,63 @@ static const struct proxy_option rows[] = {
 	{ "secrets", 0, FLAG, FIELD(secrets), 0, 0, "with --dump-config: print passwords, too",
 	  NULL, NULL },
 };
-enum { ROWS = sizeof(rows) / sizeof(rows[0]) };
 
-static const char *options_program(const struct options *o)
+/* Versions of Dynomite before 0.6 had -g, -s, -a and -i. */
+static const struct proxy_option dynomite_rows[] = {
+	{ "help", 'h', FLAG, FIELD(help), 0, 0, "this help", NULL, NULL },
+	{ "version", 'V', FLAG, FIELD(version), 0, 0, "show version and exit", NULL, NULL },
+	{ "test-conf", 't', FLAG, FIELD(test_config), 0, 0,
+	  "test configuration for syntax errors and exit", NULL, NULL },
+	{ "daemonize", 'd', FLAG, FIELD(daemonize), 0, 0, "run as a daemon", NULL, NULL },
+	{ "describe-stats", 'D', FLAG, FIELD(describe_stats), 0, 0,
+	  "print stats description and exit", NULL, NULL },
+	{ "verbosity", 'v', NUMBER, FIELD(log_level), 0, 11, "set logging level (min: 0, max: 11)",
+	  NULL, "5" },
+	{ "output", 'o', FILE_NAME, FIELD(log_file), 0, 0, "set logging file", NULL, "stderr" },
+	{ "conf-file", 'c', FILE_NAME, FIELD(config_file), 0, 0, "set configuration file", NULL,
+	  DYNOMITE_CONFIG },
+	{ "pid-file", 'p', FILE_NAME, FIELD(pid_file), 0, 0, "set pid file", NULL, "off" },
+	{ "stats-port", 's', PORT, FIELD(stats_port), 1, 65535, "set HTTP port", NULL,
+	  "as in stats_listen" },
+	{ "stats-addr", 'a', STRING, FIELD(stats_addr), 0, 0, "set HTTP address", NULL,
+	  "as in stats_listen" },
+	{ "stats-interval", 'i', NUMBER, FIELD(stats_interval_ms), 0, INT32_MAX,
+	  "ignored: stats are always current", NULL, NULL },
+	{ "mbuf-size", 'm', NUMBER, FIELD(mbuf_size), OPTION_MBUF_MIN, 512000,
+	  "ignored: buffers take the memory that they need", NULL, NULL },
+	{ "max-msgs", 'M', NUMBER, FIELD(max_msgs), 1, INT32_MAX,
+	  "ignored: one limit in bytes holds for all buffers", NULL, NULL },
+	{ "admin-operation", 'x', NUMBER, FIELD(admin_operation), 0, INT32_MAX,
+	  "not supported, unless 0", NULL, NULL },
+	{ "gossip", 'g', FLAG, FIELD(gossip), 0, 0, "not supported", NULL, NULL },
+	{ "state", 0, STRING, FIELD(state), 0, 0, "start in state standby or writes_only", NULL,
+	  "normal" },
+	{ "spool", 0, FILE_NAME, FIELD(spool), 0, 0, "set folder for missed memcached writes", NULL,
+	  "/var/spool/dynomite" },
+	{ "threads", 0, NUMBER, FIELD(threads), 0, 1024, "set number of workers", NULL,
+	  "one per usable core" },
+	{ "control", 0, FILE_NAME, FIELD(control), 0, 0, "set control socket", NULL, "off" },
+	{ "where", 0, STRING, FIELD(where_pool), 0, 0,
+	  "print which node of rack DC/RACK owns each KEY and exit", NULL, NULL },
+	{ "dump-config", 0, FLAG, FIELD(dump_config), 0, 0,
+	  "print the effective configuration and exit", NULL, NULL },
+};
+
+enum {
+	OWN_ROWS = sizeof(own_rows) / sizeof(own_rows[0]),
+	DYNOMITE_ROWS = sizeof(dynomite_rows) / sizeof(dynomite_rows[0]),
+	ROWS_MAX = OWN_ROWS + DYNOMITE_ROWS,
+};
+
+static const struct proxy_option *options_rows(const struct options *o, int *count_out)
 {
+	*count_out = o->is_dynomite ? DYNOMITE_ROWS : OWN_ROWS;
+	return o->is_dynomite ? dynomite_rows : own_rows;
+}
+
+const char *options_program(const struct options *o)
+{
+	if (o->is_dynomite) return "dynomite";
 	return o->nutcracker ? "nutcracker" : "twinring-proxy";
 }
 
@@ -108,7 +164,15 @@ static void options_defaults(struct options *o, bool nutcracker)
 
 static void options_usage(const struct options *o, FILE *f)
 {
-	if (o->nutcracker) {
+	int count;
+	const struct proxy_option *rows = options_rows(o, &count);
+	if (o->is_dynomite) {
+		fputs("Usage: dynomite [-?hVdDt] [-v verbosity level] [-o output file]\n"
+		      "                [-c conf file] [-p pid file] [-m mbuf size]\n"
+		      "                [-M max alloc messages] [--state name] [--spool folder]\n"
+		      "                [--threads N] [--control path] [--where rack [key...]]\n",
+		      f);
+	} else if (o->nutcracker) {
 		fputs("Usage: nutcracker [-?hVdDt] [-v verbosity level] [-o output file]\n"
 		      "                  [-c conf file] [-s stats port] [-a stats addr]\n"
 		      "                  [-i stats interval] [-p pid file] [-m mbuf size]\n"
@@ -122,7 +186,7 @@ static void options_usage(const struct options *o, FILE *f)
 		      f);
 	}
 	fputs("\nOptions:\n", f);
-	for (int i = 0; i < ROWS; i++) {
+	for (int i = 0; i < count; i++) {
 		static const char *const values[] = { "", "=N", "=N", "=S", "=S" };
 		char name[64];
 		if (!options_has(o, &rows[i])) continue;
@@ -141,7 +205,9 @@ static void options_version(const struct options *o, FILE *f)
 {
 	if (o->is_mcrouter) fputs("mcrouter, by ", f);
 	/* Scripts look for the name and number that they know. */
-	if (o->nutcracker)
+	if (o->is_dynomite)
+		fputs("This is dynomite-v0.8.0 (twinring-proxy-" TWINRING_VERSION ")\n", f);
+	else if (o->nutcracker)
 		fputs("This is nutcracker-0.5.0 (twinring-proxy-" TWINRING_VERSION ")\n"
 		      "async event backend: epoll\n\n",
 		      f);
@@ -150,14 +216,16 @@ static void options_version(const struct options *o, FILE *f)
 
 bool options_inform(const struct options *o)
 {
-	FILE *f = o->nutcracker ? stderr : stdout;
+	const bool stands_in = o->nutcracker || o->is_dynomite;
+	FILE *f = stands_in ? stderr : stdout;
 	if (!o->help && !o->version && !o->describe_stats) return false;
-	if (o->nutcracker || o->version) options_version(o, f);
+	if (stands_in || o->version) options_version(o, f);
 	if (o->help && o->is_mcrouter) options_mcrouter_usage(f);
 	else if (o->help) options_usage(o, f);
 	if (o->describe_stats) {
 		struct scratch text = { 0 };
-		stats_render_description(&text);
+		if (o->is_dynomite) dynomite_info_describe(&text);
+		else stats_render_description(&text);
 		fwrite(text.p, 1, text.n, f);
 		scratch_fini(&text);
 	}
@@ -192,7 +260,7 @@ static bool options_set_number(const struct options *o, const struct proxy_optio
 		return false;
 	}
 	/* nutcracker -v 99 is as much as -v 11 */
-	if (o->nutcracker && row->letter == 'v' && n > row->max) n = row->max;
+	if ((o->nutcracker || o->is_dynomite) && row->letter == 'v' && n > row->max) n = row->max;
 	if (n < row->min || n > row->max) {
 		fprintf(messages, "%s: option --%s must be between %u and %u, not %s\n", program,
 			row->name, row->min, row->max, text);
@@ -221,7 +289,9 @@ static bool options_bad(const struct options *o, int c, char **argv, FILE *messa
 	static const char *const wants[] = { "nothing", "a number", "a number", "a string",
 					     "a file name" };
 	const char *program = options_program(o);
-	for (int i = 0; i < ROWS && c == ':'; i++) {
+	int count;
+	const struct proxy_option *rows = options_rows(o, &count);
+	for (int i = 0; i < count && c == ':'; i++) {
 		if (optopt != rows[i].letter && optopt != 256 + i) continue;
 		fprintf(messages, "%s: option --%s requires %s\n", program, rows[i].name,
 			wants[rows[i].kind]);
@@ -240,19 +310,20 @@ static bool options_operands(struct options *o, int argc, char **argv, FILE *mes
 		o->where_key_count = (uint32_t)(argc - optind);
 		return true;
 	}
-	if (optind == argc || o->nutcracker) return true; /* nutcracker ignores them */
+	if (optind == argc || o->nutcracker || o->is_dynomite) return true; /* these ignore them */
 	fprintf(messages, "%s: unexpected argument '%s'\n", options_program(o), argv[optind]);
 	return false;
 }
 
 /* getopt's own tables: every row is the long option of its index. */
-static void options_tables(const struct options *o, struct option longs[ROWS + 1],
-			   char letters[2 * ROWS + 2])
+static void options_tables(const struct options *o, struct option longs[ROWS_MAX + 1],
+			   char letters[2 * ROWS_MAX + 2])
 {
 	char *l = letters;
-	int n = 0;
+	int n = 0, count;
+	const struct proxy_option *rows = options_rows(o, &count);
 	*l++ = ':'; /* tell a missing argument from an unknown option; print nothing */
-	for (int i = 0; i < ROWS; i++) {
+	for (int i = 0; i < count; i++) {
 		if (!options_has(o, &rows[i])) continue;
 		int argument = rows[i].kind == FLAG ? no_argument : required_argument;
 		longs[n++] = (struct option){ rows[i].name, argument, NULL, 256 + i };
@@ -266,26 +337,32 @@ static void options_tables(const struct options *o, struct option longs[ROWS + 1
 
 bool options_parse(int argc, char **argv, struct options *out, FILE *messages)
 {
-	struct option longs[ROWS + 1];
-	char letters[2 * ROWS + 2];
-	int c;
+	struct option longs[ROWS_MAX + 1];
+	char letters[2 * ROWS_MAX + 2];
+	int c, count;
 	bool ok = true;
 	options_defaults(out, options_is_called(argv[0], "nutcracker"));
 	out->argv = argv;
 	out->is_mcrouter = options_is_called(argv[0], "mcrouter");
 	if (out->is_mcrouter) return options_parse_mcrouter(argc, argv, out, messages);
+	out->is_dynomite = options_is_called(argv[0], "dynomite");
+	if (out->is_dynomite) {
+		out->config_file = DYNOMITE_CONFIG;
+		out->mbuf_size = 0;
+	}
+	const struct proxy_option *rows = options_rows(out, &count);
 	options_tables(out, longs, letters);
 	optind = 0; /* start over, should this not be the first time */
 	opterr = 0;
 	while (ok && (c = getopt_long(argc, argv, letters, longs, NULL)) != -1) {
 		int i = c >= 256 ? c - 256 : 0;
-		while (c < 256 && i < ROWS && rows[i].letter != c) i++;
-		if (c == '?' || c == ':' || i == ROWS) ok = options_bad(out, c, argv, messages);
+		while (c < 256 && i < count && rows[i].letter != c) i++;
+		if (c == '?' || c == ':' || i == count) ok = options_bad(out, c, argv, messages);
 		else ok = options_set(out, &rows[i], optarg, messages);
 	}
 	ok = ok && options_operands(out, argc, argv, messages);
 	if (!ok) options_usage(out, messages);
-	return ok;
+	return ok && (!out->is_dynomite || options_dynomite_check(out, messages));
 }
 
 void options_fini(struct options *o)
@@ -320,6 +397,7 @@ enum err options_load_config(const struct options *o, struct sources *kept,
 	enum err e;
 	if (m) mcrouter.by_name = options_mcrouter_values(o);
 	if (kept) e = config_load_sources(kept, m, config_out, issues_out);
+	else if (o->is_dynomite) e = config_load_dynomite(o->config_file, config_out, issues_out);
 	else if (!o->config_text) e = config_load(o->config_file, m, config_out, issues_out);
 	else
 		e = config_parse_mcrouter(o->config_text, strlen(o->config_text), "--config", m,
@@ -332,7 +410,7 @@ bool options_stats_listen(const struct options *o, char *text, size_t size)
 {
 	const char *addr = o->stats_addr ? o->stats_addr : "127.0.0.1";
 	unsigned port = o->stats_port != OPTION_UNSET ? o->stats_port : 22222;
-	if (!o->stats_addr && o->stats_port == OPTION_UNSET) return false;
+	if (o->is_dynomite || (!o->stats_addr && o->stats_port == OPTION_UNSET)) return false;
 	if (addr[0] == '/') snprintf(text, size, "%s", addr);
 	else if (strchr(addr, ':') && addr[0] != '[') snprintf(text, size, "[%s]:%u", addr, port);
 	else snprintf(text, size, "%s:%u", addr, port);

@@ -1,5 +1,5 @@
-/* options.h - the command line of twinring-proxy, which is also that of nutcracker or mcrouter when
- * the program has that name.
+/* options.h - the command line of twinring-proxy, which is also that of nutcracker, mcrouter or
+ * dynomite when the program has that name.
  *
  * Threads:   main only: getopt(3) has global variables.
  * Ownership: strings live until options_fini().
@@ -32,5 +32,8 @@ bool options_inform(const struct options *o);
 /* Where the command line wants the stats port, as listen_spec_parse() reads it. false: it does
  * not say. */
 bool options_stats_listen(const struct options *o, char *text, size_t size);
+
+/* The name that messages begin with: "nutcracker", "dynomite" or "twinring-proxy". */
+const char *options_program(const struct options *o);
 
 #endif

@@ -15,6 +15,7 @@
 #include "proxy/memcached/mcrouter_stats.h"
 #include "proxy/process/config_watch.h"
 #include "proxy/process/copies_report.h"
+#include "proxy/process/node_state.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
@@ -66,6 +67,7 @@ static bool proxy_leads_everywhere(const struct proxy *p)
 /* Log and keep for `twinringctl status` which listeners have no pool, when that has changed. */
 static void proxy_note_no_pool(struct proxy *p)
 {
+	if (p->config->dialect.refuses_all) return;
 	char text[sizeof(p->no_pool)] = "";
 	size_t n = 0;
 	const struct snapshot *s = p->snapshot;
@@ -177,7 +179,7 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 	case MAIN_MOVED: takeover_client(p, m->p); break;
 	case MAIN_LOOKUP: addresses_on_request(p->addresses, m->number); break;
 	case MAIN_DOUBT: searches_doubt(p->searches, m->id); break;
-	case MAIN_FILL: break;
+	case MAIN_FILL: proxy_on_fill(p, m->number != 0); break;
 	case MAIN_REPLAYED:
 		spool_finished(m->p);
 		proxy_replay(p);
@@ -330,6 +332,7 @@ void proxy_status(void *ctx, struct stats_process *out)
 	const struct proxy *p = ctx;
 	*out = p->process;
 	out->fenced = proxy_is_fenced(p);
+	out->draining |= p->config->dialect.refuses_all != NULL;
 	if (p->succeeds && !p->stopping) out->ready = true; /* the old process serves until we do */
 }
 
@@ -353,6 +356,8 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 					     .config_ok = true,
 					     .nutcracker = o->nutcracker,
 					     .config_at_us = clock_wall_us() };
+	p->node_state = node_state_at_start(o);
+	node_state_configure(config, p->node_state);
 	proxy_name_process(p);
 	LIST_INIT(&p->ejections.list);
 	LIST_INIT(&p->labels.list);

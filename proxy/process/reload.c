@@ -10,7 +10,9 @@
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
 #include "proxy/process/config_watch.h"
+#include "proxy/process/node_state.h"
 #include "proxy/process/options.h"
+#include "proxy/process/options_dynomite.h"
 #include "proxy/process/publish.h"
 
 bool proxy_override(const struct options *o, struct config *c, struct err_at *where_out)
@@ -53,8 +55,8 @@ bool proxy_override(const struct options *o, struct config *c, struct err_at *wh
 		const uint64_t half = cgroup_limits_read("").memory_bytes / 2;
 		if (half < spec->memory_max_bytes) spec->memory_max_bytes = half;
 	}
-	c->dialect.divides_connections = o->nutcracker;
-	return true;
+	if (o->nutcracker) c->dialect.divides_connections = true;
+	return !c->dynomite || options_dynomite_override(o, c, where_out);
 }
 
 static void proxy_log_issues(const struct config_issues *issues, struct err_at *first_out)
@@ -122,6 +124,7 @@ enum err proxy_reload(struct proxy *p, struct err_at *where_out)
 	if (e == ERR_NONE && !proxy_override(p->options, c, where_out)) e = ERR_INVALID;
 	if (e == ERR_NONE) {
 		proxy_keep_fixed(p, c);
+		node_state_configure(c, p->node_state);
 		e = proxy_adopt_config(p, c, where_out);
 	}
 	if (e != ERR_NONE) {

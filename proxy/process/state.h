@@ -9,6 +9,7 @@
 
 #include "proxy/process/auto_eject.h"
 #include "proxy/process/listener.h"
+#include "proxy/process/node_state_names.h"
 #include "proxy/process/option_values.h"
 #include "proxy/snapshot/labelled.h"
 
@@ -92,6 +93,8 @@ struct proxy {
 	uint64_t health_told_us; /* monotonic: when subscribers last heard of it                */
 	uint32_t lease_late_ms;	 /* a lease that begins once all is drained; 0: none            */
 	uint64_t lease_late_us;	 /* boot clock: when it was granted                             */
+
+	enum dynomite_state node_state; /* only with a dyn_o_mite.yml: node_state.h */
 
 	int signal_fd;
 	struct io_watch signals;

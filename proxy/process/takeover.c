@@ -115,14 +115,15 @@ static void takeover_watch(struct proxy *p, int fd, io_fn fn)
 /* --- the old process ----------------------------------------------------------------------- */
 
 /* Ours, but for what names this process: systemd's watchdog, and a channel that we came by. */
-static char **takeover_environment(char *channel)
+static char **takeover_environment(char *channel, char *state)
 {
 	size_t count = 0, kept = 0;
 	while (environ[count]) count++;
-	char **out = xcalloc(count + 2, sizeof(*out));
+	char **out = xcalloc(count + 3, sizeof(*out));
 	for (size_t i = 0; i < count; i++)
 		if (strncmp(environ[i], "WATCHDOG_PID=", 13) != 0) out[kept++] = environ[i];
 	out[kept] = channel;
+	out[kept + 1] = state;
 	return out;
 }
 
@@ -165,7 +166,9 @@ static int takeover_spawn(const struct proxy *p, int channel, pid_t *pid_out)
 	_Alignas(16) char stack[32768];
 	struct successor new = { .argv = p->options->argv, .channel = channel };
 	if (!takeover_program(new.path)) return errno;
-	new.environment = takeover_environment(name);
+	char state[64];
+	snprintf(state, sizeof(state), NODE_STATE_ENV "=%s", node_state_name(p->node_state));
+	new.environment = takeover_environment(name, state);
 	*pid_out = clone(takeover_exec, stack + sizeof(stack),
 			 CLONE_VM | CLONE_VFORK | CLONE_PARENT | SIGCHLD, &new);
 	if (*pid_out < 0) new.why = errno;
@@ -273,6 +276,11 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out)
 	if (p->control) p->hooks->leave(p);
 	takeover_send(ends[0], json_pack("{s:b}", "begin", 1), (struct slice){ 0 }, -1);
 	return ERR_NONE;
+}
+
+bool takeover_is_handing_over(const struct proxy *p)
+{
+	return p->takeover && p->takeover->old;
 }
 
 void takeover_stop_both(struct proxy *p)

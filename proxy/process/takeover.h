@@ -11,6 +11,8 @@
 
 /* Start the new process. ERR_INVALID: not now. */
 enum err takeover_begin(struct proxy *p, struct err_at *where_out);
+/* True if a new process has been started to take the place of this one. */
+bool takeover_is_handing_over(const struct proxy *p);
 /* We are told to stop: so is the new process, if there is one. */
 void takeover_stop_both(struct proxy *p);
 /* MAIN_MOVED: send a client over. Takes it. */

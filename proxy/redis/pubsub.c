@@ -223,8 +223,8 @@ static void feed_dial(struct feed *f)
 	bool pending;
 	int fd = -1;
 	while (d && fd < 0 && dial_next(&f->dial, d->server, 0)) {
-		fd = tls_connect(d->pool->tls, pool_server_host(d->server), &f->dial.addr,
-				 d->pool->spec->keepalive, &pending);
+		fd = tls_connect(pool_server_tls(d->pool, d->server), pool_server_host(d->server),
+				 &f->dial.addr, d->pool->spec->keepalive, &pending);
 		if (fd < 0) dial_on_failure(&f->dial, ERR_CONNECT);
 	}
 	if (fd < 0) {

@@ -196,8 +196,9 @@ static enum err conn_dial(struct conn *c)
 	while (c->fd < 0) {
 		if (!dial_next(&c->dial, d->server, d->address_skip)) return c->dial.error;
 		conn_count(c, SERVER_connects, 1);
-		c->fd = tls_connect(d->pool->tls, pool_server_host(d->server), &c->dial.addr,
-				    d->pool->spec->keepalive, &pending);
+		c->fd =
+		    tls_connect(pool_server_tls(d->pool, d->server), pool_server_host(d->server),
+				&c->dial.addr, d->pool->spec->keepalive, &pending);
 		if (c->fd >= 0) break;
 		dial_on_failure(&c->dial, net_err(errno));
 		conn_count(c, SERVER_connect_err, 1);

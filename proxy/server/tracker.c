@@ -339,8 +339,8 @@ static void tracker_open(struct tracker *t)
 	t->addr = *address_in_use(d);
 	t->has_tracked = false;
 	if (t->addr.len == 0) return;
-	const int fd = tls_connect(d->pool->tls, pool_server_host(d->server), &t->addr,
-				   d->pool->spec->keepalive, &is_pending);
+	const int fd = tls_connect(pool_server_tls(d->pool, d->server), pool_server_host(d->server),
+				   &t->addr, d->pool->spec->keepalive, &is_pending);
 	if (fd < 0) {
 		tracker_fail_errno(t, errno);
 		return;

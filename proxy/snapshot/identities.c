@@ -60,7 +60,7 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 		       pool->cas_tags ? server->spec->ring_name : "", (int)pool->protocol, p->lanes,
 		       login.user ? login.user : "", login.password ? login.password : "",
 		       pool->redis_db, (int)pool->keepalive, (int)pool->cas_tags);
-	tls_spec_put(&pool->tls, &key);
+	if (!server->spec->is_plain) tls_spec_put(&pool->tls, &key);
 	/* A name keeps its number when it moves, so that requests which wait for the lookup go to
 	 * the new address in their order. */
 	if (server->name)

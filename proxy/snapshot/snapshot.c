@@ -274,7 +274,8 @@ static void snapshot_build_entries(struct snapshot *s, const struct snapshot_inp
 {
 	for (uint32_t i = 0; i < in->listener_count; i++) {
 		const struct listener_spec *l = in->listeners[i];
-		if (!l) continue;
+		if (l && s->dialect.refuses_all) s->no_pool[i] = xstrdup(s->dialect.refuses_all);
+		if (!l || s->dialect.refuses_all) continue;
 		s->entries[i] =
 		    l->route ? snapshot_same_tree(s, in, i) : snapshot_pool_route(s, l->pool);
 		if (l->route && !s->entries[i]) snapshot_build_route(s, i, in);

@@ -11,8 +11,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	enum err e = config_parse((const char *)data, n, "fuzz", &c, &issues);
 	if ((e == ERR_NONE) != (c != NULL)) abort();
 	check_issues(&issues, e);
-	/* Where mcrouter listens is not in its file. */
-	if (c != NULL && c->syntax != CONFIG_MCROUTER) check_dump(c);
+	/* Where mcrouter listens is not in its file, and our own form has no shared keys. */
+	if (c != NULL && c->syntax != CONFIG_MCROUTER && c->syntax != CONFIG_DYNOMITE)
+		check_dump(c);
 	config_free(&c);
 	config_issues_fini(&issues);
 	return 0;

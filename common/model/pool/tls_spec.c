@@ -18,6 +18,7 @@ void tls_spec_put(const struct tls_spec *t, struct scratch *out)
 		scratch_printf(out, "%s\n", texts[i] ? texts[i] : "");
 	scratch_printf(out, "%d %d %d\n", (int)t->min_version, t->insecure,
 		       (int)t->client_certificate);
+	if (t->is_key_shared) scratch_puts(out, SLICE("shared\n"));
 }
 
 struct tls_spec *tls_spec_copy(const struct tls_spec *from)

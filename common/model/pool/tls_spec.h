@@ -16,6 +16,8 @@ struct tls_spec {
 	char *certificate, *key; /* files; NULL: none. Ours, as a server or as a client */
 	char *ca; /* file with certificates of authorities, or "system"; NULL: none */
 	enum tls_version min_version;
+	/* No certificates: both ends have `key`, and prove it. Only an importer sets this. */
+	bool is_key_shared;
 	/* To servers. */
 	char *server_name; /* instead of the host's name; NULL: that      */
 	bool insecure;	   /* take any certificate                        */

@@ -68,6 +68,7 @@ struct server_spec {
 	uint32_t weight; /* >= 1                                     */
 	bool ejected;	 /* ejected ...                              */
 	bool held;	 /* ... but no other server has its keys yet */
+	bool is_plain;	 /* no TLS, whatever its pool says; only an importer sets this */
 	/* Its own `auth`, in place of the pool's: credentials.h. NULL: not set. */
 	char *auth_user, *auth_password, *auth_password_file, *auth_password_env;
 };

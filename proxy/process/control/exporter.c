@@ -192,7 +192,8 @@ int exporter_fd(const struct exporter *s, enum exporter_port which)
 /* --- life ---------------------------------------------------------------------------------- */
 
 struct exporter *exporter_new(struct event_base *base, const struct stats *stats,
-			      exporter_process_fn process, exporter_describe_fn describe, void *ctx)
+			      exporter_process_fn process, exporter_describe_fn describe,
+			      http_other_fn other, void *ctx)
 {
 	static const struct timeval second = { .tv_sec = 1 };
 	struct exporter *s = xcalloc(1, sizeof(*s));
@@ -203,6 +204,7 @@ struct exporter *exporter_new(struct event_base *base, const struct stats *stats
 	TAILQ_INIT(&s->conns);
 	s->fd = -1;
 	s->http = http_pages_new(base, exporter_pages, &s->env);
+	http_pages_set_other(s->http, other, ctx);
 	s->again = event_new(base, -1, EV_PERSIST, exporter_on_again, s);
 	if (!s->again) abort();
 	event_add(s->again, &second);

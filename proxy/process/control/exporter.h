@@ -10,6 +10,7 @@
 #define TWINRING_PROXY_PROCESS_CONTROL_EXPORTER_H
 
 #include "common/model/config.h"
+#include "common/net/http_pages.h"
 #include "proxy/stats/stats.h"
 
 struct event_base;
@@ -26,9 +27,10 @@ typedef void (*exporter_process_fn)(void *ctx, struct stats_process *out);
  * NULL. */
 typedef json_t *(*exporter_describe_fn)(void *ctx, const json_t *traffic, const json_t *last);
 
+/* `other` makes more pages; it may be NULL. */
 struct exporter *exporter_new(struct event_base *base, const struct stats *stats,
 			      exporter_process_fn process, exporter_describe_fn describe,
-			      void *ctx);
+			      http_other_fn other, void *ctx);
 
 enum exporter_port { EXPORTER_JSON, EXPORTER_HTTP, EXPORTER_MAX };
 

@@ -1,5 +1,6 @@
 #include "proxy/process/control/hooks.h"
 
+#include "proxy/process/control/dynomite_pages.h"
 #include "proxy/process/control/exporter.h"
 #include "proxy/process/control/methods.h"
 #include "proxy/process/control/page.h"
@@ -46,8 +47,8 @@ static void proxy_control_stop(struct proxy *p)
 static enum err proxy_start_servers(struct proxy *p, struct err_at *where_out)
 {
 	const struct proxy_spec *spec = &p->config->proxy;
-	p->exporter =
-	    exporter_new(io_loop_base(&p->loop), p->stats, proxy_status, proxy_describe, p);
+	p->exporter = exporter_new(io_loop_base(&p->loop), p->stats, proxy_status, proxy_describe,
+				   dynomite_page, p);
 	enum err e = proxy_export(p, where_out);
 	if (e == ERR_NONE && spec->control) e = proxy_control_start(p, spec->control, where_out);
 	return e;

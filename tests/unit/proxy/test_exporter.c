@@ -38,7 +38,7 @@ static void setup(void)
 	state = (struct stats_process){ .ready = true };
 	base = event_base_new();
 	stats = stats_new(1);
-	server = exporter_new(base, stats, process, describe, &state);
+	server = exporter_new(base, stats, process, describe, NULL, &state);
 }
 
 static void teardown(void)

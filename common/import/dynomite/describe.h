@@ -1,0 +1,22 @@
+/* describe.h - the nodes of a dyn_o_mite.yml as JSON, for clients that choose a node by its token.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the caller owns each result.
+ * Errors:    none; the file must have been read without errors.
+ */
+#ifndef TWINRING_COMMON_IMPORT_DYNOMITE_DESCRIBE_H
+#define TWINRING_COMMON_IMPORT_DYNOMITE_DESCRIBE_H
+
+#include "common/import/dynomite/file.h"
+
+/* Dynomite's /cluster_describe: {"dcs": [{"name", "racks": [{"name", "servers": [{"name", "host",
+ * "port", "token"}]}]}]}. Ports are those of `dyn_listen`. This node has the host of its file, also
+ * "0.0.0.0": readers put the address that they have asked in its place. */
+json_t *dynomite_cluster_json(const struct dynomite_file *f);
+
+/* What Dyno's HttpEndpointBasedTokenMapSupplier reads, from dynomite-manager: [{"token",
+ * "hostname", "ip", "zone", "dc", "port", "hashtag"}], all texts. Ports are those of `listen`. If
+ * this node listens on all addresses, its host is `asked_host`, which may be NULL. */
+json_t *dynomite_token_map_json(const struct dynomite_file *f, const char *asked_host);
+
+#endif

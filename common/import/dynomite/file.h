@@ -1,0 +1,49 @@
+/* file.h - what a dyn_o_mite.yml says, checked, as a plain struct.
+ *
+ * dynomite_file_load() of common/import/load.h reads one from the disk.
+ *
+ * Threads:   any; a call touches only its arguments, and reads the file of the key.
+ * Ownership: the caller frees the struct with dynomite_file_fini(), also after errors.
+ * Errors:    every problem is reported at its place in the file. After an error the struct is not
+ *            complete.
+ */
+#ifndef TWINRING_COMMON_IMPORT_DYNOMITE_FILE_H
+#define TWINRING_COMMON_IMPORT_DYNOMITE_FILE_H
+
+#include "common/import/dynomite/node.h"
+#include "common/model/address/listen_spec.h"
+#include "common/model/pool/topology.h"
+#include "common/model/routes/rack_route.h"
+
+struct dynomite_file {
+	char *name; /* the key at the top; nearly always "dyn_o_mite" */
+	struct listen_spec listen, dyn_listen, stats_listen;
+	struct endpoint store; /* this node's Redis or memcached */
+	char *store_name;      /* as in `servers`, or "host:port" */
+	char *password;	       /* of all stores and nodes; NULL: none */
+	enum protocol protocol;
+	enum hash_kind hash;
+	char hash_tag[3]; /* "": none */
+	enum consistency read, write;
+	struct tls_spec tls; /* between nodes, for both ends; all zero: none */
+
+	struct dynomite_node *nodes; /* nodes[0] is this node */
+	uint32_t node_count;
+
+	uint32_t timeout_ms;
+	uint32_t retry_ms, failure_limit; /* 0: not given */
+	uint32_t backlog;
+	uint32_t store_connections, local_connections, remote_connections;
+	bool preconnect;
+};
+
+/* True if the document is a dyn_o_mite.yml, perhaps with mistakes. */
+bool dynomite_file_is(const struct node *doc);
+
+void dynomite_file_read(const struct node *doc, struct dynomite_file *out, struct report *r);
+void dynomite_file_fini(struct dynomite_file *f);
+
+/* Read a level such as "dc_quorum", in any case. */
+bool dynomite_level_parse(const char *text, enum consistency *level_out);
+
+#endif

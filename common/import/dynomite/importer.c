@@ -1,0 +1,172 @@
+/* importer.c - make the proxy's configuration of a dyn_o_mite.yml.
+ *
+ * Each rack becomes a pool. In the own rack's pool this node is its store; every other node is its
+ * `dyn_listen`, which leads to that node's store alone. So a request takes at most one hop. */
+#include "common/import/importer.h"
+
+#include <string.h>
+
+#include "common/base/memory.h"
+#include "common/import/dynomite/racks.h"
+
+/* As in Dynomite, a peer gets more time than its store, so that the peer's own error arrives. */
+enum { SITE_EXTRA_MS = 200, REMOTE_EXTRA_MS = 5000 };
+/* What may wait for one hung node, in each connection. */
+#define UNHEARD_MAX "32m"
+#define SPOOL	    "/var/spool/dynomite"
+
+static json_t *server_json(const char *name, const struct endpoint *at)
+{
+	json_t *server = json_pack("{s:s, s:s}", "name", name, "host", at->host);
+	if (at->port != 0) json_object_set_new(server, "port", json_integer(at->port));
+	return server;
+}
+
+/* Takes `servers`. */
+static json_t *pool_json(const struct dynomite_file *f, json_t *servers, uint32_t extra_ms,
+			 uint32_t connections)
+{
+	json_t *pool = json_pack(
+	    "{s:s, s:o, s:s, s:I, s:I, s:b}", "protocol", protocol_name(f->protocol), "servers",
+	    servers, "failover", "error", "timeout_ms", (json_int_t)f->timeout_ms + extra_ms,
+	    "server_connections", (json_int_t)connections, "preconnect", f->preconnect);
+	if (f->failure_limit != 0)
+		json_object_set_new(pool, "server_failure_limit", json_integer(f->failure_limit));
+	if (f->retry_ms != 0) json_object_set_new(pool, "probe_max_ms", json_integer(f->retry_ms));
+	if (f->password != NULL)
+		json_object_set_new(pool, "auth", json_pack("{s:s}", "password", f->password));
+	return pool;
+}
+
+static json_t *rack_servers(const struct dynomite_file *f, const struct dynomite_rack *rack)
+{
+	json_t *servers = json_array();
+	for (uint32_t i = 0; i < rack->count; i++) {
+		const struct dynomite_node *node = rack->nodes[i];
+		char *name = dynomite_server_name(node);
+		json_t *server = server_json(name, node == f->nodes ? &f->store : &node->endpoint);
+		json_object_set_new(server, "token", json_integer(node->token));
+		json_array_append_new(servers, server);
+		free(name);
+	}
+	return servers;
+}
+
+static json_t *rack_json(const struct dynomite_file *f, const struct dynomite_rack *rack,
+			 bool is_own)
+{
+	const bool is_remote = strcmp(rack->nodes[0]->site, f->nodes[0].site) != 0;
+	uint32_t extra_ms = is_remote ? REMOTE_EXTRA_MS : SITE_EXTRA_MS;
+	uint32_t connections = is_remote ? f->remote_connections : f->local_connections;
+	if (is_own && rack->count == 1) extra_ms = 0;
+	/* One pool has one number for the store and for its neighbours. */
+	if (is_own && (rack->count == 1 || f->store_connections > connections))
+		connections = f->store_connections;
+	json_t *pool = pool_json(f, rack_servers(f, rack), extra_ms, connections);
+	json_object_set_new(pool, "distribution", json_string("dynomite"));
+	json_object_set_new(pool, "hash", json_string(hash_kind_name(f->hash)));
+	if (f->hash_tag[0] != '\0') json_object_set_new(pool, "hash_tag", json_string(f->hash_tag));
+	if (f->protocol == PROTOCOL_MEMCACHED)
+		json_object_set_new(pool, "meta_commands", json_false());
+	return pool;
+}
+
+static json_t *listener_json(const struct dynomite_file *f, const struct listen_spec *address,
+			     const char *kind, const char *name)
+{
+	return json_pack("{s:s, s:s, s:I, s:b}", "listen", address->text, kind, name, "backlog",
+			 (json_int_t)f->backlog, "tcpkeepalive", true);
+}
+
+/* The same configuration in our own form, but for TLS. */
+static json_t *native_json(const struct dynomite_file *f, const struct dynomite_racks *racks)
+{
+	json_t *pools = json_object();
+	json_t *proxy =
+	    json_pack("{s:s, s:s}", "metrics", f->stats_listen.text, "unheard_max", UNHEARD_MAX);
+	for (uint32_t i = 0; i < racks->count; i++)
+		json_object_set_new(pools, racks->items[i].pool,
+				    rack_json(f, &racks->items[i], i == racks->own));
+	json_t *store = json_pack("[o]", server_json(f->store_name, &f->store));
+	json_t *own = pool_json(f, store, 0, f->store_connections);
+	json_object_set_new(own, "store_access", json_true());
+	json_object_set_new(pools, DYNOMITE_STORE_POOL, own);
+	if (f->protocol == PROTOCOL_MEMCACHED && racks->count > 1)
+		json_object_set_new(proxy, "spool", json_string(SPOOL));
+	return json_pack("{s:o, s:[o, o], s:o, s:o}", "proxy", proxy, "listeners",
+			 listener_json(f, &f->listen, "route", DYNOMITE_CLIENT_ROUTE),
+			 listener_json(f, &f->dyn_listen, "pool", DYNOMITE_STORE_POOL), "pools",
+			 pools, "routes", dynomite_routes(f));
+}
+
+/* If our own reader finds a problem, such as too many racks, it names the first line. */
+static void place_at(struct node *n, const struct node *at)
+{
+	n->line = n->key_line = at->key_line;
+	n->column = n->key_column = at->key_column;
+	for (struct node *child = n->first; child != NULL; child = child->next) place_at(child, at);
+}
+
+static void copy_tls(struct tls_spec *to, const struct tls_spec *from)
+{
+	*to = *from;
+	to->key = xstrdup(from->key);
+}
+
+/* The pools are those of native_json(), in its order. */
+static void encrypt_links(struct config *c, const struct dynomite_file *f,
+			  const struct dynomite_racks *racks)
+{
+	copy_tls(&c->listeners[1].tls, &f->tls);
+	for (uint32_t i = 0; i < racks->count; i++) {
+		struct pool_spec *pool = &c->topology->pools[i];
+		copy_tls(&pool->tls, &f->tls);
+		for (uint32_t k = 0; k < pool->server_count; k++)
+			pool->servers[k].is_plain = racks->items[i].nodes[k] == f->nodes;
+	}
+}
+
+static void configure(struct config *c, const struct dynomite_file *f, const struct node *top,
+		      struct report *r)
+{
+	struct dynomite_racks racks;
+	dynomite_racks_init(&racks, f);
+	json_t *json = native_json(f, &racks);
+	struct node *native = node_from_json(json, r);
+	place_at(native, top);
+	config_read_native(c, native, r);
+	if (r->error_count == 0 && f->tls.is_key_shared) encrypt_links(c, f, &racks);
+	if (r->error_count == 0 && racks.count > 1)
+		report_warning(
+		    r, top, AT_KEY,
+		    "the copies in these %u racks can differ, as with Dynomite: a copy "
+		    "misses writes while it is down, and two writers can leave different "
+		    "values; 'twinringctl copies compare' finds such keys",
+		    racks.count);
+	node_free(&native);
+	json_decref(json);
+	dynomite_racks_fini(&racks);
+}
+
+static void free_file(struct dynomite_file *f)
+{
+	dynomite_file_fini(f);
+	free(f);
+}
+
+static void read_dynomite(struct config *c, const struct node *doc,
+			  const struct mcrouter_options *o, struct report *r)
+{
+	(void)o;
+	c->dynomite = xcalloc(1, sizeof(*c->dynomite));
+	c->free_dynomite = free_file;
+	c->dialect = (struct dialect){ .divides_connections = true };
+	dynomite_file_read(doc, c->dynomite, r);
+	if (r->error_count == 0) configure(c, c->dynomite, doc->first, r);
+}
+
+const struct importer importer_dynomite = {
+	.syntax = CONFIG_DYNOMITE,
+	.recognizes = dynomite_file_is,
+	.read = read_dynomite,
+};

@@ -1,0 +1,20 @@
+/* node.h - one node of a Dynomite cluster, as a dyn_o_mite.yml names it.
+ *
+ * Threads:   any; it is plain data.
+ * Ownership: its struct dynomite_file owns the texts.
+ * Errors:    none; this header has only types.
+ */
+#ifndef TWINRING_COMMON_IMPORT_DYNOMITE_NODE_H
+#define TWINRING_COMMON_IMPORT_DYNOMITE_NODE_H
+
+#include "common/model/pool/endpoint.h"
+
+struct dynomite_node {
+	/* Its `dyn_listen`. If the own node listens on all addresses, this is the loopback one. */
+	struct endpoint endpoint;
+	char *rack, *site;
+	uint32_t token;
+	uint32_t line; /* in the file */
+};
+
+#endif

@@ -1,0 +1,40 @@
+/* racks.h - the racks of a dyn_o_mite.yml, the names of their pools, and the route above them.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: the caller frees each result.
+ * Errors:    none; the file must have been read without errors.
+ */
+#ifndef TWINRING_COMMON_IMPORT_DYNOMITE_RACKS_H
+#define TWINRING_COMMON_IMPORT_DYNOMITE_RACKS_H
+
+#include "common/import/dynomite/file.h"
+
+/* The pool that has this node's store alone, and the route of `listen`. */
+#define DYNOMITE_STORE_POOL   "store"
+#define DYNOMITE_CLIENT_ROUTE "clients"
+
+struct dynomite_rack {
+	char *pool;			    /* "SITE/RACK" */
+	const struct dynomite_node **nodes; /* [count], by token; they are the file's */
+	uint32_t count;
+};
+
+/* Sorted by site and rack, so that all nodes of a cluster have the same order. */
+struct dynomite_racks {
+	struct dynomite_rack *items;
+	uint32_t count;
+	uint32_t own; /* the rack of this node */
+	const struct dynomite_node **nodes;
+};
+
+void dynomite_racks_init(struct dynomite_racks *racks, const struct dynomite_file *f);
+void dynomite_racks_fini(struct dynomite_racks *racks);
+
+/* The name of the pool of the node's rack, and of the node in that pool. */
+char *dynomite_pool_name(const struct dynomite_node *node);
+char *dynomite_server_name(const struct dynomite_node *node);
+
+/* The mapping `routes` for the file's levels of consistency. */
+json_t *dynomite_routes(const struct dynomite_file *f);
+
+#endif

@@ -1,0 +1,28 @@
+/* node_state_names.h - the states of a node of a dyn_o_mite.yml, and their names.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: names are static.
+ * Errors:    false for a word that is no state.
+ */
+#ifndef TWINRING_PROXY_PROCESS_NODE_STATE_NAMES_H
+#define TWINRING_PROXY_PROCESS_NODE_STATE_NAMES_H
+
+#include <stdbool.h>
+
+/* Tells the state to the process that takes over. */
+#define NODE_STATE_ENV "TWINRING_NODE_STATE"
+
+enum dynomite_state {
+	NODE_NORMAL,
+	NODE_STANDBY,	  /* clients and peers get an error for every request */
+	NODE_WRITES_ONLY, /* the store gets its writes, but nobody reads it */
+	NODE_RESUMING,	  /* the same; Dynomite needs it to empty a queue, which we do not have */
+	NODE_STATE_MAX
+};
+
+/* Dynomite's word, such as "WRITES_ONLY". */
+const char *node_state_name(enum dynomite_state state);
+/* The same word in any case. */
+bool node_state_parse(const char *word, enum dynomite_state *state_out);
+
+#endif

@@ -1,0 +1,87 @@
+#include "proxy/process/options_dynomite.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/memory.h"
+#include "proxy/process/node_state_names.h"
+
+bool options_dynomite_check(struct options *o, FILE *messages)
+{
+	enum dynomite_state state;
+	const char *fault = NULL;
+	if (o->gossip) fault = "--gossip is not supported: list the other nodes in 'dyn_seeds'";
+	else if (o->admin_operation != 0)
+		fault = "--admin-operation is not supported: a DEL always goes to all copies";
+	else if (o->state != NULL && !node_state_parse(o->state, &state))
+		fault = "--state must be normal, standby, writes_only or resuming";
+	if (fault != NULL) {
+		fprintf(messages, "dynomite: option %s\n", fault);
+		return false;
+	}
+	snprintf(o->no_effect, sizeof(o->no_effect), "%s%s", o->mbuf_size ? " --mbuf-size" : "",
+		 o->max_msgs ? " --max-msgs" : "");
+	o->warnings = json_array();
+	return true;
+}
+
+static bool can_write_folder(const char *path)
+{
+	if (access(path, W_OK | X_OK) == 0) return true;
+	if (errno != ENOENT) return false;
+	char *parent = xstrndup(path, (size_t)(strrchr(path, '/') - path));
+	const bool can_make = access(parent, W_OK | X_OK) == 0;
+	free(parent);
+	return can_make;
+}
+
+/* Dynomite needed no folder, so its user may have no right to ours. Anybody can write to /var/tmp:
+ * a folder there is used only if it is this user's alone. */
+static void choose_spool(struct proxy_spec *spec)
+{
+	struct stat about;
+	if (can_write_folder(spec->spool)) return;
+	char *path = xasprintf("/var/tmp/dynomite-%u", (unsigned)geteuid());
+	if (lstat(path, &about) == 0 && (!S_ISDIR(about.st_mode) || about.st_uid != geteuid())) {
+		free(path);
+		return;
+	}
+	free(spec->spool);
+	spec->spool = path;
+}
+
+static bool move_http_port(const struct options *o, struct listen_spec *http,
+			   struct err_at *where_out)
+{
+	const char *why = "";
+	struct listen_spec wanted = { .host = xstrdup(o->stats_addr ? o->stats_addr : http->host),
+				      .port = http->port,
+				      .port_any = http->port_any };
+	if (o->stats_port != OPTION_UNSET) wanted.port = (uint16_t)o->stats_port;
+	char *text = listen_spec_text(&wanted);
+	listen_spec_fini(&wanted);
+	listen_spec_fini(http);
+	const bool is_good = listen_spec_parse(text, http, &why);
+	if (!is_good) {
+		snprintf(where_out->where, sizeof(where_out->where), "--stats-addr %.140s", text);
+		snprintf(where_out->why, sizeof(where_out->why), "%s", why);
+	}
+	free(text);
+	return is_good;
+}
+
+bool options_dynomite_override(const struct options *o, struct config *c, struct err_at *where_out)
+{
+	struct proxy_spec *spec = &c->proxy;
+	if (spec->spool != NULL && o->spool != NULL) {
+		free(spec->spool);
+		spec->spool = xstrdup(o->spool);
+	} else if (spec->spool != NULL) {
+		choose_spool(spec);
+	}
+	if (!o->is_dynomite || (o->stats_addr == NULL && o->stats_port == OPTION_UNSET))
+		return true;
+	return move_http_port(o, &spec->metrics, where_out);
+}

@@ -1,0 +1,21 @@
+/* options_dynomite.h - what Dynomite's options mean here. options.c parses them.
+ *
+ * Threads:   main only.
+ * Ownership: nothing is kept.
+ * Errors:    false, with the reason in `messages` or in *where_out.
+ */
+#ifndef TWINRING_PROXY_PROCESS_OPTIONS_DYNOMITE_H
+#define TWINRING_PROXY_PROCESS_OPTIONS_DYNOMITE_H
+
+#include <stdio.h>
+
+#include "common/model/config.h"
+#include "proxy/process/option_values.h"
+
+/* Refuse the options that cannot be followed, and note those that have no effect. */
+bool options_dynomite_check(struct options *o, FILE *messages);
+
+/* Let the command line go before `c`, which was made of a dyn_o_mite.yml. */
+bool options_dynomite_override(const struct options *o, struct config *c, struct err_at *where_out);
+
+#endif
