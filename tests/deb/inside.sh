@@ -65,6 +65,11 @@ test_samples_are_valid() {
 	twinring-agent -t -c /usr/share/doc/twinring-agent/examples/agent.yml
 }
 
+test_other_names() {
+	dynomite -V 2>&1 | grep 'This is dynomite'
+	mcrouter --version | grep 'mcrouter, by twinring'
+}
+
 test_proxy_unit() {
 	cat >/etc/twinring/proxy.yml <<-'END'
 		listeners: [{listen: "127.0.0.1:22121", pool: cache}]
@@ -130,7 +135,8 @@ test_removal_brings_the_old_nutcracker_back() {
 # What people wrote stays: the configuration, and the tree of pools.
 test_purge_leaves_only_what_people_wrote() {
 	local left
-	dpkg -P twinring-nutcracker twinring-proxy twinring-agent twinringctl
+	dpkg -P twinring-nutcracker twinring-mcrouter twinring-dynomite \
+		twinring-proxy twinring-agent twinringctl
 	left=$(find / -xdev \( -path /check -o -path /run -o -path /var/lib/twinring/tree \) -prune -o \
 		-name '*twinring*' -print | sort)
 	[ "$left" = "$(printf '/etc/twinring\n/var/lib/twinring')" ] || { echo "left: $left"; return 1; }
@@ -143,8 +149,8 @@ memcached -u memcache -l 127.0.0.1 -p 11211 &
 
 passed=0
 failed=0
-for test in upgrade samples_are_valid proxy_unit agent_unit nutcracker_unit_starts_twinring zsh_completes \
-	removal_brings_the_old_nutcracker_back purge_leaves_only_what_people_wrote; do
+for test in upgrade samples_are_valid other_names proxy_unit agent_unit nutcracker_unit_starts_twinring \
+	zsh_completes removal_brings_the_old_nutcracker_back purge_leaves_only_what_people_wrote; do
 	# Not in a condition: there the shell would go on after an error.
 	(set -e; "test_$test") >/check/log 2>&1
 	status=$?
