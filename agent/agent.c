@@ -83,6 +83,7 @@ static void observe(void *ctx, struct agent_metrics *m)
 	agent_gauge(m, AGENT_METRIC_nanny, a->voter.nanny != NULL);
 	agent_gauge(m, AGENT_METRIC_nanny_abstains,
 		    a->voter.nanny && nanny_abstains(a->voter.nanny));
+	agent_gauge(m, AGENT_METRIC_proxies_dead, json_array_size(a->registration.dead.report));
 	observe_proxies(a->host.push, m);
 	observe_pools(a->host.reader, m);
 	if (a->coordinator) coordinator_observe(a->coordinator, m);
@@ -106,6 +107,7 @@ static enum err agent_open_pages(struct agent *a, struct err_at *where_out)
 	a->page =
 	    page_new(&(struct page_source){ c->id, c->source.text, c->digest.text, c->run_dir });
 	a->metrics.status = page_document;
+	a->metrics.history = page_history;
 	a->metrics.status_ctx = a->page;
 	return http_pages_listen(a->pages, &a->host.config->metrics, where_out);
 }
@@ -257,6 +259,7 @@ static void agent_on_health(void *ctx, const char *proxy, const json_t *event)
 	struct agent *a = ctx;
 	suspects_note(&a->suspects, proxy, event);
 	agent_note_hits(a, proxy, event);
+	host_faults_note(&a->registration.faults, proxy, event, clock_now_us());
 }
 
 static void agent_on_decision(void *ctx, const char *what, const char *pool, const char *server,

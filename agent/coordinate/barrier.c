@@ -101,6 +101,13 @@ void barrier_note_silent(struct coordination *c)
 	silent_sweep(&c->silent);
 }
 
+uint32_t barrier_silent_count(const struct coordination *c)
+{
+	uint32_t count = 0;
+	for (const struct silent_agent *s = c->silent; s; s = s->next) count++;
+	return count;
+}
+
 static uint64_t silent_ms(const struct silent_agent *list, const char *agent)
 {
 	for (const struct silent_agent *s = list; s; s = s->next)
@@ -242,6 +249,38 @@ static void barrier_judge(struct managed_pool *mp, struct barrier_result *b, con
 	}
 }
 
+/* Did this silent agent and its proxies have the state in force when the agent last wrote? It is
+ * only for reports: no change relies on it. */
+static bool agent_had_followed(struct managed_pool *mp, const char *agent)
+{
+	char path[STORE_PATH_MAX];
+	if (mp->state.transition || mp->put_back) return false;
+	pool_path(path, mp->name, "state");
+	const json_int_t wanted = mirror_data(mp->c->mirror, path)->stat.mzxid;
+	snprintf(path, sizeof(path), "agents/%.255s", agent);
+	const struct mirror_node *n = mirror_data(mp->c->mirror, path);
+	if (n->state != MIRROR_OK) return n->state == MIRROR_PENDING; /* another pass follows */
+	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL), *proxy;
+	const char *lineage = json_string_value(json_object_get(doc, "lineage"));
+	bool has_followed = lineage && strcmp(lineage, mp->state.lineage) == 0 &&
+			    !json_is_string(json_object_get(doc, "problem")) &&
+			    json_integer_value(json_object_get(doc, "topology")) >= wanted;
+	size_t i;
+	json_array_foreach (json_object_get(doc, "proxies"), i, proxy)
+		has_followed &= json_integer_value(json_object_get(proxy, "version")) >= wanted;
+	json_decref(doc);
+	return has_followed;
+}
+
+static void barrier_count(struct managed_pool *mp, struct barrier_result *b, const char *agent,
+			  bool live)
+{
+	const uint32_t missing = b->missing;
+	barrier_judge(mp, b, agent, live);
+	if (b->missing == missing || (!live && agent_had_followed(mp, agent))) return;
+	if (b->behind++ < BLOCKED_MAX) json_array_append_new(b->agents_behind, json_string(agent));
+}
+
 void barrier_ask(struct managed_pool *mp, struct barrier_result *b)
 {
 	char path[STORE_PATH_MAX];
@@ -250,7 +289,9 @@ void barrier_ask(struct managed_pool *mp, struct barrier_result *b)
 	pool_path(path, mp->name, "barrier/%llu.%u", (unsigned long long)mp->state.epoch,
 		  mp->state.step);
 	const struct mirror_node *passed = mirror_list(mp->c->mirror, path);
-	*b = (struct barrier_result){ .agents = json_array(), .reasons = json_array() };
+	*b = (struct barrier_result){ .agents = json_array(),
+				      .reasons = json_array(),
+				      .agents_behind = json_array() };
 	b->pending = agents->state == MIRROR_PENDING || live->state == MIRROR_PENDING ||
 		     passed->state == MIRROR_PENDING;
 	if (b->pending) return;
@@ -258,7 +299,7 @@ void barrier_ask(struct managed_pool *mp, struct barrier_result *b)
 	for (struct silent_agent *s = mp->barrier->late; s; s = s->next) s->listed = false;
 	for (uint32_t i = 0; i < agents->count; i++)
 		if (!is_listed(passed, agents->names[i]))
-			barrier_judge(mp, b, agents->names[i], is_listed(live, agents->names[i]));
+			barrier_count(mp, b, agents->names[i], is_listed(live, agents->names[i]));
 	silent_sweep(&mp->barrier->late);
 	b->acked = !b->pending && !b->missing;
 }
@@ -267,6 +308,7 @@ void barrier_result_fini(struct barrier_result *b)
 {
 	json_decref(b->agents);
 	json_decref(b->reasons);
+	json_decref(b->agents_behind);
 }
 
 const struct step_times *barrier_note_step(struct managed_pool *mp, bool acked)

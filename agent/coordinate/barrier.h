@@ -26,6 +26,10 @@ struct barrier_result {
 	uint32_t missing;	  /* ... that count and have not acknowledged */
 	uint32_t excluded;	  /* ... that were passed over              */
 	json_t *agents, *reasons; /* the first of those missing: names, and texts that say why */
+	/* A silent agent's acknowledgement ends with its session, though its proxies still run the
+	 * state. These are the missing agents without such ones. */
+	uint32_t behind;
+	json_t *agents_behind;
 };
 
 /* The step in force, by clock_boot_us(), in ms. */
@@ -52,6 +56,7 @@ void barrier_delete_old(struct managed_pool *mp, const struct barrier_result *b)
 
 /* Note which registered agents have no session, and since when. In each pass, for all pools. */
 void barrier_note_silent(struct coordination *c);
+uint32_t barrier_silent_count(const struct coordination *c);
 void barrier_forget_silent(struct coordination *c);
 
 /* --- hosts that are gone ------------------------------------------------------------------- */

@@ -96,12 +96,15 @@ static json_t *status_warnings(const struct managed_pool *mp)
 void pool_report(struct managed_pool *mp, const struct mirror_node *spec,
 		 const struct barrier_result *b)
 {
-	bool waiting = json_array_size(b->agents) > 0;
 	/* All agents may have acknowledged what was in force before this spec. */
-	if (mp->has_state && !options_spec_is_applied(mp)) waiting = true;
+	const bool has_change = mp->has_state && !options_spec_is_applied(mp);
+	/* Without a change nothing waits for a silent host that has followed. */
+	const bool needs_all = (has_change && !options_refusal(mp)->why[0]) || !b->agents_behind;
+	json_t *blocked_on = needs_all ? b->agents : b->agents_behind;
+	const bool waiting = has_change || json_array_size(blocked_on) > 0;
 	if (waiting) coordination_run_in(mp->c, STATUS_POLL_MS);
 	if (b->pending || mp->writing) return;
-	mp->status->agents_behind = b->missing;
+	mp->status->agents_behind = needs_all ? b->missing : b->behind;
 	/* What a person has to look at, though agents follow the state all the same. */
 	const char *conflict = walker_label_conflict(mp);
 	if (replicas_problem(mp)) conflict = replicas_problem(mp);
@@ -109,7 +112,7 @@ void pool_report(struct managed_pool *mp, const struct mirror_node *spec,
 	    "{s:I, s:s, s:o, s:o, s:o, s:I, s:i, s:o, s:o, s:o, s:o}", "spec_version",
 	    (json_int_t)spec->stat.mzxid, "state", status_word(mp, waiting), "rejected",
 	    err_to_json(options_refusal(mp)), "problem", err_to_json(&mp->problem), "blocked_on",
-	    b->agents ? json_incref(b->agents) : json_array(), "epoch",
+	    blocked_on ? json_incref(blocked_on) : json_array(), "epoch",
 	    (json_int_t)(mp->has_state ? mp->state.epoch : mp->epoch_floor), "step",
 	    (int)mp->state.step, "transition", walker_describe(mp, b), "warnings",
 	    status_warnings(mp), "server_problem", conflict ? json_string(conflict) : json_null(),
@@ -131,6 +134,7 @@ void pool_observe(const struct managed_pool *mp, struct agent_pool_metrics *m)
 	managed[AGENT_MANAGED_ejections_left] = ejector_spare(mp, &cap_reached);
 	managed[AGENT_MANAGED_cap_reached] = cap_reached;
 	managed[AGENT_MANAGED_agents_behind] = mp->status->agents_behind;
+	managed[AGENT_MANAGED_agents_silent] = barrier_silent_count(mp->c);
 	managed[AGENT_MANAGED_in_transition] = mp->state.transition != NULL;
 	managed[AGENT_MANAGED_transition_progress_ratio] = (uint64_t)(progress * 1e6);
 	managed[AGENT_MANAGED_transition_stalled_seconds] = stalled_us;

@@ -45,6 +45,9 @@ struct walker {
 	char restarted[200];		 /* a server was restarted, which an operator has to look
 					  * at; "": none was */
 	json_t *to_lose;		 /* servers that the next step adds to `lost`; NULL: none */
+	/* Those of `lost` whose new address has their data, in this epoch; NULL: none. */
+	json_t *has_data;
+	uint64_t has_data_epoch;
 	struct progress progress;
 	/* HOLD is not tried again before, by clock_boot_us(). */
 	uint64_t hold_retry_ms;
@@ -162,6 +165,16 @@ static void lose_all(struct managed_pool *mp, const json_t *names)
 	json_array_foreach (names, i, name) lose(mp, json_string_value(name));
 }
 
+/* For the status, which must not call these servers lost. */
+static void remember_has_data(struct managed_pool *mp, const json_t *names)
+{
+	struct walker *k = mp->walker;
+	if (json_array_size(names) == 0) return;
+	json_decref(k->has_data);
+	k->has_data = json_deep_copy(names);
+	k->has_data_epoch = mp->state.epoch;
+}
+
 /* Which servers count as lost from the next step on? A cache goes on without an ejected server; a
  * store waits for it until an operator gives it up: votes say that a server does not answer now,
  * not that it never will. */
@@ -173,7 +186,9 @@ static void find_lost(struct managed_pool *mp, enum transition_wish wish)
 	k->to_lose = NULL;
 	if (!t->rules.storage || MUTATED(VOTELOSES)) lose_all(mp, ejector_newly_lost(mp));
 	if (wish == WISH_LOSE) lose(mp, k->wish_server);
-	if (transition_is_prepared(t)) lose_all(mp, jobs_has_data(k->jobs));
+	if (!transition_is_prepared(t)) return;
+	lose_all(mp, jobs_has_data(k->jobs));
+	remember_has_data(mp, jobs_has_data(k->jobs));
 }
 
 /* A cache goes on without a lost server. That server misses the deletes of keys that move away from
@@ -956,6 +971,8 @@ json_t *walker_describe(struct managed_pool *mp, const struct barrier_result *b)
 	    describe_waits(mp, b, obstacles), "mode", t->rules.storage ? "storage" : "cache",
 	    "next", t->next, "excluded", (int)b->excluded);
 	json_object_set_new(out, "obstacles", obstacles);
+	if (k->has_data && k->has_data_epoch == mp->state.epoch)
+		json_object_set(out, "has_data", k->has_data);
 	int percent = hit_percent(mp);
 	const char *notes = jobs_notes(k->jobs);
 	json_object_set_new(out, "notes", notes ? json_string(notes) : json_null());
@@ -1019,6 +1036,7 @@ void walker_forget(struct managed_pool *mp)
 	primary_watch_free(&mp->primary_watch);
 	k->watched_rings[0] = 0;
 	json_decref(k->to_lose);
+	json_decref(k->has_data);
 	json_decref(k->discard);
 	json_decref(k->abandoned);
 	k->to_lose = k->discard = k->abandoned = NULL;

@@ -7,6 +7,7 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
+#include "agent/ctl/local_status.h"
 #include "agent/ctl/copy_guard.h"
 #include "agent/ctl/edit.h"
 #include "agent/ctl/spec_change.h"
@@ -17,6 +18,7 @@
 #include "agent/view/local_proxies.h"
 #include "agent/view/out.h"
 #include "agent/view/server_list.h"
+#include "agent/view/status_json.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
@@ -704,6 +706,7 @@ static void print_server(struct table *t, const char *pool, const json_t *s)
 	put_share(t, s);
 	if (t->columns == TABLE_COLUMNS_MAX) {
 		table_json(t, json_object_get(traffic, "requests_per_s"));
+		table_json(t, json_object_get(traffic, "errors_per_s"));
 		put_ms(t, traffic, "latency_p50_us");
 		put_ms(t, traffic, "latency_p99_us");
 		table_json(t, json_object_get(traffic, "connections"));
@@ -711,10 +714,23 @@ static void print_server(struct table *t, const char *pool, const json_t *s)
 	put_state(t, s);
 }
 
+static void print_health(const json_t *pool)
+{
+	const json_t *health = json_object_get(pool, "health");
+	const char *name = out_string(pool, "pool"), *word = out_string(health, "word");
+	if (strcmp(word, "DEGRADED") != 0 && strcmp(word, "DOWN") != 0) return;
+	out_part(COLOR_NONE, "%s: ", name);
+	out_part(COLOR_RED, "%s", word);
+	out_line(": %s", out_string(health, "why"));
+	const char *help = out_string(health, "help");
+	if (*help != '\0' && strcmp(help, out_string(health, "why")) != 0)
+		out_line("%s: %s", name, help);
+}
+
 static void print_pools(const json_t *pools, bool measured)
 {
-	static const char *const all[] = { "POOL",  "SERVER", "ADDRESS", "WEIGHT", "SHARE",
-					   "REQ/S", "P50 MS", "P99 MS",	 "CONNS",  "STATE" };
+	static const char *const all[] = { "POOL",  "SERVER", "ADDRESS", "WEIGHT", "SHARE", "REQ/S",
+					   "ERR/S", "P50 MS", "P99 MS",	 "CONNS",  "STATE" };
 	static const char *const few[] = {
 		"POOL", "SERVER", "ADDRESS", "WEIGHT", "SHARE", "STATE"
 	};
@@ -729,6 +745,7 @@ static void print_pools(const json_t *pools, bool measured)
 	table_print(&t, "no servers are in force");
 	copies_print(pools);
 	json_array_foreach (pools, i, p) {
+		print_health(p);
 		const json_t *hits = json_object_get(p, "hit_percent");
 		if (json_is_integer(hits))
 			out_line("%s: %lld %% of reads found something", out_string(p, "pool"),
@@ -736,24 +753,39 @@ static void print_pools(const json_t *pools, bool measured)
 	}
 }
 
+static enum ctl_exit servers_of_local_proxies(struct ctl *c, const char *pool)
+{
+	json_t *doc;
+	enum ctl_exit e = local_status_read(c, NULL, pool, LOCAL_WITH_RATES, &doc);
+	json_t *pools = json_object_get(doc, "servers");
+	if (e == CTL_OK && c->json) out_json(json_incref(pools));
+	else if (e == CTL_OK) print_pools(pools, true);
+	json_decref(doc);
+	return e;
+}
+
 static enum ctl_exit servers_run(struct ctl *c, const struct args *a)
 {
+	const char *pool = a->count > 0 ? a->operands[0] : NULL;
 	struct pool_views views;
-	enum ctl_exit e =
-	    views_read(c, a->count > 0 ? a->operands[0] : NULL, VIEW_SPEC | VIEW_STATE, &views);
+	json_t *report = NULL;
+	if (c->source == NULL && local_status_has_proxies(c))
+		return servers_of_local_proxies(c, pool);
+	enum ctl_exit e = views_read(c, pool, REPORT_PARTS, &views);
+	if (e == CTL_OK) e = ctl_exit_of(report_of(c->client, &views, &report), "agents");
 	if (e == CTL_OK) {
 		json_t *traffic = traffic_read(c->run_dir, c->timeout_ms), *pools = json_array();
 		for (uint32_t i = 0; i < views.count; i++) {
-			json_t *copies = copies_view(c->client, &views.items[i]);
+			const json_t *status = json_array_get(json_object_get(report, "pools"), i);
 			json_array_append_new(pools,
-					      servers_json(&views.items[i], traffic, copies, NULL));
-			json_decref(copies);
+					      servers_json(&views.items[i], traffic, status, NULL));
 		}
 		if (c->json) out_json(json_incref(pools));
 		else print_pools(pools, json_object_size(traffic) > 0);
 		json_decref(pools);
 		json_decref(traffic);
 	}
+	json_decref(report);
 	views_fini(&views);
 	return e;
 }
@@ -763,11 +795,12 @@ const struct ctl_command cmd_servers = {
 	.operands = "[POOL]",
 	.help = "list servers with their share of the keys, state and traffic",
 	.more =
-	    "Requests per second, latencies in ms since their start, connections and the share of\n"
-	    "reads that found something are what the proxies of this host measure (--run-dir);\n"
-	    "without such a proxy they are left out. STATE: up; failing: a proxy of this host "
-	    "does\n"
-	    "not use it now; out; joining, leaving and returning while keys move.\n"
+	    "Requests and errors per second, latencies in ms since their start, connections and "
+	    "the\n"
+	    "share of reads that found something are what the proxies of this host measure\n"
+	    "(--run-dir); without such a proxy they are left out. Without a source it shows only\n"
+	    "their pools. STATE: up; failing: requests fail there, on any host; out; joining,\n"
+	    "leaving and returning while keys move.\n"
 	    "A second table lists the copies of Redis servers with replicas: role, rack and lag.\n",
 	.most = 1,
 	.first = OPERAND_POOL,

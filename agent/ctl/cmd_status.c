@@ -3,6 +3,7 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
+#include "agent/ctl/local_status.h"
 #include "agent/store/store_client.h"
 #include "agent/view/out.h"
 #include "agent/view/status_json.h"
@@ -96,19 +97,33 @@ static void print_people(const json_t *doc)
 
 /* --- status -------------------------------------------------------------------------------- */
 
-static enum ctl_exit status_run(struct ctl *c, const struct args *a)
+/* The source does not answer, but this host's proxies may. */
+static void tell_local_pools(struct ctl *c, const char *pool)
 {
 	json_t *doc;
-	enum ctl_exit e = report_read(c, a->count > 0 ? a->operands[0] : NULL, CLIENT_ONCE, &doc);
+	if (c->json || !local_status_has_proxies(c)) return;
+	if (local_status_read(c, NULL, pool, LOCAL_NO_RATES, &doc) == CTL_OK) tell_report(doc);
+	json_decref(doc);
+}
+
+static enum ctl_exit status_run(struct ctl *c, const struct args *a)
+{
+	const char *pool = a->count > 0 ? a->operands[0] : NULL, *socket = args_option(a, "socket");
+	const bool is_local = socket != NULL || (c->source == NULL && local_status_has_proxies(c));
+	json_t *doc;
+	enum ctl_exit e = is_local ? local_status_read(c, socket, pool, LOCAL_NO_RATES, &doc)
+				   : report_read(c, pool, CLIENT_ONCE, &doc);
+	if (is_local) json_object_del(doc, "servers");
 	if (e == CTL_OK && c->json) out_json(json_incref(doc));
 	else if (e == CTL_OK) tell_report(doc);
-	if (e == CTL_OK && !c->json && args_option(a, "verbose") != NULL) {
+	if (e == CTL_OK && !c->json && !is_local && args_option(a, "verbose") != NULL) {
 		out_line("%s", "");
 		print_pools(json_object_get(doc, "pools"));
 		print_people(doc);
 	}
 	if (e == CTL_OK && args_option(a, "check") != NULL && !report_is_good(doc)) e = CTL_FAILED;
-	if (e == CTL_AWAY)
+	if (e == CTL_AWAY && !is_local) tell_local_pools(c, pool);
+	if (e == CTL_AWAY && !is_local)
 		ctl_say(
 		    "if that address is right: proxies keep serving the pools that they have, and "
 		    "every change waits until it answers");
@@ -119,6 +134,7 @@ static enum ctl_exit status_run(struct ctl *c, const struct args *a)
 static const struct ctl_option status_options[] = {
 	{ "check", 'c', NULL,
 	  "exit with 1 when a pool, an agent or a proxy is not as it should be" },
+	{ "socket", 0, "PATH", "ask only the proxy with this control socket; needs no source" },
 	{ "verbose", 'v', NULL, "also print versions, epochs, votes, and every proxy" },
 	{ NULL, 0, NULL, NULL },
 };
@@ -128,12 +144,12 @@ const struct ctl_command cmd_status = {
 	.operands = "[POOL]",
 	.help = "show the state of pools, servers and hosts",
 	.more =
-	    "One line for each pool, and more where something is wrong, with the command that "
-	    "helps:\n"
+	    "One line for each pool, the worst first, and more where something is wrong, with the\n"
+	    "command that helps. Without a source it asks the proxies of this host.\n"
 	    "  OK        all servers are in use\n"
 	    "  MOVING    servers come or go, and keys move meanwhile; PAUSED: until an operator "
 	    "resumes\n"
-	    "  DEGRADED  servers are out of the ring, or do not answer\n"
+	    "  DEGRADED  clients get errors, a server refuses requests, or one is out of the ring\n"
 	    "  DOWN      a server with replicas has no primary\n"
 	    "  AT RISK   a server with replicas is not protected: no replica could take over\n"
 	    "  WAITING   for hosts that do not follow yet, or for a coordinator\n"
@@ -142,8 +158,9 @@ const struct ctl_command cmd_status = {
 	    "  BROKEN    the pool's state cannot be used; proxies keep the last good one\n"
 	    "  NEW, NO SPEC, PROBLEM: see the text beside it\n"
 	    "With --check the exit status is 1 when any pool is not ok, has a problem, waits for\n"
-	    "something or has ejected servers, and when an agent is dead or has a problem, or a\n"
-	    "proxy lags or has an error, and when a server with replicas is not protected.\n"
+	    "something or is degraded, and when an agent or a proxy is dead or has a problem, or "
+	    "a\n"
+	    "proxy lags, and when a server with replicas is not protected.\n"
 	    "Warnings do not count.\n",
 	.most = 1,
 	.first = OPERAND_POOL,

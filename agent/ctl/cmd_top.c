@@ -9,15 +9,14 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
+#include "agent/ctl/keyboard.h"
 #include "agent/store/store_client.h"
 #include "agent/view/local_proxies.h"
+#include "agent/view/local_report.h"
 #include "agent/view/out.h"
-#include "agent/view/server_list.h"
-#include "agent/view/view.h"
+#include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/model/pool/topology.h"
-#include "common/model/topology_message.h"
 
 /* --- what proxies say ---------------------------------------------------------------------- */
 
@@ -41,45 +40,37 @@ static json_t *top_ask(const struct top *t, const char *method, struct err_at *w
 	return proxies_ask(&t->paths, method, t->ctl->timeout_ms, why_out);
 }
 
-static json_t *top_pool(const struct pool_spec *pool, const json_t *traffic)
+/* `status`: the pool as status_text.h takes it. `listed`: its servers. */
+static json_t *top_pool(const json_t *status, const json_t *listed, const json_t *traffic)
 {
 	static const char *const figures[] = { "requests_per_s", "errors_per_s", "hit_percent",
 					       "latency_us", "clients" };
-	const json_t *measured = json_object_get(traffic, pool->name);
-	json_t *out = json_pack("{s:s}", "pool", pool->name);
+	struct pool_story story;
+	const json_t *measured = json_object_get(traffic, out_string(status, "pool"));
+	json_t *out = json_pack("{s:s}", "pool", out_string(status, "pool"));
 	for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++)
 		json_object_set(out, figures[i], json_object_get(measured, figures[i]));
-	json_object_set_new(out, "servers", servers_of_proxy(pool, traffic));
+	json_object_set(out, "health", json_object_get(status, "health"));
+	pool_story(status, &story);
+	if (story.color == COLOR_RED) json_object_set(out, "problems", story.lines);
+	pool_story_fini(&story);
+	json_object_set(out, "servers", json_object_get(listed, "servers"));
 	return out;
 }
 
-static bool top_has(const json_t *pools, const char *name)
-{
-	size_t i;
-	const json_t *p;
-	json_array_foreach (pools, i, p)
-		if (strcmp(out_string(p, "pool"), name) == 0) return true;
-	return false;
-}
-
-/* Each pool once, as the first proxy has it that serves it. */
+/* The worst first: the screen may not have room for all. */
 static json_t *top_pools(const struct top *t, const json_t *traffic)
 {
-	struct err_at why;
-	const char *path;
-	json_t *answer, *out = json_array();
-	json_t *answers = top_ask(t, "topology.show", &why);
-	json_object_foreach (answers, path, answer) {
-		struct topology *topology = NULL;
-		if (topology_from_json(answer, &topology, &why) != ERR_NONE) continue;
-		for (uint32_t i = 0; i < topology->pool_count; i++) {
-			const struct pool_spec *pool = &topology->pools[i];
-			if (top_shows(t, pool->name) && !top_has(out, pool->name))
-				json_array_append_new(out, top_pool(pool, traffic));
-		}
-		topology_free(&topology);
-	}
-	json_decref(answers);
+	const struct local_question q = { &t->paths, t->pool, traffic, t->ctl->timeout_ms };
+	json_t *report = local_report(&q), *out = json_array(), *pool, *listed;
+	json_t *sorted = pools_worst_first(json_object_get(report, "pools"));
+	size_t i, k;
+	json_array_foreach (sorted, i, pool)
+		json_array_foreach (json_object_get(report, "servers"), k, listed)
+			if (strcmp(out_string(listed, "pool"), out_string(pool, "pool")) == 0)
+				json_array_append_new(out, top_pool(pool, listed, traffic));
+	json_decref(sorted);
+	json_decref(report);
 	return out;
 }
 
@@ -161,8 +152,7 @@ static json_t *top_read(struct top *t)
 
 /* --- the picture --------------------------------------------------------------------------- */
 
-/* Lines that do not fit are not drawn, or the terminal would scroll. No mode of the terminal is
- * changed, so that nothing has to be restored, however the command ends. */
+/* Lines that do not fit are not drawn, or the terminal would scroll. */
 struct picture {
 	unsigned columns, rows; /* rows 0: any number */
 	unsigned drawn;
@@ -222,25 +212,76 @@ static const char *state_text(const json_t *server, char out[32])
 	const char *state = out_string(server, "state");
 	json_int_t since_ms = out_integer(server, "since");
 	long long s = ((json_int_t)(clock_wall_us() / 1000) - since_ms) / 1000;
-	if (since_ms == 0) snprintf(out, 32, "%.20s", state);
+	if (since_ms == 0 || strcmp(state, "out") != 0) snprintf(out, 32, "%.20s", state);
 	else if (s < 120) snprintf(out, 32, "%.10s %lld s", state, s);
 	else if (s < 7200) snprintf(out, 32, "%.10s %lld min", state, s / 60);
 	else snprintf(out, 32, "%.10s %lld h", state, s / 3600);
 	return out;
 }
 
-static void draw_server(struct picture *p, const json_t *s)
+enum { NAME_WIDTH_MAX = 12, ADDRESS_WIDTH_MAX = 21 };
+
+/* The widths of a pool's table. */
+struct layout {
+	int name, address;
+	bool has_weight; /* left out if the state would have no room */
+};
+
+static struct layout layout_of(const struct picture *p, const json_t *servers)
+{
+	enum { OTHER_COLUMNS = 54 }; /* with blanks, the weight, and a state of ten characters */
+	struct layout l = { (int)strlen("SERVER"), (int)strlen("ADDRESS"), true };
+	size_t i;
+	const json_t *s;
+	json_array_foreach (servers, i, s) {
+		const int name = (int)strnlen(out_string(s, "server"), NAME_WIDTH_MAX);
+		const int address = (int)strnlen(out_string(s, "address"), ADDRESS_WIDTH_MAX);
+		if (name > l.name) l.name = name;
+		if (address > l.address) l.address = address;
+	}
+	l.has_weight = l.name + l.address + OTHER_COLUMNS <= (int)p->columns;
+	return l;
+}
+
+static void draw_server(struct picture *p, const struct layout *l, const json_t *s)
 {
 	const json_t *traffic = json_object_get(s, "traffic");
 	const json_t *share = json_object_get(s, "share_percent");
-	char ms[16], percent[16] = "-", state[32];
+	char ms[16], percent[16] = "-", state[32], weight[24] = "";
 	if (json_is_real(share)) snprintf(percent, sizeof(percent), "%.1f", json_real_value(share));
+	if (l->has_weight)
+		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
 	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
-	     "%-12.12s %-21.21s %6lld %6s %7lld %6s %5lld %s", out_string(s, "server"),
-	     out_string(s, "address"), (long long)out_integer(s, "weight"), percent,
-	     (long long)out_integer(traffic, "requests_per_s"),
+	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s %5lld %s", l->name, l->name,
+	     out_string(s, "server"), l->address, l->address, out_string(s, "address"), weight,
+	     percent, (long long)out_integer(traffic, "requests_per_s"),
+	     (long long)out_integer(traffic, "errors_per_s"),
 	     ms_text(json_object_get(traffic, "latency_us"), ms),
 	     (long long)out_integer(traffic, "connections"), state_text(s, state));
+}
+
+/* A long text goes on in the next line, as it may end in a command. */
+static void draw_wrapped(struct picture *p, const char *word, const char *text)
+{
+	enum { INDENT = 10, ROOM_MIN = 20 };
+	const size_t room = p->columns > INDENT + ROOM_MIN ? p->columns - INDENT : ROOM_MIN;
+	for (; *text != '\0'; word = "") {
+		size_t n = strlen(text);
+		const char *blank = n > room ? memrchr(text, ' ', room + 1) : NULL;
+		if (blank != NULL) n = (size_t)(blank - text);
+		draw(p, COLOR_RED, "%-*s%.*s", INDENT, word, (int)n, text);
+		text += n + (blank != NULL);
+	}
+}
+
+static void draw_problems(struct picture *p, const json_t *pool)
+{
+	enum { LINES_MAX = 5 };
+	const char *word = out_string(json_object_get(pool, "health"), "word");
+	size_t i;
+	const json_t *line;
+	json_array_foreach (json_object_get(pool, "problems"), i, line)
+		if (i < LINES_MAX) draw_wrapped(p, i == 0 ? word : "", json_string_value(line));
 }
 
 static void draw_pool(struct picture *p, const json_t *pool)
@@ -257,9 +298,12 @@ static void draw_pool(struct picture *p, const json_t *pool)
 	     ms_text(json_object_get(pool, "latency_us"), ms),
 	     (long long)out_integer(pool, "errors_per_s"), (long long)clients,
 	     clients == 1 ? "" : "s");
-	draw(p, COLOR_NONE, "%-12s %-21s %6s %6s %7s %6s %5s %s", "SERVER", "ADDRESS", "WEIGHT",
-	     "KEYS %", "REQ/S", "MS", "CONNS", "STATE");
-	json_array_foreach (json_object_get(pool, "servers"), i, s) draw_server(p, s);
+	draw_problems(p, pool);
+	const struct layout l = layout_of(p, json_object_get(pool, "servers"));
+	draw(p, COLOR_NONE, "%-*s %-*s%s %6s %7s %6s %6s %5s %s", l.name, "SERVER", l.address,
+	     "ADDRESS", l.has_weight ? " WEIGHT" : "", "KEYS %", "REQ/S", "ERR/S", "MS", "CONNS",
+	     "STATE");
+	json_array_foreach (json_object_get(pool, "servers"), i, s) draw_server(p, &l, s);
 }
 
 static void draw_hot(struct picture *p, const json_t *hot, size_t most)
@@ -318,8 +362,8 @@ static void top_draw(const json_t *doc, bool live)
 	json_int_t proxies = out_integer(doc, "proxies");
 	char now[32];
 	out_time((uint64_t)out_integer(doc, "time"), now);
-	draw(&p, COLOR_NONE, "%s  %lld %s", now, (long long)proxies,
-	     proxies == 1 ? "proxy" : "proxies");
+	draw(&p, COLOR_NONE, "%s  %lld %s%s", now, (long long)proxies,
+	     proxies == 1 ? "proxy" : "proxies", live ? "  (q ends)" : "");
 	if (rows > below + 4) p.rows = rows - below;
 	json_array_foreach (pools, i, pool) draw_pool(&p, pool);
 	if (p.rows > 0 && p.drawn >= p.rows) p.drawn = p.rows - 1;
@@ -366,10 +410,15 @@ static enum ctl_exit top_run(struct ctl *c, const struct args *a)
 	t.before_us = clock_now_us();
 	if (json_object_size(t.before) == 0) e = top_show(&t, false, true); /* says why */
 	else if (live) fputs("\033[2J", stdout);
-	while (e == CTL_OK && follow_wait(c, TOP_MS)) {
+	struct keyboard keys = { .fd = -1 };
+	if (live && e == CTL_OK) keyboard_open(&keys);
+	/* A signal may come while it draws, or while it waits. */
+	while (e == CTL_OK && follow_wait(c, 0) && keyboard_wait(&keys, TOP_MS) &&
+	       follow_wait(c, 0)) {
 		e = top_show(&t, live, once);
 		if (once) break;
 	}
+	keyboard_close(&keys);
 	json_decref(t.before);
 	client_names_fini(&t.paths);
 	return e;
@@ -395,7 +444,8 @@ const struct ctl_command cmd_top = {
 	    "SLOW REQUEST: took as long as the proxy's option slow_ms or longer; SERVER'S: of "
 	    "that, "
 	    "from\n"
-	    "the moment when it was sent to the server. With --json one object a line.\n",
+	    "the moment when it was sent to the server. With --json one object a line.\n"
+	    "ERR/S: requests that failed, but not by a client's own mistake. q ends it.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.options = top_options,

@@ -344,6 +344,25 @@ uint32_t push_list(const struct push *p, struct push_proxy *out, uint32_t max)
 	return n;
 }
 
+struct dead_search {
+	const struct push *push;
+	void (*each)(void *ctx, const char *name);
+	void *ctx;
+};
+
+static void push_on_dead_name(void *ctx, const char *name)
+{
+	const struct dead_search *s = ctx;
+	int pid = 0;
+	if (!push_knows(s->push, name) && run_dir_lock(s->push->dir, name, &pid) == RUN_LOCK_FREE)
+		s->each(s->ctx, name);
+}
+
+void push_each_dead(const struct push *p, void (*each)(void *ctx, const char *name), void *ctx)
+{
+	run_dir_names(p->dir, push_on_dead_name, &(struct dead_search){ p, each, ctx });
+}
+
 bool push_all(const struct push *p, uint64_t version, enum push_state at_least)
 {
 	const struct push_entry *e;

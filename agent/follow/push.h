@@ -89,6 +89,9 @@ bool push_leased(const struct push *p, uint64_t version);
 /* At most `max`, sorted by name; returns how many there are. */
 uint32_t push_list(const struct push *p, struct push_proxy *out, uint32_t max);
 
+/* Call `each` with the name of every lock file in the run directory that no process holds. */
+void push_each_dead(const struct push *p, void (*each)(void *ctx, const char *name), void *ctx);
+
 /* Is every proxy in state `at_least` with topology `version` or a later one? True without proxies;
  * false while the run directory cannot be read. */
 bool push_all(const struct push *p, uint64_t version, enum push_state at_least);

@@ -10,6 +10,7 @@
 #include "agent/follow/reader.h"
 #include "agent/store/chain.h"
 #include "agent/store/ephemeral.h"
+#include "common/base/clock.h"
 #include "common/base/mutation.h"
 #include "common/model/pool/ring_body.h"
 
@@ -70,6 +71,9 @@ static void report_self(struct registration *r)
 	    (json_int_t)epoch, "problem", problem ? json_cut_text(problem) : json_null(), "armed",
 	    r->armed, "proxies", report_proxies(r));
 	json_object_set_new(doc, "ring_format", json_integer(RING_BODY_FORMAT));
+	if (r->faults.report) json_object_set(doc, "faults", r->faults.report);
+	if (json_array_size(r->dead.report) > 0)
+		json_object_set(doc, "dead_proxies", r->dead.report);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
 	snprintf(path, sizeof(path), "agents/%.255s", r->host->config->id);
 	if (text && !r->left) keeper_set(r->host->keeper, path, slice_of(text), false);
@@ -164,10 +168,14 @@ void registration_update(struct registration *r)
 {
 	/* From the cache, nothing is known of what the others run by now. */
 	if (r->host->connected && reader_confirmed_us(r->host->reader)) report_barriers(r);
+	host_faults_update(&r->faults, clock_now_us());
+	dead_proxies_update(&r->dead, r->host->push, r->host->config->run_dir);
 	report_self(r);
 }
 
 void registration_fini(struct registration *r)
 {
 	json_decref(r->armed);
+	host_faults_fini(&r->faults);
+	dead_proxies_fini(&r->dead);
 }

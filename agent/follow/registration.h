@@ -8,13 +8,17 @@
 #ifndef TWINRING_AGENT_FOLLOW_REGISTRATION_H
 #define TWINRING_AGENT_FOLLOW_REGISTRATION_H
 
+#include "agent/follow/dead_proxies.h"
 #include "agent/follow/follower.h"
+#include "agent/follow/host_faults.h"
 
 /* The owner sets `host` and leaves the other fields zero. */
 struct registration {
 	const struct follower *host;
 	json_t *armed; /* {pool: epoch} of transitions that our proxies have leases for */
 	bool left;     /* registration_leave() has deregistered this agent, or is about to */
+	struct host_faults faults;
+	struct dead_proxies dead;
 };
 
 /* Call it whenever the topology or the state of a proxy may have changed. */

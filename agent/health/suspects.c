@@ -7,6 +7,7 @@
 #include "agent/store/ephemeral.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/base/scratch.h"
 
 enum { SUSPECT_AFTER_US = 2000000, FORGET_AFTER_US = 10000000 };
 
@@ -14,7 +15,9 @@ enum { SUSPECT_AFTER_US = 2000000, FORGET_AFTER_US = 10000000 };
 struct suspicion {
 	struct suspicion *next;
 	char *proxy, *pool, *server;
+	char *address; /* "": an older proxy does not say it */
 	uint64_t since_us, heard_us;
+	uint64_t since_ms; /* Unix time */
 	bool told;
 };
 
@@ -37,12 +40,14 @@ static struct suspicion *suspicion_find(struct suspects *all, const char *proxy,
 }
 
 static void suspicion_add(struct suspects *all, const char *proxy, const char *pool,
-			  const char *server)
+			  const char *server, const char *address)
 {
 	struct suspicion *s = xcalloc(1, sizeof(*s));
 	s->proxy = xstrdup(proxy);
 	s->pool = xstrdup(pool);
 	s->server = xstrdup(server);
+	s->address = xstrdup(address);
+	s->since_ms = clock_wall_us() / 1000;
 	s->since_us = s->heard_us = clock_now_us();
 	s->next = all->first;
 	all->first = s;
@@ -53,6 +58,7 @@ static void suspicion_free(struct suspicion *s)
 	free(s->proxy);
 	free(s->pool);
 	free(s->server);
+	free(s->address);
 	free(s);
 }
 
@@ -87,11 +93,29 @@ void suspects_note(struct suspects *all, const char *proxy, const json_t *event)
 			bool down =
 			    json_integer_value(json_object_get(figures, "tko_workers")) >= threads;
 			struct suspicion *s = suspicion_find(all, proxy, pool, server);
-			if (s && down) s->heard_us = clock_now_us();
+			const char *address =
+			    json_string_value(json_object_get(figures, "address"));
+			if (!address) address = "";
+			/* A server with a new address begins anew. */
+			if (s && down && strcmp(s->address, address) == 0)
+				s->heard_us = clock_now_us();
 			else if (s) suspicion_end(all, s);
-			else if (down && threads > 0) suspicion_add(all, proxy, pool, server);
+			else if (down && threads > 0)
+				suspicion_add(all, proxy, pool, server, address);
 		}
 	}
+}
+
+static void suspicion_tell(struct suspects *all, struct suspicion *s)
+{
+	char path[STORE_PATH_MAX];
+	char *text = json_text_take(
+	    json_pack("{s:s, s:I}", "address", s->address, "since", (json_int_t)s->since_ms),
+	    JSON_COMPACT);
+	s->told = true;
+	suspicion_path(all, s, path);
+	keeper_set(all->keeper, path, slice_of(text), true);
+	free(text);
 }
 
 void suspects_check(struct suspects *all)
@@ -100,13 +124,10 @@ void suspects_check(struct suspects *all)
 	struct suspicion *s = all->first, *next;
 	for (; s; s = next) {
 		next = s->next;
-		char path[STORE_PATH_MAX];
 		if (now - s->heard_us > FORGET_AFTER_US) {
 			suspicion_end(all, s); /* its proxy is gone */
 		} else if (!s->told && now - s->since_us >= SUSPECT_AFTER_US) {
-			s->told = true;
-			suspicion_path(all, s, path);
-			keeper_set(all->keeper, path, SLICE("{}"), true);
+			suspicion_tell(all, s);
 		}
 	}
 }

@@ -284,10 +284,17 @@ static void page_status(void *ctx, struct http_page *page)
 	m->status(m->status_ctx, page);
 }
 
+static void page_history(void *ctx, struct http_page *page)
+{
+	const struct agent_metrics *m = ctx;
+	m->history(m->status_ctx, page);
+}
+
 const struct http_page_row agent_pages[] = {
 	{ "/metrics", page_metrics, HTTP_FOR_ALL },
 	{ "/healthz", page_healthz, HTTP_FOR_ALL },
 	{ "/readyz", page_readyz, HTTP_FOR_ALL },
 	{ "/status.json", page_status, HTTP_FOR_OUR_PAGE },
+	{ "/history.json", page_history, HTTP_FOR_OUR_PAGE },
 	{ 0 },
 };

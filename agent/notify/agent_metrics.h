@@ -63,8 +63,9 @@ struct agent_metrics {
 	/* Set the gauges; may be NULL. */
 	void (*fill)(void *ctx, struct agent_metrics *m);
 	void *ctx;
-	http_page_fn status; /* /status.json, which the web page shows */
-	void *status_ctx;
+	http_page_fn status;  /* /status.json, which the web page shows */
+	http_page_fn history; /* /history.json, for its charts */
+	void *status_ctx;     /* of both */
 };
 
 void agent_metrics_init(struct agent_metrics *m);

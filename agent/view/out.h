@@ -15,7 +15,7 @@
 #include "common/base/scratch.h"
 #include "common/model/config.h"
 
-enum { TABLE_COLUMNS_MAX = 10 };
+enum { TABLE_COLUMNS_MAX = 11 };
 
 /* A table whose columns are as wide as their texts. Begin with a zeroed struct; end with
  * table_print(). */

@@ -4,7 +4,10 @@
 #include <stdlib.h>
 
 #include "agent/store/store_client.h"
+#include "agent/view/local_history.h"
 #include "agent/view/local_proxies.h"
+#include "agent/view/local_report.h"
+#include "agent/view/out.h"
 #include "agent/view/server_list.h"
 #include "agent/view/status_json.h"
 #include "agent/view/status_text.h"
@@ -18,6 +21,8 @@ enum {
 	TICK_US = 20000, /* how soon the thread notices that it is to stop */
 	TIMEOUT_MS = 2000,
 	LOG_ENTRIES = 12,
+	FIRST_RATES_US = 200000,
+	HISTORY_KEPT_US = 2000000,
 };
 
 struct page {
@@ -30,6 +35,9 @@ struct page {
 	uint64_t asked_us;    /* monotonic: when somebody looked last */
 	bool running;	      /* until the thread's last moment */
 	bool stop;
+	struct scratch history; /* empty: none yet */
+	uint64_t history_us;	/* when it was read */
+	bool wants_history;
 };
 
 /* What the thread remembers from one round to the next. */
@@ -62,10 +70,10 @@ static json_t *begin_document(const struct page_source *s)
 }
 
 /* A new reference; NULL: the store does not answer. */
-static json_t *read_all(struct reader *r)
+static json_t *read_all(struct reader *r, const json_t *traffic)
 {
 	json_t *report = NULL, *servers = json_array(), *log = NULL;
-	json_t *doc = begin_document(r->source), *traffic = read_traffic(r);
+	json_t *doc = begin_document(r->source);
 	struct pool_views views;
 	enum store_rc rc = pools_read(r->store, NULL, REPORT_PARTS, &views);
 	if (rc == STORE_OK) rc = report_of(r->store, &views, &report);
@@ -73,8 +81,7 @@ static json_t *read_all(struct reader *r)
 	for (uint32_t i = 0; rc == STORE_OK && i < views.count; i++) {
 		const json_t *pool = json_array_get(json_object_get(report, "pools"), i);
 		json_array_append_new(servers,
-				      servers_json(&views.items[i], traffic,
-						   json_object_get(pool, "replicated"), r->shares));
+				      servers_json(&views.items[i], traffic, pool, r->shares));
 	}
 	if (rc == STORE_OK) {
 		json_object_set_new(doc, "words", report_words(report));
@@ -83,7 +90,6 @@ static json_t *read_all(struct reader *r)
 		json_object_set(doc, "log", log);
 	}
 	views_fini(&views);
-	json_decref(traffic);
 	json_decref(report);
 	json_decref(servers);
 	json_decref(log);
@@ -92,35 +98,67 @@ static json_t *read_all(struct reader *r)
 	return NULL;
 }
 
-/* The last document that was whole, which begins with what is wrong now. */
-static json_t *without_store(const struct reader *r)
+/* The pools that this host's proxies serve now. If there are none, those of the last document. */
+static json_t *read_local(const struct reader *r, const json_t *traffic)
 {
-	json_t *doc = r->last ? json_deep_copy(r->last) : begin_document(r->source);
-	json_t *words = json_object_get(doc, "words");
-	if (!words) {
-		words = json_pack("{s:[], s:[], s:s}", "pools", "hosts", "sum", "");
-		json_object_set_new(doc, "words", words);
+	struct client_names paths;
+	proxies_find(r->source->run_dir, &paths);
+	json_t *report =
+	    local_report(&(struct local_question){ &paths, NULL, traffic, TIMEOUT_MS });
+	const bool has_pools = json_array_size(json_object_get(report, "pools")) > 0;
+	json_t *doc = r->last && !has_pools ? json_deep_copy(r->last) : begin_document(r->source);
+	if (has_pools || !r->last) {
+		json_object_set_new(doc, "words", report_words(report));
+		json_object_set(doc, "servers", json_object_get(report, "servers"));
+		json_object_del(report, "servers");
+		json_object_set(doc, "status", report);
+	}
+	if (has_pools && r->last) json_object_set(doc, "log", json_object_get(r->last, "log"));
+	/* Old figures must not hide what is wrong now. */
+	if (!has_pools) json_object_del(json_object_get(doc, "words"), "rank");
+	json_decref(report);
+	client_names_fini(&paths);
+	return doc;
+}
+
+/* Only requests that fail are worse than a store that does not answer. */
+static json_t *without_store(const struct reader *r, const json_t *traffic)
+{
+	json_t *doc = read_local(r, traffic), *words = json_object_get(doc, "words");
+	json_t *text =
+	    json_sprintf("%s does not answer. Proxies go on with the last good topology; changes "
+			 "wait. Look after the store.",
+			 r->source->store);
+	if (out_integer(words, "rank") >= RANK_CACHE_FAILS) {
+		json_array_append_new(json_object_get(words, "hosts"), text);
+		return doc;
 	}
 	json_object_set_new(words, "word", json_string("NO STORE"));
 	json_object_set_new(words, "color", json_string("red"));
-	json_object_set_new(
-	    words, "text",
-	    json_sprintf("%s does not answer. Proxies go on with the last good topology; changes "
-			 "wait. Look after the store.",
-			 r->source->store));
+	json_object_set_new(words, "text", text);
 	return doc;
 }
 
 static json_t *read_round(struct reader *r)
 {
 	struct err_at at;
+	/* Rates need two looks, some time apart. */
+	if (!r->stats) {
+		json_decref(read_traffic(r));
+		clock_sleep_us(FIRST_RATES_US);
+	}
 	if (r->store && !client_lives(r->store)) store_client_close(&r->store);
 	if (!r->store)
 		store_client_open(r->source->store, r->source->digest, TIMEOUT_MS, &r->store, &at);
-	json_t *doc = r->store ? read_all(r) : NULL;
-	if (!doc) return without_store(r);
-	json_decref(r->last);
-	r->last = json_incref(doc);
+	json_t *traffic = read_traffic(r);
+	json_t *doc = r->store ? read_all(r, traffic) : NULL;
+	if (doc) {
+		json_decref(r->last);
+		r->last = json_incref(doc);
+	} else {
+		doc = without_store(r, traffic);
+	}
+	json_decref(traffic);
 	return doc;
 }
 
@@ -137,6 +175,24 @@ static void publish(struct page *p, const json_t *doc)
 	scratch_fini(&old);
 }
 
+static void publish_history_if_wanted(struct page *p)
+{
+	pthread_mutex_lock(&p->lock);
+	const bool is_wanted = p->wants_history;
+	pthread_mutex_unlock(&p->lock);
+	if (!is_wanted) return;
+	struct scratch text = { 0 };
+	json_t *doc = local_history_read(p->source.run_dir, TIMEOUT_MS);
+	json_text_write(doc, JSON_COMPACT, &text);
+	json_decref(doc);
+	pthread_mutex_lock(&p->lock);
+	scratch_fini(&p->history);
+	p->history = text;
+	p->history_us = clock_now_us();
+	p->wants_history = false;
+	pthread_mutex_unlock(&p->lock);
+}
+
 /* Does somebody look? */
 static bool goes_on(struct page *p)
 {
@@ -151,6 +207,7 @@ static void end(struct page *p)
 {
 	pthread_mutex_lock(&p->lock);
 	scratch_clear(&p->text); /* it would be old when somebody looks again */
+	scratch_fini(&p->history);
 	p->running = false;
 	pthread_mutex_unlock(&p->lock);
 }
@@ -162,13 +219,17 @@ static void *page_main(void *arg)
 	struct reader r = { .source = &p->source, .shares = json_object() };
 	do {
 		uint64_t began_us = clock_now_us();
+		publish_history_if_wanted(p);
 		json_t *doc = read_round(&r);
 		publish(p, doc);
 		json_decref(doc);
 		/* A large cluster, or a slow store, is read for half of the time at most. */
 		uint64_t every_us = 2 * (clock_now_us() - began_us);
 		if (every_us < ROUND_US) every_us = ROUND_US;
-		while (goes_on(p) && clock_now_us() - began_us < every_us) clock_sleep_us(TICK_US);
+		while (goes_on(p) && clock_now_us() - began_us < every_us) {
+			publish_history_if_wanted(p);
+			clock_sleep_us(TICK_US);
+		}
 	} while (goes_on(p));
 	store_client_close(&r.store);
 	json_decref(r.last);
@@ -203,19 +264,19 @@ void page_free(struct page **p)
 	page_end_thread(*p);
 	pthread_mutex_destroy(&(*p)->lock);
 	scratch_fini(&(*p)->text);
+	scratch_fini(&(*p)->history);
 	free(*p);
 	*p = NULL;
 }
 
-void page_document(void *page, struct http_page *out)
+/* Somebody looks. Ends the answer, which is empty if the thread has not made it yet. */
+static void page_answer(struct page *p, struct http_page *out)
 {
-	struct page *p = page;
 	out->type = HTTP_JSON;
 	pthread_mutex_lock(&p->lock);
 	p->asked_us = clock_now_us();
 	bool running = p->running;
 	p->running = true;
-	scratch_puts(&out->body, scratch_slice(&p->text));
 	pthread_mutex_unlock(&p->lock);
 	if (out->body.n == 0) {
 		out->code = 202;
@@ -226,4 +287,24 @@ void page_document(void *page, struct http_page *out)
 	page_end_thread(p);
 	p->started = io_thread_start(&p->thread, page_main, p) == 0;
 	if (!p->started) p->running = false;
+}
+
+void page_document(void *page, struct http_page *out)
+{
+	struct page *p = page;
+	pthread_mutex_lock(&p->lock);
+	scratch_puts(&out->body, scratch_slice(&p->text));
+	pthread_mutex_unlock(&p->lock);
+	page_answer(p, out);
+}
+
+void page_history(void *page, struct http_page *out)
+{
+	struct page *p = page;
+	pthread_mutex_lock(&p->lock);
+	if (clock_now_us() - p->history_us < HISTORY_KEPT_US)
+		scratch_puts(&out->body, scratch_slice(&p->history));
+	if (out->body.n == 0) p->wants_history = true;
+	pthread_mutex_unlock(&p->lock);
+	page_answer(p, out);
 }

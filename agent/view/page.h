@@ -5,7 +5,8 @@
  *
  * Threads:   one owner, whose calls never wait, but for page_free().
  * Ownership: borrows the texts of `source` until page_free().
- * Errors:    a store that does not answer is part of the document.
+ * Errors:    a store that does not answer is part of the document, which then has the pools of
+ *            this host's proxies.
  */
 #ifndef TWINRING_AGENT_VIEW_PAGE_H
 #define TWINRING_AGENT_VIEW_PAGE_H
@@ -31,5 +32,7 @@ void page_free(struct page **p);
  * decisions_read()}. 202: nobody has looked for a while, and the first document is being made.
  * `page`: a struct page, as http_page_fn has it. */
 void page_document(void *page, struct http_page *out);
+/* The same for local_history_read(). 202: it is being read; ask again in a moment. */
+void page_history(void *page, struct http_page *out);
 
 #endif

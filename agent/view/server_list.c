@@ -8,8 +8,10 @@
 #include <unistd.h>
 
 #include "agent/view/copies_view.h"
+#include "agent/view/fault_list.h"
 #include "agent/view/out.h"
 #include "agent/view/view.h"
+#include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
 
@@ -162,22 +164,43 @@ static void add_copies(json_t *server, const struct rings *r, const json_t *copi
 	json_decref(report);
 }
 
-json_t *servers_json(const struct pool_view *v, const json_t *traffic, const json_t *copies,
+/* A server that is out stays so. */
+static void add_fault(json_t *server, const json_t *faults)
+{
+	const json_t *fault = fault_list_find(faults, out_string(server, "server"));
+	if (fault == NULL || strcmp(out_string(server, "state"), "out") == 0) return;
+	const enum fault f = fault_by_name(out_string(fault, "error"));
+	json_object_set_new(server, "state", json_string("failing"));
+	json_object_set(server, "since", json_object_get(fault, "since"));
+	json_object_set_new(server, "why", json_string(fault_description(f)));
+}
+
+/* Takes `servers`. `measured`: the traffic of the pool. */
+static json_t *list_json(json_t *servers, const json_t *measured, const json_t *status)
+{
+	for (size_t i = 0; i < json_array_size(servers); i++)
+		add_fault(json_array_get(servers, i), json_object_get(status, "faults"));
+	return json_pack("{s:s, s:O?, s:O?, s:O?, s:O?, s:o}", "pool", out_string(status, "pool"),
+			 "health", json_object_get(status, "health"), "requests_per_s",
+			 json_object_get(measured, "requests_per_s"), "errors_per_s",
+			 json_object_get(measured, "errors_per_s"), "hit_percent",
+			 json_object_get(measured, "hit_percent"), "servers", servers);
+}
+
+json_t *servers_json(const struct pool_view *v, const json_t *traffic, const json_t *status,
 		     json_t *known)
 {
 	struct rings r;
 	const json_t *pool = json_object_get(traffic, v->name);
-	json_t *hits = json_object_get(pool, "hit_percent");
 	rings_read(v, known, &r);
 	json_t *servers = servers_of(&v->state, &r, json_object_get(pool, "servers"));
 	for (size_t i = 0; i < json_array_size(servers); i++)
-		add_copies(json_array_get(servers, i), &r, copies);
+		add_copies(json_array_get(servers, i), &r, json_object_get(status, "replicated"));
 	rings_fini(&r);
-	return json_pack("{s:s, s:o, s:o}", "pool", v->name, "hit_percent",
-			 hits != NULL ? json_incref(hits) : json_null(), "servers", servers);
+	return list_json(servers, pool, status);
 }
 
-json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic)
+json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic, const json_t *status)
 {
 	struct rings r;
 	struct ring *ring = NULL;
@@ -189,5 +212,5 @@ json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic)
 	const json_t *measured = json_object_get(traffic, pool->name);
 	json_t *out = servers_of(NULL, &r, json_object_get(measured, "servers"));
 	rings_fini(&r);
-	return out;
+	return list_json(out, measured, status);
 }

@@ -9,17 +9,19 @@
 
 #include "agent/view/view.h"
 
-/* The servers of a pool, {"pool", "hit_percent", "servers": [{"server", "address", "weight",
- * "share_percent", "next_share_percent", "state", "since", "why", "traffic"}]}: a new reference.
- * While keys move it also has the servers that join. The state is up, failing (a proxy of this host
- * does not use it now), out, returning, joining or leaving. Counting the shares takes some
- * milliseconds; `known`, an object, keeps them for the next call, or is NULL.
+/* The servers of a pool, {"pool", "health", "requests_per_s", "errors_per_s", "hit_percent",
+ * "servers": [{"server", "address", "weight", "share_percent", "next_share_percent", "state",
+ * "since", "why", "traffic"}]}: a new reference. `status` is the pool in the document of
+ * status_json.h. While keys move the list also has the servers that join. The state is up, failing
+ * (it has a fault, or a proxy of this host does not use it now), out, returning, joining or
+ * leaving. Counting the shares takes some milliseconds; `known`, an object, keeps them for the next
+ * call, or is NULL.
  *
  * A Redis server also has "primary", "term", "protected", "why_unprotected", "needs_operator" and
- * "copies". They come from `copies`, which copies_view() has made, or which is NULL. */
-json_t *servers_json(const struct pool_view *v, const json_t *traffic, const json_t *copies,
+ * "copies". */
+json_t *servers_json(const struct pool_view *v, const json_t *traffic, const json_t *status,
 		     json_t *known);
-/* Only the list of servers, as a proxy has them in force. */
-json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic);
+/* The same without copies, as a proxy has the servers in force. */
+json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic, const json_t *status);
 
 #endif

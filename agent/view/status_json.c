@@ -3,23 +3,51 @@
 
 #include <stdio.h>
 
-#include "agent/store/chain.h"
 #include "agent/view/copies_text.h"
 #include "agent/view/copies_view.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
+#include "agent/view/pool_faults.h"
+#include "agent/view/status_text.h"
 #include "common/model/pool/label.h"
+#include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/transition.h"
 
 /* --- a transition ------------------------------------------------------------------------- */
 
-static json_t *lost_json(const struct transition_rules *r)
+static bool names_have(const json_t *names, const char *name)
 {
-	json_t *out = json_array();
+	size_t i;
+	const json_t *one;
+	json_array_foreach (names, i, one)
+		if (json_is_string(one) && strcmp(json_string_value(one), name) == 0) return true;
+	return false;
+}
+
+/* True if the new address of this server has its data, by the spec or as the coordinator found. */
+static bool has_data_at_new_address(const struct pool_view *v, const char *name)
+{
+	const struct server_spec *next =
+	    v->next != NULL ? pool_spec_server(&v->next->pools[0], name) : NULL;
+	if (next == NULL) return false;
+	return (v->spec != NULL && spec_has_data(v->spec, next) &&
+		!pool_state_doubts(&v->state, next)) ||
+	       names_have(json_object_get(json_object_get(v->status, "transition"), "has_data"),
+			  name);
+}
+
+/* The state calls each server lost that is not read any more. No key is lost with one whose new
+ * address has its data: that one goes into "has_data". */
+static void add_lost(const struct pool_view *v, json_t *out)
+{
+	const struct transition_rules *r = &v->state.transition->rules;
+	json_t *lost = json_array(), *has_data = json_array();
 	for (uint32_t i = 0; i < r->lost_count; i++)
-		json_array_append_new(out, json_string(r->lost[i]));
-	return out;
+		json_array_append_new(has_data_at_new_address(v, r->lost[i]) ? has_data : lost,
+				      json_string(r->lost[i]));
+	json_object_set_new(out, "lost", lost);
+	json_object_set_new(out, "has_data", has_data);
 }
 
 /* {"dual": 3, "hold": 1, ...} */
@@ -97,12 +125,12 @@ json_t *walk_json(const struct pool_view *v)
 	    json_integer_value(json_object_get(v->status, "step")) == v->state.step;
 	bool whole = transition_is_whole(&t->rules);
 	json_t *out =
-	    json_pack("{s:s, s:I, s:I, s:s, s:s, s:b, s:s, s:s, s:s, s:o}", "pool", v->name,
-		      "epoch", (json_int_t)v->state.epoch, "step", (json_int_t)v->state.step,
-		      "phase", whole ? phase_name(t->rules.phases[0]) : "rolling", "goal",
+	    json_pack("{s:s, s:I, s:I, s:s, s:s, s:b, s:s, s:s, s:s}", "pool", v->name, "epoch",
+		      (json_int_t)v->state.epoch, "step", (json_int_t)v->state.step, "phase",
+		      whole ? phase_name(t->rules.phases[0]) : "rolling", "goal",
 		      t->back ? "back" : "forward", "paused", t->paused, "mode",
-		      t->rules.storage ? "storage" : "cache", "from", v->state.ring, "to", t->next,
-		      "lost", lost_json(&t->rules));
+		      t->rules.storage ? "storage" : "cache", "from", v->state.ring, "to", t->next);
+	add_lost(v, out);
 	if (unswept) json_object_set_new(out, "unswept", unswept);
 	if (!whole) json_object_set_new(out, "slices", slices_json(&t->rules));
 	json_t *blocked = fresh ? json_object_get(told, "blocked_on") : NULL;
@@ -156,30 +184,21 @@ static const json_t *verdict_record(const json_t *verdict, const char *server)
 	return NULL;
 }
 
-/* What clients get for the keys of a server that is out. */
-static const char *keys_meanwhile(const struct pool_view *v)
-{
-	const struct pool_spec *p = view_pool(v);
-	if (p == NULL) return "";
-	switch (p->failover) {
-	case FAILOVER_RING: return "other servers take its keys";
-	case FAILOVER_ERROR: return "clients get errors for its keys";
-	case FAILOVER_POOL: return "another pool takes its keys";
-	}
-	return "";
-}
-
 static json_t *ejection_json(const struct pool_view *v, const struct ejection *e,
 			     const json_t *verdict)
 {
 	const json_t *record = verdict_record(verdict, e->server);
 	json_t *until = json_object_get(record, "until");
+	const struct pool_spec *p = view_pool(v);
 	bool by_hand = v->spec != NULL && spec_pin(v->spec, e->server) == PIN_OUT;
-	return json_pack("{s:s, s:I, s:s?, s:o, s:b, s:b, s:b, s:s}", "server", e->server, "since",
-			 (json_int_t)e->since_ms, "why", e->why, "until",
-			 until != NULL ? json_incref(until) : json_null(), "by_hand", by_hand,
-			 "quarantined", json_is_true(json_object_get(record, "quarantined")),
-			 "returning", e->returning, "meanwhile", keys_meanwhile(v));
+	const struct server_spec *s = p != NULL ? pool_spec_server(p, e->server) : NULL;
+	return json_pack(
+	    "{s:s, s:o, s:I, s:s?, s:o, s:b, s:b, s:b, s:s, s:b}", "server", e->server, "address",
+	    s != NULL ? address_json(s) : json_null(), "since", (json_int_t)e->since_ms, "why",
+	    e->why, "until", until != NULL ? json_incref(until) : json_null(), "by_hand", by_hand,
+	    "quarantined", json_is_true(json_object_get(record, "quarantined")), "returning",
+	    e->returning, "meanwhile", p != NULL ? tell_keys_meanwhile(p) : "", "keys_fail",
+	    p != NULL && p->failover == FAILOVER_ERROR);
 }
 
 static json_t *pool_ejected(struct store_client *c, const struct pool_view *v)
@@ -261,6 +280,9 @@ static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 				"blocked_on", told_list(v, "blocked_on"));
 	json_object_set_new(out, "aborted",
 			    json_boolean(v->has_state && v->state.undone[0] != '\0'));
+	json_object_set_new(
+	    out, "is_storage",
+	    json_boolean(v->spec != NULL ? v->spec->mode == MODE_STORAGE : v->state.labelled));
 	json_object_set_new(out, "problem", pool_problem(v));
 	json_t *label = json_object_get(v->status, "server_problem");
 	json_object_set(out, "server_problem", label != NULL ? label : json_null());
@@ -313,57 +335,6 @@ static json_t *votes_json(struct store_client *c, const char *pool, const char *
 	return out;
 }
 
-/* `server`: as the tree has it. */
-static bool is_ejected(const json_t *pool, const char *server)
-{
-	size_t i;
-	const json_t *e;
-	json_array_foreach (json_object_get(pool, "ejected"), i, e) {
-		char node[NODE_NAME_MAX];
-		node_name(node, out_string(e, "server"));
-		if (strcmp(node, server) == 0) return true;
-	}
-	return false;
-}
-
-/* Add to pool["silent"] the servers that more than half of the voters have in this list. */
-static void find_silent(json_t *pool, const json_t *list, const json_t *voters)
-{
-	json_t *silent = json_object_get(pool, "silent");
-	size_t i, k;
-	const json_t *one, *other;
-	json_array_foreach (list, i, one) {
-		const char *server = out_string(one, "server"), *why = out_string(one, "why");
-		size_t count = 0;
-		json_array_foreach (list, k, other)
-			count += strcmp(out_string(other, "server"), server) == 0 &&
-				 json_object_get(voters, out_string(other, "agent")) != NULL;
-		if (count * 2 > json_object_size(voters) && !is_ejected(pool, server))
-			json_object_set_new(silent, server, json_string(why));
-	}
-}
-
-/* Servers that do not answer, and stay in the ring: votes never take out the last one, for
- * instance, nor more than cap_percent. */
-static void note_silent(const json_t *doc)
-{
-	size_t i;
-	json_t *one, *agents = json_object(), *nannies = json_object();
-	json_array_foreach (json_object_get(doc, "agents"), i, one)
-		if (json_is_true(json_object_get(one, "live")))
-			json_object_set_new(agents, out_string(one, "agent"), json_true());
-	json_array_foreach (json_object_get(doc, "nannies"), i, one)
-		if (!json_is_true(json_object_get(one, "abstains")))
-			json_object_set_new(nannies, out_string(one, "agent"), json_true());
-	json_array_foreach (json_object_get(doc, "pools"), i, one) {
-		json_object_set_new(one, "silent", json_object());
-		find_silent(one, json_object_get(one, "suspects"), agents);
-		find_silent(one, json_object_get(one, "votes"), nannies);
-	}
-	json_decref(agents);
-	json_decref(nannies);
-}
-
 /* --- the whole ----------------------------------------------------------------------------- */
 
 bool report_is_good(const json_t *doc)
@@ -374,12 +345,13 @@ bool report_is_good(const json_t *doc)
 		if (strcmp(out_string(one, "state"), "ok") != 0 || !copies_are_good(one) ||
 		    json_is_object(json_object_get(one, "problem")) ||
 		    json_array_size(json_object_get(one, "blocked_on")) > 0 ||
-		    json_object_size(json_object_get(one, "silent")) > 0 ||
+		    json_array_size(json_object_get(one, "faults")) > 0 ||
 		    json_array_size(json_object_get(one, "ejected")) > 0)
 			return false;
 	json_array_foreach (json_object_get(doc, "agents"), i, one) {
 		if (!json_is_true(json_object_get(one, "live")) ||
-		    *out_string(one, "problem") != '\0')
+		    *out_string(one, "problem") != '\0' ||
+		    json_array_size(json_object_get(one, "dead_proxies")) > 0)
 			return false;
 		json_array_foreach (json_object_get(one, "proxies"), k, p)
 			if (json_integer_value(json_object_get(p, "lag")) > 0 ||
@@ -452,7 +424,13 @@ enum store_rc report_of(struct store_client *c, const struct pool_views *views, 
 		}
 	}
 	json_decref(gone);
-	note_silent(doc);
+	for (i = 0; i < views->count; i++) {
+		const struct pool_view *v = &views->items[i];
+		json_t *pool = json_array_get(json_object_get(doc, "pools"), i);
+		pool_faults_add(c, v, doc, pool);
+		json_object_set_new(pool, "health",
+				    pool_health(pool, out_integer(v->status, "since")));
+	}
 	return e;
 }
 

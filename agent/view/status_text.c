@@ -6,6 +6,8 @@
 #include "agent/view/copies_text.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/model/pool/fault.h"
 #include "common/model/pool/transition.h"
 
 enum { NAMES_SHOWN = 6 };
@@ -162,6 +164,25 @@ static void say(struct pool_story *s, enum out_color color, const char *word, co
 	free(text);
 }
 
+/* Call it after the lines about a problem. The first problem counts. */
+static void say_since(struct pool_story *s, size_t lines_before, json_int_t since_ms)
+{
+	if (lines_before == 0) s->since_ms = since_ms;
+}
+
+/* Add the line that helps with the lines from `lines_before` on. Takes `help`. */
+static void say_help(struct pool_story *s, size_t lines_before, json_t *help)
+{
+	if (lines_before == 0) s->help = help;
+	json_array_append_new(s->lines, help);
+}
+
+static enum fault_pool_source source_of(const json_t *pool)
+{
+	return json_is_true(json_object_get(pool, "from_file")) ? FAULT_POOL_IN_FILE
+								: FAULT_POOL_IN_TREE;
+}
+
 static void say_refused(const json_t *pool, struct pool_story *s)
 {
 	const char *name = out_string(pool, "pool"), *state = out_string(pool, "state");
@@ -177,7 +198,9 @@ static void say_refused(const json_t *pool, struct pool_story *s)
 		say(s, COLOR_RED, "REJECTED", "%s: %s", out_string(rejected, "where"),
 		    out_string(rejected, "why"));
 		say(s, COLOR_RED, "REJECTED",
-		    "the last good spec stays in force until this one is corrected");
+		    "the last good spec stays in force until this one is corrected. To go back to "
+		    "it: twinringctl pool rollback %s",
+		    name);
 	}
 	if (strcmp(state, "no spec") == 0)
 		say(s, COLOR_RED, "NO SPEC",
@@ -194,8 +217,32 @@ static const char *without_votes(const char *why)
 	return reason != NULL ? reason + 2 : why;
 }
 
-static void say_ejected(const char *pool, const json_t *e, struct pool_story *s)
+const char *tell_keys_meanwhile(const struct pool_spec *pool)
 {
+	switch (pool->failover) {
+	case FAILOVER_RING: return "other servers take its keys";
+	case FAILOVER_ERROR: return "clients get errors for its keys";
+	case FAILOVER_POOL: return "another pool takes its keys";
+	}
+	return "";
+}
+
+/* The nannies' reason may quote a refusal, which needs other help than a dead server. */
+static json_t *help_ejected(const json_t *pool, const json_t *e)
+{
+	const enum fault refusal = fault_quoted_in(out_string(e, "why"));
+	json_t *fault = json_pack("{s:s, s:s, s:s}", "server", out_string(e, "server"), "address",
+				  out_string(e, "address"), "error",
+				  fault_name(refusal != FAULT_NONE ? refusal : FAULT_UNREACHABLE));
+	json_t *help = fault_help(fault, out_string(pool, "pool"), source_of(pool));
+	json_decref(fault);
+	return help;
+}
+
+static void say_ejected(const json_t *of_pool, const json_t *e, struct pool_story *s)
+{
+	const char *pool = out_string(of_pool, "pool");
+	const size_t before = json_array_size(s->lines);
 	char since[32], until[32];
 	const char *server = out_string(e, "server"), *why = without_votes(out_string(e, "why"));
 	const char *meanwhile = out_string(e, "meanwhile");
@@ -218,22 +265,72 @@ static void say_ejected(const char *pool, const json_t *e, struct pool_story *s)
 	say(s, COLOR_RED, "DEGRADED", "%.*s", (int)text.n, text.p);
 	if (*meanwhile != '\0')
 		say(s, COLOR_RED, "DEGRADED", "until %s is back, %s", server, meanwhile);
+	say_since(s, before, since_ms);
+	if (!json_is_true(json_object_get(e, "by_hand")))
+		say_help(s, before, help_ejected(of_pool, e));
 	scratch_fini(&text);
 }
 
-static void say_silent(const json_t *pool, struct pool_story *s)
+/* Returns how many servers are out, and have keys that fail, or keys that do not. */
+static unsigned say_all_ejected(const json_t *pool, bool keys_fail, struct pool_story *s)
 {
-	const char *server;
-	json_t *why;
-	json_object_foreach (json_object_get(pool, "silent"), server, why) {
-		const char *text = json_string_value(why);
-		/* What is known of a server's copies says it better. */
-		if (copies_lack_primary(pool, server)) continue;
-		say(s, COLOR_RED, "DEGRADED",
-		    "%s does not answer%s%s%s, and is still in the ring: requests for its keys "
-		    "fail",
-		    server, *text ? " (" : "", text, *text ? ")" : "");
+	unsigned count = 0;
+	size_t i;
+	const json_t *e;
+	json_array_foreach (json_object_get(pool, "ejected"), i, e) {
+		if (json_is_true(json_object_get(e, "returning")) ||
+		    json_is_true(json_object_get(e, "keys_fail")) != keys_fail)
+			continue;
+		say_ejected(pool, e, s);
+		count++;
 	}
+	return count;
+}
+
+static void say_fault(const json_t *pool, const json_t *fault, struct pool_story *s)
+{
+	const size_t before = json_array_size(s->lines);
+	const char *stays = out_string(fault, "stays_because");
+	json_t *sentence = fault_sentence(fault);
+	/* Only a server that nannies or most hosts find bad has a detail. */
+	say(s, COLOR_RED, "DEGRADED", "%s%s%s%s", json_string_value(sentence),
+	    json_object_get(fault, "detail") != NULL ? ", and is still in the ring" : "",
+	    *stays != '\0' ? ": " : "", stays);
+	say_since(s, before, out_integer(fault, "since"));
+	say_help(s, before, fault_help(fault, out_string(pool, "pool"), source_of(pool)));
+	json_decref(sentence);
+}
+
+/* Returns their number. */
+static unsigned say_faults(const json_t *pool, struct pool_story *s)
+{
+	const json_t *faults = json_object_get(pool, "faults"), *fault;
+	unsigned count = 0;
+	size_t i;
+	json_array_foreach (faults, i, fault) {
+		/* What is known of a server's copies says it better. */
+		if (copies_lack_primary(pool, out_string(fault, "server"))) {
+			if (s->since_ms == 0) s->since_ms = out_integer(fault, "since");
+		} else if (count++ < NAMES_SHOWN) say_fault(pool, fault, s);
+	}
+	if (count > NAMES_SHOWN)
+		say(s, COLOR_RED, "DEGRADED", "and %u more: twinringctl servers %s",
+		    count - NAMES_SHOWN, out_string(pool, "pool"));
+	return count;
+}
+
+static void say_impact(const json_t *pool, struct pool_story *s)
+{
+	const json_int_t percent = out_integer(pool, "failed_percent");
+	struct scratch hosts = { 0 };
+	put_names(" on ", json_object_get(pool, "failing_hosts"), 0, &hosts);
+	scratch_put(&hosts, "", 1);
+	if (percent > 0) {
+		say(s, COLOR_RED, "DEGRADED", "%lld %% of requests fail%s", (long long)percent,
+		    hosts.p);
+		s->impact = json_array_get(s->lines, json_array_size(s->lines) - 1);
+	}
+	scratch_fini(&hosts);
 }
 
 static void say_copies(const json_t *pool, enum copies_trouble trouble, enum out_color color,
@@ -269,6 +366,9 @@ static void say_transition(const char *pool, const json_t *t, struct pool_story 
 	json_array_foreach (json_object_get(t, "lost"), i, e)
 		say(s, COLOR_YELLOW, "MOVING", "%s is lost: what it held is given up",
 		    json_string_value(e));
+	json_array_foreach (json_object_get(t, "has_data"), i, e)
+		say(s, COLOR_YELLOW, "MOVING", "%s has its keys at the new address already",
+		    json_string_value(e));
 	if (json_is_object(json_object_get(t, "then"))) {
 		scratch_clear(&text);
 		tell_change(json_object_get(t, "then"), &text);
@@ -302,20 +402,46 @@ static void say_waits(const json_t *pool, struct pool_story *s)
 		say(s, COLOR_YELLOW, "WAITING", "the latest change has not been taken up yet");
 }
 
+/* All that makes clients get errors. */
+static void say_failures(const json_t *pool, struct pool_story *s)
+{
+	say_copies(pool, COPIES_NO_PRIMARY, COLOR_RED, "DOWN", s);
+	json_int_t count = s->word != NULL;
+	count += say_faults(pool, s);
+	count += say_all_ejected(pool, true, s);
+	if (count == 0) return;
+	say_impact(pool, s);
+	/* Where no client has asked yet, the share of the servers stands in. */
+	const json_int_t servers = out_integer(pool, "servers");
+	json_int_t percent = out_integer(pool, "failed_percent");
+	if (percent == 0) percent = count < servers ? 100 * count / servers : 100;
+	const bool is_storage = json_is_true(json_object_get(pool, "is_storage"));
+	s->rank = (is_storage ? RANK_STORE_FAILS : RANK_CACHE_FAILS) + (int)percent;
+}
+
+/* Call it after each kind of problem: the first one that has a line counts. */
+static void rank_as(struct pool_story *s, enum story_rank rank)
+{
+	if (s->rank == RANK_OK && s->word != NULL) s->rank = (int)rank;
+}
+
 void pool_story(const json_t *pool, struct pool_story *out)
 {
 	const char *name = out_string(pool, "pool");
 	size_t i;
 	const json_t *e;
 	*out = (struct pool_story){ .lines = json_array() };
-	say_copies(pool, COPIES_NO_PRIMARY, COLOR_RED, "DOWN", out);
+	say_failures(pool, out);
 	say_refused(pool, out);
-	json_array_foreach (json_object_get(pool, "ejected"), i, e)
-		if (!json_is_true(json_object_get(e, "returning"))) say_ejected(name, e, out);
-	say_silent(pool, out);
+	rank_as(out, RANK_REFUSED);
+	say_all_ejected(pool, false, out);
+	rank_as(out, RANK_SERVER_OUT);
 	say_transition(name, json_object_get(pool, "transition"), out);
+	rank_as(out, RANK_CHANGING);
 	say_copies(pool, COPIES_UNPROTECTED, COLOR_YELLOW, "AT RISK", out);
+	rank_as(out, RANK_AT_RISK);
 	say_waits(pool, out);
+	rank_as(out, RANK_CHANGING);
 	if (out->word == NULL) {
 		json_int_t servers = out_integer(pool, "servers");
 		char protection[COPIES_SUM_MAX];
@@ -337,10 +463,67 @@ void pool_story_fini(struct pool_story *s)
 	*s = (struct pool_story){ 0 };
 }
 
+/* The first line with a command; NULL: there is none. */
+static json_t *line_with_command(const json_t *lines)
+{
+	size_t i;
+	json_t *line;
+	json_array_foreach (lines, i, line)
+		if (strstr(json_string_value(line), "twinringctl ") != NULL) return line;
+	return NULL;
+}
+
+json_t *pool_health(const json_t *pool, json_int_t status_since_ms)
+{
+	struct pool_story s;
+	pool_story(pool, &s);
+	const bool is_well = s.rank == RANK_OK;
+	/* The status of a transition changes all the time. */
+	if (s.since_ms == 0 && (s.rank == RANK_REFUSED || s.rank == RANK_CHANGING) &&
+	    !json_is_object(json_object_get(pool, "transition")))
+		s.since_ms = status_since_ms;
+	if (s.help == NULL && !is_well) s.help = line_with_command(s.lines);
+	json_t *out = json_pack("{s:s, s:o, s:O?, s:O?}", "word", s.word, "since",
+				s.since_ms > 0 ? json_integer(s.since_ms) : json_null(), "why",
+				is_well ? NULL : json_array_get(s.lines, 0), "help", s.help);
+	pool_story_fini(&s);
+	return out;
+}
+
+struct ranked_pool {
+	size_t place;
+	int rank;
+};
+
+static int ranked_pool_cmp(const void *a, const void *b)
+{
+	const struct ranked_pool *x = a, *y = b;
+	if (x->rank != y->rank) return y->rank - x->rank;
+	return (x->place > y->place) - (x->place < y->place);
+}
+
+json_t *pools_worst_first(const json_t *pools)
+{
+	const size_t count = json_array_size(pools);
+	struct ranked_pool *all = xcalloc(count + 1, sizeof(*all));
+	json_t *out = json_array();
+	for (size_t i = 0; i < count; i++) {
+		struct pool_story s;
+		pool_story(json_array_get(pools, i), &s);
+		all[i] = (struct ranked_pool){ i, s.rank };
+		pool_story_fini(&s);
+	}
+	qsort(all, count, sizeof(*all), ranked_pool_cmp);
+	for (size_t i = 0; i < count; i++)
+		json_array_append(out, json_array_get(pools, all[i].place));
+	free(all);
+	return out;
+}
+
 /* --- hosts --------------------------------------------------------------------------------- */
 
 struct fleet {
-	json_int_t hosts, proxies, silent, behind, in_trouble;
+	json_int_t hosts, proxies, silent, behind, in_trouble, dead;
 	json_t *lines; /* texts: what needs an operator */
 };
 
@@ -372,6 +555,26 @@ static void tell_proxies(const json_t *agent, struct fleet *f)
 	}
 }
 
+/* These lines come first: clients get no connection. */
+static void tell_dead_proxies(const json_t *agent, struct fleet *f)
+{
+	size_t i;
+	const json_t *p;
+	json_array_foreach (json_object_get(agent, "dead_proxies"), i, p) {
+		char at[32];
+		const char *lock = out_string(p, "lock");
+		json_t *line = json_sprintf(
+		    "host %s: proxy %s is dead since %s%s, and its clients get no connection. On "
+		    "that "
+		    "host: systemctl restart twinring-proxy. If it is not needed any more: %s%s",
+		    out_string(agent, "agent"), out_string(p, "name"),
+		    moment(out_integer(p, "since"), at), *lock != '\0' ? "" : " (it was stopped)",
+		    *lock != '\0' ? "rm " : "systemctl restart twinring-agent", lock);
+		json_array_insert_new(f->lines, (size_t)f->dead++, line);
+		f->proxies++;
+	}
+}
+
 static void tell_host(const json_t *agent, struct fleet *f)
 {
 	const char *name = out_string(agent, "agent"), *problem = out_string(agent, "problem");
@@ -389,6 +592,7 @@ static void tell_host(const json_t *agent, struct fleet *f)
 			 name, name, by_itself);
 	} else if (*problem != '\0') say_host(f, "host %s: %s", name, problem);
 	tell_proxies(agent, f);
+	tell_dead_proxies(agent, f);
 }
 
 static void put_trouble(json_int_t n, const char *one, const char *many, struct scratch *out)
@@ -404,13 +608,18 @@ static void tell_sum(const json_t *report, const struct fleet *f, struct scratch
 	put_count((json_int_t)json_array_size(json_object_get(report, "pools")), "pool", "pools",
 		  text);
 	scratch_printf(text, ", ");
-	if (f->hosts == 0) scratch_printf(text, "no agent has been here yet");
+	if (json_object_get(report, "local_proxies") != NULL) {
+		scratch_printf(text, "as seen by ");
+		put_count(out_integer(report, "local_proxies"), "proxy", "proxies", text);
+		scratch_printf(text, " of this host");
+	} else if (f->hosts == 0) scratch_printf(text, "no agent has been here yet");
 	else {
 		put_count(f->proxies, "proxy", "proxies", text);
 		scratch_printf(text, " on ");
 		put_count(f->hosts, "host", "hosts", text);
 	}
 	size_t before = text->n;
+	put_trouble(f->dead, "proxy is dead", "proxies are dead", text);
 	put_trouble(f->silent, "host is silent", "hosts are silent", text);
 	put_trouble(f->behind, "proxy is behind", "proxies are behind", text);
 	put_trouble(f->in_trouble, "has a problem", "have a problem", text);
@@ -458,7 +667,7 @@ static void tell_pool(const json_t *pool, int width)
 
 void tell_report(const json_t *report)
 {
-	const json_t *pools = json_object_get(report, "pools"), *one;
+	json_t *pools = pools_worst_first(json_object_get(report, "pools")), *one;
 	struct fleet f;
 	struct scratch sum = { 0 };
 	size_t i;
@@ -468,6 +677,7 @@ void tell_report(const json_t *report)
 		if (n > width) width = n;
 	}
 	json_array_foreach (pools, i, one) tell_pool(one, width);
+	json_decref(pools);
 	tell_fleet(report, &f, &sum);
 	json_array_foreach (f.lines, i, one) out_line("%s", json_string_value(one));
 	const char *coordinator = out_string(report, "coordinator");
@@ -484,27 +694,43 @@ static const char *const color_names[] = { [COLOR_NONE] = "none",
 					   [COLOR_YELLOW] = "yellow",
 					   [COLOR_RED] = "red" };
 
-/* What comes first of all: the worst pool, else the first host that needs an operator. */
-static json_t *first_words(const json_t *worst, const struct fleet *f, const struct scratch *sum)
-{
-	const json_t *line = json_array_get(f->lines, 0);
-	if (worst != NULL) {
-		const json_t *lines = json_object_get(worst, "lines");
-		return json_sprintf("%s: %s", out_string(worst, "pool"),
-				    json_string_value(json_array_get(lines, 0)));
-	}
-	return line != NULL ? json_copy((json_t *)(uintptr_t)line) : json_stringn(sum->p, sum->n);
-}
-
-static json_t *pool_words(const json_t *pool, enum out_color *color_out)
+static json_t *pool_words(const json_t *pool)
 {
 	struct pool_story s;
 	pool_story(pool, &s);
-	*color_out = s.color;
 	json_t *out =
-	    json_pack("{s:s, s:s, s:s, s:O, s:o}", "pool", out_string(pool, "pool"), "word", s.word,
-		      "color", color_names[s.color], "lines", s.lines, "moved_percent",
-		      moved_percent(json_object_get(pool, "transition")));
+	    json_pack("{s:s, s:s, s:s, s:O, s:i, s:o}", "pool", out_string(pool, "pool"), "word",
+		      s.word, "color", color_names[s.color], "lines", s.lines, "rank", s.rank,
+		      "moved_percent", moved_percent(json_object_get(pool, "transition")));
+	pool_story_fini(&s);
+	return out;
+}
+
+/* Takes `text`. */
+static json_t *banner(const char *word, enum out_color color, json_t *text)
+{
+	return json_pack("{s:s, s:s, s:o}", "word", word, "color", color_names[color], "text",
+			 text);
+}
+
+/* What comes first of all: a pool whose requests fail, a dead proxy, another problem of a pool, and
+ * then one of a host. `worst` is NULL without pools. */
+static json_t *first_words(const json_t *worst, const struct fleet *f, const struct scratch *sum)
+{
+	struct pool_story s = { 0 };
+	json_t *line = json_array_get(f->lines, 0), *out;
+	if (worst != NULL) pool_story(worst, &s);
+	if (f->dead > 0 && s.rank < RANK_CACHE_FAILS)
+		out = banner("DEAD PROXY", COLOR_RED, json_incref(line));
+	else if (s.rank > RANK_OK)
+		out = banner(s.word, s.color,
+			     json_sprintf("%s: %s%s%s", out_string(worst, "pool"),
+					  json_string_value(json_array_get(s.lines, 0)),
+					  s.impact != NULL ? "   " : "",
+					  s.impact != NULL ? json_string_value(s.impact) : ""));
+	else if (line != NULL) out = banner("ATTENTION", COLOR_YELLOW, json_incref(line));
+	else out = banner("OK", COLOR_GREEN, json_stringn(sum->p, sum->n));
+	json_object_set_new(out, "rank", json_integer(s.rank));
 	pool_story_fini(&s);
 	return out;
 }
@@ -513,24 +739,16 @@ json_t *report_words(const json_t *report)
 {
 	struct fleet f;
 	struct scratch sum = { 0 };
-	enum out_color color = COLOR_GREEN, one;
-	const json_t *pool, *worst = NULL;
+	json_t *sorted = pools_worst_first(json_object_get(report, "pools")), *pool;
 	json_t *pools = json_array();
 	size_t i;
-	json_array_foreach (json_object_get(report, "pools"), i, pool) {
-		json_array_append_new(pools, pool_words(pool, &one));
-		if (one <= color) continue;
-		color = one;
-		worst = json_array_get(pools, i);
-	}
+	json_array_foreach (sorted, i, pool) json_array_append_new(pools, pool_words(pool));
 	tell_fleet(report, &f, &sum);
-	if (json_array_size(f.lines) > 0 && color == COLOR_GREEN) color = COLOR_YELLOW;
-	const char *word = worst != NULL	   ? out_string(worst, "word")
-			   : color == COLOR_YELLOW ? "ATTENTION"
-						   : "OK";
-	json_t *out = json_pack("{s:s, s:s, s:o, s:o, s:O, s:o}", "word", word, "color",
-				color_names[color], "text", first_words(worst, &f, &sum), "pools",
-				pools, "hosts", f.lines, "sum", json_stringn(sum.p, sum.n));
+	json_t *out = first_words(json_array_get(sorted, 0), &f, &sum);
+	json_object_set_new(out, "pools", pools);
+	json_object_set(out, "hosts", f.lines);
+	json_object_set_new(out, "sum", json_stringn(sum.p, sum.n));
+	json_decref(sorted);
 	scratch_fini(&sum);
 	fleet_fini(&f);
 	return out;
@@ -577,6 +795,9 @@ static void print_one(const json_t *w)
 			 (long long)json_integer_value(json_object_get(w, "hit_percent")));
 	json_array_foreach (json_object_get(w, "lost"), i, e)
 		out_line("%s: server %s is lost", pool, json_string_value(e));
+	json_array_foreach (json_object_get(w, "has_data"), i, e)
+		out_line("%s: server %s has its keys at the new address already", pool,
+			 json_string_value(e));
 	json_array_foreach (json_object_get(w, "blocked_on"), i, e)
 		if (json_is_string(e)) out_line("%s: waits for %s", pool, json_string_value(e));
 	if (json_is_object(job)) print_job(pool, job);

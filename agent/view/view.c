@@ -269,6 +269,10 @@ static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t w
 	json_array_foreach (json_object_get(from, "proxies"), i, p)
 		json_array_append_new(proxies, proxy_of(p, wanted));
 	json_object_set_new(out, "proxies", proxies);
+	/* What a silent host has said last may be long over. */
+	if (live && json_is_object(json_object_get(from, "faults"))) take(out, from, "faults");
+	if (live && json_is_array(json_object_get(from, "dead_proxies")))
+		take(out, from, "dead_proxies");
 	return out;
 }
 
@@ -316,7 +320,14 @@ void agents_print(const json_t *agents)
 	json_array_foreach (agents, i, a) {
 		json_t *proxies = json_object_get(a, "proxies");
 		json_array_foreach (proxies, k, p) agents_row(&t, a, p);
-		if (json_array_size(proxies) == 0) agents_row(&t, a, NULL);
+		json_t *dead = json_object_get(a, "dead_proxies");
+		json_array_foreach (dead, k, p) {
+			json_t *row =
+			    json_pack("{s:s, s:s}", "name", out_string(p, "name"), "state", "dead");
+			agents_row(&t, a, row);
+			json_decref(row);
+		}
+		if (json_array_size(proxies) + json_array_size(dead) == 0) agents_row(&t, a, NULL);
 	}
 	table_print(&t, "no agents");
 }

@@ -9,7 +9,7 @@
 /* The timer is not exact, so a look or a point of the history may come a little early. */
 enum { LOOK_US = 950000, EARLY_US = 100000 };
 
-struct look {
+struct fault_look {
 	uint64_t now_us, wall_ms;
 	uint64_t history_us; /* since the last point of the history; 0: no point is due */
 };
@@ -27,7 +27,7 @@ static void log_change(const char *pool, const char *server, enum fault was, enu
 }
 
 static void look_at_server(const struct server_pool *pool, const struct pool_server *server,
-			   uint64_t pool_writes, const struct look *look)
+			   uint64_t pool_writes, const struct fault_look *look)
 {
 	struct stats_server *stats = server->stats;
 	struct fault_state *state = stats->faults;
@@ -46,7 +46,7 @@ static void look_at_server(const struct server_pool *pool, const struct pool_ser
 	if (look->history_us > 0) history_add(stats, look->history_us);
 }
 
-static void look_at_pool(const struct server_pool *pool, const struct look *look)
+static void look_at_pool(const struct server_pool *pool, const struct fault_look *look)
 {
 	struct stats_pool *stats = pool->stats;
 	const uint64_t failed = stats_pool_sum(stats, POOL_failed_requests);
@@ -72,7 +72,7 @@ static void look_at_pool(const struct server_pool *pool, const struct look *look
 
 void fault_watch_run(struct fault_watch *w, const struct snapshot *s)
 {
-	struct look look = { .now_us = clock_now_us(), .wall_ms = clock_wall_us() / 1000 };
+	struct fault_look look = { .now_us = clock_now_us(), .wall_ms = clock_wall_us() / 1000 };
 	if (s == NULL || look.now_us - w->looked_us < LOOK_US) return;
 	w->looked_us = look.now_us;
 	if (w->sampled_us == 0) w->sampled_us = look.now_us - LOOK_US;

@@ -226,7 +226,7 @@ static void put_since(json_int_t since_ms, struct scratch *out)
 	if (since <= 0 || !localtime_r(&since, &then) || !localtime_r(&now, &today)) return;
 	const bool is_today = then.tm_year == today.tm_year && then.tm_yday == today.tm_yday;
 	if (strftime(text, sizeof(text), is_today ? "%H:%M:%S" : "%Y-%m-%d %H:%M:%S", &then) > 0)
-		scratch_printf(out, " (since %s)", text);
+		scratch_printf(out, ", since %s", text);
 }
 
 json_t *fault_sentence(const json_t *report)
@@ -239,6 +239,8 @@ json_t *fault_sentence(const json_t *report)
 	if (json_is_true(json_object_get(report, "is_new_address")))
 		scratch_printf(&text, "at its new address %s ", member_text(report, "address"));
 	scratch_printf(&text, "%s", words[f].description);
+	if (*member_text(report, "detail") != '\0')
+		scratch_printf(&text, " (%s)", member_text(report, "detail"));
 	put_since(json_integer_value(json_object_get(report, "since")), &text);
 	json_t *out = json_stringn(text.p, text.n);
 	scratch_fini(&text);

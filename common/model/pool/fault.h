@@ -80,8 +80,8 @@ enum fault fault_by_name(const char *name);
  * is a whole sentence. */
 const char *fault_description(enum fault f);
 
-/* "s1 answers -BUSY: ... (since 12:00:00)". With `"is_new_address": true` in the report, it also
- * has the address. */
+/* "s1 does not answer, since 12:00:00". The report may have a "detail", which is added, and
+ * "is_new_address", which adds the address. */
 json_t *fault_sentence(const json_t *report);
 
 /* Who changes the pool's servers and options. */

@@ -7,7 +7,8 @@
 
 const EVERY_MS = 1000, HIDDEN_MS = 10000, SOON_MS = 200;
 const LOST_MS = 5000;        /* without an answer, until the page says so */
-const CHART_MS = 5 * 60000, CHART_LEAST_MS = 60000;
+const CHART_MS = 5 * 60000, CHART_LEAST_MS = 60000, CHART_GAP_MS = 30000;
+const HISTORY_TRIES = 30;
 const COLORS = 8;            /* classes c0 ... c7 */
 const STATE_COLORS = { up: "green", failing: "red", out: "red", returning: "yellow", joining: "yellow",
 	leaving: "yellow" };
@@ -65,16 +66,25 @@ function showTime(ms) {
 
 /* --- charts -------------------------------------------------------------------------------- */
 
-/* What was measured in the last minutes: nobody else keeps it. By pool and server. */
+/* Points [time, requests, errors] of the last minutes, by pool and server. */
 const measured = new Map();
+const keyOf = (pool, server) => JSON.stringify([pool, server]);
 
-function remember(pool, server, atMs, value) {
-	const key = JSON.stringify([pool, server]);
-	const points = measured.get(key) || [];
-	if (isNumber(value) && (points.length === 0 || points.at(-1)[0] < atMs)) points.push([atMs, value]);
+function remember(pool, server, atMs, traffic) {
+	const points = measured.get(keyOf(pool, server)) || [];
+	if (isNumber(traffic.requests_per_s) && (points.length === 0 || points.at(-1)[0] < atMs))
+		points.push([atMs, traffic.requests_per_s, traffic.errors_per_s || 0]);
 	while (points.length > 0 && points[0][0] < atMs - CHART_MS) points.shift();
-	measured.set(key, points);
+	measured.set(keyOf(pool, server), points);
 	return points;
+}
+
+/* What the proxies have kept from before this page looked. It ends just before `atMs`. */
+function rememberHistory(history, atMs) {
+	for (const [pool, servers] of Object.entries(history.pools || {}))
+		for (const [server, { requests, errors }] of Object.entries(servers))
+			measured.set(keyOf(pool, server), requests.map((count, i) =>
+				[atMs - (requests.length - i) * history.step_ms, count, errors[i]]));
 }
 
 function forgetOld(atMs) {
@@ -83,10 +93,12 @@ function forgetOld(atMs) {
 }
 
 function drawChart(svg, points, atMs) {
-	const top = Math.max(1, ...points.map((p) => p[1]));
+	const top = Math.max(1, ...points.map((p) => Math.max(p[1], p[2])));
 	const spanMs = Math.max(CHART_LEAST_MS, points.length > 0 ? atMs - points[0][0] : 0);
-	const at = points.map(([ms, value]) =>
-		`${(300 - (atMs - ms) / spanMs * 300).toFixed(1)} ${(39 - value / top * 37).toFixed(1)}`);
+	const places = (column) => points.map((p) =>
+		`${(300 - (atMs - p[0]) / spanMs * 300).toFixed(1)} ${(39 - p[column] / top * 37).toFixed(1)}`);
+	const at = places(1), hasErrors = points.length > 1 && points.some((p) => p[2] > 0);
+	find(".failed", svg).setAttribute("d", hasErrors ? "M" + places(2).join("L") : "");
 	find(".line", svg).setAttribute("d", at.length > 1 ? "M" + at.join("L") : "");
 	find(".area", svg).setAttribute("d", at.length > 1
 		? `M${at[0].split(" ")[0]} 40L${at.join("L")}L${at.at(-1).split(" ")[0]} 40Z` : "");
@@ -158,6 +170,18 @@ function copyRows(servers) {
 		s.copies.map((c) => [s.server, c.address, c.rack || "–", c.role, show(c.lag_bytes)]));
 }
 
+function fillErrors(element, perSecond) {
+	setText(element, show(perSecond));
+	element.classList.toggle("some", perSecond > 0);
+}
+
+/* Clients ask a pool; below a route only its servers are asked. */
+function poolRate(pool, figure) {
+	const rates = pool.servers.map((s) => s.traffic && s.traffic[figure]).filter(isNumber);
+	if (pool.requests_per_s > 0) return pool[figure];
+	return rates.length > 0 ? rates.reduce((a, b) => a + b, 0) : null;
+}
+
 function fillServer(tr, server, i, pool, atMs) {
 	const traffic = server.traffic || {};
 	setClass(find(".key", tr), "key c" + i % COLORS);
@@ -168,21 +192,22 @@ function fillServer(tr, server, i, pool, atMs) {
 	setText(find(".state span", tr), server.state);
 	setText(find(".state small", tr), server.since ? "since " + showTime(server.since) : showProtection(server));
 	setText(find(".rate", tr), show(traffic.requests_per_s));
+	fillErrors(find(".errors", tr), traffic.errors_per_s);
 	setText(find(".median", tr), showMs(traffic.latency_p50_us));
 	setText(find(".slowest", tr), showMs(traffic.latency_p99_us));
 	setClass(find(".chart", tr), "chart c" + i % COLORS);
-	drawChart(find(".chart", tr), remember(pool, server.server, atMs, traffic.requests_per_s), atMs);
+	drawChart(find(".chart", tr), remember(pool, server.server, atMs, traffic), atMs);
 }
 
 function fillPool(section, words, doc) {
 	const known = (doc.servers || []).find((p) => p.pool === words.pool) || { servers: [] };
-	const rates = known.servers.map((s) => s.traffic && s.traffic.requests_per_s).filter(isNumber);
 	section.dataset.pool = words.pool;
 	setText(find("h2", section), words.pool);
 	setText(find(".word", section), words.word);
 	setClass(find(".word", section), "word " + words.color);
 	fillLines(find(".lines", section), words.lines);
-	setText(find("dd.rate", section), show(rates.length > 0 ? rates.reduce((a, b) => a + b, 0) : null));
+	setText(find("dd.rate", section), show(poolRate(known, "requests_per_s")));
+	fillErrors(find("dd.errors", section), poolRate(known, "errors_per_s"));
 	setText(find("dd.hits", section), show(known.hit_percent) + (isNumber(known.hit_percent) ? " %" : ""));
 	drawRing(find(".ring", section), words, known.servers);
 	fillList(find("tbody", section), known.servers, copyOf("server"),
@@ -209,7 +234,9 @@ function proxyState(agent, proxy) {
 }
 
 function fillProxies(section, words, agents) {
-	fillTable(section, agents.flatMap((a) => a.proxies.map((p) => [a.agent, p.name, proxyState(a, p)])));
+	fillTable(section, agents.flatMap((a) => [
+		...(a.dead_proxies || []).map((p) => [a.agent, p.name, "dead since " + showTime(p.since)]),
+		...a.proxies.map((p) => [a.agent, p.name, proxyState(a, p)])]));
 	fillLines(find(".lines", section), words.hosts);
 	if (words.hosts.length > 0) section.hidden = false;
 	find("table", section).hidden = agents.length === 0;
@@ -222,8 +249,7 @@ function fillPage(doc) {
 	setClass(find("#summary"), words.color);
 	setText(find("#word"), words.word);
 	setText(find("#text"), tidy(words.text));
-	const calm = (pool) => pool.color === "green"; /* what needs somebody comes first */
-	const pools = [...words.pools].sort((a, b) => calm(a) - calm(b));
+	const pools = [...words.pools].sort((a, b) => b.rank - a.rank); /* the worst first */
 	fillList(find("#pools"), pools, copyOf("pool"), (section, pool) => fillPool(section, pool, doc));
 	fillLog(find("#log"), doc.log || []);
 	fillProxies(find("#proxies"), words, status.agents || []);
@@ -235,7 +261,7 @@ function fillPage(doc) {
 
 /* --- again and again ----------------------------------------------------------------------- */
 
-let answeredMs = Date.now(), timer;
+let answeredMs = Date.now(), drawnMs = 0, timer;
 
 function sayLost() {
 	if (Date.now() - answeredMs < LOST_MS) return;
@@ -246,13 +272,30 @@ function sayLost() {
 		+ showTime(answeredMs) + ".");
 }
 
+/* The agent answers 202 while it asks its proxies. null: the charts begin empty. */
+async function readHistory() {
+	for (let tries = 0; tries < HISTORY_TRIES; tries++) {
+		const answer = await fetch("history.json", { signal: AbortSignal.timeout(LOST_MS) });
+		if (answer.status !== 202) return answer.ok ? answer.json() : null;
+		await new Promise((resolve) => setTimeout(resolve, SOON_MS / 2));
+	}
+	return null;
+}
+
 async function read() {
 	let nextMs = document.hidden ? HIDDEN_MS : EVERY_MS;
 	clearTimeout(timer);
 	try {
 		const answer = await fetch("status.json", { signal: AbortSignal.timeout(LOST_MS) });
 		if (answer.status === 200) {
-			fillPage(await answer.json());
+			const doc = await answer.json();
+			/* At first, and when the browser has let the page sleep. */
+			if (doc.at_ms - drawnMs > CHART_GAP_MS) {
+				const history = await readHistory().catch(() => null);
+				if (history) rememberHistory(history, doc.at_ms);
+			}
+			drawnMs = doc.at_ms;
+			fillPage(doc);
 			answeredMs = Date.now();
 		} else {
 			nextMs = SOON_MS; /* 202: the first document is being made */

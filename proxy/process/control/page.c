@@ -106,7 +106,9 @@ static json_t *describe_servers(const struct server_pool *pool, const json_t *tr
 							  s->spec->ring_name)));
 	}
 	free(shares);
-	return json_pack("{s:s, s:o, s:o}", "pool", pool->spec->name, "hit_percent",
+	return json_pack("{s:s, s:O?, s:O?, s:o, s:o}", "pool", pool->spec->name, "requests_per_s",
+			 json_object_get(measured, "requests_per_s"), "errors_per_s",
+			 json_object_get(measured, "errors_per_s"), "hit_percent",
 			 hits ? json_incref(hits) : json_null(), "servers", list);
 }
 

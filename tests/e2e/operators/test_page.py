@@ -134,7 +134,7 @@ def test_a_lone_proxy_shows_itself(world, browser):
     caches[1].kill()
     text = wait_summary(browser, "red", "DEGRADED")
     assert text.startswith("cache: c2 does not answer"), text
-    assert servers(browser, "cache")["c2"][2] == "failing"
+    assert servers(browser, "cache")["c2"][2].startswith("failing")
     assert browser.text('[data-pool="cache"] .ring .big') == "2 of 3"
     caches[1].start()
     wait_summary(browser, "green", "OK")

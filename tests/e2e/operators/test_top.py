@@ -151,7 +151,7 @@ def test_top_of_a_lone_proxy(world):
 
     text = top(proxy, "--once").stdout
     assert re.search(r"^p: \d+ requests/s, 0 % hits, [\d.]+ ms, 0 errors/s, 2 clients$", text, re.M), text
-    assert re.search(rf"^s1 +{servers[1].text} +3 +[67]\d\.\d +\d+ +[-\d.]+ +\d+ up$", text, re.M), text
+    assert re.search(rf"^s1 +{servers[1].text} +3 +[67]\d\.\d +\d+ +0 +[-\d.]+ +\d+ up$", text, re.M), text
     assert re.search(r"^p +\d\d\.\d  hot$", text, re.M), text
     assert re.search(r"^\d\d:\d\d:\d\d +\d{3,}\.\d\d +\d{3,}\.\d\d  p s[01] +get slow$", text, re.M), text
     assert max(map(len, text.splitlines())) <= 80

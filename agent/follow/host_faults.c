@@ -1,0 +1,90 @@
+#include "agent/follow/host_faults.h"
+
+#include <stdlib.h>
+
+#include "agent/view/fault_list.h"
+#include "agent/view/out.h"
+
+enum {
+	FORGET_US = 5000000,
+	FIRST_PAUSE_US = 2000000,
+	LONGEST_PAUSE_US = 300000000,
+	PERCENT_STEP = 5,
+	/* These keep the node below 100 KB. */
+	REPORTED_POOLS_MAX = 32,
+	FAULTS_PER_POOL_MAX = 16,
+};
+
+void host_faults_note(struct host_faults *h, const char *proxy, const json_t *event,
+		      uint64_t now_us)
+{
+	json_t *faults = json_object_get(event, "faults");
+	if (json_object_size(faults) == 0) {
+		json_object_del(h->heard, proxy);
+		return;
+	}
+	if (h->heard == NULL) h->heard = json_object();
+	json_object_set_new(h->heard, proxy,
+			    json_pack("{s:I, s:O}", "at_us", (json_int_t)now_us, "faults", faults));
+}
+
+/* NULL: no proxy has a fault. */
+static json_t *add_up(struct host_faults *h, uint64_t now_us)
+{
+	json_t *sum = json_object(), *value = NULL;
+	const char *name = NULL;
+	void *next = NULL;
+	size_t pools = 0;
+	json_object_foreach_safe(h->heard, next, name, value)
+	{
+		if (now_us - (uint64_t)out_integer(value, "at_us") > FORGET_US)
+			json_object_del(h->heard, name);
+		else fault_reports_add(sum, json_object_get(value, "faults"), FAULTS_PER_POOL_MAX);
+	}
+	json_object_foreach_safe(sum, next, name, value) if (++pools > REPORTED_POOLS_MAX)
+	    json_object_del(sum, name);
+	if (pools > 0) return sum;
+	json_decref(sum);
+	return NULL;
+}
+
+enum difference { DIFFERENCE_NONE, DIFFERENCE_SHARE, DIFFERENCE_FAULTS };
+
+static enum difference compare(const json_t *told, json_t *now)
+{
+	enum difference found = DIFFERENCE_NONE;
+	const char *pool = NULL;
+	const json_t *is = NULL;
+	if (json_object_size(told) != json_object_size(now)) return DIFFERENCE_FAULTS;
+	json_object_foreach (now, pool, is) {
+		const json_t *was = json_object_get(told, pool);
+		if (!json_equal(json_object_get(was, "faults"), json_object_get(is, "faults")))
+			return DIFFERENCE_FAULTS;
+		if (llabs(out_integer(was, "failed_percent") - out_integer(is, "failed_percent")) >=
+		    PERCENT_STEP)
+			found = DIFFERENCE_SHARE;
+	}
+	return found;
+}
+
+void host_faults_update(struct host_faults *h, uint64_t now_us)
+{
+	json_t *now = add_up(h, now_us);
+	const enum difference d = compare(h->report, now);
+	if (d == DIFFERENCE_NONE || (d == DIFFERENCE_SHARE && now_us - h->made_us < h->pause_us)) {
+		json_decref(now);
+		return;
+	}
+	json_decref(h->report);
+	h->report = now;
+	h->made_us = now_us;
+	h->pause_us = d == DIFFERENCE_FAULTS ? FIRST_PAUSE_US : 2 * h->pause_us;
+	if (h->pause_us > LONGEST_PAUSE_US) h->pause_us = LONGEST_PAUSE_US;
+}
+
+void host_faults_fini(struct host_faults *h)
+{
+	json_decref(h->heard);
+	json_decref(h->report);
+	*h = (struct host_faults){ 0 };
+}

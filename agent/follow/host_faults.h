@@ -1,0 +1,32 @@
+/* host_faults.h - the faults that this host's proxies report, as agents/ID has them.
+ *
+ * The report changes when a fault begins or ends. A new share of failed requests alone changes it
+ * only if the difference is large, and less and less often. So an incident costs the store a few
+ * writes for each host, however long it lasts.
+ *
+ * Threads:   the loop's.
+ * Ownership: begin with a zeroed struct, and end with host_faults_fini().
+ * Errors:    none; faults beyond a limit are left out.
+ */
+#ifndef TWINRING_AGENT_FOLLOW_HOST_FAULTS_H
+#define TWINRING_AGENT_FOLLOW_HOST_FAULTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct host_faults {
+	json_t *heard;	   /* {PROXY: {"at_us", "faults"}} of the proxies that have some */
+	json_t *report;	   /* {POOL: REPORT}, see fault_list.h; NULL: there is no fault */
+	uint64_t made_us;  /* when `report` last changed */
+	uint64_t pause_us; /* a new share alone waits so long after that */
+};
+
+/* Takes the event "health" of a proxy. */
+void host_faults_note(struct host_faults *h, const char *proxy, const json_t *event,
+		      uint64_t now_us);
+/* Bring h->report up to date. It forgets proxies that have gone silent. */
+void host_faults_update(struct host_faults *h, uint64_t now_us);
+void host_faults_fini(struct host_faults *h);
+
+#endif

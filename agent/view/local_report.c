@@ -1,0 +1,124 @@
+#include "agent/view/local_report.h"
+
+#include "agent/view/cost.h"
+#include "agent/view/fault_list.h"
+#include "agent/view/local_proxies.h"
+#include "agent/view/out.h"
+#include "agent/view/server_list.h"
+#include "agent/view/status_text.h"
+#include "common/model/pool/fault.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/topology_message.h"
+
+/* {POOL: REPORT} of all proxies. An older proxy does not know the method. */
+static json_t *read_faults(const struct local_question *q)
+{
+	struct err_at ignored;
+	json_t *answers = proxies_ask(q->paths, "faults", q->timeout_ms, &ignored);
+	json_t *sum = json_object(), *answer = NULL;
+	const char *path = NULL;
+	json_object_foreach (answers, path, answer)
+		fault_reports_add(sum, json_object_get(answer, "faults"), SIZE_MAX);
+	json_decref(answers);
+	return sum;
+}
+
+static json_t *ejection_json(const struct pool_spec *pool, const struct server_spec *s,
+			     const json_t *traffic)
+{
+	return json_pack("{s:s, s:o, s:I, s:s, s:b}", "server", s->ring_name, "address",
+			 address_json(s), "since", out_integer(traffic, "ejected_at_us") / 1000,
+			 "meanwhile", tell_keys_meanwhile(pool), "keys_fail",
+			 pool->failover == FAILOVER_ERROR);
+}
+
+/* A server that is marked down fails also while no client asks for its keys. */
+static void add_marked_down(const struct server_spec *s, json_t *faults)
+{
+	if (fault_list_find(faults, s->ring_name) != NULL) return;
+	json_array_append_new(faults, json_pack("{s:s, s:o, s:s, s:n}", "server", s->ring_name,
+						"address", address_json(s), "error",
+						fault_name(FAULT_UNREACHABLE), "since"));
+}
+
+static void mark_new_addresses(const struct pool_spec *pool, const json_t *faults)
+{
+	json_t *fault = NULL;
+	size_t i = 0;
+	json_array_foreach (faults, i, fault) {
+		const struct server_spec *s = pool_spec_server(pool, out_string(fault, "server"));
+		json_t *address = s != NULL ? address_json(s) : NULL;
+		if (s != NULL && !json_equal(address, json_object_get(fault, "address")))
+			json_object_set_new(fault, "is_new_address", json_true());
+		json_decref(address);
+	}
+}
+
+static json_t *transition_json(const struct pool_spec *pool)
+{
+	if (pool->transition == NULL) return json_null();
+	return json_pack("{s:s, s:o}", "phase", phase_name(pool->transition->rules.phases[0]),
+			 "change", compare_servers(pool, pool->transition->next));
+}
+
+static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
+			 const json_t *report, const json_t *traffic)
+{
+	json_t *ejected = json_array(), *faults = json_object_get(report, "faults");
+	const json_int_t percent = out_integer(report, "failed_percent");
+	faults = faults != NULL ? json_deep_copy(faults) : json_array();
+	mark_new_addresses(pool, faults);
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		const struct server_spec *s = &pool->servers[i];
+		const json_t *own =
+		    json_object_get(json_object_get(traffic, "servers"), s->ring_name);
+		if (s->ejected) json_array_append_new(ejected, ejection_json(pool, s, own));
+		else if (json_is_true(json_object_get(own, "marked_down")))
+			add_marked_down(s, faults);
+	}
+	json_t *out = json_pack("{s:s, s:s, s:b, s:i, s:o, s:o, s:o, s:o}", "pool", pool->name,
+				"state", pool->transition != NULL ? "moving" : "ok", "from_file",
+				t->lineage == NULL || t->lineage[0] == '\0', "servers",
+				(int)pool->server_count, "ejected", ejected, "faults", faults,
+				"failed_percent", percent > 0 ? json_integer(percent) : json_null(),
+				"transition", transition_json(pool));
+	json_object_set_new(out, "health", pool_health(out, 0));
+	return out;
+}
+
+/* `seen`: the names of the pools that `doc` has. */
+static void add_pools(const struct local_question *q, const struct topology *t,
+		      const json_t *faults, json_t *seen, json_t *doc)
+{
+	for (uint32_t i = 0; i < t->pool_count; i++) {
+		const struct pool_spec *spec = &t->pools[i];
+		if (q->pool != NULL && strcmp(q->pool, spec->name) != 0) continue;
+		if (json_object_get(seen, spec->name) != NULL) continue;
+		json_object_set_new(seen, spec->name, json_true());
+		json_t *pool = pool_json(t, spec, json_object_get(faults, spec->name),
+					 json_object_get(q->traffic, spec->name));
+		json_array_append_new(json_object_get(doc, "pools"), pool);
+		json_array_append_new(json_object_get(doc, "servers"),
+				      servers_of_proxy(spec, q->traffic, pool));
+	}
+}
+
+json_t *local_report(const struct local_question *q)
+{
+	struct err_at ignored;
+	json_t *answers = proxies_ask(q->paths, "topology.show", q->timeout_ms, &ignored);
+	json_t *faults = read_faults(q), *seen = json_object(), *answer = NULL;
+	json_t *doc = json_pack("{s:i, s:[], s:[]}", "local_proxies",
+				(int)json_object_size(answers), "pools", "servers");
+	const char *path = NULL;
+	json_object_foreach (answers, path, answer) {
+		struct topology *t = NULL;
+		if (topology_from_json(answer, &t, &ignored) != ERR_NONE) continue;
+		add_pools(q, t, faults, seen, doc);
+		topology_free(&t);
+	}
+	json_decref(seen);
+	json_decref(faults);
+	json_decref(answers);
+	return doc;
+}

@@ -1,0 +1,244 @@
+#include "agent/view/pool_faults.h"
+
+#include <stdio.h>
+
+#include "agent/store/chain.h"
+#include "agent/view/fault_list.h"
+#include "agent/view/out.h"
+#include "common/model/pool/fault.h"
+#include "common/model/pool/pool_text.h"
+
+/* --- which reports are about today's servers ----------------------------------------------- */
+
+/* Votes write an IPv6 address without brackets. */
+static bool has_address(const struct server_spec *s, const char *address)
+{
+	if (s == NULL) return false;
+	json_t *usual = address_json(s);
+	json_t *of_vote = json_sprintf("%s:%u", s->endpoint.host, s->endpoint.port);
+	const bool is_same = strcmp(json_string_value(usual), address) == 0 ||
+			     strcmp(json_string_value(of_vote), address) == 0;
+	json_decref(usual);
+	json_decref(of_vote);
+	return is_same;
+}
+
+static const char *primary_of(const json_t *pool, const char *server)
+{
+	return out_string(json_object_get(json_object_get(pool, "replicated"), server), "primary");
+}
+
+/* `node`: the server's name as the tree has it. NULL: the ring has no such server. */
+static const struct server_spec *server_of_node(const struct pool_spec *ring, const char *node)
+{
+	char name[NODE_NAME_MAX];
+	for (uint32_t i = 0; ring != NULL && i < ring->server_count; i++) {
+		node_name(name, ring->servers[i].ring_name);
+		if (strcmp(name, node) == 0) return &ring->servers[i];
+	}
+	return NULL;
+}
+
+/* --- what clients get ---------------------------------------------------------------------- */
+
+/* A promotion causes -NOREPLICAS for a moment. That is over once a replica is in step. */
+static bool is_mended_by_copies(const json_t *pool, const json_t *fault)
+{
+	const char *name = out_string(fault, "server");
+	const json_t *copies = json_object_get(json_object_get(pool, "replicated"), name);
+	return json_is_true(json_object_get(copies, "protected")) &&
+	       fault_by_name(out_string(fault, "error")) == FAULT_NOREPLICAS;
+}
+
+/* False: the fault is out of date, or its server is ejected, which says more. */
+static bool add_fault(const struct pool_view *v, const json_t *fault, json_t *list)
+{
+	const char *name = out_string(fault, "server"), *address = out_string(fault, "address");
+	const struct pool_spec *ring = view_pool(v);
+	const struct server_spec *now = ring != NULL ? pool_spec_server(ring, name) : NULL;
+	const struct server_spec *next =
+	    v->next != NULL ? pool_spec_server(&v->next->pools[0], name) : NULL;
+	if (*name == '\0' || ring == NULL) return fault_list_add(list, fault) != NULL;
+	if (has_address(now, address)) {
+		const struct ejection *e = pool_state_ejection(&v->state, name);
+		return (e == NULL || e->returning) && fault_list_add(list, fault) != NULL;
+	}
+	if (!has_address(next, address)) return false;
+	json_t *entry = fault_list_add(list, fault);
+	if (now != NULL) json_object_set_new(entry, "is_new_address", json_true());
+	return true;
+}
+
+static bool has_failing_keys(const json_t *pool)
+{
+	const json_t *e = NULL;
+	size_t i = 0;
+	json_array_foreach (json_object_get(pool, "ejected"), i, e)
+		if (json_is_true(json_object_get(e, "keys_fail"))) return true;
+	return false;
+}
+
+static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *pool)
+{
+	json_t *faults = json_object_get(pool, "faults"), *hosts = json_array();
+	const json_t *agent = NULL, *fault = NULL;
+	json_int_t sum = 0;
+	size_t i = 0, k = 0;
+	json_array_foreach (agents, i, agent) {
+		const json_t *told = json_object_get(json_object_get(agent, "faults"), v->name);
+		if (told == NULL || !json_is_true(json_object_get(agent, "live"))) continue;
+		bool counts = has_failing_keys(pool);
+		json_array_foreach (json_object_get(told, "faults"), k, fault)
+			counts |= !is_mended_by_copies(pool, fault) && add_fault(v, fault, faults);
+		if (!counts) continue;
+		const json_int_t percent = out_integer(told, "failed_percent");
+		if (percent > 0 && percent <= 100) sum += percent;
+		json_array_append(hosts, json_object_get(agent, "agent"));
+	}
+	const json_int_t count = (json_int_t)json_array_size(hosts);
+	json_object_set_new(pool, "failed_percent",
+			    sum > 0 ? json_integer((sum + count - 1) / count) : json_null());
+	json_object_set_new(pool, "failing_hosts", hosts);
+}
+
+/* --- why a bad server stays in the ring ---------------------------------------------------- */
+
+static json_t *read_verdict(struct store_client *c, const char *pool)
+{
+	char path[STORE_PATH_MAX];
+	view_path(pool, "verdict", path);
+	struct client_node n = client_get(c, path, CLIENT_ONCE);
+	json_t *verdict = n.rc == STORE_OK ? json_loadb(n.data, n.n, 0, NULL) : NULL;
+	client_node_fini(&n);
+	return verdict;
+}
+
+static json_t *why_capped(const struct pool_view *v, const char *server)
+{
+	if (view_pool(v)->server_count - v->state.ejected_count <= 1)
+		return json_string("the last server is never ejected");
+	if (v->spec == NULL) return json_string("ejecting it would exceed `ejection.cap_percent`");
+	const bool is_cache = v->spec->mode == MODE_CACHE;
+	return json_sprintf(
+	    "ejecting it would exceed the cap of %u %% (`ejection.cap_percent`)%s%s%s%s",
+	    v->spec->ejection.cap_percent,
+	    is_cache ? ". To eject it all the same: twinringctl server eject " : "",
+	    is_cache ? v->name : "", is_cache ? " " : "", is_cache ? server : "");
+}
+
+/* NULL: nothing is known to keep it there, so it is about to be ejected. */
+static json_t *why_it_stays(const struct pool_view *v, const json_t *report, const json_t *verdict,
+			    const char *server)
+{
+	const json_t *nannies = json_object_get(report, "nannies"), *nanny = NULL;
+	size_t i = 0;
+	if (v->spec != NULL && spec_pin(v->spec, server) == PIN_IN)
+		return json_sprintf("it is pinned. To end that: twinringctl server restore %s %s",
+				    v->name, server);
+	if (*out_string(report, "coordinator") == '\0') return json_string("no agent coordinates");
+	if (json_array_size(nannies) == 0)
+		return json_string("no agent has `nanny: true`, so nobody votes on servers");
+	if (json_is_true(json_object_get(verdict, "panic"))) return why_capped(v, server);
+	json_array_foreach (nannies, i, nanny)
+		if (json_is_true(json_object_get(verdict, "blind")) &&
+		    *out_string(nanny, "abstains") != '\0')
+			return json_sprintf("too few nannies vote (%s abstains: %s)",
+					    out_string(nanny, "agent"),
+					    out_string(nanny, "abstains"));
+	if (v->state.transition != NULL) return json_string("no server is ejected while keys move");
+	return NULL;
+}
+
+/* --- what nannies and proxies find by probes ----------------------------------------------- */
+
+/* Add a vote or a suspicion to `tally`: {NODE: {"count", "why", "since"}}. */
+static void count_vote(const struct pool_view *v, const json_t *pool, const json_t *vote,
+		       json_t *tally)
+{
+	const char *node = out_string(vote, "server"), *address = out_string(vote, "address");
+	const struct server_spec *s = server_of_node(view_pool(v), node);
+	if (s == NULL || pool_state_ejection(&v->state, s->ring_name) != NULL) return;
+	const char *primary = primary_of(pool, s->ring_name);
+	const bool has_no_primary = s->replicas.count > 0 && *primary == '\0';
+	if (*address != '\0' && !has_address(s, address) && strcmp(primary, address) != 0 &&
+	    !has_no_primary)
+		return;
+	if (json_object_get(tally, node) == NULL)
+		json_object_set_new(tally, node,
+				    json_pack("{s:s}", "why", out_string(vote, "why")));
+	json_t *sum = json_object_get(tally, node);
+	const json_int_t since = out_integer(vote, "since"), known = out_integer(sum, "since");
+	json_object_set_new(sum, "count", json_integer(out_integer(sum, "count") + 1));
+	if (since > 0 && (known == 0 || since < known))
+		json_object_set_new(sum, "since", json_integer(since));
+}
+
+/* Add to `silent` the servers that more than half of `voters` have in the pool's list `kind`. */
+static void find_silent(const struct pool_view *v, const json_t *pool, const char *kind,
+			const json_t *voters, json_t *silent)
+{
+	json_t *names = json_object(), *tally = json_object(), *one = NULL;
+	const char *node = NULL;
+	size_t i = 0;
+	json_array_foreach (voters, i, one)
+		if (!json_is_false(json_object_get(one, "live")))
+			json_object_set_new(names, out_string(one, "agent"), json_true());
+	json_array_foreach (json_object_get(pool, kind), i, one)
+		if (json_object_get(names, out_string(one, "agent")) != NULL)
+			count_vote(v, pool, one, tally);
+	json_object_foreach (tally, node, one)
+		if ((size_t)out_integer(one, "count") * 2 > json_object_size(names))
+			json_object_set(silent, node, one);
+	json_decref(names);
+	json_decref(tally);
+}
+
+/* The fault of a silent server: the one that proxies report, or else a new one. */
+static json_t *fault_of_silent(const struct server_spec *s, const json_t *votes, json_t *faults)
+{
+	json_t *fault = fault_list_find(faults, s->ring_name);
+	const char *why = out_string(votes, "why");
+	const enum fault refusal = fault_quoted_in(why);
+	if (fault == NULL) {
+		json_t *made = json_pack(
+		    "{s:s, s:o, s:s, s:I}", "server", s->ring_name, "address", address_json(s),
+		    "error", fault_name(refusal != FAULT_NONE ? refusal : FAULT_UNREACHABLE),
+		    "since", out_integer(votes, "since"));
+		fault = fault_list_add(faults, made);
+		json_decref(made);
+	}
+	json_object_set_new(fault, "detail", json_string(refusal != FAULT_NONE ? "" : why));
+	return fault;
+}
+
+static void add_silent(struct store_client *c, const struct pool_view *v, const json_t *report,
+		       json_t *pool)
+{
+	json_t *found = json_object(), *silent = json_object(), *votes = NULL;
+	const char *node = NULL;
+	if (json_array_size(json_object_get(pool, "suspects")) > 0)
+		find_silent(v, pool, "suspects", json_object_get(report, "agents"), found);
+	if (json_array_size(json_object_get(pool, "votes")) > 0)
+		find_silent(v, pool, "votes", json_object_get(report, "nannies"), found);
+	json_t *verdict = json_object_size(found) > 0 ? read_verdict(c, v->name) : NULL;
+	json_object_foreach (found, node, votes) {
+		const struct server_spec *s = server_of_node(view_pool(v), node);
+		json_t *fault = fault_of_silent(s, votes, json_object_get(pool, "faults"));
+		json_object_set(silent, node, json_object_get(votes, "why"));
+		/* A server with replicas is never ejected. */
+		json_t *why =
+		    s->replicas.count == 0 ? why_it_stays(v, report, verdict, s->ring_name) : NULL;
+		if (why != NULL) json_object_set_new(fault, "stays_because", why);
+	}
+	json_object_set_new(pool, "silent", silent);
+	json_decref(verdict);
+	json_decref(found);
+}
+
+void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,
+		     json_t *pool)
+{
+	json_object_set_new(pool, "faults", json_array());
+	add_hosts(v, json_object_get(report, "agents"), pool);
+	add_silent(c, v, report, pool);
+}

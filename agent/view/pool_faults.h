@@ -1,0 +1,24 @@
+/* pool_faults.h - finds out which servers of a pool fail now, from what hosts and nannies report.
+ *
+ * Reports about a server that has left the pool, or about an address that it no longer has, do not
+ * count. Neither do those of silent hosts.
+ *
+ * Threads:   one; calls block.
+ * Ownership: arguments are borrowed.
+ * Errors:    none; what cannot be read is left out.
+ */
+#ifndef TWINRING_AGENT_VIEW_POOL_FAULTS_H
+#define TWINRING_AGENT_VIEW_POOL_FAULTS_H
+
+#include "agent/view/view.h"
+
+/* `pool` is the member of `report` for this view, and has its votes and suspects. It gets:
+ *   "silent":         {SERVER: why} for servers that most voters find bad, and that are in the ring
+ *   "faults":         as in fault.h. A silent server's also has "detail", and "stays_because" if
+ *                     the reason is known. That of a new address has "is_new_address".
+ *   "failed_percent": the mean share of failed requests on the "failing_hosts"; or null
+ *   "failing_hosts":  the agents whose clients get errors */
+void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,
+		     json_t *pool);
+
+#endif
