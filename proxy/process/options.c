@@ -66,7 +66,7 @@ static const struct proxy_option own_rows[] = {
 	  NULL, NULL },
 };
 
-/* Versions of Dynomite before 0.6 had -g, -s, -a and -i. */
+/* Only older versions of Dynomite had -g, -s, -a and -i. */
 static const struct proxy_option dynomite_rows[] = {
 	{ "help", 'h', FLAG, FIELD(help), 0, 0, "this help", NULL, NULL },
 	{ "version", 'V', FLAG, FIELD(version), 0, 0, "show version and exit", NULL, NULL },
