@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 
 declare -A _twinringctl_commands=(
-	[status]='pool --check --verbose'
+	[status]='pool --check --socket --verbose'
 	[watch]='pool'
 	[servers]='pool'
 	[top]='pool --once --socket'

@@ -71,6 +71,7 @@ _twinringctl_command() {
 	('status') kind=pool options=(
 	'--check[exit with 1 when a pool, an agent or a proxy is not as it should be]'
 	'-c[exit with 1 when a pool, an agent or a proxy is not as it should be]'
+	'--socket=[ask only the proxy with this control socket; needs no source]:PATH:'
 	'--verbose[also print versions, epochs, votes, and every proxy]'
 	'-v[also print versions, epochs, votes, and every proxy]'
 	) ;;

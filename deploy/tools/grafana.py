@@ -79,14 +79,27 @@ def count(condition):
     return f"count({condition}) or vector(0)"
 
 
+def unusable(which=""):
+    """Servers of the ring in force that most proxies have marked down."""
+    return (f"avg by (pool, server) (twinring_server_up{{{which}}}) < 0.5 "
+            "unless on (pool, server) twinring_server_joining")
+
+
+def failing(which=""):
+    """The figure of servers at which requests fail."""
+    return figure("Servers that fail requests", "They refuse requests, or give no reply: twinringctl status",
+                  count(f"max by (pool, server) (twinring_server_fault{{{which}}})"))
+
+
 def traffic(by, **labels):
     """Rates, latency and hit rate: the middle of each dashboard."""
     legend = "{{" + by + "}}"
     return [[
         chart("Requests", "Requests of clients, per second.", "reqps", legend=legend,
               each=rate("twinring_pool_client_requests_total", by, **labels)),
-        chart("Failed requests", "Requests that got an error because of a server, per second.", "reqps",
-              legend=legend, each=rate("twinring_client_errors_total", by, kind="forward", **labels)),
+        chart("Failed requests", "Per second. Refusals such as -READONLY and -OOM count; a client's own "
+              "mistakes do not.", "reqps",
+              legend=legend, each=rate("twinring_pool_failed_requests_total", by, **labels)),
     ], [
         chart("Latency, slowest 1 %", "From a request read to its reply ready: 99 of 100 are faster.", "s",
               legend=legend, each=quantile(0.99, "twinring_request_duration_seconds", by, **labels)),
@@ -115,7 +128,7 @@ FLEET = [[
            count('up{job=~"twinring-(proxy|agent)"} == 0')),
     figure("Proxies without pools", "They run, but have nothing to serve.", count("twinring_ready == 0")),
     figure("Servers not usable", "Most proxies have them marked down, and requests for their keys fail.",
-           count("avg by (pool, server) (twinring_server_up) < 0.5")),
+           count(unusable())),
     figure("Pools with a server out", "Agents have ejected a server; others have its keys.",
            count("twinring_agent_pool_degraded == 1")),
     figure("Pools at their cap", "More servers fail than may be ejected, and requests for their keys fail.",
@@ -123,6 +136,9 @@ FLEET = [[
     figure("Broken pools", "Their state in the tree cannot be used: twinringctl status POOL",
            count("twinring_agent_pool_broken == 1")),
 ], [
+    failing(),
+    figure("Dead proxies", "Their agent runs, and their clients get no connection: twinringctl status",
+           "sum(twinring_agent_proxies_dead) or vector(0)"),
     figure("Specs refused", "The last good spec stays in force: twinringctl status POOL",
            count("twinring_agent_pool_spec_rejected == 1")),
     figure("Transitions that stand still", "No progress for ten minutes: twinringctl status POOL",
@@ -154,9 +170,9 @@ POOL = [[
     figure("Servers out", "Ejected by the agents: twinringctl status $pool",
            'max(twinring_agent_pool_ejected{pool="$pool"}) or vector(0)'),
     figure("Servers not usable", "Most proxies have them marked down, and requests for their keys fail.",
-           count('avg by (server) (twinring_server_up{pool="$pool"}) < 0.5')),
-    figure("Requests that fail", "Because of a server.",
-           f'sum({rate("twinring_client_errors_total", "pool", kind="forward", **P)}) / '
+           count(unusable('pool="$pool"'))),
+    figure("Requests that fail", "Through no mistake of the client.",
+           f'sum({rate("twinring_pool_failed_requests_total", "pool", **P)}) / '
            f'sum({rate("twinring_pool_client_requests_total", "pool", **P)})', 0.01, "percentunit"),
     figure("Spec refused", "1: the last good one stays in force. Why: twinringctl status $pool",
            'max(twinring_agent_pool_spec_rejected{pool="$pool"}) or vector(0)'),
@@ -164,7 +180,7 @@ POOL = [[
            'max(twinring_agent_pool_transition_progress_ratio{pool="$pool"})', None, "percentunit"),
     figure("No progress for", "Since when a change of servers stands still.",
            'max(twinring_agent_pool_transition_stalled_seconds{pool="$pool"})', 600, "s"),
-], replica_figures('pool="$pool"'), *traffic("pool", **P), [
+], [failing('pool="$pool"'), *replica_figures('pool="$pool"')], *traffic("pool", **P), [
     chart("Latency", "From a request read to its reply ready.", "s",
           **{name: quantile(q, "twinring_request_duration_seconds", "", **P)
              for name, q in (("half", 0.5), ("slowest 1 %", 0.99), ("slowest 0.1 %", 0.999))}),
@@ -176,6 +192,8 @@ POOL = [[
     chart("Requests of each server", "Per second. A server with far more than its share has a hot key: "
           "twinringctl top $pool", "reqps",
           legend="{{server}}", each=rate("twinring_server_requests_total", "server", **P)),
+    chart("Failed requests of each server", "Per second: it refused them, or gave no reply.", "reqps",
+          legend="{{server}}", each=rate("twinring_server_failed_requests_total", "server", **P)),
     chart("Latency of each server, slowest 1 %", "From a request queued for the server to its reply read.", "s",
           legend="{{server}}", each=quantile(0.99, "twinring_server_latency_seconds", "server", **P)),
 ], [
@@ -203,6 +221,7 @@ PROXY = [[
          'min(twinring_config_last_reload_successful{instance="$instance"})'),
     figure("Servers marked down", "This proxy cannot use them.",
            count('twinring_server_up{instance="$instance"} == 0')),
+    failing('instance="$instance"'),
     figure("Pools fenced", "1: some are not served, because the topology is out of date. Does the agent run?",
            'max(twinring_topology_fenced{instance="$instance"})'),
     figure("Clients that wait for memory", "They are read again when memory_max allows it.",

@@ -285,3 +285,77 @@ tests:
               summary: >-
                 Pool shop: clients of s1 keep getting UNCONFIRMED, so they do not know
                 whether their writes stay. Look for a slow replica: twinringctl servers shop
+
+  - name: a server that refuses writes, and clients that make mistakes
+    interval: 30s
+    input_series:
+      - {series: 'twinring_pool_client_requests_total{pool="store", instance="web1:9150"}', values: '0+1000x40'}
+      - {series: 'twinring_pool_failed_requests_total{pool="store", instance="web1:9150"}', values: '0+360x20 7200x20'}
+      - {series: 'twinring_client_errors_total{pool="store", kind="forward", instance="web1:9150"}', values: '0x40'}
+      - {series: 'twinring_server_fault{pool="store", server="s1", error="OOM", instance="web1:9150"}', values: '1x20 stale'}
+      - {series: 'twinring_server_fault{pool="store", server="s2", error="timeout", instance="web1:9150"}', values: '1x20 stale'}
+      # a short refusal, as during a failover
+      - {series: 'twinring_server_fault{pool="store", server="s0", error="READONLY", instance="web1:9150"}', values: '_x8 1 stale'}
+      # -CROSSSLOT is an error of the proxy, and -WRONGTYPE one of the server
+      - {series: 'twinring_pool_client_requests_total{pool="cache", instance="web1:9150"}', values: '0+1000x40'}
+      - {series: 'twinring_pool_failed_requests_total{pool="cache", instance="web1:9150"}', values: '0x40'}
+      - {series: 'twinring_client_errors_total{pool="cache", kind="forward", instance="web1:9150"}', values: '0+300x40'}
+      - {series: 'twinring_server_errors_total{pool="cache", server="c1", kind="reply", instance="web1:9150"}', values: '0+500x40'}
+    alert_rule_test:
+      - {alertname: TwinringServerRefuses, eval_time: 30s, exp_alerts: []}
+      - alertname: TwinringServerRefuses
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, pool: store, server: s1, error: OOM}
+            exp_annotations:
+              summary: >-
+                Pool store: server s1 refuses requests with OOM.
+                Since when, and what helps: twinringctl status store
+      - alertname: TwinringRequestsFail
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, pool: store}
+            exp_annotations:
+              summary: >-
+                Pool store: 36% of all requests fail.
+                Which servers are the reason: twinringctl status store
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 17m, exp_samples: []}
+
+  - name: addresses that are down, and that no key depends on
+    interval: 30s
+    input_series:
+      - {series: 'twinring_server_up{pool="store", server="s0"}', values: '1x40'}
+      - {series: 'twinring_server_up{pool="store", server="s0@10.0.0.9:6379"}', values: '0x40'}
+      - {series: 'twinring_server_up{pool="store", server="s3"}', values: '0x40'}
+      - {series: 'twinring_server_joining{pool="store", server="s3"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 15m, exp_samples: []}
+
+  - name: a dead proxy on a live host, and a silent host
+    interval: 30s
+    input_series:
+      - {series: 'twinring_agent_proxies_dead{instance="web1:9151"}', values: '1x40'}
+      - {series: 'twinring_agent_proxies_dead{instance="web2:9151"}', values: '0 1 0x38'}
+      - {series: 'twinring_agent_pool_agents_silent{pool="cache"}', values: '1x40'}
+      - {series: 'twinring_agent_pool_agents_behind{pool="cache"}', values: '0x40'}
+    alert_rule_test:
+      - {alertname: TwinringProxyDead, eval_time: 30s, exp_alerts: []}
+      - alertname: TwinringProxyDead
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: 'web1:9151'}
+            exp_annotations:
+              summary: >-
+                A proxy beside the agent at web1:9151 is dead, and its clients get no connection.
+                On that host: systemctl restart twinring-proxy
+      - {alertname: TwinringAgentsBehind, eval_time: 10m, exp_alerts: []}
+      - {alertname: TwinringHostSilent, eval_time: 4m, exp_alerts: []}
+      - alertname: TwinringHostSilent
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: >-
+                Hosts whose agent is silent: 1. The next change of a pool will wait for them.
+                Which ones: twinringctl status. If a host is gone for good: twinringctl agent deregister AGENT

@@ -32,9 +32,11 @@ groups:
             The proxy at {{ $labels.instance }} refused its new configuration and keeps the old one.
             The mistake, with its line: twinring-proxy -t -c /etc/twinring/proxy.yml
 
+      # Older proxies count only the errors that they make themselves, as kind="forward".
       - alert: TwinringRequestsFail
         expr: |
-          sum by (pool) (rate(twinring_client_errors_total{kind="forward"}[5m]))
+          sum by (pool) (rate(twinring_pool_failed_requests_total[5m])
+                         or ignoring (kind) rate(twinring_client_errors_total{kind="forward"}[5m]))
             / sum by (pool) (rate(twinring_pool_client_requests_total[5m])) > 0.01
         for: 2m
         labels: {severity: critical}
@@ -43,12 +45,24 @@ groups:
             Pool {{ $labels.pool }}: {{ $value | humanizePercentage }} of all requests fail.
             Which servers are the reason: twinringctl status {{ $labels.pool }}
 
+      # Refusals have names in capitals.
+      - alert: TwinringServerRefuses
+        expr: max by (pool, server, error) (twinring_server_fault{error=~"[A-Z]+"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: server {{ $labels.server }} refuses requests with {{ $labels.error }}.
+            Since when, and what helps: twinringctl status {{ $labels.pool }}
+
       # Agents eject a failing server before this alert fires. So it means proxies without agents, a
-      # server that only proxies cannot reach, or one more than may be ejected.
+      # server that only proxies cannot reach, or one more than may be ejected. No key depends on a
+      # server that is about to join, nor on a replica, which is called NAME@ADDRESS.
       - alert: TwinringServerDown
         expr: |
-          avg by (pool, server) (twinring_server_up) < 0.5
+          avg by (pool, server) (twinring_server_up{server!~".+@.+:[0-9]+"}) < 0.5
             unless on (pool, server) twinring_server_copy
+            unless on (pool, server) twinring_server_joining
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -78,6 +92,24 @@ groups:
           summary: >-
             The agent at {{ $labels.instance }} has no connection to ZooKeeper. Its proxies go on with
             the last pools that they had. On that host: journalctl -u twinring-agent
+
+      - alert: TwinringProxyDead
+        expr: twinring_agent_proxies_dead > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            A proxy beside the agent at {{ $labels.instance }} is dead, and its clients get no connection.
+            On that host: systemctl restart twinring-proxy
+
+      - alert: TwinringHostSilent
+        expr: max(twinring_agent_pool_agents_silent) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Hosts whose agent is silent: {{ $value }}. The next change of a pool will wait for them.
+            Which ones: twinringctl status. If a host is gone for good: twinringctl agent deregister AGENT
 
       # The value is how many more servers may be ejected.
       - alert: TwinringPoolDegraded
