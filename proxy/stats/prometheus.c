@@ -14,6 +14,7 @@ struct prom_writer {
 	struct usage usage;
 	struct scratch *out;
 	uint64_t servers; /* written so far */
+	bool is_brief;
 };
 
 /* Upper edges in microseconds: what dashboards ask for, from below a LAN round trip to where
@@ -411,13 +412,23 @@ static void prom_pool_row(struct prom_writer *w, enum pool_metric m, struct scra
 	}
 }
 
+/* The brief page has only the rows that alerts on replicas need, for the servers that they concern.
+ */
+static bool is_brief_row(enum server_metric m)
+{
+	return m == SERVER_no_primary || m == SERVER_replicas_in_step || m == SERVER_unconfirmed;
+}
+
 static void prom_server_row(struct prom_writer *w, enum server_metric m, struct scratch *name)
 {
+	if (w->is_brief && !is_brief_row(m)) return;
 	prom_row_head(w, "server", &stats_server_metrics[m], name);
 	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
 		for (const struct stats_server *s = p->servers; s; s = s->hh.next) {
+			const uint64_t sum = stats_server_sum(s, m);
+			if (w->is_brief && !s->copies && sum == 0) continue;
 			prom_series(w->out, name->p, "", "pool", p->name, "server", s->name, NULL);
-			prom_value(w->out, stats_server_sum(s, m));
+			prom_value(w->out, sum);
 			prom_server_done(w);
 		}
 	}
@@ -434,19 +445,31 @@ static void prom_worker_row(struct prom_writer *w, enum worker_metric m, struct 
 	}
 }
 
-void stats_render_prometheus(const struct stats *s, const struct stats_process *p,
-			     struct scratch *out)
+static void prom_write(struct prom_writer w)
 {
-	struct prom_writer w = { .stats = s, .process = p, .out = out };
 	struct scratch name = { 0 };
 	usage_read(&w.usage);
 	for (uint32_t i = 0; i < prom_family_count; i++) {
 		const struct prom_family *f = &prom_families[i];
-		prom_head(out, f->name, f->type, f->help);
+		if (w.is_brief && (f->emit == emit_server_errors || f->emit == emit_server_latency))
+			continue;
+		prom_head(w.out, f->name, f->type, f->help);
 		f->emit(&w, f);
 	}
 	for (uint32_t m = 0; m < POOL_METRIC_MAX; m++) prom_pool_row(&w, m, &name);
 	for (uint32_t m = 0; m < SERVER_METRIC_MAX; m++) prom_server_row(&w, m, &name);
 	for (uint32_t m = 0; m < WORKER_METRIC_MAX; m++) prom_worker_row(&w, m, &name);
 	scratch_fini(&name);
+}
+
+void stats_render_prometheus(const struct stats *s, const struct stats_process *p,
+			     struct scratch *out)
+{
+	prom_write((struct prom_writer){ .stats = s, .process = p, .out = out });
+}
+
+void stats_render_prometheus_brief(const struct stats *s, const struct stats_process *p,
+				   struct scratch *out)
+{
+	prom_write((struct prom_writer){ .stats = s, .process = p, .out = out, .is_brief = true });
 }

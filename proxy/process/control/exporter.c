@@ -247,6 +247,14 @@ static void page_metrics(void *env, struct http_page *page)
 	stats_render_prometheus(((const struct exporter_env *)env)->stats, &p, &page->body);
 }
 
+static void page_metrics_brief(void *env, struct http_page *page)
+{
+	struct stats_process p;
+	exporter_ask(env, &p);
+	page->type = HTTP_PROMETHEUS;
+	stats_render_prometheus_brief(((const struct exporter_env *)env)->stats, &p, &page->body);
+}
+
 static void page_stats(void *env, struct http_page *page)
 {
 	struct stats_process p;
@@ -318,6 +326,7 @@ static void page_history(void *env, struct http_page *page)
 
 const struct http_page_row exporter_pages[] = {
 	{ "/metrics", page_metrics, HTTP_FOR_ALL },
+	{ "/metrics/brief", page_metrics_brief, HTTP_FOR_ALL },
 	{ "/healthz", page_healthz, HTTP_FOR_ALL },
 	{ "/readyz", page_readyz, HTTP_FOR_ALL },
 	{ "/stats", page_stats, HTTP_FOR_ALL },
