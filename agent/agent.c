@@ -33,7 +33,6 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/model/topology_message.h"
 #include "common/net/net.h"
 
 struct agent {
@@ -175,24 +174,16 @@ static void agent_on_primaries(void *ctx)
 	if (a->voter.nanny) voter_follow(&a->voter, a->at_primaries);
 }
 
-static void agent_on_topology(void *ctx, const json_t *doc, uint64_t version, bool confirmed)
+static void agent_on_topology(void *ctx, const json_t *doc, const struct topology *newest,
+			      bool confirmed)
 {
 	struct agent *a = ctx;
-	struct err_at at = { 0 };
-	struct topology *t;
-	json_t *plain = json_copy((json_t *)(uintptr_t)doc);
-	json_object_del(plain, "labelled"); /* only for proxies */
-	const enum err e = topology_from_json(plain, &t, &at);
-	json_decref(plain);
-	if (e != ERR_NONE) {
-		log_error("topology %llu: %s: %s", (unsigned long long)version, at.where, at.why);
-		return;
-	}
+	struct topology *t = topology_share(newest);
 	topology_free(&a->topology);
 	a->topology = t;
 	if (a->serials) serial_memory_follow(a->serials, t);
 	agent_count(&a->metrics, AGENT_METRIC_topologies);
-	log_notice("topology %llu%s", (unsigned long long)version,
+	log_notice("topology %llu%s", (unsigned long long)t->version,
 		   confirmed ? "" : ", from the cache, not confirmed");
 	push_topology(a->host.push, doc);
 	/* Proxies cannot say that they follow a transition without a lease for it. */
@@ -275,14 +266,11 @@ static void agent_on_decision(void *ctx, const char *what, const char *pool, con
 static bool agent_in_force(void *ctx, const char *pool, struct coordinator_view *out)
 {
 	const struct agent *a = ctx;
-	for (uint32_t i = 0; i < reader_pool_count(a->host.reader); i++) {
-		const struct reader_pool *p = reader_pool(a->host.reader, i);
-		if (strcmp(p->name, pool) != 0) continue;
-		*out = (struct coordinator_view){ p->state.lineage, p->state.epoch, p->problem,
-						  p->state.step };
-		return true;
-	}
-	return false;
+	const struct reader_pool *p = reader_pool_named(a->host.reader, pool);
+	if (!p) return false;
+	*out = (struct coordinator_view){ p->state.lineage, p->state.epoch, p->problem,
+					  p->state.step };
+	return true;
 }
 
 static int agent_hit_percent(void *ctx, const char *pool)

@@ -18,7 +18,8 @@
  * question was asked. Whoever does not hear from us for as long can be sure that our proxies have
  * noticed, too.
  *
- * While no pool is in transition nothing depends on it, and the question alone has to do. */
+ * Only the pools in transition are read again for it. For the others nothing depends on it, and the
+ * question alone has to do. */
 
 enum { LEASE_PARTS = 4, REGISTER_POLL_MS = 20 };
 
@@ -79,7 +80,7 @@ static void lease_on_synced(void *ctx, enum store_rc rc, const struct store_stat
 	if (rc != STORE_OK) return;
 	l->asked_us = l->asking_us;
 	l->synced_us = clock_now_us();
-	if (lease_of_transitions(l)) reader_poke(l->host->reader);
+	if (lease_of_transitions(l)) reader_poke_moving(l->host->reader);
 	lease_renew(l);
 }
 

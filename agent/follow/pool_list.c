@@ -14,6 +14,7 @@ void reader_pool_fini(struct reader_pool *p)
 	free(p->problem);
 	free(p->state_text);
 	free(p->policy);
+	json_decref(p->body_texts);
 }
 
 void pool_list_fini(struct pool_list *l)
@@ -25,8 +26,13 @@ void pool_list_fini(struct pool_list *l)
 
 struct reader_pool *pool_list_find(const struct pool_list *l, const char *name)
 {
-	for (uint32_t i = 0; i < l->count; i++)
-		if (strcmp(l->at[i].name, name) == 0) return &l->at[i];
+	for (uint32_t from = 0, to = l->count; from < to;) {
+		const uint32_t at = from + (to - from) / 2;
+		const int order = strcmp(name, l->at[at].name);
+		if (order == 0) return &l->at[at];
+		if (order < 0) to = at;
+		else from = at + 1;
+	}
 	return NULL;
 }
 

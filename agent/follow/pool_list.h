@@ -21,8 +21,12 @@ struct reader_pool {
 	/* The texts in the tree, unchanged: they may have fields that this program does not know.
 	 * `policy` is the node that the state names; NULL: there is none, or it cannot be read. */
 	char *state_text, *policy;
+	json_t *body_texts; /* {HEX: TEXT} of `body` and `next` */
 	uint64_t behind_us; /* monotonic: since then the tree has no state for this pool, or an
 			     * older one; 0: it is not so */
+	bool is_composed;   /* the reader's document has this state */
+	bool is_saved;	    /* the file of tree_copy.h has this state ... */
+	bool has_saved_ring, has_saved_next, has_saved_policy; /* ... and these parts */
 };
 
 struct pool_list {

@@ -231,7 +231,7 @@ static void push_on_look(void *ctx)
 
 static bool push_supersedes(const struct push_env *env, const struct push_key *key)
 {
-	if (!env->text.n || strcmp(key->lineage, env->newest.lineage) != 0) return true;
+	if (!env->doc || strcmp(key->lineage, env->newest.lineage) != 0) return true;
 	return push_key_compare(key, &env->newest) > 0;
 }
 
@@ -240,16 +240,14 @@ void push_topology(struct push *p, const json_t *topology)
 	struct push_key key = push_key_of(topology);
 	struct push_entry *e;
 	if (!push_supersedes(&p->env, &key)) return;
-	bool restored = p->env.text.n && strcmp(key.lineage, p->env.newest.lineage) != 0;
-	scratch_fini(&p->env.text); /* one may be large, the next small */
+	bool restored = p->env.doc && strcmp(key.lineage, p->env.newest.lineage) != 0;
 	const json_t *labelled = json_object_get(topology, "labelled");
 	json_t *rest = json_copy((json_t *)(uintptr_t)topology);
 	json_object_del(rest, "labelled");
-	ctlmsg_put(rest, &p->env.text);
-	json_decref(rest);
+	json_decref(p->env.doc);
+	p->env.doc = rest;
 	scratch_clear(&p->env.labelled);
 	if (labelled) json_text_write(labelled, JSON_COMPACT, &p->env.labelled);
-	p->env.text.n--; /* the newline */
 	p->env.newest = key;
 	p->env.walks = json_object_size(json_object_get(topology, "transitions")) > 0;
 	p->env.since_us = clock_now_us();
@@ -437,7 +435,7 @@ void push_free(struct push **push)
 	seen_proxies_free(&p->seen);
 	free(p->missing);
 	run_dir_free(&p->dir);
-	scratch_fini(&p->env.text);
+	json_decref(p->env.doc);
 	scratch_fini(&p->env.labelled);
 	free(p);
 	*push = NULL;

@@ -7,9 +7,9 @@
  *
  * Threads:   the loop's. Callbacks never come from within a call; they may call anything here but
  *            push_free().
- * Ownership: topologies are copied. Events are borrowed for the call.
- * Errors:    struct push_proxy has the last error of each proxy. Only PUSH_PROXIES_MAX proxies are
- *            served; with more, push_all() is false.
+ * Ownership: a topology is shared, and must not be changed afterwards. Events are borrowed for the
+ * call. Errors:    struct push_proxy has the last error of each proxy. Only PUSH_PROXIES_MAX
+ * proxies are served; with more, push_all() is false.
  */
 #ifndef TWINRING_AGENT_FOLLOW_PUSH_H
 #define TWINRING_AGENT_FOLLOW_PUSH_H
@@ -67,7 +67,7 @@ void push_free(struct push **p);
 
 /* Send this topology, {"lineage", "epoch", "step", "version", "pools", ...}, to all proxies, also
  * to those that start later. Ignored unless its (epoch, step, version) is higher than that of the
- * last one, or its lineage is another. */
+ * last one, or its lineage is another. A proxy that runs an earlier one gets only the change. */
 void push_topology(struct push *p, const json_t *topology);
 
 /* true: the tree has not confirmed the topology for too long, so it may be outdated. A proxy that

@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
+#include "common/model/topology_change.h"
 #include "common/net/ctlmsg.h"
 
 /* A topology that is in force, but not with every worker yet, is no refusal. */
@@ -22,6 +23,7 @@ struct push_peer {
 	bool foreign, replaced;
 	bool unspoken;	     /* speaks no version of the control protocol that we do */
 	bool takes_labelled; /* an older proxy refuses a topology with that member */
+	bool takes_changes;  /* it knows topology.change */
 	int pid;
 	uint32_t ring_format; /* see struct push_proxy */
 	uint64_t running;     /* version; 0: unknown */
@@ -40,6 +42,9 @@ struct push_peer {
 	bool has_drained;
 	uint64_t held_us; /* since when the newest waits for a lease, see peer_holds(); 0: not */
 	struct push_key sent, acked;
+	json_t *sent_doc; /* the whole topology of `sent`; NULL: it has been answered */
+	json_t *base;	  /* the topology that it runs for certain; NULL: it needs a whole one */
+	bool sent_change; /* `sent` went as a change of `base` */
 	uint64_t drained_version; /* highest known to be drained */
 	uint64_t drained_us;	  /* when that was               */
 	/* It keeps a lease when the connection is lost, and so do we. By clock_boot_us(). */
@@ -139,6 +144,8 @@ static void peer_forget(struct push_peer *p)
 {
 	p->applying = p->refused = p->has_acked = p->drained = p->has_drained = p->renewing = false;
 	p->ending = false;
+	json_decref(p->base);
+	p->base = NULL;
 	p->held_us = 0;
 	p->drained_version = 0;
 	io_timer_stop(&p->retry);
@@ -266,8 +273,20 @@ static void peer_on_apply(void *ctx, const json_t *result, const struct proxy_li
 {
 	struct push_peer *p = ctx;
 	p->applying = p->refused = false;
+	json_decref(p->base);
+	p->base = NULL;
+	if (fault && p->sent_change && strcmp(fault->code, "TIMEOUT") != 0) {
+		log_info("%s takes no change, so it gets the whole topology: %s", p->name,
+			 fault->message);
+		peer_apply(p);
+		return;
+	}
 	if (fault) peer_fault(p, fault);
 	else peer_acked(p, result);
+	if (!fault && !p->refused && !json_is_true(json_object_get(result, "differs")))
+		p->base = json_incref(p->sent_doc);
+	json_decref(p->sent_doc);
+	p->sent_doc = NULL;
 	if (!push_key_same(&p->sent, &p->env->newest)) {
 		p->refused = false;
 		p->error[0] = 0;
@@ -279,9 +298,8 @@ static void peer_on_apply(void *ctx, const json_t *result, const struct proxy_li
 
 /* The topology with what is said of it alone: that it may be out of date, or, to a proxy that has
  * no lease, so that no key is refused until the next message, one. */
-static bool peer_send(struct push_peer *p)
+static bool peer_send(struct push_peer *p, const char *method, const struct scratch *text)
 {
-	const struct scratch *text = &p->env->text;
 	uint64_t now = clock_boot_us();
 	uint32_t lease_ms = p->lease_until_us <= now ? peer_lease_ms(p, now) : 0;
 	struct scratch s = { 0 };
@@ -293,8 +311,8 @@ static bool peer_send(struct push_peer *p)
 		scratch_printf(&s, "%s\"labelled\":%.*s,", s.n ? "" : "{", (int)p->env->labelled.n,
 			       p->env->labelled.p);
 	if (s.n) scratch_put(&s, text->p + 1, text->n - 1);
-	bool sent = proxy_link_call(p->link, "topology.apply",
-				    s.n ? scratch_slice(&s) : scratch_slice(text), peer_on_apply);
+	bool sent = proxy_link_call(p->link, method, s.n ? scratch_slice(&s) : scratch_slice(text),
+				    peer_on_apply);
 	scratch_fini(&s);
 	return sent;
 }
@@ -318,15 +336,24 @@ static bool peer_holds(struct push_peer *p)
 static void peer_apply(struct push_peer *p)
 {
 	const struct push_env *env = p->env;
-	if (!env->text.n || p->applying || p->unspoken || !push_peer_up(p)) return;
+	if (!env->doc || p->applying || p->unspoken || !push_peer_up(p)) return;
 	io_timer_stop(&p->retry);
 	if (peer_holds(p)) return;
 	p->held_us = 0;
 	p->sent = env->newest;
-	p->applying = peer_send(p);
+	json_decref(p->sent_doc);
+	p->sent_doc = json_incref(env->doc);
+	struct scratch text = { 0 };
+	json_t *change = p->takes_changes ? topology_change_between(p->base, env->doc) : NULL;
+	const char *method = change ? "topology.change" : "topology.apply";
+	json_text_write(change ? change : env->doc, JSON_COMPACT, &text);
+	p->sent_change = change != NULL;
+	p->applying = peer_send(p, method, &text);
+	const bool is_too_large = text.n > proxy_link_params_max(method);
+	json_decref(change);
+	scratch_fini(&text);
 	if (p->applying) return;
-	if (env->text.n > proxy_link_params_max("topology.apply"))
-		peer_refused(p, "larger than a message may be (4 MiB)");
+	if (is_too_large) peer_refused(p, "larger than a message may be (4 MiB)");
 	else io_timer_set(&p->retry, UNFINISHED_RETRY_MS * 1000ULL);
 }
 
@@ -369,6 +396,7 @@ static void peer_on_up(void *ctx, const json_t *hello)
 	const json_int_t format = json_integer_value(json_object_get(hello, "ring_format"));
 	p->ring_format = format > 1 && format <= UINT32_MAX ? (uint32_t)format : 1;
 	p->takes_labelled = json_is_true(json_object_get(hello, "takes_labelled"));
+	p->takes_changes = json_is_true(json_object_get(hello, "takes_changes"));
 	p->unspoken = !ctlmsg_agree(json_object_get(hello, "protocol"), p->error, sizeof(p->error));
 	if (p->unspoken) {
 		log_warn("%s: process %d, version %s: %s", p->name, p->pid, version ? version : "?",
@@ -385,7 +413,7 @@ static void peer_on_up(void *ctx, const json_t *hello)
 	p->leased_version = 0;
 	log_notice("%s: process %d, version %s, runs topology %llu", p->name, p->pid,
 		   version ? version : "?", (unsigned long long)p->running);
-	proxy_link_call(p->link, "health.subscribe", SLICE("{}"), NULL);
+	proxy_link_call(p->link, "health.subscribe", SLICE("{\"troubled\":true}"), NULL);
 	/* Also when it runs the newest already: the answer tells, and subscribes us to "drained".
 	 */
 	peer_apply(p);
@@ -417,6 +445,8 @@ static void peer_on_drained(struct push_peer *p, const json_t *message)
 	} else {
 		/* Someone else pushed something. */
 		p->has_acked = p->drained = false;
+		json_decref(p->base);
+		p->base = NULL;
 		peer_apply(p);
 	}
 	peer_changed(p);
@@ -542,6 +572,8 @@ void push_peer_free(struct push_peer **p)
 	proxy_link_free(&(*p)->link);
 	json_decref((*p)->blocked_on);
 	json_decref((*p)->listens);
+	json_decref((*p)->sent_doc);
+	json_decref((*p)->base);
 	free((*p)->name);
 	free(*p);
 	*p = NULL;

@@ -22,10 +22,10 @@ struct push_env {
 	struct io_loop *loop;
 	struct push_times times;
 	struct push_events events;
-	/* The newest topology; none while text is empty. */
+	/* The newest topology; none while doc is NULL. */
 	struct push_key newest;
-	struct scratch text;
-	struct scratch labelled; /* its member of this name, which `text` lacks; or empty */
+	json_t *doc;
+	struct scratch labelled; /* its member of this name, which `doc` lacks; or empty */
 	uint64_t since_us;
 	bool walks;	   /* some pool of it is in transition */
 	bool stale;	   /* not confirmed for too long */

@@ -13,6 +13,8 @@
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/routes/topology_routes.h"
+#include "common/model/topology_change.h"
+#include "common/model/topology_message.h"
 #include "common/model/tree_topology.h"
 
 /* --- reading the tree ---------------------------------------------------------------------- */
@@ -24,16 +26,28 @@ enum {
 	REMOVED_MAX = 32, /* pools that are remembered */
 };
 
+/* What a reading has to read, besides the lists of pools, new pools, and those with a problem. */
+struct wanted_nodes {
+	bool all, routes;
+	json_t *pools; /* {NAME: true}, or NULL */
+};
+
 struct tree_reader {
 	struct io_loop *loop;
 	struct store *store;
 	struct reader_events events;
-	char *cache;
+	struct cache_file cache; /* path NULL: there is none */
 	struct io_timer timer;
 	uint64_t reread_us;	  /* a watch may have been lost */
 	struct pool_list pools;	  /* in force */
 	struct pool_list removed; /* as they were last in force: a backup may bring them back */
 	json_t *routes, *doc;
+	struct topology *topology;  /* of `doc` */
+	struct wanted_nodes wanted; /* by the next reading */
+	uint64_t reread_due_us;
+	bool
+	    routes_are_read; /* the tree had `routes`, or no routes either, when it was read last */
+	int64_t routes_mzxid;
 	uint64_t version, confirmed_us, began_us;
 	/* Monotonic: when what is in force was last known to be what the tree says, or, since then
 	 * only read from the cache, when that was read; and how old it was then. */
@@ -44,7 +58,7 @@ struct tree_reader {
 	struct io_timer cache_again;
 	char *problem, *alarm; /* `alarm`: a problem with what is in force */
 	struct round *round;   /* a reading under way */
-	bool again;	       /* something changed during it */
+	bool again;	       /* another reading is to begin soon */
 };
 
 /* What one reading found; takes effect only as a whole. */
@@ -56,8 +70,10 @@ struct found_pool {
 	int64_t mzxid;
 	struct topology *body, *next; /* NULL: the reader has it already */
 	char *state_text, *policy;    /* as those of a reader_pool */
+	json_t *body_texts;	      /* the same, of those that were read; or NULL */
 	char *problem;
-	bool behind; /* no state, or an older one than ours */
+	bool behind;	 /* no state, or an older one than ours */
+	bool is_skipped; /* not read, because it has not changed */
 };
 
 /* removed/P. A tree from a backup may have one that is older than the pool: then the pool stays. */
@@ -69,6 +85,7 @@ struct found_removal {
 
 struct round {
 	struct tree_reader *reader;
+	struct wanted_nodes wanted;
 	uint32_t outstanding;
 	uint64_t began_us;
 	bool away; /* the store could not be asked: nothing takes effect */
@@ -96,7 +113,9 @@ static void reader_remove(struct tree_reader *r, struct reader_pool *p)
 			if (r->removed.at[i].mzxid < oldest->mzxid) oldest = &r->removed.at[i];
 		pool_list_drop(&r->removed, oldest);
 	}
+	p->is_composed = false;
 	pool_list_add(&r->removed, pool_list_take(&r->pools, p));
+	saved_log_close(&r->cache.log);
 }
 
 static void set_text(char **slot, const char *text)
@@ -129,18 +148,44 @@ static void reader_add_labelled(const struct tree_reader *r, json_t *doc)
 	json_decref(names);
 }
 
+static enum err reader_make_document(const struct tree_reader *r, uint64_t version,
+				     json_t **doc_out, struct err_at *where_out)
+{
+	struct tree_pool *parts = reader_parts(r);
+	bool *is_same = xcalloc(r->pools.count, sizeof(*is_same));
+	for (uint32_t i = 0; i < r->pools.count; i++) is_same[i] = r->pools.at[i].is_composed;
+	const struct tree_before before = { r->doc, is_same };
+	const enum err e =
+	    tree_document(parts, r->pools.count, r->routes, version, &before, doc_out, where_out);
+	free(is_same);
+	free(parts);
+	return e;
+}
+
+/* Parse and check what `doc` changes, as the proxies will. */
+static enum err reader_make_topology(const struct tree_reader *r, const json_t *doc,
+				     struct topology **topology_out, struct err_at *where_out)
+{
+	json_t *change = topology_change_between(r->doc, doc);
+	const enum err e = change
+			       ? topology_change_apply(r->topology, change, topology_out, where_out)
+			       : topology_from_json(doc, topology_out, where_out);
+	json_decref(change);
+	return e;
+}
+
 /* Put together what is in force and tell, if it is not what was told last. */
 static void reader_compose(struct tree_reader *r, uint64_t at_least, bool confirmed)
 {
-	struct tree_pool *parts = reader_parts(r);
+	struct topology *t = NULL;
 	struct err_at at = { 0 };
 	json_t *doc = NULL;
 	uint64_t version = at_least > r->version ? at_least : r->version;
-	enum err e = r->pools.count
-			 ? tree_topology(parts, r->pools.count, r->routes, version, &doc, NULL, &at)
-			 : ERR_NONE;
-	free(parts);
+	if (r->pools.count == 0) return;
+	enum err e = reader_make_document(r, version, &doc, &at);
+	if (e == ERR_NONE) e = reader_make_topology(r, doc, &t, &at);
 	if (e != ERR_NONE) {
+		json_decref(doc);
 		char text[500];
 		snprintf(text, sizeof(text), "%s: %s", at.where, at.why);
 		set_text(&r->problem, text);
@@ -148,18 +193,20 @@ static void reader_compose(struct tree_reader *r, uint64_t at_least, bool confir
 		r->events.on_refused(r->events.ctx);
 		return;
 	}
-	if (!doc) return;
+	for (uint32_t i = 0; i < r->pools.count; i++) r->pools.at[i].is_composed = true;
 	reader_add_labelled(r, doc);
 	if (r->doc && version == r->version && !json_equal(doc, r->doc)) {
 		/* Something changed that has no modification id of its own. */
 		json_object_set_new(doc, "version", json_integer((json_int_t)++version));
 	}
 	bool changed = !r->doc || !json_equal(doc, r->doc);
-	r->version = version;
+	r->version = t->version = version;
+	topology_free(&r->topology);
+	r->topology = t;
 	json_decref(r->doc);
 	r->doc = doc;
 	r->uncached |= changed;
-	if (changed) r->events.on_topology(r->events.ctx, doc, version, confirmed);
+	if (changed) r->events.on_topology(r->events.ctx, doc, t, confirmed);
 }
 
 /* --- one reading --------------------------------------------------------------------------- */
@@ -170,6 +217,7 @@ static void found_fini(struct found_pool *f)
 	free(f->problem);
 	free(f->state_text);
 	free(f->policy);
+	json_decref(f->body_texts);
 	pool_state_fini(&f->state);
 	topology_free(&f->body);
 	topology_free(&f->next);
@@ -183,6 +231,7 @@ static void round_free(struct round *round)
 	free(round->found);
 	free(round->problem);
 	json_decref(round->routes);
+	json_decref(round->wanted.pools);
 	free(round);
 }
 
@@ -252,6 +301,13 @@ static void reader_take_bodies(struct reader_pool *p, struct found_pool *f)
 	topology_free(&p->next);
 	p->body = body;
 	p->next = next;
+	json_t *texts = f->body_texts ? json_incref(f->body_texts) : json_object();
+	const char *const names[] = { f->state.ring, t ? t->next : f->state.ring };
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+		if (!json_object_get(texts, names[i]))
+			json_object_set(texts, names[i], json_object_get(p->body_texts, names[i]));
+	json_decref(p->body_texts);
+	p->body_texts = texts;
 }
 
 static void reader_take_texts(struct reader_pool *p, struct found_pool *f)
@@ -264,6 +320,20 @@ static void reader_take_texts(struct reader_pool *p, struct found_pool *f)
 	free(p->policy);
 	p->policy = f->policy;
 	f->policy = NULL;
+}
+
+/* Call it before `p` takes what was found. */
+static void reader_note_changes(struct reader_pool *p, const struct found_pool *f)
+{
+	const struct state_transition *was = p->state.transition, *is = f->state.transition;
+	if (p->state_text && strcmp(p->state_text, f->state_text) == 0) {
+		p->is_saved &= p->mzxid == f->mzxid && !f->policy;
+	} else {
+		p->is_composed = p->is_saved = false;
+		p->has_saved_ring &= strcmp(p->state.ring, f->state.ring) == 0;
+		p->has_saved_next &= was && is && strcmp(was->next, is->next) == 0;
+	}
+	p->has_saved_policy &= !f->policy && strcmp(p->state.policy, f->state.policy) == 0;
 }
 
 static void reader_note_behind(struct reader_pool *p, bool behind)
@@ -279,6 +349,7 @@ static void reader_recall(struct tree_reader *r, const struct found_pool *f)
 {
 	struct reader_pool *last = f->problem ? NULL : pool_list_find(&r->removed, f->name);
 	if (!last) return;
+	saved_log_close(&r->cache.log);
 	if (f->mzxid < last->mzxid &&
 	    pool_state_compare(&f->state, &last->state) == POOL_STATE_LOWER)
 		pool_list_add(&r->pools, pool_list_take(&r->removed, last));
@@ -289,6 +360,7 @@ static void reader_recall(struct tree_reader *r, const struct found_pool *f)
  */
 static bool reader_take(struct tree_reader *r, struct found_pool *f)
 {
+	if (f->is_skipped) return true;
 	reader_recall(r, f);
 	struct reader_pool *p = reader_find(r, f->name);
 	if (!f->problem && p) {
@@ -316,6 +388,7 @@ static bool reader_take(struct tree_reader *r, struct found_pool *f)
 	}
 	if (!p) p = pool_list_add(&r->pools, (struct reader_pool){ .name = xstrdup(f->name) });
 	set_text(&p->problem, NULL);
+	reader_note_changes(p, f);
 	reader_take_bodies(p, f);
 	reader_take_texts(p, f);
 	pool_state_fini(&p->state);
@@ -336,11 +409,16 @@ static void reader_note_pools(const struct tree_reader *r, const struct round *r
 	}
 }
 
+static int found_compare(const void *name, const void *found)
+{
+	return strcmp(name, ((const struct found_pool *)found)->name);
+}
+
+/* The store lists names sorted. */
 static bool round_has(const struct round *round, const char *name)
 {
-	for (uint32_t i = 0; i < round->count; i++)
-		if (strcmp(round->found[i].name, name) == 0) return true;
-	return false;
+	return round->count > 0 &&
+	       bsearch(name, round->found, round->count, sizeof(*round->found), found_compare);
 }
 
 static void reader_note_problem(struct tree_reader *r, const struct round *round)
@@ -367,12 +445,12 @@ static void reader_save(struct tree_reader *r)
 {
 	struct err_at at = { 0 };
 	char text[500];
-	if (!r->cache || !r->doc) return;
+	if (!r->cache.path || !r->doc) return;
 	if (!r->uncached) {
-		saved_touch(r->cache);
+		saved_touch(r->cache.path);
 		return;
 	}
-	enum err e = cache_save(r->cache, r->doc, &r->pools, &r->removed, &at);
+	enum err e = cache_save(&r->cache, r->doc, &r->pools, &r->removed, &at);
 	if (e == ERR_NONE) {
 		if (r->cache_problem) log_notice("the last good tree is saved again");
 		set_text(&r->cache_problem, NULL);
@@ -401,6 +479,7 @@ static void reader_on_cache_again(int fd, short what, void *owner)
  * force. */
 static bool reader_routes_break(const struct tree_reader *r, const json_t *next, struct err_at *at)
 {
+	if (json_object_size(r->routes) == 0) return false;
 	struct tree_pool *parts = reader_parts(r);
 	struct topology *t = NULL;
 	struct report report = { .unknown_keys = UNKNOWN_IGNORED };
@@ -427,6 +506,7 @@ static bool reader_take_routes(struct tree_reader *r, struct round *round)
 	if (round->routes && !reader_routes_break(r, round->routes, &at)) {
 		json_decref(r->routes);
 		r->routes = json_incref(round->routes);
+		r->cache.has_routes = false;
 		return true;
 	}
 	if (!round->problem)
@@ -440,6 +520,8 @@ static void reader_finish(struct tree_reader *r, struct round *round)
 	r->round = NULL;
 	if (round->away) {
 		set_text(&r->problem, "the store is away");
+		r->wanted.all = true;
+		r->again = false;
 		round_free(round);
 		io_timer_set(&r->timer, RETRY_US);
 		r->events.on_read(r->events.ctx);
@@ -457,7 +539,11 @@ static void reader_finish(struct tree_reader *r, struct round *round)
 			reader_note_behind(&r->pools.at[i], true);
 	if (reader_take_routes(r, round) && (uint64_t)round->routes_mzxid > version)
 		version = (uint64_t)round->routes_mzxid;
+	r->routes_are_read =
+	    !round->problem && (round->routes == r->routes || json_equal(round->routes, r->routes));
+	r->routes_mzxid = round->routes_mzxid;
 	reader_note_problem(r, round);
+	if (round->wanted.all) r->reread_due_us = clock_now_us() + r->reread_us;
 	r->began_us = round->began_us;
 	round_free(round);
 	r->confirmed_us = clock_now_us();
@@ -467,8 +553,9 @@ static void reader_finish(struct tree_reader *r, struct round *round)
 		r->current_age_us = 0;
 		reader_save(r);
 	}
-	io_timer_set(&r->timer, r->again ? GATHER_US : r->reread_us);
-	r->again = false;
+	const uint64_t now = clock_now_us();
+	const uint64_t wait_us = r->reread_due_us > now ? r->reread_due_us - now : 0;
+	io_timer_set(&r->timer, r->again ? GATHER_US : wait_us);
 	r->events.on_read(r->events.ctx);
 }
 
@@ -485,6 +572,10 @@ static void found_take_body(struct found_pool *f, enum store_rc rc, struct slice
 	else if (rc != STORE_OK) found_refuse(f, hex, store_rc_text(rc));
 	else if (ring_body_parse(data, hex, f->name, to, &at) != ERR_NONE)
 		found_refuse(f, at.where, at.why);
+	else {
+		if (!f->body_texts) f->body_texts = json_object();
+		json_object_set_new(f->body_texts, hex, json_stringn(data.p, data.n));
+	}
 	round_release(f->round);
 }
 
@@ -561,6 +652,17 @@ static void found_on_state(void *ctx, enum store_rc rc, struct slice data,
 	round_release(f->round);
 }
 
+/* True if the pool need not be read: its watch is still set, and has reported nothing. */
+static bool found_skip(struct found_pool *f)
+{
+	const struct wanted_nodes *wanted = &f->round->wanted;
+	const struct reader_pool *p = reader_find(f->round->reader, f->name);
+	f->is_skipped = p && !p->problem && !p->behind_us && !wanted->all &&
+			!json_object_get(wanted->pools, f->name);
+	if (f->is_skipped) f->mzxid = p->mzxid;
+	return f->is_skipped;
+}
+
 static void round_on_pools(void *ctx, enum store_rc rc, const char *const *names, uint32_t count)
 {
 	struct round *round = ctx;
@@ -574,6 +676,7 @@ static void round_on_pools(void *ctx, enum store_rc rc, const char *const *names
 		for (uint32_t i = 0; i < count; i++) {
 			struct found_pool *f = &round->found[round->count++];
 			*f = (struct found_pool){ .round = round, .name = xstrdup(names[i]) };
+			if (found_skip(f)) continue;
 			char path[STORE_PATH_MAX];
 			snprintf(path, sizeof(path), "pools/%.200s/state", f->name);
 			round->outstanding++;
@@ -655,11 +758,21 @@ static void reader_start(struct tree_reader *r)
 		return;
 	}
 	struct round *round = xcalloc(1, sizeof(*round));
+	r->again = false;
 	round->reader = r;
 	round->began_us = clock_now_us();
-	round->outstanding = 3;
+	round->wanted = r->wanted;
+	round->wanted.all |= round->began_us + GATHER_US >= r->reread_due_us;
+	r->wanted = (struct wanted_nodes){ 0 };
+	round->outstanding = 2;
 	r->round = round;
-	store_get(r->store, "routes", true, round_on_routes, round);
+	if (round->wanted.all || round->wanted.routes || !r->routes_are_read) {
+		round->outstanding++;
+		store_get(r->store, "routes", true, round_on_routes, round);
+	} else {
+		round->routes = json_incref(r->routes);
+		round->routes_mzxid = r->routes_mzxid;
+	}
 	store_list(r->store, "removed", true, round_on_removed, round);
 	store_list(r->store, "pools", true, round_on_pools, round);
 }
@@ -673,25 +786,46 @@ static void reader_on_timer(int fd, short what, void *owner)
 
 /* --- life ---------------------------------------------------------------------------------- */
 
+static void reader_read_soon(struct tree_reader *r)
+{
+	if (!r->round && !r->again) io_timer_set(&r->timer, GATHER_US);
+	r->again = true;
+}
+
+static void reader_want_pool(struct tree_reader *r, struct slice name)
+{
+	if (!r->wanted.pools) r->wanted.pools = json_object();
+	json_object_setn_new_nocheck(r->wanted.pools, name.p, name.n, json_true());
+}
+
 void reader_poke(struct tree_reader *r)
 {
-	if (r->round) r->again = true;
-	else io_timer_set(&r->timer, GATHER_US);
+	r->wanted.all = true;
+	reader_read_soon(r);
+}
+
+void reader_poke_moving(struct tree_reader *r)
+{
+	for (uint32_t i = 0; i < r->pools.count; i++)
+		if (r->pools.at[i].state.transition)
+			reader_want_pool(r, slice_of(r->pools.at[i].name));
+	reader_read_soon(r);
 }
 
 void reader_changed(struct tree_reader *r, const char *path)
 {
-	size_t n = strlen(path);
-	bool state = n > 6 && strcmp(path + n - 6, "/state") == 0;
-	if (state || strcmp(path, "pools") == 0 || strcmp(path, "routes") == 0 ||
-	    strncmp(path, "removed", 7) == 0)
-		reader_poke(r);
+	const size_t n = strlen(path), before = strlen("pools/"), after = strlen("/state");
+	if (n > before + after && strcmp(path + n - after, "/state") == 0)
+		reader_want_pool(r, (struct slice){ path + before, n - before - after });
+	else if (strcmp(path, "routes") == 0) r->wanted.routes = true;
+	else if (strcmp(path, "pools") != 0 && strncmp(path, "removed", 7) != 0) return;
+	reader_read_soon(r);
 }
 
 static void reader_from_cache(struct tree_reader *r)
 {
 	struct cached_tree t;
-	if (!r->cache || !cache_load(r->cache, &t)) return;
+	if (!r->cache.path || !cache_load(&r->cache, &t)) return;
 	r->pools = t.pools;
 	r->removed = t.removed;
 	r->routes = t.routes;
@@ -710,12 +844,20 @@ struct tree_reader *reader_new(struct io_loop *l, struct store *s, const char *c
 	*r = (struct tree_reader){
 		.loop = l, .store = s, .events = *events, .reread_us = reread_ms * 1000ull
 	};
-	r->cache = xstrdup(cache);
+	r->cache.path = xstrdup(cache);
 	set_text(&r->problem, "the tree has not been read yet");
 	io_timer_init(&r->timer, l, reader_on_timer, r);
 	io_timer_init(&r->cache_again, l, reader_on_cache_again, r);
 	reader_from_cache(r);
 	return r;
+}
+
+/* Does the file say what is in force? Until the tree is read, that is what came from the file. */
+static bool reader_is_saved(const struct tree_reader *r)
+{
+	for (uint32_t i = 0; i < r->pools.count; i++)
+		if (!r->pools.at[i].is_composed) return false;
+	return !r->uncached || !r->confirmed_us;
 }
 
 /* After the store: its last callbacks have come, and a round has finished. */
@@ -724,11 +866,15 @@ void reader_free(struct tree_reader **r)
 	if (!*r) return;
 	io_timer_stop(&(*r)->timer);
 	io_timer_stop(&(*r)->cache_again);
+	if ((*r)->cache.path && (*r)->doc && reader_is_saved(*r))
+		cache_fold(&(*r)->cache, (*r)->doc, &(*r)->pools, &(*r)->removed);
+	topology_free(&(*r)->topology);
+	json_decref((*r)->wanted.pools);
 	pool_list_fini(&(*r)->pools);
 	pool_list_fini(&(*r)->removed);
 	json_decref((*r)->routes);
 	json_decref((*r)->doc);
-	free((*r)->cache);
+	free((*r)->cache.path);
 	free((*r)->problem);
 	free((*r)->alarm);
 	free((*r)->cache_problem);
@@ -744,6 +890,11 @@ uint32_t reader_pool_count(const struct tree_reader *r)
 const struct reader_pool *reader_pool(const struct tree_reader *r, uint32_t i)
 {
 	return &r->pools.at[i];
+}
+
+const struct reader_pool *reader_pool_named(const struct tree_reader *r, const char *name)
+{
+	return reader_find(r, name);
 }
 
 uint64_t reader_version(const struct tree_reader *r)

@@ -1,10 +1,10 @@
 /* reader.h - read the tree, and keep the last good topology.
  *
- * A change in the tree starts a new reading of everything; changes that come together are read
- * together. If the state of a pool is missing, invalid, older than the one in force or of another
- * lineage, the pool stays as it was, and the problem is reported. A pool ends only when removed/P
- * exists, and is not older than the pool. If a backup brings it back in an earlier state, its last
- * state is in force again. There is one watch for each pool, however many servers it has.
+ * A change in the tree starts a reading of the pools that it concerns; changes that come together
+ * are read together. If the state of a pool is missing, invalid, older than the one in force or of
+ * another lineage, the pool stays as it was, and the problem is reported. A pool ends only when
+ * removed/P exists, and is not older than the pool. If a backup brings it back in an earlier state,
+ * its last state is in force again. There is one watch for each pool, however many servers it has.
  *
  * Threads:   the loop's.
  * Ownership: borrows the store. A reader_pool lasts until the next turn of the loop.
@@ -19,9 +19,10 @@
 #include "common/model/pool/topology.h"
 
 struct reader_events {
-	/* There is a new topology; `doc` is for the proxies. At the start it comes from the cache,
-	 * with `confirmed` false. */
-	void (*on_topology)(void *ctx, const json_t *doc, uint64_t version, bool confirmed);
+	/* There is a new topology; `doc` is for the proxies. `t` shares the pools that have not
+	 * changed with the one before. At the start it comes from the cache, with `confirmed`
+	 * false. */
+	void (*on_topology)(void *ctx, const json_t *doc, const struct topology *t, bool confirmed);
 	/* The pools of the tree are valid one by one, but not together. */
 	void (*on_refused)(void *ctx);
 	/* A reading has ended, with or without changes. */
@@ -35,8 +36,10 @@ struct tree_reader;
  * reread_ms: read everything at least this often, in case a watch was lost. */
 struct tree_reader *reader_new(struct io_loop *l, struct store *s, const char *cache,
 			       uint32_t reread_ms, const struct reader_events *events);
-/* Read the tree soon. */
+/* Read the whole tree soon. */
 void reader_poke(struct tree_reader *r);
+/* Read soon what has changed, and the state of each pool that is in a transition. */
+void reader_poke_moving(struct tree_reader *r);
 /* The store says that `path` changed: read soon if it matters. */
 void reader_changed(struct tree_reader *r, const char *path);
 void reader_free(struct tree_reader **r);
@@ -47,6 +50,8 @@ bool removal_counts(struct slice tombstone, uint64_t epoch);
 
 uint32_t reader_pool_count(const struct tree_reader *r);
 const struct reader_pool *reader_pool(const struct tree_reader *r, uint32_t i);
+/* NULL: no pool of this name is in force. */
+const struct reader_pool *reader_pool_named(const struct tree_reader *r, const char *name);
 uint64_t reader_version(const struct tree_reader *r);
 /* Why the topology in force differs from the tree; NULL: it does not, as far as we know. */
 const char *reader_problem(const struct tree_reader *r);

@@ -144,11 +144,12 @@ static void report_barrier(struct registration *r, const struct reader_pool *p, 
 		  p->state.step, r->host->config->id);
 	failpoint("agent acks");
 	/* Once said it stays as it is: how a proxy is called later is for the next step. */
-	if (!keeper_wants(r->host->keeper, path))
-		keeper_set(r->host->keeper, path, slice_of(text), true);
+	const bool is_new = !keeper_wants(r->host->keeper, path);
+	if (is_new) keeper_set(r->host->keeper, path, slice_of(text), true);
 	/* The state was written again: the pool's nodes may have been deleted before, ours too. */
 	keeper_check(r->host->keeper, path, p->mzxid);
-	keeper_each(r->host->keeper, prefix, report_drop_stale, &(struct stale){ r, path });
+	if (is_new)
+		keeper_each(r->host->keeper, prefix, report_drop_stale, &(struct stale){ r, path });
 }
 
 /* Nothing routed by an older topology is in flight on this host: say so for each pool. */

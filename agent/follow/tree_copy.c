@@ -8,12 +8,10 @@
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/ring_body.h"
 
-static void cache_put_body(json_t *one, const char *key, const struct topology *body,
-			   struct scratch *text)
+static void cache_put_body(json_t *one, const char *key, const struct reader_pool *p,
+			   const char *hex)
 {
-	char hex[RING_HEX_CHARS + 1];
-	if (body && ring_body_print(&body->pools[0], text, hex) == ERR_NONE)
-		json_object_set_new(one, key, json_stringn(text->p, text->n));
+	json_object_set(one, key, json_object_get(p->body_texts, hex));
 }
 
 static enum err cache_get_body(const json_t *one, const char *key, const char *hex,
@@ -25,38 +23,83 @@ static enum err cache_get_body(const json_t *one, const char *key, const char *h
 }
 
 /* {P: {"state": TEXT, "mzxid": N, "ring": TEXT, "next": TEXT, "policy": TEXT}}: the texts as they
- * stand in the tree, so that they are checked by the same code. */
-static json_t *cache_put_pools(const struct pool_list *l)
+ * stand in the tree, so that they are checked by the same code. A change leaves out what is saved.
+ */
+static json_t *cache_put_pools(const struct pool_list *l, bool is_change)
 {
-	struct scratch text = { 0 };
 	json_t *all = json_object();
 	for (uint32_t i = 0; i < l->count; i++) {
 		const struct reader_pool *p = &l->at[i];
+		if (is_change && p->is_saved) continue;
 		json_t *one = json_object();
 		json_object_set_new(one, "state", json_string(p->state_text));
 		json_object_set_new(one, "mzxid", json_integer(p->mzxid));
-		if (p->policy) json_object_set_new(one, "policy", json_string(p->policy));
-		cache_put_body(one, "ring", p->body, &text);
-		cache_put_body(one, "next", p->next, &text);
+		if (is_change ? !p->has_saved_policy : p->policy != NULL)
+			json_object_set_new(one, "policy",
+					    p->policy ? json_string(p->policy) : json_null());
+		if (!is_change || !p->has_saved_ring) cache_put_body(one, "ring", p, p->state.ring);
+		if (p->next && (!is_change || !p->has_saved_next))
+			cache_put_body(one, "next", p, p->state.transition->next);
 		json_object_set_new(all, p->name, one);
 	}
-	scratch_fini(&text);
 	return all;
 }
 
-enum err cache_save(const char *path, const json_t *topology, const struct pool_list *pools,
-		    const struct pool_list *removed, struct err_at *where_out)
+/* The caller frees the text. It is not sorted: routes have an order. */
+static char *cache_whole_text(const json_t *topology, const struct pool_list *pools,
+			      const struct pool_list *removed)
 {
 	json_t *doc = json_object();
 	json_object_set(doc, "version", json_object_get(topology, "version"));
 	json_t *routes = json_object_get(topology, "routes");
 	if (routes) json_object_set(doc, "routes", routes);
-	json_object_set_new(doc, "pools", cache_put_pools(pools));
-	json_object_set_new(doc, "removed", cache_put_pools(removed));
-	char *body = json_text_take(doc, JSON_COMPACT); /* not sorted: routes have an order */
-	enum err e = saved_write(path, slice_of(body), where_out);
+	json_object_set_new(doc, "pools", cache_put_pools(pools, false));
+	json_object_set_new(doc, "removed", cache_put_pools(removed, false));
+	return json_text_take(doc, JSON_COMPACT);
+}
+
+/* {"version", "routes" if they have changed, "pools"}. False: the whole has to be written. */
+static bool cache_append(struct cache_file *file, const json_t *topology,
+			 const struct pool_list *pools)
+{
+	if (!saved_log_is_open(&file->log)) return false;
+	json_t *routes = file->has_routes ? NULL : json_object_get(topology, "routes");
+	char *text = json_text_take(json_pack("{s:O, s:O*, s:o}", "version",
+					      json_object_get(topology, "version"), "routes",
+					      routes, "pools", cache_put_pools(pools, true)),
+				    JSON_COMPACT);
+	const bool is_saved = saved_log_append(&file->log, file->path, slice_of(text));
+	free(text);
+	return is_saved;
+}
+
+enum err cache_save(struct cache_file *file, const json_t *topology, struct pool_list *pools,
+		    const struct pool_list *removed, struct err_at *where_out)
+{
+	if (!cache_append(file, topology, pools)) {
+		char *body = cache_whole_text(topology, pools, removed);
+		const enum err e =
+		    saved_log_write(&file->log, file->path, slice_of(body), where_out);
+		free(body);
+		if (e != ERR_NONE) return e;
+	}
+	file->has_routes = true;
+	for (struct reader_pool *p = pools->at; p < pools->at + pools->count; p++) {
+		p->is_saved = p->has_saved_ring = p->has_saved_policy = true;
+		p->has_saved_next = p->next != NULL;
+	}
+	return ERR_NONE;
+}
+
+void cache_fold(struct cache_file *file, const json_t *topology, const struct pool_list *pools,
+		const struct pool_list *removed)
+{
+	struct err_at at = { 0 };
+	if (!file->log.has_changes) return;
+	char *body = cache_whole_text(topology, pools, removed);
+	if (saved_log_fold(&file->log, file->path, slice_of(body), &at) != ERR_NONE)
+		log_warn("older programs cannot read the cache: %s: %s", at.where, at.why);
 	free(body);
-	return e;
 }
 
 static char *cache_get_text(const json_t *one, const char *key)
@@ -79,6 +122,10 @@ static bool cache_load_pool(const char *name, const json_t *one, struct reader_p
 		out->name = xstrdup(name);
 		out->state_text = cache_get_text(one, "state");
 		out->policy = cache_get_text(one, "policy");
+		out->body_texts = json_pack("{s:O}", out->state.ring, json_object_get(one, "ring"));
+		if (out->next)
+			json_object_set(out->body_texts, out->state.transition->next,
+					json_object_get(one, "next"));
 		return true;
 	}
 	log_warn("cache: pool %s: %s: %s", name, at.where, at.why);
@@ -116,30 +163,48 @@ static bool cache_parse(const json_t *doc, struct cached_tree *out)
 	return out->pools.count > 0;
 }
 
-static bool cache_read(const char *path, enum saved_generation g, struct cached_tree *out)
+/* A change replaces the members that it has: of the document, and of each of its pools. */
+static bool cache_take(void *ctx, struct slice text, bool is_change)
 {
-	struct scratch body = { 0 };
+	json_t **doc = ctx, *part = json_loadb(text.p, text.n, 0, NULL), *pool;
+	json_t *pools = json_object_get(*doc, "pools");
+	const bool is_good = json_is_object(json_object_get(part, "pools"));
+	const char *name;
+	if (!is_change) {
+		*doc = part;
+		return true;
+	}
+	json_object_foreach (json_object_get(part, "pools"), name, pool)
+		if (json_object_update(json_object_get(pools, name), pool) != 0)
+			json_object_set(pools, name, pool);
+	json_object_del(part, "pools");
+	if (is_good) json_object_update(*doc, part);
+	json_decref(part);
+	return is_good;
+}
+
+static bool cache_read(struct cache_file *file, enum saved_generation g, struct cached_tree *out)
+{
+	json_t *doc = NULL;
+	const struct saved_log_reader reader = { cache_take, &doc };
 	struct err_at at = { 0 };
-	json_error_t ignored;
 	*out = (struct cached_tree){ 0 };
-	enum err e = saved_read(path, g, &body, &out->age_s, &at);
+	enum err e = saved_log_read(&file->log, file->path, g, &reader, &out->age_s, &at);
 	if (e != ERR_NONE && e != ERR_UNKNOWN_NAME) log_warn("cache: %s: %s", at.where, at.why);
-	json_t *doc = e == ERR_NONE ? json_loadb(body.p, body.n, 0, &ignored) : NULL;
 	bool good = doc && cache_parse(doc, out);
 	if (!good) cached_tree_fini(out);
 	json_decref(doc);
-	scratch_fini(&body);
 	return good;
 }
 
-bool cache_load(const char *path, struct cached_tree *out)
+bool cache_load(struct cache_file *file, struct cached_tree *out)
 {
 	struct cached_tree old;
-	bool good = cache_read(path, SAVED_NEWEST, out);
-	bool older = cache_read(path, SAVED_BEFORE, &old);
+	bool good = cache_read(file, SAVED_NEWEST, out);
+	bool older = cache_read(file, SAVED_BEFORE, &old);
 	bool back = good && older && old.version > out->version &&
 		    strcmp(old.pools.at[0].state.lineage, out->pools.at[0].state.lineage) == 0;
-	if (back) log_warn("cache: %s: older than the one before", path);
+	if (back) log_warn("cache: %s: older than the one before", file->path);
 	if (older && (!good || back)) {
 		cached_tree_fini(out);
 		*out = old;

@@ -10,6 +10,7 @@
 #include <jansson.h>
 
 #include "agent/follow/pool_list.h"
+#include "common/base/saved_log.h"
 
 /* What is in the cache; its parts belong to whoever asked. */
 struct cached_tree {
@@ -19,10 +20,23 @@ struct cached_tree {
 	uint64_t age_s; /* since the tree was last known to say so */
 };
 
-enum err cache_save(const char *path, const json_t *topology, const struct pool_list *pools,
+/* The file, and what has changed since it was written. The owner sets `path`, and zeroes the rest.
+ * After it has removed a pool, or brought one back, it calls saved_log_close(). */
+struct cache_file {
+	char *path;
+	struct saved_log log;
+	bool has_routes; /* those of the topology */
+};
+
+/* Sets the marks of the pools that say what is saved. A large file gets only what has changed. */
+enum err cache_save(struct cache_file *file, const json_t *topology, struct pool_list *pools,
 		    const struct pool_list *removed, struct err_at *where_out);
+/* Before the agent ends: write the file whole if it has changes, because the next agent may be of
+ * an older release. All must have been saved before. */
+void cache_fold(struct cache_file *file, const json_t *topology, const struct pool_list *pools,
+		const struct pool_list *removed);
 /* Of the two generations the newest that is whole and good, or the one before when that is further
  * on: somebody put an old file back. false: nothing of use. What is wrong is logged. */
-bool cache_load(const char *path, struct cached_tree *out);
+bool cache_load(struct cache_file *file, struct cached_tree *out);
 
 #endif

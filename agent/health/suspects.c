@@ -83,11 +83,24 @@ static void suspicion_end(struct suspects *all, struct suspicion *s)
 	suspicion_free(s);
 }
 
+/* An event with "troubled" leaves out the servers that are up. */
+static void suspects_end_unlisted(struct suspects *all, const char *proxy, const json_t *pools)
+{
+	for (struct suspicion *s = all->first, *next; s; s = next) {
+		next = s->next;
+		if (strcmp(s->proxy, proxy) == 0 &&
+		    !json_object_get(json_object_get(pools, s->pool), s->server))
+			suspicion_end(all, s);
+	}
+}
+
 void suspects_note(struct suspects *all, const char *proxy, const json_t *event)
 {
 	const char *pool, *server;
 	json_t *servers, *figures;
 	json_int_t threads = json_integer_value(json_object_get(event, "threads"));
+	if (json_is_true(json_object_get(event, "troubled")))
+		suspects_end_unlisted(all, proxy, json_object_get(event, "pools"));
 	json_object_foreach (json_object_get(event, "pools"), pool, servers) {
 		json_object_foreach (servers, server, figures) {
 			bool down =

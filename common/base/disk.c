@@ -77,7 +77,9 @@ static void disk_now(struct timespec times_out[2])
 							 .tv_nsec = (long)(us % 1000000) * 1000 };
 }
 
-bool disk_write(const char *path, const struct slice *parts, uint32_t count, mode_t mode)
+/* `time`: of the file; NULL: now. */
+static bool disk_write_dated(const char *path, const struct slice *parts, uint32_t count,
+			     mode_t mode, const struct timespec *time)
 {
 	struct timespec now[2];
 	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
@@ -85,6 +87,7 @@ bool disk_write(const char *path, const struct slice *parts, uint32_t count, mod
 	bool good = fchmod(fd, mode) == 0;
 	for (uint32_t i = 0; i < count; i++) good = good && disk_write_all(fd, parts[i]);
 	disk_now(now);
+	if (time) now[1] = *time;
 	futimens(fd, now);
 	good = good && fsync(fd) == 0;
 	if (!good) disk_fail(fd);
@@ -94,6 +97,11 @@ bool disk_write(const char *path, const struct slice *parts, uint32_t count, mod
 	unlink(path);
 	errno = saved;
 	return false;
+}
+
+bool disk_write(const char *path, const struct slice *parts, uint32_t count, mode_t mode)
+{
+	return disk_write_dated(path, parts, count, mode, NULL);
 }
 
 void disk_sync_dir_of(const char *path)
@@ -122,9 +130,6 @@ bool disk_replace(const char *path, struct slice body, mode_t mode)
 	return true;
 }
 
-enum { HEADER_MAX = 64 };
-#define HEADER "twinring-saved 1 %08lx %zu\n"
-
 static enum err saved_fail(const char *path, const char *why, enum err e, struct err_at *where_out)
 {
 	snprintf(where_out->where, sizeof(where_out->where), "%.159s", path);
@@ -132,22 +137,33 @@ static enum err saved_fail(const char *path, const char *why, enum err e, struct
 	return e;
 }
 
-static bool write_new(const char *path, struct slice body)
+size_t saved_header(unsigned format, struct slice body, char out[SAVED_HEADER_MAX])
 {
-	char header[HEADER_MAX];
-	int n = snprintf(header, sizeof(header), HEADER,
-			 crc32_z(0, (const unsigned char *)body.p, body.n), body.n);
-	struct slice parts[] = { { header, (size_t)n }, body };
-	return disk_write(path, parts, 2, 0600);
+	return (size_t)snprintf(out, SAVED_HEADER_MAX, "twinring-saved %u %08lx %zu\n", format,
+				crc32_z(0, (const unsigned char *)body.p, body.n), body.n);
+}
+
+static bool write_new(const char *path, struct slice body, const struct timespec *time)
+{
+	char header[SAVED_HEADER_MAX];
+	struct slice parts[] = { { header, saved_header(1, body, header) }, body };
+	return disk_write_dated(path, parts, 2, 0600, time);
 }
 
 enum err saved_write(const char *path, struct slice body, struct err_at *where_out)
+{
+	return saved_write_dated(path, body, NULL, where_out);
+}
+
+enum err saved_write_dated(const char *path, struct slice body, const struct timespec *time,
+			   struct err_at *where_out)
 {
 	char fresh[DISK_PATH_MAX], old[DISK_PATH_MAX];
 	if ((size_t)snprintf(fresh, sizeof(fresh), "%s.new", path) >= sizeof(fresh))
 		return saved_fail(path, "the path is too long", ERR_INVALID, where_out);
 	snprintf(old, sizeof(old), "%s.old", path);
-	if (!write_new(fresh, body)) return saved_fail(fresh, strerror(errno), ERR_IO, where_out);
+	if (!write_new(fresh, body, time))
+		return saved_fail(fresh, strerror(errno), ERR_IO, where_out);
 	/* Never without a whole file under one of the two names. */
 	unlink(old);
 	if (link(path, old) != 0 && errno != ENOENT && rename(path, old) != 0)
@@ -157,39 +173,53 @@ enum err saved_write(const char *path, struct slice body, struct err_at *where_o
 	return ERR_NONE;
 }
 
-/* Check the header and cut it off. */
-static bool unwrap(struct scratch *file)
+bool saved_unwrap(unsigned format, struct slice *rest, struct slice *body_out)
 {
 	unsigned long crc;
+	unsigned found;
 	size_t length;
-	char header[HEADER_MAX];
-	const char *end = memchr(file->p, '\n', file->n < HEADER_MAX ? file->n : HEADER_MAX - 1);
+	char header[SAVED_HEADER_MAX];
+	const size_t most = rest->n < SAVED_HEADER_MAX ? rest->n : SAVED_HEADER_MAX - 1;
+	const char *end = most > 0 ? memchr(rest->p, '\n', most) : NULL;
 	if (!end) return false;
-	size_t n = (size_t)(end - file->p) + 1;
-	memcpy(header, file->p, n);
+	size_t n = (size_t)(end - rest->p) + 1;
+	memcpy(header, rest->p, n);
 	header[n - 1] = 0;
-	if (sscanf(header, "twinring-saved 1 %8lx %zu", &crc, &length) != 2) return false;
-	if (length != file->n - n) return false;
-	if (crc32_z(0, (const unsigned char *)file->p + n, length) != crc) return false;
-	memmove(file->p, file->p + n, length);
-	file->n = length;
+	if (sscanf(header, "twinring-saved %3u %8lx %zu", &found, &crc, &length) != 3) return false;
+	if (found != format || length > rest->n - n) return false;
+	if (crc32_z(0, (const unsigned char *)rest->p + n, length) != crc) return false;
+	*body_out = (struct slice){ rest->p + n, length };
+	*rest = (struct slice){ rest->p + n + length, rest->n - n - length };
 	return true;
 }
 
-enum err saved_read(const char *path, enum saved_generation g, struct scratch *body_out,
-		    uint64_t *age_s_out, struct err_at *where_out)
+enum err saved_read_file(const char *path, enum saved_generation g, struct scratch *file_out,
+			 uint64_t *age_s_out, struct err_at *where_out)
 {
 	static const char *const suffixes[SAVED_GENERATIONS] = { "", ".old" };
 	char name[DISK_PATH_MAX];
 	time_t written = 0, now = (time_t)(clock_wall_us() / 1000000);
 	snprintf(name, sizeof(name), "%s%s", path, suffixes[g]);
-	scratch_clear(body_out);
-	if (!disk_read(name, SAVED_MAX_BYTES, body_out, &written))
+	scratch_clear(file_out);
+	if (!disk_read(name, SAVED_MAX_BYTES, file_out, &written))
 		return saved_fail(name, strerror(errno),
 				  errno == ENOENT ? ERR_UNKNOWN_NAME : ERR_INVALID, where_out);
-	if (body_out->n == 0 || !unwrap(body_out))
-		return saved_fail(name, "it is damaged", ERR_INVALID, where_out);
 	if (age_s_out) *age_s_out = (uint64_t)(now > written ? now - written : written - now);
+	return saved_fail(name, "", ERR_NONE, where_out);
+}
+
+enum err saved_read(const char *path, enum saved_generation g, struct scratch *body_out,
+		    uint64_t *age_s_out, struct err_at *where_out)
+{
+	struct err_at at;
+	struct slice body;
+	enum err e = saved_read_file(path, g, body_out, age_s_out, &at);
+	struct slice rest = scratch_slice(body_out);
+	if (e != ERR_NONE) return saved_fail(at.where, at.why, e, where_out);
+	if (!saved_unwrap(1, &rest, &body) || rest.n > 0)
+		return saved_fail(at.where, "it is damaged", ERR_INVALID, where_out);
+	memmove(body_out->p, body.p, body.n);
+	body_out->n = body.n;
 	return ERR_NONE;
 }
 

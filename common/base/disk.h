@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 #include <sys/types.h>
+#include <time.h>
 
 #include "common/base/err.h"
 #include "common/base/scratch.h"
@@ -58,5 +59,20 @@ enum err saved_read(const char *path, enum saved_generation g, struct scratch *b
 void saved_distrust(const char *path);
 /* Mark the newest version as still correct, by the file time of now. */
 void saved_touch(const char *path);
+
+/* --- its parts, for saved_log.h ------------------------------------------------------------ */
+
+enum { SAVED_HEADER_MAX = 64 };
+
+/* saved_write(), and the file gets this time; NULL: now. */
+enum err saved_write_dated(const char *path, struct slice body, const struct timespec *time,
+			   struct err_at *where_out);
+/* The whole file, unchecked. where_out->where gets its name, also on success. */
+enum err saved_read_file(const char *path, enum saved_generation g, struct scratch *file_out,
+			 uint64_t *age_s_out, struct err_at *where_out);
+/* Returns the length of the header line. */
+size_t saved_header(unsigned format, struct slice body, char out[SAVED_HEADER_MAX]);
+/* Take a header and its body from the start of *rest. False: they are damaged. */
+bool saved_unwrap(unsigned format, struct slice *rest, struct slice *body_out);
 
 #endif

@@ -54,7 +54,7 @@ static void transition_read(struct pool_spec *p, const struct node *n, struct re
 	transition_check_next(p, next, r);
 }
 
-static void topology_read_transitions(struct topology *t, const struct node *map, struct report *r)
+void topology_read_transitions(struct topology *t, const struct node *map, struct report *r)
 {
 	if (!settings_expect(map, NODE_MAP, "transitions", r)) return;
 	NODE_FOREACH (child, map) {

@@ -20,4 +20,7 @@ enum err topology_from_json(const json_t *doc, struct topology **topology_out,
  */
 enum err topology_read_json(const json_t *doc, struct topology **topology_out, struct report *r);
 
+/* Give pools of `t` the transitions of this mapping. The pools must not be shared. */
+void topology_read_transitions(struct topology *t, const struct node *map, struct report *r);
+
 #endif

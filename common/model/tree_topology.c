@@ -16,6 +16,7 @@ static enum err tree_invalid(struct err_at *where_out, const char *pool, const c
 static enum err tree_check_parts(const struct tree_pool *pools, uint32_t count,
 				 struct err_at *where_out)
 {
+	bool is_sorted = true;
 	if (count == 0) return tree_invalid(where_out, NULL, "there is no pool");
 	for (uint32_t i = 0; i < count; i++) {
 		if (strcmp(pools[i].state->lineage, pools[0].state->lineage) != 0)
@@ -24,7 +25,8 @@ static enum err tree_check_parts(const struct tree_pool *pools, uint32_t count,
 		if ((pools[i].state->transition != NULL) != (pools[i].next != NULL))
 			return tree_invalid(where_out, pools[i].name,
 					    "a transition needs both rings");
-		for (uint32_t k = 0; k < i; k++)
+		is_sorted &= i == 0 || strcmp(pools[i - 1].name, pools[i].name) < 0;
+		for (uint32_t k = 0; !is_sorted && k < i; k++)
 			if (strcmp(pools[i].name, pools[k].name) == 0)
 				return tree_invalid(where_out, pools[i].name, "the pool is twice");
 	}
@@ -57,15 +59,27 @@ static json_t *tree_transition_json(const struct tree_pool *p)
 	return out;
 }
 
-static json_t *tree_json(const struct tree_pool *pools, uint32_t count, const json_t *routes,
-			 uint64_t version)
+/* Sets out[name] to `value`, or to before[name] if that is equal or `value` is NULL. */
+static void tree_put(json_t *out, const json_t *before, const char *name, json_t *value)
 {
+	json_t *old = json_object_get(before, name);
+	json_object_set(out, name, !value || json_equal(old, value) ? old : value);
+	json_decref(value);
+}
+
+static json_t *tree_json(const struct tree_pool *pools, uint32_t count, const json_t *routes,
+			 uint64_t version, const struct tree_before *before)
+{
+	const json_t *old_pools = json_object_get(before->doc, "pools");
+	const json_t *old_transitions = json_object_get(before->doc, "transitions");
 	json_t *by_name = json_object(), *transitions = json_object();
 	for (uint32_t i = 0; i < count; i++) {
-		json_object_set_new(by_name, pools[i].name, tree_pool_json(&pools[i], false));
-		if (pools[i].next != NULL)
-			json_object_set_new(transitions, pools[i].name,
-					    tree_transition_json(&pools[i]));
+		const struct tree_pool *p = &pools[i];
+		const bool stays = before->doc && before->is_same[i];
+		tree_put(by_name, old_pools, p->name, stays ? NULL : tree_pool_json(p, false));
+		if (p->next != NULL)
+			tree_put(transitions, old_transitions, p->name,
+				 stays ? NULL : tree_transition_json(p));
 	}
 	json_t *out =
 	    json_pack("{s:s, s:i, s:i, s:I, s:o}", "lineage", pools[0].state->lineage, "epoch", 0,
@@ -73,8 +87,17 @@ static json_t *tree_json(const struct tree_pool *pools, uint32_t count, const js
 	if (json_object_size(transitions) > 0) json_object_set(out, "transitions", transitions);
 	json_decref(transitions);
 	if (routes != NULL && !json_is_null(routes))
-		json_object_set_new(out, "routes", json_deep_copy(routes));
+		json_object_set(out, "routes", (json_t *)routes);
 	return out;
+}
+
+enum err tree_document(const struct tree_pool *pools, uint32_t count, const json_t *routes,
+		       uint64_t version, const struct tree_before *before, json_t **doc_out,
+		       struct err_at *where_out)
+{
+	const enum err e = tree_check_parts(pools, count, where_out);
+	*doc_out = e == ERR_NONE ? tree_json(pools, count, routes, version, before) : NULL;
+	return e;
 }
 
 enum err tree_topology(const struct tree_pool *pools, uint32_t count, const json_t *routes,
@@ -87,7 +110,7 @@ enum err tree_topology(const struct tree_pool *pools, uint32_t count, const json
 	if (topology_out != NULL) *topology_out = NULL;
 	enum err e = tree_check_parts(pools, count, where_out);
 	if (e == ERR_NONE) {
-		doc = tree_json(pools, count, routes, version);
+		doc = tree_json(pools, count, routes, version, &(struct tree_before){ 0 });
 		e = topology_from_json(doc, &t, where_out);
 	}
 	if (e == ERR_NONE && doc_out != NULL) *doc_out = json_incref(doc);

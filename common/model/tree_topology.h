@@ -20,4 +20,16 @@ enum err tree_topology(const struct tree_pool *pools, uint32_t count, const json
 		       uint64_t version, json_t **doc_out, struct topology **topology_out,
 		       struct err_at *where_out);
 
+/* The document that was composed last. */
+struct tree_before {
+	const json_t *doc;   /* NULL: there is none */
+	const bool *is_same; /* for each pool: `doc` has it, made of the same parts */
+};
+
+/* Only the document; the pools in it are not checked. It shares with before->doc the pools that
+ * are equal, and `routes` with the caller. */
+enum err tree_document(const struct tree_pool *pools, uint32_t count, const json_t *routes,
+		       uint64_t version, const struct tree_before *before, json_t **doc_out,
+		       struct err_at *where_out);
+
 #endif

@@ -62,6 +62,10 @@ struct core_inspection {
 struct core_servers {
 	/* Atomic: servers that must tell their label before clients are served. */
 	uint32_t labels_awaited;
+	/* Atomic: sums of three gauges over all servers. While they are 0, main reads no server's.
+	 */
+	uint64_t down, fenced, unresolved;
+	LIST_HEAD(, dest) connected; /* may have connections: dests_on_second() */
 	/* One more server has told whether it knows memcached's meta commands. Called at once: the
 	 * next request must not be checked by what was known before. */
 	void (*on_meta)(struct core *core);

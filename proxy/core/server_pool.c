@@ -11,19 +11,9 @@ void snapshot_life_unref(struct snapshot_life *life)
 		life->on_unused(life->ctx, life->snapshot);
 }
 
-void server_pool_hold(const struct server_pool *p)
-{
-	snapshot_life_ref(p->life);
-}
-
-void server_pool_release(const struct server_pool *p)
-{
-	snapshot_life_unref(p->life);
-}
-
 const struct route *view_pool_root(const struct snapshot_view *v, const char *pool)
 {
 	for (uint32_t i = 0; i < v->pool_count; i++)
-		if (strcmp(v->pools[i].spec->name, pool) == 0) return v->pools[i].root;
+		if (strcmp(v->pools[i]->spec->name, pool) == 0) return v->pools[i]->root;
 	return NULL;
 }

@@ -2,8 +2,8 @@
  *
  * A pool has its servers, its ring, its codec, its counters.
  *
- * Ownership: part of a snapshot, built by main, immutable, read by every worker until the snapshot
- * dies. `spec` points into the snapshot's topology.
+ * Ownership: built by main, immutable, read by every worker until the last snapshot that has it
+ * dies. A pool that does not change is part of one snapshot after the other.
  */
 #ifndef TWINRING_PROXY_CORE_SERVER_POOL_H
 #define TWINRING_PROXY_CORE_SERVER_POOL_H
@@ -15,6 +15,7 @@
 
 struct dest;
 struct host_name;
+struct pool_dests;
 struct route;
 struct snapshot;
 
@@ -61,8 +62,7 @@ static inline const char *pool_server_host(const struct pool_server *server)
 }
 
 struct server_pool {
-	struct snapshot *snapshot;  /* that it is part of */
-	struct snapshot_life *life; /* of that snapshot */
+	uint64_t serial; /* of the first snapshot that has it */
 	const struct pool_spec *spec;
 	const struct codec *codec;
 	struct codec_limits limits;
@@ -70,6 +70,7 @@ struct server_pool {
 	struct tls_context *tls;     /* to the servers; NULL: none                   */
 	struct pool_server *servers; /* [spec->server_count]                         */
 	uint32_t dest_base;	     /* server i is destination dest_base + i        */
+	uint32_t dest_count;	     /* its servers, then the replicas that are read */
 	uint32_t lanes;		     /* connections a worker may hold to each server */
 	uint64_t unheard_max_bytes;  /* for each connection: conn_takes_unheard() */
 	struct stats_pool *stats;
@@ -98,20 +99,18 @@ static inline struct tls_context *pool_server_tls(const struct server_pool *pool
 	return server->spec->is_plain ? NULL : pool->tls;
 }
 
-/* Keep the pool's snapshot without a view: a destination may outlive the newest view that names it,
- * as long as a request of an older view uses it. Any thread. */
-void server_pool_hold(const struct server_pool *p);
-void server_pool_release(const struct server_pool *p);
-
 /* A snapshot as one worker sees it: with the worker's destinations. The worker holds a reference to
  * the newest, and each request to the one that it is routed by. When the last reference is gone, no
  * request that was routed by that snapshot is in flight here any more. */
 struct snapshot_view {
 	struct snapshot *snapshot;
-	const struct server_pool *pools; /* [pool_count], the snapshot's */
+	const struct server_pool *const *pools; /* [pool_count], the snapshot's */
 	uint32_t pool_count;
-	struct dest **dests; /* [dest_count]; server i of a pool is dests[dest_base + i] */
-	uint32_t dest_count;
+	/* [dest_room]; server i of a pool is dests[dest_base + i]. Between pools there may be
+	 * NULLs: loop with view_next_dest(). */
+	struct dest **dests;
+	uint32_t dest_room;
+	struct pool_dests **owned; /* worker/views.c: one for each pool of the snapshot */
 	uint32_t refs;
 	void (*on_unused)(struct snapshot_view *v);
 	struct core *core;
@@ -120,6 +119,14 @@ struct snapshot_view {
 static inline void view_unref(struct snapshot_view *v)
 {
 	if (--v->refs == 0) v->on_unused(v);
+}
+
+/* The next destination from number *place on, which it advances; NULL: there is no more. */
+static inline struct dest *view_next_dest(const struct snapshot_view *v, uint32_t *place)
+{
+	while (*place < v->dest_room)
+		if (v->dests[(*place)++]) return v->dests[*place - 1];
+	return NULL;
 }
 
 /* Where requests of the pool of this name enter, or NULL. */

@@ -224,7 +224,7 @@ enum local_result client_ask_local_mc(struct client_conn *c, const struct route 
 				      const struct command *cmd)
 {
 	struct local_env env = client_begin_local(c, entry);
-	if (entry->pool->snapshot->dialect.stats_names == WORDING_MCROUTER)
+	if (c->worker->core.view->snapshot->dialect.stats_names == WORDING_MCROUTER)
 		env.put_stats = client_put_mcrouter_stats;
 	return local_mc(&env, cmd, &c->worker->core.text);
 }

@@ -86,7 +86,7 @@ static struct boxes boxes_of(const struct snapshot *s, uint32_t workers, enum bo
 {
 	struct boxes all = { xcalloc(s->dest_count + 1, sizeof(*all.list)), 0, workers };
 	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
-		const struct server_pool *pool = &s->pools[i];
+		const struct server_pool *pool = s->pools[i];
 		for (uint32_t k = 0; k < pool->spec->server_count; k++)
 			box_add(boxes_get(&all, key, pool->spec, pool->servers[k].spec),
 				pool->servers[k].stats, workers);
@@ -191,7 +191,7 @@ static uint64_t sum_pools(const struct snapshot *s, enum pool_metric m)
 {
 	uint64_t sum = 0;
 	for (uint32_t i = 0; i < s->topology->pool_count; i++)
-		sum += stats_pool_sum(s->pools[i].stats, m);
+		sum += stats_pool_sum(s->pools[i]->stats, m);
 	return sum;
 }
 
@@ -208,8 +208,8 @@ static struct mcrouter_counts counts_now(const struct worker_shared *shared,
 	c.n[COUNT_DELETES_KEPT] = sum_pools(s, POOL_kept_deletes);
 	c.n[COUNT_DELETES_LOST] = sum_pools(s, POOL_lost_deletes);
 	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
-		for (uint32_t k = 0; k < s->pools[i].spec->server_count; k++) {
-			const struct stats_server *server = s->pools[i].servers[k].stats;
+		for (uint32_t k = 0; k < s->pools[i]->spec->server_count; k++) {
+			const struct stats_server *server = s->pools[i]->servers[k].stats;
 			c.n[COUNT_SERVER_US] += stats_server_latency_us(server);
 			c.n[COUNT_SERVER_REPLIES] += stats_server_replies_in_time(server);
 		}
@@ -397,7 +397,7 @@ void mcrouter_stats_put_all(const struct worker_shared *shared, const struct sna
 void client_put_mcrouter_stats(void *ctx, struct slice group, struct scratch *out)
 {
 	const struct client_conn *c = ctx;
-	const struct snapshot *s = worker_entry(c->worker, c->listener)->pool->snapshot;
+	const struct snapshot *s = c->worker->core.view->snapshot;
 	for (size_t i = 0; i < sizeof(groups) / sizeof(groups[0]); i++) {
 		if (!slice_eq(group, slice_of(groups[i].name))) continue;
 		put_parts(c->worker->shared, s, groups[i].parts, out);

@@ -65,11 +65,22 @@ bool ejections_expire(struct ejections *e, uint64_t now_us)
 	return any;
 }
 
+static bool ejections_have_pool(const struct ejections *e, const char *pool)
+{
+	const struct local_ejection *x;
+	LIST_FOREACH (x, &e->list, list) {
+		if (strcmp(x->pool, pool) == 0) return true;
+	}
+	return false;
+}
+
 void ejections_mark(const struct ejections *e, struct topology *t)
 {
 	for (uint32_t p = 0; p < t->pool_count; p++) {
 		struct pool_spec *pool = &t->pools[p];
-		for (uint32_t i = 0; pool->auto_eject_hosts && i < pool->server_count; i++) {
+		if (!pool->auto_eject_hosts || !ejections_have_pool(e, pool->name)) continue;
+		pool_spec_unshare(pool);
+		for (uint32_t i = 0; i < pool->server_count; i++) {
 			struct server_spec *s = &pool->servers[i];
 			if (!ejections_find(e, pool->name, s->ring_name)) continue;
 			s->ejected = true;

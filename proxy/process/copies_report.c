@@ -55,11 +55,12 @@ static void set_stats(struct stats_server *stats, const struct search_state *sta
 	if (state != NULL) metric_set(&stats->slots[0].m[SERVER_primary_changes], state->changes);
 }
 
-void copies_report_to_stats(const struct proxy *p)
+void copies_report_to_stats(const struct proxy *p, uint64_t new_in)
 {
 	/* Backwards, so that the ring in force counts where the next ring has the same name. */
 	for (uint32_t i = p->snapshot != NULL ? p->snapshot->pool_count : 0; i-- > 0;) {
-		const struct server_pool *pool = &p->snapshot->pools[i];
+		const struct server_pool *pool = p->snapshot->pools[i];
+		if (new_in != 0 ? pool->serial != new_in : !pool->has_replicas) continue;
 		for (uint32_t k = 0; k < pool->spec->server_count; k++) {
 			const struct pool_server *server = &pool->servers[k];
 			if (server->copy != NULL || server->stats->copies != NULL)

@@ -17,7 +17,8 @@
 json_t *copies_report(const struct proxy *p, const struct pool_spec *pool,
 		      const struct server_spec *server);
 
-/* Bring the reports and gauges in the statistics up to date. */
-void copies_report_to_stats(const struct proxy *p);
+/* Bring the reports and gauges in the statistics up to date. `new_in`: only for the pools that are
+ * new in the snapshot with this serial; 0: for all that have replicas. */
+void copies_report_to_stats(const struct proxy *p, uint64_t new_in);
 
 #endif

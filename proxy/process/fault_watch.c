@@ -81,7 +81,7 @@ void fault_watch_run(struct fault_watch *w, const struct snapshot *s)
 		w->sampled_us = look.now_us;
 	}
 	for (uint32_t i = 0; i < s->topology->pool_count; i++)
-		if (s->pools[i].spec->server_count > 0) look_at_pool(&s->pools[i], &look);
+		if (s->pools[i]->spec->server_count > 0) look_at_pool(s->pools[i], &look);
 }
 
 /* --- reporting ----------------------------------------------------------------------------- */
@@ -136,8 +136,8 @@ json_t *fault_watch_report(const struct snapshot *s)
 {
 	json_t *out = json_object();
 	for (uint32_t i = 0; s != NULL && i < s->topology->pool_count; i++) {
-		json_t *report = fault_watch_pool(&s->pools[i]);
-		if (report != NULL) json_object_set_new(out, s->pools[i].spec->name, report);
+		json_t *report = fault_watch_pool(s->pools[i]);
+		if (report != NULL) json_object_set_new(out, s->pools[i]->spec->name, report);
 	}
 	return out;
 }

@@ -100,7 +100,7 @@ static void proxy_on_dest(struct proxy *p, uint64_t id, uint32_t worker, bool fa
 {
 	bool ejected = false;
 	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
-		const struct server_pool *pool = &p->snapshot->pools[i];
+		const struct server_pool *pool = p->snapshot->pools[i];
 		for (uint32_t k = 0; k < pool->spec->server_count; k++) {
 			const struct pool_server *server = &pool->servers[k];
 			if (server->id != id) continue;
@@ -117,8 +117,8 @@ static void proxy_on_dest(struct proxy *p, uint64_t id, uint32_t worker, bool fa
 static const struct pool_server *snapshot_server(const struct snapshot *s, uint64_t id)
 {
 	for (uint32_t i = 0; i < s->pool_count; i++)
-		for (uint32_t k = 0; k < s->pools[i].spec->server_count; k++)
-			if (s->pools[i].servers[k].id == id) return &s->pools[i].servers[k];
+		for (uint32_t k = 0; k < s->pools[i]->spec->server_count; k++)
+			if (s->pools[i]->servers[k].id == id) return &s->pools[i]->servers[k];
 	return NULL;
 }
 
@@ -129,7 +129,7 @@ static void proxy_on_tko(struct proxy *p, uint64_t id, uint32_t why)
 	const struct snapshot *s = p->snapshot;
 	const struct pool_server *found = p->stopped ? NULL : snapshot_server(s, id);
 	for (uint32_t i = 0; found && i < s->pool_count; i++) {
-		const struct server_pool *pool = &s->pools[i];
+		const struct server_pool *pool = s->pools[i];
 		if (pool->spec->tko != TKO_MCROUTER) continue;
 		for (uint32_t k = 0; k < pool->spec->server_count; k++) {
 			if (!server_spec_same_address(pool->servers[k].spec, found->spec)) continue;
@@ -162,8 +162,9 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 	struct proxy *p = owner;
 	switch ((enum main_mail)m->kind) {
 	case MAIN_LABEL:
-		if (labels_take(&p->labels, m->p) && !p->stopping && !p->stopped)
-			proxy_publish_or_log(p);
+		if (!labels_take(&p->labels, m->p)) break;
+		p->label_changes++;
+		if (!p->stopping && !p->stopped) proxy_publish_or_log(p);
 		break;
 	case MAIN_LABELS_TOLD:
 	case MAIN_ADOPTED: /* proxy_run() or the control socket waits for it */ break;
@@ -197,7 +198,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);
 	if (p->control) p->hooks->restore_files(p);
 	proxy_replay(p);
-	copies_report_to_stats(p);
+	copies_report_to_stats(p, 0);
 	if (p->shared.history && p->snapshot) client_sample_mcrouter_stats(&p->shared, p->snapshot);
 	log_flush();
 	if (p->control && clock_now_us() - p->health_told_us >= SECOND_US) p->hooks->health(p);
@@ -384,7 +385,7 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	e = listeners_open(&p->listeners, config, where_out);
 	if (e == ERR_NONE) e = hooks->start(p, where_out);
 	if (e != ERR_NONE) return e;
-	addresses_want(p->addresses, p->topology);
+	addresses_want(p->addresses, p->topology, NULL);
 	searches_want(p->searches, p->topology, NULL);
 	addresses_wait(p->addresses, FIRST_ANSWERS_MS);
 	return proxy_publish(p, where_out);

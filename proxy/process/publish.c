@@ -24,6 +24,12 @@ static void proxy_resolve(void *ctx, const struct endpoint *endpoint, struct poo
 	addresses_resolve(p->addresses, endpoint, server);
 }
 
+static bool proxy_has_moved(void *ctx, const struct server_pool *pool, uint64_t since_us)
+{
+	const struct proxy *p = ctx;
+	return addresses_have_moved(p->addresses, pool, since_us);
+}
+
 /* Descriptors for the searches of a pool, and for reading its replicas. */
 static uint64_t proxy_copy_fds(const struct server_pool *pool, uint32_t workers)
 {
@@ -47,7 +53,7 @@ static uint32_t proxy_own_fds(const struct proxy *p)
 	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
 		const struct pool_spec *pool = &p->snapshot->topology->pools[i];
 		n += (uint64_t)pool->server_count * pool->server_connections * p->worker_count;
-		n += proxy_copy_fds(&p->snapshot->pools[i], p->worker_count);
+		n += proxy_copy_fds(p->snapshot->pools[i], p->worker_count);
 	}
 	return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
 }
@@ -58,6 +64,8 @@ static void divide_connections(struct topology *t, uint32_t workers)
 	for (uint32_t i = 0; i < t->pool_count; i++) {
 		struct pool_spec *pool = &t->pools[i];
 		const uint32_t share = pool->server_connections / workers;
+		if (pool->server_connections == 1 || workers == 1) continue;
+		pool_spec_unshare(pool);
 		pool->server_connections = share > 0 ? share : 1;
 		if (pool->transition)
 			pool->transition->next->server_connections = pool->server_connections;
@@ -66,10 +74,11 @@ static void divide_connections(struct topology *t, uint32_t workers)
 
 enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 {
-	struct topology *t = topology_copy(p->topology);
+	struct topology *t = topology_share(p->topology);
 	ejections_mark(&p->ejections, t);
 	if (p->config->dialect.divides_connections) divide_connections(t, p->worker_count);
-	struct snapshot_input in = { .stats = p->stats,
+	struct snapshot_input in = { .before = p->snapshot,
+				     .stats = p->stats,
 				     .identities = p->identities,
 				     .proxy = &p->config->proxy,
 				     .dialect = p->config->dialect,
@@ -78,6 +87,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 				     .checks_labels = p->pushed || p->config->proxy.control,
 				     .asks_first = !p->confirmed && !p->process.ready,
 				     .labels = &p->labels,
+				     .label_changes = p->label_changes,
 				     .routes = p->config->topology->routes,
 				     .about = options_mcrouter_about(p->options, p->config),
 				     .stale = p->stale,
@@ -85,6 +95,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 				     .is_unconfirmed = !p->confirmed,
 				     .searches = p->searches,
 				     .resolve = proxy_resolve,
+				     .has_moved = proxy_has_moved,
 				     .ctx = p };
 	struct snapshot *s;
 	enum err e = snapshot_build(t, &in, &s, where_out);
@@ -102,7 +113,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	p->snapshot = s;
 	p->undrained = p->snapshots_alive > 1 && !MUTATED(NODRAIN);
 	p->process.topology_version = p->topology->version;
-	copies_report_to_stats(p);
+	copies_report_to_stats(p, s->serial);
 	listeners_reserve(&p->listeners, proxy_own_fds(p));
 	return ERR_NONE;
 }
@@ -110,8 +121,11 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 bool proxy_is_fenced(const struct proxy *p)
 {
 	if (!p->snapshot || p->snapshot->fenced) return p->snapshot != NULL;
-	for (uint32_t i = 0; i < p->snapshot->pool_count; i++) {
-		const struct server_pool *pool = &p->snapshot->pools[i];
+	uint64_t fenced = 0;
+	for (uint32_t w = 0; w < p->worker_count; w++)
+		fenced += metric_get(&p->workers[w]->core.servers.fenced);
+	for (uint32_t i = 0; fenced > 0 && i < p->snapshot->pool_count; i++) {
+		const struct server_pool *pool = p->snapshot->pools[i];
 		for (uint32_t k = 0; pool->checks_labels && k < pool->spec->server_count; k++)
 			if (stats_server_sum(pool->servers[k].stats, SERVER_fenced_workers) > 0)
 				return true;
@@ -134,12 +148,12 @@ enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_o
 		return ERR_INVALID;
 	}
 	p->topology = t;
-	addresses_want(p->addresses, t);
+	addresses_want(p->addresses, t, old);
 	searches_want(p->searches, t, old);
 	enum err e = proxy_publish(p, where_out);
 	if (e != ERR_NONE) {
 		p->topology = old;
-		addresses_want(p->addresses, old);
+		addresses_want(p->addresses, old, t);
 		searches_want(p->searches, old, NULL);
 		searches_prune(p->searches);
 		topology_free(&t);

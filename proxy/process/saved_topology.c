@@ -7,6 +7,7 @@
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/scratch.h"
+#include "common/model/topology_change.h"
 #include "common/model/topology_message.h"
 
 enum { SAVE_AGAIN_US = 2000000 };
@@ -20,20 +21,38 @@ static char *topology_file_path(const struct proxy_spec *spec)
 	return path;
 }
 
-/* ERR_NONE also when none is to be kept. */
-static enum err topology_file_save(const struct proxy_spec *spec, const struct topology *t,
-				   struct labelled *labelled, struct err_at *where_out)
+/* Not sorted: the order of a PrefixRoute's routes says whose answer counts. */
+static void topology_text(const struct topology *t, struct scratch *out)
 {
-	char *path = topology_file_path(spec);
-	if (!path) return ERR_NONE;
 	json_t *doc = topology_to_json(t);
-	struct scratch text = { 0 };
-	/* Not sorted: the order of a PrefixRoute's routes says whose answer counts. */
-	if (doc) json_text_write(doc, JSON_COMPACT, &text);
-	enum err e = doc ? saved_write(path, scratch_slice(&text), where_out) : ERR_NOMEM;
-	if (e == ERR_NONE) e = labelled_save(labelled, path, where_out);
-	scratch_fini(&text);
+	json_text_write(doc, JSON_COMPACT, out);
 	json_decref(doc);
+}
+
+/* False: the whole topology has to be written. */
+static bool topology_file_append(struct proxy *p, const char *path, const json_t *change)
+{
+	struct scratch text = { 0 };
+	if (!change || !saved_log_is_open(&p->saved)) return false;
+	json_text_write(change, JSON_COMPACT, &text);
+	const bool is_saved = saved_log_append(&p->saved, path, scratch_slice(&text));
+	scratch_fini(&text);
+	return is_saved;
+}
+
+/* ERR_NONE also when none is to be kept. */
+static enum err topology_file_save(struct proxy *p, const json_t *change, struct err_at *where_out)
+{
+	char *path = topology_file_path(&p->config->proxy);
+	if (!path) return ERR_NONE;
+	struct scratch text = { 0 };
+	enum err e = ERR_NONE;
+	if (!topology_file_append(p, path, change)) {
+		topology_text(p->topology, &text);
+		e = saved_log_write(&p->saved, path, scratch_slice(&text), where_out);
+	}
+	if (e == ERR_NONE) e = labelled_save(&p->labelled, path, where_out);
+	scratch_fini(&text);
 	free(path);
 	return e;
 }
@@ -55,27 +74,37 @@ static void topology_file_confirm(const struct proxy_spec *spec)
 	free(path);
 }
 
-static struct topology *topology_file_read(const char *path, enum saved_generation g,
-					   uint64_t *age_s_out)
+struct topology_reading {
+	struct topology *topology;
+	struct err_at at;
+};
+
+static bool topology_file_take(void *ctx, struct slice text, bool is_change)
 {
-	struct scratch body = { 0 };
-	struct err_at at = { 0 };
+	struct topology_reading *r = ctx;
 	struct topology *t = NULL;
 	json_error_t ignored;
-	enum err e = saved_read(path, g, &body, age_s_out, &at);
-	if (e == ERR_NONE) {
-		json_t *doc =
-		    json_text_read(scratch_slice(&body), JSON_REJECT_DUPLICATES, &ignored);
-		snprintf(at.why, sizeof(at.why), "it is no JSON");
-		if (doc) e = topology_from_json(doc, &t, &at);
-		else e = ERR_INVALID;
-		json_decref(doc);
-	}
+	json_t *doc = json_text_read(text, JSON_REJECT_DUPLICATES, &ignored);
+	snprintf(r->at.why, sizeof(r->at.why), "it is no JSON");
+	if (doc && is_change) topology_change_apply(r->topology, doc, &t, &r->at);
+	else if (doc) topology_from_json(doc, &t, &r->at);
+	json_decref(doc);
+	if (!t) return false;
+	topology_free(&r->topology);
+	r->topology = t;
+	return true;
+}
+
+static struct topology *topology_file_read(struct saved_log *log, const char *path,
+					   enum saved_generation g, uint64_t *age_s_out)
+{
+	struct topology_reading r = { 0 };
+	const struct saved_log_reader reader = { topology_file_take, &r };
+	const enum err e = saved_log_read(log, path, g, &reader, age_s_out, &r.at);
 	if (e != ERR_NONE && e != ERR_UNKNOWN_NAME)
 		log_warn("saved topology%s: %s: %s", g == SAVED_BEFORE ? ", the one before" : "",
-			 at.where, at.why);
-	scratch_fini(&body);
-	return t;
+			 r.at.where, r.at.why);
+	return r.topology;
 }
 
 /* Returns <0, 0 or >0, by (epoch, step, version), which only grows within one lineage. */
@@ -93,15 +122,15 @@ static bool same_lineage(const struct topology *a, const struct topology *b)
 }
 
 /* NULL: there is no usable one. Problems are logged. */
-static struct topology *topology_file_load(const struct proxy_spec *spec, struct labelled *labelled,
-					   uint64_t *age_s_out)
+static struct topology *topology_file_load(const struct proxy_spec *spec, struct saved_log *log,
+					   struct labelled *labelled, uint64_t *age_s_out)
 {
 	uint64_t old_age_s = 0;
 	char *path = topology_file_path(spec);
 	*age_s_out = 0;
 	if (!path) return NULL;
-	struct topology *t = topology_file_read(path, SAVED_NEWEST, age_s_out);
-	struct topology *old = topology_file_read(path, SAVED_BEFORE, &old_age_s);
+	struct topology *t = topology_file_read(log, path, SAVED_NEWEST, age_s_out);
+	struct topology *old = topology_file_read(log, path, SAVED_BEFORE, &old_age_s);
 	bool back = t && old && same_lineage(t, old) && topology_file_compare(t, old) < 0;
 	if (back) log_warn("saved topology: %s: older than the one before", path);
 	if (old && (!t || back)) {
@@ -121,12 +150,34 @@ void proxy_touch_saved(const struct proxy *p)
 	if (p->pushed && !p->unsaved[0] && !p->left) topology_file_confirm(&p->config->proxy);
 }
 
+void proxy_fold_saved(struct proxy *p)
+{
+	struct scratch text = { 0 };
+	struct err_at at = { 0 };
+	if (!p->saved.has_changes || !p->pushed || p->left) return;
+	char *path = topology_file_path(&p->config->proxy);
+	if (!path) return;
+	topology_text(p->topology, &text);
+	if (saved_log_fold(&p->saved, path, scratch_slice(&text), &at) != ERR_NONE)
+		log_warn("older programs cannot read the saved topology: %s: %s", at.where, at.why);
+	scratch_fini(&text);
+	free(path);
+}
+
 void proxy_save(struct proxy *p)
 {
+	proxy_save_change(p, NULL);
+}
+
+void proxy_save_change(struct proxy *p, const json_t *change)
+{
 	struct err_at at = { 0 };
-	if (p->left) return;
+	if (p->left) {
+		saved_log_close(&p->saved);
+		return;
+	}
 	bool before = p->unsaved[0] != 0;
-	enum err e = topology_file_save(&p->config->proxy, p->topology, &p->labelled, &at);
+	enum err e = topology_file_save(p, before ? NULL : change, &at);
 	if (e == ERR_NONE) {
 		if (before) log_notice("the topology is saved again");
 		p->unsaved[0] = 0;
@@ -146,7 +197,7 @@ void proxy_save(struct proxy *p)
 bool proxy_take_saved(struct proxy *p)
 {
 	uint64_t age_s, max_ms = p->config->proxy.saved_max_age_ms;
-	p->topology = topology_file_load(&p->config->proxy, &p->labelled, &age_s);
+	p->topology = topology_file_load(&p->config->proxy, &p->saved, &p->labelled, &age_s);
 	p->pushed = p->topology != NULL;
 	if (!p->pushed) return false;
 	p->stale = max_ms > 0 && age_s * 1000 > max_ms;

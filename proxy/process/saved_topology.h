@@ -11,6 +11,12 @@
 
 /* Keep the topology for the next start; if that fails, it is tried again until it does not. */
 void proxy_save(struct proxy *p);
+/* The same for a topology that `change` (topology_change.h) has made of the one before. In a large
+ * file only the change is written. NULL: as proxy_save(). */
+void proxy_save_change(struct proxy *p, const json_t *change);
+/* Before the process ends or hands over: write the file whole if it has changes, because the next
+ * process may be of an older release. */
+void proxy_fold_saved(struct proxy *p);
 /* What is saved is what serves: a new process may start with it as if it had just been confirmed.
  */
 void proxy_touch_saved(const struct proxy *p);

@@ -7,6 +7,7 @@
 #ifndef TWINRING_PROXY_PROCESS_STATE_H
 #define TWINRING_PROXY_PROCESS_STATE_H
 
+#include "common/base/saved_log.h"
 #include "proxy/process/auto_eject.h"
 #include "proxy/process/listener.h"
 #include "proxy/process/node_state_names.h"
@@ -71,6 +72,7 @@ struct proxy {
 	struct identities *identities;
 	struct ejections ejections;
 	struct told_labels labels;
+	uint64_t label_changes; /* how often `labels` has changed */
 	struct labelled labelled;
 	struct addresses *addresses;
 	struct searches *searches;
@@ -85,6 +87,7 @@ struct proxy {
 	bool confirmed;		   /* by the control socket, in this process's life               */
 	bool stale;		   /* too old to serve by, but where servers' labels confirm it   */
 	char unsaved[240];	   /* why it is not kept for the next start; "": it is            */
+	struct saved_log saved;	   /* the file that keeps it */
 	uint64_t save_again_us;	   /* monotonic                                                   */
 	char no_pool[240];	   /* listeners whose pools do not exist; "": all do              */
 	struct snapshot *snapshot; /* newest; one reference                                       */

@@ -140,8 +140,8 @@ void own_lanes_trim(struct worker *w, uint32_t now_s)
 	const uint32_t kept = s->needed > KEPT_LANES ? s->needed : KEPT_LANES;
 	if (kept < s->count) {
 		const struct snapshot_view *view = w->core.view;
-		for (uint32_t i = 0; i < view->dest_count; i++)
-			dest_close_own_lanes(view->dests[i], kept);
+		struct dest *d = NULL;
+		for (uint32_t i = 0; (d = view_next_dest(view, &i));) dest_close_own_lanes(d, kept);
 		s->count = kept;
 		s->limit = kept > FIRST_LANES ? kept : FIRST_LANES;
 	}

@@ -209,8 +209,9 @@ static void feed_greet(struct feed *f, const struct dest *d)
 static struct dest *feed_dest(const struct feed *f)
 {
 	const struct snapshot_view *v = core_of(f)->view;
-	for (uint32_t i = 0; i < v->dest_count; i++)
-		if (v->dests[i]->id == f->server_id) return v->dests[i];
+	struct dest *d;
+	for (uint32_t i = 0; (d = view_next_dest(v, &i));)
+		if (d->id == f->server_id) return d;
 	return NULL;
 }
 

@@ -185,7 +185,7 @@ static bool check_options(struct all_plan *plan, const struct server_pool *pool,
 		return false;
 	}
 	for (uint32_t i = 0; i < view->pool_count; i++) {
-		const struct server_pool *other = &view->pools[i];
+		const struct server_pool *other = view->pools[i];
 		if (!other->root || !harms(pool, other, effect)) continue;
 		refuse(plan, other, "allow_flush");
 		return false;

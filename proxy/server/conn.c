@@ -43,6 +43,13 @@ static void conn_count(struct conn *c, enum server_metric m, uint64_t n)
 	metric_add(&c->dest->stats->m[m], n);
 }
 
+/* A request that had timed out cannot be executed any more. */
+static void conn_count_resolved(struct conn *c)
+{
+	metric_sub(&c->dest->stats->m[SERVER_unresolved], 1);
+	metric_sub(&c->core->servers.unresolved, 1);
+}
+
 static void conn_set_active(struct conn *c, bool active)
 {
 	if (c->is_active == active) return;
@@ -254,6 +261,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
 		return NULL;
 	}
 	conn_count(c, SERVER_server_connections, 1);
+	dest_on_conn_open(d);
 	conn_confirm_begin(c);
 	return c;
 }
@@ -317,7 +325,7 @@ static void conn_fail_queue(struct conn *c, struct request *req, enum err e)
 {
 	while (req) {
 		struct request *next = req->dest_next;
-		if (req->flags & REQ_EXPIRED) metric_sub(&c->dest->stats->m[SERVER_unresolved], 1);
+		if (req->flags & REQ_EXPIRED) conn_count_resolved(c);
 		else c->core->conns.in_flight--;
 		if ((req->flags & REQ_AWAITED) &&
 		    (!(req->flags & REQ_EXPIRED) || req->wants_late)) {
@@ -730,7 +738,7 @@ static __attribute__((cold, noinline)) bool conn_deliver_rare(struct conn *c, st
 	if (req->flags & REQ_TRACED) conn_trace_reply(c, req, bytes.n, reply);
 	if (!(req->flags & REQ_EXPIRED)) return false;
 	conn_count(c, SERVER_late_replies, 1);
-	metric_sub(&c->dest->stats->m[SERVER_unresolved], 1);
+	conn_count_resolved(c);
 	if (!(req->flags & REQ_AWAITED) || !req->wants_late) {
 		request_unqueue(c->core, req);
 		return true;
@@ -1056,6 +1064,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	if (expired > 0) {
 		conn_count(c, SERVER_server_timedout, expired);
 		conn_count(c, SERVER_unresolved, expired);
+		metric_add(&c->core->servers.unresolved, expired);
 		if (c->state == CONN_READY) dest_on_timeouts(c->dest, expired);
 	}
 	/* Too few failed to mark the server down, and nobody asks it any more. */

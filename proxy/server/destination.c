@@ -75,7 +75,9 @@ static void dest_sum_gauges(const struct dest *d, uint64_t *sums)
 	LIST_FOREACH (c, &d->quarantine, quarantine) conn_add_gauges(c, sums);
 }
 
-void dest_count_bytes(struct dest *d)
+/* Bring the figures of bytes that wait to be sent, and for replies, up to date. Returns the number
+ * of connections. */
+static uint64_t dest_count_bytes(struct dest *d)
 {
 	uint64_t sums[SERVER_METRIC_MAX] = { 0 };
 	dest_sum_gauges(d, sums);
@@ -86,9 +88,10 @@ void dest_count_bytes(struct dest *d)
 		   sums[SERVER_out_queue_bytes] - d->out_queue_bytes);
 	d->in_queue_bytes = sums[SERVER_in_queue_bytes];
 	d->out_queue_bytes = sums[SERVER_out_queue_bytes];
+	return sums[SERVER_server_connections];
 }
 
-void dest_close_idle(struct dest *d)
+static void dest_close_idle(struct dest *d)
 {
 	const struct pool_spec *spec = d->pool->spec;
 	const uint64_t now = core_now(d->core);
@@ -102,6 +105,24 @@ void dest_close_idle(struct dest *d)
 		} else if (now - c->idle_since_us >= spec->server_idle_timeout_ms * 1000ull) {
 			conn_close(c, ERR_NONE);
 		}
+	}
+}
+
+void dest_on_conn_open(struct dest *d)
+{
+	if (!d->is_connected) LIST_INSERT_HEAD(&d->core->servers.connected, d, connected);
+	d->is_connected = true;
+}
+
+void dests_on_second(struct core *core)
+{
+	struct dest *d, *next;
+	LIST_FOREACH_SAFE (d, &core->servers.connected, connected, next) {
+		if (d->last_snapshot) continue;
+		dest_close_idle(d);
+		if (dest_count_bytes(d) > 0) continue;
+		LIST_REMOVE(d, connected);
+		d->is_connected = false;
 	}
 }
 
@@ -137,10 +158,8 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 			d->pool->spec->probe_max_ms != pool->spec->probe_max_ms);
 	struct server_slot *stats = &server->stats->slots[d->core->index];
 	assert(d->lane_count >= pool->lanes && d->id == server->id);
-	server_pool_hold(pool);
 	if (d->pool) dest_shorten(d, d->pool->spec, pool->spec);
 	if (d->pool && stats != d->stats) dest_move_gauges(d, stats);
-	if (d->pool) server_pool_release(d->pool);
 	d->pool = pool;
 	d->server = server;
 	d->stats = stats;
@@ -161,6 +180,12 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	if (e != ERR_NONE && d->state == DEST_READY) dest_fence(d, e);
 }
 
+void dest_retire(struct dest *d, struct snapshot_life *last_snapshot)
+{
+	snapshot_life_ref(last_snapshot);
+	d->last_snapshot = last_snapshot;
+}
+
 static void dest_free(struct garbage *g)
 {
 	struct dest *d = (struct dest *)((char *)g - offsetof(struct dest, garbage));
@@ -172,8 +197,13 @@ static void dest_free(struct garbage *g)
 
 static void dest_leave_state(const struct dest *d)
 {
-	if (d->state == DEST_TKO) metric_sub(&d->stats->m[SERVER_tko_workers], 1);
-	if (d->state == DEST_FENCED) metric_sub(&d->stats->m[SERVER_fenced_workers], 1);
+	if (d->state == DEST_TKO) {
+		metric_sub(&d->stats->m[SERVER_tko_workers], 1);
+		metric_sub(&d->core->servers.down, 1);
+	}
+	if (d->state != DEST_FENCED) return;
+	metric_sub(&d->stats->m[SERVER_fenced_workers], 1);
+	metric_sub(&d->core->servers.fenced, 1);
 }
 
 void dest_unref(struct dest *d)
@@ -188,7 +218,8 @@ void dest_unref(struct dest *d)
 	dest_count_bytes(d);
 	dest_leave_state(d);
 	io_timer_stop(&d->probe_timer);
-	server_pool_release(d->pool);
+	if (d->is_connected) LIST_REMOVE(d, connected);
+	if (d->last_snapshot) snapshot_life_unref(d->last_snapshot);
 	core_discard(d->core, &d->garbage, dest_free);
 }
 
@@ -260,6 +291,7 @@ static void dest_set_state(struct dest *d, enum dest_state state, const char *wh
 	case DEST_TKO:
 		metric_add(&d->stats->m[SERVER_tko], 1);
 		metric_add(&d->stats->m[SERVER_tko_workers], 1);
+		metric_add(&d->core->servers.down, 1);
 		d->answered_us = 0;
 		d->heard_up = false;
 		dest_begin_probes(d);
@@ -267,6 +299,7 @@ static void dest_set_state(struct dest *d, enum dest_state state, const char *wh
 		dest_retire_lanes(d);
 		break;
 	case DEST_FENCED:
+		metric_add(&d->core->servers.fenced, 1);
 		metric_add(&d->stats->m[SERVER_fenced_workers], 1);
 		d->answered_us = 0;
 		d->probe_delay_ms = FENCED_FIRST_MS;

@@ -87,6 +87,9 @@ struct dest {
 	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */
 	uint64_t confirm_log_us; /* the log may tell of a refused check again from then on */
 	uint64_t doubted_us;	 /* when it last sent MAIN_DOUBT */
+	struct snapshot_life *last_snapshot; /* see dest_retire(); NULL: the newest view has it */
+	LIST_ENTRY(dest) connected;	     /* in core.servers, if ... */
+	bool is_connected;
 	struct garbage garbage;
 	struct conn *first_lanes[]; /* [pool->lanes]: `lanes`, until an own lane is used */
 };
@@ -95,6 +98,9 @@ struct dest *dest_new(struct core *core, const struct server_pool *pool,
 		      const struct pool_server *server);
 /* A newer snapshot names the same server: follow its options from here on. */
 void dest_update(struct dest *d, const struct server_pool *pool, const struct pool_server *server);
+/* Newer views do not have it. It keeps the last snapshot that names it, because a request of an
+ * even older view may still use it. */
+void dest_retire(struct dest *d, struct snapshot_life *last_snapshot);
 static inline void dest_ref(struct dest *d)
 {
 	d->refs++;
@@ -130,12 +136,9 @@ struct conn *dest_own_conn(const struct dest *d, struct lane_choice via);
 /* Close the connections of the own lanes from number `first` on. */
 void dest_close_own_lanes(struct dest *d, uint32_t first);
 
-/* Bring the figures of bytes that wait to be sent, and for replies, up to date: once a second, as
- * nobody needs them for each request. */
-void dest_count_bytes(struct dest *d);
-
-/* Once a second: close connections that have had no request for `server_idle_timeout_ms`. */
-void dest_close_idle(struct dest *d);
+/* Once a second: close connections that have had no request for `server_idle_timeout_ms`, and count
+ * the bytes that wait to be sent, and for replies. Nobody needs these figures for each request. */
+void dests_on_second(struct core *core);
 
 /* For mcrouter's `stats`: this request for the server has got no reply. */
 void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_result result);
@@ -192,6 +195,7 @@ void dest_on_label(struct dest *d);
 /* The server must not be served by our topology: ERR_OLD_RING or ERR_STALE. `c` found that out, and
  * is to be closed. */
 void dest_on_old_topology(struct dest *d, struct conn *c, enum err e);
+void dest_on_conn_open(struct dest *d);
 /* A connection takes no more requests: it is closed, or quarantined. */
 void dest_on_conn_gone(struct dest *d, struct conn *c);
 /* A quarantined connection got all that it was owed: the server may well be back. */

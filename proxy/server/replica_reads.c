@@ -260,9 +260,8 @@ bool replica_reads_take(struct dest *d, struct request *req)
 		return false;
 	}
 	/* An older view does not have the destinations of the replicas that `d` knows. */
-	if (req->view == NULL || req->view->snapshot != d->pool->snapshot ||
-	    d->server->copy == NULL || d->server->copy->replica_count == 0 ||
-	    !replica_can_answer(req))
+	if (req->view != core->view || d->last_snapshot != NULL || d->server->copy == NULL ||
+	    d->server->copy->replica_count == 0 || !replica_can_answer(req))
 		return false;
 	struct reading_client *reader = reader_of(core, req->lane);
 	if (reader->is_watching || core_now(core) < reader->primary_until_us) return false;

@@ -405,8 +405,9 @@ static void tracker_free(struct trackers *all, struct tracker *t)
 
 static bool view_has_dest(const struct snapshot_view *view, const struct dest *d)
 {
-	for (uint32_t i = 0; i < view->dest_count; i++)
-		if (view->dests[i] == d) return true;
+	const struct dest *other = NULL;
+	for (uint32_t i = 0; (other = view_next_dest(view, &i));)
+		if (other == d) return true;
 	return false;
 }
 

@@ -12,11 +12,13 @@
 enum { GATHER_US = 20000 }; /* changes that come together make one new snapshot */
 
 struct address {
-	char *key;		/* "host\nport" */
-	uint32_t id;		/* the resolver's */
-	uint64_t wanted;	/* the round in which a topology last named it */
-	struct host_name *name; /* NULL: the host is numeric */
-	struct net_addr in_use; /* as on_change was last told; len 0: none */
+	char *key;		    /* "host\nport" */
+	uint32_t id;		    /* the resolver's */
+	uint32_t users;		    /* servers of the wanted topology that have it */
+	uint64_t moved_us;	    /* when `in_use` last changed */
+	LIST_ENTRY(address) unused; /* while `users` is 0 */
+	struct host_name *name;	    /* NULL: the host is numeric */
+	struct net_addr in_use;	    /* as on_change was last told; len 0: none */
 	UT_hash_handle hh, id_hh;
 };
 
@@ -25,7 +27,8 @@ struct addresses {
 	struct resolver *resolver;
 	struct mailbox *main;
 	struct address *by_key, *by_id;
-	uint64_t round;
+	LIST_HEAD(, address) unused;
+	uint64_t moved_us; /* the latest of all */
 	struct io_timer gather, wake;
 	struct addresses_events events;
 };
@@ -66,6 +69,7 @@ static void addresses_note_change(struct addresses *a, struct address *x)
 	const struct net_addr addr = address_in_use(x);
 	if (net_addr_equal(&addr, &x->in_use)) return;
 	x->in_use = addr;
+	a->moved_us = x->moved_us = clock_now_us();
 	resolver_prefer(a->resolver, x->id, &addr);
 	if (!io_timer_armed(&a->gather)) io_timer_set(&a->gather, GATHER_US);
 }
@@ -128,6 +132,7 @@ static struct address *addresses_add(struct addresses *a, const char *host, uint
 
 static void addresses_drop(struct addresses *a, struct address *gone)
 {
+	if (gone->users == 0) LIST_REMOVE(gone, unused);
 	HASH_DEL(a->by_key, gone);
 	HASH_DELETE(id_hh, a->by_id, gone);
 	host_name_unref(gone->name);
@@ -136,35 +141,67 @@ static void addresses_drop(struct addresses *a, struct address *gone)
 	free(gone);
 }
 
-static void addresses_want_pool(struct addresses *a, const struct pool_spec *pool)
+static void addresses_want_ring(struct addresses *a, const struct pool_spec *pool)
 {
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
 		struct address *x = addresses_find(a, s->endpoint.host, s->endpoint.port);
 		if (!x) x = addresses_add(a, s->endpoint.host, s->endpoint.port);
-		x->wanted = a->round;
+		else if (x->users == 0) LIST_REMOVE(x, unused);
+		x->users++;
 		give_way_each(64, i);
 	}
 }
 
-void addresses_want(struct addresses *a, const struct topology *t)
+static void addresses_release_ring(struct addresses *a, const struct pool_spec *pool)
 {
-	a->round++;
-	for (uint32_t p = 0; p < t->pool_count; p++) {
-		const struct pool_spec *pool = &t->pools[p];
-		addresses_want_pool(a, pool);
-		if (pool->transition) addresses_want_pool(a, pool->transition->next);
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		const struct server_spec *s = &pool->servers[i];
+		struct address *x = addresses_find(a, s->endpoint.host, s->endpoint.port);
+		if (x && --x->users == 0) LIST_INSERT_HEAD(&a->unused, x, unused);
 	}
+}
+
+/* Call `fn` for the rings of each pool of `t` that `other` does not share. */
+static void addresses_each_ring(struct addresses *a, const struct topology *t,
+				const struct topology *other,
+				void (*fn)(struct addresses *a, const struct pool_spec *pool))
+{
+	uint32_t place = 0;
+	for (uint32_t p = 0; t && p < t->pool_count; p++) {
+		const struct pool_spec *pool = &t->pools[p];
+		if (topology_same_pool(other, pool, &place)) continue;
+		fn(a, pool);
+		if (pool->transition) fn(a, pool->transition->next);
+	}
+}
+
+void addresses_want(struct addresses *a, const struct topology *t, const struct topology *before)
+{
+	addresses_each_ring(a, t, before, addresses_want_ring);
+	addresses_each_ring(a, before, t, addresses_release_ring);
 	addresses_prune(a);
 }
 
 void addresses_prune(struct addresses *a)
 {
 	struct address *x, *next;
-	HASH_ITER (hh, a->by_key, x, next) {
-		if (x->wanted != a->round && !(x->name && host_name_is_shared(x->name)))
-			addresses_drop(a, x);
+	LIST_FOREACH_SAFE (x, &a->unused, unused, next) {
+		if (!(x->name && host_name_is_shared(x->name))) addresses_drop(a, x);
 	}
+}
+
+bool addresses_have_moved(const struct addresses *a, const struct server_pool *pool,
+			  uint64_t since_us)
+{
+	for (uint32_t i = 0; a->moved_us >= since_us && i < pool->spec->server_count; i++) {
+		const struct endpoint *endpoint = &pool->spec->servers[i].endpoint;
+		const struct address *x = pool->servers[i].name
+					      ? addresses_find(a, endpoint->host, endpoint->port)
+					      : NULL;
+		if (x && x->moved_us >= since_us) return true;
+	}
+	return false;
 }
 
 void addresses_resolve(const struct addresses *a, const struct endpoint *endpoint,

@@ -20,13 +20,17 @@ struct addresses_events {
 /* Names are looked up again every refresh_ms, and when a worker sends MAIN_LOOKUP to `main`. */
 struct addresses *addresses_new(struct io_loop *l, struct mailbox *main, uint32_t refresh_ms,
 				const struct addresses_events *events);
-/* Watch all servers of `t`. Others are watched for as long as a snapshot has them. */
-void addresses_want(struct addresses *a, const struct topology *t);
+/* Watch all servers of `t`. Others are watched for as long as a snapshot has them. `before`: the
+ * `t` of the last call; NULL for the first. */
+void addresses_want(struct addresses *a, const struct topology *t, const struct topology *before);
 /* Call it when a snapshot has been freed. */
 void addresses_prune(struct addresses *a);
 /* As snapshot_input.resolve. */
 void addresses_resolve(const struct addresses *a, const struct endpoint *endpoint,
 		       struct pool_server *server);
+/* As snapshot_input.has_moved. */
+bool addresses_have_moved(const struct addresses *a, const struct server_pool *pool,
+			  uint64_t since_us);
 /* For MAIN_LOOKUP. */
 void addresses_on_request(struct addresses *a, uint32_t id);
 /* Run the loop until every name is known, but not longer than `ms`. */

@@ -7,12 +7,13 @@
 
 struct server_identity {
 	char *key;
-	uint64_t id, last_serial;
-	UT_hash_handle hh;
+	uint64_t id;
+	uint32_t refs;
+	UT_hash_handle hh, id_hh;
 };
 
 struct identities {
-	struct server_identity *by_key;
+	struct server_identity *by_key, *by_id;
 	uint64_t next_id, serial;
 };
 
@@ -26,6 +27,7 @@ struct identities *identities_new(void)
 static void identity_drop(struct identities *ids, struct server_identity *i)
 {
 	HASH_DEL(ids->by_key, i);
+	HASH_DELETE(id_hh, ids->by_id, i);
 	free(i->key);
 	free(i);
 }
@@ -77,10 +79,11 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 		i->id = ids->next_id++;
 		i->key = key.p;
 		HASH_ADD_KEYPTR(hh, ids->by_key, i->key, key.n, i);
+		HASH_ADD(id_hh, ids->by_id, id, sizeof(i->id), i);
 	} else {
 		scratch_fini(&key);
 	}
-	i->last_serial = ids->serial;
+	i->refs++;
 	return i->id;
 }
 
@@ -89,10 +92,9 @@ uint64_t identities_begin_snapshot(struct identities *ids)
 	return ++ids->serial;
 }
 
-void identities_prune(struct identities *ids)
+void identity_release(struct identities *ids, uint64_t id)
 {
-	struct server_identity *i, *next;
-	HASH_ITER (hh, ids->by_key, i, next) {
-		if (i->last_serial != ids->serial) identity_drop(ids, i);
-	}
+	struct server_identity *i;
+	HASH_FIND(id_hh, ids->by_id, &id, sizeof(id), i);
+	if (i && --i->refs == 0) identity_drop(ids, i);
 }

@@ -22,7 +22,7 @@ uint64_t identities_begin_snapshot(struct identities *ids);
 /* The number of a server of that snapshot. `lineage`: of its topology, or NULL. */
 uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 		     const struct pool_server *server, const char *lineage);
-/* Forget the servers that the newest snapshot does not name. */
-void identities_prune(struct identities *ids);
+/* Once for each identity_of(). The last call forgets the server. */
+void identity_release(struct identities *ids, uint64_t id);
 
 #endif

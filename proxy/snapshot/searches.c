@@ -9,9 +9,10 @@
 #include "common/model/pool/replication.h"
 
 enum { GATHER_US = 5000 }; /* changes that come together make one new snapshot */
+enum { BUCKETS = 1024 };
 
 struct server_search {
-	LIST_ENTRY(server_search) link;
+	LIST_ENTRY(server_search) link, bucket;
 	struct searches *all;
 	struct search_state state;
 	struct primary_search *search;
@@ -26,6 +27,7 @@ struct server_search {
 	uint64_t told_primary;	      /* hash of the primary that snapshots have */
 	struct net_addr last_primary; /* len 0: there never was one */
 	bool lacks_primary;
+	uint64_t news_us; /* when it last needed a new snapshot */
 };
 
 struct searches {
@@ -33,8 +35,10 @@ struct searches {
 	struct resolver *resolver;
 	uint32_t interval_ms;
 	LIST_HEAD(, server_search) entries;
+	LIST_HEAD(, server_search) buckets[BUCKETS]; /* by key */
 	uint64_t round, last_id;
-	json_t *memory; /* those not yet used; or NULL */
+	uint64_t news_us; /* the latest of all */
+	json_t *memory;	  /* those not yet used; or NULL */
 	struct io_timer gather;
 	void (*on_change)(void *ctx);
 	void *ctx;
@@ -109,6 +113,7 @@ static void on_search(void *ctx, bool has_changed)
 	if (e->has_told && primary == e->told_primary && !e->reads_replicas) return;
 	e->has_told = true;
 	e->told_primary = primary;
+	e->all->news_us = e->news_us = clock_now_us();
 	if (!io_timer_armed(&e->all->gather)) io_timer_set(&e->all->gather, GATHER_US);
 }
 
@@ -169,12 +174,14 @@ static struct server_search *entry_new(struct searches *all, const char *cluster
 	e->endpoints[0] = endpoint_hash(server, 0);
 	recall(e);
 	LIST_INSERT_HEAD(&all->entries, e, link);
+	LIST_INSERT_HEAD(&all->buckets[e->key % BUCKETS], e, bucket);
 	return e;
 }
 
 static void entry_free(struct server_search *e)
 {
 	LIST_REMOVE(e, link);
+	LIST_REMOVE(e, bucket);
 	primary_search_free(&e->search);
 	free(e->cluster);
 	free(e->pool);
@@ -196,7 +203,7 @@ static void want_server(struct searches *all, const char *cluster, const struct 
 {
 	const uint64_t key = key_of(pool, server);
 	struct server_search *e = NULL;
-	LIST_FOREACH (e, &all->entries, link)
+	LIST_FOREACH (e, &all->buckets[key % BUCKETS], bucket)
 		if (e->key == key && strcmp(e->cluster, cluster) == 0 &&
 		    is_entry_of(e, pool, server))
 			break;
@@ -223,11 +230,31 @@ static void want_ring(struct searches *all, const char *cluster, const struct po
 	}
 }
 
+/* The searches of a pool that both topologies share go on as they are. */
+static void want_shared(struct searches *all, const struct topology *t,
+			const struct topology *before)
+{
+	const struct pool_spec *pool = NULL;
+	struct server_search *e = NULL;
+	bool is_shared = false;
+	uint32_t place = 0;
+	LIST_FOREACH (e, &all->entries, link) {
+		if (pool == NULL || strcmp(pool->name, e->pool) != 0) {
+			pool = topology_pool(t, slice_of(e->pool));
+			is_shared = pool != NULL && topology_same_pool(before, pool, &place);
+		}
+		if (is_shared) e->wanted = all->round;
+	}
+}
+
 void searches_want(struct searches *all, const struct topology *t, const struct topology *before)
 {
 	const char *cluster = t->lineage != NULL ? t->lineage : "";
+	uint32_t place = 0;
 	all->round++;
+	want_shared(all, t, before);
 	for (const struct pool_spec *pool = t->pools; pool < t->pools + t->pool_count; pool++) {
+		if (topology_same_pool(before, pool, &place)) continue;
 		want_ring(all, cluster, pool, before);
 		if (pool->transition != NULL)
 			want_ring(all, cluster, pool->transition->next, before);
@@ -248,9 +275,18 @@ const struct search_state *searches_find(const struct searches *all, const struc
 	if (!server_is_replicated(pool, server)) return NULL;
 	const uint64_t key = key_of(pool, server);
 	const struct server_search *e = NULL;
-	LIST_FOREACH (e, &all->entries, link)
+	LIST_FOREACH (e, &all->buckets[key % BUCKETS], bucket)
 		if (e->key == key && e->wanted == all->round && is_entry_of(e, pool, server)) break;
 	return e == NULL || (e->was_plain && !e->state.result->is_settled) ? NULL : &e->state;
+}
+
+bool searches_have_news(const struct searches *all, const char *pool, uint64_t since_us)
+{
+	const struct server_search *e = NULL;
+	if (all->news_us < since_us) return false;
+	LIST_FOREACH (e, &all->entries, link)
+		if (e->news_us >= since_us && strcmp(e->pool, pool) == 0) return true;
+	return false;
 }
 
 void searches_doubt(struct searches *all, uint64_t id)

@@ -33,6 +33,8 @@ void searches_prune(struct searches *all);
  * its first replica, until its search has settled. */
 const struct search_state *searches_find(const struct searches *all, const struct pool_spec *pool,
 					 const struct server_spec *server);
+/* Has a search of this pool found something since then that needs a new snapshot? */
+bool searches_have_news(const struct searches *all, const char *pool, uint64_t since_us);
 /* For MAIN_DOUBT. */
 void searches_doubt(struct searches *all, uint64_t id);
 /* True when every search has settled, and `on_change` has told so. */

@@ -43,14 +43,20 @@ static void add_replica(const struct server_pool *pool, const struct pool_server
 	free(name);
 }
 
+uint32_t server_copies_count_replicas(const struct search_result *result)
+{
+	uint32_t count = 0;
+	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+		count += c->role == FOUND_REPLICA;
+	return count;
+}
+
 uint32_t server_copies_add_replicas(const struct server_pool *pool, struct pool_server *server,
 				    const struct search_result *result, const char *rack,
 				    uint32_t dest_base, struct identities *identities)
 {
 	struct server_copy *primary = server->copy;
-	uint32_t count = 0;
-	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
-		count += c->role == FOUND_REPLICA;
+	const uint32_t count = server_copies_count_replicas(result);
 	if (count == 0) return 0;
 	primary->replicas = xcalloc(count, sizeof(*primary->replicas));
 	primary->replica_dest_base = dest_base;
@@ -67,12 +73,13 @@ uint32_t server_copies_add_replicas(const struct server_pool *pool, struct pool_
 	return count;
 }
 
-void server_copies_fini(struct pool_server *server)
+void server_copies_fini(struct pool_server *server, struct identities *identities)
 {
 	struct server_copy *copy = server->copy;
 	if (copy == NULL) return;
 	for (uint32_t i = 0; i < copy->replica_count; i++) {
 		stats_server_unref(copy->replicas[i].stats);
+		identity_release(identities, copy->replicas[i].id);
 		free(copy->replicas[i].copy->host);
 		free(copy->replicas[i].copy);
 	}

@@ -14,12 +14,14 @@
 /* Set `addr` and `copy` of the server. */
 void server_copies_set_primary(struct pool_server *server, const struct search_state *state);
 
+/* How many replicas may be read. */
+uint32_t server_copies_count_replicas(const struct search_result *result);
 /* Add the replicas that may be read. They become the destinations from `dest_base` on. `rack`: the
  * proxy's own, or NULL. Returns how many there are. */
 uint32_t server_copies_add_replicas(const struct server_pool *pool, struct pool_server *server,
 				    const struct search_result *result, const char *rack,
 				    uint32_t dest_base, struct identities *identities);
 
-void server_copies_fini(struct pool_server *server);
+void server_copies_fini(struct pool_server *server, struct identities *identities);
 
 #endif

@@ -2,12 +2,9 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <xxhash.h>
 
 #include "common/base/clock.h"
 #include "common/model/pool/topology.h"
-#include "common/model/pool/replication.h"
-#include "common/model/pool/ring_body.h"
 #include "common/model/pool/topology_check.h"
 #include "common/model/routes/topology_routes.h"
 #include "common/proto/redis/codec_resp.h"
@@ -15,160 +12,32 @@
 #include "proxy/routes/tree_trace.h"
 #include "proxy/routes/types/build.h"
 #include "proxy/server/destination.h"
-#include "proxy/server/host_name.h"
+#include "proxy/snapshot/dest_numbers.h"
 #include "proxy/snapshot/identities.h"
-#include "proxy/snapshot/labelled.h"
-#include "proxy/snapshot/server_copies.h"
-#include "proxy/routes/moving/dual.h"
 #include "proxy/routes/pool.h"
 
 #include "common/base/memory.h"
-#include "common/net/tls.h"
 
 /* --- building ------------------------------------------------------------------------------ */
 
-const struct codec *codec_of(enum protocol p)
-{
-	switch (p) {
-	case PROTOCOL_MEMCACHED: return &codec_mc_text;
-	case PROTOCOL_REDIS:
-	case PROTOCOL_MAX: break;
-	}
-	return &codec_resp;
-}
-
-enum { ARGS_MAX = 1024 * 1024 }; /* arguments or keys of one request: Redis' own limit */
-
-static enum err pool_build_ring(struct server_pool *p, struct err_at *where_out)
-{
-	enum err e = pool_ring_build(p->spec, &p->ring);
-	if (e == ERR_NONE) return e;
-	snprintf(where_out->where, sizeof(where_out->where), "$.pools.%.100s", p->spec->name);
-	snprintf(where_out->why, sizeof(where_out->why), "its ring cannot be built: %s",
-		 err_text(e));
-	return e;
-}
-
-/* What labels are compared with. An ejection takes a server off the ring for a while; whose keys it
- * has does not change by that. */
-static enum err pool_build_label(struct server_pool *p)
-{
-	struct pool_spec whole = *p->spec;
-	struct ring *ring = p->ring;
-	enum err e = ERR_NONE;
-	bool ejected = false;
-	for (uint32_t i = 0; i < whole.server_count; i++)
-		ejected |= pool_server_is_off_ring(&whole, &whole.servers[i]);
-	whole.failover = FAILOVER_ERROR; /* ejected servers keep their points */
-	if (ejected) e = pool_ring_build(&whole, &ring);
-	if (e == ERR_NONE) label_ring(&whole, ring, p->ring_label);
-	if (ejected && e == ERR_NONE) ring_free(&ring);
-	return e;
-}
-
-/* What can never fit into memory_max is refused at once, rather than read in part. */
-static uint32_t request_max_bytes(const struct proxy_spec *limits)
-{
-	uint64_t most = limits->memory_max_bytes;
-	return most && most < limits->request_max_bytes ? (uint32_t)most
-							: limits->request_max_bytes;
-}
-
-static uint64_t unheard_max_bytes(const struct proxy_spec *limits)
-{
-	enum { SHARE_OF_MEMORY = 4, WITHOUT_MEMORY_MAX = 256 << 20 };
-	if (limits->unheard_max_bytes) return limits->unheard_max_bytes;
-	return limits->memory_max_bytes ? limits->memory_max_bytes / SHARE_OF_MEMORY
-					: WITHOUT_MEMORY_MAX;
-}
-
-static enum err pool_build(struct snapshot *s, struct server_pool *p, const struct pool_spec *spec,
-			   const struct snapshot_input *in, struct err_at *where_out)
-{
-	p->snapshot = s;
-	p->life = &s->life;
-	p->spec = spec;
-	p->codec = codec_of(spec->protocol);
-	p->dest_base = s->dest_count;
-	s->dest_count += spec->server_count;
-	p->lanes = spec->server_connections;
-	if (spec->protocol == PROTOCOL_REDIS) p->lanes *= 2;
-	else p->lanes++; /* LANE_SLOW */
-	bool one_server = spec->server_count == 1 && !spec->transition;
-	p->limits =
-	    (struct codec_limits){ .value_max_bytes = spec->value_max_bytes,
-				   .request_max_bytes = request_max_bytes(in->proxy),
-				   .args_max = ARGS_MAX,
-				   .allow_flush = spec->allow_flush,
-				   .no_scripts = !spec->allow_scripts,
-				   .keyless_scripts = spec->keyless_scripts || one_server,
-				   .allow_config = spec->allow_config,
-				   .one_server = one_server,
-				   .cas_tags = spec->cas_tags,
-				   .refusals = s->dialect.refusals,
-				   .version_suffix = s->dialect.version_suffix,
-				   .makes_misses = spec->on_error == ON_ERROR_MISS || in->stale,
-				   .meta_commands = spec->meta_commands == META_ALLOWED,
-				   .meta_unsure = spec->meta_commands == META_AUTO,
-				   .pool = XXH3_64bits(spec->name, strlen(spec->name)) };
-	p->counts_results = s->dialect.counts_results;
-	p->shares_connections = s->dialect.pools_share_connections;
-	p->arithmetic_errors_stay = s->dialect.arithmetic_errors_stay;
-	p->groups_errors = s->dialect.groups_errors;
-	p->unheard_max_bytes = unheard_max_bytes(in->proxy);
-	p->servers = calloc(spec->server_count, sizeof(*p->servers));
-	if (!p->servers) return ERR_NOMEM;
-	p->tls = tls_context_get(&spec->tls, TLS_CLIENT);
-	p->stats = stats_pool_get(in->stats, spec->name, p->codec);
-	p->reads_replicas = (spec->reads == READS_NEAR || spec->reads == READS_REPLICAS) &&
-			    pool_is_replicated(spec);
-	const bool is_in_force = p < s->pools + s->topology->pool_count;
-	for (uint32_t i = 0; i < spec->server_count; i++) {
-		struct pool_server *server = &p->servers[i];
-		server->spec = &spec->servers[i];
-		const struct search_state *found =
-		    in->searches ? searches_find(in->searches, spec, server->spec) : NULL;
-		if (found) server_copies_set_primary(server, found);
-		else in->resolve(in->ctx, &server->spec->endpoint, server);
-		server->id = identity_of(in->identities, p, server, s->topology->lineage);
-		server->stats = stats_server_get(p->stats, server->spec->ring_name);
-		/* While keys move only primaries are read: a replica may lack a key that has come.
-		 */
-		if (found && p->reads_replicas && is_in_force && !spec->transition)
-			s->dest_count +=
-			    server_copies_add_replicas(p, server, found->result, in->proxy->rack,
-						       s->dest_count, in->identities);
-		give_way_each(32, i);
-	}
-	p->checks_labels = in->checks_labels && spec->protocol == PROTOCOL_REDIS;
-	p->asks_first = p->checks_labels && in->asks_first;
-	p->label_spec = spec;
-	p->has_replicas = pool_is_replicated(spec);
-	p->cluster = s->topology->lineage ? s->topology->lineage : "";
-	/* The new servers of a next ring get their labels only in the course of the change. */
-	p->is_labelled = p->checks_labels && in->labelled &&
-			 labelled_has(in->labelled, p->cluster, spec->name) && is_in_force;
-	p->needs_labels = (p->checks_labels && in->stale) || (p->is_labelled && in->is_unconfirmed);
-	s->needs_labels |= p->needs_labels;
-	enum err e = pool_build_ring(p, where_out);
-	return e == ERR_NONE && p->checks_labels ? pool_build_label(p) : e;
-}
-
 json_t *snapshot_cluster_warning(const struct snapshot *s)
 {
-	for (const struct server_pool *p = s->pools; p < s->pools + s->pool_count; p++)
-		for (uint32_t i = 0; i < p->spec->server_count; i++)
+	for (uint32_t k = 0; k < s->pool_count; k++) {
+		const struct server_pool *p = s->pools[k];
+		for (uint32_t i = 0;
+		     p->spec->protocol == PROTOCOL_REDIS && i < p->spec->server_count; i++)
 			if (__atomic_load_n(&p->servers[i].stats->is_cluster_node,
 					    __ATOMIC_RELAXED))
 				return json_sprintf("pool %s: server %s " CLUSTER_NODE_TEXT,
 						    p->spec->name, p->servers[i].spec->ring_name);
+	}
 	return NULL;
 }
 
 const struct route *snapshot_pool_route(const struct snapshot *s, const char *name)
 {
 	for (uint32_t i = 0; name && i < s->topology->pool_count; i++)
-		if (strcmp(s->topology->pools[i].name, name) == 0) return s->pools[i].root;
+		if (strcmp(s->topology->pools[i].name, name) == 0) return s->pools[i]->root;
 	return NULL;
 }
 
@@ -212,7 +81,7 @@ static const struct route *snapshot_enter_route(struct snapshot *s, const struct
 	 * cache off, and all pools there speak the same protocol. */
 	const bool needs_no_pool = s->dialect.allows_route_without_pool && t->pool_count > 0;
 	if (spec && spec->type != ROUTE_POOL && (needs_no_pool || route_first_pool(t, name)))
-		return *tree_out = route_tree_new(spec, snapshot_find_pool, s, &s->pools[0]);
+		return *tree_out = route_tree_new(spec, snapshot_find_pool, s, s->pools[0]);
 	const struct route *root = spec && spec->type == ROUTE_POOL
 				       ? snapshot_pool_route(s, spec->options.pool.name)
 				       : NULL;
@@ -284,54 +153,94 @@ static void snapshot_build_entries(struct snapshot *s, const struct snapshot_inp
 	}
 }
 
-/* The pools that others are on their way to; behind those of the topology. */
-static enum err snapshot_build_next(struct snapshot *s, const struct snapshot_input *in,
-				    struct err_at *where_out)
+/* --- pools --------------------------------------------------------------------------------- */
+
+/* The pool of this name in `s`; NULL: it has none, or `s` is NULL. The search begins at *place. */
+static struct built_pool *snapshot_find_built(const struct snapshot *s, const char *name,
+					      uint32_t *place)
 {
-	for (uint32_t i = 0; i < s->topology->pool_count; i++) {
-		const struct transition *t = s->topology->pools[i].transition;
-		if (!t) continue;
-		struct server_pool *next = &s->pools[s->pool_count++];
-		enum err e = pool_build(s, next, t->next, in, where_out);
-		if (e != ERR_NONE) return e;
-		s->pools[i].next = next;
-		s->pools[i].in_transition = next->in_transition = true;
-		next->label_spec = s->pools[i].spec;
-		next->has_replicas |= s->pools[i].has_replicas;
-		s->pools[i].has_replicas = next->has_replicas;
+	for (uint32_t n = 0; s && n < s->topology->pool_count; n++) {
+		const uint32_t i = (*place + n) % s->topology->pool_count;
+		if (strcmp(s->topology->pools[i].name, name) != 0) continue;
+		*place = i + 1;
+		return s->built[i];
 	}
-	return ERR_NONE;
+	return NULL;
 }
 
-/* Why nothing of the pool may be served; ERR_NONE: it may. */
-static enum err pool_fence(const struct server_pool *p, const struct snapshot_input *in)
+/* A pool points to the route of its failover pool, so it can stay only if that one does. */
+static void snapshot_drop_dependants(struct snapshot *s)
 {
-	if (!p->checks_labels) return in->stale ? ERR_STALE : ERR_NONE;
-	if (!in->labels || labels_allow(in->labels, p->cluster, p->spec, p->ring_label))
-		return ERR_NONE;
-	return ERR_OLD_RING;
+	const struct topology *t = s->topology;
+	for (bool has_dropped = true; has_dropped;) {
+		has_dropped = false;
+		for (uint32_t i = 0; i < t->pool_count; i++) {
+			const struct pool_spec *other =
+			    s->built[i] ? topology_failover(t, &t->pools[i]) : NULL;
+			if (!other || s->built[other - t->pools]) continue;
+			built_pool_unref(s->built[i]);
+			s->built[i] = NULL;
+			has_dropped = true;
+		}
+	}
+}
+
+/* Take over the pools of the snapshot before that have not changed, with their numbers. */
+static void snapshot_keep_pools(struct snapshot *s, const struct snapshot_input *in,
+				struct dest_numbers *numbers_out)
+{
+	const struct topology *t = s->topology;
+	struct dest_range *used = xcalloc(t->pool_count, sizeof(*used));
+	uint32_t place = 0, count = 0;
+	for (uint32_t i = 0; i < t->pool_count; i++) {
+		struct built_pool *b = snapshot_find_built(in->before, t->pools[i].name, &place);
+		if (b && built_pool_is_current(b, &t->pools[i], in))
+			s->built[i] = built_pool_ref(b);
+	}
+	snapshot_drop_dependants(s);
+	for (uint32_t i = 0; i < t->pool_count; i++)
+		if (s->built[i])
+			used[count++] =
+			    (struct dest_range){ s->built[i]->dest_base, s->built[i]->dest_count };
+	dest_numbers_init(numbers_out, used, count);
 }
 
 static enum err snapshot_build_pools(struct snapshot *s, const struct snapshot_input *in,
 				     struct err_at *where_out)
 {
 	const struct topology *t = s->topology;
-	for (; s->pool_count < t->pool_count; s->pool_count++) {
-		enum err e = pool_build(s, &s->pools[s->pool_count], &t->pools[s->pool_count], in,
-					where_out);
-		if (e != ERR_NONE) return e;
-	}
-	enum err e = snapshot_build_next(s, in, where_out);
+	struct pool_site site = { .cluster = t->lineage ? t->lineage : "", .serial = s->serial };
+	struct dest_numbers numbers;
+	enum err e = ERR_NONE;
+	uint32_t place = 0;
+	snapshot_keep_pools(s, in, &numbers);
 	for (uint32_t i = 0; e == ERR_NONE && i < t->pool_count; i++) {
-		struct server_pool *p = &s->pools[i];
-		p->root = route_hash_new(p);
-		if (p->root && p->next) p->root = route_dual_new(p->root);
-		enum err fence = pool_fence(p, in);
-		s->fenced |= fence != ERR_NONE;
-		if (p->root && fence != ERR_NONE) p->root = route_fence_new(p->root, fence);
-		if (!p->root) e = ERR_NOMEM;
+		const struct pool_spec *spec = &t->pools[i];
+		if (s->built[i]) continue;
+		site.before = snapshot_find_built(in->before, spec->name, &place);
+		site.dest_base = dest_numbers_take(&numbers, built_pool_dest_count(spec, in));
+		e = built_pool_new(spec, in, &site, &s->built[i], where_out);
 	}
+	s->dest_count = numbers.end;
+	dest_numbers_fini(&numbers);
 	return e;
+}
+
+static void snapshot_list_pools(struct snapshot *s)
+{
+	const struct topology *t = s->topology;
+	s->pool_count = t->pool_count;
+	for (uint32_t i = 0; i < t->pool_count; i++) {
+		const struct server_pool *p = s->pools[i] = &s->built[i]->rings[0];
+		if (p->next) s->pools[s->pool_count++] = p->next;
+		s->fenced |= s->built[i]->fence != ERR_NONE;
+		s->needs_labels |= p->needs_labels;
+	}
+	/* Only new pools: workers are reading the others. */
+	for (uint32_t i = 0; i < t->pool_count; i++)
+		if (t->pools[i].failover == FAILOVER_POOL && s->pools[i]->serial == s->serial)
+			s->built[i]->rings[0].failover =
+			    snapshot_pool_route(s, t->pools[i].failover_pool);
 }
 
 enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
@@ -347,6 +256,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	s->dialect = in->dialect;
 	s->about = json_incref(in->about);
 	s->serial = identities_begin_snapshot(in->identities);
+	s->built = xcalloc(t->pool_count, sizeof(*s->built));
 	s->pools = calloc(t->pool_count * 2 + 1, sizeof(*s->pools));
 	s->limits = *in->proxy;
 	s->limits.control = s->limits.control_group = s->limits.log_file = s->limits.rack = NULL;
@@ -362,34 +272,18 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 		snapshot_free(s);
 		return e;
 	}
-	for (uint32_t i = 0; i < t->pool_count; i++)
-		if (t->pools[i].failover == FAILOVER_POOL)
-			s->pools[i].failover = snapshot_pool_route(s, t->pools[i].failover_pool);
+	snapshot_list_pools(s);
 	snapshot_build_entries(s, in);
-	identities_prune(in->identities);
 	*snapshot_out = s;
 	return ERR_NONE;
-}
-
-static void server_pool_fini(struct server_pool *p)
-{
-	for (uint32_t k = 0; p->servers && k < p->spec->server_count; k++) {
-		if (p->servers[k].stats) stats_server_unref(p->servers[k].stats);
-		host_name_unref(p->servers[k].name);
-		server_copies_fini(&p->servers[k]);
-	}
-	if (p->stats) stats_pool_unref(p->stats);
-	tls_context_unref(&p->tls);
-	free(p->servers);
-	ring_free(&p->ring);
 }
 
 void snapshot_free(struct snapshot *s)
 {
 	for (uint32_t i = 0; i < s->entry_count; i++) route_free(s->trees[i]);
 	free(s->trees);
-	for (uint32_t i = 0; i < s->topology->pool_count; i++) route_free(s->pools[i].root);
-	for (uint32_t i = 0; i < s->topology->pool_count * 2; i++) server_pool_fini(&s->pools[i]);
+	for (uint32_t i = 0; i < s->topology->pool_count; i++) built_pool_unref(s->built[i]);
+	free(s->built);
 	free(s->pools);
 	free(s->entries);
 	for (uint32_t i = 0; i < s->entry_count; i++) free(s->no_pool[i]);

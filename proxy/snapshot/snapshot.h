@@ -13,11 +13,7 @@
 #ifndef TWINRING_PROXY_SNAPSHOT_SNAPSHOT_H
 #define TWINRING_PROXY_SNAPSHOT_SNAPSHOT_H
 
-#include "common/model/config.h"
-#include "common/model/pool/label.h"
-#include "proxy/core/route.h"
-
-struct identities;
+#include "proxy/snapshot/built_pool.h"
 
 struct snapshot {
 	struct snapshot_life life;
@@ -25,47 +21,18 @@ struct snapshot {
 	struct topology *topology;
 	struct proxy_spec limits; /* its numbers; its strings are not here           */
 	struct dialect dialect;
-	struct server_pool *pools; /* [pool_count]: the topology's, then those that pools become */
+	struct built_pool **built; /* one for each pool of the topology */
+	/* [pool_count]: the topology's, then those that pools become */
+	const struct server_pool **pools;
 	uint32_t pool_count;
-	uint32_t dest_count;
-	bool fenced; /* some pool is not served at all: the topology is out of date */
+	uint32_t dest_count; /* all numbers of destinations are lower; some may be unused */
+	bool fenced;	     /* some pool is not served at all: the topology is out of date */
 	const struct route **entries; /* where listener number i leads; NULL: nowhere */
 	struct route **trees;	      /* entries[i], when that is no pool's own route; or NULL   */
 	json_t *about;		      /* for mcrouter's operators: route_admin_new(); or NULL */
 	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
 	uint32_t entry_count;
 	bool needs_labels; /* some pool refuses servers that have no label */
-};
-
-struct labelled;
-struct searches;
-
-/* What a snapshot is made from, besides the topology. */
-struct snapshot_input {
-	struct stats *stats;
-	struct identities *identities;
-	const struct proxy_spec *proxy;
-	struct dialect dialect;
-	/* Listener number -> the pool (or route) that it leads to; NULL names: not in use. */
-	const struct listener_spec *const *listeners;
-	uint32_t listener_count;
-	/* An agent pushed the topology, or may push one: servers of Redis pools are asked for their
-	 * labels. */
-	bool checks_labels;
-	bool asks_first;		  /* ... all of them now, before clients are served */
-	const struct told_labels *labels; /* what they have said; NULL: nothing */
-	const json_t *routes;		  /* of the file: an agent names pools only; or NULL */
-	json_t *about;			  /* the answers to mcrouter's operators; or NULL */
-	/* It may be too old: only servers whose label confirms it are served. */
-	bool stale;
-	/* The agent has not confirmed it yet: the servers of these pools need a label, too. */
-	bool is_unconfirmed;
-	const struct labelled *labelled; /* or NULL */
-	const struct searches *searches; /* for servers with replicas; or NULL */
-	/* Sets `addr` of the server that is reached at this endpoint. For a DNS name it also sets
-	 * `name`, with a reference for the snapshot. */
-	void (*resolve)(void *ctx, const struct endpoint *endpoint, struct pool_server *server);
-	void *ctx;
 };
 
 /* Takes `t`, also on failure. One reference, the caller's. */
@@ -75,7 +42,6 @@ void snapshot_ref(struct snapshot *s);
 void snapshot_unref(struct snapshot *s);
 void snapshot_free(struct snapshot *s);
 
-const struct codec *codec_of(enum protocol p);
 /* Says which server has answered as a node of a Redis Cluster; NULL: none has. A new reference. */
 json_t *snapshot_cluster_warning(const struct snapshot *s);
 /* Where requests of pool `name` enter, or NULL. */

@@ -15,7 +15,8 @@ static void batch_find_server(struct spool_batch *b)
 {
 	const struct snapshot_view *view = b->view;
 	const struct server_pool *other = NULL;
-	for (const struct server_pool *p = view->pools; p < view->pools + view->pool_count; p++) {
+	for (uint32_t k = 0; k < view->pool_count; k++) {
+		const struct server_pool *p = view->pools[k];
 		const bool is_named = strcmp(p->spec->name, b->first.pool) == 0;
 		if (p->spec->protocol != PROTOCOL_MEMCACHED) continue;
 		if (is_named && p->root) b->pool = p;

@@ -4,10 +4,24 @@
 
 #include "common/base/memory.h"
 
+/* The destinations of one ring. It has one reference to each. */
+struct pool_dests {
+	uint32_t refs;	  /* views */
+	bool is_replaced; /* the newest view does not have it */
+	uint32_t count;
+	struct dest *dests[];
+};
+
 static void view_on_unused(struct snapshot_view *v)
 {
-	for (uint32_t i = 0; i < v->dest_count; i++) dest_unref(v->dests[i]);
+	for (uint32_t p = 0; p < v->snapshot->pool_count; p++) {
+		struct pool_dests *owned = v->owned[p];
+		if (--owned->refs > 0) continue;
+		for (uint32_t i = 0; i < owned->count; i++) dest_unref(owned->dests[i]);
+		free(owned);
+	}
 	snapshot_unref(v->snapshot);
+	free(v->owned);
 	free(v->dests);
 	free(v);
 }
@@ -18,14 +32,9 @@ struct dest_entry {
 	UT_hash_handle hh;
 };
 
-/* The destinations of the view before and of the one being made, by server id, for the time of one
- * adoption. Most servers stay where they were in their lists: only the first that does not has
- * the table filled. */
+/* The destinations of replaced pools and of new ones, by server id, for the time of one adoption.
+ */
 struct dest_index {
-	const struct snapshot_view *old; /* or NULL */
-	uint32_t guess;			 /* its place there, if nothing came or went */
-	struct snapshot_view *fresh;
-	uint32_t fresh_count; /* its destinations so far                */
 	struct dest_entry *by_id, *entries;
 	uint32_t count;
 };
@@ -41,61 +50,99 @@ static void dest_index_add(struct dest_index *index, struct dest *d)
 	HASH_ADD(hh, index->by_id, id, sizeof(e->id), e);
 }
 
-static void dest_index_fill(struct dest_index *index)
+static void dest_index_init(struct dest_index *index, const struct snapshot_view *old,
+			    const struct snapshot_view *fresh)
 {
-	uint32_t old_count = index->old ? index->old->dest_count : 0;
-	index->entries = xcalloc(old_count + index->fresh->dest_count, sizeof(*index->entries));
-	for (uint32_t i = 0; i < old_count; i++) dest_index_add(index, index->old->dests[i]);
-	for (uint32_t i = 0; i < index->fresh_count; i++)
-		dest_index_add(index, index->fresh->dests[i]);
-}
-
-static struct dest *dest_index_find(struct dest_index *index, uint64_t id)
-{
-	const struct snapshot_view *old = index->old;
-	if (old && index->guess < old->dest_count && old->dests[index->guess]->id == id)
-		return old->dests[index->guess++];
-	if (!index->entries) dest_index_fill(index);
-	struct dest_entry *e;
-	HASH_FIND(hh, index->by_id, &id, sizeof(id), e);
-	return e ? e->dest : NULL;
+	const uint32_t old_count = old ? old->snapshot->pool_count : 0;
+	size_t room = 0;
+	for (uint32_t p = 0; p < old_count; p++)
+		if (old->owned[p]->is_replaced) room += old->owned[p]->count;
+	for (uint32_t p = 0; p < fresh->snapshot->pool_count; p++)
+		if (!fresh->owned[p]) room += fresh->pools[p]->dest_count;
+	*index = (struct dest_index){ .entries = xcalloc(room, sizeof(*index->entries)) };
+	for (uint32_t p = 0; p < old_count; p++)
+		for (uint32_t i = 0; old->owned[p]->is_replaced && i < old->owned[p]->count; i++)
+			dest_index_add(index, old->owned[p]->dests[i]);
 }
 
 static struct dest *view_add_server(struct snapshot_view *v, struct dest_index *index,
 				    const struct server_pool *pool,
-				    const struct pool_server *server, uint32_t number)
+				    const struct pool_server *server)
 {
-	index->fresh_count = number;
-	struct dest *d = dest_index_find(index, server->id);
-	if (d) dest_ref(d);
-	else dest_index_add(index, d = dest_new(v->core, pool, server));
+	struct dest_entry *e;
+	HASH_FIND(hh, index->by_id, &server->id, sizeof(server->id), e);
+	struct dest *d = e ? e->dest : dest_new(v->core, pool, server);
+	if (e) dest_ref(d);
+	else dest_index_add(index, d);
 	/* A pool and what it is to become share servers: the pool itself decides. */
-	if (d->pool->snapshot != v->snapshot) dest_update(d, pool, server);
-	return v->dests[number] = d;
+	if (d->pool->serial != pool->serial) dest_update(d, pool, server);
+	return d;
 }
 
-static void view_add_pool(struct snapshot_view *v, struct dest_index *index,
-			  const struct server_pool *pool)
+static struct pool_dests *view_add_pool(struct snapshot_view *v, struct dest_index *index,
+					const struct server_pool *pool)
 {
+	struct pool_dests *owned =
+	    xcalloc(1, sizeof(*owned) + pool->dest_count * sizeof(owned->dests[0]));
+	owned->refs = 1;
+	owned->count = pool->dest_count;
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
-		struct dest *d =
-		    view_add_server(v, index, pool, &pool->servers[i], pool->dest_base + i);
+		struct dest *d = view_add_server(v, index, pool, &pool->servers[i]);
+		owned->dests[i] = d;
 		if (pool->asks_first && v->core->index == 0) dest_ask_first(d);
 		if (pool->spec->preconnect || pool->in_transition) dest_preconnect(d);
 	}
 	for (uint32_t i = 0; pool->reads_replicas && i < pool->spec->server_count; i++) {
 		const struct server_copy *copy = pool->servers[i].copy;
 		for (uint32_t k = 0; copy && k < copy->replica_count; k++)
-			view_add_server(v, index, pool, &copy->replicas[k],
-					copy->replica_dest_base + k);
+			owned->dests[copy->replica_dest_base - pool->dest_base + k] =
+			    view_add_server(v, index, pool, &copy->replicas[k]);
 	}
+	return owned;
+}
+
+/* Share the destinations of each pool that `old` has, too. */
+static void view_keep_pools(struct snapshot_view *v, const struct snapshot_view *old)
+{
+	const uint32_t old_count = old->snapshot->pool_count;
+	uint32_t place = 0;
+	for (uint32_t p = 0; p < old_count; p++) old->owned[p]->is_replaced = true;
+	for (uint32_t p = 0; p < v->snapshot->pool_count; p++) {
+		if (v->pools[p]->serial > old->snapshot->serial) continue;
+		/* A worker gets every snapshot, so the one before has each pool that is older. */
+		while (old->pools[place] != v->pools[p]) place = (place + 1) % old_count;
+		v->owned[p] = old->owned[place];
+		v->owned[p]->refs++;
+		v->owned[p]->is_replaced = false;
+	}
+}
+
+/* Retire the destinations of replaced pools that no pool newer than `old` has taken over. */
+static void view_retire_dests(const struct snapshot_view *old)
+{
+	for (uint32_t p = 0; p < old->snapshot->pool_count; p++) {
+		const struct pool_dests *owned = old->owned[p];
+		for (uint32_t i = 0; owned->is_replaced && i < owned->count; i++) {
+			struct dest *d = owned->dests[i];
+			if (d->pool->serial <= old->snapshot->serial && !d->last_snapshot)
+				dest_retire(d, &old->snapshot->life);
+		}
+	}
+}
+
+void view_close(struct snapshot_view *v)
+{
+	for (uint32_t p = 0; p < v->snapshot->pool_count; p++) v->owned[p]->is_replaced = true;
+	view_retire_dests(v);
+	view_unref(v);
 }
 
 /* True if `s` has the server of `d` with another primary, or with none. */
 static bool has_other_primary(const struct snapshot *s, const struct dest *d)
 {
 	bool has_other = false;
-	for (const struct server_pool *p = s->pools; p < s->pools + s->pool_count; p++) {
+	for (uint32_t i = 0; i < s->pool_count; i++) {
+		const struct server_pool *p = s->pools[i];
 		if (strcmp(p->spec->name, d->pool->spec->name) != 0) continue;
 		const struct server_spec *spec =
 		    pool_spec_server(p->spec, d->server->spec->ring_name);
@@ -108,28 +155,39 @@ static bool has_other_primary(const struct snapshot *s, const struct dest *d)
 
 void view_depose_old_copies(const struct snapshot_view *old, const struct snapshot *newest)
 {
-	for (uint32_t i = 0; i < old->dest_count; i++) {
-		struct dest *d = old->dests[i];
-		if (!d->server->copy || d->pool->snapshot == newest) continue;
-		if (d->server->copy->is_replica || has_other_primary(newest, d)) dest_depose(d);
+	for (uint32_t p = 0; p < old->snapshot->pool_count; p++) {
+		const struct pool_dests *owned = old->owned[p];
+		for (uint32_t i = 0; owned->is_replaced && i < owned->count; i++) {
+			struct dest *d = owned->dests[i];
+			if (!d->server->copy || !d->last_snapshot) continue;
+			if (d->server->copy->is_replica || has_other_primary(newest, d))
+				dest_depose(d);
+		}
 	}
 }
 
 struct snapshot_view *worker_new_view(struct worker *w, struct snapshot *s)
 {
-	struct snapshot_view *v = calloc(1, sizeof(*v));
-	struct dest **dests = calloc(s->dest_count + 1, sizeof(*dests));
-	struct dest_index index = { .old = w->core.view, .fresh = v };
-	if (!v || !dests) abort();
+	const struct snapshot_view *old = w->core.view;
+	struct snapshot_view *v = xmalloc(sizeof(*v));
+	struct dest_index index;
 	*v = (struct snapshot_view){ .snapshot = s,
 				     .pools = s->pools,
 				     .pool_count = s->topology->pool_count,
-				     .dests = dests,
-				     .dest_count = s->dest_count,
+				     .dests = xcalloc(s->dest_count, sizeof(*v->dests)),
+				     .dest_room = s->dest_count,
+				     .owned = xcalloc(s->pool_count, sizeof(*v->owned)),
 				     .refs = 1,
 				     .on_unused = view_on_unused,
 				     .core = &w->core };
-	for (uint32_t p = 0; p < s->pool_count; p++) view_add_pool(v, &index, &s->pools[p]);
+	if (old) view_keep_pools(v, old);
+	dest_index_init(&index, old, v);
+	for (uint32_t p = 0; p < s->pool_count; p++) {
+		if (!v->owned[p]) v->owned[p] = view_add_pool(v, &index, s->pools[p]);
+		memcpy(v->dests + s->pools[p]->dest_base, v->owned[p]->dests,
+		       v->owned[p]->count * sizeof(*v->dests));
+	}
+	if (old) view_retire_dests(old);
 	HASH_CLEAR(hh, index.by_id);
 	free(index.entries);
 	return v;

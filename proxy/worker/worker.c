@@ -180,11 +180,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	LIST_FOREACH_SAFE (c, &w->clients, all, next) {
 		client_check(c, now_s);
 	}
-	const struct snapshot_view *view = w->core.view;
-	for (uint32_t i = 0; view && i < view->dest_count; i++) {
-		dest_close_idle(view->dests[i]);
-		dest_count_bytes(view->dests[i]);
-	}
+	dests_on_second(&w->core);
 	for (uint32_t i = 0; i < LISTENERS_MAX; i++) w->large_bits[i] -= w->large_bits[i] > 0;
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_hand_over(&w->core);
@@ -272,7 +268,7 @@ void worker_close(struct worker *w)
 	latency_close(&w->core);
 	flows_close(&w->core);
 	conns_close(&w->core);
-	if (w->core.view) view_unref(w->core.view);
+	if (w->core.view) view_close(w->core.view);
 	w->core.view = NULL;
 	worker_end_turn(w);
 	waits_close(w); /* after the last answers */

@@ -76,7 +76,8 @@ static void sim_add_transition(struct config *c, const struct topology *next, co
 /* `listener`: NULL when there is none any more. */
 static void sim_publish(const struct config *c, const struct listener_spec *listener)
 {
-	struct snapshot_input in = { .stats = sim.stats,
+	struct snapshot_input in = { .before = sim.snapshot,
+				     .stats = sim.stats,
 				     .identities = sim.identities,
 				     .proxy = &c->proxy,
 				     .listeners = &listener,
@@ -117,7 +118,7 @@ static uint64_t moved_pool[POOL_METRIC_MAX], moved_server[SERVER_METRIC_MAX],
 static void sim_note_metrics(void)
 {
 	for (uint32_t p = 0; p < sim.snapshot->pool_count; p++) {
-		const struct server_pool *pool = &sim.snapshot->pools[p];
+		const struct server_pool *pool = sim.snapshot->pools[p];
 		for (uint32_t m = 0; m < POOL_METRIC_MAX; m++)
 			moved_pool[m] |= stats_pool_sum(pool->stats, m);
 		for (uint32_t i = 0; i < pool->spec->server_count; i++)
@@ -232,7 +233,7 @@ static void sim_check_nothing_left(void)
 
 static void sim_check_gauges(void)
 {
-	const struct server_pool *pool = &sim.snapshot->pools[0];
+	const struct server_pool *pool = sim.snapshot->pools[0];
 	ck_assert_uint_eq(stats_pool_sum(pool->stats, POOL_client_connections), 0);
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		const struct stats_server *s = pool->servers[i].stats;
@@ -328,12 +329,12 @@ uint32_t sim_live(void)
 
 uint64_t sim_server_metric(uint32_t i, enum server_metric m)
 {
-	return stats_server_sum(sim.snapshot->pools[0].servers[i].stats, m);
+	return stats_server_sum(sim.snapshot->pools[0]->servers[i].stats, m);
 }
 
 uint64_t sim_pool_metric(enum pool_metric m)
 {
-	return stats_pool_sum(sim.snapshot->pools[0].stats, m);
+	return stats_pool_sum(sim.snapshot->pools[0]->stats, m);
 }
 
 void sim_moving_reads(uint64_t hits, uint64_t misses)
@@ -350,7 +351,7 @@ const char *sim_key(uint32_t server, uint32_t n)
 	uint64_t rng = 1;
 	for (uint32_t i = 0;; i++) {
 		snprintf(key, 16, "k%u", i);
-		uint32_t owner = ring_lookup(sim.snapshot->pools[0].ring, slice_of(key), &rng);
+		uint32_t owner = ring_lookup(sim.snapshot->pools[0]->ring, slice_of(key), &rng);
 		if (owner == server && n-- == 0) return key;
 	}
 }
@@ -360,7 +361,7 @@ const char *sim_moving(uint32_t from, uint32_t to, uint32_t n)
 	static char keys[64][16];
 	static uint32_t at;
 	char *key = keys[at++ % 64];
-	const struct server_pool *pool = &sim.snapshot->pools[0];
+	const struct server_pool *pool = sim.snapshot->pools[0];
 	uint64_t rng = 1;
 	for (uint32_t i = 0;; i++) {
 		snprintf(key, 16, "k%u", i);

@@ -86,7 +86,7 @@ START_TEST(the_same_ring_or_no_later_change_is_served)
 		struct sock *c = sim_client();
 		get(c, 0);
 		struct sock *s = asked(0, 7);
-		if (same_ring) tell(s, 9, sim.snapshot->pools[0].ring_label);
+		if (same_ring) tell(s, 9, sim.snapshot->pools[0]->ring_label);
 		else tell(s, 5, "another");
 		expect_get(s, 0);
 		sim_send(s, "$1\r\nx\r\n");
@@ -143,7 +143,7 @@ START_TEST(another_label_is_noticed)
 	ck_assert_int_eq(sim_dest(0)->state, DEST_FENCED);
 	sim_pass_ms(2500);
 	struct sock *s = asked(0, 9);
-	tell(s, 7, sim.snapshot->pools[0].ring_label);
+	tell(s, 7, sim.snapshot->pools[0]->ring_label);
 	sim_expect(s, PING);
 	sim_send(s, "+PONG\r\n");
 	ck_assert_int_eq(sim_dest(0)->state, DEST_READY);

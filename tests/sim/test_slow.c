@@ -10,7 +10,7 @@ static struct slow_request slow[NOTABLE_SLOW];
 /* How many there are; their texts are in `slow`, the newest first. */
 static uint32_t slow_count(void)
 {
-	return notable_slow(sim.snapshot->pools[0].stats->notable, slow);
+	return notable_slow(sim.snapshot->pools[0]->stats->notable, slow);
 }
 
 static void is_of(const struct slow_request *r, const char *command, const char *key, uint32_t keys,
@@ -164,7 +164,7 @@ START_TEST(a_hot_key_is_found_by_samples)
 		sock_take(c, c->out_n);
 		sock_take(sim_server(0), sim_server(0)->out_n);
 	}
-	struct notable *n = sim.snapshot->pools[0].stats->notable;
+	struct notable *n = sim.snapshot->pools[0]->stats->notable;
 	uint32_t count = notable_hot(n, core_now(&sim.w->core), hot);
 	ck_assert_uint_ge(count, 1);
 	ck_assert_mem_eq(hot[0].key.text, "hot", 3);

@@ -131,8 +131,10 @@ class Servers(Subcommand):
     def show(self, _):
         for w in workers():
             view = w["core"]["view"]
-            for i in range(int(view["dest_count"]) if view else 0):
+            for i in range(int(view["dest_room"]) if view else 0):
                 d = view["dests"][i]
+                if not d:
+                    continue
                 print(f"worker {int(w['core']['index'])} server"
                       f" {string(d['server']['spec']['ring_name'])}"
                       f" of {string(d['pool']['spec']['name'])}"

@@ -29,6 +29,7 @@ static void proxy_control_restore_files(struct proxy *p)
 
 static void proxy_control_leave(struct proxy *p)
 {
+	proxy_fold_saved(p);
 	p->left = true;
 	control_leave(p->control);
 }
@@ -41,6 +42,7 @@ static void proxy_control_stay(struct proxy *p)
 
 static void proxy_control_stop(struct proxy *p)
 {
+	proxy_fold_saved(p);
 	control_free(&p->control);
 }
 

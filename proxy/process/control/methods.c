@@ -8,6 +8,7 @@
 #include "common/model/pool/ring_body.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/topology_change.h"
 #include "common/model/topology_message.h"
 #include "proxy/core/trace.h"
 #include "proxy/process/copies_report.h"
@@ -35,8 +36,11 @@ static enum err control_refuse(struct err_at *where_out, const char *where, cons
 static json_t *control_blocked_on(const struct proxy *p)
 {
 	json_t *names = json_object(); /* a pool and what it becomes share most */
-	for (uint32_t i = 0; p->undrained && i < p->snapshot->pool_count; i++) {
-		const struct server_pool *pool = &p->snapshot->pools[i];
+	uint64_t unresolved = 0;
+	for (uint32_t w = 0; p->undrained && w < p->worker_count; w++)
+		unresolved += metric_get(&p->workers[w]->core.servers.unresolved);
+	for (uint32_t i = 0; unresolved > 0 && i < p->snapshot->pool_count; i++) {
+		const struct server_pool *pool = p->snapshot->pools[i];
 		for (uint32_t k = 0; k < pool->spec->server_count; k++)
 			if (stats_server_sum(pool->servers[k].stats, SERVER_unresolved) > 0)
 				json_object_set_new(names, pool->servers[k].spec->ring_name,
@@ -93,6 +97,7 @@ static enum err control_hello(void *ctx, const json_t *params, json_t **result_o
 	    (json_int_t)p->process.started_us, "threads", (int)p->worker_count, "listeners",
 	    listeners_to_json(&p->listeners), "topology", topology_state(p));
 	json_object_set_new(*result_out, "takes_labelled", json_true());
+	json_object_set_new(*result_out, "takes_changes", json_true());
 	json_object_set_new(*result_out, "ring_format", json_integer(RING_BODY_FORMAT));
 	return ERR_NONE;
 }
@@ -161,7 +166,7 @@ static bool control_lease_ms(const json_t *params, uint32_t *ms_out, struct err_
 }
 
 /* A running proxy takes over an old topology, too: the one that it has is older still. */
-static enum err control_take(struct proxy *p, struct topology *t, bool stale,
+static enum err control_take(struct proxy *p, struct topology *t, const json_t *change, bool stale,
 			     struct err_at *where_out)
 {
 	bool was_pushed = p->pushed, was_stale = p->stale;
@@ -173,7 +178,7 @@ static enum err control_take(struct proxy *p, struct topology *t, bool stale,
 	p->stale = stale && (was_stale || !was_pushed);
 	enum err e = proxy_apply(p, t, where_out);
 	if (e == ERR_NONE) {
-		proxy_save(p);
+		proxy_save_change(p, change);
 		p->confirmed |= !stale;
 	} else {
 		p->pushed = was_pushed;
@@ -182,12 +187,31 @@ static enum err control_take(struct proxy *p, struct topology *t, bool stale,
 	return e;
 }
 
-/* "stale": true says that the agent itself has not been able to confirm it for too long.
- * "labelled": see labelled.h. */
-static enum err control_apply(void *ctx, const json_t *params, json_t **result_out,
-			      struct err_at *where_out)
+static bool topology_equal(const struct topology *a, const struct topology *b)
 {
-	struct proxy *p = ctx;
+	json_t *x = topology_to_json(a), *y = topology_to_json(b);
+	const bool is_equal = json_equal(x, y);
+	json_decref(x);
+	json_decref(y);
+	return is_equal;
+}
+
+/* The message without what it says beside the topology: a new reference. */
+static json_t *control_topology_of(const json_t *params)
+{
+	static const char *const others[] = { "stale", "labelled", "lease_ms", "lease_until_us" };
+	json_t *doc = json_copy((json_t *)(uintptr_t)params);
+	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+		json_object_del(doc, others[i]);
+	return doc;
+}
+
+/* "stale": true says that the agent itself has not been able to confirm it for too long.
+ * "labelled": see labelled.h. `change`: what `params` say of the topology; NULL: they have a whole
+ * one. */
+static enum err control_put_in_force(struct proxy *p, const json_t *params, const json_t *change,
+				     json_t **result_out, struct err_at *where_out)
+{
 	struct topology *t;
 	bool again, leased = json_object_get(params, "lease_ms") != NULL;
 	bool stale = json_is_true(json_object_get(params, "stale"));
@@ -196,13 +220,15 @@ static enum err control_apply(void *ctx, const json_t *params, json_t **result_o
 	const json_t *labelled = json_object_get(params, "labelled");
 	if (!labelled_is_valid(labelled))
 		return control_refuse(where_out, "$.labelled", "a list of names of pools");
-	json_t *doc = json_copy((json_t *)(uintptr_t)params);
-	json_object_del(doc, "stale");
-	json_object_del(doc, "labelled");
-	enum err e = topology_from_json(doc, &t, where_out);
+	json_t *doc = control_topology_of(params);
+	enum err e = change ? topology_change_apply(p->topology, change, &t, where_out)
+			    : topology_from_json(doc, &t, where_out);
 	json_decref(doc);
 	if (e != ERR_NONE) return e;
 	e = control_check_order(p, t, stale, &again, where_out);
+	/* Under the same number, a saved topology may differ from the agent's. No change fits it.
+	 */
+	const bool differs = e == ERR_NONE && again && !topology_equal(t, p->topology);
 	const bool other_labelled =
 	    e == ERR_NONE && labelled_set(&p->labelled, t->lineage, labelled);
 	if (e != ERR_NONE || again) {
@@ -212,7 +238,7 @@ static enum err control_apply(void *ctx, const json_t *params, json_t **result_o
 		if (other_labelled) e = proxy_publish(p, where_out);
 	} else {
 		if (leased && !proxy_lease_has_lapsed(p)) proxy_lease(p, lease_ms);
-		e = control_take(p, t, stale, where_out);
+		e = control_take(p, t, change, stale, where_out);
 	}
 	if (e == ERR_NONE && !stale) e = proxy_confirm(p, where_out);
 	if (e != ERR_NONE) {
@@ -226,9 +252,29 @@ static enum err control_apply(void *ctx, const json_t *params, json_t **result_o
 	}
 	*result_out = topology_state(p);
 	json_object_set_new(*result_out, "state", json_string("applied"));
+	if (differs) json_object_set_new(*result_out, "differs", json_true());
 	log_notice("topology %lld %s", (long long)p->topology->version,
 		   again ? "was in force already" : "applied");
 	return ERR_NONE;
+}
+
+static enum err control_apply(void *ctx, const json_t *params, json_t **result_out,
+			      struct err_at *where_out)
+{
+	return control_put_in_force(ctx, params, NULL, result_out, where_out);
+}
+
+static enum err control_change(void *ctx, const json_t *params, json_t **result_out,
+			       struct err_at *where_out)
+{
+	struct proxy *p = ctx;
+	if (!p->pushed)
+		return control_refuse(where_out, "$.base_version",
+				      "no topology has been applied yet: send a whole one");
+	json_t *change = control_topology_of(params);
+	const enum err e = control_put_in_force(p, params, change, result_out, where_out);
+	json_decref(change);
+	return e;
 }
 
 void proxy_control_drained(struct proxy *p)
@@ -287,7 +333,7 @@ static const struct server_pool *control_pool(const struct proxy *p, const json_
 	const char *name = json_string_value(json_object_get(params, "pool"));
 	for (uint32_t i = 0; name && i < p->snapshot->topology->pool_count; i++)
 		if (strcmp(p->snapshot->topology->pools[i].name, name) == 0)
-			return &p->snapshot->pools[i];
+			return p->snapshot->pools[i];
 	control_refuse(where_out, "$.pool", name ? "no such pool" : "a pool's name is needed");
 	return NULL;
 }
@@ -401,7 +447,7 @@ static json_t *health_hits(const struct proxy *p)
 {
 	json_t *out = json_object();
 	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
-		const struct server_pool *pool = &p->snapshot->pools[i];
+		const struct server_pool *pool = p->snapshot->pools[i];
 		if (!pool->spec->transition) continue;
 		json_object_set_new(
 		    out, pool->spec->name,
@@ -411,17 +457,22 @@ static json_t *health_hits(const struct proxy *p)
 	return out;
 }
 
-void proxy_control_health(struct proxy *p)
+static void health_tell(struct proxy *p, enum control_topic topic)
 {
-	p->health_told_us = clock_now_us();
-	if (!p->snapshot || !control_has_subscribers(p->control, CONTROL_HEALTH)) return;
+	const bool lists_all = topic == CONTROL_HEALTH;
+	uint64_t down = 0;
+	if (!control_has_subscribers(p->control, topic)) return;
+	for (uint32_t w = 0; w < p->worker_count; w++)
+		down += metric_get(&p->workers[w]->core.servers.down);
 	json_t *pools = json_object();
 	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
-		const struct server_pool *pool = &p->snapshot->pools[i];
+		const struct server_pool *pool = p->snapshot->pools[i];
 		json_t *servers = json_object();
-		for (uint32_t k = 0; k < pool->spec->server_count; k++)
-			json_object_set_new(servers, pool->spec->servers[k].ring_name,
-					    health_of(&pool->servers[k]));
+		for (uint32_t k = 0; (lists_all || down > 0) && k < pool->spec->server_count; k++)
+			if (lists_all ||
+			    stats_server_sum(pool->servers[k].stats, SERVER_tko_workers) > 0)
+				json_object_set_new(servers, pool->spec->servers[k].ring_name,
+						    health_of(&pool->servers[k]));
 		json_object_set_new(pools, pool->spec->name, servers);
 	}
 	json_t *event =
@@ -434,8 +485,17 @@ void proxy_control_health(struct proxy *p)
 	json_t *faults = fault_watch_report(p->snapshot);
 	if (json_object_size(faults) > 0) json_object_set(event, "faults", faults);
 	json_decref(faults);
-	control_broadcast(p->control, CONTROL_HEALTH, event);
+	if (!lists_all) json_object_set_new(event, "troubled", json_true());
+	control_broadcast(p->control, topic, event);
 	json_decref(event);
+}
+
+void proxy_control_health(struct proxy *p)
+{
+	p->health_told_us = clock_now_us();
+	if (!p->snapshot) return;
+	health_tell(p, CONTROL_HEALTH);
+	health_tell(p, CONTROL_TROUBLE);
 }
 
 static enum err control_faults(void *ctx, const json_t *params, json_t **result_out,
@@ -579,6 +639,7 @@ static enum err control_takeover(void *ctx, const json_t *params, json_t **resul
 const struct control_ops control_methods = {
 	.hello = control_hello,
 	.topology_apply = control_apply,
+	.topology_change = control_change,
 	.topology_show = control_topology_show,
 	.lease_renew = control_lease_renew,
 	.pool_show = control_pool_show,

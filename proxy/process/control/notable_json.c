@@ -51,10 +51,10 @@ json_t *slow_json(const struct snapshot *s)
 	struct pool_slow *all = NULL;
 	struct slow_request *list = xcalloc(NOTABLE_SLOW, sizeof(*list));
 	for (uint32_t p = 0; p < pools; p++) {
-		uint32_t n = notable_slow(s->pools[p].stats->notable, list);
+		uint32_t n = notable_slow(s->pools[p]->stats->notable, list);
 		all = xreallocarray(all, count + n + 1, sizeof(*all));
 		for (uint32_t i = 0; i < n; i++)
-			all[count++] = (struct pool_slow){ s->pools[p].spec->name, list[i] };
+			all[count++] = (struct pool_slow){ s->pools[p]->spec->name, list[i] };
 	}
 	if (count > 0) qsort(all, count, sizeof(*all), pool_slow_cmp);
 	json_t *out = json_array();
@@ -70,10 +70,10 @@ json_t *hot_json(const struct snapshot *s)
 	struct hot_share list[NOTABLE_HOT];
 	json_t *out = json_array();
 	for (uint32_t p = 0; s && p < s->topology->pool_count; p++) {
-		uint32_t n = notable_hot(s->pools[p].stats->notable, clock_now_us(), list);
+		uint32_t n = notable_hot(s->pools[p]->stats->notable, clock_now_us(), list);
 		for (uint32_t i = 0; i < n; i++)
 			json_array_append_new(out, json_pack("{s:s, s:o, s:f}", "pool",
-							     s->pools[p].spec->name, "key",
+							     s->pools[p]->spec->name, "key",
 							     noted_key_json(&list[i].key),
 							     "percent", list[i].percent));
 	}

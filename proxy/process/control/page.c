@@ -266,7 +266,7 @@ json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
 	bool same = json_integer_value(json_object_get(last, "serial")) == serial;
 	const json_t *before = same ? json_object_get(last, "servers") : NULL;
 	for (uint32_t i = 0; s && i < s->topology->pool_count; i++) {
-		const struct server_pool *pool = &s->pools[i];
+		const struct server_pool *pool = s->pools[i];
 		const char *name = pool->spec->name;
 		json_array_append_new(stories, describe_story(p, pool));
 		json_array_append_new(servers,

@@ -62,6 +62,7 @@ static const struct control_method {
 } methods[] = {
 	{ "hello", OP(hello), 0 },
 	{ "topology.apply", OP(topology_apply), CONTROL_TOPOLOGY },
+	{ "topology.change", OP(topology_change), CONTROL_TOPOLOGY },
 	{ "topology.show", OP(topology_show), 0 },
 	{ "lease.renew", OP(lease_renew), 0 },
 	{ "health.subscribe", NO_OP, CONTROL_HEALTH },
@@ -109,6 +110,9 @@ static json_t *control_answer(struct control *c, const struct ctlmsg *m, unsigne
 		return ctlmsg_error(m->id, ctlmsg_code(e), &at);
 	}
 	*topics_out = method->topics;
+	if (method->topics == CONTROL_HEALTH &&
+	    json_is_true(json_object_get(m->params, "troubled")))
+		*topics_out = CONTROL_TROUBLE;
 	return ctlmsg_result(m->id, result);
 }
 

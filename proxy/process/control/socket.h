@@ -32,13 +32,15 @@ typedef enum err (*control_fn)(void *ctx, const json_t *params, json_t **result_
 enum control_topic {
 	CONTROL_TOPOLOGY = 1, /* "subscribe", "topology.apply": applied topologies are drained */
 	CONTROL_HEALTH = 2,   /* "health.subscribe": servers marked down, counters, 1/s        */
+	CONTROL_TROUBLE = 4,  /* the same with {"troubled": true}: only servers that are down */
 };
 
 /* One per method; NULL: not supported by this process. */
 struct control_ops {
-	control_fn hello;	   /* "hello": identity, versions, what runs now                */
-	control_fn topology_apply; /* "topology.apply": also subscribes the caller to events    */
-	control_fn topology_show;  /* "topology.show"                                           */
+	control_fn hello;	    /* "hello": identity, versions, what runs now                */
+	control_fn topology_apply;  /* "topology.apply": also subscribes the caller to events    */
+	control_fn topology_change; /* "topology.change": the same for a part of a topology */
+	control_fn topology_show;   /* "topology.show"                                           */
 	control_fn lease_renew;	 /* \"lease.renew\"  {lease_ms}                                  */
 	control_fn pool_show;	 /* "pool.show"    {pool}                                     */
 	control_fn server_show;	 /* "server.show"  {pool, server}                             */

@@ -65,10 +65,10 @@ static void stand_back(void *ctx)
 	stood_back++;
 }
 
-static void on_topology(void *ctx, const json_t *doc, uint64_t version, bool confirmed)
+static void on_topology(void *ctx, const json_t *doc, const struct topology *t, bool confirmed)
 {
 	(void)ctx;
-	(void)version;
+	(void)t;
 	(void)confirmed;
 	topologies++;
 	json_decref(topology);

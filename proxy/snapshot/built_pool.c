@@ -1,0 +1,338 @@
+#include "proxy/snapshot/built_pool.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+#include "common/model/pool/ring_body.h"
+#include "common/net/tls.h"
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/routes/moving/dual.h"
+#include "proxy/routes/pool.h"
+#include "proxy/server/destination.h"
+#include "proxy/server/host_name.h"
+#include "proxy/snapshot/identities.h"
+#include "proxy/snapshot/labelled.h"
+#include "proxy/snapshot/server_copies.h"
+
+/* Most steps of a transition change no ring, and a ring is the dearest part of a pool. */
+struct shared_ring {
+	struct ring *ring;
+	uint32_t refs;
+};
+
+const struct codec *codec_of(enum protocol p)
+{
+	switch (p) {
+	case PROTOCOL_MEMCACHED: return &codec_mc_text;
+	case PROTOCOL_REDIS:
+	case PROTOCOL_MAX: break;
+	}
+	return &codec_resp;
+}
+
+enum { ARGS_MAX = 1024 * 1024 }; /* arguments or keys of one request: Redis' own limit */
+
+/* A ring of `b` that is also the ring of `spec`; NULL: none is, or `b` is NULL. */
+static struct shared_ring *find_ring(const struct built_pool *b, const struct pool_spec *spec)
+{
+	for (uint32_t i = 0; b && i < b->ring_count; i++)
+		if (pool_ring_equal(b->rings[i].spec, spec)) return b->shared[i];
+	return NULL;
+}
+
+static enum err pool_build_ring(struct server_pool *p, const struct built_pool *before,
+				struct shared_ring **shared_out, struct err_at *where_out)
+{
+	struct shared_ring *shared = find_ring(before, p->spec);
+	const enum err e = shared ? ERR_NONE : pool_ring_build(p->spec, &p->ring);
+	if (e == ERR_NONE) {
+		if (shared) p->ring = shared->ring;
+		else shared = xcalloc(1, sizeof(*shared));
+		*shared = (struct shared_ring){ p->ring, shared->refs + 1 };
+		*shared_out = shared;
+		return ERR_NONE;
+	}
+	snprintf(where_out->where, sizeof(where_out->where), "$.pools.%.100s", p->spec->name);
+	snprintf(where_out->why, sizeof(where_out->why), "its ring cannot be built: %s",
+		 err_text(e));
+	return e;
+}
+
+/* What labels are compared with. An ejection takes a server off the ring for a while; whose keys it
+ * has does not change by that. */
+static enum err pool_build_label(struct server_pool *p)
+{
+	struct pool_spec whole = *p->spec;
+	struct ring *ring = p->ring;
+	enum err e = ERR_NONE;
+	bool ejected = false;
+	for (uint32_t i = 0; i < whole.server_count; i++)
+		ejected |= pool_server_is_off_ring(&whole, &whole.servers[i]);
+	whole.failover = FAILOVER_ERROR; /* ejected servers keep their points */
+	if (ejected) e = pool_ring_build(&whole, &ring);
+	if (e == ERR_NONE) label_ring(&whole, ring, p->ring_label);
+	if (ejected && e == ERR_NONE) ring_free(&ring);
+	return e;
+}
+
+/* What can never fit into memory_max is refused at once, rather than read in part. */
+static uint32_t request_max_bytes(const struct proxy_spec *limits)
+{
+	uint64_t most = limits->memory_max_bytes;
+	return most && most < limits->request_max_bytes ? (uint32_t)most
+							: limits->request_max_bytes;
+}
+
+static uint64_t unheard_max_bytes(const struct proxy_spec *limits)
+{
+	enum { SHARE_OF_MEMORY = 4, WITHOUT_MEMORY_MAX = 256 << 20 };
+	if (limits->unheard_max_bytes) return limits->unheard_max_bytes;
+	return limits->memory_max_bytes ? limits->memory_max_bytes / SHARE_OF_MEMORY
+					: WITHOUT_MEMORY_MAX;
+}
+
+static bool reads_replicas(const struct pool_spec *spec)
+{
+	return (spec->reads == READS_NEAR || spec->reads == READS_REPLICAS) &&
+	       pool_is_replicated(spec);
+}
+
+static bool checks_labels(const struct pool_spec *spec, const struct snapshot_input *in)
+{
+	return in->checks_labels && spec->protocol == PROTOCOL_REDIS;
+}
+
+static bool is_labelled(const struct server_pool *p, const struct snapshot_input *in)
+{
+	return p->checks_labels && in->labelled &&
+	       labelled_has(in->labelled, p->cluster, p->spec->name);
+}
+
+static bool needs_labels(const struct server_pool *p, const struct snapshot_input *in)
+{
+	return (p->checks_labels && in->stale) || (p->is_labelled && in->is_unconfirmed);
+}
+
+/* Add a ring to `b`: the one in force first. */
+static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
+			   const struct snapshot_input *in, const struct pool_site *site,
+			   struct err_at *where_out)
+{
+	const uint32_t index = b->ring_count++;
+	struct server_pool *p = &b->rings[index];
+	p->serial = site->serial;
+	p->spec = spec;
+	p->codec = codec_of(spec->protocol);
+	p->dest_base = b->dest_base + b->dest_count;
+	p->dest_count = spec->server_count;
+	p->lanes = spec->server_connections;
+	if (spec->protocol == PROTOCOL_REDIS) p->lanes *= 2;
+	else p->lanes++; /* LANE_SLOW */
+	bool one_server = spec->server_count == 1 && !spec->transition;
+	p->limits =
+	    (struct codec_limits){ .value_max_bytes = spec->value_max_bytes,
+				   .request_max_bytes = request_max_bytes(in->proxy),
+				   .args_max = ARGS_MAX,
+				   .allow_flush = spec->allow_flush,
+				   .no_scripts = !spec->allow_scripts,
+				   .keyless_scripts = spec->keyless_scripts || one_server,
+				   .allow_config = spec->allow_config,
+				   .one_server = one_server,
+				   .cas_tags = spec->cas_tags,
+				   .refusals = in->dialect.refusals,
+				   .version_suffix = in->dialect.version_suffix,
+				   .makes_misses = spec->on_error == ON_ERROR_MISS || in->stale,
+				   .meta_commands = spec->meta_commands == META_ALLOWED,
+				   .meta_unsure = spec->meta_commands == META_AUTO,
+				   .pool = XXH3_64bits(spec->name, strlen(spec->name)) };
+	p->counts_results = in->dialect.counts_results;
+	p->shares_connections = in->dialect.pools_share_connections;
+	p->arithmetic_errors_stay = in->dialect.arithmetic_errors_stay;
+	p->groups_errors = in->dialect.groups_errors;
+	p->unheard_max_bytes = unheard_max_bytes(in->proxy);
+	p->servers = xcalloc(spec->server_count, sizeof(*p->servers));
+	p->tls = tls_context_get(&spec->tls, TLS_CLIENT);
+	p->stats = stats_pool_get(in->stats, spec->name, p->codec);
+	p->reads_replicas = reads_replicas(spec);
+	const bool is_in_force = index == 0;
+	for (uint32_t i = 0; i < spec->server_count; i++) {
+		struct pool_server *server = &p->servers[i];
+		server->spec = &spec->servers[i];
+		const struct search_state *found =
+		    in->searches ? searches_find(in->searches, spec, server->spec) : NULL;
+		if (found) server_copies_set_primary(server, found);
+		else in->resolve(in->ctx, &server->spec->endpoint, server);
+		b->has_names |= server->name != NULL;
+		server->id = identity_of(in->identities, p, server, b->cluster);
+		server->stats = stats_server_get(p->stats, server->spec->ring_name);
+		/* While keys move only primaries are read: a replica may lack a key that has come.
+		 */
+		if (found && p->reads_replicas && is_in_force && !spec->transition)
+			p->dest_count += server_copies_add_replicas(
+			    p, server, found->result, in->proxy->rack, p->dest_base + p->dest_count,
+			    in->identities);
+		give_way_each(32, i);
+	}
+	b->dest_count += p->dest_count;
+	p->checks_labels = checks_labels(spec, in);
+	p->asks_first = p->checks_labels && in->asks_first;
+	p->label_spec = spec;
+	p->has_replicas = pool_is_replicated(spec);
+	p->cluster = b->cluster;
+	/* The new servers of a next ring get their labels only in the course of the change. */
+	p->is_labelled = is_in_force && is_labelled(p, in);
+	p->needs_labels = needs_labels(p, in);
+	enum err e = pool_build_ring(p, site->before, &b->shared[index], where_out);
+	return e == ERR_NONE && p->checks_labels ? pool_build_label(p) : e;
+}
+
+/* Why nothing of the pool may be served; ERR_NONE: it may. */
+static enum err pool_fence(const struct server_pool *p, const struct snapshot_input *in)
+{
+	if (!p->checks_labels) return in->stale ? ERR_STALE : ERR_NONE;
+	if (!in->labels || labels_allow(in->labels, p->cluster, p->spec, p->ring_label))
+		return ERR_NONE;
+	return ERR_OLD_RING;
+}
+
+/* --- the whole pool ------------------------------------------------------------------------ */
+
+uint32_t built_pool_dest_count(const struct pool_spec *spec, const struct snapshot_input *in)
+{
+	uint32_t count = spec->server_count;
+	if (spec->transition) return count + spec->transition->next->server_count;
+	if (!in->searches || !reads_replicas(spec)) return count;
+	for (uint32_t i = 0; i < spec->server_count; i++) {
+		const struct search_state *found =
+		    searches_find(in->searches, spec, &spec->servers[i]);
+		if (found) count += server_copies_count_replicas(found->result);
+	}
+	return count;
+}
+
+static enum err build_next(struct built_pool *b, const struct snapshot_input *in,
+			   const struct pool_site *site, struct err_at *where_out)
+{
+	struct server_pool *p = &b->rings[0], *next = &b->rings[1];
+	const enum err e = pool_build(b, b->spec.transition->next, in, site, where_out);
+	p->next = next;
+	p->in_transition = next->in_transition = true;
+	next->label_spec = p->spec;
+	next->has_replicas |= p->has_replicas;
+	p->has_replicas = next->has_replicas;
+	return e;
+}
+
+static enum err build_root(struct built_pool *b, const struct snapshot_input *in)
+{
+	struct server_pool *p = &b->rings[0];
+	p->root = route_hash_new(p);
+	if (p->root && p->next) p->root = route_dual_new(p->root);
+	b->fence = pool_fence(p, in);
+	if (p->root && b->fence != ERR_NONE) p->root = route_fence_new(p->root, b->fence);
+	return p->root ? ERR_NONE : ERR_NOMEM;
+}
+
+enum err built_pool_new(const struct pool_spec *spec, const struct snapshot_input *in,
+			const struct pool_site *site, struct built_pool **pool_out,
+			struct err_at *where_out)
+{
+	struct built_pool *b = xcalloc(1, sizeof(*b));
+	b->refs = 1;
+	b->dest_base = site->dest_base;
+	b->cluster = xstrdup(site->cluster);
+	b->identities = in->identities;
+	b->is_stale = in->stale;
+	b->label_changes = in->label_changes;
+	b->checked_us = clock_now_us();
+	pool_spec_share(&b->spec, spec);
+	enum err e = pool_build(b, &b->spec, in, site, where_out);
+	if (e == ERR_NONE && spec->transition) e = build_next(b, in, site, where_out);
+	if (e == ERR_NONE) e = build_root(b, in);
+	if (e != ERR_NONE) built_pool_unref(b);
+	*pool_out = e == ERR_NONE ? b : NULL;
+	return e;
+}
+
+/* --- may it stay? -------------------------------------------------------------------------- */
+
+/* Changed files of certificates give another context. */
+static bool has_same_tls(const struct server_pool *p)
+{
+	struct tls_context *now = tls_context_get(&p->spec->tls, TLS_CLIENT);
+	const bool is_same = now == p->tls;
+	tls_context_unref(&now);
+	return is_same;
+}
+
+static bool has_same_labels(struct built_pool *b, const struct snapshot_input *in)
+{
+	const struct server_pool *p = &b->rings[0];
+	if (b->is_stale != in->stale || p->checks_labels != checks_labels(p->spec, in) ||
+	    p->is_labelled != is_labelled(p, in) || p->needs_labels != needs_labels(p, in))
+		return false;
+	if (b->label_changes != in->label_changes && pool_fence(p, in) != b->fence) return false;
+	b->label_changes = in->label_changes;
+	return true;
+}
+
+static bool has_same_addresses(struct built_pool *b, const struct snapshot_input *in)
+{
+	if (b->rings[0].has_replicas && in->searches &&
+	    searches_have_news(in->searches, b->spec.name, b->checked_us))
+		return false;
+	for (uint32_t i = 0; b->has_names && in->has_moved && i < b->ring_count; i++)
+		if (in->has_moved(in->ctx, &b->rings[i], b->checked_us)) return false;
+	b->checked_us = clock_now_us();
+	return true;
+}
+
+bool built_pool_is_current(struct built_pool *b, const struct pool_spec *spec,
+			   const struct snapshot_input *in)
+{
+	const struct server_pool *p = &b->rings[0];
+	if (!pool_spec_is_same(&b->spec, spec)) return false;
+	/* These share destinations with other pools, so a worker has to see them all together. */
+	if (p->shares_connections && (!b->cluster[0] || p->reads_replicas)) return false;
+	return has_same_tls(p) && has_same_labels(b, in) && has_same_addresses(b, in);
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+static void server_pool_fini(struct server_pool *p, struct identities *identities)
+{
+	for (uint32_t k = 0; k < p->spec->server_count; k++) {
+		stats_server_unref(p->servers[k].stats);
+		host_name_unref(p->servers[k].name);
+		identity_release(identities, p->servers[k].id);
+		server_copies_fini(&p->servers[k], identities);
+	}
+	stats_pool_unref(p->stats);
+	tls_context_unref(&p->tls);
+	free(p->servers);
+}
+
+struct built_pool *built_pool_ref(struct built_pool *b)
+{
+	b->refs++;
+	return b;
+}
+
+void built_pool_unref(struct built_pool *b)
+{
+	if (!b || --b->refs > 0) return;
+	route_free(b->rings[0].root);
+	for (uint32_t i = 0; i < b->ring_count; i++) {
+		server_pool_fini(&b->rings[i], b->identities);
+		if (!b->shared[i] || --b->shared[i]->refs > 0) continue;
+		ring_free(&b->shared[i]->ring);
+		free(b->shared[i]);
+	}
+	pool_spec_fini(&b->spec);
+	free(b->cluster);
+	free(b);
+}

@@ -1,0 +1,31 @@
+/* dest_numbers.h - hand out ranges of destination numbers for a new snapshot.
+ *
+ * A pool that stays keeps its numbers, because its routes have them built in. New pools fill the
+ * gaps between those, so that the numbers stay small.
+ *
+ * Threads:   main.
+ * Ownership: a zeroed struct has all numbers free; dest_numbers_fini() frees it.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_SNAPSHOT_DEST_NUMBERS_H
+#define TWINRING_PROXY_SNAPSHOT_DEST_NUMBERS_H
+
+#include <stdint.h>
+
+struct dest_range {
+	uint32_t base, count;
+};
+
+struct dest_numbers {
+	struct dest_range *gaps;
+	uint32_t gap_count;
+	uint32_t end; /* all numbers from here on are free */
+};
+
+/* Begin with these ranges in use. Takes the array, which must come from malloc(). */
+void dest_numbers_init(struct dest_numbers *n, struct dest_range *used, uint32_t count);
+/* The first of `count` free numbers in a row, which are in use from now on. */
+uint32_t dest_numbers_take(struct dest_numbers *n, uint32_t count);
+void dest_numbers_fini(struct dest_numbers *n);
+
+#endif

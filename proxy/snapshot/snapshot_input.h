@@ -1,0 +1,51 @@
+/* snapshot_input.h - what a snapshot is made from, besides the topology.
+ *
+ * Threads:   main.
+ * Ownership: everything is borrowed while the snapshot is built.
+ * Errors:    none; this header has only types.
+ */
+#ifndef TWINRING_PROXY_SNAPSHOT_SNAPSHOT_INPUT_H
+#define TWINRING_PROXY_SNAPSHOT_SNAPSHOT_INPUT_H
+
+#include "common/model/config.h"
+#include "common/model/pool/label.h"
+#include "proxy/core/route.h"
+
+struct identities;
+struct labelled;
+struct searches;
+
+struct snapshot_input {
+	/* The snapshot in force, or NULL. Its pools stay where the topology shares their specs. So
+	 * a caller that changes `proxy` or `dialect` must pass a deep copy of the topology. */
+	const struct snapshot *before;
+	struct stats *stats;
+	struct identities *identities;
+	const struct proxy_spec *proxy;
+	struct dialect dialect;
+	/* Listener number -> the pool (or route) that it leads to; NULL names: not in use. */
+	const struct listener_spec *const *listeners;
+	uint32_t listener_count;
+	/* An agent pushed the topology, or may push one: servers of Redis pools are asked for their
+	 * labels. */
+	bool checks_labels;
+	bool asks_first;		  /* ... all of them now, before clients are served */
+	const struct told_labels *labels; /* what they have said; NULL: nothing */
+	uint64_t label_changes;		  /* counts the changes of `labels` */
+	const json_t *routes;		  /* of the file: an agent names pools only; or NULL */
+	json_t *about;			  /* the answers to mcrouter's operators; or NULL */
+	/* It may be too old: only servers whose label confirms it are served. */
+	bool stale;
+	/* The agent has not confirmed it yet: the servers of these pools need a label, too. */
+	bool is_unconfirmed;
+	const struct labelled *labelled; /* or NULL */
+	const struct searches *searches; /* for servers with replicas; or NULL */
+	/* Sets `addr` of the server that is reached at this endpoint. For a DNS name it also sets
+	 * `name`, with a reference for the snapshot. */
+	void (*resolve)(void *ctx, const struct endpoint *endpoint, struct pool_server *server);
+	/* Has a DNS name of the pool's servers got another address since then? NULL: never. */
+	bool (*has_moved)(void *ctx, const struct server_pool *pool, uint64_t since_us);
+	void *ctx;
+};
+
+#endif
