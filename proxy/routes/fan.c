@@ -140,7 +140,7 @@ void fan_send(struct fan *f, uint32_t child, enum fan_wait wait, const struct op
 	struct request *req = fan_request(f, wait, info, head, body, in);
 	request_trace(req, "fan_send", "child %u of %s for %p", child,
 		      route_type_name(f->by->spec->type), (const void *)f->parent);
-	tree_pass(f->by, child, req);
+	fan_route(f->by->to[child], req);
 }
 
 /* `req` is a memcached read. */
@@ -194,6 +194,8 @@ void fan_ask_all(struct fan *f)
 void fan_ask_leg(struct fan *f, uint32_t child, const struct route *to, struct slice head)
 {
 	struct request *req = fan_request(f, FAN_AWAITED, f->info, head, f->body, f->in);
+	/* The reply is likely to be passed on as it is. Then the merge need not read it again. */
+	req->ends = f->parent->ends;
 	request_trace(req, "fan_begin_keys", "child %u of %s for %p", child,
 		      route_type_name(f->by->spec->type), (const void *)f->parent);
 	route_send(to, req);
@@ -235,6 +237,7 @@ void fan_answer(struct fan *f, const struct answer *a)
 		return;
 	}
 	parent->flags &= (uint8_t)~REQ_QUEUED;
+	if (parent->ends && (a->chain || a->bytes.p != f->measured)) parent->ends->known = false;
 	if (parent->info->keep_sent && !parent->sent_buf) {
 		parent->sent = f->head;
 		parent->sent_buf = buf_ref(f->memory);
@@ -393,9 +396,11 @@ static void fan_on_answer(struct frame *frame, struct request *req, const struct
 	if (has_not_run(req, a) && req->info == f->info) f->may_have_run--;
 	if (f->parent) {
 		f->parent->waited_us = req->waited_us;
+		f->measured = req->ends ? a->bytes.p : NULL;
 		/* When the proxy ends, nobody else can be asked. */
 		if (a->err == ERR_SHUTDOWN && !f->type->sees_shutdown) fan_answer(f, a);
 		else if (f->type->on_answer) f->type->on_answer(f, a);
+		f->measured = NULL;
 	}
 	/* The answer may lie in what the request keeps. */
 	const bool is_last = f->pending == 0;

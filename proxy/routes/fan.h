@@ -50,6 +50,8 @@ struct fan {
 	bool is_unheard;     /* the parent has no client that waits for it         */
 	bool is_copy;	     /* it, or a fan above it, counts the copies that have a write */
 	bool is_extra;	     /* from now on its requests are ones that the client did not ask for */
+	/* During on_answer(): the reply that parent->ends describes, or NULL. */
+	const char *measured;
 	struct fan_kept kept[CLASS_COUNT];
 	uint64_t state[]; /* see fan_state() */
 };

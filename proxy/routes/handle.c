@@ -64,6 +64,18 @@ uint32_t tree_server(const struct route *r, const struct ask *ask)
 	return route_leaf_server(route_locate(pool, ask->key, &ask->view->core->rng), pool->pool);
 }
 
+uint64_t tree_add_owner(uint64_t owners, const struct route *r, const struct ask *ask)
+{
+	const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
+	uint64_t *rng = &ask->view->core->rng;
+	r = tree_pool_below(tree_descend(r, ask));
+	owners = (owners + (uintptr_t)r) * odd;
+	if (tree_of(r)) return owners;
+	owners = (owners + ring_lookup(r->pool->ring, ask->key, rng)) * odd;
+	return r->pool->next ? (owners + ring_lookup(r->pool->next->ring, ask->key, rng)) * odd
+			     : owners;
+}
+
 bool tree_is_up(const struct route *r, const struct ask *ask)
 {
 	const struct route *found = tree_find(r, ask);

@@ -49,8 +49,14 @@ struct tree_shortcut {
 	const struct route *pool;	  /* a PoolRoute; NULL: there is no shortcut */
 	const struct tree_route *watcher; /* a handle on the way that must see errors, or NULL */
 	handle_watch_fn *watch;
-	bool is_for_unheard;	/* also for requests that no client waits for */
-	bool wants_single_keys; /* the watcher cannot take several keys in one request */
+	bool is_for_unheard; /* also for requests that no client waits for */
+};
+
+/* What choose() and leg_child() make of a key. The less it is, the cheaper are many keys. */
+enum key_use {
+	KEY_USE_ANY,
+	KEY_USE_NONE,
+	KEY_USE_FIRST_SERVER, /* while the key's server behind the first child is up, nothing */
 };
 
 /* What a route type does. A type needs choose(), or send(), or begin() with on_answer(). All other
@@ -89,6 +95,11 @@ struct handle_type {
 			    struct tree_shortcut *way);
 
 	/* --- several keys; without these the handle sees each key by itself */
+	enum key_use key_use;
+	/* With KEY_USE_ANY: true if choose() gives one child for keys[0], keys[step] and so on. It
+	 * is only a cheaper way to find that out. */
+	bool (*takes_alike)(const struct tree_route *t, const struct slice *keys, uint32_t step,
+			    uint32_t count);
 	/* The child that gets this key first, and under which name. t->count: the key goes alone.
 	 */
 	uint32_t (*leg_child)(const struct tree_route *t, const struct ask *ask,
@@ -171,6 +182,15 @@ void tree_count_passed(const struct route *r, const struct ask *ask, const struc
 const struct route *tree_pool_below(const struct route *r);
 /* Which server of that pool has the key? UINT32_MAX: that is open. */
 uint32_t tree_server(const struct route *r, const struct ask *ask);
+
+/* Mix into `owners` which server has the key behind `r`, also in the next ring of a pool whose keys
+ * move. Keys with the same servers get the same number. */
+uint64_t tree_add_owner(uint64_t owners, const struct route *r, const struct ask *ask);
+/* Such a number as a result of leg_group(). */
+static inline uint32_t tree_group_of(uint64_t owners)
+{
+	return (uint32_t)(owners >> 33);
+}
 
 /* An is_up() for types whose answer comes from the first child alone. */
 bool tree_first_is_up(const struct tree_route *t, const struct ask *ask);

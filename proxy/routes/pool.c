@@ -189,13 +189,6 @@ bool route_is_hash(const struct route *r)
 	return r->type == &hash_route;
 }
 
-bool route_hash_is_all_up(const struct route *r, const struct snapshot_view *view)
-{
-	for (uint32_t i = 0; i < r->pool->spec->server_count; i++)
-		if (!route_leaf_is_up(route_hash_leaf(r, i), view)) return false;
-	return true;
-}
-
 struct dest *route_hash_living_dest(const struct route *r, const struct request *req)
 {
 	const struct hash_route *h = (const struct hash_route *)r;

@@ -22,8 +22,6 @@ bool route_leaf_is_up(const struct route *leaf, const struct snapshot_view *view
 
 /* Is it a PoolRoute, and not a handle that stands in its place, as while keys move? */
 bool route_is_hash(const struct route *r);
-/* Is no server of the PoolRoute `r` marked down, or ejected? */
-bool route_hash_is_all_up(const struct route *r, const struct snapshot_view *view);
 /* The server that the PoolRoute `r` has for the request; NULL: it is marked down, or ejected. */
 struct dest *route_hash_living_dest(const struct route *r, const struct request *req);
 

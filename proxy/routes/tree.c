@@ -6,6 +6,7 @@
 #include "common/model/routes/route_reader.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/routes/fan.h"
+#include "proxy/routes/leg_search.h"
 #include "proxy/routes/legs.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/pool.h"
@@ -158,7 +159,7 @@ const struct route_ops tree_ops = {
 	.name = "Route",
 	.send = tree_send,
 	.locate = tree_locate,
-	.locate_keys = legs_locate_keys,
+	.locate_keys = leg_search,
 	.send_keys = tree_send_keys,
 	.each = tree_each,
 	.each_pool = tree_each_pool,

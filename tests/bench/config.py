@@ -5,6 +5,21 @@ import json
 RING_HASH = "murmur"  # spreads lg's numbered keys evenly, whatever the ring
 HEAVY = 100000  # beside it, a server of weight 1 gets not one point of the ring
 FAILOVER = {"type": "FailoverRoute", "children": ["PoolRoute|bench", "PoolRoute|gutter"]}
+WARM_UP = {"type": "WarmUpRoute", "cold": FAILOVER, "warm": "PoolRoute|gutter"}
+
+
+def tree(reads, prefix):
+    """Four levels: by the key's prefix, by the command, `reads`, and a pool. Of lg's keys, the
+    prefix "0000" has all, and "0000200000001" a tenth, which go to other connections."""
+    def by_command(route):
+        writes = {"type": "AllSyncRoute", "children": FAILOVER["children"]}
+        return {"type": "OperationSelectorRoute", "default_policy": route,
+                "operation_policies": {"set": writes}}
+
+    others = {**FAILOVER, "children": FAILOVER["children"][::-1]}
+    return {"type": "PrefixSelectorRoute", "wildcard": by_command(others),
+            "policies": {"session:": "PoolRoute|gutter", "user:": "PoolRoute|gutter",
+                         prefix: by_command(reads)}}
 
 
 def server_lines(ports):

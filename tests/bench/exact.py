@@ -34,8 +34,10 @@ WORKLOADS = {
 }
 CONTENDERS = ["nutcracker", "twinring", "floor", "twinring-ring3", "twinring-ring50",
               "twinring-ring1000", "twinring-quiet", "twinring-route", "twinring-deep",
-              "twinring-failover", "twinring-failover-tko", "twinring-wikimedia", "twinring-2w"]
+              "twinring-failover", "twinring-failover-tko", "twinring-wikimedia", "twinring-2w",
+              "twinring-tree", "twinring-tree-mixed", "twinring-tree-warm"]
 VARIANTS_ON = ("get", "get-p16")  # workloads of all contenders but the first three
+ALSO_MGET100 = ("twinring-quiet", "twinring-tree", "twinring-tree-mixed", "twinring-tree-warm")
 
 
 class Stage:
@@ -169,7 +171,8 @@ def measure(rig, names, workloads, say):
             if name == "twinring-wikimedia":
                 if rig.proto != "memcached" or workload not in ("get", "set", "mget100"):
                     continue
-            elif name in CONTENDERS[3:] and workload not in VARIANTS_ON:
+            elif name in CONTENDERS[3:] and workload not in VARIANTS_ON and not (
+                    name in ALSO_MGET100 and workload == "mget100"):
                 continue
             row = {"proto": rig.proto, "workload": workload, "proxy": name, "error": ""}
             try:

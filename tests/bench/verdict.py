@@ -275,6 +275,9 @@ def feature_lines():
         counts = (exact("memcached", "get", p, "instructions", "per_request") for p in (proxy, plain))
         yield Line(f"memcached get: instructions that {proxy} adds", minus(*counts), limit,
                    digits=0)
+    for proto in ("memcached", "redis"):
+        yield Line(f"{proto} mget100: instructions of twinring-tree / {plain}",
+                   exact_ratio(proto, "mget100", "twinring-tree", plain), 1.3)
 
 
 def rows(result):

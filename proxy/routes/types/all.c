@@ -23,6 +23,21 @@ const struct handle_type all_async_handle = {
 	.reasons = { "to all, nobody waits", "to all, nobody waits" },
 };
 
+/* Keys that share a server in each child fail together, so one answer can stand for all. */
+static uint32_t group_by_servers(const struct tree_route *t, const struct ask *ask)
+{
+	uint64_t owners = 0;
+	for (uint32_t i = 0; i < t->count; i++) owners = tree_add_owner(owners, t->to[i], ask);
+	return tree_group_of(owners);
+}
+
+static void send_group(const struct tree_route *t, struct request *req, uint32_t group,
+		       const struct route *to)
+{
+	(void)group, (void)to;
+	fan_begin(t, req);
+}
+
 /* Only the first one's answer matters. */
 static void initial_begin(struct fan *f)
 {
@@ -33,6 +48,9 @@ static void initial_begin(struct fan *f)
 const struct handle_type all_initial_handle = {
 	.begin = initial_begin,
 	.on_answer = fan_answer,
+	.key_use = KEY_USE_NONE,
+	.leg_group = group_by_servers,
+	.send_leg = send_group,
 	.asks_several = true,
 	.reasons = { "to all, this answer counts", "to all, nobody waits" },
 };
@@ -52,6 +70,9 @@ static void fastest_on_answer(struct fan *f, const struct answer *a)
 const struct handle_type all_fastest_handle = {
 	.begin = race_begin,
 	.on_answer = fastest_on_answer,
+	.key_use = KEY_USE_NONE,
+	.leg_group = group_by_servers,
+	.send_leg = send_group,
 	.asks_several = true,
 	.reasons = { "to all, the fastest counts", "to all, the fastest counts" },
 };

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "proxy/routes/fan.h"
+#include "proxy/routes/types/first_read.h"
 
 /* As mcrouter has it: the key holds "1-COUNT-NUMBER", with a flag that says so, and the pieces are
  * the values of KEY:0:NUMBER, KEY:1:NUMBER ...
@@ -590,10 +590,19 @@ static uint32_t choose_by_size(const struct tree_route *t, const struct ask *ask
 	return big_is_split(t->spec, ask) ? SEES_ITSELF : 0;
 }
 
-#define BIG_MEMBERS                                                      \
-	.choose = choose_by_size, .is_up = tree_first_is_up,             \
-	.fan_state_bytes = sizeof(struct big_value), .begin = big_begin, \
-	.on_answer = big_on_answer, .fan_fini = big_fini, .has_steps = true
+static void big_send_leg(const struct tree_route *t, struct request *req, uint32_t child,
+			 const struct route *to)
+{
+	const uint32_t flag = t->spec->type == ROUTE_BY_SIZE ? FLAG_ELSEWHERE : FLAG_BIG;
+	(void)child;
+	first_read_send(t, req, to, (struct first_read_rule){ .value_flags = flag });
+}
+
+#define BIG_MEMBERS                                                                \
+	.choose = choose_by_size, .is_up = tree_first_is_up,                       \
+	.fan_state_bytes = sizeof(struct big_value), .begin = big_begin,           \
+	.on_answer = big_on_answer, .fan_fini = big_fini, .key_use = KEY_USE_NONE, \
+	.leg_child = first_read_leg_child, .send_leg = big_send_leg, .has_steps = true
 
 const struct handle_type big_value_handle = { BIG_MEMBERS };
 

@@ -49,19 +49,12 @@ static struct copies_request *request_of(struct fan *f)
 
 /* --- which keys travel together -------------------------------------------------------------- */
 
-/* Equal for keys that share a server in every copy, also in the next ring of a pool that moves. */
+/* Equal for keys that share a server in every copy. */
 static uint64_t owners_of(const struct copy_plan *plan, const struct ask *ask)
 {
-	const uint64_t prime = UINT64_C(0x9e3779b97f4a7c15);
-	uint64_t owners = 0, *rng = &ask->view->core->rng;
-	for (uint32_t i = 0; i < plan->copy_count; i++) {
-		const struct route *r = tree_pool_below(tree_descend(plan->copies[i].route, ask));
-		owners = (owners + (uintptr_t)r) * prime;
-		if (tree_of(r)) continue;
-		owners = (owners + ring_lookup(r->pool->ring, ask->key, rng)) * prime;
-		if (r->pool->next)
-			owners = (owners + ring_lookup(r->pool->next->ring, ask->key, rng)) * prime;
-	}
+	uint64_t owners = 0;
+	for (uint32_t i = 0; i < plan->copy_count; i++)
+		owners = tree_add_owner(owners, plan->copies[i].route, ask);
 	return owners;
 }
 
@@ -69,7 +62,7 @@ static uint32_t copies_leg_group(const struct tree_route *t, const struct ask *a
 {
 	/* A sum, as of DEL or EXISTS, does not say which of the keys a copy has. */
 	if (plan_of(t)->compares && ask->info->merge == MERGE_SUM) return LEG_ALONE;
-	return (uint32_t)(owners_of(plan_of(t), ask) >> 33);
+	return tree_group_of(owners_of(plan_of(t), ask));
 }
 
 /* --- what is refused before any copy has it -------------------------------------------------- */
@@ -397,6 +390,7 @@ const struct handle_type copies_handle = {
 	.send = copies_send,
 	.fan_fini = copies_fan_fini,
 	.sees_shutdown = true,
+	.key_use = KEY_USE_NONE,
 	.leg_group = copies_leg_group,
 	.send_leg = copies_send_leg,
 	.takes_redis_keys_singly = true,

@@ -321,7 +321,6 @@ static void failover_add_watcher(const struct tree_route *t, const struct op_inf
 	if ((options_of(t)->errors[route_kind_of(t, info)] & ~(1u << ROUTE_ERROR_TKO)) == 0) return;
 	way->watcher = t;
 	way->watch = failover_watch;
-	way->wants_single_keys = !failover_takes_together(t, info);
 }
 
 /* --- the handle ------------------------------------------------------------------------------ */
@@ -477,8 +476,8 @@ static void latest_init(struct tree_route *t)
 	.fan_state_bytes = sizeof(struct failover_request), .begin = failover_begin, \
 	.on_answer = failover_on_answer, .fan_fini = failover_fan_fini,              \
 	.shortcut = failover_shortcut, .add_watcher = failover_add_watcher,          \
-	.leg_child = failover_leg_child, .send_leg = failover_send_leg,              \
-	.splits_redis_reads = true, .trace = failover_trace
+	.key_use = KEY_USE_FIRST_SERVER, .leg_child = failover_leg_child,            \
+	.send_leg = failover_send_leg, .splits_redis_reads = true, .trace = failover_trace
 
 const struct handle_type failover_handle = {
 	FAILOVER_MEMBERS,

@@ -56,8 +56,25 @@ void latency_close(struct core *core)
 	while (!LIST_EMPTY(&core->routes.delays)) delay_end(LIST_FIRST(&core->routes.delays));
 }
 
+static uint32_t latency_leg_child(const struct tree_route *t, const struct ask *ask,
+				  struct slice *key_out)
+{
+	(void)t;
+	*key_out = ask->key;
+	return 0;
+}
+
+static void latency_send_leg(const struct tree_route *t, struct request *req, uint32_t child,
+			     const struct route *to)
+{
+	fan_ask_leg(fan_new(t, req), child, to, req->head);
+}
+
 const struct handle_type latency_handle = {
 	.is_up = tree_first_is_up,
 	.begin = fan_ask_first,
 	.on_answer = latency_on_answer,
+	.key_use = KEY_USE_NONE,
+	.leg_child = latency_leg_child,
+	.send_leg = latency_send_leg,
 };

@@ -1,5 +1,5 @@
 /* miss_failover.c - MissFailoverRoute: ask one child after the other until the key is found. */
-#include "proxy/routes/fan.h"
+#include "proxy/routes/types/first_read.h"
 
 struct miss_request {
 	uint32_t child; /* that was asked last */
@@ -27,11 +27,21 @@ static void miss_failover_on_answer(struct fan *f, const struct answer *a)
 	else fan_answer(f, a);
 }
 
+static void miss_failover_send_leg(const struct tree_route *t, struct request *req, uint32_t child,
+				   const struct route *to)
+{
+	(void)child;
+	first_read_send(t, req, to, (struct first_read_rule){ .after_miss = true });
+}
+
 const struct handle_type miss_failover_handle = {
 	.choose = miss_failover_choose,
 	.fan_state_bytes = sizeof(struct miss_request),
 	.begin = fan_ask_first,
 	.on_answer = miss_failover_on_answer,
+	.key_use = KEY_USE_NONE,
+	.leg_child = first_read_leg_child,
+	.send_leg = miss_failover_send_leg,
 	.takes_redis_keys_singly = true,
 	.asks_several = true,
 	.reasons = { "asked first", "after a miss" },

@@ -33,6 +33,7 @@ static void exptime_begin(struct fan *f)
 
 const struct handle_type exptime_handle = {
 	.choose = exptime_choose,
+	.key_use = KEY_USE_NONE,
 	.send = exptime_send,
 	.begin = exptime_begin,
 	.on_answer = fan_answer,

@@ -1,4 +1,7 @@
 /* modify_key.c - ModifyKeyRoute and KeepPrefixRoute: servers know a key by another name. */
+#include <stdlib.h>
+
+#include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_prefix.h"
 #include "proxy/routes/fan.h"
@@ -88,6 +91,47 @@ static void key_begin(struct fan *f)
 	scratch_fini(&key);
 }
 
+/* memcached keys stay together if they only get a prefix, and then share a server. */
+static uint32_t key_leg_group(const struct tree_route *t, const struct ask *ask)
+{
+	const union route_options *o = &t->spec->options;
+	const struct slice prefix = slice_of(o->key.prefix ? o->key.prefix : "");
+	char name[MC_KEY_MAX];
+	if (tree_is_redis(t) || o->key.suffix || o->key.routing_prefix || o->key.replaced ||
+	    o->key.in_place || prefix.n + ask->key.n > sizeof(name) || ask->info->id == MC_GAT ||
+	    ask->info->id == MC_GATS) /* a longer line of `gat` may be too long for the server */
+		return LEG_ALONE;
+	struct ask renamed = *ask;
+	memcpy(mempcpy(name, prefix.p, prefix.n), ask->key.p, ask->key.n);
+	renamed.key = (struct slice){ name, prefix.n + ask->key.n };
+	return tree_group_of(tree_add_owner(0, t->to[0], &renamed));
+}
+
+static void key_send_leg(const struct tree_route *t, struct request *req, uint32_t group,
+			 const struct route *to)
+{
+	const char *prefix = t->spec->options.key.prefix;
+	struct fan *f = fan_new(t, req);
+	const struct slice own_key = f->key;
+	struct slice *words = xcalloc(f->key_count + 1, sizeof(*words));
+	const uint32_t count = mc_split_keys(f->info, f->head, f->key_count, words);
+	struct scratch head = { 0 };
+	(void)group, (void)to;
+	f->added = strlen(prefix);
+	scratch_puts(&head, words[0]);
+	for (uint32_t i = 1; i < count; i++) {
+		scratch_puts(&head, SLICE(" "));
+		scratch_put(&head, prefix, f->added);
+		scratch_puts(&head, words[i]);
+	}
+	scratch_puts(&head, SLICE("\r\n"));
+	f->key = (struct slice){ head.p + words[0].n + 1, f->added + own_key.n };
+	fan_send(f, 0, FAN_AWAITED, f->info, scratch_slice(&head), f->body, f->in);
+	f->key = own_key;
+	scratch_fini(&head);
+	free(words);
+}
+
 static void key_trace(const struct tree_route *t, const struct ask *ask, json_t *children)
 {
 	struct scratch key = { 0 };
@@ -100,6 +144,8 @@ const struct handle_type key_handle = {
 	.choose = key_choose,
 	.begin = key_begin,
 	.on_answer = fan_answer_renamed,
+	.leg_group = key_leg_group,
+	.send_leg = key_send_leg,
 	.asks_several = true,
 	.trace = key_trace,
 };

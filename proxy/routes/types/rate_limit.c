@@ -39,6 +39,7 @@ static void rate_send(const struct tree_route *t, struct request *req)
 const struct handle_type rate_limit_handle = {
 	.state_bytes = sizeof(struct rate_state),
 	.choose = rate_choose,
+	.key_use = KEY_USE_NONE,
 	.send = rate_send,
 	.is_up = tree_first_is_up,
 	.reasons = { "within the rate limit" },

@@ -3,6 +3,7 @@
 
 #include "common/base/memory.h"
 #include "proxy/routes/fan.h"
+#include "proxy/routes/shortcuts.h"
 #include "proxy/routes/tree_trace.h"
 
 struct region_state {
@@ -128,6 +129,15 @@ static void region_begin(struct fan *f)
 	fan_free(f);
 }
 
+static bool region_takes_alike(const struct tree_route *t, const struct slice *keys, uint32_t step,
+			       uint32_t count)
+{
+	(void)t;
+	for (; count > 0; count--, keys += step)
+		if (may_have_prefix(*keys)) return false;
+	return true;
+}
+
 static uint32_t region_leg_child(const struct tree_route *t, const struct ask *ask,
 				 struct slice *key_out)
 {
@@ -180,6 +190,7 @@ const struct handle_type region_handle = {
 	.begin = region_begin,
 	.on_answer = fan_answer_renamed,
 	.shortcut = region_choose,
+	.takes_alike = region_takes_alike,
 	.leg_child = region_leg_child,
 	.send_leg = region_send_leg,
 	.asks_several = true,

@@ -52,15 +52,91 @@ const struct handle_type host_id_handle = {
 	.state_bytes = sizeof(struct host_id_state),
 	.init = host_id_init,
 	.choose = host_id_choose,
+	.key_use = KEY_USE_NONE,
 	.shortcut = host_id_choose,
 	.reasons = { "chosen for this host", "chosen for this host" },
 };
 
 /* --- by the beginning of the key ------------------------------------------------------------- */
 
+struct prefix_choice {
+	struct slice prefix; /* not empty */
+	uint32_t child;
+};
+
+struct prefix_state {
+	struct prefix_choice *choices; /* by their first bytes, and then the longest first */
+	uint16_t starts[257];	       /* of the choices that begin with each byte */
+	uint32_t otherwise;
+};
+
+static int prefix_compare(const void *a, const void *b)
+{
+	const struct slice x = ((const struct prefix_choice *)a)->prefix,
+			   y = ((const struct prefix_choice *)b)->prefix;
+	if (x.p[0] != y.p[0]) return (uint8_t)x.p[0] - (uint8_t)y.p[0];
+	return (x.n < y.n) - (x.n > y.n);
+}
+
+static void prefix_init(struct tree_route *t)
+{
+	struct prefix_state *state = t->state;
+	uint32_t count = 0;
+	state->choices = xcalloc(t->count + 1, sizeof(*state->choices));
+	state->otherwise = route_child_by_prefix(t->spec, SLICE(""));
+	for (uint32_t i = 0; i < t->count; i++) {
+		const char *when = t->spec->children[i].when;
+		if (!when || !when[0]) continue;
+		state->choices[count++] = (struct prefix_choice){ slice_of(when), i };
+		state->starts[(uint8_t)when[0] + 1]++;
+	}
+	qsort(state->choices, count, sizeof(*state->choices), prefix_compare);
+	for (unsigned byte = 0; byte < 256; byte++) state->starts[byte + 1] += state->starts[byte];
+}
+
+static void prefix_fini(struct tree_route *t)
+{
+	const struct prefix_state *state = t->state;
+	free(state->choices);
+}
+
+/* Prefixes are short, so a call of memcmp() would cost more than the comparison. */
+static inline bool has_prefix(struct slice key, struct slice prefix)
+{
+	const size_t n = prefix.n;
+	if (key.n < n) return false;
+	if (n < 4)
+		return key.p[0] == prefix.p[0] && key.p[n / 2] == prefix.p[n / 2] &&
+		       key.p[n - 1] == prefix.p[n - 1];
+	if (memcmp(key.p + n - 4, prefix.p + n - 4, 4) != 0) return false;
+	for (size_t at = 0; at + 4 < n; at += 4)
+		if (memcmp(key.p + at, prefix.p + at, 4) != 0) return false;
+	return true;
+}
+
+/* The same as route_child_by_prefix(). */
+static inline uint32_t child_by_prefix(const struct prefix_state *state, struct slice key)
+{
+	if (key.n == 0) return state->otherwise;
+	const uint16_t *range = &state->starts[(uint8_t)key.p[0]];
+	for (uint32_t i = range[0]; i < range[1]; i++)
+		if (has_prefix(key, state->choices[i].prefix)) return state->choices[i].child;
+	return state->otherwise;
+}
+
 static uint32_t prefix_choose(const struct tree_route *t, const struct ask *ask)
 {
-	return route_child_by_prefix(t->spec, ask->key);
+	return child_by_prefix(t->state, ask->key);
+}
+
+static bool prefix_takes_alike(const struct tree_route *t, const struct slice *keys, uint32_t step,
+			       uint32_t count)
+{
+	const struct prefix_state *state = t->state;
+	const uint32_t child = child_by_prefix(state, *keys);
+	for (; count > 0; count--, keys += step)
+		if (child_by_prefix(state, *keys) != child) return false;
+	return true;
 }
 
 static char *prefix_explain(const struct tree_route *t, uint32_t child, const struct ask *ask)
@@ -71,7 +147,11 @@ static char *prefix_explain(const struct tree_route *t, uint32_t child, const st
 }
 
 const struct handle_type prefix_handle = {
+	.state_bytes = sizeof(struct prefix_state),
+	.init = prefix_init,
+	.fini = prefix_fini,
 	.choose = prefix_choose,
+	.takes_alike = prefix_takes_alike,
 	.explain = prefix_explain,
 };
 
@@ -147,6 +227,7 @@ const struct handle_type operation_handle = {
 	.init = operation_init,
 	.fini = policy_fini,
 	.choose = operation_choose,
+	.key_use = KEY_USE_NONE,
 	.shortcut = operation_shortcut,
 	.child_for_all = operation_child_for_all,
 	.explain = policy_explain,
@@ -178,6 +259,7 @@ const struct handle_type group_handle = {
 	.init = group_init,
 	.fini = policy_fini,
 	.choose = group_choose,
+	.key_use = KEY_USE_NONE,
 	.shortcut = group_choose,
 	.explain = policy_explain,
 };

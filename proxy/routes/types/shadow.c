@@ -41,13 +41,6 @@ static bool is_shadowed(const struct tree_route *t, const struct ask *ask)
 	return server >= s->options.shadow.servers[0] && server < s->options.shadow.servers[1];
 }
 
-static bool shadows_all(const struct route_spec *s)
-{
-	return s->options.shadow.keys[0] <= 0 && s->options.shadow.keys[1] >= 1 &&
-	       s->options.shadow.fraction >= 1 && s->options.shadow.servers[0] == 0 &&
-	       s->options.shadow.servers[1] == UINT32_MAX && !s->options.shadow.listed.keys;
-}
-
 static uint32_t shadow_choose(const struct tree_route *t, const struct ask *ask)
 {
 	return is_shadowed(t, ask) ? SEES_ITSELF : 0;
@@ -66,7 +59,8 @@ static uint32_t shadow_leg_child(const struct tree_route *t, const struct ask *a
 				 struct slice *key_out)
 {
 	*key_out = ask->key;
-	return shadows_all(t->spec) ? 0 : t->count;
+	/* With a smaller fraction, each key draws a lot of its own. */
+	return t->spec->options.shadow.fraction >= 1 ? 0 : t->count;
 }
 
 static void shadow_send_leg(const struct tree_route *t, struct request *req, uint32_t child,

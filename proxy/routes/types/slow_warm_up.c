@@ -99,6 +99,7 @@ const struct handle_type slow_warm_up_handle = {
 	.init = slow_init,
 	.fini = slow_fini,
 	.choose = slow_choose,
+	.key_use = KEY_USE_NONE,
 	.fan_state_bytes = sizeof(struct slow_read),
 	.begin = slow_begin,
 	.on_answer = slow_on_answer,

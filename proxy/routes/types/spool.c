@@ -71,6 +71,7 @@ static void spool_on_answer(struct fan *f, const struct answer *a)
 
 const struct handle_type spool_handle = {
 	.choose = spool_choose,
+	.key_use = KEY_USE_NONE,
 	.fan_state_bytes = sizeof(struct spool_request),
 	.begin = spool_begin,
 	.on_answer = spool_on_answer,

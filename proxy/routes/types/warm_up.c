@@ -2,6 +2,7 @@
  * value from the warm one. */
 #include <stdio.h>
 
+#include "proxy/routes/types/first_read.h"
 #include "proxy/routes/types/redis_request.h"
 
 /* The options of both types, in one form. */
@@ -271,6 +272,15 @@ static uint32_t warm_up_choose(const struct tree_route *t, const struct ask *ask
 	return reads ? SEES_ITSELF : COLD;
 }
 
+static void warm_up_send_leg(const struct tree_route *t, struct request *req, uint32_t child,
+			     const struct route *to)
+{
+	const struct first_read_rule rule = { .after_miss = true,
+					      .value_flags = remembers_none(t) ? FLAG_NONE : 0 };
+	(void)child;
+	first_read_send(t, req, to, rule);
+}
+
 static void warm_up_init(struct tree_route *t)
 {
 	state_of(t)->exptime_s = t->spec->options.warm_up.exptime_s;
@@ -288,7 +298,9 @@ static void levels_init(struct tree_route *t)
 #define WARM_UP_MEMBERS                                                            \
 	.state_bytes = sizeof(struct warm_up_state), .choose = warm_up_choose,     \
 	.fan_state_bytes = sizeof(struct warm_up_request), .begin = fan_ask_first, \
-	.on_answer = warm_up_on_answer, .takes_redis_keys_singly = true, .asks_several = true
+	.on_answer = warm_up_on_answer, .key_use = KEY_USE_NONE,                   \
+	.leg_child = first_read_leg_child, .send_leg = warm_up_send_leg,           \
+	.takes_redis_keys_singly = true, .asks_several = true
 
 const struct handle_type warm_up_handle = {
 	WARM_UP_MEMBERS,

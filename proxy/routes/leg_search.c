@@ -1,0 +1,233 @@
+#include "proxy/routes/leg_search.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "proxy/routes/legs.h"
+#include "proxy/routes/pool.h"
+
+/* keys[0], keys[step] and so on have reached one route. out[i] gets the result for key i. */
+struct key_set {
+	const struct slice *keys;
+	uint32_t step, count;
+	const struct route **out;
+	bool is_in_leg; /* a handle above sees these keys server by server */
+};
+
+/* What a handle does with a key: a child's index, that index with IN_LEG, or STAYS. */
+enum { IN_LEG = 1 << 16, STAYS = 2 << 16 };
+
+static void search(const struct route *r, struct ask *ask, const struct key_set *set);
+
+static struct slice key_at(const struct key_set *set, uint32_t i)
+{
+	return set->keys[(size_t)i * set->step];
+}
+
+static void give_all(const struct key_set *set, const struct route *to)
+{
+	for (uint32_t i = 0; i < set->count; i++) set->out[i] = to;
+}
+
+/* Sets ask->key to the name that the child knows the key by. */
+static inline uint32_t choose(const struct tree_route *t, struct ask *ask, bool takes_legs)
+{
+	const uint32_t child = t->choose(t, ask);
+	if (child < t->count) return child;
+	if (child != SEES_ITSELF || !takes_legs || !t->type->leg_child) return STAYS;
+	struct slice key;
+	const uint32_t first = t->type->leg_child(t, ask, &key);
+	if (first == t->count) return STAYS;
+	ask->key = key;
+	return first | IN_LEG;
+}
+
+/* --- pools ----------------------------------------------------------------------------------- */
+
+static void search_pool(const struct route *pool, const struct ask *ask, const struct key_set *set)
+{
+	struct core *core = ask->view->core;
+	const bool is_plain_read = route_is_hash(pool) && legs_is_split_read(ask->info);
+	const struct command keys = {
+		.info = ask->info, .argv = set->keys, .key_step = set->step, .key_count = set->count
+	};
+	if (pool->pool->codec->protocol == PROTOCOL_REDIS && !set->is_in_leg && !is_plain_read)
+		give_all(set, legs_of_pool(core, pool));
+	else if (route_is_hash(pool)) pool->type->locate_keys(pool, &keys, ask->view, set->out);
+	else
+		for (uint32_t i = 0; i < set->count; i++)
+			set->out[i] = route_locate(pool, key_at(set, i), &core->rng);
+}
+
+/* --- handles that see the keys of each server together --------------------------------------- */
+
+/* Most keys share their way with many others, so a handle remembers what it has made of each. */
+enum { KNOWN_WAYS = 64 };
+
+struct known_way {
+	const struct route *below, *result;
+};
+
+static struct known_way *known_way_of(struct known_way *known, const struct route *below)
+{
+	return &known[(uintptr_t)below / sizeof(void *) % KNOWN_WAYS];
+}
+
+/* The results so far are those behind this child. */
+static void put_into_legs(const struct tree_route *t, uint32_t child, const struct ask *ask,
+			  const struct key_set *set)
+{
+	struct known_way known[KNOWN_WAYS] = { 0 };
+	for (const struct route **out = set->out, **end = out + set->count; out < end; out++) {
+		struct known_way *way = known_way_of(known, *out);
+		if (way->below != *out)
+			*way = (struct known_way){ *out,
+						   legs_through(ask->view->core, t, child, *out) };
+		*out = way->result;
+	}
+}
+
+/* The way of all keys that have `below` as their result behind the first child, as ask->key has;
+ * NULL: they may take different ways. */
+static const struct route *shared_way(const struct tree_route *t, struct ask *ask,
+				      const struct route *below)
+{
+	if (!legs_lead_to_living(below, ask->view)) return NULL;
+	const uint32_t choice = choose(t, ask, true);
+	if (choice == 0) return below;
+	return choice == IN_LEG ? legs_through(ask->view->core, t, 0, below) : NULL;
+}
+
+/* Keys that share a living server behind the first child share their way, so the handle is asked
+ * about only one of them. The other keys take their ways one by one. */
+static void search_first_child(const struct tree_route *t, struct ask *ask,
+			       const struct key_set *set)
+{
+	struct known_way known[KNOWN_WAYS] = { 0 };
+	struct key_set below = *set;
+	below.is_in_leg = true;
+	search(t->to[0], ask, &below);
+	for (uint32_t i = 0; i < below.count; i++) {
+		struct known_way *way = known_way_of(known, below.out[i]);
+		if (way->below == below.out[i] && way->result) {
+			below.out[i] = way->result;
+			continue;
+		}
+		ask->key = key_at(set, i);
+		*way = (struct known_way){ below.out[i], shared_way(t, ask, below.out[i]) };
+		below.out[i] = way->result ? way->result : legs_find(&t->base, ask, set->is_in_leg);
+	}
+}
+
+/* --- handles that choose --------------------------------------------------------------------- */
+
+/* The handle has made the same choice for all these keys. */
+static void follow(const struct tree_route *t, uint32_t choice, struct ask *ask, struct key_set set)
+{
+	if (choice == STAYS && t->type->leg_group) {
+		for (uint32_t i = 0; i < set.count; i++) {
+			ask->key = key_at(&set, i);
+			set.out[i] = legs_find(&t->base, ask, set.is_in_leg);
+		}
+	} else if (choice == STAYS) {
+		give_all(&set, &t->base);
+	} else {
+		set.is_in_leg |= (choice & IN_LEG) != 0;
+		search(t->to[choice % IN_LEG], ask, &set);
+		if (choice & IN_LEG) put_into_legs(t, choice % IN_LEG, ask, &set);
+	}
+}
+
+/* Choices as numbers from 0 to 2 * t->count. */
+static uint32_t rank_of(const struct tree_route *t, uint32_t choice)
+{
+	return choice / IN_LEG * t->count + choice % IN_LEG;
+}
+
+/* Sort the keys by the choices, and follow each choice with its keys. */
+static void follow_each(const struct tree_route *t, const uint32_t *choices, struct ask *ask,
+			const struct key_set *set)
+{
+	const uint32_t count = set->count, ranks = 2 * t->count + 1;
+	uint32_t *starts = xcalloc(ranks + 1 + (size_t)count, sizeof(*starts));
+	uint32_t *places = starts + ranks + 1; /* of each sorted key in `set` */
+	struct slice *keys = xreallocarray(NULL, count, sizeof(*keys));
+	const struct route **out = xreallocarray(NULL, count, sizeof(const struct route *));
+	for (uint32_t i = 0; i < count; i++) starts[rank_of(t, choices[i]) + 1]++;
+	for (uint32_t rank = 0; rank < ranks; rank++) starts[rank + 1] += starts[rank];
+	for (uint32_t i = 0; i < count; i++) {
+		const uint32_t at = starts[rank_of(t, choices[i])]++;
+		places[at] = i;
+		keys[at] = set->keys[i];
+	}
+	/* Each start has moved to the end of its keys. */
+	for (uint32_t at = 0, end; at < count; at = end) {
+		const uint32_t choice = choices[places[at]];
+		end = starts[rank_of(t, choice)];
+		follow(t, choice, ask,
+		       (struct key_set){ keys + at, 1, end - at, out + at, set->is_in_leg });
+	}
+	for (uint32_t at = 0; at < count; at++) set->out[places[at]] = out[at];
+	free(out);
+	free(keys);
+	free(starts);
+}
+
+static void search_by_keys(const struct tree_route *t, struct ask *ask, const struct key_set *set,
+			   bool takes_legs)
+{
+	const struct key_set all = *set;
+	struct slice *keys = xreallocarray(NULL, all.count, sizeof(*keys) + sizeof(uint32_t));
+	uint32_t *choices = (uint32_t *)(keys + all.count), in_any = 0, in_all = UINT32_MAX;
+	for (uint32_t i = 0; i < all.count; i++) {
+		ask->key = key_at(&all, i);
+		const uint32_t choice = choose(t, ask, takes_legs);
+		keys[i] = ask->key;
+		choices[i] = choice;
+		in_any |= choice;
+		in_all &= choice;
+	}
+	const struct key_set below = { keys, 1, all.count, all.out, all.is_in_leg };
+	if (in_any == in_all) follow(t, in_any, ask, below);
+	else follow_each(t, choices, ask, &below);
+	free(keys);
+}
+
+static bool is_same_for_all(const struct tree_route *t, const struct key_set *set)
+{
+	if (t->type->key_use == KEY_USE_NONE) return true;
+	return t->type->takes_alike && t->type->takes_alike(t, set->keys, set->step, set->count);
+}
+
+static void search(const struct route *r, struct ask *ask, const struct key_set *set)
+{
+	const struct tree_route *t = tree_of(r);
+	if (!t) {
+		search_pool(r, ask, set);
+		return;
+	}
+	const bool takes_legs = set->is_in_leg || legs_are_wanted(t, ask->info);
+	if (t->type->key_use == KEY_USE_FIRST_SERVER && takes_legs &&
+	    legs_is_split_read(ask->info)) {
+		search_first_child(t, ask, set);
+	} else if (is_same_for_all(t, set)) {
+		ask->key = key_at(set, 0);
+		follow(t, choose(t, ask, takes_legs), ask, *set);
+	} else {
+		search_by_keys(t, ask, set, takes_legs);
+	}
+}
+
+void leg_search(const struct route *r, const struct command *cmd, const struct snapshot_view *view,
+		const struct route **out)
+{
+	const bool is_redis = tree_is_redis(tree_of(r));
+	struct ask ask = { .info = cmd->info,
+			   .head = cmd->head,
+			   .view = view,
+			   .lot = is_redis ? core_random(view->core) : 0 };
+	const struct key_set set = { cmd->argv + cmd->first_key, cmd->key_step, cmd->key_count, out,
+				     false };
+	legs_begin(view->core);
+	search(r, &ask, &set);
+}

@@ -1,0 +1,20 @@
+/* leg_search.h - finds the legs for all keys of a request in one pass through a tree.
+ *
+ * The keys go down together. A handle that does not look at keys is asked once. Where a handle
+ * chooses by the key, the keys are sorted by its children. Each pool then locates its keys in one
+ * call. The result for each key is what legs_find() gives.
+ *
+ * Threads:   the worker's own.
+ * Ownership: see legs.h.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_ROUTES_LEG_SEARCH_H
+#define TWINRING_PROXY_ROUTES_LEG_SEARCH_H
+
+#include "proxy/routes/handle.h"
+
+/* route_ops.locate_keys of a handle. */
+void leg_search(const struct route *r, const struct command *cmd, const struct snapshot_view *view,
+		const struct route **out);
+
+#endif
