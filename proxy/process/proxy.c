@@ -199,6 +199,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->control) p->hooks->restore_files(p);
 	proxy_replay(p);
 	copies_report_to_stats(p, 0);
+	fault_watch_run(&p->fault_watch, p->snapshot);
 	if (p->shared.history && p->snapshot) client_sample_mcrouter_stats(&p->shared, p->snapshot);
 	log_flush();
 	if (p->control && clock_now_us() - p->health_told_us >= SECOND_US) p->hooks->health(p);

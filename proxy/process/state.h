@@ -9,6 +9,7 @@
 
 #include "common/base/saved_log.h"
 #include "proxy/process/auto_eject.h"
+#include "proxy/process/fault_watch.h"
 #include "proxy/process/listener.h"
 #include "proxy/process/node_state_names.h"
 #include "proxy/process/option_values.h"
@@ -71,6 +72,7 @@ struct proxy {
 	struct listeners listeners;
 	struct identities *identities;
 	struct ejections ejections;
+	struct fault_watch fault_watch;
 	struct told_labels labels;
 	uint64_t label_changes; /* how often `labels` has changed */
 	struct labelled labelled;

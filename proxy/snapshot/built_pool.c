@@ -6,6 +6,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 #include "common/net/tls.h"
@@ -117,6 +118,25 @@ static bool needs_labels(const struct server_pool *p, const struct snapshot_inpu
 	return (p->checks_labels && in->stale) || (p->is_labelled && in->is_unconfirmed);
 }
 
+/* The new address of a replaced server has counters of its own until the ring has changed: its
+ * failures must not count against the old address, which still serves. */
+static struct stats_server *next_server_stats(const struct server_pool *in_force,
+					      const struct server_pool *next,
+					      const struct pool_server *server)
+{
+	const struct server_spec *old = pool_spec_server(in_force->spec, server->spec->ring_name);
+	if (!old || server_spec_same(old, server->spec) ||
+	    in_force->servers[old - in_force->spec->servers].id == server->id)
+		return stats_server_get(next->stats, server->spec->ring_name);
+	struct scratch name = { 0 };
+	scratch_printf(&name, "%s@", server->spec->ring_name);
+	pool_text_address(server->spec, &name);
+	scratch_put(&name, "", 1);
+	struct stats_server *stats = stats_server_get(next->stats, name.p);
+	scratch_fini(&name);
+	return stats;
+}
+
 /* Add a ring to `b`: the one in force first. */
 static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 			   const struct snapshot_input *in, const struct pool_site *site,
@@ -168,7 +188,8 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 		else in->resolve(in->ctx, &server->spec->endpoint, server);
 		b->has_names |= server->name != NULL;
 		server->id = identity_of(in->identities, p, server, b->cluster);
-		server->stats = stats_server_get(p->stats, server->spec->ring_name);
+		server->stats = is_in_force ? stats_server_get(p->stats, server->spec->ring_name)
+					    : next_server_stats(&b->rings[0], p, server);
 		/* While keys move only primaries are read: a replica may lack a key that has come.
 		 */
 		if (found && p->reads_replicas && is_in_force && !spec->transition)
