@@ -11,13 +11,14 @@ enum {
 	STREAM_ID_MAX = 41, /* two numbers of 64 bits, and a '-' */
 };
 
+/* BLMPOP with RIGHT gives back by RPUSH. */
 /* clang-format off */
 static const struct wait_kind kinds[] = {
 	{ RESP_BLPOP,            RESP_LPOP,       RESP_LPUSH, RESP_LLEN,  WAIT_POP },
 	{ RESP_BRPOP,            RESP_RPOP,       RESP_RPUSH, RESP_LLEN,  WAIT_POP },
 	{ RESP_BZPOPMIN,         RESP_ZPOPMIN,    RESP_ZADD,  RESP_ZCARD, WAIT_POP },
 	{ RESP_BZPOPMAX,         RESP_ZPOPMAX,    RESP_ZADD,  RESP_ZCARD, WAIT_POP },
-	{ RESP_BLMPOP,           RESP_LMPOP,      RESP_LPUSH, RESP_LLEN,  WAIT_MPOP }, /* RIGHT: RPUSH */
+	{ RESP_BLMPOP,           RESP_LMPOP,      RESP_LPUSH, RESP_LLEN,  WAIT_MPOP },
 	{ RESP_BZMPOP,           RESP_ZMPOP,      RESP_ZADD,  RESP_ZCARD, WAIT_MPOP },
 	{ RESP_BLMOVE,           RESP_LMOVE,      RESP_COUNT, RESP_LLEN,  WAIT_MOVE },
 	{ RESP_BRPOPLPUSH,       RESP_RPOPLPUSH,  RESP_COUNT, RESP_LLEN,  WAIT_MOVE },

@@ -20,8 +20,9 @@ static struct {
 	uint32_t list_count;
 	uint32_t commands, pops;
 	bool refuses_tracking, refuses_llen;
-	bool is_table_full; /* a key is dropped from the tracking table as soon as it is added */
-	bool is_deaf;	    /* trackers get no answers */
+	bool is_table_full;   /* a key is dropped from the tracking table as soon as it is added */
+	bool is_deaf;	      /* trackers get no answers */
+	bool takes_any_order; /* of elements that are put back */
 	struct sock *tracker;
 } model;
 
@@ -63,7 +64,8 @@ static void answer_for_list(struct sock *s, struct slice name, struct list *l, s
 		if (model.refuses_llen) sim_feed(s, "-NOPERM no LLEN\r\n");
 		else sim_feed(s, ":%u\r\n", length);
 	} else if (resp_is(name, "lpush")) {
-		ck_assert_uint_eq(strtoul(value.p, NULL, 10), --l->first);
+		l->first--;
+		ck_assert(model.takes_any_order || strtoul(value.p, NULL, 10) == l->first);
 		sim_feed(s, ":%u\r\n", length + 1);
 		report_change(l);
 	} else if (length > 0) {
@@ -92,18 +94,21 @@ static void answer(struct sock *s, struct slice command)
 	else answer_for_list(s, words[0], list_of(words[1]), words[2]);
 }
 
+static void answer_all(struct sock *s)
+{
+	struct slice rest = { s->out, s->closed ? 0 : s->out_n };
+	while (rest.n > 0) answer(s, resp_next_value(&rest));
+	if (s->out_n > 0) sock_take(s, s->out_n);
+}
+
 /* The servers answer all that they have got. False: they have got nothing. */
 static bool round_trip(void)
 {
 	const uint32_t before = model.commands;
 	sim_settle();
 	for (uint32_t server = 0; server < SERVERS; server++)
-		for (uint32_t i = 0; i < fake_connection_count(SIM_PORT + server); i++) {
-			struct sock *s = fake_connection(SIM_PORT + server, i);
-			struct slice rest = { s->out, s->closed ? 0 : s->out_n };
-			while (rest.n > 0) answer(s, resp_next_value(&rest));
-			if (s->out_n > 0) sock_take(s, s->out_n);
-		}
+		for (uint32_t i = 0; i < fake_connection_count(SIM_PORT + server); i++)
+			answer_all(fake_connection(SIM_PORT + server, i));
 	sim_settle();
 	return model.commands > before;
 }
@@ -369,6 +374,133 @@ START_TEST(elements_of_clients_that_have_gone_return_in_their_order)
 }
 END_TEST
 
+/* --- random schedules ---------------------------------------------------------------------- */
+
+enum { PLAYERS = 12, STEPS = 1500 };
+
+static struct {
+	uint64_t rng;
+	char keys[SERVERS][32];
+	struct sock *clients[PLAYERS];
+	uint32_t awaited[PLAYERS]; /* a bit for each key; 0: the client does not wait */
+	uint32_t pushed, received;
+} game;
+
+static uint32_t below(uint32_t n)
+{
+	game.rng = game.rng * 6364136223846793005U + 1442695040888963407U;
+	return (uint32_t)(game.rng >> 33) % n;
+}
+
+static void game_collect(void)
+{
+	for (uint32_t i = 0; i < PLAYERS; i++) {
+		struct sock *c = game.clients[i];
+		if (c->out_n == 0) continue;
+		ck_assert_msg(game.awaited[i] && c->out[0] == '*', "%.*s", (int)c->out_n, c->out);
+		game.received += c->out[1] == '2';
+		game.awaited[i] = 0;
+		sock_take(c, c->out_n);
+	}
+}
+
+static void game_wait(uint32_t player)
+{
+	if (game.awaited[player]) return;
+	sim_feed(game.clients[player], "BLPOP");
+	for (uint32_t n = 1 + below(3); n > 0; n--) {
+		const uint32_t key = below(SERVERS);
+		game.awaited[player] |= 1U << key;
+		sim_feed(game.clients[player], " %s", game.keys[key]);
+	}
+	sim_feed(game.clients[player], " %s\r\n", below(3) ? "0" : "0.003");
+}
+
+/* Without the help of time, no client may be left waiting for a key that has an element. */
+static void game_check(bool needs_polls)
+{
+	uint32_t left = 0;
+	come_to_rest();
+	if (needs_polls) run_ms(250);
+	game_collect();
+	for (uint32_t key = 0; key < SERVERS; key++) {
+		const struct list *l = list_of(slice_of(game.keys[key]));
+		left += l->end - l->first;
+		for (uint32_t i = 0; i < PLAYERS; i++)
+			ck_assert(l->end == l->first || !(game.awaited[i] & 1U << key));
+	}
+	ck_assert_uint_eq(game.pushed, game.received + left);
+}
+
+static void game_step(bool has_faults)
+{
+	const uint32_t player = below(PLAYERS);
+	const uint32_t server = below(SERVERS);
+	const uint32_t connections = fake_connection_count(SIM_PORT + server);
+	const uint32_t what = below(100);
+	if (what < 30) {
+		game_wait(player);
+	} else if (what < 40) {
+		const uint32_t count = below(4) ? 1 : 6;
+		game.pushed += count;
+		push(game.keys[server], count);
+	} else if (what < 43) {
+		fake_cut(game.clients[player]);
+		game.clients[player] = sim_client();
+		game.awaited[player] = 0;
+	} else if (what < 45 && has_faults) {
+		if (below(2)) sim_swap("redis", SERVERS, "    timeout_ms: 60000\n", "");
+		else if (model.tracker && !model.tracker->closed) fake_cut(model.tracker);
+	} else if (what < 50) {
+		sim_pass_ms(1);
+	} else if (what < 52) {
+		game_check(has_faults);
+	} else if (connections > 0) {
+		answer_all(fake_connection(SIM_PORT + server, below(connections)));
+	}
+	sim_settle();
+	game_collect();
+}
+
+/* _i: the seed. Connections are answered one by one, in any order. */
+START_TEST(no_schedule_loses_an_element_or_a_wakeup)
+{
+	start(SERVERS);
+	memset(&game, 0, sizeof(game));
+	game.rng = (uint64_t)_i;
+	model.takes_any_order = true;
+	model.refuses_llen = _i % 5 == 4;
+	four_keys(game.keys);
+	for (uint32_t i = 0; i < PLAYERS; i++) game.clients[i] = sim_client();
+	for (uint32_t i = 0; i < STEPS; i++) game_step(_i % 2);
+	game_check(true);
+	sim_stop();
+}
+END_TEST
+
+/* Whatever a tracker receives, the client gets its element. */
+START_TEST(damaged_reports_do_no_harm)
+{
+	start(1);
+	struct sock *c = sim_client();
+	for (uint32_t i = 0; i < 200; i++) {
+		char report[] = ">2\r\n$10\r\ninvalidate\r\n*2\r\n$1\r\nq\r\n$0\r\n\r\n";
+		const char bytes[] = "0129-*>$%_|:~\r\n";
+		sim_send(c, "BLPOP q 0\r\n");
+		come_to_rest();
+		for (uint32_t n = 1 + below(2); n > 0; n--)
+			report[below(strlen(report))] = bytes[below(strlen(bytes))];
+		sim_send(model.tracker, "%s", report);
+		if (!model.tracker->closed) fake_cut(model.tracker);
+		push("q", 1);
+		run_ms(10);
+		expect_element(c, "q", i);
+		sim_pass_ms(30000); /* the longest pause before a tracker connects again */
+	}
+	sim_stop();
+}
+END_TEST
+
 int main(void)
 {
 	TCase *t = tcase_create("waits");
@@ -385,5 +517,7 @@ int main(void)
 	tcase_add_loop_test(t, a_lost_tracker_is_replaced, 0, 3);
 	tcase_add_test(t, after_a_flush_the_keys_are_tracked_again);
 	tcase_add_test(t, elements_of_clients_that_have_gone_return_in_their_order);
+	tcase_add_loop_test(t, no_schedule_loses_an_element_or_a_wakeup, 0, 10);
+	tcase_add_test(t, damaged_reports_do_no_harm);
 	return sim_run("waits", t);
 }
