@@ -122,7 +122,9 @@ bool wait_answer_is_nothing(const struct answer *a)
 /* The server that says "empty" is the one that gets the next push, also while the key moves. */
 static void line_learn_dest(struct wait_line *l, const struct request *req, const struct answer *a)
 {
-	if (req->view != core_of(l)->view || req->pool->spec->distribution == RING_RANDOM) return;
+	if (!req || req->view != core_of(l)->view || req->pool->spec->distribution == RING_RANDOM)
+		return;
+	l->route = req->pool->root;
 	if (!l->dest || l->dest->server->spec->ring_name != a->server)
 		l->dest = wait_request_server(req, a);
 }
@@ -430,6 +432,7 @@ void wait_lines_adopt(struct wait_lines *all)
 {
 	trackers_adopt(&all->trackers, all->worker->core.view);
 	for (struct wait_line *l = all->by_name; l; l = l->hh.next) {
+		if (l->dest && l->route == worker_entry(all->worker, l->sender.listener)) continue;
 		l->dest = NULL;
 		l->backlog = 0;
 		l->poll_us = POLL_MIN_US;

@@ -66,6 +66,7 @@ struct wait_line {
 	uint32_t refs;
 	const struct wait_kind *kind; /* of its first client */
 	struct dest *dest;	      /* has the key in the newest view; NULL: not known */
+	const struct route *route;    /* of the listener, when `dest` was learnt */
 	struct io_timer poll;
 	uint32_t poll_us;
 	uint64_t counted_at;
@@ -97,7 +98,7 @@ struct wait_lines {
 void wait_lines_init(struct wait_lines *all, struct worker *w, void (*run)(struct wait_lines *all));
 /* No line may have a reference any more. */
 void wait_lines_fini(struct wait_lines *all);
-/* The worker has a new view: each key may be on another server. */
+/* The worker has a new view: the keys of a changed pool may be on other servers. */
 void wait_lines_adopt(struct wait_lines *all);
 
 static inline uint64_t wait_lines_tick(struct wait_lines *all)

@@ -95,6 +95,11 @@ class Rig:
             self.procs.stop(process)
 
 
+def medians(runs: list[list[float]]) -> list[float]:
+    """Each run has a figure for each side."""
+    return [statistics.median(run[side] for run in runs) for side in (0, 1)]
+
+
 def read_group(key: Any) -> Words:
     return ("XREADGROUP", "GROUP", "g", "me", "COUNT", 1, "BLOCK", 0, "STREAMS", key, ">")
 
@@ -129,7 +134,7 @@ def part_wake(rig: Rig) -> Iterator[Row]:
         for name, (wait, pushes) in cases.items():
             times = [[wake_once(side, waiter, wait, pushes[i % len(pushes)])
                       for side, waiter in zip(sides, waiters)] for i in range(rig.args.pushes)]
-            direct, proxy = map(statistics.median, zip(*times))
+            direct, proxy = medians(times)
             yield Row(f"from a push to the waiting client, median ms: {name}", direct, proxy,
                       "at most 3 x direct, or 1", proxy <= max(3 * direct, 1))
         for waiter in waiters:
@@ -160,7 +165,7 @@ def part_drain(rig: Rig) -> Iterator[Row]:
         for name, lists in (("one list", keys[:1]), ("the last of four lists", keys)):
             rates = [[jobs_per_second(side, lists, rig.args.jobs) for side in sides]
                      for _ in range(3)]
-            direct, proxy = map(statistics.median, zip(*rates))
+            direct, proxy = medians(rates)
             yield Row(f"{WORKERS} workers, {ROUND_TRIP_MS} ms to the server, jobs/s: {name}",
                       direct, proxy, "at least 0.8 x direct", proxy >= 0.8 * direct)
 
