@@ -70,6 +70,7 @@ struct dest {
 	uint32_t fast_count_max; /* `inflight_max` if clients share one lane, else 0: dest_send() */
 	uint64_t answered_us;	 /* TKO: when a probe was first answered; 0: not yet */
 	uint64_t failed_us;	 /* the last time */
+	uint64_t tried_us;	 /* when a request last caused a probe */
 	uint32_t probe_delay_ms;
 	struct io_timer probe_timer;
 	struct conn *probe; /* a connection that is being tried */

@@ -120,7 +120,7 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, struct slice head)
 {
 	struct copies_request *r = request_of(f);
-	const struct copy *copy = &r->votes.plan->copies[i];
+	const struct copy_place *copy = &r->votes.plan->copies[i];
 	const bool is_awaited = copy->is_needed || r->seeks_token_copy;
 	struct request *req =
 	    fan_request(f, is_awaited ? FAN_AWAITED : FAN_IGNORED, info, head, f->body, f->in);

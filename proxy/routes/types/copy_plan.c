@@ -10,7 +10,7 @@ enum { LIFETIME_SLACK_MS = 2000 };
 enum rule_kind { RULE_OF_COPY, RULE_OF_FIRST, RULE_OF_EACH, RULE_OF_MAJORITY };
 
 /* The rules of its children follow it. */
-struct copy_rule {
+struct plan_rule {
 	enum rule_kind kind;
 	enum on_mismatch on_mismatch;
 	uint32_t copy;	      /* RULE_OF_COPY */
@@ -19,7 +19,7 @@ struct copy_rule {
 };
 
 #define RULE_FOREACH_CHILD(child, rule)                                                 \
-	for (const struct copy_rule *child = (rule) + 1; child < (rule) + (rule)->size; \
+	for (const struct plan_rule *child = (rule) + 1; child < (rule) + (rule)->size; \
 	     child += child->size)
 
 /* --- the plan -------------------------------------------------------------------------------- */
@@ -38,11 +38,11 @@ bool route_has_copies(const struct route_spec *s)
 	return kind_of(s) != RULE_OF_COPY;
 }
 
-static void plan_add(struct copy_plan *plan, struct copy place)
+static void plan_add(struct copy_plan *plan, struct copy_place place)
 {
 	const struct tree_route *t = tree_of(place.route);
 	const uint32_t at = plan->rule_count++;
-	struct copy_rule rule = { .kind = t ? kind_of(t->spec) : RULE_OF_COPY };
+	struct plan_rule rule = { .kind = t ? kind_of(t->spec) : RULE_OF_COPY };
 	plan->rules = xreallocarray(plan->rules, plan->rule_count, sizeof(*plan->rules));
 	if (!t || rule.kind == RULE_OF_COPY) {
 		rule.copy = plan->copy_count++;
@@ -56,8 +56,8 @@ static void plan_add(struct copy_plan *plan, struct copy place)
 		for (uint32_t i = 0; i < t->count; i++) {
 			const bool is_needed =
 			    is_majority ? t->count < 3 : rule.kind == RULE_OF_EACH || i == 0;
-			plan_add(plan, (struct copy){ t->to[i], place.is_needed && is_needed,
-						      place.is_compared || is_majority });
+			plan_add(plan, (struct copy_place){ t->to[i], place.is_needed && is_needed,
+							    place.is_compared || is_majority });
 		}
 	}
 	rule.size = plan->rule_count - at;
@@ -67,7 +67,7 @@ static void plan_add(struct copy_plan *plan, struct copy place)
 void copy_plan_init(struct copy_plan *plan, const struct tree_route *t)
 {
 	*plan = (struct copy_plan){ 0 };
-	plan_add(plan, (struct copy){ .route = &t->base, .is_needed = true });
+	plan_add(plan, (struct copy_place){ .route = &t->base, .is_needed = true });
 }
 
 void copy_plan_fini(struct copy_plan *plan)
@@ -78,14 +78,14 @@ void copy_plan_fini(struct copy_plan *plan)
 
 /* --- the verdict ----------------------------------------------------------------------------- */
 
-static struct copy_verdict judge_route(const struct copy_rule *rule, const struct copy_ballot *b);
+static struct copy_verdict judge_route(const struct plan_rule *rule, const struct copy_ballot *b);
 
 static struct copy_verdict verdict_of(enum copy_outcome outcome)
 {
 	return (struct copy_verdict){ .outcome = outcome };
 }
 
-static inline struct copy_verdict judge(const struct copy_rule *rule, const struct copy_ballot *b)
+static inline struct copy_verdict judge(const struct plan_rule *rule, const struct copy_ballot *b)
 {
 	if (rule->kind != RULE_OF_COPY) return judge_route(rule, b);
 	const enum vote_state state = b->votes[rule->copy].state;
@@ -94,7 +94,7 @@ static inline struct copy_verdict judge(const struct copy_rule *rule, const stru
 	return (struct copy_verdict){ COPY_ANSWERS, rule->copy };
 }
 
-static struct copy_verdict judge_first(const struct copy_rule *rule, const struct copy_ballot *b)
+static struct copy_verdict judge_first(const struct plan_rule *rule, const struct copy_ballot *b)
 {
 	RULE_FOREACH_CHILD(child, rule)
 	{
@@ -107,7 +107,7 @@ static struct copy_verdict judge_first(const struct copy_rule *rule, const struc
 }
 
 /* The answer of the first child, unless another one has answered with an error. */
-static struct copy_verdict judge_each(const struct copy_rule *rule, const struct copy_ballot *b)
+static struct copy_verdict judge_each(const struct plan_rule *rule, const struct copy_ballot *b)
 {
 	struct copy_verdict worst = verdict_of(COPY_OPEN);
 	bool is_open = false;
@@ -123,7 +123,7 @@ static struct copy_verdict judge_each(const struct copy_rule *rule, const struct
 	return is_open ? verdict_of(COPY_OPEN) : worst;
 }
 
-static uint32_t count_agreeing(const struct copy_rule *rule, const struct copy_ballot *b,
+static uint32_t count_agreeing(const struct plan_rule *rule, const struct copy_ballot *b,
 			       const struct copy_vote *with, int64_t slack_ms)
 {
 	uint32_t count = 0;
@@ -137,7 +137,7 @@ static uint32_t count_agreeing(const struct copy_rule *rule, const struct copy_b
 }
 
 /* The first child with which more than half of all agree; COPY_OPEN: there is none yet. */
-static struct copy_verdict find_majority(const struct copy_rule *rule, const struct copy_ballot *b,
+static struct copy_verdict find_majority(const struct plan_rule *rule, const struct copy_ballot *b,
 					 int64_t slack_ms)
 {
 	RULE_FOREACH_CHILD(child, rule)
@@ -151,7 +151,7 @@ static struct copy_verdict find_majority(const struct copy_rule *rule, const str
 	return verdict_of(COPY_OPEN);
 }
 
-static struct copy_verdict judge_majority(const struct copy_rule *rule, const struct copy_ballot *b)
+static struct copy_verdict judge_majority(const struct plan_rule *rule, const struct copy_ballot *b)
 {
 	const uint32_t needed = rule->child_count / 2 + 1;
 	struct copy_verdict first_good = verdict_of(COPY_MISMATCH);
@@ -175,7 +175,7 @@ static struct copy_verdict judge_majority(const struct copy_rule *rule, const st
 								     : verdict_of(COPY_MISMATCH);
 }
 
-static struct copy_verdict judge_route(const struct copy_rule *rule, const struct copy_ballot *b)
+static struct copy_verdict judge_route(const struct plan_rule *rule, const struct copy_ballot *b)
 {
 	if (rule->kind == RULE_OF_FIRST) return judge_first(rule, b);
 	return rule->kind == RULE_OF_EACH ? judge_each(rule, b) : judge_majority(rule, b);

@@ -13,15 +13,15 @@
 
 #include "proxy/routes/handle.h"
 
-struct copy {
+struct copy_place {
 	const struct route *route;
 	bool is_needed;	  /* the client always waits for its answer to a write */
 	bool is_compared; /* it stands below a majority */
 };
 
 struct copy_plan {
-	struct copy *copies;
-	struct copy_rule *rules; /* a tree in preorder */
+	struct copy_place *copies;
+	struct plan_rule *rules; /* a tree in preorder */
 	uint32_t copy_count, rule_count;
 	bool compares; /* some copy is compared */
 };
