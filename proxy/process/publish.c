@@ -77,6 +77,8 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	struct topology *t = topology_share(p->topology);
 	ejections_mark(&p->ejections, t);
 	if (p->config->dialect.divides_connections) divide_connections(t, p->worker_count);
+	/* Nodes of a dyn_o_mite.yml that start together would wait for each other's labels. */
+	const bool awaits_agent = p->config->proxy.control && !p->config->dynomite;
 	struct snapshot_input in = { .before = p->snapshot,
 				     .stats = p->stats,
 				     .identities = p->identities,
@@ -84,7 +86,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 				     .dialect = p->config->dialect,
 				     .listeners = p->listeners.specs,
 				     .listener_count = p->listeners.count,
-				     .checks_labels = p->pushed || p->config->proxy.control,
+				     .checks_labels = p->pushed || awaits_agent,
 				     .asks_first = !p->confirmed && !p->process.ready,
 				     .labels = &p->labels,
 				     .label_changes = p->label_changes,
