@@ -11,6 +11,9 @@
 #define AGENT_EVENT_TABLE(X)                                                                      \
 	X(APPLIED,     "applied",     "the coordinator made a spec the state of its pool")         \
 	X(REFUSED,     "refused",     "the coordinator refused a spec")                            \
+	X(RESTORED,    "spec restored", "after a refused spec, the one in force was written again") \
+	X(ROUTES_APPLIED, "routes applied", "the node `routes` has changed")                       \
+	X(ROUTES_REFUSED, "routes refused", "the node `routes`, or a route in it, is invalid")     \
 	X(EJECTED,     "ejected",     "a server left its pool's ring")                             \
 	X(RETURNED,    "returned",    "a server is back in its pool's ring")                       \
 	X(QUARANTINED, "quarantined", "an ejected server stays out until an operator acts")        \

@@ -10,6 +10,7 @@
 #include "agent/coordinate/pool_pass.h"
 #include "agent/coordinate/pool_status.h"
 #include "agent/coordinate/replicas.h"
+#include "agent/coordinate/routes_log.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -23,7 +24,8 @@ enum {
 
 struct coordinator {
 	struct coordination shared; /* all that the parts see */
-	uint64_t yielded_us;	    /* when we last let another agent be elected; monotonic */
+	struct routes_log routes;
+	uint64_t yielded_us; /* when we last let another agent be elected; monotonic */
 };
 
 /* --- gauges -------------------------------------------------------------------------------- */
@@ -112,6 +114,7 @@ static void coordinator_pass(void *ctx)
 		c->outdated = false;
 		for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_pass(mp);
 		barrier_deregister_silent(c);
+		routes_log_note(&coordinator->routes, c);
 		if (c->outdated) coordinator_stand_back(coordinator);
 	}
 	mirror_sweep(c->mirror);
@@ -141,6 +144,7 @@ void coordinator_elect(struct coordinator *coordinator, bool elected)
 	struct coordination *c = &coordinator->shared;
 	coordination_elect(c, elected);
 	if (elected) failpoint("elected");
+	routes_log_forget(&coordinator->routes);
 	barrier_forget_silent(c);
 	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_forget(mp);
 	if (elected) {
@@ -176,6 +180,7 @@ void coordinator_free(struct coordinator **c)
 		pool_free(mp);
 	}
 	barrier_forget_silent(shared);
+	routes_log_forget(&(*c)->routes);
 	coordination_fini(shared);
 	free(*c);
 	*c = NULL;

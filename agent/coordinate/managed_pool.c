@@ -104,6 +104,7 @@ void coordination_elect(struct coordination *c, bool elected)
 struct decision {
 	struct decision *next;
 	char what[32], server[256], why[VERDICT_WHY_MAX];
+	char *change; /* what it changes, for people; or NULL */
 };
 
 void managed_pool_decide(struct managed_pool *mp, const char *what, const char *server,
@@ -117,6 +118,15 @@ void managed_pool_decide(struct managed_pool *mp, const char *what, const char *
 	text_make_valid(d->why);
 	while (*at) at = &(*at)->next;
 	*at = d;
+}
+
+void managed_pool_decide_change(struct managed_pool *mp, const char *what, const char *why,
+				char *change)
+{
+	managed_pool_decide(mp, what, NULL, why);
+	struct decision *last = mp->decisions;
+	while (last->next) last = last->next;
+	last->change = change;
 }
 
 static void log_on_pruned(void *ctx, enum store_rc rc, const struct store_stat *stat,
@@ -156,6 +166,7 @@ static void decision_tell(struct coordination *c, const char *pool, const struct
 	json_t *doc = json_pack("{s:I, s:s, s:s, s:s, s:s?, s:s}", "time",
 				(json_int_t)(clock_wall_us() / 1000), "agent", c->agent_id, "pool",
 				pool, "what", d->what, "server", server, "why", d->why);
+	if (d->change) json_object_set_new(doc, "change", json_string(d->change));
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
 	log_notice("%s%s%s%s%s%s: %s", pool[0] ? "pool " : "", pool, pool[0] ? ": " : "", d->what,
 		   server ? " " : "", d->server, d->why);
@@ -195,12 +206,37 @@ void coordination_announce(struct coordination *c, const char *what, const char 
 	announce(c, "", what, agent, why);
 }
 
+void coordination_announce_change(struct coordination *c, const char *what, const char *why,
+				  char *change)
+{
+	struct decision d = { .change = change };
+	snprintf(d.what, sizeof(d.what), "%s", what);
+	snprintf(d.why, sizeof(d.why), "%s", why);
+	text_make_valid(d.why);
+	decision_tell(c, "", &d);
+}
+
+void managed_pool_log_refusal(struct managed_pool *mp, const struct err_at *at)
+{
+	struct coordination *c = mp->c;
+	char *text = json_text_take(json_pack("{s:I, s:s, s:s, s:s, s:n, s:s, s:s}", "time",
+					      (json_int_t)(clock_wall_us() / 1000), "agent",
+					      c->agent_id, "pool", mp->name, "what",
+					      agent_event_name(AGENT_EVENT_REFUSED), "server",
+					      "why", at->why, "where", at->where),
+				    JSON_COMPACT | JSON_SORT_KEYS);
+	store_create(c->store, "log/n-", slice_of(text), STORE_SEQUENTIAL | STORE_PARENTS,
+		     log_on_written, c);
+	free(text);
+}
+
 static void decisions_end(struct managed_pool *mp, bool tell)
 {
 	while (mp->decisions) {
 		struct decision *d = mp->decisions;
 		mp->decisions = d->next;
 		if (tell) decision_tell(mp->c, mp->name, d);
+		free(d->change);
 		free(d);
 	}
 }

@@ -196,6 +196,15 @@ void managed_pool_announce_server(struct managed_pool *mp, const char *what, con
 /* The same for what concerns an agent and no pool. */
 void coordination_announce(struct coordination *c, const char *what, const char *agent,
 			   const char *why);
+/* As managed_pool_decide(), with what it changes (spec_news.h). Takes `change`, which may be NULL.
+ */
+void managed_pool_decide_change(struct managed_pool *mp, const char *what, const char *why,
+				char *change);
+/* Tell at once of a change that belongs to no pool. `change` is borrowed. */
+void coordination_announce_change(struct coordination *c, const char *what, const char *why,
+				  char *change);
+/* Write into the log of decisions that the pool's spec is refused. Both texts are valid UTF-8. */
+void managed_pool_log_refusal(struct managed_pool *mp, const struct err_at *at);
 /* For the writes that prepare a state; end it with managed_pool_commit(). */
 struct chain *managed_pool_chain(struct managed_pool *mp);
 /* Write what the chain has, then the state by compare-and-set; version below 0: there is none yet.

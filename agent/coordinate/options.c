@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <xxhash.h>
 
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
@@ -10,6 +9,7 @@
 #include "agent/coordinate/old_programs.h"
 #include "agent/coordinate/replicas.h"
 #include "agent/coordinate/spec_guard.h"
+#include "agent/coordinate/spec_news.h"
 #include "agent/coordinate/transition.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -32,6 +32,7 @@ struct pool_options {
 	char spec_ring[LABEL_RING_CHARS + 1]; /* pool_label_ring() of the ring that it wants */
 	char spec_sum[LABEL_RING_CHARS + 1];  /* of its text                                 */
 	struct err_at refusal;
+	int64_t refusal_id; /* the spec whose refusal is in the log of decisions */
 	int64_t
 	    confirmed_id; /* a spec whose confirm_loss named the epoch when it was first judged */
 	bool refused_now; /* in this pass */
@@ -55,6 +56,9 @@ static void refuse(struct managed_pool *mp, const struct err_at *where)
 		log_warn("pool %s: its spec is refused: %s: %s", mp->name, at.where, at.why);
 		mp->c->events.on_decision(mp->c->events.ctx, "refused", mp->name, NULL, at.why);
 	}
+	/* Once for each spec: a reason may name a count or a time, which change. */
+	if (o->refusal_id != o->spec_id) managed_pool_log_refusal(mp, &at);
+	o->refusal_id = o->spec_id;
 	o->refusal = at;
 	o->refused_now = true;
 }
@@ -68,14 +72,15 @@ void options_read_spec(struct managed_pool *mp, const struct mirror_node *node)
 	snprintf(label, sizeof(label), "pools/%.200s/spec", mp->name);
 	spec_free(&o->spec);
 	o->spec_id = node->stat.mzxid;
-	snprintf(o->spec_sum, sizeof(o->spec_sum), "%016llx",
-		 (unsigned long long)XXH3_64bits(node->data.p, node->data.n));
+	pool_state_spec_sum(node->data, o->spec_sum);
 	enum err e = spec_parse(node->data.p, node->data.n, mp->name, label, &o->spec, &issues);
 	for (uint32_t i = 0; e != ERR_NONE && i < issues.count; i++) {
 		if (issues.items[i].warning) continue;
 		refuse(mp, &issues.items[i].at);
 		break;
 	}
+	if (e == ERR_NONE && o->refusal.why[0] && options_spec_is_applied(mp))
+		managed_pool_announce(mp, "spec restored", "it is the one in force again");
 	if (e == ERR_NONE) o->refusal = (struct err_at){ 0 };
 	o->spec_ring[0] = 0;
 	if (o->spec) pool_label_ring(o->spec->pool, o->spec_ring);
@@ -590,6 +595,16 @@ static void write_next(struct managed_pool *mp, const struct scratch *body, cons
 	managed_pool_commit(mp, chain, next, state->state == MIRROR_OK ? state->stat.version : -1);
 }
 
+/* What changes when `pool` comes into force; NULL for a new pool. `keeps_options`: the other
+ * options of the spec come later. */
+static char *news_of(const struct managed_pool *mp, const struct pool_spec *pool,
+		     bool keeps_options)
+{
+	const struct pool_options *o = mp->options;
+	if (!mp->has_state || !mp->body) return NULL;
+	return spec_news(&mp->body->pools[0], pool, o->in_force, keeps_options ? NULL : o->spec);
+}
+
 static void refuse_ring(struct managed_pool *mp)
 {
 	struct err_at at = { .where = "servers", .why = "no ring can be built of them" };
@@ -661,9 +676,9 @@ static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
 		snprintf(next.undone, sizeof(next.undone), "%s", mp->options->spec_ring);
 	snprintf(why, sizeof(why), "%u servers, ring %.12s, epoch %llu%s", pool->server_count, hex,
 		 (unsigned long long)next.epoch, suffixes[part]);
-	managed_pool_decide(mp, "applied", NULL, why);
 	if (part == PART_FIRST) mp->failpoint_after = "options written";
 	bool keep = part == PART_FIRST && mp->has_state;
+	managed_pool_decide_change(mp, "applied", why, news_of(mp, pool, keep));
 	write_next(mp, &body, hex, keep ? NULL : mp->options->spec, &next, state);
 	pool_state_fini(&next);
 	scratch_fini(&body);
@@ -784,7 +799,7 @@ static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *curr
 			 change.n < 80 ? (int)change.n : 80, change.n ? change.p : "",
 			 mp->state.ring, hex, (unsigned long long)next.epoch);
 		scratch_fini(&change);
-		managed_pool_decide(mp, "transition begun", NULL, why);
+		managed_pool_decide_change(mp, "transition begun", why, news_of(mp, to, false));
 		failpoint("start before");
 		mp->failpoint_after = "start after";
 		write_next(mp, &body, hex, spec, &next, state);

@@ -6,7 +6,7 @@
 #include "agent/ctl/config_file.h"
 #include "agent/ctl/import_spec.h"
 #include "agent/ctl/reach_guard.h"
-#include "agent/ctl/route_compare.h"
+#include "agent/view/route_compare.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/view/cost.h"

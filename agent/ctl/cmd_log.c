@@ -4,6 +4,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/store/store_client.h"
+#include "agent/view/decision_text.h"
 #include "agent/view/out.h"
 
 enum { LOG_LINES = 20, LOG_LINES_MAX = 100000 };
@@ -11,16 +12,15 @@ enum { LOG_LINES = 20, LOG_LINES_MAX = 100000 };
 static void log_print(const struct ctl *c, const char *name, const struct client_node *n)
 {
 	json_t *doc = json_loadb(n->data, n->n, 0, NULL);
-	if (doc == NULL || !json_is_object(doc)) out_note("log/%s: cannot be read", name);
+	if (json_is_object(doc)) decision_add_text(doc);
+	if (!json_is_object(doc)) out_note("log/%s: cannot be read", name);
 	else if (c->json) out_json_line(json_incref(doc));
 	else {
 		char time[32];
-		const char *pool = out_string(doc, "pool"), *why = out_string(doc, "why");
-		const char *server = out_string(doc, "server");
+		const char *pool = out_string(doc, "pool");
 		out_time((uint64_t)json_integer_value(json_object_get(doc, "time")), time);
-		out_line("%s  %s  %s%s%s%s%s%s%s", time, out_string(doc, "agent"), pool,
-			 *pool != '\0' ? ": " : "", server, *server != '\0' ? " " : "",
-			 out_string(doc, "what"), *why != '\0' ? ": " : "", why);
+		out_line("%s  %s  %s%s%s", time, out_string(doc, "agent"), pool,
+			 *pool != '\0' ? ": " : "", out_string(doc, "text"));
 		fflush(stdout);
 	}
 	json_decref(doc);

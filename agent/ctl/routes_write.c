@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/ctl/reach_guard.h"
-#include "agent/ctl/route_compare.h"
+#include "agent/view/route_compare.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/store/store_client.h"
 #include "agent/view/out.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/store/store_client.h"
+#include "agent/view/decision_text.h"
 #include "agent/view/local_history.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/local_report.h"
@@ -78,6 +79,7 @@ static json_t *read_all(struct reader *r, const json_t *traffic)
 	enum store_rc rc = pools_read(r->store, NULL, REPORT_PARTS, &views);
 	if (rc == STORE_OK) rc = report_of(r->store, &views, &report);
 	if (rc == STORE_OK) rc = decisions_read(r->store, LOG_ENTRIES, &log);
+	for (size_t i = 0; i < json_array_size(log); i++) decision_add_text(json_array_get(log, i));
 	for (uint32_t i = 0; rc == STORE_OK && i < views.count; i++) {
 		const json_t *pool = json_array_get(json_object_get(report, "pools"), i);
 		json_array_append_new(servers,

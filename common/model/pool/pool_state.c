@@ -460,3 +460,9 @@ const struct ejection *tree_server_ejection(const struct pool_state *state,
 			return server_spec_same(&ring->servers[i], s) ? e : NULL;
 	return e;
 }
+
+void pool_state_spec_sum(struct slice text, char sum_out[SPEC_SUM_SIZE])
+{
+	snprintf(sum_out, SPEC_SUM_SIZE, "%016llx",
+		 (unsigned long long)XXH3_64bits(text.p, text.n));
+}

@@ -146,4 +146,8 @@ const struct ejection *tree_server_ejection(const struct pool_state *state,
 					    const struct pool_spec *ring,
 					    const struct server_spec *s, bool in_next);
 
+/* What `spec_sum` is for a spec with this text. */
+enum { SPEC_SUM_SIZE = 17 };
+void pool_state_spec_sum(struct slice text, char sum_out[SPEC_SUM_SIZE]);
+
 #endif

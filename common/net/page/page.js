@@ -221,9 +221,8 @@ function fillLog(section, entries) {
 	section.hidden = entries.length === 0;
 	fillList(find("ol", section), entries, makeNew("li"), (li, e) => {
 		if (!li.firstChild) li.append(document.createElement("time"), document.createElement("span"));
-		const what = [e.server, e.what].filter(Boolean).join(" ");
 		setText(li.firstChild, showTime(e.time));
-		setText(li.lastChild, (e.pool ? e.pool + ": " : "") + what + (e.why ? ": " + e.why : ""));
+		setText(li.lastChild, (e.pool ? e.pool + ": " : "") + e.text);
 	});
 }
 

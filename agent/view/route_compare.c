@@ -1,4 +1,4 @@
-#include "agent/ctl/route_compare.h"
+#include "agent/view/route_compare.h"
 
 #include <stdlib.h>
 

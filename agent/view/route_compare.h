@@ -4,8 +4,8 @@
  * Ownership: returned JSON is a new reference.
  * Errors:    none.
  */
-#ifndef TWINRING_AGENT_CTL_ROUTE_COMPARE_H
-#define TWINRING_AGENT_CTL_ROUTE_COMPARE_H
+#ifndef TWINRING_AGENT_VIEW_ROUTE_COMPARE_H
+#define TWINRING_AGENT_VIEW_ROUTE_COMPARE_H
 
 #include <jansson.h>
 

@@ -1,0 +1,24 @@
+/* routes_log.h - put each change of the node `routes` into the log of decisions.
+ *
+ * Agents follow that node by themselves, so the coordinator decides nothing here. It only tells
+ * what they will do with it, also when somebody has edited the node by hand.
+ *
+ * Threads:   the loop's.
+ * Ownership: begin with a zeroed struct; routes_log_forget() frees what it holds.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_ROUTES_LOG_H
+#define TWINRING_AGENT_COORDINATE_ROUTES_LOG_H
+
+#include "agent/coordinate/managed_pool.h"
+
+struct routes_log {
+	json_t *routes; /* the last that could be read; NULL: nothing was read yet */
+	int64_t id;	/* the node's modification id; 0: there is no node */
+};
+
+/* For each pass. What a new coordinator finds is no news, unless it is wrong. */
+void routes_log_note(struct routes_log *l, struct coordination *c);
+void routes_log_forget(struct routes_log *l);
+
+#endif
