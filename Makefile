@@ -49,7 +49,7 @@ $(B)/twinring-agent: $(B)/agent/main.o $(AGENT) $(COMMON)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(hardening) -pthread $(LDFLAGS) -o $@ $^ $(AGENT_LDLIBS) $(LDLIBS)
 
-CTL := $(call obj,agent/ctl/*.c)
+CTL := $(call obj,agent/ctl/*.c agent/ctl/*/*.c)
 CTL_AGENT := $(filter $(B)/agent/store/% $(B)/agent/view/% $(B)/agent/notify/output_text.o \
 	$(B)/agent/server/primary_%,$(AGENT))
 $(B)/twinringctl: $(CTL) $(CTL_AGENT) $(COMMON)

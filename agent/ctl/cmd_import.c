@@ -6,6 +6,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/config_file.h"
+#include "agent/ctl/import_dynomite.h"
 #include "agent/ctl/import_spec.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/routes_write.h"
@@ -24,6 +25,7 @@ struct import_list {
 	struct tree_routes before;
 	bool updates; /* --update */
 	bool lose_keys;
+	bool joins_racks; /* of a dyn_o_mite.yml: all racks but one become replicas */
 };
 
 static void imports_fini(struct import_list *all)
@@ -98,6 +100,9 @@ static enum ctl_exit imports_write(struct ctl *c, struct import_list *all)
 	for (uint32_t i = 0; i < all->count && e == CTL_OK; i++)
 		e = import_check(c, &all->items[i], all->updates);
 	if (e == CTL_OK) e = imports_check_routes(c, all);
+	if (e == CTL_OK && all->joins_racks && !all->lose_keys && !all->items->same &&
+	    !all->items->stays)
+		e = dynomite_import_check_equal(all->items);
 	for (struct import *in = all->items; in < all->items + all->count && e == CTL_OK; in++)
 		if (!in->same && !in->stays && !c->dry_run) e = import_write(c, in, all->lose_keys);
 	if (e == CTL_OK && json_object_size(all->routes) > 0)
@@ -178,13 +183,41 @@ static enum ctl_exit import_config(struct ctl *c, const struct args *a, const st
 	return e;
 }
 
+static enum ctl_exit import_dynomite(struct ctl *c, const struct args *a,
+				     const struct dynomite_file *f)
+{
+	struct import_list all = { .items = xcalloc(1, sizeof(*all.items)),
+				   .count = 1,
+				   .routes = json_object(),
+				   .updates = args_option(a, "update") != NULL,
+				   .lose_keys = lose_keys_given(a),
+				   .joins_racks = true };
+	enum ctl_exit e = dynomite_import_make(a, f, all.items);
+	if (e == CTL_OK && (c->source != NULL || !c->dry_run)) e = imports_write(c, &all);
+	if (e == CTL_OK) imports_print(c, &all);
+	if (e == CTL_OK && !c->json)
+		out_note(
+		    "note: a proxy needs a listener with `pool: %s`, and its `rack` in `proxy`. "
+		    "Stop the Dynomite nodes: their writes to replicas fail",
+		    all.items->name);
+	imports_fini(&all);
+	return e;
+}
+
 static enum ctl_exit import_run(struct ctl *c, const struct args *a)
 {
 	struct config *config = NULL;
 	struct scratch text = { 0 };
 	enum ctl_exit e = text_read(a->operands[0], &text);
 	if (e == CTL_OK) e = config_take(a, a->operands[0], scratch_slice(&text), &config);
-	if (e == CTL_OK) e = import_config(c, a, config);
+	if (e == CTL_OK && config->dynomite != NULL) {
+		e = import_dynomite(c, a, config->dynomite);
+	} else if (e == CTL_OK && (args_option(a, "store-port") || args_option(a, "own-host"))) {
+		ctl_say("--store-port and --own-host are only for a dyn_o_mite.yml");
+		e = CTL_USAGE;
+	} else if (e == CTL_OK) {
+		e = import_config(c, a, config);
+	}
 	scratch_fini(&text);
 	config_free(&config);
 	return e;
@@ -193,13 +226,14 @@ static enum ctl_exit import_run(struct ctl *c, const struct args *a)
 static const struct ctl_option import_options[] = {
 	{ "update", 'u', NULL, "replace routes that differ; pools that exist stay as they are" },
 	LOSE_KEYS_OPTION,
+	DYNOMITE_OPTIONS,
 	FILE_OPTIONS,
 };
 
 const struct ctl_command cmd_import = {
 	.name = "import",
 	.operands = "FILE",
-	.help = "write the pools and routes of a nutcracker.yml or of mcrouter's file",
+	.help = "write the pools and routes of twemproxy's, mcrouter's or Dynomite's file",
 	.more =
 	    "Every server keeps its name in the ring, so that no key moves. All pools are made\n"
 	    "or none; a pool that is there already, just so, is left alone. A proxy's native\n"
@@ -207,7 +241,10 @@ const struct ctl_command cmd_import = {
 	    "libketama's list of servers becomes one pool with distribution ketama_rj, called as\n"
 	    "the file or as --name says.\n"
 	    "Redis becomes a store (mode: storage), or a cache where auto_eject_hosts is true.\n"
-	    "auto_eject_hosts itself is left out: with it no keys can be moved.\n",
+	    "auto_eject_hosts itself is left out: with it no keys can be moved.\n"
+	    "A dyn_o_mite.yml becomes one store: its own rack has the primaries, and racks with\n"
+	    "the same tokens become replicas. That needs --lose-keys unless the copies are "
+	    "equal.\n",
 	.least = 1,
 	.most = 1,
 	.first = OPERAND_FILE,

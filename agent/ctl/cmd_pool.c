@@ -183,7 +183,8 @@ static enum ctl_exit pool_set_run(struct ctl *c, const struct args *a)
 				      .label = from,
 				      .done = "changed",
 				      .how = how.p,
-				      .lose_keys = lose_keys_given(a) };
+				      .lose_keys = lose_keys_given(a),
+				      .wait = args_option(a, "wait") != NULL };
 	if (e == CTL_OK) e = spec_change(c, &change);
 	scratch_fini(&how);
 	scratch_fini(&w.file);
@@ -193,6 +194,7 @@ static enum ctl_exit pool_set_run(struct ctl *c, const struct args *a)
 static const struct ctl_option set_options[] = {
 	{ "from", 'f', "FILE", "a whole new spec, YAML or JSON; - for standard input" },
 	{ "if-version", 'i', "N", "only if the spec still has this version" },
+	WAIT_OPTION,
 	LOSE_KEYS_OPTION,
 	{ NULL, 0, NULL, NULL },
 };

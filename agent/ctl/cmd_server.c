@@ -11,6 +11,7 @@
 #include "agent/ctl/copy_guard.h"
 #include "agent/ctl/edit.h"
 #include "agent/ctl/spec_change.h"
+#include "agent/ctl/tokens.h"
 #include "agent/store/store_client.h"
 #include "agent/view/copies_text.h"
 #include "agent/view/copies_view.h"
@@ -399,16 +400,17 @@ static enum ctl_exit replicas_parse(const char *list, struct copy_list *out)
 	return good ? CTL_OK : CTL_USAGE;
 }
 
-/* Give the server that `edit` appends these replicas. The spec's parser reads its address. */
-static enum ctl_exit expand_add_replicas(const struct pool_view *now, const char *list,
-					 struct edit *edit)
+/* Give the server that `edit` appends these replicas, unless `list` is NULL, and this token. The
+ * spec's parser reads its address. */
+static enum ctl_exit expand_complete(const struct pool_view *now, const char *list,
+				     struct server_token token, struct edit *edit)
 {
 	struct copy_spec replicas[REPLICAS_MAX];
 	struct copy_list parsed = { .items = replicas };
 	struct scratch text = { 0 };
 	struct spec *spec = NULL;
 	struct config_issues issues = { 0 };
-	enum ctl_exit e = replicas_parse(list, &parsed);
+	enum ctl_exit e = list != NULL ? replicas_parse(list, &parsed) : CTL_OK;
 	if (e == CTL_OK) {
 		json_t *doc =
 		    json_pack("{s:s, s:[O?]}", "protocol", "redis", "servers", edit->value);
@@ -421,7 +423,9 @@ static enum ctl_exit expand_add_replicas(const struct pool_view *now, const char
 	if (spec != NULL) {
 		struct server_spec s = spec->pool->servers[0];
 		s.replicas = parsed;
-		if (now->spec->pool->protocol == PROTOCOL_REDIS) e = copy_guard_new(now, &s, 1);
+		s.token = token;
+		if (list != NULL && now->spec->pool->protocol == PROTOCOL_REDIS)
+			e = copy_guard_new(now, &s, 1);
 		json_decref(edit->value);
 		edit->value = server_edit_set(&s, 0).value;
 	}
@@ -436,14 +440,26 @@ static enum ctl_exit expand_plan(const struct args *a, const struct pool_view *n
 				 const char *const *operands, struct edit *edits)
 {
 	const char *replicas = args_option(a, "replicas");
+	const char *given = args_option(a, "token");
+	struct server_token token = { .is_set = given != NULL ||
+						now->spec->pool->distribution == RING_DYNOMITE };
+	if (given != NULL && !args_number("--token", given, 0, UINT32_MAX, &token.value))
+		return CTL_USAGE;
+	if (given == NULL && token.is_set)
+		token.value = token_choose(now->spec->pool, (uint32_t)(operands - a->operands) / 2);
 	const enum ctl_exit e = server_edit_add(now, operands[0], operands[1], &edits[0]);
-	return e == CTL_OK && replicas != NULL ? expand_add_replicas(now, replicas, &edits[0]) : e;
+	if (e != CTL_OK || (replicas == NULL && !token.is_set)) return e;
+	return expand_complete(now, replicas, token, &edits[0]);
 }
 
 static enum ctl_exit expand_run(struct ctl *c, const struct args *a)
 {
 	if (args_option(a, "replicas") != NULL && a->count > 3) {
 		ctl_say("--replicas is for one new server; to add several, use pool set --from");
+		return CTL_USAGE;
+	}
+	if (args_option(a, "token") != NULL && a->count > 3) {
+		ctl_say("--token is for one new server; to add several, use pool set --from");
 		return CTL_USAGE;
 	}
 	return change_run(c, &(struct ring_change){ a, 2, expand_plan }, "added");
@@ -453,6 +469,7 @@ static const struct ctl_option expand_options[] = {
 	WAIT_OPTION,
 	LOSE_KEYS_OPTION,
 	{ "replicas", 0, "LIST", "the replicas of one new Redis server: HOST:PORT,HOST:PORT" },
+	{ "token", 0, "N", "with distribution dynomite; default: the middle of the widest range" },
 	{ NULL, 0, NULL, NULL },
 };
 

@@ -23,6 +23,8 @@ const struct ctl_command *const commands[] = {
 	&cmd_replica_add,
 	&cmd_replica_remove,
 	&cmd_promote,
+	&cmd_copies_compare,
+	&cmd_copies_repair,
 	&cmd_diff,
 	&cmd_validate,
 	&cmd_pool_set,

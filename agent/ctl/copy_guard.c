@@ -84,7 +84,7 @@ bool copy_guard_spec(struct ctl *c, const struct pool_view *now, const struct po
 		     struct err_at *why_out)
 {
 	const struct pool_spec *ring = view_pool(now);
-	const char *setting = pool_replication_setting(wanted);
+	const char *setting = old_agents_setting(wanted);
 	if (setting != NULL && !fleet_knows(c, setting, why_out)) return false;
 	for (uint32_t i = 0; ring != NULL && i < ring->server_count; i++) {
 		const struct server_spec *was = &ring->servers[i];

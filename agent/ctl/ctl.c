@@ -203,6 +203,11 @@ void follow_begin(void)
 	sigaction(SIGTERM, &act, NULL);
 }
 
+bool follow_is_stopped(void)
+{
+	return follow_stopped != 0;
+}
+
 bool follow_goes_on(const struct ctl *c, enum ctl_exit last)
 {
 	return last == CTL_OK || (last == CTL_AWAY && c->client != NULL && client_lives(c->client));

@@ -90,6 +90,8 @@ void ctl_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* From now on SIGINT and SIGTERM end follow_wait instead of the process. */
 void follow_begin(void);
+/* Has such a signal come? */
+bool follow_is_stopped(void);
 /* Go on after this error? Yes, if the store may come back. */
 bool follow_goes_on(const struct ctl *c, enum ctl_exit last);
 /* Wait until a watched node changes, for `most_ms` (0: as long as it takes). False: Ctrl-C. Without

@@ -6,10 +6,10 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "agent/ctl/args.h"
+#include "agent/ctl/change_wait.h"
 #include "agent/ctl/copy_guard.h"
 #include "agent/ctl/copy_watch.h"
 #include "agent/ctl/edit.h"
@@ -293,6 +293,9 @@ enum ctl_exit spec_change_edits(const struct pool_view *now, const struct edit *
 	char label[STORE_PATH_MAX];
 	struct edit *all = xcalloc(count + WORDS, sizeof(*all));
 	uint32_t n = forget_words(now->spec, spec_is_done(now), all);
+	/* The first start of a pool may need its confirm_loss, which is the first of these edits.
+	 */
+	if (!now->has_state) memmove(all, all + 1, --n * sizeof(*all));
 	for (uint32_t i = 0; i < count; i++) all[n++] = edits[i];
 	view_path(now->name, "spec", label);
 	struct slice text = { now->spec_node.data, now->spec_node.n };
@@ -483,7 +486,8 @@ static enum ctl_exit draft_write(struct ctl *c, struct draft *d, const struct sp
 	if (rc != STORE_OK) return ctl_exit_of(rc, path);
 	d->written = stat.mzxid;
 	draft_note(c, d, wanted);
-	if (c->json)
+	if (d->change->is_quiet) out_note("%s: %s", now->name, d->change->done);
+	else if (c->json)
 		out_json(json_pack("{s:s, s:i, s:b, s:o}", "pool", now->name, "version",
 				   (int)stat.version, "written", 1, "cost", cost_json(&d->cost)));
 	else out_line("%s: %s (version %d)", now->name, d->change->done, stat.version);
@@ -611,124 +615,6 @@ static void draft_warn(const struct draft *d, const struct spec *wanted)
 			 d->now->name);
 }
 
-/* --- follow it until it is done ------------------------------------------------------------ */
-
-enum {
-	LOOK_MS = 1000,	      /* at least so often, beside every change in the tree */
-	LINE_US = 5000000,    /* without a terminal a line each 5 s, and one for each phase */
-	FOLLOW_US = 10000000, /* for hosts to follow what is in force */
-	COLUMNS = 80,
-};
-
-struct waiting {
-	struct ctl *ctl;
-	const char *pool;
-	int64_t spec_version;
-	char phase[32]; /* told last */
-	uint64_t told_us;
-	uint64_t applied_us; /* the change was first seen in force; 0: not yet */
-	bool line_is_open;   /* on a terminal: the progress, which is drawn again */
-};
-
-static int terminal_columns(void)
-{
-	struct winsize size;
-	return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col
-									       : COLUMNS;
-}
-
-static void close_line(struct waiting *w)
-{
-	if (w->line_is_open) putchar('\n');
-	w->line_is_open = false;
-}
-
-static void tell(struct waiting *w, const json_t *pool)
-{
-	struct pool_story story;
-	const char *phase = out_string(json_object_get(pool, "transition"), "phase");
-	bool news = strcmp(w->phase, phase) != 0 || clock_now_us() - w->told_us >= LINE_US;
-	if (w->ctl->json || (!out_is_terminal() && !news)) return;
-	pool_story(pool, &story);
-	const char *text = json_string_value(json_array_get(story.lines, 0));
-	if (out_is_terminal()) {
-		int columns = terminal_columns() - (int)out_width(w->pool) - 12;
-		fputs("\r\033[K", stdout);
-		out_part(COLOR_NONE, "%s  ", w->pool);
-		out_part(story.color, "%s", story.word);
-		out_part(COLOR_NONE, "  %.*s", columns > 0 ? columns : 0, text);
-		w->line_is_open = true;
-	} else out_line("%s  %s  %s", w->pool, story.word, text);
-	fflush(stdout);
-	snprintf(w->phase, sizeof(w->phase), "%s", phase);
-	w->told_us = clock_now_us();
-	pool_story_fini(&story);
-}
-
-static enum ctl_exit finish(struct waiting *w, const json_t *pool)
-{
-	const json_t *rejected = json_object_get(pool, "rejected");
-	close_line(w);
-	if (json_is_object(rejected)) {
-		ctl_say("%s: the coordinator refused it: %s: %s", w->pool,
-			out_string(rejected, "where"), out_string(rejected, "why"));
-		return CTL_FAILED;
-	}
-	if (json_is_true(json_object_get(pool, "aborted"))) {
-		ctl_say("%s: the change was aborted; to begin it again: twinringctl transition "
-			"retry %s",
-			w->pool, w->pool);
-		return CTL_FAILED;
-	}
-	return CTL_OK;
-}
-
-/* In force, and followed by the hosts; one that is silent is not waited for. */
-static bool is_over(struct waiting *w, const json_t *pool)
-{
-	const char *state = out_string(pool, "state");
-	if (json_is_object(json_object_get(pool, "transition"))) return false;
-	if (json_is_object(json_object_get(pool, "rejected"))) return true;
-	if (out_integer(pool, "applied_version") < w->spec_version) return false;
-	if (w->applied_us == 0) w->applied_us = clock_now_us();
-	return strcmp(state, "ok") == 0 || strcmp(state, "undone") == 0 ||
-	       clock_now_us() - w->applied_us > FOLLOW_US;
-}
-
-/* *over_out: there is nothing more to wait for. */
-static enum ctl_exit look(struct waiting *w, bool *over_out)
-{
-	json_t *report;
-	enum ctl_exit e = report_read(w->ctl, w->pool, CLIENT_WATCH, &report);
-	const json_t *pool = json_array_get(json_object_get(report, "pools"), 0);
-	*over_out = e == CTL_OK && is_over(w, pool);
-	if (*over_out) e = finish(w, pool);
-	else if (e == CTL_OK) tell(w, pool);
-	json_decref(report);
-	return e;
-}
-
-/* Wait until the pool's spec with this modification id is in force and no key moves any more.
- * CTL_FAILED: the coordinator refused it, somebody aborted it, or Ctrl-C, which leaves the change
- * alone. */
-static enum ctl_exit wait_for_change(struct ctl *c, const char *pool, int64_t spec_version)
-{
-	struct waiting w = { .ctl = c, .pool = pool, .spec_version = spec_version };
-	bool over = false;
-	follow_begin();
-	enum ctl_exit e = look(&w, &over);
-	while (!over && follow_goes_on(c, e)) {
-		if (!follow_wait(c, LOOK_MS)) {
-			close_line(&w);
-			ctl_say("%s: no longer waiting; the change goes on: twinringctl status %s",
-				pool, pool);
-			return CTL_FAILED;
-		}
-		e = look(&w, &over);
-	}
-	return e;
-}
-
 /* --- changing ------------------------------------------------------------------------------ */
 
 /* *again: somebody else was faster. *written_out: modification id of the spec that is there now. */
@@ -751,7 +637,8 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 		if (e == CTL_OK) draft_try_new(&d, wanted);
 		draft_warn(&d, wanted);
 	}
-	if (same && c->json)
+	if (same && change->is_quiet) e = CTL_OK;
+	else if (same && c->json)
 		out_json(json_pack("{s:s, s:i, s:b}", "pool", now->name, "version",
 				   (int)now->spec_node.stat.version, "written", 0));
 	else if (same) out_line("%s: nothing to change", now->name);
@@ -787,10 +674,10 @@ enum ctl_exit spec_change(struct ctl *c, const struct spec_change *change)
 		ctl_say("%s: somebody else changed the spec at each attempt; nothing was written",
 			change->pool);
 	if (e != CTL_OK || !change->wait || c->dry_run) return e;
-	e = wait_for_change(c, change->pool, written);
+	e = change_wait(c, change->pool, written, change->is_quiet);
 	if (e == CTL_OK && change->copies_of != NULL)
 		e = copy_watch_in_step(c, change->pool, change->copies_of, change->copy);
-	if (e == CTL_OK && !c->json) out_line("%s: done", change->pool);
+	if (e == CTL_OK && !c->json && !change->is_quiet) out_line("%s: done", change->pool);
 	return e;
 }
 

@@ -30,6 +30,7 @@ struct spec_change {
 	const char *how;   /* for the log, when no server changes: "timeout_ms=200"; or NULL */
 	bool lose_keys;	   /* the operator accepts that this change costs stored keys */
 	bool wait;	   /* follow it until it is done                              */
+	bool is_quiet;	   /* it is a step of another command: print nothing on stdout */
 	/* With `wait`: then wait for the copy `copy` of this server to be in step. NULL: for none.
 	 */
 	const char *copies_of;

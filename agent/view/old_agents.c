@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
 enum { NAMES_BYTES = 90 }; /* later programs are only counted */
@@ -16,6 +17,13 @@ static void add_program(struct old_agents *f, const char *agent, const char *pro
 	if (f->names.n > 0) scratch_puts(&f->names, SLICE(", "));
 	if (proxy) scratch_printf(&f->names, "proxy %.30s of ", proxy);
 	scratch_printf(&f->names, "agent %.40s", agent);
+}
+
+const char *old_agents_setting(const struct pool_spec *p)
+{
+	if (pool_replication_setting(p)) return pool_replication_setting(p);
+	if (p->distribution == RING_DYNOMITE) return "distribution: dynomite";
+	return p->filling ? "filling" : NULL;
 }
 
 void old_agents_judge(struct old_agents *f, const char *agent, struct slice registration)

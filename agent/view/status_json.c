@@ -8,6 +8,7 @@
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "agent/view/pool_faults.h"
+#include "agent/view/racks_view.h"
 #include "agent/view/status_text.h"
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
@@ -158,6 +159,15 @@ static int64_t spec_id(const struct pool_view *v)
 	return v->spec_node.stat.mzxid;
 }
 
+/* The coordinator does nothing for a spec whose text is the one that it took up last. */
+static bool spec_is_in_force(const struct pool_view *v)
+{
+	char sum[sizeof(v->state.spec_sum)];
+	if (!v->has_state || v->spec_node.rc != STORE_OK) return false;
+	pool_state_spec_sum((struct slice){ v->spec_node.data, v->spec_node.n }, sum);
+	return v->state.spec_version == (uint64_t)spec_id(v) || strcmp(sum, v->state.spec_sum) == 0;
+}
+
 /* What to call it, worst first. */
 static const char *pool_condition(const struct pool_view *v)
 {
@@ -289,6 +299,8 @@ static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 	json_object_set_new(out, "warnings", told_list(v, "warnings"));
 	json_object_set_new(out, "transition",
 			    v->has_state && v->state.transition ? walk_json(v) : json_null());
+	json_object_set_new(out, "spec_in_force", json_boolean(spec_is_in_force(v)));
+	racks_view_add(v, out);
 	pool_add_copies(c, v, out);
 	return out;
 }

@@ -5,6 +5,7 @@
 
 #include "agent/view/copies_text.h"
 #include "agent/view/out.h"
+#include "agent/view/racks_view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/fault.h"
@@ -678,6 +679,7 @@ void tell_report(const json_t *report)
 	}
 	json_array_foreach (pools, i, one) tell_pool(one, width);
 	json_decref(pools);
+	racks_view_print(json_object_get(report, "pools"));
 	tell_fleet(report, &f, &sum);
 	json_array_foreach (f.lines, i, one) out_line("%s", json_string_value(one));
 	const char *coordinator = out_string(report, "coordinator");

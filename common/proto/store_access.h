@@ -16,7 +16,7 @@
 #define STORE_ACCESS_FILL_BEGIN "twinring fill begin\r\n"
 #define STORE_ACCESS_FILL_END	"twinring fill end\r\n"
 
-/* The answers. They tell the state before the request. */
+/* The answers. They tell the state before the request; a node in standby counts as filling. */
 #define STORE_ACCESS_SERVING "+OK serving\r\n"
 #define STORE_ACCESS_FILLING "+OK filling\r\n"
 

@@ -24,6 +24,8 @@ typeset -ga _twinringctl_names=(
 	'replica add:give a Redis server one more replica'
 	'replica remove:take a replica away from a Redis server'
 	'promote:make a replica the primary of its server'
+	'copies compare:count the keys that differ between racks'
+	'copies repair:make the other racks equal to one rack, or fill an empty node'
 	'diff:what the spec, or FILE, would change of what is in force'
 	'validate:check a spec: a file, or a pool of the tree'
 	'pool set:change a pool'\''s spec'
@@ -42,7 +44,7 @@ typeset -ga _twinringctl_names=(
 	'transition lose:go on without a server that is gone for good: its keys are given up'
 	'transition discard:delete keys at a new owner that their present owners do not have'
 	'init:make the tree of a new cluster'
-	'import:write the pools and routes of a nutcracker.yml or of mcrouter'\''s file'
+	'import:write the pools and routes of twemproxy'\''s, mcrouter'\''s or Dynomite'\''s file'
 	'export:print what is in force as configuration: native, nutcracker.yml, ketama.servers'
 	'agent deregister:stop waiting for a host that is gone for good'
 	'recover:after the tree was lost or made anew: go on from what agents have in force'
@@ -112,6 +114,7 @@ _twinringctl_command() {
 	'-w[follow the change with progress until it is done]'
 	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--replicas=[the replicas of one new Redis server: HOST:PORT,HOST:PORT]:LIST:'
+	'--token=[with distribution dynomite; default: the middle of the widest range]:N:'
 	'--dry-run[write nothing]'
 	) ;;
 	('shrink') kind=pool options=(
@@ -166,6 +169,32 @@ _twinringctl_command() {
 	'--lose-writes[yes, promote although acknowledged writes may be lost]'
 	'--dry-run[write nothing]'
 	) ;;
+	('copies compare') kind=file options=(
+	'--from=[hold the others against this rack; default: the file'\''s own]:RACK:'
+	'--check[exit with 1 if a key differs]'
+	'-c[exit with 1 if a key differs]'
+	'--to=[only these other racks: RACK,RACK]:RACKS:'
+	'--keys-per-s=[look at so many keys in a second; default 20000; 0: no limit]:N:'
+	'--bytes-per-s=[read and write so many bytes in a second; default: no limit]:N:'
+	'--ttl-tolerance-ms=[copies may expire so far apart; default 2000]:MS:'
+	'--settle-ms=[a key must differ for so long; default: the pools'\'' timeout]:MS:'
+	'--examples=[name so many keys that differ; default 10]:N:'
+	'--route=[the route above the racks, if FILE has several]:NAME:'
+	'--store-port=[dyn_o_mite.yml: ask the stores at this port, not their proxies]:PORT:'
+	) ;;
+	('copies repair') kind=file options=(
+	'--from=[the rack whose keys are right]:RACK:'
+	'--lose-keys[yes, also from a rack that lacks nearly all keys]'
+	'--to=[only these other racks: RACK,RACK]:RACKS:'
+	'--keys-per-s=[look at so many keys in a second; default 20000; 0: no limit]:N:'
+	'--bytes-per-s=[read and write so many bytes in a second; default: no limit]:N:'
+	'--ttl-tolerance-ms=[copies may expire so far apart; default 2000]:MS:'
+	'--settle-ms=[a key must differ for so long; default: the pools'\'' timeout]:MS:'
+	'--examples=[name so many keys that differ; default 10]:N:'
+	'--route=[the route above the racks, if FILE has several]:NAME:'
+	'--store-port=[dyn_o_mite.yml: ask the stores at this port, not their proxies]:PORT:'
+	'--dry-run[write nothing]'
+	) ;;
 	('diff') kind=pool options=(
 	'--prefix=[put before the name of each pool and route of the file]:P:'
 	'-p+[put before the name of each pool and route of the file]:P:'
@@ -203,6 +232,8 @@ _twinringctl_command() {
 	'-f+[a whole new spec, YAML or JSON; - for standard input]:FILE:_files'
 	'--if-version=[only if the spec still has this version]:N:'
 	'-i+[only if the spec still has this version]:N:'
+	'--wait[follow the change with progress until it is done]'
+	'-w[follow the change with progress until it is done]'
 	'--lose-keys[yes, this one change may put stored keys out of reach]'
 	'--dry-run[write nothing]'
 	) ;;
@@ -277,6 +308,8 @@ _twinringctl_command() {
 	'--update[replace routes that differ; pools that exist stay as they are]'
 	'-u[replace routes that differ; pools that exist stay as they are]'
 	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--store-port=[Dynomite: the port of Redis on the other nodes; default: as in `servers`]:PORT:'
+	'--own-host=[Dynomite: this node'\''s address, if the file has only a local one]:HOST:'
 	'--prefix=[put before the name of each pool and route of the file]:P:'
 	'-p+[put before the name of each pool and route of the file]:P:'
 	'--name=[of the route that mcrouter'\''s file becomes (default mcrouter), or of libketama'\''s pool]:NAME:'

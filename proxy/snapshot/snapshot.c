@@ -6,6 +6,7 @@
 #include "common/base/clock.h"
 #include "common/model/pool/topology.h"
 #include "common/model/pool/topology_check.h"
+#include "common/model/routes/own_rack.h"
 #include "common/model/routes/topology_routes.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/routes/admin.h"
@@ -77,6 +78,9 @@ static const struct route *snapshot_enter_route(struct snapshot *s, const struct
 						const char *name, struct route **tree_out)
 {
 	struct route_spec *spec = route_spec_get(t, name);
+	own_rack_apply(
+	    &spec, t,
+	    &(struct own_rack){ s->limits.rack, s->limits.site, s->limits.spool != NULL });
 	/* One without any pool is only good as a part of others. In mcrouter's file it switches the
 	 * cache off, and all pools there speak the same protocol. */
 	const bool needs_no_pool = s->dialect.allows_route_without_pool && t->pool_count > 0;
@@ -143,6 +147,7 @@ static void snapshot_build_entries(struct snapshot *s, const struct snapshot_inp
 {
 	for (uint32_t i = 0; i < in->listener_count; i++) {
 		const struct listener_spec *l = in->listeners[i];
+		if (l && !l->route) s->named_pools[i] = snapshot_pool_route(s, l->pool);
 		if (l && s->dialect.refuses_all) s->no_pool[i] = xstrdup(s->dialect.refuses_all);
 		if (!l || s->dialect.refuses_all) continue;
 		s->entries[i] =
@@ -259,11 +264,13 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	s->built = xcalloc(t->pool_count, sizeof(*s->built));
 	s->pools = calloc(t->pool_count * 2 + 1, sizeof(*s->pools));
 	s->limits = *in->proxy;
-	s->limits.control = s->limits.control_group = s->limits.log_file = s->limits.rack = NULL;
-	s->limits.site = NULL;
+	s->limits.control = s->limits.control_group = s->limits.log_file = NULL;
+	s->limits.rack = in->proxy->rack ? xstrdup(in->proxy->rack) : NULL;
+	s->limits.site = in->proxy->site ? xstrdup(in->proxy->site) : NULL;
 	s->limits.stats = s->limits.metrics = (struct listen_spec){ 0 };
 	s->entry_count = in->listener_count;
 	s->entries = calloc(in->listener_count + 1, sizeof(*s->entries));
+	s->named_pools = xcalloc(in->listener_count + 1, sizeof(*s->named_pools));
 	s->no_pool = calloc(in->listener_count + 1, sizeof(*s->no_pool));
 	s->trees = calloc(in->listener_count + 1, sizeof(*s->trees));
 	if (!s->pools || !s->entries || !s->no_pool || !s->trees) abort();
@@ -288,6 +295,9 @@ void snapshot_free(struct snapshot *s)
 	free(s->entries);
 	for (uint32_t i = 0; i < s->entry_count; i++) free(s->no_pool[i]);
 	free(s->no_pool);
+	free(s->named_pools);
+	free(s->limits.rack);
+	free(s->limits.site);
 	json_decref(s->about);
 	topology_free(&s->topology);
 	free(s);

@@ -30,6 +30,7 @@ struct snapshot {
 	const struct route **entries; /* where listener number i leads; NULL: nowhere */
 	struct route **trees;	      /* entries[i], when that is no pool's own route; or NULL   */
 	json_t *about;		      /* for mcrouter's operators: route_admin_new(); or NULL */
+	const struct route **named_pools; /* of each listener with `pool`, also if it refuses all */
 	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
 	uint32_t entry_count;
 	bool needs_labels; /* some pool refuses servers that have no label */

@@ -166,7 +166,7 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 							n, resume, &cmd, &skip);
 	if (r == PARSE_NEED) return 0;
 	*resume = (struct parse_resume){ 0 };
-	if (r != PARSE_OK && store_pipe_begin(c, way->entry, (struct slice){ data, n })) return 0;
+	if (r != PARSE_OK && store_pipe_begin(c, (struct slice){ data, n })) return 0;
 	if (r >= PARSE_UNSURE) {
 		if (r == PARSE_BINARY) return client_parse_binary(c, data, n, resume);
 		if (way->codec->protocol == PROTOCOL_MEMCACHED) {

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/model/pool/credentials.h"
 #include "common/proto/store_access.h"
 #include "proxy/session/replies.h"
 
@@ -72,14 +71,14 @@ static void pipe_on_event(int fd, short what, void *owner)
 	pipe_watch(&p->server, &p->client);
 }
 
-/* A pipe logs nobody in, and must not lead around the pool's own checks. */
-static bool pool_allows_pipe(const struct server_pool *pool)
+/* A pipe leads around all of the proxy's checks, so only a client that may do everything gets one.
+ * It logs nobody in at the server. */
+static bool may_have_pipe(const struct client_conn *c, const struct server_pool *pool)
 {
 	const struct pool_spec *p = pool->spec;
-	if (!p->store_access || p->server_count != 1 || p->transition) return false;
-	const struct credentials login = credentials_of(p, &p->servers[0]);
-	return !login.password && !login.file && !login.env && p->users.count == 0 &&
-	       p->sasl_users.count == 0 && !pool->tls && !pool->has_replicas;
+	return p->store_access && p->server_count == 1 && !p->transition && !pool->tls &&
+	       !pool->has_replicas && p->redis_db == 0 && p->sasl_users.count == 0 &&
+	       (c->session.unlimited || (!p->auth_password && p->users.count == 0));
 }
 
 static bool worker_has_room(const struct worker *w)
@@ -119,18 +118,21 @@ static void pipe_new(struct client_conn *c, int server_fd, struct slice answer)
 	pipe_watch(&p->server, &p->client);
 }
 
-bool store_pipe_begin(struct client_conn *c, const struct route *entry, struct slice input)
+bool store_pipe_begin(struct client_conn *c, struct slice input)
 {
 	const bool begins_fill = slice_eq(input, SLICE(STORE_ACCESS_FILL_BEGIN));
 	const bool ends_fill = slice_eq(input, SLICE(STORE_ACCESS_FILL_END));
 	if (!begins_fill && !ends_fill && !slice_eq(input, SLICE(STORE_ACCESS_OPEN))) return false;
-	if (!entry || entry->is_handle || !pool_allows_pipe(entry->pool)) return false;
+	const struct snapshot *s = c->worker->core.view ? c->worker->core.view->snapshot : NULL;
+	const struct route *entry =
+	    s && c->listener < s->entry_count ? s->named_pools[c->listener] : NULL;
+	if (!entry || !may_have_pipe(c, entry->pool)) return false;
+	const bool is_read = !entry->pool->spec->filling && s->entries[c->listener];
 	if (c->last || c->out.bytes > 0) return false;
 	const int fd = worker_has_room(c->worker) ? server_connect(&entry->pool->servers[0]) : -1;
 	if (fd >= 0)
 		pipe_new(c, fd,
-			 entry->pool->spec->filling ? SLICE(STORE_ACCESS_FILLING)
-						    : SLICE(STORE_ACCESS_SERVING));
+			 is_read ? SLICE(STORE_ACCESS_SERVING) : SLICE(STORE_ACCESS_FILLING));
 	if (fd >= 0 && (begins_fill || ends_fill))
 		mailbox_post(c->worker->shared->main,
 			     &(struct mail){ .kind = MAIN_FILL, .number = begins_fill });

@@ -15,7 +15,7 @@
 
 /* `input`: all that the client has sent and that is not parsed yet. True: it asks for a pipe, and
  * may have one. Then `c` is closed, and the pipe has its socket. */
-bool store_pipe_begin(struct client_conn *c, const struct route *entry, struct slice input);
+bool store_pipe_begin(struct client_conn *c, struct slice input);
 void store_pipes_close(struct worker *w);
 
 #endif

@@ -135,6 +135,11 @@ static void configure(struct config *c, const struct dynomite_file *f, const str
 	struct node *native = node_from_json(json, r);
 	place_at(native, top);
 	config_read_native(c, native, r);
+	/* Not through our own reader: Dynomite allows more in these names. */
+	for (uint32_t i = 0; r->error_count == 0 && i < racks.count; i++) {
+		c->topology->pools[i].rack = xstrdup(racks.items[i].nodes[0]->rack);
+		c->topology->pools[i].site = xstrdup(racks.items[i].nodes[0]->site);
+	}
 	if (r->error_count == 0 && f->tls.is_key_shared) encrypt_links(c, f, &racks);
 	if (r->error_count == 0 && racks.count > 1)
 		report_warning(

@@ -88,6 +88,24 @@ static bool spool_has_no_effect(const struct route_spec *s)
 	return s->options.spool.delete_policy == DELETE_POLICY_FAILOVER;
 }
 
+static void racks_check(const struct route_spec *s, const struct node *n, struct report *r)
+{
+	for (uint32_t i = 0; i < s->count; i++) {
+		const struct route_spec *child = s->children[i].route;
+		if (child->type != ROUTE_POOL || !child->options.pool.name) {
+			report_error(r, n, AT_VALUE,
+				     "each child of a RacksRoute must be a PoolRoute");
+			return;
+		}
+		for (uint32_t k = 0; k < i; k++)
+			if (strcmp(s->children[k].route->options.pool.name,
+				   child->options.pool.name) == 0)
+				report_error(r, n, AT_VALUE,
+					     "the RacksRoute has pool '%.60s' twice",
+					     child->options.pool.name);
+	}
+}
+
 static void region_check(const struct route_spec *s, const struct node *n, struct report *r)
 {
 	const char *wanted = s->options.region.default_prefix;
@@ -173,6 +191,8 @@ enum { LATENCY_MAX_MS = 10000, ALL_ERRORS = (1 << ROUTE_ERROR_MAX) - 1 };
 	FLAG("copies", field, "The children are [copies](../concepts/racks-and-sites.md) of the " \
 	     "same keys: an error says how many have a write, missed writes are counted, and " \
 	     "commands that would make them differ are refused.")
+/* In the order of enum consistency: rack_route.h. */
+#define CONSISTENCY_WORDS "DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM"
 #define TARGET       CHILD("target", "Gets the requests.")
 #define POOL_TARGET  CHILD("target", "A PoolRoute.")
 #define TWO_CHILDREN "children: [PoolRoute|main, PoolRoute|spare]"

@@ -48,7 +48,7 @@ struct route_param {
 	bool required;
 	bool memcached_only;  /* a flag or number that must stay 0 above Redis */
 	uint32_t least, most; /* of a number; `most` 0: no limit */
-	const char *words[4]; /* PARAM_WORD; the first is the default */
+	const char *words[5]; /* PARAM_WORD; the first is the default; NULL ends them */
 	/* PARAM_CHOICES: true if `word` may be a key of the mapping. NULL: any word may. */
 	bool (*is_choice)(const char *word, route_command_fn *is_redis_command);
 };

@@ -168,12 +168,19 @@ static void param_read_word(unsigned *out, const struct route_param *p, const st
 			    const char *text, struct report *r)
 {
 	const int index = word_find(p->words, text);
-	if (index >= 0) *out = (unsigned)index;
-	else if (!p->words[2])
-		report_error(r, n, AT_VALUE, "must be %s or %s", p->words[0], p->words[1]);
-	else
-		report_error(r, n, AT_VALUE, "must be %s, %s or %s", p->words[0], p->words[1],
-			     p->words[2]);
+	struct scratch all = { 0 };
+	if (index >= 0) {
+		*out = (unsigned)index;
+		return;
+	}
+	for (int i = 0; p->words[i]; i++)
+		scratch_printf(&all, "%s%s",
+			       i == 0		 ? ""
+			       : p->words[i + 1] ? ", "
+						 : " or ",
+			       p->words[i]);
+	report_error(r, n, AT_VALUE, "must be %.*s", (int)all.n, all.p);
+	scratch_fini(&all);
 }
 
 static bool may_be_in_key(const char *text)

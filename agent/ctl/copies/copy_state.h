@@ -1,0 +1,42 @@
+/* copy_state.h - what one look has seen of one copy of a key, and how two copies differ.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: plain values.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_CTL_COPIES_COPY_STATE_H
+#define TWINRING_AGENT_CTL_COPIES_COPY_STATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct copy_state {
+	uint64_t digest;     /* of the type and the contents, however the store encodes them */
+	uint64_t bytes;	     /* of the contents */
+	uint64_t cas;	     /* memcached */
+	int64_t deadline_ms; /* by clock_now_us(); 0: it does not expire */
+	/* Redis: the mean deadline of the fields of a hash that expire; 0: none does. */
+	int64_t fields_deadline_ms;
+	bool exists;
+	bool needs_dump; /* Redis: it cannot be copied in pages */
+};
+
+enum copy_difference {
+	DIFFERENCE_NONE,
+	DIFFERENCE_MISSING, /* the second copy lacks the key */
+	DIFFERENCE_EXTRA,   /* only the second copy has it */
+	DIFFERENCE_VALUE,
+	DIFFERENCE_TTL,
+	DIFFERENCE_MAX
+};
+
+/* The clock of deadlines. */
+int64_t copy_now_ms(void);
+
+/* Deadlines may be `tolerance_ms` apart. So a key that is about to expire equals a missing one. */
+enum copy_difference copy_difference(const struct copy_state *first,
+				     const struct copy_state *second, uint32_t tolerance_ms);
+/* "missing", "extra", "value", "ttl". */
+const char *difference_name(enum copy_difference d);
+
+#endif

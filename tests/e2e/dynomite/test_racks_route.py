@@ -1,0 +1,182 @@
+"""Racks and sites in our own format and in ZooKeeper: pools with `rack`, below a RacksRoute."""
+
+import json
+import signal
+
+import pytest
+
+from harness.agent import EJECTION
+from harness.ctl import RunningCtl, ctl, ctl_json
+from harness.dynomite import owner_index, tokens
+from harness.env import scaled, wait_for
+from harness.proxy import Proxy
+from harness.wire import bulk, decode
+
+OK = b"+OK\r\n"
+QUICK = ("--settle-ms", 100)
+KEYS = [b"k%d" % i for i in range(100)]
+HEALTH = {"interval_ms": int(scaled(300)), "timeout_ms": int(scaled(300)), "fall": 3, "rise": 2}
+
+
+class Racks:
+    """sizes: {(site, rack): nodes}. The pool of a rack is called SITE-RACK."""
+
+    def __init__(self, world, sizes, protocol="redis"):
+        stores = iter(world.servers(protocol, sum(sizes.values())))
+        self.stores = {f"{site}-{rack}": [next(stores) for _ in range(size)]
+                       for (site, rack), size in sizes.items()}
+        self.protocol = protocol
+
+    def pools(self):
+        return {name: {"protocol": self.protocol, "distribution": "dynomite", "failover": "error",
+                       "site": name.split("-")[0], "rack": name.split("-")[1], "timeout_ms": 60_000,
+                       "servers": [{"name": f"n{i}", "host": s.host, "port": s.port, "token": token}
+                                   for i, (s, token) in enumerate(zip(own, tokens(len(own))))]}
+                for name, own in self.stores.items()}
+
+    def route(self, level="DC_ONE"):
+        return {"type": "RacksRoute", "children": [f"PoolRoute|{name}" for name in self.stores],
+                "read_consistency": level, "write_consistency": level}
+
+    def owner(self, pool, key):
+        return self.stores[pool][owner_index(tokens(len(self.stores[pool])), key)]
+
+    def stored(self, key):
+        return [decode(self.owner(pool, key).call("GET", key)) for pool in self.stores]
+
+
+def lone_proxy(world, pools, route, **place):
+    name = world.name("proxy")
+    path = world.dir / f"{name}.yml"
+    path.write_text(json.dumps({
+        "proxy": {"threads": 1, "stats": "127.0.0.1:0", "metrics": "127.0.0.1:0", **place},
+        "listeners": [{"listen": "127.0.0.1:0", "route": "main"}],
+        "pools": pools, "routes": {"main": route}}))
+    return world.add(Proxy(world.dir, name, {"main": None}, config_path=path)).launch()
+
+
+def test_each_proxy_prefers_its_rack_and_then_its_site(world):
+    racks = Racks(world, {("east", "a"): 1, ("west", "a"): 1, ("west", "b"): 1})
+    for name, (store,) in racks.stores.items():
+        store.call("SET", "k", name)
+    filling = racks.pools()
+    filling["west-b"]["filling"] = True
+    for pools, place, expected in [(racks.pools(), {"site": "west", "rack": "a"}, b"west-a"),
+                                   (racks.pools(), {"rack": "b"}, b"west-b"),
+                                   (filling, {"site": "west", "rack": "b"}, b"west-a")]:
+        proxy = lone_proxy(world, pools, racks.route(), **place)
+        with proxy.raw() as c:
+            assert c.resp("GET", "k") == bulk(expected)
+            assert decode(c.resp("MGET", "k", "k")) == [expected] * 2
+            assert c.resp("SET", "all", expected) == OK
+            assert c.resp("SPOP", "set").startswith(b"-ERR")
+        wait_for(lambda e=expected: racks.stored(b"all") == [e] * 3, 10, "all copies")
+    result = ctl_json("copies", "repair", proxy.config_path, "--from", "a", *QUICK)
+    assert (result["from"], result["repaired"]) == ("west/a", 1)
+    assert racks.stored(b"k") == [b"west-a"] * 3
+
+
+def test_pools_that_share_out_keys_are_not_taken_for_copies(world):
+    pool = {"protocol": "redis", "distribution": "dynomite",
+            "servers": [{"host": "127.0.0.1", "port": 1, "token": 0}]}
+    path = world.dir / "split.yml"
+    path.write_text(json.dumps({
+        "listeners": [{"listen": "127.0.0.1:0", "route": "main"}], "pools": {"a": pool, "b": pool},
+        "routes": {"main": {"type": "PrefixSelectorRoute", "policies": {"a:": "PoolRoute|a"},
+                            "wildcard": "PoolRoute|b"}}}))
+    assert "no copies" in ctl("copies", "repair", path, "--from", "a", expect=3).stderr
+
+
+class Fleet:
+    """The racks in a tree, with one agent, and a proxy in each of `places`."""
+
+    def __init__(self, world, plane, racks, level, places):
+        self.plane, self.source = plane, ("--source", plane.source)
+        mode = "storage" if racks.protocol == "redis" else "cache"
+        for name, pool in racks.pools().items():
+            plane.set_spec({**pool, "mode": mode, "health": HEALTH, "ejection": EJECTION}, name)
+        plane.put("routes", {"main": racks.route(level)})
+        agent = plane.agent(nanny=True)
+        self.proxies = [plane.proxy(agent, ["main"], leads_to="route", threads=1,
+                                    proxy_options={"site": site, "rack": rack})
+                        for site, rack in places]
+        for name in racks.stores:
+            plane.wait_status("ok", name, 30)
+        for proxy in self.proxies:
+            wait_for(lambda p=proxy: len(p.shown()["pools"]) == len(racks.stores), 30, "all racks")
+
+    def ctl(self, *words, **kw):
+        return ctl(*self.source, *words, **kw)
+
+    def rack_line(self, pool):
+        """Of the table of racks in `status`, without site, rack and pool."""
+        lines = [line.split() for line in self.ctl("status").stdout.splitlines()]
+        return " ".join(next(words for words in lines if words[2:3] == [pool])[3:])
+
+
+def test_agents_find_a_dead_node_and_a_repair_fills_it(world, plane):
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 2, ("west", "a"): 1})
+    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "b")])
+    values = [bulk(key) for key in KEYS]
+
+    def reads():
+        with fleet.proxies[0].raw() as c:
+            return c.resp_all([("GET", key) for key in KEYS])
+    with fleet.proxies[0].raw() as c:
+        assert set(c.resp_all([("SET", key, key) for key in KEYS])) == {OK}
+    wait_for(lambda: racks.stored(KEYS[-1]) == [KEYS[-1]] * 3, 10, "all copies")
+
+    dead = racks.stores["east-b"][1]
+    dead.kill()
+    wait_for(lambda: plane.ejected("east-b") == {"n1"}, 30, "the nanny to find it")
+    assert fleet.rack_line("east-b") == "1 of 2 in part" and reads() == values
+    assert "is ejected" in fleet.ctl("copies", "compare", expect=1).stderr
+
+    dead.restart()
+    wait_for(lambda: not any(map(plane.ejected, racks.stores)), 60, "the node to return")
+    slow = RunningCtl(world, *fleet.source, "copies", "repair", "main", "--from", "east/a", *QUICK,
+                      "--keys-per-s", 1)
+    wait_for(lambda: "pass 1: " in slow.said(), 30, "progress")
+    assert fleet.rack_line("east-b").endswith("being filled: not read") and reads() == values
+    slow.popen.send_signal(signal.SIGTERM)
+    assert slow.exit_code() == 1
+    result = ctl_json(*fleet.source, "copies", "repair", "--from", "east/a", *QUICK)
+    assert result["differ"] == 0 and all(racks.stored(key) == [key] * 3 for key in KEYS)
+    pool = next(p for p in ctl_json(*fleet.source, "status")["pools"] if p["pool"] == "east-b")
+    assert (pool["site"], pool["rack"], pool["filling"]) == ("east", "b", False)
+
+
+@pytest.mark.slow
+def test_a_rack_grows_while_the_others_serve(world, plane):
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1, ("east", "c"): 2, ("west", "a"): 1})
+    fleet = Fleet(world, plane, racks, "DC_QUORUM", [("east", "a"), ("west", "a")])
+    with fleet.proxies[0].raw() as c:
+        assert set(c.resp_all([("SET", key, key) for key in KEYS])) == {OK}
+        new = world.redis()[0]
+        fleet.ctl("pool", "set", "east-b", "moving.keys_per_s=20", "--wait")
+        growing = RunningCtl(world, *fleet.source, "expand", "east-b", new.text, "n1", "--wait")
+        wait_for(lambda: plane.state("east-b").get("transition"), 30, "the transition")
+        count = 0
+        while growing.alive() and count < 100_000:
+            key = KEYS[count % len(KEYS)]
+            assert c.resp("GET", key) == bulk(key) and c.resp("SET", key, key) == OK
+            count += 1
+    assert growing.exit_code() == 0 and decode(new.call("KEYS", "k*"))
+    assert ctl_json(*fleet.source, "copies", "compare", "--check", *QUICK)["keys"] == len(KEYS)
+    racks.stores["west-a"][0].call("SET", "k1", "west")
+    with fleet.proxies[1].raw() as c:
+        assert c.resp("GET", "k1") == bulk(b"west")
+
+
+@pytest.mark.slow
+def test_memcached_racks_in_the_tree(world, plane):
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 2}, "memcached")
+    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "b")])
+    with racks.stores["east-a"][0].raw() as c:
+        for key in KEYS:
+            c.mc_set(key, key)
+    result = ctl_json(*fleet.source, "copies", "repair", "east-a", "--from", "a", *QUICK)
+    assert result["repaired"] == len(KEYS) and len(result["filled"]) == 2
+    racks.stores["east-a"][0].flush()
+    with fleet.proxies[0].raw() as c:
+        assert [c.mc_get(key) for key in KEYS] == KEYS
