@@ -283,11 +283,14 @@ DOC_FILES = $(addprefix $(DOC)/,$(shell deploy/tools/install-doc.sh --list))
 # comes back with `make uninstall`. A package (DESTDIR) has to divert it in its own scripts.
 NUTCRACKER_PATH ?= /usr/sbin/nutcracker
 DIVERT := dpkg-divert --local --rename --divert $(NUTCRACKER_PATH).twemproxy
+# Where Dynomite's own `make install` puts it. That program is moved aside, too.
+DYNOMITE_PATH ?= $(PREFIX)/sbin/dynomite
+dynomite = $(DESTDIR)$(DYNOMITE_PATH)
 
 .PHONY: install uninstall install-list
 install-list: ## list what install writes, one path a line
 	@printf '%s\n' $(foreach entry,$(INSTALL),$(lastword $(subst :, ,$(entry)))) $(DOC_FILES)
-install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1 also in place of those
+install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1, DYNOMITE=1 also in place of those
 	@for entry in $(INSTALL); do \
 		from=$${entry#*:}; to=$(DESTDIR)$${from#*:}; from=$${from%%:*}; \
 		install -D -m $${entry%%:*} $$from $$to && echo "  $$to" || exit 1; \
@@ -296,6 +299,10 @@ install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1 also 
 	@sed -i 's,/usr/bin/twinring,$(PREFIX)/bin/twinring,' \
 		$(DESTDIR)$(PREFIX)/lib/systemd/system/twinring-*.service
 	$(if $(MCROUTER),ln -sf twinring-proxy $(DESTDIR)$(PREFIX)/bin/mcrouter)
+	$(if $(DYNOMITE),ln -sf twinring-proxy $(DESTDIR)$(PREFIX)/bin/dynomite)
+	$(if $(DYNOMITE),@mkdir -p $(dir $(dynomite)); \
+		if [ -f $(dynomite) ] && [ ! -L $(dynomite) ]; then mv $(dynomite) $(dynomite).original; fi)
+	$(if $(DYNOMITE),ln -sfr $(DESTDIR)$(PREFIX)/bin/twinring-proxy $(dynomite))
 	$(if $(NUTCRACKER),ln -sf twinring-proxy $(DESTDIR)$(PREFIX)/bin/nutcracker)
 	$(if $(NUTCRACKER),$(if $(DESTDIR),,@if command -v dpkg-divert >/dev/null; then \
 		$(DIVERT) --add $(NUTCRACKER_PATH); \
@@ -306,7 +313,9 @@ install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1 also 
 uninstall: ## remove what install put there, configuration and data excepted
 	@for entry in $(INSTALL); do rm -f $(DESTDIR)$${entry##*:}; done
 	@rm -f $(addprefix $(DESTDIR),$(DOC_FILES))
-	@for name in nutcracker mcrouter; do \
+	@case "$$(readlink $(dynomite))" in *twinring-proxy) rm -f $(dynomite); \
+		[ ! -f $(dynomite).original ] || mv $(dynomite).original $(dynomite);; esac
+	@for name in nutcracker mcrouter dynomite; do \
 		if [ "$$(readlink $(DESTDIR)$(PREFIX)/bin/$$name)" = twinring-proxy ]; then \
 			rm -f $(DESTDIR)$(PREFIX)/bin/$$name; fi; done
 	@if [ "$$(readlink $(DESTDIR)$(NUTCRACKER_PATH))" = $(PREFIX)/bin/twinring-proxy ]; then \

@@ -4,7 +4,9 @@ import json
 import os
 import re
 import signal
+import subprocess
 
+import pytest
 from harness import env
 from harness.dynomite_nodes import Node, run_dynomite
 from harness.wire import Raw
@@ -197,3 +199,21 @@ def test_a_daemon_logs_that_copies_can_differ(world):
     finally:
         os.kill(int((world.dir / "d.pid").read_text()), signal.SIGKILL)
     assert "copies in these 2 racks can differ" in (world.dir / "d.log").read_text()
+
+
+@pytest.mark.slow
+def test_install_under_the_names_dynomite_and_mcrouter(world):
+    to = world.dir / "package"
+    original = to / "usr/sbin/dynomite"
+    original.parent.mkdir(parents=True)
+    original.write_text("the old program")
+
+    def make(*words):
+        subprocess.run(["make", "-o", "all", *words, f"MODE={env.BUILD}", f"DESTDIR={to}",
+                        "PREFIX=/usr"], cwd=env.ROOT, check=True, capture_output=True, timeout=120)
+    make("install", "DYNOMITE=1", "MCROUTER=1")
+    for path in ("usr/bin/dynomite", "usr/sbin/dynomite", "usr/bin/mcrouter"):
+        assert (to / path).samefile(to / "usr/bin/twinring-proxy")
+    make("uninstall")
+    assert original.read_text() == "the old program"
+    assert not list((to / "usr/bin").iterdir())
