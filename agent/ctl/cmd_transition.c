@@ -24,8 +24,8 @@ static enum ctl_exit status_run(struct ctl *c, const struct args *a)
 {
 	struct pool_views views;
 	json_t *all = json_array();
-	enum ctl_exit e =
-	    views_read(c, a->count > 0 ? a->operands[0] : NULL, VIEW_STATE | VIEW_STATUS, &views);
+	enum ctl_exit e = views_read(c, a->count > 0 ? a->operands[0] : NULL,
+				     VIEW_SPEC | VIEW_STATE | VIEW_STATUS, &views);
 	for (uint32_t i = 0; i < views.count; i++)
 		json_array_append_new(all, walk_json(&views.items[i]));
 	if (e == CTL_OK && c->json) out_json(json_incref(all));

@@ -5,6 +5,7 @@
 #include "agent/store/chain.h"
 #include "agent/view/fault_list.h"
 #include "agent/view/out.h"
+#include "common/base/clock.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
 
@@ -58,6 +59,9 @@ static bool add_fault(const struct pool_view *v, const json_t *fault, json_t *li
 	const struct server_spec *now = ring != NULL ? pool_spec_server(ring, name) : NULL;
 	const struct server_spec *next =
 	    v->next != NULL ? pool_spec_server(&v->next->pools[0], name) : NULL;
+	if (fault_by_name(out_string(fault, "error")) == FAULT_MOVING &&
+	    v->state.transition == NULL)
+		return false;
 	if (*name == '\0' || ring == NULL) return fault_list_add(list, fault) != NULL;
 	if (has_address(now, address)) {
 		const struct ejection *e = pool_state_ejection(&v->state, name);
@@ -241,4 +245,32 @@ void pool_faults_add(struct store_client *c, const struct pool_view *v, const js
 	json_object_set_new(pool, "faults", json_array());
 	add_hosts(v, json_object_get(report, "agents"), pool);
 	add_silent(c, v, report, pool);
+}
+
+/* --- servers that are about to return ------------------------------------------------------ */
+
+static bool is_found_bad(const json_t *pool, const char *address)
+{
+	/* The reason of nanny.c for an ejected server that it does not know yet. */
+	static const char untested[] = "ejected, and not probed good yet";
+	const json_t *vote = NULL;
+	size_t i = 0;
+	json_array_foreach (json_object_get(pool, "votes"), i, vote)
+		if (strcmp(out_string(vote, "address"), address) == 0 &&
+		    strcmp(out_string(vote, "why"), untested) != 0)
+			return true;
+	return false;
+}
+
+bool pool_awaits_return(const json_t *pool)
+{
+	const json_t *e = NULL;
+	size_t i = 0;
+	json_array_foreach (json_object_get(pool, "ejected"), i, e)
+		if (!json_is_true(json_object_get(e, "by_hand")) &&
+		    !json_is_true(json_object_get(e, "quarantined")) &&
+		    out_integer(e, "until") <= (json_int_t)(clock_wall_us() / 1000) &&
+		    !is_found_bad(pool, out_string(e, "address")))
+			return true;
+	return false;
 }

@@ -21,4 +21,8 @@
 void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,
 		     json_t *pool);
 
+/* True if a server is out although no nanny has found a fault at its address, and no back-off or
+ * operator keeps it out. So it returns within a few probes, as after it has got a new address. */
+bool pool_awaits_return(const json_t *pool);
+
 #endif

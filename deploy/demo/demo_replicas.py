@@ -125,6 +125,8 @@ def act_count(plane: Plane, writers: list[Writer]) -> None:
     events = [json.loads(line)["what"]
               for line in plane.ctl("--json", "log", "--lines=100", show=False).splitlines()]
     check(events.count("promoted") == 2, "the log has both promotions")
+    wait_for(lambda: plane.status()["pools"][0]["health"]["word"] == "OK", 40,
+             "the last errors are some seconds old", every=0.2)
     plane.ctl("status", "--check")
 
 

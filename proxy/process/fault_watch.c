@@ -38,8 +38,8 @@ static void look_at_server(const struct server_pool *pool, const struct pool_ser
 		.pool_writes = pool_writes,
 	};
 	/* A new address, password or primary does not inherit the failures of the old one. */
-	if (state->server_id != 0 && state->server_id != server->id) faults_reset(state, now);
-	state->server_id = server->id;
+	if (state->subject != 0 && state->subject != server->id) faults_reset(state, now);
+	state->subject = server->id;
 	const enum fault was = state->fault;
 	faults_look(state, now, look->now_us, look->wall_ms);
 	log_change(pool->spec->name, stats->name, was, state->fault);
@@ -54,6 +54,11 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 	const uint64_t writes = stats_pool_sum(stats, POOL_writes) / pool->spec->server_count;
 	const struct fault_counts now = { .worked = requests > failed ? requests - failed : 0,
 					  .failed = failed };
+	/* The end of a transition, or a newer topology, ends what the proxy has refused before. */
+	if (stats->faults->subject != 0 && stats->faults->subject != pool->serial &&
+	    !pool->in_transition)
+		faults_reset(stats->faults, now);
+	stats->faults->subject = pool->serial;
 	const enum fault was = stats->faults->fault;
 	faults_look(stats->faults, now, look->now_us, look->wall_ms);
 	log_change(pool->spec->name, NULL, was, stats->faults->fault);
@@ -89,7 +94,7 @@ void fault_watch_run(struct fault_watch *w, const struct snapshot *s)
 bool fault_watch_is_failing(const struct pool_server *server)
 {
 	const struct fault_state *state = server->stats->faults;
-	return state->fault != FAULT_NONE && state->server_id == server->id;
+	return state->fault != FAULT_NONE && state->subject == server->id;
 }
 
 static json_t *fault_json(const struct fault_state *state)

@@ -26,8 +26,8 @@ struct fault_state {
 	uint64_t failed_us;		      /* the latest look that found failures; 0: none has */
 	struct fault_counts last, at_failure; /* at the last look, and at failed_us */
 	double recent_worked, recent_failed;  /* while requests fail; older ones weigh less */
-	uint64_t server_id;		      /* pool_server.id that all this is about */
-	bool is_joining;		      /* only the next ring has the server */
+	uint64_t subject; /* the pool_server.id or server_pool.serial that all this is about */
+	bool is_joining;  /* only the next ring has the server */
 };
 
 #endif

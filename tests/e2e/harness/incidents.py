@@ -22,7 +22,7 @@ def ctl(*words, expect=None):
     """Run twinringctl without a source from the environment."""
     environment = {k: v for k, v in os.environ.items() if k != "TWINRING_SOURCE"}
     done = subprocess.run([CTL, *map(str, words)], capture_output=True, text=True, check=False,
-                          timeout=scaled(120), env=environment, stdin=subprocess.DEVNULL)
+                          timeout=scaled(60), env=environment, stdin=subprocess.DEVNULL)
     assert expect in (None, done.returncode), (words, done.returncode, done.stdout, done.stderr)
     return done
 
@@ -74,14 +74,16 @@ class RefusingRedis(Redis):
 class Writer(threading.Thread):
     """An application that writes 20 keys to each pool, again and again, whatever the answers."""
 
-    def __init__(self, world, proxy, pools, every=0.2):
+    def __init__(self, world, proxy, pools, every=0.2, protocol="redis"):
         super().__init__(daemon=True)
         self.connections = [world.add(proxy.raw(p, timeout=scaled(30))) for p in pools]
         self.halt, self.every = threading.Event(), every
+        self.request = (b"*3\r\n$3\r\nSET\r\n$6\r\nkey-%02d\r\n$1\r\nv\r\n" if protocol == "redis"
+                        else b"set key-%02d 0 0 1\r\nv\r\n")
         world.add(self).start()
 
     def run(self):
-        batch = b"".join(b"*3\r\n$3\r\nSET\r\n$6\r\nkey-%02d\r\n$1\r\nv\r\n" % i for i in range(20))
+        batch = b"".join(self.request % i for i in range(20))
         try:
             while not self.halt.wait(self.every):
                 for connection in self.connections:

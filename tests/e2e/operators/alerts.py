@@ -12,6 +12,7 @@ import yaml
 from harness import env
 from harness.agent import spec
 from harness.env import program, wait_for
+from harness.incidents import REFUSALS, Hosts, RefusingRedis, Writer
 from harness.replicated_store import Store
 from harness.servers import Server
 
@@ -135,3 +136,44 @@ def test_a_server_that_loses_its_copies_raises_alerts(world, plane):
     primary.kill()
     wait_for(lambda: {"TwinringNoPrimary", "TwinringPromotionNeedsOperator"} <= set(prometheus.firing()),
              20, "the alerts about the primary")
+
+
+def watch(world, hosts):
+    """Prometheus, which scrapes the first host."""
+    return world.add(Prometheus(world.dir, {"twinring-proxy": hosts.proxies[0].ready["metrics"],
+                                            "twinring-agent": hosts.agents[0].ready["metrics"]})).launch()
+
+
+def test_each_refusal_raises_an_alert(world, plane):
+    refusing = RefusingRedis(world)
+    hosts = Hosts(world, plane, {"p": ("redis", [refusing], {"mode": "storage"})}, 1)
+    prometheus = watch(world, hosts)
+    Writer(world, hosts.proxies[0], ["p"])
+    for error in REFUSALS:
+        refusing.begin(error)
+        wait_for(lambda: f"server s0 refuses requests with {error}." in prometheus.firing()["TwinringServerRefuses"]
+                 and "TwinringRequestsFail" in prometheus.firing(), 30, f"the alert about {error}", every=0.3)
+        refusing.end()
+        wait_for(lambda: "TwinringServerRefuses" not in prometheus.firing(), 30, "its end", every=0.3)
+
+
+def test_a_dead_proxy_and_a_silent_host_raise_alerts_and_a_dead_new_address_none(world, plane):
+    old, new = world.redis(2)
+    options = {"mode": "storage", "transition": "two_ring", "preconnect": True}
+    hosts = Hosts(world, plane, {"p": ("redis", [old], options)})
+    prometheus = watch(world, hosts)
+
+    def active():
+        """Also those whose time is not up yet."""
+        return {a["labels"]["alertname"] for a in prometheus.api("alerts")["alerts"]}
+    hosts.agents[1].stop()
+    wait_for(lambda: "TwinringHostSilent" in prometheus.firing(), 30, "the alert", every=0.3)
+    assert active() == {"TwinringHostSilent"}
+    hosts.agents[1].launch()
+    new.kill()
+    hosts.ctl("replace", "p", "s0", new.text, expect=0)
+    down_for_long = "count_over_time((twinring_server_up == 0)[10s:1s]) >= 4"
+    wait_for(lambda: prometheus.api("query", query=down_for_long)["result"], 30, "the new address", every=0.3)
+    assert active() == set()
+    hosts.proxies[0].kill()
+    wait_for(lambda: "TwinringProxyDead" in prometheus.firing(), 30, "the alert", every=0.3)

@@ -257,23 +257,29 @@ def test_a_server_whose_new_address_has_its_data_is_not_lost(world, plane):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("nanny", [False, True])
-@pytest.mark.parametrize("transition", ["instant", "two_ring"])
-def test_status_is_ok_when_the_replace_of_a_dead_server_returns(world, plane, transition, nanny):
-    dead, other, new = world.redis(3)
-    hosts = Hosts(world, plane, {"p": ("redis", [dead, other], {"transition": transition})},
-                  nanny=nanny)
+@pytest.mark.parametrize("protocol, mode, transition, nanny", [
+    ("memcached", "cache", "instant", False), ("memcached", "cache", "instant", True),
+    ("memcached", "cache", "two_ring", True), ("redis", "storage", "two_ring", False),
+    ("redis", "storage", "two_ring", True)])
+def test_status_is_ok_when_the_replace_of_a_dead_server_returns(world, plane, protocol, mode,
+                                                                transition, nanny):
+    dead, other, new = world.servers(protocol, 3)
+    options = {"mode": mode, "transition": transition}
+    hosts = Hosts(world, plane, {"p": (protocol, [dead, other], options)}, nanny=nanny)
     for proxy in hosts.proxies:
-        Writer(world, proxy, ["p"])
+        Writer(world, proxy, ["p"], protocol=protocol)
+    if mode == "storage":
+        dead.call("CONFIG", "SET", "repl-diskless-sync-delay", "0")
+        new.call("REPLICAOF", *dead.addr)
+        wait_for(lambda: b"master_link_status:up" in new.call("INFO", "replication"), 20, "a copy")
     dead.kill()
     hosts.wait_status("s0 is out" if nanny else "is still in the ring", expect=1)
-    if transition == "two_ring" and not nanny:
-        hosts.ctl("server", "eject", "p", "s0", expect=0)  # or the change waits for it
-    hosts.ctl("replace", "p", "s0", new.text, "--wait", expect=0)
-    if transition == "two_ring" and not nanny:
-        hosts.ctl("server", "restore", "p", "s0", "--wait", expect=0)
+    if mode == "storage":
+        new.call("REPLICAOF", "NO", "ONE")
+    hosts.ctl("replace", "p", "s0", new.text, "--wait", *["--has-data"] * (mode == "storage"),
+              expect=0)
     until = time.monotonic() + 4
     while time.monotonic() < until:
         text = hosts.ctl("status", expect=0).stdout
         assert "DEGRADED" not in text, text
-        time.sleep(0.1)
+        time.sleep(0.2)
