@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/view/out.h"
+#include "agent/view/pool_faults.h"
 #include "agent/view/status_text.h"
 #include "common/base/clock.h"
 
@@ -134,13 +135,15 @@ static void tell(struct waiting *w, const json_t *report, const json_t *pool)
 	scratch_fini(&text);
 }
 
-/* In force, and followed by the hosts; one that is silent is not waited for. */
+/* In force, and followed by the hosts; one that is silent is not waited for. An ejected server that
+ * has got a new address serves only after some probes. */
 static bool is_done(struct waiting *w, const json_t *pool)
 {
 	const char *state = out_string(pool, "state");
 	if (is_moving(pool) || !is_applied(w, pool)) return false;
 	if (w->applied_us == 0) w->applied_us = clock_now_us();
-	return strcmp(state, "ok") == 0 || strcmp(state, "undone") == 0 ||
+	const bool is_followed = strcmp(state, "ok") == 0 || strcmp(state, "undone") == 0;
+	return (is_followed && !pool_awaits_return(pool)) ||
 	       clock_now_us() - w->applied_us > FOLLOW_US;
 }
 

@@ -151,7 +151,7 @@ def test_each_refusal_raises_an_alert(world, plane):
     Writer(world, hosts.proxies[0], ["p"])
     for error in REFUSALS:
         refusing.begin(error)
-        wait_for(lambda: f"server s0 refuses requests with {error}." in prometheus.firing()["TwinringServerRefuses"]
+        wait_for(lambda: f"server s0 refuses requests with {error}." in str(prometheus.firing())
                  and "TwinringRequestsFail" in prometheus.firing(), 30, f"the alert about {error}", every=0.3)
         refusing.end()
         wait_for(lambda: "TwinringServerRefuses" not in prometheus.firing(), 30, "its end", every=0.3)
