@@ -19,7 +19,6 @@ from queues_clients import BenchError, Client, Script, Words, run_scripts
 
 SERVERS = 4
 WORKERS = 50
-ROUND_TRIP_MS = 2
 IDLE_WAITERS = 1000
 
 
@@ -76,7 +75,7 @@ class Rig:
     def behind_relay(self, server_port: int) -> int:
         script = str(Path(__file__).resolve().with_name("delay_relay.py"))
         return int(self.procs.serve(lambda port: [sys.executable, script, str(port),
-                                                  str(server_port), str(ROUND_TRIP_MS)],
+                                                  str(server_port), str(self.args.rtt_ms)],
                                     ANY_CPU)[1])
 
     @contextlib.contextmanager
@@ -166,7 +165,7 @@ def part_drain(rig: Rig) -> Iterator[Row]:
             rates = [[jobs_per_second(side, lists, rig.args.jobs) for side in sides]
                      for _ in range(3)]
             direct, proxy = medians(rates)
-            yield Row(f"{WORKERS} workers, {ROUND_TRIP_MS} ms to the server, jobs/s: {name}",
+            yield Row(f"{WORKERS} workers, {rig.args.rtt_ms:g} ms to the server, jobs/s: {name}",
                       direct, proxy, "at least 0.8 x direct", proxy >= 0.8 * direct)
 
 
@@ -254,6 +253,7 @@ def main() -> int:
     p.add_argument("--threads", type=int, default=2, help="of the proxy")
     p.add_argument("--pushes", type=int, default=60, help="for each median of `wake`")
     p.add_argument("--jobs", type=int, default=10000, help="for each run of `drain`")
+    p.add_argument("--rtt-ms", type=float, default=2, help="to the servers in `drain`")
     p.add_argument("--idle-seconds", type=float, default=3)
     p.add_argument("--execs", type=int, default=6400, help="for each run of `watch`")
     args = p.parse_args()
