@@ -417,14 +417,16 @@ static void departure_begin(struct coordination *c, const char *agent, uint64_t 
 void barrier_deregister_silent(struct coordination *c)
 {
 	enum { WALL_STEP_MS = 2000 }; /* smaller changes of the due time are no news */
+	enum { NEWS_MS = 200 };
 	uint64_t after = deregister_ms(c), now = clock_boot_us(), wall_ms = clock_wall_us() / 1000;
 	for (struct silent_agent *s = c->silent; s; s = s->next) {
 		uint64_t silent = (now - s->watched_us) / 1000;
 		uint64_t left = silent < after ? after - silent : 0;
 		uint64_t due = after ? wall_ms + left : 0;
-		if (!due || due > s->due_wall_ms + WALL_STEP_MS ||
-		    due + WALL_STEP_MS < s->due_wall_ms)
+		if (due > s->due_wall_ms + WALL_STEP_MS || due + WALL_STEP_MS < s->due_wall_ms) {
 			s->due_wall_ms = due;
+			coordination_run_in(c, NEWS_MS); /* the status of each pool has it */
+		}
 		if (!after) continue;
 		coordination_run_in(c, left ? left : 1000);
 		if (!left && !c->deregistering) departure_begin(c, s->agent, silent);

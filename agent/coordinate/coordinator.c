@@ -17,10 +17,7 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 
-enum {
-	IDLE_PASS_MS = 30000, /* even when nothing seems to happen */
-	YIELD_AGAIN_US = 60000000,
-};
+enum { YIELD_AGAIN_US = 60000000 };
 
 struct coordinator {
 	struct coordination shared; /* all that the parts see */
@@ -104,6 +101,7 @@ static void coordinator_pass(void *ctx)
 	struct coordinator *coordinator = ctx;
 	struct coordination *c = &coordinator->shared;
 	if (!c->elected || !c->connected) return;
+	coordination_begin_pass(c);
 	mirror_mark(c->mirror);
 	barrier_note_silent(c);
 	const struct mirror_node *pools = mirror_list(c->mirror, "pools");
@@ -118,7 +116,7 @@ static void coordinator_pass(void *ctx)
 		if (c->outdated) coordinator_stand_back(coordinator);
 	}
 	mirror_sweep(c->mirror);
-	coordination_run_in(c, IDLE_PASS_MS);
+	coordination_end_pass(c);
 }
 
 /* --- life ---------------------------------------------------------------------------------- */
@@ -161,6 +159,7 @@ void coordinator_session(struct coordinator *c, enum store_session session)
 	c->shared.connected = session != STORE_LOST;
 	if (!c->shared.connected) return;
 	barrier_watch_anew(&c->shared);
+	for (struct managed_pool *mp = c->shared.pools; mp; mp = mp->next) mp->is_at_rest = false;
 	mirror_changed(c->shared.mirror, NULL);
 }
 

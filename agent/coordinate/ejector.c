@@ -150,7 +150,7 @@ static void emptying_on_done(void *ctx, const struct probe_result *result)
 	e->probe = NULL;
 	e->clean = result->outcome == PROBE_GOOD;
 	if (!e->clean) emptying_failed(e, "cannot be emptied", result->why);
-	coordination_run_in(e->owner->c, 0);
+	managed_pool_run_in(e->owner, 0);
 }
 
 static void emptying_start(struct emptying *e, struct managed_pool *of, const struct server_spec *s)
@@ -308,7 +308,7 @@ void ejector_note_acked(struct managed_pool *mp, const struct barrier_result *b)
 		ej->asked_acked = false;
 	} else if (is_asked(mp) && b->acked && !b->excluded && !ej->asked_acked) {
 		ej->asked_acked = true;
-		coordination_run_in(mp->c, 0);
+		managed_pool_run_in(mp, 0);
 	}
 }
 

@@ -25,12 +25,56 @@ enum {
 
 /* --- the next pass ------------------------------------------------------------------------- */
 
+enum { IDLE_PASS_MS = 30000 }; /* even when nothing seems to happen */
+
+static void coordination_run_at(struct coordination *c, uint64_t due_us)
+{
+	const uint64_t now = clock_now_us();
+	if (io_timer_armed(&c->pass_timer) && c->pass_due_us <= due_us) return;
+	c->pass_due_us = due_us;
+	io_timer_set(&c->pass_timer, due_us > now ? due_us - now : 0);
+}
+
+/* *due_us 0: not set. */
+static void coordination_advance(struct coordination *c, uint64_t *due_us, uint64_t in_ms)
+{
+	const uint64_t wanted_us = clock_now_us() + in_ms * 1000;
+	if (!*due_us || wanted_us < *due_us) *due_us = wanted_us;
+	coordination_run_at(c, *due_us);
+}
+
+void managed_pool_run_in(struct managed_pool *mp, uint64_t in_ms)
+{
+	coordination_advance(mp->c, &mp->due_us, in_ms);
+}
+
 void coordination_run_in(struct coordination *c, uint64_t in_ms)
 {
-	uint64_t due = clock_now_us() + in_ms * 1000;
-	if (io_timer_armed(&c->pass_timer) && c->pass_due_us <= due) return;
-	c->pass_due_us = due;
-	io_timer_set(&c->pass_timer, in_ms * 1000);
+	coordination_advance(c, c->passing ? &c->passing->due_us : &c->all_due_us, in_ms);
+}
+
+void coordination_begin_pass(struct coordination *c)
+{
+	const uint64_t now = clock_now_us();
+	const bool all = c->all_due_us && c->all_due_us <= now;
+	c->pass_count++;
+	if (all) c->all_due_us = 0;
+	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) {
+		const bool is_due = mp->due_us && mp->due_us <= now;
+		if (is_due) mp->due_us = 0;
+		if (is_due || all) mp->is_at_rest = false;
+	}
+}
+
+void coordination_end_pass(struct coordination *c)
+{
+	const uint64_t idle_us = clock_now_us() + IDLE_PASS_MS * 1000ull;
+	coordination_run_at(c, idle_us);
+	if (c->all_due_us) coordination_run_at(c, c->all_due_us);
+	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) {
+		if (!mp->due_us) mp->due_us = idle_us;
+		coordination_run_at(c, mp->due_us);
+	}
 }
 
 /* --- does this agent still lead? ----------------------------------------------------------- */
@@ -294,7 +338,7 @@ static void commit_on_done(void *ctx, enum store_rc rc)
 		mp->c->on_write_failed(mp);
 	}
 	decisions_end(mp, rc == STORE_OK);
-	coordination_run_in(mp->c, rc == STORE_OK ? 0 : WRITE_FAILED_MS);
+	managed_pool_run_in(mp, rc == STORE_OK ? 0 : WRITE_FAILED_MS);
 }
 
 struct chain *managed_pool_chain(struct managed_pool *mp)
@@ -316,6 +360,7 @@ void managed_pool_commit(struct managed_pool *mp, struct chain *chain,
 	pool_path(path, mp->name, "state");
 	chain_put(chain, path, scratch_slice(&text), version);
 	mp->writing = true;
+	mp->write_count++;
 	chain_run(chain);
 	scratch_fini(&text);
 }
@@ -324,7 +369,8 @@ void managed_pool_commit(struct managed_pool *mp, struct chain *chain,
 
 /* The ring body with this name, kept in *slot; NULL: it has not arrived yet, or is damaged. */
 static const struct pool_spec *read_body(struct managed_pool *mp, const char *hex,
-					 char slot_hex[65], struct topology **slot)
+					 char slot_hex[65], struct topology **slot,
+					 struct address_set *addresses)
 {
 	char path[STORE_PATH_MAX];
 	struct err_at at = { 0 };
@@ -332,12 +378,14 @@ static const struct pool_spec *read_body(struct managed_pool *mp, const char *he
 	pool_path(path, mp->name, "rings/%s", hex);
 	const struct mirror_node *n = mirror_data(mp->c->mirror, path);
 	topology_free(slot);
+	address_set_fini(addresses);
 	if (n->state != MIRROR_OK) return NULL;
 	if (ring_body_parse(n->data, hex, mp->name, slot, &at) != ERR_NONE) {
 		log_error("pool %s: a ring body is damaged: %s: %s", mp->name, at.where, at.why);
 		return NULL;
 	}
 	snprintf(slot_hex, 65, "%s", hex);
+	address_set_fill(addresses, &(*slot)->pools[0]);
 	return &(*slot)->pools[0];
 }
 
@@ -346,7 +394,8 @@ const struct pool_spec *managed_pool_ring(struct managed_pool *mp, bool *pending
 	char path[STORE_PATH_MAX];
 	*pending_out = false;
 	if (!mp->has_state) return NULL;
-	const struct pool_spec *ring = read_body(mp, mp->state.ring, mp->body_hex, &mp->body);
+	const struct pool_spec *ring =
+	    read_body(mp, mp->state.ring, mp->body_hex, &mp->body, &mp->body_addresses);
 	pool_path(path, mp->name, "rings/%s", mp->state.ring);
 	if (!ring) *pending_out = mirror_data(mp->c->mirror, path)->state == MIRROR_PENDING;
 	return ring;
@@ -354,8 +403,10 @@ const struct pool_spec *managed_pool_ring(struct managed_pool *mp, bool *pending
 
 bool managed_pool_read_rings(struct managed_pool *mp)
 {
-	bool here = read_body(mp, mp->state.ring, mp->body_hex, &mp->body) != NULL;
-	return read_body(mp, mp->state.transition->next, mp->next_hex, &mp->next_body) != NULL &&
+	bool here =
+	    read_body(mp, mp->state.ring, mp->body_hex, &mp->body, &mp->body_addresses) != NULL;
+	return read_body(mp, mp->state.transition->next, mp->next_hex, &mp->next_body,
+			 &mp->next_addresses) != NULL &&
 	       here;
 }
 
@@ -462,6 +513,14 @@ static void ask_own_agent(struct managed_pool *mp)
 	if (v.problem && !mp->problem.why[0] && lasts(mp, &mp->unfollowed_us))
 		managed_pool_set_problem(mp, "state", v.problem);
 	if (!v.problem) mp->unfollowed_us = 0;
+}
+
+bool managed_pool_is_followed(const struct managed_pool *mp)
+{
+	struct coordinator_view v = { 0 };
+	const struct coordinator_events *events = &mp->c->events;
+	if (!events->in_force || !events->in_force(events->ctx, mp->name, &v)) return true;
+	return !v.problem && v.epoch == mp->state.epoch && v.step == mp->state.step;
 }
 
 /* pools/P/NAME has an "epoch" that there has been. False: it has not arrived yet. */
@@ -630,6 +689,9 @@ void managed_pool_forget(struct managed_pool *mp)
 	mp->known = false;
 	unused_forget(mp);
 	topology_free(&mp->next_body);
+	address_set_fini(&mp->next_addresses);
+	mp->is_at_rest = false;
+	mirror_notes_fini(&mp->notes);
 	mp->failpoint_after = NULL;
 	mp->delete_wish_after = false;
 	mp->problem_told = false;
@@ -642,6 +704,7 @@ void managed_pool_free(struct managed_pool *mp)
 	decisions_end(mp, false);
 	pool_state_fini(&mp->state);
 	topology_free(&mp->body);
+	address_set_fini(&mp->body_addresses);
 	free(mp->name);
 	free(mp);
 }

@@ -15,6 +15,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_MANAGED_POOL_H
 #define TWINRING_AGENT_COORDINATE_MANAGED_POOL_H
 
+#include "agent/coordinate/address_set.h"
 #include "agent/promote/copy_link.h"
 #include "agent/promote/serial_memory.h"
 #include "agent/store/chain.h"
@@ -76,7 +77,10 @@ struct coordination {
 	char lineage[64];
 	uint64_t epoch_floor; /* an operator says that there have been epochs up to this one */
 	bool outdated;	      /* some state may only be written by a newer program           */
+	uint64_t pass_count;
+	struct managed_pool *passing; /* whose turn it is in this pass; or NULL */
 	/* managed_pool.c alone. */
+	uint64_t all_due_us; /* every pool gets a turn then; 0: nobody has asked for that */
 	void (*pass)(void *ctx);
 	void *pass_ctx;
 	struct io_timer pass_timer;
@@ -92,8 +96,13 @@ struct coordination {
 void coordination_init(struct coordination *c, void (*pass)(void *ctx), void *ctx);
 void coordination_fini(struct coordination *c);
 void coordination_elect(struct coordination *c, bool elected);
-/* Run a pass in so many milliseconds, or sooner. */
+/* Run a pass in so many milliseconds, or sooner. During a pool's turn that is for this pool, else
+ * for all: managed_pool_run_in() costs less. */
 void coordination_run_in(struct coordination *c, uint64_t in_ms);
+/* At the start of a pass: hand the wishes for all pools that are due to each pool. */
+void coordination_begin_pass(struct coordination *c);
+/* At its end: set the timer for the next pool that wants a turn. */
+void coordination_end_pass(struct coordination *c);
 /* Does this agent certainly still lead? False also when that has not been confirmed of late, so
  * call coordination_confirm_leadership() first, and come back. */
 bool coordination_leads(const struct coordination *c);
@@ -121,9 +130,17 @@ struct managed_pool {
 	struct topology *next_body; /* of the transition's other ring                       */
 	char next_hex[65];	    /* its name, also after the transition                  */
 
+	struct address_set body_addresses, next_addresses; /* of these two */
+
+	/* Written by pool_pass.c. A pool at rest gets a turn only when it has news. */
+	bool is_at_rest;
+	struct mirror_notes notes; /* what its last turn has read */
+	uint64_t due_us;	   /* it wants a turn then; 0: it does not */
+
 	bool put_back; /* written by newer.c: the state is one that the tree had lost, and not every
 			* agent has been heard since */
-	bool writing;  /* nothing else may be written until this ends */
+	uint64_t write_count; /* calls of managed_pool_commit() */
+	bool writing;	      /* nothing else may be written until this ends */
 	/* What follows a write that succeeds. Set it before managed_pool_commit(). */
 	const char *failpoint_after;
 	bool delete_wish_after;
@@ -159,6 +176,11 @@ struct managed_pool *managed_pool_find(const struct coordination *c, const char 
 void managed_pool_forget(struct managed_pool *mp);
 /* Its parts are gone already; the list is the caller's. */
 void managed_pool_free(struct managed_pool *mp);
+
+/* Give this pool a turn in so many milliseconds, or sooner. */
+void managed_pool_run_in(struct managed_pool *mp, uint64_t in_ms);
+/* True if this agent has the pool's state in force, as the last turn has read it. */
+bool managed_pool_is_followed(const struct managed_pool *mp);
 
 /* --- reading ------------------------------------------------------------------------------- */
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
@@ -11,6 +12,7 @@
 #include "agent/coordinate/spec_guard.h"
 #include "agent/coordinate/spec_news.h"
 #include "agent/coordinate/transition.h"
+#include "agent/view/reach.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
@@ -42,6 +44,12 @@ struct pool_options {
 	int64_t in_force_id;   /* state.spec_version ...                   */
 	char in_force_hex[65]; /* ... and state.policy when they were read */
 	bool unwritten;	       /* they are known, but not in the tree yet  */
+	/* For other pools. */
+	bool shares_servers;
+	uint64_t told;		    /* hash of what options_wake_neighbours() saw last */
+	uint64_t read_in_pass;	    /* read_neighbour() has succeeded in this pass */
+	struct address_set written; /* the ring that was last written for a spec ... */
+	uint64_t written_as;	    /* ... and managed_pool.write_count after that; 0: none */
 };
 
 /* --- the spec in the tree ------------------------------------------------------------------ */
@@ -313,10 +321,10 @@ static bool same_data(const struct pool_spec *p, const struct server_spec *a,
 	       p->redis_db == q->redis_db;
 }
 
-static bool ring_uses(const struct topology *t, const struct pool_spec *pool,
-		      const struct server_spec *s)
+static bool ring_uses(const struct topology *t, const struct address_set *addresses,
+		      const struct pool_spec *pool, const struct server_spec *s)
 {
-	const struct pool_spec *p = t ? &t->pools[0] : NULL;
+	const struct pool_spec *p = t && address_set_has(addresses, pool, s) ? &t->pools[0] : NULL;
 	for (uint32_t i = 0; p && i < p->server_count; i++)
 		if (same_data(p, &p->servers[i], pool, s)) return true;
 	return false;
@@ -332,7 +340,8 @@ static const struct managed_pool *find_neighbour(const struct managed_pool *mp, 
 		if (n == mp || !n->has_spec || (!store && !is_store(n))) continue;
 		/* While a state is read again after a write, both of its rings may be in use. */
 		bool moves = !n->has_state || n->state.transition;
-		if (ring_uses(n->body, pool, s) || (moves && ring_uses(n->next_body, pool, s)))
+		if (ring_uses(n->body, &n->body_addresses, pool, s) ||
+		    (moves && ring_uses(n->next_body, &n->next_addresses, pool, s)))
 			return n;
 		/* Its next ring cannot be read, and may have any server. */
 		if (n->has_state && n->state.transition && !n->next_body) return n;
@@ -347,20 +356,61 @@ const char *options_shared_with(const struct managed_pool *mp, const struct serv
 	return n ? n->name : NULL;
 }
 
+static bool rings_overlap(const struct managed_pool *n, const struct address_set *addresses)
+{
+	return address_sets_overlap(&n->body_addresses, addresses) ||
+	       address_sets_overlap(&n->next_addresses, addresses);
+}
+
+/* False: find_neighbour() finds none for any server of the ring in force. */
+static bool may_have_neighbour(const struct managed_pool *mp)
+{
+	for (const struct managed_pool *n = mp->c->pools; n; n = n->next) {
+		if (n == mp || !n->has_spec || (!is_store(mp) && !is_store(n))) continue;
+		if (n->has_state && n->state.transition && !n->next_body) return true;
+		if (rings_overlap(n, &mp->body_addresses)) return true;
+	}
+	return false;
+}
+
+bool options_shares_servers(const struct managed_pool *mp)
+{
+	return mp->options->shares_servers;
+}
+
+void options_wake_neighbours(struct managed_pool *mp)
+{
+	char text[160];
+	const bool moves = mp->has_state && mp->state.transition && mp->next_body;
+	const int n =
+	    snprintf(text, sizeof(text), "%.64s %.64s %d %d", mp->body ? mp->body_hex : "",
+		     moves ? mp->next_hex : "", mp->has_spec, is_store(mp));
+	const uint64_t hash = XXH3_64bits(text, (size_t)n);
+	if (mp->options->told == hash) return;
+	mp->options->told = hash;
+	for (struct managed_pool *other = mp->c->pools; other; other = other->next)
+		if (other != mp && other->is_at_rest && (is_store(mp) || is_store(other)) &&
+		    rings_overlap(mp, &other->body_addresses))
+			managed_pool_run_in(other, 0);
+}
+
 json_t *options_shared_servers(const struct managed_pool *mp)
 {
 	json_t *out = json_array();
-	for (uint32_t i = 0; mp->has_state && mp->body && i < mp->body->pools[0].server_count;
+	const bool may_share = mp->has_state && mp->body && may_have_neighbour(mp);
+	for (uint32_t i = 0; may_share && json_array_size(out) < WARNINGS_MAX &&
+			     i < mp->body->pools[0].server_count;
 	     i++) {
 		const struct server_spec *s = &mp->body->pools[0].servers[i];
 		const char *pool = options_shared_with(mp, s);
-		if (!pool || json_array_size(out) >= WARNINGS_MAX) continue;
+		if (!pool) continue;
 		json_array_append_new(
 		    out,
 		    json_sprintf("server %s is used by pool %s, too: while it is, no keys can be "
 				 "moved to or from it, and it is never emptied",
 				 s->ring_name, pool));
 	}
+	mp->options->shares_servers = json_array_size(out) > 0;
 	return out;
 }
 
@@ -371,20 +421,66 @@ bool options_know_neighbours(const struct managed_pool *mp)
 	return true;
 }
 
-/* Which servers the others use, and whether their keys are moving, as the tree says now: in this
- * pass some may not have had their turn. False: one is being written or read at this moment. */
-static bool read_neighbours(const struct managed_pool *mp)
+/* Which servers `n` uses, and whether its keys are moving, as the tree says now: in this pass it
+ * may not have had its turn. False: that is being written or read at this moment. */
+static bool read_neighbour(struct managed_pool *n)
 {
 	char path[STORE_PATH_MAX];
-	for (struct managed_pool *n = mp->c->pools; n; n = n->next) {
-		if (n == mp || !n->has_spec) continue;
-		pool_path(path, n->name, "state");
-		const struct mirror_node *state = mirror_data(n->c->mirror, path);
-		if (n->writing || state->state == MIRROR_PENDING) return false;
-		managed_pool_read_state(n, state);
-		if (!managed_pool_knows_rings(n)) return false;
-	}
+	if (n->writing) return false;
+	if (n->options->read_in_pass == n->c->pass_count) return true;
+	pool_path(path, n->name, "state");
+	const struct mirror_node *state = mirror_data(n->c->mirror, path);
+	if (state->state == MIRROR_PENDING) return false;
+	managed_pool_read_state(n, state);
+	if (!managed_pool_knows_rings(n)) return false;
+	n->options->read_in_pass = n->c->pass_count;
 	return true;
+}
+
+static bool read_neighbours(const struct managed_pool *mp)
+{
+	for (struct managed_pool *n = mp->c->pools; n; n = n->next)
+		if (n != mp && n->has_spec && !read_neighbour(n)) return false;
+	return true;
+}
+
+/* Must it have its servers for itself, now or by its spec? */
+static bool may_need_own_servers(const struct managed_pool *mp)
+{
+	const struct spec *spec = mp->options->spec;
+	return !spec || spec->mode == MODE_STORAGE || is_store(mp) ||
+	       pool_is_replicated(spec->pool);
+}
+
+/* The state of `n` is being written or read back. True if that cannot concern the spec of `mp`,
+ * which wants these addresses: we are applying a spec of `n`, and the two pools are on other
+ * servers. */
+static bool is_far(const struct managed_pool *mp, const struct address_set *wanted,
+		   const struct managed_pool *n)
+{
+	const struct address_set *own[] = { wanted, &mp->body_addresses };
+	if (!n->options->written_as || n->options->written_as != n->write_count ||
+	    (n->has_state && n->state.transition))
+		return false;
+	for (size_t i = 0; i < sizeof(own) / sizeof(*own); i++)
+		if (rings_overlap(n, own[i]) || address_sets_overlap(&n->options->written, own[i]))
+			return !may_need_own_servers(mp) && !may_need_own_servers(n);
+	return true;
+}
+
+/* As read_neighbours(), but it does not wait for pools that are far: so many specs are applied in
+ * one pass. */
+static bool read_near_neighbours(const struct managed_pool *mp)
+{
+	struct address_set wanted = { 0 };
+	bool are_read = true;
+	for (struct managed_pool *n = mp->c->pools; are_read && n; n = n->next) {
+		if (n == mp || !n->has_spec || read_neighbour(n)) continue;
+		if (!wanted.hashes) address_set_fill(&wanted, mp->options->spec->pool);
+		are_read = is_far(mp, &wanted, n);
+	}
+	address_set_fini(&wanted);
+	return are_read;
 }
 
 /* --- how can the pool get to the ring that its spec wants? --------------------------------- */
@@ -581,9 +677,9 @@ static void chain_health(struct managed_pool *mp, struct chain *chain)
 
 /* Write a ring body, the options, what nannies have to know, and the state. `options`: those in
  * force from then on; NULL: the same as before. */
-static void write_next(struct managed_pool *mp, const struct scratch *body, const char *hex,
-		       const struct spec *options, struct pool_state *next,
-		       const struct mirror_node *state)
+static void write_next(struct managed_pool *mp, const struct pool_spec *ring,
+		       const struct scratch *body, const char *hex, const struct spec *options,
+		       struct pool_state *next, const struct mirror_node *state)
 {
 	char path[STORE_PATH_MAX];
 	struct chain *chain = managed_pool_chain(mp);
@@ -593,6 +689,8 @@ static void write_next(struct managed_pool *mp, const struct scratch *body, cons
 	if (options) chain_policy(mp, chain, options, next);
 	chain_health(mp, chain);
 	managed_pool_commit(mp, chain, next, state->state == MIRROR_OK ? state->stat.version : -1);
+	address_set_fill(&mp->options->written, ring);
+	mp->options->written_as = mp->write_count;
 }
 
 /* What changes when `pool` comes into force; NULL for a new pool. `keeps_options`: the other
@@ -679,7 +777,7 @@ static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
 	if (part == PART_FIRST) mp->failpoint_after = "options written";
 	bool keep = part == PART_FIRST && mp->has_state;
 	managed_pool_decide_change(mp, "applied", why, news_of(mp, pool, keep));
-	write_next(mp, &body, hex, keep ? NULL : mp->options->spec, &next, state);
+	write_next(mp, pool, &body, hex, keep ? NULL : mp->options->spec, &next, state);
 	pool_state_fini(&next);
 	scratch_fini(&body);
 }
@@ -802,7 +900,7 @@ static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *curr
 		managed_pool_decide_change(mp, "transition begun", why, news_of(mp, to, false));
 		failpoint("start before");
 		mp->failpoint_after = "start after";
-		write_next(mp, &body, hex, spec, &next, state);
+		write_next(mp, to, &body, hex, spec, &next, state);
 		pool_state_fini(&next);
 	}
 	if (copies_first) free(copies.servers);
@@ -895,6 +993,8 @@ static bool keys_stay_in_reach(struct managed_pool *mp, const struct pool_spec *
 	/* The other options of a spec take an epoch of their own before its ring does. */
 	if (o->spec->confirm_loss && o->spec->confirm_loss == epoch) o->confirmed_id = o->spec_id;
 	if (o->confirmed_id == o->spec_id) return true;
+	/* Routes and databases lead to any pool, whichever servers it has. */
+	if (reach_depends_on(current, wanted) && !read_neighbours(mp)) return false;
 	const struct spec_guard_question q = { mp, current, wanted,
 					       o->spec->mode == MODE_STORAGE || is_store(mp),
 					       is_store };
@@ -1031,13 +1131,14 @@ bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state
 	if (!o->spec) return true;
 	const struct pool_spec *current = managed_pool_ring(mp, &pending);
 	if (pending) return false;
+	o->written_as = 0;		       /* it has been read back */
 	if (mp->state.transition) return true; /* the spec waits until that is over */
 	o->retry = read_retry(mp, &pending) || is_recovered(mp);
 	if (pending) return false;
 	if (options_spec_is_applied(mp) && !o->retry) return true;
 	pool_path(path, mp->name, "health");
 	if (mirror_data(mp->c->mirror, path)->state == MIRROR_PENDING ||
-	    !options_know_neighbours(mp) || !read_neighbours(mp))
+	    !options_know_neighbours(mp) || !read_near_neighbours(mp))
 		return false;
 	bool undone = !o->retry && strcmp(mp->state.undone, o->spec_ring) == 0;
 	o->refused_now = false;
@@ -1076,4 +1177,6 @@ void options_forget(struct managed_pool *mp)
 	o->spec_id = o->confirmed_id = 0;
 	spec_free(&o->in_force);
 	o->in_force_id = 0;
+	o->written_as = 0;
+	address_set_fini(&o->written);
 }

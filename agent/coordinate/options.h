@@ -78,6 +78,11 @@ const char *options_shared_with(const struct managed_pool *mp, const struct serv
 bool options_may_move(struct managed_pool *mp);
 /* For operators: one text for each such server; a new reference. */
 json_t *options_shared_servers(const struct managed_pool *mp);
+/* Did the last call of options_shared_servers() find one? */
+bool options_shares_servers(const struct managed_pool *mp);
+/* After a pool's turn: if its rings or its mode have changed, the pools on the same servers get a
+ * turn, too. */
+void options_wake_neighbours(struct managed_pool *mp);
 /* Has every other pool been read since we were elected? */
 bool options_know_neighbours(const struct managed_pool *mp);
 

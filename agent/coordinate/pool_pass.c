@@ -186,7 +186,18 @@ static enum pass_next run_steps(struct pool_pass *p)
 	return PASS_REPORT;
 }
 
-void pool_pass(struct managed_pool *mp)
+/* Will the next turn decide the same, unless a node changes that this one has read, or a time comes
+ * that it has asked for? A pool whose turn also depends on other pools never rests. */
+static bool may_rest(const struct pool_pass *p)
+{
+	const struct managed_pool *mp = p->mp;
+	return mp->has_state && !mp->state.transition && !mp->state.unswept[0] && !mp->writing &&
+	       !mp->problem.why[0] && !mp->put_back && !mp->behind && !mp->unfollowed_us &&
+	       !p->barrier.pending && options_spec_is_applied(mp) && !options_refusal(mp)->why[0] &&
+	       !options_shares_servers(mp) && !ejector_notices(mp);
+}
+
+static void take_turn(struct managed_pool *mp)
 {
 	char spec_path[STORE_PATH_MAX], state_path[STORE_PATH_MAX];
 	pool_path(spec_path, mp->name, "spec");
@@ -194,9 +205,24 @@ void pool_pass(struct managed_pool *mp)
 	struct pool_pass p = { .mp = mp };
 	p.spec = mirror_data(mp->c->mirror, spec_path);
 	p.state = mirror_data(mp->c->mirror, state_path);
+	mirror_data(mp->c->mirror, "cluster"); /* the coordinator has read it for all pools */
+	mp->is_at_rest = false;
 	if (run_steps(&p) == PASS_REPORT) {
 		managed_pool_tell_problem(mp);
 		pool_report(mp, p.spec, &p.barrier);
+		mp->is_at_rest = may_rest(&p);
 	}
 	barrier_result_fini(&p.barrier);
+}
+
+void pool_pass(struct managed_pool *mp)
+{
+	struct coordination *c = mp->c;
+	if (mp->is_at_rest && !mirror_has_news(&mp->notes) && managed_pool_is_followed(mp)) return;
+	c->passing = mp;
+	mirror_note(c->mirror, &mp->notes);
+	take_turn(mp);
+	mirror_note(c->mirror, NULL);
+	c->passing = NULL;
+	options_wake_neighbours(mp);
 }

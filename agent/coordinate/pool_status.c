@@ -30,7 +30,7 @@ static void status_on_written(void *ctx, enum store_rc rc, const struct store_st
 	mp->status->writing = false;
 	if (rc == STORE_OK) return;
 	status_forget(mp->status);
-	coordination_run_in(mp->c, STATUS_POLL_MS);
+	managed_pool_run_in(mp, STATUS_POLL_MS);
 }
 
 static void status_write(struct managed_pool *mp, json_t *doc)
@@ -102,7 +102,7 @@ void pool_report(struct managed_pool *mp, const struct mirror_node *spec,
 	const bool needs_all = (has_change && !options_refusal(mp)->why[0]) || !b->agents_behind;
 	json_t *blocked_on = needs_all ? b->agents : b->agents_behind;
 	const bool waiting = has_change || json_array_size(blocked_on) > 0;
-	if (waiting) coordination_run_in(mp->c, STATUS_POLL_MS);
+	if (waiting) managed_pool_run_in(mp, STATUS_POLL_MS);
 	if (b->pending || mp->writing) return;
 	mp->status->agents_behind = needs_all ? b->missing : b->behind;
 	/* What a person has to look at, though agents follow the state all the same. */

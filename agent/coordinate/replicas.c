@@ -221,8 +221,7 @@ const char *replicas_problem(const struct managed_pool *mp)
 
 static void on_change(void *ctx)
 {
-	const struct managed_pool *mp = ctx;
-	coordination_run_in(mp->c, 0);
+	managed_pool_run_in(ctx, 0);
 }
 
 static void on_event(void *ctx, const char *what, const char *server, const char *why)

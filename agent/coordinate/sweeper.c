@@ -56,7 +56,7 @@ static void sweep_on_progress(void *ctx)
 	snprintf(s->why, sizeof(s->why), "%s", stuck && why ? why : "");
 	s->errors = errors;
 	json_decref(doc);
-	coordination_run_in(s->sweeper->mp->c, 0);
+	managed_pool_run_in(s->sweeper->mp, 0);
 }
 
 static void sweep_on_done(void *ctx, bool ok, const char *why)
@@ -69,7 +69,7 @@ static void sweep_on_done(void *ctx, bool ok, const char *why)
 	if (ok) mover_note_swept(s->mover, w->swept);
 	mover_free(&s->mover);
 	s->retry_us = clock_now_us() + (ok ? UNLISTED_RETRY_MS : RETRY_MS) * 1000ull;
-	coordination_run_in(w->mp->c, 0);
+	managed_pool_run_in(w->mp, 0);
 }
 
 /* An ejected server whose keys are held still owns them: the copies at other servers are old. */

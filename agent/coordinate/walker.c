@@ -325,7 +325,7 @@ static void jobs_on_change(void *ctx, const char *big_key)
 {
 	struct managed_pool *mp = ctx;
 	if (big_key) managed_pool_announce(mp, "big key", big_key);
-	coordination_run_in(mp->c, 0);
+	managed_pool_run_in(mp, 0);
 }
 
 static bool jobs_may_go_on(void *ctx)
@@ -357,7 +357,7 @@ static void on_restart(void *ctx, const char *server, const char *why)
 		snprintf(what, sizeof(what), "%.80s %.100s", server, why);
 		note_restart(mp, what);
 	}
-	coordination_run_in(mp->c, 0);
+	managed_pool_run_in(mp, 0);
 }
 
 /* A successor has not seen which process the server was before. It finds out by the lost mark. */
@@ -704,8 +704,7 @@ static void note_progress(struct managed_pool *mp)
 
 static void conflicts_on_change(void *ctx)
 {
-	const struct managed_pool *mp = ctx;
-	coordination_run_in(mp->c, 0);
+	managed_pool_run_in(ctx, 0);
 }
 
 /* `next`: NULL at rest. */
@@ -789,7 +788,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 static void labels_on_change(void *ctx)
 {
 	struct managed_pool *mp = ctx;
-	coordination_run_in(mp->c, 0);
+	managed_pool_run_in(mp, 0);
 }
 
 /* A server's first replica changes the ring without a transition. A proxy that does not follow
@@ -998,8 +997,7 @@ json_t *walker_describe(struct managed_pool *mp, const struct barrier_result *b)
 
 static void primaries_on_change(void *ctx)
 {
-	const struct managed_pool *mp = ctx;
-	coordination_run_in(mp->c, 0);
+	managed_pool_run_in(ctx, 0);
 }
 
 void walker_watch_primaries(struct managed_pool *mp)

@@ -687,8 +687,11 @@ static void file_watch_on_read(int fd, short what, void *owner)
 	for (ssize_t n; (n = read(fd, buffer, sizeof(buffer))) > 0;) {
 		for (char *p = buffer; p < buffer + n;) {
 			const struct inotify_event *e = (const struct inotify_event *)p;
-			cares |= file_watch_cares(w, e);
 			p += sizeof(*e) + e->len;
+			/* A watch ends after an event that says why, or because we ended it. */
+			if (e->mask & IN_IGNORED || !file_watch_cares(w, e)) continue;
+			cares = true;
+			file_news_add(&w->news, e->wd, e->len ? e->name : NULL);
 		}
 	}
 	if (cares) w->on_event(w->ctx);
@@ -712,6 +715,7 @@ void file_watch_fini(struct file_watch *w)
 	close(w->fd);
 	free(w->wds);
 	free(w->old);
+	file_news_fini(&w->news);
 	w->fd = -1;
 }
 
@@ -729,6 +733,7 @@ static int file_watch_dir(struct file_watch *w, const char *name, uint32_t mask)
 		w->wds = xrealloc(w->wds, w->room * sizeof(*w->wds));
 	}
 	w->wds[w->count++] = wd;
+	if (mask == FILE_WATCH_MASK) file_news_watch(&w->news, wd, name + strlen(w->dir));
 	return wd;
 }
 
@@ -781,8 +786,9 @@ void file_watch_end(struct file_watch *w)
 	for (size_t i = 0, at = 0; i < w->old_count; i++) {
 		while (at < w->count && w->wds[at] < w->old[i]) at++;
 		if (i && w->old[i] == w->old[i - 1]) continue;
-		if (at == w->count || w->wds[at] != w->old[i])
-			inotify_rm_watch(w->fd, w->old[i]); /* may be gone with its directory */
+		if (at < w->count && w->wds[at] == w->old[i]) continue;
+		inotify_rm_watch(w->fd, w->old[i]); /* may be gone with its directory */
+		file_news_unwatch(&w->news, w->old[i]);
 	}
 }
 

@@ -28,6 +28,7 @@ struct mirror_node {
 };
 
 struct mirror;
+struct mirror_entry;
 
 /* on_change is called soon after anything that was asked for has changed. */
 struct mirror *mirror_new(struct io_loop *l, struct store *s, void (*on_change)(void *ctx),
@@ -40,6 +41,23 @@ void mirror_refresh(struct mirror *m, const char *path);
 /* From here on a new round: what is not asked for until mirror_sweep() is forgotten. */
 void mirror_mark(struct mirror *m);
 void mirror_sweep(struct mirror *m);
+
+/* What one decision has asked for, so that it need not be made again while that stays the same. A
+ * zeroed struct has no notes. The mirror keeps the nodes of all notes, also in mirror_sweep(). */
+struct mirror_notes {
+	struct mirror_entry **entries;
+	uint32_t count, room;
+	uint64_t changes; /* of the mirror, when the notes began */
+	bool saw_pending;
+};
+
+/* Forget what `notes` has, and note in it all that is asked for from now on. NULL: stop noting. */
+void mirror_note(struct mirror *m, struct mirror_notes *notes);
+/* Was a noted node pending, or has one arrived with other content since? */
+bool mirror_has_news(const struct mirror_notes *notes);
+/* Call it before mirror_free(). The notes are zeroed afterwards. */
+void mirror_notes_fini(struct mirror_notes *notes);
+
 /* The store says that `path` changed; NULL: that all may have. */
 void mirror_changed(struct mirror *m, const char *path);
 void mirror_free(struct mirror **m);

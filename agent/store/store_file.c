@@ -1,8 +1,8 @@
 /* store_file.c - the tree in a directory of files.
  *
  * A call does its work at once and is answered in a later turn. A watch remembers what its reader
- * was given; whenever something stirs below the directory, and every second besides, all watched
- * paths are looked at again and those that differ are told.
+ * was given; the paths that an event of inotify concerns are looked at again, and every second all
+ * of them. Those that differ are reported.
  */
 #include "agent/store/store_file.h"
 
@@ -15,6 +15,7 @@
 
 #include "agent/store/file_tree.h"
 #include "agent/store/store_backend.h"
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 
@@ -40,9 +41,10 @@ struct store_file {
 	struct file_watch watch;
 	struct file_armed_list armed;
 	struct io_timer check;
-	bool soon;  /* the check comes soon, not at the next poll */
-	bool told;  /* the caller believes to be connected */
-	bool first; /* it was never told anything */
+	uint64_t poll_due_us; /* when all paths are looked at next */
+	bool soon;	      /* the check comes soon, not at the next poll */
+	bool told;	      /* the caller believes to be connected */
+	bool first;	      /* it was never told anything */
 };
 
 /* --- watches ------------------------------------------------------------------------------- */
@@ -105,19 +107,21 @@ static uint64_t file_armed_now(const struct store_file *f, const struct file_arm
 	return seen;
 }
 
-static void file_tell_changes(struct store_file *f)
+static void file_tell_changes(struct store_file *f, bool all)
 {
 	struct file_armed_list changed = TAILQ_HEAD_INITIALIZER(changed);
 	struct file_armed *a, *next;
-	file_watch_begin(&f->watch);
+	if (all) file_watch_begin(&f->watch);
 	file_watch_add(&f->watch, "");
 	TAILQ_FOREACH_SAFE (a, &f->armed, entry, next) {
+		if (!all && !a->missed && !file_news_concern(&f->watch.news, a->path)) continue;
 		file_watch_add(&f->watch, a->path);
 		if (!a->missed && file_armed_now(f, a) == a->seen) continue;
 		TAILQ_REMOVE(&f->armed, a, entry);
 		TAILQ_INSERT_TAIL(&changed, a, entry);
 	}
-	file_watch_end(&f->watch);
+	if (all) file_watch_end(&f->watch);
+	file_news_clear(&f->watch.news);
 	while ((a = TAILQ_FIRST(&changed))) {
 		TAILQ_REMOVE(&changed, a, entry);
 		if (f->s.events.on_change) f->s.events.on_change(f->s.events.ctx, a->path);
@@ -160,13 +164,15 @@ static void file_on_check(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct store_file *f = owner;
-	bool polled = !f->soon;
+	const uint64_t now = clock_now_us();
+	const bool polled = !f->soon || now >= f->poll_due_us;
 	f->soon = false;
-	io_timer_set(&f->check, FILE_POLL_US);
+	if (polled) f->poll_due_us = now + FILE_POLL_US;
+	io_timer_set(&f->check, f->poll_due_us - now);
 	store_run_finished(&f->s); /* answers before what came after them */
 	file_check_session(f);
 	if (polled) file_session_sweep(&f->session, f->dir);
-	file_tell_changes(f);
+	file_tell_changes(f, polled);
 }
 
 static void file_on_event(void *ctx)

@@ -176,3 +176,23 @@ def test_the_brief_metrics_have_one_series_for_a_server(world):
     alerts = (env.ROOT / "deploy/monitoring/prometheus/alerts.yml").read_text()
     left_out = families("/metrics") - families("/metrics/brief")
     assert left_out and not [name for name in left_out if re.search(rf"\b{name}(_bucket)?\b", alerts)]
+
+
+def test_many_specs_at_once_and_a_pool_at_rest_hears_of_its_neighbour(world, plane):
+    [server] = world.redis(1)
+
+    def store(database):
+        return spec("redis", [server], mode="storage", redis_db=database, health={"probe": "none"})
+
+    names = [f"p{i}" for i in range(12)]
+    for i, name in enumerate(names):
+        plane.set_spec(store(i), name)
+    plane.agent()
+    for name in names:
+        assert plane.wait_status("ok", name, scaled(20))["warnings"] == []
+    wait_for(lambda: plane.state("p3").get("labelled"), scaled(20), "the label")
+
+    plane.set_spec({**store(3), "mode": "cache"}, "late")
+    wait_for(lambda: "pool late" in str(plane.status("p3")["warnings"]), scaled(20), "a warning")
+    plane.set_spec({**store(13), "mode": "cache"}, "late")
+    wait_for(lambda: not plane.status("p3")["warnings"], scaled(20), "the warning to end")
