@@ -22,8 +22,8 @@ enum {
 	EXAMPLE_CHARS = 200,
 };
 
-struct tracked_key {
-	STAILQ_ENTRY(tracked_key) link;
+struct swept_key {
+	STAILQ_ENTRY(swept_key) link;
 	struct slice name;
 	uint64_t due_us;	   /* of its next look */
 	uint64_t differs_since_us; /* 0: the last look found it equal */
@@ -36,7 +36,7 @@ struct tracked_key {
 	struct copy_state now[];   /* for each rack; behind them `before`, and the name */
 };
 
-STAILQ_HEAD(key_queue, tracked_key);
+STAILQ_HEAD(key_queue, swept_key);
 
 /* Digests of the names of keys that differ: a store may list a key twice. */
 struct seen_keys {
@@ -44,7 +44,7 @@ struct seen_keys {
 	size_t count, capacity;
 };
 
-struct sweep {
+struct rack_sweep {
 	struct racks *racks;
 	const struct sweep_plan *plan;
 	struct sweep_tally *tally;
@@ -53,7 +53,7 @@ struct sweep {
 	uint64_t next_list_us;
 	struct key_queue soon, later; /* each in the order of due_us */
 	size_t bytes;		      /* of all tracked keys */
-	struct tracked_key **batch;
+	struct swept_key **batch;
 	size_t batch_count, batch_capacity;
 	struct seen_keys seen;
 	bool is_stopped;
@@ -66,44 +66,45 @@ const struct copy_ops *sweep_ops(const struct racks *r)
 
 /* --- keys ---------------------------------------------------------------------------------- */
 
-static size_t key_bytes(const struct sweep *s, size_t name_bytes)
+static size_t key_bytes(const struct rack_sweep *s, size_t name_bytes)
 {
-	return sizeof(struct tracked_key) + sizeof(struct copy_state) * 2 * s->racks->count +
+	return sizeof(struct swept_key) + sizeof(struct copy_state) * 2 * s->racks->count +
 	       name_bytes;
 }
 
-static struct tracked_key *key_new(struct sweep *s, struct slice name)
+static struct swept_key *key_new(struct rack_sweep *s, struct slice name)
 {
-	struct tracked_key *k = xcalloc(1, key_bytes(s, name.n));
+	struct swept_key *k = xcalloc(1, key_bytes(s, name.n));
 	k->before = k->now + s->racks->count;
 	k->name = (struct slice){ memcpy(k->before + s->racks->count, name.p, name.n), name.n };
 	s->bytes += key_bytes(s, name.n);
 	return k;
 }
 
-static void key_free(struct sweep *s, struct tracked_key *k)
+static void key_free(struct rack_sweep *s, struct swept_key *k)
 {
 	s->bytes -= key_bytes(s, k->name.n);
 	free(k);
 }
 
-static void key_wait(struct sweep *s, struct tracked_key *k, struct key_queue *q, uint64_t due_us)
+static void key_wait(struct rack_sweep *s, struct swept_key *k, struct key_queue *q,
+		     uint64_t due_us)
 {
 	k->due_us = due_us;
 	STAILQ_INSERT_TAIL(q, k, link);
 	s->tally->waiting++;
 }
 
-static void key_look_soon(struct sweep *s, struct tracked_key *k)
+static void key_look_soon(struct rack_sweep *s, struct swept_key *k)
 {
 	key_wait(s, k, &s->soon, clock_now_us() + SOON_US);
 }
 
-static void batch_add(struct sweep *s, struct tracked_key *k)
+static void batch_add(struct rack_sweep *s, struct swept_key *k)
 {
 	if (s->batch_count == s->batch_capacity) {
 		s->batch_capacity = 2 * s->batch_capacity + BATCH_KEYS;
-		s->batch = xreallocarray(s->batch, s->batch_capacity, sizeof(struct tracked_key *));
+		s->batch = xreallocarray(s->batch, s->batch_capacity, sizeof(struct swept_key *));
 	}
 	s->batch[s->batch_count++] = k;
 }
@@ -136,21 +137,21 @@ static bool seen_add(struct seen_keys *set, struct slice name)
 
 /* --- what a look means --------------------------------------------------------------------- */
 
-static enum copy_difference key_difference(const struct sweep *s, const struct tracked_key *k,
+static enum copy_difference key_difference(const struct rack_sweep *s, const struct swept_key *k,
 					   uint32_t rack)
 {
 	return copy_difference(&k->now[0], &k->now[rack], s->plan->tolerance_ms);
 }
 
 /* The first rack that differs; 0: none does. */
-static uint32_t key_odd_rack(const struct sweep *s, const struct tracked_key *k)
+static uint32_t key_odd_rack(const struct rack_sweep *s, const struct swept_key *k)
 {
 	for (uint32_t rack = 1; rack < s->racks->count; rack++)
 		if (key_difference(s, k, rack) != DIFFERENCE_NONE) return rack;
 	return 0;
 }
 
-static bool key_has_changed(const struct sweep *s, const struct tracked_key *k)
+static bool key_has_changed(const struct rack_sweep *s, const struct swept_key *k)
 {
 	for (uint32_t rack = 0; k->looks > 1 && rack < s->racks->count; rack++)
 		if (copy_difference(&k->before[rack], &k->now[rack], s->plan->tolerance_ms) !=
@@ -159,7 +160,7 @@ static bool key_has_changed(const struct sweep *s, const struct tracked_key *k)
 	return false;
 }
 
-static void key_give_example(const struct sweep *s, const struct tracked_key *k, const char *why)
+static void key_give_example(const struct rack_sweep *s, const struct swept_key *k, const char *why)
 {
 	struct scratch name = { 0 };
 	const uint32_t rack = key_odd_rack(s, k);
@@ -174,7 +175,7 @@ static void key_give_example(const struct sweep *s, const struct tracked_key *k,
 }
 
 /* False: it was counted before, from another line of a list. */
-static bool key_count(struct sweep *s, struct tracked_key *k)
+static bool key_count(struct rack_sweep *s, struct swept_key *k)
 {
 	if (k->is_counted) return true;
 	if (!s->plan->repairs && !seen_add(&s->seen, k->name)) return false;
@@ -187,7 +188,7 @@ static bool key_count(struct sweep *s, struct tracked_key *k)
 }
 
 /* One equal look at a key that changes may be luck: a write under way may hide a difference. */
-static void key_on_equal(struct sweep *s, struct tracked_key *k, bool has_changed)
+static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_changed)
 {
 	k->differs_since_us = 0;
 	k->different_looks = 0;
@@ -201,7 +202,7 @@ static void key_on_equal(struct sweep *s, struct tracked_key *k, bool has_change
 }
 
 /* True: the difference is real. Else the key waits for another look. */
-static bool key_has_settled(struct sweep *s, struct tracked_key *k, bool has_changed)
+static bool key_has_settled(struct rack_sweep *s, struct swept_key *k, bool has_changed)
 {
 	const uint64_t now = clock_now_us(), settle_us = s->plan->settle_ms * 1000ULL;
 	k->equal_looks = 0;
@@ -217,7 +218,7 @@ static bool key_has_settled(struct sweep *s, struct tracked_key *k, bool has_cha
 }
 
 /* True: the key is to be copied. Else it waits, or is gone. */
-static bool key_judge(struct sweep *s, struct tracked_key *k)
+static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 {
 	const bool has_changed = key_has_changed(s, k);
 	if (key_odd_rack(s, k) == 0) {
@@ -244,12 +245,12 @@ static bool key_judge(struct sweep *s, struct tracked_key *k)
 /* --- a batch ------------------------------------------------------------------------------- */
 
 /* Looks at the keys of the batch in the first `racks` racks. */
-static bool batch_look(struct sweep *s, uint32_t racks, enum look_depth depth)
+static bool batch_look(struct rack_sweep *s, uint32_t racks, enum look_depth depth)
 {
 	struct copy_look *looks = xcalloc(s->batch_count * racks + 1, sizeof(*looks));
 	size_t count = 0;
 	for (size_t i = 0; i < s->batch_count; i++) {
-		struct tracked_key *k = s->batch[i];
+		struct swept_key *k = s->batch[i];
 		memcpy(k->before, k->now, s->racks->count * sizeof(*k->now));
 		k->looks += depth == LOOK_CONTENTS;
 		for (uint32_t rack = 0; rack < racks; rack++)
@@ -262,13 +263,13 @@ static bool batch_look(struct sweep *s, uint32_t racks, enum look_depth depth)
 	return is_good;
 }
 
-static void batch_copy_to(struct sweep *s, uint32_t rack, struct rack_node *target)
+static void batch_copy_to(struct rack_sweep *s, uint32_t rack, struct rack_node *target)
 {
 	struct copy_order *orders = xcalloc(s->batch_count, sizeof(*orders));
-	struct tracked_key **keys = xcalloc(s->batch_count, sizeof(struct tracked_key *));
+	struct swept_key **keys = xcalloc(s->batch_count, sizeof(struct swept_key *));
 	size_t count = 0;
 	for (size_t i = 0; i < s->batch_count; i++) {
-		struct tracked_key *k = s->batch[i];
+		struct swept_key *k = s->batch[i];
 		if (rack_owner(&s->racks->items[rack], k->name) != target ||
 		    key_difference(s, k, rack) == DIFFERENCE_NONE)
 			continue;
@@ -293,7 +294,7 @@ static void batch_copy_to(struct sweep *s, uint32_t rack, struct rack_node *targ
 	free(orders);
 }
 
-static void batch_copy(struct sweep *s)
+static void batch_copy(struct rack_sweep *s)
 {
 	if (s->plan->may_write != NULL && !s->plan->may_write(s->plan->ctx)) return;
 	for (uint32_t rack = 1; rack < s->racks->count; rack++)
@@ -303,7 +304,7 @@ static void batch_copy(struct sweep *s)
 }
 
 /* Afterwards each key of the batch waits or is gone; after a failure the batch still has keys. */
-static void batch_work(struct sweep *s)
+static void batch_work(struct rack_sweep *s)
 {
 	size_t kept = 0;
 	if (!batch_look(s, s->racks->count, LOOK_CONTENTS)) return;
@@ -317,11 +318,11 @@ static void batch_work(struct sweep *s)
 
 /* --- where keys come from ------------------------------------------------------------------ */
 
-static void take_due(struct sweep *s, struct key_queue *q, uint64_t now)
+static void take_due(struct rack_sweep *s, struct key_queue *q, uint64_t now)
 {
 	while (!STAILQ_EMPTY(q) && s->batch_count < BATCH_KEYS &&
 	       (STAILQ_FIRST(q)->due_us <= now || (s->is_stopped && q == &s->later))) {
-		struct tracked_key *k = STAILQ_FIRST(q);
+		struct swept_key *k = STAILQ_FIRST(q);
 		STAILQ_REMOVE_HEAD(q, link);
 		s->tally->waiting--;
 		if (s->is_stopped && (!k->was_written || k->looks > LOOKS_AFTER_STOP))
@@ -332,7 +333,7 @@ static void take_due(struct sweep *s, struct key_queue *q, uint64_t now)
 
 static void on_listed(void *ctx, struct slice key)
 {
-	struct sweep *s = ctx;
+	struct rack_sweep *s = ctx;
 	struct rack_tally *tally = &s->tally->racks[s->rack];
 	if (rack_owner(&s->racks->items[s->rack], key) != s->listing.node) {
 		tally->misplaced++;
@@ -343,12 +344,12 @@ static void on_listed(void *ctx, struct slice key)
 }
 
 /* A key that an earlier rack has was looked at when that rack was listed. */
-static void drop_known(struct sweep *s)
+static void drop_known(struct rack_sweep *s)
 {
 	size_t kept = 0;
 	if (s->rack == 0 || !batch_look(s, s->rack, LOOK_EXISTS)) return;
 	for (size_t i = 0; i < s->batch_count; i++) {
-		struct tracked_key *k = s->batch[i];
+		struct swept_key *k = s->batch[i];
 		bool is_known = false;
 		for (uint32_t rack = 0; rack < s->rack; rack++) is_known |= k->now[rack].exists;
 		if (is_known) key_free(s, k);
@@ -357,12 +358,12 @@ static void drop_known(struct sweep *s)
 	s->batch_count = kept;
 }
 
-static bool has_more_to_list(const struct sweep *s)
+static bool has_more_to_list(const struct rack_sweep *s)
 {
 	return s->rack < s->racks->count && !s->is_stopped;
 }
 
-static void take_listed(struct sweep *s, uint64_t now)
+static void take_listed(struct rack_sweep *s, uint64_t now)
 {
 	const uint32_t pace = s->plan->keys_per_s;
 	const uint32_t wanted = pace == 0 || pace / 10 >= BATCH_KEYS ? BATCH_KEYS : pace / 10 + 1;
@@ -380,7 +381,7 @@ static void take_listed(struct sweep *s, uint64_t now)
 	s->rack++;
 }
 
-static void sweep_step(struct sweep *s)
+static void sweep_step(struct rack_sweep *s)
 {
 	const uint64_t now = clock_now_us();
 	const bool may_list = has_more_to_list(s) && s->bytes < WAITING_BYTES_MAX;
@@ -394,7 +395,7 @@ static void sweep_step(struct sweep *s)
 	if (s->batch_count > 0 && !links_failed(&s->racks->links)) batch_work(s);
 }
 
-static void count_expected(struct sweep *s)
+static void count_expected(struct rack_sweep *s)
 {
 	for (const struct rack *r = s->racks->items; r < s->racks->items + s->racks->count; r++) {
 		uint64_t sum = 0, keys = 0;
@@ -404,9 +405,9 @@ static void count_expected(struct sweep *s)
 	}
 }
 
-static void sweep_fini(struct sweep *s)
+static void sweep_fini(struct rack_sweep *s)
 {
-	struct tracked_key *k, *next;
+	struct swept_key *k, *next;
 	STAILQ_CONCAT(&s->soon, &s->later);
 	for (k = STAILQ_FIRST(&s->soon); k != NULL; k = next) {
 		next = STAILQ_NEXT(k, link);
@@ -420,7 +421,7 @@ static void sweep_fini(struct sweep *s)
 
 bool sweep_run(struct racks *r, const struct sweep_plan *plan, struct sweep_tally *out)
 {
-	struct sweep s = { .racks = r, .plan = plan, .tally = out };
+	struct rack_sweep s = { .racks = r, .plan = plan, .tally = out };
 	*out = (struct sweep_tally){ .racks = xcalloc(r->count, sizeof(*out->racks)),
 				     .examples = json_array() };
 	STAILQ_INIT(&s.soon);

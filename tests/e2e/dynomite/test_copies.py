@@ -166,6 +166,31 @@ def test_an_empty_node_is_not_read_until_a_repair_has_ended(world, cluster):
         wait_for(lambda: c.resp("GET", own) == bulk(b"only here"), 10, "the node to be read again")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("protocol, level", [("redis", QUORUM), ("memcached", ONE),
+                                             ("memcached", QUORUM)])
+def test_clients_of_a_node_that_is_being_filled_find_every_key(world, protocol, level):
+    cluster = Cluster(world, [1, 1, 1], protocol, level)
+    keys, empty = [b"k%d" % i for i in range(200)], cluster.nodes[2]
+
+    def write(c, key):
+        return c.resp("SET", key, key) if protocol == "redis" else c.mc_set(key, key)
+    for node in cluster.nodes[:2]:
+        with node.store.raw() as c:
+            for key in keys:
+                write(c, key)
+    slow = RunningCtl(world, "copies", "repair", file_of(cluster), "--from", "rack1", *QUICK,
+                      "--keys-per-s", 1)
+    wait_for(lambda: "pass 1: " in slow.said(), 30, "progress")
+    for node in (empty, cluster.nodes[0]):
+        assert [cluster.value_in(node, key) for key in keys] == keys
+        with node.raw() as c:
+            write(c, b"by%d" % node.port)
+        wait_for(lambda n=node: None not in cluster.stored(b"by%d" % n.port), 10, "all copies")
+    slow.stop()
+    assert repair(cluster)["differ"] == 0
+
+
 class Writer(threading.Thread):
     """Sets and deletes strings and adds fields to hashes, and knows what each key must hold."""
 

@@ -169,6 +169,28 @@ def test_a_rack_grows_while_the_others_serve(world, plane):
 
 
 @pytest.mark.slow
+def test_a_rack_is_added_as_the_manual_says(world, plane):
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1, ("east", "c"): 2})
+    new = racks.pools()["east-c"]
+    late = racks.stores.pop("east-c")
+    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "c")])
+    with fleet.proxies[0].raw() as c:
+        assert set(c.resp_all([("SET", key, key) for key in KEYS])) == {OK}
+    racks.stores["east-c"] = late
+    (world.dir / "c.yml").write_text(json.dumps({**new, "mode": "storage", "filling": True}))
+    (world.dir / "routes.yml").write_text(json.dumps({"main": racks.route()}))
+    fleet.ctl("pool", "add", "east-c", "--from", world.dir / "c.yml")
+    plane.wait_status("ok", "east-c", 30)
+    fleet.ctl("route", "set", world.dir / "routes.yml")
+    wait_for(lambda: "east-c" in json.dumps(fleet.proxies[0].shown()["routes"]), 30, "the route")
+    with fleet.proxies[0].raw() as c:
+        assert c.resp_all([("GET", key) for key in KEYS]) == [bulk(key) for key in KEYS]
+    fleet.ctl("copies", "repair", "--from", "a", *QUICK)
+    assert fleet.rack_line("east-c") == "2 of 2 in use"
+    assert all(racks.stored(key) == [key] * 3 for key in KEYS)
+
+
+@pytest.mark.slow
 def test_memcached_racks_in_the_tree(world, plane):
     racks = Racks(world, {("east", "a"): 1, ("east", "b"): 2}, "memcached")
     fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "b")])
