@@ -407,14 +407,14 @@ const struct ctl_command cmd_copies_compare = {
 };
 
 static const struct ctl_option repair_options[] = {
-	{ "from", 0, "RACK", "the rack whose keys are right" },
+	{ "from", 0, "RACK", "the rack whose keys are right; required" },
 	{ "lose-keys", 0, NULL, "yes, also from a rack that lacks nearly all keys" },
 	COPIES_OPTIONS,
 };
 
 const struct ctl_command cmd_copies_repair = {
 	.name = "copies repair",
-	.operands = "[FILE|ROUTE] --from RACK",
+	.operands = "[FILE|ROUTE]",
 	.help = "make the other racks equal to one rack, or fill an empty node",
 	.more = "It copies and deletes keys until none differs. Clients may go on writing. A node\n"
 		"that lacks most of its keys is not read until it is filled. --dry-run only "

@@ -60,7 +60,14 @@ static void follow_in_turn(struct walk w, const struct route_spec *s, struct sli
 
 static void follow_all(struct walk w, const struct route_spec *s, struct slice key)
 {
-	for (uint32_t i = 0; i < s->count; i++) follow_child(w, s, i, key);
+	for (uint32_t i = 0; i < s->count; i++) {
+		/* Nobody looks for a key in a rack that is being filled. */
+		const struct pool_spec *rack =
+		    s->type == ROUTE_RACKS
+			? route_spec_first_pool(w.request->topology, s->children[i].route)
+			: NULL;
+		if (!rack || !rack->filling) follow_child(w, s, i, key);
+	}
 }
 
 static void arrive(struct walk w, const struct route_spec *s, struct slice key)

@@ -183,7 +183,7 @@ _twinringctl_command() {
 	'--store-port=[dyn_o_mite.yml: ask the stores at this port, not their proxies]:PORT:'
 	) ;;
 	('copies repair') kind=file options=(
-	'--from=[the rack whose keys are right]:RACK:'
+	'--from=[the rack whose keys are right; required]:RACK:'
 	'--lose-keys[yes, also from a rack that lacks nearly all keys]'
 	'--to=[only these other racks: RACK,RACK]:RACKS:'
 	'--keys-per-s=[look at so many keys in a second; default 20000; 0: no limit]:N:'
