@@ -23,7 +23,7 @@ hardening := -pie -Wl,-z,relro,-z,now -Wl,-z,noexecstack
 
 pkgs := libevent libevent_pthreads jansson yaml-0.1 openssl zlib libxxhash libbsd-overlay
 pkg_cflags := $(shell pkg-config --cflags $(pkgs) 2>/dev/null)
-LDLIBS := $(shell pkg-config --libs $(pkgs) 2>/dev/null) -lm
+LDLIBS := $(shell pkg-config --libs $(pkgs) 2>/dev/null) -lm -lresolv
 # only what runs the agent links these; the proxy never does
 AGENT_LDLIBS := $(shell pkg-config --libs libcurl 2>/dev/null) -lzookeeper_mt
 
@@ -257,7 +257,9 @@ format: ## format the C sources; FORMAT_CHECK=1 only says which are not
 		xargs clang-format $(if $(FORMAT_CHECK),--dry-run -Werror,-i)
 
 # --- install: make install PREFIX=/usr DESTDIR=/tmp/package ----------------------------------------------
-SYSCONFDIR ?= /etc
+# A user without root can write only below PREFIX.
+UNPRIVILEGED := $(if $(DESTDIR)$(filter 0,$(shell id -u)),,1)
+SYSCONFDIR ?= $(if $(UNPRIVILEGED),$(PREFIX))/etc
 INSTALL := \
 	755:$(B)/twinring-proxy:$(PREFIX)/bin/twinring-proxy \
 	755:$(B)/twinring-agent:$(PREFIX)/bin/twinring-agent \
@@ -281,7 +283,7 @@ DOC_FILES = $(addprefix $(DOC)/,$(shell deploy/tools/install-doc.sh --list))
 
 # Where Debian's package has nutcracker, and its service starts it. That program is moved aside, and
 # comes back with `make uninstall`. A package (DESTDIR) has to divert it in its own scripts.
-NUTCRACKER_PATH ?= /usr/sbin/nutcracker
+NUTCRACKER_PATH ?= $(if $(UNPRIVILEGED),$(PREFIX),/usr)/sbin/nutcracker
 DIVERT := dpkg-divert --local --rename --divert $(NUTCRACKER_PATH).twemproxy
 # Where Dynomite's own `make install` puts it. That program is moved aside, too.
 DYNOMITE_PATH ?= $(PREFIX)/sbin/dynomite
@@ -304,7 +306,7 @@ install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1, DYNO
 		if [ -f $(dynomite) ] && [ ! -L $(dynomite) ]; then mv $(dynomite) $(dynomite).original; fi)
 	$(if $(DYNOMITE),ln -sfr $(DESTDIR)$(PREFIX)/bin/twinring-proxy $(dynomite))
 	$(if $(NUTCRACKER),ln -sf twinring-proxy $(DESTDIR)$(PREFIX)/bin/nutcracker)
-	$(if $(NUTCRACKER),$(if $(DESTDIR),,@if command -v dpkg-divert >/dev/null; then \
+	$(if $(NUTCRACKER),$(if $(DESTDIR)$(UNPRIVILEGED),,@if command -v dpkg-divert >/dev/null; then \
 		$(DIVERT) --add $(NUTCRACKER_PATH); \
 	elif [ -f $(NUTCRACKER_PATH) ] && [ ! -L $(NUTCRACKER_PATH) ]; then \
 		mv $(NUTCRACKER_PATH) $(NUTCRACKER_PATH).twemproxy; fi))
@@ -320,7 +322,7 @@ uninstall: ## remove what install put there, configuration and data excepted
 			rm -f $(DESTDIR)$(PREFIX)/bin/$$name; fi; done
 	@if [ "$$(readlink $(DESTDIR)$(NUTCRACKER_PATH))" = $(PREFIX)/bin/twinring-proxy ]; then \
 		rm -f $(DESTDIR)$(NUTCRACKER_PATH); \
-		if [ -z "$(DESTDIR)" ] && command -v dpkg-divert >/dev/null; then \
+		if [ -z "$(DESTDIR)$(UNPRIVILEGED)" ] && command -v dpkg-divert >/dev/null; then \
 			$(DIVERT) --remove $(NUTCRACKER_PATH); fi; fi
 	@[ ! -d $(DESTDIR)$(DOC) ] || find $(DESTDIR)$(DOC) -type d -empty -delete
 

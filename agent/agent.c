@@ -40,6 +40,7 @@ struct agent {
 	struct follower host;
 	struct lease lease;
 	struct registration registration;
+	struct goodbye goodbye;
 	struct voter voter; /* its nanny is NULL unless this agent is one */
 	struct suspects suspects;
 	struct newer *newer;		 /* gives the tree back what it has lost */
@@ -154,7 +155,7 @@ static void agent_check_age(struct agent *a)
 		log_warn("the store has not confirmed the topology for longer than "
 			 "cache_max_age_ms: proxies that start now wait until it does");
 	a->stale = stale;
-	push_stale(a->host.push, stale);
+	push_stale(a->host.push, stale || goodbye_outdates_copy(&a->goodbye));
 }
 
 static void agent_on_confirmed(void *ctx)
@@ -368,6 +369,7 @@ static void agent_on_second(int fd, short what, void *owner)
 	(void)what;
 	struct agent *a = owner;
 	suspects_check(&a->suspects);
+	goodbye_check_return(&a->goodbye);
 	agent_check_alarm(a);
 	agent_check_age(a);
 	if (a->host.connected) newer_offer(a->newer, a->host.reader);
@@ -455,6 +457,7 @@ enum err agent_new(struct io_loop *l, const struct agent_config *config, struct 
 	a->host.config = config;
 	a->lease = (struct lease){ .host = &a->host, .on_answer = agent_on_confirmed, .ctx = a };
 	a->registration.host = &a->host;
+	goodbye_init(&a->goodbye, &a->registration);
 	enum err e = agent_start(a, where_out);
 	if (e != ERR_NONE) agent_free(&a);
 	*agent_out = a;
@@ -464,6 +467,11 @@ enum err agent_new(struct io_loop *l, const struct agent_config *config, struct 
 bool agent_leave(struct agent *a)
 {
 	return registration_leave(&a->registration);
+}
+
+enum goodbye_state agent_say_goodbye(struct agent *a)
+{
+	return goodbye_say(&a->goodbye);
 }
 
 void agent_free(struct agent **a)

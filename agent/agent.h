@@ -11,6 +11,7 @@
 #define TWINRING_AGENT_AGENT_H
 
 #include "agent/config/agent_config.h"
+#include "agent/follow/goodbye.h"
 #include "common/net/io.h"
 #include "common/net/net.h"
 
@@ -23,6 +24,8 @@ bool agent_metrics_name(const struct agent *a, char name[NET_NAME_MAX]);
 /* This host is retired: end its proxies, then deregister it, so that no change waits for it. True:
  * done, free the agent. False: call it again soon. */
 bool agent_leave(struct agent *a);
+/* Deregister this host once its proxies have ended by themselves: see goodbye_say(). */
+enum goodbye_state agent_say_goodbye(struct agent *a);
 /* Stop listening at the address of /metrics, ahead of agent_free(), which may wait for ZooKeeper.
  */
 void agent_close_port(struct agent *a);

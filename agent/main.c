@@ -17,6 +17,7 @@
 #include "common/base/daemon.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 
 enum {
 	LEAVE_STATUS = 3, /* the agent has left: its service must not be started again */
@@ -28,7 +29,10 @@ struct program {
 	struct io_loop loop;
 	struct agent *agent;
 	struct io_timer leave;
-	struct lock_file lock; /* in state_dir, for --leave */
+	struct io_timer goodbye;   /* armed after TERM, with leave_at_stop_ms */
+	uint32_t goodbye_ms;	   /* that option */
+	uint64_t goodbye_until_us; /* monotonic */
+	struct lock_file lock;	   /* in state_dir, for --leave */
 	struct lock_file pid_file;
 	int signal_fd;
 	struct io_watch signals;
@@ -91,6 +95,38 @@ static void program_on_leave(int fd, short what, void *owner)
 		log_warn("%s: %s", p->lock.path, strerror(errno));
 }
 
+static void program_on_goodbye(int fd, short what, void *owner)
+{
+	(void)fd;
+	(void)what;
+	struct program *p = owner;
+	const enum goodbye_state state = agent_say_goodbye(p->agent);
+	const char *why = "the agent cannot write in its run_dir";
+	if (state == GOODBYE_WAITS_FOR_PROXIES) why = "a proxy still runs";
+	if (state == GOODBYE_WAITS_FOR_TREE) why = "the tree does not answer";
+	if (state == GOODBYE_SAID) {
+		log_notice("this host is deregistered");
+	} else if (state == GOODBYE_FAILED || clock_now_us() >= p->goodbye_until_us) {
+		log_warn("this host stays registered: %s", why);
+	} else {
+		io_timer_set(&p->goodbye, LEAVE_POLL_MS * 1000);
+		return;
+	}
+	p->stopped = true;
+}
+
+static void program_on_term(struct program *p)
+{
+	if (!p->goodbye_ms || io_timer_armed(&p->goodbye)) {
+		p->stopped = true;
+		return;
+	}
+	log_notice("waiting up to %u ms for the proxies to end, to deregister this host",
+		   p->goodbye_ms);
+	p->goodbye_until_us = clock_now_us() + p->goodbye_ms * 1000ull;
+	io_timer_set(&p->goodbye, 0);
+}
+
 /* Without the lock the agent works all the same, but --leave does not find it. */
 static void program_take_lock(struct program *p, const struct agent_config *c)
 {
@@ -115,6 +151,12 @@ static int leave(const struct agent_config *c)
 {
 	char *path = leave_lock_path(c), text[16] = "";
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 && errno == EACCES) {
+		fprintf(stderr, "%s: %s: run this as the agent's user, or as root\n", path,
+			strerror(errno));
+		free(path);
+		return 1;
+	}
 	bool runs = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0;
 	free(path);
 	if (fd >= 0) leave_read(fd, text);
@@ -159,6 +201,7 @@ static void program_on_signal(int fd, short what, void *owner)
 	case SIGTTIN: log_notice("log level is %d", log_level_add(1)); break;
 	case SIGUSR2: program_on_leave(-1, 0, p); break;
 	case SIGTTOU: log_notice("log level is %d", log_level_add(-1)); break;
+	case SIGTERM: program_on_term(p); break;
 	default: p->stopped = true;
 	}
 }
@@ -226,6 +269,7 @@ static int run(struct program *p, const struct agent_options *o, const struct ag
 	while (!p->stopped) io_loop_turn(&p->loop);
 	daemon_notify("STOPPING=1");
 	io_timer_stop(&p->leave);
+	io_timer_stop(&p->goodbye);
 	agent_close_port(p->agent);
 	lock_file_release(&p->pid_file);
 	agent_free(&p->agent);
@@ -238,7 +282,8 @@ static int serve(const struct agent_options *o, const struct agent_config *c)
 	struct err_at at = { 0 };
 	int ready_fd = -1;
 	if (log_open(c->log_file, (int)c->log_level) != ERR_NONE) {
-		perror(c->log_file);
+		fprintf(stderr, "%s: %s\n", c->log_file,
+			path_error(c->log_file, PATH_WRITE, errno));
 		return 1;
 	}
 	if (o->daemonize && daemon_detach(&ready_fd, &at) != ERR_NONE) return fail(&at);
@@ -251,6 +296,8 @@ static int serve(const struct agent_options *o, const struct agent_config *c)
 	if (io_loop_init(&p.loop) && program_init_signals(&p)) {
 		io_timer_init(&p.watchdog, &p.loop, program_on_watchdog, &p);
 		io_timer_init(&p.leave, &p.loop, program_on_leave, &p);
+		io_timer_init(&p.goodbye, &p.loop, program_on_goodbye, &p);
+		p.goodbye_ms = c->leave_at_stop_ms;
 		program_take_lock(&p, c);
 		status = run(&p, o, c, &ready_fd);
 		io_timer_stop(&p.watchdog);

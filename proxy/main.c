@@ -8,6 +8,7 @@
 #include "common/base/daemon.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/secret_mask.h"
 #include "common/net/net.h"
@@ -15,6 +16,7 @@
 #include "proxy/process/config_watch.h"
 #include "proxy/process/control/exporter.h"
 #include "proxy/process/control/hooks.h"
+#include "proxy/process/dns_servers.h"
 #include "proxy/process/options.h"
 #include "proxy/process/proxy.h"
 #include "proxy/process/reload.h"
@@ -162,7 +164,7 @@ static int fail(const struct err_at *at)
 static bool open_log(const struct options *o, const struct proxy_spec *spec)
 {
 	if (log_open(spec->log_file, (int)spec->log_level) != ERR_NONE) {
-		const char *why = strerror(errno);
+		const char *why = path_error(spec->log_file, PATH_WRITE, errno);
 		if (!o->is_mcrouter) {
 			fprintf(stderr, "%s: %s\n", spec->log_file, why);
 			return false;
@@ -199,6 +201,11 @@ static int serve(const struct options *o, struct config *c)
 	enum err e = proxy_init(&p, o, c, &control_hooks, start.primaries, &at);
 	json_decref(start.primaries);
 	net_inherited_close();
+	if (e == ERR_NONE && start.channel >= 0 && dns_servers_missing(&p)) {
+		log_error("DNS names no servers for pool %s: the old process keeps its own",
+			  dns_servers_missing(&p));
+		e = ERR_UNKNOWN_NAME;
+	}
 	if (e == ERR_NONE) {
 		p.pid_file = &start.pid_file;
 		p.succeeds = start.channel >= 0;
@@ -213,6 +220,14 @@ static int serve(const struct options *o, struct config *c)
 	return status;
 }
 
+static int print_where(const struct options *o, struct config *c)
+{
+	const char *problem = dns_servers_look_up(c, o->where_pool);
+	if (!problem) return where_print(c->topology, o);
+	fprintf(stderr, "pool %s has no servers: %s\n", o->where_pool, problem);
+	return 1;
+}
+
 static int run(const struct options *o)
 {
 	if (options_inform(o)) return 0;
@@ -221,7 +236,7 @@ static int run(const struct options *o)
 	if (!c) return 1;
 	int status;
 	if (o->dump_config) status = dump_config(c, o->secrets);
-	else if (o->where_pool) status = where_print(c->topology, o);
+	else if (o->where_pool) status = print_where(o, c);
 	else return serve(o, c); /* takes c */
 	config_free(&c);
 	return status;

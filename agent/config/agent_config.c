@@ -319,6 +319,11 @@ static const struct setting agent_items[] = {
 		  "changes no longer wait for its host, but not before the leases of its proxies have "
 		  "run out; 0: only an operator does that. Set it on all agents, and only where the "
 		  "proxies of a silent host are gone, too: see data-safety.md" },
+	{ .key = "leave_at_stop_ms", .type = SETTING_U32, FIELD(leave_at_stop_ms), .max = 86400000,
+	  .def = "0", .unit = "ms",
+	  .help = "for pods: after TERM the agent works on for up to this time, until the proxies of "
+		  "its host have ended, and then deregisters the host. It must be able to write in "
+		  "`run_dir`; 0: it stops at once, and the host stays registered" },
 	{ .key = "cache_max_age_ms", .type = SETTING_U32, FIELD(cache_max_age_ms), .max = UINT32_MAX,
 	  .def = "3600000", .unit = "ms",
 	  .help = "if the store has not confirmed the tree for longer, as when ZooKeeper is away, "

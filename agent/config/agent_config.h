@@ -48,6 +48,7 @@ struct agent_config {
 	uint32_t confirm_ms;	/* how often the agent asks the store whether its data is current */
 	uint32_t ring_grace_ms; /* unused ring bodies are deleted after this time */
 	uint32_t deregister_after_ms; /* silent agents are deregistered after this time; 0: never */
+	uint32_t leave_at_stop_ms;    /* after TERM, wait so long to deregister; 0: do not */
 	uint32_t reread_ms;	      /* how often the whole tree is read again */
 	uint32_t cache_max_age_ms;    /* no proxy starts with an older topology; 0: any age */
 	struct webhook_spec *webhooks;

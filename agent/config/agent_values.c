@@ -11,6 +11,7 @@
 
 #include "agent/config/agent_events.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 
 enum { VALUE_TEXT_MAX = 4095 };
 
@@ -149,7 +150,7 @@ bool agent_secret_read(const char *path, char **text_out, char *why, size_t cap)
 {
 	/* without waiting, should it be a pipe */
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	const char *fault = fd < 0 ? strerror(errno) : secret_file_fault(fd);
+	const char *fault = fd < 0 ? path_error(path, PATH_READ, errno) : secret_file_fault(fd);
 	char *text = fault == NULL ? secret_line(fd, &fault) : NULL;
 	if (fd >= 0) close(fd);
 	*text_out = text;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/barrier.h"
+#include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/managed_pool.h"
 #include "agent/coordinate/options.h"
@@ -52,6 +53,7 @@ static void pool_add(struct coordination *c, const char *name)
 static void pool_forget(struct managed_pool *mp)
 {
 	options_forget(mp);
+	dns_spec_forget(mp);
 	ejector_forget(mp);
 	barrier_forget(mp);
 	walker_forget(mp);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/transition.h"
 #include "agent/health/verdict.h"
@@ -265,6 +266,7 @@ void ejector_forget_emptied(struct managed_pool *mp)
 static enum pin wanted_pin(const struct managed_pool *mp, const char *server)
 {
 	const struct spec *newest = options_wanted(mp);
+	if (dns_spec_is_gone(mp, server)) return PIN_OUT;
 	if (newest && !options_refusal(mp)->why[0]) return spec_pin(newest, server);
 	if (verdict_is_pinned_out(mp->ejector->verdict, server)) return PIN_OUT;
 	enum pin pin = spec_pin(options_in_force(mp), server);
@@ -445,6 +447,8 @@ static void evidence_read_servers(struct managed_pool *mp, struct evidence *ev)
 			.hold = flush && !ejector_has_emptied(mp, s->ring_name),
 			.serves = !pool_state_ejection(&mp->state, s->ring_name),
 		};
+		if (dns_spec_is_gone(mp, s->ring_name))
+			ev->servers[i].pin_why = "DNS has dropped it, and it does not answer";
 		/* A failed primary is replaced by a replica; its keys stay with this server. */
 		if (server_is_replicated(ring, s)) continue;
 		if (is_listed(votes, node)) evidence_read_votes(mp, ev, &ev->servers[i], node);

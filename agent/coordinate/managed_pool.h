@@ -153,6 +153,7 @@ struct managed_pool {
 	struct walker *walker;	      /* walker.c      */
 	struct replicas *replicas;    /* replicas.c    */
 	struct pool_status *status;   /* pool_status.c */
+	struct dns_spec *dns;	      /* dns_spec.c; NULL unless the spec has `dns` */
 
 	/* Written by walker.c: where the other parts reach servers with replicas. May be NULL. */
 	struct primary_watch *primary_watch;

@@ -95,6 +95,22 @@ void options_read_spec(struct managed_pool *mp, const struct mirror_node *node)
 	config_issues_fini(&issues);
 }
 
+void options_set_servers(struct managed_pool *mp, struct server_set servers)
+{
+	struct pool_options *o = mp->options;
+	if (server_set_equal(servers, server_set_of(o->spec->pool))) return;
+	spec_set_servers(o->spec, servers);
+	pool_label_ring(o->spec->pool, o->spec_ring);
+	memcpy(o->spec_sum + DNS_SUM_TEXT_CHARS, o->spec_ring,
+	       LABEL_RING_CHARS - DNS_SUM_TEXT_CHARS);
+	o->refusal = (struct err_at){ 0 };
+}
+
+void options_drop_shrink_confirmation(struct managed_pool *mp)
+{
+	mp->options->spec->confirm_shrink_to = 0;
+}
+
 const struct spec *options_wanted(const struct managed_pool *mp)
 {
 	return mp->options->spec;
@@ -191,7 +207,7 @@ static struct spec *read_named_policy(struct managed_pool *mp, bool *pending_out
 static bool spec_can_stand_in(const struct managed_pool *mp)
 {
 	const struct pool_options *o = mp->options;
-	if (!o->spec) return false;
+	if (!o->spec || dns_source_name(&o->spec->dns)) return false;
 	if (mp->state.transition && !mp->state.policy[0])
 		return mp->state.transition->rules.storage ==
 		       (o->spec->mode == MODE_STORAGE && !o->spec->mode_assumed);
@@ -1128,7 +1144,7 @@ bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state
 	struct pool_options *o = mp->options;
 	char path[STORE_PATH_MAX];
 	bool pending;
-	if (!o->spec) return true;
+	if (!o->spec || o->spec->pool->server_count == 0) return true; /* DNS has named none */
 	const struct pool_spec *current = managed_pool_ring(mp, &pending);
 	if (pending) return false;
 	o->written_as = 0;		       /* it has been read back */

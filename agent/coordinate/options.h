@@ -26,6 +26,10 @@ void options_forget(struct managed_pool *mp);
 
 /* Parse it, unless it is the one that was parsed last. */
 void options_read_spec(struct managed_pool *mp, const struct mirror_node *node);
+/* For a spec with `dns`: it has these servers now. Other servers make it count as a new spec. */
+void options_set_servers(struct managed_pool *mp, struct server_set servers);
+/* Its confirm_shrink_to counts no more, until the spec is written again. */
+void options_drop_shrink_confirmation(struct managed_pool *mp);
 /* NULL: it cannot be parsed. */
 const struct spec *options_wanted(const struct managed_pool *mp);
 /* Why the spec is refused; why[0] == 0: it is not. */

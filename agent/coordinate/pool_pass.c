@@ -1,6 +1,7 @@
 #include "agent/coordinate/pool_pass.h"
 
 #include "agent/coordinate/barrier.h"
+#include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/managed_pool.h"
 #include "agent/coordinate/newer.h"
@@ -36,7 +37,9 @@ static enum pass_next restore_newer_state(struct pool_pass *p)
 static enum pass_next read_options(struct pool_pass *p)
 {
 	options_read_spec(p->mp, p->spec);
-	return options_read_in_force(p->mp, p->spec) ? PASS_GO_ON : PASS_END;
+	if (!options_read_in_force(p->mp, p->spec)) return PASS_END;
+	dns_spec_update(p->mp, p->spec);
+	return PASS_GO_ON;
 }
 
 /* Before any step that can wait for agents: a promotion must not. */
@@ -165,6 +168,7 @@ static enum pass_next read_state(struct pool_pass *p)
 	if (!mp->has_spec && !newer_is_lost(mp, p->state)) {
 		walker_stop_watching(mp);
 		replicas_forget(mp);
+		dns_spec_forget(mp);
 		return PASS_END;
 	}
 	const bool good = managed_pool_read_state(mp, p->state);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/barrier.h"
+#include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/managed_pool.h"
 #include "agent/coordinate/options.h"
@@ -86,6 +87,7 @@ static json_t *status_warnings(const struct managed_pool *mp)
 	json_t *out = options_shared_servers(mp);
 	if (ejector_notices(mp)) json_array_extend(out, ejector_notices(mp));
 	walker_add_warnings(mp, out);
+	dns_spec_add_warnings(mp, out);
 	if (mp->body && mp->body->pools[0].tls.insecure)
 		json_array_append_new(out,
 				      json_string("`tls` has `insecure: true`: the certificates of "

@@ -5,6 +5,7 @@
 
 #include "agent/coordinate/conflicts.h"
 #include "agent/coordinate/copy_edits.h"
+#include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/jobs.h"
 #include "agent/coordinate/options.h"
@@ -468,7 +469,7 @@ static bool rolls_by_slices(const struct managed_pool *mp, uint32_t agents)
 static bool old_ring_is_wanted(struct managed_pool *mp)
 {
 	const struct spec *wanted = options_wanted(mp);
-	if (ejector_return_failed(mp)) return true;
+	if (ejector_return_failed(mp) || dns_spec_target_is_gone(mp)) return true;
 	if (options_spec_is_applied(mp) || !wanted) return false;
 	/* A server returns by a transition to the same ring: another pace must not abort that. */
 	if (strcmp(mp->state.transition->next, mp->state.ring) == 0 &&

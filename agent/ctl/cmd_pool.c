@@ -371,6 +371,10 @@ static json_t *pool_show_effective(const struct ctl *c, const struct pool_view *
 {
 	json_t *spec = v->spec != NULL ? spec_to_json(v->spec) : json_null();
 	pool_json_add_auto(spec);
+	if (v->spec != NULL && dns_source_name(&v->spec->dns) != NULL) {
+		json_object_del(spec, "servers");
+		json_object_set_new(spec, "dns", dns_source_to_json(&v->spec->dns));
+	}
 	if (!c->secrets) secret_mask_json(spec);
 	return spec;
 }

@@ -105,7 +105,7 @@ static json_t *trace_now(const struct pool_view *v, struct slice key, const stru
 static json_t *trace_wanted(const struct pool_view *v, struct slice key)
 {
 	const struct pool_spec *now = view_pool(v);
-	if (v->spec == NULL) return json_null();
+	if (v->spec == NULL || v->spec->pool->server_count == 0) return json_null();
 	json_t *wanted = pool_spec_to_json(v->spec->pool);
 	json_t *current = now != NULL ? pool_spec_to_json(now) : NULL;
 	bool same = current != NULL && json_equal(wanted, current);

@@ -14,6 +14,7 @@
 #include "agent/store/file_tree.h"
 #include "agent/view/out.h"
 #include "agent/view/status_json.h"
+#include "common/base/path_error.h"
 
 enum { DIGEST_MAX = 1024 };
 
@@ -23,7 +24,7 @@ static bool digest_read(const char *path, char text[DIGEST_MAX])
 	struct stat st;
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
 	if (fd < 0 || fstat(fd, &st) != 0) {
-		ctl_say("%s: %s", path, strerror(errno));
+		ctl_say("%s: %s", path, path_error(path, PATH_READ, errno));
 		if (fd >= 0) close(fd);
 		return false;
 	}
@@ -59,7 +60,8 @@ bool ctl_tree_exists(const struct ctl *c)
 	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
 		char path[PATH_MAX];
 		snprintf(path, sizeof(path), "%s/%s", c->source + 5, parts[i]);
-		if (access(path, F_OK) == 0) return true;
+		/* Opening it then says which permission is missing. */
+		if (access(path, F_OK) == 0 || errno == EACCES) return true;
 	}
 	return false;
 }

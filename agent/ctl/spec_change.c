@@ -160,6 +160,7 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 	enum ctl_exit e = CTL_OK;
 	spec_parse(text.p, text.n, now->name, label, &spec, &issues);
 	if (spec != NULL) {
+		view_complete_spec(now, spec);
 		check_addresses(now, spec, &issues);
 		check_doubled(now, spec, &issues);
 		check_shrink(now, spec, &issues);
@@ -287,10 +288,26 @@ static uint32_t forget_words(const struct spec *spec, bool done, struct edit edi
 	return n;
 }
 
+/* An edit of one server, in a spec that lists none. */
+static bool edits_dns_servers(const struct spec *spec, const struct edit *edits, uint32_t count)
+{
+	if (spec == NULL || dns_source_name(&spec->dns) == NULL) return false;
+	for (uint32_t i = 0; i < count; i++)
+		if (strcmp(edits[i].path[0].key, "servers") == 0 &&
+		    (edits[i].op == EDIT_APPEND || edits[i].depth > 1))
+			return true;
+	return false;
+}
+
 enum ctl_exit spec_change_edits(const struct pool_view *now, const struct edit *edits,
 				uint32_t count, struct scratch *text_out)
 {
 	char label[STORE_PATH_MAX];
+	if (edits_dns_servers(now->spec, edits, count)) {
+		ctl_say("%s takes its servers from DNS: add or remove them at %s", now->name,
+			dns_source_name(&now->spec->dns));
+		return CTL_REFUSED;
+	}
 	struct edit *all = xcalloc(count + WORDS, sizeof(*all));
 	uint32_t n = forget_words(now->spec, spec_is_done(now), all);
 	/* The first start of a pool may need its confirm_loss, which is the first of these edits.
@@ -629,6 +646,10 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 	view_path(now->name, "spec", path);
 	enum ctl_exit e = change->fn(change->ctx, now, &d.text);
 	bool same = e == CTL_OK && slice_eq(scratch_slice(&d.text), old);
+	/* With `dns` a confirmation counts once for each time that the spec is written. */
+	if (now->spec != NULL && dns_source_name(&now->spec->dns) != NULL &&
+	    now->spec->confirm_shrink_to != 0)
+		same = false;
 	if (e == CTL_OK && !same)
 		e = spec_check(c, now, scratch_slice(&d.text),
 			       change->label != NULL ? change->label : path, &wanted, NULL);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "common/base/clock.h"
+#include "common/base/path_error.h"
 #include "common/net/ctlmsg.h"
 #include "common/net/net.h"
 
@@ -297,7 +298,7 @@ static int link_dial(struct proxy_link *l, char *why, size_t size)
 		return -1;
 	}
 	if (!link_stat(l, &before) || net_connect_nonblocking(&to, &fd) != ERR_NONE) {
-		snprintf(why, size, "connect: %s", strerror(errno));
+		snprintf(why, size, "connect: %s", control_path_error(l->path, errno));
 		return -1;
 	}
 	l->dev = before.st_dev, l->ino = before.st_ino;

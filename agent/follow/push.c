@@ -10,12 +10,14 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 #include "common/base/scratch.h"
 #include "common/net/ctlmsg.h"
 
 enum {
 	REFUSED_RETRY_MS = 60000,
 	LEASE_INTERVAL_MIN_MS = 10,
+	WHY_MAX = 256,
 	MISSING_POLL_MS = 100, /* a process that ends takes a moment */
 	STAYS_AWAY_MS = 3000,  /* a service manager starts one again after a second */
 };
@@ -39,6 +41,7 @@ struct push {
 	uint32_t count;
 	/* The last look at the directory. */
 	bool unreadable, overfull;
+	bool closed;		   /* see push_close() */
 	struct seen_proxies *seen; /* NULL: nothing is remembered */
 	struct push_missing *missing;
 	uint32_t missing_count;
@@ -85,20 +88,27 @@ static bool push_knows(const struct push *p, const char *name)
 }
 
 /* A lock that cannot be tested may be a proxy's. */
-static enum run_lock push_lock(const struct push *p, const char *name, int *pid_out, char why[80])
+static enum run_lock push_lock(const struct push *p, const char *name, int *pid_out,
+			       char why[WHY_MAX])
 {
 	enum run_lock lock = run_dir_lock(p->dir, name, pid_out);
 	why[0] = 0;
-	if (lock == RUN_LOCK_UNKNOWN) snprintf(why, 80, "%s.lock: %s", name, strerror(errno));
+	if (lock != RUN_LOCK_UNKNOWN) return lock;
+	const int error = errno;
+	char *path = run_dir_socket(p->dir, name);
+	memcpy(strrchr(path, '.'), ".lock", sizeof(".lock"));
+	snprintf(why, WHY_MAX, "%.60s.lock: %.180s", name, control_path_error(path, error));
+	free(path);
 	return lock;
 }
 
 static void push_on_name(void *ctx, const char *name)
 {
 	struct push *p = ctx;
-	char why[80];
+	char why[WHY_MAX];
 	int pid;
-	if (push_knows(p, name) || push_lock(p, name, &pid, why) == RUN_LOCK_FREE) return;
+	if (p->closed || push_knows(p, name) || push_lock(p, name, &pid, why) == RUN_LOCK_FREE)
+		return;
 	if (p->count >= PUSH_PROXIES_MAX) {
 		p->overfull = true;
 		log_error("more than %d proxies: %s is not served", PUSH_PROXIES_MAX, name);
@@ -110,7 +120,7 @@ static void push_on_name(void *ctx, const char *name)
 /* Those that are connected live; the others do while their lock is held. */
 static void push_check(struct push *p, struct push_entry *e)
 {
-	char why[80];
+	char why[WHY_MAX];
 	int pid;
 	if (e->current && push_peer_replaced(e->peer)) e->current = false;
 	if (push_peer_up(e->peer)) return;
@@ -296,6 +306,17 @@ bool push_end_proxies(struct push *p)
 	}
 	if (runs) p->ended_us = now;
 	return !runs && (!p->ended_us || now - p->ended_us >= STAYS_AWAY_MS * 1000);
+}
+
+bool push_finds_proxy(struct push *p)
+{
+	push_look(p);
+	return p->unreadable || p->overfull || push_list(p, NULL, 0) > 0;
+}
+
+void push_close(struct push *p)
+{
+	p->closed = true;
 }
 
 bool push_leased(const struct push *p, uint64_t version)

@@ -83,6 +83,11 @@ void push_lease(struct push *p, uint32_t lease_ms, uint64_t until_us);
  * more, and no service manager has started one again. Call it until it is true. */
 bool push_end_proxies(struct push *p);
 
+/* Look at the run directory now. True: a proxy runs, or that cannot be ruled out. */
+bool push_finds_proxy(struct push *p);
+/* Ignore all proxies that start from now on. */
+void push_close(struct push *p);
+
 /* Has every proxy a lease for topology `version` or a later one? True without proxies. */
 bool push_leased(const struct push *p, uint64_t version);
 

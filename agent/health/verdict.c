@@ -434,7 +434,8 @@ static void pin_out(struct verdict_call *c, const struct verdict_server *s)
 		r->since_ms = c->now;
 	}
 	r->out = r->pinned = true;
-	snprintf(r->why, sizeof(r->why), "an operator pinned it out");
+	snprintf(r->why, sizeof(r->why), "%s",
+		 s->pin_why ? s->pin_why : "an operator pinned it out");
 	if (!was_out) tell(c->v, VERDICT_EJECTED, s->name, "%s", r->why);
 }
 

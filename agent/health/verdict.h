@@ -57,6 +57,7 @@ struct verdict_server {
 	const char *address; /* "host:port": with another one it is a new server, without a past */
 	uint32_t weight;
 	enum pin pin;
+	const char *pin_why;		  /* of PIN_OUT; NULL: an operator has set it */
 	const struct verdict_vote *votes; /* of nannies that find it bad */
 	uint32_t vote_count;
 	uint32_t suspects; /* agents whose proxies have it marked down ... */

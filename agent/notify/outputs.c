@@ -9,6 +9,7 @@
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 
 enum { OUTPUT_FILE_MAX = 64 << 20, OUTPUT_LINE_MAX = 512, OUTPUT_WHY_MAX = 200, OUTPUT_TRIES = 5 };
 
@@ -160,7 +161,7 @@ static void draft_write(struct output_draft *d, const char *pool)
 			d->written = true;
 			log_notice("%s: written", path);
 		} else {
-			draft_fail(d, pool, path, strerror(errno));
+			draft_fail(d, pool, path, path_error(path, PATH_WRITE, errno));
 		}
 	}
 	free(path);

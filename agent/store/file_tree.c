@@ -346,7 +346,8 @@ static enum store_rc file_need_dir(const char *dir, const char *path, uint32_t f
 		file_node_fini(&n);
 		if (!file_there(&n)) return n.rc;
 	}
-	return mkdir(name, 0750) == 0 || errno == EEXIST ? STORE_OK : file_rc(errno);
+	const int error = file_make_dir(name);
+	return error == EEXIST ? STORE_OK : file_rc(error);
 }
 
 /* Directories down to the parent of `path`, and its number for a sequential child. */
@@ -388,7 +389,7 @@ static enum store_rc file_create_locked(const char *dir, const char *path, struc
 		rc = file_store(dir, path, "", data, &m);
 	} else {
 		m.hash = XXH3_64bits("", 0);
-		rc = file_rc(mkdir(name, 0750) == 0 ? 0 : errno);
+		rc = file_rc(file_make_dir(name));
 		if (rc == STORE_OK) file_meta_write(dir, path, &m);
 	}
 	file_stat(&m, session, stat_out);
@@ -465,12 +466,14 @@ static void file_adopt(int fd, const char *like)
 		return; /* only root may */
 }
 
-static int file_make_dir(const char *name, const char *like)
+int file_make_dir(const char *name)
 {
-	if (mkdir(name, 0750) != 0) return errno == EEXIST ? 0 : errno;
-	int fd = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	char parent[FILE_PATH_MAX + sizeof("/..")];
+	if (mkdir(name, 0750) != 0) return errno;
+	int fd = open(name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0) return errno;
-	file_adopt(fd, like);
+	snprintf(parent, sizeof(parent), "%s/..", name);
+	file_adopt(fd, parent);
 	close(fd);
 	return 0;
 }
@@ -481,8 +484,8 @@ int file_hidden_make(const char *dir)
 	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
 		char name[FILE_PATH_MAX];
 		snprintf(name, sizeof(name), "%s/" FILE_HIDDEN "%s", dir, parts[i]);
-		int rc = file_make_dir(name, dir);
-		if (rc) return rc;
+		int rc = file_make_dir(name);
+		if (rc && rc != EEXIST) return rc;
 	}
 	return 0;
 }
@@ -813,6 +816,7 @@ int file_session_open(struct file_session *s, const char *dir)
 	file_session_name(dir, s->id, name);
 	s->fd = open(name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
 	if (s->fd < 0 || flock(s->fd, LOCK_EX | LOCK_NB) != 0) rc = errno;
+	else file_adopt(s->fd, dir);
 	if (rc) {
 		if (s->fd >= 0) close(s->fd);
 		*s = (struct file_session){ .fd = -1 };

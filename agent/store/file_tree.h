@@ -47,6 +47,9 @@ struct file_meta {
 
 /* Make DIR/.twinring and what is in it. 0, or an errno. */
 int file_hidden_make(const char *dir);
+/* Make a directory. It gets the owner of its parent, so that the agent can use what root's tools
+ * have made. Returns 0, or errno. */
+int file_make_dir(const char *name);
 
 /* The writers' lock: STORE_OK with a descriptor to close, STORE_BUSY when others hold it for half a
  * second, STORE_AWAY when the directory is gone, STORE_REFUSED when it may not be taken. */

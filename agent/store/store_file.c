@@ -18,6 +18,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 
 enum {
 	FILE_SOON_US = 5000,	/* what comes together is looked at together */
@@ -272,10 +273,9 @@ static enum err file_bad(struct err_at *at, const char *dir, const char *why)
 
 static enum err file_open(struct store_file *f, struct io_loop *l, struct err_at *at)
 {
-	if (mkdir(f->dir, 0750) != 0 && errno != EEXIST)
-		return file_bad(at, f->dir, strerror(errno));
-	int rc = file_session_open(&f->session, f->dir);
-	if (rc) return file_bad(at, f->dir, strerror(rc));
+	int rc = file_make_dir(f->dir);
+	if (rc == 0 || rc == EEXIST) rc = file_session_open(&f->session, f->dir);
+	if (rc) return file_bad(at, f->dir, path_error(f->dir, PATH_WRITE, rc));
 	file_session_sweep(&f->session, f->dir);
 	if (!file_watch_init(&f->watch, l, f->dir, file_on_event, f))
 		return file_bad(at, "inotify", strerror(errno));

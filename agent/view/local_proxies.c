@@ -10,6 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 #include "common/net/ctlmsg.h"
 
 static bool call_fails(struct err_at *at, const char *why)
@@ -39,7 +40,7 @@ static bool call_connect(int fd, const char *path, struct err_at *at)
 	if (strlen(path) >= sizeof(to.sun_path)) return call_fails(at, "the path is too long");
 	memcpy(to.sun_path, path, strlen(path) + 1);
 	if (connect(fd, (struct sockaddr *)&to, sizeof(to)) != 0)
-		return call_fails(at, strerror(errno));
+		return call_fails(at, control_path_error(path, errno));
 	if (!peer_is_genuine(fd, path, &peer))
 		return call_fails(at, "it is another user's process");
 	return true;

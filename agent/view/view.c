@@ -92,10 +92,18 @@ enum store_rc view_read(struct store_client *c, const char *pool, unsigned parts
 	}
 	if (!found) return STORE_NO_NODE;
 	if (parts & VIEW_SPEC) view_parse_spec(out);
-	if (parts & VIEW_STATE) view_parse_state(c, out);
+	const bool has_dns = out->spec != NULL && dns_source_name(&out->spec->dns) != NULL;
+	if ((parts & VIEW_STATE) || has_dns) view_parse_state(c, out);
+	if (has_dns) view_complete_spec(out, out->spec);
 	if ((parts & VIEW_STATUS) && nodes[2].rc == STORE_OK)
 		out->status = json_loadb(nodes[2].data, nodes[2].n, JSON_REJECT_DUPLICATES, NULL);
 	return STORE_OK;
+}
+
+void view_complete_spec(const struct pool_view *v, struct spec *spec)
+{
+	if (dns_source_name(&spec->dns) != NULL && view_goal(v) != NULL)
+		spec_set_servers(spec, server_set_of(view_goal(v)));
 }
 
 void view_fini(struct pool_view *v)

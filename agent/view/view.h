@@ -56,6 +56,8 @@ const struct pool_spec *view_pool(const struct pool_view *v);
 /* The pool after its transition; without a transition, the pool in force. NULL: neither is known.
  */
 const struct pool_spec *view_goal(const struct pool_view *v);
+/* If `spec` has `dns`, give it the servers of view_goal(), if those are known. */
+void view_complete_spec(const struct pool_view *v, struct spec *spec);
 /* The ring of it with the ejections of the state, or without. ERR_UNKNOWN_NAME: there is none. */
 enum view_ejected { VIEW_EJECTED, VIEW_WHOLE };
 enum err view_ring(const struct pool_view *v, enum view_ejected how, struct ring **ring_out);

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 
 enum {
 	LOOKER_WAIT_MS = 100, /* for a process that only tests a lock        */
@@ -28,7 +29,8 @@ enum {
 static enum err daemon_fail(const char *where, const char *what, struct err_at *where_out)
 {
 	snprintf(where_out->where, sizeof(where_out->where), "%s", where);
-	snprintf(where_out->why, sizeof(where_out->why), "%s: %s", what, strerror(errno));
+	snprintf(where_out->why, sizeof(where_out->why), "%s: %s", what,
+		 path_error(where, PATH_WRITE, errno));
 	return ERR_IO;
 }
 

@@ -9,6 +9,7 @@
 #include <zlib.h>
 
 #include "common/base/clock.h"
+#include "common/base/path_error.h"
 
 enum { READ_BYTES = 65536 };
 
@@ -163,7 +164,7 @@ enum err saved_write_dated(const char *path, struct slice body, const struct tim
 		return saved_fail(path, "the path is too long", ERR_INVALID, where_out);
 	snprintf(old, sizeof(old), "%s.old", path);
 	if (!write_new(fresh, body, time))
-		return saved_fail(fresh, strerror(errno), ERR_IO, where_out);
+		return saved_fail(fresh, path_error(fresh, PATH_WRITE, errno), ERR_IO, where_out);
 	/* Never without a whole file under one of the two names. */
 	unlink(old);
 	if (link(path, old) != 0 && errno != ENOENT && rename(path, old) != 0)

@@ -163,7 +163,8 @@ void config_read_native(struct config *c, const struct node *doc, struct report 
 		config_read_proxy(c, proxy, r);
 	const struct node *pools = node_get(doc, "pools");
 	if (pools != NULL || c->proxy.control == NULL)
-		topology_read_pools(c->topology, doc, pools, r);
+		topology_read_pools(c->topology, doc, pools, &dns_pool_settings, r);
+	dns_pools_read(&c->dns_pools, c->topology, pools, r);
 	if (c->topology->pool_count > 0)
 		NODE_FOREACH (pool, pools)
 			pool_check_no_coordinator(&c->topology->pools[pool->index],
@@ -277,6 +278,7 @@ json_t *config_to_json(const struct config *c)
 	for (uint32_t i = 0; i < c->topology->pool_count; i++)
 		pool_json_add_auto(json_object_get(json_object_get(topology, "pools"),
 						   c->topology->pools[i].name));
+	dns_pools_add_json(&c->dns_pools, c->topology, json_object_get(topology, "pools"));
 	/* Without pools, the agent names them. */
 	if (c->topology->pool_count > 0)
 		json_object_set(out, "pools", json_object_get(topology, "pools"));
@@ -293,6 +295,7 @@ void config_free(struct config **c)
 	free((*c)->listeners);
 	settings_fini(&proxy_settings, &(*c)->proxy);
 	topology_free(&(*c)->topology);
+	dns_pools_fini(&(*c)->dns_pools);
 	sources_fini(&(*c)->sources);
 	if ((*c)->dynomite != NULL) (*c)->free_dynomite((*c)->dynomite);
 	free(*c);

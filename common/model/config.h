@@ -12,6 +12,7 @@
 #include "common/model/address/listen_spec.h"
 #include "common/model/address/networks.h"
 #include "common/model/dialect.h"
+#include "common/model/dns_pools.h"
 #include "common/model/document/issues.h"
 #include "common/model/document/log_level.h"
 #include "common/model/pool/topology.h"
@@ -55,6 +56,7 @@ struct config {
 	struct listener_spec *listeners;
 	uint32_t listener_count;
 	struct topology *topology;
+	struct dns_pools dns_pools; /* pools of `topology` whose servers come from DNS */
 	/* What a dyn_o_mite.yml says, for the main thread; else NULL. Its importer frees it. */
 	struct dynomite_file *dynomite;
 	void (*free_dynomite)(struct dynomite_file *f);

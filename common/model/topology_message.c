@@ -74,7 +74,7 @@ static void topology_read(struct topology *t, const struct node *doc, struct rep
 {
 	if (!settings_expect(doc, NODE_MAP, "topology", r)) return;
 	settings_read(&topology_settings, t, doc, r);
-	topology_read_pools(t, doc, node_get(doc, "pools"), r);
+	topology_read_pools(t, doc, node_get(doc, "pools"), NULL, r);
 	const struct node *transitions = node_get(doc, "transitions");
 	if (transitions != NULL) topology_read_transitions(t, transitions, r);
 	const struct node *routes = node_get(doc, "routes");

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 #include "common/model/config.h"
 #include "common/net/io.h"
 
@@ -276,7 +277,8 @@ static enum err listen_clear(const struct listen_spec *spec, const struct net_ad
 	if (listen_answers(a))
 		return listen_fail(spec, "bind", "a process listens there already", where_out);
 	if (unlink(spec->host) != 0 && errno != ENOENT)
-		return listen_fail(spec, "unlink", strerror(errno), where_out);
+		return listen_fail(spec, "unlink", path_error(spec->host, PATH_WRITE, errno),
+				   where_out);
 	return ERR_NONE;
 }
 
@@ -291,7 +293,9 @@ static enum err listen_unix(const struct listen_spec *spec, int backlog, int *fd
 	if (file) e = listen_clear(spec, &a, where_out);
 	if (e != ERR_NONE) return e;
 	int fd = io_bind((struct sockaddr *)&a.ss, a.len, false);
-	if (fd < 0) return listen_fail(spec, "bind", strerror(errno), where_out);
+	if (fd < 0)
+		return listen_fail(spec, "bind", path_error(spec->host, PATH_WRITE, errno),
+				   where_out);
 	if (file && spec->gid && chown(spec->host, (uid_t)-1, spec->gid) != 0) {
 		e = listen_fail(spec, "chown", strerror(errno), where_out);
 		unlink(spec->host);
@@ -362,6 +366,12 @@ enum err net_listen(const struct listen_spec *spec, int backlog, bool reuseport,
 		saved = errno;
 	}
 	freeaddrinfo(list);
+	if (fd < 0 && saved == EACCES)
+		return listen_fail(
+		    spec, what,
+		    "Permission denied: a port below 1024 needs CAP_NET_BIND_SERVICE; "
+		    "choose a higher one",
+		    where_out);
 	if (fd < 0) return listen_fail(spec, what, strerror(saved), where_out);
 	*fd_out = fd;
 	return ERR_NONE;

@@ -13,6 +13,7 @@
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 #include "common/base/scratch.h"
 #include "common/model/pool/shared_key.h"
 #include "common/net/helper.h"
@@ -57,7 +58,7 @@ static void context_fail(struct tls_context *c, const char *what, const char *fi
 	const char *why = ERR_reason_error_string(ERR_peek_last_error());
 	if (c->fault[0]) return;
 	snprintf(c->fault, sizeof(c->fault), "%s '%.100s': %s", what, file,
-		 errno ? strerror(errno)
+		 errno ? path_error(file, PATH_READ, errno)
 		 : why ? why
 		       : "it cannot be used");
 }

@@ -3,6 +3,8 @@
 #
 #   entry.sh [OPTION]...     start the proxy; options are passed on
 #   entry.sh health          exit with 0 if the proxy can serve
+#   entry.sh PROGRAM [ARG]...  run twinring-proxy, twinring-agent, twinringctl, nutcracker, mcrouter or
+#                            dynomite with these arguments alone
 #
 # The configuration is the first of these that there is:
 #   /etc/twinring/proxy.yml  a file that was mounted there
@@ -41,6 +43,9 @@ if [ "${1:-}" = health ]; then
 	health
 	exit
 fi
+case ${1:-} in
+twinring-proxy | twinring-agent | twinringctl | nutcracker | mcrouter | dynomite) exec "$@" ;;
+esac
 config=$mounted
 if [ ! -e "$mounted" ]; then
 	config=$written

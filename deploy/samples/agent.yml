@@ -23,6 +23,7 @@ metrics: 127.0.0.1:9151                   # HTTP: the web page at /, /metrics, /
 # reread_ms: 60000                        # how often the whole tree is read again
 # ring_grace_ms: 3600000                  # unused rings are deleted after this time
 # deregister_after_ms: 0                  # silent hosts are deregistered after this time; 0: never
+# leave_at_stop_ms: 0                     # after TERM, wait so long for the proxies to end, and deregister
 # cache_max_age_ms: 3600000               # no proxy starts with an older tree; 0: any age
 
 # webhooks:                               # send events to URLs
@@ -31,7 +32,8 @@ metrics: 127.0.0.1:9151                   # HTTP: the web page at /, /metrics, /
 #     timeout_ms: 5000
 #     secret_file: /etc/twinring/hook.secret                  # signs each body; chmod 0400
 
-# outputs:                                # files for clients that choose servers themselves
+# outputs:                                # files for clients that choose servers themselves.
+#                                         # The service needs ReadWritePaths for their folders
 #   - pool: alpha
 #     ketama: /etc/ketama/alpha.servers
 #     nutcracker: /etc/nutcracker/nutcracker.yml

@@ -13,7 +13,7 @@ alpha:
    - 127.0.0.1:11212:1 server2
 
 beta:
-  listen: /tmp/beta.sock 0660
+  listen: /run/twinring/beta.sock 0660
   redis: true
   redis_db: 2
   preconnect: true

@@ -5,7 +5,7 @@
 proxy:
   # threads: 0                        # workers; 0: one per usable core
   control: /run/twinring/proxy.sock   # for the agent and for operators
-  # control_group: twinring           # members of this group may use the socket, too
+  # control_group: twinring           # members may use the socket, too; the packaged agent needs this
   # saved_topology: /run/twinring/proxy.sock.topology   # the agent's last topology, for the next start
   # saved_max_age_ms: 3600000         # the proxy does not start with an older one; 0: any age
   stats: 127.0.0.1:22222              # twemproxy's JSON statistics
@@ -17,6 +17,7 @@ proxy:
   # spool_format: AS2.0               # which of mcrouter's formats the lines in that folder get
   # log_file: /var/log/twinring/proxy.log   # else standard error
   # log_level: notice                 # error, warn, notice, info, debug, or 0 to 11
+  # shutdown_delay_ms: 0              # after TERM: not ready, but still serving
   # shutdown_timeout_ms: 10000
   # pipeline_max: 1024                # requests of one client in flight
   # client_output_max: 8m             # replies waiting for one client

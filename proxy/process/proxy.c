@@ -9,6 +9,7 @@
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
 #include "common/base/disk.h"
+#include "common/base/left_mark.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
@@ -16,6 +17,7 @@
 #include "proxy/process/config_watch.h"
 #include "proxy/process/copies_report.h"
 #include "proxy/process/node_state.h"
+#include "proxy/process/dns_servers.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
@@ -219,6 +221,7 @@ static void proxy_on_deadline(int fd, short what, void *owner)
 
 void proxy_drain(struct proxy *p)
 {
+	io_timer_stop(&p->delay);
 	takeover_stop_both(p);
 	if (p->stopping) {
 		proxy_stop_workers(p);
@@ -245,6 +248,31 @@ void proxy_terminate(struct proxy *p)
 	if (p->pid_file) lock_file_release(p->pid_file);
 }
 
+static void proxy_on_delay(int fd, short what, void *owner)
+{
+	(void)fd;
+	(void)what;
+	proxy_terminate(owner);
+}
+
+/* Load balancers need some time to learn that this proxy ends. Until then it serves as before. */
+static void proxy_on_term(struct proxy *p)
+{
+	const struct proxy_spec *spec = &p->config->proxy;
+	char extend[64];
+	if (!spec->shutdown_delay_ms || !p->process.ready || p->process.draining || p->stopping ||
+	    p->takeover) {
+		proxy_terminate(p);
+		return;
+	}
+	p->process.draining = true;
+	log_notice("not ready any more: serving on for %u ms", spec->shutdown_delay_ms);
+	io_timer_set(&p->delay, spec->shutdown_delay_ms * 1000ull);
+	snprintf(extend, sizeof(extend), "EXTEND_TIMEOUT_USEC=%llu",
+		 (1000ull + spec->shutdown_delay_ms + spec->shutdown_timeout_ms) * 1000);
+	daemon_notify(extend);
+}
+
 /* --- signals ------------------------------------------------------------------------------- */
 
 static void proxy_on_signal(int fd, short what, void *owner)
@@ -266,7 +294,7 @@ static void proxy_on_signal(int fd, short what, void *owner)
 		break;
 	case SIGTTIN: log_notice("log level is %d", log_level_add(1)); break;
 	case SIGTTOU: log_notice("log level is %d", log_level_add(-1)); break;
-	case SIGTERM:
+	case SIGTERM: proxy_on_term(p); break;
 	case SIGINT: proxy_terminate(p); break;
 	case SIGQUIT: /* a new process that serves already goes on */
 		if (!p->stopping) takeover_stop_both(p);
@@ -336,6 +364,7 @@ void proxy_status(void *ctx, struct stats_process *out)
 	out->fenced = proxy_is_fenced(p);
 	out->draining |= p->config->dialect.refuses_all != NULL;
 	if (p->succeeds && !p->stopping) out->ready = true; /* the old process serves until we do */
+	if (dns_servers_missing(p)) out->ready = false;
 }
 
 /* An agent tells a restarted host from a restarted proxy by the boot; servers, by the name, whose
@@ -364,12 +393,16 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	LIST_INIT(&p->ejections.list);
 	LIST_INIT(&p->labels.list);
 	p->identities = identities_new();
-	if (!proxy_take_saved(p)) p->topology = topology_copy(config->topology);
+	if (!proxy_take_saved(p)) {
+		p->topology = topology_copy(config->topology);
+		dns_servers_carry_over(config, NULL, p->topology);
+	}
 	if (!p->identities || !p->topology || !io_loop_init(&p->loop) || !proxy_init_signals(p) ||
 	    !mailbox_init(&p->mail, &p->loop, proxy_on_mail, p))
 		return ERR_NOMEM;
 	io_timer_init(&p->second, &p->loop, proxy_on_second, p);
 	io_timer_init(&p->deadline, &p->loop, proxy_on_deadline, p);
+	io_timer_init(&p->delay, &p->loop, proxy_on_delay, p);
 	const struct addresses_events events = { proxy_on_address, proxy_on_lookup, p };
 	p->addresses =
 	    addresses_new(&p->loop, &p->mail, config->proxy.resolve_interval_ms, &events);
@@ -386,6 +419,13 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	e = listeners_open(&p->listeners, config, where_out);
 	if (e == ERR_NONE) e = hooks->start(p, where_out);
 	if (e != ERR_NONE) return e;
+	/* Only now, with the lock of the control socket: see left_mark.h. */
+	if (p->pushed && p->control && left_mark_is_beside(config->proxy.control)) {
+		log_warn("this host is deregistered: the saved topology waits for an agent");
+		p->stale = true;
+	}
+	dns_servers_follow(p);
+	dns_servers_wait(p, FIRST_ANSWERS_MS);
 	addresses_want(p->addresses, p->topology, NULL);
 	searches_want(p->searches, p->topology, NULL);
 	addresses_wait(p->addresses, FIRST_ANSWERS_MS);
@@ -445,6 +485,7 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 void proxy_fini(struct proxy *p)
 {
 	takeover_end(p);
+	dns_servers_stop(p);
 	config_files_free(&p->files);
 	stats_files_free(&p->stats_files);
 	if (p->worker_count) listeners_fini(&p->listeners);
@@ -459,6 +500,7 @@ void proxy_fini(struct proxy *p)
 	searches_free(&p->searches);
 	io_timer_stop(&p->second);
 	io_timer_stop(&p->deadline);
+	io_timer_stop(&p->delay);
 	io_watch_stop(&p->signals);
 	if (p->signal_fd >= 0) close(p->signal_fd);
 	ejections_fini(&p->ejections);

@@ -10,10 +10,28 @@
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
 #include "proxy/process/config_watch.h"
+#include "proxy/process/dns_servers.h"
 #include "proxy/process/node_state.h"
 #include "proxy/process/options.h"
 #include "proxy/process/options_dynomite.h"
 #include "proxy/process/publish.h"
+
+/* An environment variable, because the files of other proxies have no place for this setting. */
+static bool override_shutdown_delay(struct proxy_spec *spec, struct err_at *where_out)
+{
+	static const char name[] = "TWINRING_SHUTDOWN_DELAY_MS";
+	const char *text = getenv(name);
+	uint64_t ms;
+	if (!text || !text[0]) return true;
+	if (slice_number(slice_of(text), &ms) && ms <= NUMBER_MAX) {
+		spec->shutdown_delay_ms = (uint32_t)ms;
+		return true;
+	}
+	snprintf(where_out->where, sizeof(where_out->where), "%s", name);
+	snprintf(where_out->why, sizeof(where_out->why),
+		 "must be a whole number of milliseconds, not '%.40s'", text);
+	return false;
+}
 
 bool proxy_override(const struct options *o, struct config *c, struct err_at *where_out)
 {
@@ -48,6 +66,7 @@ bool proxy_override(const struct options *o, struct config *c, struct err_at *wh
 			return false;
 		}
 	}
+	if (!override_shutdown_delay(spec, where_out)) return false;
 	if (spec->threads == 0) spec->threads = host_usable_cores();
 	if (!c->has_memory_max) {
 		/* The other half is for the rest of the process, and for the kernel's socket
@@ -85,6 +104,7 @@ static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err
 {
 	struct topology *t = p->pushed ? topology_copy(p->topology) : topology_copy(c->topology);
 	if (!t) abort();
+	if (!p->pushed) dns_servers_carry_over(c, p->topology, t);
 	/* Who reloads wants to hear of a broken password file, so no old password stands in. */
 	enum err e = topology_read_passwords(t, NULL, where_out);
 	if (e == ERR_NONE) e = listeners_open(&p->listeners, c, where_out);
@@ -101,6 +121,7 @@ static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err
 		p->config = old;
 		return e;
 	}
+	dns_servers_follow(p);
 	config_free(&old);
 	listeners_start(&p->listeners);
 	struct err_at at = { 0 };

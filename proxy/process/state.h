@@ -20,6 +20,7 @@ struct exporter;
 struct takeover;
 struct addresses;
 struct config_files;
+struct dns_servers;
 struct lock_file;
 struct searches;
 struct proxy;
@@ -78,6 +79,7 @@ struct proxy {
 	struct labelled labelled;
 	struct addresses *addresses;
 	struct searches *searches;
+	struct dns_servers *dns_servers; /* NULL: no pool takes its servers from DNS */
 	struct exporter *exporter;
 	struct control *control;
 	struct takeover *takeover; /* NULL: none is under way                                     */
@@ -104,6 +106,7 @@ struct proxy {
 	int signal_fd;
 	struct io_watch signals;
 	struct io_timer second, deadline;
+	struct io_timer delay; /* armed while the proxy serves on after TERM */
 	uint32_t drained_workers;
 	bool stopping, stopped;
 };

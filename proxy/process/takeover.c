@@ -249,7 +249,7 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out)
 	int ends[2];
 	pid_t pid = 0;
 	snprintf(where_out->where, sizeof(where_out->where), "takeover");
-	if (p->takeover || p->stopping || !p->process.ready) {
+	if (p->takeover || p->stopping || p->process.draining || !p->process.ready) {
 		snprintf(where_out->why, sizeof(where_out->why), "%s",
 			 p->takeover ? "one is under way" : "this process does not serve now");
 		return ERR_INVALID;

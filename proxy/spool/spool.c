@@ -15,6 +15,7 @@
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 #include "common/model/pool/pool_text.h"
 #include "common/ring/hash.h"
 #include "proxy/core/route.h"
@@ -76,7 +77,8 @@ static void tell(struct spool *s, const char *path)
 	const uint64_t now = clock_now_us(), told = __atomic_load_n(&s->told_us, __ATOMIC_RELAXED);
 	if (told && now - told < TOLD_US) return;
 	__atomic_store_n(&s->told_us, now, __ATOMIC_RELAXED);
-	log_error("deletes for servers that are down cannot be kept: %s: %s", path, strerror(why));
+	log_error("deletes for servers that are down cannot be kept: %s: %s", path,
+		  path_error(path, PATH_WRITE, why));
 }
 
 static bool is_older(uint64_t time_s, uint64_t seconds)

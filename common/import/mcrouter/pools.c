@@ -560,7 +560,7 @@ static void check_as_ours(const struct node *pools, struct report *r)
 {
 	struct report found = { .label = r->label };
 	struct topology *t = xcalloc(1, sizeof(*t));
-	topology_read_pools(t, pools, pools, &found);
+	topology_read_pools(t, pools, pools, NULL, &found);
 	if (found.error_count > 0) mcrouter_report_again(r, &found);
 	topology_free(&t);
 	report_fini(&found);

@@ -7,6 +7,7 @@
 
 #include "common/base/disk.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 #include "common/model/document/yaml.h"
 
 void config_issues_take(struct config_issues *issues, struct report *r)
@@ -38,7 +39,7 @@ bool config_read_file(const char *path, struct scratch *text_out, struct config_
 	if (fd >= 0) close(fd);
 	if (good) return true;
 	struct report r = { .label = path };
-	report_error(&r, NULL, AT_VALUE, "cannot be read: %s", strerror(why));
+	report_error(&r, NULL, AT_VALUE, "cannot be read: %s", path_error(path, PATH_READ, why));
 	config_issues_take(issues_out, &r);
 	report_fini(&r);
 	sources_put(&issues_out->tried, path, SLICE(""), why);

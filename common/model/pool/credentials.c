@@ -7,6 +7,7 @@
 #include "common/base/disk.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/path_error.h"
 
 #define TREE_FILE_SUFFIX ".password"
 #define TREE_ENV_PREFIX	 "TWINRING_PASSWORD"
@@ -86,7 +87,8 @@ char *credentials_read(const struct credentials *c, enum protocol protocol, char
 	} else if (c->file != NULL &&
 		   !disk_read(c->file, 2 * (size_t)PASSWORD_BYTES_MAX, &text, NULL)) {
 		snprintf(why, cap, "the password file %.160s cannot be read: %s", c->file,
-			 errno == EINVAL ? "it is no regular file" : strerror(errno));
+			 errno == EINVAL ? "it is no regular file"
+					 : path_error(c->file, PATH_READ, errno));
 	} else {
 		const struct slice found = without_framing(scratch_slice(&text));
 		const char *fault = password_fault(found, protocol);

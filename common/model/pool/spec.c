@@ -419,6 +419,9 @@ static void spec_read(struct spec *s, const char *pool_name, const struct node *
 	pool_read_native(&s->topology->pools[0], pool_name, doc, &spec_settings, r);
 	spec_assume_mode(s, doc, r);
 	spec_finish(s, doc);
+	const bool is_cache = s->mode == MODE_CACHE && !s->mode_assumed;
+	dns_source_read(&s->dns, s->pool, is_cache ? DNS_POOL_IS_CACHE : DNS_POOL_MAY_BE_STORE, doc,
+			r);
 	spec_read_pins(s, doc, r);
 	spec_read_has_data(s, doc, r);
 	spec_check_servers(s, doc, r);
@@ -454,6 +457,11 @@ enum err spec_parse(const char *text, size_t n, const char *pool_name, const cha
 	if (e != ERR_NONE) spec_free(&s);
 	*out = s;
 	return e;
+}
+
+void spec_set_servers(struct spec *s, struct server_set servers)
+{
+	server_set_give(servers, &s->topology->pools[0]);
 }
 
 /* --- checks against other pools ------------------------------------------------------------ */
@@ -578,9 +586,13 @@ json_t *spec_to_json(const struct spec *s)
 	for (uint32_t i = 0; i < s->has_data_count; i++)
 		json_object_set_new(has_data, s->has_data[i].server,
 				    json_string(s->has_data[i].address));
-	for (uint32_t i = 0; i < s->pin_count; i++)
-		json_object_set_new(pins, s->pins[i].server,
-				    json_string(pin_words[s->pins[i].pin]));
+	for (uint32_t i = 0; i < s->pin_count; i++) {
+		const char *server = s->pins[i].server;
+		/* DNS may have dropped a server that is pinned. */
+		if (dns_source_name(&s->dns) != NULL && !pool_spec_server(s->pool, server))
+			continue;
+		json_object_set_new(pins, server, json_string(pin_words[s->pins[i].pin]));
+	}
 	json_object_set_new(out, "has_data", has_data);
 	json_object_set_new(out, "pins", pins);
 	return out;
@@ -596,6 +608,7 @@ void spec_free(struct spec **s)
 		free((*s)->has_data[i].address);
 	}
 	free((*s)->has_data);
+	dns_source_fini(&(*s)->dns);
 	settings_fini(&spec_settings, *s);
 	topology_free(&(*s)->topology);
 	free((*s)->label);
@@ -753,6 +766,8 @@ static const struct setting spec_items[] = {
 	  .def = "(cache with memcached; storage with Redis, with a warning)",
 	  .help = "storage: Redis as a store, where no key may be lost, and no old value read; cache: "
 		  "its servers may be emptied" },
+	{ .key = "dns", .type = SETTING_READER, .unit = "mapping",
+	  .help = "in place of `servers`, for a cache: the name in DNS that lists them; see *pool dns*" },
 	{ .key = "transition", .type = SETTING_ENUM, FIELD(transition), .words = transition_name,
 	  .def = "two_ring",
 	  .help = "how a pool gets another ring. two_ring: in phases, so that no key is lost and no "

@@ -14,6 +14,8 @@
 
 #include "common/model/document/issues.h"
 #include "common/model/document/settings.h"
+#include "common/model/pool/dns_source.h"
+#include "common/model/pool/server_set.h"
 #include "common/model/pool/topology.h"
 
 #define SPEC_TEXT_MAX (512u << 10) /* bytes; a znode holds 1 MiB with all that travels with it */
@@ -100,6 +102,7 @@ enum spec_place { SPEC_AT_SERVERS, SPEC_AT_FAILOVER, SPEC_AT_PROTOCOL, SPEC_PLAC
 struct spec {
 	struct topology *topology;    /* of exactly one pool                                  */
 	const struct pool_spec *pool; /* that one; no server of it is ejected                 */
+	struct dns_source dns; /* if it is set, the text names no servers: see spec_set_servers() */
 	enum pool_mode mode;
 	bool mode_assumed; /* a Redis pool whose text has no `mode`              */
 	enum transition_kind transition;
@@ -145,13 +148,17 @@ enum err spec_check_shrink(const struct spec *wanted, const struct pool_spec *cu
 enum err spec_check_failover(const struct spec *wanted, const struct pool_spec *const *pools,
 			     uint32_t count, struct err_at *where_out);
 
+/* Give a spec with `dns` copies of these servers. As parsed, it has none. */
+void spec_set_servers(struct spec *s, struct server_set servers);
+
 /* How the server called `server` in the ring is pinned. */
 enum pin spec_pin(const struct spec *s, const char *server);
 
 /* Is this server, with this address, in has_data? */
 bool spec_has_data(const struct spec *s, const struct server_spec *server);
 
-/* All options with their values, as spec_parse() reads them: a new reference. */
+/* All options with their values, as spec_parse() reads them: a new reference. A spec with `dns`
+ * becomes one that lists the servers which it has now. */
 json_t *spec_to_json(const struct spec *s);
 
 /* Frees and sets *s to NULL; NULL is a no-op. */

@@ -256,14 +256,16 @@ void pool_read_native(struct pool_spec *p, const char *name, const struct node *
 	pool_init(p, name, n, SETTING_NATIVE, r);
 	if (!settings_expect(n, NODE_MAP, name, r)) return;
 	settings_read_beside(&pool_settings, p, n, beside, r);
-	/* A spec for the tree, which has options beside the pool's, always needs servers. */
-	pool_read_server_list(p, n, beside == NULL && strcmp(p->name, POOL_WITHOUT_SERVERS) == 0,
-			      r);
+	/* A pool with options beside its own, such as a spec, needs servers or `dns`. */
+	const bool has_dns = beside != NULL && node_get(n, "dns") != NULL;
+	if (!has_dns || node_get(n, "servers") != NULL)
+		pool_read_server_list(
+		    p, n, beside == NULL && strcmp(p->name, POOL_WITHOUT_SERVERS) == 0, r);
 	pool_finish(p, n, r);
 }
 
 void topology_read_pools(struct topology *t, const struct node *doc, const struct node *pools,
-			 struct report *r)
+			 const struct settings *with_dns, struct report *r)
 {
 	if (pools == NULL) {
 		report_error(r, doc, AT_VALUE, "'pools' is missing");
@@ -271,8 +273,11 @@ void topology_read_pools(struct topology *t, const struct node *doc, const struc
 	}
 	if (!settings_expect(pools, NODE_MAP, "pools", r)) return;
 	if (!topology_reserve(t, pools->count, pools, r)) return;
-	NODE_FOREACH (child, pools)
-		pool_read_native(&t->pools[child->index], child->key, child, NULL, r);
+	NODE_FOREACH (child, pools) {
+		const bool has_dns = child->kind == NODE_MAP && node_get(child, "dns") != NULL;
+		pool_read_native(&t->pools[child->index], child->key, child,
+				 has_dns ? with_dns : NULL, r);
+	}
 	topology_check_failover(t, pools, r);
 }
 

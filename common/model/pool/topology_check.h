@@ -18,9 +18,10 @@
 #define POOL_WITHOUT_SERVERS "(no servers)"
 
 /* Read the native `pools` mapping into `t`, which has none yet. `pools` may be NULL: reported as
- * missing in `doc`. */
+ * missing in `doc`. A pool with the key `dns` needs no servers, and its keys of the table
+ * `with_dns` are skipped; if that is NULL, `dns` is an unknown key. */
 void topology_read_pools(struct topology *t, const struct node *doc, const struct node *pools,
-			 struct report *r);
+			 const struct settings *with_dns, struct report *r);
 
 /* For other spellings of a pool. Make room for `count` pools, all zeroed. False: too many, or
  * none; `r` has it. */

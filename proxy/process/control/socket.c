@@ -376,7 +376,9 @@ static enum err control_lock(const char *path, gid_t group, struct lock_file *ou
 	if (e == ERR_NONE && group != PEER_NO_GROUP &&
 	    (fchown(out->fd, (uid_t)-1, group) != 0 || fchmod(out->fd, 0640) != 0)) {
 		snprintf(where_out->where, sizeof(where_out->where), "%.150s", name.p);
-		snprintf(where_out->why, sizeof(where_out->why), "chown: %s", strerror(errno));
+		snprintf(where_out->why, sizeof(where_out->why), "chown: %s%s", strerror(errno),
+			 errno == EPERM ? ": the proxy's user must be a member of control_group"
+					: "");
 		lock_file_release(out);
 		e = ERR_IO;
 	}
@@ -454,7 +456,8 @@ static enum err control_find_group(struct control *c, const char *name, struct e
 	const struct group *g = getgrnam(name);
 	if (!g) {
 		snprintf(where_out->where, sizeof(where_out->where), "control_group");
-		snprintf(where_out->why, sizeof(where_out->why), "there is no group '%.100s'",
+		snprintf(where_out->why, sizeof(where_out->why),
+			 "there is no group '%.100s': make it with groupadd, or name another",
 			 name);
 		return ERR_INVALID;
 	}

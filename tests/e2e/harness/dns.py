@@ -1,7 +1,9 @@
 """A DNS server on a loopback address, and a mount namespace whose programs ask it. Needs root."""
 
+import contextlib
 import os
 import random
+import select
 import socket
 import struct
 import threading
@@ -9,26 +11,41 @@ import time
 
 from .mounts import Mounts
 
-TYPE_A = 1
+TYPE_A, TYPE_SRV = 1, 33
 NO_ERROR, SERVER_FAILURE, NO_SUCH_NAME = 0, 2, 3
+TRUNCATED, UDP_MAX = 0x0200, 512
+
+
+def record(kind, data):
+    return struct.pack("!HHHIH", 0xC00C, kind, 1, 0, len(data)) + data
+
+
+def srv_record(target, port, priority=0):
+    name = b"".join(bytes([len(x)]) + x.encode() for x in target.split(".") if x) + b"\0"
+    return record(TYPE_SRV, struct.pack("!HHH", priority, 50, port) + name)
 
 
 class Dns:
-    """Programs that are started behind `run` find the names in `names`: {name: [IPv4 address]}."""
+    """Programs that are started behind `run` find the names in `names`: {name: [IPv4 address]},
+    and those in `services`: {name: [(target, port)]}, where a third item is the priority."""
 
-    def __init__(self, world):
+    def __init__(self, world, search="."):
         self.names = {}
+        self.services = {}
         self.delay = 0  # seconds before each answer
         self.failure = None  # "silent", or "error"
-        self.questions = 0
+        # "silent", "error", or "truncated": one record, also by TCP. Only for SRV records.
+        self.srv_failure = None
+        self.before_srv = lambda: None
+        self.questions = self.srv_questions = 0
         self.sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         host = f"127.53.{os.getpid() % 256}.{random.SystemRandom().randrange(1, 255)}"
         self.sock.bind((host, 53))
-        self.sock.settimeout(0.05)
+        self.listener = socket.create_server((host, 53))
         self.is_open = True
         files = {"hosts": "127.0.0.1 localhost\n",
                  "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
-                 "resolv.conf": f"nameserver {host}\nsearch .\noptions timeout:5 attempts:1\n"}
+                 "resolv.conf": f"nameserver {host}\nsearch {search}\noptions timeout:5 attempts:1\n"}
         for name, text in files.items():
             (world.dir / name).write_text(text)
         self.run = world.add(Mounts([(f"/etc/{n}", world.dir / n) for n in files])).run
@@ -37,30 +54,48 @@ class Dns:
 
     def _serve(self):
         while self.is_open:
-            try:
-                question, peer = self.sock.recvfrom(512)
-            except TimeoutError:
-                continue
-            if self.failure != "silent":
-                self.sock.sendto(self._answer(question), peer)
+            ready = select.select([self.sock, self.listener], [], [], 0.05)[0]
+            if self.sock in ready:
+                question, peer = self.sock.recvfrom(UDP_MAX)
+                if self.failure != "silent" and (answer := self._answer(question, UDP_MAX)):
+                    self.sock.sendto(answer, peer)
+            if self.listener in ready:
+                self._serve_tcp()
 
-    def _answer(self, question):
+    def _serve_tcp(self):
+        with contextlib.suppress(OSError, struct.error), self.listener.accept()[0] as conn:
+            size, = struct.unpack("!H", conn.recv(2, socket.MSG_WAITALL))
+            answer = self._answer(conn.recv(size, socket.MSG_WAITALL), 65535) or b""
+            conn.sendall(struct.pack("!H", len(answer)) + answer)
+
+    def _answer(self, question, size_max):
         at, labels = 12, []
         while question[at]:
             labels.append(question[at + 1:at + 1 + question[at]].decode())
             at += 1 + question[at]
-        is_a = struct.unpack_from("!H", question, at + 1)[0] == TYPE_A
-        if is_a:
+        name, kind = ".".join(labels), struct.unpack_from("!H", question, at + 1)[0]
+        failure, records = self.failure, []
+        if kind == TYPE_A:
             self.questions += 1
             time.sleep(self.delay)
-        addresses = self.names.get(".".join(labels))
-        code = SERVER_FAILURE if self.failure else NO_ERROR if addresses else NO_SUCH_NAME
-        records = [struct.pack("!HHHIH", 0xC00C, TYPE_A, 1, 0, 4) + socket.inet_aton(a)
-                   for a in (addresses if is_a and code == NO_ERROR else [])]
-        head = question[:2] + struct.pack("!HHHHH", 0x8180 | code, 1, len(records), 0, 0)
+            records = [record(TYPE_A, socket.inet_aton(a)) for a in self.names.get(name) or []]
+        if kind == TYPE_SRV:
+            self.before_srv()
+            self.srv_questions += 1
+            failure = failure or self.srv_failure
+            records = [srv_record(*target) for target in self.services.get(name, [])]
+        flags = NO_ERROR if self.names.get(name) or name in self.services else NO_SUCH_NAME
+        if failure == "silent":
+            return None
+        if failure == "error":
+            flags, records = SERVER_FAILURE, []
+        if failure == "truncated" or at + 5 + sum(map(len, records)) > size_max:
+            flags, records = flags | TRUNCATED, records[:1]
+        head = question[:2] + struct.pack("!HHHHH", 0x8180 | flags, 1, len(records), 0, 0)
         return head + question[12:at + 5] + b"".join(records)
 
     def close(self):
         self.is_open = False
         self.thread.join()
         self.sock.close()
+        self.listener.close()

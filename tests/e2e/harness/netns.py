@@ -55,12 +55,16 @@ class Namespace:
             fcntl.ioctl(s, SIOCSIFFLAGS, struct.pack("16sH14s", b"lo", flags | IFF_UP, b""))
         return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
 
+    def inside(self, work):
+        """What work() returns there: the sockets that it makes live in the namespace."""
+        def enter():
+            _check(_libc.setns(self.fd, CLONE_NEWNET))
+            return work()
+        return _in_thread(enter)
+
     def socket(self):
         """A TCP socket that lives there."""
-        def make():
-            _check(_libc.setns(self.fd, CLONE_NEWNET))
-            return socket.socket()
-        return _in_thread(make)
+        return self.inside(socket.socket)
 
     def close(self):
         os.close(self.fd)

@@ -28,6 +28,7 @@ READERS_HAVE = {  # before they begin to read
                                        MEMCACHED % 11211, MEMCACHED % 11212,
                                        REDIS % 6379, REDIS % 6380],
     "deploy/doc/guides/fleet.md": ["mount -t tmpfs none /run && mount -t tmpfs none /var/lib",
+                                   "cp -a /etc etc && mount --bind etc /etc",  # for groupadd
                                    *(MEMCACHED % port for port in (11211, 11212, 11213))],
     "deploy/doc/guides/replicas.md": [],
     "deploy/doc/guides/routes.md": [],

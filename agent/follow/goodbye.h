@@ -1,0 +1,38 @@
+/* goodbye.h - deregister a host when its proxies have ended by themselves, as those of a pod do.
+ *
+ * The agent follows the tree for as long as one proxy runs. Only then does it deregister, and from
+ * then on it serves no proxy. A proxy or an agent that starts later finds the mark of left_mark.h,
+ * and waits for the tree. So no proxy serves while no change would wait for it.
+ *
+ * Threads:   the loop's.
+ * Ownership: borrows the follower and the registration.
+ * Errors:    logged; the host stays registered.
+ */
+#ifndef TWINRING_AGENT_FOLLOW_GOODBYE_H
+#define TWINRING_AGENT_FOLLOW_GOODBYE_H
+
+#include "agent/follow/registration.h"
+
+struct goodbye {
+	struct registration *registration;
+	bool is_returning; /* an earlier agent has said goodbye, and this one is not registered yet
+			    */
+	bool is_final;	   /* no proxy is served any more */
+};
+
+enum goodbye_state {
+	GOODBYE_WAITS_FOR_PROXIES,
+	GOODBYE_WAITS_FOR_TREE,
+	GOODBYE_SAID,
+	GOODBYE_FAILED
+};
+
+void goodbye_init(struct goodbye *g, struct registration *registration);
+/* True while the saved copy of the tree must not count, as it is from before a goodbye. */
+bool goodbye_outdates_copy(const struct goodbye *g);
+/* Remove the mark of an earlier goodbye once the host is registered again. Call it now and then. */
+void goodbye_check_return(struct goodbye *g);
+/* Call it until the result is GOODBYE_SAID or GOODBYE_FAILED. */
+enum goodbye_state goodbye_say(struct goodbye *g);
+
+#endif

@@ -1,0 +1,17 @@
+/* path_error.h - strerror() for a file, with the cause and the cure if a permission is missing.
+ *
+ * Threads:   any; the calls look at the disk, and at the system's users and groups.
+ * Ownership: a text is good until the thread's next call.
+ * Errors:    none; errno is kept. Each text begins with that of strerror().
+ */
+#ifndef TWINRING_COMMON_BASE_PATH_ERROR_H
+#define TWINRING_COMMON_BASE_PATH_ERROR_H
+
+enum path_use { PATH_READ, PATH_WRITE };
+
+/* `error`: the errno of a call that was to read, or to create or write, the file at `path`. */
+const char *path_error(const char *path, enum path_use use, int error);
+/* The same for a call that was to reach a proxy's control socket, or its lock file. */
+const char *control_path_error(const char *path, int error);
+
+#endif

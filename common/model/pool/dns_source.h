@@ -1,0 +1,47 @@
+/* dns_source.h - the option `dns` of a cache pool: which name in DNS lists its servers.
+ *
+ * The option is no part of struct pool_spec. Rings and topologies hold only the servers that were
+ * found, so programs that do not know the option follow such a pool like any other.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: a zeroed source is not set. It owns its texts until dns_source_fini().
+ * Errors:    every problem is reported at its place in the document.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_DNS_SOURCE_H
+#define TWINRING_COMMON_MODEL_POOL_DNS_SOURCE_H
+
+#include "common/model/pool/topology.h"
+
+struct dns_source {
+	char *srv;  /* a name with SRV records; or NULL, and ... */
+	char *host; /* ... a name with one address for each server, all on `port` */
+	uint16_t port;
+	uint32_t interval_ms, settle_ms;
+};
+
+/* In the `spec_sum` of a state, so many characters stand for the text of a spec with `dns`. The
+ * others stand for its servers. */
+enum { DNS_SUM_TEXT_CHARS = 8 };
+
+/* What the document says about the data of the pool. */
+enum dns_pool_kind { DNS_POOL_IS_CACHE, DNS_POOL_MAY_BE_STORE };
+
+/* Read `dns` from the mapping of a pool, if it is there, and check that it fits the pool. */
+void dns_source_read(struct dns_source *out, const struct pool_spec *pool, enum dns_pool_kind kind,
+		     const struct node *map, struct report *r);
+
+/* The option as dns_source_read() reads it: a new reference. */
+json_t *dns_source_to_json(const struct dns_source *s);
+/* The name that is looked up; NULL: the option is not set. */
+const char *dns_source_name(const struct dns_source *s);
+bool dns_source_equal(const struct dns_source *a, const struct dns_source *b);
+/* True if the text can be a name in DNS: letters, digits and `-_.`, and no IP address. */
+bool dns_name_is_valid(const char *name);
+
+/* The caller frees the result with dns_source_fini(). */
+struct dns_source dns_source_copy(const struct dns_source *s);
+void dns_source_fini(struct dns_source *s);
+
+extern const struct settings dns_source_settings; /* struct dns_source */
+
+#endif

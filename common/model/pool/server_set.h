@@ -1,0 +1,37 @@
+/* server_set.h - a list of servers apart from any pool, such as the servers that DNS names.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: a zeroed set is empty. It owns its servers until server_set_fini().
+ * Errors:    none.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_SERVER_SET_H
+#define TWINRING_COMMON_MODEL_POOL_SERVER_SET_H
+
+#include "common/model/pool/topology.h"
+
+struct server_set {
+	struct server_spec *items;
+	uint32_t count;
+};
+
+/* Append a server of weight 1, which has the default name of its address. */
+void server_set_add(struct server_set *set, const char *host, uint16_t port);
+/* Sort by name, with cache-9 before cache-10, and drop duplicates. So a new server of a numbered
+ * series comes last, which distributions that go by the order of servers need. */
+void server_set_sort(struct server_set *set);
+
+/* The servers of a pool. The result borrows them: do not call server_set_fini() on it. */
+struct server_set server_set_of(const struct pool_spec *pool);
+/* The caller frees the result with server_set_fini(). */
+struct server_set server_set_copy(struct server_set set);
+/* Replace the servers of the pool with copies of these. */
+void server_set_give(struct server_set set, struct pool_spec *pool);
+
+/* True if both have the same names and addresses, in the same order. */
+bool server_set_equal(struct server_set a, struct server_set b);
+/* How many servers of `set` have a name that `other` lacks. */
+uint32_t server_set_count_missing(struct server_set set, struct server_set other);
+
+void server_set_fini(struct server_set *set);
+
+#endif

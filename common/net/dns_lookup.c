@@ -1,0 +1,112 @@
+#include "common/net/dns_lookup.h"
+
+#include <arpa/nameser.h>
+#include <ctype.h>
+#include <netdb.h>
+#include <resolv.h>
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+
+static const char no_answer[] = "DNS does not answer";
+static const char no_name[] = "DNS does not know the name";
+static const char no_server[] = "the answer of DNS is empty";
+static const char truncated[] = "the answer of DNS is truncated";
+static const char damaged[] = "the answer of DNS is damaged";
+
+/* --- SRV records (RFC 2782) ---------------------------------------------------------------- */
+
+/* Offsets in the data of a record. Its weight is not used: the DNS of Kubernetes divides 100 by
+ * the number of pods, so all weights would change with each new pod. */
+enum { SRV_PRIORITY = 0, SRV_PORT = 4, SRV_TARGET = 6 };
+
+/* False: the record is damaged. `target` is "" if the record says that there is no service. */
+static bool read_target(const ns_msg *message, const ns_rr *record, char target[NS_MAXDNAME])
+{
+	const int size = ns_rr_rdlen(*record) - SRV_TARGET;
+	if (size <= 0 || dn_expand(ns_msg_base(*message), ns_msg_end(*message),
+				   ns_rr_rdata(*record) + SRV_TARGET, target, NS_MAXDNAME) != size)
+		return false;
+	/* Resolvers may change the case of letters, and the name places the keys. */
+	for (char *c = target; *c != '\0'; c++) *c = (char)tolower((unsigned char)*c);
+	if (target[0] == '\0') return true;
+	return dns_name_is_valid(target) && ns_get16(ns_rr_rdata(*record) + SRV_PORT) != 0;
+}
+
+static bool read_records(ns_msg *message, struct server_set *out)
+{
+	unsigned best = UINT16_MAX;
+	for (int i = 0; i < ns_msg_count(*message, ns_s_an); i++) {
+		ns_rr record;
+		char target[NS_MAXDNAME];
+		if (ns_parserr(message, ns_s_an, i, &record) != 0) return false;
+		if (ns_rr_type(record) != ns_t_srv) continue; /* a CNAME on the way */
+		if (!read_target(message, &record, target)) return false;
+		const unsigned priority = ns_get16(ns_rr_rdata(record) + SRV_PRIORITY);
+		if (target[0] == '\0' || priority > best) continue;
+		if (priority < best) server_set_fini(out);
+		best = priority;
+		server_set_add(out, target, (uint16_t)ns_get16(ns_rr_rdata(record) + SRV_PORT));
+	}
+	return true;
+}
+
+const char *dns_read_srv(struct slice message, struct server_set *out)
+{
+	ns_msg parsed;
+	if (message.n > NS_MAXMSG ||
+	    ns_initparse((const unsigned char *)message.p, (int)message.n, &parsed) != 0)
+		return damaged;
+	if (ns_msg_getflag(parsed, ns_f_tc)) return truncated;
+	if (!read_records(&parsed, out)) {
+		server_set_fini(out);
+		return damaged;
+	}
+	server_set_sort(out);
+	return out->count > 0 ? NULL : no_server;
+}
+
+static const char *lookup_srv(const char *name, struct server_set *out)
+{
+	struct __res_state state = { 0 };
+	const char *why = no_answer;
+	if (res_ninit(&state) != 0) return "/etc/resolv.conf cannot be read";
+	char *answer = xmalloc(NS_MAXMSG);
+	const int n =
+	    res_nsearch(&state, name, ns_c_in, ns_t_srv, (unsigned char *)answer, NS_MAXMSG);
+	if (n >= 0) why = dns_read_srv((struct slice){ answer, (size_t)n }, out);
+	else if (state.res_h_errno == HOST_NOT_FOUND) why = no_name;
+	else if (state.res_h_errno == NO_DATA) why = no_server;
+	res_nclose(&state);
+	free(answer);
+	return why;
+}
+
+/* --- addresses ----------------------------------------------------------------------------- */
+
+static const char *lookup_family(const struct dns_source *source, int family,
+				 struct server_set *out)
+{
+	const struct addrinfo hints = { .ai_family = family, .ai_socktype = SOCK_STREAM };
+	struct addrinfo *list = NULL;
+	const int rc = getaddrinfo(source->host, NULL, &hints, &list);
+	if (rc == EAI_NONAME) return no_name;
+	if (rc != 0) return rc == EAI_NODATA ? no_server : no_answer;
+	for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
+		char host[NI_MAXHOST];
+		if (getnameinfo(a->ai_addr, a->ai_addrlen, host, sizeof(host), NULL, 0,
+				NI_NUMERICHOST) == 0)
+			server_set_add(out, host, source->port);
+	}
+	freeaddrinfo(list);
+	server_set_sort(out);
+	return out->count > 0 ? NULL : no_server;
+}
+
+const char *dns_lookup(const struct dns_source *source, struct server_set *out)
+{
+	if (source->srv != NULL) return lookup_srv(source->srv, out);
+	/* Never both families: a machine with two addresses would be two servers. */
+	const char *why = lookup_family(source, AF_INET, out);
+	return why == NULL || why == no_answer ? why : lookup_family(source, AF_INET6, out);
+}

@@ -1,0 +1,22 @@
+/* dns_lookup.h - ask DNS once for the servers of a pool.
+ *
+ * The C library asks, with the search list and the options of /etc/resolv.conf, and repeats a
+ * question by TCP if the answer was truncated. An answer counts only if it is whole: a part of it
+ * would look like a pool that has shrunk.
+ *
+ * Threads:   any. dns_lookup() blocks for as long as DNS takes.
+ * Ownership: the caller frees the servers with server_set_fini().
+ * Errors:    a static text, and no servers.
+ */
+#ifndef TWINRING_COMMON_NET_DNS_LOOKUP_H
+#define TWINRING_COMMON_NET_DNS_LOOKUP_H
+
+#include "common/model/pool/dns_source.h"
+#include "common/model/pool/server_set.h"
+
+/* NULL: the empty *out has got at least one server, in the order of server_set_sort(). */
+const char *dns_lookup(const struct dns_source *source, struct server_set *out);
+/* The same for the bytes of an answer to a question for SRV records. */
+const char *dns_read_srv(struct slice message, struct server_set *out);
+
+#endif

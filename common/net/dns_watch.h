@@ -1,0 +1,36 @@
+/* dns_watch.h - ask DNS for the servers of a pool again and again, and tell steady answers from
+ * flapping ones.
+ *
+ * Threads:   all calls, and the callback, on the loop's thread. Each lookup has a thread of its
+ *            own, so a name that hangs delays no other.
+ * Ownership: the source is copied. dns_watch_free() does not wait for a lookup that hangs.
+ * Errors:    in the news.
+ */
+#ifndef TWINRING_COMMON_NET_DNS_WATCH_H
+#define TWINRING_COMMON_NET_DNS_WATCH_H
+
+#include "common/model/pool/dns_source.h"
+#include "common/model/pool/server_set.h"
+#include "common/net/io.h"
+
+struct dns_watch;
+
+/* The result of the latest lookup. Before the first one it has neither servers nor a problem. */
+struct dns_news {
+	struct server_set servers;
+	const char *problem; /* static: why there are no servers; NULL: none */
+	bool is_settled;     /* all lookups have had this result for settle_ms */
+	bool is_flapping;    /* it is not settled, and came after a failure or after a result that
+			      * had not settled either. The first result counts as settled here */
+};
+
+/* Begins the first lookup. `on_news` is called after each lookup; it must not free the watch. */
+struct dns_watch *dns_watch_new(struct io_loop *l, const struct dns_source *source,
+				void (*on_news)(void *ctx), void *ctx);
+/* Both are borrowed from the watch. The news change in each turn of the loop. */
+const struct dns_news *dns_watch_news(const struct dns_watch *w);
+const struct dns_source *dns_watch_source(const struct dns_watch *w);
+/* Sets *w to NULL; NULL is a no-op. */
+void dns_watch_free(struct dns_watch **w);
+
+#endif

@@ -1,0 +1,112 @@
+# A proxy and an agent on each node. Applications connect to twinring:11211, which leads to the
+# proxy of their own node. Set the image and TWINRING_SOURCE; the manual's page on Kubernetes has
+# the other steps.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: twinring
+data:
+  proxy.yml: |
+    proxy:
+      threads: 2
+      control: /run/twinring/proxy.sock
+      metrics: 0.0.0.0:9150
+      shutdown_delay_ms: 10000      # after TERM: not ready, but still serving
+      shutdown_timeout_ms: 10000    # then open requests finish
+    listeners:
+      - {listen: "0.0.0.0:11211", pool: cache}
+  agent.yml: |
+    metrics: 0.0.0.0:9151
+    nanny: true
+    leave_at_stop_ms: 35000         # longer than the proxy's two times, shorter than the grace period
+    deregister_after_ms: 300000     # for pods that are killed, and nodes that are gone
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: twinring
+spec:
+  selector:
+    matchLabels: {app: twinring}
+  updateStrategy:
+    type: RollingUpdate
+    # The new pod of a node is ready before the old one gets TERM.
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  template:
+    metadata:
+      labels: {app: twinring}
+    spec:
+      terminationGracePeriodSeconds: 40
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 800
+        runAsGroup: 800
+        fsGroup: 800
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: proxy
+          image: twinring:0.2.0
+          command: [twinring-proxy, -c, /etc/twinring/proxy.yml]
+          ports:
+            - {name: memcache, containerPort: 11211}
+            - {name: proxy-metrics, containerPort: 9150}
+          readinessProbe:
+            httpGet: {path: /readyz, port: proxy-metrics}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: proxy-metrics}
+            timeoutSeconds: 5
+          resources:
+            requests: {cpu: 500m, memory: 256Mi}
+            limits: {memory: 1Gi}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: config, mountPath: /etc/twinring, readOnly: true}
+            - {name: run, mountPath: /run/twinring}
+        - name: agent
+          image: twinring:0.2.0
+          command: [twinring-agent, -c, /etc/twinring/agent.yml,
+                    "--source=$(TWINRING_SOURCE)", "--id=$(POD_NAME)"]
+          env:
+            # twinringctl reads this variable, too.
+            - {name: TWINRING_SOURCE, value: "zk:zookeeper:2181/twinring/main"}
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          ports:
+            - {name: agent-metrics, containerPort: 9151}
+          # No readiness probe: the proxy's probe says whether the pod can serve.
+          livenessProbe:
+            httpGet: {path: /healthz, port: agent-metrics}
+            timeoutSeconds: 5
+          resources:
+            requests: {cpu: 50m, memory: 64Mi}
+            limits: {memory: 1Gi}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: config, mountPath: /etc/twinring, readOnly: true}
+            - {name: run, mountPath: /run/twinring}
+            - {name: state, mountPath: /var/lib/twinring}
+      volumes:
+        - name: config
+          configMap: {name: twinring}
+        - {name: run, emptyDir: {}}
+        - {name: state, emptyDir: {}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: twinring
+spec:
+  selector: {app: twinring}
+  internalTrafficPolicy: Local
+  ports:
+    - {name: memcache, port: 11211, targetPort: memcache}

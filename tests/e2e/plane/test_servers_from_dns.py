@@ -1,0 +1,344 @@
+"""A cache takes its servers from DNS: with an agent by ring changes, in a lone proxy at once."""
+
+import itertools
+import json
+import os
+import signal
+import subprocess
+import threading
+
+import pytest
+
+from harness import env, mounts
+from harness.agent import Agent, FollowingProxy
+from harness.dns import Dns
+from harness.env import wait_for
+from harness.operated import CTL, PATIENT, PATIENT_MOVING
+from harness.proxy import Proxy
+from harness.servers import Memcached
+
+needs_root = pytest.mark.skipif(os.geteuid() != 0 or not mounts.available(), reason="needs root")
+SERVICE = "_memcache._tcp.cache.test"
+QUICK = {"srv": SERVICE, "interval_ms": 30, "settle_ms": 200}
+NEVER_MS = 3600000
+
+
+class Pods:
+    """Servers as a StatefulSet has them: cache-0.test, cache-1.test and so on."""
+
+    def __init__(self, world, count, protocol="memcached"):
+        self.dns = world.add(Dns(world))
+        self.servers = world.servers(protocol, count)
+        self.dns.names = {f"cache-{i}.test": ["127.0.0.1"] for i in range(count)}
+
+    def scale(self, count):
+        self.dns.services[SERVICE] = [(f"cache-{i}.test", self.servers[i].port)
+                                      for i in reversed(range(count))]
+
+    def wait_lookups(self, count):
+        until = self.dns.srv_questions + count
+        wait_for(lambda: self.dns.srv_questions >= until, 20, "more lookups")
+
+    def flap(self, *counts):
+        turns = itertools.cycle(counts)
+        self.dns.before_srv = lambda: self.scale(next(turns))
+
+
+class Fleet:
+    """An agent and a proxy that ask the DNS of `pods`."""
+
+    def __init__(self, world, pods, **options):
+        self.world, self.pods, self.tree = world, pods, world.dir / "tree"
+        spec = {"dns": QUICK, **PATIENT, "moving": PATIENT_MOVING, **options}
+        (world.dir / "spec.json").write_text(json.dumps(spec))
+        self.agent = world.add(Agent(world.dir, "agent", f"file:{self.tree}", run=pods.dns.run))
+        self.ctl("init")
+        self.ctl("pool", "add", "p", "--from", world.dir / "spec.json")
+        self.agent.launch()
+        self.proxy = world.add(FollowingProxy(world.dir, "proxy", self.agent.run_dir, ["p"],
+                                              threads=1))
+        self.proxy.argv = [*pods.dns.run, *self.proxy.argv]
+
+    def ctl(self, *words, status=0):
+        argv = [*self.pods.dns.run, CTL, "--source", f"file:{self.tree}",
+                "--run-dir", self.agent.run_dir, *words]
+        done = subprocess.run([str(a) for a in argv], capture_output=True, text=True, check=False,
+                              stdin=subprocess.DEVNULL, timeout=env.patience(60))
+        assert done.returncode >= 0 and status in (None, done.returncode), done
+        return done.stdout + done.stderr
+
+    def read(self, name):
+        return json.loads((self.tree / "pools/p" / name).read_text())
+
+    def wait_servers(self, count, seconds=60):
+        def there():
+            state = self.read("state")
+            ring = self.read(f"rings/{state['ring']}")["pool"]["servers"]
+            assert len(ring) == count and not state.get("transition"), self.read("status")
+            return self.read("status")["state"] == "ok"
+        wait_for(there, seconds, f"a ring of {count}")
+
+    def wait_warning(self, text):
+        wait_for(lambda: text in " ".join(self.read("status")["warnings"]), 20, text)
+
+
+class Reader(threading.Thread):
+    """Writes all keys once. Then it reads them again and again, and writes some anew."""
+
+    def __init__(self, proxy, count):
+        super().__init__(daemon=True)
+        self.conn = proxy.raw(timeout=60)
+        self.values = {b"key:%d" % i: b"0" for i in range(count)}
+        self.reads, self.wrong, self.ends = 0, [], threading.Event()
+        for key, value in self.values.items():
+            assert self.conn.mc_set(key, value) == b"STORED\r\n"
+        self.start()
+
+    def run(self):
+        for key in itertools.cycle(self.values):
+            if self.ends.wait(0 if env.LONG else 0.002):
+                return
+            if (value := self.conn.mc_get(key)) != self.values[key]:
+                self.wrong.append((key, value))
+            self.reads += 1
+            if self.reads % 7 == 0:
+                self.values[key] = b"%d" % self.reads
+                if (answer := self.conn.mc_set(key, self.values[key])) != b"STORED\r\n":
+                    self.wrong.append((key, answer))
+
+    def check(self):
+        assert self.is_alive()
+        self.stop()
+        assert not self.wrong
+        assert {key: self.conn.mc_get(key) for key in self.values} == self.values
+
+    def stop(self):
+        self.ends.set()
+        self.join()
+
+
+@needs_root
+@pytest.mark.long
+def test_a_cache_grows_without_a_miss_and_bad_answers_change_nothing(world):
+    pods = Pods(world, 5)
+    pods.scale(3)
+    fleet = Fleet(world, pods)
+    fleet.wait_servers(3)
+    text = (fleet.tree / "pools/p/spec").read_text()
+    reader = world.add(Reader(fleet.proxy.launch(), 20000 if env.LONG else 300))
+    pods.scale(5)
+    fleet.wait_servers(5)
+    assert all(int(server.stats()["curr_items"]) > 0 for server in pods.servers)
+    epoch = fleet.read("state")["epoch"]
+
+    for failure in ["error", "truncated"] + ["silent"] * env.LONG:
+        pods.dns.srv_failure = failure
+        fleet.wait_warning("truncated" if failure == "truncated" else "DNS does not answer")
+        pods.wait_lookups(2 if failure == "silent" else 15)
+    pods.scale(0)
+    pods.dns.srv_failure = None
+    fleet.wait_warning("the answer of DNS is empty; the pool keeps its servers")
+    pods.wait_lookups(10)
+    pods.flap(4, 5)
+    fleet.wait_warning("has not settled yet")
+    pods.wait_lookups(15)
+    pods.flap(2)
+    fleet.wait_warning("DNS drops 3 of 5 servers")
+    assert "twinringctl pool set p confirm_shrink_to=2" in fleet.ctl("status", status=None)
+
+    # A new coordinator goes on from the tree, also while DNS is away.
+    pods.dns.srv_failure = "error"
+    fleet.agent.kill()
+    fleet.agent.launch()
+    fleet.wait_warning("DNS does not answer")
+    fleet.wait_servers(5)
+    assert fleet.read("state")["epoch"] == epoch
+    reader.check()
+    print(f"{reader.reads} reads of {len(reader.values)} keys, {len(reader.wrong)} wrong")
+
+    assert "takes its servers from DNS" in fleet.ctl("expand", "p", "127.0.0.1:1", "x", status=None)
+    assert (fleet.tree / "pools/p/spec").read_text() == text
+    # Programs of earlier releases read these, and do not know the option.
+    state = fleet.read("state")
+    assert "dns" not in fleet.read(f"policies/{state['policy']}")
+    assert "dns" not in fleet.proxy.shown()["pools"]["p"]
+
+
+@needs_root
+def test_a_large_drop_needs_a_confirmation_each_time(world):
+    pods = Pods(world, 3)
+    fleet = Fleet(world, pods, transition="instant")
+    fleet.wait_warning("DNS does not know the name; the pool has no servers yet")
+    for words in ("status", "servers", "pool list", "trace p key", "pool show --effective p"):
+        fleet.ctl(*words.split(), status=None)
+    for _ in range(2):
+        pods.scale(3)
+        fleet.wait_servers(3)
+        pods.scale(1)
+        fleet.wait_warning("DNS drops 2 of 3 servers")
+        fleet.ctl("pool", "set", "p", "confirm_shrink_to=1")
+        fleet.wait_servers(1)
+
+
+@needs_root
+@pytest.mark.slow
+def test_changes_that_are_taken_back_and_servers_that_are_gone(world):
+    pods = Pods(world, 5)
+    pods.scale(3)
+    fleet = Fleet(world, pods)
+    fleet.wait_servers(3)
+    reader = world.add(Reader(fleet.proxy.launch(), 300))
+    pods.servers[3].kill()  # so the change cannot end
+
+    def begin():
+        pods.scale(4)
+        wait_for(lambda: fleet.read("state").get("transition"), 20, "the change to begin")
+
+    begin()
+    pods.scale(3)  # DNS takes it back
+    fleet.wait_servers(3)
+    begin()
+    fleet.ctl("transition", "abort", "p")
+    wait_for(lambda: fleet.read("status")["state"] == "undone", 20, "the abort")
+    fleet.agent.kill()
+    fleet.agent.launch()
+    pods.wait_lookups(20)
+    assert not fleet.read("state").get("transition")
+    pods.servers[3].restart()
+    fleet.ctl("transition", "retry", "p")
+    fleet.wait_servers(4)
+    reader.check()
+    spec = fleet.tree / "pools/p/spec"
+    spec.write_text(spec.read_text())
+    fleet.wait_servers(4)
+    wait_for(lambda: "OK" in fleet.ctl("status", status=None), 20, "the same text to be in force")
+
+    # A pod that is pinned out, and then removed.
+    last = f"cache-3.test:{pods.servers[3].port}"
+    fleet.ctl("pool", "set", "p", f"pins={json.dumps({last: 'out'})}")
+    wait_for(lambda: fleet.read("state")["ejected"], 20, "the ejection")
+    pods.scale(3)
+    fleet.wait_servers(3)
+    # Scaling down ends pods before DNS says so: a new one first, then two of the ring.
+    pods.servers[4].kill()
+    pods.scale(5)
+    wait_for(lambda: fleet.read("state").get("transition"), 20, "the change to begin")
+    fleet.ctl("pool", "set", "p", "pins=")
+    pods.scale(4)
+    fleet.wait_servers(4)
+    for i in (2, 3):
+        pods.servers[i].kill()
+    pods.scale(2)
+    fleet.wait_servers(2)
+    assert "DNS has dropped it, and it does not answer" in fleet.ctl("log")
+    with fleet.proxy.raw() as c:
+        assert all(c.mc_set(key, b"new") == b"STORED\r\n" for key in reader.values)
+
+
+def lone_proxy(world, dns, /, **options):
+    pools = {"p": {"hash": "md5", "timeout_ms": 20000, "dns": QUICK, **options}}
+    proxy = world.add(Proxy(world.dir, world.name("proxy"), pools, threads=1))
+    proxy.argv = [*dns.run, *proxy.argv]
+    return proxy.launch()
+
+
+def hosts(proxy):
+    with proxy.control() as c:
+        return [s["host"] for s in c.call("topology.show")["pools"]["p"]["servers"]]
+
+
+def wait_hosts(proxy, count):
+    wait_for(lambda: hosts(proxy) == [f"cache-{i}.test" for i in range(count)], 20, "the servers")
+
+
+@needs_root
+def test_a_lone_proxy_follows_at_once_and_waits_while_dns_flaps(world):
+    pods = Pods(world, 4)
+    pods.scale(2)
+    proxy = lone_proxy(world, pods.dns, dns={**QUICK, "settle_ms": NEVER_MS})
+    wait_hosts(proxy, 2)
+    pods.scale(4)
+    wait_hosts(proxy, 4)
+    pods.flap(3, 4)
+    pods.wait_lookups(6)
+    assert proxy.log().count("DNS names") == 2 and "has not settled yet" in proxy.log()
+
+    pods.flap(4)
+    proxy.pools["p"]["dns"] = QUICK
+    proxy.write_config()
+    proxy.signal(signal.SIGHUP)
+    wait_for(lambda: "configuration reloaded" in proxy.log(), 20, "the reload")
+    pods.wait_lookups(3)
+    pods.flap(1)
+    wait_for(lambda: "DNS drops 3 of 4 servers" in proxy.http("/status.json")[1], 20, "the page")
+    pods.dns.srv_failure = "error"
+    proxy.signal(signal.SIGUSR2)
+    wait_for(lambda: "this one goes on" in proxy.log(), 20, "the takeover to fail")
+    proxy.pools["p"]["max_shrink_percent"] = 80
+    proxy.write_config()
+    proxy.signal(signal.SIGHUP)
+    wait_for(lambda: proxy.log().count("configuration reloaded") == 2, 20, "the reload")
+    wait_hosts(proxy, 4)
+    pods.dns.srv_failure = None
+    wait_hosts(proxy, 1)
+
+    # The pod keeps its name, and comes back at another address.
+    moved = world.add(Memcached(world.dir, "moved"))
+    moved.host, moved.port = "127.0.0.17", pods.servers[0].port
+    moved.argv = moved.arguments()
+    moved.restart()
+    pods.dns.names["cache-0.test"] = [moved.host]
+    pods.servers[0].kill()
+    with proxy.raw() as c:
+        wait_for(lambda: c.mc_set(b"k", b"v") == b"STORED\r\n", 20, "the new address")
+    assert moved.stats()["curr_items"] == "1"
+
+
+@needs_root
+def test_a_lone_proxy_starts_without_an_answer_and_takes_a_long_one(world):
+    dns = world.add(Dns(world))
+    proxy = lone_proxy(world, dns, protocol="redis", mode="cache")
+    assert proxy.http("/readyz")[0] == 503
+    with proxy.raw() as c:
+        assert c.resp("GET", "k").startswith(b"-")
+    # Too long for UDP. Records of a worse priority, doubles and the case of letters do not count.
+    dns.services[SERVICE] = [("spare.test", 6379, 1), ("CACHE-7.test", 6379),
+                             *((f"cache-{i}.test", 6379) for i in reversed(range(30)))]
+    wait_hosts(proxy, 30)
+    assert proxy.http("/readyz")[0] == 200
+
+
+@needs_root
+def test_each_address_of_a_name_is_a_server(world):
+    dns = world.add(Dns(world))
+    addresses = [f"127.0.0.{i}" for i in range(5, 25)]
+    dns.names["cache.test"] = addresses[::-1]
+    proxy = lone_proxy(world, dns, dns={"host": "cache.test", "port": 11211, "interval_ms": 30})
+    wait_for(lambda: hosts(proxy) == addresses, 20, "the servers")
+    where = subprocess.run([*proxy.argv, "--where", "p", "key"], capture_output=True, text=True,
+                           check=True)
+    assert where.stdout.split()[-1] in addresses
+    dumped = subprocess.run([*proxy.argv, "--dump-config"], capture_output=True, check=True).stdout
+    proxy.config_path.write_bytes(dumped)
+    assert subprocess.run([*proxy.argv, "--dump-config"], capture_output=True,
+                          check=True).stdout == dumped
+
+
+@pytest.mark.parametrize("pool, error", [
+    ({"protocol": "redis", "mode": "storage"}, "'dns' is for caches only"),
+    ({"protocol": "redis"}, "A Redis cache needs 'mode: cache'"),
+    ({"servers": ["127.0.0.1:1"]}, "'servers' or 'dns', not both"),
+    ({"dns": {}}, "needs either 'srv', or 'host' and 'port'"),
+    ({"dns": {"host": "cache"}}, "needs the 'port'"),
+    ({"dns": {"host": "cache:11211", "port": 1}}, "is not a DNS name"),
+    ({"dns": "cache"}, "'dns' must be a mapping"),
+])
+def test_files_and_specs_refuse_the_same(tmp_path, pool, error):
+    pool = {"dns": {"srv": SERVICE}, **pool}
+    (tmp_path / "spec").write_text(json.dumps(pool))
+    (tmp_path / "file").write_text(json.dumps(
+        {"listeners": [{"listen": "127.0.0.1:0", "pool": "p"}], "pools": {"p": pool}}))
+    for argv in ([env.PROXY, "-t", "-c", "file"],
+                 [CTL, "--source", "file:tree", "pool", "add", "p", "--from", "spec"]):
+        done = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert done.returncode > 0 and error in done.stderr, done
