@@ -181,7 +181,10 @@ client_on_error(struct client_conn *c, const struct request *req, const struct a
 	const struct seg *first = a->chain ? a->chain->head : NULL;
 	const struct slice text =
 	    first ? (struct slice){ first->buf->data + first->off, first->len } : a->bytes;
-	faults_count_pool(req->pool->stats, c->worker->core.index, fault_of_reply(text));
+	/* The proxy words this error itself when a key cannot be moved. */
+	const bool is_stuck = req->pool->in_transition && slice_begins(text, SLICE("-TRYAGAIN "));
+	faults_count_pool(req->pool->stats, c->worker->core.index,
+			  is_stuck ? FAULT_MOVING : fault_of_reply(text));
 	client_count_error(c, req->pool, req->info, text);
 	client_learn_size(c, a, req->key_count);
 }
