@@ -76,5 +76,6 @@ bool quirks_close_for_readonly(struct quirks *q, const struct server_pool *pool,
 void quirks_forget(struct quirks *q, const struct pool_server *server)
 {
 	q->greeting = (struct greeting_quirks){ 0 };
+	q->refuses_digests = false;
 	__atomic_store_n(&server->stats->is_cluster_node, false, __ATOMIC_RELAXED);
 }

@@ -17,6 +17,7 @@ struct quirks {
 	struct greeting_quirks greeting;
 	uint8_t logged_steps; /* set of enum greeting_step */
 	bool has_logged_password;
+	bool refuses_digests;	     /* EVALSHA: our own scripts go as text */
 	uint64_t readonly_us;	     /* when -READONLY last ended a connection; or 0 */
 	uint64_t readonly_logged_us; /* when the log last said so; or 0 */
 };

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/proto/redis/redis_batch.h"
+#include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/redis_pieces.h"
 #include "common/proto/redis/redis_tags.h"
 
@@ -44,7 +46,16 @@ static void read_reply(struct slice reply)
 	if (redis_import_read(IMPORT_DUMP, reply, &dump) == IMPORT_OK) {
 		redis_import_put_restore(&request, SLICE("k"), &import, &dump);
 		check_request(&request, dump.value, reply);
+		redis_batch_put_head(&request, BATCH_RESTORE, &import, 0, 1);
+		resp_put_bulk(&request, SLICE("k"));
+		redis_batch_put_value(&request, &dump);
+		check_request(&request, (struct slice){ reply.p, 0 }, reply);
 	}
+	uint64_t next, copies;
+	redis_batch_read_drop(reply, &next, &copies);
+	redis_digest_read(reply);
+	if (redis_import_read_record(reply, &import) == RECORD_RELEASED)
+		assert(slice_eq(resp_text(reply), SLICE("7.3")));
 	if (redis_pieces_on_read(reply, &piece) == PIECE_MORE) {
 		redis_pieces_put_write(&request, SLICE("k"), &import, &piece);
 		check_request(&request, piece.bytes, reply);

@@ -23,7 +23,7 @@ PARTS = [
     ("memcached/nolocks", "cache", ["FENCED_EITHER"]),
     ("memcached/lost", "cache", ["LOST", "FENCED_EITHER"]),
     ("memcached/relaxed", "cache", ["RELAXED", "FENCED_EITHER"]),
-    ("redis", "storage", ["READ_IMPORTS"]),
+    ("redis", "storage", ["READ_IMPORTS", "RELEASES"]),
 ]
 
 CONTENTS = ("absent", "value", "lease", "down")

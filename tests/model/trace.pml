@@ -29,6 +29,7 @@
 #define N_UNLINK   26
 #define N_SCRUB    27
 #define N_EPOCH    28
+#define N_RELEASED 29
 #define N_VALUE    30               /* answers                                        */
 #define N_MISS     31
 #define N_ACK      32

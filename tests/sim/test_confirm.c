@@ -401,6 +401,8 @@ static struct sock *start_import(const char *command)
 	sim_transition("redis", 1, 2, options, DUAL);
 	struct sock *c = sim_client();
 	sim_send(c, "%s %s\r\n", command, sim_moving(0, 1, 0));
+	ck_assert(took(sim_server(1), "HMGET"));
+	sim_send(sim_server(1), "*1\r\n$-1\r\n");
 	return c;
 }
 

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/proto/redis/redis_batch.h"
+#include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/redis_pieces.h"
 #include "proxy/routes/moving/flow.h"
 #include "tests/sim/sim.h"
@@ -81,12 +83,39 @@ static void silent(struct sock *s)
 	if (s) sim_expect(s, "%s", "");
 }
 
-static void asked_dump(struct sock *s, const char *key)
+/* A server was sent this script, by its digest. */
+static void asked_script(struct sock *s, const struct scratch *eval)
+{
+	struct redis_digests digests = { 0 };
+	struct scratch want = { 0 };
+	redis_digest_put(&want, &digests, scratch_slice(eval));
+	sim_expect_bytes(s, want.p, want.n);
+	scratch_fini(&want);
+}
+
+#define RECORD "*3\r\n$5\r\nHMGET\r\n$16\r\ntwinring:moved:7\r\n$%zu\r\n%s\r\n"
+#define OWNER  (im.back ? OLD : NEW)
+#define SOURCE (im.back ? NEW : OLD)
+
+static void answer_record(const char *key, const char *record)
+{
+	asked(OWNER, "HMGET twinring:moved:%c%s %s", im.mark[0], im.back ? "-r" : "", key);
+	sim_send(OWNER, "%s%s", record[0] == '-' ? "" : "*1\r\n", record);
+}
+
+static void asked_dump_alone(const char *key)
 {
 	struct scratch want = { 0 };
 	redis_import_put_dump(&want, slice_of(key), &im, 1000);
-	sim_expect_bytes(s, want.p, want.n);
+	asked_script(SOURCE, &want);
 	scratch_fini(&want);
+}
+
+/* The owner has no record of the key, so the source is asked. */
+static void asked_dump(const char *key)
+{
+	answer_record(key, "$-1\r\n");
+	asked_dump_alone(key);
 }
 
 static void asked_restore(struct sock *s, const char *key)
@@ -95,7 +124,7 @@ static void asked_restore(struct sock *s, const char *key)
 	struct scratch want = { 0 };
 	redis_import_put_restore(&want, slice_of(key), &im, &dump);
 	scratch_puts(&want, dump.value);
-	sim_expect_bytes(s, want.p, want.n);
+	asked_script(s, &want);
 	scratch_fini(&want);
 }
 
@@ -104,9 +133,10 @@ static void asked_record(struct sock *s, const char *key)
 {
 	struct redis_dump none = redis_dump_none();
 	struct scratch want = { 0 };
+	none.absent = true;
 	redis_import_put_restore(&want, slice_of(key), &im, &none);
 	scratch_puts(&want, none.value);
-	sim_expect_bytes(s, want.p, want.n);
+	asked_script(s, &want);
 	scratch_fini(&want);
 	sim_send(s, ":0\r\n");
 }
@@ -115,7 +145,7 @@ static void asked_unlink(struct sock *s, const char *key)
 {
 	struct scratch want = { 0 };
 	redis_import_put_unlink(&want, slice_of(key), &im);
-	sim_expect_bytes(s, want.p, want.n);
+	asked_script(s, &want);
 	scratch_fini(&want);
 }
 
@@ -126,7 +156,7 @@ static void asked_write(struct sock *s, const char *key, const char *piece)
 	struct scratch want = { 0 };
 	redis_pieces_put_write(&want, slice_of(key), &im, &texts);
 	scratch_puts(&want, texts.bytes);
-	sim_expect_bytes(s, want.p, want.n);
+	asked_script(s, &want);
 	scratch_fini(&want);
 }
 
@@ -134,7 +164,7 @@ static void asked_read(struct sock *s, const char *key, const char *cursor)
 {
 	struct scratch want = { 0 };
 	redis_pieces_put_read(&want, slice_of(key), &im, slice_of(cursor), 1000);
-	sim_expect_bytes(s, want.p, want.n);
+	asked_script(s, &want);
 	scratch_fini(&want);
 }
 
@@ -153,7 +183,7 @@ static void asked_held(struct sock *s, const char *key, const char *verb)
 
 static void import(const char *key)
 {
-	asked_dump(OLD, key);
+	asked_dump(key);
 	sim_send(OLD, DUMP);
 	asked_restore(NEW, key);
 	sim_send(NEW, ":1\r\n");
@@ -263,8 +293,8 @@ START_TEST(a_command_waits_until_the_source_has_let_go)
 	struct sock *from = NULL, *to = NULL;
 	im.back = _i;
 	ask(c, "INCR %s", k);
-	from = _i ? NEW : OLD;
-	asked_dump(from, k);
+	asked_dump(k);
+	from = SOURCE;
 	sim_send(from, DUMP);
 	to = _i ? OLD : NEW;
 	asked_restore(to, k);
@@ -285,7 +315,7 @@ START_TEST(what_has_moved_is_not_moved_again)
 {
 	struct sock *c = start(RULES("dual"));
 	ask(c, "GET %s", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, "$-1\r\n");
 	asked(NEW, "GET %s", k);
 	sim_send(NEW, "$1\r\nx\r\n");
@@ -298,13 +328,15 @@ START_TEST(what_has_moved_is_not_moved_again)
 	sim_send(NEW, "$1\r\nx\r\n");
 	sim_expect(c, "$1\r\nx\r\n");
 	ask(c, "SUNION %s %s", k, k2);
-	asked_dump(OLD, k2);
+	asked_dump(k2);
 	sim_send(OLD, "-EPOCH is not 7.3\r\n");
 	error_is(c, "-TRYAGAIN ");
 	/* ... and only in this: the way back may have been begun in between. */
 	phase("\"phase\": \"dual\", \"mode\": \"storage\", \"mark\": \"8.1\"");
 	ask(c, "GET %s", k);
-	ck_assert(OLD->out_n > 0 && memmem(OLD->out, OLD->out_n, "'DUMP'", 6));
+	im.mark = "8.1";
+	answer_record(k, "$-1\r\n");
+	ck_assert(OLD->out_n > 0 && memmem(OLD->out, OLD->out_n, "EVALSHA", 7));
 	sock_take(OLD, OLD->out_n);
 	silent(NEW);
 	sim_send(OLD, "$-1\r\n");
@@ -315,13 +347,131 @@ START_TEST(what_has_moved_is_not_moved_again)
 }
 END_TEST
 
+START_TEST(a_released_key_needs_neither_the_source_nor_a_script)
+{
+	struct sock *c = start(_i ? RULES("dual-r") : RULES("dual"));
+	im.back = _i;
+	ask(c, "INCR %s", k);
+	answer_record(k, "$3\r\n7.3\r\n");
+	asked(OWNER, "INCR %s", k);
+	sim_send(OWNER, ":8\r\n");
+	sim_expect(c, ":8\r\n");
+	silent(SOURCE);
+	nothing_left();
+}
+END_TEST
+
+/* _i: the owner does not answer. */
+START_TEST(clients_share_a_question_and_get_their_own_answers)
+{
+	struct sock *c = start(RULES("dual")), *d = sim_client();
+	sim_feed(c, "*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n", strlen(k), k);
+	sim_feed(c, "*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n", strlen(k2), k2);
+	sim_feed(d, "*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n", strlen(k2), k2);
+	sim_settle();
+	ck_assert(memmem(NEW->out, NEW->out_n, "*4\r\n$5\r\nHMGET", 13) == NEW->out);
+	const bool k_is_first = memcmp(NEW->out + NEW->out_n - 2 - strlen(k2), k2, strlen(k2)) == 0;
+	sock_take(NEW, NEW->out_n);
+	if (_i) {
+		sim_pass_ms(120);
+		error_is(d, "-ERR Connection timed out");
+		silent(OLD);
+		sim_stop();
+		return;
+	}
+	sim_send(NEW, "%s",
+		 k_is_first ? "*2\r\n$3\r\n7.3\r\n$-1\r\n" : "*2\r\n$-1\r\n$3\r\n7.3\r\n");
+	asked(NEW, "INCR %s", k);
+	asked_dump_alone(k2);
+	sim_send(NEW, ":8\r\n");
+	sim_send(OLD, "-EPOCH is not 7.3\r\n");
+	error_is(d, "-TRYAGAIN ");
+	nothing_left();
+}
+END_TEST
+
+/* The source may still have a key that is only recorded, or released under another mark. */
+START_TEST(a_record_alone_spares_no_step)
+{
+	static const char *const records[] = { "$1\r\n1\r\n", "$3\r\n7.1\r\n", "-NOPERM no\r\n" };
+	struct sock *c = start(RULES("dual"));
+	ask(c, "INCR %s", k);
+	answer_record(k, records[_i]);
+	asked_dump_alone(k);
+	sim_send(OLD, DUMP);
+	asked_restore(NEW, k);
+	sim_send(NEW, ":0\r\n");
+	asked_unlink(OLD, k);
+	silent(NEW);
+	sim_send(OLD, ":1\r\n");
+	asked(NEW, "INCR %s", k);
+	sim_send(NEW, ":8\r\n");
+	sim_expect(c, ":8\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* _i: the release fails, and the read goes on all the same. */
+START_TEST(a_recorded_key_that_the_source_lacks_is_released)
+{
+	struct sock *c = start(RULES("dual"));
+	struct scratch want = { 0 };
+	ask(c, "GET %s", k);
+	answer_record(k, "$1\r\n1\r\n");
+	asked_dump_alone(k);
+	sim_send(OLD, "$-1\r\n");
+	redis_batch_put_head(&want, BATCH_RELEASE, &im, 0, 1);
+	resp_put_bulk(&want, slice_of(k));
+	asked_script(NEW, &want);
+	scratch_fini(&want);
+	sim_send(NEW, "%s", _i ? "-OOM no\r\n" : ":1\r\n");
+	asked(NEW, "GET %s", k);
+	sim_send(NEW, "$1\r\nx\r\n");
+	sim_expect(c, "$1\r\nx\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* _i: the server refuses EVALSHA, and so gets texts from then on. */
+START_TEST(a_script_that_the_server_lacks_goes_with_its_text)
+{
+	struct sock *c = start(RULES("dual"));
+	struct redis_dump dump = { .value = SLICE("DUMP\r\n"), .left_ms = -1 };
+	const char *keys[] = { k, k2 };
+	for (int i = 0; i < 2; i++) {
+		struct scratch want = { 0 };
+		ask(c, "GET %s", keys[i]);
+		asked_dump(keys[i]);
+		sim_send(OLD, DUMP);
+		redis_import_put_restore(&want, slice_of(keys[i]), &im, &dump);
+		scratch_puts(&want, dump.value);
+		if (!_i || i == 0) {
+			asked_script(NEW, &want);
+			sim_send(NEW, "%s",
+				 _i ? "-NOPERM this user has no permissions to run the 'evalsha' "
+				      "command\r\n"
+				    : "-NOSCRIPT No matching script\r\n");
+		}
+		sim_expect_bytes(NEW, want.p, want.n);
+		scratch_fini(&want);
+		sim_send(NEW, ":1\r\n");
+		asked_unlink(OLD, keys[i]);
+		sim_send(OLD, ":1\r\n");
+		asked(NEW, "GET %s", keys[i]);
+		sim_send(NEW, "$1\r\nx\r\n");
+		sim_expect(c, "$1\r\nx\r\n");
+	}
+	nothing_left();
+}
+END_TEST
+
 /* A source that crashes may come back with an old snapshot, and with keys that it did not have:
  * what was written and deleted at the target since must not be undone by them. */
 START_TEST(a_key_that_the_source_has_not_is_recorded_before_a_write)
 {
 	struct sock *c = start(RULES("dual"));
 	ask(c, "GET %s", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, "$-1\r\n");
 	asked(NEW, "GET %s", k);
 	sim_send(NEW, "$-1\r\n");
@@ -331,7 +481,7 @@ START_TEST(a_key_that_the_source_has_not_is_recorded_before_a_write)
 	sim_send(NEW, "$-1\r\n");
 	sim_expect(c, "$-1\r\n");
 	ask(c, "SET %s x", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, "$-1\r\n");
 	asked_record(NEW, k);
 	asked(NEW, "SET %s x", k);
@@ -351,7 +501,7 @@ START_TEST(a_write_that_waits_for_a_reads_import_is_recorded)
 	struct sock *c = start(RULES("dual")), *d = sim_client();
 	ask(c, "GET %s", k);
 	ask(d, "SET %s x", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, "$-1\r\n");
 	asked_record(NEW, k);
 	sim_expect(NEW,
@@ -399,6 +549,7 @@ START_TEST(a_step_that_fails_is_the_commands_failure)
 {
 	struct sock *c = start(RULES("dual"));
 	ask(c, "SET %s x", k);
+	answer_record(k, "$-1\r\n");
 	bool more = answer_step(OLD, failures[_i].dump) && failures[_i].restore &&
 		    answer_step(NEW, failures[_i].restore) && failures[_i].unlink &&
 		    answer_step(OLD, failures[_i].unlink);
@@ -415,7 +566,7 @@ START_TEST(large_keys_are_read_where_they_are)
 {
 	struct sock *c = start(RULES("dual"));
 	ask(c, "GET %s", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
 	asked_write(NEW, k, "");
 	sim_send(NEW, "$0\r\n\r\n");
@@ -432,7 +583,7 @@ START_TEST(a_write_copies_a_large_key_in_pieces)
 {
 	struct sock *c = start(RULES("dual"));
 	ask(c, "INCR %s", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
 	asked_write(NEW, k, "");
 	sim_send(NEW, "$2\r\n17\r\n");
@@ -457,7 +608,9 @@ START_TEST(a_copy_without_end_holds_up_neither_its_client_nor_the_transition)
 	uint32_t ms = 0;
 	ask(c, "INCR %s", k);
 	for (; ms < 10000 && c->out_n == 0; ms += 50) {
-		const bool dumps = memmem(OLD->out, OLD->out_n, "BIGKEY", 6), asks = OLD->out_n > 0;
+		const bool dumps = NEW->out_n > 0 && memmem(NEW->out, NEW->out_n, "HMGET", 5);
+		if (dumps) answer_record(k, "$-1\r\n");
+		const bool asks = OLD->out_n > 0;
 		sock_take(OLD, OLD->out_n);
 		sim_pass_ms(50);
 		if (_i && ms == 500) phase(RULES("hold"));
@@ -484,10 +637,11 @@ START_TEST(keys_that_a_cache_cannot_hold_are_dropped_by_writes)
 	struct sock *d = sim_client();
 	ask(c, "GET %s", k);
 	ask(d, "SET %s x", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
 	asked_write(NEW, k, "");
 	sim_send(NEW, "$0\r\n\r\n");
+	answer_record(k, "$-1\r\n");
 	sock_take(OLD, OLD->out_n); /* the held read, and a dump for the write */
 	sim_send(OLD, HELD("1", "$1\r\no\r\n") "-BIGKEY 2000 bytes\r\n");
 	sim_expect(c, "$1\r\no\r\n");
@@ -495,7 +649,7 @@ START_TEST(keys_that_a_cache_cannot_hold_are_dropped_by_writes)
 	sim_send(NEW, "-CANNOT RESTORE: no such module\r\n");
 	redis_import_put_restore(&want, slice_of(k), &im, &none);
 	scratch_puts(&want, none.value);
-	sim_expect_bytes(NEW, want.p, want.n);
+	asked_script(NEW, &want);
 	scratch_fini(&want);
 	sim_send(NEW, ":0\r\n");
 	asked_unlink(OLD, k);
@@ -520,13 +674,15 @@ START_TEST(each_read_counts_for_the_server_that_it_needed)
 	sim_send(NEW, "$1\r\nx\r\n");
 	sim_moving_reads(1, 2);
 	/* The mover was here. */
+	sock_take(NEW, NEW->out_n);
 	ask(c, "GET %s", k2);
-	sim_send(OLD, "$-1\r\n");
+	answer_record(k2, "$3\r\n7.3\r\n");
 	sim_send(NEW, "$1\r\ny\r\n");
 	sim_moving_reads(2, 2);
 	/* Nobody has it. */
 	const char *k3 = sim_moving(0, 1, 2);
 	ask(c, "GET %s", k3);
+	sim_send(NEW, "*1\r\n$-1\r\n");
 	sim_send(OLD, "$-1\r\n");
 	sim_send(NEW, "$-1\r\n");
 	sim_moving_reads(2, 2);
@@ -536,6 +692,7 @@ START_TEST(each_read_counts_for_the_server_that_it_needed)
 	sim_moving_reads(2, 2);
 	/* It is large, and is read where it is. */
 	ask(c, "GET %s", sim_moving(0, 1, 3));
+	sim_send(NEW, "*1\r\n$-1\r\n");
 	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
 	sim_send(NEW, "$0\r\n\r\n");
 	sim_send(OLD, HELD("1", "$1\r\nz\r\n"));
@@ -566,7 +723,7 @@ START_TEST(one_import_for_all_who_wait)
 	struct sock *c = start(RULES("dual")), *d = sim_client();
 	ask(c, "INCR %s", k);
 	ask(d, "INCR %s", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, DUMP);
 	ask(d, "GET %s", k);
 	asked_restore(NEW, k);
@@ -590,6 +747,7 @@ START_TEST(a_failed_import_is_told_to_all_who_wait)
 	struct sock *c = start(RULES("dual")), *d = sim_client();
 	ask(c, "INCR %s", k);
 	ask(d, "INCR %s", k);
+	asked_dump(k);
 	sim_send(OLD, "-EPOCH is not 7.3\r\n");
 	error_is(c, "-TRYAGAIN ");
 	error_is(d, "-TRYAGAIN ");
@@ -618,7 +776,7 @@ START_TEST(a_client_that_leaves_ends_no_import)
 {
 	struct sock *c = start(RULES("dual"));
 	ask(c, "SET %s x", k);
-	asked_dump(OLD, k);
+	asked_dump(k);
 	c->eof = true;
 	sim_settle();
 	sim_send(OLD, DUMP);
@@ -660,7 +818,7 @@ START_TEST(on_the_way_back_a_lost_server_may_have_left_a_copy)
 	for (int i = 0; i < 2; i++) { /* the second time it is known */
 		ask(c, "GET %s", k);
 		if (i == 0) {
-			sim_expect_bytes(OLD, want.p, want.n);
+			asked_script(OLD, &want);
 			sim_send(OLD, "-OOM command not allowed\r\n"); /* reads need no record */
 		}
 		asked(OLD, "GET %s", k);
@@ -811,12 +969,12 @@ START_TEST(order_holds_over_all_keys)
 		 k2);
 	sim_feed(c, "*2\r\n$3\r\nGET\r\n$%zu\r\n%s\r\n", strlen(k2), k2);
 	sim_settle();
-	asked_dump(OLD, k2);
+	asked_dump(k2);
 	sim_send(OLD, "$-1\r\n");
 	asked_record(NEW, k2);
-	asked(NEW, "INCR %s", k2);
-	sim_send(NEW, ":1\r\n");
-	asked_dump(OLD, k);
+	sim_expect(NEW, "*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n" RECORD, strlen(k2), k2, strlen(k), k);
+	sim_send(NEW, ":1\r\n*1\r\n$-1\r\n");
+	asked_dump_alone(k);
 	silent(NEW);
 	sim_send(OLD, "$-1\r\n");
 	asked_record(NEW, k);
@@ -841,18 +999,20 @@ START_TEST(order_holds_when_routed_again)
 	sim_settle();
 	silent(OLD);
 	phase(RULES("dual"));
-	asked_dump(OLD, k);
+	asked_dump(k);
 	sim_send(OLD, "$-1\r\n");
 	asked_record(NEW, k);
-	asked(NEW, "SET %s x", k);
-	asked_dump(OLD, k2);
+	sim_expect(NEW, "*3\r\n$3\r\nSET\r\n$%zu\r\n%s\r\n$1\r\nx\r\n" RECORD, strlen(k), k,
+		   strlen(k2), k2);
+	sim_send(NEW, "+OK\r\n*1\r\n$-1\r\n");
+	asked_dump_alone(k2);
 	phase(RULES("drain"));
 	sim_send(OLD, "$-1\r\n");
 	sim_expect(
 	    NEW,
 	    "*3\r\n$6\r\nSUNION\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n*2\r\n$3\r\nGET\r\n$%zu\r\n%s\r\n",
 	    strlen(k), k, strlen(k2), k2, strlen(k2), k2);
-	sim_send(NEW, "+OK\r\n*0\r\n$-1\r\n");
+	sim_send(NEW, "*0\r\n$-1\r\n");
 	sim_expect(c, "+OK\r\n*0\r\n$-1\r\n");
 	nothing_left();
 }
@@ -893,12 +1053,15 @@ START_TEST(a_key_on_its_way_is_never_a_miss)
 	k2 = sim_moving(0, 1, 1);
 	struct sock *c = sim_client();
 	ask(c, "GET %s", k);
+	sim_send(NEW, "*1\r\n$-1\r\n");
 	sim_send(OLD, "-EPOCH is not 7.3\r\n");
 	error_is(c, "-TRYAGAIN ");
 	ask(c, "EXISTS %s %s", k, k2);
+	sim_send(NEW, "*2\r\n$-1\r\n$-1\r\n");
 	sim_send(OLD, "-EPOCH is not 7.3\r\n-EPOCH is not 7.3\r\n");
 	error_is(c, "-TRYAGAIN ");
 	ask(c, "MGET %s %s", k, k2);
+	sim_send(NEW, "*2\r\n$-1\r\n$-1\r\n");
 	sim_send(OLD, "$-1\r\n-EPOCH is not 7.3\r\n");
 	sim_send(NEW, "*1\r\n$1\r\nx\r\n");
 	error_is(c, "-TRYAGAIN ");
@@ -910,11 +1073,13 @@ START_TEST(commands_for_all_go_to_both_rings)
 {
 	struct sock *c = start(RULES("dual"));
 	ask(c, "DBSIZE");
-	asked(OLD, "DBSIZE");
-	asked(NEW, "DBSIZE");
-	sim_send(OLD, ":3\r\n");
-	sim_send(NEW, ":4\r\n");
-	sim_expect(c, ":7\r\n");
+	for (int i = 0; i < 8 && c->out_n == 0; i++) { /* a server may be scanned twice */
+		struct sock *s = OLD && OLD->out_n > 0 ? OLD : NEW;
+		const char *key = s == OLD ? k : k2;
+		asked(s, "SCAN 0 MATCH * COUNT 1000");
+		sim_send(s, "*2\r\n$1\r\n0\r\n*1\r\n$%zu\r\n%s\r\n", strlen(key), key);
+	}
+	sim_expect(c, ":2\r\n");
 	sim_stop();
 	sim_start("redis", 1, OPTIONS "    allow_flush: true\n", "");
 	sim_transition("redis", 1, 2, OPTIONS "    allow_flush: true\n", RULES("dual"));
@@ -930,6 +1095,7 @@ END_TEST
 /* Two servers that hold one key or not, and write down what they are asked. */
 struct world {
 	bool has[2]; /* by server number */
+	bool is_released;
 	char done[200];
 	int a; /* number of the server that is the table's a */
 };
@@ -961,6 +1127,14 @@ static bool serve(struct world *w, int server)
 {
 	struct sock *s = sim_server((uint32_t)server);
 	if (!s || s->out_n == 0) return false;
+	if (has_word(s, "EVALSHA") || has_word(s, "$5\r\nHMGET\r\n")) {
+		const char *record = w->is_released ? "*1\r\n$3\r\n7.3\r\n" : "*1\r\n$-1\r\n";
+		const bool is_digest = has_word(s, "EVALSHA");
+		if (!is_digest && w->is_released) note(w, "released", server);
+		sock_take(s, s->out_n);
+		sim_send(s, "%s", is_digest ? "-NOSCRIPT No matching script\r\n" : record);
+		return true;
+	}
 	if (has_word(s, "$3\r\nGET\r\n") && !has_word(s, "EVAL")) {
 		serve_read(w, server, s);
 		return true;
@@ -1054,12 +1228,13 @@ static bool one_of(const char *outcomes, const char *got)
 }
 
 static void play(const char *line, const char *step, const char *op, const char *outcomes, bool a,
-		 bool b)
+		 bool b, bool is_released)
 {
 	char got[300];
 	struct sock *c = start(RULES("prepare"));
 	struct world w = { .a = strcmp(step, "HOLD") == 0 || strcmp(step, "DUAL") == 0 ||
 				strcmp(step, "DRAIN") == 0 || strcmp(step, "STABLE'") == 0 };
+	w.is_released = is_released;
 	w.has[w.a] = a;
 	w.has[!w.a] = b;
 	enter(step);
@@ -1095,7 +1270,8 @@ START_TEST(the_rules_are_the_models)
 			snprintf(when, sizeof(when), "%.*s", (int)strcspn(open, "]"), open);
 		for (int both = 0; both < 4; both++) {
 			if (!applies(when, both & 1, both & 2)) continue;
-			play(line, step, op, outcomes + 2, both & 1, both & 2);
+			play(line, step, op, outcomes + 2, both & 1, both & 2, false);
+			if (!(both & 2)) play(line, step, op, outcomes + 2, both & 1, false, true);
 			played++;
 		}
 	}
@@ -1138,6 +1314,8 @@ static const char *chaos_reply(const struct command *cmd, bool *multi)
 		return roll(2) ? "*2\r\n:0\r\n*0\r\n" : "*2\r\n:1\r\n-ERR any\r\n";
 	}
 	if (*multi) return "+QUEUED\r\n";
+	if (resp_is(verb, "evalsha")) return "-NOSCRIPT No matching script\r\n";
+	if (resp_is(verb, "hmget")) return cmd->argc == 3 ? "*1\r\n$1\r\n1\r\n" : "-ERR any\r\n";
 	if (roll(50) == 0) return "-EPOCH is not 7.3\r\n";
 	if (resp_is(verb, "eval") && memmem(first.p, first.n, "CANNOT", 6))
 		return roll(3) ? "$1\r\n7\r\n" : roll(2) ? ":1\r\n" : "-CANNOT hold it\r\n";
@@ -1292,6 +1470,11 @@ int main(void)
 	tcase_add_test(t, a_write_that_hold_did_not_outlast);
 	tcase_add_loop_test(t, a_command_waits_until_the_source_has_let_go, 0, 2);
 	tcase_add_test(t, what_has_moved_is_not_moved_again);
+	tcase_add_loop_test(t, a_released_key_needs_neither_the_source_nor_a_script, 0, 2);
+	tcase_add_loop_test(t, clients_share_a_question_and_get_their_own_answers, 0, 2);
+	tcase_add_loop_test(t, a_record_alone_spares_no_step, 0, 3);
+	tcase_add_loop_test(t, a_recorded_key_that_the_source_lacks_is_released, 0, 2);
+	tcase_add_loop_test(t, a_script_that_the_server_lacks_goes_with_its_text, 0, 2);
 	tcase_add_test(t, a_key_that_the_source_has_not_is_recorded_before_a_write);
 	tcase_add_test(t, a_write_that_waits_for_a_reads_import_is_recorded);
 	tcase_add_loop_test(t, a_step_that_fails_is_the_commands_failure, 0,

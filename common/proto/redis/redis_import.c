@@ -14,13 +14,14 @@ static const char dump_script[] =
 	"if not v then return redis.error_reply('BIGKEY goes in pieces') end\n"
 	"return {v,call('PTTL',k),given}";
 
-/* ARGV[3]: milliseconds to live. ARGV[4], ARGV[5]: `given` and `dropped` of struct redis_dump.
- * ARGV[6]: the value. */
+/* ARGV[3]: milliseconds to live. ARGV[4]: `given` of struct redis_dump. ARGV[5]: 1 for `dropped`, 2
+ * for `absent`. ARGV[6]: the value. */
 static const char restore_script[] =
 	LUA_BEGIN LUA_RESTORE
 	"local drops=ARGV[5]=='1' and call('HEXISTS',KEYS[3],KEYS[1])==0\n"
 	"if drops then " REDIS_WRITE_EVEN_IF_FULL "end\n"
 	"local r=restore(KEYS[1],ARGV[3],ARGV[4]=='1',ARGV[6])\n"
+	"if ARGV[5]=='2' and not failed(r) then try('HSET',KEYS[3],KEYS[1],ARGV[1]) end\n"
 	"return drops and 1 or r";
 
 static const char unlink_script[] = LUA_BEGIN LUA_UNLINK "return unlink(KEYS[1])";
@@ -122,13 +123,21 @@ void redis_import_put_restore(struct scratch *out, struct slice key, const struc
 	redis_import_put_eval(out, restore_script, key, im, 4);
 	redis_import_put_number(out, dump->left_ms);
 	redis_import_put_number(out, dump->given);
-	redis_import_put_number(out, dump->dropped);
+	redis_import_put_number(out, dump->absent ? 2 : dump->dropped);
 	resp_put_head(out, '$', dump->value.n - 2);
 }
 
 void redis_import_put_unlink(struct scratch *out, struct slice key, const struct redis_import *im)
 {
 	redis_import_put_eval(out, unlink_script, key, im, 0);
+}
+
+void redis_import_put_records(struct scratch *out, const struct redis_import *im,
+			      uint32_t key_count)
+{
+	resp_put_head(out, '*', 2ULL + key_count);
+	resp_put_bulk(out, SLICE("HMGET"));
+	put_own_key(out, REDIS_MOVED_PREFIX, im);
 }
 
 bool redis_import_is_kept(struct slice name, struct slice *mark_out, struct slice *key_out)
@@ -180,9 +189,24 @@ enum redis_import_result redis_import_read(enum redis_import_step step, struct s
 	if (reply.n == 0 || reply.p[0] == '-' || reply.p[0] == '!') return IMPORT_FAILED;
 	if (step != IMPORT_DUMP) return resp_integer(reply, &did) ? IMPORT_OK : IMPORT_FAILED;
 	*dump_out = redis_dump_none();
-	dump_out->given = slice_eq(resp_text(reply), SLICE("GIVEN"));
-	if (resp_is_nil(reply) || dump_out->given) return IMPORT_ABSENT;
-	return read_dump(reply, dump_out);
+	dump_out->given =
+	    slice_eq(reply, SLICE("+GIVEN\r\n")) || slice_eq(resp_text(reply), SLICE("GIVEN"));
+	dump_out->absent = resp_is_nil(reply) || dump_out->given;
+	if (dump_out->absent) return IMPORT_ABSENT;
+	const struct slice value =
+	    resp_text(reply); /* in a batch; no dump is as short as "GIVEN" */
+	if (value.n == 0) return read_dump(reply, dump_out);
+	dump_out->value = (struct slice){ value.p, value.n + 2 };
+	return IMPORT_OK;
+}
+
+enum redis_record redis_import_read_record(struct slice reply, const struct redis_import *im)
+{
+	const struct slice text = resp_text(reply);
+	if (text.n == 0) return RECORD_NONE;
+	/* No mark is "1", the value of a record that is not released. */
+	const bool is_mark = text.n > 1 && slice_eq(text, slice_of(im->mark));
+	return is_mark ? RECORD_RELEASED : RECORD_MOVED;
 }
 
 bool redis_import_read_texts(struct slice reply, struct redis_texts *out)

@@ -1,9 +1,11 @@
-/* redis_import.h - how one key moves from one Redis server to another: three scripts.
+/* redis_import.h - how one key moves from one Redis server to another: four scripts.
  *
  *   dump     at the source: the value, and how long it has to live
  *   restore  at the target: put the value there, unless the key was moved there before in this
  *            transition
  *   unlink   at the source, only after restore was answered: take the key away
+ *   release  at the target, only after the source was seen without the key: write the mark into
+ *            the key's record. It may be left out: redis_batch.h
  *
  * Each script runs whole or not at all, refuses when the epoch key of its server is not the mark it
  * was sent with, and may be repeated. A command that was left in the socket of a dead proxy, and is
@@ -13,6 +15,10 @@
  * two directions: not for each mark, as a source may come back with an old snapshot, and the
  * transition then goes on under a new mark. What was deleted at the target since does not return.
  * At the end of a transition the epoch key has to go before these hashes do.
+ *
+ * Under one mark no key comes to a source. So a command on a key that is released under the
+ * proxy's own mark needs no import. A record alone is not enough: if the source still had the key,
+ * reads in HOLD would find its old value there.
  *
  * On the way back, after an abort, the servers that were the targets are the sources. Of a key that
  * they were given their word counts until it has moved back, also that they have deleted it:
@@ -46,7 +52,8 @@
 
 /* Keys of ours on each server of a pool in transition; no proxy and no mover moves them. */
 #define REDIS_EPOCH_KEY	   RESP_OWN_PREFIX "epoch" /* string: the mark imports are made under */
-/* + epoch, and "-r" for keys on their way back: hash, its fields the keys moved here */
+/* + epoch, and "-r" for keys on their way back: hash, its fields the keys moved here. A value is
+ * "1", or the mark under which the key was released */
 #define REDIS_MOVED_PREFIX RESP_OWN_PREFIX "moved:"
 /* + epoch, and "-r" as above: set of the marks under which copies were kept.
  * + mark + ":" + key: such a copy */
@@ -95,6 +102,7 @@ struct redis_dump {
 	bool given;	    /* on the way back: the source was given this key before, so what the
 			     * target has is out of date. Set with IMPORT_ABSENT, too */
 	bool dropped;	    /* the source has a value, but it is given up */
+	bool absent;	    /* the source has said that it has no value: restore also releases */
 };
 
 /* No value. */
@@ -113,10 +121,14 @@ void redis_import_put_dump(struct scratch *out, struct slice key, const struct r
 void redis_import_put_restore(struct scratch *out, struct slice key, const struct redis_import *im,
 			      const struct redis_dump *dump);
 void redis_import_put_unlink(struct scratch *out, struct slice key, const struct redis_import *im);
+/* At the target, no script: ask for the records of keys, which the caller appends as bulk strings.
+ */
+void redis_import_put_records(struct scratch *out, const struct redis_import *im,
+			      uint32_t key_count);
 /* The names of our own keys: "twinring:moved:7-r", "twinring:kept:7-r". */
 void redis_import_put_name(struct scratch *out, const char *prefix, const struct redis_import *im);
 
-/* For redis_pieces.c and redis_tags.c. */
+/* For redis_batch.c, redis_pieces.c and redis_tags.c. */
 /* EVAL with the arguments that all scripts have; the caller appends `more`. */
 void redis_import_put_eval(struct scratch *out, const char *script, struct slice key,
 			   const struct redis_import *im, uint64_t more);
@@ -136,6 +148,11 @@ enum redis_import_result {
 /* `reply`: whole and legal. *dump_out points into it. */
 enum redis_import_result redis_import_read(enum redis_import_step step, struct slice reply,
 					   struct redis_dump *dump_out);
+
+enum redis_record { RECORD_NONE, RECORD_MOVED, RECORD_RELEASED };
+
+/* One element of the answer to redis_import_put_records(). */
+enum redis_record redis_import_read_record(struct slice reply, const struct redis_import *im);
 
 /* Bulk strings, one after the other: what one script answers, and the next one gets as arguments.
  */

@@ -38,31 +38,34 @@
 #define LUA_FIND \
 	LUA_LENGTHS \
 	"local function find(key)\n" \
-	" local k=key\n" \
-	" if store and not has(k) then\n" \
+	" local k,t=key,call('TYPE',key).ok\n" \
+	" if store and t=='none' then\n" \
 	"  for _,m in ipairs(call('SMEMBERS',KEYS[4])) do\n" \
 	"   if m~=ARGV[1] and has(copy(m,key)) then k=copy(m,key) end\n" \
 	"  end\n" \
+	"  if k~=key then t=call('TYPE',k).ok end\n" \
 	" end\n" \
-	" return k,call('TYPE',k).ok,fwd and call('HEXISTS','" REDIS_MOVED_PREFIX "'..fwd,key) or 0\n" \
+	" return k,t,fwd and call('HEXISTS','" REDIS_MOVED_PREFIX "'..fwd,key) or 0\n" \
 	"end\n"
 
-/* At the source. dump() returns nil if the key has to go in pieces: it is large, or the server
- * does not allow DUMP or MEMORY. It counts the elements first, so that MEMORY USAGE can look at all
- * of them in about a millisecond. No server may be set to refuse an argument of 1,000,000 bytes. */
+/* At the source. dump() returns the value and the key's size; or nil if the key has to go in
+ * pieces: it is large, or the server does not allow DUMP or MEMORY. It counts the elements first,
+ * so that MEMORY USAGE can look at all of them in about a millisecond. No server may be set to
+ * refuse an argument of 1,000,000 bytes. */
 #define LUA_DUMP \
 	LUA_FIND \
 	"local function dump(k,t,max)\n" \
 	" local n=len[t] and call(len[t],k) or 0\n" \
 	" if t~='string' then n=n<=8192 and try('MEMORY','USAGE',k,'SAMPLES',0) end\n" \
 	" local v=type(n)=='number' and n<=max and try('DUMP',k)\n" \
-	" if type(v)=='string' and #v<=1000000 then return v end\n" \
+	" if type(v)=='string' and #v<=1000000 then return v,n end\n" \
 	"end\n"
 
 /* At the target.
  *
  * write() makes the script's first write. A full server of a store may take as many keys as it has
- * given away: it frees their memory only when all keys have moved.
+ * given away: it frees their memory only when all keys have moved. A script that knows that the
+ * server is full puts the error into `oom`.
  *
  * settle() gives the value under the name `part` (nil: there is none) its real name, and records
  * the key as moved. `given`: the source's word counts, and what is here is out of date. Otherwise,
@@ -71,11 +74,11 @@
  * must not leave a key that counts as moved. */
 #define LUA_SETTLE \
 	LUA_NUMBER \
-	"local room,over='" REDIS_ROOM_PREFIX "'..(fwd or id),false\n" \
+	"local room,over,oom='" REDIS_ROOM_PREFIX "'..(fwd or id),false,nil\n" \
 	"local function failed(r) return type(r)=='table' and r.err end\n" \
 	"local function full(r) return failed(r) and r.err:find('OOM') end\n" \
 	"local function write(...)\n" \
-	" local r=try(...)\n" \
+	" local r=oom or try(...)\n" \
 	" if not full(r) or (tonumber(call('GET',room)) or 0)<=0 then return r end\n" \
 	" over=true " REDIS_WRITE_EVEN_IF_FULL "return try(...)\n" \
 	"end\n" \
@@ -102,7 +105,7 @@
 	"  end\n" \
 	" end\n" \
 	" if cost then call('INCRBY',room,-1) end\n" \
-	" call('HSET',KEYS[3],key,1)\n" \
+	" call('HSET',KEYS[3],key,'1')\n" \
 	" return n\n" \
 	"end\n"
 
@@ -119,7 +122,7 @@
 	"  return settle(key,nil,given)\n" \
 	" end\n" \
 	" local to=(fwd or here) and staged(key) or key\n" \
-	" local r=write('RESTORE',to,left+0<0 and 0 or date(left),v,'ABSTTL','REPLACE')\n" \
+	" local r=write('RESTORE',to,left+0<0 and '0' or date(left),v,'ABSTTL','REPLACE')\n" \
 	" if full(r) then return r end\n" \
 	" if failed(r) then return redis.error_reply('UNREADABLE '..r.err) end\n" \
 	" if to~=key then return settle(key,to,given) end\n" \
@@ -129,21 +132,23 @@
 /* At the source. A store keeps a copy, which takes the place of an earlier one. RENAME comes before
  * SADD, which a full server refuses as the first write. */
 #define LUA_UNLINK \
+	"local marks,noted,room=nil,false,'" REDIS_ROOM_PREFIX "'..(fwd or id)\n" \
 	"local function unlink(key)\n" \
 	" if call('HEXISTS',KEYS[3],key)==1 then return 0 end\n" \
 	" if not store then return call('UNLINK',key) end\n" \
 	" local did=has(key)\n" \
 	" if did then\n" \
-	"  call('RENAME',key,copy(ARGV[1],key)) call('INCRBY','" REDIS_ROOM_PREFIX "'..(fwd or id),1)\n" \
+	"  call('RENAME',key,copy(ARGV[1],key)) call('INCRBY',room,'1')\n" \
 	" end\n" \
-	" for _,m in ipairs(call('SMEMBERS',KEYS[4])) do\n" \
+	" marks=marks or call('SMEMBERS',KEYS[4])\n" \
+	" for _,m in ipairs(marks) do\n" \
 	"  if m~=ARGV[1] and has(copy(m,key)) then\n" \
 	"   if did then call('UNLINK',copy(m,key))\n" \
 	"   else call('RENAME',copy(m,key),copy(ARGV[1],key)) end\n" \
 	"   did=true\n" \
 	"  end\n" \
 	" end\n" \
-	" if did then call('SADD',KEYS[4],ARGV[1]) end\n" \
+	" if did and not noted then call('SADD',KEYS[4],ARGV[1]) noted=true end\n" \
 	" return did and 1 or 0\n" \
 	"end\n"
 

@@ -18,6 +18,8 @@ struct flows {
 	struct core *core;
 	uint32_t live;
 	bool closing;
+	bool is_starting;     /* flows_run() starts flows */
+	struct flow *waiting; /* for the others to start; linked by ready_next */
 	struct flow **ready_tail;
 	TAILQ_HEAD(flow_parking, flow) parked;
 	TAILQ_HEAD(, flow) wides;	    /* that have not been passed, in order */
@@ -353,6 +355,18 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 	else dest_send(d, req);
 }
 
+void flow_after_others(struct flow *f, void (*fn)(struct flow *f))
+{
+	struct flows *all = f->core->flows.all;
+	if (!all->is_starting) {
+		fn(f);
+		return;
+	}
+	f->after_others = fn;
+	f->ready_next = all->waiting;
+	all->waiting = f;
+}
+
 void flow_pass(struct flow *f)
 {
 	flow_leave(f->core->flows.all, f);
@@ -490,6 +504,8 @@ void flows_adopt(struct core *core)
 void flows_run(struct core *core)
 {
 	struct flows *all = core->flows.all;
+	if (!core->flows.ready) return;
+	all->is_starting = true;
 	while (core->flows.ready) {
 		struct flow *f = core->flows.ready;
 		core->flows.ready = f->ready_next;
@@ -502,6 +518,12 @@ void flows_run(struct core *core)
 			f->started_us = core_now(core);
 			f->type->start(f);
 		}
+	}
+	all->is_starting = false;
+	while (all->waiting) {
+		struct flow *f = all->waiting;
+		all->waiting = f->ready_next;
+		f->after_others(f);
 	}
 }
 

@@ -64,6 +64,7 @@ struct flow {
 	uint64_t hash;	     /* of lane and key                           */
 	uint32_t generation; /* core.flows.generation when it was made     */
 	flow_answer_fn on_answer;
+	void (*after_others)(struct flow *f);
 	struct flow *ready_next;
 	struct flow *behind, *last; /* waiting for it, in order; the last of them: head only */
 	LIST_ENTRY(flow) bucket;
@@ -97,6 +98,9 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 /* What was called last will be executed before whatever is sent after it: let those behind start
  * before it is answered. Nothing more may be called. */
 void flow_pass(struct flow *f);
+/* Call `fn` when the other flows that start in this turn have started; at once if none is starting.
+ */
+void flow_after_others(struct flow *f, void (*fn)(struct flow *f));
 /* Do nothing until the snapshot changes or `ms` have passed. */
 void flow_park(struct flow *f, uint32_t ms);
 /* Start again after `ms`, or be routed again by a newer snapshot. FLOW_MAX_US begins anew. */

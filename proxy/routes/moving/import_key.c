@@ -1,6 +1,9 @@
 #include "proxy/routes/moving/import_key.h"
 
+#include "common/proto/redis/redis_batch.h"
 #include "common/proto/redis/redis_pieces.h"
+#include "proxy/routes/moving/import_record.h"
+#include "proxy/routes/moving/import_script.h"
 #include "proxy/routes/moving/imports.h"
 
 static const struct redis_key *key_of(const struct redis_flow *f)
@@ -22,8 +25,7 @@ static struct scratch *request_text(const struct redis_flow *f)
 
 static void ask_source(struct redis_flow *f, enum redis_import_step step, flow_answer_fn fn)
 {
-	flow_call(&f->base, key_of(f)->source, redis_import_op(step),
-		  scratch_slice(&f->base.core->text), (struct slice){ 0 }, NULL, fn);
+	import_script_run(f, key_of(f)->source, step, (struct slice){ 0 }, NULL, fn);
 }
 
 static bool is_delete(const struct redis_flow *f)
@@ -101,8 +103,7 @@ static void write_piece(struct redis_flow *f, const struct redis_texts *piece, s
 	const struct redis_import im = redis_flow_import(f, key_of(f));
 	struct scratch *out = request_text(f);
 	redis_pieces_put_write(out, key_of(f)->name, &im, piece);
-	flow_call(&f->base, f->base.owner, redis_import_op(IMPORT_PIECE), scratch_slice(out),
-		  piece->bytes, from, on_piece_written);
+	import_script_run(f, f->base.owner, IMPORT_PIECE, piece->bytes, from, on_piece_written);
 }
 
 static void on_piece_read(struct flow *flow, const struct answer *a)
@@ -197,8 +198,7 @@ static void restore(struct redis_flow *f, const struct redis_dump *dump, struct 
 	const struct redis_import im = redis_flow_import(f, key_of(f));
 	struct scratch *out = request_text(f);
 	redis_import_put_restore(out, key_of(f)->name, &im, dump);
-	flow_call(&f->base, f->base.owner, redis_import_op(IMPORT_RESTORE), scratch_slice(out),
-		  dump->value, from, on_restore);
+	import_script_run(f, f->base.owner, IMPORT_RESTORE, dump->value, from, on_restore);
 }
 
 /* The source does not have the key: must the owner be told so? A source of a store that crashes may
@@ -210,6 +210,27 @@ static bool tells_absence(const struct redis_flow *f, const struct redis_dump *d
 {
 	return dump->given || import_key_recalls(f, key_of(f)) ||
 	       (f->transition->rules.storage && has_writer(f));
+}
+
+/* A release only saves later commands the import, so its failure does not matter. A write that
+ * has joined meanwhile may need a record, though. */
+static void on_release(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	const bool released = !a->err && redis_import_did(a->bytes);
+	f->key.is_recorded = false;
+	if (!released && f->transition->rules.storage && has_writer(f)) dump(f);
+	else end_absent(f, released);
+}
+
+/* A proxy has moved the key, or the mover of an earlier release has. */
+static void release(struct redis_flow *f)
+{
+	const struct redis_import im = redis_flow_import(f, key_of(f));
+	struct scratch *out = request_text(f);
+	redis_batch_put_head(out, BATCH_RELEASE, &im, 0, 1);
+	resp_put_bulk(out, key_of(f)->name);
+	import_script_run(f, f->base.owner, IMPORT_UNLINK, (struct slice){ 0 }, NULL, on_release);
 }
 
 static void on_dump(struct flow *flow, const struct answer *a)
@@ -224,6 +245,7 @@ static void on_dump(struct flow *flow, const struct answer *a)
 	f->key.absent = result == IMPORT_ABSENT;
 	if (result == IMPORT_OK || (f->key.absent && tells_absence(f, &value)))
 		restore(f, &value, a->buf);
+	else if (f->key.absent && f->key.is_recorded) release(f);
 	else if (f->key.absent) end_absent(f, false);
 	else if (result == IMPORT_BIG) begin_pieces(f, result);
 	else imports_fail_by_server(&f->key.turn, a);
@@ -237,6 +259,15 @@ static void dump(struct redis_flow *f)
 	ask_source(f, IMPORT_DUMP, on_dump);
 }
 
+/* --- a key that has moved already ---------------------------------------------------------- */
+
+static void on_record(struct redis_flow *f, enum redis_record record)
+{
+	f->key.is_recorded = record == RECORD_MOVED;
+	if (record == RECORD_RELEASED) end_absent(f, true);
+	else dump(f);
+}
+
 void import_key(struct redis_flow *f, const struct redis_key *key, import_done_fn done)
 {
 	const struct redis_dump none = redis_dump_none();
@@ -244,5 +275,5 @@ void import_key(struct redis_flow *f, const struct redis_key *key, import_done_f
 	f->key.drops = false;
 	f->key.absent = key->lost;
 	if (key->lost) restore(f, &none, NULL);
-	else dump(f);
+	else import_record_ask(f, on_record);
 }

@@ -5,6 +5,9 @@
  * record, and the client's command waits until the source has let go. Should any step fail, the
  * command fails as well; the next one that touches the key takes it up where this one stopped.
  *
+ * First of all the owner is asked whether the key is released: then nothing is left to do, and
+ * neither the source nor a script is needed.
+ *
  * A key that is large, or whose dump the owner cannot read, goes in pieces
  * (common/proto/redis/redis_pieces.h). Two commands need not wait for a large key: a read, which
  * runs at the source, and DEL, which gives the value up. A key that the owner cannot take stays at

@@ -2,6 +2,7 @@
 
 #include "common/proto/redis/redis_tags.h"
 #include "proxy/routes/moving/import_key.h"
+#include "proxy/routes/moving/import_script.h"
 #include "proxy/routes/moving/imports.h"
 
 static const struct redis_key *tag_of(const struct redis_flow *f)
@@ -28,8 +29,8 @@ static void run_step(struct redis_flow *f, enum redis_tags_step step,
 	scratch_clear(out);
 	redis_tags_put_step(out, step, &im, &tag, f->transition->rules.move_max_bytes, last);
 	f->tag.step = (uint8_t)step;
-	flow_call(&f->base, at_source ? key->source : f->base.owner, redis_import_op(IMPORT_TAG),
-		  scratch_slice(out), last->bytes, from, on_step);
+	import_script_run(f, at_source ? key->source : f->base.owner, IMPORT_TAG, last->bytes, from,
+			  on_step);
 }
 
 /* --- key by key ---------------------------------------------------------------------------- */

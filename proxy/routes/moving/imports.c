@@ -8,6 +8,7 @@
 
 enum {
 	IMPORT_BUCKETS = 256,
+	OPEN_QUESTIONS = 64,
 	MOVED_SLOTS = 4096,
 	MOVED_KEY_MAX = 46,
 	STINT_US = 1000000, /* well below FLOW_MAX_US */
@@ -32,6 +33,8 @@ _Static_assert(sizeof(struct moved) == 80, "compared as a whole: it has no gaps"
 
 struct key_imports {
 	LIST_HEAD(, import_turn) leaders[IMPORT_BUCKETS];
+	struct redis_digests digests;
+	struct redis_flow *open_questions[OPEN_QUESTIONS];
 	struct moved moved[MOVED_SLOTS];
 };
 
@@ -173,6 +176,16 @@ bool imports_yield(struct import_turn *turn)
 		return false;
 	imports_end(turn, &(struct import_end){ .how = IMPORT_UNFINISHED });
 	return true;
+}
+
+struct redis_digests *imports_digests(struct core *core)
+{
+	return &core->flows.imports->digests;
+}
+
+struct redis_flow **imports_open_question(struct core *core, const struct dest *owner)
+{
+	return &core->flows.imports->open_questions[owner->id % OPEN_QUESTIONS];
 }
 
 void imports_free(struct core *core)

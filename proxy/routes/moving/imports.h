@@ -7,6 +7,7 @@
 #ifndef TWINRING_PROXY_ROUTES_MOVING_IMPORTS_H
 #define TWINRING_PROXY_ROUTES_MOVING_IMPORTS_H
 
+#include "common/proto/redis/redis_digest.h"
 #include "proxy/routes/moving/redis_flow.h"
 
 /* May a command with this access run at the owner without an import: is it known that the source
@@ -32,6 +33,13 @@ void imports_fail_by_server(struct import_turn *turn, const struct answer *a);
 bool imports_yield(struct import_turn *turn);
 
 /* At the worker's end. */
+/* The worker's digests of import scripts. Only after imports_join(). */
+struct redis_digests *imports_digests(struct core *core);
+
+/* Where import_record.c notes the flow that is about to ask `owner`. Several servers may share the
+ * place. Only after imports_join(). */
+struct redis_flow **imports_open_question(struct core *core, const struct dest *owner);
+
 void imports_free(struct core *core);
 
 #endif

@@ -56,9 +56,10 @@ struct import_turn {
 /* The state of import_key.c. */
 struct key_import {
 	struct import_turn turn;
-	bool drops;  /* the owner only records the key as moved: the value is given up */
-	bool absent; /* the owner only records the key as moved: it has no value       */
-	bool large;  /* it goes in pieces because of its size                          */
+	bool drops;	  /* the owner only records the key as moved: the value is given up */
+	bool absent;	  /* the owner only records the key as moved: it has no value       */
+	bool large;	  /* it goes in pieces because of its size                          */
+	bool is_recorded; /* the owner had a record of the key that is not released */
 };
 
 /* The state of import_tag.c. It lasts from one start of the flow to the next. */
@@ -72,6 +73,25 @@ struct tag_import {
 	struct redis_key one; /* ... and this key is on its way                         */
 	char
 	    cursor[REDIS_CURSOR_MAX]; /* nobody lists the keys, so we scan the source; "": not so */
+};
+
+typedef void (*record_done_fn)(struct redis_flow *f, enum redis_record record);
+
+/* The state of import_record.c. */
+struct record_question {
+	record_done_fn done;
+	struct redis_flow *next; /* that shares the request */
+	struct redis_flow *last; /* only of the first flow, which sends it */
+	uint32_t count;		 /* the same */
+};
+
+/* The state of import_script.c: a script that was sent by its digest, and may need its text. */
+struct script_call {
+	struct dest *dest;
+	const struct op_info *info;
+	flow_answer_fn fn;
+	struct slice eval, tail;
+	struct buf *eval_buf, *tail_buf; /* references; without a tail NULL */
 };
 
 struct redis_flow {
@@ -94,6 +114,8 @@ struct redis_flow {
 
 	struct key_import key;
 	struct tag_import tag;
+	struct record_question record;
+	struct script_call script;
 };
 
 static inline struct redis_import redis_flow_import(const struct redis_flow *f,

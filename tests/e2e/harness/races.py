@@ -167,9 +167,9 @@ def mark(world, **kw):
     d = Duel(world, *STORE, **kw)
     assert d.set(d.p, K, b"v1")
     d.walk("prepare", "hold", "dual")
-    d.gate(0, NEW).up.stall()
+    d.gate(0, NEW).up.stall_at(b"EVAL")
     d.p.send(d.get_text(K))
-    time.sleep(scaled(0.2))
+    wait_for(lambda: not d.gate(0, NEW).up.flowing.is_set(), 5, "the restore")
     assert d.get(d.q, K) == b"v1"
     assert d.delete(d.q, K)
     d.gate(0, NEW).up.flow()

@@ -23,6 +23,16 @@ class Direction:
     def stall(self):
         self.flowing.clear()
 
+    def stall_at(self, word):
+        """Stall when these bytes come, and hold them back, too."""
+        def hold(data):
+            if word in data:
+                self.mutate = None
+                self.stall()
+                self.flowing.wait(120)
+            return data
+        self.mutate = hold
+
     def flow(self):
         self.flowing.set()
 

@@ -187,7 +187,7 @@ def test_no_key_comes_back(world):
     for key in walk.keys(1):  # so that its connection to the new server stands
         late.resp("GET", key)
 
-    walk.relay.up.stall()
+    walk.relay.up.stall_at(b"EVAL")
     late.send(command("INCR", deleted) + command("INCR", stale))
     assert b"timed out" in late.line() and b"timed out" in late.line()
     assert walk.client.resp("DEL", deleted) == b":1\r\n"
@@ -207,7 +207,7 @@ def test_no_key_comes_back(world):
     walk.push("dual")
     again = walk.keys(1)[0]
     assert walk.direct[walk.owners(again)[0]].resp("SET", again, "old") == b"+OK\r\n"
-    walk.relay.up.stall()
+    walk.relay.up.stall_at(b"EVAL")
     late.send(command("INCR", again))
     assert b"timed out" in late.line()
     assert walk.client.resp("GETDEL", again) == b"$3\r\nold\r\n"

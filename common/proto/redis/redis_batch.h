@@ -1,0 +1,40 @@
+/* redis_batch.h - the steps of redis_import.h for many keys in one script.
+ *
+ * A batch does with each of its keys exactly what the script for one key does, in their order, and
+ * answers with an array of what these scripts would have answered. An error of one key stops no
+ * other key. The array may be shorter than the batch: the script then has not touched the other
+ * keys, so that it does not keep the server from its clients. Any other answer than an array counts
+ * for all keys: the server has another mark, for instance.
+ *
+ * Threads:   any.
+ * Ownership: nothing is kept; requests are appended to the caller's buffer.
+ * Errors:    see redis_import_read().
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_BATCH_H
+#define TWINRING_COMMON_PROTO_REDIS_REDIS_BATCH_H
+
+#include "common/proto/redis/redis_import.h"
+
+enum redis_batch_step {
+	BATCH_DUMP,
+	BATCH_RESTORE,
+	BATCH_UNLINK,
+	BATCH_RELEASE, /* answers with one number for all keys */
+	BATCH_STEPS
+};
+
+/* Begin the request for `key_count` keys. Each key follows as a bulk string, and with BATCH_RESTORE
+ * its value behind it. max_bytes: see redis_import_put_dump(). */
+void redis_batch_put_head(struct scratch *out, enum redis_batch_step step,
+			  const struct redis_import *im, uint64_t max_bytes, uint32_t key_count);
+/* A key's value for BATCH_RESTORE. */
+void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump);
+
+/* Delete the copies that a source has kept, among the next `count` keys of a SCAN from `cursor`.
+ * The answer is an array: the next cursor, and the number of copies. */
+void redis_batch_put_drop(struct scratch *out, const struct redis_import *im, uint64_t cursor,
+			  uint32_t count);
+/* False: `reply` is an error. */
+bool redis_batch_read_drop(struct slice reply, uint64_t *cursor_out, uint64_t *copies_out);
+
+#endif

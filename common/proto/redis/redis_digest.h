@@ -1,0 +1,39 @@
+/* redis_digest.h - send one of our own scripts by its digest.
+ *
+ * Requests are built with EVAL and the script's text. The sender turns them into EVALSHA, and keeps
+ * the original. If the server lacks the script, or refuses EVALSHA, nothing has run: the sender
+ * then sends the original, which also loads the script. So neither SCRIPT LOAD nor the right to use
+ * it is needed, and SCRIPT FLUSH or a restart costs one more round trip.
+ *
+ * Threads:   a struct redis_digests belongs to one thread.
+ * Ownership: nothing is allocated; requests are appended to the caller's buffer.
+ * Errors:    enum redis_digest_answer.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_DIGEST_H
+#define TWINRING_COMMON_PROTO_REDIS_REDIS_DIGEST_H
+
+#include "common/base/scratch.h"
+
+enum { REDIS_DIGEST_CHARS = 40, REDIS_DIGESTS_KEPT = 16 };
+
+/* The digests that were computed last. All zero: none. */
+struct redis_digests {
+	uint32_t count;
+	struct {
+		uint64_t text_hash;
+		char digits[REDIS_DIGEST_CHARS];
+	} kept[REDIS_DIGESTS_KEPT];
+};
+
+/* Append `eval` as an EVALSHA. It is an EVAL of ours, or its beginning up to behind the script. */
+void redis_digest_put(struct scratch *out, struct redis_digests *digests, struct slice eval);
+
+enum redis_digest_answer {
+	DIGEST_RAN,	/* the reply is the script's, or another error */
+	DIGEST_UNKNOWN, /* send the text this time */
+	DIGEST_REFUSED, /* send the text from now on */
+};
+
+enum redis_digest_answer redis_digest_read(struct slice reply);
+
+#endif

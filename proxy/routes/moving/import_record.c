@@ -1,0 +1,65 @@
+#include "proxy/routes/moving/import_record.h"
+
+#include "proxy/routes/moving/imports.h"
+
+enum { RECORDS_AT_ONCE = 256 };
+
+static void on_records(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow, *next = NULL;
+	const struct redis_import im = redis_flow_import(f, f->key.turn.key);
+	struct slice rest = a->bytes;
+	size_t head = 0;
+	uint64_t count = 0;
+	/* Any other answer counts as no record. */
+	const bool fits =
+	    !a->err && resp_array(a->bytes, &head, &count) && count == f->record.count;
+	if (fits) rest = (struct slice){ rest.p + head, rest.n - head };
+	for (; f != NULL; f = next) {
+		next = f->record.next; /* `f` may end */
+		if (a->err) imports_fail(&f->key.turn, a);
+		else if (fits)
+			f->record.done(f, redis_import_read_record(resp_next_value(&rest), &im));
+		else f->record.done(f, RECORD_NONE);
+	}
+}
+
+static void send_records(struct flow *flow)
+{
+	struct redis_flow *first = (struct redis_flow *)flow;
+	struct redis_flow **open = imports_open_question(flow->core, flow->owner);
+	const struct redis_import im = redis_flow_import(first, first->key.turn.key);
+	struct scratch *out = &flow->core->text;
+	if (*open == first) *open = NULL;
+	scratch_clear(out);
+	redis_import_put_records(out, &im, first->record.count);
+	for (const struct redis_flow *f = first; f != NULL; f = f->record.next)
+		resp_put_bulk(out, f->key.turn.key->name);
+	flow_call(flow, flow->owner, &resp_command_at(RESP_HMGET)->op, scratch_slice(out),
+		  (struct slice){ 0 }, NULL, on_records);
+}
+
+/* A connection of one client's own may be closed for that client's sake. */
+static bool may_share(const struct redis_flow *first, const struct redis_flow *f)
+{
+	const struct request *a = first->base.parent, *b = f->base.parent;
+	return first->record.count < RECORDS_AT_ONCE && first->base.owner == f->base.owner &&
+	       a->view == b->view && first->transition == f->transition &&
+	       first->key.turn.key->back == f->key.turn.key->back && a->via.kind == LANE_SHARED &&
+	       b->via.kind == LANE_SHARED;
+}
+
+void import_record_ask(struct redis_flow *f, record_done_fn done)
+{
+	struct redis_flow **open = imports_open_question(f->base.core, f->base.owner);
+	struct redis_flow *first = *open;
+	f->record = (struct record_question){ .done = done, .last = f, .count = 1 };
+	if (first != NULL && may_share(first, f)) {
+		first->record.last->record.next = f;
+		first->record.last = f;
+		first->record.count++;
+	} else {
+		*open = f;
+		flow_after_others(&f->base, send_records);
+	}
+}
