@@ -386,6 +386,7 @@ static struct mover_limits jobs_limits(const struct jobs *j, enum mover_kind kin
 		.keys_per_s = kind == MOVER_MOVE ? m->keys_per_s : m->scrub_keys_per_s,
 		.bytes_per_s = m->bytes_per_s,
 		.latency_max_ms = m->latency_max_ms,
+		.next_keys_per_s = m->scrub_keys_per_s,
 	};
 }
 

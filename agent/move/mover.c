@@ -3,8 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/move/mover_batch.h"
 #include "agent/move/mover_copies.h"
+#include "agent/move/mover_eta.h"
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_latency.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
@@ -103,7 +106,7 @@ static void turn_nodes(struct mover *m, uint64_t now)
 	bool all_done = true;
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
 		struct mover_node *n = &m->nodes[i];
-		if (n->conn) mover_node_ping(n, now);
+		if (n->conn) mover_node_watch(n, now);
 		mover_copies_turn(n);
 	}
 	if (!m->ready) m->ready = mover_nodes_ready(m);
@@ -132,6 +135,7 @@ static void turn_second(struct mover *m, uint64_t now)
 	double per_s =
 	    (double)(worked - m->worked_before) * SECOND_US / (double)(now - m->second_us);
 	m->per_s = m->per_s > 0 ? m->per_s * 0.7 + per_s * 0.3 : per_s;
+	mover_eta_note(m, (double)(now - m->second_us) / SECOND_US);
 	m->worked_before = worked;
 	m->second_us = now;
 	if (m->events->on_progress) m->events->on_progress(m->ctx); /* `m` may be gone */
@@ -178,8 +182,17 @@ static void mover_on_timer(int fd, short what, void *owner)
 	m->turn_wall_us = clock_wall_us();
 	mover_limit_held(m);
 	turn_nodes(m, now);
+	mover_batches_send(m);
 	io_timer_set(&m->timer, m->over ? 0 : MOVER_TURN_US);
 	turn_second(m, now);
+}
+
+static void mover_on_send_timer(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct mover *m = owner;
+	for (uint32_t i = 0; i < m->node_count && !m->over; i++) mover_copies_turn(&m->nodes[i]);
+	mover_batches_send(m);
 }
 
 /* --- life ---------------------------------------------------------------------------------- */
@@ -226,6 +239,7 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	m->turn_us = m->second_us = m->byte_at_us = clock_now_us();
 	m->turn_wall_us = clock_wall_us();
 	io_timer_init(&m->timer, l, mover_on_timer, m);
+	io_timer_init(&m->send_timer, l, mover_on_send_timer, m);
 	io_timer_set(&m->timer, 0);
 	if (!mover_nodes_build(m, plan)) mover_fail(m, NULL, "the rings cannot be built");
 	else if (m->protocol == PROTOCOL_REDIS && !m->mark[0] && m->kind != MOVER_CHECK_EMPTY &&
@@ -243,9 +257,13 @@ void mover_pause(struct mover *m, bool paused)
 void mover_throttle(struct mover *m, const struct mover_limits *limits)
 {
 	m->limits = *limits;
+	mover_eta_forget(m);
 	m->byte_tokens = 0; /* the new limit counts from now on */
 	m->byte_at_us = clock_now_us();
-	for (uint32_t i = 0; i < m->node_count; i++) m->nodes[i].scan_at_us = 0;
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		m->nodes[i].scan_at_us = 0;
+		if (m->nodes[i].save >= DROP_SCAN) m->nodes[i].save_at_us = 0;
+	}
 }
 
 void mover_free(struct mover **mover)
@@ -254,6 +272,7 @@ void mover_free(struct mover **mover)
 	if (!m) return;
 	*mover = NULL;
 	io_timer_stop(&m->timer);
+	io_timer_stop(&m->send_timer);
 	mover_nodes_free(m);
 	for (uint32_t i = 0; i < m->big_count; i++) free(m->bigs[i].key);
 	free(m->mark);

@@ -18,8 +18,8 @@
  * Threads:   the loop's; nothing blocks.
  * Ownership: the plan is copied. The owner frees the job, also from within its callbacks.
  * Errors:    a job that fails says why in on_done.
- * Memory:    bounded: keys wait in a spool of limited size per server; values under way stay within
- *            limits.bytes_held_max, plus what a source has sent already.
+ * Memory:    bounded: keys wait in a small spool per server, and in its file; values under way stay
+ * within limits.bytes_held_max, plus what a source has sent already.
  */
 #ifndef TWINRING_AGENT_MOVE_MOVER_H
 #define TWINRING_AGENT_MOVE_MOVER_H
@@ -38,9 +38,9 @@ enum mover_kind {
 	 * others have. */
 	MOVER_SCRUB_TARGETS,
 	/* Take every moving key to its target, as proxies do at the same time: only during DUAL
-	 * (back: DUAL-R). Redis: done when a whole scan of the sources finds none left. The targets
-	 * of a store then save their data to disk, and only then the sources delete the copies that
-	 * they kept. */
+	 * (back: DUAL-R). Done after one pass over each source in which no key has failed. The
+	 * targets of a store then save their data to disk, and only then the sources delete the
+	 * copies that they kept. */
 	MOVER_MOVE,
 	/* Fails when a source holds any moving key. Changes nothing. */
 	MOVER_CHECK_EMPTY,
@@ -57,8 +57,9 @@ struct mover_limits {
 	uint32_t keys_per_s;	 /* of each server that is scanned                           */
 	uint64_t bytes_per_s;	 /* of values, for the whole job                             */
 	uint64_t bytes_held_max; /* values between source and target; 0: MOVER_BYTES_MAX        */
-	uint32_t latency_max_ms; /* halve the pace when a PING takes longer; it is halved also when
-				  * a PING takes more than twice as long as in the best times */
+	uint32_t latency_max_ms; /* 0: clients are not spared at all: see mover_latency.h */
+	uint32_t
+	    next_keys_per_s; /* MOVER_MOVE: of the job that follows it; only for the estimate */
 };
 
 struct mover_plan {

@@ -14,7 +14,7 @@ static void batch_end(struct mover_node *n, const char *why)
 	while ((k = LIST_FIRST(&n->copies.batch))) {
 		LIST_REMOVE(k, copy_link);
 		if (why) {
-			k->src->pass_failed++;
+			k->src->pass_failed += n == k->dst;
 			mover_key_done(k);
 		} else if (mover_awake(n->m)) {
 			k->on_copied(k);
@@ -39,22 +39,22 @@ void mover_copies_turn(struct mover_node *n)
 		LIST_REMOVE(k, copy_link);
 		LIST_INSERT_HEAD(&c->batch, k, copy_link);
 	}
+	c->wait_count++;
 	if (n->sink && server_conn_up(n->sink))
 		copy_wait_start(&c->batch_wait, n->sink, c->rule, batch_on_waited, n);
 	else batch_end(n, "not connected");
 }
 
-void mover_copies_await(struct mover_key *k, void (*copied)(struct mover_key *k))
+void mover_copies_await(struct mover_key *k, struct mover_node *n,
+			void (*copied)(struct mover_key *k))
 {
-	struct mover_node *target = k->dst;
-	if (target->copies.rule == COPY_NEVER) {
+	if (n->copies.rule == COPY_NEVER) {
 		copied(k);
 		return;
 	}
 	k->on_copied = copied;
-	LIST_INSERT_HEAD(&target->copies.arrived, k, copy_link);
-	/* While more keys are on their way, the next turn starts the wait. */
-	if (server_conn_asked(target->sink) == 0) mover_copies_turn(target);
+	LIST_INSERT_HEAD(&n->copies.arrived, k, copy_link);
+	mover_send_soon(n->m);
 }
 
 /* --- all servers --------------------------------------------------------------------------- */

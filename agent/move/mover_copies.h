@@ -1,23 +1,26 @@
 /* mover_copies.h - how a job waits for the replicas of its servers.
  *
  * A source gives a key up only when a replica of the target has it; one wait serves all keys that
- * arrived meanwhile. A job also waits at all its servers before it ends. Otherwise a promotion
- * could bring back keys that the job, or a proxy, had taken from a source.
+ * arrived meanwhile. A key is released only when a replica of the source has given it up. A job
+ * also waits at all its servers before it ends. Otherwise a promotion could bring back keys that
+ * the job, or a proxy, had taken from a source.
  *
  * Threads:   the loop's.
  * Ownership: keys stay with their source's list of busy keys.
- * Errors:    keys whose wait fails are moved again by the next pass. The other waits are repeated
- *            until they succeed.
+ * Errors:    keys whose wait at the target fails are moved again by the next pass; at the source,
+ * they are not released. The other waits are repeated until they succeed.
  */
 #ifndef TWINRING_AGENT_MOVE_MOVER_COPIES_H
 #define TWINRING_AGENT_MOVE_MOVER_COPIES_H
 
 #include "agent/move/mover_impl.h"
 
-/* The target has the key. Call `copied` when its replica has the key, too: at once if the target
- * has no replicas. */
-void mover_copies_await(struct mover_key *k, void (*copied)(struct mover_key *k));
-/* In each turn, also of a paused job: start the wait for the keys that have arrived at `n`. */
+/* `n` is the key's target or source. Call `copied` when a replica has what `n` has done with the
+ * key: at once if `n` has no replicas. */
+void mover_copies_await(struct mover_key *k, struct mover_node *n,
+			void (*copied)(struct mover_key *k));
+/* In each turn, also of a paused job, and by mover.send_timer: start the wait for the keys that
+ * have arrived at `n`. */
 void mover_copies_turn(struct mover_node *n);
 
 /* Begin a wait at all servers. False: none has replicas, so there is nothing to wait for. */

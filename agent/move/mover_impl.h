@@ -11,25 +11,32 @@
 #include <stdint.h>
 
 #include "agent/move/mover.h"
+#include "agent/move/pace.h"
 #include "agent/move/spool.h"
 #include "agent/server/copy_wait.h"
 #include "common/client/server_conn.h"
 #include "common/base/list.h"
 #include "common/base/scratch.h"
 #include "common/net/net.h"
+#include "common/proto/redis/redis_batch.h"
+#include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/redis_import.h"
 #include "common/ring/ring.h"
 
 enum {
 	MOVER_TURN_US = 10000,
-	MOVER_PING_US = 50000,	   /* between two PINGs to a server                       */
-	MOVER_HALTED_US = 500000,  /* no answer to a PING for so long: not slow, but halted */
 	MOVER_ASLEEP_US = 2000000, /* an agent that was stopped for longer gives the job up: less
 				    * than MOVER_LEASE_S                                  */
 	MOVER_LEASE_S = 5,	   /* memcached: the lease on a key that is promoted; proxies take
 				    * the same                                            */
 	MOVER_WINDOW = 128,	   /* keys worked on at a time, per server that is listed */
-	MOVER_TIMEOUT_MS = 10000,  /* without an answer for so long a connection ends     */
+	MOVER_REDIS_WINDOW = 512,  /* Redis: a batch for each of four steps */
+	MOVER_INCOMING_MAX =
+	    1024,		 /* keys on their way to one server: their lifetimes stand still */
+	MOVER_SCAN_PER_KEY = 25, /* keys listed at the cost of one key moved or deleted */
+	MOVER_DROP_PER_KEY =
+	    100, /* keys scanned, and copies deleted, at the cost of one key moved */
+	MOVER_TIMEOUT_MS = 10000, /* without an answer for so long a connection ends     */
 	MOVER_SPOOL_BYTES = 32 << 20,
 	/* The largest item of memcached (-I), or a field of Redis with its value: neither is cut.
 	 */
@@ -101,8 +108,11 @@ struct mover_key {
 	double charged; /* taken from mover.byte_tokens for a value of unknown size */
 	size_t held;	/* bytes of its value under way to dst: counted in mover.held */
 	struct mover_pieces pieces;
-	LIST_ENTRY(mover_key) copy_link; /* of a list in dst->copies */
+	LIST_ENTRY(mover_key) copy_link; /* of a list in a node's `copies` */
 	void (*on_copied)(struct mover_key *k);
+	STAILQ_ENTRY(mover_key) batch_link; /* of a node's `batches` */
+	server_answer_fn on_answer;
+	struct scratch value; /* its arguments for BATCH_RESTORE, until that is answered */
 	uint32_t n;
 	char key[];
 };
@@ -113,8 +123,29 @@ struct mover_copies {
 	LIST_HEAD(, mover_key) arrived; /* keys that wait for the next batch */
 	LIST_HEAD(, mover_key) batch;	/* keys of batch_wait */
 	struct copy_wait batch_wait, all_wait;
-	bool is_due;	   /* all_wait has not succeeded yet */
-	uint64_t retry_us; /* of all_wait; 0: it has not failed */
+	uint64_t wait_count; /* of batch_wait, so far */
+	bool is_due;	     /* all_wait has not succeeded yet */
+	uint64_t retry_us;   /* of all_wait; 0: it has not failed */
+};
+
+/* The keys that wait for one step at one server: mover_batch.c. */
+struct mover_batch {
+	struct mover_node *node;
+	enum redis_batch_step step;
+	STAILQ_HEAD(, mover_key) keys;
+	uint32_t sent; /* so many of the first are in the script that is under way */
+};
+
+/* A server's state in mover_latency.c. */
+struct mover_latency {
+	uint64_t pinged_us; /* when the PING was sent; 0: none is under way */
+	uint64_t ping_at_us, count_at_us;
+	uint64_t fastest_ping_us; /* 0: not known */
+	bool is_counting;	  /* its statistics were asked for ... */
+	uint64_t answered_bytes;  /* ... when it had answered so much of the job's requests */
+	uint64_t busy_count, network_us; /* round trips so far, and their time on the network */
+	struct client_traffic clients;
+	struct time_share share;
 };
 
 /* One server: an address and a database, whatever its names. */
@@ -142,9 +173,11 @@ struct mover_node {
 	 * ping: PINGs. */
 	struct server_conn *conn, *sink, *list, *ping;
 	struct server_conn *binary; /* see mover_mc_binary.h; NULL: not needed so far */
-	uint64_t pinged_us;	    /* when the PING was sent; 0: none is under way */
-	uint64_t ping_at_us;
+	struct mover_latency latency;
 	struct mover_rate rate;
+	struct mover_batch batches[BATCH_STEPS];
+	LIST_HEAD(, mover_script) scripts; /* see mover_script.h */
+	bool refuses_digests;
 
 	enum scan_state scan;
 	uint64_t rest_until_us;
@@ -152,8 +185,9 @@ struct mover_node {
 	struct mover_spool spool;
 	LIST_HEAD(, mover_key) busy;
 	uint32_t busy_count;
-	double unseen;	/* bytes of values that it was asked for and has not sent: a guess */
-	uint64_t total; /* keys that it says it has */
+	uint32_t incoming; /* busy keys of all servers that move here */
+	double unseen;	   /* bytes of values that it was asked for and has not sent: a guess */
+	uint64_t total;	   /* keys that it says it has */
 	uint64_t pass_listed, pass_found, pass_failed;
 	uint64_t pass_wanted; /* as pass_found, but also outside of the spool's range */
 	uint32_t idle_rounds; /* rounds in a row in which the job moved and deleted nothing */
@@ -169,7 +203,10 @@ struct mover_node {
 	uint64_t cursor;		 /* Redis: of the next SCAN                     */
 	uint64_t scan_at_us;		 /* ... and when it may be sent                 */
 	bool scan_asked;		 /* ... one is under way                        */
-	char *kept_marks; /* Redis: " 7.3 7.5 ": it keeps copies of keys under these marks */
+	uint64_t scan_sent_us;
+	double fastest_scan_s; /* for each key of a SCAN; 0: not known */
+	uint64_t drop_scanned; /* keys, in STAGE_DROP */
+	char *kept_marks;      /* Redis: " 7.3 7.5 ": it keeps copies of keys under these marks */
 	enum save_step save;
 	bool save_asked; /* ... and a question of that step is not answered     */
 	uint64_t save_at_us;
@@ -180,7 +217,7 @@ struct mover_node {
 	bool functions_known;
 	bool busy_lister;	     /* memcached: it is listing for another client */
 	bool no_list;		     /* memcached: it gives keys away, and cannot list them */
-	bool gives_keys, takes_keys; /* memcached: valid with mover.handovers_known */
+	bool gives_keys, takes_keys; /* see mover_nodes_find_handovers() */
 	bool list_all;		     /* memcached: LRU by LRU, not by the hash table */
 	bool has_meta;		     /* memcached: its version knows the meta commands */
 };
@@ -212,7 +249,14 @@ struct mover_ops {
 struct mover_tally {
 	uint64_t scanned, found, moved, deleted, bytes, errors, passes;
 	uint64_t checked; /* see struct mover_progress                           */
+	uint64_t ended;	  /* keys that were worked on without a failure */
 	uint64_t refused; /* keys that the job gives up, as a server refuses them */
+};
+
+/* The keys that have ended lately, and the time that they took: mover_eta.c. */
+struct mover_speed {
+	double keys, seconds;
+	uint64_t ended_before;
 };
 
 struct mover {
@@ -238,6 +282,9 @@ struct mover {
 	uint32_t node_count;
 
 	struct io_timer timer;
+	struct io_timer send_timer; /* sends the batches and the waits for replicas that are due */
+	struct redis_digests digests;
+	struct mover_speed speed;
 	uint64_t turn_us, turn_wall_us; /* of the last turn */
 	uint64_t second_us;		/* when on_progress was last called */
 	bool paused;
@@ -263,6 +310,12 @@ struct mover {
 };
 
 extern const struct mover_ops mover_mc_ops;
+
+/* After the callbacks of this turn of the loop, which may bring more keys. */
+static inline void mover_send_soon(struct mover *m)
+{
+	if (!io_timer_armed(&m->send_timer)) io_timer_set(&m->send_timer, 0);
+}
 
 static inline struct slice mover_key_slice(const struct mover_key *k)
 {

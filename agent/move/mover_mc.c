@@ -5,13 +5,13 @@
 
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_mc_binary.h"
+#include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/proto/memcached/codec_mc.h"
-#include "common/ring/ring_handover.h"
 
 /* A key is promoted as a proxy does it: take a lease at the target (`mg N`), which only the first
  * who asks for a missing key gets; read the source; store under the lease's cas, so that nothing is
@@ -196,16 +196,6 @@ static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
 /* Such a server hands over only the keys that clients ask for, and keeps its old copies. So it is
  * emptied before it gets keys: here in a ring change, and by the coordinator in an ejection. */
 
-static void note_handover(void *ctx, uint32_t from, uint32_t to)
-{
-	struct mover *m = ctx;
-	struct mover_node *old = &m->nodes[m->node_of[0][from]];
-	struct mover_node *new = &m->nodes[m->node_of[1][to]];
-	if (old == new) return;
-	(m->back ? new : old)->gives_keys = true;
-	(m->back ? old : new)->takes_keys = true;
-}
-
 /* Go on without the keys of this server. */
 static void list_skip(struct mover_node *n, const char *why)
 {
@@ -242,8 +232,7 @@ static void list_impossible(struct mover_node *n, const char *why)
 {
 	struct mover *m = n->m;
 	spool_reset(&n->spool);
-	if (!m->handovers_known) ring_handover_each(m->rings[0], m->rings[1], note_handover, m);
-	m->handovers_known = true;
+	mover_nodes_find_handovers(m);
 	bool empty = false, skip = false;
 	switch (m->kind) {
 	case MOVER_SCRUB_TARGETS: empty = n->takes_keys || !n->in[m->back]; break;

@@ -3,12 +3,15 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "agent/move/mover_batch.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
+#include "agent/move/mover_script.h"
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/model/pool/ring_body.h"
+#include "common/ring/ring_handover.h"
 
 /* --- servers ------------------------------------------------------------------------------- */
 
@@ -39,6 +42,7 @@ static struct mover_node *node_of(struct mover *m, const struct pool_spec *pool,
 				  .copies.rule = copy_rule_of(pool, s),
 				  .login = server_login_of(pool, s) };
 	LIST_INIT(&n->busy);
+	mover_batches_init(n);
 	return n;
 }
 
@@ -92,8 +96,10 @@ void mover_nodes_free(struct mover *m)
 		struct mover_key *k;
 		while ((k = LIST_FIRST(&n->busy))) {
 			LIST_REMOVE(k, link);
+			scratch_fini(&k->value);
 			free(k);
 		}
+		mover_scripts_free(n);
 		spool_fini(&n->spool);
 		scratch_fini(&n->functions);
 		free(n->kept_marks);
@@ -138,6 +144,33 @@ bool mover_node_gets_keys(const struct mover_node *n)
 	return false;
 }
 
+static void note_handover(void *ctx, uint32_t from, uint32_t to)
+{
+	struct mover *m = ctx;
+	struct mover_node *old = &m->nodes[m->node_of[0][from]];
+	struct mover_node *new = &m->nodes[m->node_of[1][to]];
+	if (old == new) return;
+	(m->back ? new : old)->gives_keys = true;
+	(m->back ? old : new)->takes_keys = true;
+}
+
+void mover_nodes_find_handovers(struct mover *m)
+{
+	if (!m->handovers_known) ring_handover_each(m->rings[0], m->rings[1], note_handover, m);
+	m->handovers_known = true;
+}
+
+bool mover_node_may_have_keys(const struct mover_node *n)
+{
+	struct mover *m = n->m;
+	/* The last check of a store relies on nothing that the move has relied on. */
+	if (m->kind == MOVER_CHECK_EMPTY || m->strays || !n->in[0] || !n->in[1] ||
+	    !ring_handover_is_exact(m->rings[0], m->rings[1]))
+		return true;
+	mover_nodes_find_handovers(m);
+	return m->kind == MOVER_SCRUB_TARGETS ? n->takes_keys : n->gives_keys;
+}
+
 /* --- connections --------------------------------------------------------------------------- */
 
 bool mover_node_is_listed(const struct mover_node *n)
@@ -180,19 +213,12 @@ static void list_on_down(void *ctx, const char *why)
 	if (n->scan == SCAN_ASKED) mover_node_restart(n);
 }
 
-static void ping_on_down(void *ctx, const char *why)
-{
-	struct mover_node *n = ctx;
-	(void)why; /* the other connections report it */
-	n->pinged_us = 0;
-}
-
 void mover_node_connect(struct mover_node *n)
 {
 	static const struct server_conn_events node = { node_on_up, node_on_down },
 					       sink = { NULL, sink_on_down },
 					       list = { NULL, list_on_down },
-					       ping = { NULL, ping_on_down };
+					       ping = { NULL, NULL }; /* the others report */
 	struct mover *m = n->m;
 	struct server_peer peer = { .protocol = m->protocol,
 				    .login = n->login,
@@ -273,37 +299,4 @@ bool mover_nodes_ready(struct mover *m)
 		}
 	}
 	return !m->over;
-}
-
-/* --- PINGs -------------------------------------------------------------------------------- */
-
-/* A server that has halted gets no new requests anyway. If that time counted, the job would go on
- * too slowly for minutes after the server is back. */
-static void node_sample(struct mover_node *n, uint64_t took_us)
-{
-	if (took_us < MOVER_HALTED_US)
-		rate_sample(&n->rate, took_us, n->m->limits.latency_max_ms * 1000ull);
-}
-
-static void ping_on_answer(void *ctx, const struct server_answer *a)
-{
-	struct mover_node *n = ctx;
-	if (!a->why && n->pinged_us) node_sample(n, clock_now_us() - n->pinged_us);
-	n->pinged_us = 0;
-}
-
-void mover_node_ping(struct mover_node *n, uint64_t now_us)
-{
-	if (!n->ping || !server_conn_up(n->ping) || now_us < n->ping_at_us) return;
-	n->ping_at_us = now_us + MOVER_PING_US;
-	if (n->pinged_us) {
-		/* Still no answer to the last PING: the time so far counts, too. */
-		node_sample(n, now_us - n->pinged_us);
-		return;
-	}
-	n->pinged_us = now_us;
-	bool redis = n->m->protocol == PROTOCOL_REDIS;
-	server_conn_ask(n->ping, redis ? SERVER_RESP : SERVER_META,
-			redis ? SLICE("*1\r\n$4\r\nPING\r\n") : SLICE("version\r\n"),
-			ping_on_answer, n);
 }

@@ -1,4 +1,4 @@
-/* mover_nodes.h - the servers of both rings: owners of keys, connections and PINGs.
+/* mover_nodes.h - the servers of both rings: owners of keys, and connections.
  *
  * Threads:   the loop's.
  * Ownership: the job owns all state (mover_impl.h).
@@ -22,7 +22,10 @@ bool mover_nodes_ready(struct mover *m);
 /* n->identity or its address has become known. The job fails when it runs already, and another node
  * is the same server. */
 void mover_node_check(struct mover_node *n);
-void mover_node_ping(struct mover_node *n, uint64_t now_us);
+/* Set gives_keys and takes_keys of all nodes. Only when the job is ready. */
+void mover_nodes_find_handovers(struct mover *m);
+/* False: the rings show that no key of this server is one for the job, so it need not be listed. */
+bool mover_node_may_have_keys(const struct mover_node *n);
 /* May keys be listed from it in this job? */
 bool mover_node_is_listed(const struct mover_node *n);
 /* Do keys move there from servers that live? */

@@ -5,6 +5,7 @@
 
 #include "agent/move/mover.h"
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_latency.h"
 #include "agent/move/mover_left.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
@@ -93,13 +94,14 @@ static void pass_begin(struct mover_node *n)
 	n->scan_asked = false;
 	n->scan = SCAN_ASKED;
 	n->m->tally.passes++;
-	n->m->ops->list(n);
+	if (mover_node_may_have_keys(n)) n->m->ops->list(n);
+	else mover_node_listed(n);
 }
 
 /* All keys that were listed have been worked on. */
 static void pass_end(struct mover_node *n)
 {
-	if (n->pass_failed) {
+	if (n->pass_failed || n->spool.has_lost_keys) {
 		mover_node_restart(n);
 		return;
 	}
@@ -115,12 +117,13 @@ static void pass_end(struct mover_node *n)
 
 /* --- one key ------------------------------------------------------------------------------- */
 
-static void key_begin(struct mover_node *n)
+static void key_begin(struct mover_node *n, struct mover_node *owner, struct mover_node *dst)
 {
 	const struct spool_entry *e = spool_first(&n->spool);
 	struct slice key = spool_key(&n->spool, e);
 	struct mover_key *k = xcalloc(1, sizeof(*k) + key.n + 1);
-	mover_key_moves(n->m, key, &k->owner, &k->dst);
+	k->owner = owner;
+	k->dst = dst;
 	if (n->m->kind == MOVER_MOVE && !k->dst->conn) mover_node_connect(k->dst);
 	k->src = n;
 	k->hash = e->hash;
@@ -132,6 +135,7 @@ static void key_begin(struct mover_node *n)
 	if (n->m->kind == MOVER_MOVE) {
 		k->charged = e->size ? (double)e->size : n->m->byte_guess;
 		n->unseen += k->charged;
+		dst->incoming++;
 	}
 	n->m->byte_tokens -= k->charged;
 	k->n = (uint32_t)key.n;
@@ -180,6 +184,7 @@ static void key_free(struct mover_key *k)
 	n->unseen -= k->charged;
 	LIST_REMOVE(k, link);
 	n->busy_count--;
+	if (n->m->kind == MOVER_MOVE) k->dst->incoming--;
 	free(k);
 }
 
@@ -195,6 +200,7 @@ void mover_key_failed(struct mover_key *k, const char *what, struct slice answer
 void mover_key_done(struct mover_key *k)
 {
 	node_count_checked(k->src);
+	k->src->m->tally.ended++;
 	key_free(k);
 }
 
@@ -212,12 +218,6 @@ void mover_key_again(struct mover_key *k)
 
 /* --- the turn ------------------------------------------------------------------------------ */
 
-double mover_node_pace(const struct mover_node *n)
-{
-	uint32_t limit = n->m->limits.keys_per_s;
-	return limit && limit < n->rate.pace ? limit : n->rate.pace;
-}
-
 bool mover_bytes_allow(struct mover *m, uint64_t now)
 {
 	if (m->limits.bytes_per_s == 0) return true;
@@ -228,10 +228,15 @@ bool mover_bytes_allow(struct mover *m, uint64_t now)
 	return m->byte_tokens > 0;
 }
 
+static uint32_t window_of(const struct mover *m)
+{
+	return m->protocol == PROTOCOL_REDIS ? MOVER_REDIS_WINDOW : MOVER_WINDOW;
+}
+
 static bool key_may_begin(struct mover_node *n, uint64_t now)
 {
 	struct mover *m = n->m;
-	if (spool_waiting(&n->spool) == 0 || n->busy_count >= MOVER_WINDOW || m->held_up)
+	if (spool_waiting(&n->spool) == 0 || n->busy_count >= window_of(m) || m->held_up)
 		return false;
 	if (spool_first(&n->spool)->not_before_us > now) return false;
 	/* A server answers all requests that it has before it listens to other clients. */
@@ -242,16 +247,25 @@ static bool key_may_begin(struct mover_node *n, uint64_t now)
 static void node_work(struct mover_node *n, uint64_t now)
 {
 	struct mover *m = n->m;
+	struct mover_node *owner, *dst;
+	if (!mover_node_has_time(n, now)) return;
+	if (n->scan == SCAN_ASKED && m->ops->more && spool_waiting(&n->spool) < SPOOL_LOW &&
+	    server_conn_up(n->conn))
+		m->ops->more(n);
 	while (!m->over && server_conn_up(n->conn) && key_may_begin(n, now)) {
+		mover_key_moves(m, spool_key(&n->spool, spool_first(&n->spool)), &owner, &dst);
+		if (m->kind == MOVER_MOVE &&
+		    (dst->incoming >= MOVER_INCOMING_MAX || !mover_node_has_time(dst, now)))
+			return;
 		rate_take(&n->rate);
-		key_begin(n);
+		key_begin(n, owner, dst);
 	}
 }
 
 void mover_node_refill(struct mover_node *n)
 {
 	struct mover *m = n->m;
-	if (m->over || m->paused || n->busy_count > MOVER_WINDOW / 2) return;
+	if (m->over || m->paused || n->busy_count > window_of(m) / 2) return;
 	if (n->scan == SCAN_ASKED || n->scan == SCAN_LISTED) node_work(n, clock_now_us());
 }
 
@@ -265,9 +279,6 @@ void mover_node_turn(struct mover_node *n, uint64_t now)
 	bool ready = server_conn_up(n->conn) && (!n->list || server_conn_up(n->list)) &&
 		     (!m->ops->identify || n->identity[0]);
 	if (n->scan == SCAN_START && ready) pass_begin(n);
-	if (n->scan == SCAN_ASKED && m->ops->more && spool_waiting(&n->spool) < SPOOL_LOW &&
-	    server_conn_up(n->conn))
-		m->ops->more(n);
 	if (n->scan == SCAN_ASKED || n->scan == SCAN_LISTED) node_work(n, now);
 	mover_node_estimate(n);
 	if (n->scan == SCAN_LISTED && spool_waiting(&n->spool) == 0 && n->busy_count == 0)

@@ -25,10 +25,8 @@ void mover_key_failed(struct mover_key *k, const char *what, struct slice answer
 void mover_key_done(struct mover_key *k);
 /* Try the key again after a while. `k` is gone. */
 void mover_key_again(struct mover_key *k);
-/* Begin with more keys, if that is allowed. Call it last in a callback that has ended a key. */
+/* List and begin more keys, if that is allowed. Call it last in a callback that has ended a key. */
 void mover_node_refill(struct mover_node *n);
-/* Keys/s that it may be worked on now. */
-double mover_node_pace(const struct mover_node *n);
 /* Values under way are limited by reading no more from the sources. */
 void mover_limit_held(struct mover *m);
 /* STAGE_KEYS: list more keys of this server, and begin with those that may. */

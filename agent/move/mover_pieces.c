@@ -1,8 +1,10 @@
 #include "agent/move/mover_pieces.h"
 
+#include "agent/move/mover_latency.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
 #include "agent/move/mover_redis.h"
+#include "agent/move/mover_script.h"
 #include "common/base/clock.h"
 #include "common/proto/redis/redis_pieces.h"
 
@@ -17,10 +19,10 @@ static bool has_answer(struct mover_key *k, const struct server_answer *a)
 	return false;
 }
 
-static void ask(struct mover_key *k, const struct mover_node *at, struct server_conn *c,
+static void ask(struct mover_key *k, struct mover_node *at, struct server_conn *c,
 		struct scratch *request, server_answer_fn fn)
 {
-	if (c && server_conn_up(c)) server_conn_ask(c, SERVER_RESP, scratch_slice(request), fn, k);
+	if (c && server_conn_up(c)) mover_script_ask(at, c, request, fn, k);
 	else mover_key_failed(k, at->name, SLICE("not connected"));
 	scratch_fini(request);
 }
@@ -78,9 +80,12 @@ static void read_piece(struct mover_key *k)
 	ask(k, k->src, k->src->conn, &request, on_read);
 }
 
-static bool may_go_on(struct mover *m)
+static bool may_go_on(const struct mover_key *k)
 {
-	return !m->over && !m->paused && mover_bytes_allow(m, clock_now_us());
+	struct mover *m = k->src->m;
+	const uint64_t now_us = clock_now_us();
+	return !m->over && !m->paused && mover_bytes_allow(m, now_us) &&
+	       mover_node_has_time(k->src, now_us) && mover_node_has_time(k->dst, now_us);
 }
 
 void mover_pieces_turn(struct mover_node *n)
@@ -91,7 +96,7 @@ void mover_pieces_turn(struct mover_node *n)
 	LIST_FOREACH_SAFE (k, &n->busy, link, next) {
 		if (k->pieces.state != PIECES_WAIT) continue;
 		if (k->pieces.large && large >= LARGE_AT_ONCE) continue;
-		if (!may_go_on(n->m)) return;
+		if (!may_go_on(k)) return;
 		large += k->pieces.large;
 		read_piece(k);
 	}
@@ -110,7 +115,7 @@ static void on_written(void *ctx, const struct server_answer *a)
 		memcpy(k->pieces.cursor, cursor.p, cursor.n);
 		k->pieces.cursor[cursor.n] = '\0';
 		n->m->tally.checked += cursor.n > 0;
-		if (k->pieces.state == PIECES_RUN && may_go_on(n->m)) read_piece(k);
+		if (k->pieces.state == PIECES_RUN && may_go_on(k)) read_piece(k);
 		else k->pieces.state = PIECES_WAIT;
 	} else if (result == PIECE_OVER) {
 		k->pieces.state = PIECES_OFF;

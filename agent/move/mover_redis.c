@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/move/mover_batch.h"
 #include "agent/move/mover_copies.h"
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_latency.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
@@ -21,12 +23,12 @@
  * each script does, and why nothing can come twice or too late.
  *
  * SCAN returns every key that is there from its beginning to its end, and no new moving key comes
- * to a source while its keys are moved; so a whole SCAN without one proves that none is left. A
- * server that was restarted may have other cursors: with a new connection the scan begins again. */
+ * to a source while its keys are moved; so none is left after one whole SCAN whose keys were all
+ * moved. A server that was restarted may have other cursors: with a new connection the scan begins
+ * again. */
 
 enum {
 	SCAN_COUNT = 500,
-	SCAN_PER_KEY = 25, /* keys listed at the cost of one key moved or deleted */
 	TEXT_MAX = 120,
 };
 
@@ -49,6 +51,14 @@ struct redis_import mover_import(const struct mover *m)
 	return (struct redis_import){ .mark = m->mark,
 				      .back = m->back,
 				      .keep = m->storage && m->kind == MOVER_MOVE };
+}
+
+uint64_t mover_next_at(const struct mover_node *n, uint64_t last_us, double keys)
+{
+	/* A request that had to wait for a turn does not put off the next one. */
+	const uint64_t now_us = clock_now_us();
+	if (last_us + MOVER_TURN_US < now_us) last_us = now_us - MOVER_TURN_US;
+	return last_us + (uint64_t)(keys * 1e6 / mover_node_pace(n));
 }
 
 void mover_mark_gone(struct mover_node *n)
@@ -195,6 +205,9 @@ static void scan_on_answer(void *ctx, const struct server_answer *a)
 		return;
 	}
 	n->cursor = strtoull(scan.cursor, NULL, 10);
+	const double key_s = (double)(clock_now_us() - n->scan_sent_us) / 1e6 / SCAN_COUNT;
+	if (n->cursor != 0 && (n->fastest_scan_s == 0 || key_s < n->fastest_scan_s))
+		n->fastest_scan_s = key_s;
 	scan_keys(n, scan.names);
 	if (n->cursor == 0) mover_node_listed(n);
 	mover_node_refill(n);
@@ -213,7 +226,8 @@ static void redis_more(struct mover_node *n)
 		scratch_puts(&request, SLICE("SCAN"));
 	}
 	scratch_printf(&request, " %llu COUNT %d\r\n", (unsigned long long)n->cursor, SCAN_COUNT);
-	n->scan_at_us = now + (uint64_t)(SCAN_COUNT * 1e6 / (mover_node_pace(n) * SCAN_PER_KEY));
+	n->scan_at_us = mover_next_at(n, n->scan_at_us, (double)SCAN_COUNT / MOVER_SCAN_PER_KEY);
+	n->scan_sent_us = now;
 	n->scan_asked = true;
 	ask(n->conn, &request, scan_on_answer, n);
 	scratch_fini(&request);
@@ -316,25 +330,43 @@ static bool key_can_ask(struct mover_key *k, const struct server_conn *c, const 
 
 /* --- moving, deleting ---------------------------------------------------------------------- */
 
-static void on_unlinked(void *ctx, const struct server_answer *a)
+static void key_end(struct mover_key *k)
 {
-	struct mover_key *k = ctx;
 	struct mover_node *n = k->src;
-	if (!redis_key_goes_on(k, a, IMPORT_UNLINK, n, NULL)) return;
-	bool did = redis_import_did(a->bytes);
-	if (did && n->m->kind == MOVER_MOVE) n->m->tally.moved++;
-	else n->m->tally.deleted += did;
 	mover_key_done(k);
 	mover_node_refill(n);
 }
 
+/* A key that is not released only costs a proxy one more step, so a failure does not matter. */
+static void on_released(void *ctx, const struct server_answer *a)
+{
+	(void)a;
+	key_end(ctx);
+}
+
+static void on_gone(struct mover_key *k)
+{
+	mover_batch_add(k, BATCH_RELEASE, NULL, on_released);
+}
+
+static void on_unlinked(void *ctx, const struct server_answer *a)
+{
+	struct mover_key *k = ctx;
+	struct mover *m = k->src->m;
+	if (!redis_key_goes_on(k, a, IMPORT_UNLINK, k->src, NULL)) return;
+	const bool did = redis_import_did(a->bytes);
+	if (m->kind == MOVER_MOVE) {
+		m->tally.moved += did;
+		mover_copies_await(k, k->src, on_gone);
+	} else {
+		m->tally.deleted += did;
+		key_end(k);
+	}
+}
+
 static void unlink_key(struct mover_key *k)
 {
-	struct redis_import im = mover_import(k->src->m);
-	struct scratch request = { 0 };
-	redis_import_put_unlink(&request, mover_key_slice(k), &im);
-	ask(k->src->conn, &request, on_unlinked, k);
-	scratch_fini(&request);
+	mover_batch_add(k, BATCH_UNLINK, NULL, on_unlinked);
 }
 
 static void on_safe(struct mover_key *k)
@@ -344,7 +376,7 @@ static void on_safe(struct mover_key *k)
 
 static void on_copied(struct mover_key *k)
 {
-	mover_copies_await(k, on_safe);
+	mover_copies_await(k, k->dst, on_safe);
 }
 
 static void on_restored(void *ctx, const struct server_answer *a)
@@ -358,15 +390,10 @@ static void on_dumped(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	struct redis_dump dump = { .left_ms = -1 };
-	struct redis_import im = mover_import(k->src->m);
 	if (!redis_key_goes_on(k, a, IMPORT_DUMP, k->src, &dump)) return;
 	if (!key_can_ask(k, k->dst->sink, k->dst->name)) return;
-	struct scratch request = { 0 };
 	mover_key_hold(k, dump.value.n);
-	redis_import_put_restore(&request, mover_key_slice(k), &im, &dump);
-	scratch_puts(&request, dump.value);
-	ask(k->dst->sink, &request, on_restored, k);
-	scratch_fini(&request);
+	mover_batch_add(k, BATCH_RESTORE, &dump, on_restored);
 }
 
 /* A leftover at a target of a store is deleted only when its owner has the key, or an operator says
@@ -429,19 +456,16 @@ static void redis_work(struct mover_key *k)
 		unlink_key(k);
 		return;
 	}
-	if (!key_can_ask(k, k->dst->sink, k->dst->name)) return;
-	struct redis_import im = mover_import(m);
-	struct scratch request = { 0 };
-	redis_import_put_dump(&request, mover_key_slice(k), &im, m->move_max_bytes);
-	ask(k->src->conn, &request, on_dumped, k);
-	scratch_fini(&request);
+	if (key_can_ask(k, k->dst->sink, k->dst->name))
+		mover_batch_add(k, BATCH_DUMP, NULL, on_dumped);
 }
 
-/* Until a scan finds nothing, keys may be left. */
+/* Old copies are deleted until a scan finds none. A move needs no second scan: the next job, which
+ * checks a store or sweeps a cache, scans the sources anyway. */
 static bool redis_again(const struct mover_node *n)
 {
 	if (lists_given(n)) return true;
-	return n->m->kind != MOVER_CHECK_EMPTY &&
+	return n->m->kind != MOVER_CHECK_EMPTY && n->m->kind != MOVER_MOVE &&
 	       n->round_found > n->round_big + n->round_leftover + n->round_others;
 }
 

@@ -4,10 +4,12 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_latency.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
 #include "agent/move/mover_redis.h"
+#include "agent/move/mover_script.h"
 #include "agent/server/redis_needs.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -39,7 +41,6 @@ enum {
 	POLL_US = 200000,
 	RETRY_US = 5 * SECOND_US, /* a snapshot has failed: the disk may be full */
 	DROP_SCAN_COUNT = 1000,
-	DROP_PER_KEY = 100, /* keys scanned, and copies deleted, at the cost of one key moved */
 };
 
 static void save_step(struct mover_node *n, enum save_step step, uint64_t wait_us)
@@ -219,7 +220,7 @@ static void save_on_wait(struct mover_node *n, struct slice answer)
 static void drop_on_any(struct mover_node *n, struct slice answer)
 {
 	int64_t sets;
-	n->cursor = 0;
+	n->cursor = n->drop_scanned = 0;
 	if (!resp_integer(answer, &sets)) save_step(n, DROP_ANY, SECOND_US);
 	else save_step(n, sets > 0 ? DROP_SCAN : DROP_DONE, 0);
 }
@@ -299,8 +300,7 @@ static uint32_t drop_copies(struct mover_node *n, struct redis_texts keys)
 		resp_put_bulk(&request, slice_of(n->m->mark));
 		scratch_puts(&request, scratch_slice(&of));
 		n->dropping++;
-		server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), dropped_on_answer,
-				n);
+		mover_script_ask(n, n->conn, &request, dropped_on_answer, n);
 	}
 	scratch_fini(&names);
 	scratch_fini(&of);
@@ -309,19 +309,27 @@ static uint32_t drop_copies(struct mover_node *n, struct redis_texts keys)
 	return copies;
 }
 
+static void drop_more(struct mover_node *n);
+
 static void drop_on_scan(struct mover_node *n, struct slice answer)
 {
 	struct redis_scan scan;
-	if (!redis_tags_read_scan(answer, &scan)) {
-		struct slice text = mover_text(answer);
-		mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
+	uint64_t copies = 0;
+	if (n->m->back && redis_tags_read_scan(answer, &scan)) {
+		n->cursor = strtoull(scan.cursor, NULL, 10);
+		copies = drop_copies(n, scan.names);
+	} else if (n->m->back || !redis_batch_read_drop(answer, &n->cursor, &copies)) {
+		const struct slice text = mover_text(answer);
+		if (says(text, "-EPOCH ")) mover_mark_gone(n);
+		else mover_error(n, "SCAN: %.*s", (int)text.n, text.p);
 		save_step(n, DROP_ANY, SECOND_US);
 		return;
 	}
-	n->cursor = strtoull(scan.cursor, NULL, 10);
-	double work = (double)(DROP_SCAN_COUNT + drop_copies(n, scan.names)) / DROP_PER_KEY;
-	save_step(n, n->cursor ? DROP_SCAN : DROP_MARKS,
-		  (uint64_t)(work * SECOND_US / mover_node_pace(n)));
+	n->drop_scanned += DROP_SCAN_COUNT;
+	n->save_at_us = mover_next_at(n, n->save_at_us,
+				      (double)(DROP_SCAN_COUNT + copies) / MOVER_DROP_PER_KEY);
+	if (n->cursor == 0) n->save = DROP_MARKS;
+	else drop_more(n);
 }
 
 static void drop_on_marks(struct mover_node *n, struct slice answer)
@@ -387,9 +395,28 @@ static void save_ask_got(struct mover_node *n)
 	scratch_fini(&command);
 }
 
+/* On the way forward the server finds and deletes the copies by itself. On the way back some may
+ * take the place of lost keys, and only the rings tell which. */
+static void drop_more(struct mover_node *n)
+{
+	const struct redis_import im = mover_import(n->m);
+	const uint64_t now_us = clock_now_us();
+	struct scratch request = { 0 };
+	if (n->m->paused || now_us < n->save_at_us || !mover_node_has_time(n, now_us)) return;
+	n->save_asked = true;
+	if (n->m->back) {
+		scratch_printf(&request, "SCAN %llu MATCH " REDIS_KEPT_PREFIX "* COUNT %d\r\n",
+			       (unsigned long long)n->cursor, DROP_SCAN_COUNT);
+		server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), save_on_answer, n);
+	} else {
+		redis_batch_put_drop(&request, &im, n->cursor, DROP_SCAN_COUNT);
+		mover_script_ask(n, n->conn, &request, save_on_answer, n);
+	}
+	scratch_fini(&request);
+}
+
 static void save_go_on(struct mover_node *n)
 {
-	char command[80];
 	switch (n->save) {
 	case SAVE_RUN:
 		if (n->m->kind == MOVER_MOVE) mover_save_check_run(n);
@@ -404,12 +431,7 @@ static void save_go_on(struct mover_node *n)
 	case SAVE_BLIND_WAIT:
 	case SAVE_SNAPSHOT: save_ask(n, "BGSAVE"); break;
 	case DROP_ANY: save_ask_sets(n, "EXISTS"); break;
-	case DROP_SCAN:
-		snprintf(command, sizeof(command),
-			 "SCAN %llu MATCH " REDIS_KEPT_PREFIX "* COUNT %d",
-			 (unsigned long long)n->cursor, DROP_SCAN_COUNT);
-		save_ask(n, command);
-		break;
+	case DROP_SCAN: drop_more(n); break;
 	case DROP_MARKS:
 		if (n->dropping > 0) break;
 		if (n->drop_failed) {

@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "agent/move/mover.h"
+#include "agent/move/mover_eta.h"
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_latency.h"
 #include "agent/move/mover_outcome.h"
-#include "agent/move/mover_pass.h"
+#include "common/base/clock.h"
 
 /* Keys are any bytes; JSON is not. */
 static json_t *printable(struct slice key)
@@ -30,29 +32,14 @@ static json_t *describe_bigs(const struct mover *m)
 	return list;
 }
 
-/* How many keys are left; < 0: no estimate yet. */
-static double estimate_left(const struct mover *m)
-{
-	double left = 0;
-	for (uint32_t i = 0; i < m->node_count; i++) {
-		const struct mover_node *n = &m->nodes[i];
-		if (n->scan == SCAN_START && n->total == 0) return -1;
-		left += spool_waiting(&n->spool) + n->busy_count;
-		if (n->scan != SCAN_ASKED || n->total <= n->pass_listed) continue;
-		if (n->pass_listed == 0) return -1;
-		left += (double)(n->total - n->pass_listed) * (double)n->pass_found /
-			(double)n->pass_listed;
-	}
-	return left;
-}
-
 /* How much of the first round over this server is done, 0..1? A later round only finds what was
  * written meanwhile. */
 static double node_share(const struct mover_node *n)
 {
 	const struct mover_spool *s = &n->spool;
 	if (n->scan == SCAN_DONE || n->rounds > 0) return 1;
-	double waits = spool_waiting(s) + n->busy_count, keys = (double)n->pass_found, part = 0;
+	double waits = (double)(spool_waiting(s) + n->busy_count), keys = (double)n->pass_found,
+	       part = 0;
 	if (n->scan == SCAN_ASKED && n->total > n->pass_listed && n->pass_listed > 0) {
 		double unlisted =
 		    keys * (double)(n->total - n->pass_listed) / (double)n->pass_listed;
@@ -117,22 +104,34 @@ static double slowest_pace(const struct mover *m)
 	return pace;
 }
 
+static json_int_t shared_count(const struct mover *m)
+{
+	json_int_t count = 0;
+	for (uint32_t i = 0; i < m->node_count; i++)
+		count += mover_node_is_shared(&m->nodes[i], clock_now_us());
+	return count;
+}
+
+static json_t *estimate(double value)
+{
+	return value >= 0 ? json_integer((json_int_t)value) : json_null();
+}
+
 json_t *mover_describe(const struct mover *m)
 {
 	const struct mover_tally *t = &m->tally;
-	double left = estimate_left(m);
-	json_t *eta =
-	    left >= 0 && m->per_s > 0 ? json_integer((json_int_t)(left / m->per_s)) : json_null();
+	const struct mover_eta eta = mover_eta(m);
 	return json_pack(
-	    "{s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o}", "kind",
+	    "{s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o,s:o,s:I}", "kind",
 	    mover_kind_name(m->kind), "state", state_name(m), "passes", (json_int_t)t->passes,
 	    "scanned", (json_int_t)t->scanned, "found", (json_int_t)t->found, "moved",
 	    (json_int_t)t->moved, "deleted", (json_int_t)t->deleted, "bytes", (json_int_t)t->bytes,
-	    "held", (json_int_t)m->held, "left",
-	    left >= 0 ? json_integer((json_int_t)left) : json_null(), "rate", (json_int_t)m->per_s,
-	    "eta_s", eta, "pace", (json_int_t)slowest_pace(m), "errors", (json_int_t)t->errors,
-	    "last_error", m->last_error[0] ? printable(slice_of(m->last_error)) : json_null(),
-	    "big_key_count", (json_int_t)mover_big_count(m), "big_keys", describe_bigs(m));
+	    "held", (json_int_t)m->held, "left", estimate(eta.keys), "rate", (json_int_t)m->per_s,
+	    "eta_s", estimate(eta.job_s), "pace", (json_int_t)slowest_pace(m), "errors",
+	    (json_int_t)t->errors, "last_error",
+	    m->last_error[0] ? printable(slice_of(m->last_error)) : json_null(), "big_key_count",
+	    (json_int_t)mover_big_count(m), "big_keys", describe_bigs(m), "change_eta_s",
+	    estimate(eta.change_s), "servers_spared", shared_count(m));
 }
 
 void mover_note_swept(const struct mover *m, json_t *swept)

@@ -10,8 +10,10 @@
 #include "agent/move/mover.h"
 
 /* {kind, state, passes, scanned, found, moved, deleted, bytes, held, left, rate, eta_s, pace,
- * errors, last_error, big_key_count, big_keys: [{server, key, bytes, why}]}: a new reference.
- * `left` and `eta_s` are estimates, null as long as none can be made. */
+ * errors, last_error, big_key_count, big_keys: [{server, key, bytes, why}], change_eta_s,
+ * servers_spared}: a new reference. `left` and both times are estimates (mover_eta.h), null as long
+ * as none can be made. `servers_spared` have clients, and the job takes only a share of their time.
+ */
 json_t *mover_describe(const struct mover *m);
 
 /* How far a job is. */

@@ -1,73 +1,14 @@
 #include "agent/move/spool.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/log.h"
 #include "common/base/memory.h"
 
-/* --- how fast a job may go at one server --------------------------------------------------- */
-
-/* At first the pace grows quickly, to find what the server can bear; after it was halved once,
- * slowly. */
-static const double grow_first = 1.25, grow = 1.06, shrink = 0.5;
-/* The best time of a PING grows by this factor with each decision, about four times a second: it
- * doubles in three minutes. */
-static const double forget = 1.001;
-/* Tokens may be saved up for so long: more than a turn of the loop takes. */
-static const double burst_s = 0.05;
-
-void rate_init(struct mover_rate *r, uint64_t now_us)
-{
-	*r = (struct mover_rate){ .pace = RATE_START, .at_us = now_us };
-}
-
-static uint64_t median(const uint64_t samples[RATE_SAMPLES])
-{
-	uint64_t s[RATE_SAMPLES];
-	memcpy(s, samples, sizeof(s));
-	for (uint32_t i = 1; i < RATE_SAMPLES; i++)
-		for (uint32_t j = i; j > 0 && s[j] < s[j - 1]; j--) {
-			uint64_t t = s[j];
-			s[j] = s[j - 1];
-			s[j - 1] = t;
-		}
-	return s[RATE_SAMPLES / 2];
-}
-
-void rate_sample(struct mover_rate *r, uint64_t took_us, uint64_t latency_max_us)
-{
-	r->samples[r->count++] = took_us;
-	if (r->count < RATE_SAMPLES) return;
-	r->count = 0;
-	double m = (double)median(r->samples);
-	if (r->base_us == 0 || m < r->base_us) r->base_us = m;
-	bool slow = m > 2 * r->base_us && m > r->base_us + RATE_SLACK_US;
-	if (latency_max_us && m > (double)latency_max_us) slow = true;
-	r->base_us *= forget;
-	r->pace *= slow ? shrink : r->slowed ? grow : grow_first;
-	if (r->pace < RATE_MIN) r->pace = RATE_MIN;
-	if (r->pace > RATE_MAX) r->pace = RATE_MAX;
-	r->slowed += slow;
-}
-
-bool rate_allows(struct mover_rate *r, uint64_t now_us, uint32_t keys_per_s)
-{
-	double per_s = r->pace;
-	if (keys_per_s && keys_per_s < per_s) per_s = keys_per_s;
-	double most = per_s * burst_s > 1 ? per_s * burst_s : 1;
-	r->tokens += per_s * (double)(now_us - r->at_us) / 1e6;
-	if (r->tokens > most) r->tokens = most;
-	r->at_us = now_us;
-	return r->tokens >= 1;
-}
-
-void rate_take(struct mover_rate *r)
-{
-	r->tokens -= 1;
-}
-
-/* --- keys that wait ------------------------------------------------------------------------ */
+enum { BLOCK_BYTES = 64 << 10 };
 
 void spool_init(struct mover_spool *s, size_t bytes_max)
 {
@@ -78,6 +19,8 @@ void spool_fini(struct mover_spool *s)
 {
 	free(s->entries);
 	scratch_fini(&s->keys);
+	scratch_fini(&s->block);
+	block_file_clear(&s->file);
 	spool_init(s, s->bytes_max);
 }
 
@@ -87,9 +30,18 @@ static void spool_clear(struct mover_spool *s)
 	scratch_clear(&s->keys);
 }
 
+static void spool_clear_later(struct mover_spool *s)
+{
+	block_file_clear(&s->file);
+	scratch_clear(&s->block);
+	s->later_count = 0;
+}
+
 void spool_reset(struct mover_spool *s)
 {
 	spool_clear(s);
+	spool_clear_later(s);
+	s->has_lost_keys = false;
 	s->lo = 0;
 	s->hi = UINT64_MAX;
 }
@@ -97,6 +49,7 @@ void spool_reset(struct mover_spool *s)
 bool spool_next_range(struct mover_spool *s)
 {
 	spool_clear(s);
+	spool_clear_later(s);
 	if (s->hi == UINT64_MAX) return false;
 	s->lo = s->hi + 1;
 	s->hi = UINT64_MAX;
@@ -141,12 +94,8 @@ static void spool_make_room(struct mover_spool *s, size_t more)
 	}
 }
 
-void spool_put(struct mover_spool *s, const struct spool_entry *e, struct slice key)
+static void put_in_memory(struct mover_spool *s, const struct spool_entry *e, struct slice key)
 {
-	if (spool_bytes(s) + key.n + sizeof(*e) > s->bytes_max) {
-		spool_make_room(s, key.n + sizeof(*e));
-		if (!spool_takes(s, e->hash)) return; /* it is taken in a later range */
-	}
 	if (s->count == s->cap) {
 		uint32_t cap = s->cap ? s->cap * 2 : 256;
 		struct spool_entry *larger = xrealloc(s->entries, cap * sizeof(*larger));
@@ -160,8 +109,63 @@ void spool_put(struct mover_spool *s, const struct spool_entry *e, struct slice 
 	scratch_puts(&s->keys, key);
 }
 
+static void put_for_later(struct mover_spool *s, const struct spool_entry *e, struct slice key)
+{
+	struct spool_entry stored = *e;
+	stored.n = (uint32_t)key.n;
+	scratch_put(&s->block, &stored, sizeof(stored));
+	scratch_puts(&s->block, key);
+	s->later_count++;
+	if (s->block.n < BLOCK_BYTES) return;
+	s->has_no_file = !block_file_put(&s->file, scratch_slice(&s->block));
+	if (s->has_no_file)
+		log_warn(
+		    "a list of keys cannot be written to a temporary file (%s): its server may "
+		    "be listed several times",
+		    strerror(errno));
+	else scratch_clear(&s->block);
+}
+
+/* No key waits in `entries`: bring the next block of later keys there. */
+static void load_later(struct mover_spool *s)
+{
+	struct scratch block = { 0 };
+	if (block_file_is_empty(&s->file)) {
+		block = s->block;
+		s->block = (struct scratch){ 0 };
+	} else if (!block_file_take(&s->file, &block)) {
+		log_warn("a list of keys cannot be read from its file: %s", strerror(errno));
+		spool_clear_later(s);
+		s->has_no_file = s->has_lost_keys = true;
+	}
+	for (size_t at = 0; at < block.n; s->later_count--) {
+		struct spool_entry e;
+		memcpy(&e, block.p + at, sizeof(e));
+		put_in_memory(s, &e, (struct slice){ block.p + at + sizeof(e), e.n });
+		at += sizeof(e) + e.n;
+	}
+	scratch_fini(&block);
+}
+
+void spool_put(struct mover_spool *s, const struct spool_entry *e, struct slice key)
+{
+	const size_t more = key.n + sizeof(*e);
+	const bool is_full = spool_bytes(s) + more > SPOOL_MEMORY_BYTES && s->count > 0;
+	if (is_full && s->later_count == 0 && s->first > s->count / 2) {
+		spool_compact(s);
+	} else if (!s->has_no_file && (is_full || s->later_count > 0)) {
+		put_for_later(s, e, key);
+		return;
+	}
+	if (spool_bytes(s) + more > s->bytes_max) spool_make_room(s, more);
+	if (spool_takes(s, e->hash)) put_in_memory(s, e, key); /* else in a later range */
+	if (s->count == 0 && s->later_count > 0) load_later(s);
+}
+
 void spool_pop(struct mover_spool *s)
 {
 	s->first++;
-	if (s->first == s->count) spool_clear(s);
+	if (s->first < s->count) return;
+	spool_clear(s);
+	if (s->later_count > 0) load_later(s);
 }

@@ -125,7 +125,8 @@ static json_t *moved_percent(const json_t *t)
 
 void tell_progress(const json_t *t, struct scratch *out)
 {
-	const json_t *eta = json_object_get(json_object_get(t, "job"), "eta_s");
+	const json_t *job = json_object_get(t, "job"), *eta = json_object_get(job, "change_eta_s");
+	if (!eta) eta = json_object_get(job, "eta_s"); /* the coordinator is older */
 	json_int_t moved, all;
 	bool counted = moved_keys(t, &moved, &all),
 	     paused = json_is_true(json_object_get(t, "paused"));

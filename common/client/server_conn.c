@@ -32,6 +32,7 @@ struct question {
 	server_answer_fn fn;
 	void *ctx;
 	enum server_answer_kind kind;
+	size_t bytes;
 };
 
 struct server_conn {
@@ -70,6 +71,8 @@ struct server_conn {
 	struct scratch out, in;
 	size_t sent, parsed; /* of out; of in, the answers that were passed on */
 	struct reply_resume resume;
+	struct server_load load;
+	uint64_t busy_since_us; /* while asked_count > 0 */
 };
 
 static void conn_on_event(int fd, short what, void *owner);
@@ -90,6 +93,11 @@ static void asked_push(struct server_conn *c, struct question q)
 		c->asked_cap = cap;
 		c->asked_first = 0;
 	}
+	if (c->asked_count == 0) {
+		c->busy_since_us = clock_now_us();
+		c->load.busy_count++;
+	}
+	c->load.asked_bytes += q.bytes;
 	c->asked[(c->asked_first + c->asked_count++) & (c->asked_cap - 1)] = q;
 }
 
@@ -103,6 +111,8 @@ static struct question asked_pop(struct server_conn *c)
 	struct question q = *asked_first(c);
 	c->asked_first = (c->asked_first + 1) & (c->asked_cap - 1);
 	c->asked_count--;
+	c->load.answered_bytes += q.bytes;
+	if (c->asked_count == 0) c->load.busy_us += clock_now_us() - c->busy_since_us;
 	return q;
 }
 
@@ -150,7 +160,7 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 static void conn_retry(struct server_conn *c)
 {
 	conn_close_socket(c);
-	c->asked_count = 0;
+	while (c->asked_count > 0) asked_pop(c);
 	c->state = SERVER_RETRYING;
 	io_timer_set(&c->timer, 0);
 }
@@ -285,7 +295,7 @@ static void conn_put(struct server_conn *c, enum server_answer_kind kind, struct
 {
 	if (c->asked_count == 0) conn_expect(c);
 	scratch_puts(&c->out, bytes);
-	asked_push(c, (struct question){ fn, ctx, kind });
+	asked_push(c, (struct question){ fn, ctx, kind, bytes.n });
 	conn_watch(c); /* sent in the next turn, with what else is asked in this one */
 }
 
@@ -679,6 +689,14 @@ size_t server_conn_unsent(const struct server_conn *c)
 uint32_t server_conn_asked(const struct server_conn *c)
 {
 	return c->asked_count;
+}
+
+void server_conn_add_load(const struct server_conn *c, struct server_load *sum)
+{
+	sum->asked_bytes += c->load.asked_bytes;
+	sum->answered_bytes += c->load.answered_bytes;
+	sum->busy_us += c->load.busy_us + (c->asked_count ? clock_now_us() - c->busy_since_us : 0);
+	sum->busy_count += c->load.busy_count;
 }
 
 const struct net_addr *server_conn_addr(const struct server_conn *c)

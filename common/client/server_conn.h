@@ -101,6 +101,16 @@ void server_conn_hold(struct server_conn *c, bool hold);
 size_t server_conn_unsent(const struct server_conn *c);
 /* Requests without an answer. */
 uint32_t server_conn_asked(const struct server_conn *c);
+/* What the connection has cost its server so far, over all attempts. */
+struct server_load {
+	uint64_t asked_bytes;	 /* of all requests */
+	uint64_t answered_bytes; /* of the requests that have ended */
+	uint64_t busy_us;	 /* the time in which an answer was due */
+	uint64_t busy_count;	 /* how often such a time began */
+};
+
+/* Add it to *sum. */
+void server_conn_add_load(const struct server_conn *c, struct server_load *sum);
 /* The address that was tried last; NULL: its name is not resolved yet. */
 const struct net_addr *server_conn_addr(const struct server_conn *c);
 /* True if the two servers have an address in common. */

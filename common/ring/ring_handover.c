@@ -41,10 +41,15 @@ static void handover_by_sample(const struct handover *h)
 	}
 }
 
+bool ring_handover_is_exact(const struct ring *from, const struct ring *to)
+{
+	return ring_shares_points(from, to) && !from->modulus && !to->modulus;
+}
+
 void ring_handover_each(const struct ring *from, const struct ring *to, ring_handover_fn fn,
 			void *ctx)
 {
 	const struct handover h = { from, to, fn, ctx };
-	if (ring_shares_points(from, to) && !from->modulus && !to->modulus) handover_by_arcs(&h);
+	if (ring_handover_is_exact(from, to)) handover_by_arcs(&h);
 	else handover_by_sample(&h);
 }

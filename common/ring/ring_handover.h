@@ -19,5 +19,7 @@ typedef void (*ring_handover_fn)(void *ctx, uint32_t from, uint32_t to);
  * is too short for a sample to hit. For other rings RING_SAMPLES keys decide. */
 void ring_handover_each(const struct ring *from, const struct ring *to, ring_handover_fn fn,
 			void *ctx);
+/* True if ring_handover_each() misses no pair of these rings. */
+bool ring_handover_is_exact(const struct ring *from, const struct ring *to);
 
 #endif

@@ -738,18 +738,19 @@ static const struct setting moving_items[] = {
 	  .help = "Redis: a larger key is copied in pieces of this size, and a larger element goes "
 		  "alone. Anything above 512k counts as 512k" },
 	{ .key = "keys_per_s", .type = SETTING_U32, FIELD(moving.keys_per_s), .max = NUMBER_MAX,
-	  .def = "5000",
-	  .help = "keys that are moved from each server in a second; 0: no limit" },
+	  .def = "0",
+	  .help = "keys that are moved from each server in a second; 0: full speed at a server without "
+		  "clients, and a fifth of the time of a server with clients" },
 	{ .key = "scrub_keys_per_s", .type = SETTING_U32, FIELD(moving.scrub_keys_per_s),
-	  .max = NUMBER_MAX, .def = "5000",
-	  .help = "old copies that are deleted on each server in a second; 0: no limit" },
+	  .max = NUMBER_MAX, .def = "0",
+	  .help = "old copies that are deleted on each server in a second; 0: as with `keys_per_s`" },
 	{ .key = "bytes_per_s", .type = SETTING_BYTES64, FIELD(moving.bytes_per_s), .max = INT64_MAX,
 	  .def = "0", .unit = "bytes",
 	  .help = "bytes that are moved in a second, from all servers together; 0: no limit" },
 	{ .key = "latency_max_ms", .type = SETTING_U32, FIELD(moving.latency_max_ms),
 	  .max = NUMBER_MAX, .def = "50", .unit = "ms",
-	  .help = "move half as fast while a server needs longer than this to answer; 0: no such "
-		  "limit" },
+	  .help = "move half as fast while a server with clients needs longer than this to answer; 0: "
+		  "do not slow down for clients at all" },
 	{ .key = "accept_worse", .type = SETTING_BOOL, FIELD(moving.accept_worse), .def = "false",
 	  .help = "with mode storage: keys may move to a server that writes nothing to disk, or that "
 		  "evicts keys, even if their old server does not" },

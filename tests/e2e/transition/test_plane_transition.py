@@ -552,7 +552,7 @@ def test_a_pool_that_the_tree_has_lost_delays_no_other(world, plane):
 
 
 def test_twinringctl_grows_pauses_and_aborts(world, plane):
-    g = Growth(world, plane, moving={"keys_per_s": 20})
+    g = Growth(world, plane, moving={"keys_per_s": 1})
     ctl(plane, "transition", "abort", "p", code=3)
     assert "no pool" in ctl(plane, "transition", "status")
     ctl(plane, "expand", "p", f"127.0.0.1:{g.servers[-1].port}", "s3")
@@ -566,6 +566,7 @@ def test_twinringctl_grows_pauses_and_aborts(world, plane):
     wait_for(lambda: not plane.state()["transition"]["paused"], 10, "the pause to end")
     ctl(plane, "transition", "abort", "p", "--yes")
     wait_for(lambda: re.search("MOVING .*taking back: [+] s3", ctl(plane, "status", "p")), 10, "the way back")
+    ctl(plane, "pool", "set", "p", "moving.keys_per_s=0")
     g.wait_stable(60)
     ctl(plane, "shrink", "p", "s3")
     plane.wait_status("ok")

@@ -411,7 +411,7 @@ START_TEST(mc_scrub_of_a_new_empty_server_asks_for_no_list)
 	run_ms(10000, true);
 	ck_assert(job.ok);
 	scanned = number(m, "scanned");
-	ck_assert_int_eq(scanned, 1); /* of c0, an old one that gets keys of none */
+	ck_assert_int_eq(scanned, 0); /* c0 gets no keys, so it is not listed either */
 	mover_free(&m);
 	fprintf(clients[2].out, "stats\r\n");
 	rig_ask(&clients[2], line, sizeof(line));
@@ -1165,6 +1165,111 @@ START_TEST(store_target_that_was_started_anew_is_noticed)
 }
 END_TEST
 
+/* --- batches ------------------------------------------------------------------------------- */
+
+static uint64_t redis_calls(struct rig_client *c, const char *command)
+{
+	char name[40];
+	uint64_t calls = 0;
+	snprintf(name, sizeof(name), "cmdstat_%s:calls=", command);
+	slice_number_after(slice_of(redis_get(c, "INFO", "commandstats", "")), name, &calls);
+	return calls;
+}
+
+/* Each source is scanned once. _i: EVALSHA is forbidden. */
+START_TEST(keys_move_in_batches_and_are_released)
+{
+	enum { KEYS = 6000 };
+	struct mover_plan plan = plan_of(MOVER_MOVE);
+	plan.storage = true;
+	for (uint32_t s = 0; _i && s < server_count; s++)
+		redis_say(&clients[s], "ACL SETUSER default -evalsha -script");
+	redis_fill(KEYS);
+	struct mover *m = begin(&plan);
+	run_ms(100000, true);
+	ck_assert_msg(job.ok, "%s", job.why);
+	ck_assert_int_eq(number(m, "errors"), 0);
+	ck_assert_int_eq(number(m, "passes"), 2);
+	mover_free(&m);
+	redis_check(KEYS, 5);
+	const uint64_t texts = redis_calls(&clients[2], "eval");
+	ck_assert_uint_lt(texts + redis_calls(&clients[2], "evalsha"), moving_count(KEYS) / 5);
+	if (!_i) ck_assert_uint_lt(texts, 8);
+	for (int i = 0; i < KEYS; i += 7)
+		ck_assert_str_eq(redis_get(&clients[2], "HGET", "twinring:moved:7", name_of(i)),
+				 moves(name_of(i)) ? MARK : "");
+}
+END_TEST
+
+START_TEST(a_move_outlasts_script_flush)
+{
+	enum { KEYS = 3000 };
+	struct mover_plan plan = plan_of(MOVER_MOVE);
+	plan.storage = true;
+	plan.limits.keys_per_s = 2000;
+	redis_fill(KEYS);
+	struct mover *m = begin(&plan);
+	for (int turns = 0; turns < 20000 && job.calls == 0; turns++) {
+		for (uint32_t s = 0; s < server_count; s++) redis_say(&clients[s], "SCRIPT FLUSH");
+		redis_sync();
+		run_ms(5, true);
+	}
+	ck_assert_msg(job.ok, "%s", job.why);
+	ck_assert_int_eq(number(m, "errors"), 0);
+	mover_free(&m);
+	redis_check(KEYS, 3);
+}
+END_TEST
+
+/* A quarter of the keys are hashes, which the sources may not measure. */
+START_TEST(a_key_that_fails_stops_no_other_key_of_its_batch)
+{
+	enum { KEYS = 1000 };
+	struct mover_plan plan = plan_of(MOVER_MOVE);
+	int strings = 0;
+	plan.storage = true;
+	redis_fill(KEYS);
+	for (int i = 0; i < KEYS; i++) strings += moves(name_of(i)) && i % 4 != 0;
+	for (int s = 0; s < 2; s++) redis_say(&clients[s], "ACL SETUSER default -hlen");
+	redis_sync();
+	struct mover *m = begin(&plan);
+	for (int turns = 0; turns < 6000 && number(m, "passes") < 6; turns++) run_ms(10, true);
+	for (int turns = 0; turns < 6000 && number(m, "moved") < strings; turns++) run_ms(10, true);
+	ck_assert_int_eq(job.calls, 0);
+	ck_assert_int_eq(number(m, "moved"), strings);
+	ck_assert_ptr_nonnull(strstr(text(m, "last_error"), "dump: -"));
+	for (int s = 0; s < 2; s++) redis_say(&clients[s], "ACL SETUSER default +hlen");
+	redis_sync();
+	run_ms(100000, true);
+	ck_assert_msg(job.ok, "%s", job.why);
+	mover_free(&m);
+	redis_check(KEYS, 1);
+}
+END_TEST
+
+/* Redis does not stop a script that has written, so the script has to count. */
+START_TEST(a_full_target_takes_no_more_of_a_batch_than_it_has_given_away)
+{
+	enum { KEYS = 1000, ROOM = 5 };
+	struct mover_plan plan = plan_of(MOVER_MOVE);
+	plan.storage = true;
+	redis_fill(KEYS);
+	redis_say(&clients[2], "SET twinring:room:7 %d", ROOM);
+	redis_say(&clients[2], "CONFIG SET maxmemory 1");
+	redis_sync();
+	struct mover *m = begin(&plan);
+	for (int turns = 0; turns < 6000 && number(m, "passes") < 4; turns++) run_ms(10, true);
+	ck_assert_int_eq(redis_users_keys(&clients[2]), ROOM);
+	ck_assert_ptr_nonnull(strstr(text(m, "last_error"), "OOM"));
+	redis_say(&clients[2], "CONFIG SET maxmemory 0");
+	redis_sync();
+	run_ms(100000, true);
+	ck_assert_msg(job.ok, "%s", job.why);
+	mover_free(&m);
+	redis_check(KEYS, 1);
+}
+END_TEST
+
 /* --- function libraries -------------------------------------------------------------------- */
 
 #define LIBRARY(name, code)                                                                     \
@@ -1440,6 +1545,29 @@ START_TEST(pace_and_pause)
 }
 END_TEST
 
+/* The job is paused, so that it lasts; it watches its servers all the same. */
+START_TEST(only_servers_with_clients_are_spared)
+{
+	struct mover_plan plan = plan_of(MOVER_MOVE);
+	plan.limits.latency_max_ms = 50;
+	struct mover *m = begin(&plan);
+	mover_pause(m, true);
+	for (int turns = 0; turns < 6000 && number(m, "servers_spared") > 0; turns++)
+		run_ms(10, true);
+	ck_assert_int_eq(number(m, "servers_spared"), 0);
+	for (int turns = 0; turns < 6000 && number(m, "servers_spared") == 0; turns++) {
+		for (int i = 0; i < 500; i++) redis_say(&clients[1], "EXISTS a-key-of-a-client");
+		redis_sync();
+		run_ms(10, true);
+	}
+	ck_assert_int_eq(number(m, "servers_spared"), 1);
+	plan.limits.keys_per_s = 100; /* an operator's pace stays */
+	mover_throttle(m, &plan.limits);
+	ck_assert_int_eq(number(m, "servers_spared"), 0);
+	mover_free(&m);
+}
+END_TEST
+
 START_TEST(bytes_per_second)
 {
 	static char value[10001];
@@ -1615,6 +1743,11 @@ int main(void)
 	tcase_add_test(t, store_target_has_all_on_disk);
 	tcase_add_test(t, store_target_that_lost_keys_gets_them_again);
 	tcase_add_test(t, store_target_that_was_started_anew_is_noticed);
+	tcase_add_loop_test(t, keys_move_in_batches_and_are_released, 0, 2);
+	tcase_add_test(t, a_move_outlasts_script_flush);
+	tcase_add_test(t, a_key_that_fails_stops_no_other_key_of_its_batch);
+	tcase_add_test(t, a_full_target_takes_no_more_of_a_batch_than_it_has_given_away);
+	tcase_add_test(t, only_servers_with_clients_are_spared);
 	tcase_add_test(t, new_servers_get_function_libraries);
 	tcase_add_test(t, redis_another_mark);
 	tcase_add_test(t, redis_restarted_in_the_middle);

@@ -1,0 +1,108 @@
+#include "agent/move/mover_batch.h"
+
+#include "agent/move/mover_latency.h"
+#include "agent/move/mover_outcome.h"
+#include "agent/move/mover_redis.h"
+#include "agent/move/mover_script.h"
+#include "common/base/clock.h"
+
+/* A script for 64 small keys holds a server up for about 0.3 ms. */
+enum { BATCH_KEYS = 128, BATCH_KEYS_WITH_CLIENTS = 64, BATCH_BYTES = 128 << 10 };
+
+static bool is_at_target(enum redis_batch_step step)
+{
+	return step == BATCH_RESTORE || step == BATCH_RELEASE;
+}
+
+void mover_batches_init(struct mover_node *n)
+{
+	for (unsigned step = 0; step < BATCH_STEPS; step++) {
+		n->batches[step] = (struct mover_batch){ .node = n, .step = step };
+		STAILQ_INIT(&n->batches[step].keys);
+	}
+}
+
+void mover_batch_add(struct mover_key *k, enum redis_batch_step step,
+		     const struct redis_dump *value, server_answer_fn fn)
+{
+	struct mover_node *n = is_at_target(step) ? k->dst : k->src;
+	if (value) redis_batch_put_value(&k->value, value);
+	k->on_answer = fn;
+	STAILQ_INSERT_TAIL(&n->batches[step].keys, k, batch_link);
+	mover_send_soon(n->m);
+}
+
+static void answer_first(struct mover_batch *b, const struct server_answer *a)
+{
+	struct mover_key *k = STAILQ_FIRST(&b->keys);
+	STAILQ_REMOVE_HEAD(&b->keys, batch_link);
+	scratch_fini(&k->value);
+	k->on_answer(k, a);
+}
+
+/* Keys that the script has not reached stay first in the queue. */
+static void batch_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_batch *b = ctx;
+	size_t head = 0;
+	uint64_t count = 0;
+	if (!a->why && resp_array(a->bytes, &head, &count) && count > 0 && count <= b->sent) {
+		struct slice rest = { a->bytes.p + head, a->bytes.n - head };
+		for (; count > 0; count--)
+			answer_first(b, &(struct server_answer){ .bytes = resp_next_value(&rest) });
+	} else {
+		const struct server_answer wrong = { .why = "the answer does not fit the keys" };
+		const bool is_array = !a->why && a->bytes.p[0] == '*';
+		for (count = b->sent; count > 0; count--) answer_first(b, is_array ? &wrong : a);
+	}
+	b->sent = 0;
+	mover_send_soon(b->node->m);
+}
+
+static uint32_t batch_size(const struct mover_batch *b, uint64_t now_us)
+{
+	const uint32_t most =
+	    mover_node_has_clients(b->node, now_us) ? BATCH_KEYS_WITH_CLIENTS : BATCH_KEYS;
+	const struct mover_key *k = NULL;
+	uint32_t count = 0;
+	size_t bytes = 0;
+	STAILQ_FOREACH (k, &b->keys, batch_link) {
+		bytes += k->n + k->value.n;
+		if (++count == most || bytes >= BATCH_BYTES) break;
+	}
+	return count;
+}
+
+static void batch_send(struct mover_batch *b, uint64_t now_us)
+{
+	struct mover_node *n = b->node;
+	struct server_conn *c = is_at_target(b->step) ? n->sink : n->conn;
+	const struct redis_import im = mover_import(n->m);
+	struct scratch request = { 0 };
+	b->sent = batch_size(b, now_us);
+	if (!c || !server_conn_up(c)) {
+		batch_on_answer(b, &(struct server_answer){ .why = "not connected" });
+		return;
+	}
+	redis_batch_put_head(&request, b->step, &im, n->m->move_max_bytes, b->sent);
+	const struct mover_key *k = STAILQ_FIRST(&b->keys);
+	for (uint32_t i = 0; i < b->sent; i++, k = STAILQ_NEXT(k, batch_link)) {
+		resp_put_bulk(&request, mover_key_slice(k));
+		if (k->value.n > 0) scratch_puts(&request, scratch_slice(&k->value));
+	}
+	mover_script_ask(n, c, &request, batch_on_answer, b);
+}
+
+void mover_batches_send(struct mover *m)
+{
+	const uint64_t now_us = clock_now_us();
+	if (m->protocol != PROTOCOL_REDIS || !mover_awake(m)) return;
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		for (unsigned step = 0; step < BATCH_STEPS && !m->over; step++) {
+			struct mover_batch *b = &m->nodes[i].batches[step];
+			if (b->sent == 0 && !STAILQ_EMPTY(&b->keys) &&
+			    mover_node_has_time(b->node, now_us))
+				batch_send(b, now_us);
+		}
+	}
+}

@@ -1,0 +1,26 @@
+/* mover_batch.h - collect the keys that wait for the same step at the same Redis server, and run
+ * one script for them.
+ *
+ * Each key gets the answer that a script of its own would have got (common/proto/redis/
+ * redis_batch.h), and goes on to its next step only then. So a batch changes nothing in the order
+ * of a key's steps. A server has one script of each step under way; keys that come meanwhile form
+ * the next batch.
+ *
+ * Threads:   the loop's. `fn` never comes from within mover_batch_add().
+ * Ownership: keys stay with their source's list of busy keys.
+ * Errors:    `fn` gets them, as with server_conn_ask().
+ */
+#ifndef TWINRING_AGENT_MOVE_MOVER_BATCH_H
+#define TWINRING_AGENT_MOVE_MOVER_BATCH_H
+
+#include "agent/move/mover_impl.h"
+
+void mover_batches_init(struct mover_node *n);
+/* Run this step for `k`: at k->src, or for restore and release at k->dst. `fn` gets `k` and its
+ * answer. `value` is for BATCH_RESTORE, and is copied; else NULL. */
+void mover_batch_add(struct mover_key *k, enum redis_batch_step step,
+		     const struct redis_dump *value, server_answer_fn fn);
+/* Send the batches that may go now. In each turn, and by mover.send_timer. */
+void mover_batches_send(struct mover *m);
+
+#endif

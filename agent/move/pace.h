@@ -1,0 +1,84 @@
+/* pace.h - how fast a job may go at one server.
+ *
+ * Three parts: a rate of keys, a guess whether the server has clients, and a share of the server's
+ * time. mover_latency.h says how they work together.
+ *
+ * Threads:   one. Pure: time is an input.
+ * Ownership: plain data.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_MOVE_PACE_H
+#define TWINRING_AGENT_MOVE_PACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* --- keys per second ----------------------------------------------------------------------- */
+
+/* There is no limit at first. While the server answers later than an operator allows, the rate is
+ * halved again and again; then it doubles in about a second. */
+
+enum {
+	RATE_SAMPLES = 5,   /* PINGs for one decision */
+	RATE_MIN = 500,	    /* keys/s: however slow a server is, the job goes on */
+	RATE_MAX = 1000000, /* keys/s: no limit */
+};
+
+struct mover_rate {
+	double pace;   /* keys/s that the server can bear */
+	double tokens; /* keys that may be begun now */
+	uint64_t at_us;
+	uint64_t decided_us;
+	uint32_t taken;	      /* keys that were begun since then */
+	uint32_t count, late; /* PINGs since then */
+};
+
+void rate_init(struct mover_rate *r, uint64_t now_us);
+/* A PING has been answered in time, or is late. */
+void rate_sample(struct mover_rate *r, uint64_t now_us, bool is_late);
+/* May one more key be begun? keys_per_s: 0: no limit but the server's. */
+bool rate_allows(struct mover_rate *r, uint64_t now_us, uint32_t keys_per_s);
+void rate_take(struct mover_rate *r);
+
+/* --- does the server have clients? --------------------------------------------------------- */
+
+/* A server counts the bytes that it reads. Those that the job has not sent come from clients, if
+ * they are more than probes and replicas send. A server counts as having clients until two samples
+ * have shown otherwise. */
+
+enum {
+	CLIENTS_BYTES_PER_S = 3000, /* about 100 small requests */
+	CLIENTS_STAY_US = 3000000,  /* they count for so long after they were last seen */
+};
+
+struct client_traffic {
+	uint32_t sample_count;
+	uint64_t first_us;   /* of the sample that later ones are compared with */
+	int64_t first_bytes; /* others had sent at most so much by then */
+	uint64_t until_us;
+};
+
+struct client_sample {
+	uint64_t read_bytes;		/* the server's count */
+	uint64_t ours_least, ours_most; /* the job's part of it lies between these */
+};
+
+void clients_sample(struct client_traffic *w, uint64_t now_us, const struct client_sample *s);
+bool clients_present(const struct client_traffic *w, uint64_t now_us);
+
+/* --- a share of the server's time ---------------------------------------------------------- */
+
+/* The job's requests may wait for the server for one part in SHARE_PARTS of the time. A server that
+ * is busy with clients answers later, and so gets fewer requests. */
+
+enum { SHARE_PARTS = 5 };
+
+struct time_share {
+	int64_t credit_us;
+	uint64_t at_us, used_us; /* as of the last call */
+};
+
+/* used_us: how long the job has waited for the server so far. May it ask for more? */
+bool share_allows(struct time_share *s, uint64_t now_us, uint64_t used_us);
+
+#endif
