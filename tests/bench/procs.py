@@ -103,10 +103,11 @@ def can_limit():
 class Procs:
     """Every process that a benchmark starts goes through here, so that close() ends them all."""
 
-    def __init__(self, workdir, pin=True, realtime=False):
+    def __init__(self, workdir, pin=True, realtime=False, own_sessions=True):
         self.workdir = workdir
         self.pin = pin and (os.cpu_count() or 1) >= 2
         self.realtime = realtime
+        self.own_sessions = own_sessions  # the kernel may share the CPUs out by session
         self.live = []
 
     def spawn(self, argv, cpu, **kwargs):
@@ -123,7 +124,7 @@ class Procs:
                 os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
 
         # A session of their own: the terminal's Ctrl-C reaches only us, and we stop them in order.
-        proc = subprocess.Popen(argv, preexec_fn=child, start_new_session=True,
+        proc = subprocess.Popen(argv, preexec_fn=child, start_new_session=self.own_sessions,
                                 cwd=self.workdir, **kwargs)
         self.live.append(proc)
         return proc

@@ -1,0 +1,205 @@
+#!/usr/bin/python3
+"""Grow a pool from three servers to four, beside `redis-cli --cluster rebalance`; see README.md."""
+
+import argparse
+import contextlib
+import json
+import statistics
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from procs import Procs
+from resharding_systems import OLD_SERVERS, Cluster, Twinring, cpu_seconds, peak_mib, wait_until
+
+PARTS = ("store", "cluster", "cache", "clients", "busy")
+PATIENCE_S = 3600
+LOADS = [(workload, depth) for depth in (1, 16) for workload in ("get", "set")]
+Row = dict[str, Any]
+
+
+@contextlib.contextmanager
+def processes() -> Iterator[Procs]:
+    with tempfile.TemporaryDirectory(prefix="twinring-resharding-") as folder:
+        procs = Procs(folder, pin=False, own_sessions=False)
+        try:
+            yield procs
+        finally:
+            procs.close()
+
+
+def finish(pool: Twinring) -> float | None:
+    """Wait for the end of the change. Returns the estimate that `status` gave when a third of the
+    keys had moved, divided by the time that the rest took."""
+    told: list[tuple[float, int]] = []
+
+    def has_ended() -> bool:
+        job = pool.transition().get("job") or {}
+        if not told and job.get("change_eta_s") is not None and 2 * job["moved"] >= job["left"] > 0:
+            told.append((time.monotonic(), job["change_eta_s"] + 1))  # as `status` rounds it
+        return pool.is_at_rest()
+    wait_until(has_ended, PATIENCE_S, "the change to end")
+    return told[0][1] / (time.monotonic() - told[0][0]) if told else None
+
+
+def grow(build: Path, protocol: str, keys: int) -> Row:
+    with processes() as procs:
+        pool = Twinring(procs, build, protocol, keys)
+        traffic = sum(s.traffic() for s in pool.servers)
+        cpu, agent_cpu, began = pool.cpu_seconds(), cpu_seconds(pool.agent), time.monotonic()
+        pool.expand()
+        estimate = finish(pool)
+        seconds, cpu = time.monotonic() - began, pool.cpu_seconds() - cpu
+        moved = pool.servers[-1].keys()
+        row = {"moved": moved, "seconds": seconds, "cpu_us": cpu * 1e6 / moved,
+               "agent_us": (cpu_seconds(pool.agent) - agent_cpu) * 1e6 / moved,
+               "bytes": (sum(s.traffic() for s in pool.servers) - traffic) / moved,
+               "agent_mib": peak_mib(pool.agent), "estimate": estimate}
+        pool.load("--workload", "get", "--depth", "16", "--requests", str(min(keys, 200000)))
+        return row
+
+
+def rebalance(keys: int) -> Row:
+    with processes() as procs:
+        cluster = Cluster(procs, keys)
+        cpu, began = cluster.cpu_seconds(), time.monotonic()
+        cluster.rebalance()
+        seconds, cpu = time.monotonic() - began, cluster.cpu_seconds() - cpu
+        moved = cluster.servers[-1].keys()
+        return {"moved": moved, "seconds": seconds, "cpu_us": cpu * 1e6 / moved}
+
+
+def run_load(pool: Twinring, workload: str, depth: int, seconds: float) -> Row:
+    return pool.load("--workload", workload, "--depth", str(depth), "--seconds", str(seconds),
+                     "--warmup", "0.05")
+
+
+def run_loads(pool: Twinring, seconds: float) -> list[float]:
+    rounds = [[run_load(pool, *load, seconds)["req_s"] for load in LOADS] for _ in range(3)]
+    return [statistics.median(rates) for rates in zip(*rounds)]
+
+
+def clients(build: Path, keys: int, seconds: float) -> list[Row]:
+    """A store's throughput before the change, paused at nine tenths, and after it."""
+    with processes() as procs:
+        pool = Twinring(procs, build, "redis", keys)
+        before = run_loads(pool, seconds)
+        pool.ctl("pool", "set", "p", f"moving.keys_per_s={max(1, min(keys // 60, 12000))}")
+        pool.expand()
+
+        def is_near_the_end() -> bool:
+            job = pool.transition().get("job") or {}
+            return (job.get("kind") == "move" and job["moved"] > 0 and job["left"] is not None
+                    and pool.servers[-1].keys() >= 0.89 * (job["moved"] + job["left"]))
+        wait_until(is_near_the_end, PATIENCE_S, "nine tenths of the keys to move")
+        pool.ctl("transition", "pause", "p")
+        wait_until(lambda: pool.transition().get("paused"), 60, "the pause")
+        moved = pool.servers[-1].keys()
+        during = run_loads(pool, seconds)
+        pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+        pool.ctl("transition", "resume", "p")
+        finish(pool)
+        after = run_loads(pool, seconds)
+        return [{"load": f"{workload.upper()}, depth {depth}", "before": b, "during": d, "after": a,
+                 "ratio": 2 * d / (a + b), "moved_part": moved / pool.servers[-1].keys()}
+                for (workload, depth), b, d, a in zip(LOADS, before, during, after)]
+
+
+def busy(build: Path, keys: int, seconds: float) -> Row:
+    """Clients that take all CPU time, at rest and while a store's first keys move."""
+    with processes() as procs:
+        pool = Twinring(procs, build, "redis", keys)
+        rest = run_load(pool, "get", 1, seconds)
+        pool.expand()
+        wait_until(lambda: pool.servers[-1].keys() > 100, PATIENCE_S, "keys to move")
+        moved = pool.servers[-1].keys()
+        during = run_load(pool, "get", 1, seconds)
+        return {"ratio": during["req_s"] / rest["req_s"], "p99_rest_us": rest["p99_us"],
+                "p99_us": during["p99_us"],
+                "keys_per_s": (pool.servers[-1].keys() - moved) / during["seconds"]}
+
+
+def print_table(columns: dict[str, str], rows: list[Row]) -> None:
+    def cell(value: Any) -> str:
+        if isinstance(value, float):
+            return f"{value:,.2f}" if value < 100 else f"{value:,.0f}"
+        return f"{value:,}" if isinstance(value, int) else value or ""
+    if rows:
+        print("", "| " + " | ".join(columns.values()) + " |", "|---" * len(columns) + "|", sep="\n")
+    for row in rows:
+        print("| " + " | ".join(cell(row.get(name)) for name in columns) + " |")
+
+
+def targets(result: dict[str, list[Row]], small: int, large: int) -> list[Row]:
+    runs = {(row["part"], row["keys"]): row for row in result["moves"]}
+    found = []
+    if ("store", large) in runs:
+        store = runs["store", large]
+        found.append(("store: bytes for each moved key", store["bytes"], "at most", 600))
+        for name, figure, most in (("CPU for each key", "cpu_us", 0.75), ("time", "seconds", 1.0)):
+            if ("cluster", large) in runs:
+                ratio = store[figure] / runs["cluster", large][figure]
+                found.append((f"store / Redis Cluster: {name}", ratio, "at most", most))
+    for part in ("store", "cache"):
+        for name, figure, most in (("CPU for each key", "cpu_us", 1.3),
+                                   ("the agent's memory", "agent_mib", 2.0)):
+            if small != large and (part, large) in runs:
+                ratio = runs[part, large][figure] / runs[part, small][figure]
+                found.append((f"{part}, large / small: {name}", ratio, "at most", most))
+    found += [(f"{row['load']}: nine tenths moved / at rest", row["ratio"], "at least", 0.8)
+              for row in result["clients"]]
+    return [{"what": what, "value": value, "target": f"{side} {bound}",
+             "met": "yes" if (value <= bound if side == "at most" else value >= bound) else "NO"}
+            for what, value, side, bound in found]
+
+
+def report(result: dict[str, list[Row]], sizes: list[int]) -> None:
+    print_table({"part": f"{OLD_SERVERS} to {OLD_SERVERS + 1} servers", "keys": "keys",
+                 "moved": "moved", "seconds": "seconds", "cpu_us": "µs of CPU for each moved key",
+                 "agent_us": "of these the agent", "bytes": "bytes for each",
+                 "agent_mib": "agent, MiB", "estimate": "estimate / true time"}, result["moves"])
+    print_table({"load": "requests/s", "before": "before", "during": "keys move", "after": "after",
+                 "ratio": "ratio", "moved_part": "part moved"}, result["clients"])
+    print_table({"ratio": "GET as the move begins / at rest", "p99_rest_us": "p99 at rest, µs",
+                 "p99_us": "p99, µs", "keys_per_s": "keys/s moved"}, result["busy"])
+    print_table({"what": "target", "value": "measured", "target": "wanted", "met": "met"},
+                targets(result, sizes[0], sizes[-1]))
+
+
+def main() -> None:
+    p = argparse.ArgumentParser(description=__doc__)
+    p.add_argument("--build", default="build/release", help="where the programs are")
+    p.add_argument("--keys", default="200000,2000000", help="sizes of the pool")
+    p.add_argument("--parts", default=",".join(PARTS), help="cluster, clients and busy run at the "
+                   "largest size only")
+    p.add_argument("--seconds", type=float, default=0.7, help="length of one run of clients")
+    p.add_argument("--out", default="build/bench", help="folder of the results")
+    args = p.parse_args()
+    build, parts = Path(args.build).resolve(), args.parts.split(",")
+    if not all(n.isdigit() and int(n) >= 1000 for n in args.keys.split(",")):
+        p.error("--keys takes numbers from 1000 up, with commas between them")
+    if not set(parts) <= set(PARTS):
+        p.error(f"--parts takes some of {', '.join(PARTS)}")
+    sizes = sorted(map(int, args.keys.split(",")))
+    result: dict[str, list[Row]] = {"moves": [], "clients": [], "busy": []}
+    for part in parts:
+        for keys in sizes if part in ("store", "cache") else sizes[-1:]:
+            print(f"{part}: {keys} keys", file=sys.stderr, flush=True)
+            if part == "clients":
+                result[part] = clients(build, keys, args.seconds)
+            elif part == "busy":
+                result[part] = [busy(build, keys, 3 * args.seconds)]
+            else:
+                row = (rebalance(keys) if part == "cluster"
+                       else grow(build, "redis" if part == "store" else "memcached", keys))
+                result["moves"].append({"part": part, "keys": keys, **row})
+    Path(args.out).mkdir(parents=True, exist_ok=True)
+    (Path(args.out) / "resharding.json").write_text(json.dumps(result, indent=1))
+    report(result, sizes)
+
+
+if __name__ == "__main__":
+    main()
