@@ -169,9 +169,10 @@ static void agent_on_primaries(void *ctx)
 {
 	struct agent *a = ctx;
 	if (!primary_topology_has_searched(a->primaries)) return;
-	topology_free(&a->at_primaries);
+	struct topology *before = a->at_primaries;
 	a->at_primaries = primary_topology_get(a->primaries, a->topology);
-	outputs_update(a->outputs, a->at_primaries);
+	outputs_update_since(a->outputs, a->at_primaries, before);
+	topology_free(&before);
 	if (a->voter.nanny) voter_follow(&a->voter, a->at_primaries);
 }
 
@@ -483,6 +484,7 @@ void agent_free(struct agent **a)
 		lease_stop(&x->lease);
 	}
 	nanny_free(&x->voter.nanny);
+	voter_fini(&x->voter);
 	/* First, so that every call that is under way gets its answer while its owner still is. */
 	store_free(&x->host.store);
 	election_free(&x->election);

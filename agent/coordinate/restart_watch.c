@@ -21,6 +21,7 @@ struct watched_server {
 	char history[LABEL_PROCESS_MAX]; /* see struct primary_place; "": no primary is known */
 	struct address_list addresses;	 /* of the primary */
 	struct probe *probe;
+	struct probe_line line;
 	char incarnation[PROBE_INCARNATION_MAX];
 	char last[PROBE_INCARNATION_MAX]; /* the same, but never forgotten: for the next probe */
 	struct replication_position written;
@@ -35,6 +36,8 @@ struct restart_watch {
 	struct watched_server *servers;
 	struct io_timer round;
 	uint32_t running;
+	struct watched_server *resume; /* none before it can be probed now; NULL: not known */
+	bool is_at_rest;	       /* no keys move */
 	enum probe_kind kind;
 	void (*on_restart)(void *ctx, const char *server, const char *why);
 	void *ctx;
@@ -55,6 +58,7 @@ static void watched_on_probed(void *ctx, const struct probe_result *r)
 	if (known) snprintf(x->incarnation, sizeof(x->incarnation), "%s", is);
 	if (known) snprintf(x->last, sizeof(x->last), "%s", r->incarnation);
 	if (known) x->written = r->written;
+	if (x->due) w->resume = NULL;
 	watch_probe_due(w);
 	const char *why = x->is_replicated
 			      ? "has another primary, or was restarted: its last writes may be gone"
@@ -64,20 +68,24 @@ static void watched_on_probed(void *ctx, const struct probe_result *r)
 
 static void watch_probe_due(struct restart_watch *w)
 {
-	struct watched_server *x, *next;
-	HASH_ITER (hh, w->servers, x, next) {
+	for (struct watched_server *x = w->resume ? w->resume : w->servers; x; x = x->hh.next) {
+		w->resume = x;
 		if (w->running >= WATCH_AT_ONCE) return;
 		if (!x->due || x->probe || x->out) continue;
 		if (x->is_replicated && !x->history[0]) continue;
-		struct probe_target t = { .kind = w->kind,
-					  .endpoint = { x->host, x->port },
-					  .addresses = x->is_replicated ? &x->addresses : NULL,
-					  .pool = "",
-					  .server = x->name,
-					  .login = x->login,
-					  .timeout_ms = WATCH_TIMEOUT_MS,
-					  .asks_position = true,
-					  .incarnation = x->last };
+		struct probe_target t = {
+			.kind = w->kind,
+			.endpoint = { x->host, x->port },
+			.addresses = x->is_replicated ? &x->addresses : NULL,
+			.pool = "",
+			.server = x->name,
+			.login = x->login,
+			.timeout_ms = WATCH_TIMEOUT_MS,
+			.asks_position = true,
+			.incarnation = x->last,
+			/* While keys move we must know whom new connections reach. */
+			.line = w->is_at_rest ? &x->line : NULL
+		};
 		x->due = false;
 		x->begun_us = clock_now_us();
 		w->running++;
@@ -94,6 +102,7 @@ static void watch_on_timer(int fd, short what, void *owner)
 	HASH_ITER (hh, w->servers, x, next) {
 		x->due = true;
 	}
+	w->resume = NULL;
 	watch_probe_due(w);
 	io_timer_set(&w->round, WATCH_EVERY_MS * 1000ull);
 }
@@ -102,6 +111,7 @@ static void watched_stop(struct watched_server *x)
 {
 	if (x->probe) x->owner->running--;
 	probe_cancel(&x->probe);
+	probe_line_close(&x->line);
 	x->incarnation[0] = 0;
 	x->due = true;
 }
@@ -197,6 +207,7 @@ void restart_watch_set(struct restart_watch *w, const struct pool_state *state,
 		       const struct primary_watch *primaries)
 {
 	struct watched_server *x, *after;
+	w->is_at_rest = !state->transition;
 	w->kind = next->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
 	HASH_ITER (hh, w->servers, x, after) {
 		x->wanted = false;
@@ -207,6 +218,7 @@ void restart_watch_set(struct restart_watch *w, const struct pool_state *state,
 		if (!x->wanted) watched_free(x);
 		else if (x->out) watched_stop(x);
 	}
+	w->resume = NULL;
 	if (!io_timer_armed(&w->round)) watch_on_timer(0, 0, w);
 	else watch_probe_due(w);
 }
@@ -220,6 +232,7 @@ bool restart_watch_asked_since(struct restart_watch *w, uint64_t since_us)
 		x->due |= x->begun_us < since_us;
 		all = false;
 	}
+	w->resume = NULL;
 	if (!all) watch_probe_due(w);
 	return all;
 }

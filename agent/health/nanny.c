@@ -11,7 +11,10 @@
 #include "common/net/resolver.h"
 
 struct probed_server {
-	LIST_ENTRY(probed_server) link; /* of owner->servers */
+	LIST_ENTRY(probed_server) link;	    /* of owner->servers */
+	LIST_ENTRY(probed_server) troubled; /* of the nanny's list, if is_troubled */
+	bool is_troubled;
+	UT_hash_handle hh; /* in owner->by_name */
 	struct probed_pool *owner;
 	char *name, *host;
 	struct server_login login;
@@ -19,6 +22,7 @@ struct probed_server {
 	uint32_t address; /* the resolver's id; 0: the host is numeric */
 	struct io_timer timer;
 	struct probe *probe; /* under way */
+	struct probe_line line;
 	bool bad;
 	uint32_t run;	    /* results in a row that contradict `bad`       */
 	uint64_t turned_us; /* when our own probes found it bad; 0: they did not */
@@ -35,6 +39,7 @@ struct probed_pool {
 	struct nanny_pool pool; /* a copy without its servers */
 	char *script;		/* whole path, or NULL */
 	LIST_HEAD(, probed_server) servers;
+	struct probed_server *by_name;
 	bool wanted;
 };
 
@@ -43,6 +48,8 @@ struct nanny {
 	struct nanny_events events;
 	struct resolver *resolver; /* NULL until there is a name */
 	LIST_HEAD(, probed_pool) pools;
+	uint32_t server_count;
+	LIST_HEAD(, probed_server) troubled; /* those that are bad, or whose last probe was */
 	uint64_t random;
 
 	struct io_timer review; /* while it abstains */
@@ -89,11 +96,18 @@ static void pool_set(struct probed_pool *pp, const struct nanny_pool *p)
 	pool_set_script(pp, p->health.script);
 }
 
-static struct probed_pool *pool_find_or_add(struct nanny *n, const char *name)
+static struct probed_pool *pool_find(const struct nanny *n, const char *name)
 {
 	struct probed_pool *pp;
 	LIST_FOREACH (pp, &n->pools, link)
 		if (!strcmp(pp->pool.name, name)) return pp;
+	return NULL;
+}
+
+static struct probed_pool *pool_find_or_add(struct nanny *n, const char *name)
+{
+	struct probed_pool *pp = pool_find(n, name);
+	if (pp) return pp;
 	pp = xcalloc(1, sizeof(*pp));
 	pp->nanny = n;
 	LIST_INIT(&pp->servers);
@@ -117,10 +131,8 @@ static void pool_free(struct probed_pool *pp, bool tell)
 static struct probed_server *server_find(const struct probed_pool *pp, const struct nanny_server *s)
 {
 	struct probed_server *ps;
-	LIST_FOREACH (ps, &pp->servers, link)
-		if (ps->port == s->port && !strcmp(ps->name, s->name) && !strcmp(ps->host, s->host))
-			return ps;
-	return NULL;
+	HASH_FIND_STR(pp->by_name, s->name, ps);
+	return ps && ps->port == s->port && !strcmp(ps->host, s->host) ? ps : NULL;
 }
 
 static void pool_want(struct probed_pool *pp, const struct nanny_pool *p)
@@ -146,7 +158,8 @@ void nanny_want(struct nanny *n, const struct nanny_pool *pools, uint32_t count)
 	struct probed_pool *pp, *next;
 	LIST_FOREACH (pp, &n->pools, link) pp->wanted = false;
 	for (uint32_t i = 0; i < count; i++) {
-		if (pools[i].health.probe == PROBE_NONE) continue;
+		if (pools[i].is_same && (pp = pool_find(n, pools[i].name))) pp->wanted = true;
+		if (pools[i].is_same || pools[i].health.probe == PROBE_NONE) continue;
 		pp = pool_find_or_add(n, pools[i].name);
 		pp->wanted = true;
 		pool_set(pp, &pools[i]);
@@ -174,18 +187,15 @@ struct probe_counts {
 
 static struct probe_counts count_servers(const struct nanny *n, uint64_t now)
 {
-	struct probe_counts s = { 0 };
-	const struct probed_pool *pp;
+	struct probe_counts s = { .total = n->server_count };
 	const struct probed_server *ps;
-	LIST_FOREACH (pp, &n->pools, link)
-		LIST_FOREACH (ps, &pp->servers, link) {
-			s.total++;
-			s.bad += ps->bad;
-			if (ps->bad)
-				s.turned += ps->turned_us &&
-					    now - ps->turned_us < n->events.doubt_ms * 1000ull;
-			else s.turned += ps->run > 0 && ps->run + 1 >= pp->pool.health.fall;
-		}
+	LIST_FOREACH (ps, &n->troubled, troubled) {
+		s.bad += ps->bad;
+		if (ps->bad)
+			s.turned +=
+			    ps->turned_us && now - ps->turned_us < n->events.doubt_ms * 1000ull;
+		else s.turned += ps->run > 0 && ps->run + 1 >= ps->owner->pool.health.fall;
+	}
 	return s;
 }
 
@@ -280,6 +290,14 @@ static void server_vote(const struct probed_server *ps, bool changed, bool resta
 
 /* --- results ------------------------------------------------------------------------------- */
 
+static void server_set_troubled(struct probed_server *ps, bool is_troubled)
+{
+	if (is_troubled == ps->is_troubled) return;
+	ps->is_troubled = is_troubled;
+	if (is_troubled) LIST_INSERT_HEAD(&ps->owner->nanny->troubled, ps, troubled);
+	else LIST_REMOVE(ps, troubled);
+}
+
 static void server_set_bad(struct probed_server *ps, bool bad, const char *why)
 {
 	const char *pool = ps->owner->pool.name;
@@ -361,9 +379,11 @@ static void server_on_result(void *ctx, const struct probe_result *r)
 	}
 	ps->unprobed_told = false;
 	bool changed = server_count_probe(ps, r);
+	server_set_troubled(ps, ps->bad || ps->run > 0);
 	bool restarted = server_note_process(ps, r);
-	/* Review before voting: if this is the reason to abstain, the vote must not count. */
-	if (changed) nanny_review(n);
+	/* Review before voting: if this is the reason to abstain, the vote must not count. While
+	 * it abstains a timer reviews, so that thousands of votes do not each count all servers. */
+	if (changed && !n->abstains) nanny_review(n);
 	if (changed || restarted) server_vote(ps, changed, restarted);
 }
 
@@ -401,6 +421,7 @@ static void server_probe(struct probed_server *ps, const struct address_list *ad
 		.http_path = h->http_path ? h->http_path : "/",
 		.script = pp->script,
 		.timeout_ms = h->timeout_ms,
+		.line = &ps->line,
 	};
 	ps->probe = probe_start(pp->nanny->loop, &t, server_on_result, ps);
 }
@@ -453,8 +474,11 @@ static struct probed_server *server_new(struct probed_pool *pp, const struct nan
 	io_timer_set(&ps->timer,
 		     nanny_random(pp->nanny, pp->pool.health.interval_ms * 1000ull + 1));
 	LIST_INSERT_HEAD(&pp->servers, ps, link);
+	HASH_ADD_KEYPTR(hh, pp->by_name, ps->name, strlen(ps->name), ps);
+	pp->nanny->server_count++;
 	if (!s->ejected) return ps;
 	ps->bad = true;
+	server_set_troubled(ps, true);
 	snprintf(ps->why, sizeof(ps->why), "ejected, and not probed good yet");
 	server_vote(ps, true, false);
 	return ps;
@@ -464,12 +488,16 @@ static struct probed_server *server_new(struct probed_pool *pp, const struct nan
 static void server_free(struct probed_server *ps, bool tell)
 {
 	LIST_REMOVE(ps, link);
+	HASH_DEL(ps->owner->by_name, ps);
+	ps->owner->nanny->server_count--;
+	server_set_troubled(ps, false);
 	if (tell && ps->bad) {
 		ps->bad = false;
 		snprintf(ps->why, sizeof(ps->why), "no longer looked after");
 		server_vote(ps, true, false);
 	}
 	probe_cancel(&ps->probe);
+	probe_line_close(&ps->line);
 	io_timer_stop(&ps->timer);
 	if (ps->address) resolver_unwatch(ps->owner->nanny->resolver, ps->address);
 	free(ps->name);

@@ -1,7 +1,8 @@
 /* nanny.h - probes servers, and votes on which ones are bad.
  *
  * A server turns bad after `fall` bad probes in a row, and good after `rise` good ones. The first
- * probes are spread over one interval; later intervals differ by up to a tenth.
+ * probes are spread over one interval; later intervals differ by up to a tenth. Probes of
+ * memcached and Redis keep their connections: probe_line.h.
  *
  * A nanny abstains when the fault may be its own: when half of all servers or more (and at least
  * two) turn bad within doubt_ms, when no server at all is good, or when nanny_doubt() says so. It
@@ -35,6 +36,7 @@ struct nanny_pool {
 	struct health_spec health; /* PROBE_NONE: not probed */
 	const struct nanny_server *servers;
 	uint32_t server_count;
+	bool is_same; /* as in the last call: the fields above, but for `name`, are not read */
 };
 
 struct nanny_vote {

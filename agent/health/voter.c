@@ -74,13 +74,10 @@ void voter_start(struct voter *voter, struct io_loop *loop)
 /* --- what to probe ------------------------------------------------------------------------- */
 
 /* pools/P/health as the coordinator wrote it, read with the code that reads it in specs; the spec
- * around it is only a frame. NULL: not here yet, or of no use. */
-static struct spec *voter_health(struct voter *voter, const struct pool_spec *pool)
+ * around it is only a frame. NULL: they are of no use. */
+static struct spec *voter_health(const struct pool_spec *pool, const char *path,
+				 const struct mirror_node *node)
 {
-	char path[STORE_PATH_MAX];
-	pool_path(path, pool->name, "health");
-	const struct mirror_node *node = mirror_data(voter->mirror, path);
-	if (node->state != MIRROR_OK) return NULL;
 	struct spec *spec = NULL;
 	struct config_issues issues = { 0 };
 	json_t *doc = json_pack(
@@ -116,10 +113,23 @@ void voter_follow(struct voter *voter, const struct topology *t)
 	struct nanny_pool *pools = xcalloc(t->pool_count + 1, sizeof(*pools));
 	struct spec **specs = xcalloc(t->pool_count + 1, sizeof(*specs));
 	struct nanny_server **servers = xcalloc(t->pool_count + 1, sizeof(*servers));
-	uint32_t count = 0;
+	json_t *health_ids = json_object();
+	uint32_t count = 0, place = 0;
 	mirror_mark(voter->mirror);
 	for (uint32_t i = 0; i < t->pool_count; i++) {
-		struct spec *spec = voter_health(voter, &t->pools[i]);
+		const char *name = t->pools[i].name;
+		char path[STORE_PATH_MAX];
+		pool_path(path, name, "health");
+		const struct mirror_node *node = mirror_data(voter->mirror, path);
+		if (node->state != MIRROR_OK) continue;
+		json_t *id = json_integer(node->stat.mzxid);
+		json_object_set_new(health_ids, name, id);
+		if (json_equal(id, json_object_get(voter->health_ids, name)) &&
+		    topology_same_pool(voter->followed, &t->pools[i], &place)) {
+			pools[count++] = (struct nanny_pool){ .name = name, .is_same = true };
+			continue;
+		}
+		struct spec *spec = voter_health(&t->pools[i], path, node);
 		if (!spec) continue;
 		specs[count] = spec;
 		servers[count] = xcalloc(t->pools[i].server_count + 1, sizeof(**servers));
@@ -135,4 +145,14 @@ void voter_follow(struct voter *voter, const struct topology *t)
 	free(servers);
 	free(specs);
 	free(pools);
+	voter_fini(voter);
+	voter->followed = topology_share(t);
+	voter->health_ids = health_ids;
+}
+
+void voter_fini(struct voter *voter)
+{
+	topology_free(&voter->followed);
+	json_decref(voter->health_ids);
+	voter->health_ids = NULL;
 }

@@ -19,8 +19,10 @@ struct voter {
 	struct keeper *keeper;
 	struct mirror *mirror; /* for pools/P/health; nobody else may use it */
 	struct agent_metrics *metrics;
-	struct nanny *nanny; /* NULL until voter_start() */
-	char doubt[200];     /* why the nanny abstains; empty: it does not */
+	struct nanny *nanny;	   /* NULL until voter_start() */
+	char doubt[200];	   /* why the nanny abstains; empty: it does not */
+	struct topology *followed; /* as the nanny has it ... */
+	json_t *health_ids;	   /* ... and {POOL: modification id of its health settings} */
 };
 
 void voter_start(struct voter *voter, struct io_loop *loop);
@@ -28,5 +30,7 @@ void voter_start(struct voter *voter, struct io_loop *loop);
 void voter_register(struct voter *voter);
 /* Probes the servers of `t` from now on. Call it again when the mirror changes. NULL is a no-op. */
 void voter_follow(struct voter *voter, const struct topology *t);
+/* After the nanny has been freed. */
+void voter_fini(struct voter *voter);
 
 #endif

@@ -28,6 +28,7 @@ struct outputs {
 	char line[OUTPUT_LINE_MAX]; /* of what it prints, not yet whole */
 	size_t line_bytes;
 	struct outputs_counts counts;
+	bool has_failed; /* some file of the last update */
 };
 
 static void outputs_run_next(struct outputs *o);
@@ -220,14 +221,16 @@ static void draft_all(struct output_draft *d, const struct pool_spec *const *poo
 
 /* True when a file changed. */
 static bool output_write(struct outputs *o, const struct output_spec *s,
-			 const struct pool_spec *const *pools, uint32_t count)
+			 const struct pool_spec *const *pools, uint32_t count,
+			 const struct topology *before)
 {
+	uint32_t place = 0;
 	struct output_draft d = { .all = o, .spec = s };
 	bool all = strcmp(s->pool, "*") == 0, found = false;
 	for (uint32_t i = 0; i < count; i++) {
 		if (!all && strcmp(pools[i]->name, s->pool) != 0) continue;
 		found = true;
-		draft_pool(&d, pools[i]);
+		if (!topology_same_pool(before, pools[i], &place)) draft_pool(&d, pools[i]);
 	}
 	if (all) draft_all(&d, pools, count);
 	else if (!found) log_warn("no pool %s: its files stay as they are", s->pool);
@@ -243,17 +246,26 @@ static int pool_name_cmp(const void *a, const void *b)
 
 void outputs_update(struct outputs *o, const struct topology *t)
 {
+	outputs_update_since(o, t, NULL);
+}
+
+void outputs_update_since(struct outputs *o, const struct topology *t,
+			  const struct topology *before)
+{
+	const uint64_t failed = o->counts.failed;
+	if (o->has_failed) before = NULL;
 	if (o->count == 0) return;
 	const struct pool_spec **sorted = xmalloc((t->pool_count + 1) * sizeof(*sorted));
 	for (uint32_t i = 0; i < t->pool_count; i++) sorted[i] = &t->pools[i];
 	qsort(sorted, t->pool_count, sizeof(*sorted), pool_name_cmp);
 	for (uint32_t i = 0; i < o->count; i++) {
-		bool changed = output_write(o, &o->specs[i], sorted, t->pool_count);
+		bool changed = output_write(o, &o->specs[i], sorted, t->pool_count, before);
 		if (!changed || o->specs[i].command.count == 0) continue;
 		o->due[i] = true;
 		o->failures[i] = 0;
 	}
 	free(sorted);
+	o->has_failed = o->counts.failed != failed;
 	outputs_run_next(o);
 }
 

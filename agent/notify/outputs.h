@@ -30,6 +30,10 @@ struct outputs_counts {
 
 struct outputs *outputs_new(struct io_loop *l, const struct agent_config *c);
 void outputs_update(struct outputs *o, const struct topology *t);
+/* The same, but a pool that `t` shares with `before`, the topology of the last update, keeps its
+ * own files as they are. */
+void outputs_update_since(struct outputs *o, const struct topology *t,
+			  const struct topology *before);
 void outputs_counts(const struct outputs *o, struct outputs_counts *out);
 /* Kills a running command. Sets *o to NULL; does nothing for NULL. */
 void outputs_free(struct outputs **o);

@@ -11,6 +11,9 @@ struct watched_pool {
 	LIST_ENTRY(watched_pool) link;
 	char *name;
 	struct primary_watch *watch;
+	struct topology *listed; /* the pool as it was set last */
+	struct topology *moved;	 /* the same at its primaries; NULL: it is to be made ... */
+	uint64_t changes;	 /* ... as also when primary_watch_changes() is not this */
 };
 
 struct primary_topology {
@@ -32,6 +35,8 @@ static void pool_free(struct watched_pool *x)
 {
 	LIST_REMOVE(x, link);
 	primary_watch_free(&x->watch);
+	topology_free(&x->listed);
+	topology_free(&x->moved);
 	free(x->name);
 	free(x);
 }
@@ -45,14 +50,19 @@ void primary_topology_set(struct primary_topology *p, const struct topology *t)
 	}
 	for (uint32_t i = 0; i < t->pool_count; i++) {
 		const struct pool_spec *pool = &t->pools[i];
-		if (!pool_is_replicated(pool)) continue;
 		x = pool_find(p, pool->name);
+		if (x ? pool_spec_is_same(x->listed->pools, pool) : !pool_is_replicated(pool))
+			continue;
 		if (!x) {
 			x = xcalloc(1, sizeof(*x));
 			x->name = xstrdup(pool->name);
 			x->watch = primary_watch_new(p->loop, p->on_change, p->ctx);
 			LIST_INSERT_HEAD(&p->pools, x, link);
 		}
+		topology_free(&x->listed);
+		topology_free(&x->moved);
+		x->listed =
+		    topology_share(&(struct topology){ .pools = &t->pools[i], .pool_count = 1 });
 		primary_watch_set(x->watch, pool, NULL);
 	}
 }
@@ -92,10 +102,18 @@ static void move_to_primaries(struct pool_spec *pool, const struct primary_watch
 
 struct topology *primary_topology_get(const struct primary_topology *p, const struct topology *t)
 {
-	struct topology *out = topology_copy(t);
+	struct topology *out = topology_share(t);
 	for (uint32_t i = 0; i < out->pool_count; i++) {
-		const struct watched_pool *x = pool_find(p, out->pools[i].name);
-		if (x) move_to_primaries(&out->pools[i], x->watch);
+		struct watched_pool *x = pool_find(p, out->pools[i].name);
+		if (!x) continue;
+		if (!x->moved || x->changes != primary_watch_changes(x->watch)) {
+			topology_free(&x->moved);
+			x->moved = topology_copy(x->listed);
+			x->changes = primary_watch_changes(x->watch);
+			move_to_primaries(x->moved->pools, x->watch);
+		}
+		pool_spec_fini(&out->pools[i]);
+		pool_spec_share(&out->pools[i], x->moved->pools);
 	}
 	return out;
 }

@@ -42,7 +42,10 @@ struct probe {
 	bool started;
 	bool over;
 	void *own;		  /* of HTTP and scripts              */
-	struct server_conn *conn; /* of the other kinds               */
+	struct probe_conn *link;  /* of the other kinds ...           */
+	struct server_conn *conn; /* ... and its connection           */
+	bool is_kept;		  /* that comes from target.line      */
+	bool starts_anew;	  /* it has broken: the timer makes a new one */
 	struct {
 		uint64_t pid, time_s, uptime_s;
 		int found; /* of these three */
@@ -60,6 +63,7 @@ static void copy_target(struct probe *p, const struct probe_target *t)
 	struct probe_target *to = &p->target;
 	*to = *t;
 	to->addresses = NULL;
+	if (t->kind != PROBE_MEMCACHED && t->kind != PROBE_REDIS) to->line = NULL;
 	to->endpoint = endpoint_copy(&t->endpoint);
 	to->pool = xstrdup(t->pool);
 	to->server = xstrdup(t->server);
@@ -132,10 +136,16 @@ static bool errno_is_ours(int e)
 	       e == EAFNOSUPPORT || e == EAGAIN || e == ENOKEY;
 }
 
+static void probe_start_anew(struct probe *p);
+
 static void probe_on_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct probe *p = owner;
+	if (p->starts_anew) {
+		probe_start_anew(p);
+		return;
+	}
 	if (!p->over) {
 		/* That a name is not known is not its server's fault, and proxies go on with the
 		 * address they have. */
@@ -143,6 +153,8 @@ static void probe_on_timer(int fd, short what, void *owner)
 			     "%s: no answer within %u ms", p->doing, p->target.timeout_ms);
 		return;
 	}
+	if (p->link && p->target.line && p->result.outcome == PROBE_GOOD)
+		probe_line_keep(p->target.line, &p->link);
 	p->done(p->ctx, &p->result);
 	probe_free(p);
 }
@@ -150,6 +162,17 @@ static void probe_on_timer(int fd, short what, void *owner)
 static void probe_go(struct probe *p)
 {
 	p->started = true;
+	p->ops->start(p);
+}
+
+/* The server may have closed a kept connection just now, and be well. The deadline stays. */
+static void probe_start_anew(struct probe *p)
+{
+	const uint64_t took_us = clock_now_us() - p->start_us;
+	const uint64_t timeout_us = p->target.timeout_ms * 1000ull;
+	p->starts_anew = p->fit = false;
+	p->ops->stop(p);
+	io_timer_set(&p->timer, timeout_us > took_us ? timeout_us - took_us : 0);
 	p->ops->start(p);
 }
 
@@ -199,6 +222,12 @@ static void conn_on_down(void *ctx, const char *why)
 {
 	struct probe *p = ctx;
 	int e = server_conn_errno(p->conn);
+	if (p->is_kept && !p->over &&
+	    clock_now_us() - p->start_us < p->target.timeout_ms * 1000ull) {
+		p->starts_anew = true;
+		io_timer_set(&p->timer, 0);
+		return;
+	}
 	probe_finish(p, errno_is_ours(e) ? PROBE_UNKNOWN : PROBE_ILL, "%s", why);
 }
 
@@ -213,12 +242,17 @@ static void conn_start(struct probe *p, const struct server_conn_events *events)
 				    .timeout_ms = t->timeout_ms,
 				    .answer_max = ANSWER_MAX };
 	p->doing = redis ? "connect or greeting" : "connect";
-	p->conn = server_conn_new(p->loop, &peer, events, p);
+	if (t->line) p->link = probe_line_take(t->line, &peer, events, p);
+	p->is_kept = p->link != NULL;
+	if (!p->link) p->link = probe_conn_new(p->loop, &peer, events, p);
+	p->conn = p->link->conn;
+	if (p->is_kept) events->on_up(p);
 }
 
 static void conn_stop(struct probe *p)
 {
-	server_conn_free(&p->conn);
+	probe_conn_free(&p->link);
+	p->conn = NULL;
 }
 
 /* PROBE_ILL, with what the server answered instead. */
@@ -255,7 +289,8 @@ static void alive_on_answer(void *ctx, const struct server_answer *a)
 		return;
 	}
 	p->fit = true;
-	p->ops->next(p, a->bytes);
+	if (p->is_kept && !p->target.asks_position) probe_finish(p, PROBE_GOOD, "well");
+	else p->ops->next(p, a->bytes);
 }
 
 static void alive_on_up(void *ctx)

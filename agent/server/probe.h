@@ -14,6 +14,7 @@
 #ifndef TWINRING_AGENT_SERVER_PROBE_H
 #define TWINRING_AGENT_SERVER_PROBE_H
 
+#include "agent/server/probe_line.h"
 #include "common/client/server_conn.h"
 #include "common/model/pool/spec.h"
 #include "common/net/io.h"
@@ -36,6 +37,10 @@ struct probe_target {
 	 * incarnation is then the SHA-1 of a script that we have loaded, which a restart forgets.
 	 * NULL: load no script. */
 	const char *incarnation;
+	/* memcached and Redis: keeps the connection for the next probe; NULL: close it. A kept
+	 * connection leads to the same process, so the result has no incarnation then, unless
+	 * `asks_position` is set. Borrowed until the probe ends. */
+	struct probe_line *line;
 };
 
 /* A place in the stream of writes that a Redis sends to its replicas. */

@@ -12,6 +12,7 @@ from harness import env
 from harness.agent import spec
 from harness.env import scaled, wait_for
 from harness.proxy import ControlError, pool
+from harness.wire import Raw
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 CHANGE = b"twinring-saved 2 "
@@ -196,3 +197,21 @@ def test_many_specs_at_once_and_a_pool_at_rest_hears_of_its_neighbour(world, pla
     wait_for(lambda: "pool late" in str(plane.status("p3")["warnings"]), scaled(20), "a warning")
     plane.set_spec({**store(13), "mode": "cache"}, "late")
     wait_for(lambda: not plane.status("p3")["warnings"], scaled(20), "the warning to end")
+
+
+def test_a_nanny_keeps_connections_within_half_of_its_descriptors(world, plane):
+    [server] = world.memcached(1)
+    health = {"interval_ms": 500, "timeout_ms": 500, "fall": 100}
+    plane.set_spec({**large_pool(server, 100), "mode": "cache", "health": health})
+    agent = plane.agent(nanny=True, run=("prlimit", "--nofile=120"))
+
+    def kept():
+        with Raw(server.addr) as c:
+            c.send(b"stats\r\n")
+            lines = list(iter(c.line, b"END\r\n"))
+        return int(next(s.split()[2] for s in lines if b" curr_connections " in s)) - 1
+
+    wait_for(lambda: kept() >= 60, scaled(30), "the connections")
+    for _ in range(3):
+        wait_for(lambda: kept() == 60, scaled(30), "the probes beyond the limit to close theirs")
+    assert not plane.names("pools/p/votes") and agent.alive()

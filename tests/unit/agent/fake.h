@@ -25,7 +25,7 @@ struct fake_conn {
 	struct fake *fake;
 	struct io_watch watch;
 	int fd; /* 0: unused */
-	int step;
+	int step, reads;
 };
 
 /* Answers the n-th thing it reads on a connection with the n-th reply; silent when that is NULL. */
@@ -38,8 +38,11 @@ struct fake {
 	const char *welcome; /* said at once, or NULL */
 	bool hang_up;	     /* on whoever connects   */
 	bool silent;
+	bool by_command; /* `stats` gets replies[1], and all else replies[0], any number of times */
+	int closes_after; /* so many reads: at the next one, without an answer; 0: never */
 	unsigned accepted;
-	char got[8192]; /* all that was ever read, NUL-terminated */
+	unsigned probed; /* how often it has read `version` */
+	char got[8192];	 /* all that was ever read, NUL-terminated */
 	size_t got_n;
 	struct fake_conn conns[FAKE_CONNS];
 };
@@ -73,6 +76,12 @@ static inline void fake_on_data(int fd, short what, void *owner)
 		memcpy(f->got + f->got_n, data, (size_t)n);
 		f->got_n += (size_t)n;
 	}
+	f->probed += n >= 7 && memcmp(data, "version", 7) == 0;
+	if (f->closes_after && c->reads++ == f->closes_after) {
+		fake_close(c);
+		return;
+	}
+	if (f->by_command) c->step = n >= 5 && memcmp(data, "stats", 5) == 0;
 	if (f->silent || c->step >= FAKE_REPLIES) return;
 	const char *reply = f->replies[c->step++];
 	if (reply) fake_say(fd, reply);

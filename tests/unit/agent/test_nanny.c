@@ -64,6 +64,7 @@ static void fake_is_well(struct fake *f)
 	f->replies[0] = "VERSION 1.6\r\n";
 	f->replies[1] = "STAT pid 1\r\nSTAT uptime 5\r\nSTAT time 50\r\nEND\r\n";
 	f->silent = false;
+	f->by_command = true;
 }
 
 static void setup(void)
@@ -147,7 +148,7 @@ static bool it_votes(void)
 static bool all_were_probed(void)
 {
 	for (int i = 0; i < SERVERS; i++)
-		if (fakes[i].accepted < 12) return false;
+		if (fakes[i].probed < 12) return false;
 	return true;
 }
 
@@ -173,9 +174,9 @@ START_TEST(one_dies_and_returns)
 	run(100, NULL);
 	ck_assert_int_eq(seen.total, 1);
 	fake_up(&fakes[0], &loop);
-	unsigned before = fakes[0].accepted;
+	unsigned before = fakes[0].probed;
 	ck_assert(run(5000, first_is_good));
-	ck_assert_uint_eq(fakes[0].accepted - before, 5);
+	ck_assert_uint_eq(fakes[0].probed - before, 5);
 	ck_assert_str_eq(seen.why[0], "5 good probes in a row");
 	ck_assert_int_eq(seen.total, 2);
 	ck_assert_int_eq(seen.abstentions, 0);
@@ -189,10 +190,10 @@ START_TEST(one_hangs)
 	nanny_want(nanny, &pool, 1);
 	ck_assert(run(5000, all_were_probed));
 	fakes[0].silent = true;
-	unsigned before = fakes[0].accepted;
+	unsigned before = fakes[0].probed;
 	ck_assert(run(5000, first_is_bad));
-	ck_assert_uint_ge(fakes[0].accepted - before, 2); /* one may have been under way */
-	ck_assert_uint_le(fakes[0].accepted - before, 4);
+	ck_assert_uint_ge(fakes[0].probed - before, 2); /* one may have been under way */
+	ck_assert_uint_le(fakes[0].probed - before, 4);
 	ck_assert_ptr_nonnull(strstr(seen.why[0], "version: no answer within 50 ms"));
 	ck_assert_int_eq(seen.total, 1);
 }
@@ -202,12 +203,12 @@ START_TEST(two_bad_probes_in_a_row_are_not_three)
 {
 	nanny_want(nanny, &pool, 1);
 	for (int i = 0; i < 6; i++) {
-		unsigned before = fakes[0].accepted;
+		unsigned before = fakes[0].probed;
 		fakes[0].replies[0] = "SERVER_ERROR no\r\n";
 		uint64_t end = clock_now_us() + 5000000;
-		while (fakes[0].accepted < before + 2 && clock_now_us() < end) io_loop_turn(&loop);
+		while (fakes[0].probed < before + 2 && clock_now_us() < end) io_loop_turn(&loop);
 		fakes[0].replies[0] = "VERSION 1.6\r\n";
-		while (fakes[0].accepted < before + 4 && clock_now_us() < end) io_loop_turn(&loop);
+		while (fakes[0].probed < before + 4 && clock_now_us() < end) io_loop_turn(&loop);
 	}
 	ck_assert_int_eq(seen.total, 0);
 }
@@ -221,8 +222,8 @@ START_TEST(the_interval_is_kept)
 	uint64_t begun = clock_now_us();
 	run(1000, NULL);
 	/* A probe may begin a tenth of the interval early, but none is made up for. */
-	ck_assert_uint_le(fakes[0].accepted, (clock_now_us() - begun) / 36000 + 1);
-	ck_assert_uint_ge(fakes[0].accepted, 5);
+	ck_assert_uint_le(fakes[0].probed, (clock_now_us() - begun) / 36000 + 1);
+	ck_assert_uint_ge(fakes[0].probed, 5);
 }
 END_TEST
 
@@ -232,10 +233,10 @@ START_TEST(the_first_probes_are_spread)
 	nanny_want(nanny, &pool, 1);
 	run(300, NULL);
 	int probed = 0;
-	for (int i = 0; i < SERVERS; i++) probed += fakes[i].accepted > 0;
+	for (int i = 0; i < SERVERS; i++) probed += fakes[i].probed > 0;
 	ck_assert_int_lt(probed, SERVERS);
 	run(1000, NULL);
-	for (int i = 0; i < SERVERS; i++) ck_assert_uint_gt(fakes[i].accepted, 0);
+	for (int i = 0; i < SERVERS; i++) ck_assert_uint_gt(fakes[i].probed, 0);
 }
 END_TEST
 
@@ -252,6 +253,58 @@ START_TEST(a_new_incarnation_is_told)
 }
 END_TEST
 
+/* --- connections --------------------------------------------------------------------------- */
+
+static bool first_was_probed_often(void)
+{
+	return fakes[0].probed >= 60;
+}
+
+static int open_connections(const struct fake *f)
+{
+	int count = 0;
+	for (int i = 0; i < FAKE_CONNS; i++) count += f->conns[i].fd != 0;
+	return count;
+}
+
+START_TEST(a_connection_serves_many_probes)
+{
+	nanny_want(nanny, &pool, 1);
+	ck_assert(run(20000, first_was_probed_often));
+	ck_assert_uint_ge(fakes[0].accepted, 3);
+	ck_assert_uint_le(fakes[0].accepted, 7);
+	ck_assert_int_le(open_connections(&fakes[0]), 2);
+	ck_assert_int_eq(seen.total, 0);
+}
+END_TEST
+
+/* As at `maxclients`. The old connection must not make room for the new one. */
+START_TEST(one_takes_no_new_connections)
+{
+	nanny_want(nanny, &pool, 1);
+	ck_assert(run(5000, all_were_probed));
+	run(2, NULL);
+	fakes[0].hang_up = true;
+	ck_assert(run(20000, first_is_bad));
+	ck_assert_int_ge(open_connections(&fakes[0]), 1);
+	fakes[0].hang_up = false;
+	ck_assert(run(5000, first_is_good));
+}
+END_TEST
+
+/* A server may close idle connections, also just when the next probe comes. */
+START_TEST(a_closed_connection_is_no_bad_probe)
+{
+	pool.health.fall = 1;
+	pool.server_count = 1;
+	fakes[0].closes_after = 2;
+	nanny_want(nanny, &pool, 1);
+	ck_assert(run(20000, first_was_probed_often));
+	ck_assert_uint_ge(fakes[0].accepted, 30);
+	ck_assert_int_eq(seen.total, 0);
+}
+END_TEST
+
 /* --- what is wanted ------------------------------------------------------------------------ */
 
 START_TEST(what_stays_keeps_its_state)
@@ -263,9 +316,9 @@ START_TEST(what_stays_keeps_its_state)
 	nanny_want(nanny, &pool, 1);
 	run(60, NULL);
 	ck_assert_int_eq(seen.total, 1);
-	unsigned before = fakes[4].accepted;
+	unsigned before = fakes[4].probed;
 	run(60, NULL);
-	ck_assert_uint_eq(fakes[4].accepted, before);
+	ck_assert_uint_eq(fakes[4].probed, before);
 	nanny_want(nanny, NULL, 0);
 	ck_assert_int_eq(seen.total, 2);
 	ck_assert(!seen.bad[0]);
@@ -304,7 +357,7 @@ START_TEST(the_ejected_must_prove_themselves)
 	nanny_want(nanny, &pool, 1);
 	ck_assert(seen.bad[0] && seen.bad[1]);
 	ck_assert(run(5000, first_is_good));
-	ck_assert_uint_ge(fakes[0].accepted, 5);
+	ck_assert_uint_ge(fakes[0].probed, 5);
 	ck_assert(seen.bad[1]);
 	servers[2].ejected = true; /* by others: it is known here, and well */
 	nanny_want(nanny, &pool, 1);
@@ -439,6 +492,9 @@ int main(void)
 	tcase_add_test(t, the_interval_is_kept);
 	tcase_add_test(t, the_first_probes_are_spread);
 	tcase_add_test(t, a_new_incarnation_is_told);
+	tcase_add_test(t, a_connection_serves_many_probes);
+	tcase_add_test(t, one_takes_no_new_connections);
+	tcase_add_test(t, a_closed_connection_is_no_bad_probe);
 	tcase_add_test(t, what_stays_keeps_its_state);
 	tcase_add_test(t, another_address_is_another_server);
 	tcase_add_test(t, probe_none_leaves_alone);
