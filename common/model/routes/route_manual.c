@@ -43,6 +43,8 @@ static const char above_redis[] =
     "- The proxy refuses commands that are for all keys of one pool, or that need a connection of "
     "their own: "
     "SCAN, KEYS, DBSIZE, WATCH, WAIT, and blocking commands such as BLPOP.\n"
+    "- An OperationSelectorRoute at the top may name a PoolRoute for `keys`, `scan`, `randomkey`, "
+    "`dbsize`, `info` and `config|get`. Then that pool answers them.\n"
     "- A transaction goes where its keys lead, as one update.\n"
     "- Above storage pools, use only routes that choose by the key. What a FailoverRoute has "
     "written "
