@@ -158,7 +158,7 @@ bool scripts_find(struct scripts *s, const struct script_digest *digest, struct 
 	struct kept_script *x = find(s, digest);
 	if (x) {
 		touch(s, x, true);
-		scratch_put(out, x->text, x->n);
+		if (out) scratch_put(out, x->text, x->n);
 	}
 	pthread_mutex_unlock(&s->lock);
 	return x != NULL;

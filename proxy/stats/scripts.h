@@ -32,7 +32,7 @@ bool script_digest_read(struct slice digits, struct script_digest *out);
 
 /* Keep a copy. `named`: clients will ask for it by digest. */
 void scripts_add(struct scripts *s, struct slice text, bool named);
-/* Append the text to `out`. False: it is not known. */
+/* Append the text to `out`, unless that is NULL. False: it is not known. */
 bool scripts_find(struct scripts *s, const struct script_digest *digest, struct scratch *out);
 /* SCRIPT FLUSH */
 void scripts_forget(struct scripts *s);

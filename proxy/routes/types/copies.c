@@ -17,6 +17,7 @@
 #include "common/proto/redis/resp_copies.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/types/copy_errors.h"
+#include "proxy/stats/scripts.h"
 
 /* With this bit set, a cas token fits no value. */
 enum { SPOILT_TOKEN_TAG = 0x8000 };
@@ -103,12 +104,31 @@ static bool refuse_differing(struct request *req)
 	return why != NULL;
 }
 
+/* The proxy loads a script that it knows on each server that needs it. Any other script might be in
+ * some copies only; they would run it twice when the client tries again with EVAL. */
+static bool refuse_unknown_script(struct request *req)
+{
+	struct core *core = req->view->core;
+	struct script_digest digest;
+	struct parser p;
+	struct command cmd;
+	const bool is_known = multi_read_again(req, req->head, &p, &cmd) &&
+			      script_digest_read(cmd.argv[1], &digest) &&
+			      scripts_find(core->scripts, &digest, NULL);
+	parser_fini(&p);
+	if (!is_known)
+		request_say_later(core, req, REPLY_ERROR,
+				  SLICE("-NOSCRIPT No matching script. Please use EVAL.\r\n"));
+	return !is_known;
+}
+
 static bool refuse_redis(const struct tree_route *t, struct request *req)
 {
 	if (req->info->route == OP_SAME && req->key_count > 1 && !share_servers(t, req)) {
 		request_fail_later(req->view->core, req, ERR_CROSS_SLOT, NULL);
 		return true;
 	}
+	if (req->info->id == RESP_EVALSHA) return refuse_unknown_script(req);
 	return (req->info->id == RESP_TRANSACTION || resp_may_make_copies_differ(req->info)) &&
 	       refuse_differing(req);
 }

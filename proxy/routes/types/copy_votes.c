@@ -136,6 +136,9 @@ static enum vote_state state_of(const struct fan *f, const struct answer *a, str
 	if (a->err || (a->part_err && a->kind == REPLY_ERROR)) return VOTE_FAILED;
 	if (!(tree_is_redis(f->by) ? resp_is_error(result) : a->kind == REPLY_ERROR))
 		return VOTE_GOOD;
+	/* NOSCRIPT promises that nothing has run, but other copies may have the script. */
+	if (f->info->access == OP_WRITE && slice_begins(result, SLICE("-NOSCRIPT ")))
+		return VOTE_FAILED;
 	return error_is_failure(f->by->base.pool->codec, result) ? VOTE_FAILED : VOTE_ERROR;
 }
 

@@ -189,6 +189,20 @@ def test_keys_that_are_apart_in_any_rack_are_refused(clusters, level):
         wait_for(lambda: node.store.call("GET", near) == bulk(b"v"), 10, "the new name")
 
 
+def test_a_script_runs_once_in_every_copy_or_in_none(clusters):
+    cluster, (key,) = clusters(ONE), new_keys(1)
+    script = "return redis.call('INCR', KEYS[1])"
+    digest = decode(cluster.owners(key)[1].store.call("SCRIPT", "LOAD", script))
+    with cluster.nodes[0].raw() as c:
+        assert c.resp("EVALSHA", digest, 1, key).startswith(b"-NOSCRIPT ")
+        assert c.resp("SCRIPT", "LOAD", script) == bulk(digest)
+        assert c.resp("EVALSHA", digest, 1, key) == b":1\r\n"
+    wait_stored(cluster, key, b"1")
+    with cluster.nodes[-1].raw() as c:  # this proxy has passed SCRIPT LOAD on to its store
+        assert c.resp("EVALSHA", digest, 1, key) == b":2\r\n"
+    wait_stored(cluster, key, b"2")
+
+
 def test_keys_and_scan_tell_of_the_own_store(clusters):
     cluster = clusters(ONE)
     node, keys = cluster.rack(3)[1], [b"listed:%d" % i for i in range(30)]
