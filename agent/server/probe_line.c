@@ -101,6 +101,7 @@ void probe_line_keep(struct probe_line *line, struct probe_conn **c)
 		probe_conn_free(c);
 		return;
 	}
+	server_conn_trim((*c)->conn);
 	(*c)->events = NULL;
 	line->resting = *c;
 	resting_count++;

@@ -714,6 +714,12 @@ int server_conn_errno(const struct server_conn *c)
 	return c->error;
 }
 
+void server_conn_trim(struct server_conn *c)
+{
+	if (c->in.n == 0) scratch_fini(&c->in);
+	if (c->out.n == 0) scratch_fini(&c->out);
+}
+
 void server_conn_free(struct server_conn **conn)
 {
 	struct server_conn *c = *conn;

@@ -97,6 +97,8 @@ void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct
 		     server_answer_fn fn, void *ctx);
 /* Stop reading answers, or go on. There is no timeout meanwhile. */
 void server_conn_hold(struct server_conn *c, bool hold);
+/* Free the buffers that are empty, for a connection that will rest. Not from its callbacks. */
+void server_conn_trim(struct server_conn *c);
 /* Bytes of requests that are not sent yet. */
 size_t server_conn_unsent(const struct server_conn *c);
 /* Requests without an answer. */
