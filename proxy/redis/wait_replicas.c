@@ -118,7 +118,9 @@ static void replicas_ask(struct request *req)
 		return;
 	}
 	struct dest *d = req->view->dests[s.found->leaf];
-	if (!r->watches) guard_add(g, s.found, d);
+	/* Note a lost connection now: a new one watches nothing, but may get the same pointer. */
+	if (r->watches) g->broken = guard_is_torn(g);
+	else guard_add(g, s.found, d);
 	/* A new connection would wait for nothing. */
 	if (r->step == STEP_WAIT && !dest_own_conn(d, g->via)) r->step = STEP_VERSION;
 	scratch_clear(&core->text);

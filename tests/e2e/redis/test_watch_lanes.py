@@ -80,6 +80,18 @@ def test_a_client_beyond_watch_max_gets_an_error_and_runs_nothing(world):
     assert late.resp("WATCH", "b") == OK and commit(late, "b") == b"*1\r\n:1\r\n"
 
 
+def test_wait_does_not_hide_that_the_connection_was_lost(world):
+    """WAIT opens a new connection. After some rounds it gets the memory of the old one."""
+    server, proxy = start(world)
+    client = proxy.raw("p")
+    for _ in range(24):
+        assert client.resp("WATCH", "k") == OK
+        assert server.call("CLIENT", "KILL", "TYPE", "normal").startswith(b":")
+        assert server.call("INCR", "k").startswith(b":")
+        wait_for(lambda: client.resp("WAIT", 0, 1) == b":0\r\n", 30, "a new connection")
+        assert commit(client, "k") == NIL
+
+
 def test_a_reload_fails_only_the_keys_that_get_another_server(world):
     servers = world.redis(2)
     proxy = world.proxy({"p": pool("redis", servers[:1], timeout_ms=20000)}, threads=1)
