@@ -289,7 +289,8 @@ bool all_plan_refuses(const struct all_plan *plan, struct request *req)
 	"if label then redis.call('SET', KEYS[1], label) end return said"
 
 /* The records of a ring change stay on the servers for some seconds after its end, and the values
- * of conflicts stay until an operator deletes them. ARGV[1] is the epoch of the change. */
+ * of conflicts stay until an operator deletes them. ARGV[1] is the epoch of the change, and ARGV[2]
+ * its last step. The mover may have noted the server's run id under the mark of any step. */
 #define COUNT_SCRIPT                                                                          \
 	"local conflicts = '" RESP_OWN_PREFIX "conflicts' "                                   \
 	"local n = redis.call('DBSIZE') - redis.call('EXISTS', KEYS[1], KEYS[2], conflicts, " \
@@ -297,6 +298,11 @@ bool all_plan_refuses(const struct all_plan *plan, struct request *req)
 	"for _, word in ipairs({'moved', 'kept', 'tags', 'parts', 'room'}) do "               \
 	"local key = '" RESP_OWN_PREFIX "' .. word .. ':' .. ARGV[1] "                        \
 	"n = n - redis.call('EXISTS', key, key .. '-r') end "                                 \
+	"local mark = redis.call('GET', KEYS[2]) or '' "                                      \
+	"local last = math.max(ARGV[2] + 0, tonumber(mark:match('%.(%d+)$') or 0)) "          \
+	"local moved = '" REDIS_MOVED_PREFIX "' .. ARGV[1] "                                  \
+	"for step = 0, math.min(last, 1000) do local at = ':' .. ARGV[1] .. '.' .. step "     \
+	"n = n - redis.call('EXISTS', moved .. at, moved .. '-r' .. at) end "                 \
 	"for _, key in ipairs(redis.call('HKEYS', conflicts)) do "                            \
 	"n = n - redis.call('EXISTS', key) end return n"
 
@@ -339,16 +345,16 @@ static void put_flush(const struct server_pool *pool, struct slice mode, struct 
 
 static void put_count(const struct server_pool *pool, struct scratch *out)
 {
-	struct scratch epoch = { 0 };
-	scratch_put_u64(&epoch, pool->label_spec->ring_epoch);
-	resp_put_head(out, '*', 6);
+	const struct pool_spec *spec = pool->label_spec;
+	resp_put_head(out, '*', 7);
 	resp_put_bulk(out, SLICE("EVAL"));
 	resp_put_bulk(out, SLICE(COUNT_SCRIPT));
 	resp_put_bulk(out, SLICE("2"));
 	resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
 	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
-	resp_put_bulk(out, scratch_slice(&epoch));
-	scratch_fini(&epoch);
+	redis_import_put_number(out, (int64_t)spec->ring_epoch);
+	/* UINT32_MAX: a later epoch has begun, and only the server's mark tells the step. */
+	redis_import_put_number(out, spec->ring_step < UINT32_MAX ? (int64_t)spec->ring_step : 0);
 }
 
 void all_put_command(const struct server_pool *pool, const struct op_info *info, struct slice head,

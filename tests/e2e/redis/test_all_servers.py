@@ -281,6 +281,13 @@ def test_dbsize_counts_each_key_once_while_keys_move_and_afterwards(world):
     assert servers[0].call("DEL", KEYS[1]) == b":1\r\n"
     led.apply({"p": after})
     assert led.resp("DBSIZE") == b":%d\r\n" % len(KEYS)
+    # The mover has noted run ids under two marks. The clean-up deletes the last mark before them.
+    assert servers[1].call("MSET", "twinring:moved:7:7.2", "run", "twinring:moved:7-r:7.6", "run",
+                           "twinring:epoch", "7.6") == OK
+    assert led.resp("DBSIZE") == b":%d\r\n" % len(KEYS)
+    assert servers[1].call("DEL", "twinring:epoch") == b":1\r\n"
+    led.apply({"p": {**after, "ring_step": 8}})
+    assert led.resp("DBSIZE") == b":%d\r\n" % len(KEYS)
 
 
 def test_a_server_that_returns_is_listed(world):
