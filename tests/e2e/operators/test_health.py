@@ -58,6 +58,12 @@ def test_each_refusal_degrades_its_pool_until_it_ends(world):
     assert f"redis-cli -h 127.0.0.1 -p {servers['OOM'].port} config set maxmemory" in text
     assert len(re.findall(r"^s0 .* failing$", shown, re.M)) == 5 and " ERR/S " in shown
     assert json.loads(proxy.http("/status.json")[1])["words"]["word"] == "DEGRADED"
+    run_dir = world.dir / "run"  # without a source, they ask the proxies there
+    run_dir.mkdir()
+    (run_dir / "proxy.sock").symlink_to(proxy.control_path)
+    assert ctl("status", "oom", "-c", "--run-dir", run_dir, expect=1).stdout.startswith("oom  DEG")
+    listed = ctl("servers", "oom", "--run-dir", run_dir, expect=0).stdout
+    assert " ERR/S " in listed and " failing since " in listed and "\noom: DEGRADED: s0 " in listed
 
     def has_error_rates():
         [p] = json.loads(ctl("top", "oom", "--once", "--json", socket).stdout)["pools"]
