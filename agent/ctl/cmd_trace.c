@@ -432,6 +432,11 @@ static enum ctl_exit ring_run(struct ctl *c, const struct args *a)
 	    spec_parse(text.p, text.n, a->operands[0], a->operands[1], &spec, &issues) != ERR_NONE)
 		e = CTL_REFUSED;
 	out_issues(&issues);
+	if (e == CTL_OK && spec->pool->server_count == 0) {
+		ctl_say("%s takes its servers from DNS, so the file alone has no ring",
+			a->operands[1]);
+		e = CTL_REFUSED;
+	}
 	if (e == CTL_OK) e = ring_print(c, spec);
 	config_issues_fini(&issues);
 	spec_free(&spec);

@@ -109,6 +109,12 @@ enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
 	yaml_emit(doc, 0, &in->text);
 	json_decref(doc);
 	if (!view_name_ok(in->name)) return CTL_REFUSED;
+	if (from->server_count == 0 && syntax == CONFIG_NATIVE) {
+		ctl_say("pool '%s' lists no servers. If it has `dns`, put its options into a file, "
+			"and run: twinringctl pool add %s --from FILE",
+			pool.name, in->name);
+		return CTL_REFUSED;
+	}
 	if (store && !import_has_own_addresses(in, from)) return CTL_REFUSED;
 	if (import_is_faithful(in, &pool)) return CTL_OK;
 	ctl_say("pool '%s' cannot be written as a spec that means the same", pool.name);

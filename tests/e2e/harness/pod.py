@@ -30,15 +30,16 @@ def documents(name):
 
 def image_names():
     """The other names that the Dockerfile gives the proxy."""
-    return re.search(r"for name in ([\w ]+); do ln -s /usr/bin/twinring-proxy", DOCKERFILE)[1].split()
+    loop = re.search(r"for name in ([\w ]+); do ln -s /usr/bin/twinring-proxy", DOCKERFILE)
+    return loop[1].split()
 
 
 def private_etc(folder):
     """A shell command: from here on, changes of /etc go to `folder`, and others do not see them."""
-    (folder / "upper").mkdir(parents=True)
-    (folder / "work").mkdir()
-    return (f"mount -t overlay none -o lowerdir=/etc,upperdir={folder}/upper,workdir={folder}/work "
-            "/etc")
+    folder.mkdir(parents=True)
+    return (f"mount -t tmpfs none {folder} && mkdir -m 755 {folder}/upper {folder}/work && "
+            f"mount -t overlay -o lowerdir=/etc,upperdir={folder}/upper,workdir={folder}/work "
+            "none /etc")
 
 
 def install_programs(folder):
@@ -179,4 +180,5 @@ class Pod:
         """TERM for all containers at once. Returns their exit statuses."""
         for container in self.containers.values():
             container.signal(signal.SIGTERM)
-        return [c.wait(self.spec["terminationGracePeriodSeconds"]) for c in self.containers.values()]
+        grace = self.spec["terminationGracePeriodSeconds"]
+        return [container.wait(grace) for container in self.containers.values()]

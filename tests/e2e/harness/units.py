@@ -45,11 +45,12 @@ class Host:
         unit = read_unit(name)
         user, group = unit["User"], unit["Group"]
         own = [f"{top}/{unit[key]}" for key, top in FOLDERS.items() if key in unit]
+        command = unit["ExecStart"].removeprefix("/usr/bin/")
         assert unit["ProtectSystem"] == "strict"
         steps = [*(f"install -d -m 755 -o {user} -g {group} {p}" for p in own),
                  *(f"mount --bind {p} {p}" for p in (*own, *writable)),
                  *(f"mount -o remount,bind,ro {p}" for p in ("/", "/etc", *FOLDERS.values())),
                  f"umask {unit['UMask']}", f"cd {unit.get('WorkingDirectory', '/')}",
-                 f"exec {shlex.join(as_user(user, group))} {unit['ExecStart'].removeprefix('/usr/bin/')}"]
+                 f"exec {shlex.join(as_user(user, group))} {command}"]
         argv = [*self.run, "unshare", "--mount", "sh", "-ec", "\n".join(steps)]
         return self.world.add(Process(self.world.dir, self.world.name(name), argv)).start()

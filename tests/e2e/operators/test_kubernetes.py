@@ -13,7 +13,7 @@ from harness.dns import Dns
 from harness.env import wait_for
 from harness.operated import PATIENT, PATIENT_MOVING
 from harness.pod import DOCKERFILE, MANIFESTS, PROGRAMS, Pod, documents, image_names
-from harness.proxy import Proxy, pool
+from harness.proxy import pool
 
 needs_root = pytest.mark.skipif(not netns.available(), reason="only root can make namespaces")
 STORED = b"STORED\r\n"
@@ -73,7 +73,7 @@ def test_the_delay_can_come_from_the_environment(world):
     proxy = world.proxy(pools, threads=1, environ={"TWINRING_SHUTDOWN_DELAY_MS": "100"})
     proxy.signal(signal.SIGTERM)
     assert proxy.wait() == 0 and "serving on for 100 ms" in proxy.log()
-    wrong = world.add(Proxy(world.dir, "wrong", pools, environ={"TWINRING_SHUTDOWN_DELAY_MS": "5s"}))
+    wrong = world.proxy_unstarted(pools, environ={"TWINRING_SHUTDOWN_DELAY_MS": "5s"})
     wrong.write_config()
     assert wrong.start().wait() == 1
     assert "TWINRING_SHUTDOWN_DELAY_MS: must be a whole number of milliseconds" in wrong.log()

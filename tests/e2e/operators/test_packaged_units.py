@@ -1,4 +1,4 @@
-"""The examples of the manual under the packaged units, and errors of permission with their cures."""
+"""The manual's examples under the packaged units, and errors of permission with their cures."""
 
 import json
 import os

@@ -90,8 +90,8 @@ class Reader(threading.Thread):
         self.conn = proxy.raw(timeout=60)
         self.values = {b"key:%d" % i: b"0" for i in range(count)}
         self.reads, self.wrong, self.ends = 0, [], threading.Event()
-        for key, value in self.values.items():
-            assert self.conn.mc_set(key, value) == b"STORED\r\n"
+        for key in self.values:  # the proxy may still be looking its servers up
+            wait_for(lambda k=key: self.conn.mc_set(k, b"0") == b"STORED\r\n", 20, "a write")
         self.start()
 
     def run(self):
@@ -171,6 +171,7 @@ def test_a_large_drop_needs_a_confirmation_each_time(world):
     fleet.wait_warning("DNS does not know the name; the pool has no servers yet")
     for words in ("status", "servers", "pool list", "trace p key", "pool show --effective p"):
         fleet.ctl(*words.split(), status=None)
+    assert "has no ring" in fleet.ctl("ring", "p", world.dir / "spec.json", status=None)
     for _ in range(2):
         pods.scale(3)
         fleet.wait_servers(3)
@@ -318,6 +319,9 @@ def test_each_address_of_a_name_is_a_server(world):
     where = subprocess.run([*proxy.argv, "--where", "p", "key"], capture_output=True, text=True,
                            check=True)
     assert where.stdout.split()[-1] in addresses
+    imported = subprocess.run([CTL, "--source", f"file:{world.dir}/tree", "import",
+                               proxy.config_path], capture_output=True, text=True, check=False)
+    assert "twinringctl pool add p --from FILE" in imported.stderr
     dumped = subprocess.run([*proxy.argv, "--dump-config"], capture_output=True, check=True).stdout
     proxy.config_path.write_bytes(dumped)
     assert subprocess.run([*proxy.argv, "--dump-config"], capture_output=True,
