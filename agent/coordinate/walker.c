@@ -176,6 +176,16 @@ static void remember_has_data(struct managed_pool *mp, const json_t *names)
 	k->has_data_epoch = mp->state.epoch;
 }
 
+/* An ejected server that DNS has dropped will not come back, so no job is to wait for it. */
+static void lose_dropped(struct managed_pool *mp)
+{
+	const struct state_transition *t = mp->state.transition;
+	for (uint32_t i = 0; !t->rules.storage && !t->back && i < mp->state.ejected_count; i++) {
+		const struct ejection *e = &mp->state.ejected[i];
+		if (!e->held && dns_spec_is_gone(mp, e->server)) lose(mp, e->server);
+	}
+}
+
 /* Which servers count as lost from the next step on? A cache goes on without an ejected server; a
  * store waits for it until an operator gives it up: votes say that a server does not answer now,
  * not that it never will. */
@@ -186,6 +196,7 @@ static void find_lost(struct managed_pool *mp, enum transition_wish wish)
 	json_decref(k->to_lose);
 	k->to_lose = NULL;
 	if (!t->rules.storage || MUTATED(VOTELOSES)) lose_all(mp, ejector_newly_lost(mp));
+	lose_dropped(mp);
 	if (wish == WISH_LOSE) lose(mp, k->wish_server);
 	if (!transition_is_prepared(t)) return;
 	lose_all(mp, jobs_has_data(k->jobs));

@@ -137,6 +137,7 @@ bool mover_key_moves(const struct mover *m, struct slice key, struct mover_node 
 bool mover_node_gets_keys(const struct mover_node *n)
 {
 	struct mover_node *src, *dst;
+	if (!n->names[!n->m->back]) return false; /* it leaves the pool */
 	for (uint32_t i = 0; n->m->kind == MOVER_MOVE && i < RING_SAMPLES; i++) {
 		const struct slice key = { (const char *)&i, sizeof(i) };
 		if (mover_key_moves(n->m, key, &src, &dst) && dst == n && !src->lost) return true;
@@ -287,6 +288,8 @@ bool mover_nodes_ready(struct mover *m)
 		if (!n->conn || n->lost) continue;
 		/* A server that is down must not keep the others from being swept. */
 		if (m->kind == MOVER_SCRUB_SOURCES && n->was_down) continue;
+		/* Nor must an ejected memcached, whose name may have no address any more. */
+		if (!m->ops->identify && n->spec->ejected && n->was_down) continue;
 		if (m->ops->identify ? !n->identity[0] : !server_conn_addr(n->conn)) return false;
 	}
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {

@@ -74,7 +74,7 @@ class Fleet:
         def there():
             state = self.read("state")
             ring = self.read(f"rings/{state['ring']}")["pool"]["servers"]
-            assert len(ring) == count and not state.get("transition"), self.read("status")
+            assert len(ring) == count and not state.get("transition"), str(self.read("status"))
             return self.read("status")["state"] == "ok"
         wait_for(there, seconds, f"a ring of {count}")
 
@@ -229,11 +229,28 @@ def test_changes_that_are_taken_back_and_servers_that_are_gone(world):
     fleet.wait_servers(4)
     for i in (2, 3):
         pods.servers[i].kill()
+        del pods.dns.names[f"cache-{i}.test"]
     pods.scale(2)
     fleet.wait_servers(2)
     assert "DNS has dropped it, and it does not answer" in fleet.ctl("log")
     with fleet.proxy.raw() as c:
         assert all(c.mc_set(key, b"new") == b"STORED\r\n" for key in reader.values)
+
+
+@needs_root
+@pytest.mark.slow
+@pytest.mark.parametrize("protocol", ["memcached", "redis"])
+@pytest.mark.parametrize("failover", ["ring", "error"])
+def test_scaling_down_does_not_wait_for_pods_that_have_ended(world, protocol, failover):
+    pods = Pods(world, 4, protocol)
+    pods.scale(4)
+    fleet = Fleet(world, pods, protocol=protocol, mode="cache", failover=failover)
+    fleet.wait_servers(4)
+    for i in (2, 3):
+        pods.servers[i].kill()
+        del pods.dns.names[f"cache-{i}.test"]
+    pods.scale(2)
+    fleet.wait_servers(2)
 
 
 def lone_proxy(world, dns, /, **options):
