@@ -605,11 +605,22 @@ static bool is_lost(const struct epoch_mark_plan *plan, const struct server_spec
 	return false;
 }
 
+/* Other servers of a cache have taken over its keys, so no key comes from it or goes to it. It may
+ * well be dead. */
+static bool is_out_of_cache(const struct epoch_mark_plan *plan, const struct pool_spec *pool,
+			    const struct server_spec *s)
+{
+	return !plan->label && s->ejected && !s->held && pool->failover == FAILOVER_RING;
+}
+
 /* A mark is a key, and so belongs to one database of a server. */
-static bool pool_has(const struct pool_spec *pool, const struct server_spec *s, uint32_t db)
+static bool pool_has(const struct epoch_mark_plan *plan, const struct pool_spec *pool,
+		     const struct server_spec *s, uint32_t db)
 {
 	for (uint32_t i = 0; i < pool->server_count && pool->redis_db == db; i++)
-		if (servers_share_data(pool, &pool->servers[i], s)) return true;
+		if (servers_share_data(pool, &pool->servers[i], s) &&
+		    !is_out_of_cache(plan, pool, &pool->servers[i]))
+			return true;
 	return false;
 }
 
@@ -620,11 +631,13 @@ static void nodes_add(struct epoch_mark *e, const struct epoch_mark_plan *plan)
 	const size_t most = 2 * ((size_t)count_copies(from) + count_copies(to));
 	e->nodes = xcalloc(most + 1, sizeof(*e->nodes));
 	for (uint32_t i = 0; i < from->server_count; i++)
-		if (!is_lost(plan, &from->servers[i])) node_add(e, plan, from, &from->servers[i]);
+		if (!is_lost(plan, &from->servers[i]) &&
+		    !is_out_of_cache(plan, from, &from->servers[i]))
+			node_add(e, plan, from, &from->servers[i]);
 	for (uint32_t i = 0; i < to->server_count; i++) {
 		const struct server_spec *s = &to->servers[i];
-		bool known = pool_has(from, s, to->redis_db);
-		if (known || is_lost(plan, s)) continue;
+		bool known = pool_has(plan, from, s, to->redis_db);
+		if (known || is_lost(plan, s) || is_out_of_cache(plan, to, s)) continue;
 		node_add(e, plan, to, s);
 		e->nodes[e->node_count - 1].left = mark_is_patient(e);
 	}

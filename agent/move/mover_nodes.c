@@ -81,7 +81,11 @@ bool mover_nodes_build(struct mover *m, const struct mover_plan *plan)
 	m->pools = topology_copy_rings(plan->from, plan->to);
 	uint32_t most = m->pools->pools[0].server_count + m->pools->pools[1].server_count;
 	m->nodes = calloc(most + 1, sizeof(*m->nodes));
-	return m->nodes && add_pool(m, 0, plan) && add_pool(m, 1, plan);
+	if (!m->nodes || !add_pool(m, 0, plan) || !add_pool(m, 1, plan)) return false;
+	/* A cache's server that is ejected from both rings has no keys, and may well be dead. */
+	for (uint32_t i = 0; i < m->node_count && !m->storage; i++)
+		m->nodes[i].lost |= !m->nodes[i].in[0] && !m->nodes[i].in[1];
+	return true;
 }
 
 void mover_nodes_free(struct mover *m)
