@@ -68,6 +68,7 @@ static struct replica_wait *replica_wait_of(const struct request *req)
 static void replicas_end(struct request *req, const struct answer *a)
 {
 	struct client_conn *c = req->bottom.owner;
+	if (c->guard) c->guard->carries_wait = false;
 	if (!replica_wait_of(req)->watches) client_end_guard(c);
 	req->via = lane_shared(c->session.resp);
 	client_end_walk(req, a);
@@ -247,6 +248,7 @@ void client_await_replicas(struct client_conn *c, const struct route *entry,
 		client_say(c, cmd->info, guard_denied);
 		return;
 	}
+	c->guard->carries_wait = true;
 	struct request *req = client_request(c, entry, cmd, NULL);
 	c->holds |= HOLD_WALK;
 	req->bottom.reply = replicas_on_answer;

@@ -69,7 +69,7 @@ void guards_adopt(struct worker *w)
 		struct guard *g = w->watches.guards[lane];
 		if (!g || g->exec) continue;
 		/* A WAIT may last for ever, and must not keep the old topology in use. */
-		bool stays = !g->lacks_keys && !(g->client->holds & HOLD_WALK);
+		bool stays = !g->lacks_keys && !g->carries_wait;
 		for (uint32_t i = 0; stays && i < g->count; i++)
 			stays = guard_follow(w, &g->servers[i]);
 		if (!stays) guard_leave(g);

@@ -26,9 +26,10 @@ struct guard {
 	struct client_conn *client; /* NULL: it has gone while its EXEC was under way     */
 	uint32_t lane;		    /* its place in worker.watches.guards; NO_LANE: it has none */
 	struct lane_choice via;
-	bool broken;	  /* a key may have changed                             */
-	bool lacks_keys;  /* the client has watched more keys than the guard could keep */
-	size_t key_bytes; /* of the keys that it keeps */
+	bool broken;	   /* a key may have changed                             */
+	bool carries_wait; /* a WAIT of the client is under way on its lane */
+	bool lacks_keys;   /* the client has watched more keys than the guard could keep */
+	size_t key_bytes;  /* of the keys that it keeps */
 	uint32_t count;
 	struct guarded_server *servers;
 	struct guarded_exec *exec; /* under way; or NULL */
