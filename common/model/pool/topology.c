@@ -91,10 +91,18 @@ json_t *topology_to_json(const struct topology *t)
 
 const struct server_spec *pool_spec_server(const struct pool_spec *p, const char *name)
 {
-	/* A pool that was refused may have servers without a name. */
-	for (uint32_t i = 0; i < p->server_count; i++)
-		if (p->servers[i].ring_name != NULL && strcmp(p->servers[i].ring_name, name) == 0)
-			return &p->servers[i];
+	/* Callers walk one ring and look each name up in another, which has nearly the same order.
+	 * So a search in a long list begins where the last one ended, and the walk is linear. */
+	enum { LONG_LIST = 64 };
+	static _Thread_local uint32_t last;
+	uint32_t i = p->server_count >= LONG_LIST && last < p->server_count ? last : 0;
+	for (uint32_t n = 0; n < p->server_count; n++, i = i + 1 < p->server_count ? i + 1 : 0) {
+		/* A pool that was refused may have servers without a name. */
+		if (p->servers[i].ring_name == NULL || strcmp(p->servers[i].ring_name, name) != 0)
+			continue;
+		if (p->server_count >= LONG_LIST) last = i;
+		return &p->servers[i];
+	}
 	return NULL;
 }
 

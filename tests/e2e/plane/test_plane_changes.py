@@ -176,7 +176,8 @@ def test_the_brief_metrics_have_one_series_for_a_server(world):
 
     alerts = (env.ROOT / "deploy/monitoring/prometheus/alerts.yml").read_text()
     left_out = families("/metrics") - families("/metrics/brief")
-    assert left_out and not [name for name in left_out if re.search(rf"\b{name}(_bucket)?\b", alerts)]
+    assert left_out
+    assert not [name for name in left_out if re.search(rf"\b{name}(_bucket)?\b", alerts)]
 
 
 def test_many_specs_at_once_and_a_pool_at_rest_hears_of_its_neighbour(world, plane):
