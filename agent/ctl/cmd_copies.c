@@ -89,7 +89,7 @@ static void print_json(const struct copies_job *j, bool is_complete)
 	    "{s:I, s:I, s:I, s:b, s:s, s:o, s:O, s:f}", "keys", (json_int_t)t->keys, "differ",
 	    (json_int_t)(t->differ - t->repaired), "changing", (json_int_t)t->changing, "complete",
 	    is_complete, "from", j->racks->items[0].name, "racks", racks, "examples", t->examples,
-	    "seconds", (double)((clock_now_us() - j->began_us) / 1000) / 1000);
+	    "seconds", (double)(clock_now_us() - j->began_us) / 1e6);
 	if (j->plan.repairs) {
 		json_object_set_new(doc, "repaired", json_integer((json_int_t)j->repaired));
 		json_object_set_new(doc, "passes", json_integer(j->pass));

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from harness import env
-from harness.ctl import ctl, ctl_json
+from harness.ctl import ctl
 from harness.dynomite import ONE, QUORUM, SAFE, owner_index, tokens
 from harness.env import wait_for
 from harness.pairs import PROGRAMS, AnyRedis
@@ -30,7 +30,8 @@ def test_what_a_file_becomes(world, level, copies, reads):
                               "10.0.1.2:8101:b:dc1:7", "10.0.2.1:8101:c:dc1:5",
                               "10.1.1.1:8101:b:dc2:0", "10.1.1.2:8101:b:dc2:7"], level=level)
     assert "--own-host" in ctl("import", path, "--dry-run", expect=2).stderr
-    done = ctl("--json", "import", path, "--dry-run", "--store-port", 7000, "--own-host", "10.0.0.1")
+    done = ctl("--json", "import", path, "--dry-run", "--store-port", 7000,
+               "--own-host", "10.0.0.1")
     assert "rack c of site dc1 has other tokens" in done.stderr
     spec = yaml.safe_load(yaml.safe_load(done.stdout)[0]["text"])
     assert (spec["mode"], spec["write_copies"], spec["reads"]) == ("storage", copies, reads)
@@ -58,7 +59,7 @@ class Imported:
                 with store.wait_up().client() as c:
                     c.resp_all([("SET", key, "first") for key in self.keys_at(index)])
         _, *seeds = [f"{store.host}:8101:{name}:dc1:{token}" for name, rack in self.racks.items()
-                       for store, token in zip(rack, self.tokens)]
+                     for store, token in zip(rack, self.tokens)]
         self.path = write_file(world, seeds, self.racks["a"][0].text)
 
     def redis(self):
@@ -104,7 +105,8 @@ class Imported:
         assert not self.writer.faults
         with self.proxy.raw() as c:
             values = c.resp_all([("GET", key) for key in self.writer.may_be])
-        assert [k for k, v in zip(self.writer.may_be, values) if v not in self.writer.may_be[k]] == []
+        may_be = self.writer.may_be
+        assert [k for k, v in zip(may_be, values) if v not in may_be[k]] == []
         print(f"{self.writer.acknowledged} writes acknowledged, 0 lost")
 
 
@@ -119,7 +121,8 @@ def test_no_key_moves_and_a_killed_primary_loses_no_write(world, plane):
     assert "same spec" in store.run_import().stdout
     store.serve()
     for index, primary in enumerate(store.racks["a"]):
-        assert decode(primary.call("ROLE"))[0] == b"master" and keys_of(primary) <= store.keys_at(index)
+        assert decode(primary.call("ROLE"))[0] == b"master"
+        assert keys_of(primary) <= store.keys_at(index)
 
     store.racks["a"][1].kill()
     wait_for(lambda: plane.decided("promoted"), 60, "a promotion")
@@ -151,8 +154,8 @@ def test_three_racks_expand_abort_and_shrink_without_loss(world, plane):
     assert not keys_of(store.racks["a"][0])
     store.racks["a"][1].kill()
     wait_for(lambda: plane.decided("promoted"), 60, "a promotion")
-    wait_for(lambda: all(s["primary"] for s in ctl_json(*store.source, "servers", "p")[0]["servers"]),
-             60, "primaries")
+    wait_for(lambda: not any(r.startswith(b"-") for r in store.proxy.raw().resp_all(
+        [("DEL", f"x{i}") for i in range(20)])), 60, "every server to take writes")
     for _ in range(5):
         store.wait_writes()
     store.check()

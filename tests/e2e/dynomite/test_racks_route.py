@@ -15,7 +15,8 @@ from harness.wire import bulk, decode
 OK = b"+OK\r\n"
 QUICK = ("--settle-ms", 100)
 KEYS = [b"k%d" % i for i in range(100)]
-HEALTH = {"interval_ms": int(scaled(300)), "timeout_ms": int(scaled(300)), "fall": 3, "rise": 2}
+HEALTH = {"interval_ms": int(scaled(300)), "timeout_ms": int(scaled(300)), "fall": 3, "rise": 2,
+          "probe": "none"}  # a slow server is not ejected; a test turns the probes on
 
 
 class Racks:
@@ -127,6 +128,7 @@ def test_agents_find_a_dead_node_and_a_repair_fills_it(world, plane):
     wait_for(lambda: racks.stored(KEYS[-1]) == [KEYS[-1]] * 3, 10, "all copies")
 
     dead = racks.stores["east-b"][1]
+    fleet.ctl("pool", "set", "east-b", "health.probe=redis", "pins.n0=in", "--wait")
     dead.kill()
     wait_for(lambda: plane.ejected("east-b") == {"n1"}, 30, "the nanny to find it")
     assert fleet.rack_line("east-b") == "1 of 2 in part" and reads() == values
@@ -134,6 +136,7 @@ def test_agents_find_a_dead_node_and_a_repair_fills_it(world, plane):
 
     dead.restart()
     wait_for(lambda: not any(map(plane.ejected, racks.stores)), 60, "the node to return")
+    fleet.ctl("pool", "set", "east-b", "pins.n1=in", "--wait")
     slow = RunningCtl(world, *fleet.source, "copies", "repair", "main", "--from", "east/a", *QUICK,
                       "--keys-per-s", 1)
     wait_for(lambda: "pass 1: " in slow.said(), 30, "progress")

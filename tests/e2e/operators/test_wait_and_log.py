@@ -58,7 +58,7 @@ def test_edits_by_hand_are_logged_and_no_wait_hangs_after_them(world, plane):
     assert "p: transition: keys are moving to their new servers" in lines
     assert [line for line in lines if JARGON.search(line)] == []
     assert len([line for line in lines if "spec refused" in line]) == 1
-    entries = [json.loads(line) for line in operator("log", "--json", "-n", 100).stdout.splitlines()]
+    entries = [json.loads(line) for line in operator("log", "--json", "-n", 99).stdout.splitlines()]
     assert any(e["what"] == "step" and e["why"].startswith("hold > dual") for e in entries)
     page = wait_for(lambda: json.loads(agent.http("/status.json")).get("log"), 30, "the page's log")
     assert all(e["text"] and not JARGON.search(e["text"]) for e in page)
