@@ -741,15 +741,14 @@ static __attribute__((noinline)) struct conn *dest_open_lane(struct dest *d, uin
 static bool dest_send_after_probe(struct dest *d, struct request *req)
 {
 	const struct pool_spec *spec = d->pool->spec;
-	/* No client would hear that such a write has failed, so it tries harder. */
-	const bool is_unheard_write = req->unheard_bytes > 0 && req->info->access == OP_WRITE;
+	/* No client may hear that such a request has failed, so it tries harder. */
+	const bool is_unheard = req->unheard_bytes > 0;
 	const uint32_t lane = dest_lane(d, req);
 	if (d->state != DEST_TKO || d->last_error != ERR_REFUSED || spec->auto_eject_hosts ||
-	    dest_is_shared(d) || !LIST_EMPTY(&d->quarantine) ||
-	    (lane != 0 && req->unheard_bytes == 0))
+	    dest_is_shared(d) || !LIST_EMPTY(&d->quarantine) || (lane != 0 && !is_unheard))
 		return false;
 	if (!d->probe &&
-	    core_now(d->core) >= (is_unheard_write ? d->tried_us : d->failed_us) + TRY_AGAIN_US) {
+	    core_now(d->core) >= (is_unheard ? d->tried_us : d->failed_us) + TRY_AGAIN_US) {
 		/* If this extra probe fails, the regular ones must not become rarer. */
 		if (d->probe_delay_ms > spec->probe_initial_ms) d->probe_delay_ms /= 2;
 		d->tried_us = core_now(d->core);
@@ -760,8 +759,7 @@ static bool dest_send_after_probe(struct dest *d, struct request *req)
 	struct conn *c = lane == 0 ? d->probe : d->lanes[lane];
 	if (!c) c = dest_open_lane(d, lane, req);
 	if (!c) return true;
-	if (req->unheard_bytes ? !conn_takes_unheard(c, req) : c->count >= spec->inflight_max)
-		return false;
+	if (is_unheard ? !conn_takes_unheard(c, req) : c->count >= spec->inflight_max) return false;
 	conn_queue(c, req);
 	return true;
 }

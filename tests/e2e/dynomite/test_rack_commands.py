@@ -273,4 +273,5 @@ def test_a_get_of_several_keys_is_judged_for_each(clusters):
         assert c.mc(b"get %s\r\n" % b" ".join(asked)) == expected
         assert c.mc(b"gat 100 %s\r\n" % b" ".join(asked)) == expected
         assert c.mc(b"gets %s\r\n" % b" ".join(asked)).count(b"VALUE ") == expected.count(b"VALUE ")
-        assert c.mc_set(b"large", b"v" * 2_000_000) == b"SERVER_ERROR object too large for cache\r\n"
+        reply = c.mc_set(b"large", b"v" * 2_000_000)
+        assert reply == b"SERVER_ERROR object too large for cache\r\n"

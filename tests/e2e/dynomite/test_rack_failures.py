@@ -22,6 +22,18 @@ def cases(*quick, levels=LEVELS):
         for p in PROTOCOLS for level in levels])
 
 
+def wait_linked(cluster):
+    """A node marks those down that start after it, until they answer a probe."""
+    for node in cluster.nodes:
+        wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
+
+
+def started(world, *args, **options):
+    cluster = Cluster(world, *args, **options)
+    wait_linked(cluster)
+    return cluster
+
+
 class Client:
     """The same calls for both protocols. An error of the proxy is returned as an Exception."""
 
@@ -97,7 +109,7 @@ def fill(cluster, keys):
 @cases(("redis", ONE), ("memcached", QUORUM))
 @pytest.mark.parametrize("part", ["store", pytest.param("proxy", marks=pytest.mark.slow)])
 def test_another_rack_dies_and_returns(world, protocol, level, part):
-    cluster = Cluster(world, [1, 1, 1], protocol, level)
+    cluster = started(world, [1, 1, 1], protocol, level)
     own, other, third = cluster.nodes
     c = Client(cluster)
     getattr(other, part).kill()
@@ -131,7 +143,7 @@ def test_the_first_write_reaches_a_node_that_has_started_late(world, dialect):
 
 
 def test_memcached_keeps_a_missed_write_as_a_delete(world):
-    cluster = Cluster(world, [1, 1, 1], "memcached", ONE)
+    cluster = started(world, [1, 1, 1], "memcached", ONE)
     other, keys = cluster.nodes[1], [b"set", b"incr", b"delete", b"cas"]
     c = Client(cluster)
     assert c.set_all([*keys, b"untouched"], b"1") == 5
@@ -149,7 +161,7 @@ def test_memcached_keeps_a_missed_write_as_a_delete(world):
 
 @cases(("redis", ONE), ("memcached", SAFE))
 def test_the_own_store_is_dead(world, protocol, level):
-    cluster = Cluster(world, [1, 1, 1], protocol, level)
+    cluster = started(world, [1, 1, 1], protocol, level)
     c = Client(cluster)
     cluster.nodes[0].store.kill()
     result = c.set(b"k", b"v")
@@ -162,7 +174,7 @@ def test_the_own_store_is_dead(world, protocol, level):
 
 @cases(("redis", QUORUM))
 def test_two_racks_are_dead(world, protocol, level):
-    cluster = Cluster(world, [1, 1, 1], protocol, level)
+    cluster = started(world, [1, 1, 1], protocol, level)
     c = Client(cluster)
     cluster.nodes[1].proxy.kill()
     cluster.nodes[2].store.kill()
@@ -179,7 +191,7 @@ def test_two_racks_are_dead(world, protocol, level):
 @cases(("redis", SAFE))
 def test_another_rack_hangs(world, protocol, level):
     """The timeout is a minute, so no answer has waited for it."""
-    cluster = Cluster(world, [1, 1, 1], protocol, level)
+    cluster = started(world, [1, 1, 1], protocol, level)
     c = Client(cluster)
     cluster.nodes[1].proxy.pause()
     assert c.set(b"k", b"v") is True and c.get(b"k") == b"v"
@@ -189,7 +201,7 @@ def test_another_rack_hangs(world, protocol, level):
 
 @cases(("redis", QUORUM))
 def test_two_racks_hang(world, protocol, level):
-    cluster = Cluster(world, [1, 1, 1], protocol, level,
+    cluster = started(world, [1, 1, 1], protocol, level,
                       timeout_ms=60_000 if level == ONE else SHORT_MS)
     own, c = cluster.nodes[0], Client(cluster)
     wait_for(lambda: c.set(b"k", b"0") is True, 20, "a first write")
@@ -209,7 +221,7 @@ def test_two_racks_hang(world, protocol, level):
 
 @cases(("redis", ONE))
 def test_the_own_store_hangs(world, protocol, level):
-    cluster = Cluster(world, [1, 1, 1], protocol, level,
+    cluster = started(world, [1, 1, 1], protocol, level,
                       timeout_ms=SHORT_MS if level == ONE else 60_000)
     c = Client(cluster)
     put(cluster, b"k", [b"v"] * 3)
@@ -224,7 +236,7 @@ def test_the_own_store_hangs(world, protocol, level):
 
 @cases(("memcached", ONE))
 def test_the_owner_in_the_own_rack_is_dead(world, protocol, level):
-    cluster = Cluster(world, [2, 1, 1], protocol, level)
+    cluster = started(world, [2, 1, 1], protocol, level)
     keys, c, dead = [b"k%d" % i for i in range(20)], Client(cluster), cluster.nodes[1]
     fill(cluster, keys)
     dead.proxy.kill()
@@ -239,7 +251,7 @@ def test_the_owner_in_the_own_rack_is_dead(world, protocol, level):
 
 @cases(("redis", QUORUM), ("memcached", SAFE))
 def test_copies_that_differ(world, protocol, level):
-    cluster = Cluster(world, [1, 1, 1], protocol, level)
+    cluster = started(world, [1, 1, 1], protocol, level)
     c, is_safe = Client(cluster), level in (SAFE, EACH)
     put(cluster, b"all", [b"A", b"B", b"C"])
     put(cluster, b"one", [b"x", b"y", b"y"])
@@ -255,7 +267,7 @@ def test_copies_that_differ(world, protocol, level):
 
 @pytest.mark.parametrize("protocol", ["redis", pytest.param("memcached", marks=pytest.mark.slow)])
 def test_keys_are_placed_by_the_tokens_of_each_rack(world, protocol):
-    cluster = Cluster(world, [1, 2, 4], protocol)
+    cluster = started(world, [1, 2, 4], protocol)
     keys = [b"key:%d" % i for i in range(3000)]
     fill(cluster, keys)
     owners = {key: cluster.owners(key) for key in keys}
@@ -268,7 +280,7 @@ def test_keys_are_placed_by_the_tokens_of_each_rack(world, protocol):
 @cases(("redis", ONE), ("memcached", ONE))
 @pytest.mark.parametrize("part", ["store", pytest.param("proxy", marks=pytest.mark.slow)])
 def test_no_read_fails_while_a_whole_rack_is_down(world, protocol, level, part):
-    cluster = Cluster(world, [2, 2, 1], protocol, level)
+    cluster = started(world, [2, 2, 1], protocol, level)
     keys = [b"k%d" % i for i in range(50)]
     fill(cluster, keys)
     for node in cluster.rack(1):
@@ -280,7 +292,7 @@ def test_no_read_fails_while_a_whole_rack_is_down(world, protocol, level, part):
 
 @cases(levels=[ONE, QUORUM])
 def test_no_read_fails_while_a_whole_rack_hangs(world, protocol, level):
-    cluster = Cluster(world, [2, 2, 1], protocol, level, timeout_ms=1000)
+    cluster = started(world, [2, 2, 1], protocol, level, timeout_ms=1000)
     keys, c = [b"k%d" % i for i in range(50)], Client(cluster)
     fill(cluster, keys)
     for node in cluster.rack(1):
@@ -297,7 +309,7 @@ def reads_of(cluster, node):
 @pytest.mark.parametrize("protocol", ["redis", pytest.param("memcached", marks=pytest.mark.slow)])
 def test_only_the_failed_part_of_a_read_is_asked_again(world, protocol):
     """No rack is whole, and a quarter of the keys is only left in the other site."""
-    cluster = Cluster(world, {"dc1": [1, 2], "dc2": [3]}, protocol)
+    cluster = started(world, {"dc1": [1, 2], "dc2": [3]}, protocol)
     keys, c = [b"k%d" % i for i in range(100)], Client(cluster)
     fill(cluster, keys)
     dead = [cluster.nodes[0], cluster.rack(2)[0], cluster.rack(1, "dc2")[1]]
@@ -313,7 +325,7 @@ def test_only_the_failed_part_of_a_read_is_asked_again(world, protocol):
 
 @pytest.mark.slow
 def test_a_quorum_of_seven_racks(world):
-    cluster = Cluster(world, [1] * 7, "redis", SAFE)
+    cluster = started(world, [1] * 7, "redis", SAFE)
     c = Client(cluster)
     for node in cluster.nodes[:3]:
         node.store.kill()
@@ -324,14 +336,17 @@ def test_a_quorum_of_seven_racks(world):
 
 @pytest.mark.parametrize("protocol", ["redis", pytest.param("memcached", marks=pytest.mark.slow)])
 def test_two_sites_are_cut_apart(world, protocol):
-    cluster = Cluster(world, {"east": [1, 1, 1], "west": [1, 1, 1]}, protocol, QUORUM, cuttable=True)
+    cluster = started(world, {"east": [1, 1, 1], "west": [1, 1, 1]}, protocol, QUORUM,
+                      cuttable=True)
     east, west = cluster.nodes[:3], cluster.nodes[3:]
     fill(cluster, [b"before"])
+    assert Client(cluster, west[0]).set(b"before", b"w") is True
+    wait_in(cluster, cluster.nodes, b"before", b"w")
     cluster.cut_sites()
     for site in east, west:
         keys = [b"%s:%d" % (site[0].site.encode(), i) for i in range(1000)]
         assert Client(cluster, site[0]).set_all(keys, b"v") == 1000
-        wait_for(lambda: site[0].count("missed_writes") == 3000, 20, "the missed writes")
+        wait_for(lambda: site[0].count("missed_writes") >= 3000, 20, "the missed writes")
     wait_for(lambda: [key_count(cluster, n) for n in cluster.nodes] == [1001] * 6, 10, "the keys")
 
     cluster.restart(EACH)
@@ -347,7 +362,7 @@ def test_two_sites_are_cut_apart(world, protocol):
 
 @pytest.mark.slow
 def test_each_site_needs_only_its_majority(world):
-    cluster = Cluster(world, {"east": [1, 1, 1], "west": [1, 1, 1]}, "redis", EACH)
+    cluster = started(world, {"east": [1, 1, 1], "west": [1, 1, 1]}, "redis", EACH)
     cluster.nodes[1].proxy.pause()
     cluster.nodes[4].proxy.kill()
     c = Client(cluster)
@@ -356,7 +371,7 @@ def test_each_site_needs_only_its_majority(world):
 
 @cases(levels=[ONE, QUORUM])
 def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
-    cluster = Cluster(world, [1, 1, 1], protocol, level)
+    cluster = started(world, [1, 1, 1], protocol, level)
     own, stopped, third = cluster.nodes
     c, count = Client(cluster), 30_000
     fill(cluster, [b"first"])

@@ -96,8 +96,7 @@ def test_keys_part_where_their_prefixes_do(site):
     site.put("a", dict.fromkeys(keys, b"a"))
     site.put("b", dict.fromkeys(keys, b"b"))
     before = site.requests("a") + site.requests("b")
-    assert site.get("tree", keys) == [
-        b"a" if key.startswith(b"tree:") and not key.startswith(b"tree:1") else b"b" for key in keys]
+    assert site.get("tree", keys) == [b"a" if re.match(rb"tree:(?!1)", k) else b"b" for k in keys]
     assert site.requests("a") + site.requests("b") - before == 4
 
 
