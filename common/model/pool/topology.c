@@ -221,6 +221,7 @@ void pool_spec_share(struct pool_spec *to, const struct pool_spec *from)
 
 void pool_spec_unshare(struct pool_spec *p)
 {
+	if (!p->owners) return; /* it was never shared */
 	struct pool_spec shared = *p;
 	pool_copy(p, &shared);
 	pool_spec_fini(&shared);
