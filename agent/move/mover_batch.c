@@ -7,7 +7,7 @@
 #include "common/base/clock.h"
 
 /* A script for 64 small keys holds a server up for about 0.3 ms. */
-enum { BATCH_KEYS = 128, BATCH_KEYS_WITH_CLIENTS = 64, BATCH_BYTES = 128 << 10 };
+enum { BATCH_KEYS = 256, BATCH_KEYS_WITH_CLIENTS = 64, BATCH_BYTES = 128 << 10 };
 
 static bool is_at_target(enum redis_batch_step step)
 {

@@ -30,12 +30,14 @@ enum {
 	MOVER_LEASE_S = 5,	   /* memcached: the lease on a key that is promoted; proxies take
 				    * the same                                            */
 	MOVER_WINDOW = 128,	   /* keys worked on at a time, per server that is listed */
-	MOVER_REDIS_WINDOW = 512,  /* Redis: a batch for each of four steps */
-	MOVER_INCOMING_MAX =
-	    1024,		 /* keys on their way to one server: their lifetimes stand still */
-	MOVER_SCAN_PER_KEY = 25, /* keys listed at the cost of one key moved or deleted */
-	MOVER_DROP_PER_KEY =
-	    100, /* keys scanned, and copies deleted, at the cost of one key moved */
+	/* Redis: a batch for each of four steps. */
+	MOVER_REDIS_WINDOW = 1024,
+	/* Keys on their way to one server: their lifetimes stand still meanwhile. */
+	MOVER_INCOMING_MAX = 2048,
+	/* So many keys are listed at the cost of one key moved or deleted. */
+	MOVER_SCAN_PER_KEY = 25,
+	/* So many keys are scanned, or kept copies deleted, at the same cost. */
+	MOVER_DROP_PER_KEY = 100,
 	MOVER_TIMEOUT_MS = 10000, /* without an answer for so long a connection ends     */
 	MOVER_SPOOL_BYTES = 32 << 20,
 	/* The largest item of memcached (-I), or a field of Redis with its value: neither is cut.
@@ -204,6 +206,7 @@ struct mover_node {
 	uint64_t scan_at_us;		 /* ... and when it may be sent                 */
 	bool scan_asked;		 /* ... one is under way                        */
 	uint64_t scan_sent_us;
+	uint32_t scan_count;   /* its COUNT */
 	double fastest_scan_s; /* for each key of a SCAN; 0: not known */
 	uint64_t drop_scanned; /* keys, in STAGE_DROP */
 	char *kept_marks;      /* Redis: " 7.3 7.5 ": it keeps copies of keys under these marks */
@@ -277,6 +280,7 @@ struct mover {
 	struct topology *pools; /* copies of from and to: their texts are borrowed by nodes */
 	struct ring *rings[2];
 	char hash_random[2];  /* ring i has no owners           */
+	bool share_points;    /* one hash of a key serves both rings, as in the proxy */
 	uint32_t *node_of[2]; /* server of pool i -> node        */
 	struct mover_node *nodes;
 	uint32_t node_count;

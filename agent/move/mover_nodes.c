@@ -82,6 +82,7 @@ bool mover_nodes_build(struct mover *m, const struct mover_plan *plan)
 	uint32_t most = m->pools->pools[0].server_count + m->pools->pools[1].server_count;
 	m->nodes = calloc(most + 1, sizeof(*m->nodes));
 	if (!m->nodes || !add_pool(m, 0, plan) || !add_pool(m, 1, plan)) return false;
+	m->share_points = ring_shares_points(m->rings[0], m->rings[1]);
 	/* A cache's server that is ejected from both rings has no keys, and may well be dead. */
 	for (uint32_t i = 0; i < m->node_count && !m->storage; i++)
 		m->nodes[i].lost |= !m->nodes[i].in[0] && !m->nodes[i].in[1];
@@ -129,11 +130,19 @@ static struct mover_node *owner(const struct mover *m, int which, struct slice k
 	return server == RING_NONE ? NULL : &m->nodes[m->node_of[which][server]];
 }
 
+static struct mover_node *owner_at(const struct mover *m, int which, uint32_t point)
+{
+	const uint32_t server = ring_owner(m->rings[which], point);
+	return server == RING_NONE ? NULL : &m->nodes[m->node_of[which][server]];
+}
+
 bool mover_key_moves(const struct mover *m, struct slice key, struct mover_node **src_out,
 		     struct mover_node **dst_out)
 {
-	*src_out = owner(m, m->back, key);
-	*dst_out = owner(m, !m->back, key);
+	const bool has_one_point = m->share_points && !m->hash_random[0] && !m->hash_random[1];
+	const uint32_t point = has_one_point ? ring_point(m->rings[0], key) : 0;
+	*src_out = has_one_point ? owner_at(m, m->back, point) : owner(m, m->back, key);
+	*dst_out = has_one_point ? owner_at(m, !m->back, point) : owner(m, !m->back, key);
 	return *src_out && *dst_out && *src_out != *dst_out && !(*dst_out)->abandoned;
 }
 

@@ -29,6 +29,7 @@
 
 enum {
 	SCAN_COUNT = 500,
+	SCAN_COUNT_ALONE = 2000, /* at full speed, and without clients */
 	TEXT_MAX = 120,
 };
 
@@ -205,7 +206,7 @@ static void scan_on_answer(void *ctx, const struct server_answer *a)
 		return;
 	}
 	n->cursor = strtoull(scan.cursor, NULL, 10);
-	const double key_s = (double)(clock_now_us() - n->scan_sent_us) / 1e6 / SCAN_COUNT;
+	const double key_s = (double)(clock_now_us() - n->scan_sent_us) / 1e6 / n->scan_count;
 	if (n->cursor != 0 && (n->fastest_scan_s == 0 || key_s < n->fastest_scan_s))
 		n->fastest_scan_s = key_s;
 	scan_keys(n, scan.names);
@@ -225,8 +226,11 @@ static void redis_more(struct mover_node *n)
 	} else {
 		scratch_puts(&request, SLICE("SCAN"));
 	}
-	scratch_printf(&request, " %llu COUNT %d\r\n", (unsigned long long)n->cursor, SCAN_COUNT);
-	n->scan_at_us = mover_next_at(n, n->scan_at_us, (double)SCAN_COUNT / MOVER_SCAN_PER_KEY);
+	const bool is_alone = n->m->limits.keys_per_s == 0 && !mover_node_has_clients(n, now);
+	n->scan_count = is_alone ? SCAN_COUNT_ALONE : SCAN_COUNT;
+	scratch_printf(&request, " %llu COUNT %u\r\n", (unsigned long long)n->cursor,
+		       n->scan_count);
+	n->scan_at_us = mover_next_at(n, n->scan_at_us, (double)n->scan_count / MOVER_SCAN_PER_KEY);
 	n->scan_sent_us = now;
 	n->scan_asked = true;
 	ask(n->conn, &request, scan_on_answer, n);

@@ -34,34 +34,64 @@ static const char dump_script[] =
 	" return {v,left,given}\n"
 	"end)";
 
+/* A command costs a script as much as the work that it does. So these scripts ask once for all keys,
+ * take a short way with the keys that have nothing special, and leave all others to the functions
+ * for one key. records() returns nil if the server does not allow HMGET. */
+#define LUA_RECORDS \
+	"local function records(keys)\n" \
+	" local r=redis.pcall('HMGET',KEYS[3],unpack(keys))\n" \
+	" if not r.err then return r end\n" \
+	"end\n"
+
 /* A key has three arguments: its name; "g" if it is `given`, then the milliseconds to live, if it
  * has a lifetime; its value.
  *
  * A full server refuses only a script's first write, and would take all keys behind one that it has
- * room for. So the script asks first, by a SET that changes nothing. */
+ * room for. So the script asks first, by a SET that changes nothing.
+ *
+ * The short way: forward, to a server with room that has neither the key nor a record of it. */
 static const char restore_script[] =
-	LUA_BEGIN LUA_RESTORE LUA_EACH
+	LUA_BEGIN LUA_RESTORE LUA_EACH LUA_RECORDS
 	"local r=try('SET',KEYS[2],ARGV[1],'NX')\n"
 	"if full(r) then oom=r end\n"
-	"return each(3,function(i)\n"
-	" local left,given=-1,''\n"
-	" if ARGV[i+1]~='' then given,left=ARGV[i+1]:match('^(g?)(.*)$') end\n"
+	"local keys,new,n={},{},0\n"
+	"for i=4,#ARGV,3 do keys[(i-1)/3]=ARGV[i] end\n"
+	"local known=not fwd and not oom and try('EXISTS',unpack(keys))==0 and records(keys)\n"
+	"local out=each(3,function(i)\n"
+	" local key,given,left,v=ARGV[i],'',ARGV[i+1],ARGV[i+2]\n"
+	" if left~='' then given,left=left:match('^(g?)(.*)$') end\n"
+	" if known and not known[(i-1)/3] and v~='' and\n"
+	"  not try('RESTORE',key,left=='' and '0' or date(left),v,'ABSTTL','REPLACE').err then\n"
+	"  new[n+1],new[n+2],n=key,'1',n+2\n"
+	"  return 1\n"
+	" end\n"
 	" over=false\n"
-	" return restore(ARGV[i],left=='' and -1 or left,given=='g',ARGV[i+2])\n"
-	"end)";
+	" return restore(key,left=='' and -1 or left,given=='g',v)\n"
+	"end)\n"
+	"if n>0 then call('HSET',KEYS[3],unpack(new)) end\n"
+	"return out";
 
+/* The short way: a store has all keys, keeps no copies under other marks, and unlink() has noted this
+ * mark for an earlier key. */
 static const char unlink_script[] =
-	LUA_BEGIN LUA_UNLINK LUA_EACH
-	"return each(1,function(i) return unlink(ARGV[i]) end)";
+	LUA_BEGIN LUA_UNLINK LUA_EACH LUA_RECORDS
+	"local keys,prefix,n={unpack(ARGV,4)},copy(ARGV[1],''),0\n"
+	"local known=store and try('EXISTS',unpack(keys))==#keys and records(keys)\n"
+	"local out=each(1,function(i)\n"
+	" local key=ARGV[i]\n"
+	" if known and not known[i-3] and noted and #marks<=1 and (marks[1] or ARGV[1])==ARGV[1] and\n"
+	"  not try('RENAME',key,prefix..key).err then n=n+1 return 1 end\n"
+	" return unlink(key)\n"
+	"end)\n"
+	"if n>0 then call('INCRBY',room,n) end\n"
+	"return out";
 
 /* Only a record that exists is changed: a target that was restarted may have lost the key. */
 static const char release_script[] =
-	LUA_EPOCH_OR_REFUSE
-	"local fields,n={},0\n"
-	"for i=4,#ARGV do\n"
-	" if redis.call('HEXISTS',KEYS[3],ARGV[i])==1 then\n"
-	"  fields[n+1],fields[n+2],n=ARGV[i],ARGV[1],n+2\n"
-	" end\n"
+	LUA_EPOCH_OR_REFUSE LUA_RECORDS
+	"local keys,fields,n={unpack(ARGV,4)},{},0\n"
+	"for i,record in ipairs(records(keys) or {}) do\n"
+	" if record then fields[n+1],fields[n+2],n=keys[i],ARGV[1],n+2 end\n"
 	"end\n"
 	"if n>0 then " REDIS_WRITE_EVEN_IF_FULL "redis.call('HSET',KEYS[3],unpack(fields)) end\n"
 	"return n/2";
