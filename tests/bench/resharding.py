@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -113,13 +114,21 @@ def busy(build: Path, keys: int, seconds: float) -> Row:
     with processes() as procs:
         pool = Twinring(procs, build, "redis", keys)
         rest = run_load(pool, "get", 1, seconds)
+        pool.ctl("pool", "set", "p", "moving.keys_per_s=1")
         pool.expand()
-        wait_until(lambda: pool.servers[-1].keys() > 100, PATIENCE_S, "keys to move")
-        moved = pool.servers[-1].keys()
-        during = run_load(pool, "get", 1, seconds)
+        wait_until(lambda: pool.transition().get("phase") == "dual", PATIENCE_S, "keys to move")
+        # The mover gets its default pace when the clients are at work, as in a real pool.
+        with ThreadPoolExecutor(1) as thread:
+            load = thread.submit(pool.load, "--workload", "get", "--warmup", "1.5", "--seconds",
+                                 str(seconds))
+            wait_until(lambda: pool.servers[-1].keys() > 100 or load.done(), 600, "the clients")
+            time.sleep(0.5)
+            pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+            moved, began = pool.servers[-1].keys(), time.monotonic()
+            during = load.result()
         return {"ratio": during["req_s"] / rest["req_s"], "p99_rest_us": rest["p99_us"],
                 "p99_us": during["p99_us"],
-                "keys_per_s": (pool.servers[-1].keys() - moved) / during["seconds"]}
+                "keys_per_s": (pool.servers[-1].keys() - moved) / (time.monotonic() - began)}
 
 
 def print_table(columns: dict[str, str], rows: list[Row]) -> None:
