@@ -44,6 +44,8 @@ struct pool_options {
 	int64_t in_force_id;   /* state.spec_version ...                   */
 	char in_force_hex[65]; /* ... and state.policy when they were read */
 	bool unwritten;	       /* they are known, but not in the tree yet  */
+	struct dns_source dns; /* of the spec in force, for the log: a policy lacks it */
+	bool knows_dns;
 	/* For other pools. */
 	bool shares_servers;
 	uint64_t told;		    /* hash of what options_wake_neighbours() saw last */
@@ -71,9 +73,19 @@ static void refuse(struct managed_pool *mp, const struct err_at *where)
 	o->refused_now = true;
 }
 
+static void note_dns_in_force(struct managed_pool *mp)
+{
+	struct pool_options *o = mp->options;
+	if (!o->spec || !mp->has_state || mp->state.spec_version != (uint64_t)o->spec_id) return;
+	dns_source_fini(&o->dns);
+	o->dns = dns_source_copy(&o->spec->dns);
+	o->knows_dns = true;
+}
+
 void options_read_spec(struct managed_pool *mp, const struct mirror_node *node)
 {
 	struct pool_options *o = mp->options;
+	note_dns_in_force(mp);
 	if (o->spec_id == node->stat.mzxid) return;
 	char label[300];
 	struct config_issues issues = { 0 };
@@ -716,7 +728,10 @@ static char *news_of(const struct managed_pool *mp, const struct pool_spec *pool
 {
 	const struct pool_options *o = mp->options;
 	if (!mp->has_state || !mp->body) return NULL;
-	return spec_news(&mp->body->pools[0], pool, o->in_force, keeps_options ? NULL : o->spec);
+	if (!o->in_force || keeps_options) return spec_news(&mp->body->pools[0], pool, NULL, NULL);
+	struct spec was = *o->in_force;
+	was.dns = o->knows_dns ? o->dns : o->spec->dns;
+	return spec_news(&mp->body->pools[0], pool, &was, o->spec);
 }
 
 static void refuse_ring(struct managed_pool *mp)
@@ -1193,6 +1208,9 @@ void options_forget(struct managed_pool *mp)
 	o->spec_id = o->confirmed_id = 0;
 	spec_free(&o->in_force);
 	o->in_force_id = 0;
+	dns_source_fini(&o->dns);
+	o->dns = (struct dns_source){ 0 };
+	o->knows_dns = false;
 	o->written_as = 0;
 	address_set_fini(&o->written);
 }

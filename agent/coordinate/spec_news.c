@@ -100,6 +100,8 @@ static json_t *spec_options_json(const struct spec *s)
 	json_object_del(doc, "confirm_loss");
 	json_object_del(doc, "confirm_shrink_to");
 	json_object_del(doc, "has_data");
+	if (dns_source_name(&s->dns) != NULL)
+		json_object_set_new(doc, "dns", dns_source_to_json(&s->dns));
 	json_decref(own);
 	return doc;
 }

@@ -97,6 +97,10 @@ static const char *put_reason(const struct waiting *w, const json_t *report, con
 	} else if (json_array_size(blocked) > 0) {
 		scratch_puts(out, SLICE("waits for: "));
 		put_list(blocked, out);
+	} else if (strcmp(out_string(pool, "state"), "new") == 0 &&
+		   json_array_size(json_object_get(pool, "warnings")) > 0) {
+		scratch_puts(out, SLICE("waits: ")); /* for DNS to name a server */
+		put_list(json_object_get(pool, "warnings"), out);
 	} else if (is_applied(w, pool)) {
 		scratch_puts(out, SLICE("waits for the hosts to follow"));
 	} else {
@@ -142,7 +146,11 @@ static bool is_done(struct waiting *w, const json_t *pool)
 	const char *state = out_string(pool, "state");
 	if (is_moving(pool) || !is_applied(w, pool)) return false;
 	if (w->applied_us == 0) w->applied_us = clock_now_us();
-	const bool is_followed = strcmp(state, "ok") == 0 || strcmp(state, "undone") == 0;
+	/* The coordinator writes the state first. Until it writes the status, "ok" is old news. */
+	const bool is_old = json_is_integer(json_object_get(pool, "reported_version")) &&
+			    out_integer(pool, "reported_version") < w->spec_version;
+	const bool is_followed =
+	    !is_old && (strcmp(state, "ok") == 0 || strcmp(state, "undone") == 0);
 	return (is_followed && !pool_awaits_return(pool)) ||
 	       clock_now_us() - w->applied_us > FOLLOW_US;
 }
@@ -179,7 +187,13 @@ static bool has_failed(struct waiting *w, const json_t *pool)
 
 static enum ctl_exit finish(struct waiting *w, const json_t *pool)
 {
+	struct scratch hosts = { 0 };
 	close_line(w);
+	put_list(json_object_get(pool, "blocked_on"), &hosts);
+	if (hosts.n > 0)
+		out_note("warning: %s: no longer waiting for hosts that have not followed: %.*s",
+			 w->pool, (int)hosts.n, hosts.p);
+	scratch_fini(&hosts);
 	if (!json_is_true(json_object_get(pool, "aborted"))) return CTL_OK;
 	ctl_say("%s: the change was aborted; to begin it again: twinringctl transition retry %s",
 		w->pool, w->pool);

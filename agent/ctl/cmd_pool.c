@@ -6,6 +6,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/edit.h"
+#include "agent/ctl/last_good_spec.h"
 #include "agent/ctl/route_names.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec_change.h"
@@ -220,7 +221,8 @@ const struct ctl_command cmd_pool_set = {
 
 /* --- earlier specs ------------------------------------------------------------------------- */
 
-/* Specs, and not the one that is there now: how many steps back is each. */
+/* Specs, and not the one that is there now: how many steps back is each. While that one is refused
+ * or deleted, the first is the one in force. */
 static enum ctl_exit earlier_read(struct ctl *c, const char *pool, json_t **out)
 {
 	struct pool_views views;
@@ -228,13 +230,15 @@ static enum ctl_exit earlier_read(struct ctl *c, const char *pool, json_t **out)
 	size_t i;
 	json_t *one;
 	*out = json_array();
-	enum ctl_exit e = views_read(c, pool, 0, &views);
+	enum ctl_exit e = views_read(c, pool, VIEW_SPEC | VIEW_STATE | VIEW_STATUS, &views);
 	if (e == CTL_OK) e = history_read(c, pool, &all);
+	json_t *in_force = e == CTL_OK ? last_good_spec(c->client, views.items, all) : NULL;
+	if (in_force != NULL) json_array_append_new(*out, in_force);
 	json_array_foreach (all, i, one) {
 		const struct client_node *now = &views.items->spec_node;
 		bool same = now->rc == STORE_OK && slice_eq(slice_of(out_string(one, "spec")),
 							    (struct slice){ now->data, now->n });
-		if (i > 0 || !same) json_array_append(*out, one);
+		if (one != in_force && (i > 0 || !same)) json_array_append(*out, one);
 	}
 	json_decref(all);
 	views_fini(&views);
@@ -249,8 +253,9 @@ static void history_print(const json_t *specs)
 	const json_t *one;
 	table_begin(&t, headings, 4);
 	json_array_foreach (specs, i, one) {
-		char time[32];
-		out_time((uint64_t)out_integer(one, "time"), time);
+		char time[32] = "-";
+		if (out_integer(one, "time") != 0)
+			out_time((uint64_t)out_integer(one, "time"), time);
 		table_printf(&t, "%zu", i + 1);
 		table_text(&t, time);
 		table_text(&t, out_string(one, "by"));
@@ -307,9 +312,10 @@ static bool spec_is_gone(struct ctl *c, const char *pool)
 static enum ctl_exit rollback_to(struct ctl *c, const struct args *a, const json_t *spec)
 {
 	struct scratch text = { 0 };
-	char done[160], time[32];
+	char done[160] = "back to the spec in force", time[32];
 	out_time((uint64_t)out_integer(spec, "time"), time);
-	snprintf(done, sizeof(done), "back to the spec of %s", time);
+	if (out_integer(spec, "time") != 0)
+		snprintf(done, sizeof(done), "back to the spec of %s", time);
 	enum ctl_exit e = history_text(a->operands[0], out_string(spec, "spec"),
 				       args_option(a, "yes") != NULL, &text);
 	struct spec_change change = { .pool = a->operands[0],
@@ -321,6 +327,10 @@ static enum ctl_exit rollback_to(struct ctl *c, const struct args *a, const json
 	if (e == CTL_OK && spec_is_gone(c, a->operands[0]))
 		e = pool_write_new(c, a->operands[0], scratch_slice(&text), change.lose_keys);
 	else if (e == CTL_OK) e = spec_change(c, &change);
+	if (e == CTL_OK && json_is_true(json_object_get(spec, "lacks_dns")))
+		out_note("warning: this spec lists the servers that DNS has named. To follow DNS "
+			 "again: twinringctl pool set %s servers= dns.srv=NAME",
+			 a->operands[0]);
 	scratch_fini(&text);
 	return e;
 }

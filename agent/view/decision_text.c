@@ -59,6 +59,8 @@ static void put_applied(const char *why, const char *change, struct scratch *out
 	const char *remark = epoch != NULL ? epoch + strlen(", epoch ") : "";
 	scratch_puts(out, SLICE("spec applied: "));
 	if (*change != '\0') scratch_printf(out, "%s", change);
+	else if (slice_begins(slice_of(why), SLICE("1 servers,")))
+		scratch_puts(out, SLICE("1 server"));
 	else scratch_printf(out, "%.*s", ring != NULL ? (int)(ring - why) : (int)strlen(why), why);
 	scratch_printf(out, "%s", remark + strspn(remark, "0123456789"));
 }

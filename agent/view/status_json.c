@@ -302,6 +302,8 @@ static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 	json_object_set_new(out, "transition",
 			    v->has_state && v->state.transition ? walk_json(v) : json_null());
 	json_object_set_new(out, "spec_in_force", json_boolean(spec_is_in_force(v)));
+	json_t *seen = json_object_get(v->status, "spec_version");
+	json_object_set(out, "reported_version", json_is_integer(seen) ? seen : json_null());
 	racks_view_add(v, out);
 	pool_add_copies(c, v, out);
 	return out;

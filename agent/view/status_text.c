@@ -199,10 +199,17 @@ static void say_refused(const json_t *pool, struct pool_story *s)
 	if (json_is_object(rejected)) {
 		say(s, COLOR_RED, "REJECTED", "%s: %s", out_string(rejected, "where"),
 		    out_string(rejected, "why"));
-		say(s, COLOR_RED, "REJECTED",
-		    "the last good spec stays in force until this one is corrected. To go back to "
-		    "it: twinringctl pool rollback %s",
-		    name);
+		if (json_is_null(json_object_get(pool, "epoch")) && !json_is_object(problem))
+			say(s, COLOR_RED, "REJECTED",
+			    "no proxy has this pool until its spec is corrected: twinringctl pool "
+			    "set "
+			    "%s --from FILE",
+			    name);
+		else
+			say(s, COLOR_RED, "REJECTED",
+			    "the last good spec stays in force until this one is corrected. To go "
+			    "back to it: twinringctl pool rollback %s",
+			    name);
 	}
 	if (strcmp(state, "no spec") == 0)
 		say(s, COLOR_RED, "NO SPEC",
@@ -398,7 +405,10 @@ static void say_waits(const json_t *pool, struct pool_story *s)
 		    "twinringctl transition retry %s",
 		    name);
 	else if (strcmp(state, "new") == 0)
-		say(s, COLOR_YELLOW, "NEW", "not in force yet: no agent has taken it up");
+		say(s, COLOR_YELLOW, "NEW", "not in force yet%s",
+		    json_array_size(json_object_get(pool, "warnings")) > 0
+			? ""
+			: ": no agent has taken it up");
 	else if (strcmp(state, "pending") == 0 ||
 		 (strcmp(state, "waiting") == 0 && json_array_size(blocked) == 0))
 		say(s, COLOR_YELLOW, "WAITING", "the latest change has not been taken up yet");

@@ -64,6 +64,63 @@ def test_edits_by_hand_are_logged_and_no_wait_hangs_after_them(world, plane):
     assert all(e["text"] and not JARGON.search(e["text"]) for e in page)
 
 
+def test_a_rollback_goes_back_to_a_spec_that_was_written_by_hand(world, plane):
+    operator, servers = Operator(plane), ["127.0.0.1:1", "127.0.0.1:2"]
+    options = {"health": {"probe": "none"}}
+    plane.set_spec(b"oops")
+    plane.agent()
+    plane.wait_status("rejected", seconds=30)
+    assert "no proxy has this pool" in operator("status").stdout
+
+    def break_and_roll_back(damage):
+        plane.wait_status("ok", seconds=30)
+        before = plane.state()
+        damage()
+        wait_for(lambda: "twinringctl pool rollback p" in operator("status").stdout, 30, "the help")
+        assert "in force" in operator("pool", "history", "p").stdout.splitlines()[1]
+        operator("pool", "rollback", "p", "--wait")
+        plane.wait_status("ok", seconds=30)
+        assert [plane.state()[k] for k in ("ring", "policy")] == [before["ring"], before["policy"]]
+
+    plane.set_spec(spec("memcached", servers[:1], **options))
+    break_and_roll_back(lambda: plane.set_spec(b"oops"))
+    operator.wait_line("p: spec applied: 1 server")
+    # The history has specs by now, but none with this server.
+    plane.set_spec(spec("memcached", servers, **options))
+    break_and_roll_back(lambda: plane.zk.delete("pools/p/spec"))
+    plane.set_spec(spec("memcached", servers, max_shrink_percent=10, **options))
+    too_few = spec("memcached", servers[:1], max_shrink_percent=10, **options)
+    break_and_roll_back(lambda: plane.set_spec(too_few))
+
+
+@pytest.mark.slow
+def test_a_wait_does_not_take_the_status_of_the_spec_before(world, plane):
+    plane.set_spec(spec("memcached", ["127.0.0.1:1"]))
+    agent = plane.agent()
+    old = plane.wait_status("ok", seconds=30)
+    Operator(plane)("pool", "set", "p", "timeout_ms=5", "--wait")
+    agent.kill()
+    new = plane.status()
+    assert (new["state"], new["spec_version"]) == ("ok", plane.state()["spec_version"])
+    plane.put("pools/p/status", old)  # as between the coordinator's two writes
+    waiting = RunningCtl(world, "--source", plane.source, "--json", "pool", "set", "p",
+                         "timeout_ms=5", "--wait")
+    wait_for(lambda: "waits for the hosts to follow" in waiting.said(), 30, "the reason")
+    plane.put("pools/p/status", new)
+    assert waiting.exit_code() == 0
+
+
+@pytest.mark.slow
+def test_a_wait_names_the_hosts_that_it_gives_up_on(world, plane):
+    plane.set_spec(spec("memcached", world.memcached(1)))
+    proxy = plane.proxy(plane.agent(id="web1"))
+    plane.wait_status("ok", seconds=30)
+    proxy.pause()
+    done = Operator(plane)("pool", "set", "p", "timeout_ms=500", "--wait")
+    proxy.resume()
+    assert "hosts that have not followed: web1" in done.stderr
+
+
 def test_a_wait_says_that_nobody_coordinates_and_ends_without_a_spec(world, plane):
     plane.set_spec(spec("memcached", ["127.0.0.1:1"]))
     agent = plane.agent()

@@ -11,6 +11,7 @@ import pytest
 
 from harness import env, mounts
 from harness.agent import Agent, FollowingProxy
+from harness.ctl import RunningCtl
 from harness.dns import Dns
 from harness.env import wait_for
 from harness.operated import CTL, PATIENT, PATIENT_MOVING
@@ -162,6 +163,27 @@ def test_a_cache_grows_without_a_miss_and_bad_answers_change_nothing(world):
     state = fleet.read("state")
     assert "dns" not in fleet.read(f"policies/{state['policy']}")
     assert "dns" not in fleet.proxy.shown()["pools"]["p"]
+
+
+@needs_root
+@pytest.mark.slow
+def test_a_wait_and_the_log_and_a_rollback_tell_of_dns(world):
+    pods = Pods(world, 1)
+    fleet = Fleet(world, pods)
+    waiting = RunningCtl(world, "--source", f"file:{fleet.tree}", "--json", "pool", "set", "p",
+                         "timeout_ms=19000", "--wait")
+    wait_for(lambda: "DNS does not know the name" in waiting.said(), 60, "the reason")
+    pods.scale(1)
+    assert waiting.exit_code() == 0
+
+    def write_by_hand(text):
+        (fleet.tree / "pools/p/.new").write_text(text)
+        (fleet.tree / "pools/p/.new").rename(fleet.tree / "pools/p/spec")
+    write_by_hand(json.dumps({**fleet.read("spec"), "dns": {**QUICK, "settle_ms": 300}}))
+    wait_for(lambda: "spec applied: ~ dns.settle_ms: 200 -> 300\n" in fleet.ctl("log"), 30,
+             "the edit in the log", every=0.3)
+    write_by_hand("oops")
+    assert "To follow DNS again" in fleet.ctl("pool", "rollback", "p", "--wait")
 
 
 @needs_root
