@@ -8,6 +8,7 @@ rule_files: [alerts.yml]
 
 scrape_configs:
   - job_name: twinring-proxy
+    # metrics_path: /metrics/brief # one series for each server, not about 50
     static_configs:
       - targets: ["web1:9150", "web2:9150"] # proxy.yml: `metrics: 0.0.0.0:9150`
 
