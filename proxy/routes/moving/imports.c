@@ -9,7 +9,7 @@
 enum {
 	IMPORT_BUCKETS = 256,
 	OPEN_QUESTIONS = 64,
-	MOVED_SLOTS = 4096,
+	MOVED_SLOTS = 32768, /* 2.5 MiB, of which only the pages in use take memory */
 	MOVED_KEY_MAX = 46,
 	STINT_US = 1000000, /* well below FLOW_MAX_US */
 };
