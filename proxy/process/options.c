@@ -99,7 +99,7 @@ static const struct proxy_option dynomite_rows[] = {
 	{ "spool", 0, FILE_NAME, FIELD(spool), 0, 0, "set folder for missed memcached writes", NULL,
 	  "/var/spool/dynomite" },
 	{ "threads", 0, NUMBER, FIELD(threads), 0, 1024, "set number of workers", NULL,
-	  "one per usable core" },
+	  "1; with one rack, one per core" },
 	{ "control", 0, FILE_NAME, FIELD(control), 0, 0, "set control socket", NULL, "off" },
 	{ "where", 0, STRING, FIELD(where_pool), 0, 0,
 	  "print which node of rack DC/RACK owns each KEY and exit", NULL, NULL },

@@ -84,6 +84,9 @@ static json_t *native_json(const struct dynomite_file *f, const struct dynomite_
 	json_t *pools = json_object();
 	json_t *proxy =
 	    json_pack("{s:s, s:s}", "metrics", f->stats_listen.text, "unheard_max", UNHEARD_MAX);
+	/* Dynomite has one thread, so all copies get the writes of a node's clients in one order.
+	 * Several threads have connections of their own, and would lose that order. */
+	if (racks->count > 1) json_object_set_new(proxy, "threads", json_integer(1));
 	for (uint32_t i = 0; i < racks->count; i++)
 		json_object_set_new(pools, racks->items[i].pool,
 				    rack_json(f, &racks->items[i], i == racks->own));

@@ -166,7 +166,7 @@ class Cluster:
             program.symlink_to(env.PROXY)
         return self.world.add(Proxy(
             self.world.dir, name, config_path=path,
-            argv=[program, "-c", path, "--spool", spool, "--threads", 1, *self.argv],
+            argv=[program, "-c", path, "--spool", spool, *self.argv],
             ready_at=[node.addr, ("127.0.0.1", node.peer_port), ("127.0.0.1", node.http_port)]))
 
     def _own_file(self, node, name, spool):
