@@ -80,6 +80,11 @@ struct conn {
 	uint8_t hangups;  /* how often the server has closed it during the greeting */
 	struct dial dial;
 	struct garbage garbage;
+	/* The request.unheard_bytes that it has taken since the server's last answer. */
+	struct {
+		uint64_t oldest_at; /* `queued_at` of the oldest request, which an answer changes */
+		uint64_t sum, largest;
+	} unanswered;
 };
 
 enum { CONN_OWED_US = 10000000 /* how long a connection may owe replies that nobody awaits */ };

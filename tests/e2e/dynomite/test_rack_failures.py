@@ -381,7 +381,7 @@ def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
         assert c.set_all([b"k%d" % i for i in range(at, at + 200)], b"v" * 1024) == 200
         most = max(most, own.proxy.rss())
     print(f"{protocol} {level}: the proxy grew by {(most - before) >> 20} MiB")
-    assert most - before < 48 << 20  # `unheard_max` is 32 MiB
+    assert most - before < 48 << 20  # the limit is 32 MiB
     stopped.proxy.resume()
     wait_for(lambda: key_count(cluster, own) == key_count(cluster, third) == count + 1, 20, "keys")
     wait_for(lambda: key_count(cluster, stopped) + own.count("missed_writes") == count + 1, 20,
