@@ -144,7 +144,7 @@ def print_table(columns: dict[str, str], rows: list[Row]) -> None:
 
 def targets(result: dict[str, list[Row]], small: int, large: int) -> list[Row]:
     runs = {(row["part"], row["keys"]): row for row in result["moves"]}
-    found = []
+    found: list[tuple[str, float, str, float]] = []
     if ("store", large) in runs:
         store = runs["store", large]
         found.append(("store: bytes for each moved key", store["bytes"], "at most", 600))

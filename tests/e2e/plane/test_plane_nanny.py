@@ -333,7 +333,8 @@ def test_a_server_returns_by_steps(world, plane):
     wait_for(lambda: plane.state().get("transition"), 10, "the way back to begin")
     assert plane.ejected() == {"s1"}
     with proxy.raw() as c:
-        wait_for(lambda: plane.state()["transition"]["phase"] == "dual", 10, "the keys to move")
+        wait_for(lambda: plane.state()["transition"]["phase"] in ("dual", "drain"), 10,
+                 "the keys to move")
         assert c.mc_get(touched) == b"neighbour's"
         wait_for(lambda: not plane.ejected(), 30, "the return")
         asker.stop()

@@ -687,7 +687,8 @@ def test_pools_of_an_agent(world, plane):
         for i in range(300):
             assert c.mc_set(b"k%d" % i, b"v%d" % i) == b"STORED\r\n"
         assert copy.mc_get(b"k7") == b"v7"
-        plane.set_spec(agents.spec("memcached", servers[:3], transition="two_ring"))
+        plane.set_spec(agents.spec("memcached", servers[:3], transition="two_ring",
+                                   moving={"keys_per_s": 50}))
         wait_for(lambda: (plane.state().get("transition") or {}).get("phase") == "dual", 10, "dual")
         assert c.mc(b"lru_crawler metadump all\r\n").startswith(b"SERVER_ERROR the pool's ring is changing")
         until = time.monotonic() + scaled(30)
