@@ -613,6 +613,19 @@ static void dest_on_probe_reply(struct frame *f, struct request *req, const stru
 	dest_set_state(d, DEST_READY, "it answered a probe");
 }
 
+static uint32_t dest_probe_timeout_ms(const struct dest *d)
+{
+	const struct pool_spec *spec = d->pool->spec;
+	/* With `tko: mcrouter`, a server that is too slow for requests stays down. */
+	if (dest_is_shared(d) && spec->timeout_ms) return spec->timeout_ms;
+	/* A rack's writes wait behind this probe, and the copy would miss them if it gave up
+	 * before them: see dest_send_after_probe(). */
+	const bool leads_writes =
+	    spec->distribution == RING_DYNOMITE && d->last_error == ERR_REFUSED;
+	return leads_writes && spec->timeout_ms > PROBE_TIMEOUT_MS ? spec->timeout_ms
+								   : PROBE_TIMEOUT_MS;
+}
+
 static struct request *dest_probe_request(struct dest *d,
 					  void (*reply)(struct frame *f, struct request *req,
 							const struct answer *a))
@@ -622,9 +635,7 @@ static struct request *dest_probe_request(struct dest *d,
 	const struct op_info *info = d->pool->codec->probe(&core->aside);
 	const struct frame bottom = { .reply = reply, .owner = d };
 	struct request *req = request_new_own(core, info, bottom, scratch_slice(&core->aside));
-	/* With `tko: mcrouter`, a server that is too slow for requests stays down. */
-	const uint32_t timeout_ms = dest_is_shared(d) ? d->pool->spec->timeout_ms : 0;
-	req->deadline_us = req->start_us + (timeout_ms ? timeout_ms : PROBE_TIMEOUT_MS) * 1000ull;
+	req->deadline_us = req->start_us + dest_probe_timeout_ms(d) * 1000ull;
 	return req;
 }
 

@@ -1,5 +1,7 @@
 """While all nodes are up, each copy gets every write of a node, and in the same order."""
 
+import time
+
 import pytest
 
 from harness.dynomite import Cluster
@@ -62,3 +64,22 @@ def test_the_write_behind_a_very_large_one_is_not_dropped(world):
         assert c.resp("SET", "behind", "v") == OK
     other.proxy.resume()
     wait_for_keys(other, 3)
+
+
+def test_a_write_waits_for_a_node_that_returns_slowly(world):
+    cluster = Cluster(world, {"near": [1], "far": [1]}, cuttable=True, start=False)
+    near, far = cluster.nodes
+    far.relay.refuse()
+    far.start()
+    near.start()
+    wait_for(lambda: "marked down: Connection refused" in near.proxy.log(), 10, "the failure")
+    link = far.relay.up
+    link.stall_at(b"*")
+    far.relay.listen()
+    wait_for(lambda: not link.flowing.is_set(), 10, "a probe")
+    with near.raw() as c:
+        assert c.resp("SET", "key", "v") == OK
+    time.sleep(1.3)  # longer than a probe of other pools may take
+    assert near.count("missed_writes") == 0
+    link.flow()
+    wait_for_keys(far, 1)
