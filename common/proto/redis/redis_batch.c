@@ -34,9 +34,9 @@ static const char dump_script[] =
 	" return {v,left,given}\n"
 	"end)";
 
-/* A command costs a script as much as the work that it does. So these scripts ask once for all keys,
- * take a short way with the keys that have nothing special, and leave all others to the functions
- * for one key. records() returns nil if the server does not allow HMGET. */
+/* A command costs a script as much as the work that it does. So these scripts ask once for all
+ * keys, take a short way with the keys that have nothing special, and leave all others to the
+ * functions for one key. records() returns nil if the server does not allow HMGET. */
 #define LUA_RECORDS \
 	"local function records(keys)\n" \
 	" local r=redis.pcall('HMGET',KEYS[3],unpack(keys))\n" \
@@ -71,8 +71,8 @@ static const char restore_script[] =
 	"if n>0 then call('HSET',KEYS[3],unpack(new)) end\n"
 	"return out";
 
-/* The short way: a store has all keys, keeps no copies under other marks, and unlink() has noted this
- * mark for an earlier key. */
+/* The short way: a store has all keys, keeps no copies under other marks, and unlink() has noted
+ * this mark for an earlier key. */
 static const char unlink_script[] =
 	LUA_BEGIN LUA_UNLINK LUA_EACH LUA_RECORDS
 	"local keys,prefix,n={unpack(ARGV,4)},copy(ARGV[1],''),0\n"
