@@ -11,7 +11,8 @@
 #define AGENT_EVENT_TABLE(X)                                                                      \
 	X(APPLIED,     "applied",     "the coordinator made a spec the state of its pool")         \
 	X(REFUSED,     "refused",     "the coordinator refused a spec")                            \
-	X(RESTORED,    "spec restored", "after a refused spec, the one in force was written again") \
+	X(RESTORED,    "spec restored", "a deleted spec is back, or the one in force has replaced a refused one") \
+	X(SPEC_DELETED, "spec deleted", "a pool's spec is gone, and the pool was not removed")     \
 	X(ROUTES_APPLIED, "routes applied", "the node `routes` has changed")                       \
 	X(ROUTES_REFUSED, "routes refused", "the node `routes`, or a route in it, is invalid")     \
 	X(EJECTED,     "ejected",     "a server left its pool's ring")                             \

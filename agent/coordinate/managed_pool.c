@@ -687,6 +687,7 @@ struct managed_pool *managed_pool_new(struct coordination *c, const char *name)
 void managed_pool_forget(struct managed_pool *mp)
 {
 	mp->known = false;
+	mp->spec_loss = (struct spec_loss){ 0 };
 	unused_forget(mp);
 	topology_free(&mp->next_body);
 	address_set_fini(&mp->next_addresses);

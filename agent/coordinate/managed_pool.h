@@ -111,6 +111,12 @@ void coordination_confirm_leadership(struct coordination *c);
 
 /* --- one pool ------------------------------------------------------------------------------ */
 
+struct spec_loss {
+	uint64_t missing_us; /* since when the spec is missing; monotonic. 0: it is not */
+	bool had_spec;
+	bool is_told;
+};
+
 struct managed_pool {
 	struct managed_pool *next;
 	struct coordination *c;
@@ -154,6 +160,8 @@ struct managed_pool {
 	struct replicas *replicas;    /* replicas.c    */
 	struct pool_status *status;   /* pool_status.c */
 	struct dns_spec *dns;	      /* dns_spec.c; NULL unless the spec has `dns` */
+
+	struct spec_loss spec_loss; /* written by spec_loss.c */
 
 	/* Written by walker.c: where the other parts reach servers with replicas. May be NULL. */
 	struct primary_watch *primary_watch;

@@ -8,6 +8,7 @@
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/pool_status.h"
 #include "agent/coordinate/replicas.h"
+#include "agent/coordinate/spec_loss.h"
 #include "agent/coordinate/walker.h"
 #include "agent/move/label_keeper.h"
 
@@ -211,6 +212,7 @@ static void take_turn(struct managed_pool *mp)
 	p.state = mirror_data(mp->c->mirror, state_path);
 	mirror_data(mp->c->mirror, "cluster"); /* the coordinator has read it for all pools */
 	mp->is_at_rest = false;
+	spec_loss_note(mp, p.spec, p.state);
 	if (run_steps(&p) == PASS_REPORT) {
 		managed_pool_tell_problem(mp);
 		pool_report(mp, p.spec, &p.barrier);

@@ -64,6 +64,22 @@ def test_edits_by_hand_are_logged_and_no_wait_hangs_after_them(world, plane):
     assert all(e["text"] and not JARGON.search(e["text"]) for e in page)
 
 
+def test_a_deleted_spec_and_a_deleted_pool_are_logged(plane):
+    operator = Operator(plane)
+    plane.set_spec(spec("memcached", ["127.0.0.1:1"], health={"probe": "none"}))
+    plane.agent()
+    plane.wait_status("ok", seconds=30)
+    plane.zk.delete("pools/p/spec")
+    assert len(operator.wait_line("p: spec deleted: agents keep the pool as it is")) == 1
+    operator("pool", "rollback", "p", "--wait")
+    operator.wait_line("p: spec restored")
+
+    plane.delete_tree("pools/p")
+    operator.wait_line("p: put back: the tree had lost the pool")
+    wait_for(lambda: sum(line.startswith("p: spec deleted") for line in operator.log()) >= 2, 30,
+             "the second deletion")
+
+
 def test_a_rollback_goes_back_to_a_spec_that_was_written_by_hand(world, plane):
     operator, servers = Operator(plane), ["127.0.0.1:1", "127.0.0.1:2"]
     options = {"health": {"probe": "none"}}
