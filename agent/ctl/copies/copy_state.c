@@ -9,6 +9,12 @@ int64_t copy_now_ms(void)
 	return (int64_t)(clock_now_us() / 1000) + 1;
 }
 
+int64_t copy_deadline_ms(int64_t left_ms)
+{
+	const int64_t now_ms = copy_now_ms(), latest_ms = INT64_MAX / 2;
+	return left_ms < latest_ms - now_ms ? now_ms + left_ms : latest_ms;
+}
+
 static bool deadlines_agree(int64_t a_ms, int64_t b_ms, uint32_t tolerance_ms)
 {
 	return (a_ms == 0) == (b_ms == 0) && llabs(a_ms - b_ms) <= tolerance_ms;

@@ -32,6 +32,9 @@ enum copy_difference {
 
 /* The clock of deadlines. */
 int64_t copy_now_ms(void);
+/* The deadline of what has `left_ms` to live. It is at most 146 million years away, so that
+ * deadlines can be added and subtracted. */
+int64_t copy_deadline_ms(int64_t left_ms);
 
 /* Deadlines may be `tolerance_ms` apart. So a key that is about to expire equals a missing one. */
 enum copy_difference copy_difference(const struct copy_state *first,

@@ -166,6 +166,7 @@ static bool item_read(struct store_link *link, const struct server_answer *a,
 	slice_number_after(line, " f", &out->flags);
 	slice_number_after(line, " c", &out->cas);
 	out->expires = slice_number_after(line, " t", &out->left_s); /* "t-1": never */
+	if (out->left_s > UINT32_MAX) out->left_s = UINT32_MAX; /* memcached's clock has 32 bits */
 	return true;
 }
 

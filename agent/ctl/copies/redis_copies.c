@@ -203,7 +203,7 @@ static void part_queue_dump(struct key_write *p)
 	const struct slice key = p->order->key;
 	const bool is_large = p->order->at_target->bytes > DUMP_BYTES_MAX;
 	/* To RESTORE, 0 means for ever. */
-	snprintf(ttl, sizeof(ttl), "%lld", (long long)(p->left_ms < 0 ? 0 : p->left_ms + 1));
+	snprintf(ttl, sizeof(ttl), "%llu", p->left_ms < 0 ? 0 : (unsigned long long)p->left_ms + 1);
 	const struct slice restore[] = { SLICE("RESTORE"), key, slice_of(ttl),
 					 scratch_slice(&p->dump), SLICE("REPLACE") };
 	const struct slice remove[] = { slice_of(is_large ? "UNLINK" : "DEL"), key };

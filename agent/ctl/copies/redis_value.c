@@ -87,11 +87,23 @@ static void on_page_built(void *ctx, const struct server_answer *a)
 	if (!r->is_last) r->type->ask(r);
 }
 
-/* `values`: `count` bulk strings. */
+static bool are_bulk_strings(struct slice values, uint64_t count)
+{
+	for (uint64_t i = 0; i < count; i++)
+		if (next_text(&values).p == NULL) return false;
+	return values.n == 0;
+}
+
+/* `values` must be `count` bulk strings: the builder would take anything more for a command. */
 static void build(struct redis_reading *r, struct slice values, uint64_t count)
 {
 	struct scratch request = { 0 };
 	if (r->builder == NULL || count == 0) return;
+	if (!are_bulk_strings(values, count)) {
+		links_fail(r->builder->set, "%s: its answer to %s has the wrong form",
+			   r->node->link->name, r->type->read_verb);
+		return;
+	}
 	resp_put_head(&request, '*', count + 2);
 	resp_put_bulk(&request, slice_of(r->type->build_verb));
 	resp_put_bulk(&request, r->staged);
@@ -212,7 +224,7 @@ static void on_field_ttls(void *ctx, const struct server_answer *a)
 	if (!answer_is_good(r, a, "HPTTL")) return;
 	for (struct slice rest = values_of(a->bytes, &count); rest.n > 0;) {
 		if (!resp_integer(resp_next_value(&rest), &left_ms) || left_ms < 0) continue;
-		r->deadline_sum_ms += (double)(copy_now_ms() + left_ms);
+		r->deadline_sum_ms += (double)copy_deadline_ms(left_ms);
 		r->state_out->fields_deadline_ms =
 		    (int64_t)(r->deadline_sum_ms / (double)++r->timed_fields);
 		r->state_out->digest++; /* the number of such fields counts, too */
@@ -352,7 +364,7 @@ static void on_ttl(void *ctx, const struct server_answer *a)
 	int64_t left_ms;
 	if (!answer_is_good(r, a, "PTTL")) return;
 	if (resp_integer(a->bytes, &left_ms) && left_ms >= 0)
-		r->state_out->deadline_ms = copy_now_ms() + left_ms;
+		r->state_out->deadline_ms = copy_deadline_ms(left_ms);
 	else if (slice_eq(a->bytes, SLICE(":-2\r\n"))) r->state_out->exists = false;
 }
 

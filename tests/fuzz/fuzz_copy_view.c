@@ -1,0 +1,52 @@
+/* Any bytes as each reply that the coordinator reads from a copy of a server: never a crash, the
+ * lists keep their bounds, and the texts end. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/promote/copy_view.h"
+#include "common/proto/redis/codec_resp_reply.h"
+#include "common/proto/redis/codec_resp_request.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+static void check_ends(const char *text, size_t size)
+{
+	if (memchr(text, '\0', size) == NULL) abort();
+}
+
+static void try_reply(struct slice reply)
+{
+	struct copy_view v = { 0 };
+	copy_view_read_info(&v, reply);
+	copy_view_read_label(&v, reply);
+	copy_view_read_copies(&v, reply);
+	copy_view_read_config(&v, reply);
+	copy_view_read_users(&v, reply);
+	copy_view_read_replicas(&v, reply);
+	if (v.user_count > VIEW_LIST_MAX || v.replica_count > VIEW_LIST_MAX) abort();
+	if (v.has_label && v.has_bad_label) abort();
+	check_ends(v.master_host, sizeof(v.master_host));
+	check_ends(v.history_before, sizeof(v.history_before));
+	check_ends(v.label_text, sizeof(v.label_text));
+	for (uint32_t i = 0; i < v.user_count; i++) check_ends(v.users[i], COPY_PROCESS_SIZE);
+	for (uint32_t i = 0; i < v.replica_count; i++)
+		check_ends(v.replicas[i].process, COPY_PROCESS_SIZE);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
+{
+	const struct slice bytes = { (const char *)data, n };
+	struct slice rest = bytes, name;
+	struct scratch bulk = { 0 };
+	uint64_t id = 0;
+	if (n == 0) return 0;
+	while (client_list_next(&rest, " name=", &id, &name))
+		if (name.p < bytes.p || name.p + name.n > bytes.p + n) abort();
+	/* The connection passes on only whole replies. */
+	const struct slice reply = resp_value(bytes.p, n);
+	if (reply.n > 0) try_reply(reply);
+	resp_put_bulk(&bulk, bytes);
+	try_reply(scratch_slice(&bulk));
+	scratch_fini(&bulk);
+	return 0;
+}
