@@ -248,7 +248,7 @@ run_parts() { # PART...
 		model-quick) timed "quick models" run_model quick ;;
 		model) timed "models" run_model small ;;
 		# Most tests wait for timers most of the time, so many more run than there are CPUs.
-		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-8}" ;;
+		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-10}" ;;
 		# Known actions, so that a failure comes from the last change.
 		chaos) timed "the whole system at random" run_chaos --seconds 120 --seed 2002 ;;
 		# New actions, and no program may keep growing.
