@@ -45,7 +45,8 @@ class Dns:
         self.is_open = True
         files = {"hosts": "127.0.0.1 localhost\n",
                  "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
-                 "resolv.conf": f"nameserver {host}\nsearch {search}\noptions timeout:5 attempts:1\n"}
+                 "resolv.conf": f"nameserver {host}\nsearch {search}\n"
+                                "options timeout:5 attempts:1\n"}
         for name, text in files.items():
             (world.dir / name).write_text(text)
         self.run = world.add(Mounts([(f"/etc/{n}", world.dir / n) for n in files])).run

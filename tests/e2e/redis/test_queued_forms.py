@@ -61,7 +61,8 @@ def test_one_server_lists_its_keys_at_that_point(proxy, database):
     with proxy.raw("one") as client:
         assert client.resp("SELECT", database) == OK
         results = decode(run(client, ("KEYS", "*"), ("SET", "a", 1), ("KEYS", "*"),
-                             ("SCAN", 0, "COUNT", 100), ("SCAN", "-1"), ("DEL", "a"), ("KEYS", "a")))
+                             ("SCAN", 0, "COUNT", 100), ("SCAN", "-1"), ("DEL", "a"),
+                             ("KEYS", "a")))
         assert str(results.pop(4)) == str(Exception(b"ERR invalid cursor"))
         assert results == [[], b"OK", [b"a"], [b"0", [b"a"]], 1, []]
         keys = {b"k%d" % i for i in range(200)}
