@@ -30,6 +30,9 @@ struct copies_state {
 /* The memory of the votes follows it. */
 struct copies_request {
 	struct copy_votes votes;
+	/* One reference; it keeps the handle and its plan. A copy's request does not, because it
+	 * goes on in a newer view if it has waited for a key that moves. */
+	struct snapshot_view *view;
 	uint32_t *winners;     /* [votes.key_count]: the copy whose answer counts ... */
 	uint32_t judged;       /* ... for so many keys so far */
 	uint32_t open;	       /* copies that were asked, and have not answered */
@@ -167,6 +170,8 @@ static void copies_send(const struct tree_route *t, struct request *req)
 	    fan_new_sized(t, req, sizeof(struct copies_request) + votes_bytes + winners_bytes);
 	struct copies_request *r = request_of(f);
 	f->is_copy = true;
+	r->view = req->view;
+	r->view->refs++;
 	copy_votes_init(&r->votes, plan, req, r + 1);
 	r->winners = (uint32_t *)((char *)(r + 1) + votes_bytes);
 	r->keeps_order =
@@ -350,7 +355,7 @@ static void count_outcome(struct fan *f, const struct request *last)
 	if (state->plan.compares && copy_votes_differ(&r->votes))
 		metric_add(&last->pool->stats->slots[f->core->index].m[POOL_quorum_mismatches], 1);
 	if (f->info->access != OP_READ)
-		copy_errors_count_missed(f, &r->votes, last, state->log_after_us);
+		copy_errors_count_missed(f, &r->votes, r->view, state->log_after_us);
 }
 
 static void on_copy(struct frame *frame, struct request *req, const struct answer *a)
@@ -400,6 +405,7 @@ static uint32_t copies_choose(const struct tree_route *t, const struct ask *ask)
 static void copies_fan_fini(struct fan *f)
 {
 	copy_votes_fini(&request_of(f)->votes);
+	view_unref(request_of(f)->view);
 }
 
 const struct handle_type copies_handle = {

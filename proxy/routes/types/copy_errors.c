@@ -132,13 +132,11 @@ static bool may_log(uint64_t *after_us, uint64_t now_us)
 }
 
 void copy_errors_count_missed(const struct fan *f, const struct copy_votes *v,
-			      const struct request *last, uint64_t *log_after_us)
+			      const struct snapshot_view *view, uint64_t *log_after_us)
 {
 	const struct copy_tally t = tally_of(v);
 	if (t.good == v->copy_count || t.good + t.in_doubt == 0) return;
-	const struct ask ask = {
-		.info = f->info, .key = f->key, .head = f->head, .view = last->view
-	};
+	const struct ask ask = { .info = f->info, .key = f->key, .head = f->head, .view = view };
 	for (uint32_t i = 0; i < v->copy_count; i++) {
 		const enum vote_state state = copy_votes_state(v, i);
 		if (state != VOTE_FAILED && (state != VOTE_ERROR || t.good == 0)) continue;
@@ -147,7 +145,7 @@ void copy_errors_count_missed(const struct fan *f, const struct copy_votes *v,
 		metric_add(&stats->slots[f->core->index].m[POOL_missed_writes], 1);
 		if (!may_log(&log_after_us[i], core_now(f->core))) continue;
 		struct scratch cause = { 0 };
-		put_cause(f, v, i, last->view, &cause);
+		put_cause(f, v, i, view, &cause);
 		log_warn("a copy has missed a write (%" PRIu64
 			 " so far), and may differ until it is "
 			 "repaired: %.*s",

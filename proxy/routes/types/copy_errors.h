@@ -14,9 +14,9 @@
 void copy_errors_answer(struct fan *f, const struct copy_votes *v, enum copy_outcome outcome);
 
 /* Count and log the copies that lack a write which another copy has, or may have. Call it once,
- * with the request that was answered last. log_after_us[copy]: when the next line may be written.
+ * with the view of the handle. log_after_us[copy]: when the next line may be written.
  */
 void copy_errors_count_missed(const struct fan *f, const struct copy_votes *v,
-			      const struct request *last, uint64_t *log_after_us);
+			      const struct snapshot_view *view, uint64_t *log_after_us);
 
 #endif
