@@ -264,12 +264,13 @@ static bool is_found_bad(const json_t *pool, const char *address)
 
 bool pool_awaits_return(const json_t *pool)
 {
+	enum { SOON_MS = 10000 }; /* the back-off of the old address may not be over yet */
 	const json_t *e = NULL;
 	size_t i = 0;
 	json_array_foreach (json_object_get(pool, "ejected"), i, e)
 		if (!json_is_true(json_object_get(e, "by_hand")) &&
 		    !json_is_true(json_object_get(e, "quarantined")) &&
-		    out_integer(e, "until") <= (json_int_t)(clock_wall_us() / 1000) &&
+		    out_integer(e, "until") <= (json_int_t)(clock_wall_us() / 1000) + SOON_MS &&
 		    !is_found_bad(pool, out_string(e, "address")))
 			return true;
 	return false;
