@@ -6,7 +6,6 @@ import threading
 
 import pytest
 
-from harness import env
 from harness.env import wait_for
 from harness.operated import OperatedPool
 from harness.proxy import pool
@@ -139,7 +138,7 @@ def test_idle_connections_close(world):
     assert all(client.resp("UNWATCH") == OK for client in clients[:-1])
     assert connections(server, "connected_clients") > 40
     assert commit(clients[-1], "k") == b"*1\r\n:1\r\n"
-    wait_for(lambda: connections(server, "connected_clients") <= 6, 130 + env.patience(),
+    wait_for(lambda: connections(server, "connected_clients") <= 6, 150,
              "the connections to close", every=1)
     assert all(client.resp("WATCH", "k") == OK for client in clients)
     assert commit(clients[-1], "k") == b"*1\r\n:2\r\n"
