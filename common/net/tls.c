@@ -79,6 +79,7 @@ static char *context_about(const struct tls_spec *s, enum tls_side side)
 	about_file(&out, s->ca);
 	scratch_printf(&out, "%d\n", (int)side);
 	tls_spec_put(s, &out);
+	scratch_put(&out, "", 1);
 	return out.p;
 }
 
