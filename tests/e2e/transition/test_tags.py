@@ -151,7 +151,9 @@ def test_a_script_waits_for_no_scan(world):
     # The last page of the list's first scan may be in the log, but no new scan may begin.
     assert not [words for client, words in scans
                 if client.startswith(b"twinring-tags-") and words[1] == b"0"], "the list's"
-    assert not [words for _, words in scans if words[-1] == b"2000"], "a proxy's"
+    # A proxy looks for a tag, with a pattern that escapes each of its bytes.
+    assert not [words for _, words in scans
+                if words[-1] == b"2000" or any(w.startswith(b"*\\") for w in words)], "a proxy's"
 
 
 def test_a_new_coordinator_and_a_lost_list(world):
