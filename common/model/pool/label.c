@@ -58,6 +58,9 @@ bool label_parse(struct slice text, struct label *out)
 	const json_int_t since = json_integer_value(json_object_get(doc, "intact_since"));
 	if (good && since > 0) out->intact_since = (uint64_t)since;
 	if (good) text_take(doc, "process", out->process, sizeof(out->process));
+	const json_int_t heir_since = json_integer_value(json_object_get(doc, "heir_since"));
+	if (good && heir_since > 0 && text_take(doc, "heir_of", out->heir_of, sizeof(out->heir_of)))
+		out->heir_since = (uint64_t)heir_since;
 	json_decref(doc);
 	return good;
 }
@@ -71,6 +74,10 @@ void label_print(const struct label *l, struct scratch *out)
 	if (l->intact_since > 0)
 		json_object_set_new(doc, "intact_since", json_integer((json_int_t)l->intact_since));
 	if (l->process[0]) json_object_set_new(doc, "process", json_string(l->process));
+	if (l->heir_of[0]) {
+		json_object_set_new(doc, "heir_of", json_string(l->heir_of));
+		json_object_set_new(doc, "heir_since", json_integer((json_int_t)l->heir_since));
+	}
 	scratch_clear(out);
 	json_text_write(doc, JSON_COMPACT, out);
 	json_decref(doc);

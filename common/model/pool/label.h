@@ -47,6 +47,10 @@ struct label {
 	/* The last term that may have begun without acknowledged writes: after a forced promotion,
 	 * or a restart of the primary. A transition pauses when this changes. */
 	uint64_t intact_since;
+	/* After a planned promotion: this primary has every write that the process `heir_of` ran
+	 * from term `heir_since` until this term, also the unconfirmed ones. Else "" and 0. */
+	char heir_of[LABEL_PROCESS_MAX];
+	uint64_t heir_since;
 };
 
 /* The identity of a ring. Two pools have the same one if every key has the same server, address and

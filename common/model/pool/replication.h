@@ -16,6 +16,10 @@
  * "1" or "2". The coordinator writes it. A channel has the same name. */
 #define REDIS_COPIES_KEY "twinring:copies"
 
+/* A counter on the primary. Proxies and the mover raise it behind each batch of writes, before the
+ * batch is acknowledged. So every replica, snapshot and AOF says how new its data is. */
+#define REDIS_PROGRESS_KEY "twinring:progress"
+
 /* How the names of the coordinator's connections to the copies begin. A new mark leaves them open.
  */
 #define COORDINATOR_CLIENT_PREFIX "twinring-coordinator"
