@@ -27,6 +27,21 @@ bool channel_hides_message(struct slice message)
 	return channel_is_hidden(resp_text(resp_next_value(&rest)));
 }
 
+bool channel_hides_notification(struct slice message)
+{
+	size_t head = 0;
+	uint64_t count = 0;
+	if (!resp_array(message, &head, &count)) return false;
+	struct slice rest = { message.p + head, message.n - head };
+	for (; count > 2; count--) resp_next_value(&rest);
+	const struct slice channel = resp_text(resp_next_value(&rest));
+	if (slice_begins(channel, SLICE("__keyevent@"))) return resp_key_is_ours(resp_text(rest));
+	if (!slice_begins(channel, SLICE("__keyspace@"))) return false;
+	const char *colon = memchr(channel.p, ':', channel.n);
+	return colon && resp_key_is_ours((struct slice){
+			    colon + 1, channel.n - (size_t)(colon + 1 - channel.p) });
+}
+
 /* A list of channels, without the hidden one. */
 static void put_channels(struct slice names, uint64_t count, struct scratch *out)
 {

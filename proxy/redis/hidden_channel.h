@@ -1,7 +1,8 @@
 /* hidden_channel.h - keep the proxy's own channel from clients.
  *
  * Proxies publish on "twinring:copies" before they send WAIT (server/conn_confirm.h,
- * wait_replicas.c). No client gets these messages, and PUBSUB does not show the channel.
+ * wait_replicas.c). No client gets these messages, and PUBSUB does not show the channel. Nor does
+ * a client get the keyspace notifications of our own keys: each batch of writes causes one.
  *
  * Threads:   the worker's own.
  * Ownership: nothing is kept.
@@ -16,6 +17,9 @@ bool channel_is_hidden(struct slice name);
 
 /* `message`: a whole "message" or "pmessage" of a server. */
 bool channel_hides_message(struct slice message);
+
+/* True if `message` is a keyspace notification about a key of ours. */
+bool channel_hides_notification(struct slice message);
 
 /* The bottom frame's function for a client's PUBSUB CHANNELS and PUBSUB NUMSUB. */
 void channel_hide_in_answer(struct frame *f, struct request *req, const struct answer *a);

@@ -617,6 +617,7 @@ static void feed_on_message(const struct feed *f, const struct channel_kind *kin
 	const struct channel *ch = channel_find(f->hub, kind, name);
 	if (!ch) return; /* nobody is left who listens to it */
 	if (kind->subscribe == RESP_PSUBSCRIBE && channel_hides_message(message)) return;
+	if (channel_hides_notification(message)) return;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
 		client_pass_message(x->of.subscriber->client, message, in);
 	}

@@ -284,7 +284,10 @@ bool all_plan_refuses(const struct all_plan *plan, struct request *req)
 #define FLUSH_SCRIPT                                                            \
 	"local label = redis.call('GET', KEYS[1]) "                             \
 	"local copies = redis.call('GET', '" REDIS_COPIES_KEY "') "             \
+	"local progress = redis.pcall('GET', '" REDIS_PROGRESS_KEY "') "        \
 	"local said = redis.call('FLUSHDB', unpack(ARGV)) "                     \
+	"if type(progress) == 'string' then "                                   \
+	"redis.call('SET', '" REDIS_PROGRESS_KEY "', progress) end "            \
 	"if copies then redis.call('SET', '" REDIS_COPIES_KEY "', copies) end " \
 	"if label then redis.call('SET', KEYS[1], label) end return said"
 
@@ -294,7 +297,7 @@ bool all_plan_refuses(const struct all_plan *plan, struct request *req)
 #define COUNT_SCRIPT                                                                          \
 	"local conflicts = '" RESP_OWN_PREFIX "conflicts' "                                   \
 	"local n = redis.call('DBSIZE') - redis.call('EXISTS', KEYS[1], KEYS[2], conflicts, " \
-	"'" REDIS_COPIES_KEY "') "                                                            \
+	"'" REDIS_COPIES_KEY "', '" REDIS_PROGRESS_KEY "') "                                  \
 	"for _, word in ipairs({'moved', 'kept', 'tags', 'parts', 'room'}) do "               \
 	"local key = '" RESP_OWN_PREFIX "' .. word .. ':' .. ARGV[1] "                        \
 	"n = n - redis.call('EXISTS', key, key .. '-r') end "                                 \

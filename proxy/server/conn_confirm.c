@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/replica_reads.h"
 
@@ -38,6 +39,13 @@ struct conn_confirm {
 	/* The last check has failed, or the server refuses writes. A WAIT would hold up the
 	 * connection for long, so the next check is sent only when a reply needs it. */
 	bool is_failing;
+
+	/* The progress counter. */
+	bool has_uncounted_queue; /* a write that needs a check was queued since the last count */
+	bool has_uncounted_held;  /* no count has succeeded behind a write whose reply is held */
+	bool has_uncounted_loose; /* a write that needs no check has come since the last count */
+	bool check_cannot_count;  /* the server refuses to count, so the open check does without */
+	bool check_is_void;	  /* its count was refused, so its WAIT may cover too little */
 };
 
 void conn_confirm_begin(struct conn *c)
@@ -54,6 +62,7 @@ static struct held_reply *take_held(struct conn_confirm *state, uint32_t *count_
 	struct held_reply *held = state->held;
 	*count_out = state->held_count;
 	state->held = NULL;
+	state->has_uncounted_held = false;
 	state->held_count = state->held_cap = 0;
 	state->last_held = NULL;
 	return held;
@@ -111,11 +120,26 @@ static bool request_needs_check(const struct dest *d, const struct request *req)
 	return pool_write_copies(d->pool->spec) > 1 && outcome_effect(req) == EFFECT_WRITE;
 }
 
+static bool request_is_counted(const struct dest *d, const struct request *req)
+{
+	return req->view && (is_import(req->info) || outcome_effect(req) == EFFECT_WRITE) &&
+	       progress_is_kept(d);
+}
+
 void conn_confirm_on_queue(struct conn *c, const struct request *req)
 {
+	struct conn_confirm *state = c->confirm;
 	/* Most polls find nothing, and then need no check. */
-	if (!c->confirm->has_unchecked_queue && !req->via.is_poll)
-		c->confirm->has_unchecked_queue = request_needs_check(c->dest, req);
+	if (req->via.is_poll) return;
+	if (state->has_unchecked_queue &&
+	    (state->has_uncounted_queue || !progress_is_kept(c->dest)))
+		return;
+	if (request_needs_check(c->dest, req)) {
+		state->has_unchecked_queue = true;
+		state->has_uncounted_queue |= request_is_counted(c->dest, req);
+	} else if (!state->has_uncounted_loose) {
+		state->has_uncounted_loose = request_is_counted(c->dest, req);
+	}
 }
 
 /* --- sending a check ----------------------------------------------------------------------- */
@@ -127,19 +151,30 @@ static void on_check_answer(struct frame *f, struct request *req, const struct a
 	request_drop(f->owner, req);
 }
 
-static void queue_check_request(struct conn *c, enum resp_id id, const struct slice *words,
-				uint32_t count)
+/* Marks a count that belongs to no check. */
+static void on_loose_count_answer(struct frame *f, struct request *req, const struct answer *a)
 {
-	struct scratch head = { 0 };
-	resp_put_head(&head, '*', count);
-	for (uint32_t i = 0; i < count; i++) resp_put_bulk(&head, words[i]);
-	const struct frame bottom = { .reply = on_check_answer, .owner = c->core };
-	struct request *req =
-	    request_new_own(c->core, &resp_command_at(id)->op, bottom, scratch_slice(&head));
+	on_check_answer(f, req, a);
+}
+
+static void queue_own_request(struct conn *c, struct frame bottom, enum resp_id id,
+			      struct slice head)
+{
+	bottom.owner = c->core;
+	struct request *req = request_new_own(c->core, &resp_command_at(id)->op, bottom, head);
 	req->via.dialect = c->resp;
-	c->confirm->check_replies++;
 	conn_queue(c, req);
-	scratch_fini(&head);
+}
+
+static void queue_check_request(struct conn *c, enum resp_id id, struct slice head)
+{
+	c->confirm->check_replies++;
+	queue_own_request(c, (struct frame){ .reply = on_check_answer }, id, head);
+}
+
+static enum resp_id count_command(enum progress_way way)
+{
+	return way == PROGRESS_BY_INCR ? RESP_INCR : RESP_EVAL;
 }
 
 /* Half of the time that the oldest request has left. It may have waited for an earlier WAIT, and
@@ -156,24 +191,57 @@ static uint64_t wait_ms(const struct conn *c)
 	return left_ms < 2 ? 1 : left_ms / 2; /* 0 would wait for ever */
 }
 
+#define COPIES_BULK "$15\r\n" REDIS_COPIES_KEY "\r\n"
+_Static_assert(sizeof(REDIS_COPIES_KEY) - 1 == 15, "the length in COPIES_BULK");
+
+static void queue_wait(struct conn *c)
+{
+	struct scratch head = { 0 };
+	scratch_puts(&head, SLICE("*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n"));
+	redis_import_put_number(&head, (int64_t)wait_ms(c));
+	queue_check_request(c, RESP_WAIT, scratch_slice(&head));
+	metric_add(&c->dest->stats->m[SERVER_copy_waits], 1);
+	scratch_fini(&head);
+}
+
+/* False: the check has no count. A server that refuses writes would refuse the count too, and reads
+ * must still be confirmed there. */
+static bool queue_check_count(struct conn *c)
+{
+	struct conn_confirm *state = c->confirm;
+	state->check_cannot_count = false;
+	if (!state->has_uncounted_held && (!state->has_uncounted_queue || state->is_failing))
+		return false;
+	const enum progress_way way = progress_way_now(c->dest);
+	state->has_uncounted_queue = state->has_uncounted_loose = false;
+	state->check_cannot_count = way == PROGRESS_NOT_COUNTED;
+	if (state->check_cannot_count) return false;
+	queue_check_request(c, count_command(way), redis_progress_request(way));
+	return true;
+}
+
 static void queue_check(struct conn *c)
 {
 	struct conn_confirm *state = c->confirm;
-	const struct slice name = SLICE(REDIS_COPIES_KEY);
 	const bool asks_key = pool_is_coordinated(c->dest->pool->spec);
-	state->has_unchecked_queue = false;
-	const struct slice get[] = { SLICE("GET"), name };
-	if (asks_key) queue_check_request(c, RESP_GET, get, 2);
+	state->has_unchecked_queue = state->check_is_void = false;
+	if (asks_key) queue_check_request(c, RESP_GET, SLICE("*2\r\n$3\r\nGET\r\n" COPIES_BULK));
+	const bool counts = queue_check_count(c);
 	if (asks_key && state->copies == 1) return;
+	if (!counts)
+		queue_check_request(c, RESP_PUBLISH,
+				    SLICE("*3\r\n$7\r\nPUBLISH\r\n" COPIES_BULK "$0\r\n\r\n"));
+	queue_wait(c);
+}
 
-	struct scratch digits = { 0 };
-	scratch_put_u64(&digits, wait_ms(c));
-	const struct slice publish[] = { SLICE("PUBLISH"), name, SLICE("") };
-	const struct slice wait[] = { SLICE("WAIT"), SLICE("1"), scratch_slice(&digits) };
-	queue_check_request(c, RESP_PUBLISH, publish, 3);
-	queue_check_request(c, RESP_WAIT, wait, 3);
-	metric_add(&c->dest->stats->m[SERVER_copy_waits], 1);
-	scratch_fini(&digits);
+/* Count writes that need no check. No reply waits for this count. */
+static void queue_loose_count(struct conn *c)
+{
+	const enum progress_way way = progress_way_now(c->dest);
+	c->confirm->has_uncounted_loose = false;
+	if (way != PROGRESS_NOT_COUNTED)
+		queue_own_request(c, (struct frame){ .reply = on_loose_count_answer },
+				  count_command(way), redis_progress_request(way));
 }
 
 static bool check_is_due(const struct conn_confirm *state)
@@ -186,6 +254,7 @@ void conn_confirm_on_flush(struct conn *c)
 {
 	const bool is_open = c->state == CONN_READY || c->state == CONN_QUARANTINE;
 	if (is_open && c->count > 0 && check_is_due(c->confirm)) queue_check(c);
+	if (is_open && c->confirm->has_uncounted_loose) queue_loose_count(c);
 }
 
 /* --- delivering ---------------------------------------------------------------------------- */
@@ -256,6 +325,13 @@ static void check_on_refusal(struct conn *c, const char *command, struct slice r
 	check_fail(c, ERR_UNCONFIRMED_REFUSED);
 }
 
+/* Enough copies have the held writes. If one of them is not counted yet, the next check counts. */
+static void check_succeed(struct conn *c)
+{
+	c->confirm->is_failing = false;
+	if (!c->confirm->has_uncounted_held) release(c, ERR_NONE);
+}
+
 static void check_on_copies(struct conn *c, struct slice reply)
 {
 	struct conn_confirm *state = c->confirm;
@@ -266,9 +342,33 @@ static void check_on_copies(struct conn *c, struct slice reply)
 		return;
 	}
 	state->copies = (text.p[0] == '2' || c->dest->pool->spec->write_copies_min > 1) ? 2 : 1;
-	if (state->copies > 1) return; /* if this check has no WAIT, the next one has */
-	state->is_failing = false;
-	release(c, ERR_NONE);
+	if (state->check_cannot_count) state->has_uncounted_held = false;
+	if (state->copies == 1) check_succeed(c); /* else this check or the next one has a WAIT */
+}
+
+static enum progress_result count_result(struct conn *c, enum resp_id id, struct slice reply)
+{
+	return progress_on_reply(c->dest, id == RESP_INCR ? PROGRESS_BY_INCR : PROGRESS_BY_SCRIPT,
+				 reply);
+}
+
+static void check_on_count(struct conn *c, enum resp_id id, struct slice reply)
+{
+	struct conn_confirm *state = c->confirm;
+	const enum progress_result result = count_result(c, id, reply);
+	state->check_is_void = result != PROGRESS_RAISED;
+	switch (result) {
+	case PROGRESS_RAISED:
+		state->has_uncounted_held = false;
+		if (state->copies == 1) release(c, ERR_NONE);
+		break;
+	case PROGRESS_NO_WRITES:
+		state->is_failing = true;
+		if (state->has_uncounted_held)
+			check_on_refusal(c, "INCR " REDIS_PROGRESS_KEY, reply);
+		break;
+	case PROGRESS_TRY_NEXT: break; /* the replies stay held for the next check */
+	}
 }
 
 static void check_on_wait(struct conn *c, struct slice reply)
@@ -279,9 +379,8 @@ static void check_on_wait(struct conn *c, struct slice reply)
 	} else if (replicas < 1) {
 		/* If one copy has become enough meanwhile, nothing is held. */
 		if (c->confirm->held_count > 0) check_fail(c, ERR_UNCONFIRMED);
-	} else {
-		c->confirm->is_failing = false;
-		release(c, ERR_NONE);
+	} else if (!c->confirm->check_is_void) {
+		check_succeed(c);
 	}
 }
 
@@ -292,7 +391,13 @@ static void check_on_reply(struct conn *c, enum resp_id id, struct slice reply)
 	c->confirm->check_replies--;
 	if (id == RESP_GET) check_on_copies(c, reply);
 	else if (id == RESP_WAIT) check_on_wait(c, reply);
+	else if (id != RESP_PUBLISH) check_on_count(c, id, reply);
 	else if (resp_is_error(reply)) check_on_refusal(c, "PUBLISH " REDIS_COPIES_KEY, reply);
+}
+
+static void loose_count_on_reply(struct conn *c, enum resp_id id, struct slice reply)
+{
+	if (count_result(c, id, reply) == PROGRESS_TRY_NEXT) c->confirm->has_uncounted_loose = true;
 }
 
 /* --- the replies to other requests --------------------------------------------------------- */
@@ -308,11 +413,17 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 		dest_doubt_address(c->dest);
 		return;
 	}
-	if (!request_needs_check(d, req)) return;
+	if (!request_needs_check(d, req)) {
+		if (req->via.is_poll && kind == REPLY_HIT && request_is_counted(d, req))
+			c->confirm->has_uncounted_loose = true;
+		return;
+	}
 	h->has_not_written = (req->via.is_poll && kind == REPLY_MISS && !is_import(req->info)) ||
 			     outcome_is_unchanged(req, h->bytes, kind);
 	h->needs_check = !h->has_not_written || confirms_reads(d);
 	h->has_not_written |= confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE;
+	if (!h->has_not_written && !c->confirm->has_uncounted_held)
+		c->confirm->has_uncounted_held = progress_is_kept(d);
 }
 
 /* Keep the bytes of a reply that has to wait. The reply to a poll has an element that must not be
@@ -351,9 +462,12 @@ void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,
 	struct request *req = conn_confirm_next(c);
 	struct held_reply h = { .bytes = bytes, .buf = buf, .reply = *reply };
 	if (req->bottom.reply == on_check_answer) check_on_reply(c, req->info->id, bytes);
+	else if (req->bottom.reply == on_loose_count_answer)
+		loose_count_on_reply(c, req->info->id, bytes);
 	else if (is_awaited(req)) judge(c, req, &h);
 	if (c->state == CONN_CLOSED) return;
 	if (h.needs_check || state->held_count > 0) hold(c, req, &h);
 	else deliver(c, &h);
-	if (c->state != CONN_CLOSED && check_is_due(state)) conn_mark_dirty(c);
+	if (c->state != CONN_CLOSED && (check_is_due(state) || state->has_uncounted_loose))
+		conn_mark_dirty(c);
 }

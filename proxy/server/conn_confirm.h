@@ -3,14 +3,19 @@
  * Each connection of a pool with replicas has this state. Behind the writes of a turn the
  * connection sends a check:
  *
- *   GET twinring:copies         how many copies are needed; only in a pool with a coordinator
- *   PUBLISH twinring:copies ""  since Redis 7.2, WAIT covers only what its own connection has
- *                               changed. A message counts as a change, so WAIT then covers all that
- *                               the server has done, also the data that a command has only seen
- *   WAIT 1 ms                   how many replicas have it
+ *   GET twinring:copies      how many copies are needed; only in a pool with a coordinator
+ *   INCR twinring:progress   counts the writes, so that each copy shows how new it is: progress.h
+ *   WAIT 1 ms                how many replicas have it
  *
- * The check confirms every reply that came before it. A connection has one open check at most;
- * later writes share the next one. While one copy is enough, the check is the GET alone.
+ * Since Redis 7.2, WAIT covers only what its own connection has changed. After the INCR it covers
+ * all that the server has done, also the data that a command has only seen. A check that has only
+ * reads to confirm, or no counter, sends PUBLISH twinring:copies "" instead: a message is such a
+ * change too.
+ *
+ * The check confirms every reply that came before it, and a write only if a count behind it has
+ * succeeded. A connection has one open check at most; later writes share the next one. While one
+ * copy is enough, the check has no WAIT. Writes that need no check (`write_copies: 1`) get an INCR
+ * for which no reply waits.
  *
  * A request whose reply is held stays in the connection's queue. So it times out, and fails with
  * its connection, like any other request. Replies behind a held one are held too, to keep their

@@ -26,6 +26,7 @@
 #define TWINRING_PROXY_SERVER_DESTINATION_H
 
 #include "proxy/server/destination_resp3.h"
+#include "proxy/server/progress.h"
 #include "proxy/server/quirks.h"
 #include "proxy/core/request.h"
 
@@ -83,6 +84,7 @@ struct dest {
 	uint64_t in_queue_bytes, out_queue_bytes; /* as they stand in `stats` */
 	struct dest_resp3 resp3;
 	struct quirks quirks;
+	struct dest_progress progress;
 	struct net_addr addr;	 /* of a name: the one that all of this was learnt from */
 	uint32_t address_skip;	 /* for dial_next() */
 	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */

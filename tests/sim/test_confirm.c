@@ -11,6 +11,10 @@
 #define COPIES	    "GET twinring:copies"
 #define PUBLISH	    "PUBLISH twinring:copies "
 #define CHECK(ms)   PUBLISH "|WAIT 1 " #ms
+#define INCR	    "INCR twinring:progress"
+#define ONE	    "$1\r\n1\r\n" /* replies to COPIES */
+#define TWO	    "$1\r\n2\r\n"
+#define FULL	    "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 #define COUNTED	    ":0\r\n:1\r\n" /* the replies to CHECK */
 #define NOT_COUNTED ":0\r\n:0\r\n"
 #define UNCONFIRMED "-UNCONFIRMED written to 1 of 2 copies\r\n"
@@ -134,30 +138,148 @@ START_TEST(the_primary_says_how_many_copies_are_needed)
 {
 	struct sock *c = start_coordinated("");
 	sim_send(c, "SET k 1\r\n");
-	asked(PRIMARY, "SET k 1|" COPIES);
-	sim_send(PRIMARY, "+OK\r\n$1\r\n1\r\n");
+	asked(PRIMARY, "SET k 1|" COPIES "|" INCR);
+	sim_send(PRIMARY, "+OK\r\n" ONE);
+	silent(c);
+	sim_send(PRIMARY, ":1\r\n");
 	sim_expect(c, "+OK\r\n");
 	/* A replica has joined. */
 	sim_send(c, "SET k 2\r\n");
-	asked(PRIMARY, "SET k 2|" COPIES);
-	sim_send(PRIMARY, "+OK\r\n$1\r\n2\r\n");
+	asked(PRIMARY, "SET k 2|" COPIES "|" INCR);
+	sim_send(PRIMARY, "+OK\r\n" TWO ":2\r\n");
 	silent(c);
 	asked(PRIMARY, COPIES "|" CHECK(500));
-	sim_send(PRIMARY, "$1\r\n2\r\n" COUNTED);
+	sim_send(PRIMARY, TWO COUNTED);
 	sim_expect(c, "+OK\r\n");
 	/* It has been dropped: the WAIT that is under way does not count. */
 	sim_send(c, "SET k 3\r\n");
-	asked(PRIMARY, "SET k 3|" COPIES "|" CHECK(500));
-	sim_send(PRIMARY, "+OK\r\n$1\r\n1\r\n");
+	asked(PRIMARY, "SET k 3|" COPIES "|" INCR "|WAIT 1 500");
+	sim_send(PRIMARY, "+OK\r\n" ONE ":3\r\n");
 	sim_expect(c, "+OK\r\n");
 	sim_send(c, "SET k 4\r\n");
-	sim_send(PRIMARY, NOT_COUNTED "+OK\r\n");
-	asked(PRIMARY, "SET k 4|" COPIES);
-	sim_send(PRIMARY, "$1\r\n1\r\n");
+	sim_send(PRIMARY, ":0\r\n+OK\r\n");
+	asked(PRIMARY, "SET k 4|" COPIES "|" INCR);
+	sim_send(PRIMARY, ONE ":4\r\n");
 	sim_expect(c, "+OK\r\n");
 	stop();
 }
 END_TEST
+
+/* --- the progress counter ------------------------------------------------------------------ */
+
+/* The proxy has learnt that two copies are needed. */
+static struct sock *start_protected(const char *options)
+{
+	struct sock *c = start_coordinated(options);
+	sim_send(c, "SET k 0\r\n");
+	sim_send(PRIMARY, "+OK\r\n" TWO ":1\r\n");
+	sim_send(PRIMARY, TWO COUNTED);
+	sim_expect(c, "+OK\r\n");
+	took(PRIMARY, "");
+	return c;
+}
+
+START_TEST(a_full_server_counts_by_script)
+{
+	struct sock *c = start_protected("");
+	sim_send(c, "DEL k\r\n");
+	asked(PRIMARY, "DEL k|" COPIES "|" INCR "|WAIT 1 500");
+	sim_send(PRIMARY, ":1\r\n" TWO FULL ":1\r\n");
+	silent(c);
+	for (int i = 0; i < 2; i++) {
+		ck_assert(took(PRIMARY, "INCRBY"));
+		sim_send(PRIMARY, "%s" TWO ":2\r\n:1\r\n", i == 0 ? "" : ":1\r\n");
+		sim_expect(c, ":1\r\n");
+		if (i == 1) sim_pass_ms(2100);
+		sim_send(c, "DEL k\r\n");
+	}
+	asked(PRIMARY, "DEL k|" COPIES "|" INCR "|WAIT 1 500");
+	sim_send(PRIMARY, ":1\r\n" TWO ":3\r\n:1\r\n");
+	sim_expect(c, ":1\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(writes_go_on_where_nothing_can_count)
+{
+	struct sock *c = start_protected("");
+	sim_send(c, "SET k 1\r\n");
+	sim_send(PRIMARY, "+OK\r\n" TWO "-NOPERM no\r\n:1\r\n");
+	ck_assert(took(PRIMARY, "INCRBY"));
+	sim_send(PRIMARY, TWO "-ERR value is not an integer\r\n:1\r\n");
+	silent(c);
+	asked(PRIMARY, COPIES "|" CHECK(500));
+	sim_send(PRIMARY, TWO COUNTED);
+	sim_expect(c, "+OK\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(a_write_whose_count_is_refused_is_not_acknowledged)
+{
+	static const char *const refusals[] = { "-READONLY no\r\n", "-NOREPLICAS no\r\n",
+						"-MISCONF no\r\n" };
+	struct sock *c = start_protected("");
+	sim_send(c, "SET k 1\r\n");
+	sim_send(PRIMARY, "+OK\r\n" TWO "%s:1\r\n", refusals[_i]);
+	ck_assert(took(c, "-UNCONFIRMED the request has run"));
+	stop();
+}
+END_TEST
+
+START_TEST(reads_are_confirmed_without_a_write)
+{
+	struct sock *c = start_protected("    reads: confirmed\n    promoted_by: other\n");
+	sim_send(c, "GET k\r\n");
+	asked(PRIMARY, "GET k|" COPIES "|" CHECK(500));
+	sim_send(PRIMARY, ONE TWO COUNTED);
+	sim_expect(c, ONE);
+	/* Also next to a write that a broken disk refuses. That WAIT may not cover the read. */
+	sim_send(c, "GET k\r\nSET k 2\r\n");
+	asked(PRIMARY, "GET k|SET k 2|" COPIES "|" INCR "|WAIT 1 500");
+	sim_send(PRIMARY, ONE "-MISCONF no\r\n" TWO "-MISCONF no\r\n:1\r\n");
+	silent(c);
+	asked(PRIMARY, COPIES "|" CHECK(500));
+	sim_send(PRIMARY, TWO COUNTED);
+	sim_expect(c, ONE "-MISCONF no\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(writes_that_need_one_copy_are_counted_but_do_not_wait)
+{
+	struct sock *c = start_coordinated("    write_copies: 1\n    promoted_by: other\n");
+	sim_send(c, "GET k\r\n");
+	asked(PRIMARY, "GET k");
+	sim_send(c, "SET k 1\r\nDEL k\r\n");
+	asked(PRIMARY, "SET k 1|DEL k|" INCR);
+	sim_send(PRIMARY, ONE "+OK\r\n:1\r\n");
+	sim_expect(c, ONE "+OK\r\n:1\r\n");
+	sim_send(PRIMARY, FULL);
+	ck_assert(took(PRIMARY, "INCRBY"));
+	sim_send(PRIMARY, ":1\r\n");
+	silent(PRIMARY);
+	stop();
+}
+END_TEST
+
+/* _i + 1: `write_copies`. */
+START_TEST(a_blocking_pop_is_counted_when_it_finds_an_element)
+{
+	struct sock *c = _i ? start_protected("")
+			    : start_coordinated("    write_copies: 1\n    promoted_by: other\n");
+	sim_send(c, "BLPOP q 0\r\n");
+	ck_assert(!took(PRIMARY, "progress"));
+	sim_send(PRIMARY, "$3\r\njob\r\n");
+	if (_i) silent(c);
+	ck_assert(took(PRIMARY, "progress"));
+	sim_send(PRIMARY, "%s", _i ? TWO ":2\r\n:1\r\n" : ":2\r\n");
+	ck_assert(took(c, "job"));
+	stop();
+}
+END_TEST
+
+/* --- failures ------------------------------------------------------------------------------ */
 
 START_TEST(a_bad_number_of_copies_confirms_nothing)
 {
@@ -168,8 +290,8 @@ START_TEST(a_bad_number_of_copies_confirms_nothing)
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		sim_send(c, "SET k 1\r\n");
 		sim_send(PRIMARY, "+OK\r\n");
-		asked(PRIMARY, "SET k 1|" COPIES);
-		sim_send(PRIMARY, "%s", bad[i]);
+		asked(PRIMARY, "SET k 1|" COPIES "|" INCR);
+		sim_send(PRIMARY, "%s:1\r\n", bad[i]);
 		ck_assert_msg(took(c, "-UNCONFIRMED the request has run"), "%s", bad[i]);
 	}
 	stop();
@@ -180,8 +302,8 @@ START_TEST(write_copies_min_beats_the_primary)
 {
 	struct sock *c = start_coordinated("    write_copies_min: 2\n    promoted_by: other\n");
 	sim_send(c, "SET k 1\r\n");
-	asked(PRIMARY, "SET k 1|" COPIES);
-	sim_send(PRIMARY, "+OK\r\n$1\r\n1\r\n");
+	asked(PRIMARY, "SET k 1|" COPIES "|" INCR);
+	sim_send(PRIMARY, "+OK\r\n" ONE ":1\r\n");
 	asked(PRIMARY, COPIES "|" CHECK(500));
 	sim_send(PRIMARY, "$1\r\n1\r\n" NOT_COUNTED);
 	sim_expect(c, UNCONFIRMED);
@@ -451,6 +573,12 @@ int main(void)
 	tcase_add_test(t, later_writes_share_the_next_wait);
 	tcase_add_test(t, no_wait_holds_up_the_connection_while_writes_are_refused);
 	tcase_add_test(t, the_primary_says_how_many_copies_are_needed);
+	tcase_add_test(t, a_full_server_counts_by_script);
+	tcase_add_test(t, writes_go_on_where_nothing_can_count);
+	tcase_add_loop_test(t, a_write_whose_count_is_refused_is_not_acknowledged, 0, 3);
+	tcase_add_test(t, reads_are_confirmed_without_a_write);
+	tcase_add_test(t, writes_that_need_one_copy_are_counted_but_do_not_wait);
+	tcase_add_loop_test(t, a_blocking_pop_is_counted_when_it_finds_an_element, 0, 2);
 	tcase_add_test(t, a_bad_number_of_copies_confirms_nothing);
 	tcase_add_test(t, write_copies_min_beats_the_primary);
 	tcase_add_test(t, a_lost_connection_leaves_writes_unconfirmed);

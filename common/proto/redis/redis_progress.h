@@ -1,0 +1,28 @@
+/* redis_progress.h - raise the progress counter (REDIS_PROGRESS_KEY) of a primary.
+ *
+ * INCR does it. A full server refuses INCR but still deletes, and a pool's user may lack INCR. A
+ * script counts then. If the server refuses the script too, writes go on without being counted.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: the requests are constants.
+ * Errors:    enum progress_result.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_PROGRESS_H
+#define TWINRING_COMMON_PROTO_REDIS_REDIS_PROGRESS_H
+
+#include "common/base/list.h"
+
+/* In the order in which they are tried. */
+enum progress_way { PROGRESS_BY_INCR, PROGRESS_BY_SCRIPT, PROGRESS_NOT_COUNTED };
+
+enum progress_result {
+	PROGRESS_RAISED,
+	PROGRESS_NO_WRITES, /* the server takes no writes now: its role, its replicas or its disk */
+	PROGRESS_TRY_NEXT,  /* the server takes writes, but not this way of counting */
+};
+
+/* `way` is not PROGRESS_NOT_COUNTED. */
+struct slice redis_progress_request(enum progress_way way);
+enum progress_result redis_progress_result(struct slice reply);
+
+#endif

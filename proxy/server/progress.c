@@ -1,0 +1,46 @@
+#include "proxy/server/progress.h"
+
+#include "common/base/log.h"
+#include "common/model/pool/replication.h"
+#include "proxy/server/destination.h"
+
+enum { RETRY_US = 2000000, REFUSAL_SHOWN_BYTES = 160 };
+
+bool progress_is_kept(const struct dest *d)
+{
+	return d->server->spec->replicas.count > 0 && pool_is_coordinated(d->pool->spec);
+}
+
+enum progress_way progress_way_now(struct dest *d)
+{
+	struct dest_progress *p = &d->progress;
+	if (p->way != PROGRESS_BY_INCR && core_now(d->core) >= p->retry_us)
+		p->way = PROGRESS_BY_INCR;
+	return p->way;
+}
+
+static void warn_once(struct dest *d, struct slice reply)
+{
+	if (d->progress.has_warned) return;
+	d->progress.has_warned = true;
+	reply = slice_trim_newline(reply);
+	log_warn("pool %s: writes to server %s are not counted, so its copies cannot show which is "
+		 "the newest: it refuses INCR " REDIS_PROGRESS_KEY ", and a script with %.*s",
+		 d->pool->spec->name, d->server->spec->ring_name,
+		 (int)(reply.n < REFUSAL_SHOWN_BYTES ? reply.n : REFUSAL_SHOWN_BYTES), reply.p);
+}
+
+enum progress_result progress_on_reply(struct dest *d, enum progress_way way, struct slice reply)
+{
+	struct dest_progress *p = &d->progress;
+	const enum progress_result result = redis_progress_result(reply);
+	if (result == PROGRESS_RAISED) p->has_warned = false;
+	if (result != PROGRESS_TRY_NEXT) return result;
+	const enum progress_way next =
+	    way == PROGRESS_BY_INCR ? PROGRESS_BY_SCRIPT : PROGRESS_NOT_COUNTED;
+	/* Another connection may have got further. */
+	if (next > p->way) p->way = next;
+	p->retry_us = core_now(d->core) + RETRY_US;
+	if (next == PROGRESS_NOT_COUNTED) warn_once(d, reply);
+	return result;
+}
