@@ -12,15 +12,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from conftest import World
-from harness import env, offered
-from harness.release import KEYS, RELEASES, Site
+from harness import env, netns, offered
+from harness.release import KEYS, RELEASES, Site, address
+from harness.release_replicas import ReplicatedSite
 
 
 @contextlib.contextmanager
-def running(programs: Path, found: bool = True) -> Iterator[Site]:
+def running(programs: Path, found: bool = True, kind: type[Site] = Site) -> Iterator[Site]:
     world = World(0)
     try:
-        site = Site(world, programs)
+        site = kind(world, programs)
         if found:
             site.found()
         yield site
@@ -69,6 +70,35 @@ def spooled_deletes(site: Site) -> object:
     return site.save()
 
 
+def unfinished_sweep(site: Site) -> object:
+    """The cache `pages` has grown by m2. An operator has ended the change before the sweep."""
+    site.ctl("pool", "set", "pages", "moving.keys_per_s=1000", "moving.scrub_keys_per_s=1")
+    site.ctl("expand", "pages", f"{address('m2')}:1", "m2")
+
+    def phase() -> object:
+        return site.state("pages").get("transition", {}).get("phase")
+    env.wait_for(lambda: phase() == "drain", 60, "drain")
+    site.ctl("transition", "skip", "pages", "--yes")
+    env.wait_for(lambda: not phase(), 60, "the end of the change")
+    env.wait_for(lambda: not site.proxy.shown().get("transitions"), 10, "the new ring")
+    assert site.state("pages")["unswept"]
+    return site.save()
+
+
+def appended_changes(site: Site) -> object:
+    """The pool `large` makes the saved files large. Their last change is a timeout of `limits`."""
+    servers = json.dumps([f"{address(f'absent{i}')}:1 absent{i}" for i in range(300)])
+    site.ctl("pool", "add", "large", "protocol=memcached", "health.probe=none",
+             f"servers={servers}")
+    env.wait_for(lambda: "large" in site.proxy.shown()["pools"], 30, "the pool")
+    paths = [site.agent.state_dir / "tree.json", site.agent.run_dir / "proxy1.sock.topology"]
+    env.wait_for(lambda: all(b"absent299" in p.read_bytes() for p in paths), 30, "the files")
+    site.ctl("pool", "set", "limits", "timeout_ms=4321")
+    env.wait_for(lambda: all(b"4321" in p.read_bytes().partition(b"twinring-saved 2 ")[2]
+                             for p in paths), 30, "the appended changes")
+    return site.save()
+
+
 def write(path: Path, document: object) -> None:
     path.write_text(json.dumps(document, indent=0, sort_keys=True) + "\n")
 
@@ -92,6 +122,16 @@ def main(name: str, source: Path, programs: Path) -> None:
     if "spool" in keys(source):
         with running(programs, found=False) as site:
             write(folder / "spool.json", spooled_deletes(site))
+    if "replicas" not in keys(source):  # before 0.2.0
+        return
+    with running(programs) as site:
+        write(folder / "unswept.json", unfinished_sweep(site))
+    with running(programs) as site:
+        write(folder / "changes.json", appended_changes(site))
+    with netns.own_network(), running(programs, kind=ReplicatedSite) as site:
+        assert isinstance(site, ReplicatedSite)
+        (folder / "replica-names.txt").write_text("".join(f"{n}\n" for n in sorted(site.names())))
+        write(folder / "replicas.json", site.save())
 
 
 if __name__ == "__main__":

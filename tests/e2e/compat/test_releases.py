@@ -5,19 +5,26 @@ The real programs of each release wrote tests/data/releases: see the README ther
 
 import json
 import re
+import shutil
 import subprocess
 
 import pytest
 
-from harness import env, offered
+from harness import env, netns, offered
 from harness.agent import AGENT
 from harness.env import wait_for
 from harness.release import JOINING, KEYS, POOLS, RELEASES, Site, address
+from harness.release_replicas import ReplicatedSite
+from harness.release_replicas import address as copy_address
 from test_ctl import FileTree
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 NAMES = sorted(p.name for p in RELEASES.iterdir() if p.is_dir())
 each_release = pytest.mark.parametrize("release", NAMES)
+
+
+def each_release_with(file):
+    return pytest.mark.parametrize("release", [n for n in NAMES if (RELEASES / n / file).exists()])
 
 
 def lines(release, file):
@@ -123,12 +130,77 @@ def test_a_transition_goes_on_to_its_end(world, release):
     assert site.proxy.shown()["pools"]["sessions"]["failover"] == "error"
 
 
-@pytest.mark.parametrize("release", [n for n in NAMES if (RELEASES / n / "spool.json").exists()])
+@each_release_with("spool.json")
 def test_spooled_deletes_are_done(world, release):
     site = restored(world, release, "spool")
     assert site.servers["m0"].count() == len(KEYS)
     site.spooling_proxy()
     wait_for(lambda: set(site.servers["m0"].dump()) == set(KEYS[1::2]), 20, "the deletes")
+
+
+@each_release_with("unswept.json")
+def test_an_unfinished_sweep_goes_on(world, release):
+    site = restored(world, release, "unswept")
+    assert sum(site.servers[name].count() for name in ("m0", "m1", "m2")) > len(KEYS)
+    site.ctl("pool", "set", "pages", "moving.scrub_keys_per_s=5000")
+    site.agent.launch()
+    site.proxy.launch()
+    wait_for(lambda: "unswept" not in site.state("pages"), 40, "the sweep")
+    check_whole(site, {**POOLS, "pages": ["m0", "m1", "m2"]})
+
+
+@each_release_with("changes.json")
+@pytest.mark.parametrize("reader", ["proxy", "agent"])
+def test_changes_that_were_appended_to_saved_files_are_read(world, release, reader):
+    site = restored(world, release, "changes")
+    if reader == "agent":  # only its own file is left
+        shutil.rmtree(site.dir / "tree/pools")
+        for path in site.agent.run_dir.glob("*.topology*"):
+            path.unlink()
+        site.agent.options["coordinator"] = False
+        site.agent.launch()
+    site.proxy.launch()
+    pools = site.proxy.shown()["pools"]
+    assert pools["limits"]["timeout_ms"] == 4321 and len(pools["large"]["servers"]) == 300
+    assert site.unreadable() == []
+
+
+@pytest.fixture
+def replicated(world, release):
+    if not netns.available():
+        pytest.skip("needs root for a network namespace")
+    with netns.own_network():
+        site = ReplicatedSite(world)
+        site.restore(document(release, "replicas.json"))
+        yield site
+
+
+@each_release_with("replicas.json")
+def test_replicas_and_racks_open_and_go_on(replicated, release):
+    site, before = replicated, replicated.records()
+    site.proxy.launch()
+    wait_for(lambda: site.unreadable() == [], 20, "reads by the proxy's saved topology alone")
+    (site.dir / "tree/pools/store/copies").unlink()  # so that the report is this agent's
+    site.agent.launch()
+    site.wait_whole()
+    site.write()
+    for name, record in site.records().items():
+        assert all(record[key] == before[name][key] for key in ("primary", "term", "followers"))
+    assert (before["s0"]["primary"], before["s0"]["term"]) == (copy_address("s0b"), 2)
+    assert sum(s.info()["sync_full"] for s in site.servers.values()) == 3, "only the restore's"
+    missing = set(lines(release, "replica-names.txt")) - site.names()
+    assert not missing, "\n".join(sorted(missing))
+
+
+@each_release_with("replicas.json")
+def test_a_primary_that_died_during_the_upgrade_is_replaced(replicated):
+    site = replicated
+    site.servers["s0b"].kill()
+    site.agent.launch()
+    site.proxy.launch()
+    wait_for(lambda: site.records()["s0"]["primary"] != copy_address("s0b"), 40, "the promotion")
+    wait_for(lambda: site.unreadable() == [], 20, "all keys")
+    site.write()
 
 
 @pytest.mark.slow

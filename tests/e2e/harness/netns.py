@@ -2,6 +2,7 @@
 and the relays can be cut. Needs root, but leaves no name, interface or rule behind: the namespace is
 gone with its last descriptor."""
 
+import contextlib
 import ctypes
 import fcntl
 import os
@@ -84,6 +85,17 @@ class Window(ChaosRelay):
         """Connects are refused, and what was connected is reset."""
         self.refuse()
         self.drop_all("reset")
+
+
+@contextlib.contextmanager
+def own_network():
+    """Meanwhile this thread, and every process that it starts, lives in a new namespace."""
+    with contextlib.closing(Namespace()) as new, open("/proc/thread-self/ns/net", "rb") as old:
+        _check(_libc.setns(new.fd, CLONE_NEWNET))
+        try:
+            yield
+        finally:
+            _check(_libc.setns(old.fileno(), CLONE_NEWNET))
 
 
 def available():

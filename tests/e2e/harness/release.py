@@ -94,11 +94,11 @@ class UnixRedis(Redis):
 class Site:
     """The servers run from the start. The caller launches `agent` and `proxy`."""
 
+    listeners = list(POOLS)
+
     def __init__(self, world, programs=env.PROXY.parent):
         self.world, self.dir, self.programs = world, world.dir, Path(programs)
-        names = [name for pool in POOLS.values() for name in pool] + list(JOINING.values())
-        self.servers = {name: world.add((UnixMemcached if name[0] == "m" else UnixRedis)(
-            self.dir, name)) for name in names}
+        self.servers = {name: world.add(server) for name, server in self.make_servers().items()}
         for server in self.servers.values():
             server.argv = server.arguments()
             server.start()
@@ -108,9 +108,14 @@ class Site:
         self.agent = world.add(Agent(self.dir, "host1", self.source, nanny=True))
         self.agent.argv[0] = self.programs / "twinring-agent"
         self.agent.write_config()
-        self.proxy = world.add(FollowingProxy(self.dir, "proxy1", self.agent.run_dir, POOLS,
-                                              threads=1))
+        self.proxy = world.add(FollowingProxy(self.dir, "proxy1", self.agent.run_dir,
+                                              self.listeners, threads=1))
         self.proxy.argv[0] = self.programs / "twinring-proxy"
+
+    def make_servers(self):
+        names = [name for pool in POOLS.values() for name in pool] + list(JOINING.values())
+        return {name: (UnixMemcached if name[0] == "m" else UnixRedis)(self.dir, name)
+                for name in names}
 
     def run(self, program, *words):
         return subprocess.run([self.programs / program, *map(str, words)], cwd=self.dir, text=True,
@@ -163,13 +168,16 @@ class Site:
         for pool, server in JOINING.items():
             self.ctl("expand", pool, f"{address(server)}:1", server)
 
+    def state(self, pool):
+        return json.loads((self.dir / f"tree/pools/{pool}/state").read_text())
+
     def keys_at_new_servers(self):
         return [self.servers[name].count() for name in JOINING.values()]
 
     def unreadable(self):
         """The keys that the proxy does not answer with their values."""
         wrong = []
-        for pool in POOLS:
+        for pool in self.listeners:
             with self.proxy.raw(pool) as c:
                 for key in KEYS:
                     value = value_of(pool, key)
