@@ -173,7 +173,9 @@ static void agent_on_primaries(void *ctx)
 	a->at_primaries = primary_topology_get(a->primaries, a->topology);
 	outputs_update_since(a->outputs, a->at_primaries, before);
 	topology_free(&before);
-	if (a->voter.nanny) voter_follow(&a->voter, a->at_primaries);
+	if (!a->voter.nanny) return;
+	voter_follow(&a->voter, a->at_primaries);
+	nanny_set_losses(a->voter.nanny, primary_topology_losses(a->primaries));
 }
 
 static void agent_on_topology(void *ctx, const json_t *doc, const struct topology *newest,

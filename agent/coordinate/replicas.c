@@ -129,7 +129,8 @@ static void plan_server(struct managed_pool *mp, const struct compared_rings *fr
 	snprintf(plan.settings.ring, sizeof(plan.settings.ring), "%s", ring_id);
 	/* Other kinds of probe cannot tell that a Redis hangs. */
 	const bool is_vetoed = record && !is_candidate && plan.pool == from->ring &&
-			       options->health.probe == PROBE_REDIS && veto_stands(mp, name);
+			       options->health.probe == PROBE_REDIS &&
+			       veto_stands(mp, plan.listed, record);
 	promoter_plan(promoter, &plan, is_vetoed);
 }
 

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "agent/server/primary_watch.h"
+
 static bool is_listed(const struct mirror_node *list, const char *name)
 {
 	for (uint32_t i = 0; i < list->count; i++)
@@ -21,14 +23,25 @@ static bool has_vote(struct mirror *mirror, const char *nanny)
 	return !abstains;
 }
 
-bool veto_stands(struct managed_pool *mp, const char *server)
+/* Nannies find the primary by its label, as the coordinator's own search does. While that search
+ * still has an earlier primary, the nannies' good probes are about that one too. */
+static bool is_unknown_to_nannies(const struct managed_pool *mp, const struct server_spec *server,
+				  const struct primary_record *record)
+{
+	const struct primary_place *place = primary_watch_find(mp->primary_watch, server);
+	return place && strcmp(place->process, record->primary.process) != 0;
+}
+
+bool veto_stands(struct managed_pool *mp, const struct server_spec *server,
+		 const struct primary_record *record)
 {
 	struct mirror *mirror = mp->c->mirror;
 	char node[NODE_NAME_MAX], path[STORE_PATH_MAX];
-	node_name(node, server);
+	node_name(node, server->ring_name);
 	pool_path(path, mp->name, "votes/%.200s", node);
 	const struct mirror_node *nannies = mirror_list(mirror, "lock/nanny");
 	const struct mirror_node *bad = mirror_list(mirror, path);
+	if (is_unknown_to_nannies(mp, server, record)) return false;
 	if (nannies->state == MIRROR_PENDING || bad->state == MIRROR_PENDING) return true;
 	uint32_t voting = 0, good = 0;
 	for (uint32_t i = 0; i < nannies->count; i++) {

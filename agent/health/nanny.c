@@ -51,6 +51,7 @@ struct nanny {
 	uint32_t server_count;
 	LIST_HEAD(, probed_server) troubled; /* those that are bad, or whose last probe was */
 	uint64_t random;
+	json_t *losses; /* see nanny_set_losses(); may be NULL */
 
 	struct io_timer review; /* while it abstains */
 	bool abstains;
@@ -176,6 +177,7 @@ void nanny_free(struct nanny **n)
 	while (!LIST_EMPTY(&(*n)->pools)) pool_free(LIST_FIRST(&(*n)->pools), false);
 	io_timer_stop(&(*n)->review);
 	resolver_free(&(*n)->resolver);
+	json_decref((*n)->losses);
 	free(*n);
 	*n = NULL;
 }
@@ -310,20 +312,48 @@ static void server_set_bad(struct probed_server *ps, bool bad, const char *why)
 	else log_notice("%s: server %s is well: %s", pool, ps->name, why);
 }
 
+/* NULL: the probes decide. */
+static const char *server_loss(const struct probed_server *ps)
+{
+	const struct probed_pool *pp = ps->owner;
+	const json_t *lost = json_object_get(pp->nanny->losses, pp->pool.name);
+	if (pp->pool.health.probe != PROBE_REDIS) return NULL;
+	return json_string_value(json_object_get(lost, ps->name));
+}
+
+void nanny_set_losses(struct nanny *n, json_t *losses)
+{
+	struct probed_pool *pp;
+	struct probed_server *ps;
+	json_decref(n->losses);
+	n->losses = losses;
+	LIST_FOREACH (pp, &n->pools, link) {
+		if (json_object_size(json_object_get(losses, pp->pool.name)) == 0) continue;
+		LIST_FOREACH (ps, &pp->servers, link) {
+			if (ps->bad || !server_loss(ps)) continue;
+			server_set_bad(ps, true, server_loss(ps));
+			server_set_troubled(ps, true);
+			if (!n->abstains) nanny_review(n);
+			server_vote(ps, true, false);
+		}
+	}
+}
+
 /* Count the result. True: the server has turned bad or good. */
 static bool server_count_probe(struct probed_server *ps, const struct probe_result *r)
 {
 	const struct health_spec *h = &ps->owner->pool.health;
-	bool bad = r->outcome != PROBE_GOOD;
+	const char *loss = server_loss(ps);
+	bool bad = r->outcome != PROBE_GOOD || loss;
 	if (bad == ps->bad) {
 		ps->run = 0;
 		return false;
 	}
 	uint32_t limit = bad ? h->fall : h->rise;
-	if (++ps->run < limit) return false;
+	if (++ps->run < limit && !loss) return false;
 	char why[PROBE_WHY_MAX];
 	snprintf(why, sizeof(why), "%u good probes in a row", ps->run);
-	server_set_bad(ps, bad, bad ? r->why : why);
+	server_set_bad(ps, bad, loss ? loss : bad ? r->why : why);
 	return true;
 }
 

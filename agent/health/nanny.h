@@ -4,19 +4,24 @@
  * probes are spread over one interval; later intervals differ by up to a tenth. Probes of
  * memcached and Redis keep their connections: probe_line.h.
  *
+ * A server whose primary is certainly gone turns bad at once, so that the nanny's veto does not
+ * hold up a promotion: see nanny_set_losses().
+ *
  * A nanny abstains when the fault may be its own: when half of all servers or more (and at least
  * two) turn bad within doubt_ms, when no server at all is good, or when nanny_doubt() says so. It
  * votes again after doubt_ms without such a reason. Meanwhile its votes go on changing, but do not
  * count.
  *
- * Threads:   the loop's; nothing blocks. Callbacks come from the loop, and from within nanny_want()
- *            and nanny_doubt(). They must not call any function of the nanny.
+ * Threads:   the loop's; nothing blocks. Callbacks come from the loop, and from within
+ * nanny_want(), nanny_set_losses() and nanny_doubt(). They must not call any function of the nanny.
  * Ownership: arguments of callbacks are borrowed for the call.
  * Errors:    a server that cannot be probed keeps its vote; that is logged once.
  * Time:      clock_now_us(); since_ms is milliseconds since 1970, for people.
  */
 #ifndef TWINRING_AGENT_HEALTH_NANNY_H
 #define TWINRING_AGENT_HEALTH_NANNY_H
+
+#include <jansson.h>
 
 #include "agent/server/probe.h"
 
@@ -69,6 +74,9 @@ struct nanny *nanny_new(struct io_loop *l, const struct nanny_events *events);
 /* Probe the servers of these pools, and no others. A server with the same pool, name and address as
  * before keeps its state. */
 void nanny_want(struct nanny *n, const struct nanny_pool *pools, uint32_t count);
+/* Takes {POOL: {SERVER: WHY}}. These servers are bad from now on, and their probes do not count: an
+ * old primary answers PING as a replica, too. Only for pools with PROBE_REDIS. */
+void nanny_set_losses(struct nanny *n, json_t *losses);
 /* Tell the nanny to abstain, as when it has lost its connection to the store; or no longer. */
 void nanny_doubt(struct nanny *n, bool doubt, const char *why);
 /* NULL: it does not abstain. */

@@ -118,6 +118,24 @@ struct topology *primary_topology_get(const struct primary_topology *p, const st
 	return out;
 }
 
+json_t *primary_topology_losses(const struct primary_topology *p)
+{
+	json_t *out = json_object();
+	const struct watched_pool *x;
+	LIST_FOREACH (x, &p->pools, link) {
+		const struct pool_spec *pool = x->listed->pools;
+		json_t *lost = json_object();
+		for (uint32_t i = 0; i < pool->server_count; i++) {
+			const struct server_spec *s = &pool->servers[i];
+			const char *why = primary_watch_loss(x->watch, s);
+			if (why && server_is_replicated(pool, s))
+				json_object_set_new(lost, s->ring_name, json_string(why));
+		}
+		json_object_set_new(out, x->name, lost);
+	}
+	return out;
+}
+
 struct primary_topology *primary_topology_new(struct io_loop *l, void (*on_change)(void *ctx),
 					      void *ctx)
 {

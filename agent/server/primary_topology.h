@@ -11,6 +11,8 @@
 #ifndef TWINRING_AGENT_SERVER_PRIMARY_TOPOLOGY_H
 #define TWINRING_AGENT_SERVER_PRIMARY_TOPOLOGY_H
 
+#include <jansson.h>
+
 #include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
@@ -24,6 +26,8 @@ void primary_topology_set(struct primary_topology *p, const struct topology *t);
 bool primary_topology_has_searched(const struct primary_topology *p);
 /* `t` is the topology that was set last. */
 struct topology *primary_topology_get(const struct primary_topology *p, const struct topology *t);
+/* {POOL: {SERVER: primary_watch_loss()}} for the servers that have one: a new reference. */
+json_t *primary_topology_losses(const struct primary_topology *p);
 /* Sets *p to NULL; does nothing for NULL. */
 void primary_topology_free(struct primary_topology **p);
 

@@ -14,6 +14,7 @@ struct watched_primary {
 	struct primary_search *search; /* NULL: the server has left */
 	bool is_coordinated, is_wanted, has_searched;
 	struct primary_place place; /* endpoint.host NULL: not known */
+	const char *loss;	    /* static; see primary_watch_loss() */
 	UT_hash_handle hh;
 };
 
@@ -74,13 +75,23 @@ static bool take_result(struct watched_primary *x, const struct search_result *r
 	return true;
 }
 
+static const char *loss_of(const struct watched_primary *x, const struct search_result *r)
+{
+	if (!x->is_coordinated) return NULL;
+	if (!r->primary) return "no copy is the primary";
+	return r->primary->probe.is_refused ? "the primary refuses connections" : NULL;
+}
+
 static void on_search(void *ctx, bool has_changed)
 {
 	struct watched_primary *x = ctx;
 	(void)has_changed; /* it does not cover the label */
 	const bool is_first = !x->has_searched;
+	const struct search_result *r = primary_search_result(x->search);
+	const char *old_loss = x->loss;
 	x->has_searched = true;
-	if (take_result(x, primary_search_result(x->search)) || is_first)
+	x->loss = loss_of(x, r);
+	if (take_result(x, r) || is_first || x->loss != old_loss)
 		x->owner->on_change(x->owner->ctx);
 }
 
@@ -122,6 +133,7 @@ static void begin_search(struct watched_primary *x, const struct pool_spec *pool
 	};
 	endpoint_fini(&x->place.endpoint); /* of the time before it left */
 	x->has_searched = false;
+	x->loss = NULL;
 	/* In a tree that was made anew the labels name the former cluster until we replace them. */
 	x->search = primary_search_new(&options, SEARCH_ANY_CLUSTER, pool, s);
 }
@@ -165,6 +177,12 @@ const struct primary_place *primary_watch_find(const struct primary_watch *w,
 {
 	const struct watched_primary *x = find(w, s);
 	return x && x->place.endpoint.host ? &x->place : NULL;
+}
+
+const char *primary_watch_loss(const struct primary_watch *w, const struct server_spec *s)
+{
+	const struct watched_primary *x = find(w, s);
+	return x ? x->loss : NULL;
 }
 
 uint64_t primary_watch_changes(const struct primary_watch *w)

@@ -40,11 +40,14 @@ void primary_watch_set(struct primary_watch *w, const struct pool_spec *ring,
 /* True when the first search for each watched primary has ended, with or without success. */
 bool primary_watch_has_searched(const struct primary_watch *w);
 
-/* In the next three functions `w` may be NULL: no primary is known. */
+/* In the next four functions `w` may be NULL: no primary is known. */
 
 /* NULL: no primary was found yet, or the server is not watched. */
 const struct primary_place *primary_watch_find(const struct primary_watch *w,
 					       const struct server_spec *s);
+/* In a pool whose coordinator promotes: why the primary is certainly gone, as a static text. NULL:
+ * it works, or is only silent. on_change comes when this changes. */
+const char *primary_watch_loss(const struct primary_watch *w, const struct server_spec *s);
 /* How often a place has changed. */
 uint64_t primary_watch_changes(const struct primary_watch *w);
 /* Make `peer` lead to the server `s` of `pool`: to its only address, or to its primary. Without a

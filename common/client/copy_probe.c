@@ -1,5 +1,6 @@
 #include "common/client/copy_probe.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 #include "common/base/clock.h"
@@ -86,6 +87,7 @@ static void on_up(void *ctx)
 {
 	struct copy_probe *probe = ctx;
 	probe->coming = (struct copy_facts){ 0 };
+	probe->is_refused = false;
 	probe->why[0] = '\0';
 	copy_probe_ask(probe);
 }
@@ -100,6 +102,7 @@ static void on_down(void *ctx, const char *why)
 	    probe->asked_us != 0 && clock_now_us() - probe->asked_us >= probe->timeout_ms * 1000ULL;
 	probe->is_answering = was_answering && !probe->is_reconnecting && !has_timed_out;
 	probe->is_reconnecting = probe->is_tried = true;
+	probe->is_refused = server_conn_errno(probe->conn) == ECONNREFUSED;
 	probe->asked_us = 0;
 	snprintf(probe->why, sizeof(probe->why), "%s", why);
 	probe->on_news(probe->ctx, was_answering);

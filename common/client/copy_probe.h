@@ -22,6 +22,7 @@ struct copy_probe {
 	uint64_t facts_us;	 /* when it was asked for those */
 	bool is_tried;		 /* it has answered or failed at least once */
 	bool is_answering;
+	bool is_refused; /* nothing listened at its address at the last attempt to connect */
 	char why[PROBE_WHY_MAX];
 
 	/* Private. */

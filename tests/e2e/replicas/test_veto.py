@@ -1,0 +1,72 @@
+"""Real nannies, and their veto against a promotion.
+
+With SLOW_TO_FALL a nanny needs minutes for its `fall` probes. So a vote in time has come at once.
+"""
+
+from harness.env import wait_for
+from harness.promotions import OK, QUICK, Fleet, info
+
+SLOW_TO_FALL = {**QUICK, "fall": 1000}
+
+
+def start(world, plane, **options):
+    """Three nannies. Only the first one can coordinate."""
+    fleet = Fleet(world, plane, **options).start(nanny=True).write()
+    fleet.agents += plane.agents(2, nanny=True, coordinator=False)
+    wait_for(lambda: len(plane.names("lock/nanny")) == 3, 20, "three nannies")
+    wait_pings(fleet.primary(), 6)
+    return fleet
+
+
+def wait_pings(server, count):
+    def pings():
+        return int(info(server, "commandstats").get("cmdstat_ping", "calls=0,")[6:].split(",")[0])
+    goal = pings() + count
+    wait_for(lambda: pings() >= goal, 20, f"{count} probes")
+
+
+def wait_votes(plane, count):
+    wait_for(lambda: len(plane.names("pools/p/votes/s0")) == count, 20, f"{count} votes")
+
+
+def test_nannies_vote_at_once_when_the_primary_refuses_connections(world, plane):
+    fleet = start(world, plane, health=SLOW_TO_FALL, promoted_by="operator")
+    fleet.writers["s0"].stop()
+    old = fleet.primary()
+    assert old.call("CLIENT", "KILL", "TYPE", "normal").startswith(b":")
+    wait_pings(old, 6)
+    assert not any("is bad" in agent.log() for agent in fleet.agents), "it has only closed them"
+    old.kill()
+    wait_votes(plane, 3)
+    vote = plane.read(f"pools/p/votes/s0/{fleet.agents[1].id}")
+    assert (vote["why"], vote["address"]) == ("the primary refuses connections", old.text)
+
+
+def test_an_old_primary_that_answers_ping_gets_no_good_vote(world, plane):
+    """So it is when a planned promotion has cut the old primary, and the new one dies."""
+    fleet = start(world, plane, health=SLOW_TO_FALL)
+    fleet.agents[0].stop()
+    old = fleet.primary()
+    assert old.call("REPLICAOF", "127.0.0.1", 0) == OK
+    wait_votes(plane, 2)
+    wait_pings(old, 4 * QUICK["rise"])
+    assert not any("is well" in agent.log() for agent in fleet.agents[1:])
+
+
+def test_good_votes_for_the_old_primary_do_not_protect_its_dead_successor(world, plane):
+    fleet = start(world, plane, copies=3)
+    agent, old = fleet.agents[0], fleet.primary()
+    agent.stop()
+    agent.env["TWINRING_FAILPOINT"] = "primary recorded"
+    agent.launch()
+    old.pause()
+    wait_for(lambda: not agent.alive(), 30, "the failpoint")
+    dead = fleet.primary()
+    assert dead is not old
+    dead.kill()
+    old.resume()
+    wait_votes(plane, 0)
+    plane.zk.delete("pools/p/copies")
+    del agent.env["TWINRING_FAILPOINT"]
+    agent.launch()
+    fleet.wait_report(lambda r: r["needs_operator"] or r["primary"] not in (None, dead.text))
