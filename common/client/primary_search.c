@@ -7,7 +7,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/client/sentinel_probe.h"
+#include "common/client/sentinel_choice.h"
 #include "common/model/pool/replication.h"
 
 enum {
@@ -50,6 +50,7 @@ struct primary_search {
 	struct search_source named; /* the master by the Sentinels */
 	struct sentinel_probe *sentinels;
 	uint32_t sentinel_count;
+	struct sentinel_choice choice;
 
 	struct net_addr last_primary;	 /* len 0: there never was one */
 	char history[LABEL_PROCESS_MAX]; /* of that primary */
@@ -264,19 +265,14 @@ static struct found_copy *choose_only_master(struct primary_search *s)
 	return silent_primary(s);
 }
 
-static void name_master(struct primary_search *s, const struct endpoint *master, uint64_t epoch)
+static void follow_choice(struct primary_search *s)
 {
-	s->result.term = epoch;
+	const struct endpoint *master = &s->choice.master;
+	s->result.term = s->choice.epoch;
 	if (s->named.name != 0 && endpoint_equal(&s->named.spec.endpoint, master)) return;
 	source_fini(s, &s->named);
 	s->named = source_new(s, &(struct copy_spec){ .endpoint = *master });
 	primary_search_doubt(s);
-}
-
-static bool names_our_master(const struct primary_search *s, const struct sentinel_probe *sentinel)
-{
-	return s->named.name != 0 && sentinel->master.host != NULL &&
-	       endpoint_equal(&sentinel->master, &s->named.spec.endpoint);
 }
 
 static bool is_named(const struct primary_search *s, const struct found_copy *c)
@@ -286,40 +282,28 @@ static bool is_named(const struct primary_search *s, const struct found_copy *c)
 				&c->addr);
 }
 
-/* Sentinels that are set up anew count from 0 again. We count with them if all of them agree, and
- * they have our epoch, or name our primary, or our primary says that it is a replica now. */
-static bool sentinels_were_reset(const struct primary_search *s, const struct sentinel_probe *best)
+static enum master_state named_master_state(const struct primary_search *s)
 {
-	for (uint32_t i = 0; i < s->sentinel_count; i++) {
-		const struct endpoint *master = &s->sentinels[i].master;
-		if (master->host == NULL || !endpoint_equal(master, &best->master)) return false;
+	enum master_state state = MASTER_SILENT;
+	for (const struct found_copy *c = s->copies; c != NULL; c = c->next) {
+		if (!is_named(s, c) || !c->probe.is_answering) continue;
+		if (is_master(c)) return MASTER_WORKS;
+		state = MASTER_IS_REPLICA;
 	}
-	if (best->epoch == s->result.term) return true;
-	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
-		if (is_named(s, c) && c->probe.is_answering && !is_master(c)) return true;
-	return names_our_master(s, best);
+	return state;
 }
 
 static void hear_sentinels(struct primary_search *s)
 {
-	const struct sentinel_probe *best = NULL;
-	for (uint32_t i = 0; i < s->sentinel_count; i++) {
-		const struct sentinel_probe *one = &s->sentinels[i];
-		if (one->master.host == NULL) continue;
-		if (best == NULL || one->epoch > best->epoch ||
-		    (one->epoch == best->epoch && names_our_master(s, one)))
-			best = one;
-	}
-	if (best == NULL) return;
-	/* Within one epoch, one Sentinel alone does not take us away from a working primary. */
-	const bool is_newer = best->epoch > s->result.term ||
-			      (best->epoch == s->result.term && !has_answering_primary(s));
-	if (!is_newer && !sentinels_were_reset(s, best)) return;
-	if (best->epoch < s->result.term)
-		log_warn("pool %s: server %s: all Sentinels have gone back from epoch %llu to %llu",
+	if (s->sentinel_count == 0) return;
+	sentinel_choice_hear(&s->choice, s->sentinels, s->sentinel_count, named_master_state(s),
+			     clock_now_us());
+	if (s->choice.master.host == NULL) return;
+	if (s->choice.epoch < s->result.term)
+		log_warn("pool %s: server %s: the Sentinels have gone back from epoch %llu to %llu",
 			 s->pool, s->server, (unsigned long long)s->result.term,
-			 (unsigned long long)best->epoch);
-	name_master(s, &best->master, best->epoch);
+			 (unsigned long long)s->choice.epoch);
+	follow_choice(s);
 }
 
 static struct found_copy *choose_by_sentinels(struct primary_search *s)
@@ -512,6 +496,7 @@ static void update_sentinels(struct primary_search *s, const struct pool_spec *p
 	}
 	if (hash == s->sentinel_hash) return;
 	s->sentinel_hash = hash;
+	s->choice.outvoted = 0;
 	close_sentinels(s);
 	s->sentinel_count = pool->sentinels.count;
 	s->sentinels = xcalloc(s->sentinel_count + 1, sizeof(*s->sentinels));
@@ -534,6 +519,7 @@ void primary_search_update(struct primary_search *s, const struct pool_spec *poo
 	/* Terms and config-epochs cannot be compared. */
 	if (s->promoted_by != before && !(was_coordinated && is_coordinated(s))) {
 		s->result.term = 0;
+		sentinel_choice_fini(&s->choice);
 		source_fini(s, &s->named);
 	}
 	const uint64_t hash = login_hash(&login, s->timeout_ms) + is_coordinated(s);
@@ -587,8 +573,10 @@ json_t *primary_search_memory(const struct primary_search *s)
 	char address[NET_NAME_MAX];
 	json_t *out = json_pack("{s:I, s:s}", "term", (json_int_t)s->result.term, "promoted_by",
 				is_coordinated(s) ? "agent" : promoted_by_name(s->promoted_by));
-	if (s->named.name != 0)
+	if (s->named.name != 0) {
 		json_object_set_new(out, "named", endpoint_json(&s->named.spec.endpoint));
+		sentinel_choice_save(&s->choice, out);
+	}
 	if (s->last_primary.len == 0) return out;
 	net_addr_name(&s->last_primary, address);
 	json_object_set_new(out, "primary", json_string(address));
@@ -611,7 +599,9 @@ void primary_search_recall(struct primary_search *s, const json_t *memory)
 		return;
 	s->result.term = (uint64_t)term;
 	if (recall_address(memory, "named", &spec)) {
-		name_master(s, &spec.endpoint, s->result.term);
+		sentinel_choice_set(&s->choice, &spec.endpoint, s->result.term);
+		sentinel_choice_recall(&s->choice, memory);
+		follow_choice(s);
 		copy_spec_fini(&spec);
 	}
 	if (recall_address(memory, "primary", &spec)) {
@@ -630,6 +620,7 @@ void primary_search_free(struct primary_search **search)
 	source_fini(s, &s->named);
 	list_copies(s); /* without sources it frees all copies */
 	close_sentinels(s);
+	sentinel_choice_fini(&s->choice);
 	resolver_free(&s->own_resolver);
 	server_login_copy(&s->login, NULL);
 	free(s->cluster);

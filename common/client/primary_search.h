@@ -8,8 +8,8 @@
  *   sentinel         the address with the highest config-epoch at any Sentinel, if it is a master
  *   other            the only master; of several, the present primary
  *
- * The term, or config-epoch, never goes down. A primary that stops answering stays the primary
- * until another one is found.
+ * The term never goes down; the config-epoch only as sentinel_choice.h says. A primary that stops
+ * answering stays the primary until another one is found.
  *
  * Threads:   the loop's. `on_change` comes from a timer; it must not free the search.
  * Ownership: all settings are copied. Results are valid until the loop runs again.

@@ -269,6 +269,46 @@ def test_the_highest_epoch_wins_also_after_a_reload_and_a_takeover(world):
         wait_write(c, b)
 
 
+def set_up_anew(sentinels, master):
+    for sentinel in sentinels:
+        sentinel.stop()
+    for sentinel in sentinels:
+        sentinel.primary, sentinel.epoch = master, 0
+        sentinel.restart()
+
+
+def test_proxies_and_agents_follow_sentinels_that_were_set_up_anew(world, plane):
+    old, new = masters(world, 2)
+    sentinels = [world.add(Sentinel(world, old, 9, 2)).launch() for _ in range(3)]
+    plane.set_spec({**spec([old], sentinels=[s.text for s in sentinels]), "mode": "cache"})
+    output = world.dir / "nutcracker.yml"
+    agent = plane.agent(outputs=[{"pool": "p", "nutcracker": str(output), "listen": "127.0.0.1:1"}])
+    with plane.proxy(agent).raw() as c:
+        wait_write(c, old)
+        wait_for(lambda: output.exists() and old.text in output.read_text(), 20, "the agent's file")
+        old.kill()
+        set_up_anew(sentinels, new)
+        wait_write(c, new)
+    wait_for(lambda: new.text in output.read_text(), 20, "the agent to follow")
+
+
+@pytest.mark.slow
+def test_a_sentinel_that_has_missed_the_new_set_up_leads_nobody_back(world):
+    old, new = masters(world, 2)
+    stale, *others = [world.add(Sentinel(world, old, 9, 2)).launch() for _ in range(3)]
+    proxy = quick(world, {"p": spec([old], sentinels=[s.text for s in (stale, *others)])})
+    with proxy.raw() as c:
+        wait_write(c, old)
+        stale.kill()
+        set_up_anew(others, new)
+        wait_write(c, new)  # although the old master still runs
+        stale.restart()
+        wait_searched(new)
+        take_over(world, proxy)
+        wait_searched(new)
+        assert (view(proxy)["primary"], view(proxy)["term"]) == (new.text, 0)
+
+
 def test_a_sentinel_that_does_not_know_the_name_is_reported(world):
     [a] = masters(world, 1)
     sentinel = world.add(Sentinel(world, a)).launch()
