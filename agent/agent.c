@@ -9,6 +9,7 @@
 #include "agent/config/agent_values.h"
 #include "agent/coordinate/coordinator.h"
 #include "agent/coordinate/newer.h"
+#include "agent/coordinate/reach_contest.h"
 #include "agent/coordinate/transition.h"
 #include "agent/follow/follower.h"
 #include "agent/follow/identity.h"
@@ -47,6 +48,7 @@ struct agent {
 	struct election *election;	 /* NULL: never coordinates */
 	struct coordinator *coordinator; /* the same                */
 	struct serial_memory *serials;	 /* the same                */
+	struct reach_contest *contest;	 /* the same                */
 	struct webhooks *webhooks;
 	struct outputs *outputs;
 	struct primary_topology *primaries;
@@ -336,6 +338,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 		reader_poke(a->host.reader);
 		mirror_changed(a->voter.mirror, NULL);
 		if (a->serials) serial_memory_changed(a->serials, NULL);
+		if (a->contest) reach_contest_changed(a->contest, NULL);
 	}
 	if (a->voter.nanny) nanny_doubt(a->voter.nanny, !a->host.connected, "the store is away");
 	if (was == a->host.connected) return;
@@ -358,6 +361,7 @@ static void agent_on_change(void *ctx, const char *path)
 	if (a->serials) serial_memory_changed(a->serials, path);
 	if (a->coordinator) coordinator_changed(a->coordinator, path);
 	if (a->election) election_changed(a->election, path);
+	if (a->contest) reach_contest_changed(a->contest, path);
 }
 
 static void agent_on_mirror(void *ctx)
@@ -376,6 +380,7 @@ static void agent_on_second(int fd, short what, void *owner)
 	agent_check_alarm(a);
 	agent_check_age(a);
 	if (a->host.connected) newer_offer(a->newer, a->host.reader);
+	if (a->contest) reach_contest_run(a->contest);
 	registration_update(&a->registration);
 	log_flush();
 	io_timer_set(&a->second, SECOND_US);
@@ -440,6 +445,9 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 		    coordinator_new(a->loop, a->host.store, c->id, &times, &coordinates);
 		a->election = election_new(a->loop, a->host.store, "lock/coordinator", c->id,
 					   agent_on_elected, a);
+		a->contest = reach_contest_new(
+		    &(struct reach_home){ a->loop, a->host.store, a->host.keeper, a->election,
+					  a->coordinator, c->id, &a->topology });
 	}
 	snprintf(cache, sizeof(cache), "%.500s/tree.json", c->state_dir);
 	a->host.reader = reader_new(a->loop, a->host.store, cache, c->reread_ms, &reader);
@@ -489,6 +497,7 @@ void agent_free(struct agent **a)
 	voter_fini(&x->voter);
 	/* First, so that every call that is under way gets its answer while its owner still is. */
 	store_free(&x->host.store);
+	reach_contest_free(&x->contest);
 	election_free(&x->election);
 	coordinator_free(&x->coordinator);
 	serial_memory_free(&x->serials);

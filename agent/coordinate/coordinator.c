@@ -17,6 +17,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
+#include "common/model/pool/copies_report.h"
 
 enum { YIELD_AGAIN_US = 60000000 };
 
@@ -35,6 +36,32 @@ void coordinator_observe(const struct coordinator *c, struct agent_metrics *m)
 		if (mp->has_spec) pool_observe(mp, agent_metrics_pool(m, mp->name));
 		replicas_observe(mp, m);
 	}
+}
+
+static bool is_all_away(const json_t *report)
+{
+	const json_t *copies = json_object_get(report, "copies");
+	for (size_t i = 0; i < json_array_size(copies); i++) {
+		const char *role =
+		    json_string_value(json_object_get(json_array_get(copies, i), "role"));
+		if (role && strcmp(role, copy_role_name(COPY_AWAY)) != 0) return false;
+	}
+	return true;
+}
+
+json_t *coordinator_unreached(const struct coordinator *c)
+{
+	json_t *out = json_object();
+	for (const struct managed_pool *mp = c->shared.pools; mp; mp = mp->next) {
+		json_t *reports = replicas_reports(mp), *away = json_object(), *report;
+		const char *server;
+		json_object_foreach (reports, server, report)
+			if (is_all_away(report)) json_object_set_new(away, server, json_true());
+		if (json_object_size(away) > 0) json_object_set(out, mp->name, away);
+		json_decref(away);
+		json_decref(reports);
+	}
+	return out;
 }
 
 /* --- a pass -------------------------------------------------------------------------------- */

@@ -215,6 +215,11 @@ void replicas_observe(const struct managed_pool *mp, struct agent_metrics *m)
 	json_decref(servers);
 }
 
+json_t *replicas_reports(const struct managed_pool *mp)
+{
+	return promoter_reports(mp->replicas->promoter);
+}
+
 const char *replicas_problem(const struct managed_pool *mp)
 {
 	return promoter_problem(mp->replicas->promoter);

@@ -282,6 +282,7 @@ static void alive_on_answer(void *ctx, const struct server_answer *a)
 	struct probe *p = ctx;
 	struct slice good = p->target.kind == PROBE_REDIS ? SLICE("+PONG\r\n") : SLICE("VERSION ");
 	if (p->over || a->why) return;
+	p->result.has_answered = true;
 	/* The pool's user may not send PING. The server lives, and has accepted the login. */
 	const bool forbidden = slice_begins(a->bytes, SLICE("-NOPERM "));
 	if (!slice_begins(a->bytes, good) && !forbidden) {

@@ -60,6 +60,7 @@ struct probe_result {
 	char why[PROBE_WHY_MAX];		 /* printable ASCII; "" when good          */
 	char incarnation[PROBE_INCARNATION_MAX]; /* "": not known                           */
 	struct replication_position written;
+	bool has_answered; /* to PING or version, perhaps with an error */
 	uint64_t took_us;
 	struct net_addr addr; /* that was tried last; len 0: not known */
 };

@@ -1,0 +1,37 @@
+/* reach_round.h - which servers with replicas does this host reach?
+ *
+ * One round sends PING to every copy of some servers, on new connections. A server is reached if
+ * any of its copies answers, also with an error. Only pools whose coordinator promotes count.
+ *
+ * Threads:   the loop's. `done` never comes from within reach_round_start().
+ * Ownership: arguments are copied or shared. The owner frees the round, also from within `done`.
+ * Errors:    a copy that cannot be probed is not reached.
+ */
+#ifndef TWINRING_AGENT_SERVER_REACH_ROUND_H
+#define TWINRING_AGENT_SERVER_REACH_ROUND_H
+
+#include <jansson.h>
+
+#include "common/model/pool/topology.h"
+#include "common/net/io.h"
+
+enum reach_scope { REACH_NAMED, REACH_ALL };
+
+struct reach_result {
+	enum reach_scope scope;
+	uint32_t reached_count;	      /* servers */
+	uint32_t named_reached_count; /* those of them that were named */
+	json_t *missed;		      /* the named servers that were not reached, as `named` */
+};
+
+struct reach_round;
+
+/* `named` is {POOL: {SERVER: true}}. The result is valid until the round is freed. */
+struct reach_round *reach_round_start(struct io_loop *loop, const struct topology *t,
+				      const json_t *named, enum reach_scope scope,
+				      void (*done)(void *ctx, const struct reach_result *r),
+				      void *ctx);
+/* Sets *round to NULL; does nothing for NULL. */
+void reach_round_free(struct reach_round **round);
+
+#endif
