@@ -16,7 +16,8 @@ AT_REST = ("ok", "undone", "rejected")
 # Of a transition, on its servers.
 MARKS = (b"twinring:epoch", b"twinring:moved:", b"twinring:kept:", b"twinring:tags:", b"twinring:part:",
          b"twinring:parts:", b"twinring:room:")
-OURS = (b"twinring:label", b"twinring:copies")  # they stay on each server of a store
+# They stay on each server of a store.
+OURS = (b"twinring:label", b"twinring:copies", b"twinring:progress")
 TRACED_KEYS = 10
 LOOKS = 3  # of 2 s: in a restored tree the agents of that time seem to live for a moment
 CLEANED_S = 20  # marks go soon after a transition, but that waits for a server that does not answer

@@ -1,15 +1,17 @@
 """What operators do and what goes wrong when the store has replicas: `--replicas`.
 
-One fault at a time meets the copies of a server. The next comes when the server is protected
-again, or a minute later."""
+One action at a time meets the copies of a server. The next comes when the server is protected
+again, or a minute later. No action destroys the last copy of a write, so nothing may be lost."""
 
 import time
 
+import copy_states
 from faults import ACTIONS as FAULTS
 from faults import Faults
 from operator_actions import ACTIONS as OPERATIONS
 from operator_actions import Operator, address
 from settings import CACHE, STORE
+from steps import until
 
 RECOVERY_S = 60
 
@@ -159,15 +161,88 @@ class ReplicaFaults(Faults):
         yield seconds
         copy.program.start()
 
+    def _from_snapshot(self, copy, seconds):
+        """Only with `write_copies_min: 2`, for the same reason."""
+        if self.run.write_copies_min < 2:
+            return (yield from self._from_aof(copy, seconds))
+        snapshot = yield from copy_states.take_snapshot(copy)
+        yield self.random.uniform(1, 4)
+        self.say(f"{copy.program.name}: killed, comes back with an old snapshot after {seconds} s")
+        yield from copy_states.restart_from_snapshot(copy, snapshot, seconds)
+
+    def _from_aof(self, copy, seconds):
+        if copy_states.has_whole_aof(copy):
+            yield from self._away(copy.program, "kill", seconds)
+
+    def _broken_disk(self, copy, seconds):
+        self.say(f"{copy.program.name}: cannot write snapshots, {seconds + 3} s")
+        yield from copy_states.fail_snapshots(copy, seconds + 3)
+
+    def _stalled(self, copy, seconds):
+        yield from self._away(copy.program, "pause", seconds + 3)
+
+    def _slow(self, copy, seconds):
+        self.say(f"{copy.program.name}: slow, {seconds + 3} s")
+        yield from copy_states.run_slowly(copy, seconds + 3)
+
+    def _loading(self, copy, seconds):
+        self.say(f"{copy.program.name}: loads a full copy, up to {seconds + 3} s")
+        primary = self.system.box_at(copy.address).primary()
+        yield from copy_states.load_slowly(copy, primary, seconds + 3)
+
+    def _evicting(self, copy, seconds):
+        self.say(f"{copy.program.name}: may evict keys, {seconds + 3} s")
+        yield from copy_states.allow_eviction(copy, seconds + 3)
+
     def _any_fault(self):
         return self.random.choice([self._killed_or_paused, self._killed_or_paused, self._cut_off,
-                                   self._emptied])
+                                   self._emptied, self._from_snapshot, self._broken_disk])
+
+    def _sickness(self):
+        return self.random.choice([self._stalled, self._slow, self._loading, self._evicting])
 
     def primary(self):
         yield from self._copy_fails("primary", self._any_fault())
 
     def replica(self):
         yield from self._copy_fails("replica", self._any_fault())
+
+    def sick_replica(self):
+        yield from self._copy_fails("replica", self._sickness())
+
+    def primary_beside_sick_replica(self):
+        """The primary restarts meanwhile. The replica has every write, or the primary's AOF has."""
+        def both(replica, seconds):
+            primary = self.system.box_at(replica.address).primary()
+            if primary is replica:
+                return
+            ended = []
+
+            def sicken():
+                try:
+                    yield from self._sickness()(replica, seconds)
+                finally:
+                    ended.append(True)
+            self.run.steps.start("sick replica", sicken())
+            yield self.random.uniform(0, seconds + 2)
+            yield from self.random.choice([self._from_snapshot, self._from_aof])(primary, 0)
+            yield from until(lambda: ended, RECOVERY_S)
+        yield from self._copy_fails("replica", both)
+
+    def all_copies(self):
+        """The power fails, and each copy comes back with its whole AOF."""
+        def restart(primary, seconds):
+            copies = self.system.box_at(primary.address).copies
+            if not all(map(copy_states.has_whole_aof, copies)):
+                return
+            self.say(f"all copies of {primary.address}: killed, {seconds} s")
+            for copy in copies:
+                copy.program.kill()
+            yield seconds
+            for copy in self.random.sample(copies, len(copies)):
+                copy.program.start()
+                yield self.random.uniform(0, 3)
+        yield from self._copy_fails("primary", restart)
 
     def primary_while_keys_move(self):
         yield from ReplicaOperator(self.run, self.random).wait_for_ring_change(STORE, 25)
@@ -190,5 +265,6 @@ OPERATOR_ACTIONS = table(
     [(14, ReplicaOperator.expand), (8, ReplicaOperator.shrink), (8, ReplicaOperator.promote)])
 FAULT_ACTIONS = table(
     ReplicaFaults, FAULTS, {"new_disk", "static_pools", "upgrade"},
-    [(30, ReplicaFaults.primary), (20, ReplicaFaults.replica),
+    [(30, ReplicaFaults.primary), (20, ReplicaFaults.replica), (20, ReplicaFaults.sick_replica),
+     (15, ReplicaFaults.primary_beside_sick_replica), (5, ReplicaFaults.all_copies),
      (20, ReplicaFaults.primary_while_keys_move), (10, ReplicaFaults.primary_and_coordinator)])

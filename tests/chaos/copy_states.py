@@ -1,0 +1,106 @@
+"""How one Redis of a server with replicas gets into a state, and out of it again.
+
+Each function is an action, and the caller has reserved the server."""
+
+import contextlib
+import os
+import shutil
+import time
+
+import redis
+
+TRIES = 100
+BACKLOG_BYTES = 1 << 20  # Redis's default
+
+
+def command(copy, *words):
+    """The reply. Tries again while the Redis starts, or the coordinator closes connections."""
+    for _ in range(TRIES):
+        with contextlib.suppress(redis.RedisError):
+            return copy.redis().execute_command(*words)
+        yield 0.2
+    raise OSError(f"{copy.address} does not take {words[:3]}")
+
+
+def configure(copy, *settings):
+    yield from command(copy, "CONFIG", "SET", *settings)
+
+
+def has_whole_aof(copy):
+    """False also for a while after a full copy, until Redis has written its AOF anew."""
+    try:
+        info = copy.redis().info("persistence")
+    except redis.RedisError:
+        return False
+    return info["aof_enabled"] and not any(
+        info[name] for name in ("loading", "aof_rewrite_in_progress", "aof_rewrite_scheduled"))
+
+
+def take_snapshot(copy):
+    """Returns its bytes."""
+    yield from command(copy, "SAVE")
+    with open(f"{copy.folder}/dump.rdb", "rb") as f:
+        return f.read()
+
+
+def restart_from_snapshot(copy, snapshot, seconds):
+    """Redis reads a snapshot only while its AOF is off."""
+    program, usual = copy.program, copy.program.argv
+    program.kill()
+    copy.empty_disk()
+    with open(f"{copy.folder}/dump.rdb", "wb") as f:
+        f.write(snapshot)
+    yield seconds
+    program.argv = [*usual, "--appendonly", "no"]
+    program.start()
+    program.argv = usual
+    yield from command(copy, "DBSIZE")  # it has loaded the snapshot
+    yield from configure(copy, "appendonly", "yes")
+
+
+def run_slowly(copy, seconds):
+    """It answers later than a write waits for a replica, and too soon to count as dead."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        copy.program.pause()
+        yield 0.7
+        copy.program.resume()
+        yield 0.03
+
+
+def load_slowly(copy, primary, seconds):
+    """The replica loses its link, misses more than the backlog holds, and needs a full copy."""
+    user = (yield from command(copy, "CONFIG GET", "masteruser"))["masteruser"]
+    yield from configure(copy, "key-load-delay", 5000,
+                         "loading-process-events-interval-bytes", 1024)
+    copy.program.pause()
+    with contextlib.suppress(redis.RedisError):  # the primary may have changed
+        server = primary.redis()
+        server.execute_command("CLIENT", "KILL", "USER", user)
+        for _ in range(96):
+            server.publish("filler", bytes(BACKLOG_BYTES // 64))
+    copy.program.resume()
+    yield seconds
+    yield from configure(copy, "key-load-delay", 0)
+
+
+def fail_snapshots(copy, seconds):
+    """A folder stands where the snapshot belongs, so Redis refuses writes with -MISCONF."""
+    path = f"{copy.folder}/dump.rdb"
+    # Without the second setting, a replica of Redis 7 ends at the next write.
+    yield from configure(copy, "save", "3600 1", "replica-ignore-disk-write-errors", "yes")
+    with contextlib.suppress(FileNotFoundError):
+        os.remove(path)
+    os.mkdir(path)
+    yield from command(copy, "BGSAVE", "SCHEDULE")
+    yield seconds
+    shutil.rmtree(path)
+    yield from command(copy, "SAVE")
+    yield from configure(copy, "save", "")
+
+
+def allow_eviction(copy, seconds):
+    """The limit is never reached: a promotion may come before anybody can have seen the setting."""
+    yield from configure(copy, "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
+    yield seconds
+    yield from configure(copy, "maxmemory", 0, "maxmemory-policy", "noeviction")
