@@ -2,6 +2,9 @@
 
 #include <stdio.h>
 
+#include "agent/promote/fitness.h"
+#include "agent/promote/progress.h"
+
 #define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
 
 /* False: the coordinator cannot manage this Redis. */
@@ -51,11 +54,29 @@ static bool has_no_twin(const struct server_case *c, const struct copy *primary,
 	return twin == NULL;
 }
 
+/* A replica with a link may only seem to be ahead, as its view may be the later one. */
+static bool is_ahead(const struct server_case *c, const struct copy *primary,
+		     const struct copy *copy)
+{
+	if (copy->view.role.is_linked && shares_history(&primary->view, &copy->view)) return false;
+	const struct data_position own = progress_position(c, copy);
+	const struct data_position theirs = progress_position(c, primary);
+	return progress_is_known(c, primary) && (own.term != theirs.term || theirs.progress != 0) &&
+	       data_position_compare(own, theirs) > 0;
+}
+
 bool admission_may_join(const struct server_case *c, const struct copy *primary,
 			const struct copy *copy, char why[COPIES_WHY_SIZE])
 {
 	const struct copy_view *v = &copy->view;
 	if (!is_usable(copy, why) || !has_no_twin(c, primary, copy, why)) return false;
+	if (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy)) {
+		SAY(why,
+		    "%s may have acknowledged writes that the primary lacks, and as a replica it "
+		    "would lose them; save its files, then start it empty",
+		    copy->address);
+		return false;
+	}
 	if (shares_history(&primary->view, v)) return true;
 	if (v->is_loading) {
 		SAY(why, "%s is loading its data", copy->address);
@@ -207,12 +228,24 @@ static bool has_lost_primary(const struct server_case *c, const struct census *n
 	       (n->latest_replica && !is_followed(c, first));
 }
 
+static bool is_fit(const struct server_case *c, const struct copy *primary, const struct copy *copy,
+		   char why[COPIES_WHY_SIZE])
+{
+	char reason[COPIES_WHY_SIZE];
+	if (fitness_check(c, primary && primary->is_answering ? primary : NULL, copy, reason))
+		return true;
+	SAY(why, "%.100s %.450s", copy->address, reason);
+	return false;
+}
+
 static enum admission admit_others(const struct server_case *c, const struct copy *first,
 				   struct primary_record *record, char why[COPIES_WHY_SIZE])
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		const struct copy *copy = c->copies[i];
 		if (copy == first || !copy->is_answering || copy->view.is_loading) continue;
+		if (c->settings.mode == CASE_CANDIDATE && !is_fit(c, first, copy, why))
+			return ADMISSION_REFUSED;
 		if (admission_may_join(c, first, copy, why)) continue;
 		/* A running server is not held up by one bad replica: the report names it. */
 		if (c->settings.mode == CASE_IN_FORCE && first->view.label.term > 0) continue;
@@ -220,7 +253,8 @@ static enum admission admit_others(const struct server_case *c, const struct cop
 		    record->follower_count == PRIMARIES_FOLLOWERS_MAX)
 			return ADMISSION_REFUSED;
 		/* A follower is not asked for its keys again. */
-		record->followers[record->follower_count++] = copy_process_of(copy);
+		const struct copy_process process = copy_process_of(copy);
+		primary_record_set_follower(record, &process, FOLLOWER_ACTIVE);
 	}
 	return ADMISSION_GOOD;
 }
@@ -248,6 +282,9 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 	if (first->view.label.term >= out->term) out->term = first->view.label.term + 1;
 	if (first->view.label.intact_since < out->term)
 		out->intact_since = first->view.label.intact_since;
+	out->primary_since = out->term;
+	out->traits = first->view.traits;
+	out->cutoff = (struct data_position){ out->term, 0 };
 	return admit_others(c, first, out, why);
 }
 
@@ -262,7 +299,8 @@ static enum admission admit_new_copies(const struct server_case *c, char why[COP
 		if ((!copy->is_answering && !case_has_failed(c, copy)) || !primary->is_tried)
 			verdict = ADMISSION_PENDING;
 		else if (copy->is_answering && !case_is_follower(c, copy) &&
-			 !admission_may_join(c, primary, copy, why))
+			 (!admission_may_join(c, primary, copy, why) ||
+			  !is_fit(c, primary, copy, why)))
 			return ADMISSION_REFUSED;
 	}
 	return verdict;

@@ -1,7 +1,8 @@
 /* admission.h - which copy is the first primary, and which copies may become its replicas.
  *
  * A replica loses the keys that it had. So a Redis with keys may join only if it is a copy of this
- * server: it has the server's label, or the primary's replication id.
+ * server: it has the server's label, or the primary's replication id. And its data must not be
+ * newer than the primary's. A spec that adds an unfit replica is refused.
  *
  * Threads, ownership: as server_case.h.
  * Errors:    a refusal comes with its reason.

@@ -3,6 +3,11 @@
 #include <stdio.h>
 
 #include "agent/promote/admission.h"
+#include "agent/promote/fitness.h"
+#include "agent/promote/forced.h"
+#include "agent/promote/lag.h"
+#include "agent/promote/progress.h"
+#include "agent/promote/succession.h"
 
 #define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
 
@@ -11,6 +16,7 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 			const struct copy *copy, struct copy_report *out)
 {
 	const struct copy_view *v = &copy->view;
+	char why[COPIES_WHY_SIZE];
 	*out = (struct copy_report){ .role = COPY_AWAY, .lag_bytes = -1 };
 	memcpy(out->address, copy->address, sizeof(out->address));
 	memcpy(out->rack, copy->rack, sizeof(out->rack));
@@ -19,16 +25,56 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 	if (copy == primary) {
 		out->role = COPY_PRIMARY;
 		out->lag_bytes = 0;
+	} else if (primary && !fitness_check(c, primary, copy, why)) {
+		SAY(out->problem, "it %.590s", why);
 	} else if (case_is_follower(c, copy)) {
 		const bool is_in_step =
-		    (v->role.is_linked || !primary) && case_is_in_step(c, copy, case_stale_us(c));
+		    (v->role.is_linked || !primary) && lag_is_in_step(c, copy, case_stale_us(c));
 		out->role = is_in_step ? COPY_REPLICA : COPY_SYNCING;
+		if (copy->notes.is_slow && v->role.is_linked && !out->problem[0])
+			SAY(out->problem, "it confirms too slowly: later than %u ms",
+			    c->settings.confirm_ms);
 		if (!primary || strcmp(v->role.history, primary->view.role.history) != 0) return;
 		const uint64_t all = primary->view.role.offset;
 		out->lag_bytes = all > v->role.offset ? (int64_t)(all - v->role.offset) : 0;
 	} else if (primary) {
 		admission_may_join(c, primary, copy, out->problem);
 	}
+}
+
+/* What `promote --lose-writes` would keep and lose. `newest` may be NULL. */
+static void report_data(const struct server_case *c, const struct copy *newest,
+			const struct copy *copy, struct copy_data *out)
+{
+	const struct copy_view *v = &copy->view;
+	*out = (struct copy_data){ .is_reported = true,
+				   .is_loading = copy->is_answering && v->is_loading,
+				   .is_known = copy->is_answering && !v->is_loading };
+	if (!out->is_known) {
+		out->may_have_more = !newest || !progress_covers(c, newest, copy);
+		return;
+	}
+	out->key_count = copy_view_data_keys(v);
+	out->position = progress_position(c, copy);
+	out->has_proof = succession_has_proof(c, copy);
+	out->may_have_more = newest && !progress_contains(c, newest, copy);
+}
+
+/* A follower that a promotion would have to wait for. NULL: there is none. */
+static const struct copy *follower_in_the_way(const struct server_case *c)
+{
+	for (uint32_t i = 0; i < c->record.follower_count; i++) {
+		const struct follower_entry *follower = &c->record.followers[i];
+		const struct copy *copy = case_copy(c, follower->address);
+		const struct replica_client *client =
+		    copy_view_replica(&case_primary(c)->view, follower->process);
+		if (!copy || follower->state != FOLLOWER_ACTIVE) continue;
+		if (copy_is(copy, follower->process)
+			? !progress_is_known(c, copy)
+			: case_has_failed(c, copy) && client && client->is_in_full_copy)
+			return copy;
+	}
+	return NULL;
 }
 
 /* `r` has its copies. Leaves r->why empty if the primary can fail without harm. */
@@ -40,7 +86,13 @@ static void explain_protection(const struct server_case *c, struct copies_report
 		if (copy->role == COPY_REPLICA) in_step = copy;
 		else if (copy->role != COPY_PRIMARY && (!other || copy->problem[0])) other = copy;
 	}
-	if (in_step && !c->record.alone) return;
+	if (in_step && !c->record.alone) {
+		const struct copy *busy = follower_in_the_way(c);
+		if (busy)
+			SAY(r->why, "a promotion would wait for the full copy of %s",
+			    busy->address);
+		return;
+	}
 	if (in_step || !other) SAY(r->why, "no replica has confirmed all writes yet");
 	else if (other->problem[0])
 		SAY(r->why, "no replica is in step: %.100s: %.400s", other->address,
@@ -61,9 +113,15 @@ bool case_report(const struct server_case *c, struct copies_report *out)
 		primary = NULL;
 	*out = (struct copies_report){ .term = c->has_record ? c->record.term : 0,
 				       .needs_operator = c->needs_operator };
-	for (uint32_t i = 0; i < c->copy_count && out->copy_count <= PRIMARIES_FOLLOWERS_MAX; i++)
-		if (c->copies[i]->is_listed)
-			report_copy(c, primary, c->copies[i], &out->copies[out->copy_count++]);
+	const bool has_failed = c->has_record && !primary && c->why[0];
+	const struct copy *newest = has_failed ? forced_choice(c) : NULL;
+	for (uint32_t i = 0; i < c->copy_count && out->copy_count <= PRIMARIES_FOLLOWERS_MAX; i++) {
+		if (!c->copies[i]->is_listed) continue;
+		struct copy_report *copy = &out->copies[out->copy_count++];
+		report_copy(c, primary, c->copies[i], copy);
+		if (has_failed) report_data(c, newest, c->copies[i], &copy->data);
+	}
+	if (newest) memcpy(out->newest, newest->address, sizeof(out->newest));
 	if (primary) memcpy(out->primary, primary->address, sizeof(out->primary));
 	if (c->why[0]) SAY(out->why, "%s", c->why);
 	else if (primary) explain_protection(c, out);

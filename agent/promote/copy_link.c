@@ -1,5 +1,6 @@
 #include "agent/promote/copy_link.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 #include "agent/server/redis_needs.h"
@@ -110,10 +111,15 @@ static const struct {
 	/* Keys first: the offset in INFO then covers all that was written before they were read. */
 	{ { "GET", REDIS_LABEL_KEY }, copy_view_read_label, true },
 	{ { "GET", REDIS_COPIES_KEY }, copy_view_read_copies, true },
+	{ { "GET", REDIS_PROGRESS_KEY }, copy_view_read_progress, true },
 	{ { "CONFIG", "GET", "min-replicas-*" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "repl-diskless-load" }, copy_view_read_config, false },
+	{ { "CONFIG", "GET", "replica-ignore-maxmemory" }, copy_view_read_config, false },
+	{ { "CONFIG", "GET", "save" }, copy_view_read_config, false },
+	{ { "CONFIG", "GET", "stop-writes-on-bgsave-error" }, copy_view_read_config, false },
 	{ { "ACL", "USERS" }, copy_view_read_users, false },
 	{ { "CLIENT", "LIST", "TYPE", "replica" }, copy_view_read_replicas, false },
+	{ { "INFO", "commandstats" }, copy_view_read_info, false },
 	{ { "INFO" }, copy_view_read_info, false },
 };
 
@@ -331,6 +337,7 @@ static void on_up(void *ctx)
 	char name[sizeof(LINK_NAME_PREFIX) + COPY_TOKEN_SIZE];
 	note_answer(l);
 	l->state = LINK_NAMING;
+	l->copy->is_refusing = false;
 	l->trial_row = 0;
 	l->forbidden[0] = l->error[0] = '\0';
 	for (size_t i = 0; i < TRIAL_ROWS; i++) {
@@ -352,6 +359,7 @@ static void on_down(void *ctx, const char *why)
 	l->probe_count = l->probe_row = 0;
 	l->order = STEP_NONE;
 	l->copy->is_busy = false;
+	l->copy->is_refusing = server_conn_errno(l->conn) == ECONNREFUSED;
 	l->copy->forbidden[0] = '\0';
 	io_timer_stop(&l->timer);
 	io_timer_stop(&l->late);

@@ -1,5 +1,8 @@
 #include "agent/promote/copy_view.h"
 
+#include <stddef.h>
+#include <stdio.h>
+
 #include "common/proto/redis/codec_resp.h"
 
 /* The part of *rest before the first `mark`, which is cut off with it. */
@@ -37,28 +40,123 @@ static void keep(struct slice text, char *out, size_t size)
 	out[n] = '\0';
 }
 
-static bool is_before_6_2(struct slice version)
+/* 1000 * major + minor; 0: not understood. */
+static uint32_t version_of(struct slice text)
 {
 	uint64_t major = 0, minor = 0;
-	if (!slice_number(take_until(&version, '.'), &major)) return false;
-	slice_number(take_until(&version, '.'), &minor);
-	return major < 6 || (major == 6 && minor < 2);
+	if (!slice_number(take_until(&text, '.'), &major)) return 0;
+	slice_number(take_until(&text, '.'), &minor);
+	return major < 1000 && minor < 1000 ? (uint32_t)(1000 * major + minor) : 0;
+}
+
+/* The text behind `field` in `line`, up to `end`; empty if the line lacks the field. */
+static struct slice field_of(struct slice line, const char *field, char end)
+{
+	const char *at = line.n > 0 ? memmem(line.p, line.n, field, strlen(field)) : NULL;
+	const size_t skip = at ? (size_t)(at - line.p) + strlen(field) : line.n;
+	struct slice tail = { line.p + skip, line.n - skip };
+	return take_until(&tail, end);
+}
+
+#define AT(member) offsetof(struct copy_view, member)
+
+static const struct {
+	const char *name;
+	size_t offset;
+} info_numbers[] = {
+	{ "master_port", AT(master_port) },
+	{ "tcp_port", AT(tcp_port) },
+	{ "second_repl_offset", AT(offset_before) },
+	{ "rdb_changes_since_last_save", AT(change_count) },
+	{ "used_memory", AT(used_bytes) },
+	{ "mem_not_counted_for_evict", AT(buffer_bytes) },
+	{ "maxmemory", AT(traits.maxmemory_bytes) },
+	{ "evicted_keys", AT(evicted_count) },
+	{ "unexpected_error_replies", AT(skipped_count) },
+	{ "sync_full", AT(full_copy_count) },
+};
+
+/* The member becomes true if the line has this value. */
+static const struct {
+	const char *name, *value;
+	size_t offset;
+} info_flags[] = {
+	{ "loading", "1", AT(is_loading) },
+	{ "async_loading", "1", AT(is_loading) },
+	{ "cluster_enabled", "1", AT(is_cluster) },
+	{ "aof_enabled", "1", AT(has_aof) },
+	{ "aof_enabled", "1", AT(traits.persists) },
+	{ "aof_last_write_status", "err", AT(has_failed_aof_write) },
+	{ "aof_last_bgrewrite_status", "err", AT(has_failed_aof_rewrite) },
+	{ "rdb_last_bgsave_status", "err", AT(has_failed_snapshot) },
+};
+
+static void read_table_line(struct copy_view *v, struct slice name, struct slice value)
+{
+	for (size_t i = 0; i < sizeof(info_numbers) / sizeof(*info_numbers); i++) {
+		uint64_t n = 0;
+		if (is(name, info_numbers[i].name) && slice_number(value, &n))
+			memcpy((char *)v + info_numbers[i].offset, &n, sizeof(n));
+	}
+	for (size_t i = 0; i < sizeof(info_flags) / sizeof(*info_flags); i++)
+		if (is(name, info_flags[i].name) && is(value, info_flags[i].value))
+			*(bool *)((char *)v + info_flags[i].offset) = true;
+}
+
+/* Valkey also names the Redis that it is compatible with. */
+static void read_version(struct copy_view *v, struct slice value, bool is_valkey)
+{
+	const uint32_t version = version_of(value);
+	if (version == 0 || (v->traits.is_valkey && !is_valkey)) return;
+	v->traits.version = version;
+	v->traits.is_valkey = is_valkey;
+	v->is_too_old = version < 6002;
+}
+
+static void read_database(struct copy_view *v, struct slice value)
+{
+	uint64_t n = 0;
+	if (slice_number_after(value, "keys=", &n)) v->key_count += n;
+	if (slice_number_after(value, ",expires=", &n)) v->expiring_count += n;
+}
+
+static void read_online_replica(struct copy_view *v, struct slice value)
+{
+	uint64_t lag_s = 0;
+	if (slice_number_after(value, "lag=", &lag_s) && lag_s <= REPLICA_LAG_MAX_S)
+		v->acking_count++;
+	if (v->ack_count == VIEW_LIST_MAX) return;
+	struct replica_ack *ack = &v->acks[v->ack_count++];
+	keep(field_of(value, "ip=", ','), ack->ip, sizeof(ack->ip));
+	slice_number_after(value, ",port=", &ack->port);
+	slice_number_after(value, ",offset=", &ack->offset);
+}
+
+static void read_saves(struct save_count *out, struct slice value)
+{
+	slice_number_after(value, "calls=", &out->calls);
+	slice_number_after(value, ",failed_calls=", &out->failed_calls);
+}
+
+static enum eviction eviction_of(struct slice policy)
+{
+	if (is(policy, "noeviction")) return EVICTS_NOTHING;
+	return slice_begins(policy, SLICE("volatile")) ? EVICTS_EXPIRING_KEYS : EVICTS_ANY_KEY;
 }
 
 static void read_info_line(struct copy_view *v, struct slice name, struct slice value)
 {
-	uint64_t n = 0;
 	if (is(name, "master_replid2")) keep(value, v->history_before, sizeof(v->history_before));
 	else if (is(name, "master_host")) keep(value, v->master_host, sizeof(v->master_host));
-	else if (is(name, "master_port")) slice_number(value, &v->master_port);
-	else if (is(name, "loading") || is(name, "async_loading")) v->is_loading |= is(value, "1");
-	else if (is(name, "cluster_enabled")) v->is_cluster = is(value, "1");
-	else if (is(name, "redis_version")) v->is_too_old = is_before_6_2(value);
-	else if (slice_begins(name, SLICE("db")) && slice_number_after(value, "keys=", &n))
-		v->key_count += n;
-	else if (slice_begins(name, SLICE("slave")) && contains(value, "state=online") &&
-		 slice_number_after(value, "lag=", &n) && n <= REPLICA_LAG_MAX_S)
-		v->acking_count++;
+	else if (is(name, "redis_version")) read_version(v, value, false);
+	else if (is(name, "valkey_version")) read_version(v, value, true);
+	else if (is(name, "maxmemory_policy")) v->traits.eviction = eviction_of(value);
+	else if (is(name, "cmdstat_config|rewrite")) read_saves(&v->config_rewrites, value);
+	else if (is(name, "cmdstat_acl|save")) read_saves(&v->acl_saves, value);
+	else if (slice_begins(name, SLICE("db"))) read_database(v, value);
+	else if (slice_begins(name, SLICE("slave")) && contains(value, "state=online"))
+		read_online_replica(v, value);
+	else read_table_line(v, name, value);
 }
 
 void copy_view_read_info(struct copy_view *v, struct slice reply)
@@ -93,6 +191,14 @@ void copy_view_read_copies(struct copy_view *v, struct slice reply)
 	if (text.p) slice_number(text, &v->copies);
 }
 
+void copy_view_read_progress(struct copy_view *v, struct slice reply)
+{
+	const struct slice text = resp_text(reply);
+	uint64_t n = 0;
+	v->has_progress_key = text.p != NULL;
+	if (text.p && slice_number(text, &n) && n >= PROGRESS_MIN && n < INT64_MAX) v->progress = n;
+}
+
 /* The values of an array; empty for any other reply. */
 static struct slice array_values(struct slice reply)
 {
@@ -113,6 +219,10 @@ void copy_view_read_config(struct copy_view *v, struct slice reply)
 		if (is(name, "min-replicas-max-lag")) slice_number(value, &v->max_lag_s);
 		if (is(name, "repl-diskless-load"))
 			v->flushes_before_load = contains(value, "flush");
+		if (is(name, "save") && value.n > 0) v->has_save_points = v->traits.persists = true;
+		if (is(name, "stop-writes-on-bgsave-error"))
+			v->stops_on_failed_snapshot = is(value, "yes");
+		if (is(name, "replica-ignore-maxmemory")) v->evicts_as_replica = is(value, "no");
 	}
 }
 
@@ -129,35 +239,52 @@ void copy_view_read_users(struct copy_view *v, struct slice reply)
 {
 	struct slice rest = array_values(reply);
 	while (rest.n > 0 && v->user_count < VIEW_LIST_MAX) {
-		process_of_user(resp_text(resp_next_value(&rest)), v->users[v->user_count]);
+		const struct slice user = resp_text(resp_next_value(&rest));
+		if (slice_begins(user, SLICE(SAVED_USER_PREFIX)))
+			keep(user, v->saved_user, sizeof(v->saved_user));
+		process_of_user(user, v->users[v->user_count]);
 		if (v->users[v->user_count][0]) v->user_count++;
 	}
+}
+
+/* Take the next line of a client off the text of CLIENT LIST. False: there is none. */
+static bool take_client(struct slice *rest, uint64_t *id_out, struct slice *line_out)
+{
+	while (rest->n > 0) {
+		*line_out = take_line(rest);
+		if (slice_begins(*line_out, SLICE("id=")) &&
+		    slice_number_after(*line_out, "id=", id_out))
+			return true;
+	}
+	return false;
 }
 
 bool client_list_next(struct slice *rest, const char *field, uint64_t *id_out,
 		      struct slice *value_out)
 {
-	while (rest->n > 0) {
-		const struct slice line = take_line(rest);
-		if (!slice_begins(line, SLICE("id=")) || !slice_number_after(line, "id=", id_out))
-			continue;
-		const char *at = memmem(line.p, line.n, field, strlen(field));
-		const size_t skip = at ? (size_t)(at - line.p) + strlen(field) : line.n;
-		struct slice tail = { line.p + skip, line.n - skip };
-		*value_out = take_until(&tail, ' ');
-		return true;
-	}
-	return false;
+	struct slice line;
+	if (!take_client(rest, id_out, &line)) return false;
+	*value_out = field_of(line, field, ' ');
+	return true;
+}
+
+/* `address` is "IP:PORT" or "[IP]:PORT". */
+static struct slice ip_of(struct slice address)
+{
+	return contains(address, "[") ? field_of(address, "[", ']') : take_until(&address, ':');
 }
 
 void copy_view_read_replicas(struct copy_view *v, struct slice reply)
 {
-	struct slice rest = resp_text(reply), user;
+	struct slice rest = resp_text(reply), line;
 	uint64_t id = 0;
-	while (v->replica_count < VIEW_LIST_MAX && client_list_next(&rest, " user=", &id, &user)) {
+	while (v->replica_count < VIEW_LIST_MAX && take_client(&rest, &id, &line)) {
 		struct replica_client *client = &v->replicas[v->replica_count++];
 		client->id = id;
-		process_of_user(user, client->process);
+		process_of_user(field_of(line, " user=", ' '), client->process);
+		keep(ip_of(field_of(line, " addr=", ' ')), client->ip, sizeof(client->ip));
+		/* Its first acknowledgement makes REPLCONF its last command. */
+		client->is_in_full_copy = contains(field_of(line, " cmd=", ' '), "sync");
 	}
 }
 
@@ -173,7 +300,39 @@ bool copy_view_has_user(const struct copy_view *v, const char *process)
 	return false;
 }
 
+const struct replica_client *copy_view_replica(const struct copy_view *v, const char *process)
+{
+	for (uint32_t i = 0; i < v->replica_count; i++)
+		if (strcmp(v->replicas[i].process, process) == 0) return &v->replicas[i];
+	return NULL;
+}
+
+uint64_t copy_view_data_keys(const struct copy_view *v)
+{
+	const uint64_t own = (uint64_t)v->has_label + v->has_copies + v->has_progress_key;
+	return v->key_count > own ? v->key_count - own : 0;
+}
+
 bool copy_view_has_data(const struct copy_view *v)
 {
-	return v->key_count > (uint64_t)v->has_label + (uint64_t)v->has_copies;
+	return copy_view_data_keys(v) > 0;
+}
+
+bool copy_view_has_broken_disk(const struct copy_view *v)
+{
+	return (v->has_aof && (v->has_failed_aof_write || v->has_failed_aof_rewrite)) ||
+	       (v->has_save_points && v->has_failed_snapshot);
+}
+
+bool copy_view_refuses_writes(const struct copy_view *v)
+{
+	return (v->has_aof && v->has_failed_aof_write) ||
+	       (v->has_save_points && v->has_failed_snapshot && v->stops_on_failed_snapshot);
+}
+
+void copy_view_saved_user(const struct copy_view *v, uint64_t rewrites, uint64_t acl_saves,
+			  char out[VIEW_NAME_SIZE])
+{
+	snprintf(out, VIEW_NAME_SIZE, SAVED_USER_PREFIX "%.12s-%llu-%llu", v->role.process,
+		 (unsigned long long)rewrites, (unsigned long long)acl_saves);
 }

@@ -13,9 +13,18 @@
 /* A follower logs in at its primary as this user, with its own run_id appended. */
 #define REPLICA_USER_PREFIX "twinring-replica-"
 
+/* A user that is switched off. Its name says which saves of the settings have been made harmless.
+ */
+#define SAVED_USER_PREFIX "twinring-saved-"
+
+/* The coordinator starts the progress counter above this. So a lower one was made anew after a
+ * flush, or under a coordinator of release 0.2.0, and says nothing. */
+#define PROGRESS_MIN 1000000000000000
+
 enum {
 	VIEW_LIST_MAX = 32,
 	VIEW_LABEL_SIZE = 4096,
+	VIEW_NAME_SIZE = 96,
 	REPLICA_LAG_MAX_S = 2, /* min-replicas-max-lag */
 };
 
@@ -23,6 +32,20 @@ enum {
 struct replica_client {
 	uint64_t id;
 	char process[COPY_PROCESS_SIZE]; /* by its user; "": that is no user of ours */
+	char ip[VIEW_NAME_SIZE];
+	bool is_in_full_copy; /* it has acknowledged nothing yet */
+};
+
+/* A replica that is online, as INFO shows it. */
+struct replica_ack {
+	char ip[VIEW_NAME_SIZE];
+	uint64_t port;	 /* on which it listens */
+	uint64_t offset; /* that it has acknowledged */
+};
+
+/* How often a command that saves settings has run. */
+struct save_count {
+	uint64_t calls, failed_calls;
 };
 
 struct copy_view {
@@ -30,28 +53,42 @@ struct copy_view {
 
 	/* INFO */
 	struct redis_role role;
-	char history_before[COPY_PROCESS_SIZE]; /* master_replid2 */
+	char history_before[COPY_PROCESS_SIZE]; /* master_replid2 ... */
+	uint64_t offset_before;			/* ... and the first offset that it lacks of that */
 	char master_host[COPY_ADDRESS_SIZE];
-	uint64_t master_port;
-	uint64_t key_count;    /* of all databases */
-	uint32_t acking_count; /* replicas that are online and have acknowledged of late */
+	uint64_t master_port, tcp_port;
+	uint64_t key_count, expiring_count; /* of all databases */
+	uint64_t change_count;		    /* since its last snapshot */
+	uint64_t used_bytes, buffer_bytes;  /* the buffers do not count for maxmemory */
+	uint64_t evicted_count;
+	uint64_t skipped_count;	  /* commands of its primary that have failed here */
+	uint64_t full_copy_count; /* that it has begun for its replicas */
+	uint32_t acking_count;	  /* replicas that are online and have acknowledged of late */
+	struct replica_ack acks[VIEW_LIST_MAX];
+	uint32_t ack_count;
+	struct copy_traits traits;
 	bool is_loading, is_too_old, is_cluster;
+	bool has_aof, has_failed_aof_write, has_failed_aof_rewrite, has_failed_snapshot;
+	struct save_count config_rewrites, acl_saves;
 
 	/* Keys. They cannot be read while the copy loads its data. */
 	bool knows_keys;
 	bool has_label, has_bad_label;
 	struct label label;
 	char label_text[VIEW_LABEL_SIZE];
-	bool has_copies;
+	bool has_copies, has_progress_key;
 	uint64_t copies;
+	uint64_t progress; /* 0: the key is missing, or below PROGRESS_MIN */
 
 	/* CONFIG GET */
 	uint64_t min_replicas, max_lag_s;
 	bool flushes_before_load; /* a full copy that breaks off would leave it empty */
+	bool has_save_points, stops_on_failed_snapshot, evicts_as_replica;
 
 	/* ACL USERS, CLIENT LIST TYPE replica */
 	char users[VIEW_LIST_MAX][COPY_PROCESS_SIZE]; /* the run_ids that have a user here */
 	uint32_t user_count;
+	char saved_user[VIEW_NAME_SIZE]; /* the last one with SAVED_USER_PREFIX */
 	struct replica_client replicas[VIEW_LIST_MAX];
 	uint32_t replica_count;
 };
@@ -60,6 +97,7 @@ struct copy_view {
 void copy_view_read_info(struct copy_view *v, struct slice reply);
 void copy_view_read_label(struct copy_view *v, struct slice reply);
 void copy_view_read_copies(struct copy_view *v, struct slice reply);
+void copy_view_read_progress(struct copy_view *v, struct slice reply);
 void copy_view_read_config(struct copy_view *v, struct slice reply);
 void copy_view_read_users(struct copy_view *v, struct slice reply);
 void copy_view_read_replicas(struct copy_view *v, struct slice reply);
@@ -72,7 +110,17 @@ bool client_list_next(struct slice *rest, const char *field, uint64_t *id_out,
 /* It is a replica of port 0: it takes no writes, and gets none from a primary. */
 bool copy_view_is_cut(const struct copy_view *v);
 bool copy_view_has_user(const struct copy_view *v, const char *process);
-/* True if it has other keys than the label and the number of copies. */
+/* The connection of the replica `process`, the oldest if it has two. NULL: it has none. */
+const struct replica_client *copy_view_replica(const struct copy_view *v, const char *process);
+/* The keys without the label, the number of copies and the progress counter. */
+uint64_t copy_view_data_keys(const struct copy_view *v);
 bool copy_view_has_data(const struct copy_view *v);
+/* Its last snapshot, or its last write or rewrite of the AOF, has failed. */
+bool copy_view_has_broken_disk(const struct copy_view *v);
+/* Because of its disk it answers each write with -MISCONF. */
+bool copy_view_refuses_writes(const struct copy_view *v);
+/* The user with SAVED_USER_PREFIX that belongs to this process after so many saves. */
+void copy_view_saved_user(const struct copy_view *v, uint64_t rewrites, uint64_t acl_saves,
+			  char out[VIEW_NAME_SIZE]);
 
 #endif

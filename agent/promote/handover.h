@@ -4,8 +4,8 @@
  * primary and the followers, and records the target. A successor that finds the recorded primary
  * cut makes it a master again, and starts anew.
  *
- * It begins at an operator's wish, when the primary is outside `primary_racks`, and when the
- * primary's address is no longer in the ring.
+ * It begins at an operator's wish, and when the primary cannot write to its disk, is outside
+ * `primary_racks`, or has an address that is no longer in the ring.
  *
  * Threads, ownership: as server_case.h.
  * Errors:    the primary goes on, and the wish is refused with the reason.

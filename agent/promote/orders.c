@@ -8,7 +8,11 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
 
-enum { NUMBER_SIZE = 24, USER_SIZE = sizeof(REPLICA_USER_PREFIX) + LABEL_PROCESS_MAX };
+enum {
+	NUMBER_SIZE = 24,
+	USER_SIZE = sizeof(REPLICA_USER_PREFIX) + LABEL_PROCESS_MAX,
+	HOLD_MS = 7 * 24 * 3600 * 1000, /* longer than any full copy, and any time without us */
+};
 
 void batch_add(struct batch *b, const char *word, ...)
 {
@@ -57,40 +61,89 @@ static void make_replica(struct batch *b, const char *host, uint16_t port)
 	batch_add(b, "REPLICAOF", host, number(port, text), NULL);
 }
 
-static void write_guard(const struct server_case *c, const struct copy_view *v, struct slice users,
-			struct batch *b)
+/* Call `fn` for each user in a reply to ACL USERS. */
+static void for_each_user(struct slice users, void (*fn)(const char *user, struct batch *b),
+			  struct batch *b)
 {
-	char id[NUMBER_SIZE];
 	size_t head = 0;
 	uint64_t count = 0;
 	if (resp_array(users, &head, &count))
 		users = (struct slice){ users.p + head, users.n - head };
 	for (uint64_t i = 0; i < count; i++) {
 		const struct slice user = resp_text(resp_next_value(&users));
-		if (!user.p || slice_begins(user, SLICE(REPLICA_USER_PREFIX))) continue;
+		if (!user.p) continue;
 		char *name = xstrndup(user.p, user.n);
-		batch_add(b, "ACL", "SETUSER", name, "-sync", "-psync", NULL);
+		fn(name, b);
 		free(name);
 	}
+}
+
+static void forbid_sync(const char *user, struct batch *b)
+{
+	if (!slice_begins(slice_of(user), SLICE(REPLICA_USER_PREFIX)))
+		batch_add(b, "ACL", "SETUSER", user, "-sync", "-psync", NULL);
+}
+
+static void delete_saved_user(const char *user, struct batch *b)
+{
+	if (slice_begins(slice_of(user), SLICE(SAVED_USER_PREFIX)))
+		batch_add(b, "ACL", "DELUSER", user, NULL);
+}
+
+static void write_guard(const struct server_case *c, const struct copy_view *v, struct slice users,
+			struct batch *b)
+{
+	char id[NUMBER_SIZE];
+	for_each_user(users, forbid_sync, b);
 	for (uint32_t i = 0; i < v->replica_count; i++)
 		if (!case_has_follower_process(c, v->replicas[i].process))
 			batch_add(b, "CLIENT", "KILL", "ID", number(v->replicas[i].id, id), NULL);
 }
 
+/* Raise the counter KEYS[1], or start it at ARGV[1]. */
+#define LUA_TEXT(number) #number
+#define COUNT_LUA(least)                                            \
+	"local n = tonumber(redis.pcall('GET', KEYS[1]))\n"         \
+	"if not n or n < " LUA_TEXT(                                \
+	    least) " or n >= 2^53 then n = tonumber(ARGV[1]) end\n" \
+		   "redis.call('SET', KEYS[1], string.format('%.0f', n + 1))\n"
+
+static const char count_script[] = REDIS_WRITE_EVEN_IF_FULL COUNT_LUA(PROGRESS_MIN) "return 1";
+
 /* The label is replaced only if it is still the one that was read: the label keeper writes its
  * other members. */
 static const char mark_script[] =
-    "if (redis.call('GET',KEYS[1]) or '')~=ARGV[1] then return 0 end\n" REDIS_WRITE_EVEN_IF_FULL
-    "redis.call('SET',KEYS[2],ARGV[3])\n"
-    "redis.call('SET',KEYS[1],ARGV[2])\n"
-    "return 1";
+    "if (redis.call('GET',KEYS[2]) or '')~=ARGV[2] then return 0 end\n" REDIS_WRITE_EVEN_IF_FULL
+	COUNT_LUA(PROGRESS_MIN) "redis.call('SET',KEYS[3],ARGV[4])\n"
+				"redis.call('SET',KEYS[2],ARGV[3])\n"
+				"return 1";
 
-static void write_mark(const struct server_case *c, const struct step *step, struct batch *b)
+/* The time in microseconds grows faster than any counter. So a counter that is started anew after
+ * a flush is higher than the one that was flushed. */
+static const char *counter_start(const struct server_case *c, const struct order_details *d,
+				 char out[NUMBER_SIZE])
+{
+	uint64_t start = d->wall_us > PROGRESS_MIN ? d->wall_us : PROGRESS_MIN;
+	if (start < c->record.cutoff.progress) start = c->record.cutoff.progress;
+	return number(start, out);
+}
+
+static void write_count(const struct server_case *c, const struct copy_view *v,
+			const struct order_details *d, struct batch *b)
+{
+	char n[NUMBER_SIZE];
+	if (v->min_replicas > 0) config_set(b, "min-replicas-to-write", "0");
+	batch_add(b, "EVAL", count_script, "1", REDIS_PROGRESS_KEY, counter_start(c, d, n), NULL);
+	if (v->min_replicas > 0) config_set(b, "min-replicas-to-write", number(v->min_replicas, n));
+}
+
+static void write_mark(const struct server_case *c, const struct step *step,
+		       const struct order_details *d, struct batch *b)
 {
 	const struct copy_view *v = &step->copy->view;
 	struct label label = v->label;
 	struct scratch text = { 0 };
-	char n[NUMBER_SIZE];
+	char n[NUMBER_SIZE], start[NUMBER_SIZE];
 	if (!v->has_label) {
 		snprintf(label.cluster, sizeof(label.cluster), "%s", c->settings.cluster);
 		snprintf(label.pool, sizeof(label.pool), "%s", c->settings.pool);
@@ -99,12 +152,15 @@ static void write_mark(const struct server_case *c, const struct step *step, str
 	snprintf(label.process, sizeof(label.process), "%s", c->record.primary.process);
 	label.term = c->record.term;
 	label.intact_since = c->record.intact_since;
+	snprintf(label.heir_of, sizeof(label.heir_of), "%s", c->record.heir_of);
+	label.heir_since = c->record.heir_since;
 	label_print(&label, &text);
 	scratch_put(&text, "", 1);
 	/* Without a replica the limit would refuse our own writes, too. */
 	config_set(b, "min-replicas-to-write", "0");
-	batch_add(b, "EVAL", mark_script, "2", REDIS_LABEL_KEY, REDIS_COPIES_KEY, v->label_text,
-		  text.p, number(step->copies, n), NULL);
+	batch_add(b, "EVAL", mark_script, "3", REDIS_PROGRESS_KEY, REDIS_LABEL_KEY,
+		  REDIS_COPIES_KEY, counter_start(c, d, start), v->label_text, text.p,
+		  number(step->copies, n), NULL);
 	config_set(b, "min-replicas-max-lag", number(REPLICA_LAG_MAX_S, n));
 	config_set(b, "min-replicas-to-write", number(step->copies - 1, n));
 	scratch_fini(&text);
@@ -125,30 +181,73 @@ static void allow_sync(const struct order_details *d, struct batch *b)
 	batch_add(b, "ACL", "SETUSER", d->own_user, "+sync", "+psync", NULL);
 }
 
-static void write_follow(const struct server_case *c, const struct copy *copy,
+/* A replica that is paused takes the primary's writes into a buffer, and confirms none. */
+static void write_hold(struct batch *b)
+{
+	char ms[NUMBER_SIZE];
+	batch_add(b, "CLIENT", "PAUSE", number(HOLD_MS, ms), "WRITE", NULL);
+}
+
+static void write_dismiss(struct batch *b)
+{
+	batch_add(b, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes", NULL);
+	batch_add(b, "CLIENT", "KILL", "TYPE", "pubsub", NULL);
+}
+
+static void write_follow(const struct server_case *c, const struct step *step,
 			 const struct order_details *d, struct batch *b)
 {
 	const struct copy *primary = case_primary(c);
-	const struct copy_view *v = &copy->view;
+	const struct copy_view *v = &step->copy->view;
 	char user[USER_SIZE];
+	/* As a master it gets a replication id that the primary does not know. */
+	if (step->needs_full_copy) batch_add(b, "REPLICAOF", "NO", "ONE", NULL);
+	if (step->holds) write_hold(b);
 	config_set(b, "masteruser", user_of(v->role.process, user));
 	config_set(b, "masterauth", d->password);
 	if (d->uses_tls) config_set(b, "tls-replication", "yes");
 	if (v->flushes_before_load) config_set(b, "repl-diskless-load", "disabled");
 	make_replica(b, primary->host, primary->port);
+	if (!step->holds) batch_add(b, "CLIENT", "UNPAUSE", NULL);
 	for (uint32_t i = 0; i < v->user_count; i++)
 		batch_add(b, "ACL", "DELUSER", user_of(v->users[i], user), NULL);
 	allow_sync(d, b);
 	/* Its clients may take it for the primary. */
-	if (v->role.is_master || copy_view_is_cut(v)) {
-		batch_add(b, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes", NULL);
-		batch_add(b, "CLIENT", "KILL", "TYPE", "pubsub", NULL);
-	}
+	const bool is_dismissed_later =
+	    c->dismiss_us != 0 && copy_is(step->copy, c->retired.process);
+	if ((v->role.is_master || copy_view_is_cut(v)) && !is_dismissed_later) write_dismiss(b);
+}
+
+/* Connections that have logged in stay open while their user is off. */
+static void switch_logins(const struct copy_view *v, bool is_on, struct batch *b)
+{
+	char user[USER_SIZE];
+	for (uint32_t i = 0; i < v->user_count; i++)
+		batch_add(b, "ACL", "SETUSER", user_of(v->users[i], user), is_on ? "on" : "off",
+			  NULL);
+	if (v->role.is_replica)
+		config_set(b, "masteruser", user_of(is_on ? v->role.process : "none", user));
+}
+
+static void write_resave(const struct copy_view *v, struct slice users, struct batch *b)
+{
+	const bool rewrites = v->config_rewrites.calls > v->config_rewrites.failed_calls;
+	const bool saves_acl = v->acl_saves.calls > v->acl_saves.failed_calls;
+	char user[VIEW_NAME_SIZE];
+	for_each_user(users, delete_saved_user, b);
+	switch_logins(v, false, b);
+	if (rewrites) batch_add(b, "CONFIG", "REWRITE", NULL);
+	if (saves_acl) batch_add(b, "ACL", "SAVE", NULL);
+	switch_logins(v, true, b);
+	copy_view_saved_user(v, v->config_rewrites.calls + rewrites, v->acl_saves.calls + saves_acl,
+			     user);
+	batch_add(b, "ACL", "SETUSER", user, "off", NULL);
 }
 
 static void write_lead(struct batch *b)
 {
 	batch_add(b, "REPLICAOF", "NO", "ONE", NULL);
+	batch_add(b, "CLIENT", "UNPAUSE", NULL);
 	config_set(b, "masteruser", "");
 	config_set(b, "masterauth", "");
 }
@@ -173,14 +272,18 @@ void orders_write(const struct server_case *c, const struct step *step,
 		write_lead(out);
 		break;
 	case STEP_GUARD: write_guard(c, &step->copy->view, details->users, out); break;
-	case STEP_MARK: write_mark(c, step, out); break;
+	case STEP_MARK: write_mark(c, step, details, out); break;
+	case STEP_COUNT: write_count(c, &step->copy->view, details, out); break;
+	case STEP_RESAVE: write_resave(&step->copy->view, details->users, out); break;
+	case STEP_HOLD: write_hold(out); break;
+	case STEP_DISMISS: write_dismiss(out); break;
 	case STEP_GRANT: write_grant(step, details->password, out); break;
 	case STEP_REVOKE:
 		/* DELUSER closes it only later: the next view would show an unknown replica. */
 		batch_add(out, "CLIENT", "KILL", "USER", user_of(step->process, text), NULL);
 		batch_add(out, "ACL", "DELUSER", user_of(step->process, text), NULL);
 		break;
-	case STEP_FOLLOW: write_follow(c, step->copy, details, out); break;
+	case STEP_FOLLOW: write_follow(c, step, details, out); break;
 	case STEP_NUDGE: batch_add(out, "PUBLISH", REDIS_COPIES_KEY, "", NULL); break;
 	case STEP_PAUSE:
 		batch_add(out, "CLIENT", "PAUSE", number(HANDOVER_PAUSE_MS, text), "WRITE", NULL);
@@ -189,6 +292,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_RELEASE:
 		config_set(out, "min-replicas-to-write", "0");
 		batch_add(out, "UNLINK", REDIS_COPIES_KEY, NULL);
+		for_each_user(details->users, delete_saved_user, out);
 		allow_sync(details, out);
 		break;
 	}

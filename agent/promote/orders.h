@@ -23,6 +23,7 @@ struct order_details {
 	const char *password; /* of the follower's user, for STEP_GRANT and STEP_FOLLOW */
 	const char *own_user; /* the pool's user */
 	struct slice users;   /* the copy's last reply to ACL USERS */
+	uint64_t wall_us;     /* a new progress counter starts here */
 	bool uses_tls;
 };
 

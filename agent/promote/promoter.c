@@ -66,13 +66,15 @@ static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *st
 	p->events.on_change(p->events.ctx);
 }
 
-static void answer(struct promoter_entry *e, const char *refusal)
+static void answer(struct promoter_entry *e, const struct step *step)
 {
+	const char *refusal = step->why;
 	const struct server_case *c = steward_case(e->steward);
 	struct promotion_wish wish = c->wish;
 	struct scratch text = { 0 };
 	wish.outcome = refusal[0] ? PROMOTION_REFUSED : PROMOTION_DONE;
 	snprintf(wish.why, sizeof(wish.why), "%s", refusal);
+	memcpy(wish.warning, step->warning, sizeof(wish.warning));
 	if (!refusal[0]) memcpy(wish.to, c->record.primary.address, sizeof(wish.to));
 	else log_notice("pool %s: %s is not promoted: %s", e->promoter->pool, e->name, refusal);
 	promotion_wish_print(&wish, &text);
@@ -103,7 +105,7 @@ static void on_write(void *ctx, struct steward *s, const struct step *step)
 	(void)s;
 	struct promoter_entry *e = ctx;
 	if (step->kind == STEP_ANSWER) {
-		answer(e, step->why);
+		answer(e, step);
 		return;
 	}
 	e->step = *step;

@@ -3,18 +3,26 @@
 #include <stdio.h>
 
 #include "agent/promote/admission.h"
+#include "agent/promote/counting.h"
+#include "agent/promote/fitness.h"
 #include "agent/promote/handover.h"
+#include "agent/promote/joining.h"
+#include "agent/promote/lag.h"
+#include "agent/promote/new_term.h"
 #include "agent/promote/succession.h"
 #include "agent/promote/upkeep.h"
 
-enum { FAILING_POLL_MS = 100 };
+enum {
+	FAILING_POLL_MS = 100,
+	TAKING_OFFICE_US = 2000000, /* a new primary may refuse its orders for so long */
+};
 
 /* Notes are about processes, not about addresses. */
 static void refresh_notes(struct server_case *c)
 {
 	const bool is_new = strcmp(c->notes.process, c->record.primary.process) != 0;
 	if (is_new) {
-		c->notes = (struct case_notes){ 0 };
+		c->notes = (struct case_notes){ .recorded_us = c->now_us };
 		memcpy(c->notes.process, c->record.primary.process, sizeof(c->notes.process));
 	}
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -64,8 +72,9 @@ static bool follow_labels(const struct server_case *c, struct step *out)
 		if (!copy->is_listed && copy != case_primary(c)) continue;
 		if (term == c->record.term && copy_is(copy, c->record.primary.process))
 			return false;
-		struct primary_record next = succession_record(c, copy);
-		next.term = term;
+		struct primary_record next = new_term_record(c, copy);
+		next.term = next.primary_since = term;
+		next.cutoff = (struct data_position){ 0 };
 		next.intact_since = label->intact_since <= term ? label->intact_since : term;
 		next.is_doubted = c->record.is_doubted;
 		return step_record(out, &next, "the tree is behind: %s is the primary of term %llu",
@@ -87,6 +96,12 @@ static bool ends_doubt(const struct server_case *c, const struct copy *primary)
 	return primary->is_listed && primary->view.label.term >= case_highest_term(c);
 }
 
+static bool refuses_office(const struct server_case *c, const struct copy *primary)
+{
+	return primary->why[0] && !case_is_labelled_primary(c, primary) &&
+	       c->now_us >= c->notes.recorded_us + TAKING_OFFICE_US && succession_is_possible(c);
+}
+
 /* NULL: the primary has not failed. */
 static const char *fault_of(const struct server_case *c, const struct copy *primary)
 {
@@ -95,6 +110,7 @@ static const char *fault_of(const struct server_case *c, const struct copy *prim
 	if (!copy_is(primary, c->record.primary.process)) return "has restarted";
 	if (!primary->view.role.is_master && !copy_view_is_cut(&primary->view))
 		return "has become a replica";
+	if (refuses_office(c, primary)) return "refuses to take over";
 	return c->record.is_doubted && !ends_doubt(c, primary) ? "may have been replaced" : NULL;
 }
 
@@ -117,6 +133,26 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 	return succession_next(c, fault, out);
 }
 
+static bool grant_wish(const struct server_case *c, struct step *out)
+{
+	const struct copy *primary = case_primary(c);
+	char why[COPIES_WHY_SIZE];
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (copy == primary || !copy->is_listed || !copy->is_answering) continue;
+		if (fitness_check(c, primary, copy, why)) {
+			out->warning[0] = '\0';
+			break;
+		}
+		snprintf(out->warning, sizeof(out->warning), "%s: %.100s %.400s",
+			 c->settings.needs_two ? "writes fail until a replica is fit"
+					       : "the server is not protected",
+			 copy->address, why);
+	}
+	text_make_valid(out->warning);
+	return step_order(out, STEP_ANSWER, NULL);
+}
+
 /* A wish ends when the primary that it was to replace is no longer in office. */
 static bool answer_wish(const struct server_case *c, struct step *out)
 {
@@ -124,7 +160,7 @@ static bool answer_wish(const struct server_case *c, struct step *out)
 	const bool is_replaced =
 	    c->is_wish_granted || strcmp(c->wish.process, c->record.primary.process) != 0;
 	if (strcmp(c->wish.to, c->record.primary.address) == 0 || (is_replaced && !c->wish.to[0]))
-		return step_order(out, STEP_ANSWER, NULL);
+		return grant_wish(c, out);
 	return is_replaced &&
 	       step_refuse(out, "%s has become the primary meanwhile", c->record.primary.address);
 }
@@ -136,9 +172,12 @@ static bool on_well(struct server_case *c, struct copy *primary, struct step *ou
 		struct primary_record next = c->record;
 		next.is_doubted = false;
 		next.alone = true;
+		next.cutoff = (struct data_position){ 0 };
 		return step_record(out, &next, "%s is still the primary", primary->address);
 	}
-	upkeep_measure(c);
+	lag_measure(c);
+	joining_watch(c);
+	counting_watch(c);
 	if (c->notes.handover.phase != HANDOVER_NONE) return handover_next(c, out);
 	/* The label may get this term now, so the next attempt needs another one. */
 	c->notes.raised_term = 0;
@@ -174,9 +213,12 @@ void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *co
 	if (kind == STEP_FOLLOW) {
 		copy->notes.granted_us = 0;
 		copy->notes.joined_us = c->now_us;
+		copy->notes.has_lost_history = primary_record_is_damaged(&c->record, copy->address);
 	}
+	if (kind == STEP_HOLD) copy->notes.held_us = c->now_us;
 	if (kind == STEP_DETACH) copy->notes.joined_us = 0;
 	if (!at_primary) return;
+	if (kind == STEP_MARK || kind == STEP_COUNT) counting_note_own(c);
 	if (kind == STEP_GUARD) c->notes.guarded_us = c->now_us;
 	if (kind == STEP_RELEASE) c->notes.is_released = true;
 	if (kind == STEP_GRANT && follower) follower->notes.granted_us = c->now_us;

@@ -26,8 +26,15 @@ bool copy_is(const struct copy *copy, const char *process)
 
 bool case_is_follower(const struct server_case *c, const struct copy *copy)
 {
-	const struct copy_process *follower = primary_record_follower(&c->record, copy->address);
+	const struct follower_entry *follower = primary_record_follower(&c->record, copy->address);
 	return follower && copy_is(copy, follower->process);
+}
+
+bool case_follows_as(const struct server_case *c, const struct copy *copy,
+		     enum follower_state state)
+{
+	return case_is_follower(c, copy) &&
+	       primary_record_follower(&c->record, copy->address)->state == state;
 }
 
 bool case_has_follower_process(const struct server_case *c, const char *process)
@@ -40,26 +47,12 @@ bool case_has_follower_process(const struct server_case *c, const char *process)
 bool case_has_failed(const struct server_case *c, const struct copy *copy)
 {
 	const struct case_settings *s = &c->settings;
+	if (c->has_record && copy->is_refusing) return true;
 	/* A closed connection is a failed probe at once, but the next attempt gets its time. */
 	uint64_t ms = (uint64_t)(s->fall - 1) * s->interval_ms;
 	if (ms < s->timeout_ms) ms = s->timeout_ms;
 	return copy->failing_us != 0 && !copy->is_greeting &&
 	       c->now_us >= copy->failing_us + ms * 1000;
-}
-
-bool case_is_leaving(const struct server_case *c, const struct copy_process *follower)
-{
-	const struct copy *copy = case_copy(c, follower->address);
-	return !copy || !copy->is_listed || case_has_failed(c, copy) ||
-	       (copy->is_answering && !copy_is(copy, follower->process));
-}
-
-bool case_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us)
-{
-	const struct copy_view *primary = &case_primary(c)->view;
-	const struct copy_process *follower = primary_record_follower(&c->record, copy->address);
-	return follower && !case_is_leaving(c, follower) && primary->acking_count > 0 &&
-	       copy->notes.proven_us != 0 && copy->notes.proven_us + age_us >= primary->asked_us;
 }
 
 uint64_t case_stale_us(const struct server_case *c)
@@ -104,7 +97,7 @@ uint64_t case_highest_term(const struct server_case *c)
 
 struct copy_process copy_process_of(const struct copy *copy)
 {
-	struct copy_process p;
+	struct copy_process p = { 0 };
 	snprintf(p.address, sizeof(p.address), "%s", copy->address);
 	snprintf(p.process, sizeof(p.process), "%.40s", copy->view.role.process);
 	return p;

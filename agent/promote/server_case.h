@@ -31,6 +31,16 @@ struct copy_notes {
 	uint64_t revoked_us;	/* the primary was seen without its user */
 	uint64_t goal, goal_us; /* the primary's offset that it is to reach next, and its time */
 	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
+	uint64_t held_us;	/* it has applied no write since this time; 0: it may have */
+	bool has_lost_history;	/* it was damaged, and was told to get a full copy */
+
+	uint32_t late_bits; /* one for each of the last tests of its confirmations; 1: too late */
+	bool is_slow;
+
+	uint64_t connection_id;	  /* at the primary, when that was last asked; 0: none */
+	uint32_t full_copy_count; /* that it has begun since it was last in step */
+	uint32_t rest_minutes;	  /* how long it was last kept from another full copy ... */
+	uint64_t rest_until_us;	  /* ... and until when */
 };
 
 struct copy {
@@ -49,6 +59,7 @@ struct copy {
 	bool is_answering;     /* and no other coordinator can give it orders */
 	bool is_greeting;      /* it is connected, and cannot be believed yet */
 	bool is_busy;	       /* an order is open, or has just failed: `view` may be out of date */
+	bool is_refusing;      /* nothing listens on its port */
 	uint64_t failing_us;   /* since when it does not answer; 0: it does */
 	char why[COPY_WHY_SIZE];       /* why it does not answer, or its last order failed */
 	char forbidden[COPY_WHY_SIZE]; /* the commands that it refuses */
@@ -72,8 +83,10 @@ struct case_settings {
 	bool is_automatic; /* promoted_by: agent */
 	bool needs_two;	   /* write_copies_min: 2 */
 	bool confirms_loss;
-	bool was_labelled; /* the servers of the pool have had labels */
+	bool accepts_worse; /* a replica need not keep keys as well as its primary */
+	bool was_labelled;  /* the servers of the pool have had labels */
 	uint32_t interval_ms, timeout_ms, fall;
+	uint32_t confirm_ms; /* proxies wait so long for a replica; 0: they do not wait */
 };
 
 enum handover_phase { HANDOVER_NONE, HANDOVER_PAUSING, HANDOVER_PAUSED, HANDOVER_UNDOING };
@@ -83,17 +96,32 @@ struct planned_handover {
 	enum handover_phase phase;
 	struct copy_process target;
 	uint64_t pause_sent_us, paused_us;
-	bool is_drained;     /* the target has all that the primary took before the pause */
+	bool is_drained;     /* the target has all that the primary acknowledged before the pause */
+	bool is_exact;	     /* and all that the primary ran */
 	bool is_cut_in_time; /* the primary was cut before the pause could end */
 	uint64_t wanted_us;  /* since when a wish waits for its target to be in step */
 	uint64_t failed_us;
 	char why[COPY_WHY_SIZE]; /* why it is undone */
 };
 
+/* What the primary's last view said of its writes. */
+struct counting_notes {
+	uint64_t asked_us;
+	uint64_t change_count, progress;
+	uint64_t label_epoch;
+	uint32_t label_step;
+	bool needs_count;      /* it has changes from after the coordinator's last count */
+	bool is_counted;       /* writers have counted since the view before */
+	uint64_t counted_us;   /* when the coordinator last counted */
+	uint64_t suspect_us;   /* since when it has changes that no writer has counted */
+	uint64_t uncounted_us; /* when a writer last proved not to count */
+};
+
 /* Cleared when the record names another primary. */
 struct case_notes {
 	char process[COPY_PROCESS_SIZE]; /* of that primary */
 	char history[COPY_PROCESS_SIZE]; /* its replication id, when it was last seen */
+	uint64_t recorded_us;		 /* since when the record is known to name it */
 	uint64_t well_us;		 /* since when it has not failed */
 	uint64_t guarded_us;		 /* its other users have last lost SYNC and PSYNC */
 	uint64_t two_us;		 /* since when it is seen to ask for two copies */
@@ -102,6 +130,8 @@ struct case_notes {
 	bool is_released;
 	uint64_t raised_term; /* the term that was raised for the attempt under way; 0: none */
 	uint64_t raised_us;
+	uint64_t full_copy_count; /* in its last view */
+	struct counting_notes counting;
 	struct planned_handover handover;
 };
 
@@ -119,6 +149,10 @@ struct server_case {
 	struct case_notes notes;
 	uint64_t expect_until_us; /* after a promotion: wait so long for a replica to follow */
 	bool is_wish_granted;
+	/* After a planned promotion: the clients of the old primary are disconnected at this time.
+	 */
+	struct copy_process retired;
+	uint64_t dismiss_us; /* 0: that is done */
 
 	/* Results of the last call of rules_next(). */
 	uint32_t hurry_ms;	   /* ask the copies again this soon; 0: at the next interval */
@@ -133,15 +167,19 @@ enum step_kind {
 	STEP_FORGET, /* delete the record */
 	STEP_ANSWER, /* end the wish: refused with `why`, else done */
 	/* Orders to a copy. */
-	STEP_CUT,    /* follow nobody and take no writes */
-	STEP_LEAD,   /* become a master */
-	STEP_GUARD,  /* take SYNC and PSYNC from other users, and disconnect unknown replicas */
-	STEP_MARK,   /* set the number of copies, and then the label */
-	STEP_GRANT,  /* give the user of `follower` a new password */
-	STEP_REVOKE, /* delete the user of `process` */
-	STEP_FOLLOW, /* follow the primary, with that password */
-	STEP_NUDGE,  /* send something to the replicas, which proves the link of `follower` */
-	STEP_PAUSE,  /* take no writes for HANDOVER_PAUSE_MS */
+	STEP_CUT,     /* follow nobody and take no writes */
+	STEP_LEAD,    /* become a master */
+	STEP_GUARD,   /* take SYNC and PSYNC from other users, and disconnect unknown replicas */
+	STEP_MARK,    /* set the number of copies, and then the label */
+	STEP_COUNT,   /* raise the progress counter */
+	STEP_RESAVE,  /* save its settings again, without the logins of replication */
+	STEP_HOLD,    /* apply no write of the primary, and so confirm none */
+	STEP_DISMISS, /* disconnect its clients */
+	STEP_GRANT,   /* give the user of `follower` a new password */
+	STEP_REVOKE,  /* delete the user of `process` */
+	STEP_FOLLOW,  /* follow the primary, with that password */
+	STEP_NUDGE,   /* send something to the replicas, which proves the link of `follower` */
+	STEP_PAUSE,   /* take no writes for HANDOVER_PAUSE_MS */
 	STEP_UNPAUSE,
 	STEP_RELEASE, /* undo STEP_GUARD and the number of copies */
 	STEP_DETACH,  /* a removed replica becomes a Redis of its own, with its data */
@@ -154,10 +192,13 @@ struct step {
 	struct copy *copy;		 /* gets the order */
 	struct copy *follower;		 /* STEP_GRANT, STEP_NUDGE */
 	char process[COPY_PROCESS_SIZE]; /* STEP_REVOKE */
+	bool holds;			 /* STEP_FOLLOW: as after STEP_HOLD */
+	bool needs_full_copy;		 /* STEP_FOLLOW */
 	uint32_t copies;		 /* STEP_MARK */
 	struct primary_record record;	 /* STEP_RECORD */
 	bool is_promotion;		 /* STEP_RECORD */
 	char why[COPIES_WHY_SIZE];	 /* STEP_RECORD, STEP_ANSWER */
+	char warning[COPIES_WHY_SIZE];	 /* STEP_ANSWER */
 };
 
 /* NULL: the case has no such copy. */
@@ -169,13 +210,11 @@ bool copy_is(const struct copy *copy, const char *process);
 /* True if the copy answers, and is a follower in the record. */
 bool case_is_follower(const struct server_case *c, const struct copy *copy);
 bool case_has_follower_process(const struct server_case *c, const char *process);
-/* True if the copy has failed `fall` probes. */
+/* True if the copy is a follower in this state. */
+bool case_follows_as(const struct server_case *c, const struct copy *copy,
+		     enum follower_state state);
+/* True if the copy has failed `fall` probes, or its port refuses connections. */
 bool case_has_failed(const struct server_case *c, const struct copy *copy);
-/* True if a follower has to leave the record: it has failed, has restarted or was removed. */
-bool case_is_leaving(const struct server_case *c, const struct copy_process *follower);
-/* True if the copy is a follower that has all that the primary had `age_us` before its last view.
- */
-bool case_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us);
 /* A follower that lags for this long is not waited for any more. */
 uint64_t case_stale_us(const struct server_case *c);
 /* True if the label is of this server, in this cluster or under a former lineage. */
@@ -186,6 +225,11 @@ bool case_is_labelled_primary(const struct server_case *c, const struct copy *co
 uint64_t case_highest_term(const struct server_case *c);
 struct copy_process copy_process_of(const struct copy *copy);
 void case_hurry(struct server_case *c, uint32_t ms);
+
+/* How soon to ask again while a replica joins, leaves or catches up. */
+enum { JOINING_POLL_MS = 20, SYNCING_POLL_MS = 200 };
+/* The passwords of replication change so often, in case a file has saved them. */
+enum { RENEW_US = 60000000 };
 
 /* These fill in *out and return true, so that a rule can end with them. */
 bool step_order(struct step *out, enum step_kind kind, struct copy *copy);

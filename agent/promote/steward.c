@@ -3,13 +3,15 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "agent/promote/confirm_test.h"
+#include "agent/promote/lag.h"
 #include "agent/promote/rules.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/model/pool/replication.h"
 
-enum { PASSWORD_BYTES = 24, FAREWELL_US = 2000000 };
+enum { PASSWORD_BYTES = 24, FAREWELL_US = 2000000, TEST_GRACE_MS = 5000 };
 
 struct member {
 	struct copy copy; /* must be first */
@@ -29,6 +31,9 @@ struct steward {
 	bool is_waiting; /* for a write to the tree */
 	uint64_t asked_us;
 	struct io_timer ask, judge;
+	struct confirm_test *test; /* NULL: none is needed */
+	char tested[COPY_PROCESS_SIZE];
+	uint64_t tested_us;
 };
 
 static struct member *member_of(struct copy *copy)
@@ -55,12 +60,17 @@ static void on_news(void *ctx, struct copy *copy, enum step_kind done)
 	judge_soon(s);
 }
 
+static struct server_peer peer_of(const struct steward *s, struct copy *copy, uint32_t timeout_ms)
+{
+	return (struct server_peer){ .endpoint = { copy->host, copy->port },
+				     .protocol = PROTOCOL_REDIS,
+				     .login = s->login,
+				     .timeout_ms = timeout_ms };
+}
+
 static void connect_member(struct steward *s, struct member *m)
 {
-	const struct server_peer peer = { .endpoint = { m->copy.host, m->copy.port },
-					  .protocol = PROTOCOL_REDIS,
-					  .login = s->login,
-					  .timeout_ms = s->c.settings.timeout_ms };
+	const struct server_peer peer = peer_of(s, &m->copy, s->c.settings.timeout_ms);
 	const struct copy_link_events events = { on_news, s };
 	copy_link_free(&m->link);
 	m->link = copy_link_new(s->loop, &peer, s->leadership, &m->copy, &events);
@@ -171,6 +181,8 @@ void steward_plan(struct steward *s, const struct steward_plan *plan)
 	const struct server_login login =
 	    server_login_of(plan->pool, plan->listed ? plan->listed : plan->wanted);
 	const uint64_t hash = hash_login(&login, plan->settings.timeout_ms);
+	if (hash != s->login_hash || plan->settings.confirm_ms != c->settings.confirm_ms)
+		confirm_test_free(&s->test);
 	c->settings = plan->settings;
 	if (hash != s->login_hash) {
 		s->login_hash = hash;
@@ -207,6 +219,7 @@ static void give_order(struct steward *s, const struct step *step)
 		.password = step->follower ? member_of(step->follower)->password : "",
 		.own_user = s->login.user ? s->login.user : "default",
 		.users = copy_link_users(m->link),
+		.wall_us = clock_wall_us(),
 		.uses_tls = s->login.tls->ca != NULL || s->login.tls->insecure,
 	};
 	snprintf(m->about, sizeof(m->about), "%s", step->follower ? step->follower->address : "");
@@ -244,6 +257,35 @@ static void on_judge(int fd, short what, void *owner)
 	s->events.on_judged(s->events.ctx, s);
 }
 
+static void on_tested(void *ctx, uint64_t goal, const struct copy_view *after)
+{
+	struct steward *s = ctx;
+	s->c.now_us = clock_now_us();
+	lag_note_test(&s->c, goal, after);
+	judge_soon(s);
+}
+
+/* Once in each interval, also while the copies are asked more often. */
+static void test_confirmations(struct steward *s)
+{
+	struct server_case *c = &s->c;
+	uint32_t limit_ms = 0;
+	c->now_us = s->asked_us;
+	const uint32_t replicas = lag_plan_test(c, &limit_ms);
+	if (c->record.follower_count == 0 || strcmp(s->tested, c->record.primary.process) != 0)
+		confirm_test_free(&s->test);
+	if (replicas == 0) return;
+	if (!s->test) {
+		const struct server_peer peer =
+		    peer_of(s, case_primary(c), c->settings.confirm_ms + TEST_GRACE_MS);
+		memcpy(s->tested, c->record.primary.process, sizeof(s->tested));
+		s->test = confirm_test_new(s->loop, &peer, on_tested, s);
+	}
+	if (c->now_us >= s->tested_us + c->settings.interval_ms * 900ULL &&
+	    confirm_test_start(s->test, replicas, limit_ms))
+		s->tested_us = c->now_us;
+}
+
 static void on_ask(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
@@ -251,6 +293,7 @@ static void on_ask(int fd, short what, void *owner)
 	s->asked_us = clock_now_us();
 	for (uint32_t i = 0; i < s->c.copy_count; i++)
 		copy_link_ask(member_of(s->c.copies[i])->link);
+	test_confirmations(s);
 	io_timer_set(&s->ask, s->c.settings.interval_ms * 1000ULL);
 	judge_soon(s);
 }
@@ -300,6 +343,7 @@ void steward_free(struct steward **steward)
 	if (!s) return;
 	io_timer_stop(&s->ask);
 	io_timer_stop(&s->judge);
+	confirm_test_free(&s->test);
 	for (uint32_t i = 0; i < s->c.copy_count; i++) member_free(member_of(s->c.copies[i]));
 	server_login_copy(&s->login, NULL);
 	free(s);

@@ -108,6 +108,8 @@ static void label_put(struct server_label *w, struct slice there, const struct l
 		label.term = was->term;
 		label.intact_since = was->intact_since;
 		memcpy(label.process, was->process, sizeof(label.process));
+		memcpy(label.heir_of, was->heir_of, sizeof(label.heir_of));
+		label.heir_since = was->heir_since;
 	}
 	label_print(&label, &text);
 	resp_put_head(&request, '*', 8);

@@ -20,10 +20,14 @@ static void try_reply(struct slice reply)
 	copy_view_read_info(&v, reply);
 	copy_view_read_label(&v, reply);
 	copy_view_read_copies(&v, reply);
+	copy_view_read_progress(&v, reply);
 	copy_view_read_config(&v, reply);
 	copy_view_read_users(&v, reply);
 	copy_view_read_replicas(&v, reply);
 	if (v.user_count > VIEW_LIST_MAX || v.replica_count > VIEW_LIST_MAX) abort();
+	if (v.ack_count > VIEW_LIST_MAX) abort();
+	for (uint32_t i = 0; i < v.ack_count; i++) check_ends(v.acks[i].ip, VIEW_NAME_SIZE);
+	check_ends(v.saved_user, sizeof(v.saved_user));
 	if (v.has_label && v.has_bad_label) abort();
 	check_ends(v.master_host, sizeof(v.master_host));
 	check_ends(v.history_before, sizeof(v.history_before));

@@ -22,12 +22,27 @@ static json_t *text_or_null(const char *text)
 	return value;
 }
 
+static json_t *number_or_null(bool is_known, uint64_t n)
+{
+	return is_known ? json_integer((json_int_t)n) : json_null();
+}
+
+static json_t *data_to_json(const struct copy_data *d)
+{
+	return json_pack("{s:b, s:o, s:o, s:o, s:b, s:b}", "loading", d->is_loading, "keys",
+			 number_or_null(d->is_known, d->key_count), "term",
+			 number_or_null(d->is_known, d->position.term), "progress",
+			 number_or_null(d->position.progress != 0, d->position.progress),
+			 "has_every_write", d->has_proof, "may_have_more", d->may_have_more);
+}
+
 static json_t *copy_to_json(const struct copy_report *c)
 {
-	return json_pack("{s:o, s:o, s:s, s:o, s:o}", "address", text_or_null(c->address), "rack",
-			 text_or_null(c->rack), "role", copy_role_name(c->role), "lag_bytes",
-			 c->lag_bytes < 0 ? json_null() : json_integer(c->lag_bytes), "problem",
-			 text_or_null(c->problem));
+	return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o*}", "address", text_or_null(c->address),
+			 "rack", text_or_null(c->rack), "role", copy_role_name(c->role),
+			 "lag_bytes", number_or_null(c->lag_bytes >= 0, (uint64_t)c->lag_bytes),
+			 "problem", text_or_null(c->problem), "data",
+			 c->data.is_reported ? data_to_json(&c->data) : NULL);
 }
 
 json_t *copies_report_to_json(const struct copies_report *r)
@@ -35,8 +50,9 @@ json_t *copies_report_to_json(const struct copies_report *r)
 	json_t *copies = json_array();
 	for (uint32_t i = 0; i < r->copy_count; i++)
 		json_array_append_new(copies, copy_to_json(&r->copies[i]));
-	return json_pack("{s:o, s:I, s:b, s:o, s:b, s:o}", "primary", text_or_null(r->primary),
-			 "term", (json_int_t)r->term, "protected", r->is_protected, "why",
-			 text_or_null(r->why), "needs_operator", r->needs_operator, "copies",
-			 copies);
+	return json_pack("{s:o, s:I, s:b, s:o, s:b, s:o, s:o*}", "primary",
+			 text_or_null(r->primary), "term", (json_int_t)r->term, "protected",
+			 r->is_protected, "why", text_or_null(r->why), "needs_operator",
+			 r->needs_operator, "copies", copies, "newest",
+			 r->newest[0] ? text_or_null(r->newest) : NULL);
 }

@@ -5,6 +5,8 @@
  *	 "why": null, "needs_operator": false, "copies": [{"address": "10.0.1.1:6379", "rack": "a",
  *	 "role": "primary", "lag_bytes": 0, "problem": null}, ...]}}}
  *
+ * While the primary has failed, the server also has "newest", and each copy has "data".
+ *
  * The node is for people: no program decides by it. The coordinator writes it for pools with
  * `promoted_by: agent` or `operator`. It writes at once when anything but a lag changes, and at
  * most every COPIES_REPORT_LAG_MS for a lag alone.
@@ -29,12 +31,24 @@ enum copy_role {
 	COPY_AWAY,    /* does not answer, or cannot follow: see its problem  */
 };
 
+/* What a copy has. */
+struct copy_data {
+	bool is_reported;
+	bool is_loading;
+	bool is_known; /* it answers, and is not loading; else the next three are zero, null */
+	uint64_t key_count;
+	struct data_position position;
+	bool has_proof;	    /* it is known to have every acknowledged write */
+	bool may_have_more; /* than the newest copy */
+};
+
 struct copy_report {
 	char address[COPY_ADDRESS_SIZE];
 	char rack[COPY_RACK_SIZE]; /* "": null */
 	enum copy_role role;
 	int64_t lag_bytes;	       /* below 0: not known, null */
 	char problem[COPIES_WHY_SIZE]; /* "": null */
+	struct copy_data data;
 };
 
 struct copies_report {
@@ -44,6 +58,7 @@ struct copies_report {
 	char why[COPIES_WHY_SIZE];	 /* why it is not protected, or has no primary; "": null */
 	/* There is no primary until an operator acts. `why` ends with the command. */
 	bool needs_operator;
+	char newest[COPY_ADDRESS_SIZE]; /* `promote --lose-writes` takes it; "": left out */
 	struct copy_report copies[PRIMARIES_FOLLOWERS_MAX + 1];
 	uint32_t copy_count;
 };

@@ -18,6 +18,77 @@ static bool take_process(const char *address, const json_t *process, struct copy
 	       take_text(json_string_value(process), out->process, sizeof(out->process));
 }
 
+/* Anything but a positive integer is 0. */
+static uint64_t number_of(const json_t *value)
+{
+	const json_int_t n = json_integer_value(value);
+	return n > 0 ? (uint64_t)n : 0;
+}
+
+static uint64_t number_at(const json_t *array, size_t index)
+{
+	return number_of(json_array_get(array, index));
+}
+
+static const char *const follower_lists[] = {
+	[FOLLOWER_HELD] = "held", [FOLLOWER_DISCONNECTED] = "disconnected"
+};
+static const char *const eviction_names[] = { [EVICTS_NOTHING] = "nothing",
+					      [EVICTS_EXPIRING_KEYS] = "volatile",
+					      [EVICTS_ANY_KEY] = "allkeys" };
+
+static bool is_text(const json_t *value, const char *text)
+{
+	return json_is_string(value) && strcmp(json_string_value(value), text) == 0;
+}
+
+static enum follower_state parse_state(const json_t *doc, const char *address)
+{
+	for (int state = FOLLOWER_DISCONNECTED; state > FOLLOWER_ACTIVE; state--) {
+		const json_t *list = json_object_get(doc, follower_lists[state]);
+		for (size_t i = 0; i < json_array_size(list); i++)
+			if (is_text(json_array_get(list, i), address))
+				return (enum follower_state)state;
+	}
+	return FOLLOWER_ACTIVE;
+}
+
+static void parse_traits(const json_t *doc, struct copy_traits *out)
+{
+	const uint64_t version = number_of(json_object_get(doc, "version"));
+	if (version == 0 || version > UINT32_MAX) return;
+	out->version = (uint32_t)version;
+	out->is_valkey = json_is_true(json_object_get(doc, "valkey"));
+	out->persists = json_is_true(json_object_get(doc, "persists"));
+	out->maxmemory_bytes = number_of(json_object_get(doc, "maxmemory"));
+	for (int i = EVICTS_NOTHING; i <= EVICTS_ANY_KEY; i++)
+		if (is_text(json_object_get(doc, "evicts"), eviction_names[i]))
+			out->eviction = (enum eviction)i;
+}
+
+/* The members that release 0.2.0 does not know. */
+static void parse_proof(const json_t *doc, struct primary_record *out)
+{
+	const json_t *cutoff = json_object_get(doc, "cutoff"), *value;
+	char address[COPY_ADDRESS_SIZE];
+	size_t i;
+	out->primary_since = number_of(json_object_get(doc, "primary_since"));
+	if (take_text(json_string_value(json_object_get(doc, "heir_of")), out->heir_of,
+		      sizeof(out->heir_of)))
+		out->heir_since = number_of(json_object_get(doc, "heir_since"));
+	parse_traits(json_object_get(doc, "traits"), &out->traits);
+	if (number_at(cutoff, 0) > 0)
+		out->cutoff = (struct data_position){ number_at(cutoff, 0), number_at(cutoff, 1) };
+	out->has_uncounted_writes = !json_is_true(json_object_get(doc, "counted"));
+	json_array_foreach (json_object_get(doc, "gaps"), i, value)
+		primary_record_add_gap(
+		    out, (struct data_gap){ { number_at(value, 0), number_at(value, 1) },
+					    number_at(value, 2) });
+	json_array_foreach (json_object_get(doc, "damaged"), i, value)
+		if (take_text(json_string_value(value), address, sizeof(address)))
+			primary_record_add_damaged(out, address);
+}
+
 /* Returns NULL, or what is wrong. */
 static const char *parse_record(const char *server, const json_t *doc, struct primary_record *out)
 {
@@ -40,11 +111,14 @@ static const char *parse_record(const char *server, const json_t *doc, struct pr
 	const char *address;
 	const json_t *process;
 	json_object_foreach (followers, address, process) {
-		if (!take_process(address, process, &out->followers[out->follower_count++]))
+		struct copy_process copy = { 0 };
+		if (!take_process(address, process, &copy))
 			return "`followers` must map addresses to run_ids";
+		primary_record_set_follower(out, &copy, parse_state(doc, address));
 		if (strcmp(address, out->primary.address) == 0)
 			return "the primary is among the followers";
 	}
+	parse_proof(doc, out);
 	return NULL;
 }
 
@@ -91,6 +165,47 @@ enum err primaries_parse(struct slice text, struct primaries *out, struct err_at
 	return ERR_INVALID;
 }
 
+/* Steals `value`. */
+static void append_to(json_t *doc, const char *list, json_t *value)
+{
+	if (!json_object_get(doc, list)) json_object_set_new(doc, list, json_array());
+	json_array_append_new(json_object_get(doc, list), value);
+}
+
+static json_t *traits_to_json(const struct copy_traits *t)
+{
+	return json_pack("{s:I, s:b, s:b, s:s, s:I}", "version", (json_int_t)t->version, "valkey",
+			 t->is_valkey, "persists", t->persists, "evicts",
+			 eviction_names[t->eviction], "maxmemory", (json_int_t)t->maxmemory_bytes);
+}
+
+static void print_proof(const struct primary_record *r, json_t *doc)
+{
+	if (r->primary_since > 0)
+		json_object_set_new(doc, "primary_since",
+				    json_integer((json_int_t)r->primary_since));
+	if (r->heir_of[0]) {
+		json_object_set_new(doc, "heir_of", json_string(r->heir_of));
+		json_object_set_new(doc, "heir_since", json_integer((json_int_t)r->heir_since));
+	}
+	if (r->traits.version > 0) json_object_set_new(doc, "traits", traits_to_json(&r->traits));
+	if (r->cutoff.term > 0)
+		json_object_set_new(doc, "cutoff",
+				    json_pack("[I, I]", (json_int_t)r->cutoff.term,
+					      (json_int_t)r->cutoff.progress));
+	if (!r->has_uncounted_writes) json_object_set_new(doc, "counted", json_true());
+	for (const struct follower_entry *f = r->followers; f < r->followers + r->follower_count;
+	     f++)
+		if (f->state != FOLLOWER_ACTIVE)
+			append_to(doc, follower_lists[f->state], json_string(f->address));
+	for (const struct data_gap *g = r->gaps; g < r->gaps + r->gap_count; g++)
+		append_to(doc, "gaps",
+			  json_pack("[I, I, I]", (json_int_t)g->from.term,
+				    (json_int_t)g->from.progress, (json_int_t)g->until_term));
+	for (uint32_t i = 0; i < r->damaged_count; i++)
+		append_to(doc, "damaged", json_string(r->damaged[i]));
+}
+
 static json_t *record_to_json(const struct primary_record *r)
 {
 	json_t *followers = json_object();
@@ -102,6 +217,7 @@ static json_t *record_to_json(const struct primary_record *r)
 		      r->primary.address, "process", r->primary.process, "followers", followers,
 		      "alone", r->alone, "intact_since", (json_int_t)r->intact_since);
 	if (r->is_doubted) json_object_set_new(doc, "doubted", json_true());
+	print_proof(r, doc);
 	return doc;
 }
 
@@ -160,10 +276,61 @@ void primaries_fini(struct primaries *p)
 	*p = (struct primaries){ 0 };
 }
 
-const struct copy_process *primary_record_follower(const struct primary_record *r,
-						   const char *address)
+const struct follower_entry *primary_record_follower(const struct primary_record *r,
+						     const char *address)
 {
 	for (uint32_t i = 0; i < r->follower_count; i++)
 		if (strcmp(r->followers[i].address, address) == 0) return &r->followers[i];
 	return NULL;
+}
+
+void primary_record_set_follower(struct primary_record *r, const struct copy_process *copy,
+				 enum follower_state state)
+{
+	const struct follower_entry *known = primary_record_follower(r, copy->address);
+	struct follower_entry *f =
+	    &r->followers[known ? known - r->followers : r->follower_count++];
+	memcpy(f->address, copy->address, sizeof(f->address));
+	memcpy(f->process, copy->process, sizeof(f->process));
+	f->state = state;
+}
+
+bool primary_record_is_damaged(const struct primary_record *r, const char *address)
+{
+	for (uint32_t i = 0; i < r->damaged_count; i++)
+		if (strcmp(r->damaged[i], address) == 0) return true;
+	return false;
+}
+
+void primary_record_add_damaged(struct primary_record *r, const char *address)
+{
+	if (primary_record_is_damaged(r, address)) return;
+	if (r->damaged_count == sizeof(r->damaged) / sizeof(*r->damaged))
+		memmove(r->damaged, r->damaged + 1, --r->damaged_count * sizeof(*r->damaged));
+	snprintf(r->damaged[r->damaged_count++], sizeof(*r->damaged), "%s", address);
+}
+
+void primary_record_remove_damaged(struct primary_record *r, const char *address)
+{
+	uint32_t kept = 0;
+	for (uint32_t i = 0; i < r->damaged_count; i++)
+		if (strcmp(r->damaged[i], address) != 0)
+			memmove(r->damaged[kept++], r->damaged[i], sizeof(*r->damaged));
+	r->damaged_count = kept;
+}
+
+void primary_record_add_gap(struct primary_record *r, struct data_gap gap)
+{
+	if (r->gap_count == PRIMARIES_GAPS_MAX) {
+		if (data_position_compare(r->gaps[0].from, r->gaps[1].from) < 0)
+			r->gaps[1].from = r->gaps[0].from;
+		memmove(r->gaps, r->gaps + 1, --r->gap_count * sizeof(*r->gaps));
+	}
+	r->gaps[r->gap_count++] = gap;
+}
+
+int data_position_compare(struct data_position a, struct data_position b)
+{
+	if (a.term != b.term) return a.term < b.term ? -1 : 1;
+	return a.progress < b.progress ? -1 : a.progress > b.progress;
 }

@@ -8,6 +8,9 @@
  * The rule: unless `alone` is set, each acknowledged write is on one of the followers. Only the
  * coordinator writes the node, by compare-and-set, and each write raises `serial`.
  *
+ * A record may have more members: see struct primary_record. A coordinator of release 0.2.0 drops
+ * them. Their absence never proves anything, so both releases can take turns.
+ *
  * Threads:   none shared; the functions are pure.
  * Ownership: struct primaries owns its records until primaries_fini(). A record has no pointers.
  * Errors:    ERR_INVALID, with a JSON path and a reason.
@@ -21,6 +24,7 @@
 enum {
 	PRIMARIES_FORMAT = 1,
 	PRIMARIES_FOLLOWERS_MAX = 15,
+	PRIMARIES_GAPS_MAX = 4,
 	COPY_ADDRESS_SIZE = 272, /* "HOST:PORT" and a NUL */
 	COPY_PROCESS_SIZE = 41,	 /* the run_id of a Redis and a NUL */
 	COPY_SERVER_SIZE = 280,	 /* a server's name in the ring and a NUL */
@@ -33,19 +37,75 @@ struct copy_process {
 	char process[COPY_PROCESS_SIZE];
 };
 
+/* How new the data of a copy is: the term in its label, and its REDIS_PROGRESS_KEY. */
+struct data_position {
+	uint64_t term, progress;
+};
+
+enum follower_state {
+	FOLLOWER_ACTIVE,
+	/* It applies no write of the primary, so it confirms none: promotions do not wait for it.
+	 */
+	FOLLOWER_HELD,
+	/* It may have confirmed writes, and the primary sends it nothing more. */
+	FOLLOWER_DISCONNECTED,
+};
+
+struct follower_entry {
+	char address[COPY_ADDRESS_SIZE];
+	char process[COPY_PROCESS_SIZE];
+	enum follower_state state; /* the lists "held" and "disconnected" have the addresses */
+};
+
+/* A restarted primary went on with the data of position `from`, in term `until_term`. A copy
+ * between these may have acknowledged writes that the primary lacks. */
+struct data_gap {
+	struct data_position from;
+	uint64_t until_term;
+};
+
+enum eviction { EVICTS_NOTHING, EVICTS_EXPIRING_KEYS, EVICTS_ANY_KEY };
+
+/* What a Redis is, and how well it keeps keys. */
+struct copy_traits {
+	uint32_t version; /* 1000 * major + minor; 0: the traits are not known */
+	bool is_valkey;
+	bool persists; /* it has `appendonly` or `save` */
+	enum eviction eviction;
+	uint64_t maxmemory_bytes; /* 0: no limit */
+};
+
 struct primary_record {
 	char server[COPY_SERVER_SIZE];
 	uint64_t term; /* rises before each attempt to promote; from 1 */
 	/* The last term whose primary may lack writes that were acknowledged before; 0: none. */
 	uint64_t intact_since;
 	struct copy_process primary;
-	struct copy_process followers[PRIMARIES_FOLLOWERS_MAX];
+	struct follower_entry followers[PRIMARIES_FOLLOWERS_MAX];
 	uint32_t follower_count;
 	bool alone; /* the primary may have acknowledged writes that no follower has */
 	/* The record may be older than the servers, as in a tree from a backup. Nothing is changed
 	 * by it until all copies have answered. The key is "doubted", and is left out when false.
 	 */
 	bool is_doubted;
+
+	uint64_t
+	    primary_since; /* this process has been the primary since this term; 0: not known */
+	char heir_of[COPY_PROCESS_SIZE]; /* these two are for the label: label.h */
+	uint64_t heir_since;
+	struct copy_traits traits; /* of the primary; a replica must be as good */
+	/* Data of this position has all that any copy has, but for the followers that are active or
+	 * held. Term 0: not known. */
+	struct data_position cutoff;
+	/* Some writers do not raise the progress counter, such as proxies of release 0.2.0. Two
+	 * copies at the same position may then differ. */
+	bool has_uncounted_writes;
+	struct data_gap gaps[PRIMARIES_GAPS_MAX]; /* the oldest first */
+	uint32_t gap_count;
+	/* These copies have skipped or evicted writes. They need a full copy, also after a restart.
+	 */
+	char damaged[PRIMARIES_FOLLOWERS_MAX + 1][COPY_ADDRESS_SIZE];
+	uint32_t damaged_count;
 };
 
 struct primaries {
@@ -72,7 +132,19 @@ void primaries_copy(struct primaries *to, const struct primaries *from);
 void primaries_fini(struct primaries *p);
 
 /* NULL: no follower has this address. */
-const struct copy_process *primary_record_follower(const struct primary_record *r,
-						   const char *address);
+const struct follower_entry *primary_record_follower(const struct primary_record *r,
+						     const char *address);
+/* Add a follower, or change the one with this address. The record has room for it. */
+void primary_record_set_follower(struct primary_record *r, const struct copy_process *copy,
+				 enum follower_state state);
+bool primary_record_is_damaged(const struct primary_record *r, const char *address);
+/* If the list is full, the oldest address leaves it. */
+void primary_record_add_damaged(struct primary_record *r, const char *address);
+void primary_record_remove_damaged(struct primary_record *r, const char *address);
+/* If the list is full, its two oldest gaps become one. */
+void primary_record_add_gap(struct primary_record *r, struct data_gap gap);
+
+/* <0, 0, >0: `a` is older than `b`, the same, or newer. */
+int data_position_compare(struct data_position a, struct data_position b);
 
 #endif

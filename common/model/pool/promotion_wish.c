@@ -36,6 +36,7 @@ bool promotion_wish_parse(struct slice text, struct promotion_wish *out)
 	const bool good = take_text(doc, "process", out->process, sizeof(out->process)) &&
 			  out->process[0] && take_text(doc, "to", out->to, sizeof(out->to)) &&
 			  take_text(doc, "why", out->why, sizeof(out->why)) &&
+			  take_text(doc, "warning", out->warning, sizeof(out->warning)) &&
 			  take_outcome(doc, &out->outcome);
 	json_decref(doc);
 	return good;
@@ -46,6 +47,7 @@ void promotion_wish_print(const struct promotion_wish *w, struct scratch *out)
 	json_t *doc = json_pack("{s:s, s:s?, s:b, s:s, s:s?}", "process", w->process, "to",
 				w->to[0] ? w->to : NULL, "lose_writes", w->lose_writes, "outcome",
 				outcome_names[w->outcome], "why", w->why[0] ? w->why : NULL);
+	if (w->warning[0]) json_object_set_new(doc, "warning", json_string(w->warning));
 	scratch_clear(out);
 	json_text_write(doc, JSON_COMPACT, out);
 	json_decref(doc);

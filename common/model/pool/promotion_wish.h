@@ -26,7 +26,8 @@ struct promotion_wish {
 	char to[COPY_ADDRESS_SIZE];
 	bool lose_writes; /* promote also when acknowledged writes may be lost */
 	enum promotion_outcome outcome;
-	char why[COPIES_WHY_SIZE]; /* with PROMOTION_REFUSED; else "", null */
+	char why[COPIES_WHY_SIZE];     /* with PROMOTION_REFUSED; else "", null */
+	char warning[COPIES_WHY_SIZE]; /* with PROMOTION_DONE; "": left out */
 };
 
 /* Unknown keys are ignored. Only `process` is required. */

@@ -20,6 +20,11 @@ uint32_t pool_write_copies(const struct pool_spec *p)
 	return pool_is_coordinated(p) || p->write_copies_min == 2 ? 2 : 1;
 }
 
+uint32_t pool_confirm_ms(const struct pool_spec *p)
+{
+	return p->timeout_ms == 0 ? 1000 : (p->timeout_ms + 1) / 2;
+}
+
 bool server_is_replicated(const struct pool_spec *p, const struct server_spec *s)
 {
 	return s->replicas.count > 0 || !pool_is_coordinated(p);

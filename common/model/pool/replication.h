@@ -30,6 +30,9 @@ enum { COPIES_MAX = REPLICAS_MAX + 1 };
 enum promoted_by pool_promoted_by(const struct pool_spec *p);
 uint32_t pool_write_copies(const struct pool_spec *p);
 
+/* A proxy waits so long for a replica to confirm a write. */
+uint32_t pool_confirm_ms(const struct pool_spec *p);
+
 /* True with `promoted_by: agent` and `operator`: the coordinator sets up replication, and the
  * label names the primary. */
 bool pool_is_coordinated(const struct pool_spec *p);

@@ -31,6 +31,9 @@ static enum step_kind next(void)
 	if (!rules_next(&c, &step)) return STEP_NONE;
 	if (step.kind == STEP_RECORD) c.record = step.record;
 	pass(order_us);
+	if (step.kind == STEP_COUNT)
+		for (size_t i = 0; i < 3; i++)
+			if (copies[i].is_answering) copies[i].view.progress++;
 	if (step.copy) rules_note_done(&c, step.kind, step.copy, step.follower);
 	if (step.copy && step.kind == STEP_CUT) {
 		struct copy_view *v = &step.copy->view;
@@ -72,6 +75,9 @@ static void make_copy(struct copy *copy, const char *name)
 		.cluster = "c", .pool = "p", .server = "s0", .term = 1, .process = "a"
 	};
 	v->key_count = 10;
+	v->progress = PROGRESS_MIN;
+	v->has_progress_key = true;
+	v->traits = c.record.traits;
 	v->copies = 2;
 	v->min_replicas = 1;
 	v->max_lag_s = REPLICA_LAG_MAX_S;
@@ -87,13 +93,17 @@ static void set_up(void)
 						.is_automatic = true,
 						.interval_ms = 1000,
 						.timeout_ms = 500,
-						.fall = 3 },
+						.fall = 3,
+						.confirm_ms = 500 },
 				  .has_record = true,
 				  .record = { .server = "s0",
 					      .term = 1,
 					      .primary = { "a:1", "a" },
-					      .followers = { { "b:1", "b" }, { "d:1", "d" } },
-					      .follower_count = 2 },
+					      .followers = { { "b:1", "b", FOLLOWER_ACTIVE },
+							     { "d:1", "d", FOLLOWER_ACTIVE } },
+					      .follower_count = 2,
+					      .traits = { .version = 7000, .persists = true },
+					      .cutoff = { 1, 0 } },
 				  .now_us = SECOND_US };
 	make_copy(a, "a");
 	make_copy(b, "b");
@@ -116,7 +126,8 @@ static void fail_primary(void)
 static void expect_promotion(const struct copy *copy)
 {
 	expect(STEP_RECORD, NULL);
-	ck_assert(step.is_promotion && c.record.alone && c.record.follower_count == 0);
+	ck_assert(step.is_promotion);
+	ck_assert(c.record.alone == (c.record.follower_count == 0));
 	ck_assert_str_eq(c.record.primary.address, copy->address);
 	ck_assert_uint_eq(c.record.term, 2);
 }
@@ -129,7 +140,9 @@ START_TEST(test_all_followers_are_cut_before_the_furthest_is_chosen)
 	expect(STEP_CUT, b);
 	expect(STEP_CUT, d);
 	d->view.role.offset = 200; /* it went on until it was cut */
+	d->view.progress++;
 	expect_promotion(d);
+	ck_assert(c.record.alone); /* b lacks writes */
 	expect(STEP_LEAD, d);
 	d->view.role.is_master = true;
 	expect(STEP_GUARD, d);
@@ -144,6 +157,7 @@ START_TEST(test_an_offset_of_another_history_does_not_count)
 	SET(b->view.role.history, "older");
 	SET(b->view.label.process, "b");
 	b->view.role.offset = 999;
+	b->view.progress--;
 	for (int i = 0; i < 3; i++) next();
 	expect_promotion(d);
 }
@@ -190,6 +204,7 @@ START_TEST(test_a_follower_leaves_when_another_one_has_all)
 	b->view.role.offset = 200;
 	expect(STEP_RECORD, NULL);
 	ck_assert(c.record.follower_count == 1 && !c.record.alone);
+	ck_assert_uint_eq(c.record.cutoff.progress, a->view.progress + 1);
 }
 END_TEST
 
@@ -269,6 +284,8 @@ START_TEST(test_a_planned_promotion)
 	}
 	if (_i == 0) {
 		expect_promotion(b);
+		ck_assert_str_eq(c.record.heir_of, "a");
+		ck_assert_ptr_nonnull(primary_record_follower(&c.record, "a:1"));
 		return;
 	}
 	expect(STEP_UNPAUSE, a);
@@ -296,6 +313,220 @@ START_TEST(test_only_a_copy_of_this_server_may_join_with_keys)
 }
 END_TEST
 
+/* Take steps until none is left. True if one of them was `kind`, for `copy`. */
+static bool comes(enum step_kind kind, const struct copy *copy)
+{
+	for (int i = 0; i < 20 && next() != STEP_NONE; i++) {
+		if (step.kind == STEP_REVOKE) a->view.user_count = 0;
+		if (step.kind == kind && step.copy == copy) return true;
+	}
+	return false;
+}
+
+static void restart(struct copy *copy, int batches)
+{
+	struct copy_view *v = &copy->view;
+	snprintf(v->role.process, sizeof(v->role.process), "%.20s2", copy->host);
+	snprintf(v->role.history, sizeof(v->role.history), "%.20s2", copy->host);
+	v->role.offset = 0;
+	v->role.is_master = true;
+	v->role.is_replica = v->role.is_linked = false;
+	v->progress += (uint64_t)batches;
+	copy->is_answering = true;
+	copy->failing_us = 0;
+}
+
+/* All three have restarted. b has the first number of batches more than a. */
+static const struct {
+	int batches;
+	bool is_uncounted, goes_on;
+} restarts[] = {
+	{ -1, false, true }, { 0, false, true }, { 1, false, false },
+	{ -1, true, true },  { 0, true, false },
+};
+
+START_TEST(test_a_restarted_primary_goes_on_if_no_copy_can_have_more)
+{
+	c.record.has_uncounted_writes = restarts[_i].is_uncounted;
+	restart(a, 0);
+	restart(b, restarts[_i].batches);
+	restart(d, -5);
+	if (!restarts[_i].goes_on) {
+		ck_assert_int_eq(next(), STEP_NONE);
+		ck_assert(c.needs_operator);
+		return;
+	}
+	expect(STEP_RECORD, NULL);
+	expect(STEP_RECORD, NULL);
+	ck_assert_str_eq(c.record.primary.process, "a2");
+	ck_assert_uint_eq(c.record.intact_since, 2);
+	/* b comes back with files that were not known. */
+	char why[COPIES_WHY_SIZE];
+	a->view.label.term = 2;
+	ck_assert(admission_may_join(&c, a, b, why));
+	b->view.progress = a->view.progress + 1;
+	ck_assert(!admission_may_join(&c, a, b, why));
+}
+END_TEST
+
+/* 0: the primary is back with all that it had. 1: with an older snapshot. */
+START_TEST(test_silent_followers_keep_their_proof_if_two_copies_are_needed)
+{
+	c.settings.needs_two = true;
+	silence(b);
+	silence(d);
+	pass(4 * SECOND_US);
+	ck_assert(comes(STEP_COUNT, a));
+	ck_assert(!c.record.alone && c.record.follower_count == 2);
+	restart(a, -_i);
+	if (_i == 1) {
+		ck_assert_int_eq(next(), STEP_NONE);
+		b->is_answering = d->is_answering = true;
+		b->failing_us = d->failing_us = 0;
+	}
+	for (int i = 0; i < 6 && strcmp(c.record.primary.process, "a") == 0; i++) next();
+	ck_assert_str_eq(c.record.primary.process, _i == 0 ? "a2" : "b");
+	ck_assert_uint_eq(c.record.intact_since, 0);
+}
+END_TEST
+
+START_TEST(test_a_follower_that_has_lost_its_data_is_no_proof)
+{
+	fail_primary();
+	b->view.has_label = false;
+	b->view.key_count = 0;
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert_ptr_nonnull(strstr(c.why, "b:1 has lost its data"));
+}
+END_TEST
+
+static const char *make_unfit(struct copy_view *v, int kind)
+{
+	static const char *const words[] = { "maxmemory-policy", "nothing to disk", "maxmemory of",
+					     "its disk",	 "Redis 6.2",	    "skipped" };
+	if (kind == 0) v->traits.eviction = EVICTS_EXPIRING_KEYS;
+	if (kind == 1) v->traits.persists = false;
+	if (kind == 2) v->used_bytes = (v->traits.maxmemory_bytes = 1000) + 1;
+	if (kind == 3) v->has_aof = v->has_failed_aof_write = true;
+	if (kind == 4) v->traits.version = 6002;
+	if (kind == 5) v->skipped_count = 1;
+	return words[kind];
+}
+
+START_TEST(test_an_unfit_follower_is_not_promoted)
+{
+	fail_primary();
+	const char *word = make_unfit(&b->view, _i);
+	for (int i = 0; i < 3; i++) next();
+	struct server_case before = c;
+	expect_promotion(d);
+	c = before;
+	b->view.progress++;
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(c.needs_operator);
+	ck_assert_ptr_nonnull(strstr(c.why, word));
+}
+END_TEST
+
+START_TEST(test_an_unfit_follower_loses_its_user)
+{
+	make_unfit(&b->view, _i);
+	a->view.used_bytes = b->view.used_bytes;
+	ck_assert(comes(STEP_REVOKE, a));
+	ck_assert_str_eq(step.process, "b");
+}
+END_TEST
+
+START_TEST(test_a_damaged_copy_needs_a_full_copy_also_after_a_restart)
+{
+	b->view.skipped_count = 1;
+	ck_assert(comes(STEP_REVOKE, a));
+	b->view.skipped_count = 0;
+	restart(b, 0);
+	ck_assert(comes(STEP_FOLLOW, b));
+	ck_assert(step.needs_full_copy && step.holds);
+}
+END_TEST
+
+START_TEST(test_a_loading_follower_is_held_and_not_waited_for)
+{
+	d->view.role.is_linked = false;
+	d->view.is_loading = true;
+	expect(STEP_HOLD, d);
+	a->view.role.offset = 200; /* d may have confirmed this */
+	ck_assert_int_eq(next(), STEP_NONE);
+	b->view.role.offset = 200;
+	expect(STEP_RECORD, NULL);
+	ck_assert_int_eq(primary_record_follower(&c.record, "d:1")->state, FOLLOWER_HELD);
+	fail_primary();
+	expect(STEP_RECORD, NULL);
+	expect(STEP_CUT, b);
+	expect_promotion(b);
+}
+END_TEST
+
+START_TEST(test_a_silent_follower_in_a_full_copy_keeps_its_connection)
+{
+	a->view.replicas[0] = (struct replica_client){ .process = "d", .is_in_full_copy = _i };
+	a->view.replica_count = 1;
+	silence(d);
+	pass(10 * SECOND_US);
+	ck_assert(comes(STEP_REVOKE, a) == !_i);
+}
+END_TEST
+
+START_TEST(test_full_copies_that_fail_come_to_an_end)
+{
+	a->view.replicas[0] = (struct replica_client){ .process = "b" };
+	a->view.replica_count = 1;
+	d->view.role.is_linked = false;
+	for (int i = 0; i < 3; i++) {
+		a->view.full_copy_count++;
+		ck_assert(!comes(STEP_REVOKE, a));
+	}
+	a->view.full_copy_count++;
+	ck_assert(comes(STEP_REVOKE, a));
+}
+END_TEST
+
+START_TEST(test_a_promotion_that_fails_goes_on_to_the_next_replica)
+{
+	fail_primary();
+	for (int i = 0; i < 3; i++) next();
+	expect_promotion(b);
+	expect(STEP_LEAD, b);
+	if (_i == 0) silence(b);
+	else SET(b->why, "ERR refused");
+	pass(3 * SECOND_US);
+	expect(STEP_RECORD, NULL);
+	expect(STEP_RECORD, NULL);
+	ck_assert_str_eq(c.record.primary.address, "d:1");
+}
+END_TEST
+
+START_TEST(test_a_port_that_refuses_is_a_failure_at_once)
+{
+	silence(a);
+	a->is_refusing = true;
+	c.is_vetoed = true;
+	ck_assert_int_eq(next(), STEP_NONE);
+	c.is_vetoed = false;
+	expect(STEP_RECORD, NULL);
+}
+END_TEST
+
+START_TEST(test_writers_that_do_not_count_are_recorded)
+{
+	pass(SECOND_US);
+	a->view.change_count++;
+	expect(STEP_COUNT, a);
+	pass(SECOND_US);
+	a->view.progress += (uint64_t)_i; /* the writer's own count came late */
+	ck_assert_int_eq(next(), _i ? STEP_NONE : STEP_RECORD);
+	ck_assert(c.record.has_uncounted_writes == !_i);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *s = suite_create("promotion rules");
@@ -312,6 +543,19 @@ int main(void)
 	tcase_add_test(tc, test_a_doubted_primary_is_left_as_it_is_until_all_copies_answer);
 	tcase_add_loop_test(tc, test_a_planned_promotion, 0, 3);
 	tcase_add_test(tc, test_only_a_copy_of_this_server_may_join_with_keys);
+	tcase_add_loop_test(tc, test_a_restarted_primary_goes_on_if_no_copy_can_have_more, 0, 5);
+	tcase_add_loop_test(tc, test_silent_followers_keep_their_proof_if_two_copies_are_needed, 0,
+			    2);
+	tcase_add_test(tc, test_a_follower_that_has_lost_its_data_is_no_proof);
+	tcase_add_loop_test(tc, test_an_unfit_follower_is_not_promoted, 0, 6);
+	tcase_add_loop_test(tc, test_an_unfit_follower_loses_its_user, 0, 6);
+	tcase_add_test(tc, test_a_damaged_copy_needs_a_full_copy_also_after_a_restart);
+	tcase_add_test(tc, test_a_loading_follower_is_held_and_not_waited_for);
+	tcase_add_loop_test(tc, test_a_silent_follower_in_a_full_copy_keeps_its_connection, 0, 2);
+	tcase_add_test(tc, test_full_copies_that_fail_come_to_an_end);
+	tcase_add_loop_test(tc, test_a_promotion_that_fails_goes_on_to_the_next_replica, 0, 2);
+	tcase_add_test(tc, test_a_port_that_refuses_is_a_failure_at_once);
+	tcase_add_loop_test(tc, test_writers_that_do_not_count_are_recorded, 0, 2);
 	suite_add_tcase(s, tc);
 	SRunner *sr = srunner_create(s);
 	srunner_run_all(sr, CK_ENV);

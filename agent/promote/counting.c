@@ -1,0 +1,87 @@
+#include "agent/promote/counting.h"
+
+enum {
+	SUSPECT_US = 1000000,  /* a writer's count may wait so long behind a WAIT */
+	FORGET_US = 600000000, /* writers that do not count are gone if they rest for so long */
+};
+
+static void note_view(struct counting_notes *n, const struct copy_view *v)
+{
+	n->asked_us = v->asked_us;
+	n->change_count = v->change_count;
+	n->progress = v->progress;
+	n->label_epoch = v->label.epoch;
+	n->label_step = v->label.step;
+}
+
+void counting_watch(struct server_case *c)
+{
+	const struct copy_view *v = &case_primary(c)->view;
+	struct counting_notes *n = &c->notes.counting;
+	if (v->asked_us == n->asked_us) return;
+	const bool is_first = n->asked_us == 0;
+	const bool has_new_label = label_compare(&v->label, n->label_epoch, n->label_step) != 0;
+	/* A snapshot lowers the number of changes. */
+	n->needs_count |= is_first || (v->change_count != n->change_count && v->change_count > 0);
+	n->is_counted = !is_first && v->progress != n->progress;
+	if (n->is_counted) {
+		n->suspect_us = 0;
+	} else if (n->suspect_us != 0 && v->asked_us >= n->suspect_us + SUSPECT_US) {
+		n->uncounted_us = c->now_us;
+		n->suspect_us = 0;
+	} else if (n->suspect_us == 0 && !is_first && !has_new_label &&
+		   v->change_count > n->change_count) {
+		n->suspect_us = c->now_us;
+	}
+	note_view(n, v);
+}
+
+void counting_note_own(struct server_case *c)
+{
+	const struct copy_view *v = &case_primary(c)->view;
+	struct counting_notes *n = &c->notes.counting;
+	if (v->progress > n->progress + 1) n->suspect_us = 0;
+	n->needs_count = false;
+	n->counted_us = c->now_us;
+	note_view(n, v);
+}
+
+struct data_position counting_cutoff(const struct server_case *c)
+{
+	const struct copy_view *v = &case_primary(c)->view;
+	if (v->progress == 0) return (struct data_position){ 0 };
+	return (struct data_position){ v->label.term, v->progress + 1 };
+}
+
+static bool record_writers(struct server_case *c, struct step *out)
+{
+	struct counting_notes *n = &c->notes.counting;
+	if (n->uncounted_us != 0 && c->now_us >= n->uncounted_us + FORGET_US) n->uncounted_us = 0;
+	const bool is_early = c->now_us < c->notes.well_us + FORGET_US || n->suspect_us != 0;
+	const bool exist = n->uncounted_us != 0 || (c->record.has_uncounted_writes && is_early);
+	if (exist == c->record.has_uncounted_writes) return false;
+	struct primary_record next = c->record;
+	next.has_uncounted_writes = exist;
+	return step_record(out, &next, "%s writes raise the progress counter",
+			   exist ? "not all" : "all");
+}
+
+bool counting_next(struct server_case *c, struct step *out)
+{
+	struct copy *primary = case_primary(c);
+	const struct copy_view *v = &primary->view;
+	const struct counting_notes *n = &c->notes.counting;
+	if (record_writers(c, out)) return true;
+	if (c->record.cutoff.term == 0 && v->progress != 0) {
+		struct primary_record next = c->record;
+		next.cutoff = counting_cutoff(c);
+		return step_record(out, &next, "only the followers get the primary's writes");
+	}
+	const struct data_position at = { v->label.term, v->progress };
+	const bool is_urgent = v->progress == 0 || data_position_compare(at, c->record.cutoff) < 0;
+	const uint32_t pause_ms = is_urgent ? JOINING_POLL_MS : c->settings.interval_ms / 2;
+	if (is_urgent) case_hurry(c, JOINING_POLL_MS);
+	if (!is_urgent && (!n->needs_count || n->is_counted)) return false;
+	return c->now_us >= n->counted_us + pause_ms * 1000ULL &&
+	       step_order(out, STEP_COUNT, primary);
+}

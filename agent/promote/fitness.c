@@ -1,0 +1,141 @@
+#include "agent/promote/fitness.h"
+
+#include <stdio.h>
+
+#define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
+#define ACCEPT	      "if that is meant: moving: {accept_worse: true}"
+
+enum {
+	LAST_COMMON_VERSION = 7002, /* Valkey began as Redis 7.2 ... */
+	FIRST_OWN_VALKEY = 8001,    /* ... and has commands of its own from 8.1 on */
+	JOINING_ROOM_PERCENT =
+	    110, /* a replica at its limit would leave and join again and again */
+};
+
+/* An older server cannot read the snapshots of a newer one, or skips some of its commands. */
+static bool can_follow(const struct copy_traits *replica, const struct copy_traits *primary)
+{
+	if (replica->is_valkey == primary->is_valkey) return replica->version >= primary->version;
+	if (replica->is_valkey) return primary->version <= LAST_COMMON_VERSION;
+	return primary->version < FIRST_OWN_VALKEY && replica->version >= LAST_COMMON_VERSION;
+}
+
+static bool check_version(const struct copy_traits *primary, const struct copy_traits *own,
+			  char *why)
+{
+	if (own->version == 0 || can_follow(own, primary)) return true;
+	SAY(why,
+	    "is %s %u.%u, which cannot read all snapshots and commands of the primary's %s %u.%u; "
+	    "upgrade it",
+	    own->is_valkey ? "Valkey" : "Redis", own->version / 1000, own->version % 1000,
+	    primary->is_valkey ? "Valkey" : "Redis", primary->version / 1000,
+	    primary->version % 1000);
+	return false;
+}
+
+static bool check_keeping(const struct copy_traits *primary, const struct copy_traits *own,
+			  char *why)
+{
+	if (own->eviction > primary->eviction)
+		SAY(why, "has a maxmemory-policy that throws away keys which the primary "
+			 "keeps; " ACCEPT);
+	else if (primary->persists && !own->persists)
+		SAY(why, "writes nothing to disk (no appendonly, no save), and the primary "
+			 "does; " ACCEPT);
+	else return true;
+	return false;
+}
+
+static uint64_t data_bytes(const struct copy_view *v)
+{
+	return v->used_bytes > v->buffer_bytes ? v->used_bytes - v->buffer_bytes : 0;
+}
+
+static bool check_memory(const struct copy_traits *primary, const struct copy_traits *own,
+			 uint64_t needed_bytes, char *why)
+{
+	const uint64_t limit = own->maxmemory_bytes;
+	if (limit == 0 || needed_bytes <= limit ||
+	    (primary->maxmemory_bytes != 0 && limit >= primary->maxmemory_bytes))
+		return true;
+	SAY(why, "has a maxmemory of %llu bytes, too little for the primary's data; " ACCEPT,
+	    (unsigned long long)limit);
+	return false;
+}
+
+static bool has_evicted(const struct copy_traits *primary, const struct copy_view *v)
+{
+	/* If primaries evict, this copy may have done so when it was the primary. */
+	return v->evicted_count > 0 &&
+	       (v->evicts_as_replica ||
+		(primary->version != 0 && primary->eviction == EVICTS_NOTHING));
+}
+
+static bool check_health(const struct server_case *c, const struct copy *copy, char *why)
+{
+	const struct copy_view *v = &copy->view;
+	if (copy->forbidden[0]) SAY(why, "forbids %s", copy->forbidden);
+	else if (copy_view_has_broken_disk(v))
+		SAY(why, "cannot write to its disk; mend that, then send it %s",
+		    v->has_aof && v->has_failed_aof_rewrite ? "BGREWRITEAOF" : "BGSAVE");
+	else if (v->evicts_as_replica && v->traits.eviction != EVICTS_NOTHING &&
+		 v->traits.maxmemory_bytes != 0)
+		SAY(why, "throws keys away as a replica; set replica-ignore-maxmemory yes");
+	else if (c->now_us < copy->notes.rest_until_us)
+		SAY(why,
+		    "has not got in step in three full copies; see its log and the primary's. The "
+		    "next try is after %u min, or when it restarts",
+		    copy->notes.rest_minutes);
+	else return true;
+	return false;
+}
+
+static bool check_damage(const struct copy_traits *primary, const struct copy_view *v, char *why)
+{
+	if (v->skipped_count > 0)
+		SAY(why, "has skipped commands of its primary (unexpected_error_replies); mend the "
+			 "cause "
+			 "in its log, then restart it or send it CONFIG RESETSTAT");
+	else if (has_evicted(primary, v))
+		SAY(why,
+		    "has evicted keys because of maxmemory; mend the cause, then restart it or "
+		    "send it CONFIG RESETSTAT");
+	else return true;
+	return false;
+}
+
+bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
+		   char why[COPIES_WHY_SIZE])
+{
+	const struct copy_traits *theirs = primary ? &primary->view.traits : &c->record.traits;
+	const struct copy_view *v = &copy->view;
+	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
+	if (primary && !case_is_follower(c, copy))
+		needed_bytes = needed_bytes / 100 * JOINING_ROOM_PERCENT;
+	if (theirs->version != 0 && !check_version(theirs, &v->traits, why)) return false;
+	if (theirs->version != 0 && !c->settings.accepts_worse &&
+	    (!check_keeping(theirs, &v->traits, why) ||
+	     !check_memory(theirs, &v->traits, needed_bytes, why)))
+		return false;
+	return check_health(c, copy, why) && check_damage(theirs, v, why);
+}
+
+bool fitness_is_good(const struct server_case *c, const struct copy *copy)
+{
+	char why[COPIES_WHY_SIZE];
+	const struct copy *primary = case_primary(c);
+	return fitness_check(c, copy_is(primary, c->record.primary.process) ? primary : NULL, copy,
+			     why);
+}
+
+bool fitness_is_damaged(const struct server_case *c, const struct copy *copy)
+{
+	return copy->view.skipped_count > 0 || has_evicted(&c->record.traits, &copy->view);
+}
+
+bool fitness_same_traits(const struct copy_traits *a, const struct copy_traits *b)
+{
+	return a->version == b->version && a->is_valkey == b->is_valkey &&
+	       a->persists == b->persists && a->eviction == b->eviction &&
+	       a->maxmemory_bytes == b->maxmemory_bytes;
+}

@@ -1,0 +1,23 @@
+/* fitness.h - can this copy take over from the primary, and keep the keys as well as it did?
+ *
+ * An unfit copy gets no login at the primary, so it confirms no write and causes no full copy. The
+ * coordinator never promotes it by itself.
+ *
+ * Threads, ownership: as server_case.h. The copies answer.
+ * Errors:    the reason begins with a verb, such as "writes nothing to disk".
+ */
+#ifndef TWINRING_AGENT_PROMOTE_FITNESS_H
+#define TWINRING_AGENT_PROMOTE_FITNESS_H
+
+#include "agent/promote/server_case.h"
+
+/* `primary` NULL: judge by the traits in the record. With false, `why` has the reason. */
+bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
+		   char why[COPIES_WHY_SIZE]);
+/* The same against the recorded primary if that answers, else against the record. */
+bool fitness_is_good(const struct server_case *c, const struct copy *copy);
+/* True if the copy says that it has skipped or evicted writes of its primary. */
+bool fitness_is_damaged(const struct server_case *c, const struct copy *copy);
+bool fitness_same_traits(const struct copy_traits *a, const struct copy_traits *b);
+
+#endif

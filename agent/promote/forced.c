@@ -1,0 +1,67 @@
+#include "agent/promote/forced.h"
+
+#include "agent/promote/fitness.h"
+#include "agent/promote/new_term.h"
+#include "agent/promote/progress.h"
+
+/* A Redis with other keys than this server's is promoted only by name. */
+static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
+{
+	const struct copy_view *v = &copy->view;
+	if (!copy->is_listed || !copy->is_answering || v->is_loading || copy->forbidden[0])
+		return false;
+	if (v->has_label) return progress_is_known(c, copy);
+	return !copy_view_has_data(v) || is_named;
+}
+
+static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)
+{
+	const int order = progress_rank(c, a, b);
+	if (order != 0) return order > 0;
+	const bool is_fit = fitness_is_good(c, a);
+	return is_fit != fitness_is_good(c, b) ? is_fit : new_term_prefers(a, b);
+}
+
+struct copy *forced_choice(const struct server_case *c)
+{
+	struct copy *best = NULL;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (may_be_forced(c, copy, false) && (!best || is_better(c, copy, best)))
+			best = copy;
+	}
+	return best;
+}
+
+const struct copy *forced_loading_copy(const struct server_case *c)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (copy->is_listed && copy->is_answering && copy->view.is_loading) return copy;
+	}
+	return NULL;
+}
+
+bool forced_next(struct server_case *c, const char *fault, struct step *out)
+{
+	const char *to = c->wish.to;
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (!c->copies[i]->is_tried || c->copies[i]->is_greeting) return false;
+	struct copy *choice = to[0] ? case_copy(c, to) : forced_choice(c);
+	if (!choice || !may_be_forced(c, choice, true))
+		return step_refuse(out, "%s does not answer, is loading, or is no copy of %s",
+				   to[0] ? to : "each address", c->settings.server);
+	if (new_term_raise(c, out)) return true;
+	if (!new_term_cut_followers(c, out) || choice->is_busy ||
+	    (choice->view.role.is_replica && !new_term_cut(c, choice, out)))
+		return out->kind != STEP_NONE;
+	struct primary_record next = new_term_record(c, choice);
+	next.intact_since = next.term;
+	next.gap_count = 0;
+	out->is_promotion = c->is_wish_granted = true;
+	return step_record(out, &next,
+			   "%s is the primary in term %llu: %s %s, and an operator accepts that "
+			   "writes may be lost",
+			   choice->address, (unsigned long long)next.term,
+			   c->record.primary.address, fault);
+}

@@ -1,0 +1,186 @@
+#include "agent/promote/joining.h"
+
+#include "agent/promote/admission.h"
+#include "agent/promote/fitness.h"
+#include "agent/promote/lag.h"
+#include "agent/promote/leaving.h"
+
+enum {
+	REJOIN_US = 5000000, /* a follower without a link is told again */
+	JOINING_US = 2000000,
+	FULL_COPIES_MAX = 3, /* in a row, without getting in step */
+	REST_MAX_MINUTES = 32,
+};
+
+static void count_full_copy(const struct server_case *c, struct copy_notes *n)
+{
+	if (++n->full_copy_count <= FULL_COPIES_MAX) return;
+	n->full_copy_count = 0;
+	if (n->rest_minutes < REST_MAX_MINUTES)
+		n->rest_minutes += n->rest_minutes + !n->rest_minutes;
+	n->rest_until_us = c->now_us + n->rest_minutes * 60000000ULL;
+}
+
+void joining_watch(struct server_case *c)
+{
+	const struct copy_view *primary = &case_primary(c)->view;
+	const bool has_begun_one = primary->full_copy_count > c->notes.full_copy_count;
+	c->notes.full_copy_count = primary->full_copy_count;
+	for (uint32_t i = 0; i < c->record.follower_count; i++) {
+		const struct follower_entry *follower = &c->record.followers[i];
+		const struct replica_client *client = copy_view_replica(primary, follower->process);
+		struct copy *copy = case_copy(c, follower->address);
+		if (!copy) continue;
+		struct copy_notes *n = &copy->notes;
+		/* The primary does not say whose full copy it was. It needs a new connection. */
+		if (has_begun_one && n->joined_us != 0 &&
+		    (!client || client->id != n->connection_id))
+			count_full_copy(c, n);
+		else if (copy->view.role.is_linked && lag_has_kept_up(c, copy, case_stale_us(c)))
+			n->full_copy_count = n->rest_minutes = 0;
+		n->connection_id = client ? client->id : 0;
+	}
+}
+
+static bool points_at(const struct copy *copy, const struct copy *primary)
+{
+	const struct copy_view *v = &copy->view;
+	return v->role.is_replica && v->master_port == primary->port &&
+	       strcmp(v->master_host, primary->host) == 0;
+}
+
+static bool is_linked(const struct copy *copy, const struct copy *primary)
+{
+	const struct copy_view *v = &copy->view;
+	return v->role.is_linked && !v->is_loading &&
+	       strcmp(v->role.history, primary->view.role.history) == 0;
+}
+
+/* --- the record ---------------------------------------------------------------------------- */
+
+static bool record_state(const struct server_case *c, const struct copy *copy,
+			 enum follower_state state, const char *what, struct step *out)
+{
+	struct primary_record next = c->record;
+	const struct copy_process process = copy_process_of(copy);
+	primary_record_set_follower(&next, &process, state);
+	return step_record(out, &next, "replica %s %s", copy->address, what);
+}
+
+static bool admit(struct server_case *c, struct copy *copy, struct step *out)
+{
+	const struct copy *primary = case_primary(c);
+	char why[COPIES_WHY_SIZE];
+	if (copy->view.is_loading) return false;
+	/* Else it would try to log in once a second. */
+	if (!fitness_is_good(c, copy))
+		return points_at(copy, primary) && step_order(out, STEP_CUT, copy);
+	if (c->record.follower_count == PRIMARIES_FOLLOWERS_MAX ||
+	    !admission_may_join(c, primary, copy, why))
+		return false;
+	copy->notes.granted_us = 0;
+	return record_state(c, copy, c->record.alone ? FOLLOWER_ACTIVE : FOLLOWER_HELD, "joins",
+			    out);
+}
+
+static bool is_in_full_copy(const struct copy *copy, const struct copy *primary)
+{
+	const struct copy_view *v = &copy->view;
+	const struct replica_client *client = copy_view_replica(&primary->view, v->role.process);
+	return !is_linked(copy, primary) && (v->is_loading || v->role.is_syncing || !v->has_label ||
+					     (client && client->is_in_full_copy));
+}
+
+/* An active follower may have confirmed writes until its pause began. */
+static bool hold(struct server_case *c, struct copy *copy, struct step *out)
+{
+	bool has_other = false;
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		has_other |= c->copies[i] != copy && c->copies[i]->view.role.is_linked &&
+			     lag_is_in_step(c, c->copies[i], case_stale_us(c));
+	if (!has_other || !is_in_full_copy(copy, case_primary(c))) return false;
+	case_hurry(c, JOINING_POLL_MS);
+	if (copy->notes.held_us == 0) return step_order(out, STEP_HOLD, copy);
+	return lag_any_has_all(c, copy->notes.held_us) &&
+	       record_state(c, copy, FOLLOWER_HELD, "confirms nothing until it has its full copy",
+			    out);
+}
+
+static bool change_state(struct server_case *c, struct copy *copy, struct step *out)
+{
+	const bool has_link = is_linked(copy, case_primary(c));
+	if (primary_record_is_damaged(&c->record, copy->address)) {
+		if (has_link && copy->notes.has_lost_history) {
+			struct primary_record next = c->record;
+			primary_record_remove_damaged(&next, copy->address);
+			return step_record(out, &next, "replica %s is whole again", copy->address);
+		}
+	} else if (has_link && case_follows_as(c, copy, FOLLOWER_HELD)) {
+		copy->notes.held_us = c->now_us; /* so that it gets the order that ends the pause */
+		return record_state(c, copy, FOLLOWER_ACTIVE, "has its copy", out);
+	}
+	if (case_follows_as(c, copy, FOLLOWER_DISCONNECTED))
+		return record_state(c, copy, FOLLOWER_ACTIVE, "answers again", out);
+	return case_follows_as(c, copy, FOLLOWER_ACTIVE) && hold(c, copy, out);
+}
+
+/* --- orders -------------------------------------------------------------------------------- */
+
+static bool needs_order_to_follow(const struct server_case *c, const struct copy *primary,
+				  const struct copy *copy)
+{
+	const struct copy_view *v = &copy->view;
+	const uint64_t age_us = c->now_us - copy->notes.joined_us;
+	if (copy->notes.joined_us == 0 || copy->notes.granted_us != 0 || age_us >= RENEW_US)
+		return true;
+	if (!points_at(copy, primary) || !copy_view_has_user(&primary->view, v->role.process))
+		return true;
+	return !v->role.is_linked && !v->role.is_syncing && age_us >= REJOIN_US;
+}
+
+static bool follow(struct server_case *c, struct copy *copy, struct step *out)
+{
+	struct copy *primary = case_primary(c);
+	struct copy_notes *n = &copy->notes;
+	const bool has_link = is_linked(copy, primary);
+	const bool holds =
+	    case_follows_as(c, copy, FOLLOWER_HELD) || (n->held_us != 0 && !has_link);
+	const bool needs_full_copy =
+	    primary_record_is_damaged(&c->record, copy->address) && !n->has_lost_history;
+	out->follower = copy;
+	if (!needs_full_copy && (holds || n->held_us == 0) &&
+	    !needs_order_to_follow(c, primary, copy))
+		return has_link && n->nudged_us == 0 && case_follows_as(c, copy, FOLLOWER_ACTIVE) &&
+		       !primary_record_is_damaged(&c->record, copy->address) &&
+		       step_order(out, STEP_NUDGE, primary);
+	if (n->granted_us == 0) return step_order(out, STEP_GRANT, primary);
+	if (!holds) n->held_us = 0;
+	out->holds = holds;
+	out->needs_full_copy = needs_full_copy;
+	return step_order(out, STEP_FOLLOW, copy);
+}
+
+static bool join(struct server_case *c, struct copy *copy, struct step *out)
+{
+	const struct follower_entry *follower = primary_record_follower(&c->record, copy->address);
+	if (!follower) return admit(c, copy, out);
+	if (leaving_is_due(c, follower)) return false;
+	if (!lag_has_kept_up(c, copy, case_stale_us(c)) ||
+	    (c->record.alone && !copy->notes.is_slow))
+		case_hurry(c, c->now_us < copy->notes.joined_us + JOINING_US ? JOINING_POLL_MS
+									     : SYNCING_POLL_MS);
+	return change_state(c, copy, out) || (!copy->view.is_loading && follow(c, copy, out));
+}
+
+bool joining_next(struct server_case *c, struct step *out)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (copy == case_primary(c) || !copy->is_answering || copy->is_busy) continue;
+		if (copy->is_listed && join(c, copy, out)) return true;
+		if (!copy->is_listed && copy->notes.joined_us != 0 &&
+		    !primary_record_follower(&c->record, copy->address))
+			return step_order(out, STEP_DETACH, copy);
+	}
+	return false;
+}

@@ -1,0 +1,22 @@
+/* joining.h - the rules for copies that become followers, and for followers that need a full copy.
+ *
+ * A replica is in the record before it gets a user at the primary.
+ *
+ * WAIT counts any replica, and a Redis that loads its data cannot be cut off. It would confirm the
+ * writes of an old primary as soon as it has loaded. So while another replica protects the server,
+ * a follower without a link is held: CLIENT PAUSE keeps it from applying the primary's writes. The
+ * record says "held" only after the pause has begun, and "active" before it ends.
+ *
+ * Threads, ownership, errors: as server_case.h. The recorded primary answers.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_JOINING_H
+#define TWINRING_AGENT_PROMOTE_JOINING_H
+
+#include "agent/promote/server_case.h"
+
+/* Count the full copies of each follower. One that fails again and again becomes unfit. */
+void joining_watch(struct server_case *c);
+/* The primary is not busy. False: there is nothing to do now. */
+bool joining_next(struct server_case *c, struct step *out);
+
+#endif

@@ -1,0 +1,147 @@
+#include "agent/promote/lag.h"
+
+#include <stdio.h>
+
+#include "agent/promote/fitness.h"
+
+enum {
+	SLOW_AFTER_LATE = 3,	 /* so many late tests ... */
+	SLOW_WINDOW_BITS = 0xff, /* ... among the last eight make a follower slow */
+	QUICK_AFTER_BITS = 0x7,	 /* three tests in time end that */
+};
+
+static void measure(struct copy *copy, const struct copy_view *primary)
+{
+	struct copy_notes *n = &copy->notes;
+	const struct copy_view *v = &copy->view;
+	if (!v->role.is_linked || v->is_loading ||
+	    strcmp(v->role.history, primary->role.history) != 0) {
+		n->nudged_us = n->goal_us = 0;
+		return;
+	}
+	/* After a full copy the link is up for a while before the primary sends anything. */
+	if (n->nudged_us == 0 || primary->asked_us < n->nudged_us) return;
+	if (n->goal_us != 0 && v->role.offset < n->goal) return;
+	if (n->goal_us > n->proven_us) n->proven_us = n->goal_us;
+	if (v->role.offset >= primary->role.offset) n->proven_us = primary->asked_us;
+	n->goal = primary->role.offset;
+	n->goal_us = primary->asked_us;
+}
+
+/* A damaged follower has the primary's offset, but not its data. */
+static bool can_confirm(const struct server_case *c, const struct copy *copy)
+{
+	return case_follows_as(c, copy, FOLLOWER_ACTIVE) &&
+	       !primary_record_is_damaged(&c->record, copy->address);
+}
+
+void lag_measure(struct server_case *c)
+{
+	const struct copy_view *primary = &case_primary(c)->view;
+	const bool is_new_history = strcmp(c->notes.history, primary->role.history) != 0;
+	snprintf(c->notes.history, sizeof(c->notes.history), "%.40s", primary->role.history);
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (is_new_history) copy->notes.goal_us = 0;
+		if (can_confirm(c, copy)) measure(copy, primary);
+	}
+}
+
+bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+{
+	const struct copy_view *primary = &case_primary(c)->view;
+	const struct follower_entry *follower = primary_record_follower(&c->record, copy->address);
+	if (!follower || follower->state != FOLLOWER_ACTIVE || !copy->is_listed ||
+	    case_has_failed(c, copy))
+		return false;
+	if (copy->is_answering && (!can_confirm(c, copy) || !fitness_is_good(c, copy)))
+		return false;
+	return primary->acking_count > 0 && copy->notes.proven_us != 0 &&
+	       copy->notes.proven_us + age_us >= primary->asked_us;
+}
+
+bool lag_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+{
+	return !copy->notes.is_slow && lag_has_kept_up(c, copy, age_us);
+}
+
+bool lag_any_in_step(const struct server_case *c, uint64_t age_us)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (lag_is_in_step(c, c->copies[i], age_us)) return true;
+	return false;
+}
+
+bool lag_any_has_all(const struct server_case *c, uint64_t at_us)
+{
+	for (uint32_t i = 0; at_us != 0 && i < c->copy_count; i++)
+		if (lag_is_in_step(c, c->copies[i], case_stale_us(c)) &&
+		    c->copies[i]->notes.proven_us >= at_us)
+			return true;
+	return false;
+}
+
+/* --- confirmations ------------------------------------------------------------------------- */
+
+static bool is_tested(const struct server_case *c, const struct copy *copy)
+{
+	return can_confirm(c, copy) && copy->view.role.is_linked && copy->notes.nudged_us != 0;
+}
+
+uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
+{
+	const struct copy *primary = case_primary(c);
+	uint32_t count = 0;
+	*limit_ms_out = c->settings.confirm_ms;
+	if (c->settings.mode != CASE_IN_FORCE || c->settings.confirm_ms == 0 ||
+	    !copy_is(primary, c->record.primary.process) || !primary->view.role.is_master ||
+	    copy_view_refuses_writes(&primary->view) || c->notes.handover.phase != HANDOVER_NONE)
+		return 0;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		if (!is_tested(c, c->copies[i])) continue;
+		count++;
+		/* A follower right at the limit would come and go. */
+		if (c->copies[i]->notes.is_slow)
+			*limit_ms_out = c->settings.confirm_ms - c->settings.confirm_ms / 4;
+	}
+	return count;
+}
+
+/* NULL: no line of INFO is clearly about this copy, as when it announces another address. */
+static const struct replica_ack *ack_of(const struct server_case *c, const struct copy *copy,
+					const struct copy_view *after)
+{
+	const struct replica_client *client =
+	    copy_view_replica(&case_primary(c)->view, copy->view.role.process);
+	const struct replica_ack *found = NULL;
+	for (uint32_t i = 0; client && i < after->ack_count; i++) {
+		const struct replica_ack *ack = &after->acks[i];
+		if (ack->port != copy->view.tcp_port || strcmp(ack->ip, client->ip) != 0) continue;
+		if (found) return NULL;
+		found = ack;
+	}
+	return found;
+}
+
+static void note_confirmation(struct copy_notes *n, bool is_late)
+{
+	n->late_bits = (n->late_bits << 1 | is_late) & SLOW_WINDOW_BITS;
+	if (is_late && __builtin_popcount(n->late_bits) >= SLOW_AFTER_LATE) n->is_slow = true;
+	if ((n->late_bits & QUICK_AFTER_BITS) == 0) n->is_slow = false;
+}
+
+void lag_note_test(struct server_case *c, uint64_t goal, const struct copy_view *after)
+{
+	uint32_t late_count = 0, limit_ms = 0;
+	if (lag_plan_test(c, &limit_ms) == 0 || after->ack_count == 0 ||
+	    strcmp(after->role.history, c->notes.history) != 0)
+		return;
+	for (uint32_t i = 0; i < after->ack_count; i++) late_count += after->acks[i].offset < goal;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (!is_tested(c, copy)) continue;
+		const struct replica_ack *ack = ack_of(c, copy, after);
+		note_confirmation(&copy->notes,
+				  ack ? ack->offset < goal : late_count == after->ack_count);
+	}
+}

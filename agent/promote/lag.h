@@ -1,0 +1,29 @@
+/* lag.h - how far each follower has come, and whether it confirms writes in time.
+ *
+ * Threads, ownership, errors: as server_case.h. The case has a record.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_LAG_H
+#define TWINRING_AGENT_PROMOTE_LAG_H
+
+#include "agent/promote/server_case.h"
+
+/* A follower that lags by less than this can be waited for, and can take over. */
+enum { IN_STEP_US = 500000 };
+
+/* Note how far each follower has come. The recorded primary answers. */
+void lag_measure(struct server_case *c);
+/* True if the copy is a fit follower that has all that the primary had `age_us` before the
+ * primary's last view. */
+bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint64_t age_us);
+/* The same, and it confirms writes in time. */
+bool lag_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us);
+bool lag_any_in_step(const struct server_case *c, uint64_t age_us);
+/* True if a follower in step has all that the primary had at this time. */
+bool lag_any_has_all(const struct server_case *c, uint64_t at_us);
+
+/* How many followers a test of confirmations has to wait for, and how long. 0: make no test. */
+uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out);
+/* The test has waited for the offset `goal`, and `after` has the primary's INFO from then. */
+void lag_note_test(struct server_case *c, uint64_t goal, const struct copy_view *after);
+
+#endif

@@ -1,0 +1,125 @@
+#include "agent/promote/leaving.h"
+
+#include "agent/promote/counting.h"
+#include "agent/promote/fitness.h"
+#include "agent/promote/lag.h"
+
+bool leaving_set_alone(const struct server_case *c, const char *why, struct step *out)
+{
+	struct primary_record next = c->record;
+	next.alone = true;
+	return step_record(out, &next, "the primary goes on alone: %s", why);
+}
+
+bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower)
+{
+	const struct copy *copy = case_copy(c, follower->address);
+	if (!copy || !copy->is_listed) return true;
+	if (copy->is_answering)
+		return !copy_is(copy, follower->process) || !fitness_is_good(c, copy);
+	/* Redis answers nobody while it frees its old data. A new connection would start the full
+	 * copy anew. The primary ends a connection that stays silent for its repl-timeout. */
+	const struct replica_client *client =
+	    copy_view_replica(&case_primary(c)->view, follower->process);
+	return case_has_failed(c, copy) && !(client && client->is_in_full_copy);
+}
+
+static const char *why_leaving(const struct copy *copy, const struct follower_entry *follower)
+{
+	if (!copy || !copy->is_listed) return "was removed";
+	if (!copy->is_answering) return "does not answer";
+	return copy_is(copy, follower->process) ? "is unfit" : "has restarted";
+}
+
+/* True if the primary acknowledges no write by itself. A follower that lags then has them all. */
+static bool never_alone(const struct server_case *c)
+{
+	return c->settings.needs_two || copy_view_refuses_writes(&case_primary(c)->view);
+}
+
+/* True if writes can still expect a follower to confirm them. */
+static bool expects_follower(const struct server_case *c)
+{
+	const uint64_t stale_us = case_stale_us(c);
+	bool any_stays = false;
+	for (uint32_t i = 0; i < c->record.follower_count; i++)
+		any_stays |= !leaving_is_due(c, &c->record.followers[i]);
+	const bool is_promoted = c->notes.recorded_us <= c->expect_until_us &&
+				 c->notes.well_us <= c->expect_until_us + stale_us;
+	const uint64_t early_us = is_promoted ? c->expect_until_us : c->notes.well_us + stale_us;
+	const bool is_early = case_primary(c)->view.asked_us < early_us;
+	return any_stays && (is_early || lag_any_in_step(c, stale_us));
+}
+
+static bool keep_disconnected(const struct server_case *c, uint32_t index, struct step *out)
+{
+	if (c->record.followers[index].state == FOLLOWER_DISCONNECTED) return false;
+	struct primary_record next = c->record;
+	next.followers[index].state = FOLLOWER_DISCONNECTED;
+	next.cutoff = counting_cutoff(c);
+	return step_record(out, &next, "replica %s does not answer, and is disconnected",
+			   next.followers[index].address);
+}
+
+static bool drop_follower(struct server_case *c, uint32_t index, struct step *out)
+{
+	struct copy *primary = case_primary(c);
+	const struct follower_entry *follower = &c->record.followers[index];
+	struct copy *copy = case_copy(c, follower->address);
+	if (copy_view_has_user(&primary->view, follower->process)) {
+		if (copy) copy->notes.revoked_us = 0;
+		memcpy(out->process, follower->process, sizeof(out->process));
+		return step_order(out, STEP_REVOKE, primary);
+	}
+	if (copy && copy->notes.revoked_us == 0) copy->notes.revoked_us = primary->view.asked_us;
+	struct primary_record next = c->record;
+	if (!next.alone && follower->state != FOLLOWER_HELD &&
+	    !(copy && lag_any_has_all(c, copy->notes.revoked_us))) {
+		if (copy && expects_follower(c)) {
+			case_hurry(c, JOINING_POLL_MS);
+			return false;
+		}
+		if (copy && copy->is_listed && !copy->is_answering && never_alone(c))
+			return keep_disconnected(c, index, out);
+		next.alone = true;
+	}
+	next.followers[index] = next.followers[--next.follower_count];
+	next.cutoff = counting_cutoff(c);
+	if (copy) copy->notes.proven_us = copy->notes.held_us = 0;
+	return step_record(out, &next, "replica %s %s", follower->address,
+			   why_leaving(copy, follower));
+}
+
+/* A restart or CONFIG RESETSTAT clears the counters that show the damage, but not the damage. */
+static bool record_damage(struct server_case *c, struct step *out)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (copy == case_primary(c) || !copy->is_listed || !copy->is_answering ||
+		    !fitness_is_damaged(c, copy))
+			continue;
+		copy->notes.has_lost_history = false;
+		if (primary_record_is_damaged(&c->record, copy->address)) continue;
+		struct primary_record next = c->record;
+		primary_record_add_damaged(&next, copy->address);
+		return step_record(out, &next, "%s has skipped or evicted writes", copy->address);
+	}
+	return false;
+}
+
+bool leaving_next(struct server_case *c, struct step *out)
+{
+	if (record_damage(c, out)) return true;
+	/* First, so that writes need no replica when the last one is disconnected. */
+	if (!c->record.alone && !never_alone(c) && !expects_follower(c))
+		return leaving_set_alone(c, "no replica is in step", out);
+	for (uint32_t i = 0; i < c->record.follower_count; i++) {
+		const struct follower_entry *follower = &c->record.followers[i];
+		if (leaving_is_due(c, follower)) {
+			if (drop_follower(c, i, out)) return true;
+		} else {
+			case_copy(c, follower->address)->notes.revoked_us = 0;
+		}
+	}
+	return false;
+}

@@ -1,0 +1,23 @@
+/* leaving.h - the rules for followers that fail, restart, become unfit or are removed.
+ *
+ *   - A follower loses its user before it leaves the record.
+ *   - It leaves when another one has all that it may have confirmed, or with `alone`.
+ *   - If the primary may not go on alone, a silent follower that nobody can replace stays in the
+ *     record: it has every acknowledged write.
+ *   - A follower in a full copy may be silent for long. It stays while it is connected.
+ *
+ * Threads, ownership, errors: as server_case.h.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_LEAVING_H
+#define TWINRING_AGENT_PROMOTE_LEAVING_H
+
+#include "agent/promote/server_case.h"
+
+/* True if the follower has to leave the record. The recorded primary answers. */
+bool leaving_is_due(const struct server_case *c, const struct follower_entry *follower);
+/* The recorded primary answers, and is not busy. False: there is nothing to do now. */
+bool leaving_next(struct server_case *c, struct step *out);
+/* The record that lets the primary acknowledge writes by itself. Returns true. */
+bool leaving_set_alone(const struct server_case *c, const char *why, struct step *out);
+
+#endif

@@ -1,0 +1,94 @@
+#include "agent/promote/progress.h"
+
+bool progress_is_known(const struct server_case *c, const struct copy *copy)
+{
+	const struct copy_view *v = &copy->view;
+	if (v->is_loading || !v->has_label) return false;
+	/* The label of a pool that was just renamed still has the old name. */
+	return case_owns_label(c, &v->label) ||
+	       (c->has_record && strcmp(v->label.process, c->record.primary.process) == 0);
+}
+
+struct data_position progress_position(const struct server_case *c, const struct copy *copy)
+{
+	if (!progress_is_known(c, copy)) return (struct data_position){ 0 };
+	return (struct data_position){ copy->view.label.term, copy->view.progress };
+}
+
+static bool same_history(const struct copy_view *a, const struct copy_view *b)
+{
+	return strcmp(a->role.history, b->role.history) == 0;
+}
+
+/* A master that was promoted, or has restarted from a snapshot, names the history before. */
+static bool has_offset_of(const struct copy_view *a, const struct copy_view *b)
+{
+	if (same_history(a, b)) return a->role.offset >= b->role.offset;
+	return strcmp(a->history_before, b->role.history) == 0 && a->offset_before > b->role.offset;
+}
+
+/* Keys with a lifetime do not count: a master drops expired ones when it loads. */
+static uint64_t lasting_keys(const struct copy_view *v)
+{
+	return v->key_count > v->expiring_count ? v->key_count - v->expiring_count : 0;
+}
+
+static bool all_writes_are_counted(const struct server_case *c)
+{
+	return !c->record.has_uncounted_writes && c->notes.counting.suspect_us == 0 &&
+	       c->notes.counting.uncounted_us == 0;
+}
+
+bool progress_contains(const struct server_case *c, const struct copy *a, const struct copy *b)
+{
+	const struct copy_view *x = &a->view, *y = &b->view;
+	if (x->is_loading || y->is_loading || !x->knows_keys || !y->knows_keys) return false;
+	if (a == b) return true;
+	if (!progress_is_known(c, b)) return progress_is_known(c, a) || !copy_view_has_data(y);
+	if (!progress_is_known(c, a)) return false;
+	if (x->label.term != y->label.term) return x->label.term > y->label.term;
+	const bool has_counters = x->progress != 0 && y->progress != 0;
+	if (has_counters && x->progress != y->progress) return x->progress > y->progress;
+	if (has_offset_of(x, y)) return true;
+	/* A writer that does not count may have begun too late for the coordinator to notice. */
+	return has_counters && all_writes_are_counted(c) && lasting_keys(x) >= lasting_keys(y);
+}
+
+bool progress_covers(const struct server_case *c, const struct copy *a, const struct copy *silent)
+{
+	const struct follower_entry *follower =
+	    primary_record_follower(&c->record, silent->address);
+	if (silent == case_primary(c) || (follower && follower->state != FOLLOWER_DISCONNECTED))
+		return false;
+	return !c->record.is_doubted && c->record.cutoff.term != 0 &&
+	       data_position_compare(progress_position(c, a), c->record.cutoff) >= 0;
+}
+
+static int compare(uint64_t a, uint64_t b)
+{
+	return a < b ? -1 : a > b;
+}
+
+int progress_rank(const struct server_case *c, const struct copy *a, const struct copy *b)
+{
+	const struct copy_view *x = &a->view, *y = &b->view;
+	const struct data_position at_a = progress_position(c, a), at_b = progress_position(c, b);
+	int order = compare(progress_is_known(c, a), progress_is_known(c, b));
+	if (order == 0) order = compare(at_a.term, at_b.term);
+	if (order == 0 && at_a.progress != 0 && at_b.progress != 0)
+		order = compare(at_a.progress, at_b.progress);
+	if (order == 0 && progress_is_known(c, a))
+		order = compare(has_offset_of(x, y), has_offset_of(y, x));
+	return order != 0 ? order : compare(lasting_keys(x), lasting_keys(y));
+}
+
+bool progress_is_in_gap(const struct server_case *c, const struct copy *copy)
+{
+	const struct data_position at = progress_position(c, copy);
+	for (uint32_t i = 0; i < c->record.gap_count; i++) {
+		const struct data_gap *gap = &c->record.gaps[i];
+		if (at.term < gap->until_term && data_position_compare(at, gap->from) > 0)
+			return true;
+	}
+	return false;
+}
