@@ -5,6 +5,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/copy_guard.h"
+#include "agent/ctl/copy_losses.h"
 #include "agent/ctl/copy_watch.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/store/chain.h"
@@ -95,6 +96,19 @@ static enum ctl_exit prepare(struct promotion *p, const struct pool_view *v, con
 		return e;
 	}
 	return CTL_REFUSED;
+}
+
+/* With --json the text goes to stderr. */
+static void tell_losses(const struct promotion *p)
+{
+	struct scratch text = { 0 };
+	json_t *report;
+	copy_watch_read(p->ctl, p->pool, p->server, &report);
+	copy_losses_print(p->pool, p->server, report, p->wish.to, &text);
+	if (p->ctl->json) out_note("%.*s", (int)text.n - 1, text.p);
+	else out_text(scratch_slice(&text));
+	json_decref(report);
+	scratch_fini(&text);
 }
 
 /* --- the request --------------------------------------------------------------------------- */
@@ -204,6 +218,8 @@ static enum ctl_exit tell_outcome(const struct promotion *p, bool has_waited)
 		    p->pool, p->server, obstacle(p), p->pool);
 		return CTL_FAILED;
 	}
+	if (p->wish.warning[0] != '\0')
+		out_note("warning: %s: %s: %s", p->pool, p->server, p->wish.warning);
 	if (p->ctl->json)
 		out_json(json_pack("{s:s, s:s, s:b, s:s?}", "pool", p->pool, "server", p->server,
 				   "done", is_done, "primary", is_done ? p->wish.to : NULL));
@@ -228,6 +244,8 @@ static enum ctl_exit promote_run(struct ctl *c, const struct args *a)
 	if (p.is_needless) return tell_outcome(&p, waits);
 	node_name(node, p.server);
 	pool_path(p.path, p.pool, "promote/%s", node);
+	if (p.wish.lose_writes) tell_losses(&p);
+	if (p.wish.lose_writes && c->dry_run && !c->json) return CTL_OK;
 	e = request(&p);
 	if (e != CTL_OK || c->dry_run) return e;
 	e = await_answer(&p, waits ? GIVE_UP_US : BRIEF_US);
@@ -250,7 +268,8 @@ const struct ctl_command cmd_promote = {
 	    "Without HOST:PORT the coordinator chooses the replica. Writes pause for a moment, "
 	    "and\n"
 	    "none is lost. If the coordinator cannot be sure of that, it refuses. Then stop the\n"
-	    "old primary for good, and add --lose-writes.\n",
+	    "old primary for good, and add --lose-writes. That takes the copy with the most, and\n"
+	    "first prints what each copy has and what will be lost; --dry-run prints only that.\n",
 	.least = 2,
 	.most = 3,
 	.first = OPERAND_POOL,

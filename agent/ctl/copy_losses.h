@@ -1,0 +1,19 @@
+/* copy_losses.h - say what each copy of a server has, and what `promote --lose-writes` will lose.
+ *
+ * Threads:   one.
+ * Ownership: arguments are borrowed.
+ * Errors:    if the coordinator reports nothing of the copies' data, the text says so.
+ */
+#ifndef TWINRING_AGENT_CTL_COPY_LOSSES_H
+#define TWINRING_AGENT_CTL_COPY_LOSSES_H
+
+#include <jansson.h>
+
+#include "common/base/scratch.h"
+
+/* `report`: of the server, as in copies_report.h; may be NULL. `to`: the copy that the operator has
+ * named, or "". Appends whole lines. */
+void copy_losses_print(const char *pool, const char *server, const json_t *report, const char *to,
+		       struct scratch *out);
+
+#endif
