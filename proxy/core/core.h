@@ -79,6 +79,7 @@ struct core {
 	struct core_multi multi;
 	struct core_routes routes;
 	struct core_flows flows;
+	struct core_backlogs backlogs;
 
 	struct garbage *garbage;
 };

@@ -74,6 +74,15 @@ struct core_servers {
 	struct replica_readers *readers; /* server/replica_reads.c; NULL: no pool reads replicas */
 };
 
+/* server/backlog.c */
+struct stray_pop;
+struct core_backlogs {
+	struct backlog *all;  /* a hash table; NULL: no request waits for a primary */
+	uint32_t stray_count; /* pops whose elements may have to be put back */
+	bool is_closing;
+	void (*on_stray_pop)(struct core *core, const struct stray_pop *pop);
+};
+
 /* routes/multi.c */
 struct core_multi {
 	struct multi_scratch *scratch; /* NULL before the first request with several keys */

@@ -71,6 +71,27 @@ static void request_free(struct core *core, struct request *req)
 	if (view) view_unref(view);
 }
 
+void request_keep_bytes(struct core *core, struct request *req)
+{
+	struct buf *before = req->sent_buf;
+	if (req->body.n == 0) {
+		const struct buf *in = req->head.n >= BUF_REF_MIN ? req->in : NULL;
+		const bool is_inside =
+		    in && req->head.p >= in->data && req->head.p < in->data + in->cap;
+		req->sent_buf =
+		    buf_hold(&core->bufs, is_inside ? req->in : NULL, req->head, &req->sent);
+	} else {
+		struct buf *b = req->sent_buf = buf_get(&core->bufs, req->head.n + req->body.n);
+		memcpy(mempcpy(b->data, req->head.p, req->head.n), req->body.p, req->body.n);
+		b->len = (uint32_t)(req->head.n + req->body.n);
+		req->sent = (struct slice){ b->data, b->len };
+	}
+	req->head = req->sent;
+	req->body = (struct slice){ 0 };
+	req->in = req->sent_buf;
+	if (before) buf_unref(before);
+}
+
 void request_drop(struct core *core, struct request *req)
 {
 	assert(req->flags & REQ_AWAITED);

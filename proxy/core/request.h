@@ -117,6 +117,13 @@ static inline struct lane_choice lane_shared(uint8_t dialect)
 	return (struct lane_choice){ .dialect = dialect, .kind = LANE_SHARED };
 }
 
+/* What a request does while its server with replicas is in trouble: server/backlog.h. */
+enum patience {
+	PATIENCE_FULL,	  /* it waits for a primary */
+	PATIENCE_ONE_TRY, /* it fails if it has not run, because its sender can ask elsewhere */
+	PATIENCE_NONE,	  /* it also fails at once if its check fails, and is never undone */
+};
+
 /* What a command of several steps keeps with its request. This is the first field of the command's
  * own struct. It is freed with the request, also if the client has gone. */
 struct request_state {
@@ -146,7 +153,8 @@ struct request {
 	/* After a timeout was answered, the reply is passed on as well. The frame that sets this
 	 * becomes the request's bottom frame, and drops the request later. */
 	bool wants_late;
-	bool keeps_dest; /* it is a read that must not be sent to another copy of its server */
+	uint8_t patience : 2; /* enum patience */
+	bool keeps_dest : 1;  /* it is a read that must not be sent to another copy of its server */
 
 	struct slice key, head, body;
 	const struct command *cmd;   /* as long as `key`; NULL: a part of a split request */
@@ -220,6 +228,9 @@ static inline void request_keep_key(struct request *req)
 	memcpy(req->kept_key, req->key.p, 16);
 	memcpy(req->kept_key + n - 16, req->key.p + n - 16, 16);
 }
+
+/* Keep `head` and `body` in one piece in `sent`. That piece is the request's `head` from now on. */
+void request_keep_bytes(struct core *core, struct request *req);
 
 /* The awaiting side lets go. */
 void request_drop(struct core *core, struct request *req);

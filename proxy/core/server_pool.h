@@ -39,7 +39,8 @@ struct server_copy {
 	bool is_replica;
 	/* Only of the primary: */
 	uint64_t term;
-	struct pool_server *replicas; /* [replica_count]: those that may be read */
+	char history[LABEL_PROCESS_MAX]; /* its master_replid */
+	struct pool_server *replicas;	 /* [replica_count]: those that may be read */
 	uint32_t replica_count;
 	uint32_t preferred_count;   /* reads try so many of them before the primary */
 	uint32_t replica_dest_base; /* replica i is destination replica_dest_base + i */

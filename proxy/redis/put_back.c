@@ -4,6 +4,8 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "proxy/redis/pop_undo.h"
+#include "proxy/server/backlog.h"
 
 enum {
 	PUT_BACK_US = 100000,
@@ -27,7 +29,8 @@ struct put_back {
 	 * missed the pop, and would have the elements twice. */
 	uint64_t primary_id;
 	uint32_t tries;
-	bool is_new; /* it has not been sent yet */
+	bool is_stray; /* no listener is known, so the name of its pool counts */
+	bool is_new;   /* it has not been sent yet */
 	struct slice argv[];
 };
 
@@ -43,7 +46,8 @@ static void put_back_lose(struct put_back *b, const char *why)
 	const struct core *core = &b->by.worker->core;
 	const struct route *root = core->view ? view_pool_root(core->view, b->pool) : NULL;
 	if (root) wait_count(b->by.worker, root->pool, POOL_pops_lost);
-	log_warn("an element of '%.*s' %s, and %s", key_shown(b->q.argv[0]), b->q.argv[0].p,
+	const struct slice key = b->q.argv[b->q.first_key];
+	log_warn("an element of '%.*s' %s, and %s", key_shown(key), key.p,
 		 b->primary_id ? "may be lost: no replica confirmed its pop"
 			       : "is lost: the client that it was taken for has gone",
 		 why);
@@ -72,7 +76,7 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 	}
 	if (a->err == ERR_UNCONFIRMED && !b->primary_id)
 		log_warn("an element of '%.*s' was put back, but no replica confirmed that",
-			 key_shown(b->q.argv[0]), b->q.argv[0].p);
+			 key_shown(b->q.argv[b->q.first_key]), b->q.argv[b->q.first_key].p);
 	if (a->err == ERR_UNCONFIRMED || (!a->err && a->kind != REPLY_ERROR)) {
 		wait_count(w, req->pool, POOL_put_back);
 		put_back_free(b);
@@ -96,12 +100,13 @@ static bool pool_has_primary(const struct server_pool *pool, uint64_t id)
 
 static void put_back_send(struct put_back *b)
 {
-	const struct route *entry = worker_entry(b->by.worker, b->by.listener);
+	const struct route *entry = b->is_stray ? view_pool_root(b->by.worker->core.view, b->pool)
+						: worker_entry(b->by.worker, b->by.listener);
 	if (entry && b->primary_id && !pool_has_primary(entry->pool, b->primary_id))
 		put_back_lose(b, "its server has another primary");
 	else if (!entry || strcmp(entry->pool->spec->name, b->pool) != 0 ||
-		 !wait_request_send(&b->by, &b->q,
-				    (struct frame){ .reply = on_put_back, .owner = b }))
+		 !wait_request_send_to(&b->by, entry, &b->q,
+				       (struct frame){ .reply = on_put_back, .owner = b }))
 		put_back_lose(b, b->primary_id ? "its pool is gone" : "so has its pool");
 }
 
@@ -110,6 +115,7 @@ static void put_back_resume(struct put_back *b)
 {
 	struct worker *w = b->by.worker;
 	b->is_new = false;
+	io_timer_stop(&b->timer);
 	put_back_send(b);
 	w->waits.takes--;
 }
@@ -117,7 +123,9 @@ static void put_back_resume(struct put_back *b)
 static void put_back_on_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
-	put_back_resume(owner);
+	struct put_back *b = owner;
+	if (b->is_new) put_backs_send(b->by.worker);
+	else put_back_resume(b);
 }
 
 void put_backs_send(struct worker *w)
@@ -138,8 +146,8 @@ void put_backs_close(struct worker *w)
 }
 
 /* `q` and what it points to are copied. */
-static void put_back_new(const struct wait_sender *by, const char *pool,
-			 const struct wait_question *q, uint64_t primary_id)
+static struct put_back *put_back_new(const struct wait_sender *by, const char *pool,
+				     const struct wait_question *q, uint64_t primary_id)
 {
 	size_t bytes = strlen(pool) + 1;
 	for (uint32_t i = 0; i < q->argc; i++) bytes += q->argv[i].n;
@@ -148,6 +156,7 @@ static void put_back_new(const struct wait_sender *by, const char *pool,
 	b->by = *by;
 	b->q = *q;
 	b->primary_id = primary_id;
+	b->q.patience = primary_id ? PATIENCE_NONE : PATIENCE_FULL;
 	b->q.argv = b->argv;
 	for (uint32_t i = 0; i < q->argc; i++) {
 		b->argv[i] = (struct slice){ text, q->argv[i].n };
@@ -158,52 +167,28 @@ static void put_back_new(const struct wait_sender *by, const char *pool,
 	LIST_INSERT_HEAD(&by->worker->waits.put_backs, b, entry);
 	b->is_new = true;
 	by->worker->waits.takes++; /* until it is sent */
+	return b;
 }
 
-/* Of a bulk or, with RESP3, a double. */
-static struct slice text_of(struct slice value)
-{
-	return value.n > 0 && value.p[0] == ',' ? (struct slice){ value.p + 1, value.n - 3 }
-						: resp_text(value);
-}
-
-/* Elements go back in the reverse order.
- * `primary_id`: see struct put_back. */
+/* `primary_id`: see struct put_back. */
 static void put_back_reply(const struct wait_sender *by, const struct wait_command *c,
 			   const struct request *req, struct slice reply, uint64_t primary_id)
 {
-	uint64_t count = 1;
+	struct pop_undo undo;
 	if (wait_command_is_whole(c)) {
 		/* The element stays in BLMOVE's destination, or among the group's pending entries.
 		 */
 		if (wait_command_takes(c)) wait_count(by->worker, req->pool, POOL_pops_lost);
 		return;
 	}
-	struct wait_question q = { .id = (enum resp_id)c->kind->gives, .key_count = 1 };
-	bool scores = q.id == RESP_ZADD;
-	if (c->kind->form == WAIT_MPOP) {
-		wait_enter_array(&reply);
-		resp_next_value(&reply); /* the key */
-		count = wait_enter_array(&reply);
-		if (!scores && resp_is(c->argv[c->first_key + c->key_count], "right"))
-			q.id = RESP_RPUSH;
-	}
-	struct slice *argv = xcalloc(1 + 2 * count, sizeof(*argv));
-	argv[0] = req->key;
-	for (uint64_t i = count; i-- > 0;) {
-		struct slice element = resp_next_value(&reply);
-		if (!scores) {
-			argv[1 + i] = resp_text(element);
-			continue;
-		}
-		wait_enter_array(&element); /* ZADD wants the score first */
-		argv[2 + 2 * i] = resp_text(resp_next_value(&element));
-		argv[1 + 2 * i] = text_of(element);
-	}
-	q.argv = argv;
-	q.argc = (uint32_t)(1 + count * (1 + scores));
-	put_back_new(by, req->pool->spec->name, &q, primary_id);
-	free(argv);
+	const bool is_right =
+	    c->kind->form == WAIT_MPOP && resp_is(c->argv[c->first_key + c->key_count], "right");
+	const struct pop pop = { .id = (enum resp_id)c->kind->takes,
+				 .key = req->key,
+				 .is_right = is_right };
+	if (!pop_undo_init(&undo, &pop, reply)) return;
+	put_back_new(by, req->pool->spec->name, &undo.question, primary_id);
+	pop_undo_fini(&undo);
 }
 
 void put_back(const struct wait_sender *by, const struct wait_command *command,
@@ -223,4 +208,26 @@ void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *
 	wait_count(by->worker, req->pool, POOL_pops_lost);
 	log_warn("an element of '%.*s' may be lost: server %s did not answer a pop: %s",
 		 key_shown(req->key), req->key.p, a->server, err_text(a->err));
+}
+
+void put_back_stray(struct core *core, const struct stray_pop *stray)
+{
+	struct worker *w = (struct worker *)((char *)core - offsetof(struct worker, core));
+	const struct wait_sender by = { .worker = w, .resp = 2, .lane = stray->lane };
+	const struct pop pop = pop_read(stray->command);
+	struct pop_undo undo;
+	if (!pop_undo_init(&undo, &pop, stray->reply)) return;
+	const struct wait_question *q = &undo.question;
+	if (stray->fate == STRAY_IN_DOUBT) {
+		wait_count(w, stray->pool, POOL_pops_lost);
+		log_warn("an element of '%.*s' may be lost: no primary has confirmed its pop",
+			 key_shown(q->argv[q->first_key]), q->argv[q->first_key].p);
+	} else {
+		struct put_back *b =
+		    put_back_new(&by, stray->pool->spec->name, q,
+				 stray->fate == STRAY_AT_PRIMARY ? stray->primary_id : 0);
+		b->is_stray = true;
+		io_timer_set(&b->timer, 0);
+	}
+	pop_undo_fini(&undo);
 }

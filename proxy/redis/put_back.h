@@ -1,4 +1,4 @@
-/* put_back.h - elements that a blocking pop took, and that no client can get, return to their key.
+/* put_back.h - elements that a pop took, and that no client can get, return to their key.
  *
  * While keys move, or the server is away, the push is tried again for a minute.
  *
@@ -11,6 +11,8 @@
 
 #include "proxy/redis/wait_request.h"
 
+struct stray_pop;
+
 /* `a` has the elements that `req`, a pop of req->key for `command`, has taken. They leave with the
  * next put_backs_send(). */
 void put_back(const struct wait_sender *by, const struct wait_command *command,
@@ -19,6 +21,9 @@ void put_back(const struct wait_sender *by, const struct wait_command *command,
  * the primary that gave them. */
 void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *command,
 		       const struct request *req, const struct answer *a);
+
+/* For core.backlogs.on_stray_pop: any plain pop, at a server with replicas. */
+void put_back_stray(struct core *core, const struct stray_pop *pop);
 
 /* At the end of the turn. The element that was taken last leaves first, so a list gets its order
  * back. */

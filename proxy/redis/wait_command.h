@@ -16,11 +16,10 @@ enum wait_form {
 	WAIT_STREAMS, /* XREAD BLOCK ms STREAMS key ... id ...: the same without BLOCK ms */
 };
 
-/* The first four fields are enum resp_id. RESP_COUNT: there is no such command. */
+/* The first three fields are enum resp_id. RESP_COUNT: there is no such command. */
 struct wait_kind {
 	uint16_t id;	 /* the client's command */
 	uint16_t takes;	 /* what servers get instead */
-	uint16_t gives;	 /* what puts an element back */
 	uint16_t counts; /* what tells the number of elements */
 	uint8_t form;	 /* enum wait_form */
 };
@@ -39,6 +38,7 @@ struct wait_question {
 	const struct slice *argv;
 	uint32_t argc, first_key, key_count;
 	uint32_t popped_count; /* it takes elements from so many of its first keys */
+	uint8_t patience;      /* enum patience */
 };
 
 /* NULL: the timeout is wrong, and *error_out is the reply. */
@@ -58,7 +58,7 @@ static inline uint32_t wait_command_awaited_count(const struct wait_command *c)
 /* Does one request name all its keys? What such a request takes cannot be put back. */
 static inline bool wait_command_is_whole(const struct wait_command *c)
 {
-	return c->kind->gives == RESP_COUNT;
+	return c->kind->form == WAIT_MOVE || c->kind->form == WAIT_STREAMS;
 }
 
 /* XREAD only reads. All others take elements. */

@@ -183,9 +183,11 @@ bool wait_line_count(struct wait_line *l, uint64_t since)
 {
 	if (!l->can_count) return false;
 	if (l->counts > 0 && l->counted_at > since) return true;
-	const struct wait_question q = {
-		.id = (enum resp_id)l->kind->counts, .argv = &l->key.name, .argc = 1, .key_count = 1
-	};
+	const struct wait_question q = { .id = (enum resp_id)l->kind->counts,
+					 .argv = &l->key.name,
+					 .argc = 1,
+					 .key_count = 1,
+					 .patience = PATIENCE_ONE_TRY };
 	struct line_count *count = xmalloc(sizeof(*count));
 	*count = (struct line_count){ .line = l, .sent_at = wait_lines_tick(l->all) };
 	if (wait_request_send(&l->sender, &q,

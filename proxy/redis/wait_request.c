@@ -20,8 +20,13 @@ static const char *server_owing_pop(const struct server_pool *pool, const struct
 bool wait_request_send(const struct wait_sender *by, const struct wait_question *q,
 		       struct frame bottom)
 {
+	return wait_request_send_to(by, worker_entry(by->worker, by->listener), q, bottom);
+}
+
+bool wait_request_send_to(const struct wait_sender *by, const struct route *entry,
+			  const struct wait_question *q, struct frame bottom)
+{
 	struct core *core = &by->worker->core;
-	const struct route *entry = worker_entry(by->worker, by->listener);
 	const struct op_info *info = &resp_command_at(q->id)->op;
 	if (!entry || entry != entry->pool->root || entry->pool->codec->protocol != PROTOCOL_REDIS)
 		return false;
@@ -44,6 +49,7 @@ bool wait_request_send(const struct wait_sender *by, const struct wait_question 
 	req->key_count = q->key_count;
 	req->lane = by->lane;
 	req->keeps_dest = true;
+	req->patience = q->patience & 3;
 	req->via.dialect = by->resp;
 	req->via.is_poll = q->popped_count > 0;
 	request_keep_key(req);

@@ -25,6 +25,9 @@ struct wait_sender {
 /* The answer comes later. False: the listener leads to no Redis pool any more; nothing is sent. */
 bool wait_request_send(const struct wait_sender *by, const struct wait_question *q,
 		       struct frame bottom);
+/* The same for the pool whose root is `entry`. Accepts NULL. */
+bool wait_request_send_to(const struct wait_sender *by, const struct route *entry,
+			  const struct wait_question *q, struct frame bottom);
 void wait_request_drop(struct worker *w, struct request *req);
 
 /* The request for the server, if the server may have run it without an answer; else NULL. While

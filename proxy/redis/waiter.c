@@ -355,7 +355,9 @@ static void place_pop(struct wait_place *p)
 	struct wait_line *l = p->line;
 	struct waiter_request *pop = waiter_request_new(x, (uint32_t)(p - x->places));
 	struct scratch room = { 0 };
-	const struct wait_question q = wait_command_question(x->command, pop->key, &room);
+	struct wait_question q = wait_command_question(x->command, pop->key, &room);
+	/* The line asks again by itself, and other keys may have an element meanwhile. */
+	q.patience = x->is_at_last_try ? PATIENCE_FULL : PATIENCE_ONE_TRY;
 	const bool is_sent = wait_request_send(
 	    &x->sender, &q, (struct frame){ .reply = pop_on_answer, .owner = pop });
 	scratch_fini(&room);
@@ -431,6 +433,11 @@ static void waiter_settle(struct waiter *x)
 	}
 	if (failed && failed_count == x->place_count) {
 		waiter_tell(x, &(struct answer){ .err = failed->err, .server = failed->server });
+	} else if (x->is_overdue && delayed && err_is_not_run(delayed->err) && !x->is_at_last_try) {
+		x->is_at_last_try = true;
+		for (uint32_t i = 0; i < x->place_count; i++)
+			x->places[i].needs_own_pop = x->places[i].line->finding == LINE_DELAYED;
+		wait_lines_schedule(&x->all->lines);
 	} else if (x->is_overdue && delayed) {
 		/* There may be elements in the keys that could not be asked. */
 		waiter_tell(x, &(struct answer){ .err = delayed->err });

@@ -114,7 +114,10 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 	size_t head;
 	uint64_t count;
 	if (!a->err) result = resp_exec_result(req->sent, a->bytes);
-	if (a->err) {
+	/* The keys may change at the next primary, where nobody watches them. */
+	if (a->err == ERR_READONLY && p->watched && !x->has_run) {
+		result = resp_no_result(x->guard->via.dialect);
+	} else if (a->err) {
 		codec_resp.encode_failure(req->info, a->err, a->server, x->pool->spec->on_error, 0,
 					  &why);
 		result = scratch_slice(&why);

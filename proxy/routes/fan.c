@@ -124,6 +124,8 @@ struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_i
 	req->key = f->key;
 	req->key_count = f->key_count;
 	req->is_extra = parent->is_extra || f->is_extra;
+	req->patience = parent->patience;
+	if (f->has_other_way && req->patience == PATIENCE_FULL) req->patience = PATIENCE_ONE_TRY;
 	req->head = head;
 	req->body = body;
 	req->in = in;

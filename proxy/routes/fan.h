@@ -49,6 +49,7 @@ struct fan {
 	struct slice prefix; /* that a PrefixRoute above has taken off the key */
 	bool is_unheard;     /* the parent has no client that waits for it         */
 	bool is_copy;	     /* it, or a fan above it, counts the copies that have a write */
+	bool has_other_way;  /* if its next request fails, it asks another child */
 	bool is_extra;	     /* from now on its requests are ones that the client did not ask for */
 	/* During on_answer(): the reply that parent->ends describes, or NULL. */
 	const char *measured;

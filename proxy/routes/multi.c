@@ -343,6 +343,7 @@ static struct request *multi_child(struct multi *m, uint32_t part)
 	child->lane = parent->lane;
 	child->via = parent->via;
 	child->is_extra = parent->is_extra;
+	child->patience = parent->patience;
 	child->unheard_bytes = parent->unheard_bytes;
 	child->flags |= parent->flags & REQ_TRACED;
 	request_trace(child, "multi_send", "part %u of %p", part, (const void *)parent);

@@ -13,6 +13,7 @@
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/trace.h"
+#include "proxy/server/backlog.h"
 #include "proxy/server/conn_confirm.h"
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/conn_scripts.h"
@@ -310,11 +311,12 @@ static void conn_fail(const struct conn *c, struct request *req, enum err e)
 	dest_count_error(c->dest, req, mcrouter_result_of_error(e));
 	if (req->view) faults_count_unanswered(c->dest->server->stats, c->core->index, e);
 	/* An open connection still sends a request that has timed out. */
-	const bool in_doubt = was_sent || c->state != CONN_CLOSED;
+	const bool is_dismissed = c->confirm && conn_confirm_is_dismissed(c);
+	const bool in_doubt = (was_sent && !is_dismissed) || c->state != CONN_CLOSED;
 	if (c->dest->pool->has_replicas && req->view) {
 		e = in_doubt ? outcome_of_unanswered(req, e) : outcome_of_unsent(e);
 		/* A request that wants its late reply was counted when it timed out. */
-		if (err_is_unconfirmed(e) && !req->wants_late)
+		if (err_is_unconfirmed(e) && !req->wants_late && conn_confirm_counts_failure(req))
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
 	if (in_doubt) request_fail_in_doubt(req, e, server);
@@ -354,6 +356,7 @@ void conn_close(struct conn *c, enum err e)
 	/* A server that serves nothing even so has closed its connections for another reason. */
 	if (blame && !c->carried && c->refused_step == GREETING_NEEDED)
 		d->quirks.greeting = (struct greeting_quirks){ 0 };
+	if (c->confirm) conn_confirm_on_trouble(c);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_CLOSED);
 	if (quarantined) LIST_REMOVE(c, quarantine);
@@ -383,6 +386,7 @@ void conn_retire(struct conn *c, uint64_t grace_us)
 		conn_close(c, c->count ? ERR_TIMEOUT : ERR_NONE);
 		return;
 	}
+	if (c->confirm) conn_confirm_on_trouble(c);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_QUARANTINE);
 	c->deadline_us = core_now(c->core) + grace_us;
@@ -499,21 +503,16 @@ static void conn_tag(struct conn *c, struct request *req)
 		c->dest->pool->codec->tag_sent((char *)req->sent.p, req->sent.n, c->tag);
 }
 
-static __attribute__((noinline)) void conn_inspect(struct conn *c, const struct request *req)
-{
-	if (c->label_due_us) conn_redis_reread_label(c, req);
-	if (c->confirm) conn_confirm_on_queue(c, req);
-}
-
-void conn_queue(struct conn *c, struct request *req)
+/* keeps: the request gets its head in `sent`. */
+static inline __attribute__((always_inline)) void conn_append(struct conn *c, struct request *req,
+							      bool keeps)
 {
 	struct core *core = c->core;
-	if (c->inspects_requests) conn_inspect(c, req);
 	if (req->info->scripts) conn_look_for_scripts(c, req);
 	req->queued_at = c->queued_bytes;
 	c->queued_bytes += req->head.n + req->body.n;
-	conn_put(c, req, req->head, req->info->keep_sent);
-	if (req->info->keep_sent) {
+	conn_put(c, req, req->head, keeps);
+	if (keeps) {
 		const struct seg *s = c->out.tail;
 		req->sent =
 		    (struct slice){ s->buf->data + s->off + s->len - req->head.n, req->head.n };
@@ -536,6 +535,24 @@ void conn_queue(struct conn *c, struct request *req)
 	conn_count(c, SERVER_in_queue, 1);
 	conn_set_active(c, true);
 	conn_mark_dirty(c);
+}
+
+/* A backlog may have to send the request again, so it keeps all its bytes. */
+static __attribute__((noinline)) void conn_queue_inspected(struct conn *c, struct request *req)
+{
+	if (c->label_due_us) conn_redis_reread_label(c, req);
+	if (c->confirm) conn_confirm_on_queue(c, req);
+	const bool may_repeat = backlog_may_need(c->dest, req);
+	if (may_repeat && req->body.n > 0) request_keep_bytes(c->core, req);
+	struct buf *before = may_repeat ? req->sent_buf : NULL;
+	conn_append(c, req, may_repeat || req->info->keep_sent);
+	if (before) buf_unref(before);
+}
+
+void conn_queue(struct conn *c, struct request *req)
+{
+	if (c->inspects_requests) conn_queue_inspected(c, req);
+	else conn_append(c, req, req->info->keep_sent);
 }
 
 /* In a rack a dropped write leaves the copy different. So there `unheard_max` counts what has come
@@ -664,6 +681,13 @@ void conn_flush(struct conn *c)
 				conn_settle(c);
 				c->stalled = true;
 				io_watch_set(&c->watch, IO_READ | IO_WRITE);
+				return;
+			}
+			/* The last replies may tell which requests have not run: read them first.
+			 */
+			if (c->dest->server->copy && q == &c->out && c->count > c->unsent &&
+			    (errno == EPIPE || errno == ECONNRESET)) {
+				io_watch_set(&c->watch, IO_READ);
 				return;
 			}
 			conn_break(c, false);
@@ -1066,6 +1090,9 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 		else if (!conn_must_wait(c)) conn_close(c, ERR_NONE);
 		return;
 	}
+	/* A backlog puts the elements of a pop back, also if its reply comes too late. */
+	if (c->confirm && c->cursor && c->cursor->deadline_us && c->cursor->deadline_us <= now_us)
+		conn_confirm_on_trouble(c);
 	uint32_t expired = 0;
 	struct request **link = &c->head;
 	while (c->cursor && c->cursor->deadline_us <= now_us) {

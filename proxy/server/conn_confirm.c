@@ -7,6 +7,8 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
+#include "proxy/server/backlog.h"
+#include "proxy/server/inquest.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/replica_reads.h"
 
@@ -39,6 +41,8 @@ struct conn_confirm {
 	/* The last check has failed, or the server refuses writes. A WAIT would hold up the
 	 * connection for long, so the next check is sent only when a reply needs it. */
 	bool is_failing;
+	bool is_dismissed;    /* conn_confirm_is_dismissed() */
+	uint64_t troubled_at; /* `queued_bytes` at the last conn_confirm_on_trouble() */
 
 	/* The progress counter. */
 	bool has_uncounted_queue; /* a write that needs a check was queued since the last count */
@@ -87,6 +91,50 @@ struct request *conn_confirm_next(const struct conn *c)
 	return c->confirm->last_held ? c->confirm->last_held->dest_next : c->head;
 }
 
+/* --- trouble ------------------------------------------------------------------------------- */
+
+static void share_reply(const struct request *req, const struct held_reply *h)
+{
+	if (!backlog_is_try(req) || !(req->flags & REQ_AWAITED)) return;
+	struct early_reply early = { .kind = h->reply.kind,
+				     .hits = h->reply.hits,
+				     .needs_check = h->needs_check,
+				     .has_not_written = h->has_not_written };
+	if (err_is_not_run(h->err)) early.refusal = h->err;
+	if (h->err == ERR_NONE) {
+		early.bytes = h->bytes;
+		early.buf = h->buf;
+	}
+	backlog_note_reply(req, &early);
+}
+
+void conn_confirm_on_trouble(struct conn *c)
+{
+	struct conn_confirm *state = c->confirm;
+	uint32_t place = 0;
+	if (state->troubled_at == c->queued_bytes) return;
+	state->troubled_at = c->queued_bytes;
+	for (struct request **link = &c->head; *link; link = &(*link)->dest_next, place++) {
+		struct request *req = *link;
+		*link = backlog_take_queued(c->dest, req);
+		if (*link == req) continue;
+		if (c->cursor == req) c->cursor = *link;
+		if (c->tail == &req->dest_next) c->tail = &(*link)->dest_next;
+		conn_confirm_on_stand_in(c, req, *link);
+		if (place < state->held_count) share_reply(*link, &state->held[place]);
+	}
+}
+
+bool conn_confirm_is_dismissed(const struct conn *c)
+{
+	return c->confirm->is_dismissed;
+}
+
+bool conn_confirm_counts_failure(const struct request *req)
+{
+	return !backlog_is_try(req) && !inquest_owns(req);
+}
+
 /* --- which requests need a check ----------------------------------------------------------- */
 
 /* Every step counts. A source that loses its UNLINK would offer the old value again, and the dump
@@ -116,6 +164,7 @@ static bool request_needs_check(const struct dest *d, const struct request *req)
 {
 	if (!req->view || !server_is_replicated(d->pool->spec, d->server->spec)) return false;
 	if (is_import(req->info)) return imports_need_check(d);
+	if (req->info->id == RESP_LABEL) return inquest_owns(req);
 	if (confirms_reads(d)) return req->info->access != OP_ADMIN || req->info->id == RESP_LEARNT;
 	return pool_write_copies(d->pool->spec) > 1 && outcome_effect(req) == EFFECT_WRITE;
 }
@@ -278,12 +327,14 @@ static void replace_answer(struct frame *f, struct request *req, const struct an
 
 static void deliver(struct conn *c, struct held_reply *h)
 {
+	if (h->err) conn_confirm_on_trouble(c);
 	struct request *req = c->head;
 	struct frame frame = { .next = req->top, .reply = replace_answer, .owner = &h->err };
 	if (h->err && is_awaited(req)) {
 		req->top = &frame;
 		/* A request that has timed out was counted then. */
-		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED))
+		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED) &&
+		    conn_confirm_counts_failure(req))
 			metric_add(&c->dest->stats->m[SERVER_unconfirmed], 1);
 	}
 	if (c->dest->pool->reads_replicas) replica_reads_on_reply(c->core, req);
@@ -294,6 +345,7 @@ static void deliver(struct conn *c, struct held_reply *h)
 static void release(struct conn *c, enum err e)
 {
 	uint32_t count = 0;
+	if (e && c->confirm->held_count > 0) conn_confirm_on_trouble(c);
 	struct held_reply *held = take_held(c->confirm, &count);
 	for (struct held_reply *h = held; h < held + count; h++) {
 		if (e && h->needs_check) h->err = h->has_not_written ? ERR_UNCONFIRMED_READ : e;
@@ -375,6 +427,10 @@ static void check_on_wait(struct conn *c, struct slice reply)
 {
 	int64_t replicas = 0;
 	if (!resp_integer(reply, &replicas)) {
+		/* A master that becomes a replica ends a WAIT so, and closes the connection. */
+		c->confirm->is_dismissed |= slice_begins(
+		    reply,
+		    SLICE("-UNBLOCKED force unblock from blocking operation, instance state"));
 		check_on_refusal(c, "WAIT", reply);
 	} else if (replicas < 1) {
 		/* If one copy has become enough meanwhile, nothing is held. */
@@ -421,17 +477,19 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 	h->has_not_written = (req->via.is_poll && kind == REPLY_MISS && !is_import(req->info)) ||
 			     outcome_is_unchanged(req, h->bytes, kind);
 	h->needs_check = !h->has_not_written || confirms_reads(d);
-	h->has_not_written |= confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE;
+	/* An inquest needs a count, for the writes that it is to confirm. */
+	h->has_not_written |=
+	    confirms_reads(d) && outcome_effect(req) != EFFECT_WRITE && !inquest_owns(req);
 	if (!h->has_not_written && !c->confirm->has_uncounted_held)
 		c->confirm->has_uncounted_held = progress_is_kept(d);
 }
 
-/* Keep the bytes of a reply that has to wait. The reply to a poll has an element that must not be
+/* Keep the bytes of a reply that has to wait. The reply to a pop has an element that must not be
  * lost. Other large replies are dropped when memory is short, as they are for a slow client. */
 static void keep_bytes(struct conn *c, const struct request *req, struct held_reply *h)
 {
 	const bool is_large = h->bytes.n >= LARGE_REPLY_BYTES;
-	if (is_large && is_awaited(req) && !req->via.is_poll &&
+	if (is_large && is_awaited(req) && !req->via.is_poll && !outcome_is_pop(req->info) &&
 	    core_is_short(c->core, h->bytes.n, ALL_QUARTERS) && !h->err)
 		h->err = outcome_effect(req) == EFFECT_NONE ? ERR_NOMEM : ERR_UNCONFIRMED_NOMEM;
 	if (is_large && (h->err || !is_awaited(req))) {
@@ -453,6 +511,7 @@ static void hold(struct conn *c, struct request *req, struct held_reply *h)
 	}
 	state->held[state->held_count++] = *h;
 	state->last_held = req;
+	share_reply(req, h);
 }
 
 void conn_confirm_on_reply(struct conn *c, struct slice bytes, struct buf *buf,

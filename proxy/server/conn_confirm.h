@@ -24,7 +24,8 @@
  * Threads:   the worker's own.
  * Ownership: the connection owns the state. Held replies lie in the worker's buffers, and count
  *            for `memory_max`.
- * Errors:    a reply that is not confirmed is replaced by an error: outcome.h.
+ * Errors:    a reply that is not confirmed is replaced by an error: outcome.h. A backlog may
+ *            still get it confirmed.
  */
 #ifndef TWINRING_PROXY_SERVER_CONN_CONFIRM_H
 #define TWINRING_PROXY_SERVER_CONN_CONFIRM_H
@@ -41,6 +42,13 @@ void conn_confirm_end(struct conn *c);
 void conn_confirm_on_queue(struct conn *c, const struct request *req);
 /* Before the connection sends: queue a check if one is due. */
 void conn_confirm_on_flush(struct conn *c);
+/* Requests in the queue may fail now: the backlogs of their clients take them over (backlog.h).
+ * Other requests then stand in their places. Answers no request. */
+void conn_confirm_on_trouble(struct conn *c);
+/* True if the server has said that it runs nothing more of this connection. */
+bool conn_confirm_is_dismissed(const struct conn *c);
+/* True if a failure of `req` counts in `unconfirmed`. A backlog counts for its own requests. */
+bool conn_confirm_counts_failure(const struct request *req);
 /* `stand_in` has taken the place of `req` in the queue. */
 void conn_confirm_on_stand_in(struct conn *c, const struct request *req, struct request *stand_in);
 

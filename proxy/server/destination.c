@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "proxy/server/backlog.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/conn_confirm.h"
 #include "proxy/server/conn_redis.h"
@@ -168,7 +169,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	if (pool->has_replicas) dest_begin_confirming(d);
 	const bool is_replica = server->copy && server->copy->is_replica;
 	d->detour = pool->reads_replicas && !is_replica ? DETOUR_READS : DETOUR_NONE;
-	if (d->detour) d->fast_count_max = 0;
+	if (d->detour || server->copy) d->fast_count_max = 0;
 	if (d->detour) replica_reads_begin(d->core);
 	if (server->name) dest_follow_name(d);
 	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
@@ -184,6 +185,10 @@ void dest_retire(struct dest *d, struct snapshot_life *last_snapshot)
 {
 	snapshot_life_ref(last_snapshot);
 	d->last_snapshot = last_snapshot;
+	/* New requests must not overtake these at the next primary. */
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i] && d->lanes[i]->confirm) conn_confirm_on_trouble(d->lanes[i]);
+	if (d->probe && d->probe->confirm) conn_confirm_on_trouble(d->probe);
 }
 
 static void dest_free(struct garbage *g)
@@ -728,7 +733,11 @@ static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *
 {
 	dest_count_error(d, req, req->was_down ? RESULT_TKO : mcrouter_result_of_error(e));
 	if (req->view) faults_count_unanswered(d->server->stats, d->core->index, e);
-	if (d->pool->has_replicas && req->view) e = outcome_of_unsent(e);
+	if (d->pool->has_replicas && req->view) {
+		e = outcome_of_unsent(e);
+		if (d->probe && d->probe->confirm) conn_confirm_on_trouble(d->probe);
+		if (backlog_take_unsent(d, req, e)) return;
+	}
 	request_fail_later(d->core, req, e, d->server->spec->ring_name);
 }
 
@@ -801,14 +810,13 @@ static __attribute__((noinline)) void dest_refuse(struct dest *d, struct request
 /* False: the request goes to a connection of `d` after all. */
 static __attribute__((noinline)) bool dest_divert(struct dest *d, struct request *req)
 {
-	if (d->detour == DETOUR_READS && replica_reads_take(d, req)) return true;
 	if (d->detour == DETOUR_DEPOSED) dest_fail(d, req, ERR_NO_PRIMARY);
 	else if (d->state != DEST_READY) dest_refuse(d, req);
 	else return false;
 	return true;
 }
 
-static __attribute__((noinline)) void dest_send_any(struct dest *d, struct request *req)
+void dest_send_direct(struct dest *d, struct request *req)
 {
 	if ((d->state != DEST_READY || d->detour) && dest_divert(d, req)) return;
 	uint32_t lane = dest_lane(d, req);
@@ -820,6 +828,29 @@ static __attribute__((noinline)) void dest_send_any(struct dest *d, struct reque
 			       : c->count < d->pool->spec->inflight_max)
 		conn_queue(c, req);
 	else dest_fail(d, req, ERR_QUEUE_FULL);
+}
+
+/* A read must not go to a replica while earlier requests of its client wait for the primary. */
+static __attribute__((noinline)) bool dest_send_to_copies(struct dest *d, struct request *req)
+{
+	if (d->detour == DETOUR_READS &&
+	    !(req->info->access == OP_READ && backlog_exists(d, req)) && replica_reads_take(d, req))
+		return true;
+	return d->core->backlogs.all && backlog_take(d, req);
+}
+
+static __attribute__((noinline)) void dest_send_any(struct dest *d, struct request *req)
+{
+	if ((d->detour || d->core->backlogs.all) && dest_send_to_copies(d, req)) return;
+	dest_send_direct(d, req);
+}
+
+bool dest_has_room(const struct dest *d, uint32_t lane, uint32_t count)
+{
+	const struct pool_spec *spec = d->pool->spec;
+	const struct conn *c = d->lanes[lane % spec->server_connections];
+	if (d->state != DEST_READY) c = d->probe;
+	return (c ? c->count : d->state != DEST_READY) + count <= spec->inflight_max;
 }
 
 /* The usual case needs no stack frame. That saves 1 % of the instructions at pipeline 16. */

@@ -110,7 +110,8 @@ static inline void dest_ref(struct dest *d)
 }
 void dest_unref(struct dest *d);
 /* This address is not the primary any more, or not a replica that may be read. Requests under way
- * get a short time to finish, also without a timeout and while keys move. New ones fail. */
+ * get a short time to finish, also without a timeout and while keys move. New ones fail, or wait
+ * for the next primary: backlog.h. */
 void dest_depose(struct dest *d);
 
 /* Lanes are numbered so: those that clients share, the same for RESP3, and for each own lane one of
@@ -149,6 +150,12 @@ void dest_count_error(struct dest *d, const struct request *req, enum mcrouter_r
 /* Queue the request; its bytes leave at the end of this turn. Never blocks, never answers inline.
  * Copies or references what it needs of key, head and body. */
 void dest_send(struct dest *d, struct request *req);
+
+/* The same past the client's backlog and past the replicas. If `req->err` is set afterwards, the
+ * request has reached no connection. */
+void dest_send_direct(struct dest *d, struct request *req);
+/* True if the shared RESP2 connection of this client takes `count` more requests. */
+bool dest_has_room(const struct dest *d, uint32_t lane, uint32_t count);
 
 /* The tag of the process that a request like this would go to: codec.tag(); 0: not known. */
 uint16_t dest_tag(const struct dest *d, const struct request *req);

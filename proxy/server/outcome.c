@@ -52,6 +52,16 @@ enum effect outcome_effect(const struct request *req)
 	return strongest;
 }
 
+bool outcome_is_pop(const struct op_info *info)
+{
+	static const enum resp_id pops[] = { RESP_LPOP,	 RESP_RPOP,    RESP_LMPOP,
+					     RESP_SPOP,	 RESP_ZPOPMIN, RESP_ZPOPMAX,
+					     RESP_ZMPOP, RESP_LMOVE,   RESP_RPOPLPUSH };
+	for (size_t i = 0; i < sizeof(pops) / sizeof(pops[0]); i++)
+		if (info->id == pops[i]) return true;
+	return false;
+}
+
 /* --- requests without a reply -------------------------------------------------------------- */
 
 /* Errors that point to a wrong setting, such as a wrong password, keep their text. */
@@ -120,12 +130,25 @@ static bool has_stopped_script(struct slice error)
 	       contains(error, "NOREPLICAS Not enough good");
 }
 
+/* Since Redis 7, only the first write of a script can be refused. The server then appends the
+ * script's name, which an error that the script merely returns does not have. */
+static enum err refusal_of_script(struct slice error)
+{
+	if (slice_begins(
+		error, SLICE("-READONLY You can't write against a read only replica. script: ")) ||
+	    slice_begins(error, SLICE("-READONLY Can not run script with write flag")))
+		return ERR_READONLY;
+	if (slice_begins(error, SLICE("-NOREPLICAS Not enough good replicas to write. script: ")))
+		return ERR_NO_REPLICAS;
+	return has_stopped_script(error) ? ERR_UNCONFIRMED_SCRIPT : ERR_NONE;
+}
+
 enum err outcome_of_refusal(const struct request *req, struct slice reply)
 {
 	if (is_transaction(req->info)) return refusal_of_transaction(req, reply);
 	if (!may_run_script(req->info) || req->info->access == OP_READ)
 		return refusal_of_command(reply);
-	return has_stopped_script(reply) ? ERR_UNCONFIRMED_SCRIPT : ERR_NONE;
+	return refusal_of_script(reply);
 }
 
 bool outcome_is_unchanged(const struct request *req, struct slice reply, enum reply_kind kind)

@@ -23,6 +23,9 @@ enum effect {
  * connection, or have been queued on one. */
 enum effect outcome_effect(const struct request *req);
 
+/* True for a command that takes elements from a key, and names them in its reply. */
+bool outcome_is_pop(const struct op_info *info);
+
 /* The error for a request that failed with `cause` before any server got it. */
 enum err outcome_of_unsent(enum err cause);
 /* The error for a request that failed with `cause`, and that the server may have got. */

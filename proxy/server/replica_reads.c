@@ -142,6 +142,12 @@ static bool find_place(struct open_read *read, uint32_t place)
 	return false;
 }
 
+static bool has_later_place(const struct open_read *read)
+{
+	struct open_read next = *read;
+	return read->reader != NULL && find_place(&next, read->place + 1);
+}
+
 static void leave_reader(struct open_read *read)
 {
 	if (read->reader != NULL) TAILQ_REMOVE(&read->reader->reads, read, link);
@@ -169,6 +175,7 @@ static void send_try(struct open_read *read)
 	try->unheard_bytes = parent->unheard_bytes;
 	try->flags |= parent->flags & REQ_TRACED;
 	try->keeps_dest = true;
+	try->patience = has_later_place(read) ? PATIENCE_ONE_TRY : parent->patience;
 	read->try = try;
 	dest_send(dest_at(read, read->place), try);
 }

@@ -99,7 +99,8 @@ static uint64_t primary_hash(const struct search_result *result)
 {
 	const struct found_copy *primary = result->primary;
 	if (primary == NULL) return 0;
-	const uint64_t seed = hash_text(result->term, primary->probe.facts.role.process);
+	const struct redis_role *role = &primary->probe.facts.role;
+	const uint64_t seed = hash_text(hash_text(result->term, role->process), role->history);
 	return XXH3_64bits_withSeed(&primary->addr.ss, primary->addr.len, seed);
 }
 

@@ -13,6 +13,7 @@ static void set_copy(struct pool_server *server, const struct found_copy *found,
 	server->addr = found->addr;
 	server->copy->host = xstrdup(found->spec.endpoint.host);
 	memcpy(server->copy->process, found->probe.facts.role.process, LABEL_PROCESS_MAX);
+	memcpy(server->copy->history, found->probe.facts.role.history, LABEL_PROCESS_MAX);
 }
 
 void server_copies_set_primary(struct pool_server *server, const struct search_state *state)

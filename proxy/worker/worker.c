@@ -17,6 +17,7 @@
 #include "proxy/redis/pause.h"
 #include "proxy/redis/own_lanes.h"
 #include "proxy/redis/pubsub.h"
+#include "proxy/redis/put_back.h"
 #include "proxy/redis/reply.h"
 #include "proxy/redis/select.h"
 #include "proxy/redis/watch.h"
@@ -24,6 +25,7 @@
 #include "proxy/routes/moving/imports.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/types/latency.h"
+#include "proxy/server/backlog.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/session/client_state.h"
@@ -93,6 +95,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		waits_adopt(w);
 		guards_adopt(w);
 		view_depose_old_copies(old, s);
+		backlogs_adopt(&w->core);
 		view_unref(old);
 	}
 	__atomic_store_n(&w->adopted_serial, s->serial, __ATOMIC_RELEASE);
@@ -116,7 +119,7 @@ static void worker_drain(struct worker *w, bool leaving)
 /* Once: main counts the workers that say so. */
 static void worker_tell_drained(struct worker *w)
 {
-	if (w->drained || w->waits.takes > 0 ||
+	if (w->drained || w->waits.takes > 0 || backlogs_have_strays(&w->core) ||
 	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 || conns_have_unheard(&w->core))
 		return;
 	w->drained = true;
@@ -264,6 +267,7 @@ void worker_close(struct worker *w)
 	}
 	/* Requests that nobody awaits any more keep views, and views keep destinations. */
 	worker_end_turn(w);
+	backlogs_close(&w->core);
 	pubsub_close(w);
 	latency_close(&w->core);
 	flows_close(&w->core);
@@ -271,6 +275,7 @@ void worker_close(struct worker *w)
 	if (w->core.view) view_close(w->core.view);
 	w->core.view = NULL;
 	worker_end_turn(w);
+	backlogs_close(&w->core);
 	waits_close(w); /* after the last answers */
 }
 
@@ -317,6 +322,7 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	w->core.scripts = stats_scripts(shared->stats);
 	w->core.lease_until_us = &shared->lease_until_us;
 	w->core.servers.on_meta = meta_on_change;
+	w->core.backlogs.on_stray_pop = put_back_stray;
 	w->core.routes.hold_client = client_hold;
 	io_timer_init(&w->second, &w->core.loop, worker_on_second, w);
 	io_timer_init(&w->output.cork_timer, &w->core.loop, worker_on_cork_timer, w);

@@ -91,6 +91,7 @@ static void sim_publish(const struct config *c, const struct listener_spec *list
 	if (sim.edit_pool) sim.edit_pool(&t->pools[0]);
 	if (sim.edit_pool && t->pools[0].transition) sim.edit_pool(t->pools[0].transition->next);
 	ck_assert_int_eq(snapshot_build(t, &in, &s, &at), ERR_NONE);
+	if (sim.edit_server) sim.edit_server(&s->pools[0]->servers[0]);
 	s->life.on_unused = sim_on_snapshot_unused;
 	sim.snapshots_alive++;
 	snapshot_ref(s);

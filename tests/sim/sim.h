@@ -31,7 +31,9 @@ struct sim {
 	struct told_labels labels; /* that the worker has told main */
 	uint32_t dest_mails, dests_failing;	   /* told to main */
 	void (*edit_pool)(struct pool_spec *pool); /* of the next snapshots; or NULL */
-	bool notes_metrics;			   /* TWINRING_MOVED is set: tests/moved.py */
+	/* Gives the first server what a search would have found; or NULL. */
+	void (*edit_server)(struct pool_server *server);
+	bool notes_metrics; /* TWINRING_MOVED is set: tests/moved.py */
 };
 extern struct sim sim;
 

@@ -349,6 +349,7 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 	req->key_count = 1;
 	req->lane = parent->lane;
 	req->via = parent->via;
+	req->patience = parent->patience;
 	if (f->core->flows.all->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
 	else if (req->start_us - f->started_us > FLOW_MAX_US)
 		request_fail_later(f->core, req, ERR_TIMEOUT, d->server->spec->ring_name);

@@ -182,9 +182,17 @@ static bool ask_rest(struct fan *f)
 	if (!rest) return false;
 	if (next == 1) count(f, POOL_failovers);
 	f->is_extra = true;
+	f->has_other_way = false;
 	request_of(f)->next = f->by->count;
 	fan_route(&rest->base, fan_request(f, FAN_AWAITED, f->info, f->head, f->body, f->in));
 	return true;
+}
+
+/* Only at the last child does a request wait for a primary. */
+static void note_other_way(struct fan *f)
+{
+	f->has_other_way = child_at(f, request_of(f)->next) != NO_CHILD &&
+			   options_of(f->by)->errors[route_kind_of(f->by, f->info)] != 0;
 }
 
 /* Ask the child at the next place, or the first behind it whose server is up, or the last. */
@@ -203,6 +211,7 @@ static void ask_next(struct fan *f)
 		child = child_at(f, request_of(f)->next++);
 	}
 	f->is_extra = request_of(f)->next > 1;
+	if (tree_is_redis(t)) note_other_way(f);
 	if (child > 0 && was_at_first) count(f, POOL_failovers);
 	if (has_keys) fan_ask_keys(f, child, FAN_AWAITED);
 	else if (child == 0 || !options_of(t)->tags_keys || !ask_tagged(f, child))
@@ -264,6 +273,7 @@ static void failover_on_answer(struct fan *f, const struct answer *a)
 struct watch {
 	struct frame frame; /* its owner is the handle */
 	struct slice key, head, body;
+	uint8_t patience; /* that the request had before */
 };
 
 static __attribute__((cold, noinline)) void watch_fail(struct watch *w, struct request *req,
@@ -273,6 +283,7 @@ static __attribute__((cold, noinline)) void watch_fail(struct watch *w, struct r
 	req->head = w->head;
 	req->body = w->body;
 	req->in = NULL;
+	req->patience = w->patience & 3;
 	if (req->ends) req->ends->known = false;
 	struct fan *f = fan_new(w->frame.owner, req);
 	f->may_have_run = a->in_doubt != NULL;
@@ -306,6 +317,8 @@ static bool failover_watch(const struct tree_route *t, struct request *req)
 			     .head = { head, req->head.n },
 			     .body = { body, req->body.n } };
 	req->top = &w->frame;
+	w->patience = req->patience;
+	if (req->patience == PATIENCE_FULL) req->patience = PATIENCE_ONE_TRY;
 	return true;
 }
 
@@ -366,6 +379,7 @@ static void failover_send_leg(const struct tree_route *t, struct request *req, u
 {
 	struct fan *f = fan_new(t, req);
 	failover_begin_at(f, child);
+	if (tree_is_redis(t)) note_other_way(f);
 	fan_ask_leg(f, child, to, f->head);
 }
 

@@ -195,11 +195,14 @@ void first_read_send(const struct tree_route *t, struct request *req, const stru
 {
 	static const struct handle_type together = { .on_answer = first_read_on_answer };
 	if (req->key_count == 1) {
-		fan_ask_leg(fan_new(t, req), 0, to, req->head);
+		struct fan *one = fan_new(t, req);
+		one->has_other_way = rule.after_miss && t->count > 1;
+		fan_ask_leg(one, 0, to, req->head);
 		return;
 	}
 	struct fan *f = fan_new_sized(t, req, sizeof(struct first_read));
 	f->type = &together;
 	((struct first_read *)fan_state(f))->rule = rule;
+	f->has_other_way = rule.after_miss && t->count > 1;
 	fan_ask_leg(f, 0, to, f->head);
 }

@@ -11,6 +11,17 @@ static uint32_t miss_failover_choose(const struct tree_route *t, const struct as
 	return kind == ROUTE_GETS || kind == ROUTE_DELETES ? SEES_ITSELF : 0;
 }
 
+static void ask_child(struct fan *f, uint32_t child)
+{
+	f->has_other_way = child + 1 < f->by->count;
+	fan_ask(f, child, FAN_AWAITED);
+}
+
+static void miss_failover_begin(struct fan *f)
+{
+	ask_child(f, 0);
+}
+
 static void miss_failover_on_answer(struct fan *f, const struct answer *a)
 {
 	struct miss_request *m = fan_state(f);
@@ -20,8 +31,7 @@ static void miss_failover_on_answer(struct fan *f, const struct answer *a)
 		return;
 	}
 	if (wants_best && class_of(a) == CLASS_MISS) fan_keep(f, a);
-	if (class_of(a) != CLASS_HIT && m->child + 1 < f->by->count)
-		fan_ask(f, ++m->child, FAN_AWAITED);
+	if (class_of(a) != CLASS_HIT && m->child + 1 < f->by->count) ask_child(f, ++m->child);
 	else if (class_of(a) == CLASS_FAILED && f->kept[CLASS_MISS].count > 0)
 		fan_answer_kept(f, CLASS_MISS);
 	else fan_answer(f, a);
@@ -37,7 +47,7 @@ static void miss_failover_send_leg(const struct tree_route *t, struct request *r
 const struct handle_type miss_failover_handle = {
 	.choose = miss_failover_choose,
 	.fan_state_bytes = sizeof(struct miss_request),
-	.begin = fan_ask_first,
+	.begin = miss_failover_begin,
 	.on_answer = miss_failover_on_answer,
 	.key_use = KEY_USE_NONE,
 	.leg_child = first_read_leg_child,

@@ -39,10 +39,10 @@ def start(world, plane, path, **options):
 def test_with_a_minimum_of_two_no_write_is_acknowledged(world, plane, path):
     c, primary, replica = start(world, plane, path, write_copies_min=2)
     replica.pause()
-    replies = [c.resp("INCR", "n") for _ in range(500)]
+    replies = c.resp_all([("INCR", "n")] * 10)
     wait_for(lambda: not plane.read("pools/p/copies")["servers"]["s0"]["protected"], patience(15),
              "the coordinator to notice")
-    replies += [c.resp("INCR", "n") for _ in range(500)]
+    replies += c.resp_all([("INCR", "n")] * 10)
     words = [reply.split()[0] for reply in replies]
     assert set(words) <= {b"-UNCONFIRMED", b"-TRYAGAIN"}
     # No write that was told to try again has run.

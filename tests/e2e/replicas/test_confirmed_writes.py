@@ -115,7 +115,7 @@ def test_try_again_only_if_no_part_has_run(world, path):
                       ("DEL", there, here), ("FLUSHALL",)]:
             assert c.resp(*words).startswith(b"-UNCONFIRMED "), words
         if not version_of(bad).startswith(b"6."):  # Redis 6 lets scripts write all the same
-            assert c.resp("EVAL", SET_SCRIPT, 1, there).startswith(b"-UNCONFIRMED ")
+            assert c.resp("EVAL", SET_SCRIPT, 1, there).startswith(b"-TRYAGAIN ")
         for watched in (None, here):
             assert not watched or c.resp("WATCH", watched) == OK
             ran, refused = decode(transaction(c, ("SET", here, 1), ("SET", there, 1)))

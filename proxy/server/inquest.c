@@ -1,0 +1,94 @@
+#include "proxy/server/inquest.h"
+
+#include "common/proto/redis/codec_resp.h"
+
+struct write_origin write_origin_of(const struct server_copy *primary)
+{
+	struct write_origin origin = { .term = primary->term };
+	memcpy(origin.process, primary->process, sizeof(origin.process));
+	memcpy(origin.history, primary->history, sizeof(origin.history));
+	return origin;
+}
+
+static bool is_text(const struct answer *a)
+{
+	return a->err == ERR_NONE && a->kind == REPLY_HIT;
+}
+
+static void on_replication(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct inquest *q = f->owner;
+	struct core *core = req->view->core;
+	if (is_text(a) && q->is_open && q->replication == NULL)
+		q->replication = buf_hold(&core->bufs, a->buf, a->bytes, &q->text);
+	request_drop(core, req);
+}
+
+static void on_label(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct inquest *q = f->owner;
+	struct buf *replication = q->replication;
+	struct inquest_findings found = { .replication = q->text };
+	const bool has_found =
+	    replication != NULL && is_text(a) && label_parse(resp_text(a->bytes), &found.label);
+	q->replication = NULL;
+	q->is_open = false;
+	q->on_end(q, has_found ? &found : NULL);
+	if (replication != NULL) buf_unref(replication);
+	request_drop(req->view->core, req);
+}
+
+bool inquest_owns(const struct request *req)
+{
+	return req->bottom.reply == on_label || req->bottom.reply == on_replication;
+}
+
+/* False: the request has reached no connection. */
+static bool ask(struct dest *d, uint32_t lane, struct frame bottom, struct slice head)
+{
+	/* Both replies are texts, as the label is. */
+	struct request *req =
+	    request_new_own(d->core, &resp_command_at(RESP_LABEL)->op, bottom, head);
+	request_enter_view(req, d->pool, d->core->view);
+	req->lane = lane;
+	dest_send_direct(d, req);
+	return req->err == ERR_NONE;
+}
+
+/* The two requests are answered in their order, so the label ends the inquest. */
+void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane)
+{
+	const struct frame last = { .reply = on_label, .owner = q };
+	struct scratch get = { 0 };
+	q->is_open = true;
+	resp_put_get_label(&get);
+	const bool has_room = dest_has_room(d, lane, 2);
+	if (has_room && ask(d, lane, (struct frame){ .reply = on_replication, .owner = q },
+			    SLICE("*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n"))) {
+		ask(d, lane, last, scratch_slice(&get));
+	} else {
+		struct request *req = request_new_own(d->core, &resp_command_at(RESP_LABEL)->op,
+						      last, (struct slice){ 0 });
+		request_enter_view(req, d->pool, d->core->view);
+		request_fail_later(d->core, req, ERR_UNREACHABLE, NULL);
+	}
+	scratch_fini(&get);
+}
+
+/* Another primary in between would have taken a term, and the return one more. A process that was
+ * only cut off, and is a master again, still names its old history as master_replid2. */
+static bool has_stayed_primary(const struct inquest_findings *found,
+			       const struct write_origin *write)
+{
+	const size_t n = strlen(write->history);
+	return found->label.term <= write->term + 1 ||
+	       (n > 0 && memmem(found->replication.p, found->replication.n, write->history, n));
+}
+
+bool inquest_proves(const struct inquest_findings *found, const struct write_origin *write)
+{
+	const struct label *label = &found->label;
+	if (write->process[0] == '\0' || label->term < write->term) return false;
+	if (strcmp(label->process, write->process) == 0) return has_stayed_primary(found, write);
+	return strcmp(label->heir_of, write->process) == 0 && label->heir_since <= write->term;
+}

@@ -1,0 +1,194 @@
+"""Clients hardly notice a promotion: their requests wait for the next primary, and no job of a
+queue is lost or comes twice."""
+
+import statistics
+import threading
+import time
+
+import pytest
+
+from harness.env import LONG, patience, scaled, wait_for
+from harness.promotions import OK, Fleet
+from harness.wire import bulk, command, decode
+
+CLIENTS = 8
+CALM = {"interval_ms": 2000, "timeout_ms": int(scaled(2000))}  # a busy primary has not failed
+
+each_pop = pytest.mark.parametrize("pop", ["BLPOP", "LPOP"])
+
+
+class Queues:
+    """Producers push numbered jobs onto lists, and each list has one worker."""
+
+    def __init__(self, proxy, pop):
+        self.proxy, self.pop = proxy, pop
+        self.pushed, self.taken, self.errors = [], [], []
+        self.producers_end, self.workers_end = threading.Event(), threading.Event()
+        self.producers = [self.start(self.produce, n) for n in range(CLIENTS)]
+        self.workers = [self.start(self.work, n) for n in range(CLIENTS)]
+
+    def start(self, client, number):
+        def run():
+            try:
+                with self.proxy.raw(timeout=scaled(60)) as c:
+                    client(c, number)
+            except (OSError, EOFError) as e:
+                self.errors.append(repr(e).encode())
+        thread = threading.Thread(target=run, daemon=True)
+        thread.start()
+        return thread
+
+    def produce(self, c, number):
+        for i in range(1_000_000):
+            if self.producers_end.wait(0.002):
+                return
+            job = b"%d.%d" % (number, i)
+            reply = c.resp("RPUSH", f"jobs{i % CLIENTS}", job)
+            if reply.startswith(b":"):
+                self.pushed.append(job)
+            else:
+                self.errors.append(reply)
+
+    def work(self, c, number):
+        timeout = ["0.1"] if self.pop == "BLPOP" else []
+        while not self.workers_end.is_set():
+            reply = c.resp(self.pop, f"jobs{number}", *timeout)
+            if reply.startswith(b"-"):
+                self.errors.append(reply)
+            elif reply in (b"$-1\r\n", b"*-1\r\n"):
+                time.sleep(0.002)
+            else:
+                self.taken.append(decode(reply)[1] if timeout else decode(reply))
+
+    def wait_jobs(self, count=100):
+        goal = len(self.taken) + count
+        wait_for(lambda: len(self.taken) >= goal, patience(30), "more jobs")
+
+    def stop(self):
+        self.producers_end.set()
+        self.workers_end.set()
+
+    def check(self):
+        self.wait_jobs()
+        self.producers_end.set()
+        for thread in self.producers:
+            thread.join()
+
+        def all_are_taken():
+            assert set(self.pushed) - set(self.taken) == set(), "jobs are lost"
+            return True
+        wait_for(all_are_taken, patience(20), "the last jobs")
+        self.workers_end.set()
+        for thread in self.workers:
+            thread.join()
+        assert len(self.taken) == len(set(self.taken)), "jobs came twice"
+        assert self.proxy.stats()["p"]["pops_lost"] == 0
+
+
+def client_of(world, fleet):
+    c = world.add(fleet.proxy.raw(timeout=scaled(60)))
+    wait_for(lambda: c.resp("SET", "up", 1) == OK, patience(20), "a confirmed write")
+    return c
+
+
+@pytest.mark.long
+@each_pop
+def test_planned_promotions_lose_no_job_and_give_no_error(world, plane, pop):
+    fleet = Fleet(world, plane, health=CALM, timeout_ms=0).start()
+    client_of(world, fleet)
+    queues = world.add(Queues(fleet.proxy, pop))
+    for _ in range(50 if LONG else 2):
+        queues.wait_jobs()
+        assert fleet.promote()["outcome"] == "done"
+        fleet.wait_whole()
+    queues.check()
+    assert queues.errors == []
+    assert fleet.proxy.stats()["p"]["s0"]["primary_waits"] > 0
+
+
+@pytest.mark.slow
+@each_pop
+@pytest.mark.parametrize("options", [{"timeout_ms": 0},
+                                     {"timeout_ms": int(scaled(500)), "write_copies_min": 2}],
+                         ids=["waiting", "impatient"])
+def test_a_stalled_replica_loses_no_job(world, plane, pop, options):
+    fleet = Fleet(world, plane, health={}, **options).start()
+    client_of(world, fleet)
+    queues = world.add(Queues(fleet.proxy, pop))
+    queues.wait_jobs()
+    [replica] = fleet.replicas()
+    replica.pause()
+    time.sleep(5)
+    replica.resume()
+    queues.check()
+    assert {e.split()[0] for e in queues.errors} <= {b"-TRYAGAIN", b"-UNCONFIRMED"}
+
+
+@pytest.mark.slow
+@pytest.mark.alone
+def test_the_pause_after_a_kill_is_short_at_default_settings(world, plane):
+    fleet = Fleet(world, plane, health={}, timeout_ms=None).start().write()
+    pauses = []
+    for _ in range(9 if LONG else 3):
+        old, killed = fleet.primary(), time.monotonic()
+        old.kill()
+        fleet.wait_promoted(old)
+        fleet.wait_writes()
+        pauses.append(fleet.writers["s0"].longest_pause(killed))
+        old.restart()
+        fleet.wait_whole()
+    fleet.check()
+    print(f"median pause {statistics.median(pauses):.2f} s of", *(f"{p:.2f}" for p in pauses))
+    assert statistics.median(pauses) <= scaled(1)
+    assert not fleet.writers["s0"].not_run
+
+
+def test_requests_wait_in_their_order_for_the_next_primary(world, plane):
+    fleet = Fleet(world, plane, timeout_ms=int(scaled(20000))).start()
+    c, watcher = client_of(world, fleet), client_of(world, fleet)
+    fleet.agents[0].pause()
+    fleet.primary().kill()
+    wait_for(lambda: fleet.proxy.stats()["p"]["s0"]["no_primary"], patience(10), "the loss")
+    requests = [("SET", "n", 1), ("GET", "n"), ("MULTI",), ("INCR", "n"), ("EXEC",),
+                ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "n"), ("MGET", "n", "up")]
+    c.send(b"".join(command(*words) for words in requests))
+    watcher.send(command("WATCH", "n"))
+    assert c.silent(0.1)
+    fleet.agents[0].resume()
+    assert [c.resp_raw() for _ in requests] == [
+        OK, bulk(b"1"), OK, b"+QUEUED\r\n", b"*1\r\n:2\r\n", b":3\r\n",
+        b"*2\r\n" + bulk(b"3") + bulk(b"1")]
+    # No server watches the key, so the transaction must not run.
+    assert watcher.resp_raw() == OK
+    assert watcher.resp_all([("MULTI",), ("INCR", "n"), ("EXEC",)])[-1] == b"*-1\r\n"
+
+
+@pytest.mark.parametrize("resp", [2, pytest.param(3, marks=pytest.mark.slow)])
+def test_every_kind_of_pop_is_delivered_or_put_back(world, plane, resp):
+    fleet = Fleet(world, plane, health=CALM, timeout_ms=int(scaled(500)), write_copies_min=2)
+    c = client_of(world, fleet.start())
+    pops = [("LPOP", "l0"), ("RPOP", "l1", 2), ("LMPOP", 2, "none", "l2", "RIGHT", "COUNT", 2),
+            ("LMOVE", "l3", "to", "LEFT", "RIGHT"), ("RPOPLPUSH", "l4", "to"), ("SPOP", "s", 2),
+            ("ZPOPMIN", "z0"), ("ZPOPMAX", "z1", 2), ("ZMPOP", 1, "z2", "MIN", "COUNT", 2),
+            ("BLMOVE", "l5", "to", "RIGHT", "LEFT", 0), ("BZPOPMIN", "z3", 0)]
+    lists, zsets = [f"l{i}" for i in range(6)], [f"z{i}" for i in range(4)]
+    c.resp_all([*(("RPUSH", key, "a", "b", "c") for key in lists), ("SADD", "s", 1, 2, 3),
+                *(("ZADD", key, "1.5", "a", 2, "b", "inf", "c") for key in zsets)])
+
+    def contents():
+        return c.resp_all([*(("LRANGE", key, 0, -1) for key in [*lists, "to"]), ("SMEMBERS", "s"),
+                           *(("ZRANGE", key, 0, -1, "WITHSCORES") for key in zsets)])
+    before, [replica] = contents(), fleet.replicas()
+    poppers = [world.add(fleet.proxy.raw()) for _ in pops]
+    for popper in poppers:
+        assert not popper.resp("HELLO", resp).startswith(b"-")
+    replica.pause()
+    for popper, words in zip(poppers, pops):
+        popper.send(command(*words))
+    for popper, words in zip(poppers, pops):
+        assert popper.resp_raw().startswith(b"-UNCONFIRMED "), words
+    replica.resume()
+    wait_for(lambda: fleet.proxy.stats()["p"]["put_back"] == len(pops), patience(20), "put-backs")
+    assert contents() == before
+    stats = fleet.proxy.stats()["p"]
+    assert stats["pops_lost"] == 0 and stats["s0"]["confirmed_later"] > 0

@@ -1,0 +1,621 @@
+/* Requests that wait for a primary, replies that a later check confirms, and pops that are put
+ * back. The test plays the search: it says which process is the primary. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/proto/redis/codec_resp.h"
+#include "tests/sim/sim.h"
+
+#define READONLY    "-READONLY You can't write against a read only replica.\r\n"
+#define NOREPLICAS  "-NOREPLICAS Not enough good replicas to write.\r\n"
+#define UNBLOCKED   "-UNBLOCKED force unblock from blocking operation, instance state changed\r\n"
+#define UNCONFIRMED "-UNCONFIRMED written to 1 of 2 copies\r\n"
+#define TIMEOUT	    "    timeout_ms: 1000\n"
+#define NO_TIMEOUT  "    timeout_ms: 0\n"
+
+enum { NOBODY = -1, COMMANDS_MAX = 8 };
+
+/* A Redis that answers the proxy's own commands by itself. A test answers those of clients. */
+struct copy {
+	const char *process, *history;
+	struct label label;
+	bool is_replica, lacks_replica, ends_wait;
+	struct scratch log; /* the commands of clients, with '|' behind each */
+	const char *replies[COMMANDS_MAX];
+	uint32_t next_reply;
+};
+
+static struct copy copies[2];
+static int primary;
+static const char *options;
+static bool is_coordinated;
+
+static void edit_pool(struct pool_spec *pool)
+{
+	struct copy_list *replicas = &pool->servers[0].replicas;
+	*replicas = (struct copy_list){ xcalloc(1, sizeof(*replicas->items)), 1 };
+	ck_assert_ptr_null(copy_spec_parse("127.0.0.1:2000", replicas->items));
+	pool->promoted_by = is_coordinated ? PROMOTED_BY_AGENT : PROMOTED_BY_OTHER;
+	pool->write_copies = 2;
+	pool->servers[0].endpoint.port = (uint16_t)(SIM_PORT + (primary == NOBODY ? 2 : primary));
+}
+
+static void edit_server(struct pool_server *server)
+{
+	struct server_copy *copy = server->copy = xcalloc(1, sizeof(*copy));
+	copy->search = 1;
+	if (primary == NOBODY) {
+		server->addr.len = 0;
+		return;
+	}
+	copy->term = copies[primary].label.term;
+	snprintf(copy->process, sizeof(copy->process), "%s", copies[primary].process);
+	snprintf(copy->history, sizeof(copy->history), "%s", copies[primary].history);
+}
+
+static void put_reply_to_info(const struct copy *c, struct scratch *out)
+{
+	struct scratch text = { 0 };
+	scratch_printf(&text, "run_id:%s\r\nrole:%s\r\nmaster_replid:%s\r\n", c->process,
+		       c->is_replica ? "slave" : "master", c->history);
+	resp_put_bulk(out, scratch_slice(&text));
+	scratch_fini(&text);
+}
+
+/* False: it is a client's command. */
+static bool put_own_reply(struct copy *c, const char *line, struct scratch *out)
+{
+	struct scratch text = { 0 };
+	if (strncmp(line, "INFO", 4) == 0) {
+		put_reply_to_info(c, out);
+	} else if (strcmp(line, "GET twinring:label") == 0) {
+		label_print(&c->label, &text);
+		resp_put_bulk(out, scratch_slice(&text));
+	} else if (strcmp(line, "GET twinring:copies") == 0) {
+		scratch_puts(out, SLICE("$1\r\n2\r\n"));
+	} else if (strcmp(line, "INCR twinring:progress") == 0) {
+		scratch_puts(out, slice_of(c->is_replica ? READONLY : ":7\r\n"));
+	} else if (strncmp(line, "WAIT", 4) == 0) {
+		const char *count = c->lacks_replica ? ":0\r\n" : ":1\r\n";
+		if (c->is_replica) count = "-ERR WAIT cannot be used with replica instances.\r\n";
+		scratch_puts(out, slice_of(c->ends_wait ? UNBLOCKED : count));
+	} else if (strncmp(line, "CLIENT", 6) == 0 || strncmp(line, "PUBLISH", 7) == 0) {
+		scratch_puts(out, SLICE(":1\r\n"));
+	} else if (strcmp(line, "PING") == 0) {
+		scratch_puts(out, SLICE("+PONG\r\n"));
+	} else {
+		return false;
+	}
+	scratch_fini(&text);
+	return true;
+}
+
+/* Answer what the newest connection has sent. It stops at a command for which no reply is ready. */
+static void serve(uint32_t index)
+{
+	struct copy *c = &copies[index];
+	struct sock *s = sim_server(index);
+	while (s != NULL && !s->closed && s->out_n > 0) {
+		struct scratch line = { 0 }, reply = { 0 };
+		struct slice rest = { s->out, s->out_n };
+		const struct slice command = resp_next_value(&rest);
+		size_t head = 0;
+		uint64_t count = 0;
+		ck_assert(resp_array(command, &head, &count));
+		for (rest = (struct slice){ command.p + head, command.n - head }; count > 0;
+		     count--) {
+			scratch_puts(&line, resp_text(resp_next_value(&rest)));
+			scratch_put(&line, count > 1 ? " " : "", 1);
+		}
+		if (!put_own_reply(c, line.p, &reply) && c->replies[c->next_reply] != NULL) {
+			scratch_printf(&c->log, "%s|", line.p);
+			scratch_puts(&reply, slice_of(c->replies[c->next_reply++]));
+		}
+		const bool goes_on = reply.n > 0 && !(c->ends_wait && line.p[0] == 'W');
+		if (reply.n > 0) sock_take(s, command.n);
+		if (reply.n > 0) sim_send_bytes(s, reply.p, reply.n);
+		scratch_fini(&line);
+		scratch_fini(&reply);
+		if (!goes_on) return;
+	}
+}
+
+static void pass_ms(uint32_t ms)
+{
+	for (uint32_t i = 0; i < ms; i++) {
+		sim_pass_ms(1);
+		serve(0);
+		serve(1);
+	}
+}
+
+/* The next commands of clients get these replies. */
+#define replies(index, ...) set_replies(index, (const char *[COMMANDS_MAX]){ __VA_ARGS__ })
+
+static void set_replies(uint32_t index, const char *const *list)
+{
+	memcpy((void *)copies[index].replies, (const void *)list, sizeof(copies[index].replies));
+	copies[index].next_reply = 0;
+}
+
+/* Since the last look, this copy has answered exactly these commands of clients. */
+#define answered(index, commands)                                \
+	do {                                                     \
+		scratch_put(&copies[index].log, "", 1);          \
+		ck_assert_str_eq(copies[index].log.p, commands); \
+		scratch_clear(&copies[index].log);               \
+	} while (0)
+
+static void find(int index)
+{
+	primary = index;
+	sim_swap("redis", 1, options, "");
+}
+
+static void set_label(uint32_t index, uint64_t term)
+{
+	struct label *l = &copies[index].label;
+	*l = (struct label){ .pool = "p", .server = "s0", .term = term };
+	snprintf(l->process, sizeof(l->process), "%s", copies[index].process);
+	copies[index].is_replica = copies[index].lacks_replica = false;
+}
+
+static void promote(void)
+{
+	set_label(1, 7);
+	find(1);
+}
+
+static void promote_as_planned(uint64_t since)
+{
+	set_label(1, 7);
+	snprintf(copies[1].label.heir_of, LABEL_PROCESS_MAX, "old");
+	copies[1].label.heir_since = since;
+	find(1);
+}
+
+/* The client has a working connection to the primary of term 5. */
+static struct sock *start_with(const char *pool_options, bool has_coordinator)
+{
+	copies[0] = (struct copy){ .process = "old", .history = "aaaa" };
+	copies[1] = (struct copy){ .process = "new", .history = "bbbb" };
+	set_label(0, 5);
+	options = pool_options;
+	is_coordinated = has_coordinator;
+	sim_start("redis", 1, "", "");
+	sim.checks_labels = true;
+	sim.edit_pool = edit_pool;
+	sim.edit_server = edit_server;
+	find(0);
+	struct sock *c = sim_client();
+	replies(0, "+OK\r\n");
+	sim_send(c, "SET up 1\r\n");
+	pass_ms(3);
+	sim_expect(c, "+OK\r\n");
+	answered(0, "SET up 1|");
+	return c;
+}
+
+static struct sock *start(const char *pool_options)
+{
+	return start_with(pool_options, true);
+}
+
+static void stop_now(void)
+{
+	sim_stop();
+	scratch_fini(&copies[0].log);
+	scratch_fini(&copies[1].log);
+}
+
+static void stop(void)
+{
+	pass_ms(5);
+	ck_assert_ptr_null(sim.w->core.backlogs.all);
+	stop_now();
+}
+
+static void kill_primary(void)
+{
+	struct sock *s = sim_server(0);
+	fake_set_accept(SIM_PORT, ACCEPT_REFUSE);
+	s->eof = true;
+	sim_send_bytes(s, "", 0);
+}
+
+/* --- requests that have not run ------------------------------------------------------------ */
+
+/* _i: 0 the port refuses, 1 no primary is known. */
+START_TEST(requests_wait_for_the_next_primary_in_their_order)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	kill_primary();
+	if (_i == 1) find(NOBODY);
+	sim_send(c, "SET k 1\r\nGET k\r\n");
+	pass_ms(2000);
+	sim_send(c, "MSET k 2 j 2\r\n");
+	pass_ms(2000);
+	sim_expect(c, "%s", "");
+	promote();
+	sim_send(c, "INCR k\r\n");
+	replies(1, "+OK\r\n", "$1\r\n1\r\n", "+OK\r\n", ":3\r\n");
+	pass_ms(10);
+	answered(1, "SET k 1|GET k|MSET k 2 j 2|INCR k|");
+	sim_expect(c, "+OK\r\n$1\r\n1\r\n+OK\r\n:3\r\n");
+	ck_assert_uint_eq(sim_server_metric(0, SERVER_primary_waits), 4);
+	stop();
+}
+END_TEST
+
+START_TEST(a_request_waits_as_long_as_the_timeout_allows)
+{
+	struct sock *c = start(_i ? TIMEOUT : NO_TIMEOUT);
+	find(NOBODY);
+	sim_send(c, "SET k 1\r\n");
+	pass_ms(_i ? 990 : 4990);
+	sim_expect(c, "%s", "");
+	pass_ms(20);
+	sim_take_line(c, "-TRYAGAIN the server has no primary");
+	promote();
+	replies(1, "+OK\r\n");
+	pass_ms(200);
+	answered(1, "");
+	stop();
+}
+END_TEST
+
+START_TEST(a_read_behind_a_refused_write_runs_again)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	copies[0].is_replica = true;
+	replies(0, READONLY, "$3\r\nold\r\n");
+	sim_send(c, "SET k new\r\nGET k\r\n");
+	pass_ms(1);
+	promote();
+	replies(1, "+OK\r\n", "$3\r\nnew\r\n");
+	pass_ms(10);
+	sim_expect(c, "+OK\r\n$3\r\nnew\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(a_write_is_not_repeated_after_a_later_one_has_run)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	replies(0, NOREPLICAS, "$1\r\n0\r\n", "+OK\r\n", "+OK\r\n");
+	sim_send(c, "SET k 1\r\nGET k\r\nSET k 2\r\n");
+	pass_ms(200);
+	answered(0, "SET k 1|GET k|SET k 2|");
+	sim_take_line(c, "-TRYAGAIN no replica is in step");
+	sim_expect(c, "$1\r\n0\r\n+OK\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(a_new_request_does_not_overtake_one_at_the_old_primary)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	sim_send(c, "SET k 1\r\n");
+	promote();
+	sim_send(c, "SET k 2\r\n");
+	replies(1, "+OK\r\n", "+OK\r\n");
+	pass_ms(100);
+	answered(1, "");
+	copies[0].is_replica = true;
+	replies(0, READONLY);
+	pass_ms(20);
+	answered(1, "SET k 1|SET k 2|");
+	sim_expect(c, "+OK\r\n+OK\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(other_clients_read_while_a_write_waits)
+{
+	struct sock *c = start(NO_TIMEOUT), *reader = sim_client();
+	replies(0, NOREPLICAS, "$-1\r\n", "+OK\r\n");
+	sim_send(c, "SET k 1\r\n");
+	serve(0);
+	sim_send(reader, "GET j\r\n");
+	serve(0);
+	sim_expect(reader, "$-1\r\n");
+	pass_ms(20);
+	answered(0, "SET k 1|GET j|SET k 1|");
+	sim_expect(c, "+OK\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(a_lost_connection_repeats_only_reads_that_no_write_follows)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	sim_send(c, "GET a\r\nINCR a\r\nGET b\r\n");
+	kill_primary();
+	promote();
+	replies(1, "$-1\r\n", "$-1\r\n");
+	pass_ms(20);
+	answered(1, "GET b|");
+	sim_take_line(c, "-TRYAGAIN the server cannot be reached");
+	sim_take_line(c, "-UNCONFIRMED the connection was lost");
+	sim_expect(c, "$-1\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(a_script_is_repeated_only_if_its_first_write_was_refused)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	replies(0,
+		"-READONLY You can't write against a read only replica. script: 1a, on @u:1.\r\n",
+		READONLY, ":1\r\n");
+	sim_send(c, "EVAL s 1 k\r\n");
+	pass_ms(200);
+	answered(0, "EVAL s 1 k|EVAL s 1 k|");
+	sim_take_line(c, "-UNCONFIRMED the server refused a write of the script");
+	stop();
+}
+END_TEST
+
+START_TEST(the_requests_of_a_client_that_has_gone_do_not_run)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	find(NOBODY);
+	sim_send(c, "LPOP q\r\n");
+	c->error = ECONNRESET;
+	sim_send(c, "x");
+	promote();
+	replies(1, "$3\r\njob\r\n");
+	pass_ms(100);
+	answered(1, "");
+	stop();
+}
+END_TEST
+
+static void edit_later_ring(struct pool_spec *pool)
+{
+	edit_pool(pool);
+	pool->ring_epoch = 9;
+}
+
+START_TEST(a_request_does_not_follow_a_ring_that_is_gone)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	find(NOBODY);
+	sim_send(c, "SET k 1\r\n");
+	sim.edit_pool = edit_later_ring;
+	set_label(1, 7);
+	primary = 1;
+	sim_swap("redis", 2, "", "");
+	replies(1, "+OK\r\n");
+	pass_ms(20);
+	answered(1, "");
+	sim_take_line(c, "-TRYAGAIN the pool's ring is changing");
+	stop();
+}
+END_TEST
+
+START_TEST(the_worker_ends_while_requests_wait_and_are_held)
+{
+	struct sock *c = start(NO_TIMEOUT), *other = sim_client();
+	copies[0].lacks_replica = true;
+	replies(0, "$3\r\njob\r\n", NOREPLICAS);
+	sim_send(c, "LPOP q\r\nSET k 1\r\n");
+	serve(0);
+	sim_pass_ms(1);
+	sim_send(other, "GET k\r\n");
+	ck_assert_ptr_nonnull(sim.w->core.backlogs.all);
+	stop_now();
+}
+END_TEST
+
+/* --- writes whose check has failed --------------------------------------------------------- */
+
+/* The old primary has run the command, and has become a replica before the check. */
+static struct sock *start_unchecked(const char *command, const char *reply)
+{
+	struct sock *c = start(TIMEOUT);
+	copies[0].is_replica = true;
+	replies(0, reply);
+	sim_send(c, "%s\r\n", command);
+	pass_ms(100);
+	sim_expect(c, "%s", "");
+	return c;
+}
+
+/* _i: 0 the check is refused, 1 the connection closes before it is answered. */
+START_TEST(the_heir_confirms_a_write_of_the_old_primary)
+{
+	struct sock *c = start(TIMEOUT);
+	sim_send(c, "INCR n\r\n");
+	sock_take(sim_server(0), sim_server(0)->out_n);
+	sim_send(sim_server(0), ":1\r\n");
+	if (_i == 0) sim_send(sim_server(0), "$1\r\n2\r\n" READONLY);
+	kill_primary();
+	promote_as_planned(5);
+	copies[1].lacks_replica = true;
+	replies(1, ":2\r\n");
+	pass_ms(100);
+	sim_expect(c, "%s", "");
+	copies[1].lacks_replica = false;
+	pass_ms(100);
+	sim_expect(c, ":1\r\n");
+	answered(1, "");
+	ck_assert_uint_eq(sim_server_metric(0, SERVER_confirmed_later), 1);
+	ck_assert_uint_eq(sim_server_metric(0, SERVER_unconfirmed), 0);
+	stop();
+}
+END_TEST
+
+/* _i: 0 no heir, 1 the heir of later terms only, 2 the same process after another primary. */
+START_TEST(another_primary_confirms_nothing_and_gets_no_element)
+{
+	struct sock *c = start_unchecked("LPOP q", "$3\r\njob\r\n");
+	if (_i == 0) promote();
+	if (_i == 1) promote_as_planned(6);
+	if (_i == 2) {
+		copies[0].history = "cccc";
+		set_label(0, 7);
+	}
+	answered(0, "LPOP q|");
+	replies(0, ":1\r\n");
+	replies(1, ":1\r\n");
+	pass_ms(2000);
+	sim_take_line(c, "-UNCONFIRMED");
+	answered(0, "");
+	answered(1, "");
+	ck_assert_uint_eq(sim_pool_metric(POOL_pops_lost), 1);
+	ck_assert_uint_eq(sim_server_metric(0, SERVER_unconfirmed), 1);
+	stop();
+}
+END_TEST
+
+START_TEST(a_handover_that_is_undone_confirms_the_write)
+{
+	struct sock *c = start_unchecked("INCR n", ":1\r\n");
+	copies[0].history = "cccc\r\nmaster_replid2:aaaa";
+	set_label(0, 7);
+	pass_ms(100);
+	sim_expect(c, ":1\r\n");
+	stop();
+}
+END_TEST
+
+START_TEST(a_write_behind_a_wait_that_the_demotion_ends_has_not_run)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	replies(0, ":1\r\n");
+	copies[0].ends_wait = true;
+	sim_send(c, "INCR a\r\n");
+	sim_send(c, "INCR b\r\n");
+	serve(0);
+	kill_primary();
+	promote_as_planned(5);
+	replies(1, ":2\r\n");
+	pass_ms(20);
+	answered(1, "INCR b|");
+	sim_expect(c, ":1\r\n:2\r\n");
+	stop();
+}
+END_TEST
+
+/* --- pops ---------------------------------------------------------------------------------- */
+
+static const struct {
+	const char *pop, *reply, *push;
+} pops[] = {
+	{ "LPOP q", "$1\r\na\r\n", "lpush q a|" },
+	{ "RPOP q 2", "*2\r\n$1\r\na\r\n$0\r\n\r\n", "rpush q  a|" },
+	{ "LMPOP 2 p q RIGHT", "*2\r\n$1\r\nq\r\n*1\r\n$1\r\na\r\n", "rpush q a|" },
+	{ "SPOP q 1", "*1\r\n$1\r\na\r\n", "sadd q a|" },
+	{ "ZPOPMIN q", "*2\r\n$1\r\na\r\n$1\r\n7\r\n", "zadd q 7 a|" },
+	{ "ZMPOP 1 q MAX", "*2\r\n$1\r\nq\r\n*1\r\n*2\r\n$1\r\na\r\n$1\r\n7\r\n", "zadd q 7 a|" },
+	{ "LPOP q", "$-1\r\n", "" },
+	{ "RPOPLPUSH q q", "$1\r\na\r\n", "" },
+};
+
+START_TEST(a_pop_that_is_confirmed_too_late_is_put_back_at_the_heir)
+{
+	struct sock *c = start_unchecked(pops[_i].pop, pops[_i].reply);
+	pass_ms(1000);
+	sim_take_line(c, "-UNCONFIRMED");
+	promote_as_planned(5);
+	replies(1, ":1\r\n", ":1\r\n");
+	pass_ms(300);
+	answered(1, pops[_i].push);
+	ck_assert_uint_eq(sim_pool_metric(POOL_pops_lost), 0);
+	stop();
+}
+END_TEST
+
+START_TEST(a_pop_is_delivered_when_the_replica_is_back)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	copies[0].lacks_replica = true;
+	replies(0, "$3\r\njob\r\n", ":1\r\n");
+	sim_send(c, _i ? "BLPOP q 1\r\n" : "LPOP q\r\n");
+	pass_ms(3000);
+	sim_expect(c, "%s", "");
+	copies[0].lacks_replica = false;
+	pass_ms(100);
+	sim_expect(c, "%s$3\r\njob\r\n", _i ? "*2\r\n$1\r\nq\r\n" : "");
+	ck_assert_uint_eq(sim_pool_metric(POOL_put_back), 0);
+	stop();
+}
+END_TEST
+
+START_TEST(a_pop_whose_reply_comes_too_late_is_put_back)
+{
+	struct sock *c = start(TIMEOUT);
+	sim_send(c, "LPOP q\r\n");
+	pass_ms(1020);
+	sim_take_line(c, "-UNCONFIRMED the request timed out");
+	replies(0, "$3\r\njob\r\n", ":1\r\n");
+	pass_ms(20);
+	answered(0, "LPOP q|lpush q job|");
+	stop();
+}
+END_TEST
+
+/* _i 1: the primary refuses the element, and then another one takes over. */
+START_TEST(without_a_coordinator_an_element_goes_back_to_the_same_primary_only)
+{
+	struct sock *c = start_with(TIMEOUT, false);
+	copies[0].lacks_replica = true;
+	replies(0, "$3\r\njob\r\n", _i ? NOREPLICAS : ":1\r\n");
+	sim_send(c, "LPOP q\r\n");
+	pass_ms(20);
+	sim_expect(c, UNCONFIRMED);
+	answered(0, "LPOP q|lpush q job|");
+	promote();
+	replies(1, ":1\r\n");
+	pass_ms(300);
+	answered(1, "");
+	ck_assert_uint_eq(sim_pool_metric(POOL_pops_lost), (uint64_t)_i);
+	stop();
+}
+END_TEST
+
+START_TEST(a_blocking_pop_whose_time_ends_in_a_promotion_gets_no_error)
+{
+	struct sock *c = start(NO_TIMEOUT);
+	find(NOBODY);
+	sim_send(c, "BLPOP q 0.1\r\n");
+	pass_ms(500);
+	sim_expect(c, "%s", "");
+	promote();
+	replies(1, "$-1\r\n", "$-1\r\n");
+	pass_ms(20);
+	sim_expect(c, "*-1\r\n");
+	stop_now();
+}
+END_TEST
+
+int main(void)
+{
+	TCase *t = tcase_create("backlog");
+	tcase_add_loop_test(t, requests_wait_for_the_next_primary_in_their_order, 0, 2);
+	tcase_add_loop_test(t, a_request_waits_as_long_as_the_timeout_allows, 0, 2);
+	tcase_add_test(t, a_read_behind_a_refused_write_runs_again);
+	tcase_add_test(t, a_write_is_not_repeated_after_a_later_one_has_run);
+	tcase_add_test(t, a_new_request_does_not_overtake_one_at_the_old_primary);
+	tcase_add_test(t, other_clients_read_while_a_write_waits);
+	tcase_add_test(t, a_lost_connection_repeats_only_reads_that_no_write_follows);
+	tcase_add_test(t, a_script_is_repeated_only_if_its_first_write_was_refused);
+	tcase_add_test(t, the_requests_of_a_client_that_has_gone_do_not_run);
+	tcase_add_test(t, a_request_does_not_follow_a_ring_that_is_gone);
+	tcase_add_test(t, the_worker_ends_while_requests_wait_and_are_held);
+	tcase_add_loop_test(t, the_heir_confirms_a_write_of_the_old_primary, 0, 2);
+	tcase_add_loop_test(t, another_primary_confirms_nothing_and_gets_no_element, 0, 3);
+	tcase_add_test(t, a_handover_that_is_undone_confirms_the_write);
+	tcase_add_test(t, a_write_behind_a_wait_that_the_demotion_ends_has_not_run);
+	tcase_add_loop_test(t, a_pop_that_is_confirmed_too_late_is_put_back_at_the_heir, 0,
+			    sizeof(pops) / sizeof(pops[0]));
+	tcase_add_loop_test(t, a_pop_is_delivered_when_the_replica_is_back, 0, 2);
+	tcase_add_test(t, a_pop_whose_reply_comes_too_late_is_put_back);
+	tcase_add_loop_test(t, without_a_coordinator_an_element_goes_back_to_the_same_primary_only,
+			    0, 2);
+	tcase_add_test(t, a_blocking_pop_whose_time_ends_in_a_promotion_gets_no_error);
+	return sim_run("backlog", t);
+}
