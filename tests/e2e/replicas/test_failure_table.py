@@ -17,8 +17,8 @@ from harness.table.trial import Disturbed, Trial
 
 AT_A_TIME = 16  # a cell waits for timers most of the time
 TRIES = 3
-SAMPLE = ["killed/well/1/earlier", "cut-off/stalled/2/together", "snapshot/loading/2/together",
-          "killed/aof/2/together"]
+SAMPLE = ["killed/well/1/earlier", "snapshot/stalled/2/earlier", "aof/loading/1/together",
+          "empty/aof/2/together", "cut-off/evicting/1/together", "broken-disk/well/2/earlier"]
 
 
 def newer_redis():
