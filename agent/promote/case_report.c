@@ -68,7 +68,10 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 		const struct copy *copy = case_copy(c, follower->address);
 		const struct replica_client *client =
 		    copy_view_replica(&case_primary(c)->view, follower->process);
-		if (!copy || follower->state != FOLLOWER_ACTIVE) continue;
+		if (!copy || follower->state == FOLLOWER_HELD) continue;
+		if (follower->state == FOLLOWER_JOINING && copy->is_answering &&
+		    !copy->view.is_loading)
+			continue;
 		if (copy_is(copy, follower->process)
 			? !progress_is_known(c, copy)
 			: case_has_failed(c, copy) && client && client->is_in_full_copy)

@@ -79,49 +79,57 @@ static bool admit(struct server_case *c, struct copy *copy, struct step *out)
 	    !admission_may_join(c, primary, copy, why))
 		return false;
 	copy->notes.granted_us = 0;
-	return record_state(c, copy, c->record.alone ? FOLLOWER_ACTIVE : FOLLOWER_HELD, "joins",
+	return record_state(c, copy, c->record.alone ? FOLLOWER_ACTIVE : FOLLOWER_JOINING, "joins",
 			    out);
 }
 
-static bool is_in_full_copy(const struct copy *copy, const struct copy *primary)
+/* The primary has begun the snapshot, and the copy has not finished loading it. */
+static bool gets_snapshot(const struct copy *copy)
 {
-	const struct copy_view *v = &copy->view;
-	const struct replica_client *client = copy_view_replica(&primary->view, v->role.process);
-	return !is_linked(copy, primary) && (v->is_loading || v->role.is_syncing || !v->has_label ||
-					     (client && client->is_in_full_copy));
+	return copy->view.role.is_syncing || copy->view.is_loading;
 }
 
-/* An active follower may have confirmed writes until its pause began. */
+static bool has_other_in_step(const struct server_case *c, const struct copy *copy)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (c->copies[i] != copy && c->copies[i]->view.role.is_linked &&
+		    lag_is_in_step(c, c->copies[i], case_stale_us(c)))
+			return true;
+	return false;
+}
+
+/* The copy gets a snapshot. joining.h has the steps. */
 static bool hold(struct server_case *c, struct copy *copy, struct step *out)
 {
-	bool has_other = false;
-	for (uint32_t i = 0; i < c->copy_count; i++)
-		has_other |= c->copies[i] != copy && c->copies[i]->view.role.is_linked &&
-			     lag_is_in_step(c, c->copies[i], case_stale_us(c));
-	if (!has_other || !is_in_full_copy(copy, case_primary(c))) return false;
+	struct copy_notes *n = &copy->notes;
 	case_hurry(c, JOINING_POLL_MS);
-	if (copy->notes.held_us == 0) return step_order(out, STEP_HOLD, copy);
-	return lag_any_has_all(c, copy->notes.held_us) &&
-	       record_state(c, copy, FOLLOWER_HELD, "confirms nothing until it has its full copy",
-			    out);
+	out->follower = copy;
+	if (n->held_us == 0) return step_order(out, STEP_HOLD, copy);
+	if (n->granted_us == 0) return step_order(out, STEP_GRANT, case_primary(c));
+	if (copy->view.asked_us < n->granted_us) return false;
+	if (n->sealed_us < n->granted_us || n->sealed_us < n->held_us) n->sealed_us = c->now_us;
+	return lag_any_has_all(c, n->sealed_us) &&
+	       record_state(c, copy, FOLLOWER_HELD, "is held until it has its full copy", out);
 }
 
-static bool change_state(struct server_case *c, struct copy *copy, struct step *out)
+static bool change_state(struct server_case *c, struct copy *copy, enum follower_state state,
+			 struct step *out)
 {
 	const bool has_link = is_linked(copy, case_primary(c));
-	if (primary_record_is_damaged(&c->record, copy->address)) {
-		if (has_link && copy->notes.has_lost_history) {
-			struct primary_record next = c->record;
-			primary_record_remove_damaged(&next, copy->address);
-			return step_record(out, &next, "replica %s is whole again", copy->address);
-		}
-	} else if (has_link && case_follows_as(c, copy, FOLLOWER_HELD)) {
+	const bool is_damaged = primary_record_is_damaged(&c->record, copy->address);
+	if (is_damaged && has_link && copy->notes.has_lost_history) {
+		struct primary_record next = c->record;
+		primary_record_remove_damaged(&next, copy->address);
+		return step_record(out, &next, "replica %s is whole again", copy->address);
+	}
+	if (state == FOLLOWER_DISCONNECTED)
+		return record_state(c, copy, FOLLOWER_ACTIVE, "answers again", out);
+	if (state != FOLLOWER_ACTIVE && has_link && !is_damaged) {
 		copy->notes.held_us = c->now_us; /* so that it gets the order that ends the pause */
 		return record_state(c, copy, FOLLOWER_ACTIVE, "has its copy", out);
 	}
-	if (case_follows_as(c, copy, FOLLOWER_DISCONNECTED))
-		return record_state(c, copy, FOLLOWER_ACTIVE, "answers again", out);
-	return case_follows_as(c, copy, FOLLOWER_ACTIVE) && hold(c, copy, out);
+	return state == FOLLOWER_HELD && !gets_snapshot(copy) &&
+	       record_state(c, copy, FOLLOWER_JOINING, "needs another full copy", out);
 }
 
 /* --- orders -------------------------------------------------------------------------------- */
@@ -144,7 +152,7 @@ static bool follow(struct server_case *c, struct copy *copy, struct step *out)
 	struct copy_notes *n = &copy->notes;
 	const bool has_link = is_linked(copy, primary);
 	const bool holds =
-	    case_follows_as(c, copy, FOLLOWER_HELD) || (n->held_us != 0 && !has_link);
+	    case_follows_as(c, copy, FOLLOWER_JOINING) || (n->held_us != 0 && !has_link);
 	const bool needs_full_copy =
 	    primary_record_is_damaged(&c->record, copy->address) && !n->has_lost_history;
 	out->follower = copy;
@@ -154,6 +162,7 @@ static bool follow(struct server_case *c, struct copy *copy, struct step *out)
 		       !primary_record_is_damaged(&c->record, copy->address) &&
 		       step_order(out, STEP_NUDGE, primary);
 	if (n->granted_us == 0) return step_order(out, STEP_GRANT, primary);
+	n->granted_us = 0;
 	if (!holds) n->held_us = 0;
 	out->holds = holds;
 	out->needs_full_copy = needs_full_copy;
@@ -169,7 +178,11 @@ static bool join(struct server_case *c, struct copy *copy, struct step *out)
 	    (c->record.alone && !copy->notes.is_slow))
 		case_hurry(c, c->now_us < copy->notes.joined_us + JOINING_US ? JOINING_POLL_MS
 									     : SYNCING_POLL_MS);
-	return change_state(c, copy, out) || (!copy->view.is_loading && follow(c, copy, out));
+	if (change_state(c, copy, follower->state, out)) return true;
+	if (follower->state == FOLLOWER_HELD) return false;
+	if (gets_snapshot(copy) && points_at(copy, case_primary(c)) && has_other_in_step(c, copy))
+		return hold(c, copy, out);
+	return !copy->view.is_loading && follow(c, copy, out);
 }
 
 bool joining_next(struct server_case *c, struct step *out)

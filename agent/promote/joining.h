@@ -4,8 +4,14 @@
  *
  * WAIT counts any replica, and a Redis that loads its data cannot be cut off. It would confirm the
  * writes of an old primary as soon as it has loaded. So while another replica protects the server,
- * a follower without a link is held: CLIENT PAUSE keeps it from applying the primary's writes. The
- * record says "held" only after the pause has begun, and "active" before it ends.
+ * a follower in a full copy is held, in four steps:
+ *
+ *   1. CLIENT PAUSE keeps it from applying the writes that come after its snapshot.
+ *   2. Its password at the primary changes, so it gets no later snapshot.
+ *   3. Another follower gets all that is in its snapshot, which it will confirm.
+ *   4. The record says "held".
+ *
+ * The record says something else again before it gets a password, or its pause ends.
  *
  * Threads, ownership, errors: as server_case.h. The recorded primary answers.
  */

@@ -211,7 +211,6 @@ void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *co
 	struct planned_handover *h = &c->notes.handover;
 	const bool at_primary = copy == case_primary(c) && copy_is(copy, c->notes.process);
 	if (kind == STEP_FOLLOW) {
-		copy->notes.granted_us = 0;
 		copy->notes.joined_us = c->now_us;
 		copy->notes.has_lost_history = primary_record_is_damaged(&c->record, copy->address);
 	}

@@ -32,6 +32,7 @@ struct copy_notes {
 	uint64_t goal, goal_us; /* the primary's offset that it is to reach next, and its time */
 	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
 	uint64_t held_us;	/* it has applied no write since this time; 0: it may have */
+	uint64_t sealed_us;	/* its last possible snapshot had begun by this time */
 	bool has_lost_history;	/* it was damaged, and was told to get a full copy */
 
 	uint32_t late_bits; /* one for each of the last tests of its confirmations; 1: too late */

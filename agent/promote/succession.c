@@ -23,10 +23,13 @@ static bool has_kept_data(const struct server_case *c, const struct copy *copy)
 		 case_primary(c)->view.role.is_master);
 }
 
-/* With `write_copies: 1` a held follower lets a primary that is cut off go on taking writes. */
+/* False if the follower has confirmed nothing that the others lack. With `write_copies: 1` a held
+ * one matters all the same: it lets a primary that is cut off go on taking writes. */
 static bool matters(const struct server_case *c, const struct follower_entry *follower)
 {
 	const struct copy *primary = case_primary(c), *copy = case_copy(c, follower->address);
+	if (follower->state == FOLLOWER_JOINING && copy_is(copy, follower->process))
+		return copy->view.is_loading || progress_is_known(c, copy);
 	if (follower->state != FOLLOWER_HELD) return true;
 	return c->settings.confirm_ms == 0 && primary && !primary->is_answering &&
 	       !primary->is_refusing && !(copy && copy->is_answering);

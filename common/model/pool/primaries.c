@@ -30,9 +30,9 @@ static uint64_t number_at(const json_t *array, size_t index)
 	return number_of(json_array_get(array, index));
 }
 
-static const char *const follower_lists[] = {
-	[FOLLOWER_HELD] = "held", [FOLLOWER_DISCONNECTED] = "disconnected"
-};
+static const char *const follower_lists[] = { [FOLLOWER_JOINING] = "joining",
+					      [FOLLOWER_HELD] = "held",
+					      [FOLLOWER_DISCONNECTED] = "disconnected" };
 static const char *const eviction_names[] = { [EVICTS_NOTHING] = "nothing",
 					      [EVICTS_EXPIRING_KEYS] = "volatile",
 					      [EVICTS_ANY_KEY] = "allkeys" };

@@ -44,8 +44,10 @@ struct data_position {
 
 enum follower_state {
 	FOLLOWER_ACTIVE,
-	/* It applies no write of the primary, so it confirms none: promotions do not wait for it.
-	 */
+	/* It is paused, so it confirms only the writes in a full copy that it has loaded. */
+	FOLLOWER_JOINING,
+	/* It is paused, cannot log in for another full copy, and another follower has all that its
+	 * present one has. Promotions do not wait for it. */
 	FOLLOWER_HELD,
 	/* It may have confirmed writes, and the primary sends it nothing more. */
 	FOLLOWER_DISCONNECTED,
@@ -54,7 +56,7 @@ enum follower_state {
 struct follower_entry {
 	char address[COPY_ADDRESS_SIZE];
 	char process[COPY_PROCESS_SIZE];
-	enum follower_state state; /* the lists "held" and "disconnected" have the addresses */
+	enum follower_state state; /* as lists of addresses: "joining", "held" ... */
 };
 
 /* A restarted primary went on with the data of position `from`, in term `until_term`. A copy
@@ -94,8 +96,8 @@ struct primary_record {
 	char heir_of[COPY_PROCESS_SIZE]; /* these two are for the label: label.h */
 	uint64_t heir_since;
 	struct copy_traits traits; /* of the primary; a replica must be as good */
-	/* Data of this position has all that any copy has, but for the followers that are active or
-	 * held. Term 0: not known. */
+	/* Data of this position has all that any copy has, but for the followers that are
+	 * connected. Term 0: not known. */
 	struct data_position cutoff;
 	/* Some writers do not raise the progress counter, such as proxies of release 0.2.0. Two
 	 * copies at the same position may then differ. */

@@ -127,7 +127,8 @@ def test_with_two_copies_required_a_primary_never_goes_on_alone(world, plane):
     fleet = Fleet(world, plane, write_copies_min=2).start().write()
     (replica,), writer = fleet.replicas(), fleet.writers["s0"]
     replica.kill()
-    wait_for(lambda: not fleet.record()["followers"], 20, "the replica to leave")
+    wait_for(lambda: fleet.record().get("disconnected"), 20, "the replica to be disconnected")
+    assert not fleet.record()["alone"]
     count, refused = len(writer.acknowledged), len(writer.not_run)
     wait_for(lambda: len(writer.not_run) > refused + 30, 20, "writes to be refused")
     assert len(writer.acknowledged) == count

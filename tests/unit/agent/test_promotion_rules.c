@@ -453,7 +453,8 @@ START_TEST(test_a_loading_follower_is_held_and_not_waited_for)
 	d->view.role.is_linked = false;
 	d->view.is_loading = true;
 	expect(STEP_HOLD, d);
-	a->view.role.offset = 200; /* d may have confirmed this */
+	expect(STEP_GRANT, a);	   /* d never gets this password */
+	a->view.role.offset = 200; /* this may be in its snapshot */
 	ck_assert_int_eq(next(), STEP_NONE);
 	b->view.role.offset = 200;
 	expect(STEP_RECORD, NULL);
@@ -462,6 +463,37 @@ START_TEST(test_a_loading_follower_is_held_and_not_waited_for)
 	expect(STEP_RECORD, NULL);
 	expect(STEP_CUT, b);
 	expect_promotion(b);
+}
+END_TEST
+
+/* 0: d is still empty. 1: it has loaded a snapshot, and has confirmed a write that b lacks. */
+START_TEST(test_a_joining_follower_confirms_the_writes_in_its_snapshot)
+{
+	c.record.followers[1].state = FOLLOWER_JOINING;
+	d->view.has_label = _i;
+	d->view.key_count *= (uint64_t)_i;
+	d->view.progress++;
+	fail_primary();
+	expect(STEP_RECORD, NULL);
+	expect(STEP_CUT, b);
+	expect(STEP_CUT, d);
+	expect_promotion(_i ? d : b);
+}
+END_TEST
+
+START_TEST(test_a_held_follower_gets_a_password_only_after_the_record_has_changed)
+{
+	c.record.followers[1].state = FOLLOWER_HELD;
+	d->view.role.is_linked = false;
+	d->view.role.is_syncing = true;
+	d->notes.joined_us = 0;
+	ck_assert_int_eq(next(), STEP_NONE);
+	d->view.role.is_syncing = false;
+	expect(STEP_RECORD, NULL);
+	ck_assert_int_eq(c.record.followers[1].state, FOLLOWER_JOINING);
+	expect(STEP_GRANT, a);
+	expect(STEP_FOLLOW, d);
+	ck_assert(step.holds);
 }
 END_TEST
 
@@ -556,6 +588,8 @@ int main(void)
 	tcase_add_loop_test(tc, test_a_promotion_that_fails_goes_on_to_the_next_replica, 0, 2);
 	tcase_add_test(tc, test_a_port_that_refuses_is_a_failure_at_once);
 	tcase_add_loop_test(tc, test_writers_that_do_not_count_are_recorded, 0, 2);
+	tcase_add_loop_test(tc, test_a_joining_follower_confirms_the_writes_in_its_snapshot, 0, 2);
+	tcase_add_test(tc, test_a_held_follower_gets_a_password_only_after_the_record_has_changed);
 	suite_add_tcase(s, tc);
 	SRunner *sr = srunner_create(s);
 	srunner_run_all(sr, CK_ENV);
