@@ -1,0 +1,241 @@
+"""No copy is promoted or overwritten without proof from its data, and only fit replicas protect."""
+
+import os
+import shutil
+
+import pytest
+
+from harness.ctl import ctl
+from harness.env import patience, wait_for
+from harness.pairs import PROGRAMS, AnyRedis
+from harness.promotions import OK, Fleet, info, users
+from harness.wire import decode
+
+slow = pytest.mark.slow
+NEWER = [pytest.param(os.environ.get(name), id=name, marks=pytest.mark.skipif(
+    not os.environ.get(name), reason=f"{name} names no server"))
+    for name in ("REDIS_NEW", "VALKEY")]
+FAILED = 1
+
+
+class FiledRedis(AnyRedis):
+    """Has its settings in a file, as CONFIG REWRITE needs, and with `acl` its users in another."""
+
+    acl = False
+
+    def arguments(self):
+        program, *words = super().arguments()
+        path, acl = (self.workdir / f"{self.name}.{end}" for end in ("conf", "acl"))
+        lines = [f'{key[2:]} "{value}"' for key, value in zip(words[::2], words[1::2])]
+        acl.write_text("")
+        path.write_text("\n".join(lines + [f'aclfile "{acl}"'] * self.acl) + "\n")
+        return [program, path]
+
+
+def fleet_of(world, plane, kind=AnyRedis, program=PROGRAMS[0], **options):
+    class Chosen(Fleet):
+        def unstarted_redis(self):
+            return world.add(kind(world.dir, world.name("redis"), program))
+    return Chosen(world, plane, **options).start()
+
+
+def operate(fleet, *words, expect=0):
+    return ctl("--source", fleet.plane.source, *words, expect=expect)
+
+
+def put(fleet, first, end):
+    def all_taken():
+        with fleet.proxy.raw() as c:
+            return set(c.resp_all([("SET", f"k{i}", i) for i in range(first, end)])) == {OK}
+    wait_for(all_taken, patience(20), "the writes")
+
+
+def keys(redis):
+    return len(decode(redis.call("KEYS", "k*")))
+
+
+def problem(fleet, redis, words):
+    def is_named(report):
+        return any(c["address"] == redis.text and words in (c["problem"] or "")
+                   for c in report["copies"])
+    return fleet.wait_report(is_named)
+
+
+def restart_all(fleet, *copies):
+    fleet.agents[0].kill()
+    for copy in copies:
+        copy.kill()
+    for copy in copies:
+        copy.restart()
+    fleet.agents[0].launch()
+
+
+def test_lose_writes_says_what_each_copy_has_and_takes_the_most(world, plane):
+    fleet = fleet_of(world, plane)
+    old, (replica,) = fleet.primary(), fleet.replicas()
+    put(fleet, 0, 10)
+    assert old.call("SAVE") == OK
+    put(fleet, 10, 100)
+    assert replica.call("SAVE") == OK
+    restart_all(fleet, old, replica)
+    fleet.wait_report(lambda r: r["needs_operator"] and f"{replica.text} has restarted" in r["why"])
+    said = operate(fleet, "--dry-run", "promote", "--lose-writes", "p", "s0").stdout
+    assert f"{old.text}: 10 keys" in said and "batches of writes behind" in said
+    assert f"{replica.text}: 100 keys" in said and f"{replica.text} becomes the primary" in said
+    assert fleet.report()["primary"] is None and (keys(old), keys(replica)) == (10, 100)
+    assert operate(fleet, "promote", "--lose-writes", "--wait", "p", "s0").stdout.startswith(said)
+    fleet.wait_whole()
+    assert fleet.primary() is replica and keys(old) == 100
+
+
+@slow
+def test_writes_that_nobody_has_counted_are_not_overwritten(world, plane):
+    """As a proxy of release 0.2.0 writes. The keys stay the same, and only a value changes."""
+    fleet = fleet_of(world, plane)
+    old, (replica,) = fleet.primary(), fleet.replicas()
+    assert old.call("SET", "k", "old") == OK
+    wait_for(lambda: "counted" not in fleet.record(), patience(20), "the writer to be noticed")
+    fleet.agents[0].kill()
+    assert old.call("SAVE") == OK
+    with old.client() as c:
+        assert c.resp_all([("SET", "k", "new"), ("WAIT", 1, 0)]) == [OK, b":1\r\n"]
+    assert replica.call("SAVE") == OK
+    restart_all(fleet, old, replica)
+    fleet.wait_report(lambda r: r["needs_operator"])
+    assert decode(replica.call("GET", "k")) == b"new"
+
+
+@slow
+def test_files_that_turn_up_after_the_primary_went_on_are_not_overwritten(world, plane):
+    fleet = fleet_of(world, plane)
+    old, (replica,) = fleet.primary(), fleet.replicas()
+    put(fleet, 0, 100)
+    assert old.call("SAVE") == OK
+    snapshot, hidden = world.dir / f"{old.name}.rdb", world.dir / "hidden"
+    shutil.move(snapshot, hidden)
+    (world.dir / f"{replica.name}.rdb").unlink(missing_ok=True)
+    restart_all(fleet, old, replica)
+    fleet.wait_whole()
+    old.kill()
+    shutil.move(hidden, snapshot)
+    old.restart()
+    problem(fleet, old, "may have acknowledged writes that the primary lacks")
+    assert fleet.primary() is replica and keys(old) == 100
+
+
+@pytest.mark.parametrize("command", ["CONFIG REWRITE", pytest.param("ACL SAVE", marks=slow)])
+def test_saved_logins_do_not_let_an_empty_primary_empty_its_replica(world, plane, command):
+    fleet = fleet_of(world, plane, type("Filed", (FiledRedis,), {"acl": command == "ACL SAVE"}))
+    old, (replica,) = fleet.primary(), fleet.replicas()
+    put(fleet, 0, 100)
+    assert old.call(*command.split()) == OK
+    wait_for(lambda: b"twinring-saved-" in old.call("ACL", "USERS"), patience(20), "a new save")
+    put(fleet, 100, 110)
+    fleet.agents[0].kill()
+    old.kill()
+    old.restart()
+    assert users(old)
+    wait_for(lambda: b"twinring-replica-" in old.call("ACL", "LOG"), patience(20), "its attempt")
+    assert keys(replica) == 110
+
+
+@pytest.mark.parametrize("settings, words", [
+    (["maxmemory-policy", "volatile-lru"], "maxmemory-policy"),
+    pytest.param(["maxmemory", 100000], "maxmemory of 100000 bytes", marks=slow),
+    pytest.param(["save", ""], "writes nothing to disk", marks=slow)])
+def test_a_worse_replica_is_refused_or_disconnected(world, plane, settings, words):
+    fleet = fleet_of(world, plane)
+    primary, (replica,), new = fleet.primary(), fleet.replicas(), fleet.unstarted_redis().launch()
+    for redis in (new, replica, primary):
+        assert redis.call("CONFIG", "SET", "save", "3600 1") == OK
+    for redis in (new, replica):
+        assert redis.call("CONFIG", "SET", *settings) == OK
+    assert not problem(fleet, replica, words)["protected"]
+    wait_for(lambda: info(primary)["connected_slaves"] == "0", patience(20), "it to be cut off")
+    assert words in fleet.promote(replica)["why"]
+    assert words in operate(fleet, "replica", "add", "--wait", "p", "s0", new.text,
+                            expect=FAILED).stderr
+    fleet.write_spec(moving={"accept_worse": True})
+    fleet.wait_whole()
+
+
+@slow
+def test_a_replica_that_has_skipped_a_write_gets_a_full_copy(world, plane):
+    fleet = fleet_of(world, plane)
+    (replica,) = fleet.replicas()
+    with replica.client() as c:
+        assert c.resp_all([("CONFIG", "SET", "replica-read-only", "no"),
+                           ("SET", "list", "text")]) == [OK, OK]
+    put(fleet, 0, 1)
+    with fleet.proxy.raw() as c:
+        assert c.resp("RPUSH", "list", "job") == b":1\r\n"
+    assert not problem(fleet, replica, "unexpected_error_replies")["protected"]
+    wait_for(lambda: not fleet.record()["followers"], patience(20), "it to leave")
+    assert replica.call("CONFIG", "RESETSTAT") == OK
+    fleet.wait_whole()
+    assert decode(replica.call("LRANGE", "list", 0, -1)) == [b"job"]
+
+
+@slow
+def test_a_slow_replica_is_named_and_comes_back(world, plane):
+    fleet = fleet_of(world, plane, copies=3, timeout_ms=1000)
+    late, quick = fleet.replicas()
+    assert late.call("CLIENT", "PAUSE", 50000, "WRITE") == OK
+    report = problem(fleet, late, "confirms too slowly")
+    assert [c["problem"] for c in report["copies"] if c["address"] == quick.text] == [None]
+    assert "confirms too slowly" in operate(fleet, "status").stdout
+    assert late.call("CLIENT", "UNPAUSE") == OK
+    fleet.wait_whole()
+
+
+@pytest.mark.parametrize("program", [pytest.param(PROGRAMS[0], id="default"), *NEWER])
+@slow
+def test_a_replica_that_ends_its_load_confirms_nothing_until_it_is_let_go(world, plane, program):
+    fleet = fleet_of(world, plane, program=program)
+    primary, (replica,), new = fleet.primary(), fleet.replicas(), fleet.unstarted_redis().launch()
+    put(fleet, 0, 100)
+    assert primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 1000) == OK
+    fleet.copies["s0"].append(new)
+    fleet.write_spec()
+    wait_for(lambda: info(primary)["connected_slaves"] == "2", patience(20), "it to connect")
+    assert fleet.record()["joining"] == [new.text]
+    fleet.agents[0].kill()
+    assert primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 0) == OK
+    wait_for(lambda: info(new)["master_link_status"] == "up", patience(20), "its copy")
+    wait_for(lambda: info(primary)["min_slaves_good_slaves"] == "2", patience(20), "its report")
+    assert replica.call("REPLICAOF", "127.0.0.1", 0) == OK
+    with primary.client() as c:
+        assert c.resp_all([("SET", "k100", 1), ("WAIT", 1, 2500)]) == [OK, b":0\r\n"]
+    fleet.agents[0].launch()
+    fleet.wait_whole()
+    assert keys(new) == 101
+
+
+@slow
+@pytest.mark.parametrize("program", NEWER)
+@pytest.mark.parametrize("spares", [1, 2])
+def test_an_upgrade_loses_nothing(world, plane, program, spares):
+    """With two new copies the server needs no moment without a replica."""
+    fleet = fleet_of(world, plane, write_copies_min=spares).write()
+    olds = list(fleet.copies["s0"])
+    news = [world.add(AnyRedis(world.dir, world.name("redis"), program)).launch()
+            for _ in range(spares)]
+    for new in news:
+        operate(fleet, "replica", "add", "--wait", "p", "s0", new.text)
+    warned = operate(fleet, "promote", "--wait", "p", "s0", news[0].text).stderr
+    assert ("not protected" in warned and "upgrade it" in warned) == (spares == 1)
+    for old in olds:
+        problem(fleet, old, "upgrade it")
+    fleet.wait_writes()
+    assert info(news[0])["connected_slaves"] == str(spares - 1)
+    for old in olds:
+        operate(fleet, "replica", "remove", "--wait", "p", "s0", old.text)
+    if spares == 2:
+        fleet.wait_report(lambda r: r["protected"])
+        news[0].kill()
+        fleet.wait_promoted(news[0])
+        fleet.writers["s0"].stop()
+        stored = decode(news[1].call("LRANGE", fleet.writers["s0"].key, 0, -1))
+        assert set(fleet.writers["s0"].acknowledged) <= {int(n) for n in stored}
+    else:
+        fleet.check()
