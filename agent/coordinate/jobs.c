@@ -387,6 +387,7 @@ static struct mover_limits jobs_limits(const struct jobs *j, enum mover_kind kin
 		.bytes_per_s = m->bytes_per_s,
 		.latency_max_ms = m->latency_max_ms,
 		.next_keys_per_s = m->scrub_keys_per_s,
+		.accepts_unprotected = m->accept_worse,
 	};
 }
 
@@ -396,7 +397,8 @@ static void jobs_set_pace(struct jobs *j, const struct moving_spec *m)
 	const struct moving_spec was = j->moving;
 	j->moving = *m;
 	if (was.keys_per_s == m->keys_per_s && was.scrub_keys_per_s == m->scrub_keys_per_s &&
-	    was.bytes_per_s == m->bytes_per_s && was.latency_max_ms == m->latency_max_ms)
+	    was.bytes_per_s == m->bytes_per_s && was.latency_max_ms == m->latency_max_ms &&
+	    was.accept_worse == m->accept_worse)
 		return;
 	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
 		const struct mover_limits limits = jobs_limits(j, mover_jobs[i].kind);

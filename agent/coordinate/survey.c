@@ -424,7 +424,7 @@ static void asked_on_up(void *ctx)
 	struct asked_server *a = ctx;
 	if (a->survey->stage != STAGE_FACTS || a->ended) return;
 	if (a->copy_rule == COPY_NEVER) ask_facts(a);
-	else copy_wait_start(&a->copy_wait, a->conn, a->copy_rule, asked_on_copied, a);
+	else copy_wait_look(&a->copy_wait, a->conn, a->copy_rule, asked_on_copied, a);
 }
 
 static void asked_on_down(void *ctx, const char *why)

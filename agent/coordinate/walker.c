@@ -922,7 +922,13 @@ static json_t *describe_obstacles(const struct managed_pool *mp, const struct ba
 		enum transition_job job = (enum transition_job)i;
 		json_t *d = c->jobs >> i & 1 ? jobs_describe(k->jobs, job) : NULL;
 		const char *why = json_string_value(json_object_get(d, "last_error"));
-		if (why && why[0])
+		const char *target = json_string_value(json_object_get(d, "unprotected"));
+		if (target)
+			json_array_append_new(out,
+					      json_sprintf("%s has no replica in step, and keys "
+							   "move only to a protected server",
+							   target));
+		else if (why && why[0])
 			json_array_append_new(
 			    out, json_sprintf("%s: %s", transition_job_name(job), why));
 		json_decref(d);
@@ -958,14 +964,17 @@ static json_t *describe_way_out(const struct managed_pool *mp, const struct barr
 	const struct transition_choice *c = &mp->walker->choice;
 	if (c->move != MOVE_NONE || !mp->body || !mp->next_body || !options_in_force(mp))
 		return json_array();
-	const struct way_out_facts f = { .wait = c->wait,
-					 .transition = mp->state.transition,
-					 .ring = &mp->body->pools[0],
-					 .next = &mp->next_body->pools[0],
-					 .moving = options_moving(mp),
-					 .agent = json_string_value(json_array_get(b->agents, 0)),
-					 .error = c->wait == WAIT_RETRY ? mp->walker->hold_obstacle
-									: present_error(job) };
+	const struct way_out_facts f = {
+		.wait = c->wait,
+		.transition = mp->state.transition,
+		.ring = &mp->body->pools[0],
+		.next = &mp->next_body->pools[0],
+		.moving = options_moving(mp),
+		.wanted = options_wanted(mp) ? options_wanted(mp)->pool : NULL,
+		.unprotected = json_string_value(json_object_get(job, "unprotected")),
+		.agent = json_string_value(json_array_get(b->agents, 0)),
+		.error = c->wait == WAIT_RETRY ? mp->walker->hold_obstacle : present_error(job)
+	};
 	return way_out_list(&f);
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
+#include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
 /* The errors of jobs begin with "SERVER: ". */
@@ -67,6 +68,32 @@ static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
 	} else if (t->dirty || !replaced) {
 		add_lose(f, s->ring_name, out);
 	}
+}
+
+/* False: the transition does not wait for a replica. */
+static bool add_for_missing_replica(const struct way_out_facts *f, json_t *out)
+{
+	const char *pool = f->ring->name, *name = f->unprotected;
+	const bool lacks_replica =
+	    f->error && (strstr(f->error, "NOREPLICAS") || strstr(f->error, "WAIT: no replica"));
+	if (!name && lacks_replica && pool_is_coordinated(f->ring)) {
+		const struct server_spec *s = server_in_error(f->next, f->error);
+		if (!s) s = server_in_error(f->ring, f->error);
+		name = s ? s->ring_name : NULL;
+	}
+	if (!name) return false;
+	const bool is_in_spec = !f->wanted || pool_spec_server(f->wanted, name);
+	char *first =
+	    is_in_spec ? xstrdup("") : xasprintf("twinringctl pool rollback %s, then ", pool);
+	json_array_append_new(out, json_sprintf("start a replica of %s again, or add one: "
+						"%stwinringctl replica add %s %s HOST:PORT",
+						name, first, pool, name));
+	free(first);
+	if (f->ring->write_copies_min < 2)
+		json_array_append_new(out, json_sprintf("to go on without a replica: twinringctl "
+							"pool set %s moving.accept_worse=true",
+							pool));
+	return true;
 }
 
 static void add_for_agent(const struct way_out_facts *f, json_t *out)
@@ -133,6 +160,7 @@ json_t *way_out_list(const struct way_out_facts *f)
 	case WAIT_SCRUB: add_pace(f, out); break;
 	case WAIT_MOVE:
 	case WAIT_EMPTY:
+		if (add_for_missing_replica(f, out)) break;
 		add_for_dead_server(f, out);
 		add_pace(f, out);
 		add_stop_waiting(f, out);

@@ -17,9 +17,11 @@ struct way_out_facts {
 	enum transition_wait wait;
 	const struct state_transition *transition;
 	const struct pool_spec *ring, *next;
+	const struct pool_spec *wanted; /* by the spec in the tree; NULL: it cannot be parsed */
 	const struct moving_spec *moving;
-	const char *agent; /* an agent that has not acknowledged the step; NULL: none */
-	const char *error; /* what holds up the job, mostly "SERVER: why"; NULL: nothing */
+	const char *unprotected; /* a target for whose replica the mover waits; NULL: none */
+	const char *agent;	 /* an agent that has not acknowledged the step; NULL: none */
+	const char *error;	 /* what holds up the job, mostly "SERVER: why"; NULL: nothing */
 };
 
 /* A list of sentences such as "to go on: twinringctl transition resume p". */

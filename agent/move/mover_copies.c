@@ -6,16 +6,78 @@
 
 enum { RETRY_US = 200000 };
 
+/* --- a target without a replica in step ---------------------------------------------------- */
+
+static void set_protected(struct mover_node *n)
+{
+	struct mover_copies *c = &n->copies;
+	struct mover_key *k;
+	c->is_unprotected = c->must_prove = false;
+	while ((k = LIST_FIRST(&c->parked))) {
+		LIST_REMOVE(k, copy_link);
+		LIST_INSERT_HEAD(&c->arrived, k, copy_link);
+	}
+}
+
+static void look_on_done(void *ctx, const char *why)
+{
+	struct mover_node *n = ctx;
+	n->copies.look_at_us = clock_now_us() + RETRY_US;
+	if (!why && !n->copies.look.alone) set_protected(n);
+	else if (server_conn_up(n->conn)) n->copies.is_unprotected = true;
+}
+
+static void look_again(struct mover_node *n)
+{
+	struct mover_copies *c = &n->copies;
+	if (n->m->limits.accepts_unprotected) set_protected(n);
+	else if (!c->look.runs && clock_now_us() >= c->look_at_us && server_conn_up(n->conn))
+		copy_wait_look(&c->look, n->conn, c->rule, look_on_done, n);
+}
+
+bool mover_copies_park(struct mover_key *k, void (*resume)(struct mover_key *k))
+{
+	if (!k->dst->copies.is_unprotected) return false;
+	k->on_copied = resume;
+	LIST_INSERT_HEAD(&k->dst->copies.parked, k, copy_link);
+	return true;
+}
+
+bool mover_copies_protect_targets(struct mover *m)
+{
+	bool all = true;
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		struct mover_node *n = &m->nodes[i];
+		if (n->copies.must_prove) look_again(n);
+		all &= !n->copies.must_prove;
+	}
+	return all;
+}
+
+const char *mover_copies_unprotected(const struct mover *m)
+{
+	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
+		const struct mover_node *n = &m->nodes[i];
+		if (n->copies.is_unprotected && server_conn_up(n->conn)) return n->name;
+	}
+	return NULL;
+}
+
 /* --- a batch of keys ----------------------------------------------------------------------- */
 
 static void batch_end(struct mover_node *n, const char *why)
 {
+	const bool is_alone =
+	    !why && n->copies.batch_wait.alone && !n->m->limits.accepts_unprotected;
 	struct mover_key *k;
 	while ((k = LIST_FIRST(&n->copies.batch))) {
 		LIST_REMOVE(k, copy_link);
 		if (why) {
 			k->src->pass_failed += n == k->dst;
 			mover_key_done(k);
+		} else if (is_alone && n == k->dst) {
+			n->copies.is_unprotected = true;
+			mover_copies_park(k, k->on_copied);
 		} else if (mover_awake(n->m)) {
 			k->on_copied(k);
 		} else {
@@ -34,6 +96,7 @@ void mover_copies_turn(struct mover_node *n)
 {
 	struct mover_copies *c = &n->copies;
 	struct mover_key *k;
+	if (c->is_unprotected) look_again(n);
 	if (c->batch_wait.runs || LIST_EMPTY(&c->arrived)) return;
 	while ((k = LIST_FIRST(&c->arrived))) {
 		LIST_REMOVE(k, copy_link);

@@ -5,6 +5,10 @@
  * also waits at all its servers before it ends. Otherwise a promotion could bring back keys that
  * the job, or a proxy, had taken from a source.
  *
+ * A primary that goes on alone gets no keys from the job. Proxies still import the keys that
+ * clients ask for, but a store's source keeps a copy of each. The job deletes these copies only
+ * when a replica of each target has everything.
+ *
  * Threads:   the loop's.
  * Ownership: keys stay with their source's list of busy keys.
  * Errors:    keys whose wait at the target fails are moved again by the next pass; at the source,
@@ -22,6 +26,15 @@ void mover_copies_await(struct mover_key *k, struct mover_node *n,
 /* In each turn, also of a paused job, and by mover.send_timer: start the wait for the keys that
  * have arrived at `n`. */
 void mover_copies_turn(struct mover_node *n);
+
+/* Before a key begins to move. True: its target is not protected, and `resume` is called once it
+ * is. */
+bool mover_copies_park(struct mover_key *k, void (*resume)(struct mover_key *k));
+/* In each turn, before the sources delete the copies that they kept. True: a replica of each target
+ * with `must_prove` has all its keys. */
+bool mover_copies_protect_targets(struct mover *m);
+/* The name of a target for whose replica the job waits; NULL: there is none. */
+const char *mover_copies_unprotected(const struct mover *m);
 
 /* Begin a wait at all servers. False: none has replicas, so there is nothing to wait for. */
 bool mover_copies_begin_all(struct mover *m);

@@ -128,6 +128,13 @@ struct mover_copies {
 	uint64_t wait_count; /* of batch_wait, so far */
 	bool is_due;	     /* all_wait has not succeeded yet */
 	uint64_t retry_us;   /* of all_wait; 0: it has not failed */
+
+	/* As a target. */
+	bool is_unprotected;	       /* the job waits until a replica is in step */
+	LIST_HEAD(, mover_key) parked; /* keys that stay at their sources until then */
+	struct copy_wait look;	       /* asks whether a replica is in step */
+	uint64_t look_at_us;
+	bool must_prove; /* it has got keys, and `look` has not succeeded since all had moved */
 };
 
 /* The keys that wait for one step at one server: mover_batch.c. */

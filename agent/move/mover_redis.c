@@ -460,7 +460,7 @@ static void redis_work(struct mover_key *k)
 		unlink_key(k);
 		return;
 	}
-	if (key_can_ask(k, k->dst->sink, k->dst->name))
+	if (!mover_copies_park(k, redis_work) && key_can_ask(k, k->dst->sink, k->dst->name))
 		mover_batch_add(k, BATCH_DUMP, NULL, on_dumped);
 }
 

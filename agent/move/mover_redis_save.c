@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/move/mover_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
 #include "agent/move/mover_nodes.h"
@@ -147,6 +148,7 @@ static void save_on_got(struct mover_node *n, struct slice answer)
 		mover_error(n, "HLEN: %.*s", (int)text.n, text.p);
 		save_step(n, SAVE_GOT, SECOND_US);
 	} else {
+		n->copies.must_prove = keys > 0 && n->copies.rule == COPY_BY_KEY;
 		save_step(n, keys > 0 ? SAVE_HOW : SAVE_DONE, 0);
 	}
 }
@@ -474,6 +476,7 @@ bool mover_save_turn(struct mover *m, uint64_t now_us)
 	}
 	if (!all_at(m, SAVE_DONE)) return false;
 	if (m->kind != MOVER_MOVE) return true;
+	if (!mover_copies_protect_targets(m)) return false;
 	m->stage = STAGE_DROP;
 	for (uint32_t i = 0; i < m->node_count; i++) m->nodes[i].save = DROP_ANY;
 	return false;

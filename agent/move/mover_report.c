@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/move/mover.h"
+#include "agent/move/mover_copies.h"
 #include "agent/move/mover_eta.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
@@ -89,7 +90,7 @@ static const char *state_name(const struct mover *m)
 		bool down =
 		    (n->conn && !server_conn_up(n->conn)) || (n->sink && !server_conn_up(n->sink));
 		if ((down && (!n->lost || m->storage)) || n->scan == SCAN_RESTING) return "waiting";
-		if (n->copies.retry_us) return "waiting";
+		if (n->copies.retry_us || n->copies.is_unprotected) return "waiting";
 	}
 	return m->stage >= STAGE_SAVE ? "saving" : "running";
 }
@@ -122,16 +123,17 @@ json_t *mover_describe(const struct mover *m)
 	const struct mover_tally *t = &m->tally;
 	const struct mover_eta eta = mover_eta(m);
 	return json_pack(
-	    "{s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o,s:o,s:I}", "kind",
-	    mover_kind_name(m->kind), "state", state_name(m), "passes", (json_int_t)t->passes,
-	    "scanned", (json_int_t)t->scanned, "found", (json_int_t)t->found, "moved",
-	    (json_int_t)t->moved, "deleted", (json_int_t)t->deleted, "bytes", (json_int_t)t->bytes,
-	    "held", (json_int_t)m->held, "left", estimate(eta.keys), "rate", (json_int_t)m->per_s,
-	    "eta_s", estimate(eta.job_s), "pace", (json_int_t)slowest_pace(m), "errors",
-	    (json_int_t)t->errors, "last_error",
+	    "{s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o,s:o,s:I,s:s*}",
+	    "kind", mover_kind_name(m->kind), "state", state_name(m), "passes",
+	    (json_int_t)t->passes, "scanned", (json_int_t)t->scanned, "found", (json_int_t)t->found,
+	    "moved", (json_int_t)t->moved, "deleted", (json_int_t)t->deleted, "bytes",
+	    (json_int_t)t->bytes, "held", (json_int_t)m->held, "left", estimate(eta.keys), "rate",
+	    (json_int_t)m->per_s, "eta_s", estimate(eta.job_s), "pace", (json_int_t)slowest_pace(m),
+	    "errors", (json_int_t)t->errors, "last_error",
 	    m->last_error[0] ? printable(slice_of(m->last_error)) : json_null(), "big_key_count",
 	    (json_int_t)mover_big_count(m), "big_keys", describe_bigs(m), "change_eta_s",
-	    estimate(eta.change_s), "servers_spared", shared_count(m));
+	    estimate(eta.change_s), "servers_spared", shared_count(m), "unprotected",
+	    mover_copies_unprotected(m));
 }
 
 void mover_note_swept(const struct mover *m, json_t *swept)

@@ -41,13 +41,16 @@ static void finish(struct copy_wait *w)
 	w->done(w->ctx, why[0] ? why : NULL);
 }
 
+static void ask_replicas(struct copy_wait *w);
+
 static void on_waited(void *ctx, const struct server_answer *a)
 {
 	struct copy_wait *w = ctx;
 	int64_t replicas = 0;
 	if (is_answered(w, "WAIT", a) && (!resp_integer(a->bytes, &replicas) || replicas < 1))
 		note_failure(w, "WAIT", SLICE("no replica has confirmed the writes"));
-	finish(w);
+	if (w->must_count_again && !w->why[0]) ask_replicas(w);
+	else finish(w);
 }
 
 static void on_published(void *ctx, const struct server_answer *a)
@@ -55,13 +58,30 @@ static void on_published(void *ctx, const struct server_answer *a)
 	is_answered(ctx, "PUBLISH", a);
 }
 
+static void on_counted(void *ctx, const struct server_answer *a)
+{
+	struct copy_wait *w = ctx;
+	w->must_count_again = !a->why && redis_progress_result(a->bytes) == PROGRESS_TRY_NEXT;
+	if (w->must_count_again) w->way = redis_progress_next_way(w->way);
+	else is_answered(w, "INCR " REDIS_PROGRESS_KEY, a);
+	if (!w->alone) return; /* a WAIT follows */
+	if (w->must_count_again && w->way != PROGRESS_NOT_COUNTED) ask_replicas(w);
+	else finish(w);
+}
+
+/* A primary that is alone only counts. */
 static void ask_replicas(struct copy_wait *w)
 {
 	char wait[32];
 	snprintf(wait, sizeof(wait), "WAIT 1 %d\r\n", COPY_WAIT_MS);
-	server_conn_ask(w->conn, SERVER_RESP, SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n"),
-			on_published, w);
-	server_conn_ask(w->conn, SERVER_RESP, slice_of(wait), on_waited, w);
+	w->must_count_again = false;
+	if (w->way != PROGRESS_NOT_COUNTED)
+		server_conn_ask(w->conn, SERVER_RESP, redis_progress_request(w->way), on_counted,
+				w);
+	else
+		server_conn_ask(w->conn, SERVER_RESP,
+				SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n"), on_published, w);
+	if (!w->alone) server_conn_ask(w->conn, SERVER_RESP, slice_of(wait), on_waited, w);
 }
 
 static void on_copies(void *ctx, const struct server_answer *a)
@@ -72,7 +92,7 @@ static void on_copies(void *ctx, const struct server_answer *a)
 		w->alone = slice_eq(copies, SLICE("1"));
 		if (!copies.p) note_failure(w, REDIS_COPIES_KEY, SLICE("the key is missing"));
 	}
-	if (w->why[0] || w->alone) finish(w);
+	if (w->why[0] || (w->alone && w->way == PROGRESS_NOT_COUNTED)) finish(w);
 	else ask_replicas(w);
 }
 
@@ -80,8 +100,16 @@ void copy_wait_start(struct copy_wait *w, struct server_conn *conn, enum copy_ru
 		     copy_wait_fn done, void *ctx)
 {
 	*w = (struct copy_wait){ .conn = conn, .done = done, .ctx = ctx, .runs = true };
+	w->way = rule == COPY_BY_KEY ? PROGRESS_BY_INCR : PROGRESS_NOT_COUNTED;
 	if (rule == COPY_ALWAYS) ask_replicas(w);
 	else
 		server_conn_ask(conn, SERVER_RESP, SLICE("GET " REDIS_COPIES_KEY "\r\n"), on_copies,
 				w);
+}
+
+void copy_wait_look(struct copy_wait *w, struct server_conn *conn, enum copy_rule rule,
+		    copy_wait_fn done, void *ctx)
+{
+	copy_wait_start(w, conn, rule, done, ctx);
+	w->way = PROGRESS_NOT_COUNTED; /* no answer has come yet */
 }

@@ -36,8 +36,7 @@ enum progress_result progress_on_reply(struct dest *d, enum progress_way way, st
 	const enum progress_result result = redis_progress_result(reply);
 	if (result == PROGRESS_RAISED) p->has_warned = false;
 	if (result != PROGRESS_TRY_NEXT) return result;
-	const enum progress_way next =
-	    way == PROGRESS_BY_INCR ? PROGRESS_BY_SCRIPT : PROGRESS_NOT_COUNTED;
+	const enum progress_way next = redis_progress_next_way(way);
 	/* Another connection may have got further. */
 	if (next > p->way) p->way = next;
 	p->retry_us = core_now(d->core) + RETRY_US;

@@ -25,4 +25,10 @@ enum progress_result {
 struct slice redis_progress_request(enum progress_way way);
 enum progress_result redis_progress_result(struct slice reply);
 
+/* After PROGRESS_TRY_NEXT. */
+static inline enum progress_way redis_progress_next_way(enum progress_way way)
+{
+	return way == PROGRESS_BY_INCR ? PROGRESS_BY_SCRIPT : PROGRESS_NOT_COUNTED;
+}
+
 #endif

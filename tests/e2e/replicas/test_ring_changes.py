@@ -168,6 +168,7 @@ def test_a_promotion_that_may_lose_writes_pauses_the_change(world, plane):
     store.want(store.shards, moving=SLOWLY)
     store.wait_phase("dual")
     primary, replica = target.copies
+    store.want(store.shards, moving={**SLOWLY, "accept_worse": True})
     replica.kill()
     wait_for(lambda: store.record("s1")["alone"], 20, "the primary to go on alone")
     had = len(keys_of(primary))
@@ -177,7 +178,7 @@ def test_a_promotion_that_may_lose_writes_pauses_the_change(world, plane):
     plane.put("pools/p/promote/s1", {"process": store.record("s1")["process"], "to": replica.text,
                                      "lose_writes": True, "outcome": "open", "why": None})
     wait_for(lambda: store.transition().get("paused"), 30, "the transition to pause")
-    store.want(store.shards)
+    store.want(store.shards, moving={"accept_worse": True})
     store.wish("resume")
     store.wait_applied()
     store.check()  # the source has kept a copy of each key
