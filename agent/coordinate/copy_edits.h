@@ -1,8 +1,8 @@
 /* copy_edits.h - edits of a spec that give a server other copies, and move no key.
  *
  * Such edits add or remove replicas, change racks, or make another copy the `host`. They come into
- * force at once, before any transition that the same spec needs. So during a transition a server
- * that is in both rings has the same copies in both.
+ * force at once: before any transition that the same spec needs, or in both rings of a transition
+ * that has begun (moving_edits.h). So a server that is in both rings has the same copies in both.
  *
  * Threads:   the agent's loop.
  * Ownership: see copy_edits_apply(); everything else is borrowed for the call.

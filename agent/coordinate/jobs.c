@@ -387,7 +387,7 @@ static struct mover_limits jobs_limits(const struct jobs *j, enum mover_kind kin
 		.bytes_per_s = m->bytes_per_s,
 		.latency_max_ms = m->latency_max_ms,
 		.next_keys_per_s = m->scrub_keys_per_s,
-		.accepts_unprotected = m->accept_worse,
+		.accepts_unprotected = m->accept_worse && j->ring->pools[0].write_copies_min < 2,
 	};
 }
 
@@ -835,9 +835,10 @@ static bool mark_stays(const struct transition_rules *r)
 }
 
 /* A job that is done has waited for the replicas, so its work is on the new primary. */
-static void jobs_follow_primaries(struct jobs *j)
+static void jobs_follow_primaries(struct jobs *j, bool has_other_copies)
 {
-	if (j->primary_changes == primary_watch_changes(j->primaries)) return;
+	if (has_other_copies) jobs_end_tags(j);
+	else if (j->primary_changes == primary_watch_changes(j->primaries)) return;
 	j->primary_changes = primary_watch_changes(j->primaries);
 	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
 		struct job *b = &j->job[i];
@@ -855,8 +856,12 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 	const char *mark = r->mark ? r->mark : "";
 	unsigned long long epoch = plan->state->epoch;
 	if (epoch != j->state.epoch) json_object_clear(j->returned);
+	/* Within a transition only edits of replicas change the bodies. */
+	const bool has_other_copies = epoch == j->state.epoch && j->state.transition &&
+				      (strcmp(j->state.ring, plan->state->ring) != 0 ||
+				       strcmp(j->state.transition->next, t->next) != 0);
 	jobs_keep(j, plan);
-	jobs_follow_primaries(j);
+	jobs_follow_primaries(j, has_other_copies);
 	snprintf(told, sizeof(told), "%u %zu %d %zu", r->lost_count, json_array_size(j->told),
 		 j->discard != NULL, json_array_size(j->discard));
 	snprintf(about, sizeof(about), "%llu %u %u %s", epoch, ejected_sum(&j->ring->pools[0]),

@@ -7,6 +7,7 @@
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
 #include "agent/coordinate/copy_edits.h"
+#include "agent/coordinate/moving_edits.h"
 #include "agent/coordinate/old_programs.h"
 #include "agent/coordinate/replicas.h"
 #include "agent/coordinate/spec_guard.h"
@@ -1107,10 +1108,10 @@ static bool check_replicas(struct managed_pool *mp, const struct pool_spec *curr
 }
 
 /* False: the spec is refused, or its new copies have not all been asked yet. */
-static bool admit_replicas(struct managed_pool *mp)
+static bool admit_replicas(struct managed_pool *mp, const struct spec *wanted)
 {
 	const struct pool_options *o = mp->options;
-	const struct pool_spec *pool = o->spec->pool;
+	const struct pool_spec *pool = wanted->pool;
 	struct err_at at = { .where = "servers" };
 	for (uint32_t i = 0; pool_is_coordinated(pool) && i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
@@ -1123,7 +1124,7 @@ static bool admit_replicas(struct managed_pool *mp)
 		refuse(mp, &at);
 		return false;
 	}
-	const enum replicas_verdict verdict = replicas_admit(mp, o->in_force, o->spec, &at);
+	const enum replicas_verdict verdict = replicas_admit(mp, o->in_force, wanted, &at);
 	if (verdict == REPLICAS_REFUSED) refuse(mp, &at);
 	return verdict == REPLICAS_READY;
 }
@@ -1174,12 +1175,28 @@ bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state
 	bool undone = !o->retry && strcmp(mp->state.undone, o->spec_ring) == 0;
 	o->refused_now = false;
 	if (check_spec(mp, undone ? NULL : current) && check_replicas(mp, current) &&
-	    admit_replicas(mp))
+	    admit_replicas(mp, o->spec))
 		apply_with_copies(mp, current, state);
 	if (!mp->writing) mp->delete_wish_after = false;
 	if (o->refused_now) doubt_refused(mp, state);
 	else o->refusal = (struct err_at){ 0 };
 	return true;
+}
+
+bool options_admit_edits(struct managed_pool *mp, const struct moving_edits *e)
+{
+	struct pool_options *o = mp->options;
+	struct err_at at = { 0 };
+	if (!options_know_neighbours(mp) || !read_neighbours(mp)) return false;
+	const enum old_programs old = old_programs_find(mp->c->mirror, &e->edited, &at);
+	if (old == OLD_PROGRAMS_NOT_READ_YET) return false;
+	const enum copy_edits_verdict verdict =
+	    old == OLD_PROGRAMS_FOUND ? COPY_EDITS_REFUSED : moving_edits_check(mp, e, &at);
+	o->refused_now = false;
+	if (verdict == COPY_EDITS_REFUSED) refuse(mp, &at);
+	const bool is_admitted = verdict == COPY_EDITS_GOOD && admit_replicas(mp, &e->spec);
+	if (!o->refused_now) o->refusal = (struct err_at){ 0 };
+	return is_admitted;
 }
 
 void options_skip_spec(struct managed_pool *mp, struct pool_state *next)

@@ -19,6 +19,8 @@
 #include "agent/coordinate/managed_pool.h"
 #include "common/model/pool/spec.h"
 
+struct moving_edits;
+
 struct pool_options *options_new(void);
 void options_forget(struct managed_pool *mp);
 
@@ -46,6 +48,9 @@ bool options_is_undone(struct managed_pool *mp);
 /* Begin to write what the spec wants, or note why it is refused. False: something that this needs
  * has not been read yet. */
 bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state);
+/* May these edits of the spec come into force during the transition? False: they are refused, or
+ * their new copies have not all been asked yet. Call it in each pass until then. */
+bool options_admit_edits(struct managed_pool *mp, const struct moving_edits *e);
 /* Count the spec as applied in `next`, and its ring as aborted: an old spec from a backup must not
  * undo a later state. Not if it is in force already, if it was written after `next`, or if an
  * operator has just said that the specs are right (`twinringctl recover`). */

@@ -4,6 +4,7 @@
 #include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/moving_edits.h"
 #include "agent/coordinate/newer.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/pool_status.h"
@@ -17,6 +18,8 @@ struct pool_pass {
 	struct managed_pool *mp;
 	const struct mirror_node *spec, *state;
 	struct barrier_result barrier; /* which agents have followed the state */
+	struct moving_edits edits;
+	bool has_edits;
 };
 
 /* --- first: find out what is in force, and what is wanted ---------------------------------- */
@@ -47,8 +50,13 @@ static enum pass_next read_options(struct pool_pass *p)
 static enum pass_next keep_replicas(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
-	const bool may_apply = !(mp->has_state && mp->state.transition);
-	replicas_update(mp, options_in_force(mp), may_apply ? options_wanted(mp) : NULL);
+	const struct spec *in_force = options_in_force(mp), *wanted = options_wanted(mp);
+	if (mp->has_state && mp->state.transition) {
+		p->has_edits =
+		    options_spec_waits(mp) && moving_edits_find(mp, in_force, wanted, &p->edits);
+		wanted = p->has_edits ? &p->edits.spec : NULL;
+	}
+	replicas_update(mp, in_force, wanted);
 	return PASS_GO_ON;
 }
 
@@ -96,6 +104,18 @@ static void judge_servers(struct pool_pass *p)
 	if (options_in_force(p->mp)) ejector_judge(p->mp, p->state);
 }
 
+/* True: the step is being written. */
+static bool edit_replicas(struct pool_pass *p)
+{
+	struct managed_pool *mp = p->mp;
+	if (!p->has_edits || !options_admit_edits(mp, &p->edits) ||
+	    !moving_edits_are_due(mp, &p->edits, p->barrier.acked && !p->barrier.pending))
+		return false;
+	moving_edits_write(mp, &p->edits, p->state);
+	if (p->edits.gives_first) walker_note_first_replica(mp);
+	return true;
+}
+
 /* Finds out which agents have followed, and takes the next step of a transition. */
 static void walk(struct pool_pass *p)
 {
@@ -103,7 +123,7 @@ static void walk(struct pool_pass *p)
 	barrier_ask(mp, &p->barrier);
 	ejector_note_acked(mp, &p->barrier);
 	if (!mp->state.transition) walker_rest(mp, p->state, &p->barrier);
-	else if (options_in_force(mp)) walker_run(mp, p->state, &p->barrier);
+	else if (options_in_force(mp) && !edit_replicas(p)) walker_run(mp, p->state, &p->barrier);
 }
 
 static void release_held_servers(struct pool_pass *p)
@@ -219,6 +239,7 @@ static void take_turn(struct managed_pool *mp)
 		mp->is_at_rest = may_rest(&p);
 	}
 	barrier_result_fini(&p.barrier);
+	if (p.has_edits) moving_edits_fini(&p.edits);
 }
 
 void pool_pass(struct managed_pool *mp)

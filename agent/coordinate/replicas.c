@@ -77,6 +77,9 @@ static bool choose_mode(const struct compared_rings *from, const char *name, boo
 	const struct server_spec *next = server_in(from->next, name);
 	const struct pool_spec *wanted_pool = from->wanted ? from->wanted->pool : NULL;
 	const struct server_spec *wanted = server_in(wanted_pool, name);
+	/* Of two machines with one name, only the new one gets or loses replicas. */
+	const struct server_spec *used = next ? next : now;
+	const struct pool_spec *used_ring = next ? from->next : from->ring;
 	if (needs_steward(wanted_pool, wanted)) plan->wanted = wanted;
 	if (needs_steward(from->ring, now) || needs_steward(from->next, next)) {
 		plan->settings.mode = CASE_IN_FORCE;
@@ -85,12 +88,12 @@ static bool choose_mode(const struct compared_rings *from, const char *name, boo
 	} else if (plan->wanted) {
 		plan->settings.mode = CASE_CANDIDATE;
 		plan->pool = wanted_pool;
-		if (now && !server_is_replicated(from->ring, now)) plan->in_use = &now->endpoint;
-	} else if (now && has_record) {
+		if (used && !server_is_replicated(used_ring, used)) plan->in_use = &used->endpoint;
+	} else if (used && has_record) {
 		plan->settings.mode =
-		    pool_is_coordinated(from->ring) ? CASE_PLAIN : CASE_HANDED_OVER;
-		plan->pool = from->ring;
-		plan->listed = now;
+		    pool_is_coordinated(used_ring) ? CASE_PLAIN : CASE_HANDED_OVER;
+		plan->pool = used_ring;
+		plan->listed = used;
 	}
 	return plan->pool != NULL;
 }

@@ -150,7 +150,10 @@ static void watched_follow_primary(struct watched_server *x, const struct pool_s
 				   const struct primary_watch *primaries)
 {
 	x->is_replicated = server_is_replicated(pool, s);
-	x->is_coordinated = x->is_replicated && pool_is_coordinated(pool);
+	const bool is_coordinated = x->is_replicated && pool_is_coordinated(pool);
+	/* With its first or last replica a server is known by another kind of name. */
+	if (x->is_coordinated != is_coordinated) x->incarnation[0] = 0;
+	x->is_coordinated = is_coordinated;
 	const struct primary_place *p = x->is_replicated ? primary_watch_find(primaries, s) : NULL;
 	const struct endpoint *at = p ? &p->endpoint : &s->endpoint;
 	const char *history = p ? p->history : "";

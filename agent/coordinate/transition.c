@@ -123,18 +123,21 @@ static void turn_back(const struct transition_facts *f, struct transition_choice
 					     : "the old ring is wanted again");
 }
 
+void transition_renew_mark(enum phase p[TRANSITION_SLICES], bool back)
+{
+	/* On the way back, slices that had never been in DUAL are in PREPARE, and stay there. */
+	if (back && count_in(p, PHASE_DUAL_R) + count_in(p, PHASE_PREPARE) == TRANSITION_SLICES)
+		move_all(p, PHASE_DUAL_R, PHASE_HOLD_R);
+	if (count_in(p, PHASE_DUAL) == TRANSITION_SLICES) move_all(p, PHASE_DUAL, PHASE_HOLD);
+}
+
 /* A restarted Redis server has lost its mark, and a pause may have been long. So DUAL is entered
  * again, under a new mark. While slices still roll, all servers get the mark again anyway: with the
  * next slice that enters DUAL. */
 static void go_on(const struct transition_facts *f, struct transition_choice *c)
 {
-	/* On the way back, slices that had never been in DUAL are in PREPARE, and stay there. */
-	int back = count_in(f->phases, PHASE_DUAL_R) + count_in(f->phases, PHASE_PREPARE);
 	c->paused = false;
-	if (f->redis && count_in(f->phases, PHASE_DUAL) == TRANSITION_SLICES)
-		move_all(c->phases, PHASE_DUAL, PHASE_HOLD);
-	if (f->redis && f->back && back == TRANSITION_SLICES)
-		move_all(c->phases, PHASE_DUAL_R, PHASE_HOLD_R);
+	if (f->redis) transition_renew_mark(c->phases, f->back);
 	choose_step(c, "an operator resumes it");
 }
 
@@ -215,14 +218,19 @@ static bool decide_lost(const struct transition_facts *f, struct transition_choi
 	return true;
 }
 
+static void fence_late_agents(const struct transition_facts *f, struct transition_choice *c)
+{
+	if (!f->storage || !f->redis) return;
+	if (f->step_ms < f->late_ms) ask_again(c, f->late_ms - f->step_ms);
+	else if (f->jobs[JOB_FENCE] != JOB_DONE) c->jobs |= 1u << JOB_FENCE;
+}
+
 /* If a lost server comes back, an agent that does not follow would let its proxies write there, and
  * nobody would ever read that. The coordinator shuts such a server at once, but it may have died,
  * too. So these proxies are stopped beforehand, by the labels of the other servers. */
 static void fence_lost(const struct transition_facts *f, struct transition_choice *c)
 {
-	if (!f->lost || !f->storage || !f->redis || MUTATED(NOGUARD)) return;
-	if (f->step_ms < f->late_ms) ask_again(c, f->late_ms - f->step_ms);
-	else if (f->jobs[JOB_FENCE] != JOB_DONE) c->jobs |= 1u << JOB_FENCE;
+	if (f->lost && !MUTATED(NOGUARD)) fence_late_agents(f, c);
 }
 
 /* --- into DUAL, DUAL-R --------------------------------------------------------------------- */
@@ -440,6 +448,8 @@ static void decide(const struct transition_facts *f, struct transition_choice *o
 			out->jobs = 1u << JOB_CHECK; /* it only reads */
 			fence_lost(f, out);
 		}
+		/* Their proxies would acknowledge writes that the replica does not have. */
+		if (f->first_replica) fence_late_agents(f, out);
 		if (!decide_failed_hold(f, out)) choose_wait(out, WAIT_AGENTS);
 		return;
 	}

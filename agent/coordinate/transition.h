@@ -55,6 +55,10 @@ void transition_begin(const struct spec *spec, const struct pool_spec *ring, con
 bool transition_returns_by_steps(const struct spec *options, const struct pool_spec *ring);
 /* No key moves yet: requests are routed as in a stable pool. */
 bool transition_is_prepared(const struct state_transition *t);
+/* Redis: lead from DUAL or DUAL-R through HOLD, so that the servers get a new mark. Other phases
+ * stay: a new mark follows them anyway. */
+void transition_renew_mark(enum phase p[TRANSITION_SLICES], bool back);
+
 /* Add a server to `lost`, unless it is there. */
 void transition_add_lost(struct transition_rules *r, const char *server);
 
@@ -142,11 +146,12 @@ struct transition_facts {
 	bool dirty; /* some slice has been in DUAL                               */
 	bool back;  /* on the way back to the old ring                           */
 	bool paused;
-	bool storage;	 /* no key may be lost                                        */
-	bool redis;	 /* imports need a mark                                       */
-	bool roll;	 /* keys change hands slice by slice                          */
-	bool lost;	 /* some servers are lost                                     */
-	bool one_way;	 /* see pool_change_is_one_way(); known if the old ring is wanted */
+	bool storage;	    /* no key may be lost                                        */
+	bool redis;	    /* imports need a mark                                       */
+	bool roll;	    /* keys change hands slice by slice                          */
+	bool lost;	    /* some servers are lost                                     */
+	bool one_way;	    /* see pool_change_is_one_way(); known if the old ring is wanted */
+	bool first_replica; /* a server has got one, and not all agents have followed since */
 	bool stale;	 /* a cache's lost server may have old values of moving keys: it has missed
 			  * deletes, and has not been emptied since                   */
 	bool lists_tags; /* the keys are being listed by hash tag: see tag_list_is_behind() */

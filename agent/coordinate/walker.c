@@ -53,6 +53,7 @@ struct walker {
 	/* HOLD is not tried again before, by clock_boot_us(). */
 	uint64_t hold_retry_ms;
 	unsigned hold_failures;
+	bool has_first_replica;			    /* see walker_note_first_replica() */
 	uint64_t primary_changes;		    /* as of the last pass */
 	char watched_rings[2 * RING_HEX_CHARS + 2]; /* the bodies that mp->primary_watch has */
 	char hold_obstacle[400]; /* "SERVER: why" if a server made the last HOLD fail; else "" */
@@ -525,6 +526,7 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		.redis = redis,
 		.roll = !transition_is_whole(&t->rules) || rolls_by_slices(mp, b->registered),
 		.lost = t->rules.lost_count > 0,
+		.first_replica = k->has_first_replica,
 		.stale = has_stale(mp),
 		.acked = b->acked,
 		.restarted = k->restarted[0] != 0,
@@ -764,6 +766,7 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 	begin_transition(mp);
 	coordination_confirm_leadership(mp->c);
 	const struct step_times *step = barrier_note_step(mp, b->acked);
+	if (b->acked) mp->walker->has_first_replica = false;
 	note_discard(mp, wish);
 	if (wish == WISH_RESUME || wish == WISH_LOSE) mp->walker->hold_retry_ms = 0;
 	note_new_primary(mp);
@@ -1021,6 +1024,11 @@ static void primaries_on_change(void *ctx)
 	managed_pool_run_in(ctx, 0);
 }
 
+void walker_note_first_replica(struct managed_pool *mp)
+{
+	mp->walker->has_first_replica = true;
+}
+
 void walker_watch_primaries(struct managed_pool *mp)
 {
 	bool pending;
@@ -1033,6 +1041,7 @@ void walker_watch_primaries(struct managed_pool *mp)
 	snprintf(rings, sizeof(rings), "%s %s", mp->state.ring, t ? t->next : "");
 	if (strcmp(rings, mp->walker->watched_rings) == 0) return;
 	memcpy(mp->walker->watched_rings, rings, sizeof(rings));
+	if (t) conflicts_free(&mp->walker->conflicts); /* it has the addresses of other bodies */
 	primary_watch_set(mp->primary_watch, ring, t ? &mp->next_body->pools[0] : NULL);
 }
 

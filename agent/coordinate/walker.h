@@ -45,5 +45,8 @@ double walker_progress(const struct managed_pool *mp, uint64_t *stalled_us_out);
 const char *walker_label_conflict(const struct managed_pool *mp);
 /* Who writes the labels of the pool's servers; NULL: nobody does now. */
 const struct label_keeper *walker_labels(const struct managed_pool *mp);
+/* A server gets its first replica by the step that is being written. Proxies that do not follow
+ * that step are stopped. */
+void walker_note_first_replica(struct managed_pool *mp);
 
 #endif

@@ -156,7 +156,9 @@ json_t *way_out_list(const struct way_out_facts *f)
 		    out, json_sprintf("to try at once: twinringctl transition resume %s", pool));
 		add_for_dead_server(f, out);
 		break;
-	case WAIT_MARK: add_for_dead_server(f, out); break;
+	case WAIT_MARK:
+		if (!add_for_missing_replica(f, out)) add_for_dead_server(f, out);
+		break;
 	case WAIT_SCRUB: add_pace(f, out); break;
 	case WAIT_MOVE:
 	case WAIT_EMPTY:

@@ -9,6 +9,7 @@
 #include "agent/view/pool_faults.h"
 #include "agent/view/status_text.h"
 #include "common/base/clock.h"
+#include "common/model/pool/replication.h"
 
 enum {
 	LOOK_MS = 1000,	      /* at least so often, beside every change in the tree */
@@ -22,6 +23,7 @@ struct waiting {
 	struct ctl *ctl;
 	const char *pool;
 	int64_t spec_version;
+	const char *server; /* only its replicas are waited for; NULL: the whole spec */
 	bool is_quiet;
 	char phase[32]; /* told last */
 	uint64_t told_us;
@@ -155,6 +157,25 @@ static bool is_done(struct waiting *w, const json_t *pool)
 	       clock_now_us() - w->applied_us > FOLLOW_US;
 }
 
+/* During a transition: does the server have the copies that the spec names, and has the coordinator
+ * acted on that? */
+static bool has_wanted_copies(const struct waiting *w)
+{
+	struct pool_views views;
+	const bool is_read = views_read(w->ctl, w->pool, VIEW_SPEC | VIEW_STATE | VIEW_STATUS, &views) == CTL_OK;
+	const struct pool_view *v = views.items;
+	const struct server_spec *wanted = NULL, *is = NULL;
+	if (is_read && v->spec != NULL && view_pool(v) != NULL) {
+		wanted = pool_spec_server(v->spec->pool, w->server);
+		if (v->next != NULL) is = pool_spec_server(v->next->pools, w->server);
+		if (is == NULL) is = pool_spec_server(view_pool(v), w->server);
+	}
+	const bool has = wanted != NULL && is != NULL && server_copies_equal(wanted, is) &&
+			 out_integer(v->status, "step") == v->state.step;
+	views_fini(&views);
+	return has;
+}
+
 /* Says why the change has failed, if it has. */
 static bool has_failed(struct waiting *w, const json_t *pool)
 {
@@ -162,7 +183,7 @@ static bool has_failed(struct waiting *w, const json_t *pool)
 	const json_t *rejected = json_object_get(pool, "rejected");
 	const json_t *problem = json_object_get(pool, "problem");
 	const char *state = out_string(pool, "state");
-	if (json_is_object(rejected) && !is_moving(pool))
+	if (json_is_object(rejected) && (!is_moving(pool) || w->server != NULL))
 		scratch_printf(&why, "the coordinator refused it: %s: %s",
 			       out_string(rejected, "where"), out_string(rejected, "why"));
 	else if (strcmp(state, "no spec") == 0 && !is_moving(pool))
@@ -194,7 +215,7 @@ static enum ctl_exit finish(struct waiting *w, const json_t *pool)
 		out_note("warning: %s: no longer waiting for hosts that have not followed: %.*s",
 			 w->pool, (int)hosts.n, hosts.p);
 	scratch_fini(&hosts);
-	if (!json_is_true(json_object_get(pool, "aborted"))) return CTL_OK;
+	if (w->server != NULL || !json_is_true(json_object_get(pool, "aborted"))) return CTL_OK;
 	ctl_say("%s: the change was aborted; to begin it again: twinringctl transition retry %s",
 		w->pool, w->pool);
 	return CTL_FAILED;
@@ -211,6 +232,8 @@ static enum ctl_exit look(struct waiting *w, bool *over_out)
 	*over_out = e == CTL_OK;
 	if (e == CTL_OK && has_failed(w, pool)) {
 		e = CTL_FAILED;
+	} else if (e == CTL_OK && w->server != NULL && is_moving(pool) && has_wanted_copies(w)) {
+		close_line(w);
 	} else if (e == CTL_OK && is_done(w, pool)) {
 		e = finish(w, pool);
 	} else if (e == CTL_OK) {
@@ -221,12 +244,14 @@ static enum ctl_exit look(struct waiting *w, bool *over_out)
 	return e;
 }
 
-enum ctl_exit change_wait(struct ctl *c, const char *pool, int64_t spec_version, bool is_quiet)
+static enum ctl_exit wait_for(struct ctl *c, const char *pool, int64_t spec_version,
+			      const char *server, bool is_quiet)
 {
 	const uint64_t now_us = clock_now_us();
 	struct waiting w = { .ctl = c,
 			     .pool = pool,
 			     .spec_version = spec_version,
+			     .server = server,
 			     .is_quiet = is_quiet || c->json,
 			     .told_us = is_quiet || c->json ? now_us : 0,
 			     .led_us = now_us,
@@ -244,4 +269,15 @@ enum ctl_exit change_wait(struct ctl *c, const char *pool, int64_t spec_version,
 		e = look(&w, &over);
 	}
 	return e;
+}
+
+enum ctl_exit change_wait(struct ctl *c, const char *pool, int64_t spec_version, bool is_quiet)
+{
+	return wait_for(c, pool, spec_version, NULL, is_quiet);
+}
+
+enum ctl_exit change_wait_replicas(struct ctl *c, const char *pool, int64_t spec_version,
+				   const char *server)
+{
+	return wait_for(c, pool, spec_version, server, false);
 }

@@ -17,5 +17,8 @@
  * moves any more. CTL_FAILED also after an abort, and after Ctrl-C, which leaves the change alone.
  * `is_quiet`: print nothing on stdout. */
 enum ctl_exit change_wait(struct ctl *c, const char *pool, int64_t spec_version, bool is_quiet);
+/* The same for an edit of the replicas of `server`, which does not wait for a transition to end. */
+enum ctl_exit change_wait_replicas(struct ctl *c, const char *pool, int64_t spec_version,
+				   const char *server);
 
 #endif

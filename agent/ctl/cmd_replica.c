@@ -34,6 +34,11 @@ static enum ctl_exit replica_text(void *ctx, const struct pool_view *now, struct
 		return CTL_REFUSED;
 	}
 	enum ctl_exit e = server_find(now, change->server, &index);
+	if (e != CTL_OK && view_pool(now) != NULL &&
+	    pool_spec_server(view_pool(now), change->server) != NULL)
+		ctl_say("%s is still in the ring, but no longer in the spec. To keep it, first: "
+			"twinringctl pool rollback %s",
+			change->server, now->name);
 	if (e == CTL_OK) e = spec_check_settled(now, change->server);
 	if (e != CTL_OK) return e;
 	struct server_spec s = now->spec->pool->servers[index];
@@ -63,7 +68,7 @@ static enum ctl_exit replica_run(const struct args *a, struct replica_change *ch
 		change->copy.rack = xstrdup(rack);
 	}
 	json_t *address = copy_address_json(&change->copy.endpoint);
-	change->server = a->operands[1];
+	change->server = s.replicas_of = a->operands[1];
 	change->address = s.copy = json_string_value(address);
 	s.pool = a->operands[0];
 	s.fn = replica_text;

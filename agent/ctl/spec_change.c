@@ -695,7 +695,9 @@ enum ctl_exit spec_change(struct ctl *c, const struct spec_change *change)
 		ctl_say("%s: somebody else changed the spec at each attempt; nothing was written",
 			change->pool);
 	if (e != CTL_OK || !change->wait || c->dry_run) return e;
-	e = change_wait(c, change->pool, written, change->is_quiet);
+	e = change->replicas_of != NULL
+		? change_wait_replicas(c, change->pool, written, change->replicas_of)
+		: change_wait(c, change->pool, written, change->is_quiet);
 	if (e == CTL_OK && change->copies_of != NULL)
 		e = copy_watch_in_step(c, change->pool, change->copies_of, change->copy);
 	if (e == CTL_OK && !c->json && !change->is_quiet) out_line("%s: done", change->pool);

@@ -34,7 +34,8 @@ struct spec_change {
 	/* With `wait`: then wait for the copy `copy` of this server to be in step. NULL: for none.
 	 */
 	const char *copies_of;
-	const char *copy; /* NULL: all of them */
+	const char *copy;	 /* NULL: all of them */
+	const char *replicas_of; /* it only edits the replicas of this server; NULL: it does more */
 };
 
 /* The option --lose-keys: for tables of options, and the value for struct spec_change. */

@@ -35,6 +35,16 @@ static void look_again(struct mover_node *n)
 		copy_wait_look(&c->look, n->conn, c->rule, look_on_done, n);
 }
 
+bool mover_copies_see_refusal(struct mover_node *n, struct slice answer)
+{
+	const struct slice word = SLICE("NOREPLICAS ");
+	if (n->copies.rule != COPY_BY_KEY || !resp_is_error(answer) ||
+	    !memmem(answer.p, answer.n, word.p, word.n))
+		return false;
+	n->copies.is_unprotected = true;
+	return true;
+}
+
 bool mover_copies_park(struct mover_key *k, void (*resume)(struct mover_key *k))
 {
 	if (!k->dst->copies.is_unprotected) return false;

@@ -27,6 +27,9 @@ void mover_copies_await(struct mover_key *k, struct mover_node *n,
  * have arrived at `n`. */
 void mover_copies_turn(struct mover_node *n);
 
+/* True if the target's answer says that it takes no writes without a replica. Later keys then wait
+ * for one. */
+bool mover_copies_see_refusal(struct mover_node *n, struct slice answer);
 /* Before a key begins to move. True: its target is not protected, and `resume` is called once it
  * is. */
 bool mover_copies_park(struct mover_key *k, void (*resume)(struct mover_key *k));

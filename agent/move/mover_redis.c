@@ -387,7 +387,9 @@ static void on_restored(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	mover_key_release(k);
-	if (redis_key_goes_on(k, a, IMPORT_RESTORE, k->dst, NULL)) on_copied(k);
+	if (!a->why && mover_copies_see_refusal(k->dst, a->bytes))
+		mover_key_failed(k, "restore", a->bytes);
+	else if (redis_key_goes_on(k, a, IMPORT_RESTORE, k->dst, NULL)) on_copied(k);
 }
 
 static void on_dumped(void *ctx, const struct server_answer *a)

@@ -72,7 +72,7 @@ def test_edits_that_would_lose_a_server_are_refused(world, plane):
 
 
 @pytest.mark.slow
-def test_an_edit_of_replicas_comes_before_its_transition_and_waits_for_another(world, plane):
+def test_an_edit_of_replicas_comes_before_its_transition_and_during_another(world, plane):
     store = Store(world, plane, [2, 2], 1, promoted_by="other")
     old, new = store.shards
     old.copies.reverse()
@@ -88,8 +88,8 @@ def test_an_edit_of_replicas_comes_before_its_transition_and_waits_for_another(w
     old.copies.append(old.new_copy().launch())
     assert old.copies[2].call("REPLICAOF", *old.copies[1].addr) == b"+OK\r\n"
     store.want(store.shards, moving={"keys_per_s": 20})
-    wait_for(lambda: plane.status()["transition"]["spec_waits"], 10, "the spec to wait")
-    assert len(listed()["replicas"]) == 1 and not store.transition()["back"]
+    wait_for(lambda: len(listed()["replicas"]) == 2, 10, "the edit to come into force")
+    assert store.transition()["phase"] == "dual" and not store.transition()["back"]
     store.want(store.shards)
     store.wait_applied()
     assert len(listed()["replicas"]) == 2
