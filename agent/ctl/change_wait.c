@@ -162,7 +162,8 @@ static bool is_done(struct waiting *w, const json_t *pool)
 static bool has_wanted_copies(const struct waiting *w)
 {
 	struct pool_views views;
-	const bool is_read = views_read(w->ctl, w->pool, VIEW_SPEC | VIEW_STATE | VIEW_STATUS, &views) == CTL_OK;
+	const bool is_read =
+	    views_read(w->ctl, w->pool, VIEW_SPEC | VIEW_STATE | VIEW_STATUS, &views) == CTL_OK;
 	const struct pool_view *v = views.items;
 	const struct server_spec *wanted = NULL, *is = NULL;
 	if (is_read && v->spec != NULL && view_pool(v) != NULL) {

@@ -43,6 +43,8 @@ def begin(world, plane, copies=(2, 2), grows=True, **options):
 def lose_replica(store, shard):
     dead = shard.copies[1]
     dead.kill()
+    wait_for(lambda: shard.copies[0].call("GET", "twinring:copies") == bulk(b"1"), 30,
+             "the primary to go on alone")
     wait_for(lambda: f"{shard.name} {WAITS}" in store.obstacles(), 30, "the mover to wait")
     return dead
 
@@ -92,8 +94,8 @@ def test_sources_keep_what_proxies_import_to_a_primary_that_is_alone(world, plan
     ctl(store, "pool", "set", "p", "moving.keys_per_s=0")
 
     def job():
-        return plane.status()["transition"].get("job", {})
-    wait_for(lambda: job().get("found") == 0 and job().get("unprotected"), 60, "the last wait")
+        return (plane.status()["transition"] or {}).get("job", {})
+    wait_for(lambda: job().get("found") == 0 and job().get("unprotected"), 30, "the last wait")
     stays(lambda: len(kept_by(source.copies[1])) == KEYS, 2)
     if way_out == "restart":
         dead.restart()
