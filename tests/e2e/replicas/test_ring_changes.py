@@ -13,6 +13,7 @@ from harness.wire import bulk
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 SLOWLY = {"keys_per_s": 20}
+EVEN_IF_ALONE = {"accept_worse": True}
 
 
 def slow(*values):
@@ -45,8 +46,10 @@ def test_a_primary_dies_while_keys_move(world, plane, change, victim, copies, wr
     store.want(goal, moving=SLOWLY)
     store.wait_phase("dual")
     store.wait_writes()
-    kill_primary(store, source if victim == "source" else target)
+    dead = kill_primary(store, source if victim == "source" else target)
     assert store.transition()["phase"] == "dual"
+    if victim == "target" and copies == 2:
+        dead.restart()  # keys move only to a server that has a replica
     store.want(goal)
     store.wait_applied()
     store.check()
@@ -65,7 +68,7 @@ def test_a_primary_dies_in_a_short_phase(world, plane, phase, victim):
     def kill_in_phase(data, _stat):
         if f'"phase":"{phase}"'.encode() in data and dead.alive():
             dead.kill()
-    store.want(store.shards[:1])
+    store.want(store.shards[:1], moving=EVEN_IF_ALONE)
     wait_for(lambda: not dead.alive(), 30, f"phase {phase}")
     store.wait_applied()
     if phase == "drain" and victim == 1:
@@ -90,7 +93,7 @@ def test_a_primary_dies_around_an_abort(world, plane, when, victim):
     store.wait_phase("dual-r")
     if when == "dual-r":
         kill_primary(store, store.shards[victim])
-    store.want(store.shards[:1])
+    store.want(store.shards[:1], moving=EVEN_IF_ALONE)
     store.wait_applied()
     store.check()
     assert never_paused(store)
@@ -168,7 +171,7 @@ def test_a_promotion_that_may_lose_writes_pauses_the_change(world, plane):
     store.want(store.shards, moving=SLOWLY)
     store.wait_phase("dual")
     primary, replica = target.copies
-    store.want(store.shards, moving={**SLOWLY, "accept_worse": True})
+    store.want(store.shards, moving={**SLOWLY, **EVEN_IF_ALONE})
     replica.kill()
     wait_for(lambda: store.record("s1")["alone"], 20, "the primary to go on alone")
     had = len(keys_of(primary))
@@ -178,7 +181,7 @@ def test_a_promotion_that_may_lose_writes_pauses_the_change(world, plane):
     plane.put("pools/p/promote/s1", {"process": store.record("s1")["process"], "to": replica.text,
                                      "lose_writes": True, "outcome": "open", "why": None})
     wait_for(lambda: store.transition().get("paused"), 30, "the transition to pause")
-    store.want(store.shards, moving={"accept_worse": True})
+    store.want(store.shards, moving=EVEN_IF_ALONE)
     store.wish("resume")
     store.wait_applied()
     store.check()  # the source has kept a copy of each key
