@@ -52,7 +52,7 @@ class Store:
                            capture_output=True)
         processes.spawn([f"{build}/twinring-agent", f"--source={self.source}", "--id=bench",
                          f"--run-dir={self.dir}", f"--state-dir={self.dir}", "-o", "agent.log"],
-                        OTHER_CPU)
+                        OTHER_CPU, stdout=subprocess.DEVNULL)
         proxy, self.port = processes.serve(lambda port: self.proxy_argv(build, port), PROXY_CPU)
         self.proxy = proxy.pid
         self.wait_protected()
