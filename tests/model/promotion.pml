@@ -1,15 +1,25 @@
 /* promotion.pml - one server of a storage pool, with a primary and its replicas.
  *
- * The tree has the record {term, primary, process, followers, alone}. Unless `alone` is set, each
- * acknowledged write is on one of the followers. The coordinator writes the tree by compare-and-set,
- * and gives orders to the copies one at a time:
+ * The tree has the record {term, primary, process, followers, held, disconnected, alone, cutoff,
+ * gap}. Unless `alone` is set, each acknowledged write is on a follower that is not held. The
+ * position of a copy is the term of its label and its progress counter; both lie in its data. The
+ * coordinator writes the tree by compare-and-set, and gives orders to the copies one at a time:
  *
- *   join     add the copy to `followers`; give it a user at the primary; REPLICAOF
+ *   join     unless its position is in the gap, add the copy to `followers`; give it a user at the
+ *            primary; REPLICAOF
  *   protect  set `copies` to 2; wait for a copy; clear `alone`
- *   drop     delete the follower's user; wait until another follower has all; remove it.
- *            If there is no other: set `alone`, and only then set `copies` to 1
- *   promote  raise `term`; cut every follower, which must be the recorded process; record the one
- *            with the primary's history and the highest offset, with `alone` and no followers
+ *   drop     delete the follower's user; `cutoff` is the primary's position. Wait until another
+ *            follower has all, and remove it. Or set `alone`, and only then set `copies` to 1. Or,
+ *            as with write_copies_min 2, keep it in the record as `disconnected`
+ *   hold     pause the follower's writes; end its login, so that it gets no further full copy; wait
+ *            until another follower has all; record it as `held`. The record says so first when it
+ *            is let go
+ *   promote  raise `term`; cut every follower that is not held, which must be the recorded process
+ *            and have data; record any copy that has the furthest one's position or a higher one.
+ *            Followers at that position stay followers; without any, set `alone`
+ *   go on    the primary has restarted. Raise `term`; each other copy is cut and has no higher
+ *            position, or is not connected and the primary has reached `cutoff`. Record the new
+ *            process with `alone`, and a gap unless the followers prove that nothing is lost
  *   install  REPLICAOF NO ONE; `copies`; the label last
  *
  * The coordinator may begin any of these at any time. That covers wrong suspicions, partitions and
@@ -17,18 +27,26 @@
  * term: it may be cut off with an old primary. It acknowledges the write when `copies` is 1, or when
  * a replica that is connected to that master has it.
  *
- * Checked (LOSS): a copy that serves with the highest term has every acknowledged write.
+ * Checked:
+ *   LOSS       a copy that serves with the highest term has every acknowledged write, except those
+ *              that a restarted primary has given up with a gap
+ *   OVERWRITE  no copy loses an acknowledged write to a master that lacks it
+ *   MORE       a restarted primary goes on only if no other copy had an acknowledged write more
  *
  * COPIES       2 or 3, the primary included
  * WRITES=n     1 or 2
  * ACTS=n       the coordinators begin n actions in all
- * RESTARTS=n   n copies restart, empty or from an old snapshot. Users and links are gone then
+ * RESTARTS=n   n copies restart: empty, from the first snapshot, or with all their data. Users and
+ *              links are gone then
+ * SAVES        one copy saves a snapshot at any time, and may restart from it later
+ * STALLS       one replica stalls: it receives the stream at one time, and applies it at another
+ * FLUSHES      one replica empties itself for a full copy that fails
+ * HOLD, GO_ON  the coordinator has these actions
  * SUCCESSOR    a second coordinator takes over at any step. The first may die, or go on
  * BACKUP       with SUCCESSOR: the second one finds an older tree, from a backup
  * BUG_x        removes one rule
  *
- * Not modelled: time, `promote --lose-writes`, and a restarted primary that goes on without
- * followers. Both may lose writes, and the manual says so. */
+ * Not modelled: time, `promote --lose-writes`, unfit replicas, and writers that do not count. */
 
 #ifndef COPIES
 #define COPIES 2
@@ -49,57 +67,88 @@
 #define NOBODY 7 /* a cut replica follows nobody, and takes no writes */
 #define BIT(n) (1 << (n))
 
-typedef Copy {
-	unsigned process : 2;  /* its run_id */
-	unsigned master : 3;   /* itself: it is a master */
-	bool linked;           /* it has synchronised with that master, and is connected */
-	unsigned users : 3;    /* the copies that may replicate from it */
-	/* Replication copies the rest. */
+#define UNKNOWN 16 /* as `cutoff`: above all positions */
+
+/* What replication copies, and what a snapshot has. */
+typedef Data {
 	unsigned writes : 2;   /* one bit for each */
-	unsigned offset : 2;
+	unsigned progress : 2; /* twinring:progress */
 	unsigned copies : 2;   /* twinring:copies; 0: missing */
 	unsigned term : 2;     /* of the label; 0: missing */
 	unsigned owner : 2;    /* the label's process: of this copy ... */
 	unsigned owner_process : 2
 };
 
+typedef Copy {
+	unsigned process : 2;  /* its run_id */
+	unsigned master : 3;   /* itself: it is a master */
+	bool linked;           /* it has synchronised with that master, and is connected */
+	bool paused;           /* CLIENT PAUSE WRITE: it loads a full copy, but applies no stream */
+	unsigned users : 3     /* the copies that may log in to replicate from it */
+};
+
 typedef Record {
 	unsigned term : 2;
+	unsigned since : 2; /* the term in which this primary was recorded */
 	unsigned primary : 2;
 	unsigned process : 2;
 	unsigned followers : 3;
+	unsigned held : 3;
+	unsigned disconnected : 3;
+	unsigned cutoff : 5;
+	unsigned gap_from : 4;  /* a position */
+	unsigned gap_until : 2; /* a term; 0: there is no gap */
 	byte follower_process[COPIES];
 	bool alone
 };
 
 Copy node[COPIES];
+Data data[COPIES];
+Data saved, received;
+byte saved_at = NOBODY, stalled = NOBODY;
+bool has_stalled, has_flushed;
 Record tree, backup;
 byte leader;          /* the coordinator whose compare-and-set succeeds */
 byte old_connections; /* the copies where the first coordinator's connection is open */
 bool has_backup, is_behind;
-byte acknowledged, begun, restarts, acts;
+bool overwritten, passed_over;
+byte acknowledged, given_up, begun, restarts, acts;
 byte highest_term = 1;
 /* The write that waits for its copy. */
 byte pending, pending_at, pending_copies;
 
 #define IS_MASTER(n) (node[n].master == (n))
 #ifdef BUG_NOPROCESS
-#define HAS_OWN_LABEL(n) (node[n].term > 0 && node[n].owner == (n))
+#define HAS_OWN_LABEL(n) (data[n].term > 0 && data[n].owner == (n))
 #else
-#define HAS_OWN_LABEL(n) (node[n].term > 0 && node[n].owner == (n) && \
-			  node[n].owner_process == node[n].process)
+#define HAS_OWN_LABEL(n) (data[n].term > 0 && data[n].owner == (n) && \
+			  data[n].owner_process == node[n].process)
 #endif
 #define SERVES(n) (IS_MASTER(n) && HAS_OWN_LABEL(n))
 #define FOLLOWS(r, n) ((r) != (n) && node[r].master == (n) && node[r].linked)
+#define POSITION(n) (4 * data[n].term + data[n].progress)
 #define LAST (COPIES - 1)
 #define ANY(test) (test(0) || test(1) || test(LAST))
 
 inline choose(n) { if :: n = 0 :: n = 1 :: n = LAST fi }
 
+inline copy_data(to, from)
+{
+	to.writes = from.writes; to.progress = from.progress; to.copies = from.copies;
+	to.term = from.term; to.owner = from.owner; to.owner_process = from.owner_process
+}
+
+inline clear_data(to)
+{
+	to.writes = 0; to.progress = 0; to.copies = 0; to.term = 0; to.owner = 0; to.owner_process = 0
+}
+
 inline copy_record(to, from)
 {
-	to.term = from.term; to.primary = from.primary; to.process = from.process;
+	to.term = from.term; to.since = from.since; to.primary = from.primary; to.process = from.process;
 	to.followers = from.followers; to.alone = from.alone;
+	to.held = from.held; to.disconnected = from.disconnected; to.cutoff = from.cutoff;
+	to.gap_from = from.gap_from; to.gap_until = from.gap_until;
 	to.follower_process[0] = from.follower_process[0];
 	to.follower_process[1] = from.follower_process[1];
 	to.follower_process[LAST] = from.follower_process[LAST]
@@ -109,7 +158,8 @@ inline unlink_from(m, r) { node[r].linked = node[r].linked && node[r].master != 
 
 inline end_wait() { pending = 0; pending_at = 0; pending_copies = 0 }
 
-/* REPLICAOF. The copy's own replicas lose their link, and WAIT ends there. */
+/* REPLICAOF. The copy's own replicas lose their link, and WAIT ends there. What it has
+ * received and not applied is gone. */
 inline set_master(n, to)
 {
 	if
@@ -117,13 +167,14 @@ inline set_master(n, to)
 	:: else ->
 		node[n].master = to; node[n].linked = false;
 		unlink_from(n, 0); unlink_from(n, 1); unlink_from(n, LAST);
-		if :: pending_at == n -> end_wait() :: else fi
+		if :: pending_at == n -> end_wait() :: else fi;
+		if :: stalled == n -> stalled = NOBODY; clear_data(received) :: else fi
 	fi
 }
 
 /* --- proxies and servers --------------------------------------------------------------------- */
 
-#define HAS_PENDING(r) (FOLLOWS(r, pending_at) && (node[r].writes & pending))
+#define HAS_PENDING(r) (FOLLOWS(r, pending_at) && (data[r].writes & pending))
 #ifdef BUG_NOWAIT
 #define IS_CONFIRMED true
 #else
@@ -134,37 +185,70 @@ inline set_master(n, to)
 #else
 #define MAY_SYNC(r, m) (node[m].users & BIT(r))
 #endif
-#define HAS_LOST(n) (SERVES(n) && node[n].term == highest_term && (acknowledged & ~node[n].writes))
+#define HAS_LOST(n) (SERVES(n) && data[n].term == highest_term && \
+		     (acknowledged & ~given_up & ~data[n].writes))
 
 inline write_at(n)
 {
 	begun < WRITES && SERVES(n);
-	pending = BIT(begun); pending_at = n; pending_copies = node[n].copies;
+	pending = BIT(begun); pending_at = n; pending_copies = data[n].copies;
 	begun++;
-	node[n].writes = node[n].writes | pending; node[n].offset++
+	data[n].writes = data[n].writes | pending;
+#ifndef BUG_NOCOUNT
+	data[n].progress++
+#endif
 }
 
-#define UP(r) node[node[r].master]
+#define UP(r) data[node[r].master]
+#define CAN_SYNC(r) (node[r].master != r && node[r].master != NOBODY && \
+		     IS_MASTER(node[r].master) && MAY_SYNC(r, node[r].master))
+
+inline check_overwrite(r, from)
+{
+	overwritten = (data[r].writes & acknowledged & ~from.writes) != 0;
+	assert(!overwritten)
+}
+
+/* A paused replica applies no stream, but its link may break, and a new full copy begin. */
 inline replicate(r)
 {
-	node[r].master != r && node[r].master != NOBODY && IS_MASTER(node[r].master) &&
-	    MAY_SYNC(r, node[r].master);
+	CAN_SYNC(r) && stalled != r;
+	check_overwrite(r, UP(r));
 	node[r].linked = true;
-	node[r].writes = UP(r).writes; node[r].offset = UP(r).offset;
-	node[r].copies = UP(r).copies; node[r].term = UP(r).term;
-	node[r].owner = UP(r).owner; node[r].owner_process = UP(r).owner_process
+	copy_data(data[r], UP(r))
 }
+
+inline stall(r)
+{
+	!has_stalled && CAN_SYNC(r) && node[r].linked;
+	has_stalled = true; stalled = r;
+	copy_data(received, UP(r))
+}
+
+inline flush(r)
+{
+	!has_flushed && CAN_SYNC(r) && stalled != r;
+	check_overwrite(r, UP(r));
+	has_flushed = true; node[r].linked = false;
+	clear_data(data[r])
+}
+
+inline save(n) { saved_at == NOBODY; saved_at = n; copy_data(saved, data[n]) }
 
 inline restart(n)
 {
-	restarts < RESTARTS;
-	restarts++;
-	set_master(n, NOBODY); set_master(n, n);
-	node[n].process++; node[n].users = 0; node[n].writes = 0; node[n].offset = 0;
-	old_connections = old_connections & ~BIT(n);
+	d_step {
+		restarts < RESTARTS;
+		restarts++;
+		set_master(n, NOBODY); set_master(n, n);
+		node[n].process++; node[n].users = 0; node[n].paused = false;
+		old_connections = old_connections & ~BIT(n)
+	};
 	if
-	:: skip /* an old snapshot, with the label */
-	:: node[n].copies = 0; node[n].term = 0
+	:: skip /* its whole AOF */
+	:: d_step { clear_data(data[n]) }
+	:: d_step { clear_data(data[n]); data[n].copies = 2; data[n].term = 1 }
+	:: d_step { saved_at == n -> copy_data(data[n], saved) }
 	fi
 }
 
@@ -179,6 +263,25 @@ proctype world()
 	:: d_step { replicate(0) }
 	:: d_step { replicate(1) }
 	:: d_step { replicate(LAST) }
+#ifdef STALLS
+	:: d_step { stall(0) }
+	:: d_step { stall(1) }
+	:: d_step { stall(LAST) }
+	:: d_step {
+		stalled != NOBODY && !node[stalled].paused;
+		copy_data(data[stalled], received); stalled = NOBODY; clear_data(received)
+	}
+#endif
+#ifdef FLUSHES
+	:: d_step { flush(0) }
+	:: d_step { flush(1) }
+	:: d_step { flush(LAST) }
+#endif
+#ifdef SAVES
+	:: d_step { save(0) }
+	:: d_step { save(1) }
+	:: d_step { save(LAST) }
+#endif
 	:: atomic { restart(0) }
 	:: atomic { restart(1) }
 	:: atomic { restart(LAST) }
@@ -206,22 +309,47 @@ inline fence(n)
 #define AT_PRIMARY (REACHES(my.primary) && IS_PRIMARY)
 #define IS_RECORDED(n) (node[n].process == my.follower_process[n])
 #define P node[my.primary]
-#define HAS_ALL(r) (FOLLOWS(r, my.primary) && node[r].offset >= mark)
+#define D data[my.primary]
+/* An old primary that is promoted again may still have its own label of an earlier term. */
+#ifdef BUG_OLD_LABEL
+#define IS_IN_OFFICE SERVES(my.primary)
+#else
+#define IS_IN_OFFICE (SERVES(my.primary) && D.term >= my.since)
+#endif
+#define HAS_ALL(r) (FOLLOWS(r, my.primary) && !(my.held & BIT(r)) && data[r].progress >= mark && \
+		    data[r].term == D.term)
 #define OTHER_HAS_ALL(r) ((r) != n && HAS_ALL(r))
 #define LEADS (leader == me)
 
 inline commit() { copy_record(tree, my) }
 
+inline activate(n) { my.held = my.held & ~BIT(n); my.disconnected = my.disconnected & ~BIT(n) }
+
+/* Only a restarted primary reads it, so the other runs save the states. */
+inline raise_cutoff(position)
+{
+#ifdef GO_ON
+	my.cutoff = (position > my.cutoff -> position : my.cutoff)
+#else
+	skip
+#endif
+}
+
+#define IS_IN_GAP(n) (POSITION(n) > my.gap_from && data[n].term < my.gap_until)
+
 inline follow(n)
 {
-	d_step { AT_PRIMARY && SERVES(my.primary) -> fence(my.primary); P.users = P.users | BIT(n) };
-	d_step { REACHES(n) && IS_RECORDED(n) -> fence(n); set_master(n, my.primary) }
+	d_step { AT_PRIMARY && IS_IN_OFFICE -> fence(my.primary); P.users = P.users | BIT(n) };
+	d_step {
+		REACHES(n) && IS_RECORDED(n);
+		fence(n); set_master(n, my.primary); node[n].paused = false
+	}
 }
 
 inline record_follower(n)
 {
 	d_step {
-		LEADS -> fence(n);
+		LEADS && !IS_IN_GAP(n) -> fence(n);
 		my.followers = my.followers | BIT(n); my.follower_process[n] = node[n].process;
 		commit()
 	}
@@ -242,7 +370,7 @@ inline join(n)
 inline protect()
 {
 #ifndef BUG_PROTECT_FIRST
-	d_step { AT_PRIMARY && SERVES(my.primary) -> fence(my.primary); P.copies = 2; mark = P.offset };
+	d_step { AT_PRIMARY && IS_IN_OFFICE -> fence(my.primary); D.copies = 2; mark = D.progress };
 #endif
 #ifndef BUG_PROTECT_NOWAIT
 	d_step { AT_PRIMARY && ANY(HAS_ALL) -> mark = 0 };
@@ -250,104 +378,245 @@ inline protect()
 	d_step { LEADS -> my.alone = false; mark = 0; commit() }
 }
 
+/* After this the follower confirms nothing new. */
+inline revoke(n)
+{
+	AT_PRIMARY && IS_IN_OFFICE -> fence(my.primary);
+#ifndef BUG_DROP_KEEPS_USER
+	P.users = P.users & ~BIT(n); unlink_from(my.primary, n);
+#endif
+	mark = D.progress;
+#ifdef BUG_CUTOFF_OF_REPLICA
+	raise_cutoff(POSITION(n))
+#else
+	raise_cutoff(POSITION(my.primary))
+#endif
+}
+
 inline drop(n)
 {
-	d_step {
-		AT_PRIMARY && SERVES(my.primary) -> fence(my.primary);
-#ifndef BUG_DROP_KEEPS_USER
-		P.users = P.users & ~BIT(n); unlink_from(my.primary, n);
-#endif
-		mark = P.offset
-	};
+	d_step { revoke(n) };
 	if
 #ifdef BUG_DROP_NOWAIT
 	:: my.followers != BIT(n)
 #else
 	:: d_step { AT_PRIMARY && my.followers != BIT(n) && ANY(OTHER_HAS_ALL) -> mark = 0 }
 #endif
+#ifdef BUG_FORGET_LAST
+	:: my.followers == BIT(n)
+#endif
+	:: my.held & BIT(n)
 	:: my.alone = true
 	fi;
-	d_step { LEADS -> my.followers = my.followers & ~BIT(n); mark = 0; commit() }
+	d_step {
+		LEADS -> my.followers = my.followers & ~BIT(n); activate(n);
+		my.follower_process[n] = 0; mark = 0;
+		commit()
+	}
 }
 
-/* A follower can be the best one only if its data comes from the recorded primary. An old primary
- * that has just joined may have a higher offset, from another history. */
+inline disconnect(n)
+{
+	d_step { revoke(n); mark = 0 };
+	d_step { LEADS -> my.disconnected = my.disconnected | BIT(n); commit() }
+}
+
+inline hold(n)
+{
+	d_step { REACHES(n) && IS_RECORDED(n) -> fence(n); node[n].paused = true };
+	d_step {
+		AT_PRIMARY && IS_IN_OFFICE -> fence(my.primary);
+#ifndef BUG_HOLD_KEEPS_LOGIN
+		P.users = P.users & ~BIT(n); /* its connection stays */
+#endif
+		mark = D.progress
+	};
+#ifndef BUG_HOLD_NOWAIT
+	d_step { AT_PRIMARY && ANY(OTHER_HAS_ALL) -> mark = 0 };
+#endif
+	d_step { LEADS -> my.held = my.held | BIT(n); mark = 0; commit() }
+}
+
+inline follow_again(n)
+{
+#ifndef BUG_LET_GO_FIRST
+	if
+	:: (my.held | my.disconnected) & BIT(n) -> d_step { LEADS -> activate(n); commit() }
+	:: else
+	fi;
+#endif
+	follow(n)
+}
+
+/* An old primary that has just joined may have a higher counter, from another history. */
 #ifdef BUG_ANY_HISTORY
-#define SAME_HISTORY(n) true
-#define LATER_TERM(n) false
+#define RANK(n) (data[n].term > 0 -> 4 + data[n].progress : 0)
 #else
-#define SAME_HISTORY(n) (node[n].term > 0 && node[n].owner == my.primary && \
-			 node[n].owner_process == my.process && node[n].term >= label_term)
-#define LATER_TERM(n) (node[n].term > label_term)
+#define RANK(n) POSITION(n)
 #endif
-
 #ifdef BUG_ANY_OFFSET
-#define IS_FURTHER(n) false
+#define IS_FURTHER(n) (mark == 0)
 #else
-#define IS_FURTHER(n) (node[n].offset > mark || LATER_TERM(n))
+#define IS_FURTHER(n) (RANK(n) > mark)
 #endif
+#ifdef BUG_ANY_FOLLOWER_PROCESS
+#define IS_SAME(n) true
+#else
+#define IS_SAME(n) IS_RECORDED(n)
+#endif
+#ifdef BUG_EMPTIED_FOLLOWER
+#define HAS_DATA(n) true
+#else
+#define HAS_DATA(n) (data[n].term > 0)
+#endif
+#define MAY_HAVE_CONFIRMED(n) (my.followers & ~my.held & BIT(n))
 
+/* Afterwards `mark` is the furthest position, and `kept` has the followers that are there. */
 inline cut(n)
 {
 	if
-	:: !(my.followers & BIT(n))
+	:: !MAY_HAVE_CONFIRMED(n)
 #ifdef BUG_SKIP_SILENT
-	:: (my.followers & BIT(n)) && best != NOBODY
+	:: MAY_HAVE_CONFIRMED(n) && mark > 0
 #endif
 	:: d_step {
-		(my.followers & BIT(n)) && REACHES(n) &&
-#ifdef BUG_ANY_FOLLOWER_PROCESS
-		    true;
-#else
-		    IS_RECORDED(n);
-#endif
+		MAY_HAVE_CONFIRMED(n) && REACHES(n) && IS_SAME(n) && HAS_DATA(n);
 		fence(n);
 #ifndef BUG_NOCUT
 		set_master(n, NOBODY);
 #endif
 		if
-		:: SAME_HISTORY(n) && (best == NOBODY || IS_FURTHER(n)) ->
-			best = n; mark = node[n].offset; best_process = node[n].process;
-			label_term = node[n].term
-		:: else
+		:: IS_FURTHER(n) -> mark = RANK(n); kept = BIT(n)
+		:: else -> kept = (RANK(n) == mark -> kept | BIT(n) : kept)
 		fi
 	}
 	fi
 }
 
+inline record_primary(n)
+{
+	my.since = my.term; my.primary = n; my.process = best_process;
+	my.followers = kept & ~BIT(n); my.held = 0; my.disconnected = 0;
+	my.alone = my.followers == 0;
+	my.follower_process[0] = (my.followers & 1 -> my.follower_process[0] : 0);
+	my.follower_process[1] = (my.followers & 2 -> my.follower_process[1] : 0);
+	my.follower_process[LAST] = (my.followers & BIT(LAST) -> my.follower_process[LAST] : 0);
+#ifdef GO_ON
+	my.cutoff = mark;
+#endif
+	commit()
+}
+
+inline end_attempt() { d_step { n = 0; mark = 0; kept = 0; best_process = 0; had = 0; more = 0 } }
+
 inline promote()
 {
-	d_step { LEADS -> my.term++; best = NOBODY; commit() };
+	d_step { LEADS -> my.term++; commit() };
 	cut(0);
 	cut(1);
 #if COPIES > 2
 	cut(2);
 #endif
 	if
-	:: d_step {
-		LEADS && best != NOBODY;
-		my.primary = best; my.process = best_process; my.followers = 0; my.alone = true;
-		commit()
-	}
+	:: atomic {
+		choose(n);
+		REACHES(n) && mark > 0 && RANK(n) >= mark && !(n == my.primary && IS_PRIMARY);
+		fence(n); set_master(n, NOBODY);
+		best_process = node[n].process; mark = POSITION(n);
+#ifdef BUG_KEEP_BEHIND
+		kept = my.followers
+#endif
+	   };
+	   d_step { LEADS -> record_primary(n) }
 	:: skip /* it gives up; the followers follow again */
 	fi;
-	d_step { best = 0; mark = 0; best_process = 0; label_term = 0 }
+	end_attempt()
+}
+
+#define IS_CONNECTED(r) (my.followers & ~my.disconnected & BIT(r))
+#if defined(BUG_GO_ON_PAST_SILENT)
+#define NEED_NOT_ANSWER(r) (my.cutoff <= mark)
+#elif defined(BUG_NOCUTOFF)
+#define NEED_NOT_ANSWER(r) !IS_CONNECTED(r)
+#else
+#define NEED_NOT_ANSWER(r) (!IS_CONNECTED(r) && my.cutoff <= mark)
+#endif
+#ifdef BUG_GO_ON_BEHIND
+#define HAS_NO_MORE(r) true
+#else
+#define HAS_NO_MORE(r) (POSITION(r) <= mark)
+#endif
+/* `had` and `more` are for the check alone. */
+#define WRITES_AT(r) (data[r].writes | (stalled == r -> received.writes : 0))
+
+/* `kept` loses the followers that prove that the primary has all that they have confirmed. */
+inline compare(r)
+{
+	if
+	:: r == my.primary
+	:: d_step { r != my.primary && NEED_NOT_ANSWER(r) -> more = more | WRITES_AT(r) }
+	:: d_step {
+		r != my.primary && REACHES(r) && HAS_NO_MORE(r);
+		fence(r);
+#ifndef BUG_GO_ON_UNCUT
+		set_master(r, NOBODY);
+#endif
+		more = more | WRITES_AT(r);
+		kept = (IS_RECORDED(r) && HAS_DATA(r) -> kept & ~BIT(r) : kept)
+	}
+	fi
+}
+
+inline go_on()
+{
+	d_step { LEADS -> my.term++; commit() };
+	d_step {
+		REACHES(my.primary) -> fence(my.primary);
+		best_process = P.process; mark = POSITION(my.primary); had = D.writes;
+		kept = my.followers & ~my.held
+	};
+	compare(0);
+	compare(1);
+#if COPIES > 2
+	compare(2);
+#endif
+	d_step {
+		LEADS;
+		passed_over = (more & acknowledged & ~given_up & ~had) != 0;
+		assert(!passed_over);
+		if
+		:: my.alone || kept != 0 ->
+			given_up = given_up | (acknowledged & ~had);
+#ifndef BUG_NOGAP
+			my.gap_from = (my.gap_until > 0 && my.gap_from < mark -> my.gap_from : mark);
+			my.gap_until = my.term
+#endif
+		:: else
+		fi;
+		kept = 0; n = my.primary;
+		record_primary(n)
+	};
+	end_attempt()
 }
 
 inline install()
 {
-	d_step { AT_PRIMARY -> fence(my.primary); set_master(my.primary, my.primary) };
-	atomic { AT_PRIMARY -> if :: P.copies = 1 :: P.copies = 2 fi };
+	d_step { AT_PRIMARY -> fence(my.primary); set_master(my.primary, my.primary); P.paused = false };
+#ifdef BUG_KEPT_ONE_COPY
+	atomic { AT_PRIMARY -> if :: D.copies = 1 :: D.copies = 2 fi };
+#else
+	atomic { AT_PRIMARY -> if :: my.alone && !SERVES(my.primary) -> D.copies = 1 :: D.copies = 2 fi };
+#endif
 	d_step {
 		AT_PRIMARY;
-		P.term = my.term; P.owner = my.primary; P.owner_process = my.process;
+		D.term = my.term; D.owner = my.primary; D.owner_process = my.process;
 		highest_term = (my.term > highest_term -> my.term : highest_term)
 	}
 }
 
 /* The tree is older than one that an agent has seen. The copies say what has happened since: the
  * label with the highest term names the primary, and its users name who may follow it. */
-#define HIGHER(n) (node[n].term > node[seen].term)
+#define HIGHER(n) (data[n].term > data[seen].term)
 inline catch_up()
 {
 	atomic {
@@ -360,8 +629,9 @@ inline catch_up()
 		    node[1].master != NOBODY && node[LAST].master != NOBODY;
 		fence(0); fence(1); fence(LAST);
 #endif
-		my.term = node[seen].term; my.primary = seen; my.process = node[seen].process;
+		my.term = data[seen].term; my.primary = seen; my.process = node[seen].process;
 		my.followers = node[seen].users; my.alone = true;
+		my.since = my.term; my.held = 0; my.disconnected = 0; raise_cutoff(UNKNOWN);
 		my.follower_process[0] = node[0].process; my.follower_process[1] = node[1].process;
 		my.follower_process[LAST] = node[LAST].process;
 		is_behind = false; seen = 0;
@@ -384,7 +654,7 @@ inline catch_up()
 proctype coordinator(byte me)
 {
 	Record my;
-	byte n, mark, best, best_process, label_term, seen;
+	byte n, mark, kept, best_process, had, more, seen;
 	atomic {
 		if
 		:: me == 1 ->
@@ -408,15 +678,24 @@ proctype coordinator(byte me)
 	:: atomic { MAY_ACT -> acts++; choose(n); n != my.primary };
 		if
 		:: !(my.followers & BIT(n)) -> join(n)
-		:: my.followers & BIT(n) -> follow(n)
+		:: my.followers & BIT(n) -> follow_again(n)
 		:: my.followers & BIT(n) -> drop(n)
+#ifdef GO_ON
+		:: my.followers == BIT(n) -> disconnect(n)
+#endif
+#ifdef HOLD
+		:: my.followers & ~my.held & BIT(n) -> hold(n)
+#endif
 		fi;
 		n = 0
 	:: d_step { MAY_ACT && my.alone && my.followers -> acts++ }; protect()
 	:: d_step { MAY_ACT && MAY_NEED_ONE_COPY -> acts++ };
-		d_step { AT_PRIMARY && SERVES(my.primary) -> fence(my.primary); P.copies = 1 }
+		d_step { AT_PRIMARY && IS_IN_OFFICE -> fence(my.primary); D.copies = 1 }
 	:: d_step { MAY_ACT && MAY_PROMOTE && my.term < TERMS -> acts++ }; promote()
-	:: LEADS && my.alone && my.followers == 0 && IS_PRIMARY && !SERVES(my.primary) -> install()
+#ifdef GO_ON
+	:: d_step { MAY_ACT && !IS_PRIMARY && my.term < TERMS -> acts++ }; go_on()
+#endif
+	:: LEADS && IS_PRIMARY && !IS_IN_OFFICE -> install()
 	od
 }
 
@@ -425,7 +704,7 @@ init
 	byte n;
 	atomic {
 		for (n : 0 .. LAST) {
-			node[n].linked = n > 0; node[n].copies = 2; node[n].term = 1
+			node[n].linked = n > 0; data[n].copies = 2; data[n].term = 1
 		};
 		node[0].users = BIT(COPIES) - 2;
 		tree.term = 1; tree.followers = node[0].users;
