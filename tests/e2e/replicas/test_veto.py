@@ -3,7 +3,12 @@
 With SLOW_TO_FALL a nanny needs minutes for its `fall` probes. So a vote in time has come at once.
 """
 
-from harness.env import wait_for
+import statistics
+import time
+
+import pytest
+
+from harness.env import scaled, wait_for
 from harness.promotions import OK, QUICK, Fleet, info
 
 SLOW_TO_FALL = {**QUICK, "fall": 1000}
@@ -70,3 +75,39 @@ def test_good_votes_for_the_old_primary_do_not_protect_its_dead_successor(world,
     del agent.env["TWINRING_FAILPOINT"]
     agent.launch()
     fleet.wait_report(lambda r: r["needs_operator"] or r["primary"] not in (None, dead.text))
+
+
+def test_no_veto_keeps_a_primary_whose_disk_is_broken(world, plane):
+    fleet = start(world, plane, health=SLOW_TO_FALL)
+    fleet.writers["s0"].stop()
+    old = fleet.primary()
+    for copy in (*fleet.replicas(), old):
+        assert copy.call("CONFIG", "SET", "save", "3600 1") == OK
+    (world.dir / f"{old.name}.rdb").unlink(missing_ok=True)
+    (world.dir / f"{old.name}.rdb").mkdir()
+    old.call("BGSAVE")
+    wait_for(lambda: old.call("PING").startswith(b"-MISCONF"), 20, "the failed snapshot")
+    fleet.wait_promoted(old)
+    old.kill()  # it cannot save, so it would refuse to stop
+
+
+@pytest.mark.slow
+@pytest.mark.alone
+def test_three_nannies_do_not_lengthen_the_pause_after_a_kill(world, plane):
+    """At default settings. Every second kill comes right after a planned promotion."""
+    fleet = start(world, plane, copies=3, health={})
+    writer, pauses = fleet.writers["s0"], []
+    for turn in range(6):
+        if turn % 2:
+            assert fleet.promote()["outcome"] == "done"
+            wait_for(lambda: not fleet.record()["alone"], 20, "a follower")
+        old, since = fleet.primary(), time.monotonic()
+        old.kill()
+        fleet.wait_promoted(old)
+        writer.wait_writes()
+        pauses.append(writer.longest_pause(since))
+        old.restart()
+        fleet.wait_whole()
+    print("pauses in seconds:", *(f"{pause:.2f}" for pause in pauses))
+    fleet.check()
+    assert max(statistics.median(pauses[0::2]), statistics.median(pauses[1::2])) <= scaled(1)
