@@ -102,6 +102,20 @@ static bool refuses_office(const struct server_case *c, const struct copy *prima
 	       c->now_us >= c->notes.recorded_us + TAKING_OFFICE_US && succession_is_possible(c);
 }
 
+/* A primary that refuses writes takes no replica back, so no planned promotion can begin. A
+ * follower may lack its last writes, and still have all that were confirmed. */
+static bool is_stranded(const struct server_case *c, const struct copy *primary)
+{
+	if (!copy_view_refuses_writes(&primary->view) || c->settings.mode != CASE_IN_FORCE ||
+	    c->settings.confirm_ms == 0 || c->notes.handover.phase != HANDOVER_NONE)
+		return false;
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (case_follows_as(c, c->copies[i], FOLLOWER_ACTIVE) &&
+		    c->copies[i]->view.role.is_linked)
+			return false;
+	return succession_is_possible(c);
+}
+
 /* NULL: the primary has not failed. */
 static const char *fault_of(const struct server_case *c, const struct copy *primary)
 {
@@ -111,6 +125,7 @@ static const char *fault_of(const struct server_case *c, const struct copy *prim
 	if (!primary->view.role.is_master && !copy_view_is_cut(&primary->view))
 		return "has become a replica";
 	if (refuses_office(c, primary)) return "refuses to take over";
+	if (is_stranded(c, primary)) return "cannot write to its disk";
 	return c->record.is_doubted && !ends_doubt(c, primary) ? "may have been replaced" : NULL;
 }
 

@@ -150,7 +150,7 @@ struct server_case {
 	struct case_notes notes;
 	uint64_t expect_until_us; /* after a promotion: wait so long for a replica to follow */
 	bool is_wish_granted;
-	/* After a planned promotion: the clients of the old primary are disconnected at this time.
+	/* After a promotion: the old primary loses its clients at this time, if it answers.
 	 */
 	struct copy_process retired;
 	uint64_t dismiss_us; /* 0: that is done */

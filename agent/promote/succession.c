@@ -115,12 +115,13 @@ static enum outlook judge_follower(const struct server_case *c,
 				   const struct follower_entry *follower, char *why)
 {
 	const struct copy *copy = case_copy(c, follower->address);
+	const bool is_same = copy && copy_is(copy, follower->process);
 	const char *fault = copy && copy->is_answering ? "has restarted" : "does not answer";
-	if (copy_is(copy, follower->process) && copy->view.is_loading) {
+	if (is_same && copy->view.is_loading) {
 		SAY(why, "replica %.100s is loading its data", follower->address);
 		return OUTLOOK_UNKNOWN;
 	}
-	if (copy_is(copy, follower->process)) {
+	if (is_same) {
 		if (has_kept_data(c, copy)) return OUTLOOK_SAFE;
 		fault = "has lost its data";
 	}
@@ -180,6 +181,8 @@ static bool record_successor(struct server_case *c, const struct copy *best, con
 		if (succession_has_proof(c, copy)) new_term_keep_follower(&next, copy);
 		if (case_is_follower(c, copy) || !next.alone) new_term_expect_replica(c);
 	}
+	c->retired = c->record.primary;
+	c->dismiss_us = c->now_us;
 	out->is_promotion = true;
 	return step_record(out, &next, "%s is the primary in term %llu: %s %s", best->address,
 			   (unsigned long long)next.term, c->record.primary.address, fault);

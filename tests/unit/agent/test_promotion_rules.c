@@ -536,6 +536,23 @@ START_TEST(test_a_promotion_that_fails_goes_on_to_the_next_replica)
 }
 END_TEST
 
+/* 0: the followers have their links. 1: they have lost them, and lack an unconfirmed write. */
+START_TEST(test_a_primary_with_a_broken_disk_is_replaced)
+{
+	a->view.has_aof = a->view.has_failed_aof_write = true;
+	a->view.progress += (uint64_t)_i;
+	b->view.role.is_linked = d->view.role.is_linked = !_i;
+	expect(STEP_RECORD, NULL);
+	if (_i == 0) {
+		expect(STEP_PAUSE, a);
+		expect(STEP_CUT, a);
+	}
+	expect(STEP_CUT, b);
+	expect(STEP_CUT, d);
+	expect_promotion(b);
+}
+END_TEST
+
 START_TEST(test_a_port_that_refuses_is_a_failure_at_once)
 {
 	silence(a);
@@ -590,6 +607,7 @@ int main(void)
 	tcase_add_loop_test(tc, test_writers_that_do_not_count_are_recorded, 0, 2);
 	tcase_add_loop_test(tc, test_a_joining_follower_confirms_the_writes_in_its_snapshot, 0, 2);
 	tcase_add_test(tc, test_a_held_follower_gets_a_password_only_after_the_record_has_changed);
+	tcase_add_loop_test(tc, test_a_primary_with_a_broken_disk_is_replaced, 0, 2);
 	suite_add_tcase(s, tc);
 	SRunner *sr = srunner_create(s);
 	srunner_run_all(sr, CK_ENV);
