@@ -103,12 +103,13 @@ static void serve(uint32_t index)
 		const struct slice command = resp_next_value(&rest);
 		size_t head = 0;
 		uint64_t count = 0;
-		ck_assert(resp_array(command, &head, &count));
+		ck_assert(resp_array(command, &head, &count) && count > 0);
 		for (rest = (struct slice){ command.p + head, command.n - head }; count > 0;
 		     count--) {
 			scratch_puts(&line, resp_text(resp_next_value(&rest)));
 			scratch_put(&line, count > 1 ? " " : "", 1);
 		}
+		if (line.p == NULL) abort();
 		if (!put_own_reply(c, line.p, &reply) && c->replies[c->next_reply] != NULL) {
 			scratch_printf(&c->log, "%s|", line.p);
 			scratch_puts(&reply, slice_of(c->replies[c->next_reply++]));
