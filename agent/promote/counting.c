@@ -21,9 +21,12 @@ void counting_watch(struct server_case *c)
 	if (v->asked_us == n->asked_us) return;
 	const bool is_first = n->asked_us == 0;
 	const bool has_new_label = label_compare(&v->label, n->label_epoch, n->label_step) != 0;
-	/* A snapshot lowers the number of changes. */
+	/* Our own count is one change. A snapshot lowers the number of changes. */
+	const uint64_t own = n->is_counting && v->progress != n->progress;
+	n->is_counting &= !own;
+	n->change_count += own;
 	n->needs_count |= is_first || (v->change_count != n->change_count && v->change_count > 0);
-	n->is_counted = !is_first && v->progress != n->progress;
+	n->is_counted = !is_first && v->progress != n->progress + own;
 	if (n->is_counted) {
 		n->suspect_us = 0;
 	} else if (n->suspect_us != 0 && v->asked_us >= n->suspect_us + SUSPECT_US) {
@@ -34,6 +37,23 @@ void counting_watch(struct server_case *c)
 		n->suspect_us = c->now_us;
 	}
 	note_view(n, v);
+}
+
+bool counting_is_due(const struct server_case *c)
+{
+	const struct copy *primary = case_primary(c);
+	const struct counting_notes *n = &c->notes.counting;
+	return n->needs_count && !n->is_counted && c->settings.mode == CASE_IN_FORCE &&
+	       c->notes.well_us != 0 && c->notes.handover.phase == HANDOVER_NONE &&
+	       copy_is(primary, c->record.primary.process) &&
+	       case_is_labelled_primary(c, primary) && !copy_view_refuses_writes(&primary->view) &&
+	       (primary->view.min_replicas == 0 || primary->view.acking_count > 0);
+}
+
+void counting_note_sent(struct server_case *c)
+{
+	c->notes.counting.needs_count = false;
+	c->notes.counting.is_counting = true;
 }
 
 void counting_note_own(struct server_case *c)
@@ -78,10 +98,8 @@ bool counting_next(struct server_case *c, struct step *out)
 		return step_record(out, &next, "only the followers get the primary's writes");
 	}
 	const struct data_position at = { v->label.term, v->progress };
-	const bool is_urgent = v->progress == 0 || data_position_compare(at, c->record.cutoff) < 0;
-	const uint32_t pause_ms = is_urgent ? JOINING_POLL_MS : c->settings.interval_ms / 2;
-	if (is_urgent) case_hurry(c, JOINING_POLL_MS);
-	if (!is_urgent && (!n->needs_count || n->is_counted)) return false;
-	return c->now_us >= n->counted_us + pause_ms * 1000ULL &&
+	if (v->progress != 0 && data_position_compare(at, c->record.cutoff) >= 0) return false;
+	case_hurry(c, JOINING_POLL_MS);
+	return c->now_us >= n->counted_us + JOINING_POLL_MS * 1000ULL &&
 	       step_order(out, STEP_COUNT, primary);
 }

@@ -15,6 +15,10 @@
 void counting_watch(struct server_case *c);
 /* The coordinator has just raised the counter, and the primary's view is from after that. */
 void counting_note_own(struct server_case *c);
+/* True if the primary has writes that may not be counted. No order waits for that count. */
+bool counting_is_due(const struct server_case *c);
+/* That count has been sent. */
+void counting_note_sent(struct server_case *c);
 /* The primary is in office, and takes writes. False: there is nothing to do now. */
 bool counting_next(struct server_case *c, struct step *out);
 /* A position that no copy can reach if the primary, by its last view, sends it nothing more. Zero:

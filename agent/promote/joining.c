@@ -190,8 +190,11 @@ bool joining_next(struct server_case *c, struct step *out)
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		struct copy *copy = c->copies[i];
 		if (copy == case_primary(c) || !copy->is_answering || copy->is_busy) continue;
+		if (copy->is_listed)
+			copy->notes.is_owed_detach =
+			    points_at(copy, case_primary(c)) || copy_view_is_cut(&copy->view);
 		if (copy->is_listed && join(c, copy, out)) return true;
-		if (!copy->is_listed && copy->notes.joined_us != 0 &&
+		if (!copy->is_listed && copy->notes.is_owed_detach &&
 		    !primary_record_follower(&c->record, copy->address))
 			return step_order(out, STEP_DETACH, copy);
 	}

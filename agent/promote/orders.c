@@ -120,12 +120,19 @@ static const char mark_script[] =
 
 /* The time in microseconds grows faster than any counter. So a counter that is started anew after
  * a flush is higher than the one that was flushed. */
-static const char *counter_start(const struct server_case *c, const struct order_details *d,
+static const char *counter_start(const struct server_case *c, uint64_t wall_us,
 				 char out[NUMBER_SIZE])
 {
-	uint64_t start = d->wall_us > PROGRESS_MIN ? d->wall_us : PROGRESS_MIN;
+	uint64_t start = wall_us > PROGRESS_MIN ? wall_us : PROGRESS_MIN;
 	if (start < c->record.cutoff.progress) start = c->record.cutoff.progress;
 	return number(start, out);
+}
+
+void orders_write_count(const struct server_case *c, uint64_t wall_us, struct batch *out)
+{
+	char n[NUMBER_SIZE];
+	batch_add(out, "EVAL", count_script, "1", REDIS_PROGRESS_KEY, counter_start(c, wall_us, n),
+		  NULL);
 }
 
 static void write_count(const struct server_case *c, const struct copy_view *v,
@@ -133,7 +140,7 @@ static void write_count(const struct server_case *c, const struct copy_view *v,
 {
 	char n[NUMBER_SIZE];
 	if (v->min_replicas > 0) config_set(b, "min-replicas-to-write", "0");
-	batch_add(b, "EVAL", count_script, "1", REDIS_PROGRESS_KEY, counter_start(c, d, n), NULL);
+	orders_write_count(c, d->wall_us, b);
 	if (v->min_replicas > 0) config_set(b, "min-replicas-to-write", number(v->min_replicas, n));
 }
 
@@ -159,7 +166,7 @@ static void write_mark(const struct server_case *c, const struct step *step,
 	/* Without a replica the limit would refuse our own writes, too. */
 	config_set(b, "min-replicas-to-write", "0");
 	batch_add(b, "EVAL", mark_script, "3", REDIS_PROGRESS_KEY, REDIS_LABEL_KEY,
-		  REDIS_COPIES_KEY, counter_start(c, d, start), v->label_text, text.p,
+		  REDIS_COPIES_KEY, counter_start(c, d->wall_us, start), v->label_text, text.p,
 		  number(step->copies, n), NULL);
 	config_set(b, "min-replicas-max-lag", number(REPLICA_LAG_MAX_S, n));
 	config_set(b, "min-replicas-to-write", number(step->copies - 1, n));

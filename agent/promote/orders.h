@@ -31,4 +31,7 @@ struct order_details {
 void orders_write(const struct server_case *c, const struct step *step,
 		  const struct order_details *details, struct batch *out);
 
+/* Append the command that raises the progress counter of a primary that takes writes. */
+void orders_write_count(const struct server_case *c, uint64_t wall_us, struct batch *out);
+
 #endif

@@ -230,6 +230,8 @@ void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *co
 		copy->notes.has_lost_history = primary_record_is_damaged(&c->record, copy->address);
 	}
 	if (kind == STEP_HOLD) copy->notes.held_us = c->now_us;
+	if (kind == STEP_FOLLOW || kind == STEP_DETACH)
+		copy->notes.is_owed_detach = kind == STEP_FOLLOW;
 	if (kind == STEP_DETACH) copy->notes.joined_us = 0;
 	if (!at_primary) return;
 	if (kind == STEP_MARK || kind == STEP_COUNT) counting_note_own(c);

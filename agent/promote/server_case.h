@@ -33,6 +33,7 @@ struct copy_notes {
 	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
 	uint64_t held_us;	/* it has applied no write since this time; 0: it may have */
 	uint64_t sealed_us;	/* its last possible snapshot had begun by this time */
+	bool is_owed_detach;	/* it is or was listed, and follows the primary or is cut */
 	bool has_lost_history;	/* it was damaged, and was told to get a full copy */
 
 	uint32_t late_bits; /* one for each of the last tests of its confirmations; 1: too late */
@@ -113,6 +114,7 @@ struct counting_notes {
 	uint32_t label_step;
 	bool needs_count;      /* it has changes from after the coordinator's last count */
 	bool is_counted;       /* writers have counted since the view before */
+	bool is_counting;      /* a count of the coordinator is sent, and not seen yet */
 	uint64_t counted_us;   /* when the coordinator last counted */
 	uint64_t suspect_us;   /* since when it has changes that no writer has counted */
 	uint64_t uncounted_us; /* when a writer last proved not to count */
@@ -150,8 +152,7 @@ struct server_case {
 	struct case_notes notes;
 	uint64_t expect_until_us; /* after a promotion: wait so long for a replica to follow */
 	bool is_wish_granted;
-	/* After a promotion: the old primary loses its clients at this time, if it answers.
-	 */
+	/* After a promotion the old primary loses its clients at this time. */
 	struct copy_process retired;
 	uint64_t dismiss_us; /* 0: that is done */
 

@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <xxhash.h>
 
-#include "agent/promote/confirm_test.h"
+#include "agent/promote/side_link.h"
+#include "agent/promote/counting.h"
 #include "agent/promote/lag.h"
 #include "agent/promote/rules.h"
 #include "common/base/clock.h"
@@ -31,9 +32,9 @@ struct steward {
 	bool is_waiting; /* for a write to the tree */
 	uint64_t asked_us;
 	struct io_timer ask, judge;
-	struct confirm_test *test; /* NULL: none is needed */
-	char tested[COPY_PROCESS_SIZE];
-	uint64_t tested_us;
+	struct side_link *side; /* NULL: none is needed */
+	char side_process[COPY_PROCESS_SIZE];
+	uint64_t side_us; /* when it was last used */
 };
 
 static struct member *member_of(struct copy *copy)
@@ -130,7 +131,7 @@ static void keep_needed_copies(struct steward *s)
 		struct member *m = member_of(copy);
 		if (copy->is_listed || copy->is_wanted) m->needed_us = now_us;
 		const bool is_owed =
-		    copy->notes.joined_us != 0 && now_us < m->needed_us + FAREWELL_US;
+		    copy->notes.is_owed_detach && now_us < m->needed_us + FAREWELL_US;
 		if (m->needed_us >= now_us || is_owed) c->copies[kept++] = copy;
 		else member_free(m);
 	}
@@ -182,7 +183,7 @@ void steward_plan(struct steward *s, const struct steward_plan *plan)
 	    server_login_of(plan->pool, plan->listed ? plan->listed : plan->wanted);
 	const uint64_t hash = hash_login(&login, plan->settings.timeout_ms);
 	if (hash != s->login_hash || plan->settings.confirm_ms != c->settings.confirm_ms)
-		confirm_test_free(&s->test);
+		side_link_free(&s->side);
 	c->settings = plan->settings;
 	if (hash != s->login_hash) {
 		s->login_hash = hash;
@@ -266,24 +267,33 @@ static void on_tested(void *ctx, uint64_t goal, const struct copy_view *after)
 }
 
 /* Once in each interval, also while the copies are asked more often. */
-static void test_confirmations(struct steward *s)
+static void use_side_link(struct steward *s)
 {
 	struct server_case *c = &s->c;
+	struct batch count = { 0 };
 	uint32_t limit_ms = 0;
 	c->now_us = s->asked_us;
 	const uint32_t replicas = lag_plan_test(c, &limit_ms);
-	if (c->record.follower_count == 0 || strcmp(s->tested, c->record.primary.process) != 0)
-		confirm_test_free(&s->test);
-	if (replicas == 0) return;
-	if (!s->test) {
+	const bool counts = counting_is_due(c);
+	if (strcmp(s->side_process, c->record.primary.process) != 0) side_link_free(&s->side);
+	if (replicas == 0 && !counts) return;
+	if (!s->side) {
 		const struct server_peer peer =
 		    peer_of(s, case_primary(c), c->settings.confirm_ms + TEST_GRACE_MS);
-		memcpy(s->tested, c->record.primary.process, sizeof(s->tested));
-		s->test = confirm_test_new(s->loop, &peer, on_tested, s);
+		memcpy(s->side_process, c->record.primary.process, sizeof(s->side_process));
+		s->side = side_link_new(s->loop, &peer, on_tested, s);
 	}
-	if (c->now_us >= s->tested_us + c->settings.interval_ms * 900ULL &&
-	    confirm_test_start(s->test, replicas, limit_ms))
-		s->tested_us = c->now_us;
+	if (!side_link_is_idle(s->side) ||
+	    c->now_us < s->side_us + c->settings.interval_ms * 900ULL)
+		return;
+	s->side_us = c->now_us;
+	if (counts) {
+		orders_write_count(c, clock_wall_us(), &count);
+		side_link_send(s->side, &count);
+		batch_fini(&count);
+		counting_note_sent(c);
+	}
+	if (replicas > 0) side_link_test(s->side, replicas, limit_ms);
 }
 
 static void on_ask(int fd, short what, void *owner)
@@ -293,7 +303,7 @@ static void on_ask(int fd, short what, void *owner)
 	s->asked_us = clock_now_us();
 	for (uint32_t i = 0; i < s->c.copy_count; i++)
 		copy_link_ask(member_of(s->c.copies[i])->link);
-	test_confirmations(s);
+	use_side_link(s);
 	io_timer_set(&s->ask, s->c.settings.interval_ms * 1000ULL);
 	judge_soon(s);
 }
@@ -343,7 +353,7 @@ void steward_free(struct steward **steward)
 	if (!s) return;
 	io_timer_stop(&s->ask);
 	io_timer_stop(&s->judge);
-	confirm_test_free(&s->test);
+	side_link_free(&s->side);
 	for (uint32_t i = 0; i < s->c.copy_count; i++) member_free(member_of(s->c.copies[i]));
 	server_login_copy(&s->login, NULL);
 	free(s);

@@ -93,8 +93,8 @@ def test_writes_that_nobody_has_counted_are_not_overwritten(world, plane):
     """As a proxy of release 0.2.0 writes. The keys stay the same, and only a value changes."""
     fleet = fleet_of(world, plane)
     old, (replica,) = fleet.primary(), fleet.replicas()
-    assert old.call("SET", "k", "old") == OK
-    wait_for(lambda: "counted" not in fleet.record(), patience(20), "the writer to be noticed")
+    wait_for(lambda: old.call("SET", "k", "old") == OK and "counted" not in fleet.record(),
+             patience(20), "the writer to be noticed")
     fleet.agents[0].kill()
     assert old.call("SAVE") == OK
     with old.client() as c:
@@ -230,6 +230,7 @@ def test_an_upgrade_loses_nothing(world, plane, program, spares):
     assert info(news[0])["connected_slaves"] == str(spares - 1)
     for old in olds:
         operate(fleet, "replica", "remove", "--wait", "p", "s0", old.text)
+        wait_for(lambda old=old: info(old)["role"] == "master", patience(20), "it to be let go")
     if spares == 2:
         fleet.wait_report(lambda r: r["protected"])
         news[0].kill()
@@ -239,3 +240,18 @@ def test_an_upgrade_loses_nothing(world, plane, program, spares):
         assert set(fleet.writers["s0"].acknowledged) <= {int(n) for n in stored}
     else:
         fleet.check()
+
+
+@slow
+def test_a_primary_that_an_operator_pauses_is_not_replaced(world, plane):
+    """The coordinator counts behind the last write, and that count waits in the pause."""
+    fleet = fleet_of(world, plane)
+    primary, term = fleet.primary(), fleet.record()["term"]
+    pause_ms = 10 * fleet.options["health"]["interval_ms"]
+    with primary.client(timeout=patience(60)) as c:
+        before = int(decode(c.resp("GET", "twinring:progress")))
+        assert c.resp_all([("SET", "k", 1), ("CLIENT", "PAUSE", pause_ms, "WRITE")]) == [OK, OK]
+        wait_for(lambda: int(decode(c.resp("GET", "twinring:progress"))) > before, patience(30),
+                 "the count")
+    fleet.wait_whole()
+    assert fleet.record()["term"] == term

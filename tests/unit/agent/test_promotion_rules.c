@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/promote/admission.h"
+#include "agent/promote/counting.h"
 #include "agent/promote/rules.h"
 
 enum { SECOND_US = 1000000 };
@@ -568,7 +569,13 @@ START_TEST(test_writers_that_do_not_count_are_recorded)
 {
 	pass(SECOND_US);
 	a->view.change_count++;
-	expect(STEP_COUNT, a);
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(counting_is_due(&c));
+	counting_note_sent(&c);
+	a->view.change_count++;
+	a->view.progress++;
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(!counting_is_due(&c));
 	pass(SECOND_US);
 	a->view.progress += (uint64_t)_i; /* the writer's own count came late */
 	ck_assert_int_eq(next(), _i ? STEP_NONE : STEP_RECORD);

@@ -1,4 +1,4 @@
-#include "agent/promote/confirm_test.h"
+#include "agent/promote/side_link.h"
 
 #include <stdio.h>
 
@@ -6,9 +6,9 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 
-struct confirm_test {
+struct side_link {
 	struct server_conn *conn;
-	confirm_test_fn done;
+	side_link_test_fn done;
 	void *ctx;
 	uint64_t goal;
 	bool has_failed;
@@ -16,13 +16,13 @@ struct confirm_test {
 
 static void on_reply(void *ctx, const struct server_answer *a)
 {
-	struct confirm_test *t = ctx;
+	struct side_link *t = ctx;
 	t->has_failed |= a->why || resp_is_error(a->bytes);
 }
 
 static void on_goal(void *ctx, const struct server_answer *a)
 {
-	struct confirm_test *t = ctx;
+	struct side_link *t = ctx;
 	struct redis_role role = { 0 };
 	on_reply(t, a);
 	if (!t->has_failed) redis_role_read(&role, resp_text(a->bytes));
@@ -31,7 +31,7 @@ static void on_goal(void *ctx, const struct server_answer *a)
 
 static void on_acks(void *ctx, const struct server_answer *a)
 {
-	struct confirm_test *t = ctx;
+	struct side_link *t = ctx;
 	struct copy_view after = { 0 };
 	on_reply(t, a);
 	if (t->has_failed) return;
@@ -39,11 +39,28 @@ static void on_acks(void *ctx, const struct server_answer *a)
 	t->done(t->ctx, t->goal, &after);
 }
 
-bool confirm_test_start(struct confirm_test *t, uint32_t replicas, uint32_t limit_ms)
+bool side_link_is_idle(const struct side_link *t)
+{
+	return server_conn_up(t->conn) && server_conn_asked(t->conn) == 0;
+}
+
+static void ignore_reply(void *ctx, const struct server_answer *a)
+{
+	(void)ctx, (void)a;
+}
+
+void side_link_send(struct side_link *t, const struct batch *commands)
+{
+	for (uint32_t i = 0; i < commands->count; i++)
+		server_conn_ask(t->conn, SERVER_RESP,
+				i == 0 ? scratch_slice(&commands->bytes) : SLICE(""), ignore_reply,
+				t);
+}
+
+void side_link_test(struct side_link *t, uint32_t replicas, uint32_t limit_ms)
 {
 	const struct slice info = SLICE("INFO replication\r\n");
 	char wait[48];
-	if (!server_conn_up(t->conn) || server_conn_asked(t->conn) > 0) return false;
 	t->has_failed = false;
 	snprintf(wait, sizeof(wait), "WAIT %u %u\r\n", replicas, limit_ms);
 	server_conn_ask(t->conn, SERVER_RESP, info, on_goal, t);
@@ -51,15 +68,14 @@ bool confirm_test_start(struct confirm_test *t, uint32_t replicas, uint32_t limi
 			on_reply, t);
 	server_conn_ask(t->conn, SERVER_RESP, slice_of(wait), on_reply, t);
 	server_conn_ask(t->conn, SERVER_RESP, info, on_acks, t);
-	return true;
 }
 
 static void on_up(void *ctx)
 {
-	struct confirm_test *t = ctx;
+	struct side_link *t = ctx;
 	server_conn_ask(t->conn, SERVER_RESP,
-			SLICE("CLIENT SETNAME " COORDINATOR_CLIENT_PREFIX "-test\r\n"), on_reply,
-			t);
+			SLICE("CLIENT SETNAME " COORDINATOR_CLIENT_PREFIX "-side\r\n"),
+			ignore_reply, t);
 }
 
 static void on_down(void *ctx, const char *why)
@@ -67,11 +83,11 @@ static void on_down(void *ctx, const char *why)
 	(void)ctx, (void)why;
 }
 
-struct confirm_test *confirm_test_new(struct io_loop *loop, const struct server_peer *peer,
-				      confirm_test_fn done, void *ctx)
+struct side_link *side_link_new(struct io_loop *loop, const struct server_peer *peer,
+				side_link_test_fn done, void *ctx)
 {
 	static const struct server_conn_events events = { on_up, on_down };
-	struct confirm_test *t = xcalloc(1, sizeof(*t));
+	struct side_link *t = xcalloc(1, sizeof(*t));
 	struct server_peer own = *peer;
 	own.answer_max = 1 << 20;
 	t->done = done;
@@ -80,7 +96,7 @@ struct confirm_test *confirm_test_new(struct io_loop *loop, const struct server_
 	return t;
 }
 
-void confirm_test_free(struct confirm_test **t)
+void side_link_free(struct side_link **t)
 {
 	if (!*t) return;
 	server_conn_free(&(*t)->conn);
