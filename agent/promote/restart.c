@@ -34,12 +34,26 @@ bool restart_may_go_on(const struct server_case *c)
 	return is_ours && !v->is_loading && !v->has_bad_label && !restart_obstacle(c);
 }
 
+/* A replica that has stalled may still have writes of the old process to apply. */
+static bool cut_replicas(const struct server_case *c, struct step *out)
+{
+	bool all = true;
+	for (uint32_t i = 0; i < c->copy_count && out->kind == STEP_NONE; i++) {
+		struct copy *copy = c->copies[i];
+		const struct copy_view *v = &copy->view;
+		if (!copy->is_answering || !v->role.is_replica || v->is_loading) continue;
+		if (copy == case_primary(c) || case_is_follower(c, copy) ||
+		    (copy->is_listed && progress_is_known(c, copy) && !copy->forbidden[0]))
+			all &= new_term_cut(c, copy, out);
+	}
+	return all;
+}
+
 bool restart_go_on(struct server_case *c, bool is_whole, struct step *out)
 {
-	struct copy *primary = case_primary(c);
+	const struct copy *primary = case_primary(c);
 	if (new_term_raise(c, out)) return true;
-	if (primary->view.role.is_replica && !new_term_cut(c, primary, out))
-		return out->kind != STEP_NONE;
+	if (!cut_replicas(c, out)) return out->kind != STEP_NONE;
 	struct primary_record next = new_term_record(c, primary);
 	if (is_whole)
 		return step_record(out, &next,

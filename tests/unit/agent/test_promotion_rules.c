@@ -391,6 +391,18 @@ START_TEST(test_silent_followers_keep_their_proof_if_two_copies_are_needed)
 }
 END_TEST
 
+START_TEST(test_a_restarted_primary_compares_again_when_the_replicas_are_cut)
+{
+	c.record.alone = true;
+	restart(a, 0);
+	expect(STEP_RECORD, NULL);
+	expect(STEP_CUT, b);
+	b->view.progress++; /* it had stalled, with this write in its socket */
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(c.needs_operator);
+}
+END_TEST
+
 START_TEST(test_a_follower_that_has_lost_its_data_is_no_proof)
 {
 	fail_primary();
@@ -615,6 +627,7 @@ int main(void)
 	tcase_add_loop_test(tc, test_a_joining_follower_confirms_the_writes_in_its_snapshot, 0, 2);
 	tcase_add_test(tc, test_a_held_follower_gets_a_password_only_after_the_record_has_changed);
 	tcase_add_loop_test(tc, test_a_primary_with_a_broken_disk_is_replaced, 0, 2);
+	tcase_add_test(tc, test_a_restarted_primary_compares_again_when_the_replicas_are_cut);
 	suite_add_tcase(s, tc);
 	SRunner *sr = srunner_create(s);
 	srunner_run_all(sr, CK_ENV);
