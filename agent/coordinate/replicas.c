@@ -63,6 +63,7 @@ static void fill_settings(struct managed_pool *mp, const struct spec *options, c
 			   (!mp->has_state || options->confirm_loss == mp->state.epoch);
 	s->accepts_worse = options->moving.accept_worse;
 	if (pool_write_copies(plan->pool) > 1) s->confirm_ms = pool_confirm_ms(plan->pool);
+	s->moves_keys = mp->has_state && mp->state.transition != NULL;
 	s->was_labelled = mp->has_state && mp->state.labelled;
 	s->interval_ms = options->health.interval_ms;
 	s->timeout_ms = options->health.timeout_ms;

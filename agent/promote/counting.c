@@ -1,8 +1,9 @@
 #include "agent/promote/counting.h"
 
 enum {
-	SUSPECT_US = 1000000,  /* a writer's count may wait so long behind a WAIT */
-	FORGET_US = 600000000, /* writers that do not count are gone if they rest for so long */
+	SUSPECT_US = 1000000,	/* a writer's count may wait so long behind a WAIT */
+	CLEAN_UP_US = 10000000, /* the agent deletes its own keys within so long after a move */
+	FORGET_US = 600000000,	/* writers that do not count are gone if they rest for so long */
 };
 
 static void note_view(struct counting_notes *n, const struct copy_view *v)
@@ -14,10 +15,18 @@ static void note_view(struct counting_notes *n, const struct copy_view *v)
 	n->label_step = v->label.step;
 }
 
+/* The agent does not count all its own writes of a ring change. No client waits for those. */
+static bool agent_writes(const struct server_case *c)
+{
+	return c->settings.moves_keys ||
+	       (c->moved_us != 0 && c->now_us < c->moved_us + CLEAN_UP_US);
+}
+
 void counting_watch(struct server_case *c)
 {
 	const struct copy_view *v = &case_primary(c)->view;
 	struct counting_notes *n = &c->notes.counting;
+	if (c->settings.moves_keys) c->moved_us = c->now_us;
 	if (v->asked_us == n->asked_us) return;
 	const bool is_first = n->asked_us == 0;
 	const bool has_new_label = label_compare(&v->label, n->label_epoch, n->label_step) != 0;
@@ -27,7 +36,7 @@ void counting_watch(struct server_case *c)
 	n->change_count += own;
 	n->needs_count |= is_first || (v->change_count != n->change_count && v->change_count > 0);
 	n->is_counted = !is_first && v->progress != n->progress + own;
-	if (n->is_counted) {
+	if (n->is_counted || agent_writes(c)) {
 		n->suspect_us = 0;
 	} else if (n->suspect_us != 0 && v->asked_us >= n->suspect_us + SUSPECT_US) {
 		n->uncounted_us = c->now_us;
@@ -76,6 +85,7 @@ struct data_position counting_cutoff(const struct server_case *c)
 static bool record_writers(struct server_case *c, struct step *out)
 {
 	struct counting_notes *n = &c->notes.counting;
+	if (agent_writes(c) && c->record.has_uncounted_writes) return false;
 	if (n->uncounted_us != 0 && c->now_us >= n->uncounted_us + FORGET_US) n->uncounted_us = 0;
 	const bool is_early = c->now_us < c->notes.well_us + FORGET_US || n->suspect_us != 0;
 	const bool exist = n->uncounted_us != 0 || (c->record.has_uncounted_writes && is_early);

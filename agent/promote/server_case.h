@@ -86,6 +86,7 @@ struct case_settings {
 	bool needs_two;	   /* write_copies_min: 2 */
 	bool confirms_loss;
 	bool accepts_worse; /* a replica need not keep keys as well as its primary */
+	bool moves_keys;    /* the ring changes */
 	bool was_labelled;  /* the servers of the pool have had labels */
 	uint32_t interval_ms, timeout_ms, fall;
 	uint32_t confirm_ms; /* proxies wait so long for a replica; 0: they do not wait */
@@ -152,6 +153,7 @@ struct server_case {
 	struct case_notes notes;
 	uint64_t expect_until_us; /* after a promotion: wait so long for a replica to follow */
 	bool is_wish_granted;
+	uint64_t moved_us; /* when `moves_keys` was last seen; 0: never */
 	/* After a promotion the old primary loses its clients at this time. */
 	struct copy_process retired;
 	uint64_t dismiss_us; /* 0: that is done */

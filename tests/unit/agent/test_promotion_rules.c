@@ -577,6 +577,18 @@ START_TEST(test_a_port_that_refuses_is_a_failure_at_once)
 }
 END_TEST
 
+START_TEST(test_the_agents_own_writes_of_a_ring_change_raise_no_doubt)
+{
+	for (int i = 0; i < 5; i++) {
+		c.settings.moves_keys = i < 2;
+		a->view.change_count++;
+		pass(SECOND_US);
+		ck_assert_int_eq(next(), STEP_NONE);
+		ck_assert(counting_is_due(&c));
+	}
+}
+END_TEST
+
 START_TEST(test_writers_that_do_not_count_are_recorded)
 {
 	pass(SECOND_US);
@@ -628,6 +640,7 @@ int main(void)
 	tcase_add_test(tc, test_a_held_follower_gets_a_password_only_after_the_record_has_changed);
 	tcase_add_loop_test(tc, test_a_primary_with_a_broken_disk_is_replaced, 0, 2);
 	tcase_add_test(tc, test_a_restarted_primary_compares_again_when_the_replicas_are_cut);
+	tcase_add_test(tc, test_the_agents_own_writes_of_a_ring_change_raise_no_doubt);
 	suite_add_tcase(s, tc);
 	SRunner *sr = srunner_create(s);
 	srunner_run_all(sr, CK_ENV);
