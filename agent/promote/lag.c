@@ -35,11 +35,24 @@ static bool can_confirm(const struct server_case *c, const struct copy *copy)
 	       !primary_record_is_damaged(&c->record, copy->address);
 }
 
+/* A stall of the primary or of the coordinator makes the followers only seem to lag. */
+static void note_stall(struct server_case *c, const struct copy_view *primary)
+{
+	struct case_notes *n = &c->notes;
+	const uint64_t interval_us = c->settings.interval_ms * 1000ULL;
+	if (primary->asked_us == n->asked_us) return;
+	if (primary->asked_us > n->asked_us + interval_us * 3 / 2 ||
+	    c->now_us > primary->asked_us + interval_us / 2)
+		n->unseen_us = c->now_us;
+	n->asked_us = primary->asked_us;
+}
+
 void lag_measure(struct server_case *c)
 {
 	const struct copy_view *primary = &case_primary(c)->view;
 	const bool is_new_history = strcmp(c->notes.history, primary->role.history) != 0;
 	snprintf(c->notes.history, sizeof(c->notes.history), "%.40s", primary->role.history);
+	note_stall(c, primary);
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		struct copy *copy = c->copies[i];
 		if (is_new_history) copy->notes.goal_us = 0;

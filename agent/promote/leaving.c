@@ -42,12 +42,17 @@ static bool expects_follower(const struct server_case *c)
 {
 	const uint64_t stale_us = case_stale_us(c);
 	bool any_stays = false;
-	for (uint32_t i = 0; i < c->record.follower_count; i++)
-		any_stays |= !leaving_is_due(c, &c->record.followers[i]);
+	for (uint32_t i = 0; i < c->record.follower_count; i++) {
+		const struct follower_entry *follower = &c->record.followers[i];
+		any_stays |=
+		    !leaving_is_due(c, follower) && !case_copy(c, follower->address)->notes.is_slow;
+	}
 	const bool is_promoted = c->notes.recorded_us <= c->expect_until_us &&
 				 c->notes.well_us <= c->expect_until_us + stale_us;
 	const uint64_t early_us = is_promoted ? c->expect_until_us : c->notes.well_us + stale_us;
-	const bool is_early = case_primary(c)->view.asked_us < early_us;
+	const uint64_t asked_us = case_primary(c)->view.asked_us;
+	const bool is_early = asked_us < early_us || (c->notes.unseen_us > early_us &&
+						      asked_us < c->notes.unseen_us + stale_us);
 	return any_stays && (is_early || lag_any_in_step(c, stale_us));
 }
 

@@ -127,6 +127,8 @@ struct case_notes {
 	char history[COPY_PROCESS_SIZE]; /* its replication id, when it was last seen */
 	uint64_t recorded_us;		 /* since when the record is known to name it */
 	uint64_t well_us;		 /* since when it has not failed */
+	uint64_t asked_us;		 /* of its last view */
+	uint64_t unseen_us;		 /* it, or the coordinator, has stalled until this time */
 	uint64_t guarded_us;		 /* its other users have last lost SYNC and PSYNC */
 	uint64_t two_us;		 /* since when it is seen to ask for two copies */
 	uint64_t protected_us;		 /* since when `alone` is clear */

@@ -212,7 +212,11 @@ END_TEST
 START_TEST(test_alone_is_set_before_one_copy_and_cleared_after_two)
 {
 	a->view.role.offset = 200;
-	pass(4 * SECOND_US);
+	for (int i = 0; i < 2; i++) {
+		pass(SECOND_US);
+		ck_assert_int_eq(next(), STEP_NONE);
+	}
+	pass(SECOND_US + 1000);
 	expect(STEP_RECORD, NULL);
 	ck_assert(c.record.alone);
 	expect(STEP_MARK, a);
@@ -229,6 +233,20 @@ START_TEST(test_alone_is_set_before_one_copy_and_cleared_after_two)
 	b->view.role.offset = 300;
 	expect(STEP_RECORD, NULL);
 	ck_assert(!c.record.alone);
+}
+END_TEST
+
+START_TEST(test_a_stall_of_the_primary_is_no_lag_of_its_followers)
+{
+	a->view.role.offset = 200;
+	a->view.acking_count = 0;
+	pass(4 * SECOND_US);
+	ck_assert_int_eq(next(), STEP_NONE);
+	for (int i = 0; i < 4 && !c.record.alone; i++) {
+		pass(SECOND_US);
+		next();
+	}
+	ck_assert(c.record.alone); /* they have not caught up afterwards */
 }
 END_TEST
 
@@ -641,6 +659,7 @@ int main(void)
 	tcase_add_loop_test(tc, test_a_primary_with_a_broken_disk_is_replaced, 0, 2);
 	tcase_add_test(tc, test_a_restarted_primary_compares_again_when_the_replicas_are_cut);
 	tcase_add_test(tc, test_the_agents_own_writes_of_a_ring_change_raise_no_doubt);
+	tcase_add_test(tc, test_a_stall_of_the_primary_is_no_lag_of_its_followers);
 	suite_add_tcase(s, tc);
 	SRunner *sr = srunner_create(s);
 	srunner_run_all(sr, CK_ENV);
