@@ -115,6 +115,7 @@ static const struct {
 	{ { "CONFIG", "GET", "min-replicas-*" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "repl-diskless-load" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "replica-ignore-maxmemory" }, copy_view_read_config, false },
+	{ { "CONFIG", "GET", "appendonly" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "save" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "stop-writes-on-bgsave-error" }, copy_view_read_config, false },
 	{ { "ACL", "USERS" }, copy_view_read_users, false },

@@ -85,7 +85,6 @@ static const struct {
 	{ "async_loading", "1", AT(is_loading) },
 	{ "cluster_enabled", "1", AT(is_cluster) },
 	{ "aof_enabled", "1", AT(has_aof) },
-	{ "aof_enabled", "1", AT(traits.persists) },
 	{ "aof_last_write_status", "err", AT(has_failed_aof_write) },
 	{ "aof_last_bgrewrite_status", "err", AT(has_failed_aof_rewrite) },
 	{ "rdb_last_bgsave_status", "err", AT(has_failed_snapshot) },
@@ -220,6 +219,8 @@ void copy_view_read_config(struct copy_view *v, struct slice reply)
 		if (is(name, "repl-diskless-load"))
 			v->flushes_before_load = contains(value, "flush");
 		if (is(name, "save") && value.n > 0) v->has_save_points = v->traits.persists = true;
+		/* INFO does not tell: Redis switches its AOF off while it loads a full copy. */
+		if (is(name, "appendonly") && is(value, "yes")) v->traits.persists = true;
 		if (is(name, "stop-writes-on-bgsave-error"))
 			v->stops_on_failed_snapshot = is(value, "yes");
 		if (is(name, "replica-ignore-maxmemory")) v->evicts_as_replica = is(value, "no");

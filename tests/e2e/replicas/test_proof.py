@@ -9,6 +9,7 @@ from harness.ctl import ctl
 from harness.env import patience, wait_for
 from harness.pairs import PROGRAMS, AnyRedis
 from harness.promotions import OK, Fleet, info, users
+from harness.servers import Redis
 from harness.wire import decode
 
 slow = pytest.mark.slow
@@ -255,3 +256,20 @@ def test_a_primary_that_an_operator_pauses_is_not_replaced(world, plane):
                  "the count")
     fleet.wait_whole()
     assert fleet.record()["term"] == term
+
+
+@slow
+def test_a_replica_with_only_an_aof_stays_fit_while_it_loads(world, plane):
+    def with_aof(workdir, name, _):
+        return Redis(workdir, name, [
+            "--appendonly", "yes", "--dbfilename", name, "--repl-diskless-sync-delay", 0,
+            "--loading-process-events-interval-bytes", 1024, "--rdbcompression", "no"])
+    fleet = fleet_of(world, plane, with_aof)
+    primary, (replica,) = fleet.primary(), fleet.replicas()
+    put(fleet, 0, 3000)
+    assert replica.call("CONFIG", "SET", "key-load-delay", 1000) == OK
+    assert replica.call("REPLICAOF", "NO", "ONE") == OK  # so that it needs a full copy
+    wait_for(lambda: info(primary, "stats")["sync_full"] != "1", patience(20), "a full copy")
+    wait_for(lambda: info(replica)["master_link_status"] == "up", patience(60), "its end")
+    fleet.wait_whole()
+    assert "is unfit" not in fleet.agents[0].log()
