@@ -9,11 +9,11 @@
 enum { TIMEOUT_MS = 1000, SERVERS_AT_ONCE = 64 };
 
 struct asked_copy {
-	struct asked_server *server;
+	struct reached_server *server;
 	struct probe *probe; /* NULL: it has ended */
 };
 
-struct asked_server {
+struct reached_server {
 	struct reach_round *round;
 	const struct pool_spec *pool;
 	const struct server_spec *spec;
@@ -25,7 +25,7 @@ struct asked_server {
 struct reach_round {
 	struct io_loop *loop;
 	struct topology *topology;
-	struct asked_server *servers;
+	struct reached_server *servers;
 	uint32_t count, begun_count, ended_count;
 	struct reach_result result;
 	struct io_timer next;
@@ -33,12 +33,12 @@ struct reach_round {
 	void *ctx;
 };
 
-static void cancel_probes(struct asked_server *s)
+static void cancel_probes(struct reached_server *s)
 {
 	for (uint32_t i = 0; i < COPIES_MAX; i++) probe_cancel(&s->copies[i].probe);
 }
 
-static void note_missed(json_t *missed, const struct asked_server *s)
+static void note_missed(json_t *missed, const struct reached_server *s)
 {
 	if (!json_object_get(missed, s->pool->name))
 		json_object_set_new(missed, s->pool->name, json_object());
@@ -49,7 +49,7 @@ static void note_missed(json_t *missed, const struct asked_server *s)
 static void on_probe(void *ctx, const struct probe_result *r)
 {
 	struct asked_copy *copy = ctx;
-	struct asked_server *s = copy->server;
+	struct reached_server *s = copy->server;
 	struct reach_round *round = s->round;
 	copy->probe = NULL;
 	if (--s->open_count > 0 && !r->has_answered) return;
@@ -61,7 +61,7 @@ static void on_probe(void *ctx, const struct probe_result *r)
 	io_timer_set(&round->next, 0);
 }
 
-static void ask_server(struct asked_server *s)
+static void ask_server(struct reached_server *s)
 {
 	s->open_count = server_copy_count(s->spec);
 	for (uint32_t i = 0; i < s->open_count; i++) {
@@ -96,7 +96,7 @@ static void list_servers(struct reach_round *round, const struct pool_spec *pool
 		const bool is_named = json_object_get(named, spec->ring_name) != NULL;
 		if (spec->replicas.count == 0 || (!is_named && round->result.scope == REACH_NAMED))
 			continue;
-		round->servers[round->count++] = (struct asked_server){
+		round->servers[round->count++] = (struct reached_server){
 			.round = round, .pool = pool, .spec = spec, .is_named = is_named
 		};
 	}
