@@ -185,6 +185,25 @@ static bool join(struct server_case *c, struct copy *copy, struct step *out)
 	return !copy->view.is_loading && follow(c, copy, out);
 }
 
+bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait_out)
+{
+	*must_wait_out = false;
+	for (uint32_t i = 0; i < c->record.follower_count; i++) {
+		const struct follower_entry *follower = &c->record.followers[i];
+		struct copy *copy = case_copy(c, follower->address);
+		if (!copy || copy->notes.is_unpaused) continue;
+		if (!copy_is(copy, follower->process) || copy->is_busy) {
+			*must_wait_out |= !leaving_is_due(c, follower);
+			continue;
+		}
+		if (follower->state != FOLLOWER_ACTIVE)
+			return record_state(c, copy, FOLLOWER_ACTIVE, "is no longer held", out);
+		copy->notes.held_us = 0;
+		return step_order(out, STEP_UNPAUSE, copy);
+	}
+	return false;
+}
+
 bool joining_next(struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -194,7 +213,7 @@ bool joining_next(struct server_case *c, struct step *out)
 			copy->notes.is_owed_detach =
 			    points_at(copy, case_primary(c)) || copy_view_is_cut(&copy->view);
 		if (copy->is_listed && join(c, copy, out)) return true;
-		if (!copy->is_listed && copy->notes.is_owed_detach &&
+		if (!copy->is_listed && copy->notes.is_owed_detach && !copy->view.is_loading &&
 		    !primary_record_follower(&c->record, copy->address))
 			return step_order(out, STEP_DETACH, copy);
 	}

@@ -25,4 +25,8 @@ void joining_watch(struct server_case *c);
 /* The primary is not busy. False: there is nothing to do now. */
 bool joining_next(struct server_case *c, struct step *out);
 
+/* Another program promotes from now on: end the pause of each follower. False: none is left, or
+ * *must_wait_out, because one is in a full copy and does not answer. */
+bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait_out);
+
 #endif

@@ -229,6 +229,7 @@ void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *co
 		copy->notes.joined_us = c->now_us;
 		copy->notes.has_lost_history = primary_record_is_damaged(&c->record, copy->address);
 	}
+	copy->notes.is_unpaused = kind == STEP_UNPAUSE;
 	if (kind == STEP_HOLD) copy->notes.held_us = c->now_us;
 	if (kind == STEP_FOLLOW || kind == STEP_DETACH)
 		copy->notes.is_owed_detach = kind == STEP_FOLLOW;

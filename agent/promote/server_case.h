@@ -34,6 +34,7 @@ struct copy_notes {
 	uint64_t held_us;	/* it has applied no write since this time; 0: it may have */
 	uint64_t sealed_us;	/* its last possible snapshot had begun by this time */
 	bool is_owed_detach;	/* it is or was listed, and follows the primary or is cut */
+	bool is_unpaused;	/* by the last order that it got */
 	bool has_lost_history;	/* it was damaged, and was told to get a full copy */
 
 	uint32_t late_bits; /* one for each of the last tests of its confirmations; 1: too late */

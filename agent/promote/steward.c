@@ -130,6 +130,9 @@ static void keep_needed_copies(struct steward *s)
 		struct copy *copy = c->copies[i];
 		struct member *m = member_of(copy);
 		if (copy->is_listed || copy->is_wanted) m->needed_us = now_us;
+		/* A Redis takes no REPLICAOF while it loads. */
+		if (copy->notes.is_owed_detach && copy->is_answering && copy->view.is_loading)
+			m->needed_us = now_us;
 		const bool is_owed =
 		    copy->notes.is_owed_detach && now_us < m->needed_us + FAREWELL_US;
 		if (m->needed_us >= now_us || is_owed) c->copies[kept++] = copy;

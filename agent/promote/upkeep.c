@@ -141,7 +141,11 @@ bool upkeep_next(struct server_case *c, struct step *out)
 {
 	struct copy *primary = case_primary(c);
 	const enum case_mode mode = c->settings.mode;
-	if (mode == CASE_HANDED_OVER) return release(c, primary, out);
+	if (mode == CASE_HANDED_OVER) {
+		bool must_wait = false;
+		return joining_end_pauses(c, out, &must_wait) ||
+		       (!must_wait && release(c, primary, out));
+	}
 	if (!primary->view.role.is_master) return step_order(out, STEP_LEAD, primary);
 	if (mode == CASE_CANDIDATE) return mark(c, primary, out);
 	const bool is_over = mode == CASE_PLAIN && primary->is_listed && c->record.alone &&

@@ -273,3 +273,24 @@ def test_a_replica_with_only_an_aof_stays_fit_while_it_loads(world, plane):
     wait_for(lambda: info(replica)["master_link_status"] == "up", patience(60), "its end")
     fleet.wait_whole()
     assert "is unfit" not in fleet.agents[0].log()
+
+
+@slow
+@pytest.mark.parametrize("change", ["promoted_by", "removed"])
+def test_a_replica_that_is_given_up_while_it_loads_does_not_stay_paused(world, plane, change):
+    fleet = fleet_of(world, plane)
+    primary, new = fleet.primary(), fleet.unstarted_redis()
+    new.options += ["--key-load-delay", 2000, "--loading-process-events-interval-bytes", 1024]
+    put(fleet, 0, 3000)
+    fleet.copies["s0"].append(new.launch())
+    fleet.write_spec()
+    wait_for(lambda: info(new, "persistence")["loading"] == "1", patience(20), "it to load")
+    if change == "removed":
+        fleet.copies["s0"].pop()
+        fleet.write_spec()
+        wait_for(lambda: info(new)["role"] == "master", patience(60), "it to be let go")
+        assert new.call("SET", "own", 1) == OK
+    else:
+        fleet.write_spec(promoted_by="other")
+        assert primary.call("SET", "later", 1) == OK
+        wait_for(lambda: new.call("EXISTS", "later") == b":1\r\n", patience(60), "the later write")
