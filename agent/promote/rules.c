@@ -88,6 +88,22 @@ static bool follow_labels(const struct server_case *c, struct step *out)
 			   (unsigned long long)term);
 }
 
+/* While the new primary is away, a proxy that starts would take the old one for it, and read old
+ * values. The cut deletes nothing. */
+static bool cut_deposed(const struct server_case *c, struct step *out)
+{
+	if (c->record.is_doubted || c->settings.mode != CASE_IN_FORCE) return false;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (copy->is_listed && !copy->is_busy && copy != case_primary(c) &&
+		    case_is_labelled_primary(c, copy) &&
+		    !copy_is(copy, c->record.primary.process) &&
+		    copy->view.label.term < c->record.term)
+			return step_order(out, STEP_CUT, copy);
+	}
+	return false;
+}
+
 /* A primary that was replaced does not know it. Only the labels of all other copies can tell. */
 static bool ends_doubt(const struct server_case *c, const struct copy *primary)
 {
@@ -212,7 +228,7 @@ bool rules_next(struct server_case *c, struct step *out)
 	/* Any copy may have a label of a later term. */
 	for (uint32_t i = 0; i < c->copy_count; i++)
 		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
-	if (follow_labels(c, out)) return true;
+	if (follow_labels(c, out) || cut_deposed(c, out)) return true;
 	struct copy *primary = case_primary(c);
 	const char *fault = fault_of(c, primary);
 	if (fault) return on_failure(c, fault, out);

@@ -584,6 +584,18 @@ START_TEST(test_a_primary_with_a_broken_disk_is_replaced)
 }
 END_TEST
 
+START_TEST(test_an_old_primary_is_cut_also_while_the_new_one_is_away)
+{
+	fail_primary();
+	for (int i = 0; i < 3; i++) next();
+	expect_promotion(b);
+	silence(b);
+	a->is_answering = true;
+	a->failing_us = 0;
+	expect(STEP_CUT, a);
+}
+END_TEST
+
 START_TEST(test_a_port_that_refuses_is_a_failure_at_once)
 {
 	silence(a);
@@ -660,6 +672,7 @@ int main(void)
 	tcase_add_test(tc, test_a_restarted_primary_compares_again_when_the_replicas_are_cut);
 	tcase_add_test(tc, test_the_agents_own_writes_of_a_ring_change_raise_no_doubt);
 	tcase_add_test(tc, test_a_stall_of_the_primary_is_no_lag_of_its_followers);
+	tcase_add_test(tc, test_an_old_primary_is_cut_also_while_the_new_one_is_away);
 	suite_add_tcase(s, tc);
 	SRunner *sr = srunner_create(s);
 	srunner_run_all(sr, CK_ENV);
