@@ -22,8 +22,8 @@ static const struct fault_words words[FAULT_MAX] = {
 			     "see whose replica it is: %r role. To use its primary: ",
 			     "twinringctl replace %p %s HOST:PORT --has-data", IN_THE_FILE },
 	[FAULT_OOM] = { "OOM", "is out of memory (-OOM), and refuses writes",
-			"give it more memory (Redis: %r config set maxmemory SIZE; memcached: "
-			"-m), or delete keys",
+			"give it more memory (Redis: %r config set maxmemory SIZE, and the same "
+			"at its replicas first; memcached: -m), or delete keys",
 			". To add a server: twinringctl expand %p HOST:PORT NAME" },
 	[FAULT_MISCONF] = { "MISCONF",
 			    "answers -MISCONF: it cannot write to its disk, and refuses writes",

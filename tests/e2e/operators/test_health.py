@@ -56,6 +56,7 @@ def test_each_refusal_degrades_its_pool_until_it_ends(world):
         assert proxy.metric("twinring_server_failed_requests_total", pool=name, server="s0") > 0
         assert proxy.metric("twinring_pool_failed_requests_total", pool=name) > 0
     assert f"redis-cli -h 127.0.0.1 -p {servers['OOM'].port} config set maxmemory" in text
+    assert "its replicas first" in " ".join(text.split())
     assert len(re.findall(r"^s0 .* failing$", shown, re.M)) == 5 and " ERR/S " in shown
     assert json.loads(proxy.http("/status.json")[1])["words"]["word"] == "DEGRADED"
     run_dir = world.dir / "run"  # without a source, they ask the proxies there
