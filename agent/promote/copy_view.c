@@ -334,6 +334,7 @@ bool copy_view_refuses_writes(const struct copy_view *v)
 void copy_view_saved_user(const struct copy_view *v, uint64_t rewrites, uint64_t acl_saves,
 			  char out[VIEW_NAME_SIZE])
 {
-	snprintf(out, VIEW_NAME_SIZE, SAVED_USER_PREFIX "%.12s-%llu-%llu", v->role.process,
-		 (unsigned long long)rewrites, (unsigned long long)acl_saves);
+	snprintf(out, VIEW_NAME_SIZE, SAVED_USER_PREFIX "%.12s-%s-%llu-%llu", v->role.process,
+		 v->role.is_master ? "master" : "replica", (unsigned long long)rewrites,
+		 (unsigned long long)acl_saves);
 }

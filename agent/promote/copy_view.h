@@ -119,7 +119,8 @@ bool copy_view_has_data(const struct copy_view *v);
 bool copy_view_has_broken_disk(const struct copy_view *v);
 /* Because of its disk it answers each write with -MISCONF. */
 bool copy_view_refuses_writes(const struct copy_view *v);
-/* The user with SAVED_USER_PREFIX that belongs to this process after so many saves. */
+/* The user with SAVED_USER_PREFIX that belongs to this process, in its role, after so many saves.
+ */
 void copy_view_saved_user(const struct copy_view *v, uint64_t rewrites, uint64_t acl_saves,
 			  char out[VIEW_NAME_SIZE]);
 

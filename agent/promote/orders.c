@@ -240,10 +240,15 @@ static void write_resave(const struct copy_view *v, struct slice users, struct b
 {
 	const bool rewrites = v->config_rewrites.calls > v->config_rewrites.failed_calls;
 	const bool saves_acl = v->acl_saves.calls > v->acl_saves.failed_calls;
-	char user[VIEW_NAME_SIZE];
+	char user[VIEW_NAME_SIZE], n[NUMBER_SIZE];
 	for_each_user(users, delete_saved_user, b);
 	switch_logins(v, false, b);
-	if (rewrites) batch_add(b, "CONFIG", "REWRITE", NULL);
+	if (rewrites) {
+		/* The server may have no replica any more when it next reads the file. */
+		config_set(b, "min-replicas-to-write", "0");
+		batch_add(b, "CONFIG", "REWRITE", NULL);
+		config_set(b, "min-replicas-to-write", number(v->min_replicas, n));
+	}
 	if (saves_acl) batch_add(b, "ACL", "SAVE", NULL);
 	switch_logins(v, true, b);
 	copy_view_saved_user(v, v->config_rewrites.calls + rewrites, v->acl_saves.calls + saves_acl,
@@ -277,6 +282,10 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_DETACH:
 		config_set(out, "min-replicas-to-write", "0");
 		write_lead(out);
+		/* Its file has `replicaof`. For a primary, STEP_RESAVE follows. */
+		if (step->kind == STEP_DETACH && step->copy->view.config_rewrites.calls >
+						     step->copy->view.config_rewrites.failed_calls)
+			batch_add(out, "CONFIG", "REWRITE", NULL);
 		break;
 	case STEP_GUARD: write_guard(c, &step->copy->view, details->users, out); break;
 	case STEP_MARK: write_mark(c, step, details, out); break;

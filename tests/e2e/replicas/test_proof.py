@@ -294,3 +294,19 @@ def test_a_replica_that_is_given_up_while_it_loads_does_not_stay_paused(world, p
         fleet.write_spec(promoted_by="other")
         assert primary.call("SET", "later", 1) == OK
         wait_for(lambda: new.call("EXISTS", "later") == b":1\r\n", patience(60), "the later write")
+
+
+@slow
+def test_a_saved_file_follows_a_promotion_and_a_removal(world, plane):
+    fleet = fleet_of(world, plane, FiledRedis)
+    old, (new,) = fleet.primary(), fleet.replicas()
+
+    def saved(redis):
+        return (world.dir / f"{redis.name}.conf").read_text()
+    assert old.call("CONFIG", "REWRITE") == new.call("CONFIG", "REWRITE") == OK
+    assert "replicaof" in saved(new)
+    operate(fleet, "promote", "--wait", "p", "s0")
+    wait_for(lambda: "replicaof" in saved(old), patience(20), "the file of the old primary")
+    operate(fleet, "replica", "remove", "--wait", "p", "s0", old.text)
+    wait_for(lambda: "replicaof" not in saved(old) + saved(new), patience(20), "both files")
+    assert "min-replicas-to-write 1" not in saved(old) + saved(new)
