@@ -314,12 +314,15 @@ START_TEST(timers_fire_once_in_order_and_not_early)
 	static char names[][2] = { "a", "b", "c", "d", "e" };
 	struct io_timer timers[5];
 	fired[0] = 0;
-	uint64_t start = clock_now_us();
-	for (int i = 0; i < 5; i++) {
-		io_timer_init(&timers[i], &loop, timer_on, names[i]);
-		io_timer_set(&timers[i], us[i]);
-		ck_assert(io_timer_armed(&timers[i]));
+	uint64_t start = 0;
+	for (int i = 0; i < 5; i++) io_timer_init(&timers[i], &loop, timer_on, names[i]);
+	/* A busy machine can stop the process between two calls, which changes the order. */
+	for (int tries = 0; tries < 1000 && (tries == 0 || clock_now_us() - start >= 900);
+	     tries++) {
+		start = clock_now_us();
+		for (int i = 0; i < 5; i++) io_timer_set(&timers[i], us[i]);
 	}
+	for (int i = 0; i < 5; i++) ck_assert(io_timer_armed(&timers[i]));
 	while (io_timer_armed(&timers[0])) io_loop_turn(&loop);
 	ck_assert_uint_ge(clock_now_us() - start, 3000);
 	ck_assert_str_eq(fired, "bdca");
