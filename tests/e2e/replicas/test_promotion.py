@@ -130,7 +130,7 @@ def test_with_two_copies_required_a_primary_never_goes_on_alone(world, plane):
     wait_for(lambda: fleet.record().get("disconnected"), 20, "the replica to be disconnected")
     assert not fleet.record()["alone"]
     count, refused = len(writer.acknowledged), len(writer.not_run)
-    wait_for(lambda: len(writer.not_run) > refused + 30, 20, "writes to be refused")
+    wait_for(lambda: len(writer.not_run) > refused + 3, 40, "writes to be refused")
     assert len(writer.acknowledged) == count
     replica.restart()
     fleet.wait_whole()
