@@ -12,7 +12,8 @@ from harness.promotions import OK, Fleet
 from harness.wire import bulk, command, decode
 
 CLIENTS = 8
-CALM = {"interval_ms": 2000, "timeout_ms": int(scaled(2000))}  # a busy primary has not failed
+# A busy primary has not failed.
+CALM = {"interval_ms": int(scaled(2000)), "timeout_ms": int(scaled(2000))}
 
 each_pop = pytest.mark.parametrize("pop", ["BLPOP", "LPOP"])
 
