@@ -1,6 +1,8 @@
 #include "proxy/redis/watch.h"
 
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/redis/watch_fetch.h"
+#include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
@@ -43,6 +45,7 @@ void client_end_guard(struct client_conn *c)
 	struct guard *g = c->guard;
 	if (!g) return;
 	c->guard = NULL;
+	watch_fetch_free(&g->fetch);
 	replica_reads_note_watch(&c->worker->core, c->id, false);
 	c->holds &= (uint8_t)~HOLD_GUARDED;
 	if (g->exec) g->client = NULL; /* it is freed when that is over */
@@ -55,9 +58,8 @@ static bool guard_follow(struct worker *w, struct guarded_server *s)
 	const struct route *entry = worker_entry(w, s->listener), *leaf = NULL;
 	if (!entry || entry != entry->pool->root) return false;
 	for (struct slice rest = scratch_slice(&s->keys); rest.n > 0;) {
-		leaf = route_locate(entry, resp_text(resp_next_value(&rest)), &w->core.rng);
-		if (leaf->per_key || leaf == entry || w->core.view->dests[leaf->leaf] != s->dest)
-			return false;
+		leaf = dual_locate_owner(entry, resp_text(resp_next_value(&rest)), &w->core.rng);
+		if (leaf == entry || w->core.view->dests[leaf->leaf] != s->dest) return false;
 	}
 	if (leaf) s->leaf = leaf;
 	return leaf != NULL;
@@ -138,37 +140,54 @@ static void on_watching(struct frame *f, struct request *req, const struct answe
 	client_on_answer(f, req, a);
 }
 
+/* Stands for `entry` while WATCH is split among the owners of its keys. */
+struct owner_route {
+	struct route base;
+	const struct route *entry;
+};
+
+static const struct route *owner_locate(const struct route *r, struct slice key, uint64_t *rng)
+{
+	return dual_locate_owner(((const struct owner_route *)r)->entry, key, rng);
+}
+
+static void watch_at_owners(const struct route *entry, struct request *req,
+			    const struct command *cmd)
+{
+	static const struct route_ops type = { .name = "OwnerRoute", .locate = owner_locate };
+	const struct owner_route owners = { { .type = &type, .pool = entry->pool }, entry };
+	multi_send(req->view->core, &owners.base, req, cmd);
+}
+
 void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
 	/* A client that got no lane still has its guard, so that a pipelined EXEC does not run. */
-	const bool is_first = !c->guard;
 	struct guard *g = guard_of(c);
+	const bool is_denied = !g->has_answered && !g->fetch && g->lane == NO_LANE;
+	const struct slice error = is_denied ? guard_denied : watch_fetch_error(g->fetch);
 	const struct route *leaf = NULL;
 	bool one = true;
+	g->has_answered = true;
 	g->broken = guard_is_torn(g);
 	c->holds |= HOLD_GUARDED;
 	replica_reads_note_watch(core, c->id, true);
 	for (uint32_t i = 0; i < cmd->key_count && !g->broken; i++) {
-		const struct route *at = route_locate(entry, command_key(cmd, i), &core->rng);
+		const struct route *at = dual_locate_owner(entry, command_key(cmd, i), &core->rng);
 		one = one && (!leaf || leaf == at);
 		leaf = at;
-		if (at->per_key) g->broken = true; /* it is being moved */
-		if (!g->broken && at != entry) guard_add(g, at, core->view->dests[at->leaf]);
+		if (at != entry) guard_add(g, at, core->view->dests[at->leaf]);
 		guard_keep_key(g, entry->pool, at, command_key(cmd, i));
 	}
-	/* A ring that is changing takes requests for several servers in another way. */
-	g->broken |= !one && entry->pool->in_transition;
 	if (g->broken) {
-		const bool is_denied = is_first && g->lane == NO_LANE;
-		client_say(c, cmd->info, is_denied ? guard_denied : SLICE("+OK\r\n"));
+		client_say(c, cmd->info, error.n > 0 ? error : SLICE("+OK\r\n"));
 		return;
 	}
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->bottom.reply = on_watching;
 	req->via = g->via;
 	if (one) route_send(leaf, req);
-	else multi_send(core, entry, req, cmd);
+	else watch_at_owners(entry, req, cmd);
 	for (uint32_t i = 0; i < g->count; i++)
 		g->servers[i].conn = dest_own_conn(g->servers[i].dest, g->via);
 }

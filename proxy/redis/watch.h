@@ -3,7 +3,8 @@
  * A server remembers for a connection which keys it watches, so while a client watches some it has
  * a connection of its own to each of their servers: an own lane (destination.h). Its transaction
  * runs there. When the proxy cannot say whether a key has changed, because a connection was lost
- * or keys are moving, it says that one has, and the client tries again.
+ * or the key has got another server, it says that one has, and the client tries again. A key that
+ * moves is watched at its new server: watch_fetch.h.
  *
  * Threads:   the worker's own.
  */
@@ -29,17 +30,18 @@ struct guard {
 	bool broken;	   /* a key may have changed                             */
 	bool carries_wait; /* a WAIT of the client is under way on its lane */
 	bool lacks_keys;   /* the client has watched more keys than the guard could keep */
+	bool has_answered; /* a WATCH */
 	size_t key_bytes;  /* of the keys that it keeps */
 	uint32_t count;
 	struct guarded_server *servers;
 	struct guarded_exec *exec; /* under way; or NULL */
+	struct watch_fetch *fetch; /* for the latest WATCH or EXEC; or NULL */
 };
 
 void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd);
 /* It watches no keys any more. */
 void client_end_guard(struct client_conn *c);
-/* There is a new topology. A watched key that has another server now, or moves, counts as changed.
- */
+/* There is a new topology. A watched key that has another server now counts as changed. */
 void guards_adopt(struct worker *w);
 
 /* The client's guard; lends it a lane if it has none. `lane` is NO_LANE if none is free. */

@@ -4,6 +4,7 @@
 #include "proxy/redis/queued.h"
 #include "proxy/redis/results.h"
 #include "proxy/redis/watch.h"
+#include "proxy/redis/watch_fetch.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/replies.h"
@@ -169,7 +170,7 @@ static void exec_send(struct guarded_exec *x, const struct exec_part *p, const s
 	struct core *core = &x->guard->worker->core;
 	const struct frame bottom = { .reply = reply, .owner = x };
 	struct request *req = request_new_own(core, &resp_command_at(id)->op, bottom, text);
-	const struct transition *t = p->leaf->pool->spec->transition;
+	const struct transition *t = p->leaf->pool->label_spec->transition;
 	request_enter_view(req, x->pool, x->view);
 	req->lane = x->lane;
 	req->via = p->watched ? by->via : lane_shared(by->via.dialect);
@@ -304,9 +305,8 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 		const struct route *leaf = x->parts[0].leaf;
 		for (uint32_t i = 0; i < cmd.key_count && !wrong; i++) {
 			const struct route *at =
-			    route_locate(entry, command_key(&cmd, i), &core->rng);
-			if (at->per_key) wrong = "";
-			else if (i > 0 && at != leaf) wrong = transaction_cross_slot(x->pool).p;
+			    dual_locate_owner(entry, command_key(&cmd, i), &core->rng);
+			if (i > 0 && at != leaf) wrong = transaction_cross_slot(x->pool).p;
 			leaf = at;
 		}
 		uint32_t part = exec_find_part(x, leaf);
@@ -329,9 +329,9 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 void run_guarded(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct guard *g = c->guard;
-	struct slice nil = resp_no_result(c->session.resp);
 	if (guard_is_torn(g)) {
-		client_say(c, cmd->info, nil);
+		const struct slice error = watch_fetch_error(g->fetch);
+		client_say(c, cmd->info, error.n > 0 ? error : resp_no_result(c->session.resp));
 		return;
 	}
 	struct guarded_exec *x = xcalloc(1, sizeof(*x));
@@ -342,7 +342,7 @@ void run_guarded(struct client_conn *c, const struct route *entry, const struct 
 	struct transaction *t = transaction_of(c);
 	const char *wrong = exec_assign(x, entry, transaction_text_to_run(c, entry));
 	if (wrong) {
-		client_say(c, cmd->info, wrong[0] ? slice_of(wrong) : nil);
+		client_say(c, cmd->info, slice_of(wrong));
 		exec_free(x);
 		return;
 	}

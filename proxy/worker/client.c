@@ -22,6 +22,7 @@
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/queued.h"
 #include "proxy/redis/watch.h"
+#include "proxy/redis/watch_fetch.h"
 #include "proxy/routes/moving/flow.h"
 #include "proxy/routes/multi.h"
 #include "proxy/session/guesses.h"
@@ -148,11 +149,13 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 							     const struct command *cmd)
 {
 	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
+	if (cmd->info->id == RESP_EXEC) return c->guard && watch_fetch_must_wait(c, cmd);
 	if (cmd->info->id != RESP_WATCH && cmd->info->local != LOCAL_REPLICAS) return false;
 	/* These go by another connection, and would overtake what their client has asked for
 	 * before. Each answer has the client looked at again. */
 	if (c->in_flight > 0) return true;
-	return !c->guard && !c->session.in_transaction && own_lanes_must_wait(c);
+	if (!c->guard && !c->session.in_transaction && own_lanes_must_wait(c)) return true;
+	return cmd->info->id == RESP_WATCH && watch_fetch_must_wait(c, cmd);
 }
 
 /* One request at the start of data[0..n). Returns its length; 0: there is none, or no more of them

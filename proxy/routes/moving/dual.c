@@ -309,6 +309,26 @@ static const struct route_ops moving_route = {
 	.describe = moving_describe,
 };
 
+bool dual_way_at(const struct route *at, struct snapshot_view *view, struct slice key,
+		 struct dual_way *way_out)
+{
+	return at->type == &moving_route && dual_way_of(moving_parent(at), view, key, way_out);
+}
+
+const struct route *dual_locate_owner(const struct route *entry, struct slice key, uint64_t *rng)
+{
+	const struct route *at = route_locate(entry, key, rng);
+	if (at->type != &moving_route) return at;
+	const struct dual_route *d = (const struct dual_route *)moving_parent(at);
+	const struct pool_spec *spec = d->base.pool->spec;
+	const struct owners o = dual_owners(&d->base, key, rng);
+	if (!phase_is_forward(dual_phase(&d->base, key))) return route_hash_leaf(d->plain, o.old);
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		if (d->boxes[i] == d->next_boxes[o.new] && !spec->servers[i].ejected)
+			return route_hash_leaf(d->plain, i);
+	return route_hash_leaf(d->next, o.new);
+}
+
 /* A server is its address and database, not its name: if only the name changes, its keys stay. The
  * agent's mover has the same rule; otherwise it would move keys that the proxy still serves from
  * their old place. */

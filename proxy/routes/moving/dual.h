@@ -37,6 +37,15 @@ struct dual_way {
 bool dual_way_of(const struct route *r, struct snapshot_view *view, struct slice key,
 		 struct dual_way *way_out);
 
+/* The same for `at`, which route_locate() has returned for the key. False: the key does not move.
+ */
+bool dual_way_at(const struct route *at, struct snapshot_view *view, struct slice key,
+		 struct dual_way *way_out);
+
+/* As route_locate(), but for a key that moves it returns the handle of the owner. A server has one
+ * handle, also if it is in both rings. The caller must bring the key there before it uses it. */
+const struct route *dual_locate_owner(const struct route *entry, struct slice key, uint64_t *rng);
+
 /* This proxy has lost touch: it may act on keys that move no more. */
 bool dual_is_fenced(const struct core *core, const struct transition *t);
 

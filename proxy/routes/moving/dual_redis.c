@@ -58,7 +58,7 @@ static enum redis_rule dual_redis_rule(const struct dual_way *way, const struct 
 
 /* --- scripts ------------------------------------------------------------------------------- */
 
-static bool has_script(struct slice transaction)
+bool dual_redis_has_script(struct slice transaction)
 {
 	while (transaction.n > 0) {
 		const struct slice request = resp_next_value(&transaction);
@@ -79,9 +79,10 @@ static const struct hash_cut *tags_needed(const struct server_pool *pool, const 
 {
 	const struct op_info *info = req->info;
 	const bool several = info->id == RESP_TRANSACTION || info->id == RESP_TRANSACTION_PARTS;
-	if (!several && resp_command_of(info)->rule != RULE_SCRIPT) return NULL;
+	if (!several && resp_command_of(info)->rule != RULE_SCRIPT && info->id != RESP_FETCH_TAG)
+		return NULL;
 	const struct hash_cut *cut = redis_tags_cut(pool->spec, pool->next->spec);
-	return cut && (!several || has_script(req->head)) ? cut : NULL;
+	return cut && (!several || dual_redis_has_script(req->head)) ? cut : NULL;
 }
 
 static struct redis_key key_on(const struct dual_way *way, struct slice name)
@@ -477,6 +478,17 @@ static const struct dest *dual_redis_out(const struct dual_way *way, enum redis_
 	bool asks_source = rule == REDIS_HELD || rule == REDIS_IMPORT;
 	if (way->owner_out) return way->owner;
 	return asks_source && way->source_out && !way->source_lost ? way->source : NULL;
+}
+
+bool dual_redis_has_arrived(struct core *core, const struct dual_way *way, struct slice key,
+			    bool with_tag)
+{
+	const enum redis_rule rule = dual_redis_rule(way, &resp_command_at(RESP_FETCH)->op, NULL);
+	const struct redis_key moving = key_on(way, key);
+	if (dual_redis_out(way, rule)) return false;
+	if (rule != REDIS_IMPORT) return rule == REDIS_AT_A;
+	return !with_tag && !way->source_lost &&
+	       imports_is_done(core, way->transition, &moving, way->owner, OP_WRITE);
 }
 
 void dual_redis_send(const struct dual_way *way, struct request *req)

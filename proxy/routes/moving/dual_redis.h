@@ -17,6 +17,13 @@ void dual_redis_send(const struct dual_way *way, struct request *req);
 void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
 		     struct request *req);
 
+/* True if a write of the key may go straight to the owner. `with_tag`: the write is a script, which
+ * needs all keys of the key's hash tag. */
+bool dual_redis_has_arrived(struct core *core, const struct dual_way *way, struct slice key,
+			    bool with_tag);
+/* `transaction`: MULTI and its commands. */
+bool dual_redis_has_script(struct slice transaction);
+
 /* Do all its keys belong to one server, or will they? */
 bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
 			       const struct command *cmd);
