@@ -1,7 +1,6 @@
 #include "proxy/redis/watch.h"
 
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/redis/watch_fetch.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi.h"
 #include "proxy/server/conn.h"
@@ -36,6 +35,7 @@ static void guard_leave(struct guard *g)
 void guard_free(struct guard *g)
 {
 	guard_leave(g);
+	scratch_fini(&g->fetch.error);
 	free(g->servers);
 	free(g);
 }
@@ -45,10 +45,10 @@ void client_end_guard(struct client_conn *c)
 	struct guard *g = c->guard;
 	if (!g) return;
 	c->guard = NULL;
-	watch_fetch_free(&g->fetch);
 	replica_reads_note_watch(&c->worker->core, c->id, false);
 	c->holds &= (uint8_t)~HOLD_GUARDED;
-	if (g->exec) g->client = NULL; /* it is freed when that is over */
+	if (g->fetch.pending > 0) guard_leave(g);
+	if (g->exec || g->fetch.pending > 0) g->client = NULL; /* it is freed when that is over */
 	else guard_free(g);
 }
 
@@ -164,8 +164,8 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 	struct core *core = &c->worker->core;
 	/* A client that got no lane still has its guard, so that a pipelined EXEC does not run. */
 	struct guard *g = guard_of(c);
-	const bool is_denied = !g->has_answered && !g->fetch && g->lane == NO_LANE;
-	const struct slice error = is_denied ? guard_denied : watch_fetch_error(g->fetch);
+	const bool is_denied = !g->has_answered && g->lane == NO_LANE;
+	const struct slice error = is_denied ? guard_denied : scratch_slice(&g->fetch.error);
 	const struct route *leaf = NULL;
 	bool one = true;
 	g->has_answered = true;

@@ -22,9 +22,17 @@ struct guarded_server {
 	uint16_t listener; /* that led to its pool */
 };
 
+/* Moving keys that WATCH or EXEC waits for: watch_fetch.h. */
+struct guard_fetch {
+	uint64_t serial;      /* of the snapshot under which the requests were sent */
+	uint32_t pending;     /* requests */
+	bool is_awaited;      /* the command has not been started yet */
+	struct scratch error; /* the reply to the command; or empty */
+};
+
 struct guard {
 	struct worker *worker;
-	struct client_conn *client; /* NULL: it has gone while its EXEC was under way     */
+	struct client_conn *client; /* NULL: it has gone while requests were under way     */
 	uint32_t lane;		    /* its place in worker.watches.guards; NO_LANE: it has none */
 	struct lane_choice via;
 	bool broken;	   /* a key may have changed                             */
@@ -35,7 +43,7 @@ struct guard {
 	uint32_t count;
 	struct guarded_server *servers;
 	struct guarded_exec *exec; /* under way; or NULL */
-	struct watch_fetch *fetch; /* for the latest WATCH or EXEC; or NULL */
+	struct guard_fetch fetch;
 };
 
 void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd);

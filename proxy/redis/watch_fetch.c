@@ -9,63 +9,27 @@
 #include "proxy/routes/moving/dual_redis.h"
 #include "proxy/session/replies.h"
 
-struct watch_fetch {
-	struct core *core;
-	struct client_conn *client; /* NULL: its guard has gone */
-	uint64_t serial;	    /* of the snapshot under which the requests were sent */
-	uint32_t pending;	    /* requests */
-	bool is_used;		    /* its command has been started */
-	struct scratch error;
-};
-
-void watch_fetch_free(struct watch_fetch **fetch)
-{
-	struct watch_fetch *f = *fetch;
-	if (f == NULL) return;
-	*fetch = NULL;
-	f->client = NULL;
-	if (f->pending > 0) return;
-	scratch_fini(&f->error);
-	free(f);
-}
-
-struct slice watch_fetch_error(const struct watch_fetch *f)
-{
-	return f != NULL ? scratch_slice(&f->error) : (struct slice){ 0 };
-}
-
 /* Libraries repeat a transaction after nil, but not after an error. So a hand-over that takes too
  * long only counts as a change of the key. */
-static void note_failure(struct watch_fetch *f, const struct request *req, const struct answer *a)
+static void note_failure(struct guard *g, const struct request *req, const struct answer *a)
 {
-	f->client->guard->broken = true;
-	if (a->err == ERR_MOVING || f->error.n > 0) return;
+	struct scratch *error = &g->fetch.error;
+	g->broken = true;
+	if (a->err == ERR_MOVING || error->n > 0) return;
 	/* Whatever became of the import, the client's command has not run. */
 	const enum err e = err_is_unconfirmed(a->err) ? ERR_MOVING : a->err;
-	if (e == ERR_NONE) scratch_puts(&f->error, a->bytes);
-	else codec_resp.encode_failure(req->info, e, a->server, ON_ERROR_ERROR, 0, &f->error);
+	if (e == ERR_NONE) scratch_puts(error, a->bytes);
+	else codec_resp.encode_failure(req->info, e, a->server, ON_ERROR_ERROR, 0, error);
 }
 
 static void on_fetched(struct frame *frame, struct request *req, const struct answer *a)
 {
-	struct watch_fetch *f = frame->owner;
-	if (f->client != NULL && (a->err || a->kind == REPLY_ERROR)) note_failure(f, req, a);
-	request_drop(f->core, req);
-	if (--f->pending > 0) return;
-	if (f->client != NULL) client_look_again(f->client);
-	else watch_fetch_free(&f);
-}
-
-/* NULL: the client has no lane, and cannot watch anything. */
-static struct watch_fetch *fetch_of(struct client_conn *c)
-{
-	struct guard *g = guard_of(c);
-	if (g->fetch != NULL || g->broken) return g->fetch;
-	g->fetch = xcalloc(1, sizeof(*g->fetch));
-	g->fetch->core = &c->worker->core;
-	g->fetch->client = c;
-	g->fetch->serial = c->worker->core.view->snapshot->serial;
-	return g->fetch;
+	struct guard *g = frame->owner;
+	if (a->err || a->kind == REPLY_ERROR) note_failure(g, req, a);
+	request_drop(&g->worker->core, req);
+	if (--g->fetch.pending > 0) return;
+	if (g->client != NULL) client_look_again(g->client);
+	else guard_free(g);
 }
 
 /* `id`: RESP_FETCH or RESP_FETCH_TAG. The route imports the key before it sends the request. */
@@ -78,20 +42,22 @@ static void fetch_key(struct client_conn *c, const struct route *entry, struct s
 	if (!dual_way_at(at, core->view, key, &way) ||
 	    dual_redis_has_arrived(core, &way, key, id == RESP_FETCH_TAG))
 		return;
-	struct watch_fetch *f = fetch_of(c);
-	if (f == NULL) return;
+	struct guard *g = guard_of(c);
+	if (g->broken) return; /* it has got no lane */
 	struct scratch head = { 0 };
 	resp_put_head(&head, '*', 2);
 	resp_put_bulk(&head, SLICE("EXISTS"));
 	resp_put_bulk(&head, key);
-	const struct frame bottom = { .reply = on_fetched, .owner = f };
+	const struct frame bottom = { .reply = on_fetched, .owner = g };
 	struct request *req =
 	    request_new_own(core, &resp_command_at(id)->op, bottom, scratch_slice(&head));
 	request_enter_view(req, entry->pool, core->view);
 	req->key = key;
 	req->key_count = 1;
 	req->lane = c->id;
-	f->pending++;
+	g->fetch.serial = core->view->snapshot->serial;
+	g->fetch.is_awaited = true;
+	g->fetch.pending++;
 	route_send(at, req);
 	scratch_fini(&head);
 }
@@ -140,18 +106,19 @@ static bool will_run(struct client_conn *c, const struct route *entry, const str
 bool watch_fetch_must_wait(struct client_conn *c, const struct command *cmd)
 {
 	const struct route *entry = worker_entry(c->worker, c->listener);
-	struct watch_fetch *f = c->guard != NULL ? c->guard->fetch : NULL;
-	if (f != NULL && f->pending > 0) return true;
-	if (f != NULL && !f->is_used &&
-	    (c->guard->broken || f->serial == c->worker->core.view->snapshot->serial)) {
-		f->is_used = true;
-		return false;
+	if (c->guard != NULL) {
+		struct guard_fetch *f = &c->guard->fetch;
+		if (f->pending > 0) return true;
+		const bool is_current = f->serial == c->worker->core.view->snapshot->serial;
+		const bool has_ended = f->is_awaited && (is_current || c->guard->broken);
+		f->is_awaited = false;
+		if (has_ended) return false;
+		scratch_clear(&f->error);
 	}
-	if (f != NULL) watch_fetch_free(&c->guard->fetch);
 	if (entry == NULL || !has_moving_keys(entry->pool) || !will_run(c, entry, cmd))
 		return false;
 	if (cmd->info->id == RESP_EXEC) fetch_for_exec(c, entry);
 	for (uint32_t i = 0; i < cmd->key_count; i++)
 		fetch_key(c, entry, command_key(cmd, i), RESP_FETCH);
-	return c->guard != NULL && c->guard->fetch != NULL;
+	return c->guard != NULL && c->guard->fetch.pending > 0;
 }

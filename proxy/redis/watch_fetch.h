@@ -6,22 +6,16 @@
  * the worker has a newer snapshot by then, the keys are fetched again.
  *
  * Threads:   the worker's own.
- * Ownership: a fetch belongs to the client's guard, and outlives it while requests are under way.
- * Errors:    the first one becomes the reply to the command.
+ * Ownership: the state is guard.fetch. The last answer frees a guard whose client has gone.
+ * Errors:    break the guard. The first one becomes the reply to the command.
  */
 #ifndef TWINRING_PROXY_REDIS_WATCH_FETCH_H
 #define TWINRING_PROXY_REDIS_WATCH_FETCH_H
 
 #include "proxy/session/client_state.h"
 
-struct watch_fetch;
-
 /* `cmd` is WATCH or EXEC, and has not been started. True: keys are on their way, and the client is
  * looked at again when they have arrived. */
 bool watch_fetch_must_wait(struct client_conn *c, const struct command *cmd);
-/* While the command runs: the error that it has to answer with; empty: none. NULL is allowed. */
-struct slice watch_fetch_error(const struct watch_fetch *f);
-/* Sets *f to NULL; NULL is a no-op. */
-void watch_fetch_free(struct watch_fetch **f);
 
 #endif

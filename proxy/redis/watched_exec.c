@@ -4,7 +4,6 @@
 #include "proxy/redis/queued.h"
 #include "proxy/redis/results.h"
 #include "proxy/redis/watch.h"
-#include "proxy/redis/watch_fetch.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/replies.h"
@@ -330,7 +329,7 @@ void run_guarded(struct client_conn *c, const struct route *entry, const struct 
 {
 	struct guard *g = c->guard;
 	if (guard_is_torn(g)) {
-		const struct slice error = watch_fetch_error(g->fetch);
+		const struct slice error = scratch_slice(&g->fetch.error);
 		client_say(c, cmd->info, error.n > 0 ? error : resp_no_result(c->session.resp));
 		return;
 	}
