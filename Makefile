@@ -30,7 +30,8 @@ AGENT_LDLIBS := $(shell pkg-config --libs libcurl 2>/dev/null) -lzookeeper_mt
 sources = $(sort $(shell find $(1) -name '*.c'))
 obj = $(patsubst %.c,$(B)/%.o,$(wildcard $(1)))
 PAGE   := $(B)/common/net/page/files.o
-COMMON := $(call obj,$(call sources,common)) $(PAGE)
+LUA    := common/proto/redis/lua
+COMMON := $(call obj,$(call sources,common)) $(PAGE) $(B)/lua/scripts.o
 AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/%,$(call obj,agent/*.c agent/*/*.c))
 PROXY  := $(filter-out $(B)/proxy/main.o,$(call obj,$(call sources,proxy)))
 
@@ -68,6 +69,16 @@ $(PAGE): $(wildcard common/net/page/*)
 	$(call say,EMBED)
 	@mkdir -p $(@D)
 	$(Q)$(CC) -c -o $@ common/net/page/files.S
+
+# Each Lua script with its parts. The line numbers in a server's errors are those of these files.
+WHOLE_SCRIPTS := $(patsubst $(LUA)/%,$(B)/lua/%,$(sort $(wildcard $(LUA)/*.lua)))
+$(B)/lua/%.lua: $(LUA)/%.lua $(wildcard $(LUA)/parts/*.lua) $(LUA)/join.awk
+	@mkdir -p $(@D)
+	$(Q)awk -v folder=$(LUA)/ -f $(LUA)/join.awk $< >$@.new && mv $@.new $@
+$(B)/lua/scripts.o: $(WHOLE_SCRIPTS) $(LUA)/embed.awk
+	$(call say,EMBED)
+	$(Q)awk -f $(LUA)/embed.awk $(WHOLE_SCRIPTS) >$(@:.o=.c)
+	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) -c -o $@ $(@:.o=.c)
 
 # --- tests ---------------------------------------------------------------------------------------
 # A hundred test programs link all objects, and gold does that faster.
@@ -260,7 +271,7 @@ tidy-flags:
 	$(info $(filter-out -MMD -MP,$(std)) $(pkg_cflags))@:
 lint-new: ## clang-tidy, flake8 and mypy for the files added after 1775a36; FILES='a.c b.py' picks some
 	@tests/lint/new_code.py $(FILES)
-lint: $(B)/twinring-proxy $(B)/twinringctl ## layers, documentation, clang-tidy, cppcheck, shellcheck, formatting
+lint: $(B)/twinring-proxy $(B)/twinringctl ## layers, documentation, clang-tidy, cppcheck, shellcheck, luacheck, formatting
 	@status=0; \
 	$(MAKE) --no-print-directory -k tidy || status=1; \
 	$(MAKE) --no-print-directory format FORMAT_CHECK=1 || status=1; \
@@ -369,7 +380,7 @@ docs: all $(DOC_TESTS) ## write all pages that are made from tables of the code
 	@$(B)/twinringctl completion bash >deploy/completion/twinringctl.bash
 	@$(B)/twinringctl completion zsh >deploy/completion/twinringctl.zsh
 
-compile_commands.json: Makefile $(patsubst $(B)/%.o,%.c,$(filter-out $(PAGE),$(COMMON))) $(PROXY:$(B)/%.o=%.c) $(AGENT:$(B)/%.o=%.c) $(CTL:$(B)/%.o=%.c) ## for editors
+compile_commands.json: Makefile $(patsubst $(B)/%.o,%.c,$(filter-out $(PAGE) $(B)/lua/%,$(COMMON))) $(PROXY:$(B)/%.o=%.c) $(AGENT:$(B)/%.o=%.c) $(CTL:$(B)/%.o=%.c) ## for editors
 	@/usr/bin/python3 -c 'import json, os, sys; at = sys.argv.index("--"); print(json.dumps([ \
 		{"directory": os.getcwd(), "file": f, "arguments": sys.argv[1:at] + ["-c", f]} \
 		for f in sys.argv[at + 1:]], indent=1))' \

@@ -35,7 +35,8 @@ bench="memcached redis-server nutcracker python3-minimal python3 valgrind binuti
 alerts="prometheus"
 deb="build-essential debhelper"
 check_deb="$deb debootstrap iproute2 lintian"
-lint="clang-format clang-tidy cppcheck shellcheck flake8 mypy python3-typeshed git python3 python3-yaml"
+lint="clang-format clang-tidy cppcheck shellcheck lua-check flake8 mypy python3-typeshed git python3
+	python3-yaml"
 
 only_name=
 if [ "${1:-}" = -n ]; then

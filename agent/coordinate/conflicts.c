@@ -6,20 +6,10 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
 
 enum { ASK_EVERY_US = 2000000, TIMEOUT_MS = 10000, ANSWER_MAX = 1 << 20, KEY_SHOWN = 120 };
-
-/* Answers with the number of such keys, and with up to three of them, each behind the name of its
- * second value. It forgets those whose second value is gone. */
-static const char script[] =
-    "local out,all={0},redis.call('HSCAN',KEYS[1],0,'COUNT',200)[2]\n"
-    "for i=1,#all,2 do\n"
-    " if redis.call('EXISTS',all[i])==0 then redis.call('HDEL',KEYS[1],all[i])\n"
-    " elseif #out<7 then out[#out+1]=all[i] out[#out+1]=all[i+1]:sub(1,1000) end\n"
-    "end\n"
-    "out[1]=tostring(redis.call('HLEN',KEYS[1]))\n"
-    "return out";
 
 struct asked_box {
 	LIST_ENTRY(asked_box) link;
@@ -95,7 +85,7 @@ static void box_ask(void *ctx)
 	if (!server_conn_up(b->conn)) return;
 	resp_put_head(&request, '*', 4);
 	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(script));
+	resp_put_bulk(&request, slice_of(lua_list_conflicts));
 	resp_put_bulk(&request, SLICE("1"));
 	resp_put_bulk(&request, SLICE(REDIS_CONFLICTS_KEY));
 	server_conn_ask(b->conn, SERVER_RESP, scratch_slice(&request), on_answer, b);

@@ -9,6 +9,7 @@
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/ring_body.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
 
 enum {
@@ -161,21 +162,6 @@ static void on_save(void *ctx, const struct server_answer *answer)
 		a->facts.persistence = PERSISTENCE_NONE;
 }
 
-/* Returns the time in seconds and microseconds, the number of keys without our own, and the label
- * or "". */
-static const char facts_script[] =
-    "local t=redis.call('TIME')\n"
-    "local n,c=0,'0'\n"
-    "local all=redis.call('DBSIZE')\n"
-    "if all<=10000 then\n"
-    " repeat\n"
-    "  local r=redis.call('SCAN',c,'COUNT',1000)\n"
-    "  c=r[1]\n"
-    "  for _,k in ipairs(r[2]) do if string.sub(k,1,9)=='twinring:' then n=n+1 end end\n"
-    " until c=='0'\n"
-    "end\n"
-    "return {t[1]..'',t[2]..'',(all>n and all-n or 0)..'',redis.call('GET',KEYS[1]) or ''}";
-
 static void on_facts(void *ctx, const struct server_answer *answer)
 {
 	struct asked_server *a = ctx;
@@ -214,16 +200,11 @@ static void ask_facts(struct asked_server *a)
 	ASK(a, on_hello, SLICE("HELLO"), SLICE("2"));
 	ASK(a, on_save, SLICE("CONFIG"), SLICE("GET"), SLICE("save"));
 	redis_trial_begin(&a->trial, a->conn);
-	ASK(a, on_facts, SLICE("EVAL"), slice_of(facts_script), SLICE("1"), SLICE(REDIS_LABEL_KEY));
+	ASK(a, on_facts, SLICE("EVAL"), slice_of(lua_survey_facts), SLICE("1"),
+	    SLICE(REDIS_LABEL_KEY));
 }
 
 /* --- can it read what others write? -------------------------------------------------------- */
-
-/* ARGV: a dump, and a number. Returns the number if the dump cannot be read, else -1. */
-static const char restore_script[] =
-    REDIS_WRITE_EVEN_IF_FULL "local r=redis.pcall('RESTORE',KEYS[1],0,ARGV[1],'REPLACE')\n"
-			     "redis.call('UNLINK',KEYS[1])\n"
-			     "return r.err and tonumber(ARGV[2]) or -1";
 
 static void on_restored(void *ctx, const struct server_answer *answer)
 {
@@ -253,27 +234,13 @@ static void ask_restores(struct asked_server *a)
 	for (uint32_t i = 0; i < s->count && !redis_lacks(&a->facts.lacks, NEED_DUMPS); i++) {
 		if (!s->asked[i].gives_format) continue;
 		snprintf(number, sizeof(number), "%u", i);
-		ASK(a, on_restored, SLICE("EVAL"), slice_of(restore_script), SLICE("1"),
+		ASK(a, on_restored, SLICE("EVAL"), slice_of(lua_survey_restore), SLICE("1"),
 		    SLICE(REDIS_TEST_PREFIX "dump"), scratch_slice(&s->asked[i].trial.dump),
 		    slice_of(number));
 	}
 }
 
 /* --- is there a key that cannot be moved? -------------------------------------------------- */
-
-/* ARGV: a cursor, and types with a blank before and behind each. Returns the next cursor, a key or
- * "", and what is wrong with that key: its type, "forbidden", or "". */
-static const char look_script[] =
-    "local r,sample=redis.call('SCAN',ARGV[1],'COUNT',200),''\n"
-    "for _,k in ipairs(r[2]) do\n"
-    " if string.sub(k,1,9)~='" RESP_OWN_PREFIX "' then\n"
-    "  local t=redis.pcall('TYPE',k).ok\n"
-    "  if not t then return {'0',k,'forbidden'} end\n"
-    "  if string.find(ARGV[2],' '..t..' ',1,true) then return {'0',k,t} end\n"
-    "  if #k<1000 then sample=k end\n"
-    " end\n"
-    "end\n"
-    "return {r[1],sample,''}";
 
 static void note_stuck(struct surveyed *f, struct slice key, enum redis_need need)
 {
@@ -326,14 +293,11 @@ static void ask_look(struct asked_server *a, struct slice cursor)
 		if (s->lacks[i] && redis_need_type(i))
 			scratch_printf(&types, " %s ", redis_need_type(i));
 	if (a->facts.is_source && (types.n > 0 || s->lacks[NEED_ANY_KEY]))
-		ASK(a, on_looked, SLICE("EVAL"), slice_of(look_script), SLICE("0"), cursor,
+		ASK(a, on_looked, SLICE("EVAL"), slice_of(lua_survey_look), SLICE("0"), cursor,
 		    types.n > 0 ? scratch_slice(&types) : SLICE(""));
 	else ASK(a, on_stage_end, SLICE("PING"));
 	scratch_fini(&types);
 }
-
-/* Returns ARGV[1] if the user may not use that key, else nil. */
-static const char sample_script[] = "if redis.pcall('TYPE',ARGV[1]).err then return ARGV[1] end";
 
 static void on_sample(void *ctx, const struct server_answer *answer)
 {
@@ -349,7 +313,7 @@ static void ask_samples(struct asked_server *a)
 	const struct survey *s = a->survey;
 	for (uint32_t i = 0, asked = 0; i < s->count && asked < SAMPLES_MAX; i++) {
 		if (s->asked[i].sample.n == 0) continue;
-		ASK(a, on_sample, SLICE("EVAL"), slice_of(sample_script), SLICE("0"),
+		ASK(a, on_sample, SLICE("EVAL"), slice_of(lua_survey_sample), SLICE("0"),
 		    scratch_slice(&s->asked[i].sample));
 		asked++;
 	}

@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
 
 enum {
@@ -348,28 +349,6 @@ static void kill_begin(struct mark_node *n)
 
 /* --- writing ------------------------------------------------------------------------------- */
 
-/* A coordinator that was stopped, or a command that was late, must not bring back an older mark. */
-#define REFUSE_IF_LATER                                              \
-	"local m=redis.call('GET',KEYS[1])\n"                        \
-	"if m then\n"                                                \
-	" local e,s=string.match(m,'^(%d+)%.(%d+)$')\n"              \
-	" local f,t=string.match(ARGV[1],'^(%d+)%.(%d+)$')\n"        \
-	" e,s,f,t=tonumber(e),tonumber(s),tonumber(f),tonumber(t)\n" \
-	" if e and f and (e>f or (e==f and s>t)) then\n"             \
-	"  return redis.error_reply('EPOCH is '..m)\n"               \
-	" end\n"                                                     \
-	"end\n"
-
-static const char write_script[] =
-    REFUSE_IF_LATER "if ARGV[2]=='1' then\n"
-		    " local l=redis.call('GET',KEYS[2])\n"
-		    " local ok,d=pcall(cjson.decode,l or '{}')\n"
-		    " local f=tonumber(string.match(ARGV[1],'^%d+'))\n"
-		    " if ok and d.ring and d.ring~='' and tonumber(d.epoch)>=f then\n"
-		    "  return redis.error_reply('LABEL is of epoch '..d.epoch)\n"
-		    " end\n"
-		    "end\n" REDIS_WRITE_EVEN_IF_FULL "return redis.call('SET',KEYS[1],ARGV[1])";
-
 static void set_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mark_node *n = ctx;
@@ -388,20 +367,11 @@ static void set_on_answer(void *ctx, const struct server_answer *a)
 
 static void mark_write(struct mark_node *n)
 {
-	NODE_ASK(n, set_on_answer, "EVAL", write_script, "2", REDIS_EPOCH_KEY, REDIS_LABEL_KEY,
+	NODE_ASK(n, set_on_answer, "EVAL", lua_mark_write, "2", REDIS_EPOCH_KEY, REDIS_LABEL_KEY,
 		 n->e->mark, n->e->labelled ? "1" : "0");
 }
 
 /* --- cleaning ------------------------------------------------------------------------------ */
-
-/* 1: deleted; 0: there was none; error: a later one is in force, or the server is another pool's,
- * whose keys may be moving. */
-static const char clean_script[] =
-    REFUSE_IF_LATER "local ok,d=pcall(cjson.decode,redis.call('GET',KEYS[2]) or '{}')\n"
-		    "if not ok or (d.pool and d.pool~=ARGV[2]) then\n"
-		    " return redis.error_reply('LABEL is of another pool')\n"
-		    "end\n"
-		    "return redis.call('UNLINK',KEYS[1])";
 
 static const char *mark_pool(const struct epoch_mark *e)
 {
@@ -493,7 +463,7 @@ static void node_begin(struct mark_node *n)
 	case EPOCH_LABEL: node_done(n); break;
 	case EPOCH_LABEL_AND_KILL: kill_begin(n); break;
 	case EPOCH_CLEAN:
-		NODE_ASK(n, clean_on_answer, "EVAL", clean_script, "2", REDIS_EPOCH_KEY,
+		NODE_ASK(n, clean_on_answer, "EVAL", lua_mark_clean, "2", REDIS_EPOCH_KEY,
 			 REDIS_LABEL_KEY, n->e->mark, mark_pool(n->e));
 		break;
 	case EPOCH_WRITE:

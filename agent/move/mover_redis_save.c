@@ -14,6 +14,7 @@
 #include "agent/server/redis_needs.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_tags.h"
 
 /* The sources of a store keep a copy of each moved key (common/proto/redis/redis_import.h) until
@@ -56,13 +57,6 @@ static bool says(struct slice text, const char *word)
 }
 
 /* --- which process it is ------------------------------------------------------------------- */
-
-/* KEYS: the epoch key, the key for the run id. ARGV: the mark, the run id or "". */
-static const char run_script[] = "if redis.call('GET',KEYS[1])~=ARGV[1] then\n"
-				 " return redis.error_reply('EPOCH is not '..ARGV[1])\n"
-				 "end\n" REDIS_WRITE_EVEN_IF_FULL
-				 "if ARGV[2]~='' then redis.call('SET',KEYS[2],ARGV[2],'NX') end\n"
-				 "return redis.call('GET',KEYS[2])";
 
 static void run_ask(struct mover_node *n, struct slice run);
 
@@ -121,7 +115,7 @@ static void run_ask(struct mover_node *n, struct slice run)
 	scratch_printf(&name, ":%s", im.mark);
 	resp_put_head(&request, '*', 7);
 	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(run_script));
+	resp_put_bulk(&request, slice_of(lua_note_run_id));
 	resp_put_bulk(&request, SLICE("2"));
 	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
 	resp_put_bulk(&request, scratch_slice(&name));
@@ -254,25 +248,9 @@ static bool copy_is_home(const struct mover_node *n, struct slice mark, struct s
 	       mover_key_moves(n->m, key, &src, &dst) && dst == n;
 }
 
-/* Delete the copies among `keys` by one script, which checks the mark once more. KEYS: the epoch
- * key, the hash of keys that have come back, copies. ARGV: the mark, then for each copy "0", or "1"
- * and the name of its key, whose place it takes when the key is lost. */
+/* Delete the copies among `keys` by one script, which checks the mark once more. */
 static uint32_t drop_copies(struct mover_node *n, struct redis_texts keys)
 {
-	static const char script[] =
-	    "if redis.call('GET',KEYS[1])~=ARGV[1] then\n"
-	    " return redis.error_reply('EPOCH is not '..ARGV[1])\n"
-	    "end\n"
-	    "local n=0\n"
-	    "for i=3,#KEYS do\n"
-	    " local k=string.sub(ARGV[i-1],2)\n"
-	    " if ARGV[i-1]~='0' and redis.call('HEXISTS',KEYS[2],k)==0\n"
-	    "   and redis.call('EXISTS',k)==0 and redis.call('EXISTS',KEYS[i])==1 then\n"
-	    "  redis.call('RENAME',KEYS[i],k)\n"
-	    "  n=n+1\n"
-	    " else redis.call('UNLINK',KEYS[i]) end\n"
-	    "end\n"
-	    "return n";
 	struct redis_import im = mover_import(n->m);
 	struct scratch names = { 0 }, of = { 0 }, request = { 0 }, word = { 0 };
 	struct slice mark, key;
@@ -292,7 +270,7 @@ static uint32_t drop_copies(struct mover_node *n, struct redis_texts keys)
 		snprintf(digits, sizeof(digits), "%u", copies + 2);
 		resp_put_head(&request, '*', 6 + 2ull * copies);
 		resp_put_bulk(&request, SLICE("EVAL"));
-		resp_put_bulk(&request, slice_of(script));
+		resp_put_bulk(&request, slice_of(lua_drop_kept));
 		resp_put_bulk(&request, slice_of(digits));
 		resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
 		scratch_clear(&word);

@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_tags.h"
 
 enum {
@@ -274,8 +275,6 @@ static void on_sync_written(void *ctx, const struct server_answer *a)
 /* Write a key of our own at each source: when it is reported, all earlier writes are. */
 static void sync_begin(struct tag_list *t)
 {
-	static const char script[] = REDIS_WRITE_EVEN_IF_FULL
-	    "redis.call('SET',KEYS[1],1) return redis.call('UNLINK',KEYS[1])";
 	struct scratch key = { 0 };
 	put_sync_key(&key, t);
 	t->state = LIST_SYNCS;
@@ -287,7 +286,7 @@ static void sync_begin(struct tag_list *t)
 		if (n->synced) continue;
 		resp_put_head(&request, '*', 4);
 		resp_put_bulk(&request, SLICE("EVAL"));
-		resp_put_bulk(&request, slice_of(script));
+		resp_put_bulk(&request, slice_of(lua_tags_sync));
 		resp_put_bulk(&request, SLICE("1"));
 		resp_put_bulk(&request, scratch_slice(&key));
 		ask(n, &request, on_sync_written);

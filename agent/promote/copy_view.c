@@ -3,6 +3,7 @@
 #include <stddef.h>
 #include <stdio.h>
 
+#include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 
 /* The part of *rest before the first `mark`, which is cut off with it. */

@@ -17,10 +17,6 @@
  */
 #define SAVED_USER_PREFIX "twinring-saved-"
 
-/* The coordinator starts the progress counter above this. So a lower one was made anew after a
- * flush, or under a coordinator of release 0.2.0, and says nothing. */
-#define PROGRESS_MIN 1000000000000000
-
 enum {
 	VIEW_LIST_MAX = 32,
 	VIEW_LABEL_SIZE = 4096,

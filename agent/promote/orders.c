@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
 
 enum {
@@ -100,24 +101,6 @@ static void write_guard(const struct server_case *c, const struct copy_view *v, 
 			batch_add(b, "CLIENT", "KILL", "ID", number(v->replicas[i].id, id), NULL);
 }
 
-/* Raise the counter KEYS[1], or start it at ARGV[1]. */
-#define LUA_TEXT(number) #number
-#define COUNT_LUA(least)                                            \
-	"local n = tonumber(redis.pcall('GET', KEYS[1]))\n"         \
-	"if not n or n < " LUA_TEXT(                                \
-	    least) " or n >= 2^53 then n = tonumber(ARGV[1]) end\n" \
-		   "redis.call('SET', KEYS[1], string.format('%.0f', n + 1))\n"
-
-static const char count_script[] = REDIS_WRITE_EVEN_IF_FULL COUNT_LUA(PROGRESS_MIN) "return 1";
-
-/* The label is replaced only if it is still the one that was read: the label keeper writes its
- * other members. */
-static const char mark_script[] =
-    "if (redis.call('GET',KEYS[2]) or '')~=ARGV[2] then return 0 end\n" REDIS_WRITE_EVEN_IF_FULL
-	COUNT_LUA(PROGRESS_MIN) "redis.call('SET',KEYS[3],ARGV[4])\n"
-				"redis.call('SET',KEYS[2],ARGV[3])\n"
-				"return 1";
-
 /* The time in microseconds grows faster than any counter. So a counter that is started anew after
  * a flush is higher than the one that was flushed. */
 static const char *counter_start(const struct server_case *c, uint64_t wall_us,
@@ -131,8 +114,8 @@ static const char *counter_start(const struct server_case *c, uint64_t wall_us,
 void orders_write_count(const struct server_case *c, uint64_t wall_us, struct batch *out)
 {
 	char n[NUMBER_SIZE];
-	batch_add(out, "EVAL", count_script, "1", REDIS_PROGRESS_KEY, counter_start(c, wall_us, n),
-		  NULL);
+	batch_add(out, "EVAL", lua_primary_count, "1", REDIS_PROGRESS_KEY,
+		  counter_start(c, wall_us, n), NULL);
 }
 
 static void write_count(const struct server_case *c, const struct copy_view *v,
@@ -165,7 +148,7 @@ static void write_mark(const struct server_case *c, const struct step *step,
 	scratch_put(&text, "", 1);
 	/* Without a replica the limit would refuse our own writes, too. */
 	config_set(b, "min-replicas-to-write", "0");
-	batch_add(b, "EVAL", mark_script, "3", REDIS_PROGRESS_KEY, REDIS_LABEL_KEY,
+	batch_add(b, "EVAL", lua_primary_mark, "3", REDIS_PROGRESS_KEY, REDIS_LABEL_KEY,
 		  REDIS_COPIES_KEY, counter_start(c, d->wall_us, start), v->label_text, text.p,
 		  number(step->copies, n), NULL);
 	config_set(b, "min-replicas-max-lag", number(REPLICA_LAG_MAX_S, n));

@@ -18,6 +18,7 @@
 #include "common/model/pool/label.h"
 #include "common/net/resolver.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "common/proto/redis/lua/scripts.h"
 
 enum { ANSWER_MAX = 256 * 1024 };
 
@@ -441,18 +442,6 @@ struct probe *probe_caps(struct io_loop *l, const struct probe_target *t, probe_
 
 /* --- empty a cache ------------------------------------------------------------------------- */
 
-/* Looking and emptying are one step, so that no label can come in between. With ASYNC the server is
- * empty at once for everybody, and gives its memory back in the background. ARGV[1]: a cursor. A
- * server that refuses FLUSHDB is emptied key by key: the script then returns the next cursor. */
-static const char flush_script[] =
-    "if redis.call('EXISTS',KEYS[1])==1 then "
-    "return redis.error_reply('it belongs to a store: it has the key '..KEYS[1]) end "
-    "if redis.replicate_commands then redis.replicate_commands() end "
-    "if ARGV[1]=='0' and redis.pcall('FLUSHDB','ASYNC').ok then return {ok='OK'} end "
-    "local r=redis.call('SCAN',ARGV[1],'COUNT',1000) "
-    "for _,k in ipairs(r[2]) do redis.call('UNLINK',k) end "
-    "return r[1]=='0' and {ok='OK'} or r[1]";
-
 static void flush_redis(struct probe *p, struct slice cursor);
 
 static void flush_on_answer(void *ctx, const struct server_answer *a)
@@ -487,7 +476,7 @@ static void flush_redis(struct probe *p, struct slice cursor)
 	const char *label = MUTATED(FLUSHSTORE) || MUTATED(ASSUMECACHE) ? "none" : REDIS_LABEL_KEY;
 	struct scratch request = { 0 };
 	scratch_printf(&request, "*5\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n$%zu\r\n%s\r\n",
-		       sizeof(flush_script) - 1, flush_script, strlen(label), label);
+		       strlen(lua_empty_cache), lua_empty_cache, strlen(label), label);
 	resp_put_bulk(&request, cursor);
 	server_conn_ask(p->conn, SERVER_RESP, scratch_slice(&request), flush_on_answer, p);
 	scratch_fini(&request);

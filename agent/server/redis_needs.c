@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
 
 #define KEY(name) " " REDIS_TEST_PREFIX name
@@ -17,7 +18,7 @@ static const struct row {
 	enum redis_need need;
 	enum trial_place place;
 } rows[] = {
-	{ "UNLINK", KEY("none"), NEED_ALWAYS, IN_SCRIPT }, /* first: REDIS_WRITE_EVEN_IF_FULL */
+	{ "UNLINK", KEY("none"), NEED_ALWAYS, IN_SCRIPT }, /* first: write_even_if_full.lua */
 	{ "SCAN", " 0 COUNT 1", NEED_ALWAYS, IN_SCRIPT },
 	{ "DBSIZE", "", NEED_ALWAYS, IN_SCRIPT },
 	{ "TIME", "", NEED_ALWAYS, IN_SCRIPT },
@@ -79,30 +80,6 @@ static const struct row {
 };
 
 enum { ROWS = sizeof(rows) / sizeof(rows[0]) };
-
-/* ARGV: commands. Returns a dump or "", then for each command its error or "". Without UNLINK
- * nothing is written, as it could not be deleted. An error that only follows from an earlier one
- * does not count. */
-static const char script[] =
-    "if redis.replicate_commands then redis.replicate_commands() end\n"
-    "local out,keys={''},{}\n"
-    "for i,line in ipairs(ARGV) do\n"
-    " local words={}\n"
-    " for w in string.gmatch(line,'%S+') do\n"
-    "  words[#words+1]=w\n"
-    "  if string.find(w,'" REDIS_TEST_PREFIX "',1,true) then keys[w]=true end\n"
-    " end\n"
-    " local r=redis.pcall(unpack(words))\n"
-    " local e=type(r)=='table' and r.err or ''\n"
-    " for _,s in ipairs({'BUSYKEY','NOGROUP','no such key','key to exist','payload'}) do\n"
-    "  if string.find(e,s,1,true) then e='' end\n"
-    " end\n"
-    " if words[1]=='DUMP' and type(r)=='string' then out[1]=r end\n"
-    " out[i+1]=e\n"
-    " if i==1 and e~='' then return out end\n"
-    "end\n"
-    "for k in pairs(keys) do redis.pcall('UNLINK',k) end\n"
-    "return out";
 
 const char *redis_need_type(enum redis_need need)
 {
@@ -180,7 +157,7 @@ void redis_trial_begin(struct redis_trial *t, struct server_conn *c)
 	for (size_t i = 0; i < ROWS; i++) count += rows[i].place == IN_SCRIPT;
 	resp_put_head(&request, '*', 3 + count);
 	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(script));
+	resp_put_bulk(&request, slice_of(lua_try_commands));
 	resp_put_bulk(&request, SLICE("0"));
 	for (size_t i = 0; i < ROWS; i++) {
 		scratch_clear(&line);

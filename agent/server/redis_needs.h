@@ -15,9 +15,6 @@
 #include "common/base/scratch.h"
 #include "common/proto/redis/codec_resp.h"
 
-/* Names that begin with this text are free for trials. */
-#define REDIS_TEST_PREFIX RESP_OWN_PREFIX "test:"
-
 /* What a command is needed for. */
 enum redis_need {
 	NEED_ALWAYS,

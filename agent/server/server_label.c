@@ -6,6 +6,7 @@
 #include "agent/server/redis_needs.h"
 #include "common/base/mutation.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
 
 enum { TRIES_MAX = 5 };
@@ -67,14 +68,6 @@ enum label_change server_label_change(const struct label *there, const struct la
 
 /* --- at the server ------------------------------------------------------------------------- */
 
-/* 1: written; 0: what is there is not what was read. A mark that stands beside no label, or beside
- * that of another cluster, has numbers that mean nothing here. */
-static const char put_script[] =
-    "if (redis.call('GET',KEYS[1]) or '')~=ARGV[1] then return 0 end\n" REDIS_WRITE_EVEN_IF_FULL
-    "if ARGV[3]=='1' then redis.call('UNLINK',KEYS[2]) end\n"
-    "redis.call('SET',KEYS[1],ARGV[2])\n"
-    "return 1";
-
 static void label_read(struct server_label *w);
 
 static void label_refused(struct server_label *w, struct slice reply)
@@ -114,7 +107,7 @@ static void label_put(struct server_label *w, struct slice there, const struct l
 	label_print(&label, &text);
 	resp_put_head(&request, '*', 8);
 	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(put_script));
+	resp_put_bulk(&request, slice_of(lua_label_put));
 	resp_put_bulk(&request, SLICE("2"));
 	resp_put_bulk(&request, SLICE(REDIS_LABEL_KEY));
 	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));

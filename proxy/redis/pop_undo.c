@@ -3,11 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-
-/* Another client may have taken the element from the destination since. */
-static const char undo_move[] =
-    "if redis.call('LREM', KEYS[2], ARGV[2], ARGV[1]) == 0 then return 0 end "
-    "return redis.call(ARGV[3], KEYS[1], ARGV[1])";
+#include "common/proto/redis/lua/scripts.h"
 
 static struct slice next_word(struct slice *rest)
 {
@@ -56,7 +52,7 @@ static bool undo_move_init(struct pop_undo *undo, const struct pop *pop, struct 
 	struct slice element = { 0 };
 	/* A list that was only rotated has lost nothing. */
 	if (!next_text(&reply, &element) || slice_eq(pop->key, pop->destination)) return false;
-	const struct slice argv[] = { slice_of(undo_move),
+	const struct slice argv[] = { slice_of(lua_undo_move),
 				      SLICE("2"),
 				      pop->key,
 				      pop->destination,

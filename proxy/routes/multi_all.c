@@ -6,6 +6,7 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
 
 /* --- what a command does ------------------------------------------------------------------- */
@@ -278,53 +279,16 @@ bool all_plan_refuses(const struct all_plan *plan, struct request *req)
 
 /* --- what a server gets -------------------------------------------------------------------- */
 
-/* A script is atomic, so no client sees the server without its label. A server that is short of
- * memory lets a script go on after its first write. The mark of the last ring change must not stay:
- * without the records of what has moved, it would let a late import bring a key back. */
-#define FLUSH_SCRIPT                                                            \
-	"local label = redis.call('GET', KEYS[1]) "                             \
-	"local copies = redis.call('GET', '" REDIS_COPIES_KEY "') "             \
-	"local progress = redis.pcall('GET', '" REDIS_PROGRESS_KEY "') "        \
-	"local said = redis.call('FLUSHDB', unpack(ARGV)) "                     \
-	"if type(progress) == 'string' then "                                   \
-	"redis.call('SET', '" REDIS_PROGRESS_KEY "', progress) end "            \
-	"if copies then redis.call('SET', '" REDIS_COPIES_KEY "', copies) end " \
-	"if label then redis.call('SET', KEYS[1], label) end return said"
-
-/* The records of a ring change stay on the servers for some seconds after its end, and the values
- * of conflicts stay until an operator deletes them. ARGV[1] is the epoch of the change, and ARGV[2]
- * its last step. The mover may have noted the server's run id under the mark of any step. */
-#define COUNT_SCRIPT                                                                          \
-	"local conflicts = '" RESP_OWN_PREFIX "conflicts' "                                   \
-	"local n = redis.call('DBSIZE') - redis.call('EXISTS', KEYS[1], KEYS[2], conflicts, " \
-	"'" REDIS_COPIES_KEY "', '" REDIS_PROGRESS_KEY "') "                                  \
-	"for _, word in ipairs({'moved', 'kept', 'tags', 'parts', 'room'}) do "               \
-	"local key = '" RESP_OWN_PREFIX "' .. word .. ':' .. ARGV[1] "                        \
-	"n = n - redis.call('EXISTS', key, key .. '-r') end "                                 \
-	"local mark = redis.call('GET', KEYS[2]) or '' "                                      \
-	"local last = math.max(ARGV[2] + 0, tonumber(mark:match('%.(%d+)$') or 0)) "          \
-	"local moved = '" REDIS_MOVED_PREFIX "' .. ARGV[1] "                                  \
-	"for step = 0, math.min(last, 1000) do local at = ':' .. ARGV[1] .. '.' .. step "     \
-	"n = n - redis.call('EXISTS', moved .. at, moved .. '-r' .. at) end "                 \
-	"for _, key in ipairs(redis.call('HKEYS', conflicts)) do "                            \
-	"n = n - redis.call('EXISTS', key) end return n"
-
 bool all_has_own_keys(const struct server_pool *pool)
 {
 	return pool->checks_labels && pool->cluster[0];
 }
 
-/* A server has few keys of ours, so the script finds another one if there is any. */
-#define RANDOM_SCRIPT                                                                          \
-	"for i = 1, 200 do local key = redis.call('RANDOMKEY') "                               \
-	"if not key or key:find('" RESP_OWN_PREFIX "', 1, true) ~= 1 then return key end end " \
-	"return false"
-
 static void put_random_key(struct scratch *out)
 {
 	resp_put_head(out, '*', 3);
 	resp_put_bulk(out, SLICE("EVAL"));
-	resp_put_bulk(out, SLICE(RANDOM_SCRIPT));
+	resp_put_bulk(out, slice_of(lua_random_key));
 	resp_put_bulk(out, SLICE("0"));
 }
 
@@ -336,7 +300,7 @@ static void put_flush(const struct server_pool *pool, struct slice mode, struct 
 	if (all_has_own_keys(pool) && pool->spec->failover == FAILOVER_ERROR) {
 		resp_put_head(out, '*', mode.n > 0 ? 5 : 4);
 		resp_put_bulk(out, SLICE("EVAL"));
-		resp_put_bulk(out, SLICE(FLUSH_SCRIPT));
+		resp_put_bulk(out, slice_of(lua_flush_store));
 		resp_put_bulk(out, SLICE("1"));
 		resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
 	} else {
@@ -351,7 +315,7 @@ static void put_count(const struct server_pool *pool, struct scratch *out)
 	const struct pool_spec *spec = pool->label_spec;
 	resp_put_head(out, '*', 7);
 	resp_put_bulk(out, SLICE("EVAL"));
-	resp_put_bulk(out, SLICE(COUNT_SCRIPT));
+	resp_put_bulk(out, slice_of(lua_count_keys));
 	resp_put_bulk(out, SLICE("2"));
 	resp_put_bulk(out, SLICE(REDIS_LABEL_KEY));
 	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));

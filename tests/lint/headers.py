@@ -2,7 +2,8 @@
 """headers.py [FOLDER...] - each C file has its own header, which declares only what it defines.
 
 Two kinds of files need no header: main.c, and files that export no function. The second kind are
-tables, such as a command or a route type. Any header may declare such a table.
+tables, such as a command or a route type. Any header may declare such a table. The build defines
+lua_NAME for each script NAME.lua.
 """
 
 import os
@@ -56,6 +57,7 @@ def complaints(files: dict[Path, dict[str, set[str]]]) -> Iterator[str]:
         other = files.get(path.with_suffix(".h" if path.suffix == ".c" else ".c"))
         if path.suffix == ".h":
             own = other["functions"] | other["data"] if other else set()
+            own |= {"lua_" + script.stem for script in path.parent.glob("*.lua")}
             if foreign := has["declared"] - own - tables:
                 yield f"{path} declares what {path.stem}.c does not define: " + listed(foreign)
         elif path.name != "main.c" and has["functions"]:

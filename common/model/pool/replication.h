@@ -20,6 +20,10 @@
  * batch is acknowledged. So every replica, snapshot and AOF says how new its data is. */
 #define REDIS_PROGRESS_KEY "twinring:progress"
 
+/* The coordinator starts the progress counter above this. So a lower one was made anew after a
+ * flush, or under a coordinator of release 0.2.0, and says nothing. */
+#define PROGRESS_MIN 1000000000000000
+
 /* How the names of the coordinator's connections to the copies begin. A new mark leaves them open.
  */
 #define COORDINATOR_CLIENT_PREFIX "twinring-coordinator"

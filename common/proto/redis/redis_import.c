@@ -1,56 +1,7 @@
 #include "common/proto/redis/redis_import.h"
 
 #include "common/base/mutation.h"
-#include "common/proto/redis/redis_import_lua.h"
-
-/* clang-format off */
-
-/* ARGV[3]: most bytes. */
-static const char dump_script[] =
-	LUA_BEGIN LUA_DUMP
-	"local k,t,given=find(KEYS[1])\n"
-	"if t=='none' then return given==1 and 'GIVEN' end\n"
-	"local v=dump(k,t,ARGV[3]+0)\n"
-	"if not v then return redis.error_reply('BIGKEY goes in pieces') end\n"
-	"return {v,call('PTTL',k),given}";
-
-/* ARGV[3]: milliseconds to live. ARGV[4]: `given` of struct redis_dump. ARGV[5]: 1 for `dropped`, 2
- * for `absent`. ARGV[6]: the value. */
-static const char restore_script[] =
-	LUA_BEGIN LUA_RESTORE
-	"local drops=ARGV[5]=='1' and call('HEXISTS',KEYS[3],KEYS[1])==0\n"
-	"if drops then " REDIS_WRITE_EVEN_IF_FULL "end\n"
-	"local r=restore(KEYS[1],ARGV[3],ARGV[4]=='1',ARGV[6])\n"
-	"if ARGV[5]=='2' and not failed(r) then try('HSET',KEYS[3],KEYS[1],ARGV[1]) end\n"
-	"return drops and 1 or r";
-
-static const char unlink_script[] = LUA_BEGIN LUA_UNLINK "return unlink(KEYS[1])";
-
-/* clang-format on */
-
-#ifdef TWINRING_MUTATIONS
-/* The scripts with a rule off. They return what follows first. */
-static const char *without_epoch(const char *script)
-{
-	return script + sizeof(LUA_EPOCH_OR_REFUSE) - 1;
-}
-
-static const char restore_without_mark[] =
-    "if redis.call('EXISTS',KEYS[1])==1 then return 0 end\n"
-    "redis.call('RESTORE',KEYS[1],math.max(0,tonumber(ARGV[3])),ARGV[6])\n"
-    "return 1";
-
-static struct slice in_force(const char *script)
-{
-	if (MUTATED(NOMARK) && script == restore_script) return slice_of(restore_without_mark);
-	return slice_of(MUTATED(NOEPOCH) ? without_epoch(script) : script);
-}
-#else
-static struct slice in_force(const char *script)
-{
-	return slice_of(script);
-}
-#endif
+#include "common/proto/redis/lua/scripts.h"
 
 const struct op_info *redis_import_op(enum redis_import_step step)
 {
@@ -89,12 +40,30 @@ void redis_import_put_number(struct scratch *out, int64_t v)
 	resp_put_bulk(out, (struct slice){ p, (size_t)(digits + sizeof(digits) - p) });
 }
 
+#ifdef TWINRING_MUTATIONS
+/* With a rule off. NOEPOCH changes the comparison in lua/parts/wrong_mark.lua. */
+static void put_script(struct scratch *out, const char *script)
+{
+	static const char check[] = "~=mark then", never[] = "==true then";
+	const size_t before = out->n;
+	if (MUTATED(NOMARK) && script == lua_import_restore) script = lua_mutated_restore;
+	resp_put_bulk(out, slice_of(script));
+	char *at = memmem(out->p + before, out->n - before, check, strlen(check));
+	if (MUTATED(NOEPOCH) && at) memcpy(at, never, strlen(never));
+}
+#else
+static void put_script(struct scratch *out, const char *script)
+{
+	resp_put_bulk(out, slice_of(script));
+}
+#endif
+
 void redis_import_put_eval(struct scratch *out, const char *script, struct slice key,
 			   const struct redis_import *im, uint64_t more)
 {
 	resp_put_head(out, '*', 9 + more);
 	resp_put_bulk(out, SLICE("EVAL"));
-	resp_put_bulk(out, in_force(script));
+	put_script(out, script);
 	resp_put_bulk(out, SLICE("4"));
 	resp_put_bulk(out, key);
 	resp_put_bulk(out, SLICE(REDIS_EPOCH_KEY));
@@ -113,14 +82,14 @@ void redis_import_put_limit(struct scratch *out, uint64_t max_bytes)
 void redis_import_put_dump(struct scratch *out, struct slice key, const struct redis_import *im,
 			   uint64_t max_bytes)
 {
-	redis_import_put_eval(out, dump_script, key, im, 1);
+	redis_import_put_eval(out, lua_import_dump, key, im, 1);
 	redis_import_put_limit(out, max_bytes);
 }
 
 void redis_import_put_restore(struct scratch *out, struct slice key, const struct redis_import *im,
 			      const struct redis_dump *dump)
 {
-	redis_import_put_eval(out, restore_script, key, im, 4);
+	redis_import_put_eval(out, lua_import_restore, key, im, 4);
 	redis_import_put_number(out, dump->left_ms);
 	redis_import_put_number(out, dump->given);
 	redis_import_put_number(out, dump->absent ? 2 : dump->dropped);
@@ -129,7 +98,7 @@ void redis_import_put_restore(struct scratch *out, struct slice key, const struc
 
 void redis_import_put_unlink(struct scratch *out, struct slice key, const struct redis_import *im)
 {
-	redis_import_put_eval(out, unlink_script, key, im, 0);
+	redis_import_put_eval(out, lua_import_unlink, key, im, 0);
 }
 
 void redis_import_put_records(struct scratch *out, const struct redis_import *im,

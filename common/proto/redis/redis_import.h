@@ -69,9 +69,8 @@
 /* hash: from these names to the keys */
 #define REDIS_CONFLICTS_KEY   RESP_OWN_PREFIX "conflicts"
 
-/* Lua, before a script's first write. A full server refuses a script's first write if that needs
- * memory, but never stops a script that has written. UNLINK needs no memory. */
-#define REDIS_WRITE_EVEN_IF_FULL "redis.call('UNLINK','" RESP_OWN_PREFIX "none')\n"
+/* Names that begin with this text are free for trials. */
+#define REDIS_TEST_PREFIX RESP_OWN_PREFIX "test:"
 
 /* The most bytes of a dump or a piece. A server needs about a millisecond for them. */
 enum { REDIS_PIECE_BYTES = 512 << 10 };

@@ -2,85 +2,13 @@
 
 #include <stdio.h>
 
-#include "common/proto/redis/redis_import_lua.h"
+#include "common/proto/redis/lua/scripts.h"
 
 /* All members of the sorted set have score 0, so they are in the order of their bytes:
  *
  *   rRUN                                this run has begun, and nothing was lost since
  *   sMARK/SLICE                         a seal
  *   kSLICE HOST:PORT LENGTH:TAG=KEY     a key, with its source */
-
-/* clang-format off */
-
-/* KEYS: the list, the epoch key. ARGV: the mark, the run, then as each script says. The list is
- * small beside the keys that it names, and scripts wait for it: so a full server takes it, too. */
-#define LUA_RUN_OR_GONE \
-	"if not redis.call('ZSCORE',KEYS[1],'r'..ARGV[2]) then return 0 end\n" REDIS_WRITE_EVEN_IF_FULL
-
-/* ARGV[3]: "1": from empty. */
-static const char begin_script[] =
-	"if ARGV[3]=='1' then redis.call('UNLINK',KEYS[1]) else " REDIS_WRITE_EVEN_IF_FULL "end\n"
-	"redis.call('ZADD',KEYS[1],0,'r'..ARGV[2])\n"
-	"return 1";
-
-static const char add_script[] =
-	LUA_RUN_OR_GONE
-	"for i=3,#ARGV do redis.call('ZADD',KEYS[1],0,ARGV[i]) end\n"
-	"return 1";
-
-/* ARGV[3]: the slices. */
-static const char seal_script[] =
-	LUA_EPOCH_OR_REFUSE LUA_RUN_OR_GONE
-	"for s=0,15 do\n"
-	" if math.floor(ARGV[3]/2^s)%2==1 then redis.call('ZADD',KEYS[1],0,'s'..ARGV[1]..'/'..s) end\n"
-	"end\n"
-	"return 1";
-
-/* The scripts of proxies. KEYS[1]: the list. ARGV[3]: what a tag's members begin with, without the
- * "=". ARGV[4]: most bytes of a dump. From ARGV[5] on: the answer of the step before. */
-
-static const char take_script[] =
-	LUA_EPOCH_OR_REFUSE
-	"for i=5,#ARGV do redis.call('ZREM',KEYS[1],ARGV[3]..'='..ARGV[i]) end\n"
-	"if not redis.call('ZSCORE',KEYS[1],'s'..ARGV[1]..'/'..ARGV[3]:match('%d+')) then\n"
-	" return redis.call('EXISTS',KEYS[1])\n"
-	"end\n"
-	"local keys=redis.call('ZRANGEBYLEX',KEYS[1],'['..ARGV[3]..'=','('..ARGV[3]..'>',\n"
-	" 'LIMIT',0,128)\n"
-	"for i,member in ipairs(keys) do keys[i]=member:sub(#ARGV[3]+2) end\n"
-	"return keys";
-
-/* Four texts for each key that is absent or can be dumped. */
-static const char dump_script[] =
-	LUA_BEGIN LUA_DUMP LUA_NUMBER
-	"local out,bytes={},0\n"
-	"for i=5,#ARGV do\n"
-	" local k,t,given=find(ARGV[i])\n"
-	" local v=t=='none' and '' or dump(k,t,ARGV[4]+0)\n"
-	" if v then\n"
-	"  for _,s in ipairs({ARGV[i],num(call('PTTL',k)),num(given),v}) do out[#out+1]=s end\n"
-	"  bytes=bytes+#v\n"
-	" end\n"
-	" if bytes>131072 then break end\n"
-	"end\n"
-	"return out";
-
-static const char restore_script[] =
-	LUA_BEGIN LUA_RESTORE
-	"local done={}\n"
-	"for i=5,#ARGV,4 do\n"
-	" if not failed(restore(ARGV[i],ARGV[i+1],ARGV[i+2]=='1',ARGV[i+3])) then\n"
-	"  done[#done+1]=ARGV[i]\n"
-	" end\n"
-	"end\n"
-	"return done";
-
-static const char unlink_script[] =
-	LUA_BEGIN LUA_UNLINK
-	"for i=5,#ARGV do unlink(ARGV[i]) end\n"
-	"return {unpack(ARGV,5)}";
-
-/* clang-format on */
 
 const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct pool_spec *next)
 {
@@ -118,21 +46,21 @@ static void put_eval(struct scratch *out, const char *script, const struct redis
 void redis_tags_put_begin(struct scratch *out, const struct redis_import *im, const char *run,
 			  enum redis_tags_start start)
 {
-	put_eval(out, begin_script, im, run, 1);
+	put_eval(out, lua_tags_begin, im, run, 1);
 	redis_import_put_number(out, start == TAGS_FROM_EMPTY);
 }
 
 void redis_tags_put_add(struct scratch *out, const struct redis_import *im, const char *run,
 			const struct redis_texts *entries)
 {
-	put_eval(out, add_script, im, run, entries->count);
+	put_eval(out, lua_tags_add, im, run, entries->count);
 	scratch_puts(out, entries->bytes);
 }
 
 void redis_tags_put_seal(struct scratch *out, const struct redis_import *im, const char *run,
 			 uint32_t slices)
 {
-	put_eval(out, seal_script, im, run, 1);
+	put_eval(out, lua_tags_seal, im, run, 1);
 	redis_import_put_number(out, slices);
 }
 
@@ -152,10 +80,10 @@ void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 			 const struct redis_import *im, const struct redis_tag *tag,
 			 uint64_t max_bytes, const struct redis_texts *last)
 {
-	static const char *const scripts[] = { [TAGS_TAKE] = take_script,
-					       [TAGS_DUMP] = dump_script,
-					       [TAGS_RESTORE] = restore_script,
-					       [TAGS_UNLINK] = unlink_script };
+	static const char *const scripts[] = { [TAGS_TAKE] = lua_tags_take,
+					       [TAGS_DUMP] = lua_tags_dump,
+					       [TAGS_RESTORE] = lua_tags_restore,
+					       [TAGS_UNLINK] = lua_tags_unlink };
 	struct scratch text = { 0 };
 	redis_import_put_name(&text, REDIS_TAGS_PREFIX, im);
 	redis_import_put_eval(out, scripts[step], scratch_slice(&text), im, 2 + last->count);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/log.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/types/redis_request.h"
 
 bool lifetime_applies(const struct tree_route *t, const struct op_info *info)
@@ -17,11 +18,6 @@ struct slice lifetime_put(struct lifetime l, const struct op_info *info, struct 
 	mc_put_exptime(info, head, l.seconds, l.only_shorten, clock_wall_us() / 1000000, out);
 	return scratch_slice(out);
 }
-
-/* As EXPIRE with LT, which servers before 7.0 do not know. */
-#define SHORTEN                                     \
-	"local left = redis.call('PTTL', KEYS[1]) " \
-	"if left == -1 or left > ARGV[1] * 1000 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end"
 
 /* May it leave an existing value alone? Clients take locks that way, and one that fails to get a
  * lock must not renew it. */
@@ -42,9 +38,10 @@ static void limit_key(struct fan *f, uint32_t child, struct slice key, int32_t e
 	snprintf(text, sizeof(text), "%d", exptime);
 	const struct slice seconds = slice_of(text);
 	if (only_shortens && exptime != 0)
-		redis_request(
-		    f, child, FAN_FOLLOWS, RESP_EVAL, key,
-		    (struct slice[]){ SLICE("EVAL"), SLICE(SHORTEN), SLICE("1"), key, seconds }, 5);
+		redis_request(f, child, FAN_FOLLOWS, RESP_EVAL, key,
+			      (struct slice[]){ SLICE("EVAL"), slice_of(lua_shorten_lifetime),
+						SLICE("1"), key, seconds },
+			      5);
 	else if (exptime != 0)
 		redis_request(f, child, FAN_FOLLOWS, RESP_EXPIRE, key,
 			      (struct slice[]){ SLICE("EXPIRE"), key, seconds }, 3);

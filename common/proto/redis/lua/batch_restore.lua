@@ -1,0 +1,58 @@
+-- At the target. import_restore.lua for many keys: see redis_batch.h.
+-- Each key has three arguments: its name, its facts, and its dump. The facts are 'g' if it is
+-- `given`, and then the milliseconds to live if it has a lifetime.
+local epoch_key = KEYS[2]
+local keys = {}
+for i = 4, #ARGV, 3 do
+	keys[(i - 1) / 3] = ARGV[i]
+end
+local function facts_and_dump(n)
+	return ARGV[3 * n + 2], ARGV[3 * n + 3]
+end
+
+--include parts/move.lua
+--include parts/restore.lua
+--include parts/each.lua
+--include parts/records.lua
+
+local move, refusal = begin_move(KEYS, ARGV)
+if not move then
+	return refusal
+end
+
+-- A full server refuses only a script's first write, and would take all keys behind one that it has
+-- room for. So ask first, by a SET that changes nothing.
+local probe = redis.pcall('SET', epoch_key, move.mark, 'NX')
+if is_oom(probe) then
+	move.oom = probe
+end
+
+-- The short way: forward, to a server with room that has neither the key nor a record of it.
+local all_new = not move.forward_id and not move.oom and redis.pcall('EXISTS', unpack(keys)) == 0
+local records = all_new and read_records(move.records, keys)
+local new_records = {}
+local count = 0
+
+local results = each(1, #keys, 1, function(n)
+	local key = keys[n]
+	local facts, value = facts_and_dump(n)
+	local given, left_ms = '', ''
+	if facts ~= '' then
+		given, left_ms = facts:match('^(g?)(.*)$')
+	end
+	if records and not records[n] and value ~= '' then
+		local date = left_ms == '' and '0' or date_in(left_ms)
+		if not redis.pcall('RESTORE', key, date, value, 'ABSTTL', 'REPLACE').err then
+			new_records[count + 1] = key
+			new_records[count + 2] = '1'
+			count = count + 2
+			return 1
+		end
+	end
+	move.uses_room = false
+	return restore(move, key, left_ms == '' and -1 or left_ms, given == 'g', value)
+end)
+if count > 0 then
+	redis.call('HSET', move.records, unpack(new_records))
+end
+return results

@@ -1,0 +1,25 @@
+-- At the target. Puts one key there, and answers as restore() does. The other arguments are the
+-- fields of struct redis_dump. With `dropped` the answer is 1 if this call gave the value up.
+local key = KEYS[1]
+local left_ms = ARGV[3]
+local given = ARGV[4] == '1'
+local dropped = ARGV[5] == '1'
+local absent = ARGV[5] == '2'
+local value = ARGV[6]
+
+--include parts/move.lua
+--include parts/restore.lua
+
+local move, refusal = begin_move(KEYS, ARGV)
+if not move then
+	return refusal
+end
+local drops = dropped and redis.call('HEXISTS', move.records, key) == 0
+if drops then
+	write_even_if_full()
+end
+local reply = restore(move, key, left_ms, given, value)
+if absent and not failed(reply) then
+	redis.pcall('HSET', move.records, key, move.mark) -- releases the key
+end
+return drops and 1 or reply

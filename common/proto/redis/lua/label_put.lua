@@ -1,0 +1,19 @@
+-- Replaces the server's label. Returns 1, or 0 if the label is no longer the one that was read.
+local label_key = KEYS[1]
+local epoch_key = KEYS[2]
+local old_label = ARGV[1]
+local new_label = ARGV[2]
+-- A mark beside no label, or beside that of another cluster, has numbers that mean nothing here.
+local deletes_mark = ARGV[3] == '1'
+
+--include parts/write_even_if_full.lua
+
+if (redis.call('GET', label_key) or '') ~= old_label then
+	return 0
+end
+write_even_if_full()
+if deletes_mark then
+	redis.call('UNLINK', epoch_key)
+end
+redis.call('SET', label_key, new_label)
+return 1

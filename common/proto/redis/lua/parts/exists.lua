@@ -1,0 +1,3 @@
+local function exists(key)
+	return redis.call('EXISTS', key) == 1
+end

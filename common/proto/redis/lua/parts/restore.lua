@@ -1,0 +1,34 @@
+--include parts/settle.lua
+
+-- At the target. `value` is a dump, or '' if the source has no such key. `left_ms` is negative for
+-- a key without a lifetime. Returns 1 if it has put the value there, 0 if there was no need, or an
+-- error reply.
+local function restore(move, key, left_ms, given, value)
+	if redis.call('HEXISTS', move.records, key) == 1 then
+		return 0
+	end
+	local here = exists(key)
+	local stays = value ~= '' and here and not given
+	if value == '' or (stays and (not move.store or redis.pcall('DUMP', key) == value)) then
+		if move.forward_id or value ~= '' then
+			write_even_if_full()
+		end
+		return settle(move, key, nil, given)
+	end
+	local name = (move.forward_id or here) and part_name(move, key) or key
+	-- RESTORE gets a date: it takes 0 ms for "no expiry", and older servers write a relative time
+	-- to their AOF, which then begins anew with each restart.
+	local date = tonumber(left_ms) < 0 and '0' or date_in(left_ms)
+	local reply = first_write(move, 'RESTORE', name, date, value, 'ABSTTL', 'REPLACE')
+	if is_oom(reply) then
+		return reply
+	end
+	if failed(reply) then
+		return redis.error_reply('UNREADABLE ' .. reply.err)
+	end
+	if name ~= key then
+		return settle(move, key, name, given)
+	end
+	settle(move, key)
+	return 1
+end

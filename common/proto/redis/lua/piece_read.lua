@@ -1,0 +1,56 @@
+-- At the source. Returns the piece of a key that begins at a cursor (parts/piece.lua has its form),
+-- or nil if there is no such key.
+local key = KEYS[1]
+local cursor = ARGV[3]
+local max_bytes = tonumber(ARGV[4])
+
+--include parts/move.lua
+--include parts/find.lua
+--include parts/lengths.lua
+--include parts/read_string.lua
+--include parts/read_ranked.lua
+--include parts/read_scanned.lua
+--include parts/read_stream.lua
+
+-- reader(piece, name, cursor, length, kind) adds commands, and returns the next cursor or nil.
+local readers = {
+	string = read_string,
+	list = read_ranked,
+	zset = read_ranked,
+	set = read_scanned,
+	hash = read_scanned,
+	stream = read_stream,
+}
+
+local move, refusal = begin_move(KEYS, ARGV)
+if not move then
+	return refusal
+end
+local name, kind, given = find(move, key)
+if kind == 'none' then
+	return false
+end
+local length = length_command[kind] and redis.call(length_command[kind], name) or 0
+local piece = new_piece(max_bytes)
+local next_cursor
+if redis.call('HEXISTS', REDIS_PARTS_PREFIX .. move.id, key) == 1 then
+	kind = 'same' -- this server has a cursor for the key: it is the target, under another name
+elseif readers[kind] then
+	next_cursor = readers[kind](piece, name, cursor, length, kind)
+else
+	put(piece, { 'RESTORE', '0', redis.call('DUMP', name) })
+end
+
+local reply = {
+	cursor,
+	next_cursor or 'end',
+	piece.timed and 'timed' or kind,
+	digits(length),
+	digits(redis.call('PTTL', name)),
+	digits(given),
+	table.concat(piece.joins, ' '),
+}
+for i, text in ipairs(piece.texts) do
+	reply[i + 7] = text
+end
+return reply
