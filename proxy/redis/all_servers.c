@@ -3,6 +3,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/keys.h"
 #include "proxy/redis/leaves.h"
+#include "proxy/redis/replica_config.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/replies.h"
 #include "proxy/session/worker_state.h"
@@ -27,6 +28,7 @@ static bool refuse_flushall(struct client_conn *c, const struct command *cmd)
 bool client_all_answer(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	if (entry->pool->codec->protocol != PROTOCOL_REDIS) return false;
+	if (client_configure_replicas(c, entry, cmd)) return true;
 	entry = leaves_entry(entry, cmd->info);
 	const struct server_pool *pool = entry->pool;
 	if (refuse_flushall(c, cmd)) return true;
