@@ -244,6 +244,7 @@ void copy_view_read_users(struct copy_view *v, struct slice reply)
 		const struct slice user = resp_text(resp_next_value(&rest));
 		if (slice_begins(user, SLICE(SAVED_USER_PREFIX)))
 			keep(user, v->saved_user, sizeof(v->saved_user));
+		v->has_rewritten_user |= slice_eq(user, SLICE(REWRITTEN_USER));
 		process_of_user(user, v->users[v->user_count]);
 		if (v->users[v->user_count][0]) v->user_count++;
 	}
@@ -330,6 +331,11 @@ bool copy_view_refuses_writes(const struct copy_view *v)
 {
 	return (v->has_aof && v->has_failed_aof_write) ||
 	       (v->has_save_points && v->has_failed_snapshot && v->stops_on_failed_snapshot);
+}
+
+bool copy_view_is_rewritten(const struct copy_view *v)
+{
+	return v->has_rewritten_user || v->config_rewrites.calls > v->config_rewrites.failed_calls;
 }
 
 void copy_view_saved_user(const struct copy_view *v, uint64_t rewrites, uint64_t acl_saves,

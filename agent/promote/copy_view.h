@@ -16,6 +16,8 @@
 /* A user that is switched off. Its name says which saves of the settings have been made harmless.
  */
 #define SAVED_USER_PREFIX "twinring-saved-"
+/* CONFIG REWRITE writes this user into the file, so it tells of that after a restart too. */
+#define REWRITTEN_USER	  "twinring-rewritten"
 
 enum {
 	VIEW_LIST_MAX = 32,
@@ -84,6 +86,7 @@ struct copy_view {
 	/* ACL USERS, CLIENT LIST TYPE replica */
 	char users[VIEW_LIST_MAX][COPY_PROCESS_SIZE]; /* the run_ids that have a user here */
 	uint32_t user_count;
+	bool has_rewritten_user;
 	char saved_user[VIEW_NAME_SIZE]; /* the last one with SAVED_USER_PREFIX */
 	struct replica_client replicas[VIEW_LIST_MAX];
 	uint32_t replica_count;
@@ -115,6 +118,8 @@ bool copy_view_has_data(const struct copy_view *v);
 bool copy_view_has_broken_disk(const struct copy_view *v);
 /* Because of its disk it answers each write with -MISCONF. */
 bool copy_view_refuses_writes(const struct copy_view *v);
+/* True if CONFIG REWRITE has written its file, which then names its role. */
+bool copy_view_is_rewritten(const struct copy_view *v);
 /* The user with SAVED_USER_PREFIX that belongs to this process, in its role, after so many saves.
  */
 void copy_view_saved_user(const struct copy_view *v, uint64_t rewrites, uint64_t acl_saves,

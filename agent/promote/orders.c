@@ -221,12 +221,13 @@ static void switch_logins(const struct copy_view *v, bool is_on, struct batch *b
 
 static void write_resave(const struct copy_view *v, struct slice users, struct batch *b)
 {
-	const bool rewrites = v->config_rewrites.calls > v->config_rewrites.failed_calls;
+	const bool rewrites = copy_view_is_rewritten(v);
 	const bool saves_acl = v->acl_saves.calls > v->acl_saves.failed_calls;
 	char user[VIEW_NAME_SIZE], n[NUMBER_SIZE];
 	for_each_user(users, delete_saved_user, b);
 	switch_logins(v, false, b);
 	if (rewrites) {
+		batch_add(b, "ACL", "SETUSER", REWRITTEN_USER, "off", NULL);
 		/* The server may have no replica any more when it next reads the file. */
 		config_set(b, "min-replicas-to-write", "0");
 		batch_add(b, "CONFIG", "REWRITE", NULL);
@@ -266,8 +267,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 		config_set(out, "min-replicas-to-write", "0");
 		write_lead(out);
 		/* Its file has `replicaof`. For a primary, STEP_RESAVE follows. */
-		if (step->kind == STEP_DETACH && step->copy->view.config_rewrites.calls >
-						     step->copy->view.config_rewrites.failed_calls)
+		if (step->kind == STEP_DETACH && copy_view_is_rewritten(&step->copy->view))
 			batch_add(out, "CONFIG", "REWRITE", NULL);
 		break;
 	case STEP_GUARD: write_guard(c, &step->copy->view, details->users, out); break;

@@ -96,8 +96,7 @@ static bool resave(const struct server_case *c, struct step *out)
 		if (!copy->is_listed || !copy->is_answering || copy->is_busy ||
 		    (copy != case_primary(c) && !case_is_follower(c, copy)))
 			continue;
-		if (v->config_rewrites.calls == v->config_rewrites.failed_calls &&
-		    v->acl_saves.calls == v->acl_saves.failed_calls)
+		if (!copy_view_is_rewritten(v) && v->acl_saves.calls == v->acl_saves.failed_calls)
 			continue;
 		copy_view_saved_user(v, v->config_rewrites.calls, v->acl_saves.calls, user);
 		if (strcmp(user, v->saved_user) != 0) return step_order(out, STEP_RESAVE, copy);
