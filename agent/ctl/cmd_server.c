@@ -545,8 +545,9 @@ static enum ctl_exit replace_plan(const struct args *a, const struct pool_view *
 		return CTL_REFUSED;
 	}
 	if (x == CTL_OK) x = server_edit_address(now, i, operands[1], &edits[0]);
-	if (x == CTL_OK && args_option(a, "has-data") != NULL)
-		edits[1] = server_edit_has_data(operands[0], operands[1]);
+	if (x != CTL_OK || args_option(a, "has-data") == NULL) return x;
+	edits[1] = server_edit_has_data(operands[0], operands[1]);
+	x = copy_guard_has_data(now, &now->spec->pool->servers[i], operands[1]);
 	return x;
 }
 

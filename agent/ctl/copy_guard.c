@@ -169,3 +169,29 @@ enum ctl_exit copy_guard_new(const struct pool_view *now, const struct server_sp
 	free(looks);
 	return e;
 }
+
+enum ctl_exit copy_guard_has_data(const struct pool_view *now, const struct server_spec *server,
+				  const char *address)
+{
+	struct listen_spec other = { 0 };
+	const char *why = NULL;
+	if (now->spec->pool->protocol != PROTOCOL_REDIS) return CTL_OK;
+	const bool is_address = listen_spec_parse(address, &other, &why);
+	struct redis_look looks[] = { { .server = server, .endpoint = server->endpoint },
+				      { .server = server, .endpoint = server->endpoint } };
+	looks[1].endpoint.host = other.host;
+	looks[1].endpoint.port = other.port;
+	if (is_address) redis_look_all(now->spec->pool, looks, 2);
+	const struct label *is = &looks[0].label, *next = &looks[1].label;
+	const bool is_behind = strcmp(is->cluster, next->cluster) == 0 && next->term < is->term;
+	if (is_behind)
+		ctl_say(
+		    "%s: %s lacks the writes since the last promotion of %s, and %s:%u has them. "
+		    "To give them up, stop that server first",
+		    now->name, address, server->ring_name, server->endpoint.host,
+		    server->endpoint.port);
+	redis_look_fini(&looks[0]);
+	redis_look_fini(&looks[1]);
+	listen_spec_fini(&other);
+	return is_behind ? CTL_REFUSED : CTL_OK;
+}

@@ -24,5 +24,9 @@ enum ctl_exit copy_guard_new(const struct pool_view *now, const struct server_sp
 /* The server's record in pools/P/primaries. False: it has none. */
 bool copy_record_read(struct ctl *c, const char *pool, const char *server,
 		      struct primary_record *out);
+/* For `replace --has-data`: refuses `address` if `server` answers with a later term, as a former
+ * primary lacks all that was written after the promotion. */
+enum ctl_exit copy_guard_has_data(const struct pool_view *now, const struct server_spec *server,
+				  const char *address);
 
 #endif

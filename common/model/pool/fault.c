@@ -19,7 +19,8 @@ struct fault_words {
 static const struct fault_words words[FAULT_MAX] = {
 	[FAULT_NONE] = { "none", "makes requests fail", "read the log of the proxies" },
 	[FAULT_READONLY] = { "READONLY", "answers -READONLY: it is a replica, and refuses writes",
-			     "see whose replica it is: %r role. To use its primary: ",
+			     "see whose replica it is: %r role. If it has the newest data itself: "
+			     "%r replicaof no one. If its primary has taken over: ",
 			     "twinringctl replace %p %s HOST:PORT --has-data", IN_THE_FILE },
 	[FAULT_OOM] = { "OOM", "is out of memory (-OOM), and refuses writes",
 			"give it more memory (Redis: %r config set maxmemory SIZE, and the same "

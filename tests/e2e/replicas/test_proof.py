@@ -1,5 +1,6 @@
 """No copy is promoted or overwritten without proof from its data, and only fit replicas protect."""
 
+import json
 import os
 import shutil
 
@@ -17,16 +18,19 @@ NEWER = [pytest.param(os.environ.get(name), id=name, marks=pytest.mark.skipif(
     not os.environ.get(name), reason=f"{name} names no server"))
     for name in ("REDIS_NEW", "VALKEY")]
 FAILED = 1
+REFUSED = 3
 
 
 class FiledRedis(AnyRedis):
     """Has its settings in a file, as CONFIG REWRITE needs, and with `acl` its users in another."""
 
-    acl = False
+    acl = keeps_file = False
 
     def arguments(self):
         program, *words = super().arguments()
         path, acl = (self.workdir / f"{self.name}.{end}" for end in ("conf", "acl"))
+        if self.keeps_file:
+            return [program, path]
         lines = [f'{key[2:]} "{value}"' for key, value in zip(words[::2], words[1::2])]
         acl.write_text("")
         path.write_text("\n".join(lines + [f'aclfile "{acl}"'] * self.acl) + "\n")
@@ -297,7 +301,8 @@ def test_a_replica_that_is_given_up_while_it_loads_does_not_stay_paused(world, p
 
 
 @slow
-def test_a_saved_file_follows_a_promotion_and_a_removal(world, plane):
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_saved_file_follows_a_promotion_and_a_removal(world, plane, restarts):
     fleet = fleet_of(world, plane, FiledRedis)
     old, (new,) = fleet.primary(), fleet.replicas()
 
@@ -305,8 +310,54 @@ def test_a_saved_file_follows_a_promotion_and_a_removal(world, plane):
         return (world.dir / f"{redis.name}.conf").read_text()
     assert old.call("CONFIG", "REWRITE") == new.call("CONFIG", "REWRITE") == OK
     assert "replicaof" in saved(new)
+    if restarts:  # the new process has counted no CONFIG REWRITE
+        wait_for(lambda: "twinring-rewritten" in saved(new), patience(20), "the second save")
+        new.keeps_file = True
+        new.kill()
+        new.restart()
+        wait_for(lambda: info(new).get("master_link_status") == "up", patience(20), "its copy")
+        fleet.wait_whole()
     operate(fleet, "promote", "--wait", "p", "s0")
     wait_for(lambda: "replicaof" in saved(old), patience(20), "the file of the old primary")
     operate(fleet, "replica", "remove", "--wait", "p", "s0", old.text)
     wait_for(lambda: "replicaof" not in saved(old) + saved(new), patience(20), "both files")
     assert "min-replicas-to-write 1" not in saved(old) + saved(new)
+
+
+@slow
+def test_a_former_primary_is_not_taken_for_the_server_with_the_data(world, plane):
+    fleet = fleet_of(world, plane)
+    old, (new,) = fleet.primary(), fleet.replicas()
+    put(fleet, 0, 10)
+    operate(fleet, "promote", "--wait", "p", "s0")
+    fleet.wait_whole()
+    label = old.call("GET", "twinring:label")
+    operate(fleet, "replica", "remove", "--wait", "p", "s0", old.text)
+    put(fleet, 10, 20)
+    # As after a start from a snapshot that it has made before the promotion.
+    earlier = {**json.loads(decode(label)), "term": 1}
+    wait_for(lambda: old.call("SET", "twinring:label", json.dumps(earlier)) == OK, patience(20),
+             "the removed copy")
+    said = operate(fleet, "replace", "p", "s0", old.text, "--has-data", expect=REFUSED).stderr
+    assert f"{old.text} lacks the writes since the last promotion" in said
+    new.kill()
+    operate(fleet, "replace", "p", "s0", old.text, "--has-data")
+
+
+def test_config_set_reaches_every_copy(world, plane):
+    fleet = fleet_of(world, plane, copies=3, allow_config=True)
+    primary, (replica, other) = fleet.primary(), fleet.replicas()
+
+    def setting(redis):
+        return decode(redis.call("CONFIG", "GET", "maxmemory-samples"))[1]
+    with fleet.proxy.raw() as c:
+        assert c.resp_all([("CONFIG", "SET", "maxmemory-samples", n) for n in (6, 7)]) == [OK] * 2
+        assert [setting(copy) for copy in (primary, replica, other)] == [b"7"] * 3
+        assert c.resp("CONFIG", "SET", "maxmemory-samples", "many").startswith(b"-ERR CONFIG SET")
+        other.kill()
+        assert c.resp("CONFIG", "SET", "maxmemory-samples", 8) == OK
+        assert setting(replica) == b"8"
+        assert f"{other.text} of server s0 has missed" in fleet.proxy.log()
+        assert replica.call("ACL", "SETUSER", "default", "-config|set") == OK
+        assert f"{replica.text}, a copy of s0, says: NOPERM".encode() in c.resp(
+            "CONFIG", "SET", "maxmemory-samples", 9)
