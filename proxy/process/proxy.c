@@ -23,6 +23,7 @@
 #include "proxy/process/saved_topology.h"
 #include "proxy/process/stats_files.h"
 #include "proxy/process/takeover.h"
+#include "proxy/redis/element_file.h"
 #include "proxy/snapshot/addresses.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/searches.h"
@@ -159,6 +160,16 @@ static void proxy_replay(struct proxy *p)
 		mailbox_post(&p->workers[0]->mail, &(struct mail){ .kind = WORKER_REPLAY, .p = b });
 }
 
+/* After an upgrade, the process before writes its file when this one serves already. */
+static void proxy_adopt_elements(struct proxy *p)
+{
+	if (!p->shared.element_folder || !p->process.ready || p->stopping || p->stopped) return;
+	json_t *list = element_file_take(p->shared.element_folder);
+	if (list)
+		mailbox_post(&p->workers[0]->mail,
+			     &(struct mail){ .kind = WORKER_PUT_BACK, .p = list });
+}
+
 static void proxy_on_mail(void *owner, const struct mail *m)
 {
 	struct proxy *p = owner;
@@ -200,6 +211,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);
 	if (p->control) p->hooks->restore_files(p);
 	proxy_replay(p);
+	proxy_adopt_elements(p);
 	copies_report_to_stats(p, 0);
 	fault_watch_run(&p->fault_watch, p->snapshot);
 	if (p->shared.history && p->snapshot) client_sample_mcrouter_stats(&p->shared, p->snapshot);
@@ -347,6 +359,7 @@ static enum err proxy_start_workers(struct proxy *p)
 		p->shared.history = mcrouter_history_new(clock_now_us());
 	const char *spool = p->config->proxy.spool;
 	p->shared.spool = spool ? spool_open(spool, p->config->proxy.spool_format, n) : NULL;
+	p->shared.element_folder = proxy_element_folder(&p->config->proxy);
 	p->shared.listener_clients = calloc(LISTENERS_MAX, sizeof(uint32_t));
 	if (!p->workers || !p->shared.listener_clients) return ERR_NOMEM;
 	for (uint32_t i = 0; i < n; i++) {
@@ -514,5 +527,6 @@ void proxy_fini(struct proxy *p)
 	config_free(&p->config);
 	free(p->workers);
 	free(p->shared.listener_clients);
+	free(p->shared.element_folder);
 	io_loop_fini(&p->loop);
 }

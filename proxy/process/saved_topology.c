@@ -21,6 +21,14 @@ static char *topology_file_path(const struct proxy_spec *spec)
 	return path;
 }
 
+char *proxy_element_folder(const struct proxy_spec *spec)
+{
+	char *topology = topology_file_path(spec), *folder = NULL;
+	if (topology && asprintf(&folder, "%s.elements", topology) < 0) folder = NULL;
+	free(topology);
+	return folder;
+}
+
 /* Not sorted: the order of a PrefixRoute's routes says whose answer counts. */
 static void topology_text(const struct topology *t, struct scratch *out)
 {

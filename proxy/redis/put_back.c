@@ -1,16 +1,20 @@
 #include "proxy/redis/put_back.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "proxy/redis/element_file.h"
 #include "proxy/redis/pop_undo.h"
 #include "proxy/server/backlog.h"
 
 enum {
 	PUT_BACK_US = 100000,
 	PUT_BACK_TRIES = 600, /* a minute */
-	KEY_SHOWN_MAX = 100,  /* bytes of a key in the log */
+	INQUEST_US = 500000,
+	KEY_SHOWN_MAX = 100, /* bytes of a key in the log */
 };
 
 static int key_shown(struct slice key)
@@ -20,6 +24,7 @@ static int key_shown(struct slice key)
 
 /* Elements on their way back. */
 struct put_back {
+	struct inquest inquest; /* must be first */
 	LIST_ENTRY(put_back) entry;
 	struct wait_sender by;
 	struct io_timer timer;
@@ -28,6 +33,8 @@ struct put_back {
 	/* Only this server (pool_server.id) may get the elements; 0: any may. Its replica may have
 	 * missed the pop, and would have the elements twice. */
 	uint64_t primary_id;
+	char *unproven_at; /* this server must first prove that it has the pop; or NULL */
+	struct write_origin origin;
 	uint32_t tries;
 	bool is_stray; /* no listener is known, so the name of its pool counts */
 	bool is_new;   /* it has not been sent yet */
@@ -38,6 +45,7 @@ static void put_back_free(struct put_back *b)
 {
 	io_timer_stop(&b->timer);
 	LIST_REMOVE(b, entry);
+	free(b->unproven_at);
 	free(b);
 }
 
@@ -48,8 +56,9 @@ static void put_back_lose(struct put_back *b, const char *why)
 	if (root) wait_count(b->by.worker, root->pool, POOL_pops_lost);
 	const struct slice key = b->q.argv[b->q.first_key];
 	log_warn("an element of '%.*s' %s, and %s", key_shown(key), key.p,
-		 b->primary_id ? "may be lost: no replica confirmed its pop"
-			       : "is lost: the client that it was taken for has gone",
+		 b->primary_id || b->unproven_at
+		     ? "may be lost: no replica confirmed its pop"
+		     : "is lost: the client that it was taken for has gone",
 		 why);
 	put_back_free(b);
 }
@@ -80,7 +89,8 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 	if (a->err == ERR_UNCONFIRMED || (!a->err && a->kind != REPLY_ERROR)) {
 		wait_count(w, req->pool, POOL_put_back);
 		put_back_free(b);
-	} else if (was_not_done(req, a) && ++b->tries < PUT_BACK_TRIES) {
+	} else if (was_not_done(req, a) && ((a->err && req->pool->has_replicas && !b->primary_id) ||
+					    ++b->tries < PUT_BACK_TRIES)) {
 		w->waits.takes++; /* until it is sent again */
 		io_timer_set(&b->timer, PUT_BACK_US);
 	} else {
@@ -96,6 +106,51 @@ static bool pool_has_primary(const struct server_pool *pool, uint64_t id)
 		if (pool->servers[i].id == id) return true;
 	return (pool->next && pool_has_primary(pool->next, id)) ||
 	       (pool->failover && pool_has_primary(pool->failover->pool, id));
+}
+
+static void put_back_send(struct put_back *b);
+
+static void put_back_on_inquest(struct inquest *q, const struct inquest_findings *found)
+{
+	struct put_back *b = (struct put_back *)q;
+	struct worker *w = b->by.worker;
+	if (!found || w->stopping) {
+		io_timer_set(&b->timer, INQUEST_US);
+		return;
+	}
+	w->waits.takes--;
+	if (!inquest_proves(found, &b->origin)) {
+		put_back_lose(b, "its server has another primary");
+		return;
+	}
+	free(b->unproven_at);
+	b->unproven_at = NULL;
+	put_back_send(b);
+}
+
+static struct dest *pool_find_server(const struct snapshot_view *view,
+				     const struct server_pool *pool, const char *name)
+{
+	for (; pool; pool = pool->next)
+		for (uint32_t i = 0; i < pool->spec->server_count; i++)
+			if (strcmp(pool->spec->servers[i].ring_name, name) == 0)
+				return view->dests[pool->dest_base + i];
+	return NULL;
+}
+
+static void put_back_ask_proof(struct put_back *b)
+{
+	struct worker *w = b->by.worker;
+	const struct route *root = view_pool_root(w->core.view, b->pool);
+	struct dest *d = root ? pool_find_server(w->core.view, root->pool, b->unproven_at) : NULL;
+	if (!d) {
+		put_back_lose(b, "its server is gone");
+		return;
+	}
+	w->waits.takes++; /* until the inquest has findings */
+	b->inquest.on_end = put_back_on_inquest;
+	if (d->server->addr.len > 0) inquest_begin(&b->inquest, d, b->by.lane);
+	else io_timer_set(&b->timer, INQUEST_US);
 }
 
 static void put_back_send(struct put_back *b)
@@ -116,7 +171,8 @@ static void put_back_resume(struct put_back *b)
 	struct worker *w = b->by.worker;
 	b->is_new = false;
 	io_timer_stop(&b->timer);
-	put_back_send(b);
+	if (b->unproven_at) put_back_ask_proof(b);
+	else put_back_send(b);
 	w->waits.takes--;
 }
 
@@ -133,15 +189,40 @@ void put_backs_send(struct worker *w)
 	struct put_back *b, *next;
 	LIST_FOREACH_SAFE (b, &w->waits.put_backs, entry, next) {
 		if (!b->is_new) break;
-		put_back_resume(b);
+		/* A worker that ends reads no more replies. */
+		if (!w->stopping || (w->core.view && !b->unproven_at)) put_back_resume(b);
 	}
+}
+
+/* The file has the oldest first. Elements that only one primary may get cannot be kept: the next
+ * process does not know `primary_id`. */
+static bool put_backs_save(const struct worker *w)
+{
+	char name[NAME_MAX];
+	const struct put_back *b = NULL;
+	json_t *newest_first = json_array(), *list = json_array();
+	LIST_FOREACH (b, &w->waits.put_backs, entry) {
+		const struct kept_elements kept = { b->pool, b->unproven_at, b->origin, b->q };
+		if (!b->primary_id) element_list_add(newest_first, &kept);
+	}
+	for (size_t i = json_array_size(newest_first); i > 0; i--)
+		json_array_append(list, json_array_get(newest_first, i - 1));
+	snprintf(name, sizeof(name), "%s-%u", w->shared->client_name, w->core.index);
+	const bool is_saved =
+	    json_array_size(list) > 0 && element_file_write(w->shared->element_folder, name, list);
+	json_decref(newest_first);
+	json_decref(list);
+	return is_saved;
 }
 
 void put_backs_close(struct worker *w)
 {
-	while (!LIST_EMPTY(&w->waits.put_backs)) {
+	const bool is_saved = w->shared->element_folder && put_backs_save(w);
+	struct put_back *b, *next;
+	LIST_FOREACH_SAFE (b, &w->waits.put_backs, entry, next) {
 		w->waits.takes--;
-		put_back_lose(LIST_FIRST(&w->waits.put_backs), "the proxy ends");
+		if (is_saved && !b->primary_id) put_back_free(b);
+		else put_back_lose(b, "the proxy ends");
 	}
 }
 
@@ -210,6 +291,23 @@ void put_back_in_doubt(const struct wait_sender *by, const struct wait_command *
 		 key_shown(req->key), req->key.p, a->server, err_text(a->err));
 }
 
+static void put_back_kept(void *ctx, const struct kept_elements *kept)
+{
+	const struct wait_sender by = { .worker = ctx, .resp = 2 };
+	struct put_back *b = put_back_new(&by, kept->pool, &kept->undo, 0);
+	b->is_stray = true;
+	b->unproven_at = kept->server ? xstrdup(kept->server) : NULL;
+	b->origin = kept->origin;
+	io_timer_set(&b->timer, 0);
+}
+
+void put_backs_adopt(struct worker *w, const json_t *list)
+{
+	const size_t bad_count = element_list_each(list, put_back_kept, w);
+	if (bad_count > 0)
+		log_error("the elements of %zu pops are lost: their file is damaged", bad_count);
+}
+
 void put_back_stray(struct core *core, const struct stray_pop *stray)
 {
 	struct worker *w = (struct worker *)((char *)core - offsetof(struct worker, core));
@@ -222,6 +320,9 @@ void put_back_stray(struct core *core, const struct stray_pop *stray)
 		wait_count(w, stray->pool, POOL_pops_lost);
 		log_warn("an element of '%.*s' may be lost: no primary has confirmed its pop",
 			 key_shown(q->argv[q->first_key]), q->argv[q->first_key].p);
+	} else if (stray->fate == STRAY_UNPROVEN) {
+		put_back_kept(w, &(struct kept_elements){ stray->pool->spec->name, stray->server,
+							  *stray->origin, *q });
 	} else {
 		struct put_back *b =
 		    put_back_new(&by, stray->pool->spec->name, q,

@@ -1,6 +1,7 @@
 /* put_back.h - elements that a pop took, and that no client can get, return to their key.
  *
- * While keys move, or the server is away, the push is tried again for a minute.
+ * While keys move, or the server is away, the push is tried again: for a minute, and in a pool with
+ * replicas until it is done. What is left when the worker ends goes into a file: element_file.h.
  *
  * Threads:   the worker's own.
  * Ownership: the elements are copied into a list of the worker.
@@ -8,6 +9,8 @@
  */
 #ifndef TWINRING_PROXY_REDIS_PUT_BACK_H
 #define TWINRING_PROXY_REDIS_PUT_BACK_H
+
+#include <jansson.h>
 
 #include "proxy/redis/wait_request.h"
 
@@ -28,7 +31,9 @@ void put_back_stray(struct core *core, const struct stray_pop *stray);
 /* At the end of the turn. The element that was taken last leaves first, so a list gets its order
  * back. */
 void put_backs_send(struct worker *w);
-/* The worker ends: elements that are still on their way back are lost. */
+/* Put back what an earlier process has left. `list` is of element_file_take(). */
+void put_backs_adopt(struct worker *w, const json_t *list);
+/* The worker ends. */
 void put_backs_close(struct worker *w);
 
 #endif

@@ -11,8 +11,7 @@
 
 enum {
 	WAIT_DEFAULT_US = 5000000, /* in a pool without `timeout_ms` */
-	STRAY_US = 600000000,
-	PAUSE_MIN_US = 5000, /* between two tries; it doubles */
+	PAUSE_MIN_US = 5000,	   /* between two tries; it doubles */
 	PAUSE_MAX_US = 80000,
 };
 
@@ -255,6 +254,8 @@ static void entry_give_up_pop(const struct entry *e, enum stray_fate fate, struc
 	const struct stray_pop pop = { .fate = fate,
 				       .pool = b->dest->pool,
 				       .primary_id = e->primary_id,
+				       .server = b->dest->server->spec->ring_name,
+				       .origin = &e->origin,
 				       .lane = (uint32_t)b->key.client,
 				       .command = e->command,
 				       .reply = reply };
@@ -322,7 +323,7 @@ static void entry_go_astray(struct entry *e, enum entry_state state, struct answ
 {
 	a.in_doubt = NULL;
 	entry_set_state(e, state);
-	e->until_us = core_now(e->backlog->core) + STRAY_US;
+	e->until_us = UINT64_MAX;
 	entry_answer(e, &a);
 }
 
@@ -381,10 +382,10 @@ static bool entry_on_doubt(struct entry *e, struct request *try, const struct an
 		return true;
 	}
 	/* After a lost connection the address may have another process. */
+	enum stray_fate fate = a->err == ERR_UNCONFIRMED_LOST ? STRAY_IN_DOUBT : STRAY_AT_PRIMARY;
+	if (pool_is_coordinated(b->dest->pool->spec)) fate = STRAY_UNPROVEN;
 	if (is_plain_pop && entry_has_elements(e) && e->patience != PATIENCE_NONE)
-		entry_give_up_pop(
-		    e, a->err == ERR_UNCONFIRMED_LOST ? STRAY_IN_DOUBT : STRAY_AT_PRIMARY,
-		    e->reply.bytes);
+		entry_give_up_pop(e, fate, e->reply.bytes);
 	entry_end(e, *a);
 	return false;
 }
@@ -650,6 +651,10 @@ static uint64_t backlog_review(struct backlog *b, bool has_server)
 		} else if (is_over && has_server && e->state == ENTRY_HELD &&
 			   entry_has_elements(e)) {
 			entry_go_astray(e, ENTRY_STRAY, entry_failure(e, e->err));
+		} else if (is_over && entry_has_elements(e)) {
+			entry_give_up_pop(e, STRAY_UNPROVEN, e->reply.bytes);
+			entry_end(e, entry_failure(e, e->err));
+			continue;
 		} else if (is_over) {
 			entry_end_in_doubt(e);
 			continue;

@@ -12,7 +12,7 @@
  * Order:     a request stops waiting when a later write of its client has run, or may have. A read
  *            that has run before an earlier waiting request is sent again.
  * Time:      a request waits, or is held, until its `timeout_ms` is over; without one for 5 s. It
- *            keeps its snapshot in use, so a ring change waits for it.
+ *            keeps its snapshot in use, so a ring change waits for it. A stray pop has no limit.
  *
  * Threads:   the worker's own.
  * Ownership: the backlog holds a request as a connection would (REQ_QUEUED). Its bytes are in
@@ -22,7 +22,7 @@
 #ifndef TWINRING_PROXY_SERVER_BACKLOG_H
 #define TWINRING_PROXY_SERVER_BACKLOG_H
 
-#include "proxy/server/destination.h"
+#include "proxy/server/inquest.h"
 
 /* What a connection knows of a reply that it cannot deliver yet. */
 struct early_reply {
@@ -38,6 +38,7 @@ struct early_reply {
 enum stray_fate {
 	STRAY_CONFIRMED,  /* every later primary has the pop */
 	STRAY_AT_PRIMARY, /* only `primary_id` is known to have it */
+	STRAY_UNPROVEN,	  /* the backlog ends, but a later inquest may still find it */
 	STRAY_IN_DOUBT,	  /* the primary may lack it, and would then have the elements twice */
 };
 
@@ -46,6 +47,8 @@ struct stray_pop {
 	enum stray_fate fate;
 	const struct server_pool *pool;
 	uint64_t primary_id; /* pool_server.id */
+	const char *server;  /* its name in the ring */
+	const struct write_origin *origin;
 	uint32_t lane;
 	struct slice command, reply;
 };

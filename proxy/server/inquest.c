@@ -28,7 +28,7 @@ static void on_label(struct frame *f, struct request *req, const struct answer *
 {
 	struct inquest *q = f->owner;
 	struct buf *replication = q->replication;
-	struct inquest_findings found = { .replication = q->text };
+	struct inquest_findings found = { .replication = q->text, .has_run_id = q->asks_run_id };
 	const bool has_found =
 	    replication != NULL && is_text(a) && label_parse(resp_text(a->bytes), &found.label);
 	q->replication = NULL;
@@ -61,10 +61,12 @@ void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane)
 	const struct frame last = { .reply = on_label, .owner = q };
 	struct scratch get = { 0 };
 	q->is_open = true;
+	q->asks_run_id = d->server->copy == NULL;
 	resp_put_get_label(&get);
 	const bool has_room = dest_has_room(d, lane, 2);
 	if (has_room && ask(d, lane, (struct frame){ .reply = on_replication, .owner = q },
-			    SLICE("*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n"))) {
+			    q->asks_run_id ? SLICE("*1\r\n$4\r\nINFO\r\n")
+					   : SLICE("*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n"))) {
 		ask(d, lane, last, scratch_slice(&get));
 	} else {
 		struct request *req = request_new_own(d->core, &resp_command_at(RESP_LABEL)->op,
@@ -89,6 +91,10 @@ bool inquest_proves(const struct inquest_findings *found, const struct write_ori
 {
 	const struct label *label = &found->label;
 	if (write->process[0] == '\0' || label->term < write->term) return false;
+	if (found->has_run_id &&
+	    (label->process[0] == '\0' || !memmem(found->replication.p, found->replication.n,
+						  label->process, strlen(label->process))))
+		return false;
 	if (strcmp(label->process, write->process) == 0) return has_stayed_primary(found, write);
 	return strcmp(label->heir_of, write->process) == 0 && label->heir_since <= write->term;
 }

@@ -7,7 +7,8 @@
  *   - the process that ran the write, and has followed no other primary since; or
  *   - the heir of that process, by a planned promotion: common/model/pool/label.h.
  *
- * Only for pools with a coordinator.
+ * Only for pools with a coordinator. Where the server has no replica any more, the label may name
+ * an earlier process, so the inquest reads the run_id too.
  *
  * Threads:   the worker's own.
  * Ownership: the caller keeps the struct until `on_end` was called.
@@ -29,12 +30,13 @@ struct write_origin {
 struct inquest_findings {
 	struct label label;
 	struct slice replication; /* the text of INFO */
+	bool has_run_id;	  /* in that text */
 };
 
 struct inquest {
 	/* `found` NULL: the inquest has failed. */
 	void (*on_end)(struct inquest *q, const struct inquest_findings *found);
-	bool is_open;
+	bool is_open, asks_run_id;
 	struct buf *replication; /* the first reply; or NULL */
 	struct slice text;	 /* in it */
 };

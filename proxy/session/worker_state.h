@@ -28,6 +28,7 @@ enum worker_mail {
 	WORKER_TRACE,	  /* p: struct trace, one reference                             */
 	WORKER_TOUR,	  /* p: struct tour, the receiver's: redis/client_commands.c           */
 	WORKER_REPLAY,	  /* p: struct spool_batch: send it, and give it back           */
+	WORKER_PUT_BACK,  /* p: json_t, one reference: element_file_take()              */
 	WORKER_TKO,	  /* id: index of a destination; number: as of MAIN_TKO         */
 	WORKER_LOOKED_UP, /* a name that some worker waits for has been looked up */
 	WORKER_STOP,	  /* close what is left and end the thread                      */
@@ -44,6 +45,7 @@ struct worker_shared {
 	const char *client_name;	  /* of our connections to servers; NULL: none */
 	uint64_t lease_until_us;	  /* atomic; clock_boot_us(); 0: never granted */
 	struct spool *spool;		  /* deletes for servers that are down; or NULL */
+	char *element_folder;		  /* redis/element_file.h; NULL: none */
 	struct mcrouter_history *history; /* NULL: the program is not called mcrouter */
 	uint64_t config_tried_s;	  /* atomic; wall clock: the last reload; 0: none */
 	uint64_t config_failures;	  /* atomic: reloads that were refused */

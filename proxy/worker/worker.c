@@ -159,6 +159,10 @@ static void worker_on_mail(void *owner, const struct mail *m)
 	case WORKER_REPLAY:
 		if (!w->stopping) spool_send(&w->core, m->p);
 		break;
+	case WORKER_PUT_BACK:
+		put_backs_adopt(w, m->p);
+		json_decref(m->p);
+		break;
 	case WORKER_TKO:
 		if (!w->stopping) dest_on_news(w->core.view->dests[m->id], (enum err)m->number);
 		break;

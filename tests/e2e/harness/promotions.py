@@ -114,13 +114,13 @@ class Fleet:
         doc["servers"] = [self.entry(name) for name in self.copies]
         self.plane.set_spec({key: value for key, value in doc.items() if value is not None})
 
-    def start(self, agents=1, **agent_options):
+    def start(self, agents=1, proxy_options=None, **agent_options):
         """The first agent coordinates, and the last one has the proxy."""
         self.write_spec()
         self.agents = [self.plane.agent(**agent_options)]
         self.plane.wait_status("ok", seconds=20)
         self.agents += self.plane.agents(agents - 1, **agent_options)
-        self.proxy = self.plane.proxy(self.agents[-1])
+        self.proxy = self.plane.proxy(self.agents[-1], proxy_options=proxy_options)
         for name, copies in self.copies.items():
             if len(copies) > 1:
                 self.wait_whole(name)

@@ -12,6 +12,7 @@ from harness.promotions import OK, Fleet
 from harness.wire import bulk, command, decode
 
 CLIENTS = 8
+JOBS = [b"\xff\0%d" % i for i in range(20)]
 # A busy primary has not failed.
 CALM = {"interval_ms": int(scaled(2000)), "timeout_ms": int(scaled(2000))}
 
@@ -193,3 +194,61 @@ def test_every_kind_of_pop_is_delivered_or_put_back(world, plane, resp):
     assert contents() == before
     stats = fleet.proxy.stats()["p"]
     assert stats["pops_lost"] == 0 and stats["s0"]["confirmed_later"] > 0
+
+
+def strand_pops(world, plane):
+    """Half of a list is popped while no replica confirms."""
+    fleet = Fleet(world, plane, health=CALM, timeout_ms=int(scaled(500)), write_copies_min=2)
+    fleet.start(proxy_options={"shutdown_timeout_ms": 200})
+    c, [replica] = client_of(world, fleet), fleet.replicas()
+    assert c.resp("RPUSH", "q", *JOBS) == b":20\r\n"
+    replica.pause()
+    assert all(r.startswith(b"-UNCONFIRMED ") for r in c.resp_all([("LPOP", "q")] * 10))
+    return fleet, replica
+
+
+def wait_jobs(world, fleet, counter):
+    wait_for(lambda: fleet.proxy.stats()["p"][counter] == 10, patience(30), counter)
+    assert decode(client_of(world, fleet).resp("LRANGE", "q", 0, -1)) == JOBS
+
+
+def test_elements_outlast_their_proxy(world, plane):
+    fleet, replica = strand_pops(world, plane)
+    fleet.proxy.stop()
+    [path] = fleet.agents[0].run_dir.glob("*.elements/*.json")
+    # As in an upgrade, the file comes when the next process serves already.
+    aside = path.rename(world.dir / "aside")
+    path.with_name("other.json").write_text('{"format": 4, "pops": [{"pool": "p"}, 1]}')
+    path.with_name("cut.json").write_bytes(aside.read_bytes()[:-9])
+    fleet.proxy.launch()
+    wait_for(lambda: "2 pops are lost" in fleet.proxy.log(), patience(20), "the bad entries")
+    aside.rename(path)
+    wait_for(lambda: [p.name for p in path.parent.iterdir()] == ["cut.json.damaged"], patience(20),
+             "the proxy to take the file")
+    fleet.proxy.stop()  # still without proof
+    fleet.proxy.launch()
+    replica.resume()
+    wait_jobs(world, fleet, "put_back")
+
+
+@pytest.mark.slow
+def test_elements_go_back_when_the_silent_replica_is_removed(world, plane):
+    fleet, _ = strand_pops(world, plane)
+    fleet.copies["s0"] = [fleet.primary()]
+    fleet.write_spec(write_copies_min=None)
+    wait_jobs(world, fleet, "put_back")
+
+
+@pytest.mark.slow
+def test_kept_elements_do_not_go_to_a_primary_that_may_lack_their_pop(world, plane):
+    fleet, replica = strand_pops(world, plane)
+    primary = fleet.primary()
+    fleet.proxy.stop()
+    primary.kill()
+    replica.resume()
+    fleet.wait_promoted(primary)
+    left = replica.call("LRANGE", "q", 0, -1)
+    primary.restart()
+    fleet.proxy.launch()
+    wait_for(lambda: fleet.proxy.stats()["p"]["pops_lost"] == 10, patience(30), "the verdict")
+    assert replica.call("LRANGE", "q", 0, -1) == left
