@@ -251,6 +251,7 @@ run_parts() { # PART...
 		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-10}" ;;
 		# Known actions, so that a failure comes from the last change.
 		chaos) timed "the whole system at random" run_chaos --seconds 120 --seed 2002 ;;
+		chaos-replicas) timed "replicas at random" run_chaos --seconds 300 --replicas ;;
 		# New actions, and no program may keep growing.
 		chaos-long) timed "half an hour at random" run_chaos --seconds 1800 --watch-memory ;;
 		all) run_all ;;
@@ -280,7 +281,7 @@ run_long() {
 	in_background chaos-long
 	# These tests compute. More of them at a time, or the models beside them, overload two cores.
 	timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-4}"
-	run_parts chaos model libfuzzer
+	run_parts chaos chaos-replicas model libfuzzer
 	wait_for_background
 }
 
@@ -289,7 +290,7 @@ asked() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; } # PART|PART...
 # So that later complaints are about the code and not about the machine.
 check_packages() {
 	local missing need=unit
-	! asked 'model|model-quick|e2e|chaos|chaos-long|all' || need=check
+	! asked 'model|model-quick|e2e|chaos|chaos-long|chaos-replicas|all' || need=check
 	! asked 'long|libfuzzer' || need=long
 	if asked lint; then need=$([ ${#parts[@]} -eq 1 ] && echo lint || echo all); fi
 	missing=$(deploy/install-deps.sh -n "$need")
@@ -307,7 +308,7 @@ build_programs() {
 	local targets=(all)
 	! asked 'e2e|all|long' || targets+=(check-build-e2e)
 	build "${targets[@]}" || return
-	! asked 'chaos|chaos-long|long' || build MODE=release check-build-chaos
+	! asked 'chaos|chaos-long|chaos-replicas|long' || build MODE=release check-build-chaos
 }
 
 trap stop_background EXIT

@@ -530,6 +530,24 @@ START_TEST(a_pop_that_is_confirmed_too_late_is_put_back_at_the_heir)
 }
 END_TEST
 
+START_TEST(an_element_waits_for_its_proof_for_an_hour)
+{
+	struct sock *c = start_unchecked(pops[0].pop, pops[0].reply);
+	pass_ms(1000);
+	sim_take_line(c, "-UNCONFIRMED");
+	for (uint32_t minute = 0; minute < 60; minute++) {
+		sim_pass_ms(60000);
+		pass_ms(10);
+	}
+	ck_assert_uint_eq(sim_pool_metric(POOL_pops_lost), 0);
+	promote_as_planned(5);
+	replies(1, ":1\r\n", ":1\r\n");
+	pass_ms(3000);
+	answered(1, pops[0].push);
+	stop();
+}
+END_TEST
+
 START_TEST(a_pop_is_delivered_when_the_replica_is_back)
 {
 	struct sock *c = start(NO_TIMEOUT);
@@ -613,6 +631,7 @@ int main(void)
 	tcase_add_test(t, a_write_behind_a_wait_that_the_demotion_ends_has_not_run);
 	tcase_add_loop_test(t, a_pop_that_is_confirmed_too_late_is_put_back_at_the_heir, 0,
 			    sizeof(pops) / sizeof(pops[0]));
+	tcase_add_test(t, an_element_waits_for_its_proof_for_an_hour);
 	tcase_add_loop_test(t, a_pop_is_delivered_when_the_replica_is_back, 0, 2);
 	tcase_add_test(t, a_pop_whose_reply_comes_too_late_is_put_back);
 	tcase_add_loop_test(t, without_a_coordinator_an_element_goes_back_to_the_same_primary_only,
