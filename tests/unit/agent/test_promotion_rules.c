@@ -6,6 +6,7 @@
 #include "agent/promote/admission.h"
 #include "agent/promote/counting.h"
 #include "agent/promote/rules.h"
+#include "common/model/pool/replication.h"
 
 enum { SECOND_US = 1000000 };
 
