@@ -117,7 +117,7 @@ bool watch_fetch_must_wait(struct client_conn *c, const struct command *cmd)
 	}
 	if (entry == NULL || !has_moving_keys(entry->pool) || !will_run(c, entry, cmd))
 		return false;
-	if (cmd->info->id == RESP_EXEC) fetch_for_exec(c, entry);
+	if (cmd->info->id == RESP_EXEC && c->guard != NULL) fetch_for_exec(c, entry);
 	for (uint32_t i = 0; i < cmd->key_count; i++)
 		fetch_key(c, entry, command_key(cmd, i), RESP_FETCH);
 	return c->guard != NULL && c->guard->fetch.pending > 0;
