@@ -3,6 +3,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_prefix.h"
 #include "proxy/redis/info.h"
+#include "proxy/redis/key_cursor.h"
 #include "proxy/redis/local.h"
 #include "proxy/redis/scan.h"
 
@@ -56,7 +57,7 @@ const char *queued_refusal(const struct client_conn *c, const struct route *entr
 
 enum queued_form queued_form_of(const struct route *entry, const struct op_info *info)
 {
-	if (info->route != OP_LOCAL) return QUEUED_PLAIN;
+	if (info->route != OP_LOCAL) return info->has_cursor ? QUEUED_EDITED : QUEUED_PLAIN;
 	switch (info->local) {
 	case LOCAL_PING:
 	case LOCAL_ECHO:
@@ -104,6 +105,8 @@ void queued_put_request(const struct client_conn *c, const struct route *entry,
 	const struct op_info *info = cmd->info;
 	if (info->local == LOCAL_WAIT || info->local == LOCAL_REPLICAS) {
 		put_with_short_timeout(cmd, out);
+	} else if (info->has_cursor) {
+		key_cursor_put_request(cmd, out);
 	} else if (info->id == RESP_KEYS) {
 		resp_put_head(out, '*', 2);
 		resp_put_bulk(out, SLICE("KEYS"));
@@ -168,7 +171,8 @@ void queued_put_result(const struct request *exec, const struct command *cmd, st
 	const struct op_info *info = cmd->info;
 	if (info->id == RESP_KEYS && put_keys(result, exec->prefix_bytes, out)) return;
 	if (info->id == RESP_SCAN && scan_put_queued_result(exec, result, out)) return;
-	if (info->local == LOCAL_INFO || info->local == LOCAL_CONFIG_GET)
+	if (info->has_cursor) key_cursor_put_result(exec, cmd, result, out);
+	else if (info->local == LOCAL_INFO || info->local == LOCAL_CONFIG_GET)
 		put_completed(exec, cmd, result, out);
 	else if (info->id == RESP_XREAD_BLOCK || info->id == RESP_XREADGROUP_BLOCK)
 		resp_put_without_prefix(out, RESP_XREAD, result, exec->prefix_bytes);

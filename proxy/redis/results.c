@@ -55,7 +55,9 @@ void client_expect_results(struct request *req, const struct route *entry, struc
 				      .form = queued_form_of(entry, cmd.info) };
 		scratch_clear(&form);
 		if (e.form != QUEUED_PLAIN) {
-			queued_put_request(c, entry, &cmd, &form);
+			/* The result of HSCAN depends on the client's own cursor. */
+			if (cmd.info->has_cursor) scratch_puts(&form, cmd.head);
+			else queued_put_request(c, entry, &cmd, &form);
 			c->holds |= HOLD_STEPS; /* the result may depend on the client's state */
 		}
 		e.text_bytes = (uint32_t)form.n;

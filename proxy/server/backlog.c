@@ -292,6 +292,7 @@ static struct answer entry_kept_answer(const struct entry *e)
 				.buf = e->reply.buf,
 				.kind = e->reply.kind,
 				.hits = e->reply.hits,
+				.tag = e->reply.tag,
 				.server = e->backlog->dest->server->spec->ring_name };
 }
 
@@ -355,7 +356,7 @@ static void entry_on_reply(struct entry *e, const struct answer *a)
 		return;
 	}
 	/* The reply stays good if the earlier requests never run. */
-	struct early_reply kept = { .kind = a->kind, .hits = a->hits };
+	struct early_reply kept = { .kind = a->kind, .hits = a->hits, .tag = a->tag };
 	if (!core_is_low(b->core))
 		kept.buf = buf_hold(&b->core->bufs, a->buf, a->bytes, &kept.bytes);
 	entry_drop_reply(e);

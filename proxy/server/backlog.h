@@ -30,6 +30,7 @@ struct early_reply {
 	struct buf *buf; /* `bytes` lie in it */
 	enum reply_kind kind;
 	uint32_t hits;
+	uint16_t tag;
 	enum err refusal; /* the request has not run; or ERR_NONE */
 	bool needs_check;
 	bool has_not_written; /* with `needs_check`: it waits only because of `reads: confirmed` */

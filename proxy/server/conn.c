@@ -726,7 +726,7 @@ static inline __attribute__((always_inline)) void conn_pop(struct conn *c, struc
 static void conn_tag_answer(struct conn *c, const struct request *req, struct answer *a)
 {
 	struct scratch *out = &c->core->aside;
-	a->tag = c->tag;
+	a->tag = c->dest->pool->codec->protocol == PROTOCOL_REDIS ? dest_scan_tag(c->dest) : c->tag;
 	if (!c->tag || a->kind != REPLY_HIT || !(req->info->tags & OP_TAGS_REPLY)) return;
 	scratch_clear(out);
 	c->dest->pool->codec->tag_reply(req->info, a->bytes, c->tag, out);

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -538,6 +539,7 @@ void dest_follow_name(struct dest *d)
 	/* A probe that is under way at the old address is dealt with when it ends. */
 	if (d->probe && d->probe->state != CONN_READY) conn_follow_name(d->probe, &addresses);
 	if (addresses.count == 0) d->addr.len = 0;
+	d->has_one_address = addresses.count == 1;
 	if (addresses.count == 0 || net_addr_equal(&d->addr, &addresses.items[0])) return;
 	/* Two addresses that a name has at the same time lead to one server. */
 	if (!address_list_has(&addresses, &d->addr)) dest_forget_connections(d);
@@ -861,6 +863,23 @@ void dest_send(struct dest *d, struct request *req)
 	    c->count < d->fast_count_max && req->unheard_bytes == 0)
 		conn_queue(c, req);
 	else dest_send_any(d, req);
+}
+
+uint16_t dest_scan_tag(const struct dest *d)
+{
+	const struct pool_server *server = d->server;
+	char address[NET_NAME_MAX];
+	const char *name = address;
+	uint16_t port = 0;
+	if (server->copy && server->copy->process[0]) {
+		name = server->copy->process;
+	} else if (server->name && !d->has_one_address) {
+		name = server->spec->endpoint.host;
+		port = server->spec->endpoint.port;
+	} else {
+		net_addr_name(server->name ? &d->addr : &server->addr, address);
+	}
+	return (uint16_t)(1 + XXH3_64bits_withSeed(name, strlen(name), port) % DEST_SCAN_TAG_MAX);
 }
 
 uint16_t dest_tag(const struct dest *d, const struct request *req)

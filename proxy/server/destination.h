@@ -86,6 +86,7 @@ struct dest {
 	struct quirks quirks;
 	struct dest_progress progress;
 	struct net_addr addr;	 /* of a name: the one that all of this was learnt from */
+	bool has_one_address;	 /* so every proxy uses `addr` */
 	uint32_t address_skip;	 /* for dial_next() */
 	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */
 	uint64_t confirm_log_us; /* the log may tell of a refused check again from then on */
@@ -159,6 +160,12 @@ bool dest_has_room(const struct dest *d, uint32_t lane, uint32_t count);
 
 /* The tag of the process that a request like this would go to: codec.tag(); 0: not known. */
 uint16_t dest_tag(const struct dest *d, const struct request *req);
+
+enum { DEST_SCAN_TAG_MAX = 60000 };
+
+/* Redis: a number from 1 to DEST_SCAN_TAG_MAX for the process at this destination, the same at
+ * every proxy. It comes from the run id of a copy, and else from the address. */
+uint16_t dest_scan_tag(const struct dest *d);
 
 /* Open the lanes that the pool wants open from the start. */
 void dest_preconnect(struct dest *d);

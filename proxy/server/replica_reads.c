@@ -108,8 +108,7 @@ static bool replica_can_answer(const struct request *req)
 	    info->id >= RESP_NOT_KNOWN || resp_command_of(info)->rule == RULE_SCRIPT)
 		return false;
 	/* A cursor fits one process only, and only the primary evicts keys by their last use. */
-	return info->id != RESP_HSCAN && info->id != RESP_SSCAN && info->id != RESP_ZSCAN &&
-	       info->id != RESP_TOUCH && info->id != RESP_OBJECT_IDLETIME &&
+	return !info->has_cursor && info->id != RESP_TOUCH && info->id != RESP_OBJECT_IDLETIME &&
 	       info->id != RESP_OBJECT_FREQ;
 }
 

@@ -15,6 +15,7 @@
 #include "proxy/redis/all_servers.h"
 #include "proxy/redis/blocking.h"
 #include "proxy/redis/hello.h"
+#include "proxy/redis/key_cursor.h"
 #include "proxy/redis/learning.h"
 #include "proxy/redis/own_lanes.h"
 #include "proxy/redis/pause.h"
@@ -66,7 +67,10 @@ static void request_start(struct client_conn *c, const struct route *entry,
 		client_count(c, POOL_client_protocol_err, 1);
 		client_say(c, info, cmd->error);
 		break;
-	case OP_KEY: route_send(entry, client_request(c, entry, cmd, in)); break;
+	case OP_KEY:
+		if (info->has_cursor) key_cursor_send(c, entry, cmd);
+		else route_send(entry, client_request(c, entry, cmd, in));
+		break;
 	case OP_ALL:
 		if (!client_all_answer(c, entry, cmd))
 			multi_send(core, entry, client_request(c, entry, cmd, in), cmd);

@@ -39,6 +39,9 @@ enum {
 };
 
 #define RESP_LETTER(c)
+#define HAS_CURSOR(id) ((id) == RESP_HSCAN || (id) == RESP_SSCAN || (id) == RESP_ZSCAN)
+/* A cursor fits only the server that gave it. A held read may carry such a command. */
+#define TELLS_TAG(id)  (HAS_CURSOR(id) || (id) == RESP_HELD_READ)
 
 /* clang-format off */
 static const struct resp_command rows[] = {
@@ -53,7 +56,9 @@ static const struct resp_command rows[] = {
 			.merge = merge_,                                                        \
 			.shape = T_##reply,                                                     \
 			.local = LOCAL_##local_,                                                \
-			.keep_sent = (int)T_##reply == (int)T_EXEC,                             \
+			.keep_sent = (int)T_##reply == (int)T_EXEC || TELLS_TAG(RESP_##id_),    \
+			.tags = TELLS_TAG(RESP_##id_) ? OP_TAGS_TELL : 0,                       \
+			.has_cursor = HAS_CURSOR(RESP_##id_),                                   \
 			.scripts = (int)GROUP_##group_ == (int)GROUP_SCRIPTING ||               \
 				   (int)T_##reply == (int)T_EXEC ||                             \
 				   (int)T_##reply == (int)T_HELD,                               \

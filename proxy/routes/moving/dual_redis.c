@@ -193,6 +193,7 @@ static void redis_answer_held(struct redis_flow *f, struct slice value, const st
 			       .buf = a->buf,
 			       .kind = reply.kind,
 			       .hits = reply.hits,
+			       .tag = a->tag,
 			       .server = a->server };
 	redis_count_read(f, &held, POOL_moving_misses);
 	flow_answer(&f->base, &held);
@@ -230,6 +231,7 @@ static void redis_on_read_alone(struct flow *flow, const struct answer *a)
 	}
 	if (f->held.buf) buf_unref(f->held.buf);
 	f->held.buf = buf_hold(&flow->core->bufs, a->buf, a->bytes, &f->held.bytes);
+	f->held.tag = a->tag;
 	scratch_clear(out);
 	resp_put_head(out, '*', 1 + f->key_count);
 	resp_put_bulk(out, SLICE("EXISTS"));

@@ -1,0 +1,183 @@
+#include "proxy/redis/key_cursor.h"
+
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/redis/scan.h"
+#include "proxy/routes/moving/dual.h"
+#include "proxy/routes/pool.h"
+#include "proxy/server/destination.h"
+#include "proxy/session/replies.h"
+
+/* What a client's number means:
+ *
+ *   below OURS_FIRST   a server's cursor without a tag; 0 begins a scan
+ *   below OURS_END     OURS_FIRST + the tag, the number of restarts, and the server's cursor
+ *   else               OURS_END + a server's cursor that would look like ours, or is larger
+ */
+enum { CURSOR_ARGUMENT = 2, PLACE_BITS = 27, RESTART_BITS = 3 };
+enum { TAG_SHIFT = PLACE_BITS + RESTART_BITS, RESTARTS_MAX = (1 << RESTART_BITS) - 1 };
+static const uint64_t OURS_FIRST = UINT64_C(1) << 45, OURS_END = UINT64_C(1) << 47;
+
+enum { SCAN_TAG_UNSURE = DEST_SCAN_TAG_MAX + 1 }; /* fits no server */
+
+struct key_cursor {
+	uint64_t place; /* the server's cursor */
+	uint16_t tag;	/* 0: not known */
+	uint8_t restarts;
+};
+
+struct key_scan {
+	struct request_state base;
+	struct key_cursor cursor;
+};
+
+/* False: the server gets the argument as it is. */
+static bool read_cursor(const struct command *cmd, struct key_cursor *out)
+{
+	uint64_t number = 0;
+	*out = (struct key_cursor){ 0 };
+	if (!slice_number(cmd->argv[CURSOR_ARGUMENT], &number) || number < OURS_FIRST) return false;
+	if (number >= OURS_END) {
+		out->place = number - OURS_END;
+		return true;
+	}
+	out->place = number & ((UINT64_C(1) << PLACE_BITS) - 1);
+	out->restarts = (uint8_t)(number >> PLACE_BITS & RESTARTS_MAX);
+	out->tag = (uint16_t)((number - OURS_FIRST) >> TAG_SHIFT);
+	return true;
+}
+
+static uint64_t tagged_number(struct key_cursor cursor)
+{
+	return OURS_FIRST + ((uint64_t)cursor.tag << TAG_SHIFT) +
+	       ((uint64_t)cursor.restarts << PLACE_BITS) + cursor.place;
+}
+
+static uint64_t number_of(struct key_cursor cursor)
+{
+	if (cursor.place >= OURS_FIRST) return OURS_END + cursor.place;
+	const bool fits = cursor.place > 0 && cursor.place >> PLACE_BITS == 0;
+	return fits && cursor.tag != 0 ? tagged_number(cursor) : cursor.place;
+}
+
+static void put_page(uint64_t cursor, struct slice elements, uint64_t count, struct scratch *out)
+{
+	struct scratch digits = { 0 };
+	scratch_put_u64(&digits, cursor);
+	resp_put_head(out, '*', 2);
+	resp_put_bulk(out, scratch_slice(&digits));
+	resp_put_head(out, '*', count);
+	scratch_puts(out, elements);
+	scratch_fini(&digits);
+}
+
+/* `sent`: the client's cursor. `tag`: of the server that has given `reply`. */
+static void put_reply(struct key_cursor sent, uint16_t tag, struct slice reply, struct scratch *out)
+{
+	struct key_cursor next = { .tag = tag, .restarts = sent.restarts };
+	struct slice elements = { 0 };
+	uint64_t count = 0;
+	const bool is_in_step = sent.tag == 0 || (sent.tag == tag && tag != SCAN_TAG_UNSURE);
+	if (!scan_read(reply, &next.place, &elements, &count)) {
+		scratch_puts(out, reply);
+	} else if (is_in_step && next.place <= UINT64_MAX - OURS_END) {
+		put_page(number_of(next), elements, count, out);
+	} else if (sent.restarts < RESTARTS_MAX) {
+		next = (struct key_cursor){ .restarts = sent.restarts + 1 };
+		put_page(tagged_number(next), SLICE(""), 0, out);
+	} else {
+		/* Such as a route that chooses at random: the scan would never end. */
+		scratch_puts(out, SLICE("-ERR the scan cannot go on: its steps keep reaching "
+					"different servers\r\n"));
+	}
+}
+
+static void put_with_place(const struct command *cmd, uint64_t place, struct scratch *out)
+{
+	struct scratch digits = { 0 };
+	scratch_put_u64(&digits, place);
+	resp_put_head(out, '*', cmd->argc);
+	for (uint32_t i = 0; i < cmd->argc; i++)
+		resp_put_bulk(out, i == CURSOR_ARGUMENT ? scratch_slice(&digits) : cmd->argv[i]);
+	scratch_fini(&digits);
+}
+
+static void on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct client_conn *c = f->owner;
+	if (a->err || a->kind == REPLY_ERROR) {
+		client_on_answer(f, req, a);
+		return;
+	}
+	struct scratch text = { 0 };
+	struct answer told = *a;
+	struct buf *joined = answer_join(&c->worker->core, &told);
+	put_reply(((const struct key_scan *)req->state)->cursor, a->tag, told.bytes, &text);
+	if (joined) buf_unref(joined);
+	told.bytes = scratch_slice(&text);
+	told.buf = NULL;
+	if (resp_is_error(told.bytes)) told.kind = REPLY_ERROR;
+	client_on_answer(f, req, &told);
+	scratch_fini(&text);
+}
+
+static void send_scan(struct client_conn *c, const struct route *entry, const struct command *cmd,
+		      struct key_cursor cursor)
+{
+	struct request *req = client_request(c, entry, cmd, NULL);
+	struct key_scan *scan = request_new_state(req, sizeof(*scan), NULL);
+	scan->cursor = cursor;
+	req->bottom.reply = on_answer;
+	route_send(entry, req);
+}
+
+void key_cursor_send(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	struct key_cursor cursor;
+	if (!read_cursor(cmd, &cursor)) {
+		send_scan(c, entry, cmd, cursor);
+		return;
+	}
+	/* Routes expect the key and the arguments to lie in the request's text. */
+	struct scratch text = { 0 };
+	struct parser p = { 0 };
+	struct command edited;
+	put_with_place(cmd, cursor.place, &text);
+	struct slice rest = scratch_slice(&text);
+	const bool is_read = resp_next_command(&p, &entry->pool->limits, &rest, &edited);
+	send_scan(c, entry, is_read ? &edited : cmd, cursor);
+	parser_fini(&p);
+	scratch_fini(&text);
+}
+
+void key_cursor_put_request(const struct command *cmd, struct scratch *out)
+{
+	struct key_cursor cursor;
+	if (read_cursor(cmd, &cursor)) put_with_place(cmd, cursor.place, out);
+	else scratch_puts(out, cmd->head);
+}
+
+/* The tag of the server that runs a transaction on `key`; 0: not known. */
+static uint16_t owner_tag(const struct route *entry, struct snapshot_view *view, struct slice key)
+{
+	if (entry == NULL) return 0;
+	const struct route *leaf = dual_locate_owner(entry, key, &view->core->rng);
+	if (route_leaf_server(leaf, leaf->pool) == UINT32_MAX) return 0;
+	return dest_scan_tag(view->dests[leaf->leaf]);
+}
+
+/* The reply to EXEC may come from several servers, so it has no tag. A request that waits for the
+ * next primary keeps its view: the newest view must name the same server. */
+void key_cursor_put_result(const struct request *exec, const struct command *cmd,
+			   struct slice result, struct scratch *out)
+{
+	const struct client_conn *c = exec->bottom.owner;
+	const struct route *entry = worker_entry(c->worker, c->listener);
+	struct key_cursor cursor;
+	uint16_t tag = 0;
+	read_cursor(cmd, &cursor);
+	if (entry != NULL && entry == entry->pool->root) {
+		tag = owner_tag(exec->pool->root, exec->view, cmd->key);
+		if (tag != owner_tag(entry, c->worker->core.view, cmd->key)) tag = SCAN_TAG_UNSURE;
+	}
+	put_reply(cursor, tag, result, out);
+}

@@ -1,0 +1,30 @@
+/* key_cursor.h - cursors of HSCAN, SSCAN and ZSCAN that know their server.
+ *
+ * A cursor is a place in the hash table of one process. At another one it skips elements. So the
+ * cursor that a client gets also has the tag of the server that answered: dest_scan_tag(). If the
+ * next answer comes from another server, the client gets no elements, and a cursor that begins
+ * anew. It may see an element twice, but misses none that was there all the time.
+ *
+ * The proxy keeps nothing, so any proxy can go on with a scan. Cursors stay below 10^14: they are
+ * exact as doubles, also when Lua or PHP print them. The server's cursor is in the low bits, and
+ * Redis ignores the others, so they also work in a script or at a proxy of release 0.2.0.
+ *
+ * Threads:   the worker's own.
+ * Ownership: nothing is kept; texts are appended to the caller's buffer.
+ * Errors:    a scan that has to begin anew again and again ends with an error reply.
+ */
+#ifndef TWINRING_PROXY_REDIS_KEY_CURSOR_H
+#define TWINRING_PROXY_REDIS_KEY_CURSOR_H
+
+#include "proxy/session/client_state.h"
+
+/* Sends a command that has op_info.has_cursor. */
+void key_cursor_send(struct client_conn *c, const struct route *entry, const struct command *cmd);
+
+/* Appends the command with the server's own cursor. */
+void key_cursor_put_request(const struct command *cmd, struct scratch *out);
+/* Appends what the client gets for a `result` of EXEC. `cmd`: as the client has queued it. */
+void key_cursor_put_result(const struct request *exec, const struct command *cmd,
+			   struct slice result, struct scratch *out);
+
+#endif
