@@ -46,6 +46,18 @@ static struct request *request_of_client(struct request *req)
 	return NULL;
 }
 
+struct request *fan_parent(const struct request *child)
+{
+	const struct fan *f = child->bottom.owner;
+	return child->bottom.reply == fan_on_answer ? f->parent : NULL;
+}
+
+bool fan_only_waits(const struct request *child)
+{
+	const struct handle_type *type = ((const struct fan *)child->bottom.owner)->type;
+	return type->on_answer == fan_answer || type->on_answer == fan_answer_renamed;
+}
+
 void fan_hold_client(struct fan *f)
 {
 	struct request *req = request_of_client(f->parent);

@@ -107,6 +107,11 @@ void fan_rename_answer(struct fan *f, const struct answer *a,
 void fan_send(struct fan *f, uint32_t child, enum fan_wait wait, const struct op_info *info,
 	      struct slice head, struct slice body, struct buf *in);
 
+/* The request that waits for the answer to `child`; NULL: none does, or no fan has made `child`. */
+struct request *fan_parent(const struct request *child);
+/* `child` has such a parent. Does its fan only pass the answer on, and need its handle no more? */
+bool fan_only_waits(const struct request *child);
+
 /* The request takes several steps: what its client sends later waits for the answer. */
 void fan_hold_client(struct fan *f);
 

@@ -446,8 +446,10 @@ bool multi_read_again(const struct request *req, struct slice head, struct parse
 	/* The worker's parser may hold the command of which this request is a part. */
 	*p = (struct parser){ .learnt = req->view->core->parser.learnt };
 	*cmd_out = (struct command){ 0 };
-	const bool good = req->info == &resp_command_at(RESP_TRANSACTION)->op
-			      ? resp_read_transaction(p, limits, head, RESP_TRANSACTION, cmd_out)
+	const bool is_transaction = req->info == &resp_command_at(RESP_TRANSACTION)->op ||
+				    req->info == &resp_command_at(RESP_TRANSACTION_PARTS)->op;
+	const bool good = is_transaction
+			      ? resp_read_transaction(p, limits, head, req->info->id, cmd_out)
 			      : req->pool->codec->parse_request(p, limits, head.p, head.n, &resume,
 								cmd_out, &skip) == PARSE_OK;
 	return good && cmd_out->info == req->info;

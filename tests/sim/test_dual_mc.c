@@ -575,12 +575,27 @@ START_TEST(hold_reads_the_source_and_refuses_locks)
 	sim_send(c, "get %s\r\nadd %s 0 0 1\r\na\r\ncas %s 0 0 1 7\r\na\r\n", k, k, k);
 	sim_expect(OLD, "mg %s s v f t c\r\n", k);
 	sim_send(OLD, "VA 1 s1 f3 t-1 c2\r\na\r\n");
-	sim_pass_ms(2);
-	sim_expect(c, "VALUE %s 3 1\r\na\r\nEND\r\nNOT_STORED\r\nEXISTS\r\n", k);
+	sim_pass_ms(240);
+	sim_expect(c, "VALUE %s 3 1\r\na\r\nEND\r\n", k);
+	sim_pass_ms(20);
+	sim_expect(c, "NOT_STORED\r\nEXISTS\r\n");
 	sim_send(c, "incr %s 1\r\n", k);
 	sim_pass_ms(260);
 	sim_expect(c, "SERVER_ERROR the pool's ring is changing, try again\r\n");
 	sim_expect(NEW, "%s", "");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(add_and_cas_wait_for_hold_to_end)
+{
+	struct sock *c = START(RULES("hold"));
+	sim_send(c, "add %s 0 0 1\r\na\r\ncas %s 0 0 1 7\r\na\r\n", k, k);
+	sim_pass_ms(200);
+	dual_phase(RULES("prepare"));
+	sim_expect(OLD, "add %s 0 0 1\r\na\r\ncas %s 0 0 1 7\r\na\r\n", k, k);
+	sim_send(OLD, "STORED\r\nSTORED\r\n");
+	sim_expect(c, "STORED\r\nSTORED\r\n");
 	nothing_left();
 }
 END_TEST
@@ -756,6 +771,7 @@ int main(void)
 	tcase_add_test(t, a_step_back_lets_parked_writes_run_where_they_were);
 	tcase_add_test(t, a_set_that_waited_too_long_deletes_both);
 	tcase_add_test(t, hold_reads_the_source_and_refuses_locks);
+	tcase_add_test(t, add_and_cas_wait_for_hold_to_end);
 	tcase_add_test(t, a_stop_while_writes_are_parked);
 	tcase_add_test(t, a_stop_in_the_middle_of_everything);
 	tcase_add_test(t, a_proxy_that_lost_touch);

@@ -832,14 +832,98 @@ END_TEST
 
 /* --- several keys -------------------------------------------------------------------------- */
 
+static void waits_and_is_refused(struct sock *c)
+{
+	sim_pass_ms(240);
+	silent(c);
+	sim_pass_ms(30);
+	error_is(c, "-TRYAGAIN ");
+}
+
 START_TEST(no_part_of_a_write_runs_in_hold)
 {
 	struct sock *c = start(RULES("hold"));
 	ask(c, "MSET %s x %s y", k, sim_key(0, 0));
-	error_is(c, "-TRYAGAIN ");
+	waits_and_is_refused(c);
 	ask(c, "DEL %s %s", sim_key(0, 0), k);
-	error_is(c, "-TRYAGAIN ");
+	waits_and_is_refused(c);
 	silent(OLD);
+	nothing_left();
+}
+END_TEST
+
+START_TEST(a_split_write_waits_for_hold_to_end)
+{
+	struct sock *c = start(RULES("hold"));
+	const char *stays = sim_moving(0, 0, 0);
+	ask(c, "MSET %s x %s y", k, stays);
+	sim_pass_ms(200);
+	silent(OLD);
+	phase(RULES("drain"));
+	asked(NEW, "MSET %s x", k);
+	asked(OLD, "MSET %s y", stays);
+	sim_send(NEW, "+OK\r\n");
+	sim_send(OLD, "+OK\r\n");
+	sim_expect(c, "+OK\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* PREPARE sends all of them straight to the server. */
+START_TEST(a_split_write_overtakes_no_parked_write)
+{
+	struct sock *c = start(RULES("hold"));
+	ask(c, "INCR %s", k);
+	ask(c, "INCR %s", k2);
+	ask(c, "DEL %s %s", k, k2);
+	phase(RULES("prepare"));
+	sim_expect(OLD,
+		   "*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n"
+		   "*3\r\n$3\r\nDEL\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n",
+		   strlen(k), k, strlen(k2), k2, strlen(k), k, strlen(k2), k2);
+	sim_send(OLD, ":1\r\n:1\r\n:2\r\n");
+	sim_expect(c, ":1\r\n:1\r\n:2\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(the_waits_of_a_pipeline_do_not_add_up)
+{
+	struct sock *c = start(RULES("hold"));
+	for (int i = 0; i < 3; i++) ask(c, "INCR %s", k);
+	sim_pass_ms(270);
+	for (int i = 0; i < 2; i++) sim_take_line(c, "-TRYAGAIN");
+	error_is(c, "-TRYAGAIN ");
+	nothing_left();
+}
+END_TEST
+
+/* The parts of MGET wait behind the write. The proxy acknowledges a step only when no request uses
+ * an earlier snapshot. */
+START_TEST(a_request_whose_parts_wait_keeps_no_old_snapshot)
+{
+	struct sock *c = start(RULES("hold"));
+	ask(c, "INCR %s", k);
+	ask(c, "INCR %s", k2);
+	ask(c, "MGET %s %s", k, k2);
+	phase(RULES("hold-r"));
+	ck_assert_uint_eq(sim.snapshots_alive, 1);
+	silent(c);
+	sim_stop();
+}
+END_TEST
+
+START_TEST(a_read_that_hold_cannot_answer_waits)
+{
+	struct sock *c = start(RULES("hold"));
+	ask(c, "SUNION %s %s", k, k2);
+	sock_take(OLD, OLD->out_n);
+	if (_i == 0) sim_send(OLD, HELD("1", "*0\r\n"));
+	phase(RULES("drain"));
+	if (_i == 1) sim_send(OLD, HELD("1", "*0\r\n"));
+	asked(NEW, "SUNION %s %s", k, k2);
+	sim_send(NEW, "*0\r\n");
+	sim_expect(c, "*0\r\n");
 	nothing_left();
 }
 END_TEST
@@ -923,10 +1007,10 @@ START_TEST(keys_that_end_up_apart_are_refused)
 	ask(c, "SUNION %s %s", k, stays);
 	sock_take(OLD, OLD->out_n);
 	sim_send(OLD, HELD("0", "*0\r\n"));
-	error_is(c, "-TRYAGAIN ");
+	waits_and_is_refused(c);
 	silent(NEW);
 	ask(c, "RENAME %s %s", k, stays);
-	error_is(c, "-TRYAGAIN ");
+	waits_and_is_refused(c);
 	free((char *)stays);
 	nothing_left();
 }
@@ -946,7 +1030,7 @@ START_TEST(reads_of_several_keys_in_hold_are_of_one_moment)
 		sock_take(OLD, OLD->out_n);
 		sim_send(OLD, "%s", rows[i].reply);
 		if (rows[i].then == 'e') {
-			error_is(c, "-TRYAGAIN ");
+			waits_and_is_refused(c);
 			continue;
 		}
 		if (rows[i].then == 'a') {
@@ -1493,6 +1577,11 @@ int main(void)
 	tcase_add_test(t, a_lost_source_counts_as_empty);
 	tcase_add_test(t, on_the_way_back_a_lost_server_may_have_left_a_copy);
 	tcase_add_test(t, no_part_of_a_write_runs_in_hold);
+	tcase_add_test(t, a_split_write_waits_for_hold_to_end);
+	tcase_add_test(t, a_split_write_overtakes_no_parked_write);
+	tcase_add_test(t, the_waits_of_a_pipeline_do_not_add_up);
+	tcase_add_test(t, a_request_whose_parts_wait_keeps_no_old_snapshot);
+	tcase_add_loop_test(t, a_read_that_hold_cannot_answer_waits, 0, 2);
 	tcase_add_test(t, several_keys_of_which_there_is_one);
 	tcase_add_test(t, reads_in_hold_are_answered_key_by_key);
 	tcase_add_test(t, a_script_runs_when_all_its_keys_are_there);

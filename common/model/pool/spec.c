@@ -376,6 +376,14 @@ static struct spec *spec_new(const char *label)
 	return s;
 }
 
+/* Client libraries do not repeat a write that was refused, so it waits as long as it may take. */
+static uint32_t hold_park_default_ms(uint32_t timeout_ms)
+{
+	if (timeout_ms == 0) return HOLD_PARK_UNTIMED_MS;
+	if (timeout_ms < HOLD_PARK_SHORT_MS) return HOLD_PARK_SHORT_MS;
+	return timeout_ms < HOLD_PARK_MAX_MS ? timeout_ms : HOLD_PARK_MAX_MS;
+}
+
 /* What was not given and depends on other options. */
 static void spec_finish(struct spec *s, const struct node *doc)
 {
@@ -391,6 +399,9 @@ static void spec_finish(struct spec *s, const struct node *doc)
 	if (s->transition == TRANSITION_TWO_RING && p->protocol == PROTOCOL_MEMCACHED &&
 	    node_get(doc, "cas_tags") == NULL)
 		p->cas_tags = true;
+	const struct node *moving = node_get(doc, "moving");
+	if (moving == NULL || node_get(moving, "hold_park_ms") == NULL)
+		s->moving.hold_park_ms = hold_park_default_ms(p->timeout_ms);
 	if (s->health.probe == PROBE_AUTO)
 		s->health.probe = p->protocol == PROTOCOL_REDIS ? PROBE_REDIS : PROBE_MEMCACHED;
 }
@@ -725,9 +736,9 @@ static const struct setting moving_items[] = {
 	  .def = "0", .unit = "ms",
 	  .help = "the longest time for which writes of moving keys wait; then the transition goes "
 		  "back one phase. 0: 2 s, and 1 s more for each 2,000 agents" },
-	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(moving.hold_park_ms), .max = 60000,
-	  .def = "250", .unit = "ms",
-	  .help = "how long such a write waits before it fails" },
+	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(moving.hold_park_ms),
+	  .max = HOLD_PARK_MAX_MS, .def = "(the pool's timeout_ms, from 250 to 60000; 5000 if that is 0)",
+	  .unit = "ms", .help = "how long such a write waits before it fails" },
 	{ .key = "dual_max_ms", .type = SETTING_U32, FIELD(moving.dual_max_ms), .max = NUMBER_MAX,
 	  .def = "600000", .unit = "ms",
 	  .help = "with mode cache: how long the move may make no progress; then the keys that have "

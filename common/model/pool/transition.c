@@ -207,7 +207,7 @@ static const struct setting rules_items[] = {
 	{ .key = "promote", .type = SETTING_BOOL, FIELD(promote), .def = "false" },
 	{ .key = "mark", .type = SETTING_NAME, FIELD(mark), .max = 40 },
 	{ .key = "lost", .type = SETTING_CUSTOM, FIELD(lost), .ops = &lost_ops },
-	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(hold_park_ms), .max = 60000,
+	{ .key = "hold_park_ms", .type = SETTING_U32, FIELD(hold_park_ms), .max = HOLD_PARK_MAX_MS,
 	  .def = "250" },
 	{ .key = "move_max_bytes", .type = SETTING_U64, FIELD(move_max_bytes), .max = INT64_MAX,
 	  .def = "67108864" },

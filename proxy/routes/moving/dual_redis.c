@@ -176,6 +176,12 @@ static void redis_try_again(struct redis_flow *f, const char *why)
 	flow_say(&f->base, REPLY_ERROR, (struct slice){ text, (size_t)n });
 }
 
+/* Wait for HOLD to end. */
+static void redis_park(struct redis_flow *f)
+{
+	flow_park(&f->base, f->transition->rules.hold_park_ms);
+}
+
 /* --- reads at the source ------------------------------------------------------------------ */
 
 /* The reply as the client's command would have had it outside MULTI. */
@@ -207,7 +213,7 @@ static void redis_not_held(struct redis_flow *f, int64_t present)
 	f->may_read_at_source = false;
 	if (f->rule == REDIS_IMPORT) redis_import_next(f);
 	else if (present == 0 && f->whole) redis_at_a(f);
-	else redis_try_again(f, "some keys have moved to another server, others not yet");
+	else redis_park(f); /* the other keys may be at the owner */
 }
 
 static void redis_on_exists(struct flow *flow, const struct answer *a)
@@ -280,12 +286,12 @@ static void redis_held(struct redis_flow *f)
 	struct scratch *out = &flow->core->text;
 	struct scratch names = { 0 };
 	if (!redis_has_one_source(f)) {
-		redis_try_again(f, "the keys are on their way from several servers to one");
+		redis_park(f);
 		return;
 	}
 	if (f->keys[0].lost) {
 		if (f->whole) redis_at_a(f);
-		else redis_try_again(f, "the server that had the keys is lost");
+		else redis_park(f);
 		return;
 	}
 	char *room = scratch_reserve(&names, f->key_count * sizeof(struct slice));
@@ -395,7 +401,7 @@ static void redis_start(struct flow *flow)
 	switch ((enum redis_rule)f->rule) {
 	case REDIS_AT_A: redis_at_a(f); break;
 	case REDIS_HELD: redis_held(f); break;
-	case REDIS_PARK: flow_park(flow, f->transition->rules.hold_park_ms); break;
+	case REDIS_PARK: redis_park(f); break;
 	case REDIS_IMPORT:
 		/* The lease may have run out while the flow waited. */
 		if (dual_is_fenced(flow->core, f->transition) && !MUTATED(NOFENCE))
@@ -582,14 +588,13 @@ bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view
 	return s.same_owner && !s.homeless;
 }
 
-/* Why it cannot run now, or ever; ERR_NONE: it can. */
+/* Why it cannot run now, or ever. ERR_NONE: it can; ERR_MOVING: it waits for HOLD to end. */
 static enum err survey_verdict(const struct redis_survey *s, const struct op_info *info)
 {
 	bool whole = info->route == OP_SAME;
 	if (s->rules[REDIS_REFUSE]) return ERR_FENCED;
 	if (whole && !s->same_owner && !s->same_source) return ERR_CROSS_SLOT;
-	/* What runs whole waits for HOLD to end, as a command with one key does. */
-	if (s->rules[REDIS_PARK]) return whole && s->same_owner ? ERR_NONE : ERR_MOVING;
+	if (s->rules[REDIS_PARK]) return ERR_MOVING;
 	if (s->out) return ERR_TKO;
 	if (!whole) return ERR_NONE;
 	/* Some are read where they are and some where they go: not of one moment. */
@@ -623,8 +628,7 @@ static void send_whole(const struct route *r, struct request *req, const struct 
 		dest_send(s->owner, req);
 		return;
 	}
-	enum redis_rule rule = s->rules[REDIS_PARK]	? REDIS_PARK
-			       : s->rules[REDIS_HELD]	? REDIS_HELD
+	enum redis_rule rule = s->rules[REDIS_HELD]	? REDIS_HELD
 			       : s->rules[REDIS_IMPORT] ? REDIS_IMPORT
 							: REDIS_AT_A;
 	const size_t most = (size_t)(asked + 1) * (s->tags ? KEYS_PER_NAME : 1);
@@ -668,7 +672,12 @@ bool dual_redis_send_keys(const struct route *r, struct request *req, const stru
 	if (s.moving == 0 || s.homeless) return false;
 	enum err verdict = survey_verdict(&s, info);
 	if (verdict == ERR_NONE && info->route == OP_SPLIT) return false;
-	if (verdict != ERR_NONE) {
+	if (verdict == ERR_MOVING) {
+		/* As a whole: if it fails in the end, no part of it has run. */
+		const struct redis_key key = { .name = req->key };
+		dual_redis_start(s.first.transition, s.first.pool, REDIS_PARK, s.owner, &key, 1,
+				 true, req);
+	} else if (verdict != ERR_NONE) {
 		const char *name = verdict == ERR_TKO ? s.out->server->spec->ring_name : NULL;
 		request_fail_later(core, req, verdict, name);
 	} else {

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/routes/fan.h"
 #include "proxy/routes/multi.h"
 #include "common/base/memory.h"
 
@@ -24,7 +25,11 @@ struct flows {
 	TAILQ_HEAD(flow_parking, flow) parked;
 	TAILQ_HEAD(, flow) wides;	    /* that have not been passed, in order */
 	struct io_timer timer;		    /* the next parked flow's */
+	uint64_t timer_us;		    /* when `timer` is due */
 	uint8_t older_lanes[LANE_BITS / 8]; /* by lane: it may have flows of earlier snapshots */
+	uint8_t
+	    pinning_lanes[LANE_BITS / 8]; /* by lane: a route above keeps an earlier one in use */
+	uint64_t pinning_until_us;	  /* their flows are parked until then at most */
 	struct flow_bucket buckets[FLOW_BUCKETS]; /* heads of chains: the others wait behind them */
 };
 
@@ -70,7 +75,9 @@ static struct flow *flow_find(struct flows *all, uint32_t lane, struct slice key
 
 static bool flow_is_wide(const struct request *req)
 {
-	return req->info->route == OP_SAME && req->key_count > 1;
+	if (req->key_count < 2) return false;
+	return req->info->route == OP_SAME ||
+	       (req->pool->codec->protocol == PROTOCOL_REDIS && req->info->access != OP_READ);
 }
 
 /* The wide flow of a lane, or NULL: of several, all but the first are gated. */
@@ -115,9 +122,14 @@ static bool is_older(const struct flow *f)
 	return f->generation != f->core->flows.generation;
 }
 
-static void flow_mark_lane(struct flows *all, uint32_t lane)
+static void lanes_add(uint8_t *lanes, uint32_t lane)
 {
-	all->older_lanes[lane % LANE_BITS / 8] |= (uint8_t)(1 << lane % 8);
+	lanes[lane % LANE_BITS / 8] |= (uint8_t)(1 << lane % 8);
+}
+
+static bool lanes_may_have(const uint8_t *lanes, uint32_t lane)
+{
+	return lanes[lane % LANE_BITS / 8] >> lane % 8 & 1;
 }
 
 /* What is gated came after a wide one of the same lane, and ends after it. */
@@ -125,9 +137,10 @@ static void flows_mark_lanes(struct flows *all)
 {
 	const struct flow *f;
 	memset(all->older_lanes, 0, sizeof(all->older_lanes));
-	TAILQ_FOREACH (f, &all->wides, wide_next) flow_mark_lane(all, f->parent->lane);
+	TAILQ_FOREACH (f, &all->wides, wide_next) lanes_add(all->older_lanes, f->parent->lane);
 	for (uint32_t i = 0; i < FLOW_BUCKETS; i++) {
-		LIST_FOREACH (f, &all->buckets[i], bucket) flow_mark_lane(all, f->parent->lane);
+		LIST_FOREACH (f, &all->buckets[i], bucket)
+			lanes_add(all->older_lanes, f->parent->lane);
 	}
 }
 
@@ -135,7 +148,7 @@ bool flow_is_of_older(const struct core *core, uint32_t lane)
 {
 	struct flows *all = core->flows.all;
 	const struct flow *head, *f, *wide;
-	if (!(all->older_lanes[lane % LANE_BITS / 8] >> lane % 8 & 1)) return false;
+	if (!lanes_may_have(all->older_lanes, lane)) return false;
 	wide = flow_wide(all, lane);
 	if (wide && is_older(wide)) return true;
 	for (uint32_t i = 0; i < FLOW_BUCKETS; i++) {
@@ -257,6 +270,7 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 	f->owner = owner;
 	f->source = source;
 	f->memory = memory;
+	f->made_us = core_now(core);
 	f->wide = flow_is_wide(req);
 	char *p = memory->data + type->size;
 	f->key = flow_copy(&p, req->key);
@@ -375,28 +389,32 @@ void flow_pass(struct flow *f)
 
 /* --- parking, and the next snapshot -------------------------------------------------------- */
 
-static void flows_set_timer(struct flows *all)
+static void flows_wake_by(struct flows *all, uint64_t at_us)
 {
-	struct flow *f, *first = TAILQ_FIRST(&all->parked);
-	if (!first) return;
-	uint64_t now = core_now(all->core);
-	/* Pools differ in how long they park: the list is short, and this is rare. */
-	TAILQ_FOREACH (f, &all->parked, parked) {
-		if (f->until_us < first->until_us) first = f;
-	}
-	io_timer_set(&all->timer, first->until_us > now ? first->until_us - now : 0);
+	const uint64_t now = core_now(all->core);
+	if (io_timer_armed(&all->timer) && all->timer_us <= at_us) return;
+	all->timer_us = at_us;
+	io_timer_set(&all->timer, at_us > now ? at_us - now : 0);
 }
 
 void flow_park(struct flow *f, uint32_t ms)
 {
 	struct flows *all = f->core->flows.all;
 	assert(f->in_table && !f->is_parked && !f->on_answer);
+	/* The snapshot that it would wait for has come during its last call. */
+	if (all->closing || f->core->view != f->parent->view) {
+		flow_ready(all, f);
+		return;
+	}
 	f->started_us = 0;
 	f->is_parked = true;
 	metric_add(&f->pool->stats->slots[f->core->index].m[POOL_parked], 1);
-	f->until_us = core_now(f->core) + ms * 1000ull;
+	f->until_us = f->made_us + ms * 1000ull;
+	if (lanes_may_have(all->pinning_lanes, f->parent->lane) &&
+	    f->made_us < all->pinning_until_us && all->pinning_until_us < f->until_us)
+		f->until_us = all->pinning_until_us;
 	TAILQ_INSERT_TAIL(&all->parked, f, parked);
-	if (!io_timer_armed(&all->timer)) flows_set_timer(all);
+	flows_wake_by(all, f->until_us);
 }
 
 void flow_sleep(struct flow *f, uint32_t ms)
@@ -410,7 +428,7 @@ void flow_sleep(struct flow *f, uint32_t ms)
 	f->is_parked = f->sleeps = true;
 	f->until_us = core_now(f->core) + ms * 1000ull;
 	TAILQ_INSERT_TAIL(&all->parked, f, parked);
-	flows_set_timer(all);
+	flows_wake_by(all, f->until_us);
 }
 
 static void flows_on_timer(int fd, short what, void *owner)
@@ -421,14 +439,34 @@ static void flows_on_timer(int fd, short what, void *owner)
 	struct flow *f, *next;
 	uint64_t now = core_now(all->core);
 	TAILQ_FOREACH_SAFE (f, &all->parked, parked, next) {
-		if (f->until_us > now) continue;
+		if (f->until_us > now) {
+			flows_wake_by(all, f->until_us);
+			continue;
+		}
 		TAILQ_REMOVE(&all->parked, f, parked);
 		f->is_parked = false;
 		f->started_us = now;
 		if (f->sleeps) flow_ready(all, f);
 		else f->type->on_unpark(f);
 	}
-	flows_set_timer(all);
+}
+
+/* Take the requests that `req` was made for along to the newest snapshot. False: one of them may
+ * still be routed by its own snapshot, and keeps that in use. */
+static bool flow_take_parents_along(struct core *core, struct request *req)
+{
+	for (;;) {
+		struct request *whole = multi_parent(req);
+		struct request *parent = whole ? whole : fan_parent(req);
+		if (!parent) return true;
+		if (!whole && !fan_only_waits(req)) return false;
+		struct snapshot_view *old = parent->view;
+		const struct route *entry = view_pool_root(core->view, parent->pool->spec->name);
+		if (!entry || entry->pool->codec != parent->pool->codec) return false;
+		request_enter_view(parent, entry->pool, core->view);
+		view_unref(old);
+		req = parent;
+	}
 }
 
 /* Hand the request to the newest snapshot's route, as if it came now, and end the flow. It must
@@ -445,6 +483,10 @@ static void flow_reroute(struct flow *f)
 		flow_free(f);
 		return;
 	}
+	if (!flow_take_parents_along(core, req)) {
+		lanes_add(core->flows.all->pinning_lanes, req->lane);
+		core->flows.all->pinning_until_us = core_now(core) + HOLD_PARK_SHORT_MS * 1000ull;
+	}
 	req->flags &= (uint8_t)~REQ_QUEUED;
 	req->view = view;
 	view->refs++;
@@ -459,19 +501,20 @@ static void flow_reroute(struct flow *f)
 	view_unref(old);
 }
 
-/* A chain of flows of which none has started, and the wide one that waits for it with all that
- * came later. In their order, as they may meet again. */
-static void flows_reroute_chain(struct flows *all, struct flow *head)
+/* A chain of flows of which none has a call under way. In their order, as they may meet again. */
+static void flows_reroute_chain(struct flow *head)
 {
-	struct flow *f, *wide = head->wide ? head : flow_wide(all, head->parent->lane);
-	if (!head->wide) LIST_REMOVE(head, bucket);
-	if (head->is_parked) TAILQ_REMOVE(&all->parked, head, parked);
-	if (wide) flow_take_wide(all, wide);
-	for (f = head->wide ? NULL : head; f; f = head) {
+	LIST_REMOVE(head, bucket);
+	for (struct flow *f = head; f; f = head) {
 		head = f->behind;
 		flow_reroute(f);
 	}
-	if (!wide) return;
+}
+
+/* A wide flow that is not in the table, and all that came after it. */
+static void flows_reroute_wide(struct flow *wide)
+{
+	struct flow *f;
 	STAILQ_HEAD(, flow) gated = STAILQ_HEAD_INITIALIZER(gated);
 	STAILQ_CONCAT(&gated, &wide->gated);
 	flow_reroute(wide);
@@ -481,24 +524,41 @@ static void flows_reroute_chain(struct flows *all, struct flow *head)
 	}
 }
 
+/* Route these flows again, with all that wait for them. Wide flows come last: the newest snapshot
+ * may send them straight to their servers, past the chains that they waited for. */
+static void flows_reroute(struct flows *all, struct flow_parking *heads)
+{
+	TAILQ_HEAD(, flow) wides = TAILQ_HEAD_INITIALIZER(wides);
+	struct flow *f, *next;
+	TAILQ_FOREACH (f, heads, parked) {
+		struct flow *wide = flow_wide(all, f->parent->lane);
+		f->is_parked = false;
+		if (!wide) continue;
+		flow_take_wide(all, wide);
+		TAILQ_INSERT_TAIL(&wides, wide, wide_next);
+	}
+	TAILQ_FOREACH_SAFE (f, heads, parked, next) {
+		if (!f->wide) flows_reroute_chain(f);
+	}
+	TAILQ_FOREACH_SAFE (f, &wides, wide_next, next) flows_reroute_wide(f);
+}
+
 void flows_adopt(struct core *core)
 {
 	struct flows *all = core->flows.all;
 	if (!all) return;
-	struct flow_parking parked;
-	struct flow *f;
+	struct flow_parking heads = TAILQ_HEAD_INITIALIZER(heads);
 	core->flows.generation++;
 	core->flows.older_count = all->live;
-	TAILQ_INIT(&parked);
+	if (core_now(core) >= all->pinning_until_us)
+		memset(all->pinning_lanes, 0, sizeof(all->pinning_lanes));
 	/* A parked flow's request may be parked again by the snapshot it is sent to now. */
-	TAILQ_CONCAT(&parked, &all->parked, parked);
-	TAILQ_FOREACH (f, &parked, parked) {
-		f->is_parked = false;
-	}
-	while ((f = TAILQ_FIRST(&parked))) {
-		TAILQ_REMOVE(&parked, f, parked);
-		flows_reroute_chain(all, f);
-	}
+	TAILQ_CONCAT(&heads, &all->parked, parked);
+	for (struct flow *f = core->flows.ready; f; f = f->ready_next)
+		TAILQ_INSERT_TAIL(&heads, f, parked);
+	core->flows.ready = NULL;
+	all->ready_tail = &core->flows.ready;
+	flows_reroute(all, &heads);
 	flows_mark_lanes(all);
 }
 
@@ -514,7 +574,9 @@ void flows_run(struct core *core)
 		if (all->closing) {
 			flow_fail(f, ERR_SHUTDOWN, NULL);
 		} else if (core->view && core->view != f->parent->view) {
-			flows_reroute_chain(all, f);
+			struct flow_parking one = TAILQ_HEAD_INITIALIZER(one);
+			TAILQ_INSERT_TAIL(&one, f, parked);
+			flows_reroute(all, &one);
 		} else {
 			f->started_us = core_now(core);
 			f->type->start(f);

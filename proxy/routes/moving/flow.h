@@ -7,13 +7,14 @@
  * Order:     two commands of one client on one key run in the client's order. Each worker finds
  *            its flows by client and key, and a flow waits until the one before it has ended.
  *            Flows start at the end of the turn that made them or set them free. A flow with
- *            several keys that cannot be split is *wide*: it waits for all flows of its client,
- *            and they wait for it, whatever their keys are. A newer snapshot may route a key
- *            straight to a server, past its flows. So a client is not read while it has flows of
- *            an earlier snapshot.
+ *            several keys that cannot be split, or must not be split yet, is *wide*: it waits for
+ *            all flows of its client, and they wait for it, whatever their keys are. A newer
+ *            snapshot may route a key straight to a server, past its flows. So a client is not
+ *            read while it has flows of an earlier snapshot.
  * Parking:   a flow that may do nothing yet is parked. When the worker takes over a newer
  *            snapshot, the requests of parked flows, and of those that wait behind them, are
- *            routed again.
+ *            routed again. A route above may keep such a request's old snapshot in use, which
+ *            delays the transition. That client's flows are then parked for a short time only.
  * Time:      FLOW_MAX_US after its start, a flow sends nothing more and fails. With the pool's
  *            timeout this limits how long a request can change a server's data.
  * Closing:   a client that closes its connection ends no flow: what it has sent is still carried
@@ -58,6 +59,7 @@ struct flow {
 
 	/* flow.c's own */
 	struct buf *memory;
+	uint64_t made_us;
 	uint64_t started_us; /* 0: not yet                                */
 	uint64_t until_us;   /* parked until then                         */
 	uint64_t server_us;  /* its calls have taken so long              */
@@ -101,7 +103,8 @@ void flow_pass(struct flow *f);
 /* Call `fn` when the other flows that start in this turn have started; at once if none is starting.
  */
 void flow_after_others(struct flow *f, void (*fn)(struct flow *f));
-/* Do nothing until the snapshot changes or `ms` have passed. */
+/* Do nothing until the snapshot changes, or until `ms` after flow_new(): in a pipeline the times
+ * do not add up. */
 void flow_park(struct flow *f, uint32_t ms);
 /* Start again after `ms`, or be routed again by a newer snapshot. FLOW_MAX_US begins anew. */
 void flow_sleep(struct flow *f, uint32_t ms);

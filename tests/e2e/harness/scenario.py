@@ -82,7 +82,6 @@ class Scene:
                         for _ in range(proxies)]
         self.load = Load(world, protocol, self.proxies, self.keys, storage=storage,
                          **{"rate": 8000, "reads": 70, "deletes": 5, "conns": 6,
-                            # Redis refuses requests for several keys in HOLD.
                             "multi": 5 if protocol == "memcached" else 0,
                             "refill": protocol == "memcached" and not storage, **load_options})
         self.walk = Walk(self.proxies, self.ring, self.target, self.seen_as_servers(),

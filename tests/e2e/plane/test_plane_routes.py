@@ -245,7 +245,7 @@ def test_a_store_of_redis_changes_below_the_handles(world, plane):
 
     def is_done(answer, expected):
         """A write may be refused while the ring changes. Then it must have had no effect."""
-        assert answer == expected or answer.startswith(b"-TRYAGAIN")
+        assert answer == expected or answer.startswith(b"-TRYAGAIN the transition has gone on")
         return answer == expected
 
     def write_all():

@@ -108,21 +108,12 @@ def test_proxies_one_after_another(world, protocol, storage):
 
 
 def test_several_keys(world):
-    """MGET and MSET over keys in all places: refused in HOLD, else as ever."""
+    """MGET and MSET over keys in all places. They wait in HOLD, and none fails."""
     scene = Scene(world, "redis", 4, range(3), range(4), storage=True, multi=40, rate=6000,
                   keys={**HOT["redis"], "REGISTER": 120}).go()
-
-    def stay(phase):
-        if phase == "hold":
-            wait_for(lambda: any(p.stats()["p"]["forward_error"] for p in scene.proxies), 4, "a refusal")
-        scene.dwell(STAY)(phase)
-    scene.walk.forward(stay)
+    scene.walk.forward(scene.dwell(STAY))
     scene.prove()
-    errors = scene.load.read().errors()
-    assert errors, "nobody wrote several keys in HOLD"
-    for (what, result), n in errors.items():
-        assert what in ("GET", "SET") and result == "ERROR", (what, result, n)
-    assert "first error: -TRYAGAIN" in scene.load.log()
+    assert not scene.load.read().errors()
 
 
 @most

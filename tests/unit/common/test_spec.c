@@ -188,6 +188,27 @@ static const struct {
 	{ "servers: ['h:1:1 a', 'h:1:1 b']\n", MODE_CACHE, true },
 };
 
+START_TEST(a_write_waits_in_hold_as_long_as_the_timeout_allows)
+{
+	static const struct {
+		const char *text;
+		uint32_t ms;
+	} rows[] = {
+		{ SERVERS, 1000 },
+		{ SERVERS "timeout_ms: 100\n", 250 },
+		{ SERVERS "timeout_ms: 0\n", 5000 },
+		{ SERVERS "timeout_ms: 9000\nmoving: {slices: 1}\n", 9000 },
+		{ SERVERS "timeout_ms: 100000\n", 60000 },
+		{ SERVERS "timeout_ms: 9000\nmoving: {hold_park_ms: 250}\n", 250 },
+		{ SERVERS "moving: {hold_park_ms: 0}\n", 0 },
+	};
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		good(rows[i].text);
+		ck_assert_uint_eq(spec->moving.hold_park_ms, rows[i].ms);
+	}
+}
+END_TEST
+
 START_TEST(a_redis_pool_without_a_mode_keeps_its_data_if_it_can)
 {
 	char text[300];
@@ -582,6 +603,7 @@ int main(void)
 	tcase_add_test(tc, data_that_are_there);
 	tcase_add_test(tc, every_option_there_and_back);
 	tcase_add_test(tc, storage_has_defaults_of_its_own);
+	tcase_add_test(tc, a_write_waits_in_hold_as_long_as_the_timeout_allows);
 	tcase_add_loop_test(tc, a_redis_pool_without_a_mode_keeps_its_data_if_it_can, 0,
 			    sizeof(without_mode) / sizeof(without_mode[0]));
 	ADD_LOOP(tc, refused, refusals);

@@ -1,0 +1,44 @@
+"""One host follows a ring change late. Writes of moving keys wait for it, and none fails."""
+
+import time
+
+import pytest
+
+from harness.agent import Agent
+from harness.operated import OperatedPool
+from harness.wire import command
+
+KEYS = [b"k%d" % i for i in range(8)]
+WRITES = {
+    "redis": [(command("INCR", KEYS[0]), b":1\r\n"), (command("INCR", KEYS[0]), b":2\r\n"),
+              (command("MSET", KEYS[1], 1, KEYS[2], 2), b"+OK\r\n"),
+              (command("DEL", *KEYS), b":3\r\n"),
+              (command("MULTI"), b"+OK\r\n"), (command("INCR", KEYS[3]), b"+QUEUED\r\n"),
+              (command("INCR", KEYS[4]), b"+QUEUED\r\n"),
+              (command("EXEC"), b"*2\r\n:1\r\n:1\r\n")],
+    "memcached": [(b"add k0 0 0 1\r\n1\r\n", b"STORED\r\n"), (b"incr k0 1\r\n", b"2\r\n"),
+                  (b"set k1 0 0 1\r\n1\r\n", b"STORED\r\n")],
+}
+
+
+@pytest.mark.parametrize("protocol", WRITES)
+def test_writes_wait_as_long_as_the_timeout_allows(world, protocol):
+    old, new, other = world.servers(protocol, 3)
+    pool = OperatedPool(world, protocol, [old], mode="cache", max_shrink_percent=100)
+    pool.ctl("pool", "set", "p", 'moving={"hold_max_ms": 20000}')  # without hold_park_ms
+    busy = world.add(Agent(world.dir, world.name("agent"), f"file:{pool.tree}")).launch()
+    pool.wait(lambda: "2 hosts" in pool.ctl("status"), "the second host")
+    client = world.add(pool.proxies[0].raw(timeout=60))
+
+    new.pause()  # keeps the change in PREPARE
+    pool.begin("pool", "set", "p", f'servers=["{new.text}:1 a", "{other.text}:1 b"]')
+    pool.wait(lambda: "targets" in str(pool.transition().get("blocked_on")), "both in PREPARE", 20)
+    busy.pause()
+    new.resume()
+    control = world.add(pool.proxies[0].control())
+    pool.wait(lambda: control.call("topology.show")["transitions"]["p"]["phase"] == "hold", "HOLD")
+    client.send(b"".join(request for request, _ in WRITES[protocol]))
+    time.sleep(0.6)  # longer than the shortest wait
+    busy.resume()
+    for _, reply in WRITES[protocol]:
+        assert b"".join(client.line() for _ in range(reply.count(b"\n"))) == reply
