@@ -202,6 +202,7 @@ START_TEST(each_read_counts_for_the_server_that_it_needed)
 	sim_send(to, "HD s0 f0 t-1 c41 W\r\n");
 	sim_send(from, "VA 1 s1 f4 t-1 c5\r\nq\r\n");
 	sim_send(to, "HD c42\r\n");
+	sim_send(from, "DELETED\r\n");
 	sim_send(to, "VA 1 s1 f4 t90 c42\r\nq\r\n");
 	sim_moving_reads(1, 2);
 	/* Nobody has it. */
@@ -406,6 +407,8 @@ START_TEST(a_touched_placeholder_goes)
 {
 	struct sock *c = START(RULES("drain"));
 	sim_send(c, "touch %s 0\r\n", k);
+	sim_expect(OLD, "delete %s\r\n", k);
+	sim_send(OLD, "NOT_FOUND\r\n");
 	sim_expect(NEW, "mg %s s f t c T0\r\n", k);
 	sim_send(NEW, "HD s0 f0 t-1 c41 Z\r\n");
 	sim_expect(NEW, "md %s C41\r\n", k);
@@ -415,7 +418,7 @@ START_TEST(a_touched_placeholder_goes)
 }
 END_TEST
 
-START_TEST(gat_promotes_then_touches)
+START_TEST(gat_promotes_deletes_then_touches)
 {
 	struct sock *c = START(RULES("dual"));
 	sim_send(c, "gat 90 %s\r\n", k);
@@ -424,12 +427,26 @@ START_TEST(gat_promotes_then_touches)
 	sim_send(OLD, "VA 1 s1 f4 t-1 c5\r\nq\r\n");
 	sim_expect(NEW, "ms %s 1 F4 C41 c\r\nq\r\n", k);
 	sim_send(NEW, "HD c42\r\n");
+	sim_take_line(OLD, "mg");
+	sim_expect(OLD, "delete %s\r\n", k);
+	sim_expect(NEW, "%s", "");
+	sim_send(OLD, "DELETED\r\n");
 	sim_expect(NEW, "mg %s s v f t c T90\r\n", k);
 	sim_send(NEW, "VA 1 s1 f4 t90 c42\r\nq\r\n");
 	sim_expect(c, "VALUE %s 4 1\r\nq\r\nEND\r\n", k);
 	nothing_left();
 }
 END_TEST
+
+static void touch_ends(struct sock *c)
+{
+	sim_expect(OLD, "delete %s\r\n", k);
+	sim_send(OLD, "NOT_FOUND\r\n");
+	sim_expect(NEW, "mg %s s f t c T90\r\n", k);
+	sim_send(NEW, "HD s1 f4 t90 c42\r\n");
+	sim_expect(c, "TOUCHED\r\n");
+	nothing_left();
+}
 
 /* Somebody else has read the value with its old lifetime, and is about to store it at the new
  * server. */
@@ -444,10 +461,46 @@ START_TEST(a_touch_waits_for_who_promotes)
 	sim_pass_ms(2);
 	sim_expect(NEW, "mg %s s f t c N5\r\n", k);
 	sim_send(NEW, "HD s1 f4 t-1 c42\r\n");
-	sim_expect(NEW, "mg %s s f t c T90\r\n", k);
-	sim_send(NEW, "HD s1 f4 t90 c42\r\n");
-	sim_expect(c, "TOUCHED\r\n");
+	touch_ends(c);
+}
+END_TEST
+
+/* Somebody else has moved the value between our looks at the two servers. */
+START_TEST(a_touch_finds_what_another_has_just_moved)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "touch %s 90\r\n", k);
+	sim_send(NEW, "HD s0 f0 t5 c41 Z\r\n");
+	sim_take_line(NEW, "mg");
+	sim_take_line(OLD, "mg");
+	sim_send(OLD, "EN\r\n");
+	sim_expect(NEW, "mg %s s f t c\r\n", k);
+	sim_send(NEW, "HD s1 f4 t-1 c42\r\n");
+	touch_ends(c);
+}
+END_TEST
+
+START_TEST(a_read_finds_what_another_has_just_moved)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "get %s\r\n", k);
+	sim_send(NEW, "VA 0 s0 f0 t5 c41 Z\r\n\r\n");
+	sim_send(OLD, "EN\r\n");
+	sim_send(NEW, "VA 1 s1 f4 t90 c42\r\nq\r\n");
+	sim_expect(c, "VALUE %s 4 1\r\nq\r\nEND\r\n", k);
 	nothing_left();
+}
+END_TEST
+
+/* A proxy that is in DUAL already may have copied the value with its old lifetime. */
+START_TEST(a_touch_waits_for_hold_to_end)
+{
+	struct sock *c = START(_i ? COLD("hold") : RULES("hold"));
+	sim_send(c, "touch %s 90\r\n", k);
+	sim_pass_ms(200);
+	sim_expect(OLD, "%s", "");
+	dual_phase(RULES("drain"));
+	touch_ends(c);
 }
 END_TEST
 
@@ -762,8 +815,11 @@ int main(void)
 	tcase_add_test(t, an_append_tries_again_when_the_value_changes);
 	tcase_add_test(t, in_drain_a_placeholder_is_no_value);
 	tcase_add_test(t, a_touched_placeholder_goes);
-	tcase_add_test(t, gat_promotes_then_touches);
+	tcase_add_test(t, gat_promotes_deletes_then_touches);
 	tcase_add_test(t, a_touch_waits_for_who_promotes);
+	tcase_add_test(t, a_touch_finds_what_another_has_just_moved);
+	tcase_add_test(t, a_read_finds_what_another_has_just_moved);
+	tcase_add_loop_test(t, a_touch_waits_for_hold_to_end, 0, 2);
 	tcase_add_test(t, a_client_reads_what_it_has_just_written);
 	tcase_add_test(t, a_client_reads_what_it_wrote_before_the_ring_changed);
 	tcase_add_test(t, a_client_that_leaves_ends_no_flow);

@@ -17,7 +17,6 @@
 #define GET_A           MC_ACT_GET_A
 #define GET_B           MC_ACT_GET_B
 #define TOUCH_A         MC_ACT_TOUCH_A
-#define TOUCH_B         MC_ACT_TOUCH_B
 #define PROMOTE         MC_ACT_PROMOTE
 #define SAY_ITEM        MC_ACT_SAY_ITEM
 #define STORE_LEASED    MC_ACT_STORE_LEASED
@@ -48,14 +47,15 @@ static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
 		[MC_COL_COLD_LOST] = ROW(OWN_A),
 		[MC_COL_FENCED]    = ROW(MISS),
 	},
+	/* A write: a copy at the source would keep the old lifetime, and be promoted again. */
 	[MC_KIND_TOUCH] = {
 		[MC_COL_PREPARE]   = ROW(OWN_A),
-		[MC_COL_HOLD]      = ROW(TOUCH_B),
-		[MC_COL_DUAL]      = ROW(PROMOTE, TOUCH_A),
-		[MC_COL_DRAIN]     = ROW(TOUCH_A),
-		[MC_COL_HOLD_COLD] = ROW(OWN_B),
-		[MC_COL_COLD]      = ROW(OWN_A),
-		[MC_COL_HOLD_LOST] = ROW(MISS),
+		[MC_COL_HOLD]      = ROW(PARK, ERROR),
+		[MC_COL_DUAL]      = ROW(PROMOTE, DELETE_B, TOUCH_A),
+		[MC_COL_DRAIN]     = ROW(DELETE_B, TOUCH_A),
+		[MC_COL_HOLD_COLD] = ROW(PARK, ERROR),
+		[MC_COL_COLD]      = ROW(DELETE_B, OWN_A),
+		[MC_COL_HOLD_LOST] = ROW(PARK, ERROR),
 		[MC_COL_LOST]      = ROW(TOUCH_A),
 		[MC_COL_COLD_LOST] = ROW(OWN_A),
 		[MC_COL_FENCED]    = ROW(MISS),
@@ -139,7 +139,7 @@ static const char *const act_names[MC_ACT_MAX] = {
 	[MC_ACT_END] = "end",
 	[MC_ACT_OWN_A] = "own-a", [MC_ACT_OWN_B] = "own-b",
 	[MC_ACT_GET_A] = "get-a", [MC_ACT_GET_B] = "get-b",
-	[MC_ACT_TOUCH_A] = "touch-a", [MC_ACT_TOUCH_B] = "touch-b",
+	[MC_ACT_TOUCH_A] = "touch-a",
 	[MC_ACT_PROMOTE] = "promote", [MC_ACT_SAY_ITEM] = "item",
 	[MC_ACT_STORE_LEASED] = "store-leased",
 	[MC_ACT_LOOK_A] = "look-a", [MC_ACT_CHANGE_A] = "change-a", [MC_ACT_CHECK_A] = "check-a",

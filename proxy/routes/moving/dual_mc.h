@@ -49,7 +49,6 @@ enum mc_act {
 	MC_ACT_GET_A, /* read; a placeholder is a miss; answer                         */
 	MC_ACT_GET_B,
 	MC_ACT_TOUCH_A, /* the same, and set when it expires                             */
-	MC_ACT_TOUCH_B,
 	MC_ACT_PROMOTE, /* bring it from the source to the owner under a lease, unless the owner has
 			   it            */
 	MC_ACT_SAY_ITEM,     /* answer with what PROMOTE found                                */

@@ -223,10 +223,20 @@ static void mc_get_b(struct mc_flow *f)
 	mc_read(f, f->base.source, false);
 }
 
+/* While another request copies the value to the new server, such a command must not go to the old
+ * one: the copy was read before, and would undo it. */
+static bool mc_changes(const struct mc_flow *f)
+{
+	return f->ask.kind == MC_KIND_CHANGE || f->ask.kind == MC_KIND_TOUCH;
+}
+
 static void mc_on_unleased(struct flow *base, const struct answer *a)
 {
 	struct mc_flow *f = mc_flow(base);
 	if (a->err) flow_fail(base, a->err, a->server);
+	/* Another request has stored the value under the same lease, and deleted it at the source.
+	 */
+	else if (mc_changes(f) && slice_begins(a->bytes, SLICE("EX"))) mc_flow_retry(f);
 	else mc_say_miss(f);
 }
 
@@ -256,44 +266,41 @@ static void mc_unlease(struct mc_flow *f, struct dest *d, uint64_t cas, flow_ans
 	mc_send(f, d, MC_MD, no_body, NULL, mc_on_lease_deleted);
 }
 
-static void mc_on_touched(struct flow *base, const struct answer *a, struct dest *d)
+static void mc_on_touched(struct flow *base, const struct answer *a)
 {
 	struct mc_flow *f = mc_flow(base);
 	struct mc_item item;
 	if (!mc_said(f, a, &item)) return;
-	if (mc_item_is_hit(&item)) mc_say_item(f, &item, a->buf);
+	if (mc_item_is_hit(&item) || (mc_item_is_placeholder(&item) && f->ask.vivify.p))
+		mc_say_item(f, &item, a->buf);
 	/* It may have been made to last for ever: whoever asks without meta commands would get an
 	 * empty value. */
-	else if (mc_item_is_placeholder(&item)) mc_unlease(f, d, item.cas, mc_on_unleased);
+	else if (mc_item_is_placeholder(&item))
+		mc_unlease(f, base->owner, item.cas, mc_on_unleased);
 	else mc_say_miss(f);
 }
 
-static void mc_on_touched_a(struct flow *base, const struct answer *a)
+/* The client's flags from..to that set a lifetime or look at it. */
+static void mc_line_lifetimes(const struct mc_flow *f, struct scratch *line, uint32_t from,
+			      uint32_t to)
 {
-	mc_on_touched(base, a, base->owner);
+	for (uint32_t i = from; i < to; i++)
+		if (strchr("NRT", f->ask.flags.v[i].p[0]))
+			mc_line_token(line, " ", f->ask.flags.v[i]);
 }
 
-static void mc_on_touched_b(struct flow *base, const struct answer *a)
-{
-	mc_on_touched(base, a, base->source);
-}
-
-static void mc_touch(struct mc_flow *f, struct dest *d, flow_answer_fn fn)
-{
-	struct scratch *line = mc_line(f, SLICE("mg"));
-	mc_line_wanted(f, line, f->ask.wants_value);
-	mc_line_token(line, " T", f->ask.exptime);
-	mc_send(f, d, MC_MG, no_body, NULL, fn);
-}
-
+/* memcached takes flags in their order: `t` tells the new lifetime only behind `T`. */
 static void mc_touch_a(struct mc_flow *f)
 {
-	mc_touch(f, f->base.owner, mc_on_touched_a);
-}
-
-static void mc_touch_b(struct mc_flow *f)
-{
-	mc_touch(f, f->base.source, mc_on_touched_b);
+	struct scratch *line = mc_line(f, SLICE("mg"));
+	const struct mc_flags *flags = &f->ask.flags;
+	uint32_t t = 0;
+	while (t < flags->n && flags->v[t].p[0] != 't') t++;
+	mc_line_lifetimes(f, line, 0, t);
+	mc_line_wanted(f, line, f->ask.wants_value);
+	mc_line_lifetimes(f, line, t, flags->n);
+	if (!f->ask.meta) mc_line_token(line, " T", f->ask.exptime);
+	mc_send(f, f->base.owner, MC_MG, no_body, NULL, mc_on_touched);
 }
 
 /* --- promoting ----------------------------------------------------------------------------- */
@@ -333,6 +340,10 @@ static void mc_absent(struct mc_flow *f)
 {
 	bool keeps = f->ask.kind == MC_KIND_ADD || f->ask.vivify.p;
 	if (f->foreign && f->ask.kind == MC_KIND_CHANGE) mc_flow_retry(f);
+	/* Who holds the lease may have stored the value since, and deleted it at the source. */
+	else if (f->foreign && f->ask.kind == MC_KIND_GET) mc_act(f, MC_ACT_GET_A);
+	else if (f->foreign && f->ask.kind == MC_KIND_TOUCH)
+		mc_act(f, keeps ? MC_ACT_TOUCH_A : MC_ACT_LOOK_A);
 	else if (f->leased && !keeps) mc_unlease(f, f->base.owner, f->lease, mc_on_unleased);
 	else if (!f->leased && !f->ask.vivify.p) mc_say_miss(f);
 	else if (f->ask.kind == MC_KIND_GET || f->ask.kind == MC_KIND_TOUCH)
@@ -356,8 +367,7 @@ static void mc_on_filled(struct flow *base, const struct answer *a)
 	mc_count(f, filled ? POOL_promoted : POOL_promote_races);
 	if (filled) f->item.cas = f->cas = item.cas;
 	if (f->ask.kind == MC_KIND_ADD) mc_say_not_stored(f);
-	else if (filled || reads || (f->ask.kind == MC_KIND_TOUCH && !mc_item_is(&item, "NF")))
-		mc_flow_next(f);
+	else if (filled || reads) mc_flow_next(f);
 	else mc_flow_retry(f);
 }
 
@@ -379,13 +389,6 @@ static void mc_on_given_up(struct flow *base, const struct answer *a)
 {
 	(void)a;
 	flow_fail(base, mc_flow(base)->failed, base->source->server->spec->ring_name);
-}
-
-/* While another request copies the value to the new server, such a command must not go to the old
- * one: the copy was read before, and would undo it. */
-static bool mc_changes(const struct mc_flow *f)
-{
-	return f->ask.kind == MC_KIND_CHANGE || f->ask.kind == MC_KIND_TOUCH;
 }
 
 static void mc_on_source(struct flow *base, const struct answer *a)
@@ -453,7 +456,7 @@ static void mc_promote(struct mc_flow *f)
 		if (own) mc_line_token(line, " N", f->ask.vivify);
 		else mc_line_u64(line, " N", MC_LEASE_S);
 	}
-	if (f->ask.op == MC_MG && mc_flags_find(&f->ask.flags, 'R', &token))
+	if (f->ask.kind == MC_KIND_GET && mc_flags_find(&f->ask.flags, 'R', &token))
 		mc_line_token(line, " R", token);
 	mc_send(f, f->base.owner, MC_MG, no_body, NULL, mc_on_target);
 }
@@ -616,7 +619,6 @@ static void (*const acts[MC_ACT_MAX])(struct mc_flow *f) = {
 	[MC_ACT_GET_A] = mc_get_a,
 	[MC_ACT_GET_B] = mc_get_b,
 	[MC_ACT_TOUCH_A] = mc_touch_a,
-	[MC_ACT_TOUCH_B] = mc_touch_b,
 	[MC_ACT_PROMOTE] = mc_promote,
 	[MC_ACT_SAY_ITEM] = mc_say_found,
 	[MC_ACT_STORE_LEASED] = mc_store_leased,

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from harness import binary
 from harness.diff import Target, same
 from harness.env import wait_for
 from harness.proxy import pool
@@ -104,6 +105,7 @@ MOVING_META = [
     b"ms KEY 1 MP q\r\na\r\n", b"ms KEY 1 MR F2\r\na\r\n", b"ms KEY 1 MA N60\r\na\r\n", b"md KEY k O9\r\n",
     b"md KEY q\r\n", b"ma KEY v\r\n", b"ma KEY MD D3 v k\r\n", b"ma KEY N0 J7 v k\r\n",
     b"ma KEY D2 q\r\n", b"mg KEY N30 v k\r\n", b"ma KEY N0 Fx v\r\n",
+    b"mg KEY T50 t\r\n", b"mg KEY t T50\r\n", b"mg KEY N30 T30 v\r\n",
     b"ms KEY 9 MA D1 k s t f v h l u O1 P L T0 F0\r\nflush_all\r\n",
 ]
 AFTER = b"get KEY\r\n"
@@ -151,6 +153,43 @@ def test_replies_while_values_are_promoted(world, questions):
 
 def test_replies_on_the_way_back(world):
     Moving(world).all(["hold", "dual", "hold", "hold-r", "dual-r"], CLASSIC)
+
+
+def touch_by_text(form):
+    return lambda text, _, key, seconds: text.send(
+        form.replace(b"KEY", key) % seconds + b"mn\r\n").until(b"MN\r\n")
+
+
+def touch_by_binary(name):
+    return lambda _, client, key, seconds: client.ask(binary.touch(name, key, seconds))
+
+
+TOUCHES = [*map(touch_by_text, [b"touch KEY %d\r\n", b"gat %d KEY\r\n", b"gats %d other KEY\r\n",
+                                b"mg KEY T%d\r\n", b"mg KEY v T%d q\r\n"]),
+           *map(touch_by_binary, ["touch", "gat"])]
+
+
+@pytest.mark.parametrize("promote", [True, False])
+@pytest.mark.parametrize("phase", ["dual", "drain"])
+def test_no_copy_keeps_the_lifetime_from_before_a_touch(world, phase, promote):
+    """Such a copy would be promoted when the key has expired, or be read after an abort."""
+    moving = Moving(world, promote)
+    keys = moving.keys(True, len(TOUCHES))
+    text, client = world.add(moving.proxy.raw()), world.add(binary.Binary(moving.proxy.addr("p")))
+    direct = [world.add(server.raw()) for server in moving.servers]
+    for key in keys:
+        assert text.send(s(key, exptime=86400)).line() == b"STORED\r\n"
+    for step in ("hold", "dual"):
+        moving.push(step)
+    if phase == "drain":
+        for key in keys:  # as the mover does
+            text.mc_get(key)
+        moving.push("drain")
+    for key, touch in zip(keys, TOUCHES):
+        touch(text, client, key, 500)
+        said = [server.send(b"mg %s t\r\n" % key).line() for server in direct]
+        lifetimes = [int(line.split(b" t")[1]) for line in said if line.startswith(b"HD")]
+        assert len(lifetimes) == promote and all(0 < left <= 500 for left in lifetimes), key
 
 
 def test_cas_tokens_of_two_owners_and_of_a_restarted_one(world):
