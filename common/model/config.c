@@ -116,7 +116,7 @@ static void config_read_listeners(struct config *c, const struct node *doc, stru
 	}
 	if (!settings_expect(list, NODE_LIST, "listeners", r)) return;
 	if (list->count == 0 || list->count > LISTENERS_MAX) {
-		report_error(r, list, AT_VALUE, "there must be 1 to %d listeners, not %u",
+		report_limit(r, list, AT_VALUE, "there must be 1 to %d listeners, not %u",
 			     LISTENERS_MAX, list->count);
 		return;
 	}

@@ -214,7 +214,7 @@ static void read_change(struct topology *t, const struct topology *base, const s
 	if (r->error_count > 0) return;
 	const bool affects_routes = merge_pools(t, base, removed);
 	if (t->pool_count == 0 || t->pool_count > POOLS_MAX)
-		report_error(r, doc, AT_VALUE, "there must be 1 to %d pools, not %u", POOLS_MAX,
+		report_limit(r, doc, AT_VALUE, "there must be 1 to %d pools, not %u", POOLS_MAX,
 			     t->pool_count);
 	else check_failover(t, r);
 	if (r->error_count > 0) return;

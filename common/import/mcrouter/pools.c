@@ -608,7 +608,7 @@ void mcrouter_pools_put_all(struct mcrouter_pools *p, const struct node *doc)
 {
 	p->others = node_new(NULL, NODE_MAP, NULL, NULL);
 	if (p->given && p->given->count > POOLS_MAX) {
-		report_error(p->r, p->given, AT_KEY, "there are more than %d pools", POOLS_MAX);
+		report_limit(p->r, p->given, AT_KEY, "there are more than %d pools", POOLS_MAX);
 		p->given = NULL;
 	}
 	note_inline_pools(p, doc);

@@ -201,7 +201,7 @@ static void put_route_text(struct conversion *c, struct node *to, const char *ke
 	}
 	char *word = xstrndup(text, bytes);
 	const char *type = type_name(word), *rest = text + bytes + 1, *first = NULL;
-	if (++c->depth > DEPTH_MAX) report_error(c->r, at, AT_VALUE, "routes are nested too deep");
+	if (++c->depth > DEPTH_MAX) report_limit(c->r, at, AT_VALUE, "routes are nested too deep");
 	else if (strcmp(type, "PoolRoute") == 0) {
 		const struct node *pool = mcrouter_pool_find(&c->pools, rest, at);
 		if (pool) put_hashed(c, to, key, rest, pool, at);
@@ -332,7 +332,7 @@ static struct place put_shadows(struct conversion *c, struct place at, const str
 				int index)
 {
 	if (shadows->count > DEPTH_MAX)
-		report_error(c->r, shadows, AT_KEY, "there are more than %d shadows", DEPTH_MAX);
+		report_limit(c->r, shadows, AT_KEY, "there are more than %d shadows", DEPTH_MAX);
 	if (shadows->count > DEPTH_MAX || !mcrouter_may_convert(&c->pools, shadows)) return at;
 	if (index == ALL_SERVERS || index == 0) check_shadows(c, shadows);
 	NODE_FOREACH (n, shadows) {
@@ -609,7 +609,7 @@ static void put_route(struct conversion *c, struct node *to, const char *key, co
 {
 	if (c->is_too_deep || !mcrouter_may_convert(&c->pools, n)) return;
 	c->is_too_deep = ++c->depth > DEPTH_MAX;
-	if (c->is_too_deep) report_error(c->r, n, AT_VALUE, "routes are nested too deep");
+	if (c->is_too_deep) report_limit(c->r, n, AT_VALUE, "routes are nested too deep");
 	else if (n->kind == NODE_STRING) put_route_text(c, to, key, n->text, n);
 	else if (n->kind == NODE_LIST && n->count == 1) put_route(c, to, key, n->first);
 	else if (n->kind != NODE_MAP)

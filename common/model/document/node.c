@@ -191,7 +191,7 @@ static bool node_fill_from_json(struct node *n, const json_t *j, struct report *
 {
 	if (n->kind != NODE_LIST && n->kind != NODE_MAP) return true;
 	if (depth >= NODE_DEPTH_MAX) {
-		report_error(r, n, AT_VALUE, "nested deeper than %d levels", NODE_DEPTH_MAX);
+		report_limit(r, n, AT_VALUE, "nested deeper than %d levels", NODE_DEPTH_MAX);
 		return false;
 	}
 	for (size_t i = 0; n->kind == NODE_LIST && i < json_array_size(j); i++) {

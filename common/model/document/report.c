@@ -109,6 +109,19 @@ void report_error(struct report *r, const struct node *n, enum report_at at, con
 	va_end(ap);
 }
 
+void report_limit(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
+{
+	va_list ap;
+	if (report_is_full(r)) {
+		r->count--;
+		r->dropped++;
+	}
+	va_start(ap, fmt);
+	report_add(r, false, n, at, fmt, ap);
+	va_end(ap);
+	r->items[r->count - 1].is_limit = true;
+}
+
 void report_warning(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
 {
 	va_list ap;
@@ -175,6 +188,7 @@ void report_duplicate_keys_deep(struct report *r, const struct node *n)
 static int report_item_cmp(const void *a, const void *b)
 {
 	const struct report_item *x = a, *y = b;
+	if (x->is_limit != y->is_limit) return x->is_limit ? -1 : 1;
 	if (x->line != y->line) return x->line < y->line ? -1 : 1;
 	if (x->column != y->column) return x->column < y->column ? -1 : 1;
 	return (x->order > y->order) - (x->order < y->order);

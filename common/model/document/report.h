@@ -16,7 +16,7 @@
 
 struct report_item {
 	struct err_at at;
-	bool warning;
+	bool warning, is_limit;
 	uint32_t line, column; /* sort key */
 	uint32_t order;
 };
@@ -41,6 +41,10 @@ enum report_at { AT_VALUE, AT_KEY };
 void report_error(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 void report_warning(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+/* An error that says that the document is too large. It sorts before all others, as they may only
+ * follow from it. */
+void report_limit(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 /* For a place without a node. */
 void report_error_line(struct report *r, uint32_t line, uint32_t column, const char *fmt, ...)

@@ -528,31 +528,58 @@ static bool overlap(const char *a, const char *b)
 }
 
 /* NULL: it is good. */
-static const char *prefix_is_wrong(const struct node *all, const struct node *database)
+static const char *prefix_is_wrong(const struct node *overlapping, const struct node *database)
 {
 	const char *prefix = database_prefix(database);
 	if (!prefix[0] || strlen(prefix) > DATABASE_PREFIX_MAX) return "must have 1 to 64 bytes";
 	if (strchr(prefix, '*')) return "must not have a '*', which SORT would replace";
 	if (overlap(prefix, "twinring:")) return "must not begin as the proxy's own keys do";
-	NODE_FOREACH (n, all) {
-		const char *other = n == database ? NULL : database_prefix(n);
-		if (other && overlap(prefix, other))
-			return "must not begin with that of another database, which would see its "
-			       "keys";
+	if (database != overlapping) return NULL;
+	return "must not begin with that of another database, which would see its keys";
+}
+
+static int database_prefix_cmp(const void *a, const void *b)
+{
+	return strcmp(database_prefix(*(const struct node *const *)a),
+		      database_prefix(*(const struct node *const *)b));
+}
+
+/* The first database whose prefix overlaps that of its neighbour in sorted order; or NULL. */
+static const struct node *databases_find_overlap(const struct node *all)
+{
+	const struct node **sorted = xcalloc(all->count + 1, sizeof(*sorted)), *found = NULL;
+	uint32_t count = 0;
+	NODE_FOREACH (n, all)
+		if (database_prefix(n)) sorted[count++] = n;
+	qsort(sorted, count, sizeof(*sorted), database_prefix_cmp);
+	for (uint32_t i = 1; i < count; i++) {
+		const struct node *a = sorted[i - 1], *b = sorted[i];
+		const struct node *first = a->index < b->index ? a : b;
+		if (overlap(database_prefix(a), database_prefix(b)) &&
+		    (!found || first->index < found->index))
+			found = first;
 	}
-	return NULL;
+	free(sorted);
+	return found;
 }
 
 static bool databases_set(void *field, const struct node *value, char *why, size_t cap)
 {
 	bool good = value->kind == NODE_MAP;
 	uint64_t number;
+	if (good && value->count > DATABASES_MAX) {
+		snprintf(why, cap, "may have %d entries at most, not %u", DATABASES_MAX,
+			 value->count);
+		return false;
+	}
+	const struct node *overlapping = good ? databases_find_overlap(value) : NULL;
 	for (const struct node *n = good ? value->first : NULL; n && good; n = n->next) {
 		good =
 		    slice_number(slice_of(n->key), &number) && number > 0 && number <= NUMBER_MAX &&
 		    (database_prefix(n) ||
 		     (n->kind == NODE_STRING && n->text[0] && strlen(n->text) <= NAME_BYTES_MAX));
-		const char *wrong = good && database_prefix(n) ? prefix_is_wrong(value, n) : NULL;
+		const char *wrong =
+		    good && database_prefix(n) ? prefix_is_wrong(overlapping, n) : NULL;
 		if (!wrong) continue;
 		snprintf(why, cap, "the prefix of database %s %s", n->key, wrong);
 		return false;

@@ -86,7 +86,7 @@ struct database_spec {
 	char *prefix; /* ... keys of this pool that begin so, which clients do not see */
 };
 
-enum { DATABASE_PREFIX_MAX = 64 };
+enum { DATABASE_PREFIX_MAX = 64, DATABASES_MAX = 65536 };
 
 /* The fields that stand here need code of their own. The others are rows of pool_settings.def. */
 struct pool_spec {

@@ -169,7 +169,7 @@ static void pool_read_server_list(struct pool_spec *p, const struct node *pool, 
 bool topology_reserve(struct topology *t, uint32_t count, const struct node *at, struct report *r)
 {
 	if (count == 0 || count > POOLS_MAX) {
-		report_error(r, at, AT_VALUE, "there must be 1 to %d pools, not %u", POOLS_MAX,
+		report_limit(r, at, AT_VALUE, "there must be 1 to %d pools, not %u", POOLS_MAX,
 			     count);
 		return false;
 	}

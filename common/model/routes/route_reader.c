@@ -94,7 +94,7 @@ static struct route_spec *route_new(struct reading *in, const struct node *n, co
 		return NULL;
 	}
 	if (++in->count > ROUTES_IN_ONE) {
-		report_error(in->r, n, AT_VALUE, "a route may consist of %d others at most",
+		report_limit(in->r, n, AT_VALUE, "a route may consist of %d others at most",
 			     ROUTES_IN_ONE);
 		return NULL;
 	}
@@ -192,7 +192,7 @@ static struct route_spec *route_read(struct reading *in, const struct node *n)
 	struct route_spec *s = NULL;
 	if (n->kind == NODE_BAD || in->count > ROUTES_IN_ONE) return NULL;
 	if (++in->depth > ROUTE_DEPTH_MAX)
-		report_error(in->r, n, AT_VALUE,
+		report_limit(in->r, n, AT_VALUE,
 			     "the route leads to itself, or is more than %d deep", ROUTE_DEPTH_MAX);
 	else if (n->kind == NODE_STRING) s = route_read_text(in, n, n->text);
 	else if (n->kind == NODE_MAP) s = route_read_map(in, n);

@@ -91,7 +91,7 @@ void topology_read_routes(struct topology *t, const struct node *routes, struct 
 {
 	if (!settings_expect(routes, NODE_MAP, "routes", r)) return;
 	if (routes->count > ROUTES_MAX) {
-		report_error(r, routes, AT_VALUE, "there may be %d routes at most", ROUTES_MAX);
+		report_limit(r, routes, AT_VALUE, "there may be %d routes at most", ROUTES_MAX);
 		return;
 	}
 	NODE_FOREACH (child, routes) {
