@@ -38,10 +38,19 @@ static inline uint32_t random_below(uint32_t limit)
  * to answer. So whoever builds a large ring, or reads or writes a long JSON text, calls give_way()
  * about every 50 us. It takes a third of a microsecond when no other thread waits. It brought this:
  * while rings of 1,000 servers are swapped at 10,000 requests/s, p99.9 stays at 1.6 ms instead of 5
- * ms. (A lower priority would starve the computation on a busy machine.) */
+ * ms. (A lower priority would starve the computation on a busy machine.)
+ *
+ * Other programs that compute take the CPU for a whole time slice at each call. So a thread that
+ * has waited long goes on for as long before it gives way again. */
 static inline void give_way(void)
 {
+	enum { LONG_WAIT_US = 500 };
+	static _Thread_local uint64_t next_us;
+	const uint64_t before_us = clock_now_us();
+	if (before_us < next_us) return;
 	sched_yield();
+	const uint64_t after_us = clock_now_us();
+	if (after_us - before_us > LONG_WAIT_US) next_us = after_us + (after_us - before_us);
 }
 
 /* For loops: gives way in every n-th round. Choose `n` so that n rounds take about 50 us. */
