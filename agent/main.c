@@ -314,6 +314,7 @@ static int serve(const struct agent_options *o, const struct agent_config *c)
 
 int main(int argc, char **argv)
 {
+	daemon_defer_signals();
 	log_last_words();
 	memory_abort_when_out();
 	struct agent_options o;

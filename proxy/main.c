@@ -244,6 +244,7 @@ static int run(const struct options *o)
 
 int main(int argc, char **argv)
 {
+	daemon_defer_signals();
 	log_last_words();
 	memory_abort_when_out();
 	struct options o;

@@ -220,6 +220,16 @@ uint64_t daemon_watchdog_us(void)
 	return strtoull(us, NULL, 10);
 }
 
+void daemon_defer_signals(void)
+{
+	static const int deferred[] = { SIGHUP, SIGUSR1, SIGUSR2, SIGTTIN, SIGTTOU };
+	sigset_t set;
+	sigemptyset(&set);
+	for (size_t i = 0; i < sizeof(deferred) / sizeof(deferred[0]); i++)
+		sigaddset(&set, deferred[i]);
+	pthread_sigmask(SIG_BLOCK, &set, NULL);
+}
+
 int daemon_take_signals(const int *signals, size_t count)
 {
 	sigset_t set;

@@ -54,6 +54,9 @@ void daemon_inherit_sockets(void (*take)(int fd, const char *text));
 bool daemon_notify(const char *state);
 /* systemd wants "WATCHDOG=1" at least this often, in microseconds; 0: never. */
 uint64_t daemon_watchdog_us(void);
+/* The first thing in main(): HUP, USR1, USR2, TTIN and TTOU wait for daemon_take_signals(), and do
+ * not end or stop a process that still reads its configuration. */
+void daemon_defer_signals(void);
 /* Block these signals in this thread and in all that it starts, and return a descriptor that reads
  * them (signalfd(2)). Also ignores SIGPIPE. -1: errno says why. The caller closes it. */
 int daemon_take_signals(const int *signals, size_t count);

@@ -239,17 +239,27 @@ static int inherited_take(const struct listen_spec *spec)
 	return -1;
 }
 
-static bool inherited_is_lent(int fd)
+/* The socket is about to be closed, and its number may be used again. True: it is systemd's. */
+static bool inherited_forget(int fd)
 {
-	for (uint32_t i = 0; i < inherited_count; i++)
-		if (inherited[i].fd == fd && inherited[i].taken && !inherited[i].text) return true;
+	for (uint32_t i = 0; i < inherited_count; i++) {
+		if (inherited[i].fd != fd) continue;
+		const bool is_lent = !inherited[i].text;
+		free(inherited[i].text);
+		inherited[i] = inherited[--inherited_count];
+		return is_lent;
+	}
 	return false;
 }
 
 void net_inherited_close(void)
 {
-	for (uint32_t i = 0; i < inherited_count; i++)
-		if (!inherited[i].taken) io_close(inherited[i].fd);
+	for (uint32_t i = inherited_count; i > 0; i--) {
+		const int fd = inherited[i - 1].fd;
+		if (inherited[i - 1].taken) continue;
+		inherited_forget(fd);
+		io_close(fd);
+	}
 }
 
 /* --- unix sockets -------------------------------------------------------------------------- */
@@ -318,8 +328,8 @@ void net_unlisten(int fd, const struct listen_spec *spec)
 {
 	struct net_addr here = { .len = sizeof(here.ss) };
 	struct net_addr there;
+	if (inherited_forget(fd)) return;
 	if (spec->port != 0 || spec->port_any || !spec->host || spec->host[0] == '@') return;
-	if (inherited_is_lent(fd)) return;
 	if (io_local_addr(fd, (struct sockaddr *)&here.ss, &here.len) != 0) return;
 	if (!net_addr_unix(spec->host, &there) || !net_addr_equal(&here, &there)) return;
 	/* A successor that took the path over answers on it once we no longer listen. */

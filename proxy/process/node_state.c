@@ -5,8 +5,8 @@
 
 #include "common/base/log.h"
 #include "common/import/dynomite/racks.h"
+#include "proxy/process/life.h"
 #include "proxy/process/publish.h"
-#include "proxy/process/takeover.h"
 
 /* Dynomite's text. By its first word, other nodes know that they must ask another copy. */
 #define STANDBY_TEXT "Dynomite: Dynomite's current state does not allow this request"
@@ -59,7 +59,7 @@ static bool may_change(const struct proxy *p, struct err_at *where_out)
 	const char *why = NULL;
 	if (p->config->dynomite == NULL) why = "the configuration is no dyn_o_mite.yml";
 	else if (p->pushed) why = "the pools are those of an agent";
-	else if (p->stopping || takeover_is_handing_over(p))
+	else if (!life_allows(p, ACT_CONFIGURE))
 		why = "the process is ending, or another one takes its place";
 	if (why == NULL) return true;
 	snprintf(where_out->where, sizeof(where_out->where), "node");

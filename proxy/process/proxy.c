@@ -18,6 +18,7 @@
 #include "proxy/process/copies_report.h"
 #include "proxy/process/node_state.h"
 #include "proxy/process/dns_servers.h"
+#include "proxy/process/life.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
@@ -130,7 +131,7 @@ static const struct pool_server *snapshot_server(const struct snapshot *s, uint6
 static void proxy_on_tko(struct proxy *p, uint64_t id, uint32_t why)
 {
 	const struct snapshot *s = p->snapshot;
-	const struct pool_server *found = p->stopped ? NULL : snapshot_server(s, id);
+	const struct pool_server *found = snapshot_server(s, id);
 	for (uint32_t i = 0; found && i < s->pool_count; i++) {
 		const struct server_pool *pool = s->pools[i];
 		if (pool->spec->tko != TKO_MCROUTER) continue;
@@ -156,14 +157,14 @@ static void proxy_stop_workers(struct proxy *p)
 static void proxy_replay(struct proxy *p)
 {
 	struct spool_batch *b;
-	while (p->shared.spool && !p->stopping && !p->stopped && (b = spool_next(p->shared.spool)))
+	while (p->shared.spool && life_allows(p, ACT_RESEND) && (b = spool_next(p->shared.spool)))
 		mailbox_post(&p->workers[0]->mail, &(struct mail){ .kind = WORKER_REPLAY, .p = b });
 }
 
 /* After an upgrade, the process before writes its file when this one serves already. */
 static void proxy_adopt_elements(struct proxy *p)
 {
-	if (!p->shared.element_folder || !p->process.ready || p->stopping || p->stopped) return;
+	if (!p->shared.element_folder || !life_allows(p, ACT_RESEND)) return;
 	json_t *list = element_file_take(p->shared.element_folder);
 	if (list)
 		mailbox_post(&p->workers[0]->mail,
@@ -173,27 +174,37 @@ static void proxy_adopt_elements(struct proxy *p)
 static void proxy_on_mail(void *owner, const struct mail *m)
 {
 	struct proxy *p = owner;
+	const bool follows = life_allows(p, ACT_FOLLOW);
 	switch ((enum main_mail)m->kind) {
 	case MAIN_LABEL:
 		if (!labels_take(&p->labels, m->p)) break;
 		p->label_changes++;
-		if (!p->stopping && !p->stopped) proxy_publish_or_log(p);
+		if (follows && !p->stopping) proxy_publish_or_log(p);
 		break;
 	case MAIN_LABELS_TOLD:
 	case MAIN_ADOPTED: /* proxy_run() or the control socket waits for it */ break;
 	case MAIN_SNAPSHOT_DEAD: proxy_on_snapshot_dead(p, m->p); break;
 	case MAIN_DEST:
+		if (!follows) break;
 		proxy_on_dest(p, m->id, (uint32_t)m->fd, m->number != 0);
 		if (p->control) p->hooks->health(p);
 		break;
-	case MAIN_TKO: proxy_on_tko(p, m->id, m->number); break;
+	case MAIN_TKO:
+		if (follows) proxy_on_tko(p, m->id, m->number);
+		break;
 	case MAIN_DRAINED:
 		if (++p->drained_workers == p->worker_count) proxy_stop_workers(p);
 		break;
 	case MAIN_MOVED: takeover_client(p, m->p); break;
-	case MAIN_LOOKUP: addresses_on_request(p->addresses, m->number); break;
-	case MAIN_DOUBT: searches_doubt(p->searches, m->id); break;
-	case MAIN_FILL: proxy_on_fill(p, m->number != 0); break;
+	case MAIN_LOOKUP:
+		if (follows) addresses_on_request(p->addresses, m->number);
+		break;
+	case MAIN_DOUBT:
+		if (follows) searches_doubt(p->searches, m->id);
+		break;
+	case MAIN_FILL:
+		if (follows) proxy_on_fill(p, m->number != 0);
+		break;
 	case MAIN_REPLAYED:
 		spool_finished(m->p);
 		proxy_replay(p);
@@ -287,6 +298,11 @@ static void proxy_on_term(struct proxy *p)
 
 /* --- signals ------------------------------------------------------------------------------- */
 
+static enum err proxy_reload_or_pass_on(struct proxy *p, struct err_at *where_out)
+{
+	return takeover_passes_reload(p) ? ERR_NONE : proxy_reload(p, where_out);
+}
+
 static void proxy_on_signal(int fd, short what, void *owner)
 {
 	(void)what;
@@ -298,7 +314,7 @@ static void proxy_on_signal(int fd, short what, void *owner)
 	switch (info.ssi_signo) {
 	case SIGHUP: /* nutcracker reopens its log; so do we, and read the configuration again */
 		log_reopen();
-		proxy_reload(p, &at);
+		proxy_reload_or_pass_on(p, &at);
 		break;
 	case SIGUSR1: log_reopen(); break;
 	case SIGUSR2:
@@ -324,7 +340,6 @@ static bool proxy_init_signals(struct proxy *p)
 	p->signal_fd = daemon_take_signals(handled, sizeof(handled) / sizeof(handled[0]));
 	if (p->signal_fd < 0) return false;
 	io_watch_init(&p->signals, &p->loop, p->signal_fd, proxy_on_signal, p);
-	io_watch_set(&p->signals, IO_READ);
 	return true;
 }
 
@@ -334,7 +349,7 @@ static bool proxy_init_signals(struct proxy *p)
 static void proxy_on_address(void *ctx)
 {
 	struct proxy *p = ctx;
-	if (p->snapshot && !p->stopping) proxy_publish_or_log(p);
+	if (life_allows(p, ACT_FOLLOW) && !p->stopping) proxy_publish_or_log(p);
 }
 
 static void proxy_on_lookup(void *ctx)
@@ -442,7 +457,10 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	addresses_want(p->addresses, p->topology, NULL);
 	searches_want(p->searches, p->topology, NULL);
 	addresses_wait(p->addresses, FIRST_ANSWERS_MS);
-	return proxy_publish(p, where_out);
+	/* The loop does not turn again before there is a snapshot. */
+	io_watch_set(&p->signals, IO_READ);
+	e = hooks->serve(p, where_out);
+	return e == ERR_NONE ? proxy_publish(p, where_out) : e;
 }
 
 /* The agent has not confirmed the topology yet: ask all servers of Redis pools for their labels
@@ -488,7 +506,7 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 	if (p->stopped) return;
 	proxy_note_no_pool(p);
 	p->process.ready = true;
-	p->files = config_files_new(p, proxy_reload);
+	p->files = config_files_new(p, proxy_reload_or_pass_on);
 	p->stats_files = stats_files_new(p);
 	daemon_notify("READY=1");
 	ready(p, ctx);
@@ -497,6 +515,7 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 
 void proxy_fini(struct proxy *p)
 {
+	p->stopped = true;
 	takeover_end(p);
 	dns_servers_stop(p);
 	config_files_free(&p->files);

@@ -11,6 +11,7 @@
 #include "common/model/pool/credentials.h"
 #include "proxy/process/config_watch.h"
 #include "proxy/process/dns_servers.h"
+#include "proxy/process/life.h"
 #include "proxy/process/node_state.h"
 #include "proxy/process/options.h"
 #include "proxy/process/options_dynomite.h"
@@ -123,7 +124,7 @@ static enum err proxy_adopt_config(struct proxy *p, struct config *c, struct err
 	}
 	dns_servers_follow(p);
 	config_free(&old);
-	listeners_start(&p->listeners);
+	if (life_allows(p, ACT_START_LISTENERS)) listeners_start(&p->listeners);
 	struct err_at at = { 0 };
 	if (p->hooks->open_ports(p, &at) != ERR_NONE)
 		log_error("stats stay where they were: %s: %s", at.where, at.why);
@@ -134,10 +135,10 @@ enum err proxy_reload(struct proxy *p, struct err_at *where_out)
 {
 	struct config *c = NULL;
 	struct config_issues issues = { 0 };
-	if (p->stopping) return ERR_INVALID; /* its listeners are closed */
+	if (!life_allows(p, ACT_CONFIGURE)) return ERR_INVALID;
 	p->process.config_reloads++;
 	__atomic_store_n(&p->shared.config_tried_s, clock_wall_us() / 1000000, __ATOMIC_RELAXED);
-	daemon_notify("RELOADING=1");
+	if (p->process.ready) daemon_notify("RELOADING=1");
 	enum err e = options_load_config(p->options, NULL, &c, &issues);
 	proxy_log_issues(&issues, where_out);
 	config_files_tried(p->files, c ? &c->sources : &issues.tried);
@@ -163,6 +164,6 @@ enum err proxy_reload(struct proxy *p, struct err_at *where_out)
 		log_notice("configuration reloaded%s",
 			   p->pushed ? "; the pools stay as the control socket set them" : "");
 	}
-	daemon_notify("READY=1");
+	if (p->process.ready) daemon_notify("READY=1");
 	return e;
 }

@@ -29,8 +29,10 @@ struct stats_files;
 /* What the process needs from control/, which is the layer above it. main() passes the table of
  * control/hooks.c to proxy_init(). */
 struct control_hooks {
-	/* Open the ports for statistics, and the control socket if the configuration has one. */
+	/* Take the control socket, if the configuration has one. Its callers wait. */
 	enum err (*start)(struct proxy *p, struct err_at *where_out);
+	/* The first snapshot follows at once: answer them, and open the ports for statistics. */
+	enum err (*serve)(struct proxy *p, struct err_at *where_out);
 	/* Move the ports for statistics to where the configuration wants them now. */
 	enum err (*open_ports)(struct proxy *p, struct err_at *where_out);
 	/* The listening descriptor of `spec`, which is `stats` or `metrics` of p->config; or -1. */
@@ -83,6 +85,8 @@ struct proxy {
 	struct exporter *exporter;
 	struct control *control;
 	struct takeover *takeover; /* NULL: none is under way                                     */
+	bool is_handing_over;	   /* it is the old process of that takeover */
+	bool is_reload_due;	   /* if that takeover fails */
 	bool succeeds;		   /* it takes the place of a process that serves until we do    */
 	bool left; /* control socket, lock and saved topology are another process's */
 

@@ -12,6 +12,7 @@
  *	     server with replicas; {"begin": true}
  *	new: {"ready": PID}
  *	old: {"client": ADDRESS, ...} with a descriptor, for each; or {"stop": true}
+ *	old, at any time after "begin": {"reload": true}
  * The channel lasts as long as the old process.
  */
 #include "proxy/process/takeover.h"
@@ -33,7 +34,9 @@
 #include "common/base/scratch.h"
 #include "common/net/net.h"
 #include "proxy/process/lease.h"
+#include "proxy/process/life.h"
 #include "proxy/process/publish.h"
+#include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/snapshot/searches.h"
 #include "proxy/worker/handover.h"
@@ -53,7 +56,6 @@ enum {
 struct takeover {
 	int fd; /* our end of the channel */
 	struct io_watch watch;
-	bool old;		  /* ours is the process that is to end       */
 	bool leaving;		  /* old: clients go over                     */
 	bool lost;		  /* old: ... or would, but nobody takes them */
 	void (*alone)(void *ctx); /* new: the old process has ended */
@@ -102,6 +104,7 @@ static void takeover_free(struct proxy *p)
 	io_close(p->takeover->fd);
 	free(p->takeover);
 	p->takeover = NULL;
+	p->is_handing_over = p->is_reload_due = false;
 }
 
 static void takeover_watch(struct proxy *p, int fd, io_fn fn)
@@ -221,9 +224,12 @@ static void takeover_leave(struct proxy *p, int pid)
 
 static void takeover_failed(struct proxy *p)
 {
+	struct err_at at = { 0 };
+	const bool reloads = p->is_reload_due;
 	takeover_free(p);
 	if (p->control && !p->stopping) p->hooks->stay(p);
 	log_error("the new process ended before it was ready: this one goes on");
+	if (reloads) proxy_reload(p, &at);
 }
 
 static void takeover_on_new(int fd, short what, void *owner)
@@ -249,7 +255,7 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out)
 	int ends[2];
 	pid_t pid = 0;
 	snprintf(where_out->where, sizeof(where_out->where), "takeover");
-	if (p->takeover || p->stopping || p->process.draining || !p->process.ready) {
+	if (p->takeover || !life_allows(p, ACT_TAKEOVER)) {
 		snprintf(where_out->why, sizeof(where_out->why), "%s",
 			 p->takeover ? "one is under way" : "this process does not serve now");
 		return ERR_INVALID;
@@ -270,7 +276,7 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out)
 	log_notice("process %d is to take over", (int)pid);
 	setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
 	takeover_watch(p, ends[0], takeover_on_new);
-	p->takeover->old = true;
+	p->is_handing_over = true;
 	takeover_send_sockets(p, ends[0]);
 	takeover_send_primaries(p, ends[0]);
 	if (p->control) p->hooks->leave(p);
@@ -278,14 +284,19 @@ enum err takeover_begin(struct proxy *p, struct err_at *where_out)
 	return ERR_NONE;
 }
 
-bool takeover_is_handing_over(const struct proxy *p)
+bool takeover_passes_reload(struct proxy *p)
 {
-	return p->takeover && p->takeover->old;
+	if (!p->is_handing_over) return false;
+	if (!p->is_reload_due || p->takeover->leaving)
+		takeover_send(p->takeover->fd, json_pack("{s:b}", "reload", 1), (struct slice){ 0 },
+			      -1);
+	p->is_reload_due = true;
+	return true;
 }
 
 void takeover_stop_both(struct proxy *p)
 {
-	if (!p->takeover || !p->takeover->old) return;
+	if (!p->is_handing_over) return;
 	takeover_send(p->takeover->fd, json_pack("{s:b}", "stop", 1), (struct slice){ 0 }, -1);
 }
 
@@ -382,6 +393,8 @@ static void takeover_on_old(int fd, short what, void *owner)
 			listeners_take(&p->listeners, address,
 				       takeover_unpack(head, bytes, client));
 		bool stop = json_is_true(json_object_get(head, "stop"));
+		struct err_at at = { 0 };
+		if (json_is_true(json_object_get(head, "reload"))) proxy_reload(p, &at);
 		json_decref(head);
 		if (stop) {
 			void (*drain)(struct proxy *) = p->takeover->stop;
@@ -459,4 +472,5 @@ void takeover_end(struct proxy *p)
 	if (!p->takeover->leaving) io_close(p->takeover->fd);
 	free(p->takeover);
 	p->takeover = NULL;
+	p->is_handing_over = p->is_reload_due = false;
 }

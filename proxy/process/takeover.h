@@ -11,8 +11,9 @@
 
 /* Start the new process. ERR_INVALID: not now. */
 enum err takeover_begin(struct proxy *p, struct err_at *where_out);
-/* True if a new process has been started to take the place of this one. */
-bool takeover_is_handing_over(const struct proxy *p);
+/* True if a new process has been started to take the place of this one. It may have read the file
+ * too early, so it is told to reload. If it fails, this process reloads. */
+bool takeover_passes_reload(struct proxy *p);
 /* We are told to stop: so is the new process, if there is one. */
 void takeover_stop_both(struct proxy *p);
 /* MAIN_MOVED: send a client over. Takes it. */

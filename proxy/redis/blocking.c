@@ -52,7 +52,9 @@ bool client_may_stop_waiting(const struct client_conn *c)
 {
 	const struct waiter *x = c->waiter;
 	return x && c->last == x->req && x->req->client_next == x->req && x->under_way == 0 &&
-	       wait_command_bytes(x->command) + (c->in ? c->in->len : 0) <= MOVED_BYTES_MAX;
+	       wait_command_bytes(x->command) + (c->in ? c->in->len : 0) +
+		       (c->ahead ? c->ahead->bytes : 0) <=
+		   MOVED_BYTES_MAX;
 }
 
 void client_stop_waiting(struct client_conn *c, struct scratch *out)

@@ -21,6 +21,9 @@ enum {
 bool client_sends_ahead(const struct client_conn *c)
 {
 	const int both = CLIENT_PAUSED | CLIENT_BLOCKED;
+	/* The end of its stream lies behind all that it has sent. */
+	if (c->waiter)
+		return (c->flags & (CLIENT_PAUSED | CLIENT_CLOSING | CLIENT_DEAD)) == CLIENT_PAUSED;
 	if ((c->flags & (both | CLIENT_CLOSING | CLIENT_DEAD)) != both) return false;
 	return !c->ahead || c->ahead->bytes < worker_limits(c->worker)->client_input_max_bytes;
 }

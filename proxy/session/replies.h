@@ -45,7 +45,8 @@ void client_look_again(struct client_conn *c);
 void worker_look_at_paused(struct worker *w);
 /* Watches the socket for what the client's flags allow. */
 void client_watch(struct client_conn *c);
-/* True if the client reads no replies and may want to send all its requests first. */
+/* True if the client reads no replies and may want to send all its requests first; or if it waits
+ * for an element, and may close its connection behind further requests. */
 bool client_sends_ahead(const struct client_conn *c);
 /* For client_request(): samples or traces the request. */
 void client_inspect(struct client_conn *c, struct request *req) __attribute__((cold));

@@ -43,6 +43,7 @@ enum {
 	READS_PER_TURN = 4,	     /* of one client, before it is the turn of the others */
 	LARGE_PER_TURN = 256 * 1024, /* bytes of large requests, from all clients */
 	SENT_PER_TURN = 512 * 1024,  /* bytes of replies, to one client           */
+	BEHIND_WAIT = 1024 * 1024,   /* bytes that may follow a BLPOP, whatever the settings are */
 	UNREAD = 1024 * 1024, /* who does not read so many bytes of replies needs no more of them */
 };
 
@@ -345,6 +346,18 @@ static bool client_read(struct client_conn *c, bool *full_out)
 	return true;
 }
 
+static bool client_waiter_sends_too_much(struct client_conn *c)
+{
+	const size_t most = worker_limits(c->worker)->client_input_max_bytes;
+	if (!c->waiter || c->ahead->bytes <= most || c->ahead->bytes <= BEHIND_WAIT) return false;
+	log_warn("client %u closed: it has sent %zu bytes behind a blocking command; "
+		 "client_input_max allows no more",
+		 c->id, c->ahead->bytes);
+	client_count(c, POOL_client_err, 1);
+	client_close(c);
+	return true;
+}
+
 /* The client is paused until it reads its replies, but it may want to send all its requests first:
  * keep them. */
 static __attribute__((noinline)) void client_read_ahead(struct client_conn *c)
@@ -355,8 +368,8 @@ static __attribute__((noinline)) void client_read_ahead(struct client_conn *c)
 			return;
 		}
 		ssize_t got = ahead_read(&c->worker->core, io_watch_fd(&c->watch), &c->ahead);
-		if (got < 0 && errno != EAGAIN && errno != EINTR) client_on_end(c, got);
-		if (got <= 0) return;
+		if (got < 0 || (got == 0 && c->waiter)) client_on_end(c, got);
+		if (got <= 0 || client_waiter_sends_too_much(c)) return;
 		c->active_s = client_now_s(c);
 		client_count(c, POOL_client_request_bytes, (uint64_t)got);
 	}

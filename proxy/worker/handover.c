@@ -1,6 +1,7 @@
 #include "proxy/worker/handover.h"
 
 #include "common/base/log.h"
+#include "proxy/core/inbuf.h"
 #include "proxy/redis/blocking.h"
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/select.h"
@@ -24,7 +25,8 @@ static bool client_must_go_on(const struct client_conn *c)
 {
 	/* SUBSCRIBE, which client_leave() puts in front, cannot be part of a transaction. */
 	bool open = c->session.in_transaction && c->session.subscribed;
-	return open || c->transaction || c->guard || c->ahead || c->skip > 0 ||
+	bool is_ahead = c->ahead && (!c->waiter || c->ahead->bytes > MOVED_BYTES_MAX);
+	return open || c->transaction || c->guard || is_ahead || c->skip > 0 ||
 	       (c->in && (c->in->len > MOVED_BYTES_MAX || io_is_filtered(io_watch_fd(&c->watch))));
 }
 
@@ -53,6 +55,11 @@ static void client_leave(struct client_conn *c)
 		client_stop_waiting(c, &bytes);
 	}
 	if (c->in) scratch_put(&bytes, c->in->data, c->in->len);
+	while (c->ahead) {
+		struct buf *piece = ahead_take(&c->worker->core, &c->ahead, NULL, 0);
+		scratch_put(&bytes, piece->data, piece->len);
+		buf_unref(piece);
+	}
 	if (bytes.n > MOVED_BYTES_MAX) { /* too many channels: it has to subscribe again */
 		log_notice("client %u closed: its subscriptions are too many to move", c->id);
 		scratch_fini(&bytes);

@@ -57,7 +57,8 @@ static void look_at_holders(struct look *l, struct client_conn *c)
 		c->flags &= (uint8_t)~CLIENT_GRANTED;
 	if (c->flags & CLIENT_GRANTED) l->promised += client_missing_bytes(c);
 	size_t holds = c->out.bytes + c->held + (c->ahead ? c->ahead->bytes : 0);
-	if (!(c->flags & CLIENT_BLOCKED) || holds <= l->largest_bytes ||
+	const bool waits_with_much = c->waiter && c->ahead && c->ahead->bytes > INBUF_LARGE;
+	if (!((c->flags & CLIENT_BLOCKED) || waits_with_much) || holds <= l->largest_bytes ||
 	    !client_is_silent(c, l->now_s))
 		return;
 	l->largest = c;

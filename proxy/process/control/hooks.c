@@ -1,5 +1,6 @@
 #include "proxy/process/control/hooks.h"
 
+#include "common/base/mutation.h"
 #include "proxy/process/control/dynomite_pages.h"
 #include "proxy/process/control/exporter.h"
 #include "proxy/process/control/methods.h"
@@ -15,10 +16,14 @@ static enum err proxy_export(struct proxy *p, struct err_at *where_out)
 	return exporter_listen(p->exporter, EXPORTER_HTTP, &spec->metrics, where_out);
 }
 
-static enum err proxy_control_start(struct proxy *p, const char *path, struct err_at *where_out)
+static enum err proxy_control_start(struct proxy *p, struct err_at *where_out)
 {
-	const char *group = p->config->proxy.control_group;
-	return control_new(&p->loop, path, group, &control_methods, p, &p->control, where_out);
+	const struct proxy_spec *spec = &p->config->proxy;
+	if (!spec->control) return ERR_NONE;
+	const enum err e = control_new(&p->loop, spec->control, spec->control_group,
+				       &control_methods, p, &p->control, where_out);
+	if (e == ERR_NONE) control_set_accepting(p->control, MUTATED(EARLYCALLS));
+	return e;
 }
 
 static void proxy_control_restore_files(struct proxy *p)
@@ -48,12 +53,10 @@ static void proxy_control_stop(struct proxy *p)
 
 static enum err proxy_start_servers(struct proxy *p, struct err_at *where_out)
 {
-	const struct proxy_spec *spec = &p->config->proxy;
+	if (p->control) control_set_accepting(p->control, true);
 	p->exporter = exporter_new(io_loop_base(&p->loop), p->stats, proxy_status, proxy_describe,
 				   dynomite_page, p);
-	enum err e = proxy_export(p, where_out);
-	if (e == ERR_NONE && spec->control) e = proxy_control_start(p, spec->control, where_out);
-	return e;
+	return proxy_export(p, where_out);
 }
 
 static int proxy_port_fd(const struct proxy *p, const struct listen_spec *spec)
@@ -68,7 +71,8 @@ static void proxy_close_ports(struct proxy *p)
 }
 
 const struct control_hooks control_hooks = {
-	.start = proxy_start_servers,
+	.start = proxy_control_start,
+	.serve = proxy_start_servers,
 	.open_ports = proxy_export,
 	.port_fd = proxy_port_fd,
 	.close_ports = proxy_close_ports,

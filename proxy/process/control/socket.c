@@ -353,6 +353,11 @@ bool control_has_subscribers(const struct control *control, enum control_topic t
 
 /* --- life ---------------------------------------------------------------------------------- */
 
+void control_set_accepting(struct control *c, bool accepts)
+{
+	io_watch_set(&c->watch, accepts ? IO_READ : IO_NONE);
+}
+
 void control_line_timeout(struct control *c, uint32_t ms)
 {
 	c->line_timeout_ms = ms;

@@ -71,6 +71,8 @@ bool control_restore_files(struct control *c);
 /* Another process listens there from now on. Connections stay. control_restore_files() takes the
  * place back. */
 void control_leave(struct control *c);
+/* Not after control_leave(). Callers that are not accepted wait in the socket's backlog. */
+void control_set_accepting(struct control *c, bool accepts);
 
 /* Send `event`, an object with "event" in it, to all who subscribed to the topic. Borrowed. */
 void control_broadcast(struct control *c, enum control_topic topic, const json_t *event);

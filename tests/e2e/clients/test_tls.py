@@ -23,7 +23,7 @@ from harness.proxy import pool
 from harness.servers import Memcached
 from harness.wire import Raw, command
 from harness.zookeeper import Ensemble
-from test_takeover import reaper, take_over
+from harness.successor import reaper, take_over
 
 __all__ = ["reaper"]  # a fixture
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")

@@ -2,7 +2,6 @@
 
 import collections
 import contextlib
-import ctypes
 import os
 import shutil
 import signal
@@ -19,51 +18,11 @@ from harness.binary import Binary, request, store
 from harness.checker import Checker
 from harness.env import scaled, wait_for
 from harness.proxy import ControlError, Proxy, parse_addr, pool
+from harness.successor import Successor, reaper, take_over  # noqa: F401
 from harness.wire import Raw, command
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
-PR_SET_CHILD_SUBREAPER = 36
 TAKEOVERS = 50 if env.LONG else 5
-
-
-class Successor:
-    """A process that our proxy has started. Ours to reap when the proxy has ended."""
-
-    def __init__(self, pid):
-        self.pid = pid
-
-    def ended(self):
-        try:
-            return os.waitpid(self.pid, os.WNOHANG)[0] == self.pid
-        except ChildProcessError:
-            return not os.path.exists(f"/proc/{self.pid}")
-
-    def stop(self):
-        if not self.ended():
-            os.kill(self.pid, signal.SIGTERM)
-            wait_for(self.ended, 10, "the successor to end")
-
-
-@pytest.fixture(autouse=True)
-def reaper():
-    """Processes whose parent has ended are ours. None is left, also when a test fails half-way."""
-    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
-    yield
-    ours = subprocess.run(["pgrep", "-P", str(os.getpid()), "twinring-proxy"], capture_output=True,
-                          text=True).stdout
-    for pid in map(int, ours.split()):
-        os.kill(pid, signal.SIGKILL)
-        os.waitpid(pid, 0)
-
-
-def take_over(world, proxy):
-    """The old process has ended when this returns; *proxy* is the new one."""
-    old = proxy.ready["pid"]
-    os.kill(old, signal.SIGUSR2)
-    wait_for(lambda: proxy.ready["pid"] != old, 20, "the new process to serve")
-    world.add(Successor(proxy.ready["pid"]))
-    ended = Successor(old).ended if old != proxy.pid else lambda: not proxy.alive()
-    wait_for(ended, 20, "the old process to end")
 
 
 def fds(pid):

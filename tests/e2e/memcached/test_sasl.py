@@ -18,7 +18,7 @@ from harness.binary import AUTH_ERROR, Binary, request, store
 from harness.env import scaled, wait_for
 from harness.proxy import pool
 from harness.servers import Memcached
-from test_takeover import Successor
+from harness.successor import Successor
 
 PASSWORDS = {"app": "secret", "old": "s3cret"}
 

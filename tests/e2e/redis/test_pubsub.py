@@ -16,7 +16,7 @@ from harness.fake import redis_like
 from harness.proxy import pool
 from harness.wire import command
 from test_ctl import FileTree
-from test_takeover import Successor, reaper, take_over  # pylint: disable=unused-import # noqa: F401
+from harness.successor import Successor, reaper, take_over  # pylint: disable=unused-import # noqa: F401
 
 
 def message(channel, text):

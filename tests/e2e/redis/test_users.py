@@ -11,7 +11,7 @@ import redis
 from harness.env import scaled, wait_for
 from harness.proxy import pool
 from harness.wire import decode
-from test_takeover import Successor
+from harness.successor import Successor
 
 PASSWORDS = {"app": "a pass", "reader": "b", "news": "c", "boss": "d"}
 RULES = {"app": "~user:* +@all +@scripting -@dangerous -@pubsub", "reader": "~* +@read +multi +exec +discard",

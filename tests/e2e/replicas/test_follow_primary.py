@@ -18,7 +18,7 @@ from harness.sentinels import (OK, Sentinel, copies, entry, follow, info, master
                                wait_primary)
 from harness.servers import Redis
 from harness.wire import Raw, bulk, command, decode
-from test_takeover import reaper, take_over
+from harness.successor import reaper, take_over
 from test_tls import Certificates, tls_redis
 
 __all__ = ["reaper"]  # a fixture
