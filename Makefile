@@ -125,8 +125,8 @@ check-unit: ## unit and simulation tests only
 	@MODE=$(MODE) tests/check.sh unit sim
 check-e2e: ## end-to-end tests only; PYTEST_ARGS='-k swap' picks some
 	@MODE=$(MODE) tests/check.sh e2e
-check-long: ## the other tests: full sizes, frameworks, the browser, models, chaos; more than an hour on two cores
-	@MODE=$(MODE) tests/check.sh long
+check-long: ## the other tests, in parts of at most 20 minutes; goes on where it stopped; PART='NAME...' runs these
+	@deploy/install-deps.sh long && MODE=$(MODE) tests/check_long.py $(PART)
 .PHONY: check-servers
 check-servers: all ## ring changes over each server program, and mixed; SERVERS='PATH PATH ...'
 	@MODE=$(MODE) SERVERS='$(SERVERS)' tests/check_servers.sh

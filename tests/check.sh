@@ -3,16 +3,19 @@
 # the line "N passed, N failed" over all parts; ", N skipped" follows if any test was skipped.
 #
 #   tests/check.sh              make check: unit, simulation, corpora, quick models, end-to-end
-#   tests/check.sh long         make check-long: what is slow or needs other languages, in full size
-#   tests/check.sh unit e2e     only these parts (lint unit sim fuzz model e2e chaos)
+#   tests/check.sh long         make check-long: all parts of tests/long_parts.txt
+#   tests/check.sh unit e2e     only these parts (lint unit sim fuzz model e2e chaos, and more below)
 #
 # MODE=asan|tsan builds and tests with sanitizers, MODE=mutations with rules switched off.
 # PYTEST_ARGS is passed on, and E2E_JOBS is the number of end-to-end tests that run at a time.
-# Only `all` (the default) and `long` install missing packages; the other parts name them.
+# E2E_FOLDERS names folders or files of tests/e2e to run, or with ! those to leave out.
+# Only `all` (the default) installs missing packages; the other parts name them.
 # A test that did not run, or crashed before it could say anything, counts as failed.
 # shellcheck disable=SC2317  # it does not see that `timed` calls its arguments
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
+
+if [ "${1:-}" = long ]; then exec make --no-print-directory check-long; fi
 
 mode=${MODE:-release}
 jobs=$(nproc)
@@ -180,16 +183,22 @@ run_model() { # quick|small
 }
 
 run_e2e() { # MARKERS JOBS
-	local xml=$out/e2e.xml good bad left late=() args=() more=()
+	local xml=$out/e2e.xml good bad left name late=() args=() more=() paths=()
 	eval "more=(${PYTEST_ARGS:-})" || { count 0 1 "PYTEST_ARGS"; return; }
 	# Under TSan only what makes threads meet; the rest would say nothing new, slowly.
 	if [ "$mode" = tsan ]; then
 		args=(tests/e2e/faults/test_swap.py tests/e2e/faults/test_scale.py tests/e2e/faults/test_faults.py
-			tests/e2e/faults/test_limits.py tests/e2e/memcached/test_protocol_mc.py tests/e2e/redis/test_protocol_redis.py)
+			tests/e2e/faults/test_limits.py tests/e2e/memcached/test_protocol_mc.py tests/e2e/redis/test_protocol_redis.py
+			tests/e2e/faults/test_takeover.py tests/e2e/faults/test_life.py tests/e2e/redis/test_pubsub.py
+			tests/e2e/redis/test_redis_wakeups.py)
 	elif [ "$mode" = mutations ]; then
-		args=(tests/e2e/transition/test_transition_races.py tests/e2e/transition/test_transition_mutations.py)
+		args=(tests/e2e/transition/test_transition_races.py tests/e2e/transition/test_transition_mutations.py
+			tests/e2e/faults/test_life.py::test_calls_before_the_first_snapshot_are_noticed)
 	else
-		args=(tests/e2e -m "$1")
+		for name in ${E2E_FOLDERS:-}; do
+			if [[ $name = '!'* ]]; then args+=("--ignore=tests/e2e/${name:1}"); else paths+=("tests/e2e/$name"); fi
+		done
+		args+=("${paths[@]:-tests/e2e}" -m "$1")
 	fi
 	rm -f "$xml"
 	# This compiles the test files once. Otherwise each worker would compile them all.
@@ -198,7 +207,7 @@ run_e2e() { # MARKERS JOBS
 	{ read -r good bad left && mapfile -t late; } < <(tests/e2e_result.py "$xml" "$results/tests") ||
 		{ count 0 1 "pytest gave no result"; return; }
 	# A test that only ran out of time gets a second try, and the last lines name it. A test that saw
-	# something wrong has failed.
+	# something wrong has failed, and so has every test of lost data: see e2e_result.py.
 	if [ ${#late[@]} -gt 0 ] && [ ${#late[@]} -le 3 ]; then
 		step "second try: ${late[*]}"
 		if run_pytest "$out/e2e-again.xml" "${late[@]}"; then
@@ -249,13 +258,15 @@ run_parts() { # PART...
 		model) timed "models" run_model small ;;
 		# Most tests wait for timers most of the time, so many more run than there are CPUs.
 		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-10}" ;;
+		e2e-alone) TWINRING_LONG=1 timed "end-to-end tests that need the machine" run_e2e alone 0 ;;
+		# These tests compute. More of them at a time overload two cores.
+		e2e-long) TWINRING_LONG=1 timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-4}" ;;
 		# Known actions, so that a failure comes from the last change.
 		chaos) timed "the whole system at random" run_chaos --seconds 120 --seed 2002 ;;
 		chaos-replicas) timed "replicas at random" run_chaos --seconds 300 --replicas ;;
 		# New actions, and no program may keep growing.
-		chaos-long) timed "half an hour at random" run_chaos --seconds 1800 --watch-memory ;;
+		chaos-long) timed "17 minutes at random" run_chaos --seconds 1020 --watch-memory ;;
 		all) run_all ;;
-		long) run_long ;;
 		*) give_up "usage: $0 [all|long|lint|unit|sim|fuzz|model|e2e|chaos]..." ;;
 		esac
 	done
@@ -275,28 +286,18 @@ run_all() {
 	if [ "$mode" = release ] && [ -z "${PYTEST_ARGS:-}" ]; then timed "metrics" run_moved; fi
 }
 
-run_long() {
-	export TWINRING_LONG=1
-	timed "end-to-end tests that need the machine" run_e2e alone 0
-	in_background chaos-long
-	# These tests compute. More of them at a time, or the models beside them, overload two cores.
-	timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-4}"
-	run_parts chaos chaos-replicas model libfuzzer
-	wait_for_background
-}
-
 asked() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; } # PART|PART...
 
 # So that later complaints are about the code and not about the machine.
 check_packages() {
 	local missing need=unit
 	! asked 'model|model-quick|e2e|chaos|chaos-long|chaos-replicas|all' || need=check
-	! asked 'long|libfuzzer' || need=long
+	! asked 'e2e-alone|e2e-long|libfuzzer' || need=long
 	if asked lint; then need=$([ ${#parts[@]} -eq 1 ] && echo lint || echo all); fi
 	missing=$(deploy/install-deps.sh -n "$need")
 	[ -n "$missing" ] || return 0
 	echo "missing: $missing"
-	if asked 'all|long'; then
+	if asked all; then
 		deploy/install-deps.sh "$need"
 	else
 		echo "deploy/install-deps.sh $need installs them"
@@ -306,9 +307,9 @@ check_packages() {
 # Before any part starts, because two runs of make must not write the same file.
 build_programs() {
 	local targets=(all)
-	! asked 'e2e|all|long' || targets+=(check-build-e2e)
+	! asked 'e2e|e2e-alone|e2e-long|all' || targets+=(check-build-e2e)
 	build "${targets[@]}" || return
-	! asked 'chaos|chaos-long|chaos-replicas|long' || build MODE=release check-build-chaos
+	! asked 'chaos|chaos-long|chaos-replicas' || build MODE=release check-build-chaos
 }
 
 trap stop_background EXIT

@@ -72,11 +72,13 @@ def search(rule, seed, jobs):
 def main():
     p = argparse.ArgumentParser(description=__doc__)
     p.add_argument("--only", default="", help="names of rules, with commas")
+    p.add_argument("--share", default="1/1", help="I/N: every Nth rule, from the Ith")
     p.add_argument("--seed", type=int, default=1, help="of the first run for each rule")
     p.add_argument("--jobs", type=int, default=3, help="runs at the same time")
     a = p.parse_args()
     missed = 0
-    for rule, what in rules().items():
+    number, shares = map(int, a.share.split("/"))
+    for rule, what in list(rules().items())[number - 1::shares]:
         if a.only and rule not in a.only.split(","):
             continue
         found = search(rule, a.seed, a.jobs)

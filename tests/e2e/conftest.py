@@ -21,6 +21,7 @@ from harness.fake import FakeServer  # noqa: E402
 from harness.proxy import Proxy  # noqa: E402
 from harness.relay import ChaosRelay  # noqa: E402
 from harness.servers import Memcached, Nutcracker, Redis, start_all  # noqa: E402
+from harness.shares import share_of  # noqa: E402
 from harness.zookeeper import Ensemble  # noqa: E402
 
 
@@ -184,12 +185,14 @@ def pytest_runtest_makereport(item, call):
                 report.sections.append(("processes", world.describe()))
 
 
-@pytest.hookimpl(tryfirst=True)  # before -m selects by markers
+@pytest.hookimpl(hookwrapper=True)  # -m selects by markers at the yield
 def pytest_collection_modifyitems(items):
     for item in items:
         if {"node_clients", "browser"} & set(item.fixturenames):
             item.add_marker("slow")
     items.sort(key=lambda item: schedule.rank(item.nodeid))
+    yield
+    items[:] = share_of(items, "TWINRING_SHARE")
 
 
 def pytest_xdist_make_scheduler(config, log):

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import programs
+from harness.shares import share_of
 from harness.table import rules
 from harness.table.trial import Disturbed, Trial
 
@@ -82,6 +83,7 @@ def test_a_sample_of_the_table(world):
 @pytest.mark.alone
 def test_the_whole_table(world, capfd):
     cells = [c for c in rules.CELLS if re.search(os.environ.get("TWINRING_CELLS", ""), str(c))]
+    cells = share_of(cells, "TWINRING_CELL_SHARE")
     assert cells, "TWINRING_CELLS matches no cell"
     possible = cells if newer_redis() else [c for c in cells if c.replica != rules.OLDER]
     trials = run_cells(world, possible)

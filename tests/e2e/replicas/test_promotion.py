@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from harness.env import LONG, scaled, wait_for
+from harness.env import LONG, patience, scaled, wait_for
 from harness.promotions import OK, Fleet, info, label, users
 
 slow = pytest.mark.slow
@@ -39,8 +39,7 @@ def test_a_killed_primary_is_replaced_and_comes_back_as_a_replica(world, plane, 
     assert events.count("promoted") == 1 and "unprotected" in events and events[-1] == "protected"
 
 
-@slow
-@pytest.mark.parametrize("copies", [2, 3])
+@pytest.mark.parametrize("copies", [2, pytest.param(3, marks=slow)])
 def test_a_stopped_primary_is_replaced(world, plane, copies):
     fleet = Fleet(world, plane, copies=copies).start().write()
     old = fleet.primary()
@@ -70,7 +69,6 @@ def test_a_primary_that_restarts_never_empties_its_replica(world, plane, saved):
     fleet.check()
 
 
-@slow
 def test_the_furthest_follower_wins(world, plane):
     fleet = Fleet(world, plane, copies=3, primary_racks=["b"], promoted_by="operator")
     fleet.start().write()
@@ -137,7 +135,6 @@ def test_with_two_copies_required_a_primary_never_goes_on_alone(world, plane):
     fleet.check()
 
 
-@slow
 def test_nobody_is_promoted_while_a_follower_is_silent(world, plane):
     fleet = Fleet(world, plane, copies=3).start().write()
     old, (silent, _) = fleet.primary(), fleet.replicas()
@@ -167,7 +164,6 @@ def test_after_a_restart_of_all_copies_the_primary_goes_on_with_its_data(world, 
     assert label(old)["intact_since"] == label(old)["term"] > 1
 
 
-@slow
 def test_with_promoted_by_operator_only_a_wish_promotes(world, plane):
     fleet = Fleet(world, plane, promoted_by="operator").start().write()
     old = fleet.primary()
@@ -179,7 +175,6 @@ def test_with_promoted_by_operator_only_a_wish_promotes(world, plane):
     fleet.check()
 
 
-@slow
 def test_the_primary_returns_to_a_preferred_rack(world, plane):
     fleet = Fleet(world, plane, primary_racks=["a"]).start().write()
     old = fleet.primary()
@@ -202,7 +197,6 @@ def test_an_unknown_replica_is_disconnected(world, plane):
     fleet.check()
 
 
-@slow
 def test_most_nannies_can_prevent_a_promotion(world, plane):
     fleet = Fleet(world, plane).start().write()
     for nanny in ("x", "y"):
@@ -218,10 +212,12 @@ def test_most_nannies_can_prevent_a_promotion(world, plane):
 
 # --- coordinators ---------------------------------------------------------------------------------
 
-@slow
 @pytest.mark.parametrize("planned, failpoint", [
-    *[(False, f) for f in ("term raised", "copy cut", "primary recorded", "primary made")],
-    *[(True, f) for f in ("primary paused", "copy cut", "primary recorded")]])
+    (False, "copy cut"),
+    *[pytest.param(False, f, marks=slow)
+      for f in ("term raised", "primary recorded", "primary made")],
+    *[pytest.param(True, f, marks=slow)
+      for f in ("primary paused", "copy cut", "primary recorded")]])
 def test_a_successor_finishes_a_promotion(world, plane, planned, failpoint):
     fleet = Fleet(world, plane, copies=3).start().write()
     agent, old = fleet.agents[0], fleet.primary()
@@ -310,7 +306,7 @@ def test_planned_promotions_under_load(world, plane):
         pauses.append(fleet.writers["s0"].longest_pause(began))
     fleet.check()
     print(f"pauses of writes: {[round(p, 2) for p in sorted(pauses)]}")
-    assert not LONG or max(pauses) <= scaled(2)
+    assert max(pauses) <= patience(2)
 
 
 @pytest.mark.long
