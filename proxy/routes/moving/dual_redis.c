@@ -123,20 +123,18 @@ static void redis_count_read(const struct redis_flow *f, const struct answer *a,
 	if (!a->err && a->kind == REPLY_HIT) dual_count(f->base.pool, f->base.core, m);
 }
 
-/* An import that gives a value up is a part of the client's command. With replicas, no error after
- * that may be -TRYAGAIN. */
+/* An import that gives a value up is a part of the client's command. After that DEL must not get
+ * -TRYAGAIN, and with replicas no command may. */
 static bool redis_has_run_in_part(const struct redis_flow *f)
 {
-	return f->has_dropped && f->base.pool->has_replicas;
+	return f->deleted || (f->has_dropped && f->base.pool->has_replicas);
 }
 
 static void redis_on_reply(struct flow *flow, const struct answer *a)
 {
 	const struct redis_flow *f = (const struct redis_flow *)flow;
 	redis_count_read(f, a, f->brought ? POOL_moving_misses : POOL_moving_hits);
-	if (f->deleted && slice_eq(a->bytes, SLICE(":0\r\n")))
-		flow_say(flow, REPLY_HIT, SLICE(":1\r\n"));
-	else if (err_is_not_run(a->err) && redis_has_run_in_part(f))
+	if (err_is_not_run(a->err) && redis_has_run_in_part(f))
 		flow_fail(flow, ERR_UNCONFIRMED_PART, a->server);
 	else flow_answer(flow, a);
 }
@@ -328,7 +326,9 @@ static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 		f->may_read_at_source = false;
 		f->brought |= end->brought;
 		f->unrecorded |= end->unrecorded;
-		redis_import_next(f);
+		/* DEL must not run again: another client may have written the key since. */
+		if (f->deleted) flow_say(&f->base, REPLY_HIT, SLICE(":1\r\n"));
+		else redis_import_next(f);
 		break;
 	case IMPORT_STAYS:
 		if (f->may_read_at_source) redis_held(f);

@@ -108,7 +108,7 @@ struct redis_flow {
 	bool may_read_at_source; /* if the first key stays there */
 	bool brought;		 /* some of the keys were at the source until now */
 	bool unrecorded;	 /* of some the owner does not know that they count as moved */
-	bool deleted;		 /* DEL has deleted its key at the source, without moving it */
+	bool deleted;		 /* DEL has given the value up: it does not run at the owner */
 	bool has_dropped;	 /* an import has given a value up, or has tried to */
 	struct answer held;	 /* a read at the source, until the source says that it counts */
 

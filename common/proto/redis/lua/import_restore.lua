@@ -16,7 +16,8 @@ if not move then
 end
 local drops = dropped and redis.call('HEXISTS', move.records, key) == 0
 if drops then
-	write_even_if_full()
+	-- This is the client's DEL. As the first write it also lets a full server take the record.
+	redis.call('UNLINK', key)
 end
 local reply = restore(move, key, left_ms, given, value)
 if absent and not failed(reply) then
