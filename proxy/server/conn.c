@@ -356,6 +356,7 @@ void conn_close(struct conn *c, enum err e)
 	/* A server that serves nothing even so has closed its connections for another reason. */
 	if (blame && !c->carried && c->refused_step == GREETING_NEEDED)
 		d->quirks.greeting = (struct greeting_quirks){ 0 };
+	d->breaks += e != ERR_NONE;
 	if (c->confirm) conn_confirm_on_trouble(c);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_CLOSED);

@@ -66,6 +66,7 @@ struct dest {
 	bool heard_up;	   /* TKO: another worker has found it up, and has told the rest */
 	enum err last_error;
 	uint32_t failures;   /* in a row */
+	uint32_t breaks;     /* connections that an error has ended, so far */
 	struct conn **lanes; /* [lane_count]; NULL: not connected */
 	uint32_t lane_count;
 	uint32_t fast_count_max; /* `inflight_max` if clients share one lane, else 0: dest_send() */

@@ -111,6 +111,14 @@ static void asked_dump_alone(const char *key)
 	scratch_fini(&want);
 }
 
+static void asked_dump_recorded(const char *key)
+{
+	struct scratch want = { 0 };
+	redis_import_put_dump_recorded(&want, slice_of(key), &im, 1000);
+	asked_script(SOURCE, &want);
+	scratch_fini(&want);
+}
+
 /* The owner has no record of the key, so the source is asked. */
 static void asked_dump(const char *key)
 {
@@ -397,7 +405,8 @@ START_TEST(a_record_alone_spares_no_step)
 	struct sock *c = start(RULES("dual"));
 	ask(c, "INCR %s", k);
 	answer_record(k, records[_i]);
-	asked_dump_alone(k);
+	if (records[_i][0] == '$') asked_dump_recorded(k);
+	else asked_dump_alone(k);
 	sim_send(OLD, DUMP);
 	asked_restore(NEW, k);
 	sim_send(NEW, ":0\r\n");
@@ -411,20 +420,28 @@ START_TEST(a_record_alone_spares_no_step)
 }
 END_TEST
 
-/* _i: the release fails, and the read goes on all the same. */
+/* _i 1: the release fails, and the read goes on all the same. 2: the owner has lost the record. */
 START_TEST(a_recorded_key_that_the_source_lacks_is_released)
 {
 	struct sock *c = start(RULES("dual"));
 	struct scratch want = { 0 };
 	ask(c, "GET %s", k);
 	answer_record(k, "$1\r\n1\r\n");
-	asked_dump_alone(k);
+	asked_dump_recorded(k);
 	sim_send(OLD, "$-1\r\n");
 	redis_batch_put_head(&want, BATCH_RELEASE, &im, 0, 1);
 	resp_put_bulk(&want, slice_of(k));
 	asked_script(NEW, &want);
 	scratch_fini(&want);
-	sim_send(NEW, "%s", _i ? "-OOM no\r\n" : ":1\r\n");
+	sim_send(NEW, "%s", (const char *[]){ ":1\r\n", "-OOM no\r\n", ":0\r\n" }[_i]);
+	if (_i == 2) {
+		asked_dump_alone(k);
+		sim_send(OLD, DUMP);
+		asked_restore(NEW, k);
+		sim_send(NEW, ":1\r\n");
+		asked_unlink(OLD, k);
+		sim_send(OLD, ":0\r\n");
+	}
 	asked(NEW, "GET %s", k);
 	sim_send(NEW, "$1\r\nx\r\n");
 	sim_expect(c, "$1\r\nx\r\n");
@@ -1557,7 +1574,7 @@ int main(void)
 	tcase_add_loop_test(t, a_released_key_needs_neither_the_source_nor_a_script, 0, 2);
 	tcase_add_loop_test(t, clients_share_a_question_and_get_their_own_answers, 0, 2);
 	tcase_add_loop_test(t, a_record_alone_spares_no_step, 0, 3);
-	tcase_add_loop_test(t, a_recorded_key_that_the_source_lacks_is_released, 0, 2);
+	tcase_add_loop_test(t, a_recorded_key_that_the_source_lacks_is_released, 0, 3);
 	tcase_add_loop_test(t, a_script_that_the_server_lacks_goes_with_its_text, 0, 2);
 	tcase_add_test(t, a_key_that_the_source_has_not_is_recorded_before_a_write);
 	tcase_add_test(t, a_write_that_waits_for_a_reads_import_is_recorded);

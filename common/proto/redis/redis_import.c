@@ -86,6 +86,14 @@ void redis_import_put_dump(struct scratch *out, struct slice key, const struct r
 	redis_import_put_limit(out, max_bytes);
 }
 
+void redis_import_put_dump_recorded(struct scratch *out, struct slice key,
+				    const struct redis_import *im, uint64_t max_bytes)
+{
+	redis_import_put_eval(out, lua_import_dump, key, im, 2);
+	redis_import_put_limit(out, max_bytes);
+	redis_import_put_number(out, 1);
+}
+
 void redis_import_put_restore(struct scratch *out, struct slice key, const struct redis_import *im,
 			      const struct redis_dump *dump)
 {

@@ -25,8 +25,9 @@
  * whatever an old snapshot has brought back at the other side.
  *
  * A store's source keeps a copy of what it gave away, under another name, until the targets have
- * saved their data. A target that crashes and has lost a key gets it from there, once the
- * transition goes on under a new mark.
+ * saved their data. A target that crashes and has lost a key gets it from there: when a command
+ * needs the key, or when the transition goes on under a new mark. So dump answers with a kept copy,
+ * too, and such a key is never recorded as absent.
  *
  * One server that both rings name differently keeps its keys: unlink finds the key among those that
  * were moved to this very server.
@@ -114,6 +115,10 @@ static inline struct redis_dump redis_dump_none(void)
  * REDIS_PIECE_BYTES, which 0 stands for. */
 void redis_import_put_dump(struct scratch *out, struct slice key, const struct redis_import *im,
 			   uint64_t max_bytes);
+/* The same for a key that the target has a record of: a copy of this mark is not dumped. If the
+ * answer is IMPORT_ABSENT, the key may be released, but must not be recorded. */
+void redis_import_put_dump_recorded(struct scratch *out, struct slice key,
+				    const struct redis_import *im, uint64_t max_bytes);
 /* All but the end, which is dump->value. With an empty one ("\r\n"): the source does not have the
  * key. The target remembers that, so that no later restore brings it; on the way back it takes the
  * copy that it kept, unless dump->given. */

@@ -212,14 +212,15 @@ static bool tells_absence(const struct redis_flow *f, const struct redis_dump *d
 	       (f->transition->rules.storage && has_writer(f));
 }
 
-/* A release only saves later commands the import, so its failure does not matter. A write that
- * has joined meanwhile may need a record, though. */
+/* A release only saves later commands the import, so a read may go on without it. But the owner may
+ * have lost the record in a crash, and the key with it. */
 static void on_release(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *f = (struct redis_flow *)flow;
 	const bool released = !a->err && redis_import_did(a->bytes);
 	f->key.is_recorded = false;
-	if (!released && f->transition->rules.storage && has_writer(f)) dump(f);
+	const bool has_no_record = !a->err && !released && !resp_is_error(a->bytes);
+	if (has_no_record || (!released && f->transition->rules.storage && has_writer(f))) dump(f);
 	else end_absent(f, released);
 }
 
@@ -243,9 +244,9 @@ static void on_dump(struct flow *flow, const struct answer *a)
 	}
 	const enum redis_import_result result = redis_import_read(IMPORT_DUMP, a->bytes, &value);
 	f->key.absent = result == IMPORT_ABSENT;
-	if (result == IMPORT_OK || (f->key.absent && tells_absence(f, &value)))
+	if (f->key.absent && f->key.is_recorded) release(f);
+	else if (result == IMPORT_OK || (f->key.absent && tells_absence(f, &value)))
 		restore(f, &value, a->buf);
-	else if (f->key.absent && f->key.is_recorded) release(f);
 	else if (f->key.absent) end_absent(f, false);
 	else if (result == IMPORT_BIG) begin_pieces(f, result);
 	else imports_fail_by_server(&f->key.turn, a);
@@ -254,8 +255,10 @@ static void on_dump(struct flow *flow, const struct answer *a)
 static void dump(struct redis_flow *f)
 {
 	const struct redis_import im = redis_flow_import(f, key_of(f));
-	redis_import_put_dump(request_text(f), key_of(f)->name, &im,
-			      f->transition->rules.move_max_bytes);
+	const uint64_t max_bytes = f->transition->rules.move_max_bytes;
+	if (f->key.is_recorded)
+		redis_import_put_dump_recorded(request_text(f), key_of(f)->name, &im, max_bytes);
+	else redis_import_put_dump(request_text(f), key_of(f)->name, &im, max_bytes);
 	ask_source(f, IMPORT_DUMP, on_dump);
 }
 

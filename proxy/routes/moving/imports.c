@@ -21,7 +21,8 @@ enum moved_kind {
 };
 
 /* A key that the source was found not to have. Under one mark that stays so: nobody writes to the
- * source, and what could still reach it is refused. Only a new epoch may bring keys there. */
+ * source, and what could still reach it is refused. Only a new epoch may bring keys there.
+ * But an owner that crashes may lose the key, so the entry ends when a connection to it breaks. */
 struct moved {
 	uint64_t key_hash, mark_hash;
 	uint64_t owner, source; /* dest.id: never used again for another server */
@@ -46,11 +47,11 @@ static uint64_t hash_of(const struct redis_key *key)
 /* --- done ---------------------------------------------------------------------------------- */
 
 static struct moved moved_entry(const struct transition *t, const struct redis_key *key,
-				const struct dest *owner)
+				const struct dest *owner, uint32_t owner_breaks)
 {
 	const char *mark = t->rules.mark ? t->rules.mark : "";
 	struct moved m = { .key_hash = hash_of(key),
-			   .mark_hash = XXH3_64bits(mark, strlen(mark)),
+			   .mark_hash = XXH3_64bits(mark, strlen(mark)) + owner_breaks,
 			   .owner = owner->id,
 			   .source = key->lost ? 0 : key->source->id,
 			   .kind = key->is_tag ? MOVED_TAG + key->slice : MOVED_RECORDED,
@@ -63,7 +64,7 @@ bool imports_is_done(struct core *core, const struct transition *t, const struct
 		     const struct dest *owner, enum op_access access)
 {
 	if (!core->flows.imports || key->name.n > MOVED_KEY_MAX) return false;
-	struct moved m = moved_entry(t, key, owner);
+	struct moved m = moved_entry(t, key, owner, owner->breaks);
 	const struct moved *known = &core->flows.imports->moved[m.key_hash % MOVED_SLOTS];
 	if (memcmp(known, &m, sizeof(m)) == 0) return true;
 	m.kind = MOVED_UNRECORDED;
@@ -74,7 +75,7 @@ static void remember(const struct import_turn *turn, const struct import_end *en
 {
 	const struct redis_flow *f = turn->flow;
 	if (turn->key->name.n > MOVED_KEY_MAX) return;
-	struct moved m = moved_entry(f->transition, turn->key, f->base.owner);
+	struct moved m = moved_entry(f->transition, turn->key, f->base.owner, turn->owner_breaks);
 	if (end->unrecorded) m.kind = MOVED_UNRECORDED;
 	f->base.core->flows.imports->moved[m.key_hash % MOVED_SLOTS] = m;
 }
@@ -98,6 +99,7 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 	struct import_turn *leader;
 	if (!core->flows.imports) core->flows.imports = xcalloc(1, sizeof(*core->flows.imports));
 	*turn = (struct import_turn){ .flow = f, .key = key, .done = done, .hash = hash_of(key) };
+	turn->owner_breaks = f->base.owner->breaks;
 	LIST_FOREACH (leader, &core->flows.imports->leaders[turn->hash % IMPORT_BUCKETS], leader) {
 		if (!is_same_import(leader, turn)) continue;
 		STAILQ_INSERT_TAIL(&leader->followers, turn, follower);

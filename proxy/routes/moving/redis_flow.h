@@ -48,6 +48,7 @@ struct import_turn {
 	const struct redis_key *key;
 	import_done_fn done;
 	uint64_t hash;
+	uint32_t owner_breaks; /* dest.breaks when the import began */
 	LIST_ENTRY(import_turn) leader;
 	STAILQ_HEAD(, import_turn) followers;
 	STAILQ_ENTRY(import_turn) follower;

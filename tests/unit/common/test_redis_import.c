@@ -316,10 +316,13 @@ START_TEST(a_source_keeps_a_copy)
 	says(SOURCE, "EXISTS k", ":0\r\n");
 	says(SOURCE, "GET twinring:kept:7.3:k", "$1\r\nv\r\n");
 	says(SOURCE, "SMEMBERS twinring:kept:7", "*1\r\n$3\r\n7.3\r\n");
-	/* Under the same mark it is not the key any more: who asks finds it at the target. */
+	/* The copy is dumped, unless the target has shown that it has the key. */
+	const struct redis_import im = { .mark = "7.3", .keep = true };
 	struct redis_dump d;
 	bool did;
-	ck_assert_int_eq(dump("k", "7.3", 0, &d), IMPORT_ABSENT);
+	ck_assert_int_eq(dump("k", "7.3", 0, &d), IMPORT_OK);
+	redis_import_put_dump_recorded(&out, SLICE("k"), &im, 0);
+	ck_assert(resp_is_nil(ask(SOURCE, redis_import_op(IMPORT_DUMP))));
 	ck_assert_int_eq(drop("k", "7.3", &did), IMPORT_OK);
 	ck_assert(!did);
 }
@@ -344,7 +347,6 @@ START_TEST(a_target_that_crashed_gets_the_copy)
 	says(TARGET, "GET k", "$1\r\nv\r\n");
 	says(SOURCE, "GET twinring:kept:7.5:k", "$1\r\nv\r\n");
 	says(SOURCE, "EXISTS k twinring:kept:7.3:k", ":0\r\n");
-	ck_assert_int_eq(dump("k", "7.5", 0, &d), IMPORT_ABSENT);
 }
 END_TEST
 

@@ -2,6 +2,7 @@
 -- such a key it returns nil, or 'GIVEN'.
 local key = KEYS[1]
 local max_bytes = tonumber(ARGV[3])
+local is_recorded = ARGV[4] == '1' -- the target has just shown its record of the key
 
 --include parts/move.lua
 --include parts/find.lua
@@ -11,6 +12,7 @@ local move, refusal = begin_move(KEYS, ARGV)
 if not move then
 	return refusal
 end
+move.is_recorded = is_recorded
 local name, kind, given = find(move, key)
 if kind == 'none' then
 	return given == 1 and 'GIVEN'

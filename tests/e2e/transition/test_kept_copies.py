@@ -1,0 +1,69 @@
+"""A store's target crashes, and comes back with a snapshot from before some keys moved. Commands
+find these keys in the copies that the source has kept."""
+
+import pytest
+
+from harness.by_hand import ByHand
+from harness.env import wait_for
+from harness.operated import OperatedPool
+from harness.wire import decode
+
+LENGTH = "return redis.call('LLEN', ARGV[1])"
+
+
+def crash(server):
+    server.kill()
+    server.restart()
+
+
+def wait_served(client, key):
+    wait_for(lambda: client.resp("EXISTS", key)[:1] == b":", 20, "the proxy to reach the server")
+
+
+@pytest.mark.parametrize("back", [False, True], ids=["forward", "back"])
+def test_commands_find_the_keys_that_the_target_has_lost(world, back):
+    """The first proxy remembers that it has moved the keys, and the second does not."""
+    pool = ByHand(world, before=1, after=2, rules={"move_max_bytes": 1000})
+    keys, target = pool.moving[:8], pool.servers[not back]
+    if back:
+        pool.to("prepare", "hold", "dual")
+    values = [b"x" * (2000 if i % 2 else 1) for i in range(len(keys))]
+    for key, value in zip(keys, values):
+        assert pool.a.resp("RPUSH", key, value, value) == b":2\r\n"
+    pool.to(*(("hold", "hold-r", "dual-r") if back else ("prepare", "hold", "dual")))
+    assert target.call("SAVE") == b"+OK\r\n"
+    for key in keys:
+        assert pool.a.resp("PERSIST", key) == b":0\r\n"
+    crash(target)
+    assert target.call("EXISTS", *keys) == b":0\r\n"
+    for client, part in (pool.a, slice(0, 4)), (pool.b, slice(4, 8)):
+        wait_served(client, pool.moving[-1])
+        for key in keys[part][:2]:
+            assert client.resp("LLEN", key) == b":2\r\n"
+        for key, value in zip(keys[part], values[part]):
+            assert decode(client.resp("RPOP", key)) == value
+            assert client.resp("LLEN", key) == b":1\r\n"
+
+
+def test_a_script_that_only_reads_loses_no_key(world):
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage", hash_tag="{}",
+                        moving={"keys_per_s": 1})
+    first, second = (world.add(p.raw(timeout=60)) for p in pool.proxies)
+    keys = [f"{{q}}:{i}" for i in range(300)]
+    for key in keys:
+        assert first.resp("RPUSH", key, "job") == b":1\r\n"
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    assert first.resp("EVAL_RO", LENGTH, 1, "{none}", "{none}") == b":0\r\n"  # the list is sealed
+    pool.wait(lambda: new.call("SAVE") == b"+OK\r\n", "a snapshot")
+    assert first.resp("EVAL_RO", LENGTH, 1, "{q}", keys[0]) == b":1\r\n"
+    crash(new)
+    assert len(decode(new.call("KEYS", "{q}*"))) < len(keys)
+    pool.wait(lambda: pool.transition().get("paused"), "the pause")
+    wait_served(second, "none")
+    assert {second.resp("EVAL_RO", LENGTH, 1, "{q}", key) for key in keys} == {b":1\r\n"}
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.ctl("transition", "resume", "p")
+    pool.wait_at_rest()
+    assert len(decode(new.call("KEYS", "{q}*"))) == len(keys)
