@@ -350,9 +350,9 @@ START_TEST(an_increment_promotes_deletes_then_changes)
 {
 	struct sock *c = START(RULES("dual"));
 	sim_send(c, "incr %s 5\r\n", k);
-	sim_expect(NEW, "mg %s s f t c N5\r\n", k);
+	sim_expect(NEW, "mg %s s f t c u N5\r\n", k);
 	sim_send(NEW, "HD s0 f0 t-1 c41 W\r\n");
-	sim_expect(OLD, "mg %s s v f t c\r\n", k);
+	sim_expect(OLD, "mg %s s v f t c u\r\n", k);
 	sim_send(OLD, "VA 2 s2 f4 t-1 c5\r\n10\r\n");
 	sim_expect(NEW, "ms %s 2 F4 C41 c\r\n10\r\n", k);
 	sim_send(NEW, "HD c42\r\n");
@@ -395,10 +395,66 @@ START_TEST(in_drain_a_placeholder_is_no_value)
 	sim_send(NEW, "VA 0 s0 f0 t5 c1 Z\r\n\r\n");
 	sim_expect(OLD, "delete %s\r\n", k);
 	sim_send(OLD, "NOT_FOUND\r\n");
-	sim_expect(NEW, "mg %s s f t c\r\n", k);
+	sim_expect(NEW, "mg %s s f t c u\r\n", k);
 	sim_send(NEW, "HD s0 f0 t5 c1 Z\r\n");
 	sim_pass_ms(2);
 	sim_expect(c, "NOT_STORED\r\nEND\r\nNOT_FOUND\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* Before a client's first meta command, the proxy asks all servers for their versions. */
+static void tell_versions(void)
+{
+	for (int i = 0; i < 2; i++) {
+		sim_expect(sim_server(i), "version\r\n");
+		sim_send(sim_server(i), "VERSION 1.6.18\r\n");
+	}
+}
+
+START_TEST(md_marks_no_lease_as_stale)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "md %s I T90 O7\r\n", k);
+	tell_versions();
+	sim_expect(OLD, "delete %s\r\n", k);
+	sim_send(OLD, "DELETED\r\n");
+	sim_expect(NEW, "md %s T90 O7\r\n", k);
+	sim_send(NEW, "NF O7\r\n");
+	sim_expect(c, "HD O7\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(a_clients_placeholder_has_its_flags_and_lifetime)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "mg %s N30 T90 v t f\r\n", k);
+	tell_versions();
+	sim_expect(NEW, "mg %s N90 s f t c\r\n", k);
+	sim_send(NEW, "HD s0 f0 t90 c41 W\r\n");
+	sim_expect(OLD, "mg %s s v f t c\r\n", k);
+	sim_send(OLD, "EN\r\n");
+	sim_expect(c, "VA 0 t90 f0 W\r\n\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(in_hold_a_placeholder_waits_only_after_a_miss)
+{
+	struct sock *c = START(RULES("hold"));
+	sim_send(c, "mg %s N30 v\r\n", k);
+	tell_versions();
+	sim_expect(OLD, "mg %s s v f t c\r\n", k);
+	sim_send(OLD, "VA 1 s1 f0 t-1 c5\r\nx\r\n");
+	sim_expect(c, "VA 1\r\nx\r\n");
+	sim_send(c, "mg %s N30 v\r\n", k);
+	sim_expect(OLD, "mg %s s v f t c\r\n", k);
+	sim_send(OLD, "EN\r\n");
+	sim_pass_ms(200);
+	sim_expect(c, "%s", "");
+	sim_pass_ms(100);
+	sim_expect(c, "EN\r\n");
 	nothing_left();
 }
 END_TEST
@@ -814,6 +870,9 @@ int main(void)
 	tcase_add_test(t, an_increment_promotes_deletes_then_changes);
 	tcase_add_test(t, an_append_tries_again_when_the_value_changes);
 	tcase_add_test(t, in_drain_a_placeholder_is_no_value);
+	tcase_add_test(t, md_marks_no_lease_as_stale);
+	tcase_add_test(t, a_clients_placeholder_has_its_flags_and_lifetime);
+	tcase_add_test(t, in_hold_a_placeholder_waits_only_after_a_miss);
 	tcase_add_test(t, a_touched_placeholder_goes);
 	tcase_add_test(t, gat_promotes_deletes_then_touches);
 	tcase_add_test(t, a_touch_waits_for_who_promotes);

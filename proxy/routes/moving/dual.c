@@ -200,6 +200,9 @@ static bool dual_send_keys(const struct route *r, struct request *req, const str
 		return true;
 	}
 	if (cmd->info->route == OP_ALL) {
+		/* A flush could meet a copy on its way, and the mover needs each server's only
+		 * crawler. Statistics come from both rings. */
+		if (cmd->info->id != MC_FLUSH_ALL && cmd->info->id != MC_KEY_LIST) return false;
 		request_fail_later(core, req, ERR_MOVING, NULL);
 		return true;
 	}

@@ -284,16 +284,25 @@ static bool mc_send_plain(const struct mc_sequence *s, const struct dual_way *wa
 	return true;
 }
 
+/* `mg` with `N` writes a placeholder if the key is absent. Only then it waits in HOLD. */
+static const struct mc_sequence vivify_in_hold = ROW(GET_B, PARK, MISS);
+
 void dual_mc_send(const struct dual_way *way, struct request *req)
 {
 	struct mc_ask ask;
 	mc_ask_parse(req->info, req->head, req->body, &ask);
 	const struct mc_sequence *sequence = mc_sequence(ask.kind, mc_column(way));
-	if (mc_send_plain(sequence, way, req)) return;
+	if (ask.vivify.p && sequence->act[0] == MC_ACT_GET_B) sequence = &vivify_in_hold;
+	/* `md` with `I` would turn a lease into a stale, empty value that nobody has written. */
+	const bool deletes_outright = ask.kind == MC_KIND_DELETE && mc_flags_has(&ask.flags, 'I') &&
+				      way->transition->rules.promote &&
+				      mc_column(way) != MC_COL_PREPARE;
+	if (!deletes_outright && mc_send_plain(sequence, way, req)) return;
 	struct flow *base = flow_new(&mc_flow_type, way->pool, way->owner, way->source, req);
 	struct mc_flow *f = (struct mc_flow *)base;
 	mc_ask_parse(req->info, base->head, base->body, &f->ask);
 	f->sequence = sequence;
+	f->deletes_outright = deletes_outright;
 	f->refusal = way->fenced ? ERR_FENCED : ERR_MOVING;
 	f->park_ms = way->transition->rules.hold_park_ms;
 }

@@ -128,6 +128,7 @@ struct mc_flow {
 	bool leased;	    /* PROMOTE has won the owner's lease; its cas is `lease`            */
 	bool foreign;	    /* somebody else holds the lease                           */
 	uint64_t lease, cas;
+	bool deletes_outright; /* `md` goes without its flag `I` */
 	struct mc_release release;
 	enum err failed;     /* of a TRY, or of reading the source                   */
 	enum err refusal;    /* what ERROR says                             */

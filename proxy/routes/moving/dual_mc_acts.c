@@ -67,6 +67,9 @@ static void mc_line_wanted(struct mc_flow *f, struct scratch *out, bool value)
 	scratch_puts(out, value ? SLICE(" s v f t c") : SLICE(" s f t c"));
 	if (mc_flags_has(flags, 'h')) scratch_puts(out, SLICE(" h"));
 	if (mc_flags_has(flags, 'l')) scratch_puts(out, SLICE(" l"));
+	/* A bump in the LRU holds the item for a moment. An `ma` then makes a new item, and
+	 * memcached loses the lifetime of its `T`. */
+	if (f->ask.op == MC_MA || f->ask.delta.n) scratch_puts(out, SLICE(" u"));
 	mc_line_key(f, out);
 }
 
@@ -118,7 +121,14 @@ static void mc_on_own(struct flow *base, const struct answer *a)
 static void mc_own(struct mc_flow *f, struct dest *d)
 {
 	struct flow *base = &f->base;
-	flow_call(base, d, base->parent->info, base->head, base->body, base->in, mc_on_own);
+	if (!f->deletes_outright) {
+		flow_call(base, d, base->parent->info, base->head, base->body, base->in, mc_on_own);
+		return;
+	}
+	struct scratch *line = mc_line(f, SLICE("md"));
+	for (uint32_t i = 0; i < f->ask.flags.n; i++)
+		if (f->ask.flags.v[i].p[0] != 'I') mc_line_token(line, " ", f->ask.flags.v[i]);
+	mc_send(f, d, MC_MD, no_body, NULL, mc_on_own);
 }
 
 /* Whatever the sequence says, the owner's answer to it is the client's. */
@@ -200,6 +210,7 @@ static void mc_on_read(struct flow *base, const struct answer *a)
 	if (!mc_said(f, a, &item)) return;
 	if (mc_item_is_hit(&item) || (mc_item_is_placeholder(&item) && f->ask.vivify.p))
 		mc_say_item(f, &item, a->buf);
+	else if (f->sequence->act[f->at] == MC_ACT_PARK) mc_flow_next(f);
 	else mc_say_miss(f);
 }
 
@@ -207,8 +218,9 @@ static void mc_read(struct mc_flow *f, struct dest *d, bool vivify)
 {
 	struct slice token;
 	struct scratch *line = mc_line(f, SLICE("mg"));
-	mc_line_wanted(f, line, f->ask.wants_value);
+	/* `t` tells a placeholder's lifetime only behind `N`. */
 	if (vivify && f->ask.vivify.p) mc_line_token(line, " N", f->ask.vivify);
+	mc_line_wanted(f, line, f->ask.wants_value);
 	if (vivify && mc_flags_find(&f->ask.flags, 'R', &token)) mc_line_token(line, " R", token);
 	mc_send(f, d, MC_MG, no_body, NULL, mc_on_read);
 }
@@ -347,7 +359,7 @@ static void mc_absent(struct mc_flow *f)
 	else if (f->leased && !keeps) mc_unlease(f, f->base.owner, f->lease, mc_on_unleased);
 	else if (!f->leased && !f->ask.vivify.p) mc_say_miss(f);
 	else if (f->ask.kind == MC_KIND_GET || f->ask.kind == MC_KIND_TOUCH)
-		mc_say_item(f, &f->item, NULL); /* the placeholder: the client may fill it */
+		mc_say_item(f, &f->item, f->held); /* the placeholder: the client may fill it */
 	else if (f->ask.op == MC_MS && f->ask.kind == MC_KIND_CHANGE)
 		mc_unlease(f, f->base.owner, f->lease,
 			   mc_on_free); /* servers differ in what N means */
@@ -391,6 +403,14 @@ static void mc_on_given_up(struct flow *base, const struct answer *a)
 	flow_fail(base, mc_flow(base)->failed, base->source->server->spec->ring_name);
 }
 
+static void mc_hold_item(struct mc_flow *f, const struct answer *a)
+{
+	struct slice bytes;
+	if (f->held) buf_unref(f->held);
+	f->held = buf_hold(&f->base.core->bufs, a->buf, a->bytes, &bytes);
+	mc_answer_item(a, bytes, &f->item);
+}
+
 static void mc_on_source(struct flow *base, const struct answer *a)
 {
 	struct mc_flow *f = mc_flow(base);
@@ -407,9 +427,7 @@ static void mc_on_source(struct flow *base, const struct answer *a)
 		return;
 	}
 	mc_count_read(f, POOL_moving_misses);
-	struct slice bytes;
-	f->held = buf_hold(&base->core->bufs, a->buf, a->bytes, &bytes);
-	mc_answer_item(a, bytes, &f->item);
+	mc_hold_item(f, a);
 	if (f->leased) mc_fill(f);
 	else if (mc_changes(f)) mc_flow_retry(f);
 	else mc_flow_next(f);
@@ -441,21 +459,28 @@ static void mc_on_target(struct flow *base, const struct answer *a)
 	f->lease = item.cas;
 	f->item = item;
 	f->item.value = f->item.flags = (struct slice){ 0 };
+	/* If the source lacks the key, this placeholder is the client's answer. */
+	if (f->ask.op == MC_MG && f->ask.vivify.p) mc_hold_item(f, a);
 	struct scratch *line = mc_line(f, SLICE("mg"));
 	mc_line_wanted(f, line, true);
 	mc_send(f, base->source, MC_MG, no_body, NULL, mc_on_source);
+}
+
+/* Of the client's own placeholder: memcached takes the last of `N` and `T`. */
+static struct slice mc_placeholder_lifetime(const struct mc_flow *f)
+{
+	const bool t_is_last = f->ask.kind == MC_KIND_TOUCH && f->ask.exptime.p > f->ask.vivify.p;
+	return t_is_last ? f->ask.exptime : f->ask.vivify;
 }
 
 static void mc_promote(struct mc_flow *f)
 {
 	struct slice token;
 	struct scratch *line = mc_line(f, SLICE("mg"));
+	const bool own = f->ask.vivify.p && f->ask.kind != MC_KIND_CHANGE;
+	if (own && !MUTATED(NOLEASE)) mc_line_token(line, " N", mc_placeholder_lifetime(f));
 	mc_line_wanted(f, line, f->ask.kind == MC_KIND_GET && f->ask.wants_value);
-	if (!MUTATED(NOLEASE)) {
-		bool own = f->ask.vivify.p && f->ask.kind != MC_KIND_CHANGE;
-		if (own) mc_line_token(line, " N", f->ask.vivify);
-		else mc_line_u64(line, " N", MC_LEASE_S);
-	}
+	if (!own && !MUTATED(NOLEASE)) mc_line_u64(line, " N", MC_LEASE_S);
 	if (f->ask.kind == MC_KIND_GET && mc_flags_find(&f->ask.flags, 'R', &token))
 		mc_line_token(line, " R", token);
 	mc_send(f, f->base.owner, MC_MG, no_body, NULL, mc_on_target);
