@@ -215,7 +215,8 @@ static void check_state(struct all_plan *plan, const struct server_pool *pool,
 struct leaf_finder {
 	struct all_plan *plan;
 	uint32_t room;
-	struct pool_set done; /* leave out the addresses of these pools */
+	struct pool_set done;		   /* leave out the addresses of these pools */
+	const struct server_pool *unready; /* leave out the servers of this next ring */
 };
 
 static void add_leaf(const struct route *leaf, void *ctx)
@@ -223,6 +224,7 @@ static void add_leaf(const struct route *leaf, void *ctx)
 	struct leaf_finder *f = ctx;
 	struct all_plan *plan = f->plan;
 	const struct server_pool *pool = leaf->pool;
+	if (pool == f->unready) return;
 	/* The only leaf of a fenced pool is its root, which answers with an error. */
 	for (uint32_t i = 0; leaf != pool->root && i < f->done.count; i++)
 		if (has_address(f->done.at[i], &pool->spec->servers[leaf->leaf - pool->dest_base]))
@@ -234,7 +236,16 @@ static void add_leaf(const struct route *leaf, void *ctx)
 	plan->leaves[plan->leaf_count++] = leaf;
 }
 
-static void find_leaves(struct all_plan *plan, const struct pool_set *pools, enum all_effect effect)
+/* The coordinator gives new servers the pool's functions during PREPARE. */
+static bool lacks_functions(const struct server_pool *pool, const struct op_info *info)
+{
+	if (pool->codec->protocol != PROTOCOL_REDIS || info->id != RESP_FUNCTION_LIST) return false;
+	const struct transition *t = pool->spec->transition;
+	return t && transition_is_whole(&t->rules) && t->rules.phases[0] == PHASE_PREPARE;
+}
+
+static void find_leaves(struct all_plan *plan, const struct pool_set *pools,
+			const struct op_info *info, enum all_effect effect)
 {
 	struct leaf_finder f = { .plan = plan, .done = { .at = pools->at } };
 	/* A server that is in two pools would answer the second FUNCTION LOAD with an error. */
@@ -242,6 +253,7 @@ static void find_leaves(struct all_plan *plan, const struct pool_set *pools, enu
 	for (uint32_t i = 0; i < pools->count; i++) {
 		const struct route *root = pools->at[i]->root;
 		f.done.count = once ? i : 0;
+		f.unready = lacks_functions(pools->at[i], info) ? pools->at[i]->next : NULL;
 		root->type->each(root, add_leaf, &f);
 	}
 }
@@ -255,7 +267,7 @@ void all_plan_init(struct all_plan *plan, const struct route *entry,
 	find_pools(entry, effect, &pools);
 	for (uint32_t i = 0; i < pools.count && check_options(plan, pools.at[i], view, effect); i++)
 		check_state(plan, pools.at[i], effect);
-	find_leaves(plan, &pools, effect);
+	find_leaves(plan, &pools, info, effect);
 	if (!plan->err && plan->leaf_count == 0) plan->err = ERR_NO_SERVER;
 	free(pools.at);
 }

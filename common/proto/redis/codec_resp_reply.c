@@ -1018,9 +1018,27 @@ static void unfence(struct merger *m)
 }
 
 /* MSET, FLUSHALL, SCRIPT LOAD: what all of them said, or the first error. */
+/* FUNCTION DELETE: a server that has just joined may not have got the library yet. */
+static bool has_deleted_library(const struct merger *m)
+{
+	bool deleted = false;
+	for (uint32_t i = 0; i < m->part_count; i++) {
+		const struct merge_part *part = &m->parts[i];
+		if (part->err != ERR_NONE) return false;
+		if (slice_eq(part->reply, SLICE("+OK\r\n"))) deleted = true;
+		else if (!slice_eq(part->reply, SLICE("-ERR Library not found\r\n"))) return false;
+	}
+	return deleted;
+}
+
 static enum reply_kind merge_ok(struct merger *m)
 {
 	if (m->info->shape == REPLY_T_FENCED) unfence(m);
+	if (m->info->id == RESP_FUNCTION_DELETE && has_deleted_library(m)) {
+		scratch_puts(&m->tmp, SLICE("+OK\r\n"));
+		emit_tmp(m);
+		return REPLY_HIT;
+	}
 	uint32_t failed = first_failed(m);
 	if (failed < m->part_count) return fail(m, failed);
 	if (m->info->id == RESP_SCRIPT_EXISTS) return merge_all_have(m);

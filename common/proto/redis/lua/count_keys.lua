@@ -22,6 +22,13 @@ for _, prefix in ipairs(prefixes) do
 	leave_out(prefix .. epoch, prefix .. epoch .. '-r')
 end
 
+-- Half copies of keys that have expired, or of a move that was aborted.
+for _, id in ipairs({ epoch, epoch .. '-r' }) do
+	for _, key in ipairs(redis.call('HKEYS', REDIS_PARTS_PREFIX .. id)) do
+		leave_out(REDIS_PART_PREFIX .. id .. ':' .. key)
+	end
+end
+
 -- The mover may have noted the server's run id under the mark of any step.
 local mark = redis.call('GET', epoch_key) or ''
 local records = REDIS_MOVED_PREFIX .. epoch
