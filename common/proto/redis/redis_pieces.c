@@ -18,6 +18,17 @@ void redis_pieces_put_write(struct scratch *out, struct slice key, const struct 
 	redis_import_put_eval(out, lua_piece_write, key, im, piece->count);
 }
 
+void redis_pieces_put_list(struct scratch *out, const struct redis_import *im, struct slice cursor)
+{
+	redis_import_put_eval(out, lua_piece_list, SLICE(REDIS_EPOCH_KEY), im, 1);
+	resp_put_bulk(out, cursor);
+}
+
+void redis_pieces_put_drop(struct scratch *out, struct slice key, const struct redis_import *im)
+{
+	redis_import_put_eval(out, lua_piece_drop, key, im, 0);
+}
+
 static enum redis_piece_result read_error(struct slice reply)
 {
 	return slice_begins(reply, SLICE("-EPOCH ")) ? PIECE_REFUSED : PIECE_FAILED;

@@ -1,4 +1,4 @@
-/* redis_pieces.h - copy a Redis key by its contents, in pieces: two scripts.
+/* redis_pieces.h - copy a Redis key by its contents, in pieces.
  *
  *   read   at the source: the piece that begins at a cursor, as commands that build it again
  *   write  at the target: run these commands on a key of ours, and answer with the next cursor.
@@ -14,7 +14,9 @@
  *
  * Strings, lists, sets, sorted sets, hashes with the lifetimes of their fields, and streams with
  * their groups, consumers and pending entries go in this way between any two versions. A module's
- * type goes as one dump.
+ * type goes as one dump, and so does a stream that has more than commands can carry.
+ *
+ * A half copy goes when its key is recorded as moved, and expires with it.
  *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
@@ -35,6 +37,12 @@ void redis_pieces_put_read(struct scratch *out, struct slice key, const struct r
 /* All but the end, which is piece->bytes. An empty piece only asks for the cursor. */
 void redis_pieces_put_write(struct scratch *out, struct slice key, const struct redis_import *im,
 			    const struct redis_texts *piece);
+
+/* Deletes the half copies that nobody can finish: of an earlier mark, of an aborted change, or of a
+ * key that is recorded as moved. The answer has the keys of the others, in the form of SCAN's. */
+void redis_pieces_put_list(struct scratch *out, const struct redis_import *im, struct slice cursor);
+/* Deletes the half copy of a key. That never loses data: a copy would begin again. */
+void redis_pieces_put_drop(struct scratch *out, struct slice key, const struct redis_import *im);
 
 enum redis_piece_result {
 	PIECE_MORE,    /* read: here is the piece; write: here is the next cursor         */

@@ -5,6 +5,7 @@
 #define TWINRING_TESTS_UNIT_AGENT_MOVER_RIG_H
 
 #include <jansson.h>
+#include <netinet/tcp.h>
 
 #include "common/ring/ring.h"
 #include "common/model/pool/ring_body.h"
@@ -64,6 +65,8 @@ static inline void rig_connect(struct rig_client *c, uint16_t port)
 	struct timeval limit = { 20, 0 };
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+	/* A script may leave in two writes, and the second must not wait for an ACK. */
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
 	ck_assert_int_eq(connect(fd, (struct sockaddr *)&to, sizeof(to)), 0);
 	c->port = port;
 	c->in = fdopen(fd, "r");

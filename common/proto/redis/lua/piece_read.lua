@@ -11,6 +11,7 @@ local max_bytes = tonumber(ARGV[4])
 --include parts/read_ranked.lua
 --include parts/read_scanned.lua
 --include parts/read_stream.lua
+--include parts/dump_piece.lua
 
 -- reader(piece, name, cursor, length, kind) adds commands, and returns the next cursor or nil.
 local readers = {
@@ -34,17 +35,24 @@ local length = length_command[kind] and redis.call(length_command[kind], name) o
 local piece = new_piece(max_bytes)
 local next_cursor
 if redis.call('HEXISTS', REDIS_PARTS_PREFIX .. move.id, key) == 1 then
-	kind = 'same' -- this server has a cursor for the key: it is the target, under another name
-elseif readers[kind] then
-	next_cursor = readers[kind](piece, name, cursor, length, kind)
+	piece.kind = 'same' -- this server has a cursor for the key: it is the target, under another name
+elseif not readers[kind] then
+	piece = dump_piece(name, 'type ' .. kind, 1e9) -- a server takes no request of more than 1 GiB
 else
-	put(piece, { 'RESTORE', '0', redis.call('DUMP', name) })
+	next_cursor = readers[kind](piece, name, cursor, length, kind)
+	if piece.needs_dump then
+		-- This holds the server up for 3 s at most. After 5 s it would answer BUSY to everybody.
+		piece = dump_piece(name, piece.needs_dump, 128 * 2 ^ 20)
+		next_cursor = nil
+	elseif piece.prefers_dump and cursor == '' then
+		offer_dump(piece, name)
+	end
 end
 
 local reply = {
 	cursor,
 	next_cursor or 'end',
-	piece.timed and 'timed' or kind,
+	piece.kind or kind,
 	digits(length),
 	digits(redis.call('PTTL', name)),
 	digits(given),

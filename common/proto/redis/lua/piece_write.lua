@@ -13,6 +13,7 @@ local first_command = 10 -- its place in ARGV
 
 --include parts/move.lua
 --include parts/lengths.lua
+--include parts/half_copy.lua
 --include parts/settle.lua
 --include parts/run_piece.lua
 
@@ -23,7 +24,7 @@ end
 if redis.call('HEXISTS', move.records, key) == 1 then
 	return 0
 end
-local part = part_name(move, key)
+local part = part_name(move.id, key)
 local cursors = REDIS_PARTS_PREFIX .. move.id
 
 -- The hash of cursors has 'MARK ERC' for each key. E: 1 if the copy existed after the last piece.
@@ -33,9 +34,16 @@ local function save_cursor(existed, restarts, at)
 end
 
 local function give_up(why)
-	redis.call('UNLINK', part)
-	redis.call('HDEL', cursors, key)
+	drop_half_copy(move.id, key)
 	return redis.error_reply('CANNOT ' .. why)
+end
+
+-- A large dump holds its source up. So the refusal of one counts for some seconds: else each write
+-- of a client would ask for another dump.
+local refusal_key = part_name(move.id .. '-refused', key)
+local refused = not cursor and redis.call('GET', refusal_key)
+if refused then
+	return give_up(refused)
 end
 
 local saved = redis.call('HGET', cursors, key) or ''
@@ -62,15 +70,29 @@ if kind == 'same' then
 	if not exists(key) then
 		return give_up('tell the source from the target')
 	end
-	redis.call('HDEL', cursors, key)
 	return settle(move, key)
 end
-local problem = run_piece(part, ARGV, first_command, joins)
+local problem, is_whole = run_piece(part, ARGV, first_command, joins)
+if problem and problem:find('^RESTORE') then
+	problem = 'take the ' .. kind .. ': ' .. problem
+	if joins ~= '' then -- more than 1 MB
+		redis.call('SET', refusal_key, problem, 'PX', 10000)
+	end
+end
 if problem then
 	return give_up(problem)
 end
-if next_cursor ~= 'end' then
+
+-- A half copy gets the lifetime too, so that it expires with its key.
+local function set_lifetime()
+	if tonumber(left_ms) >= 0 then
+		redis.call('PEXPIREAT', part, date_in(left_ms))
+	end
+end
+
+if next_cursor ~= 'end' and not is_whole then
 	save_cursor(redis.call('EXISTS', part), restarts, next_cursor)
+	set_lifetime()
 	return next_cursor
 end
 
@@ -86,8 +108,5 @@ if extra ~= 0 and not (timed and (extra > 0 or restarts > 0)) then
 	save_cursor(0, restarts + 1, '')
 	return ''
 end
-if tonumber(left_ms) >= 0 then
-	redis.call('PEXPIREAT', part, date_in(left_ms))
-end
-redis.call('HDEL', cursors, key)
+set_lifetime()
 return settle(move, key, part, given)

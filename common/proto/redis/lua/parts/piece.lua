@@ -2,14 +2,20 @@
 --
 --   1  its cursor
 --   2  the next cursor, or 'end'
---   3  the type; 'timed' for a hash whose fields have lifetimes; 'same' if the source is the target
+--   3  the type; 'timed' for a hash whose fields have lifetimes; 'same' if the source is the
+--      target; 'dump of ...' if the piece is one dump: see dump_piece.lua
 --   4  the length of the whole value
 --   5  milliseconds to live
 --   6  `given` of struct redis_dump
 --   7  the places of the texts that continue the text before them, counted from behind the head
 --
--- Then come commands, each as the number of its words and the words, without the key. A command
--- that begins with '?' may fail: older servers lack it.
+-- Then come commands, each as the number of its words and the words, without the key. A server that
+-- does not know a command that begins with '?' leaves it out. The command '!' says why the source
+-- cannot give the value. The command '=' offers a dump of the whole value: if the target reads it,
+-- the copy is complete.
+--
+-- One program reads a piece and writes it, so this form may change. The cursors may not: a program
+-- of another release may go on with the copy.
 
 local function new_piece(max_bytes)
 	return {
@@ -18,6 +24,9 @@ local function new_piece(max_bytes)
 		bytes = 0,
 		max_bytes = max_bytes,
 		stride = 1, -- how many elements to read at a time: see adapt_stride()
+		kind = nil, -- for the head, in place of the key's type
+		needs_dump = nil, -- a reader has met this feature, which its commands do not carry
+		prefers_dump = false, -- the commands carry the data, but not statistics or an order
 	}
 end
 

@@ -2,7 +2,7 @@
 --include parts/digits.lua
 
 -- Adds the lifetimes of the fields among `items`, which are fields and values in turn. Sets
--- piece.timed if there is one. Returns false if the server does not know HPTTL. A server that knows
+-- piece.kind if there is one. Returns false if the server does not know HPTTL. A server that knows
 -- it but does not allow it fails the script: lifetimes are never dropped in silence.
 local function put_lifetimes(piece, name, items)
 	for first = 1, #items, 512 do
@@ -19,7 +19,7 @@ local function put_lifetimes(piece, name, items)
 		end
 		for i, left_ms in ipairs(reply) do
 			if left_ms ~= -1 then
-				piece.timed = true
+				piece.kind = 'timed'
 				-- The target turns the milliseconds into a date of its own clock.
 				put(piece, { 'HPEXPIREAT', digits(math.max(left_ms, 0)), 'FIELDS', '1', fields[i] })
 			end
@@ -33,7 +33,7 @@ local function read_scanned(piece, name, cursor, _, kind)
 	local position = cursor:match('%d+') or '0'
 	local command = kind == 'set' and 'SSCAN' or 'HSCAN'
 	local may_have_lifetimes = kind == 'hash'
-	piece.timed = cursor:sub(1, 1) == 'L'
+	piece.kind = cursor:sub(1, 1) == 'L' and 'timed' or nil
 	for _ = 1, 256 do
 		local bytes_before = piece.bytes
 		local scan = redis.call(command, name, position, 'COUNT', piece.stride)
@@ -50,5 +50,5 @@ local function read_scanned(piece, name, cursor, _, kind)
 		end
 		adapt_stride(piece, bytes_before)
 	end
-	return (piece.timed and 'L' or '') .. position
+	return (piece.kind and 'L' or '') .. position
 end

@@ -1,3 +1,4 @@
+--include parts/half_copy.lua
 --include parts/settle.lua
 
 -- At the target. `value` is a dump, or '' if the source has no such key. `left_ms` is negative for
@@ -15,7 +16,7 @@ local function restore(move, key, left_ms, given, value)
 		end
 		return settle(move, key, nil, given)
 	end
-	local name = (move.forward_id or here) and part_name(move, key) or key
+	local name = (move.forward_id or here) and part_name(move.id, key) or key
 	-- RESTORE gets a date: it takes 0 ms for "no expiry", and older servers write a relative time
 	-- to their AOF, which then begins anew with each restart.
 	local date = tonumber(left_ms) < 0 and '0' or date_in(left_ms)

@@ -1,7 +1,38 @@
 --include parts/settle.lua
 
+-- For a command that begins with '?'. Such an XCFGSET sets only defaults, so it may be forbidden.
+local function may_leave_out(verb, problem)
+	local text = problem:lower()
+	return text:find('unknown') or text:find('syntax') or text:find('wrong number')
+		or verb == 'XCFGSET'
+end
+
+-- XCLAIM takes an idle time that begins before 1970 for none. That of an entry which was claimed
+-- with TIME 0 does so here, if this server's clock is behind the source's.
+local function idle_time(idle_ms)
+	if #idle_ms < 13 then
+		return idle_ms
+	end
+	return digits(math.min(tonumber(idle_ms), tonumber(date_in(-1000))))
+end
+
+-- The date at which a field expires. Redis takes none after 2^46-1 or 2^48-1, by its version. A
+-- field that had such a date is a little beyond it now, by its time on the way and by the servers'
+-- clocks.
+local function field_date(left_ms)
+	local date = date_in(left_ms)
+	for _, latest in ipairs({ 2 ^ 46 - 1, 2 ^ 48 - 1 }) do
+		local beyond_ms = date - latest
+		if beyond_ms > 0 and beyond_ms < 3600 * 1000 then
+			return digits(latest)
+		end
+	end
+	return date
+end
+
 -- Runs the commands of a piece on the key `part`. They begin at texts[first], and `joins` is the
 -- last text of the piece's head (parts/piece.lua). Returns nil, or what this server cannot do.
+-- The second result is true if a dump has completed the copy.
 local function run_piece(part, texts, first, joins)
 	local continues = {}
 	for place in joins:gmatch('%d+') do
@@ -24,15 +55,18 @@ local function run_piece(part, texts, first, joins)
 		end
 		local optional, verb = words[1]:match('^([?]?)(.*)')
 		if verb == 'HPEXPIREAT' then
-			words[2] = date_in(words[2])
-		end
-		if #words > 7900 then -- unpack() takes no more
-			return 'copy a stream entry of so many fields'
+			words[2] = field_date(words[2])
+		elseif verb == 'XCLAIM' then
+			words[7] = idle_time(words[7])
+		elseif verb == '!' then
+			return words[2]
+		elseif verb == '=' then -- the last command
+			return nil, not failed(redis.pcall('RESTORE', part, 0, words[2], 'REPLACE'))
 		end
 		words[1] = verb
 		table.insert(words, verb == 'XGROUP' and 3 or 2, part)
 		local reply = redis.pcall(unpack(words))
-		if failed(reply) and optional == '' then
+		if failed(reply) and not (optional == '?' and may_leave_out(verb, reply.err)) then
 			return verb .. ': ' .. reply.err
 		end
 	end

@@ -1,6 +1,7 @@
 --include parts/exists.lua
 --include parts/kept_name.lua
---include parts/digits.lua
+--include parts/date_in.lua
+--include parts/half_copy.lua
 --include parts/write_even_if_full.lua
 
 local function failed(reply)
@@ -25,17 +26,6 @@ local function first_write(move, ...)
 	return redis.pcall(...)
 end
 
--- The time of this server's clock in `ms` milliseconds, as text.
-local function date_in(ms)
-	local now = redis.call('TIME')
-	return digits(now[1] * 1000 + math.floor(now[2] / 1000) + ms)
-end
-
--- The name of a value that is not complete yet.
-local function part_name(move, key)
-	return REDIS_PART_PREFIX .. move.id .. ':' .. key
-end
-
 -- On the way back: deletes the kept copies of `key` if it is `given`. Otherwise a kept copy takes
 -- the place of a lost key. Returns true if there was a copy.
 local function take_kept_copies(move, key, given)
@@ -55,7 +45,7 @@ local function take_kept_copies(move, key, given)
 end
 
 -- At the target. Renames `part` (nil: there is no value) to `key`, and records the key as moved.
--- Returns 1 if the key got that value, else 0.
+-- A half copy of the key goes. Returns 1 if the key got that value, else 0.
 --
 -- `given`: the source's value counts, and the one here is out of date. Otherwise a key that is here
 -- without a record stays, and a store keeps the other value beside it.
@@ -76,6 +66,9 @@ local function settle(move, key, part, given)
 			redis.call('RENAME', part, conflict)
 			redis.call('HSET', REDIS_CONFLICTS_KEY, conflict, key)
 		end
+	end
+	if redis.call('HEXISTS', REDIS_PARTS_PREFIX .. move.id, key) == 1 then
+		drop_half_copy(move.id, key)
 	end
 	if move.uses_room and not had_copy then
 		redis.call('INCRBY', move.room, -1)
