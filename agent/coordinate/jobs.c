@@ -159,6 +159,7 @@ struct job {
 	bool begun;	 /* for `about`: servers may have changed already */
 	char about[160]; /* the facts that its result depends on: when they change, do it again */
 	char why[600];	 /* it failed, or what it waits for */
+	char silent[LOST_ENTRY_MAX]; /* the mark has failed, as this server did not answer; or "" */
 	uint64_t retry_us, done_us;
 	struct mover *mover;
 	struct epoch_mark *mark;
@@ -522,6 +523,8 @@ static void mark_begin(struct job *b, enum epoch_task task, const char *mark, ui
 static void mark_on_done(void *ctx, bool ok, const char *why)
 {
 	struct job *b = ctx;
+	const char *silent = epoch_mark_silent(b->mark);
+	snprintf(b->silent, sizeof(b->silent), "%s", silent ? silent : "");
 	b->mark = NULL;
 	if (ok) failpoint("mark done");
 	job_end(b, ok, why);
@@ -768,7 +771,7 @@ static void job_set(struct job *b, const char *about)
 	job_stop(b);
 	b->state = JOB_IDLE;
 	b->begun = false;
-	b->why[0] = 0;
+	b->why[0] = b->silent[0] = 0;
 	b->big_tries = b->told_count = 0;
 	b->left = 0;
 	b->left_known = false;
@@ -949,12 +952,20 @@ void jobs_mark_obstacle(const struct jobs *j, char *out, size_t size)
 	text_make_valid(out);
 }
 
+const char *jobs_mark_silent(const struct jobs *j)
+{
+	const struct job *b = &j->job[JOB_MARK];
+	const char *name = b->mark ? epoch_mark_silent(b->mark) : b->silent;
+	return name ? name : "";
+}
+
 json_t *jobs_describe(const struct jobs *j, enum transition_job job)
 {
 	const struct job *b = &j->job[job];
 	if (b->mover) return mover_describe(b->mover);
 	if (!b->why[0]) return NULL;
-	return json_pack("{s:s, s:s}", "kind", transition_job_name(job), "last_error", b->why);
+	return json_pack("{s:s, s:s, s:s*}", "kind", transition_job_name(job), "last_error", b->why,
+			 "silent", b->silent[0] ? b->silent : NULL);
 }
 
 void jobs_progress(const struct jobs *j, struct progress_facts *out)

@@ -65,6 +65,8 @@ const char *jobs_mark(const struct jobs *j);
 bool jobs_marking(const struct jobs *j);
 /* Write "SERVER: why" if a server has not taken the mark of this step; else "". */
 void jobs_mark_obstacle(const struct jobs *j, char *out, size_t size);
+/* The name of such a server if it does not answer at all; else "". Good until the next call. */
+const char *jobs_mark_silent(const struct jobs *j);
 /* JOB_CHECK: names of servers whose data are at the new address already, so that the old ones count
  * as lost. NULL: not known. Borrowed until the job runs again. */
 const json_t *jobs_has_data(const struct jobs *j);

@@ -354,6 +354,7 @@ static void stage_end(struct survey *s)
 		struct asked_server *a = &s->asked[i];
 		for (enum redis_need need = 0; need < NEED_MAX; need++)
 			s->lacks[need] |= redis_lacks(&a->facts.lacks, need);
+		if (a->conn) a->facts.refuses = server_conn_answers(a->conn);
 		if (a->ended) continue;
 		a->facts.answers = false;
 		server_conn_free(&a->conn); /* a late answer must not end the next stage */

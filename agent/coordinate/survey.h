@@ -33,6 +33,7 @@ struct surveyed {
 	uint16_t port;
 	bool is_source, is_target; /* in the ring in force; in the next one */
 	bool answers;
+	bool refuses;  /* without `answers`: it lives, but sends errors or is too slow */
 	char why[200]; /* why it does not answer */
 	char run_id[48], version[24], policy[32];
 	char master[100];		     /* host:port; "": it is a master */

@@ -102,12 +102,16 @@ static void check_replaced(const struct target_question *q, const struct server_
 	if (new_box->keys == 0 || names_apply_to(q->discard, name)) return;
 	if (names_have(q->had_data, name)) {
 		if (refuse_two_changes(q, name, out)) return;
+		char lose[160] = "stop the old server";
+		if (!old_box->answers && !old_box->refuses)
+			snprintf(lose, sizeof(lose), "twinringctl transition lose %.60s %.60s",
+				 q->ring->name, name);
 		refuse(out,
 		       "%.60s: has_data was written before this change could begin, "
 		       "and the old server may have taken writes since. To keep what the old one "
 		       "holds: twinringctl transition discard %.60s %.60s; to give it up for what "
-		       "the new one holds: twinringctl transition lose %.60s %.60s",
-		       name, q->ring->name, name, q->ring->name, name);
+		       "the new one holds: %s",
+		       name, q->ring->name, name, lose);
 		return;
 	}
 	const bool was_replica = has_label_of(q, new_box, name);
@@ -189,6 +193,10 @@ static void check_source(const struct target_question *q, const struct server_sp
 	if (server_is_replicated(q->ring, s))
 		refuse(out, "%.60s has no primary that answers: %.100s. This waits for one",
 		       s->ring_name, f->why);
+	if (f->refuses)
+		refuse(out, "%.60s (%.80s:%u) cannot be checked: %.150s. This waits for it",
+		       s->ring_name, s->endpoint.host, s->endpoint.port,
+		       f->why[0] ? f->why : "it is too slow");
 	refuse(
 	    out,
 	    "%.60s (%.80s:%u) does not answer, and its keys are nowhere else: %.100s. This waits "

@@ -57,6 +57,8 @@ struct walker {
 	uint64_t primary_changes;		    /* as of the last pass */
 	char watched_rings[2 * RING_HEX_CHARS + 2]; /* the bodies that mp->primary_watch has */
 	char hold_obstacle[400]; /* "SERVER: why" if a server made the last HOLD fail; else "" */
+	char
+	    hold_silent[LOST_ENTRY_MAX]; /* the name of that server if it did not answer; else "" */
 	/* pools/P/wish as read in this pass: which server it means; "": all. */
 	char wish_server[LOST_ENTRY_MAX];
 	/* An operator says that what the targets of this transition hold is of no use. */
@@ -675,6 +677,7 @@ static void note_choice(struct managed_pool *mp, const struct transition_choice 
 	struct walker *k = mp->walker;
 	if (c->hold_failed) {
 		jobs_mark_obstacle(k->jobs, k->hold_obstacle, sizeof(k->hold_obstacle));
+		snprintf(k->hold_silent, sizeof(k->hold_silent), "%s", jobs_mark_silent(k->jobs));
 		k->hold_retry_ms = now_ms() + ((uint64_t)HOLD_RETRY_MS << k->hold_failures);
 		if (k->hold_failures < HOLD_RETRY_DOUBLINGS) k->hold_failures++;
 	} else if (c->move != MOVE_STEP || any_dual(c->phases)) {
@@ -976,6 +979,8 @@ static json_t *describe_way_out(const struct managed_pool *mp, const struct barr
 		.wanted = options_wanted(mp) ? options_wanted(mp)->pool : NULL,
 		.unprotected = json_string_value(json_object_get(job, "unprotected")),
 		.agent = json_string_value(json_array_get(b->agents, 0)),
+		.silent = c->wait == WAIT_RETRY ? mp->walker->hold_silent
+						: json_string_value(json_object_get(job, "silent")),
 		.error = c->wait == WAIT_RETRY ? mp->walker->hold_obstacle : present_error(job)
 	};
 	return way_out_list(&f);

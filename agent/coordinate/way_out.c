@@ -53,8 +53,9 @@ static void add_for_lost_target(const struct way_out_facts *f, const struct serv
 static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
 {
 	const struct state_transition *t = f->transition;
-	const struct server_spec *target = server_in_error(t->back ? f->ring : f->next, f->error),
-				 *source = server_in_error(t->back ? f->next : f->ring, f->error);
+	if (!f->silent) return;
+	const struct server_spec *target = pool_spec_server(t->back ? f->ring : f->next, f->silent),
+				 *source = pool_spec_server(t->back ? f->next : f->ring, f->silent);
 	const struct server_spec *s = target ? target : source;
 	if (!s) return;
 	/* A name that gets another address stands for two servers. */

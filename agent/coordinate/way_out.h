@@ -21,7 +21,9 @@ struct way_out_facts {
 	const struct moving_spec *moving;
 	const char *unprotected; /* a target for whose replica the mover waits; NULL: none */
 	const char *agent;	 /* an agent that has not acknowledged the step; NULL: none */
-	const char *error;	 /* what holds up the job, mostly "SERVER: why"; NULL: nothing */
+	const char
+	    *silent; /* a server that the job needs and that does not answer; NULL or "": none */
+	const char *error; /* what holds up the job, mostly "SERVER: why"; NULL: nothing */
 };
 
 /* A list of sentences such as "to go on: twinringctl transition resume p". */

@@ -67,6 +67,7 @@ struct epoch_mark {
 	struct io_timer timer;
 	bool over, ok;
 	char why[MARK_WHY_MAX];
+	const struct mark_node *failed; /* `why` is about this one */
 	void (*on_conflict)(void *ctx, const char *server, const char *why);
 	epoch_mark_fn done;
 	void *ctx;
@@ -127,6 +128,7 @@ __attribute__((format(printf, 2, 3))) static void node_fail(struct mark_node *n,
 		mark_go_on(e);
 		return;
 	}
+	e->failed = n;
 	int at = snprintf(e->why, sizeof(e->why), "%s: ", n->name);
 	if (at < 0 || at >= MARK_WHY_MAX) at = 0;
 	va_list args;
@@ -699,6 +701,15 @@ void epoch_mark_pending(const struct epoch_mark *e, char *out, size_t size)
 		if (n->state != NODE_DONE)
 			snprintf(out, size, "%s: %s", n->name,
 				 n->last_why[0] ? n->last_why : "no answer in time");
+}
+
+const char *epoch_mark_silent(const struct epoch_mark *e)
+{
+	if (e->failed) return server_conn_answers(e->failed->conn) ? NULL : e->failed->name;
+	for (const struct mark_node *n = e->nodes; n < e->nodes + e->node_count; n++)
+		if (n->state != NODE_DONE && !n->is_replica && !server_conn_answers(n->conn))
+			return n->name;
+	return NULL;
 }
 
 void epoch_mark_cancel(struct epoch_mark **e)

@@ -66,6 +66,8 @@ struct epoch_mark *epoch_mark_start(struct io_loop *l, const struct epoch_mark_p
 				    epoch_mark_fn done, void *ctx);
 /* Write "SERVER: why" of a server that has not finished yet; "" if all have. */
 void epoch_mark_pending(const struct epoch_mark *e, char *out, size_t size);
+/* The name of a server that holds the task up and does not answer, or NULL. Also for `done`. */
+const char *epoch_mark_silent(const struct epoch_mark *e);
 /* `done` is not called any more. Sets *e to NULL; NULL is a no-op. Not from within `done`. */
 void epoch_mark_cancel(struct epoch_mark **e);
 

@@ -6,6 +6,7 @@
 #include "agent/move/mover_batch.h"
 #include "agent/move/mover_copies.h"
 #include "agent/move/mover_eta.h"
+#include "agent/move/mover_half_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
 #include "agent/move/mover_nodes.h"
@@ -121,6 +122,7 @@ static void turn_nodes(struct mover *m, uint64_t now)
 	}
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
 		struct mover_node *n = &m->nodes[i];
+		mover_half_copies_turn(n, now);
 		if (n->scan == SCAN_OFF) continue;
 		mover_node_turn(n, now);
 		all_done &= n->scan == SCAN_DONE;

@@ -20,6 +20,7 @@
 #include "common/net/net.h"
 #include "common/proto/redis/redis_batch.h"
 #include "common/proto/redis/redis_digest.h"
+#include "common/proto/redis/redis_tags.h"
 #include "common/proto/redis/redis_import.h"
 #include "common/ring/ring.h"
 
@@ -45,7 +46,7 @@ enum {
 	MOVER_ANSWER_MAX = (1 << 30) + (16 << 20),
 	/* memcached cannot send a value in pieces, and its largest item (-I) has 1 GiB. */
 	MOVER_MC_ANSWER_MAX = (1 << 30) + (1 << 20),
-	MOVER_WHY_MAX = 200,
+	MOVER_WHY_MAX = 400,
 	MOVER_IDENTITY_MAX = 64,
 };
 
@@ -98,6 +99,15 @@ struct mover_pieces {
 	char cursor[48]; /* of the next piece; a stream's id is the longest */
 	uint64_t bytes;	 /* read so far */
 	void (*copied)(struct mover_key *k);
+};
+
+/* A server's state in mover_half_copies.c. */
+struct mover_half_copies {
+	uint64_t look_at_us;
+	bool is_busy;		       /* a request is under way */
+	char cursor[REDIS_CURSOR_MAX]; /* of the next list */
+	struct scratch keys;	       /* of the last list, as bulk strings */
+	struct slice key, unchecked;   /* point into `keys` */
 };
 
 /* One key that is being worked on. */
@@ -184,6 +194,7 @@ struct mover_node {
 	struct server_conn *binary; /* see mover_mc_binary.h; NULL: not needed so far */
 	struct mover_latency latency;
 	struct mover_rate rate;
+	struct mover_half_copies half_copies;
 	struct mover_batch batches[BATCH_STEPS];
 	LIST_HEAD(, mover_script) scripts; /* see mover_script.h */
 	bool refuses_digests;

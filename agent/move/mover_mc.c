@@ -99,10 +99,11 @@ static struct slice flags_of(const struct server_answer *a)
 }
 
 /* True: the next step may follow. Else `k` is gone. */
-static bool mc_key_goes_on(struct mover_key *k, const struct server_answer *a, const char *doing)
+static bool mc_key_goes_on(struct mover_key *k, struct mover_node *asked,
+			   const struct server_answer *a, const char *doing)
 {
 	if (a->why) {
-		mover_key_failed(k, doing, slice_of(a->why));
+		mover_key_failed(k, asked, doing, slice_of(a->why));
 		return false;
 	}
 	if (mover_awake(k->src->m)) return true;
@@ -117,11 +118,10 @@ static void key_end(struct mover_key *k)
 	mover_node_refill(n);
 }
 
-/* The server would answer the same again, and a cache may lose a key: do not try again. */
+/* The target would answer the same again, and a cache may lose a key: do not try again. */
 static void key_give_up(struct mover_key *k, const char *doing, const struct server_answer *a)
 {
-	size_t n = a->bytes.n < 80 ? a->bytes.n : 80;
-	mover_error(k->src, "%s: %.*s", doing, (int)(n >= 2 ? n - 2 : n), a->bytes.p);
+	mover_key_error(k, k->dst, doing, a->bytes);
 	k->src->m->tally.refused++;
 	key_end(k);
 }
@@ -378,10 +378,10 @@ static void mc_list(struct mover_node *n)
 static void on_gone(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (!mc_key_goes_on(k, a, "deleting")) return;
+	if (!mc_key_goes_on(k, k->src, a, "deleting")) return;
 	if (says(a, "HD")) k->src->m->tally.deleted++;
 	else if (!says(a, "NF") && !says(a, "EX")) {
-		mover_key_failed(k, "deleting", a->bytes);
+		mover_key_failed(k, k->src, "deleting", a->bytes);
 		return;
 	}
 	key_end(k);
@@ -399,7 +399,7 @@ static void on_deleted(void *ctx, const struct server_answer *a)
 static void on_returned(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (mc_key_goes_on(k, a, "deleting a lease")) key_end(k);
+	if (mc_key_goes_on(k, k->dst, a, "deleting a lease")) key_end(k);
 }
 
 static void on_lease_deleted(void *ctx, const struct server_answer *a)
@@ -419,11 +419,11 @@ static void lease_return(struct mover_key *k)
 static void on_stored(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (!mc_key_goes_on(k, a, "ms")) return;
+	if (!mc_key_goes_on(k, k->dst, a, "ms")) return;
 	/* EX, NF: a client has written or deleted the key meanwhile */
 	if (says(a, "HD")) k->src->m->tally.moved++;
 	else if (!says(a, "EX") && !says(a, "NF") && !says(a, "NS")) {
-		mover_error(k->dst, "ms: %.*s", (int)a->bytes.n - 2, a->bytes.p);
+		mover_key_error(k, k->dst, "ms", a->bytes);
 		k->src->m->tally.refused++;
 		lease_return(k);
 		return;
@@ -468,7 +468,7 @@ static void store(struct mover_key *k, const struct server_answer *a)
 static void on_read(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
-	if (!mc_key_goes_on(k, a, "mg")) return;
+	if (!mc_key_goes_on(k, k->src, a, "mg")) return;
 	if (says(a, "VA")) store(k, a);
 	else lease_return(k);
 }
@@ -489,7 +489,7 @@ static void on_lease(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	struct slice token, ignored;
-	if (!mc_key_goes_on(k, a, "mg")) return;
+	if (!mc_key_goes_on(k, k->dst, a, "mg")) return;
 	if (!says(a, "HD")) {
 		key_give_up(k, "mg", a);
 		return;
@@ -512,7 +512,7 @@ static void on_lease(void *ctx, const struct server_answer *a)
 static void promote(struct mover_key *k)
 {
 	if (!k->dst->sink || !server_conn_up(k->dst->sink)) {
-		mover_key_failed(k, k->dst->name, SLICE("not connected"));
+		mover_key_failed(k, k->dst, "connection", SLICE("not connected"));
 		return;
 	}
 	key_ask(k, (struct mc_key_request){ k->dst->sink, "mg", .fn = on_lease }, " t c N%d",

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_batch.h"
+#include "agent/move/mover_half_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
@@ -105,6 +106,7 @@ void mover_nodes_free(struct mover *m)
 			free(k);
 		}
 		mover_scripts_free(n);
+		mover_half_copies_free(n);
 		spool_fini(&n->spool);
 		scratch_fini(&n->functions);
 		free(n->kept_marks);

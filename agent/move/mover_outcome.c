@@ -57,8 +57,33 @@ void mover_error(struct mover_node *n, const char *format, ...)
 	m->tally.errors++;
 }
 
-void mover_big(struct mover_node *n, struct slice key, uint64_t bytes, struct slice why)
+/* Two servers have the same name while one replaces the other, so errors have the address too. */
+static void put_address(struct scratch *out, const struct mover_node *n)
 {
+	const struct primary_place *primary = primary_watch_find(n->m->primaries, n->spec);
+	const struct endpoint *e = primary ? &primary->endpoint : &n->endpoint;
+	scratch_printf(out, "%.80s", e->host);
+	if (e->port) scratch_printf(out, ":%u", e->port);
+}
+
+void mover_key_error(const struct mover_key *k, struct mover_node *at, const char *what,
+		     struct slice answer)
+{
+	struct scratch place = { 0 };
+	scratch_put_printable(&place, mover_key_slice(k), 80);
+	scratch_puts(&place, SLICE(" at "));
+	put_address(&place, at);
+	answer = slice_trim_newline(answer);
+	mover_error(at, "key %.*s: %s: %.*s", (int)place.n, place.p, what,
+		    (int)(answer.n < 120 ? answer.n : 120), answer.p);
+	scratch_fini(&place);
+}
+
+void mover_big(const struct mover_key *k, struct slice why)
+{
+	struct mover_node *n = k->src;
+	const struct slice key = mover_key_slice(k);
+	const uint64_t bytes = k->pieces.bytes;
 	struct mover *m = n->m;
 	n->round_big++;
 	for (uint32_t i = 0; i < m->big_count; i++) {
@@ -72,7 +97,11 @@ void mover_big(struct mover_node *n, struct slice key, uint64_t bytes, struct sl
 	*b = (struct mover_big){ n->name, malloc(key.n + 1), (uint32_t)key.n, bytes, "" };
 	if (!b->key) abort();
 	memcpy(b->key, key.p, key.n);
-	snprintf(b->why, sizeof(b->why), "%.*s", (int)why.n, why.p);
+	struct scratch address = { 0 };
+	put_address(&address, k->dst);
+	snprintf(b->why, sizeof(b->why), "%.60s at %.*s said %.*s", k->dst->name, (int)address.n,
+		 address.p, (int)why.n, why.p);
+	scratch_fini(&address);
 	text_make_printable(b->why);
 	/* on_big_key is called in the next turn: the owner may free the job in it. */
 }

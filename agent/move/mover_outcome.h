@@ -18,8 +18,12 @@ void mover_fail(struct mover *m, const struct mover_node *n, const char *format,
 /* Something failed, and is tried again: for mover_describe(). */
 void mover_error(struct mover_node *n, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* As mover_error(): the server `at` has given `answer` when it was asked to do `what` with a key.
+ */
+void mover_key_error(const struct mover_key *k, struct mover_node *at, const char *what,
+		     struct slice answer);
 /* The target cannot hold the key, and has said `why`. */
-void mover_big(struct mover_node *n, struct slice key, uint64_t bytes, struct slice why);
+void mover_big(const struct mover_key *k, struct slice why);
 /* Ends the job. on_done is called in the next turn. */
 void mover_end(struct mover *m, bool ok);
 /* How many keys of this round stay, because their targets cannot hold them. */

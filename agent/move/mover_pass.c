@@ -188,11 +188,10 @@ static void key_free(struct mover_key *k)
 	free(k);
 }
 
-void mover_key_failed(struct mover_key *k, const char *what, struct slice answer)
+void mover_key_failed(struct mover_key *k, struct mover_node *at, const char *what,
+		      struct slice answer)
 {
-	while (answer.n && (answer.p[answer.n - 1] == '\n' || answer.p[answer.n - 1] == '\r'))
-		answer.n--;
-	mover_error(k->src, "%s: %.*s", what, (int)(answer.n < 120 ? answer.n : 120), answer.p);
+	mover_key_error(k, at, what, answer);
 	k->src->pass_failed++;
 	key_free(k);
 }

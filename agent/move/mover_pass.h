@@ -21,7 +21,8 @@ bool mover_bytes_allow(struct mover *m, uint64_t now_us);
 void mover_key_hold(struct mover_key *k, size_t bytes);
 void mover_key_release(struct mover_key *k);
 /* Give `k` up; the next pass finds the key again. */
-void mover_key_failed(struct mover_key *k, const char *what, struct slice answer);
+void mover_key_failed(struct mover_key *k, struct mover_node *at, const char *what,
+		      struct slice answer);
 void mover_key_done(struct mover_key *k);
 /* Try the key again after a while. `k` is gone. */
 void mover_key_again(struct mover_key *k);

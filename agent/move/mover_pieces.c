@@ -11,9 +11,9 @@
 enum { LARGE_AT_ONCE = 2 };
 
 /* False: `k` is gone. */
-static bool has_answer(struct mover_key *k, const struct server_answer *a)
+static bool has_answer(struct mover_key *k, struct mover_node *asked, const struct server_answer *a)
 {
-	if (a->why) mover_key_failed(k, "copy", slice_of(a->why));
+	if (a->why) mover_key_failed(k, asked, "copy", slice_of(a->why));
 	else if (!mover_awake(k->src->m)) mover_key_done(k);
 	else return true;
 	return false;
@@ -23,7 +23,7 @@ static void ask(struct mover_key *k, struct mover_node *at, struct server_conn *
 		struct scratch *request, server_answer_fn fn)
 {
 	if (c && server_conn_up(c)) mover_script_ask(at, c, request, fn, k);
-	else mover_key_failed(k, at->name, SLICE("not connected"));
+	else mover_key_failed(k, at, "copy", SLICE("not connected"));
 	scratch_fini(request);
 }
 
@@ -31,11 +31,11 @@ static void fail(struct mover_key *k, enum redis_piece_result result, struct mov
 		 struct slice answer)
 {
 	if (result == PIECE_FAILED) {
-		mover_key_failed(k, "copy", answer);
+		mover_key_failed(k, asked, "copy", answer);
 		return;
 	}
 	if (result == PIECE_REFUSED) mover_mark_gone(asked);
-	else mover_big(k->src, mover_key_slice(k), k->pieces.bytes, mover_text(answer));
+	else mover_big(k, mover_text(answer));
 	mover_key_done(k);
 }
 
@@ -54,7 +54,7 @@ static void on_read(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	struct redis_texts piece;
-	if (!has_answer(k, a)) return;
+	if (!has_answer(k, k->src, a)) return;
 	const enum redis_piece_result result = redis_pieces_on_read(a->bytes, &piece);
 	if (result == PIECE_MORE) {
 		mover_key_hold(k, piece.bytes.n);
@@ -108,7 +108,7 @@ static void on_written(void *ctx, const struct server_answer *a)
 	struct mover_node *n = k->src;
 	struct slice cursor;
 	mover_key_release(k);
-	if (!has_answer(k, a)) return;
+	if (!has_answer(k, k->dst, a)) return;
 	enum redis_piece_result result = redis_pieces_on_write(a->bytes, &cursor);
 	if (result == PIECE_MORE && cursor.n >= sizeof(k->pieces.cursor)) result = PIECE_FAILED;
 	if (result == PIECE_MORE) {

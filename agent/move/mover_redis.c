@@ -296,7 +296,7 @@ static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a
 	static const char *const doing[] = { "dump", "restore", "unlink" };
 	struct mover *m = k->src->m;
 	if (a->why) {
-		mover_key_failed(k, doing[step], slice_of(a->why));
+		mover_key_failed(k, asked, doing[step], slice_of(a->why));
 		return false;
 	}
 	if (!mover_awake(m)) {
@@ -321,14 +321,14 @@ static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a
 		return false;
 	case IMPORT_FAILED: break;
 	}
-	mover_key_failed(k, doing[step], a->bytes);
+	mover_key_failed(k, asked, doing[step], a->bytes);
 	return false;
 }
 
-static bool key_can_ask(struct mover_key *k, const struct server_conn *c, const char *name)
+static bool key_can_ask(struct mover_key *k, struct mover_node *n, const struct server_conn *c)
 {
 	if (c && server_conn_up(c)) return true;
-	mover_key_failed(k, name, SLICE("not connected"));
+	mover_key_failed(k, n, "connection", SLICE("not connected"));
 	return false;
 }
 
@@ -375,7 +375,7 @@ static void unlink_key(struct mover_key *k)
 
 static void on_safe(struct mover_key *k)
 {
-	if (key_can_ask(k, k->src->conn, "unlink")) unlink_key(k);
+	if (key_can_ask(k, k->src, k->src->conn)) unlink_key(k);
 }
 
 static void on_copied(struct mover_key *k)
@@ -388,7 +388,7 @@ static void on_restored(void *ctx, const struct server_answer *a)
 	struct mover_key *k = ctx;
 	mover_key_release(k);
 	if (!a->why && mover_copies_see_refusal(k->dst, a->bytes))
-		mover_key_failed(k, "restore", a->bytes);
+		mover_key_failed(k, k->dst, "restore", a->bytes);
 	else if (redis_key_goes_on(k, a, IMPORT_RESTORE, k->dst, NULL)) on_copied(k);
 }
 
@@ -397,7 +397,7 @@ static void on_dumped(void *ctx, const struct server_answer *a)
 	struct mover_key *k = ctx;
 	struct redis_dump dump = { .left_ms = -1 };
 	if (!redis_key_goes_on(k, a, IMPORT_DUMP, k->src, &dump)) return;
-	if (!key_can_ask(k, k->dst->sink, k->dst->name)) return;
+	if (!key_can_ask(k, k->dst, k->dst->sink)) return;
 	mover_key_hold(k, dump.value.n);
 	mover_batch_add(k, BATCH_RESTORE, &dump, on_restored);
 }
@@ -410,7 +410,7 @@ static void owner_on_answer(void *ctx, const struct server_answer *a)
 	struct mover_node *n = k->src;
 	int64_t there;
 	if (a->why || !resp_integer(a->bytes, &there)) {
-		mover_key_failed(k, "asking the owner", a->why ? slice_of(a->why) : a->bytes);
+		mover_key_failed(k, k->owner, "EXISTS", a->why ? slice_of(a->why) : a->bytes);
 		return;
 	}
 	if (!mover_awake(n->m)) {
@@ -418,7 +418,7 @@ static void owner_on_answer(void *ctx, const struct server_answer *a)
 		return;
 	}
 	if (there || n->discard_leftovers) {
-		if (key_can_ask(k, n->conn, "unlink")) unlink_key(k);
+		if (key_can_ask(k, n, n->conn)) unlink_key(k);
 		return;
 	}
 	if (k->dst != n) {
@@ -443,7 +443,7 @@ static void owner_on_answer(void *ctx, const struct server_answer *a)
 static void ask_owner(struct mover_key *k)
 {
 	struct scratch request = { 0 };
-	if (!key_can_ask(k, k->owner->conn, k->owner->name)) return;
+	if (!key_can_ask(k, k->owner, k->owner->conn)) return;
 	resp_put_head(&request, '*', 2);
 	resp_put_bulk(&request, SLICE("EXISTS"));
 	resp_put_bulk(&request, mover_key_slice(k));
@@ -462,7 +462,7 @@ static void redis_work(struct mover_key *k)
 		unlink_key(k);
 		return;
 	}
-	if (!mover_copies_park(k, redis_work) && key_can_ask(k, k->dst->sink, k->dst->name))
+	if (!mover_copies_park(k, redis_work) && key_can_ask(k, k->dst, k->dst->sink))
 		mover_batch_add(k, BATCH_DUMP, NULL, on_dumped);
 }
 

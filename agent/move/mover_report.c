@@ -14,7 +14,7 @@
 static json_t *printable(struct slice key)
 {
 	struct scratch text = { 0 };
-	scratch_put_printable(&text, key, 300);
+	scratch_put_printable(&text, key, MOVER_WHY_MAX);
 	json_t *j = json_stringn(text.p ? text.p : "", text.n);
 	scratch_fini(&text);
 	return j;
@@ -95,6 +95,30 @@ static const char *state_name(const struct mover *m)
 	return m->stage >= STAGE_SAVE ? "saving" : "running";
 }
 
+static bool is_silent(const struct mover_node *n)
+{
+	struct server_contact latest = { 0 };
+	server_conn_add_contact(n->conn, &latest);
+	server_conn_add_contact(n->sink, &latest);
+	server_conn_add_contact(n->list, &latest);
+	server_conn_add_contact(n->ping, &latest);
+	return latest.failed_us > latest.answered_us;
+}
+
+/* The name of a server that the job needs and that does not answer, or NULL. One that is given up
+ * comes last. */
+static const char *silent_server(const struct mover *m)
+{
+	const char *lost = NULL;
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		const struct mover_node *n = &m->nodes[i];
+		if (!is_silent(n)) continue;
+		if (!n->lost) return n->name;
+		if (m->storage) lost = n->name;
+	}
+	return lost;
+}
+
 static double slowest_pace(const struct mover *m)
 {
 	double pace = RATE_MAX;
@@ -123,7 +147,8 @@ json_t *mover_describe(const struct mover *m)
 	const struct mover_tally *t = &m->tally;
 	const struct mover_eta eta = mover_eta(m);
 	return json_pack(
-	    "{s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o,s:o,s:I,s:s*}",
+	    "{s:s,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:I,s:o,s:I,s:I,s:o,s:I,s:o,s:o,s:I,s:s*,s:s*"
+	    "}",
 	    "kind", mover_kind_name(m->kind), "state", state_name(m), "passes",
 	    (json_int_t)t->passes, "scanned", (json_int_t)t->scanned, "found", (json_int_t)t->found,
 	    "moved", (json_int_t)t->moved, "deleted", (json_int_t)t->deleted, "bytes",
@@ -133,7 +158,7 @@ json_t *mover_describe(const struct mover *m)
 	    m->last_error[0] ? printable(slice_of(m->last_error)) : json_null(), "big_key_count",
 	    (json_int_t)mover_big_count(m), "big_keys", describe_bigs(m), "change_eta_s",
 	    estimate(eta.change_s), "servers_spared", shared_count(m), "unprotected",
-	    mover_copies_unprotected(m));
+	    mover_copies_unprotected(m), "silent", silent_server(m));
 }
 
 void mover_note_swept(const struct mover *m, json_t *swept)

@@ -14,7 +14,7 @@ static void stray_on_unlinked(void *ctx, const struct server_answer *a)
 	struct mover_node *n = k->src;
 	int64_t deleted;
 	if (a->why || !resp_integer(a->bytes, &deleted)) {
-		mover_key_failed(k, "UNLINK", a->why ? slice_of(a->why) : a->bytes);
+		mover_key_failed(k, n, "UNLINK", a->why ? slice_of(a->why) : a->bytes);
 		return;
 	}
 	n->m->tally.deleted += deleted > 0;

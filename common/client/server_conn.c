@@ -72,6 +72,7 @@ struct server_conn {
 	size_t sent, parsed; /* of out; of in, the answers that were passed on */
 	struct reply_resume resume;
 	struct server_load load;
+	struct server_contact contact;
 	uint64_t busy_since_us; /* while asked_count > 0 */
 };
 
@@ -142,6 +143,10 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	snprintf(text, sizeof(text), "%s: %s", doing, why ? why : strerror(e));
 	text_make_printable(text); /* a server may have written it */
 	c->error = e;
+	/* Bytes that are not passed on are a refusal. Without its password the server was not
+	 * asked. */
+	if (c->in.n > c->parsed || e == ENOKEY) c->contact.answered_us = clock_now_us();
+	else c->contact = (struct server_contact){ .failed_us = clock_now_us() };
 	conn_close_socket(c);
 	c->state = SERVER_DOWN;
 	c->quirks = (struct greeting_quirks){ 0 };
@@ -588,7 +593,7 @@ static void conn_read(struct server_conn *c)
 		return;
 	}
 	c->in.n += (size_t)n;
-	c->heard_us = clock_now_us();
+	c->heard_us = c->contact.answered_us = clock_now_us();
 	conn_pass_on(c);
 }
 
@@ -697,6 +702,19 @@ void server_conn_add_load(const struct server_conn *c, struct server_load *sum)
 	sum->answered_bytes += c->load.answered_bytes;
 	sum->busy_us += c->load.busy_us + (c->asked_count ? clock_now_us() - c->busy_since_us : 0);
 	sum->busy_count += c->load.busy_count;
+}
+
+void server_conn_add_contact(const struct server_conn *c, struct server_contact *latest)
+{
+	if (!c) return;
+	if (c->contact.answered_us > latest->answered_us)
+		latest->answered_us = c->contact.answered_us;
+	if (c->contact.failed_us > latest->failed_us) latest->failed_us = c->contact.failed_us;
+}
+
+bool server_conn_answers(const struct server_conn *c)
+{
+	return c->contact.answered_us > c->contact.failed_us;
 }
 
 const struct net_addr *server_conn_addr(const struct server_conn *c)

@@ -113,6 +113,16 @@ struct server_load {
 
 /* Add it to *sum. */
 void server_conn_add_load(const struct server_conn *c, struct server_load *sum);
+/* Has a server answered since a connection to it last failed in silence? A refusal is an answer.
+ * The times are those of clock_now_us(); 0: never. */
+struct server_contact {
+	uint64_t answered_us, failed_us;
+};
+
+/* Keep the later times in *latest. Does nothing for NULL. */
+void server_conn_add_contact(const struct server_conn *c, struct server_contact *latest);
+/* The same question for one connection. */
+bool server_conn_answers(const struct server_conn *c);
 /* The address that was tried last; NULL: its name is not resolved yet. */
 const struct net_addr *server_conn_addr(const struct server_conn *c);
 /* True if the two servers have an address in common. */

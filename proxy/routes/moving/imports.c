@@ -147,14 +147,16 @@ void imports_fail(struct import_turn *turn, const struct answer *a)
 void imports_refuse(struct import_turn *turn, enum import_how how, const char *why,
 		    const struct answer *a)
 {
-	char text[256];
+	char text[400];
 	struct slice said = a->bytes;
+	const struct slice key = turn->key->name;
 	if (said.n > 120) said.n = 120;
-	int n = snprintf(text, sizeof(text) - 2, "-TRYAGAIN %s: server %s said %.*s", why,
-			 a->server ? a->server : "", (int)said.n, said.p);
+	said = slice_trim_newline(said);
+	int n = snprintf(text, sizeof(text) - 2, "-TRYAGAIN %s: server %s said %.*s (key %.*s)",
+			 why, a->server ? a->server : "", (int)said.n, said.p,
+			 (int)(key.n < 80 ? key.n : 80), key.p);
 	if (n > (int)sizeof(text) - 3) n = sizeof(text) - 3; /* the server has a long name */
 	/* One line, whatever it said. */
-	while (n > 0 && (text[n - 1] == '\r' || text[n - 1] == '\n')) n--;
 	for (int i = 0; i < n; i++)
 		if ((unsigned char)text[i] < ' ') text[i] = ' ';
 	memcpy(text + n, "\r\n", 2);
