@@ -5,6 +5,7 @@ The tree is a directory of files, so no ZooKeeper is needed."""
 import contextlib
 import json
 import subprocess
+from pathlib import Path
 
 from . import env
 from .agent import Agent, FollowingProxy
@@ -18,9 +19,11 @@ PATIENT_MOVING = {"hold_park_ms": 20000, "hold_max_ms": 20000, "latency_max_ms":
 
 
 class OperatedPool:
-    """The pool is called p, and its servers s0, s1 and so on. `options` go into its spec."""
+    """The pool is called p, and its servers s0, s1 and so on. `options` go into its spec.
+    `programs`: the folder of the programs that it begins with."""
 
-    def __init__(self, world, protocol, servers, moving=None, **options):
+    def __init__(self, world, protocol, servers, moving=None, programs=None, **options):
+        self.ctl_program = programs / CTL.name if programs else CTL
         self.world, self.tree = world, world.dir / world.name("tree")
         spec = {"protocol": protocol, "servers": servers_of(servers), **PATIENT, **options,
                 "moving": {**PATIENT_MOVING, **(moving or {})}}
@@ -29,10 +32,23 @@ class OperatedPool:
         self.agent = world.add(Agent(world.dir, world.name("agent"), f"file:{self.tree}"))
         self.ctl("init")
         self.ctl("pool", "add", "p", "--from", path)
-        self.agent.launch()
+        self._launch(self.agent, programs)
         self.proxies = [world.add(FollowingProxy(world.dir, world.name("proxy"), self.agent.run_dir,
-                                                 ["p"], threads=1)).launch() for _ in range(2)]
+                                                 ["p"], threads=1)) for _ in range(2)]
+        for proxy in self.proxies:
+            self._launch(proxy, programs)
         self.wait_at_rest()
+
+    @staticmethod
+    def _launch(process, programs):
+        if programs:
+            process.argv[0] = programs / Path(process.argv[0]).name
+        process.launch()
+
+    def upgrade(self, process):
+        """Start the agent or a proxy again, as the program under test."""
+        process.stop()
+        self._launch(process, CTL.parent)
 
     def ctl(self, *words):
         """Run a command that must succeed, and return its output."""
@@ -41,7 +57,8 @@ class OperatedPool:
         return done.stdout
 
     def _run(self, *words):
-        argv = [CTL, "--source", f"file:{self.tree}", "--run-dir", self.agent.run_dir, *words]
+        argv = [self.ctl_program, "--source", f"file:{self.tree}", "--run-dir", self.agent.run_dir,
+                *words]
         return subprocess.run([str(a) for a in argv], capture_output=True, text=True, check=False,
                               errors="replace", timeout=scaled(60))
 

@@ -1,0 +1,108 @@
+"""The programs of the last release begin a ring change, and move keys together with today's.
+
+OLD_BUILD names their folder. Without it they are built once from the history of this repository."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness import env
+from harness.operated import OperatedPool
+from harness.sample_memcached import MemcachedSample
+from harness.sample_redis import RedisSample
+from harness.wire import decode
+
+pytestmark = pytest.mark.slow
+LAST_RELEASE = "b823d2f5"
+PATIENCE_S = 60
+
+
+@pytest.fixture(scope="module")
+def released():
+    if os.environ.get("OLD_BUILD"):
+        return Path(os.environ["OLD_BUILD"]).resolve()
+    folder = env.ROOT / "build" / LAST_RELEASE
+    if not (folder / "Makefile").exists():
+        archive = subprocess.run(["git", "-C", env.ROOT, "archive", LAST_RELEASE],
+                                 capture_output=True, check=False)
+        if archive.returncode != 0:
+            pytest.skip(f"needs OLD_BUILD, or the commit {LAST_RELEASE}")
+        folder.mkdir(exist_ok=True)
+        subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    subprocess.run(["make", "-s", "-j2", "-C", folder, "MODE=release"], check=True, timeout=1800)
+    return folder / "build/release"
+
+
+def begin(pool, new):
+    """The old programs begin to replace s0, and one proxy is upgraded."""
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    pool.upgrade(pool.proxies[1])
+
+
+@pytest.mark.parametrize("end", ["ok", "undone"])
+@pytest.mark.parametrize("coordinator", ["old", "new"])
+@pytest.mark.parametrize("mode", ["storage", "cache"])
+def test_redis_keys_of_every_type_move(world, released, mode, coordinator, end):
+    old, new, reference = world.redis(3)
+    pool = OperatedPool(world, "redis", [old], mode=mode, programs=released,
+                        moving={"value_max": 20000, "keys_per_s": 1})
+    sample = RedisSample(world, pool.proxies, reference, [old, new])
+    begin(pool, new)
+    sample.conns[1] = world.add(pool.proxies[1].raw(timeout=60))
+    sample.write(every=3, patience_s=PATIENCE_S)
+    if coordinator == "new":
+        pool.upgrade(pool.agent)
+    if end == "undone":
+        pool.abort()
+        pool.wait_phase("dual-r")
+    sample.write(every=2, patience_s=PATIENCE_S)
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest(end)
+    sample.check()
+    assert sample.count_at(new if end == "ok" else old) == len(sample.keys)
+
+
+@pytest.mark.parametrize("coordinator", ["old", "new"])
+def test_memcached_keys_move(world, released, coordinator):
+    old, new = world.memcached(2)
+    pool = OperatedPool(world, "memcached", [old], programs=released, moving={"keys_per_s": 1})
+    sample = MemcachedSample(world, pool.proxies, True)
+    begin(pool, new)
+    sample.conns[1] = world.add(pool.proxies[1].raw(timeout=60))
+    if coordinator == "new":
+        pool.upgrade(pool.agent)
+    for conn in sample.conns:
+        pool.wait(lambda c=conn: c.mc_set(b"probe", b"v") == b"STORED\r\n", "the proxy's lease")
+    sample.write(every=3, patience_s=PATIENCE_S)
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest()
+    sample.check()
+
+
+@pytest.mark.parametrize("mover", ["old", "new"])
+def test_a_proxy_finishes_the_half_copies_of_the_other_release(world, released, mover):
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage", programs=released,
+                        moving={"value_max": 2000, "bytes_per_s": 4000})
+    elements = [b"%05d" % i * 20 for i in range(3000)]
+    with pool.proxies[0].raw(timeout=60) as c:
+        assert c.resp("RPUSH", "list", *elements) == b":3000\r\n"
+        assert c.resp("EXPIRE", "list", 10**6) == b":1\r\n"
+        for i, element in enumerate(elements):
+            assert c.resp("XADD", "stream", f"{i + 1}-0", "f", element)[:1] == b"$"
+    entries = old.call("XRANGE", "stream", "-", "+")
+    if mover == "new":
+        pool.upgrade(pool.agent)
+    begin(pool, new)
+    pool.wait(lambda: len(decode(new.call("KEYS", "twinring:part:*"))) == 2, "two half copies")
+    with pool.proxies[mover == "old"].raw(timeout=60) as c:
+        pool.wait(lambda: c.resp("RPUSH", "list", "last") == b":3001\r\n", "the list")
+        pool.wait(lambda: c.resp("XDEL", "stream", "9999-0") == b":0\r\n", "the stream")
+    pool.ctl("pool", "set", "p", "moving.bytes_per_s=0")
+    pool.wait_at_rest()
+    assert decode(new.call("LRANGE", "list", 0, -1)) == [*elements, b"last"]
+    assert 10**5 < decode(new.call("TTL", "list")) <= 10**6 + 60
+    assert new.call("XRANGE", "stream", "-", "+") == entries
