@@ -7,6 +7,7 @@
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
+#include "common/proto/redis/lua/scripts.h"
 
 static void stray_on_unlinked(void *ctx, const struct server_answer *a)
 {
@@ -25,8 +26,10 @@ static void stray_on_unlinked(void *ctx, const struct server_answer *a)
 void mover_stray_unlink(struct mover_key *k)
 {
 	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 2);
-	resp_put_bulk(&request, SLICE("UNLINK"));
+	resp_put_head(&request, '*', 4);
+	resp_put_bulk(&request, SLICE("EVAL"));
+	resp_put_bulk(&request, slice_of(lua_stray_unlink));
+	resp_put_bulk(&request, SLICE("1"));
 	resp_put_bulk(&request, mover_key_slice(k));
 	server_conn_ask(k->src->conn, SERVER_RESP, scratch_slice(&request), stray_on_unlinked, k);
 	scratch_fini(&request);

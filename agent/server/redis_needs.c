@@ -67,6 +67,7 @@ static const struct row {
 	{ "RESTORE", KEY("string") " 0 x", NEED_DUMPS, IN_SCRIPT }, /* allowed: BUSYKEY */
 	{ "HPTTL", KEY("hash") " FIELDS 1 f", NEED_FIELD_LIFETIMES, IN_SCRIPT },
 	{ "HPEXPIREAT", KEY("hash") " 1 FIELDS 1 f", NEED_FIELD_LIFETIMES, IN_SCRIPT },
+	{ "PUBLISH", " " REDIS_QUIET_CHANNEL " end", NEED_QUIET, IN_SCRIPT },
 	{ "EXISTS", " ~no-pattern-names-this-key~", NEED_ANY_KEY, IN_SCRIPT },
 	{ "PING", "", NEED_ALWAYS, ALONE },
 	{ "MULTI", "", NEED_ALWAYS, ALONE },

@@ -31,6 +31,7 @@ enum redis_need {
 	NEED_TOKENS, /* to notice a restart without INFO */
 	NEED_SNAPSHOTS,
 	NEED_FUNCTIONS,
+	NEED_QUIET, /* to keep the move from subscribers */
 	NEED_MAX
 };
 

@@ -4,45 +4,80 @@
 
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
 #include "proxy/session/replies.h"
 
 bool channel_is_hidden(struct slice name)
 {
-	return slice_eq(name, SLICE(REDIS_COPIES_KEY));
+	return slice_eq(name, SLICE(REDIS_COPIES_KEY)) ||
+	       slice_eq(name, SLICE(REDIS_QUIET_CHANNEL));
 }
 
-bool channel_hides_message(struct slice message)
+bool channel_may_notify(struct slice name, bool is_pattern)
 {
-	/* The proxy's messages are empty, and end with the channel. */
-	const struct slice end = SLICE("\r\n$15\r\n" REDIS_COPIES_KEY "\r\n$0\r\n\r\n");
-	_Static_assert(sizeof(REDIS_COPIES_KEY) - 1 == 15, "the length in `end`");
-	size_t head = 0;
-	uint64_t count = 0;
-	if (message.n < end.n || memcmp(message.p + message.n - end.n, end.p, end.n) != 0 ||
-	    !resp_array(message, &head, &count))
-		return false;
-	/* A client's own text may end in the same way. */
-	struct slice rest = { message.p + head, message.n - head };
-	for (; count > 2; count--) resp_next_value(&rest);
-	return channel_is_hidden(resp_text(resp_next_value(&rest)));
+	if (slice_begins(name, SLICE("__"))) return true;
+	const size_t at = slice_begins(name, SLICE("_")) ? 1 : 0;
+	return is_pattern && at < name.n && memchr("*?[\\", name.p[at], 4) != NULL;
 }
 
-bool channel_hides_notification(struct slice message)
+/* What follows the first `separator`; empty if there is none. */
+static struct slice behind(struct slice text, char separator)
+{
+	const char *at = text.n > 0 ? memchr(text.p, separator, text.n) : NULL;
+	if (at == NULL) return SLICE("");
+	return (struct slice){ at + 1, text.n - (size_t)(at + 1 - text.p) };
+}
+
+/* Both texts may go on behind the name. */
+struct notification {
+	struct slice key, event;
+};
+
+/* False: the message is no notification. Those about a hash's fields came with Redis 8.8. */
+static bool read_notification(struct slice channel, struct slice text, struct notification *out)
+{
+	if (!slice_begins(channel, SLICE("__"))) return false;
+	const struct slice name = behind(channel, ':');
+	if (slice_begins(channel, SLICE("__keyspace@")) ||
+	    slice_begins(channel, SLICE("__subkeyspace@")) ||
+	    slice_begins(channel, SLICE("__subkeyspaceitem@")))
+		*out = (struct notification){ .key = name, .event = text };
+	else if (slice_begins(channel, SLICE("__keyevent@")))
+		*out = (struct notification){ .key = text, .event = name };
+	else if (slice_begins(channel, SLICE("__subkeyevent@"))) /* LENGTH:KEY|FIELDS */
+		*out = (struct notification){ .key = behind(text, ':'), .event = name };
+	else if (slice_begins(channel, SLICE("__subkeyspaceevent@"))) /* EVENT|KEY */
+		*out = (struct notification){ .key = behind(name, '|'), .event = name };
+	else return false;
+	return true;
+}
+
+/* A script may be the first to notice that a lifetime has ended. */
+static bool is_expiry(struct slice event)
+{
+	return slice_begins(event, SLICE("expired")) || slice_begins(event, SLICE("hexpired"));
+}
+
+bool channel_hides_message(struct slice message, bool *is_quiet)
 {
 	size_t head = 0;
 	uint64_t count = 0;
 	if (!resp_array(message, &head, &count)) return false;
 	struct slice rest = { message.p + head, message.n - head };
-	for (; count > 2; count--) resp_next_value(&rest);
+	const bool is_shard = slice_eq(resp_text(resp_next_value(&rest)), SLICE("smessage"));
+	if (is_shard) return false;
+	if (count > 3) resp_next_value(&rest); /* the pattern */
 	const struct slice channel = resp_text(resp_next_value(&rest));
-	if (slice_begins(channel, SLICE("__keyevent@"))) return resp_key_is_ours(resp_text(rest));
-	if (!slice_begins(channel, SLICE("__keyspace@"))) return false;
-	const char *colon = memchr(channel.p, ':', channel.n);
-	return colon && resp_key_is_ours((struct slice){
-			    colon + 1, channel.n - (size_t)(colon + 1 - channel.p) });
+	const struct slice text = resp_text(rest);
+	if (slice_eq(channel, SLICE(REDIS_QUIET_CHANNEL)))
+		*is_quiet = slice_eq(text, SLICE("begin"));
+	if (channel_is_hidden(channel)) return true;
+	struct notification n;
+	if (!read_notification(channel, text, &n)) return false;
+	return resp_key_is_ours(n.key) || (*is_quiet && !is_expiry(n.event));
 }
 
-/* A list of channels, without the hidden one. */
+/* A list of channels, without the hidden ones. */
 static void put_channels(struct slice names, uint64_t count, struct scratch *out)
 {
 	struct scratch shown = { 0 };
@@ -56,7 +91,7 @@ static void put_channels(struct slice names, uint64_t count, struct scratch *out
 	scratch_fini(&shown);
 }
 
-/* Each channel with its subscribers; the hidden one has none. */
+/* Each channel with its subscribers; a hidden one has none. */
 static void put_counts(struct slice pairs, uint64_t count, struct scratch *out)
 {
 	resp_put_head(out, '*', count);
@@ -73,7 +108,7 @@ void channel_hide_in_answer(struct frame *f, struct request *req, const struct a
 {
 	size_t head = 0;
 	uint64_t count = 0;
-	if (a->err || !memmem(a->bytes.p, a->bytes.n, REDIS_COPIES_KEY, strlen(REDIS_COPIES_KEY)) ||
+	if (a->err || !memmem(a->bytes.p, a->bytes.n, RESP_OWN_PREFIX, strlen(RESP_OWN_PREFIX)) ||
 	    !resp_array(a->bytes, &head, &count)) {
 		client_on_answer(f, req, a);
 		return;

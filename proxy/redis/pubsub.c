@@ -4,8 +4,10 @@
 #include <xxhash.h>
 
 #include "common/base/log.h"
+#include "common/model/pool/replication.h"
 #include "common/net/tls.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/redis/hidden_channel.h"
 #include "proxy/server/dial.h"
@@ -36,9 +38,10 @@ struct channel {
 	UT_hash_handle hh; /* hub.channels[kind], by name */
 	LIST_HEAD(, subscription) subscriptions;
 	const struct channel_kind *kind;
-	uint32_t refs;	 /* subscriptions, and clients that wait for theirs */
-	uint64_t serial; /* hub.serial when servers were asked for it       */
-	char *refused;	 /* what a server said that does not allow it; NULL: none does */
+	uint32_t refs;	       /* subscriptions, and clients that wait for theirs */
+	struct channel *quiet; /* it holds REDIS_QUIET_CHANNEL; NULL: it has no notifications */
+	uint64_t serial;       /* hub.serial when servers were asked for it       */
+	char *refused;	       /* what a server said that does not allow it; NULL: none does */
 	struct slice name;
 	char text[]; /* name.p */
 };
@@ -84,6 +87,7 @@ struct feed {
 	uint32_t retry_ms;
 	uint8_t state; /* enum feed_state */
 	bool doubtful; /* it has failed, and confirmed nothing since */
+	bool is_quiet; /* see channel_hides_message() */
 	struct dial dial;
 	uint32_t greeting;
 	const struct op_info *greeting_info;
@@ -176,7 +180,9 @@ static void feed_go_on(struct feed *f)
 
 static void feed_put(struct feed *f, enum resp_id id, const struct channel *ch)
 {
-	if (ch && ch->kind->subscribe == RESP_SUBSCRIBE && channel_is_hidden(ch->name)) return;
+	if (ch && ch->kind->subscribe == RESP_SUBSCRIBE &&
+	    slice_eq(ch->name, SLICE(REDIS_COPIES_KEY)))
+		return;
 	resp_put_head(&f->next, '*', ch ? 2 : 1);
 	resp_put_bulk(&f->next, slice_of(resp_command_at(id)->op.name));
 	if (ch) resp_put_bulk(&f->next, ch->name);
@@ -354,8 +360,8 @@ static void channel_ask(struct hub *h, const struct channel *ch, enum resp_id id
 	}
 }
 
-static struct channel *channel_hold(struct hub *h, const struct channel_kind *kind,
-				    struct slice name)
+static struct channel *channel_ref(struct hub *h, const struct channel_kind *kind,
+				   struct slice name)
 {
 	struct channel *ch = channel_find(h, kind, name);
 	if (!ch) {
@@ -371,13 +377,33 @@ static struct channel *channel_hold(struct hub *h, const struct channel_kind *ki
 	return ch;
 }
 
-static void channel_release(struct hub *h, struct channel *ch)
+static void channel_unref(struct hub *h, struct channel *ch)
 {
 	if (--ch->refs > 0) return;
 	HASH_DELETE(hh, h->channels[ch->kind - kinds], ch);
 	channel_ask(h, ch, (enum resp_id)ch->kind->unsubscribe);
 	free(ch->refused);
 	free(ch);
+}
+
+/* For a client. Servers get the quiet channel before a channel with notifications, and lose it
+ * afterwards. */
+static struct channel *channel_hold(struct hub *h, const struct channel_kind *kind,
+				    struct slice name)
+{
+	struct channel *quiet = NULL;
+	if (channel_may_notify(name, kind->subscribe == RESP_PSUBSCRIBE))
+		quiet = channel_ref(h, &kinds[0], SLICE(REDIS_QUIET_CHANNEL));
+	struct channel *ch = channel_ref(h, kind, name);
+	ch->quiet = quiet;
+	return ch;
+}
+
+static void channel_release(struct hub *h, struct channel *ch)
+{
+	struct channel *quiet = ch->quiet;
+	channel_unref(h, ch);
+	if (quiet) channel_unref(h, quiet);
 }
 
 /* --- subscriptions ------------------------------------------------------------------------- */
@@ -517,7 +543,7 @@ static void unsubscribe(struct client_conn *c, const struct channel_kind *kind,
 		TAILQ_FOREACH_SAFE (x, &s->subscriptions, by_client, next) {
 			struct channel *ch = x->of.channel;
 			if (ch->kind != kind) continue;
-			ch->refs++;
+			channel_hold(s->hub, kind, ch->name);
 			subscription_free(x);
 			put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, ch->name);
 			channel_release(s->hub, ch);
@@ -610,14 +636,13 @@ static const struct channel_kind *message_kind(struct slice value, struct slice 
 	return NULL;
 }
 
-static void feed_on_message(const struct feed *f, const struct channel_kind *kind,
-			    struct slice name, struct slice message, struct buf *in)
+static void feed_on_message(struct feed *f, const struct channel_kind *kind, struct slice name,
+			    struct slice message, struct buf *in)
 {
 	struct subscription *x, *next;
+	if (channel_hides_message(message, &f->is_quiet)) return;
 	const struct channel *ch = channel_find(f->hub, kind, name);
 	if (!ch) return; /* nobody is left who listens to it */
-	if (kind->subscribe == RESP_PSUBSCRIBE && channel_hides_message(message)) return;
-	if (channel_hides_notification(message)) return;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
 		client_pass_message(x->of.subscriber->client, message, in);
 	}
@@ -631,6 +656,7 @@ static void feed_on_answer(struct feed *f, struct slice value)
 	size_t head;
 	uint64_t count;
 	f->answered += command.n;
+	f->is_quiet = false; /* a server answers only between scripts */
 	if (!resp_is_error(value) || !resp_array(command, &head, &count) || count != 2) return;
 	words = (struct slice){ command.p + head, command.n - head };
 	struct slice verb = resp_text(resp_next_value(&words));

@@ -70,6 +70,9 @@
 /* hash: from these names to the keys */
 #define REDIS_CONFLICTS_KEY   RESP_OWN_PREFIX "conflicts"
 
+/* Scripts that move keys publish "begin" and "end" here: lua/parts/quietly.lua. */
+#define REDIS_QUIET_CHANNEL RESP_OWN_PREFIX "quiet"
+
 /* Names that begin with this text are free for trials. */
 #define REDIS_TEST_PREFIX RESP_OWN_PREFIX "test:"
 

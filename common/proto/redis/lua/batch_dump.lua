@@ -2,6 +2,7 @@
 local max_bytes = tonumber(ARGV[3])
 local keys = { unpack(ARGV, 4) }
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/find.lua
 --include parts/dump.lua

@@ -10,6 +10,7 @@ local function facts_and_dump(n)
 	return ARGV[3 * n + 2], ARGV[3 * n + 3]
 end
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/restore.lua
 --include parts/each.lua

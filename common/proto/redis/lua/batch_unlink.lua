@@ -1,6 +1,7 @@
 -- At the source. import_unlink.lua for many keys: see redis_batch.h.
 local keys = { unpack(ARGV, 4) }
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/unlink.lua
 --include parts/each.lua

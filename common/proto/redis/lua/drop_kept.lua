@@ -6,6 +6,7 @@ local first_copy = 3 -- its place in KEYS
 local mark = ARGV[1]
 -- Then ARGV has for each copy '0'; or '1' and the name of its key, if that belongs here.
 
+--wrap parts/quietly.lua
 --include parts/wrong_mark.lua
 --include parts/exists.lua
 

@@ -14,7 +14,7 @@ function end_script() {
 
 # A token as it stands inside a C string.
 function in_c(token) {
-	if (token ~ /^[A-Z_]+_(KEY|PREFIX)$/) return "'\" " token " \"'"
+	if (token ~ /^[A-Z_]+_(KEY|PREFIX|CHANNEL)$/) return "'\" " token " \"'"
 	if (token ~ /^[A-Z]+_[A-Z_]+$/) return "\" VALUE_OF(" token ") \""
 	gsub(/[\\"?]/, "\\\\&", token)
 	return token

@@ -3,6 +3,7 @@
 local label_key = KEYS[1]
 local cursor = ARGV[1]
 
+--wrap parts/quietly.lua
 --include parts/replicate_effects.lua
 
 if redis.call('EXISTS', label_key) == 1 then

@@ -4,6 +4,7 @@ local key = KEYS[1]
 local max_bytes = tonumber(ARGV[3])
 local is_recorded = ARGV[4] == '1' -- the target has just shown its record of the key
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/find.lua
 --include parts/dump.lua

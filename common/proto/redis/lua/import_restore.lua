@@ -7,8 +7,10 @@ local dropped = ARGV[5] == '1'
 local absent = ARGV[5] == '2'
 local value = ARGV[6]
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/restore.lua
+--include parts/report_deletion.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
 if not move then
@@ -22,5 +24,8 @@ end
 local reply = restore(move, key, left_ms, given, value)
 if absent and not failed(reply) then
 	redis.pcall('HSET', move.records, key, move.mark) -- releases the key
+end
+if drops and not failed(reply) then
+	report_deletion(key)
 end
 return drops and 1 or reply

@@ -1,6 +1,7 @@
 -- At the source. Takes one key away, and answers as unlink() does.
 local key = KEYS[1]
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/unlink.lua
 

@@ -4,6 +4,7 @@ local key = KEYS[1]
 local cursor = ARGV[3]
 local max_bytes = tonumber(ARGV[4])
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/find.lua
 --include parts/lengths.lua

@@ -11,6 +11,7 @@ local given = ARGV[8] == '1'
 local joins = ARGV[9]
 local first_command = 10 -- its place in ARGV
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/lengths.lua
 --include parts/half_copy.lua

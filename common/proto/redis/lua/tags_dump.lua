@@ -3,6 +3,7 @@
 local max_bytes = tonumber(ARGV[4])
 local first_key = 5 -- its place in ARGV
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/find.lua
 --include parts/dump.lua

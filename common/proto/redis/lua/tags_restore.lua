@@ -1,6 +1,7 @@
 -- At the target. Takes the answer of tags_dump.lua, and returns the keys that count as moved now.
 local first_key = 5 -- its place in ARGV
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/restore.lua
 

@@ -1,6 +1,7 @@
 -- At the source. Takes away the keys that tags_restore.lua has returned, and returns them again.
 local keys = { unpack(ARGV, 5) }
 
+--wrap parts/quietly.lua
 --include parts/move.lua
 --include parts/unlink.lua
 
