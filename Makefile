@@ -52,7 +52,7 @@ $(B)/twinring-agent: $(B)/agent/main.o $(AGENT) $(COMMON)
 
 CTL := $(call obj,agent/ctl/*.c agent/ctl/*/*.c)
 CTL_AGENT := $(filter $(B)/agent/store/% $(B)/agent/view/% $(B)/agent/notify/output_text.o \
-	$(B)/agent/server/primary_%,$(AGENT))
+	$(B)/agent/server/primary_% $(B)/agent/server/redis_settings.o,$(AGENT))
 $(B)/twinringctl: $(CTL) $(CTL_AGENT) $(COMMON)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(hardening) -pthread $(LDFLAGS) -o $@ $^ -lzookeeper_mt $(LDLIBS)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/server/copy_wait.h"
+#include "agent/server/redis_settings.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_state.h"
@@ -27,9 +28,11 @@ struct asked_server {
 	struct redis_trial trial;
 	enum copy_rule copy_rule;
 	struct copy_wait copy_wait;
-	struct scratch sample; /* the name of one of its keys; empty: none is known */
-	bool gives_format;     /* it is the first server whose dumps have this format */
-	bool ended;	       /* it has answered all questions of this stage */
+	struct scratch sample;	 /* the name of one of its keys; empty: none is known */
+	json_t *settings;	 /* see redis_settings.h */
+	bool is_settings_sample; /* new servers are compared with this one */
+	bool gives_format;	 /* it is the first server whose dumps have this format */
+	bool ended;		 /* it has answered all questions of this stage */
 };
 
 struct survey {
@@ -41,6 +44,7 @@ struct survey {
 	struct io_timer timer; /* the end of a stage */
 	enum stage stage;
 	bool store;
+	bool gives_events;    /* see mover_redis_events.h */
 	bool lacks[NEED_MAX]; /* some server does */
 	survey_fn done;
 	void *ctx;
@@ -162,6 +166,32 @@ static void on_save(void *ctx, const struct server_answer *answer)
 		a->facts.persistence = PERSISTENCE_NONE;
 }
 
+static void on_settings(void *ctx, const struct server_answer *answer)
+{
+	struct asked_server *a = ctx;
+	if (answer->why) return;
+	json_decref(a->settings);
+	a->settings = redis_settings_read(answer->bytes);
+	a->facts.has_events =
+	    json_string_length(json_object_get(a->settings, REDIS_EVENTS_SETTING)) > 0;
+}
+
+static void compare_settings(const struct survey *s, struct asked_server *a)
+{
+	struct scratch text = { 0 };
+	json_t *names = json_object();
+	for (uint32_t i = 0; i < s->count; i++)
+		if (s->asked[i].is_settings_sample)
+			redis_settings_compare(a->settings, s->asked[i].settings, names);
+	if (s->gives_events) json_object_del(names, REDIS_EVENTS_SETTING);
+	redis_settings_put_names(names, &text);
+	if (text.n > 0)
+		snprintf(a->facts.other_settings, sizeof(a->facts.other_settings), "%.*s",
+			 (int)text.n, text.p);
+	json_decref(names);
+	scratch_fini(&text);
+}
+
 static void on_facts(void *ctx, const struct server_answer *answer)
 {
 	struct asked_server *a = ctx;
@@ -199,6 +229,9 @@ static void ask_facts(struct asked_server *a)
 	ASK(a, on_info, SLICE("INFO"));
 	ASK(a, on_hello, SLICE("HELLO"), SLICE("2"));
 	ASK(a, on_save, SLICE("CONFIG"), SLICE("GET"), SLICE("save"));
+	if (a->is_settings_sample || !a->facts.is_source)
+		server_conn_ask(a->conn, SERVER_RESP, SLICE(REDIS_SETTINGS_REQUEST), on_settings,
+				a);
 	redis_trial_begin(&a->trial, a->conn);
 	ASK(a, on_facts, SLICE("EVAL"), slice_of(lua_survey_facts), SLICE("1"),
 	    SLICE(REDIS_LABEL_KEY));
@@ -372,7 +405,10 @@ static void survey_on_timer(int fd, short what, void *owner)
 		io_timer_set(&s->timer, TIMEOUT_MS * 1000ull);
 		return;
 	}
-	for (uint32_t i = 0; i < s->count; i++) s->result[i] = s->asked[i].facts;
+	for (uint32_t i = 0; i < s->count; i++) {
+		if (!s->asked[i].facts.is_source) compare_settings(s, &s->asked[i]);
+		s->result[i] = s->asked[i].facts;
+	}
 	s->done(s->ctx, s->result, s->count);
 }
 
@@ -417,6 +453,7 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 			a++;
 		a->facts.is_target |= is_next;
 		a->facts.is_source |= !is_next;
+		a->is_settings_sample |= !is_next && i < REDIS_SETTINGS_SAMPLES;
 		if (a < s->asked + s->count) continue;
 		s->count++;
 		a->survey = s;
@@ -447,6 +484,7 @@ struct survey *survey_new(struct io_loop *l, const struct pool_spec *ring,
 			      .asked = calloc(most, sizeof(*s->asked)),
 			      .result = calloc(most, sizeof(*s->result)),
 			      .store = rules->storage,
+			      .gives_events = next->allow_config,
 			      .done = done,
 			      .ctx = ctx };
 	if (!s->asked || !s->result) abort();
@@ -465,6 +503,7 @@ void survey_free(struct survey **survey)
 	for (uint32_t i = 0; i < s->count; i++) {
 		server_conn_free(&s->asked[i].conn);
 		redis_trial_fini(&s->asked[i].trial);
+		json_decref(s->asked[i].settings);
 		scratch_fini(&s->asked[i].sample);
 		free(s->asked[i].facts.name);
 		free(s->asked[i].facts.host);

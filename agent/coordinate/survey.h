@@ -50,6 +50,8 @@ struct surveyed {
 	enum redis_need stuck_for; /* ... and what is lacking for it */
 	char uncopied[200]; /* a server with replicas: why the wait for a copy has failed, or "" */
 	bool alone;	    /* a server with replicas: none of them is in step */
+	bool has_events;    /* it is known to send keyspace notifications */
+	char other_settings[400]; /* a new server: those in which it differs from the pool, or "" */
 	bool has_label;
 	struct label label;
 };

@@ -101,6 +101,25 @@ static void note_differences(const struct note_text *n)
 	note_modules(n);
 }
 
+static void note_settings(const struct note_text *n)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!f->other_settings[0]) continue;
+		note(n, "%.60s has other settings than the pool's servers: %s", f->name,
+		     f->other_settings);
+		return;
+	}
+}
+
+static void note_events(const struct note_text *n)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!f->has_events) continue;
+		note_lack(n, NEED_QUIET, "subscribers get the keyspace notifications of the move");
+		return;
+	}
+}
+
 static void note_snapshots(const struct note_text *n)
 {
 	for (const struct surveyed *f = n->servers; f < n->end; f++) {
@@ -124,6 +143,8 @@ void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
 	note_dumps(&n);
 	note_differences(&n);
 	note_lack(&n, NEED_TRACKING, "a script may wait for one scan of the server");
+	note_events(&n);
+	note_settings(&n);
 	if (!store) return;
 	note_lack(&n, NEED_KILL, "stop proxies that run without their agent");
 	note_lack(&n, NEED_INFO, "check yourself that it evicts no keys and writes to disk");

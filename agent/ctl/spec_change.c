@@ -13,6 +13,7 @@
 #include "agent/ctl/copy_guard.h"
 #include "agent/ctl/copy_watch.h"
 #include "agent/ctl/edit.h"
+#include "agent/ctl/new_settings.h"
 #include "agent/ctl/reach_guard.h"
 #include "agent/store/store_client.h"
 #include "agent/view/cost.h"
@@ -656,6 +657,7 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 	if (wanted != NULL) {
 		e = draft_weigh(c, &d, wanted);
 		if (e == CTL_OK) draft_try_new(&d, wanted);
+		if (e == CTL_OK) new_settings_warn(view_goal(now), wanted->pool);
 		draft_warn(&d, wanted);
 	}
 	if (same && change->is_quiet) e = CTL_OK;

@@ -9,10 +9,12 @@
 #include "agent/move/mover_half_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
+#include "agent/move/mover_mc_flush.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
 #include "agent/move/mover_redis.h"
+#include "agent/move/mover_redis_events.h"
 #include "agent/move/mover_redis_functions.h"
 #include "agent/move/mover_redis_save.h"
 #include "agent/server/server_label.h"
@@ -102,6 +104,13 @@ static void job_ended(struct mover *m)
 	else keys_are_safe(m);
 }
 
+/* True: new servers have what clients have given the pool besides keys. */
+static bool turn_set_up(struct mover *m)
+{
+	if (m->protocol != PROTOCOL_REDIS) return mover_flush_turn(m);
+	return mover_events_turn(m) && mover_functions_turn(m);
+}
+
 static void turn_nodes(struct mover *m, uint64_t now)
 {
 	bool all_done = true;
@@ -112,8 +121,8 @@ static void turn_nodes(struct mover *m, uint64_t now)
 	}
 	if (!m->ready) m->ready = mover_nodes_ready(m);
 	if (!m->ready || m->over) return;
-	if (m->stage == STAGE_FUNCTIONS) {
-		if (!m->paused && mover_functions_turn(m)) m->stage = STAGE_KEYS;
+	if (m->stage == STAGE_SET_UP) {
+		if (!m->paused && turn_set_up(m)) m->stage = STAGE_KEYS;
 		return;
 	}
 	if (m->stage != STAGE_KEYS) {
@@ -235,8 +244,7 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	m->limits = plan->limits;
 	m->primaries = plan->primaries;
 	m->ops = m->protocol == PROTOCOL_REDIS ? &mover_redis_ops : &mover_mc_ops;
-	m->stage = m->kind == MOVER_SCRUB_TARGETS && m->protocol == PROTOCOL_REDIS ? STAGE_FUNCTIONS
-										   : STAGE_KEYS;
+	m->stage = m->kind == MOVER_SCRUB_TARGETS ? STAGE_SET_UP : STAGE_KEYS;
 	m->byte_guess = BYTES_GUESS;
 	m->turn_us = m->second_us = m->byte_at_us = clock_now_us();
 	m->turn_wall_us = clock_wall_us();

@@ -35,7 +35,7 @@ enum mover_kind {
 	 * may be using these keys there. In a store a key is deleted only when its source has it at
 	 * that moment, and never when the source is lost; the job fails when there are keys that
 	 * their sources do not have. Redis: new servers also get the function libraries that the
-	 * others have. */
+	 * others have, and their keyspace notifications. memcached: they get a delayed flush. */
 	MOVER_SCRUB_TARGETS,
 	/* Take every moving key to its target, as proxies do at the same time: only during DUAL
 	 * (back: DUAL-R). Done after one pass over each source in which no key has failed. The

@@ -61,13 +61,28 @@ enum scan_state {
 
 /* Parts of a job, in order; most jobs have only one. */
 enum mover_stage {
-	STAGE_FUNCTIONS, /* MOVER_SCRUB_TARGETS, Redis: libraries              */
-	STAGE_KEYS,	 /* keys are listed and worked on                        */
-	STAGE_COPY,	 /* the replicas get what was done with the keys */
-	STAGE_SAVE,	 /* a store: targets save                           */
+	STAGE_SET_UP, /* MOVER_SCRUB_TARGETS: libraries, settings, a delayed flush */
+	STAGE_KEYS,   /* keys are listed and worked on                        */
+	STAGE_COPY,   /* the replicas get what was done with the keys */
+	STAGE_SAVE,   /* a store: targets save                           */
 	STAGE_DROP,
 	STAGE_COPY_LAST, /* the replicas get the rest */
 };
+
+/* What a memcached has said about its flush_all: mover_mc_flush.h. */
+struct mover_flush {
+	enum { FLUSH_UNKNOWN, FLUSH_ASKED, FLUSH_KNOWN, FLUSH_GIVEN, FLUSH_REFUSED } step;
+	uint64_t oldest_s; /* when its last flush is or was due, by its own clock; 0: it had none */
+	uint64_t uptime_s, date_s;
+	uint64_t known_us;    /* when it said that */
+	uint64_t due_us;      /* 0: no flush is to come */
+	uint64_t told_left_s; /* see mover_flush_must_wait() */
+};
+
+/* See mover_redis_events.h. */
+enum events_step { EVENTS_UNKNOWN, EVENTS_ASKED, EVENTS_KNOWN, EVENTS_GIVEN };
+
+enum { MOVER_EVENT_FLAGS_SIZE = 56 };
 
 /* What a server is at in STAGE_SAVE and STAGE_DROP. */
 enum save_step {
@@ -235,6 +250,9 @@ struct mover_node {
 	bool drop_failed;	  /* ... one has failed: go through the copies once more   */
 	struct scratch functions; /* Redis: its answer to FUNCTION LIST          */
 	uint32_t functions_asked; /* questions on functions without an answer    */
+	struct mover_flush flush;
+	enum events_step events_step;
+	char event_flags[MOVER_EVENT_FLAGS_SIZE];
 	bool functions_known;
 	bool busy_lister;	     /* memcached: it is listing for another client */
 	bool no_list;		     /* memcached: it gives keys away, and cannot list them */
@@ -309,6 +327,7 @@ struct mover {
 	struct mover_speed speed;
 	uint64_t turn_us, turn_wall_us; /* of the last turn */
 	uint64_t second_us;		/* when on_progress was last called */
+	uint64_t flush_due_us;		/* memcached: of the pool's delayed flush_all; 0: none */
 	bool paused;
 	bool over, ok; /* the job has ended; well */
 	bool told;     /* ... and on_done was called */

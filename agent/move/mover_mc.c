@@ -5,6 +5,7 @@
 
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_mc_binary.h"
+#include "agent/move/mover_mc_flush.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
@@ -244,7 +245,8 @@ static void list_impossible(struct mover_node *n, const char *why)
 	case MOVER_CHECK_EMPTY:
 	case MOVER_KIND_MAX: mover_fail(m, n, "cannot list its keys: %s", why); return;
 	}
-	if (empty && !server_conn_up(n->conn)) mover_node_restart(n);
+	if (empty && (!server_conn_up(n->conn) || mover_flush_must_wait(n, "has to be emptied")))
+		mover_node_restart(n);
 	else if (empty)
 		server_conn_ask(n->conn, SERVER_META, SLICE("flush_all\r\n"), flush_on_answer, n);
 	else if (skip) list_skip(n, why);

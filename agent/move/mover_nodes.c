@@ -197,6 +197,16 @@ bool mover_node_is_listed(const struct mover_node *n)
 	return n->in[role] && !n->lost;
 }
 
+bool mover_node_is_old(const struct mover_node *n)
+{
+	return n->conn && n->names[n->m->back] && !n->lost;
+}
+
+bool mover_node_is_new(const struct mover_node *n)
+{
+	return n->conn && !n->names[n->m->back];
+}
+
 static void node_on_up(void *ctx)
 {
 	struct mover_node *n = ctx;

@@ -28,6 +28,9 @@ void mover_nodes_find_handovers(struct mover *m);
 bool mover_node_may_have_keys(const struct mover_node *n);
 /* May keys be listed from it in this job? */
 bool mover_node_is_listed(const struct mover_node *n);
+/* Of the servers that the job talks to: it lives, and was in the pool before; it was not. */
+bool mover_node_is_old(const struct mover_node *n);
+bool mover_node_is_new(const struct mover_node *n);
 /* Do keys move there from servers that live? */
 bool mover_node_gets_keys(const struct mover_node *n);
 

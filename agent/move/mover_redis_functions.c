@@ -1,6 +1,7 @@
 #include "agent/move/mover_redis_functions.h"
 
 #include "agent/move/mover_impl.h"
+#include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_redis.h"
 #include "common/base/log.h"
@@ -87,21 +88,12 @@ static void library_give(struct mover_node *n, const struct mover_node *from,
 	scratch_fini(&request);
 }
 
-static bool is_old(const struct mover_node *n)
-{
-	return n->conn && n->names[n->m->back] && !n->lost;
-}
-
-static bool is_new(const struct mover_node *n)
-{
-	return n->conn && !n->names[n->m->back];
-}
-
 /* Does an earlier server have this library? The first one that has it gives it. */
 static bool given_before(const struct mover *m, uint32_t before, struct slice name)
 {
 	for (uint32_t i = 0; i < before; i++)
-		if (is_old(&m->nodes[i]) && library_find(&m->nodes[i], name).name.n) return true;
+		if (mover_node_is_old(&m->nodes[i]) && library_find(&m->nodes[i], name).name.n)
+			return true;
 	return false;
 }
 
@@ -114,7 +106,7 @@ static void functions_give(struct mover_node *n)
 		struct slice answer = scratch_slice(&old->functions);
 		size_t at;
 		uint64_t count;
-		if (!is_old(old) || !resp_array(answer, &at, &count)) continue;
+		if (!mover_node_is_old(old) || !resp_array(answer, &at, &count)) continue;
 		for (; count > 0 && !m->over; count--) {
 			struct library l = library_read(answer, &at);
 			if (l.name.n && !given_before(m, i, l.name)) library_give(n, old, &l);
@@ -147,10 +139,10 @@ static void functions_ask(struct mover_node *n)
 bool mover_functions_turn(struct mover *m)
 {
 	bool any_new = false, known = true, idle = true;
-	for (uint32_t i = 0; i < m->node_count; i++) any_new |= is_new(&m->nodes[i]);
+	for (uint32_t i = 0; i < m->node_count; i++) any_new |= mover_node_is_new(&m->nodes[i]);
 	for (uint32_t i = 0; any_new && i < m->node_count; i++) {
 		struct mover_node *n = &m->nodes[i];
-		if (!is_old(n) && !is_new(n)) continue;
+		if (!mover_node_is_old(n) && !mover_node_is_new(n)) continue;
 		known &= n->functions_known;
 		idle &= n->functions_asked == 0;
 		if (!n->functions_known && !n->functions_asked && server_conn_up(n->conn))
@@ -160,6 +152,6 @@ bool mover_functions_turn(struct mover *m)
 	if (m->functions_given || !any_new) return true;
 	m->functions_given = true;
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++)
-		if (is_new(&m->nodes[i])) functions_give(&m->nodes[i]);
+		if (mover_node_is_new(&m->nodes[i])) functions_give(&m->nodes[i]);
 	return false;
 }

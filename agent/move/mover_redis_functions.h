@@ -9,7 +9,7 @@
 
 #include "agent/move/mover_impl.h"
 
-/* STAGE_FUNCTIONS; true: done. */
+/* STAGE_SET_UP; true: done. */
 bool mover_functions_turn(struct mover *m);
 
 #endif

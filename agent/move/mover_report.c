@@ -90,6 +90,7 @@ static const char *state_name(const struct mover *m)
 		bool down =
 		    (n->conn && !server_conn_up(n->conn)) || (n->sink && !server_conn_up(n->sink));
 		if ((down && (!n->lost || m->storage)) || n->scan == SCAN_RESTING) return "waiting";
+		if (m->stage == STAGE_SET_UP && n->flush.told_left_s > 0) return "waiting";
 		if (n->copies.retry_us || n->copies.is_unprotected) return "waiting";
 	}
 	return m->stage >= STAGE_SAVE ? "saving" : "running";

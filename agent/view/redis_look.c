@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/server/redis_settings.h"
 #include "common/base/memory.h"
 
 enum { ANSWER_MAX = 262144 };
@@ -56,6 +57,12 @@ static void on_label(void *ctx, const struct server_answer *a)
 	if (!label_parse(bulk_text(a), &look->label)) look->label = (struct label){ 0 };
 }
 
+static void on_settings(void *ctx, const struct server_answer *a)
+{
+	struct redis_look *look = ctx;
+	if (a->why == NULL) look->settings = redis_settings_read(a->bytes);
+}
+
 static void on_info(void *ctx, const struct server_answer *a)
 {
 	struct redis_look *look = ctx;
@@ -77,6 +84,9 @@ static void on_up(void *ctx)
 	if (look->is_over) return;
 	for (size_t i = 0; look->tries_commands && i < TRIALS; i++)
 		server_conn_ask(look->conn, SERVER_RESP, slice_of(trials[i].request), on_trial,
+				look);
+	if (look->reads_settings)
+		server_conn_ask(look->conn, SERVER_RESP, SLICE(REDIS_SETTINGS_REQUEST), on_settings,
 				look);
 	server_conn_ask(look->conn, SERVER_RESP,
 			SLICE("*2\r\n$3\r\nGET\r\n$14\r\n" REDIS_LABEL_KEY "\r\n"), on_label, look);
@@ -127,4 +137,6 @@ void redis_look_fini(struct redis_look *look)
 {
 	free(look->info);
 	look->info = NULL;
+	json_decref(look->settings);
+	look->settings = NULL;
 }

@@ -7,6 +7,8 @@
 #ifndef TWINRING_AGENT_VIEW_REDIS_LOOK_H
 #define TWINRING_AGENT_VIEW_REDIS_LOOK_H
 
+#include <jansson.h>
+
 #include "common/client/redis_role.h"
 #include "common/client/server_conn.h"
 
@@ -17,6 +19,7 @@ struct redis_look {
 	const struct server_spec *server; /* has the credentials */
 	struct endpoint endpoint;
 	bool tries_commands; /* find out whether the coordinator's commands are allowed */
+	bool reads_settings;
 
 	char *info;    /* the text of INFO; NULL: there was no answer */
 	char why[160]; /* with no `info` */
@@ -24,6 +27,7 @@ struct redis_look {
 	struct label label;    /* zeroed: it has none */
 	uint64_t keys;	       /* in all databases */
 	const char *forbidden; /* a command that it refuses; NULL: none */
+	json_t *settings;      /* see redis_settings.h */
 
 	/* Private. */
 	struct server_conn *conn;

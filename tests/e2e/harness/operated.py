@@ -56,6 +56,12 @@ class OperatedPool:
         assert done.returncode == 0, (words, done.stdout, done.stderr)
         return done.stdout
 
+    def warnings(self, *words):
+        """As ctl(), but with what the command says on stderr."""
+        done = self._run(*words)
+        assert done.returncode == 0, (words, done.stdout, done.stderr)
+        return done.stdout + done.stderr
+
     def _run(self, *words):
         argv = [self.ctl_program, "--source", f"file:{self.tree}", "--run-dir", self.agent.run_dir,
                 *words]

@@ -1,0 +1,31 @@
+/* redis_settings.h - the settings in which a new Redis server differs from those of its pool.
+ *
+ * Nobody knows which settings clients have changed with CONFIG SET. So all are compared, but for
+ * those that belong to a host or to replication, and those that one of the two versions lacks.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: the caller releases what redis_settings_read() returns.
+ * Errors:    NULL stands for settings that are not known. They differ from no others.
+ */
+#ifndef TWINRING_AGENT_SERVER_REDIS_SETTINGS_H
+#define TWINRING_AGENT_SERVER_REDIS_SETTINGS_H
+
+#include <jansson.h>
+
+#include "common/base/scratch.h"
+
+#define REDIS_SETTINGS_REQUEST "*3\r\n$6\r\nCONFIG\r\n$3\r\nGET\r\n$1\r\n*\r\n"
+#define REDIS_EVENTS_SETTING   "notify-keyspace-events"
+
+enum { REDIS_SETTINGS_SAMPLES = 8 }; /* so many of the pool's servers are asked */
+
+/* `reply`: to REDIS_SETTINGS_REQUEST. Returns an object from names to values. */
+json_t *redis_settings_read(struct slice reply);
+
+/* Adds to the object `names` each setting that has another value in `a` than in `b`. */
+void redis_settings_compare(json_t *a, const json_t *b, json_t *names);
+
+/* Appends the names in their alphabetical order: "hz, maxmemory". Values may be secret. */
+void redis_settings_put_names(json_t *names, struct scratch *out);
+
+#endif
