@@ -1,10 +1,11 @@
-"""BullMQ, Sidekiq and Celery work off their jobs while their store grows and shrinks.
+"""RQ, BullMQ, Sidekiq and Celery work off their jobs while their store grows and shrinks.
 
 Each framework has a producer and a worker. The producer reads lines "NUMBER DATA", enqueues a job
 for each in one of QUEUES, and prints NUMBER. A job sleeps for JOB_MS and appends "NUMBER DATA" to
 the file LEDGER, so the proof that it ran does not depend on the store."""
 
 import hashlib
+import time
 
 import pytest
 
@@ -35,6 +36,18 @@ FRAMEWORKS = {
                [PYTHON, "-m", "celery", "-A", "moving_celery", "worker", "--pool=threads", "-c", 8,
                 "-Q", ",".join(QUEUES)], "%s"),
 }
+# The same, but each worker is told nothing except its queues.
+AT_DEFAULTS = {
+    "rq": ([PYTHON, HERE / "frameworks/moving_rq.py"], ["rq", "worker", *QUEUES], "rq:queue:%s"),
+    "bullmq": FRAMEWORKS["bullmq"],
+    "sidekiq": (["ruby", SIDEKIQ],
+                ["sidekiq", "-r", SIDEKIQ, *(w for q in QUEUES for w in ("-q", q))], "queue:%s"),
+    "celery": (FRAMEWORKS["celery"][0],
+               [PYTHON, "-m", "celery", "-A", "moving_celery", "worker", "-Q", ",".join(QUEUES)],
+               "%s"),
+}
+REST_S, MOVE_S, STEP_S = 10, 30, 5
+BACKLOG = 200  # jobs that are asked for and have not run
 
 
 def job_line(number):
@@ -44,17 +57,18 @@ def job_line(number):
 class Application:
     """The producer and the worker of one framework, each on a proxy of its own."""
 
-    def __init__(self, world, name, proxies, environ):
+    def __init__(self, world, name, proxies, environ, frameworks=FRAMEWORKS, job_ms=JOB_MS):
         self.name, self.ledger = name, world.dir / f"{name}.ledger"
         self.ledger.touch()
         self.asked, self.enqueued = 0, []
-        environ = {**environ, "QUEUES": ",".join(QUEUES), "JOB_MS": str(JOB_MS),
+        environ = {**environ, "QUEUES": ",".join(QUEUES), "JOB_MS": str(job_ms),
                    "LEDGER": str(self.ledger), "PYTHONPATH": str(HERE / "frameworks"),
                    "PYTHONDONTWRITEBYTECODE": "1"}
+        urls = ["redis://{}:{}/0".format(*proxy.addr()) for proxy in proxies]
         self.producer, self.worker = (
             world.add(Process(world.dir, f"{name}-{role}", argv,
-                              {**environ, "REDIS_URL": "redis://{}:{}/0".format(*proxy.addr())}))
-            for role, argv, proxy in zip(("producer", "worker"), FRAMEWORKS[name], proxies))
+                              {**environ, "REDIS_URL": url, "RQ_REDIS_URL": url}))
+            for role, argv, url in zip(("producer", "worker"), frameworks[name], urls))
         self.producer.stdin, self.producer.on_line = True, self.enqueued.append
         self.producer.start()
         self.worker.start()
@@ -69,6 +83,20 @@ class Application:
     def runs(self):
         return self.ledger.read_text().split("\n")[:-1]
 
+    def work(self, seconds=0, until=lambda: True):
+        """Keep the worker busy for so long, and until `until` holds. Returns jobs a second."""
+        began, before = time.monotonic(), self.run_count()
+
+        def is_over():
+            assert self.worker.alive() and self.producer.alive(), f"{self.name} has ended"
+            self.enqueue(max(0, BACKLOG - self.asked + self.run_count()))
+            return time.monotonic() >= began + seconds and until()
+        env.wait_for(is_over, seconds + 180, f"{self.name} to work", every=0.02)
+        return (self.run_count() - before) / (time.monotonic() - began)
+
+    def run_count(self):
+        return self.ledger.read_bytes().count(b"\n")
+
     def missing(self):
         return {job_line(n) for n in range(self.asked)} - set(self.runs())
 
@@ -81,7 +109,7 @@ def fill(proxy):
 
 
 def assert_some_queues_move(servers):
-    for name, (_, _, pattern) in FRAMEWORKS.items():
+    for name, (_, _, pattern) in AT_DEFAULTS.items():
         keys = [(pattern % queue).encode() for queue in QUEUES]
         owner = owners(pool("redis", servers, hash_tag="{}"), keys)
         assert servers[3].text in owner.values(), f"no queue of {name} moves"
@@ -139,3 +167,41 @@ def test_every_job_runs_with_its_data(world, node_clients):
         runs = app.runs()
         print(f"{app.name}: {len(set(runs))} jobs ran, {len(runs) - len(set(runs))} of them twice")
         assert sorted(runs) == sorted(map(job_line, range(JOBS)))
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.parametrize("name", AT_DEFAULTS)
+def test_jobs_go_on_during_a_long_move(world, request, name):
+    """The jobs take no time, so the store limits their rate. Run it with -s to see the rates."""
+    servers = world.redis(4)
+    assert_some_queues_move(servers)
+    # Each old server gives away about 1,000 of the other keys, which takes 50 s at this pace.
+    store = OperatedPool(world, "redis", servers[:3], mode="storage", hash_tag="{}",
+                         transactions="per_server", moving={"keys_per_s": 20})
+    fill(store.proxies[0])
+    environ = request.getfixturevalue("node_clients") if name == "bullmq" else {}
+    app = Application(world, name, store.proxies, environ, AT_DEFAULTS, job_ms=0)
+    app.work(until=lambda: app.run_count() >= 50)
+    at_rest = app.work(REST_S)
+
+    store.ctl("expand", "p", servers[3].text, "s3")
+    app.work(until=lambda: store.transition().get("phase") == "dual")
+    rates = []
+    for _ in range(MOVE_S // STEP_S):
+        before = app.run_count()
+        rates.append(app.work(STEP_S))
+        app.work(until=lambda: app.run_count() > before)
+        assert store.transition().get("phase") == "dual", "the jobs went on only after the move"
+    store.ctl("pool", "set", "p", "moving.keys_per_s=100000")
+    app.work(until=lambda: not store.transition())
+    store.wait_at_rest()
+    afterwards = app.work(REST_S)
+
+    env.wait_for(lambda: not app.missing(), 150, "all jobs", every=0.5)
+    moving = sum(rates) / len(rates)
+    print(f"\n{name}: jobs a second: {at_rest:.0f} at rest, {moving:.0f} during the move "
+          f"({moving / at_rest:.0%}; slowest {STEP_S} s: {min(rates):.0f}), {afterwards:.0f} "
+          f"afterwards; {app.asked} jobs, {app.run_count() - app.asked} of them ran twice")
+    assert sorted(app.runs()) == sorted(map(job_line, range(app.asked)))
