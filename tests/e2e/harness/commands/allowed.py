@@ -51,6 +51,4 @@ ALL = [value for value in list(globals().values()) if isinstance(value, Allowed)
 # `cells`, `aspect` and `text` are regular expressions. The whole table fails if a trial has such
 # cells, and none of them differs in this way: then the fault is mended, and its line must go.
 OpenFault = namedtuple("OpenFault", "what cells aspect text")
-OPEN_FAULTS = [
-    OpenFault("subscribers hear the move", "^redis.*/(forward|abort)/", "events", ""),
-]
+OPEN_FAULTS = []
