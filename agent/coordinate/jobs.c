@@ -7,6 +7,7 @@
 #include "agent/coordinate/survey.h"
 #include "agent/coordinate/target_check.h"
 #include "agent/move/epoch_mark.h"
+#include "agent/move/mark_keeper.h"
 #include "agent/move/mover.h"
 #include "agent/move/mover_report.h"
 #include "agent/move/tag_list.h"
@@ -179,7 +180,8 @@ struct jobs {
 	struct jobs_events events;
 	struct job job[TRANSITION_JOB_MAX];
 	struct io_timer retry;
-	struct tag_list *tags[2]; /* forward, back; NULL: not needed */
+	struct tag_list *tags[2];	 /* forward, back; NULL: not needed */
+	struct mark_keeper *mark_keeper; /* NULL: not needed */
 	/* Closes lost servers that come back: see jobs_shut_lost(). */
 	struct epoch_mark *shut;
 	struct io_timer shut_again;
@@ -744,6 +746,40 @@ static void job_await_retry(struct job *b, uint64_t now)
 	else if (!io_timer_armed(&j->retry)) io_timer_set(&j->retry, b->retry_us - now);
 }
 
+/* Does the next step keep the mark? Yes if slices are in DUAL already. Otherwise it is a new one,
+ * higher than any that an earlier step may have left at some servers: they refuse a lower one. */
+static bool mark_stays(const struct transition_rules *r)
+{
+	return r->mark && r->mark[0] && !transition_needs_new_mark(r->phases);
+}
+
+/* In a pause the lead may not be confirmed. A pass asks for that. */
+static bool keeper_may_write(void *ctx)
+{
+	const struct jobs *j = ctx;
+	if (j->events.may_go_on(j->events.ctx)) return true;
+	j->events.on_change(j->events.ctx, NULL);
+	return false;
+}
+
+/* While proxies move keys of a cache, unless the servers are getting another mark. */
+static void jobs_keep_mark(struct jobs *j)
+{
+	const struct transition_rules *r = jobs_rules(j);
+	const struct mark_keeper_plan plan = { .ring = &j->ring->pools[0],
+					       .next = &j->next->pools[0],
+					       .state = &j->state,
+					       .primaries = j->primaries,
+					       .may_write = keeper_may_write,
+					       .ctx = j };
+	bool imports = false;
+	for (int i = 0; i < TRANSITION_SLICES; i++)
+		imports |= r->phases[i] == PHASE_DUAL || r->phases[i] == PHASE_DUAL_R;
+	if (j->redis && !r->storage && imports && r->mark && (mark_stays(r) || !jobs_marking(j)))
+		mark_keeper_follow(&j->mark_keeper, j->loop, &plan);
+	else mark_keeper_free(&j->mark_keeper);
+}
+
 void jobs_run(struct jobs *j, unsigned bits, const json_t *names)
 {
 	uint64_t now = clock_now_us();
@@ -761,6 +797,7 @@ void jobs_run(struct jobs *j, unsigned bits, const json_t *names)
 		b->begun = true;
 		begin[i](b);
 	}
+	jobs_keep_mark(j);
 }
 
 /* --- the plan ------------------------------------------------------------------------------ */
@@ -830,17 +867,10 @@ static void jobs_keep(struct jobs *j, const struct jobs_plan *plan)
 	j->redis = plan->ring->protocol == PROTOCOL_REDIS;
 }
 
-/* Does the next step keep the mark? Yes if slices are in DUAL already. Otherwise it is a new one,
- * higher than any that an earlier step may have left at some servers: they refuse a lower one. */
-static bool mark_stays(const struct transition_rules *r)
-{
-	return r->mark && r->mark[0] && !transition_needs_new_mark(r->phases);
-}
-
 /* A job that is done has waited for the replicas, so its work is on the new primary. */
 static void jobs_follow_primaries(struct jobs *j, bool has_other_copies)
 {
-	if (has_other_copies) jobs_end_tags(j);
+	if (has_other_copies) jobs_end_upkeep(j);
 	else if (j->primary_changes == primary_watch_changes(j->primaries)) return;
 	j->primary_changes = primary_watch_changes(j->primaries);
 	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
@@ -897,7 +927,7 @@ bool jobs_list_tags(struct jobs *j, enum job_state check)
 	const struct state_transition *t = j->state.transition;
 	/* Nothing is written to a server before the check has accepted it. */
 	if (!t->dirty && transition_is_prepared(t) && check != JOB_DONE) {
-		jobs_end_tags(j);
+		jobs_end_upkeep(j);
 		return false;
 	}
 	for (int back = 0; back < 2; back++) {
@@ -908,9 +938,10 @@ bool jobs_list_tags(struct jobs *j, enum job_state check)
 	return tag_list_is_behind(j->tags[t->back]);
 }
 
-void jobs_end_tags(struct jobs *j)
+void jobs_end_upkeep(struct jobs *j)
 {
 	for (int back = 0; back < 2; back++) tag_list_free(&j->tags[back]);
+	mark_keeper_free(&j->mark_keeper);
 }
 
 enum job_state jobs_state(const struct jobs *j, enum transition_job job)
@@ -1051,7 +1082,7 @@ void jobs_free(struct jobs **jobs)
 	epoch_mark_cancel(&j->shut);
 	io_timer_stop(&j->retry);
 	json_decref(j->job[JOB_SWEEP].swept);
-	jobs_end_tags(j);
+	jobs_end_upkeep(j);
 	json_decref(j->returned);
 	topology_free(&j->ring);
 	topology_free(&j->next);

@@ -49,8 +49,8 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan);
 /* Keep the lists of keys by hash tag (agent/move/tag_list.h), in each pass after jobs_set().
  * `check`: the state of JOB_CHECK. True: keys should not change hands yet. */
 bool jobs_list_tags(struct jobs *j, enum job_state check);
-/* The transition is over. */
-void jobs_end_tags(struct jobs *j);
+/* The transition is over: stop listing tags, and keeping the mark. */
+void jobs_end_upkeep(struct jobs *j);
 enum job_state jobs_state(const struct jobs *j, enum transition_job job);
 /* Begin the jobs whose bits are set, unless they run or are done; stop all others. names: those of
  * the connections of proxies that follow, for JOB_FENCE and JOB_MARK. */

@@ -868,7 +868,7 @@ void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
 	if (b->pending) return;
 	const struct step_times *step = barrier_note_step(mp, b->acked);
 	mp->walker->restarted[0] = 0;
-	if (mp->walker->jobs) jobs_end_tags(mp->walker->jobs);
+	if (mp->walker->jobs) jobs_end_upkeep(mp->walker->jobs);
 	read_wish(mp, &pending);
 	if (!pending) managed_pool_delete_wish(mp); /* it was about a transition that is over */
 	if (!options_in_force(mp) || !managed_pool_ring(mp, &pending)) return;

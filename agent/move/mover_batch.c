@@ -67,6 +67,8 @@ static uint32_t batch_size(const struct mover_batch *b, uint64_t now_us)
 	uint32_t count = 0;
 	size_t bytes = 0;
 	STAILQ_FOREACH (k, &b->keys, batch_link) {
+		if (b->step == BATCH_RESTORE && k->records_id != STAILQ_FIRST(&b->keys)->records_id)
+			break;
 		bytes += k->n + k->value.n;
 		if (++count == most || bytes >= BATCH_BYTES) break;
 	}
@@ -77,7 +79,8 @@ static void batch_send(struct mover_batch *b, uint64_t now_us)
 {
 	struct mover_node *n = b->node;
 	struct server_conn *c = is_at_target(b->step) ? n->sink : n->conn;
-	const struct redis_import im = mover_import(n->m);
+	struct redis_import im = mover_import(n->m);
+	im.records_id = STAILQ_FIRST(&b->keys)->records_id;
 	struct scratch request = { 0 };
 	b->sent = batch_size(b, now_us);
 	if (!c || !server_conn_up(c)) {

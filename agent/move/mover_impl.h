@@ -135,6 +135,7 @@ struct mover_key {
 	double charged; /* taken from mover.byte_tokens for a value of unknown size */
 	size_t held;	/* bytes of its value under way to dst: counted in mover.held */
 	struct mover_pieces pieces;
+	uint64_t records_id;		 /* of dst, as known before the dump: see redis_import.h */
 	LIST_ENTRY(mover_key) copy_link; /* of a list in a node's `copies` */
 	void (*on_copied)(struct mover_key *k);
 	STAILQ_ENTRY(mover_key) batch_link; /* of a node's `batches` */
@@ -199,6 +200,7 @@ struct mover_node {
 	bool lost;			   /* as a source: it may still be a target */
 	bool was_down;			   /* its connection has failed at least once */
 	bool abandoned;			   /* lost as a target, too */
+	uint64_t records_id;		   /* Redis: what it has told as a target; 0: nothing */
 	char identity[MOVER_IDENTITY_MAX]; /* Redis: its run id; "": not known */
 	bool run_known;			   /* ... a real one, not a substitute */
 

@@ -43,8 +43,9 @@ static void on_written(void *ctx, const struct server_answer *a);
 
 static void write_piece(struct mover_key *k, const struct redis_texts *piece)
 {
-	const struct redis_import im = mover_import(k->src->m);
+	struct redis_import im = mover_import(k->src->m);
 	struct scratch request = { 0 };
+	im.records_id = k->records_id;
 	redis_pieces_put_write(&request, mover_key_slice(k), &im, piece);
 	scratch_puts(&request, piece->bytes);
 	ask(k, k->dst, k->dst->sink, &request, on_written);
@@ -109,6 +110,11 @@ static void on_written(void *ctx, const struct server_answer *a)
 	struct slice cursor;
 	mover_key_release(k);
 	if (!has_answer(k, k->dst, a)) return;
+	if (redis_import_read_records_id(a->bytes, &k->dst->records_id)) {
+		k->records_id = k->dst->records_id;
+		write_piece(k, &(struct redis_texts){ 0 }); /* and then read the piece again */
+		return;
+	}
 	enum redis_piece_result result = redis_pieces_on_write(a->bytes, &cursor);
 	if (result == PIECE_MORE && cursor.n >= sizeof(k->pieces.cursor)) result = PIECE_FAILED;
 	if (result == PIECE_MORE) {

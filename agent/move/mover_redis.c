@@ -383,11 +383,14 @@ static void on_copied(struct mover_key *k)
 	mover_copies_await(k, k->dst, on_safe);
 }
 
+static void redis_work(struct mover_key *k);
+
 static void on_restored(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	mover_key_release(k);
-	if (!a->why && mover_copies_see_refusal(k->dst, a->bytes))
+	if (!a->why && redis_import_read_records_id(a->bytes, &k->dst->records_id)) redis_work(k);
+	else if (!a->why && mover_copies_see_refusal(k->dst, a->bytes))
 		mover_key_failed(k, k->dst, "restore", a->bytes);
 	else if (redis_key_goes_on(k, a, IMPORT_RESTORE, k->dst, NULL)) on_copied(k);
 }
@@ -462,6 +465,7 @@ static void redis_work(struct mover_key *k)
 		unlink_key(k);
 		return;
 	}
+	k->records_id = redis_import_records_id(m->storage, k->dst->records_id);
 	if (!mover_copies_park(k, redis_work) && key_can_ask(k, k->dst, k->dst->sink))
 		mover_batch_add(k, BATCH_DUMP, NULL, on_dumped);
 }

@@ -85,6 +85,7 @@ struct dest {
 	uint64_t in_queue_bytes, out_queue_bytes; /* as they stand in `stats` */
 	struct dest_resp3 resp3;
 	struct quirks quirks;
+	uint64_t records_id; /* of a cache that keys move to: see redis_import.h */
 	struct dest_progress progress;
 	struct net_addr addr;	 /* of a name: the one that all of this was learnt from */
 	bool has_one_address;	 /* so every proxy uses `addr` */

@@ -30,6 +30,7 @@ static struct sock *start(const char *rules)
 	sim_start("redis", 1, OPTIONS, "");
 	phase(rules);
 	im = (struct redis_import){ .mark = "7.3", .keep = strstr(rules, "storage") != NULL };
+	im.records_id = redis_import_records_id(im.keep, 0);
 	k = sim_moving(0, 1, 0);
 	k2 = sim_moving(0, 1, 1);
 	return sim_client();
@@ -827,7 +828,7 @@ END_TEST
 START_TEST(on_the_way_back_a_lost_server_may_have_left_a_copy)
 {
 	struct sock *c = start(RULES("dual-r") ", \"lost\": [\"s1\"]");
-	struct redis_import way = { im.mark, true, true };
+	struct redis_import way = { .mark = im.mark, .back = true, .keep = true };
 	struct redis_dump none = redis_dump_none();
 	struct scratch want = { 0 };
 	redis_import_put_restore(&want, slice_of(k), &way, &none);

@@ -70,7 +70,7 @@ void redis_import_put_eval(struct scratch *out, const char *script, struct slice
 	put_own_key(out, REDIS_MOVED_PREFIX, im);
 	put_own_key(out, REDIS_KEPT_PREFIX, im);
 	resp_put_bulk(out, slice_of(im->mark));
-	redis_import_put_number(out, im->keep);
+	redis_import_put_number(out, im->keep ? 1 : (int64_t)im->records_id);
 }
 
 void redis_import_put_limit(struct scratch *out, uint64_t max_bytes)
@@ -175,6 +175,20 @@ enum redis_import_result redis_import_read(enum redis_import_step step, struct s
 	if (value.n == 0) return read_dump(reply, dump_out);
 	dump_out->value = (struct slice){ value.p, value.n + 2 };
 	return IMPORT_OK;
+}
+
+bool redis_import_read_records_id(struct slice reply, uint64_t *id_out)
+{
+	uint64_t id;
+	if (!says(reply, "-RECORDS ") || !slice_number_after(reply, "-RECORDS ", &id)) return false;
+	*id_out = id;
+	return true;
+}
+
+bool redis_import_lacks_mark(struct slice reply)
+{
+	static const char words[] = ": no mark";
+	return says(reply, "-EPOCH ") && memmem(reply.p, reply.n, words, strlen(words));
 }
 
 enum redis_record redis_import_read_record(struct slice reply, const struct redis_import *im)

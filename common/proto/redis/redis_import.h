@@ -20,6 +20,10 @@
  * proxy's own mark needs no import. A record alone is not enough: if the source still had the key,
  * reads in HOLD would find its old value there.
  *
+ * A cache may evict these records, and a late restore would then bring a deleted key back. So its
+ * records have an id. Whoever moves a key names the id that it knew before the dump. The target
+ * refuses another id, and tells the right one; the key is then dumped again.
+ *
  * On the way back, after an abort, the servers that were the targets are the sources. Of a key that
  * they were given their word counts until it has moved back, also that they have deleted it:
  * whatever an old snapshot has brought back at the other side.
@@ -52,17 +56,19 @@
 #include "common/proto/redis/codec_resp.h"
 
 /* Keys of ours on each server of a pool in transition; no proxy and no mover moves them. */
-#define REDIS_EPOCH_KEY	   RESP_OWN_PREFIX "epoch" /* string: the mark imports are made under */
+#define REDIS_EPOCH_KEY	     RESP_OWN_PREFIX "epoch" /* string: the mark imports are made under */
 /* + epoch, and "-r" for keys on their way back: hash, its fields the keys moved here. A value is
  * "1", or the mark under which the key was released */
-#define REDIS_MOVED_PREFIX RESP_OWN_PREFIX "moved:"
+#define REDIS_MOVED_PREFIX   RESP_OWN_PREFIX "moved:"
+/* In a cache, a field of that hash: the id of the records */
+#define REDIS_RECORDS_ID_KEY RESP_OWN_PREFIX "id"
 /* + epoch, and "-r" as above: set of the marks under which copies were kept.
  * + mark + ":" + key: such a copy */
-#define REDIS_KEPT_PREFIX  RESP_OWN_PREFIX "kept:"
+#define REDIS_KEPT_PREFIX    RESP_OWN_PREFIX "kept:"
 /* + epoch, "-r" as above, ":" and key: a value that is not complete yet */
-#define REDIS_PART_PREFIX  RESP_OWN_PREFIX "part:"
+#define REDIS_PART_PREFIX    RESP_OWN_PREFIX "part:"
 /* + epoch: how many keys this server of a store may take while it is full */
-#define REDIS_ROOM_PREFIX  RESP_OWN_PREFIX "room:"
+#define REDIS_ROOM_PREFIX    RESP_OWN_PREFIX "room:"
 
 /* These two outlast the transition, whose clean-up deletes only names with a second colon. */
 /* + 40 digits: the source's value of a key that the target had, too */
@@ -89,10 +95,19 @@ bool redis_import_is_kept(struct slice name, struct slice *mark_out, struct slic
 
 /* What all imports have in common that go the same way at the same time. */
 struct redis_import {
-	const char *mark; /* "EPOCH.STEP"                                              */
-	bool back;	  /* to the old ring again: the transition was aborted         */
-	bool keep;	  /* a store: the source keeps a copy                          */
+	const char *mark;    /* "EPOCH.STEP"                                              */
+	bool back;	     /* to the old ring again: the transition was aborted         */
+	bool keep;	     /* a store: the source keeps a copy                          */
+	uint64_t records_id; /* redis_import_records_id(); 0: no value goes to a cache */
 };
+
+/* The id for `struct redis_import`. `learnt`: what the target has told last; 0: nothing yet. */
+static inline uint64_t redis_import_records_id(bool storage, uint64_t learnt)
+{
+	enum { NO_SUCH_ID = 2 };
+	if (storage) return 0;
+	return learnt != 0 ? learnt : NO_SUCH_ID;
+}
 
 enum redis_import_step { IMPORT_DUMP, IMPORT_RESTORE, IMPORT_UNLINK, IMPORT_PIECE, IMPORT_TAG };
 
@@ -155,6 +170,11 @@ enum redis_import_result {
 /* `reply`: whole and legal. *dump_out points into it. */
 enum redis_import_result redis_import_read(enum redis_import_step step, struct slice reply,
 					   struct redis_dump *dump_out);
+
+/* True: the target has refused a value, because its records have the id *id_out. */
+bool redis_import_read_records_id(struct slice reply, uint64_t *id_out);
+/* Has the server refused because it has no mark at all? */
+bool redis_import_lacks_mark(struct slice reply);
 
 enum redis_record { RECORD_NONE, RECORD_MOVED, RECORD_RELEASED };
 

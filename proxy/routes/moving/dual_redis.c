@@ -18,7 +18,9 @@ enum {
 	PIECES_WAIT_US = 4000000, /* a command waits so long for a large key ...          */
 	TAGS_WAIT_US = 30000000,  /* ... and a script so long for the keys of its tags    */
 	UNLISTED_POLL_MS = 5,
-	KEYS_PER_NAME = 3, /* a key that a script names, the key named as its tag, the tag */
+	UNMARKED_POLL_MS = 25,
+	MARK_WAIT_US = 2000000, /* the coordinator needs about 100 ms to write it again */
+	KEYS_PER_NAME = 3,	/* a key that a script names, the key named as its tag, the tag */
 };
 
 enum redis_rule {
@@ -336,6 +338,11 @@ static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 		break;
 	case IMPORT_UNFINISHED:
 	case IMPORT_UNLISTED: redis_wait(f, end->how); break;
+	case IMPORT_UNMARKED:
+		if (core_now(f->base.core) - f->base.parent->start_us < MARK_WAIT_US)
+			flow_sleep(&f->base, UNMARKED_POLL_MS);
+		else flow_say(&f->base, REPLY_ERROR, end->text);
+		break;
 	case IMPORT_UNSURE:
 		if (redis_has_run_in_part(f))
 			flow_fail(&f->base, ERR_UNCONFIRMED_PART, end->server);

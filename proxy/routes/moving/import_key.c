@@ -161,9 +161,8 @@ static void begin_pieces(struct redis_flow *f, enum redis_import_result why)
 
 static void end_absent(struct redis_flow *f, bool recorded)
 {
-	const bool unrecorded = !recorded && f->transition->rules.storage;
 	imports_end(&f->key.turn,
-		    &(struct import_end){ .how = IMPORT_MOVED, .unrecorded = unrecorded });
+		    &(struct import_end){ .how = IMPORT_MOVED, .unrecorded = !recorded });
 }
 
 static void on_restore(struct flow *flow, const struct answer *a)
@@ -202,14 +201,14 @@ static void restore(struct redis_flow *f, const struct redis_dump *dump, struct 
 }
 
 /* The source does not have the key: must the owner be told so? A source of a store that crashes may
- * come back with an old snapshot, and so with a key that it did not have any more. Before such a
- * key is written to at the owner, the owner records it as moved: else the old value would return
- * once the key is deleted there. On the way forward reads need no record. On the way back it is the
- * owner that may have an old value, or a copy of what the source has lost. */
+ * come back with an old snapshot, and so with a key that it did not have any more. Any source may
+ * have evicted the key while its dump is on the way. Before such a key is written to at the owner,
+ * the owner records it as moved: else the old value would return once the key is deleted there. On
+ * the way forward reads need no record. On the way back it is the owner that may have an old value,
+ * or a copy of what the source has lost. */
 static bool tells_absence(const struct redis_flow *f, const struct redis_dump *dump)
 {
-	return dump->given || import_key_recalls(f, key_of(f)) ||
-	       (f->transition->rules.storage && has_writer(f));
+	return dump->given || import_key_recalls(f, key_of(f)) || has_writer(f);
 }
 
 /* A release only saves later commands the import, so a read may go on without it. But the owner may
@@ -220,7 +219,7 @@ static void on_release(struct flow *flow, const struct answer *a)
 	const bool released = !a->err && redis_import_did(a->bytes);
 	f->key.is_recorded = false;
 	const bool has_no_record = !a->err && !released && !resp_is_error(a->bytes);
-	if (has_no_record || (!released && f->transition->rules.storage && has_writer(f))) dump(f);
+	if (has_no_record || (!released && has_writer(f))) dump(f);
 	else end_absent(f, released);
 }
 

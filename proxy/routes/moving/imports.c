@@ -100,6 +100,8 @@ bool imports_join(struct import_turn *turn, struct redis_flow *f, const struct r
 	if (!core->flows.imports) core->flows.imports = xcalloc(1, sizeof(*core->flows.imports));
 	*turn = (struct import_turn){ .flow = f, .key = key, .done = done, .hash = hash_of(key) };
 	turn->owner_breaks = f->base.owner->breaks;
+	f->records_id =
+	    redis_import_records_id(f->transition->rules.storage, f->base.owner->records_id);
 	LIST_FOREACH (leader, &core->flows.imports->leaders[turn->hash % IMPORT_BUCKETS], leader) {
 		if (!is_same_import(leader, turn)) continue;
 		STAILQ_INSERT_TAIL(&leader->followers, turn, follower);
@@ -166,6 +168,17 @@ void imports_refuse(struct import_turn *turn, enum import_how how, const char *w
 
 void imports_fail_by_server(struct import_turn *turn, const struct answer *a)
 {
+	const struct redis_flow *f = turn->flow;
+	const bool is_cache = !f->transition->rules.storage;
+	if (is_cache && redis_import_read_records_id(a->bytes, &f->base.owner->records_id)) {
+		imports_end(turn, &(struct import_end){ .how = IMPORT_UNFINISHED });
+		return;
+	}
+	/* A DEL that has taken effect must not be routed again. */
+	if (is_cache && !f->deleted && redis_import_lacks_mark(a->bytes)) {
+		imports_refuse(turn, IMPORT_UNMARKED, "the key cannot be moved", a);
+		return;
+	}
 	imports_refuse(turn, IMPORT_UNSURE,
 		       slice_begins(a->bytes, SLICE("-EPOCH "))
 			   ? "the transition has gone on, and the key is not moved yet"

@@ -28,14 +28,15 @@ struct import_end {
 		IMPORT_STAYS,	   /* the key is at the source, and its value there counts     */
 		IMPORT_UNFINISHED, /* this takes long: start the flow again, and go on         */
 		IMPORT_UNLISTED,   /* the keys of the tag are not known yet: ask again soon    */
+		IMPORT_UNMARKED,   /* a cache has evicted its mark: ask again soon             */
 		IMPORT_UNSURE,	   /* it may be at the source, at the owner, or both: nothing may
 				      be done */
 	} how;
 	enum err err;	    /* UNSURE: a request failed in the proxy ...                      */
 	const char *server; /* ... and at whom; ring name                                     */
 	bool brought;	    /* MOVED: the source had the key until now                        */
-	bool unrecorded;    /* MOVED: a store, and the owner does not count the key as moved  */
-	struct slice text;  /* STAYS, and UNSURE without `err`: the error for the client      */
+	bool unrecorded;    /* MOVED: the owner does not count the key as moved               */
+	struct slice text;  /* STAYS, UNMARKED, UNSURE without `err`: the client's error     */
 };
 
 struct redis_flow;
@@ -102,6 +103,7 @@ struct redis_flow {
 	struct redis_key *keys;	    /* those that move, then tags: &one, or in `memory` */
 	struct redis_key one;
 	struct buf *memory;
+	uint64_t records_id; /* of the owner, as known when the last import began */
 	uint32_t key_count;
 	uint32_t imported; /* of these, so far */
 	uint8_t rule;	   /* enum redis_rule of dual_redis.c */
@@ -125,7 +127,8 @@ static inline struct redis_import redis_flow_import(const struct redis_flow *f,
 	const struct transition_rules *rules = &f->transition->rules;
 	return (struct redis_import){ .mark = rules->mark ? rules->mark : "",
 				      .back = key->back,
-				      .keep = rules->storage };
+				      .keep = rules->storage,
+				      .records_id = f->records_id };
 }
 
 #endif

@@ -136,7 +136,7 @@ static struct scratch kept;
 static enum redis_import_result dump(const char *key, const char *mark, uint64_t max,
 				     struct redis_dump *d)
 {
-	struct redis_import im = { mark, back, keep };
+	struct redis_import im = { .mark = mark, .back = back, .keep = keep };
 	redis_import_put_dump(&out, slice_of(key), &im, max);
 	enum redis_import_result r =
 	    redis_import_read(IMPORT_DUMP, ask(SOURCE, redis_import_op(IMPORT_DUMP)), d);
@@ -150,7 +150,7 @@ static enum redis_import_result dump(const char *key, const char *mark, uint64_t
 static enum redis_import_result restore(const char *key, const char *mark,
 					const struct redis_dump *d, bool *did)
 {
-	struct redis_import im = { mark, back, keep };
+	struct redis_import im = { .mark = mark, .back = back, .keep = keep };
 	redis_import_put_restore(&out, slice_of(key), &im, d);
 	scratch_puts(&out, d->value);
 	struct slice reply = ask(TARGET, redis_import_op(IMPORT_RESTORE));
@@ -160,7 +160,7 @@ static enum redis_import_result restore(const char *key, const char *mark,
 
 static enum redis_import_result drop(const char *key, const char *mark, bool *did)
 {
-	struct redis_import im = { mark, back, keep };
+	struct redis_import im = { .mark = mark, .back = back, .keep = keep };
 	redis_import_put_unlink(&out, slice_of(key), &im);
 	struct slice reply = ask(SOURCE, redis_import_op(IMPORT_UNLINK));
 	*did = redis_import_did(reply);
@@ -402,7 +402,7 @@ START_TEST(a_server_that_is_its_own_target_keeps_the_key)
 	fresh();
 	keep = _i;
 	says(TARGET, "SET k v", "+OK\r\n");
-	struct redis_import im = { "7.3", false, keep };
+	struct redis_import im = { .mark = "7.3", .back = false, .keep = keep };
 	struct redis_dump d;
 	bool did;
 	says(SOURCE, "SET k v", "+OK\r\n"); /* only to get its dump */

@@ -12,12 +12,14 @@ end
 
 --wrap parts/quietly.lua
 --include parts/move.lua
+--include parts/wrong_records.lua
 --include parts/restore.lua
 --include parts/each.lua
 --include parts/records.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
-if not move then
+refusal = refusal or wrong_records(move)
+if refusal then
 	return refusal
 end
 

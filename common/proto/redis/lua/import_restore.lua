@@ -9,17 +9,22 @@ local value = ARGV[6]
 
 --wrap parts/quietly.lua
 --include parts/move.lua
+--include parts/wrong_records.lua
 --include parts/restore.lua
 --include parts/report_deletion.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
-if not move then
+refusal = refusal or value ~= '' and wrong_records(move)
+if refusal then
 	return refusal
 end
 local drops = dropped and redis.call('HEXISTS', move.records, key) == 0
 if drops then
 	-- This is the client's DEL. As the first write it also lets a full server take the record.
 	redis.call('UNLINK', key)
+end
+if absent and not move.store then
+	write_even_if_full() -- DEL must work in a full cache
 end
 local reply = restore(move, key, left_ms, given, value)
 if absent and not failed(reply) then

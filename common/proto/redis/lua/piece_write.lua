@@ -13,13 +13,15 @@ local first_command = 10 -- its place in ARGV
 
 --wrap parts/quietly.lua
 --include parts/move.lua
+--include parts/wrong_records.lua
 --include parts/lengths.lua
 --include parts/half_copy.lua
 --include parts/settle.lua
 --include parts/run_piece.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
-if not move then
+refusal = refusal or wrong_records(move)
+if refusal then
 	return refusal
 end
 if redis.call('HEXISTS', move.records, key) == 1 then

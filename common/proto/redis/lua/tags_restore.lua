@@ -3,10 +3,12 @@ local first_key = 5 -- its place in ARGV
 
 --wrap parts/quietly.lua
 --include parts/move.lua
+--include parts/wrong_records.lua
 --include parts/restore.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
-if not move then
+refusal = refusal or wrong_records(move)
+if refusal then
 	return refusal
 end
 local done = {}

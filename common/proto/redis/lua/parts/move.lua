@@ -15,6 +15,7 @@ local function begin_move(keys, args)
 		marks = keys[4], -- set of the marks under which this server has kept copies
 		mark = args[1],
 		store = args[2] == '1', -- a storage pool: the source keeps a copy
+		records_id = tonumber(args[2]) > 1 and args[2], -- a cache: see wrong_records()
 		id = id, -- '7' on the way forward, '7-r' on the way back
 		forward_id = forward_id, -- '7' on the way back, else nil
 		room = REDIS_ROOM_PREFIX .. (forward_id or id),

@@ -1,0 +1,132 @@
+"""A Redis cache may evict any key while keys move: a client's, or one of ours."""
+
+import threading
+
+import pytest
+
+from harness.env import wait_for
+from harness.operated import OperatedPool
+from harness.proxy import pool
+from harness.relay import ChaosRelay
+from harness.walk import Walk
+from harness.wire import command, decode
+
+OLD = b"old value"
+
+
+def evict_ours(server, pattern="twinring:*"):
+    for name in decode(server.call("KEYS", pattern)):
+        server.call("UNLINK", name)
+
+
+class Gate:
+    """Holds back the next request with the old value. Other connections go on."""
+
+    def __init__(self, relay):
+        self.held, self.opened = threading.Event(), threading.Event()
+        relay.up.mutate = self._look
+
+    def _look(self, data):
+        if OLD in data and not self.held.is_set():
+            self.held.set()
+            self.opened.wait(60)
+        return data
+
+    def wait(self):
+        wait_for(self.held.is_set, 20, "a value on its way")
+
+    def open(self):
+        self.opened.set()
+
+
+@pytest.mark.parametrize("evicted", ["key", "records"])
+@pytest.mark.parametrize("read, size", [(("GET", "{a}k"), 1), (("PERSIST", "{a}k"), 1500),
+                                        (("EVAL", "return 1", 1, "{a}k"), 1)],
+                         ids=["dump", "pieces", "script"])
+def test_a_late_value_of_a_proxy_undoes_no_delete(world, evicted, read, size):
+    old, new = world.redis(2)
+    relay = world.add(ChaosRelay(new.addr))
+    ring, target = (pool("redis", [s], timeout_ms=20000, hash_tag="{}") for s in (old, relay.text))
+    proxies = [world.proxy({"p": ring}, threads=1) for _ in range(2)]
+    slow, other = (world.add(p.raw(timeout=30)) for p in proxies)
+    for key in "{a}k", "first":
+        assert slow.resp("SET", key, b"x" * size + OLD) == b"+OK\r\n"
+    Walk(proxies, ring, target, [old, new], [], move_max_bytes=1000).to("prepare").to("hold") \
+        .to("dual")
+    assert slow.resp("PERSIST", "first") == b":0\r\n"  # now the server knows the scripts
+    gate = Gate(relay)
+    slow.send(command(*read))
+    gate.wait()
+    if evicted == "key":
+        old.call("UNLINK", "{a}k")
+    assert other.resp("DEL", "{a}k")[:1] == b":"
+    if evicted == "records":
+        evict_ours(new, "twinring:moved:*")
+    gate.open()
+    assert slow.resp_raw()[:1] != b"-"
+    assert other.resp("GET", "{a}k") == b"$-1\r\n"
+
+
+@pytest.mark.parametrize("evicted", ["key", "records"])
+def test_a_late_batch_of_the_mover_undoes_no_delete(world, evicted):
+    old, new = world.redis(2)
+    relay = world.add(ChaosRelay(new.addr))
+    cache = OperatedPool(world, "redis", [old], mode="cache", moving={"keys_per_s": 20})
+    client = world.add(cache.proxies[0].raw(timeout=60))
+    keys = [b"k%d" % i for i in range(200)]
+    client.resp("MSET", *(word for key in keys for word in (key, OLD)))
+    cache.begin("replace", "p", "s0", relay.text)
+    cache.wait(lambda: decode(new.call("KEYS", "k*")), "the first keys to move")
+    gate = Gate(relay)
+    gate.wait()
+    if evicted == "key":
+        old.call("UNLINK", *keys)
+    assert client.resp("DEL", *keys)[:1] == b":"
+    if evicted == "records":
+        evict_ours(new, "twinring:moved:*")
+    gate.open()
+    cache.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    cache.wait_at_rest()
+    assert client.resp("EXISTS", *keys) == b":0\r\n"
+
+
+def test_a_paused_cache_serves_without_any_key_of_ours(world):
+    """Forward, under a new coordinator, and on the way back."""
+    servers = world.redis(2)
+    cache = OperatedPool(world, "redis", servers[:1], mode="cache", hash_tag="{}",
+                         moving={"keys_per_s": 1})
+    client = world.add(cache.proxies[0].raw(timeout=60))
+    keys = [b"{k%d}" % i for i in range(300)]
+    client.resp("MSET", *(word for key in keys for word in (key, 0)))
+
+    def count_up(part, to):
+        for i, key in enumerate(part):
+            if i % 20 == 0:
+                evict_ours(servers[i // 20 % 2])
+            words = ("EVAL", "return redis.call('INCR', KEYS[1])", 1) if i % 2 else ("INCR",)
+            assert client.resp(*words, key) == b":%d\r\n" % to
+
+    def pause(phase):
+        cache.wait_phase(phase)
+        cache.ctl("transition", "pause", "p")
+        cache.wait(lambda: cache.transition().get("paused"), "the pause")
+    cache.begin("replace", "p", "s0", servers[1].text)
+    pause("dual")
+    count_up(keys[:40], 1)
+    cache.agent.kill()
+    evict_ours(servers[0])
+    cache.agent.launch()
+    wait_for(lambda: servers[0].call("EXISTS", "twinring:epoch") == b":1\r\n", 30, "the mark")
+    count_up(keys[40:80], 1)
+    cache.abort()
+    pause("dual-r")
+    count_up(keys[:40], 2)
+
+
+def test_a_full_cache_deletes_an_absent_key(world):
+    old, new = world.redis(2)
+    ring, target = pool("redis", [old]), pool("redis", [new])
+    proxy = world.proxy({"p": ring})
+    Walk([proxy], ring, target, [old, new], []).to("prepare").to("hold").to("dual")
+    assert new.call("CONFIG", "SET", "maxmemory", 1) == b"+OK\r\n"
+    assert world.add(proxy.raw()).resp("DEL", "none") == b":0\r\n"
