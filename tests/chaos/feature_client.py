@@ -99,7 +99,7 @@ class FeatureClient(threading.Thread):
     database = 0
     pause_s = 0.1  # between two steps
 
-    def __init__(self, run, random):
+    def __init__(self, run, random, log=None):
         super().__init__(name=type(self).__name__, daemon=True)
         self.random, self.journal, self.slow = random, run.journal, run.arguments.slow
         self.addrs = [host.proxy_addr(self.pool) for host in run.system.hosts]
@@ -108,7 +108,7 @@ class FeatureClient(threading.Thread):
         self.stopping = threading.Event()
         self.counts = Counter()
         self.violations = []  # (time, Violation)
-        self.log = open(f"{run.system.logs}/clients-{self.name}", "w", buffering=1)
+        self.log = log or open(f"{run.system.logs}/clients-{self.name}", "w", buffering=1)
 
     def prepare(self):
         pass

@@ -7,9 +7,10 @@ from feature_client import Failed
 from feature_keys import (BinaryKeys, FlushedCache, FlushedDatabase, KeptDatabase, LargeKeys,
                           Transactions)
 from feature_queues import Mover, OtherPopper, Popper, Pusher, Scripts, Streams
+from feature_shared import SharedKeys
 
 KINDS = [Scripts, Mover, Streams, Transactions, BinaryKeys, LargeKeys, KeptDatabase,
-         FlushedDatabase, FlushedCache]
+         FlushedDatabase, FlushedCache, SharedKeys]
 
 
 class Features:
