@@ -107,6 +107,14 @@ static void abort_tell_memcached(const struct pool_view *v)
 	memcached_cost_fini(&cost);
 }
 
+/* Say what scripts can lose while keys move between these rings; either may be NULL. */
+static void tell_script_risk(const struct pool_view *v, const struct pool_spec *from,
+			     const struct pool_spec *to)
+{
+	const char *risk = from && to ? cost_script_risk(from, to) : NULL;
+	if (risk) out_note("%s: %s", v->name, risk);
+}
+
 /* Say what an abort takes back, and what happens then. */
 static void abort_tell(const struct pool_view *v)
 {
@@ -150,6 +158,7 @@ static enum ctl_exit abort_view(struct ctl *c, const struct args *a, const struc
 	}
 	abort_tell(v);
 	abort_tell_memcached(v);
+	if (v->state.transition->dirty) tell_script_risk(v, next, ring);
 	/* A script knows what it wants. A person may have an earlier change in mind. */
 	if (args_option(a, "yes") != NULL || c->dry_run || !isatty(STDIN_FILENO))
 		return wish_tell(c, v, "abort", NULL);
@@ -220,7 +229,8 @@ const struct ctl_command cmd_transition_abort = {
 static enum ctl_exit retry_run(struct ctl *c, const struct args *a)
 {
 	struct pool_views views;
-	enum ctl_exit e = views_read(c, a->operands[0], VIEW_STATE | VIEW_STATUS, &views);
+	enum ctl_exit e =
+	    views_read(c, a->operands[0], VIEW_SPEC | VIEW_STATE | VIEW_STATUS, &views);
 	const struct pool_view *v = views.items;
 	if (e == CTL_OK && v->has_state && v->state.transition) {
 		ctl_say("%s: a transition is under way", v->name);
@@ -231,6 +241,7 @@ static enum ctl_exit retry_run(struct ctl *c, const struct args *a)
 		ctl_say("%s: no change was aborted", v->name);
 		e = CTL_REFUSED;
 	}
+	if (e == CTL_OK && v->spec) tell_script_risk(v, view_pool(v), v->spec->pool);
 	if (e == CTL_OK) e = wish_tell(c, v, "retry", NULL);
 	views_fini(&views);
 	return e;

@@ -63,6 +63,23 @@ static bool count_pinned_out(const struct pool_view *now, const struct pool_spec
 	return any;
 }
 
+const char *cost_script_risk(const struct pool_spec *from, const struct pool_spec *to)
+{
+	if (from->protocol != PROTOCOL_REDIS || (!from->allow_scripts && !to->allow_scripts))
+		return NULL;
+	if (!to->cut.tag[0] && !to->cut.stop[0])
+		return "without hash_tag, scripts can lose keys that they do not name in KEYS. "
+		       "Give "
+		       "all keys of such a script one tag and set hash_tag, or stop its clients "
+		       "until the change is over";
+	/* At a single server a script finds all keys, whatever their names are. */
+	if (hash_cut_equal(&from->cut, &to->cut) || (from->server_count == 1 && !from->cut.tag[0]))
+		return NULL;
+	return "with another hash_tag than before, scripts can lose keys that they do not name in "
+	       "KEYS. Let such scripts finish their work first, or write these keys again "
+	       "afterwards";
+}
+
 void cost_find(const struct pool_view *now, const struct spec *wanted, const json_t *doc,
 	       bool at_once, struct cost *out)
 {
@@ -85,8 +102,10 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 		else out->kind = out->why != NULL || instant ? COST_MISSES : COST_CARRIED;
 		if (away && out->kind == COST_CARRIED) out->kind = COST_AWAY;
 		cost_count(from, &moves, out);
-		if (out->kind == COST_CARRIED)
+		if (out->kind == COST_CARRIED) {
 			memcached_cost_find(from, to, &now->state, &out->memcached);
+			out->script_risk = cost_script_risk(from, to);
+		}
 	}
 	key_moves_fini(&moves);
 }
@@ -106,11 +125,12 @@ json_t *cost_json(const struct cost *cost)
 					     [COST_UNREACHABLE] = "unreachable" };
 	const enum cost_kind kind = cost->memcached.without_cas ? COST_MISSES : cost->kind;
 	json_t *emptied = cost->memcached.emptied;
-	return json_pack("{s:s?, s:f, s:o, s:s%, s:s?, s:o}", "becomes", words[kind], "percent",
-			 cost->percent, "keys",
+	return json_pack("{s:s?, s:f, s:o, s:s%, s:s?, s:o, s:s?}", "becomes", words[kind],
+			 "percent", cost->percent, "keys",
 			 cost->keys >= 0 ? json_integer(cost->keys) : json_null(), "silent",
 			 cost->silent.n > 0 ? cost->silent.p : "", cost->silent.n, "why", cost->why,
-			 "emptied", emptied != NULL ? json_incref(emptied) : json_array());
+			 "emptied", emptied != NULL ? json_incref(emptied) : json_array(),
+			 "script_risk", cost->script_risk);
 }
 
 /* "about 7680 keys, 25.60 % of all" */
@@ -154,6 +174,8 @@ void cost_text(const struct cost *cost, struct scratch *out)
 		else
 			scratch_printf(out, "; misses only if the move stalls for %u s",
 				       cost->carried_s);
+		if (cost->script_risk != NULL)
+			scratch_printf(out, ", unless clients run scripts: %s", cost->script_risk);
 		break;
 	case COST_MISSES: scratch_printf(out, " at once and become misses (%s)", why); break;
 	case COST_UNREACHABLE:

@@ -28,6 +28,7 @@ struct cost {
 	const char *why;       /* why the ring cannot change step by step, static; or NULL  */
 	uint32_t carried_s;    /* a cache gives up after so long without progress           */
 	struct memcached_cost memcached; /* of COST_CARRIED */
+	const char *script_risk;	 /* of COST_CARRIED: cost_script_risk() */
 };
 
 /* Compare the spec `wanted` with the pool in force. `doc`: the text of the spec as a document.
@@ -35,9 +36,12 @@ struct cost {
 void cost_find(const struct pool_view *now, const struct spec *wanted, const json_t *doc,
 	       bool at_once, struct cost *out);
 void cost_fini(struct cost *cost);
+/* What scripts can lose while keys move between these rings, and what helps: a static sentence
+ * without its full stop. NULL: nothing, if they keep to the hash tags of their keys. */
+const char *cost_script_risk(const struct pool_spec *from, const struct pool_spec *to);
 
 /* {"becomes": "carried"|"misses"|"away"|"unreachable"|null, "percent", "keys": N or null, "silent":
- * text, "why": text or null, "emptied": [SERVER]}: a new reference. */
+ * text, "why": text or null, "emptied": [SERVER], "script_risk": text or null}: a new reference. */
 json_t *cost_json(const struct cost *cost);
 /* Write a sentence without its full stop over *out. */
 void cost_text(const struct cost *cost, struct scratch *out);
