@@ -22,6 +22,7 @@
 #include "common/base/mutation.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
+#include "common/proto/redis/redis_tags.h"
 
 enum {
 	ROLL_AGENTS = 500,	  /* with more agents, keys change hands slice by slice   */
@@ -475,6 +476,7 @@ static void run_jobs(struct managed_pool *mp, const struct transition_choice *c)
 static bool rolls_by_slices(const struct managed_pool *mp, uint32_t agents)
 {
 	uint32_t slices = options_moving(mp)->slices;
+	if (redis_tags_change(&mp->body->pools[0], &mp->next_body->pools[0])) return false;
 	return slices > 1 || (slices == 0 && agents > ROLL_AGENTS);
 }
 

@@ -1,6 +1,7 @@
 #include "proxy/redis/watch_fetch.h"
 
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_tags.h"
 #include "proxy/redis/gather.h"
 #include "proxy/redis/queued.h"
 #include "proxy/redis/users.h"
@@ -39,8 +40,12 @@ static void fetch_key(struct client_conn *c, const struct route *entry, struct s
 	struct core *core = &c->worker->core;
 	const struct route *at = route_locate(entry, key, &core->rng);
 	struct dual_way way;
-	if (!dual_way_at(at, core->view, key, &way) ||
-	    dual_redis_has_arrived(core, &way, key, id == RESP_FETCH_TAG))
+	const struct server_pool *pool = at->pool;
+	if (id == RESP_FETCH_TAG && pool != NULL && pool->in_transition &&
+	    redis_tags_change(pool->spec, pool->next->spec))
+		at = pool->root; /* a key that stays may have the tag of keys that move */
+	else if (!dual_way_at(at, core->view, key, &way) ||
+		 dual_redis_has_arrived(core, &way, key, id == RESP_FETCH_TAG))
 		return;
 	struct guard *g = guard_of(c);
 	if (g->broken) return; /* it has got no lane */

@@ -18,6 +18,11 @@ const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct
 	return hash_cut_is_whole(&ring->cut) ? NULL : &ring->cut;
 }
 
+bool redis_tags_change(const struct pool_spec *ring, const struct pool_spec *next)
+{
+	return redis_tags_cut(ring, next) != NULL && !hash_cut_equal(&ring->cut, &next->cut);
+}
+
 static void put_group(struct scratch *out, const struct redis_tag *tag)
 {
 	scratch_printf(out, "k%u %s:%u %zu:", tag->slice, tag->source->endpoint.host,

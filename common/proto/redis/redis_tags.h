@@ -30,11 +30,17 @@
 struct redis_tag {
 	struct slice name;
 	const struct server_spec *source;
-	uint32_t slice; /* transition_slice() */
+	uint32_t slice; /* transition_slice(); for proxies also REDIS_ALL_SLICES */
 };
+
+enum { REDIS_ALL_SLICES = TRANSITION_SLICES };
 
 /* What says the tag of a key in this transition. NULL: no script depends on tags. */
 const struct hash_cut *redis_tags_cut(const struct pool_spec *ring, const struct pool_spec *next);
+
+/* True if scripts depend on tags, and the two rings have other tags. Then the keys of one tag may
+ * come from any server, so all slices must change hands together. */
+bool redis_tags_change(const struct pool_spec *ring, const struct pool_spec *next);
 
 /* --- for the coordinator; `run` names one attempt to make the list ------------------------- */
 

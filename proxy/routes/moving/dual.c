@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "common/proto/redis/redis_tags.h"
 #include "proxy/routes/moving/dual_mc.h"
 #include "proxy/routes/moving/dual_redis.h"
 #include "proxy/routes/multi.h"
@@ -14,6 +15,7 @@ struct dual_route {
 	struct route *plain;  /* by the ring as it is; owned */
 	struct route *next;   /* by the ring to come; owned  */
 	struct route moving;  /* stands for keys that move; asks the one above */
+	bool changes_tags;    /* redis_tags_change() */
 	bool one_point;	      /* both rings hash a key alike                   */
 	uint64_t *next_boxes; /* [servers of pool->next] */
 	uint64_t boxes[];     /* [servers]: equal numbers are the same box: see box_number() */
@@ -146,6 +148,9 @@ static void dual_send(const struct route *r, struct request *req)
 	struct core *core = req->view->core;
 	struct owners o = dual_owners(r, req->key, &core->rng);
 	struct dual_way way = { 0 };
+	if (d->changes_tags && req->key.p && dual_redis_is_retagged(r->pool, req) &&
+	    dual_redis_send_retagged(r, req))
+		return;
 	/* Without a key any server will do. "" is a key, and has a place. */
 	if (!o.moves || !req->key.p || !dual_is_moving(r, core, req->key, o.old, &way)) {
 		dual_send_plain(d, req, o.old);
@@ -194,8 +199,10 @@ static bool dual_send_keys(const struct route *r, struct request *req, const str
 	struct core *core = req->view->core;
 	if (r->pool->codec->protocol == PROTOCOL_REDIS) {
 		if (dual_redis_send_keys(r, req, cmd)) return true;
-		if (cmd->info->route != OP_SPLIT || !flow_wide_is_ahead(core, req)) return false;
-		/* Key by key, they wait for it. */
+		if (cmd->info->route != OP_SPLIT) return false;
+		if (!flow_wide_is_ahead(core, req) && !dual_redis_is_retagged(r->pool, req))
+			return false;
+		/* Key by key, they wait for that flow, or for the keys of their tags. */
 		multi_send(core, &d->moving, req, cmd);
 		return true;
 	}
@@ -362,6 +369,7 @@ struct route *route_dual_new(struct route *plain)
 	d->plain = plain;
 	d->next = next;
 	d->one_point = ring_shares_points(pool->ring, pool->next->ring);
+	d->changes_tags = redis_tags_change(pool->spec, pool->next->spec);
 	d->next_boxes = d->boxes + servers;
 	for (uint32_t i = 0; i < servers; i++) d->boxes[i] = box_number(pool, i, &text);
 	for (uint32_t i = 0; i < others; i++) d->next_boxes[i] = box_number(pool->next, i, &text);

@@ -87,6 +87,11 @@ static const struct hash_cut *tags_needed(const struct server_pool *pool, const 
 	return cut && (!several || dual_redis_has_script(req->head)) ? cut : NULL;
 }
 
+bool dual_redis_is_retagged(const struct server_pool *pool, const struct request *req)
+{
+	return redis_tags_change(pool->spec, pool->next->spec) && tags_needed(pool, req) != NULL;
+}
+
 static struct redis_key key_on(const struct dual_way *way, struct slice name)
 {
 	return (struct redis_key){ .name = name,
@@ -96,21 +101,19 @@ static struct redis_key key_on(const struct dual_way *way, struct slice name)
 }
 
 /* Append the tags of keys[0..count), for which there is room; returns the new count. "{a}b" has the
- * tag of "a", which no list has: that key is appended, too. */
-static uint32_t add_tags(const struct server_pool *pool, const struct hash_cut *tags,
-			 struct redis_key *keys, uint32_t count)
+ * tag of "a", which no list has: that key is appended, too. Both rings have the same tags. */
+static uint32_t add_tags(const struct hash_cut *tags, struct redis_key *keys, uint32_t count)
 {
-	const bool alike = hash_cut_equal(&pool->spec->cut, &pool->next->spec->cut);
 	uint32_t n = count;
 	for (uint32_t i = 0; i < count; i++) {
 		struct redis_key tag = keys[i];
 		tag.name = hash_cut_apply(keys[i].name, tags);
-		if (alike && n > count && slice_eq(keys[n - 1].name, tag.name)) continue;
-		if (alike && tag.name.n < keys[i].name.n && !redis_import_is_ours(tag.name) &&
+		if (n > count && slice_eq(keys[n - 1].name, tag.name)) continue;
+		if (tag.name.n < keys[i].name.n && !redis_import_is_ours(tag.name) &&
 		    hash_cut_apply(tag.name, tags).n == tag.name.n)
 			keys[n++] = tag;
 		tag.is_tag = true;
-		tag.slice = transition_slice(hash_cut_apply(keys[i].name, &pool->spec->cut));
+		tag.slice = transition_slice(tag.name);
 		keys[n++] = tag;
 	}
 	return n;
@@ -440,6 +443,16 @@ static const struct flow_type redis_flow_type = {
 	.fini = redis_fini,
 };
 
+/* See dual_redis_is_retagged(): the client's later commands wait for it, also if their keys stay.
+ */
+static const struct flow_type retagged_flow_type = {
+	.size = sizeof(struct redis_flow),
+	.is_wide = true,
+	.start = redis_start,
+	.on_unpark = redis_on_unpark,
+	.fini = redis_fini,
+};
+
 /* Keys that outlive the request's way down, with their names. */
 static struct redis_key *redis_keep_keys(struct redis_flow *f, const struct redis_key *keys,
 					 uint32_t count)
@@ -464,8 +477,10 @@ static void dual_redis_start(const struct transition *t, const struct server_poo
 			     enum redis_rule rule, struct dest *owner, const struct redis_key *keys,
 			     uint32_t count, bool whole, struct request *req)
 {
+	const struct flow_type *type =
+	    dual_redis_is_retagged(pool, req) ? &retagged_flow_type : &redis_flow_type;
 	struct redis_flow *f =
-	    (struct redis_flow *)flow_new(&redis_flow_type, pool, owner, keys[0].source, req);
+	    (struct redis_flow *)flow_new(type, pool, owner, keys[0].source, req);
 	f->transition = t;
 	f->info = req->info;
 	f->rule = (uint8_t)rule;
@@ -512,8 +527,7 @@ void dual_redis_send(const struct dual_way *way, struct request *req)
 	const struct hash_cut *tags = tags_needed(way->pool, req);
 	enum redis_rule rule = dual_redis_rule(way, req->info, tags);
 	struct redis_key keys[KEYS_PER_NAME] = { key_on(way, req->key) };
-	const uint32_t count =
-	    tags && rule == REDIS_IMPORT ? add_tags(way->pool, tags, keys, 1) : 1;
+	const uint32_t count = tags && rule == REDIS_IMPORT ? add_tags(tags, keys, 1) : 1;
 	bool done = rule == REDIS_IMPORT && !way->source_lost;
 	for (uint32_t i = 0; i < count && done; i++)
 		done =
@@ -644,11 +658,110 @@ static void send_whole(const struct route *r, struct request *req, const struct 
 	keys[0] = (struct redis_key){ .name = req->key };
 	uint32_t count = keys_of(r, req->view, cmd, keys);
 	bool all = s->same_owner && count == cmd->key_count;
-	if (s->tags && rule == REDIS_IMPORT) count = add_tags(r->pool, s->tags, keys, count);
+	if (s->tags && rule == REDIS_IMPORT) count = add_tags(s->tags, keys, count);
 	dual_redis_start(s->first.transition, s->first.pool, rule, s->owner, keys,
 			 count ? count : 1, all, req);
 	buf_unref(memory);
 }
+
+/* --- scripts while the hash tag changes ---------------------------------------------------- */
+
+static void keys_append(struct scratch *keys, const struct redis_key *key)
+{
+	scratch_put(keys, key, sizeof(*key));
+}
+
+static bool keys_have_tag(const struct scratch *keys, struct slice name)
+{
+	const struct redis_key *all = (const struct redis_key *)keys->p;
+	for (size_t i = keys->n / sizeof(*all); i-- > 0;)
+		if (all[i].is_tag && slice_eq(all[i].name, name)) return true;
+	return false;
+}
+
+/* The tag of `key`, once for each server that may have keys of it for `owner`. */
+static void keys_append_tag(struct scratch *keys, const struct server_pool *pool,
+			    const struct request *req, struct slice key, const struct dest *owner)
+{
+	const struct transition *t = pool->spec->transition;
+	struct redis_key tag = { .name = hash_cut_apply(key, tags_needed(pool, req)),
+				 .back = !phase_is_forward(t->rules.phases[0]),
+				 .is_tag = true,
+				 .slice = REDIS_ALL_SLICES };
+	const struct server_pool *sources = tag.back ? pool->next : pool;
+	if (keys_have_tag(keys, tag.name)) return;
+	for (uint32_t i = 0; i < sources->spec->server_count; i++) {
+		const struct server_spec *s = sources->servers[i].spec;
+		tag.source = req->view->dests[sources->dest_base + i];
+		tag.lost = transition_is_lost_box(&t->rules, pool->spec, s);
+		if (!endpoint_equal(&s->endpoint, &owner->server->spec->endpoint))
+			keys_append(keys, &tag);
+	}
+}
+
+static struct slice named_key(const struct request *req, const struct command *cmd, uint32_t i)
+{
+	return cmd ? command_key(cmd, i) : req->key;
+}
+
+/* In DUAL and DUAL-R. `cmd`: NULL if the request has one key. */
+static void import_retagged(const struct route *r, struct request *req, const struct command *cmd,
+			    struct dest *owner)
+{
+	struct core *core = req->view->core;
+	const struct transition *t = r->pool->spec->transition;
+	const uint32_t named_count = cmd ? cmd->key_count : 1;
+	struct scratch room = { 0 };
+	for (uint32_t i = 0; i < named_count; i++) {
+		struct dual_way way;
+		if (!dual_way_of(r, req->view, named_key(req, cmd, i), &way)) continue;
+		const struct redis_key key = key_on(&way, named_key(req, cmd, i));
+		keys_append(&room, &key);
+	}
+	for (uint32_t i = 0; i < named_count; i++)
+		keys_append_tag(&room, r->pool, req, named_key(req, cmd, i), owner);
+	const struct redis_key *keys = (const struct redis_key *)room.p;
+	const uint32_t count = (uint32_t)(room.n / sizeof(*keys));
+	uint32_t done = 0;
+	while (done < count && imports_is_done(core, t, &keys[done], owner, OP_WRITE)) done++;
+	if (done < count)
+		dual_redis_start(t, r->pool, REDIS_IMPORT, owner, keys, count, false, req);
+	else if (flow_is_ahead(core, req)) dual_redis_wait(t, r->pool, owner, req);
+	else dest_send(owner, req);
+	scratch_fini(&room);
+}
+
+/* `s`: of the keys that it names. A coordinator of an earlier release may let the slices change
+ * hands one by one: the request then waits for the last. */
+static bool send_retagged(const struct route *r, struct request *req, const struct command *cmd,
+			  const struct redis_survey *s)
+{
+	struct core *core = req->view->core;
+	const struct transition *t = r->pool->spec->transition;
+	const enum redis_rule rule =
+	    transition_is_whole(&t->rules) ? rules[t->rules.phases[0]][1] : REDIS_PARK;
+	const struct redis_key key = { .name = req->key };
+	const bool is_fenced = dual_is_fenced(core, t);
+	if (s->homeless || (rule == REDIS_AT_A && !is_fenced)) return false;
+	if (is_fenced) request_fail_later(core, req, ERR_FENCED, NULL);
+	else if (rule == REDIS_PARK)
+		dual_redis_start(t, r->pool, rule, s->owner, &key, 1, true, req);
+	else if (!s->same_owner) request_fail_later(core, req, ERR_CROSS_SLOT, NULL);
+	else if (s->out || s->owner->server->spec->ejected) return false;
+	else import_retagged(r, req, cmd, s->owner);
+	return true;
+}
+
+bool dual_redis_send_retagged(const struct route *r, struct request *req)
+{
+	struct redis_survey s = { .tags = tags_needed(r->pool, req) };
+	struct dual_way way;
+	const bool moves = dual_way_of(r, req->view, req->key, &way);
+	survey_add(&s, &way, moves, req->info);
+	return send_retagged(r, req, NULL, &s);
+}
+
+/* --- requests with several keys, and for all servers --------------------------------------- */
 
 /* Emptying the servers would take the epoch with it, and marks of what has moved. */
 static bool is_forbidden(const struct op_info *info)
@@ -671,6 +784,9 @@ bool dual_redis_send_keys(const struct route *r, struct request *req, const stru
 		return true;
 	}
 	struct redis_survey s = survey(r, req->view, cmd, tags_needed(r->pool, req));
+	if (info->route == OP_SAME && dual_redis_is_retagged(r->pool, req) &&
+	    send_retagged(r, req, cmd, &s))
+		return true;
 	if (info->route == OP_SAME && s.moving == 0 && s.same_owner && !s.homeless &&
 	    flow_wide_is_ahead(core, req) && !s.owner->server->spec->ejected) {
 		dual_redis_wait(r->pool->spec->transition, r->pool, s.owner, req);

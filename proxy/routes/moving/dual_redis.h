@@ -24,6 +24,12 @@ bool dual_redis_has_arrived(struct core *core, const struct dual_way *way, struc
 /* `transaction`: MULTI and its commands. */
 bool dual_redis_has_script(struct slice transaction);
 
+/* Is `req` a script, or a transaction with one, in a pool whose hash tag changes? Such a request
+ * may need keys from all servers, even if the keys that it names stay. */
+bool dual_redis_is_retagged(const struct server_pool *pool, const struct request *req);
+/* Send such a request with one key. False: the phase has no rules for it. */
+bool dual_redis_send_retagged(const struct route *r, struct request *req);
+
 /* Do all its keys belong to one server, or will they? */
 bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
 			       const struct command *cmd);

@@ -271,7 +271,7 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 	f->source = source;
 	f->memory = memory;
 	f->made_us = core_now(core);
-	f->wide = flow_is_wide(req);
+	f->wide = type->is_wide || flow_is_wide(req);
 	char *p = memory->data + type->size;
 	f->key = flow_copy(&p, req->key);
 	f->head = flow_copy(&p, req->head);

@@ -35,7 +35,8 @@ enum { FLOW_MAX_US = 5000000 };
 struct flow;
 
 struct flow_type {
-	size_t size; /* of the protocol's struct, which begins with a struct flow */
+	size_t size;  /* of the protocol's struct, which begins with a struct flow */
+	bool is_wide; /* whatever keys its request names */
 	/* Its turn has come: call, park, answer or fail. */
 	void (*start)(struct flow *f);
 	/* It was parked for as long as it may be: call, answer or fail. */
