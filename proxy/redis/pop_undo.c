@@ -89,11 +89,15 @@ bool pop_undo_init(struct pop_undo *undo, const struct pop *pop, struct slice re
 		return false;
 	for (struct slice rest = reply; next_text(&rest, &text);) count++;
 	if (count == 0) return false;
-	undo->argv = xcalloc(1 + (size_t)count, sizeof(*undo->argv));
+	const enum resp_id push = push_of(pop);
+	const uint32_t first = push == RESP_ZADD ? 2 : 1;
+	undo->argv = xcalloc(first + (size_t)count, sizeof(*undo->argv));
 	undo->argv[0] = key;
-	for (uint32_t i = count; i > 0; i--) next_text(&reply, &undo->argv[i]);
+	/* Another client may have given the member a new score since. */
+	if (push == RESP_ZADD) undo->argv[1] = SLICE("NX");
+	for (uint32_t i = count; i > 0; i--) next_text(&reply, &undo->argv[first + i - 1]);
 	undo->question = (struct wait_question){
-		.id = push_of(pop), .argv = undo->argv, .argc = 1 + count, .key_count = 1
+		.id = push, .argv = undo->argv, .argc = first + count, .key_count = 1
 	};
 	return true;
 }

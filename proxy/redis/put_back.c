@@ -74,6 +74,15 @@ static bool was_not_done(const struct request *req, const struct answer *a)
 	return a->was_down || !wait_request_in_doubt(req, a);
 }
 
+/* An operator can end these troubles, however long that takes. */
+static bool waits_without_limit(const struct put_back *b, const struct request *req,
+				const struct answer *a)
+{
+	if (slice_begins(a->bytes, SLICE("-OOM ")) || slice_begins(a->bytes, SLICE("-MISCONF ")))
+		return true;
+	return a->err && req->pool->has_replicas && !b->primary_id;
+}
+
 static void on_put_back(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct put_back *b = f->owner;
@@ -89,8 +98,8 @@ static void on_put_back(struct frame *f, struct request *req, const struct answe
 	if (a->err == ERR_UNCONFIRMED || (!a->err && a->kind != REPLY_ERROR)) {
 		wait_count(w, req->pool, POOL_put_back);
 		put_back_free(b);
-	} else if (was_not_done(req, a) && ((a->err && req->pool->has_replicas && !b->primary_id) ||
-					    ++b->tries < PUT_BACK_TRIES)) {
+	} else if (was_not_done(req, a) &&
+		   (waits_without_limit(b, req, a) || ++b->tries < PUT_BACK_TRIES)) {
 		w->waits.takes++; /* until it is sent again */
 		io_timer_set(&b->timer, PUT_BACK_US);
 	} else {

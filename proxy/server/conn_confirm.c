@@ -14,6 +14,7 @@
 
 enum {
 	WAIT_DEFAULT_MS = 1000,	  /* in a pool without `timeout_ms` */
+	WAIT_PART_MS = 1000,	  /* then the proxy asks whether one copy has become enough */
 	LARGE_REPLY_BYTES = 8192, /* smaller replies are held even when memory is short */
 	ALL_QUARTERS = 4,	  /* of `memory_max`: core_is_short() */
 	REFUSAL_LOG_US = 10000000,
@@ -37,6 +38,8 @@ struct conn_confirm {
 
 	uint32_t copies;	  /* how many were needed at the last check */
 	uint32_t check_replies;	  /* replies that the open check is owed; 0: none is open */
+	uint64_t wait_left_ms;	  /* how long the held replies may wait after the open WAIT */
+	bool waits_again;	  /* the next WAIT goes on with that time */
 	bool has_unchecked_queue; /* a request that needs a check was queued since the last one */
 	/* The last check has failed, or the server refuses writes. A WAIT would hold up the
 	 * connection for long, so the next check is sent only when a reply needs it. */
@@ -245,9 +248,15 @@ _Static_assert(sizeof(REDIS_COPIES_KEY) - 1 == 15, "the length in COPIES_BULK");
 
 static void queue_wait(struct conn *c)
 {
+	struct conn_confirm *state = c->confirm;
 	struct scratch head = { 0 };
+	const uint64_t left_ms = state->waits_again ? state->wait_left_ms : wait_ms(c);
+	const bool is_split = left_ms > WAIT_PART_MS && pool_is_coordinated(c->dest->pool->spec);
+	const uint64_t ms = is_split ? WAIT_PART_MS : left_ms;
+	state->waits_again = false;
+	state->wait_left_ms = left_ms - ms;
 	scratch_puts(&head, SLICE("*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n"));
-	redis_import_put_number(&head, (int64_t)wait_ms(c));
+	redis_import_put_number(&head, (int64_t)ms);
 	queue_check_request(c, RESP_WAIT, scratch_slice(&head));
 	metric_add(&c->dest->stats->m[SERVER_copy_waits], 1);
 	scratch_fini(&head);
@@ -434,7 +443,9 @@ static void check_on_wait(struct conn *c, struct slice reply)
 		check_on_refusal(c, "WAIT", reply);
 	} else if (replicas < 1) {
 		/* If one copy has become enough meanwhile, nothing is held. */
-		if (c->confirm->held_count > 0) check_fail(c, ERR_UNCONFIRMED);
+		if (c->confirm->held_count == 0) return;
+		c->confirm->waits_again = c->confirm->wait_left_ms > 0;
+		if (!c->confirm->waits_again) check_fail(c, ERR_UNCONFIRMED);
 	} else if (!c->confirm->check_is_void) {
 		check_succeed(c);
 	}
@@ -463,7 +474,7 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 	const struct dest *d = c->dest;
 	const enum reply_kind kind = h->reply.kind;
 	if (kind == REPLY_ERROR && req->view && d->pool->has_replicas)
-		h->err = outcome_of_refusal(req, h->bytes);
+		h->err = outcome_of_refusal(req, h->bytes, c->core->scripts);
 	if (h->err) {
 		c->confirm->is_failing = true;
 		dest_doubt_address(c->dest);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/stats/scripts.h"
 
 /* --- what a request can change ------------------------------------------------------------- */
 
@@ -143,10 +144,38 @@ static enum err refusal_of_script(struct slice error)
 	return has_stopped_script(error) ? ERR_UNCONFIRMED_SCRIPT : ERR_NONE;
 }
 
-enum err outcome_of_refusal(const struct request *req, struct slice reply)
+/* Redis refuses a function, or a script that begins with "#!", before it runs. */
+static bool declares_flags(const struct request *req, struct scripts *scripts)
+{
+	size_t head = 0;
+	uint64_t count = 0;
+	struct script_digest digest;
+	struct scratch known = { 0 };
+	if (req->info->id == RESP_FCALL) return true;
+	if (!resp_array(req->head, &head, &count)) return false;
+	struct slice words = { req->head.p + head, req->head.n - head };
+	resp_next_value(&words);
+	struct slice text = resp_text(resp_next_value(&words));
+	if (req->info->id == RESP_EVALSHA && script_digest_read(text, &digest) &&
+	    scripts_find(scripts, &digest, &known))
+		text = scratch_slice(&known);
+	const bool declares = slice_begins(text, SLICE("#!"));
+	scratch_fini(&known);
+	return declares;
+}
+
+static bool is_bare_refusal(struct slice error)
+{
+	return slice_eq(error,
+			SLICE("-READONLY You can't write against a read only replica.\r\n")) ||
+	       slice_eq(error, SLICE("-NOREPLICAS Not enough good replicas to write.\r\n"));
+}
+
+enum err outcome_of_refusal(const struct request *req, struct slice reply, struct scripts *scripts)
 {
 	if (is_transaction(req->info)) return refusal_of_transaction(req, reply);
-	if (!may_run_script(req->info) || req->info->access == OP_READ)
+	if (!may_run_script(req->info) || req->info->access == OP_READ ||
+	    (is_bare_refusal(reply) && declares_flags(req, scripts)))
 		return refusal_of_command(reply);
 	return refusal_of_script(reply);
 }

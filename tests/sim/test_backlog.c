@@ -359,6 +359,20 @@ START_TEST(a_script_is_repeated_only_if_its_first_write_was_refused)
 }
 END_TEST
 
+START_TEST(a_script_with_flags_is_refused_before_it_runs)
+{
+	static const char *const commands[] = { "FCALL f 1 k", "EVAL #!lua 1 k" };
+	struct sock *c = start(NO_TIMEOUT);
+	char text[64];
+	replies(0, READONLY, NOREPLICAS, ":1\r\n");
+	snprintf(text, sizeof(text), "%s\r\n", commands[_i]);
+	sim_send(c, text);
+	pass_ms(400);
+	sim_expect(c, ":1\r\n");
+	stop();
+}
+END_TEST
+
 START_TEST(the_requests_of_a_client_that_has_gone_do_not_run)
 {
 	struct sock *c = start(NO_TIMEOUT);
@@ -510,8 +524,8 @@ static const struct {
 	{ "RPOP q 2", "*2\r\n$1\r\na\r\n$0\r\n\r\n", "rpush q  a|" },
 	{ "LMPOP 2 p q RIGHT", "*2\r\n$1\r\nq\r\n*1\r\n$1\r\na\r\n", "rpush q a|" },
 	{ "SPOP q 1", "*1\r\n$1\r\na\r\n", "sadd q a|" },
-	{ "ZPOPMIN q", "*2\r\n$1\r\na\r\n$1\r\n7\r\n", "zadd q 7 a|" },
-	{ "ZMPOP 1 q MAX", "*2\r\n$1\r\nq\r\n*1\r\n*2\r\n$1\r\na\r\n$1\r\n7\r\n", "zadd q 7 a|" },
+	{ "ZPOPMIN q", "*2\r\n$1\r\na\r\n$1\r\n7\r\n", "zadd q NX 7 a|" },
+	{ "ZMPOP 1 q MAX", "*2\r\n$1\r\nq\r\n*1\r\n*2\r\n$1\r\na\r\n$1\r\n7\r\n", "zadd q NX 7 a|" },
 	{ "LPOP q", "$-1\r\n", "" },
 	{ "RPOPLPUSH q q", "$1\r\na\r\n", "" },
 };
@@ -622,6 +636,7 @@ int main(void)
 	tcase_add_test(t, other_clients_read_while_a_write_waits);
 	tcase_add_test(t, a_lost_connection_repeats_only_reads_that_no_write_follows);
 	tcase_add_test(t, a_script_is_repeated_only_if_its_first_write_was_refused);
+	tcase_add_loop_test(t, a_script_with_flags_is_refused_before_it_runs, 0, 2);
 	tcase_add_test(t, the_requests_of_a_client_that_has_gone_do_not_run);
 	tcase_add_test(t, a_request_does_not_follow_a_ring_that_is_gone);
 	tcase_add_test(t, the_worker_ends_while_requests_wait_and_are_held);

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from harness.env import LONG, patience, scaled, wait_for
-from harness.promotions import OK, Fleet
+from harness.promotions import OK, Fleet, info
 from harness.wire import bulk, command, decode
 
 CLIENTS = 8
@@ -252,3 +252,41 @@ def test_kept_elements_do_not_go_to_a_primary_that_may_lack_their_pop(world, pla
     fleet.proxy.launch()
     wait_for(lambda: fleet.proxy.stats()["p"]["pops_lost"] == 10, patience(30), "the verdict")
     assert replica.call("LRANGE", "q", 0, -1) == left
+
+
+def test_a_member_that_is_put_back_keeps_its_newer_score(world, plane):
+    fleet = Fleet(world, plane, write_copies_min=2, timeout_ms=500).start()
+    [replica] = fleet.replicas()
+    with fleet.proxy.raw() as c:
+        wait_for(lambda: c.resp("ZADD", "due", 1, "a", 2, "b", 3, "c")[:1] == b":", 20, "ZADD")
+        replica.pause()
+        assert c.resp("ZPOPMIN", "due", 2).startswith(b"-UNCONFIRMED")
+        primary = fleet.primary()
+        with primary.raw() as other:  # it need not wait for the replica
+            assert other.resp_all([("CONFIG", "SET", "min-replicas-to-write", 0),
+                                   ("ZADD", "due", 9, "a")]) == [OK, b":1\r\n"]
+        replica.resume()
+        wait_for(lambda: primary.call("ZCARD", "due") == b":3\r\n", 30, "the other member")
+        assert primary.call("ZSCORE", "due", "a") == bulk(b"9")
+
+
+@pytest.mark.slow
+def test_elements_wait_for_room_in_a_full_server(world, plane):
+    fleet, replica = strand_pops(world, plane)
+    primary = fleet.primary()
+    primary.call("CONFIG", "SET", "maxmemory", 1)
+    replica.resume()
+
+    def refusals():
+        return int(info(primary, "commandstats").get("cmdstat_lpush", "rejected_calls=0")
+                   .split("rejected_calls=")[1].split(",")[0])
+    wait_for(lambda: refusals() > 10 * 650, 120, "more than a minute of refusals", every=1)
+    primary.call("CONFIG", "SET", "maxmemory", 0)
+    wait_for(lambda: sorted(decode(primary.call("LRANGE", "q", 0, -1))) == sorted(JOBS), 30, "all")
+
+
+def test_a_long_timeout_does_not_lengthen_the_pause_when_the_replica_dies(world, plane):
+    fleet = Fleet(world, plane, timeout_ms=3_600_000).start().write()
+    fleet.replicas()[0].kill()
+    fleet.wait_writes()
+    fleet.check()
