@@ -189,9 +189,14 @@ static enum admission choose_first(const struct server_case *c, const struct cen
 		    first ? first->why : "");
 		return n->in_use ? ADMISSION_REFUSED : ADMISSION_ABSENT;
 	}
-	if (n->silent && !n->in_use && c->settings.was_labelled && !first->view.has_label &&
-	    c->settings.mode == CASE_IN_FORCE) {
-		SAY(why, "%s may have the keys, and does not answer", n->silent->address);
+	/* A pool that seems new may have been removed and added again. */
+	const bool was_in_use = c->settings.was_labelled && c->settings.mode == CASE_IN_FORCE;
+	const bool seems_new = !c->settings.was_labelled && !copy_view_has_data(&first->view);
+	if (n->silent && !n->in_use && !first->view.has_label && (was_in_use || seems_new)) {
+		SAY(why,
+		    "%.100s may have the keys, and does not answer; start it, or if it has none: "
+		    "twinringctl replica remove %.80s %.80s %.100s",
+		    n->silent->address, c->settings.pool, c->settings.server, n->silent->address);
 		return ADMISSION_ABSENT;
 	}
 	return ADMISSION_GOOD;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "agent/promote/rights.h"
 #include "agent/server/redis_needs.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -20,6 +21,7 @@ enum {
 	CLOSE_AFTER_MS = 5000,
 	CONFIRM_POLL_US = 10000,
 	AFTER_ERROR_US = 1000000,
+	RIGHTS_EVERY_US = 2000000,
 };
 
 enum copy_link_state {
@@ -44,6 +46,12 @@ struct copy_link {
 	uint32_t timeout_ms;
 	char forbidden[COPY_WHY_SIZE];
 	uint32_t trial_row;
+
+	char *user;
+	char denied[COPY_WHY_SIZE]; /* `forbidden`, and what the open questions of rights have found
+				     */
+	uint32_t rights_row, rights_count;
+	uint64_t rights_due_us; /* UINT64_MAX: the copy does not tell its rights */
 
 	/* Probes. A second one is open only behind an order. */
 	uint64_t asked_us[2];
@@ -114,7 +122,7 @@ static const struct {
 	{ { "GET", REDIS_PROGRESS_KEY }, copy_view_read_progress, true },
 	{ { "CONFIG", "GET", "min-replicas-*" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "repl-diskless-load" }, copy_view_read_config, false },
-	{ { "CONFIG", "GET", "replica-ignore-maxmemory" }, copy_view_read_config, false },
+	{ { "CONFIG", "GET", "replica-*" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "appendonly" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "save" }, copy_view_read_config, false },
 	{ { "CONFIG", "GET", "stop-writes-on-bgsave-error" }, copy_view_read_config, false },
@@ -187,9 +195,32 @@ static void on_probe_reply(void *ctx, const struct server_answer *a)
 	if (l->probe_row == PROBE_ROWS) end_probe(l);
 }
 
+static void on_rights_reply(void *ctx, const struct server_answer *a)
+{
+	struct copy_link *l = ctx;
+	if (a->why) return;
+	if (l->rights_row == 0) memcpy(l->denied, l->forbidden, sizeof(l->denied));
+	if (!rights_read(l->rights_row++, a->bytes, l->denied)) l->rights_due_us = UINT64_MAX;
+	if (l->rights_row == l->rights_count)
+		memcpy(l->copy->forbidden, l->denied, sizeof(l->denied));
+}
+
+static void ask_rights(struct copy_link *l)
+{
+	if (l->probe_count > 0 || clock_now_us() < l->rights_due_us) return;
+	struct batch b = { 0 };
+	rights_ask(l->user, &b);
+	l->rights_due_us = clock_now_us() + RIGHTS_EVERY_US;
+	l->rights_row = 0;
+	l->rights_count = b.count;
+	send_batch(l, &b, on_rights_reply);
+	batch_fini(&b);
+}
+
 static void probe(struct copy_link *l)
 {
 	struct batch b = { 0 };
+	ask_rights(l);
 	for (size_t i = 0; i < PROBE_ROWS; i++) {
 		const char *const *w = probe_rows[i].words;
 		batch_add(&b, w[0], w[1], w[2], w[3], NULL);
@@ -340,6 +371,7 @@ static void on_up(void *ctx)
 	l->state = LINK_NAMING;
 	l->copy->is_refusing = false;
 	l->trial_row = 0;
+	l->rights_due_us = 0;
 	l->forbidden[0] = l->error[0] = '\0';
 	for (size_t i = 0; i < TRIAL_ROWS; i++) {
 		const char *const *w = trial_rows[i].words;
@@ -394,6 +426,7 @@ struct copy_link *copy_link_new(struct io_loop *loop, const struct server_peer *
 	own.retry_ms = RECONNECT_MS;
 	if (own.timeout_ms < CLOSE_AFTER_MS) own.timeout_ms = CLOSE_AFTER_MS;
 	l->timeout_ms = peer->timeout_ms;
+	l->user = xstrdup(peer->login.user ? peer->login.user : "default");
 	l->leadership = leadership;
 	l->copy = copy;
 	l->events = *events;
@@ -413,6 +446,7 @@ void copy_link_free(struct copy_link **link)
 	io_timer_stop(&l->late);
 	server_conn_free(&l->conn);
 	scratch_fini(&l->users);
+	free(l->user);
 	free(l);
 	*link = NULL;
 }

@@ -153,6 +153,7 @@ static void read_info_line(struct copy_view *v, struct slice name, struct slice 
 	else if (is(name, "maxmemory_policy")) v->traits.eviction = eviction_of(value);
 	else if (is(name, "cmdstat_config|rewrite")) read_saves(&v->config_rewrites, value);
 	else if (is(name, "cmdstat_acl|save")) read_saves(&v->acl_saves, value);
+	else if (is(name, "cmdstat_info")) slice_number_after(value, "calls=", &v->info_calls);
 	else if (slice_begins(name, SLICE("db"))) read_database(v, value);
 	else if (slice_begins(name, SLICE("slave")) && contains(value, "state=online"))
 		read_online_replica(v, value);
@@ -225,6 +226,8 @@ void copy_view_read_config(struct copy_view *v, struct slice reply)
 		if (is(name, "stop-writes-on-bgsave-error"))
 			v->stops_on_failed_snapshot = is(value, "yes");
 		if (is(name, "replica-ignore-maxmemory")) v->evicts_as_replica = is(value, "no");
+		if (is(name, "replica-serve-stale-data") || is(name, "replica-read-only"))
+			v->is_set_wrongly |= is(value, "no");
 	}
 }
 
@@ -244,6 +247,8 @@ void copy_view_read_users(struct copy_view *v, struct slice reply)
 		const struct slice user = resp_text(resp_next_value(&rest));
 		if (slice_begins(user, SLICE(SAVED_USER_PREFIX)))
 			keep(user, v->saved_user, sizeof(v->saved_user));
+		if (slice_begins(user, SLICE(EVICTED_USER_PREFIX)))
+			slice_number_after(user, EVICTED_USER_PREFIX, &v->evicted_as_master);
 		v->has_rewritten_user |= slice_eq(user, SLICE(REWRITTEN_USER));
 		process_of_user(user, v->users[v->user_count]);
 		if (v->users[v->user_count][0]) v->user_count++;

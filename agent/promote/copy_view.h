@@ -15,9 +15,11 @@
 
 /* A user that is switched off. Its name says which saves of the settings have been made harmless.
  */
-#define SAVED_USER_PREFIX "twinring-saved-"
+#define SAVED_USER_PREFIX   "twinring-saved-"
 /* CONFIG REWRITE writes this user into the file, so it tells of that after a restart too. */
-#define REWRITTEN_USER	  "twinring-rewritten"
+#define REWRITTEN_USER	    "twinring-rewritten"
+/* Likewise. Its name says how many keys the copy had evicted when it became a replica. */
+#define EVICTED_USER_PREFIX "twinring-evicted-"
 
 enum {
 	VIEW_LIST_MAX = 32,
@@ -59,6 +61,7 @@ struct copy_view {
 	uint64_t change_count;		    /* since its last snapshot */
 	uint64_t used_bytes, buffer_bytes;  /* the buffers do not count for maxmemory */
 	uint64_t evicted_count;
+	uint64_t info_calls;	  /* falls at CONFIG RESETSTAT */
 	uint64_t skipped_count;	  /* commands of its primary that have failed here */
 	uint64_t full_copy_count; /* that it has begun for its replicas */
 	uint32_t acking_count;	  /* replicas that are online and have acknowledged of late */
@@ -82,11 +85,13 @@ struct copy_view {
 	uint64_t min_replicas, max_lag_s;
 	bool flushes_before_load; /* a full copy that breaks off would leave it empty */
 	bool has_save_points, stops_on_failed_snapshot, evicts_as_replica;
+	bool is_set_wrongly; /* as a replica it takes writes, or hides its keys without a link */
 
 	/* ACL USERS, CLIENT LIST TYPE replica */
 	char users[VIEW_LIST_MAX][COPY_PROCESS_SIZE]; /* the run_ids that have a user here */
 	uint32_t user_count;
 	bool has_rewritten_user;
+	uint64_t evicted_as_master;	 /* by EVICTED_USER_PREFIX */
 	char saved_user[VIEW_NAME_SIZE]; /* the last one with SAVED_USER_PREFIX */
 	struct replica_client replicas[VIEW_LIST_MAX];
 	uint32_t replica_count;

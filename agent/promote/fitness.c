@@ -65,8 +65,10 @@ static bool check_memory(const struct copy_traits *primary, const struct copy_tr
 
 static bool has_evicted(const struct copy_traits *primary, const struct copy_view *v)
 {
-	/* If primaries evict, this copy may have done so when it was the primary. */
-	return v->evicted_count > 0 &&
+	/* What a master evicts, its replicas delete too. If primaries evict, this copy may have
+	 * been one. */
+	return v->evicted_count > 0 && !v->role.is_master &&
+	       v->evicted_count != v->evicted_as_master &&
 	       (v->evicts_as_replica ||
 		(primary->version != 0 && primary->eviction == EVICTS_NOTHING));
 }

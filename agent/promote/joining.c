@@ -25,7 +25,10 @@ void joining_watch(struct server_case *c)
 {
 	const struct copy_view *primary = &case_primary(c)->view;
 	const bool has_begun_one = primary->full_copy_count > c->notes.full_copy_count;
+	/* CONFIG RESETSTAT hides a CONFIG REWRITE. New passwords make the saved ones useless. */
+	const bool was_reset = primary->info_calls < c->notes.info_calls;
 	c->notes.full_copy_count = primary->full_copy_count;
+	c->notes.info_calls = primary->info_calls;
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
 		const struct replica_client *client = copy_view_replica(primary, follower->process);
@@ -39,6 +42,7 @@ void joining_watch(struct server_case *c)
 		else if (copy->view.role.is_linked && lag_has_kept_up(c, copy, case_stale_us(c)))
 			n->full_copy_count = n->rest_minutes = 0;
 		n->connection_id = client ? client->id : 0;
+		if (was_reset) n->joined_us = 0;
 	}
 }
 
@@ -123,7 +127,7 @@ static bool change_state(struct server_case *c, struct copy *copy, enum follower
 		return step_record(out, &next, "replica %s is whole again", copy->address);
 	}
 	if (state == FOLLOWER_DISCONNECTED)
-		return record_state(c, copy, FOLLOWER_ACTIVE, "answers again", out);
+		return record_state(c, copy, FOLLOWER_ACTIVE, "is back", out);
 	if (state != FOLLOWER_ACTIVE && has_link && !is_damaged) {
 		copy->notes.held_us = c->now_us; /* so that it gets the order that ends the pause */
 		return record_state(c, copy, FOLLOWER_ACTIVE, "has its copy", out);
@@ -173,7 +177,9 @@ static bool join(struct server_case *c, struct copy *copy, struct step *out)
 {
 	const struct follower_entry *follower = primary_record_follower(&c->record, copy->address);
 	if (!follower) return admit(c, copy, out);
-	if (leaving_is_due(c, follower)) return false;
+	if (leaving_is_due(c, follower))
+		return follower->state == FOLLOWER_DISCONNECTED && !copy->view.is_loading &&
+		       points_at(copy, case_primary(c)) && step_order(out, STEP_CUT, copy);
 	if (!lag_has_kept_up(c, copy, case_stale_us(c)) ||
 	    (c->record.alone && !copy->notes.is_slow))
 		case_hurry(c, c->now_us < copy->notes.joined_us + JOINING_US ? JOINING_POLL_MS
@@ -204,6 +210,15 @@ bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait
 	return false;
 }
 
+/* A former primary that never followed again has its own label. As a master it would be the primary
+ * for a proxy that has missed the promotion. */
+static bool detach(struct copy *copy, struct step *out)
+{
+	const struct copy_view *v = &copy->view;
+	const bool names_itself = v->has_label && strcmp(v->label.process, v->role.process) == 0;
+	return step_order(out, names_itself ? STEP_DISOWN : STEP_DETACH, copy);
+}
+
 bool joining_next(struct server_case *c, struct step *out)
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -215,7 +230,7 @@ bool joining_next(struct server_case *c, struct step *out)
 		if (copy->is_listed && join(c, copy, out)) return true;
 		if (!copy->is_listed && copy->notes.is_owed_detach && !copy->view.is_loading &&
 		    !primary_record_follower(&c->record, copy->address))
-			return step_order(out, STEP_DETACH, copy);
+			return detach(copy, out);
 	}
 	return false;
 }

@@ -56,14 +56,22 @@ static bool expects_follower(const struct server_case *c)
 	return any_stays && (is_early || lag_any_in_step(c, stale_us));
 }
 
+static bool may_have_its_data(const struct server_case *c, const struct copy *copy,
+			      const struct follower_entry *follower)
+{
+	return !copy->is_answering || (copy_is(copy, follower->process) &&
+				       !primary_record_is_damaged(&c->record, copy->address));
+}
+
 static bool keep_disconnected(const struct server_case *c, uint32_t index, struct step *out)
 {
-	if (c->record.followers[index].state == FOLLOWER_DISCONNECTED) return false;
+	const struct follower_entry *follower = &c->record.followers[index];
+	if (follower->state == FOLLOWER_DISCONNECTED) return false;
 	struct primary_record next = c->record;
 	next.followers[index].state = FOLLOWER_DISCONNECTED;
 	next.cutoff = counting_cutoff(c);
-	return step_record(out, &next, "replica %s does not answer, and is disconnected",
-			   next.followers[index].address);
+	return step_record(out, &next, "replica %s %s, and is disconnected", follower->address,
+			   why_leaving(case_copy(c, follower->address), follower));
 }
 
 static bool drop_follower(struct server_case *c, uint32_t index, struct step *out)
@@ -84,7 +92,8 @@ static bool drop_follower(struct server_case *c, uint32_t index, struct step *ou
 			case_hurry(c, JOINING_POLL_MS);
 			return false;
 		}
-		if (copy && copy->is_listed && !copy->is_answering && never_alone(c))
+		if (copy && copy->is_listed && may_have_its_data(c, copy, follower) &&
+		    never_alone(c))
 			return keep_disconnected(c, index, out);
 		next.alone = true;
 	}

@@ -54,11 +54,28 @@ static void config_set(struct batch *b, const char *name, const char *value)
 }
 
 /* The label of a replica tells whose data it has, so it must stay readable without a link. */
-static void make_replica(struct batch *b, const char *host, uint16_t port)
+static void write_adjust(struct batch *b)
 {
-	char text[NUMBER_SIZE];
 	config_set(b, "replica-read-only", "yes");
 	config_set(b, "replica-serve-stale-data", "yes");
+}
+
+static void set_evicted_user(uint64_t old_count, uint64_t count, struct batch *b)
+{
+	char user[VIEW_NAME_SIZE];
+	if (count == old_count) return;
+	snprintf(user, sizeof(user), EVICTED_USER_PREFIX "%llu", (unsigned long long)old_count);
+	if (old_count > 0) batch_add(b, "ACL", "DELUSER", user, NULL);
+	snprintf(user, sizeof(user), EVICTED_USER_PREFIX "%llu", (unsigned long long)count);
+	if (count > 0) batch_add(b, "ACL", "SETUSER", user, "off", NULL);
+}
+
+static void make_replica(const struct copy_view *v, struct batch *b, const char *host,
+			 uint16_t port)
+{
+	char text[NUMBER_SIZE];
+	if (v->role.is_master) set_evicted_user(v->evicted_as_master, v->evicted_count, b);
+	write_adjust(b);
 	batch_add(b, "REPLICAOF", host, number(port, text), NULL);
 }
 
@@ -197,7 +214,7 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	config_set(b, "masterauth", d->password);
 	if (d->uses_tls) config_set(b, "tls-replication", "yes");
 	if (v->flushes_before_load) config_set(b, "repl-diskless-load", "disabled");
-	make_replica(b, primary->host, primary->port);
+	make_replica(v, b, primary->host, primary->port);
 	if (!step->holds) batch_add(b, "CLIENT", "UNPAUSE", NULL);
 	for (uint32_t i = 0; i < v->user_count; i++)
 		batch_add(b, "ACL", "DELUSER", user_of(v->users[i], user), NULL);
@@ -248,6 +265,21 @@ static void write_lead(struct batch *b)
 	config_set(b, "masterauth", "");
 }
 
+/* It stays a replica meanwhile, so no proxy sees a master with the old label. */
+static void write_disown(const struct server_case *c, const struct copy_view *v, struct batch *b)
+{
+	struct label label = v->label;
+	struct scratch text = { 0 };
+	snprintf(label.process, sizeof(label.process), "%s", c->record.primary.process);
+	label_print(&label, &text);
+	scratch_put(&text, "", 1);
+	batch_add(b, "CLIENT", "UNPAUSE", NULL);
+	config_set(b, "replica-read-only", "no");
+	batch_add(b, "SET", REDIS_LABEL_KEY, text.p, NULL);
+	config_set(b, "replica-read-only", "yes");
+	scratch_fini(&text);
+}
+
 void orders_write(const struct server_case *c, const struct step *step,
 		  const struct order_details *details, struct batch *out)
 {
@@ -258,7 +290,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_FORGET:
 	case STEP_ANSWER: break;
 	case STEP_CUT:
-		make_replica(out, "127.0.0.1", 0);
+		make_replica(&step->copy->view, out, "127.0.0.1", 0);
 		/* Writes that wait in the pause of a handover get -READONLY now. */
 		if (step->copy == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE", NULL);
 		break;
@@ -270,6 +302,8 @@ void orders_write(const struct server_case *c, const struct step *step,
 		if (step->kind == STEP_DETACH && copy_view_is_rewritten(&step->copy->view))
 			batch_add(out, "CONFIG", "REWRITE", NULL);
 		break;
+	case STEP_ADJUST: write_adjust(out); break;
+	case STEP_DISOWN: write_disown(c, &step->copy->view, out); break;
 	case STEP_GUARD: write_guard(c, &step->copy->view, details->users, out); break;
 	case STEP_MARK: write_mark(c, step, details, out); break;
 	case STEP_COUNT: write_count(c, &step->copy->view, details, out); break;
@@ -292,6 +326,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 		config_set(out, "min-replicas-to-write", "0");
 		batch_add(out, "UNLINK", REDIS_COPIES_KEY, NULL);
 		for_each_user(details->users, delete_saved_user, out);
+		set_evicted_user(step->copy->view.evicted_as_master, 0, out);
 		allow_sync(details, out);
 		break;
 	}

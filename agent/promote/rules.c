@@ -104,6 +104,18 @@ static bool cut_deposed(const struct server_case *c, struct step *out)
 	return false;
 }
 
+/* Users can change these settings at any time, and a promotion must read the replica's label. */
+static bool adjust_replicas(const struct server_case *c, struct step *out)
+{
+	for (uint32_t i = 0; i < c->copy_count && c->settings.mode == CASE_IN_FORCE; i++) {
+		struct copy *copy = c->copies[i];
+		if (copy->is_listed && copy->is_answering && !copy->is_busy &&
+		    copy->view.role.is_replica && copy->view.is_set_wrongly)
+			return step_order(out, STEP_ADJUST, copy);
+	}
+	return false;
+}
+
 /* A primary that was replaced does not know it. Only the labels of all other copies can tell. */
 static bool ends_doubt(const struct server_case *c, const struct copy *primary)
 {
@@ -228,7 +240,7 @@ bool rules_next(struct server_case *c, struct step *out)
 	/* Any copy may have a label of a later term. */
 	for (uint32_t i = 0; i < c->copy_count; i++)
 		if (c->copies[i]->is_listed && !c->copies[i]->is_tried) return false;
-	if (follow_labels(c, out) || cut_deposed(c, out)) return true;
+	if (follow_labels(c, out) || cut_deposed(c, out) || adjust_replicas(c, out)) return true;
 	struct copy *primary = case_primary(c);
 	const char *fault = fault_of(c, primary);
 	if (fault) return on_failure(c, fault, out);

@@ -137,7 +137,7 @@ struct case_notes {
 	bool is_released;
 	uint64_t raised_term; /* the term that was raised for the attempt under way; 0: none */
 	uint64_t raised_us;
-	uint64_t full_copy_count; /* in its last view */
+	uint64_t full_copy_count, info_calls; /* in its last view */
 	struct counting_notes counting;
 	struct planned_handover handover;
 };
@@ -188,6 +188,8 @@ enum step_kind {
 	STEP_NUDGE,   /* send something to the replicas, which proves the link of `follower` */
 	STEP_PAUSE,   /* take no writes for HANDOVER_PAUSE_MS */
 	STEP_UNPAUSE,
+	STEP_ADJUST,  /* get the settings that a replica needs */
+	STEP_DISOWN,  /* a removed copy's label stops naming it as the primary */
 	STEP_RELEASE, /* undo STEP_GUARD and the number of copies */
 	STEP_DETACH,  /* a removed replica becomes a Redis of its own, with its data */
 };

@@ -2,6 +2,7 @@
 
 import pytest
 
+from harness.ctl import ctl
 from harness.agent import spec
 from harness.env import wait_for
 from harness.promotions import OK, CountingWriter, Fleet, info, label, users
@@ -133,3 +134,24 @@ def test_replication_over_tls(world, plane):
     servers[0].kill()
     fleet.wait_report(lambda r: r["primary"] == replica)
     writer.check()
+
+
+@pytest.mark.parametrize("ends_by", ["start", pytest.param("remove", marks=pytest.mark.slow)])
+def test_an_empty_host_waits_for_a_copy_that_may_have_the_keys(world, plane, ends_by):
+    """As after `pool remove` and `pool add`, the tree knows nothing of this server."""
+    fleet = Fleet(world, plane)
+    host, other = fleet.copies["s0"]
+    other.call("SET", "k", "v")
+    other.call("SAVE")
+    other.kill()
+    fleet.write_spec()
+    plane.agent()
+    why = fleet.wait_report(lambda r: "may have the keys" in (r["why"] or ""))["why"]
+    assert not fleet.record()
+    if ends_by == "start":
+        other.restart()
+        fleet.wait_whole()
+        assert fleet.primary() is other and host.call("GET", "k") == b"$1\r\nv\r\n"
+    else:
+        ctl("--source", plane.source, *why.partition("twinringctl ")[2].split(), "--wait")
+        plane.wait_status("ok", seconds=20)

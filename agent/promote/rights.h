@@ -1,0 +1,19 @@
+/* rights.h - whether a copy allows the commands that a primary needs. ACL DRYRUN tells that without
+ * running them, so a copy that is paused or read-only can be asked too. Redis 6.2 lacks it.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: the caller owns all.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_RIGHTS_H
+#define TWINRING_AGENT_PROMOTE_RIGHTS_H
+
+#include "agent/promote/orders.h"
+
+/* Adds one question for each command. */
+void rights_ask(const char *user, struct batch *out);
+/* Reads the reply to question `row`, and adds its command to the list `denied` if need be. False:
+ * the copy does not tell. */
+bool rights_read(uint32_t row, struct slice reply, char denied[COPY_WHY_SIZE]);
+
+#endif
