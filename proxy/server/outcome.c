@@ -152,8 +152,8 @@ static bool declares_flags(const struct request *req, struct scripts *scripts)
 	struct script_digest digest;
 	struct scratch known = { 0 };
 	if (req->info->id == RESP_FCALL) return true;
-	if (!resp_array(req->head, &head, &count)) return false;
-	struct slice words = { req->head.p + head, req->head.n - head };
+	if (req->sent.n == 0 || !resp_array(req->sent, &head, &count)) return false;
+	struct slice words = { req->sent.p + head, req->sent.n - head };
 	resp_next_value(&words);
 	struct slice text = resp_text(resp_next_value(&words));
 	if (req->info->id == RESP_EVALSHA && script_digest_read(text, &digest) &&

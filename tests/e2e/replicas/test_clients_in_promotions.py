@@ -290,3 +290,20 @@ def test_a_long_timeout_does_not_lengthen_the_pause_when_the_replica_dies(world,
     fleet.replicas()[0].kill()
     fleet.wait_writes()
     fleet.check()
+
+
+def test_scripts_with_flags_wait_for_the_next_primary(world, plane):
+    """They are refused while the primary has no replica, and run once when it has one again."""
+    fleet = Fleet(world, plane, health=CALM, write_copies_min=2, timeout_ms=600_000).start()
+    script, [replica] = "#!lua\nreturn redis.call('INCR', KEYS[1])", fleet.replicas()
+    c, primary = client_of(world, fleet), fleet.primary()
+    digest = decode(c.resp("SCRIPT", "LOAD", script))
+    c.resp("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', "
+           "function(keys) return redis.call('INCR', keys[1]) end)")
+    replica.kill()
+    wait_for(lambda: info(primary)["connected_slaves"] == "0", 20, "the primary to notice")
+    c.send(command("EVAL", script, 1, "n") + command("EVALSHA", digest, 1, "n")
+           + command("FCALL", "f", 1, "n"))
+    wait_for(lambda: "cmdstat_fcall" in info(primary, "commandstats"), 20, "the refusals")
+    replica.restart()
+    assert [c.resp_raw() for _ in range(3)] == [b":1\r\n", b":2\r\n", b":3\r\n"]
