@@ -193,6 +193,7 @@ run_e2e() { # MARKERS JOBS
 			tests/e2e/redis/test_redis_wakeups.py)
 	elif [ "$mode" = mutations ]; then
 		args=(tests/e2e/transition/test_transition_races.py tests/e2e/transition/test_transition_mutations.py
+			tests/e2e/transition/test_command_table.py::test_the_table_notices
 			tests/e2e/faults/test_life.py::test_calls_before_the_first_snapshot_are_noticed)
 	else
 		for name in ${E2E_FOLDERS:-}; do

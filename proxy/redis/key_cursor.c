@@ -1,5 +1,6 @@
 #include "proxy/redis/key_cursor.h"
 
+#include "common/base/mutation.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/scan.h"
 #include "proxy/routes/moving/dual.h"
@@ -76,7 +77,8 @@ static void put_reply(struct key_cursor sent, uint16_t tag, struct slice reply, 
 	struct key_cursor next = { .tag = tag, .restarts = sent.restarts };
 	struct slice elements = { 0 };
 	uint64_t count = 0;
-	const bool is_in_step = sent.tag == 0 || (sent.tag == tag && tag != SCAN_TAG_UNSURE);
+	const bool is_in_step =
+	    sent.tag == 0 || MUTATED(OLDCURSOR) || (sent.tag == tag && tag != SCAN_TAG_UNSURE);
 	if (!scan_read(reply, &next.place, &elements, &count)) {
 		scratch_puts(out, reply);
 	} else if (is_in_step && next.place <= UINT64_MAX - OURS_END) {

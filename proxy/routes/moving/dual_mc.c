@@ -180,6 +180,7 @@ const char *mc_column_name(enum mc_column column)
 /* --- rules that a test build can switch off ------------------------------------------------ */
 
 static const struct mc_sequence set_order = ROW(OWN_A, DELETE_B);
+static const struct mc_sequence old_touch = ROW(PROMOTE, TOUCH_A);
 
 static const struct mc_sequence *mc_mutated(enum mc_kind kind, enum mc_column column)
 {
@@ -188,6 +189,7 @@ static const struct mc_sequence *mc_mutated(enum mc_kind kind, enum mc_column co
 	if (MUTATED(SETORDER) && kind == MC_KIND_SET && crosses) return &set_order;
 	if (MUTATED(DELORDER) && kind == MC_KIND_DELETE && crosses) return &set_order;
 	if (MUTATED(HOLDORDER) && kind == MC_KIND_DELETE && holds) return &set_order;
+	if (MUTATED(OLDTOUCH) && kind == MC_KIND_TOUCH && column == MC_COL_DUAL) return &old_touch;
 	return NULL;
 }
 

@@ -139,7 +139,8 @@ static void redis_on_reply(struct flow *flow, const struct answer *a)
 {
 	const struct redis_flow *f = (const struct redis_flow *)flow;
 	redis_count_read(f, a, f->brought ? POOL_moving_misses : POOL_moving_hits);
-	if (err_is_not_run(a->err) && redis_has_run_in_part(f))
+	if (MUTATED(DELTWICE) && f->deleted && !a->err) flow_say(flow, REPLY_HIT, SLICE(":1\r\n"));
+	else if (err_is_not_run(a->err) && redis_has_run_in_part(f))
 		flow_fail(flow, ERR_UNCONFIRMED_PART, a->server);
 	else flow_answer(flow, a);
 }
@@ -332,7 +333,8 @@ static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 		f->brought |= end->brought;
 		f->unrecorded |= end->unrecorded;
 		/* DEL must not run again: another client may have written the key since. */
-		if (f->deleted) flow_say(&f->base, REPLY_HIT, SLICE(":1\r\n"));
+		if (f->deleted && !MUTATED(DELTWICE))
+			flow_say(&f->base, REPLY_HIT, SLICE(":1\r\n"));
 		else redis_import_next(f);
 		break;
 	case IMPORT_STAYS:

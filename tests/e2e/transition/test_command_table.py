@@ -4,13 +4,12 @@ harness/commands/ has the rows, the cells and the judge. TWINRING_CELLS is a reg
 picks cells by their names, such as `storage/forward/dual/half/large/HSCAN`."""
 
 import os
-import re
 import sys
 from collections import defaultdict
 
 import pytest
 
-from harness import forms
+from harness import env, forms
 from harness.commands import allowed, memcached_rows, redis_rows
 from harness.commands.cells import JOURNEYS
 from harness.commands.memcached_keys import MemcachedKeys
@@ -19,10 +18,6 @@ from harness.commands.trial import Trial
 
 LAYOUTS = ("expand", "replace")
 MODES = ("storage", "cache")
-
-
-def explains(fault, difference):
-    return all(re.search(pattern, text) for pattern, text in zip(fault[1:], difference))
 
 
 def report(differences):
@@ -35,29 +30,22 @@ def report(differences):
     return "\n".join([f"{len(differences)} cells differ", *lines[:40]])
 
 
-def judge(trial, capfd, is_whole):
+def judge(trial, capfd):
     differences = trial.run()
-    new = [d for d in differences if not any(explains(f, d) for f in allowed.OPEN_FAULTS)]
     with capfd.disabled():
-        print(f"\n{trial.name}: {len(trial.cells)} cells; {sum(trial.used.values())} allowed "
-              f"differences, {len(differences) - len(new)} of open faults, {len(new)} others",
-              file=sys.stderr)
+        print(f"\n{trial.name}: {len(trial.cells)} cells; {sum(trial.used.values())} differences "
+              f"that the manual lists, {len(differences)} others", file=sys.stderr)
     (trial.change.pool.world.dir / "differences").write_text(
         "".join("\t".join(d) + "\n" for d in differences))
-    if new:
-        pytest.fail(report(new), pytrace=False)
-    mended = [fault.what for fault in allowed.OPEN_FAULTS
-              if any(re.search(fault.cells, f"{trial.name}/{cell}") for cell in trial.cells)
-              and not any(explains(fault, d) for d in differences)]
-    assert not (is_whole and mended), f"take these out of OPEN_FAULTS: {mended}"
+    if differences:
+        pytest.fail(report(differences), pytrace=False)
 
 
 def judge_whole(trial, capfd):
-    pattern = os.environ.get("TWINRING_CELLS", "")
-    trial.keep_matching(pattern)
+    trial.keep_matching(os.environ.get("TWINRING_CELLS", ""))
     if not trial.cells:
         pytest.skip("TWINRING_CELLS matches no cell of this trial")
-    judge(trial, capfd, not pattern)
+    judge(trial, capfd)
 
 
 def test_every_redis_command_has_a_row():
@@ -83,14 +71,25 @@ def test_a_sample_for_redis(world, capfd, journey):
     trial = Trial(world, RedisKeys(world, "redis-server"), MODES[(world.seed + turn) % 2], journey,
                   LAYOUTS[(world.seed // 2 + turn) % 2])
     trial.keep_sample(per_row=6)
-    judge(trial, capfd, is_whole=False)
+    judge(trial, capfd)
 
 
 def test_a_sample_for_memcached(world, capfd):
     trial = Trial(world, MemcachedKeys(world, "memcached"), "cache",
                   ("forward", "abort")[world.seed % 2], LAYOUTS[world.seed // 2 % 2])
     trial.keep_sample(per_row=20)
-    judge(trial, capfd, is_whole=False)
+    judge(trial, capfd)
+
+
+if env.BUILD == "mutations":
+    @pytest.mark.parametrize("rule, keys, program, row", [
+        ("OLDTOUCH", MemcachedKeys, "memcached", "touch <k> -1"),
+        ("OLDCURSOR", RedisKeys, "redis-server", "HSCAN")])
+    def test_the_table_notices(world, monkeypatch, rule, keys, program, row):
+        monkeypatch.setenv("TWINRING_BUG", rule)
+        trial = Trial(world, keys(world, program), "cache", "forward", "replace")
+        trial.keep_matching(f"/{row}")
+        assert trial.run()
 
 
 @pytest.mark.slow

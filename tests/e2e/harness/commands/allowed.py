@@ -1,4 +1,4 @@
-"""The differences from a plain server that the table allows, and the faults that are still open."""
+"""The differences from a plain server that the table allows."""
 
 import re
 from collections import namedtuple
@@ -47,8 +47,3 @@ ME_ASKS_ONE = _memcached_clients("| `me` |")
 NO_KEY_LIST = _memcached_clients("`lru_crawler metadump`")
 
 ALL = [value for value in list(globals().values()) if isinstance(value, Allowed)]
-
-# `cells`, `aspect` and `text` are regular expressions. The whole table fails if a trial has such
-# cells, and none of them differs in this way: then the fault is mended, and its line must go.
-OpenFault = namedtuple("OpenFault", "what cells aspect text")
-OPEN_FAULTS = []
