@@ -619,24 +619,44 @@ START_TEST(a_write_copies_a_large_key_in_pieces)
 }
 END_TEST
 
-/* _i: a new step of the transition comes, and the write follows it after one more piece. */
-START_TEST(a_copy_without_end_holds_up_neither_its_client_nor_the_transition)
+/* Returns the ms until `c` has an answer. `holds`: HOLD begins after 500 ms. */
+static uint32_t copy_without_end(struct sock *c, bool holds)
 {
-	struct sock *c = start(RULES("dual"));
 	uint32_t ms = 0;
-	ask(c, "INCR %s", k);
 	for (; ms < 10000 && c->out_n == 0; ms += 50) {
 		const bool dumps = NEW->out_n > 0 && memmem(NEW->out, NEW->out_n, "HMGET", 5);
 		if (dumps) answer_record(k, "$-1\r\n");
 		const bool asks = OLD->out_n > 0;
 		sock_take(OLD, OLD->out_n);
 		sim_pass_ms(50);
-		if (_i && ms == 500) phase(RULES("hold"));
+		if (holds && ms == 500) phase(RULES("hold"));
 		if (!asks) continue;
 		sim_send(OLD, "%s", dumps ? "-BIGKEY 2000 bytes\r\n" : "*7\r\n" PIECE);
 		sock_take(NEW, NEW->out_n);
 		sim_send(NEW, "$2\r\n17\r\n");
 	}
+	return ms;
+}
+
+START_TEST(the_time_in_hold_does_not_count_for_a_large_key)
+{
+	struct sock *c = start("\"phase\": \"hold\", \"mode\": \"storage\", \"mark\": \"7.3\", "
+			       "\"hold_park_ms\": 9000");
+	ask(c, "INCR %s", k);
+	sim_pass_ms(4500);
+	phase(RULES("dual"));
+	ck_assert_uint_ge(copy_without_end(c, false), 4000);
+	error_is(c, "-TRYAGAIN the key is large");
+	nothing_left();
+}
+END_TEST
+
+/* _i: a new step of the transition comes, and the write follows it after one more piece. */
+START_TEST(a_copy_without_end_holds_up_neither_its_client_nor_the_transition)
+{
+	struct sock *c = start(RULES("dual"));
+	ask(c, "INCR %s", k);
+	const uint32_t ms = copy_without_end(c, _i);
 	error_is(c, _i ? "-TRYAGAIN " : "-TRYAGAIN the key is large");
 	ck_assert_uint_ge(ms, _i ? 750 : 4000);
 	ck_assert_uint_le(ms, _i ? 900 : 5200);
@@ -1583,6 +1603,7 @@ int main(void)
 			    sizeof(failures) / sizeof(failures[0]));
 	tcase_add_test(t, large_keys_are_read_where_they_are);
 	tcase_add_test(t, a_write_copies_a_large_key_in_pieces);
+	tcase_add_test(t, the_time_in_hold_does_not_count_for_a_large_key);
 	tcase_add_loop_test(t, a_copy_without_end_holds_up_neither_its_client_nor_the_transition, 0,
 			    2);
 	tcase_add_test(t, keys_that_a_cache_cannot_hold_are_dropped_by_writes);

@@ -311,12 +311,13 @@ static void redis_held(struct redis_flow *f)
 
 /* --- imports ------------------------------------------------------------------------------- */
 
-/* The import takes long. The client gets an error in the end, but the work done is not lost. */
+/* The import takes long. The client gets an error in the end, but the work done is not lost. The
+ * time counts from the last snapshot: a command that has waited in HOLD must still get its turn. */
 static void redis_wait(struct redis_flow *f, enum import_how how)
 {
 	struct flow *flow = &f->base;
 	const bool script = f->keys[f->key_count - 1].is_tag;
-	const uint64_t waited_us = core_now(flow->core) - flow->parent->start_us;
+	const uint64_t waited_us = core_now(flow->core) - flow->made_us;
 	if (waited_us < (script ? TAGS_WAIT_US : PIECES_WAIT_US))
 		flow_sleep(flow, how == IMPORT_UNLISTED ? UNLISTED_POLL_MS : 0);
 	else if (script) redis_try_again(f, "the keys of this hash tag are still being moved");
@@ -344,7 +345,7 @@ static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 	case IMPORT_UNFINISHED:
 	case IMPORT_UNLISTED: redis_wait(f, end->how); break;
 	case IMPORT_UNMARKED:
-		if (core_now(f->base.core) - f->base.parent->start_us < MARK_WAIT_US)
+		if (core_now(f->base.core) - f->base.made_us < MARK_WAIT_US)
 			flow_sleep(&f->base, UNMARKED_POLL_MS);
 		else flow_say(&f->base, REPLY_ERROR, end->text);
 		break;

@@ -144,9 +144,9 @@ class MemcachedKeys:
 
     @staticmethod
     def refusal(talk, replies, waited_s):
-        """The allowed difference, if these replies refuse a request that was sent in `hold`."""
-        is_refused = "ring is changing" in repr(replies)
-        return allowed.MEMCACHED_LONG_HOLD if is_refused and waited_s * 1000 >= PARK_MS else None
+        """The allowed difference, if these replies refuse a request that has waited so long."""
+        is_refused = waited_s * 1000 >= PARK_MS and "ring is changing" in repr(replies)
+        return allowed.MEMCACHED_LONG_HOLD if is_refused else None
 
     # --- values --------------------------------------------------------------------------------
 

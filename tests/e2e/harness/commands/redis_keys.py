@@ -13,6 +13,7 @@ from .redis_line import Error, RedisLine
 from .talk import OTHER, Ask
 
 PIECE_BYTES = 3000
+COPY_WAIT_S = 4  # a busy machine may need longer for the large keys of a pipeline
 FILLERS = [b"filler %02d " % i + b"x" * 400 for i in range(24)]
 # A stream's node is as large as this from its first entry on, and small streams must be small.
 SETTINGS = ("notify-keyspace-events", "KEAn", "stream-node-max-bytes", 256,
@@ -165,11 +166,13 @@ class RedisKeys:
 
     @staticmethod
     def refusal(talk, replies, waited_s):
-        """The allowed difference, if these replies refuse a request that was sent in `hold`."""
+        """The allowed difference, if these replies refuse a request that has waited so long."""
         if not replies or not isinstance(replies[-1], Error):
             return None
         if not replies[-1].text.startswith(b"TRYAGAIN"):
             return None
+        if b"the key is large" in replies[-1].text:
+            return allowed.SLOW_COPY if waited_s >= COPY_WAIT_S else None
         return allowed.LONG_HOLD if waited_s * 1000 >= PARK_MS else None
 
     # --- values --------------------------------------------------------------------------------

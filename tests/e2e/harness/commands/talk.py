@@ -98,9 +98,17 @@ class Side:
                 self._send_held([talk for talk in talks if talk.awaits.waits])
                 talks = [talk for talk in talks if not talk.awaits.waits]
             lines = [self._line_of(talk) for talk in talks]
+            asked_at = time.monotonic()
             self._send(talks, lines)
             for talk, line in zip(talks, lines):
-                talk.advance(self._read(talk, line))
+                self._take_replies(talk, line, asked_at)
+
+    def _take_replies(self, talk, line, asked_at):
+        """A request that the pool may refuse stays the talk's next one, as with a real client."""
+        replies = self._read(talk, line)
+        allowed = self.protocol.refusal(talk, replies, time.monotonic() - asked_at)
+        if not (allowed and talk.may(allowed)):
+            talk.advance(replies)
 
     @staticmethod
     def _send(talks, lines):
@@ -136,17 +144,13 @@ class Side:
         self._send(talks, lines)
         self.held += [(talk, line, now) for talk, line in zip(talks, lines)]
 
-    def release(self, hold_ended_at):
-        """Go on with the talks that `hold` has kept. A request that the pool may refuse is sent
-        again, as a client would."""
+    def release(self):
+        """Go on with the talks that `hold` has kept."""
         held, self.held = self.held, []
         for talk, _, _ in held:
             talk.has_waited = True
         for talk, line, asked_at in held if self.is_pool else ():
-            replies = self._read(talk, line)
-            allowed = self.protocol.refusal(talk, replies, hold_ended_at - asked_at)
-            if not (allowed and talk.may(allowed)):
-                talk.advance(replies)
+            self._take_replies(talk, line, asked_at)
         for line in {line for talk, line, _ in held if line is not talk.own_line} - {None}:
             line.close()
         for at in range(0, len(held), AT_A_TIME):

@@ -1,7 +1,6 @@
 """One ring change that many cells share, and its judge."""
 
 import re
-import time
 from collections import Counter, defaultdict, namedtuple
 
 from ..sample_redis import first_difference
@@ -93,9 +92,9 @@ class Trial:
         in_hold = stop.phase in ("hold", "hold-r")
         released = set()
         if not in_hold:
-            released, now = {talk for talk, _, _ in self.sides[0].held}, time.monotonic()
+            released = {talk for talk, _, _ in self.sides[0].held}
             for side in self.sides:
-                side.release(now)
+                side.release()
         if stop.phase not in reached:
             self._put_in_place(stop.phase)
         here = [pair for pair in self.talks if pair[0].cell.stop is stop]
