@@ -51,6 +51,29 @@ START_TEST(a_token_goes_out_and_comes_back)
 }
 END_TEST
 
+/* Since memcached 1.6.40, `mg` leaves the value out if the item has this token. */
+START_TEST(a_read_with_a_token_has_it_exchanged)
+{
+	sim_start("memcached", 1, OPTIONS, "");
+	struct sock *c = sim_client();
+	const uint64_t token = tagged(0, STATS1, 7);
+	sim_send(c, "mg %s v C%" PRIu64 "\r\n", A(0), token);
+	struct sock *s = sim_server(0);
+	sim_expect(s, "stats\r\n");
+	sim_send(s, STATS1);
+	sim_expect(s, "version\r\n");
+	sim_send(s, "VERSION 1.6.40\r\n");
+	sim_expect(s, "mg %s v C00000000000000000007\r\n", A(0));
+	sim_send(s, "HD\r\n");
+	sim_expect(c, "HD\r\n");
+	sim_send(c, "mg %s C%" PRIu64 " v c\r\nmg %s v c\r\n", A(0), token, A(1));
+	sim_expect(s, "mg %s C00000000000000000007 v c\r\nmg %s v c\r\n", A(0), A(1));
+	sim_send(s, "VA 1 c8\r\nx\r\nEN\r\n");
+	sim_expect(c, "VA 1 c%" PRIu64 "\r\nx\r\nEN\r\n", tagged(0, STATS1, 8));
+	sim_stop();
+}
+END_TEST
+
 START_TEST(after_a_restart_the_server_itself_says_no)
 {
 	sim_start("memcached", 1, OPTIONS, "");
@@ -223,6 +246,7 @@ int main(void)
 	TCase *t = tcase_create("cas_tags");
 	tcase_add_test(t, the_tag_is_of_the_process);
 	tcase_add_test(t, a_token_goes_out_and_comes_back);
+	tcase_add_test(t, a_read_with_a_token_has_it_exchanged);
 	tcase_add_test(t, after_a_restart_the_server_itself_says_no);
 	tcase_add_test(t, what_moves_to_another_connection_is_exchanged_anew);
 	tcase_add_test(t, multigets_over_servers_show_each_servers_tag);

@@ -23,6 +23,11 @@ bool mc_asks_for_token(const struct op_info *info, struct slice head)
 	return info->id == MC_GETS || info->id == MC_GATS || find_flag(info, head, 'c').p != NULL;
 }
 
+bool mc_reads_if_changed(const struct op_info *info, struct slice head)
+{
+	return info->id == MC_MG && find_flag(info, head, 'C').p != NULL;
+}
+
 bool mc_has_token(const struct op_info *info, struct slice head)
 {
 	return info->id == MC_CAS ||
@@ -43,7 +48,7 @@ const struct op_info *mc_put_without_token(const struct op_info *info, struct sl
 	struct slice words[CAS_TOKEN + 1];
 	if (info->id != MC_CAS) {
 		put_without(head, find_flag(info, head, 'C'), out);
-		return &mc_ops[info->id];
+		return info->id == MC_MG ? info : &mc_ops[info->id];
 	}
 	mc_split_line(head, CAS_TOKEN + 1, words);
 	scratch_puts(out, SLICE("set"));

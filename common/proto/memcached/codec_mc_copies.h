@@ -12,9 +12,12 @@
 
 /* Does the request ask for a cas token? */
 bool mc_asks_for_token(const struct op_info *info, struct slice head);
+/* `mg KEY C<token>`: a server leaves the value out if the token is that of its item. */
+bool mc_reads_if_changed(const struct op_info *info, struct slice head);
 /* Does the request depend on a cas token? */
 bool mc_has_token(const struct op_info *info, struct slice head);
-/* Append such a request without its condition. Returns the operation that it has become. */
+/* Append a request of these two kinds without its condition. Returns the operation that it has
+ * become. */
 const struct op_info *mc_put_without_token(const struct op_info *info, struct slice head,
 					   struct scratch *out);
 

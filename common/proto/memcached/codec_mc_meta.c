@@ -278,7 +278,7 @@ static void mc_meta_tagged(struct mc_request *r, const struct mc_meta_line *line
 	const struct op_info *info = r->row->info;
 	bool reads = info->id == MC_MG;
 	if (!r->limits->cas_tags || !mc_client_tagged_ops[info->id].name) return;
-	if (!reads || mc_flags_has(&line->flags, 'c'))
+	if (!reads || mc_flags_has(&line->flags, 'c') || mc_flags_has(&line->flags, 'C'))
 		r->cmd->info = &mc_client_tagged_ops[info->id];
 }
 

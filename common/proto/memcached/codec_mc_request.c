@@ -561,7 +561,8 @@ const struct op_info mc_tagged_ops[MC_OP_COUNT] = {
 
 const struct op_info mc_client_tagged_ops[MC_OP_COUNT] = {
 	[MC_MG]   = { .name = "mg", .id = MC_MG, .access = OP_READ, .route = OP_KEY,
-		      .shape = MC_SHAPE_META_GET, .keep_sent = true, .tags = OP_TAGS_REPLY },
+		      .shape = MC_SHAPE_META_GET, .keep_sent = true,
+		      .tags = OP_TAGS_SENT | OP_TAGS_REPLY },
 	[MC_MS]   = { .name = "ms", .id = MC_MS, .access = OP_WRITE, .route = OP_KEY,
 		      .shape = MC_SHAPE_META_SET, .keep_sent = true,
 		      .tags = OP_TAGS_SENT | OP_TAGS_REPLY },

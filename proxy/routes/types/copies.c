@@ -180,7 +180,13 @@ static void copies_send(const struct tree_route *t, struct request *req)
 	r->seeks_token_copy = !is_redis && mc_has_token(f->info, f->head);
 	if (r->seeks_token_copy) fan_hold_client(f);
 	const uint32_t count = r->seeks_token_copy ? 1 : plan->copy_count;
-	for (uint32_t i = 0; i < count; i++) ask_copy(f, i, f->info, f->head);
+	/* A token fits only one copy. That one would leave the value out, and seem to differ. */
+	struct scratch plain = { 0 };
+	if (!is_redis && mc_reads_if_changed(f->info, f->head))
+		mc_put_without_token(f->info, f->head, &plain);
+	const struct slice head = plain.n > 0 ? scratch_slice(&plain) : f->head;
+	for (uint32_t i = 0; i < count; i++) ask_copy(f, i, f->info, head);
+	scratch_fini(&plain);
 }
 
 static void copies_send_leg(const struct tree_route *t, struct request *req, uint32_t group,

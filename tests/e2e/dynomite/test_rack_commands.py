@@ -7,6 +7,7 @@ import pytest
 
 from harness.dynomite import ONE, QUORUM, SAFE, Cluster, murmur
 from harness.env import wait_for
+from harness.memcached_versions import OtherVersion
 from harness.wire import bulk, decode
 
 OK = b"+OK\r\n"
@@ -246,6 +247,17 @@ def test_cas_reaches_every_copy(clusters, level):
         assert c.mc(b"ms %s 1 C%s\r\n6\r\n" % (key, token)) == b"HD\r\n"
         assert c.mc(b"md %s C%s\r\n" % (key, token)) == b"EX\r\n"
         wait_stored(cluster, key, b"6")
+
+
+def test_a_read_with_the_token_of_one_copy_gets_the_value(world):
+    stores = [world.add(OtherVersion(s, "1.6.40")) for s in world.memcached(2)]
+    with stores[0].server.raw() as c:
+        assert c.mc_set(b"other", b"so the two give different tokens") == b"STORED\r\n"
+    cluster = Cluster(world, [1, 1], "memcached", SAFE, own_format=True, stores=stores)
+    with cluster.nodes[0].raw() as c:
+        assert c.mc_set(b"k", b"v") == b"STORED\r\n"
+        token = c.mc(b"mg k c\r\n").split()[1][1:]
+        assert c.mc(b"mg k v C%s\r\n" % token) + c.line() == b"VA 1\r\nv\r\n"
 
 
 def test_cas_when_the_own_copy_is_outvoted(clusters):

@@ -13,6 +13,7 @@ class OtherVersion(FakeServer):
     """Passes each request on, and changes what that version does differently:
 
     1.6.43 and later   say OK before a list of keys
+    1.6.40 and later   leave the value out if `mg` has the cas token of the item
     1.6.10 to 1.6.12   compare the cas of `md` with 0, so they answer EX
     before 1.6.10      only tell their version: nobody may send them meta commands
 
@@ -24,12 +25,21 @@ class OtherVersion(FakeServer):
         self.verbs = set()
         super().__init__(self._relay)
 
+    def _has_token(self, words):
+        tokens = [int(word[1:]) for word in words[2:] if word.startswith(b"C")]
+        if not tokens:
+            return False
+        with self.server.raw() as c:
+            return c.mc(b"mg %s c\r\n" % words[1]) == b"HD c%d\r\n" % tokens[0]
+
     def _request(self, requests):
         line = requests.readline()
         words = line.rstrip(b"\r\n").split(b" ")
         self.verbs.add(words[0].decode())
         if words[0] == b"md" and (1, 6, 10) <= self.number <= (1, 6, 12):
             line = re.sub(rb"^(md [^ ]+.*) C\d+", rb"\1 C0", line)
+        if words[0] == b"mg" and self.number >= (1, 6, 40) and self._has_token(words):
+            line = b" ".join(w for w in words if w != b"v") + b"\r\n"
         if words[0] == b"ms" or words[0] in STORES:
             line += requests.read(int(words[2 if words[0] == b"ms" else 4]) + 2)
         return line
