@@ -26,7 +26,9 @@ if [ -n "${NO_SERVICES:-}" ] && [ ! -e /usr/sbin/policy-rc.d ]; then
 fi
 
 get() { # ARGUMENT...: apt-get. It answers in English, and waits while another one works
-	"${as_root[@]}" env LC_ALL=C DEBIAN_FRONTEND=noninteractive \
+	# Descriptor 3 is for progress: apt closes that one for the scripts of packages. It is opened
+	# behind sudo, which passes none above 2.
+	"${as_root[@]}" env LC_ALL=C DEBIAN_FRONTEND=noninteractive sh -c 'exec "$@" 3>&1' sh \
 		apt-get --no-install-recommends -o DPkg::Lock::Timeout=300 "$@" 2>&1
 }
 
@@ -65,10 +67,10 @@ show_progress() {
 
 echo "  reading the lists of packages"
 get -qq update >"$log" || complain
-# This ends with an error, because it is told not to go on.
-get --assume-no -o Debug::NoLocking=1 install "$@" >"$log" || true
+# This only says what it would do. Without --print-uris, apt installs where it has nothing to ask.
+get --assume-no --print-uris -o Debug::NoLocking=1 install "$@" >"$log" || true
 sed -n 's/.* \([0-9]* newly installed\).*/  \1/p
 	s,^Need to get \([^/]*B\)\b.* of archives.*,  \1 to download,p
 	s/^After this operation, \(.*\) of additional disk space.*/  \1 on disk/p' "$log"
 : >"$log"
-get -y -o APT::Status-Fd=1 -o Dpkg::Use-Pty=0 install "$@" | show_progress || complain
+get -y -o APT::Status-Fd=3 -o Dpkg::Use-Pty=0 install "$@" | show_progress || complain
