@@ -39,19 +39,6 @@ struct barrier {
 
 /* --- silent agents ------------------------------------------------------------------------- */
 
-static bool is_listed(const struct mirror_node *list, const char *name)
-{
-	uint32_t from = 0, to = list->count;
-	while (from < to) {
-		uint32_t at = from + (to - from) / 2;
-		int cmp = strcmp(name, list->names[at]);
-		if (cmp == 0) return true;
-		if (cmp < 0) to = at;
-		else from = at + 1;
-	}
-	return false;
-}
-
 static void silent_note(struct silent_agent **list, const char *agent, uint64_t now)
 {
 	for (struct silent_agent *s = *list; s; s = s->next) {
@@ -96,7 +83,7 @@ void barrier_note_silent(struct coordination *c)
 	if (agents->state == MIRROR_PENDING || live->state == MIRROR_PENDING) return;
 	for (struct silent_agent *s = c->silent; s; s = s->next) s->listed = false;
 	for (uint32_t i = 0; i < agents->count; i++)
-		if (!is_listed(live, agents->names[i]))
+		if (!mirror_lists(live, agents->names[i]))
 			silent_note(&c->silent, agents->names[i], clock_boot_us());
 	silent_sweep(&c->silent);
 }
@@ -298,8 +285,9 @@ void barrier_ask(struct managed_pool *mp, struct barrier_result *b)
 	b->registered = agents->count;
 	for (struct silent_agent *s = mp->barrier->late; s; s = s->next) s->listed = false;
 	for (uint32_t i = 0; i < agents->count; i++)
-		if (!is_listed(passed, agents->names[i]))
-			barrier_count(mp, b, agents->names[i], is_listed(live, agents->names[i]));
+		if (!mirror_lists(passed, agents->names[i]))
+			barrier_count(mp, b, agents->names[i],
+				      mirror_lists(live, agents->names[i]));
 	silent_sweep(&mp->barrier->late);
 	b->acked = !b->pending && !b->missing;
 }

@@ -240,6 +240,19 @@ const struct mirror_node *mirror_list(struct mirror *m, const char *path)
 	return mirror_ask(m, ENTRY_LIST, path);
 }
 
+bool mirror_lists(const struct mirror_node *list, const char *name)
+{
+	uint32_t from = 0, to = list->count;
+	while (from < to) {
+		uint32_t at = from + (to - from) / 2;
+		int cmp = strcmp(name, list->names[at]);
+		if (cmp == 0) return true;
+		if (cmp < 0) to = at;
+		else from = at + 1;
+	}
+	return false;
+}
+
 void mirror_mark(struct mirror *m)
 {
 	m->round++;

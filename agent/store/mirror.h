@@ -35,6 +35,8 @@ struct mirror *mirror_new(struct io_loop *l, struct store *s, void (*on_change)(
 			  void *ctx);
 const struct mirror_node *mirror_data(struct mirror *m, const char *path);
 const struct mirror_node *mirror_list(struct mirror *m, const char *path);
+/* True if this result of mirror_list() has the name. */
+bool mirror_lists(const struct mirror_node *list, const char *name);
 /* What is known of it is not enough: pending until it has been read from now on. For what must not
  * be older than a write of our own that has just succeeded. */
 void mirror_refresh(struct mirror *m, const char *path);

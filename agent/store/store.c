@@ -5,6 +5,21 @@
 #include "agent/store/store_backend.h"
 #include "common/base/memory.h"
 
+uint64_t store_call_count(const struct store *s)
+{
+	return s->call_count;
+}
+
+bool store_has_answered(const struct store *s, uint64_t count)
+{
+	const struct store_call *c;
+	TAILQ_FOREACH (c, &s->pending, entry)
+		if (c->number < count) return false;
+	TAILQ_FOREACH (c, &s->finished, entry)
+		if (c->number < count) return false;
+	return true;
+}
+
 const char *store_rc_text(enum store_rc rc)
 {
 	switch (rc) {

@@ -6,7 +6,9 @@
  *            within store_free). While not connected, calls fail with STORE_AWAY at once.
  * Watches:   tell only that something has changed, at a path or one of its children, and only once:
  *            read again with `watch` set. A path may be watched that does not exist yet. After a
- *            new session or a reconnection, on_session tells to read everything again.
+ *            new session or a reconnection, on_session tells to read everything again. A change may
+ *            be told that has not happened. Among many watched children of one node, a change may
+ *            be told seconds late: see zk_watches.h.
  * Paths:     as "pools/alpha/state", "" is the root; one leading '/' is taken off. What the store
  *            gives back never has it. No name may be empty, begin with '.' or hold control
  *            characters; in a directory of files it also may not begin with '#', end with '~' or
@@ -88,6 +90,11 @@ void store_create(struct store *s, const char *path, struct slice data, uint32_t
 void store_delete(struct store *s, const char *path, int32_t version, store_done_fn fn, void *ctx);
 /* After it, reads see everything that was written before it, by anybody. */
 void store_sync(struct store *s, store_done_fn fn, void *ctx);
+
+/* How many calls have been made so far. */
+uint64_t store_call_count(const struct store *s);
+/* True if the callbacks of the first `count` calls have all run. Not from within a callback. */
+bool store_has_answered(const struct store *s, uint64_t count);
 
 const char *store_rc_text(enum store_rc rc);
 

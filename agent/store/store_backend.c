@@ -63,6 +63,7 @@ void store_init(struct store *s, const struct store_ops *ops, struct io_loop *l,
 struct store_call *store_call_new(struct store *s, enum store_op op, const char *path)
 {
 	struct store_call *c = xcalloc(1, sizeof(*c));
+	c->number = s->call_count++;
 	c->op = op;
 	memcpy(c->path, path, strlen(path) + 1);
 	c->version = STORE_ANY_VERSION;

@@ -17,6 +17,7 @@ enum store_op { STORE_GET, STORE_LIST, STORE_PUT, STORE_CREATE, STORE_DELETE, ST
 
 struct store_call {
 	TAILQ_ENTRY(store_call) entry; /* in pending, or in finished */
+	uint64_t number;	       /* counts the calls of its store */
 	enum store_op op;
 	char path[STORE_PATH_MAX];
 	bool watch;
@@ -54,6 +55,7 @@ struct store {
 	const struct store_ops *ops;
 	struct store_events events;
 	struct store_calls pending, finished;
+	uint64_t call_count;
 	struct io_timer later;
 };
 

@@ -3,10 +3,10 @@
  *	opening -> connecting <-> connected -> ready (the chroot exists, the caller was told)
  *	              ^ lost ________________/
  *
- * The library reconnects by itself and keeps the session while it can. When it cannot (expired, or
- * the digest was refused) the handle is dropped with all its calls, and after a while of jitter the
- * next one is opened. The chroot is put before every path here, not by the library, so that it can
- * be made over the same handle.
+ * The library reconnects by itself and keeps the session while it can. When it cannot (expired, the
+ * digest was refused, or each connection breaks) the handle is dropped with all its calls, and
+ *after a while of jitter the next one is opened. The chroot is put before every path here, not by
+ *the library, so that it can be made over the same handle.
  */
 #include "agent/store/store_zk.h"
 
@@ -20,6 +20,7 @@
 
 #include "agent/store/store_backend.h"
 #include "agent/store/zk_addresses.h"
+#include "agent/store/zk_watches.h"
 #include "common/base/clock.h"
 #include "common/base/crash.h"
 #include "common/base/log.h"
@@ -41,7 +42,7 @@
 enum zk_mail {
 	ZK_OPENED,    /* p: zhandle_t *, or NULL with an errno in fd; auth is added */
 	ZK_SESSION,   /* fd: the new state (ZOO_*_STATE); id: of the session       */
-	ZK_CHANGED,   /* p: the path, malloc'ed: now the receiver's                */
+	ZK_CHANGED,   /* p: the path, malloc'ed: now the receiver's; fd: ZOO_*_EVENT */
 	ZK_REPLY,     /* p: struct zk_ticket, now the receiver's                    */
 	ZK_ADDRESSES, /* p: see zk_addresses.h; of no generation */
 };
@@ -100,8 +101,9 @@ enum {
 	ZK_RETRY_MIN_US = 100000,
 	ZK_RETRY_MAX_US = 10000000,
 	ZK_CLOSE_WAIT_US = 1500000,
-	ZK_STALE_SESSIONS = 3, /* session timeouts without connection; see zk_lost() */
-	ZK_PARENT_ROUNDS = 3,  /* somebody may be deleting what we make */
+	ZK_STALE_SESSIONS = 3,	  /* session timeouts without connection; see zk_lost() */
+	ZK_BRIEF_CONNECTIONS = 5, /* in a row; see zk_is_unsteady() */
+	ZK_PARENT_ROUNDS = 3,	  /* somebody may be deleting what we make */
 	ZK_PATH_MAX = 2 * STORE_PATH_MAX,
 };
 
@@ -124,7 +126,11 @@ struct store_zk {
 	int64_t session;
 	uint32_t failures; /* since a session was made */
 	uint32_t session_ms;
-	struct io_timer retry, stale;
+	uint64_t connected_us;	 /* when the present connection began */
+	uint32_t brief_count;	 /* connections in a row that broke soon */
+	uint64_t brief_since_us; /* when the first of them began */
+	struct zk_watches *watches;
+	struct io_timer retry, stale, tick;
 };
 
 static void zk_begin(struct store_zk *z, struct store_call *c);
@@ -175,6 +181,8 @@ static void zk_drop(struct store_zk *z)
 	z->h = NULL;
 	z->zh = NULL;
 	z->session = 0;
+	z->brief_count = 0;
+	zk_watches_clear(z->watches);
 	z->generation++;
 	z->connected = z->ready = false;
 	store_calls_fail(&z->s);
@@ -196,6 +204,17 @@ static void zk_renew(struct store_zk *z, const char *why)
 	zk_lost(z);
 	zk_drop(z);
 	zk_retry_later(z);
+}
+
+/* The connection has just broken. Each new one keeps the session alive, and with it our place in
+ * the election, even if it breaks before any work is done. True: that has lasted too long. */
+static bool zk_is_unsteady(struct store_zk *z)
+{
+	const uint64_t now = clock_now_us(), session_us = z->session_ms * 1000ull;
+	if (now - z->connected_us >= session_us / 2) z->brief_count = 0;
+	else if (z->brief_count++ == 0) z->brief_since_us = z->connected_us;
+	return z->brief_count >= ZK_BRIEF_CONNECTIONS &&
+	       now - z->brief_since_us >= ZK_STALE_SESSIONS * session_us;
 }
 
 static void zk_on_stale(int fd, short what, void *owner)
@@ -322,6 +341,69 @@ static int zk_create(struct store_zk *z, struct store_call *c, const char *path,
 			    mode, zk_on_made, t);
 }
 
+/* --- watches ------------------------------------------------------------------------------- */
+
+static enum zk_watch_kind zk_kind_of(const struct store_call *c)
+{
+	return c->op == STORE_LIST ? ZK_WATCH_CHILDREN : ZK_WATCH_DATA;
+}
+
+static void zk_admit_watch(struct store_zk *z, struct store_call *c)
+{
+	char path[ZK_PATH_MAX];
+	zk_path(z, c, path);
+	c->watch = zk_watches_admit(z->watches, zk_kind_of(c), path);
+}
+
+/* The call has ended. After an error an earlier watch may still be set, so that stays noted. */
+static void zk_note_watch(struct store_zk *z, const struct store_call *c, int rc)
+{
+	char path[ZK_PATH_MAX];
+	zk_path(z, c, path);
+	if (rc == ZOK) zk_watches_note(z->watches, zk_kind_of(c), path);
+	if (rc != ZNONODE) return;
+	zk_watches_forget(z->watches, ZK_WATCH_CHILDREN, path);
+	zk_watches_note(z->watches, ZK_WATCH_DATA, path);
+}
+
+static void zk_tell_change(void *ctx, const char *path)
+{
+	struct store_zk *z = ctx;
+	if (z->s.events.on_change) z->s.events.on_change(z->s.events.ctx, zk_strip(z, path));
+}
+
+static void zk_on_fired(struct store_zk *z, int event, const char *path)
+{
+	if (event != ZOO_CHILD_EVENT) zk_watches_forget(z->watches, ZK_WATCH_DATA, path);
+	if (event == ZOO_CHILD_EVENT || event == ZOO_DELETED_EVENT)
+		zk_watches_forget(z->watches, ZK_WATCH_CHILDREN, path);
+	zk_tell_change(z, path);
+}
+
+static void zk_on_removed(int rc, const void *data)
+{
+	(void)rc, (void)data;
+}
+
+static void zk_remove_watch(void *ctx, enum zk_watch_kind kind, const char *path)
+{
+	struct store_zk *z = ctx;
+	/* The header has one `*` too many: the library calls this pointer as the function. */
+	void_completion_t *done = (void_completion_t *)(void *)zk_on_removed;
+	zoo_aremove_all_watches(
+	    z->zh, path, kind == ZK_WATCH_DATA ? ZWATCHTYPE_DATA : ZWATCHTYPE_CHILD, 0, done, NULL);
+}
+
+static void zk_on_tick(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct store_zk *z = owner;
+	if (z->ready) zk_watches_tick(z->watches);
+	io_timer_set(&z->tick, ZK_WATCHES_TICK_US);
+}
+
+/* --- sending calls, and their replies ------------------------------------------------------ */
+
 static void zk_begin(struct store_zk *z, struct store_call *c)
 {
 	char path[ZK_PATH_MAX];
@@ -348,6 +430,7 @@ static void zk_begin(struct store_zk *z, struct store_call *c)
 static void zk_start(struct store *s, struct store_call *c)
 {
 	struct store_zk *z = (struct store_zk *)s;
+	if (z->ready && c->watch) zk_admit_watch(z, c);
 	if (z->ready) zk_begin(z, c);
 	else store_call_finish(s, c, STORE_AWAY);
 }
@@ -410,6 +493,7 @@ static void zk_on_reply(struct store_zk *z, struct zk_ticket *t)
 	struct store_call *c = t->call;
 	if (!zk_go_on(z, c, t->rc)) {
 		enum store_rc rc = zk_rc(t->rc);
+		if (c->watch) zk_note_watch(z, c, t->rc);
 		/* the parents were asked for: only a refusal keeps them away */
 		if (rc == STORE_NO_NODE && c->flags & STORE_PARENTS) rc = STORE_REFUSED;
 		if (t->has_stat)
@@ -458,6 +542,7 @@ static void zk_on_state(struct store_zk *z, const struct mail *m)
 	if (m->fd == ZOO_CONNECTED_STATE) {
 		io_timer_stop(&z->stale);
 		z->connected = true;
+		z->connected_us = clock_now_us();
 		zk_addresses_set_connected(z->lookup, true);
 		z->session = (int64_t)m->id;
 		zk_prepare(z);
@@ -465,6 +550,8 @@ static void zk_on_state(struct store_zk *z, const struct mail *m)
 		zk_renew(z, "the session has expired");
 	} else if (m->fd == ZOO_AUTH_FAILED_STATE) {
 		zk_renew(z, "the digest was refused");
+	} else if (z->connected && zk_is_unsteady(z)) {
+		zk_renew(z, "each connection breaks at once");
 	} else {
 		zk_lost(z);
 		zk_pass_addresses(z);
@@ -495,8 +582,7 @@ static void zk_on_mail(void *owner, const struct mail *m)
 		if (!old) zk_on_state(z, m);
 		return;
 	case ZK_CHANGED:
-		if (!old && z->s.events.on_change)
-			z->s.events.on_change(z->s.events.ctx, zk_strip(z, m->p));
+		if (!old) zk_on_fired(z, m->fd, m->p);
 		free(m->p);
 		return;
 	case ZK_REPLY:
@@ -513,10 +599,12 @@ static void zk_free(struct store *s)
 	struct store_zk *z = (struct store_zk *)s;
 	io_timer_stop(&z->retry);
 	io_timer_stop(&z->stale);
+	io_timer_stop(&z->tick);
 	if (z->h) zk_drop(z);
 	zk_addresses_free(&z->lookup);
 	if (z->keeper) zk_keeper_end(z->keeper, ZK_CLOSE_WAIT_US);
 	mailbox_fini(&z->box);
+	zk_watches_free(&z->watches);
 	free(z->addresses);
 }
 
@@ -577,6 +665,10 @@ enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest
 	z->session_ms = session_ms;
 	io_timer_init(&z->retry, l, zk_on_retry, z);
 	io_timer_init(&z->stale, l, zk_on_stale, z);
+	io_timer_init(&z->tick, l, zk_on_tick, z);
+	io_timer_set(&z->tick, ZK_WATCHES_TICK_US);
+	z->watches =
+	    zk_watches_new(&(struct zk_watches_events){ zk_remove_watch, zk_tell_change, z });
 	z->digest = digest != NULL;
 	z->keeper = zk_keeper_new(&(struct zk_config){ (char *)digest, session_ms }, &z->box);
 	if (z->keeper) z->lookup = zk_addresses_new(hosts, &z->box, ZK_ADDRESSES);
@@ -654,7 +746,8 @@ static void zk_on_changed(zhandle_t *zh, int type, int state, const char *path, 
 	/* every watcher hears of the session too; zk_on_session has told that */
 	if (type == ZOO_SESSION_EVENT || type == ZOO_NOTWATCHING_EVENT) return;
 	char *copy = xstrdup(path);
-	if (!zk_handle_post(handle, &(struct mail){ .kind = ZK_CHANGED, .p = copy })) free(copy);
+	if (!zk_handle_post(handle, &(struct mail){ .kind = ZK_CHANGED, .fd = type, .p = copy }))
+		free(copy);
 }
 
 static void zk_log(const char *line)
