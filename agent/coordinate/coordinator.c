@@ -19,12 +19,17 @@
 #include "common/base/mutation.h"
 #include "common/model/pool/copies_report.h"
 
-enum { YIELD_AGAIN_US = 60000000 };
+enum { YIELD_AGAIN_US = 60000000, UNABLE_MS = 5000, FREE_AFTER_MS = 1000 };
 
 struct coordinator {
 	struct coordination shared; /* all that the parts see */
 	struct routes_log routes;
+	/* Removed pools. The first `removed_calls` calls of the store may still call back into
+	 * them. */
+	struct managed_pool *removed;
+	uint64_t removed_calls;
 	uint64_t yielded_us; /* when we last let another agent be elected; monotonic */
+	uint64_t unread_us;  /* since when `cluster` or `pools` has not arrived; 0: both have */
 };
 
 /* --- gauges -------------------------------------------------------------------------------- */
@@ -101,6 +106,45 @@ static void pool_free(struct managed_pool *mp)
 	managed_pool_free(mp);
 }
 
+static void pools_free(struct managed_pool **list)
+{
+	while (*list) {
+		struct managed_pool *mp = *list;
+		*list = mp->next;
+		pool_free(mp);
+	}
+}
+
+/* `listed`: the pools of the tree. A pool that has vanished without a tombstone is not removed. */
+static bool pool_is_removed(const struct managed_pool *mp, const struct mirror_node *listed)
+{
+	return !mp->has_spec && !mp->has_state && !mp->behind && !mp->spec_loss.had_spec &&
+	       !mp->spec_loss.missing_us && !mp->writing && !mp->status->writing &&
+	       !mirror_lists(listed, mp->name);
+}
+
+static void coordinator_free_removed(struct coordinator *coordinator,
+				     const struct mirror_node *listed)
+{
+	struct coordination *c = &coordinator->shared;
+	if (coordinator->removed && store_has_answered(c->store, coordinator->removed_calls))
+		pools_free(&coordinator->removed);
+	for (struct managed_pool **at = &c->pools; *at;) {
+		struct managed_pool *mp = *at;
+		if (!pool_is_removed(mp, listed)) {
+			at = &mp->next;
+			continue;
+		}
+		log_info("pool %s is gone from the tree", mp->name);
+		pool_forget(mp);
+		*at = mp->next;
+		mp->next = coordinator->removed;
+		coordinator->removed = mp;
+		coordinator->removed_calls = store_call_count(c->store);
+	}
+	if (coordinator->removed) coordination_run_in(c, FREE_AFTER_MS);
+}
+
 static bool read_cluster(struct coordination *c)
 {
 	const struct mirror_node *n = mirror_data(c->mirror, "cluster");
@@ -115,7 +159,7 @@ static bool read_cluster(struct coordination *c)
 	return c->lineage[0] != 0;
 }
 
-/* Some state may only be written by a newer program: let an agent of that version be elected. */
+/* Let another agent be elected: a newer program, or one that the store lets work. */
 static void coordinator_stand_back(struct coordinator *c)
 {
 	const struct coordinator_events *events = &c->shared.events;
@@ -123,6 +167,26 @@ static void coordinator_stand_back(struct coordinator *c)
 	if (!events->stand_back || (c->yielded_us && now - c->yielded_us < YIELD_AGAIN_US)) return;
 	c->yielded_us = now;
 	events->stand_back(events->ctx);
+}
+
+/* The store may refuse this agent alone, for example if it has another digest. */
+static void coordinator_check_able(struct coordinator *coordinator)
+{
+	struct coordination *c = &coordinator->shared;
+	const uint64_t now = clock_now_us();
+	const bool has_read = mirror_data(c->mirror, "cluster")->state != MIRROR_PENDING &&
+			      mirror_list(c->mirror, "pools")->state != MIRROR_PENDING;
+	if (has_read) coordinator->unread_us = 0;
+	else if (!coordinator->unread_us) coordinator->unread_us = now;
+	if (!has_read) coordination_run_in(c, UNABLE_MS);
+	const uint64_t ms =
+	    has_read ? coordination_refused_ms(c) : (now - coordinator->unread_us) / 1000;
+	if (ms < UNABLE_MS) return;
+	const uint64_t yielded_us = coordinator->yielded_us;
+	coordinator_stand_back(coordinator);
+	if (coordinator->yielded_us != yielded_us)
+		log_error("cannot coordinate: the store does not let this agent %s",
+			  has_read ? "write" : "read");
 }
 
 static void coordinator_pass(void *ctx)
@@ -140,10 +204,12 @@ static void coordinator_pass(void *ctx)
 			if (!managed_pool_find(c, pools->names[i])) pool_add(c, pools->names[i]);
 		c->outdated = false;
 		for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_pass(mp);
+		coordinator_free_removed(coordinator, pools);
 		barrier_deregister_silent(c);
 		routes_log_note(&coordinator->routes, c);
 		if (c->outdated) coordinator_stand_back(coordinator);
 	}
+	coordinator_check_able(coordinator);
 	mirror_sweep(c->mirror);
 	coordination_end_pass(c);
 }
@@ -171,6 +237,7 @@ void coordinator_elect(struct coordinator *coordinator, bool elected)
 	struct coordination *c = &coordinator->shared;
 	coordination_elect(c, elected);
 	if (elected) failpoint("elected");
+	coordinator->unread_us = 0;
 	routes_log_forget(&coordinator->routes);
 	barrier_forget_silent(c);
 	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_forget(mp);
@@ -202,11 +269,8 @@ void coordinator_free(struct coordinator **c)
 {
 	if (!*c) return;
 	struct coordination *shared = &(*c)->shared;
-	while (shared->pools) {
-		struct managed_pool *mp = shared->pools;
-		shared->pools = mp->next;
-		pool_free(mp);
-	}
+	pools_free(&shared->pools);
+	pools_free(&(*c)->removed);
 	barrier_forget_silent(shared);
 	routes_log_forget(&(*c)->routes);
 	coordination_fini(shared);

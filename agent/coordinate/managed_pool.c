@@ -139,7 +139,7 @@ void coordination_elect(struct coordination *c, bool elected)
 	snprintf(c->leadership.token, sizeof(c->leadership.token), "%016llx%016llx",
 		 (unsigned long long)token[0], (unsigned long long)token[1]);
 	c->elected = elected;
-	c->confirmed_us = 0;
+	c->confirmed_us = c->refused_us = 0;
 }
 
 /* --- decisions ----------------------------------------------------------------------------- */
@@ -328,6 +328,9 @@ static void commit_on_done(void *ctx, enum store_rc rc)
 {
 	struct managed_pool *mp = ctx;
 	mp->writing = false;
+	if (rc != STORE_REFUSED) mp->c->refused_us = 0;
+	else if (!mp->c->refused_us) mp->c->refused_us = clock_now_us();
+	mp->c->last_refused_us = clock_now_us();
 	if (rc == STORE_OK) commit_succeeded(mp);
 	mp->failpoint_after = NULL;
 	mp->delete_wish_after = false;
@@ -339,6 +342,12 @@ static void commit_on_done(void *ctx, enum store_rc rc)
 	}
 	decisions_end(mp, rc == STORE_OK);
 	managed_pool_run_in(mp, rc == STORE_OK ? 0 : WRITE_FAILED_MS);
+}
+
+uint64_t coordination_refused_ms(const struct coordination *c)
+{
+	const bool is_recent = clock_now_us() - c->last_refused_us < LASTS_MS * 1000;
+	return c->refused_us && is_recent ? (c->last_refused_us - c->refused_us) / 1000 : 0;
 }
 
 struct chain *managed_pool_chain(struct managed_pool *mp)

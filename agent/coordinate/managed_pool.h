@@ -45,8 +45,8 @@ struct coordinator_events {
 	 * of them at once, and so no other agent has to write counters to the store. May be NULL.
 	 */
 	int (*hit_percent)(void *ctx, const char *pool);
-	/* Some state may only be written by a newer program: let another agent be elected. May be
-	 * NULL. */
+	/* Some state may only be written by a newer program, or the store refuses this agent: let
+	 * another agent be elected. May be NULL. */
 	void (*stand_back)(void *ctx);
 	void *ctx;
 	const struct serial_memory *serials; /* may be NULL */
@@ -80,6 +80,7 @@ struct coordination {
 	uint64_t pass_count;
 	struct managed_pool *passing; /* whose turn it is in this pass; or NULL */
 	/* managed_pool.c alone. */
+	uint64_t refused_us, last_refused_us; /* the first and last of a row of refused states */
 	uint64_t all_due_us; /* every pool gets a turn then; 0: nobody has asked for that */
 	void (*pass)(void *ctx);
 	void *pass_ctx;
@@ -103,6 +104,8 @@ void coordination_run_in(struct coordination *c, uint64_t in_ms);
 void coordination_begin_pass(struct coordination *c);
 /* At its end: set the timer for the next pool that wants a turn. */
 void coordination_end_pass(struct coordination *c);
+/* For how long the store has refused to write states, for lack of permission; 0: it has not. */
+uint64_t coordination_refused_ms(const struct coordination *c);
 /* Does this agent certainly still lead? False also when that has not been confirmed of late, so
  * call coordination_confirm_leadership() first, and come back. */
 bool coordination_leads(const struct coordination *c);
