@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/coordinate/dns_spelling.h"
 #include "agent/coordinate/dropped_servers.h"
 #include "agent/coordinate/options.h"
 #include "common/base/log.h"
@@ -13,7 +14,8 @@ enum { WARNING_MAX = 600 };
 
 struct dns_spec {
 	struct dns_watch *watch;
-	struct server_set servers; /* what the spec is to have; empty: not known yet */
+	struct server_set servers;  /* what the spec is to have; empty: not known yet */
+	struct server_set followed; /* the latest answer, if it names just those; else empty */
 	struct dropped_server *dropped;
 	char warning[WARNING_MAX];
 };
@@ -23,9 +25,9 @@ static void on_news(void *ctx)
 {
 	struct managed_pool *mp = ctx;
 	const struct dns_spec *d = mp->dns;
-	if (d->warning[0] != '\0' ||
-	    !server_set_equal(dns_watch_news(d->watch)->servers, d->servers) ||
-	    d->servers.count == 0)
+	const struct dns_news *news = dns_watch_news(d->watch);
+	if (d->warning[0] != '\0' || news->problem != NULL ||
+	    !server_set_equal(news->servers, d->followed) || d->followed.count == 0)
 		managed_pool_run_in(mp, 0);
 }
 
@@ -94,23 +96,36 @@ static bool is_turning_back(const struct managed_pool *mp)
 	return mp->state.undone[0] != '\0' && options_refusal(mp)->why[0] == '\0';
 }
 
+/* `found`: the servers of the news, as the ring is to spell them. */
+static void judge_servers(struct managed_pool *mp, const struct dns_news *news,
+			  struct server_set found)
+{
+	struct dns_spec *d = mp->dns;
+	const bool is_first = d->servers.count == 0;
+	if (found.count == 0 || server_set_equal(found, d->servers)) {
+		if (!news->is_flapping) set_warning(mp, NULL);
+	} else if (!is_first && !news->is_settled) {
+		set_warning(mp, news->is_flapping ? "the answer of DNS has not settled yet" : NULL);
+	} else if (!shrinks_too_much(mp, found) && !is_turning_back(mp)) {
+		set_warning(mp, NULL);
+		set_servers(d, found);
+		log_notice("pool %s: DNS names %u server%s", mp->name, d->servers.count,
+			   d->servers.count == 1 ? "" : "s");
+	}
+	if (server_set_equal(found, d->servers)) d->followed = server_set_copy(news->servers);
+}
+
 static void judge_answer(struct managed_pool *mp)
 {
 	struct dns_spec *d = mp->dns;
 	const struct dns_news *news = dns_watch_news(d->watch);
-	const bool is_first = d->servers.count == 0;
-	if (news->problem != NULL) {
-		set_warning(mp, news->problem);
-	} else if (news->servers.count == 0 || server_set_equal(news->servers, d->servers)) {
-		if (!news->is_flapping) set_warning(mp, NULL);
-	} else if (!is_first && !news->is_settled) {
-		set_warning(mp, news->is_flapping ? "the answer of DNS has not settled yet" : NULL);
-	} else if (!shrinks_too_much(mp, news->servers) && !is_turning_back(mp)) {
-		set_warning(mp, NULL);
-		set_servers(d, news->servers);
-		log_notice("pool %s: DNS names %u server%s", mp->name, d->servers.count,
-			   d->servers.count == 1 ? "" : "s");
-	}
+	struct server_set found = server_set_copy(news->servers);
+	server_set_fini(&d->followed);
+	if (news->problem != NULL) set_warning(mp, news->problem);
+	else if (dns_watch_source(d->watch)->srv == NULL ||
+		 dns_spelling_apply(mp, d->servers, &found))
+		judge_servers(mp, news, found);
+	server_set_fini(&found);
 }
 
 /* The servers that the pool has, or is getting. False: they have not been read yet. */
@@ -173,6 +188,7 @@ void dns_spec_forget(struct managed_pool *mp)
 	dns_watch_free(&mp->dns->watch);
 	dropped_servers_free(&mp->dns->dropped);
 	server_set_fini(&mp->dns->servers);
+	server_set_fini(&mp->dns->followed);
 	free(mp->dns);
 	mp->dns = NULL;
 }

@@ -24,3 +24,23 @@ enum old_programs old_programs_find(struct mirror *m, const struct pool_spec *wa
 	if (pending) return OLD_PROGRAMS_NOT_READ_YET;
 	return found ? OLD_PROGRAMS_FOUND : OLD_PROGRAMS_NONE;
 }
+
+enum old_programs old_programs_without_final_dot(struct mirror *m)
+{
+	char path[STORE_PATH_MAX];
+	const struct mirror_node *agents = mirror_list(m, "agents");
+	bool pending = agents->state == MIRROR_PENDING, found = false;
+	for (uint32_t i = 0; i < agents->count && !found; i++) {
+		snprintf(path, sizeof(path), "agents/%.255s", agents->names[i]);
+		const struct mirror_node *n = mirror_data(m, path);
+		pending |= n->state == MIRROR_PENDING;
+		json_t *doc =
+		    n->state == MIRROR_OK ? json_loadb(n->data.p, n->data.n, 0, NULL) : NULL;
+		/* An empty registration is about to be deleted. */
+		found =
+		    json_object_size(doc) > 0 && !json_is_true(json_object_get(doc, "final_dot"));
+		json_decref(doc);
+	}
+	if (found) return OLD_PROGRAMS_FOUND;
+	return pending ? OLD_PROGRAMS_NOT_READ_YET : OLD_PROGRAMS_NONE;
+}

@@ -16,16 +16,18 @@
 #include <stdint.h>
 
 struct host_faults {
-	json_t *heard;	   /* {PROXY: {"at_us", "faults"}} of the proxies that have some */
-	json_t *report;	   /* {POOL: REPORT}, see fault_list.h; NULL: there is no fault */
-	uint64_t made_us;  /* when `report` last changed */
-	uint64_t pause_us; /* a new share alone waits so long after that */
+	json_t
+	    *heard; /* {PROXY: {"at_us", "faults", "dns_warnings"}} of the proxies that have some */
+	json_t *report;	      /* {POOL: REPORT}, see fault_list.h; NULL: there is no fault */
+	json_t *dns_warnings; /* {POOL: TEXT}; may be NULL */
+	uint64_t made_us;     /* when `report` last changed */
+	uint64_t pause_us;    /* a new share alone waits so long after that */
 };
 
 /* Takes the event "health" of a proxy. */
 void host_faults_note(struct host_faults *h, const char *proxy, const json_t *event,
 		      uint64_t now_us);
-/* Bring h->report up to date. It forgets proxies that have gone silent. */
+/* Bring h->report and h->dns_warnings up to date. It forgets proxies that have gone silent. */
 void host_faults_update(struct host_faults *h, uint64_t now_us);
 void host_faults_fini(struct host_faults *h);
 

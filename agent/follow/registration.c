@@ -44,6 +44,16 @@ static json_t *report_proxies(const struct registration *r)
 	return list;
 }
 
+/* True if the programs of this host can use a server's name with a final dot. */
+static bool report_final_dot(const struct registration *r)
+{
+	struct push_proxy proxies[PUSH_PROXIES_MAX];
+	const uint32_t count = push_list(r->host->push, proxies, PUSH_PROXIES_MAX);
+	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++)
+		if (proxies[i].lacks_final_dot) return false;
+	return true;
+}
+
 /* The highest of all pools, and the lineage that it counts in: what a tree that was made anew or
  * restored has to go beyond before we follow it. */
 static uint64_t report_epoch(const struct registration *r, const char **lineage_out)
@@ -71,7 +81,10 @@ static void report_self(struct registration *r)
 	    (json_int_t)epoch, "problem", problem ? json_cut_text(problem) : json_null(), "armed",
 	    r->armed, "proxies", report_proxies(r));
 	json_object_set_new(doc, "ring_format", json_integer(RING_BODY_FORMAT));
+	json_object_set_new(doc, "final_dot", json_boolean(report_final_dot(r)));
 	if (r->faults.report) json_object_set(doc, "faults", r->faults.report);
+	if (json_object_size(r->faults.dns_warnings) > 0)
+		json_object_set(doc, "dns_warnings", r->faults.dns_warnings);
 	if (json_array_size(r->dead.report) > 0)
 		json_object_set(doc, "dead_proxies", r->dead.report);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
@@ -148,8 +161,29 @@ static void report_barrier(struct registration *r, const struct reader_pool *p, 
 	if (is_new) keeper_set(r->host->keeper, path, slice_of(text), true);
 	/* The state was written again: the pool's nodes may have been deleted before, ours too. */
 	keeper_check(r->host->keeper, path, p->mzxid);
-	if (is_new)
-		keeper_each(r->host->keeper, prefix, report_drop_stale, &(struct stale){ r, path });
+	if (!is_new) return;
+	keeper_each(r->host->keeper, prefix, report_drop_stale, &(struct stale){ r, path });
+	if (!r->acked) r->acked = json_object();
+	json_object_set_new(r->acked, p->name, json_true());
+}
+
+/* Or the keeper would make their nodes again in each new session. */
+static void report_drop_removed(struct registration *r)
+{
+	char prefix[STORE_PATH_MAX];
+	const char *pool;
+	json_t *value;
+	void *next;
+	if (r->dropped_version == reader_version(r->host->reader)) return;
+	r->dropped_version = reader_version(r->host->reader);
+	json_object_foreach_safe(r->acked, next, pool, value)
+	{
+		if (reader_pool_named(r->host->reader, pool)) continue;
+		pool_path(prefix, pool, "barrier/");
+		keeper_each(r->host->keeper, prefix, report_drop_stale, &(struct stale){ r, "" });
+		json_object_del(r->armed, pool);
+		json_object_del(r->acked, pool);
+	}
 }
 
 /* Nothing routed by an older topology is in flight on this host: say so for each pool. */
@@ -167,6 +201,7 @@ static void report_barriers(struct registration *r)
 
 void registration_update(struct registration *r)
 {
+	report_drop_removed(r);
 	/* From the cache, nothing is known of what the others run by now. */
 	if (r->host->connected && reader_confirmed_us(r->host->reader)) report_barriers(r);
 	host_faults_update(&r->faults, clock_now_us());
@@ -177,6 +212,7 @@ void registration_update(struct registration *r)
 void registration_fini(struct registration *r)
 {
 	json_decref(r->armed);
+	json_decref(r->acked);
 	host_faults_fini(&r->faults);
 	dead_proxies_fini(&r->dead);
 }

@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
+#include "common/net/dns_call.h"
 #include "common/net/net.h"
 
 enum { REFRESH_S = 30, RETRY_S = 1 };
@@ -49,7 +50,7 @@ static int host_look_up(const struct zk_host *h, struct scratch *out)
 {
 	const struct addrinfo hints = { .ai_flags = AI_ADDRCONFIG, .ai_socktype = SOCK_STREAM };
 	struct addrinfo *list = NULL;
-	const int rc = getaddrinfo(h->name, NULL, &hints, &list);
+	const int rc = dns_call_addresses(DNS_AS_CONFIGURED, h->name, NULL, &hints, &list);
 	if (rc != 0) return rc;
 	for (const struct addrinfo *one = list; one; one = one->ai_next) {
 		char text[NI_MAXHOST];

@@ -10,17 +10,20 @@
 #include "common/model/pool/pool_text.h"
 #include "common/model/topology_message.h"
 
-/* {POOL: REPORT} of all proxies. An older proxy does not know the method. */
+/* {"faults": {POOL: REPORT}, "dns_warnings": {POOL: TEXT}} of all proxies. An older proxy does not
+ * know the method. */
 static json_t *read_faults(const struct local_question *q)
 {
 	struct err_at ignored;
 	json_t *answers = proxies_ask(q->paths, "faults", q->timeout_ms, &ignored);
-	json_t *sum = json_object(), *answer = NULL;
+	json_t *sum = json_object(), *dns = json_object(), *answer = NULL;
 	const char *path = NULL;
-	json_object_foreach (answers, path, answer)
+	json_object_foreach (answers, path, answer) {
 		fault_reports_add(sum, json_object_get(answer, "faults"), SIZE_MAX);
+		json_object_update(dns, json_object_get(answer, "dns_warnings"));
+	}
 	json_decref(answers);
-	return sum;
+	return json_pack("{s:o, s:o}", "faults", sum, "dns_warnings", dns);
 }
 
 static json_t *ejection_json(const struct pool_spec *pool, const struct server_spec *s,
@@ -95,8 +98,11 @@ static void add_pools(const struct local_question *q, const struct topology *t,
 		if (q->pool != NULL && strcmp(q->pool, spec->name) != 0) continue;
 		if (json_object_get(seen, spec->name) != NULL) continue;
 		json_object_set_new(seen, spec->name, json_true());
-		json_t *pool = pool_json(t, spec, json_object_get(faults, spec->name),
-					 json_object_get(q->traffic, spec->name));
+		json_t *pool = pool_json(
+		    t, spec, json_object_get(json_object_get(faults, "faults"), spec->name),
+		    json_object_get(q->traffic, spec->name));
+		json_t *dns = json_object_get(json_object_get(faults, "dns_warnings"), spec->name);
+		if (dns != NULL) json_object_set_new(pool, "warnings", json_pack("[O]", dns));
 		json_array_append_new(json_object_get(doc, "pools"), pool);
 		json_array_append_new(json_object_get(doc, "servers"),
 				      servers_of_proxy(spec, q->traffic, pool));

@@ -105,6 +105,25 @@ static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *p
 	json_object_set_new(pool, "failing_hosts", hosts);
 }
 
+/* One warning for all hosts: DNS usually fails for many at once. */
+static void add_dns_warning(const struct pool_view *v, const json_t *agents, json_t *pool)
+{
+	const char *text = "", *host = "";
+	const json_t *agent = NULL;
+	size_t i = 0, count = 0;
+	char more[sizeof(" and 18446744073709551615 more")] = "";
+	json_array_foreach (agents, i, agent) {
+		const char *told = out_string(json_object_get(agent, "dns_warnings"), v->name);
+		if (*told == '\0' || count++ > 0) continue;
+		text = told;
+		host = out_string(agent, "agent");
+	}
+	if (count > 1) snprintf(more, sizeof(more), " and %zu more", count - 1);
+	if (count > 0)
+		json_array_append_new(json_object_get(pool, "warnings"),
+				      json_sprintf("on %s%s: %s", host, more, text));
+}
+
 /* --- why a bad server stays in the ring ---------------------------------------------------- */
 
 static json_t *read_verdict(struct store_client *c, const char *pool)
@@ -245,6 +264,7 @@ void pool_faults_add(struct store_client *c, const struct pool_view *v, const js
 	json_object_set_new(pool, "faults", json_array());
 	add_hosts(v, json_object_get(report, "agents"), pool);
 	add_silent(c, v, report, pool);
+	add_dns_warning(v, json_object_get(report, "agents"), pool);
 }
 
 /* --- servers that are about to return ------------------------------------------------------ */

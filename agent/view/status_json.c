@@ -246,7 +246,7 @@ static json_t *pool_rejected(const struct pool_view *v)
 static json_t *told_list(const struct pool_view *v, const char *key)
 {
 	json_t *told = json_object_get(v->status, key);
-	return json_is_array(told) ? json_incref(told) : json_array();
+	return json_is_array(told) ? json_copy(told) : json_array();
 }
 
 /* {"where", "why"}; null: nothing is wrong. */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/net/dns_call.h"
 
 static const char no_answer[] = "DNS does not answer";
 static const char no_name[] = "DNS does not know the name";
@@ -66,47 +67,74 @@ const char *dns_read_srv(struct slice message, struct server_set *out)
 	return out->count > 0 ? NULL : no_server;
 }
 
-static const char *lookup_srv(const char *name, struct server_set *out)
+/* --- one question -------------------------------------------------------------------------- */
+
+/* Consul leaves out the records that do not fit into UDP, and does not say so. So an answer that
+ * may be that full is asked for again by TCP. Neither size would have fitted without EDNS. */
+enum { FULL_SRV_BYTES = DNS_EDNS_BYTES * 2 / 3, FULL_ADDRESS_COUNT = 32 };
+
+struct dns_question {
+	const struct dns_source *source;
+	int family; /* for `host` */
+	bool may_be_part;
+};
+
+static const char *ask_srv(struct dns_question *q, enum dns_transport transport,
+			   struct server_set *out)
 {
-	struct __res_state state = { 0 };
 	const char *why = no_answer;
-	if (res_ninit(&state) != 0) return "/etc/resolv.conf cannot be read";
 	char *answer = xmalloc(NS_MAXMSG);
-	const int n =
-	    res_nsearch(&state, name, ns_c_in, ns_t_srv, (unsigned char *)answer, NS_MAXMSG);
+	const int n = dns_call_srv(transport, q->source->srv, (unsigned char *)answer, NS_MAXMSG);
 	if (n >= 0) why = dns_read_srv((struct slice){ answer, (size_t)n }, out);
-	else if (state.res_h_errno == HOST_NOT_FOUND) why = no_name;
-	else if (state.res_h_errno == NO_DATA) why = no_server;
-	res_nclose(&state);
+	else if (h_errno == HOST_NOT_FOUND) why = no_name;
+	else if (h_errno == NO_DATA) why = no_server;
+	q->may_be_part = n > FULL_SRV_BYTES && n <= DNS_EDNS_BYTES;
 	free(answer);
 	return why;
 }
 
-/* --- addresses ----------------------------------------------------------------------------- */
-
-static const char *lookup_family(const struct dns_source *source, int family,
+static const char *ask_addresses(struct dns_question *q, enum dns_transport transport,
 				 struct server_set *out)
 {
-	const struct addrinfo hints = { .ai_family = family, .ai_socktype = SOCK_STREAM };
+	const struct addrinfo hints = { .ai_family = q->family, .ai_socktype = SOCK_STREAM };
 	struct addrinfo *list = NULL;
-	const int rc = getaddrinfo(source->host, NULL, &hints, &list);
-	if (rc == EAI_NONAME) return no_name;
+	const int rc = dns_call_addresses(transport, q->source->host, NULL, &hints, &list);
+	if (rc == EAI_NONAME && h_errno != NO_RECOVERY) return no_name;
 	if (rc != 0) return rc == EAI_NODATA ? no_server : no_answer;
 	for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
 		char host[NI_MAXHOST];
 		if (getnameinfo(a->ai_addr, a->ai_addrlen, host, sizeof(host), NULL, 0,
 				NI_NUMERICHOST) == 0)
-			server_set_add(out, host, source->port);
+			server_set_add(out, host, q->source->port);
 	}
 	freeaddrinfo(list);
 	server_set_sort(out);
+	q->may_be_part = out->count >= FULL_ADDRESS_COUNT;
 	return out->count > 0 ? NULL : no_server;
+}
+
+static const char *ask(struct dns_question *q, enum dns_transport transport, struct server_set *out)
+{
+	server_set_fini(out);
+	h_errno = 0;
+	return q->source->srv != NULL ? ask_srv(q, transport, out)
+				      : ask_addresses(q, transport, out);
+}
+
+/* Without EDNS, Consul gives three records by UDP. So plain UDP is only for a server that has
+ * refused EDNS, and never for one whose answer was lost. */
+static const char *ask_for_all(const struct dns_source *source, int family, struct server_set *out)
+{
+	struct dns_question q = { .source = source, .family = family };
+	const char *why = ask(&q, DNS_EDNS, out);
+	if (why == no_answer && h_errno == NO_RECOVERY) return ask(&q, DNS_AS_CONFIGURED, out);
+	return why == no_answer || q.may_be_part ? ask(&q, DNS_TCP, out) : why;
 }
 
 const char *dns_lookup(const struct dns_source *source, struct server_set *out)
 {
-	if (source->srv != NULL) return lookup_srv(source->srv, out);
 	/* Never both families: a machine with two addresses would be two servers. */
-	const char *why = lookup_family(source, AF_INET, out);
-	return why == NULL || why == no_answer ? why : lookup_family(source, AF_INET6, out);
+	const char *why = ask_for_all(source, AF_INET, out);
+	if (why == NULL || why == no_answer || source->srv != NULL) return why;
+	return ask_for_all(source, AF_INET6, out);
 }

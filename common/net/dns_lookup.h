@@ -1,10 +1,10 @@
 /* dns_lookup.h - ask DNS once for the servers of a pool.
  *
- * The C library asks, with the search list and the options of /etc/resolv.conf, and repeats a
- * question by TCP if the answer was truncated. An answer counts only if it is whole: a part of it
- * would look like a pool that has shrunk.
+ * The C library asks, with the search list and the options of /etc/resolv.conf. An answer counts
+ * only if it is whole: a part of it would look like a pool that has shrunk. So the question has
+ * EDNS, and is repeated by TCP if the answer is truncated, nearly fills a packet, or does not come.
  *
- * Threads:   any. dns_lookup() blocks for as long as DNS takes.
+ * Threads:   any. dns_lookup() blocks for as long as the timeouts of resolv.conf allow.
  * Ownership: the caller frees the servers with server_set_fini().
  * Errors:    a static text, and no servers.
  */

@@ -10,7 +10,8 @@
 #include "common/base/memory.h"
 #include "common/net/dns_lookup.h"
 
-enum { US_PER_MS = 1000 };
+/* A source of nsswitch.conf may have no deadline. After LATE_US the news say so. */
+enum { US_PER_MS = 1000, LATE_US = 30000000 };
 
 /* The watch and the thread have one reference each. */
 struct lookup_job {
@@ -123,6 +124,11 @@ static void watch_on_next(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct dns_watch *w = owner;
+	if (w->job != NULL) {
+		w->news.problem = "the lookup does not end";
+		w->on_news(w->ctx);
+		return;
+	}
 	w->job = job_start(&w->source);
 	if (w->job == NULL) {
 		watch_note(w, (struct server_set){ 0 },
@@ -132,6 +138,7 @@ static void watch_on_next(int fd, short what, void *owner)
 	}
 	io_watch_init(&w->done, w->loop, w->job->done_fd, watch_on_done, w);
 	io_watch_set(&w->done, IO_READ);
+	io_timer_set(&w->next, LATE_US);
 }
 
 struct dns_watch *dns_watch_new(struct io_loop *l, const struct dns_source *source,

@@ -18,7 +18,7 @@ struct dns_watch;
 /* The result of the latest lookup. Before the first one it has neither servers nor a problem. */
 struct dns_news {
 	struct server_set servers;
-	const char *problem; /* static: why there are no servers; NULL: none */
+	const char *problem; /* static: why the servers do not count; NULL: none */
 	bool is_settled;     /* all lookups have had this result for settle_ms */
 	bool is_flapping;    /* it is not settled, and came after a failure or after a result that
 			      * had not settled either. The first result counts as settled here */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/net/dns_call.h"
 #include "common/base/path_error.h"
 #include "common/model/config.h"
 #include "common/net/io.h"
@@ -340,10 +341,20 @@ void net_unlisten(int fd, const struct listen_spec *spec)
 /* --- TCP ----------------------------------------------------------------------------------- */
 
 /* `*what_out` names the call that failed. */
+/* [::] stands for all addresses of both families, also on a kernel that has no IPv6. */
+static int bind_without_ipv6(const struct sockaddr_in6 *wanted, bool reuseport)
+{
+	const struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = wanted->sin6_port };
+	if (!IN6_IS_ADDR_UNSPECIFIED(&wanted->sin6_addr)) return -1;
+	return io_bind((const struct sockaddr *)&any, sizeof(any), reuseport);
+}
+
 static int listen_one(const struct addrinfo *ai, int backlog, bool reuseport, const char **what_out)
 {
 	*what_out = "bind";
 	int fd = io_bind(ai->ai_addr, ai->ai_addrlen, reuseport);
+	if (fd < 0 && errno == EAFNOSUPPORT && ai->ai_family == AF_INET6)
+		fd = bind_without_ipv6((const struct sockaddr_in6 *)ai->ai_addr, reuseport);
 	if (fd < 0) return -1;
 	*what_out = "listen";
 	if (io_listen(fd, backlog) == 0) return fd;
@@ -368,7 +379,7 @@ enum err net_listen(const struct listen_spec *spec, int backlog, bool reuseport,
 	snprintf(service, sizeof(service), "%u", spec->port);
 	/* "" means every address; IPv4 first, as twemproxy's 0.0.0.0 */
 	const char *host = *spec->host ? spec->host : "0.0.0.0";
-	int g = getaddrinfo(host, service, &hints, &list);
+	int g = dns_call_addresses(DNS_AS_CONFIGURED, host, service, &hints, &list);
 	if (g != 0) return listen_fail(spec, what, gai_strerror(g), where_out);
 	int fd = -1, saved = 0;
 	for (const struct addrinfo *ai = list; ai && fd < 0; ai = ai->ai_next) {

@@ -15,6 +15,7 @@
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/net/dns_call.h"
 
 struct resolver_job {
 	STAILQ_ENTRY(resolver_job) link;
@@ -44,6 +45,7 @@ struct resolver_watch {
 	uint64_t serial;
 	bool is_running;       /* a helper thread has its job */
 	uint64_t began_us;     /* of the latest lookup */
+	uint64_t unfound_us;   /* when the first lookup since the last success began; or 0 */
 	uint64_t wanted_us;    /* a lookup has to begin then or later: resolver_refresh() */
 	uint32_t follow_up_ms; /* until the next lookup, if that is sooner than usual; or 0 */
 	struct resolver_answer answer;
@@ -69,7 +71,7 @@ static enum lookup_outcome resolver_getaddrinfo(const char *host, uint16_t port,
 	char service[6];
 	snprintf(service, sizeof(service), "%u", port);
 	errno = 0;
-	int g = getaddrinfo(host, service, &hints, &list);
+	int g = dns_call_addresses(DNS_AS_CONFIGURED, host, service, &hints, &list);
 	if (g != 0) {
 		/* glibc may call a name unknown when it could not even open /etc/hosts. */
 		const bool is_ours = errno == EMFILE || errno == ENFILE || errno == ENOMEM;
@@ -143,6 +145,7 @@ static void resolver_answered(struct resolver_watch *w, const struct resolver_jo
 		if (had_address) log_notice("%s: moved to %s", w->host, name);
 		else log_info("%s: is %s", w->host, name);
 	}
+	if (is_found) w->unfound_us = 0;
 	a->asked_us = w->began_us;
 	a->outcome = job->outcome;
 	a->why = is_found ? NULL : job->why;
@@ -182,6 +185,7 @@ static bool resolver_start(struct resolver *r)
 
 static void resolver_ask(struct resolver_watch *w)
 {
+	if (!w->unfound_us) w->unfound_us = clock_now_us();
 	if (!resolver_start(w->resolver)) {
 		resolver_log_failure(w, LOOKUP_NO_ANSWER, "no descriptor left to resolve with");
 		w->answer.outcome = LOOKUP_NO_ANSWER;
@@ -262,6 +266,11 @@ const struct net_addr *resolver_addr(const struct resolver *r, uint32_t id)
 const struct resolver_answer *resolver_answer(const struct resolver *r, uint32_t id)
 {
 	return &r->watches[id - 1]->answer;
+}
+
+uint64_t resolver_unfound_since(const struct resolver *r, uint32_t id)
+{
+	return r->watches[id - 1]->unfound_us;
 }
 
 bool resolver_refresh(struct resolver *r, uint32_t id, uint64_t since_us)

@@ -72,6 +72,9 @@ void resolver_unwatch(struct resolver *r, uint32_t id);
 const struct net_addr *resolver_addr(const struct resolver *r, uint32_t id);
 /* All that is known of a watched name. Good for as long as the result of resolver_addr(). */
 const struct resolver_answer *resolver_answer(const struct resolver *r, uint32_t id);
+/* When the first lookup began that has not found the name, or is still under way: clock_now_us().
+ * 0: the latest one has found it. */
+uint64_t resolver_unfound_since(const struct resolver *r, uint32_t id);
 
 /* Make sure that a lookup begins at `since_us` or later, which is not in the future. True:
  * on_answer will tell its result. False: that lookup has ended already, or the host is numeric. */

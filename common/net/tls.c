@@ -13,6 +13,7 @@
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/dns_source.h"
 #include "common/base/path_error.h"
 #include "common/base/scratch.h"
 #include "common/model/pool/shared_key.h"
@@ -617,8 +618,11 @@ static void expect_host(struct tls_stream *s)
 	if (is_address) {
 		X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(s->ssl), name);
 	} else {
-		SSL_set1_host(s->ssl, name);
-		SSL_set_tlsext_host_name(s->ssl, name);
+		/* Neither certificates nor SNI (RFC 6066) have the final dot. */
+		char *bare = xstrndup(name, dns_name_length(name));
+		if (!*bare || SSL_set1_host(s->ssl, bare) != 1) SSL_set1_host(s->ssl, name);
+		SSL_set_tlsext_host_name(s->ssl, bare);
+		free(bare);
 	}
 }
 

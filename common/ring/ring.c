@@ -451,6 +451,12 @@ static const struct {
 	[RING_DYNOMITE] = { "dynomite", &ring_dynomite },
 };
 
+size_t ring_kind_server_name(enum ring_kind kind, const struct ring_server *server, char *buf,
+			     size_t cap)
+{
+	return ring_kind_variant(kind)->name(server, buf, cap);
+}
+
 static const struct ring_variant *ring_kind_variant(enum ring_kind kind)
 {
 	return kinds[kind].variant;

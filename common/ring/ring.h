@@ -125,4 +125,8 @@ double ring_sample_percent(uint32_t keys);
 /* Frees and sets *ring to NULL. NULL is a no-op. */
 void ring_free(struct ring **ring);
 
+/* The name by which this kind of ring places the server. Returns its length, as snprintf does. */
+size_t ring_kind_server_name(enum ring_kind kind, const struct ring_server *server, char *buf,
+			     size_t cap);
+
 #endif

@@ -55,11 +55,11 @@ static void set_trouble(struct dns_servers *d, const char *why)
 {
 	char text[TROUBLE_MAX] = "";
 	if (why != NULL)
-		snprintf(text, sizeof(text), "pool %.60s keeps its servers: %.200s: %.300s",
-			 d->pool, dns_source_name(&d->options->source), why);
+		snprintf(text, sizeof(text), "%.200s: %.300s; the pool keeps its servers",
+			 dns_source_name(&d->options->source), why);
 	text_make_valid(text);
 	if (strcmp(text, d->trouble) == 0) return;
-	if (why != NULL) log_warn("%s", text);
+	if (why != NULL) log_warn("pool %s: %s", d->pool, text);
 	else log_notice("pool %s follows DNS again", d->pool);
 	memcpy(d->trouble, text, sizeof(text));
 }
@@ -98,23 +98,36 @@ static void take_servers(struct dns_servers *d, struct server_set found)
 		   found.count == 1 ? "" : "s");
 }
 
+/* The servers of an answer, as the pool is to have them. The caller frees the result. */
+static struct server_set spell(struct server_set answer, const struct dns_source *source,
+			       const struct pool_spec *pool)
+{
+	struct server_set found = server_set_copy(answer);
+	for (uint32_t i = 0; source->srv != NULL && i < found.count; i++)
+		server_set_add_final_dot(&found, i, pool->distribution);
+	return found;
+}
+
 static void on_news(void *ctx)
 {
 	struct dns_servers *d = ctx;
 	const struct proxy *p = d->proxy;
 	if (p->pushed || p->stopping) return;
 	const struct dns_news *news = dns_watch_news(d->watch);
-	const struct server_set now = server_set_of(&p->topology->pools[d->options->index]);
+	const struct pool_spec *pool = &p->topology->pools[d->options->index];
+	const struct server_set now = server_set_of(pool);
+	struct server_set found = spell(news->servers, &d->options->source, pool);
 	if (news->problem != NULL) {
 		set_trouble(d, news->problem);
-	} else if (server_set_equal(now, news->servers)) {
+	} else if (server_set_equal(now, found)) {
 		d->has_followed = true;
 		if (!news->is_flapping) set_trouble(d, NULL);
 	} else if (d->has_followed && news->is_flapping) {
 		set_trouble(d, "the answer of DNS has not settled yet");
-	} else if (!d->has_followed || !shrinks_too_much(d, now, news->servers)) {
-		take_servers(d, news->servers);
+	} else if (!d->has_followed || !shrinks_too_much(d, now, found)) {
+		take_servers(d, found);
 	}
+	server_set_fini(&found);
 }
 
 /* --- the list ------------------------------------------------------------------------------ */
@@ -189,7 +202,8 @@ const char *dns_servers_missing(const struct proxy *p)
 void dns_servers_add_troubles(const struct proxy *p, json_t *texts)
 {
 	for (const struct dns_servers *d = p->dns_servers; d != NULL && !p->pushed; d = d->next)
-		if (d->trouble[0] != '\0') json_array_append_new(texts, json_string(d->trouble));
+		if (d->trouble[0] != '\0')
+			json_object_set_new(texts, d->pool, json_string(d->trouble));
 }
 
 void dns_servers_stop(struct proxy *p)
@@ -210,7 +224,9 @@ const char *dns_servers_look_up(struct config *c, const char *pool)
 		struct server_set found = { 0 };
 		if (strcmp(spec->name, pool) != 0) continue;
 		const char *problem = dns_lookup(&c->dns_pools.items[i].source, &found);
-		server_set_give(found, spec);
+		struct server_set spelled = spell(found, &c->dns_pools.items[i].source, spec);
+		server_set_give(spelled, spec);
+		server_set_fini(&spelled);
 		server_set_fini(&found);
 		return problem;
 	}

@@ -23,7 +23,7 @@ void dns_servers_follow(struct proxy *p);
 void dns_servers_wait(struct proxy *p, uint32_t ms);
 /* The name of a pool that has no servers yet; NULL: all have some. */
 const char *dns_servers_missing(const struct proxy *p);
-/* Append a text for each pool that does not follow DNS now. */
+/* Set {POOL: TEXT} for each pool that does not follow DNS now. */
 void dns_servers_add_troubles(const struct proxy *p, json_t *texts);
 void dns_servers_stop(struct proxy *p);
 

@@ -10,6 +10,7 @@
 #include "proxy/server/host_name.h"
 
 enum { GATHER_US = 20000 }; /* changes that come together make one new snapshot */
+enum { OVERDUE_MIN_US = 1000000, OVERDUE_MAX_US = 30000000 };
 
 struct address {
 	char *key;		    /* "host\nport" */
@@ -28,7 +29,8 @@ struct addresses {
 	struct mailbox *main;
 	struct address *by_key, *by_id;
 	LIST_HEAD(, address) unused;
-	uint64_t moved_us; /* the latest of all */
+	uint64_t moved_us;   /* the latest of all */
+	uint64_t overdue_us; /* a name that is not found for so long is reported */
 	struct io_timer gather, wake;
 	struct addresses_events events;
 };
@@ -98,6 +100,9 @@ struct addresses *addresses_new(struct io_loop *l, struct mailbox *main, uint32_
 	struct addresses *a = calloc(1, sizeof(*a));
 	if (!a) return NULL;
 	*a = (struct addresses){ .loop = l, .main = main, .events = *events };
+	a->overdue_us = refresh_ms * 1000ull;
+	if (a->overdue_us < OVERDUE_MIN_US) a->overdue_us = OVERDUE_MIN_US;
+	if (a->overdue_us > OVERDUE_MAX_US) a->overdue_us = OVERDUE_MAX_US;
 	io_timer_init(&a->gather, l, addresses_on_gathered, a);
 	io_timer_init(&a->wake, l, addresses_on_wake, a);
 	struct resolver_config config = { .on_answer = addresses_on_answer, .ctx = a };
@@ -215,6 +220,26 @@ void addresses_resolve(const struct addresses *a, const struct endpoint *endpoin
 	} else if (addr) {
 		server->addr = *addr;
 	}
+}
+
+static bool address_is_overdue(const struct addresses *a, const struct address *x)
+{
+	const uint64_t since_us = x->name ? resolver_unfound_since(a->resolver, x->id) : 0;
+	return since_us && clock_now_us() - since_us >= a->overdue_us;
+}
+
+bool addresses_any_overdue(const struct addresses *a)
+{
+	for (const struct address *x = a->by_key; x; x = x->hh.next)
+		if (address_is_overdue(a, x)) return true;
+	return false;
+}
+
+const struct resolver_answer *addresses_overdue(const struct addresses *a,
+						const struct endpoint *endpoint)
+{
+	const struct address *x = addresses_find(a, endpoint->host, endpoint->port);
+	return x && address_is_overdue(a, x) ? resolver_answer(a->resolver, x->id) : NULL;
 }
 
 static bool addresses_known(const struct addresses *a)

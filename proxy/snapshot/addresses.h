@@ -7,6 +7,7 @@
 #ifndef TWINRING_PROXY_SNAPSHOT_ADDRESSES_H
 #define TWINRING_PROXY_SNAPSHOT_ADDRESSES_H
 
+#include "common/net/resolver.h"
 #include "proxy/core/server_pool.h"
 
 struct addresses;
@@ -31,6 +32,11 @@ void addresses_resolve(const struct addresses *a, const struct endpoint *endpoin
 /* As snapshot_input.has_moved. */
 bool addresses_have_moved(const struct addresses *a, const struct server_pool *pool,
 			  uint64_t since_us);
+/* A name is overdue if lookups have not found it for refresh_ms, which counts as 1 s to 30 s here.
+ * Returns what is known of this name if it is overdue, else NULL. */
+const struct resolver_answer *addresses_overdue(const struct addresses *a,
+						const struct endpoint *endpoint);
+bool addresses_any_overdue(const struct addresses *a);
 /* For MAIN_LOOKUP. */
 void addresses_on_request(struct addresses *a, uint32_t id);
 /* Run the loop until every name is known, but not longer than `ms`. */

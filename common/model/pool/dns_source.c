@@ -6,11 +6,18 @@
 
 enum { DNS_NAME_MAX = 253, DNS_LABEL_MAX = 63, HOUR_MS = 3600000 };
 
+size_t dns_name_length(const char *name)
+{
+	const size_t n = strlen(name);
+	return n > 0 && name[n - 1] == '.' ? n - 1 : n;
+}
+
 bool dns_name_is_valid(const char *name)
 {
 	static const char letters[] =
 	    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
-	if (strlen(name) > DNS_NAME_MAX || name[strspn(name, "0123456789.")] == '\0') return false;
+	if (dns_name_length(name) > DNS_NAME_MAX || name[strspn(name, "0123456789.")] == '\0')
+		return false;
 	while (*name != '\0') {
 		const size_t n = strspn(name, letters);
 		if (n == 0 || n > DNS_LABEL_MAX) return false;

@@ -35,6 +35,8 @@ json_t *dns_source_to_json(const struct dns_source *s);
 /* The name that is looked up; NULL: the option is not set. */
 const char *dns_source_name(const struct dns_source *s);
 bool dns_source_equal(const struct dns_source *a, const struct dns_source *b);
+/* The length of a name without its final dot. */
+size_t dns_name_length(const char *name);
 /* True if the text can be a name in DNS: letters, digits and `-_.`, and no IP address. */
 bool dns_name_is_valid(const char *name);
 

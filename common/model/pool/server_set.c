@@ -18,6 +18,20 @@ void server_set_add(struct server_set *set, const char *host, uint16_t port)
 	ring_server_name(&unnamed, s->ring_name, size);
 }
 
+void server_set_add_final_dot(struct server_set *set, uint32_t index, enum ring_kind kind)
+{
+	struct server_spec *s = &set->items[index];
+	char *host = s->endpoint.host;
+	const struct ring_server unnamed = { .host = host, .port = s->endpoint.port };
+	const size_t size = ring_kind_server_name(kind, &unnamed, NULL, 0) + 1;
+	s->name = xmalloc(size);
+	ring_kind_server_name(kind, &unnamed, s->name, size);
+	free(s->ring_name);
+	s->ring_name = xstrdup(s->name);
+	s->endpoint.host = xasprintf("%s.", host);
+	free(host);
+}
+
 static int compare_names(const void *a, const void *b)
 {
 	const struct server_spec *x = a, *y = b;

@@ -16,6 +16,10 @@ struct server_set {
 
 /* Append a server of weight 1, which has the default name of its address. */
 void server_set_add(struct server_set *set, const char *host, uint16_t port);
+/* For a server from server_set_add() whose host is a full name, as the target of an SRV record is.
+ * The host gets a final dot, which keeps the search list of resolv.conf out. The server gets the
+ * name that it had in this kind of ring, so no key changes its place. */
+void server_set_add_final_dot(struct server_set *set, uint32_t index, enum ring_kind kind);
 /* Sort by name, with cache-9 before cache-10, and drop duplicates. So a new server of a numbered
  * series comes last, which distributions that go by the order of servers need. */
 void server_set_sort(struct server_set *set);

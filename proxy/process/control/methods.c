@@ -13,6 +13,7 @@
 #include "proxy/core/trace.h"
 #include "proxy/process/copies_report.h"
 #include "proxy/process/control/notable_json.h"
+#include "proxy/process/dns_warnings.h"
 #include "proxy/process/fault_watch.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/proxy.h"
@@ -99,6 +100,7 @@ static enum err control_hello(void *ctx, const json_t *params, json_t **result_o
 	json_object_set_new(*result_out, "takes_labelled", json_true());
 	json_object_set_new(*result_out, "takes_changes", json_true());
 	json_object_set_new(*result_out, "ring_format", json_integer(RING_BODY_FORMAT));
+	json_object_set_new(*result_out, "final_dot", json_true());
 	return ERR_NONE;
 }
 
@@ -485,6 +487,9 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 	json_t *faults = fault_watch_report(p->snapshot);
 	if (json_object_size(faults) > 0) json_object_set(event, "faults", faults);
 	json_decref(faults);
+	json_t *dns = dns_warnings(p);
+	if (json_object_size(dns) > 0) json_object_set(event, "dns_warnings", dns);
+	json_decref(dns);
 	if (!lists_all) json_object_set_new(event, "troubled", json_true());
 	control_broadcast(p->control, topic, event);
 	json_decref(event);
@@ -504,7 +509,8 @@ static enum err control_faults(void *ctx, const json_t *params, json_t **result_
 	(void)params;
 	(void)where_out;
 	const struct proxy *p = ctx;
-	*result_out = json_pack("{s:o}", "faults", fault_watch_report(p->snapshot));
+	*result_out = json_pack("{s:o, s:o}", "faults", fault_watch_report(p->snapshot),
+				"dns_warnings", dns_warnings(p));
 	return ERR_NONE;
 }
 

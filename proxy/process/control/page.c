@@ -6,7 +6,7 @@
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
 #include "proxy/process/control/notable_json.h"
-#include "proxy/process/dns_servers.h"
+#include "proxy/process/dns_warnings.h"
 #include "proxy/process/fault_watch.h"
 #include "proxy/process/publish.h"
 #include "proxy/stats/faults.h"
@@ -195,6 +195,16 @@ static json_t *describe_story(const struct proxy *p, const struct server_pool *p
 			 "rank", rank);
 }
 
+static void describe_dns(const struct proxy *p, json_t *texts)
+{
+	json_t *warnings = dns_warnings(p), *text;
+	const char *pool;
+	json_object_foreach (warnings, pool, text)
+		json_array_append_new(texts,
+				      json_sprintf("pool %s: %s", pool, json_string_value(text)));
+	json_decref(warnings);
+}
+
 /* What is wrong with the process itself. */
 static json_t *describe_troubles(const struct proxy *p)
 {
@@ -207,7 +217,7 @@ static json_t *describe_troubles(const struct proxy *p)
 	if (!p->process.config_ok)
 		json_array_append_new(out, json_string("the configuration was refused, and the one "
 						       "before stays in force: see the log"));
-	dns_servers_add_troubles(p, out);
+	describe_dns(p, out);
 	if (p->no_pool[0]) json_array_append_new(out, json_string(p->no_pool));
 	json_t *warning = p->snapshot ? snapshot_cluster_warning(p->snapshot) : NULL;
 	if (warning) json_array_append_new(out, warning);

@@ -135,6 +135,15 @@ def test_redis(world, ours, server_pair):
     assert said == "xxx\n"
 
 
+def test_a_name_with_a_final_dot(world, ours, server_pair):
+    _, addresses = tls_redis(world, server_pair, ours)
+    proxy = world.proxy({"p": redis_pool(addresses, ca=ours.ca, server_name="localhost."),
+                         "q": redis_pool(addresses, ca=ours.ca, server_name="other.")})
+    with proxy.raw("p") as right, proxy.raw("q") as wrong:
+        assert right.resp("SET", "k", "v") == b"+OK\r\n"
+        assert wrong.resp("GET", "k").startswith(b"-")
+
+
 def test_memcached(world, ours, server_pair):
     """With a certificate of our own for the server, and the binary protocol."""
     cache = world.add(TlsMemcached(world, ours, server_pair)).launch()

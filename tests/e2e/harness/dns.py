@@ -12,8 +12,8 @@ import time
 from .mounts import Mounts
 
 TYPE_A, TYPE_SRV = 1, 33
-NO_ERROR, SERVER_FAILURE, NO_SUCH_NAME = 0, 2, 3
-TRUNCATED, UDP_MAX = 0x0200, 512
+NO_ERROR, FORMAT_ERROR, SERVER_FAILURE, NO_SUCH_NAME = 0, 1, 2, 3
+TRUNCATED, UDP_MAX, TCP_MAX = 0x0200, 512, 65535
 
 
 def record(kind, data):
@@ -29,13 +29,19 @@ class Dns:
     """Programs that are started behind `run` find the names in `names`: {name: [IPv4 address]},
     and those in `services`: {name: [(target, port)]}, where a third item is the priority."""
 
-    def __init__(self, world, search="."):
+    def __init__(self, world, search=".", options="timeout:5 attempts:1"):
         self.names = {}
         self.services = {}
         self.delay = 0  # seconds before each answer
         self.failure = None  # "silent", or "error"
         # "silent", "error", or "truncated": one record, also by TCP. Only for SRV records.
         self.srv_failure = None
+        # "consul": by UDP it gives three records, with EDNS as many as fit, and does not say so.
+        # "old": it refuses EDNS.
+        self.kind = None
+        self.serves_tcp = True
+        self.tcp_stalls = 0  # so many of the next questions by TCP get only the first byte
+        self.stalled = []    # their connections
         self.before_srv = lambda: None
         self.questions = self.srv_questions = 0
         self.sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -46,7 +52,7 @@ class Dns:
         files = {"hosts": "127.0.0.1 localhost\n",
                  "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
                  "resolv.conf": f"nameserver {host}\nsearch {search}\n"
-                                "options timeout:5 attempts:1\n"}
+                                f"options {options}\n"}
         for name, text in files.items():
             (world.dir / name).write_text(text)
         self.run = world.add(Mounts([(f"/etc/{n}", world.dir / n) for n in files])).run
@@ -65,9 +71,17 @@ class Dns:
 
     def _serve_tcp(self):
         with contextlib.suppress(OSError, struct.error), self.listener.accept()[0] as conn:
-            size, = struct.unpack("!H", conn.recv(2, socket.MSG_WAITALL))
-            answer = self._answer(conn.recv(size, socket.MSG_WAITALL), 65535) or b""
-            conn.sendall(struct.pack("!H", len(answer)) + answer)
+            conn.settimeout(5)
+            while size := conn.recv(2, socket.MSG_WAITALL):
+                question = conn.recv(struct.unpack("!H", size)[0], socket.MSG_WAITALL)
+                if self.tcp_stalls > 0:
+                    self.tcp_stalls -= 1
+                    self.stalled.append(conn.dup())
+                    conn.sendall(b"\0")
+                    return
+                if not self.serves_tcp or not (answer := self._answer(question, TCP_MAX)):
+                    return
+                conn.sendall(struct.pack("!H", len(answer)) + answer)
 
     def _answer(self, question, size_max):
         at, labels = 12, []
@@ -76,6 +90,9 @@ class Dns:
             at += 1 + question[at]
         name, kind = ".".join(labels), struct.unpack_from("!H", question, at + 1)[0]
         failure, records = self.failure, []
+        has_edns = question[11] > 0
+        if has_edns and size_max == UDP_MAX:
+            size_max = struct.unpack_from("!H", question, at + 8)[0]
         if kind == TYPE_A:
             self.questions += 1
             time.sleep(self.delay)
@@ -90,6 +107,11 @@ class Dns:
             return None
         if failure == "error":
             flags, records = SERVER_FAILURE, []
+        if self.kind == "old" and has_edns:
+            flags, records = FORMAT_ERROR, []
+        if self.kind == "consul" and size_max != TCP_MAX and records:
+            fitting = (size_max - at - 5) // max(map(len, records)) if has_edns else 3
+            records = random.sample(records, min(fitting, len(records)))
         if failure == "truncated" or at + 5 + sum(map(len, records)) > size_max:
             flags, records = flags | TRUNCATED, records[:1]
         head = question[:2] + struct.pack("!HHHHH", 0x8180 | flags, 1, len(records), 0, 0)
@@ -98,5 +120,5 @@ class Dns:
     def close(self):
         self.is_open = False
         self.thread.join()
-        self.sock.close()
-        self.listener.close()
+        for s in (self.sock, self.listener, *self.stalled):
+            s.close()

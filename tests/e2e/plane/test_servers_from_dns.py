@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import re
 import signal
 import subprocess
 import threading
@@ -51,6 +52,7 @@ class Fleet:
     def __init__(self, world, pods, **options):
         self.world, self.pods, self.tree = world, pods, world.dir / "tree"
         spec = {"dns": QUICK, **PATIENT, "moving": PATIENT_MOVING, **options}
+        spec = {key: value for key, value in spec.items() if value is not None}
         (world.dir / "spec.json").write_text(json.dumps(spec))
         self.agent = world.add(Agent(world.dir, "agent", f"file:{self.tree}", run=pods.dns.run))
         self.ctl("init")
@@ -288,7 +290,7 @@ def hosts(proxy):
 
 
 def wait_hosts(proxy, count):
-    wait_for(lambda: hosts(proxy) == [f"cache-{i}.test" for i in range(count)], 20, "the servers")
+    wait_for(lambda: hosts(proxy) == [f"cache-{i}.test." for i in range(count)], 20, "the servers")
 
 
 @needs_root
@@ -385,3 +387,139 @@ def test_files_and_specs_refuse_the_same(tmp_path, pool, error):
                  [CTL, "--source", "file:tree", "pool", "add", "p", "--from", "spec"]):
         done = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, check=False)
         assert done.returncode > 0 and error in done.stderr, done
+
+
+# --- what name servers do ------------------------------------------------------------------------
+
+def name_servers(dns, kind, count):
+    """Let DNS name so many servers. Returns the pool's option `dns`."""
+    dns.services[SERVICE] = [(f"cache-{i}.test", 11211) for i in range(count)]
+    dns.names["cache.test"] = [f"127.0.1.{i + 1}" for i in range(count)]
+    return QUICK if kind == "srv" else {"host": "cache.test", "port": 11211, "interval_ms": 30}
+
+
+@needs_root
+@pytest.mark.parametrize("kind", ["srv", "host"])
+@pytest.mark.parametrize("server, count, serves_tcp", [
+    ("consul", 6, False), ("consul", 100, True), ("old", 6, False)])
+def test_the_first_answer_has_all_servers(world, kind, server, count, serves_tcp):
+    dns = world.add(Dns(world))
+    dns.kind, dns.serves_tcp = server, serves_tcp
+    proxy = lone_proxy(world, dns, dns=name_servers(dns, kind, count))
+    wait_for(lambda: "DNS names" in proxy.log(), 20, "an answer")
+    assert f"DNS names {count} servers" in proxy.log().split("pool p: ")[1]
+
+
+@needs_root
+@pytest.mark.parametrize("kind", ["srv", pytest.param("host", marks=pytest.mark.slow)])
+def test_a_question_by_tcp_has_a_deadline(world, kind):
+    dns = world.add(Dns(world, options="timeout:1 attempts:1"))
+    proxy = lone_proxy(world, dns, dns=name_servers(dns, kind, 100))
+    wait_for(lambda: len(hosts(proxy)) == 100, 20, "the servers")
+    dns.tcp_stalls = 1
+    wait_for(lambda: dns.stalled, 20, "a question")
+    name_servers(dns, kind, 101)
+    wait_for(lambda: len(hosts(proxy)) == 101, 20, "the next answer")
+    dns.stalled[0].settimeout(env.patience(20))
+    assert dns.stalled[0].recv(1) == b""
+
+
+@needs_root
+def test_the_lookup_of_a_server_by_tcp_has_a_deadline(world):
+    dns = world.add(Dns(world, options="timeout:1 attempts:1 use-vc"))
+    dns.names["cache.test"], dns.tcp_stalls = ["127.0.0.1"], 1
+    server, = world.memcached(1)
+    proxy = world.proxy_unstarted({"p": {"servers": [f"cache.test:{server.port}:1 s0"]}})
+    proxy.argv = [*dns.run, *proxy.argv]
+    with proxy.launch().raw() as c:
+        wait_for(lambda: c.mc_set(b"k", b"v") == b"STORED\r\n", 20, "a write", every=0.1)
+    assert dns.stalled
+
+
+@needs_root
+def test_a_target_is_a_full_name_and_may_be_in_the_hosts_file(world):
+    dns = world.add(Dns(world, search="corp.test", options="ndots:5"))
+    servers = world.memcached(2)
+    (world.dir / "hosts").write_text("127.0.0.1 cache-1.test\n")
+    dns.names = {"cache-0.test": ["127.0.0.1"], "cache-0.test.corp.test": ["127.0.0.3"]}
+    dns.services[SERVICE] = [(f"cache-{i}.test", s.port) for i, s in enumerate(servers)]
+    proxy = lone_proxy(world, dns)
+    with proxy.raw() as c:
+        for i in range(50):
+            wait_for(lambda k=b"%d" % i: c.mc_set(k, b"v") == b"STORED\r\n", 20, "a write")
+    assert all(s.stats()["curr_items"] != "0" for s in servers)
+
+
+@needs_root
+@pytest.mark.parametrize("distribution", ["ketama", "ketama_rj"])
+def test_the_final_dot_moves_no_key(world, distribution):
+    dns = world.add(Dns(world))
+    listed = {"hash": "md5", "distribution": distribution}
+    found = lone_proxy(world, dns, dns=name_servers(dns, "srv", 5), **listed)
+    wait_hosts(found, 5)
+    listed = world.proxy_unstarted(
+        {"p": {**listed, "servers": [f"cache-{i}.test:11211:1" for i in range(5)]}})
+    listed.write_config()
+    keys = [f"key{i}" for i in range(40)]
+
+    def owners(proxy):
+        done = subprocess.run([*proxy.argv, "--where", "p", *keys], capture_output=True, text=True,
+                              check=True)
+        return re.findall(r"cache-\d", done.stdout)
+    assert owners(found) == owners(listed) and len(set(owners(listed))) > 2
+
+
+@needs_root
+def test_servers_keep_their_spelling_and_old_programs_get_no_dot(world):
+    pods = Pods(world, 3)
+    pods.scale(1)
+    fleet = Fleet(world, pods, transition="instant", dns=None,
+                  servers=[f"cache-0.test:{pods.servers[0].port}:1"])
+
+    def wait_ring(*names):
+        def ring():
+            return fleet.read(f"rings/{fleet.read('state')['ring']}")["pool"]["servers"]
+        wait_for(lambda: len(ring()) == len(names), 20, "the ring")
+        assert [s["host"] for s in ring()] == list(names)
+
+    fleet.wait_servers(1)
+    old = fleet.tree / "agents/old"
+    old.write_text('{"version": "0.2.0", "ring_format": 3}')
+    fleet.ctl("pool", "set", "p", "servers=", f"dns={json.dumps(QUICK)}")
+    pods.scale(2)
+    wait_ring("cache-0.test", "cache-1.test")
+    old.unlink()
+    fleet.proxy.launch()
+    pods.scale(3)
+    wait_ring("cache-0.test", "cache-1.test", "cache-2.test.")
+
+
+@needs_root
+def test_status_says_when_names_cannot_be_looked_up(world):
+    pods = Pods(world, 1)
+    fleet = Fleet(world, pods, dns=None, servers=[f"cache-0.test:{pods.servers[0].port}:1"])
+    fleet.proxy.proxy_options["resolve_interval_ms"] = 100
+    with fleet.proxy.launch().raw() as c:
+        wait_for(lambda: c.mc_set(b"k", b"v") == b"STORED\r\n", 20, "a write")
+        pods.dns.failure = "error"
+        text = "cache-0.test cannot be looked up: DNS does not answer; its last address stays"
+        wait_for(lambda: f"on agent: {text}" in fleet.ctl("status", status=None), 20, "the warning",
+                 every=0.2)
+        assert text in fleet.proxy.http("/status.json")[1] and c.mc_get(b"k") == b"v"
+    alone = subprocess.run([CTL, "--run-dir", fleet.agent.run_dir, "status"], capture_output=True,
+                           text=True, check=False)
+    assert text in alone.stdout
+    pods.dns.failure = None
+    wait_for(lambda: "looked up" not in fleet.ctl("status", status=None), 20, "its end", every=0.2)
+
+
+@needs_root
+@pytest.mark.slow
+def test_a_lookup_that_does_not_end_is_reported(world):
+    dns = world.add(Dns(world))
+    proxy = lone_proxy(world, dns, dns=name_servers(dns, "host", 2))
+    wait_for(lambda: len(hosts(proxy)) == 2, 20, "the servers")
+    os.mkfifo(world.dir / "fifo")
+    subprocess.run([*dns.run, "mount", "--bind", world.dir / "fifo", "/etc/hosts"], check=True)
+    wait_for(lambda: "the lookup does not end; the pool keeps its servers" in proxy.log(), 60,
+             "the warning", every=0.5)

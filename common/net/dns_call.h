@@ -1,0 +1,32 @@
+/* dns_call.h - call the resolver of the C library so that no name server can hold the call up.
+ *
+ * The C library applies the `timeout` of /etc/resolv.conf only to UDP. Over TCP it waits for ever.
+ * Here a TCP connection that is open for longer than that timeout is shut down, and the library
+ * goes on with the next name server. Other resolver libraries have such a deadline, but they do
+ * not know the other sources of nsswitch.conf.
+ *
+ * Threads:   any. The calls block. They use the signal SIGRTMIN, in the calling thread only.
+ * Ownership: as the functions of the C library.
+ * Errors:    as the functions of the C library, which also set errno and h_errno.
+ */
+#ifndef TWINRING_COMMON_NET_DNS_CALL_H
+#define TWINRING_COMMON_NET_DNS_CALL_H
+
+#include <netdb.h>
+#include <stddef.h>
+
+enum dns_transport {
+	DNS_AS_CONFIGURED,
+	DNS_EDNS, /* UDP for answers up to DNS_EDNS_BYTES */
+	DNS_TCP,
+};
+
+enum { DNS_EDNS_BYTES = 1200 }; /* what glibc offers */
+
+/* As getaddrinfo(). A name with a final dot also matches a line of /etc/hosts without that dot. */
+int dns_call_addresses(enum dns_transport transport, const char *host, const char *service,
+		       const struct addrinfo *hints, struct addrinfo **list_out);
+/* As res_search() for SRV records. */
+int dns_call_srv(enum dns_transport transport, const char *name, unsigned char *answer, int room);
+
+#endif
