@@ -15,13 +15,15 @@ RUN useradd --system --user-group --uid 800 --home-dir /run/twinring --no-create
 	--shell /usr/sbin/nologin twinring
 RUN --mount=type=bind,from=build,source=/src/build/deb,target=/deb \
 	apt-get update -qq && \
-	apt-get install -y -qq --no-install-recommends systemd-standalone-sysusers && \
+	apt-get install -y -qq --no-install-recommends systemd-standalone-sysusers ca-certificates && \
 	apt-get install -y -qq --no-install-recommends /deb/twinring-proxy_*.deb \
 		/deb/twinring-agent_*.deb /deb/twinringctl_*.deb && \
 	for name in nutcracker mcrouter dynomite; do ln -s /usr/bin/twinring-proxy /usr/local/bin/$name; done && \
 	rm -rf /var/lib/apt/lists/* && \
 	install -d -o twinring -g twinring /run/twinring /var/lib/twinring-proxy /var/lib/twinring
 COPY deploy/container/entry.sh /usr/local/bin/twinring-entry
+# For the agent's lists of keys. This folder can be written also where the root is read-only.
+ENV TMPDIR=/var/lib/twinring
 USER 800:800
 EXPOSE 11211 6379 9150 9151
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s CMD ["twinring-entry", "health"]

@@ -11,11 +11,14 @@
 #   TWINRING_CONFIG          the text of such a file
 #   TWINRING_SERVERS         "HOST:PORT HOST:PORT ...": one pool of these servers.
 #                            TWINRING_PROTOCOL=redis if they are Redis servers; TWINRING_LISTEN is
-#                            the address for clients, by default port 11211, for Redis 6379
+#                            the address for clients, by default port 11211, for Redis 6379, by IPv4
+#                            and IPv6
 # TWINRING_CONFIG_FILE, TWINRING_METRICS_PORT and TWINRING_RUN_DIR replace the paths and the port below.
 set -euo pipefail
 
 metrics_port=${TWINRING_METRICS_PORT:-9150}
+# For a Service called twinring-metrics, Kubernetes sets this variable to tcp://ADDRESS:PORT.
+[[ $metrics_port != *://* ]] || metrics_port=9150
 mounted=${TWINRING_CONFIG_FILE:-/etc/twinring/proxy.yml}
 written=${TWINRING_RUN_DIR:-/run/twinring}/proxy.yml
 
@@ -31,7 +34,7 @@ one_pool() {
 	local protocol=${TWINRING_PROTOCOL:-memcached} port=11211
 	[ "$protocol" != redis ] || port=6379
 	echo "listeners:"
-	echo "  - {listen: '${TWINRING_LISTEN:-0.0.0.0:$port}', pool: main}"
+	echo "  - {listen: '${TWINRING_LISTEN:-[::]:$port}', pool: main}"
 	echo "pools:"
 	echo "  main:"
 	echo "    protocol: $protocol"
@@ -59,4 +62,4 @@ if [ ! -e "$mounted" ]; then
 		exit 1
 	fi
 fi
-exec twinring-proxy -c "$config" --metrics "0.0.0.0:$metrics_port" "$@"
+exec twinring-proxy -c "$config" --metrics "[::]:$metrics_port" "$@"

@@ -10,13 +10,13 @@ data:
     proxy:
       threads: 2
       control: /run/twinring/proxy.sock
-      metrics: 0.0.0.0:9150
+      metrics: "[::]:9150"          # IPv4 and IPv6
       shutdown_delay_ms: 10000      # after TERM: not ready, but still serving
       shutdown_timeout_ms: 10000    # then open requests finish
     listeners:
-      - {listen: "0.0.0.0:11211", pool: cache}
+      - {listen: "[::]:11211", pool: cache}
   agent.yml: |
-    metrics: 0.0.0.0:9151
+    metrics: "[::]:9151"
     nanny: true
     leave_at_stop_ms: 35000         # longer than the proxy's two times, shorter than the grace period
     deregister_after_ms: 300000     # for pods that are killed, and nodes that are gone
@@ -39,6 +39,9 @@ spec:
       terminationGracePeriodSeconds: 40
       automountServiceAccountToken: false
       enableServiceLinks: false
+      # Applications reach only the proxy of their own node, so tainted nodes need one, too.
+      tolerations:
+        - operator: Exists
       securityContext:
         runAsNonRoot: true
         runAsUser: 800
@@ -75,6 +78,8 @@ spec:
           env:
             # twinringctl reads this variable, too.
             - {name: TWINRING_SOURCE, value: "zk:zookeeper:2181/twinring/main"}
+            # While keys move, their lists wait here and not in memory.
+            - {name: TMPDIR, value: /var/tmp}
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
@@ -95,11 +100,13 @@ spec:
             - {name: config, mountPath: /etc/twinring, readOnly: true}
             - {name: run, mountPath: /run/twinring}
             - {name: state, mountPath: /var/lib/twinring}
+            - {name: temporary, mountPath: /var/tmp}
       volumes:
         - name: config
           configMap: {name: twinring}
         - {name: run, emptyDir: {}}
         - {name: state, emptyDir: {}}
+        - {name: temporary, emptyDir: {}}
 ---
 apiVersion: v1
 kind: Service

@@ -8,7 +8,7 @@ data:
   proxy.yml: |
     proxy:
       threads: 1
-      metrics: 0.0.0.0:9150
+      metrics: "[::]:9150"          # IPv4 and IPv6
       shutdown_delay_ms: 15000      # after TERM: as long as the application needs to finish
       shutdown_timeout_ms: 10000    # then open requests finish
     listeners:

@@ -9,6 +9,7 @@ import os
 import re
 import shlex
 import signal
+import socket
 import subprocess
 
 import yaml
@@ -160,20 +161,22 @@ class Pod:
                 env.wait_for(lambda c=container, k=kind: c.probe(k), 30, f"{kind} of {self.name}")
         return self
 
-    def connect(self, port):
+    def connect(self, port, host="127.0.0.1"):
         conn = Raw.__new__(Raw)
-        conn.sock, conn.buf = self.network.socket(), bytearray()
+        family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        conn.sock, conn.buf = self.network.inside(lambda: socket.socket(family)), bytearray()
         conn.sock.settimeout(env.patience(20))
         try:
-            conn.sock.connect(("127.0.0.1", port))
+            conn.sock.connect((host, port))
         except OSError:
             conn.close()
             raise
         return conn
 
-    def http_status(self, port, path):
-        with self.connect(port) as c:
-            c.send(f"GET {path} HTTP/1.1\r\nHost: 10.244.0.7:{port}\r\n\r\n".encode())
+    def http_status(self, port, path, host="127.0.0.1"):
+        with self.connect(port, host) as c:
+            pod_address = "[fd00:10:244::7]" if ":" in host else "10.244.0.7"
+            c.send(f"GET {path} HTTP/1.1\r\nHost: {pod_address}:{port}\r\n\r\n".encode())
             return int(c.line().split()[1])
 
     def delete(self):

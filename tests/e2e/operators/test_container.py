@@ -1,9 +1,12 @@
 """The first program of the container: a configuration from a file or from the environment."""
 
 import os
+import socket
 import subprocess
 
-from harness import env
+import pytest
+
+from harness import env, netns
 from harness.env import wait_for
 from harness.process import Process
 from harness.wire import Raw
@@ -64,6 +67,20 @@ def test_a_configuration_from_the_environment_and_a_mounted_one(world):
     (world.dir / "mounted.yml").write_text(config(mounted, server))
     container.begin()
     assert container.stores(mounted)
+
+
+@pytest.mark.skipif(not netns.available(), reason="only root can make namespaces")
+def test_the_default_ports_by_ipv6_and_beside_a_service_called_twinring_metrics(world):
+    with netns.own_network():
+        container = world.add(Container(world, {
+            "TWINRING_SERVERS": world.memcached(1)[0].text, "TWINRING_LISTEN": "",
+            "TWINRING_METRICS_PORT": "tcp://10.96.0.7:9150"}))
+        container.begin()
+        assert container.stores(11211)
+        with socket.create_connection(("::1", 11211), 20) as s:
+            s.sendall(b"get k\r\n")
+            assert s.makefile("rb").readline() == b"VALUE k 0 1\r\n"
+        socket.create_connection(("::1", 9150), 20).close()
 
 
 def test_no_configuration_is_an_error_that_says_what_to_do(world):

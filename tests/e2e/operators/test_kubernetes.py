@@ -58,6 +58,7 @@ def test_manifests_are_consistent_and_want_no_privileges(name):
 
 def test_the_image_has_every_program_and_name(tmp_path):
     assert all(f"/deb/{program}_*.deb" in DOCKERFILE for program in PROGRAMS)
+    assert "ca-certificates" in DOCKERFILE.split("\nFROM ")[-1]
     assert image_names() == ["nutcracker", "mcrouter", "dynomite"]
     for name in image_names():
         (tmp_path / name).symlink_to(env.PROXY)
@@ -90,6 +91,7 @@ def test_a_sidecar_serves_and_is_not_ready_before_it_ends(world):
     name = f"_{service['spec']['ports'][0]['name']}._tcp.{service['metadata']['name']}.{domain}"
     dns.services[name] = [(f"memcached-0.memcached.{domain}", server.port)]
     pod.reach(server.addr).begin().wait_ready()
+    assert pod.http_status(9150, "/readyz", "::1") == 200
     assert pod.proxy.execute("id", "-u").stdout == "800\n"
     assert "Read-only file system" in pod.proxy.execute("touch", "/var/tmp/file").stderr
     with pod.connect(11211) as old:
@@ -179,6 +181,16 @@ def test_a_pod_that_is_ending_follows_a_change(world, plane):
     ends.proxy.signal(signal.SIGTERM)
     assert ends.proxy.wait() == ends.agent.wait() == 0
     assert plane.names("agents") == [stays.name]
+
+
+@needs_root
+def test_a_pod_runs_on_any_node_by_ipv6_and_with_a_temporary_folder(world, plane):
+    pod = Nodes(world, plane, 1).pod(times(0))
+    assert pod.spec["tolerations"] == [{"operator": "Exists"}]
+    assert [pod.http_status(port, "/healthz", "::1") for port in (9150, 9151)] == [200, 200]
+    with pod.connect(11211, "::1") as c:
+        assert c.mc_set(b"k", b"v") == STORED
+    assert pod.agent.execute("mktemp").returncode == 0
 
 
 @needs_root
