@@ -21,7 +21,7 @@ class Life:
     def __init__(self, folder, argv, environ=None):
         self.folder, self.log_path = Path(folder), Path(folder) / "life.log"
         self.statuses, self.sockets, self.done = [], [], []
-        report = f"exitcode=77:print_stacktrace=1:log_path={self.folder}/report"
+        report = f"exitcode=77:print_stacktrace=1:print_suppressions=0:log_path={folder}/report"
         sanitizers = {f"{name}_OPTIONS": report for name in ("ASAN", "UBSAN", "TSAN")}
         self.log_path.unlink(missing_ok=True)
         output = [(os.POSIX_SPAWN_OPEN, 1, str(self.log_path),
