@@ -3,10 +3,11 @@
 import os
 import socket
 import subprocess
+import sys
 
 import pytest
 
-from harness import env, netns
+from harness import env, netns, no_ipv6
 from harness.env import wait_for
 from harness.process import Process
 from harness.wire import Raw
@@ -81,6 +82,14 @@ def test_the_default_ports_by_ipv6_and_beside_a_service_called_twinring_metrics(
             s.sendall(b"get k\r\n")
             assert s.makefile("rb").readline() == b"VALUE k 0 1\r\n"
         socket.create_connection(("::1", 9150), 20).close()
+
+
+@pytest.mark.skipif(not no_ipv6.SOCKET_CALL, reason="for x86-64 and Arm")
+def test_a_kernel_without_ipv6(world):
+    container = world.add(Container(world, {"TWINRING_SERVERS": world.memcached(1)[0].text}))
+    container.argv = [sys.executable, "-I", no_ipv6.__file__, ENTRY]
+    container.begin()
+    assert container.stores(container.port)
 
 
 def test_no_configuration_is_an_error_that_says_what_to_do(world):

@@ -1,7 +1,9 @@
 """Proxy and agent do not grow, whatever operators, clients and faults do, round after round."""
 
 import json
+import re
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -15,6 +17,11 @@ ROUNDS = 2  # until the first figures; then nine times as many
 GROWTH_MAX = 1.2
 KEYS = [b"key:%d" % i for i in range(200)]
 MOVING = {"transition": "two_ring", "moving": PATIENT_MOVING}
+
+
+def own_kb(program):
+    """Resident memory without the files of libraries, which would hide any growth."""
+    return int(re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{program.pid}/status").read_text())[1])
 
 
 class Site:
@@ -131,7 +138,7 @@ class Site:
         def look():
             looks.append({f"{name} {what}": value
                           for name, p in (("proxy", self.proxy), ("agent", self.agent))
-                          for what, value in (("bytes", p.rss()), ("descriptors", p.fds()))})
+                          for what, value in (("kB", own_kb(p)), ("descriptors", p.fds()))})
             return len(looks) >= 20
         wait_for(look, 60, "the figures", every=0.1)
         return {what: min(one[what] for one in looks) for what in looks[0]}
