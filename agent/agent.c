@@ -1,5 +1,6 @@
 #include "agent/agent.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -57,7 +58,8 @@ struct agent {
 	struct warmth *warmth;	       /* of pools in transition, by our own proxies */
 	bool joined;		       /* our id was ours in this session: we may be elected */
 	enum store_session session;
-	bool stale; /* what is in force has not been confirmed for too long */
+	bool stale;    /* what is in force has not been confirmed for too long */
+	bool may_trim; /* the topology has changed within the last second */
 	struct io_timer second;
 	uint64_t started_us; /* monotonic */
 	struct agent_metrics metrics;
@@ -187,6 +189,7 @@ static void agent_on_topology(void *ctx, const json_t *doc, const struct topolog
 	struct topology *t = topology_share(newest);
 	topology_free(&a->topology);
 	a->topology = t;
+	a->may_trim = true;
 	if (a->serials) serial_memory_follow(a->serials, t);
 	agent_count(&a->metrics, AGENT_METRIC_topologies);
 	log_notice("topology %llu%s", (unsigned long long)t->version,
@@ -383,6 +386,10 @@ static void agent_on_second(int fd, short what, void *owner)
 	if (a->contest) reach_contest_run(a->contest);
 	registration_update(&a->registration);
 	log_flush();
+	/* The C library would keep what removed pools and old rings have left between other blocks.
+	 */
+	if (a->may_trim) malloc_trim(0);
+	a->may_trim = false;
 	io_timer_set(&a->second, SECOND_US);
 }
 

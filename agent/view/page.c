@@ -70,6 +70,18 @@ static json_t *begin_document(const struct page_source *s)
 			 TWINRING_VERSION, "at_ms", (json_int_t)(clock_wall_us() / 1000));
 }
 
+/* Or a page that stays open would keep the shares of removed pools. */
+static void keep_shares_of(struct reader *r, const struct pool_views *views)
+{
+	json_t *kept = json_object();
+	for (uint32_t i = 0; i < views->count; i++) {
+		json_t *shares = json_object_get(r->shares, views->items[i].name);
+		if (shares) json_object_set(kept, views->items[i].name, shares);
+	}
+	json_decref(r->shares);
+	r->shares = kept;
+}
+
 /* A new reference; NULL: the store does not answer. */
 static json_t *read_all(struct reader *r, const json_t *traffic)
 {
@@ -86,6 +98,7 @@ static json_t *read_all(struct reader *r, const json_t *traffic)
 				      servers_json(&views.items[i], traffic, pool, r->shares));
 	}
 	if (rc == STORE_OK) {
+		keep_shares_of(r, &views);
 		json_object_set_new(doc, "words", report_words(report));
 		json_object_set(doc, "status", report);
 		json_object_set(doc, "servers", servers);

@@ -90,9 +90,14 @@ class Site:
     def a_change_is_aborted(self, number):
         before = self.plane.read("pools/store/spec")
         servers = [*before["servers"], f"{self.redis[2].text}:1 aborted-{number}"]
-        slowly = {**PATIENT_MOVING, "keys_per_s": 5}
+        slowly = {**PATIENT_MOVING, "keys_per_s": 1}
         self.plane.set_spec({**before, "servers": servers, "moving": slowly}, "store")
         wait_for(lambda: self.plane.state("store").get("transition"), 60, "the change")
+        # Each of the two threads of the proxy gets clients while keys move.
+        wait_for(lambda: self.plane.state("store")["transition"]["phase"] == "dual", 60,
+                 "the move")
+        for _ in range(2):
+            self.clients()
         self.ctl("transition", "abort", "store", "--yes")
         self.plane.set_spec(before, "store")
         self.wait_at_rest()
