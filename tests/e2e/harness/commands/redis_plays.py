@@ -2,6 +2,7 @@
 one."""
 
 import re
+import time
 from functools import cache
 
 from .. import forms
@@ -11,6 +12,7 @@ from .redis_line import Error
 from .talk import ITS_STOP, OTHER, OWN, THE_END, Ask
 
 STEPS_MAX = 2000  # of a walk with a cursor
+EXPIRY_WAIT_S = 30
 SPLIT_READS = ("MGET", "EXISTS", "TOUCH")
 
 
@@ -128,8 +130,10 @@ def restore(*options):
 
 
 def expire(talk):
-    yield from say(talk, "PEXPIRE", talk.keys[0], 1)
-    for _ in range(STEPS_MAX):
+    """A lifetime of 1 ms may end within PEXPIRE, and Redis then sends other events."""
+    yield from say(talk, "PEXPIRE", talk.keys[0], 200)
+    end = time.monotonic() + EXPIRY_WAIT_S
+    while time.monotonic() < end:
         if (yield from ask(talk, "EXISTS", talk.keys[0], line=OTHER)) != 1:
             break
 

@@ -274,7 +274,7 @@ def rows(expands, mode):
                   fits=lambda cell: cell.mix != "last") for kind in ("hash", "stream")]
     found += [Row("RESTORE", ("restore",), plays.restore(), ("hash",)),
               Row("RESTORE REPLACE", ("restore",), plays.restore("REPLACE"), ("hash",)),
-              Row("PEXPIRE 1", ("pexpire",), plays.expire, ("list",))]
+              Row("PEXPIRE 200", ("pexpire",), plays.expire, ("list",))]
     found += [keyless(" ".join(verbs), plays.subscriber(*verbs)) for verbs in (
         ("SUBSCRIBE", "PUBLISH", "UNSUBSCRIBE"), ("PSUBSCRIBE", "PUBLISH", "PUNSUBSCRIBE"),
         ("SSUBSCRIBE", "SPUBLISH", "SUNSUBSCRIBE"))]
