@@ -134,10 +134,10 @@ static void plan_server(struct managed_pool *mp, const struct compared_rings *fr
 	fill_settings(mp, options, name, &plan);
 	snprintf(plan.settings.ring, sizeof(plan.settings.ring), "%s", ring_id);
 	/* Other kinds of probe cannot tell that a Redis hangs. */
-	const bool is_vetoed = record && !is_candidate && plan.pool == from->ring &&
-			       options->health.probe == PROBE_REDIS &&
-			       veto_stands(mp, plan.listed, record);
-	promoter_plan(promoter, &plan, is_vetoed);
+	const bool has_votes = record && !is_candidate && plan.pool == from->ring &&
+			       options->health.probe == PROBE_REDIS;
+	promoter_plan(promoter, &plan,
+		      has_votes ? veto_read(mp, plan.listed, record) : NANNIES_UNDECIDED);
 }
 
 /* False: a ring or the options in force have not been read. */

@@ -32,8 +32,8 @@ static bool is_unknown_to_nannies(const struct managed_pool *mp, const struct se
 	return place && strcmp(place->process, record->primary.process) != 0;
 }
 
-bool veto_stands(struct managed_pool *mp, const struct server_spec *server,
-		 const struct primary_record *record)
+enum nannies_view veto_read(struct managed_pool *mp, const struct server_spec *server,
+			    const struct primary_record *record)
 {
 	struct mirror *mirror = mp->c->mirror;
 	char node[NODE_NAME_MAX], path[STORE_PATH_MAX];
@@ -41,15 +41,18 @@ bool veto_stands(struct managed_pool *mp, const struct server_spec *server,
 	pool_path(path, mp->name, "votes/%.200s", node);
 	const struct mirror_node *nannies = mirror_list(mirror, "lock/nanny");
 	const struct mirror_node *bad = mirror_list(mirror, path);
-	if (is_unknown_to_nannies(mp, server, record)) return false;
-	if (nannies->state == MIRROR_PENDING || bad->state == MIRROR_PENDING) return true;
-	uint32_t voting = 0, good = 0;
+	if (is_unknown_to_nannies(mp, server, record)) return NANNIES_UNDECIDED;
+	if (nannies->state == MIRROR_PENDING || bad->state == MIRROR_PENDING)
+		return NANNIES_FIND_GOOD;
+	uint32_t voting = 0, good = 0, against = 0;
 	for (uint32_t i = 0; i < nannies->count; i++) {
 		if (!has_vote(mirror, nannies->names[i])) continue;
 		voting++;
+		against += is_listed(bad, nannies->names[i]);
 		/* Our own nanny sees what we see, only later. */
 		good += !is_listed(bad, nannies->names[i]) &&
 			strcmp(nannies->names[i], mp->c->agent_id) != 0;
 	}
-	return 2 * good > voting;
+	if (2 * good > voting) return NANNIES_FIND_GOOD;
+	return 2 * against > voting ? NANNIES_FIND_BAD : NANNIES_UNDECIDED;
 }

@@ -88,6 +88,7 @@ static const struct {
 	{ "aof_enabled", "1", AT(has_aof) },
 	{ "aof_last_write_status", "err", AT(has_failed_aof_write) },
 	{ "aof_last_bgrewrite_status", "err", AT(has_failed_aof_rewrite) },
+	{ "aof_rewrite_in_progress", "1", AT(is_rewriting_aof) },
 	{ "rdb_last_bgsave_status", "err", AT(has_failed_snapshot) },
 };
 

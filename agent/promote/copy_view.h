@@ -70,6 +70,7 @@ struct copy_view {
 	struct copy_traits traits;
 	bool is_loading, is_too_old, is_cluster;
 	bool has_aof, has_failed_aof_write, has_failed_aof_rewrite, has_failed_snapshot;
+	bool is_rewriting_aof;
 	struct save_count config_rewrites, acl_saves;
 
 	/* Keys. They cannot be read while the copy loads its data. */

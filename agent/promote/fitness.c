@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "agent/promote/progress.h"
+
 #define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
 #define ACCEPT	      "if that is meant: moving: {accept_worse: true}"
 
@@ -114,6 +116,9 @@ bool fitness_check(const struct server_case *c, const struct copy *primary, cons
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
 	if (primary && !case_is_follower(c, copy))
 		needed_bytes = needed_bytes / 100 * JOINING_ROOM_PERCENT;
+	/* The same keys can take more room at this copy. */
+	if (progress_is_known(c, copy) && data_bytes(v) > needed_bytes)
+		needed_bytes = data_bytes(v);
 	if (theirs->version != 0 && !check_version(theirs, &v->traits, why)) return false;
 	if (theirs->version != 0 && !c->settings.accepts_worse &&
 	    (!check_keeping(theirs, &v->traits, why) ||

@@ -88,8 +88,20 @@ static bool could_follow(const struct server_case *c, const struct copy *copy,
 	return fitness_check(c, primary, copy, why);
 }
 
-static void explain_broken_disk(struct server_case *c, bool has_target)
+/* A primary whose disk is broken may still take writes. As a replica it would be unfit. */
+static bool would_stop_writes(const struct server_case *c, const struct copy *target)
 {
+	if (!c->settings.needs_two || copy_view_refuses_writes(&case_primary(c)->view))
+		return false;
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (c->copies[i] != target && can_take_over(c, c->copies[i], case_stale_us(c)))
+			return false;
+	return true;
+}
+
+static void explain_broken_disk(struct server_case *c, const struct copy *target)
+{
+	const bool has_target = target && !would_stop_writes(c, target);
 	const struct case_settings *s = &c->settings;
 	const int n =
 	    snprintf(c->why, sizeof(c->why), "the primary %.100s cannot write to its disk; ",
@@ -100,6 +112,8 @@ static void explain_broken_disk(struct server_case *c, bool has_target)
 	if (c->needs_operator)
 		snprintf(rest, size, "run: twinringctl promote %.80s %.80s", s->pool, s->server);
 	else if (has_target) snprintf(rest, size, "a replica is being promoted");
+	else if (target)
+		snprintf(rest, size, "its only replica cannot go on alone, so mend the disk");
 	else snprintf(rest, size, "no fit replica has all its writes, so mend the disk");
 }
 
@@ -113,14 +127,15 @@ bool handover_begin(struct server_case *c, struct step *out)
 	    c->settings.mode == CASE_IN_FORCE && copy_view_has_broken_disk(&primary->view);
 	const uint64_t retry_us =
 	    copy_view_refuses_writes(&primary->view) ? SICK_RETRY_US : RETRY_US;
-	if (is_sick) explain_broken_disk(c, target != NULL);
+	if (is_sick) explain_broken_disk(c, target);
 	if (!target || (n->handover.failed_us != 0 && c->now_us < n->handover.failed_us + retry_us))
 		return false;
 	const bool leads_back = primary->rack_rank == RACK_NOT_PREFERRED &&
 				target->rack_rank != RACK_NOT_PREFERRED && n->protected_us != 0 &&
 				c->now_us >= n->protected_us + case_stale_us(c) &&
 				could_follow(c, primary, target);
-	if (primary->is_listed && !(c->settings.is_automatic && (is_sick || leads_back)))
+	const bool is_replaced = is_sick && !would_stop_writes(c, target);
+	if (primary->is_listed && !(c->settings.is_automatic && (is_replaced || leads_back)))
 		return false;
 	case_hurry(c, TARGET_POLL_MS);
 	return can_take_over(c, target, IN_STEP_US) && start(c, target, out);

@@ -227,6 +227,8 @@ bool joining_next(struct server_case *c, struct step *out)
 		if (copy->is_listed)
 			copy->notes.is_owed_detach =
 			    points_at(copy, case_primary(c)) || copy_view_is_cut(&copy->view);
+		/* While clients can read at the old primary, only it may confirm writes. */
+		if (c->dismiss_us != 0 && !copy_is(copy, c->retired.process)) continue;
 		if (copy->is_listed && join(c, copy, out)) return true;
 		if (!copy->is_listed && copy->notes.is_owed_detach && !copy->view.is_loading &&
 		    !primary_record_follower(&c->record, copy->address))

@@ -303,6 +303,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 			batch_add(out, "CONFIG", "REWRITE", NULL);
 		break;
 	case STEP_ADJUST: write_adjust(out); break;
+	case STEP_REWRITE: batch_add(out, "BGREWRITEAOF", NULL); break;
 	case STEP_DISOWN: write_disown(c, &step->copy->view, out); break;
 	case STEP_GUARD: write_guard(c, &step->copy->view, details->users, out); break;
 	case STEP_MARK: write_mark(c, step, details, out); break;

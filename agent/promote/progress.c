@@ -39,7 +39,8 @@ static bool all_writes_are_counted(const struct server_case *c)
 	       c->notes.counting.uncounted_us == 0;
 }
 
-bool progress_contains(const struct server_case *c, const struct copy *a, const struct copy *b)
+static bool contains(const struct server_case *c, const struct copy *a, const struct copy *b,
+		     bool trusts_equal_counters)
 {
 	const struct copy_view *x = &a->view, *y = &b->view;
 	if (x->is_loading || y->is_loading || !x->knows_keys || !y->knows_keys) return false;
@@ -51,7 +52,18 @@ bool progress_contains(const struct server_case *c, const struct copy *a, const 
 	if (has_counters && x->progress != y->progress) return x->progress > y->progress;
 	if (has_offset_of(x, y)) return true;
 	/* A writer that does not count may have begun too late for the coordinator to notice. */
-	return has_counters && all_writes_are_counted(c) && lasting_keys(x) >= lasting_keys(y);
+	return trusts_equal_counters && has_counters && lasting_keys(x) >= lasting_keys(y);
+}
+
+bool progress_contains(const struct server_case *c, const struct copy *a, const struct copy *b)
+{
+	return contains(c, a, b, all_writes_are_counted(c));
+}
+
+bool progress_surely_contains(const struct server_case *c, const struct copy *a,
+			      const struct copy *b)
+{
+	return contains(c, a, b, false);
 }
 
 bool progress_covers(const struct server_case *c, const struct copy *a, const struct copy *silent)

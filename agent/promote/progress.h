@@ -18,6 +18,9 @@ bool progress_is_known(const struct server_case *c, const struct copy *copy);
 struct data_position progress_position(const struct server_case *c, const struct copy *copy);
 /* True if `a` is known to have every acknowledged write that `b` has. */
 bool progress_contains(const struct server_case *c, const struct copy *a, const struct copy *b);
+/* The same, also if a writer has just begun that does not count. */
+bool progress_surely_contains(const struct server_case *c, const struct copy *a,
+			      const struct copy *b);
 /* True if the record proves that `a` has all that `silent` has, which cannot be asked. */
 bool progress_covers(const struct server_case *c, const struct copy *a, const struct copy *silent);
 /* <0, 0, >0: `a` seems to have less than `b`, the same, or more. This is no proof. */

@@ -82,11 +82,11 @@ static void answer(struct promoter_entry *e, const struct step *step)
 		  on_answered, e->promoter);
 	scratch_fini(&text);
 	e->answered_id = e->wish_stat.mzxid;
-	steward_hear(e->steward, NULL, c->is_vetoed);
+	steward_hear(e->steward, NULL, c->nannies);
 	steward_resume(e->steward, promoter_record(e->promoter, e->name));
 }
 
-static void hear(struct promoter_entry *e, bool is_vetoed)
+static void hear(struct promoter_entry *e, enum nannies_view nannies)
 {
 	struct promotion_wish wish;
 	const struct mirror_node *node = mirror_data(e->promoter->mirror, e->wish_path);
@@ -95,7 +95,7 @@ static void hear(struct promoter_entry *e, bool is_vetoed)
 			     promotion_wish_parse(node->data, &wish) &&
 			     wish.outcome == PROMOTION_OPEN;
 	if (is_open) e->wish_stat = node->stat;
-	steward_hear(e->steward, is_open ? &wish : NULL, is_vetoed);
+	steward_hear(e->steward, is_open ? &wish : NULL, nannies);
 }
 
 /* --- what stewards say --------------------------------------------------------------------- */
@@ -271,7 +271,7 @@ static struct promoter_entry *add_entry(struct promoter *p, const char *server)
 	return e;
 }
 
-void promoter_plan(struct promoter *p, const struct steward_plan *plan, bool is_vetoed)
+void promoter_plan(struct promoter *p, const struct steward_plan *plan, enum nannies_view nannies)
 {
 	struct promoter_entry *e = find_entry(p, plan->settings.server);
 	/* A new steward must not start from a record that is about to be deleted. */
@@ -283,7 +283,7 @@ void promoter_plan(struct promoter *p, const struct steward_plan *plan, bool is_
 	e->is_named = true;
 	steward_plan(e->steward, plan);
 	if (plan->settings.mode == CASE_IN_FORCE) report_node_expect(p->report, e->name);
-	hear(e, is_vetoed);
+	hear(e, nannies);
 }
 
 void promoter_end(struct promoter *p)

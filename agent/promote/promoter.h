@@ -34,7 +34,7 @@ struct promoter *promoter_new(const struct ledger_home *home, struct mirror *mir
 bool promoter_begin(struct promoter *p, bool has_replicas);
 /* NULL: the server has none. Only after promoter_begin() has returned true. */
 const struct primary_record *promoter_record(const struct promoter *p, const char *server);
-void promoter_plan(struct promoter *p, const struct steward_plan *plan, bool is_vetoed);
+void promoter_plan(struct promoter *p, const struct steward_plan *plan, enum nannies_view nannies);
 void promoter_end(struct promoter *p);
 
 /* May the waiting spec be applied? With ADMISSION_GOOD each of its servers that answers has a

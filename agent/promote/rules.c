@@ -144,6 +144,17 @@ static bool is_stranded(const struct server_case *c, const struct copy *primary)
 	return succession_is_possible(c);
 }
 
+/* Only the coordinator still reaches it. If it has gone on alone, it may have the only copy of some
+ * writes, and an operator must decide. */
+static bool is_cut_off(const struct server_case *c)
+{
+	if (c->nannies != NANNIES_FIND_BAD || c->settings.mode != CASE_IN_FORCE ||
+	    c->notes.handover.phase != HANDOVER_NONE || lag_any_in_step(c, case_stale_us(c)) ||
+	    c->now_us < c->notes.recorded_us + TAKING_OFFICE_US + case_stale_us(c))
+		return false;
+	return succession_is_possible(c) || (c->has_wish && c->wish.lose_writes);
+}
+
 /* NULL: the primary has not failed. */
 static const char *fault_of(const struct server_case *c, const struct copy *primary)
 {
@@ -154,6 +165,7 @@ static const char *fault_of(const struct server_case *c, const struct copy *prim
 		return "has become a replica";
 	if (refuses_office(c, primary)) return "refuses to take over";
 	if (is_stranded(c, primary)) return "cannot write to its disk";
+	if (is_cut_off(c)) return "is cut off from replicas and nannies";
 	return c->record.is_doubted && !ends_doubt(c, primary) ? "may have been replaced" : NULL;
 }
 

@@ -32,6 +32,7 @@ struct copy_notes {
 	uint64_t goal, goal_us; /* the primary's offset that it is to reach next, and its time */
 	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
 	uint64_t held_us;	/* it has applied no write since this time; 0: it may have */
+	uint64_t rewritten_us;	/* it was last told to rewrite its AOF */
 	uint64_t sealed_us;	/* its last possible snapshot had begun by this time */
 	bool is_owed_detach;	/* it is or was listed, and follows the primary or is cut */
 	bool is_unpaused;	/* by the last order that it got */
@@ -142,6 +143,9 @@ struct case_notes {
 	struct planned_handover handover;
 };
 
+/* What most nannies say of the primary. */
+enum nannies_view { NANNIES_UNDECIDED, NANNIES_FIND_GOOD, NANNIES_FIND_BAD };
+
 struct server_case {
 	struct case_settings settings;
 	struct copy *copies[CASE_COPIES_MAX];
@@ -150,7 +154,7 @@ struct server_case {
 	struct primary_record record;
 	bool has_wish; /* one that is open */
 	struct promotion_wish wish;
-	bool is_vetoed; /* most nannies find the primary good */
+	enum nannies_view nannies;
 	uint64_t now_us;
 
 	struct case_notes notes;
@@ -189,6 +193,7 @@ enum step_kind {
 	STEP_PAUSE,   /* take no writes for HANDOVER_PAUSE_MS */
 	STEP_UNPAUSE,
 	STEP_ADJUST,  /* get the settings that a replica needs */
+	STEP_REWRITE, /* try to rewrite its AOF again */
 	STEP_DISOWN,  /* a removed copy's label stops naming it as the primary */
 	STEP_RELEASE, /* undo STEP_GUARD and the number of copies */
 	STEP_DETACH,  /* a removed replica becomes a Redis of its own, with its data */

@@ -311,13 +311,13 @@ static void on_ask(int fd, short what, void *owner)
 	judge_soon(s);
 }
 
-void steward_hear(struct steward *s, const struct promotion_wish *wish, bool is_vetoed)
+void steward_hear(struct steward *s, const struct promotion_wish *wish, enum nannies_view nannies)
 {
-	if (wish || s->c.has_wish || is_vetoed != s->c.is_vetoed) judge_soon(s);
+	if (wish || s->c.has_wish || nannies != s->c.nannies) judge_soon(s);
 	s->c.has_wish = wish != NULL;
 	if (wish) s->c.wish = *wish;
 	else s->c.is_wish_granted = false;
-	s->c.is_vetoed = is_vetoed;
+	s->c.nannies = nannies;
 }
 
 void steward_resume(struct steward *s, const struct primary_record *record)

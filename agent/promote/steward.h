@@ -38,7 +38,7 @@ struct steward *steward_new(struct io_loop *loop, const struct leadership *leade
 /* Cheap when nothing has changed. */
 void steward_plan(struct steward *s, const struct steward_plan *plan);
 /* `wish`: NULL unless one is open. */
-void steward_hear(struct steward *s, const struct promotion_wish *wish, bool is_vetoed);
+void steward_hear(struct steward *s, const struct promotion_wish *wish, enum nannies_view nannies);
 /* The write has ended, and this is the record now; NULL: there is none. */
 void steward_resume(struct steward *s, const struct primary_record *record);
 const struct server_case *steward_case(struct steward *s);

@@ -246,6 +246,14 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
 	return c->has_wish && step_refuse(out, "%s", c->why);
 }
 
+/* A follower that has not restarted has every confirmed write, also those that nobody counted. */
+static bool has_safer_successor(const struct server_case *c)
+{
+	const struct copy *best = best_successor(c);
+	return best && case_is_follower(c, best) &&
+	       !progress_surely_contains(c, case_primary(c), best);
+}
+
 bool succession_next(struct server_case *c, const char *fault, struct step *out)
 {
 	char why[REASON_SIZE] = "";
@@ -253,7 +261,7 @@ bool succession_next(struct server_case *c, const char *fault, struct step *out)
 	const enum outlook outlook = judge(c, why);
 	explain(c, fault, outlook == OUTLOOK_SAFE ? "a replica is being promoted" : why, NULL);
 	case_hurry(c, WAITING_POLL_MS);
-	if (c->is_vetoed && !c->has_wish && !c->record.is_doubted &&
+	if (c->nannies == NANNIES_FIND_GOOD && !c->has_wish && !c->record.is_doubted &&
 	    !(primary && primary->is_answering)) {
 		explain(c, fault, "most nannies still reach it, so nobody is promoted", NULL);
 		return false;
@@ -262,7 +270,8 @@ bool succession_next(struct server_case *c, const char *fault, struct step *out)
 		return promote(c, fault, out);
 	const bool accepts_loss = c->has_wish && c->wish.lose_writes;
 	if (accepts_loss && c->wish.to[0]) return forced_next(c, fault, out);
-	if (restart_may_go_on(c)) return restart_go_on(c, succession_has_proof(c, primary), out);
+	if (restart_may_go_on(c) && !has_safer_successor(c))
+		return restart_go_on(c, succession_has_proof(c, primary), out);
 	if (outlook == OUTLOOK_SAFE) explain(c, fault, "`promoted_by` is `operator`", "");
 	if (outlook != OUTLOOK_LOSSY) return false;
 	if (accepts_loss && !forced_loading_copy(c)) return forced_next(c, fault, out);

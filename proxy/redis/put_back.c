@@ -260,22 +260,33 @@ static struct put_back *put_back_new(const struct wait_sender *by, const char *p
 	return b;
 }
 
+static struct pop pop_of(const struct wait_command *c, const struct request *req)
+{
+	struct pop pop = { .id = (enum resp_id)c->kind->takes, .key = req->key };
+	if (c->kind->form == WAIT_MPOP)
+		pop.is_right = resp_is(c->argv[c->first_key + c->key_count], "right");
+	if (c->kind->form != WAIT_MOVE) return pop;
+	const struct slice *argv = c->argv + c->first_key;
+	pop.key = argv[0];
+	pop.destination = argv[1];
+	pop.is_right = pop.id == RESP_RPOPLPUSH || resp_is(argv[2], "right");
+	pop.is_to_right = pop.id == RESP_LMOVE && resp_is(argv[3], "right");
+	return pop;
+}
+
 /* `primary_id`: see struct put_back. */
 static void put_back_reply(const struct wait_sender *by, const struct wait_command *c,
 			   const struct request *req, struct slice reply, uint64_t primary_id)
 {
 	struct pop_undo undo;
-	if (wait_command_is_whole(c)) {
+	const bool undoes_move = c->kind->form == WAIT_MOVE && req->pool->has_replicas;
+	if (wait_command_is_whole(c) && !undoes_move) {
 		/* The element stays in BLMOVE's destination, or among the group's pending entries.
 		 */
 		if (wait_command_takes(c)) wait_count(by->worker, req->pool, POOL_pops_lost);
 		return;
 	}
-	const bool is_right =
-	    c->kind->form == WAIT_MPOP && resp_is(c->argv[c->first_key + c->key_count], "right");
-	const struct pop pop = { .id = (enum resp_id)c->kind->takes,
-				 .key = req->key,
-				 .is_right = is_right };
+	const struct pop pop = pop_of(c, req);
 	if (!pop_undo_init(&undo, &pop, reply)) return;
 	put_back_new(by, req->pool->spec->name, &undo.question, primary_id);
 	pop_undo_fini(&undo);

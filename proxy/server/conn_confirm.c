@@ -469,6 +469,16 @@ static void loose_count_on_reply(struct conn *c, enum resp_id id, struct slice r
 
 /* --- the replies to other requests --------------------------------------------------------- */
 
+/* PFCOUNT saves its result, and XREADGROUP makes its consumer also if it finds nothing. Without a
+ * count the coordinator would see a writer that does not count. */
+static bool may_have_changed(const struct dest *d, const struct request *req, enum reply_kind kind)
+{
+	const bool may = req->info->id == RESP_PFCOUNT || (req->info->id == RESP_XREADGROUP &&
+							   req->via.is_poll && kind == REPLY_MISS);
+	return may && req->view && progress_is_kept(d) && d->server->copy &&
+	       !d->server->copy->is_replica;
+}
+
 static void judge(struct conn *c, const struct request *req, struct held_reply *h)
 {
 	const struct dest *d = c->dest;
@@ -480,6 +490,7 @@ static void judge(struct conn *c, const struct request *req, struct held_reply *
 		dest_doubt_address(c->dest);
 		return;
 	}
+	if (may_have_changed(d, req, kind)) c->confirm->has_uncounted_loose = true;
 	if (!request_needs_check(d, req)) {
 		if (req->via.is_poll && kind == REPLY_HIT && request_is_counted(d, req))
 			c->confirm->has_uncounted_loose = true;

@@ -196,6 +196,23 @@ def test_every_kind_of_pop_is_delivered_or_put_back(world, plane, resp):
     assert stats["pops_lost"] == 0 and stats["s0"]["confirmed_later"] > 0
 
 
+def test_a_blocking_move_whose_reply_comes_late_is_undone(world, plane):
+    fleet = Fleet(world, plane, health=CALM, timeout_ms=int(scaled(500)), write_copies_min=2)
+    c, primary = client_of(world, fleet.start()), fleet.primary()
+    moves = [("BLMOVE", "a", "to", "LEFT", "RIGHT", 0), ("BRPOPLPUSH", "b", "to", 0)]
+    c.resp_all([("RPUSH", key, 1, 2) for key in ("a", "b", "to")])
+    movers = [client_of(world, fleet) for _ in moves]
+    fleet.agents[0].pause()
+    primary.pause()
+    for mover, words in zip(movers, moves):
+        mover.send(command(*words))
+    assert all(mover.resp_raw().startswith(b"-UNCONFIRMED ") for mover in movers)
+    primary.resume()
+    wait_for(lambda: fleet.proxy.stats()["p"]["put_back"] == 2, 20, "the put-backs")
+    assert [decode(primary.call("LRANGE", key, 0, -1)) for key in ("a", "b", "to")] == [
+        [b"1", b"2"]] * 3
+
+
 def strand_pops(world, plane):
     """Half of a list is popped while no replica confirms."""
     fleet = Fleet(world, plane, health=CALM, timeout_ms=int(scaled(500)), write_copies_min=2)

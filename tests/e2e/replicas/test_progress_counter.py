@@ -85,3 +85,16 @@ def test_the_mover_counts_its_writes(world, plane):
     store.wait_applied()
     assert all(progress(replica) > was + 20 for replica, was in zip(replicas, before))
     store.check()
+
+
+def test_reads_that_change_something_are_counted_by_the_proxy(world, plane):
+    store = Store(world, plane, [2], 1)
+    primary = store.shards[0].copies[0]
+    c = world.add(store.proxy.raw())
+    c.resp_all([("PFADD", "h", "a"), ("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")])
+    store.agent.pause()
+    for words in (("PFCOUNT", "h"), ("XREADGROUP", "GROUP", "g", "w", "BLOCK", 10, "STREAMS", "s",
+                                     ">")):
+        before = progress(primary)
+        assert not c.resp(*words).startswith(b"-")
+        wait_for(lambda before=before: progress(primary) > before, 5, "the count")

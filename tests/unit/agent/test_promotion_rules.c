@@ -5,6 +5,7 @@
 
 #include "agent/promote/admission.h"
 #include "agent/promote/counting.h"
+#include "agent/promote/fitness.h"
 #include "agent/promote/rules.h"
 #include "common/model/pool/replication.h"
 
@@ -585,6 +586,82 @@ START_TEST(test_a_primary_with_a_broken_disk_is_replaced)
 }
 END_TEST
 
+/* A writer that does not count may have begun just before the restart. */
+START_TEST(test_equal_counters_do_not_beat_a_follower_that_has_not_restarted)
+{
+	c.settings.is_automatic = false;
+	restart(a, 0);
+	ck_assert_int_eq(next(), STEP_NONE);
+	ck_assert(c.needs_operator);
+	ck_assert_ptr_null(strstr(c.why, "--lose-writes"));
+}
+END_TEST
+
+START_TEST(test_only_the_old_primary_follows_while_it_has_clients)
+{
+	c.has_wish = true;
+	c.wish = (struct promotion_wish){ .process = "a", .to = "b:1" };
+	for (int i = 0; i < 10 && !step.is_promotion; i++) next();
+	ck_assert_str_eq(c.record.primary.address, "b:1");
+	c.has_wish = false;
+	b->view.role =
+	    (struct redis_role){ .is_master = true, .process = "b", .history = "history" };
+	b->view.label.term = 2;
+	SET(b->view.label.process, "b");
+	uint64_t old_us = 0;
+	for (int i = 0; i < 1000; i++) {
+		pass(1000);
+		if (next() != STEP_FOLLOW) continue;
+		if (step.copy == d) break;
+		old_us = c.now_us;
+		SET(a->view.master_host, "b");
+		a->view.master_port = 1;
+		a->view.role.is_linked = true;
+		SET(b->view.users[0], "a");
+		b->view.user_count = 1;
+	}
+	ck_assert_ptr_eq(step.copy, d);
+	ck_assert_uint_ne(old_us, 0);
+	ck_assert_uint_eq(c.dismiss_us, 0);
+}
+END_TEST
+
+/* 0: most nannies have lost it too. 1: they have not. 2: its followers have not. */
+START_TEST(test_a_primary_that_only_the_coordinator_reaches_is_replaced)
+{
+	c.settings.needs_two = true;
+	for (int i = 0; i < 10; i++) {
+		pass(SECOND_US);
+		for (int k = 0; k < 20 && next() != STEP_NONE; k++) continue;
+	}
+	c.nannies = _i == 1 ? NANNIES_FIND_GOOD : NANNIES_FIND_BAD;
+	if (_i != 2) a->view.acking_count = 0;
+	for (int i = 0; i < 10 && !step.is_promotion; i++) next();
+	ck_assert(step.is_promotion == (_i == 0));
+}
+END_TEST
+
+/* 0: the primary and one replica. 1: another replica can confirm after the promotion. */
+START_TEST(test_a_failed_rewrite_is_tried_again_and_stops_no_writes)
+{
+	c.settings.needs_two = true;
+	if (_i == 0) c.copy_count = 2, c.record.follower_count = a->view.user_count = 1;
+	a->view.has_aof = a->view.has_failed_aof_rewrite = true;
+	expect(STEP_REWRITE, a);
+	ck_assert_int_eq(next(), _i == 0 ? STEP_NONE : STEP_RECORD);
+}
+END_TEST
+
+START_TEST(test_a_replica_that_needs_more_room_than_it_has_is_unfit)
+{
+	a->view.used_bytes = b->view.used_bytes = 5000;
+	b->view.traits.maxmemory_bytes = 8000;
+	ck_assert(fitness_is_good(&c, b));
+	b->view.used_bytes = 9000;
+	ck_assert(!fitness_is_good(&c, b));
+}
+END_TEST
+
 START_TEST(test_an_old_primary_is_cut_also_while_the_new_one_is_away)
 {
 	fail_primary();
@@ -601,9 +678,9 @@ START_TEST(test_a_port_that_refuses_is_a_failure_at_once)
 {
 	silence(a);
 	a->is_refusing = true;
-	c.is_vetoed = true;
+	c.nannies = NANNIES_FIND_GOOD;
 	ck_assert_int_eq(next(), STEP_NONE);
-	c.is_vetoed = false;
+	c.nannies = NANNIES_UNDECIDED;
 	expect(STEP_RECORD, NULL);
 }
 END_TEST
@@ -651,6 +728,11 @@ int main(void)
 	tcase_add_test(tc, test_alone_is_set_before_one_copy_and_cleared_after_two);
 	tcase_add_test(tc, test_an_unknown_replica_may_have_confirmed_writes);
 	tcase_add_test(tc, test_passwords_change_every_minute);
+	tcase_add_test(tc, test_equal_counters_do_not_beat_a_follower_that_has_not_restarted);
+	tcase_add_test(tc, test_only_the_old_primary_follows_while_it_has_clients);
+	tcase_add_loop_test(tc, test_a_primary_that_only_the_coordinator_reaches_is_replaced, 0, 3);
+	tcase_add_loop_test(tc, test_a_failed_rewrite_is_tried_again_and_stops_no_writes, 0, 2);
+	tcase_add_test(tc, test_a_replica_that_needs_more_room_than_it_has_is_unfit);
 	tcase_add_test(tc, test_a_doubted_primary_is_left_as_it_is_until_all_copies_answer);
 	tcase_add_loop_test(tc, test_a_planned_promotion, 0, 3);
 	tcase_add_test(tc, test_only_a_copy_of_this_server_may_join_with_keys);
