@@ -64,12 +64,10 @@ def test_the_manual_lists_every_allowed_difference():
     assert [a for a in allowed.ALL if not a.is_in_manual()] == []
 
 
-@pytest.mark.parametrize("journey", ["forward", "abort"])
-def test_a_sample_for_redis(world, capfd, journey):
-    """One journey is in a store, and the other in a cache."""
-    turn = journey == "abort"
-    trial = Trial(world, RedisKeys(world, "redis-server"), MODES[(world.seed + turn) % 2], journey,
-                  LAYOUTS[(world.seed // 2 + turn) % 2])
+@pytest.mark.parametrize("mode", MODES)
+def test_a_sample_for_redis(world, capfd, mode):
+    trial = Trial(world, RedisKeys(world, "redis-server"), mode,
+                  ("forward", "abort")[world.seed % 2], LAYOUTS[world.seed // 2 % 2])
     trial.keep_sample(per_row=6)
     judge(trial, capfd)
 
