@@ -43,7 +43,13 @@ class MemcachedKeys:
         return memcached_rows.rows()
 
     def start(self, count):
-        return programs.start(self.world, self.server, count)
+        """A segmented LRU holds an item for up to a second after a read. Meanwhile memcached itself
+        counts in another way: it pads no number, and loses the `T` of `ma`."""
+        servers = programs.start(self.world, self.server, count)
+        for server in servers:
+            with server.raw() as c:
+                assert c.send(b"lru mode flat\r\n").line() == b"OK\r\n"
+        return servers
 
     @staticmethod
     def key_name(tag, index, kind):
