@@ -285,6 +285,13 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 	if (!may_lead(c, first, why)) return ADMISSION_REFUSED;
 	out->primary = copy_process_of(first);
 	if (first->view.label.term >= out->term) out->term = first->view.label.term + 1;
+	/* The first copy may come from a backup, and proxies never go back to a lower term. */
+	if (out->term <= c->past_term) {
+		out->term = c->past_term + 1;
+		if (progress_is_known(c, first) && first->view.label.term > 0)
+			primary_record_add_gap(
+			    out, (struct data_gap){ progress_position(c, first), out->term });
+	}
 	if (first->view.label.intact_since < out->term)
 		out->intact_since = first->view.label.intact_since;
 	out->primary_since = out->term;

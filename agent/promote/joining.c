@@ -4,6 +4,7 @@
 #include "agent/promote/fitness.h"
 #include "agent/promote/lag.h"
 #include "agent/promote/leaving.h"
+#include "agent/promote/progress.h"
 
 enum {
 	REJOIN_US = 5000000, /* a follower without a link is told again */
@@ -116,6 +117,19 @@ static bool hold(struct server_case *c, struct copy *copy, struct step *out)
 	       record_state(c, copy, FOLLOWER_HELD, "is held until it has its full copy", out);
 }
 
+/* An empty follower may have lost writes that only it had confirmed, so it stands in the way of a
+ * promotion. That ends when it is paused, and another follower has all writes. */
+static bool set_aside(struct server_case *c, struct copy *copy, struct step *out)
+{
+	if (c->record.alone || !case_follows_as(c, copy, FOLLOWER_ACTIVE) ||
+	    progress_is_known(c, copy) || copy->view.role.is_linked || gets_snapshot(copy) ||
+	    !has_other_in_step(c, copy))
+		return false;
+	if (copy->notes.held_us == 0) return step_order(out, STEP_HOLD, copy);
+	return lag_any_has_all(c, copy->notes.held_us) &&
+	       record_state(c, copy, FOLLOWER_JOINING, "has no copy yet", out);
+}
+
 static bool change_state(struct server_case *c, struct copy *copy, enum follower_state state,
 			 struct step *out)
 {
@@ -184,7 +198,7 @@ static bool join(struct server_case *c, struct copy *copy, struct step *out)
 	    (c->record.alone && !copy->notes.is_slow))
 		case_hurry(c, c->now_us < copy->notes.joined_us + JOINING_US ? JOINING_POLL_MS
 									     : SYNCING_POLL_MS);
-	if (change_state(c, copy, follower->state, out)) return true;
+	if (change_state(c, copy, follower->state, out) || set_aside(c, copy, out)) return true;
 	if (follower->state == FOLLOWER_HELD) return false;
 	if (gets_snapshot(copy) && points_at(copy, case_primary(c)) && has_other_in_step(c, copy))
 		return hold(c, copy, out);

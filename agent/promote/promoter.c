@@ -281,6 +281,7 @@ void promoter_plan(struct promoter *p, const struct steward_plan *plan, enum nan
 	}
 	if (!e) e = add_entry(p, plan->settings.server);
 	e->is_named = true;
+	steward_note_past_term(e->steward, ledger_records(p->ledger)->forgotten_term);
 	steward_plan(e->steward, plan);
 	if (plan->settings.mode == CASE_IN_FORCE) report_node_expect(p->report, e->name);
 	hear(e, nannies);

@@ -248,6 +248,7 @@ bool rules_next(struct server_case *c, struct step *out)
 	c->why[0] = '\0';
 	c->needs_operator = false;
 	if (!c->has_record) return set_up(c, out);
+	if (c->record.term > c->past_term) c->past_term = c->record.term;
 	refresh_notes(c);
 	/* Any copy may have a label of a later term. */
 	for (uint32_t i = 0; i < c->copy_count; i++)

@@ -152,7 +152,8 @@ struct server_case {
 	uint32_t copy_count;
 	bool has_record;
 	struct primary_record record;
-	bool has_wish; /* one that is open */
+	uint64_t past_term; /* proxies may have seen it, in a record that is no more */
+	bool has_wish;	    /* one that is open */
 	struct promotion_wish wish;
 	enum nannies_view nannies;
 	uint64_t now_us;

@@ -311,6 +311,11 @@ static void on_ask(int fd, short what, void *owner)
 	judge_soon(s);
 }
 
+void steward_note_past_term(struct steward *s, uint64_t term)
+{
+	if (term > s->c.past_term) s->c.past_term = term;
+}
+
 void steward_hear(struct steward *s, const struct promotion_wish *wish, enum nannies_view nannies)
 {
 	if (wish || s->c.has_wish || nannies != s->c.nannies) judge_soon(s);

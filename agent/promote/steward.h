@@ -39,6 +39,8 @@ struct steward *steward_new(struct io_loop *loop, const struct leadership *leade
 void steward_plan(struct steward *s, const struct steward_plan *plan);
 /* `wish`: NULL unless one is open. */
 void steward_hear(struct steward *s, const struct promotion_wish *wish, enum nannies_view nannies);
+/* A first record gets a higher term than this. */
+void steward_note_past_term(struct steward *s, uint64_t term);
 /* The write has ended, and this is the record now; NULL: there is none. */
 void steward_resume(struct steward *s, const struct primary_record *record);
 const struct server_case *steward_case(struct steward *s);

@@ -134,6 +134,8 @@ static bool parse_document(const json_t *doc, struct primaries *out, struct err_
 	}
 	out->format = (uint32_t)format;
 	out->serial = (uint64_t)serial;
+	const json_int_t forgotten = json_integer_value(json_object_get(doc, "forgotten_term"));
+	out->forgotten_term = forgotten > 0 && forgotten < INT32_MAX ? (uint64_t)forgotten : 0;
 	take_text(json_string_value(json_object_get(doc, "coordinator")), out->coordinator,
 		  sizeof(out->coordinator));
 	const char *server;
@@ -229,6 +231,9 @@ void primaries_print(const struct primaries *p, struct scratch *out)
 	json_t *doc =
 	    json_pack("{s:i, s:I, s:s, s:o}", "format", PRIMARIES_FORMAT, "serial",
 		      (json_int_t)p->serial, "coordinator", p->coordinator, "servers", servers);
+	if (p->forgotten_term > 0)
+		json_object_set_new(doc, "forgotten_term",
+				    json_integer((json_int_t)p->forgotten_term));
 	scratch_clear(out);
 	json_text_write(doc, JSON_COMPACT, out);
 	json_decref(doc);
@@ -259,6 +264,7 @@ void primaries_remove(struct primaries *p, const char *server)
 {
 	const uint32_t i = index_of(p, server);
 	if (i == p->count) return;
+	if (p->records[i].term > p->forgotten_term) p->forgotten_term = p->records[i].term;
 	p->count--;
 	memmove(&p->records[i], &p->records[i + 1], (p->count - i) * sizeof(*p->records));
 }

@@ -113,6 +113,7 @@ struct primary_record {
 struct primaries {
 	uint32_t format;
 	uint64_t serial;
+	uint64_t forgotten_term;	   /* the highest of the records that were removed */
 	char coordinator[COPY_TOKEN_SIZE]; /* differs for each time that an agent is elected */
 	struct primary_record *records;
 	uint32_t count;

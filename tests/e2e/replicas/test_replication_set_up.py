@@ -155,3 +155,30 @@ def test_an_empty_host_waits_for_a_copy_that_may_have_the_keys(world, plane, end
     else:
         ctl("--source", plane.source, *why.partition("twinringctl ")[2].split(), "--wait")
         plane.wait_status("ok", seconds=20)
+
+
+@slow
+def test_the_term_of_a_restored_server_is_higher_than_any_before(world, plane):
+    """A proxy that has missed the restore never goes back to a lower term."""
+    fleet = Fleet(world, plane).start()
+    primary, replica = fleet.copies["s0"]
+    primary.call("SAVE")
+    backup = (world.dir / f"{primary.name}.rdb").read_bytes()
+    for _ in range(2):
+        assert fleet.promote()["outcome"] == "done"
+        fleet.wait_whole()
+    term = fleet.record()["term"]
+    fleet.copies["s0"] = [primary]
+    fleet.write_spec()
+    wait_for(lambda: not fleet.record(), 30, "the record to go")
+    fleet.agents[0].stop()
+    for copy in (primary, replica):
+        copy.kill()
+        (world.dir / f"{copy.name}.rdb").unlink(missing_ok=True)
+    (world.dir / f"{primary.name}.rdb").write_bytes(backup)
+    fleet.copies["s0"] = [copy.restart() or copy for copy in (primary, replica)]
+    fleet.write_spec()
+    fleet.agents[0].launch()
+    wait_for(fleet.record, 30, "a new record")
+    fleet.wait_whole()
+    assert label(primary)["term"] > term

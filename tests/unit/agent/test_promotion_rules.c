@@ -662,6 +662,19 @@ START_TEST(test_a_replica_that_needs_more_room_than_it_has_is_unfit)
 }
 END_TEST
 
+START_TEST(test_a_follower_that_has_never_connected_blocks_no_promotion)
+{
+	d->view.has_label = d->view.role.is_linked = false;
+	d->view.key_count = d->view.progress = 0;
+	expect(STEP_HOLD, d);
+	for (int i = 0; i < 20 && next() != STEP_NONE; i++) continue;
+	ck_assert(case_follows_as(&c, d, FOLLOWER_JOINING));
+	fail_primary();
+	for (int i = 0; i < 10 && !step.is_promotion; i++) next();
+	ck_assert_str_eq(c.record.primary.address, "b:1");
+}
+END_TEST
+
 START_TEST(test_an_old_primary_is_cut_also_while_the_new_one_is_away)
 {
 	fail_primary();
@@ -728,6 +741,7 @@ int main(void)
 	tcase_add_test(tc, test_alone_is_set_before_one_copy_and_cleared_after_two);
 	tcase_add_test(tc, test_an_unknown_replica_may_have_confirmed_writes);
 	tcase_add_test(tc, test_passwords_change_every_minute);
+	tcase_add_test(tc, test_a_follower_that_has_never_connected_blocks_no_promotion);
 	tcase_add_test(tc, test_equal_counters_do_not_beat_a_follower_that_has_not_restarted);
 	tcase_add_test(tc, test_only_the_old_primary_follows_while_it_has_clients);
 	tcase_add_loop_test(tc, test_a_primary_that_only_the_coordinator_reaches_is_replaced, 0, 3);
