@@ -25,7 +25,6 @@ static bool answers(enum mc_act act)
 	case MC_ACT_GET_A:
 	case MC_ACT_GET_B:
 	case MC_ACT_TOUCH_A:
-	case MC_ACT_TOUCH_B:
 	case MC_ACT_SAY_ITEM:
 	case MC_ACT_STORE_LEASED:
 	case MC_ACT_CHANGE_A:
@@ -49,7 +48,7 @@ static bool answers(enum mc_act act)
 
 static bool writes(enum mc_kind kind)
 {
-	return kind != MC_KIND_GET && kind != MC_KIND_TOUCH && kind != MC_KIND_DEBUG;
+	return kind != MC_KIND_GET && kind != MC_KIND_DEBUG;
 }
 
 #define EACH(kind, column)                                      \
@@ -86,6 +85,7 @@ START_TEST(mutations_delete_at_the_source_first)
 			int deleted = place(s, MC_ACT_DELETE_B);
 			ck_assert_int_lt(deleted, place(s, MC_ACT_OWN_A));
 			ck_assert_int_lt(deleted, place(s, MC_ACT_CHANGE_A));
+			ck_assert_int_lt(deleted, place(s, MC_ACT_TOUCH_A));
 			ck_assert_int_lt(deleted, MC_SEQUENCE_MAX);
 		}
 	}
@@ -111,8 +111,8 @@ END_TEST
 
 static bool asks_b(const struct mc_sequence *s)
 {
-	return in(s, MC_ACT_OWN_B) || in(s, MC_ACT_GET_B) || in(s, MC_ACT_TOUCH_B) ||
-	       in(s, MC_ACT_PROMOTE) || in(s, MC_ACT_DELETE_B);
+	return in(s, MC_ACT_OWN_B) || in(s, MC_ACT_GET_B) || in(s, MC_ACT_PROMOTE) ||
+	       in(s, MC_ACT_DELETE_B);
 }
 
 START_TEST(a_lost_source_need_not_answer)
@@ -127,9 +127,9 @@ END_TEST
 START_TEST(servers_without_meta_commands_are_not_sent_any)
 {
 	static const enum mc_column cold[] = { MC_COL_HOLD_COLD, MC_COL_COLD, MC_COL_COLD_LOST };
-	static const enum mc_act meta[] = { MC_ACT_GET_A,	 MC_ACT_GET_B,	  MC_ACT_TOUCH_A,
-					    MC_ACT_TOUCH_B,	 MC_ACT_PROMOTE,  MC_ACT_LOOK_A,
-					    MC_ACT_STORE_LEASED, MC_ACT_CHANGE_A, MC_ACT_SAY_ITEM };
+	static const enum mc_act meta[] = { MC_ACT_GET_A,    MC_ACT_GET_B,   MC_ACT_TOUCH_A,
+					    MC_ACT_PROMOTE,  MC_ACT_LOOK_A,  MC_ACT_STORE_LEASED,
+					    MC_ACT_CHANGE_A, MC_ACT_SAY_ITEM };
 	for (enum mc_kind kind = 0; kind < MC_KIND_MAX; kind++)
 		for (int i = 0; i < 3; i++)
 			for (size_t k = 0; k < sizeof(meta) / sizeof(meta[0]); k++)
