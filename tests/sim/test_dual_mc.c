@@ -358,27 +358,102 @@ START_TEST(an_increment_promotes_deletes_then_changes)
 	sim_send(NEW, "HD c42\r\n");
 	sim_expect(OLD, "delete %s\r\n", k);
 	sim_send(OLD, "DELETED\r\n");
-	sim_expect(NEW, "ma %s D5 C42 v\r\n", k);
+	sim_expect(NEW, "ma %s D5 v\r\n", k);
 	sim_send(NEW, "VA 2\r\n15\r\n");
 	sim_expect(c, "15\r\n");
 	nothing_left();
 }
 END_TEST
 
+#define NO_NUMBER "CLIENT_ERROR cannot increment or decrement non-numeric value\r\n"
+
+/* 0: the value is no number. 1: it was deleted, and the increment met a reader's lease. */
+START_TEST(an_increment_fails_only_on_a_value)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "incr %s 5\r\n", k);
+	sim_take_line(NEW, "mg");
+	sim_send(NEW, "HD s2 f0 t-1 c41\r\n");
+	sim_send(OLD, "NOT_FOUND\r\n");
+	sim_expect(NEW, "ma %s D5 v\r\n", k);
+	sim_send(NEW, NO_NUMBER);
+	sim_expect(NEW, "mg %s s f t c u\r\n", k);
+	sim_send(NEW, _i ? "HD s0 f0 t5 c42 Z\r\n" : "HD s2 f0 t-1 c41\r\n");
+	if (_i) {
+		sim_send(NEW, "HD s0 f0 t-1 c43 W\r\n");
+		sim_send(OLD, "EN\r\n");
+		sim_send(NEW, "HD\r\n");
+	}
+	sim_expect(c, _i ? "NOT_FOUND\r\n" : NO_NUMBER);
+	nothing_left();
+}
+END_TEST
+
+/* One try of an append whose key is at the new server; the source is asked in the first only. */
+static void append_gets(int try, const char *answer)
+{
+	sim_expect(NEW, "mg %s s f t c N5\r\n", k);
+	sim_send(NEW, "HD s2 f0 t-1 c%d\r\n", 41 + try);
+	if (try == 0) {
+		sim_expect(OLD, "delete %s\r\n", k);
+		sim_send(OLD, "NOT_FOUND\r\n");
+	}
+	sim_expect(NEW, "ms %s 2 MA C%d\r\nzz\r\n", k, 41 + try);
+	sim_send(NEW, "%s\r\n", answer);
+	if (try + 1 >= MC_TRIES_AT_ONCE) sim_expect(NEW, "%s", "");
+	sim_pass_ms(MC_PAUSE_MAX_MS + 1);
+}
+
 START_TEST(an_append_tries_again_when_the_value_changes)
 {
 	struct sock *c = START(RULES("dual"));
 	sim_send(c, "append %s 0 0 2\r\nzz\r\n", k);
-	for (int i = 0; i < MC_TRIES_MAX; i++) {
-		sim_expect(NEW, "mg %s s f t c N5\r\n", k);
-		sim_send(NEW, "HD s2 f0 t-1 c%d\r\n", 41 + i);
-		sim_expect(OLD, "delete %s\r\n", k);
-		sim_send(OLD, "NOT_FOUND\r\n");
-		sim_expect(NEW, "ms %s 2 MA C%d\r\nzz\r\n", k, 41 + i);
-		sim_expect(c, "%s", "");
+	for (int i = 0; i < 100; i++) append_gets(i, "EX");
+	sim_expect(c, "%s", "");
+	append_gets(100, "HD");
+	sim_expect(c, "STORED\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(an_append_does_not_try_for_ever)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "append %s 0 0 2\r\nzz\r\n", k);
+	for (int i = 0; i < FLOW_MAX_US / 1000 / MC_PAUSE_MAX_MS && c->out_n == 0; i++)
+		append_gets(i, "EX");
+	sim_expect(c, "SERVER_ERROR the pool's ring is changing, try again\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(an_append_that_makes_the_value_too_large_is_not_stored)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "append %s 0 0 2\r\nzz\r\n", k);
+	append_gets(0, "NS");
+	sim_expect(c, "NOT_STORED\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* The ring has changed during its pause. */
+START_TEST(an_append_that_pauses_follows_the_next_ring)
+{
+	struct sock *c = START(RULES("drain"));
+	sim_send(c, "append %s 0 0 2\r\nzz\r\n", k);
+	sim_send(OLD, "NOT_FOUND\r\n");
+	for (int i = 0; i < MC_TRIES_AT_ONCE; i++) {
+		sim_expect(NEW, "mg %s s f t c\r\n", k);
+		sim_send(NEW, "HD s2 f0 t-1 c41\r\n");
+		sim_expect(NEW, "ms %s 2 MA C41\r\nzz\r\n", k);
 		sim_send(NEW, "EX\r\n");
 	}
-	sim_expect(c, "SERVER_ERROR the pool's ring is changing, try again\r\n");
+	sim_swap("memcached", 2, OPTIONS, "");
+	sim_pass_ms(MC_PAUSE_MAX_MS + 1);
+	sim_expect(NEW, "append %s 0 0 2\r\nzz\r\n", k);
+	sim_send(NEW, "STORED\r\n");
+	sim_expect(c, "STORED\r\n");
 	nothing_left();
 }
 END_TEST
@@ -868,7 +943,11 @@ int main(void)
 	tcase_add_test(t, an_add_takes_the_lease_for_its_value);
 	tcase_add_test(t, an_add_meets_a_value_at_the_source);
 	tcase_add_test(t, an_increment_promotes_deletes_then_changes);
+	tcase_add_loop_test(t, an_increment_fails_only_on_a_value, 0, 2);
 	tcase_add_test(t, an_append_tries_again_when_the_value_changes);
+	tcase_add_test(t, an_append_does_not_try_for_ever);
+	tcase_add_test(t, an_append_that_makes_the_value_too_large_is_not_stored);
+	tcase_add_test(t, an_append_that_pauses_follows_the_next_ring);
 	tcase_add_test(t, in_drain_a_placeholder_is_no_value);
 	tcase_add_test(t, md_marks_no_lease_as_stale);
 	tcase_add_test(t, a_clients_placeholder_has_its_flags_and_lifetime);

@@ -245,7 +245,9 @@ void mc_flow_next(struct mc_flow *f)
 
 void mc_flow_retry(struct mc_flow *f)
 {
-	if (++f->tries >= MC_TRIES_MAX) {
+	struct core *core = f->base.core;
+	if (f->tries++ == 0) f->give_up_us = core_now(core) + FLOW_MAX_US;
+	if (core_now(core) >= f->give_up_us) {
 		mc_say_error(f);
 		return;
 	}
@@ -253,7 +255,13 @@ void mc_flow_retry(struct mc_flow *f)
 	f->leased = f->foreign = false;
 	if (f->held) buf_unref(f->held);
 	f->held = NULL;
-	mc_flow_next(f);
+	if (f->tries < MC_TRIES_AT_ONCE) {
+		mc_flow_next(f);
+		return;
+	}
+	/* Only one of the requests that saw a cas can win. Random pauses keep them apart. */
+	const uint32_t most_ms = f->tries < MC_PAUSE_MAX_MS ? f->tries : MC_PAUSE_MAX_MS;
+	flow_sleep(&f->base, 1 + (uint32_t)(core_random(core) % most_ms));
 }
 
 static void mc_flow_start(struct flow *base)

@@ -54,7 +54,7 @@ enum mc_act {
 	MC_ACT_SAY_ITEM,     /* answer with what PROMOTE found                                */
 	MC_ACT_STORE_LEASED, /* put the client's value in the place of PROMOTE's lease; answer */
 	MC_ACT_LOOK_A,	     /* its cas, for CHANGE                                           */
-	MC_ACT_CHANGE_A,     /* the client's command, if it still has that cas; answer         */
+	MC_ACT_CHANGE_A,     /* the client's command, but never on a placeholder; answer */
 	MC_ACT_CHECK_A, /* the client's cas token must be of the owner, else EXISTS               */
 	MC_ACT_DELETE_B,
 	MC_ACT_DELETE_A,
@@ -70,7 +70,8 @@ enum mc_act {
 
 enum {
 	MC_SEQUENCE_MAX = 6,
-	MC_TRIES_MAX = 12, /* with 3, a busy counter now and then told a client of it */
+	MC_TRIES_AT_ONCE = 3, /* later tries come after a pause */
+	MC_PAUSE_MAX_MS = 16,
 	MC_LEASE_S = 5,
 };
 
@@ -121,12 +122,14 @@ struct mc_flow {
 	struct flow base;
 	struct mc_ask ask;
 	const struct mc_sequence *sequence;
-	uint8_t at;    /* in sequence->act    */
-	uint8_t tries; /* of CHANGE and TOUCH */
+	uint8_t at;	     /* in sequence->act */
+	uint32_t tries;	     /* that another request has spoiled */
+	uint64_t give_up_us; /* set by the first of them */
 	uint32_t park_ms;
 	bool source_had_it; /* a deletion at the source found something                          */
-	bool leased;	    /* PROMOTE has won the owner's lease; its cas is `lease`            */
-	bool foreign;	    /* somebody else holds the lease                           */
+	bool source_is_empty; /* it stays so: nobody writes there */
+	bool leased;	      /* PROMOTE has won the owner's lease; its cas is `lease`            */
+	bool foreign;	      /* somebody else holds the lease                           */
 	uint64_t lease, cas;
 	bool deletes_outright; /* `md` goes without its flag `I` */
 	struct mc_release release;
@@ -145,7 +148,7 @@ void dual_mc_send(const struct dual_way *way, struct request *req);
 
 /* Do the next action of the sequence. */
 void mc_flow_next(struct mc_flow *f);
-/* Start again from the first, or give up. */
+/* Another request was faster: start again from the first action. Gives up after FLOW_MAX_US. */
 void mc_flow_retry(struct mc_flow *f);
 
 /* --- answers: each ends the flow ----------------------------------------------------------- */

@@ -188,6 +188,11 @@ static void mc_delete_a(struct mc_flow *f)
 
 static void mc_delete_b(struct mc_flow *f)
 {
+	if (f->source_is_empty) {
+		mc_flow_next(f);
+		return;
+	}
+	f->source_is_empty = true; /* or the flow ends */
 	mc_delete(f, f->base.source, mc_on_deleted);
 }
 
@@ -555,9 +560,35 @@ static void mc_on_changed(struct flow *base, const struct answer *a)
 	struct mc_flow *f = mc_flow(base);
 	struct mc_item item;
 	if (!mc_said(f, a, &item)) return;
-	if (!mc_item_is(&item, "HD") && !mc_item_is(&item, "VA")) mc_flow_retry(f);
+	if (mc_item_is(&item, "EX") || mc_item_is(&item, "NF")) mc_flow_retry(f);
 	else if (f->ask.meta) flow_answer(base, a);
+	else if (mc_item_is(&item, "NS")) mc_say_not_stored(f); /* gone, or too large now */
 	else mc_say_done(f, &item);
+}
+
+static void mc_on_no_number(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	struct mc_item item;
+	if (!mc_said(f, a, &item)) return;
+	if (mc_item_is_hit(&item) && item.cas == f->cas) mc_end(f);
+	else mc_flow_retry(f);
+}
+
+/* Arithmetic needs no cas, because memcached refuses it on a placeholder, which is empty. That
+ * refusal is the client's answer only if the value that we saw before is still there. */
+static void mc_on_counted(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	if (a->err || !slice_begins(a->bytes, SLICE("CLIENT_ERROR cannot increment"))) {
+		mc_on_changed(base, a);
+		return;
+	}
+	if (f->own_buf) buf_unref(f->own_buf);
+	f->own_buf = buf_hold(&base->core->bufs, a->buf, a->bytes, &f->own);
+	f->own_kind = a->kind;
+	mc_line_wanted(f, mc_line(f, SLICE("mg")), false);
+	mc_send(f, base->owner, MC_MG, no_body, NULL, mc_on_no_number);
 }
 
 static void mc_change_count(struct mc_flow *f)
@@ -565,9 +596,8 @@ static void mc_change_count(struct mc_flow *f)
 	struct scratch *line = mc_line(f, SLICE("ma"));
 	if (f->ask.mode == 'D') scratch_puts(line, SLICE(" MD"));
 	mc_line_token(line, " D", f->ask.delta);
-	mc_line_cas(line, f->cas);
 	scratch_puts(line, SLICE(" v"));
-	mc_send(f, f->base.owner, MC_MA, no_body, NULL, mc_on_changed);
+	mc_send(f, f->base.owner, MC_MA, no_body, NULL, mc_on_counted);
 }
 
 static void mc_change_value(struct mc_flow *f)
@@ -591,10 +621,11 @@ static void mc_change_meta(struct mc_flow *f)
 	struct scratch *line = &f->base.core->text;
 	scratch_clear(line);
 	scratch_puts(line, f->ask.line);
-	mc_line_cas(line, f->cas);
+	const bool counts = f->ask.op == MC_MA;
+	if (!counts) mc_line_cas(line, f->cas);
 	scratch_puts(line, SLICE("\r\n"));
 	flow_call(&f->base, f->base.owner, f->base.parent->info, scratch_slice(line), f->ask.value,
-		  f->base.in, mc_on_changed);
+		  f->base.in, counts ? mc_on_counted : mc_on_changed);
 }
 
 static void mc_change_a(struct mc_flow *f)
