@@ -138,7 +138,6 @@ void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
 		  char out[SURVEY_NOTES_MAX])
 {
 	const struct note_text n = { servers, servers + count, out };
-	out[0] = '\0';
 	note_clocks(&n);
 	note_dumps(&n);
 	note_differences(&n);

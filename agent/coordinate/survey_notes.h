@@ -10,7 +10,8 @@
 
 enum { SURVEY_NOTES_MAX = 1600 };
 
-/* One note of each kind, about the first server that it applies to, with "; " between them. */
+/* Appends to the text in `out` one note of each kind, about the first server that it applies to,
+ * with "; " between them. */
 void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
 		  char out[SURVEY_NOTES_MAX]);
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/coordinate/transition.h"
+#include "agent/view/cost.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
@@ -304,5 +305,7 @@ void target_check(const struct target_question *q, struct target_answer *out)
 	}
 	for (uint32_t i = 0; i < q->ring->server_count; i++)
 		check_source(q, &q->ring->servers[i], out);
+	const char *script_risk = cost_script_risk(q->ring, q->next);
+	if (script_risk) strlcpy(out->notes, script_risk, sizeof(out->notes));
 	survey_notes(q->servers, q->count, is_store(q), out->notes);
 }

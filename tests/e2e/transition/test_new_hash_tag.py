@@ -84,8 +84,23 @@ def test_every_change_says_that_scripts_can_lose_keys(world):
     assert RISK in says("transition", "retry", "p")
 
 
+def test_the_coordinator_says_it_of_an_edit_by_hand(world):
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage", moving={"keys_per_s": 1})
+    run(world.add(pool.proxies[0].raw()), [("SET", i, i) for i in range(100)])
+    path, draft = pool.tree / "pools/p/spec", world.dir / "draft"
+    draft.write_text(json.dumps({**json.loads(path.read_text()), "servers": servers_of([new])}))
+    draft.replace(path)
+    pool.wait_phase("dual")
+    assert f"note: without hash_tag, {RISK}" in pool.ctl("transition", "status", "p")
+    assert pool.agent.log().count(RISK) == 1
+
+
 @pytest.mark.parametrize("options", [{"allow_scripts": False}, {"hash_tag": "{}"}])
 def test_no_warning_where_scripts_lose_nothing(world, options):
     old, new = world.redis(2)
     pool = OperatedPool(world, "redis", [old], mode="storage", **options)
     assert "none is lost\n" in pool.warnings("replace", "p", "s0", new.text, "--dry-run")
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_at_rest()
+    assert RISK not in pool.agent.log()
