@@ -56,19 +56,21 @@
 #include "common/proto/redis/codec_resp.h"
 
 /* Keys of ours on each server of a pool in transition; no proxy and no mover moves them. */
-#define REDIS_EPOCH_KEY	     RESP_OWN_PREFIX "epoch" /* string: the mark imports are made under */
+#define REDIS_EPOCH_KEY		 RESP_OWN_PREFIX "epoch" /* string: the mark imports are made under */
 /* + epoch, and "-r" for keys on their way back: hash, its fields the keys moved here. A value is
  * "1", or the mark under which the key was released */
-#define REDIS_MOVED_PREFIX   RESP_OWN_PREFIX "moved:"
+#define REDIS_MOVED_PREFIX	 RESP_OWN_PREFIX "moved:"
 /* In a cache, a field of that hash: the id of the records */
-#define REDIS_RECORDS_ID_KEY RESP_OWN_PREFIX "id"
+#define REDIS_RECORDS_ID_KEY	 RESP_OWN_PREFIX "id"
+/* ... and another one: the bytes of the records that the server took while it was full */
+#define REDIS_RECORDS_EXCESS_KEY RESP_OWN_PREFIX "excess"
 /* + epoch, and "-r" as above: set of the marks under which copies were kept.
  * + mark + ":" + key: such a copy */
-#define REDIS_KEPT_PREFIX    RESP_OWN_PREFIX "kept:"
+#define REDIS_KEPT_PREFIX	 RESP_OWN_PREFIX "kept:"
 /* + epoch, "-r" as above, ":" and key: a value that is not complete yet */
-#define REDIS_PART_PREFIX    RESP_OWN_PREFIX "part:"
+#define REDIS_PART_PREFIX	 RESP_OWN_PREFIX "part:"
 /* + epoch: how many keys this server of a store may take while it is full */
-#define REDIS_ROOM_PREFIX    RESP_OWN_PREFIX "room:"
+#define REDIS_ROOM_PREFIX	 RESP_OWN_PREFIX "room:"
 
 /* These two outlast the transition, whose clean-up deletes only names with a second colon. */
 /* + 40 digits: the source's value of a key that the target had, too */

@@ -123,10 +123,23 @@ def test_a_paused_cache_serves_without_any_key_of_ours(world):
     count_up(keys[:40], 2)
 
 
-def test_a_full_cache_deletes_an_absent_key(world):
+@pytest.mark.parametrize("back", [False, True], ids=["forward", "back"])
+def test_a_full_cache_deletes_absent_keys_and_does_not_grow(world, back):
     old, new = world.redis(2)
-    ring, target = pool("redis", [old]), pool("redis", [new])
+    ring, target = (pool("redis", [s], timeout_ms=20000) for s in (old, new))
     proxy = world.proxy({"p": ring})
-    Walk([proxy], ring, target, [old, new], []).to("prepare").to("hold").to("dual")
-    assert new.call("CONFIG", "SET", "maxmemory", 1) == b"+OK\r\n"
-    assert world.add(proxy.raw()).resp("DEL", "none") == b":0\r\n"
+    client = world.add(proxy.raw(timeout=30))
+    assert client.resp("MSET", "kept", OLD, "deleted", OLD) == b"+OK\r\n"
+    walk = Walk([proxy], ring, target, [old, new], []).to("prepare").to("hold").to("dual")
+    assert client.resp("SET", "kept", "new") + client.resp("DEL", "deleted") == b"+OK\r\n:1\r\n"
+    if back:
+        walk.to("hold").to("hold-r").to("dual-r")
+    full = old if back else new
+    assert client.resp("GET", "kept") == b"$3\r\nnew\r\n"
+    assert full.call("CONFIG", "SET", "maxmemory", 1) == b"+OK\r\n"
+    names = [b"%d" % i + b"x" * 4000 for i in range(200)]
+    assert set(client.resp_all([("DEL", name) for name in names])) == {b":0\r\n"}
+    (records,) = decode(full.call("KEYS", "twinring:moved:*"))
+    assert sum(map(len, decode(full.call("HKEYS", records)))) < 270_000
+    assert full.call("CONFIG", "SET", "maxmemory", 0) == b"+OK\r\n"
+    assert decode(client.resp("MGET", "kept", "deleted")) == [b"new", None]

@@ -11,6 +11,7 @@ local value = ARGV[6]
 --include parts/move.lua
 --include parts/wrong_records.lua
 --include parts/restore.lua
+--include parts/room_for_record.lua
 --include parts/report_deletion.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
@@ -24,7 +25,7 @@ if drops then
 	redis.call('UNLINK', key)
 end
 if absent and not move.store then
-	write_even_if_full() -- DEL must work in a full cache
+	make_room_for_record(move, key)
 end
 local reply = restore(move, key, left_ms, given, value)
 if absent and not failed(reply) then
