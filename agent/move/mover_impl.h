@@ -79,10 +79,14 @@ struct mover_flush {
 	uint64_t told_left_s; /* see mover_flush_must_wait() */
 };
 
-/* See mover_redis_events.h. */
-enum events_step { EVENTS_UNKNOWN, EVENTS_ASKED, EVENTS_KNOWN, EVENTS_GIVEN };
-
 enum { MOVER_EVENT_FLAGS_SIZE = 56 };
+
+/* The keyspace notifications of one Redis process: mover_redis_events.h. */
+struct node_events {
+	enum { EVENTS_UNKNOWN, EVENTS_ASKED, EVENTS_KNOWN, EVENTS_GIVEN } step;
+	char flags[MOVER_EVENT_FLAGS_SIZE];
+	char name[160]; /* for the log */
+};
 
 /* What a server is at in STAGE_SAVE and STAGE_DROP. */
 enum save_step {
@@ -253,8 +257,8 @@ struct mover_node {
 	struct scratch functions; /* Redis: its answer to FUNCTION LIST          */
 	uint32_t functions_asked; /* questions on functions without an answer    */
 	struct mover_flush flush;
-	enum events_step events_step;
-	char event_flags[MOVER_EVENT_FLAGS_SIZE];
+	struct node_events events;
+	struct events_copy *events_copies; /* one for each listed copy of a new server, or NULL */
 	bool functions_known;
 	bool busy_lister;	     /* memcached: it is listing for another client */
 	bool no_list;		     /* memcached: it gives keys away, and cannot list them */

@@ -8,6 +8,7 @@
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
+#include "agent/move/mover_redis_events.h"
 #include "agent/move/mover_script.h"
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
@@ -107,6 +108,7 @@ void mover_nodes_free(struct mover *m)
 		}
 		mover_scripts_free(n);
 		mover_half_copies_free(n);
+		mover_events_free(n);
 		spool_fini(&n->spool);
 		scratch_fini(&n->functions);
 		free(n->kept_marks);

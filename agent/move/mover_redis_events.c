@@ -2,10 +2,19 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "agent/move/mover_nodes.h"
 #include "agent/server/redis_settings.h"
 #include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+
+struct events_copy {
+	struct node_events events;
+	struct server_conn *conn;
+	bool is_over; /* it has the flags, has refused them, or does not answer */
+};
 
 /* Each flag is a letter or '$', and stands in `flags` once. */
 static void add_flags(char flags[MOVER_EVENT_FLAGS_SIZE], struct slice more)
@@ -21,53 +30,113 @@ static void add_flags(char flags[MOVER_EVENT_FLAGS_SIZE], struct slice more)
 
 static void on_flags(void *ctx, const struct server_answer *a)
 {
-	struct mover_node *n = ctx;
+	struct node_events *e = ctx;
 	size_t head = 0;
 	uint64_t count = 0;
-	n->events_step = a->why != NULL ? EVENTS_UNKNOWN : EVENTS_KNOWN;
+	e->step = a->why != NULL ? EVENTS_UNKNOWN : EVENTS_KNOWN;
 	if (a->why != NULL || !resp_array(a->bytes, &head, &count) || count != 2) return;
 	struct slice rest = { a->bytes.p + head, a->bytes.n - head };
 	resp_next_value(&rest);
-	add_flags(n->event_flags, resp_text(rest));
+	add_flags(e->flags, resp_text(rest));
 }
 
 /* Asks if necessary. */
-static bool is_known(struct mover_node *n)
+static bool is_known(struct node_events *e, struct server_conn *conn)
 {
-	if (n->events_step == EVENTS_UNKNOWN && server_conn_up(n->conn)) {
-		n->events_step = EVENTS_ASKED;
-		n->event_flags[0] = '\0';
-		server_conn_ask(n->conn, SERVER_RESP,
-				SLICE("CONFIG GET " REDIS_EVENTS_SETTING "\r\n"), on_flags, n);
+	if (e->step == EVENTS_UNKNOWN && server_conn_up(conn)) {
+		e->step = EVENTS_ASKED;
+		e->flags[0] = '\0';
+		server_conn_ask(conn, SERVER_RESP, SLICE("CONFIG GET " REDIS_EVENTS_SETTING "\r\n"),
+				on_flags, e);
 	}
-	return n->events_step >= EVENTS_KNOWN;
+	return e->step >= EVENTS_KNOWN;
 }
 
 static void on_given(void *ctx, const struct server_answer *a)
 {
-	struct mover_node *n = ctx;
-	n->events_step = a->why != NULL ? EVENTS_UNKNOWN : EVENTS_GIVEN;
+	struct node_events *e = ctx;
+	e->step = a->why != NULL ? EVENTS_UNKNOWN : EVENTS_GIVEN;
 	if (a->why != NULL) return;
 	const struct slice text = slice_trim_newline(a->bytes);
 	if (resp_is_error(text))
-		log_warn("%s does not take the pool's " REDIS_EVENTS_SETTING ": %.*s", n->name,
+		log_warn("%s does not take the pool's " REDIS_EVENTS_SETTING ": %.*s", e->name,
 			 (int)text.n, text.p);
-	else log_notice("%s has got " REDIS_EVENTS_SETTING " %s", n->name, n->event_flags);
+	else log_notice("%s has got " REDIS_EVENTS_SETTING " %s", e->name, e->flags);
 }
 
-/* True: it has all of `flags`, or has refused them. */
+/* True: the process has all of `flags`, or has refused them. */
+static bool give(struct node_events *e, struct server_conn *conn, const char *flags)
+{
+	if (!is_known(e, conn)) return false;
+	if (e->step == EVENTS_GIVEN) return true;
+	if (!server_conn_up(conn)) return false;
+	const size_t had = strlen(e->flags);
+	add_flags(e->flags, slice_of(flags));
+	if (strlen(e->flags) == had) return true;
+	char request[MOVER_EVENT_FLAGS_SIZE + 48];
+	snprintf(request, sizeof(request), "CONFIG SET " REDIS_EVENTS_SETTING " %s\r\n", e->flags);
+	e->step = EVENTS_ASKED;
+	server_conn_ask(conn, SERVER_RESP, slice_of(request), on_given, e);
+	return false;
+}
+
+/* --- replicas ------------------------------------------------------------------------------ */
+
+static void copy_on_down(void *ctx, const char *why)
+{
+	struct events_copy *c = ctx;
+	if (!c->is_over)
+		log_warn("%s may lack the pool's " REDIS_EVENTS_SETTING ": %s", c->events.name,
+			 why);
+	c->is_over = true;
+}
+
+/* The primary is among the copies: which one it is may change at any time. */
+static void connect_copies(struct mover_node *n)
+{
+	static const struct server_conn_events conn_events = { NULL, copy_on_down };
+	n->events_copies = xcalloc(server_copy_count(n->spec), sizeof(*n->events_copies));
+	for (uint32_t i = 0; i < server_copy_count(n->spec); i++) {
+		struct events_copy *c = &n->events_copies[i];
+		const struct server_peer peer = { .endpoint = server_copy_at(n->spec, i).endpoint,
+						  .protocol = PROTOCOL_REDIS,
+						  .login = n->login,
+						  .timeout_ms = MOVER_TIMEOUT_MS,
+						  .answer_max = MOVER_ANSWER_MAX };
+		snprintf(c->events.name, sizeof(c->events.name), "%.60s (%.80s, port %u)", n->name,
+			 peer.endpoint.host, peer.endpoint.port);
+		c->conn = server_conn_new(n->m->loop, &peer, &conn_events, c);
+	}
+}
+
+static bool copies_turn(struct mover_node *n, const char *flags)
+{
+	bool is_done = true;
+	if (server_copy_count(n->spec) == 1) return true;
+	if (n->events_copies == NULL) connect_copies(n);
+	for (uint32_t i = 0; i < server_copy_count(n->spec); i++) {
+		struct events_copy *c = &n->events_copies[i];
+		if (!c->is_over) c->is_over = give(&c->events, c->conn, flags);
+		if (c->is_over) server_conn_free(&c->conn);
+		is_done &= c->is_over;
+	}
+	return is_done;
+}
+
+void mover_events_free(struct mover_node *n)
+{
+	for (uint32_t i = 0; n->events_copies != NULL && i < server_copy_count(n->spec); i++)
+		server_conn_free(&n->events_copies[i].conn);
+	free(n->events_copies);
+	n->events_copies = NULL;
+}
+
+/* --- the job ------------------------------------------------------------------------------- */
+
 static bool new_server_turn(struct mover_node *n, const char *flags)
 {
-	if (!is_known(n)) return false;
-	const size_t had = strlen(n->event_flags);
-	add_flags(n->event_flags, slice_of(flags));
-	if (strlen(n->event_flags) == had) return true;
-	char request[MOVER_EVENT_FLAGS_SIZE + 48];
-	snprintf(request, sizeof(request), "CONFIG SET " REDIS_EVENTS_SETTING " %s\r\n",
-		 n->event_flags);
-	n->events_step = EVENTS_ASKED;
-	server_conn_ask(n->conn, SERVER_RESP, slice_of(request), on_given, n);
-	return false;
+	snprintf(n->events.name, sizeof(n->events.name), "%s", n->name);
+	return give(&n->events, n->conn, flags) && copies_turn(n, flags);
 }
 
 bool mover_events_turn(struct mover *m)
@@ -80,10 +149,10 @@ bool mover_events_turn(struct mover *m)
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		struct mover_node *n = &m->nodes[i];
 		if (!mover_node_is_old(n)) continue;
-		is_done &= is_known(n);
-		add_flags(flags, slice_of(n->event_flags));
+		is_done &= is_known(&n->events, n->conn);
+		add_flags(flags, slice_of(n->events.flags));
 	}
-	if (!is_done) return false;
+	if (!is_done || !flags[0]) return is_done;
 	for (uint32_t i = 0; i < m->node_count; i++)
 		if (mover_node_is_new(&m->nodes[i]))
 			is_done &= new_server_turn(&m->nodes[i], flags);

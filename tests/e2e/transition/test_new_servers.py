@@ -7,6 +7,7 @@ import pytest
 
 from harness.env import scaled, wait_for
 from harness.operated import OperatedPool
+from harness.sentinels import copies, entry
 from harness.wire import decode
 
 KEYS = [b"key%d" % (i * 7919) for i in range(100)]
@@ -112,6 +113,18 @@ def test_a_new_server_sends_the_notifications_that_a_client_turned_on(world):
     expand(p, new)
     p.wait_at_rest()
     assert set(setting(new, EVENTS)) == set("KlEg$")
+
+
+def test_its_replicas_get_them_too_and_a_dead_one_is_named(world):
+    (old,), (new, replica, dead) = world.redis(1), copies(world, 3)
+    dead.kill()
+    p = OperatedPool(world, "redis", [old], allow_config=True, promoted_by="other", mode="cache")
+    assert old.call("CONFIG", "SET", EVENTS, "Ex") == b"+OK\r\n"
+    servers = [f"{old.text}:1 s0", entry("s1", [new, replica, dead])]
+    p.begin("pool", "set", "p", "servers=" + json.dumps(servers))
+    p.wait_at_rest()
+    assert set(setting(replica, EVENTS)) == set("Ex")
+    assert f"port {dead.port}) may lack the pool's {EVENTS}" in p.agent.log()
 
 
 def test_the_change_names_settings_that_differ(world):
