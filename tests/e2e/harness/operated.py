@@ -20,16 +20,20 @@ PATIENT_MOVING = {"hold_park_ms": 20000, "hold_max_ms": 20000, "latency_max_ms":
 
 class OperatedPool:
     """The pool is called p, and its servers s0, s1 and so on. `options` go into its spec.
+    `servers` may also be the entries of the spec.
     `programs`: the folder of the programs that it begins with."""
 
-    def __init__(self, world, protocol, servers, moving=None, programs=None, **options):
+    def __init__(self, world, protocol, servers, moving=None, programs=None, agent_options=None,
+                 **options):
         self.ctl_program = programs / CTL.name if programs else CTL
         self.world, self.tree = world, world.dir / world.name("tree")
-        spec = {"protocol": protocol, "servers": servers_of(servers), **PATIENT, **options,
+        entries = servers if isinstance(servers[0], dict) else servers_of(servers)
+        spec = {"protocol": protocol, "servers": entries, **PATIENT, **options,
                 "moving": {**PATIENT_MOVING, **(moving or {})}}
         path = self.tree.with_suffix(".json")
         path.write_text(json.dumps(spec))
-        self.agent = world.add(Agent(world.dir, world.name("agent"), f"file:{self.tree}"))
+        self.agent = world.add(Agent(world.dir, world.name("agent"), f"file:{self.tree}",
+                                     **(agent_options or {})))
         self.ctl("init")
         self.ctl("pool", "add", "p", "--from", path)
         self._launch(self.agent, programs)
@@ -76,6 +80,10 @@ class OperatedPool:
     def transition(self):
         """What the status says about the ring change under way; {} without one."""
         return self._read("status").get("transition") or {}
+
+    def record(self, name):
+        """What the coordinator has recorded about the copies of a server."""
+        return self._read("primaries").get("servers", {}).get(name, {})
 
     def begin(self, *words):
         """Run a command that changes the ring, and wait until the coordinator has taken it up."""
