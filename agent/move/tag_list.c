@@ -36,7 +36,8 @@ enum list_state {
 	LIST_RESTS,
 };
 
-/* What is scanned at a server, in this order. The first two are for the way back. */
+/* What is scanned at a server, in this order. The first two are for the way back. Later records
+ * come as reports: see lua/parts/report_absence.lua. */
 enum list_scan {
 	SCAN_KEPT,  /* at a target: its copies, which take the place of lost keys */
 	SCAN_GIVEN, /* at a source: the keys that it was given; it may have deleted some */

@@ -99,7 +99,16 @@ void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 	scratch_fini(&text);
 }
 
-void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor)
+static void put_records_name(struct scratch *out, const char *mark)
+{
+	struct scratch name = { 0 };
+	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &(struct redis_import){ .mark = mark });
+	resp_put_bulk(out, scratch_slice(&name));
+	scratch_fini(&name);
+}
+
+void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor,
+			 const char *records_mark)
 {
 	struct scratch pattern = { 0 };
 	scratch_puts(&pattern, SLICE("*"));
@@ -108,8 +117,9 @@ void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *curs
 		scratch_put(&pattern, tag.p + i, 1);
 	}
 	scratch_puts(&pattern, SLICE("*"));
-	resp_put_head(out, '*', 6);
-	resp_put_bulk(out, SLICE("SCAN"));
+	resp_put_head(out, '*', records_mark ? 7 : 6);
+	resp_put_bulk(out, records_mark ? SLICE("HSCAN") : SLICE("SCAN"));
+	if (records_mark) put_records_name(out, records_mark);
 	resp_put_bulk(out, slice_of(cursor));
 	resp_put_bulk(out, SLICE("MATCH"));
 	resp_put_bulk(out, scratch_slice(&pattern));

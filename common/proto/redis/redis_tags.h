@@ -10,6 +10,9 @@
  * (redis_import.h) for the whole batch. The answer of each step is the argument of the next, and
  * has only the keys for which it has worked. The next call of `take` deletes these from the list.
  *
+ * On the way back a tag also has the keys that the source has recorded and deleted: a later import
+ * of such a key would delete what a script has written.
+ *
  * The list may name keys that do not exist. It is safe to lose the whole list: the seals go with
  * it.
  *
@@ -69,8 +72,10 @@ enum { TAGS_NO_LIST = 0, TAGS_NOT_SEALED = 1 };
 void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 			 const struct redis_import *im, const struct redis_tag *tag,
 			 uint64_t max_bytes, const struct redis_texts *last);
-/* Without a list: SCAN for names in which the tag appears. */
-void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor);
+/* Without a list: SCAN for names in which the tag appears. With `records_mark`: HSCAN for such
+ * names among the records of the way forward. */
+void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor,
+			 const char *records_mark);
 
 enum { REDIS_CURSOR_MAX = 24 };
 

@@ -60,6 +60,10 @@ static void next_key(struct redis_flow *f)
 					     .lost = tag_of(f)->lost,
 					     .back = tag_of(f)->back };
 		import_key(f, &t->one, on_key);
+	} else if (strcmp(t->cursor, "0") == 0 && tag_of(f)->back && !t->scans_records) {
+		t->scans_records = true;
+		t->cursor[0] = '\0';
+		scan(f);
 	} else if (strcmp(t->cursor, "0") == 0) {
 		end(f, IMPORT_MOVED);
 	} else if (t->cursor[0]) {
@@ -78,6 +82,7 @@ static void keep_scanned(struct redis_flow *f, struct slice names)
 	f->tag.names_done = 0;
 	while (names.n > 0) {
 		struct slice key = resp_text(resp_next_value(&names)), mark;
+		if (f->tag.scans_records) resp_next_value(&names); /* its value */
 		if (redis_import_is_ours(key) && !redis_import_is_kept(key, &mark, &key)) continue;
 		if (slice_eq(hash_cut_apply(key, &f->base.pool->spec->cut), tag_of(f)->name))
 			resp_put_bulk(&f->tag.names, key);
@@ -104,7 +109,8 @@ static void scan(struct redis_flow *f)
 {
 	struct scratch *out = &f->base.core->text;
 	scratch_clear(out);
-	redis_tags_put_scan(out, tag_of(f)->name, f->tag.cursor[0] ? f->tag.cursor : "0");
+	redis_tags_put_scan(out, tag_of(f)->name, f->tag.cursor[0] ? f->tag.cursor : "0",
+			    f->tag.scans_records ? redis_flow_import(f, tag_of(f)).mark : NULL);
 	flow_call(&f->base, tag_of(f)->source, redis_import_op(IMPORT_TAG), scratch_slice(out),
 		  (struct slice){ 0 }, NULL, on_scan);
 }
@@ -165,6 +171,6 @@ void import_tag(struct redis_flow *f, const struct redis_key *tag, import_done_f
 void import_tag_forget(struct redis_flow *f)
 {
 	scratch_fini(&f->tag.names);
-	f->tag.one_by_one = false;
+	f->tag.one_by_one = f->tag.scans_records = false;
 	f->tag.cursor[0] = '\0';
 }

@@ -73,6 +73,7 @@ struct tag_import {
 	bool one_by_one;      /* the batch goes key by key ...                          */
 	size_t names_done;    /* ... and is done up to this byte                        */
 	struct redis_key one; /* ... and this key is on its way                         */
+	bool scans_records;   /* on the way back, after the scan of the keys            */
 	char
 	    cursor[REDIS_CURSOR_MAX]; /* nobody lists the keys, so we scan the source; "": not so */
 };

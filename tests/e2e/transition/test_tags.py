@@ -205,3 +205,38 @@ def test_the_key_that_is_named_as_the_tag_belongs_to_it(world):
     walk.push("dual")
     assert walk.client.resp("EVAL_RO", read, 1, b"{%s}x" % a, a) == b"$1\r\nv\r\n"
     assert walk.client.resp("EVAL", read, 1, b, b"{%s}[*x" % b) == b"$1\r\nv\r\n"
+
+
+@pytest.mark.parametrize("mode, has_list", [
+    ("storage", True), ("storage", False), pytest.param("cache", True, marks=pytest.mark.slow)])
+def test_on_the_way_back_a_script_may_write_a_key_that_was_deleted(world, mode, has_list):
+    """DEL of an absent key leaves only a record, also after the records were listed."""
+    old, new = world.redis(2)
+    pool, client = tagged_pool(world, [old], mode)
+    for i in range(500):
+        client.resp("SET", f"k{i}", 1)
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    stop, tags = threading.Event(), []
+
+    def release_locks():
+        while len(tags) < 20000 and not stop.wait(0.001):
+            tags.append(f"{{t{len(tags)}}}")
+            client.resp("DEL", tags[-1] + "lock")
+    worker = threading.Thread(target=release_locks)
+    worker.start()
+    try:
+        pool.wait(lambda: len(tags) > 5, "some records")
+        pool.abort()
+        pool.wait_phase("dual-r")
+    finally:
+        stop.set()
+        worker.join()
+    if not has_list:
+        pool.agent.kill()
+        assert old.call("DEL", *decode(old.call("KEYS", "twinring:tags:*"))) != b":0\r\n"
+        del tags[5:]
+    for tag in tags:
+        assert client.resp("EVAL", "return redis.call('SET',KEYS[1]..'lock',1)", 1,
+                           tag) == b"+OK\r\n"
+    assert [tag for tag in tags if client.resp("GET", tag + "lock") != b"$1\r\n1\r\n"] == []

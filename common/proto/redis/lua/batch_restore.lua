@@ -16,6 +16,7 @@ end
 --include parts/restore.lua
 --include parts/each.lua
 --include parts/records.lua
+--include parts/report_absence.lua
 
 local move, refusal = begin_move(KEYS, ARGV)
 refusal = refusal or wrong_records(move)
@@ -49,6 +50,9 @@ local results = each(1, #keys, 1, function(n)
 			new_records[count + 1] = key
 			new_records[count + 2] = '1'
 			count = count + 2
+			if left_ms ~= '' then
+				report_absence(move, key) -- the date may be over
+			end
 			return 1
 		end
 	end

@@ -2,6 +2,7 @@
 --include parts/kept_name.lua
 --include parts/date_in.lua
 --include parts/half_copy.lua
+--include parts/report_absence.lua
 --include parts/write_even_if_full.lua
 
 local function failed(reply)
@@ -75,5 +76,6 @@ local function settle(move, key, part, given)
 	end
 	-- The record comes last: a script that fails must not leave a key that counts as moved.
 	redis.call('HSET', move.records, key, '1')
+	report_absence(move, key)
 	return placed
 end
