@@ -338,7 +338,7 @@ START_TEST(what_has_moved_is_not_moved_again)
 	sim_expect(c, "$1\r\nx\r\n");
 	ask(c, "SUNION %s %s", k, k2);
 	asked_dump(k2);
-	sim_send(OLD, "-EPOCH is not 7.3\r\n");
+	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n");
 	error_is(c, "-TRYAGAIN ");
 	/* ... and only in this: the way back may have been begun in between. */
 	phase("\"phase\": \"dual\", \"mode\": \"storage\", \"mark\": \"8.1\"");
@@ -393,7 +393,7 @@ START_TEST(clients_share_a_question_and_get_their_own_answers)
 	asked(NEW, "INCR %s", k);
 	asked_dump_alone(k2);
 	sim_send(NEW, ":8\r\n");
-	sim_send(OLD, "-EPOCH is not 7.3\r\n");
+	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n");
 	error_is(d, "-TRYAGAIN ");
 	nothing_left();
 }
@@ -536,10 +536,12 @@ END_TEST
 static const struct {
 	const char *dump, *restore, *unlink, *error;
 } failures[] = {
-	{ "-EPOCH is not 7.3\r\n", NULL, NULL, "-TRYAGAIN the transition has gone on" },
-	{ DUMP, "-EPOCH is not 7.3\r\n", NULL, "-TRYAGAIN the transition has gone on" },
-	{ DUMP, ":1\r\n", "-EPOCH is not 7.3\r\n", "-TRYAGAIN the transition has gone on" },
-	{ "-BIGKEY 2000 bytes\r\n", "-EPOCH is not 7.3\r\n", NULL, "-TRYAGAIN the transition has" },
+	{ "-EPOCH is not 7.3: no mark\r\n", NULL, NULL, "-TRYAGAIN the transition has gone on" },
+	{ DUMP, "-EPOCH is not 7.3: no mark\r\n", NULL, "-TRYAGAIN the transition has gone on" },
+	{ DUMP, ":1\r\n", "-EPOCH is not 7.3: no mark\r\n",
+	  "-TRYAGAIN the transition has gone on" },
+	{ "-BIGKEY 2000 bytes\r\n", "-EPOCH is not 7.3: no mark\r\n", NULL,
+	  "-TRYAGAIN the transition has" },
 	{ "-BIGKEY 2000 bytes\r\n", "$0\r\n\r\n", "*1\r\n:1\r\n", "-TRYAGAIN the key cannot be" },
 	{ DUMP, "-UNREADABLE no\r\n", "", "-ERR Connection timed out (server s1)" },
 	{ "-NOPERM no\r\n", NULL, NULL, "-TRYAGAIN the key cannot be moved: server s0 said" },
@@ -780,13 +782,38 @@ START_TEST(one_import_for_all_who_wait)
 }
 END_TEST
 
+/* Servers get a new mark before the proxies get the step that has it. */
+START_TEST(a_command_waits_for_the_step_with_the_servers_mark)
+{
+	struct sock *c = start(RULES("dual"));
+	ask(c, "INCR %s", k);
+	asked_dump(k);
+	sim_send(OLD, "-EPOCH is not 7.3\r\n");
+	silent(c);
+	if (_i == 0) {
+		phase(RULES("drain"));
+		asked(NEW, "INCR %s", k);
+		sim_send(NEW, ":1\r\n");
+		sim_expect(c, ":1\r\n");
+	} else {
+		for (int i = 0; i < 20 && c->out_n == 0; i++) {
+			sim_pass_ms(30);
+			asked_dump(k);
+			sim_send(OLD, "-EPOCH is not 7.3\r\n");
+		}
+		error_is(c, "-TRYAGAIN the transition has gone on");
+	}
+	nothing_left();
+}
+END_TEST
+
 START_TEST(a_failed_import_is_told_to_all_who_wait)
 {
 	struct sock *c = start(RULES("dual")), *d = sim_client();
 	ask(c, "INCR %s", k);
 	ask(d, "INCR %s", k);
 	asked_dump(k);
-	sim_send(OLD, "-EPOCH is not 7.3\r\n");
+	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n");
 	error_is(c, "-TRYAGAIN ");
 	error_is(d, "-TRYAGAIN ");
 	silent(NEW);
@@ -1176,15 +1203,15 @@ START_TEST(a_key_on_its_way_is_never_a_miss)
 	struct sock *c = sim_client();
 	ask(c, "GET %s", k);
 	sim_send(NEW, "*1\r\n$-1\r\n");
-	sim_send(OLD, "-EPOCH is not 7.3\r\n");
+	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n");
 	error_is(c, "-TRYAGAIN ");
 	ask(c, "EXISTS %s %s", k, k2);
 	sim_send(NEW, "*2\r\n$-1\r\n$-1\r\n");
-	sim_send(OLD, "-EPOCH is not 7.3\r\n-EPOCH is not 7.3\r\n");
+	sim_send(OLD, "-EPOCH is not 7.3: no mark\r\n-EPOCH is not 7.3: no mark\r\n");
 	error_is(c, "-TRYAGAIN ");
 	ask(c, "MGET %s %s", k, k2);
 	sim_send(NEW, "*2\r\n$-1\r\n$-1\r\n");
-	sim_send(OLD, "$-1\r\n-EPOCH is not 7.3\r\n");
+	sim_send(OLD, "$-1\r\n-EPOCH is not 7.3: no mark\r\n");
 	sim_send(NEW, "*1\r\n$1\r\nx\r\n");
 	error_is(c, "-TRYAGAIN ");
 	nothing_left();
@@ -1610,6 +1637,7 @@ int main(void)
 	tcase_add_test(t, each_read_counts_for_the_server_that_it_needed);
 	tcase_add_test(t, our_own_keys_are_refused);
 	tcase_add_test(t, one_import_for_all_who_wait);
+	tcase_add_loop_test(t, a_command_waits_for_the_step_with_the_servers_mark, 0, 2);
 	tcase_add_test(t, a_failed_import_is_told_to_all_who_wait);
 	tcase_add_test(t, a_pipeline_asks_the_source_once);
 	tcase_add_test(t, a_client_that_leaves_ends_no_import);

@@ -324,6 +324,14 @@ static void redis_wait(struct redis_flow *f, enum import_how how)
 	else redis_try_again(f, "the key is large, and is still being moved");
 }
 
+/* Ask again until the server's mark is ours, or the next snapshot routes the command again. */
+static void redis_wait_for_mark(struct redis_flow *f, uint64_t max_us, struct slice error)
+{
+	if (core_now(f->base.core) - f->base.made_us < max_us)
+		flow_sleep(&f->base, UNMARKED_POLL_MS);
+	else flow_say(&f->base, REPLY_ERROR, error);
+}
+
 static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 {
 	switch (end->how) {
@@ -344,10 +352,11 @@ static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 		break;
 	case IMPORT_UNFINISHED:
 	case IMPORT_UNLISTED: redis_wait(f, end->how); break;
-	case IMPORT_UNMARKED:
-		if (core_now(f->base.core) - f->base.made_us < MARK_WAIT_US)
-			flow_sleep(&f->base, UNMARKED_POLL_MS);
-		else flow_say(&f->base, REPLY_ERROR, end->text);
+	case IMPORT_UNMARKED: redis_wait_for_mark(f, MARK_WAIT_US, end->text); break;
+	case IMPORT_OTHER_MARK:
+		if (redis_has_run_in_part(f))
+			flow_fail(&f->base, ERR_UNCONFIRMED_PART, end->server);
+		else redis_wait_for_mark(f, f->transition->rules.hold_park_ms * 1000ULL, end->text);
 		break;
 	case IMPORT_UNSURE:
 		if (redis_has_run_in_part(f))

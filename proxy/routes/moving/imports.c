@@ -179,10 +179,11 @@ void imports_fail_by_server(struct import_turn *turn, const struct answer *a)
 		imports_refuse(turn, IMPORT_UNMARKED, "the key cannot be moved", a);
 		return;
 	}
-	imports_refuse(turn, IMPORT_UNSURE,
-		       slice_begins(a->bytes, SLICE("-EPOCH "))
-			   ? "the transition has gone on, and the key is not moved yet"
-			   : "the key cannot be moved",
+	const bool has_wrong_mark = slice_begins(a->bytes, SLICE("-EPOCH "));
+	const bool may_wait = has_wrong_mark && !redis_import_lacks_mark(a->bytes);
+	imports_refuse(turn, may_wait ? IMPORT_OTHER_MARK : IMPORT_UNSURE,
+		       has_wrong_mark ? "the transition has gone on, and the key is not moved yet"
+				      : "the key cannot be moved",
 		       a);
 }
 

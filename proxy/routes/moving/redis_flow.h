@@ -29,6 +29,7 @@ struct import_end {
 		IMPORT_UNFINISHED, /* this takes long: start the flow again, and go on         */
 		IMPORT_UNLISTED,   /* the keys of the tag are not known yet: ask again soon    */
 		IMPORT_UNMARKED,   /* a cache has evicted its mark: ask again soon             */
+		IMPORT_OTHER_MARK, /* a server has the mark of another step: wait for that step */
 		IMPORT_UNSURE,	   /* it may be at the source, at the owner, or both: nothing may
 				      be done */
 	} how;
@@ -36,7 +37,7 @@ struct import_end {
 	const char *server; /* ... and at whom; ring name                                     */
 	bool brought;	    /* MOVED: the source had the key until now                        */
 	bool unrecorded;    /* MOVED: the owner does not count the key as moved               */
-	struct slice text;  /* STAYS, UNMARKED, UNSURE without `err`: the client's error     */
+	struct slice text;  /* STAYS, the two of marks, UNSURE without `err`: the client's error */
 };
 
 struct redis_flow;
