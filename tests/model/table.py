@@ -19,7 +19,7 @@ STEPS = {
 # heading, model, flags
 PARTS = [
     ("memcached", "cache", ["OPS_CAS", "GETS_RELEASES", "OPS_LOCK", "ADD_DELETES",
-                            "FENCED_EITHER"]),
+                            "FENCED_EITHER", "SHARED_LEASE", "WRITES_PROMOTE"]),
     ("memcached/nolocks", "cache", ["FENCED_EITHER"]),
     ("memcached/lost", "cache", ["LOST", "FENCED_EITHER"]),
     ("memcached/relaxed", "cache", ["RELAXED", "FENCED_EITHER"]),

@@ -242,7 +242,6 @@ static void set_crosses(const char *rules)
 
 START_TEST(a_set_deletes_at_the_source_first)
 {
-	set_crosses(RULES("dual"));
 	set_crosses(RULES("drain"));
 	set_crosses(COLD("dual"));
 }
@@ -257,7 +256,7 @@ START_TEST(a_large_set_is_sent_once)
 	scratch_put(&set, v, 200000);
 	scratch_printf(&set, "\r\n");
 	sim_send_bytes(c, set.p, set.n);
-	sim_send(OLD, "DELETED\r\n");
+	sim_send(OLD, "EN\r\n");
 	sim_expect_bytes(NEW, set.p, set.n);
 	sim_send(NEW, "STORED\r\n");
 	sim_expect(c, "STORED\r\n");
@@ -274,7 +273,7 @@ START_TEST(a_set_whose_source_does_not_answer_is_an_error)
 	sim_pass_ms(120);
 	sim_expect(c, "SERVER_ERROR Connection timed out (server s0)\r\n");
 	sim_expect(NEW, "%s", "");
-	sim_send(OLD, "DELETED\r\n");
+	sim_send(OLD, "EN\r\n");
 	sim_expect(NEW, "%s", "");
 	nothing_left();
 }
@@ -308,12 +307,132 @@ static void delete_says(const char *rules, const char *old, const char *new, con
 
 START_TEST(a_delete_counts_wherever_the_value_was)
 {
-	static const char *const phases[] = { RULES("hold"), RULES("dual"), RULES("drain") };
+	static const char *const phases[] = { RULES("hold"), COLD("dual"), RULES("drain") };
+	/* In DRAIN the source has a copy at most, which another delete may have left. */
 	for (int i = 0; i < 3; i++) {
-		delete_says(phases[i], "DELETED", "NOT_FOUND", "DELETED");
+		delete_says(phases[i], "DELETED", "NOT_FOUND", i < 2 ? "DELETED" : "NOT_FOUND");
 		delete_says(phases[i], "NOT_FOUND", "DELETED", "DELETED");
 		delete_says(phases[i], "NOT_FOUND", "NOT_FOUND", "NOT_FOUND");
 	}
+}
+END_TEST
+
+/* What the new server says to the lease, to the copy and to the delete; what the client hears. */
+static const struct {
+	const char *lease, *copy, *deletion, *says;
+} copies[] = {
+	{ "HD s0 f0 t-1 c41 W", "HD c42", "DELETED", "DELETED" },
+	/* Another delete was faster. */
+	{ "HD s0 f0 t5 c41 Z", "EX", "NOT_FOUND", "NOT_FOUND" },
+	{ "HD s1 f0 t-1 c42", NULL, "NOT_FOUND", "NOT_FOUND" },
+	/* The key cannot be copied. */
+	{ "HD s0 f0 t-1 c41 W", "SERVER_ERROR object too large for cache", "NOT_FOUND", "DELETED" },
+	{ "SERVER_ERROR out of memory", NULL, "NOT_FOUND", "DELETED" },
+};
+
+static void copy_then_delete(int row)
+{
+	sim_expect(OLD, "mg %s s\r\n", k);
+	sim_send(OLD, "HD s1\r\n");
+	sim_expect(NEW, "mg %s s f t c N5\r\n", k);
+	sim_send(NEW, "%s\r\n", copies[row].lease);
+	if (copies[row].copy) {
+		sim_expect(OLD, "mg %s s v f t c\r\n", k);
+		sim_send(OLD, "VA 1 s1 f4 t-1 c5\r\nq\r\n");
+		sim_expect(NEW, "ms %s 1 F4 C41 c\r\nq\r\n", k);
+		sim_expect(OLD, "%s", "");
+		sim_send(NEW, "%s\r\n", copies[row].copy);
+	}
+	sim_expect(OLD, "delete %s\r\n", k);
+	sim_expect(NEW, "%s", "");
+	sim_send(OLD, "DELETED\r\n");
+}
+
+START_TEST(a_set_leaves_no_moment_without_the_key)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "set %s 1 2 3\r\nabc\r\n", k);
+	copy_then_delete(_i);
+	sim_expect(NEW, "set %s 1 2 3\r\nabc\r\n", k);
+	sim_send(NEW, "STORED\r\n");
+	sim_expect(c, "STORED\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(one_server_decides_which_delete_finds_the_key)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "delete %s\r\n", k);
+	copy_then_delete(_i);
+	sim_expect(NEW, "delete %s\r\n", k);
+	sim_send(NEW, "%s\r\n", copies[_i].deletion);
+	sim_expect(c, "%s\r\n", copies[_i].says);
+	nothing_left();
+}
+END_TEST
+
+/* The new server has no memory for a lease, and the key has left the source meanwhile. */
+START_TEST(a_set_goes_on_without_a_lease)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "set %s 1 2 3\r\nabc\r\n", k);
+	sim_send(OLD, "HD s1\r\n");
+	sim_take_line(NEW, "mg");
+	sim_send(NEW, "EN\r\n");
+	sim_send(OLD, "EN\r\n");
+	sim_send(OLD, "NOT_FOUND\r\n");
+	sim_expect(NEW, "set %s 1 2 3\r\nabc\r\n", k);
+	sim_send(NEW, "STORED\r\n");
+	sim_expect(c, "STORED\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* The reader gives its lease back first. Then another add is faster, or not. */
+START_TEST(an_add_shares_a_readers_lease)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "add %s 3 9 2\r\nxy\r\n", k);
+	for (int cas = 41; cas <= 42; cas++) {
+		sim_expect(NEW, "mg %s s f t c N5\r\n", k);
+		sim_send(NEW, "HD s0 f0 t5 c%d Z\r\n", cas);
+		sim_send(OLD, "EN\r\n");
+		sim_expect(NEW, "ms %s 2 F3 T9 C%d c\r\nxy\r\n", k, cas);
+		sim_send(NEW, cas == 41 ? "NF\r\n" : _i ? "EX\r\n" : "HD c43\r\n");
+	}
+	if (_i) sim_send(NEW, "HD s1 f0 t9 c43\r\n");
+	sim_expect(c, _i ? "NOT_STORED\r\n" : "STORED\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(an_add_respects_a_clients_placeholder)
+{
+	struct sock *c = START(_i ? RULES("drain") : RULES("dual"));
+	sim_send(c, "add %s 3 9 2\r\nxy\r\n", k);
+	if (_i) {
+		sim_send(OLD, "NOT_FOUND\r\n");
+		sim_send(NEW, "NOT_STORED\r\n");
+	}
+	sim_send(NEW, "HD s0 f0 t30 c41 Z\r\n");
+	sim_expect(c, "NOT_STORED\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* A write has copied the value under our lease, and has deleted it at the source. */
+START_TEST(a_read_finds_what_another_has_stored_under_its_lease)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "get %s\r\n", k);
+	sim_send(NEW, "VA 0 s0 f0 t-1 c41 W\r\n\r\n");
+	sim_send(OLD, "EN\r\n");
+	sim_send(NEW, "EX\r\n");
+	sim_send(NEW, "EX\r\n");
+	sim_send(NEW, "VA 1 s1 f4 t90 c42\r\nq\r\n");
+	sim_expect(c, "VALUE %s 4 1\r\nq\r\nEND\r\n", k);
+	nothing_left();
 }
 END_TEST
 
@@ -492,10 +611,10 @@ START_TEST(md_marks_no_lease_as_stale)
 	struct sock *c = START(RULES("dual"));
 	sim_send(c, "md %s I T90 O7\r\n", k);
 	tell_versions();
-	sim_expect(OLD, "delete %s\r\n", k);
-	sim_send(OLD, "DELETED\r\n");
+	sim_expect(OLD, "mg %s s\r\n", k);
+	sim_send(OLD, "EN\r\n");
 	sim_expect(NEW, "md %s T90 O7\r\n", k);
-	sim_send(NEW, "NF O7\r\n");
+	sim_send(NEW, "HD O7\r\n");
 	sim_expect(c, "HD O7\r\n");
 	nothing_left();
 }
@@ -642,12 +761,12 @@ START_TEST(a_client_reads_what_it_has_just_written)
 	struct sock *c = START(RULES("dual"));
 	struct sock *other = sim_client();
 	sim_send(c, "set %s 0 0 1 noreply\r\na\r\nget %s\r\n", k, k);
-	sim_expect(OLD, "delete %s\r\n", k);
+	sim_expect(OLD, "mg %s s\r\n", k);
 	sim_expect(NEW, "%s", "");
 	/* Another client does not wait. */
 	sim_send(other, "get %s\r\n", k);
 	sim_expect(NEW, "mg %s s v f t c N5\r\n", k);
-	sim_send(OLD, "NOT_FOUND\r\n");
+	sim_send(OLD, "EN\r\n");
 	sim_expect(NEW, "set %s 0 0 1\r\na\r\n", k);
 	sim_send(NEW, "VA 1 s1 f0 t-1 c1\r\nz\r\nSTORED\r\n");
 	sim_expect(other, "VALUE %s 0 1\r\nz\r\nEND\r\n", k);
@@ -691,7 +810,7 @@ START_TEST(a_client_that_leaves_ends_no_flow)
 	sim_send(c, "set %s 0 0 1\r\na\r\n", k);
 	c->error = 104;
 	sim_settle();
-	sim_send(OLD, "NOT_FOUND\r\n");
+	sim_send(OLD, "EN\r\n");
 	sim_expect(NEW, "set %s 0 0 1\r\na\r\n", k);
 	sim_send(NEW, "STORED\r\n");
 	nothing_left();
@@ -708,8 +827,8 @@ START_TEST(a_set_waits_for_hold_to_end)
 	sim_expect(OLD, "%s", "");
 	sim_expect(NEW, "%s", "");
 	dual_phase(RULES("dual"));
-	sim_expect(OLD, "delete %s\r\n", k);
-	sim_send(OLD, "NOT_FOUND\r\n");
+	sim_expect(OLD, "mg %s s\r\n", k);
+	sim_send(OLD, "EN\r\n");
 	sim_take_line(NEW, "set");
 	sim_take_line(NEW, "a");
 	sim_send(NEW, "STORED\r\n");
@@ -821,7 +940,7 @@ START_TEST(a_proxy_that_lost_touch)
 		   "SERVER_ERROR the pool's ring is changing, and this proxy has lost touch\r\n");
 	sim_lease(clock_boot_us() + 1000000);
 	sim_send(c, "delete %s\r\n", k);
-	sim_send(OLD, "DELETED\r\n");
+	sim_send(OLD, "EN\r\n");
 	sim_send(NEW, "DELETED\r\n");
 	sim_expect(c, "DELETED\r\n");
 	nothing_left();
@@ -886,8 +1005,8 @@ START_TEST(on_the_way_back_roles_are_swapped)
 {
 	struct sock *c = START(RULES("dual-r"));
 	sim_send(c, "set %s 0 0 1\r\na\r\n", k);
-	sim_expect(NEW, "delete %s\r\n", k);
-	sim_send(NEW, "NOT_FOUND\r\n");
+	sim_expect(NEW, "mg %s s\r\n", k);
+	sim_send(NEW, "EN\r\n");
 	sim_expect(OLD, "set %s 0 0 1\r\na\r\n", k);
 	sim_send(OLD, "STORED\r\n");
 	sim_expect(c, "STORED\r\n");
@@ -915,7 +1034,7 @@ START_TEST(an_operation_ends_in_time)
 	struct sock *c = sim_client();
 	sim_send(c, "set %s 0 0 1\r\na\r\n", k);
 	sim_pass_ms(5001);
-	sim_send(OLD, "DELETED\r\n");
+	sim_send(OLD, "EN\r\n");
 	sim_expect(NEW, "%s", "");
 	sim_expect(c, "SERVER_ERROR Connection timed out (server s1)\r\n");
 	nothing_left();
@@ -940,6 +1059,13 @@ int main(void)
 	tcase_add_test(t, a_set_whose_source_does_not_answer_is_an_error);
 	tcase_add_test(t, a_set_whose_target_does_not_answer_is_an_error);
 	tcase_add_test(t, a_delete_counts_wherever_the_value_was);
+	const int rows = sizeof(copies) / sizeof(copies[0]);
+	tcase_add_loop_test(t, a_set_leaves_no_moment_without_the_key, 0, rows);
+	tcase_add_loop_test(t, one_server_decides_which_delete_finds_the_key, 0, rows);
+	tcase_add_test(t, a_set_goes_on_without_a_lease);
+	tcase_add_loop_test(t, an_add_shares_a_readers_lease, 0, 2);
+	tcase_add_loop_test(t, an_add_respects_a_clients_placeholder, 0, 2);
+	tcase_add_test(t, a_read_finds_what_another_has_stored_under_its_lease);
 	tcase_add_test(t, an_add_takes_the_lease_for_its_value);
 	tcase_add_test(t, an_add_meets_a_value_at_the_source);
 	tcase_add_test(t, an_increment_promotes_deletes_then_changes);

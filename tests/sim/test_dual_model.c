@@ -46,9 +46,9 @@ static void peer_mg(struct peer *n, int i, struct sock *s, const char *line)
 	const char *mark = won ? " W" : n->state == LEASE ? " Z" : "";
 	if (n->state == ABSENT) sim_send(s, "EN\r\n");
 	else if (value)
-		sim_send(s, "VA %d s%d f0 t-1 c%" PRIu64 "%s\r\n%s\r\n", n->state == VALUE,
+		sim_send(s, "VA %d s%d f0 t5 c%" PRIu64 "%s\r\n%s\r\n", n->state == VALUE,
 			 n->state == VALUE, n->cas, mark, n->state == VALUE ? "v" : "");
-	else sim_send(s, "HD s%d f0 t-1 c%" PRIu64 "%s\r\n", n->state == VALUE, n->cas, mark);
+	else sim_send(s, "HD s%d f0 t5 c%" PRIu64 "%s\r\n", n->state == VALUE, n->cas, mark);
 }
 
 static bool peer_takes(const struct peer *n, const char *token)

@@ -21,6 +21,8 @@
 #define SAY_ITEM        MC_ACT_SAY_ITEM
 #define STORE_LEASED    MC_ACT_STORE_LEASED
 #define LOOK_A          MC_ACT_LOOK_A
+#define LOOK_B          MC_ACT_LOOK_B
+#define ADD_A           MC_ACT_ADD_A
 #define CHANGE_A        MC_ACT_CHANGE_A
 #define CHECK_A         MC_ACT_CHECK_A
 #define DELETE_A        MC_ACT_DELETE_A
@@ -60,10 +62,11 @@ static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
 		[MC_COL_COLD_LOST] = ROW(OWN_A),
 		[MC_COL_FENCED]    = ROW(MISS),
 	},
+	/* PROMOTE: else no server would have the key for a moment, and an `add` would succeed. */
 	[MC_KIND_SET] = {
 		[MC_COL_PREPARE]   = ROW(OWN_A),
 		[MC_COL_HOLD]      = ROW(PARK, DELETE_B, DELETE_A, ERROR),
-		[MC_COL_DUAL]      = ROW(DELETE_B, OWN_A),
+		[MC_COL_DUAL]      = ROW(LOOK_B, PROMOTE, DELETE_B, OWN_A),
 		[MC_COL_DRAIN]     = ROW(DELETE_B, OWN_A),
 		[MC_COL_HOLD_COLD] = ROW(PARK, DELETE_B, DELETE_A, ERROR),
 		[MC_COL_COLD]      = ROW(DELETE_B, OWN_A),
@@ -76,7 +79,7 @@ static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
 		[MC_COL_PREPARE]   = ROW(OWN_A),
 		[MC_COL_HOLD]      = ROW(PARK, NOT_STORED),
 		[MC_COL_DUAL]      = ROW(PROMOTE, STORE_LEASED),
-		[MC_COL_DRAIN]     = ROW(DELETE_B, OWN_A),
+		[MC_COL_DRAIN]     = ROW(DELETE_B, ADD_A),
 		[MC_COL_HOLD_COLD] = ROW(PARK, NOT_STORED),
 		[MC_COL_COLD]      = ROW(DELETE_B, OWN_A),
 		[MC_COL_HOLD_LOST] = ROW(PARK, NOT_STORED),
@@ -109,10 +112,11 @@ static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
 		[MC_COL_COLD_LOST] = ROW(CHECK_A, OWN_A),
 		[MC_COL_FENCED]    = ROW(EXISTS),
 	},
+	/* PROMOTE: so that one server decides which of two deletes has found the key. */
 	[MC_KIND_DELETE] = {
 		[MC_COL_PREPARE]   = ROW(OWN_A),
 		[MC_COL_HOLD]      = ROW(DELETE_B, OWN_A),
-		[MC_COL_DUAL]      = ROW(DELETE_B, OWN_A),
+		[MC_COL_DUAL]      = ROW(LOOK_B, PROMOTE, DELETE_B, OWN_A),
 		[MC_COL_DRAIN]     = ROW(DELETE_B, OWN_A),
 		[MC_COL_HOLD_COLD] = ROW(DELETE_B, OWN_A),
 		[MC_COL_COLD]      = ROW(DELETE_B, OWN_A),
@@ -141,7 +145,8 @@ static const char *const act_names[MC_ACT_MAX] = {
 	[MC_ACT_GET_A] = "get-a", [MC_ACT_GET_B] = "get-b",
 	[MC_ACT_TOUCH_A] = "touch-a",
 	[MC_ACT_PROMOTE] = "promote", [MC_ACT_SAY_ITEM] = "item",
-	[MC_ACT_STORE_LEASED] = "store-leased",
+	[MC_ACT_STORE_LEASED] = "store-leased", [MC_ACT_ADD_A] = "add-a",
+	[MC_ACT_LOOK_B] = "look-b",
 	[MC_ACT_LOOK_A] = "look-a", [MC_ACT_CHANGE_A] = "change-a", [MC_ACT_CHECK_A] = "check-a",
 	[MC_ACT_DELETE_B] = "delete-b", [MC_ACT_DELETE_A] = "delete-a",
 	[MC_ACT_TRY_DELETE_B] = "try-delete-b", [MC_ACT_TRY_DELETE_A] = "try-delete-a",
@@ -313,6 +318,7 @@ void dual_mc_send(const struct dual_way *way, struct request *req)
 	mc_ask_parse(req->info, base->head, base->body, &f->ask);
 	f->sequence = sequence;
 	f->deletes_outright = deletes_outright;
+	f->owner_decides = mc_column(way) == MC_COL_DRAIN; /* reads ask nobody else */
 	f->refusal = way->fenced ? ERR_FENCED : ERR_MOVING;
 	f->park_ms = way->transition->rules.hold_park_ms;
 }

@@ -54,6 +54,8 @@ enum mc_act {
 	MC_ACT_SAY_ITEM,     /* answer with what PROMOTE found                                */
 	MC_ACT_STORE_LEASED, /* put the client's value in the place of PROMOTE's lease; answer */
 	MC_ACT_LOOK_A,	     /* its cas, for CHANGE                                           */
+	MC_ACT_LOOK_B,	     /* whether the source has anything */
+	MC_ACT_ADD_A,	     /* the client's add, which no lease stops; answer */
 	MC_ACT_CHANGE_A,     /* the client's command, but never on a placeholder; answer */
 	MC_ACT_CHECK_A, /* the client's cas token must be of the owner, else EXISTS               */
 	MC_ACT_DELETE_B,
@@ -128,8 +130,9 @@ struct mc_flow {
 	uint32_t park_ms;
 	bool source_had_it; /* a deletion at the source found something                          */
 	bool source_is_empty; /* it stays so: nobody writes there */
-	bool leased;	      /* PROMOTE has won the owner's lease; its cas is `lease`            */
-	bool foreign;	      /* somebody else holds the lease                           */
+	bool owner_decides;   /* whether the key is there: the source has a copy at most */
+	bool leased; /* it has won the owner's lease, or shares it; its cas is `lease`            */
+	bool foreign; /* somebody else holds the lease                           */
 	uint64_t lease, cas;
 	bool deletes_outright; /* `md` goes without its flag `I` */
 	struct mc_release release;

@@ -109,7 +109,9 @@ static void mc_on_own(struct flow *base, const struct answer *a)
 		flow_fail(base, f->failed, NULL);
 	} else if (a->err || f->sequence->act[f->at] == MC_ACT_END) {
 		bool missed = !a->err && a->kind == REPLY_MISS;
-		if (missed && f->source_had_it && f->ask.kind == MC_KIND_DELETE) mc_say_deleted(f);
+		bool deleted =
+		    f->ask.kind == MC_KIND_DELETE && f->source_had_it && !f->owner_decides;
+		if (missed && deleted) mc_say_deleted(f);
 		else flow_answer(base, a);
 	} else {
 		f->own_buf = buf_hold(&base->core->bufs, a->buf, a->bytes, &f->own);
@@ -247,14 +249,28 @@ static bool mc_changes(const struct mc_flow *f)
 	return f->ask.kind == MC_KIND_CHANGE || f->ask.kind == MC_KIND_TOUCH;
 }
 
+/* Such a command does not need the old value. It goes on if the copy fails. */
+static bool mc_overwrites(const struct mc_flow *f)
+{
+	return f->ask.kind == MC_KIND_SET || f->ask.kind == MC_KIND_DELETE;
+}
+
+/* Only its lifetime tells a proxy's lease from a placeholder that a client has asked for. */
+static bool mc_is_lease(const struct mc_item *item)
+{
+	return mc_item_is_placeholder(item) && item->ttl >= 0 && item->ttl <= MC_LEASE_S;
+}
+
 static void mc_on_unleased(struct flow *base, const struct answer *a)
 {
 	struct mc_flow *f = mc_flow(base);
-	if (a->err) flow_fail(base, a->err, a->server);
+	if (f->ask.kind == MC_KIND_DELETE) mc_flow_next(f);
+	else if (a->err) flow_fail(base, a->err, a->server);
+	else if (!slice_begins(a->bytes, SLICE("EX"))) mc_say_miss(f);
 	/* Another request has stored the value under the same lease, and deleted it at the source.
 	 */
-	else if (mc_changes(f) && slice_begins(a->bytes, SLICE("EX"))) mc_flow_retry(f);
-	else mc_say_miss(f);
+	else if (mc_changes(f)) mc_flow_retry(f);
+	else mc_get_a(f);
 }
 
 /* memcached 1.6.10 to 1.6.12 answer EX to every `md` with a cas. A value that has expired already,
@@ -356,7 +372,9 @@ static void mc_count_read(const struct mc_flow *f, enum pool_metric m)
 static void mc_absent(struct mc_flow *f)
 {
 	bool keeps = f->ask.kind == MC_KIND_ADD || f->ask.vivify.p;
-	if (f->foreign && f->ask.kind == MC_KIND_CHANGE) mc_flow_retry(f);
+	if (f->ask.kind == MC_KIND_SET || (f->ask.kind == MC_KIND_DELETE && !f->leased))
+		mc_flow_next(f);
+	else if (f->foreign && f->ask.kind == MC_KIND_CHANGE) mc_flow_retry(f);
 	/* Who holds the lease may have stored the value since, and deleted it at the source. */
 	else if (f->foreign && f->ask.kind == MC_KIND_GET) mc_act(f, MC_ACT_GET_A);
 	else if (f->foreign && f->ask.kind == MC_KIND_TOUCH)
@@ -378,13 +396,14 @@ static void mc_on_filled(struct flow *base, const struct answer *a)
 	struct mc_item item;
 	bool reads = f->ask.kind == MC_KIND_GET;
 	/* What was read at the source is true, whatever became of the copy. */
-	if (!reads && mc_failed(f, a)) return;
+	if (!reads && !mc_overwrites(f) && mc_failed(f, a)) return;
 	mc_answer_item(a, a->bytes, &item);
 	bool filled = mc_item_is(&item, "HD");
 	mc_count(f, filled ? POOL_promoted : POOL_promote_races);
 	if (filled) f->item.cas = f->cas = item.cas;
+	f->owner_decides = filled || mc_item_is(&item, "EX") || mc_item_is(&item, "NF");
 	if (f->ask.kind == MC_KIND_ADD) mc_say_not_stored(f);
-	else if (filled || reads) mc_flow_next(f);
+	else if (filled || reads || mc_overwrites(f)) mc_flow_next(f);
 	else mc_flow_retry(f);
 }
 
@@ -438,24 +457,36 @@ static void mc_on_source(struct flow *base, const struct answer *a)
 	else mc_flow_next(f);
 }
 
+/* The cas of another's lease is as good for us: only one of us can replace the placeholder that
+ * both saw before they asked the source. */
+static bool mc_shares_lease(const struct mc_flow *f, const struct mc_item *item)
+{
+	if (!item->leased) return false;
+	if (f->ask.kind == MC_KIND_ADD) return mc_is_lease(item);
+	/* Whose owner has had the time of two turns to fill it is dead or slow. */
+	if (mc_changes(f)) return f->tries > 0;
+	return mc_overwrites(f);
+}
+
 static void mc_on_target(struct flow *base, const struct answer *a)
 {
 	struct mc_flow *f = mc_flow(base);
 	struct mc_item item;
+	if (mc_overwrites(f) && (a->err || a->kind == REPLY_ERROR)) {
+		mc_flow_next(f);
+		return;
+	}
 	if (!mc_said(f, a, &item)) return;
 	if (mc_item_is_hit(&item)) {
 		mc_count_read(f, POOL_moving_hits);
+		f->owner_decides = true;
 		f->cas = item.cas;
 		if (f->ask.kind == MC_KIND_GET) mc_say_item(f, &item, a->buf);
 		else if (f->ask.kind == MC_KIND_ADD) mc_say_not_stored(f);
 		else mc_flow_next(f);
 		return;
 	}
-	f->leased = item.won || MUTATED(NOLEASE);
-	/* Whose owner has had the time of two turns to fill it is dead or slow. The cas is as good
-	 * for us: only one of us can replace the placeholder that both saw before they asked the
-	 * source. */
-	if (item.leased && mc_changes(f) && f->tries > 0) f->leased = true;
+	f->leased = item.won || mc_shares_lease(f, &item) || MUTATED(NOLEASE);
 	f->foreign = !f->leased;
 	if (f->foreign && f->ask.kind == MC_KIND_ADD) {
 		mc_say_not_stored(f);
@@ -482,13 +513,31 @@ static void mc_promote(struct mc_flow *f)
 {
 	struct slice token;
 	struct scratch *line = mc_line(f, SLICE("mg"));
-	const bool own = f->ask.vivify.p && f->ask.kind != MC_KIND_CHANGE;
+	const bool own = f->ask.vivify.p && f->ask.kind != MC_KIND_CHANGE && !mc_overwrites(f);
 	if (own && !MUTATED(NOLEASE)) mc_line_token(line, " N", mc_placeholder_lifetime(f));
 	mc_line_wanted(f, line, f->ask.kind == MC_KIND_GET && f->ask.wants_value);
 	if (!own && !MUTATED(NOLEASE)) mc_line_u64(line, " N", MC_LEASE_S);
 	if (f->ask.kind == MC_KIND_GET && mc_flags_find(&f->ask.flags, 'R', &token))
 		mc_line_token(line, " R", token);
 	mc_send(f, f->base.owner, MC_MG, no_body, NULL, mc_on_target);
+}
+
+static void mc_on_source_seen(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	struct mc_item item;
+	if (!mc_said(f, a, &item)) return;
+	/* Without the key, the source has nothing to promote and nothing to delete. */
+	while (mc_item_is(&item, "EN") && f->sequence->act[f->at] != MC_ACT_OWN_A) f->at++;
+	mc_flow_next(f);
+}
+
+static void mc_look_b(struct mc_flow *f)
+{
+	struct scratch *line = mc_line(f, SLICE("mg"));
+	scratch_puts(line, SLICE(" s"));
+	mc_line_key(f, line);
+	mc_send(f, f->base.source, MC_MG, no_body, NULL, mc_on_source_seen);
 }
 
 static void mc_say_found(struct mc_flow *f)
@@ -504,8 +553,8 @@ static void mc_on_stored(struct flow *base, const struct answer *a)
 	struct mc_item item;
 	if (!mc_said(f, a, &item)) return;
 	if (mc_item_is(&item, "HD")) mc_say_done(f, &item);
-	else if (f->ask.kind == MC_KIND_CHANGE) mc_flow_retry(f);
-	else mc_say_not_stored(f);
+	else if (mc_item_is(&item, "NS")) mc_say_not_stored(f);
+	else mc_flow_retry(f); /* the lease is gone, perhaps only given back */
 }
 
 /* Flags of the client that memcached 1.6.18 does not have: a newer server may. Only a few, as an
@@ -535,6 +584,37 @@ static void mc_store_leased(struct mc_flow *f)
 	mc_line_newer_flags(f, line);
 	if (counts) mc_line_token(line, "\r\n", f->ask.initial);
 	mc_send(f, f->base.owner, MC_MS, value, f->base.in, mc_on_stored);
+}
+
+static void mc_on_obstacle_seen(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	struct mc_item item;
+	if (!mc_said(f, a, &item)) return;
+	f->lease = item.cas;
+	if (mc_is_lease(&item)) mc_store_leased(f);
+	else if (mc_item_is(&item, "EN")) mc_flow_retry(f);
+	else mc_say_not_stored(f);
+}
+
+static void mc_on_added(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	if (a->err || a->kind != REPLY_MISS) {
+		flow_answer(base, a);
+		return;
+	}
+	mc_line_wanted(f, mc_line(f, SLICE("mg")), false);
+	mc_send(f, base->owner, MC_MG, no_body, NULL, mc_on_obstacle_seen);
+}
+
+/* A proxy that is still in DUAL may hold a lease on the key. We must not make one: a proxy in the
+ * next phase would take it for a value. */
+static void mc_add_a(struct mc_flow *f)
+{
+	struct flow *base = &f->base;
+	flow_call(base, base->owner, base->parent->info, base->head, base->body, base->in,
+		  mc_on_added);
 }
 
 static void mc_on_looked(struct flow *base, const struct answer *a)
@@ -679,6 +759,8 @@ static void (*const acts[MC_ACT_MAX])(struct mc_flow *f) = {
 	[MC_ACT_SAY_ITEM] = mc_say_found,
 	[MC_ACT_STORE_LEASED] = mc_store_leased,
 	[MC_ACT_LOOK_A] = mc_look_a,
+	[MC_ACT_LOOK_B] = mc_look_b,
+	[MC_ACT_ADD_A] = mc_add_a,
 	[MC_ACT_CHANGE_A] = mc_change_a,
 	[MC_ACT_CHECK_A] = mc_check_a,
 	[MC_ACT_DELETE_B] = mc_delete_b,

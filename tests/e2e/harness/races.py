@@ -96,6 +96,7 @@ def cas_tag(world, **kw):
     token = d.ask(d.p, b"gets %s\r\n" % K).split(b"\r\n")[0].split()[4]
     number = int(d.old.mc(b"gets %s\r\n" % K).split(b"\r\n")[0].split()[4])
     d.walk("prepare", "hold", "dual")
+    assert d.get(d.q, K) == b"v1"  # or the set would copy it first, and take more numbers
     while True:  # until the next item of the new owner gets that very number
         d.new.mc(b"set other 0 0 1\r\nx\r\n")
         if int(d.new.mc(b"gets other\r\n").split(b"\r\n")[0].split()[4]) == number - 1:

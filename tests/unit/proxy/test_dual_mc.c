@@ -28,6 +28,7 @@ static bool answers(enum mc_act act)
 	case MC_ACT_SAY_ITEM:
 	case MC_ACT_STORE_LEASED:
 	case MC_ACT_CHANGE_A:
+	case MC_ACT_ADD_A:
 	case MC_ACT_SAY_MISS:
 	case MC_ACT_SAY_NOT_STORED:
 	case MC_ACT_SAY_EXISTS:
@@ -35,6 +36,7 @@ static bool answers(enum mc_act act)
 	case MC_ACT_END:
 	case MC_ACT_PROMOTE:
 	case MC_ACT_LOOK_A:
+	case MC_ACT_LOOK_B:
 	case MC_ACT_CHECK_A:
 	case MC_ACT_DELETE_A:
 	case MC_ACT_DELETE_B:
@@ -86,6 +88,7 @@ START_TEST(mutations_delete_at_the_source_first)
 			ck_assert_int_lt(deleted, place(s, MC_ACT_OWN_A));
 			ck_assert_int_lt(deleted, place(s, MC_ACT_CHANGE_A));
 			ck_assert_int_lt(deleted, place(s, MC_ACT_TOUCH_A));
+			ck_assert_int_lt(deleted, place(s, MC_ACT_ADD_A));
 			ck_assert_int_lt(deleted, MC_SEQUENCE_MAX);
 		}
 	}
@@ -101,6 +104,7 @@ START_TEST(nobody_writes_in_hold)
 			const struct mc_sequence *s = mc_sequence(kind, holds[i]);
 			bool deletes = kind == MC_KIND_DELETE;
 			ck_assert(deletes || !in(s, MC_ACT_OWN_A));
+			ck_assert(!in(s, MC_ACT_ADD_A));
 			ck_assert(!in(s, MC_ACT_CHANGE_A) && !in(s, MC_ACT_STORE_LEASED));
 			ck_assert(!in(s, MC_ACT_PROMOTE) && !in(s, MC_ACT_TOUCH_A));
 			ck_assert(!writes(kind) || !in(s, MC_ACT_OWN_B));
@@ -112,7 +116,7 @@ END_TEST
 static bool asks_b(const struct mc_sequence *s)
 {
 	return in(s, MC_ACT_OWN_B) || in(s, MC_ACT_GET_B) || in(s, MC_ACT_PROMOTE) ||
-	       in(s, MC_ACT_DELETE_B);
+	       in(s, MC_ACT_DELETE_B) || in(s, MC_ACT_LOOK_B);
 }
 
 START_TEST(a_lost_source_need_not_answer)
@@ -127,9 +131,10 @@ END_TEST
 START_TEST(servers_without_meta_commands_are_not_sent_any)
 {
 	static const enum mc_column cold[] = { MC_COL_HOLD_COLD, MC_COL_COLD, MC_COL_COLD_LOST };
-	static const enum mc_act meta[] = { MC_ACT_GET_A,    MC_ACT_GET_B,   MC_ACT_TOUCH_A,
-					    MC_ACT_PROMOTE,  MC_ACT_LOOK_A,  MC_ACT_STORE_LEASED,
-					    MC_ACT_CHANGE_A, MC_ACT_SAY_ITEM };
+	static const enum mc_act meta[] = { MC_ACT_GET_A,    MC_ACT_GET_B,    MC_ACT_TOUCH_A,
+					    MC_ACT_PROMOTE,  MC_ACT_LOOK_A,   MC_ACT_STORE_LEASED,
+					    MC_ACT_CHANGE_A, MC_ACT_SAY_ITEM, MC_ACT_LOOK_B,
+					    MC_ACT_ADD_A };
 	for (enum mc_kind kind = 0; kind < MC_KIND_MAX; kind++)
 		for (int i = 0; i < 3; i++)
 			for (size_t k = 0; k < sizeof(meta) / sizeof(meta[0]); k++)
