@@ -65,6 +65,7 @@ def test_keys_do_not_expire_at_a_server_whose_clock_is_ahead(world, plane):
     clock = Clock(world.dir)
     clock.shift(1800)
     g.servers[-1].env.update(clock.environ)
+    g.servers[-1].stop()
     g.servers[-1].restart()
     with g.proxies[0].raw() as c:
         for i in range(KEYS):
