@@ -22,11 +22,9 @@ void mover_batches_init(struct mover_node *n)
 	}
 }
 
-void mover_batch_add(struct mover_key *k, enum redis_batch_step step,
-		     const struct redis_dump *value, server_answer_fn fn)
+void mover_batch_add(struct mover_key *k, enum redis_batch_step step, server_answer_fn fn)
 {
 	struct mover_node *n = is_at_target(step) ? k->dst : k->src;
-	if (value) redis_batch_put_value(&k->value, value);
 	k->on_answer = fn;
 	STAILQ_INSERT_TAIL(&n->batches[step].keys, k, batch_link);
 	mover_send_soon(n->m);

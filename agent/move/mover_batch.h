@@ -17,9 +17,8 @@
 
 void mover_batches_init(struct mover_node *n);
 /* Run this step for `k`: at k->src, or for restore and release at k->dst. `fn` gets `k` and its
- * answer. `value` is for BATCH_RESTORE, and is copied; else NULL. */
-void mover_batch_add(struct mover_key *k, enum redis_batch_step step,
-		     const struct redis_dump *value, server_answer_fn fn);
+ * answer. BATCH_RESTORE sends k->value. */
+void mover_batch_add(struct mover_key *k, enum redis_batch_step step, server_answer_fn fn);
 /* Send the batches that may go now. In each turn, and by mover.send_timer. */
 void mover_batches_send(struct mover *m);
 

@@ -19,6 +19,7 @@
 #include "common/base/scratch.h"
 #include "common/net/net.h"
 #include "common/proto/redis/redis_batch.h"
+#include "common/proto/redis/redis_clock.h"
 #include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/redis_tags.h"
 #include "common/proto/redis/redis_import.h"
@@ -144,6 +145,8 @@ struct mover_key {
 	void (*on_copied)(struct mover_key *k);
 	STAILQ_ENTRY(mover_key) batch_link; /* of a node's `batches` */
 	server_answer_fn on_answer;
+	void (*read_again)(struct mover_key *k); /* these two: mover_clock.c */
+	uint64_t time_asked_us;
 	struct scratch value; /* its arguments for BATCH_RESTORE, until that is answered */
 	uint32_t n;
 	char key[];
@@ -205,6 +208,7 @@ struct mover_node {
 	bool was_down;			   /* its connection has failed at least once */
 	bool abandoned;			   /* lost as a target, too */
 	uint64_t records_id;		   /* Redis: what it has told as a target; 0: nothing */
+	struct redis_clock clock;	   /* Redis, as a target */
 	char identity[MOVER_IDENTITY_MAX]; /* Redis: its run id; "": not known */
 	bool run_known;			   /* ... a real one, not a substitute */
 

@@ -230,7 +230,8 @@ static void node_on_down(void *ctx, const char *why)
 
 static void sink_on_down(void *ctx, const char *why)
 {
-	const struct mover_node *n = ctx;
+	struct mover_node *n = ctx;
+	n->clock = (struct redis_clock){ 0 }; /* another process may answer next */
 	if (!n->lost) mover_error(ctx, "%s", why);
 }
 

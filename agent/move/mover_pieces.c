@@ -1,5 +1,6 @@
 #include "agent/move/mover_pieces.h"
 
+#include "agent/move/mover_clock.h"
 #include "agent/move/mover_latency.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
@@ -41,14 +42,20 @@ static void fail(struct mover_key *k, enum redis_piece_result result, struct mov
 
 static void on_written(void *ctx, const struct server_answer *a);
 
-static void write_piece(struct mover_key *k, const struct redis_texts *piece)
+static void write_piece(struct mover_key *k, const struct redis_texts *piece, uint64_t read_ms)
 {
 	struct redis_import im = mover_import(k->src->m);
 	struct scratch request = { 0 };
 	im.records_id = k->records_id;
+	im.read_ms = read_ms;
 	redis_pieces_put_write(&request, mover_key_slice(k), &im, piece);
 	scratch_puts(&request, piece->bytes);
 	ask(k, k->dst, k->dst->sink, &request, on_written);
+}
+
+static void ask_cursor(struct mover_key *k)
+{
+	write_piece(k, &(struct redis_texts){ 0 }, 0);
 }
 
 static void on_read(void *ctx, const struct server_answer *a)
@@ -58,9 +65,13 @@ static void on_read(void *ctx, const struct server_answer *a)
 	if (!has_answer(k, k->src, a)) return;
 	const enum redis_piece_result result = redis_pieces_on_read(a->bytes, &piece);
 	if (result == PIECE_MORE) {
+		uint64_t read_ms = 0;
+		if (redis_pieces_has_lifetime(&piece) &&
+		    !mover_clock_stamp(k, ask_cursor, &read_ms))
+			return;
 		mover_key_hold(k, piece.bytes.n);
 		k->pieces.bytes += piece.bytes.n;
-		write_piece(k, &piece);
+		write_piece(k, &piece, read_ms);
 	} else if (result == PIECE_OVER) {
 		/* A proxy has moved it, or it has expired: on the way back the target must learn
 		 * that, or its kept copy would take the key's place. */
@@ -112,7 +123,7 @@ static void on_written(void *ctx, const struct server_answer *a)
 	if (!has_answer(k, k->dst, a)) return;
 	if (redis_import_read_records_id(a->bytes, &k->dst->records_id)) {
 		k->records_id = k->dst->records_id;
-		write_piece(k, &(struct redis_texts){ 0 }); /* and then read the piece again */
+		ask_cursor(k); /* and then read the piece again */
 		return;
 	}
 	enum redis_piece_result result = redis_pieces_on_write(a->bytes, &cursor);
@@ -136,5 +147,5 @@ void mover_pieces_begin(struct mover_key *k, enum redis_import_result why,
 			void (*copied)(struct mover_key *k))
 {
 	k->pieces = (struct mover_pieces){ .large = why == IMPORT_BIG, .copied = copied };
-	write_piece(k, &(struct redis_texts){ 0 });
+	ask_cursor(k);
 }

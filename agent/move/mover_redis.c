@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_batch.h"
+#include "agent/move/mover_clock.h"
 #include "agent/move/mover_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
@@ -350,7 +351,7 @@ static void on_released(void *ctx, const struct server_answer *a)
 
 static void on_gone(struct mover_key *k)
 {
-	mover_batch_add(k, BATCH_RELEASE, NULL, on_released);
+	mover_batch_add(k, BATCH_RELEASE, on_released);
 }
 
 static void on_unlinked(void *ctx, const struct server_answer *a)
@@ -370,7 +371,7 @@ static void on_unlinked(void *ctx, const struct server_answer *a)
 
 static void unlink_key(struct mover_key *k)
 {
-	mover_batch_add(k, BATCH_UNLINK, NULL, on_unlinked);
+	mover_batch_add(k, BATCH_UNLINK, on_unlinked);
 }
 
 static void on_safe(struct mover_key *k)
@@ -399,10 +400,13 @@ static void on_dumped(void *ctx, const struct server_answer *a)
 {
 	struct mover_key *k = ctx;
 	struct redis_dump dump = { .left_ms = -1 };
+	uint64_t read_ms = 0;
 	if (!redis_key_goes_on(k, a, IMPORT_DUMP, k->src, &dump)) return;
 	if (!key_can_ask(k, k->dst, k->dst->sink)) return;
+	if (dump.left_ms >= 0 && !mover_clock_stamp(k, redis_work, &read_ms)) return;
 	mover_key_hold(k, dump.value.n);
-	mover_batch_add(k, BATCH_RESTORE, &dump, on_restored);
+	redis_batch_put_value(&k->value, &dump, read_ms);
+	mover_batch_add(k, BATCH_RESTORE, on_restored);
 }
 
 /* A leftover at a target of a store is deleted only when its owner has the key, or an operator says
@@ -467,7 +471,7 @@ static void redis_work(struct mover_key *k)
 	}
 	k->records_id = redis_import_records_id(m->storage, k->dst->records_id);
 	if (!mover_copies_park(k, redis_work) && key_can_ask(k, k->dst, k->dst->sink))
-		mover_batch_add(k, BATCH_DUMP, NULL, on_dumped);
+		mover_batch_add(k, BATCH_DUMP, on_dumped);
 }
 
 /* Old copies are deleted until a scan finds none. A move needs no second scan: the next job, which

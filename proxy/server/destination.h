@@ -25,6 +25,7 @@
 #ifndef TWINRING_PROXY_SERVER_DESTINATION_H
 #define TWINRING_PROXY_SERVER_DESTINATION_H
 
+#include "common/proto/redis/redis_clock.h"
 #include "proxy/server/destination_resp3.h"
 #include "proxy/server/progress.h"
 #include "proxy/server/quirks.h"
@@ -85,7 +86,9 @@ struct dest {
 	uint64_t in_queue_bytes, out_queue_bytes; /* as they stand in `stats` */
 	struct dest_resp3 resp3;
 	struct quirks quirks;
-	uint64_t records_id; /* of a cache that keys move to: see redis_import.h */
+	uint64_t records_id;	  /* of a cache that keys move to: see redis_import.h */
+	struct redis_clock clock; /* of a server that keys move to */
+	uint32_t clock_breaks;	  /* `breaks` when it was asked */
 	struct dest_progress progress;
 	struct net_addr addr;	 /* of a name: the one that all of this was learnt from */
 	bool has_one_address;	 /* so every proxy uses `addr` */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/proto/redis/redis_batch.h"
+#include "common/proto/redis/redis_clock.h"
 #include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/redis_pieces.h"
 #include "common/proto/redis/redis_tags.h"
@@ -48,15 +49,19 @@ static void read_reply(struct slice reply)
 		check_request(&request, dump.value, reply);
 		redis_batch_put_head(&request, BATCH_RESTORE, &import, 0, 1);
 		resp_put_bulk(&request, SLICE("k"));
-		redis_batch_put_value(&request, &dump);
+		redis_batch_put_value(&request, &dump, 1);
 		check_request(&request, (struct slice){ reply.p, 0 }, reply);
 	}
 	uint64_t next, copies;
+	struct redis_clock clock = { 0 };
+	redis_clock_learn(&clock, reply, 1, 2);
+	redis_clock_ms(&clock, 3);
 	redis_batch_read_drop(reply, &next, &copies);
 	redis_digest_read(reply);
 	if (redis_import_read_record(reply, &import) == RECORD_RELEASED)
 		assert(slice_eq(resp_text(reply), SLICE("7.3")));
 	if (redis_pieces_on_read(reply, &piece) == PIECE_MORE) {
+		redis_pieces_has_lifetime(&piece);
 		redis_pieces_put_write(&request, SLICE("k"), &import, &piece);
 		check_request(&request, piece.bytes, reply);
 	}

@@ -15,11 +15,15 @@ void redis_batch_put_head(struct scratch *out, enum redis_batch_step step,
 	redis_import_put_limit(out, max_bytes);
 }
 
-void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump)
+void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump, uint64_t read_ms)
 {
 	struct scratch facts = { 0 };
 	if (dump->given) scratch_puts(&facts, SLICE("g"));
 	if (dump->left_ms >= 0) scratch_put_u64(&facts, (uint64_t)dump->left_ms);
+	if (read_ms > 0) {
+		scratch_puts(&facts, SLICE("@"));
+		scratch_put_u64(&facts, read_ms);
+	}
 	resp_put_bulk(out, facts.n ? scratch_slice(&facts) : SLICE(""));
 	scratch_fini(&facts);
 	resp_put_head(out, '$', dump->value.n - 2);

@@ -27,8 +27,8 @@ enum redis_batch_step {
  * its value behind it. max_bytes: see redis_import_put_dump(). */
 void redis_batch_put_head(struct scratch *out, enum redis_batch_step step,
 			  const struct redis_import *im, uint64_t max_bytes, uint32_t key_count);
-/* A key's value for BATCH_RESTORE. */
-void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump);
+/* A key's value for BATCH_RESTORE. `read_ms`: as in struct redis_import. */
+void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump, uint64_t read_ms);
 
 /* Delete the copies that a source has kept, among the next `count` keys of a SCAN from `cursor`.
  * The answer is an array: the next cursor, and the number of copies. */

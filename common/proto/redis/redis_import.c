@@ -1,5 +1,7 @@
 #include "common/proto/redis/redis_import.h"
 
+#include <stdio.h>
+
 #include "common/base/mutation.h"
 #include "common/proto/redis/lua/scripts.h"
 
@@ -58,6 +60,19 @@ static void put_script(struct scratch *out, const char *script)
 }
 #endif
 
+/* 1 for a store, else the id of the records; then '@' and `read_ms`, if there is one. */
+static void put_kind(struct scratch *out, const struct redis_import *im)
+{
+	const int64_t kind = im->keep ? 1 : (int64_t)im->records_id;
+	char text[48];
+	if (im->read_ms == 0) {
+		redis_import_put_number(out, kind);
+		return;
+	}
+	snprintf(text, sizeof(text), "%lld@%llu", (long long)kind, (unsigned long long)im->read_ms);
+	resp_put_bulk(out, slice_of(text));
+}
+
 void redis_import_put_eval(struct scratch *out, const char *script, struct slice key,
 			   const struct redis_import *im, uint64_t more)
 {
@@ -70,7 +85,7 @@ void redis_import_put_eval(struct scratch *out, const char *script, struct slice
 	put_own_key(out, REDIS_MOVED_PREFIX, im);
 	put_own_key(out, REDIS_KEPT_PREFIX, im);
 	resp_put_bulk(out, slice_of(im->mark));
-	redis_import_put_number(out, im->keep ? 1 : (int64_t)im->records_id);
+	put_kind(out, im);
 }
 
 void redis_import_put_limit(struct scratch *out, uint64_t max_bytes)

@@ -41,8 +41,8 @@
  *
  * Small values go as DUMP gives them. Large ones, and those whose dump the target cannot read, go
  * by their contents in place of dump and restore: redis_pieces.h. Expiry goes as the time that is
- * left, so the clocks of two servers may differ; a key lives longer by the time that its value is
- * on the way. Servers: 5.0 or newer.
+ * left, so the clocks of two servers may differ; it counts from when the value was read
+ * (redis_clock.h). Servers: 5.0 or newer.
  *
  * The agent's mover and the proxy both use it.
  *
@@ -101,6 +101,7 @@ struct redis_import {
 	bool back;	     /* to the old ring again: the transition was aborted         */
 	bool keep;	     /* a store: the source keeps a copy                          */
 	uint64_t records_id; /* redis_import_records_id(); 0: no value goes to a cache */
+	uint64_t read_ms;    /* when lifetimes were read, by the target's clock; 0: on arrival */
 };
 
 /* The id for `struct redis_import`. `learnt`: what the target has told last; 0: nothing yet. */

@@ -2,7 +2,7 @@
 
 #include "common/proto/redis/lua/scripts.h"
 
-enum { PIECE_HEAD_TEXTS = 7 }; /* see lua/parts/piece.lua */
+enum { PIECE_TYPE = 2, PIECE_LEFT_MS = 4, PIECE_HEAD_TEXTS = 7 }; /* see lua/parts/piece.lua */
 
 void redis_pieces_put_read(struct scratch *out, struct slice key, const struct redis_import *im,
 			   struct slice cursor, uint64_t max_bytes)
@@ -49,4 +49,13 @@ enum redis_piece_result redis_pieces_on_write(struct slice reply, struct slice *
 	if (slice_begins(reply, SLICE("-CANNOT "))) return PIECE_CANNOT;
 	*cursor_out = resp_text(reply);
 	return cursor_out->p ? PIECE_MORE : read_error(reply);
+}
+
+bool redis_pieces_has_lifetime(const struct redis_texts *piece)
+{
+	struct slice rest = piece->bytes, head[PIECE_HEAD_TEXTS];
+	uint64_t left_ms = 0;
+	for (int i = 0; i < PIECE_HEAD_TEXTS; i++) head[i] = resp_text(resp_next_value(&rest));
+	return slice_eq(head[PIECE_TYPE], SLICE("timed")) ||
+	       slice_number(head[PIECE_LEFT_MS], &left_ms);
 }

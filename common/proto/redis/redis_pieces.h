@@ -56,5 +56,7 @@ enum redis_piece_result {
 /* `reply`: whole and legal. The results point into it. */
 enum redis_piece_result redis_pieces_on_read(struct slice reply, struct redis_texts *piece_out);
 enum redis_piece_result redis_pieces_on_write(struct slice reply, struct slice *cursor_out);
+/* Has the key a lifetime, or one of its fields? `piece`: from redis_pieces_on_read(). */
+bool redis_pieces_has_lifetime(const struct redis_texts *piece);
 
 #endif

@@ -99,6 +99,17 @@ void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 	scratch_fini(&text);
 }
 
+bool redis_tags_have_lifetime(const struct redis_texts *dumps)
+{
+	enum { LEFT_MS = 1, TEXTS_OF_A_KEY = 4 }; /* see lua/tags_dump.lua */
+	struct slice rest = dumps->bytes;
+	for (uint64_t i = 0; i < dumps->count; i++) {
+		const struct slice text = resp_text(resp_next_value(&rest));
+		if (i % TEXTS_OF_A_KEY == LEFT_MS && !slice_begins(text, SLICE("-"))) return true;
+	}
+	return false;
+}
+
 static void put_records_name(struct scratch *out, const char *mark)
 {
 	struct scratch name = { 0 };

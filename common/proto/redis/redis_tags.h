@@ -72,6 +72,8 @@ enum { TAGS_NO_LIST = 0, TAGS_NOT_SEALED = 1 };
 void redis_tags_put_step(struct scratch *out, enum redis_tags_step step,
 			 const struct redis_import *im, const struct redis_tag *tag,
 			 uint64_t max_bytes, const struct redis_texts *last);
+/* Has a key in this answer to TAGS_DUMP a lifetime? */
+bool redis_tags_have_lifetime(const struct redis_texts *dumps);
 /* Without a list: SCAN for names in which the tag appears. With `records_mark`: HSCAN for such
  * names among the records of the way forward. */
 void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *cursor,

@@ -2,6 +2,7 @@
 
 #include "common/proto/redis/redis_batch.h"
 #include "common/proto/redis/redis_pieces.h"
+#include "proxy/routes/moving/import_clock.h"
 #include "proxy/routes/moving/import_record.h"
 #include "proxy/routes/moving/import_script.h"
 #include "proxy/routes/moving/imports.h"
@@ -100,10 +101,15 @@ static void on_piece_written(struct flow *flow, const struct answer *a);
 /* `from`: whose bytes the piece is, or NULL. */
 static void write_piece(struct redis_flow *f, const struct redis_texts *piece, struct buf *from)
 {
-	const struct redis_import im = redis_flow_import(f, key_of(f));
+	const struct redis_import im = redis_flow_import_value(f, key_of(f));
 	struct scratch *out = request_text(f);
 	redis_pieces_put_write(out, key_of(f)->name, &im, piece);
 	import_script_run(f, f->base.owner, IMPORT_PIECE, piece->bytes, from, on_piece_written);
+}
+
+static void ask_cursor(struct redis_flow *f)
+{
+	write_piece(f, &(struct redis_texts){ 0 }, NULL);
 }
 
 static void on_piece_read(struct flow *flow, const struct answer *a)
@@ -115,6 +121,8 @@ static void on_piece_read(struct flow *flow, const struct answer *a)
 		return;
 	}
 	const enum redis_piece_result result = redis_pieces_on_read(a->bytes, &piece);
+	const bool is_timed = result == PIECE_MORE && redis_pieces_has_lifetime(&piece);
+	if (is_timed && !import_clock_stamp(&f->key.turn, ask_cursor)) return;
 	if (result == PIECE_MORE) write_piece(f, &piece, a->buf);
 	else if (result == PIECE_OVER) dump(f); /* it has expired, or somebody else has moved it */
 	else imports_fail_by_server(&f->key.turn, a);
@@ -154,7 +162,7 @@ static void on_piece_written(struct flow *flow, const struct answer *a)
 static void begin_pieces(struct redis_flow *f, enum redis_import_result why)
 {
 	f->key.large = why == IMPORT_BIG;
-	write_piece(f, &(struct redis_texts){ 0 }, NULL);
+	ask_cursor(f);
 }
 
 /* --- dump and restore ---------------------------------------------------------------------- */
@@ -194,7 +202,7 @@ static void on_restore(struct flow *flow, const struct answer *a)
 /* Bring what the source said to the owner; `from`: whose bytes that are, or NULL. */
 static void restore(struct redis_flow *f, const struct redis_dump *dump, struct buf *from)
 {
-	const struct redis_import im = redis_flow_import(f, key_of(f));
+	const struct redis_import im = redis_flow_import_value(f, key_of(f));
 	struct scratch *out = request_text(f);
 	redis_import_put_restore(out, key_of(f)->name, &im, dump);
 	import_script_run(f, f->base.owner, IMPORT_RESTORE, dump->value, from, on_restore);
@@ -242,6 +250,8 @@ static void on_dump(struct flow *flow, const struct answer *a)
 		return;
 	}
 	const enum redis_import_result result = redis_import_read(IMPORT_DUMP, a->bytes, &value);
+	const bool is_timed = result == IMPORT_OK && value.left_ms >= 0;
+	if (is_timed && !import_clock_stamp(&f->key.turn, dump)) return;
 	f->key.absent = result == IMPORT_ABSENT;
 	if (f->key.absent && f->key.is_recorded) release(f);
 	else if (result == IMPORT_OK || (f->key.absent && tells_absence(f, &value)))

@@ -1,6 +1,7 @@
 #include "proxy/routes/moving/import_tag.h"
 
 #include "common/proto/redis/redis_tags.h"
+#include "proxy/routes/moving/import_clock.h"
 #include "proxy/routes/moving/import_key.h"
 #include "proxy/routes/moving/import_script.h"
 #include "proxy/routes/moving/imports.h"
@@ -23,7 +24,7 @@ static void run_step(struct redis_flow *f, enum redis_tags_step step,
 {
 	const struct redis_key *key = tag_of(f);
 	const struct redis_tag tag = { key->name, key->source->server->spec, key->slice };
-	const struct redis_import im = redis_flow_import(f, key);
+	const struct redis_import im = redis_flow_import_value(f, key);
 	const bool at_source = step == TAGS_DUMP || step == TAGS_UNLINK;
 	struct scratch *out = &f->base.core->text;
 	scratch_clear(out);
@@ -124,6 +125,11 @@ static bool may_scan(const struct redis_flow *f)
 
 /* --- batches ------------------------------------------------------------------------------- */
 
+static void take(struct redis_flow *f)
+{
+	run_step(f, TAGS_TAKE, &(struct redis_texts){ 0 }, NULL);
+}
+
 static void on_taken(struct redis_flow *f, const struct redis_texts *names, struct buf *from)
 {
 	if (names->count == 0) {
@@ -156,7 +162,8 @@ static void on_step(struct flow *flow, const struct answer *a)
 		on_taken(f, &texts, a->buf);
 	} else if (texts.count == 0) {
 		next_key(f); /* no key of the batch can go as a dump */
-	} else {
+	} else if (step != TAGS_DUMP || !redis_tags_have_lifetime(&texts) ||
+		   import_clock_stamp(&f->tag.turn, take)) {
 		run_step(f, step == TAGS_UNLINK ? TAGS_TAKE : step + 1, &texts, a->buf);
 	}
 }
@@ -165,7 +172,7 @@ void import_tag(struct redis_flow *f, const struct redis_key *tag, import_done_f
 {
 	if (!imports_join(&f->tag.turn, f, tag, done)) return;
 	if (f->tag.one_by_one) next_key(f);
-	else run_step(f, TAGS_TAKE, &(struct redis_texts){ 0 }, NULL);
+	else take(f);
 }
 
 void import_tag_forget(struct redis_flow *f)

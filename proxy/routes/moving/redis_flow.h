@@ -98,6 +98,13 @@ struct script_call {
 	struct buf *eval_buf, *tail_buf; /* references; without a tail NULL */
 };
 
+/* The state of import_clock.c. */
+struct clock_question {
+	struct import_turn *turn;
+	void (*read_again)(struct redis_flow *f);
+	uint64_t asked_us;
+};
+
 struct redis_flow {
 	struct flow base;
 	const struct transition *transition;
@@ -106,6 +113,7 @@ struct redis_flow {
 	struct redis_key one;
 	struct buf *memory;
 	uint64_t records_id; /* of the owner, as known when the last import began */
+	uint64_t read_ms;    /* for the value that was read last: see struct redis_import */
 	uint32_t key_count;
 	uint32_t imported; /* of these, so far */
 	uint8_t rule;	   /* enum redis_rule of dual_redis.c */
@@ -121,6 +129,7 @@ struct redis_flow {
 	struct tag_import tag;
 	struct record_question record;
 	struct script_call script;
+	struct clock_question clock;
 };
 
 static inline struct redis_import redis_flow_import(const struct redis_flow *f,
@@ -131,6 +140,16 @@ static inline struct redis_import redis_flow_import(const struct redis_flow *f,
 				      .back = key->back,
 				      .keep = rules->storage,
 				      .records_id = f->records_id };
+}
+
+/* For the step that brings what was just read to the owner. It uses `read_ms` up. */
+static inline struct redis_import redis_flow_import_value(struct redis_flow *f,
+							  const struct redis_key *key)
+{
+	struct redis_import im = redis_flow_import(f, key);
+	im.read_ms = f->read_ms;
+	f->read_ms = 0;
+	return im;
 }
 
 #endif

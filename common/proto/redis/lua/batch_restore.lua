@@ -1,6 +1,6 @@
 -- At the target. import_restore.lua for many keys: see redis_batch.h.
 -- Each key has three arguments: its name, its facts, and its dump. The facts are 'g' if it is
--- `given`, and then the milliseconds to live if it has a lifetime.
+-- `given`, and then the milliseconds to live if it has a lifetime, and then '@' and its `read_ms`.
 local epoch_key = KEYS[2]
 local keys = {}
 for i = 4, #ARGV, 3 do
@@ -36,21 +36,24 @@ local all_new = not move.forward_id and not move.oom and redis.pcall('EXISTS', u
 local records = all_new and read_records(move.records, keys)
 local new_records = {}
 local count = 0
+local soon_ms = tonumber(date_in(5000))
 
 local results = each(1, #keys, 1, function(n)
 	local key = keys[n]
 	local facts, value = facts_and_dump(n)
 	local given, left_ms = '', ''
 	if facts ~= '' then
-		given, left_ms = facts:match('^(g?)(.*)$')
+		local read_ms
+		given, left_ms, read_ms = facts:match('^(g?)(%d*)@?(%d*)$')
+		move.read_ms = tonumber(read_ms)
 	end
 	if records and not records[n] and value ~= '' then
-		local date = left_ms == '' and '0' or date_in(left_ms)
+		local date = left_ms == '' and '0' or date_in(left_ms, move.read_ms)
 		if not redis.pcall('RESTORE', key, date, value, 'ABSTTL', 'REPLACE').err then
 			new_records[count + 1] = key
 			new_records[count + 2] = '1'
 			count = count + 2
-			if left_ms ~= '' then
+			if left_ms ~= '' and tonumber(date) < soon_ms then
 				report_absence(move, key) -- the date may be over
 			end
 			return 1

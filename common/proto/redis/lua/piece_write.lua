@@ -75,7 +75,7 @@ if kind == 'same' then
 	end
 	return settle(move, key)
 end
-local problem, is_whole = run_piece(part, ARGV, first_command, joins)
+local problem, is_whole = run_piece(part, ARGV, first_command, joins, move.read_ms)
 if problem and problem:find('^RESTORE') then
 	problem = 'take the ' .. kind .. ': ' .. problem
 	if joins ~= '' then -- more than 1 MB
@@ -89,7 +89,7 @@ end
 -- A half copy gets the lifetime too, so that it expires with its key.
 local function set_lifetime()
 	if tonumber(left_ms) >= 0 then
-		redis.call('PEXPIREAT', part, date_in(left_ms))
+		redis.call('PEXPIREAT', part, date_in(left_ms, move.read_ms))
 	end
 end
 

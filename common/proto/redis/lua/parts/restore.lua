@@ -19,7 +19,7 @@ local function restore(move, key, left_ms, given, value)
 	local name = (move.forward_id or here) and part_name(move.id, key) or key
 	-- RESTORE gets a date: it takes 0 ms for "no expiry", and older servers write a relative time
 	-- to their AOF, which then begins anew with each restart.
-	local date = tonumber(left_ms) < 0 and '0' or date_in(left_ms)
+	local date = tonumber(left_ms) < 0 and '0' or date_in(left_ms, move.read_ms)
 	local reply = first_write(move, 'RESTORE', name, date, value, 'ABSTTL', 'REPLACE')
 	if is_oom(reply) then
 		return reply

@@ -19,8 +19,8 @@ end
 -- The date at which a field expires. Redis takes none after 2^46-1 or 2^48-1, by its version. A
 -- field that had such a date is a little beyond it now, by its time on the way and by the servers'
 -- clocks.
-local function field_date(left_ms)
-	local date = date_in(left_ms)
+local function field_date(left_ms, read_ms)
+	local date = date_in(left_ms, read_ms)
 	for _, latest in ipairs({ 2 ^ 46 - 1, 2 ^ 48 - 1 }) do
 		local beyond_ms = date - latest
 		if beyond_ms > 0 and beyond_ms < 3600 * 1000 then
@@ -32,8 +32,8 @@ end
 
 -- Runs the commands of a piece on the key `part`. They begin at texts[first], and `joins` is the
 -- last text of the piece's head (parts/piece.lua). Returns nil, or what this server cannot do.
--- The second result is true if a dump has completed the copy.
-local function run_piece(part, texts, first, joins)
+-- The second result is true if a dump has completed the copy. `read_ms`: see begin_move().
+local function run_piece(part, texts, first, joins, read_ms)
 	local continues = {}
 	for place in joins:gmatch('%d+') do
 		continues[first - 1 + place] = true
@@ -55,7 +55,7 @@ local function run_piece(part, texts, first, joins)
 		end
 		local optional, verb = words[1]:match('^([?]?)(.*)')
 		if verb == 'HPEXPIREAT' then
-			words[2] = field_date(words[2])
+			words[2] = field_date(words[2], read_ms)
 		elseif verb == 'XCLAIM' then
 			words[7] = idle_time(words[7])
 		elseif verb == '!' then

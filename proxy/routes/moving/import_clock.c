@@ -1,0 +1,34 @@
+#include "proxy/routes/moving/import_clock.h"
+
+#include "common/base/clock.h"
+#include "proxy/routes/moving/imports.h"
+
+static void on_time(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *f = (struct redis_flow *)flow;
+	if (a->err) {
+		imports_fail(f->clock.turn, a);
+		return;
+	}
+	redis_clock_learn(&flow->owner->clock, a->bytes, f->clock.asked_us, clock_now_us());
+	f->clock.read_again(f);
+}
+
+bool import_clock_stamp(struct import_turn *turn, void (*read_again)(struct redis_flow *f))
+{
+	struct redis_flow *f = turn->flow;
+	struct dest *owner = f->base.owner;
+	const uint64_t now_us = clock_now_us();	    /* core_now() may be from before the read */
+	if (owner->clock_breaks != owner->breaks) { /* it may be another process now */
+		owner->clock = (struct redis_clock){ 0 };
+		owner->clock_breaks = owner->breaks;
+	}
+	if (!redis_clock_is_due(&owner->clock, now_us)) {
+		f->read_ms = redis_clock_ms(&owner->clock, now_us);
+		return true;
+	}
+	f->clock = (struct clock_question){ turn, read_again, now_us };
+	flow_call(&f->base, owner, redis_import_op(IMPORT_TAG), SLICE(REDIS_CLOCK_REQUEST),
+		  (struct slice){ 0 }, NULL, on_time);
+	return false;
+}
