@@ -161,6 +161,13 @@ static int takeover_exec(void *arg)
 	_exit(127);
 }
 
+#ifdef __SANITIZE_THREAD__
+/* TSan takes clone() for fork(). In our shared memory its child would switch off the locks of this
+ * thread, so call the C library by its other name. */
+int __clone(int (*fn)(void *), void *stack, int flags, void *arg, ...);
+#define clone __clone
+#endif
+
 /* 0, or the errno. The new process is no child of ours but of our parent: systemd sends SIGKILL
  * right after SIGTERM to a main process that is not its child. */
 static int takeover_spawn(const struct proxy *p, int channel, pid_t *pid_out)
