@@ -115,6 +115,14 @@ static void tell_script_risk(const struct pool_view *v, const struct pool_spec *
 	if (risk) out_note("%s: %s", v->name, risk);
 }
 
+static void tell_single_server(const struct pool_view *v)
+{
+	struct scratch text = { 0 };
+	if (view_pool(v)) cost_single_server_text(view_pool(v), v->spec->pool, &text);
+	if (text.n > 0) out_note("%s: %.*s", v->name, (int)text.n, text.p);
+	scratch_fini(&text);
+}
+
 /* Say what an abort takes back, and what happens then. */
 static void abort_tell(const struct pool_view *v)
 {
@@ -242,6 +250,7 @@ static enum ctl_exit retry_run(struct ctl *c, const struct args *a)
 		e = CTL_REFUSED;
 	}
 	if (e == CTL_OK && v->spec) tell_script_risk(v, view_pool(v), v->spec->pool);
+	if (e == CTL_OK && v->spec) tell_single_server(v);
 	if (e == CTL_OK) e = wish_tell(c, v, "retry", NULL);
 	views_fini(&views);
 	return e;

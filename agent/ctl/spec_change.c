@@ -579,6 +579,8 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 		out_note("%s: %.*s", d->now->name, (int)text.n, text.p);
 		scratch_fini(&text);
 	}
+	const struct scratch *single = &d->cost.single_server;
+	if (single->n > 0) out_note("%s: %.*s", d->now->name, (int)single->n, single->p);
 	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);
 	if (e != CTL_OK) return e;
 	if (d->cost.kind == COST_AWAY) {

@@ -72,11 +72,32 @@ const char *cost_script_risk(const struct pool_spec *from, const struct pool_spe
 		       "Give all keys of such a script one tag and set hash_tag, or stop its "
 		       "clients until the change is over";
 	/* At a single server a script finds all keys, whatever their names are. */
-	if (hash_cut_equal(&from->cut, &to->cut) || (from->server_count == 1 && !from->cut.tag[0]))
-		return NULL;
-	return "with another hash_tag than before, scripts can lose keys that they do not name in "
-	       "KEYS. Let such scripts finish their work first, or write these keys again "
-	       "afterwards";
+	if (!hash_cut_equal(&from->cut, &to->cut) && (from->server_count > 1 || from->cut.tag[0]))
+		return "with another hash_tag than before, scripts can lose keys that they do not "
+		       "name in KEYS. Let such scripts finish their work first, or write these "
+		       "keys "
+		       "again afterwards";
+	if (!from->keyless_scripts && !to->keyless_scripts) return NULL;
+	return "with keyless_scripts, scripts can lose keys that they do not name in KEYS. Let "
+	       "each "
+	       "script name a key of the hash tag that it uses, or stop its clients until the "
+	       "change is over";
+}
+
+void cost_single_server_text(const struct pool_spec *from, const struct pool_spec *to,
+			     struct scratch *out)
+{
+	if (from->protocol != PROTOCOL_REDIS || to->protocol != PROTOCOL_REDIS) return;
+	if (from->server_count != 1) return;
+	scratch_printf(out,
+		       "%s the pool refuses what needs a single server: SORT by patterns, ROLE, "
+		       "BGSAVE and their like",
+		       to->server_count == 1 ? "until the change is over," : "from now on,");
+	if (!to->allow_scripts) return;
+	if (!to->keyless_scripts) scratch_printf(out, ", and EVAL and FCALL without KEYS");
+	if (!hash_cut_is_whole(&to->cut))
+		scratch_printf(out,
+			       ". EVAL and FCALL can lose keys outside the tags of their KEYS");
 }
 
 void cost_find(const struct pool_view *now, const struct spec *wanted, const json_t *doc,
@@ -101,6 +122,8 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 		else out->kind = out->why != NULL || instant ? COST_MISSES : COST_CARRIED;
 		if (away && out->kind == COST_CARRIED) out->kind = COST_AWAY;
 		cost_count(from, &moves, out);
+		if (out->kind == COST_CARRIED || to->server_count > 1)
+			cost_single_server_text(from, to, &out->single_server);
 		if (out->kind == COST_CARRIED) {
 			memcached_cost_find(from, to, &now->state, &out->memcached);
 			out->script_risk = cost_script_risk(from, to);
@@ -112,6 +135,7 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 void cost_fini(struct cost *cost)
 {
 	scratch_fini(&cost->silent);
+	scratch_fini(&cost->single_server);
 	memcached_cost_fini(&cost->memcached);
 }
 
@@ -693,6 +717,8 @@ static void print_cost(const struct cost *cost)
 	struct scratch text = { 0 };
 	cost_text(cost, &text);
 	out_line("%.*s", (int)text.n, text.p);
+	if (cost->single_server.n > 0)
+		out_line("%.*s", (int)cost->single_server.n, cost->single_server.p);
 	scratch_fini(&text);
 }
 

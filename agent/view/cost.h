@@ -29,6 +29,7 @@ struct cost {
 	uint32_t carried_s;    /* a cache gives up after so long without progress           */
 	struct memcached_cost memcached; /* of COST_CARRIED */
 	const char *script_risk;	 /* of COST_CARRIED: cost_script_risk() */
+	struct scratch single_server;	 /* cost_single_server_text() */
 };
 
 /* Compare the spec `wanted` with the pool in force. `doc`: the text of the spec as a document.
@@ -39,6 +40,10 @@ void cost_fini(struct cost *cost);
 /* What scripts can lose while keys move between these rings, and what helps: a static sentence
  * without its full stop. NULL: nothing, if they keep to the hash tags of their keys. */
 const char *cost_script_risk(const struct pool_spec *from, const struct pool_spec *to);
+/* Append what works only at a single Redis server, and ends when keys move between these rings: a
+ * sentence without its full stop, or nothing. */
+void cost_single_server_text(const struct pool_spec *from, const struct pool_spec *to,
+			     struct scratch *out);
 
 /* {"becomes": "carried"|"misses"|"away"|"unreachable"|null, "percent", "keys": N or null, "silent":
  * text, "why": text or null, "emptied": [SERVER], "script_risk": text or null}: a new reference. */

@@ -10,6 +10,7 @@ from harness.wire import command, decode
 
 COUNT = ("local n=0 for i=1,ARGV[2] do n=n+redis.call('INCR',ARGV[1]..i) end return n")
 KEYS_PER_TAG = 40
+SINGLE = "the pool refuses what needs a single server"
 RISK = "scripts can lose keys that they do not name"
 
 
@@ -81,7 +82,7 @@ def test_every_change_says_that_scripts_can_lose_keys(world):
     pool.abort()
     pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
     pool.wait_at_rest("undone")
-    assert RISK in says("transition", "retry", "p")
+    assert RISK in says("transition", "retry", "p") and SINGLE in says("transition", "retry", "p")
 
 
 def test_the_coordinator_says_it_of_an_edit_by_hand(world):
@@ -104,3 +105,32 @@ def test_no_warning_where_scripts_lose_nothing(world, options):
     pool.begin("replace", "p", "s0", new.text)
     pool.wait_at_rest()
     assert RISK not in pool.agent.log()
+
+
+def test_a_change_says_that_scripts_without_keys_can_lose_keys(world):
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage", hash_tag="{}", keyless_scripts=True)
+    said = pool.warnings("replace", "p", "s0", new.text, "--dry-run")
+    assert "unless clients run scripts: with keyless_scripts" in said and "without KEYS" not in said
+
+
+def test_a_change_says_what_a_single_server_refuses_meanwhile(world):
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage", hash_tag="{}",
+                        moving={"keys_per_s": 1})
+    client = world.add(pool.proxies[0].raw())
+    run(client, [("SET", i, i) for i in range(100)])
+
+    def refused():
+        return [client.resp(*words).startswith(b"-")
+                for words in [("EVAL", "return 1", 0), ("SORT", "l", "BY", "w*"), ("ROLE",)]]
+    assert refused() == [False] * 3
+    assert SINGLE not in pool.warnings("pool", "set", "p", "timeout_ms=900", "--dry-run")
+    assert f"from now on, {SINGLE}" in pool.warnings("expand", "p", new.text, "s1", "--dry-run")
+    said = pool.warnings("replace", "p", "s0", new.text)
+    assert f"until the change is over, {SINGLE}" in said and "FCALL without KEYS" in said
+    pool.wait_phase("dual")
+    assert refused() == [True] * 3
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait_at_rest()
+    pool.wait(lambda: refused() == [False] * 3, "the commands to work again")
