@@ -40,7 +40,7 @@
 #define FENCED_STEP 9
 #define DOWN        3               /* was[b]: the node did not confirm               */
 
-byte op, told, said[6], at[6], n_said = 0;
+byte op, told, said[7], at[7], n_said = 0;
 byte from, was[2];                  /* the situation before: 0 absent 1 value 2 lease */
 byte tag = 2;                       /* cas: whose token, 2 none; move: 1 if dirty1    */
 
@@ -49,9 +49,9 @@ byte tag = 2;                       /* cas: whose token, 2 none; move: 1 if dirt
 #define TELL(t)     told = N_##t
 #define UNREACHED(i) was[i] = DOWN
 #define SHOW(s) \
-    printf("ROW %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d\n", \
+    printf("ROW %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d %d\n", \
            s, op, told, was[0], was[1], tag, n_said, said[0], at[0], said[1], at[1], \
-           said[2], at[2], said[3], at[3], said[4], at[4], said[5], at[5])
+           said[2], at[2], said[3], at[3], said[4], at[4], said[5], at[5], said[6], at[6])
 
 #define SHOW_MOVE   op = N_MOVE; told = N_STEP + pub; SHOW(from)
 

@@ -365,9 +365,36 @@ START_TEST(one_server_decides_which_delete_finds_the_key)
 	struct sock *c = START(RULES("dual"));
 	sim_send(c, "delete %s\r\n", k);
 	copy_then_delete(_i);
+	sim_take_line(NEW, "mg");
+	sim_send(NEW, "HD s1 f0 t-1 c42\r\n");
 	sim_expect(NEW, "delete %s\r\n", k);
 	sim_send(NEW, "%s\r\n", copies[_i].deletion);
 	sim_expect(c, "%s\r\n", copies[_i].says);
+	nothing_left();
+}
+END_TEST
+
+/* A lease is given back; or another lease replaces it first; or an old value does. */
+START_TEST(a_delete_takes_no_lease_for_a_value)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "delete %s\r\n", k);
+	sim_send(OLD, "EN\r\n");
+	sim_expect(NEW, "mg %s s f t c\r\n", k);
+	sim_send(NEW, "HD s0 f0 t5 c41 Z\r\n");
+	sim_expect(NEW, "md %s C41\r\n", k);
+	sim_send(NEW, _i ? "EX\r\n" : "HD\r\n");
+	if (_i) {
+		sim_expect(NEW, "ms %s 0 T-1 C41\r\n\r\n", k);
+		sim_send(NEW, "EX\r\n");
+		sim_expect(NEW, "mg %s s f t c\r\n", k);
+		sim_send(NEW, _i == 1 ? "HD s0 f0 t5 c42 Z\r\n" : "HD s1 f0 t-1 c42\r\n");
+	}
+	if (_i == 2) {
+		sim_expect(NEW, "delete %s\r\n", k);
+		sim_send(NEW, "DELETED\r\n");
+	}
+	sim_expect(c, _i == 2 ? "DELETED\r\n" : "NOT_FOUND\r\n");
 	nothing_left();
 }
 END_TEST
@@ -613,6 +640,8 @@ START_TEST(md_marks_no_lease_as_stale)
 	tell_versions();
 	sim_expect(OLD, "mg %s s\r\n", k);
 	sim_send(OLD, "EN\r\n");
+	sim_take_line(NEW, "mg");
+	sim_send(NEW, "HD s1 f0 t-1 c42\r\n");
 	sim_expect(NEW, "md %s T90 O7\r\n", k);
 	sim_send(NEW, "HD O7\r\n");
 	sim_expect(c, "HD O7\r\n");
@@ -941,6 +970,8 @@ START_TEST(a_proxy_that_lost_touch)
 	sim_lease(clock_boot_us() + 1000000);
 	sim_send(c, "delete %s\r\n", k);
 	sim_send(OLD, "EN\r\n");
+	sim_take_line(NEW, "mg");
+	sim_send(NEW, "HD s1 f0 t-1 c42\r\n");
 	sim_send(NEW, "DELETED\r\n");
 	sim_expect(c, "DELETED\r\n");
 	nothing_left();
@@ -1062,6 +1093,7 @@ int main(void)
 	const int rows = sizeof(copies) / sizeof(copies[0]);
 	tcase_add_loop_test(t, a_set_leaves_no_moment_without_the_key, 0, rows);
 	tcase_add_loop_test(t, one_server_decides_which_delete_finds_the_key, 0, rows);
+	tcase_add_loop_test(t, a_delete_takes_no_lease_for_a_value, 0, 3);
 	tcase_add_test(t, a_set_goes_on_without_a_lease);
 	tcase_add_loop_test(t, an_add_shares_a_readers_lease, 0, 2);
 	tcase_add_loop_test(t, an_add_respects_a_clients_placeholder, 0, 2);

@@ -22,6 +22,7 @@
 #define STORE_LEASED    MC_ACT_STORE_LEASED
 #define LOOK_A          MC_ACT_LOOK_A
 #define LOOK_B          MC_ACT_LOOK_B
+#define REMOVE_A        MC_ACT_REMOVE_A
 #define ADD_A           MC_ACT_ADD_A
 #define CHANGE_A        MC_ACT_CHANGE_A
 #define CHECK_A         MC_ACT_CHECK_A
@@ -116,7 +117,7 @@ static const struct mc_sequence sequences[MC_KIND_MAX][MC_COL_MAX] = {
 	[MC_KIND_DELETE] = {
 		[MC_COL_PREPARE]   = ROW(OWN_A),
 		[MC_COL_HOLD]      = ROW(DELETE_B, OWN_A),
-		[MC_COL_DUAL]      = ROW(LOOK_B, PROMOTE, DELETE_B, OWN_A),
+		[MC_COL_DUAL]      = ROW(LOOK_B, PROMOTE, DELETE_B, REMOVE_A),
 		[MC_COL_DRAIN]     = ROW(DELETE_B, OWN_A),
 		[MC_COL_HOLD_COLD] = ROW(DELETE_B, OWN_A),
 		[MC_COL_COLD]      = ROW(DELETE_B, OWN_A),
@@ -146,7 +147,7 @@ static const char *const act_names[MC_ACT_MAX] = {
 	[MC_ACT_TOUCH_A] = "touch-a",
 	[MC_ACT_PROMOTE] = "promote", [MC_ACT_SAY_ITEM] = "item",
 	[MC_ACT_STORE_LEASED] = "store-leased", [MC_ACT_ADD_A] = "add-a",
-	[MC_ACT_LOOK_B] = "look-b",
+	[MC_ACT_LOOK_B] = "look-b", [MC_ACT_REMOVE_A] = "remove-a",
 	[MC_ACT_LOOK_A] = "look-a", [MC_ACT_CHANGE_A] = "change-a", [MC_ACT_CHECK_A] = "check-a",
 	[MC_ACT_DELETE_B] = "delete-b", [MC_ACT_DELETE_A] = "delete-a",
 	[MC_ACT_TRY_DELETE_B] = "try-delete-b", [MC_ACT_TRY_DELETE_A] = "try-delete-a",

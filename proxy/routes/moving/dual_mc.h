@@ -55,6 +55,7 @@ enum mc_act {
 	MC_ACT_STORE_LEASED, /* put the client's value in the place of PROMOTE's lease; answer */
 	MC_ACT_LOOK_A,	     /* its cas, for CHANGE                                           */
 	MC_ACT_LOOK_B,	     /* whether the source has anything */
+	MC_ACT_REMOVE_A,     /* the client's delete, for which a lease is no value; answer */
 	MC_ACT_ADD_A,	     /* the client's add, which no lease stops; answer */
 	MC_ACT_CHANGE_A,     /* the client's command, but never on a placeholder; answer */
 	MC_ACT_CHECK_A, /* the client's cas token must be of the owner, else EXISTS               */
@@ -134,7 +135,8 @@ struct mc_flow {
 	bool leased; /* it has won the owner's lease, or shares it; its cas is `lease`            */
 	bool foreign; /* somebody else holds the lease                           */
 	uint64_t lease, cas;
-	bool deletes_outright; /* `md` goes without its flag `I` */
+	bool lease_was_replaced; /* REMOVE_A came too late to give it back */
+	bool deletes_outright;	 /* `md` goes without its flag `I` */
 	struct mc_release release;
 	enum err failed;     /* of a TRY, or of reading the source                   */
 	enum err refusal;    /* what ERROR says                             */

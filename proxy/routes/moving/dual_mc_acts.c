@@ -102,6 +102,11 @@ static bool mc_said(struct mc_flow *f, const struct answer *a, struct mc_item *i
 
 /* --- the client's own command -------------------------------------------------------------- */
 
+static bool mc_deleted_at_source(const struct mc_flow *f)
+{
+	return f->ask.kind == MC_KIND_DELETE && f->source_had_it && !f->owner_decides;
+}
+
 static void mc_on_own(struct flow *base, const struct answer *a)
 {
 	struct mc_flow *f = mc_flow(base);
@@ -109,9 +114,7 @@ static void mc_on_own(struct flow *base, const struct answer *a)
 		flow_fail(base, f->failed, NULL);
 	} else if (a->err || f->sequence->act[f->at] == MC_ACT_END) {
 		bool missed = !a->err && a->kind == REPLY_MISS;
-		bool deleted =
-		    f->ask.kind == MC_KIND_DELETE && f->source_had_it && !f->owner_decides;
-		if (missed && deleted) mc_say_deleted(f);
+		if (missed && mc_deleted_at_source(f)) mc_say_deleted(f);
 		else flow_answer(base, a);
 	} else {
 		f->own_buf = buf_hold(&base->core->bufs, a->buf, a->bytes, &f->own);
@@ -528,7 +531,7 @@ static void mc_on_source_seen(struct flow *base, const struct answer *a)
 	struct mc_item item;
 	if (!mc_said(f, a, &item)) return;
 	/* Without the key, the source has nothing to promote and nothing to delete. */
-	while (mc_item_is(&item, "EN") && f->sequence->act[f->at] != MC_ACT_OWN_A) f->at++;
+	while (mc_item_is(&item, "EN") && f->sequence->act[f->at + 1] != MC_ACT_END) f->at++;
 	mc_flow_next(f);
 }
 
@@ -543,6 +546,42 @@ static void mc_look_b(struct mc_flow *f)
 static void mc_say_found(struct mc_flow *f)
 {
 	mc_say_item(f, &f->item, f->held);
+}
+
+/* --- deleting beside leases ---------------------------------------------------------------- */
+
+static void mc_say_owner_had_nothing(struct mc_flow *f)
+{
+	if (mc_deleted_at_source(f)) mc_say_deleted(f);
+	else mc_say_miss(f);
+}
+
+static void mc_on_lease_removed(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	if (mc_failed(f, a)) return;
+	f->lease_was_replaced = slice_begins(a->bytes, SLICE("EX"));
+	if (f->lease_was_replaced) mc_act(f, MC_ACT_REMOVE_A);
+	else mc_say_owner_had_nothing(f);
+}
+
+/* The first lease that we see must go: its holder may have read the source before that was empty.
+ * The holder of a later one finds nothing there. */
+static void mc_on_remove_seen(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	struct mc_item item;
+	if (!mc_said(f, a, &item)) return;
+	if (mc_is_lease(&item) && !f->lease_was_replaced)
+		mc_unlease(f, base->owner, item.cas, mc_on_lease_removed);
+	else if (mc_is_lease(&item) || mc_item_is(&item, "EN")) mc_say_owner_had_nothing(f);
+	else mc_own_a(f);
+}
+
+static void mc_remove_a(struct mc_flow *f)
+{
+	mc_line_wanted(f, mc_line(f, SLICE("mg")), false);
+	mc_send(f, f->base.owner, MC_MG, no_body, NULL, mc_on_remove_seen);
 }
 
 /* --- storing under a cas ------------------------------------------------------------------- */
@@ -760,6 +799,7 @@ static void (*const acts[MC_ACT_MAX])(struct mc_flow *f) = {
 	[MC_ACT_STORE_LEASED] = mc_store_leased,
 	[MC_ACT_LOOK_A] = mc_look_a,
 	[MC_ACT_LOOK_B] = mc_look_b,
+	[MC_ACT_REMOVE_A] = mc_remove_a,
 	[MC_ACT_ADD_A] = mc_add_a,
 	[MC_ACT_CHANGE_A] = mc_change_a,
 	[MC_ACT_CHECK_A] = mc_check_a,

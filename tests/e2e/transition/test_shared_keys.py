@@ -73,3 +73,11 @@ def test_one_of_two_deletes_finds_the_key(world, phase, copied):
     gate.flow()
     assert {d.reply(d.p), second} == {b"DELETED\r\n", b"NOT_FOUND\r\n"}
     assert d.get(d.q, b"k") is None
+
+
+def test_a_delete_finds_no_absent_key_beside_a_read(world):
+    d = Duel(world, "memcached").walk("prepare", "hold", "dual")
+    gate = stopped(d, OLD, b"mg k", b"get k\r\n")
+    assert d.ask(d.q, b"delete k\r\n") == b"NOT_FOUND\r\n"
+    gate.flow()
+    assert d.reply(d.p) == b"END\r\n"

@@ -29,6 +29,7 @@ static bool answers(enum mc_act act)
 	case MC_ACT_STORE_LEASED:
 	case MC_ACT_CHANGE_A:
 	case MC_ACT_ADD_A:
+	case MC_ACT_REMOVE_A:
 	case MC_ACT_SAY_MISS:
 	case MC_ACT_SAY_NOT_STORED:
 	case MC_ACT_SAY_EXISTS:
@@ -89,6 +90,7 @@ START_TEST(mutations_delete_at_the_source_first)
 			ck_assert_int_lt(deleted, place(s, MC_ACT_CHANGE_A));
 			ck_assert_int_lt(deleted, place(s, MC_ACT_TOUCH_A));
 			ck_assert_int_lt(deleted, place(s, MC_ACT_ADD_A));
+			ck_assert_int_lt(deleted, place(s, MC_ACT_REMOVE_A));
 			ck_assert_int_lt(deleted, MC_SEQUENCE_MAX);
 		}
 	}
@@ -134,7 +136,7 @@ START_TEST(servers_without_meta_commands_are_not_sent_any)
 	static const enum mc_act meta[] = { MC_ACT_GET_A,    MC_ACT_GET_B,    MC_ACT_TOUCH_A,
 					    MC_ACT_PROMOTE,  MC_ACT_LOOK_A,   MC_ACT_STORE_LEASED,
 					    MC_ACT_CHANGE_A, MC_ACT_SAY_ITEM, MC_ACT_LOOK_B,
-					    MC_ACT_ADD_A };
+					    MC_ACT_ADD_A,    MC_ACT_REMOVE_A };
 	for (enum mc_kind kind = 0; kind < MC_KIND_MAX; kind++)
 		for (int i = 0; i < 3; i++)
 			for (size_t k = 0; k < sizeof(meta) / sizeof(meta[0]); k++)
