@@ -103,7 +103,6 @@ struct core_routes {
 struct core_flows {
 	struct flows *all;	     /* NULL before the first flow */
 	struct flow *ready;	     /* flows that start or go on in this turn */
-	uint32_t wide_count;	     /* flows that hold back all later requests of their client */
 	uint32_t older_count;	     /* flows that were made under an earlier snapshot */
 	uint32_t generation;	     /* counts snapshots */
 	struct key_imports *imports; /* keys that are being moved; NULL before the first */

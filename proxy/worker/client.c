@@ -149,10 +149,21 @@ static void client_guess_codec(const struct client_conn *c, struct client_way *w
 	way->limits = limits;
 }
 
-/* For a Redis command that the proxy carries out itself. */
+/* Such a command reaches its servers past the flows of keys that move. */
+static bool goes_past_flows(const struct client_conn *c, const struct op_info *info)
+{
+	if (info->id == RESP_EXEC) return c->guard != NULL;
+	return info->route == OP_ALL || info->local == LOCAL_WAIT || info->local == LOCAL_SCAN ||
+	       info->local == LOCAL_KEYS || info->local == LOCAL_PUBLISH;
+}
+
+/* For a Redis command that the proxy carries out itself, or sends to all servers. */
 static __attribute__((noinline)) bool client_local_must_wait(struct client_conn *c,
 							     const struct command *cmd)
 {
+	if (c->in_flight > 0 && flow_holds_client(&c->worker->core, c->id) &&
+	    goes_past_flows(c, cmd->info))
+		return true;
 	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
 	if (cmd->info->id == RESP_EXEC) return c->guard && watch_fetch_must_wait(c, cmd);
 	if (cmd->info->id != RESP_WATCH && cmd->info->local != LOCAL_REPLICAS) return false;
@@ -185,7 +196,7 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
-	if (r == PARSE_OK && cmd.info->route == OP_LOCAL &&
+	if (r == PARSE_OK && (cmd.info->route == OP_LOCAL || cmd.info->route == OP_ALL) &&
 	    way->codec->protocol == PROTOCOL_REDIS && client_local_must_wait(c, &cmd)) {
 		client_pause(c);
 		return 0;

@@ -40,7 +40,6 @@ static void nothing_left(void)
 {
 	ck_assert_uint_eq(sim_live(), 0);
 	ck_assert_uint_eq(flows_live(&sim.w->core), 0);
-	ck_assert_uint_eq(sim.w->core.flows.wide_count, 0);
 	sim_stop();
 }
 
@@ -95,6 +94,7 @@ static void asked_script(struct sock *s, const struct scratch *eval)
 }
 
 #define RECORD "*3\r\n$5\r\nHMGET\r\n$16\r\ntwinring:moved:7\r\n$%zu\r\n%s\r\n"
+#define INCR   "*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n"
 #define OWNER  (im.back ? OLD : NEW)
 #define SOURCE (im.back ? NEW : OLD)
 
@@ -1108,6 +1108,15 @@ START_TEST(reads_of_several_keys_in_hold_are_of_one_moment)
 }
 END_TEST
 
+/* The keys of a pipeline are imported side by side. The source has yet to answer. */
+static void both_are_absent(const char *first, const char *second)
+{
+	asked(NEW, "HMGET twinring:moved:7 %s %s", first, second);
+	sim_send(NEW, "*2\r\n$-1\r\n$-1\r\n");
+	ck_assert_uint_gt(OLD->out_n, 0);
+	sock_take(OLD, OLD->out_n);
+}
+
 /* What comes after a command of several keys waits for it, whichever of them it touches; and what
  * came before goes first. */
 START_TEST(order_holds_over_all_keys)
@@ -1118,12 +1127,11 @@ START_TEST(order_holds_over_all_keys)
 		 k2);
 	sim_feed(c, "*2\r\n$3\r\nGET\r\n$%zu\r\n%s\r\n", strlen(k2), k2);
 	sim_settle();
-	asked_dump(k2);
+	both_are_absent(k2, k);
 	sim_send(OLD, "$-1\r\n");
 	asked_record(NEW, k2);
-	sim_expect(NEW, "*2\r\n$4\r\nINCR\r\n$%zu\r\n%s\r\n" RECORD, strlen(k2), k2, strlen(k), k);
-	sim_send(NEW, ":1\r\n*1\r\n$-1\r\n");
-	asked_dump_alone(k);
+	asked(NEW, "INCR %s", k2);
+	sim_send(NEW, ":1\r\n");
 	silent(NEW);
 	sim_send(OLD, "$-1\r\n");
 	asked_record(NEW, k);
@@ -1148,13 +1156,11 @@ START_TEST(order_holds_when_routed_again)
 	sim_settle();
 	silent(OLD);
 	phase(RULES("dual"));
-	asked_dump(k);
+	both_are_absent(k, k2);
 	sim_send(OLD, "$-1\r\n");
 	asked_record(NEW, k);
-	sim_expect(NEW, "*3\r\n$3\r\nSET\r\n$%zu\r\n%s\r\n$1\r\nx\r\n" RECORD, strlen(k), k,
-		   strlen(k2), k2);
-	sim_send(NEW, "+OK\r\n*1\r\n$-1\r\n");
-	asked_dump_alone(k2);
+	asked(NEW, "SET %s x", k);
+	sim_send(NEW, "+OK\r\n");
 	phase(RULES("drain"));
 	sim_send(OLD, "$-1\r\n");
 	sim_expect(
@@ -1164,6 +1170,94 @@ START_TEST(order_holds_when_routed_again)
 	sim_send(NEW, "*0\r\n$-1\r\n");
 	sim_expect(c, "+OK\r\n*0\r\n$-1\r\n");
 	nothing_left();
+}
+END_TEST
+
+/* The second key stays, or it moves and is known to have arrived. */
+START_TEST(a_command_overtakes_no_import_of_another_key)
+{
+	struct sock *c = start(RULES("dual"));
+	const char *other = _i ? k2 : sim_moving(0, 0, 0);
+	if (_i) {
+		ask(c, "INCR %s", k2);
+		import(k2);
+		asked(NEW, "INCR %s", k2);
+		sim_send(NEW, ":1\r\n");
+		sim_expect(c, ":1\r\n");
+	}
+	ask(c, "INCR %s", k);
+	ask(c, "INCR %s", other);
+	import(k);
+	sim_expect(NEW, _i ? INCR INCR : INCR, strlen(k), k, strlen(other), other);
+	if (!_i) asked(OLD, "INCR %s", other);
+	sim_send(NEW, ":1\r\n");
+	sim_send(_i ? NEW : OLD, ":2\r\n");
+	sim_expect(c, ":1\r\n:2\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(no_part_runs_before_the_keys_of_all_parts_are_there)
+{
+	struct sock *c = start(RULES("dual"));
+	const char *stays = sim_moving(0, 0, 0);
+	ask(c, "MSET %s y %s x", stays, k);
+	import(k);
+	asked(OLD, "MSET %s y", stays);
+	asked(NEW, "MSET %s x", k);
+	sim_send(NEW, "+OK\r\n");
+	sim_send(OLD, "+OK\r\n");
+	sim_expect(c, "+OK\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(a_command_for_all_servers_overtakes_no_import)
+{
+	struct sock *c = start(RULES("dual"));
+	ask(c, "INCR %s", k);
+	ask(c, "SCRIPT EXISTS s");
+	import(k);
+	asked(NEW, "INCR %s", k);
+	sim_send(NEW, ":1\r\n");
+	asked(NEW, "SCRIPT EXISTS s");
+	sim_send(NEW, "*1\r\n:0\r\n");
+	sim_send(OLD, "*1\r\n:0\r\n");
+	sim_expect(c, ":1\r\n*1\r\n:0\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(a_delete_gives_no_value_up_before_its_turn)
+{
+	struct sock *c = start(RULES("dual"));
+	ask(c, "INCR %s", k);
+	asked_dump(k);
+	ask(c, "DEL %s", k2);
+	answer_record(k2, "$-1\r\n");
+	asked_dump_alone(k2);
+	sim_send(OLD, DUMP);
+	asked_restore(NEW, k);
+	sim_send(OLD, "-BIGKEY 2000 bytes\r\n");
+	asked_write(NEW, k2, "");
+	sim_send(NEW, ":1\r\n");
+	asked_unlink(OLD, k);
+	sim_send(NEW, "$0\r\n\r\n");
+	silent(NEW);
+	sim_send(OLD, ":1\r\n");
+	sim_expect(NEW, INCR RECORD, strlen(k), k, strlen(k2), k2);
+	sim_stop();
+}
+END_TEST
+
+START_TEST(held_reads_wait_for_a_silent_source_only_once)
+{
+	struct sock *c = start(RULES("hold"));
+	ask(c, "GET %s", k);
+	ask(c, "GET %s", k2);
+	sim_pass_ms(150);
+	ck_assert_uint_eq(flows_live(&sim.w->core), 0);
+	sim_stop();
 }
 END_TEST
 
@@ -1603,7 +1697,6 @@ START_TEST(every_request_is_answered_once)
 	ck_assert_uint_gt(chaos.good, (chaos.asked[0] + chaos.asked[1] + chaos.asked[2]) / 2);
 	ck_assert(chaos.held > 50 && chaos.dumps > 100 && chaos.unions > 100);
 	ck_assert_uint_eq(flows_live(&sim.w->core), 0);
-	ck_assert_uint_eq(sim.w->core.flows.wide_count, 0);
 	parser_fini(&chaos.parser);
 	sim_stop();
 }
@@ -1656,6 +1749,11 @@ int main(void)
 	tcase_add_test(t, reads_of_several_keys_in_hold_are_of_one_moment);
 	tcase_add_test(t, order_holds_over_all_keys);
 	tcase_add_test(t, order_holds_when_routed_again);
+	tcase_add_loop_test(t, a_command_overtakes_no_import_of_another_key, 0, 2);
+	tcase_add_test(t, no_part_runs_before_the_keys_of_all_parts_are_there);
+	tcase_add_test(t, a_command_for_all_servers_overtakes_no_import);
+	tcase_add_test(t, a_delete_gives_no_value_up_before_its_turn);
+	tcase_add_test(t, held_reads_wait_for_a_silent_source_only_once);
 	tcase_add_test(t, a_fenced_proxy_touches_nothing_that_moves);
 	tcase_add_test(t, a_key_on_its_way_is_never_a_miss);
 	tcase_add_test(t, commands_for_all_go_to_both_rings);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "common/base/memory.h"
 #include "common/proto/redis/redis_tags.h"
 #include "proxy/routes/moving/dual_mc.h"
 #include "proxy/routes/moving/dual_redis.h"
@@ -10,15 +11,23 @@
 #include "proxy/routes/moving/flow.h"
 #include "proxy/routes/pool.h"
 
+/* Stands for the keys that stay at one server, of a request that is split in its client's order. */
+struct staying_route {
+	struct route base;
+	const struct route *dual;
+};
+
 struct dual_route {
 	struct route base;
-	struct route *plain;  /* by the ring as it is; owned */
-	struct route *next;   /* by the ring to come; owned  */
-	struct route moving;  /* stands for keys that move; asks the one above */
-	bool changes_tags;    /* redis_tags_change() */
-	bool one_point;	      /* both rings hash a key alike                   */
-	uint64_t *next_boxes; /* [servers of pool->next] */
-	uint64_t boxes[];     /* [servers]: equal numbers are the same box: see box_number() */
+	struct route *plain;	       /* by the ring as it is; owned */
+	struct route *next;	       /* by the ring to come; owned  */
+	struct route moving;	       /* stands for keys that move; asks the one above */
+	struct route in_order;	       /* splits a request so that no part goes past the flows */
+	struct staying_route *staying; /* [servers]; owned */
+	bool changes_tags;	       /* redis_tags_change() */
+	bool one_point;		       /* both rings hash a key alike                   */
+	uint64_t *next_boxes;	       /* [servers of pool->next] */
+	uint64_t boxes[]; /* [servers]: equal numbers are the same box: see box_number() */
 };
 
 /* Both owners of a key. */
@@ -130,13 +139,13 @@ void dual_count(const struct server_pool *pool, const struct core *core, enum po
 	metric_add(&pool->stats->slots[core->index].m[m], 1);
 }
 
-/* A request of several keys, this one among them, may still be on its way to the server. */
+/* An earlier Redis command of the client may still be on its way to a server. */
 static void dual_send_plain(const struct dual_route *d, struct request *req, uint32_t server)
 {
 	const struct server_pool *pool = d->base.pool;
 	struct core *core = req->view->core;
-	if (core->flows.wide_count > 0 && server != RING_NONE &&
-	    !pool->servers[server].spec->ejected && flow_is_ahead(core, req))
+	if (pool->codec->protocol == PROTOCOL_REDIS && server != RING_NONE &&
+	    !pool->servers[server].spec->ejected && dual_redis_must_wait(core, req))
 		dual_redis_wait(pool->spec->transition, pool,
 				req->view->dests[pool->dest_base + server], req);
 	else route_hash_send_to(d->plain, req, server);
@@ -193,6 +202,14 @@ static void dual_each(const struct route *r, void (*fn)(const struct route *, vo
 	}
 }
 
+static bool dual_has_moving_key(const struct route *r, struct core *core, const struct command *cmd)
+{
+	const struct dual_route *d = (const struct dual_route *)r;
+	for (uint32_t i = 0; i < cmd->key_count; i++)
+		if (dual_locate(r, command_key(cmd, i), &core->rng) == &d->moving) return true;
+	return false;
+}
+
 static bool dual_send_keys(const struct route *r, struct request *req, const struct command *cmd)
 {
 	const struct dual_route *d = (const struct dual_route *)r;
@@ -200,10 +217,11 @@ static bool dual_send_keys(const struct route *r, struct request *req, const str
 	if (r->pool->codec->protocol == PROTOCOL_REDIS) {
 		if (dual_redis_send_keys(r, req, cmd)) return true;
 		if (cmd->info->route != OP_SPLIT) return false;
-		if (!flow_wide_is_ahead(core, req) && !dual_redis_is_retagged(r->pool, req))
-			return false;
-		/* Key by key, they wait for that flow, or for the keys of their tags. */
-		multi_send(core, &d->moving, req, cmd);
+		/* Key by key, they wait for the keys of their tags. */
+		if (dual_redis_is_retagged(r->pool, req)) multi_send(core, &d->moving, req, cmd);
+		else if (flow_is_ahead(core, req) || dual_has_moving_key(r, core, cmd))
+			multi_send(core, &d->in_order, req, cmd);
+		else return false;
 		return true;
 	}
 	if (cmd->info->route == OP_ALL) {
@@ -269,6 +287,7 @@ static void dual_free(struct route *r)
 	struct dual_route *d = (struct dual_route *)r;
 	route_free(d->plain);
 	route_free(d->next);
+	free(d->staying);
 	free(d);
 }
 
@@ -319,6 +338,53 @@ static const struct route_ops moving_route = {
 	.describe = moving_describe,
 };
 
+/* --- a Redis request that is split while some of its client's keys move -------------------- */
+
+static void staying_send(const struct route *r, struct request *req)
+{
+	dual_send(((const struct staying_route *)r)->dual, req);
+}
+
+static const struct route_ops staying_ops = { .name = "StayingRoute", .send = staying_send };
+
+/* A transaction's commands for a server that gets some of its keys go one by one, also those whose
+ * keys stay: so they keep their order. */
+static void in_order_locate_keys(const struct route *r, const struct command *cmd,
+				 const struct snapshot_view *view, const struct route **out)
+{
+	const struct dual_route *d =
+	    (const struct dual_route *)((const char *)r - offsetof(struct dual_route, in_order));
+	const uint32_t servers = r->pool->spec->server_count;
+	const bool has_order = cmd->info->id == RESP_TRANSACTION_PARTS;
+	uint64_t *rng = &view->core->rng;
+	/* By the place in the old ring, and then by that in the new one. */
+	bool *gets_keys =
+	    has_order ? xcalloc(servers + r->pool->next->spec->server_count, sizeof(bool)) : NULL;
+	for (uint32_t i = 0; has_order && i < cmd->key_count; i++) {
+		const struct slice key = command_key(cmd, i);
+		const struct owners o = dual_owners(&d->base, key, rng);
+		if (!o.moves) continue;
+		gets_keys[phase_is_forward(dual_phase(&d->base, key)) ? servers + o.new : o.old] =
+		    true;
+	}
+	for (uint32_t i = 0; i < cmd->key_count; i++) {
+		const struct slice key = command_key(cmd, i);
+		const struct owners o = dual_owners(&d->base, key, rng);
+		if (o.old == RING_NONE || (!o.moves && r->pool->servers[o.old].spec->ejected))
+			out[i] = dual_locate(&d->base, key, rng);
+		else if (o.moves || (has_order && o.new != RING_NONE &&
+				     (gets_keys[o.old] || gets_keys[servers + o.new])))
+			out[i] = &d->moving;
+		else out[i] = &d->staying[o.old].base;
+	}
+	free(gets_keys);
+}
+
+static const struct route_ops in_order_ops = { .name = "InOrderRoute",
+					       .locate_keys = in_order_locate_keys };
+
+/* --- what others ask ----------------------------------------------------------------------- */
+
 bool dual_way_at(const struct route *at, struct snapshot_view *view, struct slice key,
 		 struct dual_way *way_out)
 {
@@ -358,7 +424,9 @@ struct route *route_dual_new(struct route *plain)
 	struct dual_route *d = calloc(1, sizeof(*d) + (servers + others) * sizeof(d->boxes[0]));
 	struct scratch text = { 0 };
 	struct route *next = route_hash_new(plain->pool->next);
-	if (!d || !next) {
+	struct staying_route *staying = calloc(servers + 1, sizeof(*staying));
+	if (!d || !next || !staying) {
+		free(staying);
 		route_free(plain);
 		route_free(next);
 		free(d);
@@ -366,6 +434,11 @@ struct route *route_dual_new(struct route *plain)
 	}
 	d->base = (struct route){ .type = &dual_route, .pool = plain->pool };
 	d->moving = (struct route){ .type = &moving_route, .pool = plain->pool, .per_key = true };
+	d->in_order = (struct route){ .type = &in_order_ops, .pool = pool };
+	d->staying = staying;
+	for (uint32_t i = 0; i < servers; i++)
+		staying[i] =
+		    (struct staying_route){ { .type = &staying_ops, .pool = pool }, &d->base };
 	d->plain = plain;
 	d->next = next;
 	d->one_point = ring_shares_points(pool->ring, pool->next->ring);

@@ -13,6 +13,7 @@
 #include "proxy/routes/moving/import_key.h"
 #include "proxy/routes/moving/import_tag.h"
 #include "proxy/routes/moving/imports.h"
+#include "proxy/routes/multi.h"
 
 enum {
 	PIECES_WAIT_US = 4000000, /* a command waits so long for a large key ...          */
@@ -145,31 +146,22 @@ static void redis_on_reply(struct flow *flow, const struct answer *a)
 	else flow_answer(flow, a);
 }
 
-static const struct flow_type redis_flow_type;
-
-/* What the source has let go of does not come back there: the client's next command on the key need
- * not ask again. (A newer snapshot's must: roles may have changed.) */
-static void redis_skip_next_import(const struct redis_flow *f)
+static void redis_await_turn(struct redis_flow *f)
 {
-	struct flow *behind = f->base.behind;
-	struct redis_flow *next = (struct redis_flow *)behind;
-	if (!behind || behind->type != &redis_flow_type || f->base.wide) return;
-	if (behind->parent->view != f->base.parent->view) return;
-	if (behind->parent->pool != f->base.parent->pool) return; /* SELECT came between */
-	if (behind->pool != f->base.pool) return;		  /* behind a route with several */
-	if (f->unrecorded && next->info->access != OP_READ) return;
-	if (f->rule != REDIS_IMPORT || next->rule != REDIS_IMPORT) return;
-	next->imported = 1;
-	next->may_read_at_source = false;
-	next->unrecorded = f->unrecorded;
+	f->awaits_turn = true;
+	f->owner_breaks = f->base.owner->breaks;
+	flow_await_turn(&f->base);
 }
 
 /* A client's commands for one server go one way, so the next can be sent at once. */
 static void redis_at_a(struct redis_flow *f)
 {
 	struct flow *flow = &f->base;
+	if (!flow_has_turn(flow)) {
+		redis_await_turn(f);
+		return;
+	}
 	flow_call(flow, flow->owner, f->info, flow->head, flow->body, flow->in, redis_on_reply);
-	redis_skip_next_import(f);
 	flow_pass(flow);
 }
 
@@ -183,7 +175,8 @@ static void redis_try_again(struct redis_flow *f, const char *why)
 /* Wait for HOLD to end. */
 static void redis_park(struct redis_flow *f)
 {
-	flow_park(&f->base, f->transition->rules.hold_park_ms);
+	if (f->base.is_early) redis_await_turn(f);
+	else flow_park(&f->base, f->transition->rules.hold_park_ms);
 }
 
 /* --- reads at the source ------------------------------------------------------------------ */
@@ -215,9 +208,14 @@ static void redis_import_next(struct redis_flow *f);
 static void redis_not_held(struct redis_flow *f, int64_t present)
 {
 	f->may_read_at_source = false;
-	if (f->rule == REDIS_IMPORT) redis_import_next(f);
-	else if (present == 0 && f->whole) redis_at_a(f);
-	else redis_park(f); /* the other keys may be at the owner */
+	if (f->rule == REDIS_IMPORT) {
+		redis_import_next(f);
+	} else if (present == 0 && f->whole) {
+		f->rule = REDIS_AT_A; /* also if it has to wait for its turn */
+		redis_at_a(f);
+	} else {
+		redis_park(f); /* the other keys may be at the owner */
+	}
 }
 
 static void redis_on_exists(struct flow *flow, const struct answer *a)
@@ -250,10 +248,24 @@ static void redis_on_read_alone(struct flow *flow, const struct answer *a)
 		  (struct slice){ 0 }, NULL, redis_on_exists);
 }
 
+/* The reads behind it would each wait as long for the same source. They share its failure, as
+ * requests on one connection do. */
+static void redis_fail_held_behind(const struct redis_flow *f, const struct answer *a)
+{
+	struct flow *next = NULL;
+	for (struct flow *other = f->base.behind; other != NULL; other = next) {
+		next = other->behind;
+		if (!other->is_early && ((struct redis_flow *)other)->rule == REDIS_HELD &&
+		    other->source == f->base.source)
+			flow_fail(other, a->err, a->server);
+	}
+}
+
 static void redis_on_held(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *f = (struct redis_flow *)flow;
 	if (a->err) {
+		if (!flow->is_early) redis_fail_held_behind(f, a);
 		flow_answer(flow, a);
 		return;
 	}
@@ -334,6 +346,10 @@ static void redis_wait_for_mark(struct redis_flow *f, uint64_t max_us, struct sl
 
 static void redis_on_import(struct redis_flow *f, const struct import_end *end)
 {
+	if (f->base.is_early && end->how != IMPORT_MOVED && end->how != IMPORT_UNSURE) {
+		redis_await_turn(f);
+		return;
+	}
 	switch (end->how) {
 	case IMPORT_MOVED:
 		import_tag_forget(f);
@@ -420,6 +436,12 @@ static void redis_import(struct redis_flow *f)
 static void redis_start(struct flow *flow)
 {
 	struct redis_flow *f = (struct redis_flow *)flow;
+	/* An owner that has crashed meanwhile may have lost the keys. */
+	if (f->awaits_turn && f->owner_breaks != flow->owner->breaks) {
+		import_tag_forget(f);
+		f->imported = 0;
+	}
+	f->awaits_turn = false;
 	switch ((enum redis_rule)f->rule) {
 	case REDIS_AT_A: redis_at_a(f); break;
 	case REDIS_HELD: redis_held(f); break;
@@ -455,16 +477,6 @@ static const struct flow_type redis_flow_type = {
 	.fini = redis_fini,
 };
 
-/* See dual_redis_is_retagged(): the client's later commands wait for it, also if their keys stay.
- */
-static const struct flow_type retagged_flow_type = {
-	.size = sizeof(struct redis_flow),
-	.is_wide = true,
-	.start = redis_start,
-	.on_unpark = redis_on_unpark,
-	.fini = redis_fini,
-};
-
 /* Keys that outlive the request's way down, with their names. */
 static struct redis_key *redis_keep_keys(struct redis_flow *f, const struct redis_key *keys,
 					 uint32_t count)
@@ -489,10 +501,8 @@ static void dual_redis_start(const struct transition *t, const struct server_poo
 			     enum redis_rule rule, struct dest *owner, const struct redis_key *keys,
 			     uint32_t count, bool whole, struct request *req)
 {
-	const struct flow_type *type =
-	    dual_redis_is_retagged(pool, req) ? &retagged_flow_type : &redis_flow_type;
 	struct redis_flow *f =
-	    (struct redis_flow *)flow_new(type, pool, owner, keys[0].source, req);
+	    (struct redis_flow *)flow_new(&redis_flow_type, pool, owner, keys[0].source, req);
 	f->transition = t;
 	f->info = req->info;
 	f->rule = (uint8_t)rule;
@@ -505,6 +515,14 @@ static void dual_redis_start(const struct transition *t, const struct server_poo
 	if (count > 1 || keys[0].name.p != req->key.p) f->keys = redis_keep_keys(f, keys, count);
 	f->may_read_at_source = req->info->access == OP_READ && whole && !keys[count - 1].is_tag &&
 				redis_has_one_source(f);
+	/* The parts of one read have no order among themselves. */
+	if (rule == REDIS_IMPORT || (rule == REDIS_HELD && flow_is_sibling_of_head(&f->base)))
+		flow_begin_early(&f->base);
+}
+
+bool dual_redis_must_wait(struct core *core, const struct request *req)
+{
+	return flow_is_ahead(core, req) || (req->info->route == OP_SPLIT && multi_parent(req));
 }
 
 void dual_redis_wait(const struct transition *t, const struct server_pool *pool, struct dest *owner,
@@ -550,7 +568,7 @@ void dual_redis_send(const struct dual_way *way, struct request *req)
 		request_fail_later(core, req, ERR_FENCED, NULL);
 	} else if (out) {
 		request_fail_later(core, req, ERR_TKO, out->server->spec->ring_name);
-	} else if (rule == REDIS_AT_A && !flow_is_ahead(core, req)) {
+	} else if (rule == REDIS_AT_A && !dual_redis_must_wait(core, req)) {
 		/* Whether it finds something is not looked at: what counts is that the source,
 		 * which has nothing, was not needed. */
 		if (done && req->info->access == OP_READ)
@@ -738,7 +756,7 @@ static void import_retagged(const struct route *r, struct request *req, const st
 	while (done < count && imports_is_done(core, t, &keys[done], owner, OP_WRITE)) done++;
 	if (done < count)
 		dual_redis_start(t, r->pool, REDIS_IMPORT, owner, keys, count, false, req);
-	else if (flow_is_ahead(core, req)) dual_redis_wait(t, r->pool, owner, req);
+	else if (dual_redis_must_wait(core, req)) dual_redis_wait(t, r->pool, owner, req);
 	else dest_send(owner, req);
 	scratch_fini(&room);
 }
@@ -800,7 +818,7 @@ bool dual_redis_send_keys(const struct route *r, struct request *req, const stru
 	    send_retagged(r, req, cmd, &s))
 		return true;
 	if (info->route == OP_SAME && s.moving == 0 && s.same_owner && !s.homeless &&
-	    flow_wide_is_ahead(core, req) && !s.owner->server->spec->ejected) {
+	    flow_is_ahead(core, req) && !s.owner->server->spec->ejected) {
 		dual_redis_wait(r->pool->spec->transition, r->pool, s.owner, req);
 		return true;
 	}

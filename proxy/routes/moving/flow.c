@@ -23,7 +23,6 @@ struct flows {
 	struct flow *waiting; /* for the others to start; linked by ready_next */
 	struct flow **ready_tail;
 	TAILQ_HEAD(flow_parking, flow) parked;
-	TAILQ_HEAD(, flow) wides;	    /* that have not been passed, in order */
 	struct io_timer timer;		    /* the next parked flow's */
 	uint64_t timer_us;		    /* when `timer` is due */
 	uint8_t older_lanes[LANE_BITS / 8]; /* by lane: it may have flows of earlier snapshots */
@@ -42,7 +41,6 @@ static struct flows *flows_get(struct core *core)
 	all->core = core;
 	all->ready_tail = &core->flows.ready;
 	TAILQ_INIT(&all->parked);
-	TAILQ_INIT(&all->wides);
 	io_timer_init(&all->timer, &core->loop, flows_on_timer, all);
 	return core->flows.all = all;
 }
@@ -64,57 +62,43 @@ static struct flow_bucket *flow_bucket(struct flows *all, uint64_t hash)
 	return &all->buckets[hash % FLOW_BUCKETS];
 }
 
-static struct flow *flow_find(struct flows *all, uint32_t lane, struct slice key, uint64_t hash)
+/* What tells the chains of one client apart. */
+static struct slice chain_name(const struct request *req, struct slice key)
+{
+	return req->pool->codec->protocol == PROTOCOL_REDIS ? SLICE("") : key;
+}
+
+static struct flow *flow_find(struct flows *all, uint32_t lane, struct slice name, uint64_t hash)
 {
 	struct flow *f;
 	LIST_FOREACH (f, flow_bucket(all, hash), bucket) {
-		if (f->hash == hash && f->parent->lane == lane && slice_eq(f->key, key)) return f;
+		if (f->hash == hash && f->parent->lane == lane &&
+		    slice_eq(chain_name(f->parent, f->key), name))
+			return f;
 	}
 	return NULL;
 }
 
-static bool flow_is_wide(const struct request *req)
+static struct flow *flow_head(const struct flow *f)
 {
-	if (req->key_count < 2) return false;
-	return req->info->route == OP_SAME ||
-	       (req->pool->codec->protocol == PROTOCOL_REDIS && req->info->access != OP_READ);
+	return flow_find(f->core->flows.all, f->parent->lane, chain_name(f->parent, f->key),
+			 f->hash);
 }
 
-/* The wide flow of a lane, or NULL: of several, all but the first are gated. */
-static struct flow *flow_wide(struct flows *all, uint32_t lane)
+static bool chain_exists(struct core *core, uint32_t lane, struct slice name)
 {
-	struct flow *f;
-	TAILQ_FOREACH (f, &all->wides, wide_next) {
-		if (f->parent->lane == lane) return f;
-	}
-	return NULL;
-}
-
-static uint32_t flow_count(struct flows *all, uint32_t lane)
-{
-	struct flow *head, *f;
-	uint32_t n = 0;
-	for (uint32_t i = 0; i < FLOW_BUCKETS; i++) {
-		LIST_FOREACH (head, &all->buckets[i], bucket) {
-			if (head->parent->lane != lane) continue;
-			for (f = head; f; f = f->behind) n++;
-		}
-	}
-	return n;
+	struct flows *all = core->flows.all;
+	return all && all->live > 0 && flow_find(all, lane, name, flow_hash(lane, name)) != NULL;
 }
 
 bool flow_is_ahead(struct core *core, const struct request *req)
 {
-	struct flows *all = core->flows.all;
-	if (!all || all->live == 0) return false;
-	if (flow_wide(all, req->lane)) return true;
-	if (flow_is_wide(req)) return flow_count(all, req->lane) > 0;
-	return flow_find(all, req->lane, req->key, flow_hash(req->lane, req->key)) != NULL;
+	return chain_exists(core, req->lane, chain_name(req, req->key));
 }
 
-bool flow_wide_is_ahead(struct core *core, const struct request *req)
+bool flow_holds_client(struct core *core, uint32_t lane)
 {
-	return core->flows.wide_count > 0 && flow_wide(core->flows.all, req->lane) != NULL;
+	return chain_exists(core, lane, SLICE(""));
 }
 
 static bool is_older(const struct flow *f)
@@ -132,12 +116,10 @@ static bool lanes_may_have(const uint8_t *lanes, uint32_t lane)
 	return lanes[lane % LANE_BITS / 8] >> lane % 8 & 1;
 }
 
-/* What is gated came after a wide one of the same lane, and ends after it. */
 static void flows_mark_lanes(struct flows *all)
 {
 	const struct flow *f;
 	memset(all->older_lanes, 0, sizeof(all->older_lanes));
-	TAILQ_FOREACH (f, &all->wides, wide_next) lanes_add(all->older_lanes, f->parent->lane);
 	for (uint32_t i = 0; i < FLOW_BUCKETS; i++) {
 		LIST_FOREACH (f, &all->buckets[i], bucket)
 			lanes_add(all->older_lanes, f->parent->lane);
@@ -147,10 +129,8 @@ static void flows_mark_lanes(struct flows *all)
 bool flow_is_of_older(const struct core *core, uint32_t lane)
 {
 	struct flows *all = core->flows.all;
-	const struct flow *head, *f, *wide;
+	const struct flow *head, *f;
 	if (!lanes_may_have(all->older_lanes, lane)) return false;
-	wide = flow_wide(all, lane);
-	if (wide && is_older(wide)) return true;
 	for (uint32_t i = 0; i < FLOW_BUCKETS; i++) {
 		LIST_FOREACH (head, &all->buckets[i], bucket) {
 			if (head->parent->lane != lane) continue;
@@ -168,31 +148,13 @@ static void flow_ready(struct flows *all, struct flow *f)
 	all->ready_tail = &f->ready_next;
 }
 
-static void flow_enter_wide(struct flows *all, struct flow *f)
-{
-	f->ahead = flow_count(all, f->parent->lane);
-	STAILQ_INIT(&f->gated);
-	TAILQ_INSERT_TAIL(&all->wides, f, wide_next);
-	f->core->flows.wide_count++;
-	f->in_table = true;
-	if (f->ahead == 0) flow_ready(all, f);
-}
-
-/* Behind the last of its client and key, or at the head of a new chain. */
+/* Behind the last of its chain, or at the head of a new one. */
 static void flow_enter(struct flows *all, struct flow *f)
 {
-	struct flow *wide = flow_wide(all, f->parent->lane);
-	if (wide) {
-		STAILQ_INSERT_TAIL(&wide->gated, f, gate_next);
-		return;
-	}
-	if (f->wide) {
-		flow_enter_wide(all, f);
-		return;
-	}
-	f->hash = flow_hash(f->parent->lane, f->key);
-	struct flow *head = flow_find(all, f->parent->lane, f->key, f->hash);
+	f->hash = flow_hash(f->parent->lane, chain_name(f->parent, f->key));
+	struct flow *head = flow_head(f);
 	if (head) {
+		f->before = head->last;
 		head->last->behind = f;
 		head->last = f;
 		return;
@@ -203,44 +165,82 @@ static void flow_enter(struct flows *all, struct flow *f)
 	flow_ready(all, f);
 }
 
-static void flow_take_wide(struct flows *all, struct flow *f)
+void flow_begin_early(struct flow *f)
 {
-	TAILQ_REMOVE(&all->wides, f, wide_next);
-	f->core->flows.wide_count--;
-	f->in_table = false;
+	if (f->in_table) return;
+	f->is_early = true;
+	flow_head(f)->early_count++;
+	flow_ready(f->core->flows.all, f);
 }
 
-static void flow_leave_wide(struct flows *all, struct flow *f)
+static void flow_end_early(struct flow *head, struct flow *f)
 {
-	struct flow *next;
-	flow_take_wide(all, f);
-	while ((next = STAILQ_FIRST(&f->gated))) {
-		STAILQ_REMOVE_HEAD(&f->gated, gate_next);
-		flow_enter(all, next);
-	}
+	f->is_early = false;
+	head->early_count--;
+	if (head->awaits_early) flow_ready(f->core->flows.all, head);
+	head->awaits_early = false;
 }
 
-/* The head of a chain goes; the next one becomes its head. */
+bool flow_is_sibling(const struct flow *a, const struct flow *b)
+{
+	const struct request *whole = multi_parent(a->parent);
+	return whole != NULL && whole == multi_parent(b->parent);
+}
+
+bool flow_is_sibling_of_head(const struct flow *f)
+{
+	return flow_is_sibling(flow_head(f), f);
+}
+
+bool flow_has_turn(struct flow *f)
+{
+	struct flow *end = f->behind;
+	if (!f->in_table) return false;
+	if (f->is_in_step || f->early_count == 0) return true;
+	for (; end && flow_is_sibling(f, end); end = end->behind)
+		if (end->is_early) return false;
+	for (; f != end; f = f->behind) f->is_in_step = true;
+	return true;
+}
+
+void flow_await_turn(struct flow *f)
+{
+	assert(f->is_early || f->early_count > 0);
+	if (f->is_early) flow_end_early(flow_head(f), f);
+	else f->awaits_early = true;
+}
+
+static void flow_leave_behind_head(struct flow *f)
+{
+	struct flow *head = flow_head(f);
+	if (f->is_early) flow_end_early(head, f);
+	f->before->behind = f->behind;
+	if (f->behind) f->behind->before = f->before;
+	else head->last = f->before;
+	f->before = f->behind = NULL;
+}
+
+/* If the head of a chain goes, the next one becomes its head. */
 static void flow_leave(struct flows *all, struct flow *f)
 {
-	struct flow *next = f->behind, *wide;
-	assert(f->in_table);
-	if (f->is_parked) TAILQ_REMOVE(&all->parked, f, parked);
-	f->is_parked = false;
-	if (f->wide) {
-		flow_leave_wide(all, f);
+	struct flow *next = f->behind;
+	if (!f->in_table) {
+		if (f->before) flow_leave_behind_head(f);
 		return;
 	}
-	wide = flow_wide(all, f->parent->lane);
-	if (wide && --wide->ahead == 0) flow_ready(all, wide);
+	if (f->is_parked) TAILQ_REMOVE(&all->parked, f, parked);
+	f->is_parked = false;
 	LIST_REMOVE(f, bucket);
 	f->in_table = false;
 	f->behind = NULL;
 	if (!next) return;
+	next->before = NULL;
 	next->last = f->last;
+	next->early_count = f->early_count;
 	next->in_table = true;
 	LIST_INSERT_HEAD(flow_bucket(all, next->hash), next, bucket);
-	flow_ready(all, next);
+	if (next->is_early) flow_end_early(next, next); /* it goes on by itself */
+	else flow_ready(all, next);
 }
 
 /* --- life ---------------------------------------------------------------------------------- */
@@ -271,7 +271,6 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 	f->source = source;
 	f->memory = memory;
 	f->made_us = core_now(core);
-	f->wide = type->is_wide || flow_is_wide(req);
 	char *p = memory->data + type->size;
 	f->key = flow_copy(&p, req->key);
 	f->head = flow_copy(&p, req->head);
@@ -297,7 +296,7 @@ void flow_answer(struct flow *f, const struct answer *a)
 {
 	struct request *parent = f->parent;
 	struct core *core = f->core;
-	if (f->in_table) flow_leave(core->flows.all, f);
+	flow_leave(core->flows.all, f);
 	/* The answer may lie in what the flow keeps, and the parent's view keeps its servers. */
 	if (parent->flags & REQ_AWAITED) {
 		struct snapshot_view *view = parent->view;
@@ -349,7 +348,7 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 {
 	struct request *parent = f->parent;
 	struct request *req = request_new(f->core, info);
-	assert(!f->on_answer && f->in_table);
+	assert(!f->on_answer && (f->in_table || f->is_early));
 	f->on_answer = fn;
 	req->bottom = (struct frame){ .reply = flow_on_answer, .owner = f };
 	req->pool = f->pool;
@@ -364,6 +363,7 @@ void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struc
 	req->lane = parent->lane;
 	req->via = parent->via;
 	req->patience = parent->patience;
+	req->keeps_dest = parent->keeps_dest;
 	if (f->core->flows.all->closing) request_fail_later(f->core, req, ERR_SHUTDOWN, NULL);
 	else if (req->start_us - f->started_us > FLOW_MAX_US)
 		request_fail_later(f->core, req, ERR_TIMEOUT, d->server->spec->ring_name);
@@ -469,6 +469,14 @@ static bool flow_take_parents_along(struct core *core, struct request *req)
 	}
 }
 
+/* Its first key alone does not say where it goes. */
+static bool needs_all_keys(const struct request *req)
+{
+	const struct op_info *info = req->info;
+	return req->key_count > 1 && req->pool->codec->protocol == PROTOCOL_REDIS &&
+	       (info->route != OP_KEY || info->access != OP_READ);
+}
+
 /* Hand the request to the newest snapshot's route, as if it came now, and end the flow. It must
  * not be in the table. */
 static void flow_reroute(struct flow *f)
@@ -495,52 +503,25 @@ static void flow_reroute(struct flow *f)
 	req->head = f->head;
 	req->body = f->body;
 	req->in = f->in;
-	if (f->wide) multi_send_again(core, way, req);
+	if (needs_all_keys(req)) multi_send_again(core, way, req);
 	else route_send(way, req);
 	flow_free(f);
 	view_unref(old);
 }
 
-/* A chain of flows of which none has a call under way. In their order, as they may meet again. */
-static void flows_reroute_chain(struct flow *head)
+/* Route the chain of `head` again, in its order, once none of its flows has a call under way. */
+static void flows_reroute(struct flow *head)
 {
+	head->is_parked = false;
+	if (head->is_early || head->early_count > 0) {
+		flow_await_turn(head);
+		return;
+	}
 	LIST_REMOVE(head, bucket);
 	for (struct flow *f = head; f; f = head) {
 		head = f->behind;
 		flow_reroute(f);
 	}
-}
-
-/* A wide flow that is not in the table, and all that came after it. */
-static void flows_reroute_wide(struct flow *wide)
-{
-	struct flow *f;
-	STAILQ_HEAD(, flow) gated = STAILQ_HEAD_INITIALIZER(gated);
-	STAILQ_CONCAT(&gated, &wide->gated);
-	flow_reroute(wide);
-	while ((f = STAILQ_FIRST(&gated))) {
-		STAILQ_REMOVE_HEAD(&gated, gate_next);
-		flow_reroute(f);
-	}
-}
-
-/* Route these flows again, with all that wait for them. Wide flows come last: the newest snapshot
- * may send them straight to their servers, past the chains that they waited for. */
-static void flows_reroute(struct flows *all, struct flow_parking *heads)
-{
-	TAILQ_HEAD(, flow) wides = TAILQ_HEAD_INITIALIZER(wides);
-	struct flow *f, *next;
-	TAILQ_FOREACH (f, heads, parked) {
-		struct flow *wide = flow_wide(all, f->parent->lane);
-		f->is_parked = false;
-		if (!wide) continue;
-		flow_take_wide(all, wide);
-		TAILQ_INSERT_TAIL(&wides, wide, wide_next);
-	}
-	TAILQ_FOREACH_SAFE (f, heads, parked, next) {
-		if (!f->wide) flows_reroute_chain(f);
-	}
-	TAILQ_FOREACH_SAFE (f, &wides, wide_next, next) flows_reroute_wide(f);
 }
 
 void flows_adopt(struct core *core)
@@ -554,11 +535,15 @@ void flows_adopt(struct core *core)
 		memset(all->pinning_lanes, 0, sizeof(all->pinning_lanes));
 	/* A parked flow's request may be parked again by the snapshot it is sent to now. */
 	TAILQ_CONCAT(&heads, &all->parked, parked);
-	for (struct flow *f = core->flows.ready; f; f = f->ready_next)
-		TAILQ_INSERT_TAIL(&heads, f, parked);
+	struct flow *f = core->flows.ready, *next;
 	core->flows.ready = NULL;
 	all->ready_tail = &core->flows.ready;
-	flows_reroute(all, &heads);
+	for (; f; f = next) {
+		next = f->ready_next;
+		if (f->is_early) flow_await_turn(f);
+		else TAILQ_INSERT_TAIL(&heads, f, parked);
+	}
+	TAILQ_FOREACH_SAFE (f, &heads, parked, next) flows_reroute(f);
 	flows_mark_lanes(all);
 }
 
@@ -574,9 +559,7 @@ void flows_run(struct core *core)
 		if (all->closing) {
 			flow_fail(f, ERR_SHUTDOWN, NULL);
 		} else if (core->view && core->view != f->parent->view) {
-			struct flow_parking one = TAILQ_HEAD_INITIALIZER(one);
-			TAILQ_INSERT_TAIL(&one, f, parked);
-			flows_reroute(all, &one);
+			flows_reroute(f);
 		} else {
 			f->started_us = core_now(core);
 			f->type->start(f);

@@ -4,13 +4,13 @@
  * requests of its own with flow_call(). In the end it answers the parent with flow_answer() or
  * flow_fail(), which also end the flow. dual_mc.c and dual_redis.c say what a flow does.
  *
- * Order:     two commands of one client on one key run in the client's order. Each worker finds
- *            its flows by client and key, and a flow waits until the one before it has ended.
- *            Flows start at the end of the turn that made them or set them free. A flow with
- *            several keys that cannot be split, or must not be split yet, is *wide*: it waits for
- *            all flows of its client, and they wait for it, whatever their keys are. A newer
- *            snapshot may route a key straight to a server, past its flows. So a client is not
- *            read while it has flows of an earlier snapshot.
+ * Order:     a client's flows form chains, and only the head of a chain has its turn. For Redis
+ *            a client has one chain, whatever the keys are; for memcached it has one for each key.
+ *            A flow behind the head may begin *early*, with work that no client can see. So the
+ *            keys of a pipeline move side by side, and its commands run in order. Flows start at
+ *            the end of the turn that made them or set them free. A newer snapshot may route a key
+ *            straight to a server, past its flows. So a client is not read while it has flows of
+ *            an earlier snapshot.
  * Parking:   a flow that may do nothing yet is parked. When the worker takes over a newer
  *            snapshot, the requests of parked flows, and of those that wait behind them, are
  *            routed again. A route above may keep such a request's old snapshot in use, which
@@ -35,9 +35,8 @@ enum { FLOW_MAX_US = 5000000 };
 struct flow;
 
 struct flow_type {
-	size_t size;  /* of the protocol's struct, which begins with a struct flow */
-	bool is_wide; /* whatever keys its request names */
-	/* Its turn has come: call, park, answer or fail. */
+	size_t size; /* of the protocol's struct, which begins with a struct flow */
+	/* Its turn has come, or it begins early: call, park, answer or fail. */
 	void (*start)(struct flow *f);
 	/* It was parked for as long as it may be: call, answer or fail. */
 	void (*on_unpark)(struct flow *f);
@@ -57,6 +56,7 @@ struct flow {
 	/* Of the parent, good as long as the flow. A large body is kept by reference. */
 	struct slice key, head, body;
 	struct buf *in; /* `body` lies in it, or NULL */
+	bool is_early;	/* it is at work before its turn, and may not park or sleep */
 
 	/* flow.c's own */
 	struct buf *memory;
@@ -64,31 +64,41 @@ struct flow {
 	uint64_t started_us; /* 0: not yet                                */
 	uint64_t until_us;   /* parked until then                         */
 	uint64_t server_us;  /* its calls have taken so long              */
-	uint64_t hash;	     /* of lane and key                           */
+	uint64_t hash;	     /* of its chain                              */
 	uint32_t generation; /* core.flows.generation when it was made     */
 	flow_answer_fn on_answer;
 	void (*after_others)(struct flow *f);
 	struct flow *ready_next;
 	struct flow *behind, *last; /* waiting for it, in order; the last of them: head only */
+	struct flow *before;
 	LIST_ENTRY(flow) bucket;
 	TAILQ_ENTRY(flow) parked;
 	bool is_parked, in_table;
-	bool sleeps; /* it is parked by flow_sleep() */
-	bool wide;
-	uint32_t ahead;		     /* wide: flows of its lane that it waits for        */
-	TAILQ_ENTRY(flow) wide_next; /* wide, in order ...                               */
-	STAILQ_HEAD(, flow) gated;   /* ... and what came after it                       */
-	STAILQ_ENTRY(flow) gate_next;
+	bool sleeps;	      /* it is parked by flow_sleep() */
+	bool awaits_early;    /* head: it starts again when an early one stops */
+	bool is_in_step;      /* no other part of its client's request is early any more */
+	uint32_t early_count; /* head: of its chain */
 };
 
 /* A flow for `req`, which came to a route of `pool`; it starts later in this turn. All that the
  * type's struct has beyond struct flow is zero until then. */
 struct flow *flow_new(const struct flow_type *type, const struct server_pool *pool,
 		      struct dest *owner, struct dest *source, struct request *req);
-/* Some flow of the same client on the same key has not ended: `req` must not overtake it. */
+/* The chain that `req` belongs to has a flow, which `req` must not overtake. */
 bool flow_is_ahead(struct core *core, const struct request *req);
-/* One with several keys, which any key may have to wait for. */
-bool flow_wide_is_ahead(struct core *core, const struct request *req);
+/* The same for any request of a Redis client. */
+bool flow_holds_client(struct core *core, uint32_t lane);
+
+/* Right after flow_new(): start it in this turn, also if it is not the head of its chain. */
+void flow_begin_early(struct flow *f);
+/* Are both parts of one request that was split? */
+bool flow_is_sibling(const struct flow *a, const struct flow *b);
+bool flow_is_sibling_of_head(const struct flow *f);
+/* May it send its client's command? The parts of a split request go together, as they do at rest:
+ * none has its turn while another is early. */
+bool flow_has_turn(struct flow *f);
+/* For one that is early, or has not its turn: do nothing, and start again later. */
+void flow_await_turn(struct flow *f);
 
 /* Has this client flows that an earlier snapshot made? For core.flows.older_count > 0. */
 bool flow_is_of_older(const struct core *core, uint32_t lane);

@@ -79,11 +79,19 @@ static void drop(struct redis_flow *f)
 	restore(f, &none, NULL);
 }
 
+/* Others see that a value is given up. So that has to wait for the command's turn. */
+static void drop_in_turn(struct redis_flow *f)
+{
+	if (f->base.is_early)
+		imports_end(&f->key.turn, &(struct import_end){ .how = IMPORT_UNFINISHED });
+	else drop(f);
+}
+
 /* The owner has no record of the key, and does not take it. `a` says why. */
 static void leave_at_source(struct redis_flow *f, const struct answer *a)
 {
 	const bool cache_write = !f->transition->rules.storage && f->info->access != OP_READ;
-	if (cache_write || is_delete(f)) drop(f);
+	if (cache_write || is_delete(f)) drop_in_turn(f);
 	else imports_refuse(&f->key.turn, IMPORT_STAYS, "the key cannot be moved", a);
 }
 
@@ -134,7 +142,7 @@ static void read_piece(struct redis_flow *f, struct slice cursor)
 	if (f->key.large && f->may_read_at_source) {
 		imports_end(&f->key.turn, &(struct import_end){ .how = IMPORT_STAYS });
 	} else if (is_delete(f)) {
-		drop(f);
+		drop_in_turn(f);
 	} else if (!imports_yield(&f->key.turn)) {
 		redis_pieces_put_read(request_text(f), key_of(f)->name, &im, cursor,
 				      f->transition->rules.move_max_bytes);

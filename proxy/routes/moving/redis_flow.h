@@ -115,9 +115,11 @@ struct redis_flow {
 	uint64_t records_id; /* of the owner, as known when the last import began */
 	uint64_t read_ms;    /* for the value that was read last: see struct redis_import */
 	uint32_t key_count;
-	uint32_t imported; /* of these, so far */
-	uint8_t rule;	   /* enum redis_rule of dual_redis.c */
-	bool whole;	   /* `keys` are all that the command names, and all end up at the owner */
+	uint32_t imported;     /* of these, so far */
+	uint32_t owner_breaks; /* dest.breaks when it began to wait for its turn */
+	bool awaits_turn;
+	uint8_t rule; /* enum redis_rule of dual_redis.c */
+	bool whole;   /* `keys` are all that the command names, and all end up at the owner */
 	bool may_read_at_source; /* if the first key stays there */
 	bool brought;		 /* some of the keys were at the source until now */
 	bool unrecorded;	 /* of some the owner does not know that they count as moved */
