@@ -1212,6 +1212,43 @@ START_TEST(no_part_runs_before_the_keys_of_all_parts_are_there)
 }
 END_TEST
 
+START_TEST(the_parts_for_one_server_run_as_one_command)
+{
+	struct sock *c = start(RULES("dual"));
+	const char *stays = sim_moving(0, 0, 0);
+	ask(c, "MSET %s x %s y", k, k2);
+	both_are_absent(k, k2);
+	sim_send(OLD, "$-1\r\n");
+	asked_record(NEW, k);
+	silent(NEW);
+	sim_send(OLD, "$-1\r\n");
+	asked_record(NEW, k2);
+	asked(NEW, "MSET %s x %s y", k, k2);
+	sim_send(NEW, "+OK\r\n");
+	sim_expect(c, "+OK\r\n");
+	if (_i) phase(RULES("drain"));
+	ask(c, "MGET %s %s %s", k, stays, k2);
+	asked(NEW, "MGET %s %s", k, k2);
+	asked(OLD, "MGET %s", stays);
+	sim_send(NEW, "*2\r\n$-1\r\n$1\r\ny\r\n");
+	sim_send(OLD, "*1\r\n$1\r\ns\r\n");
+	sim_expect(c, "*3\r\n$-1\r\n$1\r\ns\r\n$1\r\ny\r\n");
+	ask(c, "DEL %s %s", k, k2);
+	asked(NEW, "DEL %s %s", k, k2);
+	sim_send(NEW, ":2\r\n");
+	sim_expect(c, ":2\r\n");
+	ask(c, "MGET %s %s", k, k2);
+	asked(NEW, "MGET %s %s", k, k2);
+	sim_send(NEW, "-LOADING no\r\n");
+	error_is(c, "-LOADING ");
+	ask(c, "MGET %s %s", k, k2);
+	asked(NEW, "MGET %s %s", k, k2);
+	sim_send(NEW, "*1\r\n$-1\r\n");
+	error_is(c, "-ERR ");
+	nothing_left();
+}
+END_TEST
+
 START_TEST(a_command_for_all_servers_overtakes_no_import)
 {
 	struct sock *c = start(RULES("dual"));
@@ -1751,6 +1788,7 @@ int main(void)
 	tcase_add_test(t, order_holds_when_routed_again);
 	tcase_add_loop_test(t, a_command_overtakes_no_import_of_another_key, 0, 2);
 	tcase_add_test(t, no_part_runs_before_the_keys_of_all_parts_are_there);
+	tcase_add_loop_test(t, the_parts_for_one_server_run_as_one_command, 0, 2);
 	tcase_add_test(t, a_command_for_all_servers_overtakes_no_import);
 	tcase_add_test(t, a_delete_gives_no_value_up_before_its_turn);
 	tcase_add_test(t, held_reads_wait_for_a_silent_source_only_once);

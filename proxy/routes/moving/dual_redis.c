@@ -13,6 +13,7 @@
 #include "proxy/routes/moving/import_key.h"
 #include "proxy/routes/moving/import_tag.h"
 #include "proxy/routes/moving/imports.h"
+#include "proxy/routes/moving/joined_parts.h"
 #include "proxy/routes/multi.h"
 
 enum {
@@ -153,6 +154,15 @@ static void redis_await_turn(struct redis_flow *f)
 	flow_await_turn(&f->base);
 }
 
+/* Of a flow that waits for its turn: will it have nothing to do but send its command? */
+static bool redis_is_ready(const struct redis_flow *f)
+{
+	if (f->rule == REDIS_AT_A) return true;
+	return f->rule == REDIS_IMPORT && f->awaits_turn && f->imported == f->key_count &&
+	       f->owner_breaks == f->base.owner->breaks &&
+	       !dual_is_fenced(f->base.core, f->transition);
+}
+
 /* A client's commands for one server go one way, so the next can be sent at once. */
 static void redis_at_a(struct redis_flow *f)
 {
@@ -161,7 +171,9 @@ static void redis_at_a(struct redis_flow *f)
 		redis_await_turn(f);
 		return;
 	}
-	flow_call(flow, flow->owner, f->info, flow->head, flow->body, flow->in, redis_on_reply);
+	if (!joined_parts_send(f, redis_is_ready, redis_on_reply))
+		flow_call(flow, flow->owner, f->info, flow->head, flow->body, flow->in,
+			  redis_on_reply);
 	flow_pass(flow);
 }
 

@@ -109,7 +109,8 @@ bool flow_is_of_older(const struct core *core, uint32_t lane);
 void flow_call(struct flow *f, struct dest *d, const struct op_info *info, struct slice head,
 	       struct slice body, struct buf *in, flow_answer_fn fn);
 /* What was called last will be executed before whatever is sent after it: let those behind start
- * before it is answered. Nothing more may be called. */
+ * before it is answered. Nothing more may be called. Also for one behind the head that is not
+ * early, if the head sends its command for it. */
 void flow_pass(struct flow *f);
 /* Call `fn` when the other flows that start in this turn have started; at once if none is starting.
  */

@@ -105,6 +105,12 @@ struct clock_question {
 	uint64_t asked_us;
 };
 
+/* The state of joined_parts.c. */
+struct joined_parts {
+	struct redis_flow *next; /* that shares the command */
+	flow_answer_fn done;	 /* only of the first flow, which sends it */
+};
+
 struct redis_flow {
 	struct flow base;
 	const struct transition *transition;
@@ -132,6 +138,7 @@ struct redis_flow {
 	struct record_question record;
 	struct script_call script;
 	struct clock_question clock;
+	struct joined_parts joined;
 };
 
 static inline struct redis_import redis_flow_import(const struct redis_flow *f,

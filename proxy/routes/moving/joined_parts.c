@@ -1,0 +1,110 @@
+#include "proxy/routes/moving/joined_parts.h"
+
+#include "common/proto/redis/codec_resp.h"
+
+/* `out`: memory for the share. *rest: the elements of an array that are left. */
+static struct answer share_of_array(const struct redis_flow *f, const struct answer *a,
+				    struct slice *rest, struct scratch *out)
+{
+	struct answer share = { .kind = REPLY_MISS, .server = a->server, .tag = a->tag };
+	scratch_clear(out);
+	resp_put_head(out, '*', f->base.parent->key_count);
+	for (uint32_t i = 0; i < f->base.parent->key_count; i++) {
+		const struct slice value = resp_next_value(rest);
+		scratch_puts(out, value);
+		share.hits += !resp_is_nil(value);
+	}
+	if (share.hits > 0) share.kind = REPLY_HIT;
+	share.bytes = scratch_slice(out);
+	return share;
+}
+
+static uint64_t key_count_of(const struct redis_flow *first)
+{
+	uint64_t count = 0;
+	for (const struct redis_flow *f = first; f != NULL; f = f->joined.next)
+		count += f->base.parent->key_count;
+	return count;
+}
+
+static void on_reply(struct flow *flow, const struct answer *a)
+{
+	struct redis_flow *first = (struct redis_flow *)flow, *next = NULL;
+	const flow_answer_fn done = first->joined.done;
+	struct answer whole = *a;
+	struct scratch out = { 0 };
+	size_t head = 0;
+	uint64_t count = 0;
+	int64_t sum = 0;
+	if (!a->err && resp_array(a->bytes, &head, &count) && count != key_count_of(first))
+		whole =
+		    (struct answer){ .kind = REPLY_ERROR, .err = ERR_DESYNC, .server = a->server };
+	const bool is_array = !whole.err && count > 0;
+	const bool is_sum = !whole.err && resp_integer(a->bytes, &sum);
+	struct slice rest =
+	    is_array ? (struct slice){ a->bytes.p + head, a->bytes.n - head } : a->bytes;
+	for (struct redis_flow *f = first; f != NULL; f = next) {
+		const struct answer share = is_array ? share_of_array(f, a, &rest, &out) : whole;
+		next = f->joined.next; /* `f` ends */
+		done(&f->base, &share);
+		/* The first part has got the whole sum. */
+		if (is_sum)
+			whole = (struct answer){ .bytes = SLICE(":0\r\n"),
+						 .kind = REPLY_MISS,
+						 .server = a->server };
+	}
+	scratch_fini(&out);
+}
+
+/* Appends the arguments of `f`, without the command's name, and returns how many they are. */
+static uint64_t put_arguments(struct scratch *out, const struct redis_flow *f)
+{
+	size_t head = 0;
+	uint64_t count = 0;
+	resp_array(f->base.head, &head, &count);
+	struct slice rest = { f->base.head.p + head, f->base.head.n - head };
+	resp_next_value(&rest);
+	scratch_puts(out, rest);
+	return count - 1;
+}
+
+/* It stops at a part that is not ready: a later one may name the same key. */
+static void gather(struct redis_flow *first, bool (*is_ready)(const struct redis_flow *f))
+{
+	struct redis_flow *last = first;
+	struct flow *next = first->base.behind;
+	while (next != NULL && flow_is_sibling(&first->base, next)) {
+		struct redis_flow *f = (struct redis_flow *)next;
+		next = next->behind;
+		if (f->base.owner != first->base.owner || f->base.pool != first->base.pool)
+			continue;
+		if (!is_ready(f)) return;
+		flow_pass(&f->base);
+		last->joined.next = f;
+		last = f;
+	}
+}
+
+bool joined_parts_send(struct redis_flow *f, bool (*is_ready)(const struct redis_flow *f),
+		       flow_answer_fn done)
+{
+	if (f->info->route != OP_SPLIT || f->info->id == RESP_TRANSACTION_PARTS) return false;
+	gather(f, is_ready);
+	if (f->joined.next == NULL) return false;
+	struct scratch arguments = { 0 }, *out = &f->base.core->text;
+	uint64_t count = 0;
+	for (const struct redis_flow *part = f; part != NULL; part = part->joined.next)
+		count += put_arguments(&arguments, part);
+	size_t head = 0;
+	uint64_t own_count = 0;
+	resp_array(f->base.head, &head, &own_count);
+	scratch_clear(out);
+	resp_put_head(out, '*', 1 + count);
+	scratch_puts(out, resp_value(f->base.head.p + head, f->base.head.n - head));
+	scratch_puts(out, scratch_slice(&arguments));
+	scratch_fini(&arguments);
+	f->joined.done = done;
+	flow_call(&f->base, f->base.owner, f->info, scratch_slice(out), (struct slice){ 0 }, NULL,
+		  on_reply);
+	return true;
+}
