@@ -325,6 +325,14 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 	return wrong;
 }
 
+/* Keys that belong together are apart while their slices change hands one by one. Libraries repeat
+ * a transaction after nil. */
+static bool may_be_apart_for_now(const struct server_pool *pool, const char *wrong)
+{
+	return wrong == transaction_cross_slot(pool).p && pool->in_transition &&
+	       !transition_is_whole(&pool->spec->transition->rules);
+}
+
 void run_guarded(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct guard *g = c->guard;
@@ -341,7 +349,10 @@ void run_guarded(struct client_conn *c, const struct route *entry, const struct 
 	struct transaction *t = transaction_of(c);
 	const char *wrong = exec_assign(x, entry, transaction_text_to_run(c, entry));
 	if (wrong) {
-		client_say(c, cmd->info, slice_of(wrong));
+		client_say(c, cmd->info,
+			   may_be_apart_for_now(entry->pool, wrong)
+			       ? resp_no_result(c->session.resp)
+			       : slice_of(wrong));
 		exec_free(x);
 		return;
 	}

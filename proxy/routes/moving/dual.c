@@ -124,7 +124,7 @@ bool dual_way_of(const struct route *r, struct snapshot_view *view, struct slice
 		 struct dual_way *way_out)
 {
 	struct owners o = dual_owners(r, key, &view->core->rng);
-	*way_out = (struct dual_way){ 0 };
+	*way_out = (struct dual_way){ .old_place = o.old, .new_place = o.new };
 	if (o.moves && dual_is_moving(r, view->core, key, o.old, way_out)) {
 		dual_fill(way_out, view, r->pool, &o);
 		return true;

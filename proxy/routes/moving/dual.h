@@ -24,11 +24,12 @@ struct dual_way {
 	const struct transition *transition;
 	enum phase phase;
 	bool fenced; /* this proxy has lost touch: it may act on moving keys no more */
-	struct dest *owner, *source; /* whose data counts; from which the data is brought:
-					common/model/pool/transition.h */
-	bool owner_out;		     /* ejected: not to be asked                                  */
-	bool source_out;	     /* ejected, or lost for good: not to be asked                */
-	bool source_lost;	     /* lost for good: its keys count as deleted */
+	struct dest *owner, *source;   /* whose data counts; from which the data is brought:
+					  common/model/pool/transition.h */
+	uint32_t old_place, new_place; /* of its servers in the two rings; only by dual_way_of() */
+	bool owner_out;	  /* ejected: not to be asked                                  */
+	bool source_out;  /* ejected, or lost for good: not to be asked                */
+	bool source_lost; /* lost for good: its keys count as deleted */
 };
 
 /* The way of any key of `r`, a DualRoute. true: it moves, and is not in STABLE or an unfenced

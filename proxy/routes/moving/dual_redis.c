@@ -604,11 +604,13 @@ struct redis_survey {
 	const struct hash_cut *tags; /* see tags_needed() */
 	struct dual_way first;	     /* of the first key that moves          */
 	uint32_t moving, staying;
-	uint32_t rules[REDIS_RULES];  /* how many of the moving have each     */
-	struct dest *owner, *source;  /* the first key's                      */
-	bool same_owner, same_source; /* all others' too                      */
-	bool homeless;		      /* some key has no server               */
-	const struct dest *out;	      /* one that is needed, and ejected      */
+	uint32_t rules[REDIS_RULES];   /* how many of the moving have each     */
+	struct dest *owner, *source;   /* the first key's                      */
+	bool same_owner, same_source;  /* all others' too                      */
+	uint32_t old_place, new_place; /* the first key's */
+	bool together;		       /* each ring has all keys at one server */
+	bool homeless;		       /* some key has no server               */
+	const struct dest *out;	       /* one that is needed, and ejected      */
 };
 
 static void survey_add(struct redis_survey *s, const struct dual_way *way, bool moves,
@@ -618,8 +620,11 @@ static void survey_add(struct redis_survey *s, const struct dual_way *way, bool 
 	if (s->moving + s->staying == 0) {
 		s->owner = way->owner;
 		s->source = way->source;
-		s->same_owner = s->same_source = true;
+		s->old_place = way->old_place;
+		s->new_place = way->new_place;
+		s->same_owner = s->same_source = s->together = true;
 	}
+	s->together &= way->old_place == s->old_place && way->new_place == s->new_place;
 	s->same_owner &= way->owner == s->owner;
 	s->same_source &= way->source == s->source;
 	if (!moves) {
@@ -648,7 +653,7 @@ bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view
 			       const struct command *cmd)
 {
 	const struct redis_survey s = survey(r, view, cmd, NULL);
-	return s.same_owner && !s.homeless;
+	return (s.same_owner || s.together) && !s.homeless;
 }
 
 /* Why it cannot run now, or ever. ERR_NONE: it can; ERR_MOVING: it waits for HOLD to end. */
@@ -656,7 +661,9 @@ static enum err survey_verdict(const struct redis_survey *s, const struct op_inf
 {
 	bool whole = info->route == OP_SAME;
 	if (s->rules[REDIS_REFUSE]) return ERR_FENCED;
-	if (whole && !s->same_owner && !s->same_source) return ERR_CROSS_SLOT;
+	/* Their slices are in different phases. */
+	if (whole && !s->same_owner && s->together && s->rules[REDIS_HELD] == 0) return ERR_MOVING;
+	if (whole && !s->same_owner && !s->same_source && !s->together) return ERR_CROSS_SLOT;
 	if (s->rules[REDIS_PARK]) return ERR_MOVING;
 	if (s->out) return ERR_TKO;
 	if (!whole) return ERR_NONE;
