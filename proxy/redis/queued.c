@@ -4,6 +4,7 @@
 #include "proxy/redis/gather.h"
 #include "proxy/redis/queued_forms.h"
 #include "proxy/redis/results.h"
+#include "proxy/routes/moving/dual_redis.h"
 
 void transaction_add_text(struct transaction *t, struct slice s)
 {
@@ -41,8 +42,15 @@ void client_spoil_transaction(struct client_conn *c)
 	t->text = buf_get(&c->worker->core.bufs, BUF_SMALL);
 }
 
-/* Can each command go to the server of its first key, whatever the others do? One with several keys
- * that are moving cannot. */
+/* A command that runs whole brings all its keys along: see dual_send_part_whole(). */
+static bool moves_whole(struct core *core, const struct route *entry, const struct command *cmd)
+{
+	return cmd->info->route != OP_SPLIT && entry->pool->in_transition &&
+	       !core->view->snapshot->fenced && dual_redis_have_one_owner(entry, core->view, cmd);
+}
+
+/* Can each command go to the server of its first key, whatever the others do? MSET and its like
+ * cannot while their keys move. */
 bool transaction_may_part(struct core *core, const struct route *entry, struct slice text)
 {
 	struct parser p = { .learnt = core->parser.learnt };
@@ -51,7 +59,7 @@ bool transaction_may_part(struct core *core, const struct route *entry, struct s
 	while (good && resp_next_command(&p, &entry->pool->limits, &text, &cmd)) {
 		if (cmd.key_count < 2) continue;
 		const struct route *first = route_locate(entry, cmd.key, &core->rng);
-		good = !first->per_key;
+		good = !first->per_key || moves_whole(core, entry, &cmd);
 		for (uint32_t i = 1; i < cmd.key_count && good; i++)
 			good = route_locate(entry, command_key(&cmd, i), &core->rng) == first;
 	}

@@ -34,7 +34,7 @@ void client_end_transaction(struct client_conn *c);
 
 /* True if each server runs its own part of a transaction: `transactions: per_server`. */
 bool transaction_runs_per_server(const struct route *entry);
-/* True if all keys of each command in `text` are on one server, and do not move. */
+/* True if all keys of each command in `text` are on one server, or move there together. */
 bool transaction_may_part(struct core *core, const struct route *entry, struct slice text);
 /* The client's commands as servers get them. Valid as long as its transaction. */
 struct slice transaction_text_to_run(struct client_conn *c, const struct route *entry);

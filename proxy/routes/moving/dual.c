@@ -151,12 +151,33 @@ static void dual_send_plain(const struct dual_route *d, struct request *req, uin
 	else route_hash_send_to(d->plain, req, server);
 }
 
+/* A part of a transaction names only the first key of its command. If that has more keys, send the
+ * part as a whole transaction, which brings all of them along. False: nothing was sent. */
+static bool dual_send_part_whole(const struct route *r, struct request *req)
+{
+	if (req->info != &resp_command_at(RESP_TRANSACTION_PARTS)->op || req->key_count != 1 ||
+	    multi_parent(req) == NULL)
+		return false;
+	struct parser p = { .learnt = req->view->core->parser.learnt };
+	struct command cmd;
+	const bool has_more =
+	    resp_read_transaction(&p, &req->pool->limits, req->head, RESP_TRANSACTION, &cmd) &&
+	    cmd.key_count > 1;
+	parser_fini(&p);
+	if (!has_more) return false;
+	req->info = cmd.info;
+	req->key_count = cmd.key_count;
+	multi_send_again(req->view->core, r, req);
+	return true;
+}
+
 static void dual_send(const struct route *r, struct request *req)
 {
 	const struct dual_route *d = (const struct dual_route *)r;
 	struct core *core = req->view->core;
 	struct owners o = dual_owners(r, req->key, &core->rng);
 	struct dual_way way = { 0 };
+	if ((o.moves || d->changes_tags) && dual_send_part_whole(r, req)) return;
 	if (d->changes_tags && req->key.p && dual_redis_is_retagged(r->pool, req) &&
 	    dual_redis_send_retagged(r, req))
 		return;
