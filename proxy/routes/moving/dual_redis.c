@@ -653,7 +653,8 @@ bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view
 			       const struct command *cmd)
 {
 	const struct redis_survey s = survey(r, view, cmd, NULL);
-	return (s.same_owner || s.together) && !s.homeless;
+	const bool retags = redis_tags_change(r->pool->spec, r->pool->next->spec);
+	return (s.together || (s.same_owner && retags)) && !s.homeless;
 }
 
 /* Why it cannot run now, or ever. ERR_NONE: it can; ERR_MOVING: it waits for HOLD to end. */
@@ -818,12 +819,31 @@ static bool is_forbidden(const struct op_info *info)
 	return resp_command_of(info)->rule == RULE_FLUSH;
 }
 
+/* The parts of a transaction go by the first key of each command. Have the keys of a command with
+ * several begun to move while the transaction waited? */
+static bool has_outdated_part(const struct route *r, const struct request *req)
+{
+	struct parser p = { .learnt = req->view->core->parser.learnt };
+	struct slice text = req->head;
+	struct command cmd;
+	bool moves = false;
+	while (!moves && resp_next_command(&p, &req->pool->limits, &text, &cmd))
+		moves = cmd.key_count > 1 && survey(r, req->view, &cmd, NULL).moving > 0;
+	parser_fini(&p);
+	return moves;
+}
+
 bool dual_redis_send_keys(const struct route *r, struct request *req, const struct command *cmd)
 {
 	struct core *core = req->view->core;
 	const struct op_info *info = cmd->info;
 	if (info->route == OP_ALL) {
 		if (!is_forbidden(info)) return false;
+		request_fail_later(core, req, ERR_MOVING, NULL);
+		return true;
+	}
+	const bool has_parts = info->id == RESP_TRANSACTION_PARTS;
+	if (has_parts && has_outdated_part(r, req)) {
 		request_fail_later(core, req, ERR_MOVING, NULL);
 		return true;
 	}
@@ -836,14 +856,17 @@ bool dual_redis_send_keys(const struct route *r, struct request *req, const stru
 	if (info->route == OP_SAME && dual_redis_is_retagged(r->pool, req) &&
 	    send_retagged(r, req, cmd, &s))
 		return true;
-	if (info->route == OP_SAME && s.moving == 0 && s.same_owner && !s.homeless &&
-	    flow_is_ahead(core, req) && !s.owner->server->spec->ejected) {
+	/* A transaction that may be split is not while its keys have one owner. */
+	const bool whole = info->route == OP_SAME ||
+			   (has_parts && s.same_owner && !dual_redis_is_retagged(r->pool, req));
+	if (whole && s.moving == 0 && s.same_owner && !s.homeless && flow_is_ahead(core, req) &&
+	    !s.owner->server->spec->ejected) {
 		dual_redis_wait(r->pool->spec->transition, r->pool, s.owner, req);
 		return true;
 	}
 	if (s.moving == 0 || s.homeless) return false;
 	enum err verdict = survey_verdict(&s, info);
-	if (verdict == ERR_NONE && info->route == OP_SPLIT) return false;
+	if (verdict == ERR_NONE && !whole) return false;
 	if (verdict == ERR_MOVING) {
 		/* As a whole: if it fails in the end, no part of it has run. */
 		const struct redis_key key = { .name = req->key };

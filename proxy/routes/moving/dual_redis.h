@@ -33,7 +33,8 @@ bool dual_redis_is_retagged(const struct server_pool *pool, const struct request
 /* Send such a request with one key. False: the phase has no rules for it. */
 bool dual_redis_send_retagged(const struct route *r, struct request *req);
 
-/* Do all its keys belong to one server, or will they? */
+/* Do all its keys belong to one server, whichever ring is in force when it runs? While the hash tag
+ * changes, the present owner counts. */
 bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view,
 			       const struct command *cmd);
 /* A request with several keys, or for all servers: see route_type.send_keys. */

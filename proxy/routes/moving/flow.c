@@ -473,8 +473,9 @@ static bool flow_take_parents_along(struct core *core, struct request *req)
 static bool needs_all_keys(const struct request *req)
 {
 	const struct op_info *info = req->info;
-	return req->key_count > 1 && req->pool->codec->protocol == PROTOCOL_REDIS &&
-	       (info->route != OP_KEY || info->access != OP_READ);
+	if (req->pool->codec->protocol != PROTOCOL_REDIS) return false;
+	if (info->id == RESP_TRANSACTION_PARTS) return true;
+	return req->key_count > 1 && (info->route != OP_KEY || info->access != OP_READ);
 }
 
 /* Hand the request to the newest snapshot's route, as if it came now, and end the flow. It must

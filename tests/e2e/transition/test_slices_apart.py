@@ -39,3 +39,24 @@ def test_a_watched_transaction_is_to_be_repeated(world):
     _, _, client = half_way(world)
     assert client.resp("WATCH", *KEYS) == b"+OK\r\n"
     assert [client.resp(*words) for words in TRANSACTION][-1] == b"*-1\r\n"
+
+
+def test_a_split_transaction_runs_no_command_without_its_second_key(world):
+    servers = world.redis(4)
+    old, new = (pool("redis", half, timeout_ms=20000, hash_tag="{}", transactions="per_server")
+                for half in (servers[:2], servers[2:]))
+    proxy = world.proxy({"p": old}, threads=1)
+    client = world.add(proxy.raw(timeout=30))
+    assert client.resp("SET", "{t}b", "old") == b"+OK\r\n"
+    walk = Walk([proxy], old, new, servers, [], storage=True, hold_park_ms=20000).to("prepare")
+    walk.slices = ["hold"] + ["prepare"] * 15
+    walk.to("hold")
+    for words in [("MULTI",), *(("INCR", i) for i in range(100)), ("MSETNX", "{t}a", 1, "{t}b", 2)]:
+        client.resp(*words)
+    client.send(command("EXEC"))
+    with proxy.raw() as other:
+        assert other.resp("GET", "{t}b") == b"$3\r\nold\r\n"
+    walk.slices = None
+    walk.to("dual")
+    assert client.resp_raw().startswith(b"-TRYAGAIN ")
+    assert client.resp("MGET", "{t}a", "{t}b") == b"*2\r\n$-1\r\n$3\r\nold\r\n"
