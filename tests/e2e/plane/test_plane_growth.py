@@ -1,0 +1,164 @@
+"""Proxy and agent do not grow, whatever operators, clients and faults do, round after round."""
+
+import json
+import re
+import signal
+from pathlib import Path
+
+import pytest
+
+from harness.agent import Agent, spec
+from harness.ctl import ctl
+from harness.env import wait_for
+from harness.operated import PATIENT, PATIENT_MOVING
+from harness.replicated_store import HEALTH, Shard
+
+ROUNDS = 2  # until the first figures; then nine times as many
+GROWTH_MAX = 1.2
+KEYS = [b"key:%d" % i for i in range(200)]
+MOVING = {"transition": "two_ring", "moving": PATIENT_MOVING}
+
+
+def own_kb(program):
+    """Resident memory without the files of libraries, which would hide any growth."""
+    return int(re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{program.pid}/status").read_text())[1])
+
+
+class Site:
+    """The pools `cache` and `store` have clients. The pools of a round all have new names."""
+
+    def __init__(self, world, plane):
+        self.world, self.plane = world, plane
+        self.memcached, self.redis = world.memcached(3), world.redis(3)
+        self.shard = Shard(world, "s0", 2)
+        plane.set_spec(spec("memcached", self.memcached[:2], **PATIENT, **MOVING), "cache")
+        plane.set_spec(spec("redis", self.redis[:2], mode="storage", **PATIENT, **MOVING), "store")
+        plane.set_spec({"protocol": "redis", "mode": "storage", "health": HEALTH,
+                        "timeout_ms": 20000, "servers": [self.shard.entry()]}, "pair")
+        self.relay = world.relay(plane.ensemble.servers[0].addr)
+        self.agent = world.add(Agent(world.dir, "agent", f"zk:{self.relay.text}{plane.chroot}",
+                                     nanny=True, session_timeout_ms=8000, ring_grace_ms=1000))
+        self.proxy = plane.proxy(self.agent.launch(), ("cache", "store", "pair"))
+        self.operations = 0
+        self.wait_at_rest()
+
+    def ctl(self, *words):
+        self.operations += 1
+        return ctl("--source", self.plane.source, "--run-dir", self.agent.run_dir, *words).stdout
+
+    def wait_at_rest(self):
+        for name in self.plane.names("pools"):
+            self.plane.wait_status("ok", name, 60)
+
+    def clients(self):
+        with self.proxy.raw("cache") as c:
+            wait_for(lambda: all(c.mc_set(key, key * 20) == b"STORED\r\n" for key in KEYS), 60,
+                     "all writes")
+            assert all(c.mc_get(key) == key * 20 for key in KEYS)
+        for name in ("store", "pair"):
+            with self.proxy.raw(name, timeout=60) as c, self.proxy.raw(name) as leaves:
+                wait_for(lambda: c.resp("SET", "k", "v") == b"+OK\r\n", 30, "a write")
+                assert set(c.resp_all([("SET", key, key) for key in KEYS])) == {b"+OK\r\n"}
+                c.resp_all([("WATCH", "k"), ("MULTI",), ("SET", "k", "w"), ("EXEC",),
+                            ("MGET", *KEYS), ("EVAL", "return 1", 1, "k"), ("SUBSCRIBE", "news")])
+                leaves.send(b"BLPOP nothing 0\r\n")
+
+    def pools_come_and_go(self, number):
+        names = [f"pool-{number}-{i}" for i in range(10)]
+        for i, name in enumerate(names):
+            servers = [f"localhost:{self.memcached[2].port}:1 {name}-a", f"127.0.0.1:1:1 {name}-b"]
+            self.ctl("pool", "add", name, f"servers={json.dumps(servers[:1 + i % 2])}")
+        for name in names:
+            self.plane.wait_status("ok", name, 60)
+        routes = self.world.dir / "routes.json"
+        routes.write_text(json.dumps({f"route-{number}": f"PoolRoute|{names[0]}"}))
+        self.ctl("route", "set", routes)
+        self.ctl("pool", "set", names[0], "timeout_ms=300", "--wait")
+        self.ctl("route", "remove", f"route-{number}", "--yes")
+        for name in names:
+            self.ctl("pool", "remove", name, "--yes")
+
+    def rings_change(self, number):
+        """In the store the same keys move each time. Each thread of a proxy remembers moved Redis
+        keys in a table of 2.5 MiB, and other keys would fill more of its pages in each round."""
+        joining = (("cache", self.memcached[2], f"new-{number}"), ("store", self.redis[2], "new"))
+        for pool, server, name in joining:
+            self.ctl("expand", pool, server.text, name)
+        self.clients()
+        self.wait_at_rest()
+        for pool, _, name in joining:
+            self.ctl("shrink", pool, name, "--yes")
+        self.wait_at_rest()
+
+    def a_change_is_aborted(self):
+        before = self.plane.read("pools/store/spec")
+        servers = [*before["servers"], f"{self.redis[2].text}:1 new"]
+        slowly = {**PATIENT_MOVING, "keys_per_s": 1}
+        self.plane.set_spec({**before, "servers": servers, "moving": slowly}, "store")
+        wait_for(lambda: self.plane.state("store").get("transition"), 60, "the change")
+        # Each of the two threads of the proxy gets clients while keys move.
+        wait_for(lambda: self.plane.state("store")["transition"]["phase"] == "dual", 60,
+                 "the move")
+        for _ in range(2):
+            self.clients()
+        self.ctl("transition", "abort", "store", "--yes")
+        self.plane.set_spec(before, "store")
+        self.wait_at_rest()
+
+    def servers_fail(self):
+        self.ctl("server", "eject", "cache", "s0")
+        wait_for(lambda: self.plane.ejected("cache"), 60, "the ejection")
+        self.ctl("server", "restore", "cache", "s0")
+        self.ctl("promote", "pair", "s0", "--wait")
+        wait_for(lambda: not self.plane.ejected("cache"), 60, "the server to return")
+        self.wait_at_rest()
+        self.memcached[1].kill()
+        self.memcached[1].restart()
+
+    def people_look(self):
+        for words in (["servers"], ["log"], ["trace", "cache", "k"], ["proxy", "list"]):
+            self.ctl(*words)
+        for path in ("/metrics", "/status.json"):
+            self.agent.http(path, timeout=60)
+            self.proxy.http(path)
+        self.proxy.stats()
+
+    def round(self, number):
+        self.pools_come_and_go(number)
+        self.rings_change(number)
+        self.a_change_is_aborted()
+        self.servers_fail()
+        self.people_look()
+        self.proxy.signal(signal.SIGHUP)
+        self.relay.drop_all()
+        if number % ROUNDS == 1:
+            self.agent.pause()
+            wait_for(lambda: not self.plane.names("live"), 60, "the session to expire")
+            self.agent.resume()
+        self.ctl("pool", "set", "cache", f"timeout_ms={20001 + number}", "--wait")
+        self.wait_at_rest()
+        self.clients()
+
+    def figures(self):
+        """Probes open connections for a moment, so the least of several looks counts."""
+        looks = []
+
+        def look():
+            looks.append({f"{name} {what}": value
+                          for name, p in (("proxy", self.proxy), ("agent", self.agent))
+                          for what, value in (("kB", own_kb(p)), ("descriptors", p.fds()))})
+            return len(looks) >= 20
+        wait_for(look, 60, "the figures", every=0.1)
+        return {what: min(one[what] for one in looks) for what in looks[0]}
+
+
+@pytest.mark.slow
+def test_ten_times_the_rounds_need_no_more_memory_or_descriptors(world, plane):
+    site, figures = Site(world, plane), []
+    for number in range(10 * ROUNDS):
+        site.round(number)
+        if (number + 1) % ROUNDS == 0:
+            figures.append(site.figures())
+            print(f"{number + 1} rounds, {site.operations} commands: {figures[-1]}", flush=True)
+    first, last = figures[0], figures[-1]
+    assert all(last[what] <= GROWTH_MAX * first[what] for what in first), (first, last)
