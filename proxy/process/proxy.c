@@ -1,5 +1,6 @@
 #include "proxy/process/proxy.h"
 
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -212,6 +213,14 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 	}
 }
 
+/* The C library would keep what old rings and their moves have left between other blocks. */
+static void proxy_trim(struct proxy *p)
+{
+	if (p->trim_us == 0 || clock_now_us() < p->trim_us) return;
+	p->trim_us = 0;
+	malloc_trim(0);
+}
+
 static void proxy_on_second(int fd, short what, void *owner)
 {
 	(void)fd;
@@ -222,6 +231,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);
 	if (p->control) p->hooks->restore_files(p);
 	proxy_replay(p);
+	proxy_trim(p);
 	proxy_adopt_elements(p);
 	copies_report_to_stats(p, 0);
 	fault_watch_run(&p->fault_watch, p->snapshot);

@@ -186,7 +186,9 @@ enum err proxy_confirm(struct proxy *p, struct err_at *where_out)
 
 void proxy_on_snapshot_dead(struct proxy *p, struct snapshot *s)
 {
+	enum { TRIM_AFTER_US = 5000000 }; /* workers have freed their spare buffers by then */
 	snapshot_free(s);
+	p->trim_us = clock_now_us() + TRIM_AFTER_US;
 	addresses_prune(p->addresses);
 	if (--p->snapshots_alive > 1 || !p->undrained) return;
 	p->undrained = false;

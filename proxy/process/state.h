@@ -85,6 +85,7 @@ struct proxy {
 	struct exporter *exporter;
 	struct control *control;
 	struct takeover *takeover; /* NULL: none is under way                                     */
+	uint64_t trim_us;	   /* when to give free memory back to the system; 0: not due */
 	bool is_handing_over;	   /* it is the old process of that takeover */
 	bool is_reload_due;	   /* if that takeover fails */
 	bool succeeds;		   /* it takes the place of a process that serves until we do    */

@@ -192,6 +192,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_hand_over(&w->core);
 	replica_reads_sweep(&w->core);
+	imports_trim(&w->core);
 	own_lanes_trim(w, now_s);
 	learnt_forget_unknown(w->core.parser.learnt);
 	buf_pool_trim(&w->core.bufs);

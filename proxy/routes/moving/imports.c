@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <xxhash.h>
 
 #include "common/base/memory.h"
@@ -36,7 +37,7 @@ struct key_imports {
 	LIST_HEAD(, import_turn) leaders[IMPORT_BUCKETS];
 	struct redis_digests digests;
 	struct redis_flow *open_questions[OPEN_QUESTIONS];
-	struct moved moved[MOVED_SLOTS];
+	struct moved *moved; /* [MOVED_SLOTS], mapped; NULL: no key is known */
 };
 
 static uint64_t hash_of(const struct redis_key *key)
@@ -63,7 +64,8 @@ static struct moved moved_entry(const struct transition *t, const struct redis_k
 bool imports_is_done(struct core *core, const struct transition *t, const struct redis_key *key,
 		     const struct dest *owner, enum op_access access)
 {
-	if (!core->flows.imports || key->name.n > MOVED_KEY_MAX) return false;
+	if (!core->flows.imports || !core->flows.imports->moved || key->name.n > MOVED_KEY_MAX)
+		return false;
 	struct moved m = moved_entry(t, key, owner, owner->breaks);
 	const struct moved *known = &core->flows.imports->moved[m.key_hash % MOVED_SLOTS];
 	if (memcmp(known, &m, sizeof(m)) == 0) return true;
@@ -77,7 +79,14 @@ static void remember(const struct import_turn *turn, const struct import_end *en
 	if (turn->key->name.n > MOVED_KEY_MAX) return;
 	struct moved m = moved_entry(f->transition, turn->key, f->base.owner, turn->owner_breaks);
 	if (end->unrecorded) m.kind = MOVED_UNRECORDED;
-	f->base.core->flows.imports->moved[m.key_hash % MOVED_SLOTS] = m;
+	struct key_imports *imports = f->base.core->flows.imports;
+	if (!imports->moved) {
+		void *pages = mmap(NULL, MOVED_SLOTS * sizeof(m), PROT_READ | PROT_WRITE,
+				   MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+		if (pages == MAP_FAILED) return;
+		imports->moved = pages;
+	}
+	imports->moved[m.key_hash % MOVED_SLOTS] = m;
 }
 
 /* --- under way ----------------------------------------------------------------------------- */
@@ -206,8 +215,24 @@ struct redis_flow **imports_open_question(struct core *core, const struct dest *
 	return &core->flows.imports->open_questions[owner->id % OPEN_QUESTIONS];
 }
 
+static void forget_moved(struct key_imports *imports)
+{
+	if (imports->moved) munmap(imports->moved, MOVED_SLOTS * sizeof(*imports->moved));
+	imports->moved = NULL;
+}
+
+void imports_trim(struct core *core)
+{
+	if (!core->flows.imports || !core->flows.imports->moved) return;
+	const struct snapshot_view *s = core->view;
+	for (uint32_t i = 0; i < s->pool_count; i++)
+		if (s->pools[i]->in_transition) return;
+	forget_moved(core->flows.imports);
+}
+
 void imports_free(struct core *core)
 {
+	if (core->flows.imports) forget_moved(core->flows.imports);
 	free(core->flows.imports);
 	core->flows.imports = NULL;
 }

@@ -41,6 +41,8 @@ struct redis_digests *imports_digests(struct core *core);
  * place. Only after imports_join(). */
 struct redis_flow **imports_open_question(struct core *core, const struct dest *owner);
 
+/* Once a second: forget which keys have moved, if no ring changes any more. */
+void imports_trim(struct core *core);
 void imports_free(struct core *core);
 
 #endif

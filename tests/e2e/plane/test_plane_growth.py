@@ -79,9 +79,8 @@ class Site:
             self.ctl("pool", "remove", name, "--yes")
 
     def rings_change(self, number):
-        """In the store the same keys move each time. Each thread of a proxy remembers moved Redis
-        keys in a table of 2.5 MiB, and other keys would fill more of its pages in each round."""
-        joining = (("cache", self.memcached[2], f"new-{number}"), ("store", self.redis[2], "new"))
+        joining = (("cache", self.memcached[2], f"new-{number}"),
+                   ("store", self.redis[2], f"new-{number}"))
         for pool, server, name in joining:
             self.ctl("expand", pool, server.text, name)
         self.clients()
@@ -140,18 +139,19 @@ class Site:
         self.clients()
 
     def figures(self):
-        """Probes open connections for a moment, so the least of several looks counts."""
+        """At rest. Probes open connections for a moment, so the least of several looks counts."""
         looks = []
 
         def look():
             looks.append({f"{name} {what}": value
                           for name, p in (("proxy", self.proxy), ("agent", self.agent))
                           for what, value in (("kB", own_kb(p)), ("descriptors", p.fds()))})
-            return len(looks) >= 20
+            return len(looks) >= 80
         wait_for(look, 60, "the figures", every=0.1)
         return {what: min(one[what] for one in looks) for what in looks[0]}
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_ten_times_the_rounds_need_no_more_memory_or_descriptors(world, plane):
     site, figures = Site(world, plane), []
