@@ -5,12 +5,11 @@ import time
 import pytest
 
 from harness.clock import Clock
-from harness.env import scaled
 from harness.operated import OperatedPool
 from harness.relay import ChaosRelay
 from harness.wire import command, decode
 
-STALL_S = scaled(2)
+STALL_S = 2  # not scaled: after a much longer stall the proxy gives the request up
 NAMES = ["a", "b", "c", "d"]  # the mover may take some before it is paused
 
 
