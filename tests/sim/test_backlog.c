@@ -525,7 +525,8 @@ static const struct {
 	{ "LMPOP 2 p q RIGHT", "*2\r\n$1\r\nq\r\n*1\r\n$1\r\na\r\n", "rpush q a|" },
 	{ "SPOP q 1", "*1\r\n$1\r\na\r\n", "sadd q a|" },
 	{ "ZPOPMIN q", "*2\r\n$1\r\na\r\n$1\r\n7\r\n", "zadd q NX 7 a|" },
-	{ "ZMPOP 1 q MAX", "*2\r\n$1\r\nq\r\n*1\r\n*2\r\n$1\r\na\r\n$1\r\n7\r\n", "zadd q NX 7 a|" },
+	{ "ZMPOP 1 q MAX", "*2\r\n$1\r\nq\r\n*1\r\n*2\r\n$1\r\na\r\n$1\r\n7\r\n",
+	  "zadd q NX 7 a|" },
 	{ "LPOP q", "$-1\r\n", "" },
 	{ "RPOPLPUSH q q", "$1\r\na\r\n", "" },
 };
