@@ -819,8 +819,8 @@ static bool is_forbidden(const struct op_info *info)
 	return resp_command_of(info)->rule == RULE_FLUSH;
 }
 
-/* The parts of a transaction go by the first key of each command. Have the keys of a command with
- * several begun to move while the transaction waited? */
+/* Have the keys of one of its commands begun to move while the transaction waited, so that no part
+ * can bring them along? See transaction_may_part(). */
 static bool has_outdated_part(const struct route *r, const struct request *req)
 {
 	struct parser p = { .learnt = req->view->core->parser.learnt };
@@ -828,7 +828,9 @@ static bool has_outdated_part(const struct route *r, const struct request *req)
 	struct command cmd;
 	bool moves = false;
 	while (!moves && resp_next_command(&p, &req->pool->limits, &text, &cmd))
-		moves = cmd.key_count > 1 && survey(r, req->view, &cmd, NULL).moving > 0;
+		moves =
+		    cmd.key_count > 1 && survey(r, req->view, &cmd, NULL).moving > 0 &&
+		    (cmd.info->route == OP_SPLIT || !dual_redis_have_one_owner(r, req->view, &cmd));
 	parser_fini(&p);
 	return moves;
 }

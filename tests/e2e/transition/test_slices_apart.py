@@ -58,5 +58,5 @@ def test_a_split_transaction_runs_no_command_without_its_second_key(world):
         assert other.resp("GET", "{t}b") == b"$3\r\nold\r\n"
     walk.slices = None
     walk.to("dual")
-    assert client.resp_raw().startswith(b"-TRYAGAIN ")
+    assert client.resp_raw() == b"*101\r\n" + b":1\r\n" * 100 + b":0\r\n"
     assert client.resp("MGET", "{t}a", "{t}b") == b"*2\r\n$-1\r\n$3\r\nold\r\n"
