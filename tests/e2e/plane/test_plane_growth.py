@@ -48,7 +48,8 @@ class Site:
 
     def wait_at_rest(self):
         for name in self.plane.names("pools"):
-            self.plane.wait_status("ok", name, 60)
+            if self.plane.raw(f"pools/{name}/spec"):  # else the coordinator is removing it
+                self.plane.wait_status("ok", name, 60)
 
     def clients(self):
         with self.proxy.raw("cache") as c:
