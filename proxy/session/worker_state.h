@@ -137,6 +137,7 @@ struct worker {
 	struct codec_limits limits[LISTENERS_MAX]; /* the pool's, and meta_find_out()'s */
 	bool meta_waits;			   /* clients are paused until servers answer */
 	uint64_t adopted_serial;  /* atomic: the snapshot that new requests are routed by */
+	uint32_t squeeze_after_s; /* then it frees all spare buffers; 0: not due */
 	uint32_t wrong_passwords; /* of late: guesses.c */
 	bool draining, leaving, stopping;
 	bool drained; /* main was told */

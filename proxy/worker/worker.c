@@ -98,6 +98,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		backlogs_adopt(&w->core);
 		view_unref(old);
 	}
+	w->squeeze_after_s = 3; /* before the main thread gives free memory back */
 	__atomic_store_n(&w->adopted_serial, s->serial, __ATOMIC_RELEASE);
 	mailbox_post(w->shared->main, &(struct mail){ .kind = MAIN_ADOPTED });
 }
@@ -196,6 +197,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	own_lanes_trim(w, now_s);
 	learnt_forget_unknown(w->core.parser.learnt);
 	buf_pool_trim(&w->core.bufs);
+	if (w->squeeze_after_s > 0 && --w->squeeze_after_s == 0) buf_pool_squeeze(&w->core.bufs);
 	freelist_trim(&w->core.requests);
 	parser_trim(&w->core.parser);
 	scratch_trim(&w->core.text, BUF_READ);
