@@ -958,6 +958,7 @@ def test_recover_after_the_pools_were_deleted_under_a_running_agent(world):
     agent.write_config()
     agent.launch()
     wait_for(is_ok, 20, "the pool")
+    wait_for(lambda: any(a.get("lineage") for a in tree.json("proxy", "list")), 20, "its topology")
     (tree.root / "cluster").unlink()
     (tree.root / "pools").rename(world.dir / "deleted")
     add_pool()
