@@ -23,6 +23,9 @@ class Life:
         self.statuses, self.sockets, self.done = [], [], []
         report = f"exitcode=77:print_stacktrace=1:print_suppressions=0:log_path={folder}/report"
         sanitizers = {f"{name}_OPTIONS": report for name in ("ASAN", "UBSAN", "TSAN")}
+        # The process does not wait for a lookup, whose thread has a few bytes in the C library.
+        (self.folder / "leaks").write_text("leak:__res_context_send\n")
+        sanitizers["LSAN_OPTIONS"] = f"suppressions={folder}/leaks"
         self.log_path.unlink(missing_ok=True)
         output = [(os.POSIX_SPAWN_OPEN, 1, str(self.log_path),
                    os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644), (os.POSIX_SPAWN_DUP2, 1, 2)]
@@ -83,7 +86,7 @@ class Life:
         wait_for(ended, 20, "all processes to end")
         reports = [r.read_text(errors="replace") for r in self.folder.glob("report.*")]
         assert not reports, reports[0]
-        assert "crash by" not in self.log()
+        assert "crash by" not in self.log(), "the log has a crash by a signal"
         # A process that has no signal handler yet has nothing to finish.
         assert set(self.statuses) <= {*good_statuses, -signal.SIGTERM, -signal.SIGINT}
 
