@@ -7,9 +7,10 @@
 
 /* Sizes of whole allocations. The header comes out of them, so that malloc's own sizes stay
  * round. */
-static const uint32_t class_bytes[BUF_CLASSES] = { 512, 4096, 16384, 81920, 262144, 1048576 };
+static const uint32_t class_bytes[BUF_CLASSES] = { 512,	  1024,	 2048,	 4096,
+						   16384, 81920, 262144, 1048576 };
 /* Buffers of each size_class that trimming leaves. */
-static const uint32_t class_keep[BUF_CLASSES] = { 64, 16, 8, 4, 1, 0 };
+static const uint32_t class_keep[BUF_CLASSES] = { 64, 16, 16, 16, 8, 4, 1, 0 };
 
 _Static_assert(sizeof(struct buf) <= 64, "BUF_SMALL and BUF_READ count on this");
 

@@ -22,7 +22,7 @@
 #include "common/base/memory.h"
 
 enum {
-	BUF_CLASSES = 6,
+	BUF_CLASSES = 8,
 	BUF_SMALL = 448,       /* usable bytes of the smallest class        */
 	BUF_READ = 81920 - 64, /* usable bytes of a worker's read buffer    */
 	BUF_REF_MIN = 1027,    /* from here on bytes are referenced, not copied: more than 1 KiB

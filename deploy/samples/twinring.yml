@@ -69,6 +69,7 @@ pools:
       - 127.0.0.1:11212:1 cache2
       - {host: "::1", port: 11213, weight: 2, name: cache3, ejected: false}
     timeout_ms: 400
+    # write_extra_ms: 0               # writes wait this much longer than `timeout_ms`
     # connect_timeout_ms: 0           # 0: as timeout_ms
     # tls:                            # encrypt connections to the servers
     #   ca: system                    # or a file

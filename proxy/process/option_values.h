@@ -47,6 +47,7 @@ struct options {
 	/* Only as dynomite. */
 	const char *spool;	  /* NULL: not given                           */
 	const char *state;	  /* the node's first state; NULL: normal      */
+	uint32_t write_extra_ms;  /* OPTION_UNSET: not given                   */
 	uint32_t max_msgs;	  /* unused                                    */
 	uint32_t admin_operation; /* refused unless 0                          */
 	bool gossip;		  /* refused                                   */

@@ -98,6 +98,8 @@ static const struct proxy_option dynomite_rows[] = {
 	  "normal" },
 	{ "spool", 0, FILE_NAME, FIELD(spool), 0, 0, "set folder for missed memcached writes", NULL,
 	  "/var/spool/dynomite" },
+	{ "write-extra-ms", 0, NUMBER, FIELD(write_extra_ms), 0, INT32_MAX,
+	  "set how much longer than reads the writes to other nodes wait", NULL, "20000" },
 	{ "threads", 0, NUMBER, FIELD(threads), 0, 1024, "set number of workers", NULL,
 	  "1; with one rack, one per core" },
 	{ "control", 0, FILE_NAME, FIELD(control), 0, 0, "set control socket", NULL, "off" },
@@ -148,6 +150,7 @@ static void options_defaults(struct options *o, bool nutcracker)
 		.stats_port = OPTION_UNSET,
 		.stats_interval_ms = OPTION_UNSET,
 		.threads = OPTION_UNSET,
+		.write_extra_ms = OPTION_UNSET,
 		.mbuf_size = 16384,
 	};
 	if (!nutcracker) return;

@@ -72,9 +72,17 @@ static bool move_http_port(const struct options *o, struct listen_spec *http,
 	return is_good;
 }
 
+static void set_write_extra(struct topology *t, uint32_t ms)
+{
+	for (uint32_t i = 0; i < t->pool_count; i++)
+		if (t->pools[i].write_extra_ms > 0) t->pools[i].write_extra_ms = ms;
+}
+
 bool options_dynomite_override(const struct options *o, struct config *c, struct err_at *where_out)
 {
 	struct proxy_spec *spec = &c->proxy;
+	if (o->is_dynomite && o->write_extra_ms != OPTION_UNSET)
+		set_write_extra(c->topology, o->write_extra_ms);
 	if (spec->spool != NULL && o->spool != NULL) {
 		free(spec->spool);
 		spec->spool = xstrdup(o->spool);

@@ -107,10 +107,13 @@ void fan_free(struct fan *f)
 	buf_unref(f->memory);
 }
 
-/* The memory that a child's request keeps until it is answered. */
+/* What a child's request counts for `unheard_max`: the memory that it keeps until it is answered.
+ * A request to a copy counts its own bytes, so that small writes have the same room as large ones;
+ * `inflight_max` and `memory_max` limit the rest. */
 static uint32_t fan_request_bytes(const struct fan *f, struct slice head, struct slice body,
 				  const struct buf *in)
 {
+	if (f->is_copy) return (uint32_t)(head.n + body.n);
 	/* A short head and body are also copied into the connection's output. */
 	size_t n = sizeof(struct request) + sizeof(struct buf) + f->memory->cap + head.n;
 	if (!in || body.n != f->body.n) n += body.n;

@@ -236,13 +236,27 @@ static void conn_go_on(struct conn *c)
 	if (e != ERR_NONE) conn_close(c, e);
 }
 
+/* True if the connection has a write that may wait beyond the pool's timeout. */
+static bool conn_holds_patient_write(const struct conn *c)
+{
+	const struct request *req = dest_write_extra_us(c->dest) > 0 ? c->head : NULL;
+	while (req && req->info->access != OP_WRITE) req = req->dest_next;
+	return req != NULL && c->dest->probe != c;
+}
+
 static void conn_on_connect_error(struct conn *c, enum err e)
 {
 	const bool has_more = dial_has_more(&c->dial);
 	conn_count(c, SERVER_connect_err, 1);
 	dial_on_failure(&c->dial, e);
-	if (has_more) conn_retry(c);
-	else conn_close(c, c->dial.error);
+	if (has_more) {
+		conn_retry(c);
+	} else if (e == ERR_CONNECT_TIMEOUT && conn_holds_patient_write(c)) {
+		conn_restart(c);
+		dest_on_timeouts(c->dest, 1);
+	} else {
+		conn_close(c, c->dial.error);
+	}
 }
 
 struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
@@ -390,6 +404,7 @@ void conn_retire(struct conn *c, uint64_t grace_us)
 	if (c->confirm) conn_confirm_on_trouble(c);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_QUARANTINE);
+	if (c->was_late) c->cursor = c->head; /* its writes wait no longer than reads now */
 	c->deadline_us = core_now(c->core) + grace_us;
 	LIST_INSERT_HEAD(&c->dest->quarantine, c, quarantine);
 	dest_on_conn_gone(c->dest, c);
@@ -411,6 +426,7 @@ static bool conn_move_queue(struct conn *c)
 	fresh->head = c->head;
 	fresh->tail = c->tail;
 	fresh->cursor = c->cursor;
+	fresh->was_late = c->was_late;
 	fresh->count = c->count;
 	fresh->unsent = c->unsent;
 	fresh->out = c->out;
@@ -1082,8 +1098,17 @@ static struct request **conn_release(struct conn *c, struct request **link, stru
 	return link;
 }
 
+/* True if `write_extra_ms` is over for the oldest request. */
+static bool conn_is_too_late(const struct conn *c, uint64_t now_us)
+{
+	return c->was_late && c->state != CONN_QUARANTINE && conn_is_late(c) &&
+	       c->head->deadline_us != 0 &&
+	       c->head->deadline_us + dest_write_extra_us(c->dest) <= now_us;
+}
+
 static void conn_expire(struct conn *c, uint64_t now_us)
 {
+	if (conn_is_too_late(c, now_us)) dest_give_up(c->dest, c);
 	if (c->state == CONN_CLOSED) return;
 	if (c->deadline_us && c->deadline_us <= now_us) {
 		if (c->state == CONN_RESOLVING) conn_go_on(c);
@@ -1094,12 +1119,18 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	/* A backlog puts the elements of a pop back, also if its reply comes too late. */
 	if (c->confirm && c->cursor && c->cursor->deadline_us && c->cursor->deadline_us <= now_us)
 		conn_confirm_on_trouble(c);
-	uint32_t expired = 0;
+	const bool is_patient = c->state != CONN_QUARANTINE && dest_write_extra_us(c->dest) > 0;
+	uint32_t expired = 0, late_writes = 0;
 	struct request **link = &c->head;
 	while (c->cursor && c->cursor->deadline_us <= now_us) {
 		struct request *req = c->cursor;
 		c->cursor = req->dest_next;
 		if (req->deadline_us == 0 || (req->flags & REQ_EXPIRED)) continue;
+		c->was_late |= is_patient;
+		if (is_patient && req->info->access == OP_WRITE) {
+			late_writes++;
+			continue;
+		}
 		req->flags |= REQ_EXPIRED;
 		c->core->conns.in_flight--;
 		expired++;
@@ -1112,11 +1143,12 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 		conn_count(c, SERVER_server_timedout, expired);
 		conn_count(c, SERVER_unresolved, expired);
 		metric_add(&c->core->servers.unresolved, expired);
-		if (c->state == CONN_READY) dest_on_timeouts(c->dest, expired);
 	}
+	if (expired + late_writes > 0 && c->state == CONN_READY)
+		dest_on_timeouts(c->dest, expired + late_writes);
 	/* Too few failed to mark the server down, and nobody asks it any more. */
 	struct request *oldest = c->head;
-	if (c->state == CONN_READY && oldest && (oldest->flags & REQ_EXPIRED) &&
+	if (c->state == CONN_READY && !is_patient && oldest && (oldest->flags & REQ_EXPIRED) &&
 	    oldest->deadline_us + CONN_OWED_US <= now_us) {
 		if (conn_must_wait(c)) conn_retire(c, CONN_OWED_US);
 		else conn_close(c, ERR_TIMEOUT);
@@ -1172,7 +1204,7 @@ bool conns_have_unheard(const struct core *core)
 {
 	const struct conn *c;
 	LIST_FOREACH (c, &core->conns.active, active)
-		for (const struct request *req = c->cursor; req; req = req->dest_next)
+		for (const struct request *req = c->head; req; req = req->dest_next)
 			if (req->unheard_bytes > 0 && !(req->flags & REQ_EXPIRED)) return true;
 	return false;
 }

@@ -45,6 +45,7 @@ struct conn {
 	bool dirty, is_active;
 	bool carried;		/* it has answered something in time */
 	bool stalled;		/* requests wait: it is not open yet, or its socket is full */
+	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
 	bool inspects_requests; /* it has `label_due_us` or `confirm`, or had */
 	uint8_t state;		/* enum conn_state; written by conn_set_state() */
 	uint8_t resp;		/* dialect it speaks: 2 or 3 */
@@ -114,6 +115,11 @@ void conn_flush(struct conn *c);
 void conn_close(struct conn *c, enum err e);
 /* Take no more requests; stay open until what is owed has come, or for `grace_us`. */
 void conn_retire(struct conn *c, uint64_t grace_us);
+/* Has the oldest request waited for longer than the pool's `timeout_ms`? */
+static inline bool conn_is_late(const struct conn *c)
+{
+	return c->head != c->cursor;
+}
 /* The server's name has these addresses now, and the first is in use. A connection to another one
  * takes no more requests; if it has sent none yet, it connects again. Answers no request. */
 void conn_follow_name(struct conn *c, const struct address_list *addresses);

@@ -287,6 +287,7 @@ static void dest_set_state(struct dest *d, enum dest_state state, const char *wh
 	if (d->state == state) return;
 	dest_leave_state(d);
 	d->state = (uint8_t)state;
+	d->takes_writes &= state == DEST_TKO;
 	const char *name = d->server->stats->name; /* that of a replica has its address */
 	switch (state) {
 	case DEST_READY:
@@ -301,8 +302,9 @@ static void dest_set_state(struct dest *d, enum dest_state state, const char *wh
 		d->answered_us = 0;
 		d->heard_up = false;
 		dest_begin_probes(d);
-		log_warn("server %s marked down: %s", name, why);
-		dest_retire_lanes(d);
+		log_warn("server %s marked down: %s%s", name, why,
+			 d->takes_writes ? "; writes still wait for it" : "");
+		if (!d->takes_writes) dest_retire_lanes(d);
 		break;
 	case DEST_FENCED:
 		metric_add(&d->core->servers.fenced, 1);
@@ -412,6 +414,7 @@ static void dest_count_failures(struct dest *d, enum err e, uint32_t requests)
 	const uint32_t in_row = dest_is_shared(d) ? of_all : d->failures;
 	if ((in_row < limit && !dest_failure_is_hard(d, e)) || !dest_may_go_down(d)) return;
 	dest_post_news(d, e);
+	d->takes_writes = e == ERR_TIMEOUT && dest_write_extra_us(d) > 0;
 	dest_set_state(d, DEST_TKO, err_text(e));
 }
 
@@ -423,6 +426,23 @@ void dest_on_failure(struct dest *d, enum err e)
 void dest_on_timeouts(struct dest *d, uint32_t count)
 {
 	dest_count_failures(d, ERR_TIMEOUT, count);
+}
+
+void dest_give_up(struct dest *d, struct conn *c)
+{
+	dest_ref(d); /* the last request may be what keeps it */
+	if (d->takes_writes)
+		log_warn("server %s is still silent: writes wait for it no longer",
+			 d->server->stats->name);
+	d->takes_writes = false;
+	/* A new connection must not overtake the old one, so the server has to pass a probe. */
+	if (d->state == DEST_READY && dest_may_go_down(d)) {
+		d->last_error = ERR_TIMEOUT;
+		dest_set_state(d, DEST_TKO, err_text(ERR_TIMEOUT));
+	}
+	dest_retire_lanes(d);
+	if (c->state < CONN_QUARANTINE) conn_retire(c, CONN_OWED_US);
+	dest_unref(d);
 }
 
 void dest_on_news(struct dest *d, enum err why)
@@ -658,13 +678,25 @@ static void dest_probe(struct dest *d)
 	conn_queue(d->probe, dest_probe_request(d, dest_on_probe_reply));
 }
 
+/* In a short break the requests that wait are the probe. */
+static void dest_await_late_lanes(struct dest *d)
+{
+	bool is_late = false;
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		is_late |=
+		    d->lanes[i] && (conn_is_late(d->lanes[i]) || d->lanes[i]->state != CONN_READY);
+	if (is_late) dest_schedule_probe(d, PROBE_AGAIN_MS);
+	else dest_set_state(d, DEST_READY, "no request is late any more");
+}
+
 static void dest_on_probe_timer(int fd, short what, void *owner)
 {
 	(void)fd;
 	(void)what;
 	struct dest *d = owner;
 	if (d->detour == DETOUR_DEPOSED) return;
-	if (d->state != DEST_READY) dest_probe(d);
+	if (d->takes_writes) dest_await_late_lanes(d);
+	else if (d->state != DEST_READY) dest_probe(d);
 	else dest_preconnect(d);
 }
 
@@ -812,6 +844,7 @@ static __attribute__((noinline)) void dest_refuse(struct dest *d, struct request
 /* False: the request goes to a connection of `d` after all. */
 static __attribute__((noinline)) bool dest_divert(struct dest *d, struct request *req)
 {
+	if (d->takes_writes && req->info->access == OP_WRITE) return false;
 	if (d->detour == DETOUR_DEPOSED) dest_fail(d, req, ERR_NO_PRIMARY);
 	else if (d->state != DEST_READY) dest_refuse(d, req);
 	else return false;

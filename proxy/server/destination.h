@@ -10,12 +10,14 @@
  *            what was sent on them may still be executed. READY -> FENCED when the server's label
  *            says that our topology is out of date (conn_redis.h). Requests fail at once. A
  *            newer topology or another label leads back to READY.
- * Names:     a server with a DNS name keeps its destination when the name gets another address. Its
- *            connections to the old address take no more requests: dest_follow_name().
- * Sharing:   with `tko: mcrouter` the workers count failures together (stats_server_fail()). A
- *            worker that marks a server down, or finds it up again, tells the others by way of the
- *            main thread: dest_on_news(). Each keeps its own state and sends its own probes, so
- *            requests read nothing that is shared.
+ * Breaks:    with `write_extra_ms`, timeouts lead to TKO as well, but the connections stay, and
+ * take writes. The server is back when they have caught up. If it stays silent for that time, the
+ * writes fail, and the connections go to quarantine: dest_give_up(). Names:     a server with a DNS
+ * name keeps its destination when the name gets another address. Its connections to the old address
+ * take no more requests: dest_follow_name(). Sharing:   with `tko: mcrouter` the workers count
+ * failures together (stats_server_fail()). A worker that marks a server down, or finds it up again,
+ * tells the others by way of the main thread: dest_on_news(). Each keeps its own state and sends
+ * its own probes, so requests read nothing that is shared.
  *
  * Threads:   its worker's own.
  * Ownership: views hold references; the last dest_unref() closes it. A request borrows a
@@ -65,6 +67,7 @@ struct dest {
 	uint8_t meta;	   /* enum dest_meta */
 	bool sees_replies; /* failures > 0, or mcrouter's results are counted */
 	bool heard_up;	   /* TKO: another worker has found it up, and has told the rest */
+	bool takes_writes; /* TKO: for a short break, see above */
 	enum err last_error;
 	uint32_t failures;   /* in a row */
 	uint32_t breaks;     /* connections that an error has ended, so far */
@@ -207,6 +210,13 @@ static inline void dest_on_success(struct dest *d, const struct request *req, st
 void dest_on_failure(struct dest *d, enum err e);
 /* So many requests of one connection have timed out at the same moment. */
 void dest_on_timeouts(struct dest *d, uint32_t count);
+/* How much longer than reads the writes to this server wait. */
+static inline uint64_t dest_write_extra_us(const struct dest *d)
+{
+	return d->server->spec->is_own_store ? 0 : d->pool->spec->write_extra_ms * UINT64_C(1000);
+}
+/* The oldest request of `c` has waited for that time, too. */
+void dest_give_up(struct dest *d, struct conn *c);
 /* A connection is lost, or the server is not the primary any more: look its name up again, or
  * search for its primary. */
 void dest_doubt_address(struct dest *d);

@@ -11,7 +11,10 @@
 
 /* As in Dynomite, a peer gets more time than its store, so that the peer's own error arrives. */
 enum { SITE_EXTRA_MS = 200, REMOTE_EXTRA_MS = 5000 };
-/* What may wait for one hung node, in each connection. */
+/* As in Dynomite, writes to a peer wait longer still, so that a short break loses none. */
+enum { WRITE_EXTRA_MS = 20000 };
+/* What may wait for one hung node, in each connection. So many writes of 128 bytes fill it. */
+enum { INFLIGHT_MAX = 262144 };
 #define UNHEARD_MAX "32m"
 #define SPOOL	    "/var/spool/dynomite"
 
@@ -63,6 +66,9 @@ static json_t *rack_json(const struct dynomite_file *f, const struct dynomite_ra
 	if (is_own && (rack->count == 1 || f->store_connections > connections))
 		connections = f->store_connections;
 	json_t *pool = pool_json(f, rack_servers(f, rack), extra_ms, connections);
+	if (!is_own || rack->count > 1)
+		json_object_set_new(pool, "write_extra_ms", json_integer(WRITE_EXTRA_MS));
+	json_object_set_new(pool, "inflight_max", json_integer(INFLIGHT_MAX));
 	json_object_set_new(pool, "distribution", json_string("dynomite"));
 	json_object_set_new(pool, "hash", json_string(hash_kind_name(f->hash)));
 	if (f->hash_tag[0] != '\0') json_object_set_new(pool, "hash_tag", json_string(f->hash_tag));
@@ -140,8 +146,11 @@ static void configure(struct config *c, const struct dynomite_file *f, const str
 	config_read_native(c, native, r);
 	/* Not through our own reader: Dynomite allows more in these names. */
 	for (uint32_t i = 0; r->error_count == 0 && i < racks.count; i++) {
-		c->topology->pools[i].rack = xstrdup(racks.items[i].nodes[0]->rack);
-		c->topology->pools[i].site = xstrdup(racks.items[i].nodes[0]->site);
+		struct pool_spec *pool = &c->topology->pools[i];
+		pool->rack = xstrdup(racks.items[i].nodes[0]->rack);
+		pool->site = xstrdup(racks.items[i].nodes[0]->site);
+		for (uint32_t k = 0; k < pool->server_count; k++)
+			pool->servers[k].is_own_store = racks.items[i].nodes[k] == f->nodes;
 	}
 	if (r->error_count == 0 && f->tls.is_key_shared) encrypt_links(c, f, &racks);
 	if (r->error_count == 0 && racks.count > 1)

@@ -108,6 +108,10 @@ void pool_check_replication(const struct pool_spec *p, const struct node *at, st
 	}
 	check_addresses(p, at, r);
 	check_sentinels(p, at, r);
+	if (p->write_extra_ms > 0 && pool_is_replicated(p))
+		REFUSE("write_extra_ms",
+		       ": 'write_extra_ms' does not go with replicas, where writes "
+		       "wait for the next primary");
 	for (uint32_t i = 0; i < p->server_count; i++)
 		if (p->servers[i].ring_name != NULL) check_server(p, &p->servers[i], at, r);
 	if (p->write_copies_min > pool_write_copies(p))

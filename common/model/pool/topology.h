@@ -69,6 +69,9 @@ struct server_spec {
 	bool ejected;	 /* ejected ...                              */
 	bool held;	 /* ... but no other server has its keys yet */
 	bool is_plain;	 /* no TLS, whatever its pool says; only an importer sets this */
+	/* The store of this node: the pool's `write_extra_ms` is only for its other servers. Only
+	 * an importer sets this. */
+	bool is_own_store;
 	/* Its own `auth`, in place of the pool's: credentials.h. NULL: not set. */
 	char *auth_user, *auth_password, *auth_password_file, *auth_password_env;
 };

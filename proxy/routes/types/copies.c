@@ -150,7 +150,8 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	struct frame *frame = &r->votes.answers[i].frame;
 	*frame = (struct frame){ .next = req->top, .reply = on_copy, .owner = f };
 	req->top = frame;
-	req->patience = PATIENCE_NONE; /* the other copies answer for this one */
+	if (!req->in) req->in = f->memory; /* connections share a long head, and do not copy it */
+	req->patience = PATIENCE_NONE;	   /* the other copies answer for this one */
 	r->open++;
 	request_trace(req, "ask_copy", "copy %u for %p", i, (const void *)f->parent);
 	/* A SpoolRoute keeps each write that its copy misses, also when the client hears of that.

@@ -202,7 +202,8 @@ def test_another_rack_hangs(world, protocol, level):
 @cases(("redis", QUORUM))
 def test_two_racks_hang(world, protocol, level):
     cluster = started(world, [1, 1, 1], protocol, level,
-                      timeout_ms=60_000 if level == ONE else SHORT_MS)
+                      timeout_ms=60_000 if level == ONE else SHORT_MS,
+                      argv=["--write-extra-ms", str(SHORT_MS)])
     own, c = cluster.nodes[0], Client(cluster)
     wait_for(lambda: c.set(b"k", b"0") is True, 20, "a first write")
     for node in cluster.nodes[1:]:
@@ -373,7 +374,7 @@ def test_each_site_needs_only_its_majority(world):
 def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
     cluster = started(world, [1, 1, 1], protocol, level)
     own, stopped, third = cluster.nodes
-    c, count = Client(cluster), 30_000
+    c, count = Client(cluster), 60_000
     fill(cluster, [b"first"])
     stopped.proxy.pause()
     before = most = own.proxy.rss()
@@ -381,7 +382,8 @@ def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
         assert c.set_all([b"k%d" % i for i in range(at, at + 200)], b"v" * 1024) == 200
         most = max(most, own.proxy.rss())
     print(f"{protocol} {level}: the proxy grew by {(most - before) >> 20} MiB")
-    assert most - before < 48 << 20  # the limit is 32 MiB
+    assert most - before < 160 << 20  # 32 MiB of writes, and what the proxy keeps for each
+    assert own.count("missed_writes") > 0
     stopped.proxy.resume()
     wait_for(lambda: key_count(cluster, own) == key_count(cluster, third) == count + 1, 20, "keys")
     wait_for(lambda: key_count(cluster, stopped) + own.count("missed_writes") == count + 1, 20,
