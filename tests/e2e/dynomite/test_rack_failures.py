@@ -148,6 +148,8 @@ def test_memcached_keeps_a_missed_write_as_a_delete(world):
     c = Client(cluster)
     assert c.set_all([*keys, b"untouched"], b"1") == 5
     wait_in(cluster, [other], b"untouched", b"1")
+    # A write counts as missed until its reply is back.
+    wait_for(lambda: cluster.nodes[0].proxy.metric("twinring_server_out_queue") == 0, 10, "replies")
     other.proxy.kill()
     assert c.set(b"set", b"2") is True and c.incr(b"incr") == 2
     assert c.raw.mc(b"delete delete\r\n") == b"DELETED\r\n"
