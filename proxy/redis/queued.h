@@ -18,6 +18,7 @@ struct transaction {
 	bool spoiled;	       /* a command was refused: nothing of it may run */
 	bool for_all;	       /* a command is for all servers of the pool     */
 	bool splits;	       /* a command is MSET or its like, with several keys */
+	bool announces;	       /* a command is a push or its like: late_parts.h */
 	bool has_forms;	       /* a command is not QUEUED_PLAIN: queued_forms.h */
 	struct scratch edited; /* at EXEC: the commands in these forms; or empty */
 	struct scratch spread; /* at EXEC: see client_spread_transaction(); or empty */

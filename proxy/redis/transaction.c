@@ -7,9 +7,11 @@
 #include "proxy/redis/results.h"
 #include "proxy/redis/watch.h"
 #include "proxy/redis/watched_exec.h"
+#include "proxy/routes/late_parts.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/moving/dual_redis.h"
 #include "proxy/routes/multi.h"
+#include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
 #include "proxy/stats/scripts.h"
 
@@ -50,6 +52,7 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 		t->for_all |= queued_needs_one_server(cmd->info);
 		t->has_forms |= queued_form_of(entry, cmd->info) != QUEUED_PLAIN;
 		t->splits |= cmd->info->route == OP_SPLIT && cmd->key_count > 1;
+		t->announces |= late_parts_announces(cmd->info);
 		t->commands++;
 		t->keys += cmd->key_count;
 		if (!t->spoiled) transaction_add_text(t, cmd->head);
@@ -121,6 +124,8 @@ static void run(struct client_conn *c, const struct route *entry, const struct c
 	req->bottom.reply = on_result;
 	transaction_expect_results(req, entry, t);
 	request_keep_key(req);
+	/* It may be split only after the hand-over, when later requests would be under way. */
+	if (parts && t->announces && entry->pool->in_transition) client_hold(req);
 	multi_send(core, entry, req, &cmd);
 	scratch_fini(&for_server);
 }

@@ -4,6 +4,7 @@
 #include "proxy/redis/queued.h"
 #include "proxy/redis/results.h"
 #include "proxy/redis/watch.h"
+#include "proxy/routes/late_parts.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/replies.h"
@@ -11,6 +12,7 @@
 struct exec_part {
 	const struct route *leaf;
 	bool watched, asked, sent;
+	bool is_late;  /* late_parts.h */
 	bool on_spare; /* the spare lane watches its keys now, and runs it */
 	uint32_t commands;
 	struct scratch text;  /* MULTI, the commands, EXEC             */
@@ -134,18 +136,20 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 	if (!over) exec_go_on(x);
 }
 
-/* First the servers that only watch, then those that watch and run, then the others. */
+/* First the servers that only watch, then those that watch and run, then the others. Among
+ * equals, the late parts come last. */
 static bool exec_choose(struct guarded_exec *x)
 {
-	int least = 3;
+	enum { NO_RANK = 6 };
+	int least = NO_RANK;
 	for (uint32_t i = 0; i < x->part_count; i++) {
 		const struct exec_part *p = &x->parts[i];
-		int rank = !p->watched ? 2 : p->commands > 0;
+		int rank = 2 * (!p->watched ? 2 : p->commands > 0) + p->is_late;
 		if (p->sent || rank >= least) continue;
 		least = rank;
 		x->now = i;
 	}
-	return least < 3;
+	return least < NO_RANK;
 }
 
 /* Whose connection watches the keys of this part. */
@@ -310,6 +314,7 @@ static const char *exec_assign(struct guarded_exec *x, const struct route *entry
 		}
 		uint32_t part = exec_find_part(x, leaf);
 		x->parts[part].commands++;
+		x->parts[part].is_late |= late_parts_announces(cmd.info);
 		all_put_command(entry->pool, cmd.info, cmd.head, &x->parts[part].text);
 		x->part_of = xreallocarray(x->part_of, x->command_count + 1, sizeof(uint32_t));
 		x->part_of[x->command_count++] = part;

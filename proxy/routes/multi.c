@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/core/trace.h"
+#include "proxy/routes/late_parts.h"
 #include "proxy/routes/multi_all.h"
 
 enum { PARTS_MAX = 65535 };
@@ -24,6 +25,8 @@ struct multi {
 	uint32_t key_count, part_count, pending, hits;
 	enum err err; /* of a part; or none */
 	bool was_down;
+	uint32_t late_count;	   /* parts that are not sent yet: late_parts.h */
+	struct scratch *late_text; /* [part_count], empty for the others; or NULL */
 	struct merge_part *parts;
 	struct multi_hold *holds;
 	uint32_t *ends; /* of each key's value in its part's reply, grouped by part */
@@ -274,6 +277,8 @@ static void multi_keep_name(struct multi *m, uint32_t i, const char *server)
 	m->parts[i].server = kept.p;
 }
 
+static void multi_send_late(struct multi *m);
+
 static void multi_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct multi_hold *hold = f->owner;
@@ -301,6 +306,7 @@ static void multi_on_answer(struct frame *f, struct request *req, const struct a
 	m->parent->waited_us = req->waited_us;
 	request_drop(core, req);
 	if (last) multi_finish(m, i, buf, a->server);
+	else if (m->pending == m->late_count) multi_send_late(m);
 }
 
 /* --- the way down -------------------------------------------------------------------------- */
@@ -350,23 +356,76 @@ static struct request *multi_child(struct multi *m, uint32_t part)
 	return child;
 }
 
+/* The late parts go by the newest snapshot. In an older one they would keep a ring change waiting,
+ * for which they may have to wait themselves. */
+static __attribute__((noinline)) void multi_send_late(struct multi *m)
+{
+	struct core *core = m->core;
+	struct request *parent = m->parent;
+	struct snapshot_view *old = parent->view;
+	const struct route *root = view_pool_root(core->view, parent->pool->spec->name);
+	enum err err = m->err == ERR_SHUTDOWN ? ERR_SHUTDOWN : ERR_NONE;
+	if (!root || root->pool->codec != parent->pool->codec) err = ERR_NO_POOL;
+	if (!err) request_enter_view(parent, root->pool, core->view);
+	for (uint32_t p = 0; p < m->part_count; p++) {
+		if (m->late_text[p].n == 0) continue;
+		struct request *child = multi_child(m, p);
+		struct parser parser;
+		struct command cmd;
+		child->head = scratch_slice(&m->late_text[p]);
+		child->key_count = m->parts[p].ends.count;
+		child->ends = &m->parts[p].ends;
+		const bool is_allowed = multi_read_again(child, child->head, &parser, &cmd);
+		child->key = cmd.key;
+		if (!err && is_allowed) multi_send(core, root, child, &cmd);
+		else request_fail_later(core, child, err ? err : ERR_INVALID, NULL);
+		parser_fini(&parser);
+		scratch_fini(&m->late_text[p]);
+	}
+	free(m->late_text);
+	m->late_text = NULL;
+	m->late_count = 0;
+	if (!err) view_unref(old);
+}
+
+/* Keep the late parts of a client's transaction back, and the client's next request with them. */
+static __attribute__((noinline)) void multi_keep_late(struct multi *m, struct multi_scratch *s,
+						      const struct command *cmd)
+{
+	bool *late = xcalloc(m->part_count, sizeof(*late));
+	m->late_count = late_parts_find(m->parent, cmd, s->part_of, s->leaves, m->part_count, late);
+	if (m->late_count > 0) {
+		m->late_text = xcalloc(m->part_count, sizeof(*m->late_text));
+		m->core->routes.hold_client(m->parent);
+	}
+	for (uint32_t p = 0; m->late_count > 0 && p < m->part_count; p++)
+		if (late[p])
+			m->parent->pool->codec->encode_part(cmd, s->index + s->starts[p],
+							    s->starts[p + 1] - s->starts[p],
+							    &m->late_text[p]);
+	free(late);
+}
+
 static void multi_split(struct core *core, struct multi_scratch *s, struct request *req,
 			const struct command *cmd, uint32_t parts)
 {
 	multi_group(s, cmd->key_count, parts);
 	struct multi *m = multi_new(core, req, cmd->key_count, parts);
 	memcpy(m->part_of, s->part_of, cmd->key_count * sizeof(*m->part_of));
+	if (req->cmd && req->info == &resp_command_at(RESP_TRANSACTION_PARTS)->op)
+		multi_keep_late(m, s, cmd);
 	for (uint32_t p = 0; p < parts; p++) {
-		struct request *child = multi_child(m, p);
 		const uint32_t *index = s->index + s->starts[p];
 		uint32_t count = s->starts[p + 1] - s->starts[p];
+		m->parts[p].ends =
+		    (struct value_ends){ .at = m->ends + s->starts[p], .count = count };
+		if (m->late_text && m->late_text[p].n > 0) continue;
+		struct request *child = multi_child(m, p);
 		scratch_clear(&core->text);
 		req->pool->codec->encode_part(cmd, index, count, &core->text);
 		child->head = scratch_slice(&core->text);
 		child->key = command_key(cmd, index[0]);
 		child->key_count = count;
-		m->parts[p].ends =
-		    (struct value_ends){ .at = m->ends + s->starts[p], .count = count };
 		child->ends = &m->parts[p].ends;
 		route_send(s->leaves[p], child);
 	}

@@ -2,7 +2,8 @@
  *
  * There is one part for each server, not for each key. A request whose keys all live on one server
  * is not split. The parts are requests of their own. When the last is answered, the codec merges
- * the replies, and the client's request is answered.
+ * the replies, and the client's request is answered. All parts leave at once, except the late
+ * parts of a transaction (late_parts.h).
  *
  * Threads:   the worker's own.
  * Ownership: the parts hold the client's request until the last of them is answered.

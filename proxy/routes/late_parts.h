@@ -1,0 +1,24 @@
+/* late_parts.h - says which parts of a transaction wait until the other servers have run theirs.
+ *
+ * A job queue writes a job's data and pushes its name in one transaction. If the two keys are on
+ * different servers, a waiting worker could take the name before the data exists. So a part that
+ * gives other clients something to take or to hear is late.
+ *
+ * Threads:   any.
+ */
+#ifndef TWINRING_PROXY_ROUTES_LATE_PARTS_H
+#define TWINRING_PROXY_ROUTES_LATE_PARTS_H
+
+#include "proxy/core/route.h"
+
+/* True for a push, XADD, ZADD, PUBLISH and their like. `info` is a Redis command. */
+bool late_parts_announces(const struct op_info *info);
+
+/* `cmd` is RESP_TRANSACTION_PARTS, and was read for `req`. Its command i belongs to part
+ * part_of[i], and part p goes to leaves[p]. Sets late_out[p] for each of the `part_count` parts.
+ * Returns how many are late: 0 if none has another one to wait for. */
+uint32_t late_parts_find(const struct request *req, const struct command *cmd,
+			 const uint16_t *part_of, const struct route *const *leaves,
+			 uint32_t part_count, bool *late_out);
+
+#endif
