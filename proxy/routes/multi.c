@@ -215,17 +215,21 @@ static bool part_has_not_run(const struct merge_part *part)
 	return answer_says_try_again(part->err, part->reply);
 }
 
-/* With replicas, -TRYAGAIN promises that no part of the request has run. If one may have, the parts
- * that were refused say so instead. */
+/* With replicas, and for one command while keys move, -TRYAGAIN promises that no part of the
+ * request has run. If one may have, the parts that were refused say so instead. */
 static __attribute__((noinline)) void multi_tell_partial_run(struct multi *m)
 {
-	bool has_replicas = m->parent->pool->has_replicas, may_have_run = false;
+	const struct request *parent = m->parent;
+	bool is_promised = parent->pool->has_replicas, may_have_run = false;
+	is_promised |= parent->pool->in_transition && parent->info->route == OP_SPLIT &&
+		       parent->pool->codec->protocol == PROTOCOL_REDIS &&
+		       parent->info->id != RESP_TRANSACTION_PARTS;
 	for (uint32_t i = 0; i < m->part_count; i++) {
 		const enum err e = m->parts[i].err;
-		has_replicas |= err_is_not_run(e) || err_is_unconfirmed(e); /* behind a route */
+		is_promised |= err_is_not_run(e) || err_is_unconfirmed(e); /* behind a route */
 		may_have_run |= !part_has_not_run(&m->parts[i]);
 	}
-	if (!has_replicas || !may_have_run || m->parent->info->id == RESP_WATCH) return;
+	if (!is_promised || !may_have_run || parent->info->id == RESP_WATCH) return;
 	for (uint32_t i = 0; i < m->part_count; i++) {
 		if (part_has_not_run(&m->parts[i])) m->parts[i].err = ERR_UNCONFIRMED_PART;
 		if (err_is_unconfirmed(m->parts[i].err)) m->err = m->parts[i].err;
@@ -243,7 +247,8 @@ static void multi_finish(struct multi *m, uint32_t last, struct buf *last_buf, c
 		return;
 	}
 	const struct server_pool *pool = parent->pool;
-	if ((m->err || pool->has_replicas) && parent->info->access != OP_READ)
+	if ((m->err || pool->has_replicas || pool->in_transition) &&
+	    parent->info->access != OP_READ)
 		multi_tell_partial_run(m);
 	struct multi_sink sink = { .base = { .emit = multi_emit, .short_max = BUF_REF_MIN - 1 },
 				   .multi = m,

@@ -1,5 +1,7 @@
 """Both rings have all keys on one server, but half of the slices have changed hands already."""
 
+import os
+
 import pytest
 
 from harness.proxy import pool
@@ -60,3 +62,36 @@ def test_a_split_transaction_runs_no_command_without_its_second_key(world):
     walk.to("dual")
     assert client.resp_raw() == b"*101\r\n" + b":1\r\n" * 100 + b":0\r\n"
     assert client.resp("MGET", "{t}a", "{t}b") == b"*2\r\n$-1\r\n$3\r\nold\r\n"
+
+
+def test_a_waiting_transaction_outlasts_the_hand_over_of_the_keys_of_its_del(world):
+    servers = world.redis(4)
+    old, new = (pool("redis", half, timeout_ms=20000, hash_tag="{}", transactions="per_server")
+                for half in (servers[:2], servers[2:]))
+    proxy = world.proxy({"p": old}, threads=1)
+    client = world.add(proxy.raw(timeout=30))
+    assert client.resp("MSET", "{t}a", 1, "{t}b", 2) == b"+OK\r\n"
+    walk = Walk([proxy], old, new, servers, [], storage=True, hold_park_ms=20000).to("prepare")
+    walk.slices = ["hold"] + ["prepare"] * 15
+    walk.to("hold")
+    for words in [("MULTI",), *(("INCR", i) for i in range(100)), ("DEL", "{t}a", "{t}b")]:
+        client.resp(*words)
+    client.send(command("EXEC"))
+    with proxy.raw() as other:
+        assert other.resp("EXISTS", "{t}a", "{t}b") == b":2\r\n"
+    walk.slices = None
+    walk.to("dual")
+    assert client.resp_raw() == b"*101\r\n" + b":1\r\n" * 100 + b":2\r\n"
+
+
+def test_a_write_that_has_run_in_part_does_not_say_try_again(world):
+    servers = world.redis(2)
+    old, new = (pool("redis", [s.text], timeout_ms=20000) for s in servers)
+    proxy = world.proxy({"p": old}, threads=1)
+    client = world.add(proxy.raw(timeout=30))
+    assert servers[0].call("SET", "large", os.urandom(3_000_000)) == b"+OK\r\n"
+    assert servers[1].call("CONFIG", "SET", "proto-max-bulk-len", "1mb") == b"+OK\r\n"
+    Walk([proxy], old, new, servers, [], storage=True).to("prepare").to("hold").to("dual")
+    assert client.resp("SET", "large", "new").startswith(b"-TRYAGAIN")
+    assert client.resp("MSET", "small", "new", "large", "new").startswith(b"-UNCONFIRMED")
+    assert client.resp("GET", "small") == b"$3\r\nnew\r\n"
