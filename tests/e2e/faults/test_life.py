@@ -163,6 +163,7 @@ class Scene:
                   *([self.edit_tree] if self.plane else [])], "sound")
         if not self.is_ending and self.random.random() < 0.5:
             wait_for(lambda: self.life.has_ended() or self.serves(), 20, "the proxy to serve")
+            self.life.assert_no_crash()
             assert not self.life.has_ended()
         self.life.end(signal.SIGTERM, [0, 1] if "upgrade" in self.life.done else [0])
         replies = [int(n) for c in self.counters for n in re.findall(rb":(\d+)\r\n", received(c))]

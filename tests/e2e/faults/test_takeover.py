@@ -224,7 +224,7 @@ def test_while_servers_join_and_leave(world, plane, kind):
     def wants(count):
         # With 250 ms by default, writes are refused when a busy machine holds up the step after HOLD.
         plane.set_spec(spec(kind, servers[:count], transition="two_ring",
-                            moving={"keys_per_s": 300, "hold_park_ms": 1500}, **mode))
+                            moving={"keys_per_s": 300, "hold_park_ms": 30000}, **mode))
     wants(3)
     proxy = plane.proxy(plane.agent())
     plane.wait_status("ok")

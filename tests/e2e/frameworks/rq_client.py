@@ -21,7 +21,13 @@ def result(job):
 
 
 assert result(queue.enqueue(add, 1, 2)) == ("finished", 3)
-assert result(queue.enqueue(add, 3, 4, depends_on=queue.enqueue(add, 1, 2))) == ("finished", 7)
+# The first job waits: if it began just now, EXEC could fail at one of its servers.
+first = queue.create_job(add, (1, 2))
+first.save()
+second = queue.enqueue(add, 3, 4, depends_on=first)
+assert second.get_status() == "deferred"
+queue.enqueue_job(first)
+assert result(second) == ("finished", 7)
 assert result(queue.enqueue_in(timedelta(seconds=1), add, 5, 6)) == ("finished", 11)
 assert result(queue.enqueue(fail, retry=Retry(max=1))) == ("failed", None)
 assert (queue.count, len(queue.failed_job_registry), len(queue.finished_job_registry)) == (0, 1, 4)

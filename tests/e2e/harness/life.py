@@ -74,6 +74,11 @@ class Life:
             return None
         return s
 
+    def assert_no_crash(self):
+        reports = [r.read_text(errors="replace") for r in self.folder.glob("report.*")]
+        assert not reports, reports[0]
+        assert "crash by" not in self.log(), "the log has a crash by a signal"
+
     def end(self, number, good_statuses):
         """Sends the signal until all processes have ended, and judges how they did."""
         asked = set()
@@ -84,9 +89,7 @@ class Life:
                 self.signal(number)
             return self.has_ended()
         wait_for(ended, 20, "all processes to end")
-        reports = [r.read_text(errors="replace") for r in self.folder.glob("report.*")]
-        assert not reports, reports[0]
-        assert "crash by" not in self.log(), "the log has a crash by a signal"
+        self.assert_no_crash()
         # A process that has no signal handler yet has nothing to finish.
         assert set(self.statuses) <= {*good_statuses, -signal.SIGTERM, -signal.SIGINT}
 

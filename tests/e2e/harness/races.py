@@ -155,7 +155,7 @@ def target_first(world, **kw):
         return data
     d.gate(0, OLD).up.mutate = without_unlink
     d.p.send(d.get_text(K))  # restored at the new owner; the proxy dies before it tells the old one
-    time.sleep(scaled(0.2))
+    wait_for(lambda: d.new.resp("EXISTS", K) == b":1\r\n", 10, "the key at the new owner")
     d.proxies[0].kill()
     assert d.set(d.q, K, b"v2")
     for phase in ("hold", "hold-r"):

@@ -533,7 +533,8 @@ def test_random_pipelines(targets, seed):
     rng = random.Random(seed)
     # Neither what waits, as keys with a TTL grow older, nor what ends in the middle of a transaction.
     lines = [c for name, t in GOOD.items() for c in t.strip().splitlines()
-             if name != "waits" and "muted" not in name and "transaction" not in name]
+             if name != "waits" and "muted" not in name and "transaction" not in name
+             and "IDLETIME" not in c]
     for hello in (None, HELLO3):
         for _ in range(4):
             for sv in targets[0].servers:

@@ -65,6 +65,8 @@ def not_long(name, form):
     form = list(form)
     if name in WAITS:
         form[WAITS[name]] = b"0.01"
+    if name in ("sort", "sort_ro") and b"zset" in b"".join(form[1:2]):  # it would become a skip list
+        form[1] = form[1].replace(b"zset", b"list")
     if name == "wait":  # for replicas
         form[-1] = b"10"
     if name == "client|reply":  # without replies nothing could be compared

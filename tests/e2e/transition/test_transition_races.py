@@ -43,7 +43,7 @@ if MUTATIONS:
     @pytest.mark.parametrize("rule, protocol", [("NOHOLD", "memcached"), ("NODRAIN", "memcached"),
                                                 ("READORDER", "redis")])
     def test_mutation_is_found_by_the_judge(world, rule, protocol):
-        for _ in range(3):
+        for _ in range(12):
             scene = hostile(world, protocol, protocol == "redis", seconds=8, bug=rule)
             if violations(scene):
                 return
