@@ -854,6 +854,15 @@ void pubsub_close(struct worker *w)
 
 /* --- publishing ---------------------------------------------------------------------------- */
 
+/* Proxies that are a step behind or ahead subscribe to the servers of both rings. But an abort
+ * before the first DUAL waits for no proxy: some leave the new servers while others are still in
+ * HOLD. A transition gets its first mark with the first DUAL. */
+static bool publishes_at_new_ring(const struct transition_rules *rules)
+{
+	const bool has_mark = rules->mark != NULL && rules->mark[0] != 0;
+	return phase_is_forward(rules->phases[0]) && (rules->phases[0] != PHASE_HOLD || has_mark);
+}
+
 /* Every server would do. The same one for all messages of a channel, while it is up. */
 static struct dest *choose_server(const struct snapshot_view *v, const struct server_pool *pool,
 				  struct slice channel)
@@ -861,8 +870,7 @@ static struct dest *choose_server(const struct snapshot_view *v, const struct se
 	const struct transition *t = pool->spec->transition;
 	struct dest *best = NULL;
 	uint64_t most = 0;
-	/* Proxies that are a step behind or ahead subscribe to the servers of both rings. */
-	if (pool->next && phase_is_forward(t->rules.phases[0])) pool = pool->next;
+	if (pool->next && publishes_at_new_ring(&t->rules)) pool = pool->next;
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
 		struct dest *d = v->dests[pool->dest_base + i];
 		const char *name = pool->servers[i].spec->ring_name;
