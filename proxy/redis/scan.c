@@ -14,23 +14,56 @@
  * get a key twice, but miss none that was there all the time. While keys are moving a key may go
  * from a server that is still to come to one that is done, so there are two rounds. */
 
-enum { SCAN_DIGEST_BITS = 10 };
+/* The first three parts make the position. Cursors stay below 10^14, so that they are exact when
+ * Lua or PHP print them, and the digest gets the bits that the position leaves:
+ *
+ *   size << SIZE_SHIFT   +   position << digest_bits(size)   +   the low bits of the digest
+ *
+ * The position of the last size has no limit. Size 0 is not used: it has the cursors of release
+ * 0.2.0, whose digest is too short to trust. They begin a scan anew. */
+enum { SIZE_SHIFT = 43, SIZE_LAST = 10, DIGEST_BITS_MIN = 10, DIGEST_BITS_STEP = 2 };
+enum { OLD_DIGEST_MASK = (1 << 10) - 1 }; /* where release 0.2.0 has its digest */
 
 struct scan {
 	struct request_state base;
 	uint64_t cursor; /* the server's */
 	uint32_t server, server_count;
 	uint32_t round, rounds;
-	uint32_t digest; /* never 0 */
+	uint64_t digest;
 };
 
-static uint32_t scan_digest(const struct server_pool *pool, const struct scan_leaves *l)
+static uint64_t digest_bits(uint64_t size)
+{
+	return DIGEST_BITS_MIN + (SIZE_LAST - size) * DIGEST_BITS_STEP;
+}
+
+static uint64_t cursor_of(uint64_t position, uint64_t digest)
+{
+	uint64_t size = 1;
+	while (size < SIZE_LAST && position >> (SIZE_SHIFT - digest_bits(size)) != 0) size++;
+	const uint64_t bits = digest_bits(size);
+	return (size << SIZE_SHIFT) + (position << bits) + (digest & ((UINT64_C(1) << bits) - 1));
+}
+
+/* 0, the beginning, if the cursor was not made with this digest. */
+static uint64_t position_of(uint64_t cursor, uint64_t digest)
+{
+	const uint64_t size = cursor >> SIZE_SHIFT < SIZE_LAST ? cursor >> SIZE_SHIFT : SIZE_LAST;
+	const uint64_t position = (cursor - (size << SIZE_SHIFT)) >> digest_bits(size);
+	return cursor_of(position, digest) == cursor ? position : 0;
+}
+
+static uint64_t scan_digest(const struct server_pool *pool, const struct scan_leaves *l)
 {
 	const struct transition *t = pool->spec->transition;
-	uint64_t moving = t ? 1 + phase_is_forward(t->rules.phases[0]) : 0;
-	uint64_t digest =
+	const uint64_t moving = t ? 1 + phase_is_forward(t->rules.phases[0]) : 0;
+	const uint64_t ring =
 	    XXH3_64bits_withSeed(pool->ring_label, strlen(pool->ring_label), l->digest + moving);
-	return 1 + (uint32_t)(digest % ((1u << SCAN_DIGEST_BITS) - 1));
+	/* Two rounds find a key that moves twice. In a second change it could move more often. */
+	const uint64_t digest = XXH3_64bits_withSeed("", 0, ring + pool->spec->ring_epoch);
+	/* A proxy of release 0.2.0 must not take our cursor for its own. */
+	const uint64_t old_digest = 1 + ring % OLD_DIGEST_MASK;
+	return (digest & OLD_DIGEST_MASK) == old_digest ? digest ^ 1 : digest;
 }
 
 /* Where to go on; NULL: there is no server. */
@@ -43,28 +76,34 @@ static const struct route *scan_find(const struct snapshot_view *view, const str
 	*s = (struct scan){ .server_count = l.count,
 			    .rounds = 1 + entry->pool->in_transition,
 			    .digest = scan_digest(entry->pool, &l) };
-	if ((cursor & ((1u << SCAN_DIGEST_BITS) - 1)) == s->digest) {
-		cursor >>= SCAN_DIGEST_BITS;
-		s->round = (uint32_t)(cursor % s->rounds);
-		cursor /= s->rounds;
-		s->server = (uint32_t)(cursor % l.count);
-		s->cursor = cursor / l.count;
-	}
+	const uint64_t position = position_of(cursor, s->digest);
+	s->round = (uint32_t)(position % s->rounds);
+	s->server = (uint32_t)(position / s->rounds % l.count);
+	s->cursor = position / s->rounds / l.count;
 	l.at = s->server;
 	l.count = 0;
 	entry->type->each(entry, scan_leaf, &l);
 	return l.wanted;
 }
 
+/* A request that waits for the next primary keeps its view. That primary then reads the cursor of
+ * the one before it, and skips keys. */
+static bool scan_may_have_skipped(const struct request *req)
+{
+	return req->pool->has_replicas && req->view != req->view->core->view;
+}
+
 /* The client's next cursor; 0: all was told. */
-static uint64_t scan_next(struct scan *s)
+static uint64_t scan_next(struct scan *s, const struct request *req)
 {
 	if (s->cursor == 0 && ++s->server == s->server_count) {
 		s->server = 0;
-		if (++s->round == s->rounds) return 0;
+		/* No further step will check the digest. */
+		if (++s->round == s->rounds)
+			return scan_may_have_skipped(req) ? cursor_of(0, s->digest) : 0;
 	}
-	uint64_t cursor = (s->cursor * s->server_count + s->server) * s->rounds + s->round;
-	return cursor << SCAN_DIGEST_BITS | s->digest;
+	return cursor_of((s->cursor * s->server_count + s->server) * s->rounds + s->round,
+			 s->digest);
 }
 
 /* What a server has answered. False: it is no such reply. */
@@ -97,17 +136,17 @@ void scan_put_keys(struct slice keys, size_t prefix_bytes, struct scratch *out)
 }
 
 /* The server's reply with our cursor, and without our own keys. False: it is no such reply. */
-static bool scan_put_reply(struct scan *s, struct slice reply, size_t prefix_bytes,
+static bool scan_put_reply(struct scan *s, struct slice reply, const struct request *req,
 			   struct scratch *out)
 {
 	struct scratch digits = { 0 };
 	struct slice keys;
 	uint64_t count;
 	if (!scan_read(reply, &s->cursor, &keys, &count)) return false;
-	scratch_put_u64(&digits, scan_next(s));
+	scratch_put_u64(&digits, scan_next(s, req));
 	resp_put_head(out, '*', 2);
 	resp_put_bulk(out, scratch_slice(&digits));
-	scan_put_keys(keys, prefix_bytes, out);
+	scan_put_keys(keys, req->prefix_bytes, out);
 	scratch_fini(&digits);
 	return true;
 }
@@ -120,7 +159,7 @@ static void scan_on_answer(struct frame *f, struct request *req, const struct an
 	struct answer told = *a;
 	scratch_clear(&core->text);
 	if (!a->err && a->kind != REPLY_ERROR) {
-		bool good = scan_put_reply(s, a->bytes, req->prefix_bytes, &core->text);
+		bool good = scan_put_reply(s, a->bytes, req, &core->text);
 		told = (struct answer){ .bytes = scratch_slice(&core->text),
 					.kind = REPLY_HIT,
 					.err = good ? ERR_NONE : ERR_DESYNC };
@@ -178,7 +217,7 @@ bool scan_put_queued_result(const struct request *exec, struct slice result, str
 {
 	struct scan s;
 	return scan_find(exec->view, exec->pool->root, 0, &s) &&
-	       scan_put_reply(&s, result, exec->prefix_bytes, out);
+	       scan_put_reply(&s, result, exec, out);
 }
 
 void answer_scan(struct client_conn *c, const struct route *entry, const struct command *cmd)

@@ -66,6 +66,26 @@ def quick(world, pools):
 
 # --- promoted_by: other ------------------------------------------------------------------------
 
+
+def test_a_scan_whose_last_step_waits_for_the_next_primary_begins_anew(world):
+    a, b = copies(world, 2)
+    proxy = start(world, [a, b], promoted_by="other", timeout_ms=int(env.scaled(30000)))
+    keys = {b"key%d" % i for i in range(200)}
+    with proxy.raw(timeout=env.scaled(30)) as c:
+        c.resp_all([("SET", key, 1) for key in keys])
+        cursor, seen = decode(c.resp("SCAN", 0, "COUNT", 100))
+        wait_for(lambda: b.call("DBSIZE") == b":200\r\n", 10, "the replica")
+        a.kill()
+        wait_searched(b)
+        c.send(command("SCAN", cursor, "COUNT", 1000))
+        wait_searched(b)
+        promote(b)
+        cursor, page = decode(c.resp_raw())
+        if cursor != b"0":
+            cursor, page = decode(c.resp("SCAN", cursor, "COUNT", 1000))
+        assert (cursor, set(seen + page)) == (b"0", keys)
+
+
 def test_clients_follow_a_promotion(world):
     a, b = copies(world, 2)
     proxy = start(world, [b, a], promoted_by="other")  # `host` is a replica
