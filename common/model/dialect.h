@@ -12,8 +12,17 @@
 #define TWINRING_COMMON_MODEL_DIALECT_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum wording { WORDING_OWN, WORDING_MCROUTER };
+
+/* A client of a Dynomite node can choose one of these routes in place of its listener's. */
+enum side_route {
+	SIDE_NONE,
+	SIDE_SITE,  /* for a node of another site: to all racks of this site */
+	SIDE_LEVEL, /* plus an enum consistency: reads and writes have that level */
+	SIDE_ROUTE_MAX = SIDE_LEVEL + 4
+};
 
 struct dialect {
 	enum wording refusals;	    /* of the errors for malformed memcached requests */
@@ -32,6 +41,16 @@ struct dialect {
 	bool arithmetic_errors_stay;
 	/* Every error of a server or a route becomes "remote error". */
 	bool groups_errors;
+	/* SCRIPT FLUSH does not need `allow_flush`. */
+	bool allows_script_flush;
+	/* The file has no keys for our options, so errors must not advise them. */
+	bool hides_options;
+	/* PING and /readyz fail while the server of this pool is away. NULL: they ask no server. */
+	const char *store_pool;
+	/* The names of the side routes; NULL: there is no such route. */
+	const char *side_routes[SIDE_ROUTE_MAX];
+	/* The pool_spec.site_digest that a node of another site must have for SIDE_SITE. */
+	uint32_t site_digest;
 	/* No listener leads anywhere: every request gets this error, also PING. NULL: they serve.
 	 */
 	const char *refuses_all;

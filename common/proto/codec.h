@@ -163,6 +163,7 @@ struct codec_limits {
 	uint32_t request_max_bytes; /* one whole request          */
 	uint32_t args_max;	    /* arguments or keys          */
 	bool allow_flush;
+	bool allows_script_flush, hides_options; /* see struct dialect */
 	bool no_scripts; /* Redis: nothing that clients have written runs on servers */
 	bool keyless_scripts;
 	bool allow_config;

@@ -80,6 +80,7 @@ struct core {
 	struct core_routes routes;
 	struct core_flows flows;
 	struct core_backlogs backlogs;
+	struct core_sites sites;
 
 	struct garbage *garbage;
 };

@@ -74,6 +74,12 @@ struct core_servers {
 	struct replica_readers *readers; /* server/replica_reads.c; NULL: no pool reads replicas */
 };
 
+/* server/site_link.c */
+struct core_sites {
+	struct site_link *links; /* a list; one for each site that has got a write */
+	uint16_t writes;	 /* routes number their writes with it: site_link.h */
+};
+
 /* server/backlog.c */
 struct stray_pop;
 struct core_backlogs {

@@ -97,7 +97,8 @@ enum lane_kind {
 	/* memcached: for requests that a server may need long for (op_info.slow). No other request
 	 * waits behind them, and they get SLOW_REQUEST_MS instead of the pool's `timeout_ms`. */
 	LANE_SLOW,
-	LANE_OWN, /* Redis: for one client at a time */
+	LANE_OWN,  /* Redis: for one client at a time */
+	LANE_SITE, /* for a rack of another site: server/site_link.h */
 };
 
 enum { SLOW_REQUEST_MS = 600000 };
@@ -106,7 +107,7 @@ enum { SLOW_REQUEST_MS = 600000 };
 struct lane_choice {
 	uint8_t dialect;   /* of the reply: 2 or 3 */
 	uint8_t kind;	   /* enum lane_kind */
-	uint16_t own : 15; /* LANE_OWN: the number of the lane */
+	uint16_t own : 15; /* LANE_OWN: the number of the lane; LANE_SITE: of the write */
 	/* It looks for an element on behalf of a blocking command. If it takes one that no replica
 	 * confirms, the answer has the reply in `bytes` besides its `err`. */
 	uint16_t is_poll : 1;

@@ -98,6 +98,8 @@ static const struct proxy_option dynomite_rows[] = {
 	  "normal" },
 	{ "spool", 0, FILE_NAME, FIELD(spool), 0, 0, "set folder for missed memcached writes", NULL,
 	  "/var/spool/dynomite" },
+	{ "page-keys", 0, FLAG, FIELD(page_keys), 0, 0,
+	  "show hot keys and the keys of slow requests on the HTTP port", NULL, NULL },
 	{ "write-extra-ms", 0, NUMBER, FIELD(write_extra_ms), 0, INT32_MAX,
 	  "set how much longer than reads the writes to other nodes wait", NULL, "20000" },
 	{ "threads", 0, NUMBER, FIELD(threads), 0, 1024, "set number of workers", NULL,

@@ -81,6 +81,7 @@ static void set_write_extra(struct topology *t, uint32_t ms)
 bool options_dynomite_override(const struct options *o, struct config *c, struct err_at *where_out)
 {
 	struct proxy_spec *spec = &c->proxy;
+	spec->page_keys |= o->page_keys;
 	if (o->is_dynomite && o->write_extra_ms != OPTION_UNSET)
 		set_write_extra(c->topology, o->write_extra_ms);
 	if (spec->spool != NULL && o->spool != NULL) {

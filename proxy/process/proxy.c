@@ -31,6 +31,7 @@
 #include "proxy/snapshot/searches.h"
 #include "proxy/spool/spool.h"
 #include "proxy/worker/client.h"
+#include "proxy/worker/own_store.h"
 
 enum {
 	SECOND_US = 1000000,
@@ -400,6 +401,7 @@ void proxy_status(void *ctx, struct stats_process *out)
 	const struct proxy *p = ctx;
 	*out = p->process;
 	out->fenced = proxy_is_fenced(p);
+	out->lacks_store = p->worker_count > 0 && own_store_is_away(p->workers[0]);
 	out->draining |= p->config->dialect.refuses_all != NULL;
 	if (p->succeeds && !p->stopping) out->ready = true; /* the old process serves until we do */
 	if (dns_servers_missing(p)) out->ready = false;

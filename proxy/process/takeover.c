@@ -307,6 +307,15 @@ void takeover_stop_both(struct proxy *p)
 	takeover_send(p->takeover->fd, json_pack("{s:b}", "stop", 1), (struct slice){ 0 }, -1);
 }
 
+/* An older program would serve such a client by its listener's route. It gets an address on which
+ * it does not listen, and so closes the client. */
+static void takeover_pack_side_route(json_t *head, const char *address, int side_route)
+{
+	json_object_set_new(head, "side_route", json_integer(side_route));
+	json_object_set_new(head, "side_client", json_string(address));
+	json_object_set_new(head, "client", json_string("a side route"));
+}
+
 void takeover_client(struct proxy *p, struct moved_client *m)
 {
 	static const struct session_names unnamed = { 0 };
@@ -328,6 +337,8 @@ void takeover_client(struct proxy *p, struct moved_client *m)
 		      m->session.unlimited, "in_transaction", m->session.in_transaction, "silent",
 		      m->session.silent, "muted", m->session.muted, "name", names->name, "lib_name",
 		      names->lib_name, "lib_ver", names->lib_ver, "user", m->user);
+	if (head && m->session.side_route)
+		takeover_pack_side_route(head, address, m->session.side_route);
 	t->lost = !head || !takeover_send(t->fd, head, (struct slice){ m->bytes, m->n }, m->fd);
 	if (t->lost)
 		log_error("the new process takes no clients (%s): those that are left are closed",
@@ -353,6 +364,8 @@ static struct moved_client *takeover_unpack(const json_t *head, struct slice byt
 	m->session.in_transaction = json_is_true(json_object_get(head, "in_transaction"));
 	m->session.silent = (uint8_t)json_integer_value(json_object_get(head, "silent"));
 	m->session.muted = (uint8_t)json_integer_value(json_object_get(head, "muted"));
+	const json_int_t side_route = json_integer_value(json_object_get(head, "side_route"));
+	m->session.side_route = side_route < SIDE_ROUTE_MAX ? (uint8_t)side_route : SIDE_NONE;
 	if (!name && !lib_name && !lib_ver) return m;
 	m->session.names = xcalloc(1, sizeof(*m->session.names));
 	*m->session.names =
@@ -392,7 +405,8 @@ static void takeover_on_old(int fd, short what, void *owner)
 		int client;
 		bool gone;
 		json_t *head = takeover_receive(fd, false, room, &bytes, &client, &gone);
-		const char *address = json_string_value(json_object_get(head, "client"));
+		const char *key = json_object_get(head, "side_client") ? "side_client" : "client";
+		const char *address = json_string_value(json_object_get(head, key));
 		const char *pool = json_string_value(json_object_get(head, "pool"));
 		if (address && client >= 0 && takeover_is_stranger(p, address, pool))
 			io_close(client);

@@ -45,9 +45,10 @@ bool client_refuses_behind_route(struct client_conn *c, const struct route *entr
 	     id != RESP_WATCH && id != RESP_DBSIZE && id != RESP_FLUSHDB))
 		return false;
 	struct scratch text = { 0 };
-	scratch_printf(
-	    &text, "-ERR '%s' is not supported behind a route, but by a listener of the pool\r\n",
-	    cmd->info->name);
+	scratch_printf(&text, "-ERR '%s' is not supported %s\r\n", cmd->info->name,
+		       entry->pool->limits.hides_options
+			   ? "in a cluster of several nodes"
+			   : "behind a route, but by a listener of the pool");
 	client_say(c, cmd->info, scratch_slice(&text));
 	scratch_fini(&text);
 	return true;

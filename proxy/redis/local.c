@@ -15,6 +15,7 @@ static void answer_reset(struct local_reply *a)
 	struct session *s = a->env->session;
 	session_fini(s);
 	s->resp = 2;
+	s->side_route = 0;
 	s->in_transaction = false;
 	s->muted &= MUTED_NOW;
 	session_begin(s, a->env->pool);

@@ -115,6 +115,9 @@ struct slice transaction_cross_slot(const struct server_pool *pool)
 	if (pool->spec->transactions == TRANSACTIONS_PER_SERVER)
 		return SLICE("-CROSSSLOT a command of this transaction has keys on different "
 			     "servers\r\n");
+	if (pool->limits.hides_options)
+		return SLICE(
+		    "-CROSSSLOT the keys of this transaction are on different servers\r\n");
 	return SLICE("-CROSSSLOT the keys of this transaction are on different servers; with the "
 		     "pool's option 'transactions: per_server' each server runs its part\r\n");
 }

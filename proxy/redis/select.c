@@ -49,7 +49,8 @@ const char *client_select(struct client_conn *c, int64_t number)
 	const struct database_spec *d = find_database(home, number);
 	struct slice prefix = slice_of(d && d->prefix ? d->prefix : "");
 	uint32_t listener = c->home;
-	if (number < 0) return "-ERR DB index is out of range\r\n";
+	if (number < 0 || (number > 0 && !d && s->dialect.hides_options))
+		return "-ERR DB index is out of range\r\n";
 	if (number > 0 && !d)
 		return "-ERR DB index is out of range; the pool's option 'databases' adds more\r\n";
 	if (d && d->pool) listener = find_listener(s, d->pool);

@@ -63,8 +63,10 @@ static bool changes_servers(enum all_effect effect)
 }
 
 /* The option that the pool lacks for such a command, or NULL. */
-static const char *missing_option(const struct pool_spec *spec, enum all_effect effect)
+static const char *missing_option(const struct server_pool *pool, enum all_effect effect)
 {
+	const struct pool_spec *spec = pool->spec;
+	if (effect == EFFECT_DELETES_SCRIPTS && pool->limits.allows_script_flush) return NULL;
 	switch (effect) {
 	case EFFECT_NONE:
 	case EFFECT_COUNTS_KEYS: break;
@@ -180,7 +182,7 @@ static void refuse(struct all_plan *plan, const struct server_pool *pool, const 
 static bool check_options(struct all_plan *plan, const struct server_pool *pool,
 			  const struct snapshot_view *view, enum all_effect effect)
 {
-	const char *option = missing_option(pool->spec, effect);
+	const char *option = missing_option(pool, effect);
 	if (option) {
 		refuse(plan, pool, option);
 		return false;

@@ -46,6 +46,7 @@ struct conn {
 	bool carried;		/* it has answered something in time */
 	bool stalled;		/* requests wait: it is not open yet, or its socket is full */
 	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
+	bool is_site_link;	/* it has been asked to forward: site_link.h */
 	bool inspects_requests; /* it has `label_due_us` or `confirm`, or had */
 	uint8_t state;		/* enum conn_state; written by conn_set_state() */
 	uint8_t resp;		/* dialect it speaks: 2 or 3 */

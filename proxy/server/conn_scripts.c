@@ -176,6 +176,7 @@ void conn_on_script_error(struct conn *c, struct slice error)
 	struct conn_scripts *s = c->scripts;
 	uint64_t now = core_now(c->core);
 	if (!s || error.n < word.n || memcmp(error.p, word.p, word.n) != 0) return;
+	scripts_note_loss(c->core->scripts);
 	if (s->forgotten_us && now < s->forgotten_us + FORGET_AGAIN_US) return;
 	memset(s->entries, 0, sizeof(s->entries));
 	s->forgotten_us = now;

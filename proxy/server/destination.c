@@ -13,6 +13,7 @@
 #include "proxy/server/host_name.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/replica_reads.h"
+#include "proxy/server/site_link.h"
 #include "proxy/stats/faults.h"
 
 enum {
@@ -52,8 +53,9 @@ static void dest_shorten(struct dest *d, const struct pool_spec *was, const stru
 	if (!is->timeout_ms || (was->timeout_ms && was->timeout_ms <= is->timeout_ms)) return;
 	uint64_t deadline_us = core_now(d->core) + is->timeout_ms * 1000ull;
 	const bool has_slow_lane = d->pool->codec->protocol == PROTOCOL_MEMCACHED;
-	for (uint32_t i = 0; i < d->lane_count - has_slow_lane; i++)
-		if (d->lanes[i]) conn_shorten(d->lanes[i], deadline_us);
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i] && !(has_slow_lane && i == d->pool->lanes - 1))
+			conn_shorten(d->lanes[i], deadline_us);
 }
 
 static void conn_add_gauges(const struct conn *c, uint64_t *sums)
@@ -724,7 +726,7 @@ static __attribute__((noinline)) uint32_t dest_choose_lane(const struct dest *d,
 {
 	uint32_t n = d->pool->spec->server_connections;
 	if (req->via.kind == LANE_OWN) return dest_own_lane(d, req->via);
-	if (req->via.kind == LANE_SLOW) return d->lane_count - 1;
+	if (req->via.kind == LANE_SLOW) return d->pool->lanes - 1;
 	return req->lane % n + (req->via.dialect == 3 ? n : 0);
 }
 
@@ -876,6 +878,7 @@ static __attribute__((noinline)) bool dest_send_to_copies(struct dest *d, struct
 
 static __attribute__((noinline)) void dest_send_any(struct dest *d, struct request *req)
 {
+	if (req->via.kind == LANE_SITE && site_link_take(d, req)) return;
 	if ((d->detour || d->core->backlogs.all) && dest_send_to_copies(d, req)) return;
 	dest_send_direct(d, req);
 }

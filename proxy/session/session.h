@@ -38,6 +38,7 @@ struct session {
 	bool in_transaction;	     /* behind a MULTI                              */
 	bool subscribed;	     /* to at least one channel                     */
 	uint8_t muted;		     /* enum muted                                  */
+	uint8_t side_route;	     /* enum side_route */
 	uint32_t database;	     /* SELECT */
 	uint8_t silent; /* so many SUBSCRIBEs were answered by the process that it came from */
 	uint8_t apart;	/* memcached: enum session_apart                                     */

@@ -110,6 +110,12 @@ struct worker_shortage {
 	uint32_t told_s;       /* when the log last said that memory is short */
 };
 
+/* worker/own_store.c */
+struct worker_own_store {
+	bool is_asked;
+	bool is_away; /* atomic */
+};
+
 struct worker {
 	struct core core;
 	struct worker_shared *shared;
@@ -124,6 +130,7 @@ struct worker {
 	struct worker_pubsub pubsub;
 	struct worker_pauses pauses;
 	struct worker_shortage shortage;
+	struct worker_own_store own_store;
 	struct io_timer second;
 	uint32_t client_count; /* atomic: main reads it to choose a worker */
 	uint32_t next_client_id;

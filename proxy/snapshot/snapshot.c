@@ -158,6 +158,17 @@ static void snapshot_build_entries(struct snapshot *s, const struct snapshot_inp
 	}
 }
 
+static void snapshot_build_side_routes(struct snapshot *s, const struct snapshot_input *in)
+{
+	for (uint32_t i = 0; i < SIDE_ROUTE_MAX && !s->dialect.refuses_all; i++) {
+		const char *name = s->dialect.side_routes[i];
+		if (!name) continue;
+		const struct topology t = snapshot_routes_of(s, in->routes, name);
+		if (json_object_get(t.routes, name))
+			s->side_entries[i] = snapshot_enter_route(s, &t, name, &s->side_trees[i]);
+	}
+}
+
 /* --- pools --------------------------------------------------------------------------------- */
 
 /* The pool of this name in `s`; NULL: it has none, or `s` is NULL. The search begins at *place. */
@@ -281,6 +292,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 	}
 	snapshot_list_pools(s);
 	snapshot_build_entries(s, in);
+	snapshot_build_side_routes(s, in);
 	*snapshot_out = s;
 	return ERR_NONE;
 }
@@ -288,6 +300,7 @@ enum err snapshot_build(struct topology *t, const struct snapshot_input *in,
 void snapshot_free(struct snapshot *s)
 {
 	for (uint32_t i = 0; i < s->entry_count; i++) route_free(s->trees[i]);
+	for (uint32_t i = 0; i < SIDE_ROUTE_MAX; i++) route_free(s->side_trees[i]);
 	free(s->trees);
 	for (uint32_t i = 0; i < s->topology->pool_count; i++) built_pool_unref(s->built[i]);
 	free(s->built);

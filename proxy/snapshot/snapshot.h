@@ -33,6 +33,9 @@ struct snapshot {
 	const struct route **named_pools; /* of each listener with `pool`, also if it refuses all */
 	char **no_pool; /* why entries[i] is NULL, or what it lacks; NULL: all is well */
 	uint32_t entry_count;
+	/* Where the side routes of the dialect enter, and their trees; NULL: nowhere. */
+	const struct route *side_entries[SIDE_ROUTE_MAX];
+	struct route *side_trees[SIDE_ROUTE_MAX];
 	bool needs_labels; /* some pool refuses servers that have no label */
 };
 

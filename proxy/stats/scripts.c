@@ -29,6 +29,7 @@ struct scripts {
 	uint32_t count;
 	size_t bytes;
 	uint64_t version; /* atomic; written under the lock */
+	uint64_t losses;  /* atomic */
 };
 
 struct scripts *scripts_new(void)
@@ -170,6 +171,17 @@ void scripts_forget(struct scripts *s)
 	drop_all(s);
 	change_version(s, UINT64_C(1) << 32);
 	pthread_mutex_unlock(&s->lock);
+	scripts_note_loss(s);
+}
+
+void scripts_note_loss(struct scripts *s)
+{
+	__atomic_add_fetch(&s->losses, 1, __ATOMIC_RELAXED);
+}
+
+uint64_t scripts_losses(const struct scripts *s)
+{
+	return __atomic_load_n(&s->losses, __ATOMIC_RELAXED);
 }
 
 void scripts_expect(struct scripts *s)

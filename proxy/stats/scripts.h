@@ -37,6 +37,11 @@ bool scripts_find(struct scripts *s, const struct script_digest *digest, struct 
 /* SCRIPT FLUSH */
 void scripts_forget(struct scripts *s);
 
+/* A server has answered NOSCRIPT. */
+void scripts_note_loss(struct scripts *s);
+/* Changes then, and with SCRIPT FLUSH: what servers have said of their scripts is out of date. */
+uint64_t scripts_losses(const struct scripts *s);
+
 /* A client uses scripts: from now on scripts_version() is not 0, and transactions are searched for
  * them. */
 void scripts_expect(struct scripts *s);

@@ -32,6 +32,7 @@
 #include "proxy/worker/dispatch.h"
 #include "proxy/worker/login.h"
 #include "proxy/worker/memory.h"
+#include "proxy/worker/side_route.h"
 #include "proxy/worker/timeouts.h"
 #include "proxy/worker/store_pipe.h"
 
@@ -65,6 +66,7 @@ static void request_start(struct client_conn *c, const struct route *entry,
 	switch ((enum op_route)info->route) {
 	case OP_LOCAL: client_answer_local(c, entry, cmd); break;
 	case OP_REFUSED:
+		if (side_route_take_level(c, cmd)) break;
 		client_count(c, POOL_client_protocol_err, 1);
 		client_say(c, info, cmd->error);
 		break;
@@ -130,6 +132,8 @@ static struct client_way client_way(const struct client_conn *c)
 	struct client_way way = { .entry = worker_entry(w, c->listener),
 				  .codec = w->codecs[c->listener],
 				  .limits = &w->limits[c->listener] };
+	if (c->session.side_route)
+		way.entry = w->core.view->snapshot->side_entries[c->session.side_route];
 	if (c->session.apart && way.codec) way.codec = &codec_mc_binary;
 	return way;
 }
@@ -186,6 +190,7 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 	if (r == PARSE_NEED) return 0;
 	*resume = (struct parse_resume){ 0 };
 	if (r != PARSE_OK && store_pipe_begin(c, (struct slice){ data, n })) return 0;
+	if (r != PARSE_OK && side_route_take_site(c, (struct slice){ data, n })) return n;
 	if (r >= PARSE_UNSURE) {
 		if (r == PARSE_BINARY) return client_parse_binary(c, data, n, resume);
 		if (way->codec->protocol == PROTOCOL_MEMCACHED) {
@@ -554,6 +559,7 @@ static void client_on_event(int fd, short what, void *owner)
 	if (!(what & IO_READ)) return;
 	if (client_sends_ahead(c)) client_read_ahead(c);
 	else if (c->waiter && (c->flags & CLIENT_PAUSED) && (what & IO_END)) client_on_end(c, 0);
+	else if ((what & IO_END) && side_route_is_given_up(c)) client_close(c);
 	else client_on_read(c, what & IO_END);
 }
 

@@ -21,6 +21,7 @@
 #include "proxy/session/guesses.h"
 #include "proxy/session/local.h"
 #include "proxy/session/replies.h"
+#include "proxy/worker/own_store.h"
 
 /* Channels belong to all databases, so they are those of the pool that the client came to. */
 static void answer_channels(struct client_conn *c, const struct command *cmd)
@@ -90,12 +91,16 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 	case LOCAL_SCRIPT_KILL: client_kill_script(c, entry, cmd); return;
 	case LOCAL_SELECT: answer_select(c, cmd); return;
 	case LOCAL_CLIENT_TOUR: client_begin_tour(c, entry, cmd); return;
+	case LOCAL_PING:
+		if (own_store_ping(c, entry, cmd)) return;
+		break;
 	case LOCAL_AUTH: entry = client_home(c, entry); break;
 	case LOCAL_HELLO:
 		if (client_refuses_hello(c, cmd)) return;
 		entry = client_home(c, entry);
 		break;
 	case LOCAL_RESET:
+		if (c->session.side_route) client_enter(c, c->listener); /* to leave that route */
 		client_select(c, 0);
 		entry = client_home(c, entry);
 		client_end_subscriptions(c);

@@ -5,6 +5,7 @@
 #include "proxy/redis/blocking.h"
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/select.h"
+#include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/session/replies.h"
 #include "proxy/worker/client.h"
@@ -33,6 +34,9 @@ static bool client_must_go_on(const struct client_conn *c)
 static bool client_can_leave(const struct client_conn *c)
 {
 	const int busy = CLIENT_CLOSING | CLIENT_LINGER | CLIENT_BLOCKED;
+	/* Its next writes must not overtake those that this process still has for slow racks. */
+	if (c->session.side_route == SIDE_SITE && conns_have_unheard(&c->worker->core))
+		return false;
 	return !(c->flags & busy) && !(c->holds & HOLD_SUBSCRIBING) &&
 	       (!c->last || client_may_stop_waiting(c)) && c->out.bytes == 0 &&
 	       !client_must_go_on(c);

@@ -28,6 +28,7 @@
 #include "proxy/server/backlog.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
+#include "proxy/server/site_link.h"
 #include "proxy/session/client_state.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
@@ -36,6 +37,7 @@
 #include "proxy/worker/handover.h"
 #include "proxy/worker/login.h"
 #include "proxy/worker/memory.h"
+#include "proxy/worker/own_store.h"
 #include "proxy/worker/views.h"
 #include "proxy/worker/store_pipe.h"
 
@@ -121,7 +123,8 @@ static void worker_drain(struct worker *w, bool leaving)
 static void worker_tell_drained(struct worker *w)
 {
 	if (w->drained || w->waits.takes > 0 || backlogs_have_strays(&w->core) ||
-	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 || conns_have_unheard(&w->core))
+	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 ||
+	    conns_have_unheard(&w->core) || site_links_hold_writes(&w->core))
 		return;
 	w->drained = true;
 	mailbox_post(w->shared->main, &(struct mail){ .kind = MAIN_DRAINED, .id = w->core.index });
@@ -189,6 +192,7 @@ static void worker_on_second(int fd, short what, void *owner)
 		client_check(c, now_s);
 	}
 	dests_on_second(&w->core);
+	own_store_probe(w);
 	for (uint32_t i = 0; i < LISTENERS_MAX; i++) w->large_bits[i] -= w->large_bits[i] > 0;
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_hand_over(&w->core);
@@ -279,6 +283,7 @@ void worker_close(struct worker *w)
 	latency_close(&w->core);
 	flows_close(&w->core);
 	conns_close(&w->core);
+	site_links_close(&w->core);
 	if (w->core.view) view_close(w->core.view);
 	w->core.view = NULL;
 	worker_end_turn(w);

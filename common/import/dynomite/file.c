@@ -109,7 +109,7 @@ static void read_store(struct key_reader *rd, const struct key *key, const struc
 {
 	(void)key;
 	struct server_spec server = { 0 };
-	server_read_nutcracker(value, &server, rd->report);
+	server_read_dynomite(value, &server, rd->report);
 	if (server.ring_name != NULL) {
 		const struct endpoint *at = &server.endpoint;
 		rd->file->store = endpoint_copy(at);
@@ -217,10 +217,17 @@ static void read_token(struct key_reader *rd, const struct key *key, const struc
 static void read_provider(struct key_reader *rd, const struct key *key, const struct node *value)
 {
 	if (strcmp(value->text, "simple_provider") == 0) return;
-	if (strcmp(value->text, "florida_provider") == 0 ||
-	    strcmp(value->text, "dns_provider") == 0)
+	const struct node *seeds = node_get(rd->pool, "dyn_seeds");
+	const bool is_known = strcmp(value->text, "florida_provider") == 0 ||
+			      strcmp(value->text, "dns_provider") == 0;
+	if (is_known && seeds != NULL && (seeds->count > 0 || seeds->kind == NODE_STRING))
+		report_warning(rd->report, value, AT_VALUE,
+			       "'%s: %s' is not asked: 'dyn_seeds' must list all other nodes; send "
+			       "SIGHUP when they change",
+			       key->name, value->text);
+	else if (is_known)
 		report_error(rd->report, value, AT_VALUE,
-			     "'%s: %s' is not supported: list the other nodes in 'dyn_seeds', and "
+			     "'%s: %s' is not asked: list the other nodes in 'dyn_seeds', and "
 			     "send SIGHUP when they change",
 			     key->name, value->text);
 	else

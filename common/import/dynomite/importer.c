@@ -88,8 +88,8 @@ static json_t *listener_json(const struct dynomite_file *f, const struct listen_
 static json_t *native_json(const struct dynomite_file *f, const struct dynomite_racks *racks)
 {
 	json_t *pools = json_object();
-	json_t *proxy =
-	    json_pack("{s:s, s:s}", "metrics", f->stats_listen.text, "unheard_max", UNHEARD_MAX);
+	json_t *proxy = json_pack("{s:s, s:s, s:b}", "metrics", f->stats_listen.text, "unheard_max",
+				  UNHEARD_MAX, "page_keys", false);
 	/* Dynomite has one thread, so all copies get the writes of a node's clients in one order.
 	 * Several threads have connections of their own, and would lose that order. */
 	if (racks->count > 1) json_object_set_new(proxy, "threads", json_integer(1));
@@ -135,6 +135,21 @@ static void encrypt_links(struct config *c, const struct dynomite_file *f,
 	}
 }
 
+/* The pools are those of native_json(), in its order. */
+static void set_forwarding(struct config *c, const struct dynomite_file *f,
+			   const struct dynomite_racks *racks)
+{
+	c->dialect.site_digest = dynomite_site_digest(f, racks, f->nodes[0].site);
+	for (uint32_t i = 0; i < racks->count; i++) {
+		struct pool_spec *pool = &c->topology->pools[i];
+		if (strcmp(pool->site, f->nodes[0].site) == 0) continue;
+		pool->site_digest = dynomite_site_digest(f, racks, pool->site);
+		const struct dynomite_node *first = dynomite_first_forwarder(f, racks, pool->site);
+		for (uint32_t k = 0; k < pool->server_count; k++)
+			pool->servers[k].is_first_forwarder = racks->items[i].nodes[k] == first;
+	}
+}
+
 static void configure(struct config *c, const struct dynomite_file *f, const struct node *top,
 		      struct report *r)
 {
@@ -152,6 +167,7 @@ static void configure(struct config *c, const struct dynomite_file *f, const str
 		for (uint32_t k = 0; k < pool->server_count; k++)
 			pool->servers[k].is_own_store = racks.items[i].nodes[k] == f->nodes;
 	}
+	if (r->error_count == 0) set_forwarding(c, f, &racks);
 	if (r->error_count == 0 && f->tls.is_key_shared) encrypt_links(c, f, &racks);
 	if (r->error_count == 0 && racks.count > 1)
 		report_warning(
@@ -177,7 +193,12 @@ static void read_dynomite(struct config *c, const struct node *doc,
 	(void)o;
 	c->dynomite = xcalloc(1, sizeof(*c->dynomite));
 	c->free_dynomite = free_file;
-	c->dialect = (struct dialect){ .divides_connections = true };
+	c->dialect = (struct dialect){ .divides_connections = true,
+				       .allows_script_flush = true,
+				       .hides_options = true,
+				       .store_pool = DYNOMITE_STORE_POOL };
+	for (unsigned i = 0; i < SIDE_ROUTE_MAX; i++)
+		c->dialect.side_routes[i] = dynomite_side_route_name(i);
 	dynomite_file_read(doc, c->dynomite, r);
 	if (r->error_count == 0) configure(c, c->dynomite, doc->first, r);
 }

@@ -1,6 +1,7 @@
 #include "common/import/dynomite/racks.h"
 
 #include <string.h>
+#include <xxhash.h>
 
 #include "common/base/memory.h"
 #include "common/import/dynomite/seeds.h"
@@ -54,15 +55,81 @@ char *dynomite_server_name(const struct dynomite_node *node)
 	return xasprintf(strchr(at->host, ':') != NULL ? "[%s]:%u" : "%s:%u", at->host, at->port);
 }
 
-/* As in Dynomite, these commands tell of the store of the node that gets them. */
-static json_t *with_own_store(json_t *route)
+/* --- sites --------------------------------------------------------------------------------- */
+
+/* Returns how many racks the site has. They follow each other, from *first_out on. */
+static uint32_t find_site(const struct dynomite_racks *racks, const char *site, uint32_t *first_out)
 {
-	static const char *const commands[] = { "keys",	  "scan", "randomkey",
-						"dbsize", "info", "config|get" };
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < racks->count; i++)
+		if (strcmp(racks->items[i].nodes[0]->site, site) == 0 && count++ == 0)
+			*first_out = i;
+	return count;
+}
+
+uint32_t dynomite_site_digest(const struct dynomite_file *f, const struct dynomite_racks *racks,
+			      const char *site)
+{
+	uint32_t first = 0;
+	const uint32_t count = find_site(racks, site, &first);
+	struct scratch text = { 0 };
+	scratch_printf(&text, "%s:%s", hash_kind_name(f->hash), f->hash_tag);
+	for (const struct dynomite_rack *r = racks->items + first; r < racks->items + first + count;
+	     r++)
+		for (uint32_t k = 0; k < r->count; k++)
+			scratch_printf(&text, "\n%s:%u", r->pool, r->nodes[k]->token);
+	const uint32_t digest = XXH32(text.p, text.n, 0) | 1;
+	scratch_fini(&text);
+	return count > 1 ? digest : 0;
+}
+
+const struct dynomite_node *dynomite_first_forwarder(const struct dynomite_file *f,
+						     const struct dynomite_racks *racks,
+						     const char *site)
+{
+	uint32_t first = 0;
+	const uint32_t count = find_site(racks, site, &first);
+	if (count == 0) return NULL;
+	const struct dynomite_rack *rack = &racks->items[first + racks->own % count];
+	/* The owner of this node's token has most keys that clients bring here, which saves a hop.
+	 */
+	for (uint32_t k = 0; k < rack->count; k++)
+		if (rack->nodes[k]->token >= f->nodes[0].token) return rack->nodes[k];
+	return rack->nodes[0];
+}
+
+/* --- routes -------------------------------------------------------------------------------- */
+
+const char *dynomite_side_route_name(unsigned side)
+{
+	_Static_assert(SIDE_ROUTE_MAX == SIDE_LEVEL + CONSISTENCY_MAX, "a route for each level");
+	if (side == SIDE_NONE) return NULL;
+	return side == SIDE_SITE ? "other_sites" : consistency_name(side - SIDE_LEVEL);
+}
+
+static void set_policies(json_t *policies, const char *const *commands, const char *route)
+{
+	for (; *commands != NULL; commands++)
+		json_object_set_new(policies, *commands, json_string(route));
+}
+
+static json_t *client_route(const struct dynomite_file *f, const struct dynomite_racks *racks,
+			    const struct rack_place *places, enum consistency read,
+			    enum consistency write)
+{
+	/* As in Dynomite, these commands tell of the store of the node that gets them. */
+	static const char *const of_store[] = { "keys", "scan",	      "randomkey", "dbsize",
+						"info", "config|get", NULL };
+	/* As in Dynomite, these need no quorum: the copies of a busy hash seldom agree. */
+	static const char *const of_rack[] = { "hgetall", "hkeys", "hvals", "hscan",
+					       "sscan",	  "zscan", NULL };
+	json_t *route =
+	    rack_route(places, racks->count, racks->own, read, write, f->protocol, true);
+	if (f->protocol != PROTOCOL_REDIS || f->node_count == 1) return route;
 	json_t *policies = json_object();
-	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
-		json_object_set_new(policies, commands[i],
-				    json_string("PoolRoute|" DYNOMITE_STORE_POOL));
+	set_policies(policies, of_store, "PoolRoute|" DYNOMITE_STORE_POOL);
+	if (read != CONSISTENCY_ONE)
+		set_policies(policies, of_rack, consistency_name(CONSISTENCY_ONE));
 	return json_pack("{s:s, s:o, s:o}", "type", "OperationSelectorRoute", "default_policy",
 			 route, "operation_policies", policies);
 }
@@ -70,15 +137,23 @@ static json_t *with_own_store(json_t *route)
 json_t *dynomite_routes(const struct dynomite_file *f)
 {
 	struct dynomite_racks racks;
+	uint32_t first = 0;
 	dynomite_racks_init(&racks, f);
 	struct rack_place *places = xcalloc(racks.count, sizeof(*places));
 	for (uint32_t i = 0; i < racks.count; i++)
 		places[i] = (struct rack_place){ .pool = racks.items[i].pool,
 						 .site = racks.items[i].nodes[0]->site };
-	json_t *route =
-	    rack_route(places, racks.count, racks.own, f->read, f->write, f->protocol, true);
-	if (f->protocol == PROTOCOL_REDIS && f->node_count > 1) route = with_own_store(route);
+	json_t *routes = json_pack("{s:o}", DYNOMITE_CLIENT_ROUTE,
+				   client_route(f, &racks, places, f->read, f->write));
+	for (enum consistency l = 0; f->protocol == PROTOCOL_REDIS && l < CONSISTENCY_MAX; l++)
+		json_object_set_new(routes, consistency_name(l),
+				    client_route(f, &racks, places, l, l));
+	const uint32_t own_racks = find_site(&racks, f->nodes[0].site, &first);
+	if (own_racks > 1 && own_racks < racks.count)
+		json_object_set_new(
+		    routes, dynomite_side_route_name(SIDE_SITE),
+		    rack_route_of_forwarder(places, racks.count, racks.own, f->protocol));
 	free(places);
 	dynomite_racks_fini(&racks);
-	return json_pack("{s:o}", DYNOMITE_CLIENT_ROUTE, route);
+	return routes;
 }

@@ -8,6 +8,7 @@
 #define TWINRING_COMMON_IMPORT_DYNOMITE_RACKS_H
 
 #include "common/import/dynomite/file.h"
+#include "common/model/dialect.h"
 
 /* The pool that has this node's store alone, and the route of `listen`. */
 #define DYNOMITE_STORE_POOL   "store"
@@ -34,7 +35,19 @@ void dynomite_racks_fini(struct dynomite_racks *racks);
 char *dynomite_pool_name(const struct dynomite_node *node);
 char *dynomite_server_name(const struct dynomite_node *node);
 
-/* The mapping `routes` for the file's levels of consistency. */
+/* Equal at all nodes that know the same racks and tokens in the site. 0: it has only one rack. */
+uint32_t dynomite_site_digest(const struct dynomite_file *f, const struct dynomite_racks *racks,
+			      const char *site);
+/* The node of another site that gets this node's writes first. The racks of this site choose
+ * different racks there. */
+const struct dynomite_node *dynomite_first_forwarder(const struct dynomite_file *f,
+						     const struct dynomite_racks *racks,
+						     const char *site);
+
+/* The name of an enum side_route; NULL for SIDE_NONE. */
+const char *dynomite_side_route_name(unsigned side);
+/* The mapping `routes`: that of clients for the file's levels of consistency, and the side routes.
+ */
 json_t *dynomite_routes(const struct dynomite_file *f);
 
 #endif

@@ -273,9 +273,20 @@ static void put_help(const char *text, const json_t *report, const char *pool, s
 	}
 }
 
+/* In place of the help that names a key which a dyn_o_mite.yml cannot have. */
+static const char *const dynomite_help[FAULT_MAX] = {
+	[FAULT_NOAUTH] = "set `redis_requirepass` in the file, and send SIGHUP",
+	[FAULT_WRONGPASS] = "correct `redis_requirepass` in the file, and send SIGHUP",
+	[FAULT_DENIED] = "give it a password, set `redis_requirepass` in the file, and send SIGHUP",
+	[FAULT_PROXY_MEMORY] = "look for large values, and for a node that hangs",
+};
+
 json_t *fault_help(const json_t *report, const char *pool, enum fault_pool_source source)
 {
-	const struct fault_words *w = &words[fault_by_name(member_text(report, "error"))];
+	const enum fault f = fault_by_name(member_text(report, "error"));
+	if (source == FAULT_POOL_OF_DYNOMITE && dynomite_help[f] != NULL)
+		return json_string(dynomite_help[f]);
+	const struct fault_words *w = &words[f];
 	struct scratch text = { 0 };
 	put_help(w->help, report, pool, &text);
 	put_help(source == FAULT_POOL_IN_TREE ? w->in_tree : w->in_file, report, pool, &text);

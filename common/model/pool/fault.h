@@ -85,7 +85,7 @@ const char *fault_description(enum fault f);
 json_t *fault_sentence(const json_t *report);
 
 /* Who changes the pool's servers and options. */
-enum fault_pool_source { FAULT_POOL_IN_TREE, FAULT_POOL_IN_FILE };
+enum fault_pool_source { FAULT_POOL_IN_TREE, FAULT_POOL_IN_FILE, FAULT_POOL_OF_DYNOMITE };
 
 /* What an operator can do about a reported fault, with the commands. */
 json_t *fault_help(const json_t *report, const char *pool, enum fault_pool_source source);

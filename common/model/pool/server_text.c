@@ -216,8 +216,12 @@ static void server_on_this_machine(const struct node *n, struct server_spec *out
 	out->endpoint.host = xstrdup("127.0.0.1");
 }
 
-void server_read_nutcracker(const struct node *n, struct server_spec *out, struct report *r)
+enum weight_use { WEIGHT_COUNTS, WEIGHT_IGNORED };
+
+static void server_read_typed(const struct node *n, enum weight_use use, struct server_spec *out,
+			      struct report *r)
 {
+	uint64_t weight = 1;
 	struct server_parts parts;
 	if (n->text == NULL || *n->text == '\0' || !server_split(n->text, &parts)) {
 		if (n->kind != NODE_BAD)
@@ -228,10 +232,22 @@ void server_read_nutcracker(const struct node *n, struct server_spec *out, struc
 		return;
 	}
 	server_strip_brackets(&parts);
+	if (use == WEIGHT_IGNORED && slice_number(parts.weight, &weight) && weight == 0)
+		parts.weight = SLICE("1");
 	if (!server_from_parts(n, &parts, out, r)) return;
 	if (out->endpoint.host[0] == '\0') server_on_this_machine(n, out, r);
 	server_keep_typed_name(&parts, n->text, out);
 	if (server_check(n, out, r)) return;
 	free(out->ring_name);
 	out->ring_name = NULL;
+}
+
+void server_read_nutcracker(const struct node *n, struct server_spec *out, struct report *r)
+{
+	server_read_typed(n, WEIGHT_COUNTS, out, r);
+}
+
+void server_read_dynomite(const struct node *n, struct server_spec *out, struct report *r)
+{
+	server_read_typed(n, WEIGHT_IGNORED, out, r);
 }

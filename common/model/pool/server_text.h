@@ -17,6 +17,8 @@ typedef void server_read_fn(const struct node *n, struct server_spec *out, struc
 server_read_fn server_read_native;
 /* Exactly what nutcracker takes, with the ring name that it would use. */
 server_read_fn server_read_nutcracker;
+/* The same, but the weight may be 0: Dynomite ignores it. */
+server_read_fn server_read_dynomite;
 
 /* Read a number as nutcracker does: decimal digits into 32 bits, where a larger number overflows
  * without a message. *wrapped_out: it did. False: no number, or one that overflows to below 0. */

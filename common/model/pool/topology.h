@@ -72,6 +72,8 @@ struct server_spec {
 	/* The store of this node: the pool's `write_extra_ms` is only for its other servers. Only
 	 * an importer sets this. */
 	bool is_own_store;
+	/* This node tries it first as the forwarder of its site. Only an importer sets this. */
+	bool is_first_forwarder;
 	/* Its own `auth`, in place of the pool's: credentials.h. NULL: not set. */
 	char *auth_user, *auth_password, *auth_password_file, *auth_password_env;
 };
@@ -109,6 +111,9 @@ struct pool_spec {
 	char *failover_pool; /* a pool of the same topology and protocol; NULL unless _POOL */
 	char *sentinel_user, *sentinel_password; /* NULL: none */
 	struct transition *transition; /* on its way to another ring; NULL: stable. Owned */
+	/* Not 0: a rack of another site, whose nodes can forward a write to all its racks. It is a
+	 * digest of those racks and their rings. Only an importer sets this. */
+	uint32_t site_digest;
 	uint32_t *owners; /* how many specs own all that this one points to; NULL: this one alone */
 #define SETTING(type, name, ...) type name;
 #define COMPOUND(...)

@@ -118,3 +118,10 @@ json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
 			 "default_policy", writes, "operation_policies", "get", reads, "gets",
 			 reads);
 }
+
+json_t *rack_route_of_forwarder(const struct rack_place *racks, uint32_t count, uint32_t own,
+				enum protocol protocol)
+{
+	const struct rack_layout layout = { racks, count, own, protocol == PROTOCOL_MEMCACHED };
+	return above_copies("AllFastestRoute", add_site(&layout, 0, json_array()));
+}

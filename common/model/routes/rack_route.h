@@ -34,5 +34,9 @@ struct rack_place {
 json_t *rack_route(const struct rack_place *racks, uint32_t count, uint32_t own,
 		   enum consistency read, enum consistency write, enum protocol protocol,
 		   bool spools);
+/* The route for writes that come from another site: to the racks of the own site. It answers when
+ * one of them has the write, so that a rack that hangs holds up no other. */
+json_t *rack_route_of_forwarder(const struct rack_place *racks, uint32_t count, uint32_t own,
+				enum protocol protocol);
 
 #endif

@@ -324,6 +324,7 @@ static bool not_here(struct finder *f, const char *why)
 static bool forbidden(struct finder *f, const char *option)
 {
 	char why[64];
+	if (f->limits->hides_options) return not_here(f, "send it to Redis itself");
 	snprintf(why, sizeof(why), "%s is off for this pool", option);
 	return not_here(f, why);
 }
@@ -336,7 +337,8 @@ static bool code_is_flushed(const struct finder *f)
 		struct slice policy = f->cmd->argv[3];
 		return policy.n == 5 && strncasecmp(policy.p, "flush", 5) == 0;
 	}
-	return id == RESP_FUNCTION_FLUSH || id == RESP_SCRIPT_FLUSH;
+	return id == RESP_FUNCTION_FLUSH ||
+	       (id == RESP_SCRIPT_FLUSH && !f->limits->allows_script_flush);
 }
 
 /* "#!lua name=x" in the first line of a script. Redis decodes what is quoted there, and puts it
@@ -383,6 +385,8 @@ static bool rule_script(struct finder *f)
 	if (!rule_code(f)) return false;
 	if (f->limits->keyless_scripts && slice_eq(f->cmd->argv[f->row->last], SLICE("0")))
 		return place_keyless(f);
+	if (f->limits->hides_options && slice_eq(f->cmd->argv[f->row->last], SLICE("0")))
+		return not_here(f, "it needs a key, which tells the server that runs it");
 	return counted(f, function ? &function_texts : &script_texts);
 }
 

@@ -278,6 +278,7 @@ static void page_readyz(void *env, struct http_page *page)
 	if (p.draining) http_page_unavailable(page, SLICE("draining\n"));
 	else if (!p.ready) http_page_unavailable(page, SLICE("no topology yet\n"));
 	else if (p.fenced) http_page_unavailable(page, SLICE("the topology is out of date\n"));
+	else if (p.lacks_store) http_page_unavailable(page, SLICE("the own store is away\n"));
 	else scratch_puts(&page->body, SLICE("ready\n"));
 }
 

@@ -123,9 +123,10 @@ static void describe_fault(const struct proxy *p, const struct server_pool *pool
 				     SERVER_no_primary) > 0)
 		return;
 	json_array_append_new(lines, fault_sentence(fault));
-	json_array_append_new(lines,
-			      fault_help(fault, pool->spec->name,
-					 p->pushed ? FAULT_POOL_IN_TREE : FAULT_POOL_IN_FILE));
+	const enum fault_pool_source file =
+	    p->config->dialect.hides_options ? FAULT_POOL_OF_DYNOMITE : FAULT_POOL_IN_FILE;
+	json_array_append_new(
+	    lines, fault_help(fault, pool->spec->name, p->pushed ? FAULT_POOL_IN_TREE : file));
 }
 
 /* Add a line for each server in this state that has no line yet. Returns their number. */

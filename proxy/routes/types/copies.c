@@ -17,13 +17,15 @@
 #include "common/proto/redis/resp_copies.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/types/copy_errors.h"
-#include "proxy/stats/scripts.h"
+#include "proxy/routes/types/copy_scripts.h"
+#include "proxy/server/site_link.h"
 
 /* With this bit set, a cas token fits no value. */
 enum { SPOILT_TOKEN_TAG = 0x8000 };
 
 struct copies_state {
 	struct copy_plan plan;
+	struct copy_scripts scripts;
 	uint64_t *log_after_us; /* [copy_count], atomic */
 };
 
@@ -36,6 +38,7 @@ struct copies_request {
 	uint32_t *winners;     /* [votes.key_count]: the copy whose answer counts ... */
 	uint32_t judged;       /* ... for so many keys so far */
 	uint32_t open;	       /* copies that were asked, and have not answered */
+	uint16_t write_number; /* for site_mark_write() */
 	bool keeps_order;      /* see copy_ballot */
 	bool seeks_token_copy; /* the request has a cas token, and no copy has judged that yet */
 };
@@ -107,31 +110,15 @@ static bool refuse_differing(struct request *req)
 	return why != NULL;
 }
 
-/* The proxy loads a script that it knows on each server that needs it. Any other script might be in
- * some copies only; they would run it twice when the client tries again with EVAL. */
-static bool refuse_unknown_script(struct request *req)
-{
-	struct core *core = req->view->core;
-	struct script_digest digest;
-	struct parser p;
-	struct command cmd;
-	const bool is_known = multi_read_again(req, req->head, &p, &cmd) &&
-			      script_digest_read(cmd.argv[1], &digest) &&
-			      scripts_find(core->scripts, &digest, NULL);
-	parser_fini(&p);
-	if (!is_known)
-		request_say_later(core, req, REPLY_ERROR,
-				  SLICE("-NOSCRIPT No matching script. Please use EVAL.\r\n"));
-	return !is_known;
-}
-
 static bool refuse_redis(const struct tree_route *t, struct request *req)
 {
 	if (req->info->route == OP_SAME && req->key_count > 1 && !share_servers(t, req)) {
 		request_fail_later(req->view->core, req, ERR_CROSS_SLOT, NULL);
 		return true;
 	}
-	if (req->info->id == RESP_EVALSHA) return refuse_unknown_script(req);
+	if (req->info->id == RESP_EVALSHA)
+		return copy_scripts_take(t, &((struct copies_state *)t->state)->scripts, plan_of(t),
+					 req);
 	return (req->info->id == RESP_TRANSACTION || resp_may_make_copies_differ(req->info)) &&
 	       refuse_differing(req);
 }
@@ -152,6 +139,8 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	req->top = frame;
 	if (!req->in) req->in = f->memory; /* connections share a long head, and do not copy it */
 	req->patience = PATIENCE_NONE;	   /* the other copies answer for this one */
+	if (copy->is_remote && (is_awaited || copy->is_compared)) site_mark_straight(req);
+	else if (copy->is_remote) site_mark_write(req, r->write_number);
 	r->open++;
 	request_trace(req, "ask_copy", "copy %u for %p", i, (const void *)f->parent);
 	/* A SpoolRoute keeps each write that its copy misses, also when the client hears of that.
@@ -172,6 +161,7 @@ static void copies_send(const struct tree_route *t, struct request *req)
 	    fan_new_sized(t, req, sizeof(struct copies_request) + votes_bytes + winners_bytes);
 	struct copies_request *r = request_of(f);
 	f->is_copy = true;
+	r->write_number = f->core->sites.writes++;
 	r->view = req->view;
 	r->view->refs++;
 	copy_votes_init(&r->votes, plan, req, r + 1);

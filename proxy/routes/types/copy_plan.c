@@ -7,7 +7,7 @@
 /* Lifetimes that are so close agree at once. Others agree only when no closer ones can come. */
 enum { LIFETIME_SLACK_MS = 2000 };
 
-enum rule_kind { RULE_OF_COPY, RULE_OF_FIRST, RULE_OF_EACH, RULE_OF_MAJORITY };
+enum rule_kind { RULE_OF_COPY, RULE_OF_FIRST, RULE_OF_ANY, RULE_OF_EACH, RULE_OF_MAJORITY };
 
 /* The rules of its children follow it. */
 struct plan_rule {
@@ -27,6 +27,7 @@ struct plan_rule {
 static enum rule_kind kind_of(const struct route_spec *s)
 {
 	if (s->type == ROUTE_ALL_INITIAL && s->options.all_initial.has_copies) return RULE_OF_FIRST;
+	if (s->type == ROUTE_ALL_FASTEST && s->options.all_fastest.has_copies) return RULE_OF_ANY;
 	if (s->type == ROUTE_ALL_SYNC && s->options.all_sync.has_copies) return RULE_OF_EACH;
 	if (s->type == ROUTE_ALL_MAJORITY && s->options.all_majority.compare == COMPARE_BYTES)
 		return RULE_OF_MAJORITY;
@@ -47,6 +48,7 @@ static void plan_add(struct copy_plan *plan, struct copy_place place)
 	if (!t || rule.kind == RULE_OF_COPY) {
 		rule.copy = plan->copy_count++;
 		plan->copies = xreallocarray(plan->copies, plan->copy_count, sizeof(*plan->copies));
+		place.is_remote = tree_pool_below(place.route)->pool->spec->site_digest != 0;
 		plan->copies[rule.copy] = place;
 		plan->compares |= place.is_compared;
 	} else {
@@ -54,10 +56,13 @@ static void plan_add(struct copy_plan *plan, struct copy_place place)
 		rule.child_count = t->count;
 		if (is_majority) rule.on_mismatch = t->spec->options.all_majority.on_mismatch;
 		for (uint32_t i = 0; i < t->count; i++) {
-			const bool is_needed =
-			    is_majority ? t->count < 3 : rule.kind == RULE_OF_EACH || i == 0;
-			plan_add(plan, (struct copy_place){ t->to[i], place.is_needed && is_needed,
-							    place.is_compared || is_majority });
+			const bool is_needed = is_majority
+						   ? t->count < 3
+						   : rule.kind == RULE_OF_EACH ||
+							 (rule.kind == RULE_OF_FIRST && i == 0);
+			plan_add(plan,
+				 (struct copy_place){ t->to[i], place.is_needed && is_needed,
+						      place.is_compared || is_majority, false });
 		}
 	}
 	rule.size = plan->rule_count - at;
@@ -104,6 +109,19 @@ static struct copy_verdict judge_first(const struct plan_rule *rule, const struc
 			return v;
 	}
 	return verdict_of(COPY_TOO_FEW);
+}
+
+/* The first good answer. An error of the command counts only when no good answer can come. */
+static struct copy_verdict judge_any(const struct plan_rule *rule, const struct copy_ballot *b)
+{
+	struct copy_verdict rest = verdict_of(COPY_TOO_FEW);
+	RULE_FOREACH_CHILD(child, rule)
+	{
+		const struct copy_verdict v = judge(child, b);
+		if (v.outcome == COPY_ANSWERS && b->votes[v.copy].state == VOTE_GOOD) return v;
+		if (v.outcome == COPY_OPEN || rest.outcome == COPY_TOO_FEW) rest = v;
+	}
+	return rest;
 }
 
 /* The answer of the first child, unless another one has answered with an error. */
@@ -178,6 +196,7 @@ static struct copy_verdict judge_majority(const struct plan_rule *rule, const st
 static struct copy_verdict judge_route(const struct plan_rule *rule, const struct copy_ballot *b)
 {
 	if (rule->kind == RULE_OF_FIRST) return judge_first(rule, b);
+	if (rule->kind == RULE_OF_ANY) return judge_any(rule, b);
 	return rule->kind == RULE_OF_EACH ? judge_each(rule, b) : judge_majority(rule, b);
 }
 

@@ -1,8 +1,9 @@
 /* copy_plan.h - the copies below a route, and which of their answers counts.
  *
- * AllInitialRoute and AllSyncRoute with `copies`, and AllMajorityRoute with `compare: bytes`, may
- * stand below each other. The topmost asks all copies itself, so that it can count them. Its plan
- * has the copies in the order of the configuration, and the routes in between as rules.
+ * AllInitialRoute, AllFastestRoute and AllSyncRoute with `copies`, and AllMajorityRoute with
+ * `compare: bytes`, may stand below each other. The topmost asks all copies itself, so that it can
+ * count them. Its plan has the copies in the order of the configuration, and the routes in between
+ * as rules.
  *
  * Threads:   any; a plan never changes once it is made.
  * Ownership: part of a handle. The routes of the copies are borrowed.
@@ -17,6 +18,7 @@ struct copy_place {
 	const struct route *route;
 	bool is_needed;	  /* the client always waits for its answer to a write */
 	bool is_compared; /* it stands below a majority */
+	bool is_remote;	  /* its site may get a write once for all racks: server/site_link.h */
 };
 
 struct copy_plan {

@@ -2,11 +2,14 @@
 
 import bisect
 import json
+import re
+import signal
 
 import yaml
 
 from . import env
 from .proxy import Proxy
+from .successor import Successor
 from .wire import Raw
 
 LEVELS = ONE, QUORUM, SAFE, EACH = ("DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM")
@@ -122,6 +125,13 @@ class Cluster:
         return None if reply == b"$-1\r\n" else reply.split(b"\r\n", 1)[1][:-2]
 
     # --- faults ------------------------------------------------------------------------------
+
+    def upgrade(self, node):
+        """A new process takes the node's place. The test needs the fixture `reaper`."""
+        node.proxy.signal(signal.SIGUSR2)
+        found = env.wait_for(lambda: re.search(r"process (\d+) is to take over", node.proxy.log()))
+        self.world.add(Successor(int(found[1])))
+        node.proxy.wait(30)
 
     def cut_sites(self):
         for node in self.nodes:

@@ -1,0 +1,197 @@
+"""A write crosses to another site once: "Other sites" in racks-and-sites.md."""
+
+import signal
+
+import pytest
+
+from harness.dynomite import ONE, QUORUM, Cluster
+from harness.env import wait_for
+from harness.successor import reaper  # noqa: F401
+from harness.wire import command, decode
+
+SITES = {"east": [1], "west": [1, 2, 1]}
+
+
+def started(world, *args, **options):
+    cluster = Cluster(world, *args, **options)
+    wait_linked(cluster)
+    return cluster
+
+
+def wait_linked(cluster):
+    for node in cluster.nodes:
+        wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
+
+
+def forwarders(cluster):
+    """The nodes by which the first node has sent its writes so far."""
+    lines = [line for line in cluster.nodes[0].proxy.log().splitlines() if "go by its node" in line]
+    return [next(n for n in cluster.nodes if f":{n.port_for(cluster.nodes[0])}" in line)
+            for line in lines]
+
+
+class Appender:
+    """A client whose key shows each write that is lost, repeated or out of order."""
+
+    def __init__(self, cluster):
+        self.cluster, self.sent, self.c = cluster, [], cluster.world.add(cluster.nodes[0].raw())
+        if cluster.protocol == "memcached":
+            assert self.c.mc_set(b"log", b"") == b"STORED\r\n"
+
+    def write(self, count=20):
+        parts = [b"%d," % (len(self.sent) + i) for i in range(count)]
+        self.sent += parts
+        if self.cluster.protocol == "redis":
+            assert all(r[:1] == b":" for r in self.c.resp_all([("APPEND", "log", p) for p in parts]))
+            return
+        self.c.send(b"".join(b"append log 0 0 %d\r\n%s\r\n" % (len(p), p) for p in parts))
+        assert [self.c.mc() for _ in parts] == [b"STORED\r\n"] * count
+
+    def write_until_forwarders(self, count):
+        wait_for(lambda: self.write() or len(forwarders(self.cluster)) >= count, 30, "a forwarder")
+
+    def wait_stored(self, but=None):
+        nodes = [n for n in self.cluster.owners(b"log") if n is not but]
+        wait_for(lambda: all(self.cluster.value_in(n.store, b"log") == b"".join(self.sent)
+                             for n in nodes), 30, "all writes, in their order")
+
+
+@pytest.mark.parametrize("protocol, level", [("redis", QUORUM), ("memcached", ONE)])
+def test_a_write_crosses_once(world, protocol, level):
+    cluster = started(world, SITES, protocol, level, cuttable=True)
+    client, crossed = Appender(cluster), []
+    client.write_until_forwarders(1)
+    client.wait_stored()
+    for node in cluster.nodes[1:]:
+        node.relay.up.mutate = lambda data: crossed.append(len(data)) or data
+    keys, value = [b"key:%d" % i for i in range(5000)], b"v" * 100
+    requests = [command("SET", k, value) if protocol == "redis"
+                else b"set %s 0 0 100\r\n%s\r\n" % (k, value) for k in keys]
+    client.c.send(b"".join(requests))
+    assert {client.c.line() for _ in keys} <= {b"+OK\r\n", b"STORED\r\n"}
+
+    def count(node):
+        if protocol == "redis":
+            return decode(node.store.call("DBSIZE"))
+        return int(node.store.stats()["curr_items"])
+    wait_for(lambda: all(sum(map(count, rack)) == len(keys) + 1 for rack in cluster.racks()), 30,
+             "all keys in each rack")
+    ratio = sum(crossed) / sum(map(len, requests))
+    print(f"{protocol}: {ratio:.2f} times the bytes of the requests")
+    assert 1 <= ratio <= 1.2
+
+
+def test_commands_of_all_kinds_are_forwarded(world):
+    stores = world.servers("redis", 5)
+    for store in stores:
+        store.call("CONFIG", "SET", "requirepass", "secret")
+        store.password = "secret"
+    cluster = started(world, SITES, options={"redis_requirepass": "secret"}, stores=stores)
+    with cluster.nodes[0].raw() as c:
+        assert c.resp("HELLO", 3, "AUTH", "default", "secret")[:1] == b"%"
+        wait_for(lambda: c.resp("SET", "first", 1) and forwarders(cluster), 20, "a forwarder")
+        digest = decode(c.resp("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])"))
+        keys = [b"k%d" % i for i in range(10)]
+        c.resp_all([("MSET", *(w for k in keys for w in (k, 1))), ("EVALSHA", digest, 1, "k1"),
+                    ("MULTI",), ("INCR", "k2"), ("INCR", "k2"), ("EXEC",), ("DEL", "k3", "k4"),
+                    ("LPUSH", "k5", "wrong"), ("SET", "k6", "v" * 300_000)])
+    wanted = [b"1", b"2", b"3", None, None, b"1", b"v" * 300_000, b"1", b"1", b"1"]
+
+    def stored(key):
+        found = []
+        for node in cluster.owners(key):
+            with node.store.raw() as s:
+                found.append(decode(s.resp_all([("AUTH", "secret"), ("GET", key)])[1]))
+        return found
+    wait_for(lambda: [stored(k) for k in keys] == [[v] * 4 for v in wanted], 20, "the writes")
+    assert len(forwarders(cluster)) == 1
+
+
+@pytest.mark.parametrize("protocol", ["redis", pytest.param("memcached", marks=pytest.mark.slow)])
+def test_another_node_forwards_when_the_forwarder_dies(world, protocol):
+    cluster = started(world, {"east": [1], "west": [1, 1, 1]}, protocol)
+    client = Appender(cluster)
+    client.write_until_forwarders(1)
+    client.wait_stored()
+    dead, links = forwarders(cluster)[0], "twinring_server_connections"
+    dead.proxy.kill()
+    wait_for(lambda: cluster.nodes[0].proxy.metric(links, pool=dead.pool) == 0, 20, "the closed link")
+    client.write_until_forwarders(2)
+    client.wait_stored(but=dead)
+
+
+def test_a_rack_that_hangs_holds_up_no_other(world):
+    cluster = started(world, {"east": [1], "west": [1, 1]})
+    client = Appender(cluster)
+    client.write_until_forwarders(1)
+    forwarder = forwarders(cluster)[0]
+    forwarder.store.pause()
+    client.write(3000)
+    client.wait_stored(but=forwarder)
+    forwarder.store.resume()
+    client.wait_stored()
+
+
+def test_writes_keep_their_order_over_a_stalled_link_a_reload_and_an_upgrade(world):
+    cluster = started(world, SITES, cuttable=True)
+    client = Appender(cluster)
+    client.write_until_forwarders(1)
+    forwarder = forwarders(cluster)[0]
+    forwarder.relay.up.stall()
+    client.write(500)
+    for node in (cluster.nodes[0], forwarder):
+        node.proxy.signal(signal.SIGHUP)
+    client.write(500)
+    forwarder.relay.up.flow()
+    cluster.upgrade(forwarder)
+    client.write(500)
+    client.wait_stored()
+    assert forwarders(cluster) == [forwarder]
+
+
+def test_a_write_that_waits_for_each_site_does_not_overtake_forwarded_ones(world):
+    cluster = started(world, SITES, cuttable=True)
+    client = Appender(cluster)
+    client.write_until_forwarders(1)
+    forwarders(cluster)[0].relay.up.delay = 0.5
+    client.write()
+    assert client.c.resp("DYNO_CONFIG:CONN_CONSISTENCY", "DC_EACH_SAFE_QUORUM") == b"+OK\r\n"
+    client.write()
+    client.wait_stored()
+
+
+def test_a_forwarder_that_wakes_too_late_does_not_run_old_writes(world):
+    cluster = started(world, {"east": [1], "west": [1, 1]}, timeout_ms=1000,
+                      argv=["--write-extra-ms", "1"])
+    own, client = cluster.nodes[0], Appender(cluster)
+    client.write_until_forwarders(1)
+    client.wait_stored()
+    forwarder = forwarders(cluster)[0]
+    other = next(n for n in cluster.nodes[1:] if n is not forwarder)
+    forwarder.proxy.pause()
+    client.c.resp("SET", "k", "old")
+    wait_for(lambda: own.count("missed_writes", pool=other.pool) > 0, 30, "the missed write")
+    client.c.resp("SET", "k", "new")
+    wait_for(lambda: cluster.value_in(other.store, b"k") == b"new", 30, "the newer write")
+    forwarder.proxy.resume()
+    with forwarder.raw() as c:
+        wait_for(lambda: c.resp("SET", "later", 1) and cluster.value_in(other.store, b"later"), 20,
+                 "a later write of the forwarder")
+    assert cluster.value_in(other.store, b"k") == b"new"
+
+
+@pytest.mark.parametrize("protocol", ["redis", "memcached"])
+def test_a_node_that_knows_other_racks_does_not_forward(world, protocol):
+    """It refuses as a node of 0.2.0 does, and each rack gets the writes straight."""
+    cluster = Cluster(world, {"east": [1], "west": [1, 1, 1]}, protocol, start=False)
+    for node in cluster.nodes[1:]:
+        path = node.proxy.config_path
+        unknown = next(n for n in cluster.nodes[1:] if n is not node)
+        lines = path.read_text().splitlines(keepends=True)
+        path.write_text("".join(line for line in lines if f":{unknown.peer_port}:" not in line))
+    for node in reversed(cluster.nodes):
+        node.start()
+    client = Appender(cluster)
+    client.write(500)
+    client.wait_stored()
+    assert forwarders(cluster) == []
