@@ -59,8 +59,8 @@ def test_evalsha_survives_a_restart_and_an_upgrade(world):
     node = cluster.nodes[0]
     digest = [decode(n.store.call("SCRIPT", "LOAD", COUNT)) for n in cluster.nodes][0]
     with node.raw() as c:
-        assert c.resp_all([("EVALSHA", digest, 1, "n"), ("GET", "n"), ("EVALSHA", digest, 1, "n")]) \
-            == [b":1\r\n", bulk(b"1"), b":2\r\n"]
+        count = ("EVALSHA", digest, 1, "n")
+        assert c.resp_all([count, ("GET", "n"), count]) == [b":1\r\n", bulk(b"1"), b":2\r\n"]
         cluster.upgrade(node)
         assert c.resp("EVALSHA", digest, 1, "n") == b":3\r\n"
         wait_for(lambda: cluster.stored(b"n") == [b"3"] * 2, 20, "each write once in each copy")

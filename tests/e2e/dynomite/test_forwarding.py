@@ -42,7 +42,8 @@ class Appender:
         parts = [b"%d," % (len(self.sent) + i) for i in range(count)]
         self.sent += parts
         if self.cluster.protocol == "redis":
-            assert all(r[:1] == b":" for r in self.c.resp_all([("APPEND", "log", p) for p in parts]))
+            replies = self.c.resp_all([("APPEND", "log", p) for p in parts])
+            assert all(reply[:1] == b":" for reply in replies)
             return
         self.c.send(b"".join(b"append log 0 0 %d\r\n%s\r\n" % (len(p), p) for p in parts))
         assert [self.c.mc() for _ in parts] == [b"STORED\r\n"] * count
@@ -115,7 +116,7 @@ def test_another_node_forwards_when_the_forwarder_dies(world, protocol):
     client.wait_stored()
     dead, links = forwarders(cluster)[0], "twinring_server_connections"
     dead.proxy.kill()
-    wait_for(lambda: cluster.nodes[0].proxy.metric(links, pool=dead.pool) == 0, 20, "the closed link")
+    wait_for(lambda: cluster.nodes[0].proxy.metric(links, pool=dead.pool) == 0, 20, "no link")
     client.write_until_forwarders(2)
     client.wait_stored(but=dead)
 
