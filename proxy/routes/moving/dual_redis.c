@@ -835,6 +835,48 @@ static bool has_outdated_part(const struct route *r, const struct request *req)
 	return moves;
 }
 
+/* `s`: of the keys of `cmd`. False: nothing was sent, and the request goes the usual way. */
+static bool send_surveyed(const struct route *r, struct request *req, const struct command *cmd,
+			  const struct redis_survey *s, bool whole)
+{
+	struct core *core = req->view->core;
+	if (whole && s->moving == 0 && s->same_owner && !s->homeless && flow_is_ahead(core, req) &&
+	    !s->owner->server->spec->ejected) {
+		dual_redis_wait(r->pool->spec->transition, r->pool, s->owner, req);
+		return true;
+	}
+	if (s->moving == 0 || s->homeless) return false;
+	enum err verdict = survey_verdict(s, req->info);
+	if (verdict == ERR_NONE && !whole) return false;
+	if (verdict == ERR_MOVING) {
+		/* As a whole: if it fails in the end, no part of it has run. */
+		const struct redis_key key = { .name = req->key };
+		dual_redis_start(s->first.transition, s->first.pool, REDIS_PARK, s->owner, &key, 1,
+				 true, req);
+	} else if (verdict != ERR_NONE) {
+		const char *name = verdict == ERR_TKO ? s->out->server->spec->ring_name : NULL;
+		request_fail_later(core, req, verdict, name);
+	} else {
+		send_whole(r, req, cmd, s);
+	}
+	return true;
+}
+
+/* A transaction that may be split is not while its keys have one owner. It then needs all its keys,
+ * but a command of parts names only its first. */
+static bool send_parts_together(const struct route *r, struct request *req)
+{
+	struct parser p = { .learnt = req->view->core->parser.learnt };
+	struct command all;
+	bool is_sent = false;
+	if (resp_read_transaction(&p, &req->pool->limits, req->head, RESP_TRANSACTION, &all)) {
+		const struct redis_survey s = survey(r, req->view, &all, tags_needed(r->pool, req));
+		is_sent = send_surveyed(r, req, &all, &s, s.same_owner);
+	}
+	parser_fini(&p);
+	return is_sent;
+}
+
 bool dual_redis_send_keys(const struct route *r, struct request *req, const struct command *cmd)
 {
 	struct core *core = req->view->core;
@@ -858,27 +900,7 @@ bool dual_redis_send_keys(const struct route *r, struct request *req, const stru
 	if (info->route == OP_SAME && dual_redis_is_retagged(r->pool, req) &&
 	    send_retagged(r, req, cmd, &s))
 		return true;
-	/* A transaction that may be split is not while its keys have one owner. */
-	const bool whole = info->route == OP_SAME ||
-			   (has_parts && s.same_owner && !dual_redis_is_retagged(r->pool, req));
-	if (whole && s.moving == 0 && s.same_owner && !s.homeless && flow_is_ahead(core, req) &&
-	    !s.owner->server->spec->ejected) {
-		dual_redis_wait(r->pool->spec->transition, r->pool, s.owner, req);
-		return true;
-	}
-	if (s.moving == 0 || s.homeless) return false;
-	enum err verdict = survey_verdict(&s, info);
-	if (verdict == ERR_NONE && !whole) return false;
-	if (verdict == ERR_MOVING) {
-		/* As a whole: if it fails in the end, no part of it has run. */
-		const struct redis_key key = { .name = req->key };
-		dual_redis_start(s.first.transition, s.first.pool, REDIS_PARK, s.owner, &key, 1,
-				 true, req);
-	} else if (verdict != ERR_NONE) {
-		const char *name = verdict == ERR_TKO ? s.out->server->spec->ring_name : NULL;
-		request_fail_later(core, req, verdict, name);
-	} else {
-		send_whole(r, req, cmd, &s);
-	}
-	return true;
+	if (has_parts && s.same_owner && !dual_redis_is_retagged(r->pool, req))
+		return send_parts_together(r, req);
+	return send_surveyed(r, req, cmd, &s, info->route == OP_SAME);
 }

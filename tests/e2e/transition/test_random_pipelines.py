@@ -12,12 +12,19 @@ from harness.wire import command
 PIPELINE = 100
 
 
+def twin(key):
+    """Another key with the same tag."""
+    return b"{%s}twin" % key
+
+
 def random_commands(rng, keys):
     a, b, c = (rng.choice(keys) for _ in range(3))
     return rng.choice([
         [("APPEND", a, "x")], [("GET", a)], [("SET", a, "large" * 400)], [("DEL", a)],
         [("MSET", a, 1, b, 2, c, 3, a, 4)], [("MGET", a, b, c, a)], [("DEL", a, b)],
-        [("EXISTS", a, b, c, a)],
+        [("EXISTS", a, b, c, a)], [("APPEND", twin(a), "y")],
+        [("MULTI",), ("COPY", a, twin(a)), ("DEL", b, c), ("EXEC",)],
+        [("MULTI",), ("GET", b), ("RENAMENX", twin(a), a), ("EXEC",)],
         [("MULTI",), ("APPEND", a, "t"), ("GET", b), ("APPEND", c, "u"), ("GET", a), ("EXEC",)]])
 
 
@@ -25,12 +32,12 @@ def random_commands(rng, keys):
 @pytest.mark.parametrize("before, after", [(2, 3), (3, 2)])
 def test_pipelines_get_the_replies_of_one_server(world, before, after):
     *servers, judge = world.redis(4)
-    old, new = (pool("redis", servers[:n], timeout_ms=20000, transactions="per_server")
-                for n in (before, after))
+    old, new = (pool("redis", servers[:n], timeout_ms=20000, transactions="per_server",
+                     hash_tag="{}") for n in (before, after))
     proxy = world.proxy({"p": old}, threads=1)
     keys = [b"key%d" % i for i in range(300)]
-    walk = Walk([proxy], old, new, servers, keys, storage=True, move_max_bytes=1000,
-                hold_park_ms=20000)
+    walk = Walk([proxy], old, new, servers, [*keys, *map(twin, keys)], storage=True,
+                move_max_bytes=1000, hold_park_ms=20000)
     rng, wrong = random.Random(before), []
     is_over, rounds = threading.Event(), threading.Semaphore(0)
 

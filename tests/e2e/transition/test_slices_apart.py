@@ -95,3 +95,23 @@ def test_a_write_that_has_run_in_part_does_not_say_try_again(world):
     assert client.resp("SET", "large", "new").startswith(b"-TRYAGAIN")
     assert client.resp("MSET", "small", "new", "large", "new").startswith(b"-UNCONFIRMED")
     assert client.resp("GET", "small") == b"$3\r\nnew\r\n"
+
+
+@pytest.mark.parametrize("back", [False, True])
+def test_a_transaction_whose_parts_meet_at_one_server_gets_all_its_keys(world, back):
+    """The other ring has the tags at two servers."""
+    servers = world.redis(3)
+    two, one = (pool("redis", some, timeout_ms=20000, hash_tag="{}", transactions="per_server")
+                for some in (servers[:2], servers[2:]))
+    old, new = (one, two) if back else (two, one)
+    proxy = world.proxy({"p": old}, threads=1)
+    client = world.add(proxy.raw(timeout=30))
+    walk = Walk([proxy], old, new, servers, [], storage=True)
+    if back:
+        walk.to("prepare").to("hold").to("dual")
+    assert client.resp_all([("RPUSH", "{t}from", "a"), ("RPUSH", "{t}to", "b")]) == [b":1\r\n"] * 2
+    for phase in ("hold", "hold-r", "dual-r") if back else ("prepare", "hold", "dual"):
+        walk.to(phase)
+    *_, reply = client.resp_all([*TRANSACTION[:-1], ("RPOPLPUSH", "{t}from", "{t}to"), ("EXEC",)])
+    assert reply.endswith(b"$1\r\na\r\n")
+    assert client.resp("LRANGE", "{t}to", 0, -1) == b"*2\r\n$1\r\na\r\n$1\r\nb\r\n"
