@@ -13,6 +13,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "common/proto/memcached/codec_mc_edit.h"
 
 /* A key is promoted as a proxy does it: take a lease at the target (`mg N`), which only the first
  * who asks for a missing key gets; read the source; store under the lease's cas, so that nothing is
@@ -21,8 +22,7 @@
 
 enum {
 	MC_FLAGS_BYTES = 100,
-	MC_TRIES = 8,			      /* a second apart: longer than a lease lasts    */
-	MC_TTL_RELATIVE_MAX = 30 * 24 * 3600, /* memcached takes larger numbers for a date    */
+	MC_TRIES = 8, /* a second apart: longer than a lease lasts */
 };
 
 /* Can the key stand in a line of the text protocol as it is? */
@@ -440,8 +440,7 @@ static bool ttl_text(struct slice ttl, char out[32])
 	out[0] = '\0';
 	if (left == -1) return true;
 	if (left <= 0) return false;
-	if (left > MC_TTL_RELATIVE_MAX) left += (long long)(clock_wall_us() / 1000000);
-	snprintf(out, 32, " T%lld", left);
+	snprintf(out, 32, " T%d", mc_exptime_of((uint64_t)left, clock_wall_us() / 1000000));
 	return true;
 }
 

@@ -6,11 +6,11 @@
 #include "agent/move/mover_outcome.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/proto/memcached/codec_mc_edit.h"
 
 enum {
 	SECOND_US = 1000000,
 	CLOCK_START_S = 60,	      /* memcached's own clock shows this at an uptime of 0 */
-	DELAY_MAX_S = 30 * 24 * 3600, /* memcached takes larger numbers for a date          */
 	SAME_FLUSH_US = 2 * SECOND_US /* each server counts in whole seconds                */
 };
 
@@ -114,10 +114,9 @@ static void on_given(void *ctx, const struct server_answer *a)
 static void give(struct mover_node *n)
 {
 	char request[48];
-	uint64_t when = seconds_left(n->m) + 1;
-	if (when > DELAY_MAX_S)
-		when += n->flush.date_s + (clock_now_us() - n->flush.known_us) / SECOND_US;
-	snprintf(request, sizeof(request), "flush_all %llu\r\n", (unsigned long long)when);
+	const uint64_t date_s = n->flush.date_s + (clock_now_us() - n->flush.known_us) / SECOND_US;
+	snprintf(request, sizeof(request), "flush_all %d\r\n",
+		 mc_exptime_of(seconds_left(n->m) + 1, date_s));
 	n->flush.step = FLUSH_ASKED;
 	server_conn_ask(n->conn, SERVER_META, slice_of(request), on_given, n);
 }

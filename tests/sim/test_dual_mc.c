@@ -82,6 +82,23 @@ START_TEST(a_value_that_lives_long_gets_a_date)
 }
 END_TEST
 
+/* The source's clock is behind ours. memcached takes a date above 2^31 - 1 for a time in the past.
+ */
+START_TEST(the_last_date_does_not_overflow)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "get %s\r\n", k);
+	sim_send(NEW, "VA 0 s0 f0 t-1 c41 W\r\n\r\n");
+	const uint64_t left_s = INT32_MAX - clock_wall_us() / 1000000 + 1;
+	sim_send(OLD, "VA 1 s1 f0 t%llu c5\r\nx\r\n", (unsigned long long)left_s);
+	sim_take_line(NEW, "mg");
+	sim_expect(NEW, "ms %s 1 F0 T2147483647 C41 c\r\nx\r\n", k);
+	sim_send(NEW, "HD c42\r\n");
+	sim_expect(c, "VALUE %s 0 1\r\nx\r\nEND\r\n", k);
+	nothing_left();
+}
+END_TEST
+
 START_TEST(a_value_that_has_expired_is_no_value)
 {
 	struct sock *c = START(RULES("dual"));
@@ -474,6 +491,27 @@ START_TEST(an_add_takes_the_lease_for_its_value)
 	sim_expect(NEW, "ms %s 2 F3 T9 C41 c\r\nxy\r\n", k);
 	sim_send(NEW, "HD c42\r\n");
 	sim_expect(c, "STORED\r\n");
+	nothing_left();
+}
+END_TEST
+
+/* 0: a stale value. 1: a client's placeholder. 2: the source does not confirm the deletion. */
+START_TEST(an_add_first_deletes_what_does_not_move)
+{
+	struct sock *c = START(RULES("dual"));
+	sim_send(c, "add %s 3 9 2\r\nxy\r\n", k);
+	sim_take_line(NEW, "mg");
+	sim_send(NEW, "HD s0 f0 t-1 c41 W\r\n");
+	sim_take_line(OLD, "mg");
+	sim_send(OLD, _i ? "VA 0 s0 f0 t600 c5 Z\r\n\r\n" : "VA 1 s1 f0 t-1 c5 W X\r\nq\r\n");
+	sim_expect(OLD, "delete %s\r\n", k);
+	sim_expect(NEW, "%s", "");
+	if (_i == 2) sim_pass_ms(120);
+	sim_send(OLD, "DELETED\r\n");
+	if (_i == 2) sim_expect(NEW, "md %s C41\r\n", k);
+	else sim_expect(NEW, "ms %s 2 F3 T9 C41 c\r\nxy\r\n", k);
+	sim_send(NEW, _i == 2 ? "HD\r\n" : "HD c42\r\n");
+	sim_expect(c, _i == 2 ? "SERVER_ERROR Connection timed out (server s0)\r\n" : "STORED\r\n");
 	nothing_left();
 }
 END_TEST
@@ -1078,6 +1116,7 @@ int main(void)
 	tcase_add_test(t, a_read_of_what_the_target_has);
 	tcase_add_test(t, a_read_promotes_with_time_and_flags);
 	tcase_add_test(t, a_value_that_lives_long_gets_a_date);
+	tcase_add_test(t, the_last_date_does_not_overflow);
 	tcase_add_test(t, a_value_that_has_expired_is_no_value);
 	tcase_add_test(t, while_another_promotes_the_source_is_read);
 	tcase_add_test(t, what_was_read_is_true_though_the_copy_failed);
@@ -1099,6 +1138,7 @@ int main(void)
 	tcase_add_loop_test(t, an_add_respects_a_clients_placeholder, 0, 2);
 	tcase_add_test(t, a_read_finds_what_another_has_stored_under_its_lease);
 	tcase_add_test(t, an_add_takes_the_lease_for_its_value);
+	tcase_add_loop_test(t, an_add_first_deletes_what_does_not_move, 0, 3);
 	tcase_add_test(t, an_add_meets_a_value_at_the_source);
 	tcase_add_test(t, an_increment_promotes_deletes_then_changes);
 	tcase_add_loop_test(t, an_increment_fails_only_on_a_value, 0, 2);

@@ -8,12 +8,12 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "common/proto/memcached/codec_mc_edit.h"
 #include "common/proto/memcached/codec_mc_meta.h"
 
 enum {
 	LIST_TRIES = 100, /* a server lists its keys for one client at a time */
 	LIST_PAUSE_US = 200000,
-	TTL_RELATIVE_MAX_S = 30 * 24 * 3600, /* memcached takes larger numbers for a date */
 };
 
 /* --- counting and listing ------------------------------------------------------------------ */
@@ -229,8 +229,7 @@ static long long exptime_of(const struct stored_item *item)
 	 * with a cas. */
 	if (!item->exists || (item->expires && item->left_s == 0)) return -1;
 	if (!item->expires) return 0;
-	const uint64_t from_s = item->left_s > TTL_RELATIVE_MAX_S ? clock_wall_us() / 1000000 : 0;
-	return (long long)from_s + (long long)item->left_s;
+	return mc_exptime_of(item->left_s, clock_wall_us() / 1000000);
 }
 
 static void on_fetched(void *ctx, const struct server_answer *a)

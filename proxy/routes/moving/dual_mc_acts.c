@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/base/mutation.h"
+#include "common/proto/memcached/codec_mc_edit.h"
 
 static struct mc_flow *mc_flow(struct flow *base)
 {
@@ -341,15 +342,12 @@ static void mc_touch_a(struct mc_flow *f)
 
 /* --- promoting ----------------------------------------------------------------------------- */
 
-enum { LONG_TTL_S = 30 * 24 * 3600 /* above it memcached takes a number for a date */ };
-
 /* Seconds left, so that the copy ends with the original. */
 static void mc_line_ttl(struct scratch *line, int64_t left_s)
 {
 	if (left_s <= 0) return;
-	uint64_t s = (uint64_t)left_s;
-	if (s > LONG_TTL_S) s += clock_wall_us() / 1000000;
-	mc_line_u64(line, " T", s);
+	mc_line_u64(line, " T",
+		    (uint64_t)mc_exptime_of((uint64_t)left_s, clock_wall_us() / 1000000));
 }
 
 static void mc_on_free(struct flow *base, const struct answer *a)
@@ -438,17 +436,43 @@ static void mc_hold_item(struct mc_flow *f, const struct answer *a)
 	mc_answer_item(a, bytes, &f->item);
 }
 
+/* True: the flow gives its lease back, and ends with an error. */
+static bool mc_source_failed(struct mc_flow *f, const struct answer *a)
+{
+	if (!a->err && a->kind != REPLY_ERROR) return false;
+	f->failed = a->err ? a->err : ERR_MOVING;
+	if (f->leased) mc_unlease(f, f->base.owner, f->lease, mc_on_given_up);
+	else mc_on_given_up(&f->base, a);
+	return true;
+}
+
+/* A stale value or a client's placeholder does not move. It must leave the source before the key
+ * counts as absent: after an abort it would hide what the owner has stored. A lease ends in time.
+ */
+static bool mc_would_outlast_abort(const struct mc_item *item)
+{
+	return item->stale || (mc_item_is_placeholder(item) && !mc_is_lease(item));
+}
+
+static void mc_on_source_emptied(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	if (mc_source_failed(f, a)) return;
+	f->source_is_empty = true;
+	mc_absent(f);
+}
+
 static void mc_on_source(struct flow *base, const struct answer *a)
 {
 	struct mc_flow *f = mc_flow(base);
 	struct mc_item item;
-	if (a->err || a->kind == REPLY_ERROR) {
-		f->failed = a->err ? a->err : ERR_MOVING;
-		if (f->leased) mc_unlease(f, base->owner, f->lease, mc_on_given_up);
-		else mc_on_given_up(base, a);
+	if (mc_source_failed(f, a)) return;
+	mc_answer_item(a, a->bytes, &item);
+	/* A set or a delete comes to DELETE_B anyway. */
+	if (mc_would_outlast_abort(&item) && !mc_overwrites(f)) {
+		mc_delete(f, base->source, mc_on_source_emptied);
 		return;
 	}
-	mc_answer_item(a, a->bytes, &item);
 	if (!mc_item_is_hit(&item) || item.stale || item.ttl == 0) {
 		mc_absent(f);
 		return;
