@@ -15,7 +15,7 @@
 
 /* They ask one server after the other, too. While keys are moving, KEYS asks each twice for the
  * same reason, and leaves out what it was told twice. RANDOMKEY begins with any server and ends
- * with the first key. */
+ * with the first key. If servers tell it only keys of ours, it scans them. */
 
 enum {
 	RANDOM_TRIES = 20, /* of one server: it may tell keys of ours */
@@ -33,6 +33,7 @@ struct keys_walk {
 	uint32_t tries, starts;
 	uint32_t key_count;
 	bool twice;
+	bool must_scan; /* RANDOMKEY: our keys may hide those of clients */
 	/* For pages_ask(): */
 	const struct op_info *info; /* the client's command; NULL: servers get it as it is */
 	uint64_t cursor;	    /* the server's                                        */
@@ -221,6 +222,8 @@ static void keys_begin_again(struct request *req)
 	keys_begin(req, entry);
 }
 
+static void pages_take_over(struct request *req);
+
 static void keys_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	const struct client_conn *c = f->owner;
@@ -233,12 +236,14 @@ static void keys_on_answer(struct frame *f, struct request *req, const struct an
 	}
 	struct keys_walk *w = keys_walk_of(req);
 	bool again = !all && !resp_is_nil(a->bytes) && ++w->tries < RANDOM_TRIES;
+	w->must_scan |= w->tries == RANDOM_TRIES;
 	if (!again) {
 		w->server = (w->server + 1) % w->server_count;
 		w->tries = 0;
 		w->left--;
 	}
-	if (w->left == 0 || (!all && w->key_count > 0)) keys_finish(req);
+	if (w->left == 0 && w->key_count == 0 && w->must_scan) pages_take_over(req);
+	else if (w->left == 0 || (!all && w->key_count > 0)) keys_finish(req);
 	else if (req->view != c->worker->core.view) keys_begin_again(req);
 	else keys_ask(req);
 }
@@ -332,14 +337,21 @@ static void pages_finish(struct request *req)
 	client_end_walk(req, &(struct answer){ .bytes = slice_of(text), .kind = REPLY_HIT });
 }
 
-static void pages_tell_one(struct request *req, struct slice keys, uint64_t count)
+/* Answer with a random key of the page. False: it has no key of a client. */
+static bool pages_tell_one(struct request *req, struct slice keys, uint64_t count)
 {
 	struct scratch text = { 0 };
-	uint64_t skip = core_random(req->view->core) % count;
-	while (skip-- > 0) resp_next_value(&keys);
-	resp_put_short_key(&text, resp_next_value(&keys), req->prefix_bytes);
+	struct slice chosen = { 0 };
+	for (uint64_t seen = 0; count > 0; count--) {
+		const struct slice key = resp_next_value(&keys);
+		if (resp_key_is_ours(resp_text(key))) continue;
+		if (core_random(req->view->core) % ++seen == 0) chosen = key;
+	}
+	if (chosen.n == 0) return false;
+	resp_put_short_key(&text, chosen, req->prefix_bytes);
 	client_end_walk(req, &(struct answer){ .bytes = scratch_slice(&text), .kind = REPLY_HIT });
 	scratch_fini(&text);
+	return true;
 }
 
 static void pages_go_on(struct request *req)
@@ -376,8 +388,31 @@ static void pages_on_answer(struct frame *f, struct request *req, const struct a
 	w->has_deleted |= deleted;
 	if (failure.err || a->kind == REPLY_ERROR) client_end_walk(req, &failure);
 	else if (count > 0 && req->info->id == RESP_FLUSHDB) pages_delete(req, keys, count);
-	else if (count > 0 && req->info->id == RESP_RANDOMKEY) pages_tell_one(req, keys, count);
-	else pages_go_on(req);
+	else if (req->info->id != RESP_RANDOMKEY || !pages_tell_one(req, keys, count))
+		pages_go_on(req);
+}
+
+/* The words of SCAN behind its cursor. */
+static void pages_put_options(struct slice prefix, struct scratch *out)
+{
+	resp_put_bulk(out, SLICE("MATCH"));
+	resp_put_pattern(out, prefix, SLICE("*"));
+	resp_put_bulk(out, SLICE("COUNT"));
+	resp_put_bulk(out, SLICE("1000"));
+}
+
+/* RANDOMKEY begins again, with SCAN: a source may have far more kept copies than other keys. */
+static void pages_take_over(struct request *req)
+{
+	struct keys_walk *w = keys_walk_of(req);
+	struct scratch text = { 0 };
+	pages_put_options(SLICE(""), &text);
+	buf_unref(w->command);
+	w->command = buf_of(&req->view->core->bufs, scratch_slice(&text));
+	scratch_fini(&text);
+	w->info = req->info;
+	req->bottom.reply = pages_on_answer;
+	keys_begin_again(req);
 }
 
 /* What servers get of the command in such a database: a part of SCAN, or KEYS. */
@@ -389,10 +424,7 @@ static void keys_put_command(const struct command *cmd, struct slice prefix, str
 		resp_put_pattern(out, prefix, cmd->argv[1]);
 		return;
 	}
-	resp_put_bulk(out, SLICE("MATCH"));
-	resp_put_pattern(out, prefix, SLICE("*"));
-	resp_put_bulk(out, SLICE("COUNT"));
-	resp_put_bulk(out, SLICE("1000"));
+	pages_put_options(prefix, out);
 }
 
 void client_answer_keys(struct client_conn *c, const struct route *entry, const struct command *cmd)

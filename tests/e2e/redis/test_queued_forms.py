@@ -115,6 +115,18 @@ def test_several_servers_list_no_keys(proxy):
             assert b"more than one server" in refusal and result.startswith(b"-EXECABORT")
 
 
+def test_randomkey_finds_the_one_key_among_many_of_ours(world):
+    server, = world.redis(1)
+    store = OperatedPool(world, "redis", [server], mode="storage")
+    client = world.add(store.proxies[0].raw("p"))
+    store.wait(lambda: server.call("DBSIZE") != b":0\r\n", "the label")
+    with server.raw() as direct:
+        direct.resp_all([("SET", f"twinring:conflict:{i}", 1) for i in range(3000)])
+    assert decode(run(client, ("RANDOMKEY",), ("SET", "a", 1), *[("RANDOMKEY",)] * 9)) == \
+        [None, b"OK", *[b"a"] * 9]
+    assert {decode(client.resp("RANDOMKEY")) for _ in range(9)} == {b"a"}
+
+
 def test_a_store_hides_its_label_and_pops_while_it_grows(world):
     old, new = world.redis(2)
     store = OperatedPool(world, "redis", [old], {"keys_per_s": 1}, mode="storage",

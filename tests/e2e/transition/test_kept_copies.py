@@ -67,3 +67,17 @@ def test_a_script_that_only_reads_loses_no_key(world):
     pool.ctl("transition", "resume", "p")
     pool.wait_at_rest()
     assert len(decode(new.call("KEYS", "{q}*"))) == len(keys)
+
+
+def test_randomkey_finds_the_one_key_among_kept_copies(world):
+    keys = [b"key%d" % i for i in range(1000)]
+    pool = ByHand(world, before=1, after=2, keys=keys)
+    last = pool.moving[0]
+    pool.a.resp_all([("SET", key, 1) for key in pool.moving])
+    pool.to("prepare", "hold", "dual")
+    pool.a.resp_all([("INCR", key) for key in pool.moving[1:]])
+    pool.a.resp_all([("DEL", key) for key in pool.moving[1:]])
+    assert decode(pool.servers[0].call("DBSIZE")) > 300
+    assert {decode(pool.b.resp("RANDOMKEY")) for _ in range(20)} == {last}
+    assert pool.a.resp("DEL", last) == b":1\r\n"
+    assert decode(pool.b.resp("RANDOMKEY")) is None
