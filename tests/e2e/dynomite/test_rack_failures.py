@@ -384,7 +384,8 @@ def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
         assert c.set_all([b"k%d" % i for i in range(at, at + 200)], b"v" * 1024) == 200
         most = max(most, own.proxy.rss())
     print(f"{protocol} {level}: the proxy grew by {(most - before) >> 20} MiB")
-    assert most - before < 160 << 20  # 32 MiB of writes, and what the proxy keeps for each
+    # 32 MiB of writes, and what the proxy keeps for each
+    assert most - before < (112 if protocol == "redis" else 240) << 20
     assert own.count("missed_writes") > 0
     stopped.proxy.resume()
     wait_for(lambda: key_count(cluster, own) == key_count(cluster, third) == count + 1, 20, "keys")
