@@ -43,8 +43,9 @@ if MUTATIONS:
     @pytest.mark.parametrize("rule, protocol", [("NOHOLD", "memcached"), ("NODRAIN", "memcached"),
                                                 ("READORDER", "redis")])
     def test_mutation_is_found_by_the_judge(world, rule, protocol):
-        for _ in range(12):
-            scene = hostile(world, protocol, protocol == "redis", seconds=8, bug=rule)
+        for attempt in range(12):
+            most = 0.012 * 2 ** (attempt % 4)  # a busy machine hides short delays
+            scene = hostile(world, protocol, protocol == "redis", seconds=8, bug=rule, most=most)
             if violations(scene):
                 return
         pytest.fail(f"the judge does not see that {rule} is off")
