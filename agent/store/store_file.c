@@ -2,7 +2,8 @@
  *
  * A call does its work at once and is answered in a later turn. A watch remembers what its reader
  * was given; the paths that an event of inotify concerns are looked at again, and every second all
- * of them. Those that differ are reported.
+ * of them. Those that differ are reported. A node of a removed pool never changes. So when the
+ * watches have doubled, all are reported, and only those that are still wanted are set again.
  */
 #include "agent/store/store_file.h"
 
@@ -21,8 +22,10 @@
 #include "common/base/path_error.h"
 
 enum {
-	FILE_SOON_US = 5000,	/* what comes together is looked at together */
-	FILE_POLL_US = 1000000, /* links into other places, network file systems, dead owners */
+	FILE_SOON_US = 5000,	 /* what comes together is looked at together */
+	FILE_POLL_US = 1000000,	 /* links into other places, network file systems, dead owners */
+	FILE_SETTLING_POLLS = 3, /* by then all that is wanted has been read again */
+	FILE_SPARE_WATCHES = 128,
 };
 
 struct file_armed {
@@ -42,10 +45,12 @@ struct store_file {
 	struct file_watch watch;
 	struct file_armed_list armed;
 	struct io_timer check;
-	uint64_t poll_due_us; /* when all paths are looked at next */
-	bool soon;	      /* the check comes soon, not at the next poll */
-	bool told;	      /* the caller believes to be connected */
-	bool first;	      /* it was never told anything */
+	uint64_t poll_due_us;	/* when all paths are looked at next */
+	uint32_t polls;		/* since all watches were reported, up to FILE_SETTLING_POLLS */
+	uint32_t settled_count; /* of the watches at that poll */
+	bool soon;		/* the check comes soon, not at the next poll */
+	bool told;		/* the caller believes to be connected */
+	bool first;		/* it was never told anything */
 };
 
 /* --- watches ------------------------------------------------------------------------------- */
@@ -130,6 +135,20 @@ static void file_tell_changes(struct store_file *f, bool all)
 	}
 }
 
+static void file_renew_grown_watches(struct store_file *f)
+{
+	uint32_t count = 0;
+	struct file_armed *a;
+	TAILQ_FOREACH (a, &f->armed, entry) count++;
+	if (f->polls < FILE_SETTLING_POLLS) {
+		f->polls++;
+		f->settled_count = count;
+	} else if (count > 2 * f->settled_count + FILE_SPARE_WATCHES) {
+		f->polls = 0;
+		TAILQ_FOREACH (a, &f->armed, entry) a->missed = true;
+	}
+}
+
 /* --- sessions ------------------------------------------------------------------------------ */
 
 static void file_tell(struct store_file *f, enum store_session what)
@@ -173,6 +192,7 @@ static void file_on_check(int fd, short what, void *owner)
 	store_run_finished(&f->s); /* answers before what came after them */
 	file_check_session(f);
 	if (polled) file_session_sweep(&f->session, f->dir);
+	if (polled) file_renew_grown_watches(f);
 	file_tell_changes(f, polled);
 }
 

@@ -327,6 +327,23 @@ START_TEST(test_lock_held)
 }
 END_TEST
 
+/* The nodes of a removed pool never change, so their watches would stay for ever. */
+START_TEST(test_watches_that_nobody_wants_end)
+{
+	enum { BATCH = 200, BATCHES = 24 };
+	unsigned armed = 0;
+	for (unsigned round = 0; round < BATCHES && rig.changes == 0; round++) {
+		for (unsigned i = 0; i < BATCH; i++) {
+			char path[64];
+			snprintf(path, sizeof(path), "pools/gone%u/spec", armed++);
+			ck_assert_int_eq(rig_get(&rig, path, true).rc, STORE_NO_NODE);
+		}
+		rig_pass(&loop, 1000);
+	}
+	ck_assert_uint_ge(rig.changes, BATCH);
+}
+END_TEST
+
 START_TEST(test_large_file)
 {
 	rig_get(&rig, "big", true);
@@ -397,6 +414,7 @@ int main(void)
 	tcase_add_test(own, test_processes);
 	tcase_add_test(own, test_owner_dies);
 	tcase_add_test(own, test_lock_held);
+	tcase_add_test(own, test_watches_that_nobody_wants_end);
 	tcase_add_test(own, test_large_file);
 	tcase_add_test(own, test_modes);
 	tcase_add_test(own, test_cannot_open);
