@@ -376,7 +376,7 @@ def test_each_site_needs_only_its_majority(world):
 def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
     cluster = started(world, [1, 1, 1], protocol, level)
     own, stopped, third = cluster.nodes
-    c, count = Client(cluster), 60_000
+    c, count = Client(cluster), 45_000  # more than may wait, and less than memcached holds
     fill(cluster, [b"first"])
     stopped.proxy.pause()
     before = most = own.proxy.rss()
