@@ -61,8 +61,8 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 	}
 }
 
-/* Each part is a transaction of its own, and while keys move so is each command. If all keys belong
- * to one server, they are brought there first, and it runs the whole. */
+/* Each part is a transaction of its own. If both rings have all keys at one server, there are no
+ * parts. */
 static bool must_part(struct core *core, const struct route *entry, struct slice text)
 {
 	struct command cmd;

@@ -34,7 +34,7 @@ uint32_t late_parts_find(const struct request *req, const struct command *cmd,
 	}
 	parser_fini(&p);
 
-	/* While keys move, each command is a part of its own. None may overtake a late one. */
+	/* Some routes take each command as a part of its own. None may overtake a late one. */
 	uint32_t count = 0;
 	bool is_behind = false;
 	for (uint32_t part = 0; part < part_count; part++) {

@@ -23,7 +23,7 @@ struct dual_route {
 	struct route *next;	       /* by the ring to come; owned  */
 	struct route moving;	       /* stands for keys that move; asks the one above */
 	struct route in_order;	       /* splits a request so that no part goes past the flows */
-	struct staying_route *staying; /* [servers]; owned */
+	struct staying_route *staying; /* [servers of both rings]; owned */
 	bool changes_tags;	       /* redis_tags_change() */
 	bool one_point;		       /* both rings hash a key alike                   */
 	uint64_t *next_boxes;	       /* [servers of pool->next] */
@@ -120,7 +120,7 @@ static bool dual_is_moving(const struct route *r, const struct core *core, struc
 	return !phase_is_plain(way->phase) || way->fenced || dual_is_given_up(r, old);
 }
 
-bool dual_way_of(const struct route *r, struct snapshot_view *view, struct slice key,
+bool dual_way_of(const struct route *r, const struct snapshot_view *view, struct slice key,
 		 struct dual_way *way_out)
 {
 	struct owners o = dual_owners(r, key, &view->core->rng);
@@ -363,42 +363,54 @@ static const struct route_ops moving_route = {
 
 static void staying_send(const struct route *r, struct request *req)
 {
-	dual_send(((const struct staying_route *)r)->dual, req);
+	const struct route *dual = ((const struct staying_route *)r)->dual;
+	const bool has_commands =
+	    req->info == &resp_command_at(RESP_TRANSACTION_PARTS)->op && req->key_count > 1;
+	if (!has_commands || !dual_redis_send_together(dual, req)) dual_send(dual, req);
 }
 
 static const struct route_ops staying_ops = { .name = "StayingRoute", .send = staying_send };
 
-/* A transaction's commands for a server that gets some of its keys go one by one, also those whose
- * keys stay: so they keep their order. */
+/* The commands of a transaction for one owner are one part, whether their keys move or stay. So
+ * they still run as one piece. Any staying route will do for a part, as it goes by its keys. */
+static void locate_by_owner(const struct dual_route *d, const struct command *cmd,
+			    const struct snapshot_view *view, const struct route **out)
+{
+	const struct dest **owners = xcalloc(cmd->key_count, sizeof(*owners));
+	uint32_t owner_count = 0;
+	for (uint32_t i = 0; i < cmd->key_count; i++) {
+		const struct slice key = command_key(cmd, i);
+		struct dual_way way;
+		const bool moves = dual_way_of(&d->base, view, key, &way);
+		if (!way.owner || (!moves && d->base.pool->servers[way.old_place].spec->ejected)) {
+			out[i] = dual_locate(&d->base, key, &view->core->rng);
+			continue;
+		}
+		uint32_t at = 0;
+		while (at < owner_count && owners[at] != way.owner) at++;
+		if (at == owner_count) owners[owner_count++] = way.owner;
+		out[i] = &d->staying[at].base;
+	}
+	free(owners);
+}
+
 static void in_order_locate_keys(const struct route *r, const struct command *cmd,
 				 const struct snapshot_view *view, const struct route **out)
 {
 	const struct dual_route *d =
 	    (const struct dual_route *)((const char *)r - offsetof(struct dual_route, in_order));
-	const uint32_t servers = r->pool->spec->server_count;
-	const bool has_order = cmd->info->id == RESP_TRANSACTION_PARTS;
-	uint64_t *rng = &view->core->rng;
-	/* By the place in the old ring, and then by that in the new one. */
-	bool *gets_keys =
-	    has_order ? xcalloc(servers + r->pool->next->spec->server_count, sizeof(bool)) : NULL;
-	for (uint32_t i = 0; has_order && i < cmd->key_count; i++) {
-		const struct slice key = command_key(cmd, i);
-		const struct owners o = dual_owners(&d->base, key, rng);
-		if (!o.moves) continue;
-		gets_keys[phase_is_forward(dual_phase(&d->base, key)) ? servers + o.new : o.old] =
-		    true;
+	if (cmd->info->id == RESP_TRANSACTION_PARTS) {
+		locate_by_owner(d, cmd, view, out);
+		return;
 	}
+	uint64_t *rng = &view->core->rng;
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		const struct slice key = command_key(cmd, i);
 		const struct owners o = dual_owners(&d->base, key, rng);
 		if (o.old == RING_NONE || (!o.moves && r->pool->servers[o.old].spec->ejected))
 			out[i] = dual_locate(&d->base, key, rng);
-		else if (o.moves || (has_order && o.new != RING_NONE &&
-				     (gets_keys[o.old] || gets_keys[servers + o.new])))
-			out[i] = &d->moving;
-		else out[i] = &d->staying[o.old].base;
+		else out[i] = o.moves ? &d->moving : &d->staying[o.old].base;
 	}
-	free(gets_keys);
 }
 
 static const struct route_ops in_order_ops = { .name = "InOrderRoute",
@@ -445,7 +457,7 @@ struct route *route_dual_new(struct route *plain)
 	struct dual_route *d = calloc(1, sizeof(*d) + (servers + others) * sizeof(d->boxes[0]));
 	struct scratch text = { 0 };
 	struct route *next = route_hash_new(plain->pool->next);
-	struct staying_route *staying = calloc(servers + 1, sizeof(*staying));
+	struct staying_route *staying = calloc(servers + others + 1, sizeof(*staying));
 	if (!d || !next || !staying) {
 		free(staying);
 		route_free(plain);
@@ -457,7 +469,7 @@ struct route *route_dual_new(struct route *plain)
 	d->moving = (struct route){ .type = &moving_route, .pool = plain->pool, .per_key = true };
 	d->in_order = (struct route){ .type = &in_order_ops, .pool = pool };
 	d->staying = staying;
-	for (uint32_t i = 0; i < servers; i++)
+	for (uint32_t i = 0; i < servers + others; i++)
 		staying[i] =
 		    (struct staying_route){ { .type = &staying_ops, .pool = pool }, &d->base };
 	d->plain = plain;

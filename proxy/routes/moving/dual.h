@@ -35,7 +35,7 @@ struct dual_way {
 /* The way of any key of `r`, a DualRoute. true: it moves, and is not in STABLE or an unfenced
  * PREPARE. false: it is served by the owner, which is also the source; NULL: there is no server for
  * it. */
-bool dual_way_of(const struct route *r, struct snapshot_view *view, struct slice key,
+bool dual_way_of(const struct route *r, const struct snapshot_view *view, struct slice key,
 		 struct dual_way *way_out);
 
 /* The same for `at`, which route_locate() has returned for the key. False: the key does not move.

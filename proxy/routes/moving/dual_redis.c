@@ -848,6 +848,9 @@ static bool send_surveyed(const struct route *r, struct request *req, const stru
 	if (s->moving == 0 || s->homeless) return false;
 	enum err verdict = survey_verdict(s, req->info);
 	if (verdict == ERR_NONE && !whole) return false;
+	/* The keys of one command of a transaction are in slices that are in different phases. */
+	if (verdict == ERR_NONE && !s->same_owner && req->info->route != OP_SAME)
+		verdict = ERR_MOVING;
 	if (verdict == ERR_MOVING) {
 		/* As a whole: if it fails in the end, no part of it has run. */
 		const struct redis_key key = { .name = req->key };
@@ -862,16 +865,14 @@ static bool send_surveyed(const struct route *r, struct request *req, const stru
 	return true;
 }
 
-/* A transaction that may be split is not while its keys have one owner. It then needs all its keys,
- * but a command of parts names only its first. */
-static bool send_parts_together(const struct route *r, struct request *req)
+bool dual_redis_send_together(const struct route *r, struct request *req)
 {
 	struct parser p = { .learnt = req->view->core->parser.learnt };
 	struct command all;
 	bool is_sent = false;
 	if (resp_read_transaction(&p, &req->pool->limits, req->head, RESP_TRANSACTION, &all)) {
 		const struct redis_survey s = survey(r, req->view, &all, tags_needed(r->pool, req));
-		is_sent = send_surveyed(r, req, &all, &s, s.same_owner);
+		is_sent = send_surveyed(r, req, &all, &s, true);
 	}
 	parser_fini(&p);
 	return is_sent;
@@ -901,6 +902,6 @@ bool dual_redis_send_keys(const struct route *r, struct request *req, const stru
 	    send_retagged(r, req, cmd, &s))
 		return true;
 	if (has_parts && s.same_owner && !dual_redis_is_retagged(r->pool, req))
-		return send_parts_together(r, req);
+		return dual_redis_send_together(r, req);
 	return send_surveyed(r, req, cmd, &s, info->route == OP_SAME);
 }

@@ -39,5 +39,8 @@ bool dual_redis_have_one_owner(const struct route *r, struct snapshot_view *view
 			       const struct command *cmd);
 /* A request with several keys, or for all servers: see route_type.send_keys. */
 bool dual_redis_send_keys(const struct route *r, struct request *req, const struct command *cmd);
+/* For RESP_TRANSACTION_PARTS whose commands have one owner: bring all their keys there, and run
+ * them as one piece. False: nothing was sent, because no key has to wait. */
+bool dual_redis_send_together(const struct route *r, struct request *req);
 
 #endif

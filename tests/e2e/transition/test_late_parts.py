@@ -1,5 +1,8 @@
 """With `transactions: per_server`, no worker gets a job before the transaction has written its
-data at another server."""
+data at another server. Each server runs its part as one piece, also while keys move."""
+
+import os
+import re
 
 import pytest
 
@@ -95,3 +98,30 @@ def test_also_behind_watch(world):
     assert s.worker.resp("EXISTS", queue) == b":0\r\n"
     s.servers[0].resume()
     assert [s.client.resp_raw() for _ in range(4)][-1] == b"*2\r\n:1\r\n+OK\r\n"
+
+
+def transactions_at(server):
+    return int(re.search(rb"cmdstat_exec:calls=(\d+)", server.call("INFO", "commandstats"))[1])
+
+
+def test_the_new_server_runs_its_part_as_one_piece(world):
+    s = Scene(world, "queue")
+    assert s.client.resp("RPUSH", s.queue, "old") == b":1\r\n"
+    s.walk.to("prepare").to("hold").to("dual")
+    *_, reply = s.client.resp_all([["MULTI"], ["LPOP", s.queue], ["RPUSH", s.queue, "a", "b"],
+                                   ["INCR", s.data], ["LLEN", s.queue], ["EXEC"]])
+    assert decode(reply) == [b"old", 2, 1, 2]
+    assert transactions_at(s.servers[2]) == 1
+
+
+def test_a_part_runs_whole_or_not_at_all(world):
+    s = Scene(world, "queue")
+    large = next(key for key in s.walk.moving if key != s.queue)
+    assert s.client.resp("RPUSH", s.queue, "job") == b":1\r\n"
+    assert s.client.resp("SET", large, os.urandom(3_000_000)) == b"+OK\r\n"
+    assert s.servers[2].call("CONFIG", "SET", "proto-max-bulk-len", "1mb") == b"+OK\r\n"
+    s.walk.to("prepare").to("hold").to("dual")
+    *_, reply = s.client.resp_all([["MULTI"], ["LPOP", s.queue], ["APPEND", large, "job"],
+                                   ["INCR", s.data], ["EXEC"]])
+    assert reply.count(b"-TRYAGAIN") == 2 and reply.endswith(b":1\r\n")
+    assert s.client.resp("LLEN", s.queue) == b":1\r\n"
