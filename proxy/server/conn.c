@@ -71,7 +71,7 @@ static void conn_set_state(struct conn *c, enum conn_state state)
 	conn_set_active(c, state != CONN_CLOSED && (state != CONN_READY || c->count > 0));
 }
 
-static uint32_t conn_connect_timeout_ms(const struct conn *c)
+uint32_t conn_connect_timeout_ms(const struct conn *c)
 {
 	const struct pool_spec *spec = c->dest->pool->spec;
 	if (spec->connect_timeout_ms) return spec->connect_timeout_ms;
@@ -135,6 +135,14 @@ static void conn_greet(struct conn *c)
 	conn_mark_dirty(c);
 }
 
+static void conn_ask_label_again(struct conn *c)
+{
+	c->awaits_step = false;
+	c->question = CONN_ASKS_MAY_KILL; /* the question before it */
+	c->deadline_us = core_now(c->core) + conn_connect_timeout_ms(c) * 1000ull;
+	conn_greet(c);
+}
+
 static void conn_close_socket(struct conn *c)
 {
 	if (c->fd < 0) return;
@@ -156,7 +164,8 @@ static void conn_retry(struct conn *c)
 	c->question = CONN_ASKS_NOTHING;
 	c->refused_step = GREETING_NEEDED;
 	c->tag = 0;
-	c->server_id = c->label_due_us = c->deadline_us = 0;
+	c->awaits_step = false;
+	c->server_id = c->label_due_us = c->deadline_us = c->step_due_us = 0;
 	conn_set_state(c, CONN_RETRYING);
 	conn_mark_dirty(c);
 }
@@ -912,7 +921,7 @@ static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struc
 	if (c->question != CONN_ASKS_NOTHING) {
 		enum err e = conn_redis_answer(c, bytes, reply);
 		if (e == ERR_OLD_RING || e == ERR_STALE) dest_on_old_topology(c->dest, c, e);
-		if (e == ERR_NONE) conn_greet(c);
+		if (e == ERR_NONE && !c->awaits_step) conn_greet(c);
 		return e;
 	}
 	if (c->greeting_info == &resp_command_at(RESP_HELLO)->op &&
@@ -1112,6 +1121,7 @@ static void conn_expire(struct conn *c, uint64_t now_us)
 	if (c->state == CONN_CLOSED) return;
 	if (c->deadline_us && c->deadline_us <= now_us) {
 		if (c->state == CONN_RESOLVING) conn_go_on(c);
+		else if (c->state == CONN_GREETING && c->awaits_step) conn_ask_label_again(c);
 		else if (c->state != CONN_QUARANTINE) conn_on_connect_error(c, ERR_CONNECT_TIMEOUT);
 		else if (!conn_must_wait(c)) conn_close(c, ERR_NONE);
 		return;

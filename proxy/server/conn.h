@@ -68,11 +68,13 @@ struct conn {
 	uint32_t greeting;		     /* handshake requests answered so far */
 	const struct op_info *greeting_info; /* of the one under way, or NULL */
 	uint8_t question;		     /* enum conn_question: that under way */
-	uint64_t server_id; /* the server's number for it; 0: not known              */
-	uint64_t kill_id;   /* CONN_ASKS_KILL: which connection is to be closed      */
-	struct outq out;    /* requests       */
-	struct outq hello;  /* handshake      */
-	struct buf *in;	    /* an incomplete reply */
+	bool awaits_step;     /* it will ask for the label again: conn_redis_answer() */
+	uint64_t step_due_us; /* and does so no longer than this; 0: it never had to */
+	uint64_t server_id;   /* the server's number for it; 0: not known              */
+	uint64_t kill_id;     /* CONN_ASKS_KILL: which connection is to be closed      */
+	struct outq out;      /* requests       */
+	struct outq hello;    /* handshake      */
+	struct buf *in;	      /* an incomplete reply */
 	struct reply_resume resume;
 	struct conn_scripts *scripts; /* conn_scripts.c; NULL: it had nothing to do with any yet */
 	struct conn_confirm *confirm; /* conn_confirm.h; NULL: its pool never had replicas */
@@ -124,6 +126,7 @@ static inline bool conn_is_late(const struct conn *c)
 /* The server's name has these addresses now, and the first is in use. A connection to another one
  * takes no more requests; if it has sent none yet, it connects again. Answers no request. */
 void conn_follow_name(struct conn *c, const struct address_list *addresses);
+uint32_t conn_connect_timeout_ms(const struct conn *c);
 /* Let nothing in the queue wait beyond `deadline_us`: a deadline must not be earlier than that of
  * the request before. */
 void conn_shorten(struct conn *c, uint64_t deadline_us);

@@ -136,28 +136,6 @@ static bool dest_is_foreign_newcomer(const struct dest *d)
 	return is_only_in_next_ring && strcmp(d->label->cluster, d->pool->cluster) != 0;
 }
 
-static enum err conn_judge_label(struct conn *c, struct slice bytes, const struct reply *reply)
-{
-	struct dest *d = c->dest;
-	const char *name = d->server->spec->ring_name;
-	if (label_is_hidden(bytes)) {
-		log_info("server %s does not tell its label yet: %.*s", name,
-			 bytes.n > 120 ? 120 : (int)bytes.n, bytes.p);
-		return ERR_CONNECT;
-	}
-	dest_learn_label(d, reply->kind == REPLY_HIT ? resp_text(bytes) : (struct slice){ 0 });
-	enum err e = dest_label_verdict(d);
-	/* Main keeps the whole pool from being served, or allows it again. */
-	if (d->label && (e != ERR_NONE || d->state == DEST_FENCED) && !dest_is_foreign_newcomer(d))
-		dest_post_label(d);
-	dest_on_label(d);
-	return e;
-}
-
-/* --- the label again, where connections cannot be closed ----------------------------------- */
-
-enum { NO_LABEL_REREAD_MS = 1000 }; /* a cache, or a store that gets its first label */
-
 /* The label of a step is written just before the step is published, and the connections of proxies
  * that follow stay open. So one step behind is not too old. But a label that is written in PREPARE
  * is meant to stop every proxy that does not know its step. */
@@ -170,6 +148,50 @@ static bool label_is_of_next_step(const struct label *l, const struct server_poo
 	const struct transition_rules *r = &spec->transition->rules;
 	return l->ring[0] || !transition_is_whole(r) || r->phases[0] != PHASE_PREPARE;
 }
+
+enum { STEP_WAIT_MAX_MS = 10000, STEP_POLL_US = 5000 };
+
+/* A new connection that meets the label of the next step waits a little for that step. It carries
+ * no request meanwhile, so a proxy that does not follow gains nothing. */
+static bool conn_awaits_step(struct conn *c, struct slice text)
+{
+	const uint64_t now = core_now(c->core);
+	const uint32_t half_ms = conn_connect_timeout_ms(c) / 2;
+	struct label label;
+	if (c->dest->state == DEST_FENCED || text.n == 0 || !label_parse(text, &label) ||
+	    !label_is_of_next_step(&label, c->dest->pool))
+		return false;
+	if (!c->step_due_us)
+		c->step_due_us =
+		    now + (half_ms < STEP_WAIT_MAX_MS ? half_ms : STEP_WAIT_MAX_MS) * 1000ull;
+	c->awaits_step = now < c->step_due_us;
+	if (c->awaits_step) c->deadline_us = now + STEP_POLL_US;
+	return c->awaits_step;
+}
+
+static enum err conn_judge_label(struct conn *c, struct slice bytes, const struct reply *reply)
+{
+	struct dest *d = c->dest;
+	const char *name = d->server->spec->ring_name;
+	if (label_is_hidden(bytes)) {
+		log_info("server %s does not tell its label yet: %.*s", name,
+			 bytes.n > 120 ? 120 : (int)bytes.n, bytes.p);
+		return ERR_CONNECT;
+	}
+	const struct slice text = reply->kind == REPLY_HIT ? resp_text(bytes) : (struct slice){ 0 };
+	if (conn_awaits_step(c, text)) return ERR_NONE;
+	dest_learn_label(d, text);
+	enum err e = dest_label_verdict(d);
+	/* Main keeps the whole pool from being served, or allows it again. */
+	if (d->label && (e != ERR_NONE || d->state == DEST_FENCED) && !dest_is_foreign_newcomer(d))
+		dest_post_label(d);
+	dest_on_label(d);
+	return e;
+}
+
+/* --- the label again, where connections cannot be closed ----------------------------------- */
+
+enum { NO_LABEL_REREAD_MS = 1000 }; /* a cache, or a store that gets its first label */
 
 static void on_label_reread(struct frame *f, struct request *req, const struct answer *a)
 {

@@ -23,7 +23,8 @@
 /* Append the next question to `out`. NULL: all is asked, and the connection may carry requests. */
 const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out);
 /* The answer to it. Other than ERR_NONE: this connection must not be used. ERR_OLD_RING, ERR_STALE:
- * nor must the server be, by this topology. */
+ * nor must the server be, by this topology. If it sets `awaits_step`, ask nothing until
+ * `deadline_us`, and then for the label again. */
 enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct reply *reply);
 
 /* No coordinator can close this connection, so it has to notice a new label by itself. If that is
