@@ -89,7 +89,12 @@ class OperatedPool:
         """Run a command that changes the ring, and wait until the coordinator has taken it up."""
         epoch = self._read("state")["epoch"]
         self.ctl(*words)
-        self.wait(lambda: self._read("status")["epoch"] > epoch, "the ring change to begin")
+
+        def has_begun():
+            # The first status of a change may say "moving" before it describes the change.
+            status = self._read("status")
+            return status["epoch"] > epoch and (status["transition"] or status["state"] != "moving")
+        self.wait(has_begun, "the ring change to begin")
 
     def wait_phase(self, phase):
         self.wait(lambda: self.transition().get("phase") == phase, f"phase {phase}")
