@@ -6,7 +6,7 @@ import urllib.request
 
 import pytest
 
-from harness.dynomite import ONE, SAFE, Cluster
+from harness.dynomite import ONE, SAFE, started
 from harness.dynomite_nodes import run_dynomite
 from harness.env import patience, wait_for
 from harness.successor import reaper  # noqa: F401
@@ -14,17 +14,6 @@ from harness.wire import bulk, decode
 
 OK = b"+OK\r\n"
 COUNT = "return redis.call('INCR', KEYS[1])"
-
-
-def started(world, *args, **options):
-    cluster = Cluster(world, *args, **options)
-    wait_linked(cluster)
-    return cluster
-
-
-def wait_linked(cluster):
-    for node in cluster.nodes:
-        wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
 
 
 def page(node, path):

@@ -4,23 +4,12 @@ import signal
 
 import pytest
 
-from harness.dynomite import ONE, QUORUM, Cluster
+from harness.dynomite import ONE, QUORUM, Cluster, started
 from harness.env import wait_for
 from harness.successor import reaper  # noqa: F401
 from harness.wire import command, decode
 
 SITES = {"east": [1], "west": [1, 2, 1]}
-
-
-def started(world, *args, **options):
-    cluster = Cluster(world, *args, **options)
-    wait_linked(cluster)
-    return cluster
-
-
-def wait_linked(cluster):
-    for node in cluster.nodes:
-        wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
 
 
 def forwarders(cluster):

@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from harness.dynomite import EACH, LEVELS, ONE, QUORUM, SAFE, Cluster
+from harness.dynomite import EACH, LEVELS, ONE, QUORUM, SAFE, Cluster, started
 from harness.env import wait_for
 from harness.wire import decode
 
@@ -20,18 +20,6 @@ def cases(*quick, levels=LEVELS):
     return pytest.mark.parametrize("protocol, level", [
         pytest.param(p, level, marks=[] if (p, level) in quick else pytest.mark.slow)
         for p in PROTOCOLS for level in levels])
-
-
-def wait_linked(cluster):
-    """A node marks those down that start after it, until they answer a probe."""
-    for node in cluster.nodes:
-        wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
-
-
-def started(world, *args, **options):
-    cluster = Cluster(world, *args, **options)
-    wait_linked(cluster)
-    return cluster
 
 
 class Client:

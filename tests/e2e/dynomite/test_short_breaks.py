@@ -4,18 +4,11 @@ import socket
 
 import pytest
 
-from harness.dynomite import ONE, QUORUM, Cluster
+from harness.dynomite import ONE, QUORUM, Cluster, started
 from harness.env import wait_for
 from harness.wire import bulk, decode
 
 LONG = ["--write-extra-ms", "600000"]
-
-
-def started(world, *args, **options):
-    cluster = Cluster(world, *args, **options)
-    for node in cluster.nodes:
-        wait_for(lambda: down_count(node) == 0, 20, "the links")
-    return cluster
 
 
 def down_count(node):

@@ -223,3 +223,15 @@ class Cluster:
             return {"type": top, "children": sum(others, own)} if level == ONE else majorities[0]
         return {"type": top, "copies": True,
                 "children": sum(others, own if level == ONE else majorities[:1])}
+
+
+def wait_linked(cluster):
+    """A node marks those down that start after it, until they answer a probe."""
+    for node in cluster.nodes:
+        env.wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
+
+
+def started(world, *args, **options):
+    cluster = Cluster(world, *args, **options)
+    wait_linked(cluster)
+    return cluster
