@@ -1,5 +1,6 @@
 """Real cache servers, and the peer: Debian's nutcracker."""
 
+import contextlib
 import json
 import os
 import socket
@@ -136,13 +137,11 @@ class Redis(Server):
         return c
 
     def call(self, *args):
-        """A new mark closes the connections of foreign clients, so a read gets a second try."""
-        try:
-            with self.client() as c:
+        """The coordinator closes the connections of foreign clients when it writes a mark or a
+        label, up to twice in a row. So a command gets more tries."""
+        for _ in range(0 if args[0] in ("SHUTDOWN", "DEBUG", "CLIENT") else 2):
+            with contextlib.suppress(EOFError, ConnectionResetError, BrokenPipeError), self.client() as c:
                 return c.resp(*args)
-        except (EOFError, ConnectionResetError):
-            if args[0] not in ("KEYS", "DBSIZE", "EXISTS", "GET"):
-                raise
         with self.client() as c:
             return c.resp(*args)
 

@@ -36,7 +36,7 @@ def test_a_moved_key_needs_no_script_and_goes_back_in_an_abort(world, mode):
     old, new = (world.add(s.raw(timeout=60)) for s in servers)  # a new mark closes connections
     record = new.resp("KEYS", "twinring:moved:?").split(b"\r\n")[2]
     words = new.resp("HGETALL", record).split(b"\r\n")[2::2]
-    moved = [key for key, value in zip(words[::2], words[1::2]) if value != b"1"]
+    moved = [key for key, value in zip(words[::2], words[1::2]) if value != b"1" and key in keys]
     others = [key for key in keys if key not in moved][:KEYS]
 
     for server in (old, new):

@@ -216,6 +216,7 @@ def test_a_key_at_both_servers_keeps_both_values_and_is_named(world):
 
 @pytest.mark.slow
 @pytest.mark.long
+@pytest.mark.alone
 def test_a_million_fields_and_100_mb_move_and_no_other_request_fails(world):
     """The pool has the default timeout of 1 s and the default limits."""
     old, new = world.redis(2)

@@ -147,12 +147,13 @@ def test_a_script_waits_for_no_scan(world):
     assert decode(new.call("KEYS", "bull:*"))
     log = decode(old.call("SLOWLOG", "GET", -1))
     assert [b"PING"] in [entry[3] for entry in log]
-    scans = [(entry[5], entry[3]) for entry in log if entry[3][0] == b"SCAN"]
-    # The last page of the list's first scan may be in the log, but no new scan may begin.
-    assert not [words for client, words in scans
-                if client.startswith(b"twinring-tags-") and words[1] == b"0"], "the list's"
+    scans = [entry[3] for entry in log if entry[3][0] == b"SCAN"]
+    # The coordinator may begin the list anew in PREPARE, which then waits for it. A mark ends HOLD.
+    mark = min(entry[0] for entry in log if entry[3][:2] == [b"SET", b"twinring:epoch"])
+    assert not [entry for entry in log if entry[0] > mark and entry[3][0] == b"SCAN"
+                and entry[5].startswith(b"twinring-tags-")], "the list's"
     # A proxy looks for a tag, with a pattern that escapes each of its bytes.
-    assert not [words for _, words in scans
+    assert not [words for words in scans
                 if words[-1] == b"2000" or any(w.startswith(b"*\\") for w in words)], "a proxy's"
 
 
