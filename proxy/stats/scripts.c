@@ -165,6 +165,16 @@ bool scripts_find(struct scripts *s, const struct script_digest *digest, struct 
 	return x != NULL;
 }
 
+void scripts_list_named(struct scripts *s, struct scratch *out)
+{
+	const struct kept_script *x;
+	pthread_mutex_lock(&s->lock);
+	TAILQ_FOREACH (x, &s->named, entry)
+		for (size_t i = 0; i < sizeof(x->digest.bytes); i++)
+			scratch_printf(out, "%02x", x->digest.bytes[i]);
+	pthread_mutex_unlock(&s->lock);
+}
+
 void scripts_forget(struct scripts *s)
 {
 	pthread_mutex_lock(&s->lock);

@@ -16,6 +16,8 @@
 #include "common/base/list.h"
 #include "common/base/scratch.h"
 
+enum { SCRIPT_DIGITS = 40 };
+
 /* SHA-1 of the text. */
 struct script_digest {
 	unsigned char bytes[20];
@@ -34,6 +36,9 @@ bool script_digest_read(struct slice digits, struct script_digest *out);
 void scripts_add(struct scripts *s, struct slice text, bool named);
 /* Append the text to `out`, unless that is NULL. False: it is not known. */
 bool scripts_find(struct scripts *s, const struct script_digest *digest, struct scratch *out);
+/* Append the digests of the scripts that clients ask for by digest, each as SCRIPT_DIGITS
+ * hexadecimal digits. */
+void scripts_list_named(struct scripts *s, struct scratch *out);
 /* SCRIPT FLUSH */
 void scripts_forget(struct scripts *s);
 

@@ -22,6 +22,7 @@
 #include "proxy/redis/select.h"
 #include "proxy/redis/watch.h"
 #include "proxy/routes/moving/flow.h"
+#include "proxy/routes/moving/new_scripts.h"
 #include "proxy/routes/moving/imports.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/types/latency.h"
@@ -74,6 +75,13 @@ static void worker_select_again(struct worker *w)
 	}
 }
 
+static void worker_offer_scripts(struct snapshot_view *view, const struct snapshot *before)
+{
+	for (uint32_t i = 0; i < view->pool_count; i++)
+		if (view->pools[i]->serial > before->serial)
+			new_scripts_offer(view, view->pools[i]);
+}
+
 static void worker_adopt(struct worker *w, struct snapshot *s)
 {
 	worker_set_codecs(w, s);
@@ -98,6 +106,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		guards_adopt(w);
 		view_depose_old_copies(old, s);
 		backlogs_adopt(&w->core);
+		if (w->core.index == 0) worker_offer_scripts(w->core.view, old->snapshot);
 		view_unref(old);
 	}
 	w->squeeze_after_s = 3; /* before the main thread gives free memory back */

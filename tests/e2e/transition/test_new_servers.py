@@ -141,3 +141,16 @@ def test_the_change_names_settings_that_differ(world):
     assert f"new {named}" in p.agent.log()
     assert "new has no PUBLISH: subscribers get" in p.agent.log()
     assert setting(new, EVENTS) == ""  # the pool has no allow_config
+
+
+@pytest.mark.parametrize("mode", ["cache", "storage"])
+def test_a_script_runs_there_for_a_proxy_that_has_never_seen_it(world, mode):
+    *old, new = world.redis(3)
+    p = OperatedPool(world, "redis", old, mode=mode)
+    loader, runner = (world.add(proxy.raw()) for proxy in p.proxies)
+    digests = [decode(loader.resp("SCRIPT", "LOAD", f"return {n}")) for n in range(3)]
+    expand(p, new)
+    p.wait_at_rest()
+    for n, digest in enumerate(digests):
+        assert set(runner.resp_all([("EVALSHA", digest, 1, key) for key in KEYS])) == {b":%d\r\n" % n}
+    assert decode(new.call("SCRIPT", "EXISTS", *digests)) == [1, 1, 1]

@@ -1,0 +1,104 @@
+#include "proxy/routes/moving/new_scripts.h"
+
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
+#include "proxy/server/destination.h"
+#include "proxy/stats/scripts.h"
+
+struct offer {
+	struct request_state base;
+	struct scratch digests;
+};
+
+static void offer_fini(struct request_state *state)
+{
+	scratch_fini(&((struct offer *)state)->digests);
+}
+
+static void put_question(struct scratch *out, struct slice digests)
+{
+	resp_put_head(out, '*', 2 + digests.n / SCRIPT_DIGITS);
+	resp_put_bulk(out, SLICE("SCRIPT"));
+	resp_put_bulk(out, SLICE("EXISTS"));
+	for (size_t at = 0; at < digests.n; at += SCRIPT_DIGITS)
+		resp_put_bulk(out, (struct slice){ digests.p + at, SCRIPT_DIGITS });
+}
+
+/* A connection loads the scripts that a client's SCRIPT EXISTS names: see conn_scripts.h. */
+static void load(struct dest *d, const struct request *asked, struct slice digests)
+{
+	struct core *core = asked->view->core;
+	struct scratch head = { 0 };
+	put_question(&head, digests);
+	struct request *req = request_new_own(core, &resp_command_at(RESP_SCRIPT_EXISTS)->op,
+					      request_unheeded(core), scratch_slice(&head));
+	request_enter_view(req, asked->pool, asked->view);
+	dest_send(d, req);
+	scratch_fini(&head);
+}
+
+static void on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	const struct slice digests = scratch_slice(&((const struct offer *)req->state)->digests);
+	struct scratch lacking = { 0 };
+	size_t head = 0;
+	uint64_t count = 0;
+	if (!a->err && resp_array(a->bytes, &head, &count) && count == digests.n / SCRIPT_DIGITS) {
+		struct slice rest = { a->bytes.p + head, a->bytes.n - head };
+		for (size_t at = 0; at < digests.n; at += SCRIPT_DIGITS)
+			if (slice_eq(resp_next_value(&rest), SLICE(":0\r\n")))
+				scratch_put(&lacking, digests.p + at, SCRIPT_DIGITS);
+	}
+	if (lacking.n > 0) load(f->owner, req, scratch_slice(&lacking));
+	scratch_fini(&lacking);
+	request_drop(req->view->core, req);
+}
+
+/* As a step of a move, for which the connection loads nothing. */
+static void ask(struct snapshot_view *view, const struct server_pool *pool, struct dest *d,
+		struct slice digests)
+{
+	struct scratch head = { 0 };
+	put_question(&head, digests);
+	struct request *req =
+	    request_new_own(view->core, redis_import_op(IMPORT_TAG),
+			    (struct frame){ .reply = on_answer, .owner = d }, scratch_slice(&head));
+	struct offer *offer = request_new_state(req, sizeof(*offer), offer_fini);
+	scratch_puts(&offer->digests, digests);
+	request_enter_view(req, pool, view);
+	dest_send(d, req);
+	scratch_fini(&head);
+}
+
+static bool has_slice_in_hold(const struct transition_rules *rules)
+{
+	for (uint32_t i = 0; i < TRANSITION_SLICES; i++)
+		if (rules->phases[i] == PHASE_HOLD) return true;
+	return false;
+}
+
+static bool serves_already(const struct pool_spec *ring, const struct server_spec *server)
+{
+	for (uint32_t i = 0; i < ring->server_count; i++)
+		if (!ring->servers[i].ejected &&
+		    server_spec_same_address(&ring->servers[i], server))
+			return true;
+	return false;
+}
+
+void new_scripts_offer(struct snapshot_view *view, const struct server_pool *pool)
+{
+	const struct pool_spec *spec = pool->spec;
+	if (!pool->next || spec->protocol != PROTOCOL_REDIS || !spec->allow_scripts ||
+	    !has_slice_in_hold(&spec->transition->rules))
+		return;
+	struct scratch digests = { 0 };
+	scripts_list_named(view->core->scripts, &digests);
+	for (uint32_t i = 0; digests.n > 0 && i < pool->next->spec->server_count; i++) {
+		const struct server_spec *server = &pool->next->spec->servers[i];
+		if (!server->ejected && !serves_already(spec, server))
+			ask(view, pool, view->dests[pool->next->dest_base + i],
+			    scratch_slice(&digests));
+	}
+	scratch_fini(&digests);
+}

@@ -1,0 +1,19 @@
+/* new_scripts.h - gives the new servers of a ring change the scripts that this proxy knows.
+ *
+ * A client may load a script at one proxy and run it by its digest at another, which has never seen
+ * the text. Redis does not give the text back. So in HOLD each proxy asks the new servers which of
+ * its scripts they lack, and sends those.
+ *
+ * Threads:   a worker's own; one worker does it for all.
+ * Ownership: a question keeps its view until it is answered.
+ * Errors:    are ignored: EVALSHA then gets -NOSCRIPT, as from a server that has restarted.
+ */
+#ifndef TWINRING_PROXY_ROUTES_MOVING_NEW_SCRIPTS_H
+#define TWINRING_PROXY_ROUTES_MOVING_NEW_SCRIPTS_H
+
+#include "proxy/core/server_pool.h"
+
+/* `pool` is new in `view`. */
+void new_scripts_offer(struct snapshot_view *view, const struct server_pool *pool);
+
+#endif
