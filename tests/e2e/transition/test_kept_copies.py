@@ -81,3 +81,15 @@ def test_randomkey_finds_the_one_key_among_kept_copies(world):
     assert {decode(pool.b.resp("RANDOMKEY")) for _ in range(20)} == {last}
     assert pool.a.resp("DEL", last) == b":1\r\n"
     assert decode(pool.b.resp("RANDOMKEY")) is None
+
+
+def test_dbsize_counts_no_records_of_changes_that_follow_each_other(world):
+    servers = world.redis(4)
+    p = OperatedPool(world, "redis", servers[:2], mode="storage", hash_tag="{}")
+    c = world.add(p.proxies[0].raw())
+    c.resp_all([("SET", f"{{{i % 50}}}:{i}", i) for i in range(500)])
+    for change in (("expand", "p", servers[2].text, "s2"), ("replace", "p", "s0", servers[3].text),
+                   ("shrink", "p", "s1")):
+        p.begin(*change)
+        p.wait_at_rest()
+        assert decode(c.resp("DBSIZE")) == 500, change

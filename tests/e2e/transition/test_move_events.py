@@ -145,3 +145,25 @@ def test_notifications_about_fields_are_hidden_too(world):
     publish("twinring:moved:1")
     of_client = publish("user:1")
     assert heard_by([listener], ring.a) == [of_client]
+
+
+@pytest.mark.parametrize("mode", ["cache", "storage"])
+def test_a_key_that_is_read_in_its_last_moment_is_reported_as_expired(world, mode):
+    old, new = world.redis(2, options=("--notify-keyspace-events", "Egx"))
+    p = OperatedPool(world, "redis", [old], {"keys_per_s": 1}, mode=mode)
+    c = world.add(p.proxies[0].raw())
+    c.resp_all([("SET", f"filler{i}", 1) for i in range(500)])
+    p.begin("replace", "p", "s0", new.text)
+    p.wait_phase("dual")
+    listener = Listener(world.add(p.proxies[1].raw()), "PSUBSCRIBE", EVERY_EVENT)
+    keys = [f"short{i}" for i in range(300)]
+    with old.client() as direct:  # such a key is from before the change
+        for i, key in enumerate(keys):
+            direct.resp("SET", key, 1, "PX", 1 + i % 3)
+            c.resp("GET", key)
+        p.wait(lambda: direct.resp("EXISTS", *keys) == new.call("EXISTS", *keys) == b":0\r\n",
+               "the keys to expire")
+    assert old.call("PUBLISH", "__keyevent@0__:del", "end:old") != b":0\r\n"
+    assert new.call("PUBLISH", "__keyevent@0__:del", "end:new") != b":0\r\n"
+    heard = listener.until([b"end:old", b"end:new"])
+    assert [key for key in keys if event("expired", key) not in heard] == []
