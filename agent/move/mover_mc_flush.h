@@ -1,6 +1,6 @@
 /* mover_mc_flush.h - a `flush_all` whose delay is not over reaches the servers that get keys.
  *
- * Otherwise the keys that move would outlive it. Proxies refuse `flush_all` while the ring changes,
+ * Otherwise the keys that move would outlive it. Proxies refuse a delay while the ring changes,
  * so the old servers know every flush that can count.
  *
  * memcached keeps one flush, and deletes its items lazily. So a delayed flush brings back the items

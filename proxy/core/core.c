@@ -1,6 +1,7 @@
 #include "proxy/core/core.h"
 
 #include "common/base/log.h"
+#include "common/model/pool/transition.h"
 
 enum { READ_ROOM_MIN = 64 * 1024 /* INBUF_SPARE and 48 KiB; with less, more reads end full */ };
 
@@ -86,4 +87,13 @@ struct buf *core_read_buffer(struct core *core)
 	else if (!in_use) b->len = 0;
 	core->rbuf_at = b->len;
 	return b;
+}
+
+/* This clock goes on while the machine sleeps, so that a proxy which wakes up late is fenced. A
+ * proxy that never got a lease runs by a saved topology, or its agent has no connection to the
+ * store. */
+bool core_is_fenced(const struct core *core, const struct transition *t)
+{
+	if (t->lease_ms == 0) return false;
+	return clock_boot_us() >= __atomic_load_n(core->lease_until_us, __ATOMIC_RELAXED);
 }

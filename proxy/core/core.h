@@ -22,6 +22,7 @@
 struct scripts;
 struct snapshot_view;
 struct spool;
+struct transition;
 
 /* What workers tell the main thread. */
 enum main_mail {
@@ -139,5 +140,8 @@ static inline bool core_is_low(const struct core *core)
 /* The read buffer. What is read goes behind its `len`, which is rbuf_at then. Bytes parsed from it
  * may be kept by reference: the next call does not overwrite them. */
 struct buf *core_read_buffer(struct core *core);
+
+/* This proxy has lost touch: it may act on keys that move no more. */
+bool core_is_fenced(const struct core *core, const struct transition *t);
 
 #endif

@@ -6,6 +6,7 @@
 #include "proxy/memcached/login.h"
 #include "proxy/memcached/meta.h"
 #include "proxy/routes/multi.h"
+#include "proxy/session/holds.h"
 #include "proxy/session/local.h"
 #include "proxy/session/replies.h"
 
@@ -153,6 +154,10 @@ size_t client_parse_binary(struct client_conn *c, const char *data, size_t n,
 	}
 	if (r == PARSE_UNSURE) {
 		client_await_meta(c);
+		return 0;
+	}
+	if (r == PARSE_OK && client_flush_must_wait(c, &b.cmd)) {
+		client_pause(c);
 		return 0;
 	}
 	/* It wants to be another user. */

@@ -178,7 +178,7 @@ static void exec_send(struct guarded_exec *x, const struct exec_part *p, const s
 	req->lane = x->lane;
 	req->via = p->watched ? by->via : lane_shared(by->via.dialect);
 	/* The route that would refuse it is above this one. */
-	if (t && dual_is_fenced(core, t)) request_fail_later(core, req, ERR_FENCED, NULL);
+	if (t && core_is_fenced(core, t)) request_fail_later(core, req, ERR_FENCED, NULL);
 	else if (x->guard->worker->stopping) request_fail_later(core, req, ERR_SHUTDOWN, NULL);
 	else route_send(p->leaf, req);
 }

@@ -27,6 +27,7 @@ struct multi {
 	bool was_down;
 	uint32_t late_count;	   /* parts that are not sent yet: late_parts.h */
 	struct scratch *late_text; /* [part_count], empty for the others; or NULL */
+	const struct route *again; /* all_plan.is_sent_twice, in the first round: the entry */
 	struct merge_part *parts;
 	struct multi_hold *holds;
 	uint32_t *ends; /* of each key's value in its part's reply, grouped by part */
@@ -305,6 +306,7 @@ static void multi_keep_name(struct multi *m, uint32_t i, const char *server)
 }
 
 static void multi_send_late(struct multi *m);
+static void multi_flush_again(struct multi *m);
 
 static void multi_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
@@ -332,7 +334,8 @@ static void multi_on_answer(struct frame *f, struct request *req, const struct a
 	struct buf *buf = a->buf;
 	m->parent->waited_us = req->waited_us;
 	request_drop(core, req);
-	if (last) multi_finish(m, i, buf, a->server);
+	if (last && m->again && !m->err) multi_flush_again(m);
+	else if (last) multi_finish(m, i, buf, a->server);
 	else if (m->pending == m->late_count) multi_send_late(m);
 }
 
@@ -485,7 +488,27 @@ static __attribute__((noinline)) void multi_send_all(struct core *core, const st
 	struct all_plan plan;
 	all_plan_init(&plan, root, req->view, req->info, req->head);
 	if (plan.leaf_count > PARTS_MAX) plan.err = ERR_NO_SERVER;
-	if (!all_plan_refuses(&plan, req)) multi_send_planned(core, &plan, req);
+	if (!all_plan_refuses(&plan, req)) {
+		multi_send_planned(core, &plan, req);
+		if (plan.is_sent_twice) {
+			req->multi->again = root;
+			core->routes.hold_client(req);
+		}
+	}
+	all_plan_fini(&plan);
+}
+
+/* The request has kept its snapshot, so the servers are the same as in the first round. */
+static __attribute__((cold, noinline)) void multi_flush_again(struct multi *m)
+{
+	struct request *req = m->parent;
+	struct core *core = m->core;
+	struct all_plan plan;
+	req->head = SLICE("flush_all\r\n");
+	req->key = req->body = (struct slice){ 0 };
+	all_plan_init(&plan, m->again, req->view, req->info, req->head);
+	multi_free(m);
+	multi_send_planned(core, &plan, req);
 	all_plan_fini(&plan);
 }
 

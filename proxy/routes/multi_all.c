@@ -196,10 +196,19 @@ static bool check_options(struct all_plan *plan, const struct server_pool *pool,
 	return true;
 }
 
+/* For a flush of a pool whose ring changes. */
+static void check_change(struct all_plan *plan, const struct server_pool *pool,
+			 const struct core *core, struct slice head)
+{
+	if (!slice_eq(head, SLICE("flush_all\r\n")) && !slice_eq(head, SLICE("flush_all 0\r\n")))
+		plan->err = ERR_MOVING;
+	else if (core_is_fenced(core, pool->spec->transition)) plan->err = ERR_FENCED;
+	plan->is_sent_twice = true;
+}
+
 static void check_state(struct all_plan *plan, const struct server_pool *pool,
 			enum all_effect effect)
 {
-	if (effect == EFFECT_DELETES_KEYS && pool->in_transition) plan->err = ERR_MOVING;
 	if (effect == EFFECT_NONE || plan->err) return;
 	const char *out =
 	    changes_servers(effect) ? ejected_server(pool) : all_unlisted_server(pool);
@@ -238,10 +247,12 @@ static void add_leaf(const struct route *leaf, void *ctx)
 	plan->leaves[plan->leaf_count++] = leaf;
 }
 
-/* The coordinator gives new servers the pool's functions during PREPARE. */
-static bool lacks_functions(const struct server_pool *pool, const struct op_info *info)
+/* During PREPARE the coordinator checks new servers, cleans them, and gives them the pool's
+ * functions. */
+static bool leaves_new_servers_out(const struct server_pool *pool, const struct op_info *info)
 {
-	if (pool->codec->protocol != PROTOCOL_REDIS || info->id != RESP_FUNCTION_LIST) return false;
+	const bool is_redis = pool->codec->protocol == PROTOCOL_REDIS;
+	if (info->id != (is_redis ? RESP_FUNCTION_LIST : MC_FLUSH_ALL)) return false;
 	const struct transition *t = pool->spec->transition;
 	return t && transition_is_whole(&t->rules) && t->rules.phases[0] == PHASE_PREPARE;
 }
@@ -255,7 +266,7 @@ static void find_leaves(struct all_plan *plan, const struct pool_set *pools,
 	for (uint32_t i = 0; i < pools->count; i++) {
 		const struct route *root = pools->at[i]->root;
 		f.done.count = once ? i : 0;
-		f.unready = lacks_functions(pools->at[i], info) ? pools->at[i]->next : NULL;
+		f.unready = leaves_new_servers_out(pools->at[i], info) ? pools->at[i]->next : NULL;
 		root->type->each(root, add_leaf, &f);
 	}
 }
@@ -267,8 +278,12 @@ void all_plan_init(struct all_plan *plan, const struct route *entry,
 	struct pool_set pools = { 0 };
 	*plan = (struct all_plan){ 0 };
 	find_pools(entry, effect, &pools);
-	for (uint32_t i = 0; i < pools.count && check_options(plan, pools.at[i], view, effect); i++)
+	for (uint32_t i = 0; i < pools.count && check_options(plan, pools.at[i], view, effect);
+	     i++) {
+		if (effect == EFFECT_DELETES_KEYS && pools.at[i]->in_transition)
+			check_change(plan, pools.at[i], view->core, head);
 		check_state(plan, pools.at[i], effect);
+	}
 	find_leaves(plan, &pools, info, effect);
 	if (!plan->err && plan->leaf_count == 0) plan->err = ERR_NO_SERVER;
 	free(pools.at);

@@ -5,6 +5,11 @@
  * route, of both rings while a ring changes, and of the pools that `failover` names. An ejected
  * server gets no requests, so such a command fails until the server is back.
  *
+ * While memcached's keys move, a value may be on its way from a server that is not emptied yet to
+ * one that is. So all servers get `flush_all` twice. A copy is stored under a lease that was taken
+ * before its source was read: the second round removes the copy or the lease. That does not work
+ * for a flush with a delay, nor for Redis, whose flush would delete the marks.
+ *
  * Other commands (DBSIZE, SCRIPT LOAD, `stats items`) go to the servers that answer for keys now.
  *
  * Threads:   the worker's own.
@@ -22,6 +27,7 @@ struct all_plan {
 	/* The name of an ejected server that misses the command, or NULL. The client must get an
 	 * error. Unless `err` is set, the other servers get the command all the same. */
 	const char *ejected;
+	bool is_sent_twice;	/* once more when all servers have answered */
 	enum err err;		/* send nothing, and fail with this error */
 	struct scratch refusal; /* if not empty: send nothing, and give this reply */
 };

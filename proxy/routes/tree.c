@@ -112,6 +112,7 @@ static __attribute__((noinline)) bool tree_send_all(const struct route *r, struc
 		request_say_later(req->view->core, req, REPLY_HIT, SLICE("OK\r\n"));
 		return true;
 	}
+	if (cmd->info == &mc_ops[MC_FLUSH_ALL]) return false; /* see multi_all.h */
 	tree_collect(r, &pools);
 	for (uint32_t i = 0; i < pools.count; i++) moving |= pools.roots[i]->pool->in_transition;
 	free(pools.roots);

@@ -1,5 +1,7 @@
 #include "proxy/session/holds.h"
 
+#include "common/proto/memcached/codec_mc.h"
+#include "proxy/routes/moving/flow.h"
 #include "proxy/session/replies.h"
 
 void client_hold(struct request *req)
@@ -15,6 +17,12 @@ bool client_is_held(struct client_conn *c)
 	if (c->in_flight > 0) return true;
 	c->holds &= (uint8_t)~HOLD_STEPS;
 	return c->holds & HOLD_WAITING;
+}
+
+bool client_flush_must_wait(const struct client_conn *c, const struct command *cmd)
+{
+	return cmd->info == &mc_ops[MC_FLUSH_ALL] && c->in_flight > 0 &&
+	       flows_live(&c->worker->core) > 0;
 }
 
 void client_end_walk(struct request *req, const struct answer *a)

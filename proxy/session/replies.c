@@ -1,6 +1,8 @@
 #include "proxy/session/replies.h"
 
 #include "common/base/log.h"
+#include "common/proto/memcached/codec_mc.h"
+#include "common/base/log.h"
 #include "common/net/net.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/core/inbuf.h"
@@ -69,10 +71,23 @@ inline bool client_is_over_limit(const struct client_conn *c, size_t n)
 	       core_is_short(&c->worker->core, 0, more ? SHORTAGE_ALL : SHORTAGE_ALL + 1);
 }
 
+/* Nobody else would learn that old values are still there. */
+static __attribute__((cold, noinline)) void client_log_unheard_flush(const struct request *req,
+								     const struct answer *a)
+{
+	if (req->info != &mc_ops[MC_FLUSH_ALL]) return;
+	const enum err e = a->err ? a->err : a->part_err;
+	log_warn("pool %s: a flush_all with noreply has failed: %s", req->pool->spec->name,
+		 e ? err_text(e) : "a server has refused it");
+}
+
 /* memcached's flag q: misses of reads and successes of writes are not sent. */
 static bool client_is_quiet(const struct request *req, const struct answer *a)
 {
-	if (req->flags & REQ_NOREPLY) return true;
+	if (req->flags & REQ_NOREPLY) {
+		if (a->kind == REPLY_ERROR || a->err) client_log_unheard_flush(req, a);
+		return true;
+	}
 	bool reads = req->info->access == OP_READ;
 	if (a->err) return reads && req->pool->spec->on_error == ON_ERROR_MISS;
 	return a->kind == (reads ? REPLY_MISS : REPLY_HIT);

@@ -1083,12 +1083,77 @@ START_TEST(on_the_way_back_roles_are_swapped)
 }
 END_TEST
 
-START_TEST(flush_all_is_refused)
+static struct sock *flushing_client(const char *rules)
 {
 	sim_start("memcached", 1, "    allow_flush: true\n", "");
-	sim_transition("memcached", 1, 2, "    allow_flush: true\n", RULES("prepare"));
-	struct sock *c = sim_client();
+	sim_transition("memcached", 1, 2, "    allow_flush: true\n", rules);
+	return sim_client();
+}
+
+static void all_get_flush(void)
+{
+	sim_expect(OLD, "flush_all\r\n");
+	sim_expect(NEW, "flush_all\r\n");
+}
+
+/* A copy may leave the old server before its flush, and reach the new one after that one's. */
+START_TEST(flush_all_goes_round_twice_and_keeps_its_place)
+{
+	struct sock *c = flushing_client(RULES("dual"));
+	k = sim_moving(0, 1, 0);
+	sim_send(c, "delete %s noreply\r\nflush_all noreply\r\nget %s\r\n", k, k);
+	sim_expect(OLD, "mg %s s\r\n", k);
+	sim_expect(NEW, "%s", "");
+	sim_send(OLD, "EN\r\n");
+	sim_expect(NEW, "mg %s s f t c\r\n", k);
+	sim_send(NEW, "EN\r\n");
+	all_get_flush();
+	sim_send(NEW, "OK\r\n");
+	sim_expect(NEW, "%s", "");
+	sim_send(OLD, "OK\r\n");
+	all_get_flush();
+	sim_send(NEW, "OK\r\n");
+	sim_send(OLD, "OK\r\n");
+	sim_take_line(NEW, "mg");
+	sim_send(NEW, "VA 1 s1 f0 t-1 c42\r\nb\r\n");
+	sim_expect(c, "VALUE %s 0 1\r\nb\r\nEND\r\n", k);
+	nothing_left();
+}
+END_TEST
+
+START_TEST(flush_all_goes_round_twice_for_a_client_that_has_left)
+{
+	struct sock *c = flushing_client(RULES("dual"));
+	sim_send(c, "flush_all noreply\r\n");
+	fake_cut(c);
+	sim_pass_ms(1);
+	for (int round = 0; round < 2; round++) {
+		all_get_flush();
+		sim_send(OLD, "OK\r\n");
+		sim_send(NEW, "OK\r\n");
+	}
+	nothing_left();
+}
+END_TEST
+
+/* The coordinator has not accepted the new server yet: it may have another pool's keys. */
+START_TEST(flush_all_spares_a_new_server_in_prepare)
+{
+	struct sock *c = flushing_client(RULES("prepare"));
 	sim_send(c, "flush_all\r\n");
+	for (int round = 0; round < 2; round++) {
+		sim_expect(OLD, "flush_all\r\n");
+		sim_send(OLD, "OK\r\n");
+	}
+	sim_expect(c, "OK\r\n");
+	nothing_left();
+}
+END_TEST
+
+START_TEST(flush_all_with_a_delay_is_refused)
+{
+	struct sock *c = flushing_client(RULES("dual"));
+	sim_send(c, "flush_all 10\r\n");
 	sim_expect(c, "SERVER_ERROR the pool's ring is changing, try again\r\n");
 	nothing_left();
 }
@@ -1172,7 +1237,10 @@ int main(void)
 	tcase_add_test(t, a_delete_is_acknowledged_only_if_the_lost_source_confirms);
 	tcase_add_test(t, servers_without_meta_commands_get_none);
 	tcase_add_test(t, on_the_way_back_roles_are_swapped);
-	tcase_add_test(t, flush_all_is_refused);
+	tcase_add_test(t, flush_all_goes_round_twice_and_keeps_its_place);
+	tcase_add_test(t, flush_all_goes_round_twice_for_a_client_that_has_left);
+	tcase_add_test(t, flush_all_spares_a_new_server_in_prepare);
+	tcase_add_test(t, flush_all_with_a_delay_is_refused);
 	tcase_add_test(t, an_operation_ends_in_time);
 	return sim_run("dual_mc", t);
 }

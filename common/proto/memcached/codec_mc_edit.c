@@ -156,6 +156,11 @@ int32_t mc_exptime_of(uint64_t left_s, uint64_t now_s)
 	return now_s + left_s < INT32_MAX ? (int32_t)(now_s + left_s) : INT32_MAX;
 }
 
+int64_t mc_seconds_left(int32_t exptime, uint64_t now_s)
+{
+	return exptime > MONTH_S ? exptime - (int64_t)now_s : exptime;
+}
+
 /* The new lifetime in place of `text`, where 0 means for ever, and less than 0 expired. */
 static long long exptime_new(struct slice text, int32_t exptime, bool lowers, uint64_t now_s)
 {
@@ -163,8 +168,7 @@ static long long exptime_new(struct slice text, int32_t exptime, bool lowers, ui
 	bool plain = true;
 	if (!lowers || !mc_parse_exptime(text, &asked, &plain) || asked == 0) return exptime;
 	if (exptime == 0) return asked;
-	int64_t left = asked > MONTH_S ? asked - (int64_t)now_s : asked;
-	return left < exptime ? asked : (long long)exptime;
+	return mc_seconds_left(asked, now_s) < exptime ? asked : (long long)exptime;
 }
 
 void mc_put_exptime(const struct op_info *info, struct slice head, int32_t exptime, bool lowers,

@@ -27,6 +27,8 @@ bool mc_is_servers_fault(struct slice error);
 bool mc_has_exptime(const struct op_info *info);
 /* What a request has to say for a value that is to live for `left_s` more seconds, at least 1. */
 int32_t mc_exptime_of(uint64_t left_s, uint64_t now_s);
+/* The other way. Not above 0: it has expired; `exptime` is not 0. */
+int64_t mc_seconds_left(int32_t exptime, uint64_t now_s);
 /* Append `head` with this lifetime in seconds (0: for ever; negative: expired), or, with `lowers`,
  * with the shorter of both. */
 void mc_put_exptime(const struct op_info *info, struct slice head, int32_t exptime, bool lowers,

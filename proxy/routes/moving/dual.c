@@ -54,15 +54,6 @@ static struct owners dual_owners(const struct route *r, struct slice key, uint64
 	return o;
 }
 
-/* This clock goes on while the machine sleeps, so that a proxy which wakes up late is fenced. A
- * proxy that never got a lease runs by a saved topology, or its agent has no connection to the
- * store. */
-bool dual_is_fenced(const struct core *core, const struct transition *t)
-{
-	if (t->lease_ms == 0) return false;
-	return clock_boot_us() >= __atomic_load_n(core->lease_until_us, __ATOMIC_RELAXED);
-}
-
 static bool phase_is_plain(enum phase p)
 {
 	return p == PHASE_STABLE || p == PHASE_PREPARE;
@@ -116,7 +107,7 @@ static bool dual_is_moving(const struct route *r, const struct core *core, struc
 {
 	way->transition = r->pool->spec->transition;
 	way->phase = dual_phase(r, key);
-	way->fenced = dual_is_fenced(core, way->transition);
+	way->fenced = core_is_fenced(core, way->transition);
 	return !phase_is_plain(way->phase) || way->fenced || dual_is_given_up(r, old);
 }
 
@@ -246,13 +237,12 @@ static bool dual_send_keys(const struct route *r, struct request *req, const str
 		return true;
 	}
 	if (cmd->info->route == OP_ALL) {
-		/* A flush could meet a copy on its way, and the mover needs each server's only
-		 * crawler. Statistics come from both rings. */
-		if (cmd->info->id != MC_FLUSH_ALL && cmd->info->id != MC_KEY_LIST) return false;
+		/* The mover needs each server's only crawler. The rest goes to both rings. */
+		if (cmd->info->id != MC_KEY_LIST) return false;
 		request_fail_later(core, req, ERR_MOVING, NULL);
 		return true;
 	}
-	if (cmd->key_count < 2 || !dual_is_fenced(core, r->pool->spec->transition)) return false;
+	if (cmd->key_count < 2 || !core_is_fenced(core, r->pool->spec->transition)) return false;
 	/* Key by key: dual_locate() knows only the phase, and in PREPARE names the old server. */
 	multi_send(core, &d->moving, req, cmd);
 	return true;

@@ -47,9 +47,6 @@ bool dual_way_at(const struct route *at, struct snapshot_view *view, struct slic
  * handle, also if it is in both rings. The caller must bring the key there before it uses it. */
 const struct route *dual_locate_owner(const struct route *entry, struct slice key, uint64_t *rng);
 
-/* This proxy has lost touch: it may act on keys that move no more. */
-bool dual_is_fenced(const struct core *core, const struct transition *t);
-
 /* Of the pool, on this worker. */
 void dual_count(const struct server_pool *pool, const struct core *core, enum pool_metric m);
 

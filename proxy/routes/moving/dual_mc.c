@@ -4,6 +4,7 @@
 
 #include "common/base/mutation.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "common/proto/memcached/codec_mc_edit.h"
 #include "proxy/routes/moving/dual_mc_acts.h"
 
 /* --- the rules ----------------------------------------------------------------------------- */
@@ -541,6 +542,17 @@ void mc_say_error(struct mc_flow *f)
 	flow_fail(&f->base, f->failed ? f->failed : f->refusal, NULL);
 }
 
+/* `exptime`: 0, seconds, or a date. */
+static void mc_put_seconds_left(struct scratch *out, struct slice exptime)
+{
+	int32_t asked = 0;
+	bool plain = true;
+	mc_parse_exptime(exptime, &asked, &plain);
+	const int64_t left_s = mc_seconds_left(asked, clock_wall_us() / 1000000);
+	if (asked == 0) scratch_puts(out, SLICE("-1"));
+	else scratch_put_u64(out, left_s > 0 ? (uint64_t)left_s : 0);
+}
+
 /* ma made the key, and the client wants to see what is there now. */
 static void mc_say_initial(struct mc_flow *f, uint64_t cas)
 {
@@ -554,9 +566,8 @@ static void mc_say_initial(struct mc_flow *f, uint64_t cas)
 			scratch_puts(out, SLICE(" c"));
 			scratch_put_u64(out, cas);
 		} else if (letter == 't') {
-			bool ever = slice_eq(f->ask.vivify, SLICE("0"));
 			scratch_puts(out, SLICE(" t"));
-			scratch_puts(out, ever ? SLICE("-1") : f->ask.vivify);
+			mc_put_seconds_left(out, f->ask.vivify);
 		}
 	}
 	mc_put_flags(f, cas, out);

@@ -76,6 +76,7 @@ enum {
 	MC_TRIES_AT_ONCE = 3, /* later tries come after a pause */
 	MC_PAUSE_MAX_MS = 16,
 	MC_LEASE_S = 5,
+	MC_FITS_BYTES = 500000, /* memcached's -I is at least its slab_chunk_max: 512 KiB */
 };
 
 struct mc_sequence {
@@ -137,6 +138,7 @@ struct mc_flow {
 	uint64_t lease, cas;
 	bool lease_was_replaced; /* REMOVE_A came too late to give it back */
 	bool deletes_outright;	 /* `md` goes without its flag `I` */
+	bool value_fits;	 /* the owner has not refused the value as too large */
 	struct mc_release release;
 	enum err failed;     /* of a TRY, or of reading the source                   */
 	enum err refusal;    /* what ERROR says                             */

@@ -771,10 +771,29 @@ static void mc_change_meta(struct mc_flow *f)
 		  f->base.in, counts ? mc_on_counted : mc_on_changed);
 }
 
+static void mc_on_size_tried(struct flow *base, const struct answer *a)
+{
+	struct mc_flow *f = mc_flow(base);
+	if (mc_failed(f, a)) return;
+	f->value_fits = true;
+	mc_change_value(f);
+}
+
+/* memcached deletes the key when it refuses an `ms` as too large; `replace`, `append` and `prepend`
+ * leave it. So a large value first goes with an `add` that has expired, which changes nothing. */
+static void mc_try_size(struct mc_flow *f)
+{
+	struct scratch *line = mc_line(f, SLICE("add"));
+	mc_line_token(line, " ", f->ask.client);
+	mc_line_u64(line, " -1 ", f->ask.value.n - 2);
+	mc_send(f, f->base.owner, MC_ADD, f->ask.value, f->base.in, mc_on_size_tried);
+}
+
 static void mc_change_a(struct mc_flow *f)
 {
 	if (f->ask.meta) mc_change_meta(f);
 	else if (f->ask.delta.n) mc_change_count(f);
+	else if (f->ask.value.n > MC_FITS_BYTES && !f->value_fits) mc_try_size(f);
 	else mc_change_value(f);
 }
 

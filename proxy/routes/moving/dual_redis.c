@@ -160,7 +160,7 @@ static bool redis_is_ready(const struct redis_flow *f)
 	if (f->rule == REDIS_AT_A) return true;
 	return f->rule == REDIS_IMPORT && f->awaits_turn && f->imported == f->key_count &&
 	       f->owner_breaks == f->base.owner->breaks &&
-	       !dual_is_fenced(f->base.core, f->transition);
+	       !core_is_fenced(f->base.core, f->transition);
 }
 
 /* A client's commands for one server go one way, so the next can be sent at once. */
@@ -460,7 +460,7 @@ static void redis_start(struct flow *flow)
 	case REDIS_PARK: redis_park(f); break;
 	case REDIS_IMPORT:
 		/* The lease may have run out while the flow waited. */
-		if (dual_is_fenced(flow->core, f->transition) && !MUTATED(NOFENCE))
+		if (core_is_fenced(flow->core, f->transition) && !MUTATED(NOFENCE))
 			flow_fail(flow, ERR_FENCED, NULL);
 		else redis_import(f);
 		break;
@@ -791,7 +791,7 @@ static bool send_retagged(const struct route *r, struct request *req, const stru
 	const enum redis_rule rule =
 	    transition_is_whole(&t->rules) ? rules[t->rules.phases[0]][1] : REDIS_PARK;
 	const struct redis_key key = { .name = req->key };
-	const bool is_fenced = dual_is_fenced(core, t);
+	const bool is_fenced = core_is_fenced(core, t);
 	if (s->homeless || (rule == REDIS_AT_A && !is_fenced)) return false;
 	if (is_fenced) request_fail_later(core, req, ERR_FENCED, NULL);
 	else if (rule == REDIS_PARK)

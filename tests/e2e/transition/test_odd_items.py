@@ -1,8 +1,11 @@
-"""memcached items that are no plain values, or that end at the last date, while their keys move."""
+"""memcached while keys move: items that are no plain values, too large or dated, and flushes."""
 
 import re
 import time
 
+import pytest
+
+from harness import binary
 from harness.clock import Clock
 from harness.operated import OperatedPool
 
@@ -63,3 +66,63 @@ def test_keys_and_a_flush_with_the_last_date_move(world):
         assert [key for key in keys if direct.mc_get(key) is None] == []
         flush_s = re.search(rb"STAT oldest (\d+)", direct.mc(b"stats settings\r\n"))[1]
     assert abs(int(flush_s) - (LAST_DATE - time.time())) < 3600
+
+
+def test_a_value_that_is_too_large_leaves_the_key_as_it_is(world):
+    old, new, plain = world.memcached(3)
+    pool = OperatedPool(world, "memcached", [old], {"keys_per_s": 1})
+    c, judge = world.add(pool.proxies[0].raw(timeout=60)), world.add(plain.raw())
+    writes = [(b"%s-%d" % (verb, size), verb, size) for verb in (b"append", b"prepend", b"replace")
+              for size in (600000, (1 << 20) - 6)]
+    for key, _, _ in writes:
+        c.mc_set(key, b"before")
+        judge.mc_set(key, b"before")
+    in_dual(pool, c, new)
+    for key, verb, size in writes:
+        request = b"%s %s 3 0 %d\r\n%s\r\n" % (verb, key, size, b"x" * size)
+        assert c.mc(request) == judge.mc(request), key
+        assert c.mc_get(key) == judge.mc_get(key) is not None, key
+
+
+def test_a_counter_that_is_made_with_a_date_tells_its_seconds(world):
+    old, new = world.memcached(2)
+    pool = OperatedPool(world, "memcached", [old], {"keys_per_s": 1})
+    c = world.add(pool.proxies[0].raw(timeout=60))
+    in_dual(pool, c, new)
+    reply = c.mc(b"ma counter N%d J5 v t\r\n" % (time.time() + 1000))
+    assert 900 < int(re.fullmatch(rb"VA 1 t(\d+)\r\n", reply)[1]) <= 1000
+
+
+@pytest.mark.parametrize("then", ["on", "abort"])
+@pytest.mark.parametrize("protocol", ["text", pytest.param("binary", marks=pytest.mark.slow)])
+def test_no_value_outlives_a_flush_that_nobody_waits_for(world, protocol, then):
+    old, new = world.memcached(2)
+    pool = OperatedPool(world, "memcached", [old], {"keys_per_s": 1}, allow_flush=True)
+    c, other = (world.add(proxy.raw(timeout=60)) for proxy in pool.proxies)
+    in_dual(pool, c, new)
+    keys = [b"filler%d" % i for i in range(500)]
+    other.send(b"".join(b"get %s\r\n" % key for key in keys))  # these copy their keys meanwhile
+    if protocol == "text":
+        c.mc(b"set filler0 0 0 1 noreply\r\nx\r\nflush_all noreply\r\nset later 0 0 1\r\ny\r\n")
+    else:
+        with binary.Binary(pool.proxies[0].addr(), timeout=60) as b:
+            b.ask(binary.store("setq", b"filler0", b"x") + binary.request("flushq")
+                  + binary.store("set", b"later", b"y"))
+    for _ in keys:
+        other.mc()
+    assert [key for key in keys if c.mc_get(key) is not None] == []
+    if then == "abort":
+        pool.abort()
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.wait(lambda: pool.transition().get("phase") in (None, "drain", "drain-r"), "the move")
+    assert [key for key in keys if c.mc_get(key) is not None] == []
+    assert c.mc(b"get later\r\n") == b"VALUE later 0 1\r\ny\r\nEND\r\n"
+
+
+def test_the_log_tells_of_a_flush_that_failed_unheard(world):
+    old, new = world.memcached(2)
+    pool = OperatedPool(world, "memcached", [old], {"keys_per_s": 1}, allow_flush=True)
+    c = world.add(pool.proxies[0].raw(timeout=60))
+    in_dual(pool, c, new)
+    c.send(b"flush_all 600 noreply\r\n")
+    pool.wait(lambda: "a flush_all with noreply has failed" in pool.proxies[0].log(), "the log")

@@ -39,7 +39,7 @@ OTHER_CONTENTS = _one_redis("they describe the proxy, or all servers together")
 OTHER_NUMBERS = _one_redis("servers count the proxies' connections")
 
 MEMCACHED_REFUSED = Allowed("guides/memcached.md", "Refused commands", "administer one server")
-NO_FLUSH_ALL = Allowed("guides/redis.md", "Commands for all servers", "`flush_all`, `FLUSHDB`")
+NO_FLUSH_ALL = _memcached_clients("With a delay it gets `SERVER_ERROR`")
 MEMCACHED_LONG_HOLD = _memcached_clients("`hold_park_ms`")
 TOKEN_OF_OLD_SERVER = _memcached_clients("a cas token from before the key's move")
 MISS_IN_LATER_HOLD = _memcached_clients("a read in `hold`")

@@ -278,7 +278,8 @@ def without_keys():
     yield leaving("quit", "quit", b"quit\r\n")
     for text in texts(REFUSED):
         yield refused(text, text.split()[0], encode(text), allowed.MEMCACHED_REFUSED)
-    yield refused("flush_all", "flush_all", b"flush_all\r\n", allowed.NO_FLUSH_ALL,
+    # A flush that runs would empty the other cells: test_odd_items.py has one.
+    yield refused("flush_all", "flush_all", b"flush_all 600\r\n", allowed.NO_FLUSH_ALL,
                   fits=while_moving)
     for name in "noop version stat sasl_list".split():
         yield keyless(f"binary {name}", binary.OPCODES[name], binary.request(name), statuses,
@@ -289,7 +290,8 @@ def without_keys():
     for name in ("quit", "quitq"):
         yield leaving(f"binary {name}", binary.OPCODES[name], binary.request(name), binary=True)
     for name in ("flush", "flushq"):
-        yield refused(f"binary {name}", binary.OPCODES[name], binary.request(name),
+        yield refused(f"binary {name}", binary.OPCODES[name],
+                      binary.request(name, extras=(600).to_bytes(4, "big")),
                       allowed.NO_FLUSH_ALL, binary=True, fits=while_moving)
 
 
