@@ -324,3 +324,25 @@ def test_scripts_with_flags_wait_for_the_next_primary(world, plane):
     wait_for(lambda: "cmdstat_fcall" in info(primary, "commandstats"), 20, "the refusals")
     replica.restart()
     assert [c.resp_raw() for _ in range(3)] == [b":1\r\n", b":2\r\n", b":3\r\n"]
+
+
+@pytest.mark.slow
+def test_the_late_part_of_a_transaction_goes_to_the_new_primary(world, plane):
+    fleet = Fleet(world, plane, servers=2, health=CALM | {"fall": 100}, timeout_ms=0,
+                  transactions="per_server").start()
+    c = client_of(world, fleet)
+    wait_for(lambda: set(c.resp_all([("SET", f"k{i}", 1) for i in range(60)])) == {OK},
+             patience(20), "a key on each server")
+    data, queue = (decode(fleet.primary(name).call("KEYS", "k*"))[0] for name in ("s0", "s1"))
+    assert c.resp("DEL", queue) == b":1\r\n"
+    slow, old = fleet.primary("s0"), fleet.primary("s1")
+    assert slow.call("CLIENT", "PAUSE", 600000, "WRITE") == OK
+    c.send(b"".join(command(*words) for words in (["MULTI"], ["INCR", data],
+                                                  ["RPUSH", queue, "job"], ["EXEC"])))
+    assert [c.resp_raw() for _ in range(3)] == [OK, b"+QUEUED\r\n", b"+QUEUED\r\n"]
+    assert fleet.promote(name="s1")["outcome"] == "done"
+    assert fleet.primary("s1") is not old
+    assert fleet.primary("s1").call("EXISTS", queue) == b":0\r\n"
+    assert slow.call("CLIENT", "UNPAUSE") == OK
+    assert decode(c.resp_raw()) == [2, 1]
+    assert decode(fleet.primary("s1").call("LRANGE", queue, 0, -1)) == [b"job"]

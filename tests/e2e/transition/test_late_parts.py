@@ -3,6 +3,7 @@ data at another server. Each server runs its part as one piece, also while keys 
 
 import os
 import re
+import signal
 
 import pytest
 
@@ -31,11 +32,11 @@ class Scene:
         return next(key for key in KEYS if self.walk.before[key] == self.servers[index].text
                     and (key in self.walk.moving) == moves)
 
-    def enqueue_while_the_data_waits(self, announce):
+    def enqueue_while_the_data_waits(self, announce, asks_again=True):
         self.servers[0].pause()
         self.client.send(b"".join(command(*words) for words in (
             ["MULTI"], ["HSET", self.data, "call", "f"], announce, ["EXPIRE", self.queue, 600],
-            ["EXEC"], ["EXISTS", self.queue])))
+            ["EXEC"], *[["EXISTS", self.queue]] * asks_again)))
         wait_for(lambda: self.proxy.metric("twinring_server_out_queue", server="s0")
                  + self.proxy.metric("twinring_server_in_queue", server="s0"), 20, "the first part")
         assert self.worker.resp("EXISTS", self.queue) == b":0\r\n"
@@ -75,6 +76,25 @@ def test_a_late_part_waits_for_a_hand_over_that_began_meanwhile(world):
     s.walk.to("dual")
     s.expect_the_job()
     assert [server.call("EXISTS", s.queue) for server in s.servers[1:]] == [b":0\r\n", b":1\r\n"]
+
+
+def test_a_late_part_runs_before_the_proxy_stops(world):
+    s = Scene(world)
+    s.enqueue_while_the_data_waits(["RPUSH", s.queue, "job"])
+    s.proxy.signal(signal.SIGTERM)
+    assert s.worker.closed()
+    s.servers[0].resume()
+    assert [decode(s.client.resp_raw()) for _ in range(5)][4] == [1, 1, 1]
+    assert s.servers[1].call("LLEN", s.queue) == b":1\r\n"
+
+
+def test_a_late_part_runs_for_a_client_that_has_left(world):
+    s = Scene(world)
+    s.enqueue_while_the_data_waits(["RPUSH", s.queue, "job"], asks_again=False)
+    s.client.reset()
+    wait_for(lambda: s.proxy.stats()["p"]["client_connections"] == 1, 20, "the client to go")
+    s.servers[0].resume()
+    wait_for(lambda: s.worker.resp("LLEN", s.queue) == b":1\r\n", 20, "the job")
 
 
 def test_the_other_parts_run_if_a_server_is_down(world):

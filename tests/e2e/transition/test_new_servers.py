@@ -152,5 +152,6 @@ def test_a_script_runs_there_for_a_proxy_that_has_never_seen_it(world, mode):
     expand(p, new)
     p.wait_at_rest()
     for n, digest in enumerate(digests):
-        assert set(runner.resp_all([("EVALSHA", digest, 1, key) for key in KEYS])) == {b":%d\r\n" % n}
+        replies = runner.resp_all([("EVALSHA", digest, 1, key) for key in KEYS])
+        assert set(replies) == {b":%d\r\n" % n}
     assert decode(new.call("SCRIPT", "EXISTS", *digests)) == [1, 1, 1]
