@@ -39,7 +39,9 @@ def halve(world, change, names):
     proxy = world.proxy({"p": pool("redis", [way])}, threads=1)
     with proxy.control() as control:
         control.call("topology.apply", **topology)
-    replies = world.add(RedisLine(proxy.addr())).all([("SET", n, "x", "NX") for n in names])
+    line, names, replies = world.add(RedisLine(proxy.addr())), list(names), []
+    for at in range(0, len(names), 50):  # a request waits at most 4 s for its key
+        replies += line.all([("SET", name, "x", "NX") for name in names[at:at + 50]])
     proxy.kill()
     wrong = [(name, reply) for name, reply in zip(names, replies)
              if not (isinstance(reply, Error) and b"cut off" in reply.text)]
