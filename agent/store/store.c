@@ -37,13 +37,16 @@ const char *store_rc_text(enum store_rc rc)
 	return "unknown error";
 }
 
+enum { CLOSING_ROUNDS_MAX = 16 };
+
 void store_free(struct store **s)
 {
 	if (!*s) return;
 	store_calls_fail(*s);
+	(*s)->is_closed = true;
 	(*s)->ops->free(*s);
-	/* what the last callbacks have begun */
-	store_calls_fail(*s);
+	/* What the last callbacks have begun; each of these may begin another call. */
+	for (int i = 0; i < CLOSING_ROUNDS_MAX; i++) store_calls_fail(*s);
 	io_timer_stop(&(*s)->later);
 	free(*s);
 	*s = NULL;
@@ -80,7 +83,8 @@ static struct store_call *store_ask(struct store *s, enum store_op op, const cha
 
 static void store_start(struct store *s, struct store_call *c)
 {
-	if (c) s->ops->start(s, c);
+	if (c && s->is_closed) store_call_finish(s, c, STORE_AWAY);
+	else if (c) s->ops->start(s, c);
 }
 
 void store_get(struct store *s, const char *path, bool watch, store_data_fn fn, void *ctx)

@@ -57,6 +57,7 @@ struct store {
 	struct store_calls pending, finished;
 	uint64_t call_count;
 	struct io_timer later;
+	bool is_closed; /* the backend is gone: calls fail */
 };
 
 void store_init(struct store *s, const struct store_ops *ops, struct io_loop *l,

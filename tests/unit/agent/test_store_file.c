@@ -202,6 +202,30 @@ START_TEST(test_tree_replaced)
 }
 END_TEST
 
+struct chain_of_calls {
+	struct store *store;
+	int answers;
+	enum store_rc last;
+};
+
+static void list_again(void *ctx, enum store_rc rc, const char *const *names, uint32_t count)
+{
+	(void)names, (void)count;
+	struct chain_of_calls *chain = ctx;
+	chain->last = rc;
+	if (++chain->answers < 5) store_list(chain->store, "", false, list_again, chain);
+}
+
+START_TEST(test_calls_that_begin_while_it_is_freed_get_answers)
+{
+	struct chain_of_calls chain = { .store = rig.store };
+	store_list(rig.store, "", false, list_again, &chain);
+	store_free(&rig.store);
+	ck_assert_int_eq(chain.answers, 5);
+	ck_assert_int_eq(chain.last, STORE_AWAY);
+}
+END_TEST
+
 /* Versions and ids outlive the process and agree between two. */
 START_TEST(test_versions_last)
 {
@@ -411,6 +435,7 @@ int main(void)
 	tcase_add_test(own, test_link_swap);
 	tcase_add_test(own, test_tree_replaced);
 	tcase_add_test(own, test_versions_last);
+	tcase_add_test(own, test_calls_that_begin_while_it_is_freed_get_answers);
 	tcase_add_test(own, test_processes);
 	tcase_add_test(own, test_owner_dies);
 	tcase_add_test(own, test_lock_held);
