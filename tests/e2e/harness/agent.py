@@ -22,7 +22,8 @@ AGENT = Path(os.environ.get("TWINRING_AGENT", env.ROOT / "build" / env.BUILD / "
 MISSING = not AGENT.exists()
 
 # Quick enough for a test, and still what `fall` and `rise` mean.
-HEALTH = {"interval_ms": 200, "timeout_ms": 200, "fall": 3, "rise": 3}
+HEALTH = {"interval_ms": int(env.scaled(200)), "timeout_ms": int(env.scaled(200)),
+          "fall": 3, "rise": 3}
 EJECTION = {"cap_percent": 50, "min_interval_ms": 100, "backoff_ms": 1000, "backoff_max_ms": 30000,
             "quarantine_after": 3}
 

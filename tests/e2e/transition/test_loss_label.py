@@ -347,7 +347,7 @@ def test_a_server_that_was_given_up_cannot_be_asked_for_again(world, plane):
     s.boxes[1].restart()
     s.wish("abort")
     s.wait_end()
-    assert s.label(s.boxes[2])["ring"]  # the new server is in the ring
+    wait_for(lambda: s.label(s.boxes[2])["ring"], 10, "the new server's label of the ring")
     with s.proxy.raw() as c:
         assert all(c.resp("SET", f"k{i}", "new") == b"+OK\r\n" for i in range(KEYS))
 
