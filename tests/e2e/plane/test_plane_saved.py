@@ -427,8 +427,7 @@ def test_row_54_redis_is_told_to_try_again(world):
     run_dir = world.dir / "run"
     run_dir.mkdir()
     proxy = world.add(FollowingProxy(world.dir, "fp", run_dir, ["p"])).begin()
-    wait_for(lambda: proxy.control_path.exists(), 5, "the control socket")
-    with Control(proxy.control_path) as c:
+    with wait_for(lambda: Control(proxy.control_path), 5, "the control socket") as c:
         c.call("topology.apply", **topology, stale=True)
         wait_for(lambda: proxy.ready, 5, "the proxy")
         with proxy.raw() as r:

@@ -100,6 +100,8 @@ def test_no_value_outlives_a_flush_that_nobody_waits_for(world, protocol, then):
     pool = OperatedPool(world, "memcached", [old], {"keys_per_s": 1}, allow_flush=True)
     c, other = (world.add(proxy.raw(timeout=60)) for proxy in pool.proxies)
     in_dual(pool, c, new)
+    pool.ctl("transition", "pause", "p")  # without keys the change would be over at once
+    pool.wait(lambda: pool.transition().get("job", {}).get("state") == "paused", "the pause")
     keys = [b"filler%d" % i for i in range(500)]
     other.send(b"".join(b"get %s\r\n" % key for key in keys))  # these copy their keys meanwhile
     if protocol == "text":
@@ -113,6 +115,8 @@ def test_no_value_outlives_a_flush_that_nobody_waits_for(world, protocol, then):
     assert [key for key in keys if c.mc_get(key) is not None] == []
     if then == "abort":
         pool.abort()
+    else:
+        pool.ctl("transition", "resume", "p")
     pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
     pool.wait(lambda: pool.transition().get("phase") in (None, "drain", "drain-r"), "the move")
     assert [key for key in keys if c.mc_get(key) is not None] == []
