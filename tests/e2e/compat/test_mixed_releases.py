@@ -2,6 +2,7 @@
 
 OLD_BUILD names their folder. Without it they are built once from the history of this repository."""
 
+import fcntl
 import os
 import subprocess
 from pathlib import Path
@@ -23,6 +24,12 @@ PATIENCE_S = 60
 def released():
     if os.environ.get("OLD_BUILD"):
         return Path(os.environ["OLD_BUILD"]).resolve()
+    with open(env.ROOT / "build" / f"{LAST_RELEASE}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # each worker of pytest comes here
+        return build_release()
+
+
+def build_release():
     folder = env.ROOT / "build" / LAST_RELEASE
     if not (folder / "Makefile").exists():
         archive = subprocess.run(["git", "-C", env.ROOT, "archive", LAST_RELEASE],
