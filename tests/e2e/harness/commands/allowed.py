@@ -29,6 +29,7 @@ def _one_redis(words):
 
 LONG_HOLD = _redis_clients("`hold_park_ms`")
 SLOW_COPY = _redis_clients("After 4 s of that it gets `-TRYAGAIN`")
+PART_RUN = _redis_clients("If only some parts of a write have run, it gets `-UNCONFIRMED`")
 NO_FLUSH = _redis_clients("`FLUSHALL`, `FLUSHDB` | `-TRYAGAIN`")
 WATCHED_MOVES = Allowed("guides/redis.md", "WATCH", "another server")
 REFUSED = _one_redis("those under [Refused commands]")

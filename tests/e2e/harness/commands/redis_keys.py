@@ -169,6 +169,9 @@ class RedisKeys:
         """The allowed difference, if these replies refuse a request that has waited so long."""
         if not replies or not isinstance(replies[-1], Error):
             return None
+        if replies[-1].text.startswith(b"UNCONFIRMED") and talk.cell.row.covers == ("mset",):
+            talk.ran_in_part = waited_s >= COPY_WAIT_S  # for a large key
+            return allowed.PART_RUN if talk.ran_in_part else None
         if not replies[-1].text.startswith(b"TRYAGAIN"):
             return None
         if b"the key is large" in replies[-1].text:

@@ -24,6 +24,7 @@ class Talk:
         self.awaits = None  # an Ask, ITS_STOP, THE_END; None when the talk is over
         self.is_after = False
         self.has_waited = False  # its `hold` is over
+        self.ran_in_part = False  # and was repeated, so that some events came twice
         self.steps = self._live()
 
     def _live(self):

@@ -144,6 +144,8 @@ class Trial:
             pool.heard, plain.heard = [], []
             for key in pool.keys if self.listeners else ():
                 got, wanted = (listener.events.pop(key, []) for listener in self.listeners)
+                if pool.ran_in_part:
+                    got, wanted = set(got), set(wanted)
                 if got != wanted:
                     self._differs(pool.cell, "events", f"{got!r:.300} should be {wanted!r:.300}")
 
