@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/routes/moving/dual_redis.h"
 
 enum {
 	POLL_MIN_US = 5000,
@@ -139,6 +140,10 @@ void wait_line_on_nothing(struct wait_line *l, uint64_t sent_at, const struct re
 	l->last_pop_hit = false;
 	free(l->server);
 	l->server = NULL;
+	const bool is_large =
+	    !a->err && slice_begins(a->bytes, SLICE("-TRYAGAIN " REDIS_STILL_MOVING));
+	l->has_new_failure |= l->is_large && !is_large; /* their later keys are free again */
+	l->is_large = is_large;
 	if (must_try_again(a)) {
 		l->finding = LINE_DELAYED;
 		l->err = err_is_not_run(a->err) || a->err == ERR_QUEUE_FULL ? a->err : ERR_MOVING;

@@ -52,7 +52,8 @@ struct wait_line {
 	enum line_finding finding; /* ... for this reason */
 	enum err err;		   /* of LINE_DELAYED and LINE_FAILED ... */
 	char *server;		   /* ... and the server's name, or NULL */
-	bool has_new_failure;	   /* the clients have not been looked at since LINE_FAILED */
+	bool has_new_failure;	   /* its clients must be looked at, as after LINE_FAILED */
+	bool is_large;		   /* it has elements, but is still being moved */
 	bool last_pop_hit;
 	bool is_polled;
 

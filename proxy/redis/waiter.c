@@ -166,6 +166,14 @@ static bool place_is_done(const struct wait_place *p)
 	return x->is_overdue || !wait_line_may_have(p->line);
 }
 
+/* A key in front of `p` has elements that cannot be taken yet. They go first. */
+static bool place_is_behind_large_key(const struct wait_place *p)
+{
+	for (const struct wait_place *q = p->waiter->places; q < p; q++)
+		if (q->line->is_large) return true;
+	return false;
+}
+
 /* The key to take from next; NULL: there is none. Each waiter gets at least one pop, so that the
  * server checks its command. */
 static struct wait_place *waiter_choose(struct waiter *x)
@@ -173,7 +181,8 @@ static struct wait_place *waiter_choose(struct waiter *x)
 	struct wait_place *end = x->places + x->place_count;
 	struct wait_place *first = x->places;
 	while (first < end && place_is_done(first)) first++;
-	if (first == end) return x->has_popped ? NULL : x->places;
+	if (first == end || place_is_behind_large_key(first))
+		return x->has_popped ? NULL : x->places;
 	/* While a later key has a backlog, the keys in front of it need no round trip if their
 	 * servers have reported no change. */
 	struct wait_place *p = first;
@@ -187,7 +196,8 @@ static struct wait_place *waiter_choose(struct waiter *x)
 static bool place_is_ready(struct wait_place *p)
 {
 	struct waiter *x = p->waiter;
-	return x->under_way == 0 && (x->is_blocked || waiter_choose(x) == p);
+	return x->under_way == 0 && (x->is_blocked || waiter_choose(x) == p) &&
+	       !place_is_behind_large_key(p);
 }
 
 /* --- the answer to a pop ------------------------------------------------------------------- */

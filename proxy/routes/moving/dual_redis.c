@@ -345,7 +345,7 @@ static void redis_wait(struct redis_flow *f, enum import_how how)
 	if (waited_us < (script ? TAGS_WAIT_US : PIECES_WAIT_US))
 		flow_sleep(flow, how == IMPORT_UNLISTED ? UNLISTED_POLL_MS : 0);
 	else if (script) redis_try_again(f, "the keys of this hash tag are still being moved");
-	else redis_try_again(f, "the key is large, and is still being moved");
+	else redis_try_again(f, REDIS_STILL_MOVING);
 }
 
 /* Ask again until the server's mark is ours, or the next snapshot routes the command again. */

@@ -9,6 +9,10 @@
 
 #include "proxy/routes/moving/dual.h"
 
+/* Behind "-TRYAGAIN ": the key exists, and a request has waited for its pieces as long as it may.
+ */
+#define REDIS_STILL_MOVING "the key is large, and is still being moved"
+
 /* A request for a key that moves, in any phase but STABLE and an unfenced PREPARE. Exactly one
  * answer comes, later. */
 void dual_redis_send(const struct dual_way *way, struct request *req);

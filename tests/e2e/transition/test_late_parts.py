@@ -4,6 +4,7 @@ data at another server. Each server runs its part as one piece, also while keys 
 import os
 import re
 import signal
+import time
 
 import pytest
 
@@ -145,3 +146,20 @@ def test_a_part_runs_whole_or_not_at_all(world):
                                    ["INCR", s.data], ["EXEC"]])
     assert reply.count(b"-TRYAGAIN") == 2 and reply.endswith(b":1\r\n")
     assert s.client.resp("LLEN", s.queue) == b":1\r\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("emptied", [False, True])
+def test_blpop_waits_for_a_large_first_key(world, emptied):
+    s = Scene(world, "queue")
+    high, low = s.queue, s.data
+    assert s.client.resp("RPUSH", high, *[os.urandom(1000) for _ in range(5000)]) == b":5000\r\n"
+    assert s.client.resp("RPUSH", low, "job") == b":1\r\n"
+    s.walk.to("prepare").to("hold").to("dual")
+    # Longer than a request waits for the pieces of its key.
+    assert s.servers[2].call("CLIENT", "PAUSE", 4300, "WRITE") == b"+OK\r\n"
+    s.client.send(command("BLPOP", high, low, 0))
+    if emptied:
+        time.sleep(4)
+        wait_for(lambda: s.worker.resp("DEL", high).startswith(b":"), 20, "the delete")
+    assert decode(s.client.resp_raw())[0] in ((high, low) if emptied else (high,))
