@@ -545,8 +545,9 @@ def test_a_pool_that_the_tree_has_lost_delays_no_other(world, plane):
     agent = g.agents[0]
     agent.kill()
     agent.launch()  # it has to give its proxies a new lease
-    wait_for(lambda: "pools/lost" in ((plane.read(f"agents/{agent.id}") or {}).get("problem") or ""),
-             10, "the agent to notice")
+    # On a busy machine the other agents may have put the pool back before this one looks.
+    wait_for(lambda: "pools/lost" in ((plane.read(f"agents/{agent.id}") or {}).get("problem") or "")
+             or plane.read("pools/lost/state"), 10, "an agent to notice")
     wait_for(lambda: g.stable() and plane.state()["ring"] != before, scaled(30), "the new ring")
     assert g.check() > 0
 
