@@ -1,9 +1,8 @@
 #include "proxy/session/replies.h"
 
 #include "common/base/log.h"
-#include "common/proto/memcached/codec_mc.h"
-#include "common/base/log.h"
 #include "common/net/net.h"
+#include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/sample.h"

@@ -205,9 +205,14 @@ def test_a_vote_does_not_lose_a_stores_server(world, plane):
     assert "lost" not in plane.state()["transition"]
     servers[0].resume()
     wait_for(lambda: not plane.state().get("transition"), 60, "the end of the transition")
-    wait_for(lambda: not plane.ejected(), 10, "all to be in the ring")
-    with proxy.raw() as c:
-        gone = [i for i in range(count) if c.resp("GET", f"k{i}") != bulk(str(i).encode())]
+
+    # A vote that still stands takes effect now, and the server's keys get errors until it returns.
+    def answers():
+        with proxy.raw() as c:
+            replies = [c.resp("GET", f"k{i}") for i in range(count)]
+        return not any(reply.startswith(b"-") for reply in replies) and replies
+    replies = wait_for(answers, 30, "an answer for every key")
+    gone = [i for i, reply in enumerate(replies) if reply != bulk(str(i).encode())]
     assert not gone, f"{len(gone)} keys are gone"
 
 
