@@ -52,6 +52,11 @@ struct request *fan_parent(const struct request *child)
 	return child->bottom.reply == fan_on_answer ? f->parent : NULL;
 }
 
+bool fan_client_waits(struct request *req)
+{
+	return request_of_client(req) != NULL;
+}
+
 bool fan_only_waits(const struct request *child)
 {
 	const struct handle_type *type = ((const struct fan *)child->bottom.owner)->type;
@@ -237,12 +242,12 @@ bool fan_ask_renamed(struct fan *f, uint32_t child, struct slice key, fan_ask_fn
 	return fits;
 }
 
-/* -TRYAGAIN with the meaning that it has in a pool with replicas. */
+/* -TRYAGAIN, from a pool with replicas or one whose ring changes. */
 static bool has_not_run(const struct request *req, const struct answer *a)
 {
 	if (a->kind != REPLY_ERROR) return false;
 	const enum err e = a->err ? a->err : a->part_err;
-	return err_is_not_run(e) || (req->pool->has_replicas && answer_says_try_again(e, a->bytes));
+	return req->pool->codec->protocol == PROTOCOL_REDIS && answer_says_try_again(e, a->bytes);
 }
 
 void fan_answer(struct fan *f, const struct answer *a)

@@ -109,6 +109,8 @@ void fan_send(struct fan *f, uint32_t child, enum fan_wait wait, const struct op
 
 /* The request that waits for the answer to `child`; NULL: none does, or no fan has made `child`. */
 struct request *fan_parent(const struct request *child);
+/* False: a fan has made `req`, and its client has an answer already or never waited for one. */
+bool fan_client_waits(struct request *req);
 /* `child` has such a parent. Does its fan only pass the answer on, and need its handle no more? */
 bool fan_only_waits(const struct request *child);
 

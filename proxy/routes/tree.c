@@ -99,7 +99,6 @@ static bool redis_send_all(const struct tree_route *t, struct request *req,
 	return true;
 }
 
-/* While a ring changes, a pool refuses what is for all of its servers. */
 static __attribute__((noinline)) bool tree_send_all(const struct route *r, struct request *req,
 						    const struct command *cmd)
 {
@@ -112,7 +111,9 @@ static __attribute__((noinline)) bool tree_send_all(const struct route *r, struc
 		request_say_later(req->view->core, req, REPLY_HIT, SLICE("OK\r\n"));
 		return true;
 	}
-	if (cmd->info == &mc_ops[MC_FLUSH_ALL]) return false; /* see multi_all.h */
+	/* While a ring changes, the mover needs each memcached's only crawler. multi_all.h has the
+	 * rules for the other commands. */
+	if (cmd->info != &mc_ops[MC_KEY_LIST]) return false;
 	tree_collect(r, &pools);
 	for (uint32_t i = 0; i < pools.count; i++) moving |= pools.roots[i]->pool->in_transition;
 	free(pools.roots);

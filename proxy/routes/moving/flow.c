@@ -5,6 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/log.h"
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/routes/fan.h"
 #include "proxy/routes/multi.h"
@@ -12,12 +13,21 @@
 
 enum { FLOW_BUCKETS = 1024, LANE_BITS = 4096 };
 
+/* For writes that no client waits for. */
+enum {
+	UNHEARD_PARK_US = 60000000, /* far longer than HOLD lasts */
+	UNHEARD_LOOK_US = 100000,   /* how often their limits are checked */
+	UNHEARD_LOG_US = 10000000,
+};
+
 LIST_HEAD(flow_bucket, flow);
 
 /* All flows of one worker: made with its first. */
 struct flows {
 	struct core *core;
 	uint32_t live;
+	uint64_t unheard_bytes;	 /* the sum of flow.unheard_bytes */
+	uint64_t unheard_log_us; /* no warning before that time */
 	bool closing;
 	bool is_starting;     /* flows_run() starts flows */
 	struct flow *waiting; /* for the others to start; linked by ready_next */
@@ -278,6 +288,8 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 	else f->in = buf_hold(&core->bufs, req->in, req->body, &f->body);
 	req->flags |= REQ_QUEUED; /* as if it were in a connection's queue, until it is answered */
 	all->live++;
+	if (req->unheard_bytes > 0) f->unheard_bytes = (uint64_t)req->unheard_bytes + memory->cap;
+	all->unheard_bytes += f->unheard_bytes;
 	f->generation = core->flows.generation;
 	flow_enter(all, f);
 	return f;
@@ -286,6 +298,7 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 static void flow_free(struct flow *f)
 {
 	f->core->flows.all->live--;
+	f->core->flows.all->unheard_bytes -= f->unheard_bytes;
 	if (is_older(f)) f->core->flows.older_count--;
 	if (f->type->fini) f->type->fini(f);
 	if (f->in) buf_unref(f->in);
@@ -397,6 +410,31 @@ static void flows_wake_by(struct flows *all, uint64_t at_us)
 	io_timer_set(&all->timer, at_us > now ? at_us - now : 0);
 }
 
+static bool flow_may_pin(const struct flows *all, const struct flow *f)
+{
+	return lanes_may_have(all->pinning_lanes, f->parent->lane) &&
+	       f->made_us < all->pinning_until_us;
+}
+
+/* The time of a parked flow is over. Nobody would repeat a write that no client waits for, and
+ * the old value would stay. So such a write waits on. */
+static bool flow_waits_on(struct flows *all, const struct flow *f, uint64_t now)
+{
+	if (f->sleeps || f->unheard_bytes == 0 || fan_client_waits(f->parent)) return false;
+	const char *why = NULL;
+	if (flow_may_pin(all, f)) why = "they delay it";
+	else if (now - f->made_us >= UNHEARD_PARK_US) why = "it takes too long";
+	else if (all->unheard_bytes > f->pool->unheard_max_bytes) why = "unheard_max is reached";
+	else if (core_is_short(f->core, 0, 2)) why = "half of memory_max is reached";
+	if (why && now >= all->unheard_log_us) {
+		all->unheard_log_us = now + UNHEARD_LOG_US;
+		log_warn("pool %s: writes that no client waits for are dropped in the hand-over of "
+			 "a ring change, because %s",
+			 f->pool->spec->name, why);
+	}
+	return why == NULL;
+}
+
 void flow_park(struct flow *f, uint32_t ms)
 {
 	struct flows *all = f->core->flows.all;
@@ -410,8 +448,7 @@ void flow_park(struct flow *f, uint32_t ms)
 	f->is_parked = true;
 	metric_add(&f->pool->stats->slots[f->core->index].m[POOL_parked], 1);
 	f->until_us = f->made_us + ms * 1000ull;
-	if (lanes_may_have(all->pinning_lanes, f->parent->lane) &&
-	    f->made_us < all->pinning_until_us && all->pinning_until_us < f->until_us)
+	if (flow_may_pin(all, f) && all->pinning_until_us < f->until_us)
 		f->until_us = all->pinning_until_us;
 	TAILQ_INSERT_TAIL(&all->parked, f, parked);
 	flows_wake_by(all, f->until_us);
@@ -439,6 +476,8 @@ static void flows_on_timer(int fd, short what, void *owner)
 	struct flow *f, *next;
 	uint64_t now = core_now(all->core);
 	TAILQ_FOREACH_SAFE (f, &all->parked, parked, next) {
+		if (f->until_us <= now && flow_waits_on(all, f, now))
+			f->until_us = now + UNHEARD_LOOK_US;
 		if (f->until_us > now) {
 			flows_wake_by(all, f->until_us);
 			continue;

@@ -61,11 +61,12 @@ struct flow {
 	/* flow.c's own */
 	struct buf *memory;
 	uint64_t made_us;
-	uint64_t started_us; /* 0: not yet                                */
-	uint64_t until_us;   /* parked until then                         */
-	uint64_t server_us;  /* its calls have taken so long              */
-	uint64_t hash;	     /* of its chain                              */
-	uint32_t generation; /* core.flows.generation when it was made     */
+	uint64_t started_us;	/* 0: not yet                                */
+	uint64_t until_us;	/* parked until then                         */
+	uint64_t server_us;	/* its calls have taken so long              */
+	uint64_t unheard_bytes; /* 0, or what it counts for `unheard_max` */
+	uint64_t hash;		/* of its chain                              */
+	uint32_t generation;	/* core.flows.generation when it was made     */
 	flow_answer_fn on_answer;
 	void (*after_others)(struct flow *f);
 	struct flow *ready_next;
@@ -116,7 +117,7 @@ void flow_pass(struct flow *f);
  */
 void flow_after_others(struct flow *f, void (*fn)(struct flow *f));
 /* Do nothing until the snapshot changes, or until `ms` after flow_new(): in a pipeline the times
- * do not add up. */
+ * do not add up. A write that no client waits for stays parked for longer. */
 void flow_park(struct flow *f, uint32_t ms);
 /* Start again after `ms`, or be routed again by a newer snapshot. FLOW_MAX_US begins anew. */
 void flow_sleep(struct flow *f, uint32_t ms);

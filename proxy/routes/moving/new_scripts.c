@@ -70,10 +70,10 @@ static void ask(struct snapshot_view *view, const struct server_pool *pool, stru
 	scratch_fini(&head);
 }
 
-static bool has_slice_in_hold(const struct transition_rules *rules)
+static bool has_slice_in(const struct transition_rules *rules, enum phase phase)
 {
 	for (uint32_t i = 0; i < TRANSITION_SLICES; i++)
-		if (rules->phases[i] == PHASE_HOLD) return true;
+		if (rules->phases[i] == phase) return true;
 	return false;
 }
 
@@ -89,16 +89,17 @@ static bool serves_already(const struct pool_spec *ring, const struct server_spe
 void new_scripts_offer(struct snapshot_view *view, const struct server_pool *pool)
 {
 	const struct pool_spec *spec = pool->spec;
-	if (!pool->next || spec->protocol != PROTOCOL_REDIS || !spec->allow_scripts ||
-	    !has_slice_in_hold(&spec->transition->rules))
-		return;
+	if (!pool->next || spec->protocol != PROTOCOL_REDIS || !spec->allow_scripts) return;
+	const bool goes_back = has_slice_in(&spec->transition->rules, PHASE_HOLD_R);
+	if (!goes_back && !has_slice_in(&spec->transition->rules, PHASE_HOLD)) return;
+	/* On the way back, any old server may lack a script that EVAL has given to a new one. */
+	const struct server_pool *ring = goes_back ? pool : pool->next;
 	struct scratch digests = { 0 };
 	scripts_list_named(view->core->scripts, &digests);
-	for (uint32_t i = 0; digests.n > 0 && i < pool->next->spec->server_count; i++) {
-		const struct server_spec *server = &pool->next->spec->servers[i];
-		if (!server->ejected && !serves_already(spec, server))
-			ask(view, pool, view->dests[pool->next->dest_base + i],
-			    scratch_slice(&digests));
+	for (uint32_t i = 0; digests.n > 0 && i < ring->spec->server_count; i++) {
+		const struct server_spec *server = &ring->spec->servers[i];
+		if (!server->ejected && (goes_back || !serves_already(spec, server)))
+			ask(view, pool, view->dests[ring->dest_base + i], scratch_slice(&digests));
 	}
 	scratch_fini(&digests);
 }

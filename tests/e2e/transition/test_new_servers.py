@@ -1,5 +1,6 @@
 """A new server gets what clients gave the pool besides keys, or the change names the difference."""
 
+import hashlib
 import json
 import time
 
@@ -155,3 +156,20 @@ def test_a_script_runs_there_for_a_proxy_that_has_never_seen_it(world, mode):
         replies = runner.resp_all([("EVALSHA", digest, 1, key) for key in KEYS])
         assert set(replies) == {b":%d\r\n" % n}
     assert decode(new.call("SCRIPT", "EXISTS", *digests)) == [1, 1, 1]
+
+
+def test_a_script_that_only_a_new_server_has_run_goes_back_in_an_abort(world):
+    old, new = world.redis(2)
+    p = OperatedPool(world, "redis", [old], {"keys_per_s": 1}, mode="storage")
+    loader, runner = (world.add(proxy.raw()) for proxy in p.proxies)
+    loader.resp_all([("SET", key, 1) for key in KEYS])
+    p.begin("replace", "p", "s0", new.text)
+    p.wait_phase("dual")
+    digest = hashlib.sha1(b"return 7").hexdigest()
+    assert loader.resp("EVAL", "return 7", 1, KEYS[0]) == b":7\r\n"
+    assert loader.resp("EVALSHA", digest, 1, KEYS[0]) == b":7\r\n"
+    assert decode(old.call("SCRIPT", "EXISTS", digest)) == [0]
+    p.abort()
+    p.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    p.wait_at_rest("undone")
+    assert runner.resp("EVALSHA", digest, 1, KEYS[0]) == b":7\r\n"
