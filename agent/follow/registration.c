@@ -118,7 +118,7 @@ static void report_drop_stale(void *ctx, const char *path)
 }
 
 /* {"proxies": [{"name", "client_name"}], "drained_ms"} */
-static char *report_barrier_text(const struct registration *r)
+static json_t *report_barrier_new(const struct registration *r)
 {
 	struct push_proxy proxies[PUSH_PROXIES_MAX];
 	uint32_t count = push_list(r->host->push, proxies, PUSH_PROXIES_MAX);
@@ -126,9 +126,34 @@ static char *report_barrier_text(const struct registration *r)
 	for (uint32_t i = 0; i < count && i < PUSH_PROXIES_MAX; i++)
 		json_array_append_new(list, json_pack("{s:s, s:s}", "name", proxies[i].name,
 						      "client_name", proxies[i].client_name));
-	json_t *doc = json_pack("{s:o, s:I}", "proxies", list, "drained_ms",
-				(json_int_t)push_drained_ms(r->host->push));
-	return json_text_take(doc, JSON_COMPACT | JSON_SORT_KEYS);
+	return json_pack("{s:o, s:I}", "proxies", list, "drained_ms",
+			 (json_int_t)push_drained_ms(r->host->push));
+}
+
+static bool list_has(const json_t *list, const json_t *wanted)
+{
+	size_t i;
+	const json_t *entry;
+	json_array_foreach (list, i, entry)
+		if (json_equal(entry, wanted)) return true;
+	return false;
+}
+
+/* The coordinator closes the connections of proxies that no acknowledgement names. So a proxy that
+ * starts during a transition's step is added. One that leaves stays, as it may still finish its
+ * requests. Returns true if `said` has changed. */
+static bool report_add_proxies(json_t *said, const json_t *now)
+{
+	json_t *list = json_object_get(said, "proxies"), *proxy;
+	bool has_changed = false;
+	size_t i;
+	json_array_foreach (json_object_get(now, "proxies"), i, proxy) {
+		if (!list || list_has(list, proxy)) continue;
+		if (json_array_size(list) == 2 * PUSH_PROXIES_MAX) json_array_remove(list, 0);
+		json_array_append(list, proxy);
+		has_changed = true;
+	}
+	return has_changed;
 }
 
 /* Of a pool in transition the coordinator may go on without us only once our proxies' leases have
@@ -149,22 +174,26 @@ static bool report_armed(struct registration *r, const struct reader_pool *p)
 	return true;
 }
 
-static void report_barrier(struct registration *r, const struct reader_pool *p, const char *text)
+static void report_barrier(struct registration *r, const struct reader_pool *p, const json_t *now)
 {
 	char path[STORE_PATH_MAX], prefix[STORE_PATH_MAX];
 	pool_path(prefix, p->name, "barrier/");
 	pool_path(path, p->name, "barrier/%llu.%u/%.200s", (unsigned long long)p->state.epoch,
 		  p->state.step, r->host->config->id);
 	failpoint("agent acks");
-	/* Once said it stays as it is: how a proxy is called later is for the next step. */
 	const bool is_new = !keeper_wants(r->host->keeper, path);
-	if (is_new) keeper_set(r->host->keeper, path, slice_of(text), true);
+	if (!r->acked) r->acked = json_object();
+	if (is_new) json_object_set_new(r->acked, p->name, json_deep_copy(now));
+	json_t *said = json_object_get(r->acked, p->name);
+	if (is_new || (p->state.transition && report_add_proxies(said, now))) {
+		char *text = json_text_take(json_incref(said), JSON_COMPACT | JSON_SORT_KEYS);
+		keeper_set(r->host->keeper, path, slice_of(text), true);
+		free(text);
+	}
 	/* The state was written again: the pool's nodes may have been deleted before, ours too. */
 	keeper_check(r->host->keeper, path, p->mzxid);
-	if (!is_new) return;
-	keeper_each(r->host->keeper, prefix, report_drop_stale, &(struct stale){ r, path });
-	if (!r->acked) r->acked = json_object();
-	json_object_set_new(r->acked, p->name, json_true());
+	if (is_new)
+		keeper_each(r->host->keeper, prefix, report_drop_stale, &(struct stale){ r, path });
 }
 
 /* Or the keeper would make their nodes again in each new session. */
@@ -190,13 +219,13 @@ static void report_drop_removed(struct registration *r)
 static void report_barriers(struct registration *r)
 {
 	if (!push_all(r->host->push, reader_version(r->host->reader), PUSH_DRAINED)) return;
-	char *text = report_barrier_text(r);
+	json_t *now = report_barrier_new(r);
 	for (uint32_t i = 0; i < reader_pool_count(r->host->reader); i++) {
 		const struct reader_pool *p = reader_pool(r->host->reader, i);
 		/* what is in force is not what the tree says */
-		if (!p->problem && report_armed(r, p)) report_barrier(r, p, text);
+		if (!p->problem && report_armed(r, p)) report_barrier(r, p, now);
 	}
-	free(text);
+	json_decref(now);
 }
 
 void registration_update(struct registration *r)

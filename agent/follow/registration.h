@@ -16,7 +16,7 @@
 struct registration {
 	const struct follower *host;
 	json_t *armed; /* {pool: epoch} of transitions that our proxies have leases for */
-	json_t *acked; /* {pool: true} for the pools that we have acknowledged a step of */
+	json_t *acked; /* {pool: our last acknowledgement of one of its steps} */
 	bool left;     /* registration_leave() has deregistered this agent, or is about to */
 	uint64_t dropped_version; /* of the topology, when removed pools were last dropped */
 	struct host_faults faults;

@@ -28,6 +28,7 @@ struct keys_walk {
 	struct buf *command; /* for the servers */
 	struct buf *keys;    /* that they have told */
 	const struct route *entry;
+	const struct route *leaf; /* that was asked last */
 	uint32_t server, server_count;
 	uint32_t left; /* how many are still to be asked */
 	uint32_t tries, starts;
@@ -66,9 +67,10 @@ static void keys_find_leaves(const struct keys_walk *w, struct scan_leaves *l)
 /* To the server whose turn it is. */
 static void keys_send(struct request *req, struct slice head)
 {
-	const struct keys_walk *w = keys_walk_of(req);
+	struct keys_walk *w = keys_walk_of(req);
 	struct scan_leaves l = { .view = req->view, .at = w->server };
 	keys_find_leaves(w, &l);
+	w->leaf = l.wanted;
 	req->top = &req->bottom;
 	req->deadline_us = 0; /* each server has its own time */
 	req->head = head;
@@ -176,6 +178,11 @@ static void keys_begin(struct request *req, const struct route *entry)
 	else keys_ask(req);
 }
 
+static bool is_hidden(const struct request *req, struct slice key)
+{
+	return resp_key_is_ours(key) || leaf_has_old_copy(keys_walk_of(req)->leaf, req, key);
+}
+
 static void keep_short(struct request *req, struct slice key)
 {
 	struct scratch text = { 0 };
@@ -196,7 +203,7 @@ static bool keys_take(struct request *req, struct slice told)
 		told = (struct slice){ told.p + head, told.n - head };
 	for (; count > 0; count--) {
 		struct slice key = resp_next_value(&told);
-		if (resp_is_nil(key) || resp_key_is_ours(resp_text(key))) continue;
+		if (resp_is_nil(key) || is_hidden(req, resp_text(key))) continue;
 		if (req->prefix_bytes) keep_short(req, key);
 		else buf_append(&keys_walk_of(req)->keys, key);
 		keys_walk_of(req)->key_count++;
@@ -344,7 +351,7 @@ static bool pages_tell_one(struct request *req, struct slice keys, uint64_t coun
 	struct slice chosen = { 0 };
 	for (uint64_t seen = 0; count > 0; count--) {
 		const struct slice key = resp_next_value(&keys);
-		if (resp_key_is_ours(resp_text(key))) continue;
+		if (is_hidden(req, resp_text(key))) continue;
 		if (core_random(req->view->core) % ++seen == 0) chosen = key;
 	}
 	if (chosen.n == 0) return false;
@@ -382,7 +389,7 @@ static void pages_on_answer(struct frame *f, struct request *req, const struct a
 		failure.err = ERR_DESYNC;
 	for (struct slice rest = keys; rest.n > 0 && counts && !failure.err;) {
 		const struct slice key = resp_text(resp_next_value(&rest));
-		if (!resp_key_is_ours(key) && !count_key(req, key)) failure.err = ERR_NOMEM;
+		if (!is_hidden(req, key) && !count_key(req, key)) failure.err = ERR_NOMEM;
 	}
 	if (w->has_deleted && err_is_not_run(failure.err)) failure.err = ERR_UNCONFIRMED_PART;
 	w->has_deleted |= deleted;

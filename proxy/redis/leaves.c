@@ -4,6 +4,7 @@
 
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/routes/handle.h"
+#include "proxy/routes/moving/dual.h"
 #include "proxy/session/replies.h"
 
 void scan_leaf(const struct route *leaf, void *ctx)
@@ -16,6 +17,18 @@ void scan_leaf(const struct route *leaf, void *ctx)
 	const struct server_copy *copy = l->view->dests[leaf->leaf]->server->copy;
 	if (copy) l->digest = XXH3_64bits_withSeed(copy->process, strlen(copy->process), l->digest);
 	if (l->count++ == l->at) l->wanted = leaf;
+}
+
+bool leaf_has_old_copy(const struct route *leaf, const struct request *req, struct slice key)
+{
+	struct snapshot_view *view = req->view;
+	struct dual_way way;
+	if (!req->pool->in_transition ||
+	    !dual_way_at(route_locate(req->pool->root, key, &view->core->rng), view, key, &way))
+		return false;
+	return (way.phase == PHASE_DRAIN || way.phase == PHASE_DRAIN_R) &&
+	       !server_spec_same_address(view->dests[leaf->leaf]->server->spec,
+					 way.owner->server->spec);
 }
 
 const struct route *leaf_next_up(const struct route *entry, const struct snapshot_view *view,

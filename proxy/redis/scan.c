@@ -26,6 +26,7 @@ enum { OLD_DIGEST_MASK = (1 << 10) - 1 }; /* where release 0.2.0 has its digest 
 
 struct scan {
 	struct request_state base;
+	const struct route *leaf;
 	uint64_t cursor; /* the server's */
 	uint32_t server, server_count;
 	uint32_t round, rounds;
@@ -83,7 +84,7 @@ static const struct route *scan_find(const struct snapshot_view *view, const str
 	l.at = s->server;
 	l.count = 0;
 	entry->type->each(entry, scan_leaf, &l);
-	return l.wanted;
+	return s->leaf = l.wanted;
 }
 
 /* A request that waits for the next primary keeps its view. That primary then reads the cursor of
@@ -135,18 +136,29 @@ void scan_put_keys(struct slice keys, size_t prefix_bytes, struct scratch *out)
 	scratch_fini(&shown);
 }
 
+/* The keys of the page that are no old copies. They may lie in `room`. */
+static struct slice scan_living_keys(const struct scan *s, const struct request *req,
+				     struct slice keys, struct scratch *room)
+{
+	if (!req->pool->in_transition) return keys;
+	for (struct slice key; keys.n > 0 && (key = resp_next_value(&keys)).n > 0;)
+		if (!leaf_has_old_copy(s->leaf, req, resp_text(key))) scratch_puts(room, key);
+	return scratch_slice(room);
+}
+
 /* The server's reply with our cursor, and without our own keys. False: it is no such reply. */
 static bool scan_put_reply(struct scan *s, struct slice reply, const struct request *req,
 			   struct scratch *out)
 {
-	struct scratch digits = { 0 };
+	struct scratch digits = { 0 }, living = { 0 };
 	struct slice keys;
 	uint64_t count;
 	if (!scan_read(reply, &s->cursor, &keys, &count)) return false;
 	scratch_put_u64(&digits, scan_next(s, req));
 	resp_put_head(out, '*', 2);
 	resp_put_bulk(out, scratch_slice(&digits));
-	scan_put_keys(keys, req->prefix_bytes, out);
+	scan_put_keys(scan_living_keys(s, req, keys, &living), req->prefix_bytes, out);
+	scratch_fini(&living);
 	scratch_fini(&digits);
 	return true;
 }

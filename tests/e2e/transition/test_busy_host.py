@@ -4,9 +4,9 @@ import time
 
 import pytest
 
-from harness.agent import Agent
+from harness.agent import Agent, FollowingProxy
 from harness.operated import OperatedPool
-from harness.wire import command
+from harness.wire import command, decode
 
 KEYS = [b"k%d" % i for i in range(8)]
 WRITES = {
@@ -42,3 +42,35 @@ def test_writes_wait_as_long_as_the_timeout_allows(world, protocol):
     busy.resume()
     for _, reply in WRITES[protocol]:
         assert b"".join(client.line() for _ in range(reply.count(b"\n"))) == reply
+
+
+def test_a_proxy_that_starts_during_the_hand_over_keeps_its_connections(world):
+    first, second, new = world.redis(3)
+    pool = OperatedPool(world, "redis", [first, second], {"hold_max_ms": 120000}, mode="storage")
+    busy = world.add(Agent(world.dir, world.name("agent"), f"file:{pool.tree}")).launch()
+    pool.wait(lambda: "2 hosts" in pool.ctl("status"), "the second host")
+
+    def acknowledgements():
+        return "".join(p.read_text() for p in pool.tree.glob(f"pools/p/barrier/*/{pool.agent.id}"))
+
+    new.pause()  # keeps the change in PREPARE
+    pool.begin("pool", "set", "p",
+               f'servers=["{first.text}:1 s0", "{second.text}:1 s1", "{new.text}:1 s2"]')
+    pool.wait(lambda: "targets" in str(pool.transition().get("blocked_on")), "both in PREPARE", 20)
+    busy.pause()
+    new.resume()
+    pool.wait_phase("hold")
+    pool.wait(lambda: pool.transition()["blocked_on"] == [busy.id], "the first host to follow")
+    late = world.add(FollowingProxy(world.dir, "late", pool.agent.run_dir, ["p"], threads=1)).launch()
+    name = late.hello()["client_name"]
+    pool.wait(lambda: name in acknowledgements(), "the agent to name the proxy", 20)
+    assert world.add(late.raw()).resp_all([("GET", key) for key in KEYS]) == [b"$-1\r\n"] * len(KEYS)
+
+    def connections():
+        lines = (line for s in (first, second) for line in decode(s.call("CLIENT", "LIST")).split(b"\n"))
+        return {tuple(line.split()[:2]) for line in lines if name.encode() in line}
+
+    before = connections()
+    busy.resume()
+    pool.wait_at_rest()
+    assert before and before <= connections()

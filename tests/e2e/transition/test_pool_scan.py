@@ -1,5 +1,7 @@
 """SCAN misses no key when the servers or the ring change between two of its steps."""
 
+import pytest
+
 from harness.by_hand import ByHand
 from harness.proxy import pool
 from harness.walk import Walk
@@ -79,3 +81,26 @@ def test_two_proxies_take_turns_in_a_scan_that_gets_each_key_once(world):
         if cursor == 0:
             break
     assert sorted(seen) == sorted(KEYS)
+
+
+@pytest.mark.parametrize("phases", [["drain"], ["hold", "hold-r", "dual-r", "drain-r"]])
+def test_copies_that_wait_for_the_sweep_are_not_listed(world, phases):
+    """A cache has given up its move, so its sources still have keys that nobody can read."""
+    servers = world.redis(3)
+    old, new = (pool("redis", servers[:n]) for n in (2, 3))
+    proxy = world.proxy({"p": old}, threads=1)
+    walk, client = Walk([proxy], old, new, servers, KEYS), world.add(proxy.raw())
+    client.resp_all([("SET", key, 1) for key in KEYS])
+    walk.to("prepare").to("hold").to("dual")
+    if phases != ["drain"]:
+        walk.move()
+    for phase in phases:
+        walk.to(phase, duties=not phase.startswith("drain"))
+    living = set(KEYS) - set(walk.moving[1:])
+    assert client.resp("SET", walk.moving[0], 2) == b"+OK\r\n"
+    assert len(walk.left(walk.roles()[1])) >= len(walk.moving) - 1 > 0
+    for keys in (living, set()):
+        assert finish(client, 0) == set(decode(client.resp("KEYS", "*"))) == keys
+        assert decode(client.resp("DBSIZE")) == len(keys)
+        assert {decode(client.resp("RANDOMKEY")) for _ in range(10)} <= (keys or {None})
+        client.resp("DEL", *living)
