@@ -450,8 +450,14 @@ static bool mover_may_go_on(void *ctx)
 	return b->jobs->events.may_go_on(b->jobs->events.ctx);
 }
 
+static enum server_use mover_use_of(void *ctx, const struct server_spec *server)
+{
+	const struct job *b = ctx;
+	return b->jobs->events.use_of(b->jobs->events.ctx, server);
+}
+
 static const struct mover_events mover_events = { mover_may_go_on, mover_on_progress,
-						  mover_on_big_key, mover_on_done };
+						  mover_on_big_key, mover_on_done, mover_use_of };
 
 static void mover_begin(struct job *b, const char *mark)
 {

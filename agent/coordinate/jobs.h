@@ -14,6 +14,7 @@
 #include <jansson.h>
 
 #include "agent/coordinate/transition.h"
+#include "agent/move/mover.h"
 #include "agent/server/primary_watch.h"
 #include "common/net/io.h"
 #include "common/model/pool/pool_state.h"
@@ -39,6 +40,8 @@ struct jobs_events {
 	void (*on_change)(void *ctx, const char *big_key);
 	/* Does this agent certainly still lead the transition? See mover.h. */
 	bool (*may_go_on)(void *ctx);
+	/* Does another pool use this Redis server? See mover.h. */
+	enum server_use (*use_of)(void *ctx, const struct server_spec *server);
 	void *ctx;
 };
 

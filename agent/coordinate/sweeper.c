@@ -82,7 +82,7 @@ static bool is_out(const struct pool_state *state, const char *server)
 static void sweep_begin(struct sweep *s, const char *server)
 {
 	static const struct mover_events events = { sweep_may_go_on, sweep_on_progress, NULL,
-						    sweep_on_done };
+						    sweep_on_done, NULL };
 	const struct managed_pool *mp = s->sweeper->mp;
 	struct topology *copy = topology_copy(mp->body);
 	if (!copy) abort();

@@ -350,6 +350,29 @@ static bool jobs_may_go_on(void *ctx)
 	return coordination_leads(mp->c);
 }
 
+static bool ring_has_address(const struct topology *ring, const struct server_spec *server)
+{
+	for (uint32_t i = 0; ring != NULL && i < ring->pools[0].server_count; i++)
+		if (servers_share_address(&ring->pools[0].servers[i], server)) return true;
+	return false;
+}
+
+static enum server_use jobs_use_of(void *ctx, const struct server_spec *server)
+{
+	const struct managed_pool *mp = ctx;
+	bool knows_all = options_know_neighbours(mp);
+	for (const struct managed_pool *n = mp->c->pools; n != NULL; n = n->next) {
+		if (n == mp || !n->has_spec) continue;
+		/* While a state is read again after a write, both of its rings may be in use. */
+		const bool moves = !n->has_state || n->state.transition != NULL;
+		if (ring_has_address(n->body, server) ||
+		    (moves && ring_has_address(n->next_body, server)))
+			return USE_SHARED;
+		knows_all &= n->body != NULL && !(n->has_state && moves && n->next_body == NULL);
+	}
+	return knows_all ? USE_ALONE : USE_UNKNOWN;
+}
+
 static void note_restart(struct managed_pool *mp, const char *what)
 {
 	struct walker *k = mp->walker;
@@ -750,7 +773,7 @@ static void note_new_primary(struct managed_pool *mp)
 static void begin_transition(struct managed_pool *mp)
 {
 	struct walker *k = mp->walker;
-	struct jobs_events events = { jobs_on_change, jobs_may_go_on, mp };
+	struct jobs_events events = { jobs_on_change, jobs_may_go_on, jobs_use_of, mp };
 	if (!k->jobs) k->jobs = jobs_new(mp->c->loop, &events);
 	if (!k->restarts) k->restarts = restart_watch_new(mp->c->loop, on_restart, mp);
 	label_keeper_free(&k->labels);

@@ -14,9 +14,8 @@
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
 #include "agent/move/mover_redis.h"
-#include "agent/move/mover_redis_events.h"
-#include "agent/move/mover_redis_functions.h"
 #include "agent/move/mover_redis_save.h"
+#include "agent/move/mover_redis_set_up.h"
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -104,11 +103,11 @@ static void job_ended(struct mover *m)
 	else keys_are_safe(m);
 }
 
-/* True: new servers have what clients have given the pool besides keys. */
+/* True: the targets have what clients have given the pool besides keys. */
 static bool turn_set_up(struct mover *m)
 {
 	if (m->protocol != PROTOCOL_REDIS) return mover_flush_turn(m);
-	return mover_events_turn(m) && mover_functions_turn(m);
+	return mover_redis_set_up_turn(m);
 }
 
 static void turn_nodes(struct mover *m, uint64_t now)
@@ -122,8 +121,9 @@ static void turn_nodes(struct mover *m, uint64_t now)
 	if (!m->ready) m->ready = mover_nodes_ready(m);
 	if (!m->ready || m->over) return;
 	if (m->stage == STAGE_SET_UP) {
-		if (!m->paused && turn_set_up(m)) m->stage = STAGE_KEYS;
-		return;
+		/* Proxies move keys also while the mover is paused. */
+		if ((m->paused && m->kind != MOVER_MOVE) || !turn_set_up(m)) return;
+		m->stage = STAGE_KEYS;
 	}
 	if (m->stage != STAGE_KEYS) {
 		if (!m->paused) turn_after_keys(m, now);
@@ -244,7 +244,8 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	m->limits = plan->limits;
 	m->primaries = plan->primaries;
 	m->ops = m->protocol == PROTOCOL_REDIS ? &mover_redis_ops : &mover_mc_ops;
-	m->stage = m->kind == MOVER_SCRUB_TARGETS ? STAGE_SET_UP : STAGE_KEYS;
+	const bool sets_up = m->kind == MOVER_SCRUB_TARGETS || m->kind == MOVER_MOVE;
+	m->stage = sets_up ? STAGE_SET_UP : STAGE_KEYS;
 	m->byte_guess = BYTES_GUESS;
 	m->turn_us = m->second_us = m->byte_at_us = clock_now_us();
 	m->turn_wall_us = clock_wall_us();

@@ -40,7 +40,8 @@ enum mover_kind {
 	/* Take every moving key to its target, as proxies do at the same time: only during DUAL
 	 * (back: DUAL-R). Done after one pass over each source in which no key has failed. The
 	 * targets of a store then save their data to disk, and only then the sources delete the
-	 * copies that they kept. */
+	 * copies that they kept. A target that was restarted first gets again what
+	 * MOVER_SCRUB_TARGETS gives besides keys. */
 	MOVER_MOVE,
 	/* Fails when a source holds any moving key. Changes nothing. */
 	MOVER_CHECK_EMPTY,
@@ -96,6 +97,9 @@ struct mover_big_key {
 	const char *why; /* what the target said */
 };
 
+/* Who uses a Redis server. All its databases have the same functions and settings. */
+enum server_use { USE_UNKNOWN, USE_ALONE, USE_SHARED };
+
 struct mover_events {
 	/* Asked in every turn: does this agent certainly still lead the transition? If not, the job
 	 * does nothing more and fails: once another coordinator has gone on, moving a key could
@@ -107,6 +111,8 @@ struct mover_events {
 	void (*on_big_key)(void *ctx, const struct mover_big_key *big);
 	/* Once, later than mover_new(). `why` is borrowed for the call, "" when ok. */
 	void (*on_done)(void *ctx, bool ok, const char *why);
+	/* Does another pool use this server, with any database? NULL: none does. */
+	enum server_use (*use_of)(void *ctx, const struct server_spec *server);
 };
 
 /* Part of `why` when a server has another mark, or has lost it: an operator has to look. */

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "agent/move/mover.h"
+#include "agent/move/mover_notes.h"
 #include "agent/move/pace.h"
 #include "agent/move/spool.h"
 #include "agent/server/copy_wait.h"
@@ -62,7 +63,7 @@ enum scan_state {
 
 /* Parts of a job, in order; most jobs have only one. */
 enum mover_stage {
-	STAGE_SET_UP, /* MOVER_SCRUB_TARGETS: libraries, settings, a delayed flush */
+	STAGE_SET_UP, /* the targets get libraries, settings, a delayed flush */
 	STAGE_KEYS,   /* keys are listed and worked on                        */
 	STAGE_COPY,   /* the replicas get what was done with the keys */
 	STAGE_SAVE,   /* a store: targets save                           */
@@ -86,7 +87,25 @@ enum { MOVER_EVENT_FLAGS_SIZE = 56 };
 struct node_events {
 	enum { EVENTS_UNKNOWN, EVENTS_ASKED, EVENTS_KNOWN, EVENTS_GIVEN } step;
 	char flags[MOVER_EVENT_FLAGS_SIZE];
-	char name[160]; /* for the log */
+	char name[160];		  /* for the log */
+	bool has_told;		  /* `flags` is its answer: it allows CONFIG GET */
+	struct mover_notes notes; /* which of its flags the mover has set */
+};
+
+/* What a Redis server does in STAGE_SET_UP: mover_redis_set_up.h. */
+enum set_up_role {
+	ROLE_NONE,
+	ROLE_GIVES,	   /* it has what the pool has */
+	ROLE_GETS_MISSING, /* it gets what it lacks */
+	ROLE_GETS_EXACTLY, /* ... and must not have what the pool lacks */
+};
+
+struct node_set_up {
+	enum set_up_role role;
+	enum server_use use; /* only with ROLE_GETS_EXACTLY */
+	bool is_asked, knows_use;
+	bool has_broken; /* its connection, since the job is ready */
+	struct mover_notes note;
 };
 
 /* What a server is at in STAGE_SAVE and STAGE_DROP. */
@@ -260,6 +279,8 @@ struct mover_node {
 	bool drop_failed;	  /* ... one has failed: go through the copies once more   */
 	struct scratch functions; /* Redis: its answer to FUNCTION LIST          */
 	uint32_t functions_asked; /* questions on functions without an answer    */
+	struct mover_notes functions_notes;
+	struct node_set_up set_up;
 	struct mover_flush flush;
 	struct node_events events;
 	struct events_copy *events_copies; /* one for each listed copy of a new server, or NULL */
@@ -339,10 +360,11 @@ struct mover {
 	uint64_t second_us;		/* when on_progress was last called */
 	uint64_t flush_due_us;		/* memcached: of the pool's delayed flush_all; 0: none */
 	bool paused;
-	bool over, ok; /* the job has ended; well */
-	bool told;     /* ... and on_done was called */
-	bool ready;    /* it is known which server each node is */
-	bool functions_given;
+	bool over, ok;	/* the job has ended; well */
+	bool told;	/* ... and on_done was called */
+	bool ready;	/* it is known which server each node is */
+	bool has_roles; /* see enum set_up_role */
+	uint32_t function_rounds;
 	bool handovers_known;
 	bool held_up; /* nothing is read from the sources: too many values are under way */
 	bool revived; /* copies have taken the place of lost keys, and are not saved yet */

@@ -61,6 +61,12 @@ static bool is_known(struct mover_node *n)
 	return n->flush.step >= FLUSH_KNOWN;
 }
 
+/* While keys move, a server that has failed must not hold up the keys of the others. */
+static bool is_left_out(const struct mover_node *n)
+{
+	return n->was_down && (n->m->kind == MOVER_MOVE || !server_conn_up(n->conn));
+}
+
 /* Sets m->flush_due_us. A server that is down does not count: it has no other flush than the rest,
  * and the job does not need it. */
 static bool find_flush(struct mover *m)
@@ -69,7 +75,7 @@ static bool find_flush(struct mover *m)
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		struct mover_node *n = &m->nodes[i];
 		if (n->conn == NULL || !n->in[m->back] || n->lost) continue;
-		if (!is_known(n)) all_known &= n->was_down && !server_conn_up(n->conn);
+		if (!is_known(n)) all_known &= is_left_out(n);
 		else if (n->flush.due_us > m->flush_due_us) m->flush_due_us = n->flush.due_us;
 	}
 	return all_known;
@@ -131,26 +137,66 @@ static bool has_flush(const struct mover_node *n)
 /* True: keys may move there. */
 static bool target_turn(struct mover_node *n)
 {
-	if (!is_known(n)) return false;
+	if (!is_known(n)) return n->m->kind == MOVER_MOVE && is_left_out(n);
 	if (has_flush(n)) return true;
+	/* While keys move, only a server that has had no flush since its start can lack the pool's.
+	 */
+	if (n->m->kind == MOVER_MOVE && n->flush.oldest_s != 0) return true;
 	/* No job deletes the flushed items of keys that a server keeps. */
 	const bool was_flushed = n->flush.oldest_s != 0 && n->flush.due_us == 0;
 	if (n->flush.step == FLUSH_REFUSED) mover_flush_must_wait(n, "refuses it");
 	else if (was_flushed && n->in[n->m->back]) mover_flush_must_wait(n, "was emptied since");
-	else give(n);
+	else if (server_conn_up(n->conn)) give(n);
 	return false;
 }
+
+/* --- cancelling ---------------------------------------------------------------------------- */
+
+static void on_cancelled(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	const struct slice text = slice_trim_newline(a->bytes);
+	if (a->why != NULL) {
+		n->flush.step = FLUSH_UNKNOWN;
+	} else if (slice_eq(text, SLICE("OK"))) {
+		n->flush.step = FLUSH_KNOWN;
+		n->flush.due_us = 0;
+		log_notice("%s had a delayed flush_all that the pool lacks: it was emptied",
+			   n->name);
+	} else {
+		mover_fail(
+		    n->m, n,
+		    "it has a delayed flush_all that the pool lacks: restart it (flush_all: %.*s)",
+		    (int)text.n, text.p);
+	}
+}
+
+/* True: no flush is to come at `n`. It is not in the ring yet, so the job deletes its keys anyway.
+ */
+static bool cancel_turn(struct mover_node *n)
+{
+	if (!is_known(n)) return false;
+	if (n->flush.step != FLUSH_KNOWN || n->flush.due_us == 0) return true;
+	if (!server_conn_up(n->conn)) return false;
+	n->flush.step = FLUSH_ASKED;
+	server_conn_ask(n->conn, SERVER_META, SLICE("flush_all\r\n"), on_cancelled, n);
+	return false;
+}
+
+/* --- the job ------------------------------------------------------------------------------- */
 
 bool mover_flush_turn(struct mover *m)
 {
 	if (!find_flush(m)) return false;
-	if (seconds_left(m) == 0) return true;
-	mover_nodes_find_handovers(m);
+	const bool is_to_come = seconds_left(m) > 0;
+	if (is_to_come) mover_nodes_find_handovers(m);
 	bool is_done = true;
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		struct mover_node *n = &m->nodes[i];
-		const bool gets_keys = n->in[!m->back] && (n->takes_keys || !n->in[m->back]);
-		if (n->conn != NULL && gets_keys && !n->lost) is_done &= target_turn(n);
+		if (n->conn == NULL || n->lost || !n->in[!m->back]) continue;
+		const bool joins = !n->in[m->back];
+		if (is_to_come && (joins || n->takes_keys)) is_done &= target_turn(n);
+		else if (joins && m->kind == MOVER_SCRUB_TARGETS) is_done &= cancel_turn(n);
 	}
 	return is_done;
 }

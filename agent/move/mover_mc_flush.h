@@ -8,6 +8,9 @@
  * before its old copies are deleted. Where a flush could bring back old values, the job waits until
  * the delay is over.
  *
+ * A server that joins may have a flush that the pool lacks, as from a change that was aborted. That
+ * flush is cancelled. A target that restarts while keys move gets the pool's flush again.
+ *
  * Threads:   the loop's.
  * Ownership: the job owns all state (mover_impl.h).
  * Errors:    reported through mover_outcome.h.

@@ -111,6 +111,8 @@ void mover_nodes_free(struct mover *m)
 		mover_events_free(n);
 		spool_fini(&n->spool);
 		scratch_fini(&n->functions);
+		mover_notes_fini(&n->functions_notes);
+		mover_notes_fini(&n->set_up.note);
 		free(n->kept_marks);
 		free(n->leftover);
 	}
@@ -209,6 +211,11 @@ bool mover_node_is_new(const struct mover_node *n)
 	return n->conn && !n->names[n->m->back];
 }
 
+bool mover_node_gets_set_up(const struct mover_node *n)
+{
+	return n->set_up.role == ROLE_GETS_MISSING || n->set_up.role == ROLE_GETS_EXACTLY;
+}
+
 static void node_on_up(void *ctx)
 {
 	struct mover_node *n = ctx;
@@ -221,6 +228,7 @@ static void node_on_down(void *ctx, const char *why)
 	struct mover_node *n = ctx;
 	n->identity[0] = '\0'; /* it may have been restarted */
 	n->was_down = true;
+	n->set_up.has_broken |= n->m->ready;
 	if (n->m->stage == STAGE_DROP) n->save = DROP_ANY;
 	else if (n->save != SAVE_DONE) n->save = SAVE_RUN;
 	if (n->lost && !n->m->storage) return; /* it is not expected to answer */

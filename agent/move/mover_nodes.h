@@ -31,6 +31,8 @@ bool mover_node_is_listed(const struct mover_node *n);
 /* Of the servers that the job talks to: it lives, and was in the pool before; it was not. */
 bool mover_node_is_old(const struct mover_node *n);
 bool mover_node_is_new(const struct mover_node *n);
+/* Redis: does it get function libraries and settings from other servers in this job? */
+bool mover_node_gets_set_up(const struct mover_node *n);
 /* Do keys move there from servers that live? */
 bool mover_node_gets_keys(const struct mover_node *n);
 

@@ -16,6 +16,13 @@ struct events_copy {
 	bool is_over; /* it has the flags, has refused them, or does not answer */
 };
 
+/* What one server and its replicas are to have. */
+struct wanted_flags {
+	const char *pool;
+	const char *flags;
+	bool takes_back; /* other flags go if the mover has set them */
+};
+
 /* Each flag is a letter or '$', and stands in `flags` once. */
 static void add_flags(char flags[MOVER_EVENT_FLAGS_SIZE], struct slice more)
 {
@@ -33,8 +40,9 @@ static void on_flags(void *ctx, const struct server_answer *a)
 	struct node_events *e = ctx;
 	size_t head = 0;
 	uint64_t count = 0;
-	e->step = a->why != NULL ? EVENTS_UNKNOWN : EVENTS_KNOWN;
+	e->step = a->why != NULL || mover_must_ask_again(a->bytes) ? EVENTS_UNKNOWN : EVENTS_KNOWN;
 	if (a->why != NULL || !resp_array(a->bytes, &head, &count) || count != 2) return;
+	e->has_told = true;
 	struct slice rest = { a->bytes.p + head, a->bytes.n - head };
 	resp_next_value(&rest);
 	add_flags(e->flags, resp_text(rest));
@@ -61,20 +69,48 @@ static void on_given(void *ctx, const struct server_answer *a)
 	if (resp_is_error(text))
 		log_warn("%s does not take the pool's " REDIS_EVENTS_SETTING ": %.*s", e->name,
 			 (int)text.n, text.p);
-	else log_notice("%s has got " REDIS_EVENTS_SETTING " %s", e->name, e->flags);
+	else log_notice("%s has got " REDIS_EVENTS_SETTING " \"%s\"", e->name, e->flags);
 }
 
-/* True: the process has all of `flags`, or has refused them. */
-static bool give(struct node_events *e, struct server_conn *conn, const char *flags)
+static void flag_note(const struct wanted_flags *wanted, char flag, char out[MOVER_NOTE_SIZE])
 {
+	snprintf(out, MOVER_NOTE_SIZE, "--twinring: pool %.256s gave event flag %c", wanted->pool,
+		 flag);
+}
+
+/* Asks which flags the mover has set at the process, of those that the pool lacks. */
+static bool are_notes_known(struct node_events *e, struct server_conn *conn,
+			    const struct wanted_flags *wanted)
+{
+	char text[MOVER_NOTE_SIZE];
+	const bool must_choose = wanted->takes_back && e->notes.digests.n == 0;
+	for (const char *flag = e->flags; must_choose && *flag; flag++) {
+		flag_note(wanted, *flag, text);
+		if (!strchr(wanted->flags, *flag)) mover_notes_want(&e->notes, text);
+	}
+	return mover_notes_turn(&e->notes, conn);
+}
+
+/* True: the process has the wanted flags, or has refused them. */
+static bool give(struct node_events *e, struct server_conn *conn, const struct wanted_flags *wanted)
+{
+	char flags[MOVER_EVENT_FLAGS_SIZE] = "", text[MOVER_NOTE_SIZE];
 	if (!is_known(e, conn)) return false;
 	if (e->step == EVENTS_GIVEN) return true;
-	if (!server_conn_up(conn)) return false;
-	const size_t had = strlen(e->flags);
-	add_flags(e->flags, slice_of(flags));
-	if (strlen(e->flags) == had) return true;
+	if (!server_conn_up(conn) || !are_notes_known(e, conn, wanted)) return false;
+	for (const char *flag = e->flags; *flag; flag++) {
+		flag_note(wanted, *flag, text);
+		if (!mover_notes_have(&e->notes, text)) add_flags(flags, (struct slice){ flag, 1 });
+	}
+	add_flags(flags, slice_of(wanted->flags));
+	if (strcmp(flags, e->flags) == 0) return true;
+	for (const char *flag = flags; *flag; flag++) {
+		flag_note(wanted, *flag, text);
+		if (!strchr(e->flags, *flag)) mover_note_write(conn, text);
+	}
+	memcpy(e->flags, flags, sizeof(flags));
 	char request[MOVER_EVENT_FLAGS_SIZE + 48];
-	snprintf(request, sizeof(request), "CONFIG SET " REDIS_EVENTS_SETTING " %s\r\n", e->flags);
+	snprintf(request, sizeof(request), "CONFIG SET " REDIS_EVENTS_SETTING " \"%s\"\r\n", flags);
 	e->step = EVENTS_ASKED;
 	server_conn_ask(conn, SERVER_RESP, slice_of(request), on_given, e);
 	return false;
@@ -109,14 +145,14 @@ static void connect_copies(struct mover_node *n)
 	}
 }
 
-static bool copies_turn(struct mover_node *n, const char *flags)
+static bool copies_turn(struct mover_node *n, const struct wanted_flags *wanted)
 {
 	bool is_done = true;
 	if (server_copy_count(n->spec) == 1) return true;
 	if (n->events_copies == NULL) connect_copies(n);
 	for (uint32_t i = 0; i < server_copy_count(n->spec); i++) {
 		struct events_copy *c = &n->events_copies[i];
-		if (!c->is_over) c->is_over = give(&c->events, c->conn, flags);
+		if (!c->is_over) c->is_over = give(&c->events, c->conn, wanted);
 		if (c->is_over) server_conn_free(&c->conn);
 		is_done &= c->is_over;
 	}
@@ -125,36 +161,46 @@ static bool copies_turn(struct mover_node *n, const char *flags)
 
 void mover_events_free(struct mover_node *n)
 {
-	for (uint32_t i = 0; n->events_copies != NULL && i < server_copy_count(n->spec); i++)
+	for (uint32_t i = 0; n->events_copies != NULL && i < server_copy_count(n->spec); i++) {
 		server_conn_free(&n->events_copies[i].conn);
+		mover_notes_fini(&n->events_copies[i].events.notes);
+	}
+	mover_notes_fini(&n->events.notes);
 	free(n->events_copies);
 	n->events_copies = NULL;
 }
 
 /* --- the job ------------------------------------------------------------------------------- */
 
-static bool new_server_turn(struct mover_node *n, const char *flags)
+static bool target_turn(struct mover_node *n, const char *flags, bool is_told)
 {
+	const struct wanted_flags wanted = {
+		.pool = n->m->pools->pools[0].name,
+		.flags = flags,
+		.takes_back =
+		    is_told && n->set_up.role == ROLE_GETS_EXACTLY && n->set_up.use == USE_ALONE,
+	};
 	snprintf(n->events.name, sizeof(n->events.name), "%s", n->name);
-	return give(&n->events, n->conn, flags) && copies_turn(n, flags);
+	if (!give(&n->events, n->conn, &wanted)) return false;
+	return (!flags[0] && n->events.step != EVENTS_GIVEN) || copies_turn(n, &wanted);
 }
 
 bool mover_events_turn(struct mover *m)
 {
 	char flags[MOVER_EVENT_FLAGS_SIZE] = "";
-	bool is_done = true, any_new = false;
-	for (uint32_t i = 0; i < m->node_count; i++) any_new |= mover_node_is_new(&m->nodes[i]);
-	if (!any_new || !m->pools->pools[!m->back].allow_config) return true;
+	bool is_done = true, is_told = false;
+	if (!m->pools->pools[!m->back].allow_config) return true;
 	/* A server that has restarted has lost the setting, so all servers count. */
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		struct mover_node *n = &m->nodes[i];
-		if (!mover_node_is_old(n)) continue;
+		if (n->set_up.role != ROLE_GIVES) continue;
 		is_done &= is_known(&n->events, n->conn);
+		is_told |= n->events.has_told;
 		add_flags(flags, slice_of(n->events.flags));
 	}
-	if (!is_done || !flags[0]) return is_done;
+	if (!is_done) return false;
 	for (uint32_t i = 0; i < m->node_count; i++)
-		if (mover_node_is_new(&m->nodes[i]))
-			is_done &= new_server_turn(&m->nodes[i], flags);
+		if (mover_node_gets_set_up(&m->nodes[i]))
+			is_done &= target_turn(&m->nodes[i], flags, is_told);
 	return is_done;
 }

@@ -1,8 +1,9 @@
 /* mover_redis_events.h - a new Redis server sends the keyspace notifications that the others send.
  *
  * Session stores turn them on with CONFIG SET when they start, and never again. So this is done
- * only for a pool with `allow_config`. The new server keeps the flags that it has. Redis does not
- * replicate settings, so each listed replica gets them, too.
+ * only for a pool with `allow_config`. The new server keeps its own flags. It loses those that the
+ * mover has set in an earlier change if the pool lacks them now, and nobody else uses the server.
+ * Redis does not replicate settings, so each listed replica gets the flags, too.
  *
  * Threads:   the loop's.
  * Ownership: the job owns all state (mover_impl.h).
@@ -13,7 +14,7 @@
 
 #include "agent/move/mover_impl.h"
 
-/* STAGE_SET_UP; true: done. */
+/* STAGE_SET_UP, when the servers have their roles; true: done. */
 bool mover_events_turn(struct mover *m);
 /* Closes the connections to the replicas of `n`. */
 void mover_events_free(struct mover_node *n);

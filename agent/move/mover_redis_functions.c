@@ -1,16 +1,19 @@
 #include "agent/move/mover_redis_functions.h"
 
+#include <stdio.h>
+#include <xxhash.h>
+
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_redis.h"
 #include "common/base/log.h"
 
-/* A server that is new in the ring gets the function libraries of the other servers before any key
- * moves: otherwise FCALL would fail for the keys that it gets.
- *
- * A library that a client loads later reaches the servers of both rings: proxies send FUNCTION LOAD
- * to all of them. Servers before 7.0 have no functions. */
+/* A round lists the libraries of all servers, and then deletes and loads. Clients may change
+ * libraries meanwhile, so rounds follow until one has nothing to do. Servers before 7.0 have no
+ * functions. */
+
+enum { ROUNDS_MAX = 8, NAME_SHOWN = 60 };
 
 struct library {
 	struct slice name, code; /* in mover_node.functions */
@@ -39,78 +42,218 @@ static struct library library_read(struct slice answer, size_t *at)
 	return l;
 }
 
+/* Walks the libraries of `n`. *at is 0 at first. False: there is no other one. */
+static bool library_next(const struct mover_node *n, size_t *at, struct library *out)
+{
+	const struct slice answer = scratch_slice(&n->functions);
+	uint64_t count;
+	if (*at == 0 && !resp_array(answer, at, &count)) return false;
+	while (*at < answer.n) {
+		*out = library_read(answer, at);
+		if (out->name.n > 0) return true;
+	}
+	return false;
+}
+
 /* The library of this name at `n`; with an empty name: there is none. */
 static struct library library_find(const struct mover_node *n, struct slice name)
 {
-	struct slice answer = scratch_slice(&n->functions);
-	size_t at;
-	uint64_t count;
-	if (resp_array(answer, &at, &count)) {
-		for (; count > 0; count--) {
-			struct library l = library_read(answer, &at);
-			if (slice_eq(l.name, name)) return l;
-		}
-	}
+	struct library l;
+	for (size_t at = 0; library_next(n, &at, &l);)
+		if (slice_eq(l.name, name)) return l;
 	return (struct library){ 0 };
 }
 
-static void load_on_answer(void *ctx, const struct server_answer *a)
+static int shown(struct slice name)
 {
-	struct mover_node *n = ctx;
-	n->functions_asked--;
-	if (a->why) {
-		n->functions_known = false; /* ask again which libraries it has */
-		return;
-	}
-	struct slice text = mover_text(a->bytes);
-	if (text.n && text.p[0] == '-')
-		mover_fail(n->m, n, "a function library cannot be loaded there: %.*s", (int)text.n,
-			   text.p);
+	return name.n < NAME_SHOWN ? (int)name.n : NAME_SHOWN;
 }
 
-static void library_give(struct mover_node *n, const struct mover_node *from,
-			 const struct library *l)
+/* --- whose library is it? ------------------------------------------------------------------ */
+
+static void given_note(const struct mover *m, const struct library *l, char out[MOVER_NOTE_SIZE])
 {
-	struct library has = library_find(n, l->name);
-	if (has.name.n) {
-		if (!slice_eq(has.code, l->code))
-			mover_fail(n->m, n, "its function library %.*s is not the one of %s",
-				   (int)(l->name.n < 60 ? l->name.n : 60), l->name.p, from->name);
-		return;
-	}
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 3);
-	resp_put_bulk(&request, SLICE("FUNCTION"));
-	resp_put_bulk(&request, SLICE("LOAD"));
-	resp_put_bulk(&request, l->code);
-	n->functions_asked++;
-	server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), load_on_answer, n);
-	scratch_fini(&request);
+	snprintf(out, MOVER_NOTE_SIZE, "--twinring: pool %.256s gave library %016llx",
+		 m->pools->pools[0].name, (unsigned long long)XXH3_64bits(l->code.p, l->code.n));
 }
 
-/* Does an earlier server have this library? The first one that has it gives it. */
-static bool given_before(const struct mover *m, uint32_t before, struct slice name)
+/* Operators write this note, too: the manual has its text. */
+static void kept_note(const struct library *l, char out[MOVER_NOTE_SIZE])
 {
-	for (uint32_t i = 0; i < before; i++)
-		if (mover_node_is_old(&m->nodes[i]) && library_find(&m->nodes[i], name).name.n)
+	snprintf(out, MOVER_NOTE_SIZE, "--keep %.*s", (int)l->name.n, l->name.p);
+}
+
+static bool is_kept(const struct mover_node *n, const struct library *l)
+{
+	char text[MOVER_NOTE_SIZE];
+	kept_note(l, text);
+	return mover_notes_have(&n->functions_notes, text);
+}
+
+static bool was_given(const struct mover_node *n, const struct library *l)
+{
+	char text[MOVER_NOTE_SIZE];
+	given_note(n->m, l, text);
+	return mover_notes_have(&n->functions_notes, text);
+}
+
+/* The first server that gives a library of this name, or NULL. */
+static const struct mover_node *giver_of(const struct mover *m, struct slice name)
+{
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		const struct mover_node *n = &m->nodes[i];
+		if (n->set_up.role != ROLE_GIVES) continue;
+		const struct library l = library_find(n, name);
+		if (l.name.n > 0 && !is_kept(n, &l)) return n;
+	}
+	return NULL;
+}
+
+static bool are_pools_libraries_known(const struct mover *m)
+{
+	for (uint32_t i = 0; i < m->node_count; i++)
+		if (m->nodes[i].set_up.role == ROLE_GIVES && m->nodes[i].functions.n > 0)
 			return true;
 	return false;
 }
 
-/* Load all libraries of the old servers there. */
-static void functions_give(struct mover_node *n)
+/* True if `n` may be the promoted replica of a store's lost server, with that server's libraries.
+ */
+static bool replaces_lost_server(const struct mover_node *n)
 {
-	struct mover *m = n->m;
-	for (uint32_t i = 0; i < m->node_count; i++) {
-		const struct mover_node *old = &m->nodes[i];
-		struct slice answer = scratch_slice(&old->functions);
-		size_t at;
-		uint64_t count;
-		if (!mover_node_is_old(old) || !resp_array(answer, &at, &count)) continue;
-		for (; count > 0 && !m->over; count--) {
-			struct library l = library_read(answer, &at);
-			if (l.name.n && !given_before(m, i, l.name)) library_give(n, old, &l);
+	for (uint32_t i = 0; n->m->storage && i < n->m->node_count; i++) {
+		const struct mover_node *old = &n->m->nodes[i];
+		if (old->lost && strcmp(old->name, n->name) == 0) return true;
+	}
+	return false;
+}
+
+/* --- deleting and loading ------------------------------------------------------------------ */
+
+/* An old server must not hold the change up: on the way back that would stop the abort. */
+static bool must_match(const struct mover_node *n)
+{
+	return !n->m->back && n->names[0] == NULL;
+}
+
+static void change_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_node *n = ctx;
+	n->functions_asked--;
+	if (a->why || !resp_is_error(a->bytes) || mover_must_ask_again(a->bytes)) return;
+	const struct slice text = mover_text(a->bytes);
+	if (slice_eq(text, SLICE("-ERR Library not found"))) return; /* a client was faster */
+	if (must_match(n)) {
+		mover_fail(n->m, n, "a function library cannot be loaded or deleted there: %.*s",
+			   (int)text.n, text.p);
+	} else {
+		log_warn("%s lacks a function library of the pool: %.*s", n->name, (int)text.n,
+			 text.p);
+		n->set_up.role = ROLE_NONE;
+	}
+}
+
+static void change_ask(struct mover_node *n, struct slice verb, struct slice argument)
+{
+	struct scratch request = { 0 };
+	resp_put_head(&request, '*', 3);
+	resp_put_bulk(&request, SLICE("FUNCTION"));
+	resp_put_bulk(&request, verb);
+	resp_put_bulk(&request, argument);
+	n->functions_asked++;
+	server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), change_on_answer, n);
+	scratch_fini(&request);
+}
+
+static void fail_by_other_code(struct mover_node *n, const struct library *l,
+			       const struct mover_node *giver)
+{
+	mover_fail(n->m, n,
+		   "its function library %.*s is not the one of %s. If nobody else needs it, send "
+		   "that server FUNCTION DELETE %.*s",
+		   shown(l->name), l->name.p, giver->name, shown(l->name), l->name.p);
+}
+
+static void fail_by_extra(struct mover_node *n, const struct library *l)
+{
+	const int length = shown(l->name);
+	mover_fail(n->m, n,
+		   "the pool lacks its function library %.*s. If nobody else needs it, send that "
+		   "server FUNCTION DELETE %.*s; to keep it: SCRIPT LOAD \"--keep %.*s\"",
+		   length, l->name.p, length, l->name.p, length, l->name.p);
+}
+
+/* `l` is at `n`, and the pool has no library of this name. */
+static void extra_check(struct mover_node *n, const struct library *l)
+{
+	char text[MOVER_NOTE_SIZE];
+	if (is_kept(n, l)) return;
+	const bool has_other_owner = n->set_up.use == USE_SHARED || replaces_lost_server(n) ||
+				     !n->m->pools->pools[1].allow_scripts;
+	if (are_pools_libraries_known(n->m) && (was_given(n, l) || !has_other_owner)) {
+		fail_by_extra(n, l);
+	} else if (n->set_up.use == USE_SHARED) {
+		kept_note(l, text); /* so that `n` never gives it to a restarted server */
+		mover_note_write(n->conn, text);
+	}
+}
+
+static bool may_delete(const struct mover_node *n, const struct library *l)
+{
+	return n->set_up.role == ROLE_GETS_EXACTLY && n->set_up.use == USE_ALONE &&
+	       was_given(n, l) && !is_kept(n, l) && are_pools_libraries_known(n->m);
+}
+
+/* Deals with each library of `n` that the pool does not have in this form. */
+static void outdated_delete(struct mover_node *n)
+{
+	struct library l;
+	for (size_t at = 0; !n->m->over && library_next(n, &at, &l);) {
+		const struct mover_node *giver = giver_of(n->m, l.name);
+		if (giver && slice_eq(library_find(giver, l.name).code, l.code)) continue;
+		if (may_delete(n, &l)) {
+			log_notice("%s: its function library %.*s is outdated, and is deleted",
+				   n->name, shown(l.name), l.name.p);
+			change_ask(n, SLICE("DELETE"), l.name);
+		} else if (giver && must_match(n)) {
+			fail_by_other_code(n, &l, giver);
+		} else if (giver) {
+			log_warn("%s: its function library %.*s is not the one of %s", n->name,
+				 shown(l.name), l.name.p, giver->name);
+		} else if (n->set_up.role == ROLE_GETS_EXACTLY) {
+			extra_check(n, &l);
 		}
+	}
+}
+
+static void missing_load(struct mover_node *n)
+{
+	const struct mover *m = n->m;
+	char text[MOVER_NOTE_SIZE];
+	struct library l;
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		for (size_t at = 0; library_next(&m->nodes[i], &at, &l);) {
+			if (giver_of(m, l.name) != &m->nodes[i] ||
+			    library_find(n, l.name).name.n > 0)
+				continue;
+			change_ask(n, SLICE("LOAD"), l.code);
+			given_note(m, &l, text);
+			mover_note_write(n->conn, text);
+		}
+	}
+}
+
+/* --- listing ------------------------------------------------------------------------------- */
+
+static void notes_want(struct mover_node *n)
+{
+	char text[MOVER_NOTE_SIZE];
+	struct library l;
+	for (size_t at = 0; library_next(n, &at, &l);) {
+		given_note(n->m, &l, text);
+		mover_notes_want(&n->functions_notes, text);
+		kept_note(&l, text);
+		mover_notes_want(&n->functions_notes, text);
 	}
 }
 
@@ -118,40 +261,48 @@ static void list_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
 	n->functions_asked--;
-	if (a->why) return;
+	if (a->why || mover_must_ask_again(a->bytes)) return;
 	struct slice text = mover_text(a->bytes);
 	scratch_clear(&n->functions);
+	mover_notes_fini(&n->functions_notes);
 	n->functions_known = true;
 	if (text.n && text.p[0] != '-') scratch_puts(&n->functions, a->bytes);
 	else if (!memmem(text.p, text.n, "unknown command", 15))
 		log_warn("%s: its function libraries are not known: %.*s", n->name, (int)text.n,
 			 text.p);
+	if (n->names[0] == NULL || n->set_up.role == ROLE_GETS_EXACTLY) notes_want(n);
 }
 
-static void functions_ask(struct mover_node *n)
+/* Asks if necessary. */
+static bool is_listed(struct mover_node *n)
 {
+	if (n->functions_asked > 0 || !server_conn_up(n->conn)) return false;
+	if (n->functions_known) return mover_notes_turn(&n->functions_notes, n->conn);
 	n->functions_asked++;
 	server_conn_ask(n->conn, SERVER_RESP,
 			SLICE("*3\r\n$8\r\nFUNCTION\r\n$4\r\nLIST\r\n$8\r\nWITHCODE\r\n"),
 			list_on_answer, n);
+	return false;
 }
 
 bool mover_functions_turn(struct mover *m)
 {
-	bool any_new = false, known = true, idle = true;
-	for (uint32_t i = 0; i < m->node_count; i++) any_new |= mover_node_is_new(&m->nodes[i]);
-	for (uint32_t i = 0; any_new && i < m->node_count; i++) {
+	bool all_listed = true;
+	struct mover_node *changed = NULL;
+	for (uint32_t i = 0; i < m->node_count; i++)
+		if (m->nodes[i].set_up.role != ROLE_NONE) all_listed &= is_listed(&m->nodes[i]);
+	if (!all_listed) return false;
+	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
 		struct mover_node *n = &m->nodes[i];
-		if (!mover_node_is_old(n) && !mover_node_is_new(n)) continue;
-		known &= n->functions_known;
-		idle &= n->functions_asked == 0;
-		if (!n->functions_known && !n->functions_asked && server_conn_up(n->conn))
-			functions_ask(n);
+		if (!mover_node_gets_set_up(n)) continue;
+		outdated_delete(n);
+		/* A library may have the functions of one that is deleted only in this round. */
+		if (!m->over && n->functions_asked == 0) missing_load(n);
+		if (n->functions_asked > 0) changed = n;
 	}
-	if (!known || !idle) return false;
-	if (m->functions_given || !any_new) return true;
-	m->functions_given = true;
-	for (uint32_t i = 0; i < m->node_count && !m->over; i++)
-		if (mover_node_is_new(&m->nodes[i])) functions_give(&m->nodes[i]);
+	if (changed == NULL) return !m->over;
+	if (++m->function_rounds == ROUNDS_MAX)
+		mover_fail(m, changed, "the function libraries change while it gets them");
+	for (uint32_t i = 0; i < m->node_count; i++) m->nodes[i].functions_known = false;
 	return false;
 }

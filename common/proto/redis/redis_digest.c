@@ -7,7 +7,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 
-static void compute(struct slice text, char digits_out[REDIS_DIGEST_CHARS])
+void redis_digest_compute(struct slice text, char digits_out[REDIS_DIGEST_CHARS])
 {
 	static const char hex[] = "0123456789abcdef";
 	unsigned char digest[EVP_MAX_MD_SIZE];
@@ -27,7 +27,7 @@ static struct slice digest_of(struct redis_digests *d, struct slice text)
 	if (i == d->count) {
 		i = d->count < REDIS_DIGESTS_KEPT ? d->count++ : hash % REDIS_DIGESTS_KEPT;
 		d->kept[i].text_hash = hash;
-		compute(text, d->kept[i].digits);
+		redis_digest_compute(text, d->kept[i].digits);
 	}
 	return (struct slice){ d->kept[i].digits, REDIS_DIGEST_CHARS };
 }

@@ -25,6 +25,9 @@ struct redis_digests {
 	} kept[REDIS_DIGESTS_KEPT];
 };
 
+/* The SHA-1 by which Redis knows this script. No NUL follows the digits. */
+void redis_digest_compute(struct slice text, char digits_out[REDIS_DIGEST_CHARS]);
+
 /* Append `eval` as an EVALSHA. It is an EVAL of ours, or its beginning up to behind the script. */
 void redis_digest_put(struct scratch *out, struct redis_digests *digests, struct slice eval);
 

@@ -55,7 +55,7 @@ static bool may_go_on(void *ctx)
 	return job.may_go_on;
 }
 
-static const struct mover_events events = { may_go_on, on_progress, on_big_key, on_done };
+static const struct mover_events events = { may_go_on, on_progress, on_big_key, on_done, NULL };
 
 static void on_tick(int fd, short what, void *owner)
 {
@@ -479,6 +479,7 @@ static void slow_on_data(int fd, short what, void *owner)
 	}
 	data[n] = '\0';
 	if (!strcmp(data, "version\r\n")) fake_say(fd, "VERSION 1.6.18\r\n");
+	else if (!strcmp(data, "stats settings\r\nstats\r\n")) fake_say(fd, "END\r\nEND\r\n");
 	else if (!strcmp(data, "stats\r\n"))
 		fake_say(fd, "STAT version 1.6.18\r\nSTAT curr_items 1\r\nEND\r\n");
 	else if (!strncmp(data, "lru_crawler", 11)) {
@@ -1301,7 +1302,8 @@ START_TEST(new_servers_get_function_libraries)
 	ck_assert_str_eq(rig_ask(&clients[2], line, sizeof(line)), "+OK");
 	for (int k = 0; k < 2; k++) rig_line(&clients[2], line, sizeof(line));
 	struct mover_plan plan = plan_of(MOVER_SCRUB_TARGETS);
-	run_fails(&plan, "c2: its function library one is not the one of c0");
+	run_fails(&plan, "c2: its function library one is not the one of c0. If nobody else needs "
+			 "it, send that server FUNCTION DELETE one");
 }
 END_TEST
 
