@@ -289,6 +289,7 @@ struct flow *flow_new(const struct flow_type *type, const struct server_pool *po
 	req->flags |= REQ_QUEUED; /* as if it were in a connection's queue, until it is answered */
 	all->live++;
 	if (req->unheard_bytes > 0) f->unheard_bytes = (uint64_t)req->unheard_bytes + memory->cap;
+	else if (req->flags & REQ_NOREPLY) f->unheard_bytes = req->body.n + memory->cap;
 	all->unheard_bytes += f->unheard_bytes;
 	f->generation = core->flows.generation;
 	flow_enter(all, f);
@@ -420,7 +421,8 @@ static bool flow_may_pin(const struct flows *all, const struct flow *f)
  * the old value would stay. So such a write waits on. */
 static bool flow_waits_on(struct flows *all, const struct flow *f, uint64_t now)
 {
-	if (f->sleeps || f->unheard_bytes == 0 || fan_client_waits(f->parent)) return false;
+	if (f->sleeps || f->unheard_bytes == 0) return false;
+	if (!(f->parent->flags & REQ_NOREPLY) && fan_client_waits(f->parent)) return false;
 	const char *why = NULL;
 	if (flow_may_pin(all, f)) why = "they delay it";
 	else if (now - f->made_us >= UNHEARD_PARK_US) why = "it takes too long";

@@ -100,6 +100,16 @@ def test_so_does_a_write_to_memcached(world):
         wait_for(lambda: direct.mc_get(KEYS[0]) == b"new", 20, "the write")
 
 
+def test_so_does_a_write_with_noreply(world):
+    s = Scene(world, {"type": "PrefixSelectorRoute", "wildcard": BOTH[1]}, "memcached")
+    assert s.client.mc_set(KEYS[0], b"1") == b"STORED\r\n"
+    s.walk.to("prepare").to("hold")
+    s.client.send(b"incr %s 1 noreply\r\n" % KEYS[0])
+    s.outlast_the_park()
+    s.walk.to("dual")
+    assert s.client.mc_get(KEYS[0]) == b"2"
+
+
 def test_unheard_max_limits_the_writes_that_wait(world):
     s = Scene(world, {"type": "AllInitialRoute", "children": BOTH}, unheard_max=1 << 20)
     s.walk.to("prepare").to("hold")

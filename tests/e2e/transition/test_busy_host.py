@@ -1,5 +1,6 @@
 """One host follows a ring change late. Writes of moving keys wait for it, and none fails."""
 
+import json
 import time
 
 import pytest
@@ -50,9 +51,6 @@ def test_a_proxy_that_starts_during_the_hand_over_keeps_its_connections(world):
     busy = world.add(Agent(world.dir, world.name("agent"), f"file:{pool.tree}")).launch()
     pool.wait(lambda: "2 hosts" in pool.ctl("status"), "the second host")
 
-    def acknowledgements():
-        return "".join(p.read_text() for p in pool.tree.glob(f"pools/p/barrier/*/{pool.agent.id}"))
-
     new.pause()  # keeps the change in PREPARE
     pool.begin("pool", "set", "p",
                f'servers=["{first.text}:1 s0", "{second.text}:1 s1", "{new.text}:1 s2"]')
@@ -60,10 +58,12 @@ def test_a_proxy_that_starts_during_the_hand_over_keeps_its_connections(world):
     busy.pause()
     new.resume()
     pool.wait_phase("hold")
-    pool.wait(lambda: pool.transition()["blocked_on"] == [busy.id], "the first host to follow")
+    step = "{epoch}.{step}".format(**json.loads((pool.tree / "pools/p/state").read_text()))
+    acknowledgement = pool.tree / "pools/p/barrier" / step / pool.agent.id
+    pool.wait(acknowledgement.exists, "the first host to follow", 20)
     late = world.add(FollowingProxy(world.dir, "late", pool.agent.run_dir, ["p"], threads=1)).launch()
     name = late.hello()["client_name"]
-    pool.wait(lambda: name in acknowledgements(), "the agent to name the proxy", 20)
+    pool.wait(lambda: name in acknowledgement.read_text(), "the agent to name the proxy", 20)
     assert world.add(late.raw()).resp_all([("GET", key) for key in KEYS]) == [b"$-1\r\n"] * len(KEYS)
 
     def connections():
