@@ -74,6 +74,12 @@ static enum difference compare(const json_t *told, json_t *now)
 		const json_t *was = json_object_get(told, pool);
 		if (!json_equal(json_object_get(was, "faults"), json_object_get(is, "faults")))
 			return DIFFERENCE_FAULTS;
+		const json_int_t lacked = out_integer(was, "lacking_keys");
+		const json_int_t lacks = out_integer(is, "lacking_keys");
+		if (lacks / 2 > lacked || lacked / 2 > lacks || (lacks == 0) != (lacked == 0) ||
+		    out_integer(was, "uncompared_servers") != out_integer(is, "uncompared_servers"))
+			return DIFFERENCE_FAULTS;
+		if (lacks != lacked) found = DIFFERENCE_SHARE;
 		if (llabs(out_integer(was, "failed_percent") - out_integer(is, "failed_percent")) >=
 		    PERCENT_STEP)
 			found = DIFFERENCE_SHARE;

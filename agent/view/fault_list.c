@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/view/out.h"
+#include "common/model/pool/fault.h"
 
 static bool has_same(const json_t *a, const json_t *b, const char *key)
 {
@@ -52,6 +53,7 @@ static void add_report(json_t *to, const json_t *report, size_t most)
 	size_t i = 0;
 	if (percent > out_integer(to, "failed_percent"))
 		json_object_set_new(to, "failed_percent", json_integer(percent));
+	fault_lacks_add(to, report);
 	json_array_foreach (json_object_get(report, "faults"), i, fault)
 		if (json_array_size(list) < most) fault_list_add(list, fault);
 }

@@ -85,6 +85,7 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 				(int)pool->server_count, "ejected", ejected, "faults", faults,
 				"failed_percent", percent > 0 ? json_integer(percent) : json_null(),
 				"transition", transition_json(pool));
+	fault_lacks_add(out, report);
 	json_object_set_new(out, "health", pool_health(out, 0));
 	return out;
 }

@@ -91,6 +91,7 @@ static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *p
 	json_array_foreach (agents, i, agent) {
 		const json_t *told = json_object_get(json_object_get(agent, "faults"), v->name);
 		if (told == NULL || !json_is_true(json_object_get(agent, "live"))) continue;
+		fault_lacks_add(pool, told);
 		bool counts = has_failing_keys(pool);
 		json_array_foreach (json_object_get(told, "faults"), k, fault)
 			counts |= !is_mended_by_copies(pool, fault) && add_fault(v, fault, faults);

@@ -34,7 +34,11 @@ void racks_view_print(const json_t *pools)
 		table_text(&t, out_string(p, "rack"));
 		table_text(&t, out_string(p, "pool"));
 		table_printf(&t, "%lld of %lld", (long long)nodes_in, (long long)nodes);
-		table_text(&t, use_of(p, nodes_in));
+		const long long lacking = out_integer(p, "lacking_keys");
+		if (lacking == 0) table_text(&t, use_of(p, nodes_in));
+		else
+			table_printf(&t, "%s; lacks %lld key%s", use_of(p, nodes_in), lacking,
+				     lacking == 1 ? "" : "s");
 	}
 	if (racks > 0) table_print(&t, "");
 }

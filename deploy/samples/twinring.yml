@@ -13,6 +13,8 @@ proxy:
   # page_keys: true                   # the web page shows the hottest keys and the keys of slow requests
   # rack: ...                         # the rack or zone of this proxy
   # site: ...                         # the site (data centre) of this proxy
+  # heal: true                        # Redis racks get the writes that they have missed
+  # heal_journal: ...                 # folder for the keys of writes to racks that are under way
   # spool: ...                        # folder for deletes whose server is down
   # spool_format: AS2.0               # which of mcrouter's formats the lines in that folder get
   # log_file: /var/log/twinring/proxy.log   # else standard error

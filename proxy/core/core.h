@@ -82,6 +82,7 @@ struct core {
 	struct core_flows flows;
 	struct core_backlogs backlogs;
 	struct core_sites sites;
+	struct core_heal heal;
 
 	struct garbage *garbage;
 };

@@ -80,6 +80,17 @@ struct core_sites {
 	uint16_t writes;	 /* routes number their writes with it: site_link.h */
 };
 
+/* routes/heal */
+struct core_heal {
+	bool is_wary;	      /* some rack may lack a write; a broken connection sets it, too */
+	bool own_store_fills; /* this node is in the state writes_only */
+	bool has_peers;	      /* the servers of racks are other nodes, but for the own store */
+	uint32_t route_count;
+	struct heal_route *routes; /* of the newest view */
+	struct healer *healers;	   /* a list; NULL: no view has had racks */
+	struct io_timer tick;
+};
+
 /* server/backlog.c */
 struct stray_pop;
 struct core_backlogs {

@@ -131,10 +131,19 @@ json_t *fault_watch_pool(const struct server_pool *pool)
 	}
 	if (own->fault != FAULT_NONE) json_array_append_new(faults, fault_json(own));
 	const uint32_t percent = faults_percent(own);
-	if (json_array_size(faults) > 0 || (has_ejected && percent > 0))
-		return json_pack("{s:i, s:o}", "failed_percent", (int)percent, "faults", faults);
-	json_decref(faults);
-	return NULL;
+	const bool fails = json_array_size(faults) > 0 || (has_ejected && percent > 0);
+	const uint64_t keys = stats_pool_sum(pool->stats, POOL_lacking_keys);
+	const uint64_t servers = stats_pool_sum(pool->stats, POOL_uncompared_servers);
+	if (!fails && keys + servers == 0) {
+		json_decref(faults);
+		return NULL;
+	}
+	json_t *out =
+	    json_pack("{s:i, s:o}", "failed_percent", fails ? (int)percent : 0, "faults", faults);
+	if (keys > 0) json_object_set_new(out, "lacking_keys", json_integer((json_int_t)keys));
+	if (servers > 0)
+		json_object_set_new(out, "uncompared_servers", json_integer((json_int_t)servers));
+	return out;
 }
 
 json_t *fault_watch_report(const struct snapshot *s)

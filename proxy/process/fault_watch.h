@@ -19,7 +19,8 @@ struct fault_watch {
 void fault_watch_run(struct fault_watch *w, const struct snapshot *s);
 
 /* {"failed_percent": N, "faults": [FAULT...]}, with faults as in fault.h. NULL: all is well. The
- * list is empty if only the keys of an ejected server fail. */
+ * list is empty if only the keys of an ejected server fail, or if the pool is a rack that
+ * has "lacking_keys" or "uncompared_servers". */
 json_t *fault_watch_pool(const struct server_pool *pool);
 /* {POOL: the same} of all pools that have one. `s` may be NULL. */
 json_t *fault_watch_report(const struct snapshot *s);

@@ -50,6 +50,7 @@ struct options {
 	uint32_t write_extra_ms;  /* OPTION_UNSET: not given                   */
 	uint32_t max_msgs;	  /* unused                                    */
 	uint32_t admin_operation; /* refused unless 0                          */
+	bool no_heal;		  /* racks do not heal */
 	bool page_keys;		  /* the HTTP port shows keys                  */
 	bool gossip;		  /* refused                                   */
 

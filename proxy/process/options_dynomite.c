@@ -39,17 +39,22 @@ static bool can_write_folder(const char *path)
 
 /* Dynomite needed no folder, so its user may have no right to ours. Anybody can write to /var/tmp:
  * a folder there is used only if it is this user's alone. */
-static void choose_spool(struct proxy_spec *spec)
+static void choose_folder(const struct options *o, char **folder)
 {
 	struct stat about;
-	if (can_write_folder(spec->spool)) return;
+	if (o->spool != NULL) {
+		free(*folder);
+		*folder = xstrdup(o->spool);
+		return;
+	}
+	if (can_write_folder(*folder)) return;
 	char *path = xasprintf("/var/tmp/dynomite-%u", (unsigned)geteuid());
 	if (lstat(path, &about) == 0 && (!S_ISDIR(about.st_mode) || about.st_uid != geteuid())) {
 		free(path);
 		return;
 	}
-	free(spec->spool);
-	spec->spool = path;
+	free(*folder);
+	*folder = path;
 }
 
 static bool move_http_port(const struct options *o, struct listen_spec *http,
@@ -82,14 +87,12 @@ bool options_dynomite_override(const struct options *o, struct config *c, struct
 {
 	struct proxy_spec *spec = &c->proxy;
 	spec->page_keys |= o->page_keys;
+	spec->heal &= !o->no_heal;
 	if (o->is_dynomite && o->write_extra_ms != OPTION_UNSET)
 		set_write_extra(c->topology, o->write_extra_ms);
-	if (spec->spool != NULL && o->spool != NULL) {
-		free(spec->spool);
-		spec->spool = xstrdup(o->spool);
-	} else if (spec->spool != NULL) {
-		choose_spool(spec);
-	}
+	if (spec->spool != NULL) choose_folder(o, &spec->spool);
+	if (spec->heal_journal != NULL && c->dynomite != NULL)
+		choose_folder(o, &spec->heal_journal);
 	if (!o->is_dynomite || (o->stats_addr == NULL && o->stats_port == OPTION_UNSET))
 		return true;
 	return move_http_port(o, &spec->metrics, where_out);

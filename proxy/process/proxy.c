@@ -386,6 +386,7 @@ static enum err proxy_start_workers(struct proxy *p)
 	const char *spool = p->config->proxy.spool;
 	p->shared.spool = spool ? spool_open(spool, p->config->proxy.spool_format, n) : NULL;
 	p->shared.element_folder = proxy_element_folder(&p->config->proxy);
+	p->shared.journal_folder = proxy_journal_folder(&p->config->proxy);
 	p->shared.listener_clients = calloc(LISTENERS_MAX, sizeof(uint32_t));
 	if (!p->workers || !p->shared.listener_clients) return ERR_NOMEM;
 	for (uint32_t i = 0; i < n; i++) {
@@ -559,5 +560,6 @@ void proxy_fini(struct proxy *p)
 	free(p->workers);
 	free(p->shared.listener_clients);
 	free(p->shared.element_folder);
+	free(p->shared.journal_folder);
 	io_loop_fini(&p->loop);
 }

@@ -29,6 +29,16 @@ char *proxy_element_folder(const struct proxy_spec *spec)
 	return folder;
 }
 
+char *proxy_journal_folder(const struct proxy_spec *spec)
+{
+	if (spec->heal_journal) return xstrdup(spec->heal_journal);
+	if (spec->spool) return xstrdup(spec->spool);
+	char *topology = topology_file_path(spec);
+	char *folder = topology ? xasprintf("%s.writes", topology) : NULL;
+	free(topology);
+	return folder;
+}
+
 /* Not sorted: the order of a PrefixRoute's routes says whose answer counts. */
 static void topology_text(const struct topology *t, struct scratch *out)
 {

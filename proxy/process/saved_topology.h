@@ -26,5 +26,7 @@ void proxy_touch_saved(const struct proxy *p);
 bool proxy_take_saved(struct proxy *p);
 /* The folder of redis/element_file.h; NULL: there is none. The caller frees it. */
 char *proxy_element_folder(const struct proxy_spec *spec);
+/* The same for the journals of writes to racks. */
+char *proxy_journal_folder(const struct proxy_spec *spec);
 
 #endif

@@ -468,7 +468,8 @@ static void multi_send_planned(struct core *core, const struct all_plan *plan, s
 	for (uint32_t p = 0; p < plan->leaf_count; p++) {
 		struct request *child = multi_child(m, p);
 		scratch_clear(&head);
-		all_put_command(plan->leaves[p]->pool, req->info, req->head, &head);
+		if (!all_put_beside_notes(core, plan->leaves[p]->pool, req->info, &head))
+			all_put_command(plan->leaves[p]->pool, req->info, req->head, &head);
 		child->head = scratch_slice(&head);
 		child->body = req->body;
 		if (req->info->slow) {

@@ -365,3 +365,14 @@ void all_put_command(const struct server_pool *pool, const struct op_info *info,
 		put_random_key(out);
 	else scratch_puts(out, head);
 }
+
+bool all_put_beside_notes(const struct core *core, const struct server_pool *pool,
+			  const struct op_info *info, struct scratch *out)
+{
+	if (core->heal.route_count == 0 || !pool->spec->store_access ||
+	    pool->codec->protocol != PROTOCOL_REDIS)
+		return false;
+	if (info->id == RESP_DBSIZE) put_count(pool, out);
+	else if (info->id == RESP_RANDOMKEY) put_random_key(out);
+	return out->n > 0;
+}

@@ -48,5 +48,9 @@ bool all_has_own_keys(const struct server_pool *pool);
  * A flush keeps the label of a store, and DBSIZE and RANDOMKEY leave it out. */
 void all_put_command(const struct server_pool *pool, const struct op_info *info, struct slice head,
 		     struct scratch *out);
+/* The same for a node's own store, which may have the notes of heal/. False: nothing is appended.
+ */
+bool all_put_beside_notes(const struct core *core, const struct server_pool *pool,
+			  const struct op_info *info, struct scratch *out);
 
 #endif

@@ -39,7 +39,9 @@ static void tree_send(const struct route *r, struct request *req)
 	if (way && way->pool && req->key_count == 1 && !may_have_prefix(req->key) &&
 	    (req->unheard_bytes == 0 || way->is_for_unheard))
 		d = route_hash_living_dest(way->pool, req);
-	if (d && (!way->watcher || way->watch(way->watcher, req))) dest_send(d, req);
+	/* A route with a watcher may pass a copy by that lacks the key. */
+	if (d && (!way->watcher || (!d->core->heal.is_wary && way->watch(way->watcher, req))))
+		dest_send(d, req);
 	else tree_send_by_handles(r, req);
 }
 

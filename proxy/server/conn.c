@@ -380,6 +380,7 @@ void conn_close(struct conn *c, enum err e)
 	if (blame && !c->carried && c->refused_step == GREETING_NEEDED)
 		d->quirks.greeting = (struct greeting_quirks){ 0 };
 	d->breaks += e != ERR_NONE;
+	d->core->heal.is_wary |= e != ERR_NONE && d->core->heal.route_count > 0;
 	if (c->confirm) conn_confirm_on_trouble(c);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_CLOSED);

@@ -45,6 +45,7 @@ struct worker_shared {
 	const char *client_name;	  /* of our connections to servers; NULL: none */
 	uint64_t lease_until_us;	  /* atomic; clock_boot_us(); 0: never granted */
 	struct spool *spool;		  /* deletes for servers that are down; or NULL */
+	char *journal_folder;		  /* routes/heal/heal_journal.h; NULL: none */
 	char *element_folder;		  /* redis/element_file.h; NULL: none */
 	struct mcrouter_history *history; /* NULL: the program is not called mcrouter */
 	uint64_t config_tried_s;	  /* atomic; wall clock: the last reload; 0: none */

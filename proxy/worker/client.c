@@ -66,7 +66,7 @@ static void request_start(struct client_conn *c, const struct route *entry,
 	switch ((enum op_route)info->route) {
 	case OP_LOCAL: client_answer_local(c, entry, cmd); break;
 	case OP_REFUSED:
-		if (side_route_take_level(c, cmd)) break;
+		if (side_route_take_level(c, cmd) || side_route_take_question(c, cmd)) break;
 		client_count(c, POOL_client_protocol_err, 1);
 		client_say(c, info, cmd->error);
 		break;

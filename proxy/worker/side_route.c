@@ -5,6 +5,7 @@
 
 #include "common/model/routes/rack_route.h"
 #include "common/proto/redis/resp_commands.h"
+#include "proxy/routes/heal/heal_crash.h"
 #include "proxy/server/site_link.h"
 #include "proxy/session/replies.h"
 
@@ -43,6 +44,15 @@ bool side_route_take_level(struct client_conn *c, const struct command *cmd)
 	client_say(c, cmd->info,
 		   SLICE("-ERR the level must be DC_ONE, DC_QUORUM, DC_SAFE_QUORUM or "
 			 "DC_EACH_SAFE_QUORUM\r\n"));
+	return true;
+}
+
+bool side_route_take_question(struct client_conn *c, const struct command *cmd)
+{
+	if (c->worker->core.heal.route_count == 0 || cmd->argc != 1 || !is_peer(c) ||
+	    !resp_is(cmd->argv[0], HEAL_QUESTION))
+		return false;
+	client_say(c, cmd->info, SLICE("+OK\r\n"));
 	return true;
 }
 

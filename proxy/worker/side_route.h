@@ -15,6 +15,8 @@
 /* For a command that the codec has refused. True: it is DYNO_CONFIG:CONN_CONSISTENCY, and has its
  * reply. */
 bool side_route_take_level(struct client_conn *c, const struct command *cmd);
+/* The same for another node's question whether this one heals. */
+bool side_route_take_question(struct client_conn *c, const struct command *cmd);
 /* `input`: all that the client has sent and that is not parsed yet. True: it is the greeting of a
  * site link, and has its reply. */
 bool side_route_take_site(struct client_conn *c, struct slice input);

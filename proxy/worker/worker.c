@@ -21,6 +21,7 @@
 #include "proxy/redis/reply.h"
 #include "proxy/redis/select.h"
 #include "proxy/redis/watch.h"
+#include "proxy/routes/heal/healers.h"
 #include "proxy/routes/moving/flow.h"
 #include "proxy/routes/moving/new_scripts.h"
 #include "proxy/routes/moving/imports.h"
@@ -36,6 +37,7 @@
 #include "proxy/spool/spool_send.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/handover.h"
+#include "proxy/worker/healing.h"
 #include "proxy/worker/login.h"
 #include "proxy/worker/memory.h"
 #include "proxy/worker/own_store.h"
@@ -95,6 +97,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 	core_limit_buffers(&w->core, s->limits.memory_max_bytes);
 	metric_add(&w->core.stats->m[WORKER_snapshots], 1);
 	w->core.inspection.slow_us = s->limits.slow_ms ? s->limits.slow_ms * 1000ull : UINT64_MAX;
+	healing_adopt(w);
 	if (old) {
 		samples_hand_over(&w->core);
 		worker_move_gauges(w, old->snapshot, s);
@@ -133,7 +136,8 @@ static void worker_tell_drained(struct worker *w)
 {
 	if (w->drained || w->waits.takes > 0 || backlogs_have_strays(&w->core) ||
 	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 ||
-	    conns_have_unheard(&w->core) || site_links_hold_writes(&w->core))
+	    conns_have_unheard(&w->core) || site_links_hold_writes(&w->core) ||
+	    heal_has_notes(&w->core))
 		return;
 	w->drained = true;
 	mailbox_post(w->shared->main, &(struct mail){ .kind = MAIN_DRAINED, .id = w->core.index });
@@ -287,6 +291,7 @@ void worker_close(struct worker *w)
 	}
 	/* Requests that nobody awaits any more keep views, and views keep destinations. */
 	worker_end_turn(w);
+	heal_stop(&w->core);
 	backlogs_close(&w->core);
 	pubsub_close(w);
 	latency_close(&w->core);
@@ -298,6 +303,7 @@ void worker_close(struct worker *w)
 	worker_end_turn(w);
 	backlogs_close(&w->core);
 	waits_close(w); /* after the last answers */
+	heal_free(&w->core);
 }
 
 static void *worker_main(void *arg)

@@ -100,8 +100,10 @@ static json_t *native_json(const struct dynomite_file *f, const struct dynomite_
 	json_t *own = pool_json(f, store, 0, f->store_connections);
 	json_object_set_new(own, "store_access", json_true());
 	json_object_set_new(pools, DYNOMITE_STORE_POOL, own);
-	if (f->protocol == PROTOCOL_MEMCACHED && racks->count > 1)
-		json_object_set_new(proxy, "spool", json_string(SPOOL));
+	if (racks->count > 1)
+		json_object_set_new(proxy,
+				    f->protocol == PROTOCOL_MEMCACHED ? "spool" : "heal_journal",
+				    json_string(SPOOL));
 	return json_pack("{s:o, s:[o, o], s:o, s:o}", "proxy", proxy, "listeners",
 			 listener_json(f, &f->listen, "route", DYNOMITE_CLIENT_ROUTE),
 			 listener_json(f, &f->dyn_listen, "pool", DYNOMITE_STORE_POOL), "pools",

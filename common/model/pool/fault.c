@@ -294,3 +294,28 @@ json_t *fault_help(const json_t *report, const char *pool, enum fault_pool_sourc
 	scratch_fini(&text);
 	return out;
 }
+
+json_t *fault_lacks_sentence(const json_t *report)
+{
+	const long long keys = json_integer_value(json_object_get(report, "lacking_keys"));
+	const long long servers = json_integer_value(json_object_get(report, "uncompared_servers"));
+	if (servers > 0)
+		return json_sprintf(
+		    "%lld server%s restarted, and other racks answer until all keys "
+		    "are compared",
+		    servers, servers == 1 ? " has" : "s have");
+	if (keys <= 0) return NULL;
+	return json_sprintf(
+	    "this rack lacks writes of %lld key%s; it gets them when it can be reached", keys,
+	    keys == 1 ? "" : "s");
+}
+
+void fault_lacks_add(json_t *sum, const json_t *report)
+{
+	static const char *const names[] = { "lacking_keys", "uncompared_servers" };
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		const json_int_t n = json_integer_value(json_object_get(report, names[i]));
+		if (n > json_integer_value(json_object_get(sum, names[i])))
+			json_object_set_new(sum, names[i], json_integer(n));
+	}
+}

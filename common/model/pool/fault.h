@@ -84,6 +84,12 @@ const char *fault_description(enum fault f);
  * "is_new_address", which adds the address. */
 json_t *fault_sentence(const json_t *report);
 
+/* What a rack lacks, by "lacking_keys" and "uncompared_servers" of a pool's report. NULL: nothing.
+ */
+json_t *fault_lacks_sentence(const json_t *report);
+/* Raise these two numbers of `sum` to those of `report`. Zeros are left out. */
+void fault_lacks_add(json_t *sum, const json_t *report);
+
 /* Who changes the pool's servers and options. */
 enum fault_pool_source { FAULT_POOL_IN_TREE, FAULT_POOL_IN_FILE, FAULT_POOL_OF_DYNOMITE };
 

@@ -359,3 +359,18 @@ tests:
               summary: >-
                 Hosts whose agent is silent: 1. The next change of a pool will wait for them.
                 Which ones: twinringctl status. If a host is gone for good: twinringctl agent deregister AGENT
+
+  - name: a rack that heals, and one that does not
+    interval: 30s
+    input_series:
+      - {series: 'twinring_pool_lacking_keys{pool="a"}', values: '900x10 0x30'}
+      - {series: 'twinring_pool_lacking_keys{pool="b"}', values: '7x40'}
+    alert_rule_test:
+      - {alertname: TwinringRackLacksKeys, eval_time: 14m, exp_alerts: []}
+      - alertname: TwinringRackLacksKeys
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: b}
+            exp_annotations:
+              summary: >-
+                Rack b still lacks writes that other racks have. How many: twinringctl status

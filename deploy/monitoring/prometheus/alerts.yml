@@ -219,3 +219,13 @@ groups:
           summary: >-
             Pool {{ $labels.pool }}: clients of {{ $labels.server }} keep getting UNCONFIRMED, so they do not know
             whether their writes stay. Look for a slow replica: twinringctl servers {{ $labels.pool }}
+
+      - alert: TwinringRackLacksKeys
+        expr: |
+          max by (pool) (twinring_pool_lacking_keys) > 0
+            or max by (pool) (twinring_pool_uncompared_servers) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Rack {{ $labels.pool }} still lacks writes that other racks have. How many: twinringctl status

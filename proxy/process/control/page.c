@@ -172,6 +172,14 @@ static int describe_failures(const struct proxy *p, const struct server_pool *po
 	return is_failing ? RANK_FAILING + percent : out > 0 ? RANK_OUT : RANK_OK;
 }
 
+/* Add a line if the pool is a rack that lacks writes. */
+static bool describe_lacks(const struct server_pool *pool, json_t *lines)
+{
+	json_t *report = fault_watch_pool(pool), *line = fault_lacks_sentence(report);
+	json_decref(report);
+	return line != NULL && json_array_append_new(lines, line) == 0;
+}
+
 /* {"pool", "word", "color", "lines", "moved_percent", "rank"} */
 static json_t *describe_story(const struct proxy *p, const struct server_pool *pool)
 {
@@ -185,6 +193,7 @@ static json_t *describe_story(const struct proxy *p, const struct server_pool *p
 		json_array_append_new(lines, json_string("keys are moving; the agent's page and "
 							 "twinringctl status say how far"));
 	}
+	if (describe_lacks(pool, lines) && !word) word = "AT RISK";
 	if (describe_no_replica(pool, lines) && !word) word = "AT RISK";
 	if (word && rank == RANK_OK) rank = RANK_NOTE;
 	if (!word)

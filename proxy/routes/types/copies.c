@@ -15,6 +15,8 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_commands.h"
 #include "common/proto/redis/resp_copies.h"
+#include "proxy/routes/heal/healers.h"
+#include "proxy/routes/heal/heal_request.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/types/copy_errors.h"
 #include "proxy/routes/types/copy_scripts.h"
@@ -35,9 +37,12 @@ struct copies_request {
 	/* One reference; it keeps the handle and its plan. A copy's request does not, because it
 	 * goes on in a newer view if it has waited for a key that moves. */
 	struct snapshot_view *view;
-	uint32_t *winners;     /* [votes.key_count]: the copy whose answer counts ... */
-	uint32_t judged;       /* ... for so many keys so far */
-	uint32_t open;	       /* copies that were asked, and have not answered */
+	uint32_t *winners;		/* [votes.key_count]: the copy whose answer counts ... */
+	uint32_t judged;		/* ... for so many keys so far */
+	uint32_t open;			/* copies that were asked, and have not answered */
+	uint32_t lacking;		/* a bit for each copy that may lack a write of the keys */
+	const struct route *other_rack; /* it is read in place of the copies; or NULL */
+	struct heal_write heal;
 	uint16_t write_number; /* for site_mark_write() */
 	bool keeps_order;      /* see copy_ballot */
 	bool seeks_token_copy; /* the request has a cas token, and no copy has judged that yet */
@@ -147,7 +152,35 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	 */
 	const struct tree_route *below = tree_of(copy->route);
 	if (below && below->type->keeps && info->access == OP_WRITE) fan_begin(below, req);
-	else fan_route(copy->route, req);
+	else fan_route(r->other_rack ? r->other_rack : copy->route, req);
+}
+
+static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer *a);
+
+static uint32_t lacking_copies(struct fan *f, const struct heal_copies *copies)
+{
+	const bool compares = request_of(f)->votes.plan->compares;
+	return heal_lacking_copies(copies, f, compares ? HEAL_KNOWN_LACKS : HEAL_DOUBTS_TOO);
+}
+
+static void judge_again(struct fan *f)
+{
+	struct copies_request *r = request_of(f);
+	if (!f->parent) return;
+	r->lacking = lacking_copies(f, r->heal.copies);
+	answer_if_enough(f, r->votes.copy_count, &(struct answer){ 0 });
+}
+
+static void begin_healing(struct fan *f, const struct heal_copies *copies)
+{
+	struct copies_request *r = request_of(f);
+	if (f->core->heal.is_wary) {
+		r->lacking = lacking_copies(f, copies);
+		r->heal.judge_again = judge_again;
+	}
+	if (f->info->access == OP_WRITE) heal_write_begin(&r->heal, copies, f, r->lacking);
+	else if ((uint32_t)__builtin_popcount(r->lacking) == copies->count)
+		r->other_rack = heal_other_rack(copies, f);
 }
 
 static void copies_send(const struct tree_route *t, struct request *req)
@@ -170,6 +203,10 @@ static void copies_send(const struct tree_route *t, struct request *req)
 	    is_redis ? resp_reply_has_cursor(f->info) : mc_asks_for_token(f->info, f->head);
 	r->seeks_token_copy = !is_redis && mc_has_token(f->info, f->head);
 	if (r->seeks_token_copy) fan_hold_client(f);
+	const struct heal_copies *copies = f->info->access == OP_WRITE || f->core->heal.is_wary
+					       ? heal_copies_of(f->core, t)
+					       : NULL;
+	if (copies) begin_healing(f, copies);
 	const uint32_t count = r->seeks_token_copy ? 1 : plan->copy_count;
 	/* A token fits only one copy. That one would leave the value out, and seem to differ. */
 	struct scratch plain = { 0 };
@@ -267,6 +304,30 @@ static void answer_client(struct fan *f, uint32_t latest, const struct answer *a
 	else answer_as_copy(f, r->winners[0], false);
 }
 
+/* A copy that lacks a write of the key counts, but with the answer of one that has it. While none
+ * of those can answer, it has its own. */
+static __attribute__((noinline)) struct copy_verdict judge_lacking(const struct copies_request *r,
+								   struct copy_ballot ballot)
+{
+	struct copy_vote votes[HEAL_RACKS_MAX], given = { .state = VOTE_FAILED };
+	uint32_t giver = 0;
+	for (uint32_t i = 0; i < r->votes.copy_count; i++) {
+		votes[i] = ballot.votes[i];
+		if ((r->lacking & rack_bit(i)) || votes[i].state == VOTE_FAILED) continue;
+		if (given.state != VOTE_FAILED && given.state != VOTE_OPEN) continue;
+		given = votes[i];
+		giver = i;
+	}
+	if (given.state == VOTE_FAILED) return copy_plan_judge(r->votes.plan, &ballot);
+	RACKS_FOREACH (i, r->lacking)
+		if (votes[i].state == VOTE_GOOD || votes[i].state == VOTE_ERROR) votes[i] = given;
+	ballot.votes = votes;
+	struct copy_verdict verdict = copy_plan_judge(r->votes.plan, &ballot);
+	if (verdict.outcome == COPY_ANSWERS && (r->lacking & rack_bit(verdict.copy)))
+		verdict.copy = giver;
+	return verdict;
+}
+
 /* Judge the keys that have no winner yet, up to the first one that gets none. */
 static enum copy_outcome judge_keys(struct fan *f)
 {
@@ -276,7 +337,9 @@ static enum copy_outcome judge_keys(struct fan *f)
 							copy_votes_of_key(&r->votes, r->judged),
 						    .is_read = f->info->access == OP_READ,
 						    .keeps_order = r->keeps_order };
-		const struct copy_verdict verdict = copy_plan_judge(r->votes.plan, &ballot);
+		const struct copy_verdict verdict = r->lacking != 0
+							? judge_lacking(r, ballot)
+							: copy_plan_judge(r->votes.plan, &ballot);
 		if (verdict.outcome != COPY_ANSWERS) return verdict.outcome;
 		r->winners[r->judged] = verdict.copy;
 	}
@@ -285,8 +348,9 @@ static enum copy_outcome judge_keys(struct fan *f)
 
 static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer *a)
 {
-	const struct copies_request *r = request_of(f);
+	struct copies_request *r = request_of(f);
 	const enum copy_outcome outcome = judge_keys(f);
+	if (outcome == COPY_ANSWERS) heal_write_acknowledge(&r->heal);
 	if (outcome == COPY_ANSWERS) answer_client(f, latest, a);
 	/* The error of a write counts the copies that have it, so it waits for all of them. */
 	else if (outcome != COPY_OPEN && (f->info->access == OP_READ || r->open == 0))
@@ -344,16 +408,52 @@ static void on_token_answer(struct fan *f, uint32_t copy, const struct answer *a
 
 /* --- the way back ---------------------------------------------------------------------------- */
 
+/* Of the first key with a minority. */
+static __attribute__((noinline)) void tell_outvoted(struct fan *f)
+{
+	const struct copies_request *r = request_of(f);
+	const struct heal_copies *copies = heal_copies_of(f->core, f->by);
+	if (!copies || f->info->access != OP_READ || r->lacking != 0) return;
+	/* Keys that are judged together do not tell which of them differs. */
+	if (r->votes.key_count != f->key_count) return;
+	for (uint32_t key = 0; key < r->judged; key++) {
+		const struct copy_vote *votes = copy_votes_of_key(&r->votes, key);
+		uint32_t winners = 0, outvoted = 0;
+		for (uint32_t i = 0; i < r->votes.copy_count; i++) {
+			if (votes[i].state == VOTE_FAILED) continue;
+			if (votes[i].digest == votes[r->winners[key]].digest)
+				winners |= rack_bit(i);
+			else outvoted |= rack_bit(i);
+		}
+		if (outvoted == 0 || 2 * (uint32_t)__builtin_popcount(winners) <= copies->count)
+			continue;
+		heal_outvoted(copies, f, key, winners, outvoted);
+		return;
+	}
+}
+
 /* `last` has got the last answer. */
 static void count_outcome(struct fan *f, const struct request *last)
 {
 	const struct copies_request *r = request_of(f);
 	const struct copies_state *state = f->by->state;
 	if (r->seeks_token_copy) return; /* no copy is known to have changed */
-	if (state->plan.compares && copy_votes_differ(&r->votes))
+	if (state->plan.compares && copy_votes_differ(&r->votes)) {
 		metric_add(&last->pool->stats->slots[f->core->index].m[POOL_quorum_mismatches], 1);
+		tell_outvoted(f);
+	}
 	if (f->info->access != OP_READ)
 		copy_errors_count_missed(f, &r->votes, r->view, state->log_after_us);
+}
+
+static void tell_healing(struct copies_request *r, uint32_t copy)
+{
+	const enum vote_state state = copy_votes_state(&r->votes, copy);
+	if (state == VOTE_GOOD) heal_write_confirm(&r->heal, copy);
+	else if (state == VOTE_ERROR) heal_write_miss(&r->heal, copy, HEAL_REFUSED);
+	else
+		heal_write_miss(&r->heal, copy,
+				r->votes.answers[copy].is_in_doubt ? HEAL_IN_DOUBT : HEAL_FAILED);
 }
 
 static void on_copy(struct frame *frame, struct request *req, const struct answer *a)
@@ -365,6 +465,7 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 	struct buf *joined = a->chain ? answer_join(f->core, &whole) : NULL;
 	r->open--;
 	copy_votes_take(&r->votes, f, copy, req, &whole);
+	if (r->heal.copies) tell_healing(r, copy);
 	if (f->parent) {
 		f->parent->waited_us = req->waited_us;
 		if (r->seeks_token_copy) on_token_answer(f, copy, &whole);
@@ -373,6 +474,8 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 		else copy_votes_drop_values(&r->votes);
 	}
 	if (r->open == 0) count_outcome(f, req);
+	if (r->open == 0 && r->heal.copies) heal_write_end(&r->heal, f);
+	else if (r->heal.failed != 0 && !f->parent) heal_write_note(&r->heal, f);
 	request_reply(req, &whole); /* the fan drops the request, and goes with the last one */
 	if (joined) buf_unref(joined);
 }
@@ -404,6 +507,42 @@ static void copies_fan_fini(struct fan *f)
 {
 	copy_votes_fini(&request_of(f)->votes);
 	view_unref(request_of(f)->view);
+}
+
+/* False: some copy is more than a pool, or is there twice. */
+static bool list_pools(const struct tree_route *t, struct heal_route *route_out)
+{
+	const struct copy_plan *plan = plan_of(t);
+	*route_out = (struct heal_route){ .route = t, .count = plan->copy_count };
+	if (plan->copy_count < 2 || plan->copy_count > HEAL_RACKS_MAX) return false;
+	for (uint32_t i = 0; i < plan->copy_count; i++) {
+		route_out->pools[i] = plan->copies[i].route;
+		if (tree_of(route_out->pools[i])) return false;
+		for (uint32_t k = 0; k < i; k++)
+			if (route_out->pools[k] == route_out->pools[i]) return false;
+	}
+	return true;
+}
+
+void copies_list_routes(const struct route *entry, struct scratch *routes)
+{
+	const struct tree_route *t = entry ? tree_of(entry) : NULL;
+	struct heal_route route;
+	if (!t || !tree_is_redis(t)) return;
+	if (t->type != &copies_handle)
+		for (uint32_t i = 0; i < t->count; i++) copies_list_routes(t->to[i], routes);
+	else if (list_pools(t, &route)) scratch_put(routes, &route, sizeof(route));
+}
+
+const struct tree_route *copies_quorum_of_writes(const struct route *entry,
+						 const struct snapshot_view *view)
+{
+	if (!entry || entry->pool->codec->protocol != PROTOCOL_REDIS) return NULL;
+	const struct ask ask = { .info = &resp_command_at(RESP_SET)->op,
+				 .key = SLICE("k"),
+				 .view = view };
+	const struct tree_route *t = tree_of(tree_descend(entry, &ask));
+	return t && t->type == &copies_handle && plan_of(t)->compares ? t : NULL;
 }
 
 const struct handle_type copies_handle = {

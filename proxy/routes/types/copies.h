@@ -12,4 +12,10 @@
 /* For each route for which route_has_copies() is true, in place of its type's own. */
 extern const struct handle_type copies_handle;
 
+/* Append a struct heal_route for each such route from `entry` on that can be healed. */
+void copies_list_routes(const struct route *entry, struct scratch *routes);
+/* The route that the writes from `entry` take, if they need a quorum there; else NULL. */
+const struct tree_route *copies_quorum_of_writes(const struct route *entry,
+						 const struct snapshot_view *view);
+
 #endif

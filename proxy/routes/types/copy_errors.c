@@ -148,7 +148,7 @@ void copy_errors_count_missed(const struct fan *f, const struct copy_votes *v,
 		put_cause(f, v, i, view, &cause);
 		log_warn("a copy has missed a write (%" PRIu64
 			 " so far), and may differ until it is "
-			 "repaired: %.*s",
+			 "healed or repaired: %.*s",
 			 stats_pool_sum(stats, POOL_missed_writes), (int)cause.n, cause.p);
 		scratch_fini(&cause);
 	}

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/routes/heal/heal_request.h"
 #include "proxy/routes/tree_trace.h"
 #include "proxy/routes/types/host.h"
 #include "proxy/routes/types/lifetime.h"
@@ -28,6 +29,7 @@ struct failover_state {
 struct failover_request {
 	uint32_t next; /* place in the order of the child to ask next */
 	uint32_t errors;
+	uint32_t passed; /* 1 + the first child that was left out as it lacks the key; or 0 */
 	uint16_t *order; /* [order_count]: of the children; NULL: as written */
 	uint32_t order_count;
 };
@@ -195,6 +197,15 @@ static void note_other_way(struct fan *f)
 			   options_of(f->by)->errors[route_kind_of(f->by, f->info)] != 0;
 }
 
+static bool passes_lacking(struct fan *f, uint32_t child)
+{
+	if (!f->core->heal.is_wary || options_of(f->by)->policy.order != ORDER_AS_WRITTEN ||
+	    !heal_passes_child(f, child))
+		return false;
+	if (request_of(f)->passed == 0) request_of(f)->passed = child + 1;
+	return true;
+}
+
 /* Ask the child at the next place, or the first behind it whose server is up, or the last. */
 static void ask_next(struct fan *f)
 {
@@ -209,6 +220,11 @@ static void ask_next(struct fan *f)
 		note_result(f, child, true);
 		tree_count_passed(t->to[child], &ask, f->parent);
 		child = child_at(f, request_of(f)->next++);
+	}
+	if (passes_lacking(f, child)) {
+		if (was_at_first && request_of(f)->next > 1) count(f, POOL_failovers);
+		ask_next(f);
+		return;
 	}
 	f->is_extra = request_of(f)->next > 1;
 	if (tree_is_redis(t)) note_other_way(f);
@@ -256,6 +272,12 @@ static void on_answer(struct fan *f, const struct answer *a)
 	/* A delete that is kept for a dead server goes to the next child, too. */
 	if (a->is_kept ? may_go_on(f, ROUTE_ERROR_TKO) : failed && may_go_on(f, e)) {
 		ask_next(f);
+		return;
+	}
+	if (failed && request_of(f)->passed != 0) {
+		const uint32_t child = request_of(f)->passed - 1;
+		request_of(f)->passed = 0;
+		ask_child(f, child, FAN_AWAITED);
 		return;
 	}
 	if (failed && request_of(f)->next > 1) count(f, POOL_failovers_failed);
@@ -379,6 +401,10 @@ static void failover_send_leg(const struct tree_route *t, struct request *req, u
 {
 	struct fan *f = fan_new(t, req);
 	failover_begin_at(f, child);
+	if (passes_lacking(f, child)) {
+		ask_next(f);
+		return;
+	}
 	if (tree_is_redis(t)) note_other_way(f);
 	fan_ask_leg(f, child, to, f->head);
 }

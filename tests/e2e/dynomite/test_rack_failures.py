@@ -83,7 +83,7 @@ def wait_in(cluster, nodes, key, value):
 
 def key_count(cluster, node):
     if cluster.protocol == "redis":
-        return decode(node.store.call("DBSIZE"))
+        return sum(b"twinring:" not in key for key in decode(node.store.call("KEYS", "*")))
     return int(node.store.stats()["curr_items"])
 
 

@@ -91,7 +91,7 @@ def test_pools_that_share_out_keys_are_not_taken_for_copies(world):
 class Fleet:
     """The racks in a tree, with one agent, and a proxy in each of `places`."""
 
-    def __init__(self, world, plane, racks, level, places):
+    def __init__(self, world, plane, racks, level, places, **settings):
         self.plane, self.source = plane, ("--source", plane.source)
         mode = "storage" if racks.protocol == "redis" else "cache"
         for name, pool in racks.pools().items():
@@ -99,7 +99,7 @@ class Fleet:
         plane.put("routes", {"main": racks.route(level)})
         agent = plane.agent(nanny=True)
         self.proxies = [plane.proxy(agent, ["main"], leads_to="route", threads=1,
-                                    proxy_options={"site": site, "rack": rack})
+                                    proxy_options={"site": site, "rack": rack, **settings})
                         for site, rack in places]
         for name in racks.stores:
             plane.wait_status("ok", name, 30)
@@ -117,7 +117,7 @@ class Fleet:
 
 def test_agents_find_a_dead_node_and_a_repair_fills_it(world, plane):
     racks = Racks(world, {("east", "a"): 1, ("east", "b"): 2, ("west", "a"): 1})
-    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "b")])
+    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "b")], heal=False)
     values = [bulk(key) for key in KEYS]
 
     def reads():
@@ -205,3 +205,35 @@ def test_memcached_racks_in_the_tree(world, plane):
     racks.stores["east-a"][0].flush()
     with fleet.proxies[0].raw() as c:
         assert [c.mc_get(key) for key in KEYS] == KEYS
+
+
+def test_status_shows_what_a_rack_lacks_until_it_is_healed(world, plane):
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1})
+    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "a")])
+    behind = racks.stores["east-b"][0]
+    assert behind.call("ACL", "SETUSER", "default", "-set", "-restore") == OK
+    with fleet.proxies[0].raw() as c:
+        assert set(c.resp_all([("SET", key, key) for key in KEYS])) == {OK}
+    wait_for(lambda: fleet.rack_line("east-b") == "1 of 1 in use; lacks 100 keys", 60, "the status")
+    assert "lacks writes of 100 keys" in fleet.ctl("status").stdout
+    behind.call("ACL", "SETUSER", "default", "+set", "+restore")
+    wait_for(lambda: fleet.rack_line("east-b") == "1 of 1 in use", 60, "the rack to be whole")
+    assert all(racks.stored(key) == [key] * 2 for key in KEYS)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("changed", ["east-a", "east-b"])
+def test_a_rack_heals_after_a_ring_has_changed(world, plane, changed):
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1})
+    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "a")])
+    behind, new = racks.stores["east-b"][0], world.redis()[0]
+    behind.call("ACL", "SETUSER", "default", "-append", "-restore")
+    with fleet.proxies[0].raw() as c:
+        c.resp_all([("APPEND", key, key) for key in KEYS])
+    wait_for(lambda: "lacks 100 keys" in fleet.rack_line("east-b"), 60, "the notes")
+    if changed == "east-b":
+        behind.call("ACL", "SETUSER", "default", "+@all")
+    fleet.ctl("expand", changed, new.text, "n1", "--wait")
+    behind.call("ACL", "SETUSER", "default", "+@all")
+    wait_for(lambda: "lacks" not in fleet.rack_line("east-b"), 60, "the rack to be whole")
+    assert ctl_json(*fleet.source, "copies", "compare", "--check", *QUICK)["keys"] == len(KEYS)

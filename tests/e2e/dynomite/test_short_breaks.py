@@ -63,10 +63,10 @@ def test_writes_wait_for_a_connection_that_is_slow_to_open(world):
     cluster = Cluster(world, [1, 1], timeout_ms=300, argv=LONG, options={"preconnect": False},
                       start=False)
     own, late = cluster.nodes
-    own.start()
     with socket.create_server(("127.0.0.1", late.peer_port), backlog=0) as full, \
-            socket.create_connection(full.getsockname()), own.raw() as c:
-        c.resp("SET", "k", "v")
+            socket.create_connection(full.getsockname()):
+        own.start()
+        world.add(own.raw()).resp("SET", "k", "v")
         wait_for(lambda: own.proxy.metric("twinring_server_connect_err_total") >= 3, 20,
                  "three tries")
         assert own.count("missed_writes", pool=late.pool) == 0

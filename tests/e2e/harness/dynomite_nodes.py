@@ -72,7 +72,7 @@ class Node(Proxy):
 
 def make_nodes(world, places, protocol="redis", **keys):
     """A node for each (site, rack, token), with a running store. They know each other, but do not
-    run yet. No node connects before its first request, so none finds another one missing."""
+    run yet. With memcached no node connects before its first request."""
     stores = world.servers(protocol, len(places))
     keys = {"data_store": int(protocol == "memcached"), "preconnect": False, **keys}
     nodes = [Node(world, store, *place, **keys) for store, place in zip(stores, places)]
@@ -82,4 +82,7 @@ def make_nodes(world, places, protocol="redis", **keys):
 
 
 def start_nodes(world, places, protocol="redis", **keys):
-    return [node.launch() for node in make_nodes(world, places, protocol, **keys)]
+    nodes = [node.launch() for node in make_nodes(world, places, protocol, **keys)]
+    for node in nodes if protocol == "redis" else []:  # healing asks nodes that do not run yet
+        env.wait_for(lambda n=node: n.metric("twinring_server_tko_workers") == 0, 20, "the links")
+    return nodes

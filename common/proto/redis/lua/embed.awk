@@ -30,6 +30,7 @@ BEGIN {
 	print "/* Made by common/proto/redis/lua/embed.awk. */"
 	print "#include \"common/proto/redis/lua/scripts.h\"\n"
 	print "#include \"common/model/pool/replication.h\""
+	print "#include \"common/proto/redis/redis_heal.h\""
 	print "#include \"common/proto/redis/redis_pieces.h\""
 	print "#include \"common/proto/redis/redis_tags.h\"\n"
 	print "#define TEXT_OF(number) #number"

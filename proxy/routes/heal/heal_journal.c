@@ -1,0 +1,230 @@
+#include "proxy/routes/heal/heal_journal.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/disk.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+
+#define MAGIC "twinring-writes 1"
+
+enum { SLOTS_MAX = 262144, SLOTS_STEP = 512, FILE_BYTES = SLOTS_MAX * JOURNAL_SLOT_BYTES };
+
+_Static_assert(sizeof(struct journal_entry) == JOURNAL_SLOT_BYTES, "an entry fills its slot");
+
+/* In slot 0. */
+struct journal_header {
+	char magic[24];
+	char boot[40];
+	uint64_t wall_ahead_us; /* of clock_now_us() */
+};
+
+struct heal_journal {
+	struct journal_entry *slots;
+	uint32_t free, count, used;
+	uint32_t retired[2]; /* the newer list, and the older one */
+	int fd;
+	char *folder, *prefix, *path;
+};
+
+static void read_boot(char boot_out[40])
+{
+	memset(boot_out, 0, 40);
+	disk_read_proc("/proc/sys/kernel/random/boot_id", boot_out, 40);
+}
+
+/* The disk has room for the new slots: a write to a hole would kill us if it were full. */
+static __attribute__((noinline)) bool grow(struct heal_journal *j)
+{
+	const uint32_t first = j->count;
+	if (first == SLOTS_MAX || posix_fallocate(j->fd, (off_t)first * JOURNAL_SLOT_BYTES,
+						  (off_t)SLOTS_STEP * JOURNAL_SLOT_BYTES) != 0)
+		return false;
+	j->count += SLOTS_STEP;
+	for (uint32_t i = j->count - 1; i >= first && i > 0; i--) {
+		j->slots[i].next = j->free;
+		j->free = i;
+	}
+	return true;
+}
+
+struct heal_journal *journal_open(const char *folder, uint64_t racks, const char *worker)
+{
+	struct heal_journal *j = xcalloc(1, sizeof(*j));
+	j->folder = xstrdup(folder);
+	j->prefix = xasprintf("writes-%016" PRIx64 "-", racks);
+	j->path = xasprintf("%s/%s%s", folder, j->prefix, worker);
+	mkdir(folder, 0700);
+	j->fd = open(j->path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	void *map = j->fd >= 0 && flock(j->fd, LOCK_EX) == 0
+			? mmap(NULL, FILE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, j->fd, 0)
+			: MAP_FAILED;
+	j->slots = map != MAP_FAILED ? map : NULL;
+	if (j->slots == NULL || !grow(j)) {
+		log_warn("healing: %s: %s; a crash of this proxy may leave copies different",
+			 j->path, j->slots == NULL ? strerror(errno) : "no room on the disk");
+		journal_close(j);
+		return NULL;
+	}
+	struct journal_header *header = map;
+	read_boot(header->boot);
+	header->wall_ahead_us = clock_wall_us() - clock_now_us();
+	strcpy(header->magic, MAGIC);
+	return j;
+}
+
+void journal_close(struct heal_journal *j)
+{
+	if (j == NULL) return;
+	if (j->slots != NULL) munmap(j->slots, FILE_BYTES);
+	if (j->fd >= 0 && j->used == 0) unlink(j->path);
+	if (j->fd >= 0) close(j->fd);
+	free(j->folder);
+	free(j->prefix);
+	free(j->path);
+	free(j);
+}
+
+/* --- entries --------------------------------------------------------------------------------- */
+
+/* Takes as much of the key as fits. */
+static inline struct journal_entry *take_slot(struct heal_journal *j, struct slice *key)
+{
+	if (j->free == 0 && !grow(j)) return NULL;
+	struct journal_entry *e = &j->slots[j->free];
+	const size_t n = key->n < sizeof(e->key) ? key->n : sizeof(e->key);
+	j->free = e->next;
+	e->more = 0;
+	e->key_bytes = (uint8_t)n;
+	e->ends_key = n == key->n;
+	if (n > 0) copy_short(e->key, key->p, n);
+	*key = (struct slice){ key->p + n, key->n - n };
+	return e;
+}
+
+/* `next` of the first slot names its last one meanwhile. */
+void journal_add_key(struct heal_journal *j, struct journal_entry *e, struct slice key)
+{
+	struct journal_entry *slot;
+	do {
+		if ((slot = take_slot(j, &key)) == NULL) return;
+		(e->more != 0 ? &j->slots[e->next] : e)->more = (uint32_t)(slot - j->slots);
+		e->next = (uint32_t)(slot - j->slots);
+	} while (!slot->ends_key);
+}
+
+struct journal_entry *journal_add(struct heal_journal *j, struct slice key)
+{
+	struct journal_entry *e = take_slot(j, &key);
+	if (e == NULL) return NULL;
+	j->used++;
+	if (!e->ends_key) journal_add_key(j, e, key);
+	return e;
+}
+
+void journal_remove(struct heal_journal *j, struct journal_entry *e)
+{
+	e->asked = 0;
+	j->used--;
+	for (uint32_t i = (uint32_t)(e - j->slots); i != 0; i = j->slots[i].more) {
+		j->slots[i].next = j->free;
+		j->free = i;
+	}
+}
+
+void journal_retire(struct heal_journal *j, struct journal_entry *e)
+{
+	e->next = j->retired[0];
+	j->retired[0] = (uint32_t)(e - j->slots);
+}
+
+void journal_sweep(struct heal_journal *j)
+{
+	while (j->retired[1] != 0) {
+		struct journal_entry *e = &j->slots[j->retired[1]];
+		j->retired[1] = e->next;
+		journal_remove(j, e);
+	}
+	j->retired[1] = j->retired[0];
+	j->retired[0] = 0;
+}
+
+/* --- the journals of others ------------------------------------------------------------------ */
+
+void journal_read(struct slice file, journal_key_fn *fn, void *ctx)
+{
+	const size_t count = file.n / JOURNAL_SLOT_BYTES;
+	size_t steps = count; /* a slot belongs to one entry, unless the file is damaged */
+	struct journal_header header;
+	struct scratch key = { 0 };
+	if (count == 0) return;
+	memcpy(&header, file.p, sizeof(header));
+	for (size_t first = 1; first < count; first++) {
+		struct journal_entry e, slot;
+		memcpy(&e, file.p + first * JOURNAL_SLOT_BYTES, sizeof(e));
+		scratch_clear(&key);
+		for (size_t i = first; e.asked != 0 && i != 0 && i < count && steps > 0;
+		     i = slot.more, steps--) {
+			memcpy(&slot, file.p + i * JOURNAL_SLOT_BYTES, sizeof(slot));
+			if (slot.key_bytes > sizeof(slot.key)) break;
+			scratch_put(&key, slot.key, slot.key_bytes);
+			if (!slot.ends_key) continue;
+			fn(ctx, &e, (e.start_us + header.wall_ahead_us) / 1000,
+			   key.n > 0 ? scratch_slice(&key) : SLICE(""));
+			scratch_clear(&key);
+		}
+	}
+	scratch_fini(&key);
+}
+
+/* The file, locked; -1: its worker lives, or it is none of ours. */
+static int open_orphan(const struct heal_journal *j, int folder, const char *name,
+		       struct journal_header *header_out)
+{
+	struct stat about;
+	if (strncmp(name, j->prefix, strlen(j->prefix)) != 0) return -1;
+	const int fd = openat(folder, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	if (fd < 0) return -1;
+	if (flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &about) == 0 && about.st_nlink > 0 &&
+	    about.st_uid == geteuid() &&
+	    pread(fd, header_out, sizeof(*header_out), 0) == sizeof(*header_out) &&
+	    memcmp(header_out->magic, MAGIC, sizeof(MAGIC)) == 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+bool journal_read_orphans(const struct heal_journal *j, enum journal_after after,
+			  journal_key_fn *fn, void *ctx)
+{
+	DIR *folder = opendir(j->folder);
+	struct journal_header header;
+	char boot[40];
+	bool has_any = false;
+	if (folder == NULL) return false;
+	for (const struct dirent *e; (e = readdir(folder)) != NULL;) {
+		const int fd = open_orphan(j, dirfd(folder), e->d_name, &header);
+		struct scratch file = { 0 };
+		if (fd < 0) continue;
+		has_any = true;
+		read_boot(boot);
+		if (memcmp(boot, header.boot, sizeof(boot)) == 0 &&
+		    disk_read_fd(fd, FILE_BYTES + 1, &file))
+			journal_read(scratch_slice(&file), fn, ctx);
+		if (after == JOURNAL_DELETE) unlinkat(dirfd(folder), e->d_name, 0);
+		scratch_fini(&file);
+		close(fd);
+	}
+	closedir(folder);
+	return has_any;
+}

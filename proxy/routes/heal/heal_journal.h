@@ -1,0 +1,58 @@
+/* heal_journal.h - the keys of the writes under way, in a file that outlives a crash of the proxy.
+ *
+ * The file is mapped, so a write costs no system call. Its worker locks it. Whoever finds a journal
+ * of the same racks without a lock makes notes of its entries. A journal from before the host's
+ * last start may be out of date, and is not used.
+ *
+ * Threads:   the worker's own.
+ * Ownership: healer.journal. The file is deleted with it, unless it still has entries.
+ * Errors:    without a file, or with a full one, writes get no entry.
+ */
+#ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_JOURNAL_H
+#define TWINRING_PROXY_ROUTES_HEAL_HEAL_JOURNAL_H
+
+#include "common/base/list.h"
+
+enum { JOURNAL_SLOT_BYTES = 128 };
+
+/* A slot of the file. A long key goes on in the slot `more`, and so does the next key. */
+struct journal_entry {
+	uint64_t start_us;
+	uint32_t more;	    /* 0: none */
+	uint32_t next;	    /* in a list of free or retired entries */
+	uint32_t asked;	    /* racks; not 0 only in the first slot of a write under way */
+	uint32_t confirmed; /* racks */
+	uint8_t first_rack;
+	uint8_t is_acknowledged; /* no bool: the file may be damaged */
+	uint8_t ends_key;
+	uint8_t key_bytes;
+	char key[JOURNAL_SLOT_BYTES - 28];
+};
+
+struct heal_journal;
+
+/* `racks`: a number that only proxies of the same racks have. NULL: the log says why. */
+struct heal_journal *journal_open(const char *folder, uint64_t racks, const char *worker);
+void journal_close(struct heal_journal *j);
+
+/* An entry with this key, and with `asked` 0. NULL: the file is full. */
+struct journal_entry *journal_add(struct heal_journal *j, struct slice key);
+void journal_add_key(struct heal_journal *j, struct journal_entry *e, struct slice key);
+void journal_remove(struct heal_journal *j, struct journal_entry *e);
+/* Its notes are on their way: remove it after two more calls of journal_sweep(). */
+void journal_retire(struct heal_journal *j, struct journal_entry *e);
+void journal_sweep(struct heal_journal *j);
+
+/* `wall_ms`: when the write began. */
+typedef void journal_key_fn(void *ctx, const struct journal_entry *e, uint64_t wall_ms,
+			    struct slice key);
+
+/* Call `fn` for each key in the bytes of a journal. They may be damaged. */
+void journal_read(struct slice file, journal_key_fn *fn, void *ctx);
+enum journal_after { JOURNAL_KEEP, JOURNAL_DELETE };
+
+/* The same for all journals that dead proxies have left beside `j`. False: there is none. */
+bool journal_read_orphans(const struct heal_journal *j, enum journal_after after,
+			  journal_key_fn *fn, void *ctx);
+
+#endif

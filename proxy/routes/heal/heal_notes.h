@@ -1,0 +1,24 @@
+/* heal_notes.h - bring notes to the stores, many in one request.
+ *
+ * Threads:   the worker's own.
+ * Ownership: notes wait in their server until it has stored them.
+ * Errors:    a failed request is repeated at each tick. Notes beyond a limit are dropped, and the
+ *            server that lacks the key is compared as after a restart.
+ */
+#ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_NOTES_H
+#define TWINRING_PROXY_ROUTES_HEAL_HEAL_NOTES_H
+
+#include "proxy/routes/heal/healer.h"
+
+void notes_init(struct healer *h);
+/* Note in each of the racks `holders` that the racks `lacking` lack a write of the key. */
+void notes_add(struct healer *h, uint32_t holders, uint32_t lacking, uint64_t stamp,
+	       struct slice key);
+/* Send what waits. */
+void notes_flush(struct healer *h);
+/* True while notes wait for a server that answers. */
+bool notes_are_under_way(const struct healer *h);
+/* The server has left its pool. */
+void notes_drop(struct heal_server *s);
+
+#endif

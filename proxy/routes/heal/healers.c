@@ -1,0 +1,291 @@
+#include "proxy/routes/heal/healers.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "proxy/routes/heal/heal_batch.h"
+#include "proxy/routes/heal/heal_crash.h"
+#include "proxy/routes/heal/heal_journal.h"
+#include "proxy/routes/heal/heal_lacks.h"
+#include "proxy/routes/heal/heal_notes.h"
+#include "proxy/routes/heal/heal_poll.h"
+#include "proxy/routes/heal/heal_walk.h"
+
+enum { CRASH_LOOK_TICKS = 10 };
+
+/* --- the clock ------------------------------------------------------------------------------- */
+
+static void free_left_servers(struct healer *h)
+{
+	for (struct heal_server **at = &h->servers, *s; (s = *at) != NULL;) {
+		if (s->dest != NULL || s->users > 0) {
+			at = &s->next;
+			continue;
+		}
+		*at = s->next;
+		notes_drop(s);
+		free(s->name);
+		free(s);
+	}
+}
+
+static void healer_on_tick(struct healer *h)
+{
+	lacks_on_tick(h);
+	polls_on_tick(h);
+	notes_flush(h);
+	walks_on_tick(h);
+	batches_on_tick(h);
+	if (h->journal != NULL) journal_sweep(h->journal);
+	if (h->core->index == 0 && h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
+	h->ticks++;
+}
+
+static void on_tick(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct core *core = owner;
+	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) {
+		if (h->is_in_use) healer_on_tick(h);
+		free_left_servers(h);
+	}
+	lacks_update_wary(core);
+	io_timer_set(&core->heal.tick, HEAL_TICK_US);
+}
+
+/* --- which racks belong together ------------------------------------------------------------- */
+
+static const char *name_of(const struct route *pool)
+{
+	return pool->pool->spec->name;
+}
+
+static uint32_t count_shared(const struct heal_route *a, const struct heal_route *b)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < a->count; i++)
+		for (uint32_t k = 0; k < b->count; k++) count += a->pools[i] == b->pools[k];
+	return count;
+}
+
+/* Does it have all pools of each route with which it shares one? Else a pool holds copies of
+ * different sets of keys, and a note would not say of which. */
+static bool is_widest(const struct heal_route *r, const struct core_heal *heal)
+{
+	for (const struct heal_route *o = heal->routes; o < heal->routes + heal->route_count; o++)
+		if (count_shared(r, o) != 0 && count_shared(r, o) != o->count) return false;
+	return true;
+}
+
+/* h->rack_count: it has no such rack. */
+static uint32_t rack_named(const struct healer *h, const char *name)
+{
+	uint32_t rack = 0;
+	while (rack < h->rack_count && strcmp(h->racks[rack].name, name) != 0) rack++;
+	return rack;
+}
+
+static bool has_racks_of(const struct healer *h, const struct heal_route *r)
+{
+	for (uint32_t i = 0; i < r->count; i++)
+		if (rack_named(h, name_of(r->pools[i])) == h->rack_count) return false;
+	return true;
+}
+
+static int compare_racks(const void *a, const void *b)
+{
+	return strcmp(((const struct heal_rack *)a)->name, ((const struct heal_rack *)b)->name);
+}
+
+static struct healer *healer_of(struct core *core, const struct heal_route *r)
+{
+	struct healer *h = core->heal.healers;
+	uint64_t id;
+	while (h != NULL && (h->rack_count != r->count || !has_racks_of(h, r))) h = h->next;
+	if (h != NULL) return h;
+	h = xcalloc(1, sizeof(*h));
+	h->core = core;
+	h->next = core->heal.healers;
+	core->heal.healers = h;
+	h->rack_count = r->count;
+	for (uint32_t i = 0; i < r->count; i++) {
+		h->racks[i].name = xstrdup(name_of(r->pools[i]));
+		h->all |= rack_bit(i);
+	}
+	qsort(h->racks, h->rack_count, sizeof(h->racks[0]), compare_racks);
+	random_bytes(&id, sizeof(id));
+	snprintf(h->worker, sizeof(h->worker), "%016" PRIx64, id);
+	notes_init(h);
+	return h;
+}
+
+/* A server keeps its state under its name, so another store in its place counts as a restart. */
+static struct heal_server *server_of(struct healer *h, uint32_t rack, struct dest *d,
+				     const char *name)
+{
+	struct heal_server *s = h->servers;
+	while (s != NULL && (s->rack != rack || strcmp(s->name, name) != 0)) s = s->next;
+	if (s == NULL) {
+		s = xcalloc(1, sizeof(*s));
+		*s = (struct heal_server){ .next = h->servers,
+					   .healer = h,
+					   .name = xstrdup(name),
+					   .rack = rack,
+					   .breaks = d->breaks };
+		h->servers = s;
+	}
+	s->dest = d;
+	return s;
+}
+
+static void take_racks(struct healer *h, const struct heal_route *r)
+{
+	h->is_in_use = h->is_whole = true;
+	h->own = rack_named(h, name_of(r->pools[0]));
+	for (uint32_t i = 0; i < r->count; i++) {
+		const struct server_pool *pool = r->pools[i]->pool;
+		const uint32_t index = rack_named(h, pool->spec->name);
+		struct heal_rack *rack = &h->racks[index];
+		rack->root = r->pools[i];
+		rack->servers = xreallocarray(rack->servers, pool->spec->server_count + 1,
+					      sizeof(struct heal_server *));
+		for (uint32_t k = 0; k < pool->spec->server_count; k++)
+			rack->servers[k] =
+			    server_of(h, index, h->core->view->dests[pool->dest_base + k],
+				      pool->servers[k].spec->ring_name);
+		h->is_whole &=
+		    pool->spec->rack != NULL || pool->spec->distribution == RING_DYNOMITE;
+	}
+}
+
+/* Clusters may share a folder, and the names of their racks. */
+static uint64_t identity_of(const struct healer *h)
+{
+	struct scratch text = { 0 };
+	RACKS_FOREACH (rack, h->all) {
+		const struct server_pool *pool = h->racks[rack].root->pool;
+		scratch_printf(&text, "%s %s\n", pool->spec->name, pool->cluster);
+		if (pool->cluster[0] == '\0' && rack != h->own && pool->spec->server_count > 0)
+			scratch_printf(&text, "%s %u\n", pool->spec->servers[0].endpoint.host,
+				       (unsigned)pool->spec->servers[0].endpoint.port);
+	}
+	const uint64_t digest = key_table_digest(scratch_slice(&text));
+	scratch_fini(&text);
+	return digest;
+}
+
+/* Requests of older views still use theirs, so equal ones are shared and all are kept. */
+static const struct heal_copies *copies_of(struct healer *h, const struct heal_route *r)
+{
+	struct heal_copies wanted = { .next = h->plans, .healer = h, .count = r->count };
+	for (uint32_t i = 0; i < r->count; i++) {
+		wanted.racks[i] = (uint8_t)rack_named(h, name_of(r->pools[i]));
+		wanted.set |= rack_bit(wanted.racks[i]);
+	}
+	for (const struct heal_copies *c = h->plans; c != NULL; c = c->next)
+		if (c->count == r->count && memcmp(c->racks, wanted.racks, r->count) == 0) return c;
+	h->plans = xmalloc(sizeof(wanted));
+	*h->plans = wanted;
+	return h->plans;
+}
+
+static void leave_view(struct core *core)
+{
+	free(core->heal.routes);
+	core->heal.routes = NULL;
+	core->heal.route_count = 0;
+	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) {
+		h->was_in_use = h->is_in_use;
+		h->is_in_use = h->has_quorum_writes = false;
+		h->era++;
+		for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->dest = NULL;
+	}
+}
+
+/* The gauges of racks that are no longer healed would keep their last value. */
+static void reset_gauges(const struct core *core)
+{
+	for (uint32_t i = 0; core->index == 0 && i < core->view->pool_count; i++) {
+		const struct server_pool *pool = core->view->pools[i];
+		const struct healer *h = core->heal.healers;
+		while (h != NULL &&
+		       (!h->is_in_use || rack_named(h, pool->spec->name) == h->rack_count))
+			h = h->next;
+		if (h != NULL) continue;
+		metric_set(&pool->stats->slots[0].m[POOL_lacking_keys], 0);
+		metric_set(&pool->stats->slots[0].m[POOL_uncompared_servers], 0);
+	}
+}
+
+void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, const char *folder)
+{
+	const bool had_healers = core->heal.healers != NULL;
+	leave_view(core);
+	core->heal.routes = routes;
+	core->heal.route_count = count;
+	for (const struct heal_route *r = routes; r < routes + count; r++) {
+		if (!is_widest(r, &core->heal)) continue;
+		struct healer *h = healer_of(core, r);
+		if (h->is_in_use) continue;
+		take_racks(h, r);
+		for (struct heal_route *part = routes; part < routes + count; part++) {
+			if (!has_racks_of(h, part)) continue;
+			part->copies = copies_of(h, part);
+			h->has_quorum_writes |= part->is_quorum_write;
+		}
+		if (h->was_in_use) continue;
+		h->ticks = 0;
+		h->is_informed = false;
+		if (folder != NULL && h->journal == NULL)
+			h->journal = journal_open(folder, identity_of(h), h->worker);
+		healer_on_tick(h);
+	}
+	if (core->heal.healers == NULL) return;
+	reset_gauges(core);
+	lacks_update_wary(core);
+	if (had_healers) return;
+	io_timer_init(&core->heal.tick, &core->loop, on_tick, core);
+	io_timer_set(&core->heal.tick, HEAL_TICK_US);
+}
+
+/* --- the end --------------------------------------------------------------------------------- */
+
+bool heal_has_notes(const struct core *core)
+{
+	for (const struct healer *h = core->heal.healers; h != NULL; h = h->next)
+		if (h->is_in_use && notes_are_under_way(h)) return true;
+	return false;
+}
+
+void heal_stop(struct core *core)
+{
+	if (core->heal.healers != NULL) io_timer_stop(&core->heal.tick);
+	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) {
+		/* The next process need not repeat notes that are stored. */
+		for (int i = 0; i < 2 && h->journal != NULL && h->note_bytes == 0; i++)
+			journal_sweep(h->journal);
+	}
+	leave_view(core);
+}
+
+static void healer_free(struct healer *h)
+{
+	io_timer_stop(&h->note_timer);
+	batches_free(h);
+	journal_close(h->journal);
+	key_table_fini(&h->lacks);
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->users = 0;
+	free_left_servers(h);
+	for (struct heal_copies *c; (c = h->plans) != NULL; free(c)) h->plans = c->next;
+	for (uint32_t i = 0; i < h->rack_count; i++) {
+		free(h->racks[i].name);
+		free(h->racks[i].servers);
+	}
+	free(h);
+}
+
+void heal_free(struct core *core)
+{
+	for (struct healer *h; (h = core->heal.healers) != NULL; healer_free(h))
+		core->heal.healers = h->next;
+}

@@ -1,0 +1,39 @@
+/* healers.h - the healers of a worker: which racks they have, and their clock.
+ *
+ * Threads:   the worker's own.
+ * Ownership: all is in core.heal.
+ * Errors:    routes that cannot be healed are left alone.
+ */
+#ifndef TWINRING_PROXY_ROUTES_HEAL_HEALERS_H
+#define TWINRING_PROXY_ROUTES_HEAL_HEALERS_H
+
+#include "proxy/routes/heal/healer.h"
+
+/* A route of the newest view whose children are copies in Redis pools. */
+struct heal_route {
+	const void *route;
+	const struct route *pools[HEAL_RACKS_MAX];
+	uint32_t count;
+	bool is_quorum_write;		  /* a listener's writes take it, and need a quorum */
+	const struct heal_copies *copies; /* set by heal_adopt(); NULL: it is not healed */
+};
+
+/* For each new view. Takes `routes`. `folder`: for journals, or NULL. */
+void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, const char *folder);
+
+/* NULL: the route is not healed, or belongs to an older view. */
+static inline const struct heal_copies *heal_copies_of(const struct core *core, const void *route)
+{
+	for (uint32_t i = 0; i < core->heal.route_count; i++)
+		if (core->heal.routes[i].route == route) return core->heal.routes[i].copies;
+	return NULL;
+}
+
+/* True while notes are on their way to the stores. */
+bool heal_has_notes(const struct core *core);
+/* Before the connections close: nothing more is sent. */
+void heal_stop(struct core *core);
+/* After the last answer. */
+void heal_free(struct core *core);
+
+#endif

@@ -1,0 +1,25 @@
+#include "proxy/worker/healing.h"
+
+#include "proxy/routes/heal/healers.h"
+#include "proxy/routes/types/copies.h"
+
+void healing_adopt(struct worker *w)
+{
+	struct core *core = &w->core;
+	const struct snapshot *s = core->view->snapshot;
+	const struct route *store = snapshot_pool_route(s, s->dialect.store_pool);
+	struct scratch routes = { 0 };
+	for (uint32_t i = 0; s->limits.heal && i < s->entry_count; i++)
+		copies_list_routes(s->entries[i], &routes);
+	for (uint32_t i = 0; s->limits.heal && i < SIDE_ROUTE_MAX; i++)
+		copies_list_routes(s->side_entries[i], &routes);
+	struct heal_route *found = (struct heal_route *)routes.p;
+	const uint32_t count = (uint32_t)(routes.n / sizeof(*found));
+	for (uint32_t i = 0; i < s->entry_count; i++)
+		for (uint32_t k = 0; k < count; k++)
+			found[k].is_quorum_write |=
+			    found[k].route == copies_quorum_of_writes(s->entries[i], core->view);
+	core->heal.has_peers = store != NULL;
+	core->heal.own_store_fills = store != NULL && store->pool->spec->filling;
+	heal_adopt(core, found, count, w->shared->journal_folder);
+}

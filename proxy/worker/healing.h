@@ -1,0 +1,15 @@
+/* healing.h - tell routes/heal which racks the worker's newest view has.
+ *
+ * Threads:   the worker's own.
+ * Ownership: none.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_WORKER_HEALING_H
+#define TWINRING_PROXY_WORKER_HEALING_H
+
+#include "proxy/session/worker_state.h"
+
+/* For each new view, while the one before still exists. */
+void healing_adopt(struct worker *w);
+
+#endif
