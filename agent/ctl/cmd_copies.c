@@ -20,7 +20,6 @@ enum {
 	SETTLE_COMPARE_MS = 1000,
 	SETTLE_UNBOUNDED_MS = 5000, /* for a pool without a timeout */
 	PROGRESS_US = 1000000,
-	SAMPLE_ENOUGH = 20,
 	IDLE_PASSES_MAX = 3, /* in a row that leave keys different and mend none */
 };
 
@@ -44,7 +43,9 @@ static void tell_progress(void *ctx)
 	const struct sweep_tally *t = &j->tally;
 	if (j->pass == 0 || clock_now_us() - j->told_us < PROGRESS_US) return;
 	j->told_us = clock_now_us();
-	char *pass = j->plan.repairs ? xasprintf("pass %u: ", j->pass) : xstrdup("");
+	char *pass = j->plan.repairs || j->plan.names_only_undecided
+			 ? xasprintf("pass %u: ", j->pass)
+			 : xstrdup("");
 	char *repaired = j->plan.repairs
 			     ? xasprintf(", %llu repaired", (unsigned long long)t->repaired)
 			     : xstrdup("");
@@ -90,6 +91,9 @@ static void print_json(const struct copies_job *j, bool is_complete)
 	    (json_int_t)(t->differ - t->repaired), "changing", (json_int_t)t->changing, "complete",
 	    is_complete, "from", j->racks->items[0].name, "racks", racks, "examples", t->examples,
 	    "seconds", (double)(clock_now_us() - j->began_us) / 1e6);
+	if (j->plan.rule == REPAIR_BY_KEY) json_object_set_new(doc, "from", json_null());
+	if (j->plan.rule != REPAIR_FROM_FIRST)
+		json_object_set_new(doc, "undecided", json_integer((json_int_t)t->undecided));
 	if (j->plan.repairs) {
 		json_object_set_new(doc, "repaired", json_integer((json_int_t)j->repaired));
 		json_object_set_new(doc, "passes", json_integer(j->pass));
@@ -134,7 +138,14 @@ static void print_result(const struct copies_job *j, bool is_complete)
 	if (!j->plan.repairs && t->changing > 0)
 		out_line("%llu of the keys that differ changed while they were compared",
 			 (unsigned long long)t->changing);
-	if (j->plan.repairs)
+	if (t->undecided > 0)
+		out_line("%llu keys %s", (unsigned long long)t->undecided,
+			 j->plan.rule == REPAIR_BY_KEY
+			     ? "cannot be decided, and are left as they are"
+			     : "need --lose-keys");
+	if (j->plan.repairs && j->plan.rule == REPAIR_BY_KEY)
+		out_line("%llu keys repaired", (unsigned long long)j->repaired);
+	else if (j->plan.repairs)
 		out_line("%llu keys repaired from rack %s", (unsigned long long)j->repaired,
 			 j->racks->items[0].name);
 	out_line("%llu keys differ, of %llu", (unsigned long long)(t->differ - t->repaired),
@@ -324,7 +335,7 @@ static bool repair_passes(struct copies_job *j)
 {
 	for (unsigned idle = 0; idle < IDLE_PASSES_MAX;) {
 		if (!job_pass(j)) return false;
-		if (j->tally.differ == 0) break;
+		if (j->tally.differ == j->tally.undecided) break;
 		out_note("pass %u: %llu keys differed, %llu are repaired", j->pass,
 			 (unsigned long long)j->tally.differ,
 			 (unsigned long long)j->tally.repaired);
@@ -334,35 +345,91 @@ static bool repair_passes(struct copies_job *j)
 	return true;
 }
 
-static enum ctl_exit repair(struct copies_job *j, bool lose_keys)
+/* A pass that writes nothing, and says what a repair from the first rack would destroy. */
+static enum ctl_exit count_losses(struct copies_job *j, bool lose_keys)
 {
-	if (!sample_racks(j->racks, j->plan.ops)) return job_failed(j);
-	if (!lose_keys && !source_is_fit(j)) return CTL_REFUSED;
-	follow_begin();
-	enum ctl_exit e = fill_gate_close(j->ctl, &j->source, j->filled);
-	if (e != CTL_OK) return e;
-	const bool is_complete = repair_passes(j);
-	const bool is_equal = is_complete && j->tally.differ == 0;
-	if (is_equal) e = fill_gate_open(j->ctl, &j->source);
-	print_result(j, is_complete);
-	if (!is_complete) job_failed(j);
-	else if (!is_equal)
+	const struct sweep_plan plan = j->plan;
+	const json_t *example;
+	size_t i;
+	j->plan.repairs = false;
+	j->plan.names_only_undecided = true;
+	if (plan.settle_ms > SETTLE_COMPARE_MS) j->plan.settle_ms = SETTLE_COMPARE_MS;
+	const bool is_complete = job_pass(j);
+	j->plan = plan;
+	if (lose_keys) j->plan.rule = REPAIR_FROM_FIRST;
+	if (!is_complete) {
+		print_result(j, false);
+		return job_failed(j);
+	}
+	if (j->tally.undecided == 0) return CTL_OK;
+	json_array_foreach (j->tally.examples, i, example)
+		ctl_say("%s: %s", out_string(example, "key"), out_string(example, "why"));
+	ctl_say("a repair from rack %s changes or deletes %llu keys against a majority or a note",
+		j->racks->items[0].name, (unsigned long long)j->tally.undecided);
+	if (lose_keys) return CTL_OK;
+	ctl_say("no key was changed. Without --from each key is decided by itself; if this rack is "
+		"right all the same, add --lose-keys");
+	return CTL_REFUSED;
+}
+
+static void say_why_unequal(const struct copies_job *j)
+{
+	if (j->tally.differ > j->tally.undecided)
 		ctl_say("some keys cannot be repaired. If they do not come to rest, stop their "
 			"writers for a moment, and repair again");
-	if (!is_equal && json_array_size(j->filled) > 0)
+	else if (j->plan.rule == REPAIR_BY_KEY)
+		ctl_say(
+		    "write the keys that are left again, or name the rack that is right: --from "
+		    "RACK");
+	else ctl_say("the keys that are left need --lose-keys");
+}
+
+static enum ctl_exit note_unread(const struct copies_job *j, enum ctl_exit e)
+{
+	if (json_array_size(j->filled) > 0)
 		out_note(
 		    "note: the nodes that were being filled stay unread until a repair ends well");
-	return is_equal ? e : CTL_FAILED;
+	return e;
+}
+
+static enum ctl_exit repair(struct copies_job *j, bool lose_keys)
+{
+	const bool has_source = j->plan.rule != REPAIR_BY_KEY;
+	if (has_source && !lose_keys && !source_is_fit(j)) return CTL_REFUSED;
+	follow_begin();
+	enum ctl_exit e =
+	    fill_gate_close(j->ctl, &j->source, has_source, FILL_LARGE_SAMPLES, j->filled);
+	if (e == CTL_OK && has_source) e = count_losses(j, lose_keys);
+	if (e == CTL_OK && has_source)
+		e = fill_gate_close(j->ctl, &j->source, 1, FILL_SMALL_SAMPLES, j->filled);
+	if (e != CTL_OK) return note_unread(j, e);
+	const bool is_complete = repair_passes(j);
+	const bool is_equal = is_complete && j->tally.differ == 0;
+	if (is_equal) e = fill_gate_open(j->ctl, &j->source, has_source);
+	print_result(j, is_complete);
+	if (!is_complete) job_failed(j);
+	else if (!is_equal) say_why_unequal(j);
+	return is_equal ? e : note_unread(j, CTL_FAILED);
+}
+
+static bool choose_rule(struct copies_job *j, bool has_source)
+{
+	j->plan.rule = has_source ? REPAIR_SPARE_MAJORITY : REPAIR_BY_KEY;
+	return verdicts_prepare(j->racks) &&
+	       sample_racks(j->racks, j->plan.ops,
+			    has_source ? SAMPLE_WITH_FIRST : SAMPLE_ALL_PAIRS);
 }
 
 static enum ctl_exit repair_run(struct ctl *c, const struct args *a)
 {
 	struct copies_job j;
-	if (args_option(a, "from") == NULL) {
-		ctl_say("name the rack whose keys are right: --from RACK");
+	const bool has_source = args_option(a, "from") != NULL;
+	if (!has_source && lose_keys_given(a)) {
+		ctl_say("--lose-keys needs the rack whose keys are right: --from RACK");
 		return CTL_USAGE;
 	}
 	enum ctl_exit e = job_begin(&j, c, a, !c->dry_run);
+	if (e == CTL_OK && !choose_rule(&j, has_source)) e = job_failed(&j);
 	if (e == CTL_OK && !c->dry_run) {
 		e = repair(&j, lose_keys_given(a));
 	} else if (e == CTL_OK) {
@@ -407,15 +474,15 @@ const struct ctl_command cmd_copies_compare = {
 };
 
 static const struct ctl_option repair_options[] = {
-	{ "from", 0, "RACK", "the rack whose keys are right; required" },
-	{ "lose-keys", 0, NULL, "yes, also from a rack that lacks nearly all keys" },
+	{ "from", 0, "RACK", "the rack whose keys are right; default: decide key by key" },
+	{ "lose-keys", 0, NULL, "yes, also against a majority, or from a nearly empty rack" },
 	COPIES_OPTIONS,
 };
 
 const struct ctl_command cmd_copies_repair = {
 	.name = "copies repair",
 	.operands = "[FILE|ROUTE]",
-	.help = "make the other racks equal to one rack, or fill an empty node",
+	.help = "make the copies in the racks equal, or fill an empty node",
 	.more = "It copies and deletes keys until none differs. Clients may go on writing. A node\n"
 		"that lacks most of its keys is not read until it is filled. --dry-run only "
 		"compares.\n",

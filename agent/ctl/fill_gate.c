@@ -43,12 +43,14 @@ static bool node_set_filling(struct racks *r, const struct rack_node *n, bool is
 }
 
 static enum ctl_exit rack_close(struct ctl *c, struct racks_source *s, const struct rack *rack,
-				json_t *names_out)
+				enum fill_sample which, json_t *names_out)
 {
 	bool is_closed = rack->pool->filling;
 	for (const struct rack_node *n = rack->nodes; n < rack->nodes + rack->pool->server_count;
 	     n++) {
-		if (!node_needs_filling(n)) continue;
+		if (!node_needs_filling(n) ||
+		    (n->sampled < SAMPLE_ENOUGH) != (which == FILL_SMALL_SAMPLES))
+			continue;
 		if (!is_closed && s->config == NULL) {
 			const enum ctl_exit e = pool_set_filling(c, rack->pool->name, true);
 			if (e != CTL_OK) return e;
@@ -73,11 +75,12 @@ static enum ctl_exit rack_close(struct ctl *c, struct racks_source *s, const str
 	return CTL_OK;
 }
 
-enum ctl_exit fill_gate_close(struct ctl *c, struct racks_source *s, json_t *names_out)
+enum ctl_exit fill_gate_close(struct ctl *c, struct racks_source *s, uint32_t first,
+			      enum fill_sample which, json_t *names_out)
 {
 	enum ctl_exit e = CTL_OK;
-	for (uint32_t i = 1; i < s->racks.count && e == CTL_OK; i++)
-		e = rack_close(c, s, &s->racks.items[i], names_out);
+	for (uint32_t i = first; i < s->racks.count && e == CTL_OK; i++)
+		e = rack_close(c, s, &s->racks.items[i], which, names_out);
 	return e;
 }
 
@@ -102,10 +105,10 @@ static enum ctl_exit rack_open(struct ctl *c, struct racks_source *s, const stru
 					       : CTL_OK;
 }
 
-enum ctl_exit fill_gate_open(struct ctl *c, struct racks_source *s)
+enum ctl_exit fill_gate_open(struct ctl *c, struct racks_source *s, uint32_t first)
 {
 	enum ctl_exit e = CTL_OK;
-	for (uint32_t i = 1; i < s->racks.count && e == CTL_OK; i++)
+	for (uint32_t i = first; i < s->racks.count && e == CTL_OK; i++)
 		e = rack_open(c, s, &s->racks.items[i]);
 	return e;
 }

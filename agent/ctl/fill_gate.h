@@ -13,10 +13,15 @@
 
 #include "agent/ctl/racks_source.h"
 
-/* For the nodes that lack most of their keys (copies/sample.h), in all racks but the first. Appends
- * the names of those that are not read now to `names_out`. */
-enum ctl_exit fill_gate_close(struct ctl *c, struct racks_source *s, json_t *names_out);
-/* All racks but the first are complete. That includes nodes that an earlier repair has left. */
-enum ctl_exit fill_gate_open(struct ctl *c, struct racks_source *s);
+/* Which of the nodes that lack most of their keys. After a small sample such a node may be right.
+ */
+enum fill_sample { FILL_LARGE_SAMPLES, FILL_SMALL_SAMPLES };
+
+/* For the nodes that lack most of their keys (copies/sample.h), in the racks from `first` on.
+ * Appends the names of those that are not read now to `names_out`. */
+enum ctl_exit fill_gate_close(struct ctl *c, struct racks_source *s, uint32_t first,
+			      enum fill_sample which, json_t *names_out);
+/* The racks from `first` on are complete. That includes nodes that an earlier repair has left. */
+enum ctl_exit fill_gate_open(struct ctl *c, struct racks_source *s, uint32_t first);
 
 #endif

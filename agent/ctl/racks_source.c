@@ -11,6 +11,7 @@
 #include "common/import/dynomite/file.h"
 #include "common/import/load.h"
 #include "common/model/pool/label.h"
+#include "common/model/routes/rack_route.h"
 #include "common/model/routes/topology_routes.h"
 
 enum { CHECK_US = 100000 };
@@ -20,7 +21,8 @@ enum { CHECK_US = 100000 };
 struct rack_pools {
 	const struct pool_spec *items[RACKS_MAX + 1];
 	uint32_t count;
-	bool is_split; /* a route gives different keys to these pools */
+	bool has_quorum; /* writes need one */
+	bool is_split;	 /* a route gives different keys to these pools */
 };
 
 static bool set_has(const struct rack_pools *set, const struct pool_spec *p)
@@ -52,6 +54,7 @@ static uint32_t set_add_below(struct rack_pools *set, const struct topology *t,
 		found += below;
 		ways += below > 0;
 	}
+	set->has_quorum |= s->type == ROUTE_RACKS && s->options.racks.write != CONSISTENCY_ONE;
 	const enum route_spread spread = route_rules[s->type].spread;
 	set->is_split |= ways > 1 && (spread == SPREAD_BY_PREFIX || spread == SPREAD_BY_HASH ||
 				      s->type == ROUTE_REGION);
@@ -124,7 +127,9 @@ static enum ctl_exit racks_make(struct racks_source *s, const struct topology *t
 	struct rack_pools set;
 	const enum ctl_exit e = set_find(&set, t, name);
 	if (e != CTL_OK) return e;
-	if (racks_init(&s->racks, set.items, set.count)) return CTL_OK;
+	const bool is_good = racks_init(&s->racks, set.items, set.count);
+	s->racks.writes_need_quorum = set.has_quorum;
+	if (is_good) return CTL_OK;
 	ctl_say("%s", s->racks.links.why);
 	return CTL_REFUSED;
 }
@@ -178,6 +183,7 @@ static enum ctl_exit file_open(const char *path, const char *route, uint16_t sto
 	out->site = f != NULL ? f->nodes[0].site : out->config->proxy.site;
 	const uint32_t own = rack != NULL ? racks_find(&out->racks, rack, out->site) : 0;
 	if (own < out->racks.count) racks_put_first(&out->racks, own);
+	if (f != NULL) out->racks.writes_need_quorum = f->write != CONSISTENCY_ONE;
 	if (f != NULL) dynomite_set_ways(&out->racks, f, store_port);
 	return CTL_OK;
 }

@@ -25,7 +25,7 @@ typeset -ga _twinringctl_names=(
 	'replica remove:take a replica away from a Redis server'
 	'promote:make a replica the primary of its server'
 	'copies compare:count the keys that differ between racks'
-	'copies repair:make the other racks equal to one rack, or fill an empty node'
+	'copies repair:make the copies in the racks equal, or fill an empty node'
 	'diff:what the spec, or FILE, would change of what is in force'
 	'validate:check a spec: a file, or a pool of the tree'
 	'pool set:change a pool'\''s spec'
@@ -183,8 +183,8 @@ _twinringctl_command() {
 	'--store-port=[dyn_o_mite.yml: ask the stores at this port, not their proxies]:PORT:'
 	) ;;
 	('copies repair') kind=file options=(
-	'--from=[the rack whose keys are right; required]:RACK:'
-	'--lose-keys[yes, also from a rack that lacks nearly all keys]'
+	'--from=[the rack whose keys are right; default: decide key by key]:RACK:'
+	'--lose-keys[yes, also against a majority, or from a nearly empty rack]'
 	'--to=[only these other racks: RACK,RACK]:RACKS:'
 	'--keys-per-s=[look at so many keys in a second; default 20000; 0: no limit]:N:'
 	'--bytes-per-s=[read and write so many bytes in a second; default: no limit]:N:'

@@ -20,6 +20,7 @@ struct rack_node {
 	struct store_link *link;
 	bool refuses_dumps;	   /* Redis: it is older than a source */
 	bool lacks_field_ttls;	   /* Redis: it does not know HPTTL */
+	bool has_restarted;	   /* Redis: the proxies have not compared it since */
 	uint64_t sampled, lacking; /* keys that it should have; of those, it has not: sample.h */
 };
 
@@ -33,6 +34,7 @@ struct rack {
 struct racks {
 	struct rack *items; /* the first is the one that the others are held against */
 	uint32_t count;
+	bool writes_need_quorum;
 	struct links links;
 };
 

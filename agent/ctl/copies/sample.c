@@ -37,7 +37,8 @@ static bool sample_ask(struct racks *r, const struct copy_ops *ops, const struct
 	return true;
 }
 
-static bool sample_node(struct racks *r, const struct copy_ops *ops, uint32_t rack, uint32_t node)
+static bool sample_node(struct racks *r, const struct copy_ops *ops, enum sample_pairs pairs,
+			uint32_t rack, uint32_t node)
 {
 	struct sample s = { .rack = &r->items[rack], .node = &r->items[rack].nodes[node] };
 	struct listing listing = { .node = &r->items[rack].nodes[node] };
@@ -45,18 +46,18 @@ static bool sample_node(struct racks *r, const struct copy_ops *ops, uint32_t ra
 	scratch_reserve(&s.bytes, 1);
 	while (is_good && !listing.is_over && s.listed < SAMPLE_KEYS)
 		is_good = ops->list(&listing, SAMPLE_KEYS, on_listed, &s);
-	if (is_good && rack > 0) is_good = sample_ask(r, ops, &s, &r->items[0]);
-	for (uint32_t other = 1; is_good && rack == 0 && other < r->count; other++)
-		is_good = sample_ask(r, ops, &s, &r->items[other]);
+	for (uint32_t other = 0; is_good && other < r->count; other++)
+		if (other != rack && (pairs == SAMPLE_ALL_PAIRS || rack == 0 || other == 0))
+			is_good = sample_ask(r, ops, &s, &r->items[other]);
 	listing_fini(&listing);
 	scratch_fini(&s.bytes);
 	return is_good;
 }
 
-bool sample_racks(struct racks *r, const struct copy_ops *ops)
+bool sample_racks(struct racks *r, const struct copy_ops *ops, enum sample_pairs pairs)
 {
 	for (uint32_t rack = 0; rack < r->count; rack++)
 		for (uint32_t node = 0; node < r->items[rack].pool->server_count; node++)
-			if (!sample_node(r, ops, rack, node)) return false;
+			if (!sample_node(r, ops, pairs, rack, node)) return false;
 	return true;
 }

@@ -11,9 +11,17 @@
 
 #include "agent/ctl/copies/copy_ops.h"
 
-/* Sets `sampled` and `lacking` of every node. The nodes of the first rack are asked for keys of the
- * other racks, and those for keys of the first. */
-bool sample_racks(struct racks *r, const struct copy_ops *ops);
+enum { SAMPLE_ENOUGH = 20 }; /* keys, to tell an emptied node from one that has deleted some */
+
+enum sample_pairs {
+	/* The nodes of the first rack are asked for keys of the other racks, and those for keys of
+	 * the first. */
+	SAMPLE_WITH_FIRST,
+	SAMPLE_ALL_PAIRS,
+};
+
+/* Sets `sampled` and `lacking` of every node. */
+bool sample_racks(struct racks *r, const struct copy_ops *ops, enum sample_pairs pairs);
 
 static inline bool node_needs_filling(const struct rack_node *n)
 {

@@ -27,6 +27,7 @@ struct swept_key {
 	struct slice name;
 	uint64_t due_us;	   /* of its next look */
 	uint64_t differs_since_us; /* 0: the last look found it equal */
+	uint32_t source;	   /* the rack that it is copied from */
 	uint16_t looks, different_looks, equal_looks;
 	bool is_changing; /* since differs_since_us */
 	bool is_counted;  /* in tally.differ */
@@ -217,7 +218,7 @@ static bool key_has_settled(struct rack_sweep *s, struct swept_key *k, bool has_
 	return false;
 }
 
-/* True: the key is to be copied. Else it waits, or is gone. */
+/* True: the key needs a verdict. Else it waits, or is gone. */
 static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 {
 	const bool has_changed = key_has_changed(s, k);
@@ -236,7 +237,7 @@ static bool key_judge(struct rack_sweep *s, struct swept_key *k)
 	if (!key_has_settled(s, k, has_changed)) return false;
 	const bool is_new = key_count(s, k);
 	k->is_hasty = k->is_changing || k->was_written;
-	if (s->plan->repairs) return true;
+	if (s->plan->repairs || (is_new && s->plan->rule != REPAIR_FROM_FIRST)) return true;
 	if (is_new) key_give_example(s, k, NULL);
 	key_free(s, k);
 	return false;
@@ -271,13 +272,14 @@ static void batch_copy_to(struct rack_sweep *s, uint32_t rack, struct rack_node 
 	for (size_t i = 0; i < s->batch_count; i++) {
 		struct swept_key *k = s->batch[i];
 		if (rack_owner(&s->racks->items[rack], k->name) != target ||
-		    key_difference(s, k, rack) == DIFFERENCE_NONE)
+		    copy_difference(&k->now[k->source], &k->now[rack], s->plan->tolerance_ms) ==
+			DIFFERENCE_NONE)
 			continue;
 		keys[count] = k;
 		orders[count++] =
 		    (struct copy_order){ .key = k->name,
-					 .source = rack_owner(s->racks->items, k->name),
-					 .at_source = &k->now[0],
+					 .source = rack_owner(&s->racks->items[k->source], k->name),
+					 .at_source = &k->now[k->source],
 					 .at_target = &k->now[rack],
 					 .is_hasty = k->is_hasty };
 	}
@@ -287,7 +289,8 @@ static void batch_copy_to(struct rack_sweep *s, uint32_t rack, struct rack_node 
 		if (!orders[i].is_done) continue;
 		keys[i]->was_written = true;
 		keys[i]->different_looks = 0;
-		keys[i]->now[rack] = keys[i]->now[0]; /* what the next look should find */
+		keys[i]->now[rack] =
+		    keys[i]->now[keys[i]->source]; /* what the next look should find */
 		s->tally->hasty += keys[i]->is_hasty;
 	}
 	free(keys);
@@ -297,10 +300,38 @@ static void batch_copy_to(struct rack_sweep *s, uint32_t rack, struct rack_node 
 static void batch_copy(struct rack_sweep *s)
 {
 	if (s->plan->may_write != NULL && !s->plan->may_write(s->plan->ctx)) return;
-	for (uint32_t rack = 1; rack < s->racks->count; rack++)
+	for (uint32_t rack = 0; rack < s->racks->count; rack++)
 		for (uint32_t i = 0; i < s->racks->items[rack].pool->server_count; i++)
 			if (!links_failed(&s->racks->links))
 				batch_copy_to(s, rack, &s->racks->items[rack].nodes[i]);
+}
+
+/* Keeps the keys that are to be copied. */
+static void batch_decide(struct rack_sweep *s)
+{
+	struct key_verdict *verdicts = xcalloc(s->batch_count, sizeof(*verdicts));
+	size_t kept = 0;
+	for (size_t i = 0; i < s->batch_count; i++)
+		verdicts[i] = (struct key_verdict){ .key = s->batch[i]->name,
+						    .states = s->batch[i]->now,
+						    .is_changing = s->batch[i]->is_changing };
+	const bool is_good = verdicts_reach(s->racks, s->plan->rule, s->plan->tolerance_ms,
+					    verdicts, s->batch_count);
+	for (size_t i = 0; i < s->batch_count; i++) {
+		struct swept_key *k = s->batch[i];
+		const char *why_not = verdicts[i].why_not;
+		k->source = verdicts[i].source;
+		if (is_good && why_not == NULL && s->plan->repairs) {
+			s->batch[kept++] = k;
+			continue;
+		}
+		s->tally->undecided += why_not != NULL;
+		if (why_not != NULL || !s->plan->names_only_undecided)
+			key_give_example(s, k, why_not);
+		key_free(s, k);
+	}
+	s->batch_count = kept;
+	free(verdicts);
 }
 
 /* Afterwards each key of the batch waits or is gone; after a failure the batch still has keys. */
@@ -311,8 +342,9 @@ static void batch_work(struct rack_sweep *s)
 	for (size_t i = 0; i < s->batch_count; i++)
 		if (key_judge(s, s->batch[i])) s->batch[kept++] = s->batch[i];
 	s->batch_count = kept;
-	if (kept > 0) batch_copy(s);
-	for (size_t i = 0; i < kept; i++) key_look_soon(s, s->batch[i]);
+	if (kept > 0) batch_decide(s);
+	if (s->batch_count > 0) batch_copy(s);
+	for (size_t i = 0; i < s->batch_count; i++) key_look_soon(s, s->batch[i]);
 	s->batch_count = 0;
 }
 

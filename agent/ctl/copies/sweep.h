@@ -4,11 +4,11 @@
  * racks at different moments, so one look proves nothing. A key differs only if every look for
  * `settle_ms` has found a difference. That is the longest time for which a write is under way.
  *
- * A repair makes the key in the other racks what it is in the first rack:
- *   - If no copy has changed in that time, no write is under way, and the first rack has no older
+ * A repair makes the key in the other racks what it is in its source, which verdict.h names:
+ *   - If no copy has changed in that time, no write is under way, and the source has no older
  *     value than a client was promised. The copy is conditional, so a write that comes later wins.
  *   - A key that keeps changing is copied "in haste", and that may overwrite a write that has not
- *     reached the first rack yet. The sweep goes on looking at the key, and copies it again, until
+ *     reached the source yet. The sweep goes on looking at the key, and copies it again, until
  *     it is equal. The caller must wait `settle_ms` after such a pass and then make another one.
  * The racks are equal when a pass finds no key that differs.
  *
@@ -20,7 +20,7 @@
 #ifndef TWINRING_AGENT_CTL_COPIES_SWEEP_H
 #define TWINRING_AGENT_CTL_COPIES_SWEEP_H
 
-#include "agent/ctl/copies/copy_ops.h"
+#include "agent/ctl/copies/verdict.h"
 
 enum { SWEEP_TOLERANCE_MS = 2000 }; /* memcached counts in whole seconds */
 
@@ -35,9 +35,10 @@ struct sweep_tally {
 	uint64_t keys;	   /* looked at */
 	uint64_t waiting;  /* for their next look */
 	uint64_t differ;
-	uint64_t changing; /* of those: they changed between the looks */
-	uint64_t repaired; /* of those: they are equal now */
-	uint64_t hasty;	   /* copies that were made in haste */
+	uint64_t changing;  /* of those: they changed between the looks */
+	uint64_t repaired;  /* of those: they are equal now */
+	uint64_t undecided; /* of those: the plan's rule names no source */
+	uint64_t hasty;	    /* copies that were made in haste */
 	struct rack_tally *racks;
 	/* The first keys that differ, or with a repair that still do: {"key", "rack", "why"}. */
 	json_t *examples;
@@ -46,10 +47,12 @@ struct sweep_tally {
 struct sweep_plan {
 	const struct copy_ops *ops;
 	bool repairs;
+	enum repair_rule rule;
 	uint32_t keys_per_s; /* 0: no limit */
 	uint32_t settle_ms;
 	uint32_t tolerance_ms; /* for deadlines */
 	uint32_t examples_max;
+	bool names_only_undecided;
 	/* Asked often. After false the pass only finishes the keys that it has written. */
 	bool (*goes_on)(void *ctx);
 	/* Asked before each group of writes, or NULL. With false it must fail the links. */

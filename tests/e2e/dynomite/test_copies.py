@@ -21,6 +21,11 @@ QUICK = ("--settle-ms", 100)
 FAILED, USAGE, REFUSED = 1, 2, 3
 
 
+def unhealed(*args, **options):
+    """Nodes that leave all differences to the command."""
+    return Cluster(*args, argv=["--no-heal"], **options)
+
+
 def file_of(cluster):
     return cluster.nodes[0].proxy.config_path
 
@@ -56,7 +61,7 @@ def found(result):
 
 @pytest.fixture(scope="module")
 def shared(module_world):
-    return Cluster(module_world, [1, 2, 1])
+    return unhealed(module_world, [1, 2, 1])
 
 
 @pytest.fixture
@@ -171,7 +176,7 @@ def test_an_empty_node_is_not_read_until_a_repair_has_ended(world, cluster):
 @pytest.mark.parametrize("protocol, level", [("redis", QUORUM), ("memcached", ONE),
                                              ("memcached", QUORUM)])
 def test_clients_of_a_node_that_is_being_filled_find_every_key(world, protocol, level):
-    cluster = Cluster(world, [1, 1, 1], protocol, level)
+    cluster = unhealed(world, [1, 1, 1], protocol, level)
     keys, empty = [b"k%d" % i for i in range(200)], cluster.nodes[2]
 
     def write(c, key):
@@ -259,7 +264,7 @@ def test_a_write_that_is_late_at_the_source_is_not_overwritten(world, cluster):
 
 @pytest.mark.slow
 def test_a_node_in_standby_is_filled_and_stays_in_standby(world):
-    cluster = Cluster(world, [1, 1])
+    cluster = unhealed(world, [1, 1])
     put(cluster, (1,), [("SET", "k", "v")])
     cluster.nodes[1].proxy.http("/state/standby")
     wait_for(lambda: cluster.nodes[1].raw().resp("GET", "k").startswith(b"-ERR"), 10, "standby")
@@ -270,7 +275,7 @@ def test_a_node_in_standby_is_filled_and_stays_in_standby(world):
 def test_mistakes_change_nothing(world, cluster):
     path = file_of(cluster)
     put(cluster, (1, 2), [("SET", "k", "v")])
-    assert "--from RACK" in ctl("copies", "repair", path, expect=USAGE).stderr
+    assert "--from RACK" in ctl("copies", "repair", path, "--lose-keys", expect=USAGE).stderr
     assert "rack1, rack2" in ctl("copies", "repair", path, "--from", "x", expect=USAGE).stderr
     assert "--lose-keys" in ctl("copies", "repair", path, "--from", "rack3", expect=REFUSED).stderr
     ctl("copies", "compare", world.dir / "none.yml", expect=REFUSED)
@@ -286,7 +291,7 @@ def test_mistakes_change_nothing(world, cluster):
 def test_memcached_through_encrypted_links(world):
     key = world.dir / "dynomite.pem"
     subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True, capture_output=True)
-    cluster = Cluster(world, [1, 2], "memcached",
+    cluster = unhealed(world, [1, 2], "memcached",
                       options={"secure_server_option": "all", "pem_key_file": str(key)})
 
     def store(rack, name, value, **kw):
@@ -311,7 +316,7 @@ def test_memcached_through_encrypted_links(world):
 @pytest.mark.slow
 def test_stores_with_a_password_and_a_node_that_is_down(world):
     stores = world.redis(3, password="secret")
-    cluster = Cluster(world, [1, 1, 1], stores=stores, options={"redis_requirepass": "secret"})
+    cluster = unhealed(world, [1, 1, 1], stores=stores, options={"redis_requirepass": "secret"})
     put(cluster, (1,), [("SET", "k", "v")])
     cluster.nodes[2].proxy.kill()
     cluster.nodes[0].proxy.kill()  # the file's own store is also reached without its proxy
@@ -327,7 +332,7 @@ def test_stores_with_a_password_and_a_node_that_is_down(world):
 def test_racks_with_different_versions_of_redis(world, versions):
     stores = start_all([world.add(AnyRedis(world.dir, world.name("redis"), PROGRAMS[v]))
                         for v in versions])
-    cluster = Cluster(world, [1, 1], stores=stores)
+    cluster = unhealed(world, [1, 1], stores=stores)
     put(cluster, (1,), [("SET", "s", "v", "EX", 5000), ("RPUSH", "l", "a"), ("SADD", "set", "a"),
                         ("HSET", "h", "f", "v"), ("ZADD", "z", "0.1", "a", "inf", "b")])
     assert repair(cluster)["repaired"] == 5
@@ -343,7 +348,7 @@ def test_the_pace_in_bytes_holds(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize("protocol, level", [("redis", ONE), ("redis", QUORUM), ("memcached", ONE)])
 def test_a_rack_that_was_stopped_during_30000_writes(world, protocol, level):
-    cluster = Cluster(world, [1, 1, 2], protocol, level, timeout_ms=int(scaled(1000)))
+    cluster = unhealed(world, [1, 1, 2], protocol, level, timeout_ms=int(scaled(1000)))
     keys, value = [b"k%d" % i for i in range(30_000)], b"x" * 1024
     stopped = [p for node in cluster.rack(3) for p in (node.proxy, node.store)]
     for process in stopped:
@@ -382,3 +387,65 @@ def test_a_rack_that_was_stopped_during_30000_writes(world, protocol, level):
     assert repaired["differ"] == 0 and lacking() == 0 and compare(cluster)["differ"] == 0
     print(json.dumps({"missed": missed, "compare_s": result["seconds"],
                       "repair_s": repaired["seconds"]}))
+
+
+# --- which copy is right? -------------------------------------------------------------------------
+
+def by_key(cluster, *words, expect=0):
+    return ctl_json("copies", "repair", file_of(cluster), *QUICK, *words, expect=expect)
+
+
+def outvote_each_rack(cluster):
+    """As after a rolling restart: each rack has missed another third of the writes."""
+    put(cluster, (1, 2, 3), [("SET", f"same{i}", "v") for i in range(30)])
+    for odd in (1, 2, 3):
+        put(cluster, [odd], [("SET", f"{kind}{odd}", "old") for kind in ("changed", "deleted")])
+        put(cluster, {1, 2, 3} - {odd},
+            [("SET", f"{kind}{odd}", "new") for kind in ("changed", "added")])
+
+
+def test_a_majority_decides_where_writes_need_a_quorum(world):
+    cluster = unhealed(world, [1, 2, 1], level="DC_SAFE_QUORUM")
+    outvote_each_rack(cluster)
+    for rack in (1, 2, 3):
+        put(cluster, [rack], [("SET", "tie", rack)])
+    assert by_key(cluster, "--dry-run")["undecided"] == 1
+    result = by_key(cluster, expect=FAILED)
+    assert (result["undecided"], result["repaired"], result["from"]) == (1, 9, None)
+    assert [e["key"] for e in result["examples"]] == ["tie"]
+    for odd in (1, 2, 3):
+        assert cluster.stored(b"changed%d" % odd) == cluster.stored(b"added%d" % odd) == [b"new"] * 3
+        assert cluster.stored(b"deleted%d" % odd) == [None] * 3
+    assert cluster.stored(b"tie") == [b"1", b"2", b"3"]
+
+
+def test_without_a_quorum_only_notes_decide(world):
+    cluster = unhealed(world, [1, 1, 1])
+    outvote_each_rack(cluster)
+    for rack in (2, 3):
+        cluster.nodes[0].store.call("HSET", f"twinring:lacks/dc1/rack{rack}", "changed1", "5:x")
+    result = by_key(cluster, expect=FAILED)
+    assert (result["undecided"], result["repaired"]) == (8, 1)
+    assert cluster.stored(b"changed1") == [b"old"] * 3
+    assert cluster.stored(b"changed2") == [b"new", b"old", b"new"]
+
+
+def test_emptied_racks_have_no_vote(world):
+    cluster = unhealed(world, [1, 1, 1], level="DC_SAFE_QUORUM")
+    put(cluster, [3], [("SET", "one", "v")])
+    assert by_key(cluster, expect=FAILED)["undecided"] == 1
+    put(cluster, [3], [("SET", f"k{i}", "v") for i in range(99)])
+    result = by_key(cluster)
+    assert (result["repaired"], len(result["filled"])) == (100, 2)
+    assert cluster.stored(b"one") == [b"v"] * 3
+
+
+def test_a_source_does_not_overrule_a_majority_unasked(world):
+    cluster = unhealed(world, [1, 1, 1], level="DC_SAFE_QUORUM")
+    outvote_each_rack(cluster)
+    words = ("copies", "repair", file_of(cluster), "--from", "rack1", *QUICK)
+    said = ctl(*words, expect=REFUSED).stderr
+    assert "changes or deletes 3 keys against a majority" in said and "--lose-keys" in said
+    assert cluster.stored(b"changed2") == [b"new", b"old", b"new"]
+    assert "3 keys against a majority" in ctl(*words, "--lose-keys").stderr
+    assert cluster.stored(b"changed1") + cluster.stored(b"added1") == [b"old"] * 3 + [None] * 3
