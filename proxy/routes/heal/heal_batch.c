@@ -472,7 +472,7 @@ static uint32_t ask_server(struct heal_batch *b, struct heal_server *s, uint32_t
 	uint32_t next = b->count;
 	for (uint32_t i = first; i < b->count; i++) {
 		const struct mended_key *k = &b->keys[i];
-		if (taken[i] || !is_asked(b, i, s)) continue;
+		if (taken[i] || !k->is_open || !is_asked(b, i, s)) continue;
 		if (lane != NULL && !share_lane(lane, &k->lane, s->dest)) {
 			if (next == b->count) next = i;
 			continue;

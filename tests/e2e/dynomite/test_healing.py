@@ -89,7 +89,8 @@ def test_notes_outlive_all_proxies_and_clients_do_not_see_them(world):
     away.proxy.kill()
     c.resp("SET", "k", "new")
     wait_for(lambda: notes(first, away) == notes(third, away) == 1, 20, "the notes")
-    wait_for(lambda: "lacks writes of 1 key;" in first.proxy.http("/status.json")[1], 20, "the page")
+    wait_for(lambda: "lacks writes of 1 key;" in first.proxy.http("/status.json")[1], 20,
+             "the page")
     assert decode(c.resp("KEYS", "*")) == decode(c.resp("SCAN", 0, "COUNT", 100))[1] == [b"k"]
     assert c.resp("DBSIZE") == b":1\r\n"
     assert {c.resp("RANDOMKEY") for _ in range(20)} == {bulk(b"k")}
@@ -225,10 +226,27 @@ def test_a_store_that_has_restarted_empty_is_filled(world, all_restart):
     empty(emptied)
     if all_restart:
         cluster.restart(ONE)
-    wait_for(lambda: any(n.proxy.metric("twinring_pool_uncompared_servers") for n in cluster.nodes),
-             20, "the restart to be noticed")
+    wait_for(lambda: contents(cluster.rack(2)) == right, 60, "the keys")
     wait_whole(cluster)
     assert [contents(rack) for rack in cluster.racks()] == [right] * 3
+
+
+def test_a_restarted_store_keeps_its_mark_while_a_rack_is_away(world):
+    cluster = started(world, [1, 1, 1], own_format=True)
+    emptied, _, away = cluster.nodes
+    c = world.add(emptied.raw())
+    c.resp("SET", "k", "v")
+    wait_equal(cluster)
+    away.proxy.kill()
+    empty(emptied)
+    wait_for(lambda: emptied.proxy.metric("twinring_pool_uncompared_servers") == 1, 20, "the mark")
+    assert c.resp("GET", "k") == bulk(b"v")
+    wait_for(lambda: cluster.stored(b"k") == [b"v"] * 3, 60, "the key")
+    c.resp("SET", "missed", "v")
+    wait_for(lambda: emptied.proxy.stats()[away.pool]["lacking_keys"] == 1, 20, "the note")
+    assert emptied.proxy.stats()[emptied.pool]["uncompared_servers"] == 1
+    away.start()
+    wait_whole(cluster)
 
 
 def test_emptied_stores_do_not_outvote_the_last_copy(world):
