@@ -149,7 +149,7 @@ static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_ou
 	if ((*source_out = common_source(b, b->votes)) < count) return NULL;
 	for (uint32_t i = 0; i < count; i++) among[i] = b->votes[i] && b->notes[i].is_holder;
 	if ((*source_out = common_source(b, among)) < count) return NULL;
-	if (memchr(b->votes, true, count) == NULL)
+	if (memchr(b->votes, 1, count) == NULL)
 		return "each rack lacks a write, or is being filled";
 	if (!b->racks->writes_need_quorum)
 		return "no note says which copy is right, and writes need no quorum";
