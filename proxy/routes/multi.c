@@ -237,27 +237,6 @@ static __attribute__((noinline)) void multi_tell_partial_run(struct multi *m)
 	}
 }
 
-/* As in Dynomite, SCRIPT LOAD and SCRIPT EXISTS work while a node is down. The proxy sends that
- * node the script before the first EVALSHA that needs it. */
-static __attribute__((cold, noinline)) void multi_pass_over_dead_nodes(struct multi *m)
-{
-	const struct server_pool *pool = m->parent->pool;
-	const uint16_t id = m->parent->info->id;
-	const struct merge_part *good = NULL; /* short, so that the merge copies it */
-	if (pool->spec->distribution != RING_DYNOMITE || pool->codec->protocol != PROTOCOL_REDIS ||
-	    (id != RESP_SCRIPT_LOAD && id != RESP_SCRIPT_EXISTS))
-		return;
-	for (struct merge_part *p = m->parts; p < m->parts + m->part_count; p++)
-		if (!p->err && p->reply.n < BUF_REF_MIN && !resp_is_error(p->reply)) good = p;
-	for (struct merge_part *p = m->parts; good && p < m->parts + m->part_count; p++) {
-		if (!p->err &&
-		    !(resp_is_error(p->reply) && pool->codec->is_servers_fault(p->reply)))
-			continue;
-		*p = *good;
-		m->err = ERR_NONE;
-	}
-}
-
 /* `server`: whose part was the last. */
 static void multi_finish(struct multi *m, uint32_t last, struct buf *last_buf, const char *server)
 {
@@ -269,7 +248,8 @@ static void multi_finish(struct multi *m, uint32_t last, struct buf *last_buf, c
 		return;
 	}
 	const struct server_pool *pool = parent->pool;
-	if (m->key_count == 0) multi_pass_over_dead_nodes(m);
+	if (m->key_count == 0 && all_pass_over_failures(parent, m->parts, m->part_count))
+		m->err = ERR_NONE;
 	if ((m->err || pool->has_replicas || pool->in_transition) &&
 	    parent->info->access != OP_READ)
 		multi_tell_partial_run(m);

@@ -376,3 +376,24 @@ bool all_put_beside_notes(const struct core *core, const struct server_pool *poo
 	else if (info->id == RESP_RANDOMKEY) put_random_key(out);
 	return out->n > 0;
 }
+
+/* --- replies ------------------------------------------------------------------------------- */
+
+bool all_pass_over_failures(const struct request *req, struct merge_part *parts, uint32_t count)
+{
+	const struct codec *codec = req->pool->codec;
+	const uint16_t id = req->info->id;
+	const struct merge_part *good = NULL;
+	if (codec->protocol != PROTOCOL_REDIS ||
+	    (id != RESP_SCRIPT_LOAD && id != RESP_SCRIPT_EXISTS))
+		return false;
+	for (const struct merge_part *p = parts; p < parts + count; p++) {
+		/* The merge must copy the reply, because it lies in the buffer of another part. */
+		const bool is_copied = id == RESP_SCRIPT_EXISTS || p->reply.n < BUF_REF_MIN;
+		if (!p->err && is_copied && !resp_is_error(p->reply)) good = p;
+	}
+	for (struct merge_part *p = parts; good && p < parts + count; p++)
+		if (p->err || (resp_is_error(p->reply) && codec->is_servers_fault(p->reply)))
+			*p = *good;
+	return good != NULL;
+}

@@ -53,4 +53,9 @@ void all_put_command(const struct server_pool *pool, const struct op_info *info,
 bool all_put_beside_notes(const struct core *core, const struct server_pool *pool,
 			  const struct op_info *info, struct scratch *out);
 
+/* SCRIPT LOAD and SCRIPT EXISTS work while a server is down: it gets the script before the first
+ * EVALSHA that needs it. For these two, give each failed part the reply of a server that has
+ * answered. True: no part has failed any more. */
+bool all_pass_over_failures(const struct request *req, struct merge_part *parts, uint32_t count);
+
 #endif
