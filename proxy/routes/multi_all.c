@@ -379,6 +379,12 @@ bool all_put_beside_notes(const struct core *core, const struct server_pool *poo
 
 /* --- replies ------------------------------------------------------------------------------- */
 
+/* An error that the client has caused is an answer. */
+static bool part_has_failed(const struct codec *codec, const struct merge_part *p)
+{
+	return p->err || (resp_is_error(p->reply) && codec->is_servers_fault(p->reply));
+}
+
 bool all_pass_over_failures(const struct request *req, struct merge_part *parts, uint32_t count)
 {
 	const struct codec *codec = req->pool->codec;
@@ -389,11 +395,11 @@ bool all_pass_over_failures(const struct request *req, struct merge_part *parts,
 		return false;
 	for (const struct merge_part *p = parts; p < parts + count; p++) {
 		/* The merge must copy the reply, because it lies in the buffer of another part. */
-		const bool is_copied = id == RESP_SCRIPT_EXISTS || p->reply.n < BUF_REF_MIN;
-		if (!p->err && is_copied && !resp_is_error(p->reply)) good = p;
+		const bool is_copied = p->reply.n < BUF_REF_MIN ||
+				       (id == RESP_SCRIPT_EXISTS && !resp_is_error(p->reply));
+		if (is_copied && !part_has_failed(codec, p)) good = p;
 	}
 	for (struct merge_part *p = parts; good && p < parts + count; p++)
-		if (p->err || (resp_is_error(p->reply) && codec->is_servers_fault(p->reply)))
-			*p = *good;
+		if (part_has_failed(codec, p)) *p = *good;
 	return good != NULL;
 }
