@@ -5,6 +5,7 @@
 #include "proxy/memcached/local.h"
 #include "proxy/memcached/login.h"
 #include "proxy/memcached/meta.h"
+#include "proxy/memcached/server_sums.h"
 #include "proxy/routes/multi.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/local.h"
@@ -156,7 +157,8 @@ size_t client_parse_binary(struct client_conn *c, const char *data, size_t n,
 		client_await_meta(c);
 		return 0;
 	}
-	if (r == PARSE_OK && client_flush_must_wait(c, &b.cmd)) {
+	if (r == PARSE_OK &&
+	    (client_flush_must_wait(c, &b.cmd) || server_sums_must_wait(c, entry, &b.cmd))) {
 		client_pause(c);
 		return 0;
 	}

@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "proxy/memcached/mcrouter_stats.h"
+#include "proxy/memcached/server_sums.h"
 
 /* Clients take the first three numbers for what the server can do. */
 #define MC_VERSION_TEXT "1.6.18-twinring-" TWINRING_VERSION
@@ -37,8 +38,8 @@ static uint64_t connections_max(void)
 
 /* --- stats --------------------------------------------------------------------------------- */
 
-/* Figures of this proxy. What only the servers know, such as items and evictions, is left out: a 0
- * would be taken for the truth. */
+/* Figures of this proxy. What only the servers know comes from server_sums.h, or is left out:
+ * a 0 would be taken for the truth. */
 struct stat_row {
 	const char *name;
 	bool wide; /* 64 bits, else 32 */
@@ -87,6 +88,7 @@ static void stats_general(struct local_env *env, const struct command *cmd, stru
 		stat_u64(out, row->name,
 			 row->wide ? *(const uint64_t *)field : *(const uint32_t *)field);
 	}
+	if (env->sums) server_sums_put(env->sums, out);
 	stat_text(out, "twinring_pool", env->pool->name);
 	scratch_puts(out, SLICE("END\r\n"));
 }

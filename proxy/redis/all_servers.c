@@ -4,9 +4,11 @@
 #include "proxy/redis/keys.h"
 #include "proxy/redis/leaves.h"
 #include "proxy/redis/replica_config.h"
+#include "proxy/routes/multi.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/replies.h"
 #include "proxy/session/worker_state.h"
+#include "proxy/stats/since_reset.h"
 
 /* FLUSHALL promises to empty every database that the client can SELECT, but no command may reach
  * beyond its own pool. */
@@ -25,10 +27,29 @@ static bool refuse_flushall(struct client_conn *c, const struct command *cmd)
 	return false;
 }
 
+static void on_stats_reset(struct frame *f, struct request *req, const struct answer *a)
+{
+	if (!a->err && a->kind != REPLY_ERROR) since_reset_begin(req->pool->stats);
+	client_on_answer(f, req, a);
+}
+
+/* CONFIG RESETSTAT: the proxy's own figures begin anew once the servers' have. */
+static void reset_stats(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	struct request *req = client_request(c, entry, cmd, NULL);
+	req->bottom.reply = on_stats_reset;
+	c->holds |= HOLD_STEPS; /* its next commands count */
+	multi_send(&c->worker->core, entry, req, cmd);
+}
+
 bool client_all_answer(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	if (entry->pool->codec->protocol != PROTOCOL_REDIS) return false;
 	if (client_configure_replicas(c, entry, cmd)) return true;
+	if (cmd->info->id == RESP_CONFIG_RESETSTAT) {
+		reset_stats(c, entry, cmd);
+		return true;
+	}
 	entry = leaves_entry(entry, cmd->info);
 	const struct server_pool *pool = entry->pool;
 	if (refuse_flushall(c, cmd)) return true;
@@ -56,7 +77,9 @@ void client_all_put_transaction(struct core *core, const struct server_pool *poo
 {
 	struct parser p = { .learnt = core->parser.learnt };
 	struct command cmd;
-	while (resp_next_command(&p, &pool->limits, &text, &cmd))
+	while (resp_next_command(&p, &pool->limits, &text, &cmd)) {
+		if (cmd.info->id == RESP_CONFIG_RESETSTAT) since_reset_begin(pool->stats);
 		all_put_command(pool, cmd.info, cmd.head, out);
+	}
 	parser_fini(&p);
 }

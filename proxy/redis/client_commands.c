@@ -216,6 +216,14 @@ static bool is_meant(const struct tour *r, const struct client_conn *c, const st
 	       (w->type == ANY_TYPE || w->type == (c->session.subscribed ? SUBSCRIBED : NORMAL));
 }
 
+static const char *last_command(const struct session *s)
+{
+	uint32_t id = s->last_command - 1u;
+	if (id == RESP_XREAD_BLOCK) id = RESP_XREAD;
+	if (id == RESP_XREADGROUP_BLOCK) id = RESP_XREADGROUP;
+	return id < RESP_NOT_KNOWN ? resp_command_at(id)->op.name : "NULL";
+}
+
 static void visit(struct tour *r, struct client_conn *c, const struct local_env *env)
 {
 	switch (r->what) {
@@ -225,9 +233,7 @@ static void visit(struct tour *r, struct client_conn *c, const struct local_env 
 		if (env->client_id == r->long_id) r->kills_me = true; /* once it is answered */
 		else client_close(c);
 		break;
-	default:
-		session_describe(env, env->client_id == r->long_id ? "client|list" : "NULL",
-				 &r->lines);
+	default: session_describe(env, last_command(&c->session), &r->lines);
 	}
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/stats/error_counts.h"
+#include "proxy/stats/since_reset.h"
 
 typedef unsigned long long ull;
 
@@ -21,9 +22,9 @@ static uint32_t other_row(uint32_t id)
 static void put_command(const struct stats_pool *pool, uint32_t id, struct scratch *out)
 {
 	const struct op_info *info = &resp_command_at(id)->op;
-	uint64_t calls = stats_pool_commands(pool, id), failed = error_counts_of_command(pool, id);
+	uint64_t calls = since_reset_commands(pool, id), failed = error_counts_of_command(pool, id);
 	if (other_row(id) != id) {
-		calls += stats_pool_commands(pool, other_row(id));
+		calls += since_reset_commands(pool, other_row(id));
 		failed += error_counts_of_command(pool, other_row(id));
 	}
 	if (id == RESP_EXEC) failed += error_counts_of_command(pool, RESP_TRANSACTION_PARTS);

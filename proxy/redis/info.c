@@ -16,16 +16,28 @@
 static const struct parameter {
 	const char *name, *value; /* NULL: see put_value() */
 } parameters[] = {
-	{ "cluster-enabled", "no" },	{ "databases", "1" },	  { "port", NULL },
+	{ "cluster-enabled", "no" },	{ "databases", NULL },	  { "port", NULL },
 	{ "proto-max-bulk-len", NULL }, { "tcp-keepalive", "0" }, { "timeout", "0" },
 };
 
+/* Clients take every number below this for a database that they can SELECT. */
+static uint64_t database_limit(const struct pool_spec *home)
+{
+	uint32_t highest = 0;
+	for (uint32_t i = 0; i < home->database_count; i++)
+		if (home->databases[i].number > highest) highest = home->databases[i].number;
+	return (uint64_t)highest + 1;
+}
+
 static void put_value(struct local_reply *a, const struct parameter *p)
 {
+	const struct local_env *env = a->env;
 	char digits[24];
-	bool port = strcmp(p->name, "port") == 0;
-	snprintf(digits, sizeof(digits), "%u",
-		 port ? a->env->port : a->env->limits->value_max_bytes);
+	uint64_t number = env->limits->value_max_bytes;
+	if (strcmp(p->name, "port") == 0) number = env->port;
+	if (strcmp(p->name, "databases") == 0)
+		number = database_limit(env->home ? env->home : env->pool);
+	snprintf(digits, sizeof(digits), "%llu", (unsigned long long)number);
 	put_bulk(a, p->value ? p->value : digits);
 }
 
@@ -272,6 +284,7 @@ enum how {
 	HOW_SUM,
 	HOW_LIMIT,  /* a sum; 0, which means none, if any server has none */
 	HOW_ANY,    /* 1 if it is so on any server                        */
+	HOW_ALL,    /* 1 if it is so on all servers                       */
 	HOW_OLDEST, /* clients choose by the version what they use        */
 };
 
@@ -286,7 +299,7 @@ static const struct {
 	{ "used_memory_overhead", HOW_SUM },
 	{ "used_memory_dataset", HOW_SUM },
 	{ "maxmemory", HOW_LIMIT },
-	{ "loading", HOW_ANY },
+	{ "loading", HOW_ALL },
 	{ "async_loading", HOW_ANY },
 	{ "rdb_changes_since_last_save", HOW_SUM },
 	{ "rdb_bgsave_in_progress", HOW_ANY },
@@ -316,6 +329,7 @@ struct told {
 	uint32_t count;
 	struct slice *sections; /* [count] */
 	struct slice *next;	/* [count]; see find_field() */
+	const int64_t *keys;	/* [count]; a server's keys without ours; negative: not counted */
 };
 
 struct merged {
@@ -340,6 +354,7 @@ static bool merge_field(const struct told *t, struct slice name, enum how how, s
 			out->text = f.value;
 	}
 	if (how == HOW_ANY) out->number = out->number > 0;
+	if (how == HOW_ALL) out->number = limited;
 	if (how == HOW_LIMIT && !limited) out->number = 0;
 	return true;
 }
@@ -378,8 +393,9 @@ static void put_section(struct scratch *out, struct slice own, const struct told
 {
 	struct field f, ours;
 	for (struct slice rest = own; next_field(&rest, &f);) {
-		if (slice_eq(f.name, SLICE("redis_version")) && put_merged(out, t, f.name))
-			continue;
+		const bool servers_decide =
+		    slice_eq(f.name, SLICE("redis_version")) || slice_eq(f.name, SLICE("loading"));
+		if (servers_decide && put_merged(out, t, f.name)) continue;
 		scratch_printf(out, "%.*s:%.*s\r\n", (int)f.name.n, f.name.p, (int)f.value.n,
 			       f.value.p);
 	}
@@ -404,6 +420,8 @@ static void put_keyspace(struct scratch *out, const struct told *t, uint32_t sho
 		slice_number_after(f.value, "keys=", &k);
 		slice_number_after(f.value, "expires=", &e);
 		slice_number_after(f.value, "avg_ttl=", &ms);
+		if (t->keys[i] >= 0) k = (uint64_t)t->keys[i];
+		if (e > k) e = k;
 		keys += k;
 		expires += e;
 		ttl_ms += (double)ms * (double)e;
@@ -414,10 +432,11 @@ static void put_keyspace(struct scratch *out, const struct told *t, uint32_t sho
 }
 
 static void complete_info(struct local_reply *a, struct slice own, const struct slice *replies,
-			  uint32_t count)
+			  const int64_t *keys, uint32_t count)
 {
 	struct scratch text = { 0 };
 	struct told t = { .count = count,
+			  .keys = keys,
 			  .sections = xcalloc(count, sizeof(*t.sections)),
 			  .next = xcalloc(count, sizeof(*t.next)) };
 	own = text_in(own);
@@ -531,10 +550,20 @@ void local_redis_complete(const struct local_told *t, struct scratch *out)
 	uint32_t count = 0;
 	for (; rest.n; count++) resp_next_value(&rest);
 	struct slice *replies = xcalloc(count + 1, sizeof(*replies));
-	rest = t->replies;
-	for (uint32_t i = 0; i < count; i++) replies[i] = resp_next_value(&rest);
+	int64_t *keys = xcalloc(count + 1, sizeof(*keys));
+	for (rest = t->replies, count = 0; rest.n;) {
+		const struct slice value = resp_next_value(&rest);
+		int64_t number = 0;
+		if (count > 0 && resp_integer(value, &number)) {
+			keys[count - 1] = number;
+			continue;
+		}
+		keys[count] = -1;
+		replies[count++] = value;
+	}
 	if (count == 0) scratch_puts(out, t->own);
-	else if (t->info->local == LOCAL_INFO) complete_info(&a, t->own, replies, count);
+	else if (t->info->local == LOCAL_INFO) complete_info(&a, t->own, replies, keys, count);
 	else complete_config(&a, t->own, replies, count);
 	free(replies);
+	free(keys);
 }

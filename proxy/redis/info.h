@@ -14,10 +14,12 @@ void answer_info(struct local_reply *a);
 struct local_told {
 	const struct op_info *info;
 	const struct pool_spec *pool;
-	struct slice own;     /* of local_redis()           */
-	struct slice replies; /* one behind the other       */
-	uint8_t resp;	      /* 2 or 3; of all the replies */
-	uint32_t database;    /* as the client calls it     */
+	struct slice own; /* of local_redis()           */
+	/* One behind the other. An integer behind a reply is the number of that server's keys
+	 * without our own. */
+	struct slice replies;
+	uint8_t resp;	   /* 2 or 3; of all the replies */
+	uint32_t database; /* as the client calls it     */
 };
 
 /* Write both as one reply: sums, the oldest version, and what is the same on all servers. */

@@ -1,10 +1,13 @@
 #include "proxy/redis/inquiry.h"
 
+#include "common/proto/redis/resp_commands.h"
 #include "proxy/redis/gather.h"
 #include "proxy/redis/info.h"
 #include "proxy/redis/leaves.h"
+#include "proxy/routes/multi_all.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
+#include "proxy/stats/faults.h"
 
 enum {
 	INQUIRY_MS = 1000,	     /* after that, servers that were not asked yet are left out */
@@ -17,7 +20,9 @@ enum {
 struct inquiry {
 	struct request_state base;
 	const struct route *entry;
-	uint32_t server; /* which one comes next */
+	uint32_t server;	  /* which one comes next */
+	const struct route *leaf; /* the one that was asked last */
+	bool counts_keys;	  /* it has answered INFO, and is asked for its keys now */
 	struct buf *command, *own, *replies;
 };
 
@@ -32,6 +37,17 @@ static void inquiry_fini(struct request_state *state)
 static struct inquiry *inquiry_of(const struct request *req)
 {
 	return (struct inquiry *)req->state;
+}
+
+/* A server that loads its data cannot tell its label, so it gets no request, not even INFO. If all
+ * servers have refused us for that reason, correct the proxy's own part of the reply. */
+static void note_loading(const struct server_pool *pool, struct scratch *reply)
+{
+	const struct slice line = SLICE("\r\nloading:0");
+	char *at = reply->n > 0 ? memmem(reply->p, reply->n, line.p, line.n) : NULL;
+	for (uint32_t i = 0; at && i < pool->spec->server_count; i++)
+		if (faults_last_refusal(pool->servers[i].stats) != FAULT_LOADING) return;
+	if (at && pool->spec->server_count > 0) at[line.n - 1] = '1';
 }
 
 static void inquiry_end(struct request *req)
@@ -49,25 +65,51 @@ static void inquiry_end(struct request *req)
 		.database = c->session.prefix_bytes ? 0 : c->session.database,
 	};
 	local_redis_complete(&told, &text);
+	if (told.replies.n == 0) note_loading(req->pool, &text);
 	client_end_walk(req, &(struct answer){ .bytes = scratch_slice(&text), .kind = REPLY_HIT });
 	scratch_fini(&text);
+}
+
+static void inquiry_send(struct request *req, struct slice head)
+{
+	req->top = &req->bottom;
+	req->head = head;
+	req->deadline_us = 0; /* the pool's: another one would hold up, or blame, the server */
+	route_send(inquiry_of(req)->leaf, req);
 }
 
 static void inquiry_ask(struct request *req, const struct route *leaf)
 {
 	struct inquiry *s = inquiry_of(req);
-	req->top = &req->bottom;
-	req->head = buf_slice(s->command);
-	req->deadline_us = 0; /* the pool's: another one would hold up, or blame, the server */
-	route_send(leaf, req);
+	s->leaf = leaf;
+	s->counts_keys = false;
+	inquiry_send(req, buf_slice(s->command));
+}
+
+/* The section Keyspace counts our own keys, too. DBSIZE does not. False: nothing was asked. */
+static bool inquiry_count_keys(struct request *req, struct slice reply)
+{
+	struct inquiry *s = inquiry_of(req);
+	const struct slice keyspace = SLICE("# Keyspace\r\ndb");
+	if (s->counts_keys || req->info->local != LOCAL_INFO || !all_has_own_keys(s->leaf->pool) ||
+	    !memmem(reply.p, reply.n, keyspace.p, keyspace.n))
+		return false;
+	struct scratch head = { 0 };
+	all_put_command(s->leaf->pool, &resp_command_at(RESP_DBSIZE)->op, SLICE(""), &head);
+	s->counts_keys = true;
+	inquiry_send(req, scratch_slice(&head));
+	scratch_fini(&head);
+	return true;
 }
 
 static void inquiry_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct core *core = &((struct client_conn *)f->owner)->worker->core;
 	size_t most = req->info->local == LOCAL_INFO ? INFO_BYTES_MAX : CONFIG_BYTES_MAX;
-	if (!a->err && a->kind != REPLY_ERROR && a->bytes.n <= most)
+	if (!a->err && a->kind != REPLY_ERROR && a->bytes.n <= most) {
 		buf_append(&inquiry_of(req)->replies, a->bytes);
+		if (inquiry_count_keys(req, a->bytes)) return;
+	}
 	/* After a timeout it still stands in the queue of a connection, and can go nowhere else. */
 	bool over =
 	    req->flags & REQ_QUEUED || core_now(core) >= req->start_us + INQUIRY_MS * 1000ull;
@@ -78,12 +120,15 @@ static void inquiry_on_answer(struct frame *f, struct request *req, const struct
 }
 
 bool inquiry_begin(struct client_conn *c, const struct route *entry, const struct command *cmd,
-		   struct slice own)
+		   struct scratch *own)
 {
 	struct core *core = &c->worker->core;
 	uint32_t next = 0;
 	const struct route *first = leaf_next_up(entry, core->view, &next);
-	if (!first) return false;
+	if (!first) {
+		note_loading(entry->pool, own);
+		return false;
+	}
 	struct request *req = client_request(c, entry, cmd, NULL);
 	c->holds |= HOLD_WALK; /* CONFIG SET must not overtake it */
 	req->bottom.reply = inquiry_on_answer;
@@ -93,7 +138,7 @@ bool inquiry_begin(struct client_conn *c, const struct route *entry, const struc
 	s->entry = entry;
 	s->server = next;
 	s->command = buf_of(&core->bufs, cmd->head);
-	s->own = buf_of(&core->bufs, own);
+	s->own = buf_of(&core->bufs, scratch_slice(own));
 	s->replies = buf_get(&core->bufs, BUF_SMALL);
 	inquiry_ask(req, first);
 	return true;

@@ -7,8 +7,8 @@
 
 #include "proxy/session/client_state.h"
 
-/* `own`: the proxy's part of the reply. False: no server is up, and nothing was asked. */
+/* `own`: the proxy's part of the reply. False: no server is up, and `own` is the whole reply. */
 bool inquiry_begin(struct client_conn *c, const struct route *entry, const struct command *cmd,
-		   struct slice own);
+		   struct scratch *own);
 
 #endif

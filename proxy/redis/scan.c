@@ -178,8 +178,9 @@ static void scan_on_answer(struct frame *f, struct request *req, const struct an
 	}
 	client_on_answer(f, req, &told);
 	/* phpredis 5.3 leaves an error to SCAN half read, and would take each later reply for that
-	 * of the next request. On a new connection it is right again. */
-	if (told.err || told.kind == REPLY_ERROR) client_stop_reading(c);
+	 * of the next request. On a new connection it is right again. A server's own error is
+	 * what one Redis would say, which closes nobody. */
+	if (told.err || (told.kind == REPLY_ERROR && !told.server)) client_stop_reading(c);
 }
 
 /* The options of SCAN. Each has one argument, and of several patterns the last counts: so ours

@@ -110,7 +110,17 @@ struct wait_question wait_command_question(const struct wait_command *c, uint32_
 				   .argc = 1,
 				   .key_count = 1,
 				   .popped_count = 1 };
-	if (wait_command_is_whole(c)) {
+	if (c->reads_singly) {
+		struct slice *argv =
+		    (struct slice *)scratch_reserve(room, (c->first_key + 2) * sizeof(*argv));
+		memcpy(argv, c->argv, c->first_key * sizeof(*argv));
+		argv[c->first_key] = wait_command_key(c, i);
+		argv[c->first_key + 1] = c->argv[behind_keys(c) + i];
+		q.argv = argv;
+		q.argc = c->first_key + 2;
+		q.first_key = c->first_key;
+		q.popped_count = 0;
+	} else if (wait_command_is_whole(c)) {
 		q.argv = c->argv;
 		q.argc = c->argc;
 		q.first_key = c->first_key;
@@ -132,7 +142,7 @@ struct wait_question wait_command_question(const struct wait_command *c, uint32_
 
 bool wait_commands_ask_alike(const struct wait_command *a, const struct wait_command *b)
 {
-	if (a->kind != b->kind) return false;
+	if (a->kind != b->kind || a->reads_singly != b->reads_singly) return false;
 	const uint32_t from_a = wait_command_is_whole(a) ? 0 : behind_keys(a);
 	const uint32_t from_b = wait_command_is_whole(b) ? 0 : behind_keys(b);
 	bool same = a->argc - from_a == b->argc - from_b;

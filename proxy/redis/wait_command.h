@@ -28,6 +28,8 @@ struct wait_command {
 	const struct wait_kind *kind;
 	uint64_t timeout_us;	       /* 0: for ever */
 	uint32_t first_key, key_count; /* argv[first_key] and those behind it */
+	/* XREAD: one key has got another type, so each stream is read by itself. */
+	bool reads_singly;
 	uint32_t argc;
 	struct slice argv[]; /* without the name and the timeout */
 };

@@ -260,7 +260,7 @@ static void pop_on_nothing(const struct waiter_request *pop, const struct reques
 			   const struct answer *a)
 {
 	const struct waiter *x = pop->waiter;
-	const bool is_whole = wait_command_is_whole(x->command);
+	const bool is_whole = wait_command_is_whole(x->command) && !x->command->reads_singly;
 	const uint32_t end = is_whole ? x->place_count : pop->key + 1;
 	for (uint32_t i = is_whole ? 0 : pop->key; i < end; i++)
 		wait_line_on_nothing(x->places[i].line, pop->sent_at, req, a);
@@ -316,8 +316,14 @@ static void pop_on_error_reply(const struct waiter_request *pop, const struct re
 			       const struct answer *a)
 {
 	struct waiter *x = pop->waiter;
-	const bool is_other_type =
-	    !wait_command_is_whole(x->command) && slice_begins(a->bytes, SLICE("-WRONGTYPE "));
+	struct wait_command *c = x->command;
+	const bool is_wrong_type = slice_begins(a->bytes, SLICE("-WRONGTYPE "));
+	if (is_wrong_type && x->has_waited && !wait_command_takes(c) && !c->reads_singly) {
+		/* The error does not say which key it is, and the others may have entries. */
+		c->reads_singly = true;
+		return;
+	}
+	const bool is_other_type = is_wrong_type && (!wait_command_is_whole(c) || c->reads_singly);
 	if (is_other_type) pop_on_nothing(pop, req, a);
 	if (x->client && !(is_other_type && x->has_waited)) waiter_answer(x, req, a);
 }

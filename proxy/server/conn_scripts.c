@@ -18,15 +18,20 @@ enum script_fact {
 
 enum {
 	BUCKETS = 128,
-	PLACES = 8,		   /* in each: one cache line                                 */
+	PLACES = 8, /* in each: one cache line                                 */
+	/* From 7.4 on, Redis keeps only 500 of the scripts that came by EVAL. */
+	EVALS_UNTIL_DOUBT = 256,
+	RECENT_EVALS = 64,
 	FORGET_AGAIN_US = 1000000, /* clients may ask for scripts that nobody has brought */
 };
 
 /* Hashes of digests and of texts. One that finds no room takes the place of another, of which the
  * connection then has to find out again. */
 struct conn_scripts {
-	uint64_t version;      /* scripts_version()                          */
-	uint64_t forgotten_us; /* when the server last refused a script; or 0 */
+	uint64_t version;	       /* scripts_version()                          */
+	uint64_t forgotten_us;	       /* when the server last refused a script; or 0 */
+	uint64_t evals;		       /* scripts_evals() when it last forgot what was sent */
+	uint64_t recent[RECENT_EVALS]; /* hashes of texts that EVAL has brought */
 	uint64_t entries[BUCKETS][PLACES];
 };
 
@@ -62,10 +67,21 @@ static void follow_version(struct conn_scripts *s, uint64_t version)
 	s->version = version;
 }
 
+/* After many other scripts, the server may have evicted those that it has got. */
+static void follow_evals(struct conn_scripts *s, uint64_t evals)
+{
+	if (evals - s->evals < EVALS_UNTIL_DOUBT) return;
+	uint64_t *entry = s->entries[0];
+	for (uint32_t i = 0; i < BUCKETS * PLACES; i++)
+		if ((entry[i] & (SCRIPT_FACTS - 1)) == SCRIPT_SENT) entry[i] = 0;
+	s->evals = evals;
+}
+
 static struct conn_scripts *scripts_of(struct conn *c)
 {
 	if (!c->scripts) c->scripts = xcalloc(1, sizeof(*c->scripts));
 	follow_version(c->scripts, scripts_version(c->core->scripts));
+	follow_evals(c->scripts, scripts_evals(c->core->scripts));
 	return c->scripts;
 }
 
@@ -112,6 +128,10 @@ static void keep(struct conn *c, struct slice text, bool named)
 {
 	struct conn_scripts *s = scripts_of(c);
 	uint64_t hash = XXH3_64bits_withSeed(text.p, text.n, named);
+	if (!named && s->recent[hash % RECENT_EVALS] != hash) {
+		s->recent[hash % RECENT_EVALS] = hash;
+		scripts_note_eval(c->core->scripts);
+	}
 	if (knows(s, hash, SCRIPT_KEPT)) return;
 	scripts_add(c->core->scripts, text, named);
 	learn(scripts_of(c), hash, SCRIPT_KEPT);

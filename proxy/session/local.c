@@ -3,6 +3,7 @@
 #include "common/base/daemon.h"
 #include "proxy/session/client_state.h"
 #include "proxy/session/worker_state.h"
+#include "proxy/stats/since_reset.h"
 
 static void client_figures(void *ctx, struct local_figures *out)
 {
@@ -16,14 +17,14 @@ static void client_figures(void *ctx, struct local_figures *out)
 		.uptime_s = (clock_wall_us() - w->shared->started_us) / 1000000,
 		.clients = stats_pool_sum(s, POOL_client_connections),
 		.blocked_clients = stats_pool_sum(s, POOL_blocked_clients),
-		.clients_total = stats_pool_sum(s, POOL_client_accepted),
-		.requests = stats_pool_sum(s, POOL_client_requests),
+		.clients_total = since_reset_sum(s, POOL_client_accepted),
+		.requests = since_reset_sum(s, POOL_client_requests),
 		.reads = stats_pool_sum(s, POOL_reads),
 		.writes = stats_pool_sum(s, POOL_writes),
-		.hits = stats_pool_sum(s, POOL_hits),
-		.misses = stats_pool_sum(s, POOL_misses),
-		.client_bytes_in = stats_pool_sum(s, POOL_client_request_bytes),
-		.client_bytes_out = stats_pool_sum(s, POOL_client_response_bytes),
+		.hits = since_reset_sum(s, POOL_hits),
+		.misses = since_reset_sum(s, POOL_misses),
+		.client_bytes_in = since_reset_sum(s, POOL_client_request_bytes),
+		.client_bytes_out = since_reset_sum(s, POOL_client_response_bytes),
 		.threads = w->shared->threads,
 		.server_count = pool->spec->server_count,
 	};
@@ -56,9 +57,11 @@ struct local_env client_env(struct client_conn *c, const struct route *entry)
 {
 	struct local_env env = { .session = &c->session,
 				 .pool = entry->pool->spec,
+				 .home = client_home(c, entry)->pool->spec,
 				 .limits = &entry->pool->limits,
 				 .notable = entry->pool->stats->notable,
 				 .stats = entry->pool->stats,
+				 .sums = &client_pool_slot(c, entry->pool)->sums,
 				 .client_id = client_long_id(c),
 				 .now_us = clock_wall_us(),
 				 .connected_s = client_now_s(c) - c->since_s,

@@ -12,6 +12,7 @@
 
 struct client_conn;
 struct route;
+struct server_sums;
 struct stats_pool;
 
 /* The figures behind `stats` and INFO: sums over all workers, of this pool. */
@@ -27,7 +28,9 @@ struct local_env {
 	struct session *session;
 	struct notable *notable;	/* the pool's */
 	const struct stats_pool *stats; /* the pool's; or NULL */
+	const struct server_sums *sums; /* memcached: of the pool's servers; or NULL */
 	const struct pool_spec *pool;
+	const struct pool_spec *home; /* the pool that the client came to; NULL: `pool` */
 	const struct codec_limits *limits;
 	uint64_t client_id;
 	uint16_t port;	      /* that the client connected to; 0: unix socket */

@@ -39,6 +39,7 @@ struct session {
 	bool subscribed;	     /* to at least one channel                     */
 	uint8_t muted;		     /* enum muted                                  */
 	uint8_t side_route;	     /* enum side_route */
+	uint16_t last_command;	     /* its op_info.id + 1; 0: none yet */
 	uint32_t database;	     /* SELECT */
 	uint8_t silent; /* so many SUBSCRIBEs were answered by the process that it came from */
 	uint8_t apart;	/* memcached: enum session_apart                                     */

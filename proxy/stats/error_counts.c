@@ -7,7 +7,8 @@
 struct error_counts {
 	uint32_t code_count; /* atomic: a code is whole before it is counted here */
 	struct error_code_count codes[ERROR_CODES_MAX];
-	uint64_t by_command[];
+	uint64_t codes_at_reset[ERROR_CODES_MAX]; /* atomic; any thread writes them */
+	uint64_t by_command[]; /* [op_count], and then the same counts at the last reset */
 };
 
 /* An error without a code counts as ERR, as in Redis. */
@@ -35,7 +36,7 @@ void error_counts_add(struct stats_pool *p, uint32_t worker, uint32_t op_id, str
 	struct error_counts *e = p->slots[worker].errors;
 	char code[ERROR_CODE_BYTES] = "";
 	if (!e) {
-		e = xcalloc(1, sizeof(*e) + p->codec->op_count * sizeof(e->by_command[0]));
+		e = xcalloc(1, sizeof(*e) + 2 * p->codec->op_count * sizeof(e->by_command[0]));
 		__atomic_store_n(&p->slots[worker].errors, e, __ATOMIC_RELEASE);
 	}
 	if (op_id < p->codec->op_count) metric_add(&e->by_command[op_id], 1);
@@ -53,12 +54,34 @@ static const struct error_counts *counts_of(const struct stats_pool *p, uint32_t
 	return __atomic_load_n(&p->slots[worker].errors, __ATOMIC_ACQUIRE);
 }
 
+static uint64_t since(const uint64_t *count, const uint64_t *at_reset)
+{
+	const uint64_t noted = __atomic_load_n(at_reset, __ATOMIC_ACQUIRE);
+	return metric_get(count) - noted;
+}
+
+void error_counts_reset(struct stats_pool *p)
+{
+	const uint32_t ops = p->codec->op_count;
+	for (uint32_t w = 0; w < p->workers; w++) {
+		struct error_counts *e = __atomic_load_n(&p->slots[w].errors, __ATOMIC_ACQUIRE);
+		for (uint32_t i = 0; e && i < ERROR_CODES_MAX; i++)
+			__atomic_store_n(&e->codes_at_reset[i], metric_get(&e->codes[i].count),
+					 __ATOMIC_RELEASE);
+		for (uint32_t i = 0; e && i < ops; i++)
+			__atomic_store_n(&e->by_command[ops + i], metric_get(&e->by_command[i]),
+					 __ATOMIC_RELEASE);
+	}
+}
+
 uint64_t error_counts_of_command(const struct stats_pool *p, uint32_t op_id)
 {
 	uint64_t sum = 0;
 	for (uint32_t w = 0; w < p->workers; w++) {
 		const struct error_counts *e = counts_of(p, w);
-		if (e) sum += metric_get(&e->by_command[op_id]);
+		if (e)
+			sum += since(&e->by_command[op_id],
+				     &e->by_command[p->codec->op_count + op_id]);
 	}
 	return sum;
 }
@@ -77,12 +100,13 @@ uint32_t error_counts_by_code(const struct stats_pool *p, struct error_code_coun
 		const uint32_t known = e ? __atomic_load_n(&e->code_count, __ATOMIC_ACQUIRE) : 0;
 		for (uint32_t i = 0; i < known; i++) {
 			const uint32_t at = find_code(out, count, e->codes[i].code);
-			if (at == ERROR_CODES_MAX) continue;
+			const uint64_t n = since(&e->codes[i].count, &e->codes_at_reset[i]);
+			if (at == ERROR_CODES_MAX || n == 0) continue;
 			if (at == count) {
 				memcpy(out[at].code, e->codes[i].code, ERROR_CODE_BYTES);
 				out[count++].count = 0;
 			}
-			out[at].count += metric_get(&e->codes[i].count);
+			out[at].count += n;
 		}
 	}
 	qsort(out, count, sizeof(*out), compare_codes);

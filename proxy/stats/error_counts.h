@@ -23,6 +23,9 @@ struct error_code_count {
 /* `reply`: the error, or its beginning. `op_id`: of the command that got it. */
 void error_counts_add(struct stats_pool *p, uint32_t worker, uint32_t op_id, struct slice reply);
 
+/* Count from 0 again. Any thread. */
+void error_counts_reset(struct stats_pool *p);
+
 /* Sums over all workers. */
 uint64_t error_counts_of_command(const struct stats_pool *p, uint32_t op_id);
 /* Fills out[ERROR_CODES_MAX], sorted by code. Returns how many there are. */

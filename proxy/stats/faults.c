@@ -27,6 +27,11 @@ enum fault faults_note_reply(struct stats_server *s, struct slice error)
 	return f;
 }
 
+enum fault faults_last_refusal(const struct stats_server *s)
+{
+	return (enum fault)__atomic_load_n(&s->faults->last_refusal, __ATOMIC_RELAXED);
+}
+
 void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f)
 {
 	/* The server is not to blame for a fault of the proxy. */

@@ -26,6 +26,8 @@ enum {
 /* The server has sent this error, to a client's request or to one of the proxy's own. Returns the
  * fault that it shows. */
 enum fault faults_note_reply(struct stats_server *s, struct slice error);
+/* What the latest such error has shown, until the server works again. */
+enum fault faults_last_refusal(const struct stats_server *s);
 /* A client's request for this server has failed. Does nothing for FAULT_NONE. */
 void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f);
 /* The same for a request that got no reply. */

@@ -30,6 +30,7 @@ struct scripts {
 	size_t bytes;
 	uint64_t version; /* atomic; written under the lock */
 	uint64_t losses;  /* atomic */
+	uint64_t evals;	  /* atomic */
 };
 
 struct scripts *scripts_new(void)
@@ -192,6 +193,16 @@ void scripts_note_loss(struct scripts *s)
 uint64_t scripts_losses(const struct scripts *s)
 {
 	return __atomic_load_n(&s->losses, __ATOMIC_RELAXED);
+}
+
+void scripts_note_eval(struct scripts *s)
+{
+	__atomic_add_fetch(&s->evals, 1, __ATOMIC_RELAXED);
+}
+
+uint64_t scripts_evals(const struct scripts *s)
+{
+	return __atomic_load_n(&s->evals, __ATOMIC_RELAXED);
 }
 
 void scripts_expect(struct scripts *s)

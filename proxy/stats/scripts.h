@@ -47,6 +47,11 @@ void scripts_note_loss(struct scripts *s);
 /* Changes then, and with SCRIPT FLUSH: what servers have said of their scripts is out of date. */
 uint64_t scripts_losses(const struct scripts *s);
 
+/* EVAL has brought a server a script that may be new there, and may evict another. */
+void scripts_note_eval(struct scripts *s);
+/* How often that has happened. */
+uint64_t scripts_evals(const struct scripts *s);
+
 /* A client uses scripts: from now on scripts_version() is not 0, and transactions are searched for
  * them. */
 void scripts_expect(struct scripts *s);

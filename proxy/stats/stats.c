@@ -104,6 +104,7 @@ static struct stats_pool *stats_pool_new(struct stats *s, const char *name,
 	p->codec = codec;
 	p->notable = notable_new();
 	p->faults = stats_alloc(1, sizeof(*p->faults));
+	p->at_reset = stats_alloc(POOL_METRIC_MAX + codec->op_count, sizeof(*p->at_reset));
 	p->workers = s->workers;
 	p->slots = stats_alloc(s->workers, sizeof(*p->slots));
 	for (uint32_t w = 0; w < s->workers; w++)
@@ -135,6 +136,7 @@ void stats_pool_unref(struct stats_pool *p)
 		free(p->slots[w].errors);
 	}
 	free(p->slots);
+	free(p->at_reset);
 	notable_free(&p->notable);
 	free(p->faults);
 	free(p->name);

@@ -49,12 +49,21 @@ enum worker_metric {
 #undef WORKER
 /* clang-format on */
 
+/* What the memcached servers of a pool have told one worker: memcached/server_sums.h. */
+enum { SERVER_SUMS = 5 };
+struct server_sums {
+	uint64_t asked_us; /* 0: never */
+	uint32_t awaited, answered;
+	uint64_t values[SERVER_SUMS];
+};
+
 /* One worker's share; on cache lines of its own. */
 struct pool_slot {
 	uint64_t m[POOL_METRIC_MAX];
 	struct hist latency;	     /* request parsed to reply ready */
 	uint64_t *commands;	     /* requests by op_info.id, codec->op_count entries */
 	struct error_counts *errors; /* error_counts.h; or NULL */
+	struct server_sums sums;
 } __attribute__((aligned(64)));
 
 enum { RECENT_REPLIES = 64 };
@@ -83,6 +92,7 @@ struct stats_pool {
 	struct pool_slot *slots;    /* [worker] */
 	struct notable *notable;    /* its slow requests and hot keys */
 	struct fault_state *faults; /* of the proxy itself, and what clients get: faults.h */
+	uint64_t *at_reset;	    /* atomic: since_reset.h */
 	uint32_t workers;
 	struct stats_pool *next;      /* private to this folder from here */
 	struct stats_server *servers; /* in the order they came: hh.next */

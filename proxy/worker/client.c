@@ -12,6 +12,7 @@
 #include "proxy/memcached/binary.h"
 #include "proxy/memcached/long_read.h"
 #include "proxy/memcached/meta.h"
+#include "proxy/memcached/server_sums.h"
 #include "proxy/redis/all_servers.h"
 #include "proxy/redis/blocking.h"
 #include "proxy/redis/hello.h"
@@ -57,6 +58,7 @@ static void request_start(struct client_conn *c, const struct route *entry,
 	const struct op_info *info = cmd->info;
 	struct core *core = &c->worker->core;
 	client_count_request(c, entry->pool, info);
+	c->session.last_command = (uint16_t)(info->id + 1);
 	if (!c->session.unlimited && !client_may(c, entry, cmd)) return;
 	/* One test for all, as nearly always none is true. */
 	if ((c->session.in_transaction | c->session.subscribed | c->session.muted |
@@ -202,8 +204,9 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		return 0;
 	}
 	if (r == PARSE_OK && (cmd.info->route == OP_LOCAL || cmd.info->route == OP_ALL) &&
-	    (way->codec->protocol == PROTOCOL_REDIS ? client_local_must_wait(c, &cmd)
-						    : client_flush_must_wait(c, &cmd))) {
+	    (way->codec->protocol == PROTOCOL_REDIS
+		 ? client_local_must_wait(c, &cmd)
+		 : client_flush_must_wait(c, &cmd) || server_sums_must_wait(c, way->entry, &cmd))) {
 		client_pause(c);
 		return 0;
 	}

@@ -110,7 +110,7 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 	}
 	enum local_result r =
 	    redis ? ask_local_redis(c, entry, cmd) : client_ask_local_mc(c, entry, cmd);
-	if (r == LOCAL_ASK && inquiry_begin(c, entry, cmd, scratch_slice(&core->text))) return;
+	if (r == LOCAL_ASK && inquiry_begin(c, entry, cmd, &core->text)) return;
 	if (r == LOCAL_WRONG_PASSWORD) {
 		client_tell_wrong_password(c, entry, cmd, scratch_slice(&core->text));
 		return;

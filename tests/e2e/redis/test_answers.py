@@ -16,8 +16,7 @@ from harness.proxy import pool
 from harness.wire import command
 
 # What only the servers know. A client that reads 0 believes it.
-ONLY_SERVERS_KNOW = {"bytes", "curr_items", "total_items", "limit_maxbytes", "evictions", "reclaimed",
-                     "delete_hits", "delete_misses", "incr_hits", "incr_misses", "decr_hits",
+ONLY_SERVERS_KNOW = {"reclaimed", "delete_hits", "delete_misses", "incr_hits", "incr_misses", "decr_hits",
                      "cas_hits", "cas_badval", "touch_hits", "get_expired", "auth_cmds"}
 
 
@@ -32,6 +31,34 @@ def test_memcached_statistics_are_not_made_up(world):
         stats = {name: value for _, name, value in lines}
         assert not ONLY_SERVERS_KNOW & set(stats)
         assert (stats["cmd_get"], stats["get_hits"], stats["curr_connections"]) == ("1", "1", "1")
+
+
+def test_memcached_statistics_sum_up_the_servers(world):
+    servers = world.memcached(3)
+    proxy = world.proxy({"p": pool("memcached", servers, timeout_ms=20000)}, threads=1)
+    names = ("curr_items", "total_items", "bytes", "limit_maxbytes", "evictions")
+
+    def sums(c):
+        lines = map(str.split, c.mc(b"stats\r\n").decode().splitlines()[:-1])
+        return {name: int(value) for _, name, value in lines if name in names}
+
+    def of(some):
+        return {name: sum(int(s.stats()[name]) for s in some) for name in names}
+
+    with proxy.raw() as c:
+        for i in range(30):
+            c.mc_set(b"k%d" % i, b"v")
+        wait_for(lambda: sums(c) == of(servers), 20, "the sums")
+        assert of(servers)["curr_items"] == 30
+        asked, began = proxy.stats()["p"]["s0"]["requests"], time.monotonic()
+        for _ in range(200):
+            sums(c)
+        assert proxy.stats()["p"]["s0"]["requests"] - asked <= 2 + time.monotonic() - began
+        servers[0].pause()
+        wait_for(lambda: sums(c) == of(servers[1:]), 20, "the sums without a server that hangs")
+        for server in servers:
+            server.kill()
+        wait_for(lambda: not sums(c), 20, "the figures to go")
 
 
 def test_memcached_statistics_of_all_servers(world):

@@ -1,0 +1,20 @@
+/* since_reset.h - a pool's counters since CONFIG RESETSTAT, for INFO.
+ *
+ * The metrics must never fall, so a reset only notes where they stand.
+ *
+ * Threads:   any.
+ * Ownership: stats_pool.at_reset has the pool's metrics, then its commands.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_STATS_SINCE_RESET_H
+#define TWINRING_PROXY_STATS_SINCE_RESET_H
+
+#include "proxy/stats/stats.h"
+
+/* Count from 0 again, also the errors of error_counts.h. */
+void since_reset_begin(struct stats_pool *p);
+/* Only for counters. */
+uint64_t since_reset_sum(const struct stats_pool *p, enum pool_metric m);
+uint64_t since_reset_commands(const struct stats_pool *p, uint32_t op_id);
+
+#endif
