@@ -486,6 +486,8 @@ static void update_sentinels(struct primary_search *s, const struct pool_spec *p
 	struct server_peer peer = { .protocol = PROTOCOL_REDIS,
 				    .login = { .user = pool->sentinel_user,
 					       .password = pool->sentinel_password,
+					       .password_file = pool->sentinel_password_file,
+					       .password_env = pool->sentinel_password_env,
 					       .tls = &pool->tls },
 				    .timeout_ms = s->timeout_ms,
 				    .answer_max = ANSWER_MAX };

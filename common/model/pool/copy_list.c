@@ -182,7 +182,9 @@ const struct setting_ops rack_list_ops = { .set = rack_list_set,
 static const char *split_address(struct slice address, struct slice *host_out, uint16_t *port_out)
 {
 	const char *colon = address.n > 0 ? memrchr(address.p, ':', address.n) : NULL;
-	if (colon == NULL || address.p[address.n - 1] == ']') return "write HOST:PORT";
+	if (colon == NULL || address.p[address.n - 1] == ']')
+		return "write HOST:PORT; the port is missing";
+	if (memmem(address.p, address.n, "://", 3) != NULL) return "write HOST:PORT, not a URL";
 	struct slice host = { address.p, (size_t)(colon - address.p) };
 	const struct slice digits = { colon + 1, address.n - host.n - 1 };
 	uint64_t port = 0;
@@ -211,6 +213,8 @@ const char *copy_spec_parse(const char *text, struct copy_spec *out)
 	if (text[0] != '/') fault = split_address(address, &host, &port);
 	else if (address.n >= sizeof(((struct sockaddr_un *)0)->sun_path))
 		fault = "the path of the unix socket is too long";
+	if (fault == NULL && strchr(rack, ' ') != NULL && strchr(rack, ':') != NULL)
+		fault = "it has several addresses: is a comma missing?";
 	if (fault == NULL && rack[0] != '\0') fault = rack_name_fault(rack);
 	if (fault != NULL) return fault;
 	*out = (struct copy_spec){ .endpoint = { xstrndup(host.p, host.n), port },
@@ -279,7 +283,9 @@ static bool sentinels_set(void *field, const struct node *value, char *why, size
 {
 	for (const struct node *n = first_item(value); n != NULL; n = next_item(value, n)) {
 		if (strchr(scalar_text(n), ' ') == NULL) continue;
-		snprintf(why, cap, "has '%.60s': write HOST:PORT and nothing else", n->text);
+		snprintf(why, cap,
+			 "has '%.60s': write HOST:PORT and nothing else; is a comma missing?",
+			 n->text);
 		return false;
 	}
 	return list_fits(value, SENTINELS_MAX, why, cap) && copy_list_read(field, value, why, cap);

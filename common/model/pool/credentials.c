@@ -18,6 +18,12 @@ static struct credentials own_credentials(const struct server_spec *s)
 				     s->auth_password_env };
 }
 
+static struct credentials sentinel_credentials(const struct pool_spec *p)
+{
+	return (struct credentials){ p->sentinel_user, p->sentinel_password,
+				     p->sentinel_password_file, p->sentinel_password_env };
+}
+
 bool server_has_own_password(const struct server_spec *server)
 {
 	return server->auth_password || server->auth_password_file || server->auth_password_env;
@@ -104,12 +110,25 @@ char *credentials_read(const struct credentials *c, enum protocol protocol, char
 /* What `pool` or its next ring has read from `file`; NULL: nothing. */
 static const char *known_in_pool(const struct pool_spec *pool, const char *file)
 {
+	if (pool->sentinel_password_file != NULL && strcmp(pool->sentinel_password_file, file) == 0)
+		return pool->sentinel_password;
 	for (uint32_t i = 0; i <= pool->server_count; i++) {
 		const struct credentials c =
 		    credentials_of(pool, i < pool->server_count ? &pool->servers[i] : NULL);
 		if (c.file != NULL && strcmp(c.file, file) == 0) return c.password;
 	}
 	return pool->transition != NULL ? known_in_pool(pool->transition->next, file) : NULL;
+}
+
+/* The blank may be meant, so it stays. `known`: what the file held before, or NULL. */
+static void warn_of_blank(const char *file, const char *password, const char *known)
+{
+	const bool at_end = strchr(" \t", password[strlen(password) - 1]) != NULL;
+	if (!at_end && strchr(" \t", password[0]) == NULL) return;
+	if (known != NULL && strcmp(known, password) == 0) return;
+	log_warn(
+	    "warning: the password file %s %s with a blank, which counts as part of the password",
+	    file, at_end ? "ends" : "begins");
 }
 
 /* Replace *password by what the file or variable of `c` holds now, if `c` has one. */
@@ -120,6 +139,8 @@ static bool refresh(const struct pool_spec *pool, struct credentials c, char **p
 	if (c.file == NULL && c.env == NULL) return true;
 	char *read = credentials_read(&c, pool->protocol, why, sizeof(why));
 	const struct pool_spec *old = before ? topology_pool(before, slice_of(pool->name)) : NULL;
+	if (read != NULL && c.file != NULL)
+		warn_of_blank(c.file, read, old != NULL ? known_in_pool(old, c.file) : NULL);
 	if (read == NULL && c.file != NULL && old != NULL) {
 		read = xstrdup(known_in_pool(old, c.file));
 		if (read != NULL) log_warn("pool %s keeps its password: %s", pool->name, why);
@@ -138,7 +159,8 @@ static bool pool_read_passwords(struct pool_spec *pool, const struct topology *b
 				struct err_at *where_out)
 {
 	bool good =
-	    refresh(pool, credentials_of(pool, NULL), &pool->auth_password, before, where_out);
+	    refresh(pool, credentials_of(pool, NULL), &pool->auth_password, before, where_out) &&
+	    refresh(pool, sentinel_credentials(pool), &pool->sentinel_password, before, where_out);
 	for (uint32_t i = 0; i < pool->server_count && good; i++) {
 		struct server_spec *s = &pool->servers[i];
 		good = refresh(pool, own_credentials(s), &s->auth_password, before, where_out);
@@ -211,6 +233,11 @@ static void check_each(const struct pool_spec *pool, credentials_rule_fn *rule,
 	struct credentials c = credentials_of(pool, NULL);
 	const char *fault = rule(pool, &c);
 	if (fault != NULL) report_error(r, at, AT_KEY, "pool '%.60s' %s", pool->name, fault);
+	/* replication_check.c judges a password that stands in the configuration. */
+	c = sentinel_credentials(pool);
+	fault = c.file != NULL || c.env != NULL ? rule(pool, &c) : NULL;
+	if (fault != NULL)
+		report_error(r, at, AT_KEY, "'sentinel_auth': pool '%.60s' %s", pool->name, fault);
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
 		c = own_credentials(s);

@@ -45,7 +45,7 @@ const char *pool_replication_setting(const struct pool_spec *p)
 	}
 	if (p->promoted_by != PROMOTED_BY_UNSAID) return "promoted_by";
 	if (p->sentinels.count > 0) return "sentinels";
-	if (p->sentinel_user != NULL || p->sentinel_password != NULL) return "sentinel_auth";
+	if (pool_has_sentinel_auth(p)) return "sentinel_auth";
 	if (p->write_copies != 0) return "write_copies";
 	if (p->write_copies_min > 1) return "write_copies_min";
 	if (p->reads != READS_PRIMARY) return "reads";

@@ -66,4 +66,10 @@ bool servers_share_address(const struct server_spec *a, const struct server_spec
 bool servers_share_data(const struct pool_spec *pool, const struct server_spec *a,
 			const struct server_spec *b);
 
+static inline bool pool_has_sentinel_auth(const struct pool_spec *p)
+{
+	return p->sentinel_user != NULL || p->sentinel_password != NULL ||
+	       p->sentinel_password_file != NULL || p->sentinel_password_env != NULL;
+}
+
 #endif

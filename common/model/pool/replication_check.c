@@ -81,9 +81,20 @@ static void check_server(const struct pool_spec *p, const struct server_spec *s,
 		       s->ring_name);
 }
 
+/* The reader has refused the pool's `sentinels`, and has said why. */
+static bool has_bad_sentinels(const struct pool_spec *p, const struct node *at,
+			      const struct report *r)
+{
+	const struct node *n = at != NULL ? node_get(at, "sentinels") : NULL;
+	const bool is_empty =
+	    n == NULL || n->kind == NODE_NULL || (n->kind == NODE_LIST && n->count == 0);
+	return !is_empty && p->sentinels.count == 0 && r->error_count > 0;
+}
+
 static void check_sentinels(const struct pool_spec *p, const struct node *at, struct report *r)
 {
-	const bool has_auth = p->sentinel_user != NULL || p->sentinel_password != NULL;
+	const bool has_auth = pool_has_sentinel_auth(p);
+	if (has_bad_sentinels(p, at, r)) return;
 	if (p->promoted_by == PROMOTED_BY_SENTINEL && p->sentinels.count == 0)
 		REFUSE("promoted_by", " has 'promoted_by: sentinel', but no 'sentinels'");
 	if (pool_promoted_by(p) != PROMOTED_BY_SENTINEL && p->sentinels.count > 0)
@@ -91,7 +102,8 @@ static void check_sentinels(const struct pool_spec *p, const struct node *at, st
 		       promoted_by_name(p->promoted_by));
 	if (has_auth && p->sentinels.count == 0)
 		REFUSE("sentinel_auth", " has 'sentinel_auth', but no 'sentinels'");
-	if (has_auth && p->sentinel_password == NULL)
+	if (has_auth && p->sentinel_password == NULL && p->sentinel_password_file == NULL &&
+	    p->sentinel_password_env == NULL)
 		REFUSE("sentinel_auth", " has a 'sentinel_auth' user but no password");
 	if (p->sentinel_password != NULL && strcmp(p->sentinel_password, SECRET_MASK) == 0)
 		REFUSE("sentinel_auth", " has a password that is masked: print the configuration "
@@ -128,6 +140,7 @@ void pool_check_no_coordinator(const struct pool_spec *p, const char *needs, con
 			       struct report *r)
 {
 	if (p->protocol != PROTOCOL_REDIS || !pool_is_coordinated(p)) return;
+	if (has_bad_sentinels(p, at, r)) return;
 	const bool said = p->promoted_by != PROMOTED_BY_UNSAID;
 	if (!said && !pool_is_replicated(p)) return;
 	REFUSE(

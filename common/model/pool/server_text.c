@@ -171,6 +171,12 @@ static bool server_read_text(const struct node *n, struct server_spec *out, stru
 	if (!server_is_text(n, r)) return false;
 	bool good = server_split_short(n->text, &parts) || server_split(n->text, &parts);
 	server_strip_brackets(&parts);
+	if (good && parts.host.n > 0 && memchr(parts.host.p, ' ', parts.host.n) != NULL &&
+	    !parts.bracketed && memchr(parts.host.p, ':', parts.host.n) != NULL) {
+		report_error(r, n, AT_VALUE, "'%.80s' has several addresses: is a comma missing?",
+			     n->text);
+		return false;
+	}
 	if (good && !parts.bracketed && memchr(parts.host.p, ':', parts.host.n) != NULL) {
 		/* ::1:11211 could be read in two ways, and the wrong one would go unnoticed */
 		report_error(r, n, AT_VALUE, "write an IPv6 address in brackets: [::1]:11211:1");

@@ -42,9 +42,12 @@ const struct pool_spec *topology_failover(const struct topology *t, const struct
 /* A password that was read from a file or the environment is never written out. */
 static json_t *without_read_password(json_t *object)
 {
-	json_t *auth = json_object_get(object, "auth");
-	if (json_object_get(auth, "password_file") || json_object_get(auth, "password_env"))
-		json_object_del(auth, "password");
+	json_t *const groups[] = { json_object_get(object, "auth"),
+				   json_object_get(object, "sentinel_auth") };
+	for (size_t i = 0; i < sizeof(groups) / sizeof(groups[0]); i++)
+		if (json_object_get(groups[i], "password_file") ||
+		    json_object_get(groups[i], "password_env"))
+			json_object_del(groups[i], "password");
 	return object;
 }
 
@@ -728,6 +731,10 @@ static const struct setting sentinel_auth_items[] = {
 	  .help = "ACL user at the Sentinels; without it their default user" },
 	{ .key = "password", .type = SETTING_SECRET, FIELD(sentinel_password), .min = 1, .max = 4096,
 	  .help = "sent to every Sentinel" },
+	{ .key = "password_file", .type = SETTING_NAME, FIELD(sentinel_password_file), .min = 1,
+	  .max = 4095, .help = "or a file that has it, as in *pool auth*" },
+	{ .key = "password_env", .type = SETTING_NAME, FIELD(sentinel_password_env), .min = 1,
+	  .max = NAME_BYTES_MAX, .help = "or an environment variable that has it, as in *pool auth*" },
 };
 
 const struct settings sentinel_auth_settings = {

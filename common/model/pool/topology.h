@@ -110,6 +110,7 @@ struct pool_spec {
 	enum failover failover;
 	char *failover_pool; /* a pool of the same topology and protocol; NULL unless _POOL */
 	char *sentinel_user, *sentinel_password; /* NULL: none */
+	char *sentinel_password_file, *sentinel_password_env;
 	struct transition *transition; /* on its way to another ring; NULL: stable. Owned */
 	/* Not 0: a rack of another site, whose nodes can forward a write to all its racks. It is a
 	 * digest of those racks and their rings. Only an importer sets this. */

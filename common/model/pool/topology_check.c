@@ -7,6 +7,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/replication_check.h"
+#include "common/model/pool/typos.h"
 
 /* What people use each distribution with; the key hash of the program that it reproduces. */
 static const enum hash_kind default_hash[RING_KIND_MAX] = {
@@ -146,6 +147,7 @@ void pool_read_servers(struct pool_spec *p, const struct node *at, const struct 
 	pool_check_ring_names(p, nodes, r);
 	pool_check_weights(p, at, r);
 	pool_check_tokens(p, nodes, r);
+	typos_check_servers(p, nodes, r);
 }
 
 static void pool_read_server_list(struct pool_spec *p, const struct node *pool, bool may_be_empty,
@@ -241,6 +243,10 @@ void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)
 			    p->name, p->databases[i].number, begins,
 			    p->cut.tag[0] ? "a hash_tag" : "the hash_stop");
 	pool_check_users(p, at, r);
+	if (at != NULL && at->kind == NODE_MAP) {
+		typos_check_keys(node_get(at, "redis_users"), "users", r);
+		typos_check_keys(node_get(at, "sasl_users"), "users", r);
+	}
 	pool_check_replication(p, at, r);
 	if (p->protocol == PROTOCOL_REDIS) return;
 	if (p->redis_db != 0)
@@ -279,6 +285,7 @@ void topology_read_pools(struct topology *t, const struct node *doc, const struc
 				 has_dns ? with_dns : NULL, r);
 	}
 	topology_check_failover(t, pools, r);
+	typos_check_keys(pools, "pools", r);
 }
 
 #define NO_POOL_HINTS_MAX 100 /* each compares the name with those of all pools */

@@ -1,0 +1,19 @@
+/* typos.h - warnings for what is valid, but is probably a typing mistake.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: nothing is kept.
+ * Errors:    none. Files with these mistakes have always been accepted, so each is a warning.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_TYPOS_H
+#define TWINRING_COMMON_MODEL_POOL_TYPOS_H
+
+#include "common/model/pool/topology.h"
+
+/* A forgotten comma, a URL in place of a host, and servers or racks whose names differ only in
+ * case. nodes[i] is where server i was written. */
+void typos_check_servers(const struct pool_spec *p, const struct node *const *nodes,
+			 struct report *r);
+/* Keys of this mapping that differ only in case. `what`: such as "pools". `map` may be NULL. */
+void typos_check_keys(const struct node *map, const char *what, struct report *r);
+
+#endif
