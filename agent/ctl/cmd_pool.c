@@ -107,6 +107,23 @@ static enum ctl_exit pool_write_new(struct ctl *c, const char *pool, struct slic
 	return CTL_OK;
 }
 
+/* The default is twemproxy's and must stay. With ketama it puts queue:0 to queue:63 on two of four
+ * servers. The other distributions either spread such keys, or reproduce a program with its hash.
+ */
+static void advise_on_hash(const char *pool, struct slice text)
+{
+	json_t *doc = edit_document(text);
+	const char *distribution = json_string_value(json_object_get(doc, "distribution"));
+	if (doc != NULL && json_object_get(doc, "hash") == NULL &&
+	    (distribution == NULL || strcmp(distribution, "ketama") == 0))
+		out_note(
+		    "note: the default hash, fnv1a_64, puts keys such as queue:1 and queue:2 on "
+		    "one server. If the pool has no keys yet, choose murmur: twinringctl pool "
+		    "set %s hash=murmur",
+		    pool);
+	json_decref(doc);
+}
+
 static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const struct pool_view *none)
 {
 	struct wanted w = { .ctl = c, .args = a };
@@ -120,6 +137,7 @@ static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const str
 	if (e == CTL_OK)
 		e = pool_write_new(c, none->name, scratch_slice(&text), lose_keys_given(a));
 	else if (e == CTL_REFUSED) ctl_say("%s: refused, nothing was changed", none->name);
+	if (e == CTL_OK) advise_on_hash(none->name, scratch_slice(&text));
 	scratch_fini(&text);
 	scratch_fini(&w.file);
 	return e;

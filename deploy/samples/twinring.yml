@@ -62,7 +62,7 @@ pools:
   alpha:
     # protocol: memcached
     # distribution: ketama            # also ketama_libmemcached, ketama_rj, modula, random...
-    # hash: fnv1a_64                  # default depends on the distribution: see the manual
+    hash: murmur                      # for new pools; the default, fnv1a_64, is twemproxy's
     hash_tag: "{}"                    # "user:{42}:name" and "user:{42}:mail" share a server
     # hash_stop: ...                  # hash only what stands before this text in a key
     # hash_skips_prefix: false        # do not hash `/region/cluster/` at the start of a key
@@ -119,6 +119,7 @@ pools:
 
   sessions:
     protocol: redis
+    hash: murmur
     servers:
       - 127.0.0.1:6379:1 session1
       - /run/redis/redis.sock:1 session2

@@ -1,5 +1,6 @@
 """Files as people type them: a likely mistake draws a message that names its cause."""
 
+import json
 import subprocess
 
 import pytest
@@ -7,6 +8,8 @@ import pytest
 from harness import env
 from harness.env import wait_for
 from harness.proxy import pool
+from harness.wire import decode
+from test_ctl import FileTree
 
 FILE = """
 listeners: [{listen: "127.0.0.1:22121", pool: shop}]
@@ -76,3 +79,21 @@ def test_the_sentinels_password_comes_from_a_file(world):
     with proxy.control() as control:
         shown = str(control.call("topology.show"))
     assert "sentinel.password" in shown and "of-the-sentinels" not in shown
+
+
+def test_a_new_pool_gets_advice_on_its_hash(world):
+    servers = world.redis(4)
+    files = FileTree(world)
+    files("init")
+
+    def said(name, *options):
+        return subprocess.run(
+            [env.PROXY.parent / "twinringctl", f"--source={files.source}", "pool", "add", name, "protocol=redis",
+             "servers=" + json.dumps([servers[0].text]), *options],
+            text=True, check=True, capture_output=True, timeout=60).stderr
+
+    assert "pool set a hash=murmur" in said("a")
+    assert "murmur" not in said("b", "hash=fnv1a_64") + said("c", "distribution=modula")
+    with world.proxy({"p": pool("redis", servers, hash="murmur", timeout_ms=20000)}).raw() as c:
+        c.resp_all([("RPUSH", f"queue:{i}", "job") for i in range(64)])
+    assert all(8 <= decode(server.call("DBSIZE")) <= 24 for server in servers)
