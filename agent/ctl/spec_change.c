@@ -545,6 +545,27 @@ static bool ring_is_undone(const struct pool_view *now, const struct spec *wante
 	return strcmp(id, undone) == 0;
 }
 
+/* Only the proxies know whether clients send such commands. */
+static void tell_keys_by_chance(struct ctl *c, const char *pool, const struct pool_spec *wanted)
+{
+	json_t *hosts = NULL, *host = NULL;
+	size_t i = 0;
+	bool is_seen = false;
+	if (wanted->protocol != PROTOCOL_REDIS || wanted->server_count < 2 ||
+	    wanted->keys_together == KEYS_TOGETHER_TAG ||
+	    hosts_read(c->client, 0, &hosts) != STORE_OK)
+		return;
+	json_array_foreach (hosts, i, host)
+		is_seen |= json_object_get(json_object_get(host, "keys_by_chance"), pool) != NULL;
+	json_decref(hosts);
+	if (is_seen)
+		out_note(
+		    "warning: %s: clients have sent commands whose keys share a server only by "
+		    "chance. Where this change separates the keys, they will fail with "
+		    "-CROSSSLOT. Give such keys one hash tag; see the option keys_together",
+		    pool);
+}
+
 static void hint_retry(const struct pool_view *now)
 {
 	out_note("note: the change to the servers that the spec of %s names was aborted; to try it "
@@ -579,6 +600,7 @@ static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct sp
 		out_note("%s: %.*s", d->now->name, (int)text.n, text.p);
 		scratch_fini(&text);
 	}
+	if (d->cost.kind != COST_NONE) tell_keys_by_chance(c, d->now->name, wanted->pool);
 	const struct scratch *single = &d->cost.single_server;
 	if (single->n > 0) out_note("%s: %.*s", d->now->name, (int)single->n, single->p);
 	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);

@@ -20,14 +20,16 @@ void host_faults_note(struct host_faults *h, const char *proxy, const json_t *ev
 {
 	json_t *faults = json_object_get(event, "faults");
 	json_t *dns = json_object_get(event, "dns_warnings");
-	if (json_object_size(faults) == 0 && json_object_size(dns) == 0) {
+	json_t *by_chance = json_object_get(event, "keys_by_chance");
+	if (json_object_size(faults) + json_object_size(dns) + json_object_size(by_chance) == 0) {
 		json_object_del(h->heard, proxy);
 		return;
 	}
 	if (h->heard == NULL) h->heard = json_object();
 	json_object_set_new(h->heard, proxy,
-			    json_pack("{s:I, s:O*, s:O*}", "at_us", (json_int_t)now_us, "faults",
-				      faults, "dns_warnings", dns));
+			    json_pack("{s:I, s:O*, s:O*, s:O*}", "at_us", (json_int_t)now_us,
+				      "faults", faults, "dns_warnings", dns, "keys_by_chance",
+				      by_chance));
 }
 
 /* NULL: no proxy has a fault. */
@@ -50,16 +52,17 @@ static json_t *add_up(struct host_faults *h, uint64_t now_us)
 	return NULL;
 }
 
-static void collect_dns_warnings(struct host_faults *h)
+/* Join the member `key` of all proxies, a mapping by pool, in *all. */
+static void collect(const struct host_faults *h, const char *key, json_t **all)
 {
 	const char *proxy = NULL, *pool = NULL;
-	json_t *heard = NULL, *text = NULL;
-	if (h->dns_warnings == NULL) h->dns_warnings = json_object();
-	json_object_clear(h->dns_warnings);
+	json_t *heard = NULL, *value = NULL;
+	if (*all == NULL) *all = json_object();
+	json_object_clear(*all);
 	json_object_foreach (h->heard, proxy, heard)
-		json_object_foreach (json_object_get(heard, "dns_warnings"), pool, text)
-			if (json_object_size(h->dns_warnings) < REPORTED_POOLS_MAX)
-				json_object_set(h->dns_warnings, pool, text);
+		json_object_foreach (json_object_get(heard, key), pool, value)
+			if (json_object_size(*all) < REPORTED_POOLS_MAX)
+				json_object_set(*all, pool, value);
 }
 
 enum difference { DIFFERENCE_NONE, DIFFERENCE_SHARE, DIFFERENCE_FAULTS };
@@ -90,7 +93,8 @@ static enum difference compare(const json_t *told, json_t *now)
 void host_faults_update(struct host_faults *h, uint64_t now_us)
 {
 	json_t *now = add_up(h, now_us);
-	collect_dns_warnings(h);
+	collect(h, "dns_warnings", &h->dns_warnings);
+	collect(h, "keys_by_chance", &h->keys_by_chance);
 	const enum difference d = compare(h->report, now);
 	if (d == DIFFERENCE_NONE || (d == DIFFERENCE_SHARE && now_us - h->made_us < h->pause_us)) {
 		json_decref(now);
@@ -107,6 +111,7 @@ void host_faults_fini(struct host_faults *h)
 {
 	json_decref(h->heard);
 	json_decref(h->dns_warnings);
+	json_decref(h->keys_by_chance);
 	json_decref(h->report);
 	*h = (struct host_faults){ 0 };
 }

@@ -18,10 +18,11 @@
 struct host_faults {
 	json_t
 	    *heard; /* {PROXY: {"at_us", "faults", "dns_warnings"}} of the proxies that have some */
-	json_t *report;	      /* {POOL: REPORT}, see fault_list.h; NULL: there is no fault */
-	json_t *dns_warnings; /* {POOL: TEXT}; may be NULL */
-	uint64_t made_us;     /* when `report` last changed */
-	uint64_t pause_us;    /* a new share alone waits so long after that */
+	json_t *report;		/* {POOL: REPORT}, see fault_list.h; NULL: there is no fault */
+	json_t *dns_warnings;	/* {POOL: TEXT}; may be NULL */
+	json_t *keys_by_chance; /* {POOL: true}; may be NULL */
+	uint64_t made_us;	/* when `report` last changed */
+	uint64_t pause_us;	/* a new share alone waits so long after that */
 };
 
 /* Takes the event "health" of a proxy. */

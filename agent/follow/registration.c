@@ -85,6 +85,8 @@ static void report_self(struct registration *r)
 	if (r->faults.report) json_object_set(doc, "faults", r->faults.report);
 	if (json_object_size(r->faults.dns_warnings) > 0)
 		json_object_set(doc, "dns_warnings", r->faults.dns_warnings);
+	if (json_object_size(r->faults.keys_by_chance) > 0)
+		json_object_set(doc, "keys_by_chance", r->faults.keys_by_chance);
 	if (json_array_size(r->dead.report) > 0)
 		json_object_set(doc, "dead_proxies", r->dead.report);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;

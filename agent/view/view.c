@@ -281,6 +281,8 @@ static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t w
 	if (live && json_is_object(json_object_get(from, "faults"))) take(out, from, "faults");
 	if (live && json_is_object(json_object_get(from, "dns_warnings")))
 		take(out, from, "dns_warnings");
+	if (live && json_is_object(json_object_get(from, "keys_by_chance")))
+		take(out, from, "keys_by_chance");
 	if (live && json_is_array(json_object_get(from, "dead_proxies")))
 		take(out, from, "dead_proxies");
 	return out;

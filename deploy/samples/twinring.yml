@@ -99,6 +99,7 @@ pools:
     # keyless_scripts: false          # run scripts and functions that name no keys
     # allow_config: false             # let CONFIG SET
     # transactions: atomic            # a transaction (MULTI 
+    # keys_together: server           # when a command that needs its keys on one server may run
     # promoted_by: agent; sentinel with `sentinels` # who makes a replica the primary
     # write_copies: 2 with `promoted_by: agent` or `operator`, or with `write_copies_min: 2`; else 1 # 2
     # write_copies_min: 1             # 2

@@ -27,6 +27,7 @@ static bool changes_connection(const struct op_info *info)
 	case LOCAL_HELLO:
 	case LOCAL_SELECT:
 	case LOCAL_SUBSCRIBE:
+	case LOCAL_MONITOR:
 	case LOCAL_CLIENT_REPLY: return true;
 	default: return false;
 	}

@@ -2,6 +2,7 @@
 
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/all_servers.h"
+#include "proxy/redis/key_tags.h"
 #include "proxy/redis/queued.h"
 #include "proxy/redis/queued_forms.h"
 #include "proxy/redis/results.h"
@@ -142,8 +143,8 @@ static void answer_exec(struct client_conn *c, const struct route *entry, const 
 		    c, cmd->info,
 		    SLICE("-EXECABORT Transaction discarded because of: the pool has got more "
 			  "servers\r\n"));
-	else if (c->guard) run_guarded(c, entry, cmd);
-	else run(c, entry, cmd);
+	else if (!client_refuses_exec_apart(c, entry, cmd))
+		(c->guard ? run_guarded : run)(c, entry, cmd);
 	client_end_transaction(c);
 	if (c->guard && !c->guard->exec) client_end_guard(c);
 }

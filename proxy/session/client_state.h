@@ -74,6 +74,7 @@ struct client_conn {
 	uint8_t holds;	       /* enum client_hold */
 	bool traced : 1;       /* some of its requests are: REQ_TRACED  */
 	bool reads_much : 1;   /* it sends more than INBUF_HEAD at once: use full reads */
+	bool is_monitor : 1;   /* it has sent MONITOR */
 	uint8_t lane_turn : 2; /* enum lane_turn */
 };
 

@@ -27,6 +27,7 @@ enum worker_mail {
 	WORKER_LEAVE,	  /* the same, but clients go to another process: process/takeover.c    */
 	WORKER_TRACE,	  /* p: struct trace, one reference                             */
 	WORKER_TOUR,	  /* p: struct tour, the receiver's: redis/client_commands.c           */
+	WORKER_MONITOR,	  /* p: struct monitor_line, the receiver's: redis/monitor.c     */
 	WORKER_REPLAY,	  /* p: struct spool_batch: send it, and give it back           */
 	WORKER_PUT_BACK,  /* p: json_t, one reference: element_file_take()              */
 	WORKER_TKO,	  /* id: index of a destination; number: as of MAIN_TKO         */
@@ -37,6 +38,7 @@ enum worker_mail {
 /* Shared by all workers, made by main before they start, constant but where noted. */
 struct worker_shared {
 	uint32_t threads;
+	uint32_t monitor_count;	 /* atomic: clients that have sent MONITOR */
 	struct worker **workers; /* [threads]; for their mailboxes, once there are clients */
 	struct stats *stats;
 	struct mailbox *main;
@@ -100,6 +102,14 @@ struct worker_pubsub {
 	LIST_HEAD(, hub) hubs; /* one for each pool that has subscribers */
 };
 
+/* redis/monitor.c */
+struct worker_monitors {
+	struct client_conn **clients; /* [count] */
+	uint32_t count;		      /* atomic */
+	bool has_gap;		      /* atomic: a line was not mailed */
+	size_t mailed_bytes;	      /* atomic: of lines that wait in the mailbox */
+};
+
 /* redis/pause.c */
 struct worker_pauses {
 	LIST_HEAD(, pause) list; /* one for each pool under CLIENT PAUSE */
@@ -129,6 +139,7 @@ struct worker {
 	struct worker_waits waits;
 	struct worker_watches watches;
 	struct worker_pubsub pubsub;
+	struct worker_monitors monitors;
 	struct worker_pauses pauses;
 	struct worker_shortage shortage;
 	struct worker_own_store own_store;

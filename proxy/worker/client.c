@@ -17,7 +17,9 @@
 #include "proxy/redis/blocking.h"
 #include "proxy/redis/hello.h"
 #include "proxy/redis/key_cursor.h"
+#include "proxy/redis/key_tags.h"
 #include "proxy/redis/learning.h"
+#include "proxy/redis/monitor.h"
 #include "proxy/redis/own_lanes.h"
 #include "proxy/redis/pause.h"
 #include "proxy/redis/prefix.h"
@@ -60,6 +62,8 @@ static void request_start(struct client_conn *c, const struct route *entry,
 	client_count_request(c, entry->pool, info);
 	c->session.last_command = (uint16_t)(info->id + 1);
 	if (!c->session.unlimited && !client_may(c, entry, cmd)) return;
+	if (monitors_exist(c->worker)) monitors_show(c, entry, cmd);
+	if (cmd->key_count > 1 && client_refuses_keys_apart(c, entry, cmd)) return;
 	/* One test for all, as nearly always none is true. */
 	if ((c->session.in_transaction | c->session.subscribed | c->session.muted |
 	     c->session.prefix_bytes) &&
@@ -571,6 +575,7 @@ static void client_end_commands(struct client_conn *c)
 {
 	client_end_wait(c);
 	client_end_subscriptions(c);
+	client_end_monitor(c);
 	own_lanes_forget(c);
 	client_end_guard(c);
 	client_end_long_read(c);

@@ -9,6 +9,7 @@
 #include "proxy/redis/keys.h"
 #include "proxy/redis/leaves.h"
 #include "proxy/redis/local.h"
+#include "proxy/redis/monitor.h"
 #include "proxy/redis/prefix.h"
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/queued.h"
@@ -91,6 +92,7 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 	case LOCAL_SCRIPT_KILL: client_kill_script(c, entry, cmd); return;
 	case LOCAL_SELECT: answer_select(c, cmd); return;
 	case LOCAL_CLIENT_TOUR: client_begin_tour(c, entry, cmd); return;
+	case LOCAL_MONITOR: client_begin_monitor(c, cmd); return;
 	case LOCAL_PING:
 		if (own_store_ping(c, entry, cmd)) return;
 		break;
@@ -104,6 +106,7 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 		client_select(c, 0);
 		entry = client_home(c, entry);
 		client_end_subscriptions(c);
+		client_end_monitor(c);
 		client_end_guard(c);
 		break;
 	default: break; /* local_redis() or local_mc() answers */

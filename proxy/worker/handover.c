@@ -45,8 +45,8 @@ static bool client_can_leave(const struct client_conn *c)
 static void client_leave(struct client_conn *c)
 {
 	struct scratch bytes = { 0 };
-	if (io_is_filtered(io_watch_fd(&c->watch))) {
-		client_finish(c); /* its TLS cannot be moved: it connects again */
+	if (io_is_filtered(io_watch_fd(&c->watch)) || c->is_monitor) {
+		client_finish(c); /* TLS and MONITOR cannot be moved: it connects again */
 		return;
 	}
 	int fd = io_dup(io_watch_fd(&c->watch));

@@ -43,10 +43,11 @@ bool client_is_overdue(struct client_conn *c, uint32_t now_s)
 		client_count(c, POOL_client_err, 1);
 		return true;
 	}
-	bool overdue = ((c->flags & CLIENT_LINGER) && quiet_ms >= LINGER_S * 1000) ||
-		       (partial && stuck && quiet_ms >= partial) ||
-		       (partial && client_request_timed_out(c, now_s, partial)) ||
-		       (quiet && idle && quiet_ms >= idle && !c->session.subscribed);
+	bool overdue =
+	    ((c->flags & CLIENT_LINGER) && quiet_ms >= LINGER_S * 1000) ||
+	    (partial && stuck && quiet_ms >= partial) ||
+	    (partial && client_request_timed_out(c, now_s, partial)) ||
+	    (quiet && idle && quiet_ms >= idle && !c->session.subscribed && !c->is_monitor);
 	if (overdue)
 		log_info("client %u closed: it was idle for %llu ms", c->id,
 			 (unsigned long long)quiet_ms);

@@ -15,6 +15,7 @@
 #include "proxy/redis/blocking.h"
 #include "proxy/redis/client_commands.h"
 #include "proxy/redis/pause.h"
+#include "proxy/redis/monitor.h"
 #include "proxy/redis/own_lanes.h"
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/put_back.h"
@@ -171,6 +172,7 @@ static void worker_on_mail(void *owner, const struct mail *m)
 		break;
 	case WORKER_TRACE: trace_set(&w->core, m->p); break;
 	case WORKER_TOUR: worker_on_tour(w, m->p); break;
+	case WORKER_MONITOR: monitors_on_line(w, m->p); break;
 	case WORKER_DRAIN: worker_drain(w, false); break;
 	case WORKER_LEAVE: worker_drain(w, true); break;
 	case WORKER_REPLAY:

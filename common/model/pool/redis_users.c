@@ -115,7 +115,8 @@ static const struct exception {
 	{ " lastsave role client|kill client|list client|no-evict client|pause client|unblock "
 	  "client|unpause config|get config|resetstat config|rewrite config|set latency|doctor "
 	  "latency|graph latency|histogram latency|history latency|latest latency|reset "
-	  "slowlog|get slowlog|len slowlog|reset bgrewriteaof bgsave save ",
+	  "slowlog|get slowlog|len slowlog|reset bgrewriteaof bgsave save "
+	  "module|list monitor ",
 	  CAT_ADMIN | CAT_DANGEROUS, 0 },
 	{ " flushall flushdb info keys restore sort sort_ro ", CAT_DANGEROUS, 0 },
 	{ " blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin xread xreadgroup ",

@@ -303,6 +303,14 @@ static const char *on_error_word(unsigned value)
 	return value < sizeof(words) / sizeof(words[0]) ? words[value] : NULL;
 }
 
+static const char *keys_together_word(unsigned value)
+{
+	static const char *const words[] = {
+		[KEYS_TOGETHER_SERVER] = "server", [KEYS_TOGETHER_TAG] = "tag"
+	};
+	return value < sizeof(words) / sizeof(words[0]) ? words[value] : NULL;
+}
+
 static const char *tko_word(unsigned value)
 {
 	static const char *const words[] = {

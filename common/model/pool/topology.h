@@ -84,6 +84,8 @@ enum transactions {
 	TRANSACTIONS_PER_SERVER, /* each runs its own part */
 };
 
+enum keys_together { KEYS_TOGETHER_SERVER, KEYS_TOGETHER_TAG };
+
 /* Redis: what SELECT of this number leads to. */
 struct database_spec {
 	uint32_t number;

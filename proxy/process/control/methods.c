@@ -459,6 +459,19 @@ static json_t *health_hits(const struct proxy *p)
 	return out;
 }
 
+/* The pools whose clients rely on keys that share a server by chance; left out if there is none. */
+static void health_add_keys_by_chance(const struct proxy *p, json_t *event)
+{
+	json_t *pools = json_object();
+	for (uint32_t i = 0; i < p->snapshot->topology->pool_count; i++) {
+		const struct server_pool *pool = p->snapshot->pools[i];
+		if (stats_pool_sum(pool->stats, POOL_keys_by_chance) > 0)
+			json_object_set_new(pools, pool->spec->name, json_true());
+	}
+	if (json_object_size(pools) > 0) json_object_set(event, "keys_by_chance", pools);
+	json_decref(pools);
+}
+
 static void health_tell(struct proxy *p, enum control_topic topic)
 {
 	const bool lists_all = topic == CONTROL_HEALTH;
@@ -490,6 +503,7 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 	json_t *dns = dns_warnings(p);
 	if (json_object_size(dns) > 0) json_object_set(event, "dns_warnings", dns);
 	json_decref(dns);
+	health_add_keys_by_chance(p, event);
 	if (!lists_all) json_object_set_new(event, "troubled", json_true());
 	control_broadcast(p->control, topic, event);
 	json_decref(event);

@@ -149,3 +149,39 @@ def test_evalsha_survives_the_eviction_of_its_script(world):
             assert c.resp("EVALSHA", SHA, 1, "k") == b":%d\r\n" % turn
             other.resp_all([("EVAL", f"return {i}", 1, "k") for i in range(500)])
             server.call("SCRIPT", "FLUSH")
+
+
+def test_module_list_and_monitor(world):
+    [server] = world.redis(1, password="hunter2")
+    proxy = world.proxy({name: pool("redis", [server], allow_config=name != "closed", auth={"password": "hunter2"},
+                                    **PATIENT) for name in ("p", "q", "closed")})
+    monitor, other, closed, *clients = (world.add(proxy.raw(name)) for name in ("p", "q", "closed", "p", "p"))
+    assert monitor.resp("MONITOR").startswith(b"-NOAUTH")
+    for c in (monitor, other, closed):
+        assert c.resp("AUTH", "hunter2") == OK
+    assert closed.resp("MODULE", "LIST") == server.call("MODULE", "LIST")
+    assert closed.resp("MODULE", "UNLOAD", "x").startswith(b"-ERR 'module")
+    assert b"allow_config" in closed.resp("MONITOR")
+    assert monitor.resp("MONITOR") == OK
+    for c in clients:
+        other.resp("GET", "of-another-pool")
+        c.resp_all([("AUTH", "hunter2"), ("HELLO", 2, "AUTH", "default", "hunter2"),
+                    ("CONFIG", "SET", "masterauth", "hunter2"), ("ACL", "SETUSER", "u", ">hunter2"),
+                    ("SET", "k", b'a"\r\n\xff')])
+        c.send(b"PING inline\r\n")
+        c.resp_raw()
+        lines = [re.fullmatch(rb"\+\d+\.\d{6} \[0 127\.[\d.]+:\d+\] (.*)\r\n", monitor.resp_raw())[1] for _ in range(4)]
+        assert lines == [b'"AUTH" "(redacted)"', b'"HELLO" "2"' + b' "(redacted)"' * 3,
+                         rb'"SET" "k" "a\"\r\n\xff"', b'"PING" "inline"']
+    assert monitor.resp("RESET") == b"+RESET\r\n"
+    clients[0].resp("GET", "k")
+    assert monitor.resp("AUTH", "hunter2") == OK
+
+
+def test_a_monitor_that_does_not_read_is_closed(world):
+    proxy = world.proxy({"p": pool("redis", world.redis(1), allow_config=True, **PATIENT)},
+                        proxy_options={"client_output_max": "1m"})
+    with proxy.raw() as monitor, proxy.raw() as c:
+        assert monitor.resp("MONITOR") == OK
+        wait_for(lambda: c.resp_all([("SET", "k", b"\0" * 4000)] * 100) and "does not keep up" in proxy.log(),
+                 60, "the monitor to be closed")

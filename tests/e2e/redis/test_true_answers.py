@@ -37,14 +37,14 @@ def test_info_counts_the_commands_and_errors_of_the_clients(proxy):
     clients = [connect(proxy, "counted") for _ in range(2)]
     for client in clients:
         client.resp_all([("SET", "a", 1), ("SET", "b", 1), ("LPUSH", "a", 1), ("MGET", "a", "b"),
-                         ("MONITOR",), ("GET",), ("XREAD", "BLOCK", 1, "STREAMS", "a", 0),
+                         ("SYNC",), ("GET",), ("XREAD", "BLOCK", 1, "STREAMS", "a", 0),
                          ("EVAL", "for i=1,1e5 do end return redis.error_reply('MINE x')", 1, "a")])
     asker = redis.Redis(*proxy.addr("counted"), password="secret")
     commands = asker.info("commandstats")
     counts = {name[8:]: (row["calls"], row["rejected_calls"], row["failed_calls"])
               for name, row in commands.items()}
-    assert {name: counts[name] for name in ("set", "lpush", "mget", "monitor", "xread")} == {
-        "set": (4, 0, 0), "lpush": (2, 0, 2), "mget": (2, 0, 0), "monitor": (0, 2, 0),
+    assert {name: counts[name] for name in ("set", "lpush", "mget", "sync", "xread")} == {
+        "set": (4, 0, 0), "lpush": (2, 0, 2), "mget": (2, 0, 0), "sync": (0, 2, 0),
         "xread": (2, 0, 2)}
     assert commands["cmdstat_eval"]["usec"] >= commands["cmdstat_eval"]["usec_per_call"] > 0
     assert decode(clients[0].resp("INFO", "errorstats")).split()[2:] == [

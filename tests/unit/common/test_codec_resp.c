@@ -483,7 +483,7 @@ static const struct refusal_row refusals[] = {
 	{ "SHUTDOWN", DIRECTLY("'shutdown'") },
 	{ "DEBUG SLEEP 1", DIRECTLY("'debug'") },
 	{ "ACL LIST", DIRECTLY("'acl list'") },
-	{ "MONITOR", DIRECTLY("'monitor'") },
+	{ "SHUTDOWN", DIRECTLY("'shutdown'") },
 	{ "MIGRATE h 1 k 0 1", DIRECTLY("'migrate'") },
 	{ "SLAVEOF NO ONE", NO("'slaveof'", "it belongs between servers") },
 	{ "MOVE a 1", NO("'move'", "a pool is one database") },

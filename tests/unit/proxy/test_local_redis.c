@@ -171,7 +171,7 @@ static const struct exchange {
 	{ "COMMAND INFO get nosuch",
 	  "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:1\r\n*3\r\n"
 	  "+@read\r\n+@string\r\n+@fast\r\n*0\r\n*0\r\n*0\r\n$-1\r\n" },
-	{ "COMMAND INFO monitor", "*1\r\n$-1\r\n" },
+	{ "COMMAND INFO shutdown", "*1\r\n$-1\r\n" },
 	{ "COMMAND GETKEYS mset a b c d", "*2\r\n$1\r\na\r\n$1\r\nc\r\n" },
 	{ "COMMAND GETKEYS zunionstore d 2 a b", "*3\r\n$1\r\nd\r\n$1\r\na\r\n$1\r\nb\r\n" },
 	{ "COMMAND GETKEYS nosuch a", "-ERR Invalid command specified\r\n" },
@@ -410,7 +410,7 @@ START_TEST(command_lists_what_works)
 	mentions("CLIENT HELP", "+SETNAME\r\n");
 	struct slice list = say("COMMAND LIST");
 	ck_assert(memmem(list.p, list.n, "\r\nget\r\n", 7));
-	ck_assert(!memmem(list.p, list.n, "\r\nmonitor\r\n", 11));
+	ck_assert(!memmem(list.p, list.n, "\r\nshutdown\r\n", 12));
 	ck_assert(!memmem(list.p, list.n, "unknown", 7));
 	/* the count is that of the list */
 	char head[16];

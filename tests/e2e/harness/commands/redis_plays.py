@@ -189,6 +189,11 @@ def subscriber(subscribe, publish, unsubscribe):
     return play
 
 
+def monitor(talk):
+    """Only the reply is compared: the lines behind it show the other cells' commands."""
+    yield from say(talk, "MONITOR")
+
+
 # --- commands that only the pool gets ----------------------------------------------------------
 
 def refused(words, why, begins=b""):

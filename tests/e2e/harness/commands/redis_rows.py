@@ -97,7 +97,7 @@ CLIENT SETNAME x; CLIENT GETNAME | CLIENT GETREDIR | CLIENT NO-EVICT off | CLIEN
 CLIENT PAUSE 0; CLIENT UNPAUSE | CLIENT KILL ID 999999999 | CLIENT UNBLOCK 999999999 | ACL WHOAMI
 COMMAND GETKEYS GET k | COMMAND GETKEYSANDFLAGS GET k | CONFIG RESETSTAT | SLOWLOG RESET
 CONFIG SET maxmemory-samples 7; CONFIG GET maxmemory-samples
-OBJECT HELP | XGROUP HELP | XINFO HELP | SCRIPT KILL | FUNCTION KILL
+MODULE LIST | OBJECT HELP | XGROUP HELP | XINFO HELP | SCRIPT KILL | FUNCTION KILL
 SCRIPT FLUSH; SCRIPT EXISTS $script_sha; SCRIPT LOAD $script; SCRIPT LOAD $reader
 SCRIPT EXISTS $reader_sha 0000
 """
@@ -119,7 +119,7 @@ VIEWED = {
     views.kind: """
         MEMORY USAGE <list> | OBJECT IDLETIME <list> | OBJECT REFCOUNT <string>
         ACL HELP | CLIENT HELP | COMMAND HELP | CONFIG HELP | FUNCTION HELP | LATENCY HELP
-        MEMORY HELP | PUBSUB HELP | SCRIPT HELP | SLOWLOG HELP | AUTH x | HELLO 2 | INFO | LOLWUT
+        MEMORY HELP | MODULE HELP | PUBSUB HELP | SCRIPT HELP | SLOWLOG HELP | AUTH x | HELLO 2 | INFO | LOLWUT
         TIME | CLIENT ID | CLIENT INFO | CLIENT LIST | CLIENT TRACKINGINFO | CLIENT CACHING yes
         CLIENT TRACKING off | COMMAND | COMMAND COUNT | COMMAND DOCS get | COMMAND INFO get
         COMMAND LIST | CONFIG REWRITE | SLOWLOG GET | SLOWLOG LEN | PUBSUB CHANNELS | PUBSUB NUMPAT
@@ -147,7 +147,7 @@ BLOCKING = {  # {commands: what ends their wait}
     None: "XREADGROUP GROUP g bob BLOCK $ms STREAMS <stream> >",
 }
 REFUSED = """
-debug failover migrate module monitor move pfdebug pfselftest psync replconf replicaof
+module|load module|loadex module|unload debug failover migrate move pfdebug pfselftest psync replconf replicaof
 restore-asking shutdown slaveof swapdb sync script|debug acl|cat acl|deluser acl|dryrun acl|genpass
 acl|getuser acl|list acl|load acl|log acl|save acl|setuser acl|users"""
 FOR_ONE_SERVER = """
@@ -279,6 +279,7 @@ def rows(expands, mode):
         ("SUBSCRIBE", "PUBLISH", "UNSUBSCRIBE"), ("PSUBSCRIBE", "PUBLISH", "PUNSUBSCRIBE"),
         ("SSUBSCRIBE", "SPUBLISH", "SUNSUBSCRIBE"))]
     found += [keyless("SCAN", plays.scan), keyless("RANDOMKEY", plays.random_key),
+              keyless("MONITOR", plays.monitor),
               keyless("FUNCTION LIST", plays.libraries),
               keyless("FUNCTION LOAD", plays.load_function),
               keyless("FUNCTION DELETE", plays.delete_function, early=True),
