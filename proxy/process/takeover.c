@@ -337,6 +337,8 @@ void takeover_client(struct proxy *p, struct moved_client *m)
 		      m->session.unlimited, "in_transaction", m->session.in_transaction, "silent",
 		      m->session.silent, "muted", m->session.muted, "name", names->name, "lib_name",
 		      names->lib_name, "lib_ver", names->lib_ver, "user", m->user);
+	if (head && m->move_token)
+		json_object_set_new(head, "move_token", json_integer((json_int_t)m->move_token));
 	if (head && m->session.side_route)
 		takeover_pack_side_route(head, address, m->session.side_route);
 	t->lost = !head || !takeover_send(t->fd, head, (struct slice){ m->bytes, m->n }, m->fd);
@@ -356,6 +358,7 @@ static struct moved_client *takeover_unpack(const json_t *head, struct slice byt
 	const char *lib_ver = json_string_value(json_object_get(head, "lib_ver"));
 	m->fd = fd;
 	m->n = (uint32_t)bytes.n;
+	m->move_token = (uint64_t)json_integer_value(json_object_get(head, "move_token"));
 	memcpy(m->bytes, bytes.p, bytes.n);
 	m->session.database = (uint32_t)json_integer_value(json_object_get(head, "database"));
 	m->session.resp = (uint8_t)json_integer_value(json_object_get(head, "resp"));

@@ -5,12 +5,14 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
+#include "proxy/redis/notification.h"
 #include "proxy/session/replies.h"
 
 bool channel_is_hidden(struct slice name)
 {
 	return slice_eq(name, SLICE(REDIS_COPIES_KEY)) ||
-	       slice_eq(name, SLICE(REDIS_QUIET_CHANNEL));
+	       slice_eq(name, SLICE(REDIS_QUIET_CHANNEL)) ||
+	       slice_begins(name, SLICE(MOVE_CHANNEL_PREFIX));
 }
 
 bool channel_may_notify(struct slice name, bool is_pattern)
@@ -18,38 +20,6 @@ bool channel_may_notify(struct slice name, bool is_pattern)
 	if (slice_begins(name, SLICE("__"))) return true;
 	const size_t at = slice_begins(name, SLICE("_")) ? 1 : 0;
 	return is_pattern && at < name.n && memchr("*?[\\", name.p[at], 4) != NULL;
-}
-
-/* What follows the first `separator`; empty if there is none. */
-static struct slice behind(struct slice text, char separator)
-{
-	const char *at = text.n > 0 ? memchr(text.p, separator, text.n) : NULL;
-	if (at == NULL) return SLICE("");
-	return (struct slice){ at + 1, text.n - (size_t)(at + 1 - text.p) };
-}
-
-/* Both texts may go on behind the name. */
-struct notification {
-	struct slice key, event;
-};
-
-/* False: the message is no notification. Those about a hash's fields came with Redis 8.8. */
-static bool read_notification(struct slice channel, struct slice text, struct notification *out)
-{
-	if (!slice_begins(channel, SLICE("__"))) return false;
-	const struct slice name = behind(channel, ':');
-	if (slice_begins(channel, SLICE("__keyspace@")) ||
-	    slice_begins(channel, SLICE("__subkeyspace@")) ||
-	    slice_begins(channel, SLICE("__subkeyspaceitem@")))
-		*out = (struct notification){ .key = name, .event = text };
-	else if (slice_begins(channel, SLICE("__keyevent@")))
-		*out = (struct notification){ .key = text, .event = name };
-	else if (slice_begins(channel, SLICE("__subkeyevent@"))) /* LENGTH:KEY|FIELDS */
-		*out = (struct notification){ .key = behind(text, ':'), .event = name };
-	else if (slice_begins(channel, SLICE("__subkeyspaceevent@"))) /* EVENT|KEY */
-		*out = (struct notification){ .key = behind(name, '|'), .event = name };
-	else return false;
-	return true;
 }
 
 /* A script may be the first to notice that a lifetime has ended. */
@@ -73,7 +43,7 @@ bool channel_hides_message(struct slice message, bool *is_quiet)
 		*is_quiet = slice_eq(text, SLICE("begin"));
 	if (channel_is_hidden(channel)) return true;
 	struct notification n;
-	if (!read_notification(channel, text, &n)) return false;
+	if (!notification_read(channel, text, &n)) return false;
 	return resp_key_is_ours(n.key) || (*is_quiet && !is_expiry(n.event));
 }
 

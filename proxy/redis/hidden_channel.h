@@ -14,6 +14,9 @@
 
 #include "proxy/core/request.h"
 
+/* The channels of subscriber_move.h. */
+#define MOVE_CHANNEL_PREFIX "twinring:upgrade:"
+
 bool channel_is_hidden(struct slice name);
 
 /* True if a subscription to `name` may get keyspace notifications. Its connection then has to

@@ -10,6 +10,9 @@
 #include "common/proto/redis/redis_import.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/redis/hidden_channel.h"
+#include "proxy/redis/notification.h"
+#include "proxy/redis/subscriber_move.h"
+#include "proxy/redis/wait_request.h"
 #include "proxy/server/dial.h"
 #include "proxy/server/host_name.h"
 #include "proxy/session/replies.h"
@@ -38,10 +41,12 @@ struct channel {
 	UT_hash_handle hh; /* hub.channels[kind], by name */
 	LIST_HEAD(, subscription) subscriptions;
 	const struct channel_kind *kind;
-	uint32_t refs;	       /* subscriptions, and clients that wait for theirs */
-	struct channel *quiet; /* it holds REDIS_QUIET_CHANNEL; NULL: it has no notifications */
-	uint64_t serial;       /* hub.serial when servers were asked for it       */
-	char *refused;	       /* what a server said that does not allow it; NULL: none does */
+	uint32_t refs;		  /* subscriptions, and clients that wait for theirs */
+	struct channel *quiet;	  /* it holds REDIS_QUIET_CHANNEL; NULL: it has no notifications */
+	struct channel *source;	  /* it holds NOTIFICATION_PATTERN, too; or NULL */
+	struct subscriber *mover; /* this is the channel of that subscriber's move; or NULL */
+	uint64_t serial;	  /* hub.serial when servers were asked for it       */
+	char *refused;		  /* what a server said that does not allow it; NULL: none does */
 	struct slice name;
 	char text[]; /* name.p */
 };
@@ -60,9 +65,14 @@ struct subscription {
 struct subscriber {
 	LIST_ENTRY(subscriber) entry;
 	struct hub *hub;
-	struct client_conn *client;
+	struct client_conn *client; /* NULL: it has gone to a new process, see `move` */
 	TAILQ_HEAD(, subscription) subscriptions;
 	uint32_t counts[KINDS];
+	uint32_t notified;	      /* subscriptions that may get keyspace notifications */
+	uint32_t database;	      /* the client's, when it last subscribed */
+	struct subscriber_move *move; /* during an upgrade; else NULL */
+	bool has_missed;	      /* hub_close_missed() closes it */
+	bool is_waiting;	      /* in hub.waiting */
 	/* HOLD_SUBSCRIBING: it waits for servers to confirm these */
 	TAILQ_ENTRY(subscriber) waiting;
 	const struct channel_kind *kind;
@@ -82,6 +92,12 @@ struct feed {
 	struct hub *hub;
 	uint64_t server_id; /* pool_server.id */
 	char *server;	    /* its name       */
+	/* Not 0: the server is of the pool that clients SELECT by this number, and the feed is only
+	 * for its notifications. */
+	uint32_t database;
+	uint32_t redis_db;
+	bool has_gap;	  /* the server may take messages that the feed does not get */
+	uint64_t replies; /* FEED_DOWN: of the server to this process, at the last try; or 0 */
 	struct io_watch watch;
 	struct io_timer timer; /* the next try, the end of a wait, or the next PING */
 	uint32_t retry_ms;
@@ -109,7 +125,11 @@ struct hub {
 	TAILQ_HEAD(, subscriber) waiting;
 	struct channel *channels[KINDS];
 	struct subscription *subscriptions;
-	uint64_t serial; /* counts the commands for servers */
+	uint64_t serial;	/* counts the commands for servers */
+	bool has_missed;	/* some subscriber has */
+	bool translates;	/* notifications_differ() */
+	bool has_other_feeds;	/* some client has asked for notifications: see feed.database */
+	bool was_in_transition; /* in the last snapshot */
 };
 
 static struct core *core_of(const struct feed *f)
@@ -126,14 +146,36 @@ static bool feed_waits(const struct feed *f)
 	return f->answered < f->batch.n;
 }
 
+static uint64_t feed_key(const struct feed *f)
+{
+	return XXH3_64bits_withSeed(&f->server_id, sizeof(f->server_id), f->database);
+}
+
+static bool feed_serves(const struct feed *f, const struct subscriber *s)
+{
+	return f->database == 0 || s->notified > 0;
+}
+
+/* The feed's subscribers may have missed a message. They are closed when nothing uses them. */
+static void feed_note_loss(const struct feed *f)
+{
+	struct subscriber *s;
+	LIST_FOREACH (s, &f->hub->subscribers, entry) {
+		if (TAILQ_EMPTY(&s->subscriptions) || !feed_serves(f, s)) continue;
+		s->has_missed = f->hub->has_missed = true;
+	}
+}
+
 /* `why`: for the log; NULL: nobody needs it any more. */
 static void feed_close(struct feed *f, const char *why)
 {
 	if (f->state == FEED_DOWN) return;
 	if (why && (f->state == FEED_UP || f->retry_ms == RETRY_MIN_MS))
 		log_warn("server %s: no messages for subscribers: %s", f->server, why);
+	/* A server may have accepted a message that it had not sent yet. */
+	if (why && f->state == FEED_UP && !f->has_gap) feed_note_loss(f);
 	f->state = FEED_DOWN;
-	f->doubtful = true;
+	f->doubtful = f->has_gap = true;
 	io_watch_stop(&f->watch);
 	io_close(io_watch_fd(&f->watch));
 	if (f->in) buf_unref(f->in);
@@ -167,7 +209,12 @@ static void feed_go_on(struct feed *f)
 	if (f->state != FEED_UP || feed_waits(f)) return;
 	struct scratch done = f->batch;
 	f->confirmed = f->covers;
-	if (f->confirmed > 0) f->doubtful = false;
+	if (f->confirmed > 0) {
+		/* Nobody knows for how long the server has been taking messages. */
+		if (f->has_gap) feed_note_loss(f);
+		f->doubtful = f->has_gap = false;
+		f->replies = 0;
+	}
 	f->covers = f->hub->serial;
 	f->batch = f->next;
 	f->next = done;
@@ -235,6 +282,7 @@ static void feed_dial(struct feed *f)
 		if (fd < 0) dial_on_failure(&f->dial, ERR_CONNECT);
 	}
 	if (fd < 0) {
+		f->has_gap = true;
 		io_timer_set(&f->timer, RETRY_MAX_MS * 1000ull);
 		return;
 	}
@@ -287,6 +335,17 @@ static bool feed_is_astray(const struct feed *f)
 	       !net_addr_equal(&f->dial.addr, &d->addr);
 }
 
+/* The feed is down. If its server answers this process all the same, it takes messages. */
+static void feed_check_server(struct feed *f)
+{
+	const struct dest *d = feed_dest(f);
+	if (!d) return;
+	const uint64_t replies = 1 + stats_server_sum(d->server->stats, SERVER_responses) -
+				 stats_server_sum(d->server->stats, SERVER_error_replies);
+	if (f->replies > 0 && replies > f->replies) feed_note_loss(f);
+	f->replies = replies;
+}
+
 static void hub_end_if_unused(struct hub *h);
 
 static void feed_on_timer(int fd, short what, void *owner)
@@ -296,6 +355,7 @@ static void feed_on_timer(int fd, short what, void *owner)
 	struct feed *f = owner;
 	struct hub *h = f->hub;
 	if (f->state == FEED_DOWN) {
+		feed_check_server(f);
 		feed_connect(f);
 	} else if (f->state == FEED_CONNECTING) {
 		feed_on_connect_error(f, "it does not answer");
@@ -309,7 +369,7 @@ static void feed_on_timer(int fd, short what, void *owner)
 	hub_end_if_unused(h);
 }
 
-static void feed_new(struct hub *h, const struct pool_server *server)
+static struct feed *feed_new(struct hub *h, const struct pool_server *server)
 {
 	struct feed *f = xcalloc(1, sizeof(*f));
 	f->hub = h;
@@ -318,7 +378,7 @@ static void feed_new(struct hub *h, const struct pool_server *server)
 	f->retry_ms = RETRY_MIN_MS;
 	io_timer_init(&f->timer, &h->worker->core.loop, feed_on_timer, f);
 	LIST_INSERT_HEAD(&h->feeds, f, entry);
-	feed_connect(f);
+	return f;
 }
 
 static void feed_on_garbage(struct garbage *g)
@@ -386,23 +446,31 @@ static void channel_unref(struct hub *h, struct channel *ch)
 	free(ch);
 }
 
+static void hub_add_other_feeds(struct hub *h);
+
 /* For a client. Servers get the quiet channel before a channel with notifications, and lose it
- * afterwards. */
+ * afterwards. Where clients know notifications by other names, servers send all of them. */
 static struct channel *channel_hold(struct hub *h, const struct channel_kind *kind,
 				    struct slice name)
 {
-	struct channel *quiet = NULL;
+	struct channel *quiet = NULL, *source = NULL;
 	if (channel_may_notify(name, kind->subscribe == RESP_PSUBSCRIBE))
 		quiet = channel_ref(h, &kinds[0], SLICE(REDIS_QUIET_CHANNEL));
+	if (quiet && h->translates) {
+		source = channel_ref(h, &kinds[1], SLICE(NOTIFICATION_PATTERN));
+		hub_add_other_feeds(h);
+	}
 	struct channel *ch = channel_ref(h, kind, name);
 	ch->quiet = quiet;
+	ch->source = source;
 	return ch;
 }
 
 static void channel_release(struct hub *h, struct channel *ch)
 {
-	struct channel *quiet = ch->quiet;
+	struct channel *quiet = ch->quiet, *source = ch->source;
 	channel_unref(h, ch);
+	if (source) channel_unref(h, source);
 	if (quiet) channel_unref(h, quiet);
 }
 
@@ -419,6 +487,7 @@ static void subscription_new(struct subscriber *s, struct channel *ch)
 	LIST_INSERT_HEAD(&ch->subscriptions, x, by_channel);
 	TAILQ_INSERT_TAIL(&s->subscriptions, x, by_client);
 	s->counts[ch->kind - kinds]++;
+	s->notified += ch->quiet != NULL;
 }
 
 static struct subscription *subscription_find(struct subscriber *s, struct channel *ch)
@@ -436,6 +505,7 @@ static void subscription_free(struct subscription *x)
 	LIST_REMOVE(x, by_channel);
 	TAILQ_REMOVE(&s->subscriptions, x, by_client);
 	s->counts[ch->kind - kinds]--;
+	s->notified -= ch->quiet != NULL;
 	free(x);
 	channel_release(s->hub, ch);
 }
@@ -459,15 +529,34 @@ static struct subscriber *subscriber_of(struct client_conn *c, const struct rout
 static void subscriber_stop_waiting(struct subscriber *s)
 {
 	TAILQ_REMOVE(&s->hub->waiting, s, waiting);
+	s->is_waiting = false;
 	s->client->holds &= (uint8_t)~HOLD_SUBSCRIBING;
 	scratch_fini(&s->asked);
 }
 
-void client_end_subscriptions(struct client_conn *c)
+static struct channel *move_channel(const struct subscriber *s)
 {
-	struct subscriber *s = c->subscriber;
-	if (!s) return;
-	if (c->holds & HOLD_SUBSCRIBING) {
+	return channel_find(s->hub, &kinds[0], slice_of(s->move->channel));
+}
+
+/* The caller frees the move. */
+static struct subscriber_move *subscriber_take_move(struct subscriber *s)
+{
+	struct subscriber_move *m = s->move;
+	struct channel *ch = move_channel(s);
+	io_timer_stop(&m->timer);
+	if (m->step == MOVE_RECORDS) s->hub->worker->waits.takes--;
+	if (m->step == MOVE_AWAITS) s->client->holds &= (uint8_t)~HOLD_SUBSCRIBING;
+	s->move = NULL;
+	ch->mover = NULL;
+	channel_unref(s->hub, ch);
+	return m;
+}
+
+static void subscriber_free(struct subscriber *s)
+{
+	if (s->move) subscriber_move_free(subscriber_take_move(s));
+	if (s->is_waiting) {
 		struct slice rest = scratch_slice(&s->asked);
 		while (rest.n > 0)
 			channel_release(s->hub, channel_find(s->hub, s->kind,
@@ -477,9 +566,131 @@ void client_end_subscriptions(struct client_conn *c)
 	while (!TAILQ_EMPTY(&s->subscriptions)) subscription_free(TAILQ_FIRST(&s->subscriptions));
 	LIST_REMOVE(s, entry);
 	free(s);
+}
+
+void client_end_subscriptions(struct client_conn *c)
+{
+	if (!c->subscriber) return;
+	subscriber_free(c->subscriber);
 	c->subscriber = NULL;
 	c->session.subscribed = false;
 }
+
+static void subscriber_close(struct subscriber *s)
+{
+	if (s->client) client_close(s->client);
+	else subscriber_free(s);
+}
+
+static void subscriber_note_loss(struct subscriber *s)
+{
+	s->has_missed = s->hub->has_missed = true;
+}
+
+/* --- moving to a new process: subscriber_move.h --------------------------------------------- */
+
+static void move_on_timer(int fd, short what, void *owner)
+{
+	struct subscriber *s = owner;
+	(void)fd, (void)what;
+	subscriber_note_loss(s);
+	hub_answer_waiting(s->hub);
+}
+
+static void move_on_failure(struct worker *w, const char *channel)
+{
+	struct hub *h;
+	LIST_FOREACH (h, &w->pubsub.hubs, entry) {
+		const struct channel *ch = channel_find(h, &kinds[0], slice_of(channel));
+		if (ch && ch->mover) io_timer_set(&ch->mover->move->timer, 0);
+	}
+}
+
+static void move_begin(struct subscriber *s, uint64_t token)
+{
+	s->move = subscriber_move_new(token);
+	io_timer_init(&s->move->timer, &s->hub->worker->core.loop, move_on_timer, s);
+	io_timer_set(&s->move->timer, MOVE_US);
+	channel_ref(s->hub, &kinds[0], slice_of(s->move->channel))->mover = s;
+}
+
+/* A feed with a gap does not count: its subscribers are closed when it is back. */
+static bool move_needs_feed(const struct subscriber *s, const struct feed *f)
+{
+	return !f->has_gap && feed_serves(f, s);
+}
+
+bool subscriber_may_leave(struct client_conn *c)
+{
+	struct subscriber *s = c->subscriber;
+	const struct feed *f;
+	if (!s || (!s->move && TAILQ_EMPTY(&s->subscriptions))) return true;
+	if (!s->move) move_begin(s, 0);
+	const struct channel *ch = move_channel(s);
+	if (ch->refused) io_timer_set(&s->move->timer, 0);
+	if (s->move->step != MOVE_PREPARES || s->has_missed || ch->refused) return false;
+	LIST_FOREACH (f, &s->hub->feeds, entry)
+		if (move_needs_feed(s, f) && (f->state != FEED_UP || f->confirmed < ch->serial))
+			return false;
+	return true;
+}
+
+uint64_t subscriber_leave(struct client_conn *c)
+{
+	struct subscriber *s = c->subscriber;
+	const struct feed *f;
+	if (!s || !s->move) return 0;
+	const uint64_t token = s->move->token;
+	LIST_FOREACH (f, &s->hub->feeds, entry)
+		if (move_needs_feed(s, f)) break;
+	if (!f) return token; /* there is nothing to record, and no way to send it */
+	s->move->step = MOVE_RECORDS;
+	s->client = NULL;
+	c->subscriber = NULL;
+	c->worker->waits.takes++;
+	return token;
+}
+
+void subscriber_arrive(struct client_conn *c, uint64_t token)
+{
+	const struct route *home = worker_entry(c->worker, c->home);
+	if (token == 0 || !home || home->pool->codec->protocol != PROTOCOL_REDIS) return;
+	move_begin(subscriber_of(c, home), token);
+}
+
+/* The servers have confirmed all that it had subscribed to. */
+static void move_cut(struct subscriber *s)
+{
+	const struct feed *f;
+	s->move->step = MOVE_AWAITS;
+	s->client->holds |= HOLD_SUBSCRIBING;
+	LIST_FOREACH (f, &s->hub->feeds, entry) {
+		struct dest *d = move_needs_feed(s, f) ? feed_dest(f) : NULL;
+		if (d) subscriber_move_send_cut(s->move, d, move_on_failure);
+	}
+}
+
+static void move_on_word(struct subscriber *s, const struct feed *by, struct slice text)
+{
+	const struct feed *f;
+	subscriber_move_on_word(s->move, feed_key(by), text);
+	if (s->has_missed) return;
+	LIST_FOREACH (f, &s->hub->feeds, entry)
+		if (move_needs_feed(s, f) && !subscriber_move_is_cut(s->move, feed_key(f))) return;
+	struct dest *d = feed_dest(by);
+	if (s->move->step == MOVE_RECORDS && d) {
+		subscriber_move_send_rest(s->move, d);
+		subscriber_free(s);
+	} else if (s->move->has_rest) {
+		struct client_conn *c = s->client;
+		struct subscriber_move *m = subscriber_take_move(s);
+		client_look_again(c);
+		subscriber_move_deliver(m, c);
+		subscriber_move_free(m);
+	}
+}
+
+/* --- subscribing --------------------------------------------------------------------------- */
 
 /* "subscribe", the channel, and how many there are now: of this client, shard channels apart. */
 static void put_change(struct scratch *out, const struct client_conn *c, enum resp_id id,
@@ -522,8 +733,8 @@ static void subscriber_answer(struct subscriber *s, bool failed)
 	c->session.subscribed = !TAILQ_EMPTY(&s->subscriptions);
 	client_look_again(c);
 	if (c->session.silent == 0) client_push_text(c, s->info, scratch_slice(&out));
-	else if (good) c->session.silent--; /* another process has told it already */
-	else client_close(c);		    /* it would wait for messages that do not come */
+	else if (!good) client_close(c); /* it would wait for messages that do not come */
+	else if (--c->session.silent == 0 && s->move) move_cut(s); /* it was told already */
 	scratch_fini(&out);
 }
 
@@ -569,13 +780,15 @@ void client_subscribe(struct client_conn *c, const struct route *entry, const st
 	struct subscriber *s = subscriber_of(c, entry);
 	s->kind = kind;
 	s->info = cmd->info;
-	s->serial = 0;
+	s->serial = s->move ? move_channel(s)->serial : 0;
 	for (uint32_t i = 1; i < cmd->argc; i++) {
 		const struct channel *ch = channel_hold(s->hub, kind, cmd->argv[i]);
 		if (ch->serial > s->serial) s->serial = ch->serial;
 		resp_put_bulk(&s->asked, cmd->argv[i]);
 	}
 	c->holds |= HOLD_SUBSCRIBING;
+	s->is_waiting = true;
+	s->database = c->session.database;
 	TAILQ_INSERT_TAIL(&s->hub->waiting, s, waiting);
 	hub_answer_waiting(s->hub);
 }
@@ -636,15 +849,111 @@ static const struct channel_kind *message_kind(struct slice value, struct slice 
 	return NULL;
 }
 
+/* May close the subscriber's client. */
+static void subscriber_take(struct subscriber *s, const struct feed *f, struct slice message,
+			    struct buf *in)
+{
+	if (s->has_missed) return;
+	if (!s->move || s->move->step == MOVE_PREPARES) client_pass_message(s->client, message, in);
+	else if (!subscriber_move_keep(s->move, feed_key(f), message)) subscriber_note_loss(s);
+}
+
+/* A pattern that matches several forms gets one: that of the client's database, else the first. */
+static const struct notification_form *form_for(const struct notification_forms *forms,
+						const struct subscription *x)
+{
+	const struct channel *ch = x->of.channel;
+	const struct notification_form *found = NULL;
+	for (const struct notification_form *f = forms->at; f < forms->at + forms->count; f++) {
+		const struct slice name = scratch_slice(&f->channel);
+		if (ch->kind == kinds ? !slice_eq(ch->name, name)
+				      : !glob_matches(ch->name, name, GLOB_EXACT))
+			continue;
+		if (!found || f->database == x->of.subscriber->database) found = f;
+	}
+	return found;
+}
+
+/* The caller holds the channel. */
+static void channel_notify(const struct channel *ch, const struct feed *f,
+			   const struct notification_forms *forms)
+{
+	struct subscription *x, *next;
+	struct scratch message = { 0 };
+	const bool is_pattern = ch->kind != kinds;
+	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
+		const struct notification_form *form = form_for(forms, x);
+		if (!form) break;
+		scratch_clear(&message);
+		resp_put_head(&message, '*', 3 + is_pattern);
+		resp_put_bulk(&message, ch->kind->message);
+		if (is_pattern) resp_put_bulk(&message, ch->name);
+		resp_put_bulk(&message, scratch_slice(&form->channel));
+		resp_put_bulk(&message, scratch_slice(&form->text));
+		subscriber_take(x->of.subscriber, f, scratch_slice(&message), NULL);
+	}
+	scratch_fini(&message);
+}
+
+static const struct server_pool *hub_pool(const struct hub *h);
+
+/* The proxy itself matches the notification, under the names that clients know. */
+static void feed_notify(const struct feed *f, const struct notification *n)
+{
+	struct hub *h = f->hub;
+	const struct server_pool *home = hub_pool(h);
+	if (!home) return;
+	struct notification_forms forms = notification_forms_new(n, home->spec, f->database);
+	for (uint32_t i = 0; i < forms.count; i++) {
+		struct channel *ch = channel_find(h, kinds, scratch_slice(&forms.at[i].channel));
+		if (!ch) continue;
+		ch->refs++;
+		channel_notify(ch, f, &forms);
+		channel_unref(h, ch);
+	}
+	for (struct channel *ch = h->channels[1], *next; ch; ch = next) {
+		ch->refs++;
+		if (ch->quiet) channel_notify(ch, f, &forms);
+		next = ch->hh.next;
+		channel_unref(h, ch);
+	}
+	notification_forms_free(&forms);
+}
+
+/* True: the message is a notification that must not go to the subscribers of `ch` as it is. */
+static bool feed_takes_notification(const struct feed *f, const struct channel *ch,
+				    struct slice channel, struct slice text)
+{
+	struct notification n;
+	if (ch->kind == &kinds[2] || !notification_read(channel, text, &n)) return false;
+	if (n.database != f->redis_db) return true; /* of another pool */
+	const struct channel *source =
+	    f->hub->translates ? channel_find(f->hub, &kinds[1], SLICE(NOTIFICATION_PATTERN))
+			       : NULL;
+	if (!source || source->refused) return false;
+	if (ch == source) feed_notify(f, &n);
+	return true;
+}
+
 static void feed_on_message(struct feed *f, const struct channel_kind *kind, struct slice name,
 			    struct slice message, struct buf *in)
 {
 	struct subscription *x, *next;
-	if (channel_hides_message(message, &f->is_quiet)) return;
+	const bool is_hidden = channel_hides_message(message, &f->is_quiet);
 	const struct channel *ch = channel_find(f->hub, kind, name);
 	if (!ch) return; /* nobody is left who listens to it */
+	if (ch->mover || ch->quiet || slice_eq(name, SLICE(NOTIFICATION_PATTERN))) {
+		struct slice rest = message;
+		wait_enter_array(&rest);
+		resp_next_value(&rest);
+		if (kind == &kinds[1]) resp_next_value(&rest);
+		const struct slice channel = resp_text(resp_next_value(&rest));
+		if (ch->mover) move_on_word(ch->mover, f, resp_text(rest));
+		if (is_hidden || feed_takes_notification(f, ch, channel, resp_text(rest))) return;
+	}
+	if (is_hidden || f->database != 0) return;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
-		client_pass_message(x->of.subscriber->client, message, in);
+		subscriber_take(x->of.subscriber, f, message, in);
 	}
 }
 
@@ -758,11 +1067,31 @@ static void feed_on_event(int fd, short what, void *owner)
 
 /* --- hubs ---------------------------------------------------------------------------------- */
 
+/* As with one Redis, a subscriber learns of a gap by the end of its connection. */
+static void hub_close_missed(struct hub *h)
+{
+	struct subscriber *s, *next;
+	uint32_t count = 0;
+	while (h->has_missed) {
+		h->has_missed = false;
+		LIST_FOREACH_SAFE (s, &h->subscribers, entry, next) {
+			if (!s->has_missed) continue;
+			if (s->client) client_count(s->client, POOL_subscribers_cut_off, 1);
+			count += s->client != NULL;
+			subscriber_close(s);
+		}
+	}
+	if (count > 0)
+		log_notice("pool %s: subscribers that may have missed a message are closed: %u",
+			   h->pool, count);
+}
+
 /* Answer those for whom every server has confirmed that can be reached. One that accepts
  * connections but hangs holds up nobody twice: it is awaited only if there is no other. */
 static void hub_answer_waiting(struct hub *h)
 {
 	struct subscriber *s;
+	hub_close_missed(h);
 	while ((s = TAILQ_FIRST(&h->waiting))) {
 		const struct feed *f;
 		bool any = false, perhaps = false;
@@ -770,18 +1099,23 @@ static void hub_answer_waiting(struct hub *h)
 			if (f->state == FEED_DOWN) continue;
 			bool good = f->state == FEED_UP && f->confirmed >= s->serial;
 			if (!good && !f->doubtful) return;
-			any |= good;
-			perhaps |= !good;
+			any |= good && f->database == 0;
+			perhaps |= !good && f->database == 0;
 		}
 		if (!any && perhaps) return;
 		subscriber_answer(s, !any);
 	}
 }
 
+static const struct server_pool *redis_pool(const struct hub *h, const char *name)
+{
+	const struct route *root = name ? view_pool_root(h->worker->core.view, name) : NULL;
+	return root && root->pool->codec->protocol == PROTOCOL_REDIS ? root->pool : NULL;
+}
+
 static const struct server_pool *hub_pool(const struct hub *h)
 {
-	const struct route *root = view_pool_root(h->worker->core.view, h->pool);
-	return root && root->pool->codec->protocol == PROTOCOL_REDIS ? root->pool : NULL;
+	return redis_pool(h, h->pool);
 }
 
 static bool pool_has_server(const struct server_pool *pool, uint64_t id)
@@ -791,15 +1125,63 @@ static bool pool_has_server(const struct server_pool *pool, uint64_t id)
 	return pool->next && pool_has_server(pool->next, id);
 }
 
-static void hub_add_feeds(struct hub *h, const struct server_pool *pool)
+static bool feed_is_needed(const struct feed *f, const struct server_pool *home)
 {
-	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
-		const struct feed *f;
+	const struct server_pool *pool = f->database == 0 ? home : NULL;
+	for (uint32_t i = 0; f->database != 0 && i < home->spec->database_count; i++)
+		if (home->spec->databases[i].number == f->database)
+			pool = redis_pool(f->hub, home->spec->databases[i].pool);
+	return pool && pool_has_server(pool, f->server_id) && !feed_is_astray(f);
+}
+
+/* For the servers of one ring. `has_gap`: they may take messages already. */
+static void hub_add_ring(struct hub *h, const struct server_pool *ring, uint32_t database,
+			 bool has_gap)
+{
+	for (uint32_t i = 0; ring && i < ring->spec->server_count; i++) {
+		struct feed *f;
 		LIST_FOREACH (f, &h->feeds, entry)
-			if (f->server_id == pool->servers[i].id) break;
-		if (!f) feed_new(h, &pool->servers[i]);
+			if (f->server_id == ring->servers[i].id && f->database == database) break;
+		if (f) continue;
+		f = feed_new(h, &ring->servers[i]);
+		f->database = database;
+		f->redis_db = ring->spec->redis_db;
+		f->has_gap = has_gap;
+		feed_connect(f);
 	}
-	if (pool->next) hub_add_feeds(h, pool->next);
+}
+
+enum feed_start {
+	FEEDS_FIRST,   /* no subscriber has counted on these servers yet */
+	FEEDS_JOIN,    /* only the new servers of a ring change take no messages yet */
+	FEEDS_REPLACE, /* they stand in for others, as after a promotion */
+};
+
+static void hub_add_pool(struct hub *h, const struct server_pool *pool, uint32_t database,
+			 enum feed_start start)
+{
+	if (!pool) return;
+	h->was_in_transition |= pool->in_transition;
+	hub_add_ring(h, pool, database, start != FEEDS_FIRST);
+	hub_add_ring(h, pool->next, database, start == FEEDS_REPLACE);
+}
+
+static void hub_add_feeds(struct hub *h, const struct server_pool *home, enum feed_start start)
+{
+	const struct pool_spec *spec = home->spec;
+	h->was_in_transition = false;
+	hub_add_pool(h, home, 0, start);
+	for (uint32_t i = 0; h->has_other_feeds && i < spec->database_count; i++)
+		hub_add_pool(h, redis_pool(h, spec->databases[i].pool), spec->databases[i].number,
+			     start);
+}
+
+static void hub_add_other_feeds(struct hub *h)
+{
+	const struct server_pool *home = hub_pool(h);
+	if (h->has_other_feeds || !home) return;
+	h->has_other_feeds = true;
+	hub_add_feeds(h, home, FEEDS_FIRST);
 }
 
 static struct hub *hub_of(struct worker *w, const struct server_pool *pool)
@@ -812,7 +1194,8 @@ static struct hub *hub_of(struct worker *w, const struct server_pool *pool)
 	h->pool = xstrdup(pool->spec->name);
 	TAILQ_INIT(&h->waiting);
 	LIST_INSERT_HEAD(&w->pubsub.hubs, h, entry);
-	hub_add_feeds(h, pool);
+	h->translates = notifications_differ(pool->spec);
+	hub_add_feeds(h, pool, FEEDS_FIRST);
 	return h;
 }
 
@@ -825,23 +1208,41 @@ static void hub_end_if_unused(struct hub *h)
 	free(h);
 }
 
+/* At the end of a ring change, the servers that leave have long had no messages. Any other server
+ * may go with messages that it has not sent yet. */
+static void hub_follow_servers(struct hub *h, const struct server_pool *pool)
+{
+	const bool was_in_transition = h->was_in_transition;
+	struct feed *f, *next;
+	bool has_lost = false;
+	LIST_FOREACH_SAFE (f, &h->feeds, entry, next) {
+		if (feed_is_needed(f, pool)) continue;
+		if (!was_in_transition && !f->has_gap) feed_note_loss(f);
+		has_lost = true;
+		feed_free(f);
+	}
+	hub_add_feeds(h, pool, has_lost ? FEEDS_REPLACE : FEEDS_JOIN);
+}
+
 void pubsub_adopt(struct worker *w)
 {
 	struct hub *h, *next_hub;
 	struct subscriber *s, *next;
-	struct feed *f, *next_feed;
 	LIST_FOREACH_SAFE (h, &w->pubsub.hubs, entry, next_hub) {
 		const struct server_pool *pool = hub_pool(h);
+		const bool translates = pool && notifications_differ(pool->spec);
 		LIST_FOREACH_SAFE (s, &h->subscribers, entry, next) {
-			const struct route *entry = worker_entry(w, s->client->home);
-			if (!pool || !entry || strcmp(entry->pool->spec->name, h->pool) != 0)
-				client_close(s->client);
+			const struct route *entry =
+			    s->client ? worker_entry(w, s->client->home) : NULL;
+			const bool has_left =
+			    s->client && (!entry || strcmp(entry->pool->spec->name, h->pool) != 0);
+			/* Their channels hold other channels than they would now. */
+			const bool is_outdated =
+			    translates != h->translates && (s->notified > 0 || s->is_waiting);
+			if (!pool || has_left || is_outdated) subscriber_close(s);
 		}
-		LIST_FOREACH_SAFE (f, &h->feeds, entry, next_feed) {
-			if (!pool || !pool_has_server(pool, f->server_id) || feed_is_astray(f))
-				feed_free(f);
-		}
-		if (pool) hub_add_feeds(h, pool);
+		h->translates = translates;
+		if (pool) hub_follow_servers(h, pool);
 		hub_answer_waiting(h);
 		hub_end_if_unused(h);
 	}
@@ -849,7 +1250,11 @@ void pubsub_adopt(struct worker *w)
 
 void pubsub_close(struct worker *w)
 {
-	while (!LIST_EMPTY(&w->pubsub.hubs)) hub_end_if_unused(LIST_FIRST(&w->pubsub.hubs));
+	while (!LIST_EMPTY(&w->pubsub.hubs)) {
+		struct hub *h = LIST_FIRST(&w->pubsub.hubs);
+		while (!LIST_EMPTY(&h->subscribers)) subscriber_free(LIST_FIRST(&h->subscribers));
+		hub_end_if_unused(h);
+	}
 }
 
 /* --- publishing ---------------------------------------------------------------------------- */

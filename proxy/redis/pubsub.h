@@ -6,8 +6,8 @@
  * another proxy still has the old one. A message is published on one server only, and that is the
  * same for all messages of a channel while it is up, so they keep their order.
  *
- * As with Redis itself, a message that is published while a connection is broken is lost for those
- * behind it.
+ * A subscriber gets every message, or is closed, as with one Redis. It is closed when a feed
+ * breaks, and when a feed begins at a server that may have taken messages already.
  *
  * Threads:   the worker's own.
  * Ownership: a hub (one for each pool with subscribers) is the worker's; a subscriber, the
@@ -35,6 +35,14 @@ void client_end_subscriptions(struct client_conn *c);
 /* For a client that goes on in another process: append the commands that subscribe it again, and
  * return how many they are. */
 uint8_t client_put_subscriptions(const struct client_conn *c, struct scratch *out);
+
+/* For subscriber_move.h. All three accept a client that is no subscriber. */
+/* The old process asks in each turn, until the servers are ready for the move. */
+bool subscriber_may_leave(struct client_conn *c);
+/* The client goes now. Returns the token for the new process; 0: there is none. */
+uint64_t subscriber_leave(struct client_conn *c);
+/* The new process calls this before it reads the commands of client_put_subscriptions(). */
+void subscriber_arrive(struct client_conn *c, uint64_t token);
 
 /* The worker has another snapshot: connect to new servers, leave those that are gone. */
 void pubsub_adopt(struct worker *w);

@@ -75,6 +75,7 @@ static void client_leave(struct client_conn *c)
 	struct moved_client *m = xcalloc(1, sizeof(*m) + n);
 	m->fd = fd;
 	m->listener = c->home;
+	m->move_token = subscriber_leave(c);
 	m->session = c->session;
 	m->user = c->session.user ? xstrdup(redis_user_name(c->session.user)) : NULL;
 	m->n = n;
@@ -90,7 +91,7 @@ void clients_leave(struct worker *w)
 	struct client_conn *c, *next;
 	for (c = LIST_FIRST(&w->clients); c; c = next) {
 		next = LIST_NEXT(c, all);
-		if (client_can_leave(c)) client_leave(c);
+		if (client_can_leave(c) && subscriber_may_leave(c)) client_leave(c);
 		else if (!client_must_go_on(c))
 			io_watch_set(&c->watch, c->flags & CLIENT_BLOCKED ? IO_WRITE : IO_NONE);
 		next = client_or_first(w, next);
@@ -112,6 +113,7 @@ void client_arrive(struct worker *w, struct moved_client *m)
 		free(m);
 		return;
 	}
+	subscriber_arrive(c, m->move_token);
 	if (m->n > 0) {
 		c->in = buf_get(&w->core.bufs, m->n);
 		memcpy(c->in->data, m->bytes, m->n);

@@ -108,17 +108,16 @@ def test_a_server_ends_and_returns(world):
     with proxy.raw() as listener, proxy.raw() as c:
         subscribe(listener, *map(str, range(10)))
         servers[1].kill()
+        assert listener.closed(), "the server may have gone with a message"
+        late = world.add(proxy.raw())
+        subscribe(late, *map(str, range(10)))
         # Others take over its channels, but for the first requests, which find out.
         for i in range(10):
             wait_for(lambda i=i: c.resp("PUBLISH", str(i), "x").startswith(b":"), 10, "another server")
-            assert listener.resp_raw() == message(b"%d" % i, b"x")
-        with proxy.raw() as late:
-            assert subscribe(late, "new").endswith(b":1\r\n")
+            assert late.resp_raw() == message(b"%d" % i, b"x")
         servers[1].restart()
-        wait_for(lambda: b"$1\r\n0\r\n" in servers[1].raw().resp("PUBSUB", "CHANNELS"), 10, "the channels")
-        with servers[1].raw() as direct:
-            assert direct.resp("PUBLISH", "3", "y") == b":1\r\n"
-        assert listener.resp_raw() == message(b"3", b"y")
+        assert late.closed(), "the server may have taken a message before the proxy had subscribed"
+    assert proxy.stats()["p"]["subscribers_cut_off"] == 2
 
 
 def test_no_server_at_all(world):
@@ -268,9 +267,11 @@ def test_a_server_that_hangs_delays_only_the_first(world):
     servers = world.redis(2)
     proxy = world.proxy({"p": pool("redis", servers)}, threads=1)
     with proxy.raw() as c:
-        subscribe(c, "a")
+        first = world.add(proxy.raw())
+        subscribe(first, "a")
         servers[1].pause()
         subscribe(c, "b")
+        assert first.closed(), "other proxies may still reach that server"
         for i in range(8):
             began = time.monotonic()
             subscribe(c, f"c{i}")
