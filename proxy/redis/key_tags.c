@@ -3,6 +3,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/redis/gather.h"
 #include "proxy/redis/queued.h"
+#include "proxy/redis/rename.h"
 #include "proxy/redis/watch.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/session/replies.h"
@@ -64,7 +65,8 @@ bool client_refuses_keys_apart(struct client_conn *c, const struct route *entry,
 			       const struct command *cmd)
 {
 	struct key_set set = { .core = &c->worker->core, .entry = entry };
-	if (entry->pool->codec->protocol != PROTOCOL_REDIS || !needs_one_server(c, cmd->info))
+	if (entry->pool->codec->protocol != PROTOCOL_REDIS || !needs_one_server(c, cmd->info) ||
+	    rename_crosses_servers(c, entry, cmd->info))
 		return false;
 	/* EXEC counts an atomic transaction once. */
 	if (c->session.in_transaction && !needs_one_tag(entry) &&

@@ -25,6 +25,7 @@
 #include "proxy/redis/prefix.h"
 #include "proxy/redis/pubsub.h"
 #include "proxy/redis/queued.h"
+#include "proxy/redis/rename.h"
 #include "proxy/redis/watch.h"
 #include "proxy/redis/watch_fetch.h"
 #include "proxy/routes/moving/flow.h"
@@ -86,6 +87,7 @@ static void request_start(struct client_conn *c, const struct route *entry,
 		break;
 	case OP_SAME:
 	case OP_SPLIT:
+		if (info->route == OP_SAME && client_rename(c, entry, cmd)) break;
 		if (cmd->head.n > LONG_READ_BYTES && client_begin_long_read(c, entry, cmd)) break;
 		multi_send(core, entry, client_request(c, entry, cmd, in), cmd);
 		break;

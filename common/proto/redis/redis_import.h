@@ -79,7 +79,10 @@
 #define REDIS_CONFLICTS_KEY   RESP_OWN_PREFIX "conflicts"
 
 /* Scripts that move keys publish "begin" and "end" here: lua/parts/quietly.lua. */
-#define REDIS_QUIET_CHANNEL RESP_OWN_PREFIX "quiet"
+#define REDIS_QUIET_CHANNEL    RESP_OWN_PREFIX "quiet"
+/* RENAME between servers: the lock of a source key, and a key that exists only inside a script. */
+#define REDIS_RENAME_PREFIX    "twinring:rename:"
+#define REDIS_RENAME_SPARE_KEY "twinring:renamed"
 
 /* Names that begin with this text are free for trials. */
 #define REDIS_TEST_PREFIX RESP_OWN_PREFIX "test:"
