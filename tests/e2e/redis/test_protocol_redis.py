@@ -623,11 +623,11 @@ def test_cross_server_commands_are_refused(targets):
     with Raw(targets[2].addr) as c:
         names = keys(20, "cs")
         c.resp("MSET", *[x for k in names for x in (k, "v")])
-        for line in (("SUNIONSTORE", "dest", *names), ("RENAME", *names[:2]), ("COPY", *names[:2]),
+        for line in (("SUNIONSTORE", "dest", *names), ("LCS", *names[:2]),
                      ("ZUNION", len(names), *names), ("EVAL", "return 1", len(names), *names),
                      ("PFCOUNT", *names), ("SINTER", *names), ("BITOP", "OR", *names),
                      ("MSETNX", *[x for k in names for x in (k, "v")])):
-            if line[0] in ("RENAME", "COPY"):  # two keys may share a server: any pair that does not
+            if line[0] == "LCS":  # two keys may share a server: any pair that does not
                 got = [c.resp(line[0], a, b) for a, b in zip(names, names[1:])]
                 assert any(g.startswith(b"-") for g in got), got
                 c.resp("MSET", *[x for k in names for x in (k, "v")])

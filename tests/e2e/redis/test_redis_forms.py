@@ -303,7 +303,8 @@ NOT_LEARNT = """
     bgrewriteaof bgsave blmove blpop brpop brpoplpush bzpopmax bzpopmin dbsize discard exec failover
     flushall flushdb keys lastsave latency|doctor latency|graph latency|help latency|histogram latency|history
     latency|latest latency|reset memory|doctor memory|help memory|malloc-stats memory|purge memory|stats
-    migrate monitor object|help pfdebug pfselftest psync publish randomkey replconf replicaof restore role
+    migrate module|help module|list module|load module|loadex module|unload
+    monitor object|help pfdebug pfselftest psync publish randomkey replconf replicaof restore role
     save shutdown slaveof sort sort_ro spublish swapdb sync unwatch wait xgroup|help xinfo|help xread
     xreadgroup""".split()
 
