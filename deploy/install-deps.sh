@@ -29,7 +29,8 @@ test="$unit $demo nutcracker libhiredis-dev python3-pytest python3-pytest-xdist 
 	default-jre-headless python3-kazoo spin"
 long="chromium chromium-driver python3-celery python3-rq python3-django-redis php-cli php-memcached
 	php-redis php-predis php-laravel-framework php-symfony-cache ruby-sidekiq ruby-activesupport
-	ruby-dalli ruby-redis golang-go golang-github-gomodule-redigo-dev clang libclang-rt-14-dev"
+	ruby-dalli ruby-redis golang-go golang-github-gomodule-redigo-dev clang libclang-rt-14-dev
+	rspamd python3-channels-redis"
 bench="memcached redis-server nutcracker python3-minimal python3 valgrind binutils strace
 	python3-redis zookeeper libzookeeper-java iproute2"
 alerts="prometheus"

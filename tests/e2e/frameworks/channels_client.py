@@ -1,0 +1,32 @@
+"""What Django Channels does with its two Redis layers: messages to one channel, and to a group."""
+
+import asyncio
+import os
+
+from channels_redis.core import RedisChannelLayer
+from channels_redis.pubsub import RedisPubSubChannelLayer
+
+
+async def use(kind, url):
+    """Eight processes have one channel each."""
+    sender, *layers = (kind(hosts=[url]) for _ in range(9))
+    names = [await layer.new_channel() for layer in layers]
+    for layer, name in zip(layers, names):
+        await layer.group_add("room", name)
+        await sender.send(name, {"type": "to.one", "name": name})
+        assert (await layer.receive(name))["name"] == name
+    await sender.group_send("room", {"type": "to.all"})
+    for layer, name in zip(layers, names):
+        assert await layer.receive(name) == {"type": "to.all"}
+        await layer.group_discard("room", name)
+
+
+async def main():
+    url = os.environ["REDIS_URL"]
+    await use(RedisPubSubChannelLayer, url)
+    await use(RedisChannelLayer, url[:-1] + "1")  # database 1 is a pool of one server
+    print("ok", flush=True)
+    os._exit(0)  # the layers have no way to end their tasks
+
+
+asyncio.run(main())
