@@ -2,6 +2,7 @@
 
 The proxy's periodic lookup is 30 s away in all these tests, so it helps none of them."""
 
+import contextlib
 import os
 import re
 import socket
@@ -205,8 +206,15 @@ def test_subscribers_reach_the_second_address_and_follow_a_move(world, dns):
         assert old.resp("PUBLISH", "news", "first") == b":1\r\n" and b"first" in c.resp_raw()
         dns.names = {"a.test": [THREE]}
         two.kill()
-        wait_for(lambda: new.resp("PUBLISH", "news", "second") == b":1\r\n", 10, "the feed")
-        assert b"second" in c.resp_raw()
+        assert c.closed(), "it may have missed a message"
+
+        def hears():
+            with contextlib.suppress(EOFError), proxy.raw() as again:
+                return (again.resp("SUBSCRIBE", "news").endswith(b":1\r\n")
+                        and new.resp("PUBLISH", "news", "second") == b":1\r\n"
+                        and b"second" in again.resp_raw())
+            return False
+        wait_for(hears, 20, "the feed")
 
 
 def test_a_cas_token_holds_at_another_address_of_the_same_server(world, dns):

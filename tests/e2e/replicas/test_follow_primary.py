@@ -109,9 +109,10 @@ def test_clients_follow_a_promotion(world):
         assert len(decode(c.resp("SCAN", cursor, "COUNT", 1000))[1]) == 52  # it begins anew
         assert c.resp("RPUSH", "list", "x") == b":1\r\n"
         assert decode(waiter.resp_raw()) == [b"list", b"x"]
-        wait_for(lambda: c.resp("PUBLISH", "news", "1") == b":1\r\n", 10, "the feed")
-        c.resp("PUBLISH", "news", "2")
-        assert [decode(hearer.resp_raw())[2] for _ in range(2)] == [b"1", b"2"]
+        assert hearer.closed(), "it may have missed a message"
+        assert decode(waiter.resp("SUBSCRIBE", "news"))[0] == b"subscribe"
+        assert c.resp("PUBLISH", "news", "1") == b":1\r\n"
+        assert decode(waiter.resp_raw())[2] == b"1"
     wait_for(lambda: proxy.stats()["p"]["s0"]["replicas_in_step"] == 1, 10, "the statistics")
     stats = proxy.stats()["p"]["s0"]
     assert (stats["primary"], stats["primary_changes"], stats["no_primary"]) == (b.text, 1, 0)

@@ -117,10 +117,11 @@ def test_the_move_is_not_heard_after_a_lost_connection(world):
     ring = ring_with_events(world)
     ring.a.resp_all([("SET", key, 1) for key in ring.moving])
     listener = Listener(ring.client(1), "PSUBSCRIBE", EVERY_EVENT)
-    for server in ring.servers:
-        assert server.call("CLIENT", "KILL", "TYPE", "pubsub") == b":1\r\n"
-    wait_for(lambda: all(s.call("PUBSUB", "NUMPAT") == b":1\r\n" for s in ring.servers), 20,
-             "the proxy to subscribe again")
+    assert ring.servers[0].call("CLIENT", "KILL", "TYPE", "pubsub") == b":1\r\n"
+    assert listener.client.closed()
+    wait_for(lambda: not any(b"subscribe " in s.call("CLIENT", "LIST") for s in ring.servers), 30,
+             "the proxy to close its other feeds")
+    listener = Listener(ring.client(1), "PSUBSCRIBE", EVERY_EVENT)
     ring.to("hold", "dual", "drain")
     assert heard_by([listener], ring.a) == [[]]
     listener.client.resp("PUNSUBSCRIBE")
