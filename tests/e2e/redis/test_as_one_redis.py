@@ -47,8 +47,12 @@ def info(c, section):
 
 def test_config_get_databases_covers_every_database(world):
     servers = world.redis(1)
-    proxy = world.proxy({"p": pool("redis", servers, databases={"5": {"prefix": "five:"}, "2": "q"}, **PATIENT),
-                         "q": pool("redis", servers, redis_db=1, **PATIENT)})
+    proxy = world.proxy(
+        {
+            "p": pool("redis", servers, databases={"5": {"prefix": "five:"}, "2": "q"}, **PATIENT),
+            "q": pool("redis", servers, redis_db=1, **PATIENT),
+        }
+    )
     with proxy.raw("p") as c, proxy.raw("q") as other:
         for database in (0, 2, 5):
             assert c.resp("SELECT", database) == OK
@@ -62,14 +66,25 @@ def test_info_says_loading_when_all_servers_load(world):
         c.resp_all([("SET", f"k{i}", "v" * 1100) for i in range(3000)])
         assert c.resp("CONFIG", "SET", "rdbcompression", "no") == c.resp("SAVE") == OK
     slow.kill()
-    slow.options += ["--key-load-delay", "100000", "--loading-process-events-interval-bytes", "1024"]
+    slow.options += [
+        "--key-load-delay",
+        "100000",
+        "--loading-process-events-interval-bytes",
+        "1024",
+    ]
     slow.argv = slow.arguments()
     slow.start()
     wait_for(lambda: slow.call("PING").startswith(b"-LOADING"), 20, "the server to load")
-    proxy = world.proxy({"all": pool("redis", [slow], **PATIENT), "some": pool("redis", [quick, slow], **PATIENT)})
+    proxy = world.proxy(
+        {"all": pool("redis", [slow], **PATIENT), "some": pool("redis", [quick, slow], **PATIENT)}
+    )
     with proxy.raw("all") as c, proxy.raw("some") as other:
         assert info(c, "persistence")["loading"] == "1"
-        wait_for(lambda: info(c, "twinring")["servers_down"] == "1" or not c.resp("GET", "k"), 20, "it to be down")
+        wait_for(
+            lambda: info(c, "twinring")["servers_down"] == "1" or not c.resp("GET", "k"),
+            20,
+            "it to be down",
+        )
         assert info(c, "persistence")["loading"] == "1"
         assert info(other, "persistence")["loading"] == "0"
         slow.kill()
@@ -81,7 +96,14 @@ def test_info_says_loading_when_all_servers_load(world):
 def test_info_keyspace_leaves_our_own_keys_out(world):
     files = FileTree(world)
     files("init")
-    files("pool", "add", "p", "--from", "-", stdin=json.dumps(spec("redis", world.redis(3), mode="storage", **PATIENT)))
+    files(
+        "pool",
+        "add",
+        "p",
+        "--from",
+        "-",
+        stdin=json.dumps(spec("redis", world.redis(3), mode="storage", **PATIENT)),
+    )
     agent = world.add(Agent(world.dir, "a1", files.source)).launch()
     with world.add(FollowingProxy(world.dir, "p0", agent.run_dir, ["p"])).launch().raw() as c:
         for i in range(10):
@@ -99,7 +121,9 @@ def test_config_resetstat_resets_info_but_not_the_metrics(world):
             client.resp_all([("SET", "a", 1), ("LPUSH", "a", 1), ("GET", "a")])
         assert c.resp_all([("CONFIG", "RESETSTAT"), ("GET", "a")])[0] == OK
         calls = info(c, "commandstats")
-        assert set(calls) == {"cmdstat_get", "cmdstat_info"} and calls["cmdstat_get"].startswith("calls=1,")
+        assert set(calls) == {"cmdstat_get", "cmdstat_info"} and calls["cmdstat_get"].startswith(
+            "calls=1,"
+        )
         assert not info(c, "errorstats") and info(c, "stats")["keyspace_hits"] == "1"
         other.resp("LPUSH", "a", 1)
         assert info(c, "errorstats") == {"errorstat_WRONGTYPE": "count=1"}
@@ -111,8 +135,12 @@ def test_client_list_has_the_last_command(world):
     with proxy.raw() as c, proxy.raw() as getter, proxy.raw() as reader, proxy.raw():
         getter.resp("GET", "a")
         reader.send(command("XREAD", "BLOCK", 0, "STREAMS", "s", "$"))
-        wait_for(lambda: sorted(re.findall(rb"cmd=(\S+)", c.resp("CLIENT", "LIST")))
-                 == [b"NULL", b"client|list", b"get", b"xread"], 20, "the commands")
+        wait_for(
+            lambda: sorted(re.findall(rb"cmd=(\S+)", c.resp("CLIENT", "LIST")))
+            == [b"NULL", b"client|list", b"get", b"xread"],
+            20,
+            "the commands",
+        )
 
 
 def test_only_an_error_of_the_proxy_closes_a_scanning_client(world):
@@ -124,7 +152,9 @@ def test_only_an_error_of_the_proxy_closes_a_scanning_client(world):
         assert c.resp("SCAN", 0).startswith(b"-") and c.closed()
 
 
-@pytest.mark.parametrize("keys, filled", [(["{s}1"], "{s}1"), (["{s}1", "{s}2"], "{s}1"), (["{s}1", "{s}2"], "{s}2")])
+@pytest.mark.parametrize(
+    "keys, filled", [(["{s}1"], "{s}1"), (["{s}1", "{s}2"], "{s}1"), (["{s}1", "{s}2"], "{s}2")]
+)
 def test_xread_waits_on_when_its_key_changes_type(world, keys, filled):
     [server] = world.redis(1)
     proxy = world.proxy({"p": pool("redis", [server], **PATIENT)})
@@ -133,8 +163,14 @@ def test_xread_waits_on_when_its_key_changes_type(world, keys, filled):
         reader.send(command("XREAD", "COUNT", 5, "BLOCK", 0, "STREAMS", *keys, *["$"] * len(keys)))
         wait_for(lambda: info(c, "clients")["blocked_clients"] == "1", 20, "the reader to wait")
         c.resp("SET", "{s}1", "text")
-        wait_for(lambda: b"WRONGTYPE" in server.call("INFO", "errorstats"), 20, "the proxy to see the string")
-        assert c.resp("XREAD", "BLOCK", 0, "STREAMS", *keys, *["1-1"] * len(keys)).startswith(b"-WRONGTYPE")
+        wait_for(
+            lambda: b"WRONGTYPE" in server.call("INFO", "errorstats"),
+            20,
+            "the proxy to see the string",
+        )
+        assert c.resp("XREAD", "BLOCK", 0, "STREAMS", *keys, *["1-1"] * len(keys)).startswith(
+            b"-WRONGTYPE"
+        )
         c.resp_all([("DEL", filled), ("XADD", filled, "2-1", "f", "new")])
         assert decode(reader.resp_raw()) == [[filled.encode(), [[b"2-1", [b"f", b"new"]]]]]
 
@@ -153,9 +189,21 @@ def test_evalsha_survives_the_eviction_of_its_script(world):
 
 def test_module_list_and_monitor(world):
     [server] = world.redis(1, password="hunter2")
-    proxy = world.proxy({name: pool("redis", [server], allow_config=name != "closed", auth={"password": "hunter2"},
-                                    **PATIENT) for name in ("p", "q", "closed")})
-    monitor, other, closed, *clients = (world.add(proxy.raw(name)) for name in ("p", "q", "closed", "p", "p"))
+    proxy = world.proxy(
+        {
+            name: pool(
+                "redis",
+                [server],
+                allow_config=name != "closed",
+                auth={"password": "hunter2"},
+                **PATIENT,
+            )
+            for name in ("p", "q", "closed")
+        }
+    )
+    monitor, other, closed, *clients = (
+        world.add(proxy.raw(name)) for name in ("p", "q", "closed", "p", "p")
+    )
     assert monitor.resp("MONITOR").startswith(b"-NOAUTH")
     for c in (monitor, other, closed):
         assert c.resp("AUTH", "hunter2") == OK
@@ -165,23 +213,42 @@ def test_module_list_and_monitor(world):
     assert monitor.resp("MONITOR") == OK
     for c in clients:
         other.resp("GET", "of-another-pool")
-        c.resp_all([("AUTH", "hunter2"), ("HELLO", 2, "AUTH", "default", "hunter2"),
-                    ("CONFIG", "SET", "masterauth", "hunter2"), ("ACL", "SETUSER", "u", ">hunter2"),
-                    ("SET", "k", b'a"\r\n\xff')])
+        c.resp_all(
+            [
+                ("AUTH", "hunter2"),
+                ("HELLO", 2, "AUTH", "default", "hunter2"),
+                ("CONFIG", "SET", "masterauth", "hunter2"),
+                ("ACL", "SETUSER", "u", ">hunter2"),
+                ("SET", "k", b'a"\r\n\xff'),
+            ]
+        )
         c.send(b"PING inline\r\n")
         c.resp_raw()
-        lines = [re.fullmatch(rb"\+\d+\.\d{6} \[0 127\.[\d.]+:\d+\] (.*)\r\n", monitor.resp_raw())[1] for _ in range(4)]
-        assert lines == [b'"AUTH" "(redacted)"', b'"HELLO" "2"' + b' "(redacted)"' * 3,
-                         rb'"SET" "k" "a\"\r\n\xff"', b'"PING" "inline"']
+        lines = [
+            re.fullmatch(rb"\+\d+\.\d{6} \[0 127\.[\d.]+:\d+\] (.*)\r\n", monitor.resp_raw())[1]
+            for _ in range(4)
+        ]
+        assert lines == [
+            b'"AUTH" "(redacted)"',
+            b'"HELLO" "2"' + b' "(redacted)"' * 3,
+            rb'"SET" "k" "a\"\r\n\xff"',
+            b'"PING" "inline"',
+        ]
     assert monitor.resp("RESET") == b"+RESET\r\n"
     clients[0].resp("GET", "k")
     assert monitor.resp("AUTH", "hunter2") == OK
 
 
 def test_a_monitor_that_does_not_read_is_closed(world):
-    proxy = world.proxy({"p": pool("redis", world.redis(1), allow_config=True, **PATIENT)},
-                        proxy_options={"client_output_max": "1m"})
+    proxy = world.proxy(
+        {"p": pool("redis", world.redis(1), allow_config=True, **PATIENT)},
+        proxy_options={"client_output_max": "1m"},
+    )
     with proxy.raw() as monitor, proxy.raw() as c:
         assert monitor.resp("MONITOR") == OK
-        wait_for(lambda: c.resp_all([("SET", "k", b"\0" * 4000)] * 100) and "does not keep up" in proxy.log(),
-                 60, "the monitor to be closed")
+        wait_for(
+            lambda: c.resp_all([("SET", "k", b"\0" * 4000)] * 100)
+            and "does not keep up" in proxy.log(),
+            60,
+            "the monitor to be closed",
+        )

@@ -41,12 +41,18 @@ class Gate:
     def accept(self):
         with contextlib.suppress(OSError):
             while True:
-                threading.Thread(target=self.serve, args=(self.listener.accept()[0],), daemon=True).start()
+                threading.Thread(
+                    target=self.serve, args=(self.listener.accept()[0],), daemon=True
+                ).start()
 
     def serve(self, sock):
-        with contextlib.suppress(OSError, EOFError), sock, sock.makefile("rb") as reader, Raw(self.server.addr) as to:
+        with contextlib.suppress(OSError, EOFError), sock, sock.makefile("rb") as reader, Raw(
+            self.server.addr
+        ) as to:
             while head := reader.readline():
-                words = [reader.read(int(reader.readline()[1:]) + 2)[:-2] for _ in range(int(head[1:]))]
+                words = [
+                    reader.read(int(reader.readline()[1:]) + 2)[:-2] for _ in range(int(head[1:]))
+                ]
                 is_script = words[0].upper() == b"EVAL"
                 self.left -= is_script
                 stops = is_script and self.left == 0
@@ -71,16 +77,38 @@ def test_the_same_replies_and_events_as_redis(world):
     single, *servers = world.redis(3, options=["--notify-keyspace-events", "Eg"])
     proxy = world.proxy({"p": pool("redis", servers, keys_together="tag", **OPTIONS)})
     (a, near, _), (b, _, _) = keys_by_server(proxy, servers)
-    talk = [("RENAME", a, b), ("RENAMENX", a, b), ("COPY", a, b), ("HSET", a, "f", "v"), ("EXPIRE", a, 10**6),
-            ("SET", b, 1), ("RENAMENX", a, b), ("COPY", a, b), ("COPY", a, b, "x"), ("RENAME", a, b),
-            ("EXISTS", a), ("HGETALL", b), ("COPY", b, a), ("HSET", b, "g", "w"), ("COPY", b, a, "REPLACE"),
-            ("HLEN", a), ("RENAMENX", b, near), ("PERSIST", a), ("RENAME", near, a), ("PERSIST", a),
-            ("RENAME", a, b), ("TTL", b), ("DBSIZE",), ("PUBLISH", "__keyevent@0__:end", "x")]
+    talk = [
+        ("RENAME", a, b),
+        ("RENAMENX", a, b),
+        ("COPY", a, b),
+        ("HSET", a, "f", "v"),
+        ("EXPIRE", a, 10**6),
+        ("SET", b, 1),
+        ("RENAMENX", a, b),
+        ("COPY", a, b),
+        ("COPY", a, b, "x"),
+        ("RENAME", a, b),
+        ("EXISTS", a),
+        ("HGETALL", b),
+        ("COPY", b, a),
+        ("HSET", b, "g", "w"),
+        ("COPY", b, a, "REPLACE"),
+        ("HLEN", a),
+        ("RENAMENX", b, near),
+        ("PERSIST", a),
+        ("RENAME", near, a),
+        ("PERSIST", a),
+        ("RENAME", a, b),
+        ("TTL", b),
+        ("DBSIZE",),
+        ("PUBLISH", "__keyevent@0__:end", "x"),
+    ]
 
     def play(place):
         with place.raw() as c, place.raw() as listener:
             listener.resp("PSUBSCRIBE", "__keyevent@0__:*")
             return c.resp_all(talk), sorted(listener.resp_raw() for _ in range(14))
+
     assert play(proxy) == play(single)
 
 
@@ -90,7 +118,9 @@ def test_of_two_renames_one_succeeds(world):
     (a, near, _), (b, other, _) = keys_by_server(proxy, servers)
     with proxy.raw() as x, proxy.raw() as y:
         for second in [(a, b), (a, other), (a, near), (b, a)] * 20:
-            x.resp_all([("DEL", b, other, near), ("SET", a, "v")] + [("SET", b, "v")] * (second == (b, a)))
+            x.resp_all(
+                [("DEL", b, other, near), ("SET", a, "v")] + [("SET", b, "v")] * (second == (b, a))
+            )
             x.send(command("RENAME", a, b))
             y.send(command("RENAME", *second))
             replies = sorted((x.resp_raw(), y.resp_raw()))
@@ -143,14 +173,24 @@ def rename_with_fault(world, step, is_after, victim):
         assert reply == OK or victim is not None
         if victim is not None:
             servers[victim].restart()
-            wait_for(lambda: servers[victim].call("DBSIZE").startswith(b":"), 30, "the server to load")
+            wait_for(
+                lambda: servers[victim].call("DBSIZE").startswith(b":"), 30, "the server to load"
+            )
     source, target = (decode(s.call("LRANGE", key, 0, -1)) for s, key in zip(servers, (a, b)))
     assert written in (source, target, target + source)
 
 
-@pytest.mark.parametrize("step, is_after, victim", [
-    pytest.param(step, is_after, victim, marks=[] if step == 2 or victim is None else [pytest.mark.slow])
-    for step in range(len(STEPS)) for is_after in (False, True) for victim in (None, 0, 1, 2)])
+@pytest.mark.parametrize(
+    "step, is_after, victim",
+    [
+        pytest.param(
+            step, is_after, victim, marks=[] if step == 2 or victim is None else [pytest.mark.slow]
+        )
+        for step in range(len(STEPS))
+        for is_after in (False, True)
+        for victim in (None, 0, 1, 2)
+    ],
+)
 def test_no_fault_loses_a_write(world, step, is_after, victim):
     rename_with_fault(world, step, is_after, victim)
 
@@ -168,7 +208,11 @@ def test_the_target_gets_its_value_back_when_the_source_goes(world):
         servers[0].call("DEL", a)
         gate.opened.set()
         assert c.resp_raw() == b"-ERR no such key\r\n"
-        assert c.resp_all([("GET", b), ("PERSIST", b), ("DBSIZE",)]) == [b"$3\r\nold\r\n", b":1\r\n", b":1\r\n"]
+        assert c.resp_all([("GET", b), ("PERSIST", b), ("DBSIZE",)]) == [
+            b"$3\r\nold\r\n",
+            b":1\r\n",
+            b":1\r\n",
+        ]
 
 
 def rename_during(proxy, event):
@@ -191,7 +235,14 @@ def test_renames_while_the_ring_changes(world):
     servers = world.redis(3)
     files = FileTree(world)
     files("init")
-    files("pool", "add", "p", "--from", "-", stdin=json.dumps(spec("redis", servers[:2], mode="storage", **OPTIONS)))
+    files(
+        "pool",
+        "add",
+        "p",
+        "--from",
+        "-",
+        stdin=json.dumps(spec("redis", servers[:2], mode="storage", **OPTIONS)),
+    )
     agent = world.add(Agent(world.dir, "a1", files.source)).launch()
     proxy = world.add(FollowingProxy(world.dir, "p0", agent.run_dir, ["p"])).launch()
     rename_during(proxy, lambda: files("expand", "p", servers[2].text, "s2", "--wait"))

@@ -27,7 +27,9 @@ class Publisher(threading.Thread):
         for number in range(10**7):
             if self.is_over:
                 return
-            if self.client.resp("PUBLISH", CHANNELS[number % len(CHANNELS)], number).startswith(b":"):
+            if self.client.resp("PUBLISH", CHANNELS[number % len(CHANNELS)], number).startswith(
+                b":"
+            ):
                 self.accepted.append(number)
 
     def wait_more(self):
@@ -52,6 +54,7 @@ class Listener(threading.Thread):
                 if self.client.resp_raw().startswith(b"*"):
                     return all(self.client.resp_raw() for _ in words[2:])
             return self.client.close()
+
         wait_for(subscribed, 60, "a subscription")
         self.start()
 
@@ -64,8 +67,11 @@ class Listener(threading.Thread):
 
 def closed_by(proxy, event):
     """How many of three subscribers the event closes. The others must have every message once."""
-    listeners = [Listener(proxy, "SUBSCRIBE", *CHANNELS), Listener(proxy, "SUBSCRIBE", *CHANNELS),
-                 Listener(proxy, "PSUBSCRIBE", "*")]
+    listeners = [
+        Listener(proxy, "SUBSCRIBE", *CHANNELS),
+        Listener(proxy, "SUBSCRIBE", *CHANNELS),
+        Listener(proxy, "PSUBSCRIBE", "*"),
+    ]
     publisher = Publisher(proxy)
     try:
         publisher.wait_more()
@@ -74,7 +80,11 @@ def closed_by(proxy, event):
     finally:
         publisher.stop()
     for x in listeners:
-        wait_for(lambda x=x: x.is_closed or set(publisher.accepted) <= set(x.got), 30, "all messages, or the end")
+        wait_for(
+            lambda x=x: x.is_closed or set(publisher.accepted) <= set(x.got),
+            30,
+            "all messages, or the end",
+        )
         assert len(x.got) == len(set(x.got))
     closed = sum(x.is_closed for x in listeners)
     for x in listeners:
@@ -92,6 +102,7 @@ def restarts(world, turns):
     def restart(server):
         server.kill()
         server.restart()
+
     return sum(closed_by(proxy, lambda i=i: restart(servers[i % 3])) for i in range(turns))
 
 
@@ -104,7 +115,12 @@ def upgrades(world, turns):
         os.kill(old, signal.SIGUSR2)
         wait_for(lambda: proxy.ready["pid"] != old, 30, "the new process to serve")
         world.add(Successor(proxy.ready["pid"]))
-        wait_for(lambda: proxy.log().count("the old process has ended") > ends, 30, "the old process to end")
+        wait_for(
+            lambda: proxy.log().count("the old process has ended") > ends,
+            30,
+            "the old process to end",
+        )
+
     return sum(closed_by(proxy, upgrade) for _ in range(turns))
 
 
@@ -117,6 +133,7 @@ def promotions(world, plane, turns):
         fleet.wait_whole()
         fleet.promote()
         fleet.wait_promoted(old)
+
     return sum(closed_by(fleet.proxy, promote) for _ in range(turns))
 
 
@@ -134,8 +151,11 @@ def test_an_upgrade_loses_no_message_and_closes_nobody(world):
 
 @pytest.mark.slow
 def test_thirty_events_under_a_publisher(world, plane):
-    closed = {"restarts": restarts(world, 10), "promotions": promotions(world, plane, 10),
-              "upgrades": upgrades(world, 10)}
+    closed = {
+        "restarts": restarts(world, 10),
+        "promotions": promotions(world, plane, 10),
+        "upgrades": upgrades(world, 10),
+    }
     print("closed, of 30 subscribers each:", closed)
     assert closed["upgrades"] == 0
 
@@ -143,17 +163,36 @@ def test_thirty_events_under_a_publisher(world, plane):
 def test_notifications_are_those_of_the_clients_databases(world):
     shared, own = (world.redis(n, options=["--notify-keyspace-events", "KE$"]) for n in (2, 1))
     databases = {"1": "q", "2": {"prefix": "two:"}}
-    proxy = world.proxy({"p": pool("redis", shared, redis_db=3, databases=databases, **PATIENT),
-                         "q": pool("redis", own, **PATIENT), "other": pool("redis", shared, **PATIENT)})
+    proxy = world.proxy(
+        {
+            "p": pool("redis", shared, redis_db=3, databases=databases, **PATIENT),
+            "q": pool("redis", own, **PATIENT),
+            "other": pool("redis", shared, **PATIENT),
+        }
+    )
     wanted = {
-        ("p", "SUBSCRIBE", "__keyevent@0__:set"): ["__keyevent@0__:set a", "__keyevent@0__:set two:c"],
-        ("p", "SUBSCRIBE", "__keyevent@3__:set"): ["__keyevent@3__:set a", "__keyevent@3__:set two:c"],
+        ("p", "SUBSCRIBE", "__keyevent@0__:set"): [
+            "__keyevent@0__:set a",
+            "__keyevent@0__:set two:c",
+        ],
+        ("p", "SUBSCRIBE", "__keyevent@3__:set"): [
+            "__keyevent@3__:set a",
+            "__keyevent@3__:set two:c",
+        ],
         ("p", "SUBSCRIBE", "__keyevent@1__:set"): ["__keyevent@1__:set b"],
         ("p", "SUBSCRIBE", "__keyspace@2__:c"): ["__keyspace@2__:c set"],
-        ("p", "PSUBSCRIBE", "__keyevent@*__:set"): ["__keyevent@0__:set a", "__keyevent@0__:set two:c",
-                                                    "__keyevent@1__:set b"],
-        ("p", "PSUBSCRIBE", "__keyevent@*"): ["__keyevent@0__:set a", "__keyevent@1__:set b", "__keyevent@2__:set c"],
-        ("other", "PSUBSCRIBE", "__keyevent@*"): ["__keyevent@0__:set foreign"]}
+        ("p", "PSUBSCRIBE", "__keyevent@*__:set"): [
+            "__keyevent@0__:set a",
+            "__keyevent@0__:set two:c",
+            "__keyevent@1__:set b",
+        ],
+        ("p", "PSUBSCRIBE", "__keyevent@*"): [
+            "__keyevent@0__:set a",
+            "__keyevent@1__:set b",
+            "__keyevent@2__:set c",
+        ],
+        ("other", "PSUBSCRIBE", "__keyevent@*"): ["__keyevent@0__:set foreign"],
+    }
     listeners = {key: world.add(proxy.raw(key[0])) for key in wanted}
     listeners["p", "PSUBSCRIBE", "__keyevent@*"].resp("SELECT", 2)
     for key, c in listeners.items():
@@ -164,5 +203,8 @@ def test_notifications_are_those_of_the_clients_databases(world):
         for database, key in enumerate("abc"):
             assert c.resp("SELECT", database) == c.resp("SET", key, 1) == b"+OK\r\n"
     for key, c in listeners.items():
-        assert sorted(b" ".join(decode(c.resp_raw())[-2:]).decode() for _ in wanted[key]) == wanted[key]
+        assert (
+            sorted(b" ".join(decode(c.resp_raw())[-2:]).decode() for _ in wanted[key])
+            == wanted[key]
+        )
         assert decode(c.resp("PING")) == [b"pong", b""]
