@@ -29,7 +29,7 @@ def keys_by_server(proxy, servers):
 
 
 class Gate:
-    """In front of a server: stops the script with this number, before or after the server runs it."""
+    """In front of a server: stops a script by its number, before or after the server runs it."""
 
     def __init__(self, server):
         self.server, self.left, self.is_after = server, 0, False
@@ -133,7 +133,7 @@ STEPS = [(0, 1), (1, 1), (0, 2), (1, 2), (0, 3)]
 
 
 def rename_with_fault(world, step, is_after, victim):
-    """A write to the source comes at the step, and one before the proxy first tries to remove it."""
+    """The source is written at the step, and before the proxy first tries to remove it."""
     servers = world.redis(2, options=["--appendonly", "yes", "--appendfsync", "always"])
     gates = [world.add(Gate(server)) for server in servers]
     proxy = world.proxy({"p": pool("redis", gates, **OPTIONS)})

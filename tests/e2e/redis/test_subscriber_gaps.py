@@ -1,4 +1,4 @@
-"""A subscriber gets every accepted message, or is closed. Notifications are those of its databases."""
+"""A subscriber gets every accepted message, or is closed; and the right notifications."""
 
 import contextlib
 import os
