@@ -9,19 +9,19 @@
 #include "proxy/session/replies.h"
 
 /* Some keys, each compared with the first. */
-struct key_set {
+struct compared_keys {
 	struct core *core;
 	const struct route *entry;
 	struct slice first; /* p is NULL: there is none yet */
 	bool has_other_tag, has_other_server;
 };
 
-static const struct route *server_of(const struct key_set *set, struct slice key)
+static const struct route *server_of(const struct compared_keys *set, struct slice key)
 {
 	return dual_locate_owner(set->entry, key, &set->core->rng);
 }
 
-static void key_set_add(struct key_set *set, struct slice key)
+static void compared_keys_add(struct compared_keys *set, struct slice key)
 {
 	const struct hash_cut *cut = &set->entry->pool->spec->cut;
 	if (!set->first.p) set->first = key;
@@ -37,8 +37,8 @@ static bool needs_one_tag(const struct route *entry)
 	return entry->pool->spec->keys_together == KEYS_TOGETHER_TAG;
 }
 
-static bool key_set_refuses(const struct key_set *set, struct client_conn *c,
-			    const struct op_info *info)
+static bool compared_keys_refuses(const struct compared_keys *set, struct client_conn *c,
+				  const struct op_info *info)
 {
 	if (!set->has_other_tag) return false;
 	if (!needs_one_tag(set->entry)) {
@@ -64,7 +64,7 @@ static bool needs_one_server(const struct client_conn *c, const struct op_info *
 bool client_refuses_keys_apart(struct client_conn *c, const struct route *entry,
 			       const struct command *cmd)
 {
-	struct key_set set = { .core = &c->worker->core, .entry = entry };
+	struct compared_keys set = { .core = &c->worker->core, .entry = entry };
 	if (entry->pool->codec->protocol != PROTOCOL_REDIS || !needs_one_server(c, cmd->info) ||
 	    rename_crosses_servers(c, entry, cmd->info))
 		return false;
@@ -72,8 +72,8 @@ bool client_refuses_keys_apart(struct client_conn *c, const struct route *entry,
 	if (c->session.in_transaction && !needs_one_tag(entry) &&
 	    !transaction_runs_per_server(entry))
 		return false;
-	for (uint32_t i = 0; i < cmd->key_count; i++) key_set_add(&set, command_key(cmd, i));
-	if (!key_set_refuses(&set, c, cmd->info)) return false;
+	for (uint32_t i = 0; i < cmd->key_count; i++) compared_keys_add(&set, command_key(cmd, i));
+	if (!compared_keys_refuses(&set, c, cmd->info)) return false;
 	client_spoil_transaction(c);
 	return true;
 }
@@ -83,16 +83,16 @@ bool client_refuses_exec_apart(struct client_conn *c, const struct route *entry,
 {
 	const struct transaction *t = c->transaction;
 	if (!t || (t->keys < 2 && !c->guard) || transaction_runs_per_server(entry)) return false;
-	struct key_set set = { .core = &c->worker->core, .entry = entry };
+	struct compared_keys set = { .core = &c->worker->core, .entry = entry };
 	struct parser p = { .learnt = set.core->parser.learnt };
 	struct command cmd;
 	for (uint32_t i = 0; c->guard && i < c->guard->count; i++)
 		for (struct slice rest = scratch_slice(&c->guard->servers[i].keys); rest.n > 0;)
-			key_set_add(&set, resp_text(resp_next_value(&rest)));
+			compared_keys_add(&set, resp_text(resp_next_value(&rest)));
 	struct slice rest = buf_slice(t->text);
 	while (resp_next_command(&p, &entry->pool->limits, &rest, &cmd))
 		for (uint32_t i = 0; i < cmd.key_count; i++)
-			key_set_add(&set, command_key(&cmd, i));
+			compared_keys_add(&set, command_key(&cmd, i));
 	parser_fini(&p);
-	return key_set_refuses(&set, c, exec->info);
+	return compared_keys_refuses(&set, c, exec->info);
 }
