@@ -73,8 +73,15 @@ static bool are_notes_known(struct mover *m)
 	return all_known;
 }
 
+/* An ejected server of a cache comes back. It may have restarted meanwhile. */
+static bool is_returning(const struct mover_node *n)
+{
+	return n->conn != NULL && !n->m->back && n->names[0] != NULL && !n->in[0] && n->in[1];
+}
+
 static enum set_up_role role_in_prepare(const struct mover_node *n)
 {
+	if (is_returning(n)) return ROLE_GETS_MISSING;
 	if (mover_node_is_old(n)) return ROLE_GIVES;
 	return mover_node_is_new(n) ? ROLE_GETS_EXACTLY : ROLE_NONE;
 }
@@ -88,7 +95,7 @@ static enum set_up_role role_in_move(const struct mover_node *n, uint32_t old_no
 	if (n->conn == NULL) return ROLE_NONE;
 	if (n->lost) return is_target && n->identity[0] ? ROLE_GETS_MISSING : ROLE_NONE;
 	if (old_notes + new_notes == 0) {
-		if (is_old) return ROLE_GIVES;
+		if (is_old && !is_returning(n)) return ROLE_GIVES;
 		return is_target ? ROLE_GETS_MISSING : ROLE_NONE;
 	}
 	if (has_note(n)) return is_old || old_notes == 0 ? ROLE_GIVES : ROLE_NONE;

@@ -151,3 +151,22 @@ def test_a_restarted_memcached_gets_the_flush_again(world, way):
     p.ctl("transition", *(("resume", "p") if way == "forward" else ("abort", "p", "--yes")))
     p.wait(lambda: min(seconds_to_flush(old), seconds_to_flush(new)) > 0, "the flush", 20)
     assert abs(seconds_to_flush(new) - seconds_to_flush(old)) <= scaled(4)
+
+
+def test_a_server_that_returns_to_a_cache_gets_what_it_has_lost(world):
+    servers = world.redis(3)
+    p = OperatedPool(world, "redis", servers, mode="cache", allow_config=True)
+    c = world.add(p.proxies[0].raw())
+    assert c.resp("FUNCTION", "LOAD", library(1)) == b"$3\r\napp\r\n"
+    assert c.resp("CONFIG", "SET", EVENTS, "Ex") == OK
+
+    def ejected():
+        return json.loads((p.tree / "pools/p/state").read_text())["ejected"]
+
+    p.ctl("server", "eject", "p", "s1")
+    p.wait(lambda: ejected() and not ejected()[0].get("held"), "the ejection")
+    assert servers[1].call("FUNCTION", "FLUSH") == servers[1].call("CONFIG", "SET", EVENTS, "") == OK
+    p.ctl("server", "restore", "p", "s1")
+    p.wait(lambda: not ejected(), "the return")
+    p.wait_at_rest()
+    assert call(servers[1]) == b":1\r\n" and flags(servers[1]) == set("Ex")
