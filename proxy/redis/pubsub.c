@@ -156,10 +156,13 @@ static bool feed_serves(const struct feed *f, const struct subscriber *s)
 	return f->database == 0 || s->notified > 0;
 }
 
+static bool feed_is_early(const struct feed *f);
+
 /* The feed's subscribers may have missed a message. They are closed when nothing uses them. */
 static void feed_note_loss(const struct feed *f)
 {
 	struct subscriber *s;
+	if (feed_is_early(f)) return;
 	LIST_FOREACH (s, &f->hub->subscribers, entry) {
 		if (TAILQ_EMPTY(&s->subscriptions) || !feed_serves(f, s)) continue;
 		s->has_missed = f->hub->has_missed = true;
@@ -1118,20 +1121,45 @@ static const struct server_pool *hub_pool(const struct hub *h)
 	return redis_pool(h, h->pool);
 }
 
-static bool pool_has_server(const struct server_pool *pool, uint64_t id)
+static bool ring_has_server(const struct server_pool *ring, uint64_t id)
 {
-	for (uint32_t i = 0; i < pool->spec->server_count; i++)
-		if (pool->servers[i].id == id) return true;
-	return pool->next && pool_has_server(pool->next, id);
+	for (uint32_t i = 0; ring && i < ring->spec->server_count; i++)
+		if (ring->servers[i].id == id) return true;
+	return false;
+}
+
+static bool has_mark(const struct transition_rules *rules)
+{
+	return rules->mark != NULL && rules->mark[0] != 0;
+}
+
+/* The pool of the feed's database; NULL: it is gone. */
+static const struct server_pool *feed_pool(const struct feed *f, const struct server_pool *home)
+{
+	const struct server_pool *pool = f->database == 0 ? home : NULL;
+	for (uint32_t i = 0; home && f->database != 0 && i < home->spec->database_count; i++)
+		if (home->spec->databases[i].number == f->database)
+			pool = redis_pool(f->hub, home->spec->databases[i].pool);
+	return pool;
 }
 
 static bool feed_is_needed(const struct feed *f, const struct server_pool *home)
 {
-	const struct server_pool *pool = f->database == 0 ? home : NULL;
-	for (uint32_t i = 0; f->database != 0 && i < home->spec->database_count; i++)
-		if (home->spec->databases[i].number == f->database)
-			pool = redis_pool(f->hub, home->spec->databases[i].pool);
-	return pool && pool_has_server(pool, f->server_id) && !feed_is_astray(f);
+	const struct server_pool *pool = feed_pool(f, home);
+	return pool &&
+	       (ring_has_server(pool, f->server_id) || ring_has_server(pool->next, f->server_id)) &&
+	       !feed_is_astray(f);
+}
+
+/* The server is new, and no proxy sends it anything yet: while one is in PREPARE, the others are
+ * at most in HOLD. */
+static bool feed_is_early(const struct feed *f)
+{
+	const struct server_pool *pool = feed_pool(f, hub_pool(f->hub));
+	if (!pool || !ring_has_server(pool->next, f->server_id)) return false;
+	const struct transition *t = pool->spec->transition;
+	return !ring_has_server(pool, f->server_id) && t->rules.phases[0] == PHASE_PREPARE &&
+	       !has_mark(&t->rules) && !core_is_fenced(core_of(f), t);
 }
 
 /* For the servers of one ring. `has_gap`: they may take messages already. */
@@ -1264,8 +1292,8 @@ void pubsub_close(struct worker *w)
  * HOLD. A transition gets its first mark with the first DUAL. */
 static bool publishes_at_new_ring(const struct transition_rules *rules)
 {
-	const bool has_mark = rules->mark != NULL && rules->mark[0] != 0;
-	return phase_is_forward(rules->phases[0]) && (rules->phases[0] != PHASE_HOLD || has_mark);
+	return phase_is_forward(rules->phases[0]) &&
+	       (rules->phases[0] != PHASE_HOLD || has_mark(rules));
 }
 
 /* Every server would do. The same one for all messages of a channel, while it is up. */

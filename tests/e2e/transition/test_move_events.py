@@ -129,6 +129,19 @@ def test_the_move_is_not_heard_after_a_lost_connection(world):
              "the proxy to unsubscribe")
 
 
+def test_a_new_server_that_restarts_before_its_first_message_closes_nobody(world):
+    ring = ring_with_events(world)
+    listener, new = Listener(ring.client(1), "PSUBSCRIBE", EVERY_EVENT), ring.servers[-1]
+    new.kill()
+    new.restart()
+    new.call("CONFIG", "SET", "notify-keyspace-events", "EAn")
+    wait_for(lambda: new.call("PUBSUB", "NUMPAT") == b":1\r\n", 20, "the proxy to subscribe again")
+    assert decode(listener.client.resp("SUBSCRIBE", "other"))[2] == 2
+    wait_for(lambda: b"other" in new.call("PUBSUB", "CHANNELS"), 20, "the second command")
+    ring.to("hold", "dual")
+    assert heard_by([listener], ring.a) == [[]]
+
+
 def test_notifications_about_fields_are_hidden_too(world):
     """The messages are those of Redis 8.8 with the flags STIV."""
     ring = ring_with_events(world, "Eg")
