@@ -23,14 +23,16 @@ def stores(module_world):
 
 @pytest.fixture(scope="module")
 def clusters(module_world, stores):
-    """clusters(level, protocol): made at the first use. They share the stores."""
+    """clusters(level, protocol): made at the first use. They share the stores.
+    They do not heal, because the tests make copies differ by hand."""
     made = {}
 
     def get(level, protocol="redis"):
         if (level, protocol) not in made:
             options = {"hash_tag": "{}"}
             made[level, protocol] = Cluster(module_world, LAYOUT, protocol, level, options=options,
-                                            own_format=True, stores=stores[protocol])
+                                            own_format=True, stores=stores[protocol],
+                                            argv=["--no-heal"])
         return made[level, protocol]
     return get
 

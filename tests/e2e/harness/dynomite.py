@@ -188,6 +188,7 @@ class Cluster:
         } for rack in self.racks()}
         return {"proxy": {"threads": 1, "stats": "127.0.0.1:0", "spool": str(spool),
                           "metrics": f"127.0.0.1:{node.http_port}", "unheard_max": "32m",
+                          **({"heal": False} if "--no-heal" in self.argv else {}),
                           "control": str(self.world.dir / f"{name}.sock")},
                 "listeners": [{"listen": f"127.0.0.1:{node.port}", "route": "clients"},
                               {"listen": f"127.0.0.1:{node.peer_port}", "pool": "store"}],

@@ -22,10 +22,11 @@ SUBSCRIBERS, PER_S, STREAM_S = (500, 10000, 30) if env.LONG else (60, 1500, 5)
 
 
 class Crowd:
-    """Connections that are served by one thread: on_data(connection, bytes) for all that comes."""
+    """Connections that are served by one thread: on_data(connection, bytes) for all that comes.
+    Without on_close(connection) the proxy may close none."""
 
-    def __init__(self, on_data):
-        self.on_data, self.selector = on_data, selectors.DefaultSelector()
+    def __init__(self, on_data, on_close=None):
+        self.on_data, self.on_close, self.selector = on_data, on_close, selectors.DefaultSelector()
 
     def add(self, addr):
         s = socket.create_connection(addr, 30)
@@ -39,6 +40,10 @@ class Crowd:
     def turn(self, seconds=0.05):
         for key, _ in self.selector.select(seconds):
             got = key.fileobj.recv(1 << 18)
+            if not got and self.on_close:
+                self.drop(key.fileobj)
+                self.on_close(key.fileobj)
+                continue
             assert got, "closed by the proxy"
             key.data.extend(got)
             self.on_data(key.fileobj, key.data)
@@ -133,25 +138,31 @@ def publish(addr, seconds, sent):
 
 
 def test_subscribers(world):
-    """A server is killed and returns: each channel keeps its order, and what a server has taken arrives, but
-    for what was under way when it ended."""
+    """A server is killed and returns. Subscribers that are closed subscribe again. Each channel keeps its
+    order, and no connection skips a message that a server has taken."""
     servers = world.redis(3)
     proxy = world.proxy({"p": pool("redis", servers, server_retry_timeout_ms=100, server_failure_limit=1)})
     got, sent = [[] for _ in range(SUBSCRIBERS)], [[] for _ in range(SUBSCRIBERS)]
     message = re.compile(rb"\*3\r\n\$7\r\nmessage\r\n\$\d+\r\nc(\d+)\r\n\$\d+\r\n(\d+)\r\n")
+    channel_of = {}
 
     def on_data(_, data):
         end = 0
         for m in message.finditer(data):
-            got[int(m[1])].append(int(m[2]))
+            got[int(m[1])][-1].append(int(m[2]))
             end = m.end()
         del data[:end]
 
-    crowd = world.add(Crowd(on_data))
-    for k in range(SUBSCRIBERS):
+    def subscribe(k):
         s = crowd.add(proxy.addr())
         s.sendall(command("SUBSCRIBE", f"c{k}"))
-        assert s.recv(100).endswith(b":1\r\n")
+        channel_of[s] = k
+        got[k].append([])
+        return s
+
+    crowd = world.add(Crowd(on_data, lambda s: subscribe(channel_of.pop(s))))
+    for k in range(SUBSCRIBERS):
+        assert subscribe(k).recv(100).endswith(b":1\r\n")
     stopped = proxy.raw()  # it subscribes to all, and never reads
     stopped.send(command("PSUBSCRIBE", "c*"))
     publisher = threading.Thread(target=publish, args=(proxy.addr(), STREAM_S, sent))
@@ -168,11 +179,14 @@ def test_subscribers(world):
             back = True
     for _ in range(20):
         crowd.turn()
-    missed = sum(len(set(s) - set(g)) for s, g in zip(sent, got))
-    total = sum(map(len, sent))
-    print(f"{total} messages, {missed} of them missed")
-    assert all(g == sorted(set(g)) for g in got), "out of order, or twice"
+    total, closed = sum(map(len, sent)), sum(map(len, got)) - SUBSCRIBERS
+    print(f"{total} messages; {closed} times a subscriber was closed")
+    for taken, connections_of_channel in zip(sent, got):
+        heard = sum(connections_of_channel, [])
+        assert heard == sorted(set(heard)), "out of order, or twice"
+        for run in filter(None, connections_of_channel):
+            assert {n for n in taken if run[0] <= n <= run[-1]} <= set(run)
     assert down and back and total > PER_S * STREAM_S * 0.3
-    assert missed <= PER_S // 10
+    assert closed >= SUBSCRIBERS and sum(len(run) for runs in got for run in runs) > total / 2
     assert proxy.rss() < 200 << 20
     stopped.close()

@@ -340,11 +340,12 @@ def test_a_sentinel_that_does_not_know_the_name_is_reported(world):
 
 
 class Publisher(threading.Thread):
-    """Publishes numbers, each once, and collects what a subscriber hears."""
+    """Publishes numbers, each once, and collects what a subscriber hears. A new subscriber
+    replaces one that the proxy has closed."""
 
     def __init__(self, addr):
         super().__init__(daemon=True)
-        self.c, self.hearer = Raw(addr), Raw(addr)
+        self.addr, self.c, self.hearer = addr, Raw(addr), Raw(addr)
         assert decode(self.hearer.resp("SUBSCRIBE", "news"))[0] == b"subscribe"
         self.sent, self.heard, self.is_open = 0, [], True
         self.start()
@@ -353,8 +354,20 @@ class Publisher(threading.Thread):
         while self.is_open:
             self.sent += 1
             self.c.resp("PUBLISH", "news", self.sent)
-            while not self.hearer.silent(0.005):
-                self.heard.append(int(decode(self.hearer.resp_raw())[2]))
+            try:
+                self.listen()
+            except (EOFError, ConnectionError):
+                self.hearer.close()
+                self.hearer = Raw(self.addr)
+                self.hearer.send(b"SUBSCRIBE news\r\n")
+
+    def listen(self):
+        while not self.hearer.silent(0.005):
+            reply = self.hearer.resp_raw()
+            if reply.startswith(b"-"):
+                raise EOFError(reply)
+            if decode(reply)[0] == b"message":
+                self.heard.append(int(decode(reply)[2]))
 
     def wait_heard(self):
         sent = self.sent

@@ -187,28 +187,39 @@ def scripts(s):
 
 
 def events(s):
-    """A client turns them on before the new server is there."""
-    def heard():
+    """A client turns them on before the new server is there. The failure may close it."""
+    def subscribe():
+        nonlocal listener
+        listener = s.client(1)
+        assert decode(listener.resp("PSUBSCRIBE", "__keyevent@0__:*"))[2] == 1
+
+    def heard(may_be_closed=False):
         """Repeats the end keys until all servers are heard."""
         ends, missing, out = names(b"end", 40), set(names(b"end", 40)), []
 
         def hears_all():
             s.a.resp_all([("SET", key, 1) for key in ends])
-            listener.send(b"PING\r\n")
-            for message in iter(lambda: decode(listener.resp_raw()), [b"pong", b""]):
-                missing.discard(message[3])
-                if message[3].startswith((b"heard:", b"twinring:")):
-                    out.append((message[2].split(b":")[1], message[3]))
+            try:
+                listener.send(b"PING\r\n")
+                for message in iter(lambda: decode(listener.resp_raw()), [b"pong", b""]):
+                    missing.discard(message[3])
+                    if message[3].startswith((b"heard:", b"twinring:")):
+                        out.append((message[2].split(b":")[1], message[3]))
+            except (EOFError, ConnectionError):
+                if not may_be_closed:
+                    pytest.fail("the subscriber was closed")
+                missing.update(ends)
+                subscribe()
             return not missing
         wait_for(hears_all, 20, "notifications of all servers")
         return sorted(out)
-    keys, listener = names(b"heard", 24), s.client(1)
+    keys, listener = names(b"heard", 24), None
     s.a.resp_all([("SET", key, 1) for key in keys])
     assert s.a.resp("CONFIG", "SET", "notify-keyspace-events", "EA") == OK
-    assert decode(listener.resp("PSUBSCRIBE", "__keyevent@0__:*"))[2] == 1
+    subscribe()
     yield
     yield
-    assert heard() == []
+    assert heard(may_be_closed=True) == []
     s.a.resp_all([("INCR", key) for key in keys[::2]])
     yield
     assert heard() == sorted((b"incrby", key) for key in keys[::2])
