@@ -292,7 +292,7 @@ def test_memcached_through_encrypted_links(world):
     key = world.dir / "dynomite.pem"
     subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True, capture_output=True)
     cluster = unhealed(world, [1, 2], "memcached",
-                      options={"secure_server_option": "all", "pem_key_file": str(key)})
+                       options={"secure_server_option": "all", "pem_key_file": str(key)})
 
     def store(rack, name, value, **kw):
         with store_of(cluster, rack, name).raw() as c:
@@ -414,7 +414,8 @@ def test_a_majority_decides_where_writes_need_a_quorum(world):
     assert (result["undecided"], result["repaired"], result["from"]) == (1, 9, None)
     assert [e["key"] for e in result["examples"]] == ["tie"]
     for odd in (1, 2, 3):
-        assert cluster.stored(b"changed%d" % odd) == cluster.stored(b"added%d" % odd) == [b"new"] * 3
+        for key in b"changed%d" % odd, b"added%d" % odd:
+            assert cluster.stored(key) == [b"new"] * 3
         assert cluster.stored(b"deleted%d" % odd) == [None] * 3
     assert cluster.stored(b"tie") == [b"1", b"2", b"3"]
 

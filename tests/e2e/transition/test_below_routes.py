@@ -1,4 +1,4 @@
-"""A pool whose ring changes stands below a route. Commands mean what they mean at its own listener."""
+"""A pool whose ring changes stands below a route. Commands mean the same as without the route."""
 
 import time
 
@@ -45,12 +45,14 @@ class Scene:
         self.walk.other = other
 
     def outlast_the_park(self):
-        wait_for(lambda: self.proxy.metric("twinring_pool_parked_total", pool="p"), 20, "a write to wait")
+        wait_for(lambda: self.proxy.metric("twinring_pool_parked_total", pool="p"), 20,
+                 "a write to wait")
         time.sleep(0.4)
 
 
 def test_commands_for_all_servers_reach_both_rings(world):
-    s = Scene(world, {"type": "PrefixSelectorRoute", "policies": {"q:": BOTH[0]}, "wildcard": BOTH[1]})
+    s = Scene(world, {"type": "PrefixSelectorRoute", "policies": {"q:": BOTH[0]},
+                      "wildcard": BOTH[1]})
     s.walk.to("prepare").to("hold").to("dual")
     digest = decode(s.client.resp("SCRIPT", "LOAD", "return 1"))
     assert decode(s.client.resp("SCRIPT", "EXISTS", digest)) == [1]

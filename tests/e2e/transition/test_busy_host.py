@@ -61,13 +61,16 @@ def test_a_proxy_that_starts_during_the_hand_over_keeps_its_connections(world):
     step = "{epoch}.{step}".format(**json.loads((pool.tree / "pools/p/state").read_text()))
     acknowledgement = pool.tree / "pools/p/barrier" / step / pool.agent.id
     pool.wait(acknowledgement.exists, "the first host to follow", 20)
-    late = world.add(FollowingProxy(world.dir, "late", pool.agent.run_dir, ["p"], threads=1)).launch()
+    late = world.add(FollowingProxy(world.dir, "late", pool.agent.run_dir, ["p"], threads=1))
+    late.launch()
     name = late.hello()["client_name"]
     pool.wait(lambda: name in acknowledgement.read_text(), "the agent to name the proxy", 20)
-    assert world.add(late.raw()).resp_all([("GET", key) for key in KEYS]) == [b"$-1\r\n"] * len(KEYS)
+    replies = world.add(late.raw()).resp_all([("GET", key) for key in KEYS])
+    assert replies == [b"$-1\r\n"] * len(KEYS)
 
     def connections():
-        lines = (line for s in (first, second) for line in decode(s.call("CLIENT", "LIST")).split(b"\n"))
+        lines = (line for s in (first, second)
+                 for line in decode(s.call("CLIENT", "LIST")).split(b"\n"))
         return {tuple(line.split()[:2]) for line in lines if name.encode() in line}
 
     before = connections()

@@ -165,7 +165,8 @@ def test_a_server_that_returns_to_a_cache_gets_what_it_has_lost(world):
 
     p.ctl("server", "eject", "p", "s1")
     p.wait(lambda: ejected() and not ejected()[0].get("held"), "the ejection")
-    assert servers[1].call("FUNCTION", "FLUSH") == servers[1].call("CONFIG", "SET", EVENTS, "") == OK
+    assert servers[1].call("FUNCTION", "FLUSH") == OK
+    assert servers[1].call("CONFIG", "SET", EVENTS, "") == OK
     p.ctl("server", "restore", "p", "s1")
     p.wait(lambda: not ejected(), "the return")
     p.wait_at_rest()

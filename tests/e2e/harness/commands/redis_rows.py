@@ -148,7 +148,8 @@ BLOCKING = {  # {commands: what ends their wait}
     None: "XREADGROUP GROUP g bob BLOCK $ms STREAMS <stream> >",
 }
 REFUSED = """
-module|load module|loadex module|unload debug failover migrate move pfdebug pfselftest psync replconf replicaof
+module|load module|loadex module|unload
+debug failover migrate move pfdebug pfselftest psync replconf replicaof
 restore-asking shutdown slaveof swapdb sync script|debug acl|cat acl|deluser acl|dryrun acl|genpass
 acl|getuser acl|list acl|load acl|log acl|save acl|setuser acl|users"""
 FOR_ONE_SERVER = """
