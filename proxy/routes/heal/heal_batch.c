@@ -122,7 +122,7 @@ static void on_timer(int fd, short what, void *owner)
 	begin_step(b, b->step + 1);
 }
 
-struct heal_batch *batch_new(struct healer *h)
+struct heal_batch *heal_batch_new(struct healer *h)
 {
 	struct heal_batch *b = xcalloc(1, sizeof(*b));
 	b->healer = h;
@@ -156,7 +156,7 @@ void batches_free(struct healer *h)
 	LIST_FOREACH_SAFE (b, &h->batches, entry, next) batch_free(b);
 }
 
-void batch_add(struct heal_batch *b, struct slice key)
+void heal_batch_add(struct heal_batch *b, struct slice key)
 {
 	if (b->count % 64 == 0) b->keys = xreallocarray(b->keys, b->count + 64, sizeof(*b->keys));
 	b->keys[b->count++] = (struct mended_key){ .name = keep(&b->texts, key),
@@ -170,8 +170,8 @@ static void add_note(struct heal_batch *b, struct batch_note note)
 	scratch_put(&b->notes, &note, sizeof(note));
 }
 
-void batch_add_stray_note(struct heal_batch *b, struct heal_server *holder, uint32_t rack,
-			  struct slice note)
+void heal_batch_add_stray_note(struct heal_batch *b, struct heal_server *holder, uint32_t rack,
+			       struct slice note)
 {
 	add_note(b, (struct batch_note){ holder, b->count - 1, rack, keep(&b->texts, note) });
 }
@@ -337,8 +337,8 @@ static struct heal_batch *batch_of_rest(const struct heal_batch *b)
 	struct heal_batch *rest = NULL;
 	for (uint32_t i = 1; i < b->count && b->done != NULL; i++) {
 		if (!b->keys[i].is_cut_off || b->keys[i].verdict.source != HEAL_NO_SOURCE) continue;
-		if (rest == NULL) rest = batch_new(b->healer);
-		batch_add(rest, b->keys[i].name);
+		if (rest == NULL) rest = heal_batch_new(b->healer);
+		heal_batch_add(rest, b->keys[i].name);
 	}
 	return rest;
 }
@@ -356,7 +356,7 @@ static void finish(struct heal_batch *b)
 		rest->before.left -= rest->count;
 	}
 	batch_free(b);
-	if (rest != NULL) batch_start(rest, done, ctx);
+	if (rest != NULL) heal_batch_start(rest, done, ctx);
 	else if (done != NULL) done(ctx, &result);
 }
 
@@ -549,7 +549,7 @@ static void begin_step(struct heal_batch *b, enum batch_step step)
 	if (b->pending == 0) end_step(b);
 }
 
-void batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx)
+void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx)
 {
 	const struct healer *h = b->healer;
 	b->done = fn;
@@ -597,10 +597,10 @@ void batches_on_write(struct healer *h, struct slice key, const struct request *
 	if (place != 0 && slice_eq(h->busy->keys[place - 1].name, key))
 		record(h->busy, place - 1, req);
 	if (!is_lacking) return;
-	if (h->wanted == NULL) h->wanted = batch_new(h);
+	if (h->wanted == NULL) h->wanted = heal_batch_new(h);
 	struct heal_batch *b = h->wanted;
 	if (b->count == BUSY_KEYS_MAX || key_table_get(&b->places, digest) != 0) return;
-	batch_add(b, key);
+	heal_batch_add(b, key);
 	b->keys[b->count - 1].lane = (struct heal_lane){ req->lane, req->via.dialect, true };
 	key_table_put(&b->places, digest, b->count);
 }
@@ -608,10 +608,10 @@ void batches_on_write(struct healer *h, struct slice key, const struct request *
 void batches_on_outvoted(struct healer *h, struct slice key, uint32_t winners, uint32_t outvoted)
 {
 	const uint64_t digest = key_table_digest(key);
-	if (h->outvoted == NULL) h->outvoted = batch_new(h);
+	if (h->outvoted == NULL) h->outvoted = heal_batch_new(h);
 	struct heal_batch *b = h->outvoted;
 	if (b->count == HEAL_BATCH_KEYS || key_table_get(&b->places, digest) != 0) return;
-	batch_add(b, key);
+	heal_batch_add(b, key);
 	b->keys[b->count - 1].winners = winners;
 	b->keys[b->count - 1].outvoted = outvoted;
 	key_table_put(&b->places, digest, b->count);
@@ -622,10 +622,10 @@ void batches_on_tick(struct healer *h)
 {
 	struct heal_batch *outvoted = h->outvoted;
 	h->outvoted = NULL;
-	if (outvoted != NULL) batch_start(outvoted, NULL, NULL);
+	if (outvoted != NULL) heal_batch_start(outvoted, NULL, NULL);
 	if (h->wanted == NULL || (h->busy != NULL && h->busy->era == h->era)) return;
 	h->busy = h->wanted;
 	h->wanted = NULL;
 	h->busy->is_busy = true;
-	batch_start(h->busy, NULL, NULL);
+	heal_batch_start(h->busy, NULL, NULL);
 }

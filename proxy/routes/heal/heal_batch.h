@@ -31,13 +31,13 @@ struct batch_result {
 
 typedef void batch_done_fn(void *ctx, const struct batch_result *result);
 
-struct heal_batch *batch_new(struct healer *h);
-void batch_add(struct heal_batch *b, struct slice key);
+struct heal_batch *heal_batch_new(struct healer *h);
+void heal_batch_add(struct heal_batch *b, struct slice key);
 /* The last key has this note at a server that does not own it any more. */
-void batch_add_stray_note(struct heal_batch *b, struct heal_server *holder, uint32_t rack,
-			  struct slice note);
+void heal_batch_add_stray_note(struct heal_batch *b, struct heal_server *holder, uint32_t rack,
+			       struct slice note);
 /* `fn` may come at once. */
-void batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx);
+void heal_batch_start(struct heal_batch *b, batch_done_fn *fn, void *ctx);
 
 /* This worker sends `req`, which writes the key. `is_lacking`: a rack that answers may lack it. */
 void batches_on_write(struct healer *h, struct slice key, const struct request *req,

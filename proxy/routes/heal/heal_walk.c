@@ -87,10 +87,10 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 		if (w->filled != NULL ? heal_owner(h, w->filled->rack, key) != w->filled
 				      : !heal_server_is_ready(heal_owner(h, w->rack, key)))
 			continue;
-		if (b == NULL) b = batch_new(h);
-		batch_add(b, key);
+		if (b == NULL) b = heal_batch_new(h);
+		heal_batch_add(b, key);
 		if (w->filled == NULL && heal_owner(h, w->at->rack, key) != w->at)
-			batch_add_stray_note(b, w->at, w->rack, note);
+			heal_batch_add_stray_note(b, w->at, w->rack, note);
 	}
 	return b;
 }
@@ -109,7 +109,7 @@ static void on_scan(void *ctx, const struct heal_reply *reply)
 	if (cursor.n == 0 || slice_eq(cursor, SLICE("0"))) seek(w, w->at, w->rack + 1);
 	if (b != NULL) {
 		w->batches++;
-		batch_start(b, on_batch, w);
+		heal_batch_start(b, on_batch, w);
 	}
 	w->is_scanning = false;
 	go_on(w);
