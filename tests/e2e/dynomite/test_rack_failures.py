@@ -111,6 +111,9 @@ def test_another_rack_dies_and_returns(world, protocol, level, part):
     other.store.restart() if part == "store" else other.start()
     wait_for(lambda: c.set(b"later", b"v") is True and cluster.value_in(other.store, b"later"), 20,
              "writes to reach the rack again")
+    if protocol == "redis":
+        wait_for(lambda: cluster.value_in(other.store, b"missed") == b"v", 60, "the missed write")
+        return
     assert cluster.value_in(other.store, b"missed") is None
     there = Client(cluster, other)
     wait_for(lambda: there.get(b"missed") == (None if level == ONE else b"v"), 10, "the read")
@@ -242,7 +245,7 @@ def test_the_owner_in_the_own_rack_is_dead(world, protocol, level):
 
 @cases(("redis", QUORUM), ("memcached", SAFE))
 def test_copies_that_differ(world, protocol, level):
-    cluster = started(world, [1, 1, 1], protocol, level)
+    cluster = started(world, [1, 1, 1], protocol, level, argv=["--no-heal"])
     c, is_safe = Client(cluster), level in (SAFE, EACH)
     put(cluster, b"all", [b"A", b"B", b"C"])
     put(cluster, b"one", [b"x", b"y", b"y"])
@@ -300,7 +303,7 @@ def reads_of(cluster, node):
 @pytest.mark.parametrize("protocol", ["redis", pytest.param("memcached", marks=pytest.mark.slow)])
 def test_only_the_failed_part_of_a_read_is_asked_again(world, protocol):
     """No rack is whole, and a quarter of the keys is only left in the other site."""
-    cluster = started(world, {"dc1": [1, 2], "dc2": [3]}, protocol)
+    cluster = started(world, {"dc1": [1, 2], "dc2": [3]}, protocol, argv=["--no-heal"])
     keys, c = [b"k%d" % i for i in range(100)], Client(cluster)
     fill(cluster, keys)
     dead = [cluster.nodes[0], cluster.rack(2)[0], cluster.rack(1, "dc2")[1]]
@@ -377,5 +380,6 @@ def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
     assert own.count("missed_writes") > 0
     stopped.proxy.resume()
     wait_for(lambda: key_count(cluster, own) == key_count(cluster, third) == count + 1, 20, "keys")
-    wait_for(lambda: key_count(cluster, stopped) + own.count("missed_writes") == count + 1, 20,
+    missing = 0 if protocol == "redis" else own.count("missed_writes")
+    wait_for(lambda: key_count(cluster, stopped) + missing == count + 1, 60,
              "each write to have arrived, or to be counted")
