@@ -181,6 +181,14 @@ bool spool_keep(struct spool *s, const struct kept_delete *d)
 	return kept;
 }
 
+bool spool_has_deletes(const struct spool *s, const struct kept_delete *d)
+{
+	char *path = file_path(s, d);
+	const bool has = access(path, F_OK) == 0 || errno != ENOENT;
+	free(path);
+	return has;
+}
+
 /* --- pending deletes ----------------------------------------------------------------------- */
 
 static bool notes_open(struct spool *s, struct notes *n, uint32_t worker)

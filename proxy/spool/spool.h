@@ -13,8 +13,8 @@
  *
  * Several processes can share the folder: each sends what is for servers of its own pools.
  *
- * Threads:   spool_keep(): any. spool_note() and spool_forget(): the worker whose core they get.
- *            All else: main.
+ * Threads:   spool_keep() and spool_has_deletes(): any. spool_note() and spool_forget(): the
+ *            worker whose core they get. All else: main.
  * Ownership: batches belong to the spool.
  * Errors:    go to the log, once a minute at most.
  */
@@ -38,6 +38,9 @@ const struct server_spec *spool_find_server(const struct server_pool *pool, cons
 
 /* False: the delete is lost, as the disk is full or broken. `s` may be NULL: nothing is kept. */
 bool spool_keep(struct spool *s, const struct kept_delete *d);
+
+/* Do deletes wait for the server and the pool of `d`? */
+bool spool_has_deletes(const struct spool *s, const struct kept_delete *d);
 
 /* The delete is to be kept if this process dies before spool_forget(). Returns the number of the
  * note; 0: it could not be written, or there is no spool. */

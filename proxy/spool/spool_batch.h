@@ -12,12 +12,32 @@
 enum {
 	BATCH_BYTES = 65536,
 	KEYS_MAX = BATCH_BYTES / 32,
+	SPOOL_COPIES_MAX = 32,
 };
 
 enum key_state {
 	KEY_OPEN,    /* not sent, or its server did not answer: those behind it wait */
 	KEY_REFUSED, /* to be tried again after all others of the file               */
 	KEY_DONE,
+};
+
+enum spool_verdict {
+	SPOOL_SETTLED,	 /* the server has no old value of the key */
+	SPOOL_DELETE,	 /* nobody knows: the key is to be deleted */
+	SPOOL_NO_ANSWER, /* the server is still away               */
+};
+
+struct batch_key;
+typedef void spool_verdict_fn(struct batch_key *k, enum spool_verdict verdict);
+
+/* What the server has for a key, while spool_compare() asks the other copies. */
+struct seen_item {
+	spool_verdict_fn *fn;
+	struct dest *witness; /* the server that is being asked */
+	uint64_t digest, cas;
+	int64_t ttl;
+	uint32_t next_copy, tries;
+	bool is_confirmed; /* some other copy has the same */
 };
 
 struct batch_key {
@@ -27,6 +47,7 @@ struct batch_key {
 	uint16_t key_bytes;
 	uint8_t state; /* enum key_state */
 	bool is_old;   /* kept for more than FORGET_S */
+	struct seen_item seen;
 };
 
 struct spool_batch {
@@ -45,6 +66,14 @@ struct spool_batch {
 	struct dest *dest;		/* NULL: no pool has the server */
 	uint32_t next, pending, at_once;
 	bool stops;
+	const struct server_pool *copies[SPOOL_COPIES_MAX]; /* other pools with the same keys */
+	uint32_t copy_count;
+	bool lacks_witness; /* one of their servers has not answered */
 };
+
+static inline struct slice batch_key_text(const struct batch_key *k)
+{
+	return (struct slice){ k->batch->keys_text.p + k->key_at, k->key_bytes };
+}
 
 #endif

@@ -5,7 +5,7 @@
 #include "common/base/log.h"
 #include "proxy/core/route.h"
 #include "proxy/server/destination.h"
-#include "proxy/spool/spool_batch.h"
+#include "proxy/spool/spool_compare.h"
 
 enum { AT_ONCE = 64 }; /* requests of a batch that are on their way */
 
@@ -27,11 +27,6 @@ static void batch_find_server(struct spool_batch *b)
 		}
 	}
 	if (!b->pool) b->pool = other;
-}
-
-static struct slice key_of(const struct batch_key *k)
-{
-	return (struct slice){ k->batch->keys_text.p + k->key_at, k->key_bytes };
 }
 
 /* A key with blanks or control characters has to be sent in base64, which only meta commands take.
@@ -58,12 +53,12 @@ static void key_send(struct batch_key *k, enum key_target to)
 {
 	struct spool_batch *b = k->batch;
 	struct scratch head = { 0 };
-	const struct op_info *info = put_delete(key_of(k), &head);
+	const struct op_info *info = put_delete(batch_key_text(k), &head);
 	const struct frame bottom = { .reply = to == TO_SERVER ? on_server_answer : on_pool_answer,
 				      .owner = k };
 	struct request *req = request_new_own(b->core, info, bottom, scratch_slice(&head));
 	request_enter_view(req, to == TO_SERVER ? b->dest->pool : b->pool, b->view);
-	req->key = key_of(k);
+	req->key = batch_key_text(k);
 	req->key_count = 1;
 	b->pending++;
 	if (to == TO_SERVER) dest_send(b->dest, req);
@@ -71,12 +66,26 @@ static void key_send(struct batch_key *k, enum key_target to)
 	scratch_fini(&head);
 }
 
+static bool key_has_moved(const struct batch_key *k);
+static void on_compared(struct batch_key *k, enum spool_verdict verdict);
+
+static void key_begin(struct batch_key *k)
+{
+	struct spool_batch *b = k->batch;
+	if (b->forwards || b->copy_count == 0 || key_has_moved(k)) {
+		key_send(k, b->forwards ? TO_POOL : TO_SERVER);
+		return;
+	}
+	b->pending++;
+	spool_compare(k, on_compared);
+}
+
 /* Go on, or give it back when all is answered. A newer topology ends the batch. */
 static void batch_go_on(struct spool_batch *b)
 {
 	b->stops |= b->view != b->core->view;
 	while (!b->stops && b->next < b->count && b->pending < b->at_once)
-		key_send(&b->keys[b->next++], b->forwards ? TO_POOL : TO_SERVER);
+		key_begin(&b->keys[b->next++]);
 	if (b->pending > 0) return;
 	if (b->view) view_unref(b->view);
 	mailbox_post(b->core->main, &(struct mail){ .kind = MAIN_REPLAYED, .p = b });
@@ -93,6 +102,21 @@ static void key_answered(struct batch_key *k, struct request *req, enum key_stat
 	batch_go_on(b);
 }
 
+static void on_compared(struct batch_key *k, enum spool_verdict verdict)
+{
+	struct spool_batch *b = k->batch;
+	if (verdict == SPOOL_NO_ANSWER) {
+		b->stops = true;
+	} else if (verdict == SPOOL_DELETE) {
+		key_send(k, TO_SERVER);
+	} else if (b->view == b->core->view) {
+		k->state = KEY_DONE;
+		metric_add(&b->dest->pool->stats->slots[b->core->index].m[POOL_replayed], 1);
+	}
+	b->pending--;
+	batch_go_on(b);
+}
+
 /* Other errors are about the key itself, and will not be better next time. */
 static bool is_refusal(const struct answer *a)
 {
@@ -104,7 +128,7 @@ static bool key_has_moved(const struct batch_key *k)
 {
 	const struct spool_batch *b = k->batch;
 	if (!b->pool) return false;
-	const uint32_t i = ring_lookup(b->pool->ring, key_of(k), &b->core->rng);
+	const uint32_t i = ring_lookup(b->pool->ring, batch_key_text(k), &b->core->rng);
 	return b->pool->in_transition ||
 	       (i != RING_NONE && !kept_delete_is_for(&b->first, &b->pool->spec->servers[i]));
 }
@@ -131,15 +155,23 @@ static void on_pool_answer(struct frame *frame, struct request *req, const struc
 	bool is_done = a->err == ERR_NONE && !is_refusal(a);
 	if (a->err != ERR_NONE && server && !kept_delete_is_for(&b->first, server)) {
 		struct kept_delete d;
-		kept_delete_init(&d, b->pool->spec->name, server, key_of(k));
+		kept_delete_init(&d, b->pool->spec->name, server, batch_key_text(k));
 		is_done = spool_keep(b->core->spool, &d);
 	}
 	b->stops |= a->err == ERR_SHUTDOWN || (b->forwards && !is_done);
 	key_answered(k, req, is_done ? KEY_DONE : KEY_REFUSED);
 }
 
-void spool_send(struct core *core, struct spool_batch *b)
+const char *spool_pool_of(const struct spool_batch *b)
 {
+	return b->first.pool;
+}
+
+void spool_send(struct core *core, struct spool_batch *b, const struct server_pool *const *copies,
+		size_t copy_count)
+{
+	for (size_t i = 0; copy_count <= SPOOL_COPIES_MAX && i < copy_count; i++)
+		b->copies[b->copy_count++] = copies[i];
 	b->core = core;
 	b->view = core->view;
 	if (b->view) b->view->refs++;

@@ -11,6 +11,9 @@
 
 /* Send each delete to its server, and then to the key's present server, if that is another one: the
  * old value may have been moved there. When all is answered, main gets MAIN_REPLAYED. */
-void spool_send(struct core *core, struct spool_batch *b);
+void spool_send(struct core *core, struct spool_batch *b, const struct server_pool *const *copies,
+		size_t copy_count);
+/* The name of the pool that the deletes were for. `copies` are the other pools with its keys. */
+const char *spool_pool_of(const struct spool_batch *b);
 
 #endif

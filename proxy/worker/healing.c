@@ -2,6 +2,7 @@
 
 #include "proxy/routes/heal/healers.h"
 #include "proxy/routes/types/copies.h"
+#include "proxy/spool/spool_send.h"
 
 void healing_adopt(struct worker *w)
 {
@@ -22,4 +23,15 @@ void healing_adopt(struct worker *w)
 	core->heal.has_peers = store != NULL;
 	core->heal.own_store_fills = store != NULL && store->pool->spec->filling;
 	heal_adopt(core, found, count, w->shared->journal_folder);
+}
+
+void healing_replay(struct worker *w, struct spool_batch *b)
+{
+	const struct snapshot *s = w->core.view ? w->core.view->snapshot : NULL;
+	struct scratch pools = { 0 };
+	for (uint32_t i = 0; s && i < s->entry_count; i++)
+		copies_list_others(s->entries[i], spool_pool_of(b), &pools);
+	spool_send(&w->core, b, (const struct server_pool *const *)pools.p,
+		   pools.n / sizeof(const struct server_pool *));
+	scratch_fini(&pools);
 }

@@ -8,8 +8,11 @@
 #define TWINRING_PROXY_WORKER_HEALING_H
 
 #include "proxy/session/worker_state.h"
+#include "proxy/spool/spool.h"
 
 /* For each new view, while the one before still exists. */
 void healing_adopt(struct worker *w);
+/* Send kept deletes. They spare the keys that are the same as in the other copies. */
+void healing_replay(struct worker *w, struct spool_batch *b);
 
 #endif

@@ -35,7 +35,6 @@
 #include "proxy/session/client_state.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
-#include "proxy/spool/spool_send.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/handover.h"
 #include "proxy/worker/healing.h"
@@ -176,7 +175,7 @@ static void worker_on_mail(void *owner, const struct mail *m)
 	case WORKER_DRAIN: worker_drain(w, false); break;
 	case WORKER_LEAVE: worker_drain(w, true); break;
 	case WORKER_REPLAY:
-		if (!w->stopping) spool_send(&w->core, m->p);
+		if (!w->stopping) healing_replay(w, m->p);
 		break;
 	case WORKER_PUT_BACK:
 		put_backs_adopt(w, m->p);

@@ -534,6 +534,42 @@ void copies_list_routes(const struct route *entry, struct scratch *routes)
 	else if (list_pools(t, &route)) scratch_put(routes, &route, sizeof(route));
 }
 
+/* NULL: the copy is not a pool right below a SpoolRoute. */
+static const struct server_pool *spooled_pool(const struct copy_place *copy)
+{
+	const struct tree_route *t = tree_of(copy->route);
+	return t && t->type->keeps && !tree_of(t->to[0]) ? t->to[0]->pool : NULL;
+}
+
+static void list_once(const struct server_pool *pool, struct scratch *pools)
+{
+	const size_t size = sizeof(const struct server_pool *);
+	for (size_t at = 0; at < pools->n; at += size)
+		if (memcmp(pools->p + at, (const void *)&pool, size) == 0) return;
+	scratch_put(pools, (const void *)&pool, size);
+}
+
+void copies_list_others(const struct route *entry, const char *name, struct scratch *pools)
+{
+	const struct tree_route *t = entry ? tree_of(entry) : NULL;
+	if (!t || tree_is_redis(t)) return;
+	if (t->type != &copies_handle) {
+		for (uint32_t i = 0; i < t->count; i++) copies_list_others(t->to[i], name, pools);
+		return;
+	}
+	const struct copy_plan *plan = plan_of(t);
+	const struct server_pool *own = NULL;
+	for (uint32_t i = 0; i < plan->copy_count; i++) {
+		const struct server_pool *pool = spooled_pool(&plan->copies[i]);
+		if (pool && strcmp(pool->spec->name, name) == 0) own = pool;
+	}
+	for (uint32_t i = 0; own && i < plan->copy_count; i++) {
+		const struct server_pool *pool = spooled_pool(&plan->copies[i]);
+		/* What a remote rack has missed may be known only to a node of its site. */
+		if (pool && pool != own && !plan->copies[i].is_remote) list_once(pool, pools);
+	}
+}
+
 const struct tree_route *copies_quorum_of_writes(const struct route *entry,
 						 const struct snapshot_view *view)
 {

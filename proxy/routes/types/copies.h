@@ -14,6 +14,9 @@ extern const struct handle_type copies_handle;
 
 /* Append a struct heal_route for each such route from `entry` on that can be healed. */
 void copies_list_routes(const struct route *entry, struct scratch *routes);
+/* Append a `const struct server_pool *` for each other copy of the memcached pool `name` whose
+ * missed writes this proxy keeps as deletes, unless `pools` has it. */
+void copies_list_others(const struct route *entry, const char *name, struct scratch *pools);
 /* The route that the writes from `entry` take, if they need a quorum there; else NULL. */
 const struct tree_route *copies_quorum_of_writes(const struct route *entry,
 						 const struct snapshot_view *view);

@@ -46,7 +46,7 @@ class Node:
         self.site, self.rack, self.token, self.store = site, rack, token, store
         self.pool = f"{site}/{rack}"
         self.port, self.peer_port, self.http_port = (env.free_port() for _ in range(3))
-        self.proxy = None
+        self.proxy = self.spool = None
         self.relay = None  # by which the other sites reach it
 
     @property
@@ -167,6 +167,7 @@ class Cluster:
     def _proxy(self, node):
         name = self.world.name("node")
         path, spool = self.world.dir / f"{name}.yml", self.world.dir / f"{name}.spool"
+        node.spool = spool
         if self.own_format:
             path.write_text(json.dumps(self._own_file(node, name, spool), indent=1))
             return self.world.add(Proxy(self.world.dir, name, config_path=path))

@@ -1,0 +1,107 @@
+"""A delete that is kept for a memcached copy removes its old value, but no newer write."""
+
+import pytest
+
+from harness.dynomite import ONE, SAFE, started
+from harness.env import wait_for
+
+LARGE = b"n" * 300_000
+
+
+class Scene:
+    """Rack 2 misses writes. The proxy that keeps deletes for it is down until replay()."""
+
+    def __init__(self, world, level=ONE, own_format=False):
+        self.cluster = started(world, [1, 1, 1], "memcached", level, own_format=own_format)
+        self.own, self.away, _ = self.cluster.nodes
+        self.c = world.add(self.own.raw())
+
+    def files(self):
+        return list(self.own.spool.glob("*.deletes"))
+
+    def wait_answered(self):
+        wait_for(lambda: self.own.proxy.metric("twinring_server_out_queue") == 0
+                 and self.own.proxy.metric("twinring_server_in_queue") == 0, 20, "the replies")
+
+    def miss(self, before, commands):
+        for key in before:
+            self.c.mc_set(key, b"1")
+        wait_for(lambda: all(set(self.cluster.stored(key)) == {b"1"} for key in before), 20)
+        self.wait_answered()
+        self.away.proxy.kill()
+        for command in commands:
+            assert b"ERROR" not in self.c.mc(command + b"\r\n")
+        wait_for(lambda: self.own.count("kept_deletes") == len(commands), 20, "the deletes")
+        self.own.proxy.kill()
+        self.away.start()
+
+    def put(self, key, value, flags=0, life=0):
+        """A write by some other proxy that has reached all copies."""
+        for node in self.cluster.nodes:
+            with node.store.raw() as c:
+                head = b"set %s %d %d %d" % (key, flags, life, len(value))
+                assert c.mc(b"%s\r\n%s\r\n" % (head, value)) == b"STORED\r\n"
+
+    def replay(self):
+        assert self.files()
+        self.own.start()
+        wait_for(lambda: not self.files(), 30, "the deletes to be sent")
+
+    def value(self, key):
+        return self.cluster.value_in(self.away.store, key)
+
+
+@pytest.mark.parametrize("level", [ONE, SAFE])
+def test_newer_writes_stay_and_old_values_go(world, level):
+    s = Scene(world, level)
+    newer, old = [b"set", b"large", b"deleted"], [b"value", b"flags", b"life", b"gone", b"n"]
+    s.miss(newer + old, [
+        b"set set 0 0 1\r\n2", b"set large 0 0 1\r\n2", b"delete deleted",
+        b"set value 0 0 1\r\n2", b"set flags 7 0 1\r\n1", b"touch life 1000", b"delete gone",
+        b"incr n 1"])
+    s.put(b"set", b"3", flags=5, life=1000)
+    s.put(b"large", LARGE)
+    s.put(b"deleted", b"3")
+    for node in s.cluster.nodes:  # a newer write on top of an old value
+        with node.store.raw() as c:
+            c.mc(b"incr n 10\r\n")
+    s.replay()
+    assert [s.value(key) for key in newer] == [b"3", LARGE, b"3"]
+    assert [s.value(key) for key in old] == [None] * len(old)
+
+
+def test_a_key_that_needs_base64_is_compared(world):
+    s = Scene(world, own_format=True)
+    s.miss([], [b"ms YSBi 1 b\r\n1", b"ms YyBk 1 b\r\n1"])
+    for node in s.cluster.nodes:
+        with node.store.raw() as c:
+            c.mc(b"ms YSBi 1 b\r\n2\r\n")
+    c = world.add(s.away.store.raw())
+    c.mc(b"ms YyBk 1 b\r\n0\r\n")
+    s.replay()
+    assert c.mc(b"mg YSBi b\r\n") + c.mc(b"mg YyBk b\r\n") == b"HD\r\nEN\r\n"
+
+
+def test_a_client_still_wins_a_stale_item(world):
+    s = Scene(world, own_format=True)
+    s.miss([b"k"], [b"md k I"])
+    s.replay()
+    assert s.value(b"k") is None
+    with s.own.store.raw() as c:
+        assert b"W" in c.mc(b"mg k\r\n").split()
+
+
+def test_a_copy_that_has_missed_the_write_too_is_no_witness(world):
+    s = Scene(world)
+    s.c.mc_set(b"k", b"old")
+    wait_for(lambda: s.cluster.stored(b"k") == [b"old"] * 3, 20, "the first write")
+    s.wait_answered()
+    for node in s.cluster.nodes[1:]:
+        node.proxy.kill()
+    s.c.mc_set(b"k", b"new")
+    wait_for(lambda: len(s.files()) == 2, 20, "the deletes")
+    s.own.store.kill()  # no copy that answers has the write
+    for node in s.cluster.nodes[1:]:
+        node.start()
+    wait_for(lambda: not s.files(), 30, "the deletes to be sent")
+    assert [s.cluster.value_in(node.store, b"k") for node in s.cluster.nodes[1:]] == [None] * 2
