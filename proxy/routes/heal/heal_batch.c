@@ -331,6 +331,20 @@ static void pass_notes_on(struct heal_batch *b, uint32_t key, struct batch_resul
 		notes_add(b->healer, rack_bit(source), behind, HEAL_STAMP_WEAK, k->name);
 }
 
+/* A ring change leaves notes at a key's old server. The mend of a busy key does not look there. */
+static void move_stray_notes(const struct heal_batch *b)
+{
+	size_t count;
+	const struct batch_note *notes = notes_of(b, &count);
+	for (size_t i = 0; i < count; i++) {
+		const struct batch_note *n = &notes[i];
+		struct heal_server *owner = copy_of(b, n->key, n->holder->rack)->server;
+		if (owner != n->holder && heal_server_is_ready(owner) &&
+		    !(whole_racks(b, n->key) & rack_bit(n->rack)))
+			notes_move(n->holder, owner, n->rack, b->keys[n->key].name, n->value);
+	}
+}
+
 /* Keys behind large ones get a batch of their own. The first key is never among them. */
 static struct heal_batch *batch_of_rest(const struct heal_batch *b)
 {
@@ -350,6 +364,7 @@ static void finish(struct heal_batch *b)
 	void *ctx = b->ctx;
 	const bool is_current = b->era == b->healer->era;
 	for (uint32_t i = 0; is_current && i < b->count; i++) pass_notes_on(b, i, &result);
+	if (is_current) move_stray_notes(b);
 	struct heal_batch *rest = is_current ? batch_of_rest(b) : NULL;
 	if (rest != NULL) {
 		rest->before = result;

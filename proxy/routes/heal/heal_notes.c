@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
@@ -51,17 +52,21 @@ static void on_stored(void *ctx, const struct heal_reply *reply)
 	send_notes(s);
 }
 
+static void put_first_args(struct healer *h, struct heal_args *args)
+{
+	char unique[48];
+	snprintf(unique, sizeof(unique), "%.8s%" PRIx64, h->worker, ++h->note_calls);
+	heal_arg(args, slice_of(h->worker));
+	heal_arg(args, slice_of(unique));
+}
+
 static void send_notes(struct heal_server *s)
 {
-	struct healer *h = s->healer;
 	struct heal_args args = { 0 };
-	char unique[48];
 	uint32_t words;
 	if (s->is_noting || s->dest == NULL || s->notes.n == s->notes_sent) return;
 	const size_t bytes = end_of_call(s, &words) - s->notes_sent;
-	snprintf(unique, sizeof(unique), "%.8s%" PRIx64, h->worker, ++h->note_calls);
-	heal_arg(&args, slice_of(h->worker));
-	heal_arg(&args, slice_of(unique));
+	put_first_args(s->healer, &args);
 	scratch_put(&args.text, s->notes.p + s->notes_sent, bytes);
 	args.count += words;
 	s->is_noting = true;
@@ -115,6 +120,47 @@ void notes_add(struct healer *h, uint32_t holders, uint32_t lacking, uint64_t st
 		struct heal_server *behind = is_queued ? NULL : heal_owner(h, rack, key);
 		if (behind != NULL) behind->wants_mark = h->is_whole;
 	}
+}
+
+/* A note that is on its way to its key's new server. It is a user of `holder`. */
+struct moved_note {
+	struct heal_server *holder;
+	struct heal_args clear;
+};
+
+static void on_cleared(void *ctx, const struct heal_reply *reply)
+{
+	(void)ctx, (void)reply;
+}
+
+static void on_moved(void *ctx, const struct heal_reply *reply)
+{
+	struct moved_note *m = ctx;
+	if (reply->is_good && m->holder->dest != NULL)
+		heal_call(m->holder, lua_heal_clear, &m->clear, NULL, on_cleared, NULL);
+	else scratch_fini(&m->clear.text);
+	m->holder->users--;
+	free(m);
+}
+
+void notes_move(struct heal_server *holder, struct heal_server *owner, uint32_t rack,
+		struct slice key, struct slice note)
+{
+	const struct slice name = slice_of(holder->healer->racks[rack].name);
+	struct moved_note *m = xcalloc(1, sizeof(*m));
+	struct heal_args args = { 0 };
+	char stamp[24];
+	m->holder = holder;
+	holder->users++;
+	heal_arg(&m->clear, name);
+	heal_arg(&m->clear, key);
+	heal_arg(&m->clear, note);
+	snprintf(stamp, sizeof(stamp), "%" PRIu64, heal_stamp_of(note));
+	put_first_args(holder->healer, &args);
+	heal_arg(&args, name);
+	heal_arg(&args, slice_of(stamp));
+	heal_arg(&args, key);
+	heal_call(owner, lua_heal_note, &args, NULL, on_moved, m);
 }
 
 bool notes_are_under_way(const struct healer *h)

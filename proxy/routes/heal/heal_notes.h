@@ -14,6 +14,10 @@ void notes_init(struct healer *h);
 /* Note in each of the racks `holders` that the racks `lacking` lack a write of the key. */
 void notes_add(struct healer *h, uint32_t holders, uint32_t lacking, uint64_t stamp,
 	       struct slice key);
+/* The key has moved from `holder` to `owner`, in the same rack. Store its note there, and then
+ * delete it at `holder`. If that fails, the note stays where it is. */
+void notes_move(struct heal_server *holder, struct heal_server *owner, uint32_t rack,
+		struct slice key, struct slice note);
 /* Send what waits. */
 void notes_flush(struct healer *h);
 /* True while notes wait for a server that answers. */

@@ -5,45 +5,15 @@ import signal
 
 import pytest
 
-from harness.agent import EJECTION
 from harness.ctl import RunningCtl, ctl, ctl_json
-from harness.dynomite import owner_index, tokens
-from harness.env import scaled, wait_for
+from harness.env import wait_for
 from harness.proxy import Proxy
+from harness.racks import Fleet, Racks
 from harness.wire import bulk, decode
 
 OK = b"+OK\r\n"
 QUICK = ("--settle-ms", 100)
 KEYS = [b"k%d" % i for i in range(100)]
-HEALTH = {"interval_ms": int(scaled(300)), "timeout_ms": int(scaled(300)), "fall": 3, "rise": 2,
-          "probe": "none"}  # a slow server is not ejected; a test turns the probes on
-
-
-class Racks:
-    """sizes: {(site, rack): nodes}. The pool of a rack is called SITE-RACK."""
-
-    def __init__(self, world, sizes, protocol="redis"):
-        stores = iter(world.servers(protocol, sum(sizes.values())))
-        self.stores = {f"{site}-{rack}": [next(stores) for _ in range(size)]
-                       for (site, rack), size in sizes.items()}
-        self.protocol = protocol
-
-    def pools(self):
-        return {name: {"protocol": self.protocol, "distribution": "dynomite", "failover": "error",
-                       "site": name.split("-")[0], "rack": name.split("-")[1], "timeout_ms": 60_000,
-                       "servers": [{"name": f"n{i}", "host": s.host, "port": s.port, "token": token}
-                                   for i, (s, token) in enumerate(zip(own, tokens(len(own))))]}
-                for name, own in self.stores.items()}
-
-    def route(self, level="DC_ONE"):
-        return {"type": "RacksRoute", "children": [f"PoolRoute|{name}" for name in self.stores],
-                "read_consistency": level, "write_consistency": level}
-
-    def owner(self, pool, key):
-        return self.stores[pool][owner_index(tokens(len(self.stores[pool])), key)]
-
-    def stored(self, key):
-        return [decode(self.owner(pool, key).call("GET", key)) for pool in self.stores]
 
 
 def lone_proxy(world, pools, route, **place):
@@ -86,33 +56,6 @@ def test_pools_that_share_out_keys_are_not_taken_for_copies(world):
         "routes": {"main": {"type": "PrefixSelectorRoute", "policies": {"a:": "PoolRoute|a"},
                             "wildcard": "PoolRoute|b"}}}))
     assert "no copies" in ctl("copies", "repair", path, "--from", "a", expect=3).stderr
-
-
-class Fleet:
-    """The racks in a tree, with one agent, and a proxy in each of `places`."""
-
-    def __init__(self, world, plane, racks, level, places, **settings):
-        self.plane, self.source = plane, ("--source", plane.source)
-        mode = "storage" if racks.protocol == "redis" else "cache"
-        for name, pool in racks.pools().items():
-            plane.set_spec({**pool, "mode": mode, "health": HEALTH, "ejection": EJECTION}, name)
-        plane.put("routes", {"main": racks.route(level)})
-        agent = plane.agent(nanny=True)
-        self.proxies = [plane.proxy(agent, ["main"], leads_to="route", threads=1,
-                                    proxy_options={"site": site, "rack": rack, **settings})
-                        for site, rack in places]
-        for name in racks.stores:
-            plane.wait_status("ok", name, 30)
-        for proxy in self.proxies:
-            wait_for(lambda p=proxy: len(p.shown()["pools"]) == len(racks.stores), 30, "all racks")
-
-    def ctl(self, *words, **kw):
-        return ctl(*self.source, *words, **kw)
-
-    def rack_line(self, pool):
-        """Of the table of racks in `status`, without site, rack and pool."""
-        lines = [line.split() for line in self.ctl("status").stdout.splitlines()]
-        return " ".join(next(words for words in lines if words[2:3] == [pool])[3:])
 
 
 def test_agents_find_a_dead_node_and_a_repair_fills_it(world, plane):
@@ -237,3 +180,24 @@ def test_a_rack_heals_after_a_ring_has_changed(world, plane, changed):
     behind.call("ACL", "SETUSER", "default", "+@all")
     wait_for(lambda: "lacks" not in fleet.rack_line("east-b"), 60, "the rack to be whole")
     assert ctl_json(*fleet.source, "copies", "compare", "--check", *QUICK)["keys"] == len(KEYS)
+
+
+def test_keys_that_never_rest_heal_after_the_rack_with_their_notes_has_grown(world, plane):
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1})
+    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "a")])
+    (holder,), (behind,), keys = racks.stores["east-a"], racks.stores["east-b"], KEYS[:12]
+    behind.call("ACL", "SETUSER", "default", "-append", "-restore")
+    c, new = world.add(fleet.proxies[0].raw()), world.redis()[0]
+    c.resp_all([("APPEND", key, "1") for key in keys])
+    wait_for(lambda: "lacks 12 keys" in fleet.rack_line("east-b"), 60, "the notes")
+    fleet.ctl("expand", "east-a", new.text, "n1", "--wait")
+    assert decode(new.call("KEYS", "k*"))
+
+    def is_whole():
+        c.resp_all([("INCR", key) for key in keys])
+        return not any(decode(s.call("KEYS", "twinring:lacks/*")) for s in (holder, new, behind))
+    assert not is_whole()
+    behind.call("ACL", "SETUSER", "default", "+@all")
+    wait_for(is_whole, 30, "the last note to go", every=0.01)
+    values = c.resp_all([("GET", key) for key in keys])
+    wait_for(lambda: [behind.call("GET", key) for key in keys] == values, 20, "equal copies")
