@@ -48,6 +48,7 @@ class Node:
         self.port, self.peer_port, self.http_port = (env.free_port() for _ in range(3))
         self.proxy = self.spool = None
         self.relay = None  # by which the other sites reach it
+        self.relays_all = False  # so do the nodes of its own site
 
     @property
     def addr(self):
@@ -58,7 +59,8 @@ class Node:
 
     def port_for(self, other):
         """Where the node `other` reaches this one."""
-        return self.relay.port if self.relay and other.site != self.site else self.peer_port
+        is_relayed = self.relay and (self.relays_all or other.site != self.site)
+        return self.relay.port if is_relayed else self.peer_port
 
     def start(self):
         """Start the proxy, also again after it was killed."""
@@ -76,7 +78,8 @@ class Cluster:
 
     Each node runs as `dynomite`, from a dyn_o_mite.yml with `options` added. With `own_format` it
     runs as twinring-proxy, from a file that spells out the routes. With `cuttable` the links
-    between sites go through relays. `stores`: running servers to use, one for each node."""
+    between sites go through relays; with "all", those within a site too.
+    `stores`: running servers to use, one for each node."""
 
     def __init__(self, world, layout, protocol="redis", level=ONE, *, read=None, write=None,
                  timeout_ms=60_000, options=None, argv=(), own_format=False, cuttable=False,
@@ -91,6 +94,7 @@ class Cluster:
         self.nodes = [Node(*place, store) for place, store in zip(places, stores)]
         for node in self.nodes if cuttable else []:
             node.relay = world.relay(("127.0.0.1", node.peer_port))
+            node.relays_all = cuttable == "all"
         for node in self.nodes:
             node.proxy = self._proxy(node)
         for node in self.nodes if start else []:
