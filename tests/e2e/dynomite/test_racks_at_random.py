@@ -78,8 +78,8 @@ class Tree:
 
     def owners(self, key):
         behind = {relay.port: store for relay, store in zip(self.relays, self.stores)}
-        rings = [sorted((s["token"], s["port"]) for s in self.plane.read(f"pools/{name}/spec")["servers"])
-                 for name in self.racks.stores]
+        specs = [self.plane.read(f"pools/{name}/spec") for name in self.racks.stores]
+        rings = [sorted((s["token"], s["port"]) for s in spec["servers"]) for spec in specs]
         return [behind[ring[owner_index([t for t, _ in ring], key)][1]] for ring in rings]
 
 

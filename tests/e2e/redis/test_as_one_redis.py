@@ -2,10 +2,12 @@
 
 import hashlib
 import json
+import os
 import re
 
 import pytest
 
+from harness import programs
 from harness.agent import Agent, FollowingProxy, spec
 from harness.env import wait_for
 from harness.proxy import pool
@@ -185,6 +187,18 @@ def test_evalsha_survives_the_eviction_of_its_script(world):
             assert c.resp("EVALSHA", SHA, 1, "k") == b":%d\r\n" % turn
             other.resp_all([("EVAL", f"return {i}", 1, "k") for i in range(500)])
             server.call("SCRIPT", "FLUSH")
+
+
+def test_evalsha_survives_an_eviction_by_a_newer_redis(world):
+    if not os.environ.get("REDIS_NEW"):
+        pytest.skip("REDIS_NEW names no server")
+    [server] = programs.start(world, programs.identify(os.environ["REDIS_NEW"]), 1)
+    proxy = world.proxy({"p": pool("redis", [server], **PATIENT)})
+    with proxy.raw() as c:
+        assert c.resp("EVAL", SCRIPT, 1, "k") == b":1\r\n"
+        c.resp_all([("EVAL", f"return {i}", 1, "k") for i in range(600)])
+        assert decode(server.call("SCRIPT", "EXISTS", SHA)) == [0]
+        assert c.resp("EVALSHA", SHA, 1, "k") == b":2\r\n"
 
 
 def test_module_list_and_monitor(world):

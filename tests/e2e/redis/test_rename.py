@@ -4,11 +4,13 @@ import contextlib
 import json
 import socket
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness.agent import Agent, FollowingProxy, spec
 from harness.env import wait_for
+from harness.operated import OperatedPool
 from harness.promotions import Fleet
 from harness.proxy import pool
 from harness.wire import Raw, command, decode
@@ -217,17 +219,17 @@ def test_the_target_gets_its_value_back_when_the_source_goes(world):
 
 def rename_during(proxy, event):
     """One value goes from name to name until the event is over."""
-    with proxy.raw() as c:
+    with proxy.raw() as c, ThreadPoolExecutor() as workers:
         wait_for(lambda: c.resp("SET", "n0", "v") == OK, 30, "the pool")
-        thread = threading.Thread(target=event)
-        thread.start()
+        outcome = workers.submit(event)
         at = 0
-        while thread.is_alive() or at < 10:  # each event has its own time limit
+        while not outcome.done() or at < 10:  # each event has its own time limit
             reply = c.resp("RENAME", f"n{at}", f"n{at + 1}")
             assert reply == OK or reply.startswith((b"-TRYAGAIN", b"-UNCONFIRMED")), reply
             wait_for(lambda: c.resp("EXISTS", f"n{at}").startswith(b":"), 30, "the pool")
             at += reply == OK or c.resp("EXISTS", f"n{at}") == b":0\r\n"
-        wait_for(lambda: decode(c.resp("KEYS", "*")) == [b"n%d" % at], 30, "one key")
+        outcome.result()
+        wait_for(lambda: decode(c.resp("KEYS", "n*")) == [b"n%d" % at], 30, "one key")
         assert decode(c.resp("GET", f"n{at}")) == b"v"
 
 
@@ -247,6 +249,41 @@ def test_renames_while_the_ring_changes(world):
     proxy = world.add(FollowingProxy(world.dir, "p0", agent.run_dir, ["p"])).launch()
     rename_during(proxy, lambda: files("expand", "p", servers[2].text, "s2", "--wait"))
     assert proxy.stats()["p"]["s2"]["requests"] > 0
+
+
+def test_renames_while_a_ring_change_is_undone(world):
+    *old, new = world.redis(3)
+    p = OperatedPool(world, "redis", old, mode="storage", moving={"keys_per_s": 1}, **OPTIONS)
+    others = [b"other%d" % (i * 7919) for i in range(600)]
+    c = world.add(p.proxies[1].raw())
+    c.resp_all([("SET", key, 1) for key in others])
+
+    def change():
+        p.begin("expand", "p", new.text, "s2")
+        p.wait_phase("dual")
+        p.wait(lambda: b"cmdstat_rename" in new.call("INFO", "commandstats"), "a rename there")
+        p.abort()
+        p.ctl("pool", "set", "p", "moving.keys_per_s=0")
+        p.wait_at_rest("undone")
+
+    rename_during(p.proxies[0], change)
+    assert decode(new.call("KEYS", "n*")) == [] and c.resp("EXISTS", *others) == b":600\r\n"
+
+
+def test_a_rename_keeps_its_source_while_the_target_is_ejected(world):
+    servers = world.redis(2)
+    p = OperatedPool(world, "redis", servers, mode="storage", **OPTIONS)
+    (a, _, _), (b, _, _) = keys_by_server(p.proxies[0], servers)
+    c = world.add(p.proxies[0].raw())
+    c.resp("SET", a, "v")
+    p.ctl("pool", "set", "p", "pins.s1=out", "--lose-keys", "--wait")
+    wait_for(lambda: c.resp("GET", b).startswith(b"-"), 30, "the ejection")
+    assert c.resp("RENAME", a, b).startswith(b"-")
+    assert (servers[0].call("GET", a), servers[1].call("EXISTS", b)) == (b"$1\r\nv\r\n", b":0\r\n")
+    assert servers[0].call("KEYS", "twinring:rename:*") == b"*0\r\n"
+    p.ctl("pool", "set", "p", "pins.s1=in", "--wait")
+    wait_for(lambda: c.resp("RENAME", a, b) == OK, 30, "the server to return")
+    assert decode(c.resp("MGET", a, b)) == [None, b"v"]
 
 
 def test_renames_while_a_replica_is_promoted(world, plane):
