@@ -113,6 +113,11 @@ START_TEST(a_failed_scan_ends_the_connection)
 	sim_expect(sim_server(0), "%s", sent);
 	sim_send(sim_server(0), "-LOADING\r\n");
 	sim_expect(c, "-LOADING\r\n");
+	ck_assert(!c->shut); /* one Redis would say the same, and close nobody */
+	sim_send(c, "SCAN 0\r\n");
+	sim_expect(sim_server(0), "%s", sent);
+	sim_send(sim_server(0), "+OK\r\n");
+	ck_assert_int_eq(memcmp(c->out, "-ERR ", 5), 0);
 	ck_assert(c->shut);
 	sim_stop();
 }
