@@ -361,6 +361,12 @@ void io_forget_unsent(int fd)
 	setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof(none));
 }
 
+void io_keep_unsent(int fd)
+{
+	const struct linger off = { .l_onoff = 0 };
+	setsockopt(fd, SOL_SOCKET, SO_LINGER, &off, sizeof(off));
+}
+
 void io_shutdown_write(int fd)
 {
 	struct io_filter *f = filter_of(fd);

@@ -111,6 +111,8 @@ void io_shutdown_write(int fd);
 /* What was written and has not arrived yet is given up when the socket is closed: the kernel would
  * go on sending it. */
 void io_forget_unsent(int fd);
+/* Undo that. */
+void io_keep_unsent(int fd);
 void io_close(int fd);
 
 /* A socket that has this address. `reuseport`: several processes may have it at a time. Nobody can

@@ -268,7 +268,9 @@ void proxy_drain(struct proxy *p)
 	log_notice("draining: no new clients");
 	listeners_close(&p->listeners);
 	for (uint32_t i = 0; i < p->worker_count; i++)
-		mailbox_post(&p->workers[i]->mail, &(struct mail){ .kind = WORKER_DRAIN });
+		mailbox_post(&p->workers[i]->mail,
+			     &(struct mail){ .kind = WORKER_DRAIN,
+					     .number = p->config->proxy.shutdown_timeout_ms });
 	io_timer_set(&p->deadline, p->config->proxy.shutdown_timeout_ms * 1000ull);
 }
 

@@ -225,7 +225,9 @@ static void takeover_leave(struct proxy *p, int pid)
 	listeners_leave(&p->listeners);
 	p->hooks->close_ports(p);
 	for (uint32_t i = 0; i < p->worker_count; i++)
-		mailbox_post(&p->workers[i]->mail, &(struct mail){ .kind = WORKER_LEAVE });
+		mailbox_post(&p->workers[i]->mail,
+			     &(struct mail){ .kind = WORKER_LEAVE,
+					     .number = p->config->proxy.shutdown_timeout_ms });
 	io_timer_set(&p->deadline, p->config->proxy.shutdown_timeout_ms * 1000ull);
 }
 

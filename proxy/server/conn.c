@@ -147,8 +147,19 @@ static void conn_close_socket(struct conn *c)
 {
 	if (c->fd < 0) return;
 	io_watch_stop(&c->watch);
+	if (c->forgets_unsent && c->count == 0) io_keep_unsent(c->fd);
 	io_close(c->fd);
 	c->fd = -1;
+}
+
+/* A rack gets the keys of failed writes from its copies. If the kernel delivered such a write
+ * later, it would run twice. */
+static void conn_rule_out_late_writes(struct conn *c)
+{
+	const struct pool_spec *spec = c->dest->pool->spec;
+	c->forgets_unsent = c->core->heal.has_journals && spec->protocol == PROTOCOL_REDIS &&
+			    (spec->rack || spec->distribution == RING_DYNOMITE);
+	if (c->forgets_unsent) io_forget_unsent(c->fd);
 }
 
 /* For a connection that has sent no request yet. The new socket is opened at the end of the turn,
@@ -193,6 +204,7 @@ static void conn_on_connected(struct conn *c)
 {
 	struct dest *d = c->dest;
 	dial_on_connected(&c->dial);
+	conn_rule_out_late_writes(c);
 	if (conn_await_lookup(c)) return;
 	if (d->server->name) {
 		if (!host_name_on_connected(d->server->name, &c->dial.addr)) conn_restart(c);

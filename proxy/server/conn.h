@@ -47,6 +47,7 @@ struct conn {
 	bool stalled;		/* requests wait: it is not open yet, or its socket is full */
 	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
 	bool is_site_link;	/* it has been asked to forward: site_link.h */
+	bool forgets_unsent;	/* its end is a reset, also in a crash */
 	bool inspects_requests; /* it has `label_due_us` or `confirm`, or had */
 	uint8_t state;		/* enum conn_state; written by conn_set_state() */
 	uint8_t resp;		/* dialect it speaks: 2 or 3 */

@@ -447,6 +447,16 @@ void dest_give_up(struct dest *d, struct conn *c)
 	dest_unref(d);
 }
 
+void dest_fail_all(struct dest *d, enum err e)
+{
+	dest_ref(d);
+	d->takes_writes = false;
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i] && d->lanes[i]->count > 0) conn_close(d->lanes[i], e);
+	while (!LIST_EMPTY(&d->quarantine)) conn_close(LIST_FIRST(&d->quarantine), e);
+	dest_unref(d);
+}
+
 void dest_on_news(struct dest *d, enum err why)
 {
 	if (why == ERR_NONE && d->state == DEST_TKO) {

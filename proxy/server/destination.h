@@ -217,6 +217,8 @@ static inline uint64_t dest_write_extra_us(const struct dest *d)
 }
 /* The oldest request of `c` has waited for that time, too. */
 void dest_give_up(struct dest *d, struct conn *c);
+/* Close all connections that owe replies; their requests fail. */
+void dest_fail_all(struct dest *d, enum err e);
 /* A connection is lost, or the server is not the primary any more: look its name up again, or
  * search for its primary. */
 void dest_doubt_address(struct dest *d);

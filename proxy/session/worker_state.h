@@ -23,7 +23,7 @@ enum worker_mail {
 	WORKER_CLIENT,	  /* fd, number: listener                                       */
 	WORKER_SNAPSHOT,  /* p: struct snapshot, one reference                          */
 	WORKER_MOVED,	  /* p: struct moved_client, the receiver's                     */
-	WORKER_DRAIN,	  /* finish what clients have sent, then close them             */
+	WORKER_DRAIN,	  /* finish what clients have sent, within `number` ms          */
 	WORKER_LEAVE,	  /* the same, but clients go to another process: process/takeover.c    */
 	WORKER_TRACE,	  /* p: struct trace, one reference                             */
 	WORKER_TOUR,	  /* p: struct tour, the receiver's: redis/client_commands.c           */

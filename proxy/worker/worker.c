@@ -119,11 +119,12 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 
 /* --- mail ---------------------------------------------------------------------------------- */
 
-static void worker_drain(struct worker *w, bool leaving)
+static void worker_drain(struct worker *w, bool leaving, uint32_t timeout_ms)
 {
 	struct client_conn *c, *next;
 	w->draining = true;
 	w->leaving = leaving;
+	heal_on_drain(&w->core, timeout_ms);
 	for (c = leaving ? NULL : LIST_FIRST(&w->clients); c; c = next) {
 		next = LIST_NEXT(c, all);
 		client_finish(c);
@@ -172,8 +173,8 @@ static void worker_on_mail(void *owner, const struct mail *m)
 	case WORKER_TRACE: trace_set(&w->core, m->p); break;
 	case WORKER_TOUR: worker_on_tour(w, m->p); break;
 	case WORKER_MONITOR: monitors_on_line(w, m->p); break;
-	case WORKER_DRAIN: worker_drain(w, false); break;
-	case WORKER_LEAVE: worker_drain(w, true); break;
+	case WORKER_DRAIN: worker_drain(w, false, m->number); break;
+	case WORKER_LEAVE: worker_drain(w, true, m->number); break;
 	case WORKER_REPLAY:
 		if (!w->stopping) healing_replay(w, m->p);
 		break;

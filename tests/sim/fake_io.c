@@ -583,6 +583,11 @@ void io_forget_unsent(int fd)
 	assert(!fake_sock(fd)->closed);
 }
 
+void io_keep_unsent(int fd)
+{
+	assert(!fake_sock(fd)->closed);
+}
+
 void io_shutdown_write(int fd)
 {
 	struct sock *s = fake_sock(fd);

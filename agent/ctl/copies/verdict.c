@@ -103,14 +103,21 @@ static bool share_site(const struct key_ballot *b, uint32_t one, uint32_t other)
 	return x != NULL && y != NULL ? strcmp(x, y) == 0 : x == y;
 }
 
-/* A note shows that its holder had the write, and has not lost its data since. */
-static bool has_vote(const struct key_ballot *b, uint32_t rack)
+static bool is_trusted(const struct key_ballot *b, uint32_t rack)
 {
 	const struct rack_node *n = node_of(b, rack);
-	if (b->notes[rack].is_named) return false;
-	if (b->notes[rack].is_holder) return true;
-	return !n->has_restarted && !n->link->is_filling && !b->racks->items[rack].pool->filling &&
+	if (b->notes[rack].is_named || n->has_restarted) return false;
+	return !n->link->is_filling && !b->racks->items[rack].pool->filling &&
 	       !(node_needs_filling(n) && n->sampled >= SAMPLE_ENOUGH);
+}
+
+/* A note shows that its holder had the write. But it may have come back with an old snapshot. */
+static bool has_vote(const struct key_ballot *b, uint32_t rack)
+{
+	if (is_trusted(b, rack)) return true;
+	for (uint32_t i = 0; i < b->racks->count; i++)
+		if (is_trusted(b, i)) return false;
+	return b->notes[rack].is_holder && !b->notes[rack].is_named;
 }
 
 /* Do more than half of the voters have what `rack` has? `in_site`: only those of its site. */
@@ -142,13 +149,32 @@ static bool may_be_emptied(const struct key_ballot *b, uint32_t rack)
 	return !b->verdict->states[rack].exists && n->sampled > 0 && n->lacking == n->sampled;
 }
 
+/* Does a quorum of its site have something else, with a rack among it that no note names? Then its
+ * notes may have come back with an old snapshot. */
+static bool is_outvoted(const struct key_ballot *b, uint32_t rack)
+{
+	for (uint32_t i = 0; b->racks->writes_need_quorum && i < b->racks->count; i++) {
+		uint32_t in_site = 0, equal = 0;
+		if (!b->votes[i] || !share_site(b, rack, i) || are_equal(b, rack, i)) continue;
+		for (uint32_t k = 0; k < b->racks->count; k++) {
+			in_site += share_site(b, i, k);
+			equal += share_site(b, i, k) && are_equal(b, i, k);
+		}
+		if (2 * equal > in_site) return true;
+	}
+	return false;
+}
+
 static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_out)
 {
 	const uint32_t count = b->racks->count;
 	bool among[RACKS_MAX];
 	if ((*source_out = common_source(b, b->votes)) < count) return NULL;
 	for (uint32_t i = 0; i < count; i++) among[i] = b->votes[i] && b->notes[i].is_holder;
-	if ((*source_out = common_source(b, among)) < count) return NULL;
+	*source_out = common_source(b, among);
+	if (*source_out < count && is_outvoted(b, *source_out))
+		return "a note says that one copy is right, but most racks have something else";
+	if (*source_out < count) return NULL;
 	if (memchr(b->votes, 1, count) == NULL)
 		return "each rack lacks a write, or is being filled";
 	if (!b->racks->writes_need_quorum)

@@ -28,6 +28,12 @@ bool mc_reads_if_changed(const struct op_info *info, struct slice head)
 	return info->id == MC_MG && find_flag(info, head, 'C').p != NULL;
 }
 
+bool mc_reads_and_writes(const struct op_info *info, struct slice head)
+{
+	return info->id == MC_GAT || info->id == MC_GATS ||
+	       (info->id == MC_MG && head.n > 0 && find_flag(info, head, 'T').p != NULL);
+}
+
 bool mc_has_token(const struct op_info *info, struct slice head)
 {
 	return info->id == MC_CAS ||

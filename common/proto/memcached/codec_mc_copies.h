@@ -14,6 +14,8 @@
 bool mc_asks_for_token(const struct op_info *info, struct slice head);
 /* `mg KEY C<token>`: a server leaves the value out if the token is that of its item. */
 bool mc_reads_if_changed(const struct op_info *info, struct slice head);
+/* A read that sets the lifetime. */
+bool mc_reads_and_writes(const struct op_info *info, struct slice head);
 /* Does the request depend on a cas token? */
 bool mc_has_token(const struct op_info *info, struct slice head);
 /* Append a request of these two kinds without its condition. Returns the operation that it has

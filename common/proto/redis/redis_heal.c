@@ -52,24 +52,35 @@ static uint32_t least_behind(const struct heal_evidence *e, uint32_t among)
 	return found;
 }
 
+/* An emptied store has only what was written since. That must not replace the rest of the key. */
+static uint32_t fuller_than(const struct heal_evidence *e, uint32_t source, uint32_t named)
+{
+	const uint32_t best = best_of(e, least_behind(e, named), named);
+	return best != HEAL_NO_SOURCE && e->copies[best].lacks_stamp <= HEAL_STAMP_YIELDING &&
+		       e->copies[best].bytes > e->copies[source].bytes
+		   ? best
+		   : source;
+}
+
 struct heal_verdict heal_judge(const struct heal_evidence *e)
 {
 	uint32_t named = 0;
 	RACKS_FOREACH (rack, e->seen)
 		if (e->copies[rack].lacks_stamp != 0) named |= rack_bit(rack);
 	const uint32_t clear = e->seen & ~named, trusted = clear & ~e->restarted;
-	/* A note shows that its holder had the write, and has not lost its data since. */
 	uint32_t candidates = trusted & e->holders;
 	uint32_t voters = voters_of(e, clear);
-	if (candidates == 0) candidates = clear & e->holders;
 	if (candidates == 0) candidates = trusted;
+	/* A restarted holder had the write, but it may have lost later ones. */
+	if (candidates == 0) candidates = clear & e->holders;
 	/* A rack that is away may know better. */
 	if (candidates == 0 && e->seen == e->all) {
 		candidates = named != 0 ? least_behind(e, named) : clear;
 		voters = voters_of(e, candidates | clear);
 	}
-	const uint32_t source = best_of(e, candidates, voters);
+	uint32_t source = best_of(e, candidates, voters);
 	if (source == HEAL_NO_SOURCE) return (struct heal_verdict){ HEAL_NO_SOURCE, 0 };
+	if (e->emptied & rack_bit(source)) source = fuller_than(e, source, named);
 	return (struct heal_verdict){ source,
 				      (named | (e->restarted & e->seen)) & ~rack_bit(source) };
 }

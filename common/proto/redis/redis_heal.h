@@ -1,8 +1,9 @@
 /* redis_heal.h - what the stores of racks know of missed writes, and which copy of a key is right.
  *
  * A note says that a rack lacks a write of a key. It lies in the copies that have the write, in the
- * hash REDIS_NOTES_PREFIX + the rack's pool. Its value is "STAMP:UNIQUE". The stamp is the time of
- * the write in ms since 1970, or HEAL_STAMP_WEAK. The whole design: deploy/doc/concepts/healing.md.
+ * hash REDIS_NOTES_PREFIX + the rack's pool. Its value is "STAMP:STORED:UNIQUE". The stamp is the
+ * time of the write in ms since 1970, or a HEAL_STAMP_*. STORED is the store's own time when it got
+ * the note. The whole design: deploy/doc/concepts/healing.md.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -21,13 +22,17 @@
 #define REDIS_WRITERS_KEY  RESP_OWN_PREFIX "writers"
 
 /* With more notes than this, a poll tells only their number. */
-#define HEAL_LISTED_MAX 4096
+#define HEAL_LISTED_MAX	 4096
 /* One script looks at no more keys when it has dumped so much. */
-#define HEAL_DUMP_BYTES 1048576
+#define HEAL_DUMP_BYTES	 1048576
+/* A key that takes more memory blocks its store for a noticeable time, and is mended alone. */
+#define HEAL_LARGE_BYTES 8388608
 
 enum {
 	HEAL_RACKS_MAX = 32, /* a set of racks is a uint32_t */
 	HEAL_STAMP_WEAK = 1, /* no client was promised the write, so it yields to every other */
+	/* The write may have changed nothing, or has changed a key that its store had lost. */
+	HEAL_STAMP_YIELDING = 2,
 };
 
 #define HEAL_NO_SOURCE UINT32_MAX
@@ -55,6 +60,7 @@ struct heal_evidence {
 	uint32_t all, seen;		/* the racks, and those that have answered */
 	uint32_t holders;		/* have a note of the key */
 	uint32_t restarted;		/* are not compared yet since their store's restart */
+	uint32_t emptied;		/* of these, the ones that came back without data */
 };
 
 struct heal_verdict {

@@ -5,6 +5,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
+#include "proxy/routes/heal/heal_large.h"
 #include "proxy/routes/heal/heal_notes.h"
 
 enum {
@@ -28,6 +29,7 @@ struct mended_key {
 	bool is_open;		    /* nothing has gone wrong with it so far */
 	bool is_answered;	    /* in this step */
 	bool is_cut_off;	    /* a script has stopped before it, behind large keys */
+	bool is_large;		    /* some store has not read it */
 	uint32_t winners, outvoted; /* racks, in a quorum read */
 	struct slice dump, ttl;
 	struct heal_lane lane; /* busy: of its writes */
@@ -75,7 +77,7 @@ struct heal_batch {
 	struct scratch notes;	   /* struct batch_note; each is a user of its holder */
 	struct batch_text *texts, *dumps;
 
-	bool is_busy, only_notes;
+	bool is_busy, only_notes, takes_large;
 	struct key_table places; /* busy: 1 + the index of each key */
 	struct scratch writes;	 /* busy: struct batch_write */
 	size_t recorded_bytes;
@@ -164,6 +166,12 @@ void heal_batch_add(struct heal_batch *b, struct slice key)
 						   .is_open = true };
 }
 
+void heal_batch_add_large(struct heal_batch *b, struct slice key)
+{
+	heal_batch_add(b, key);
+	b->takes_large = true;
+}
+
 static void add_note(struct heal_batch *b, struct batch_note note)
 {
 	note.holder->users++;
@@ -191,7 +199,8 @@ static void take_look(struct heal_batch *b, const struct batch_call *call, struc
 {
 	/* A store that has restarted since its last poll has no mark yet. */
 	if (!slice_eq(heal_next_text(&reply), slice_of(s->run_id))) return;
-	const bool has_restarted = heal_next_text(&reply).n > 0 || s->wants_mark;
+	const struct slice mark = heal_next_text(&reply);
+	const bool has_restarted = mark.n > 0 || s->wants_mark;
 	struct slice states = heal_next_elements(&reply), notes = heal_next_elements(&reply);
 	for (uint32_t i = 0; i < call->count; i++) {
 		struct mended_key *k = &b->keys[call->keys[i]];
@@ -201,7 +210,9 @@ static void take_look(struct heal_batch *b, const struct batch_call *call, struc
 		copy_of(b, call->keys[i], s->rack)->state = state;
 		read_state(state, &facts_of(b, call->keys[i])[s->rack]);
 		k->evidence.seen |= rack_bit(s->rack);
+		k->is_large |= slice_begins(state, SLICE("L"));
 		if (has_restarted) k->evidence.restarted |= rack_bit(s->rack);
+		if (heal_mark_is_of_empty(mark)) k->evidence.emptied |= rack_bit(s->rack);
 	}
 	while (notes.n > 0) {
 		const uint64_t i = heal_next_number(&notes), rack = heal_next_number(&notes);
@@ -300,6 +311,12 @@ static void judge_keys(struct heal_batch *b)
 			k->verdict =
 			    b->only_notes ? judge_outvoted(b, i) : heal_judge(&k->evidence);
 		k->is_open = k->verdict.source != HEAL_NO_SOURCE;
+		if (k->is_large) {
+			if (k->is_open && has_notes(b, i) && !b->is_busy)
+				large_offer(b->healer, k->name);
+			k->is_open = false;
+			continue;
+		}
 		if (has_notes(b, i) || (!b->is_busy && targets_to_write(b, i) != 0)) continue;
 		k->is_open = false;
 		k->verdict.targets = 0;
@@ -322,6 +339,7 @@ static void pass_notes_on(struct heal_batch *b, uint32_t key, struct batch_resul
 	const uint32_t whole = whole_racks(b, key), source = k->verdict.source;
 	const uint32_t behind = k->verdict.targets & k->evidence.restarted & ~whole;
 	result->done += k->is_open && k->verdict.targets != 0 && !(k->verdict.targets & ~whole);
+	result->settled += source != HEAL_NO_SOURCE && k->verdict.targets == 0;
 	result->left += source == HEAL_NO_SOURCE || k->evidence.seen != b->healer->all;
 	RACKS_FOREACH (rack, k->is_open && k->written != 0 ? b->healer->all & ~whole : 0)
 		if (facts_of(b, key)[rack].lacks_stamp != 0)
@@ -359,7 +377,8 @@ static struct heal_batch *batch_of_rest(const struct heal_batch *b)
 
 static void finish(struct heal_batch *b)
 {
-	struct batch_result result = { b->era, b->before.done, b->before.left };
+	struct batch_result result = b->before;
+	result.era = b->era;
 	batch_done_fn *done = b->done;
 	void *ctx = b->ctx;
 	const bool is_current = b->era == b->healer->era;
@@ -465,6 +484,7 @@ static const char *put_first_args(const struct heal_batch *b, struct heal_args *
 		return lua_heal_read;
 	}
 	snprintf(count, sizeof(count), "%u", h->rack_count);
+	heal_arg(args, slice_of(b->takes_large ? "large" : ""));
 	heal_arg(args, slice_of(count));
 	RACKS_FOREACH (rack, h->all) heal_arg(args, slice_of(h->racks[rack].name));
 	return lua_heal_look;

@@ -26,13 +26,16 @@ struct heal_batch;
 struct batch_result {
 	uint32_t era;
 	uint32_t done;
-	uint32_t left; /* keys that are not mended, and of which no note tells */
+	uint32_t settled; /* keys that needed no mend */
+	uint32_t left;	  /* keys that are not mended, and of which no note tells */
 };
 
 typedef void batch_done_fn(void *ctx, const struct batch_result *result);
 
 struct heal_batch *heal_batch_new(struct healer *h);
 void heal_batch_add(struct heal_batch *b, struct slice key);
+/* The only key of the batch; it is read whatever its size. */
+void heal_batch_add_large(struct heal_batch *b, struct slice key);
 /* The last key has this note at a server that does not own it any more. */
 void heal_batch_add_stray_note(struct heal_batch *b, struct heal_server *holder, uint32_t rack,
 			       struct slice note);

@@ -1,34 +1,58 @@
 #include "proxy/routes/heal/heal_poll.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "common/base/log.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
 #include "proxy/routes/heal/heal_lacks.h"
 #include "proxy/routes/heal/heal_request.h"
 
-enum { SILENT_TICKS = 4, FIRST_TICKS = 3, MENDS_FOR_US = 4 * HEAL_TICK_US };
+enum {
+	SILENT_TICKS = 4,
+	LARGE_SILENT_TICKS = 60, /* while a large key is mended */
+	FIRST_TICKS = 3,
+	MENDS_FOR_US = 4 * HEAL_TICK_US,
+	/* A restart that only our file tells of counts for so long. Later it is most likely that
+	 * we were away, and that others have compared the store. */
+	REMEMBERED_S = 3600,
+};
 
 static void send_poll(struct heal_server *s);
+
+static void set_silent(struct heal_server *s)
+{
+	s->is_away = true;
+	s->healer->core->heal.is_wary = true;
+}
 
 static void set_away(struct heal_server *s)
 {
 	if (s->good_polls > 0) s->healer->era++;
 	s->good_polls = 0;
-	s->is_away = true;
-	s->healer->core->heal.is_wary = true;
+	set_silent(s);
 }
 
 /* Nobody may have seen the restart of a store, if all proxies have restarted too. */
-static void end_first_polls(struct healer *h)
+static void mark_empty_stores(struct healer *h)
 {
 	uint32_t with_keys = 0;
-	h->is_informed = true;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
 		if (s->had_keys) with_keys |= rack_bit(s->rack);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
-		s->wants_mark |= h->is_whole && s->was_empty && (with_keys & ~rack_bit(s->rack));
+		if (h->is_whole && s->was_empty && (with_keys & ~rack_bit(s->rack))) {
+			s->wants_mark |= s->mark[0] == '\0';
+			s->was_empty = false;
+		}
 		if (s->wants_mark && s->dest != NULL && s->poll_ticks == 0) send_poll(s);
 	}
+}
+
+static void end_first_polls(struct healer *h)
+{
+	h->is_informed = true;
+	mark_empty_stores(h);
 	lacks_update_wary(h->core);
 	for (struct heal_write *w; (w = LIST_FIRST(&h->early_writes)) != NULL;) {
 		struct fan *f = w->early_fan;
@@ -38,10 +62,13 @@ static void end_first_polls(struct healer *h)
 	}
 }
 
-static void take_notes(struct heal_server *s, uint32_t rack, struct slice *reply)
+static void take_notes(struct heal_server *s, uint32_t rack, uint64_t time_ms, struct slice *reply)
 {
 	struct healer *h = s->healer;
+	const bool had_notes = s->note_counts[rack] > 0;
 	s->note_counts[rack] = heal_next_number(reply);
+	if (s->note_counts[rack] == 0) s->clean_ms[rack] = time_ms;
+	h->has_news |= had_notes && s->note_counts[rack] == 0;
 	if (heal_next_number(reply) != 0) s->leads |= rack_bit(rack);
 	struct slice keys = heal_next_elements(reply);
 	if (s->note_counts[rack] == 0) return;
@@ -54,14 +81,17 @@ static void take_reply(struct heal_server *s, struct slice reply)
 {
 	struct healer *h = s->healer;
 	const bool was_marked = s->mark[0] != '\0';
-	heal_keep_text(s->run_id, sizeof(s->run_id), heal_next_text(&reply));
-	const uint64_t keys = heal_next_number(&reply);
+	const struct slice run_id = heal_next_text(&reply);
+	h->has_news |= !s->has_answered || !slice_eq(run_id, slice_of(s->run_id));
+	heal_keep_text(s->run_id, sizeof(s->run_id), run_id);
+	const uint64_t keys = heal_next_number(&reply), time_ms = heal_next_number(&reply);
 	heal_keep_text(s->mark, sizeof(s->mark), heal_next_text(&reply));
 	s->leads_fill = heal_next_number(&reply) != 0;
-	if (!h->is_informed && !s->was_polled) {
-		s->was_empty = keys == 0;
-		s->had_keys = keys > 0;
-	}
+	/* Not of a server that joins a ring later: it is empty until keys move there. */
+	const bool is_first = !s->has_answered && (!h->is_informed || s->is_of_start);
+	if (is_first) s->had_keys = keys > 0;
+	s->was_empty = keys == 0 && (is_first || s->was_empty);
+	s->has_answered = true;
 	if (s->mark[0] != '\0') {
 		s->wants_mark = false;
 		h->racks[s->rack].mended_us = core_now(h->core) + MENDS_FOR_US;
@@ -73,8 +103,9 @@ static void take_reply(struct heal_server *s, struct slice reply)
 			       ? "is compared, and answers again"
 			       : "may have lost keys: other racks answer until it is compared");
 	s->leads = 0;
-	RACKS_FOREACH (rack, h->all) take_notes(s, rack, &reply);
+	RACKS_FOREACH (rack, h->all) take_notes(s, rack, time_ms, &reply);
 	s->good_polls += s->good_polls < UINT32_MAX;
+	if (is_first && h->is_informed) mark_empty_stores(h);
 }
 
 static void on_poll(void *ctx, const struct heal_reply *reply)
@@ -107,15 +138,42 @@ static const char *ability_for(const struct healer *h, uint32_t rack)
 	return ability;
 }
 
+static void put_number(struct heal_args *args, uint64_t number)
+{
+	char digits[24];
+	snprintf(digits, sizeof(digits), "%" PRIu64, number);
+	heal_arg(args, slice_of(digits));
+}
+
+/* What counts as a restart: `known` and `young_s` of heal_poll.lua. */
+static void put_known_run(const struct heal_server *s, struct heal_args *args)
+{
+	const struct healer *h = s->healer;
+	const uint64_t our_s = (uint64_t)h->ticks * HEAL_TICK_US / 1000000;
+	if (s->wants_mark || !h->is_whole || s->has_answered) {
+		heal_arg(args, slice_of(s->wants_mark ? "other" : h->is_whole ? s->run_id : ""));
+		heal_arg(args, SLICE(""));
+	} else if (s->run_id[0] != '\0') {
+		heal_arg(args, slice_of(s->run_id));
+		put_number(args, our_s + REMEMBERED_S);
+	} else {
+		/* It was away at our start, so it has restarted if it is younger than we are. */
+		heal_arg(args, slice_of(s->is_of_start && our_s > 1 ? "unseen" : ""));
+		put_number(args, our_s > 1 ? our_s - 1 : 0);
+	}
+}
+
 static void send_poll(struct heal_server *s)
 {
 	struct healer *h = s->healer;
 	struct heal_args args = { 0 };
+	s->is_of_start |= !h->is_informed;
 	heal_arg(&args, slice_of(h->worker));
-	heal_arg(&args, slice_of(s->wants_mark ? "other" : h->is_whole ? s->run_id : ""));
+	put_known_run(s, &args);
 	RACKS_FOREACH (rack, h->all) {
 		heal_arg(&args, slice_of(h->racks[rack].name));
 		heal_arg(&args, slice_of(ability_for(h, rack)));
+		put_number(&args, s->clean_ms[rack]);
 	}
 	s->poll_ticks = 1;
 	heal_call(s, lua_heal_poll, &args, NULL, on_poll, h);
@@ -141,8 +199,11 @@ static void set_gauges(const struct healer *h)
 void polls_on_tick(struct healer *h)
 {
 	if (!h->is_informed && h->ticks >= FIRST_TICKS) end_first_polls(h);
-	for (struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->poll_ticks > 0 && s->poll_ticks++ == SILENT_TICKS) set_away(s);
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		const uint32_t ticks = s->poll_ticks > 0 ? s->poll_ticks++ : 0;
+		if (ticks >= (h->large.is_running ? LARGE_SILENT_TICKS : SILENT_TICKS)) set_away(s);
+		else if (ticks >= SILENT_TICKS) set_silent(s);
+	}
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next)
 		if (s->dest != NULL && s->poll_ticks == 0) send_poll(s);
 	if (h->core->index == 0) set_gauges(h);

@@ -1,5 +1,7 @@
 #include "proxy/routes/heal/heal_request.h"
 
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_commands.h"
 #include "proxy/routes/heal/heal_batch.h"
 #include "proxy/routes/heal/heal_lacks.h"
 #include "proxy/routes/heal/heal_notes.h"
@@ -189,14 +191,30 @@ void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how)
 	if (how == HEAL_IN_DOUBT) w->doubt |= rack;
 }
 
+static bool are_all_emptied(const struct healer *h, uint32_t racks, struct slice key)
+{
+	RACKS_FOREACH (rack, racks) {
+		const struct heal_server *s = heal_owner(h, rack, key);
+		if (s == NULL || !heal_mark_is_of_empty(slice_of(s->mark))) return false;
+	}
+	return true;
+}
+
+static uint64_t stamp_of(const struct heal_write *w, const struct fan *f, uint32_t holders)
+{
+	const enum resp_effect effect = resp_effect_of(f->info, f->head, w->has_blank_reply);
+	if (effect == EFFECT_UNKNOWN ||
+	    (effect == EFFECT_CHANGES && are_all_emptied(w->copies->healer, holders, f->key)))
+		return HEAL_STAMP_YIELDING;
+	return (clock_wall_us() - (core_now(f->core) - w->start_us)) / 1000;
+}
+
 static void note_keys(const struct heal_write *w, const struct fan *f, uint32_t holders,
 		      uint32_t lacking, bool is_promised)
 {
 	struct fan_keys keys;
 	if (holders == 0 || lacking == 0) return;
-	const uint64_t stamp = is_promised
-				   ? (clock_wall_us() - (core_now(f->core) - w->start_us)) / 1000
-				   : HEAL_STAMP_WEAK;
+	const uint64_t stamp = is_promised ? stamp_of(w, f, holders) : HEAL_STAMP_WEAK;
 	keys_init(&keys, f);
 	for (uint32_t i = 0; i < keys.count; i++)
 		notes_add(w->copies->healer, holders, lacking, stamp, key_at(&keys, i));
@@ -221,6 +239,46 @@ static uint32_t racks_in_repair(const struct heal_write *w)
 	return racks;
 }
 
+static bool mixes_keys(const struct fan *f)
+{
+	if (f->info->id != RESP_TRANSACTION) return f->info->route == OP_SAME;
+	struct parser p = { .learnt = f->core->parser.learnt };
+	struct slice rest = f->head;
+	struct command cmd;
+	bool mixes = false;
+	while (!mixes && resp_next_command(&p, &f->by->base.pool->limits, &rest, &cmd))
+		mixes = cmd.key_count > 1 && cmd.info->route == OP_SAME;
+	parser_fini(&p);
+	return mixes;
+}
+
+/* A rack that lacks one key may have put its old value into the others, as by RENAME. True: there
+ * are notes. */
+static __attribute__((noinline)) bool note_misled(const struct heal_write *w, const struct fan *f)
+{
+	struct healer *h = w->copies->healer;
+	struct fan_keys keys;
+	uint32_t misled = 0, lacked_count = 0, lacked = 0;
+	if (!h->is_in_use || !mixes_keys(f)) return false;
+	keys_init(&keys, f);
+	for (uint32_t i = 0; i < keys.count; i++) {
+		struct key_lacks lacks = { 0 };
+		lacks_of_key(h, key_at(&keys, i), &lacks);
+		lacks.doubtful = 0;
+		const uint32_t racks = lacks_to_avoid(h, &lacks) & w->good;
+		if (racks == 0) continue;
+		misled |= racks;
+		lacked = i;
+		lacked_count++;
+	}
+	const uint32_t holders = misled != 0 ? w->good & ~misled : 0;
+	for (uint32_t i = 0; holders != 0 && i < keys.count; i++)
+		if (lacked_count > 1 || i != lacked)
+			notes_add(h, holders, misled, HEAL_STAMP_WEAK, key_at(&keys, i));
+	keys_fini(&keys);
+	return holders != 0;
+}
+
 /* True: there are notes. */
 static __attribute__((noinline)) bool note_rest(struct heal_write *w, const struct fan *f)
 {
@@ -232,6 +290,10 @@ static __attribute__((noinline)) bool note_rest(struct heal_write *w, const stru
 	if ((w->good & ~w->lacking) != 0) note_keys(w, f, w->good & ~w->lacking, w->refused, false);
 	else note_keys(w, f, w->refused, w->good, false);
 	if (w->good != 0) return w->good != w->copies->set || passed != 0;
+	if (w->refused != 0 && w->failed != 0 && resp_runs_script(f->info)) {
+		note_keys(w, f, w->refused, w->failed, false);
+		return true;
+	}
 	/* Some copies may have the write. It does not matter which way they become equal. */
 	const uint32_t others = w->copies->set & ~w->doubt;
 	const uint32_t holders = w->refused != 0 ? w->refused : w->doubt & -w->doubt;
@@ -245,7 +307,8 @@ void heal_write_end(struct heal_write *w, const struct fan *f)
 {
 	const bool is_plain =
 	    w->good == w->copies->set && core_now(f->core) - w->start_us <= HEAL_LATE_US;
-	const bool has_notes = !is_plain && note_rest(w, f);
+	bool has_notes = f->key_count > 1 && f->core->heal.is_wary && note_misled(w, f);
+	if (!is_plain) has_notes |= note_rest(w, f);
 	if (w->early_fan != NULL) LIST_REMOVE(w, early);
 	if (w->entry == NULL) return;
 	if (has_notes) journal_retire(w->copies->healer->journal, w->entry);

@@ -9,6 +9,7 @@
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_REQUEST_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_REQUEST_H
 
+#include "common/proto/redis/resp_copies.h"
 #include "proxy/routes/fan.h"
 #include "proxy/routes/heal/heal_journal.h"
 #include "proxy/routes/heal/healer.h"
@@ -40,6 +41,7 @@ struct heal_write {
 	uint32_t good, refused, failed, doubt; /* racks, by their answers so far */
 	uint32_t holders, missed;	       /* racks, as far as notes are made */
 	bool is_acknowledged;
+	bool has_blank_reply; /* the client's: resp_reply_is_blank() */
 	/* Set by the route. It gets the fan of a write that has begun before the first polls were
 	 * over, when they are: the own rack's answer may do after all. */
 	void (*judge_again)(struct fan *f);
@@ -66,9 +68,13 @@ enum heal_miss {
 
 void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how);
 
-/* Before the client gets a reply that is no failure. */
-static inline void heal_write_acknowledge(struct heal_write *w)
+/* Before the client gets a reply that is no failure. A write that has changed nothing promises
+ * nothing. */
+static inline void heal_write_acknowledge(struct heal_write *w, const struct fan *f,
+					  struct slice reply)
 {
+	w->has_blank_reply = resp_reply_is_blank(reply);
+	if (w->has_blank_reply && resp_effect_of(f->info, f->head, true) == EFFECT_NONE) return;
 	w->is_acknowledged = true;
 	if (w->entry != NULL) w->entry->is_acknowledged = true;
 }

@@ -37,10 +37,13 @@ struct heal_server {
 	uint32_t good_polls;				 /* in a row */
 	uint32_t breaks;				 /* dest.breaks at the last answer */
 	bool was_polled, is_away, leads_fill;
-	bool was_empty, had_keys; /* at the first poll of this worker */
+	bool is_of_start;	  /* it was among the first polls */
+	bool has_answered;	  /* else `run_id` is from heal_memory.c, or "" */
+	bool was_empty, had_keys; /* at its first answer to this worker */
 	bool wants_mark;
 	uint32_t leads; /* the racks whose notes here this worker mends */
 	uint64_t note_counts[HEAL_RACKS_MAX];
+	uint64_t clean_ms[HEAL_RACKS_MAX]; /* the store's last time without notes for each rack */
 
 	/* heal_notes.c: arguments for heal_note.lua */
 	struct scratch notes;
@@ -71,6 +74,14 @@ struct heal_walk {
 	uint32_t era, batches, scans, rest_ticks;
 	uint32_t with; /* the racks that take part in a comparison */
 	bool is_running, is_scanning, has_gaps, has_mended;
+};
+
+/* heal_large.c */
+struct heal_large {
+	struct scratch key; /* the next one, drawn from `offers` */
+	uint32_t offers;
+	uint32_t began, rest_ticks, failures;
+	bool is_running;
 };
 
 struct healer {
@@ -107,6 +118,12 @@ struct healer {
 	struct heal_batch *outvoted;  /* heal_batch.c: keys of quorum reads since the last tick */
 	struct heal_journal *journal; /* or NULL */
 
+	struct heal_large large;
+
+	/* heal_memory.c */
+	char *memory_path; /* or NULL */
+	bool has_news;
+
 	/* heal_crash.c */
 	uint32_t peers_asked;
 	bool has_older_peer;
@@ -138,6 +155,11 @@ static inline bool heal_server_is_ready(const struct heal_server *s)
 	return s != NULL && s->dest != NULL && s->good_polls >= 2 && s->dest->state == DEST_READY &&
 	       LIST_EMPTY(&s->dest->quarantine) && !s->dest->server->spec->ejected &&
 	       route_is_hash(s->healer->racks[s->rack].root);
+}
+
+static inline bool heal_mark_is_of_empty(struct slice mark)
+{
+	return mark.n > 0 && mark.p[mark.n - 1] == 'y';
 }
 
 /* The racks in which any server is ready. */

@@ -7,6 +7,8 @@
 #include "proxy/routes/heal/heal_crash.h"
 #include "proxy/routes/heal/heal_journal.h"
 #include "proxy/routes/heal/heal_lacks.h"
+#include "proxy/routes/heal/heal_large.h"
+#include "proxy/routes/heal/heal_memory.h"
 #include "proxy/routes/heal/heal_notes.h"
 #include "proxy/routes/heal/heal_poll.h"
 #include "proxy/routes/heal/heal_walk.h"
@@ -36,9 +38,18 @@ static void healer_on_tick(struct healer *h)
 	notes_flush(h);
 	walks_on_tick(h);
 	batches_on_tick(h);
+	large_on_tick(h);
+	memory_save(h);
 	if (h->journal != NULL) journal_sweep(h->journal);
 	if (h->core->index == 0 && h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
 	h->ticks++;
+}
+
+/* The writes that wait for silent servers fail, while there is time to store their notes. */
+static void stop_waiting(const struct healer *h)
+{
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
+		if (s->dest != NULL && s->is_away) dest_fail_all(s->dest, ERR_TIMEOUT);
 }
 
 static void on_tick(int fd, short what, void *owner)
@@ -47,6 +58,8 @@ static void on_tick(int fd, short what, void *owner)
 	struct core *core = owner;
 	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) {
 		if (h->is_in_use) healer_on_tick(h);
+		if (core->heal.wait_until_us != 0 && core->heal.wait_until_us <= core_now(core))
+			stop_waiting(h);
 		free_left_servers(h);
 	}
 	lacks_update_wary(core);
@@ -223,6 +236,7 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 	leave_view(core);
 	core->heal.routes = routes;
 	core->heal.route_count = count;
+	core->heal.has_journals = count > 0 && folder != NULL;
 	for (const struct heal_route *r = routes; r < routes + count; r++) {
 		if (!is_widest(r, &core->heal)) continue;
 		struct healer *h = healer_of(core, r);
@@ -238,6 +252,7 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 		h->is_informed = false;
 		if (folder != NULL && h->journal == NULL)
 			h->journal = journal_open(folder, identity_of(h), h->worker);
+		if (folder != NULL) memory_load(h, folder, identity_of(h));
 		healer_on_tick(h);
 	}
 	if (core->heal.healers == NULL) return;
@@ -257,10 +272,16 @@ bool heal_has_notes(const struct core *core)
 	return false;
 }
 
+void heal_on_drain(struct core *core, uint32_t timeout_ms)
+{
+	core->heal.wait_until_us = core_now(core) + timeout_ms * UINT64_C(1000) / 2;
+}
+
 void heal_stop(struct core *core)
 {
 	if (core->heal.healers != NULL) io_timer_stop(&core->heal.tick);
 	for (struct healer *h = core->heal.healers; h != NULL; h = h->next) {
+		memory_save(h);
 		/* The next process need not repeat notes that are stored. */
 		for (int i = 0; i < 2 && h->journal != NULL && h->note_bytes == 0; i++)
 			journal_sweep(h->journal);
@@ -274,6 +295,8 @@ static void healer_free(struct healer *h)
 	batches_free(h);
 	journal_close(h->journal);
 	key_table_fini(&h->lacks);
+	scratch_fini(&h->large.key);
+	free(h->memory_path);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) s->users = 0;
 	free_left_servers(h);
 	for (struct heal_copies *c; (c = h->plans) != NULL; free(c)) h->plans = c->next;

@@ -31,6 +31,8 @@ static inline const struct heal_copies *heal_copies_of(const struct core *core, 
 
 /* True while notes are on their way to the stores. */
 bool heal_has_notes(const struct core *core);
+/* The worker has so long to finish. After half of it, no write waits for a silent server. */
+void heal_on_drain(struct core *core, uint32_t timeout_ms);
 /* Before the connections close: nothing more is sent. */
 void heal_stop(struct core *core);
 /* After the last answer. */

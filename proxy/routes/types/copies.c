@@ -74,6 +74,8 @@ static uint32_t copies_leg_group(const struct tree_route *t, const struct ask *a
 {
 	/* A sum, as of DEL or EXISTS, does not say which of the keys a copy has. */
 	if (plan_of(t)->compares && ask->info->merge == MERGE_SUM) return LEG_ALONE;
+	/* A SpoolRoute keeps one key of a request. */
+	if (t->keeps && mc_reads_and_writes(ask->info, SLICE(""))) return LEG_ALONE;
 	return tree_group_of(owners_of(plan_of(t), ask));
 }
 
@@ -151,7 +153,9 @@ static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, stru
 	/* A SpoolRoute keeps each write that its copy misses, also when the client hears of that.
 	 */
 	const struct tree_route *below = tree_of(copy->route);
-	if (below && below->type->keeps && info->access == OP_WRITE) fan_begin(below, req);
+	if (below && below->type->keeps &&
+	    (info->access == OP_WRITE || mc_reads_and_writes(info, head)))
+		fan_begin(below, req);
 	else fan_route(r->other_rack ? r->other_rack : copy->route, req);
 }
 
@@ -350,7 +354,10 @@ static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer
 {
 	struct copies_request *r = request_of(f);
 	const enum copy_outcome outcome = judge_keys(f);
-	if (outcome == COPY_ANSWERS) heal_write_acknowledge(&r->heal);
+	if (outcome == COPY_ANSWERS && r->heal.copies)
+		heal_write_acknowledge(
+		    &r->heal, f,
+		    r->winners[0] == latest ? a->bytes : r->votes.answers[r->winners[0]].bytes);
 	if (outcome == COPY_ANSWERS) answer_client(f, latest, a);
 	/* The error of a write counts the copies that have it, so it waits for all of them. */
 	else if (outcome != COPY_OPEN && (f->info->access == OP_READ || r->open == 0))

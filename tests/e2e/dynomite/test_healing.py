@@ -7,53 +7,11 @@ import pytest
 
 from harness.dynomite import ONE, QUORUM, SAFE, Cluster, started, wait_linked
 from harness.env import wait_for
+from harness.healing import (OK, allow_mends, contents, empty, notes, own_keys, refuse_mends,
+                             wait_equal, wait_whole)
 from harness.wire import bulk, decode
 
-OK = b"+OK\r\n"
 LONG = ["--write-extra-ms", "600000"]
-
-
-def own_keys(node):
-    return decode(node.store.call("KEYS", "twinring:*"))
-
-
-def notes(holder, node):
-    return decode(holder.store.call("HLEN", f"twinring:lacks/{node.pool}"))
-
-
-def wait_whole(cluster):
-    wait_for(lambda: not any(map(own_keys, cluster.nodes)), 60, "the last note to go")
-
-
-def contents(rack):
-    """Lists as lists, and all else as its dump, with the fact that it expires."""
-    found = {}
-    for node in rack:
-        with node.store.raw() as c:
-            for key in decode(c.resp("KEYS", "*")):
-                is_list = c.resp("TYPE", key) == b"+list\r\n"
-                value = c.resp("LRANGE", key, 0, -1) if is_list else c.resp("DUMP", key)
-                found[key] = value, decode(c.resp("TTL", key)) > 0
-    return found
-
-
-def wait_equal(cluster):
-    wait_for(lambda: all(contents(r) == contents(cluster.racks()[0]) for r in cluster.racks()), 60,
-             "equal racks")
-
-
-def empty(node):
-    node.store.kill()
-    node.store.restart()
-
-
-def refuse_mends(node):
-    """Its store runs all but RESTORE, so it goes on lacking its keys."""
-    assert node.store.call("ACL", "SETUSER", "default", "-restore") == OK
-
-
-def allow_mends(node):
-    assert node.store.call("ACL", "SETUSER", "default", "+restore") == OK
 
 
 @pytest.mark.parametrize("level, own_format", [(ONE, False), (SAFE, False), (ONE, True)])

@@ -9,31 +9,40 @@
 /* Three racks; sets have a bit for each. */
 static const struct {
 	struct heal_copy copies[3];
-	uint32_t seen, holders, restarted, source, targets;
+	uint32_t seen, holders, restarted, source, targets, emptied;
 } cases[] = {
 	/* No note: nothing is written, whatever differs. */
-	{ { { 1, 1, 0 }, { 2, 1, 0 }, { 2, 1, 0 } }, 7, 0, 0, 1, 0 },
+	{ { { 1, 1, 0 }, { 2, 1, 0 }, { 2, 1, 0 } }, 7, 0, 0, 1, 0, 0 },
 	/* A note beats a majority, also for a key that is deleted. */
-	{ { { 0, 0, 0 }, { 2, 1, 9 }, { 2, 1, 9 } }, 7, 1, 0, 0, 6 },
+	{ { { 0, 0, 0 }, { 2, 1, 9 }, { 2, 1, 9 } }, 7, 1, 0, 0, 6, 0 },
 	/* The holder is the source, and a rack that no note names is left alone. */
-	{ { { 1, 9, 0 }, { 2, 1, 0 }, { 3, 1, 9 } }, 7, 2, 0, 1, 4 },
+	{ { { 1, 9, 0 }, { 2, 1, 0 }, { 3, 1, 9 } }, 7, 2, 0, 1, 4, 0 },
 	/* All lack a write: the latest write stays, but only when all racks answer. */
-	{ { { 1, 1, 8 }, { 2, 1, 5 }, { 3, 1, 9 } }, 7, 7, 0, 1, 5 },
-	{ { { 1, 1, 8 }, { 2, 1, 5 }, { 0, 0, 0 } }, 3, 3, 0, NONE, 0 },
+	{ { { 1, 1, 8 }, { 2, 1, 5 }, { 3, 1, 9 } }, 7, 7, 0, 1, 5, 0 },
+	{ { { 1, 1, 8 }, { 2, 1, 5 }, { 0, 0, 0 } }, 3, 3, 0, NONE, 0, 0 },
 	/* Emptied stores have no vote, and are no source for a rack that is behind. */
-	{ { { 0, 0, 0 }, { 0, 0, 0 }, { 3, 1, 0 } }, 7, 0, 3, 2, 3 },
-	{ { { 0, 0, 0 }, { 0, 0, 0 }, { 3, 1, 0 } }, 7, 0, 7, 2, 3 },
-	{ { { 0, 0, 0 }, { 2, 1, 5 }, { 0, 0, 0 } }, 3, 0, 1, NONE, 0 },
+	{ { { 0, 0, 0 }, { 0, 0, 0 }, { 3, 1, 0 } }, 7, 0, 3, 2, 3, 0 },
+	{ { { 0, 0, 0 }, { 0, 0, 0 }, { 3, 1, 0 } }, 7, 0, 7, 2, 3, 0 },
+	{ { { 0, 0, 0 }, { 2, 1, 5 }, { 0, 0, 0 } }, 3, 0, 1, NONE, 0, 0 },
 	/* A restarted store that still has its note has its data, too. */
-	{ { { 1, 1, 0 }, { 2, 9, 5 }, { 2, 9, 5 } }, 7, 1, 1, 0, 6 },
+	{ { { 1, 1, 0 }, { 2, 9, 5 }, { 2, 9, 5 } }, 7, 1, 1, 0, 6, 0 },
 	/* A restarted store with an old snapshot does not bring a deleted key back. */
-	{ { { 1, 1, 0 }, { 0, 0, 0 }, { 0, 0, 0 } }, 7, 0, 1, 1, 1 },
+	{ { { 1, 1, 0 }, { 0, 0, 0 }, { 0, 0, 0 } }, 7, 0, 1, 1, 1, 0 },
+	/* Nor does a note in that snapshot, while a rack is neither named nor restarted. */
+	{ { { 1, 1, 0 }, { 2, 1, 0 }, { 2, 1, 9 } }, 7, 1, 1, 1, 5, 0 },
+	/* What an emptied store has added does not replace a whole key; but a new key stays ... */
+	{ { { 1, 1, 0 }, { 2, 9, 2 }, { 2, 9, 2 } }, 7, 1, 1, 1, 5, 1 },
+	{ { { 1, 1, 0 }, { 0, 0, 2 }, { 0, 0, 2 } }, 7, 1, 1, 0, 6, 1 },
+	/* ... and so does a new value, or a change in a store that has loaded its data. */
+	{ { { 1, 1, 0 }, { 2, 9, 9 }, { 2, 9, 9 } }, 7, 1, 1, 0, 6, 1 },
+	{ { { 1, 1, 0 }, { 2, 9, 2 }, { 2, 9, 2 } }, 7, 1, 1, 0, 6, 0 },
 };
 
 START_TEST(the_source_is_the_copy_that_lacks_nothing)
 {
-	const struct heal_evidence e = { cases[_i].copies, 7, cases[_i].seen, cases[_i].holders,
-					 cases[_i].restarted };
+	const struct heal_evidence e = { cases[_i].copies,    7,
+					 cases[_i].seen,      cases[_i].holders,
+					 cases[_i].restarted, cases[_i].emptied };
 	const struct heal_verdict v = heal_judge(&e);
 	ck_assert_uint_eq(v.source, cases[_i].source);
 	ck_assert_uint_eq(v.targets, cases[_i].targets);

@@ -1,7 +1,9 @@
--- Tell what this store knows, and mark it if it has restarted. Returns {run id, keys, mark, lease
--- of the comparison}, and for each rack: the number of its notes, its lease, and the noted keys.
--- `known`: the run id that the worker has seen last, or ''. Then pairs: a rack, and what the worker
--- can do for it: 0 nothing, 1 wait, 2 mend.
+-- Tell what this store knows, and mark it if it has restarted. Returns {run id, keys, time, mark,
+-- lease of the comparison}, and for each rack: the number of its notes, its lease, the noted keys.
+-- `known`: the run id that the worker has seen last, '' for none, or 'other' to force a mark.
+-- `young_s`: only a store with a shorter uptime counts as restarted; '': each.
+-- Then for each rack: its name, what the worker can do for it (0 nothing, 1 wait, 2 mend), and the
+-- last time at which this store had no notes for it.
 --include parts/heal_lease.lua
 --include parts/heal_run_id.lua
 
@@ -15,16 +17,49 @@ local function renew_lease(rack, worker)
 	return 1
 end
 
-local worker, known = ARGV[1], ARGV[2]
-local id = run_id()
+-- A snapshot brings back notes that were settled since. They would undo later writes.
+local function drop_notes_before(notes, time)
+	local cursor = '0'
+	repeat
+		local page, dropped = redis.call('HSCAN', notes, cursor, 'COUNT', 1000), 0
+		for i = 1, #page[2], 2 do
+			if (tonumber(string.match(page[2][i + 1], ':(%d+):')) or time) < time then
+				dropped = dropped + redis.call('HDEL', notes, page[2][i])
+			end
+		end
+		cursor = page[1]
+	until cursor == '0' or dropped == 0
+end
+
+local function info_number(section, name)
+	return tonumber(string.match(redis.call('INFO', section), '\n' .. name .. ':(%d+)'))
+end
+
+local function has_loaded_nothing()
+	return info_number('persistence', 'rdb_last_load_keys_loaded') == 0 and
+		info_number('persistence', 'aof_enabled') == 0
+end
+
+local worker, known, young_s = ARGV[1], ARGV[2], tonumber(ARGV[3])
+local id, keys = run_id(), redis.call('DBSIZE')
 local mark = redis.call('HGET', REDIS_HEAL_KEY, 'restart') or ''
-if known ~= '' and known ~= id and string.sub(mark, 1, #id) ~= id then
-	mark = string.format('%s %d', id, now_ms())
+local is_new = known ~= '' and known ~= id
+local has_restarted = is_new and known ~= 'other'
+if is_new and string.sub(mark, 1, #id) ~= id and
+	(not young_s or (info_number('server', 'uptime_in_seconds') or 0) < young_s) then
+	local is_empty = keys == 0 or (has_restarted and has_loaded_nothing())
+	mark = string.format('%s %d%s', id, now_ms(), is_empty and ' empty' or '')
 	redis.call('HSET', REDIS_HEAL_KEY, 'restart', mark)
 end
-local reply = {id, redis.call('DBSIZE'), mark, mark ~= '' and renew_lease('', worker) or 0}
-for i = 3, #ARGV, 2 do
+local reply = {id, keys, now_ms(), mark, mark ~= '' and renew_lease('', worker) or 0}
+for i = 4, #ARGV, 3 do
 	local notes = REDIS_NOTES_PREFIX .. ARGV[i]
+	if is_new then
+		drop_notes_before(notes, tonumber(ARGV[i + 2]))
+	end
+	if is_new and redis.call('EXISTS', notes) == 0 then
+		redis.call('HDEL', REDIS_HEAL_KEY, 'lease/' .. ARGV[i])
+	end
 	local count = redis.call('HLEN', notes)
 	local lists = count > 0 and count <= HEAL_LISTED_MAX and ARGV[i + 1] == '2'
 	reply[#reply + 1] = count

@@ -1,0 +1,74 @@
+#include "proxy/routes/heal/heal_memory.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/base/disk.h"
+
+enum { FILE_BYTES_MAX = 16 << 20 };
+
+/* The file is a row of these. Its name has the number of this format. */
+struct store_record {
+	uint64_t server;
+	char run_id[HEAL_TEXT_MAX];
+	uint64_t clean_ms[HEAL_RACKS_MAX];
+};
+
+static uint64_t number_of(const struct heal_server *s)
+{
+	return key_table_digest(slice_of(s->name)) + s->rack;
+}
+
+static void take_record(struct healer *h, const char *bytes)
+{
+	struct store_record r;
+	memcpy(&r, bytes, sizeof(r));
+	r.run_id[sizeof(r.run_id) - 1] = '\0';
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (s->has_answered || number_of(s) != r.server) continue;
+		memcpy(s->run_id, r.run_id, sizeof(r.run_id));
+		memcpy(s->clean_ms, r.clean_ms, sizeof(r.clean_ms));
+	}
+}
+
+void memory_load(struct healer *h, const char *folder, uint64_t racks)
+{
+	const size_t size = sizeof(struct store_record);
+	struct scratch file = { 0 };
+	free(h->memory_path);
+	h->memory_path = xasprintf("%s/stores-1-%016" PRIx64, folder, racks);
+	if (disk_read(h->memory_path, FILE_BYTES_MAX, &file, NULL) && file.n % size == 0)
+		for (size_t at = 0; at < file.n; at += size) take_record(h, file.p + at);
+	scratch_fini(&file);
+}
+
+/* Unlike disk_replace() it does not wait for the disk, as clients wait for this worker. */
+static void replace_file(const struct healer *h, struct slice body)
+{
+	char *draft = xasprintf("%s.%s", h->memory_path, h->worker);
+	const int fd = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (fd >= 0) {
+		const bool is_whole = write(fd, body.p, body.n) == (ssize_t)body.n;
+		if (close(fd) != 0 || !is_whole || rename(draft, h->memory_path) != 0)
+			unlink(draft);
+	}
+	free(draft);
+}
+
+void memory_save(struct healer *h)
+{
+	struct scratch body = { 0 };
+	if (!h->has_news || h->memory_path == NULL || h->core->index != 0) return;
+	h->has_news = false;
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		struct store_record r = { .server = number_of(s) };
+		memcpy(r.run_id, s->run_id, sizeof(r.run_id));
+		memcpy(r.clean_ms, s->clean_ms, sizeof(r.clean_ms));
+		scratch_put(&body, &r, sizeof(r));
+	}
+	replace_file(h, scratch_slice(&body));
+	scratch_fini(&body);
+}
