@@ -127,10 +127,10 @@ static uint32_t fan_request_bytes(const struct fan *f, struct slice head, struct
 	return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
 }
 
-struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_info *info,
-			    struct slice head, struct slice body, struct buf *in)
+static inline __attribute__((always_inline)) struct request *
+fan_request_like(struct fan *f, const struct request *parent, enum fan_wait wait,
+		 const struct op_info *info, struct slice head, struct slice body, struct buf *in)
 {
-	const struct request *parent = f->parent;
 	struct request *req = request_new(f->core, info);
 	req->bottom.reply = wait == FAN_AWAITED ? fan_on_answer : fan_on_ignored;
 	req->bottom.owner = f;
@@ -154,6 +154,18 @@ struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_i
 	f->pending++;
 	f->may_have_run += info == f->info;
 	return req;
+}
+
+struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_info *info,
+			    struct slice head, struct slice body, struct buf *in)
+{
+	return fan_request_like(f, f->parent, wait, info, head, body, in);
+}
+
+struct request *fan_afterthought(struct fan *f, const struct request *like,
+				 const struct op_info *info, struct slice head)
+{
+	return fan_request_like(f, like, FAN_IGNORED, info, head, (struct slice){ 0 }, NULL);
 }
 
 void fan_send(struct fan *f, uint32_t child, enum fan_wait wait, const struct op_info *info,

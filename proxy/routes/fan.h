@@ -79,6 +79,9 @@ struct fan *fan_new_sized(const struct tree_route *by, struct request *req, size
 /* A request like the parent's, with this head and body, for a caller that sends it itself. */
 struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_info *info,
 			    struct slice head, struct slice body, struct buf *in);
+/* The same when the client has its answer; nobody awaits it. `like` stands for the parent. */
+struct request *fan_afterthought(struct fan *f, const struct request *like,
+				 const struct op_info *info, struct slice head);
 /* Send such a request to `to`, which may have its keys on several servers. */
 void fan_route(const struct route *to, struct request *req);
 

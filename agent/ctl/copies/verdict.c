@@ -165,11 +165,39 @@ static bool is_outvoted(const struct key_ballot *b, uint32_t rack)
 	return false;
 }
 
+/* Only a sample speaks against this rack. */
+static bool is_merely_suspect(const struct key_ballot *b, uint32_t rack)
+{
+	const struct rack_node *n = node_of(b, rack);
+	return !b->votes[rack] && !b->notes[rack].is_named && !n->has_restarted;
+}
+
+/* Racks that have deleted most of their keys look like emptied ones. Their quorum counts if it has
+ * the key, or if the source has missed writes itself. */
+static bool has_quorum_of_suspects(const struct key_ballot *b, uint32_t source)
+{
+	for (uint32_t i = 0; b->racks->writes_need_quorum && i < b->racks->count; i++) {
+		uint32_t in_site = 0, equal = 0;
+		if (!is_merely_suspect(b, i) || are_equal(b, source, i)) continue;
+		if (!b->verdict->states[i].exists && node_of(b, source)->lacking == 0) continue;
+		for (uint32_t k = 0; k < b->racks->count; k++) {
+			in_site += share_site(b, i, k);
+			equal += share_site(b, i, k) && are_equal(b, i, k) &&
+				 (b->votes[k] || is_merely_suspect(b, k));
+		}
+		if (equal > 1 && 2 * equal > in_site) return true;
+	}
+	return false;
+}
+
 static const char *decide_by_key(const struct key_ballot *b, uint32_t *source_out)
 {
 	const uint32_t count = b->racks->count;
 	bool among[RACKS_MAX];
-	if ((*source_out = common_source(b, b->votes)) < count) return NULL;
+	if ((*source_out = common_source(b, b->votes)) < count)
+		return has_quorum_of_suspects(b, *source_out)
+			   ? "a quorum has something else, though it lacks many other keys"
+			   : NULL;
 	for (uint32_t i = 0; i < count; i++) among[i] = b->votes[i] && b->notes[i].is_holder;
 	*source_out = common_source(b, among);
 	if (*source_out < count && is_outvoted(b, *source_out))

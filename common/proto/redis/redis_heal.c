@@ -56,10 +56,17 @@ static uint32_t least_behind(const struct heal_evidence *e, uint32_t among)
 static uint32_t fuller_than(const struct heal_evidence *e, uint32_t source, uint32_t named)
 {
 	const uint32_t best = best_of(e, least_behind(e, named), named);
-	return best != HEAL_NO_SOURCE && e->copies[best].lacks_stamp <= HEAL_STAMP_YIELDING &&
-		       e->copies[best].bytes > e->copies[source].bytes
-		   ? best
-		   : source;
+	if (best == HEAL_NO_SOURCE) return source;
+	const uint64_t stamp = e->copies[best].lacks_stamp;
+	const bool is_replaced = stamp > HEAL_STAMP_YIELDING && stamp % 2 == 1;
+	return !is_replaced && e->copies[best].bytes > e->copies[source].bytes ? best : source;
+}
+
+static uint32_t with_key(const struct heal_evidence *e, uint32_t among)
+{
+	RACKS_FOREACH (rack, among)
+		if (e->copies[rack].digest == 0) among &= ~rack_bit(rack);
+	return among;
 }
 
 struct heal_verdict heal_judge(const struct heal_evidence *e)
@@ -67,7 +74,9 @@ struct heal_verdict heal_judge(const struct heal_evidence *e)
 	uint32_t named = 0;
 	RACKS_FOREACH (rack, e->seen)
 		if (e->copies[rack].lacks_stamp != 0) named |= rack_bit(rack);
-	const uint32_t clear = e->seen & ~named, trusted = clear & ~e->restarted;
+	const uint32_t clear = e->seen & ~named & (~e->filling | e->holders);
+	const uint32_t trusted = clear & ~e->restarted & ~e->filling;
+	const uint32_t partial = e->emptied | e->filling, behind = named & ~e->filling;
 	uint32_t candidates = trusted & e->holders;
 	uint32_t voters = voters_of(e, clear);
 	if (candidates == 0) candidates = trusted;
@@ -75,12 +84,19 @@ struct heal_verdict heal_judge(const struct heal_evidence *e)
 	if (candidates == 0) candidates = clear & e->holders;
 	/* A rack that is away may know better. */
 	if (candidates == 0 && e->seen == e->all) {
-		candidates = named != 0 ? least_behind(e, named) : clear;
+		candidates = behind != 0 || clear == 0
+				 ? least_behind(e, behind != 0 ? behind : named)
+				 : clear;
 		voters = voters_of(e, candidates | clear);
 	}
+	/* A store that has kept the key has run the same writes, and on the whole value. */
+	const uint32_t whole = with_key(e, clear & ~partial);
+	if (whole != 0) voters &= ~partial;
+	if (whole != 0 && (candidates & partial & clear) != 0)
+		candidates = (candidates & whole) != 0 ? candidates & whole : whole;
 	uint32_t source = best_of(e, candidates, voters);
 	if (source == HEAL_NO_SOURCE) return (struct heal_verdict){ HEAL_NO_SOURCE, 0 };
-	if (e->emptied & rack_bit(source)) source = fuller_than(e, source, named);
+	if (partial & rack_bit(source)) source = fuller_than(e, source, behind);
 	return (struct heal_verdict){ source,
 				      (named | (e->restarted & e->seen)) & ~rack_bit(source) };
 }

@@ -1,9 +1,9 @@
 /* redis_heal.h - what the stores of racks know of missed writes, and which copy of a key is right.
  *
  * A note says that a rack lacks a write of a key. It lies in the copies that have the write, in the
- * hash REDIS_NOTES_PREFIX + the rack's pool. Its value is "STAMP:STORED:UNIQUE". The stamp is the
- * time of the write in ms since 1970, or a HEAL_STAMP_*. STORED is the store's own time when it got
- * the note. The whole design: deploy/doc/concepts/healing.md.
+ * hash REDIS_NOTES_PREFIX + the rack's pool. Its value is "STAMP:STORED:UNIQUE", and sometimes a
+ * digest behind another colon. The stamp is heal_stamp_at(), or a HEAL_STAMP_*. STORED is the
+ * store's own time when it got the note. The whole design: deploy/doc/concepts/healing.md.
  *
  * Threads:   any; the functions are pure.
  * Ownership: arguments are borrowed.
@@ -29,11 +29,16 @@
 #define HEAL_LARGE_BYTES 8388608
 
 enum {
-	HEAL_RACKS_MAX = 32, /* a set of racks is a uint32_t */
-	HEAL_STAMP_WEAK = 1, /* no client was promised the write, so it yields to every other */
-	/* The write may have changed nothing, or has changed a key that its store had lost. */
-	HEAL_STAMP_YIELDING = 2,
+	HEAL_RACKS_MAX = 32,	 /* a set of racks is a uint32_t */
+	HEAL_STAMP_WEAK = 1,	 /* no client was promised the write, so it yields to every other */
+	HEAL_STAMP_YIELDING = 2, /* the write may have changed nothing */
 };
+
+/* Of a write at this time, in ms since 1970. A note stays odd once a write has replaced the key. */
+static inline uint64_t heal_stamp_at(uint64_t wall_ms, bool replaces)
+{
+	return 2 * wall_ms + replaces;
+}
 
 #define HEAL_NO_SOURCE UINT32_MAX
 
@@ -61,6 +66,7 @@ struct heal_evidence {
 	uint32_t holders;		/* have a note of the key */
 	uint32_t restarted;		/* are not compared yet since their store's restart */
 	uint32_t emptied;		/* of these, the ones that came back without data */
+	uint32_t filling;		/* an operator has said that they lack keys */
 };
 
 struct heal_verdict {

@@ -1,6 +1,5 @@
 #include "common/proto/redis/resp_copies.h"
 
-#include <string.h>
 #include <xxhash.h>
 
 #include "common/proto/redis/codec_resp.h"
@@ -55,82 +54,6 @@ const char *resp_why_copies_differ(const struct command *cmd)
 			   : "each copy would judge the idle time by its own clock; give 0";
 	default: return NULL;
 	}
-}
-
-static bool has_word_get(struct slice sent)
-{
-	const struct slice start = SLICE("\n$3\r\n");
-	for (const char *at; (at = memmem(sent.p, sent.n, start.p, start.n)) != NULL;) {
-		sent = (struct slice){ at + start.n, sent.n - (size_t)(at - sent.p) - start.n };
-		if (sent.n >= 3 && resp_is((struct slice){ sent.p, 3 }, "get")) return true;
-	}
-	return false;
-}
-
-/* With a blank reply, these have found nothing to do. */
-static const uint16_t idle_if_blank[] = {
-	RESP_SET,
-	RESP_SETNX,
-	RESP_MSETNX,
-	RESP_GETDEL,
-	RESP_GETEX,
-	RESP_EXPIRE,
-	RESP_PEXPIRE,
-	RESP_EXPIREAT,
-	RESP_PEXPIREAT,
-	RESP_PERSIST,
-	RESP_COPY,
-	RESP_RENAMENX,
-	RESP_HSETNX,
-	RESP_HDEL,
-	RESP_LPOP,
-	RESP_RPOP,
-	RESP_LMPOP,
-	RESP_LMOVE,
-	RESP_RPOPLPUSH,
-	RESP_LPUSHX,
-	RESP_RPUSHX,
-	RESP_LINSERT,
-	RESP_LREM,
-	RESP_SADD,
-	RESP_SREM,
-	RESP_SMOVE,
-	RESP_ZREM,
-	RESP_ZPOPMIN,
-	RESP_ZPOPMAX,
-	RESP_ZMPOP,
-	RESP_PFADD,
-	RESP_XACK,
-	RESP_XDEL,
-	RESP_XTRIM,
-	RESP_XREADGROUP,
-	RESP_ZREMRANGEBYLEX,
-	RESP_ZREMRANGEBYRANK,
-	RESP_ZREMRANGEBYSCORE,
-};
-
-enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, bool is_blank)
-{
-	if (is_blank && (resp_runs_script(info) || (info->id == RESP_SET && has_word_get(sent))))
-		return EFFECT_UNKNOWN;
-	for (size_t i = 0; is_blank && i < sizeof(idle_if_blank) / sizeof(idle_if_blank[0]); i++)
-		if (info->id == idle_if_blank[i]) return EFFECT_NONE;
-	switch (info->id) {
-	case RESP_SET:
-	case RESP_SETEX:
-	case RESP_PSETEX:
-	case RESP_GETSET:
-	case RESP_MSET:
-	case RESP_RESTORE:
-	case RESP_DEL:
-	case RESP_UNLINK: return EFFECT_REPLACES;
-	default: return EFFECT_CHANGES;
-	}
-}
-
-bool resp_runs_script(const struct op_info *info)
-{
-	return info->id == RESP_EVAL || info->id == RESP_EVALSHA || info->id == RESP_FCALL;
 }
 
 /* --- replies --------------------------------------------------------------------------------- */

@@ -17,26 +17,6 @@ bool resp_may_make_copies_differ(const struct op_info *info);
 /* Why each copy would do something else for this command, as a sentence; NULL: all do the same. */
 const char *resp_why_copies_differ(const struct command *cmd);
 
-/* A script may have written before it ends in an error. */
-bool resp_runs_script(const struct op_info *info);
-
-enum resp_effect {
-	EFFECT_NONE,	 /* it has changed nothing */
-	EFFECT_UNKNOWN,	 /* it may have changed nothing */
-	EFFECT_CHANGES,	 /* the new value depends on the old one */
-	EFFECT_REPLACES, /* the old value plays no part */
-};
-
-/* What the write `sent` has done. `is_blank`: resp_reply_is_blank() of its reply. */
-enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, bool is_blank);
-
-/* Nil, 0, -1 or an empty list. */
-static inline bool resp_reply_is_blank(struct slice reply)
-{
-	return reply.n >= 3 && reply.n <= 5 && reply.p[0] != '+' &&
-	       (reply.p[0] == '_' || reply.p[1] == '0' || reply.p[1] == '-');
-}
-
 /* True if the reply has a cursor, which only the copy that has made it understands. */
 bool resp_reply_has_cursor(const struct op_info *info);
 

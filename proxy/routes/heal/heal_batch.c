@@ -121,7 +121,7 @@ static void on_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct heal_batch *b = owner;
-	begin_step(b, b->step + 1);
+	begin_step(b, b->is_busy ? STEP_CLEAR : b->step + 1);
 }
 
 struct heal_batch *heal_batch_new(struct healer *h)
@@ -212,6 +212,8 @@ static void take_look(struct heal_batch *b, const struct batch_call *call, struc
 		k->evidence.seen |= rack_bit(s->rack);
 		k->is_large |= slice_begins(state, SLICE("L"));
 		if (has_restarted) k->evidence.restarted |= rack_bit(s->rack);
+		if (s->dest != NULL && heal_server_is_filling(s))
+			k->evidence.filling |= rack_bit(s->rack);
 		if (heal_mark_is_of_empty(mark)) k->evidence.emptied |= rack_bit(s->rack);
 	}
 	while (notes.n > 0) {
@@ -419,7 +421,7 @@ static void end_step(struct heal_batch *b)
 		k->is_open = false;
 	}
 	if (b->step == STEP_CLEAR || !has_open_keys(b)) finish(b);
-	else if (b->is_busy) begin_step(b, b->step == STEP_PUT ? STEP_CLEAR : b->step + 1);
+	else if (b->is_busy && b->step != STEP_PUT) begin_step(b, b->step + 1);
 	else if (b->step == STEP_LOOK || b->step == STEP_PUT)
 		io_timer_set(&b->timer, HEAL_SETTLE_US);
 	else begin_step(b, b->step + 1);

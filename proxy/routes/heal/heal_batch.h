@@ -10,7 +10,8 @@
  *
  * A busy key never comes to rest. The only worker that writes it mends it without waiting. It reads
  * the source behind its earlier writes, and records its later ones. It sends them to the target
- * again, behind the value.
+ * again, behind the value. Before it deletes the notes it waits: another worker that has written
+ * the key meanwhile changes them.
  *
  * Threads:   the worker's own.
  * Ownership: a batch copies its keys, and frees itself at its end.

@@ -23,9 +23,11 @@ static void on_key(void *ctx, const struct journal_entry *e, uint64_t wall_ms, s
 	r->keys++;
 	/* If no copy had confirmed the write, any of them will do. */
 	const uint32_t holders = e->confirmed != 0 ? e->confirmed : rack_bit(e->first_rack);
+	/* The other copies may well have the write, and later ones that this rack lacks. */
+	const uint64_t stamp = heal_stamp_at(wall_ms, false) | NOTE_UNSURE;
 	if (r->makes_notes)
 		notes_add(h, holders, e->asked & ~holders,
-			  e->is_acknowledged ? wall_ms : HEAL_STAMP_WEAK, key);
+			  e->is_acknowledged ? stamp : HEAL_STAMP_WEAK, key);
 	else if (e->is_acknowledged && h->ticks == 0 && !h->has_older_peer)
 		RACKS_FOREACH (rack, e->asked & ~holders) lacks_add(h, rack, key);
 }

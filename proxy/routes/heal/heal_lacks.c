@@ -33,9 +33,7 @@ static bool is_doubtful(const struct heal_server *s)
 
 static bool is_being_filled(const struct heal_server *s)
 {
-	const struct core *core = s->healer->core;
-	return s->mark[0] != '\0' || s->wants_mark || s->dest->pool->spec->filling ||
-	       (core->heal.own_store_fills && s->dest->server->spec->is_own_store);
+	return s->mark[0] != '\0' || s->wants_mark || heal_server_is_filling(s);
 }
 
 void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *sum)
@@ -47,6 +45,8 @@ void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *su
 			sum->noted |= rack_bit(rack);
 		if (h->racks[rack].behind_until > h->clock || (s != NULL && is_being_filled(s)))
 			sum->behind |= rack_bit(rack);
+		if (s != NULL && (s->wants_empty_mark || heal_mark_is_of_empty(slice_of(s->mark))))
+			sum->emptied |= rack_bit(rack);
 		if (s == NULL || is_doubtful(s)) sum->doubtful |= rack_bit(rack);
 	}
 }
@@ -56,6 +56,7 @@ uint32_t lacks_to_avoid(const struct healer *h, const struct key_lacks *lacks)
 	const uint32_t known = lacks->noted | lacks->behind;
 	if ((known | lacks->doubtful) != h->all) return known | lacks->doubtful;
 	if (known != h->all) return known;
+	if ((lacks->noted | lacks->emptied) != h->all) return lacks->noted | lacks->emptied;
 	return lacks->noted != h->all ? lacks->noted : 0;
 }
 

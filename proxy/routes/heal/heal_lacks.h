@@ -18,6 +18,7 @@ void lacks_add_any(struct healer *h, uint32_t rack);
 struct key_lacks {
 	uint32_t noted;	   /* a note names the key */
 	uint32_t behind;   /* they lack many keys, or their store has restarted */
+	uint32_t emptied;  /* of those, the ones that have lost all their data */
 	uint32_t doubtful; /* they were away, and no poll has told yet what they lack */
 };
 

@@ -40,6 +40,7 @@ static void on_stored(void *ctx, const struct heal_reply *reply)
 	struct heal_server *s = reply->server;
 	const size_t bytes = (uintptr_t)ctx;
 	s->is_noting = false;
+	s->refuses_notes = !reply->is_good;
 	if (!reply->is_good || bytes > s->notes.n - s->notes_sent) return;
 	s->notes_sent += bytes;
 	s->healer->note_bytes -= bytes;
@@ -108,8 +109,9 @@ void notes_add(struct healer *h, uint32_t holders, uint32_t lacking, uint64_t st
 	       struct slice key)
 {
 	char digits[24];
-	const struct slice text = { digits,
-				    (size_t)snprintf(digits, sizeof(digits), "%" PRIu64, stamp) };
+	snprintf(digits, sizeof(digits), "%s%" PRIu64, stamp & NOTE_UNSURE ? "?" : "",
+		 stamp & ~NOTE_UNSURE);
+	const struct slice text = slice_of(digits);
 	RACKS_FOREACH (rack, lacking) {
 		bool is_queued = (holders & ~rack_bit(rack)) == 0;
 		RACKS_FOREACH (holder, holders & ~rack_bit(rack)) {
@@ -120,6 +122,24 @@ void notes_add(struct healer *h, uint32_t holders, uint32_t lacking, uint64_t st
 		struct heal_server *behind = is_queued ? NULL : heal_owner(h, rack, key);
 		if (behind != NULL) behind->wants_mark = h->is_whole;
 	}
+}
+
+void notes_add_if(struct healer *h, uint32_t holders, uint32_t lacking, const char *condition,
+		  struct slice key)
+{
+	RACKS_FOREACH (rack, lacking) {
+		RACKS_FOREACH (holder, holders & ~lacking) {
+			struct heal_server *s = heal_owner(h, holder, key);
+			if (s != NULL) queue_note(s, rack, slice_of(condition), key);
+		}
+	}
+}
+
+bool notes_are_refused(const struct healer *h)
+{
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
+		if (s->refuses_notes && s->notes.n > 0 && !s->is_away) return true;
+	return false;
 }
 
 /* A note that is on its way to its key's new server. It is a user of `holder`. */

@@ -10,10 +10,18 @@
 
 #include "proxy/routes/heal/healer.h"
 
+/* In a stamp: the write counts only if the store sees that the key has changed. */
+#define NOTE_UNSURE (UINT64_C(1) << 63)
+
 void notes_init(struct healer *h);
 /* Note in each of the racks `holders` that the racks `lacking` lack a write of the key. */
 void notes_add(struct healer *h, uint32_t holders, uint32_t lacking, uint64_t stamp,
 	       struct slice key);
+/* A weak note that each holder stores only under a `condition` of heal_note.lua. */
+void notes_add_if(struct healer *h, uint32_t holders, uint32_t lacking, const char *condition,
+		  struct slice key);
+/* True while a server that answers does not take its notes. */
+bool notes_are_refused(const struct healer *h);
 /* The key has moved from `holder` to `owner`, in the same rack. Store its note there, and then
  * delete it at `holder`. If that fails, the note stays where it is. */
 void notes_move(struct heal_server *holder, struct heal_server *owner, uint32_t rack,

@@ -13,6 +13,7 @@ enum {
 	SILENT_TICKS = 4,
 	LARGE_SILENT_TICKS = 60, /* while a large key is mended */
 	FIRST_TICKS = 3,
+	EMPTY_CHECK_TICKS = 4,
 	MENDS_FOR_US = 4 * HEAL_TICK_US,
 	/* A restart that only our file tells of counts for so long. Later it is most likely that
 	 * we were away, and that others have compared the store. */
@@ -34,15 +35,18 @@ static void set_away(struct heal_server *s)
 	set_silent(s);
 }
 
-/* Nobody may have seen the restart of a store, if all proxies have restarted too. */
-static void mark_empty_stores(struct healer *h)
+/* Nobody may have seen the restart of a store, if all proxies have restarted too. `only` NULL:
+ * any store. */
+static void mark_empty_stores(struct healer *h, const struct heal_server *only)
 {
 	uint32_t with_keys = 0;
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
 		if (s->had_keys) with_keys |= rack_bit(s->rack);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
+		if (only != NULL && s != only) continue;
 		if (h->is_whole && s->was_empty && (with_keys & ~rack_bit(s->rack))) {
-			s->wants_mark |= s->mark[0] == '\0';
+			s->wants_empty_mark = s->mark[0] == '\0';
+			s->wants_mark |= s->wants_empty_mark;
 			s->was_empty = false;
 		}
 		if (s->wants_mark && s->dest != NULL && s->poll_ticks == 0) send_poll(s);
@@ -52,7 +56,7 @@ static void mark_empty_stores(struct healer *h)
 static void end_first_polls(struct healer *h)
 {
 	h->is_informed = true;
-	mark_empty_stores(h);
+	mark_empty_stores(h, NULL);
 	lacks_update_wary(h->core);
 	for (struct heal_write *w; (w = LIST_FIRST(&h->early_writes)) != NULL;) {
 		struct fan *f = w->early_fan;
@@ -93,7 +97,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	s->was_empty = keys == 0 && (is_first || s->was_empty);
 	s->has_answered = true;
 	if (s->mark[0] != '\0') {
-		s->wants_mark = false;
+		s->wants_mark = s->wants_empty_mark = false;
 		h->racks[s->rack].mended_us = core_now(h->core) + MENDS_FOR_US;
 		h->core->heal.is_wary = true;
 	}
@@ -105,7 +109,10 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	s->leads = 0;
 	RACKS_FOREACH (rack, h->all) take_notes(s, rack, time_ms, &reply);
 	s->good_polls += s->good_polls < UINT32_MAX;
-	if (is_first && h->is_informed) mark_empty_stores(h);
+	if (!is_first || !h->is_informed) return;
+	mark_empty_stores(h, s);
+	/* Its keys may be newer than our last look at the other stores. */
+	h->empty_check_ticks = EMPTY_CHECK_TICKS;
 }
 
 static void on_poll(void *ctx, const struct heal_reply *reply)
@@ -150,8 +157,11 @@ static void put_known_run(const struct heal_server *s, struct heal_args *args)
 {
 	const struct healer *h = s->healer;
 	const uint64_t our_s = (uint64_t)h->ticks * HEAL_TICK_US / 1000000;
-	if (s->wants_mark || !h->is_whole || s->has_answered) {
-		heal_arg(args, slice_of(s->wants_mark ? "other" : h->is_whole ? s->run_id : ""));
+	if (s->wants_mark) {
+		heal_arg(args, slice_of(s->wants_empty_mark ? "empty" : "other"));
+		heal_arg(args, SLICE(""));
+	} else if (!h->is_whole || s->has_answered) {
+		heal_arg(args, slice_of(h->is_whole ? s->run_id : ""));
 		heal_arg(args, SLICE(""));
 	} else if (s->run_id[0] != '\0') {
 		heal_arg(args, slice_of(s->run_id));
@@ -196,9 +206,18 @@ static void set_gauges(const struct healer *h)
 	}
 }
 
+static bool are_polls_answered(const struct healer *h)
+{
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
+		if (s->poll_ticks > 0 && !s->is_away) return false;
+	return true;
+}
+
 void polls_on_tick(struct healer *h)
 {
 	if (!h->is_informed && h->ticks >= FIRST_TICKS) end_first_polls(h);
+	if (h->empty_check_ticks > 0 && are_polls_answered(h) && --h->empty_check_ticks == 0)
+		mark_empty_stores(h, NULL);
 	for (struct heal_server *s = h->servers; s != NULL; s = s->next) {
 		const uint32_t ticks = s->poll_ticks > 0 ? s->poll_ticks++ : 0;
 		if (ticks >= (h->large.is_running ? LARGE_SILENT_TICKS : SILENT_TICKS)) set_away(s);

@@ -7,6 +7,11 @@
 #include "proxy/routes/heal/heal_notes.h"
 #include "proxy/routes/multi.h"
 
+enum {
+	TRANSACTION_KEYS_MAX = 64, /* it is read once for each key */
+	OUTLIVED_US = 2000000,	   /* a key may expire in a copy that gets a write so late */
+};
+
 /* The keys of a fan's request. */
 struct fan_keys {
 	struct parser parser;
@@ -191,22 +196,25 @@ void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how)
 	if (how == HEAL_IN_DOUBT) w->doubt |= rack;
 }
 
-static bool are_all_emptied(const struct healer *h, uint32_t racks, struct slice key)
+static enum resp_effect effect_on(const struct heal_write *w, const struct fan *f,
+				  const struct fan_keys *keys, uint32_t i)
 {
-	RACKS_FOREACH (rack, racks) {
-		const struct heal_server *s = heal_owner(h, rack, key);
-		if (s == NULL || !heal_mark_is_of_empty(slice_of(s->mark))) return false;
-	}
-	return true;
+	if (f->info->id != RESP_TRANSACTION)
+		return resp_effect_of(f->info, f->head, i, w->blanks != 0);
+	if (keys->count > TRANSACTION_KEYS_MAX) return EFFECT_UNKNOWN;
+	struct parser p = { .learnt = f->core->parser.learnt };
+	const enum resp_effect effect = resp_transaction_effect(
+	    &p, &f->by->base.pool->limits, f->head, w->blanks, key_at(keys, i));
+	parser_fini(&p);
+	return effect;
 }
 
-static uint64_t stamp_of(const struct heal_write *w, const struct fan *f, uint32_t holders)
+static uint64_t stamp_of(const struct heal_write *w, const struct fan *f, enum resp_effect effect)
 {
-	const enum resp_effect effect = resp_effect_of(f->info, f->head, w->has_blank_reply);
-	if (effect == EFFECT_UNKNOWN ||
-	    (effect == EFFECT_CHANGES && are_all_emptied(w->copies->healer, holders, f->key)))
-		return HEAL_STAMP_YIELDING;
-	return (clock_wall_us() - (core_now(f->core) - w->start_us)) / 1000;
+	if (effect == EFFECT_NONE) return HEAL_STAMP_WEAK;
+	const uint64_t wall_ms = (clock_wall_us() - (core_now(f->core) - w->start_us)) / 1000;
+	return heal_stamp_at(wall_ms, effect == EFFECT_REPLACES) |
+	       (effect == EFFECT_UNKNOWN ? NOTE_UNSURE : 0);
 }
 
 static void note_keys(const struct heal_write *w, const struct fan *f, uint32_t holders,
@@ -214,10 +222,13 @@ static void note_keys(const struct heal_write *w, const struct fan *f, uint32_t 
 {
 	struct fan_keys keys;
 	if (holders == 0 || lacking == 0) return;
-	const uint64_t stamp = is_promised ? stamp_of(w, f, holders) : HEAL_STAMP_WEAK;
 	keys_init(&keys, f);
-	for (uint32_t i = 0; i < keys.count; i++)
-		notes_add(w->copies->healer, holders, lacking, stamp, key_at(&keys, i));
+	for (uint32_t i = 0; i < keys.count; i++) {
+		const enum resp_effect effect =
+		    is_promised ? effect_on(w, f, &keys, i) : EFFECT_NONE;
+		notes_add(w->copies->healer, holders, lacking, stamp_of(w, f, effect),
+			  key_at(&keys, i));
+	}
 	keys_fini(&keys);
 }
 
@@ -279,6 +290,44 @@ static __attribute__((noinline)) bool note_misled(const struct heal_write *w, co
 	return holders != 0;
 }
 
+/* The mend of a busy key replaces it, and repeats only the writes of its own worker. */
+static __attribute__((noinline)) void note_if_shared(const struct heal_write *w,
+						     const struct fan *f)
+{
+	struct healer *h = w->copies->healer;
+	struct fan_keys keys;
+	if (!h->is_in_use) return;
+	keys_init(&keys, f);
+	for (uint32_t i = 0; i < keys.count; i++) {
+		struct key_lacks lacks = { 0 };
+		lacks_of_key(h, key_at(&keys, i), &lacks);
+		notes_add_if(h, w->good, (lacks.noted | lacks.behind) & w->good, "shared",
+			     key_at(&keys, i));
+	}
+	keys_fini(&keys);
+}
+
+/* The late copies may have run the write after the key had expired. */
+static void note_if_outlived(const struct heal_write *w, const struct fan *f)
+{
+	struct fan_keys keys;
+	const uint32_t late = w->good & ~w->first_good;
+	if (late == 0 || core_now(f->core) - w->start_us <= OUTLIVED_US) return;
+	const bool ends_lifetime = f->info->id == RESP_PERSIST || f->info->id == RESP_GETEX;
+	keys_init(&keys, f);
+	for (uint32_t i = 0; i < keys.count; i++) {
+		const enum resp_effect effect = effect_on(w, f, &keys, i);
+		if (effect == EFFECT_NONE || effect == EFFECT_REPLACES) continue;
+		if (ends_lifetime)
+			notes_add(w->copies->healer, w->first_good, late, HEAL_STAMP_WEAK,
+				  key_at(&keys, i));
+		else
+			notes_add_if(w->copies->healer, w->first_good, late, "expiring",
+				     key_at(&keys, i));
+	}
+	keys_fini(&keys);
+}
+
 /* True: there are notes. */
 static __attribute__((noinline)) bool note_rest(struct heal_write *w, const struct fan *f)
 {
@@ -286,6 +335,7 @@ static __attribute__((noinline)) bool note_rest(struct heal_write *w, const stru
 	const uint32_t passed = is_late ? racks_in_repair(w) : 0;
 	heal_write_note(w, f);
 	note_keys(w, f, w->good, passed, false);
+	note_if_outlived(w, f);
 	/* An old value may have let a command pass that the right copies have refused. */
 	if ((w->good & ~w->lacking) != 0) note_keys(w, f, w->good & ~w->lacking, w->refused, false);
 	else note_keys(w, f, w->refused, w->good, false);
@@ -308,6 +358,7 @@ void heal_write_end(struct heal_write *w, const struct fan *f)
 	const bool is_plain =
 	    w->good == w->copies->set && core_now(f->core) - w->start_us <= HEAL_LATE_US;
 	bool has_notes = f->key_count > 1 && f->core->heal.is_wary && note_misled(w, f);
+	if (f->core->heal.is_wary) note_if_shared(w, f);
 	if (!is_plain) has_notes |= note_rest(w, f);
 	if (w->early_fan != NULL) LIST_REMOVE(w, early);
 	if (w->entry == NULL) return;

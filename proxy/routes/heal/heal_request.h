@@ -9,7 +9,8 @@
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_REQUEST_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_REQUEST_H
 
-#include "common/proto/redis/resp_copies.h"
+#include "common/proto/redis/resp_commands.h"
+#include "common/proto/redis/resp_effects.h"
 #include "proxy/routes/fan.h"
 #include "proxy/routes/heal/heal_journal.h"
 #include "proxy/routes/heal/healer.h"
@@ -41,7 +42,8 @@ struct heal_write {
 	uint32_t good, refused, failed, doubt; /* racks, by their answers so far */
 	uint32_t holders, missed;	       /* racks, as far as notes are made */
 	bool is_acknowledged;
-	bool has_blank_reply; /* the client's: resp_reply_is_blank() */
+	uint32_t first_good; /* `good` when the client got its reply */
+	uint64_t blanks;     /* of that reply: resp_effects.h */
 	/* Set by the route. It gets the fan of a write that has begun before the first polls were
 	 * over, when they are: the own rack's answer may do after all. */
 	void (*judge_again)(struct fan *f);
@@ -73,8 +75,14 @@ void heal_write_miss(struct heal_write *w, uint32_t copy, enum heal_miss how);
 static inline void heal_write_acknowledge(struct heal_write *w, const struct fan *f,
 					  struct slice reply)
 {
-	w->has_blank_reply = resp_reply_is_blank(reply);
-	if (w->has_blank_reply && resp_effect_of(f->info, f->head, true) == EFFECT_NONE) return;
+	w->first_good = w->good;
+	if (f->info->id == RESP_TRANSACTION) {
+		w->blanks = resp_blank_results(f->head, reply);
+	} else if (resp_reply_is_blank(reply)) {
+		w->blanks = 1;
+		if (f->key_count == 1 && resp_effect_of(f->info, f->head, 0, true) == EFFECT_NONE)
+			return;
+	}
 	w->is_acknowledged = true;
 	if (w->entry != NULL) w->entry->is_acknowledged = true;
 }

@@ -145,8 +145,17 @@ static void on_unmarked(void *ctx, const struct heal_reply *reply)
 	if (!reply->is_good) reply->server->compared_with = 0;
 }
 
+/* Has a rack taken part that has not lost its data? */
+static bool had_whole_source(const struct heal_walk *w)
+{
+	uint32_t racks = w->with;
+	for (const struct heal_server *s = w->healer->servers; s != NULL; s = s->next)
+		if (heal_mark_is_of_empty(slice_of(s->mark))) racks &= ~rack_bit(s->rack);
+	return racks != 0;
+}
+
 /* Without one of the racks the store is filled, but it keeps its mark: that rack may be the only
- * one that has some key. */
+ * one that has some key. It no longer counts as empty. */
 static void end_comparison(const struct heal_walk *w)
 {
 	struct heal_server *s = w->filled;
@@ -154,9 +163,11 @@ static void end_comparison(const struct heal_walk *w)
 	if (w->with != racks_to_compare(s) || (w->has_gaps && w->with == w->healer->all)) return;
 	strcpy(s->compared_mark, w->mark);
 	s->compared_with = w->with;
-	if (w->with != w->healer->all) return;
+	const bool stays = w->with != w->healer->all;
+	if (stays && (!heal_mark_is_of_empty(slice_of(w->mark)) || !had_whole_source(w))) return;
+	if (stays) s->compared_mark[strlen(w->mark) - strlen(HEAL_MARK_EMPTY)] = '\0';
 	heal_arg(&args, SLICE(""));
-	heal_arg(&args, SLICE(""));
+	heal_arg(&args, slice_of(stays ? s->compared_mark : ""));
 	heal_arg(&args, slice_of(w->mark));
 	heal_call(s, lua_heal_clear, &args, NULL, on_unmarked, NULL);
 }

@@ -40,7 +40,7 @@ struct heal_server {
 	bool is_of_start;	  /* it was among the first polls */
 	bool has_answered;	  /* else `run_id` is from heal_memory.c, or "" */
 	bool was_empty, had_keys; /* at its first answer to this worker */
-	bool wants_mark;
+	bool wants_mark, wants_empty_mark;
 	uint32_t leads; /* the racks whose notes here this worker mends */
 	uint64_t note_counts[HEAL_RACKS_MAX];
 	uint64_t clean_ms[HEAL_RACKS_MAX]; /* the store's last time without notes for each rack */
@@ -48,7 +48,7 @@ struct heal_server {
 	/* heal_notes.c: arguments for heal_note.lua */
 	struct scratch notes;
 	size_t notes_sent; /* the bytes before this place are stored */
-	bool is_noting;
+	bool is_noting, refuses_notes;
 
 	/* heal_walk.c: the last complete comparison had this mark, and only these racks */
 	char compared_mark[HEAL_TEXT_MAX];
@@ -60,6 +60,8 @@ struct heal_rack {
 	const struct route *root;     /* of its pool, in the newest view */
 	struct heal_server **servers; /* as the servers of the pool */
 	uint32_t behind_until;	      /* any key may lack a write until this `clock` */
+	uint64_t ring;		      /* a digest of where its keys belong; 0: none yet */
+	bool was_moving;	      /* in the view before */
 	uint64_t mended_us;	      /* until then some worker may have mended its keys */
 };
 
@@ -102,6 +104,8 @@ struct healer {
 	LIST_HEAD(, heal_write) early_writes; /* they began before it was informed */
 	uint32_t
 	    era; /* work of an earlier one is given up: the view has changed, or a server left */
+
+	uint32_t empty_check_ticks; /* heal_poll.c: until empty stores are marked; or 0 */
 
 	/* heal_lacks.c */
 	struct key_table lacks; /* of key and rack: until which `clock` */
@@ -157,9 +161,19 @@ static inline bool heal_server_is_ready(const struct heal_server *s)
 	       route_is_hash(s->healer->racks[s->rack].root);
 }
 
+#define HEAL_MARK_EMPTY " empty" /* ends the mark of a store that has lost all its data */
+
 static inline bool heal_mark_is_of_empty(struct slice mark)
 {
-	return mark.n > 0 && mark.p[mark.n - 1] == 'y';
+	const struct slice end = SLICE(HEAL_MARK_EMPTY);
+	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
+}
+
+/* By an operator's word. */
+static inline bool heal_server_is_filling(const struct heal_server *s)
+{
+	return s->dest->pool->spec->filling ||
+	       (s->healer->core->heal.own_store_fills && s->dest->server->spec->is_own_store);
 }
 
 /* The racks in which any server is ready. */

@@ -40,7 +40,7 @@ static void healer_on_tick(struct healer *h)
 	batches_on_tick(h);
 	large_on_tick(h);
 	memory_save(h);
-	if (h->journal != NULL) journal_sweep(h->journal);
+	if (h->journal != NULL && !notes_are_refused(h)) journal_sweep(h->journal);
 	if (h->core->index == 0 && h->ticks % CRASH_LOOK_TICKS == 0) crashes_look(h);
 	h->ticks++;
 }
@@ -151,6 +151,34 @@ static struct heal_server *server_of(struct healer *h, uint32_t rack, struct des
 	return s;
 }
 
+static uint64_t ring_of(const struct pool_spec *spec)
+{
+	uint64_t sum = 1 + spec->distribution;
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		sum += key_table_digest(slice_of(spec->servers[i].ring_name)) *
+		       spec->servers[i].weight;
+	return sum;
+}
+
+/* Servers get keys' ranges without the keys if a ring changes by a reload, or if a dead server is
+ * given up. Then they are compared like restarted ones. */
+static void notice_new_ring(struct healer *h, uint32_t index)
+{
+	struct heal_rack *rack = &h->racks[index];
+	const struct pool_spec *spec = rack->root->pool->spec;
+	const bool is_moving = !route_is_hash(rack->root);
+	const uint64_t ring = ring_of(spec);
+	const bool has_changed = rack->ring != 0 && ring != rack->ring;
+	bool is_unmoved = !is_moving && !rack->was_moving;
+	rack->ring = ring;
+	rack->was_moving = is_moving;
+	if (!has_changed || !h->is_whole) return;
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
+		is_unmoved |= s->rack == index && s->dest == NULL && s->is_away;
+	for (uint32_t i = 0; is_unmoved && i < spec->server_count; i++)
+		rack->servers[i]->wants_mark = true;
+}
+
 static void take_racks(struct healer *h, const struct heal_route *r)
 {
 	h->is_in_use = h->is_whole = true;
@@ -169,6 +197,7 @@ static void take_racks(struct healer *h, const struct heal_route *r)
 		h->is_whole &=
 		    pool->spec->rack != NULL || pool->spec->distribution == RING_DYNOMITE;
 	}
+	RACKS_FOREACH (rack, h->all) notice_new_ring(h, rack);
 }
 
 /* Clusters may share a folder, and the names of their racks. */

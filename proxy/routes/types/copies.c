@@ -41,6 +41,7 @@ struct copies_request {
 	uint32_t judged;		/* ... for so many keys so far */
 	uint32_t open;			/* copies that were asked, and have not answered */
 	uint32_t lacking;		/* a bit for each copy that may lack a write of the keys */
+	uint32_t adders;		/* a bit for each copy that has stored an `add` */
 	const struct route *other_rack; /* it is read in place of the copies; or NULL */
 	struct heal_write heal;
 	uint16_t write_number; /* for site_mark_write() */
@@ -453,6 +454,29 @@ static void count_outcome(struct fan *f, const struct request *last)
 		copy_errors_count_missed(f, &r->votes, r->view, state->log_after_us);
 }
 
+/* A copy that has lost the key takes an `add` which the client hears refused; or it refuses one,
+ * and keeps an older value. It loses the key. */
+static __attribute__((noinline)) void undo_other_adds(struct fan *f, const struct request *last)
+{
+	const struct copies_request *r = request_of(f);
+	const struct request like = {
+		.pool = f->by->base.pool, .view = r->view, .lane = last->lane, .via = last->via
+	};
+	struct scratch head = { 0 };
+	if (r->judged == 0 || r->votes.copy_count > HEAL_RACKS_MAX ||
+	    copy_votes_state(&r->votes, r->winners[0]) != VOTE_GOOD)
+		return;
+	const uint32_t others = r->adders & rack_bit(r->winners[0]) ? ~r->adders : r->adders;
+	for (uint32_t i = 0; i < r->votes.copy_count; i++) {
+		if (!(others & rack_bit(i)) || copy_votes_state(&r->votes, i) != VOTE_GOOD)
+			continue;
+		if (head.n == 0) scratch_printf(&head, "delete %.*s\r\n", (int)f->key.n, f->key.p);
+		fan_route(r->votes.plan->copies[i].route,
+			  fan_afterthought(f, &like, &mc_ops[MC_DELETE], scratch_slice(&head)));
+	}
+	scratch_fini(&head);
+}
+
 static void tell_healing(struct copies_request *r, uint32_t copy)
 {
 	const enum vote_state state = copy_votes_state(&r->votes, copy);
@@ -479,6 +503,11 @@ static void on_copy(struct frame *frame, struct request *req, const struct answe
 		else answer_if_enough(f, copy, &whole);
 		if (f->parent) copy_votes_keep(&r->votes, f, copy, &whole);
 		else copy_votes_drop_values(&r->votes);
+	}
+	if (f->info == &mc_ops[MC_ADD]) {
+		if (copy < HEAL_RACKS_MAX && slice_begins(whole.bytes, SLICE("STORED")))
+			r->adders |= rack_bit(copy);
+		if (r->open == 0 && a->err != ERR_SHUTDOWN) undo_other_adds(f, req);
 	}
 	if (r->open == 0) count_outcome(f, req);
 	if (r->open == 0 && r->heal.copies) heal_write_end(&r->heal, f);

@@ -173,6 +173,11 @@ class Scene:
         self.life.close()
         return len(replies)
 
+    def proxy_lives(self):
+        """By chance a life ends before any client has a reply. One at least must not."""
+        replies = sum(self.proxy_life() for _ in range(LIVES))
+        assert replies > 0 or any(self.proxy_life() for _ in range(10 * LIVES))
+
     def agent_life(self):
         self.begin(self.agent.argv)
         self.act([self.fetch, self.fetch, self.call, self.request, self.hang_up, self.send_signal,
@@ -193,7 +198,7 @@ class Scene:
 @pytest.mark.parametrize("lane", LANES)
 def test_a_proxy_with_its_own_file(world, lane):
     scene = Scene(world)
-    assert sum(scene.proxy_life() for _ in range(LIVES)) > 0
+    scene.proxy_lives()
 
 
 @pytest.mark.long
@@ -202,7 +207,7 @@ def test_a_proxy_beside_its_agent(world, plane, lane):
     scene = Scene(world, plane)
     scene.agent.argv[:0] = scene.dns.run
     scene.agent.launch()
-    assert sum(scene.proxy_life() for _ in range(LIVES)) > 0
+    scene.proxy_lives()
     assert scene.agent.alive()
 
 

@@ -47,3 +47,26 @@ def refuse_mends(node):
 
 def allow_mends(node):
     assert node.store.call("ACL", "SETUSER", "default", "+restore") == OK
+
+
+def each(cluster, *words):
+    return [decode(node.store.call(*words)) for node in cluster.nodes]
+
+
+def saving_stores(world, count):
+    return [world.redis(1, options=["--dbfilename", f"s{i}.rdb"])[0] for i in range(count)]
+
+
+def wait_polled(node):
+    """Each proxy has one poll under way, so some have certainly seen the store as it is now."""
+    def scripts():
+        stats = node.store.call("INFO", "commandstats")
+        return int(stats.partition(b"cmdstat_eval:calls=")[2].partition(b",")[0] or 0)
+    before = scripts()
+    wait_for(lambda: scripts() >= before + 12, 60, "polls")
+
+
+def wait_healed(cluster, words, right):
+    wait_for(lambda: each(cluster, *words) == [right] * len(cluster.nodes), 60, "the right value")
+    wait_whole(cluster)
+    assert each(cluster, *words) == [right] * len(cluster.nodes)

@@ -31,18 +31,21 @@ static const struct {
 	/* Nor does a note in that snapshot, while a rack is neither named nor restarted. */
 	{ { { 1, 1, 0 }, { 2, 1, 0 }, { 2, 1, 9 } }, 7, 1, 1, 1, 5, 0 },
 	/* What an emptied store has added does not replace a whole key; but a new key stays ... */
-	{ { { 1, 1, 0 }, { 2, 9, 2 }, { 2, 9, 2 } }, 7, 1, 1, 1, 5, 1 },
+	{ { { 1, 1, 0 }, { 2, 9, 8 }, { 2, 9, 8 } }, 7, 1, 1, 1, 5, 1 },
 	{ { { 1, 1, 0 }, { 0, 0, 2 }, { 0, 0, 2 } }, 7, 1, 1, 0, 6, 1 },
 	/* ... and so does a new value, or a change in a store that has loaded its data. */
 	{ { { 1, 1, 0 }, { 2, 9, 9 }, { 2, 9, 9 } }, 7, 1, 1, 0, 6, 1 },
 	{ { { 1, 1, 0 }, { 2, 9, 2 }, { 2, 9, 2 } }, 7, 1, 1, 0, 6, 0 },
+	/* Emptied stores that have run a write do not outvote the one that has kept the key. */
+	{ { { 1, 1, 0 }, { 1, 1, 0 }, { 3, 9, 0 } }, 7, 0, 7, 2, 3, 3 },
 };
 
 START_TEST(the_source_is_the_copy_that_lacks_nothing)
 {
-	const struct heal_evidence e = { cases[_i].copies,    7,
-					 cases[_i].seen,      cases[_i].holders,
-					 cases[_i].restarted, cases[_i].emptied };
+	const struct heal_evidence e = {
+		cases[_i].copies,  7, cases[_i].seen, cases[_i].holders, cases[_i].restarted,
+		cases[_i].emptied, 0
+	};
 	const struct heal_verdict v = heal_judge(&e);
 	ck_assert_uint_eq(v.source, cases[_i].source);
 	ck_assert_uint_eq(v.targets, cases[_i].targets);

@@ -1,18 +1,57 @@
 -- Store notes. ARGV: the worker, a unique text, and then for each note: rack, stamp, key.
+-- A stamp behind '?' is of a write that may have changed nothing. It counts only if the key differs
+-- from what it was at the last such note. In place of a stamp, a condition asks for a weak note:
+-- 'expiring' if the key has a lifetime or is gone, 'shared' if another worker mends it as busy.
 -- The worker takes the lease: only its connection keeps a mend behind its own queued writes.
 --include parts/heal_lease.lua
+--include parts/write_even_if_full.lua
+local WEAK, YIELDING, DUMPED_BYTES = 1, 2, 16384
 local worker, unique = ARGV[1], ARGV[2]
-local racks, suffix = {}, string.format(':%d:%s', now_ms(), unique)
-for i = 3, #ARGV, 3 do
-	local notes, stamp, key = REDIS_NOTES_PREFIX .. ARGV[i], ARGV[i + 1], ARGV[i + 2]
-	local before = string.match(redis.call('HGET', notes, key) or '', '^%d+')
-	if before and tonumber(before) > tonumber(stamp) then
-		stamp = before
+
+local function digest_of(key)
+	local size = redis.pcall('MEMORY', 'USAGE', key)
+	if type(size) == 'number' and size > DUMPED_BYTES then
+		return string.format('%x', size)
 	end
-	redis.call('HSET', notes, key, stamp .. suffix)
-	if not racks[ARGV[i]] then
-		racks[ARGV[i]] = true
-		take_lease(ARGV[i], worker)
+	return string.sub(redis.sha1hex(redis.call('DUMP', key) or ''), 1, 8)
+end
+
+-- Returns the stamp, or nil for no note; and what follows the unique text.
+local function judge(how, key, before)
+	if how == 'expiring' then
+		return redis.call('PTTL', key) ~= -1 and WEAK or nil, ''
+	elseif how == 'shared' then
+		local writer = string.match(redis.call('HGET', REDIS_WRITERS_KEY, key) or '', '^%S+')
+		return writer and writer ~= worker and WEAK or nil, ''
+	elseif string.sub(how, 1, 1) ~= '?' then
+		return tonumber(how), ''
+	end
+	local digest, was = digest_of(key), string.match(before, '^%d+:%d+:%w+:(%x+)$')
+	return was and was ~= digest and tonumber(string.sub(how, 2)) or YIELDING, ':' .. digest
+end
+
+local function is_odd(stamp)
+	return stamp > YIELDING and stamp % 2 == 1
+end
+
+write_even_if_full()
+local racks, stored = {}, now_ms()
+for i = 3, #ARGV, 3 do
+	local notes, key = REDIS_NOTES_PREFIX .. ARGV[i], ARGV[i + 2]
+	local before = redis.call('HGET', notes, key) or ''
+	local new, digest = judge(ARGV[i + 1], key, before)
+	if new then
+		local old = tonumber(string.match(before, '^%d+')) or 0
+		local stamp = math.max(old, new)
+		if (is_odd(old) or is_odd(new)) and not is_odd(stamp) then
+			stamp = stamp + 1
+		end
+		redis.call('HSET', notes, key,
+			string.format('%.0f:%.0f:%s%s', stamp, stored, unique, digest))
+		if not racks[ARGV[i]] then
+			racks[ARGV[i]] = true
+			take_lease(ARGV[i], worker)
+		end
 	end
 end
 return 1

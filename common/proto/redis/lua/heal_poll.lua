@@ -1,11 +1,12 @@
 -- Tell what this store knows, and mark it if it has restarted. Returns {run id, keys, time, mark,
 -- lease of the comparison}, and for each rack: the number of its notes, its lease, the noted keys.
--- `known`: the run id that the worker has seen last, '' for none, or 'other' to force a mark.
+-- `known`: the run id that the worker saw last, '' for none; 'other' or 'empty' forces a mark.
 -- `young_s`: only a store with a shorter uptime counts as restarted; '': each.
 -- Then for each rack: its name, what the worker can do for it (0 nothing, 1 wait, 2 mend), and the
 -- last time at which this store had no notes for it.
 --include parts/heal_lease.lua
 --include parts/heal_run_id.lua
+--include parts/write_even_if_full.lua
 
 local function renew_lease(rack, worker)
 	local lease = redis.call('HGET', REDIS_HEAL_KEY, 'lease/' .. rack) or ''
@@ -47,8 +48,9 @@ local is_new = known ~= '' and known ~= id
 local has_restarted = is_new and known ~= 'other'
 if is_new and string.sub(mark, 1, #id) ~= id and
 	(not young_s or (info_number('server', 'uptime_in_seconds') or 0) < young_s) then
-	local is_empty = keys == 0 or (has_restarted and has_loaded_nothing())
+	local is_empty = keys == 0 or known == 'empty' or (has_restarted and has_loaded_nothing())
 	mark = string.format('%s %d%s', id, now_ms(), is_empty and ' empty' or '')
+	write_even_if_full()
 	redis.call('HSET', REDIS_HEAL_KEY, 'restart', mark)
 end
 local reply = {id, keys, now_ms(), mark, mark ~= '' and renew_lease('', worker) or 0}

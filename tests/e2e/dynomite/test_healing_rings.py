@@ -1,0 +1,95 @@
+"""A server that gets the range of some keys, but not the keys, is filled and not trusted."""
+
+import json
+import signal
+import subprocess
+
+import pytest
+
+from harness.ctl import ctl
+from harness.env import wait_for
+from harness.healing import OK, saving_stores
+from harness.operated import CTL
+from harness.proxy import Proxy
+from harness.racks import Fleet, Racks
+from harness.wire import decode
+
+KEYS = [f"k{i}" for i in range(200)]
+
+
+def write_file(path, pools, racks):
+    path.write_text(json.dumps({
+        "proxy": {"threads": 1, "stats": "127.0.0.1:0", "site": "east", "rack": "b"},
+        "listeners": [{"listen": "127.0.0.1:0", "route": "main"}],
+        "pools": pools, "routes": {"main": racks.route()}}))
+
+
+def launch(world, pools, racks):
+    path = world.dir / "racks.yml"
+    write_file(path, pools, racks)
+    proxy = Proxy(world.dir, world.name("proxy"), {"main": None}, config_path=path)
+    return world.add(proxy).launch()
+
+
+def keys_in(stores):
+    return {key for store in stores for key in decode(store.call("KEYS", "k*"))}
+
+
+def fill(proxy, *racks):
+    with proxy.raw() as c:
+        assert set(c.resp_all([("SET", key, 1) for key in KEYS])) == {OK}
+    wait_for(lambda: all(len(keys_in(rack)) == len(KEYS) for rack in racks), 60, "the copies")
+
+
+def restart_with_data(store):
+    assert store.call("SAVE") == OK
+    store.kill()
+    store.restart()
+
+
+def test_a_server_joins_by_a_reload(world):
+    a, b, new = saving_stores(world, 3)
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1}, stores=[a, b], timeout_ms=20000)
+    proxy = launch(world, racks.pools(), racks)
+    fill(proxy, [a], [b])
+    racks.stores["east-b"] = [b, new]
+    write_file(proxy.config_path, racks.pools(), racks)
+    proxy.signal(signal.SIGHUP)
+    wait_for(lambda: keys_in([new]) and new.call("EXISTS", "twinring:heal") == b":0\r\n",
+             60, "the comparison")
+    with proxy.raw() as c:
+        assert set(c.resp_all([("GET", key) for key in KEYS])) == {b"$1\r\n1\r\n"}
+
+
+def test_a_rack_that_is_being_filled_is_no_source(world):
+    a, b = saving_stores(world, 2)
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 1}, stores=[a, b], timeout_ms=20000)
+    a.call("MSET", "k1", "new", "k2", "new")
+    b.call("MSET", "k1", "older", "deleted", "old")
+    pools = racks.pools()
+    pools["east-b"]["filling"] = True
+    proxy = launch(world, pools, racks)
+    wait_for(lambda: b"cmdstat_eval" in a.call("INFO", "commandstats"), 60, "a poll")
+    with proxy.raw() as c:
+        c.resp("GET", "k1")
+    restart_with_data(a)
+    wait_for(lambda: "is compared, and answers again" in proxy.log(), 60, "the comparison")
+    assert decode(a.call("MGET", "k1", "k2", "deleted")) == [b"new", b"new", None]
+
+
+def status_of(fleet):
+    words = [str(word) for word in (CTL, *fleet.source, "status")]
+    return subprocess.run(words, capture_output=True, text=True, timeout=120, check=False).stdout
+
+
+@pytest.mark.slow
+def test_a_dead_server_is_given_up(world, plane):
+    a, b0, b1 = saving_stores(world, 3)
+    racks = Racks(world, {("east", "a"): 1, ("east", "b"): 2}, stores=[a, b0, b1], timeout_ms=2000)
+    fleet = Fleet(world, plane, racks, "DC_ONE", [("east", "b")])
+    fill(fleet.proxies[0], [a], [b0, b1])
+    b1.kill()
+    ctl(*fleet.source, "shrink", "east-b", "n1")
+    wait_for(lambda: "transition lose" in status_of(fleet), 120, "advice")
+    ctl(*fleet.source, "transition", "lose", "east-b", "n1", "--yes")
+    wait_for(lambda: len(keys_in([b0])) == len(KEYS), 120, "the keys of the dead server")
