@@ -7,7 +7,7 @@
 
 enum { BLANK_BITS = 64 };
 
-enum kind {
+enum write_kind {
 	KIND_CHANGES, /* all that the table does not name */
 	KIND_REPLACES,
 	KIND_SET,
@@ -97,7 +97,7 @@ enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, u
 {
 	if (info->access != OP_WRITE) return EFFECT_NONE;
 	/* Commands that servers have taught the proxy have ids beyond the table. */
-	switch (info->id < RESP_COUNT ? (enum kind)kinds[info->id] : KIND_UNSURE) {
+	switch (info->id < RESP_COUNT ? (enum write_kind)kinds[info->id] : KIND_UNSURE) {
 	case KIND_REPLACES: return EFFECT_REPLACES;
 	case KIND_SET: return effect_of_set(sent, is_blank);
 	case KIND_IDLE_IF_BLANK: return is_blank ? EFFECT_NONE : EFFECT_CHANGES;

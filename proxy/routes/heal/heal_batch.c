@@ -5,7 +5,6 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
-#include "proxy/routes/heal/heal_large.h"
 #include "proxy/routes/heal/heal_notes.h"
 
 enum {
@@ -293,6 +292,15 @@ static struct heal_verdict judge_outvoted(const struct heal_batch *b, uint32_t k
 	return v;
 }
 
+/* To heal_large.c. By lot, so that a key that cannot be mended does not hold up the others. */
+static void offer_large(struct healer *h, struct slice key)
+{
+	struct heal_large *l = &h->large;
+	if (l->is_running || core_random(h->core) % ++l->offers != 0) return;
+	scratch_clear(&l->key);
+	scratch_puts(&l->key, key);
+}
+
 static void judge_keys(struct heal_batch *b)
 {
 	size_t count;
@@ -315,7 +323,7 @@ static void judge_keys(struct heal_batch *b)
 		k->is_open = k->verdict.source != HEAL_NO_SOURCE;
 		if (k->is_large) {
 			if (k->is_open && has_notes(b, i) && !b->is_busy)
-				large_offer(b->healer, k->name);
+				offer_large(b->healer, k->name);
 			k->is_open = false;
 			continue;
 		}

@@ -5,15 +5,6 @@
 
 enum { DOUBLINGS_MAX = 7, REST_TICKS_MAX = 1200, WARNED_FAILURE = 3, KEY_CHARS = 200 };
 
-/* By lot, so that a key that cannot be mended does not keep the others waiting for ever. */
-void large_offer(struct healer *h, struct slice key)
-{
-	struct heal_large *l = &h->large;
-	if (l->is_running || core_random(h->core) % ++l->offers != 0) return;
-	scratch_clear(&l->key);
-	scratch_puts(&l->key, key);
-}
-
 static struct slice key_of(const struct heal_large *l)
 {
 	return l->key.n > 0 ? scratch_slice(&l->key) : SLICE("");

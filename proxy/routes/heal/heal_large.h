@@ -12,7 +12,6 @@
 
 #include "proxy/routes/heal/healer.h"
 
-void large_offer(struct healer *h, struct slice key);
 void large_on_tick(struct healer *h);
 
 #endif
