@@ -76,6 +76,9 @@ struct fan *fan_new(const struct tree_route *by, struct request *req);
 /* The same with a fan_state() of this size. */
 struct fan *fan_new_sized(const struct tree_route *by, struct request *req, size_t state_bytes);
 
+/* A copy that runs a write so late is compared with the others. */
+enum { COPY_LATE_US = 2000000 };
+
 /* A request like the parent's, with this head and body, for a caller that sends it itself. */
 struct request *fan_request(struct fan *f, enum fan_wait wait, const struct op_info *info,
 			    struct slice head, struct slice body, struct buf *in);

@@ -376,6 +376,14 @@ static void conn_fail_queue(struct conn *c, struct request *req, enum err e)
 	}
 }
 
+/* The server may have restarted. */
+static void conn_count_break(struct conn *c)
+{
+	c->dest->breaks++;
+	c->dest->broken_us = core_now(c->core);
+	c->core->heal.is_wary |= c->core->heal.route_count > 0;
+}
+
 void conn_close(struct conn *c, enum err e)
 {
 	if (c->state == CONN_CLOSED) return;
@@ -391,8 +399,7 @@ void conn_close(struct conn *c, enum err e)
 	/* A server that serves nothing even so has closed its connections for another reason. */
 	if (blame && !c->carried && c->refused_step == GREETING_NEEDED)
 		d->quirks.greeting = (struct greeting_quirks){ 0 };
-	d->breaks += e != ERR_NONE;
-	d->core->heal.is_wary |= e != ERR_NONE && d->core->heal.route_count > 0;
+	if (e != ERR_NONE) conn_count_break(c);
 	if (c->confirm) conn_confirm_on_trouble(c);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_CLOSED);
@@ -508,6 +515,7 @@ static void conn_break(struct conn *c, bool eof)
 	bool idle = c->count == 0 && c->state != CONN_GREETING;
 	if (eof) dest_ask_again(c->dest);
 	if (c->carried) dest_look_again(c->dest);
+	conn_count_break(c);
 	conn_close(c, idle || conn_move_queue(c) ? ERR_NONE : ERR_CLOSED);
 }
 

@@ -71,6 +71,7 @@ struct dest {
 	enum err last_error;
 	uint32_t failures;   /* in a row */
 	uint32_t breaks;     /* connections that an error has ended, so far */
+	uint64_t broken_us;  /* of the last of those */
 	struct conn **lanes; /* [lane_count]; NULL: not connected */
 	uint32_t lane_count;
 	uint32_t fast_count_max; /* `inflight_max` if clients share one lane, else 0: dest_send() */

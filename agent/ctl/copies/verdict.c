@@ -5,12 +5,14 @@
 
 #include "agent/ctl/copies/sample.h"
 #include "common/base/memory.h"
+#include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/redis_heal.h"
 
 /* What the notes say of one copy of a key. */
 struct noted_copy {
 	bool is_named, is_holder;
+	bool is_sure; /* it holds a note that is not weak */
 };
 
 struct key_ballot {
@@ -26,20 +28,25 @@ struct key_ballot {
 struct field_question {
 	struct store_link *link;
 	bool *first_out, *second_out; /* are set if the field exists */
+	bool *sure_out;		      /* is set if it is a note, and not weak; or NULL */
 };
 
 static void on_field(void *ctx, const struct server_answer *a)
 {
 	const struct field_question *q = ctx;
-	int64_t exists = 0;
-	if (!link_got(q->link, a)) return;
-	if (!resp_integer(a->bytes, &exists)) link_refused(q->link, "HEXISTS", a->bytes);
-	if (exists > 0) *q->first_out = *q->second_out = true;
+	if (!link_got(q->link, a) || resp_is_nil(a->bytes)) return;
+	if (resp_is_error(a->bytes)) {
+		link_refused(q->link, "HGET", a->bytes);
+		return;
+	}
+	*q->first_out = *q->second_out = true;
+	if (q->sure_out != NULL && heal_stamp_of(resp_text(a->bytes)) > HEAL_STAMP_WEAK)
+		*q->sure_out = true;
 }
 
 static void ask_field(struct field_question *q, const char *hash, struct slice field)
 {
-	const struct slice words[] = { SLICE("HEXISTS"), slice_of(hash), field };
+	const struct slice words[] = { SLICE("HGET"), slice_of(hash), field };
 	link_ask_redis(q->link, words, 3, on_field, q);
 }
 
@@ -53,7 +60,8 @@ bool verdicts_prepare(struct racks *r)
 	for (struct rack *rack = r->items; has_notes(r) && rack < r->items + r->count; rack++) {
 		for (uint32_t i = 0; i < rack->pool->server_count; i++) {
 			struct rack_node *n = &rack->nodes[i];
-			struct field_question q = { n->link, &n->has_restarted, &n->has_restarted };
+			struct field_question q = { n->link, &n->has_restarted, &n->has_restarted,
+						    NULL };
 			ask_field(&q, REDIS_HEAL_KEY, SLICE("restart"));
 			if (!links_wait(&r->links)) return false;
 		}
@@ -74,7 +82,8 @@ static bool read_notes(struct racks *r, const struct key_verdict *verdicts, size
 			questions[i] =
 			    (struct field_question){ rack_owner(&r->items[holder], key)->link,
 						     &notes_out[i - holder + named].is_named,
-						     &notes_out[i].is_holder };
+						     &notes_out[i].is_holder,
+						     &notes_out[i].is_sure };
 			if (holder != named) ask_field(&questions[i], hash, key);
 		}
 		links_wait(&r->links);
@@ -117,7 +126,7 @@ static bool has_vote(const struct key_ballot *b, uint32_t rack)
 	if (is_trusted(b, rack)) return true;
 	for (uint32_t i = 0; i < b->racks->count; i++)
 		if (is_trusted(b, i)) return false;
-	return b->notes[rack].is_holder && !b->notes[rack].is_named;
+	return b->notes[rack].is_sure && !b->notes[rack].is_named;
 }
 
 /* Do more than half of the voters have what `rack` has? `in_site`: only those of its site. */

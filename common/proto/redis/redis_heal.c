@@ -69,6 +69,17 @@ static uint32_t with_key(const struct heal_evidence *e, uint32_t among)
 	return among;
 }
 
+/* If they differ in their versions, only those whose dumps all others can read. */
+static uint32_t oldest_version(const struct heal_evidence *e, uint32_t among)
+{
+	uint64_t oldest = UINT64_MAX;
+	RACKS_FOREACH (rack, with_key(e, among))
+		if (e->copies[rack].version < oldest) oldest = e->copies[rack].version;
+	RACKS_FOREACH (rack, with_key(e, among))
+		if (e->copies[rack].version > oldest) among &= ~rack_bit(rack);
+	return among;
+}
+
 struct heal_verdict heal_judge(const struct heal_evidence *e)
 {
 	uint32_t named = 0;
@@ -76,10 +87,14 @@ struct heal_verdict heal_judge(const struct heal_evidence *e)
 		if (e->copies[rack].lacks_stamp != 0) named |= rack_bit(rack);
 	const uint32_t clear = e->seen & ~named & (~e->filling | e->holders);
 	const uint32_t trusted = clear & ~e->restarted & ~e->filling;
+	const uint32_t filled = clear & e->filled & ~e->filling;
 	const uint32_t partial = e->emptied | e->filling, behind = named & ~e->filling;
 	uint32_t candidates = trusted & e->holders;
 	uint32_t voters = voters_of(e, clear);
 	if (candidates == 0) candidates = trusted;
+	if (candidates == 0) candidates = filled & e->holders;
+	if (candidates == 0) candidates = filled;
+	candidates = oldest_version(e, candidates);
 	/* A restarted holder had the write, but it may have lost later ones. */
 	if (candidates == 0) candidates = clear & e->holders;
 	/* A rack that is away may know better. */

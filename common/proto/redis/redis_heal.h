@@ -58,6 +58,7 @@ struct heal_copy {
 	uint64_t digest; /* equal for equal values; 0: there is no such key */
 	uint64_t bytes;
 	uint64_t lacks_stamp; /* of the newest note against this rack; 0: there is none */
+	uint64_t version;     /* of its dump; an older Redis cannot read a newer one */
 };
 
 struct heal_evidence {
@@ -67,6 +68,7 @@ struct heal_evidence {
 	uint32_t restarted;		/* are not compared yet since their store's restart */
 	uint32_t emptied;		/* of these, the ones that came back without data */
 	uint32_t filling;		/* an operator has said that they lack keys */
+	uint32_t filled; /* of the restarted ones, those that wait only for a rack that is away */
 };
 
 struct heal_verdict {

@@ -149,6 +149,12 @@ enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_li
 	return most;
 }
 
+bool resp_only_counts(const struct op_info *info)
+{
+	return info->id == RESP_INCR || info->id == RESP_INCRBY || info->id == RESP_DECR ||
+	       info->id == RESP_DECRBY || info->id == RESP_HINCRBY;
+}
+
 bool resp_runs_script(const struct op_info *info)
 {
 	return info->id == RESP_EVAL || info->id == RESP_EVALSHA || info->id == RESP_FCALL;

@@ -37,6 +37,8 @@ uint64_t resp_blank_results(struct slice sent, struct slice reply);
 enum resp_effect resp_transaction_effect(struct parser *p, const struct codec_limits *limits,
 					 struct slice sent, uint64_t blanks, struct slice key);
 
+/* Such writes give the same value in any order. */
+bool resp_only_counts(const struct op_info *info);
 /* A script may have written before it ends in an error. */
 bool resp_runs_script(const struct op_info *info);
 

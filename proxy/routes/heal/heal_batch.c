@@ -29,6 +29,7 @@ struct mended_key {
 	bool is_answered;	    /* in this step */
 	bool is_cut_off;	    /* a script has stopped before it, behind large keys */
 	bool is_large;		    /* some store has not read it */
+	uint32_t rough;		    /* targets that get a value which is still changing */
 	uint32_t winners, outvoted; /* racks, in a quorum read */
 	struct slice dump, ttl;
 	struct heal_lane lane; /* busy: of its writes */
@@ -185,12 +186,13 @@ void heal_batch_add_stray_note(struct heal_batch *b, struct heal_server *holder,
 
 /* --- what the servers answer ----------------------------------------------------------------- */
 
-/* From "SHA1 BYTES DEADLINE". Equal copies may expire a moment apart. */
+/* From "SHA1 BYTES DEADLINE vVERSION". Equal copies may expire a moment apart. */
 static void read_state(struct slice state, struct heal_copy *facts_out)
 {
 	if (state.n <= SHA_CHARS) return;
 	facts_out->digest = key_table_digest((struct slice){ state.p, SHA_CHARS }) | 1;
 	slice_number_after(state, " ", &facts_out->bytes);
+	slice_number_after(state, " v", &facts_out->version);
 }
 
 static void take_look(struct heal_batch *b, const struct batch_call *call, struct heal_server *s,
@@ -200,6 +202,7 @@ static void take_look(struct heal_batch *b, const struct batch_call *call, struc
 	if (!slice_eq(heal_next_text(&reply), slice_of(s->run_id))) return;
 	const struct slice mark = heal_next_text(&reply);
 	const bool has_restarted = mark.n > 0 || s->wants_mark;
+	const bool is_filled = !s->wants_mark && heal_mark_ends(mark, SLICE(HEAL_MARK_FILLED));
 	struct slice states = heal_next_elements(&reply), notes = heal_next_elements(&reply);
 	for (uint32_t i = 0; i < call->count; i++) {
 		struct mended_key *k = &b->keys[call->keys[i]];
@@ -213,6 +216,7 @@ static void take_look(struct heal_batch *b, const struct batch_call *call, struc
 		if (has_restarted) k->evidence.restarted |= rack_bit(s->rack);
 		if (s->dest != NULL && heal_server_is_filling(s))
 			k->evidence.filling |= rack_bit(s->rack);
+		if (is_filled) k->evidence.filled |= rack_bit(s->rack);
 		if (heal_mark_is_of_empty(mark)) k->evidence.emptied |= rack_bit(s->rack);
 	}
 	while (notes.n > 0) {
@@ -221,9 +225,22 @@ static void take_look(struct heal_batch *b, const struct batch_call *call, struc
 		if (i >= call->count || rack >= b->healer->rack_count) continue;
 		add_note(b, (struct batch_note){ s, call->keys[i], (uint32_t)rack, value });
 		/* An emptied store can get a weak note without having had any write. */
-		if (!has_restarted || heal_stamp_of(value) > HEAL_STAMP_WEAK)
+		if (!has_restarted || is_filled || heal_stamp_of(value) > HEAL_STAMP_WEAK)
 			b->keys[call->keys[i]].evidence.holders |= rack_bit(s->rack);
 	}
+}
+
+/* A store that has lost a key gets it even if it never rests, and keeps a note. Its copy then lacks
+ * only some writes. */
+static uint32_t rough_targets(const struct heal_batch *b, uint32_t key)
+{
+	const struct mended_key *k = &b->keys[key];
+	const struct heal_copy *facts = facts_of(b, key);
+	uint32_t racks = k->evidence.restarted & ~k->evidence.filled;
+	if (b->step != STEP_READ || b->is_busy || b->only_notes) return 0;
+	RACKS_FOREACH (rack, b->takes_large ? k->verdict.targets : 0)
+		if (2 * facts[rack].bytes < facts[k->verdict.source].bytes) racks |= rack_bit(rack);
+	return racks & k->verdict.targets & ~k->evidence.holders;
 }
 
 static void take_read(struct heal_batch *b, const struct batch_call *call, struct slice reply)
@@ -239,6 +256,8 @@ static void take_read(struct heal_batch *b, const struct batch_call *call, struc
 		    b->is_busy
 			? !slice_eq(state, SLICE("?"))
 			: slice_eq(state, copy_of(b, call->keys[i], k->verdict.source)->state);
+		if (!k->is_answered) k->rough = rough_targets(b, call->keys[i]);
+		k->is_answered |= k->rough != 0;
 	}
 }
 
@@ -261,6 +280,7 @@ static uint32_t targets_to_write(const struct heal_batch *b, uint32_t key)
 {
 	const struct mended_key *k = &b->keys[key];
 	uint32_t racks = k->is_open ? k->verdict.targets : 0;
+	if (k->rough != 0) return racks & k->rough;
 	RACKS_FOREACH (rack, b->is_busy ? 0 : racks)
 		if (slice_eq(copy_of(b, key, rack)->state,
 			     copy_of(b, key, k->verdict.source)->state))
@@ -350,11 +370,13 @@ static void pass_notes_on(struct heal_batch *b, uint32_t key, struct batch_resul
 	const uint32_t behind = k->verdict.targets & k->evidence.restarted & ~whole;
 	result->done += k->is_open && k->verdict.targets != 0 && !(k->verdict.targets & ~whole);
 	result->settled += source != HEAL_NO_SOURCE && k->verdict.targets == 0;
-	result->left += source == HEAL_NO_SOURCE || k->evidence.seen != b->healer->all;
-	RACKS_FOREACH (rack, k->is_open && k->written != 0 ? b->healer->all & ~whole : 0)
+	result->left += source == HEAL_NO_SOURCE;
+	result->unseen |= b->healer->all & ~k->evidence.seen;
+	const uint32_t heirs = (k->written | k->evidence.restarted) & whole & k->verdict.targets;
+	RACKS_FOREACH (rack, heirs != 0 ? b->healer->all & ~whole : 0)
 		if (facts_of(b, key)[rack].lacks_stamp != 0)
-			notes_add(b->healer, k->written, rack_bit(rack),
-				  facts_of(b, key)[rack].lacks_stamp, k->name);
+			notes_add(b->healer, heirs, rack_bit(rack),
+				  facts_of(b, key)[rack].lacks_stamp | NOTE_PASSED_ON, k->name);
 	if (behind != 0 && source != HEAL_NO_SOURCE && !b->is_busy)
 		notes_add(b->healer, rack_bit(source), behind, HEAL_STAMP_WEAK, k->name);
 }
@@ -418,6 +440,7 @@ static void end_step(struct heal_batch *b)
 		struct mended_key *k = &b->keys[i];
 		if (b->step == STEP_READ || (b->step == STEP_CHECK && k->written != 0))
 			k->is_open &= k->is_answered;
+		if (b->step == STEP_PUT && k->rough != 0) k->is_open = false;
 		k->is_answered = false;
 	}
 	if (b->step != STEP_READ) free_texts(&b->dumps);
@@ -526,7 +549,8 @@ static uint32_t ask_server(struct heal_batch *b, struct heal_server *s, uint32_t
 		call->keys[call->count++] = i;
 		heal_arg(&args, k->name);
 		if (b->step != STEP_PUT) continue;
-		heal_arg(&args, b->is_busy ? SLICE("*") : copy_of(b, i, s->rack)->state);
+		heal_arg(&args,
+			 b->is_busy || k->rough != 0 ? SLICE("*") : copy_of(b, i, s->rack)->state);
 		heal_arg(&args, k->dump);
 		heal_arg(&args, k->ttl);
 	}

@@ -28,7 +28,8 @@ struct batch_result {
 	uint32_t era;
 	uint32_t done;
 	uint32_t settled; /* keys that needed no mend */
-	uint32_t left;	  /* keys that are not mended, and of which no note tells */
+	uint32_t left;	  /* keys without a source */
+	uint32_t unseen;  /* racks that have not answered for some key */
 };
 
 typedef void batch_done_fn(void *ctx, const struct batch_result *result);

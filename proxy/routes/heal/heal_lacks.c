@@ -33,7 +33,7 @@ static bool is_doubtful(const struct heal_server *s)
 
 static bool is_being_filled(const struct heal_server *s)
 {
-	return s->mark[0] != '\0' || s->wants_mark || heal_server_is_filling(s);
+	return !heal_server_is_whole(s) || heal_server_is_filling(s);
 }
 
 void lacks_of_key(const struct healer *h, struct slice key, struct key_lacks *sum)

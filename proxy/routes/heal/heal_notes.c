@@ -32,16 +32,14 @@ void notes_drop(struct heal_server *s)
 	scratch_fini(&s->notes);
 }
 
-static void send_notes(struct heal_server *s);
-
 /* `ctx`: how many bytes of notes the request had. */
 static void on_stored(void *ctx, const struct heal_reply *reply)
 {
 	struct heal_server *s = reply->server;
 	const size_t bytes = (uintptr_t)ctx;
 	s->is_noting = false;
-	s->refuses_notes = !reply->is_good;
-	if (!reply->is_good || bytes > s->notes.n - s->notes_sent) return;
+	s->refuses_notes = !reply->is_good || !slice_eq(reply->bytes, SLICE(":1\r\n"));
+	if (s->refuses_notes || bytes > s->notes.n - s->notes_sent) return;
 	s->notes_sent += bytes;
 	s->healer->note_bytes -= bytes;
 	if (s->notes_sent >= s->notes.n / 2) {
@@ -50,24 +48,33 @@ static void on_stored(void *ctx, const struct heal_reply *reply)
 		s->notes_sent = 0;
 	}
 	if (s->notes.n == 0) scratch_trim(&s->notes, KEPT_BYTES);
-	send_notes(s);
+	notes_send(s);
 }
 
-static void put_first_args(struct healer *h, struct heal_args *args)
+static void put_first_args(struct healer *h, uint64_t lost_stamp, struct heal_args *args)
 {
-	char unique[48];
+	char unique[48], lost[24];
+	snprintf(lost, sizeof(lost), "%" PRIu64, lost_stamp);
 	snprintf(unique, sizeof(unique), "%.8s%" PRIx64, h->worker, ++h->note_calls);
 	heal_arg(args, slice_of(h->worker));
 	heal_arg(args, slice_of(unique));
+	heal_arg(args, slice_of(lost));
 }
 
-static void send_notes(struct heal_server *s)
+/* Until a poll has told whether the store has restarted. */
+static bool must_wait(const struct heal_server *s)
+{
+	return s->dest != NULL && (!s->was_polled || s->is_away || s->breaks != s->dest->breaks);
+}
+
+void notes_send(struct heal_server *s)
 {
 	struct heal_args args = { 0 };
 	uint32_t words;
-	if (s->is_noting || s->dest == NULL || s->notes.n == s->notes_sent) return;
+	if (s->is_noting || s->dest == NULL || s->notes.n == s->notes_sent || must_wait(s)) return;
 	const size_t bytes = end_of_call(s, &words) - s->notes_sent;
-	put_first_args(s->healer, &args);
+	put_first_args(s->healer, s->lost_stamp, &args);
+	heal_arg(&args, slice_of(s->has_answered ? s->run_id : ""));
 	scratch_put(&args.text, s->notes.p + s->notes_sent, bytes);
 	args.count += words;
 	s->is_noting = true;
@@ -76,7 +83,7 @@ static void send_notes(struct heal_server *s)
 
 void notes_flush(struct healer *h)
 {
-	for (struct heal_server *s = h->servers; s != NULL; s = s->next) send_notes(s);
+	for (struct heal_server *s = h->servers; s != NULL; s = s->next) notes_send(s);
 }
 
 static void on_timer(int fd, short what, void *owner)
@@ -109,8 +116,11 @@ void notes_add(struct healer *h, uint32_t holders, uint32_t lacking, uint64_t st
 	       struct slice key)
 {
 	char digits[24];
-	snprintf(digits, sizeof(digits), "%s%" PRIu64, stamp & NOTE_UNSURE ? "?" : "",
-		 stamp & ~NOTE_UNSURE);
+	snprintf(digits, sizeof(digits), "%s%" PRIu64,
+		 stamp & NOTE_UNSURE	  ? "?"
+		 : stamp & NOTE_PASSED_ON ? "="
+					  : "",
+		 stamp & ~(NOTE_UNSURE | NOTE_PASSED_ON));
 	const struct slice text = slice_of(digits);
 	RACKS_FOREACH (rack, lacking) {
 		bool is_queued = (holders & ~rack_bit(rack)) == 0;
@@ -138,7 +148,8 @@ void notes_add_if(struct healer *h, uint32_t holders, uint32_t lacking, const ch
 bool notes_are_refused(const struct healer *h)
 {
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
-		if (s->refuses_notes && s->notes.n > 0 && !s->is_away) return true;
+		if ((s->refuses_notes || must_wait(s)) && s->notes.n > 0 && !s->is_away)
+			return true;
 	return false;
 }
 
@@ -176,7 +187,8 @@ void notes_move(struct heal_server *holder, struct heal_server *owner, uint32_t 
 	heal_arg(&m->clear, key);
 	heal_arg(&m->clear, note);
 	snprintf(stamp, sizeof(stamp), "%" PRIu64, heal_stamp_of(note));
-	put_first_args(holder->healer, &args);
+	put_first_args(holder->healer, 0, &args);
+	heal_arg(&args, SLICE(""));
 	heal_arg(&args, name);
 	heal_arg(&args, slice_of(stamp));
 	heal_arg(&args, key);
@@ -187,7 +199,7 @@ bool notes_are_under_way(const struct healer *h)
 {
 	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
 		if (s->notes.n > 0 && !s->is_away &&
-		    (s->is_noting || io_timer_armed(&h->note_timer)))
+		    (s->is_noting || must_wait(s) || io_timer_armed(&h->note_timer)))
 			return true;
 	return false;
 }

@@ -11,7 +11,9 @@
 #include "proxy/routes/heal/healer.h"
 
 /* In a stamp: the write counts only if the store sees that the key has changed. */
-#define NOTE_UNSURE (UINT64_C(1) << 63)
+#define NOTE_UNSURE    (UINT64_C(1) << 63)
+/* In a stamp: the holder has got the write by a mend, so no restart before that matters. */
+#define NOTE_PASSED_ON (UINT64_C(1) << 62)
 
 void notes_init(struct healer *h);
 /* Note in each of the racks `holders` that the racks `lacking` lack a write of the key. */
@@ -28,6 +30,7 @@ void notes_move(struct heal_server *holder, struct heal_server *owner, uint32_t 
 		struct slice key, struct slice note);
 /* Send what waits. */
 void notes_flush(struct healer *h);
+void notes_send(struct heal_server *s);
 /* True while notes wait for a server that answers. */
 bool notes_are_under_way(const struct healer *h);
 /* The server has left its pool. */

@@ -7,6 +7,7 @@
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"
 #include "proxy/routes/heal/heal_lacks.h"
+#include "proxy/routes/heal/heal_notes.h"
 #include "proxy/routes/heal/heal_request.h"
 
 enum {
@@ -81,11 +82,22 @@ static void take_notes(struct heal_server *s, uint32_t rack, uint64_t time_ms, s
 	while (keys.n > 0) lacks_add(h, rack, heal_next_text(&keys));
 }
 
+/* What began after the last broken connection has reached the new process. */
+static uint64_t stamp_of_restart(const struct heal_server *s)
+{
+	const uint64_t ago_us =
+	    s->breaks != s->dest->breaks ? core_now(s->healer->core) - s->dest->broken_us : 0;
+	return heal_stamp_at((clock_wall_us() - ago_us) / 1000, false);
+}
+
 static void take_reply(struct heal_server *s, struct slice reply)
 {
 	struct healer *h = s->healer;
 	const bool was_marked = s->mark[0] != '\0';
 	const struct slice run_id = heal_next_text(&reply);
+	const bool has_all = heal_next_number(&reply) != 0;
+	if (s->run_id[0] != '\0' && !slice_eq(run_id, slice_of(s->run_id)))
+		s->lost_stamp = has_all ? 0 : stamp_of_restart(s);
 	h->has_news |= !s->has_answered || !slice_eq(run_id, slice_of(s->run_id));
 	heal_keep_text(s->run_id, sizeof(s->run_id), run_id);
 	const uint64_t keys = heal_next_number(&reply), time_ms = heal_next_number(&reply);
@@ -97,7 +109,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	s->was_empty = keys == 0 && (is_first || s->was_empty);
 	s->has_answered = true;
 	if (s->mark[0] != '\0') {
-		s->wants_mark = s->wants_empty_mark = false;
+		if (s->has_asked_for_mark) s->wants_mark = s->wants_empty_mark = false;
 		h->racks[s->rack].mended_us = core_now(h->core) + MENDS_FOR_US;
 		h->core->heal.is_wary = true;
 	}
@@ -121,12 +133,13 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 	struct healer *h = ctx;
 	s->poll_ticks = 0;
 	if (s->dest == NULL) return;
-	s->breaks = s->dest->breaks;
 	s->is_away = false;
 	if (reply->is_good) take_reply(s, heal_elements(reply->bytes));
 	else if (reply->is_refused) s->good_polls = 0;
 	else set_away(s);
+	s->breaks = s->dest->breaks;
 	s->was_polled = true;
+	notes_send(s);
 	if (h->is_informed) return;
 	for (s = h->servers; s != NULL; s = s->next)
 		if (s->dest != NULL && !s->was_polled) return;
@@ -177,6 +190,7 @@ static void send_poll(struct heal_server *s)
 {
 	struct healer *h = s->healer;
 	struct heal_args args = { 0 };
+	s->has_asked_for_mark = s->wants_mark;
 	s->is_of_start |= !h->is_informed;
 	heal_arg(&args, slice_of(h->worker));
 	put_known_run(s, &args);

@@ -7,10 +7,7 @@
 #include "proxy/routes/heal/heal_notes.h"
 #include "proxy/routes/multi.h"
 
-enum {
-	TRANSACTION_KEYS_MAX = 64, /* it is read once for each key */
-	OUTLIVED_US = 2000000,	   /* a key may expire in a copy that gets a write so late */
-};
+enum { TRANSACTION_KEYS_MAX = 64 }; /* it is read once for each key */
 
 /* The keys of a fan's request. */
 struct fan_keys {
@@ -307,23 +304,21 @@ static __attribute__((noinline)) void note_if_shared(const struct heal_write *w,
 	keys_fini(&keys);
 }
 
-/* The late copies may have run the write after the key had expired. */
-static void note_if_outlived(const struct heal_write *w, const struct fan *f)
+/* The late copies may have run the write after the key had expired, or behind a newer write of
+ * another worker. */
+static void note_late_copies(const struct heal_write *w, const struct fan *f)
 {
 	struct fan_keys keys;
 	const uint32_t late = w->good & ~w->first_good;
-	if (late == 0 || core_now(f->core) - w->start_us <= OUTLIVED_US) return;
-	const bool ends_lifetime = f->info->id == RESP_PERSIST || f->info->id == RESP_GETEX;
+	if (late == 0 || core_now(f->core) - w->start_us <= COPY_LATE_US) return;
 	keys_init(&keys, f);
 	for (uint32_t i = 0; i < keys.count; i++) {
-		const enum resp_effect effect = effect_on(w, f, &keys, i);
-		if (effect == EFFECT_NONE || effect == EFFECT_REPLACES) continue;
-		if (ends_lifetime)
-			notes_add(w->copies->healer, w->first_good, late, HEAL_STAMP_WEAK,
-				  key_at(&keys, i));
-		else
+		if (resp_only_counts(f->info))
 			notes_add_if(w->copies->healer, w->first_good, late, "expiring",
 				     key_at(&keys, i));
+		else if (effect_on(w, f, &keys, i) != EFFECT_NONE)
+			notes_add(w->copies->healer, w->first_good, late, HEAL_STAMP_WEAK,
+				  key_at(&keys, i));
 	}
 	keys_fini(&keys);
 }
@@ -335,7 +330,7 @@ static __attribute__((noinline)) bool note_rest(struct heal_write *w, const stru
 	const uint32_t passed = is_late ? racks_in_repair(w) : 0;
 	heal_write_note(w, f);
 	note_keys(w, f, w->good, passed, false);
-	note_if_outlived(w, f);
+	note_late_copies(w, f);
 	/* An old value may have let a command pass that the right copies have refused. */
 	if ((w->good & ~w->lacking) != 0) note_keys(w, f, w->good & ~w->lacking, w->refused, false);
 	else note_keys(w, f, w->refused, w->good, false);

@@ -1,5 +1,6 @@
 #include "proxy/routes/heal/heal_walk.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/proto/redis/lua/scripts.h"
@@ -34,11 +35,19 @@ static void stop(struct heal_walk *w)
 
 /* --- where to scan --------------------------------------------------------------------------- */
 
+/* In a comparison a server's own rack stands for its keys. Its notes are scanned too: they name
+ * deleted keys, and the restarted store must know them. */
 static bool is_to_scan(const struct heal_walk *w, const struct heal_server *s, uint32_t rack)
 {
-	if (!heal_server_is_ready(s) || !(w->with & rack_bit(rack))) return false;
-	if (w->filled == NULL) return s->leads & rack_bit(rack);
-	return rack == s->rack && (s == w->filled || rack != w->filled->rack);
+	if (!heal_server_is_ready(s)) return false;
+	if (w->filled == NULL) return w->with & s->leads & rack_bit(rack);
+	if (s->rack == w->filled->rack) return s == w->filled && rack == s->rack;
+	return rack == s->rack || (s->note_counts[rack] > 0 && !(w->whole & rack_bit(rack)));
+}
+
+static bool scans_notes(const struct heal_walk *w)
+{
+	return w->filled == NULL || w->rack != w->at->rack;
 }
 
 /* Go to the first place to scan, from this server and rack on. */
@@ -71,7 +80,7 @@ static void on_batch(void *ctx, const struct batch_result *result)
 	struct heal_walk *w = ctx;
 	if (!w->is_running || result->era != w->era) return;
 	w->batches--;
-	w->has_gaps |= result->left > 0;
+	w->has_gaps |= result->left > 0 || (result->unseen & w->whole) != 0;
 	w->has_mended |= result->done > 0;
 	go_on(w);
 }
@@ -82,7 +91,7 @@ static struct heal_batch *batch_of(const struct heal_walk *w, struct slice found
 	struct heal_batch *b = NULL;
 	while (found.n > 0) {
 		const struct slice key = heal_next_text(&found);
-		const struct slice note = w->filled == NULL ? heal_next_text(&found) : SLICE("");
+		const struct slice note = scans_notes(w) ? heal_next_text(&found) : SLICE("");
 		if (key.p == NULL || resp_key_is_ours(key)) continue;
 		if (w->filled != NULL ? heal_owner(h, w->filled->rack, key) != w->filled
 				      : !heal_server_is_ready(heal_owner(h, w->rack, key)))
@@ -122,7 +131,7 @@ static void send_scan(struct heal_walk *w)
 	char count[12];
 	*scan = (struct walk_scan){ w, w->era };
 	snprintf(count, sizeof(count), "%d", HEAL_BATCH_KEYS);
-	heal_arg(&args, slice_of(w->filled != NULL ? "" : w->healer->racks[w->rack].name));
+	heal_arg(&args, slice_of(scans_notes(w) ? w->healer->racks[w->rack].name : ""));
 	heal_arg(&args, slice_of(w->cursor));
 	heal_arg(&args, slice_of(count));
 	w->is_scanning = true;
@@ -145,39 +154,55 @@ static void on_unmarked(void *ctx, const struct heal_reply *reply)
 	if (!reply->is_good) reply->server->compared_with = 0;
 }
 
-/* Has a rack taken part that has not lost its data? */
+/* Has a rack taken part that has all keys? */
 static bool had_whole_source(const struct heal_walk *w)
 {
-	uint32_t racks = w->with;
+	uint32_t racks = w->whole & ~rack_bit(w->filled->rack);
 	for (const struct heal_server *s = w->healer->servers; s != NULL; s = s->next)
-		if (heal_mark_is_of_empty(slice_of(s->mark))) racks &= ~rack_bit(s->rack);
+		if (s->dest != NULL && (!heal_server_is_whole(s) || heal_server_is_filling(s)))
+			racks &= ~rack_bit(s->rack);
 	return racks != 0;
 }
 
-/* Without one of the racks the store is filled, but it keeps its mark: that rack may be the only
- * one that has some key. It no longer counts as empty. */
+/* Without one of the racks the store is filled, and serves. But it keeps a mark: that rack may be
+ * the only one that has some write. */
 static void end_comparison(const struct heal_walk *w)
 {
 	struct heal_server *s = w->filled;
 	struct heal_args args = { 0 };
-	if (w->with != racks_to_compare(s) || (w->has_gaps && w->with == w->healer->all)) return;
+	const bool ends = w->whole == w->healer->all, is_filled = !ends && had_whole_source(w);
+	if (w->whole != racks_to_compare(s) || (w->has_gaps && (ends || is_filled))) return;
 	strcpy(s->compared_mark, w->mark);
-	s->compared_with = w->with;
-	const bool stays = w->with != w->healer->all;
-	if (stays && (!heal_mark_is_of_empty(slice_of(w->mark)) || !had_whole_source(w))) return;
-	if (stays) s->compared_mark[strlen(w->mark) - strlen(HEAL_MARK_EMPTY)] = '\0';
+	s->compared_with = w->whole;
+	s->compared_servers = w->servers;
+	if (!ends && !is_filled) return;
+	if (is_filled) {
+		const char *time = w->mark + strcspn(w->mark, " ");
+		const size_t n = (size_t)(time - w->mark) + strspn(time, " 0123456789");
+		snprintf(s->compared_mark, sizeof(s->compared_mark), "%.*s" HEAL_MARK_FILLED,
+			 (int)(n > 0 && w->mark[n - 1] == ' ' ? n - 1 : n), w->mark);
+	}
 	heal_arg(&args, SLICE(""));
-	heal_arg(&args, slice_of(stays ? s->compared_mark : ""));
+	heal_arg(&args, slice_of(is_filled ? s->compared_mark : ""));
 	heal_arg(&args, slice_of(w->mark));
 	heal_call(s, lua_heal_clear, &args, NULL, on_unmarked, NULL);
 }
 
+static uint32_t count_ready(const struct healer *h)
+{
+	uint32_t count = 0;
+	for (const struct heal_server *s = h->servers; s != NULL; s = s->next)
+		count += heal_server_is_ready(s);
+	return count;
+}
+
 static bool needs_comparison(const struct heal_server *s)
 {
+	const struct healer *h = s->healer;
 	if (s->mark[0] == '\0' || !s->leads_fill || !heal_server_is_ready(s)) return false;
-	const uint32_t with = racks_to_compare(s);
-	return with != rack_bit(s->rack) &&
-	       (strcmp(s->mark, s->compared_mark) != 0 || (with & ~s->compared_with) != 0);
+	return heal_ready_racks(h) != rack_bit(s->rack) &&
+	       (strcmp(s->mark, s->compared_mark) != 0 || count_ready(h) > s->compared_servers ||
+		(racks_to_compare(s) & ~s->compared_with) != 0);
 }
 
 static void begin(struct heal_walk *w)
@@ -190,7 +215,8 @@ static void begin(struct heal_walk *w)
 		if (s == NULL) return;
 		point_at(&w->filled, s);
 		strcpy(w->mark, s->mark);
-		w->with = racks_to_compare(s);
+		w->whole = racks_to_compare(s);
+		w->servers = count_ready(h);
 	}
 	w->era = h->era;
 	seek(w, h->servers, 0);

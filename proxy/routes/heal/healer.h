@@ -40,8 +40,9 @@ struct heal_server {
 	bool is_of_start;	  /* it was among the first polls */
 	bool has_answered;	  /* else `run_id` is from heal_memory.c, or "" */
 	bool was_empty, had_keys; /* at its first answer to this worker */
-	bool wants_mark, wants_empty_mark;
-	uint32_t leads; /* the racks whose notes here this worker mends */
+	bool wants_mark, wants_empty_mark, has_asked_for_mark;
+	uint64_t lost_stamp; /* its last restart may have lost the writes before this one */
+	uint32_t leads;	     /* the racks whose notes here this worker mends */
 	uint64_t note_counts[HEAL_RACKS_MAX];
 	uint64_t clean_ms[HEAL_RACKS_MAX]; /* the store's last time without notes for each rack */
 
@@ -52,7 +53,7 @@ struct heal_server {
 
 	/* heal_walk.c: the last complete comparison had this mark, and only these racks */
 	char compared_mark[HEAL_TEXT_MAX];
-	uint32_t compared_with;
+	uint32_t compared_with, compared_servers;
 };
 
 struct heal_rack {
@@ -74,7 +75,9 @@ struct heal_walk {
 	uint32_t rack; /* whose notes */
 	char cursor[24], mark[HEAL_TEXT_MAX];
 	uint32_t era, batches, scans, rest_ticks;
-	uint32_t with; /* the racks that take part in a comparison */
+	uint32_t with;	  /* the racks that take part */
+	uint32_t whole;	  /* in a comparison: those that do with all their servers */
+	uint32_t servers; /* how many were ready */
 	bool is_running, is_scanning, has_gaps, has_mended;
 };
 
@@ -161,12 +164,25 @@ static inline bool heal_server_is_ready(const struct heal_server *s)
 	       route_is_hash(s->healer->racks[s->rack].root);
 }
 
-#define HEAL_MARK_EMPTY " empty" /* ends the mark of a store that has lost all its data */
+/* How a mark can end. */
+#define HEAL_MARK_EMPTY	 " empty"  /* the store has lost all its data */
+#define HEAL_MARK_FILLED " filled" /* it is compared with a whole rack, but not with all */
+
+static inline bool heal_mark_ends(struct slice mark, struct slice end)
+{
+	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
+}
 
 static inline bool heal_mark_is_of_empty(struct slice mark)
 {
-	const struct slice end = SLICE(HEAL_MARK_EMPTY);
-	return mark.n > end.n && memcmp(mark.p + mark.n - end.n, end.p, end.n) == 0;
+	return heal_mark_ends(mark, SLICE(HEAL_MARK_EMPTY));
+}
+
+/* False: it has restarted, and other racks must answer for it. */
+static inline bool heal_server_is_whole(const struct heal_server *s)
+{
+	return !s->wants_mark &&
+	       (s->mark[0] == '\0' || heal_mark_ends(slice_of(s->mark), SLICE(HEAL_MARK_FILLED)));
 }
 
 /* By an operator's word. */

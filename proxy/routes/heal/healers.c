@@ -200,6 +200,24 @@ static void take_racks(struct healer *h, const struct heal_route *r)
 	RACKS_FOREACH (rack, h->all) notice_new_ring(h, rack);
 }
 
+static uint32_t racks_of_last_view(const struct healer *h)
+{
+	uint32_t racks = 0;
+	for (const struct healer *o = h->core->heal.healers; o != NULL; o = o->next)
+		RACKS_FOREACH (rack, o->was_in_use ? h->all : 0)
+			if (rack_named(o, h->racks[rack].name) < o->rack_count)
+				racks |= rack_bit(rack);
+	return racks;
+}
+
+/* A rack that joins has none of this worker's earlier writes, whoever has filled it. */
+static void notice_new_racks(const struct healer *h)
+{
+	const uint32_t old = racks_of_last_view(h);
+	for (struct heal_server *s = h->servers; old != 0 && h->is_whole && s != NULL; s = s->next)
+		s->wants_mark |= !(old & rack_bit(s->rack));
+}
+
 /* Clusters may share a folder, and the names of their racks. */
 static uint64_t identity_of(const struct healer *h)
 {
@@ -277,6 +295,7 @@ void heal_adopt(struct core *core, struct heal_route *routes, uint32_t count, co
 			h->has_quorum_writes |= part->is_quorum_write;
 		}
 		if (h->was_in_use) continue;
+		notice_new_racks(h);
 		h->ticks = 0;
 		h->is_informed = false;
 		if (folder != NULL && h->journal == NULL)

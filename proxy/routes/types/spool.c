@@ -4,6 +4,7 @@
 
 struct spool_request {
 	uint32_t note; /* of spool_note() */
+	uint64_t start_us;
 };
 
 /* Must a SpoolRoute know whether this fails? That is so for deletes; and for other writes when no
@@ -41,6 +42,7 @@ static void spool_begin(struct fan *f)
 	struct spool_request *request = fan_state(f);
 	struct kept_delete d;
 	if (f->is_unheard && spool_describe(f, NULL, &d)) request->note = spool_note(f->core, &d);
+	request->start_us = core_now(f->core);
 	fan_ask(f, 0, FAN_AWAITED);
 }
 
@@ -52,7 +54,9 @@ static void spool_on_answer(struct fan *f, const struct answer *a)
 	struct spool_request *request = fan_state(f);
 	struct kept_delete d;
 	const bool is_held = a->err == ERR_MOVING || a->err == ERR_FENCED || a->err == ERR_STALE;
-	const struct server_pool *pool = is_held || fan_error_of(f, a) != ROUTE_ERROR_MAX
+	/* The write may have come behind a newer one of another proxy. */
+	const bool is_late = f->is_copy && core_now(f->core) - request->start_us > COPY_LATE_US;
+	const struct server_pool *pool = is_held || is_late || fan_error_of(f, a) != ROUTE_ERROR_MAX
 					     ? spool_describe(f, a->server, &d)
 					     : NULL;
 	const bool is_kept = pool && spool_keep(f->core->spool, &d);

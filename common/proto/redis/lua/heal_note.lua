@@ -1,12 +1,16 @@
--- Store notes. ARGV: the worker, a unique text, and then for each note: rack, stamp, key.
+-- Store notes. Returns 1, or 0 if the store has another run id than the worker knows.
+-- ARGV: the worker, a unique text, `lost`, that run id or '', and for each note: rack, stamp, key.
+-- This store may have lost the writes before the stamp `lost`, so their notes are weak; but not
+-- with a stamp behind '='.
 -- A stamp behind '?' is of a write that may have changed nothing. It counts only if the key differs
 -- from what it was at the last such note. In place of a stamp, a condition asks for a weak note:
 -- 'expiring' if the key has a lifetime or is gone, 'shared' if another worker mends it as busy.
 -- The worker takes the lease: only its connection keeps a mend behind its own queued writes.
 --include parts/heal_lease.lua
+--include parts/heal_run_id.lua
 --include parts/write_even_if_full.lua
 local WEAK, YIELDING, DUMPED_BYTES = 1, 2, 16384
-local worker, unique = ARGV[1], ARGV[2]
+local worker, unique, lost = ARGV[1], ARGV[2], tonumber(ARGV[3])
 
 local function digest_of(key)
 	local size = redis.pcall('MEMORY', 'USAGE', key)
@@ -23,6 +27,10 @@ local function judge(how, key, before)
 	elseif how == 'shared' then
 		local writer = string.match(redis.call('HGET', REDIS_WRITERS_KEY, key) or '', '^%S+')
 		return writer and writer ~= worker and WEAK or nil, ''
+	elseif string.sub(how, 1, 1) == '=' then
+		return tonumber(string.sub(how, 2)), ''
+	elseif tonumber(string.match(how, '%d+')) < lost then
+		return WEAK, ''
 	elseif string.sub(how, 1, 1) ~= '?' then
 		return tonumber(how), ''
 	end
@@ -34,9 +42,12 @@ local function is_odd(stamp)
 	return stamp > YIELDING and stamp % 2 == 1
 end
 
+if ARGV[4] ~= '' and ARGV[4] ~= run_id() then
+	return 0
+end
 write_even_if_full()
 local racks, stored = {}, now_ms()
-for i = 3, #ARGV, 3 do
+for i = 5, #ARGV, 3 do
 	local notes, key = REDIS_NOTES_PREFIX .. ARGV[i], ARGV[i + 2]
 	local before = redis.call('HGET', notes, key) or ''
 	local new, digest = judge(ARGV[i + 1], key, before)

@@ -1,5 +1,6 @@
--- Tell what this store knows, and mark it if it has restarted. Returns {run id, keys, time, mark,
--- lease of the comparison}, and for each rack: the number of its notes, its lease, the noted keys.
+-- Tell what this store knows, and mark it if it has restarted. Returns {run id, 1 if a new run
+-- has all earlier writes, keys, time, mark, lease of the comparison}, and for each rack: the number
+-- of its notes, its lease, the noted keys.
 -- `known`: the run id that the worker saw last, '' for none; 'other' or 'empty' forces a mark.
 -- `young_s`: only a store with a shorter uptime counts as restarted; '': each.
 -- Then for each rack: its name, what the worker can do for it (0 nothing, 1 wait, 2 mend), and the
@@ -32,6 +33,20 @@ local function drop_notes_before(notes, time)
 	until cursor == '0' or dropped == 0
 end
 
+-- A weak note in a restarted store does not say that it knows better. The list is never empty.
+local function noted_keys(notes, mark)
+	if mark == '' or string.sub(mark, -7) == ' filled' then
+		return redis.call('HKEYS', notes)
+	end
+	local all, keys = redis.call('HGETALL', notes), {REDIS_HEAL_KEY}
+	for i = 1, #all, 2 do
+		if string.sub(all[i + 1], 1, 2) ~= '1:' then
+			keys[#keys + 1] = all[i]
+		end
+	end
+	return keys
+end
+
 local function info_number(section, name)
 	return tonumber(string.match(redis.call('INFO', section), '\n' .. name .. ':(%d+)'))
 end
@@ -45,15 +60,18 @@ local worker, known, young_s = ARGV[1], ARGV[2], tonumber(ARGV[3])
 local id, keys = run_id(), redis.call('DBSIZE')
 local mark = redis.call('HGET', REDIS_HEAL_KEY, 'restart') or ''
 local is_new = known ~= '' and known ~= id
-local has_restarted = is_new and known ~= 'other'
-if is_new and string.sub(mark, 1, #id) ~= id and
+local is_forced = known == 'other' or known == 'empty'
+if is_new and (is_forced or string.sub(mark, 1, #id) ~= id) and
 	(not young_s or (info_number('server', 'uptime_in_seconds') or 0) < young_s) then
-	local is_empty = keys == 0 or known == 'empty' or (has_restarted and has_loaded_nothing())
+	local is_empty = keys == 0 or known == 'empty' or string.sub(mark, -6) == ' empty' or
+		(not is_forced and has_loaded_nothing())
 	mark = string.format('%s %d%s', id, now_ms(), is_empty and ' empty' or '')
 	write_even_if_full()
 	redis.call('HSET', REDIS_HEAL_KEY, 'restart', mark)
 end
-local reply = {id, keys, now_ms(), mark, mark ~= '' and renew_lease('', worker) or 0}
+local has_all = is_new and keys > 0 and info_number('persistence', 'aof_enabled') == 1
+local leads = mark ~= '' and renew_lease('', worker) or 0
+local reply = {id, has_all and 1 or 0, keys, now_ms(), mark, leads}
 for i = 4, #ARGV, 3 do
 	local notes = REDIS_NOTES_PREFIX .. ARGV[i]
 	if is_new then
@@ -66,6 +84,6 @@ for i = 4, #ARGV, 3 do
 	local lists = count > 0 and count <= HEAL_LISTED_MAX and ARGV[i + 1] == '2'
 	reply[#reply + 1] = count
 	reply[#reply + 1] = count > 0 and ARGV[i + 1] ~= '0' and renew_lease(ARGV[i], worker) or 0
-	reply[#reply + 1] = lists and redis.call('HKEYS', notes) or {}
+	reply[#reply + 1] = lists and noted_keys(notes, mark) or {}
 end
 return reply

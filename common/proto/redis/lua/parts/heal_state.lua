@@ -16,8 +16,8 @@ local function digest_of(key, dump)
 	return redis.sha1hex(string.format('%d %d %.0f', kind, #items, sum))
 end
 
--- The state of a key as a text that changes with each write: 'DIGEST BYTES DEADLINE', or '' if
--- there is no such key. Also returns its dump and its lifetime.
+-- The state of a key as a text that changes with each write: 'DIGEST BYTES DEADLINE vVERSION', or
+-- '' if there is no such key. Also returns its dump and its lifetime.
 local function state_of(key)
 	local dump = redis.call('DUMP', key)
 	if not dump then
@@ -33,6 +33,8 @@ local function state_of(key)
 		deadline = math.floor((time[1] * 1000 + time[2] / 1000 + ttl) / 100)
 	end
 	local bytes = string.byte(dump) == 0 and redis.call('STRLEN', key) + 1 or #dump
-	return string.format('%s %d %.0f', digest_of(key, dump), bytes, deadline), dump,
-		ttl < 0 and 0 or math.max(ttl, 1)
+	local state = string.format('%s %d %.0f v%d', digest_of(key, dump), bytes, deadline,
+		string.byte(dump, -10))
+	-- RESTORE adds the time to it, and the sum must fit 63 bits.
+	return state, dump, ttl < 0 and 0 or math.min(math.max(ttl, 1), 2 ^ 62)
 end

@@ -1,0 +1,186 @@
+"""Healing when a second fault comes before the first one is over."""
+
+import signal
+import threading
+
+import pytest
+import yaml
+
+from harness.dynomite import SAFE, Cluster, started, wait_linked
+from harness.env import wait_for
+from harness.healing import (OK, each, empty, notes, own_keys, saving_stores, wait_equal,
+                             wait_healed, wait_polled, wait_whole)
+from harness.wire import bulk, decode
+
+
+def count_keys(node):
+    return len(decode(node.store.call("KEYS", "k*")))
+
+
+def mark_of(node):
+    return decode(node.store.call("HGET", "twinring:heal", "restart")) or b""
+
+
+def pass_time(node, ms):
+    """By the clock of a store, in a database that no proxy uses."""
+    with node.store.raw() as c:
+        c.resp_all([("SELECT", 9), ("SET", "clock", 1, "PX", ms)])
+        wait_for(lambda: c.resp("EXISTS", "clock") == b":0\r\n", 60, "the time")
+
+
+@pytest.mark.parametrize("other_site_is_away", [False, True])
+def test_a_node_crashes_with_a_write_under_way_and_loads_a_snapshot(world, other_site_is_away):
+    cluster = started(world, {"east": [1, 1, 1], "west": [1]}, cuttable="all", timeout_ms=20000,
+                      stores=saving_stores(world, 4))
+    first, *others = cluster.nodes
+    c = world.add(first.raw())
+    c.resp("SET", "n", 1)
+    wait_healed(cluster, ("GET", "n"), b"1")
+    assert first.store.call("SAVE") == OK
+    c.resp("INCRBY", "n", 4)
+    wait_healed(cluster, ("GET", "n"), b"5")
+    wait_polled(first)
+    for node in others:
+        node.relay.down.stall()
+    assert c.resp("INCR", "n") == b":6\r\n"
+    wait_for(lambda: each(cluster, "GET", "n") == [b"6"] * 4, 60, "the write")
+    first.proxy.kill()
+    empty(first)
+    for node in others:
+        node.relay.down.flow()
+    if other_site_is_away:
+        others[2].proxy.kill()
+    first.start()
+    if other_site_is_away:
+        wait_for(lambda: notes(first, others[0]) == 1, 60, "the note")
+        wait_polled(first)
+        wait_for(lambda: world.add(others[0].raw()).resp("GET", "n") == bulk(b"6"), 60, "a read")
+        others[2].start()
+    wait_healed(cluster, ("GET", "n"), b"6")
+
+
+def test_a_store_restarts_while_its_write_waits_for_the_other_site(world):
+    cluster = started(world, {"east": [1], "west": [1]}, cuttable=True, timeout_ms=20000)
+    east, west = cluster.nodes
+    c = world.add(east.raw())
+    c.resp("SET", "k", "old")
+    wait_healed(cluster, ("GET", "k"), b"old")
+    wait_polled(east)
+    west.relay.down.stall()
+    assert c.resp("SET", "k", "new") == OK
+    wait_for(lambda: each(cluster, "GET", "k") == [b"new"] * 2, 60, "the write")
+    empty(east)
+    west.relay.drop_all("reset")
+    west.relay.down.flow()
+    wait_healed(cluster, ("GET", "k"), b"new")
+
+
+def test_stores_restart_one_by_one_while_a_rack_is_away(world):
+    cluster = started(world, [1, 1, 1])
+    first, second, away = cluster.nodes
+    c = world.add(first.raw())
+    c.resp_all([*[("SET", f"k{i}", i) for i in range(100)], ("SET", "gone", 1)])
+    wait_equal(cluster)
+    away.proxy.kill()
+    assert c.resp("DEL", "gone") == b":1\r\n"
+    wait_for(lambda: notes(first, away) == notes(second, away) == 1, 60, "the notes")
+    for node in (first, second):
+        empty(node)
+        wait_for(lambda n=node: mark_of(n).endswith(b" filled") and notes(n, away) > 0, 60, "keys")
+        assert count_keys(node) == 100
+    away.start()
+    wait_healed(cluster, ("MGET", "k7", "gone"), [b"7", None])
+
+
+def test_a_dead_node_holds_up_only_its_own_keys(world):
+    cluster = started(world, [2, 1])
+    alive, dead, other = cluster.nodes
+    world.add(other.raw()).resp_all([("SET", f"k{i}", i) for i in range(100)])
+    wait_equal(cluster)
+    dead.proxy.kill()
+    empty(other)
+    wait_for(lambda: count_keys(other) == count_keys(alive) > 0, 60, "the keys")
+    dead.start()
+    wait_whole(cluster)
+    assert count_keys(other) == 100
+
+
+def test_a_rack_is_filled_before_the_other_nodes_know_it(world):
+    cluster = Cluster(world, [1, 1, 1], start=False)
+    *old, new = cluster.nodes
+
+    def write_seeds(node, without):
+        file = cluster.file_of(node)
+        file["dyn_seeds"] = [seed for seed in file["dyn_seeds"] if f":{without}:" not in seed]
+        node.proxy.config_path.write_text(yaml.safe_dump({"dyn_o_mite": file}, sort_keys=False))
+
+    for node in old:
+        write_seeds(node, new.rack)
+        node.start()
+    c = world.add(old[0].raw())
+    c.resp("MSET", "k", "old, and longer", "gone", "old")
+    wait_for(lambda: old[1].store.call("EXISTS", "k") == b":1\r\n", 60, "the copy")
+    new.start()
+    wait_for(lambda: count_keys(new) == 1 and not own_keys(new), 60, "the new rack")
+    c.resp_all([("SET", "k", "new"), ("DEL", "gone")])
+    for node in old:
+        write_seeds(node, None)
+        node.proxy.signal(signal.SIGHUP)
+    wait_healed(cluster, ("MGET", "k", "gone"), [b"new", None])
+
+
+def test_a_key_that_two_nodes_keep_writing_reaches_an_emptied_store(world):
+    cluster = started(world, [1, 1, 1], level=SAFE)
+    world.add(cluster.nodes[0].raw()).resp("SET", "ids", 1_000_000)
+    wait_equal(cluster)
+    stop = threading.Event()
+
+    def count(node):
+        with node.raw() as c:
+            while not stop.wait(0.02):
+                c.resp("INCR", "ids")
+
+    writers = [threading.Thread(target=count, args=(node,)) for node in cluster.nodes[:2]]
+    for writer in writers:
+        writer.start()
+    try:
+        empty(cluster.nodes[2])
+        wait_for(lambda: int(cluster.stored(b"ids")[2] or 0) > 1_000_000, 60, "the counter")
+    finally:
+        stop.set()
+        for writer in writers:
+            writer.join()
+    wait_whole(cluster)
+    assert len(set(cluster.stored(b"ids"))) == 1
+
+
+@pytest.mark.parametrize("protocol", ["redis", "memcached"])
+def test_writes_of_two_nodes_wait_for_a_third_and_swap_places(world, protocol):
+    cluster = started(world, [1, 1, 1], protocol, timeout_ms=20000)
+    clock = started(world, [1]).nodes[0]
+    one, two = (world.add(node.raw()) for node in cluster.nodes[:2])
+
+    def put(c, key, value):
+        return c.resp("SET", key, value) if protocol == "redis" else c.mc_set(key, value)
+
+    for c in (one, two):
+        put(c, b"linked", b"1")
+    wait_linked(cluster)
+    cluster.nodes[2].proxy.pause()
+    for value, clients in (b"old", (one, two)), (b"new", (two, one)):
+        for c, key in zip(clients, (b"k1", b"k2")):
+            put(c, key, value)
+            wait_for(lambda k=key, v=value: cluster.stored(k)[:2] == [v, v], 60, "two copies")
+    pass_time(clock, 2200)
+    cluster.nodes[2].proxy.resume()
+    right = [b"new"] if protocol == "redis" else [b"new", None]
+    wait_for(lambda: all(cluster.stored(key)[2] in right for key in (b"k1", b"k2"))
+             and b"new" in (cluster.stored(b"k1")[2], cluster.stored(b"k2")[2]), 60, "the order")
+
+
+def test_a_key_with_the_last_possible_deadline_is_filled(world):
+    cluster = started(world, [1, 1])
+    world.add(cluster.nodes[0].raw()).resp_all([("SET", "k", 1), ("PEXPIREAT", "k", 2**63 - 1)])
+    wait_equal(cluster)
+    empty(cluster.nodes[1])
+    wait_healed(cluster, ("GET", "k"), b"1")
