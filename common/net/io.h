@@ -111,7 +111,7 @@ void io_shutdown_write(int fd);
 /* What was written and has not arrived yet is given up when the socket is closed: the kernel would
  * go on sending it. */
 void io_forget_unsent(int fd);
-/* Undo that. */
+/* Undo io_forget_unsent(). */
 void io_keep_unsent(int fd);
 void io_close(int fd);
 

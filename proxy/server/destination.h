@@ -70,8 +70,8 @@ struct dest {
 	bool takes_writes; /* TKO: for a short break, see above */
 	enum err last_error;
 	uint32_t failures;   /* in a row */
-	uint32_t breaks;     /* connections that an error has ended, so far */
-	uint64_t broken_us;  /* of the last of those */
+	uint32_t breaks;     /* connections that an error or the server has ended */
+	uint64_t broken_us;  /* when the last of those ended */
 	struct conn **lanes; /* [lane_count]; NULL: not connected */
 	uint32_t lane_count;
 	uint32_t fast_count_max; /* `inflight_max` if clients share one lane, else 0: dest_send() */

@@ -11,12 +11,17 @@ static uint32_t count_equal(const struct heal_evidence *e, uint32_t among, uint3
 	return count;
 }
 
+static uint32_t with_key(const struct heal_evidence *e, uint32_t among)
+{
+	RACKS_FOREACH (rack, among)
+		if (e->copies[rack].digest == 0) among &= ~rack_bit(rack);
+	return among;
+}
+
 /* A restarted store that lacks the key may have lost it, so it has no vote. */
 static uint32_t voters_of(const struct heal_evidence *e, uint32_t among)
 {
-	RACKS_FOREACH (rack, among & e->restarted)
-		if (e->copies[rack].digest == 0) among &= ~rack_bit(rack);
-	return among;
+	return (among & ~e->restarted) | with_key(e, among);
 }
 
 /* The value that most voters have. Of two with equal votes the larger one, as most writes that
@@ -62,14 +67,7 @@ static uint32_t fuller_than(const struct heal_evidence *e, uint32_t source, uint
 	return !is_replaced && e->copies[best].bytes > e->copies[source].bytes ? best : source;
 }
 
-static uint32_t with_key(const struct heal_evidence *e, uint32_t among)
-{
-	RACKS_FOREACH (rack, among)
-		if (e->copies[rack].digest == 0) among &= ~rack_bit(rack);
-	return among;
-}
-
-/* If they differ in their versions, only those whose dumps all others can read. */
+/* Leave out the racks whose dumps an older one among them could not read. */
 static uint32_t oldest_version(const struct heal_evidence *e, uint32_t among)
 {
 	uint64_t oldest = UINT64_MAX;

@@ -34,7 +34,8 @@ enum {
 	HEAL_STAMP_YIELDING = 2, /* the write may have changed nothing */
 };
 
-/* Of a write at this time, in ms since 1970. A note stays odd once a write has replaced the key. */
+/* The stamp of a write at this time, in ms since 1970. It is odd if the write replaces the whole
+ * value, as SET does. Later stamps of that note stay odd. */
 static inline uint64_t heal_stamp_at(uint64_t wall_ms, bool replaces)
 {
 	return 2 * wall_ms + replaces;

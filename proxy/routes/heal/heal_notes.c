@@ -61,7 +61,7 @@ static void put_first_args(struct healer *h, uint64_t lost_stamp, struct heal_ar
 	heal_arg(args, slice_of(lost));
 }
 
-/* Until a poll has told whether the store has restarted. */
+/* Notes wait until a poll has told whether the store has restarted. */
 static bool must_wait(const struct heal_server *s)
 {
 	return s->dest != NULL && (!s->was_polled || s->is_away || s->breaks != s->dest->breaks);

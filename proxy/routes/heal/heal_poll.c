@@ -103,7 +103,7 @@ static void take_reply(struct heal_server *s, struct slice reply)
 	const uint64_t keys = heal_next_number(&reply), time_ms = heal_next_number(&reply);
 	heal_keep_text(s->mark, sizeof(s->mark), heal_next_text(&reply));
 	s->leads_fill = heal_next_number(&reply) != 0;
-	/* Not of a server that joins a ring later: it is empty until keys move there. */
+	/* A server that joins a ring later does not count: it is empty until keys move there. */
 	const bool is_first = !s->has_answered && (!h->is_informed || s->is_of_start);
 	if (is_first) s->had_keys = keys > 0;
 	s->was_empty = keys == 0 && (is_first || s->was_empty);

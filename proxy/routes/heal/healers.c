@@ -160,8 +160,8 @@ static uint64_t ring_of(const struct pool_spec *spec)
 	return sum;
 }
 
-/* Servers get keys' ranges without the keys if a ring changes by a reload, or if a dead server is
- * given up. Then they are compared like restarted ones. */
+/* No keys move if a reload changes a ring, or if a dead server is given up. So the servers of that
+ * rack are compared like restarted ones. */
 static void notice_new_ring(struct healer *h, uint32_t index)
 {
 	struct heal_rack *rack = &h->racks[index];

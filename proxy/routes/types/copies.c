@@ -454,8 +454,8 @@ static void count_outcome(struct fan *f, const struct request *last)
 		copy_errors_count_missed(f, &r->votes, r->view, state->log_after_us);
 }
 
-/* A copy that has lost the key takes an `add` which the client hears refused; or it refuses one,
- * and keeps an older value. It loses the key. */
+/* A copy whose reply to `add` differs from the client's now has another value than the one that
+ * counts. Delete the key there. */
 static __attribute__((noinline)) void undo_other_adds(struct fan *f, const struct request *last)
 {
 	const struct copies_request *r = request_of(f);

@@ -1,10 +1,12 @@
 -- Store notes. Returns 1, or 0 if the store has another run id than the worker knows.
 -- ARGV: the worker, a unique text, `lost`, that run id or '', and for each note: rack, stamp, key.
--- This store may have lost the writes before the stamp `lost`, so their notes are weak; but not
--- with a stamp behind '='.
--- A stamp behind '?' is of a write that may have changed nothing. It counts only if the key differs
--- from what it was at the last such note. In place of a stamp, a condition asks for a weak note:
--- 'expiring' if the key has a lifetime or is gone, 'shared' if another worker mends it as busy.
+-- The store may have lost the writes before the stamp `lost`, so their notes are weak.
+-- The stamp has one of these forms:
+--   NUMBER    a plain stamp
+--   =NUMBER   a mend has brought the write here, so `lost` does not apply
+--   ?NUMBER   the write may have changed nothing; it counts if the key differs since the last '?'
+--   expiring  a weak note, but only if the key has a lifetime or is gone
+--   shared    a weak note, but only if another worker mends the key as a busy one
 -- The worker takes the lease: only its connection keeps a mend behind its own queued writes.
 --include parts/heal_lease.lua
 --include parts/heal_run_id.lua
