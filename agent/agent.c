@@ -410,8 +410,10 @@ static enum err agent_open_store(struct agent *a, struct err_at *where_out)
 	struct store_events events = { agent_on_session, agent_on_change, a };
 	if (c->source.kind == AGENT_SOURCE_FILE)
 		return store_file_new(a->loop, c->source.where, &events, &a->host.store, where_out);
-	return store_zk_new(a->loop, c->source.text, c->digest.text, c->session_timeout_ms, &events,
-			    &a->host.store, where_out);
+	const enum err e = store_zk_new(a->loop, c->source.text, c->digest.text,
+					c->session_timeout_ms, &events, &a->host.store, where_out);
+	if (e == ERR_NONE) store_zk_share_open_tree(a->host.store);
+	return e;
 }
 
 static enum err agent_start(struct agent *a, struct err_at *where_out)

@@ -271,7 +271,8 @@ static const struct setting agent_items[] = {
 	{ .key = "digest_file", .type = SETTING_CUSTOM, FIELD(digest), .ops = &agent_digest_ops,
 	  .unit = "path",
 	  .help = "a file of mode 0400 or 0600 with `user:password` for ZooKeeper. Only this user can "
-		  "then read and change what the agent creates there" },
+		  "then read and change what the agent creates there, unless the tree was made without a "
+		  "digest and `twinringctl secure` has not closed it yet" },
 	{ .key = "session_timeout_ms", .type = SETTING_U32, FIELD(session_timeout_ms),
 	  .min = 1000, .max = 600000, .def = "10000", .unit = "ms",
 	  .help = "ZooKeeper ends the session of an agent that is silent for this time" },

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/config/agent_options.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
 #include "common/model/document/lookalike.h"
@@ -14,6 +15,8 @@ const struct ctl_option global_options[] = {
 	{ "source", 's', "SOURCE",
 	  "zk:HOST:PORT[,...][/CHROOT] or file:DIR; else $TWINRING_SOURCE" },
 	{ "digest-file", 'd', "FILE", "holds USER:PASSWORD for ZooKeeper; mode 0400 or 0600" },
+	{ "agent-config", 0, "FILE",
+	  "has defaults of source, digest and run-dir; default " AGENT_CONFIG_FILE },
 	{ "run-dir", 0, "DIR", "where proxies have their control sockets; default /run/twinring" },
 	{ "timeout", 't', "S", "seconds to wait for the source, for each answer; default 10" },
 	{ "json", 'j', NULL, "print JSON" },
@@ -27,6 +30,7 @@ const struct ctl_option global_options[] = {
 enum global {
 	G_SOURCE,
 	G_DIGEST,
+	G_AGENT_CONFIG,
 	G_RUN_DIR,
 	G_TIMEOUT,
 	G_JSON,
@@ -109,6 +113,7 @@ static enum ctl_exit global_set(struct parse *p, enum global g, const char *valu
 	switch (g) {
 	case G_SOURCE: p->c->source = value; break;
 	case G_DIGEST: p->c->digest_file = value; break;
+	case G_AGENT_CONFIG: p->c->agent_file = value; break;
 	case G_RUN_DIR: p->c->run_dir = value; break;
 	case G_TIMEOUT:
 		if (!args_number("--timeout", value, 1, TIMEOUT_MAX_S, &seconds)) return CTL_USAGE;

@@ -7,9 +7,11 @@
 #include "agent/ctl/commands.h"
 #include "agent/ctl/edit.h"
 #include "agent/ctl/last_good_spec.h"
+#include "agent/ctl/open_tree.h"
 #include "agent/ctl/route_names.h"
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec_change.h"
+#include "agent/ctl/unlisted_replicas.h"
 #include "agent/store/store_client.h"
 #include "agent/view/out.h"
 #include "agent/view/status_json.h"
@@ -128,12 +130,15 @@ static enum ctl_exit pool_add_new(struct ctl *c, const struct args *a, const str
 {
 	struct wanted w = { .ctl = c, .args = a };
 	struct scratch text = { 0 };
+	struct spec *spec = NULL;
 	const char *from = args_option(a, "from");
 	enum ctl_exit e = wanted_read(&w);
 	if (e == CTL_OK) e = wanted_text(&w, none, &text);
 	if (e == CTL_OK)
 		e = spec_check(c, none, scratch_slice(&text), from != NULL ? from : none->name,
-			       NULL, NULL);
+			       &spec, NULL);
+	if (spec != NULL) unlisted_replicas_warn(NULL, spec->pool);
+	spec_free(&spec);
 	if (e == CTL_OK)
 		e = pool_write_new(c, none->name, scratch_slice(&text), lose_keys_given(a));
 	else if (e == CTL_REFUSED) ctl_say("%s: refused, nothing was changed", none->name);
@@ -156,6 +161,7 @@ static enum ctl_exit pool_add_run(struct ctl *c, const struct args *a)
 		e = CTL_REFUSED;
 	} else if (rc != STORE_OK && rc != STORE_NO_NODE) e = ctl_exit_of(rc, pool);
 	else e = pool_add_new(c, a, &now);
+	if (e == CTL_OK) open_tree_note_password(c, pool);
 	view_fini(&now);
 	return e;
 }
@@ -205,6 +211,7 @@ static enum ctl_exit pool_set_run(struct ctl *c, const struct args *a)
 				      .lose_keys = lose_keys_given(a),
 				      .wait = args_option(a, "wait") != NULL };
 	if (e == CTL_OK) e = spec_change(c, &change);
+	if (e == CTL_OK && from != NULL) open_tree_note_password(c, change.pool);
 	scratch_fini(&how);
 	scratch_fini(&w.file);
 	return e;

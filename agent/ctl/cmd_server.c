@@ -400,10 +400,10 @@ static enum ctl_exit replicas_parse(const char *list, struct copy_list *out)
 	return good ? CTL_OK : CTL_USAGE;
 }
 
-/* Give the server that `edit` appends these replicas, unless `list` is NULL, and this token. The
- * spec's parser reads its address. */
+/* Give the server that `edit` appends these replicas and this rack, each unless it is NULL, and
+ * this token. The spec's parser reads its address. */
 static enum ctl_exit expand_complete(const struct pool_view *now, const char *list,
-				     struct server_token token, struct edit *edit)
+				     const char *rack, struct server_token token, struct edit *edit)
 {
 	struct copy_spec replicas[REPLICAS_MAX];
 	struct copy_list parsed = { .items = replicas };
@@ -424,6 +424,7 @@ static enum ctl_exit expand_complete(const struct pool_view *now, const char *li
 		struct server_spec s = spec->pool->servers[0];
 		s.replicas = parsed;
 		s.token = token;
+		s.rack = (char *)(uintptr_t)rack;
 		if (list != NULL && now->spec->pool->protocol == PROTOCOL_REDIS)
 			e = copy_guard_new(now, &s, 1);
 		json_decref(edit->value);
@@ -448,8 +449,9 @@ static enum ctl_exit expand_plan(const struct args *a, const struct pool_view *n
 	if (given == NULL && token.is_set)
 		token.value = token_choose(now->spec->pool, (uint32_t)(operands - a->operands) / 2);
 	const enum ctl_exit e = server_edit_add(now, operands[0], operands[1], &edits[0]);
-	if (e != CTL_OK || (replicas == NULL && !token.is_set)) return e;
-	return expand_complete(now, replicas, token, &edits[0]);
+	const char *rack = args_option(a, "rack");
+	if (e != CTL_OK || (replicas == NULL && rack == NULL && !token.is_set)) return e;
+	return expand_complete(now, replicas, rack, token, &edits[0]);
 }
 
 static enum ctl_exit expand_run(struct ctl *c, const struct args *a)
@@ -462,12 +464,19 @@ static enum ctl_exit expand_run(struct ctl *c, const struct args *a)
 		ctl_say("--token is for one new server; to add several, use pool set --from");
 		return CTL_USAGE;
 	}
+	const char *rack = args_option(a, "rack");
+	const char *fault = rack != NULL ? rack_name_fault(rack) : NULL;
+	if (fault != NULL) {
+		ctl_say("--rack '%s': %s", rack, fault);
+		return CTL_USAGE;
+	}
 	return change_run(c, &(struct ring_change){ a, 2, expand_plan }, "added");
 }
 
 static const struct ctl_option expand_options[] = {
 	WAIT_OPTION,
 	LOSE_KEYS_OPTION,
+	{ "rack", 0, "RACK", "the rack of the new Redis servers" },
 	{ "replicas", 0, "LIST", "the replicas of one new Redis server: HOST:PORT,HOST:PORT" },
 	{ "token", 0, "N", "with distribution dynomite; default: the middle of the widest range" },
 	{ NULL, 0, NULL, NULL },

@@ -4,6 +4,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/local_status.h"
+#include "agent/ctl/open_tree.h"
 #include "agent/store/store_client.h"
 #include "agent/view/out.h"
 #include "agent/view/status_json.h"
@@ -114,15 +115,20 @@ static enum ctl_exit status_run(struct ctl *c, const struct args *a)
 	enum ctl_exit e = is_local ? local_status_read(c, socket, pool, LOCAL_NO_RATES, &doc)
 				   : report_read(c, pool, CLIENT_ONCE, &doc);
 	if (is_local) json_object_del(doc, "servers");
+	json_t *open = e == CTL_OK && !is_local ? open_tree_find_password(c, pool) : NULL;
+	if (open != NULL) json_object_set_new(doc, "open_tree", open);
 	if (e == CTL_OK && c->json) out_json(json_incref(doc));
 	else if (e == CTL_OK) tell_report(doc);
+	if (open != NULL && !c->json) open_tree_warn(c, open, out_line);
 	if (e == CTL_OK && !c->json && !is_local && args_option(a, "verbose") != NULL) {
 		out_line("%s", "");
 		print_pools(json_object_get(doc, "pools"));
 		print_people(doc);
 	}
 	if (e == CTL_OK && args_option(a, "check") != NULL && !report_is_good(doc)) e = CTL_FAILED;
-	if (e == CTL_AWAY && !is_local) tell_local_pools(c, pool);
+	const bool is_refused =
+	    e == CTL_FAILED && c->client != NULL && client_was_refused(c->client);
+	if ((e == CTL_AWAY || is_refused) && !is_local) tell_local_pools(c, pool);
 	if (e == CTL_AWAY && !is_local)
 		ctl_say(
 		    "if that address is right: proxies keep serving the pools that they have, and "

@@ -5,6 +5,7 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
+#include "agent/ctl/open_tree.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/store/store_client.h"
 #include "agent/view/out.h"
@@ -90,9 +91,14 @@ static enum ctl_exit init_run(struct ctl *c, const struct args *a)
 			e = init_node(c, init_nodes[i], &made);
 	}
 	if (e != CTL_OK) return e;
-	if (c->digest_file == NULL && c->client != NULL && client_is_zookeeper(c->client))
+	const bool is_zookeeper = c->client != NULL && client_is_zookeeper(c->client);
+	if (is_zookeeper && !c->has_digest)
 		out_note("note: without --digest-file everybody who can connect to ZooKeeper can "
 			 "change the tree");
+	else if (is_zookeeper && open_tree_is_open(c))
+		out_note(
+		    "note: the tree has nodes that are open to everybody, and init leaves them "
+		    "so. To close them: twinringctl secure");
 	if (c->json) {
 		out_json(json_pack("{s:s, s:b, s:i}", "lineage", lineage, "new", fresh,
 				   "nodes_made", (int)made));

@@ -43,6 +43,7 @@ const struct ctl_command *const commands[] = {
 	&cmd_transition_lose,
 	&cmd_transition_discard,
 	&cmd_init,
+	&cmd_secure,
 	&cmd_import,
 	&cmd_export,
 	&cmd_agent_deregister,

@@ -18,11 +18,36 @@
 
 enum { DIGEST_MAX = 1024 };
 
-/* The digest's file into `text`; false: said why not. */
-static bool digest_read(const char *path, char text[DIGEST_MAX])
+#define RUN_DIR_DEFAULT "/run/twinring"
+
+enum ctl_exit ctl_take_defaults(struct ctl *c)
+{
+	const struct agent_defaults *d = &c->defaults;
+	agent_defaults_read(c->agent_file, &c->defaults);
+	if (c->agent_file != NULL && d->problem != NULL) {
+		ctl_say("%s", d->problem);
+		return CTL_USAGE;
+	}
+	if (c->source == NULL) c->source = d->source;
+	if (c->run_dir == NULL) c->run_dir = d->run_dir != NULL ? d->run_dir : RUN_DIR_DEFAULT;
+	return CTL_OK;
+}
+
+/* The agent's digest file, if the source is the agent's: no other ZooKeeper gets its password. */
+static const char *agent_digest_file(const struct ctl *c)
+{
+	const struct agent_defaults *d = &c->defaults;
+	const bool is_same = d->source != NULL && strcmp(d->source, c->source) == 0;
+	return is_same && strncmp(c->source, "zk:", 3) == 0 ? d->digest_file : NULL;
+}
+
+/* The digest's file into `text`; false: said why not. The agent's file belongs to its user. */
+static bool digest_read(const struct ctl *c, const char *path, char text[DIGEST_MAX])
 {
 	struct stat st;
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+	const bool is_agents =
+	    c->defaults.digest_file != NULL && strcmp(c->defaults.digest_file, path) == 0;
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	if (fd < 0 || fstat(fd, &st) != 0) {
 		ctl_say("%s: %s", path, path_error(path, PATH_READ, errno));
 		if (fd >= 0) close(fd);
@@ -31,7 +56,7 @@ static bool digest_read(const char *path, char text[DIGEST_MAX])
 	ssize_t n = -1;
 	if (!S_ISREG(st.st_mode) || (st.st_mode & 0177) != 0)
 		ctl_say("%s: must be a file of mode 0400 or 0600, for its owner alone", path);
-	else if (st.st_uid != 0 && st.st_uid != geteuid())
+	else if (st.st_uid != 0 && st.st_uid != geteuid() && !is_agents)
 		ctl_say("%s: belongs to neither you nor root", path);
 	else if ((n = read(fd, text, DIGEST_MAX - 1)) < 0) ctl_say("%s: %s", path, strerror(errno));
 	close(fd);
@@ -95,16 +120,36 @@ enum ctl_exit ctl_open(struct ctl *c)
 	if (c->client != NULL) return CTL_OK;
 	if (c->source == NULL) {
 		ctl_say("no source: give --source or set TWINRING_SOURCE");
+		if (c->defaults.problem != NULL) ctl_say("%s", c->defaults.problem);
 		return CTL_USAGE;
 	}
 	if (!(c->makes_tree && !c->dry_run) && !ctl_tree_exists(c)) return say_no_tree(c);
-	if (c->digest_file != NULL && !digest_read(c->digest_file, digest)) return CTL_USAGE;
-	enum ctl_exit e = open_with(c, c->digest_file != NULL ? digest : NULL);
+	const char *file = c->digest_file != NULL ? c->digest_file : agent_digest_file(c);
+	/* An operator who may not read the agent's digest can still use a tree that is open. */
+	if (c->digest_file == NULL && file != NULL && access(file, R_OK) != 0) file = NULL;
+	if (file != NULL && !digest_read(c, file, digest)) return CTL_USAGE;
+	c->has_digest = file != NULL;
+	enum ctl_exit e = open_with(c, c->has_digest ? digest : NULL);
 	explicit_bzero(digest, sizeof(digest));
+	if (e == CTL_OK && c->digest_file == NULL) client_share_open_tree(c->client);
 	if (e == CTL_OK && !c->makes_tree && client_is_zookeeper(c->client) &&
 	    !tree_is_there(c->client))
 		return say_no_tree(c);
 	return e;
+}
+
+void ctl_explain_refusal(const struct ctl *c)
+{
+	if (c->client == NULL || !client_is_zookeeper(c->client) || !client_was_refused(c->client))
+		return;
+	const char *file = c->digest_file != NULL ? c->digest_file : agent_digest_file(c);
+	if (c->has_digest)
+		ctl_say("%s is closed, and the digest in %s is not the one that may use it",
+			c->source, file);
+	else if (file != NULL && access(file, R_OK) != 0)
+		ctl_say("%s is closed, and you cannot read its digest in %s: %s", c->source, file,
+			errno == EACCES ? "use sudo, or --digest-file" : strerror(errno));
+	else ctl_say("%s is closed: give its digest with --digest-file FILE", c->source);
 }
 
 enum ctl_exit ctl_exit_of(enum store_rc rc, const char *path)

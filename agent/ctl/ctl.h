@@ -10,6 +10,7 @@
 
 #include <jansson.h>
 
+#include "agent/ctl/agent_defaults.h"
 #include "agent/store/store_client.h"
 #include "agent/view/view.h"
 
@@ -24,10 +25,13 @@ enum ctl_exit {
 
 /* The options of all commands. Texts are borrowed from the command line or the environment. */
 struct ctl {
-	const char *source;	 /* "zk:..." or "file:..."; NULL: not given     */
-	const char *digest_file; /* NULL: none                                  */
-	const char *run_dir;	 /* where the proxies' control sockets are      */
+	const char *source;		/* "zk:..." or "file:..."; NULL: not given     */
+	const char *digest_file;	/* NULL: none                                  */
+	const char *run_dir;		/* where the proxies' control sockets are      */
+	const char *agent_file;		/* of --agent-config; NULL: not given           */
+	struct agent_defaults defaults; /* what the agent's file says; owned   */
 	uint32_t timeout_ms;
+	bool has_digest; /* ctl_open() has logged in with one           */
 	bool json;
 	bool dry_run;
 	bool secrets;		     /* print passwords as they are                 */
@@ -72,6 +76,10 @@ struct ctl_command {
 bool ctl_tree_exists(const struct ctl *c);
 /* Connect to the store, if that was not done before. */
 enum ctl_exit ctl_open(struct ctl *c);
+/* Give the options that are not given the values of the agent's configuration. */
+enum ctl_exit ctl_take_defaults(struct ctl *c);
+/* If ZooKeeper has refused a call, say that the tree is closed, and what opens it. */
+void ctl_explain_refusal(const struct ctl *c);
 /* The exit status for this answer of the store. Prints the error, if there is one, with `path`. */
 enum ctl_exit ctl_exit_of(enum store_rc rc, const char *path);
 

@@ -71,13 +71,19 @@ static void help_one(const struct ctl_command *command)
 
 /* --- main ---------------------------------------------------------------------------------- */
 
+static enum ctl_exit run(struct ctl *c, const struct args *a)
+{
+	enum ctl_exit e = ctl_take_defaults(c);
+	if (e == CTL_OK) e = a->command->run(c, a);
+	ctl_explain_refusal(c);
+	return e;
+}
+
 int main(int argc, char **argv)
 {
 	log_last_words();
 	memory_abort_when_out();
-	struct ctl c = { .source = getenv("TWINRING_SOURCE"),
-			 .run_dir = "/run/twinring",
-			 .timeout_ms = TIMEOUT_DEFAULT_MS };
+	struct ctl c = { .source = getenv("TWINRING_SOURCE"), .timeout_ms = TIMEOUT_DEFAULT_MS };
 	struct args a;
 	enum args_want want;
 	log_level_set(LOG_LEVEL_ERROR);
@@ -85,8 +91,9 @@ int main(int argc, char **argv)
 	if (e == CTL_OK && want == WANT_VERSION) printf("twinringctl " TWINRING_VERSION "\n");
 	else if (e == CTL_OK && want == WANT_HELP && a.command == NULL) help_all();
 	else if (e == CTL_OK && want == WANT_HELP) help_one(a.command);
-	else if (e == CTL_OK) e = a.command->run(&c, &a);
+	else if (e == CTL_OK) e = run(&c, &a);
 	store_client_close(&c.client);
+	agent_defaults_fini(&c.defaults);
 	if (fflush(stdout) != 0 && e == CTL_OK) {
 		ctl_say("stdout: %s", strerror(errno));
 		e = CTL_FAILED;

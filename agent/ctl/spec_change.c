@@ -15,6 +15,7 @@
 #include "agent/ctl/edit.h"
 #include "agent/ctl/new_settings.h"
 #include "agent/ctl/reach_guard.h"
+#include "agent/ctl/unlisted_replicas.h"
 #include "agent/store/store_client.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
@@ -114,7 +115,13 @@ static void check_host(const struct server_spec *s, const char *host, struct con
 	const bool pasted = host[0] != '/' && lookalike_find(slice_of(host), &found);
 	if (!pasted && host_is_possible(host)) return;
 	snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
-	if (pasted)
+	if (strchr(host, '@') != NULL) {
+		/* The server's name may be made of its host. */
+		snprintf(at.where, sizeof(at.where), "servers");
+		snprintf(at.why, sizeof(at.why),
+			 "the host '...%.100s' has a login: a user and a password belong in 'auth'",
+			 strrchr(host, '@'));
+	} else if (pasted)
 		snprintf(at.why, sizeof(at.why), "the host '%.100s' holds %s: type it again", host,
 			 found.what);
 	else snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", host);
@@ -682,6 +689,7 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 		e = draft_weigh(c, &d, wanted);
 		if (e == CTL_OK) draft_try_new(&d, wanted);
 		if (e == CTL_OK) new_settings_warn(view_goal(now), wanted->pool);
+		if (e == CTL_OK) unlisted_replicas_warn(view_goal(now), wanted->pool);
 		draft_warn(&d, wanted);
 	}
 	if (same && change->is_quiet) e = CTL_OK;

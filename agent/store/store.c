@@ -128,3 +128,31 @@ void store_sync(struct store *s, store_done_fn fn, void *ctx)
 	struct store_call what = { .fn.done = fn, .ctx = ctx };
 	store_start(s, store_ask(s, STORE_SYNC, "", what));
 }
+
+static void store_start_any_name(struct store *s, enum store_op op, const char *path,
+				 struct store_call what)
+{
+	const bool fits = strlen(path) < STORE_PATH_MAX;
+	struct store_call *c = store_call_new(s, op, fits ? path : "");
+	c->fn = what.fn;
+	c->ctx = what.ctx;
+	if (fits) store_start(s, c);
+	else store_call_finish(s, c, STORE_INVALID);
+}
+
+void store_get_access(struct store *s, const char *path, store_done_fn fn, void *ctx)
+{
+	store_start_any_name(s, STORE_GET_ACCESS, path,
+			     (struct store_call){ .fn.done = fn, .ctx = ctx });
+}
+
+void store_restrict(struct store *s, const char *path, store_done_fn fn, void *ctx)
+{
+	store_start_any_name(s, STORE_RESTRICT, path,
+			     (struct store_call){ .fn.done = fn, .ctx = ctx });
+}
+
+void store_list_any(struct store *s, const char *path, store_list_fn fn, void *ctx)
+{
+	store_start_any_name(s, STORE_LIST, path, (struct store_call){ .fn.list = fn, .ctx = ctx });
+}

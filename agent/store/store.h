@@ -37,12 +37,22 @@ enum store_rc {
 
 enum { STORE_DATA_MAX = 512 * 1024, STORE_PATH_MAX = 512, STORE_ANY_VERSION = -1 };
 
+/* Who may use a node in ZooKeeper. */
+enum store_access {
+	STORE_ACCESS_UNKNOWN,
+	STORE_ACCESS_DIGEST, /* one digest alone */
+	STORE_ACCESS_NAMED,  /* several users, or addresses, but not everybody */
+	STORE_ACCESS_PUBLIC, /* everybody has some rights */
+	STORE_ACCESS_OPEN,   /* everybody has all rights */
+};
+
 struct store_stat {
 	int32_t version; /* of the data; for compare-and-set */
 	int64_t mzxid;	 /* modification id; grows with every change anywhere in the tree */
 	int64_t czxid;
 	bool mine; /* an ephemeral node of this session */
 	uint32_t children;
+	enum store_access access; /* only of store_get_access() */
 };
 
 enum store_flag {
@@ -90,6 +100,13 @@ void store_create(struct store *s, const char *path, struct slice data, uint32_t
 void store_delete(struct store *s, const char *path, int32_t version, store_done_fn fn, void *ctx);
 /* After it, reads see everything that was written before it, by anybody. */
 void store_sync(struct store *s, store_done_fn fn, void *ctx);
+
+/* The next three are for ZooKeeper; a directory answers the first two with STORE_INVALID. Their
+ * paths may have any names, also those that other programs have chosen. */
+void store_get_access(struct store *s, const char *path, store_done_fn fn, void *ctx);
+/* Give the node to this store's digest alone. Its children stay as they are. */
+void store_restrict(struct store *s, const char *path, store_done_fn fn, void *ctx);
+void store_list_any(struct store *s, const char *path, store_list_fn fn, void *ctx);
 
 /* How many calls have been made so far. */
 uint64_t store_call_count(const struct store *s);

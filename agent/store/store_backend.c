@@ -17,6 +17,8 @@ static void store_call_tell(const struct store_call *c)
 	case STORE_PUT:
 	case STORE_CREATE:
 	case STORE_DELETE:
+	case STORE_GET_ACCESS:
+	case STORE_RESTRICT:
 	case STORE_SYNC: c->fn.done(c->ctx, c->rc, &c->stat, c->made); return;
 	}
 }
@@ -74,6 +76,7 @@ struct store_call *store_call_new(struct store *s, enum store_op op, const char 
 void store_call_finish(struct store *s, struct store_call *c, enum store_rc rc)
 {
 	c->rc = rc;
+	s->has_refused |= rc == STORE_REFUSED;
 	TAILQ_REMOVE(&s->pending, c, entry);
 	TAILQ_INSERT_TAIL(&s->finished, c, entry);
 	if (!io_timer_armed(&s->later)) io_timer_set(&s->later, 0);

@@ -13,7 +13,16 @@
 
 #include "agent/store/store.h"
 
-enum store_op { STORE_GET, STORE_LIST, STORE_PUT, STORE_CREATE, STORE_DELETE, STORE_SYNC };
+enum store_op {
+	STORE_GET,
+	STORE_LIST,
+	STORE_PUT,
+	STORE_CREATE,
+	STORE_DELETE,
+	STORE_SYNC,
+	STORE_GET_ACCESS,
+	STORE_RESTRICT,
+};
 
 struct store_call {
 	TAILQ_ENTRY(store_call) entry; /* in pending, or in finished */
@@ -31,7 +40,9 @@ struct store_call {
 		store_done_fn done;
 	} fn;
 	void *ctx;
-	uint32_t round; /* the back end's: how often it has tried */
+	uint32_t round;	 /* the back end's: how often it has tried */
+	bool is_held;	 /* the back end's: not begun yet */
+	bool makes_open; /* the back end's: CREATE makes nodes for everybody */
 
 	enum store_rc rc;
 	struct store_stat stat;
@@ -57,7 +68,8 @@ struct store {
 	struct store_calls pending, finished;
 	uint64_t call_count;
 	struct io_timer later;
-	bool is_closed; /* the backend is gone: calls fail */
+	bool is_closed;	  /* the backend is gone: calls fail */
+	bool has_refused; /* a call has ended with STORE_REFUSED */
 };
 
 void store_init(struct store *s, const struct store_ops *ops, struct io_loop *l,

@@ -123,6 +123,16 @@ bool client_lives(const struct store_client *c)
 	return c->store != NULL;
 }
 
+bool client_was_refused(const struct store_client *c)
+{
+	return c->store != NULL && c->store->has_refused;
+}
+
+void client_share_open_tree(struct store_client *c)
+{
+	if (c->store != NULL) store_zk_share_open_tree(c->store);
+}
+
 /* --- waiting ------------------------------------------------------------------------------- */
 
 /* Turn the loop until no more than `most` of *waiting are left. When the time is over the store is
@@ -329,4 +339,51 @@ enum store_rc client_delete_tree(struct store_client *c, const char *path)
 		if (rc == STORE_OK) rc = client_delete(c, path, STORE_ANY_VERSION);
 	}
 	return rc == STORE_NO_NODE ? STORE_OK : rc;
+}
+
+/* --- who may use a node --------------------------------------------------------------------- */
+
+static void client_on_access(void *ctx, enum store_rc rc, const struct store_stat *stat,
+			     const char *path)
+{
+	struct client_read *read = ctx;
+	(void)path;
+	*read->node = (struct client_node){ .rc = rc, .stat = *stat };
+	--*read->waiting;
+}
+
+void client_access_many(struct store_client *c, char *const *paths, uint32_t count,
+			struct client_node *nodes_out)
+{
+	uint32_t waiting = 0;
+	struct client_read *reads = xcalloc(count + 1, sizeof(*reads));
+	for (uint32_t i = 0; i < count; i++) {
+		nodes_out[i] = (struct client_node){ .rc = STORE_AWAY };
+		client_await(c, &waiting, CLIENT_WINDOW - 1);
+		if (c->store == NULL) continue;
+		reads[i] = (struct client_read){ &nodes_out[i], &waiting };
+		waiting++;
+		store_get_access(c->store, paths[i], client_on_access, &reads[i]);
+	}
+	client_await(c, &waiting, 0);
+	free(reads);
+}
+
+enum store_rc client_restrict(struct store_client *c, const char *path)
+{
+	struct client_write w = { .rc = STORE_AWAY, .waiting = 1 };
+	if (c->store == NULL) return STORE_AWAY;
+	store_restrict(c->store, path, client_on_done, &w);
+	client_await(c, &w.waiting, 0);
+	return w.rc;
+}
+
+enum store_rc client_list_any(struct store_client *c, const char *path, struct client_names *out)
+{
+	struct client_listing l = { .names = out, .rc = STORE_AWAY, .waiting = 1 };
+	*out = (struct client_names){ 0 };
+	if (c->store == NULL) return STORE_AWAY;
+	store_list_any(c->store, path, client_on_list, &l);
+	client_await(c, &l.waiting, 0);
+	return l.rc;
 }

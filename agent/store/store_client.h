@@ -37,6 +37,11 @@ bool client_is_zookeeper(const struct store_client *c);
 /* Has no call timed out yet? */
 bool client_lives(const struct store_client *c);
 
+/* Has the store answered any call with STORE_REFUSED? */
+bool client_was_refused(const struct store_client *c);
+/* As store_zk_share_open_tree(). */
+void client_share_open_tree(struct store_client *c);
+
 enum client_watch { CLIENT_ONCE, CLIENT_WATCH };
 
 struct client_node client_get(struct store_client *c, const char *path, enum client_watch watch);
@@ -58,6 +63,13 @@ enum store_rc client_delete(struct store_client *c, const char *path, int32_t ve
 enum store_rc client_delete_tree(struct store_client *c, const char *path);
 /* Later reads see everything that was written before this call. */
 enum store_rc client_sync(struct store_client *c);
+
+/* As store_get_access(), for `count` paths at once: each node has only `rc` and `stat`. */
+void client_access_many(struct store_client *c, char *const *paths, uint32_t count,
+			struct client_node *nodes_out);
+/* As store_restrict() and store_list_any(). */
+enum store_rc client_restrict(struct store_client *c, const char *path);
+enum store_rc client_list_any(struct store_client *c, const char *path, struct client_names *out);
 
 /* Wait until a watched node may have changed, for `most_ms` (0: as long as it takes), or until
  * *stop is not 0. False: *stop. */

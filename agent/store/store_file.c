@@ -255,6 +255,8 @@ static enum store_rc file_do(struct store_file *f, struct store_call *c)
 	case STORE_CREATE: return file_make(f, c, data);
 	case STORE_DELETE: return file_delete(f->dir, c->path, c->version);
 	case STORE_SYNC: return STORE_OK;
+	case STORE_GET_ACCESS:
+	case STORE_RESTRICT: break;
 	}
 	return STORE_INVALID;
 }

@@ -20,6 +20,7 @@
 
 #include "agent/store/store_backend.h"
 #include "agent/store/zk_addresses.h"
+#include "agent/store/zk_open_tree.h"
 #include "agent/store/zk_watches.h"
 #include "common/base/clock.h"
 #include "common/base/crash.h"
@@ -63,6 +64,7 @@ struct zk_ticket {
 	int rc;			 /* ZOK, ... */
 	struct Stat stat;
 	bool has_stat;
+	enum store_access access;
 	char *data; /* or the path that was created */
 	size_t data_bytes;
 	char **names;
@@ -93,6 +95,7 @@ static void zk_on_data(int rc, const char *value, int n, const struct Stat *stat
 static void zk_on_names(int rc, const struct String_vector *names, const void *ticket);
 static void zk_on_stat(int rc, const struct Stat *stat, const void *ticket);
 static void zk_on_made(int rc, const char *path, const struct Stat *stat, const void *ticket);
+static void zk_on_acl(int rc, struct ACL_vector *acl, struct Stat *stat, const void *ticket);
 static void zk_on_void(int rc, const void *ticket);
 static void zk_on_path(int rc, const char *path, const void *ticket);
 static void zk_on_changed(zhandle_t *zh, int type, int state, const char *path, void *handle);
@@ -111,6 +114,10 @@ struct store_zk {
 	struct store s;		     /* first */
 	char chroot[STORE_PATH_MAX]; /* "" or "/a/b" */
 	bool digest;
+	bool shares;		/* store_zk_share_open_tree(), until the tree is found closed */
+	bool is_asking;		/* a CREATE waits to hear whether its node is to be open */
+	uint64_t asking_number; /* of that call */
+	bool told_refusal;	/* the log has said that a node is closed to us */
 	struct mailbox box;
 	struct zk_keeper *keeper;
 	struct zk_addresses *lookup;
@@ -135,6 +142,7 @@ struct store_zk {
 
 static void zk_begin(struct store_zk *z, struct store_call *c);
 static void zk_prepare(struct store_zk *z);
+static void zk_ask_sharing(struct store_zk *z, struct store_call *c);
 
 /* --- sessions ------------------------------------------------------------------------------ */
 
@@ -184,7 +192,7 @@ static void zk_drop(struct store_zk *z)
 	z->brief_count = 0;
 	zk_watches_clear(z->watches);
 	z->generation++;
-	z->connected = z->ready = false;
+	z->connected = z->ready = z->told_refusal = false;
 	store_calls_fail(&z->s);
 }
 
@@ -325,9 +333,9 @@ static const char *zk_strip(const struct store_zk *z, const char *path)
 	return *path == '/' ? path + 1 : path;
 }
 
-static const struct ACL_vector *zk_acl(const struct store_zk *z)
+static const struct ACL_vector *zk_acl(const struct store_zk *z, const struct store_call *c)
 {
-	return z->digest ? &ZOO_CREATOR_ALL_ACL : &ZOO_OPEN_ACL_UNSAFE;
+	return z->digest && !c->makes_open ? &ZOO_CREATOR_ALL_ACL : &ZOO_OPEN_ACL_UNSAFE;
 }
 
 static int zk_create(struct store_zk *z, struct store_call *c, const char *path,
@@ -337,8 +345,8 @@ static int zk_create(struct store_zk *z, struct store_call *c, const char *path,
 		       ? (c->flags & STORE_EPHEMERAL ? ZOO_EPHEMERAL_SEQUENTIAL
 						     : ZOO_PERSISTENT_SEQUENTIAL)
 		       : (c->flags & STORE_EPHEMERAL ? ZOO_EPHEMERAL : ZOO_PERSISTENT);
-	return zoo_acreate2(z->zh, path, c->input ? c->input : "", (int)c->input_bytes, zk_acl(z),
-			    mode, zk_on_made, t);
+	return zoo_acreate2(z->zh, path, c->input ? c->input : "", (int)c->input_bytes,
+			    zk_acl(z, c), mode, zk_on_made, t);
 }
 
 /* --- watches ------------------------------------------------------------------------------- */
@@ -421,6 +429,10 @@ static void zk_begin(struct store_zk *z, struct store_call *c)
 	case STORE_CREATE: rc = zk_create(z, c, path, t); break;
 	case STORE_DELETE: rc = zoo_adelete(z->zh, path, c->version, zk_on_void, t); break;
 	case STORE_SYNC: rc = zoo_async(z->zh, path, zk_on_path, t); break;
+	case STORE_GET_ACCESS: rc = zoo_aget_acl(z->zh, path, zk_on_acl, t); break;
+	case STORE_RESTRICT:
+		rc = zoo_aset_acl(z->zh, path, -1, &ZOO_CREATOR_ALL_ACL, zk_on_void, t);
+		break;
 	}
 	if (rc == ZOK) return;
 	zk_ticket_free(t);
@@ -430,10 +442,63 @@ static void zk_begin(struct store_zk *z, struct store_call *c)
 static void zk_start(struct store *s, struct store_call *c)
 {
 	struct store_zk *z = (struct store_zk *)s;
+	c->is_held = z->ready && z->is_asking; /* calls keep their order */
+	if (c->is_held) return;
 	if (z->ready && c->watch) zk_admit_watch(z, c);
-	if (z->ready) zk_begin(z, c);
-	else store_call_finish(s, c, STORE_AWAY);
+	if (!z->ready) store_call_finish(s, c, STORE_AWAY);
+	else if (z->shares && c->op == STORE_CREATE && zk_open_tree_may_share(c->path))
+		zk_ask_sharing(z, c);
+	else zk_begin(z, c);
 }
+
+/* --- new nodes in a tree that began open ---------------------------------------------------- */
+
+/* A question of zk_open_tree.h: it goes before the calls that are held. */
+static void zk_start_own(void *ctx, enum zk_own_call op, const char *path, store_done_fn fn,
+			 void *fn_ctx)
+{
+	struct store_zk *z = ctx;
+	struct store_call *c =
+	    store_call_new(&z->s, op == ZK_RESTRICT ? STORE_RESTRICT : STORE_GET_ACCESS, path);
+	c->fn.done = fn;
+	c->ctx = fn_ctx;
+	if (z->ready && !z->s.is_closed) zk_begin(z, c);
+	else store_call_finish(&z->s, c, STORE_AWAY);
+}
+
+static void zk_on_sharing(void *ctx, enum zk_sharing answer)
+{
+	struct store_zk *z = ctx;
+	struct store_call *c, *next;
+	const uint64_t number = z->asking_number;
+	z->is_asking = false;
+	if (answer == ZK_TREE_CLOSED) z->shares = false;
+	/* When the handle is dropped, the call has ended before its question. */
+	TAILQ_FOREACH_SAFE (c, &z->s.pending, entry, next) {
+		if (c->number == number) {
+			c->makes_open = answer == ZK_NODE_OPEN;
+			if (z->ready && answer != ZK_NO_ANSWER) zk_begin(z, c);
+			else store_call_finish(&z->s, c, STORE_AWAY);
+		} else if (c->is_held) {
+			zk_start(&z->s, c);
+		}
+	}
+}
+
+static void zk_ask_sharing(struct store_zk *z, struct store_call *c)
+{
+	z->is_asking = true;
+	z->asking_number = c->number;
+	zk_open_tree_ask(&(struct zk_caller){ zk_start_own, z }, c->path, zk_on_sharing);
+}
+
+void store_zk_share_open_tree(struct store *s)
+{
+	struct store_zk *z = (struct store_zk *)s;
+	if (s->ops->start == zk_start) z->shares = z->digest;
+}
+
+/* --- replies -------------------------------------------------------------------------------- */
 
 static void zk_on_ignored(int rc, const char *path, const void *data)
 {
@@ -448,7 +513,7 @@ static void zk_make_parents(struct store_zk *z, struct store_call *c)
 	zk_path(z, c, path);
 	for (char *p = strchr(path + 1, '/'); p; p = strchr(p + 1, '/')) {
 		*p = '\0';
-		zoo_acreate(z->zh, path, "", 0, zk_acl(z), 0, zk_on_ignored, NULL);
+		zoo_acreate(z->zh, path, "", 0, zk_acl(z, c), 0, zk_on_ignored, NULL);
 		*p = '/';
 	}
 	zk_begin(z, c);
@@ -488,6 +553,17 @@ static bool zk_go_on(struct store_zk *z, struct store_call *c, int rc)
 	return false;
 }
 
+static void zk_tell_refusal(struct store_zk *z, const struct store_call *c)
+{
+	char path[ZK_PATH_MAX];
+	if (z->told_refusal) return;
+	z->told_refusal = true;
+	zk_path(z, c, path);
+	log_warn("ZooKeeper: %s is closed, and %s", path,
+		 z->digest ? "the digest in `digest_file` is not the one that may use it"
+			   : "this agent has no digest: set `digest_file`");
+}
+
 static void zk_on_reply(struct store_zk *z, struct zk_ticket *t)
 {
 	struct store_call *c = t->call;
@@ -505,6 +581,11 @@ static void zk_on_reply(struct store_zk *z, struct zk_ticket *t)
 				    t->stat.ephemeralOwner && t->stat.ephemeralOwner == z->session,
 				.children = (uint32_t)t->stat.numChildren,
 			};
+		c->stat.access = t->access;
+		if (t->rc == ZNOAUTH) zk_tell_refusal(z, c);
+		if (c->makes_open)
+			zk_open_tree_recheck(&(struct zk_caller){ zk_start_own, z },
+					     t->data ? zk_strip(z, t->data) : c->path);
 		if (c->op == STORE_CREATE && t->data) {
 			c->made = xstrdup(zk_strip(z, t->data));
 		} else {
@@ -857,6 +938,25 @@ static void zk_on_made(int rc, const char *path, const struct Stat *stat, const 
 {
 	struct zk_ticket *t = (struct zk_ticket *)ticket;
 	if (rc == ZOK && path) zk_ticket_data(t, path, strlen(path));
+	zk_ticket_done(t, rc, rc == ZOK ? stat : NULL);
+}
+
+static enum store_access zk_access_of(const struct ACL_vector *acl)
+{
+	int32_t everybody = 0;
+	for (int32_t i = 0; i < acl->count; i++)
+		if (strcmp(acl->data[i].id.scheme, "world") == 0) everybody |= acl->data[i].perms;
+	if (everybody == ZOO_PERM_ALL || acl->count == 0) return STORE_ACCESS_OPEN;
+	if (everybody != 0) return STORE_ACCESS_PUBLIC;
+	const bool is_digest = acl->count == 1 && strcmp(acl->data[0].id.scheme, "digest") == 0;
+	return is_digest ? STORE_ACCESS_DIGEST : STORE_ACCESS_NAMED;
+}
+
+/* cppcheck-suppress constParameterCallback ; the library's type */
+static void zk_on_acl(int rc, struct ACL_vector *acl, struct Stat *stat, const void *ticket)
+{
+	struct zk_ticket *t = (struct zk_ticket *)ticket;
+	if (rc == ZOK) t->access = zk_access_of(acl);
 	zk_ticket_done(t, rc, rc == ZOK ? stat : NULL);
 }
 

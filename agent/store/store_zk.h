@@ -16,6 +16,12 @@ enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest
 		      uint32_t session_ms, const struct store_events *events,
 		      struct store **store_out, struct err_at *where_out);
 
+/* While a tree that began open is not closed, agents without the digest work in it, and must be
+ * able to use what others make. After this call a new node is open if `cluster` and the node's
+ * parent are. The children of `live` are for the digest all the same: they show which agents have
+ * it. Does nothing for a store without a digest, or of another kind. */
+void store_zk_share_open_tree(struct store *s);
+
 /* For tests: whose session a ZooKeeper store has; false when none. */
 bool store_zk_session(struct store *s, int64_t *id_out, char password_out[16]);
 

@@ -17,4 +17,7 @@
  * while its primary answers and a replica is in step. `cluster`: the tree's lineage. */
 json_t *copies_survey(const struct pool_spec *pool, const char *cluster);
 
+/* {ADDRESS: true} for the replicas in a primary's INFO; a new reference. */
+json_t *copies_survey_linked(const char *info);
+
 #endif

@@ -115,6 +115,15 @@ static int socket_filter(const struct dirent *d)
 	return d->d_name[0] != '.' && n > 5 && strcmp(d->d_name + n - 5, ".sock") == 0;
 }
 
+/* A proxy keeps NAME.lock beside its control socket NAME.sock, and beside no listener. */
+static bool is_control_socket(const char *dir, const char *name)
+{
+	char *lock = xasprintf("%s/%.*s.lock", dir, (int)(strlen(name) - strlen(".sock")), name);
+	const bool is_missing = access(lock, F_OK) != 0 && errno == ENOENT;
+	free(lock);
+	return !is_missing;
+}
+
 void proxy_sockets(const char *dir, struct client_names *out)
 {
 	struct dirent **found;
@@ -123,7 +132,8 @@ void proxy_sockets(const char *dir, struct client_names *out)
 	if (n < 0) return;
 	out->names = xcalloc((size_t)n + 1, sizeof(*out->names));
 	for (int i = 0; i < n; i++) {
-		out->names[out->count++] = xstrdup(found[i]->d_name);
+		if (is_control_socket(dir, found[i]->d_name))
+			out->names[out->count++] = xstrdup(found[i]->d_name);
 		free(found[i]);
 	}
 	free(found);

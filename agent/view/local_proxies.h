@@ -17,7 +17,7 @@
 json_t *proxy_call(const char *socket_path, const char *method, json_t *params, uint32_t timeout_ms,
 		   struct err_at *why_out);
 
-/* The names of all *.sock in `dir`, sorted; none if it cannot be read. */
+/* The names of all control sockets in `dir`, sorted; none if it cannot be read. */
 void proxy_sockets(const char *dir, struct client_names *out);
 
 /* The paths of those sockets. */

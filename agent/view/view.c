@@ -31,13 +31,14 @@ static void view_parse_spec(struct pool_view *v)
 }
 
 /* NULL: *at says why. */
-static struct topology *view_read_body(struct store_client *c, const struct pool_view *v,
-				       const char *hex, struct err_at *at)
+static struct topology *view_read_body(struct store_client *c, struct pool_view *v, const char *hex,
+				       struct err_at *at)
 {
 	char path[STORE_PATH_MAX];
 	struct topology *ring = NULL;
 	snprintf(path, sizeof(path), "pools/%s/rings/%s", v->name, hex);
 	struct client_node body = client_get(c, path, CLIENT_ONCE);
+	if (body.rc == STORE_REFUSED) v->is_closed = true;
 	if (body.rc != STORE_OK) snprintf(at->why, sizeof(at->why), "%s", store_rc_text(body.rc));
 	else ring_body_parse((struct slice){ body.data, body.n }, hex, v->name, &ring, at);
 	snprintf(at->where, sizeof(at->where), "rings/%.70s", hex);
@@ -97,7 +98,7 @@ enum store_rc view_read(struct store_client *c, const char *pool, unsigned parts
 	if (has_dns) view_complete_spec(out, out->spec);
 	if ((parts & VIEW_STATUS) && nodes[2].rc == STORE_OK)
 		out->status = json_loadb(nodes[2].data, nodes[2].n, JSON_REJECT_DUPLICATES, NULL);
-	return STORE_OK;
+	return out->is_closed ? STORE_REFUSED : STORE_OK;
 }
 
 void view_complete_spec(const struct pool_view *v, struct spec *spec)
@@ -207,7 +208,8 @@ static enum store_rc children_read(struct store_client *c, const char *dir, stru
 	for (uint32_t i = 0; i < n; i++) paths[i] = xasprintf("%s/%s", dir, out->names.names[i]);
 	client_get_many(c, paths, n, CLIENT_ONCE, out->nodes);
 	for (uint32_t i = 0; i < n; i++) {
-		if (out->nodes[i].rc == STORE_AWAY) rc = STORE_AWAY;
+		if (out->nodes[i].rc == STORE_AWAY || out->nodes[i].rc == STORE_REFUSED)
+			rc = out->nodes[i].rc;
 		free(paths[i]);
 	}
 	free(paths);
@@ -398,7 +400,7 @@ enum store_rc decisions_read(struct store_client *c, uint32_t most, json_t **out
 		json_t *doc =
 		    nodes[i].rc == STORE_OK ? json_loadb(nodes[i].data, nodes[i].n, 0, NULL) : NULL;
 		if (json_is_object(doc)) json_array_append(*out, doc);
-		if (nodes[i].rc == STORE_AWAY) rc = STORE_AWAY;
+		if (nodes[i].rc == STORE_AWAY || nodes[i].rc == STORE_REFUSED) rc = nodes[i].rc;
 		json_decref(doc);
 		client_node_fini(&nodes[i]);
 		free(paths[i]);

@@ -3,7 +3,7 @@
  * Threads:   one; calls block.
  * Ownership: a view owns what it points to until view_fini(). A zeroed view is empty.
  * Errors:    a part that is missing or invalid is part of the view. Only a store that does not
- *            answer is an error.
+ *            answer, or that refuses the reader, is an error.
  */
 #ifndef TWINRING_AGENT_VIEW_VIEW_H
 #define TWINRING_AGENT_VIEW_VIEW_H
@@ -27,6 +27,7 @@ struct pool_view {
 	struct client_node spec_node, state_node, status_node;
 	struct spec *spec;	     /* NULL: none, or invalid                          */
 	struct config_issues issues; /* of the spec                                     */
+	bool is_closed;		     /* the reader may not read one of its rings         */
 	bool has_state;
 	struct pool_state state; /* when has_state                                  */
 	struct topology *ring;	 /* of the body that the state names, or NULL       */

@@ -471,7 +471,9 @@ static uint64_t login_hash(const struct server_login *login, uint32_t timeout_ms
 	tls_spec_put(login->tls, &tls);
 	uint64_t hash = XXH3_64bits_withSeed(tls.p, tls.n, (uint64_t)login->db << 32 | timeout_ms);
 	scratch_fini(&tls);
-	hash = hash_text(hash_text(hash, login->user), login->password);
+	/* Each new connection reads a password's file itself, so open ones can stay. */
+	hash =
+	    hash_text(hash_text(hash, login->user), login->password_file ? NULL : login->password);
 	return hash_text(hash_text(hash, login->password_file), login->password_env);
 }
 

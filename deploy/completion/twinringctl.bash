@@ -13,7 +13,7 @@ declare -A _twinringctl_commands=(
 	[pool show]='pool --effective'
 	[pool history]='pool'
 	[proxy list]='none'
-	[expand]='pool --wait --lose-keys --replicas --token --dry-run'
+	[expand]='pool --wait --lose-keys --rack --replicas --token --dry-run'
 	[shrink]='pool --yes --wait --lose-keys --dry-run'
 	[replace]='pool --has-data --wait --lose-keys --dry-run'
 	[reweight]='pool --wait --lose-keys --dry-run'
@@ -44,20 +44,21 @@ declare -A _twinringctl_commands=(
 	[transition lose]='pool --yes --lose-keys --dry-run'
 	[transition discard]='pool --dry-run'
 	[init]='none --dry-run'
+	[secure]='none --force --all --dry-run'
 	[import]='file --update --lose-keys --store-port --own-host --prefix --name --route-prefix --send-invalid-route-to-default --config-params --server-timeout --within-cluster-timeout-ms --cross-cluster-timeout-ms --cross-region-timeout-ms --timeouts-until-tko --probe-timeout-initial --probe-timeout-max --disable-tko-tracking --disable-miss-on-get-errors --enable-flush-cmd --asynclog-disable --delete-policy --allow-only-gets --big-value-split-threshold --big-value-batch-size --ssl-verify-peers --pem-cert-path --pem-key-path --pem-ca-path --dry-run'
 	[export]='pool --format --port'
 	[agent deregister]='none --dry-run'
 	[recover]='none --lineage --dry-run'
 )
-_twinringctl_global='--source --digest-file --run-dir --timeout --json --secrets --help --version'
-_twinringctl_valued=' --source -s  --digest-file -d  --run-dir  --timeout -t '
+_twinringctl_global='--source --digest-file --agent-config --run-dir --timeout --json --secrets --help --version'
+_twinringctl_valued=' --source -s  --digest-file -d  --agent-config  --run-dir  --timeout -t '
 
 _twinringctl() {
 	local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}
 	local words=() source=() name kind='' options='' list='' i w
 	COMPREPLY=()
 	case $previous in
-	--from | -f | --digest-file | -d | --run-dir)
+	--from | -f | --digest-file | -d | --agent-config | --run-dir)
 		mapfile -t COMPREPLY < <(compgen -f -- "$current")
 		return
 		;;
@@ -69,7 +70,9 @@ _twinringctl() {
 	for ((i = 1; i < COMP_CWORD; i++)); do
 		w=${COMP_WORDS[i]}
 		case $w in
-		--source | -s | --digest-file | -d) source+=("$w" "${COMP_WORDS[i + 1]}") ;;
+		--source | -s | --digest-file | -d | --agent-config)
+			source+=("$w" "${COMP_WORDS[i + 1]}")
+			;;
 		esac
 		if [[ $_twinringctl_valued == *" $w "* ]]; then
 			i=$((i + 1))

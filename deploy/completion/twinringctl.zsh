@@ -44,17 +44,19 @@ typeset -ga _twinringctl_names=(
 	'transition lose:go on without a server that is gone for good: its keys are given up'
 	'transition discard:delete keys at a new owner that their present owners do not have'
 	'init:make the tree of a new cluster'
+	'secure:close a tree in ZooKeeper to everybody without the digest'
 	'import:write the pools and routes of twemproxy'\''s, mcrouter'\''s or Dynomite'\''s file'
 	'export:print what is in force as configuration: native, nutcracker.yml, ketama.servers'
 	'agent deregister:stop waiting for a host that is gone for good'
 	'recover:after the tree was lost or made anew: go on from what agents have in force'
 )
-typeset -ga _twinringctl_valued=( --source -s --digest-file -d --run-dir --timeout -t )
+typeset -ga _twinringctl_valued=( --source -s --digest-file -d --agent-config --run-dir --timeout -t )
 typeset -ga _twinringctl_global=(
 	'--source=[zk:HOST:PORT[,...\][/CHROOT\] or file:DIR; else $TWINRING_SOURCE]:SOURCE:'
 	'-s+[zk:HOST:PORT[,...\][/CHROOT\] or file:DIR; else $TWINRING_SOURCE]:SOURCE:'
 	'--digest-file=[holds USER:PASSWORD for ZooKeeper; mode 0400 or 0600]:FILE:_files'
 	'-d+[holds USER:PASSWORD for ZooKeeper; mode 0400 or 0600]:FILE:_files'
+	'--agent-config=[has defaults of source, digest and run-dir; default /etc/twinring/agent.yml]:FILE:_files'
 	'--run-dir=[where proxies have their control sockets; default /run/twinring]:DIR:_files -/'
 	'--timeout=[seconds to wait for the source, for each answer; default 10]:S:'
 	'-t+[seconds to wait for the source, for each answer; default 10]:S:'
@@ -113,6 +115,7 @@ _twinringctl_command() {
 	'--wait[follow the change with progress until it is done]'
 	'-w[follow the change with progress until it is done]'
 	'--lose-keys[yes, this one change may put stored keys out of reach]'
+	'--rack=[the rack of the new Redis servers]:RACK:'
 	'--replicas=[the replicas of one new Redis server: HOST:PORT,HOST:PORT]:LIST:'
 	'--token=[with distribution dynomite; default: the middle of the widest range]:N:'
 	'--dry-run[write nothing]'
@@ -304,6 +307,11 @@ _twinringctl_command() {
 	('init') kind=none options=(
 	'--dry-run[write nothing]'
 	) ;;
+	('secure') kind=none options=(
+	'--force[also if that locks out agents that run without this digest]'
+	'--all[for a source without a chroot: also nodes with other names than ours]'
+	'--dry-run[write nothing]'
+	) ;;
 	('import') kind=file options=(
 	'--update[replace routes that differ; pools that exist stay as they are]'
 	'-u[replace routes that differ; pools that exist stay as they are]'
@@ -385,8 +393,8 @@ _twinringctl() {
 	for ((i = 2; i < CURRENT; i++)); do
 		w=$words[i]
 		case $w in
-		(--source=* | --digest-file=*) source+=("$w") ;;
-		(--source | -s | --digest-file | -d) source+=("$w" "$words[i+1]") ;;
+		(--source=* | --digest-file=* | --agent-config=*) source+=("$w") ;;
+		(--source | -s | --digest-file | -d | --agent-config) source+=("$w" "$words[i+1]") ;;
 		esac
 		if (( $_twinringctl_valued[(Ie)$w] )); then
 			(( i++ ))

@@ -98,11 +98,11 @@ pools:
     # allow_scripts: true             # EVAL, FCALL ...: a script can also delete all keys
     # keyless_scripts: false          # run scripts and functions that name no keys
     # allow_config: false             # let CONFIG SET
-    # transactions: atomic            # a transaction (MULTI 
+    # transactions: atomic            # or per_server, the default of a cache: for keys on several servers
     # keys_together: server           # when a command that needs its keys on one server may run
-    # promoted_by: agent; sentinel with `sentinels` # who makes a replica the primary
-    # write_copies: 2 with `promoted_by: agent` or `operator`, or with `write_copies_min: 2`; else 1 # 2
-    # write_copies_min: 1             # 2
+    # promoted_by: agent              # who makes a replica the primary; with `sentinels` the default is sentinel
+    # write_copies: 2                 # copies that have a write before it is acknowledged; see the manual for the default
+    # write_copies_min: 1             # 2: writes fail while no replica has them
     # reads: primary                  # which copy of a server answers reads
     # sentinels: ...                  # the Redis Sentinels that know the primaries
     # sentinel_auth: ...              # credentials for the Sentinels

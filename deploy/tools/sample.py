@@ -19,6 +19,11 @@ def find(lines, name, start=0):
     return next((i for i in range(start, len(lines)) if shown.search(lines[i])), None)
 
 
+def is_value(default):
+    """The manual has a sentence where the default depends on other options."""
+    return default != "none" and re.fullmatch(r"[^\s`]+", default) is not None
+
+
 def main():
     path = DEPLOY / "samples/twinring.yml"
     lines = path.read_text(encoding="utf-8").splitlines()
@@ -30,7 +35,7 @@ def main():
         for name, default, meaning in ROW.findall(section):
             if find(lines, name) is None:
                 indent = re.match(r" *", lines[at])[0] or "  "
-                option = f"{indent}# {name}: {'...' if default == 'none' else default}"
+                option = f"{indent}# {name}: {default if is_value(default) else '...'}"
                 lines.insert(at + 1, f"{option:<37} # {re.split('[;:.,]', meaning)[0]}")
             at = find(lines, name, lines.index(top)) or at
     path.write_text("\n".join(lines) + "\n", encoding="utf-8")

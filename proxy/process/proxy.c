@@ -20,6 +20,7 @@
 #include "proxy/process/node_state.h"
 #include "proxy/process/dns_servers.h"
 #include "proxy/process/life.h"
+#include "proxy/process/password_watch.h"
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
@@ -231,6 +232,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	if (p->process.ready) proxy_note_no_pool(p);
 	if (p->unsaved[0] && clock_now_us() >= p->save_again_us) proxy_save(p);
 	if (p->control) p->hooks->restore_files(p);
+	password_watch_run(p);
 	proxy_replay(p);
 	proxy_trim(p);
 	proxy_adopt_elements(p);

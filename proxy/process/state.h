@@ -106,6 +106,9 @@ struct proxy {
 	uint32_t lease_late_ms;	 /* a lease that begins once all is drained; 0: none            */
 	uint64_t lease_late_us;	 /* boot clock: when it was granted                             */
 
+	uint64_t passwords_read_us; /* monotonic: password_watch.h */
+	char password_trouble[240]; /* the last that was logged; "": none */
+
 	enum dynomite_state node_state; /* only with a dyn_o_mite.yml: node_state.h */
 
 	int signal_fd;

@@ -15,6 +15,7 @@
 #include "proxy/core/trace.h"
 #include "proxy/server/backlog.h"
 #include "proxy/server/conn_confirm.h"
+#include "proxy/server/conn_login.h"
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/conn_scripts.h"
 #include "proxy/server/host_name.h"
@@ -567,6 +568,7 @@ static inline __attribute__((always_inline)) void conn_append(struct conn *c, st
 /* A backlog may have to send the request again, so it keeps all its bytes. */
 static __attribute__((noinline)) void conn_queue_inspected(struct conn *c, struct request *req)
 {
+	if (c->owes_login) conn_login_before(c, req);
 	if (c->label_due_us) conn_redis_reread_label(c, req);
 	if (c->confirm) conn_confirm_on_queue(c, req);
 	const bool may_repeat = backlog_may_need(c->dest, req);

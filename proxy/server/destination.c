@@ -9,6 +9,7 @@
 #include "proxy/server/backlog.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/conn_confirm.h"
+#include "proxy/server/conn_login.h"
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/host_name.h"
 #include "proxy/server/outcome.h"
@@ -163,6 +164,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	struct server_slot *stats = &server->stats->slots[d->core->index];
 	assert(d->lane_count >= pool->lanes && d->id == server->id);
 	if (d->pool) dest_shorten(d, d->pool->spec, pool->spec);
+	if (d->pool) conn_login_on_update(d, pool, server);
 	if (d->pool && stats != d->stats) dest_move_gauges(d, stats);
 	d->pool = pool;
 	d->server = server;

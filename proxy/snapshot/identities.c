@@ -51,6 +51,8 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 {
 	const struct pool_spec *pool = p->spec;
 	const struct credentials login = credentials_of(pool, server->spec);
+	/* A file's password may change while the connections stay: conn_login.h. */
+	const char *secret = login.file ? login.file : login.password;
 	struct scratch key = { 0 };
 	/* Pools of mcrouter's file share a server, as one pool there can be several here: a read by
 	 * "PoolRoute|A" must not overtake a write by "Pool|A". The first pool counts for all. */
@@ -60,8 +62,8 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 	else scratch_puts(&key, slice_of(pool->name));
 	scratch_printf(&key, "\n%s\n%d\n%u\n%s\n%s\n%u\n%d\n%d\n",
 		       pool->cas_tags ? server->spec->ring_name : "", (int)pool->protocol, p->lanes,
-		       login.user ? login.user : "", login.password ? login.password : "",
-		       pool->redis_db, (int)pool->keepalive, (int)pool->cas_tags);
+		       login.user ? login.user : "", secret ? secret : "", pool->redis_db,
+		       (int)pool->keepalive, (int)pool->cas_tags);
 	if (!server->spec->is_plain) tls_spec_put(&pool->tls, &key);
 	/* A name keeps its number when it moves, so that requests which wait for the lookup go to
 	 * the new address in their order. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/model/document/secret_text.h"
 
 /* Length of the UTF-8 character at `s`, 0 when it is broken or a control character. */
 static size_t report_char_length(const unsigned char *s)
@@ -46,6 +47,7 @@ static size_t report_path(const struct node *n, char *buf, size_t cap)
 	buf += used;
 	cap -= used;
 	if (n->key == NULL) return used + (size_t)snprintf(buf, cap, "[%u]", n->index);
+	if (secret_text_is_in_key(n)) return used + (size_t)snprintf(buf, cap, "[...]");
 	if (!report_key_is_plain(n->key))
 		return used + (size_t)snprintf(buf, cap, "[\"%s\"]", n->key);
 	return used + (size_t)snprintf(buf, cap, ".%s", n->key);
@@ -97,6 +99,7 @@ static void report_add(struct report *r, bool warning, const struct node *n, enu
 	if (r->label != NULL) report_file_place(&item->at, r->label, item->line, item->column);
 	else report_path(n, item->at.where, sizeof(item->at.where));
 	vsnprintf(item->at.why, sizeof(item->at.why), fmt, ap);
+	secret_text_hide(item->at.why, sizeof(item->at.why), n);
 	report_make_safe(item->at.where);
 	report_make_safe(item->at.why);
 }

@@ -36,7 +36,8 @@ struct report {
 
 enum report_at { AT_VALUE, AT_KEY };
 
-/* Text shown to people is made safe first: control characters and broken UTF-8 become '?'.
+/* Text shown to people is made safe first: control characters and broken UTF-8 become '?',
+ * and what may be a password is left out of 'quotations' (secret_text.h).
  * `n` may be NULL: the document as a whole. */
 void report_error(struct report *r, const struct node *n, enum report_at at, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));

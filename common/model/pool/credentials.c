@@ -181,6 +181,26 @@ enum err topology_read_passwords(struct topology *t, const struct topology *befo
 	return ERR_NONE;
 }
 
+static bool file_changed(struct credentials c, enum protocol protocol, struct err_at *trouble_out)
+{
+	if (c.file == NULL) return false;
+	char *now = credentials_read(&c, protocol, trouble_out->why, sizeof(trouble_out->why));
+	const bool differs = now != NULL && (c.password == NULL || strcmp(now, c.password) != 0);
+	free(now);
+	return differs;
+}
+
+bool pool_password_file_changed(const struct pool_spec *pool, struct err_at *trouble_out)
+{
+	bool changed = file_changed(credentials_of(pool, NULL), pool->protocol, trouble_out) ||
+		       file_changed(sentinel_credentials(pool), pool->protocol, trouble_out);
+	for (uint32_t i = 0; i < pool->server_count && !changed; i++)
+		changed =
+		    file_changed(own_credentials(&pool->servers[i]), pool->protocol, trouble_out);
+	return changed || (pool->transition != NULL &&
+			   pool_password_file_changed(pool->transition->next, trouble_out));
+}
+
 /* --- checks -------------------------------------------------------------------------------- */
 
 /* Each returns the message for a mistake, which follows "pool 'NAME'", or NULL. */

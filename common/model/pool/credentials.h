@@ -4,7 +4,7 @@
  * configuration, in a file, or in an environment variable. Only the name of the file or variable
  * travels through the tree and the control socket: each process reads the password on its own host.
  *
- * Threads:   any. credentials_read() and topology_read_passwords() block on the disk.
+ * Threads:   any. The functions that read files block on the disk.
  * Ownership: a struct credentials borrows its texts from the pool and the server.
  * Errors:    messages name the file or the variable, never the password.
  */
@@ -47,6 +47,10 @@ char *credentials_read(const struct credentials *c, enum protocol protocol, char
  * ERR_INVALID: a password is missing; *where_out says which. */
 enum err topology_read_passwords(struct topology *t, const struct topology *before,
 				 struct err_at *where_out);
+
+/* True if a password file of the pool, or of its next ring, holds another password than the pool
+ * has read. A file that cannot be used counts as unchanged, and sets trouble_out->why. */
+bool pool_password_file_changed(const struct pool_spec *pool, struct err_at *trouble_out);
 
 /* Report mistakes in the `auth` of the pool and of its servers. */
 void pool_check_credentials(const struct pool_spec *pool, const struct node *at, struct report *r);

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/base/memory.h"
+#include "common/model/document/secret_text.h"
 #include "common/base/scratch.h"
 
 /* --- commands and their categories --------------------------------------------------------- */
@@ -343,6 +344,7 @@ static struct redis_user *user_new(enum user_kind kind, const char *name, const 
 	struct redis_user *u = xcalloc(1, sizeof(*u));
 	char *words = xstrdup(rules), *rest = words;
 	const char *wrong = NULL;
+	unsigned number = 0;
 	u->kind = kind;
 	u->name = xstrdup(name);
 	u->rules = xstrdup(rules);
@@ -353,9 +355,13 @@ static struct redis_user *user_new(enum user_kind kind, const char *name, const 
 	for (char *rule; !wrong && (rule = strsep(&rest, " \t\r\n"));) {
 		if (rule[0] == 0) continue;
 		wrong = kind == REDIS_USER ? read_rule(u, rule) : read_memcached_rule(u, rule);
-		if (wrong)
-			snprintf(why, cap, "the rule '%.80s' of '%.80s' %s",
-				 rule[0] == '>' ? ">..." : rule, name, wrong);
+		number++;
+		/* Any other word may be a password that stands in place of its hash. */
+		if (wrong && (strchr("+-%(~&", rule[0]) || strcmp(rule, "nopass") == 0))
+			snprintf(why, cap, "the rule '%.80s' of '%.80s' %s", rule, name, wrong);
+		else if (wrong)
+			snprintf(why, cap, "word %u in the rules of '%.80s' %s", number, name,
+				 wrong);
 	}
 	free(words);
 	if (wrong) {
@@ -392,7 +398,8 @@ static struct redis_user *user_read(enum user_kind kind, const struct node *n, c
 	}
 	if (n->kind != NODE_STRING || strlen(n->text) > RULES_MAX) {
 		snprintf(why, cap, "the rules of '%.80s' must be a text in quotes, such as \"%s\"",
-			 n->key, kind == REDIS_USER ? "on #HASH ~user:* +@read" : "#HASH");
+			 secret_text_is_in_key(n) ? "..." : n->key,
+			 kind == REDIS_USER ? "on #HASH ~user:* +@read" : "#HASH");
 		return NULL;
 	}
 	return user_new(kind, n->key, n->text, why, cap);

@@ -124,6 +124,10 @@ static bool server_read_number(const struct node *n, const char *what, struct sl
 				       (int)(text.n < 40 ? text.n : 40), text.p, *number_out);
 		return true;
 	}
+	/* Some clients take host:port:password. A mistyped number is short. */
+	size_t others = 0;
+	for (size_t i = 0; i < text.n; i++) others += strchr("0123456789 .:-", text.p[i]) == NULL;
+	if (others > 0 && text.n > 5) text = SLICE("...");
 	report_error(r, n, AT_VALUE, "the %s must be a whole number from 1 to %u, not '%.*s'", what,
 		     max, (int)(text.n < 40 ? text.n : 40), text.p);
 	return false;

@@ -693,8 +693,8 @@ static const struct setting auth_items[] = {
 	{ .key = "password_file", .type = SETTING_NAME, FIELD(auth_password_file), .min = 1,
 	  .max = 4095, .alias = "redis_auth_file",
 	  .help = "in place of `password`: absolute path of a file whose one line is the password. "
-		  "Proxies, agents and twinringctl read it on their own hosts; a reload reads it "
-		  "again. In a spec its name must end in `.password`" },
+		  "Proxies, agents and twinringctl read it on their own hosts; a proxy takes up a "
+		  "change within a second. In a spec its name must end in `.password`" },
 	{ .key = "password_env", .type = SETTING_NAME, FIELD(auth_password_env), .min = 1,
 	  .max = NAME_BYTES_MAX, .alias = "redis_auth_env",
 	  .help = "in place of `password`: an environment variable that proxies, agents and "

@@ -86,6 +86,36 @@ tests:
                 The agent at web1:9151 has no connection to ZooKeeper. Its proxies go on with
                 the last pools that they had. On that host: journalctl -u twinring-agent
 
+  - name: full disks
+    interval: 30s
+    input_series:
+      - {series: 'twinring_agent_cache_failed{instance="web1:9151"}', values: '1x10 0x30'}
+      - {series: 'twinring_topology_unsaved{instance="web2:9150"}', values: '1x10 0x30'}
+      - {series: 'twinring_topology_unsaved{instance="web3:9150"}', values: '0x40'}
+      - {series: 'twinring_pool_lost_deletes_total{instance="web3:9150", pool="a"}', values: '0+1x10 10x30'}
+      - {series: 'twinring_pool_lost_deletes_total{instance="web4:9150", pool="a"}', values: '7x40'}
+    alert_rule_test:
+      - {alertname: TwinringCannotSave, eval_time: 90s, exp_alerts: []}
+      - alertname: TwinringCannotSave
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: 'web1:9151'}
+            exp_annotations:
+              summary: >-
+                The program at web1:9151 cannot write to its disk, which may be full.
+                On that host: df -h /run /var/lib; journalctl -u twinring-proxy -u twinring-agent
+          - exp_labels: {severity: warning, instance: 'web2:9150'}
+            exp_annotations:
+              summary: >-
+                The program at web2:9150 cannot write to its disk, which may be full.
+                On that host: df -h /run /var/lib; journalctl -u twinring-proxy -u twinring-agent
+          - exp_labels: {severity: warning, instance: 'web3:9150'}
+            exp_annotations:
+              summary: >-
+                The program at web3:9150 cannot write to its disk, which may be full.
+                On that host: df -h /run /var/lib; journalctl -u twinring-proxy -u twinring-agent
+      - {alertname: TwinringCannotSave, eval_time: 15m, exp_alerts: []}
+
   - name: servers that fail
     interval: 30s
     input_series:

@@ -32,6 +32,19 @@ groups:
             The proxy at {{ $labels.instance }} refused its new configuration and keeps the old one.
             The mistake, with its line: twinring-proxy -t -c /etc/twinring/proxy.yml
 
+      # Both programs try again, so the gauges go back to 0 when the disk has room.
+      - alert: TwinringCannotSave
+        expr: |
+          twinring_topology_unsaved == 1
+            or twinring_agent_cache_failed == 1
+            or sum without (pool) (increase(twinring_pool_lost_deletes_total[5m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The program at {{ $labels.instance }} cannot write to its disk, which may be full.
+            On that host: df -h /run /var/lib; journalctl -u twinring-proxy -u twinring-agent
+
       # Older proxies count only the errors that they make themselves, as kind="forward".
       - alert: TwinringRequestsFail
         expr: |

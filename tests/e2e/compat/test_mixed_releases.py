@@ -2,44 +2,21 @@
 
 OLD_BUILD names their folder. Without it they are built once from the history of this repository."""
 
-import fcntl
-import os
-import subprocess
-from pathlib import Path
-
 import pytest
 
-from harness import env
+from harness.last_release import last_release
 from harness.operated import OperatedPool
 from harness.sample_memcached import MemcachedSample
 from harness.sample_redis import RedisSample
 from harness.wire import decode
 
 pytestmark = pytest.mark.slow
-LAST_RELEASE = "b823d2f5"
 PATIENCE_S = 60
 
 
 @pytest.fixture(scope="module")
 def released():
-    if os.environ.get("OLD_BUILD"):
-        return Path(os.environ["OLD_BUILD"]).resolve()
-    with open(env.ROOT / "build" / f"{LAST_RELEASE}.lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # each worker of pytest comes here
-        return build_release()
-
-
-def build_release():
-    folder = env.ROOT / "build" / LAST_RELEASE
-    if not (folder / "Makefile").exists():
-        archive = subprocess.run(["git", "-C", env.ROOT, "archive", LAST_RELEASE],
-                                 capture_output=True, check=False)
-        if archive.returncode != 0:
-            pytest.skip(f"needs OLD_BUILD, or the commit {LAST_RELEASE}")
-        folder.mkdir(exist_ok=True)
-        subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    subprocess.run(["make", "-s", "-j2", "-C", folder, "MODE=release"], check=True, timeout=1800)
-    return folder / "build/release"
+    return last_release()
 
 
 def begin(pool, new):

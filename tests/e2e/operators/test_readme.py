@@ -77,3 +77,16 @@ def test_nothing_is_skipped_that_is_not_there():
 ])
 def test_what_counts_as_the_same(says, printed, same):
     assert page.matches(says, printed) == same
+
+
+@pytest.mark.skipif(not netns.available(), reason="only root can make namespaces")
+def test_the_guide_to_replicas_can_be_pasted_at_once(world):
+    network = world.add(netns.Namespace())
+    own_processes = ["unshare", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc"]
+    shell = world.add(page.Shell(world.dir, "reader", [*network.run, *own_processes], {
+        "PATH": f"{env.PROXY.parent}:{os.environ['PATH']}", "TMPDIR": str(world.dir)})).begin()
+    text = "".join(block.text if block.kind == "sh" else f"cat >{block.file_name} <<'END'\n{block.text}END\n"
+                   for block in page.blocks(env.ROOT / "deploy/doc/guides/replicas.md")
+                   if block.kind != "text")
+    printed = shell.paste(text, env.scaled(120))
+    assert "1 protected by replicas" in printed and "\npaid\n" in printed, printed

@@ -140,6 +140,12 @@ enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest
 	return ERR_NONE;
 }
 
+/* Our store has no rights. */
+void store_zk_share_open_tree(struct store *s)
+{
+	(void)s;
+}
+
 /* Where the running agent of this name is kept; "": where another one can be. */
 static struct host **host_slot(const char *name)
 {

@@ -273,6 +273,8 @@ static enum store_rc call_do(struct session *s, struct store_call *c)
 	case STORE_CREATE: return call_create(s, c);
 	case STORE_DELETE: return call_delete(s, c);
 	case STORE_SYNC: return STORE_OK;
+	case STORE_GET_ACCESS:
+	case STORE_RESTRICT: break;
 	}
 	return STORE_INVALID;
 }

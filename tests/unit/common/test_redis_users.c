@@ -130,7 +130,7 @@ END_TEST
 static const struct {
 	const char *rules, *why;
 } wrong[] = {
-	{ "on >secret", "the rule '>...' of 'u' would show the password" },
+	{ "on >secret", "word 2 in the rules of 'u' would show the password" },
 	{ "on #30c9", "must be '#' and 64 hexadecimal digits" },
 	{ PW "0", "must be '#' and 64 hexadecimal digits" },
 	{ "+gett", "the rule '+gett' of 'u' names no command and no category" },
@@ -138,7 +138,7 @@ static const struct {
 	{ "+", "names no command" },
 	{ "%R~a", "a key may be read and written, or neither" },
 	{ "(~a +get)", "a user has one set of rules" },
-	{ "yes", "the rule 'yes' of 'u' is no rule" },
+	{ "on yes", "word 2 in the rules of 'u' is no rule" },
 };
 
 START_TEST(wrong_rules)

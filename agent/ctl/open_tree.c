@@ -1,0 +1,162 @@
+#include "agent/ctl/open_tree.h"
+
+#include <stdlib.h>
+
+#include "agent/view/out.h"
+#include "common/base/memory.h"
+#include "common/model/pool/secret_mask.h"
+
+/* Takes `path`. */
+static void paths_add(struct client_names *paths, char *path)
+{
+	paths->names = xreallocarray(paths->names, paths->count + 1, sizeof(*paths->names));
+	paths->names[paths->count++] = path;
+}
+
+static void paths_add_children(struct ctl *c, struct client_names *paths, const char *parent)
+{
+	struct client_names names;
+	client_list(c->client, parent, CLIENT_ONCE, &names);
+	for (uint32_t i = 0; i < names.count; i++)
+		paths_add(paths, xasprintf("%s/%s", parent, names.names[i]));
+	client_names_fini(&names);
+}
+
+bool open_tree_has_own_root(const struct ctl *c)
+{
+	const char *chroot = strchr(c->source, '/');
+	return chroot != NULL && chroot[strspn(chroot, "/")] != '\0';
+}
+
+/* The path of an open node at the top, or of an open spec of these pools; NULL: there is none. */
+static char *find_open_node(struct ctl *c, const struct client_names *pools)
+{
+	static const char *const top[] = { "cluster", "pools", "removed", "agents", "routes" };
+	struct client_names paths = { 0 };
+	char *found = NULL;
+	for (uint32_t i = 0; i < pools->count; i++)
+		paths_add(&paths, xasprintf("%s/spec", pools->names[i]));
+	for (size_t i = 0; i < sizeof(top) / sizeof(top[0]); i++)
+		paths_add(&paths, xstrdup(top[i]));
+	if (open_tree_has_own_root(c)) paths_add(&paths, xstrdup(""));
+	struct client_node *nodes = xcalloc(paths.count, sizeof(*nodes));
+	client_access_many(c->client, paths.names, paths.count, nodes);
+	for (uint32_t i = 0; i < paths.count && found == NULL; i++)
+		if (nodes[i].stat.access >= STORE_ACCESS_PUBLIC)
+			found = xstrdup(paths.names[i][0] != '\0' ? paths.names[i] : "/");
+	free(nodes);
+	client_names_fini(&paths);
+	return found;
+}
+
+bool open_tree_is_open(struct ctl *c)
+{
+	char *node = find_open_node(c, &(struct client_names){ 0 });
+	const bool is_open = node != NULL;
+	free(node);
+	return is_open;
+}
+
+/* Entries of the history and tombstones have a spec or a ring as a text inside their JSON. */
+static bool holds_password(struct slice text)
+{
+	static const char *const inner_keys[] = { "spec", "body" };
+	json_t *doc = json_loadb(text.p, text.n, 0, NULL);
+	struct scratch masked = { 0 };
+	bool holds = false;
+	if (doc != NULL) {
+		json_t *copy = json_deep_copy(doc);
+		secret_mask_json(copy);
+		holds = !json_equal(doc, copy);
+		json_decref(copy);
+	} else {
+		secret_mask_text(text, NULL, &masked);
+		holds = !slice_eq(scratch_slice(&masked), text);
+	}
+	for (size_t i = 0; i < sizeof(inner_keys) / sizeof(inner_keys[0]) && !holds; i++) {
+		const char *inner = out_string(doc, inner_keys[i]);
+		holds = *inner != '\0' && holds_password(slice_of(inner));
+	}
+	scratch_fini(&masked);
+	json_decref(doc);
+	return holds;
+}
+
+/* The first of these paths that holds a password, or NULL. Empties `paths`. */
+static char *find_among(struct ctl *c, struct client_names *paths)
+{
+	struct client_node *nodes = xcalloc(paths->count + 1, sizeof(*nodes));
+	char *found = NULL;
+	client_get_many(c->client, paths->names, paths->count, CLIENT_ONCE, nodes);
+	for (uint32_t i = 0; i < paths->count; i++) {
+		if (found == NULL && nodes[i].n > 0 &&
+		    holds_password((struct slice){ nodes[i].data, nodes[i].n }))
+			found = xstrdup(paths->names[i]);
+		client_node_fini(&nodes[i]);
+	}
+	free(nodes);
+	client_names_fini(paths);
+	return found;
+}
+
+/* A password that has left the spec stays in these nodes for a while. */
+static char *find_earlier(struct ctl *c, const char *pool_path)
+{
+	static const char *const folders[] = { "history", "rings", "policies" };
+	struct client_names paths = { 0 };
+	paths_add(&paths, xasprintf("%s/before", pool_path));
+	for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++) {
+		char *folder = xasprintf("%s/%s", pool_path, folders[i]);
+		paths_add_children(c, &paths, folder);
+		free(folder);
+	}
+	return find_among(c, &paths);
+}
+
+static char *find_in_pools(struct ctl *c, const struct client_names *pools)
+{
+	struct client_names specs = { 0 };
+	for (uint32_t i = 0; i < pools->count; i++)
+		paths_add(&specs, xasprintf("%s/spec", pools->names[i]));
+	char *found = find_among(c, &specs);
+	for (uint32_t i = 0; i < pools->count && found == NULL; i++)
+		found = find_earlier(c, pools->names[i]);
+	return found;
+}
+
+json_t *open_tree_find_password(struct ctl *c, const char *pool)
+{
+	struct client_names pools = { 0 }, removed = { 0 };
+	if (!client_is_zookeeper(c->client)) return NULL;
+	if (pool != NULL) paths_add(&pools, xasprintf("pools/%s", pool));
+	else paths_add_children(c, &pools, "pools");
+	char *open_node = find_open_node(c, &pools);
+	char *holder = open_node != NULL ? find_in_pools(c, &pools) : NULL;
+	if (open_node != NULL && holder == NULL && pool == NULL) {
+		paths_add_children(c, &removed, "removed");
+		holder = find_among(c, &removed);
+	}
+	json_t *found = holder != NULL
+			    ? json_pack("{s:s, s:s}", "open_node", open_node, "password_in", holder)
+			    : NULL;
+	free(open_node);
+	free(holder);
+	client_names_fini(&pools);
+	return found;
+}
+
+void open_tree_warn(const struct ctl *c, const json_t *found,
+		    void (*print)(const char *format, ...) __attribute__((format(printf, 1, 2))))
+{
+	print("warning: the tree is open to everybody who can connect to ZooKeeper, and %s holds a "
+	      "password. %s: twinringctl secure",
+	      out_string(found, "password_in"),
+	      c->has_digest ? "To close it" : "Give each agent a digest_file, then close it");
+}
+
+void open_tree_note_password(struct ctl *c, const char *pool)
+{
+	json_t *found = open_tree_find_password(c, pool);
+	if (found != NULL) open_tree_warn(c, found, out_note);
+	json_decref(found);
+}

@@ -1,0 +1,18 @@
+/* password_watch.h - take up passwords that have changed in their files, without a reload.
+ *
+ * The files are read and compared: unlike inotify, that also works for links that are swapped, and
+ * for network file systems.
+ *
+ * Threads:   main only; blocks on the disk.
+ * Ownership: the state is in struct proxy.
+ * Errors:    a file that cannot be used is logged once, and its last password stays.
+ */
+#ifndef TWINRING_PROXY_PROCESS_PASSWORD_WATCH_H
+#define TWINRING_PROXY_PROCESS_PASSWORD_WATCH_H
+
+#include "proxy/process/state.h"
+
+/* Call it at least once a second; it looks once a second. */
+void password_watch_run(struct proxy *p);
+
+#endif
