@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -116,12 +117,21 @@ static int socket_filter(const struct dirent *d)
 }
 
 /* A proxy keeps NAME.lock beside its control socket NAME.sock, and beside no listener. */
-static bool is_control_socket(const char *dir, const char *name)
+static bool is_listener(const char *dir, const char *name)
 {
-	char *lock = xasprintf("%s/%.*s.lock", dir, (int)(strlen(name) - strlen(".sock")), name);
-	const bool is_missing = access(lock, F_OK) != 0 && errno == ENOENT;
-	free(lock);
-	return !is_missing;
+	char *path = xasprintf("%s/%s", dir, name), *real = realpath(path, NULL);
+	struct stat st;
+	bool lacks_lock = false;
+	if (real != NULL && stat(real, &st) == 0 && S_ISSOCK(st.st_mode)) {
+		char *suffix = strrchr(real, '.');
+		if (suffix != NULL && strcmp(suffix, ".sock") == 0) *suffix = '\0';
+		char *lock = xasprintf("%s.lock", real);
+		lacks_lock = access(lock, F_OK) != 0 && errno == ENOENT;
+		free(lock);
+	}
+	free(real);
+	free(path);
+	return lacks_lock;
 }
 
 void proxy_sockets(const char *dir, struct client_names *out)
@@ -132,7 +142,7 @@ void proxy_sockets(const char *dir, struct client_names *out)
 	if (n < 0) return;
 	out->names = xcalloc((size_t)n + 1, sizeof(*out->names));
 	for (int i = 0; i < n; i++) {
-		if (is_control_socket(dir, found[i]->d_name))
+		if (!is_listener(dir, found[i]->d_name))
 			out->names[out->count++] = xstrdup(found[i]->d_name);
 		free(found[i]);
 	}

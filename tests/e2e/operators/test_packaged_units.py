@@ -41,6 +41,7 @@ def start_fleet(world, proxy_yml, agent_options=None, **start):
     host = Host(world)
     agent_yml = {**yaml.safe_load(example("guides/fleet.md", "agent.yml")), "source": SOURCE,
                  "metrics": "127.0.0.1:9151", "nanny": False, **(agent_options or {})}
+    del agent_yml["digest_file"]  # it is for ZooKeeper
     host.write("/etc/twinring/agent.yml", json.dumps(agent_yml))
     host.write("/etc/twinring/proxy.yml", proxy_yml)
     agent = host.start("twinring-agent", **start)
