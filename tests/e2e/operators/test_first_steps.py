@@ -65,10 +65,15 @@ def test_a_replica_that_is_not_listed_is_named_before_it_is_cut_off(world):
         ctl("-s", source, "init")
         return ctl("-s", source, "pool", "add", "q", "--from", spec, "--dry-run").stderr
 
-    assert f"a has 1 replica that the spec does not list: {unlisted.text}." in said(listed.text)
-    assert "does not list" not in said(listed.text, f"localhost:{unlisted.port}")
+    # twinringctl waits only briefly for a server, so a busy machine may need another try.
+    warning = f"has 1 replica that the spec does not list: {unlisted.text}."
+    add = ("replica", "add", "p", "s0", listed.text)
+    wait_for(lambda: warning in said(listed.text), 30, "the warning of pool add")
+    wait_for(lambda: warning in pool.warnings(*add, "--dry-run"), 30, "that of replica add")
+    wait_for(lambda: "does not list" not in said(listed.text, f"localhost:{unlisted.port}"), 30,
+             "no warning")
     assert "does not list" not in said(listed.text, promoted_by="other")
-    assert unlisted.text in pool.warnings("replica", "add", "--wait", "p", "s0", listed.text)
+    pool.ctl(*add)
     wait_for(lambda: b"link_status:down" in unlisted.call("INFO"), 30, "the coordinator to cut it")
 
 

@@ -22,11 +22,10 @@ def write(path, text):
     return str(path)
 
 
-def change(path, text, *proxies, logged=TAKEN):
-    before = [proxy.log().count(logged) for proxy in proxies]
+def change(path, text, proxy, logged=TAKEN):
+    before = proxy.log_path.read_text().count(logged)
     write(path, text)
-    for proxy, count in zip(proxies, before):
-        wait_for(lambda: proxy.log().count(logged) > count, 30, logged)
+    wait_for(lambda: proxy.log_path.read_text().count(logged) > before, 30, logged)
 
 
 def accept_only(server, token):
@@ -122,25 +121,30 @@ def test_tokens_change_under_load_while_keys_move_and_a_replica_takes_over(world
     for server in servers:
         accept_only(server, "token0")
     first = entry(primary, "s0", file, replicas=[replica.text])
-    p = OperatedPool(world, "redis", [first], mode="storage", moving={"keys_per_s": 1})
+    p = OperatedPool(world, "redis", [first], mode="storage", moving={"keys_per_s": 1},
+                     auth={"user": "app", "password_file": str(file)})
+    clients = [world.add(proxy.raw(timeout=env.scaled(60))) for proxy in p.proxies]
+    client = world.add(p.proxies[0].raw(timeout=env.scaled(60)))
+    assert client.resp("AUTH", "app", "token0") == OK
     p.wait(lambda: "1 protected" in p.ctl("status"), "the replica")
     rounds, wrong, ends = [0], [], threading.Event()
 
     def count_up():
         """Pipelined increments show any request that fails or overtakes another."""
-        with p.proxies[0].raw(timeout=env.scaled(60)) as client:
-            while not ends.wait(0.01):
-                n = rounds[0] * 5
-                replies = client.resp_all([("INCR", f"k{i % 20}") for i in range(100)])
-                if replies != [b":%d\r\n" % (n + 1 + i // 20) for i in range(100)]:
-                    wrong.append(replies)
-                    return
-                rounds[0] += 1
+        while not ends.wait(0.01):
+            n = rounds[0] * 5
+            replies = client.resp_all([("INCR", f"k{i % 20}") for i in range(100)])
+            if replies != [b":%d\r\n" % (n + 1 + i // 20) for i in range(100)]:
+                wrong.append(replies)
+                return
+            rounds[0] += 1
 
     def rotate(token):
         for server in servers:
             server.call("ACL", "SETUSER", "app", f">{token}")
-        change(file, token, *p.proxies)
+        write(file, token)
+        for c in clients:
+            wait_for(lambda: c.resp("AUTH", "app", token) == OK, 60, token, every=0.3)
         goal = rounds[0] + 5
         wait_for(lambda: rounds[0] >= goal or wrong, 60, "more requests")
         for server in servers:
@@ -166,6 +170,5 @@ def test_tokens_change_under_load_while_keys_move_and_a_replica_takes_over(world
     assert not wrong and new.call("KEYS", "k*") != b"*0\r\n"
     p.ctl("promote", "--wait", "p", "s0")
     values = [b"$%d\r\n%d\r\n" % (len(str(rounds[0] * 5)), rounds[0] * 5)] * 20
-    for proxy in p.proxies:
-        with proxy.raw() as client:
-            assert client.resp_all([("GET", f"k{i}") for i in range(20)]) == values
+    for c in clients:
+        assert c.resp_all([("GET", f"k{i}") for i in range(20)]) == values

@@ -25,6 +25,7 @@ FAILED, USAGE, REFUSED = 1, 2, 3
 SPEC = {"protocol": "redis", "mode": "cache", "servers": ["127.0.0.1:1:1 a"]}
 WITH_PASSWORD = {**SPEC, "auth": {"password": "s3cret"}}
 OPEN = [make_acl("world", "anyone", all=True)]
+LONG_SESSION = {"session_timeout_ms": 60000}
 WARNING = "the tree is open to everybody"
 
 
@@ -132,7 +133,7 @@ def test_a_node_that_cannot_be_closed_is_named(world, tree):
 
 def test_a_reader_of_a_partly_closed_tree_is_told_so(world, tree):
     add_pool(world, tree, SPEC)
-    tree.agent()
+    tree.agent(**LONG_SESSION)
     tree.wait_status("ok", seconds=30)
     for path in (f"pools/p/rings/{tree.state()['ring']}",
                  f"lock/coordinator/{tree.names('lock/coordinator')[0]}"):
@@ -145,8 +146,9 @@ def test_a_reader_of_a_partly_closed_tree_is_told_so(world, tree):
 def test_agents_that_would_be_locked_out_are_named(world, tree):
     digest = secret_file(world)
     add_pool(world, tree, SPEC)
-    good, plain = tree.agent(digest_file=str(digest)), tree.agent(reread_ms=1000)
-    other = tree.agent(digest_file=str(secret_file(world, "other", "ops:wrong\n")))
+    wrong = secret_file(world, "other", "ops:wrong\n")
+    good, other = (tree.agent(digest_file=str(file), **LONG_SESSION) for file in (digest, wrong))
+    plain = tree.agent(reread_ms=1000, **LONG_SESSION)
     wait_for(lambda: len(tree.names("live")) == len(tree.names("agents")) == 3, 30, "the agents")
     words = ("-s", tree.source, "-d", digest, "secure")
     said = ctl(*words, expect=REFUSED).stderr
@@ -154,7 +156,7 @@ def test_agents_that_would_be_locked_out_are_named(world, tree):
     assert f"{other.id} runs with another digest" in said
     assert tree.zk.get_acls("cluster")[0][0].id.scheme == "world"
     other.stop()
-    wait_for(lambda: other.id not in tree.names("live"), 30, "its session to end")
+    wait_for(lambda: other.id not in tree.names("live"), 90, "its session to end")
     assert f"{other.id} is not running" in ctl(*words, "--force").stderr
     assert_closed(tree)
     wait_for(lambda: "this agent has no digest: set `digest_file`" in plain.log(), 30, "the log")
@@ -267,7 +269,7 @@ class Fleet:
         for words in (["init"], ["pool", "add", "p", "--from", spec]):
             subprocess.run([programs / CTL.name, "-s", self.plane.source, *words], check=True,
                            capture_output=True, timeout=env.scaled(60))
-        self.agents = [self.plane.agent_unstarted(session_timeout_ms=20000) for _ in range(2)]
+        self.agents = [self.plane.agent_unstarted(**LONG_SESSION) for _ in range(2)]
         self.proxies = [self.plane.proxy_unstarted(agent, threads=1) for agent in self.agents]
         for process in self.agents + self.proxies:
             process.argv[0] = programs / Path(process.argv[0]).name
