@@ -19,7 +19,7 @@ def find(lines, name, start=0):
     return next((i for i in range(start, len(lines)) if shown.search(lines[i])), None)
 
 
-def is_value(default):
+def is_value(default: str) -> bool:
     """The manual has a sentence where the default depends on other options."""
     return default != "none" and re.fullmatch(r"[^\s`]+", default) is not None
 
