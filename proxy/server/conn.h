@@ -47,7 +47,7 @@ struct conn {
 	bool stalled;		/* requests wait: it is not open yet, or its socket is full */
 	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
 	bool is_site_link;	/* it has been asked to forward: site_link.h */
-	bool inspects_requests; /* it has `label_due_us`, `confirm` or `owes_login`, or had */
+	bool inspects_requests; /* it has `label_due_us` or `confirm`, or had */
 	uint8_t state;		/* enum conn_state; written by conn_set_state() */
 	uint8_t resp;		/* dialect it speaks: 2 or 3 */
 	uint16_t tag;		/* of the process behind it: codec.tag(); 0: not known (yet) */
@@ -82,7 +82,7 @@ struct conn {
 	uint8_t
 	    refused_step; /* enum greeting_step that got an error; the server may hang up next */
 	uint8_t hangups;  /* how often the server has closed it during the greeting */
-	bool owes_login;  /* conn_login.h */
+	bool owes_login;  /* conn_login.h; it also sets `inspects_requests` */
 	struct dial dial;
 	struct garbage garbage;
 	/* The request.unheard_bytes that it has taken since the server's last answer. */
