@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -115,6 +116,24 @@ static int socket_filter(const struct dirent *d)
 	return d->d_name[0] != '.' && n > 5 && strcmp(d->d_name + n - 5, ".sock") == 0;
 }
 
+/* A proxy keeps NAME.lock beside its control socket NAME.sock, and beside no listener. */
+static bool is_listener(const char *dir, const char *name)
+{
+	char *path = xasprintf("%s/%s", dir, name), *real = realpath(path, NULL);
+	struct stat st;
+	bool lacks_lock = false;
+	if (real != NULL && stat(real, &st) == 0 && S_ISSOCK(st.st_mode)) {
+		char *suffix = strrchr(real, '.');
+		if (suffix != NULL && strcmp(suffix, ".sock") == 0) *suffix = '\0';
+		char *lock = xasprintf("%s.lock", real);
+		lacks_lock = access(lock, F_OK) != 0 && errno == ENOENT;
+		free(lock);
+	}
+	free(real);
+	free(path);
+	return lacks_lock;
+}
+
 void proxy_sockets(const char *dir, struct client_names *out)
 {
 	struct dirent **found;
@@ -123,7 +142,8 @@ void proxy_sockets(const char *dir, struct client_names *out)
 	if (n < 0) return;
 	out->names = xcalloc((size_t)n + 1, sizeof(*out->names));
 	for (int i = 0; i < n; i++) {
-		out->names[out->count++] = xstrdup(found[i]->d_name);
+		if (!is_listener(dir, found[i]->d_name))
+			out->names[out->count++] = xstrdup(found[i]->d_name);
 		free(found[i]);
 	}
 	free(found);

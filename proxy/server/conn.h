@@ -83,6 +83,7 @@ struct conn {
 	uint8_t
 	    refused_step; /* enum greeting_step that got an error; the server may hang up next */
 	uint8_t hangups;  /* how often the server has closed it during the greeting */
+	bool owes_login;  /* conn_login.h; it also sets `inspects_requests` */
 	struct dial dial;
 	struct garbage garbage;
 	/* The request.unheard_bytes that it has taken since the server's last answer. */
