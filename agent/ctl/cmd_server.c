@@ -725,8 +725,8 @@ static void print_server(struct table *t, const char *pool, const json_t *s)
 	if (t->columns == TABLE_COLUMNS_MAX) {
 		table_json(t, json_object_get(traffic, "requests_per_s"));
 		table_json(t, json_object_get(traffic, "errors_per_s"));
-		put_ms(t, traffic, "latency_p50_us");
-		put_ms(t, traffic, "latency_p99_us");
+		put_ms(t, traffic, "recent_p50_us");
+		put_ms(t, traffic, "recent_p99_us");
 		table_json(t, json_object_get(traffic, "connections"));
 	}
 	put_state(t, s);
@@ -813,7 +813,7 @@ const struct ctl_command cmd_servers = {
 	.operands = "[POOL]",
 	.help = "list servers with their share of the keys, state and traffic",
 	.more =
-	    "Requests and errors per second, latencies in ms since their start, connections and "
+	    "Requests and errors per second, latencies in ms of the last minute, connections and "
 	    "the\n"
 	    "share of reads that found something are what the proxies of this host measure\n"
 	    "(--run-dir); without such a proxy they are left out. Without a source it shows only\n"

@@ -152,6 +152,7 @@ const struct ctl_command cmd_status = {
 	    "  DEGRADED  clients get errors, a server refuses requests, or one is out of the ring\n"
 	    "  DOWN      a server with replicas has no primary\n"
 	    "  AT RISK   a server with replicas is not protected: no replica could take over\n"
+	    "  SLOW      a server is much slower than the others; --check does not count it\n"
 	    "  WAITING   for hosts that do not follow yet, or for a coordinator\n"
 	    "  ABORTED   the spec wants other servers than those in force\n"
 	    "  REJECTED  the spec is invalid; what was good before stays in force\n"

@@ -89,6 +89,7 @@ static void report_self(struct registration *r)
 		json_object_set(doc, "keys_by_chance", r->faults.keys_by_chance);
 	if (json_array_size(r->dead.report) > 0)
 		json_object_set(doc, "dead_proxies", r->dead.report);
+	host_slowness_report(&r->slowness, clock_now_us(), doc);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
 	snprintf(path, sizeof(path), "agents/%.255s", r->host->config->id);
 	if (text && !r->left) keeper_set(r->host->keeper, path, slice_of(text), false);
@@ -246,4 +247,5 @@ void registration_fini(struct registration *r)
 	json_decref(r->acked);
 	host_faults_fini(&r->faults);
 	dead_proxies_fini(&r->dead);
+	host_slowness_fini(&r->slowness);
 }

@@ -11,6 +11,7 @@
 #include "agent/follow/dead_proxies.h"
 #include "agent/follow/follower.h"
 #include "agent/follow/host_faults.h"
+#include "agent/follow/host_slowness.h"
 
 /* The owner sets `host` and leaves the other fields zero. */
 struct registration {
@@ -19,6 +20,7 @@ struct registration {
 	json_t *acked; /* {pool: our last acknowledgement of one of its steps} */
 	bool left;     /* registration_leave() has deregistered this agent, or is about to */
 	uint64_t dropped_version; /* of the topology, when removed pools were last dropped */
+	struct host_slowness slowness;
 	struct host_faults faults;
 	struct dead_proxies dead;
 };

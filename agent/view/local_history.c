@@ -1,16 +1,20 @@
 #include "agent/view/local_history.h"
 
+#include <string.h>
+
 #include "agent/view/local_proxies.h"
 
-/* Both lists end at the present. */
-static void points_add(json_t *sum, const json_t *points)
+/* Both lists end at the present. Rates add up; of times the longest counts. */
+static void points_add(const char *key, json_t *sum, const json_t *points)
 {
+	const bool is_time = strstr(key, "_us") != NULL;
 	const size_t count = json_array_size(points);
 	while (json_array_size(sum) < count) json_array_insert_new(sum, 0, json_integer(0));
 	for (size_t i = 0; i < count; i++) {
 		json_t *to = json_array_get(sum, json_array_size(sum) - count + i);
-		json_integer_set(to, json_integer_value(to) +
-					 json_integer_value(json_array_get(points, i)));
+		const json_int_t a = json_integer_value(to);
+		const json_int_t b = json_integer_value(json_array_get(points, i));
+		json_integer_set(to, !is_time ? a + b : a > b ? a : b);
 	}
 }
 
@@ -23,7 +27,7 @@ static void history_add_up(json_t *sum, json_t *from)
 		json_t *known = json_object_get(sum, key);
 		if (known == NULL) json_object_set(sum, key, value);
 		else if (json_is_object(known)) history_add_up(known, value);
-		else if (json_is_array(known)) points_add(known, value);
+		else if (json_is_array(known)) points_add(key, known, value);
 	}
 }
 

@@ -4,26 +4,31 @@
 #include "agent/view/fault_list.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/out.h"
+#include "agent/view/pool_slowness.h"
 #include "agent/view/server_list.h"
 #include "agent/view/status_text.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/topology_message.h"
+#include "common/model/usage/slow_server.h"
 
-/* {"faults": {POOL: REPORT}, "dns_warnings": {POOL: TEXT}} of all proxies. An older proxy does not
- * know the method. */
+/* {"faults": {POOL: REPORT}, "dns_warnings": {POOL: TEXT}, "slow_servers"} of all proxies. An older
+ * proxy does not know the method. */
 static json_t *read_faults(const struct local_question *q)
 {
 	struct err_at ignored;
 	json_t *answers = proxies_ask(q->paths, "faults", q->timeout_ms, &ignored);
 	json_t *sum = json_object(), *dns = json_object(), *answer = NULL;
+	json_t *slow = json_object();
 	const char *path = NULL;
 	json_object_foreach (answers, path, answer) {
+		slow_pools_add(slow, json_object_get(answer, "slow_servers"), "");
 		fault_reports_add(sum, json_object_get(answer, "faults"), SIZE_MAX);
 		json_object_update(dns, json_object_get(answer, "dns_warnings"));
 	}
 	json_decref(answers);
-	return json_pack("{s:o, s:o}", "faults", sum, "dns_warnings", dns);
+	return json_pack("{s:o, s:o, s:o}", "faults", sum, "dns_warnings", dns, "slow_servers",
+			 slow);
 }
 
 static json_t *ejection_json(const struct pool_spec *pool, const struct server_spec *s,
@@ -104,6 +109,7 @@ static void add_pools(const struct local_question *q, const struct topology *t,
 		    json_object_get(q->traffic, spec->name));
 		json_t *dns = json_object_get(json_object_get(faults, "dns_warnings"), spec->name);
 		if (dns != NULL) json_object_set_new(pool, "warnings", json_pack("[O]", dns));
+		pool_slowness_add(pool, faults, "");
 		json_array_append_new(json_object_get(doc, "pools"), pool);
 		json_array_append_new(json_object_get(doc, "servers"),
 				      servers_of_proxy(spec, q->traffic, pool));

@@ -14,6 +14,7 @@
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
+#include "common/net/ctlmsg.h"
 
 /* The servers of a pool, now and after its transition. */
 struct rings {
@@ -180,11 +181,14 @@ static json_t *list_json(json_t *servers, const json_t *measured, const json_t *
 {
 	for (size_t i = 0; i < json_array_size(servers); i++)
 		add_fault(json_array_get(servers, i), json_object_get(status, "faults"));
-	return json_pack("{s:s, s:O?, s:O?, s:O?, s:O?, s:o}", "pool", out_string(status, "pool"),
-			 "health", json_object_get(status, "health"), "requests_per_s",
-			 json_object_get(measured, "requests_per_s"), "errors_per_s",
-			 json_object_get(measured, "errors_per_s"), "hit_percent",
-			 json_object_get(measured, "hit_percent"), "servers", servers);
+	json_t *out =
+	    json_pack("{s:s, s:O?, s:O?, s:O?, s:O?, s:o}", "pool", out_string(status, "pool"),
+		      "health", json_object_get(status, "health"), "requests_per_s",
+		      json_object_get(measured, "requests_per_s"), "errors_per_s",
+		      json_object_get(measured, "errors_per_s"), "hit_percent",
+		      json_object_get(measured, "hit_percent"), "servers", servers);
+	traffic_copy_figures(out, measured);
+	return out;
 }
 
 json_t *servers_json(const struct pool_view *v, const json_t *traffic, const json_t *status,

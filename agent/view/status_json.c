@@ -8,6 +8,7 @@
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "agent/view/pool_faults.h"
+#include "agent/view/pool_slowness.h"
 #include "agent/view/racks_view.h"
 #include "agent/view/status_text.h"
 #include "common/model/pool/label.h"
@@ -444,6 +445,7 @@ enum store_rc report_of(struct store_client *c, const struct pool_views *views, 
 		const struct pool_view *v = &views->items[i];
 		json_t *pool = json_array_get(json_object_get(doc, "pools"), i);
 		pool_faults_add(c, v, doc, pool);
+		pool_slowness_add_hosts(pool, json_object_get(doc, "agents"));
 		json_object_set_new(pool, "health",
 				    pool_health(pool, out_integer(v->status, "since")));
 	}

@@ -5,6 +5,7 @@
 
 #include "agent/view/copies_text.h"
 #include "agent/view/out.h"
+#include "agent/view/pool_slowness.h"
 #include "agent/view/racks_view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -431,6 +432,17 @@ static void say_failures(const json_t *pool, struct pool_story *s)
 	s->rank = (is_storage ? RANK_STORE_FAILS : RANK_CACHE_FAILS) + (int)percent;
 }
 
+static const char slow_word[] = "SLOW";
+
+static void say_slow(const json_t *pool, struct pool_story *s)
+{
+	json_t *lines = pool_slowness_lines(pool), *line;
+	size_t i;
+	json_array_foreach (lines, i, line)
+		say(s, COLOR_YELLOW, slow_word, "%s", json_string_value(line));
+	json_decref(lines);
+}
+
 /* Call it after each kind of problem: the first one that has a line counts. */
 static void rank_as(struct pool_story *s, enum story_rank rank)
 {
@@ -456,6 +468,7 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	json_decref(lacks);
 	rank_as(out, RANK_AT_RISK);
 	say_waits(pool, out);
+	say_slow(pool, out);
 	rank_as(out, RANK_CHANGING);
 	if (out->word == NULL) {
 		json_int_t servers = out_integer(pool, "servers");
@@ -492,6 +505,8 @@ json_t *pool_health(const json_t *pool, json_int_t status_since_ms)
 {
 	struct pool_story s;
 	pool_story(pool, &s);
+	/* Programs take any other word for a fault or a change. They have "slow_servers". */
+	if (s.word == slow_word) s = (struct pool_story){ .word = "OK", .lines = s.lines };
 	const bool is_well = s.rank == RANK_OK;
 	/* The status of a transition changes all the time. */
 	if (s.since_ms == 0 && (s.rank == RANK_REFUSED || s.rank == RANK_CHANGING) &&

@@ -285,6 +285,8 @@ static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t w
 		take(out, from, "keys_by_chance");
 	if (live && json_is_array(json_object_get(from, "dead_proxies")))
 		take(out, from, "dead_proxies");
+	if (live && json_is_object(json_object_get(from, "slow_servers")))
+		take(out, from, "slow_servers");
 	return out;
 }
 

@@ -354,12 +354,25 @@ static void set_latency(json_t *to)
 	json_object_del(to, "latency_count");
 }
 
+/* An older proxy has no percentiles of the last minute. */
+static void add_recent(json_t *to, const json_t *now)
+{
+	static const char *const keys[] = { "recent_p50_us", "recent_p99_us" };
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		if (figure(now, keys[i]) > 0) raise_to(to, keys[i], figure(now, keys[i]));
+		else if (json_object_get(to, keys[i]) == NULL)
+			json_object_set_new(to, keys[i], json_null());
+}
+
 static void add_server(json_t *to, const json_t *before, const json_t *now, uint64_t took_us)
 {
 	add(to, "requests_per_s", per_second(before, now, "requests", took_us));
 	add(to, "errors_per_s", per_second(before, now, "failed_requests", took_us));
 	add(to, "connections", figure(now, "server_connections"));
+	add(to, "request_bytes_per_s", per_second(before, now, "request_bytes", took_us));
+	add(to, "response_bytes_per_s", per_second(before, now, "response_bytes", took_us));
 	add_latency(to, before, now);
+	add_recent(to, now);
 	raise_to(to, "latency_p50_us", figure(now, "latency_p50_us"));
 	raise_to(to, "latency_p99_us", figure(now, "latency_p99_us"));
 	raise_to(to, "ejected_at_us", figure(now, "server_ejected_at"));
@@ -383,7 +396,12 @@ void traffic_add(json_t *traffic, const json_t *before, json_t *now, uint64_t to
 		const char *errors = counts_refusals ? "failed_requests" : "forward_error";
 		add(sum, "errors_per_s", per_second(old, p, errors, took_us));
 		add(sum, "clients", figure(p, "client_connections"));
+		add(sum, "request_bytes_per_s",
+		    per_second(old, p, "client_request_bytes", took_us));
+		add(sum, "response_bytes_per_s",
+		    per_second(old, p, "client_response_bytes", took_us));
 		add_latency(sum, old, p);
+		add_recent(sum, p);
 		add(sum, "hits", growth(old, p, "hits"));
 		add(sum, "misses", growth(old, p, "misses"));
 		json_object_foreach (p, server, s)
@@ -411,4 +429,14 @@ void traffic_finish(json_t *traffic)
 	const char *name;
 	json_t *pool;
 	json_object_foreach (traffic, name, pool) finish_pool(pool);
+}
+
+void traffic_copy_figures(json_t *to, const json_t *pool)
+{
+	static const char *const keys[] = { "request_bytes_per_s", "response_bytes_per_s",
+					    "recent_p50_us", "recent_p99_us" };
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+		json_t *value = json_object_get(pool, keys[i]);
+		json_object_set(to, keys[i], value != NULL ? value : json_null());
+	}
 }

@@ -5,6 +5,7 @@
 #include "common/model/pool/pool_text.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/history.h"
+#include "proxy/stats/slowness.h"
 
 /* The timer is not exact, so a look or a point of the history may come a little early. */
 enum { LOOK_US = 950000, EARLY_US = 100000 };
@@ -85,6 +86,8 @@ void fault_watch_run(struct fault_watch *w, const struct snapshot *s)
 		look.history_us = look.now_us - w->sampled_us;
 		w->sampled_us = look.now_us;
 	}
+	for (uint32_t i = 0; look.history_us > 0 && i < s->topology->pool_count; i++)
+		slowness_step(s->pools[i]->stats, look.now_us, look.wall_ms);
 	for (uint32_t i = 0; i < s->topology->pool_count; i++)
 		if (s->pools[i]->spec->server_count > 0) look_at_pool(s->pools[i], &look);
 }

@@ -15,7 +15,8 @@ struct fault_watch {
 	uint64_t sampled_us; /* for the servers' history */
 };
 
-/* Call it at least once a second. It also logs faults, and adds to the servers' history. */
+/* Call it at least once a second. It also logs faults, adds to the servers' history, and
+ * ends the steps of slowness.h. */
 void fault_watch_run(struct fault_watch *w, const struct snapshot *s);
 
 /* {"failed_percent": N, "faults": [FAULT...]}, with faults as in fault.h. NULL: all is well. The

@@ -1,14 +1,15 @@
 #include "proxy/stats/history.h"
 
 #include "common/base/clock.h"
+#include "proxy/stats/recent.h"
 
-enum { POINTS_SHOWN_MAX = 50000 }; /* of all servers together: about 0.5 MB of JSON */
+enum { POINTS_SHOWN_MAX = 50000 }; /* of all servers together: about 1 MB of JSON */
 
 struct history {
 	uint64_t requests, failed; /* the counters at the newest point */
 	uint64_t count;		   /* points ever added */
 	struct {
-		uint32_t requests, errors;
+		uint32_t requests, errors, p50_us, p99_us;
 	} points[HISTORY_POINTS];
 };
 
@@ -27,6 +28,8 @@ void history_add(struct stats_server *s, uint64_t took_us)
 	const uint64_t at = h->count++ % HISTORY_POINTS;
 	h->points[at].requests = per_second(requests - h->requests, took_us);
 	h->points[at].errors = per_second(failed - h->failed, took_us);
+	h->points[at].p50_us = recent_figures(s->recent).p50_us;
+	h->points[at].p99_us = recent_figures(s->recent).p99_us;
 	h->requests = requests;
 	h->failed = failed;
 }
@@ -34,12 +37,16 @@ void history_add(struct stats_server *s, uint64_t took_us)
 static json_t *points_json(const struct history *h, uint64_t most)
 {
 	json_t *requests = json_array(), *errors = json_array();
+	json_t *p50 = json_array(), *p99 = json_array();
 	for (uint64_t i = h->count > most ? h->count - most : 0; i < h->count; i++) {
 		json_array_append_new(requests,
 				      json_integer(h->points[i % HISTORY_POINTS].requests));
 		json_array_append_new(errors, json_integer(h->points[i % HISTORY_POINTS].errors));
+		json_array_append_new(p50, json_integer(h->points[i % HISTORY_POINTS].p50_us));
+		json_array_append_new(p99, json_integer(h->points[i % HISTORY_POINTS].p99_us));
 	}
-	return json_pack("{s:o, s:o}", "requests", requests, "errors", errors);
+	return json_pack("{s:o, s:o, s:o, s:o}", "requests", requests, "errors", errors, "p50_us",
+			 p50, "p99_us", p99);
 }
 
 json_t *history_json(const struct stats *s)

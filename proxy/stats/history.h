@@ -1,5 +1,5 @@
-/* history.h - the requests and errors of one server in the last five minutes, for the charts of the
- * web page.
+/* history.h - the requests, errors and latency of one server in the last five minutes, for the
+ * charts of the web page.
  *
  * Threads:   main only.
  * Ownership: a struct stats_server owns its history, which begins with its first request.
@@ -17,8 +17,9 @@ enum { HISTORY_STEP_MS = 2000, HISTORY_POINTS = 150 };
 /* Add one point: the rates since the last call, which was `took_us` ago. */
 void history_add(struct stats_server *s, uint64_t took_us);
 
-/* {"step_ms", "pools": {POOL: {SERVER: {"requests": [N...], "errors": [N...]}}}}, per second, the
- * newest last: a new reference. With many servers the lists are shorter. */
+/* {"step_ms", "pools": {POOL: {SERVER: {"requests", "errors", "p50_us", "p99_us"}}}}: a new
+ * reference. Each is a list with the newest point last. Rates are per second, and percentiles are
+ * those of recent.h. With many servers the lists are shorter. */
 json_t *history_json(const struct stats *s);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/net/http_pages.h"
+#include "proxy/stats/recent.h"
 
 /* Every scraper of it takes each object at the top for a pool and each object in a pool for a
  * server, so whatever we add is a scalar. */
@@ -38,13 +39,16 @@ static void put_bool(struct scratch *out, const char *name, bool value)
 	scratch_puts(out, value ? SLICE("true") : SLICE("false"));
 }
 
-static void put_latency(struct scratch *out, const struct hist *h)
+static void put_latency(struct scratch *out, const struct hist *h, const struct recent *recent)
 {
+	const struct recent_figures minute = recent_figures(recent);
 	put_u64(out, "latency_p50_us", hist_quantile(h, 0.5));
 	put_u64(out, "latency_p99_us", hist_quantile(h, 0.99));
 	put_u64(out, "latency_p999_us", hist_quantile(h, 0.999));
 	put_u64(out, "latency_sum_us", h->sum_us);
 	put_u64(out, "latency_count", hist_count(h));
+	put_u64(out, "recent_p50_us", minute.p50_us);
+	put_u64(out, "recent_p99_us", minute.p99_us);
 }
 
 /* In metrics.def twemproxy's come first. */
@@ -61,7 +65,7 @@ static void put_server(struct scratch *out, const struct stats_server *s, bool t
 		const char *primary = json_string_value(json_object_get(s->copies, "primary"));
 		if (primary) put_string(out, "primary", primary);
 		stats_server_latency(s, &h);
-		put_latency(out, &h);
+		put_latency(out, &h, s->recent);
 	}
 	scratch_puts(out, SLICE("}"));
 }
@@ -70,7 +74,7 @@ static void put_pool_extras(struct scratch *out, const struct stats_pool *p)
 {
 	struct hist h;
 	stats_pool_latency(p, &h);
-	put_latency(out, &h);
+	put_latency(out, &h, p->recent);
 	for (uint32_t id = 0; id < p->codec->op_count; id++) {
 		uint64_t n = stats_pool_commands(p, id);
 		if (n == 0) continue;

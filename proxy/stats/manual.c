@@ -27,11 +27,13 @@ void stats_render_doc(struct scratch *out)
 		       "Made from the proxy's own tables; do not edit. The JSON of the stats port "
 		       "has twemproxy's keys and\nours: one object per pool, in it one per server. "
 		       "`/metrics` serves the same to Prometheus.\n"));
-	scratch_puts(out, SLICE("\nBeyond the rows below the JSON has `latency_p50_us`, "
-				"`latency_p99_us`, `latency_p999_us`, `latency_sum_us`\nand "
-				"`latency_count` per pool and server (since start), `cmd_NAME` per "
-				"command that was used, and the state of the "
-				"process at the top.\n"));
+	scratch_puts(
+	    out, SLICE("\nBeyond the rows below the JSON has `latency_p50_us`, "
+		       "`latency_p99_us`, `latency_p999_us`, `latency_sum_us`\nand "
+		       "`latency_count` per pool and server (since start), `recent_p50_us` and "
+		       "`recent_p99_us` (of the last minute; 0 without replies), `cmd_NAME` per "
+		       "command that was used, and the state of the "
+		       "process at the top.\n"));
 	doc_rows(out, "Per pool (label `pool`)", "pool", stats_pool_metrics, POOL_METRIC_MAX);
 	doc_rows(out, "Per server (labels `pool`, `server`)", "server", stats_server_metrics,
 		 SERVER_METRIC_MAX);

@@ -260,6 +260,17 @@ static void emit_server_joining(struct prom_writer *w, const struct prom_family 
 	}
 }
 
+static void emit_server_slow(struct prom_writer *w, const struct prom_family *f)
+{
+	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
+		for (const struct stats_server *s = p->servers; s; s = s->hh.next) {
+			if (s->slowness.since_ms == 0) continue;
+			prom_series(w->out, f->name, "", "pool", p->name, "server", s->name, NULL);
+			prom_value(w->out, 1);
+		}
+	}
+}
+
 static const char *text_of(const json_t *object, const char *key)
 {
 	const char *text = json_string_value(json_object_get(object, key));
@@ -360,6 +371,9 @@ const struct prom_family prom_families[] = {
 	  "1 while requests fail at this server; else there is no sample. error: a refusal in "
 	  "capitals, such as READONLY or OOM, or unreachable, timeout, overloaded, tls, protocol",
 	  emit_server_faults },
+	{ "twinring_server_slow", "gauge", "pool, server",
+	  "1 while a server is much slower than the others of its pool; else there is no sample",
+	  emit_server_slow },
 	{ "twinring_server_joining", "gauge", "pool, server",
 	  "1 for a server that only the next ring has; else there is no sample. Until a replace "
 	  "has "

@@ -137,6 +137,7 @@ void stats_pool_unref(struct stats_pool *p)
 	}
 	free(p->slots);
 	free(p->at_reset);
+	free(p->recent);
 	notable_free(&p->notable);
 	free(p->faults);
 	free(p->name);
@@ -191,6 +192,7 @@ void stats_server_unref(struct stats_server *s)
 	if (p->owner) p->owner->retired_total += stats_server_sum(s, SERVER_connects);
 	json_decref(s->copies);
 	free(s->history);
+	free(s->recent);
 	free(s->faults);
 	free(s->slots);
 	free(s->name);

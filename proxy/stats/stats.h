@@ -81,9 +81,19 @@ struct worker_slot {
 	uint64_t mcrouter[COUNT_OF_WORKERS]; /* enum mcrouter_count */
 } __attribute__((aligned(64)));
 
+/* What slowness.h remembers about one server. */
+struct slowness {
+	uint64_t subject;	    /* the fault_state.subject that this is about */
+	uint64_t since_ms;	    /* Unix time; 0: the server is not slow */
+	uint64_t told_us;	    /* when the next two got their values */
+	uint32_t mean_us, peers_us; /* as they are reported */
+	uint8_t steps;		    /* a bit for each slow step; the newest is the lowest */
+};
+
 struct fault_state;
 struct history;
 struct notable;
+struct recent;
 struct scripts;
 
 struct stats_pool {
@@ -93,6 +103,7 @@ struct stats_pool {
 	struct notable *notable;    /* its slow requests and hot keys */
 	struct fault_state *faults; /* of the proxy itself, and what clients get: faults.h */
 	uint64_t *at_reset;	    /* atomic: since_reset.h */
+	struct recent *recent;	    /* main only: recent.h */
 	uint32_t workers;
 	struct stats_pool *next;      /* private to this folder from here */
 	struct stats_server *servers; /* in the order they came: hh.next */
@@ -109,11 +120,13 @@ struct stats_server {
 	UT_hash_handle hh;	    /* private to this folder from here: by name, in its pool */
 	struct stats_pool *pool;
 	uint32_t refs;
-	uint32_t last_error;	 /* atomic: enum err */
-	uint64_t failures;	 /* atomic: see stats_server_fail() */
-	bool is_cluster_node;	 /* atomic: it has answered as a node of a Redis Cluster */
-	struct json_t *copies;	 /* main only: process/copies_report.h; NULL: it has no replicas */
-	struct history *history; /* main only: history.h; NULL: no request yet */
+	uint32_t last_error;	  /* atomic: enum err */
+	uint64_t failures;	  /* atomic: see stats_server_fail() */
+	bool is_cluster_node;	  /* atomic: it has answered as a node of a Redis Cluster */
+	struct json_t *copies;	  /* main only: process/copies_report.h; NULL: it has no replicas */
+	struct history *history;  /* main only: history.h; NULL: no request yet */
+	struct recent *recent;	  /* main only: recent.h */
+	struct slowness slowness; /* main only */
 };
 
 struct stats {

@@ -193,8 +193,8 @@ function fillServer(tr, server, i, pool, atMs) {
 	setText(find(".state small", tr), server.since ? "since " + showTime(server.since) : showProtection(server));
 	setText(find(".rate", tr), show(traffic.requests_per_s));
 	fillErrors(find(".errors", tr), traffic.errors_per_s);
-	setText(find(".median", tr), showMs(traffic.latency_p50_us));
-	setText(find(".slowest", tr), showMs(traffic.latency_p99_us));
+	setText(find(".median", tr), showMs(traffic.recent_p50_us));
+	setText(find(".slowest", tr), showMs(traffic.recent_p99_us));
 	setClass(find(".chart", tr), "chart c" + i % COLORS);
 	drawChart(find(".chart", tr), remember(pool, server.server, atMs, traffic), atMs);
 }

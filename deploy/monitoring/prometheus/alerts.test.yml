@@ -30,6 +30,22 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: []}
 
+  - name: a slow server
+    interval: 30s
+    input_series:
+      - {series: 'twinring_server_slow{pool="cache", server="c2", instance="web1:9150"}', values: '1x40'}
+      - {series: 'twinring_server_slow{pool="cache", server="c2", instance="web2:9150"}', values: '1x40'}
+    alert_rule_test:
+      - {alertname: TwinringServerSlow, eval_time: 90s, exp_alerts: []}
+      - alertname: TwinringServerSlow
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: cache, server: c2}
+            exp_annotations:
+              summary: >-
+                Pool cache: server c2 is much slower than the others.
+                By how much, and for which hosts: twinringctl status cache
+
   - name: programs that do not work
     interval: 30s
     input_series:

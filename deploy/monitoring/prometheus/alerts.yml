@@ -71,6 +71,16 @@ groups:
             for its keys fail. Start it again. If it is gone for good:
             twinringctl replace {{ $labels.pool }} {{ $labels.server }} HOST:PORT
 
+      # Each proxy compares a server with the others of its pool.
+      - alert: TwinringServerSlow
+        expr: max by (pool, server) (twinring_server_slow) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Pool {{ $labels.pool }}: server {{ $labels.server }} is much slower than the others.
+            By how much, and for which hosts: twinringctl status {{ $labels.pool }}
+
   # The metrics of pools come from the coordinator alone: one of the agents, elected. The alerts leave
   # its name out, so that an alert goes on when another agent is elected.
   - name: twinring-agent

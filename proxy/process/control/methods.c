@@ -22,6 +22,7 @@
 #include "proxy/process/takeover.h"
 #include "proxy/stats/history.h"
 #include "proxy/stats/json.h"
+#include "proxy/stats/slowness.h"
 
 enum { ADOPT_WAIT_MS = 2000, ADOPT_POLL_US = 50, LEASE_MAX_MS = 86400000 };
 
@@ -504,6 +505,9 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 	if (json_object_size(dns) > 0) json_object_set(event, "dns_warnings", dns);
 	json_decref(dns);
 	health_add_keys_by_chance(p, event);
+	json_t *slow = slowness_report(p->stats);
+	if (json_object_size(slow) > 0) json_object_set(event, "slow_servers", slow);
+	json_decref(slow);
 	if (!lists_all) json_object_set_new(event, "troubled", json_true());
 	control_broadcast(p->control, topic, event);
 	json_decref(event);
@@ -525,6 +529,7 @@ static enum err control_faults(void *ctx, const json_t *params, json_t **result_
 	const struct proxy *p = ctx;
 	*result_out = json_pack("{s:o, s:o}", "faults", fault_watch_report(p->snapshot),
 				"dns_warnings", dns_warnings(p));
+	json_object_set_new(*result_out, "slow_servers", slowness_report(p->stats));
 	return ERR_NONE;
 }
 

@@ -5,11 +5,14 @@
 #include "common/base/clock.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/usage/slow_server.h"
+#include "common/net/ctlmsg.h"
 #include "proxy/process/control/notable_json.h"
 #include "proxy/process/dns_warnings.h"
 #include "proxy/process/fault_watch.h"
 #include "proxy/process/publish.h"
 #include "proxy/stats/faults.h"
+#include "proxy/stats/slowness.h"
 
 /* {"from": "proxy", "name", "version", "at_ms", "serial", "words", "status": {"pools"}, "servers"}:
  * the shape that the agent's page has, with what a proxy knows. */
@@ -107,10 +110,13 @@ static json_t *describe_servers(const struct server_pool *pool, const json_t *tr
 							  s->spec->ring_name)));
 	}
 	free(shares);
-	return json_pack("{s:s, s:O?, s:O?, s:o, s:o}", "pool", pool->spec->name, "requests_per_s",
-			 json_object_get(measured, "requests_per_s"), "errors_per_s",
-			 json_object_get(measured, "errors_per_s"), "hit_percent",
-			 hits ? json_incref(hits) : json_null(), "servers", list);
+	json_t *out =
+	    json_pack("{s:s, s:O?, s:O?, s:o, s:o}", "pool", pool->spec->name, "requests_per_s",
+		      json_object_get(measured, "requests_per_s"), "errors_per_s",
+		      json_object_get(measured, "errors_per_s"), "hit_percent",
+		      hits ? json_incref(hits) : json_null(), "servers", list);
+	traffic_copy_figures(out, measured);
+	return out;
 }
 
 static void describe_fault(const struct proxy *p, const struct server_pool *pool,
@@ -180,6 +186,18 @@ static bool describe_lacks(const struct server_pool *pool, json_t *lines)
 	return line != NULL && json_array_append_new(lines, line) == 0;
 }
 
+/* Add a line for each server that is much slower than its peers. */
+static bool describe_slow(const struct server_pool *pool, json_t *lines)
+{
+	json_t *servers = slowness_of_pool(pool->stats), *slow = NULL;
+	const char *name = NULL;
+	const bool found = json_object_size(servers) > 0;
+	json_object_foreach (servers, name, slow)
+		json_array_append_new(lines, slow_server_sentence(name, slow));
+	json_decref(servers);
+	return found;
+}
+
 /* {"pool", "word", "color", "lines", "moved_percent", "rank"} */
 static json_t *describe_story(const struct proxy *p, const struct server_pool *pool)
 {
@@ -195,6 +213,7 @@ static json_t *describe_story(const struct proxy *p, const struct server_pool *p
 	}
 	if (describe_lacks(pool, lines) && !word) word = "AT RISK";
 	if (describe_no_replica(pool, lines) && !word) word = "AT RISK";
+	if (describe_slow(pool, lines) && !word) word = "SLOW";
 	if (word && rank == RANK_OK) rank = RANK_NOTE;
 	if (!word)
 		json_array_append_new(lines, json_sprintf("%u server%s", spec->server_count,

@@ -1,0 +1,33 @@
+/* figure.h - reads the members of reports that other programs have written, and puts figures into
+ * words.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: texts are borrowed from the report, or are in the returned struct.
+ * Errors:    a member that is missing, or of another type, counts as 0 or as "".
+ */
+#ifndef TWINRING_COMMON_MODEL_USAGE_FIGURE_H
+#define TWINRING_COMMON_MODEL_USAGE_FIGURE_H
+
+#include <jansson.h>
+
+/* From 0 to 10^15, so that it can be added up, and fits into an integer. */
+double figure_of(const json_t *object, const char *key);
+const char *figure_text_of(const json_t *object, const char *key);
+
+struct figure_words {
+	char text[32];
+};
+
+/* "0.25 ms", "267 ms" */
+struct figure_words figure_ms(double us);
+/* "512 B", "900 kB", "1.2 MB" */
+struct figure_words figure_bytes(double bytes);
+/* "0.4", "1200" */
+struct figure_words figure_rate(double per_second);
+
+/* Add the text `name` to the list "hosts" of `entry`, unless it is there. "" adds nothing. */
+void figure_add_host(json_t *entry, const char *name);
+/* ", on web1, web2 and 3 more" for that list, or "": a new reference. */
+json_t *figure_hosts(const json_t *entry);
+
+#endif

@@ -1,0 +1,57 @@
+#include "common/model/usage/slow_server.h"
+
+#include "common/model/usage/figure.h"
+
+enum { SERVERS_MAX = 16, POOLS_MAX = 32 }; /* these keep an agent's node small */
+
+static void copy_figure(json_t *to, const json_t *from, const char *key)
+{
+	json_object_set_new(to, key, json_integer((json_int_t)figure_of(from, key)));
+}
+
+/* NULL: `sum` is full. */
+static json_t *member_of(json_t *sum, const char *name, size_t most)
+{
+	if (json_object_get(sum, name) == NULL && json_object_size(sum) < most)
+		json_object_set_new(sum, name, json_object());
+	return json_object_get(sum, name);
+}
+
+void slow_servers_add(json_t *sum, const json_t *servers, const char *host)
+{
+	const char *name = NULL;
+	const json_t *slow = NULL;
+	json_object_foreach ((json_t *)servers, name, slow) {
+		json_t *known = member_of(sum, name, SERVERS_MAX);
+		if (known == NULL) continue;
+		const double since_ms = figure_of(known, "since");
+		if (since_ms == 0 || figure_of(slow, "since") < since_ms)
+			copy_figure(known, slow, "since");
+		if (figure_of(slow, "mean_us") >= figure_of(known, "mean_us")) {
+			copy_figure(known, slow, "mean_us");
+			copy_figure(known, slow, "peers_us");
+		}
+		figure_add_host(known, host);
+	}
+}
+
+void slow_pools_add(json_t *sum, const json_t *pools, const char *host)
+{
+	const char *name = NULL;
+	const json_t *servers = NULL;
+	json_object_foreach ((json_t *)pools, name, servers) {
+		json_t *known = member_of(sum, name, POOLS_MAX);
+		if (known != NULL) slow_servers_add(known, servers, host);
+	}
+}
+
+json_t *slow_server_sentence(const char *server, const json_t *slow)
+{
+	json_t *hosts = figure_hosts(slow);
+	json_t *out =
+	    json_sprintf("%s is slow: %s for a request, other servers %s%s", server,
+			 figure_ms(figure_of(slow, "mean_us")).text,
+			 figure_ms(figure_of(slow, "peers_us")).text, json_string_value(hosts));
+	json_decref(hosts);
+	return out;
+}

@@ -1,0 +1,28 @@
+/* slowness.h - finds the servers that are much slower than the others of their pool.
+ *
+ * A step of 2 s is slow if the server's mean is five times that of the pool's quicker third, and
+ * 10 ms above it. The server is slow after five slow steps of eight, and until three steps in a row
+ * are not slow.
+ *
+ * Threads:   main only.
+ * Ownership: the state is part of struct stats_server. Reports are new references.
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_PROXY_STATS_SLOWNESS_H
+#define TWINRING_PROXY_STATS_SLOWNESS_H
+
+#include <jansson.h>
+
+#include "proxy/stats/stats.h"
+
+/* End a step: bring the recent latency of the pool and its servers up to date, and judge the
+ * servers. `now_us` is monotonic, `wall_ms` is Unix time. */
+void slowness_step(struct stats_pool *pool, uint64_t now_us, uint64_t wall_ms);
+
+/* {SERVER: SLOW}, as in slow_server.h. The figures change seldom, because agents write them into
+ * the tree. */
+json_t *slowness_of_pool(const struct stats_pool *pool);
+/* {POOL: the same} of the pools that have a slow server. */
+json_t *slowness_report(const struct stats *stats);
+
+#endif
