@@ -9,8 +9,10 @@ uint64_t core_begin_turn(struct core *core)
 {
 	core->now_us = clock_now_us();
 	core->inspection.traces = core->inspection.trace || log_on(LOG_LEVEL_VERB);
-	core->inspection.is_due =
-	    core->inspection.traces || core->now_us >= core->inspection.sample_us;
+	if (core->inspection.traces) { /* each request gets a closer look */
+		core->inspection.put_off += core->inspection.countdown - 1;
+		core->inspection.countdown = 1;
+	}
 	core->now_taken = true;
 	return core->now_us;
 }
@@ -18,6 +20,9 @@ uint64_t core_begin_turn(struct core *core)
 bool core_init(struct core *core, uint32_t index, struct worker_slot *stats)
 {
 	*core = (struct core){ .index = index, .stats = stats };
+	core->inspection = (struct core_inspection){ .countdown = 1,
+						     .sample_gap = 1,
+						     .large_bytes = LARGE_BYTES_LEAST };
 	core->rng = clock_now_us() * 0x9e3779b97f4a7c15u + index + 1;
 	core->reply_max = UINT32_MAX;
 	core_limit_buffers(core, 0);

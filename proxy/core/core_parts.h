@@ -47,15 +47,20 @@ struct core_conns {
 	uint32_t in_flight;	  /* requests that wait for a server */
 };
 
-/* trace.c and sample.c: which requests get a closer look. core_now() sets the two flags. */
+enum { LARGE_BYTES_LEAST = 1000 };
+
+/* trace.c and sample.c: which requests get a closer look. core_now() sets `traces`. */
 struct core_inspection {
-	bool traces;		 /* some requests write their way to the log: REQ_TRACED */
-	bool is_due;		 /* requests are traced, or a sample of keys is due */
-	struct trace *trace;	 /* which requests, beside those of verbosity 8; or NULL */
-	uint64_t slow_us;	 /* a request that took this long is kept: stats/notable.h */
-	uint64_t sample_us;	 /* when the next sample is due */
-	uint32_t sample_skip;	 /* requests to pass over after that time */
-	struct samples *samples; /* NULL before the first sample */
+	bool traces;	      /* some requests write their way to the log: REQ_TRACED */
+	uint32_t countdown;   /* requests until the next closer look, which is the one at 0 */
+	uint64_t large_bytes; /* a request or reply of this size is noted: stats/heavy.h */
+	uint64_t slow_us;     /* a request that took this long is kept: stats/notable.h */
+	struct trace *trace;  /* which requests, beside those of verbosity 8; or NULL */
+	uint32_t put_off;     /* while `traces`: closer looks that are no samples */
+	uint32_t sample_gap;  /* one request in so many is a sample, on average */
+	/* In this second: */
+	uint32_t sample_count, large_count;
+	uint64_t sampled_requests; /* that the samples stand for */
 };
 
 /* server/destination.c: what servers must still tell, and who waits for it. */

@@ -14,7 +14,6 @@ void requests_init(struct core *core)
 
 void requests_fini(struct core *core)
 {
-	free(core->inspection.samples);
 	freelist_fini(&core->requests);
 }
 

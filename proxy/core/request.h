@@ -156,6 +156,8 @@ struct request {
 	bool wants_late;
 	uint8_t patience : 2; /* enum patience */
 	bool keeps_dest : 1;  /* it is a read that must not be sent to another copy of its server */
+	bool is_sample : 1;   /* its answer names the server of its key: sample.h */
+	bool has_script : 1;  /* kept_script is set */
 
 	struct slice key, head, body;
 	const struct command *cmd;   /* as long as `key`; NULL: a part of a split request */
@@ -180,7 +182,10 @@ struct request {
 
 	struct outq out; /* REQ_DONE: the reply, until its turn; or it is in `short_reply` */
 	union {		 /* must be last: it is not zeroed */
-		char kept_key[NOTABLE_KEY_BYTES]; /* until it is answered: request_keep_key() */
+		struct { /* until it is answered */
+			char kept_key[NOTABLE_KEY_BYTES];	/* request_keep_key() */
+			char kept_script[NOTABLE_SCRIPT_BYTES]; /* request_keep_script() */
+		};
 		char short_reply[REQUEST_SHORT_REPLY];
 	};
 };

@@ -1,19 +1,40 @@
-/* sample.h - notes slow requests, and samples keys to find the hot ones.
+/* sample.h - notes slow requests and large values, and takes samples of keys and clients.
  *
- * Threads:   a worker's own. The results go to stats/notable.h, under its lock.
+ * A worker takes about 20 samples a second. Each request has the same chance, and a sample stands
+ * for the requests that were passed over. Sizes are not sampled: a large value may be rare. After
+ * 16 of them in a second, only still larger ones are noted.
+ *
+ * Threads:   a worker's own. The results go to stats/notable.h and stats/heavy.h, under their
+ * locks.
  */
 #ifndef TWINRING_PROXY_CORE_SAMPLE_H
 #define TWINRING_PROXY_CORE_SAMPLE_H
 
-#include "proxy/core/request.h"
+#include "proxy/core/route.h"
+#include "proxy/stats/heavy.h"
 
-/* The request was slow, and this is its answer. `name`: as the client calls itself; or NULL. */
+/* Before the request is sent. It has entered at `entry`. */
+
+/* For a closer look at a request (core_inspection): how many requests it stands for as a sample.
+ * 0: it is none. */
+uint32_t sample_weight(struct core *core);
+void request_sample(struct core *core, const struct route *entry, struct request *req,
+		    const struct noted_client *client, uint32_t weight);
+void request_note_large(struct core *core, const struct route *entry, struct request *req,
+			const struct noted_client *client);
+/* For a command with op_info.scripts: keep what it calls, in case that it turns out to be slow. */
+void request_keep_script(struct request *req);
+
+/* With the request's answer. */
+
 void request_note_slow(struct core *core, const struct request *req, const struct answer *a,
-		       const struct net_addr *client, const char *name);
+		       const struct noted_client *client);
+void request_note_large_reply(struct core *core, const struct request *req, const struct answer *a,
+			      const struct noted_client *client);
+/* For request.is_sample. */
+void request_note_server(const struct request *req, const struct answer *a);
 
-/* While core.inspection.is_due: take the keys of this request as a sample, if one is due. */
-void request_sample(struct core *core, const struct request *req);
-/* Count the keys of all samples. Once a second, and before their pools may go. */
-void samples_hand_over(struct core *core);
+/* Once a second: adapt to the load. */
+void samples_on_second(struct core *core);
 
 #endif

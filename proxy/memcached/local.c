@@ -155,6 +155,8 @@ static void stats_hot(struct local_env *env, const struct command *cmd, struct s
 	for (uint32_t i = 0; i < count; i++) {
 		stat_noted_key(out, "hot", i + 1, &list[i].key);
 		scratch_printf(out, "STAT hot:%u:percent %.1f\r\n", i + 1, list[i].percent);
+		if (list[i].server[0])
+			scratch_printf(out, "STAT hot:%u:server %s\r\n", i + 1, list[i].server);
 	}
 	scratch_puts(out, SLICE("END\r\n"));
 }

@@ -3,6 +3,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/model/pool/pool_text.h"
+#include "proxy/stats/command_times.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/history.h"
 #include "proxy/stats/slowness.h"
@@ -86,8 +87,10 @@ void fault_watch_run(struct fault_watch *w, const struct snapshot *s)
 		look.history_us = look.now_us - w->sampled_us;
 		w->sampled_us = look.now_us;
 	}
-	for (uint32_t i = 0; look.history_us > 0 && i < s->topology->pool_count; i++)
+	for (uint32_t i = 0; look.history_us > 0 && i < s->topology->pool_count; i++) {
 		slowness_step(s->pools[i]->stats, look.now_us, look.wall_ms);
+		command_times_step(s->pools[i]->stats, look.now_us, look.history_us);
+	}
 	for (uint32_t i = 0; i < s->topology->pool_count; i++)
 		if (s->pools[i]->spec->server_count > 0) look_at_pool(s->pools[i], &look);
 }

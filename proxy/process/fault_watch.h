@@ -16,7 +16,7 @@ struct fault_watch {
 };
 
 /* Call it at least once a second. It also logs faults, adds to the servers' history, and
- * ends the steps of slowness.h. */
+ * ends the steps of slowness.h and command_times.h. */
 void fault_watch_run(struct fault_watch *w, const struct snapshot *s);
 
 /* {"failed_percent": N, "faults": [FAULT...]}, with faults as in fault.h. NULL: all is well. The

@@ -128,6 +128,7 @@ static void send_scan(struct client_conn *c, const struct route *entry, const st
 	struct request *req = client_request(c, entry, cmd, NULL);
 	struct key_scan *scan = request_new_state(req, sizeof(*scan), NULL);
 	scan->cursor = cursor;
+	request_keep_key(req);
 	req->bottom.reply = on_answer;
 	route_send(entry, req);
 }

@@ -159,21 +159,44 @@ static void client_hold_answer(struct client_conn *c, struct request *req, const
 	}
 }
 
-static __attribute__((cold, noinline)) void
-client_note_slow(const struct client_conn *c, const struct request *req, const struct answer *a)
+static void client_describe(const struct client_conn *c, struct noted_client *out)
 {
-	struct net_addr peer = { .len = sizeof(peer.ss) };
+	const int fd = io_watch_fd(&c->watch);
 	const struct session_names *names = c->session.names;
-	if (io_peer_addr(io_watch_fd(&c->watch), (struct sockaddr *)&peer.ss, &peer.len) != 0)
-		peer.len = 0;
-	request_note_slow(&c->worker->core, req, a, &peer, names ? names->name : NULL);
+	struct ucred process;
+	*out = (struct noted_client){ .address.len = sizeof(out->address.ss) };
+	if (io_peer_addr(fd, (struct sockaddr *)&out->address.ss, &out->address.len) != 0)
+		out->address.len = 0;
+	if (out->address.ss.ss_family == AF_UNIX && io_peer_process(fd, &process) == 0)
+		out->pid = process.pid;
+	if (names && names->name) strlcpy(out->name, names->name, sizeof(out->name));
+}
+
+/* The request is slow, or a sample. */
+static __attribute__((cold, noinline)) void
+client_note_answer(const struct client_conn *c, const struct request *req, const struct answer *a)
+{
+	struct core *core = &c->worker->core;
+	struct noted_client client;
+	if (req->is_sample) request_note_server(req, a);
+	if (core_now(core) - req->start_us < core->inspection.slow_us) return;
+	client_describe(c, &client);
+	request_note_slow(core, req, a, &client);
+}
+
+static __attribute__((cold, noinline)) void
+client_note_large(const struct client_conn *c, const struct request *req, const struct answer *a)
+{
+	struct noted_client client;
+	client_describe(c, &client);
+	request_note_large_reply(&c->worker->core, req, a, &client);
 }
 
 /* Guess how large the next replies will be. The guess grows at once and shrinks slowly, as a client
  * that asked for large values may do so again. Errors of the proxy do not count. */
-static void client_learn_size(struct client_conn *c, const struct answer *a, size_t keys)
+static inline __attribute__((always_inline)) void client_learn_size(struct client_conn *c, size_t n,
+								    size_t keys)
 {
-	size_t n = a->chain ? a->chain->bytes : a->bytes.n;
 	if (keys > 1 && n < keys * KEY_BYTES) n = keys * KEY_BYTES;
 	uint8_t bits = (uint8_t)(64 - __builtin_clzll(n | 1));
 	if (bits == c->reply_bits) return;
@@ -203,7 +226,7 @@ client_on_error(struct client_conn *c, const struct request *req, const struct a
 	faults_count_pool(req->pool->stats, c->worker->core.index,
 			  is_stuck ? FAULT_MOVING : fault_of_reply(text));
 	client_count_error(c, req->pool, req->info, text);
-	client_learn_size(c, a, req->key_count);
+	client_learn_size(c, a->chain ? a->chain->bytes : a->bytes.n, req->key_count);
 }
 
 static void client_count_answer(struct client_conn *c, const struct request *req,
@@ -211,13 +234,17 @@ static void client_count_answer(struct client_conn *c, const struct request *req
 {
 	struct pool_slot *slot = client_pool_slot(c, req->pool);
 	uint64_t took_us = core_now(&c->worker->core) - req->start_us;
-	if (took_us >= c->worker->core.inspection.slow_us) client_note_slow(c, req, a);
+	if (took_us >= c->worker->core.inspection.slow_us || req->is_sample)
+		client_note_answer(c, req, a);
 	hist_record(&slot->latency, took_us);
+	metric_add(&slot->command_us[req->info->id], took_us);
 	if (a->kind == REPLY_ERROR) {
 		client_on_error(c, req, a);
 		return;
 	}
-	client_learn_size(c, a, req->key_count);
+	const size_t bytes = a->chain ? a->chain->bytes : a->bytes.n;
+	if (bytes >= c->worker->core.inspection.large_bytes) client_note_large(c, req, a);
+	client_learn_size(c, bytes, req->key_count);
 	if (req->info->access != OP_READ) return;
 	if (a->kind == REPLY_MISS) metric_add(&slot->m[POOL_misses], 1);
 	else metric_add(&slot->m[POOL_hits], a->hits ? a->hits : 1);
@@ -387,11 +414,17 @@ void client_stop_reading(struct client_conn *c)
 
 /* --- requests ------------------------------------------------------------------------------ */
 
-/* Sample the keys of this request, or trace it, if it is one of the few that are chosen. */
-__attribute__((cold, noinline)) void client_inspect(struct client_conn *c, struct request *req)
+__attribute__((cold, noinline)) void client_inspect(struct client_conn *c,
+						    const struct route *entry, struct request *req)
 {
 	char name[NET_NAME_MAX];
-	request_sample(&c->worker->core, req);
+	struct core *core = &c->worker->core;
+	const uint32_t weight = sample_weight(core);
+	const bool is_large = req->cmd->consumed >= core->inspection.large_bytes;
+	struct noted_client client;
+	if (weight > 0 || is_large) client_describe(c, &client);
+	if (weight > 0) request_sample(core, entry, req, &client, weight);
+	if (is_large) request_note_large(core, entry, req, &client);
 	if (!c->worker->core.inspection.traces) return;
 	net_peer_name(io_watch_fd(&c->watch), name);
 	c->traced |= trace_begin(&c->worker->core, req, c->id, name);

@@ -48,8 +48,9 @@ void client_watch(struct client_conn *c);
 /* True if the client reads no replies and may want to send all its requests first; or if it waits
  * for an element, and may close its connection behind further requests. */
 bool client_sends_ahead(const struct client_conn *c);
-/* For client_request(): samples or traces the request. */
-void client_inspect(struct client_conn *c, struct request *req) __attribute__((cold));
+/* For client_request(): samples or traces the request, or notes its size. */
+void client_inspect(struct client_conn *c, const struct route *entry, struct request *req)
+    __attribute__((cold));
 
 static inline void client_mark_dirty(struct client_conn *c)
 {
@@ -98,7 +99,9 @@ client_request(struct client_conn *c, const struct route *entry, const struct co
 	client_push(c, req);
 	c->in_flight++;
 	if (!cmd->info->keep_sent) request_keep_key(req);
-	if (c->worker->core.inspection.is_due) client_inspect(c, req);
+	struct core_inspection *look = &c->worker->core.inspection;
+	if (--look->countdown == 0 || cmd->consumed >= look->large_bytes)
+		client_inspect(c, entry, req);
 	return req;
 }
 

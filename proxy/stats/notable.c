@@ -5,19 +5,18 @@
 
 #include "common/base/memory.h"
 
-enum {
-	HALVE_US = 30000000,
-	HOT_LEAST = 3, /* samples; fewer may be chance */
+struct hot_keys {
+	struct top_tally tally;
+	struct noted_key keys[NOTABLE_HOT];
+	char servers[NOTABLE_HOT][NOTABLE_NAME_BYTES];
 };
 
 struct notable {
 	pthread_mutex_t lock;
 	struct slow_request *slow; /* [NOTABLE_SLOW], by id; NULL: there was none yet */
 	uint64_t next_id;
-	uint64_t first_id; /* older ones were forgotten */
-	struct hot_key hot[NOTABLE_HOT];
-	uint64_t samples; /* the sum of all counts, those of lost keys included */
-	uint64_t halved_us;
+	uint64_t first_id;    /* older ones were forgotten */
+	struct hot_keys *hot; /* NULL: there was no sample yet */
 };
 
 struct notable *notable_new(void)
@@ -32,6 +31,7 @@ void notable_free(struct notable **n)
 	if (!*n) return;
 	pthread_mutex_destroy(&(*n)->lock);
 	free((*n)->slow);
+	free((*n)->hot);
 	free(*n);
 	*n = NULL;
 }
@@ -41,6 +41,11 @@ struct noted_key noted_key(struct slice key)
 	struct noted_key k = { .bytes = (uint32_t)key.n };
 	if (key.n > 0) memcpy(k.text, key.p, key.n < sizeof(k.text) ? key.n : sizeof(k.text));
 	return k;
+}
+
+bool noted_key_equal(const struct noted_key *a, const struct noted_key *b)
+{
+	return a->bytes == b->bytes && memcmp(a->text, b->text, sizeof(a->text)) == 0;
 }
 
 void noted_key_put(const struct noted_key *k, struct scratch *out)
@@ -94,66 +99,53 @@ void notable_reset_slow(struct notable *n)
 
 /* --- hot keys ------------------------------------------------------------------------------ */
 
-static void hot_age(struct notable *n, uint64_t now_us)
-{
-	if (n->samples == 0) n->halved_us = now_us;
-	while (n->samples > 0 && now_us >= n->halved_us + HALVE_US) {
-		n->halved_us += HALVE_US;
-		n->samples /= 2;
-		for (uint32_t i = 0; i < NOTABLE_HOT; i++) {
-			n->hot[i].count /= 2;
-			n->hot[i].error /= 2;
-		}
-	}
-}
-
-/* The key's place: its own, or else that of the lowest count. */
-static struct hot_key *hot_place(struct notable *n, uint64_t hash)
-{
-	struct hot_key *lowest = &n->hot[0];
-	for (uint32_t i = 0; i < NOTABLE_HOT; i++) {
-		struct hot_key *k = &n->hot[i];
-		if (k->count > 0 && k->hash == hash) return k;
-		if (k->count < lowest->count) lowest = k;
-	}
-	return lowest;
-}
-
 void notable_add_hot(struct notable *n, const struct hot_key *samples, uint32_t sample_count,
 		     uint64_t now_us)
 {
 	pthread_mutex_lock(&n->lock);
-	hot_age(n, now_us);
-	for (uint32_t i = 0; i < sample_count; i++) {
-		const struct hot_key *s = &samples[i];
-		struct hot_key *k = hot_place(n, s->hash);
-		n->samples += s->count;
-		if (k->count == 0 || k->hash != s->hash)
-			*k = (struct hot_key){ s->hash, k->count, k->count, s->key };
-		k->count += s->count;
+	if (!n->hot) n->hot = xcalloc(1, sizeof(*n->hot));
+	for (const struct hot_key *s = samples; s < samples + sample_count; s++) {
+		const struct tally_place place =
+		    tally_add(&n->hot->tally, s->hash, s->count, now_us);
+		if (place.is_new) n->hot->keys[place.index] = s->key;
+		if (place.is_new || s->server)
+			strlcpy(n->hot->servers[place.index], s->server ? s->server : "",
+				NOTABLE_NAME_BYTES);
 	}
 	pthread_mutex_unlock(&n->lock);
 }
 
-static int hot_share_cmp(const void *a, const void *b)
+void notable_set_server(struct notable *n, const struct noted_key *key, const char *server)
 {
-	const struct hot_share *x = a, *y = b;
-	return (y->percent > x->percent) - (y->percent < x->percent);
+	pthread_mutex_lock(&n->lock);
+	for (uint32_t i = 0; n->hot && i < NOTABLE_HOT; i++)
+		if (noted_key_equal(&n->hot->keys[i], key))
+			strlcpy(n->hot->servers[i], server, NOTABLE_NAME_BYTES);
+	pthread_mutex_unlock(&n->lock);
 }
 
 uint32_t notable_hot(struct notable *n, uint64_t now_us, struct hot_share out[NOTABLE_HOT])
 {
-	uint32_t count = 0;
+	struct tally_share shares[TALLY_PLACES];
+	double all_per_s;
 	pthread_mutex_lock(&n->lock);
-	hot_age(n, now_us);
-	for (uint32_t i = 0; i < NOTABLE_HOT; i++) {
-		const struct hot_key *k = &n->hot[i];
-		uint64_t sure = k->count - k->error;
-		if (sure < HOT_LEAST || sure * 100 < n->samples) continue;
-		out[count++] =
-		    (struct hot_share){ k->key, 100.0 * (double)sure / (double)n->samples };
+	const uint32_t count = n->hot ? tally_top(&n->hot->tally, now_us, shares, &all_per_s) : 0;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct tally_share *s = &shares[i];
+		out[i] = (struct hot_share){ n->hot->keys[s->index], s->percent, s->per_s,
+					     s->samples, "" };
+		memcpy(out[i].server, n->hot->servers[s->index], sizeof(out[i].server));
 	}
 	pthread_mutex_unlock(&n->lock);
-	qsort(out, count, sizeof(*out), hot_share_cmp);
 	return count;
+}
+
+double notable_keys_per_s(struct notable *n, uint64_t now_us)
+{
+	struct tally_share shares[TALLY_PLACES];
+	double per_s = 0;
+	pthread_mutex_lock(&n->lock);
+	if (n->hot) tally_top(&n->hot->tally, now_us, shares, &per_s);
+	pthread_mutex_unlock(&n->lock);
+	return per_s;
 }

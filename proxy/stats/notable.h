@@ -3,13 +3,10 @@
  *
  * Slow requests are those that took `slow_ms` or longer. The newest 128 are kept.
  *
- * Hot keys are found by samples: each worker looks at one request about every 50 ms (request.h) and
- * hands its samples over once a second. 64 keys are counted. A key that is new takes the place of
- * the one with the lowest count, and begins with that count, which is its possible error:
- * "Efficient Computation of Frequent and Top-k Elements in Data Streams" (Metwally, Agrawal, El
- * Abbadi, 2005). All counts are halved every 30 s, so that they tell of the last minute.
+ * Hot keys are found by samples, about 20 a second from each worker: core/sample.h, tally.h.
  *
- * Threads:   any. A mutex guards each pool's; no request waits for it unless it was slow.
+ * Threads:   any. A mutex guards each pool's; no request waits for it unless it was slow, or is
+ *            a sample.
  * Ownership: part of struct stats_pool, so that it outlives a reload.
  * Errors:    none; out of memory aborts.
  */
@@ -18,12 +15,14 @@
 
 #include "common/net/net.h"
 #include "common/proto/codec.h"
+#include "proxy/stats/tally.h"
 
 enum {
 	NOTABLE_SLOW = 128,
-	NOTABLE_HOT = 64,
+	NOTABLE_HOT = TALLY_PLACES,
 	NOTABLE_KEY_BYTES = 64, /* of each key; the rest is cut off */
 	NOTABLE_NAME_BYTES = 64,
+	NOTABLE_SCRIPT_BYTES = 15, /* of a script's digest, or a function's name */
 };
 
 /* The beginning of a key. */
@@ -43,14 +42,16 @@ struct slow_request {
 	struct noted_key key;		 /* the first              */
 	char server[NOTABLE_NAME_BYTES]; /* that answered last; "": none */
 	struct net_addr client;
-	char client_name[NOTABLE_NAME_BYTES]; /* as the client calls itself; or "" */
+	char client_name[NOTABLE_NAME_BYTES];  /* as the client calls itself; or "" */
+	int client_pid;			       /* on a Unix socket; else 0 */
+	char script[NOTABLE_SCRIPT_BYTES + 1]; /* what EVALSHA or FCALL has called; or "" */
 };
 
 struct hot_key {
 	uint64_t hash;	/* of the whole key                      */
-	uint64_t count; /* samples; 0: this place is free        */
-	uint64_t error; /* so many of them may be of other keys  */
+	uint64_t count; /* the sample stands for so many requests */
 	struct noted_key key;
+	const char *server; /* the key's, or NULL */
 };
 
 struct notable;
@@ -60,6 +61,7 @@ struct notable *notable_new(void);
 void notable_free(struct notable **n);
 
 struct noted_key noted_key(struct slice key);
+bool noted_key_equal(const struct noted_key *a, const struct noted_key *b);
 /* The part that is known, and at its end how much is not: "user:1... (20 more bytes)". */
 void noted_key_put(const struct noted_key *k, struct scratch *out);
 
@@ -71,16 +73,23 @@ uint32_t notable_slow_count(struct notable *n);
 /* Forget them. Ids go on. */
 void notable_reset_slow(struct notable *n);
 
-/* `now_us`: monotonic. `count` of a sample: how often the key was asked for. */
+/* `now_us`: monotonic. */
 void notable_add_hot(struct notable *n, const struct hot_key *samples, uint32_t sample_count,
 		     uint64_t now_us);
+/* This server has answered for the key. */
+void notable_set_server(struct notable *n, const struct noted_key *key, const char *server);
 
 struct hot_share {
 	struct noted_key key;
 	double percent; /* of all keys that the pool was asked for */
+	double per_s;
+	uint32_t samples;
+	char server[NOTABLE_NAME_BYTES]; /* "": not known */
 };
 
 /* Keys with 1 % or more, the hottest first; returns how many. */
 uint32_t notable_hot(struct notable *n, uint64_t now_us, struct hot_share out[NOTABLE_HOT]);
+/* How many keys the pool is asked for, by the same samples. */
+double notable_keys_per_s(struct notable *n, uint64_t now_us);
 
 #endif

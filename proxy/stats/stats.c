@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "proxy/stats/fault_state.h"
+#include "proxy/stats/heavy.h"
 #include "proxy/stats/notable.h"
 #include "proxy/stats/scripts.h"
 
@@ -103,12 +104,15 @@ static struct stats_pool *stats_pool_new(struct stats *s, const char *name,
 	p->name = stats_strdup(name);
 	p->codec = codec;
 	p->notable = notable_new();
+	p->heavy = heavy_new();
 	p->faults = stats_alloc(1, sizeof(*p->faults));
 	p->at_reset = stats_alloc(POOL_METRIC_MAX + codec->op_count, sizeof(*p->at_reset));
 	p->workers = s->workers;
 	p->slots = stats_alloc(s->workers, sizeof(*p->slots));
-	for (uint32_t w = 0; w < s->workers; w++)
+	for (uint32_t w = 0; w < s->workers; w++) {
 		p->slots[w].commands = stats_alloc(codec->op_count, sizeof(uint64_t));
+		p->slots[w].command_us = stats_alloc(codec->op_count, sizeof(uint64_t));
+	}
 	p->owner = s;
 	return p;
 }
@@ -133,12 +137,15 @@ void stats_pool_unref(struct stats_pool *p)
 	stats_pool_unlink(p);
 	for (uint32_t w = 0; w < p->workers; w++) {
 		free(p->slots[w].commands);
+		free(p->slots[w].command_us);
 		free(p->slots[w].errors);
 	}
 	free(p->slots);
 	free(p->at_reset);
 	free(p->recent);
 	notable_free(&p->notable);
+	heavy_free(&p->heavy);
+	for (uint32_t i = 0; i < COMMAND_NOTES; i++) free(p->command_notes[i]);
 	free(p->faults);
 	free(p->name);
 	free(p);

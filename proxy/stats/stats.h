@@ -62,6 +62,7 @@ struct pool_slot {
 	uint64_t m[POOL_METRIC_MAX];
 	struct hist latency;	     /* request parsed to reply ready */
 	uint64_t *commands;	     /* requests by op_info.id, codec->op_count entries */
+	uint64_t *command_us;	     /* their time, from arrival to reply; the same entries */
 	struct error_counts *errors; /* error_counts.h; or NULL */
 	struct server_sums sums;
 } __attribute__((aligned(64)));
@@ -90,7 +91,11 @@ struct slowness {
 	uint8_t steps;		    /* a bit for each slow step; the newest is the lowest */
 };
 
+enum { COMMAND_NOTES = 6 };
+
+struct command_note;
 struct fault_state;
+struct heavy;
 struct history;
 struct notable;
 struct recent;
@@ -101,9 +106,12 @@ struct stats_pool {
 	const struct codec *codec;
 	struct pool_slot *slots;    /* [worker] */
 	struct notable *notable;    /* its slow requests and hot keys */
+	struct heavy *heavy;	    /* its busiest clients and largest values */
 	struct fault_state *faults; /* of the proxy itself, and what clients get: faults.h */
 	uint64_t *at_reset;	    /* atomic: since_reset.h */
 	struct recent *recent;	    /* main only: recent.h */
+	/* Main only: command_times.h. The newest is first; NULL: not made yet. */
+	struct command_note *command_notes[COMMAND_NOTES];
 	uint32_t workers;
 	struct stats_pool *next;      /* private to this folder from here */
 	struct stats_server *servers; /* in the order they came: hh.next */

@@ -8,6 +8,7 @@
 #include "common/proto/memcached/codec_mc_binary.h"
 #include "common/proto/redis/resp_prefix.h"
 #include "proxy/core/inbuf.h"
+#include "proxy/core/sample.h"
 #include "proxy/core/trace.h"
 #include "proxy/memcached/binary.h"
 #include "proxy/memcached/long_read.h"
@@ -89,7 +90,9 @@ static void request_start(struct client_conn *c, const struct route *entry,
 	case OP_SPLIT:
 		if (info->route == OP_SAME && client_rename(c, entry, cmd)) break;
 		if (cmd->head.n > LONG_READ_BYTES && client_begin_long_read(c, entry, cmd)) break;
-		multi_send(core, entry, client_request(c, entry, cmd, in), cmd);
+		struct request *req = client_request(c, entry, cmd, in);
+		if (info->scripts) request_keep_script(req);
+		multi_send(core, entry, req, cmd);
 		break;
 	}
 	if (cmd->flags & CMD_CLOSE) client_stop_reading(c);

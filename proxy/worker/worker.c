@@ -99,7 +99,6 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 	w->core.inspection.slow_us = s->limits.slow_ms ? s->limits.slow_ms * 1000ull : UINT64_MAX;
 	healing_adopt(w);
 	if (old) {
-		samples_hand_over(&w->core);
 		worker_move_gauges(w, old->snapshot, s);
 		clients_stay_users(w, old->snapshot);
 		worker_select_again(w);
@@ -209,7 +208,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	own_store_probe(w);
 	for (uint32_t i = 0; i < LISTENERS_MAX; i++) w->large_bits[i] -= w->large_bits[i] > 0;
 	w->wrong_passwords -= w->wrong_passwords > 0;
-	samples_hand_over(&w->core);
+	samples_on_second(&w->core);
 	replica_reads_sweep(&w->core);
 	imports_trim(&w->core);
 	own_lanes_trim(w, now_s);

@@ -1,6 +1,8 @@
 /* Slow requests: which are kept, and what is said of each. And samples for the hot keys. */
 #include <stdlib.h>
 
+#include "proxy/stats/command_times.h"
+#include "proxy/stats/heavy.h"
 #include "tests/sim/sim.h"
 
 #define SLOW_MS "  slow_ms: 50\n"
@@ -174,6 +176,94 @@ START_TEST(a_hot_key_is_found_by_samples)
 }
 END_TEST
 
+/* One client sends 100 requests at once, and another sends as many one by one. */
+START_TEST(a_pipeline_counts_as_much_as_single_requests)
+{
+	struct busy_client clients[HEAVY_CLIENTS];
+	double all_per_s = 0;
+	sim_start("redis", 1, "", "");
+	struct sock *both[] = { sim_client(), sim_client() };
+	sim_send(both[0], "CLIENT SETNAME batch\r\n");
+	sim_send(both[1], "CLIENT SETNAME single\r\n");
+	for (uint32_t round = 0; round < 200; round++) {
+		for (uint32_t step = 0; step <= 100; step++) {
+			const uint32_t count = step == 0 ? 100 : 1;
+			struct sock *c = both[step > 0];
+			for (uint32_t i = 0; i < count; i++) sim_feed(c, "GET k\r\n");
+			sim_settle();
+			for (uint32_t i = 0; i < count;) { /* a new client sends few at first */
+				const size_t sent =
+				    sim_server(0)->out_n / strlen("*2\r\n$3\r\nGET\r\n$1\r\nk\r\n");
+				ck_assert_uint_gt(sent, 0);
+				sock_take(sim_server(0), sim_server(0)->out_n);
+				for (size_t k = 0; k < sent; k++, i++)
+					sim_feed(sim_server(0), "$-1\r\n");
+				sim_settle();
+			}
+			sim_pass_ms(1);
+			sock_take(c, c->out_n);
+		}
+	}
+	struct heavy *heavy = sim.snapshot->pools[0]->stats->heavy;
+	ck_assert_uint_eq(heavy_clients(heavy, core_now(&sim.w->core), clients, &all_per_s), 2);
+	ck_assert_double_eq_tol(all_per_s, 1980, 400);
+	ck_assert_double_eq_tol(clients[0].per_s / all_per_s, 0.5, 0.12);
+	ck_assert_uint_lt(clients[0].samples + clients[1].samples, 600); /* in 20 s */
+	sim_stop();
+}
+END_TEST
+
+/* Only a few of many large requests take the lock, but a still larger one always does. */
+START_TEST(one_large_value_is_found_among_many_smaller_ones)
+{
+	struct large_value large[HEAVY_LARGE];
+	sim_start("memcached", 1, "", "");
+	struct sock *c = sim_client();
+	for (uint32_t i = 0; i < 100; i++) {
+		const int bytes = i == 70 ? 3000 : 1500;
+		sim_send(c, "set key%u 0 0 %d\r\n%0*d\r\n", i, bytes, bytes, 0);
+		sim_send(sim_server(0), "STORED\r\n");
+		sock_take(sim_server(0), sim_server(0)->out_n);
+	}
+	ck_assert_uint_lt(sim.w->core.inspection.large_count, 20);
+	struct heavy *heavy = sim.snapshot->pools[0]->stats->heavy;
+	const uint64_t now_us = core_now(&sim.w->core);
+	uint32_t largest = 0;
+	ck_assert_uint_eq(heavy_large(heavy, now_us, large), 4); /* of one client */
+	for (uint32_t i = 1; i < 4; i++)
+		if (large[i].bytes > large[largest].bytes) largest = i;
+	ck_assert_str_eq(large[largest].key.text, "key70");
+	ck_assert_str_eq(large[largest].server, "s0");
+	ck_assert_uint_eq(heavy_large(heavy, now_us + 60000000, large), 0);
+	sim_stop();
+}
+END_TEST
+
+START_TEST(the_time_of_a_command_counts_for_a_minute)
+{
+	sim_start("redis", 1, "", SLOW_MS);
+	struct stats_pool *stats = sim.snapshot->pools[0]->stats;
+	struct slow_request slowest[HEAVY_SLOWEST];
+	sim_send(sim_client(), "HSCAN big 0\r\n");
+	sim_pass_ms(60);
+	sim_send(sim_server(0), "-ERR no\r\n");
+	uint64_t now_us = core_now(&sim.w->core);
+	ck_assert_uint_eq(heavy_slowest(stats->heavy, now_us, slowest), 1);
+	is_of(&slowest[0], "hscan", "big", 1, "s0");
+	for (uint32_t step = 1; step <= 31; step++) {
+		command_times_step(stats, now_us += 2000000, 2000000);
+		const struct command_minute minute = command_times_read(stats, now_us);
+		if (step < 25)
+			ck_assert(minute.count == 1 && minute.list[0].time_us >= 60000 &&
+				  minute.slow_requests == 1);
+		if (step == 31) ck_assert(minute.count == 0 && minute.slow_requests == 0);
+		free(minute.list);
+	}
+	ck_assert_uint_eq(heavy_slowest(stats->heavy, now_us, slowest), 0);
+	sim_stop();
+}
+END_TEST
+
 int main(void)
 {
 	TCase *t = tcase_create("slow");
@@ -185,5 +275,8 @@ int main(void)
 	tcase_add_test(t, a_timeout_is_slow_and_says_so);
 	tcase_add_test(t, a_reload_changes_the_limit);
 	tcase_add_test(t, a_hot_key_is_found_by_samples);
+	tcase_add_test(t, a_pipeline_counts_as_much_as_single_requests);
+	tcase_add_test(t, one_large_value_is_found_among_many_smaller_ones);
+	tcase_add_test(t, the_time_of_a_command_counts_for_a_minute);
 	return sim_run("slow", t);
 }

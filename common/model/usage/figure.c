@@ -41,6 +41,12 @@ struct figure_words figure_rate(double per_second)
 	return out;
 }
 
+static const char *host_at(const json_t *hosts, size_t i)
+{
+	const char *name = json_string_value(json_array_get(hosts, i));
+	return name != NULL ? name : "?";
+}
+
 void figure_add_host(json_t *entry, const char *name)
 {
 	json_t *hosts = json_object_get(entry, "hosts");
@@ -49,16 +55,9 @@ void figure_add_host(json_t *entry, const char *name)
 		json_object_set_new(entry, "hosts", json_pack("[s]", name));
 		return;
 	}
-	/* The reports of one host come one after the other. */
-	const char *last = json_string_value(json_array_get(hosts, json_array_size(hosts) - 1));
-	if (last == NULL || strcmp(last, name) != 0)
-		json_array_append_new(hosts, json_string(name));
-}
-
-static const char *host_at(const json_t *hosts, size_t i)
-{
-	const char *name = json_string_value(json_array_get(hosts, i));
-	return name != NULL ? name : "?";
+	for (size_t i = 0; i < json_array_size(hosts); i++)
+		if (strcmp(host_at(hosts, i), name) == 0) return;
+	json_array_append_new(hosts, json_string(name));
 }
 
 json_t *figure_hosts(const json_t *entry)

@@ -13,6 +13,7 @@
 #include "proxy/core/trace.h"
 #include "proxy/process/copies_report.h"
 #include "proxy/process/control/notable_json.h"
+#include "proxy/process/control/usage_json.h"
 #include "proxy/process/dns_warnings.h"
 #include "proxy/process/fault_watch.h"
 #include "proxy/process/lease.h"
@@ -562,6 +563,15 @@ static enum err control_hot(void *ctx, const json_t *params, json_t **result_out
 	return ERR_NONE;
 }
 
+static enum err control_usage(void *ctx, const json_t *params, json_t **result_out,
+			      struct err_at *where_out)
+{
+	(void)params;
+	(void)where_out;
+	*result_out = usage_json(ctx);
+	return ERR_NONE;
+}
+
 /* --- the rest ------------------------------------------------------------------------------ */
 
 static enum err control_stats_show(void *ctx, const json_t *params, json_t **result_out,
@@ -674,6 +684,7 @@ const struct control_ops control_methods = {
 	.stats_show = control_stats_show,
 	.slow = control_slow,
 	.hot = control_hot,
+	.usage = control_usage,
 	.faults = control_faults,
 	.history = control_history,
 	.log_set = control_log_set,

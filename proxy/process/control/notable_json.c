@@ -1,13 +1,12 @@
 #include "proxy/process/control/notable_json.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "proxy/stats/notable.h"
 
-/* Printable, as keys may have any bytes. */
-static json_t *noted_key_json(const struct noted_key *key)
+json_t *noted_key_json(const struct noted_key *key)
 {
 	struct scratch raw = { 0 }, text = { 0 };
 	noted_key_put(key, &raw);
@@ -16,6 +15,29 @@ static json_t *noted_key_json(const struct noted_key *key)
 	scratch_fini(&raw);
 	scratch_fini(&text);
 	return out;
+}
+
+json_t *noted_name_json(const char *name)
+{
+	char text[NOTABLE_NAME_BYTES];
+	strlcpy(text, name, sizeof(text));
+	text_make_valid(text);
+	return json_string(text);
+}
+
+json_t *noted_client_json(const struct noted_client *c, enum client_kind kind)
+{
+	char address[NET_NAME_MAX], name[sizeof(c->name)];
+	net_addr_name(&c->address, address);
+	char *port = net_addr_port(&c->address) > 0 ? strrchr(address, ':') : NULL;
+	if (c->address.ss.ss_family == AF_UNIX) strlcpy(address, "unix", sizeof(address));
+	if (kind != CLIENT_ONE_CONNECTION && port != NULL) *port = '\0';
+	if (kind == CLIENT_ONE_CONNECTION && c->pid > 0)
+		snprintf(address, sizeof(address), "pid %d", c->pid);
+	if (kind == CLIENT_REST) return json_sprintf("%s (many connections)", address);
+	memcpy(name, c->name, sizeof(name));
+	text_make_printable(name);
+	return *name != '\0' ? json_sprintf("%s (%s)", address, name) : json_string(address);
 }
 
 struct pool_slow {
@@ -31,18 +53,22 @@ static int pool_slow_cmp(const void *a, const void *b)
 	return (x->id < y->id) - (x->id > y->id);
 }
 
-static json_t *pool_slow_json(const struct pool_slow *s)
+json_t *slow_request_json(const char *pool, const struct slow_request *r)
 {
-	const struct slow_request *r = &s->request;
-	char client[NET_NAME_MAX], server[sizeof(r->server)];
+	struct noted_client who = { .address = r->client, .pid = r->client_pid };
+	char client[NET_NAME_MAX], script[sizeof(r->script)];
 	net_addr_name(&r->client, client);
-	memcpy(server, r->server, sizeof(server));
-	text_make_valid(server);
-	return json_pack("{s:I, s:s, s:s, s:o, s:i, s:s, s:I, s:I, s:s, s:s?}", "at_ms",
-			 (json_int_t)r->at_ms, "pool", s->pool, "command", r->info->name, "key",
-			 noted_key_json(&r->key), "keys", (int)r->key_count, "server", server,
-			 "took_us", (json_int_t)r->took_us, "server_us", (json_int_t)r->server_us,
-			 "client", client, "error", r->err ? err_text(r->err) : NULL);
+	memcpy(who.name, r->client_name, sizeof(who.name));
+	memcpy(script, r->script, sizeof(script));
+	text_make_printable(script);
+	return json_pack("{s:I, s:s, s:s, s:o, s:i, s:o, s:I, s:I, s:s, s:s?, s:o, s:s*}", "at_ms",
+			 (json_int_t)r->at_ms, "pool", pool, "command", r->info->name, "key",
+			 noted_key_json(&r->key), "keys", (int)r->key_count, "server",
+			 noted_name_json(r->server), "took_us", (json_int_t)r->took_us, "server_us",
+			 (json_int_t)r->server_us, "client", client, "error",
+			 r->err ? err_text(r->err) : NULL, "client_text",
+			 noted_client_json(&who, CLIENT_ONE_CONNECTION), "script",
+			 *script ? script : NULL);
 }
 
 json_t *slow_json(const struct snapshot *s)
@@ -59,7 +85,7 @@ json_t *slow_json(const struct snapshot *s)
 	if (count > 0) qsort(all, count, sizeof(*all), pool_slow_cmp);
 	json_t *out = json_array();
 	for (uint32_t i = 0; i < count && i < NOTABLE_SLOW; i++)
-		json_array_append_new(out, pool_slow_json(&all[i]));
+		json_array_append_new(out, slow_request_json(all[i].pool, &all[i].request));
 	free(list);
 	free(all);
 	return out;
@@ -72,10 +98,12 @@ json_t *hot_json(const struct snapshot *s)
 	for (uint32_t p = 0; s && p < s->topology->pool_count; p++) {
 		uint32_t n = notable_hot(s->pools[p]->stats->notable, clock_now_us(), list);
 		for (uint32_t i = 0; i < n; i++)
-			json_array_append_new(out, json_pack("{s:s, s:o, s:f}", "pool",
-							     s->pools[p]->spec->name, "key",
-							     noted_key_json(&list[i].key),
-							     "percent", list[i].percent));
+			json_array_append_new(
+			    out, json_pack("{s:s, s:o, s:f, s:o, s:f, s:i}", "pool",
+					   s->pools[p]->spec->name, "key",
+					   noted_key_json(&list[i].key), "percent", list[i].percent,
+					   "server", noted_name_json(list[i].server), "per_s",
+					   list[i].per_s, "samples", (int)list[i].samples));
 	}
 	return out;
 }

@@ -5,9 +5,12 @@
 #include "common/base/clock.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/usage/findings.h"
 #include "common/model/usage/slow_server.h"
+#include "common/model/usage/usage.h"
 #include "common/net/ctlmsg.h"
 #include "proxy/process/control/notable_json.h"
+#include "proxy/process/control/usage_json.h"
 #include "proxy/process/dns_warnings.h"
 #include "proxy/process/fault_watch.h"
 #include "proxy/process/publish.h"
@@ -315,10 +318,13 @@ json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
 		json_array_append_new(pools, json_pack("{s:s, s:i}", "pool", name, "servers",
 						       (int)pool->spec->server_count));
 	}
-	return json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:{s:o}, s:o, s:o, s:o}", "from", "proxy",
-			 "name", p->client_name, "version", TWINRING_VERSION, "at_ms",
+	json_t *usage = usage_json(p);
+	if (!p->config->proxy.page_keys) usage_hide_keys(usage);
+	return json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:{s:o}, s:o, s:o, s:o, s:o, s:o}", "from",
+			 "proxy", "name", p->client_name, "version", TWINRING_VERSION, "at_ms",
 			 (json_int_t)(clock_wall_us() / 1000), "serial", serial, "words",
 			 describe_words(p, stories), "status", "pools", pools, "servers", servers,
 			 "slow", describe_keys(p, slow_json(s)), "hot",
-			 describe_keys(p, hot_json(s)));
+			 describe_keys(p, hot_json(s)), "findings", findings_of(usage), "usage",
+			 usage);
 }

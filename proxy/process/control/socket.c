@@ -73,6 +73,7 @@ static const struct control_method {
 	{ "stats.show", OP(stats_show), 0 },
 	{ "slow", OP(slow), 0 },
 	{ "hot", OP(hot), 0 },
+	{ "usage", OP(usage), 0 },
 	{ "faults", OP(faults), 0 },
 	{ "history", OP(history), 0 },
 	{ "log.set", OP(log_set), 0 },

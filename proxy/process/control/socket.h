@@ -50,6 +50,7 @@ struct control_ops {
 	control_fn slow;	 /* "slow": the latest slow requests of all pools             */
 	control_fn hot;		 /* "hot": the keys that clients ask for most                 */
 	control_fn faults;	 /* "faults": why requests fail now */
+	control_fn usage;	 /* "usage": what has kept the pools busy in the last minute */
 	control_fn history;	 /* "history": requests and errors of the last minutes */
 	control_fn log_set;	 /* "log.set"      {level}                                    */
 	control_fn drain;	 /* "drain"                                                   */

@@ -158,7 +158,7 @@ START_TEST(slow_requests_and_hot_keys)
 							  .key_count = 1,
 							  .key = noted_key(SLICE("user:1")),
 							  .server = "cache1" });
-	notable_add_hot(notable, &sample, 1, clock_now_us());
+	for (int i = 0; i < 3; i++) notable_add_hot(notable, &sample, 1, clock_now_us());
 	has("stats slow\r\n", "STAT slow:0:command ");
 	has("stats slow\r\n",
 	    "STAT slow:0:key user:1\r\nSTAT slow:0:keys 1\r\n"

@@ -110,10 +110,12 @@ END_TEST
 START_TEST(what_was_hot_is_forgotten)
 {
 	ask("old", 1, 1000, SECOND);
-	ask("new", 2, 1000, SECOND + 2 * MINUTE);
-	ck_assert_uint_eq(notable_hot(n, SECOND + 2 * MINUTE, hot), 2);
+	ask("new", 2, 20, SECOND + MINUTE / 2);
+	ck_assert_uint_eq(notable_hot(n, SECOND + MINUTE / 2, hot), 2);
+	ck_assert_double_eq_tol(hot[0].per_s, 1000.0 / 30, 1);
+	ck_assert_uint_eq(notable_hot(n, SECOND + MINUTE, hot), 1);
 	ck_assert_mem_eq(hot[0].key.text, "new", 3);
-	ck_assert_double_gt(hot[0].percent, 90);
+	ck_assert_double_eq(hot[0].percent, 100);
 	ck_assert_uint_eq(notable_hot(n, SECOND + 60 * (uint64_t)MINUTE, hot), 0);
 }
 END_TEST

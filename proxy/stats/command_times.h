@@ -1,0 +1,32 @@
+/* command_times.h - the calls of each command of a pool in the last minute, and their time.
+ *
+ * Workers count both. Every 10 s the main thread notes the counters; the last minute is what they
+ * have gained since the oldest note.
+ *
+ * Threads:   main only.
+ * Ownership: a struct stats_pool owns its notes. The caller frees the list.
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_PROXY_STATS_COMMAND_TIMES_H
+#define TWINRING_PROXY_STATS_COMMAND_TIMES_H
+
+#include "proxy/stats/stats.h"
+
+struct command_time {
+	uint32_t id; /* op_info.id */
+	uint64_t calls;
+	uint64_t time_us; /* of all calls together, from their arrival to their reply */
+};
+
+struct command_minute {
+	double seconds; /* that the figures cover: 1 at least */
+	uint64_t slow_requests;
+	uint32_t count;
+	struct command_time *list; /* the commands that were used */
+};
+
+/* Call it every few seconds. `now_us` is monotonic, `step_us` is the time since the last call. */
+void command_times_step(struct stats_pool *pool, uint64_t now_us, uint64_t step_us);
+struct command_minute command_times_read(const struct stats_pool *pool, uint64_t now_us);
+
+#endif

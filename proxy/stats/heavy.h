@@ -1,0 +1,72 @@
+/* heavy.h - what has weighed most on a pool in the last minute: its busiest clients, its largest
+ * values, and the slowest request of each command.
+ *
+ * Threads:   any. A mutex guards each pool's. Only requests that are sampled, slow, or among the
+ *            largest of their second take it.
+ * Ownership: part of struct stats_pool, so that it outlives a reload.
+ * Errors:    none; out of memory aborts.
+ */
+#ifndef TWINRING_PROXY_STATS_HEAVY_H
+#define TWINRING_PROXY_STATS_HEAVY_H
+
+#include "proxy/stats/notable.h"
+
+enum { HEAVY_LARGE = 16, HEAVY_SLOWEST = 16, HEAVY_CLIENTS = 2 * TALLY_PLACES };
+
+struct noted_client {
+	struct net_addr address;
+	int pid;		       /* of a client on a Unix socket; else 0 */
+	char name[NOTABLE_NAME_BYTES]; /* as the client calls itself; or "" */
+};
+
+/* A request or its reply. */
+struct large_value {
+	uint64_t at_ms; /* Unix time */
+	uint64_t bytes;
+	bool is_reply;
+	const struct op_info *info; /* static, or a learnt command's, which stays */
+	uint32_t key_count;
+	struct noted_key key;		 /* the first */
+	char server[NOTABLE_NAME_BYTES]; /* "": not known */
+	struct noted_client client;
+};
+
+/* Which connections count as one client. */
+enum client_kind {
+	CLIENT_ONE_CONNECTION, /* or all of one process, on a Unix socket */
+	CLIENT_SAME_NAME,      /* all of one address that have the same name */
+	CLIENT_REST,	       /* all of one address that are too small to be listed */
+};
+
+struct busy_client {
+	struct noted_client client;
+	enum client_kind kind;
+	uint32_t samples;
+	double per_s;
+};
+
+struct heavy;
+
+struct heavy *heavy_new(void);
+/* Sets *h to NULL; NULL is a no-op. */
+void heavy_free(struct heavy **h);
+
+/* All times `now_us` are monotonic. The readers return how many they have found. */
+
+/* A sample that stands for `weight` requests. */
+void heavy_add_client(struct heavy *h, const struct noted_client *client, uint64_t weight,
+		      uint64_t now_us);
+/* Clients with 1 % of the requests or more. *all_per_s_out is the rate of all requests. */
+uint32_t heavy_clients(struct heavy *h, uint64_t now_us, struct busy_client out[HEAVY_CLIENTS],
+		       double *all_per_s_out);
+
+/* One client has four of the places at most, so that it does not hide the others. */
+void heavy_add_large(struct heavy *h, const struct large_value *v, uint64_t now_us);
+/* This server has answered for the key. */
+void heavy_set_server(struct heavy *h, const struct noted_key *key, const char *server);
+uint32_t heavy_large(struct heavy *h, uint64_t now_us, struct large_value out[HEAVY_LARGE]);
+
+void heavy_add_slow(struct heavy *h, const struct slow_request *r, uint64_t now_us);
+uint32_t heavy_slowest(struct heavy *h, uint64_t now_us, struct slow_request out[HEAVY_SLOWEST]);
+
+#endif
