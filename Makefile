@@ -105,7 +105,8 @@ unit: $(UNIT) ## build the unit tests
 .PHONY: pictures
 pictures: all ## take the pictures of the web page in deploy/doc/images again
 	@TWINRING_BUILD=$(MODE) TWINRING_PICTURES=$(CURDIR)/deploy/doc/images /usr/bin/python3 -m pytest -q \
-		tests/e2e/operators/test_page.py tests/e2e/operators/test_health_page.py -k 'grows or worst'
+		tests/e2e/operators/test_page.py tests/e2e/operators/test_health_page.py \
+		tests/e2e/operators/test_slow_page.py -k 'grows or worst or culprits'
 
 # --- demo: make demo; make demo KEEP=1 ---------------------------------------------------------------
 .PHONY: demo

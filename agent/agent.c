@@ -19,6 +19,7 @@
 #include "agent/follow/push.h"
 #include "agent/follow/reader.h"
 #include "agent/follow/registration.h"
+#include "agent/follow/usage_teller.h"
 #include "agent/gauges.h"
 #include "agent/health/nanny.h"
 #include "agent/health/suspects.h"
@@ -45,6 +46,7 @@ struct agent {
 	struct goodbye goodbye;
 	struct voter voter; /* its nanny is NULL unless this agent is one */
 	struct suspects suspects;
+	struct usage_teller *teller;
 	struct newer *newer;		 /* gives the tree back what it has lost */
 	struct election *election;	 /* NULL: never coordinates */
 	struct coordinator *coordinator; /* the same                */
@@ -112,6 +114,7 @@ static enum err agent_open_pages(struct agent *a, struct err_at *where_out)
 	    page_new(&(struct page_source){ c->id, c->source.text, c->digest.text, c->run_dir });
 	a->metrics.status = page_document;
 	a->metrics.history = page_history;
+	a->metrics.fleet = page_fleet;
 	a->metrics.status_ctx = a->page;
 	return http_pages_listen(a->pages, &a->host.config->metrics, where_out);
 }
@@ -341,6 +344,7 @@ static void agent_on_session(void *ctx, enum store_session session)
 	if (a->host.connected) {
 		reader_poke(a->host.reader);
 		mirror_changed(a->voter.mirror, NULL);
+		usage_teller_changed(a->teller, NULL);
 		if (a->serials) serial_memory_changed(a->serials, NULL);
 		if (a->contest) reach_contest_changed(a->contest, NULL);
 	}
@@ -362,6 +366,7 @@ static void agent_on_change(void *ctx, const char *path)
 	identity_changed(a->host.identity, path);
 	reader_changed(a->host.reader, path);
 	mirror_changed(a->voter.mirror, path);
+	usage_teller_changed(a->teller, path);
 	if (a->serials) serial_memory_changed(a->serials, path);
 	if (a->coordinator) coordinator_changed(a->coordinator, path);
 	if (a->election) election_changed(a->election, path);
@@ -442,6 +447,7 @@ static enum err agent_start(struct agent *a, struct err_at *where_out)
 				   .keeper = a->host.keeper,
 				   .mirror = mirror_new(a->loop, a->host.store, agent_on_mirror, a),
 				   .metrics = &a->metrics };
+	a->teller = usage_teller_new(a->loop, &a->host);
 	a->newer = newer_new(a->host.store);
 	if (c->nanny) voter_start(&a->voter, a->loop);
 	if (c->coordinator) {
@@ -512,6 +518,7 @@ void agent_free(struct agent **a)
 	newer_free(&x->newer);
 	reader_free(&x->host.reader);
 	identity_free(&x->host.identity);
+	usage_teller_free(&x->teller);
 	keeper_free(&x->host.keeper);
 	mirror_free(&x->voter.mirror);
 	push_free(&x->host.push);

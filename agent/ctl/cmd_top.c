@@ -1,5 +1,5 @@
-/* cmd_top.c - twinringctl top: what servers and keys do now, drawn again every second. It needs
- * nothing but a proxy's control socket.
+/* cmd_top.c - twinringctl top: what servers and keys do now, drawn again every second. For this
+ * host it needs nothing but a proxy's control socket.
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,14 +9,21 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
+#include "agent/ctl/fleet_look.h"
 #include "agent/ctl/keyboard.h"
 #include "agent/store/store_client.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/local_report.h"
+#include "agent/view/local_usage.h"
 #include "agent/view/out.h"
+#include "agent/view/pool_slowness.h"
+#include "agent/view/server_list.h"
+#include "agent/view/status_json.h"
 #include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/usage/figure.h"
+#include "common/net/ctlmsg.h"
 
 /* --- what proxies say ---------------------------------------------------------------------- */
 
@@ -28,6 +35,9 @@ struct top {
 	struct client_names paths; /* of the proxies           */
 	json_t *before;		   /* their statistics ...     */
 	uint64_t before_us;	   /* ... of that time         */
+	bool of_fleet;
+	struct fleet_usage fleet;
+	json_t *shares; /* see servers_json() */
 };
 
 static bool top_shows(const struct top *t, const char *pool)
@@ -50,19 +60,20 @@ static json_t *top_pool(const json_t *status, const json_t *listed, const json_t
 	json_t *out = json_pack("{s:s}", "pool", out_string(status, "pool"));
 	for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++)
 		json_object_set(out, figures[i], json_object_get(measured, figures[i]));
+	traffic_copy_figures(out, measured);
 	json_object_set(out, "health", json_object_get(status, "health"));
 	pool_story(status, &story);
 	if (story.color == COLOR_RED) json_object_set(out, "problems", story.lines);
+	json_object_set(out, "slow_servers", json_object_get(status, "slow_servers"));
 	pool_story_fini(&story);
 	json_object_set(out, "servers", json_object_get(listed, "servers"));
 	return out;
 }
 
-/* The worst first: the screen may not have room for all. */
-static json_t *top_pools(const struct top *t, const json_t *traffic)
+/* The worst first: the screen may not have room for all. Takes `report`: local_report(). */
+static json_t *top_pools(json_t *report, const json_t *traffic)
 {
-	const struct local_question q = { &t->paths, t->pool, traffic, t->ctl->timeout_ms };
-	json_t *report = local_report(&q), *out = json_array(), *pool, *listed;
+	json_t *out = json_array(), *pool, *listed;
 	json_t *sorted = pools_worst_first(json_object_get(report, "pools"));
 	size_t i, k;
 	json_array_foreach (sorted, i, pool)
@@ -128,6 +139,13 @@ static json_t *top_hot(const struct top *t)
 	return out;
 }
 
+static void top_add_usage(json_t *doc, const json_t *usage)
+{
+	static const char *const lists[] = { "large", "clients", "commands" };
+	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+		json_object_set(doc, lists[i], json_object_get(usage, lists[i]));
+}
+
 /* What has happened since the last call. NULL: no proxy answers, which is said. */
 static json_t *top_read(struct top *t)
 {
@@ -138,16 +156,64 @@ static json_t *top_read(struct top *t)
 	else if (json_object_size(now) == 0) ctl_say("%s: %s", why.where, why.why);
 	else {
 		json_t *traffic = traffic_between(t->before, now, now_us - t->before_us);
+		const struct local_question q = { &t->paths, t->pool, traffic, t->ctl->timeout_ms };
+		json_t *usage =
+		    local_usage_read(&(struct usage_question){ &t->paths, t->pool, USAGE_KEYS_ALL,
+							       t->ctl->timeout_ms },
+				     &why);
 		out = json_pack("{s:I, s:i, s:o, s:o, s:o}", "time",
 				(json_int_t)(clock_wall_us() / 1000), "proxies",
-				(int)json_object_size(now), "pools", top_pools(t, traffic), "hot",
-				top_hot(t), "slow", top_list(t, "slow", "at_ms"));
+				(int)json_object_size(now), "pools",
+				top_pools(local_report(&q), traffic), "hot", top_hot(t), "slow",
+				top_list(t, "slow", "at_ms"));
+		top_add_usage(out, usage);
+		json_decref(usage);
 		json_decref(traffic);
 	}
 	json_decref(t->before);
 	t->before = now;
 	t->before_us = now_us;
 	return out;
+}
+
+/* --- what the fleet says ------------------------------------------------------------------- */
+
+/* The pools of the tree, in the form of local_report(). */
+static enum ctl_exit fleet_report(struct top *t, const json_t *traffic, json_t **out)
+{
+	struct pool_views views = { 0 };
+	enum ctl_exit e = views_read(t->ctl, t->pool, REPORT_PARTS, &views);
+	if (e == CTL_OK) e = ctl_exit_of(report_of(t->ctl->client, &views, out), "agents");
+	json_t *servers = json_array();
+	for (uint32_t i = 0; e == CTL_OK && i < views.count; i++) {
+		const json_t *status = json_array_get(json_object_get(*out, "pools"), i);
+		json_array_append_new(servers,
+				      servers_json(&views.items[i], traffic, status, t->shares));
+	}
+	json_object_set_new(*out, "servers", servers);
+	views_fini(&views);
+	return e;
+}
+
+static enum ctl_exit fleet_read(struct top *t, json_t **out)
+{
+	json_t *told = NULL, *report = NULL;
+	enum ctl_exit e = fleet_look(t->ctl, &t->fleet, &told);
+	const json_t *traffic = json_object_get(told, "traffic"),
+		     *usage = json_object_get(told, "usage");
+	if (e == CTL_OK) e = fleet_report(t, traffic, &report);
+	if (e == CTL_OK) {
+		*out = json_pack(
+		    "{s:I, s:i, s:O, s:o, s:O, s:O}", "time", (json_int_t)(clock_wall_us() / 1000),
+		    "proxies", (int)json_array_size(json_object_get(usage, "proxies")), "hosts",
+		    json_object_get(told, "hosts"), "pools",
+		    top_pools(json_incref(report), traffic), "hot", json_object_get(usage, "hot"),
+		    "slow", json_object_get(usage, "slow"));
+		top_add_usage(*out, usage);
+	}
+	json_decref(report);
+	json_decref(told);
+	return e;
 }
 
 /* --- the picture --------------------------------------------------------------------------- */
@@ -224,13 +290,15 @@ enum { NAME_WIDTH_MAX = 12, ADDRESS_WIDTH_MAX = 21 };
 /* The widths of a pool's table. */
 struct layout {
 	int name, address;
-	bool has_weight; /* left out if the state would have no room */
+	/* These are left out if the state would have no room. */
+	bool has_p99, has_weight, has_bytes;
 };
 
 static struct layout layout_of(const struct picture *p, const json_t *servers)
 {
-	enum { OTHER_COLUMNS = 54 }; /* with blanks, the weight, and a state of ten characters */
-	struct layout l = { (int)strlen("SERVER"), (int)strlen("ADDRESS"), true };
+	/* With blanks. The other columns include a state of ten characters. */
+	enum { OTHER_COLUMNS = 47, P99_COLUMNS = 7, WEIGHT_COLUMNS = 7, BYTES_COLUMNS = 14 };
+	struct layout l = { .name = (int)strlen("SERVER"), .address = (int)strlen("ADDRESS") };
 	size_t i;
 	const json_t *s;
 	json_array_foreach (servers, i, s) {
@@ -239,7 +307,10 @@ static struct layout layout_of(const struct picture *p, const json_t *servers)
 		if (name > l.name) l.name = name;
 		if (address > l.address) l.address = address;
 	}
-	l.has_weight = l.name + l.address + OTHER_COLUMNS <= (int)p->columns;
+	const int room = (int)p->columns - l.name - l.address - OTHER_COLUMNS;
+	l.has_p99 = room >= P99_COLUMNS;
+	l.has_weight = room >= P99_COLUMNS + WEIGHT_COLUMNS;
+	l.has_bytes = room >= P99_COLUMNS + WEIGHT_COLUMNS + BYTES_COLUMNS;
 	return l;
 }
 
@@ -248,15 +319,23 @@ static void draw_server(struct picture *p, const struct layout *l, const json_t 
 	const json_t *traffic = json_object_get(s, "traffic");
 	const json_t *share = json_object_get(s, "share_percent");
 	char ms[16], percent[16] = "-", state[32], weight[24] = "";
+	char p99[24] = "", bytes[24] = "";
+	if (l->has_p99)
+		snprintf(p99, sizeof(p99), " %6s",
+			 ms_text(json_object_get(traffic, "recent_p99_us"), ms));
+	if (l->has_bytes)
+		snprintf(bytes, sizeof(bytes), " %6.6s %6.6s",
+			 figure_bytes(figure_of(traffic, "request_bytes_per_s")).text,
+			 figure_bytes(figure_of(traffic, "response_bytes_per_s")).text);
 	if (json_is_real(share)) snprintf(percent, sizeof(percent), "%.1f", json_real_value(share));
 	if (l->has_weight)
 		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
 	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
-	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s %5lld %s", l->name, l->name,
+	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s%s%s %5lld %s", l->name, l->name,
 	     out_string(s, "server"), l->address, l->address, out_string(s, "address"), weight,
 	     percent, (long long)out_integer(traffic, "requests_per_s"),
 	     (long long)out_integer(traffic, "errors_per_s"),
-	     ms_text(json_object_get(traffic, "latency_us"), ms),
+	     ms_text(json_object_get(traffic, "latency_us"), ms), p99, bytes,
 	     (long long)out_integer(traffic, "connections"), state_text(s, state));
 }
 
@@ -284,6 +363,17 @@ static void draw_problems(struct picture *p, const json_t *pool)
 		if (i < LINES_MAX) draw_wrapped(p, i == 0 ? word : "", json_string_value(line));
 }
 
+/* The problems of a pool have these lines already. */
+static void draw_slow_servers(struct picture *p, const json_t *pool)
+{
+	if (json_object_get(pool, "problems") != NULL) return;
+	json_t *lines = pool_slowness_lines(pool), *line;
+	size_t i;
+	json_array_foreach (lines, i, line)
+		draw_wrapped(p, i == 0 ? "SLOW" : "", json_string_value(line));
+	json_decref(lines);
+}
+
 static void draw_pool(struct picture *p, const json_t *pool)
 {
 	size_t i;
@@ -298,78 +388,164 @@ static void draw_pool(struct picture *p, const json_t *pool)
 	     ms_text(json_object_get(pool, "latency_us"), ms),
 	     (long long)out_integer(pool, "errors_per_s"), (long long)clients,
 	     clients == 1 ? "" : "s");
+	char p99[16];
+	draw(p, COLOR_NONE, "%s/s in, %s/s out; in the last minute P50 %s ms, P99 %s ms",
+	     figure_bytes(figure_of(pool, "request_bytes_per_s")).text,
+	     figure_bytes(figure_of(pool, "response_bytes_per_s")).text,
+	     ms_text(json_object_get(pool, "recent_p50_us"), ms),
+	     ms_text(json_object_get(pool, "recent_p99_us"), p99));
 	draw_problems(p, pool);
+	draw_slow_servers(p, pool);
 	const struct layout l = layout_of(p, json_object_get(pool, "servers"));
-	draw(p, COLOR_NONE, "%-*s %-*s%s %6s %7s %6s %6s %5s %s", l.name, "SERVER", l.address,
-	     "ADDRESS", l.has_weight ? " WEIGHT" : "", "KEYS %", "REQ/S", "ERR/S", "MS", "CONNS",
-	     "STATE");
+	draw(p, COLOR_NONE, "%-*s %-*s%s %6s %7s %6s %6s%s%s %5s %s", l.name, "SERVER", l.address,
+	     "ADDRESS", l.has_weight ? " WEIGHT" : "", "KEYS %", "REQ/S", "ERR/S", "MS",
+	     l.has_p99 ? "    P99" : "", l.has_bytes ? "   IN/S  OUT/S" : "", "CONNS", "STATE");
 	json_array_foreach (json_object_get(pool, "servers"), i, s) draw_server(p, &l, s);
 }
 
-static void draw_hot(struct picture *p, const json_t *hot, size_t most)
+/* "POOL SERVER", or only the pool. */
+static const char *place_text(const json_t *e, char out[64])
 {
-	size_t i;
-	const json_t *e;
-	if (json_array_size(hot) == 0) return;
-	draw(p, COLOR_NONE, "%s", "");
-	draw(p, COLOR_NONE, "%-14s %6s  %s", "POOL", "%", "HOT KEY");
-	json_array_foreach (hot, i, e)
-		if (i < most)
-			draw(p, COLOR_NONE, "%-14.14s %6.1f  %s", out_string(e, "pool"),
-			     json_number_value(json_object_get(e, "percent")),
-			     out_string(e, "key"));
+	snprintf(out, 64, "%.30s %.30s", out_string(e, "pool"), out_string(e, "server"));
+	return out;
 }
 
-static void draw_slow(struct picture *p, const json_t *slow, size_t most)
+/* "web1: " or "web1+2: " for an entry of the fleet; else "". */
+static const char *host_text(const json_t *e, char out[64])
 {
-	size_t i;
-	const json_t *e;
-	if (json_array_size(slow) == 0) return;
-	draw(p, COLOR_NONE, "%s", "");
-	draw(p, COLOR_NONE, "%-8s %8s %8s  %-16s %s", "TIME", "MS", "SERVER'S", "POOL, SERVER",
-	     "SLOW REQUEST");
-	json_array_foreach (slow, i, e) {
-		char at[32], took[16], server[16], place[64], more[40] = "";
-		json_int_t keys = out_integer(e, "keys");
-		if (i >= most) break;
-		out_time((uint64_t)out_integer(e, "at_ms"), at);
-		if (keys > 1)
-			snprintf(more, sizeof(more), " and %lld more keys", (long long)keys - 1);
-		snprintf(place, sizeof(place), "%.30s %.30s", out_string(e, "pool"),
-			 out_string(e, "server"));
-		draw(p, COLOR_NONE, "%-8s %8s %8s  %-16.16s %s %s%s%s%s",
-		     strlen(at) > 11 ? at + 11 : at, ms_text(json_object_get(e, "took_us"), took),
-		     ms_text(json_object_get(e, "server_us"), server), place,
-		     out_string(e, "command"), out_string(e, "key"), more,
-		     *out_string(e, "error") != '\0' ? ": " : "", out_string(e, "error"));
+	const json_t *hosts = json_object_get(e, "hosts");
+	const char *first = json_string_value(json_array_get(hosts, 0));
+	if (first == NULL) out[0] = '\0';
+	else if (json_array_size(hosts) == 1) snprintf(out, 64, "%.30s: ", first);
+	else snprintf(out, 64, "%.30s+%zu: ", first, json_array_size(hosts) - 1);
+	return out;
+}
+
+static const char *more_keys_text(const json_t *e, char out[40])
+{
+	const json_int_t keys = out_integer(e, "keys");
+	out[0] = '\0';
+	if (keys > 1) snprintf(out, 40, " and %lld more keys", (long long)keys - 1);
+	return out;
+}
+
+static void draw_hot(struct picture *p, const json_t *e)
+{
+	char place[64], host[64];
+	draw(p, COLOR_NONE, "%-16.16s %6.1f  %s%s", place_text(e, place), figure_of(e, "percent"),
+	     host_text(e, host), out_string(e, "key"));
+}
+
+static void draw_large(struct picture *p, const json_t *e)
+{
+	char place[64], host[64], more[40];
+	draw(p, COLOR_NONE, "%-16.16s %6s  %s%s: %s %s%s", place_text(e, place),
+	     figure_bytes(figure_of(e, "bytes")).text, host_text(e, host), out_string(e, "client"),
+	     out_string(e, "command"), out_string(e, "key"), more_keys_text(e, more));
+}
+
+static void draw_client(struct picture *p, const json_t *e)
+{
+	char host[64];
+	draw(p, COLOR_NONE, "%-16.16s %6.1f %8s  %s%s", out_string(e, "pool"),
+	     figure_of(e, "percent"), figure_rate(figure_of(e, "per_s")).text, host_text(e, host),
+	     out_string(e, "client"));
+}
+
+static void draw_command(struct picture *p, const json_t *e)
+{
+	char mean[16];
+	draw(p, COLOR_NONE, "%-16.16s %8s %8s %8.1f  %s", out_string(e, "pool"),
+	     figure_rate(figure_of(e, "per_s")).text, ms_text(json_object_get(e, "mean_us"), mean),
+	     figure_of(e, "time_us_per_s") / 1000, out_string(e, "command"));
+}
+
+static void draw_slow(struct picture *p, const json_t *e)
+{
+	char at[32], took[16], server[16], place[64], host[64], more[40];
+	out_time((uint64_t)out_integer(e, "at_ms"), at);
+	draw(p, COLOR_NONE, "%-8s %8s %8s  %-16.16s %s%s %s%s%s%s", strlen(at) > 11 ? at + 11 : at,
+	     ms_text(json_object_get(e, "took_us"), took),
+	     ms_text(json_object_get(e, "server_us"), server), place_text(e, place),
+	     host_text(e, host), out_string(e, "command"), out_string(e, "key"),
+	     more_keys_text(e, more), *out_string(e, "error") != '\0' ? ": " : "",
+	     out_string(e, "error"));
+}
+
+/* The tables below the pools. */
+static const struct top_table {
+	const char *list, *heading;
+	void (*draw_row)(struct picture *p, const json_t *e);
+} tables[] = {
+	{ "hot", "POOL, SERVER          %  HOT KEY", draw_hot },
+	{ "large", "POOL, SERVER       SIZE  CLIENT: LARGE REQUEST OR REPLY", draw_large },
+	{ "clients", "POOL                  %    REQ/S  BUSY CLIENT", draw_client },
+	{ "commands", "POOL              CALLS/S  MEAN MS     MS/S  COMMAND", draw_command },
+	{ "slow", "TIME           MS SERVER'S  POOL, SERVER     SLOW REQUEST", draw_slow },
+};
+enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
+
+/* On a short screen no blank line parts the tables. */
+static bool has_gaps(size_t most)
+{
+	return most >= TOP_LINES_LIVE;
+}
+
+static void draw_table(struct picture *p, const struct top_table *table, const json_t *doc,
+		       size_t most)
+{
+	const json_t *list = json_object_get(doc, table->list);
+	if (json_array_size(list) == 0) return;
+	if (has_gaps(most)) draw(p, COLOR_NONE, "%s", "");
+	draw(p, COLOR_NONE, "%s", table->heading);
+	for (size_t i = 0; i < json_array_size(list) && i < most; i++)
+		table->draw_row(p, json_array_get(list, i));
+}
+
+static unsigned rows_below(const json_t *doc, size_t most)
+{
+	unsigned rows = 0;
+	for (size_t i = 0; i < TABLES; i++) {
+		const size_t n = json_array_size(json_object_get(doc, tables[i].list));
+		if (n > 0) rows += 1 + has_gaps(most) + (unsigned)(n < most ? n : most);
 	}
+	return rows;
 }
 
-/* Hot keys and slow requests come last, but must not be pushed off the screen by many servers. */
-static unsigned rows_below(const json_t *list, size_t most)
+static void draw_title(struct picture *p, const json_t *doc)
 {
-	size_t n = json_array_size(list);
-	return n == 0 ? 0 : 2 + (unsigned)(n < most ? n : most);
-}
-
-static void top_draw(const json_t *doc, bool live)
-{
-	struct picture p = picture_begin(live);
-	const json_t *pools = json_object_get(doc, "pools"), *pool;
-	const json_t *hot = json_object_get(doc, "hot"), *slow = json_object_get(doc, "slow");
-	size_t i, most = live ? TOP_LINES_LIVE : TOP_LINES;
-	unsigned rows = p.rows, below = rows_below(hot, most) + rows_below(slow, most);
-	json_int_t proxies = out_integer(doc, "proxies");
+	const json_t *hosts = json_object_get(doc, "hosts");
+	json_t *scope = hosts != NULL ? fleet_usage_scope(hosts) : json_string("this host");
+	const json_int_t proxies = out_integer(doc, "proxies");
 	char now[32];
 	out_time((uint64_t)out_integer(doc, "time"), now);
-	draw(&p, COLOR_NONE, "%s  %lld %s%s", now, (long long)proxies,
-	     proxies == 1 ? "proxy" : "proxies", live ? "  (q ends)" : "");
-	if (rows > below + 4) p.rows = rows - below;
+	draw(p, COLOR_NONE, "%s  %lld %s on %s%s", now, (long long)proxies,
+	     proxies == 1 ? "proxy" : "proxies", json_string_value(scope),
+	     p->live ? "  (q ends)" : "");
+	json_decref(scope);
+}
+
+/* The tables come last, but many servers must not push them off the screen. They get up to half of
+ * it, or what the pools leave. */
+static void top_draw(const json_t *doc, bool live)
+{
+	enum { POOL_ROWS = 4 }; /* beside those of its servers */
+	struct picture p = picture_begin(live);
+	const json_t *pools = json_object_get(doc, "pools"), *pool;
+	const unsigned rows = p.rows;
+	size_t i, most = live ? TOP_LINES_LIVE : TOP_LINES, above = 2;
+	json_array_foreach (pools, i, pool)
+		above += POOL_ROWS + json_array_size(json_object_get(pool, "servers")) +
+			 json_object_size(json_object_get(pool, "slow_servers"));
+	if (above > rows / 2) above = rows / 2;
+	while (rows > 0 && most > 1 && above + rows_below(doc, most) > rows) most--;
+	const unsigned below = rows_below(doc, most);
+	draw_title(&p, doc);
+	if (rows > below + POOL_ROWS + 2) p.rows = rows - below;
 	json_array_foreach (pools, i, pool) draw_pool(&p, pool);
 	if (p.rows > 0 && p.drawn >= p.rows) p.drawn = p.rows - 1;
 	p.rows = rows;
-	draw_hot(&p, hot, most);
-	draw_slow(&p, slow, most);
+	for (i = 0; i < TABLES; i++) draw_table(&p, &tables[i], doc, most);
 	picture_end(&p);
 }
 
@@ -377,7 +553,9 @@ static void top_draw(const json_t *doc, bool live)
 
 static enum ctl_exit top_show(struct top *t, bool live, bool once)
 {
-	json_t *doc = top_read(t);
+	json_t *doc = t->of_fleet ? NULL : top_read(t);
+	const enum ctl_exit e = t->of_fleet ? fleet_read(t, &doc) : CTL_OK;
+	if (e != CTL_OK) return e;
 	if (doc == NULL) return CTL_AWAY;
 	if (t->pool != NULL && json_array_size(json_object_get(doc, "pools")) == 0) {
 		ctl_say("no proxy here has a pool '%s'", t->pool);
@@ -401,30 +579,39 @@ static enum ctl_exit top_run(struct ctl *c, const struct args *a)
 	bool once = args_option(a, "once") != NULL || (!c->json && !out_is_terminal());
 	bool live = !once && !c->json;
 	enum ctl_exit e = CTL_OK;
+	t.fleet = (struct fleet_usage){ .host = args_option(a, "host"), .pool = t.pool };
+	t.of_fleet = args_option(a, "fleet") != NULL || t.fleet.host != NULL;
+	if (t.of_fleet && socket != NULL) {
+		ctl_say("--fleet and --host ask agents, and --socket asks a proxy: give only one");
+		return CTL_USAGE;
+	}
 	follow_begin();
-	if (socket != NULL) {
-		t.paths = (struct client_names){ xcalloc(1, sizeof(*t.paths.names)), 1 };
-		t.paths.names[0] = xstrdup(socket);
-	} else proxies_find(c->run_dir, &t.paths);
+	t.shares = json_object();
+	if (!t.of_fleet) fleet_look_paths(c, socket, &t.paths);
 	t.before = top_ask(&t, "stats.show", &why);
 	t.before_us = clock_now_us();
-	if (json_object_size(t.before) == 0) e = top_show(&t, false, true); /* says why */
+	if (!t.of_fleet && json_object_size(t.before) == 0)
+		e = top_show(&t, false, true); /* says why */
 	else if (live) fputs("\033[2J", stdout);
 	struct keyboard keys = { .fd = -1 };
 	if (live && e == CTL_OK) keyboard_open(&keys);
 	/* A signal may come while it draws, or while it waits. */
-	while (e == CTL_OK && follow_wait(c, 0) && keyboard_wait(&keys, TOP_MS) &&
-	       follow_wait(c, 0)) {
+	while (e == CTL_OK && !follow_is_stopped() && keyboard_wait(&keys, TOP_MS) &&
+	       !follow_is_stopped()) {
 		e = top_show(&t, live, once);
 		if (once) break;
 	}
 	keyboard_close(&keys);
+	fleet_usage_end(&t.fleet, c->client);
+	json_decref(t.shares);
 	json_decref(t.before);
 	client_names_fini(&t.paths);
 	return e;
 }
 
 static const struct ctl_option top_options[] = {
+	{ "fleet", 0, NULL, "add up the hosts of the fleet, at most 100; needs a source" },
+	{ "host", 0, "AGENT", "show this host of the fleet; needs a source" },
 	{ "once", '1', NULL, "print it once, for the second after the call" },
 	{ "socket", 0, "PATH", "ask only the proxy with this control socket" },
 	{ NULL, 0, NULL, NULL },
@@ -433,19 +620,22 @@ static const struct ctl_option top_options[] = {
 const struct ctl_command cmd_top = {
 	.name = "top",
 	.operands = "[POOL]",
-	.help = "show requests, servers, hot keys and slow requests, again every second",
-	.more =
-	    "Asks the proxies of this host (--run-dir), or one (--socket). Needs no source, so it "
-	    "also\n"
-	    "works for a proxy with a configuration file of its own. All numbers are of the last "
-	    "second.\n"
-	    "HOT KEY: its share of all keys that the pool was asked for in the last minute, by "
-	    "samples.\n"
-	    "SLOW REQUEST: took as long as the proxy's option slow_ms or longer; SERVER'S: of "
-	    "that, "
-	    "from\n"
-	    "the moment when it was sent to the server. With --json one object a line.\n"
-	    "ERR/S: requests that failed, but not by a client's own mistake. q ends it.\n",
+	.help = "show requests, servers, keys, clients and commands, again every second",
+	.more = "Asks the proxies of this host (--run-dir), or one (--socket). That needs no "
+		"source, so\n"
+		"it also works for a proxy with a configuration file of its own. Rates and MS of "
+		"pools\n"
+		"and servers are of the last second. P50, P99 and the tables below are of the last "
+		"minute.\n"
+		"ERR/S: requests that failed, but not by a client's own mistake. IN/S, OUT/S: "
+		"bytes of\n"
+		"requests and replies; a server has them if the terminal is wide enough.\n"
+		"HOT KEY, BUSY CLIENT: the share of the pool's keys or requests, by samples.\n"
+		"COMMAND: MS/S is the time that all its calls of one second take together.\n"
+		"SLOW REQUEST: took as long as the proxy's option slow_ms or longer; SERVER'S: of "
+		"that,\n"
+		"from the moment when it was sent to the server.\n"
+		"With --json one object a line. q ends it.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.options = top_options,

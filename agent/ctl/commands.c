@@ -5,6 +5,7 @@ const struct ctl_command *const commands[] = {
 	&cmd_watch,
 	&cmd_servers,
 	&cmd_top,
+	&cmd_slow,
 	&cmd_log,
 	&cmd_trace,
 	&cmd_transition_status,

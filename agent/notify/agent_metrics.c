@@ -284,6 +284,12 @@ static void page_status(void *ctx, struct http_page *page)
 	m->status(m->status_ctx, page);
 }
 
+static void page_fleet(void *ctx, struct http_page *page)
+{
+	const struct agent_metrics *m = ctx;
+	m->fleet(m->status_ctx, page);
+}
+
 static void page_history(void *ctx, struct http_page *page)
 {
 	const struct agent_metrics *m = ctx;
@@ -296,5 +302,6 @@ const struct http_page_row agent_pages[] = {
 	{ "/readyz", page_readyz, HTTP_FOR_ALL },
 	{ "/status.json", page_status, HTTP_FOR_OUR_PAGE },
 	{ "/history.json", page_history, HTTP_FOR_OUR_PAGE },
+	{ "/fleet.json", page_fleet, HTTP_FOR_OUR_PAGE },
 	{ 0 },
 };

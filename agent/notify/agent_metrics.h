@@ -65,7 +65,8 @@ struct agent_metrics {
 	void *ctx;
 	http_page_fn status;  /* /status.json, which the web page shows */
 	http_page_fn history; /* /history.json, for its charts */
-	void *status_ctx;     /* of both */
+	http_page_fn fleet;   /* /fleet.json, for the figures of all hosts */
+	void *status_ctx;     /* of these three */
 };
 
 void agent_metrics_init(struct agent_metrics *m);

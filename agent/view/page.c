@@ -5,9 +5,11 @@
 
 #include "agent/store/store_client.h"
 #include "agent/view/decision_text.h"
+#include "agent/view/fleet_usage.h"
 #include "agent/view/local_history.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/local_report.h"
+#include "agent/view/local_usage.h"
 #include "agent/view/out.h"
 #include "agent/view/server_list.h"
 #include "agent/view/status_json.h"
@@ -15,6 +17,7 @@
 #include "common/base/clock.h"
 #include "common/base/crash.h"
 #include "common/base/memory.h"
+#include "common/model/usage/findings.h"
 
 enum {
 	ROUND_US = 1000000,
@@ -39,6 +42,8 @@ struct page {
 	struct scratch history; /* empty: none yet */
 	uint64_t history_us;	/* when it was read */
 	bool wants_history;
+	struct scratch fleet;	 /* empty: none yet */
+	uint64_t fleet_asked_us; /* when somebody looked at it last; 0: never */
 };
 
 /* What the thread remembers from one round to the next. */
@@ -49,6 +54,7 @@ struct reader {
 	json_t *stats;		    /* of the proxies, at stats_us */
 	uint64_t stats_us;
 	json_t *shares; /* see servers_json() */
+	struct fleet_usage fleet;
 };
 
 /* --- one document -------------------------------------------------------------------------- */
@@ -173,7 +179,21 @@ static json_t *read_round(struct reader *r)
 	} else {
 		doc = without_store(r, traffic);
 	}
+	json_t *usage = local_usage_of_host(r->source->run_dir, USAGE_KEYS_ALLOWED, TIMEOUT_MS);
+	json_object_set_new(doc, "findings", findings_of(usage));
+	json_object_set_new(doc, "usage", usage);
 	json_decref(traffic);
+	return doc;
+}
+
+/* `own`: this host's usage. */
+static json_t *read_fleet(struct reader *r, const json_t *own)
+{
+	json_t *doc = NULL;
+	const enum store_rc rc =
+	    r->store ? fleet_usage_read(&r->fleet, r->store, own, &doc) : STORE_AWAY;
+	if (rc != STORE_OK) return json_pack("{s:s}", "error", store_rc_text(rc));
+	json_object_set_new(doc, "scope", fleet_usage_scope(json_object_get(doc, "hosts")));
 	return doc;
 }
 
@@ -208,6 +228,27 @@ static void publish_history_if_wanted(struct page *p)
 	pthread_mutex_unlock(&p->lock);
 }
 
+/* The other hosts are asked only while somebody looks at their figures. */
+static void publish_fleet_if_wanted(struct page *p, struct reader *r, const json_t *own)
+{
+	struct scratch text = { 0 };
+	pthread_mutex_lock(&p->lock);
+	const bool is_wanted =
+	    p->fleet_asked_us > 0 && clock_now_us() - p->fleet_asked_us < IDLE_S * 1000000ull;
+	pthread_mutex_unlock(&p->lock);
+	if (is_wanted) {
+		json_t *doc = read_fleet(r, own);
+		json_text_write(doc, JSON_COMPACT, &text);
+		json_decref(doc);
+	} else {
+		fleet_usage_end(&r->fleet, r->store);
+	}
+	pthread_mutex_lock(&p->lock);
+	scratch_fini(&p->fleet);
+	p->fleet = text;
+	pthread_mutex_unlock(&p->lock);
+}
+
 /* Does somebody look? */
 static bool goes_on(struct page *p)
 {
@@ -223,6 +264,7 @@ static void end(struct page *p)
 	pthread_mutex_lock(&p->lock);
 	scratch_clear(&p->text); /* it would be old when somebody looks again */
 	scratch_fini(&p->history);
+	scratch_fini(&p->fleet);
 	p->running = false;
 	pthread_mutex_unlock(&p->lock);
 }
@@ -237,6 +279,7 @@ static void *page_main(void *arg)
 		publish_history_if_wanted(p);
 		json_t *doc = read_round(&r);
 		publish(p, doc);
+		publish_fleet_if_wanted(p, &r, json_object_get(doc, "usage"));
 		json_decref(doc);
 		/* A large cluster, or a slow store, is read for half of the time at most. */
 		uint64_t every_us = 2 * (clock_now_us() - began_us);
@@ -280,6 +323,7 @@ void page_free(struct page **p)
 	pthread_mutex_destroy(&(*p)->lock);
 	scratch_fini(&(*p)->text);
 	scratch_fini(&(*p)->history);
+	scratch_fini(&(*p)->fleet);
 	free(*p);
 	*p = NULL;
 }
@@ -320,6 +364,16 @@ void page_history(void *page, struct http_page *out)
 	if (clock_now_us() - p->history_us < HISTORY_KEPT_US)
 		scratch_puts(&out->body, scratch_slice(&p->history));
 	if (out->body.n == 0) p->wants_history = true;
+	pthread_mutex_unlock(&p->lock);
+	page_answer(p, out);
+}
+
+void page_fleet(void *page, struct http_page *out)
+{
+	struct page *p = page;
+	pthread_mutex_lock(&p->lock);
+	scratch_puts(&out->body, scratch_slice(&p->fleet));
+	p->fleet_asked_us = clock_now_us();
 	pthread_mutex_unlock(&p->lock);
 	page_answer(p, out);
 }

@@ -29,10 +29,13 @@ void page_free(struct page **p);
 
 /* The newest document, as JSON: {"from": "agent", "name", "version", "at_ms", "words":
  * report_words(), "status": report_make(), "servers": [servers_json()...], "log":
- * decisions_read()}. 202: nobody has looked for a while, and the first document is being made.
+ * decisions_read(), "usage" and "findings": of this host}.
+ * 202: nobody has looked for a while, and the first document is being made.
  * `page`: a struct page, as http_page_fn has it. */
 void page_document(void *page, struct http_page *out);
 /* The same for local_history_read(). 202: it is being read; ask again in a moment. */
 void page_history(void *page, struct http_page *out);
+/* The same for fleet_usage_read(), with "scope": fleet_usage_scope(). Or {"error": TEXT}. */
+void page_fleet(void *page, struct http_page *out);
 
 #endif

@@ -5,7 +5,8 @@ typeset -ga _twinringctl_names=(
 	'status:show the state of pools, servers and hosts'
 	'watch:show the status, and draw it again when it changes, until Ctrl-C'
 	'servers:list servers with their share of the keys, state and traffic'
-	'top:show requests, servers, hot keys and slow requests, again every second'
+	'top:show requests, servers, keys, clients and commands, again every second'
+	'slow:name the servers, commands, keys and clients that make requests slow'
 	'log:print the latest decisions'
 	'trace:which server has a key, and by which rule'
 	'transition status:which pools are on their way to another ring, how far, and what they wait for'
@@ -82,9 +83,16 @@ _twinringctl_command() {
 	('servers') kind=pool options=(
 	) ;;
 	('top') kind=pool options=(
+	'--fleet[add up the hosts of the fleet, at most 100; needs a source]'
+	'--host=[show this host of the fleet; needs a source]:AGENT:'
 	'--once[print it once, for the second after the call]'
 	'-1[print it once, for the second after the call]'
 	'--socket=[ask only the proxy with this control socket]:PATH:'
+	) ;;
+	('slow') kind=pool options=(
+	'--host=[ask only this host]:AGENT:'
+	'--local[ask only the proxies of this host; needs no source]'
+	'--socket=[ask only the proxy with this control socket; needs no source]:PATH:'
 	) ;;
 	('log') kind=none options=(
 	'--lines=[how many of the latest; default 20]:N:'

@@ -1,4 +1,5 @@
-/* page.js - shows status.json, and reads it again every second.
+/* page.js - shows status.json, and reads it again every second. In a fleet, fleet.json has the
+ * figures of all hosts.
  *
  * The agent and the proxy send whole sentences and colours; nothing is judged here. Names of pools,
  * servers and keys may be anybody's text: they only ever become text nodes.
@@ -11,7 +12,10 @@ const CHART_MS = 5 * 60000, CHART_LEAST_MS = 60000, CHART_GAP_MS = 30000;
 const HISTORY_TRIES = 30;
 const COLORS = 8;            /* classes c0 ... c7 */
 const STATE_COLORS = { up: "green", failing: "red", out: "red", returning: "yellow", joining: "yellow",
-	leaving: "yellow" };
+	leaving: "yellow", slow: "yellow" };
+const ROWS = 6;              /* of each table below the pools */
+const FINDINGS = 12;
+const LONG_WORD = 24;        /* letters; a longer word may be broken */
 
 const find = (selector, inside = document) => inside.querySelector(selector);
 
@@ -35,7 +39,7 @@ const copyOf = (id) => () => find("#" + id).content.firstElementChild.cloneNode(
 const makeNew = (tag) => () => document.createElement(tag);
 
 function fillLines(list, lines) {
-	fillList(list, lines, makeNew("li"), (li, line) => setText(li, tidy(line)));
+	fillList(list, lines, makeNew("li"), (li, line) => setWords(li, tidy(line)));
 }
 
 /* A table whose cells are only text; `numbers` are the columns on the right. */
@@ -43,7 +47,7 @@ function fillTable(section, rows, numbers = []) {
 	section.hidden = rows.length === 0;
 	fillList(find("tbody", section), rows, makeNew("tr"), (tr, cells) =>
 		fillList(tr, cells, makeNew("td"), (td, cell, i) => {
-			setText(td, cell);
+			setWords(td, cell);
 			setClass(td, numbers.includes(i) ? "number" : "");
 		}));
 }
@@ -56,6 +60,28 @@ const isNumber = (value) => typeof value === "number";
 const show = (value, digits = 0) => isNumber(value)
 	? value.toLocaleString("en", { minimumFractionDigits: digits, maximumFractionDigits: digits }) : "–";
 const showMs = (us) => show(us > 0 ? us / 1000 : null, 2); /* 0: nothing was measured */
+const showRate = (perSecond) => show(perSecond, perSecond < 9.95 ? 1 : 0);
+const withUnit = (text, unit) => text === "–" ? text : `${text} ${unit}`;
+
+function showBytes(bytes, per = "") {
+	if (!isNumber(bytes)) return "–";
+	const units = ["B", "kB", "MB", "GB", "TB"];
+	let unit = 0;
+	for (; bytes >= 999.5 && unit + 1 < units.length; unit++) bytes /= 1000;
+	return `${show(bytes, unit > 0 && bytes < 9.95 ? 1 : 0)} ${units[unit]}${per}`;
+}
+
+/* A line may end at a blank, but not between a number and its unit, nor at a hyphen or slash. */
+function setWords(element, text) {
+	if (element.textContent === text) return;
+	element.replaceChildren(...text.split(/(?<!\d) | (?!(?:ms|[kMGT]?B|%|(?:calls|requests)\/s)(?!\w))/)
+		.flatMap((word, i) => {
+			const span = document.createElement("span");
+			span.className = word.length > LONG_WORD ? "long" : "whole";
+			span.textContent = word;
+			return i > 0 ? [" ", span] : [span];
+		}));
+}
 
 function showTime(ms) {
 	const time = new Date(ms), today = new Date();
@@ -66,25 +92,26 @@ function showTime(ms) {
 
 /* --- charts -------------------------------------------------------------------------------- */
 
-/* Points [time, requests, errors] of the last minutes, by pool and server. */
+/* Points [time, requests, errors, median, 99 %] of the last minutes, by scope, pool and server. */
 const measured = new Map();
-const keyOf = (pool, server) => JSON.stringify([pool, server]);
+const keyOf = (scope, pool, server) => JSON.stringify([scope, pool, server]);
 
-function remember(pool, server, atMs, traffic) {
-	const points = measured.get(keyOf(pool, server)) || [];
+function remember(key, atMs, traffic) {
+	const points = measured.get(key) || [];
 	if (isNumber(traffic.requests_per_s) && (points.length === 0 || points.at(-1)[0] < atMs))
-		points.push([atMs, traffic.requests_per_s, traffic.errors_per_s || 0]);
+		points.push([atMs, traffic.requests_per_s, traffic.errors_per_s || 0,
+			traffic.recent_p50_us || 0, traffic.recent_p99_us || 0]);
 	while (points.length > 0 && points[0][0] < atMs - CHART_MS) points.shift();
-	measured.set(keyOf(pool, server), points);
+	measured.set(key, points);
 	return points;
 }
 
 /* What the proxies have kept from before this page looked. It ends just before `atMs`. */
 function rememberHistory(history, atMs) {
 	for (const [pool, servers] of Object.entries(history.pools || {}))
-		for (const [server, { requests, errors }] of Object.entries(servers))
-			measured.set(keyOf(pool, server), requests.map((count, i) =>
-				[atMs - (requests.length - i) * history.step_ms, count, errors[i]]));
+		for (const [server, { requests, errors, p50_us = [], p99_us = [] }] of Object.entries(servers))
+			measured.set(keyOf("host", pool, server), requests.map((count, i) =>
+				[atMs - (requests.length - i) * history.step_ms, count, errors[i], p50_us[i] || 0, p99_us[i] || 0]));
 }
 
 function forgetOld(atMs) {
@@ -102,6 +129,43 @@ function drawChart(svg, points, atMs) {
 	find(".line", svg).setAttribute("d", at.length > 1 ? "M" + at.join("L") : "");
 	find(".area", svg).setAttribute("d", at.length > 1
 		? `M${at[0].split(" ")[0]} 40L${at.join("L")}L${at.at(-1).split(" ")[0]} 40Z` : "");
+}
+
+function makeLatencyLines() {
+	const svg = "http://www.w3.org/2000/svg", g = document.createElementNS(svg, "g");
+	for (const name of ["p50", "p99"])
+		g.appendChild(document.createElementNS(svg, "path")).setAttribute("class", name);
+	return g;
+}
+
+/* `lines`: the points of each server. The scale is logarithmic: a slow server must not flatten the others. */
+function drawLatency(figure, servers, lines, atMs) {
+	let least = Infinity, most = 0, firstMs = atMs - CHART_LEAST_MS;
+	for (const p of lines.flat().filter((point) => point[4] > 0)) {
+		least = Math.min(least, Math.max(1, p[3]));
+		most = Math.max(most, p[4]);
+		firstMs = Math.min(firstMs, p[0]);
+	}
+	figure.hidden = most === 0;
+	if (figure.hidden) return;
+	const low = Math.floor(Math.log10(least)), high = Math.max(low + 1, Math.ceil(Math.log10(most)));
+	const height = (power) => ((high - power) / (high - low) * 100).toFixed(1);
+	const powers = Array.from({ length: high - low + 1 }, (_, i) => low + i);
+	const path = (points, column) => points.map((p, i) => p[column] <= 0 ? ""
+		: `${i > 0 && points[i - 1][column] > 0 ? "L" : "M"}${((p[0] - firstMs) / (atMs - firstMs) * 300).toFixed(1)} `
+			+ height(Math.log10(p[column]))).join("");
+	fillList(find(".scale", figure), powers, makeNew("span"),
+		(span, power) => setText(span, show(10 ** power / 1000, Math.max(0, 3 - power)) + " ms"));
+	find(".grid", figure).setAttribute("d", powers.map((power) => `M0 ${height(power)}H300`).join(""));
+	fillList(find("g", figure), lines, makeLatencyLines, (g, points, i) => {
+		setClass(g, "c" + i % COLORS);
+		g.firstElementChild.setAttribute("d", path(points, 3));
+		g.lastElementChild.setAttribute("d", path(points, 4));
+	});
+	const seconds = Math.round((atMs - firstMs) / 1000);
+	setText(find(".span span", figure), seconds < 120 ? `${seconds} s ago` : `${Math.round(seconds / 60)} min ago`);
+	find("svg", figure).setAttribute("aria-label", "99 % of the replies came within: "
+		+ servers.map((s) => `${s.server} ${showMs(s.traffic?.recent_p99_us)} ms`).join(", "));
 }
 
 /* --- rings --------------------------------------------------------------------------------- */
@@ -182,25 +246,51 @@ function poolRate(pool, figure) {
 	return rates.length > 0 ? rates.reduce((a, b) => a + b, 0) : null;
 }
 
-function fillServer(tr, server, i, pool, atMs) {
+function fillServer(tr, server, i, points, atMs) {
 	const traffic = server.traffic || {};
+	const state = server.state === "up" && server.isSlow ? "slow" : server.state;
 	setClass(find(".key", tr), "key c" + i % COLORS);
 	setText(find(".name", tr), server.server);
 	setText(find("th small", tr), server.primary || server.address || "");
 	setText(find(".share", tr), showShare(server));
-	setClass(find(".state", tr), "state " + (STATE_COLORS[server.state] || ""));
-	setText(find(".state span", tr), server.state);
+	setClass(find(".state", tr), "state " + (STATE_COLORS[state] || ""));
+	setText(find(".state span", tr), state);
 	setText(find(".state small", tr), server.since ? "since " + showTime(server.since) : showProtection(server));
 	setText(find(".rate", tr), show(traffic.requests_per_s));
 	fillErrors(find(".errors", tr), traffic.errors_per_s);
 	setText(find(".median", tr), showMs(traffic.recent_p50_us));
 	setText(find(".slowest", tr), showMs(traffic.recent_p99_us));
+	setText(find(".bytes-in", tr), showBytes(traffic.request_bytes_per_s, "/s"));
+	setText(find(".bytes-out", tr), showBytes(traffic.response_bytes_per_s, "/s"));
 	setClass(find(".chart", tr), "chart c" + i % COLORS);
-	drawChart(find(".chart", tr), remember(pool, server.server, atMs, traffic), atMs);
+	drawChart(find(".chart", tr), points, atMs);
 }
 
-function fillPool(section, words, doc) {
-	const known = (doc.servers || []).find((p) => p.pool === words.pool) || { servers: [] };
+/* The pool of status.json, with the figures of the fleet if they are shown. */
+function poolOf(name, doc, fleet) {
+	const own = (doc.servers || []).find((p) => p.pool === name) || { servers: [] };
+	const all = fleet && (fleet.traffic[name] || { servers: {} });
+	const slow = (doc.status?.pools || []).find((p) => p.pool === name)?.slow_servers
+		|| doc.usage?.slow_servers[name] || {};
+	return { ...(all || own), servers: own.servers.map((s) => ({
+		...s, traffic: all ? all.servers[s.server] : s.traffic, isSlow: Object.hasOwn(slow, s.server) })) };
+}
+
+/* The points of each server. The fleet's begin when the page is opened, so for their first minute the
+ * charts show this host's, if it has used the pool. */
+function chartLines(name, doc, fleet) {
+	const linesOf = (scope, told) => poolOf(name, doc, told).servers.map((s) =>
+		remember(keyOf(scope, name, s.server), doc.at_ms, s.traffic || {}));
+	const own = linesOf("host", null), all = fleet ? linesOf("fleet", fleet) : [];
+	const isOwn = !fleet || (own.some((points) => points.some((p) => p[1] + p[2] > 0))
+		&& !all.some((points) => points.length > 0 && points[0][0] <= doc.at_ms - CHART_LEAST_MS));
+	return { lines: isOwn ? own : all, isOwn };
+}
+
+function fillPool(section, words, doc, fleet) {
+	const known = poolOf(words.pool, doc, fleet);
+	const { lines, isOwn } = chartLines(words.pool, doc, fleet);
+	for (const note of section.querySelectorAll(".whose")) setText(note, fleet && isOwn ? ", this host" : "");
 	section.dataset.pool = words.pool;
 	setText(find("h2", section), words.pool);
 	setText(find(".word", section), words.word);
@@ -209,10 +299,85 @@ function fillPool(section, words, doc) {
 	setText(find("dd.rate", section), show(poolRate(known, "requests_per_s")));
 	fillErrors(find("dd.errors", section), poolRate(known, "errors_per_s"));
 	setText(find("dd.hits", section), show(known.hit_percent) + (isNumber(known.hit_percent) ? " %" : ""));
+	setText(find("dd.bytes-in", section), showBytes(poolRate(known, "request_bytes_per_s"), "/s"));
+	setText(find("dd.bytes-out", section), showBytes(poolRate(known, "response_bytes_per_s"), "/s"));
+	setText(find("dd.median", section), withUnit(showMs(known.recent_p50_us), "ms"));
+	setText(find("dd.slowest", section), withUnit(showMs(known.recent_p99_us), "ms"));
+	drawLatency(find(".latency", section), known.servers, lines, doc.at_ms);
 	drawRing(find(".ring", section), words, known.servers);
 	fillList(find("tbody", section), known.servers, copyOf("server"),
-		(tr, server, i) => fillServer(tr, server, i, words.pool, doc.at_ms));
+		(tr, server, i) => fillServer(tr, server, i, lines[i], doc.at_ms));
 	fillTable(find(".copies", section), copyRows(known.servers), [4]);
+}
+
+/* --- what is slow or heavy ----------------------------------------------------------------- */
+
+function showHosts({ hosts = [] }) {
+	if (hosts.length === 0) return "";
+	return "on " + hosts.slice(0, 2).join(", ") + (hosts.length > 2 ? ` and ${hosts.length - 2} more` : "");
+}
+
+const showRequest = (e) => [e.command, e.script, e.key, e.keys > 1 && `and ${e.keys - 1} more`].filter(Boolean).join(" ");
+
+/* `rowOf` gives [what, details, numbers...] for an entry. Its pool and hosts are added to the details. */
+function fillUsageTable(section, entries = [], rowOf) {
+	section.hidden = entries.length === 0;
+	fillList(find("tbody", section), entries.slice(0, ROWS), makeNew("tr"), (tr, entry) => {
+		const [what, details, ...numbers] = rowOf(entry);
+		fillList(tr, [what, ...numbers], makeNew("td"), (td, cell, i) => {
+			setClass(td, i > 0 ? "number" : "");
+			if (i > 0) return setText(td, cell);
+			if (!td.firstChild) td.append(document.createElement("div"), document.createElement("small"));
+			setWords(td.firstChild, cell);
+			setWords(td.lastChild, [entry.pool, ...details, showHosts(entry)].filter(Boolean).join(" · "));
+		});
+	});
+}
+
+function fillUsage({ usage = {}, findings = [] }) {
+	const lines = findings.filter((f) => f.kind !== "latency").slice(0, FINDINGS);
+	find("#findings").hidden = lines.length === 0;
+	fillList(find("#findings ul"), lines, makeNew("li"), (li, f) => {
+		if (!li.firstChild) li.append(document.createElement("b"), document.createElement("span"));
+		setWords(li.firstChild, `${f.pool} · ${f.kind}`);
+		setWords(li.lastChild, f.text);
+	});
+	fillUsageTable(find("#commands"), usage.commands,
+		(e) => [e.command, [], showRate(e.per_s), showMs(e.mean_us), show(e.time_us_per_s / 1000, 1)]);
+	fillUsageTable(find("#hot"), usage.hot, (e) => [e.key ?? "", [e.server], showRate(e.per_s), show(e.percent, 1)]);
+	fillUsageTable(find("#large"), usage.large,
+		(e) => [showRequest(e), [e.server, e.client], showBytes(e.bytes)]);
+	fillUsageTable(find("#clients"), usage.clients,
+		(e) => [e.client ?? "", [], showRate(e.per_s), show(e.percent, 1)]);
+	fillUsageTable(find("#slow"), usage.slow, (e) => [showRequest(e),
+		[e.server, e.client_text, showTime(e.at_ms), e.error], showMs(e.took_us), showMs(e.server_us)]);
+}
+
+/* --- this host, or all --------------------------------------------------------------------- */
+
+let wantsFleet = location.hash !== "#host";
+
+const hasFleet = (doc) => doc.from === "agent"
+	&& (doc.status?.agents || []).some((a) => a.live && a.agent !== doc.name);
+
+/* `answer`: of fleet.json; or null. Returns it if its figures are shown. */
+function fillScope(doc, answer) {
+	const fleet = answer?.hosts?.answered.length > 0 ? answer : null;
+	const own = `Rates, times and keys are only those of ${doc.from === "agent" ? "this host, " + doc.name : "this proxy"}.`;
+	const why = !wantsFleet || !hasFleet(doc) ? ""
+		: answer?.error ? ` The other hosts cannot be asked: ${answer.error}.` : " The other hosts are being asked.";
+	setWords(find("#scope p"), fleet ? `Rates, times and keys are those of ${fleet.scope}. `
+		+ "Percentiles are those of the slowest proxy." : own + why);
+	find("#scope div").hidden = !hasFleet(doc);
+	find("#show-fleet").setAttribute("aria-pressed", wantsFleet);
+	find("#show-host").setAttribute("aria-pressed", !wantsFleet);
+	return fleet;
+}
+
+function chooseScope(isFleet) {
+	wantsFleet = isFleet;
+	location.replace(isFleet ? "#fleet" : "#host");
+	read();
 }
 
 /* --- the rest ------------------------------------------------------------------------------ */
@@ -222,7 +387,7 @@ function fillLog(section, entries) {
 	fillList(find("ol", section), entries, makeNew("li"), (li, e) => {
 		if (!li.firstChild) li.append(document.createElement("time"), document.createElement("span"));
 		setText(li.firstChild, showTime(e.time));
-		setText(li.lastChild, (e.pool ? e.pool + ": " : "") + e.text);
+		setWords(li.lastChild, (e.pool ? e.pool + ": " : "") + e.text);
 	});
 }
 
@@ -241,20 +406,18 @@ function fillProxies(section, words, agents) {
 	find("table", section).hidden = agents.length === 0;
 }
 
-function fillPage(doc) {
-	const words = doc.words, status = doc.status || {};
+function fillPage(doc, fleetAnswer = null) {
+	const words = doc.words, status = doc.status || {}, fleet = fillScope(doc, fleetAnswer);
 	document.title = `${words.word} - Twinring`;
 	setText(find("#where"), `${doc.from} ${doc.name} · ${showTime(doc.at_ms)}`);
 	setClass(find("#summary"), words.color);
 	setText(find("#word"), words.word);
-	setText(find("#text"), tidy(words.text));
+	setWords(find("#text"), tidy(words.text));
 	const pools = [...words.pools].sort((a, b) => b.rank - a.rank); /* the worst first */
-	fillList(find("#pools"), pools, copyOf("pool"), (section, pool) => fillPool(section, pool, doc));
+	fillList(find("#pools"), pools, copyOf("pool"), (section, pool) => fillPool(section, pool, doc, fleet));
 	fillLog(find("#log"), doc.log || []);
 	fillProxies(find("#proxies"), words, status.agents || []);
-	fillTable(find("#slow"), (doc.slow || []).map((s) => [showTime(s.at_ms),
-		`${s.pool}: ${s.command} ${s.key}`, s.server || "", showMs(s.took_us), showMs(s.server_us)]), [3, 4]);
-	fillTable(find("#hot"), (doc.hot || []).map((h) => [h.pool, h.key, show(h.percent, 1)]), [2]);
+	fillUsage(fleet || doc);
 	forgetOld(doc.at_ms);
 }
 
@@ -281,6 +444,13 @@ async function readHistory() {
 	return null;
 }
 
+/* The agent asks the other hosts only while this is read. A hidden page does not look. */
+async function readFleet(doc) {
+	if (!wantsFleet || !hasFleet(doc) || document.hidden) return null;
+	const answer = await fetch("fleet.json", { signal: AbortSignal.timeout(LOST_MS) });
+	return answer.status === 200 ? answer.json() : null;
+}
+
 async function read() {
 	let nextMs = document.hidden ? HIDDEN_MS : EVERY_MS;
 	clearTimeout(timer);
@@ -294,7 +464,8 @@ async function read() {
 				if (history) rememberHistory(history, doc.at_ms);
 			}
 			drawnMs = doc.at_ms;
-			fillPage(doc);
+			const fleet = await readFleet(doc);
+			fillPage(doc, wantsFleet ? fleet : null);
 			answeredMs = Date.now();
 		} else {
 			nextMs = SOON_MS; /* 202: the first document is being made */
@@ -308,5 +479,7 @@ async function read() {
 	timer = setTimeout(read, nextMs);
 }
 
+find("#show-fleet").addEventListener("click", () => chooseScope(true));
+find("#show-host").addEventListener("click", () => chooseScope(false));
 document.addEventListener("visibilitychange", () => document.hidden || read());
 read();

@@ -141,14 +141,16 @@ def test_a_lone_proxy_shows_itself(world, browser):
 
     # Made up, as nothing is slow here. In one script: the next answer takes it away again.
     slow, hot = browser.run("""
-        fillPage({...arguments[0], slow: [{at_ms: 1, pool: "cache", command: "get", key: "<i>k</i>",
-            server: "c1", took_us: 51000, server_us: 50000}],
-            hot: [{pool: "cache", key: "user:1", percent: 12.5}]});
+        fillPage({...arguments[0], usage: {slow_servers: {},
+            slow: [{at_ms: 1, pool: "cache", command: "get", key: "<i>k</i>", server: "c1", took_us: 51000,
+                    server_us: 50000}],
+            hot: [{pool: "cache", key: "user:1", server: "c2", per_s: 1200, percent: 12.5}]}});
         return ["#slow", "#hot"].map((id) =>
             [...document.querySelectorAll(id + " tbody td")].map((td) => td.innerText));""",
                             json.loads(get(proxy.ready["metrics"], "/status.json")[1]))
-    assert slow[1:] == ["cache: get <i>k</i>", "c1", "51.00", "50.00"]
-    assert hot == ["cache", "user:1", "12.5"]
+    assert slow[0].startswith("get <i>k</i>\ncache · c1 · ") and slow[1:] == ["51.00", "50.00"]
+    assert hot == ["user:1\ncache · c2", "1,200", "12.5"]
+    assert browser.text("#scope p") == "Rates, times and keys are only those of this proxy."
     assert not browser.complaints()
 
     proxy.kill()
@@ -203,7 +205,7 @@ def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     browser.open(f"http://{agent.ready['metrics']}/")
     text = wait_summary(browser, "green", "OK")
     assert text == "2 pools, 1 proxy on 1 host, all up to date"
-    assert browser.run("return [...document.querySelectorAll('h2')].slice(0, 2).map("
+    assert browser.run("return [...document.querySelectorAll('.pool h2')].slice(0, 2).map("
                        "(h) => h.innerText)") == ["carts", "sessions"]
     rows = wait_figures(browser, "sessions")
     assert [r[2] for r in rows.values()] == ["up"] * 3

@@ -120,6 +120,7 @@ def test_stats_of_memcached(world):
     assert SLOW_S * 1e6 <= int(told[b"slow:0:server_us"]) <= int(told[b"slow:0:took_us"])
     world.add(Traffic(proxy))
     wait_for(lambda: c.stats("hot").get(b"hot:1:key") == b"hot", 20, "the hot key")
+    assert c.stats("hot")[b"hot:1:server"] == b"s0"
 
 
 def test_top_of_a_lone_proxy(world):
@@ -151,8 +152,8 @@ def test_top_of_a_lone_proxy(world):
 
     text = top(proxy, "--once").stdout
     assert re.search(r"^p: \d+ requests/s, 0 % hits, [\d.]+ ms, 0 errors/s, 2 clients$", text, re.M), text
-    assert re.search(rf"^s1 +{servers[1].text} +3 +[67]\d\.\d +\d+ +0 +[-\d.]+ +\d+ up$", text, re.M), text
-    assert re.search(r"^p +\d\d\.\d  hot$", text, re.M), text
+    assert re.search(rf"^s1 +{servers[1].text} +[67]\d\.\d +\d+ +0 +[-\d.]+ +[-\d.]+ +\d+ up$", text, re.M), text
+    assert re.search(r"^p s[01] +\d\d\.\d  hot$", text, re.M), text
     assert re.search(r"^\d\d:\d\d:\d\d +\d{3,}\.\d\d +\d{3,}\.\d\d  p s[01] +get slow$", text, re.M), text
     assert max(map(len, text.splitlines())) <= 80
     r = top(proxy, "--once", "other")

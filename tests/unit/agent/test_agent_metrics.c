@@ -175,8 +175,8 @@ START_TEST(pages_served)
 	agent_gauge(&metrics, AGENT_METRIC_store_connected, 1);
 	ck_assert_ptr_nonnull(strstr(get("/readyz"), "\r\n\r\nready\n"));
 	ck_assert_ptr_nonnull(strstr(get("/stats"), "HTTP/1.0 404 "));
-	ck_assert_ptr_nonnull(
-	    strstr(text, "try / /metrics /healthz /readyz /status.json /history.json\n"));
+	ck_assert_ptr_nonnull(strstr(
+	    text, "try / /metrics /healthz /readyz /status.json /history.json /fleet.json\n"));
 	int fd = http_pages_fd(pages);
 	ck_assert_int_eq(http_pages_listen(pages, &spec, &at), ERR_NONE); /* the same */
 	ck_assert_int_eq(http_pages_fd(pages), fd);

@@ -1,0 +1,26 @@
+/* usage_teller.h - writes this host's traffic and usage into the tree, while somebody asks for
+ * them.
+ *
+ * view/fleet_usage.h is the other side. While nobody asks, the teller has one watch and no thread,
+ * and it neither reads nor writes. Keys stay on the host if a proxy has `page_keys: false`, or if
+ * anybody may read the tree.
+ *
+ * Threads:   the loop's. A helper thread asks the proxies.
+ * Ownership: borrows `host` until usage_teller_free(), which comes after store_free().
+ * Errors:    none; the keeper retries its writes.
+ */
+#ifndef TWINRING_AGENT_FOLLOW_USAGE_TELLER_H
+#define TWINRING_AGENT_FOLLOW_USAGE_TELLER_H
+
+#include "agent/follow/follower.h"
+#include "common/net/io.h"
+
+struct usage_teller;
+
+struct usage_teller *usage_teller_new(struct io_loop *loop, const struct follower *host);
+/* The store says that `path` has changed; NULL: it is connected anew. */
+void usage_teller_changed(struct usage_teller *t, const char *path);
+/* Waits for proxies that are being asked. Sets *t to NULL; NULL is a no-op. */
+void usage_teller_free(struct usage_teller **t);
+
+#endif
