@@ -126,7 +126,7 @@ const struct ctl_command cmd_slow = {
 	    "  server   is much slower than the others of its pool\n"
 	    "  script, command   takes 10 ms or more on average\n"
 	    "  request  the slowest one, if it took as long as the proxy's slow_ms\n"
-	    "  key      has 5 % of the pool's requests, or 1 % and far more than others\n"
+	    "  key      has 10 % of the pool's requests, or 1 % and far more than others\n"
 	    "  value    a request or reply of 100 kB or more\n"
 	    "  client   sends half of the pool's requests or more\n"
 	    "A key of another host is hidden if a proxy there has `page_keys: false`, or if the\n"

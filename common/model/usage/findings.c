@@ -11,7 +11,7 @@
 enum {
 	OF_A_KIND_MAX = 2, /* lines for each pool; slow servers are all named */
 	SLOW_MEAN_US = 10000,
-	HOT_PERCENT = 5,
+	HOT_PERCENT = 10,
 	HOT_RIVALS_MAX = 3,
 	HOT_PER_S = 5,
 	SAMPLES_LEAST = 10,
