@@ -258,6 +258,7 @@ def test_no_key_goes_into_an_open_tree_and_nobody_writes_unasked(world, plane):
 
 
 def test_page_keys_keeps_the_keys_on_their_host(world, plane):
+    plane.zk.ensure_path("usage/told")  # open, as after a look without the digest
     hosts = ClosedHosts(world, plane, one_pool(world), 2)
     shy = hosts.proxies[1]
     shy.stop()
