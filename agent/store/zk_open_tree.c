@@ -33,7 +33,9 @@ static void go_to_parent(char *path)
 
 bool zk_open_tree_may_share(const char *path)
 {
-	return strncmp(path, "live/", strlen("live/")) != 0;
+	/* A host's usage has keys. */
+	return strncmp(path, "live/", strlen("live/")) != 0 &&
+	       strncmp(path, "usage/told/", strlen("usage/told/")) != 0;
 }
 
 /* A missing parent will be made together with the node, so the node above it decides. */
