@@ -18,6 +18,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/path_error.h"
+#include "common/model/pool/advice.h"
 
 enum {
 	LEAVE_STATUS = 3, /* the agent has left: its service must not be started again */
@@ -164,8 +165,8 @@ static int leave(const struct agent_config *c)
 	if (!runs || pid <= 0) {
 		fprintf(stderr,
 			"no agent runs with state_dir %s. To deregister one that has ended, and "
-			"whose proxies have: twinringctl agent deregister %s\n",
-			c->state_dir, c->id);
+			"whose proxies have: %s\n",
+			c->state_dir, ADVISE(DEREGISTER, .host = c->id));
 	} else if (kill(pid, SIGUSR2) != 0) {
 		fprintf(stderr, "process %d: %s\n", pid, strerror(errno));
 		runs = false;

@@ -35,6 +35,8 @@
 	X(PROMOTED,    "promoted",    "another copy of a server is its primary now")               \
 	X(UNPROTECTED, "unprotected", "a server with replicas has no primary, or no replica that is in step") \
 	X(PROTECTED,   "protected",   "a replica of the server has every acknowledged write")      \
+	X(FAILING,     "failing",     "clients have got errors for some seconds: the cause and the advice of `status`") \
+	X(FAULT_ENDED, "fault ended", "clients no longer get these errors")                        \
 	X(PANIC_BEGUN, "panic begun", "more servers of a pool are bad than may be ejected")        \
 	X(PANIC_ENDED, "panic ended", "fewer servers of the pool are bad again")                                                 \
 	X(BLIND_BEGUN, "blind begun", "too few nannies vote to eject a pool's servers")            \

@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
+#include "common/model/pool/advice.h"
 
 enum {
 	BLOCKED_MAX = 50,
@@ -207,10 +208,8 @@ static void barrier_judge(struct managed_pool *mp, struct barrier_result *b, con
 {
 	if (mp->state.transition && !mp->put_back && barrier_passes_late(mp, b, agent)) return;
 	if (!live && mp->put_back) {
-		barrier_wait(b, agent,
-			     "silent: start it, or, if the host is dead: twinringctl agent "
-			     "deregister %s",
-			     agent);
+		barrier_wait(b, agent, "silent: start it, or, if the host is dead: %s",
+			     ADVISE(DEREGISTER, .host = agent));
 		return;
 	}
 	if (live || !mp->state.transition) {
@@ -223,8 +222,9 @@ static void barrier_judge(struct managed_pool *mp, struct barrier_result *b, con
 	if (!agent_is_armed(mp, agent, &b->pending)) {
 		barrier_wait(b, agent,
 			     "silent for %llu s, and its proxies may still use the old ring alone: "
-			     "if the host is dead: twinringctl agent deregister %s",
-			     (unsigned long long)(silent / 1000), agent);
+			     "if the host is dead: %s",
+			     (unsigned long long)(silent / 1000),
+			     ADVISE(DEREGISTER, .host = agent));
 	} else if (!after) {
 		barrier_wait(b, agent, "silent, and with lease_ms 0 no agent is passed over");
 	} else if (silent < after) {

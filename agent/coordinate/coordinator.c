@@ -6,6 +6,7 @@
 #include "agent/coordinate/barrier.h"
 #include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
+#include "agent/coordinate/fault_log.h"
 #include "agent/coordinate/managed_pool.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/pool_pass.h"
@@ -17,6 +18,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/copies_report.h"
 
 enum { YIELD_AGAIN_US = 60000000, UNABLE_MS = 5000, FREE_AFTER_MS = 1000 };
@@ -24,6 +26,7 @@ enum { YIELD_AGAIN_US = 60000000, UNABLE_MS = 5000, FREE_AFTER_MS = 1000 };
 struct coordinator {
 	struct coordination shared; /* all that the parts see */
 	struct routes_log routes;
+	struct fault_log faults;
 	/* Removed pools. The first `removed_calls` calls of the store may still call back into
 	 * them. */
 	struct managed_pool *removed;
@@ -155,7 +158,7 @@ static bool read_cluster(struct coordination *c)
 	json_int_t floor = json_integer_value(json_object_get(doc, "epoch_floor"));
 	c->epoch_floor = floor > 0 ? (uint64_t)floor : 0;
 	json_decref(doc);
-	if (!c->lineage[0]) log_error("cluster has no lineage; twinringctl init makes one");
+	if (!c->lineage[0]) log_error("cluster has no lineage. %s", ADVISE(INIT, 0));
 	return c->lineage[0] != 0;
 }
 
@@ -207,6 +210,7 @@ static void coordinator_pass(void *ctx)
 		coordinator_free_removed(coordinator, pools);
 		barrier_deregister_silent(c);
 		routes_log_note(&coordinator->routes, c);
+		fault_log_note(&coordinator->faults, c);
 		if (c->outdated) coordinator_stand_back(coordinator);
 	}
 	coordinator_check_able(coordinator);
@@ -239,6 +243,7 @@ void coordinator_elect(struct coordinator *coordinator, bool elected)
 	if (elected) failpoint("elected");
 	coordinator->unread_us = 0;
 	routes_log_forget(&coordinator->routes);
+	fault_log_forget(&coordinator->faults);
 	barrier_forget_silent(c);
 	for (struct managed_pool *mp = c->pools; mp; mp = mp->next) pool_forget(mp);
 	if (elected) {
@@ -273,6 +278,7 @@ void coordinator_free(struct coordinator **c)
 	pools_free(&(*c)->removed);
 	barrier_forget_silent(shared);
 	routes_log_forget(&(*c)->routes);
+	fault_log_forget(&(*c)->faults);
 	coordination_fini(shared);
 	free(*c);
 	*c = NULL;

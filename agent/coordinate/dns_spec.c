@@ -8,6 +8,7 @@
 #include "agent/coordinate/options.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/net/dns_watch.h"
 
 enum { WARNING_MAX = 600 };
@@ -79,10 +80,9 @@ static bool shrinks_too_much(struct managed_pool *mp, struct server_set found)
 	wanted.pool = &pool;
 	if (spec_check_shrink(&wanted, ring, &ignored) == ERR_NONE) return false;
 	snprintf(why, sizeof(why),
-		 "DNS drops %u of %u servers, more than max_shrink_percent (if that is meant: "
-		 "twinringctl pool set %.100s confirm_shrink_to=%u)",
-		 server_set_count_missing(server_set_of(ring), found), ring->server_count, mp->name,
-		 found.count);
+		 "DNS drops %u of %u servers, more than max_shrink_percent; %.500s",
+		 server_set_count_missing(server_set_of(ring), found), ring->server_count,
+		 ADVISE(CONFIRM_SHRINK, .pool = mp->name, .number = found.count));
 	set_warning(mp, why);
 	return true;
 }

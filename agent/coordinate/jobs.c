@@ -17,6 +17,7 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/base/scratch.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/pool_state.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/topology.h"
@@ -617,14 +618,14 @@ static void scrub_mark(const struct jobs *j, char out[48])
  * later state into the tree; so none of them knows it any more. */
 static void scrub_is_outdated(struct job *b, const char *why)
 {
-	char text[300];
+	char text[sizeof(b->why)];
 	const char *pool = b->jobs->ring->pools[0].name;
 	snprintf(
 	    text, sizeof(text),
 	    "%.*s has taken part in a later step of this change than the tree knows of, as if the "
-	    "tree came from an older backup: twinringctl transition abort %.60s, and then "
-	    "transition retry %.60s",
-	    (int)strcspn(why, ":"), why, pool, pool);
+	    "tree came from an older backup; %.200s; then, %.200s",
+	    (int)strcspn(why, ":"), why, ADVISE(GO_BACK, .pool = pool),
+	    ADVISE(BEGIN_AGAIN, .pool = pool));
 	job_end(b, false, text);
 }
 

@@ -144,10 +144,12 @@ void coordination_elect(struct coordination *c, bool elected)
 
 /* --- decisions ----------------------------------------------------------------------------- */
 
+enum { DECISION_WHY_SIZE = 1600 }; /* it may end in commands, which must not be cut */
+
 /* One that is being written. */
 struct decision {
 	struct decision *next;
-	char what[32], server[256], why[VERDICT_WHY_MAX];
+	char what[32], server[256], why[DECISION_WHY_SIZE];
 	char *change; /* what it changes, for people; or NULL */
 };
 
@@ -242,6 +244,17 @@ void managed_pool_announce_server(struct managed_pool *mp, const char *what, con
 				  const char *why)
 {
 	announce(mp->c, mp->name, what, server, why);
+}
+
+struct diagnosis_scene managed_pool_scene(const struct managed_pool *mp, const json_t *replicated)
+{
+	const bool is_changing = mp->state.transition != NULL && mp->next_body != NULL;
+	return (struct diagnosis_scene){ .name = mp->name,
+					 .pool = mp->body != NULL ? &mp->body->pools[0] : NULL,
+					 .next = is_changing ? &mp->next_body->pools[0] : NULL,
+					 .source = DIAGNOSIS_IN_TREE,
+					 .has_dns = mp->dns != NULL,
+					 .replicated = replicated };
 }
 
 void coordination_announce(struct coordination *c, const char *what, const char *agent,

@@ -18,6 +18,7 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/model/document/yaml.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
@@ -782,12 +783,11 @@ static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
 	static const char *const suffixes[] = {
 		[PART_ALL] = "",
 		[PART_FIRST] = "; the ring follows",
-		[PART_OPTIONS] = "; not its ring, which was aborted before: "
-				 "twinringctl transition retry",
+		[PART_OPTIONS] = "; not its ring, which was aborted before; ",
 	};
 	struct scratch body = { 0 };
 	struct pool_state next;
-	char hex[RING_HEX_CHARS + 1], why[200];
+	char hex[RING_HEX_CHARS + 1], why[500];
 	if (ring_body_print(pool, &body, hex) != ERR_NONE) {
 		refuse_ring(mp);
 		scratch_fini(&body);
@@ -804,8 +804,9 @@ static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
 	if (part == PART_ALL) next.undone[0] = 0;
 	if (part == PART_OPTIONS && undoes_other_copies(mp))
 		snprintf(next.undone, sizeof(next.undone), "%s", mp->options->spec_ring);
-	snprintf(why, sizeof(why), "%u servers, ring %.12s, epoch %llu%s", pool->server_count, hex,
-		 (unsigned long long)next.epoch, suffixes[part]);
+	snprintf(why, sizeof(why), "%u servers, ring %.12s, epoch %llu%s%.350s", pool->server_count,
+		 hex, (unsigned long long)next.epoch, suffixes[part],
+		 part == PART_OPTIONS ? ADVISE(BEGIN_AGAIN, .pool = mp->name) : "");
 	if (part == PART_FIRST) mp->failpoint_after = "options written";
 	bool keep = part == PART_FIRST && mp->has_state;
 	managed_pool_decide_change(mp, "applied", why, news_of(mp, pool, keep));

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/config/agent_events.h"
 #include "agent/coordinate/veto.h"
 #include "agent/promote/promoter.h"
 #include "common/base/memory.h"
@@ -238,7 +239,17 @@ static void on_change(void *ctx)
 
 static void on_event(void *ctx, const char *what, const char *server, const char *why)
 {
-	managed_pool_announce_server(ctx, what, server, why);
+	struct managed_pool *mp = ctx;
+	json_t *reports = replicas_reports(mp);
+	const struct diagnosis_scene scene = managed_pool_scene(mp, reports);
+	const bool is_bad = strcmp(what, agent_event_name(AGENT_EVENT_UNPROTECTED)) == 0;
+	json_t *help = is_bad ? diagnosis_of_copies(&scene, server) : NULL;
+	char *text =
+	    xasprintf("%s%s%s", why, help ? "; " : "", help ? json_string_value(help) : "");
+	managed_pool_announce_server(mp, what, server, text);
+	free(text);
+	json_decref(help);
+	json_decref(reports);
 }
 
 struct replicas *replicas_new(struct managed_pool *mp)

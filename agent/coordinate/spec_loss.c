@@ -4,15 +4,19 @@
 
 #include "agent/config/agent_events.h"
 #include "common/base/clock.h"
+#include "common/model/pool/advice.h"
 
 enum { TOMBSTONE_WAIT_US = 1000000, TOMBSTONE_POLL_MS = 200 };
 
 static void tell_deletion(struct managed_pool *mp, const struct mirror_node *state)
 {
+	char kept[400];
+	snprintf(kept, sizeof(kept), "agents keep the pool as it is; %.360s",
+		 ADVISE(WRITE_SPEC_AGAIN, .pool = mp->name));
 	managed_pool_announce(
 	    mp, agent_event_name(AGENT_EVENT_SPEC_DELETED),
 	    state->state == MIRROR_OK
-		? "agents keep the pool as it is; twinringctl pool remove would remove it"
+		? kept
 		: "the pool has no state either; if agents have it in force, it is put back");
 	mp->spec_loss.is_told = true;
 }

@@ -5,6 +5,7 @@
 
 #include "agent/coordinate/transition.h"
 #include "agent/view/cost.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
@@ -64,10 +65,10 @@ static bool refuse_wrong_copy(const struct target_question *q, const struct surv
 	const char *copy_of = f->has_label ? f->label.server : "";
 	if (strcmp(copy_of, name) == 0 || (!copy_of[0] && f->keys > 0)) return false;
 	refuse(out,
-	       "%.60s: has_data names %.80s:%u, but that server %s%.60s. twinringctl transition "
-	       "abort %.60s; then name the right server",
+	       "%.60s: has_data names %.80s:%u, but that server %s%.60s; %s; then name the right "
+	       "server",
 	       name, f->host, f->port, copy_of[0] ? "has the label of " : "is empty", copy_of,
-	       q->ring->name);
+	       ADVISE(GO_BACK, .pool = q->ring->name));
 	return true;
 }
 
@@ -79,9 +80,9 @@ static bool refuse_two_changes(const struct target_question *q, const char *name
 	if (!transition_gives_keys_away(q->ring, q->next)) return false;
 	refuse(out,
 	       "%.60s: its new server has its data already, but the same change gives some of its "
-	       "keys to others, which would not get them. twinringctl transition abort %.60s; then "
+	       "keys to others, which would not get them; %s; then "
 	       "replace %.60s with --has-data, and make the other changes when that is done",
-	       name, q->ring->name, name);
+	       name, ADVISE(GO_BACK, .pool = q->ring->name), name);
 	return true;
 }
 
@@ -103,16 +104,15 @@ static void check_replaced(const struct target_question *q, const struct server_
 	if (new_box->keys == 0 || names_apply_to(q->discard, name)) return;
 	if (names_have(q->had_data, name)) {
 		if (refuse_two_changes(q, name, out)) return;
-		char lose[160] = "stop the old server";
-		if (!old_box->answers && !old_box->refuses)
-			snprintf(lose, sizeof(lose), "twinringctl transition lose %.60s %.60s",
-				 q->ring->name, name);
+		const bool is_away = !old_box->answers && !old_box->refuses;
 		refuse(out,
 		       "%.60s: has_data was written before this change could begin, "
 		       "and the old server may have taken writes since. To keep what the old one "
-		       "holds: twinringctl transition discard %.60s %.60s; to give it up for what "
-		       "the new one holds: %s",
-		       name, q->ring->name, name, lose);
+		       "holds: %s; %s%s",
+		       name, ADVISE(DISCARD, .pool = q->ring->name, .server = name),
+		       is_away ? "the old one does not answer: "
+			       : "to give it up for what the new one holds: stop the old server",
+		       is_away ? ADVISE(LOSE_SERVER, .pool = q->ring->name, .server = name) : "");
 		return;
 	}
 	const bool was_replica = has_label_of(q, new_box, name);
@@ -128,9 +128,9 @@ static void check_replaced(const struct target_question *q, const struct server_
 			      : "its old server is away, and the new one holds keys";
 	refuse(out,
 	       "%.60s: %s. If the new one has its data, as a promoted replica has, write has_data: "
-	       "{%.60s: \"%.80s:%u\"} into the spec; if what it holds is of no use: twinringctl "
-	       "transition discard %.60s %.60s",
-	       name, why, name, now->endpoint.host, now->endpoint.port, q->ring->name, name);
+	       "{%.60s: \"%.80s:%u\"} into the spec; if what it holds is of no use: %s",
+	       name, why, name, now->endpoint.host, now->endpoint.port,
+	       ADVISE(DISCARD, .pool = q->ring->name, .server = name));
 }
 
 /* --- commands ------------------------------------------------------------------------------ */
@@ -201,8 +201,9 @@ static void check_source(const struct target_question *q, const struct server_sp
 	refuse(
 	    out,
 	    "%.60s (%.80s:%u) does not answer, and its keys are nowhere else: %.100s. This waits "
-	    "for it; to give its keys up: twinringctl transition lose %.60s %.60s",
-	    s->ring_name, s->endpoint.host, s->endpoint.port, f->why, q->ring->name, s->ring_name);
+	    "for it: %s",
+	    s->ring_name, s->endpoint.host, s->endpoint.port, f->why,
+	    ADVISE(LOSE_SERVER, .pool = q->ring->name, .server = s->ring_name));
 }
 
 /* --- targets ------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@
 
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 
@@ -26,28 +27,31 @@ static bool can_abort(const struct way_out_facts *f)
 	return !t->back && !(t->dirty && pool_change_is_one_way(&t->rules, f->ring, f->next));
 }
 
+static void add(json_t *out, const char *text)
+{
+	json_array_append_new(out, json_string(text));
+}
+
 /* `word`: the server's name or address. */
 static void add_lose(const struct way_out_facts *f, const char *word, json_t *out)
 {
 	json_array_append_new(
-	    out, json_sprintf("if %s is gone for good: twinringctl transition lose %s %s --yes",
-			      word, f->ring->name, word));
+	    out, json_sprintf("%s does not answer: %s", word,
+			      ADVISE(LOSE_SERVER, .pool = f->ring->name, .server = word)));
 }
 
 static void add_for_lost_target(const struct way_out_facts *f, const struct server_spec *s,
 				bool replaced, json_t *out)
 {
 	if (f->transition->rules.storage && can_abort(f)) return; /* that loses less */
-	if (!replaced)
-		json_array_append_new(
-		    out, json_sprintf(
-			     "keys are to move to %s: start a server at %s:%u, even an empty one; "
-			     "when the change pauses: twinringctl transition resume %s",
-			     s->ring_name, s->endpoint.host, s->endpoint.port, f->ring->name));
-	json_array_append_new(out,
-			      json_sprintf("to give up the keys that are to move there: "
-					   "twinringctl transition lose %s %s --yes --lose-keys",
-					   f->ring->name, s->ring_name));
+	char *address = xasprintf("%s:%u", s->endpoint.host, s->endpoint.port);
+	const struct advice_names names = { .pool = f->ring->name,
+					    .server = s->ring_name,
+					    .address = address };
+	if (!replaced) add(out, advice_text_of(ADVICE_START_TARGET, &names).text);
+	json_array_append_new(out, json_sprintf("%s does not answer: %s", s->ring_name,
+						advice_text_of(ADVICE_LOSE_INCOMING, &names).text));
+	free(address);
 }
 
 static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
@@ -84,16 +88,11 @@ static bool add_for_missing_replica(const struct way_out_facts *f, json_t *out)
 	}
 	if (!name) return false;
 	const bool is_in_spec = !f->wanted || pool_spec_server(f->wanted, name);
-	char *first =
-	    is_in_spec ? xstrdup("") : xasprintf("twinringctl pool rollback %s, then ", pool);
-	json_array_append_new(out, json_sprintf("start a replica of %s again, or add one: "
-						"%stwinringctl replica add %s %s HOST:PORT",
-						name, first, pool, name));
-	free(first);
-	if (f->ring->write_copies_min < 2)
-		json_array_append_new(out, json_sprintf("to go on without a replica: twinringctl "
-							"pool set %s moving.accept_worse=true",
-							pool));
+	if (!is_in_spec)
+		json_array_append_new(out, json_sprintf("%s is no longer in the spec. %s", name,
+							ADVISE(KEEP_SERVER, .pool = pool)));
+	add(out, ADVISE(ADD_REPLICA, .pool = pool, .server = name));
+	if (f->ring->write_copies_min < 2) add(out, ADVISE(ACCEPT_WORSE, .pool = pool));
 	return true;
 }
 
@@ -101,9 +100,8 @@ static void add_for_agent(const struct way_out_facts *f, json_t *out)
 {
 	if (!f->agent) return;
 	json_array_append_new(
-	    out, json_sprintf("if host %s is dead: twinringctl agent deregister %s; if it lives, "
-			      "restart its proxies, or take it out there: twinring-agent --leave",
-			      f->agent, f->agent));
+	    out, json_sprintf("if host %s is dead: %s; if it lives, restart its proxies, or %s",
+			      f->agent, ADVISE(DEREGISTER, .host = f->agent), ADVISE(LEAVE, 0)));
 }
 
 static void add_pace(const struct way_out_facts *f, json_t *out)
@@ -112,10 +110,9 @@ static void add_pace(const struct way_out_facts *f, json_t *out)
 	const uint32_t keys_per_s = moves ? f->moving->keys_per_s : f->moving->scrub_keys_per_s;
 	const bool limits_bytes = moves && f->moving->bytes_per_s > 0;
 	if (keys_per_s == 0 && !limits_bytes) return;
-	json_array_append_new(
-	    out, json_sprintf("to go at full speed: twinringctl pool set %s moving.%s=0%s",
-			      f->ring->name, moves ? "keys_per_s" : "scrub_keys_per_s",
-			      limits_bytes ? " moving.bytes_per_s=0" : ""));
+	if (limits_bytes) add(out, ADVISE(FULL_SPEED_BYTES, .pool = f->ring->name));
+	else if (moves) add(out, ADVISE(FULL_SPEED, .pool = f->ring->name));
+	else add(out, ADVISE(FULL_SPEED_SCRUB, .pool = f->ring->name));
 }
 
 static void add_stop_waiting(const struct way_out_facts *f, json_t *out)
@@ -126,15 +123,13 @@ static void add_stop_waiting(const struct way_out_facts *f, json_t *out)
 	if (f->wait == WAIT_MOVE) price = "to give up the keys that are not moved yet";
 	else if (t->back && t->rules.phases[0] == PHASE_DRAIN)
 		price = "to empty the servers that have old copies";
-	json_array_append_new(
-	    out, json_sprintf("%s: twinringctl transition skip %s --yes", price, f->ring->name));
+	json_array_append_new(out,
+			      json_sprintf("%s: %s", price, ADVISE(SKIP, .pool = f->ring->name)));
 }
 
 static void add_abort(const struct way_out_facts *f, json_t *out)
 {
-	if (!can_abort(f)) return;
-	json_array_append_new(
-	    out, json_sprintf("to go back: twinringctl transition abort %s --yes", f->ring->name));
+	if (can_abort(f)) add(out, ADVISE(GO_BACK, .pool = f->ring->name));
 }
 
 json_t *way_out_list(const struct way_out_facts *f)
@@ -148,13 +143,9 @@ json_t *way_out_list(const struct way_out_facts *f)
 	case WAIT_TAGS:
 	case WAIT_DRAIN: break;
 	case WAIT_AGENTS: add_for_agent(f, out); break;
-	case WAIT_PAUSED:
-		json_array_append_new(
-		    out, json_sprintf("to go on: twinringctl transition resume %s", pool));
-		break;
+	case WAIT_PAUSED: add(out, ADVISE(RESUME, .pool = pool)); break;
 	case WAIT_RETRY:
-		json_array_append_new(
-		    out, json_sprintf("to try at once: twinringctl transition resume %s", pool));
+		add(out, ADVISE(RETRY_NOW, .pool = pool));
 		add_for_dead_server(f, out);
 		break;
 	case WAIT_MARK:

@@ -9,6 +9,7 @@
 #include "agent/view/pool_faults.h"
 #include "agent/view/status_text.h"
 #include "common/base/clock.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
 
 enum {
@@ -72,7 +73,7 @@ static void put_transition(const struct waiting *w, const json_t *t, struct scra
 {
 	const json_t *obstacles = json_object_get(t, "obstacles");
 	if (json_is_true(json_object_get(t, "paused"))) {
-		scratch_printf(out, "waits for: twinringctl transition resume %s; ", w->pool);
+		scratch_printf(out, "paused; %s; ", ADVISE(RESUME, .pool = w->pool));
 	} else if (json_array_size(obstacles) > 0) {
 		scratch_puts(out, SLICE("waits: "));
 		put_list(obstacles, out);
@@ -141,6 +142,12 @@ static void tell(struct waiting *w, const json_t *report, const json_t *pool)
 	scratch_fini(&text);
 }
 
+/* A pin takes effect in steps of its own, after its spec is applied. */
+static bool awaits_pins(const json_t *pool)
+{
+	return json_array_size(json_object_get(pool, "pins_pending")) > 0;
+}
+
 /* In force, and followed by the hosts; one that is silent is not waited for. An ejected server that
  * has got a new address serves only after some probes. */
 static bool is_done(struct waiting *w, const json_t *pool)
@@ -150,10 +157,11 @@ static bool is_done(struct waiting *w, const json_t *pool)
 	if (w->applied_us == 0) w->applied_us = clock_now_us();
 	/* The coordinator writes the state first. Until it writes the status, "ok" is old news. */
 	const bool is_old = json_is_integer(json_object_get(pool, "reported_version")) &&
-			    out_integer(pool, "reported_version") < w->spec_version;
+			    (out_integer(pool, "reported_version") < w->spec_version ||
+			     json_is_false(json_object_get(pool, "is_step_reported")));
 	const bool is_followed =
 	    !is_old && (strcmp(state, "ok") == 0 || strcmp(state, "undone") == 0);
-	return (is_followed && !pool_awaits_return(pool)) ||
+	return (is_followed && !pool_awaits_return(pool) && !awaits_pins(pool)) ||
 	       clock_now_us() - w->applied_us > FOLLOW_US;
 }
 
@@ -188,9 +196,8 @@ static bool has_failed(struct waiting *w, const json_t *pool)
 		scratch_printf(&why, "the coordinator refused it: %s: %s",
 			       out_string(rejected, "where"), out_string(rejected, "why"));
 	else if (strcmp(state, "no spec") == 0 && !is_moving(pool))
-		scratch_printf(
-		    &why, "its spec was deleted; to write it again: twinringctl pool rollback %s",
-		    w->pool);
+		scratch_printf(&why, "its spec was deleted; %s",
+			       ADVISE(WRITE_SPEC_AGAIN, .pool = w->pool));
 	else if (strcmp(state, "broken") == 0 && clock_now_us() - w->whole_us > FOLLOW_US)
 		scratch_printf(&why, "no longer waiting: its state cannot be used: %s: %s",
 			       out_string(problem, "where"), out_string(problem, "why"));
@@ -215,10 +222,14 @@ static enum ctl_exit finish(struct waiting *w, const json_t *pool)
 	if (hosts.n > 0)
 		out_note("warning: %s: no longer waiting for hosts that have not followed: %.*s",
 			 w->pool, (int)hosts.n, hosts.p);
+	scratch_clear(&hosts);
+	put_list(json_object_get(pool, "pins_pending"), &hosts);
+	if (hosts.n > 0)
+		out_note("warning: %s: no longer waiting for pins that are not in force: %.*s",
+			 w->pool, (int)hosts.n, hosts.p);
 	scratch_fini(&hosts);
 	if (w->server != NULL || !json_is_true(json_object_get(pool, "aborted"))) return CTL_OK;
-	ctl_say("%s: the change was aborted; to begin it again: twinringctl transition retry %s",
-		w->pool, w->pool);
+	ctl_say("%s: the change was aborted; %s", w->pool, ADVISE(BEGIN_AGAIN, .pool = w->pool));
 	return CTL_FAILED;
 }
 
@@ -263,8 +274,8 @@ static enum ctl_exit wait_for(struct ctl *c, const char *pool, int64_t spec_vers
 	while (!over && follow_goes_on(c, e)) {
 		if (!follow_wait(c, LOOK_MS)) {
 			close_line(&w);
-			ctl_say("%s: no longer waiting; the change goes on: twinringctl status %s",
-				pool, pool);
+			ctl_say("%s: no longer waiting; the change goes on: %s", pool,
+				ADVISE(SEE_STATUS, .pool = pool));
 			return CTL_FAILED;
 		}
 		e = look(&w, &over);

@@ -17,6 +17,7 @@
 #include "agent/view/view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/secret_mask.h"
 
@@ -118,9 +119,8 @@ static void advise_on_hash(const char *pool, struct slice text)
 	    (distribution == NULL || strcmp(distribution, "ketama") == 0))
 		out_note(
 		    "note: the default hash, fnv1a_64, puts keys such as queue:1 and queue:2 on "
-		    "one server. If the pool has no keys yet, choose murmur: twinringctl pool "
-		    "set %s hash=murmur",
-		    pool);
+		    "one server. %s",
+		    ADVISE(BETTER_HASH, .pool = pool));
 	json_decref(doc);
 }
 
@@ -346,9 +346,8 @@ static enum ctl_exit rollback_to(struct ctl *c, const struct args *a, const json
 		e = pool_write_new(c, a->operands[0], scratch_slice(&text), change.lose_keys);
 	else if (e == CTL_OK) e = spec_change(c, &change);
 	if (e == CTL_OK && json_is_true(json_object_get(spec, "lacks_dns")))
-		out_note("warning: this spec lists the servers that DNS has named. To follow DNS "
-			 "again: twinringctl pool set %s servers= dns.srv=NAME",
-			 a->operands[0]);
+		out_note("warning: this spec lists the servers that DNS has named. %s",
+			 ADVISE(FOLLOW_DNS, .pool = a->operands[0]));
 	scratch_fini(&text);
 	return e;
 }

@@ -13,6 +13,7 @@
 #include "agent/view/out.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/promotion_wish.h"
 #include "common/model/pool/replication.h"
 
@@ -55,8 +56,8 @@ static enum ctl_exit choose_target(struct promotion *p, const struct server_spec
 	json_decref(address);
 	copy_spec_fini(&target);
 	if (is_copy) return CTL_OK;
-	ctl_say("%s: %s is no copy of %s. To make it one: twinringctl replica add %s %s %s",
-		p->pool, text, p->server, p->pool, p->server, text);
+	ctl_say("%s: %s is no copy of %s. %s", p->pool, text, p->server,
+		ADVISE(MAKE_COPY, .pool = p->pool, .server = p->server, .address = text));
 	return CTL_REFUSED;
 }
 
@@ -85,9 +86,8 @@ static enum ctl_exit prepare(struct promotion *p, const struct pool_view *v, con
 		    p->pool);
 	else if (s->replicas.count == 0) ctl_say("%s: %s has no replicas", p->pool, p->server);
 	else if (!copy_record_read(p->ctl, p->pool, p->server, &record))
-		ctl_say("%s: the coordinator has not set up the replication of %s yet; see: "
-			"twinringctl status %s",
-			p->pool, p->server, p->pool);
+		ctl_say("%s: the coordinator has not set up the replication of %s yet; see: %s",
+			p->pool, p->server, ADVISE(SEE_STATUS, .pool = p->pool));
 	else {
 		memcpy(p->wish.process, record.primary.process, sizeof(p->wish.process));
 		const enum ctl_exit e = target != NULL ? choose_target(p, s, target) : CTL_OK;
@@ -183,9 +183,8 @@ static enum ctl_exit await_answer(struct promotion *p, uint64_t limit_us)
 		client_node_fini(&n);
 		if (rc != STORE_OK && rc != STORE_NO_NODE) return ctl_exit_of(rc, p->path);
 		if (!is_ours) {
-			ctl_say("%s: the request for %s was replaced or deleted; see: twinringctl "
-				"servers %s",
-				p->pool, p->server, p->pool);
+			ctl_say("%s: the request for %s was replaced or deleted; see: %s", p->pool,
+				p->server, ADVISE(SEE_SERVERS, .pool = p->pool));
 			return CTL_CONFLICT;
 		}
 		p->wish = found;
@@ -213,9 +212,8 @@ static enum ctl_exit tell_outcome(const struct promotion *p, bool has_waited)
 		return CTL_REFUSED;
 	}
 	if (!is_done && has_waited) {
-		ctl_say(
-		    "%s: %s: no longer waiting: %s. The request stays; see: twinringctl servers %s",
-		    p->pool, p->server, obstacle(p), p->pool);
+		ctl_say("%s: %s: no longer waiting: %s. The request stays; see: %s", p->pool,
+			p->server, obstacle(p), ADVISE(SEE_SERVERS, .pool = p->pool));
 		return CTL_FAILED;
 	}
 	if (p->wish.warning[0] != '\0')

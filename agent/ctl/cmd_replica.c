@@ -10,6 +10,7 @@
 #include "agent/view/copies_view.h"
 #include "agent/view/out.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
 
 struct replica_change {
@@ -36,9 +37,8 @@ static enum ctl_exit replica_text(void *ctx, const struct pool_view *now, struct
 	enum ctl_exit e = server_find(now, change->server, &index);
 	if (e != CTL_OK && view_pool(now) != NULL &&
 	    pool_spec_server(view_pool(now), change->server) != NULL)
-		ctl_say("%s is still in the ring, but no longer in the spec. To keep it, first: "
-			"twinringctl pool rollback %s",
-			change->server, now->name);
+		ctl_say("%s is still in the ring, but no longer in the spec. %s", change->server,
+			ADVISE(KEEP_SERVER, .pool = now->name));
 	if (e == CTL_OK) e = spec_check_settled(now, change->server);
 	if (e != CTL_OK) return e;
 	struct server_spec s = now->spec->pool->servers[index];
@@ -149,9 +149,9 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 		return CTL_REFUSED;
 	}
 	if (s->replicas.count == 0) {
-		ctl_say("%s: %s is the primary of %s, and its only address. To remove the server: "
-			"twinringctl shrink %s %s",
-			now->name, change->address, change->server, now->name, change->server);
+		ctl_say("%s: %s is the primary of %s, and its only address. %s", now->name,
+			change->address, change->server,
+			ADVISE(REMOVE_SERVER, .pool = now->name, .server = change->server));
 		return CTL_REFUSED;
 	}
 	/* In a coordinated pool copy_guard_spec() asks the tree, which is ahead of the report. */

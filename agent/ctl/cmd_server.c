@@ -22,6 +22,7 @@
 #include "agent/view/status_json.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/topology.h"
 
@@ -247,9 +248,8 @@ static enum ctl_exit restore_run(struct ctl *c, const struct args *a)
 	enum ctl_exit e =
 	    server_run(c, a, restore_plan, server, "is judged by health checks again");
 	if (e == CTL_OK && server_is_quarantined(c, pool, server))
-		out_note("%s was ejected several times within an hour and does not return by "
-			 "itself: twinringctl server pin %s %s brings it back",
-			 server, pool, server);
+		out_note("%s was ejected several times within an hour and %s", server,
+			 ADVISE(END_QUARANTINE, .pool = pool, .server = server));
 	return e;
 }
 
@@ -496,8 +496,8 @@ static enum ctl_exit shrink_plan(const struct args *a, const struct pool_view *n
 	enum ctl_exit x = server_find(now, operands[0], &i);
 	if (x == CTL_OK) x = spec_check_settled(now, operands[0]);
 	if (x == CTL_OK && spec_pin(now->spec, operands[0]) != PIN_NONE) {
-		ctl_say("server '%s' is pinned; first: twinringctl server restore %s %s",
-			operands[0], now->name, operands[0]);
+		ctl_say("server '%s' is pinned; %s", operands[0],
+			ADVISE(UNPIN_FIRST, .pool = now->name, .server = operands[0]));
 		return CTL_REFUSED;
 	}
 	edits[0] = (struct edit){ .op = EDIT_REMOVE,

@@ -126,7 +126,10 @@ static enum ctl_exit status_run(struct ctl *c, const struct args *a)
 	if (e == CTL_AWAY && !is_local)
 		ctl_say(
 		    "if that address is right: proxies keep serving the pools that they have, and "
-		    "every change waits until it answers");
+		    "every change waits until it answers. Meanwhile no server is ejected, and "
+		    "nobody is "
+		    "promoted: a primary that fails stays without a successor, unless Sentinel or "
+		    "its service promotes");
 	json_decref(doc);
 	return e;
 }

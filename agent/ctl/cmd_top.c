@@ -227,6 +227,13 @@ struct layout {
 	bool has_weight; /* left out if the state would have no room */
 };
 
+/* Where its requests go now. */
+static const char *address_in_use(const json_t *server)
+{
+	const char *primary = out_string(server, "primary");
+	return *primary != '\0' ? primary : out_string(server, "address");
+}
+
 static struct layout layout_of(const struct picture *p, const json_t *servers)
 {
 	enum { OTHER_COLUMNS = 54 }; /* with blanks, the weight, and a state of ten characters */
@@ -235,7 +242,7 @@ static struct layout layout_of(const struct picture *p, const json_t *servers)
 	const json_t *s;
 	json_array_foreach (servers, i, s) {
 		const int name = (int)strnlen(out_string(s, "server"), NAME_WIDTH_MAX);
-		const int address = (int)strnlen(out_string(s, "address"), ADDRESS_WIDTH_MAX);
+		const int address = (int)strnlen(address_in_use(s), ADDRESS_WIDTH_MAX);
 		if (name > l.name) l.name = name;
 		if (address > l.address) l.address = address;
 	}
@@ -253,8 +260,8 @@ static void draw_server(struct picture *p, const struct layout *l, const json_t 
 		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
 	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
 	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s %5lld %s", l->name, l->name,
-	     out_string(s, "server"), l->address, l->address, out_string(s, "address"), weight,
-	     percent, (long long)out_integer(traffic, "requests_per_s"),
+	     out_string(s, "server"), l->address, l->address, address_in_use(s), weight, percent,
+	     (long long)out_integer(traffic, "requests_per_s"),
 	     (long long)out_integer(traffic, "errors_per_s"),
 	     ms_text(json_object_get(traffic, "latency_us"), ms),
 	     (long long)out_integer(traffic, "connections"), state_text(s, state));

@@ -16,6 +16,7 @@
 #include "agent/view/status_text.h"
 #include "agent/view/view.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/ring_body.h"
 
 /* --- status -------------------------------------------------------------------------------- */
@@ -503,8 +504,8 @@ static enum ctl_exit lose_view(struct ctl *c, const struct args *a, const struct
 	const struct server_spec *s = &pool->servers[index];
 	const char *entry = view_pool(v) != NULL ? lost_entry(view_pool(v), s, room) : s->ring_name;
 	if (entry == room && !v->state.transition->dirty) {
-		ctl_say("%s: no key has moved there yet: twinringctl transition abort %s", v->name,
-			v->name);
+		ctl_say("%s: no key has moved there yet; %s", v->name,
+			ADVISE(GO_BACK, .pool = v->name));
 		return CTL_REFUSED;
 	}
 	lose_tell(v, pool, index);

@@ -8,6 +8,7 @@
 #include "agent/view/out.h"
 #include "agent/view/redis_look.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
 
 bool copy_record_read(struct ctl *c, const char *pool, const char *server,
@@ -59,9 +60,9 @@ static bool keeps_primary(struct ctl *c, const char *pool, const struct server_s
 	const bool keeps = server_copy_index(is, &primary.endpoint) >= 0;
 	if (!keeps)
 		snprintf(why_out->why, sizeof(why_out->why),
-			 "%.60s is the primary, and has to stay an address of the server. To "
-			 "remove it, first: twinringctl promote %.38s %.38s",
-			 record.primary.address, pool, is->ring_name);
+			 "%.60s is the primary, and has to stay an address of the server. %.116s",
+			 record.primary.address,
+			 ADVISE(PROMOTE_FIRST, .pool = pool, .server = is->ring_name));
 	copy_spec_fini(&primary);
 	return keeps;
 }

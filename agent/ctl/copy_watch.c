@@ -5,6 +5,7 @@
 #include "agent/view/copies_view.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"
+#include "common/model/pool/advice.h"
 
 enum { LOOK_MS = 200, LINE_US = 5000000, GIVE_UP_US = 20000000, WHAT_MAX = 1000 };
 
@@ -62,8 +63,7 @@ enum ctl_exit copy_watch_in_step(struct ctl *c, const char *pool, const char *se
 		out_note("%s: %s: waiting: %s", pool, server, what);
 		told_us = now_us;
 	} while (follow_wait(c, LOOK_MS));
-	ctl_say(
-	    "%s: %s: no longer waiting: %s. The spec stays as it is; see: twinringctl servers %s",
-	    pool, server, what, pool);
+	ctl_say("%s: %s: no longer waiting: %s. The spec stays as it is; see: %s", pool, server,
+		what, ADVISE(SEE_SERVERS, .pool = pool));
 	return CTL_FAILED;
 }

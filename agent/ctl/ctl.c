@@ -15,6 +15,7 @@
 #include "agent/view/out.h"
 #include "agent/view/status_json.h"
 #include "common/base/path_error.h"
+#include "common/model/pool/advice.h"
 
 enum { DIGEST_MAX = 1024 };
 
@@ -83,9 +84,7 @@ static bool tree_is_there(struct store_client *client)
 
 static enum ctl_exit say_no_tree(const struct ctl *c)
 {
-	ctl_say("%s: there is no tree of Twinring. If the source is right: `twinringctl init` "
-		"makes one",
-		c->source);
+	ctl_say("%s: there is no tree of Twinring. %s", c->source, ADVISE(INIT, 0));
 	return CTL_REFUSED;
 }
 

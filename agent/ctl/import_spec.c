@@ -7,6 +7,7 @@
 #include "common/base/memory.h"
 #include "common/model/config.h"
 #include "common/model/document/yaml.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/pool_text.h"
 
 /* The spec must be read back as the pool that it was made of, names in the ring and all. */
@@ -49,8 +50,8 @@ void import_explain(const struct import *in, const struct pool_spec *p)
 	if (import_is_store(p))
 		out_note("%s: imported as a store (mode: storage): its servers are never emptied, "
 			 "and no "
-			 "key may be lost. If it is a cache: twinringctl pool set %s mode=cache",
-			 in->name, in->name);
+			 "key may be lost. %s",
+			 in->name, ADVISE(MAKE_CACHE, .pool = in->name));
 	else if (p->protocol == PROTOCOL_REDIS)
 		out_note(
 		    "%s: imported as a cache (mode: cache), since its keys change servers when one "
@@ -110,9 +111,8 @@ enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
 	json_decref(doc);
 	if (!view_name_ok(in->name)) return CTL_REFUSED;
 	if (from->server_count == 0 && syntax == CONFIG_NATIVE) {
-		ctl_say("pool '%s' lists no servers. If it has `dns`, put its options into a file, "
-			"and run: twinringctl pool add %s --from FILE",
-			pool.name, in->name);
+		ctl_say("pool '%s' lists no servers. %s", pool.name,
+			ADVISE(ADD_DNS_POOL, .pool = in->name));
 		return CTL_REFUSED;
 	}
 	if (store && !import_has_own_addresses(in, from)) return CTL_REFUSED;

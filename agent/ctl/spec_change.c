@@ -25,6 +25,7 @@
 #include "common/base/memory.h"
 #include "common/model/document/lookalike.h"
 #include "common/model/document/yaml.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
@@ -259,8 +260,8 @@ enum ctl_exit spec_check_settled(const struct pool_view *now, const char *server
 	for (uint32_t i = 0; i < spec->has_data_count && !spec_is_done(now); i++) {
 		if (strcmp(spec->has_data[i].server, server) != 0) continue;
 		ctl_say("the replacement of '%s' by %s is not done yet: wait for it, or the keys "
-			"there would be left behind; see: twinringctl status %s",
-			server, spec->has_data[i].address, now->name);
+			"there would be left behind; see: %s",
+			server, spec->has_data[i].address, ADVISE(SEE_STATUS, .pool = now->name));
 		return CTL_REFUSED;
 	}
 	return CTL_OK;
@@ -568,9 +569,8 @@ static void tell_keys_by_chance(struct ctl *c, const char *pool, const struct po
 
 static void hint_retry(const struct pool_view *now)
 {
-	out_note("note: the change to the servers that the spec of %s names was aborted; to try it "
-		 "again: twinringctl transition retry %s",
-		 now->name, now->name);
+	out_note("note: the change to the servers that the spec of %s names was aborted; %s",
+		 now->name, ADVISE(BEGIN_AGAIN, .pool = now->name));
 }
 
 /* Say what it costs. CTL_REFUSED: stored keys, and the operator has not accepted that. */

@@ -4,6 +4,7 @@
 
 #include "agent/promote/fitness.h"
 #include "agent/promote/progress.h"
+#include "common/model/pool/advice.h"
 
 #define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
 
@@ -193,10 +194,9 @@ static enum admission choose_first(const struct server_case *c, const struct cen
 	const bool was_in_use = c->settings.was_labelled && c->settings.mode == CASE_IN_FORCE;
 	const bool seems_new = !c->settings.was_labelled && !copy_view_has_data(&first->view);
 	if (n->silent && !n->in_use && !first->view.has_label && (was_in_use || seems_new)) {
-		SAY(why,
-		    "%.100s may have the keys, and does not answer; start it, or if it has none: "
-		    "twinringctl replica remove %.80s %.80s %.100s",
-		    n->silent->address, c->settings.pool, c->settings.server, n->silent->address);
+		SAY(why, "%.590s",
+		    ADVISE(FORGET_COPY, .pool = c->settings.pool, .server = c->settings.server,
+			   .address = n->silent->address));
 		return ADMISSION_ABSENT;
 	}
 	return ADMISSION_GOOD;

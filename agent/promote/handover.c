@@ -7,6 +7,7 @@
 #include "agent/promote/leaving.h"
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
+#include "common/model/pool/advice.h"
 
 enum {
 	DRAIN_US = 1000000,	 /* writes pause at most so long for the target to catch up */
@@ -110,7 +111,8 @@ static void explain_broken_disk(struct server_case *c, const struct copy *target
 	const size_t size = sizeof(c->why) - (size_t)n;
 	c->needs_operator = has_target && !s->is_automatic;
 	if (c->needs_operator)
-		snprintf(rest, size, "run: twinringctl promote %.80s %.80s", s->pool, s->server);
+		snprintf(rest, size, "%.400s",
+			 ADVISE(PROMOTE, .pool = s->pool, .server = s->server));
 	else if (has_target) snprintf(rest, size, "a replica is being promoted");
 	else if (target)
 		snprintf(rest, size, "its only replica cannot go on alone, so mend the disk");

@@ -11,6 +11,10 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 
+/* A new reason why a server is not protected is logged when it has lasted this long. The time
+ * doubles with each entry, so that a reason that keeps changing does not fill the log. */
+enum { REASON_LASTS_US = 2000000, REASON_LASTS_MAX_US = 600000000 };
+
 /* One server. */
 struct promoter_entry {
 	struct promoter_entry *next;
@@ -24,6 +28,10 @@ struct promoter_entry {
 	bool is_recording; /* `step` is in the ledger, and not in the tree yet */
 	struct step step;
 	bool is_protected;
+	char told_why[COPIES_WHY_SIZE]; /* the reason in the log; "": none since it was protected */
+	char why[COPIES_WHY_SIZE];	/* the latest reason ... */
+	uint64_t why_us;		/* ... and since when it is the same */
+	uint64_t lasts_us;
 	enum admission admission; /* as last told by on_change */
 	bool is_judged;
 };
@@ -135,6 +143,26 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 	return ADMISSION_REFUSED;
 }
 
+/* A lost protection is logged at once. Its first reason often passes, so the one that lasts is
+ * logged, too. */
+static void announce_unprotected(struct promoter_entry *e, const struct server_case *c,
+				 const struct copies_report *r)
+{
+	if (strcmp(e->why, r->why) != 0) e->why_us = c->now_us;
+	memcpy(e->why, r->why, sizeof(e->why));
+	if (e->is_protected || e->lasts_us == 0) e->lasts_us = REASON_LASTS_US;
+	const bool has_lasted = c->now_us - e->why_us >= e->lasts_us;
+	if (e->is_protected ? c->is_vetoed && !has_lasted
+			    : !has_lasted || strcmp(e->told_why, r->why) == 0)
+		return;
+	/* Replication that is being set up has never been protected. */
+	if (!e->is_protected && !e->told_why[0] && !r->needs_operator) return;
+	if (!e->is_protected && e->lasts_us < REASON_LASTS_MAX_US) e->lasts_us *= 2;
+	e->is_protected = false;
+	memcpy(e->told_why, r->why, sizeof(e->told_why));
+	announce(e, AGENT_EVENT_UNPROTECTED, r->why);
+}
+
 static void report(struct promoter_entry *e, const struct server_case *c)
 {
 	struct copies_report r;
@@ -144,10 +172,13 @@ static void report(struct promoter_entry *e, const struct server_case *c)
 	}
 	if (!case_report(c, &r)) return;
 	report_node_set(e->promoter->report, e->name, &r);
-	if (r.is_protected == e->is_protected) return;
-	e->is_protected = r.is_protected;
-	if (r.is_protected) announce(e, AGENT_EVENT_PROTECTED, "a replica is in step");
-	else announce(e, AGENT_EVENT_UNPROTECTED, r.why);
+	if (!r.is_protected) {
+		announce_unprotected(e, c, &r);
+		return;
+	}
+	if (!e->is_protected) announce(e, AGENT_EVENT_PROTECTED, "a replica is in step");
+	e->is_protected = true;
+	e->told_why[0] = e->why[0] = '\0';
 }
 
 static void on_judged(void *ctx, struct steward *s)

@@ -158,7 +158,8 @@ static bool is_cut_off(const struct server_case *c)
 /* NULL: the primary has not failed. */
 static const char *fault_of(const struct server_case *c, const struct copy *primary)
 {
-	if (!primary || case_has_failed(c, primary)) return "does not answer";
+	if (!primary) return "does not answer";
+	if (case_has_failed(c, primary)) return copy_silence(primary);
 	if (!primary->is_answering) return NULL;
 	if (!copy_is(primary, c->record.primary.process)) return "has restarted";
 	if (!primary->view.role.is_master && !copy_view_is_cut(&primary->view))
@@ -246,7 +247,7 @@ bool rules_next(struct server_case *c, struct step *out)
 	*out = (struct step){ 0 };
 	c->hurry_ms = 0;
 	c->why[0] = '\0';
-	c->needs_operator = false;
+	c->needs_operator = c->is_vetoed = false;
 	if (!c->has_record) return set_up(c, out);
 	if (c->record.term > c->past_term) c->past_term = c->record.term;
 	refresh_notes(c);

@@ -55,6 +55,17 @@ bool case_has_failed(const struct server_case *c, const struct copy *copy)
 	       c->now_us >= copy->failing_us + ms * 1000;
 }
 
+enum fault copy_refusal(const struct copy *copy)
+{
+	return copy->is_answering ? FAULT_NONE : fault_quoted_in(copy->why);
+}
+
+const char *copy_silence(const struct copy *copy)
+{
+	const enum fault refusal = copy_refusal(copy);
+	return fault_description(refusal != FAULT_NONE ? refusal : FAULT_UNREACHABLE);
+}
+
 uint64_t case_stale_us(const struct server_case *c)
 {
 	const struct case_settings *s = &c->settings;

@@ -13,6 +13,7 @@
 #define TWINRING_AGENT_PROMOTE_SERVER_CASE_H
 
 #include "agent/promote/copy_view.h"
+#include "common/model/pool/fault.h"
 #include "common/model/pool/promotion_wish.h"
 
 enum {
@@ -170,6 +171,7 @@ struct server_case {
 	uint32_t hurry_ms;	   /* ask the copies again this soon; 0: at the next interval */
 	char why[COPIES_WHY_SIZE]; /* why there is no primary */
 	bool needs_operator;
+	bool is_vetoed; /* by nannies, which often only need a few more probes */
 };
 
 enum step_kind {
@@ -230,6 +232,10 @@ bool case_follows_as(const struct server_case *c, const struct copy *copy,
 		     enum follower_state state);
 /* True if the copy has failed `fall` probes, or its port refuses connections. */
 bool case_has_failed(const struct server_case *c, const struct copy *copy);
+/* The error with which a copy that is not answering turns us away; FAULT_NONE: it is silent. */
+enum fault copy_refusal(const struct copy *copy);
+/* "does not answer", or the words for its refusal. */
+const char *copy_silence(const struct copy *copy);
 /* A follower that lags for this long is not waited for any more. */
 uint64_t case_stale_us(const struct server_case *c);
 /* True if the label is of this server, in this cluster or under a former lineage. */

@@ -7,6 +7,7 @@
 #include "agent/promote/new_term.h"
 #include "agent/promote/progress.h"
 #include "agent/promote/restart.h"
+#include "common/model/pool/advice.h"
 
 enum { WAITING_POLL_MS = 100, REASON_SIZE = COPIES_WHY_SIZE / 2 };
 
@@ -116,7 +117,8 @@ static enum outlook judge_follower(const struct server_case *c,
 {
 	const struct copy *copy = case_copy(c, follower->address);
 	const bool is_same = copy && copy_is(copy, follower->process);
-	const char *fault = copy && copy->is_answering ? "has restarted" : "does not answer";
+	const char *fault = "does not answer";
+	if (copy) fault = copy->is_answering ? "has restarted" : copy_silence(copy);
 	if (is_same && copy->view.is_loading) {
 		SAY(why, "replica %.100s is loading its data", follower->address);
 		return OUTLOOK_UNKNOWN;
@@ -214,16 +216,42 @@ static bool promote(struct server_case *c, const char *fault, struct step *out)
 	return record_successor(c, best, fault, out);
 }
 
-static void explain(struct server_case *c, const char *fault, const char *why, const char *flag)
+static void explain(struct server_case *c, const char *fault, const char *why)
 {
-	const struct case_settings *s = &c->settings;
-	const int n = snprintf(c->why, sizeof(c->why), "the primary %.80s %.40s; %.280s",
-			       c->record.primary.address, fault, why);
-	c->needs_operator = flag != NULL;
-	if (!flag) return;
-	snprintf(c->why + n, sizeof(c->why) - (size_t)n, "; %s: twinringctl promote %.80s %.80s%s",
-		 flag[0] ? "bring it back, or stop it for good and run" : "run", s->pool, s->server,
-		 flag);
+	snprintf(c->why, sizeof(c->why), "the primary %.80s %.80s; %.280s",
+		 c->record.primary.address, fault, why);
+}
+
+/* Call it after explain(). */
+static void call_operator(struct server_case *c, const char *text)
+{
+	const size_t n = strlen(c->why);
+	c->needs_operator = true;
+	snprintf(c->why + n, sizeof(c->why) - n, "; %s", text);
+}
+
+/* Writes are not given up while a copy runs that may have them, and only refuses us. */
+static void offer_loss(struct server_case *c)
+{
+	const struct advice_names names = { .pool = c->settings.pool,
+					    .server = c->settings.server };
+	bool is_one_away = false;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (copy->is_answering) continue;
+		is_one_away = true;
+		if (copy_refusal(copy) == FAULT_NONE) continue;
+		call_operator(c,
+			      "nobody is promoted while a copy runs and refuses the coordinator");
+		return;
+	}
+	if (is_one_away && !forced_choice(c))
+		call_operator(c, "no copy that could take over answers: bring one back");
+	else
+		call_operator(
+		    c, advice_text_of(is_one_away ? ADVICE_LOSE_WRITES : ADVICE_ACCEPT_LOST_WRITES,
+				      &names)
+			   .text);
 }
 
 /* No fit copy has proof. */
@@ -233,7 +261,7 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
 	if (loading) {
 		SAY(why, "%.100s is loading its data",
 		    loading == case_primary(c) ? "it" : loading->address);
-		explain(c, fault, why, NULL);
+		explain(c, fault, why);
 		return false;
 	}
 	const struct copy *more = restart_has_happened(c) ? restart_obstacle(c) : NULL;
@@ -241,7 +269,8 @@ static bool without_proof(struct server_case *c, const char *fault, char *why, s
 		SAY(why, "%.100s %s, but no copy is known to have every write", more->address,
 		    more->is_answering ? "may have more than it"
 				       : "does not answer and may have more");
-	explain(c, fault, why, " --lose-writes");
+	explain(c, fault, why);
+	offer_loss(c);
 	c->hurry_ms = 0;
 	return c->has_wish && step_refuse(out, "%s", c->why);
 }
@@ -259,11 +288,12 @@ bool succession_next(struct server_case *c, const char *fault, struct step *out)
 	char why[REASON_SIZE] = "";
 	const struct copy *primary = case_primary(c);
 	const enum outlook outlook = judge(c, why);
-	explain(c, fault, outlook == OUTLOOK_SAFE ? "a replica is being promoted" : why, NULL);
+	explain(c, fault, outlook == OUTLOOK_SAFE ? "a replica is being promoted" : why);
 	case_hurry(c, WAITING_POLL_MS);
 	if (c->nannies == NANNIES_FIND_GOOD && !c->has_wish && !c->record.is_doubted &&
 	    !(primary && primary->is_answering)) {
-		explain(c, fault, "most nannies still reach it, so nobody is promoted", NULL);
+		explain(c, fault, "most nannies still reach it, so nobody is promoted");
+		c->is_vetoed = true;
 		return false;
 	}
 	if (outlook == OUTLOOK_SAFE && (c->settings.is_automatic || c->has_wish))
@@ -272,7 +302,11 @@ bool succession_next(struct server_case *c, const char *fault, struct step *out)
 	if (accepts_loss && c->wish.to[0]) return forced_next(c, fault, out);
 	if (restart_may_go_on(c) && !has_safer_successor(c))
 		return restart_go_on(c, succession_has_proof(c, primary), out);
-	if (outlook == OUTLOOK_SAFE) explain(c, fault, "`promoted_by` is `operator`", "");
+	if (outlook == OUTLOOK_SAFE) {
+		explain(c, fault, "`promoted_by` is `operator`");
+		call_operator(
+		    c, ADVISE(PROMOTE, .pool = c->settings.pool, .server = c->settings.server));
+	}
 	if (outlook != OUTLOOK_LOSSY) return false;
 	if (accepts_loss && !forced_loading_copy(c)) return forced_next(c, fault, out);
 	return without_proof(c, fault, why, out);

@@ -4,6 +4,7 @@
 #include "agent/view/fault_list.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/out.h"
+#include "agent/view/pool_faults.h"
 #include "agent/view/server_list.h"
 #include "agent/view/status_text.h"
 #include "common/model/pool/fault.h"
@@ -64,6 +65,18 @@ static json_t *transition_json(const struct pool_spec *pool)
 			 "change", compare_servers(pool, pool->transition->next));
 }
 
+/* {SERVER: REPORT} of the servers with replicas, as this host's proxies have found them. */
+static json_t *copies_of(const struct pool_spec *pool, const json_t *traffic)
+{
+	json_t *out = json_object();
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		const char *name = pool->servers[i].ring_name;
+		json_t *own = json_object_get(json_object_get(traffic, "servers"), name);
+		if (json_object_get(own, "primary") != NULL) json_object_set(out, name, own);
+	}
+	return out;
+}
+
 static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 			 const json_t *report, const json_t *traffic)
 {
@@ -79,13 +92,23 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 		else if (json_is_true(json_object_get(own, "marked_down")))
 			add_marked_down(s, faults);
 	}
-	json_t *out = json_pack("{s:s, s:s, s:b, s:i, s:o, s:o, s:o, s:o}", "pool", pool->name,
-				"state", pool->transition != NULL ? "moving" : "ok", "from_file",
-				t->lineage == NULL || t->lineage[0] == '\0', "servers",
-				(int)pool->server_count, "ejected", ejected, "faults", faults,
-				"failed_percent", percent > 0 ? json_integer(percent) : json_null(),
-				"transition", transition_json(pool));
+	const bool is_from_file = t->lineage == NULL || t->lineage[0] == '\0';
+	json_t *replicated = copies_of(pool, traffic);
+	const struct diagnosis_scene scene = {
+		.name = pool->name,
+		.pool = pool,
+		.next = pool->transition != NULL ? pool->transition->next : NULL,
+		.source = is_from_file ? DIAGNOSIS_IN_FILE : DIAGNOSIS_IN_TREE,
+		.replicated = replicated,
+	};
+	json_t *out = json_pack(
+	    "{s:s, s:s, s:b, s:i, s:o, s:o, s:o, s:o}", "pool", pool->name, "state",
+	    pool->transition != NULL ? "moving" : "ok", "from_file", is_from_file, "servers",
+	    (int)pool->server_count, "ejected", ejected, "faults", faults, "failed_percent",
+	    percent > 0 ? json_integer(percent) : json_null(), "transition", transition_json(pool));
 	fault_lacks_add(out, report);
+	pool_faults_diagnose(&scene, out);
+	json_decref(replicated);
 	json_object_set_new(out, "health", pool_health(out, 0));
 	return out;
 }

@@ -6,7 +6,8 @@
 #include "agent/view/fault_list.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"
-#include "common/model/pool/fault.h"
+#include "common/model/pool/advice.h"
+
 #include "common/model/pool/pool_text.h"
 
 /* --- which reports are about today's servers ----------------------------------------------- */
@@ -43,34 +44,58 @@ static const struct server_spec *server_of_node(const struct pool_spec *ring, co
 /* --- what clients get ---------------------------------------------------------------------- */
 
 /* A promotion causes -NOREPLICAS for a moment. That is over once a replica is in step. */
-static bool is_mended_by_copies(const json_t *pool, const json_t *fault)
+static bool is_mended_by_copies(const struct diagnosis_scene *scene, const json_t *fault)
 {
 	const char *name = out_string(fault, "server");
-	const json_t *copies = json_object_get(json_object_get(pool, "replicated"), name);
+	const json_t *copies = json_object_get(scene->replicated, name);
 	return json_is_true(json_object_get(copies, "protected")) &&
 	       fault_by_name(out_string(fault, "error")) == FAULT_NOREPLICAS;
 }
 
 /* False: the fault is out of date, or its server is ejected, which says more. */
-static bool add_fault(const struct pool_view *v, const json_t *fault, json_t *list)
+static bool add_fault(const struct diagnosis_scene *scene, const struct pool_state *state,
+		      const json_t *fault, json_t *list)
 {
 	const char *name = out_string(fault, "server"), *address = out_string(fault, "address");
-	const struct pool_spec *ring = view_pool(v);
+	const struct pool_spec *ring = scene->pool;
 	const struct server_spec *now = ring != NULL ? pool_spec_server(ring, name) : NULL;
 	const struct server_spec *next =
-	    v->next != NULL ? pool_spec_server(&v->next->pools[0], name) : NULL;
-	if (fault_by_name(out_string(fault, "error")) == FAULT_MOVING &&
-	    v->state.transition == NULL)
+	    scene->next != NULL ? pool_spec_server(scene->next, name) : NULL;
+	if (fault_by_name(out_string(fault, "error")) == FAULT_MOVING && state->transition == NULL)
 		return false;
+	if (is_mended_by_copies(scene, fault) || diagnosis_is_outdated(scene, fault)) return false;
 	if (*name == '\0' || ring == NULL) return fault_list_add(list, fault) != NULL;
 	if (has_address(now, address)) {
-		const struct ejection *e = pool_state_ejection(&v->state, name);
+		const struct ejection *e = pool_state_ejection(state, name);
 		return (e == NULL || e->returning) && fault_list_add(list, fault) != NULL;
 	}
 	if (!has_address(next, address)) return false;
 	json_t *entry = fault_list_add(list, fault);
 	if (now != NULL) json_object_set_new(entry, "is_new_address", json_true());
 	return true;
+}
+
+bool pool_faults_of_host(const struct diagnosis_scene *scene, const struct pool_state *state,
+			 const json_t *report, json_t *list)
+{
+	const json_t *fault = NULL;
+	size_t i = 0;
+	bool counts = false;
+	json_array_foreach (json_object_get(report, "faults"), i, fault)
+		counts |= add_fault(scene, state, fault, list);
+	return counts;
+}
+
+static struct diagnosis_scene scene_of(const struct pool_view *v, const json_t *pool)
+{
+	return (struct diagnosis_scene){
+		.name = v->name,
+		.pool = view_pool(v),
+		.next = v->next != NULL ? &v->next->pools[0] : NULL,
+		.source = DIAGNOSIS_IN_TREE,
+		.has_dns = v->spec != NULL && dns_source_name(&v->spec->dns) != NULL,
+		.replicated = json_object_get(pool, "replicated"),
+	};
 }
 
 static bool has_failing_keys(const json_t *pool)
@@ -85,17 +110,17 @@ static bool has_failing_keys(const json_t *pool)
 static void add_hosts(const struct pool_view *v, const json_t *agents, json_t *pool)
 {
 	json_t *faults = json_object_get(pool, "faults"), *hosts = json_array();
-	const json_t *agent = NULL, *fault = NULL;
+	const struct diagnosis_scene scene = scene_of(v, pool);
+	const json_t *agent = NULL;
 	json_int_t sum = 0;
-	size_t i = 0, k = 0;
+	size_t i = 0;
 	json_array_foreach (agents, i, agent) {
 		const json_t *told = json_object_get(json_object_get(agent, "faults"), v->name);
 		if (told == NULL || !json_is_true(json_object_get(agent, "live"))) continue;
 		fault_lacks_add(pool, told);
-		bool counts = has_failing_keys(pool);
-		json_array_foreach (json_object_get(told, "faults"), k, fault)
-			counts |= !is_mended_by_copies(pool, fault) && add_fault(v, fault, faults);
-		if (!counts) continue;
+		if (!pool_faults_of_host(&scene, &v->state, told, faults) &&
+		    !has_failing_keys(pool))
+			continue;
 		const json_int_t percent = out_integer(told, "failed_percent");
 		if (percent > 0 && percent <= 100) sum += percent;
 		json_array_append(hosts, json_object_get(agent, "agent"));
@@ -144,10 +169,9 @@ static json_t *why_capped(const struct pool_view *v, const char *server)
 	if (v->spec == NULL) return json_string("ejecting it would exceed `ejection.cap_percent`");
 	const bool is_cache = v->spec->mode == MODE_CACHE;
 	return json_sprintf(
-	    "ejecting it would exceed the cap of %u %% (`ejection.cap_percent`)%s%s%s%s",
-	    v->spec->ejection.cap_percent,
-	    is_cache ? ". To eject it all the same: twinringctl server eject " : "",
-	    is_cache ? v->name : "", is_cache ? " " : "", is_cache ? server : "");
+	    "ejecting it would exceed the cap of %u %% (`ejection.cap_percent`)%s%s",
+	    v->spec->ejection.cap_percent, is_cache ? ". " : "",
+	    is_cache ? ADVISE(EJECT_ANYWAY, .pool = v->name, .server = server) : "");
 }
 
 /* NULL: nothing is known to keep it there, so it is about to be ejected. */
@@ -157,8 +181,7 @@ static json_t *why_it_stays(const struct pool_view *v, const json_t *report, con
 	const json_t *nannies = json_object_get(report, "nannies"), *nanny = NULL;
 	size_t i = 0;
 	if (v->spec != NULL && spec_pin(v->spec, server) == PIN_IN)
-		return json_sprintf("it is pinned. To end that: twinringctl server restore %s %s",
-				    v->name, server);
+		return json_string(ADVISE(UNPIN, .pool = v->name, .server = server));
 	if (*out_string(report, "coordinator") == '\0') return json_string("no agent coordinates");
 	if (json_array_size(nannies) == 0)
 		return json_string("no agent has `nanny: true`, so nobody votes on servers");
@@ -187,6 +210,8 @@ static void count_vote(const struct pool_view *v, const json_t *pool, const json
 	if (*address != '\0' && !has_address(s, address) && strcmp(primary, address) != 0 &&
 	    !has_no_primary)
 		return;
+	/* A vote against the former primary lasts a few probes longer than the promotion. */
+	if (*primary != '\0' && has_address(s, address) && !has_address(s, primary)) return;
 	if (json_object_get(tally, node) == NULL)
 		json_object_set_new(tally, node,
 				    json_pack("{s:s}", "why", out_string(vote, "why")));
@@ -259,6 +284,32 @@ static void add_silent(struct store_client *c, const struct pool_view *v, const 
 	json_decref(found);
 }
 
+/* The nannies' reason may quote a refusal, which needs other help than a dead server. */
+static void diagnose_ejection(const struct diagnosis_scene *scene, json_t *e)
+{
+	const enum fault refusal = fault_quoted_in(out_string(e, "why"));
+	json_t *fault = json_pack("{s:s, s:s, s:s}", "server", out_string(e, "server"), "address",
+				  out_string(e, "address"), "error",
+				  fault_name(refusal != FAULT_NONE ? refusal : FAULT_UNREACHABLE));
+	diagnosis_add(scene, fault);
+	json_object_set(e, "help", json_object_get(fault, "help"));
+	json_decref(fault);
+}
+
+void pool_faults_diagnose(const struct diagnosis_scene *scene, json_t *pool)
+{
+	const char *server = NULL;
+	json_t *one = NULL;
+	size_t i = 0;
+	json_array_foreach (json_object_get(pool, "faults"), i, one) diagnosis_add(scene, one);
+	json_array_foreach (json_object_get(pool, "ejected"), i, one)
+		if (!json_is_true(json_object_get(one, "by_hand"))) diagnose_ejection(scene, one);
+	json_object_foreach (json_object_get(pool, "replicated"), server, one) {
+		json_t *help = diagnosis_of_copies(scene, server);
+		if (help != NULL) json_object_set_new(one, "help", help);
+	}
+}
+
 void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,
 		     json_t *pool)
 {
@@ -266,6 +317,8 @@ void pool_faults_add(struct store_client *c, const struct pool_view *v, const js
 	add_hosts(v, json_object_get(report, "agents"), pool);
 	add_silent(c, v, report, pool);
 	add_dns_warning(v, json_object_get(report, "agents"), pool);
+	const struct diagnosis_scene scene = scene_of(v, pool);
+	pool_faults_diagnose(&scene, pool);
 }
 
 /* --- servers that are about to return ------------------------------------------------------ */

@@ -11,6 +11,7 @@
 #define TWINRING_AGENT_VIEW_POOL_FAULTS_H
 
 #include "agent/view/view.h"
+#include "common/model/pool/diagnosis.h"
 
 /* `pool` is the member of `report` for this view, and has its votes and suspects. It gets:
  *   "silent":         {SERVER: why} for servers that most voters find bad, and that are in the ring
@@ -20,6 +21,14 @@
  *   "failing_hosts":  the agents whose clients get errors */
 void pool_faults_add(struct store_client *c, const struct pool_view *v, const json_t *report,
 		     json_t *pool);
+
+/* Add to `list` those faults of one host's report that count. False: there is none. */
+bool pool_faults_of_host(const struct diagnosis_scene *scene, const struct pool_state *state,
+			 const json_t *report, json_t *list);
+
+/* Give "help" to the pool's "faults", to its "ejected" servers, and to "replicated" ones whose
+ * copies refuse. pool_faults_add() does this, too. */
+void pool_faults_diagnose(const struct diagnosis_scene *scene, json_t *pool);
 
 /* True if a server is out although no nanny has found a fault at its address, and no back-off or
  * operator keeps it out. So it returns within a few probes, as after it has got a new address. */

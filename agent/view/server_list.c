@@ -211,6 +211,11 @@ json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic, co
 	}
 	const json_t *measured = json_object_get(traffic, pool->name);
 	json_t *out = servers_of(NULL, &r, json_object_get(measured, "servers"));
+	for (size_t i = 0; i < json_array_size(out); i++) {
+		json_t *server = json_array_get(out, i);
+		json_t *primary = json_object_get(json_object_get(server, "traffic"), "primary");
+		if (primary != NULL) json_object_set(server, "primary", primary);
+	}
 	rings_fini(&r);
 	return list_json(out, measured, status);
 }

@@ -276,6 +276,28 @@ static void pool_add_copies(struct store_client *c, const struct pool_view *v, j
 	json_decref(copies);
 }
 
+/* Servers that are pinned out and still have their keys, or are pinned in and still out. */
+static json_t *pins_pending(const struct pool_view *v)
+{
+	const struct pool_spec *ring = v->has_state && v->spec != NULL ? view_pool(v) : NULL;
+	json_t *out = json_array();
+	for (uint32_t i = 0; ring != NULL && i < ring->server_count; i++) {
+		const char *name = ring->servers[i].ring_name;
+		const struct ejection *e = pool_state_ejection(&v->state, name);
+		const enum pin pin = spec_pin(v->spec, name);
+		if ((pin == PIN_OUT && (e == NULL || e->held)) || (pin == PIN_IN && e != NULL))
+			json_array_append_new(out, json_string(name));
+	}
+	return out;
+}
+
+/* The coordinator's status says which hosts follow, but perhaps of an earlier step. */
+static bool is_step_reported(const struct pool_view *v)
+{
+	return v->has_state && out_integer(v->status, "epoch") == (json_int_t)v->state.epoch &&
+	       out_integer(v->status, "step") == v->state.step;
+}
+
 static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 {
 	const struct pool_spec *now = view_pool(v);
@@ -304,6 +326,8 @@ static json_t *pool_json(struct store_client *c, const struct pool_view *v)
 	json_object_set_new(out, "spec_in_force", json_boolean(spec_is_in_force(v)));
 	json_t *seen = json_object_get(v->status, "spec_version");
 	json_object_set(out, "reported_version", json_is_integer(seen) ? seen : json_null());
+	json_object_set_new(out, "is_step_reported", json_boolean(is_step_reported(v)));
+	json_object_set_new(out, "pins_pending", pins_pending(v));
 	racks_view_add(v, out);
 	pool_add_copies(c, v, out);
 	return out;

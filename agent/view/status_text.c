@@ -8,6 +8,7 @@
 #include "agent/view/racks_view.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/transition.h"
 
@@ -172,17 +173,13 @@ static void say_since(struct pool_story *s, size_t lines_before, json_int_t sinc
 	if (lines_before == 0) s->since_ms = since_ms;
 }
 
-/* Add the line that helps with the lines from `lines_before` on. Takes `help`. */
-static void say_help(struct pool_story *s, size_t lines_before, json_t *help)
+/* Add the "help" of `problem`, which the lines from `lines_before` on are about. */
+static void say_help(struct pool_story *s, size_t lines_before, const json_t *problem)
 {
+	json_t *help = json_object_get(problem, "help");
+	if (!json_is_string(help)) return;
 	if (lines_before == 0) s->help = help;
-	json_array_append_new(s->lines, help);
-}
-
-static enum fault_pool_source source_of(const json_t *pool)
-{
-	return json_is_true(json_object_get(pool, "from_file")) ? FAULT_POOL_IN_FILE
-								: FAULT_POOL_IN_TREE;
+	json_array_append(s->lines, help);
 }
 
 static void say_refused(const json_t *pool, struct pool_story *s)
@@ -200,22 +197,13 @@ static void say_refused(const json_t *pool, struct pool_story *s)
 		say(s, COLOR_RED, "REJECTED", "%s: %s", out_string(rejected, "where"),
 		    out_string(rejected, "why"));
 		if (json_is_null(json_object_get(pool, "epoch")) && !json_is_object(problem))
-			say(s, COLOR_RED, "REJECTED",
-			    "no proxy has this pool until its spec is corrected: twinringctl pool "
-			    "set "
-			    "%s --from FILE",
-			    name);
-		else
-			say(s, COLOR_RED, "REJECTED",
-			    "the last good spec stays in force until this one is corrected. To go "
-			    "back to it: twinringctl pool rollback %s",
-			    name);
+			say(s, COLOR_RED, "REJECTED", "%s", ADVISE(CORRECT_SPEC, .pool = name));
+		else say(s, COLOR_RED, "REJECTED", "%s", ADVISE(LAST_GOOD_SPEC, .pool = name));
 	}
 	if (strcmp(state, "no spec") == 0)
 		say(s, COLOR_RED, "NO SPEC",
-		    "its spec was deleted; the last good one stays in force. To write it again: "
-		    "twinringctl pool rollback %s",
-		    name);
+		    "its spec was deleted, and the last good one stays in force; %s",
+		    ADVISE(WRITE_SPEC_AGAIN, .pool = name));
 }
 
 /* "2 of 3 nannies: timeout": how they voted is for --verbose. */
@@ -236,18 +224,6 @@ const char *tell_keys_meanwhile(const struct pool_spec *pool)
 	return "";
 }
 
-/* The nannies' reason may quote a refusal, which needs other help than a dead server. */
-static json_t *help_ejected(const json_t *pool, const json_t *e)
-{
-	const enum fault refusal = fault_quoted_in(out_string(e, "why"));
-	json_t *fault = json_pack("{s:s, s:s, s:s}", "server", out_string(e, "server"), "address",
-				  out_string(e, "address"), "error",
-				  fault_name(refusal != FAULT_NONE ? refusal : FAULT_UNREACHABLE));
-	json_t *help = fault_help(fault, out_string(pool, "pool"), source_of(pool));
-	json_decref(fault);
-	return help;
-}
-
 static void say_ejected(const json_t *of_pool, const json_t *e, struct pool_story *s)
 {
 	const char *pool = out_string(of_pool, "pool");
@@ -261,13 +237,10 @@ static void say_ejected(const json_t *of_pool, const json_t *e, struct pool_stor
 	if (since_ms > 0) scratch_printf(&text, " since %s", moment(since_ms, since));
 	if (*why != '\0') scratch_printf(&text, " (%s)", why);
 	if (json_is_true(json_object_get(e, "by_hand")))
-		scratch_printf(&text, "; to use it again: twinringctl server restore %s %s", pool,
-			       server);
+		scratch_printf(&text, "; %s", ADVISE(RESTORE, .pool = pool, .server = server));
 	else if (json_is_true(json_object_get(e, "quarantined")))
-		scratch_printf(&text,
-			       "; it failed too often and does not return by itself: twinringctl "
-			       "server pin %s %s brings it back",
-			       pool, server);
+		scratch_printf(&text, "; it failed too often and %s",
+			       ADVISE(END_QUARANTINE, .pool = pool, .server = server));
 	else if (until_ms > (json_int_t)(clock_wall_us() / 1000))
 		scratch_printf(&text, ", back at %s at the earliest", moment(until_ms, until));
 	else scratch_printf(&text, ", back when it answers again");
@@ -275,8 +248,7 @@ static void say_ejected(const json_t *of_pool, const json_t *e, struct pool_stor
 	if (*meanwhile != '\0')
 		say(s, COLOR_RED, "DEGRADED", "until %s is back, %s", server, meanwhile);
 	say_since(s, before, since_ms);
-	if (!json_is_true(json_object_get(e, "by_hand")))
-		say_help(s, before, help_ejected(of_pool, e));
+	say_help(s, before, e);
 	scratch_fini(&text);
 }
 
@@ -296,17 +268,19 @@ static unsigned say_all_ejected(const json_t *pool, bool keys_fail, struct pool_
 	return count;
 }
 
-static void say_fault(const json_t *pool, const json_t *fault, struct pool_story *s)
+static void say_fault(const json_t *fault, struct pool_story *s)
 {
 	const size_t before = json_array_size(s->lines);
 	const char *stays = out_string(fault, "stays_because");
 	json_t *sentence = fault_sentence(fault);
-	/* Only a server that nannies or most hosts find bad has a detail. */
+	/* Only a server that nannies or most hosts find bad has a detail. One with replicas is
+	 * never ejected. */
+	const bool is_left_in =
+	    json_object_get(fault, "detail") != NULL && json_object_get(fault, "copy") == NULL;
 	say(s, COLOR_RED, "DEGRADED", "%s%s%s%s", json_string_value(sentence),
-	    json_object_get(fault, "detail") != NULL ? ", and is still in the ring" : "",
-	    *stays != '\0' ? ": " : "", stays);
+	    is_left_in ? ", and is still in the ring" : "", *stays != '\0' ? ": " : "", stays);
 	say_since(s, before, out_integer(fault, "since"));
-	say_help(s, before, fault_help(fault, out_string(pool, "pool"), source_of(pool)));
+	say_help(s, before, fault);
 	json_decref(sentence);
 }
 
@@ -320,11 +294,11 @@ static unsigned say_faults(const json_t *pool, struct pool_story *s)
 		/* What is known of a server's copies says it better. */
 		if (copies_lack_primary(pool, out_string(fault, "server"))) {
 			if (s->since_ms == 0) s->since_ms = out_integer(fault, "since");
-		} else if (count++ < NAMES_SHOWN) say_fault(pool, fault, s);
+		} else if (count++ < NAMES_SHOWN) say_fault(fault, s);
 	}
 	if (count > NAMES_SHOWN)
-		say(s, COLOR_RED, "DEGRADED", "and %u more: twinringctl servers %s",
-		    count - NAMES_SHOWN, out_string(pool, "pool"));
+		say(s, COLOR_RED, "DEGRADED", "and %u more: %s", count - NAMES_SHOWN,
+		    ADVISE(SEE_SERVERS, .pool = out_string(pool, "pool")));
 	return count;
 }
 
@@ -364,8 +338,7 @@ static void say_transition(const char *pool, const json_t *t, struct pool_story 
 	scratch_printf(&text, "   ");
 	tell_progress(t, &text);
 	say(s, COLOR_YELLOW, paused ? "PAUSED" : "MOVING", "%.*s", (int)text.n, text.p);
-	if (paused)
-		say(s, COLOR_YELLOW, "PAUSED", "to go on: twinringctl transition resume %s", pool);
+	if (paused) say(s, COLOR_YELLOW, "PAUSED", "%s", ADVISE(RESUME, .pool = pool));
 	json_array_foreach (json_object_get(t, "obstacles"), i, e)
 		say(s, COLOR_YELLOW, "MOVING", "waits: %s", json_string_value(e));
 	if (!paused && json_array_size(json_object_get(t, "obstacles")) > 0)
@@ -401,9 +374,8 @@ static void say_waits(const json_t *pool, struct pool_story *s)
 	}
 	if (strcmp(state, "undone") == 0)
 		say(s, COLOR_YELLOW, "ABORTED",
-		    "the spec wants other servers, but that change was aborted. To begin it again: "
-		    "twinringctl transition retry %s",
-		    name);
+		    "the spec wants other servers, but that change was aborted; %s",
+		    ADVISE(BEGIN_AGAIN, .pool = name));
 	else if (strcmp(state, "new") == 0)
 		say(s, COLOR_YELLOW, "NEW", "not in force yet%s",
 		    json_array_size(json_object_get(pool, "warnings")) > 0
@@ -419,6 +391,10 @@ static void say_failures(const json_t *pool, struct pool_story *s)
 {
 	say_copies(pool, COPIES_NO_PRIMARY, COLOR_RED, "DOWN", s);
 	json_int_t count = s->word != NULL;
+	const char *server;
+	const json_t *copies;
+	json_object_foreach (json_object_get(pool, "replicated"), server, copies)
+		say_help(s, s->help != NULL, copies);
 	count += say_faults(pool, s);
 	count += say_all_ejected(pool, true, s);
 	if (count == 0) return;
@@ -578,13 +554,14 @@ static void tell_dead_proxies(const json_t *agent, struct fleet *f)
 	json_array_foreach (json_object_get(agent, "dead_proxies"), i, p) {
 		char at[32];
 		const char *lock = out_string(p, "lock");
-		json_t *line = json_sprintf(
-		    "host %s: proxy %s is dead since %s%s, and its clients get no connection. On "
-		    "that "
-		    "host: systemctl restart twinring-proxy. If it is not needed any more: %s%s",
-		    out_string(agent, "agent"), out_string(p, "name"),
-		    moment(out_integer(p, "since"), at), *lock != '\0' ? "" : " (it was stopped)",
-		    *lock != '\0' ? "rm " : "systemctl restart twinring-agent", lock);
+		json_t *line =
+		    json_sprintf("host %s: proxy %s is dead since %s%s, and its clients get no "
+				 "connection. %s; %s",
+				 out_string(agent, "agent"), out_string(p, "name"),
+				 moment(out_integer(p, "since"), at),
+				 *lock != '\0' ? "" : " (it was stopped)", ADVISE(RESTART_PROXY, 0),
+				 *lock != '\0' ? ADVISE(FORGET_KILLED_PROXY, .file = lock)
+					       : ADVISE(FORGET_STOPPED_PROXY, 0));
 		json_array_insert_new(f->lines, (size_t)f->dead++, line);
 		f->proxies++;
 	}
@@ -602,9 +579,8 @@ static void tell_host(const json_t *agent, struct fleet *f)
 				 moment(ms, at));
 		f->silent++;
 		say_host(f,
-			 "host %s is silent: start its agent. If the host is gone for good: "
-			 "twinringctl agent deregister %s%s",
-			 name, name, by_itself);
+			 "host %s is silent: start its agent. If the host is gone for good: %s%s",
+			 name, ADVISE(DEREGISTER, .host = name), by_itself);
 	} else if (*problem != '\0') say_host(f, "host %s: %s", name, problem);
 	tell_proxies(agent, f);
 	tell_dead_proxies(agent, f);

@@ -73,6 +73,7 @@ struct server_conn {
 	struct reply_resume resume;
 	struct server_load load;
 	struct server_contact contact;
+	bool wants_login;	/* by its latest bytes */
 	uint64_t busy_since_us; /* while asked_count > 0 */
 };
 
@@ -140,12 +141,17 @@ static void conn_close_socket(struct server_conn *c)
 static void conn_fail(struct server_conn *c, const char *doing, int e, const char *why)
 {
 	char text[CONN_WHY_MAX];
+	/* Redis closes the connection if a long request comes without a login. It lives. */
+	const bool lacks_login = c->wants_login && c->state != SERVER_GREETING;
+	c->wants_login = false;
+	if (lacks_login) why = "-NOAUTH Authentication required";
 	snprintf(text, sizeof(text), "%s: %s", doing, why ? why : strerror(e));
 	text_make_printable(text); /* a server may have written it */
 	c->error = e;
 	/* Bytes that are not passed on are a refusal. Without its password the server was not
 	 * asked. */
-	if (c->in.n > c->parsed || e == ENOKEY) c->contact.answered_us = clock_now_us();
+	if (c->in.n > c->parsed || e == ENOKEY || lacks_login)
+		c->contact.answered_us = clock_now_us();
 	else c->contact = (struct server_contact){ .failed_us = clock_now_us() };
 	conn_close_socket(c);
 	c->state = SERVER_DOWN;
@@ -592,6 +598,9 @@ static void conn_read(struct server_conn *c)
 		conn_fail(c, conn_doing(c), n < 0 ? errno : 0, "closed by the server");
 		return;
 	}
+	const struct slice got = { c->in.p + c->in.n, (size_t)n };
+	c->wants_login = slice_begins(got, SLICE("-NOAUTH ")) ||
+			 slice_begins(got, SLICE("-ERR Protocol error: unauthenticated "));
 	c->in.n += (size_t)n;
 	c->heard_us = c->contact.answered_us = clock_now_us();
 	conn_pass_on(c);

@@ -363,6 +363,8 @@ static void add_server(json_t *to, const json_t *before, const json_t *now, uint
 	raise_to(to, "latency_p50_us", figure(now, "latency_p50_us"));
 	raise_to(to, "latency_p99_us", figure(now, "latency_p99_us"));
 	raise_to(to, "ejected_at_us", figure(now, "server_ejected_at"));
+	if (json_is_string(json_object_get(now, "primary")))
+		json_object_set(to, "primary", json_object_get(now, "primary"));
 	bool down = figure(now, "tko_workers") > 0;
 	if (down || json_object_get(to, "marked_down") == NULL)
 		json_object_set_new(to, "marked_down", json_boolean(down));

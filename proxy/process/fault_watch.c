@@ -5,6 +5,7 @@
 #include "common/model/pool/pool_text.h"
 #include "proxy/stats/faults.h"
 #include "proxy/stats/history.h"
+#include "proxy/stats/refusals.h"
 
 /* The timer is not exact, so a look or a point of the history may come a little early. */
 enum { LOOK_US = 950000, EARLY_US = 100000 };
@@ -46,6 +47,21 @@ static void look_at_server(const struct server_pool *pool, const struct pool_ser
 	if (look->history_us > 0) history_add(stats, look->history_us);
 }
 
+/* `is_new`: the pool has changed, and may allow now what it has refused. */
+static void look_at_refusals(const struct server_pool *pool, bool is_new,
+			     const struct fault_look *look)
+{
+	struct refusals *refusals = pool->stats->refusals;
+	bool was_fault[FAULT_MAX] = { false };
+	for (enum fault f = FAULT_FIRST_RULE; f < FAULT_MAX; f++)
+		was_fault[f] = refusals_since_ms(refusals, f) != 0;
+	if (is_new) refusals_reset(refusals);
+	refusals_look(refusals, look->now_us, look->wall_ms);
+	for (enum fault f = FAULT_FIRST_RULE; f < FAULT_MAX; f++)
+		if (!was_fault[f] && refusals_since_ms(refusals, f) != 0)
+			log_change(pool->spec->name, NULL, FAULT_NONE, f);
+}
+
 static void look_at_pool(const struct server_pool *pool, const struct fault_look *look)
 {
 	struct stats_pool *stats = pool->stats;
@@ -58,6 +74,8 @@ static void look_at_pool(const struct server_pool *pool, const struct fault_look
 	if (stats->faults->subject != 0 && stats->faults->subject != pool->serial &&
 	    !pool->in_transition)
 		faults_reset(stats->faults, now);
+	look_at_refusals(
+	    pool, stats->faults->subject != 0 && stats->faults->subject != pool->serial, look);
 	stats->faults->subject = pool->serial;
 	const enum fault was = stats->faults->fault;
 	faults_look(stats->faults, now, look->now_us, look->wall_ms);
@@ -113,6 +131,16 @@ static json_t *server_fault_json(const struct pool_server *server)
 	return out;
 }
 
+static void add_refusals(const struct refusals *refusals, json_t *faults)
+{
+	for (enum fault f = FAULT_FIRST_RULE; f < FAULT_MAX; f++) {
+		const json_int_t since_ms = (json_int_t)refusals_since_ms(refusals, f);
+		if (since_ms != 0)
+			json_array_append_new(faults, json_pack("{s:s, s:I}", "error",
+								fault_name(f), "since", since_ms));
+	}
+}
+
 json_t *fault_watch_pool(const struct server_pool *pool)
 {
 	const struct fault_state *own = pool->stats->faults;
@@ -130,6 +158,7 @@ json_t *fault_watch_pool(const struct server_pool *pool)
 			json_array_append_new(faults, server_fault_json(server));
 	}
 	if (own->fault != FAULT_NONE) json_array_append_new(faults, fault_json(own));
+	add_refusals(pool->stats->refusals, faults);
 	const uint32_t percent = faults_percent(own);
 	const bool fails = json_array_size(faults) > 0 || (has_ejected && percent > 0);
 	const uint64_t keys = stats_pool_sum(pool->stats, POOL_lacking_keys);

@@ -10,6 +10,7 @@
 #include "common/net/net.h"
 #include "common/net/tls.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/trace.h"
@@ -380,6 +381,7 @@ void conn_close(struct conn *c, enum err e)
 	if (blame && !c->carried && c->refused_step == GREETING_NEEDED)
 		d->quirks.greeting = (struct greeting_quirks){ 0 };
 	d->breaks += e != ERR_NONE;
+	faults_note_close(d->server->stats, e);
 	d->core->heal.is_wary |= e != ERR_NONE && d->core->heal.route_count > 0;
 	if (c->confirm) conn_confirm_on_trouble(c);
 	conn_redis_abandon(c);
@@ -826,6 +828,8 @@ static void conn_count_refusal(const struct conn *c, const struct request *req, 
 	const struct dest *d = c->dest;
 	const enum fault f = faults_note_reply(d->server->stats, error);
 	if (!req->view || (req->flags & REQ_EXPIRED)) return;
+	/* While keys move the proxy tries EVALSHA, and does with EVAL if that is refused. */
+	if (req->pool->in_transition && redis_digest_read(error) == DIGEST_REFUSED) return;
 	faults_count_server(d->server->stats, c->core->index, f);
 	/* The client gets only the reply to EXEC, so its frame cannot tell who is to blame. With
 	 * replicas it gets an error of the proxy instead. */
@@ -914,7 +918,12 @@ static enum err conn_on_greeting(struct conn *c, struct slice bytes, const struc
 	    greeting_step_of(d->pool->spec, d->server->spec, c->greeting_info);
 	greeting_on_reply(&d->quirks.greeting, step);
 	quirks_see_error(d->pool, d->server, bytes);
-	if (reply->kind == REPLY_ERROR) faults_note_reply(d->server->stats, bytes);
+	/* Of a step that may be left out, an error is no REPLY_ERROR. */
+	const enum fault f = faults_note_reply(d->server->stats, bytes);
+	if (f == FAULT_NOPERM && step == GREETING_NEEDED && c->question == CONN_ASKS_NOTHING)
+		faults_note_no_right(d->server->stats);
+	/* The server is about to hang up, and this step is not the reason. */
+	if (f == FAULT_MAXCLIENTS || f == FAULT_DENIED) return ERR_CLOSED;
 	/* "unknown command", "unsupported command" */
 	if (step != GREETING_NEEDED && slice_begins(bytes, SLICE("-ERR un")))
 		c->refused_step = step;
@@ -954,6 +963,7 @@ conn_parse_one(struct conn *c, struct buf *b, const char *data, size_t n, bool c
 	if (!info || (!greeting && req->queued_at >= c->sent_bytes)) {
 		log_warn("server %s sent %zu bytes that answer no request",
 			 c->dest->server->spec->ring_name, n);
+		faults_note_reply(c->dest->server->stats, (struct slice){ data, n });
 		conn_close(c, ERR_DESYNC);
 		return 0;
 	}

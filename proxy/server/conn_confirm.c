@@ -11,6 +11,7 @@
 #include "proxy/server/inquest.h"
 #include "proxy/server/outcome.h"
 #include "proxy/server/replica_reads.h"
+#include "proxy/stats/faults.h"
 
 enum {
 	WAIT_DEFAULT_MS = 1000,	  /* in a pool without `timeout_ms` */
@@ -341,6 +342,9 @@ static void deliver(struct conn *c, struct held_reply *h)
 	struct frame frame = { .next = req->top, .reply = replace_answer, .owner = &h->err };
 	if (h->err && is_awaited(req)) {
 		req->top = &frame;
+		if (req->view && fault_of_error(h->err) == FAULT_UNCONFIRMED)
+			faults_count_server(c->dest->server->stats, c->core->index,
+					    FAULT_UNCONFIRMED);
 		/* A request that has timed out was counted then. */
 		if (err_is_unconfirmed(h->err) && !(req->flags & REQ_EXPIRED) &&
 		    conn_confirm_counts_failure(req))

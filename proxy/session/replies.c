@@ -9,6 +9,7 @@
 #include "proxy/core/trace.h"
 #include "proxy/stats/error_counts.h"
 #include "proxy/stats/faults.h"
+#include "proxy/stats/refusals.h"
 
 enum {
 	KEY_BYTES = 1024,	  /* a multi-key request counts at least this for each key */
@@ -105,6 +106,7 @@ static __attribute__((noinline)) void client_on_failure(struct client_conn *c,
 {
 	metric_add(&client_pool_slot(c, req->pool)->m[POOL_forward_error], 1);
 	faults_count_pool(req->pool->stats, c->worker->core.index, fault_of_error(e));
+	refusals_note_error(req->pool->stats->refusals, e);
 	/* The server was down or not in the pool when HELLO 3 was accepted. On its next connection
 	 * the client is refused, and can use RESP2. */
 	if (e == ERR_NO_RESP3) client_stop_reading(c);
@@ -203,6 +205,7 @@ client_on_error(struct client_conn *c, const struct request *req, const struct a
 	faults_count_pool(req->pool->stats, c->worker->core.index,
 			  is_stuck ? FAULT_MOVING : fault_of_reply(text));
 	client_count_error(c, req->pool, req->info, text);
+	if (!a->server) refusals_note_reply(req->pool->stats->refusals, text);
 	client_learn_size(c, a, req->key_count);
 }
 
@@ -264,6 +267,9 @@ void client_say(struct client_conn *c, const struct op_info *info, struct slice 
 {
 	const struct route *entry = worker_entry(c->worker, c->listener);
 	if (entry && info) client_count_error(c, entry->pool, info, text);
+	/* -ERR, CLIENT_ERROR, SERVER_ERROR */
+	if (entry && text.n > 6 && (text.p[0] == '-' || text.p[6] == '_'))
+		refusals_note_reply(entry->pool->stats->refusals, text);
 	if (!(c->session.muted & MUTED)) client_push_text(c, info, text);
 }
 

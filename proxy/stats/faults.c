@@ -21,10 +21,18 @@ static void faults_note(struct fault_state *s, enum fault f)
 
 enum fault faults_note_reply(struct stats_server *s, struct slice error)
 {
-	const enum fault f = fault_of_reply(error);
-	if (f != FAULT_NONE && __atomic_load_n(&s->faults->last_refusal, __ATOMIC_RELAXED) != f)
+	const enum fault f = fault_of_server_reply(error);
+	/* A connection can do without many commands, so -NOPERM does not say why a later one fails.
+	 */
+	if (fault_is_refusal(f) && f != FAULT_NOPERM &&
+	    __atomic_load_n(&s->faults->last_refusal, __ATOMIC_RELAXED) != f)
 		__atomic_store_n(&s->faults->last_refusal, (uint8_t)f, __ATOMIC_RELAXED);
 	return f;
+}
+
+void faults_note_no_right(struct stats_server *s)
+{
+	__atomic_store_n(&s->faults->last_refusal, FAULT_NOPERM, __ATOMIC_RELAXED);
 }
 
 enum fault faults_last_refusal(const struct stats_server *s)
@@ -40,13 +48,28 @@ void faults_count_server(struct stats_server *s, uint32_t worker, enum fault f)
 	metric_add(&s->slots[worker].m[SERVER_failed_requests], 1);
 }
 
+void faults_note_close(struct stats_server *s, enum err e)
+{
+	const bool is_silent = e == ERR_REFUSED || e == ERR_CONNECT_TIMEOUT || e == ERR_TIMEOUT;
+	if (is_silent && faults_last_refusal(s) != FAULT_NONE)
+		__atomic_store_n(&s->faults->last_refusal, FAULT_NONE, __ATOMIC_RELAXED);
+}
+
+static bool ends_connections(enum fault f)
+{
+	return f == FAULT_MAXCLIENTS || f == FAULT_DENIED || f == FAULT_NOAUTH ||
+	       f == FAULT_WRONGPASS;
+}
+
 void faults_count_unanswered(struct stats_server *s, uint32_t worker, enum err e)
 {
-	/* A refused greeting or probe leads to these two errors. The refusal says more. */
-	const uint8_t refusal = e == ERR_CONNECT || e == ERR_UNFIT
-				    ? __atomic_load_n(&s->faults->last_refusal, __ATOMIC_RELAXED)
-				    : FAULT_NONE;
-	faults_count_server(s, worker, refusal ? (enum fault)refusal : fault_of_error(e));
+	/* A refused greeting or probe leads to the first two errors. A server that turns
+	 * connections away seems closed, or is marked down. The refusal says more. */
+	const enum fault f = fault_of_error(e), refusal = faults_last_refusal(s);
+	const bool is_cause =
+	    e == ERR_CONNECT || e == ERR_UNFIT ||
+	    ((f == FAULT_UNREACHABLE || f == FAULT_PROTOCOL) && ends_connections(refusal));
+	faults_count_server(s, worker, is_cause && refusal != FAULT_NONE ? refusal : f);
 }
 
 void faults_count_pool(struct stats_pool *p, uint32_t worker, enum fault f)

@@ -26,6 +26,10 @@ enum {
 /* The server has sent this error, to a client's request or to one of the proxy's own. Returns the
  * fault that it shows. */
 enum fault faults_note_reply(struct stats_server *s, struct slice error);
+/* The server has sent -NOPERM to a request without which a connection is of no use. */
+void faults_note_no_right(struct stats_server *s);
+/* A connection to the server has ended with `e`. A server that has gone silent refuses nothing. */
+void faults_note_close(struct stats_server *s, enum err e);
 /* What the latest such error has shown, until the server works again. */
 enum fault faults_last_refusal(const struct stats_server *s);
 /* A client's request for this server has failed. Does nothing for FAULT_NONE. */

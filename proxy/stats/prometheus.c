@@ -358,7 +358,8 @@ const struct prom_family prom_families[] = {
 	  emit_server_up },
 	{ "twinring_server_fault", "gauge", "pool, server, error",
 	  "1 while requests fail at this server; else there is no sample. error: a refusal in "
-	  "capitals, such as READONLY or OOM, or unreachable, timeout, overloaded, tls, protocol",
+	  "capitals, such as READONLY or OOM, or unreachable, timeout, overloaded, tls, protocol, "
+	  "unconfirmed, unknown_command, server_error",
 	  emit_server_faults },
 	{ "twinring_server_joining", "gauge", "pool, server",
 	  "1 for a server that only the next ring has; else there is no sample. Until a replace "

@@ -5,6 +5,7 @@
 #include "common/base/memory.h"
 #include "proxy/stats/fault_state.h"
 #include "proxy/stats/notable.h"
+#include "proxy/stats/refusals.h"
 #include "proxy/stats/scripts.h"
 
 #define IGNORE(name, type, help)
@@ -104,6 +105,7 @@ static struct stats_pool *stats_pool_new(struct stats *s, const char *name,
 	p->codec = codec;
 	p->notable = notable_new();
 	p->faults = stats_alloc(1, sizeof(*p->faults));
+	p->refusals = stats_alloc(1, sizeof(*p->refusals));
 	p->at_reset = stats_alloc(POOL_METRIC_MAX + codec->op_count, sizeof(*p->at_reset));
 	p->workers = s->workers;
 	p->slots = stats_alloc(s->workers, sizeof(*p->slots));
@@ -139,6 +141,7 @@ void stats_pool_unref(struct stats_pool *p)
 	free(p->at_reset);
 	notable_free(&p->notable);
 	free(p->faults);
+	free(p->refusals);
 	free(p->name);
 	free(p);
 }

@@ -92,6 +92,7 @@ struct stats_pool {
 	struct pool_slot *slots;    /* [worker] */
 	struct notable *notable;    /* its slow requests and hot keys */
 	struct fault_state *faults; /* of the proxy itself, and what clients get: faults.h */
+	struct refusals *refusals;  /* refusals.h */
 	uint64_t *at_reset;	    /* atomic: since_reset.h */
 	uint32_t workers;
 	struct stats_pool *next;      /* private to this folder from here */

@@ -6,75 +6,65 @@
 #include "common/base/clock.h"
 #include "common/base/scratch.h"
 
-/* In a text of help, %p is the pool, %s the server, and %r redis-cli with the server's address. */
-struct fault_words {
+static const struct {
 	const char *name, *description;
-	const char *help;
-	const char *in_tree, *in_file; /* the end of the help, by enum fault_pool_source; or NULL */
-};
-
-#define PASSWORD_IN_TREE "twinringctl pool set %p auth.password_file=FILE"
-#define IN_THE_FILE	 "edit the proxy's file, and reload the proxy"
-
-static const struct fault_words words[FAULT_MAX] = {
-	[FAULT_NONE] = { "none", "makes requests fail", "read the log of the proxies" },
-	[FAULT_READONLY] = { "READONLY", "answers -READONLY: it is a replica, and refuses writes",
-			     "see whose replica it is: %r role. If it has the newest data itself: "
-			     "%r replicaof no one. If its primary has taken over: ",
-			     "twinringctl replace %p %s HOST:PORT --has-data", IN_THE_FILE },
-	[FAULT_OOM] = { "OOM", "is out of memory (-OOM), and refuses writes",
-			"give it more memory (Redis: %r config set maxmemory SIZE, and the same "
-			"at its replicas first; memcached: -m), or delete keys",
-			". To add a server: twinringctl expand %p HOST:PORT NAME" },
+} words[FAULT_MAX] = {
+	[FAULT_NONE] = { "none", "makes requests fail" },
+	[FAULT_READONLY] = { "READONLY", "answers -READONLY: it is a replica, and refuses writes" },
+	[FAULT_OOM] = { "OOM", "is out of memory (-OOM), and refuses writes" },
 	[FAULT_MISCONF] = { "MISCONF",
-			    "answers -MISCONF: it cannot write to its disk, and refuses writes",
-			    "mend its disk, then save again: %r bgsave" },
+			    "answers -MISCONF: it cannot write to its disk, and refuses writes" },
+	[FAULT_NOPERM] = { "NOPERM", "answers -NOPERM: the pool's user lacks a right there" },
 	[FAULT_NOREPLICAS] = { "NOREPLICAS",
-			       "answers -NOREPLICAS: no replica is in step, so it refuses writes",
-			       "start a replica. Which ones it has: %r info replication" },
-	[FAULT_NOAUTH] = { "NOAUTH", "answers -NOAUTH: it wants a password",
-			   "set the pool's `auth`: ", PASSWORD_IN_TREE, IN_THE_FILE },
-	[FAULT_WRONGPASS] = { "WRONGPASS", "answers -WRONGPASS: it refuses the pool's password",
-			      "correct the pool's `auth`: ", PASSWORD_IN_TREE, IN_THE_FILE },
-	[FAULT_LOADING] = { "LOADING", "answers -LOADING: it is loading its data",
-			    "wait for it. How far it is: %r info persistence" },
+			       "answers -NOREPLICAS: no replica is in step, so it refuses writes" },
+	[FAULT_NOAUTH] = { "NOAUTH", "answers -NOAUTH: it wants a password" },
+	[FAULT_WRONGPASS] = { "WRONGPASS", "answers -WRONGPASS: it refuses the pool's password" },
+	[FAULT_LOADING] = { "LOADING", "answers -LOADING: it is loading its data" },
 	[FAULT_MASTERDOWN] = { "MASTERDOWN",
-			       "answers -MASTERDOWN: it is a replica that has lost its primary",
-			       "see whose replica it is: %r role" },
-	[FAULT_BUSY] = { "BUSY", "answers -BUSY: a script blocks it",
-			 "stop the script: %r script kill" },
-	[FAULT_CLUSTER] = { "CLUSTER", "answers as a node of a Redis Cluster, and refuses keys",
-			    "use a server with `cluster-enabled no`",
-			    ": twinringctl replace %p %s HOST:PORT" },
-	[FAULT_DENIED] = { "DENIED", "answers -DENIED: it runs in protected mode",
-			   "give it a password, and set the pool's `auth`: ", PASSWORD_IN_TREE,
-			   IN_THE_FILE },
-	[FAULT_MAXCLIENTS] = { "MAXCLIENTS", "has too many connections, and refuses new ones",
-			       "raise its limit (Redis: %r config set maxclients N; memcached: "
-			       "-c)" },
-	[FAULT_NO_DB] = { "NODB", "does not have the pool's `redis_db`",
-			  "raise `databases` in the server's configuration, and restart it" },
-	[FAULT_UNREACHABLE] = { "unreachable", "does not answer",
-				"start it again. If it is gone for good: ",
-				"twinringctl replace %p %s HOST:PORT", IN_THE_FILE },
-	[FAULT_TIMEOUT] = { "timeout", "does not answer in time",
-			    "check its host and the network. Slow requests and hot keys: "
-			    "twinringctl top %p" },
-	[FAULT_OVERLOADED] = { "overloaded", "has more waiting requests than `inflight_max` allows",
-			       "look for a hot key or slow requests: twinringctl top %p" },
-	[FAULT_TLS] = { "tls", "fails the TLS handshake",
-			"the proxy's log has the reason: journalctl -u twinring-proxy" },
-	[FAULT_PROTOCOL] = { "protocol", "sends replies that do not fit the requests",
-			     "check that the right program listens there: twinringctl servers %p" },
+			       "answers -MASTERDOWN: it is a replica that has lost its primary" },
+	[FAULT_BUSY] = { "BUSY", "answers -BUSY: a script blocks it" },
+	[FAULT_CLUSTER] = { "CLUSTER", "answers as a node of a Redis Cluster, and refuses keys" },
+	[FAULT_DENIED] = { "DENIED", "answers -DENIED: it runs in protected mode" },
+	[FAULT_MAXCLIENTS] = { "MAXCLIENTS", "has too many connections, and refuses new ones" },
+	[FAULT_NO_DB] = { "NODB", "does not have the pool's `redis_db`" },
+	[FAULT_UNREACHABLE] = { "unreachable", "does not answer" },
+	[FAULT_TIMEOUT] = { "timeout", "does not answer in time" },
+	[FAULT_OVERLOADED] = { "overloaded",
+			       "has more waiting requests than `inflight_max` allows" },
+	[FAULT_TLS] = { "tls", "fails the TLS handshake" },
+	[FAULT_PROTOCOL] = { "protocol", "sends replies that do not fit the requests" },
+	[FAULT_UNCONFIRMED] = { "unconfirmed", "has no replica that confirms writes in time" },
+	[FAULT_UNKNOWN_COMMAND] = { "unknown_command",
+				    "does not know a command that clients send" },
+	[FAULT_SERVER_ERROR] = { "server_error", "answers with SERVER_ERROR" },
 	[FAULT_OLD_TOPOLOGY] = { "old_topology",
-				 "proxies refuse requests, as their topology may be out of date",
-				 "check the agent of that host: journalctl -u twinring-agent" },
-	[FAULT_MOVING] = { "moving", "requests fail because their keys cannot move in time",
-			   "see what the change waits for: twinringctl transition status %p" },
-	[FAULT_PROXY_MEMORY] = { "proxy_memory", "proxies have reached `memory_max`",
-				 "raise it, or look for large values: twinringctl top %p" },
-	[FAULT_UNCONFIRMED] = { "unconfirmed", "no replica confirms writes in time",
-				"look for a slow replica: twinringctl servers %p" },
+				 "proxies refuse requests, as their topology may be out of date" },
+	[FAULT_MOVING] = { "moving", "requests fail because their keys cannot move in time" },
+	[FAULT_PROXY_MEMORY] = { "proxy_memory", "proxies have reached `memory_max`" },
+	[FAULT_SPREAD_TRANSACTION] = { "transactions", "proxies keep refusing transactions with "
+						       "keys of several servers (-CROSSSLOT)" },
+	[FAULT_SPREAD_KEYS] = { "crossslot", "proxies keep refusing commands with keys of several "
+					     "servers (-CROSSSLOT)" },
+	[FAULT_OTHER_TAGS] = { "keys_together", "proxies keep refusing commands with keys of "
+						"several hash tags (-CROSSSLOT)" },
+	[FAULT_NO_FLUSH] = { "allow_flush",
+			     "proxies keep refusing flushes, as `allow_flush` is off" },
+	[FAULT_NO_SCRIPTS] = { "allow_scripts",
+			       "proxies keep refusing scripts, as `allow_scripts` is off" },
+	[FAULT_NO_KEYLESS] = { "keyless_scripts", "proxies keep refusing scripts without keys, as "
+						  "`keyless_scripts` is off" },
+	[FAULT_NO_CONFIG] = { "allow_config",
+			      "proxies keep refusing commands that need `allow_config`" },
+	[FAULT_NO_DATABASE] = { "databases", "proxies keep refusing SELECT of a database that the "
+					     "pool does not have" },
+	[FAULT_VALUE_MAX] = { "value_max",
+			      "proxies keep refusing values that are larger than `value_max`" },
+	[FAULT_REQUEST_MAX] = { "request_max", "proxies keep refusing requests that are larger "
+					       "than `request_max`" },
+	[FAULT_REPLY_MAX] = { "reply_max",
+			      "proxies keep refusing replies that are larger than `reply_max`" },
+	[FAULT_WATCH_MAX] = { "watch_max",
+			      "proxies keep refusing WATCH and WAIT, as `watch_max` is reached" },
 };
 
 /* --- which fault it is --------------------------------------------------------------------- */
@@ -87,6 +77,9 @@ static const struct {
 	{ "READONLY ", FAULT_READONLY },
 	{ "OOM ", FAULT_OOM },
 	{ "MISCONF ", FAULT_MISCONF },
+	{ "NOPERM ", FAULT_NOPERM },
+	{ "ERR The user executing the script can't ", FAULT_NOPERM }, /* Redis 6 and 7.0 */
+	{ "ERR ACL failure in script", FAULT_NOPERM },
 	{ "NOREPLICAS ", FAULT_NOREPLICAS },
 	{ "NOAUTH ", FAULT_NOAUTH },
 	{ "WRONGPASS ", FAULT_WRONGPASS },
@@ -97,9 +90,12 @@ static const struct {
 	{ "ASK ", FAULT_CLUSTER },
 	{ "CLUSTERDOWN ", FAULT_CLUSTER },
 	{ "DENIED ", FAULT_DENIED },
-	{ "ERR max number of clients reached", FAULT_MAXCLIENTS },
+	{ "ERR max number of clients", FAULT_MAXCLIENTS },
+	{ "ERR invalid password", FAULT_WRONGPASS }, /* before Redis 6 */
 	{ "SERVER_ERROR out of memory", FAULT_OOM },
+	{ "SERVER_ERROR Out of memory", FAULT_OOM },
 	{ "CLIENT_ERROR unauthenticated", FAULT_NOAUTH },
+	{ "CLIENT_ERROR authentication failure", FAULT_WRONGPASS },
 	{ "ERROR Too many open connections", FAULT_MAXCLIENTS },
 };
 
@@ -145,9 +141,21 @@ enum fault fault_of_reply(struct slice reply)
 	return f;
 }
 
+enum fault fault_of_server_reply(struct slice reply)
+{
+	const enum fault f = fault_of_reply(reply);
+	if (f != FAULT_NONE) return f;
+	if (slice_begins(reply, SLICE("-CROSSSLOT "))) return FAULT_CLUSTER;
+	if (slice_begins(reply, SLICE("-ERR unknown command "))) return FAULT_UNKNOWN_COMMAND;
+	const bool is_servers = slice_begins(reply, SLICE("SERVER_ERROR ")) &&
+				!slice_begins(reply, SLICE("SERVER_ERROR object too large"));
+	return is_servers ? FAULT_SERVER_ERROR : FAULT_NONE;
+}
+
 enum fault fault_quoted_in(const char *text)
 {
-	return refusal_within(slice_of(text));
+	const enum fault f = refusal_at(slice_of(text + (*text == '-')));
+	return f != FAULT_NONE ? f : refusal_within(slice_of(text));
 }
 
 enum fault fault_of_error(enum err e)
@@ -231,65 +239,34 @@ static void put_since(json_int_t since_ms, struct scratch *out)
 		scratch_printf(out, ", since %s", text);
 }
 
+static void put_replicas(const json_t *addresses, struct scratch *out)
+{
+	const json_t *address = NULL;
+	size_t i = 0;
+	json_array_foreach (addresses, i, address)
+		if (json_is_string(address))
+			scratch_printf(out, "%s%s", i == 0 ? " (too slow: " : ", ",
+				       json_string_value(address));
+	if (json_array_size(addresses) > 0) scratch_puts(out, SLICE(")"));
+}
+
 json_t *fault_sentence(const json_t *report)
 {
 	const char *server = member_text(report, "server");
 	const enum fault f = fault_by_name(member_text(report, "error"));
 	struct scratch text = { 0 };
 	if (*server != '\0') scratch_printf(&text, "%s ", server);
-	else if (f == FAULT_NONE) scratch_printf(&text, "a proxy ");
-	if (json_is_true(json_object_get(report, "is_new_address")))
+	else if (!fault_is_proxys(f))
+		scratch_printf(&text, f == FAULT_NONE ? "a proxy " : "a server ");
+	if (*member_text(report, "copy") != '\0' && f != FAULT_UNCONFIRMED)
+		scratch_printf(&text, "at %s ", member_text(report, "copy"));
+	else if (json_is_true(json_object_get(report, "is_new_address")))
 		scratch_printf(&text, "at its new address %s ", member_text(report, "address"));
 	scratch_printf(&text, "%s", words[f].description);
+	put_replicas(json_object_get(report, "slow_replicas"), &text);
 	if (*member_text(report, "detail") != '\0')
 		scratch_printf(&text, " (%s)", member_text(report, "detail"));
 	put_since(json_integer_value(json_object_get(report, "since")), &text);
-	json_t *out = json_stringn(text.p, text.n);
-	scratch_fini(&text);
-	return out;
-}
-
-/* The address is "HOST:PORT", "[IPV6]:PORT", or a path. */
-static void put_redis_cli(const json_t *report, struct scratch *out)
-{
-	const char *address = member_text(report, "primary");
-	if (*address == '\0') address = member_text(report, "address");
-	const char *colon = strrchr(address, ':');
-	scratch_printf(out, "redis-cli");
-	if (*address == '/') scratch_printf(out, " -s %s", address);
-	if (*address == '/' || colon == NULL) return;
-	const int bracket = *address == '[';
-	scratch_printf(out, " -h %.*s -p %s", (int)(colon - address) - 2 * bracket,
-		       address + bracket, colon + 1);
-}
-
-static void put_help(const char *text, const json_t *report, const char *pool, struct scratch *out)
-{
-	for (const char *c = text; c != NULL && *c != '\0'; c++) {
-		if (*c != '%') scratch_put(out, c, 1);
-		else if (*++c == 'p') scratch_printf(out, "%s", pool);
-		else if (*c == 's') scratch_printf(out, "%s", member_text(report, "server"));
-		else put_redis_cli(report, out);
-	}
-}
-
-/* In place of the help that names a key which a dyn_o_mite.yml cannot have. */
-static const char *const dynomite_help[FAULT_MAX] = {
-	[FAULT_NOAUTH] = "set `redis_requirepass` in the file, and send SIGHUP",
-	[FAULT_WRONGPASS] = "correct `redis_requirepass` in the file, and send SIGHUP",
-	[FAULT_DENIED] = "give it a password, set `redis_requirepass` in the file, and send SIGHUP",
-	[FAULT_PROXY_MEMORY] = "look for large values, and for a node that hangs",
-};
-
-json_t *fault_help(const json_t *report, const char *pool, enum fault_pool_source source)
-{
-	const enum fault f = fault_by_name(member_text(report, "error"));
-	if (source == FAULT_POOL_OF_DYNOMITE && dynomite_help[f] != NULL)
-		return json_string(dynomite_help[f]);
-	const struct fault_words *w = &words[f];
-	struct scratch text = { 0 };
-	put_help(w->help, report, pool, &text);
-	put_help(source == FAULT_POOL_IN_TREE ? w->in_tree : w->in_file, report, pool, &text);
 	json_t *out = json_stringn(text.p, text.n);
 	scratch_fini(&text);
 	return out;

@@ -1,5 +1,5 @@
 /* fault.h - the reasons why requests fail although clients have done nothing wrong, and the words
- * that operators read about them.
+ * that operators read about them. diagnosis.h says what helps.
  *
  * Proxies report a fault as {"error": NAME, "since": MS, "server", "address", "primary"}. NAME is
  * that of fault_name(). A fault of the proxy itself has no server and no address. Only a server
@@ -23,6 +23,7 @@ enum fault {
 	FAULT_READONLY,
 	FAULT_OOM,
 	FAULT_MISCONF,
+	FAULT_NOPERM,
 	FAULT_NOREPLICAS,
 	FAULT_NOAUTH,
 	FAULT_WRONGPASS,
@@ -39,20 +40,37 @@ enum fault {
 	FAULT_OVERLOADED,
 	FAULT_TLS,
 	FAULT_PROTOCOL,
+	FAULT_UNCONFIRMED,
+	FAULT_UNKNOWN_COMMAND,
+	FAULT_SERVER_ERROR,
 	/* The proxy fails the request itself. */
 	FAULT_OLD_TOPOLOGY,
 	FAULT_MOVING,
 	FAULT_PROXY_MEMORY,
-	FAULT_UNCONFIRMED,
+	/* The proxy refuses the request, because of an option or a limit. */
+	FAULT_SPREAD_TRANSACTION,
+	FAULT_SPREAD_KEYS,
+	FAULT_OTHER_TAGS,
+	FAULT_NO_FLUSH,
+	FAULT_NO_SCRIPTS,
+	FAULT_NO_KEYLESS,
+	FAULT_NO_CONFIG,
+	FAULT_NO_DATABASE,
+	FAULT_VALUE_MAX,
+	FAULT_REQUEST_MAX,
+	FAULT_REPLY_MAX,
+	FAULT_WATCH_MAX,
 	FAULT_MAX
 };
+
+#define FAULT_FIRST_RULE FAULT_SPREAD_TRANSACTION
 
 static inline bool fault_is_refusal(enum fault f)
 {
 	return f != FAULT_NONE && f < FAULT_UNREACHABLE;
 }
 
-/* Reads still work. */
+/* Reads still work, or may. */
 static inline bool fault_stops_only_writes(enum fault f)
 {
 	return f != FAULT_NONE && f <= FAULT_NOREPLICAS;
@@ -66,9 +84,11 @@ static inline bool fault_is_proxys(enum fault f)
 /* The fault that a server's error reply shows. The reply to a transaction may have several lines.
  */
 enum fault fault_of_reply(struct slice reply);
+/* The same for a reply that is known to be a server's. Some errors are faults only then. */
+enum fault fault_of_server_reply(struct slice reply);
 /* The fault behind an error of the proxy. */
 enum fault fault_of_error(enum err e);
-/* The refusal that a text quotes, as in "PING: -LOADING Redis is loading". */
+/* The refusal that a text is or quotes, as in "PING: -LOADING Redis is loading". */
 enum fault fault_quoted_in(const char *text);
 
 /* Refusals have Redis' own word, such as "READONLY". Other names are in lower case. */
@@ -81,7 +101,7 @@ enum fault fault_by_name(const char *name);
 const char *fault_description(enum fault f);
 
 /* "s1 does not answer, since 12:00:00". The report may have a "detail", which is added, and
- * "is_new_address", which adds the address. */
+ * "is_new_address", which adds the address. It also names what diagnosis.h has added. */
 json_t *fault_sentence(const json_t *report);
 
 /* What a rack lacks, by "lacking_keys" and "uncompared_servers" of a pool's report. NULL: nothing.
@@ -89,11 +109,5 @@ json_t *fault_sentence(const json_t *report);
 json_t *fault_lacks_sentence(const json_t *report);
 /* Raise these two numbers of `sum` to those of `report`. Zeros are left out. */
 void fault_lacks_add(json_t *sum, const json_t *report);
-
-/* Who changes the pool's servers and options. */
-enum fault_pool_source { FAULT_POOL_IN_TREE, FAULT_POOL_IN_FILE, FAULT_POOL_OF_DYNOMITE };
-
-/* What an operator can do about a reported fault, with the commands. */
-json_t *fault_help(const json_t *report, const char *pool, enum fault_pool_source source);
 
 #endif

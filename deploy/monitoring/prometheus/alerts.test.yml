@@ -118,8 +118,8 @@ tests:
             exp_annotations:
               summary: >-
                 Pool cache: most proxies cannot use server c1, and requests
-                for its keys fail. Start it again. If it is gone for good:
-                twinringctl replace cache c1 HOST:PORT
+                for its keys fail. The cause, and what helps:
+                twinringctl status cache
       - {alertname: TwinringPoolDegraded, eval_time: 4m, exp_alerts: []}
       - alertname: TwinringPoolDegraded
         eval_time: 5m
@@ -172,7 +172,7 @@ tests:
               summary: >-
                 Pool store: the change of its servers has made no progress for
                 15m 0s. What it waits for: twinringctl status store.
-                To take the change back: twinringctl transition abort store
+                What ends the wait: twinringctl transition status store
       - {alertname: TwinringAgentsBehind, eval_time: 4m, exp_alerts: []}
       - alertname: TwinringAgentsBehind
         eval_time: 5m

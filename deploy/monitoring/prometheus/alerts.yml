@@ -68,8 +68,8 @@ groups:
         annotations:
           summary: >-
             Pool {{ $labels.pool }}: most proxies cannot use server {{ $labels.server }}, and requests
-            for its keys fail. Start it again. If it is gone for good:
-            twinringctl replace {{ $labels.pool }} {{ $labels.server }} HOST:PORT
+            for its keys fail. The cause, and what helps:
+            twinringctl status {{ $labels.pool }}
 
   # The metrics of pools come from the coordinator alone: one of the agents, elected. The alerts leave
   # its name out, so that an alert goes on when another agent is elected.
@@ -155,7 +155,7 @@ groups:
           summary: >-
             Pool {{ $labels.pool }}: the change of its servers has made no progress for
             {{ $value | humanizeDuration }}. What it waits for: twinringctl status {{ $labels.pool }}.
-            To take the change back: twinringctl transition abort {{ $labels.pool }}
+            What ends the wait: twinringctl transition status {{ $labels.pool }}
 
       - alert: TwinringAgentsBehind
         expr: max(twinring_agent_pool_agents_behind) > 0

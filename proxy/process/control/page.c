@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
-#include "common/model/pool/fault.h"
+#include "common/model/pool/diagnosis.h"
 #include "common/model/pool/pool_text.h"
 #include "proxy/process/control/notable_json.h"
 #include "proxy/process/dns_warnings.h"
@@ -113,20 +113,30 @@ static json_t *describe_servers(const struct server_pool *pool, const json_t *tr
 			 hits ? json_incref(hits) : json_null(), "servers", list);
 }
 
-static void describe_fault(const struct proxy *p, const struct server_pool *pool,
-			   const json_t *fault, json_t *lines)
+static void describe_fault(const struct proxy *p, const struct server_pool *pool, json_t *fault,
+			   json_t *lines)
 {
 	const char *name = json_string_value(json_object_get(fault, "server"));
 	const struct server_spec *spec = name ? pool_spec_server(pool->spec, name) : NULL;
-	/* describe_no_primary() says it better. */
-	if (spec && stats_server_sum(pool->servers[spec - pool->spec->servers].stats,
-				     SERVER_no_primary) > 0)
+	const enum fault f = fault_by_name(json_string_value(json_object_get(fault, "error")));
+	/* describe_no_primary() says it better, but has no advice for a refusal. */
+	if (spec && !fault_is_refusal(f) &&
+	    stats_server_sum(pool->servers[spec - pool->spec->servers].stats, SERVER_no_primary) >
+		0)
 		return;
+	const enum diagnosis_source file =
+	    p->config->dialect.hides_options ? DIAGNOSIS_OF_DYNOMITE : DIAGNOSIS_IN_FILE;
+	json_t *copies = spec ? pool->servers[spec - pool->spec->servers].stats->copies : NULL;
+	json_t *replicated = copies ? json_pack("{s:O}", name, copies) : NULL;
+	const struct diagnosis_scene scene = { .name = pool->spec->name,
+					       .pool = pool->spec,
+					       .next = pool->next ? pool->next->spec : NULL,
+					       .source = p->pushed ? DIAGNOSIS_IN_TREE : file,
+					       .replicated = replicated };
+	diagnosis_add(&scene, fault);
+	json_decref(replicated);
 	json_array_append_new(lines, fault_sentence(fault));
-	const enum fault_pool_source file =
-	    p->config->dialect.hides_options ? FAULT_POOL_OF_DYNOMITE : FAULT_POOL_IN_FILE;
-	json_array_append_new(
-	    lines, fault_help(fault, pool->spec->name, p->pushed ? FAULT_POOL_IN_TREE : file));
+	json_array_append(lines, json_object_get(fault, "help"));
 }
 
 /* Add a line for each server in this state that has no line yet. Returns their number. */

@@ -58,7 +58,7 @@ def test_a_server_that_is_out_has_a_reason_and_a_time(files):
                      + at + " at the earliest$", text, re.M), text
     assert re.search("^ +until s2 is back, other servers take its keys$", text, re.M), text
     assert "back when it answers again" in ejected_until(files, until=1)
-    assert "twinringctl server pin alpha s2 " in ejected_until(files, until=soon, quarantined=True)
+    assert "twinringctl server pin alpha s2\n" in ejected_until(files, until=soon, quarantined=True)
     files("server", "eject", "alpha", "s2")
     assert "to use it again: twinringctl server restore alpha s2\n" in files.out("status")
 

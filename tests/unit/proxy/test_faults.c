@@ -3,7 +3,9 @@
 
 #include <check.h>
 
+#include "common/model/pool/diagnosis.h"
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/stats/refusals.h"
 
 enum { SECOND_US = 1000000, WALL_MS = 1700000000 };
 
@@ -26,6 +28,8 @@ static const struct {
 	{ "-ERR unknown command 'x', with args beginning with: OOM \r\n", FAULT_NONE },
 	{ "$10\r\n\r\n-OOM x\r\n\r\n-ERR syntax error\r\n", FAULT_NONE },
 	{ "-EXECABORT : ", FAULT_NONE },
+	{ "-NOPERM this user has no permissions to run the 'set' command\r\n", FAULT_NOPERM },
+	{ "-ERR ACL failure in script: User default has no permissions\r\n", FAULT_NOPERM },
 	{ "", FAULT_NONE },
 };
 
@@ -40,13 +44,14 @@ START_TEST(each_fault_has_words)
 	for (int f = FAULT_NONE + 1; f < FAULT_MAX; f++) {
 		json_t *report = json_pack("{s:s, s:s, s:s}", "error", fault_name(f), "server",
 					   "s%p", "address", "[::1]:6379");
-		json_t *help = fault_help(report, "p", FAULT_POOL_IN_TREE);
+		diagnosis_add(&(struct diagnosis_scene){ .name = "p" }, report);
+		const json_t *help = json_object_get(report, "help");
 		ck_assert_int_eq(fault_by_name(fault_name(f)), f);
 		ck_assert_uint_gt(json_string_length(help), 0);
 		if (f == FAULT_BUSY)
 			ck_assert_str_eq(json_string_value(help),
 					 "stop the script: redis-cli -h ::1 -p 6379 script kill");
-		json_decref(help);
+
 		json_decref(report);
 	}
 }
@@ -123,6 +128,39 @@ START_TEST(a_refused_greeting_names_the_fault)
 }
 END_TEST
 
+START_TEST(a_server_that_turns_connections_away_is_not_dead)
+{
+	faults_note_reply(server, SLICE("-ERR max number of clients reached\r\n"));
+	faults_count_unanswered(server, 0, ERR_TKO);
+	ck_assert_int_eq(second(0, 0, 0, FAULT_NONE), FAULT_MAXCLIENTS);
+	faults_note_close(server, ERR_REFUSED);
+	ck_assert_int_eq(faults_last_refusal(server), FAULT_NONE);
+}
+END_TEST
+
+static bool is_fault_after(struct refusals *r, int requests, uint64_t at_s)
+{
+	for (int i = 0; i < requests; i++) refusals_note_error(r, ERR_CROSS_SLOT);
+	refusals_look(r, at_s * SECOND_US, WALL_MS);
+	return refusals_since_ms(r, FAULT_SPREAD_KEYS) != 0;
+}
+
+START_TEST(the_proxys_refusals_count_when_they_go_on)
+{
+	struct refusals r = { 0 };
+	ck_assert(!is_fault_after(&r, 1000, 1));
+	ck_assert(!is_fault_after(&r, 1, 50));
+	ck_assert(is_fault_after(&r, 1, 100));
+	ck_assert(is_fault_after(&r, 0, 160));
+	ck_assert(!is_fault_after(&r, 0, 161));
+	for (int i = 1; i < REFUSALS_LEAST; i++)
+		ck_assert(!is_fault_after(&r, 1, 200 + (uint64_t)i));
+	refusals_note_reply(&r, SLICE("-ERR unknown command 'x', with args beginning with: "
+				      "': allow_flush is off for this pool'\r\n"));
+	ck_assert_uint_eq(r.runs[FAULT_NO_FLUSH - FAULT_FIRST_RULE].noted, 0);
+}
+END_TEST
+
 int main(void)
 {
 	Suite *s = suite_create("faults");
@@ -134,6 +172,8 @@ int main(void)
 	tcase_add_test(t, reads_do_not_prove_that_writes_work);
 	tcase_add_test(t, a_fault_ends_without_requests);
 	tcase_add_test(t, a_refused_greeting_names_the_fault);
+	tcase_add_test(t, a_server_that_turns_connections_away_is_not_dead);
+	tcase_add_test(t, the_proxys_refusals_count_when_they_go_on);
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);

@@ -1,0 +1,151 @@
+#include "agent/coordinate/fault_log.h"
+
+#include <stdio.h>
+
+#include "agent/config/agent_events.h"
+#include "agent/coordinate/replicas.h"
+#include "agent/view/fault_list.h"
+#include "agent/view/out.h"
+#include "agent/view/pool_faults.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+
+enum { LOOK_MS = 1000, LASTS_US = 5000000, FAULTS_PER_POOL_MAX = 16 };
+
+/* --- what hosts report --------------------------------------------------------------------- */
+
+static void read_host(struct fault_log *l, struct mirror *mirror, const char *agent)
+{
+	char path[STORE_PATH_MAX];
+	const char *pool = NULL;
+	json_t *report = NULL;
+	snprintf(path, sizeof(path), "agents/%.255s", agent);
+	const struct mirror_node *n = mirror_data(mirror, path);
+	/* Few hosts have faults, and parsing the nodes of all would take long. */
+	if (n->state != MIRROR_OK || memmem(n->data.p, n->data.n, "\"faults\"", 8) == NULL) return;
+	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
+	json_object_foreach (json_object_get(doc, "faults"), pool, report) {
+		if (json_object_get(l->reports, pool) == NULL)
+			json_object_set_new(l->reports, pool, json_array());
+		json_array_append(json_object_get(l->reports, pool), report);
+	}
+	json_decref(doc);
+}
+
+static void read_hosts(struct fault_log *l, struct mirror *mirror)
+{
+	json_object_clear(l->reports);
+	mirror_note(mirror, &l->notes);
+	const struct mirror_node *live = mirror_list(mirror, "live");
+	for (uint32_t i = 0; i < live->count; i++) read_host(l, mirror, live->names[i]);
+	mirror_note(mirror, NULL);
+}
+
+/* --- entries ------------------------------------------------------------------------------- */
+
+static bool lacks_primary(const struct diagnosis_scene *scene, const char *server)
+{
+	return json_is_null(json_object_get(json_object_get(scene->replicated, server), "primary"));
+}
+
+static void tell_fault(struct managed_pool *mp, const struct diagnosis_scene *scene, json_t *fault)
+{
+	diagnosis_add(scene, fault);
+	json_t *sentence = fault_sentence(fault);
+	char *why = xasprintf("%s; %s", json_string_value(sentence), out_string(fault, "help"));
+	managed_pool_announce_server(mp, agent_event_name(AGENT_EVENT_FAILING),
+				     out_string(fault, "server"), why);
+	free(why);
+	json_decref(sentence);
+}
+
+/* Returns the faults as in `known` of struct fault_log, and deletes them from `before`. */
+static json_t *tell_new(struct managed_pool *mp, const struct diagnosis_scene *scene,
+			const json_t *faults, json_t *before)
+{
+	const uint64_t now_us = clock_now_us();
+	json_t *now = json_object(), *fault = NULL;
+	size_t i = 0;
+	json_array_foreach (faults, i, fault) {
+		const char *server = out_string(fault, "server");
+		if (i >= FAULTS_PER_POOL_MAX || lacks_primary(scene, server)) continue;
+		char *key = xasprintf("%s %s", out_string(fault, "error"), server);
+		json_t *entry = json_incref(json_object_get(before, key));
+		if (entry == NULL)
+			entry = json_pack("{s:s, s:I}", "server", server, "seen_us",
+					  (json_int_t)now_us);
+		if (now_us - (uint64_t)out_integer(entry, "seen_us") >= LASTS_US &&
+		    json_object_get(entry, "is_told") == NULL) {
+			json_object_set_new(entry, "is_told", json_true());
+			tell_fault(mp, scene, fault);
+		}
+		if (json_object_get(now, key) == NULL) json_object_set(now, key, entry);
+		json_object_del(before, key);
+		json_decref(entry);
+		free(key);
+	}
+	return now;
+}
+
+/* A fault that has made way for another problem of the same server has not ended. */
+static void tell_ended(struct managed_pool *mp, const struct diagnosis_scene *scene,
+		       const json_t *faults, json_t *gone)
+{
+	const char *key = NULL;
+	const json_t *entry = NULL;
+	json_object_foreach (gone, key, entry) {
+		const char *server = out_string(entry, "server");
+		if (json_object_get(entry, "is_told") == NULL || lacks_primary(scene, server) ||
+		    pool_state_ejection(&mp->state, server) != NULL ||
+		    (*server != '\0' && fault_list_find(faults, server) != NULL))
+			continue;
+		char *why = xasprintf("no host reports the fault `%.*s` any more",
+				      (int)strcspn(key, " "), key);
+		managed_pool_announce_server(mp, agent_event_name(AGENT_EVENT_FAULT_ENDED), server,
+					     why);
+		free(why);
+	}
+}
+
+static void look_at_pool(struct fault_log *l, struct managed_pool *mp, json_t *known_out)
+{
+	const json_t *reports = json_object_get(l->reports, mp->name), *report = NULL;
+	json_t *before = json_object_get(l->known, mp->name);
+	size_t i = 0;
+	if ((reports == NULL && before == NULL) || !mp->has_state || mp->body == NULL) return;
+	json_t *faults = json_array(), *replicated = replicas_reports(mp);
+	const struct diagnosis_scene scene = managed_pool_scene(mp, replicated);
+	json_array_foreach (reports, i, report)
+		pool_faults_of_host(&scene, &mp->state, report, faults);
+	json_t *now = tell_new(mp, &scene, faults, before);
+	tell_ended(mp, &scene, faults, before);
+	if (json_object_size(now) > 0) json_object_set(known_out, mp->name, now);
+	json_decref(now);
+	json_decref(replicated);
+	json_decref(faults);
+}
+
+void fault_log_note(struct fault_log *l, struct coordination *c)
+{
+	const bool has_news = l->reports == NULL || mirror_has_news(&l->notes);
+	if (!has_news && json_object_size(l->reports) + json_object_size(l->known) == 0) return;
+	coordination_run_in(c, LOOK_MS);
+	if (clock_now_us() - l->looked_us < LOOK_MS * 900ULL) return;
+	l->looked_us = clock_now_us();
+	if (l->reports == NULL) l->reports = json_object();
+	if (has_news) read_hosts(l, c->mirror);
+	if (l->notes.saw_pending) return;
+	json_t *known = json_object();
+	for (struct managed_pool *mp = c->pools; mp != NULL; mp = mp->next)
+		look_at_pool(l, mp, known);
+	json_decref(l->known);
+	l->known = known;
+}
+
+void fault_log_forget(struct fault_log *l)
+{
+	mirror_notes_fini(&l->notes);
+	json_decref(l->reports);
+	json_decref(l->known);
+	*l = (struct fault_log){ 0 };
+}

@@ -1,0 +1,43 @@
+/* advice.h - prints a piece of advice of advice.def, so that its command can be entered as it is.
+ *
+ * No other file has a text with a command for operators: a test makes sure of that.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: names are borrowed.
+ * Errors:    none; a name that is NULL is empty.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_ADVICE_H
+#define TWINRING_COMMON_MODEL_POOL_ADVICE_H
+
+#include "common/base/scratch.h"
+
+enum advice {
+#define ADVICE(id, effect, text) ADVICE_##id,
+#include "common/model/pool/advice.def"
+#undef ADVICE
+};
+
+struct advice_names {
+	const char *pool, *server, *address, *host, *file;
+	const char *redis_cli; /* the command with its options, already quoted */
+	uint32_t number;
+};
+
+void advice_put(enum advice which, const struct advice_names *names, struct scratch *out);
+
+enum { ADVICE_TEXT_SIZE = 2048 };
+
+struct advice_text {
+	char text[ADVICE_TEXT_SIZE];
+};
+
+struct advice_text advice_text_of(enum advice which, const struct advice_names *names);
+
+/* The text, for an argument of a call: ADVISE(RESUME, .pool = name). It is valid only until the end
+ * of the statement. */
+#define ADVISE(id, ...) (advice_text_of(ADVICE_##id, &(struct advice_names){ __VA_ARGS__ }).text)
+
+/* Append `word` so that a shell reads it as one word. */
+void advice_put_word(struct slice word, struct scratch *out);
+
+#endif

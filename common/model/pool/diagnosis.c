@@ -1,0 +1,368 @@
+#include "common/model/pool/diagnosis.h"
+
+#include <string.h>
+
+#include "common/model/pool/advice.h"
+#include "common/model/pool/credentials.h"
+#include "common/model/pool/replication.h"
+
+/* One fault, while its help is written. */
+struct patient {
+	const struct diagnosis_scene *scene;
+	const struct server_spec *server; /* NULL: not known, or the fault is the proxy's */
+	const json_t *copies;		  /* the list in the server's report; may be NULL */
+	struct credentials login;
+	struct advice_names names;
+	bool is_redis, is_replicated, is_in_tree;
+	bool may_change_ring; /* replace and expand would begin at once */
+	struct scratch redis_cli, help;
+};
+
+static const char *text_in(const json_t *doc, const char *key)
+{
+	const char *text = json_string_value(json_object_get(doc, key));
+	return text != NULL ? text : "";
+}
+
+/* --- sentences ----------------------------------------------------------------------------- */
+
+static void say(struct patient *p, const char *text)
+{
+	scratch_printf(&p->help, "%s%s", p->help.n > 0 ? "; " : "", text);
+}
+
+static void advise(struct patient *p, enum advice which)
+{
+	say(p, "");
+	advice_put(which, &p->names, &p->help);
+}
+
+/* For advice that is only a command. */
+static void advise_after(struct patient *p, const char *text, enum advice which)
+{
+	say(p, text);
+	advice_put(which, &p->names, &p->help);
+}
+
+static void put_option(const char *option, const char *value, struct scratch *out)
+{
+	if (value == NULL) return;
+	scratch_printf(out, " %s ", option);
+	advice_put_word(slice_of(value), out);
+}
+
+static void put_tls(const struct tls_spec *tls, struct scratch *out)
+{
+	if (tls->ca == NULL && !tls->insecure) return;
+	scratch_printf(out, " --tls%s", tls->insecure ? " --insecure" : "");
+	if (tls->ca != NULL && strcmp(tls->ca, "system") != 0) put_option("--cacert", tls->ca, out);
+	put_option("--cert", tls->certificate, out);
+	put_option("--key", tls->key, out);
+	put_option("--sni", tls->server_name, out);
+}
+
+/* Let the following advice be about this address: "HOST:PORT", "[IPV6]:PORT", or a path. Neither
+ * the user nor the password is printed, as everybody may read the page. */
+static void turn_to(struct patient *p, const char *address)
+{
+	struct scratch *out = &p->redis_cli;
+	const char *colon = strrchr(address, ':');
+	scratch_clear(out);
+	scratch_puts(out, SLICE("redis-cli"));
+	if (*address == '/') {
+		put_option("-s", address, out);
+	} else if (colon != NULL) {
+		const size_t bracket = *address == '[' && colon > address + 1;
+		scratch_puts(out, SLICE(" -h "));
+		advice_put_word(
+		    (struct slice){ address + bracket, (size_t)(colon - address) - 2 * bracket },
+		    out);
+		put_option("-p", colon + 1, out);
+	}
+	if (p->scene->pool != NULL) put_tls(&p->scene->pool->tls, out);
+	if (p->login.user != NULL) scratch_puts(out, SLICE(" --user ADMIN"));
+	if (p->login.password != NULL || p->login.file != NULL || p->login.env != NULL)
+		scratch_puts(out, SLICE(" --askpass"));
+	scratch_put(out, "", 1);
+	p->names.address = address;
+	p->names.redis_cli = out->p;
+}
+
+/* --- servers ------------------------------------------------------------------------------- */
+
+#define IN_THE_FILE "edit the proxy's file, and reload the proxy"
+
+static void help_password(struct patient *p)
+{
+	const struct credentials *login = &p->login;
+	p->names.file = login->file != NULL ? login->file : login->env;
+	if (p->scene->source == DIAGNOSIS_OF_DYNOMITE)
+		say(p, "put its password into `redis_requirepass` in the file, and send SIGHUP");
+	else if (!p->is_in_tree) say(p, "put its password into the pool's `auth`: " IN_THE_FILE);
+	else if (p->server != NULL && server_has_own_password(p->server))
+		advise(p, ADVICE_CHANGE_OWN_PASSWORD);
+	else if (login->file != NULL) advise(p, ADVICE_CHANGE_PASSWORD_FILE);
+	else if (login->env != NULL) advise(p, ADVICE_CHANGE_PASSWORD_ENV);
+	else if (login->password != NULL) advise(p, ADVICE_CHANGE_PASSWORD);
+	else advise(p, p->is_redis ? ADVICE_SET_PASSWORD : ADVICE_SET_LOGIN);
+}
+
+/* Nobody but the coordinator or Sentinel may change the role of a copy. */
+static void help_readonly(struct patient *p)
+{
+	advise(p, ADVICE_SEE_ROLE);
+	if (p->is_replicated) {
+		say(p, "proxies look for the new primary by themselves");
+		return;
+	}
+	advise(p, ADVICE_MAKE_MASTER);
+	if (p->may_change_ring) advise(p, ADVICE_FOLLOW_MASTER);
+	else if (!p->is_in_tree) say(p, "if its primary has taken over: " IN_THE_FILE);
+}
+
+static void help_memory(struct patient *p)
+{
+	if (p->is_redis) advise(p, ADVICE_MORE_MEMORY);
+	else say(p, "delete keys, or start it with more memory (-m), or let it evict (no -M)");
+	if (p->may_change_ring)
+		advise(p, p->is_replicated ? ADVICE_ADD_REPLICATED_SERVER : ADVICE_ADD_SERVER);
+}
+
+static void help_unreachable(struct patient *p)
+{
+	if (p->is_replicated)
+		advise_after(p, "start that copy again, or check the network to it. Its copies: ",
+			     ADVICE_SEE_SERVERS);
+	else if (p->may_change_ring) advise(p, ADVICE_REPLACE_DEAD);
+	else if (p->is_in_tree) say(p, "start it again to bring it back");
+	else say(p, "start it again to bring it back. If it is gone for good: " IN_THE_FILE);
+}
+
+static bool may_add_replica(const struct patient *p)
+{
+	return p->is_replicated && p->is_in_tree && pool_is_coordinated(p->scene->pool);
+}
+
+/* Without a report, the spec's copies are all that is known. */
+static void add_listed_replicas(const struct patient *p, json_t *out)
+{
+	for (uint32_t i = 0; p->is_replicated && i < server_copy_count(p->server); i++) {
+		struct scratch text = { 0 };
+		copy_spec_print(
+		    &(struct copy_spec){ .endpoint = server_copy_at(p->server, i).endpoint },
+		    &text);
+		if (!slice_eq(scratch_slice(&text), slice_of(p->names.address)))
+			json_array_append_new(out, json_stringn(text.p, text.n));
+		scratch_fini(&text);
+	}
+}
+
+/* A write fails only if no replica confirms it, so all that follow the primary are slow. */
+static json_t *slow_replicas(const struct patient *p)
+{
+	json_t *following = json_array(), *others = json_array();
+	const json_t *copy = NULL;
+	size_t i = 0;
+	json_array_foreach (p->copies, i, copy) {
+		const char *role = text_in(copy, "role");
+		if (strcmp(role, "primary") == 0) continue;
+		json_array_append_new(strcmp(role, "away") == 0 ? others : following,
+				      json_string(text_in(copy, "address")));
+	}
+	if (p->copies == NULL) add_listed_replicas(p, following);
+	if (json_array_size(following) == 0) json_array_extend(following, others);
+	json_decref(others);
+	return following;
+}
+
+static void help_unconfirmed(struct patient *p, json_t *fault)
+{
+	json_t *slow = slow_replicas(p);
+	if (json_array_size(slow) == 0) {
+		advise_after(p, "look for a slow replica: ", ADVICE_SEE_SERVERS);
+	} else {
+		json_object_set(fault, "slow_replicas", slow);
+		turn_to(p, json_string_value(json_array_get(slow, 0)));
+		advise(p, ADVICE_SEE_SLOWLOG);
+		if (may_add_replica(p)) advise(p, ADVICE_ADD_FASTER_REPLICA);
+	}
+	json_decref(slow);
+}
+
+/* --- the proxy ----------------------------------------------------------------------------- */
+
+/* `setting`: what `which` writes into a spec. */
+static void help_option(struct patient *p, enum advice which, const char *setting)
+{
+	if (p->is_in_tree) {
+		advise(p, which);
+	} else if (p->scene->source == DIAGNOSIS_OF_DYNOMITE) {
+		say(p, "change the client: a dyn_o_mite.yml has no option for this");
+	} else {
+		scratch_printf(&p->help, "to allow them, give the pool `%s`: " IN_THE_FILE,
+			       setting);
+	}
+}
+
+static void help_proxy_memory(struct patient *p)
+{
+	if (p->scene->source == DIAGNOSIS_OF_DYNOMITE)
+		say(p, "look for large values, and for a node that hangs");
+	else advise_after(p, "raise it, or look for large values: ", ADVICE_SEE_TOP);
+}
+
+/* --- all faults ---------------------------------------------------------------------------- */
+
+static void help_fault(struct patient *p, json_t *fault)
+{
+	switch (fault_by_name(text_in(fault, "error"))) {
+	case FAULT_NONE:
+	case FAULT_MAX: say(p, "read the log of the proxies"); break;
+	case FAULT_READONLY: help_readonly(p); break;
+	case FAULT_OOM: help_memory(p); break;
+	case FAULT_MISCONF: advise(p, ADVICE_SAVE_AGAIN); break;
+	case FAULT_NOPERM:
+		advise(p, ADVICE_SEE_DENIALS);
+		advise(p, p->login.user != NULL ? ADVICE_GRANT_USER : ADVICE_GRANT_DEFAULT);
+		break;
+	case FAULT_NOREPLICAS:
+		advise(p, may_add_replica(p) ? ADVICE_ADD_REPLICA : ADVICE_SEE_REPLICAS);
+		break;
+	case FAULT_DENIED:
+		say(p, "give it a password");
+		help_password(p);
+		break;
+	case FAULT_NOAUTH:
+	case FAULT_WRONGPASS: help_password(p); break;
+	case FAULT_LOADING: advise(p, ADVICE_SEE_LOADING); break;
+	case FAULT_MASTERDOWN: advise(p, ADVICE_SEE_ROLE); break;
+	case FAULT_BUSY: advise(p, ADVICE_KILL_SCRIPT); break;
+	case FAULT_CLUSTER: say(p, "start it again with `cluster-enabled no`"); break;
+	case FAULT_MAXCLIENTS:
+		if (p->is_redis) advise(p, ADVICE_MORE_CLIENTS);
+		else say(p, "start it with a higher limit (-c)");
+		break;
+	case FAULT_NO_DB:
+		say(p, "raise `databases` in the server's configuration, and restart it");
+		break;
+	case FAULT_UNREACHABLE: help_unreachable(p); break;
+	case FAULT_TIMEOUT:
+		advise_after(p, "check its host and the network. Slow requests and hot keys: ",
+			     ADVICE_SEE_TOP);
+		break;
+	case FAULT_OVERLOADED:
+		advise_after(p, "look for a hot key or slow requests: ", ADVICE_SEE_TOP);
+		break;
+	case FAULT_TLS: advise(p, ADVICE_SEE_PROXY_LOG); break;
+	case FAULT_PROTOCOL:
+		advise_after(p, "check that the right program listens there: ", ADVICE_SEE_SERVERS);
+		break;
+	case FAULT_UNCONFIRMED: help_unconfirmed(p, fault); break;
+	case FAULT_UNKNOWN_COMMAND:
+		say(p, "look for `rename-command` in its configuration, or use a newer version");
+		break;
+	case FAULT_SERVER_ERROR: say(p, "read the server's log"); break;
+	case FAULT_OLD_TOPOLOGY: advise(p, ADVICE_SEE_AGENT_LOG); break;
+	case FAULT_MOVING:
+		advise_after(p, "see what the change waits for: ", ADVICE_SEE_TRANSITION);
+		break;
+	case FAULT_PROXY_MEMORY: help_proxy_memory(p); break;
+	case FAULT_SPREAD_TRANSACTION:
+		help_option(p, ADVICE_SPLIT_TRANSACTIONS, "transactions: per_server");
+		break;
+	case FAULT_SPREAD_KEYS:
+		say(p, "give the keys of such a command one hash tag: see the pool's `hash_tag`");
+		break;
+	case FAULT_OTHER_TAGS:
+		help_option(p, ADVICE_ALLOW_OTHER_TAGS, "keys_together: server");
+		break;
+	case FAULT_NO_FLUSH: help_option(p, ADVICE_ALLOW_FLUSH, "allow_flush: true"); break;
+	case FAULT_NO_SCRIPTS: help_option(p, ADVICE_ALLOW_SCRIPTS, "allow_scripts: true"); break;
+	case FAULT_NO_KEYLESS: help_option(p, ADVICE_ALLOW_KEYLESS, "keyless_scripts: true"); break;
+	case FAULT_NO_CONFIG: help_option(p, ADVICE_ALLOW_CONFIG, "allow_config: true"); break;
+	case FAULT_NO_DATABASE: say(p, "add the database to the pool's `databases`"); break;
+	case FAULT_VALUE_MAX: help_option(p, ADVICE_ALLOW_LARGE_VALUES, "value_max: SIZE"); break;
+	case FAULT_REQUEST_MAX: say(p, "raise `request_max`: " IN_THE_FILE); break;
+	case FAULT_REPLY_MAX: say(p, "raise `reply_max`: " IN_THE_FILE); break;
+	case FAULT_WATCH_MAX: say(p, "raise `watch_max`: " IN_THE_FILE); break;
+	}
+}
+
+static struct patient patient_of(const struct diagnosis_scene *scene, const char *server)
+{
+	const struct pool_spec *ring = scene->pool;
+	if (ring != NULL && scene->next != NULL && pool_spec_server(ring, server) == NULL)
+		ring = scene->next;
+	struct patient p = {
+		.scene = scene,
+		.server = ring != NULL ? pool_spec_server(ring, server) : NULL,
+		.copies = json_object_get(json_object_get(scene->replicated, server), "copies"),
+		.names = { .pool = scene->name, .server = server },
+		.is_redis = ring == NULL || ring->protocol == PROTOCOL_REDIS,
+		.is_in_tree = scene->source == DIAGNOSIS_IN_TREE,
+	};
+	p.may_change_ring = p.is_in_tree && !scene->has_dns && scene->next == NULL;
+	p.is_replicated = p.server != NULL && p.server->replicas.count > 0;
+	if (ring != NULL) p.login = credentials_of(ring, p.server);
+	return p;
+}
+
+/* Returns the help. */
+static json_t *patient_end(struct patient *p)
+{
+	json_t *help = json_stringn(p->help.p, p->help.n);
+	scratch_fini(&p->help);
+	scratch_fini(&p->redis_cli);
+	return help;
+}
+
+void diagnosis_add(const struct diagnosis_scene *scene, json_t *fault)
+{
+	const char *server = text_in(fault, "server");
+	const char *address = text_in(json_object_get(scene->replicated, server), "primary");
+	struct patient p = patient_of(scene, server);
+	if (*address == '\0') address = text_in(fault, "primary");
+	if (*address != '\0') json_object_set_new(fault, "copy", json_string(address));
+	else address = text_in(fault, "address");
+	turn_to(&p, address);
+	help_fault(&p, fault);
+	json_object_set_new(fault, "help", patient_end(&p));
+}
+
+bool diagnosis_is_outdated(const struct diagnosis_scene *scene, const json_t *fault)
+{
+	const json_t *report = json_object_get(scene->replicated, text_in(fault, "server"));
+	const char *seen_at = text_in(fault, "primary"), *primary = text_in(report, "primary");
+	const json_t *copy = NULL;
+	size_t i = 0;
+	if (*primary == '\0' || strcmp(seen_at, primary) == 0) return false;
+	/* Proxies report numeric addresses. If the spec has names, nothing can be said. */
+	json_array_foreach (json_object_get(report, "copies"), i, copy)
+		if (strcmp(text_in(copy, "address"), seen_at) == 0) return true;
+	return false;
+}
+
+json_t *diagnosis_of_copies(const struct diagnosis_scene *scene, const char *server)
+{
+	struct patient p = patient_of(scene, server);
+	const json_t *copy = NULL, *refusing = NULL;
+	bool is_login_good = false;
+	size_t i = 0;
+	if (*text_in(json_object_get(scene->replicated, server), "primary") != '\0') return NULL;
+	json_array_foreach (p.copies, i, copy) {
+		is_login_good |=
+		    json_is_integer(json_object_get(json_object_get(copy, "data"), "keys"));
+		if (refusing == NULL && fault_quoted_in(text_in(copy, "problem")) != FAULT_NONE)
+			refusing = copy;
+	}
+	if (refusing == NULL) return NULL;
+	const enum fault f = fault_quoted_in(text_in(refusing, "problem"));
+	json_t *fault = json_pack("{s:s}", "error", fault_name(f));
+	turn_to(&p, text_in(refusing, "address"));
+	if (is_login_good && (f == FAULT_NOAUTH || f == FAULT_WRONGPASS || f == FAULT_DENIED))
+		scratch_printf(&p.help, "give %s the same password as the other copies",
+			       p.names.address);
+	else help_fault(&p, fault);
+	json_decref(fault);
+	return patient_end(&p);
+}

@@ -1,0 +1,42 @@
+/* refusals.h - notices requests that the proxy itself refuses again and again, because of an option
+ * or a limit. Some clients hide such errors, so nobody else would tell the operator.
+ *
+ * A kind of refusal is a fault once it has hit REFUSALS_LEAST requests, in REFUSALS_LOOKS different
+ * seconds. It is forgotten after REFUSALS_QUIET_US without one.
+ *
+ * Threads:   workers call the functions that note. The rest is for the main thread.
+ * Ownership: struct stats_pool owns one struct refusals. Zeros mean that there are none.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_STATS_REFUSALS_H
+#define TWINRING_PROXY_STATS_REFUSALS_H
+
+#include "common/model/pool/fault.h"
+
+enum { REFUSALS_LEAST = 10, REFUSALS_LOOKS = 3, REFUSALS_QUIET_US = 60000000 };
+
+struct refusal_run {
+	uint64_t noted;	   /* atomic: requests since the last look */
+	uint64_t requests; /* of this run */
+	uint64_t looks;	   /* that found some */
+	uint64_t since_ms; /* Unix time of the first of these looks */
+	uint64_t last_us;  /* monotonic time of the last one */
+};
+
+struct refusals {
+	struct refusal_run runs[FAULT_MAX - FAULT_FIRST_RULE];
+};
+
+/* A client gets `reply`, which may be any reply that the proxy has worded. */
+void refusals_note_reply(struct refusals *r, struct slice reply);
+/* A client's request has failed with `e`. */
+void refusals_note_error(struct refusals *r, enum err e);
+
+/* Call it once a second. */
+void refusals_look(struct refusals *r, uint64_t now_us, uint64_t wall_ms);
+/* Forget all refusals so far. */
+void refusals_reset(struct refusals *r);
+/* Unix time since when `f`, which is FAULT_FIRST_RULE or later, is a fault; 0: it is none. */
+uint64_t refusals_since_ms(const struct refusals *r, enum fault f);
+
+#endif
