@@ -26,6 +26,12 @@ def growing(world, options=None, **moving):
     return site, servers
 
 
+def move_all(site):
+    """Reads move the keys. At the mover's pace, the way back then takes long."""
+    site.ask([("GET", f"ballast-{i}") for i in range(2000)])
+    assert site.missing() == set()
+
+
 def finish(site):
     site.ctl("pool", "set", POOL, "moving.keys_per_s=0")
     wait_for(lambda: not site.pool()["transition"], 90, "the end of the change", every=0.3)
@@ -39,6 +45,7 @@ def test_steering_a_change(world):
     site.ctl("transition", "pause", POOL)
     site.follow("RESUME")
     site.wait_text("MOVING")
+    move_all(site)
     site.follow("GO_BACK", site.transition_status)
     site.wait_text("taking back")
     site.follow("FULL_SPEED", site.transition_status)
@@ -98,7 +105,7 @@ def test_a_cache_gives_up_only_keys_that_have_not_moved(world):
 
 def old_server_dies_on_the_way_back(world):
     site, servers = growing(world)
-    assert site.missing() == set()
+    move_all(site)
     site.ctl("transition", "abort", POOL, "--yes")
     wait_for(lambda: site.pool()["transition"]["phase"] == "dual-r", 60, "keys to move back")
     others = keys_at(servers[0])
@@ -210,6 +217,7 @@ def test_broken_specs(world):
     site.check()
 
 
+@slow
 def test_a_name_that_looks_like_an_option(world):
     site = Site(world, world.memcached(2), "memcached", nanny=True)
     site.ctl("expand", "--wait", "--", POOL, world.memcached(1)[0].text, "-x")

@@ -4,6 +4,7 @@ import pytest
 
 from harness.advice import KEYS, POOL, Operator, Site, enters, keys_at, server_name
 from harness.env import free_port, wait_for
+from harness.incidents import PATIENT
 from harness.promotions import QUICK
 from test_advice_servers import change_password, fill_memory
 
@@ -37,13 +38,14 @@ def wait_logged(site, text):
 
 @enters("CHANGE_PASSWORD")
 def test_a_changed_password_is_no_death(world):
-    site, copies = replicated(world, password="old", auth={"password": "old"})
+    site, copies = replicated(world, password="old", auth={"password": "old"},
+                              health=PATIENT["health"])
     site.write()
     for copy in reversed(copies):
         change_password(copy, "new")
-    printed = site.wait_text("DOWN", "nobody is promoted while a copy runs")
-    assert f"{copies[0].text} answers -WRONGPASS" in printed.splitlines()[0]
-    assert "--lose-writes" not in printed + site.log()
+    site.wait_text("DOWN", "answers -WRONGPASS", "nobody is promoted while a copy runs",
+                   read=lambda: site.status().splitlines()[0])
+    assert "--lose-writes" not in site.status()
     wait_logged(site, site.pool()["health"]["help"])
     site.follow("CHANGE_PASSWORD", FILE=site.file("new.password", "new\n"))
     site.password = "new"
