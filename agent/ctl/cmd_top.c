@@ -294,6 +294,13 @@ struct layout {
 	bool has_p99, has_weight, has_bytes;
 };
 
+/* Where its requests go now. */
+static const char *address_in_use(const json_t *server)
+{
+	const char *primary = out_string(server, "primary");
+	return *primary != '\0' ? primary : out_string(server, "address");
+}
+
 static struct layout layout_of(const struct picture *p, const json_t *servers)
 {
 	/* With blanks. The other columns include a state of ten characters. */
@@ -303,7 +310,7 @@ static struct layout layout_of(const struct picture *p, const json_t *servers)
 	const json_t *s;
 	json_array_foreach (servers, i, s) {
 		const int name = (int)strnlen(out_string(s, "server"), NAME_WIDTH_MAX);
-		const int address = (int)strnlen(out_string(s, "address"), ADDRESS_WIDTH_MAX);
+		const int address = (int)strnlen(address_in_use(s), ADDRESS_WIDTH_MAX);
 		if (name > l.name) l.name = name;
 		if (address > l.address) l.address = address;
 	}
@@ -332,7 +339,7 @@ static void draw_server(struct picture *p, const struct layout *l, const json_t 
 		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
 	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
 	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s%s%s %5lld %s", l->name, l->name,
-	     out_string(s, "server"), l->address, l->address, out_string(s, "address"), weight,
+	     out_string(s, "server"), l->address, l->address, address_in_use(s), weight,
 	     percent, (long long)out_integer(traffic, "requests_per_s"),
 	     (long long)out_integer(traffic, "errors_per_s"),
 	     ms_text(json_object_get(traffic, "latency_us"), ms), p99, bytes,

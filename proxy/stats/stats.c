@@ -6,6 +6,7 @@
 #include "proxy/stats/fault_state.h"
 #include "proxy/stats/heavy.h"
 #include "proxy/stats/notable.h"
+#include "proxy/stats/refusals.h"
 #include "proxy/stats/scripts.h"
 
 #define IGNORE(name, type, help)
@@ -106,6 +107,7 @@ static struct stats_pool *stats_pool_new(struct stats *s, const char *name,
 	p->notable = notable_new();
 	p->heavy = heavy_new();
 	p->faults = stats_alloc(1, sizeof(*p->faults));
+	p->refusals = stats_alloc(1, sizeof(*p->refusals));
 	p->at_reset = stats_alloc(POOL_METRIC_MAX + codec->op_count, sizeof(*p->at_reset));
 	p->workers = s->workers;
 	p->slots = stats_alloc(s->workers, sizeof(*p->slots));
@@ -147,6 +149,7 @@ void stats_pool_unref(struct stats_pool *p)
 	heavy_free(&p->heavy);
 	for (uint32_t i = 0; i < COMMAND_NOTES; i++) free(p->command_notes[i]);
 	free(p->faults);
+	free(p->refusals);
 	free(p->name);
 	free(p);
 }

@@ -108,6 +108,7 @@ struct stats_pool {
 	struct notable *notable;    /* its slow requests and hot keys */
 	struct heavy *heavy;	    /* its busiest clients and largest values */
 	struct fault_state *faults; /* of the proxy itself, and what clients get: faults.h */
+	struct refusals *refusals;  /* refusals.h */
 	uint64_t *at_reset;	    /* atomic: since_reset.h */
 	struct recent *recent;	    /* main only: recent.h */
 	/* Main only: command_times.h. The newest is first; NULL: not made yet. */
