@@ -158,18 +158,26 @@ static bool may_be_emptied(const struct key_ballot *b, uint32_t rack)
 	return !b->verdict->states[rack].exists && n->sampled > 0 && n->lacking == n->sampled;
 }
 
+/* How many racks of its site have what `rack` has, if they are a quorum; else 0. Only the racks of
+ * `among` count as equal; NULL: all. */
+static uint32_t quorum_of(const struct key_ballot *b, uint32_t rack, const bool *among)
+{
+	uint32_t in_site = 0, equal = 0;
+	for (uint32_t i = 0; i < b->racks->count; i++) {
+		if (!share_site(b, rack, i)) continue;
+		in_site++;
+		equal += (among == NULL || among[i]) && are_equal(b, rack, i);
+	}
+	return 2 * equal > in_site ? equal : 0;
+}
+
 /* Does a quorum of its site have something else, with a rack among it that no note names? Then its
  * notes may have come back with an old snapshot. */
 static bool is_outvoted(const struct key_ballot *b, uint32_t rack)
 {
 	for (uint32_t i = 0; b->racks->writes_need_quorum && i < b->racks->count; i++) {
-		uint32_t in_site = 0, equal = 0;
 		if (!b->votes[i] || !share_site(b, rack, i) || are_equal(b, rack, i)) continue;
-		for (uint32_t k = 0; k < b->racks->count; k++) {
-			in_site += share_site(b, i, k);
-			equal += share_site(b, i, k) && are_equal(b, i, k);
-		}
-		if (2 * equal > in_site) return true;
+		if (quorum_of(b, i, NULL) > 0) return true;
 	}
 	return false;
 }
@@ -185,16 +193,13 @@ static bool is_merely_suspect(const struct key_ballot *b, uint32_t rack)
  * the key, or if the source has missed writes itself. */
 static bool has_quorum_of_suspects(const struct key_ballot *b, uint32_t source)
 {
+	bool among[RACKS_MAX] = { false };
+	for (uint32_t i = 0; i < b->racks->count; i++)
+		among[i] = b->votes[i] || is_merely_suspect(b, i);
 	for (uint32_t i = 0; b->racks->writes_need_quorum && i < b->racks->count; i++) {
-		uint32_t in_site = 0, equal = 0;
 		if (!is_merely_suspect(b, i) || are_equal(b, source, i)) continue;
 		if (!b->verdict->states[i].exists && node_of(b, source)->lacking == 0) continue;
-		for (uint32_t k = 0; k < b->racks->count; k++) {
-			in_site += share_site(b, i, k);
-			equal += share_site(b, i, k) && are_equal(b, i, k) &&
-				 (b->votes[k] || is_merely_suspect(b, k));
-		}
-		if (equal > 1 && 2 * equal > in_site) return true;
+		if (quorum_of(b, i, among) > 1) return true;
 	}
 	return false;
 }
