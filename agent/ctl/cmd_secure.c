@@ -114,8 +114,8 @@ static enum store_rc close_path(struct closing *s, const char *path)
 
 static bool is_name_of_tree(const char *name)
 {
-	static const char *const names[] = { "cluster", "routes", "pools", "removed",
-					     "agents",	"live",	  "lock",  "log" };
+	static const char *const names[] = { "cluster", "routes", "pools", "removed", "agents",
+					     "live",	"lock",	  "log",   "usage" };
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (strcmp(name, names[i]) == 0) return true;
 	return false;

@@ -7,6 +7,7 @@
 #include "agent/ctl/local_status.h"
 #include "agent/view/local_usage.h"
 #include "agent/view/out.h"
+#include "common/model/pool/advice.h"
 #include "common/model/usage/findings.h"
 
 enum { POOLS_SHOWN_MAX = 5 };
@@ -102,8 +103,7 @@ static enum ctl_exit slow_run(struct ctl *c, const struct args *a)
 	if (e == CTL_OK && c->json) out_json(json_incref(doc));
 	else if (e == CTL_OK) print_findings(doc);
 	else if (!is_local && (e == CTL_AWAY || e == CTL_FAILED))
-		ctl_say(
-		    "`twinringctl slow --local` asks the proxies of this host without the tree");
+		ctl_say("%s", ADVISE(SEE_LOCAL_SLOW, 0));
 	json_decref(doc);
 	return e;
 }

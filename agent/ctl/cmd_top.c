@@ -339,8 +339,8 @@ static void draw_server(struct picture *p, const struct layout *l, const json_t 
 		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
 	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
 	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s%s%s %5lld %s", l->name, l->name,
-	     out_string(s, "server"), l->address, l->address, address_in_use(s), weight,
-	     percent, (long long)out_integer(traffic, "requests_per_s"),
+	     out_string(s, "server"), l->address, l->address, address_in_use(s), weight, percent,
+	     (long long)out_integer(traffic, "requests_per_s"),
 	     (long long)out_integer(traffic, "errors_per_s"),
 	     ms_text(json_object_get(traffic, "latency_us"), ms), p99, bytes,
 	     (long long)out_integer(traffic, "connections"), state_text(s, state));

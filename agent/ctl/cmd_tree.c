@@ -10,6 +10,7 @@
 #include "agent/store/store_client.h"
 #include "agent/view/out.h"
 #include "agent/view/view.h"
+#include "common/model/pool/advice.h"
 
 /* Whoever makes a node decides who may write to it: so operators make these, with their digest. */
 static const char *const init_nodes[] = { "pools", "removed",	       "agents",     "live",
@@ -98,7 +99,8 @@ static enum ctl_exit init_run(struct ctl *c, const struct args *a)
 	else if (is_zookeeper && open_tree_is_open(c))
 		out_note(
 		    "note: the tree has nodes that are open to everybody, and init leaves them "
-		    "so. To close them: twinringctl secure");
+		    "so. To close them: %s",
+		    ADVISE(SECURE, 0));
 	if (c->json) {
 		out_json(json_pack("{s:s, s:b, s:i}", "lineage", lineage, "new", fresh,
 				   "nodes_made", (int)made));

@@ -4,6 +4,7 @@
 
 #include "agent/view/out.h"
 #include "common/base/memory.h"
+#include "common/model/pool/advice.h"
 #include "common/model/pool/secret_mask.h"
 
 /* Takes `path`. */
@@ -149,9 +150,10 @@ void open_tree_warn(const struct ctl *c, const json_t *found,
 		    void (*print)(const char *format, ...) __attribute__((format(printf, 1, 2))))
 {
 	print("warning: the tree is open to everybody who can connect to ZooKeeper, and %s holds a "
-	      "password. %s: twinringctl secure",
+	      "password. %s: %s",
 	      out_string(found, "password_in"),
-	      c->has_digest ? "To close it" : "Give each agent a digest_file, then close it");
+	      c->has_digest ? "To close it" : "Give each agent a digest_file, then close it",
+	      ADVISE(SECURE, 0));
 }
 
 void open_tree_note_password(struct ctl *c, const char *pool)

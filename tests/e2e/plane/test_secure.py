@@ -199,6 +199,7 @@ def test_without_a_chroot_the_nodes_of_other_programs_stay_open(world):
     ctl("-s", ensemble.source(), "init")
     with ensemble.client() as zk:
         zk.create("/kafka/brokers", makepath=True)
+        zk.create("/usage/told", makepath=True)  # ours, as after `twinringctl slow`
         assert list(ctl_json(*words, expect=FAILED)["left"]) == ["kafka"]
         zk.get("/kafka/brokers")
         zk.create("/more")
