@@ -93,13 +93,13 @@ static inline uint64_t hist_count(const struct hist *h)
 	return n;
 }
 
-/* The value below which a share q (0..1) of the recorded values lies; 0 when empty. */
-static inline uint64_t hist_quantile(const struct hist *h, double q)
+/* hist_quantile() for a caller who knows the count, and that no bucket below `lowest` is used. */
+static inline uint64_t hist_quantile_from(const struct hist *h, uint32_t lowest, uint64_t count,
+					  double q)
 {
-	/* A writer may add between counting and walking: then the walk ends a little early. */
-	double want = q * (double)hist_count(h);
+	double want = q * (double)count;
 	uint64_t seen = 0, last = 0;
-	for (uint32_t b = 0; b < HIST_BUCKETS; b++) {
+	for (uint32_t b = lowest; b < HIST_BUCKETS; b++) {
 		uint64_t n = metric_get(&h->bucket[b]);
 		if (n == 0) continue;
 		seen += n;
@@ -107,6 +107,13 @@ static inline uint64_t hist_quantile(const struct hist *h, double q)
 		if ((double)seen >= want) break;
 	}
 	return last;
+}
+
+/* The value below which a share q (0..1) of the recorded values lies; 0 when empty. */
+static inline uint64_t hist_quantile(const struct hist *h, double q)
+{
+	/* A writer may add between counting and walking: then the walk ends a little early. */
+	return hist_quantile_from(h, 0, hist_count(h), q);
 }
 
 #endif

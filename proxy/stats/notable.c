@@ -118,9 +118,13 @@ void notable_add_hot(struct notable *n, const struct hot_key *samples, uint32_t 
 void notable_set_server(struct notable *n, const struct noted_key *key, const char *server)
 {
 	pthread_mutex_lock(&n->lock);
-	for (uint32_t i = 0; n->hot && i < NOTABLE_HOT; i++)
-		if (noted_key_equal(&n->hot->keys[i], key))
+	/* Keys often begin alike, so their last known bytes tell most of them apart at once. */
+	const size_t last = key->bytes - 1 < sizeof(key->text) ? key->bytes - 1 : 0;
+	for (uint32_t i = 0; n->hot && i < NOTABLE_HOT; i++) {
+		const struct noted_key *hot = &n->hot->keys[i];
+		if (hot->text[last] == key->text[last] && noted_key_equal(hot, key))
 			strlcpy(n->hot->servers[i], server, NOTABLE_NAME_BYTES);
+	}
 	pthread_mutex_unlock(&n->lock);
 }
 

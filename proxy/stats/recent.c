@@ -15,6 +15,7 @@ struct recent {
 	struct recent_figures figures;
 	uint64_t sum_us;
 	uint64_t slice;		     /* the newest one: its time divided by SLICE_US */
+	uint16_t lowest, end;	     /* the range of buckets that have ever had a weight */
 	uint32_t seen[HIST_BUCKETS]; /* the lower bits of the counts at the last step */
 	uint16_t weights[SLICES][HIST_BUCKETS];
 };
@@ -41,6 +42,8 @@ static bool add_step(struct recent *r, const struct hist *all, uint64_t now_us)
 		const uint32_t replies = (uint32_t)all->bucket[b] - r->seen[b];
 		if (replies == 0) continue;
 		r->seen[b] += replies;
+		if (r->end == 0 || b < r->lowest) r->lowest = (uint16_t)b;
+		if (b >= r->end) r->end = (uint16_t)(b + 1);
 		below += replies;
 		const uint64_t due = below * STEP_WEIGHT / count, sum = weights[b] + due - given;
 		weights[b] = sum < UINT16_MAX ? (uint16_t)sum : UINT16_MAX;
@@ -56,15 +59,18 @@ static bool add_step(struct recent *r, const struct hist *all, uint64_t now_us)
 static void update_figures(struct recent *r)
 {
 	struct hist minute = { 0 };
-	for (uint32_t s = 0; s < SLICES; s++)
-		for (uint32_t b = 0; b < HIST_BUCKETS; b++) minute.bucket[b] += r->weights[s][b];
-	if (hist_count(&minute) == 0) {
+	uint64_t total = 0;
+	for (uint32_t b = r->lowest; b < r->end; b++) {
+		for (uint32_t s = 0; s < SLICES; s++) minute.bucket[b] += r->weights[s][b];
+		total += minute.bucket[b];
+	}
+	if (total == 0) {
 		r->figures = (struct recent_figures){ 0 };
 		return;
 	}
 	r->figures.has_replies = true;
-	r->figures.p50_us = (uint32_t)hist_quantile(&minute, 0.5);
-	r->figures.p99_us = (uint32_t)hist_quantile(&minute, 0.99);
+	r->figures.p50_us = (uint32_t)hist_quantile_from(&minute, r->lowest, total, 0.5);
+	r->figures.p99_us = (uint32_t)hist_quantile_from(&minute, r->lowest, total, 0.99);
 }
 
 void recent_step(struct recent **r, const struct hist *all, uint64_t now_us)
