@@ -5,18 +5,20 @@ import random
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 from pathlib import Path
 
 import pytest
 
-# A test may import helpers from a test file of any folder.
-sys.path[:0] = [str(Path(__file__).parent), *sorted({str(p.parent) for p in Path(__file__).parent.glob("*/test_*.py")})]
+# pytest explains a failed `assert` only in test files and in these modules.
+pytest.register_assert_rewrite(*(f"harness.{name}" for name in (
+    "advice", "client_programs", "ctl_tree", "dns_pool", "growth", "labelled_store", "led_proxy",
+    "mcrouter", "redis_walk", "routed", "web_page")))
 
 from harness import env, schedule  # noqa: E402
 from harness.agent import Plane  # noqa: E402
+from harness.browser import Browser  # noqa: E402
 from harness.fake import FakeServer  # noqa: E402
 from harness.proxy import Proxy  # noqa: E402
 from harness.relay import ChaosRelay  # noqa: E402
@@ -152,6 +154,20 @@ def node_clients():
         pytest.fail("npm could not install the Node clients (TWINRING_SKIP_NODE=1 skips these "
                     f"tests):\n{r.stderr[-3000:]}", pytrace=False)
     return {"NODE_CLIENTS": str(node)}
+
+
+@pytest.fixture(scope="module")
+def browser(module_world):
+    return module_world.add(Browser(module_world.dir)).launch()
+
+
+@pytest.fixture
+def page(browser):
+    browser.complaints()
+    yield browser
+    complaints = browser.complaints()
+    browser.open("about:blank")
+    assert not complaints
 
 
 def _too_long(signum, frame):

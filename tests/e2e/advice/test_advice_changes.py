@@ -6,11 +6,10 @@ import signal
 import pytest
 
 from harness import env
-from harness.advice import KEYS, POOL, Operator, Site, enters, keys_at, server_name
+from harness.advice import KEYS, POOL, Operator, Site, enters, install_journal, keys_at, server_name
 from harness.ctl import RunningCtl
+from harness.dns_pool import SERVICE, Fleet, Pods, needs_root
 from harness.env import wait_for
-from test_advice_servers import install_journal
-from test_servers_from_dns import SERVICE, Fleet, Pods, needs_root
 
 S0, S1 = server_name(0), server_name(1)
 slow = pytest.mark.slow

@@ -6,12 +6,12 @@ import shlex
 import pytest
 
 from harness import env
-from harness.advice import KEYS, POOL, Site, enters, keys_at, server_name
+from harness.advice import (KEYS, OK, POOL, Site, change_password, enters, fill_memory,
+                            install_journal, keys_at, server_name)
 from harness.env import wait_for
 from harness.incidents import RefusingRedis
 from harness.wire import decode
 
-OK = b"+OK\r\n"
 S0, S1 = server_name(0), server_name(1)
 QUICK = {"interval_ms": 500, "timeout_ms": 500, "fall": 3, "rise": 1}
 slow = pytest.mark.slow
@@ -23,18 +23,6 @@ def refusing(world, error):
     server.begin(error)
     site.write()
     return site, server
-
-
-def change_password(redis, password):
-    with redis.client() as c:
-        c.resp_all([("CONFIG", "SET", "requirepass", password),
-                    ("CLIENT", "KILL", "TYPE", "normal")])
-    redis.password = password
-
-
-def install_journal(site, unit, process):
-    assert list(env.ROOT.glob(f"deploy/**/{unit}.service"))
-    site.install("journalctl", f'[ "$*" = "-u {unit}" ] && cat {process.log_path}')
 
 
 # --- refusals ------------------------------------------------------------------------------------
@@ -133,14 +121,6 @@ def test_more_memory(world):
     site, _ = refusing(world, "OOM")
     site.follow("MORE_MEMORY", SIZE="1gb")
     site.check()
-
-
-def fill_memory(site, copies):
-    """More values than there is room for."""
-    assert set(site.ask([("SET", f"big-{i}", "x" * 100000) for i in range(200)])) == {OK}
-    for copy in reversed(copies):
-        assert copy.call("CONFIG", "SET", "maxmemory", "19mb") == OK
-    site.write()
 
 
 @slow

@@ -1,6 +1,6 @@
 """Each piece of advice has a test that enters it, and no text outside the table has a command."""
 
-import importlib
+import ast
 import re
 
 import pytest
@@ -36,17 +36,25 @@ def has_command(text):
                for command in COMMAND.finditer(text))
 
 
+def declared_advice():
+    """The names in the `@enters` of all tests."""
+    sources = (path.read_text() for path in env.ROOT.glob("tests/e2e/*/test_*.py"))
+    return {ast.literal_eval(name)
+            for source in sources if "\n@enters(" in source
+            for test in ast.parse(source).body if isinstance(test, ast.FunctionDef)
+            for mark in test.decorator_list
+            if isinstance(mark, ast.Call) and ast.unparse(mark.func) == "enters"
+            for name in mark.args}
+
+
 def test_each_piece_of_advice_has_a_test():
-    for path in env.ROOT.glob("tests/e2e/*/test_*.py"):
-        if "\n@enters(" in path.read_text():
-            importlib.import_module(path.stem)
-    assert set(advice.TABLE) - advice.DECLARED == set(), "see tests/e2e/advice/README.md"
-    assert advice.DECLARED - set(advice.TABLE) == set()
+    declared = declared_advice()
+    assert set(advice.TABLE) - declared == set(), "see tests/e2e/advice/README.md"
+    assert declared - set(advice.TABLE) == set()
     print(f"{len(advice.TABLE)} pieces of advice, each with a test")
 
 
-def test_a_test_that_enters_nothing_fails(monkeypatch):
-    monkeypatch.setattr(advice, "DECLARED", set())
+def test_a_test_that_enters_nothing_fails():
     with pytest.raises(AssertionError, match="not entered"):
         advice.enters("RESUME")(lambda: None)()
 

@@ -4,7 +4,6 @@ import os
 import re
 import subprocess
 import threading
-from pathlib import Path
 
 import hiredis
 import pylibmc
@@ -13,11 +12,9 @@ import pytest
 import redis
 from pymemcache.client.base import Client as PymemcacheClient
 
-from harness import env
+from harness.client_programs import HERE, run
 from harness.proxy import pool
 from harness.wire import command
-
-HERE = Path(__file__).parents[1]
 
 
 @pytest.fixture(scope="module")
@@ -43,14 +40,6 @@ def rd(site):
     for s in site.servers["rd"]:
         s.flush()
     return site.addr("rd")
-
-
-def run(argv, data=None, environ=None, timeout=60, code=0):
-    """Standard output of a program that must end with that exit code."""
-    r = subprocess.run([str(a) for a in argv], input=data, capture_output=True,
-                       timeout=env.patience(timeout), env={**os.environ, **(environ or {})})
-    assert r.returncode == code, f"exit {r.returncode}: {argv}\n{r.stdout[-3000:]}\n{r.stderr[-3000:]}"
-    return r.stdout.decode(errors="replace")
 
 
 # --- memcached ------------------------------------------------------------------------------------

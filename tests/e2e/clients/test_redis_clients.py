@@ -6,10 +6,10 @@ that it disturbs once; a scan; a pop that has to wait; and messages, until it is
 import pytest
 
 from harness import env
+from harness.client_programs import run
 from harness.env import wait_for
 from harness.process import Process
 from harness.proxy import pool
-from test_clients import run
 
 HERE = env.ROOT / "tests/e2e/redis_clients"
 SCRIPTS = {

@@ -9,11 +9,11 @@ import sys
 
 import pytest
 
+from harness.client_programs import run
 from harness.env import PROXY, ROOT, wait_for
 from harness.process import LaunchFailed
 from harness.proxy import pool
 from harness.wire import Raw
-from test_clients import run
 
 PAGE = (ROOT / "deploy/doc/guides/one-proxy.md").read_text(encoding="utf-8")
 MANUAL = (ROOT / "deploy/man/twinring-proxy.8").read_text(encoding="utf-8").replace("\\-", "-")

@@ -9,87 +9,10 @@ import pytest
 
 from harness import env
 from harness.env import wait_for
+from harness.mcrouter import Mcrouter, check, on
+from harness.wikimedia import WIKIMEDIA, wikimedia
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
-
-# As the start script of Wikimedia's container image has it.
-WIKIMEDIA = ("--debug-fifo-root", "/var/lib/mcrouter/fifos", "--stats-root", "/var/lib/mcrouter/stats",
-             "--route-prefix=eqiad/mw", "--cross-region-timeout-ms=300", "--cross-cluster-timeout-ms=100",
-             "--send-invalid-route-to-default", "--file-observer-poll-period-ms=1000",
-             "--file-observer-sleep-before-update-ms=100", "--num-proxies=2",
-             "--probe-timeout-initial=6000", "--timeouts-until-tko=10")
-
-
-class Mcrouter:
-    """The proxy, called mcrouter, with this file; None: with the file as it is."""
-
-    def __init__(self, world, config, *options):
-        self.path = world.dir / "mcrouter.json"
-        if config is not None and self.path.exists():  # an earlier proxy would reload it
-            self.path = world.dir / f"{world.name('mcrouter')}.json"
-        self.name = world.dir / "mcrouter"
-        if not self.name.exists():
-            self.name.symlink_to(os.path.abspath(env.PROXY))
-        if config is not None:
-            self.write(config)
-        self.proxy = world.proxy(config_path=self.path, argv=[
-            str(self.name), "--listen-addresses", "127.0.0.1", "-p", "0", "--config",
-            f"file:{self.path}", "--async-dir", str(world.dir / "deletes"),
-            "--config-dump-root", str(world.dir / "good"), "--reconfiguration-delay-ms=20",
-            "--num-proxies=2", *options, "--stats-root="])
-        self.client = world.add(self.proxy.raw())
-        self.mc, self.get, self.set = self.client.mc, self.client.mc_get, self.client.mc_set
-
-    def write(self, config):
-        new = self.path.with_suffix(".new")
-        new.write_text(config if isinstance(config, str) else json.dumps(config, indent=1))
-        new.rename(self.path)
-
-    def ask(self, question):
-        return self.get(b"__mcrouter__." + question.encode()).decode()
-
-    def stats(self, group=""):
-        lines = self.mc(f"stats {group}".strip().encode() + b"\r\n").decode().split("\r\n")
-        assert lines[-2] == "END", lines
-        return dict(line.split(" ", 2)[1:] for line in lines[:-2])
-
-
-def check(world, config, *options):
-    """(exit status, messages) of --validate-config."""
-    path, name = world.dir / "checked.json", world.dir / "mcrouter"
-    path.write_text(config if isinstance(config, str) else json.dumps(config, indent=1))
-    if not name.exists():
-        name.symlink_to(os.path.abspath(env.PROXY))
-    r = subprocess.run([name, "--validate-config", "-p", "5000", "--config", f"file:{path}", *options],
-                       capture_output=True, text=True, timeout=30)
-    return r.returncode, r.stderr
-
-
-def on(server, key):
-    with server.raw() as c:
-        return c.mc_get(key)
-
-
-def wikimedia(here, gutter, there, feature):
-    """The configuration that Wikimedia's chart makes, with these servers."""
-    def failover(pool):
-        return {"type": "FailoverWithExptimeRoute", "normal": f"PoolRoute|{pool}",
-                "failover": "PoolRoute|gutter", "failover_exptime": 600, "failover_errors": ["tko"]}
-
-    def select(read, write):
-        write = {"type": "AllSyncRoute", "children": [write]}
-        return {"type": "OperationSelectorRoute", "default_policy": read,
-                "operation_policies": {"set": write, "delete": write}}
-    eqiad, codfw = failover("eqiad-servers"), failover("codfw-servers")
-    return {"pools": {"eqiad-servers": {"servers": [f"{s.text}:ascii:plain" for s in here]},
-                      "codfw-servers": {"servers": [f"{s.text}:ascii:plain" for s in there]},
-                      "gutter": {"servers": [s.text for s in gutter]},
-                      "wf": {"servers": [s.text for s in feature]}},
-            "routes": [{"aliases": ["/eqiad/mw/"], "route": eqiad},
-                       {"aliases": ["/codfw/mw/"], "route": codfw},
-                       {"aliases": ["/eqiad/mw-wan/"], "route": select(eqiad, eqiad)},
-                       {"aliases": ["/codfw/mw-wan/"], "route": select(eqiad, codfw)},
-                       {"aliases": ["/eqiad/wf-wan/"], "route": select("PoolRoute|wf", "PoolRoute|wf")}]}
 
 
 def test_wikimedia(world):

@@ -9,8 +9,8 @@ import pytest
 from harness import env
 from harness.env import free_port, wait_for
 from harness.fake import memcached_like
+from harness.mcrouter import Mcrouter, check
 from harness.wire import Raw
-from test_mcrouter import Mcrouter, check, on
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 STORED, NOT_STORED, DELETED, NOT_FOUND = b"STORED\r\n", b"NOT_STORED\r\n", b"DELETED\r\n", b"NOT_FOUND\r\n"

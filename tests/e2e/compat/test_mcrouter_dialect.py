@@ -8,24 +8,20 @@ import time
 import pytest
 
 from harness import env
-from harness.env import free_port, wait_for
+from harness.env import wait_for
 from harness.fake import memcached_like, silent
+from harness.mcrouter import SET, Mcrouter, nobody, on
 from harness.proxy import pool
+from harness.wikimedia import WIKIMEDIA, wikimedia
 from harness.wire import Raw
-from test_mcrouter import WIKIMEDIA, Mcrouter, on, wikimedia
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 
-SET = b"set k 0 0 1\r\nv\r\n"
 ERRORS_STAY = ("--disable-miss-on-get-errors", "--disable-miss-on-arith-errors", "--asynclog-disable")
 
 
 def one_pool(*servers):
     return {"pools": {"A": {"servers": [getattr(s, "text", s) for s in servers]}}, "route": "PoolRoute|A"}
-
-
-def nobody():
-    return f"127.0.0.1:{free_port()}"
 
 
 def error(text):

@@ -10,7 +10,8 @@ import pytest
 
 from harness import env
 from harness.env import wait_for
-from test_mcrouter import WIKIMEDIA, Mcrouter, check, on, wikimedia
+from harness.mcrouter import Mcrouter, check, on
+from harness.wikimedia import WIKIMEDIA, wikimedia
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 

@@ -14,8 +14,9 @@ import pytest
 
 from harness import env
 from harness.env import wait_for
-from test_mcrouter import WIKIMEDIA, Mcrouter, check, on
-from test_tls import Certificates, TlsMemcached
+from harness.mcrouter import Mcrouter, check, on
+from harness.tls import Certificates, TlsMemcached
+from harness.wikimedia import WIKIMEDIA
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 

@@ -11,8 +11,7 @@ import pytest
 from harness import env
 from harness.env import scaled, wait_for
 from harness.fake import memcached_like, silent
-from test_mcrouter import Mcrouter, check, on
-from test_mcrouter_dialect import SET, nobody
+from harness.mcrouter import SET, Mcrouter, check, nobody, on
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 

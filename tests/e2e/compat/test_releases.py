@@ -12,11 +12,11 @@ import pytest
 
 from harness import env, netns, offered
 from harness.agent import AGENT
+from harness.ctl_tree import FileTree
 from harness.env import wait_for
 from harness.release import JOINING, KEYS, POOLS, RELEASES, Site, address
 from harness.release_replicas import ReplicatedSite
 from harness.release_replicas import address as copy_address
-from test_ctl import FileTree
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 NAMES = sorted(p.name for p in RELEASES.iterdir() if p.is_dir())

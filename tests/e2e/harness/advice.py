@@ -16,6 +16,7 @@ from .incidents import CTL, PATIENT
 from .wire import bulk
 
 TABLE_PATH = env.ROOT / "common/model/pool/advice.def"
+OK = b"+OK\r\n"
 POOL = "my shop's"
 KEYS = [f"key-{i}" for i in range(60)]
 PROSE = r"[^\n]*?"
@@ -50,14 +51,11 @@ def read_table():
 
 
 TABLE = read_table()
-DECLARED = set()
 _entered = set()
 
 
 def enters(*names):
     """Marks a test as the test of this advice. It fails if it has not entered each command."""
-    DECLARED.update(names)
-
     def decorate(test):
         @functools.wraps(test)
         def checked(*args, **kwargs):
@@ -243,3 +241,23 @@ class Site(Operator):
 
 def keys_at(redis):
     return {key for key in KEYS if redis.call("EXISTS", key) == b":1\r\n"}
+
+
+def change_password(redis, password):
+    with redis.client() as c:
+        c.resp_all([("CONFIG", "SET", "requirepass", password),
+                    ("CLIENT", "KILL", "TYPE", "normal")])
+    redis.password = password
+
+
+def install_journal(site, unit, process):
+    assert list(env.ROOT.glob(f"deploy/**/{unit}.service"))
+    site.install("journalctl", f'[ "$*" = "-u {unit}" ] && cat {process.log_path}')
+
+
+def fill_memory(site, copies):
+    """More values than there is room for."""
+    assert set(site.ask([("SET", f"big-{i}", "x" * 100000) for i in range(200)])) == {OK}
+    for copy in reversed(copies):
+        assert copy.call("CONFIG", "SET", "maxmemory", "19mb") == OK
+    site.write()

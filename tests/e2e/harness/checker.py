@@ -271,4 +271,59 @@ def present(protocol, server, keys, batch=200):
     return found
 
 
-__all__ = ["Checker", "bulk", "by_server", "present"]
+class OrderChecker(threading.Thread):
+    """Pipelines requests whose replies name their request, whichever server answers them."""
+
+    def __init__(self, addr, protocol, number):
+        super().__init__(daemon=True)
+        self.addr, self.protocol, self.number = addr, protocol, number
+        self.halt = threading.Event()
+        self.problems, self.ops, self.round = [], 0, 0
+
+    def run(self):
+        try:
+            with Raw(self.addr, timeout=20) as c:
+                while not self.halt.is_set() and len(self.problems) < 10:
+                    self.batch(c)
+                    self.halt.wait(0.002)
+        except Exception as e:  # a closed connection or a missing reply is the finding
+            self.problems.append(f"{type(e).__name__}: {e}")
+
+    def batch(self, c):
+        self.round += 1
+        keys = [b"o%d-%d-%d" % (self.number, self.round, i) for i in range(20)]
+        # A reply of the right kind, and where there is a value, of the right key.
+        if self.protocol == "memcached":
+            c.send(b"".join(b"set %s 0 60 %d\r\n%s\r\nget %s\r\nget %s %s\r\n" % (
+                k, len(k), k, k, k, keys[0]) for k in keys))
+            for k in keys:
+                self.expect(c.mc(), [b"STORED\r\n"])
+                hit = b"VALUE %s 0 %d\r\n%s\r\n" % (k, len(k), k)
+                first = b"VALUE %s 0 %d\r\n%s\r\n" % (keys[0], len(keys[0]), keys[0])
+                self.expect(c.mc(), [hit + b"END\r\n", b"END\r\n"])
+                self.expect(c.mc(), [hit + first + b"END\r\n", hit + b"END\r\n", first + b"END\r\n",
+                                     b"END\r\n"])
+        else:
+            c.send(b"".join(command("SET", k, k, "EX", 60) + command("GET", k)
+                            + command("MGET", k, keys[0]) for k in keys))
+            for k in keys:
+                self.expect(c.resp_raw(), [b"+OK\r\n"])
+                hit, first = b"$%d\r\n%s\r\n" % (len(k), k), b"$%d\r\n%s\r\n" % (len(keys[0]), keys[0])
+                miss = b"$-1\r\n"
+                self.expect(c.resp_raw(), [hit, miss])
+                self.expect(c.resp_raw(), [b"*2\r\n" + a + b for a in (hit, miss)
+                                           for b in (first, miss)])
+        self.ops += 60
+
+    def expect(self, got, allowed):
+        if got not in allowed:
+            self.problems.append(f"round {self.round}: got {got[:200]!r}, expected one of "
+                                 f"{[a[:80] for a in allowed]!r}")
+
+    def stop(self):
+        self.halt.set()
+        if self.is_alive():
+            self.join(30)
+
+
+__all__ = ["Checker", "OrderChecker", "bulk", "by_server", "present"]

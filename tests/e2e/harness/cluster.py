@@ -17,6 +17,8 @@ from .relay import ChaosRelay
 FORWARD = ["prepare", "hold", "dual", "drain"]
 # A proxy that is cut off may act on moving keys for so long; short, or tests would take minutes.
 LEASE_MS = 1500
+# The pace of the movers is for a pool that has other work to do.
+AT_FULL_SPEED = {"moving": {"keys_per_s": 0, "scrub_keys_per_s": 0, "latency_max_ms": 0}}
 
 
 class Cluster:

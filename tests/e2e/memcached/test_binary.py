@@ -10,10 +10,10 @@ from harness import env
 from harness.binary import (AUTH_ERROR, EXISTS, INVALID, NO_MEMORY, NOT_FOUND, OPCODES, TEMPORARY,
                             TOO_LARGE, UNKNOWN, Binary, count, request, store, touch)
 from harness.checker import Checker, by_server
+from harness.client_programs import HERE, run
 from harness.proxy import pool
+from harness.proxy_walk import Walk
 from harness.wire import Raw
-from test_clients import HERE, run
-from test_transition_proxy import Walk
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 

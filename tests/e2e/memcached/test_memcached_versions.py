@@ -14,8 +14,8 @@ from harness.binary import Binary, request, store
 from harness.diff import same
 from harness.env import scaled, wait_for
 from harness.memcached_versions import OtherVersion
+from harness.memcached_walk import MOVING_META, Moving, no_cas
 from harness.proxy import pool
-from test_dual_mc import MOVING_META, Moving, no_cas
 
 CTL = agents.AGENT.with_name("twinringctl")
 PLAIN = [b"k%d" % i for i in range(200)]

@@ -6,8 +6,8 @@ import re
 
 import pytest
 
+from harness.ctl_tree import FAILED, REFUSED, FileTree
 from harness.proxy import pool
-from test_ctl import FAILED, REFUSED, FileTree
 
 KEYS = 400
 

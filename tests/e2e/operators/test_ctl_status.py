@@ -12,9 +12,9 @@ import pytest
 
 from harness import agent as agents
 from harness.agent import Agent, FollowingProxy, spec
+from harness.ctl_tree import FAILED, REFUSED, SPEC, FileTree, Following
 from harness.env import scaled, wait_for
 from harness.proxy import pool
-from test_ctl import FAILED, REFUSED, SPEC, FileTree, Following
 
 KEYS = 600
 

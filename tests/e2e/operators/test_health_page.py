@@ -5,29 +5,14 @@ TWINRING_PICTURES=FOLDER also keeps a picture: `make pictures`."""
 import json
 import time
 
-import pytest
-
 from harness.env import wait_for
 from harness.incidents import PATIENT, REFUSALS, Hosts, RefusingRedis, Writer, ctl
 from harness.proxy import pool
-from test_page import PICTURES, Shop, keep_pictures, servers, wait_summary
-from test_page import browser  # noqa: F401 (a fixture)
+from harness.shop import Shop
+from harness.web_page import PICTURES, keep_pictures, servers, show, wait_summary
 
 STORE = {"mode": "storage", "transition": "two_ring"}
 STATE, ERRORS = 2, 4  # columns of a pool's table
-
-
-@pytest.fixture
-def page(browser):  # noqa: F811
-    browser.complaints()
-    yield browser
-    complaints = browser.complaints()
-    browser.open("about:blank")
-    assert not complaints
-
-
-def show(page, program):
-    page.open(f"http://{program.ready['metrics']}/")
 
 
 def wait_banner(page, color, word, *texts):

@@ -8,8 +8,8 @@ import pytest
 
 from harness import agent as agents
 from harness.agent import Agent, FollowingProxy
+from harness.ctl_tree import REFUSED, USAGE, FileTree
 from harness.env import scaled, wait_for
-from test_ctl import REFUSED, USAGE, FileTree
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 

@@ -13,10 +13,10 @@ from harness import agent as agents
 from harness import env
 from harness.agent import Agent, FollowingProxy, spec
 from harness.binary import TEMPORARY, Binary, store
+from harness.ctl_tree import FAILED, REFUSED, FileTree
 from harness.env import free_port, wait_for
 from harness.proxy import pool
 from harness.wire import Raw
-from test_ctl import FAILED, REFUSED, FileTree
 
 PASSWORD = "s3cret-word"
 

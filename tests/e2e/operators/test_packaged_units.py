@@ -18,7 +18,6 @@ from harness.operated import CTL, OperatedPool
 from harness.pod import as_user
 from harness.relay import ChaosRelay
 from harness.units import Host
-from test_page import browser  # noqa: F401
 
 needs_units = pytest.mark.skipif(not netns.available() or not shutil.which("systemd-sysusers"),
                                  reason="needs root and systemd-sysusers")
@@ -94,7 +93,7 @@ def test_the_fleet_works_and_a_missing_group_names_its_cure(world):
 
 
 @needs_units
-def test_the_page_names_the_cure(world, browser):  # noqa: F811
+def test_the_page_names_the_cure(world, browser):
     host, _, _ = start_fleet(world, without_group())
 
     outside, port = socket.socket(), env.free_port()

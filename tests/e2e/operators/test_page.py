@@ -4,84 +4,19 @@ TWINRING_PICTURES=FOLDER also keeps pictures, after some traffic: `make pictures
 
 import http.client
 import json
-import os
 import subprocess
-import threading
 import time
-from pathlib import Path
 
 import pytest
 from pymemcache.client.base import Client as Memcache
-from pymemcache.exceptions import MemcacheError
 
 from harness import agent as agents
 from harness.agent import Agent, spec
-from harness.browser import Browser
 from harness.env import scaled, wait_for
 from harness.pairs import Pair
-from harness.proxy import parse_addr, pool
-
-PICTURES = os.environ.get("TWINRING_PICTURES")
-KEYS = [f"user:{i}" for i in range(3000)]
-
-
-@pytest.fixture(scope="module")
-def browser(module_world):
-    return module_world.add(Browser(module_world.dir)).launch()
-
-
-class Shop(threading.Thread):
-    """An application that reads all the time, four keys of five that there are."""
-
-    def __init__(self, addr):
-        super().__init__(daemon=True)
-        self.addr, self.halt = addr, threading.Event()
-
-    def run(self):
-        client = Memcache(self.addr, timeout=5)
-        while not self.halt.is_set():
-            for key in KEYS[::7]:
-                try:
-                    client.get(key if hash(key) % 5 else key + "?")
-                except (MemcacheError, OSError):
-                    client.close()
-            time.sleep(0.05)
-        client.close()
-
-    def stop(self):
-        self.halt.set()
-        self.join(10)
-
-
-def keep_pictures(browser, name):
-    """In light and dark."""
-    if not PICTURES:
-        return
-    for scheme in ("light", "dark"):
-        browser.look(1000, 700, scheme)
-        time.sleep(1.2)  # until the ring has moved on and stands still
-        browser.picture(Path(PICTURES) / f"page-{name}-{scheme}.webp")
-    browser.look()
-
-
-def summary(browser):
-    """(colour, word, sentence)"""
-    return (browser.run("return document.querySelector('#summary').className"),
-            browser.text("#word"), browser.text("#text"))
-
-
-def wait_summary(browser, color, word, seconds=15):
-    def there():
-        now = summary(browser)
-        assert now[:2] == (color, word), now
-        return now[2]
-    return wait_for(there, seconds, f"the page to say {word}", every=0.05)
-
-
-def servers(browser, pool_name):
-    """{server: its cells} of the pool's table."""
-    rows = browser.rows(f'[data-pool="{pool_name}"]')
-    return {row[0].split()[0]: row for row in rows}
+from harness.proxy import pool
+from harness.shop import KEYS, Shop
+from harness.web_page import PICTURES, keep_pictures, servers, wait_summary
 
 
 def wait_figures(browser, pool_name):

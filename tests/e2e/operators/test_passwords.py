@@ -8,10 +8,10 @@ import pytest
 
 from harness import env
 from harness.agent import HEALTH, Agent
+from harness.ctl_tree import REFUSED, USAGE, FileTree
 from harness.operated import OperatedPool
 from harness.proxy import Proxy, pool
 from harness.servers import Memcached, Redis, start_all
-from test_ctl import REFUSED, USAGE, FileTree
 
 OK = b"+OK\r\n"
 SECRET = "s3cret"  # every password here begins with it

@@ -9,8 +9,8 @@ import pytest
 
 from harness import agent as agents
 from harness.agent import Agent, FollowingProxy
+from harness.ctl_tree import REFUSED, FileTree
 from harness.env import scaled, wait_for
-from test_ctl import REFUSED, FileTree
 
 A, B, C, CACHE = (f"PoolRoute|{name}" for name in ("a", "b", "c", "cache"))
 KEYS = 1000

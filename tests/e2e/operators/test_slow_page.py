@@ -8,9 +8,7 @@ from pathlib import Path
 
 from harness.culprits import HOT_KEY, LARGE_KEY, Culprits
 from harness.env import wait_for
-from test_health_page import page, show  # noqa: F401 (a fixture)
-from test_page import PICTURES, keep_pictures, servers, wait_summary
-from test_page import browser  # noqa: F401 (a fixture)
+from harness.web_page import PICTURES, keep_pictures, servers, show, wait_summary
 
 # The words and numbers that begin on one line and end on another.
 BROKEN = """
@@ -28,7 +26,7 @@ TOO_WIDE = """return [document.documentElement, ...document.querySelectorAll("se
     .filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.id || e.className || e.tagName)"""
 
 
-def test_four_culprits_are_named_on_a_host_that_is_not_involved(world, plane, page):  # noqa: F811
+def test_four_culprits_are_named_on_a_host_that_is_not_involved(world, plane, page):
     culprits = Culprits(world, plane)
     show(page, culprits.hosts.agents[2])
     wait_for(

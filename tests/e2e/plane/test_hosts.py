@@ -9,8 +9,8 @@ import pytest
 from harness import agent as agents
 from harness.agent import AGENT
 from harness.env import scaled, wait_for
-from test_ctl import CTL
-from test_plane_transition import KEYS, Growth
+from harness.growth import KEYS, Growth
+from harness.operated import CTL
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 LEFT = 3  # exit status of an agent that has left

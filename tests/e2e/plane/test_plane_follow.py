@@ -7,8 +7,8 @@ import pytest
 
 from harness import agent as agents
 from harness.agent import spec
+from harness.checker import OrderChecker
 from harness.env import patience, wait_for
-from test_swap import OrderChecker
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 

@@ -9,15 +9,14 @@ import yaml
 from harness import agent as agents
 from harness import env
 from harness.agent import EJECTION, HEALTH
+from harness.ctl_tree import FAILED, REFUSED, USAGE, FileTree, Tree
 from harness.env import wait_for
+from harness.mcrouter import Mcrouter, on, values
+from harness.wikimedia import WIKIMEDIA, Imported
 from harness.wire import command, decode
-from test_ctl import FAILED, REFUSED, USAGE, FileTree, Tree
-from test_mcrouter import WIKIMEDIA, Mcrouter, on, wikimedia
 
 pytestmark = pytest.mark.skipif(agents.MISSING or env.UNDER_TEST != "twinring", reason="needs our agent")
 
-# Those of Wikimedia's options that shape routes.
-OPTIONS = [o for o in WIKIMEDIA if o.startswith(("--route-prefix", "--cross-", "--send-invalid", "--timeouts-", "--probe-"))]
 SMALL = """// a comment
 {"pools": {"a": {"servers": ["10.0.0.1:11211", "10.0.0.2:11211"]}, "b": {"servers": ["10.0.0.3:11211"]}},
  "named_handles": {"spare": "AllSyncRoute|PoolRoute|b"},
@@ -118,39 +117,6 @@ def test_set_and_remove(ctl):
 
 
 # --- with ZooKeeper, an agent and a proxy ----------------------------------------------------------
-
-class Imported:
-    """Wikimedia's file in the tree, and a proxy that knows nothing but the name of the route."""
-
-    def __init__(self, world, plane, sizes=(3, 2, 1, 1), far=None, **agent_options):
-        """far(server): what stands between the proxy and a server of the other site."""
-        self.groups = [world.memcached(n) for n in sizes]
-        self.here, self.gutter, self.there, feature = self.groups
-        self.ways = [far(s) for s in self.there] if far else self.there
-        self.servers = [s for group in self.groups for s in group]
-        self.config = wikimedia(self.here, self.gutter, self.ways, feature)
-        self.agent = plane.agent(**agent_options)
-        self.ctl = Tree(world, plane.source)
-        self.ctl.run_dir = self.agent.run_dir
-        self.ctl("import", self.ctl.file("wikimedia.json", json.dumps(self.config)), *OPTIONS)
-        self.proxy = plane.proxy(self.agent, ["mcrouter"], leads_to="route",
-                                 proxy_options={"spool": str(world.dir / "kept")})
-        wait_for(lambda: "mcrouter" in self.proxy.shown().get("routes", {}), 10, "the route")
-        self.client = world.add(self.proxy.raw())
-
-    def trace(self, key, command="get"):
-        proxy, = self.ctl.json("trace", "mcrouter", key, "--command", command)["proxies"]
-        return proxy["servers"]
-
-
-def values(server, keys):
-    """{key: value} of those that the server has."""
-    found = {}
-    with server.raw() as c:
-        for i in range(0, len(keys), 500):
-            lines = c.mc(b"get %s\r\n" % b" ".join(keys[i:i + 500])).split(b"\r\n")[:-2]
-            found.update((head.split()[1], value) for head, value in zip(lines[::2], lines[1::2]))
-    return found
 
 
 def test_the_same_file_routes_alike(world, plane):

@@ -9,10 +9,10 @@ import pytest
 
 from harness import programs
 from harness.agent import Agent, FollowingProxy, spec
+from harness.ctl_tree import FileTree
 from harness.env import wait_for
 from harness.proxy import pool
 from harness.wire import command, decode
-from test_ctl import FileTree
 
 OK = b"+OK\r\n"
 PATIENT = {"timeout_ms": 20000}

@@ -5,10 +5,10 @@ import subprocess
 
 from harness import env
 from harness.agent import Agent, FollowingProxy, spec
+from harness.ctl_tree import FileTree
 from harness.env import wait_for
 from harness.proxy import pool
 from harness.wire import decode
-from test_ctl import FileTree
 
 OK = b"+OK\r\n"
 OPTIONS = {"timeout_ms": 20000, "hash_tag": "{}"}

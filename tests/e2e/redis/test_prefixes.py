@@ -13,8 +13,8 @@ import yaml
 from harness.diff import Target, same
 from harness.env import scaled, wait_for
 from harness.proxy import pool
+from harness.redis_requests import ALL, GOOD, IN_TRANSACTIONS, cmds, no_key_text
 from harness.wire import command, decode
-from test_protocol_redis import ALL, GOOD, IN_TRANSACTIONS, cmds, no_key_text
 
 
 

@@ -11,11 +11,11 @@ import pytest
 
 from harness import agent as agents
 from harness.agent import Agent, FollowingProxy, spec
+from harness.ctl_tree import FileTree
 from harness.env import scaled, wait_for
 from harness.fake import redis_like
 from harness.proxy import pool
 from harness.wire import command
-from test_ctl import FileTree
 from harness.successor import Successor, reaper, take_over  # pylint: disable=unused-import # noqa: F401
 
 

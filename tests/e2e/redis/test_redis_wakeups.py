@@ -9,9 +9,9 @@ from harness.env import wait_for
 from harness.pairs import PROGRAMS, AnyRedis
 from harness.proxy import pool
 from harness.sentinels import copies, entry, follow, wait_primary
+from harness.tls import Certificates, tls_redis
 from harness.walk import Walk
 from harness.wire import command, decode
-from test_tls import Certificates, tls_redis
 
 PATIENT = {"timeout_ms": 60000}
 OK = b"+OK\r\n"

@@ -12,13 +12,13 @@ import redis
 
 from harness import agent as agents
 from harness.agent import Agent, FollowingProxy, spec
+from harness.ctl_tree import FileTree
 from harness.env import scaled, wait_for
 from harness.fake import redis_like
 from harness.proxy import pool
+from harness.redis_walk import RedisWalk
 from harness.relay import ChaosRelay
 from harness.wire import Raw, command, decode
-from test_ctl import FileTree
-from test_transition_redis import RedisWalk
 
 ABORTED = b"-EXECABORT Transaction discarded because of"
 

@@ -17,9 +17,9 @@ from harness.proxy import pool
 from harness.sentinels import (OK, Sentinel, copies, entry, follow, info, masters, view,
                                wait_primary)
 from harness.servers import Redis
+from harness.tls import Certificates, tls_redis
 from harness.wire import Raw, bulk, command, decode
 from harness.successor import reaper, take_over
-from test_tls import Certificates, tls_redis
 
 __all__ = ["reaper"]  # a fixture
 

@@ -6,7 +6,7 @@ from harness.ctl import ctl
 from harness.agent import spec
 from harness.env import wait_for
 from harness.promotions import OK, CountingWriter, Fleet, info, label, users
-from test_tls import Certificates, tls_redis
+from harness.tls import Certificates, tls_redis
 
 slow = pytest.mark.slow
 

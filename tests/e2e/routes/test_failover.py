@@ -7,8 +7,8 @@ import pytest
 from harness import env
 from harness.copies import Copies, needs_release
 from harness.env import wait_for
-from test_mcrouter import Mcrouter, on
-from test_routes import A, B, C, Routed
+from harness.mcrouter import Mcrouter, on
+from harness.routed import A, B, C, Routed
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 KEYS = [b"k%d" % i for i in range(120)]

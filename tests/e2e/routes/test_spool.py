@@ -11,8 +11,8 @@ import yaml
 
 from harness import env, mounts
 from harness.env import wait_for
-from test_mcrouter import Mcrouter
-from test_plane_routes import Imported, values
+from harness.mcrouter import Mcrouter, values
+from harness.wikimedia import Imported
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 

@@ -5,10 +5,10 @@ import pytest
 
 from harness import agent as agents
 from harness.env import scaled, wait_for
+from harness.labelled_store import Store
+from harness.led_proxy import KEYS, OK, STORE, Led, described, put_labels
 from harness.operated import OperatedPool
 from harness.proxy import Control, ControlError
-from test_all_servers import KEYS, OK, STORE, Led, described, put_labels
-from test_loss_label import Store
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 

@@ -8,7 +8,7 @@ from harness import oracle
 from harness.agent import spec
 from harness.clock import Clock
 from harness.env import wait_for
-from test_plane_transition import KEYS, Growth
+from harness.growth import KEYS, Growth
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 

@@ -8,9 +8,9 @@ import threading
 import pytest
 
 from harness.operated import OperatedPool
+from harness.redis_walk import RedisWalk, moved
 from harness.sample_redis import RedisSample
 from harness.wire import command, decode
-from test_transition_redis import RedisWalk, moved
 
 SEARCH_MODULE = ["--loadmodule", "/usr/lib/redis/modules/redisearch.so"]
 PIECE = {"move_max_bytes": 1000}

@@ -8,11 +8,10 @@ import pytest
 import yaml
 
 from harness import agent as agents
-from harness.cluster import Cluster
+from harness.cluster import AT_FULL_SPEED, Cluster
 from harness.env import scaled
+from harness.operated import CTL
 from harness.oracle import load_keys
-from test_ctl import CTL
-from test_transition import AT_FULL_SPEED
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 

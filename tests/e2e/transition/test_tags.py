@@ -6,8 +6,8 @@ import pytest
 
 from harness.env import wait_for
 from harness.operated import OperatedPool
+from harness.redis_walk import RedisWalk
 from harness.wire import command, decode
-from test_transition_redis import RedisWalk
 
 ADD = ("local id=redis.call('INCR',KEYS[2]) redis.call('HSET',ARGV[1]..id,'data',ARGV[2]) "
        "redis.call('LPUSH',KEYS[1],id) return id")

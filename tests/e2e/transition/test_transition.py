@@ -4,15 +4,13 @@ finds nothing."""
 import pytest
 
 from harness import agent as agents
-from harness.cluster import Cluster
+from harness.cluster import AT_FULL_SPEED, Cluster
 from harness.env import LONG, busy, wait_for
 from harness.oracle import load_keys, owners
 from harness.proxy import servers_of
 from harness.zookeeper import Ensemble
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
-# The pace of the movers is for a pool that has other work to do.
-AT_FULL_SPEED = {"moving": {"keys_per_s": 0, "scrub_keys_per_s": 0, "latency_max_ms": 0}}
 STORE = {"protocol": "redis", "storage": True}
 
 

@@ -8,7 +8,7 @@ import pytest
 from harness import agent as agents
 from harness import env
 from harness.env import scaled, wait_for
-from test_loss_label import KEYS, Store
+from harness.labelled_store import KEYS, Store
 
 pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
