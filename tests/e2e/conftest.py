@@ -17,7 +17,7 @@ pytest.register_assert_rewrite(*(f"harness.{name}" for name in (
     "mcrouter", "redis_walk", "routed", "web_page")))
 
 from harness import env, schedule  # noqa: E402
-from harness.agent import Plane  # noqa: E402
+from harness.agent import AGENT, Plane  # noqa: E402
 from harness.browser import Browser  # noqa: E402
 from harness.fake import FakeServer  # noqa: E402
 from harness.proxy import Proxy  # noqa: E402
@@ -219,5 +219,6 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
     config.addinivalue_line("markers", "slow: only in check-long: it takes long, or needs its packages")
     config.addinivalue_line("markers", "alone: measures latency, or needs two cores; check-long runs nothing beside it")
-    if env.UNDER_TEST == "twinring" and not env.PROXY.exists():
-        raise pytest.UsageError(f"{env.PROXY} is not built: run make MODE={env.BUILD}")
+    for program in (env.PROXY, AGENT):
+        if env.UNDER_TEST == "twinring" and not program.exists():
+            raise pytest.UsageError(f"{program} is not built: run make MODE={env.BUILD}")

@@ -277,7 +277,6 @@ def test_halting_handshakes_hold_up_nobody(world, ours, server_pair):
         assert c.mc_set(b"k", b"v") == b"STORED\r\n"
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_ring_changes(world, plane, ours, server_pair):
     """Agents reach the servers of a store by TLS, too: probes, labels and movers."""
     servers, addresses = tls_redis(world, server_pair, ours, 3)
@@ -306,7 +305,6 @@ class ByTunnel(Ensemble):
         return f"zk:{self.tunnel}{chroot}"
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_zookeeper_by_stunnel(world, ours, server_pair):
     """As deploy/doc/guides/tls.md has it, but for addresses and paths."""
     text = (env.ROOT / "deploy/doc/guides/tls.md").read_text()

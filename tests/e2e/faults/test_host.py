@@ -198,7 +198,6 @@ def test_row_74_a_thousand_connects(world, watched):
 
 # --- 80 ------------------------------------------------------------------------------------------
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 @pytest.mark.skipif(env.BUILD != "release", reason="the sanitizers want to be loaded first")
 def test_row_80_clock_steps(world, zookeeper):
     """The wall clock of agent and proxy jumps an hour and a second, forth and back, together and apart:

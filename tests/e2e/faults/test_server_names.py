@@ -11,7 +11,6 @@ import time
 
 import pytest
 
-from harness import agent as agents
 from harness import mounts
 from harness.agent import spec
 from harness.dns import Dns
@@ -21,7 +20,6 @@ from harness.proxy import Proxy, pool
 from harness.servers import Memcached, Redis
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not mounts.available(), reason="needs root")
-needs_agent = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 # The C library sorts the addresses of a name. It keeps these in the order of the answer.
 ONE, TWO, THREE = "127.0.0.17", "127.0.0.18", "127.0.0.19"
 OK, NIL = b"+OK\r\n", b"$-1\r\n"
@@ -235,7 +233,6 @@ def named(port, *names):
     return [{"name": name, "host": f"{name}.test", "port": port} for name in names]
 
 
-@needs_agent
 def test_keys_move_between_servers_whose_first_address_is_dead(world, dns, plane):
     two, three = start(world, TWO, THREE)
     dns.names = {"a.test": [ONE, TWO], "b.test": ["127.0.0.20", THREE]}
@@ -256,7 +253,6 @@ def test_keys_move_between_servers_whose_first_address_is_dead(world, dns, plane
     assert any(holds(three, key) for key in KEYS)
 
 
-@needs_agent
 def test_the_agent_ejects_a_name_that_is_gone_and_finds_it_at_its_new_address(world, dns, plane):
     one, _, _ = start(world, ONE, TWO, THREE, kind=Memcached)
     dns.names = {"a.test": [ONE], "b.test": [TWO], "c.test": ["127.0.0.20", THREE]}
@@ -273,7 +269,6 @@ def test_the_agent_ejects_a_name_that_is_gone_and_finds_it_at_its_new_address(wo
     wait_for(lambda: not plane.ejected(), 15, "the return")
 
 
-@needs_agent
 def test_the_mover_follows_a_swap_of_addresses_in_the_middle_of_a_ring_change(world, dns, plane):
     one, two = start(world, ONE, TWO)
     dns.names = {"a.test": [ONE], "b.test": [TWO]}

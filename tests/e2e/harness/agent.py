@@ -19,7 +19,6 @@ from .process import LaunchFailed, Process
 from .proxy import Control, Proxy, pool
 
 AGENT = Path(os.environ.get("TWINRING_AGENT", env.ROOT / "build" / env.BUILD / "twinring-agent"))
-MISSING = not AGENT.exists()
 
 # Quick enough for a test, and still what `fall` and `rise` mean.
 HEALTH = {"interval_ms": int(env.scaled(200)), "timeout_ms": int(env.scaled(200)),

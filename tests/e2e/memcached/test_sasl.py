@@ -12,7 +12,6 @@ import time
 import pylibmc
 import pytest
 
-from harness import agent as agents
 from harness.agent import spec
 from harness.binary import AUTH_ERROR, Binary, request, store
 from harness.env import scaled, wait_for
@@ -320,7 +319,6 @@ def test_a_server_returns(world):
         wait_for(is_back, 10, "the server to be used again")
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_a_pool_with_passwords_grows(world, plane):
     """Nannies find its servers well, and no key is lost on the way to the third one."""
     servers = world.memcached(3, options=auth_file(world))

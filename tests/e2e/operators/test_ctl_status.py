@@ -10,7 +10,6 @@ import time
 
 import pytest
 
-from harness import agent as agents
 from harness.agent import Agent, FollowingProxy, spec
 from harness.ctl_tree import FAILED, REFUSED, SPEC, FileTree, Following
 from harness.env import scaled, wait_for
@@ -135,10 +134,6 @@ class Site:
         return wait_for(seen, scaled(seconds), f"status to say {text!r}", every=0.05)
 
 
-needs_agent = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
-
-
-@needs_agent
 def test_status_tells_how_servers_come(world, files):
     site = Site(world, files)
     watch = Following(files, "watch")
@@ -212,7 +207,6 @@ def test_servers_shows_what_the_local_proxies_measure(world, files):
 
 # --- changes -----------------------------------------------------------------------------------
 
-@needs_agent
 def test_a_change_is_shown_followed_and_taken_back(world, files):
     site = Site(world, files, "redis")
     new = (site.servers[3].text, "mc4")
@@ -248,7 +242,6 @@ def test_a_change_is_shown_followed_and_taken_back(world, files):
     site.until("^cache  OK        4 servers\n", 5)
 
 
-@needs_agent
 def test_a_server_that_does_not_answer_is_named_until_the_change_is_aborted(world, files):
     site = Site(world, files)
     site.servers[4].kill()

@@ -5,12 +5,8 @@ import http.server
 import re
 import threading
 
-import pytest
-from harness import agent as agents
 from harness.agent import spec
 from harness.env import free_port, wait_for
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):

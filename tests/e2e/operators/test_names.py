@@ -11,8 +11,6 @@ from harness.agent import Agent, FollowingProxy
 from harness.ctl_tree import REFUSED, USAGE, FileTree
 from harness.env import scaled, wait_for
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
-
 ODD = "\x85\x9b \u2028 \ufeff\uffff\U0001f600"
 
 

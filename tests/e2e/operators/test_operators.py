@@ -9,7 +9,6 @@ import subprocess
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.agent import Agent, FollowingProxy, spec
 from harness.binary import TEMPORARY, Binary, store
@@ -26,7 +25,6 @@ def files(world):
     return FileTree(world)
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_a_listener_without_a_pool_costs_nobody_else_anything(world, files):
     """A typo in one listener: the other pool is served, the typo's clients are told, status says it."""
     files("init")
@@ -72,7 +70,6 @@ def test_a_listener_without_a_pool_costs_nobody_else_anything(world, files):
         assert c.line() == f"SERVER_ERROR {why}\r\n".encode()
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_a_name_that_is_cut_in_the_middle_of_a_letter_harms_nobody(world, files):
     files("init")
     files("pool", "add", "cache", "--from", "-", stdin=json.dumps(spec("memcached", world.memcached(1))))
@@ -83,7 +80,6 @@ def test_a_name_that_is_cut_in_the_middle_of_a_letter_harms_nobody(world, files)
         assert c.mc_set(b"k", b"v") == b"STORED\r\n"
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_a_client_from_before_its_pool_has_to_know_the_password(world, files):
     files("init")
     files("pool", "add", "cache", "--from", "-", stdin=json.dumps(spec("memcached", world.memcached(1))))
@@ -100,7 +96,6 @@ def test_a_client_from_before_its_pool_has_to_know_the_password(world, files):
         assert c.resp("GET", "k") == b"$-1\r\n"
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_status_names_a_listener_while_there_are_no_pools(world, files):
     """Before the first pool is made, and after the last one was removed."""
     files("init")
@@ -122,7 +117,6 @@ def test_status_names_a_listener_while_there_are_no_pools(world, files):
     wait_for(lambda: why in files.out("status"), 10, "status to say it again")
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_an_imported_cache_grows_without_losing_keys(world, files):
     """auto_eject_hosts, which most nutcracker.yml have, would turn the moving of keys off."""
     servers = world.memcached(4)
@@ -212,7 +206,6 @@ def as_user(user, group, also=None):
     return ["setpriv", f"--reuid={user}", f"--regid={group}", groups, "--"]
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can start programs as two other users")
 def test_proxy_and_agent_are_two_users(world, files):
     """As the units start them: the directory belongs to the proxy, the group may use its sockets."""

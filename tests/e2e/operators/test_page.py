@@ -116,7 +116,6 @@ def told_by_ctl(plane, agent):
     return json.loads(done.stdout)
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     """The same words and numbers as twinringctl has, while it happens."""
     caches, stores = world.memcached(4), world.redis(2)
@@ -183,7 +182,6 @@ def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     browser.open("about:blank")
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_the_agent_reads_only_while_somebody_looks(world):
     """And does not wait for a store that is away: its loop answers at once."""
     tree = world.dir / "tree"
@@ -205,7 +203,6 @@ def test_the_agent_reads_only_while_somebody_looks(world):
     assert time.monotonic() - began < scaled(3) and agent.popen.returncode == 0
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_a_store_that_is_away(world, plane):
     """The page says so, and the agent's loop waits for nothing."""
     plane.set_spec(spec("memcached", world.memcached(1)))
@@ -230,7 +227,6 @@ def test_a_store_that_is_away(world, plane):
 
 # --- replicas ------------------------------------------------------------------------------------
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 @pytest.mark.parametrize("who", ["agent", pytest.param("proxy", marks=pytest.mark.slow)])
 def test_the_copies_of_a_server(world, plane, browser, who):
     pair = Pair(world).wait_in_step()

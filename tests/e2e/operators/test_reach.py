@@ -5,16 +5,12 @@ import json
 import re
 import time
 
-import pytest
-
-from harness import agent as agents
 from harness.agent import Agent, FollowingProxy
 from harness.ctl_tree import REFUSED, FileTree
 from harness.env import scaled, wait_for
 
 A, B, C, CACHE = (f"PoolRoute|{name}" for name in ("a", "b", "c", "cache"))
 KEYS = 1000
-needs_agent = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 class Stores(FileTree):
@@ -115,7 +111,6 @@ def test_which_edits_of_a_route_are_refused(world):
         assert json.loads(t.read("routes")) == {"main": after}
 
 
-@needs_agent
 def test_the_price_of_a_route_is_what_clients_lose(world):
     t = Stores(world)
     t.route(of("Hash", A, B))
@@ -177,7 +172,6 @@ def test_a_store_that_is_made_again_keeps_its_databases(world):
     t("pool", "add", "a", "-f", "-", stdin=same)
 
 
-@needs_agent
 def test_the_coordinator_refuses_a_spec_that_was_edited_by_hand(world):
     t = Stores(world, databases=DATABASES)
     t.route(of("Hash", A, B))

@@ -4,15 +4,11 @@ their old files. No change waits for a host that is gone, and no store loses a k
 import subprocess
 import time
 
-import pytest
-
-from harness import agent as agents
 from harness.agent import AGENT
 from harness.env import scaled, wait_for
 from harness.growth import KEYS, Growth
 from harness.operated import CTL
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 LEFT = 3  # exit status of an agent that has left
 
 

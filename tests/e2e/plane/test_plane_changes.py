@@ -7,14 +7,12 @@ import time
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.agent import spec
 from harness.env import scaled, wait_for
 from harness.proxy import ControlError, pool
 from harness.wire import Raw
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 CHANGE = b"twinring-saved 2 "
 
 

@@ -9,15 +9,12 @@ import time
 import pytest
 from kazoo.client import KazooClient
 
-from harness import agent as agents
 from harness import env
 from harness.agent import Plane, spec
 from harness.checker import Checker
 from harness.env import scaled, wait_for
 from harness.proxy import ControlError
 from harness.zookeeper import Ensemble
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 def load(world, proxy, number=0):

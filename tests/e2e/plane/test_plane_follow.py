@@ -3,14 +3,9 @@ one failed request."""
 
 import time
 
-import pytest
-
-from harness import agent as agents
 from harness.agent import spec
 from harness.checker import OrderChecker
 from harness.env import patience, wait_for
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 def share(proxy, server, prefix, count=400):

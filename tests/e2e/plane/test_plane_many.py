@@ -7,12 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.agent import mntr, spec
 from harness.env import wait_for
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 COUNT = 300 if env.LONG else 60
 
 

@@ -14,7 +14,6 @@ from harness.env import patience, scaled, wait_for
 from harness.netns import Namespace, Window
 from harness.wire import Raw
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 needs_namespaces = pytest.mark.skipif(not netns.available(), reason="needs root")
 
 # From the failure to the state that says so: `fall` intervals, and three seconds for everything else,

@@ -2,13 +2,9 @@
 
 import signal
 
-import pytest
-
 from harness import agent as agents
 from harness.agent import spec
 from harness.env import wait_for
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 def test_the_new_process_follows_a_ring_change(world, plane):

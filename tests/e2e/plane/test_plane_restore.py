@@ -16,8 +16,6 @@ from harness.env import wait_for
 from harness.zookeeper import Ensemble
 
 CTL = agents.AGENT.with_name("twinringctl")
-pytestmark = pytest.mark.skipif(agents.MISSING or not CTL.exists(),
-                                reason="twinring-agent is not built")
 
 
 class Hook:

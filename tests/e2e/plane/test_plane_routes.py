@@ -6,7 +6,6 @@ import time
 import pytest
 import yaml
 
-from harness import agent as agents
 from harness import env
 from harness.agent import EJECTION, HEALTH
 from harness.ctl_tree import FAILED, REFUSED, USAGE, FileTree, Tree
@@ -15,7 +14,7 @@ from harness.mcrouter import Mcrouter, on, values
 from harness.wikimedia import WIKIMEDIA, Imported
 from harness.wire import command, decode
 
-pytestmark = pytest.mark.skipif(agents.MISSING or env.UNDER_TEST != "twinring", reason="needs our agent")
+pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="needs our agent")
 
 SMALL = """// a comment
 {"pools": {"a": {"servers": ["10.0.0.1:11211", "10.0.0.2:11211"]}, "b": {"servers": ["10.0.0.3:11211"]}},

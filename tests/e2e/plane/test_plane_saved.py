@@ -11,7 +11,6 @@ import zlib
 
 import pytest
 
-from harness import agent as agents
 from harness import env, mounts
 from harness.agent import FollowingProxy, spec
 from harness.checker import Checker
@@ -19,7 +18,6 @@ from harness.env import wait_for
 from harness.mounts import Mounts
 from harness.proxy import Control, ControlError, pool
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 needs_root = pytest.mark.skipif(os.geteuid() != 0 or not mounts.available(), reason="needs root")
 CTL = os.environ.get("TWINRING_CTL", str(env.ROOT / "build" / env.BUILD / "twinringctl"))
 HOURS_2 = 7200

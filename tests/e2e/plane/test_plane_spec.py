@@ -13,8 +13,6 @@ from harness import agent as agents
 from harness.agent import spec
 from harness.env import scaled, wait_for
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
-
 
 def bad_specs(good, rnd):
     """{what is wrong: content}, of a spec that is right."""

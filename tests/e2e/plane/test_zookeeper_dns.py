@@ -4,13 +4,11 @@ import time
 
 import pytest
 
-from harness import agent as agents
 from harness import mounts
 from harness.agent import Agent, spec
 from harness.env import scaled, wait_for
 
-pytestmark = [pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built"),
-              pytest.mark.skipif(not mounts.available(), reason="needs a mount namespace")]
+pytestmark = pytest.mark.skipif(not mounts.available(), reason="needs a mount namespace")
 
 
 def test_the_session_outlives_dns_and_a_move(world, plane):

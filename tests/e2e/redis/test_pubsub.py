@@ -9,7 +9,6 @@ import time
 
 import pytest
 
-from harness import agent as agents
 from harness.agent import Agent, FollowingProxy, spec
 from harness.ctl_tree import FileTree
 from harness.env import scaled, wait_for
@@ -187,7 +186,6 @@ class Stream(threading.Thread):
             time.sleep(0.001)
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_nothing_is_missed_while_the_ring_changes(world):
     """From 3 servers to 5 and back, with two proxies that are never at the same step."""
     files = FileTree(world)

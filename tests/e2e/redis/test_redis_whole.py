@@ -10,7 +10,6 @@ import time
 import pytest
 import redis
 
-from harness import agent as agents
 from harness.agent import Agent, FollowingProxy, spec
 from harness.ctl_tree import FileTree
 from harness.env import scaled, wait_for
@@ -479,7 +478,6 @@ def test_many_who_count_with_watch(proxy):
     assert seen == sorted([*range(320), *range(240), *range(240)])
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_counting_with_watch_while_the_ring_changes(world):
     """From 2 servers of a store to 4 and back: no step is lost or doubled."""
     files = FileTree(world)
@@ -706,7 +704,6 @@ class Pairs(threading.Thread):
             self.problem = e
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_transactions_and_scans_while_the_ring_changes(world, plane):
     """And pops that wait: each job is taken once."""
     servers = world.redis(5)

@@ -4,7 +4,6 @@ import subprocess
 
 import pytest
 
-from harness import agent as agents
 from harness.agent import spec
 from harness.env import free_port, wait_for
 from harness.operated import CTL
@@ -12,7 +11,6 @@ from harness.proxy import pool
 
 OK = b"+OK\r\n"
 PASSWORD = {"password": "pw"}
-needs_agent = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 def picky(world, closes_on, times=None, says=b""):
@@ -137,7 +135,6 @@ def test_a_server_that_stays_a_replica_serves_reads_on_few_connections(world):
     assert proxy.log().count("is a read-only replica") == 1
 
 
-@needs_agent
 def test_a_cluster_node_is_named_in_the_log_and_in_status(world, plane):
     bus = ["--cluster-port", free_port()]
     [node] = world.redis(1, options=["--cluster-enabled", "yes", *bus])
@@ -155,7 +152,6 @@ def test_a_cluster_node_is_named_in_the_log_and_in_status(world, plane):
     wait_for(lambda: text in status(), 10, "the line in status")
 
 
-@needs_agent
 def test_the_agent_changes_the_ring_of_servers_without_the_pools_password(world, plane):
     servers = world.redis(2)
     plane.set_spec(spec("redis", servers[:1], mode="storage", auth=PASSWORD))
@@ -170,7 +166,6 @@ def test_the_agent_changes_the_ring_of_servers_without_the_pools_password(world,
         assert all(c.resp("GET", k) == b"$1\r\nv\r\n" for k in keys)
 
 
-@needs_agent
 def test_an_agent_finds_a_twemproxy_well(world, plane):
     leaf = twemproxy(world, world.redis(1)[0], True)
     plane.set_spec(spec("redis", [leaf], auth=PASSWORD))

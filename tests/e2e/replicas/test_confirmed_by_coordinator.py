@@ -10,8 +10,6 @@ from harness.env import patience, scaled, wait_for
 from harness.pairs import PROGRAMS, AnyRedis
 from harness.wire import bulk
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
-
 OK = b"+OK\r\n"
 HEALTH = {"interval_ms": int(scaled(500)), "timeout_ms": int(scaled(500)), "fall": 3, "rise": 2}
 

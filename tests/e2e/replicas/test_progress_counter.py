@@ -2,12 +2,9 @@
 
 import pytest
 
-from harness import agent as agents
 from harness.env import wait_for
 from harness.replicated_store import KEYS, OK, Store
 from harness.wire import bulk, decode
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 KEY = "twinring:progress"
 

@@ -7,7 +7,6 @@ import subprocess
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.agent import Agent
 from harness.env import patience, scaled, wait_for
@@ -15,8 +14,6 @@ from harness.operated import CTL
 from harness.pairs import PROGRAMS, AnyRedis, Pair
 from harness.sentinels import Sentinel
 from harness.servers import start_all
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 FAILED, USAGE, REFUSED = 1, 2, 3
 HEALTH = {"interval_ms": int(scaled(400)), "timeout_ms": int(scaled(400)), "fall": 3}

@@ -10,8 +10,6 @@ from harness import agent as agents
 from harness.env import wait_for
 from harness.replicated_store import Store, label_of, stays
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
-
 
 def no_key_moved(store):
     return not store.plane.decided("transition begun")

@@ -3,14 +3,11 @@ was acknowledged is lost, and no deleted key returns."""
 
 import pytest
 
-from harness import agent as agents
 from harness.env import wait_for
 from harness.relay import ChaosRelay
 from harness.replicated_store import KEYS, Store, keys_of, label_of, stays
 from harness.sentinels import Sentinel
 from harness.wire import bulk
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 SLOWLY = {"keys_per_s": 20}
 EVEN_IF_ALONE = {"accept_worse": True}

@@ -3,17 +3,13 @@ storage pool. The page's own spec, route and code are used."""
 
 import contextlib
 
-import pytest
 import redis
 import yaml
 
-from harness import agent as agents
 from harness import env, page
 from harness.env import patience, wait_for
 from harness.proxy import servers_of
 from harness.replicated_store import HEALTH, Store
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 BLOCKS = page.blocks(env.ROOT / "deploy/doc/guides/second-cluster.md")
 FILES = {b.file_name: yaml.safe_load(b.text) for b in BLOCKS if b.kind == "yaml"}

@@ -4,13 +4,10 @@ import subprocess
 
 import pytest
 
-from harness import agent as agents
 from harness.env import scaled, wait_for
 from harness.operated import CTL
 from harness.replicated_store import KEYS, Store, keys_of, stays
 from harness.wire import bulk, decode
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 SLOWLY = {"keys_per_s": 20}
 WAITS = "has no replica in step, and keys move only to a protected server"

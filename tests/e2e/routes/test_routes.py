@@ -637,7 +637,6 @@ class RoutedFollower(agents.FollowingProxy):
         return doc
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_pools_of_an_agent(world, plane):
     """Under a route, too, a cache grows without a miss, and a pool that nobody has named is passed over."""
     servers = world.memcached(4)
@@ -664,7 +663,6 @@ def test_pools_of_an_agent(world, plane):
         assert c.mc(b"set new 0 0 1\r\nx\r\n") == b"STORED\r\n" and copy.mc_get(b"new") == b"x"
 
 
-@pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 def test_bad_routes_of_the_tree(world, plane):
     """One that is wrong, or names a pool that was removed, must not keep the pools from all proxies."""
     servers = world.memcached(1)

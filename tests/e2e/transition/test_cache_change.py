@@ -9,13 +9,10 @@ import threading
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.agent import spec
 from harness.env import scaled, wait_for
 from harness.wire import command
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 PROTOCOLS = ["memcached", "redis"]
 # The drain of memcached alone takes 5 s.

@@ -3,14 +3,11 @@ topology says that the store's servers were given labels."""
 
 import pytest
 
-from harness import agent as agents
 from harness.env import scaled, wait_for
 from harness.labelled_store import Store
 from harness.led_proxy import KEYS, OK, STORE, Led, described, put_labels
 from harness.operated import OperatedPool
 from harness.proxy import Control, ControlError
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 REFUSED = b"-TRYAGAIN the topology is too old to serve by"
 

@@ -5,13 +5,10 @@ import re
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.agent import spec
 from harness.env import scaled, wait_for
 from harness.wire import command
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 KEYS = 120
 ADMIN = ["--user", "admin", "on", ">secret", "~*", "&*", "+@all"]

@@ -5,12 +5,9 @@ import subprocess
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.agent import EJECTION, HEALTH
 from harness.env import scaled, wait_for
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 KEYS = 600
 

@@ -3,15 +3,10 @@ pool that takes over, and who is asked before others take over."""
 
 import time
 
-import pytest
-
-from harness import agent as agents
 from harness.agent import spec
 from harness.checker import by_server
 from harness.env import scaled, wait_for
 from harness.wire import bulk
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 QUICK = {"cap_percent": 60, "min_interval_ms": 100, "backoff_ms": 300, "backoff_max_ms": 600,
          "quarantine_after": 0}

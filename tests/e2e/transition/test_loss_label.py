@@ -8,13 +8,10 @@ import time
 
 import pytest
 
-from harness import agent as agents
 from harness import env, mounts
 from harness.agent import spec
 from harness.env import scaled, wait_for
 from harness.labelled_store import KEYS, Store
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 def copy_of(source, box):

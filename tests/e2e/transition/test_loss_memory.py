@@ -9,8 +9,6 @@ from harness import agent as agents
 from harness.agent import spec
 from harness.env import scaled, wait_for
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
-
 KEYS = 300
 
 

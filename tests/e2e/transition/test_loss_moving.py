@@ -1,16 +1,11 @@
 """A store grows, and servers crash, come back with old snapshots, or lack what the others have: no
 acknowledged write is lost, and no acknowledged delete is undone."""
 
-import pytest
-
-from harness import agent as agents
 from harness import oracle
 from harness.agent import spec
 from harness.clock import Clock
 from harness.env import wait_for
 from harness.growth import KEYS, Growth
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 def saves_snapshots(server):

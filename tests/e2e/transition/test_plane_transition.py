@@ -8,14 +8,11 @@ import time
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.agent import spec
 from harness.env import scaled, wait_for
 from harness.fake import memcached_like
 from harness.growth import KEYS, Growth
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 FORWARD = ["prepare", "hold", "dual", "drain"]
 BACK = ["hold", "hold-r", "dual-r", "drain-r"]

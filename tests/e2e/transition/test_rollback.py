@@ -7,13 +7,10 @@ import subprocess
 import pytest
 import yaml
 
-from harness import agent as agents
 from harness.cluster import AT_FULL_SPEED, Cluster
 from harness.env import scaled
 from harness.operated import CTL
 from harness.oracle import load_keys
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 class Operator:

@@ -3,14 +3,12 @@ finds nothing."""
 
 import pytest
 
-from harness import agent as agents
 from harness.cluster import AT_FULL_SPEED, Cluster
 from harness.env import LONG, busy, wait_for
 from harness.oracle import load_keys, owners
 from harness.proxy import servers_of
 from harness.zookeeper import Ensemble
 
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 STORE = {"protocol": "redis", "storage": True}
 
 

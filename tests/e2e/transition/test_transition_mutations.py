@@ -3,14 +3,12 @@ builds there is nothing to switch, and the same scenes must be clean."""
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.cluster import FORWARD, Cluster
 from harness.oracle import inspect, load_keys, owners, sums
 from harness.proxy import servers_of
 
 MUTATIONS = env.BUILD == "mutations"
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 KEYS = {"memcached": {"REGISTER": 2000, "LOCK": 200},
         "redis": {"REGISTER": 1500, "COUNTER": 60, "LIST": 60, "SET": 60, "HASH": 60}}
 

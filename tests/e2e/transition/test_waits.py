@@ -5,12 +5,9 @@ import subprocess
 
 import pytest
 
-from harness import agent as agents
 from harness import env
 from harness.env import scaled, wait_for
 from harness.labelled_store import KEYS, Store
-
-pytestmark = pytest.mark.skipif(agents.MISSING, reason="twinring-agent is not built")
 
 
 def ctl(s, *words):
