@@ -5,18 +5,20 @@ import random
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 from pathlib import Path
 
 import pytest
 
-# A test may import helpers from a test file of any folder.
-sys.path[:0] = [str(Path(__file__).parent), *sorted({str(p.parent) for p in Path(__file__).parent.glob("*/test_*.py")})]
+# pytest explains a failed `assert` only in test files and in these modules.
+pytest.register_assert_rewrite(*(f"harness.{name}" for name in (
+    "advice", "client_programs", "ctl_tree", "dns_pool", "growth", "labelled_store", "led_proxy",
+    "mcrouter", "redis_walk", "routed", "web_page")))
 
 from harness import env, schedule  # noqa: E402
-from harness.agent import Plane  # noqa: E402
+from harness.agent import AGENT, Plane  # noqa: E402
+from harness.browser import Browser  # noqa: E402
 from harness.fake import FakeServer  # noqa: E402
 from harness.proxy import Proxy  # noqa: E402
 from harness.relay import ChaosRelay  # noqa: E402
@@ -154,6 +156,20 @@ def node_clients():
     return {"NODE_CLIENTS": str(node)}
 
 
+@pytest.fixture(scope="module")
+def browser(module_world):
+    return module_world.add(Browser(module_world.dir)).launch()
+
+
+@pytest.fixture
+def page(browser):
+    browser.complaints()
+    yield browser
+    complaints = browser.complaints()
+    browser.open("about:blank")
+    assert not complaints
+
+
 def _too_long(signum, frame):
     raise TimeoutError("the test took too long")
 
@@ -203,5 +219,6 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
     config.addinivalue_line("markers", "slow: only in check-long: it takes long, or needs its packages")
     config.addinivalue_line("markers", "alone: measures latency, or needs two cores; check-long runs nothing beside it")
-    if env.UNDER_TEST == "twinring" and not env.PROXY.exists():
-        raise pytest.UsageError(f"{env.PROXY} is not built: run make MODE={env.BUILD}")
+    for program in (env.PROXY, AGENT):
+        if env.UNDER_TEST == "twinring" and not program.exists():
+            raise pytest.UsageError(f"{program} is not built: run make MODE={env.BUILD}")
