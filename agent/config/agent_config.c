@@ -306,7 +306,7 @@ static const struct setting agent_items[] = {
 	  .def = "notice", .unit = LOG_LEVEL_UNIT, .help = "less important messages are not logged" },
 	{ .key = "confirm_ms", .type = SETTING_U32, FIELD(confirm_ms), .min = 100, .max = 600000,
 	  .def = "10000", .unit = "ms",
-	  .help = "how often the agent asks the store whether its data is current; without an answer "
+	  .help = "how often the agent checks that its copy of the tree is current; without an answer "
 		  "it renews no lease of a proxy" },
 	{ .key = "reread_ms", .type = SETTING_U32, FIELD(reread_ms), .min = 1000, .max = 86400000,
 	  .def = "60000", .unit = "ms",
@@ -327,7 +327,7 @@ static const struct setting agent_items[] = {
 		  "`run_dir`; 0: it stops at once, and the host stays registered" },
 	{ .key = "cache_max_age_ms", .type = SETTING_U32, FIELD(cache_max_age_ms), .max = UINT32_MAX,
 	  .def = "3600000", .unit = "ms",
-	  .help = "if the store has not confirmed the tree for longer, as when ZooKeeper is away, "
+	  .help = "if the agent could not confirm the tree for longer, as when ZooKeeper is away, "
 		  "proxies that start wait for a confirmation; 0: they serve with a tree of any age, "
 		  "at the risk of old values" },
 	{ .key = "webhooks", .type = SETTING_READER, .unit = "list of mappings",

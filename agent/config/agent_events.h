@@ -26,7 +26,7 @@
 	X(TRANSITION_DONE, "transition done", "the new ring is in force")                                     \
 	X(TRANSITION_UNDONE, "transition undone", "the old ring stays in force")                     \
 	X(BIG_KEY,     "big key",     "the new server cannot hold a key, so it stays where it is; " \
-	  "a store's transition waits")                                                            \
+	  "a storage pool's transition waits")                                                     \
 	X(GIVEN_UP,    "keys given up", "a cache stopped moving its keys: says how many become misses") \
 	X(SWEEP_UNFINISHED, "sweep unfinished", "a transition ended, and a server may still have old copies") \
 	X(SWEPT,       "swept",       "the old copies at such a server are deleted")               \
@@ -42,8 +42,8 @@
 	X(BLIND_BEGUN, "blind begun", "too few nannies vote to eject a pool's servers")            \
 	X(BLIND_ENDED, "blind ended", "enough nannies vote again")                                                 \
 	X(DEREGISTERED, "deregistered", "an agent was silent for `deregister_after_ms`: no change waits for it any more") \
-	X(STORE_LOST,  "store lost",  "this agent has no connection to the store")                 \
-	X(STORE_BACK,  "store back",  "this agent is connected to the store again")                                          \
+	X(STORE_LOST,  "store lost",  "this agent has no connection to the tree")                  \
+	X(STORE_BACK,  "store back",  "this agent is connected to the tree again")                                           \
 	X(TREE_REFUSED, "tree refused", "this agent cannot follow the tree and keeps the last good one") \
 	X(TREE_GOOD,   "tree good",   "this agent follows the tree again")
 /* clang-format on */

@@ -60,6 +60,12 @@ static void listener_check_route(const struct config *c, struct listener_spec *l
 	if (p == NULL && protocol == NULL)
 		report_error(r, n, AT_VALUE,
 			     "the route leads to no pool: 'protocol' must be given");
+	if (p == NULL && protocol != NULL &&
+	    !route_stand_in_pool(c->topology, l->route, l->protocol))
+		report_warning(r, protocol, AT_VALUE,
+			       "clients will get errors: a route without a pool needs a pool of %s "
+			       "in the proxy, and must be of types that work with it",
+			       protocol_name(l->protocol));
 	if (p != NULL && protocol != NULL && l->protocol != p->protocol)
 		report_error(r, protocol, AT_VALUE,
 			     "the route leads to pool '%.60s', which speaks %s", p->name,
@@ -91,6 +97,7 @@ static void listener_read(const struct config *c, struct listener_spec *l, const
 	settings_read(&listener_settings, l, n, r);
 	if (node_get(n, "listen") == NULL)
 		report_error(r, n, AT_VALUE, "the listener has no 'listen'");
+	l->names_protocol = node_get(n, "protocol") != NULL;
 
 	const struct node *pool = node_get(n, "pool"), *route = node_get(n, "route");
 	if (pool != NULL && route != NULL)
@@ -418,7 +425,9 @@ static const struct setting listener_items[] = {
 	  .help = "or the route that serves them" },
 	{ .key = "protocol", .type = SETTING_ENUM, FIELD(protocol),
 	  .words = listener_protocol_word, .def = "(of the pool)",
-	  .help = "only needed if the route leads to no pool" },
+	  .help = "only needed if the route names no pool, as a NullRoute does. The proxy must have a "
+		  "pool of this protocol: the first one decides what clients may do, counts their "
+		  "requests, and has their Redis channels" },
 	{ .key = "backlog", .type = SETTING_U32, FIELD(backlog), .max = NUMBER_MAX,
 	  .def = "512", .alias = "backlog", .help = "connections that wait to be accepted" },
 	{ .key = "client_connections", .type = SETTING_U32, FIELD(client_connections),

@@ -29,6 +29,7 @@ struct listener_spec {
 	char *pool;		     /* pool that serves it, or NULL when `route` is set */
 	char *route;		     /* name in topology.routes, or NULL                 */
 	enum protocol protocol;	     /* the pool's, or as configured with `route`        */
+	bool names_protocol;	     /* the file has `protocol`                          */
 	uint32_t backlog;	     /* default 512                                      */
 	uint32_t client_connections; /* 0: no limit but descriptors                      */
 	struct tls_spec tls;

@@ -73,19 +73,30 @@ static struct topology snapshot_routes_of(const struct snapshot *s, const json_t
 	return t;
 }
 
+/* The pool that decides what clients may do, if the route names none. `l` may be NULL. */
+static const struct server_pool *snapshot_stand_in(const struct snapshot *s,
+						   const struct topology *t, const char *name,
+						   const struct listener_spec *l)
+{
+	/* In mcrouter's file all pools speak the same protocol. */
+	if (s->dialect.allows_route_without_pool && t->pool_count > 0) return s->pools[0];
+	const struct pool_spec *p =
+	    l && l->names_protocol ? route_stand_in_pool(t, name, l->protocol) : NULL;
+	return p ? s->pools[p - t->pools] : NULL;
+}
+
 /* Where requests of the route enter; NULL: nowhere. The caller frees *tree_out, if it is set. */
 static const struct route *snapshot_enter_route(struct snapshot *s, const struct topology *t,
-						const char *name, struct route **tree_out)
+						const char *name, const struct listener_spec *l,
+						struct route **tree_out)
 {
 	struct route_spec *spec = route_spec_get(t, name);
 	own_rack_apply(
 	    &spec, t,
 	    &(struct own_rack){ s->limits.rack, s->limits.site, s->limits.spool != NULL });
-	/* One without any pool is only good as a part of others. In mcrouter's file it switches the
-	 * cache off, and all pools there speak the same protocol. */
-	const bool needs_no_pool = s->dialect.allows_route_without_pool && t->pool_count > 0;
-	if (spec && spec->type != ROUTE_POOL && (needs_no_pool || route_first_pool(t, name)))
-		return *tree_out = route_tree_new(spec, snapshot_find_pool, s, s->pools[0]);
+	const struct server_pool *stand_in = snapshot_stand_in(s, t, name, l);
+	if (spec && spec->type != ROUTE_POOL && (stand_in || route_first_pool(t, name)))
+		return *tree_out = route_tree_new(spec, snapshot_find_pool, s, stand_in);
 	const struct route *root = spec && spec->type == ROUTE_POOL
 				       ? snapshot_pool_route(s, spec->options.pool.name)
 				       : NULL;
@@ -98,7 +109,7 @@ static void snapshot_build_route(struct snapshot *s, uint32_t i, const struct sn
 {
 	const char *name = in->listeners[i]->route;
 	const struct topology t = snapshot_routes_of(s, in->routes, name);
-	s->entries[i] = snapshot_enter_route(s, &t, name, &s->trees[i]);
+	s->entries[i] = snapshot_enter_route(s, &t, name, in->listeners[i], &s->trees[i]);
 	if (!json_object_get(t.routes, name))
 		s->no_pool[i] = xasprintf("there is no route '%.80s'", name);
 	if (!s->trees[i]) return;
@@ -114,7 +125,7 @@ json_t *snapshot_trace(struct snapshot *s, const json_t *own_routes, const char 
 {
 	const struct topology t = snapshot_routes_of(s, own_routes, name);
 	struct route *tree = NULL;
-	const struct route *entry = snapshot_enter_route(s, &t, name, &tree);
+	const struct route *entry = snapshot_enter_route(s, &t, name, NULL, &tree);
 	const struct codec *codec = entry ? entry->pool->codec : NULL;
 	json_t *way = NULL;
 	/* A trace uses no connections: of a worker it needs only random numbers. */
@@ -132,13 +143,15 @@ json_t *snapshot_trace(struct snapshot *s, const json_t *own_routes, const char 
 	return way;
 }
 
-/* The tree of an earlier listener with the same route, or NULL. They share its limits. */
+/* The tree of an earlier listener with the same route and protocol, or NULL. They share its
+ * limits. */
 static const struct route *snapshot_same_tree(const struct snapshot *s,
 					      const struct snapshot_input *in, uint32_t listener)
 {
+	const struct listener_spec *l = in->listeners[listener];
 	for (uint32_t i = 0; i < listener; i++)
-		if (s->trees[i] &&
-		    strcmp(in->listeners[i]->route, in->listeners[listener]->route) == 0)
+		if (s->trees[i] && strcmp(in->listeners[i]->route, l->route) == 0 &&
+		    (!l->names_protocol || s->trees[i]->pool->spec->protocol == l->protocol))
 			return s->trees[i];
 	return NULL;
 }
@@ -165,7 +178,8 @@ static void snapshot_build_side_routes(struct snapshot *s, const struct snapshot
 		if (!name) continue;
 		const struct topology t = snapshot_routes_of(s, in->routes, name);
 		if (json_object_get(t.routes, name))
-			s->side_entries[i] = snapshot_enter_route(s, &t, name, &s->side_trees[i]);
+			s->side_entries[i] =
+			    snapshot_enter_route(s, &t, name, NULL, &s->side_trees[i]);
 	}
 }
 

@@ -530,7 +530,8 @@ static void setting_document_default(const struct setting *s, FILE *out)
 static void setting_document_alias(const struct setting *s, FILE *out)
 {
 	fputs(" | ", out);
-	if (s->alias != NULL) fprintf(out, "`%s`", s->alias);
+	if (s->alias == NULL) return;
+	fprintf(out, "`%s`", s->alias);
 	if (s->alias_def != NULL) fprintf(out, ", default %s", s->alias_def);
 }
 

@@ -711,14 +711,14 @@ static const struct setting ejection_items[] = {
 	{ .key = "backoff_ms", .type = SETTING_U32, FIELD(ejection.backoff_ms), .max = NUMBER_MAX,
 	  .def = "30000", .unit = "ms",
 	  .help = "an ejected server stays out for at least this time, and twice as long each time it "
-		  "fails again; a store's server returns at once the first time" },
+		  "fails again; in a storage pool it returns at once the first time" },
 	{ .key = "backoff_max_ms", .type = SETTING_U32, FIELD(ejection.backoff_max_ms),
 	  .max = NUMBER_MAX, .def = "900000", .unit = "ms",
 	  .help = "the longest such time; not less than `backoff_ms`" },
 	{ .key = "quarantine_after", .type = SETTING_U32, FIELD(ejection.quarantine_after),
 	  .max = 1000, .def = "3",
 	  .help = "after more ejections than this in an hour, the server stays out until an operator "
-		  "acts; 0: never, as in a store" },
+		  "acts; 0: never, as in a storage pool" },
 };
 
 const struct settings spec_ejection_settings = {
@@ -747,7 +747,8 @@ static const struct setting moving_items[] = {
 	{ .key = "value_max", .type = SETTING_BYTES64, FIELD(moving.value_max_bytes), .min = 1,
 	  .max = INT64_MAX, .def = "64m", .unit = "bytes",
 	  .help = "Redis: a larger key is copied in pieces of this size, and a larger element goes "
-		  "alone. Anything above 512k counts as 512k" },
+		  "alone. A piece has at most 512k, so by default the size is 512k, and only a lower "
+		  "value changes it" },
 	{ .key = "keys_per_s", .type = SETTING_U32, FIELD(moving.keys_per_s), .max = NUMBER_MAX,
 	  .def = "0",
 	  .help = "keys that are moved from each server in a second; 0: full speed at a server without "
@@ -777,7 +778,7 @@ const struct settings spec_moving_settings = {
 static const struct setting spec_items[] = {
 	{ .key = "mode", .type = SETTING_ENUM, FIELD(mode), .words = pool_mode_name,
 	  .def = "(cache with memcached; storage with Redis, with a warning)",
-	  .help = "storage: Redis as a store, where no key may be lost, and no old value read; cache: "
+	  .help = "storage: a Redis pool in which no key may be lost, and no old value read; cache: "
 		  "its servers may be emptied" },
 	{ .key = "dns", .type = SETTING_READER, .unit = "mapping",
 	  .help = "in place of `servers`, for a cache: the name in DNS that lists them; see *pool dns*" },

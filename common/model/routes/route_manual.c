@@ -6,13 +6,16 @@
 
 static const char introduction[] =
     "# Route types\n\n"
-    "A route says where requests go. All types but PrefixRoute have the names that mcrouter uses. "
+    "A route says where requests go. All types but PrefixRoute and RacksRoute have the names "
+    "that mcrouter uses. "
     "`make docs` writes this page from `common/model/routes/route_types.def`.\n\n"
     "Write a route in one of three ways:\n\n"
     "- as a mapping with `type` and the options of that type;\n"
     "- as text: `NullRoute`, or a type with its first option, such as `PoolRoute|main`;\n"
     "- as the name of another route.\n\n"
-    "The first pool that a route names decides what clients may do. The examples belong under "
+    "The first pool that a route names decides what clients may do. If a listener's route "
+    "names no pool, the listener needs [`protocol`](proxy-options.md#listener). The examples "
+    "belong under "
     "`routes:`, and use two pools, `main` and `spare`.\n\n";
 
 static const char failover_options[] =
@@ -47,8 +50,8 @@ static const char above_redis[] =
     "`dbsize`, `info` and `config|get`. Then that pool answers them.\n"
     "- A transaction goes where its keys lead, as one update.\n"
     "- Above storage pools, use only routes that choose by the key. What a FailoverRoute has "
-    "written "
-    "elsewhere is not found when the first server is back.\n"
+    "written elsewhere is not found when the first server is back. The exception is RacksRoute, "
+    "which [can lose writes](../operate/data-safety.md#racks).\n"
     "- Routes that change lifetimes give theirs to each key of every command that writes, and must "
     "lead "
     "straight to a PoolRoute. To shorten a lifetime they need EVAL. The lifetime is a second "

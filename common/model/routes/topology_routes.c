@@ -140,6 +140,19 @@ const struct pool_spec *route_first_pool(const struct topology *t, const char *n
 	return p;
 }
 
+const struct pool_spec *route_stand_in_pool(const struct topology *t, const char *name,
+					    enum protocol protocol)
+{
+	struct route_spec *s = route_spec_get(t, name);
+	char *why = s ? route_misfit(t, s, protocol) : NULL;
+	const bool needs_one = s && !why && !route_spec_has_type(s, ROUTE_POOL);
+	free(why);
+	route_spec_free(&s);
+	for (uint32_t i = 0; needs_one && i < t->pool_count; i++)
+		if (t->pools[i].protocol == protocol) return &t->pools[i];
+	return NULL;
+}
+
 bool route_has_type(const struct topology *t, const char *name, enum route_type type)
 {
 	struct route_spec *s = route_spec_get(t, name);

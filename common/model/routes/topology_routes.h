@@ -19,6 +19,12 @@ struct route_spec *route_spec_get(const struct topology *t, const char *name);
  * route may do. NULL: there is no such route, or it has no pool, or Redis pools where it cannot. */
 const struct pool_spec *route_first_pool(const struct topology *t, const char *name);
 
+/* For a route that names no pool, such as a NullRoute: the first pool of `t` with this protocol,
+ * which then decides what clients may do. NULL: there is no such route or pool, the route names a
+ * pool, or it does not work with this protocol. */
+const struct pool_spec *route_stand_in_pool(const struct topology *t, const char *name,
+					    enum protocol protocol);
+
 /* The first pool of `t` that the tree names, or NULL. */
 const struct pool_spec *route_spec_first_pool(const struct topology *t, const struct route_spec *s);
 
