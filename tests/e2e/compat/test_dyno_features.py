@@ -1,4 +1,4 @@
-"""One test for each row of the table "Dyno's features" in deploy/doc/start/from-dynomite.md."""
+"""One test for each row of the table "Dyno's features" in deploy/doc/reference/dynomite.md."""
 
 import json
 

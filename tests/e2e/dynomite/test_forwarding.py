@@ -1,4 +1,4 @@
-"""A write crosses to another site once: "Other sites" in racks-and-sites.md."""
+"""A write crosses to another site once: "Other sites" in reference/racks.md."""
 
 import signal
 

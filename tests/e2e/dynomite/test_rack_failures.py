@@ -1,6 +1,6 @@
 """Nodes that run as `dynomite`, while others are dead, hung or cut off.
 
-The first tests are the rows of the table "When nodes fail" in concepts/racks-and-sites.md: one site
+The first tests are the rows of the table "When nodes fail" in reference/racks.md: one site
 of three racks, and the client asks the node of rack 1."""
 
 import re

@@ -247,7 +247,7 @@ def test_random_forms(world, seed):
 
 @pytest.mark.long
 def test_in_and_out_of_transactions(world, seed):
-    """deploy/doc/guides/redis.md has the table of what may differ from one Redis."""
+    """deploy/doc/reference/redis-details.md has the table of what may differ from one Redis."""
     single, *servers = world.redis(4, options=REDIS)
     proxy = world.proxy({"p": pool("redis", servers, hash_tag="{}", transactions="per_server")})
     rng = random.Random(seed if env.LONG else 2002)

@@ -288,7 +288,7 @@ def test_all_initial_fastest_majority(world):
 # --- with the rest of the proxy --------------------------------------------------------------------
 
 def test_the_example_of_the_manual(world):
-    block = next(b for b in page.blocks(env.ROOT / "deploy/doc/start/from-mcrouter.md") if b.kind == "yaml")
+    block = next(b for b in page.blocks(env.ROOT / "deploy/doc/reference/mcrouter.md") if b.kind == "yaml")
     path = world.dir / "example.yml"
     path.write_text(block.text)
     checked = subprocess.run([env.PROXY, "-t", "-c", path], capture_output=True, text=True, timeout=30)

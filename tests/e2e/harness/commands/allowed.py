@@ -16,15 +16,15 @@ class Allowed(namedtuple("Allowed", "page heading words")):
 
 
 def _redis_clients(words):
-    return Allowed("concepts/changing-servers.md", "What Redis clients see", words)
+    return Allowed("reference/transitions.md", "What Redis clients see", words)
 
 
 def _memcached_clients(words):
-    return Allowed("concepts/changing-servers.md", "What memcached clients see", words)
+    return Allowed("reference/transitions.md", "What memcached clients see", words)
 
 
 def _one_redis(words):
-    return Allowed("guides/redis.md", "Where several servers differ from one Redis", words)
+    return Allowed("reference/redis-details.md", "Where several servers differ from one Redis", words)
 
 
 LONG_HOLD = _redis_clients("`hold_park_ms`")
