@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/coordinate/apply_spec.h"
 #include "agent/coordinate/barrier.h"
 #include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
@@ -13,6 +14,7 @@
 #include "agent/coordinate/pool_status.h"
 #include "agent/coordinate/replicas.h"
 #include "agent/coordinate/routes_log.h"
+#include "agent/coordinate/shared_servers.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -78,6 +80,8 @@ static void pool_add(struct coordination *c, const char *name)
 {
 	struct managed_pool *mp = managed_pool_new(c, name);
 	mp->options = options_new();
+	mp->apply = apply_spec_new();
+	mp->shared = shared_servers_new();
 	mp->barrier = barrier_new();
 	mp->ejector = ejector_new();
 	mp->walker = walker_new();
@@ -88,6 +92,8 @@ static void pool_add(struct coordination *c, const char *name)
 static void pool_forget(struct managed_pool *mp)
 {
 	options_forget(mp);
+	apply_spec_forget(mp);
+	shared_servers_forget(mp);
 	dns_spec_forget(mp);
 	ejector_forget(mp);
 	barrier_forget(mp);
@@ -101,6 +107,8 @@ static void pool_free(struct managed_pool *mp)
 {
 	pool_forget(mp);
 	free(mp->options);
+	free(mp->apply);
+	free(mp->shared);
 	free(mp->ejector);
 	free(mp->barrier);
 	free(mp->walker);

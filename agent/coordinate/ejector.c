@@ -6,10 +6,11 @@
 
 #include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/options.h"
+#include "agent/coordinate/shared_servers.h"
 #include "agent/coordinate/transition.h"
 #include "agent/health/verdict.h"
-#include "agent/server/probe.h"
 #include "agent/server/primary_watch.h"
+#include "agent/server/probe.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -105,12 +106,12 @@ static void check_may_empty(const struct managed_pool *of, const struct server_s
 	else if (options->mode != MODE_CACHE)
 		snprintf(why, VERDICT_WHY_MAX, "pool %.80s is a store", of->name);
 	else if (of->body->pools[0].protocol != PROTOCOL_REDIS) return; /* never a store's */
-	else if (!options_know_neighbours(of))
+	else if (!shared_servers_know_neighbours(of))
 		snprintf(why, VERDICT_WHY_MAX, "not all pools have been read yet");
 	else if ((other = find_unknown_pool(of->c)) != NULL)
 		snprintf(why, VERDICT_WHY_MAX, "it is not known whether pool %.80s uses it, too",
 			 other);
-	else if ((other = options_shared_with(of, s)) != NULL)
+	else if ((other = shared_servers_other_pool(of, s)) != NULL)
 		snprintf(why, VERDICT_WHY_MAX, "pool %.80s uses it, too, and may be a store",
 			 other);
 }
@@ -218,7 +219,7 @@ bool ejector_try_empty(struct managed_pool *mp, const struct server_spec *s)
 {
 	if (empty_server(mp, mp, s)) return true;
 	const struct emptying *e = emptying_find(mp, mp->name, s->ring_name);
-	return e && e->why[0] && options_know_neighbours(mp);
+	return e && e->why[0] && shared_servers_know_neighbours(mp);
 }
 
 bool ejector_has_emptied(struct managed_pool *mp, const char *server)

@@ -157,13 +157,15 @@ struct managed_pool {
 	int32_t wish_version; /* of pools/P/wish as read last; below 0: there is none */
 
 	/* Each defined in one file only; set when the coordinator adds the pool. */
-	struct pool_options *options; /* options.c     */
-	struct barrier *barrier;      /* barrier.c     */
-	struct ejector *ejector;      /* ejector.c     */
-	struct walker *walker;	      /* walker.c      */
-	struct replicas *replicas;    /* replicas.c    */
-	struct pool_status *status;   /* pool_status.c */
-	struct dns_spec *dns;	      /* dns_spec.c; NULL unless the spec has `dns` */
+	struct pool_options *options;  /* options.c */
+	struct apply_spec *apply;      /* apply_spec.c */
+	struct shared_servers *shared; /* shared_servers.c */
+	struct barrier *barrier;       /* barrier.c */
+	struct ejector *ejector;       /* ejector.c */
+	struct walker *walker;	       /* walker.c */
+	struct replicas *replicas;     /* replicas.c */
+	struct pool_status *status;    /* pool_status.c */
+	struct dns_spec *dns;	       /* dns_spec.c; NULL unless the spec has `dns` */
 
 	struct spec_loss spec_loss; /* written by spec_loss.c */
 

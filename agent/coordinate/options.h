@@ -1,5 +1,4 @@
-/* options.h - what operators want of a pool, which options are in force, and how a new spec is
- * applied.
+/* options.h - what operators want of a pool, and which options are in force.
  *
  * The spec in the tree does not say which options are in force: it may be refused, or wait for a
  * transition to end. So the coordinator writes each spec that it applies to pools/P/policies/HEX,
@@ -19,8 +18,6 @@
 #include "agent/coordinate/managed_pool.h"
 #include "common/model/pool/spec.h"
 
-struct moving_edits;
-
 struct pool_options *options_new(void);
 void options_forget(struct managed_pool *mp);
 
@@ -34,6 +31,10 @@ void options_set_servers(struct managed_pool *mp, struct server_set servers);
 void options_drop_shrink_confirmation(struct managed_pool *mp);
 /* NULL: it cannot be parsed. */
 const struct spec *options_wanted(const struct managed_pool *mp);
+/* The modification id of the spec; 0: none was read. */
+int64_t options_wanted_id(const struct managed_pool *mp);
+/* pool_label_ring() of the ring that the spec wants. */
+const char *options_wanted_ring(const struct managed_pool *mp);
 /* Why the spec is refused; why[0] == 0: it is not. */
 const struct err_at *options_refusal(const struct managed_pool *mp);
 /* Is it the one that was applied last? By its text: in a tree that was copied modification ids
@@ -45,12 +46,18 @@ bool options_spec_waits(const struct managed_pool *mp);
  * state in force is newer than the tree that the spec comes from. */
 bool options_is_undone(struct managed_pool *mp);
 
-/* Begin to write what the spec wants, or note why it is refused. False: something that this needs
- * has not been read yet. */
-bool options_apply_spec(struct managed_pool *mp, const struct mirror_node *state);
-/* May these edits of the spec come into force during the transition? False: they are refused, or
- * their new copies have not all been asked yet. Call it in each pass until then. */
-bool options_admit_edits(struct managed_pool *mp, const struct moving_edits *e);
+/* Refuse the spec, and log each new reason once. */
+void options_refuse(struct managed_pool *mp, const struct err_at *where);
+/* Call these two around the checks of a spec. options_end_judging() returns true if the checks have
+ * refused the spec. Otherwise it ends an earlier refusal. */
+void options_begin_judging(struct managed_pool *mp);
+bool options_end_judging(struct managed_pool *mp);
+
+/* `twinringctl recover` says that there have been epochs up to c->epoch_floor, and that the specs
+ * are right. It counts until the state has a higher epoch. */
+bool options_is_recovered(const struct managed_pool *mp);
+/* The next state counts the whole spec as applied. */
+void options_mark_applied(const struct managed_pool *mp, struct pool_state *next);
 /* Count the spec as applied in `next`, and its ring as aborted: an old spec from a backup must not
  * undo a later state. Not if it is in force already, if it was written after `next`, or if an
  * operator has just said that the specs are right (`twinringctl recover`). */
@@ -66,33 +73,25 @@ bool options_read_in_force(struct managed_pool *mp, const struct mirror_node *sp
 /* Health, pins and ejection go by them. NULL: not known; then no server may be ejected, returned or
  * emptied. */
 const struct spec *options_in_force(const struct managed_pool *mp);
+/* As long as the options in force are not known, a Redis pool may be a store. */
+bool options_is_store(const struct managed_pool *mp);
+/* What changes when `pool` comes into force; NULL for a new pool. `keeps_options`: the other
+ * options of the spec come later. The caller frees the text. */
+char *options_news(const struct managed_pool *mp, const struct pool_spec *pool, bool keeps_options);
 /* Limits and pace of the transition. Those of a spec that waits count at once. The options in force
  * must be known. */
 const struct moving_spec *options_moving(const struct managed_pool *mp);
 /* Does the spec differ from the options in force in `moving` alone? */
 bool options_change_only_moving(const struct managed_pool *mp);
+/* Add the policy of `s` to the chain, and name it in `next`. */
+void options_chain_policy(struct managed_pool *mp, struct chain *chain, const struct spec *s,
+			  struct pool_state *next);
+/* Can the policy of the spec be parsed again? One that cannot would be written again and again. */
+bool options_policy_reads_back(struct managed_pool *mp);
 /* Write the options to the tree if they are not there (an older program wrote the state), or report
  * that they are not known. */
 void options_write_in_force(struct managed_pool *mp, const struct mirror_node *state);
 /* The tree has lost the pool's spec: write one that wants what is in force. */
 void options_write_spec(struct managed_pool *mp);
-
-/* --- servers that several pools use -------------------------------------------------------- */
-
-/* The name of another pool that keeps data on this server of `mp`, when one of the two is a store:
- * then nothing may be deleted there. NULL: there is none. */
-const char *options_shared_with(const struct managed_pool *mp, const struct server_spec *s);
-/* Is no server of either ring such a one? Else the pool's problem says so: the two pools would take
- * each other's marks and keys for their own. Its transition has been read. */
-bool options_may_move(struct managed_pool *mp);
-/* For operators: one text for each such server; a new reference. */
-json_t *options_shared_servers(const struct managed_pool *mp);
-/* Did the last call of options_shared_servers() find one? */
-bool options_shares_servers(const struct managed_pool *mp);
-/* After a pool's turn: if its rings or its mode have changed, the pools on the same servers get a
- * turn, too. */
-void options_wake_neighbours(struct managed_pool *mp);
-/* Has every other pool been read since we were elected? */
-bool options_know_neighbours(const struct managed_pool *mp);
 
 #endif

@@ -1,5 +1,6 @@
 #include "agent/coordinate/pool_pass.h"
 
+#include "agent/coordinate/apply_spec.h"
 #include "agent/coordinate/barrier.h"
 #include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
@@ -9,6 +10,7 @@
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/pool_status.h"
 #include "agent/coordinate/replicas.h"
+#include "agent/coordinate/shared_servers.h"
 #include "agent/coordinate/spec_loss.h"
 #include "agent/coordinate/walker.h"
 #include "agent/move/label_keeper.h"
@@ -83,7 +85,7 @@ static enum pass_next watch_primaries(struct pool_pass *p)
 
 static enum pass_next apply_spec(struct pool_pass *p)
 {
-	return options_apply_spec(p->mp, p->state) ? PASS_GO_ON : PASS_END;
+	return apply_spec_run(p->mp, p->state) ? PASS_GO_ON : PASS_END;
 }
 
 static enum pass_next (*const preparations[])(struct pool_pass *p) = {
@@ -108,7 +110,7 @@ static void judge_servers(struct pool_pass *p)
 static bool edit_replicas(struct pool_pass *p)
 {
 	struct managed_pool *mp = p->mp;
-	if (!p->has_edits || !options_admit_edits(mp, &p->edits) ||
+	if (!p->has_edits || !apply_spec_admit_edits(mp, &p->edits) ||
 	    !moving_edits_are_due(mp, &p->edits, p->barrier.acked && !p->barrier.pending))
 		return false;
 	moving_edits_write(mp, &p->edits, p->state);
@@ -219,7 +221,7 @@ static bool may_rest(const struct pool_pass *p)
 	return mp->has_state && !mp->state.transition && !mp->state.unswept[0] && !mp->writing &&
 	       !mp->problem.why[0] && !mp->put_back && !mp->behind && !mp->unfollowed_us &&
 	       !p->barrier.pending && options_spec_is_applied(mp) && !options_refusal(mp)->why[0] &&
-	       !options_shares_servers(mp) && !ejector_notices(mp);
+	       !shared_servers_were_found(mp) && !ejector_notices(mp);
 }
 
 static void take_turn(struct managed_pool *mp)
@@ -251,5 +253,5 @@ void pool_pass(struct managed_pool *mp)
 	take_turn(mp);
 	mirror_note(c->mirror, NULL);
 	c->passing = NULL;
-	options_wake_neighbours(mp);
+	shared_servers_wake_neighbours(mp);
 }

@@ -8,6 +8,7 @@
 #include "agent/coordinate/managed_pool.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/replicas.h"
+#include "agent/coordinate/shared_servers.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 
@@ -84,7 +85,7 @@ static json_t *err_to_json(const struct err_at *at)
 
 static json_t *status_warnings(const struct managed_pool *mp)
 {
-	json_t *out = options_shared_servers(mp);
+	json_t *out = shared_servers_warnings(mp);
 	if (ejector_notices(mp)) json_array_extend(out, ejector_notices(mp));
 	walker_add_warnings(mp, out);
 	dns_spec_add_warnings(mp, out);

@@ -10,6 +10,7 @@
 #include "agent/coordinate/jobs.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/restart_watch.h"
+#include "agent/coordinate/shared_servers.h"
 #include "agent/coordinate/sweeper.h"
 #include "agent/coordinate/transition.h"
 #include "agent/coordinate/way_out.h"
@@ -360,7 +361,7 @@ static bool ring_has_address(const struct topology *ring, const struct server_sp
 static enum server_use jobs_use_of(void *ctx, const struct server_spec *server)
 {
 	const struct managed_pool *mp = ctx;
-	bool knows_all = options_know_neighbours(mp);
+	bool knows_all = shared_servers_know_neighbours(mp);
 	for (const struct managed_pool *n = mp->c->pools; n != NULL; n = n->next) {
 		if (n == mp || !n->has_spec) continue;
 		/* While a state is read again after a write, both of its rings may be in use. */
@@ -580,7 +581,7 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		f->jobs[i] = jobs_state(k->jobs, (enum transition_job)i);
 	/* A restored tree may bring back a pool that has one of the servers. */
 	bool begins = transition_is_whole(&t->rules) && t->rules.phases[0] == PHASE_PREPARE;
-	if (begins && !options_may_move(mp)) f->jobs[JOB_CHECK] = JOB_RUNS;
+	if (begins && !shared_servers_may_move(mp)) f->jobs[JOB_CHECK] = JOB_RUNS;
 	if (f->jobs[JOB_SCRUB] == JOB_DONE && transition_is_prepared(t) && !is_scrubbed(mp))
 		f->jobs[JOB_SCRUB] = JOB_RUNS;
 	f->lists_tags = redis && jobs_list_tags(k->jobs, f->jobs[JOB_CHECK]);
