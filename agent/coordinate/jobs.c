@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "agent/coordinate/lost_fence.h"
+#include "agent/coordinate/memcached_check.h"
 #include "agent/coordinate/survey.h"
 #include "agent/coordinate/target_check.h"
 #include "agent/move/epoch_mark.h"
@@ -11,7 +13,6 @@
 #include "agent/move/mover.h"
 #include "agent/move/mover_report.h"
 #include "agent/move/tag_list.h"
-#include "agent/server/probe.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -23,130 +24,8 @@
 #include "common/model/pool/topology.h"
 #include "common/net/io.h"
 
-/* --- JOB_CHECK for memcached: do the targets answer? --------------------------------------- */
-
-struct jobs_check;
-/* ok: every target can be used. promote: all servers also know leases on keys. Called once, later;
- * the check may be freed in it. */
-typedef void (*jobs_check_fn)(void *ctx, bool ok, bool promote, const char *why);
-
-enum { CHECK_TIMEOUT_MS = 3000, AT_ONCE = 64 };
-
-struct checked_server {
-	struct jobs_check *check;
-	struct probe *probe;
-	char *host, *name;
-	uint16_t port;
-	bool target;
-	struct server_login login;
-};
-
-struct jobs_check {
-	struct io_loop *loop;
-	struct checked_server *servers;
-	uint32_t count, begun, ended;
-	bool ok, promote;
-	char why[200];
-	jobs_check_fn done;
-	void *ctx;
-};
-
-static void check_more(struct jobs_check *c);
-
-static void check_on_probed(void *ctx, const struct probe_result *r)
-{
-	struct checked_server *a = ctx;
-	struct jobs_check *c = a->check;
-	a->probe = NULL;
-	c->ended++;
-	bool good = r->outcome == PROBE_GOOD;
-	if (good && strcmp(r->incarnation, PROBE_CAPS_PROMOTE) != 0) c->promote = false;
-	if (!good && a->target) {
-		c->ok = false;
-		if (!c->why[0])
-			snprintf(c->why, sizeof(c->why), "server %.80s: %.100s", a->name, r->why);
-	}
-	if (c->ended == c->count) c->done(c->ctx, c->ok, c->promote, c->why);
-	else check_more(c);
-}
-
-static void check_more(struct jobs_check *c)
-{
-	while (c->begun < c->count && c->begun - c->ended < AT_ONCE) {
-		struct checked_server *a = &c->servers[c->begun++];
-		struct probe_target t = { .kind = PROBE_MEMCACHED,
-					  .endpoint = { a->host, a->port },
-					  .pool = "",
-					  .server = a->name,
-					  .login = a->login,
-					  .timeout_ms = CHECK_TIMEOUT_MS };
-		a->probe = probe_caps(c->loop, &t, check_on_probed, a);
-	}
-}
-
-static char *copy_of(const char *text)
-{
-	char *copy = text ? strdup(text) : NULL;
-	if (text && !copy) abort();
-	return copy;
-}
-
-static void check_add(struct jobs_check *c, const struct pool_spec *p, bool target)
-{
-	for (uint32_t i = 0; i < p->server_count; i++) {
-		const struct server_spec *s = &p->servers[i];
-		if (s->ejected) continue;
-		c->servers[c->count++] = (struct checked_server){ .check = c,
-								  .host = copy_of(s->endpoint.host),
-								  .name = copy_of(s->ring_name),
-								  .port = s->endpoint.port,
-								  .target = target };
-		const struct server_login login = server_login_of(p, s);
-		server_login_copy(&c->servers[c->count - 1].login, &login);
-	}
-}
-
-static struct jobs_check *jobs_check_new(struct io_loop *l, const struct pool_spec *ring,
-					 const struct pool_spec *next, jobs_check_fn done,
-					 void *ctx)
-{
-	struct jobs_check *c = xcalloc(1, sizeof(*c));
-	*c = (struct jobs_check){
-		.loop = l,
-		.servers = calloc(ring->server_count + next->server_count + 1, sizeof(*c->servers)),
-		.ok = true,
-		.promote = true,
-		.done = done,
-		.ctx = ctx,
-	};
-	if (!c->servers) abort();
-	check_add(c, next, true);
-	check_add(c, ring, false);
-	check_more(c);
-	return c;
-}
-
-/* Sets *c to NULL; NULL is a no-op. */
-static void jobs_check_free(struct jobs_check **check)
-{
-	struct jobs_check *c = *check;
-	if (!c) return;
-	for (uint32_t i = 0; i < c->count; i++) {
-		probe_cancel(&c->servers[i].probe);
-		free(c->servers[i].host);
-		free(c->servers[i].name);
-		server_login_copy(&c->servers[i].login, NULL);
-	}
-	free(c->servers);
-	free(c);
-	*check = NULL;
-}
-
-/* --- jobs ---------------------------------------------------------------------------------- */
-
 enum {
 	RETRY_MS = 2000,
-	SHUT_MS = 400,		  /* then try again: a lost server may come back at any moment */
 	RETRY_MARK_MS = 100,	  /* a cache has evicted the mark: requests for moving keys fail */
 	RETRY_BIG_MAX_MS = 32000, /* keys that stay: each try lists all keys of a server again */
 	EPOCH_TIMEOUT_MS = 10000,
@@ -165,7 +44,7 @@ struct job {
 	uint64_t retry_us, done_us;
 	struct mover *mover;
 	struct epoch_mark *mark;
-	struct jobs_check *check;
+	struct memcached_check *check;
 	struct survey *survey;
 	uint32_t big_tries; /* in a row that ended with keys that cannot be moved */
 	bool met_big;	    /* this one has met such a key                         */
@@ -183,13 +62,8 @@ struct jobs {
 	struct io_timer retry;
 	struct tag_list *tags[2];	 /* forward, back; NULL: not needed */
 	struct mark_keeper *mark_keeper; /* NULL: not needed */
-	/* Closes lost servers that come back: see jobs_shut_lost(). */
-	struct epoch_mark *shut;
-	struct io_timer shut_again;
-	uint64_t shut_began_us;
+	struct lost_fence lost_fence;
 	json_t *returned; /* lost servers that get the mark all the same: see note_returned() */
-	char shut_about[80];
-	uint64_t shut_told; /* the epoch in which it was logged that one is back */
 	/* A copy of the plan. */
 	struct topology *ring, *next;
 	struct pool_state state;
@@ -243,7 +117,7 @@ static void job_stop(struct job *b)
 	job_note_mover(b);
 	mover_free(&b->mover);
 	epoch_mark_cancel(&b->mark);
-	jobs_check_free(&b->check);
+	memcached_check_free(&b->check);
 	survey_free(&b->survey);
 	if (b->state == JOB_RUNS) b->state = JOB_IDLE;
 }
@@ -295,7 +169,7 @@ static void job_end(struct job *b, bool ok, const char *why)
 	text_make_valid(b->why);
 	job_note_mover(b);
 	mover_free(&b->mover);
-	jobs_check_free(&b->check);
+	memcached_check_free(&b->check);
 	survey_free(&b->survey);
 	b->done_us = clock_now_us();
 	b->retry_us = clock_now_us() + job_retry_ms(b) * 1000ull;
@@ -539,74 +413,18 @@ static void mark_on_done(void *ctx, bool ok, const char *why)
 	job_end(b, ok, why);
 }
 
-/* --- lost servers that come back ----------------------------------------------------------- */
-
-/* Another server has the data of a lost one already, or an operator has given the data up. If the
- * lost server comes back, a proxy that does not follow would go on writing there, and those writes
- * would be lost. So for the whole transition we try to reach it: as soon as it answers, it gets the
- * label of this step, and its connections are closed. */
-
-static void jobs_begin_shut(struct jobs *j);
-
-static void shut_on_done(void *ctx, bool ok, const char *why)
-{
-	struct jobs *j = ctx;
-	(void)why;
-	j->shut = NULL;
-	if (!ok) {
-		/* One that has answered, and refuses, is not asked again at once. */
-		const bool refuses = clock_now_us() - j->shut_began_us < SHUT_MS * 500ull;
-		if (refuses) io_timer_set(&j->shut_again, SHUT_MS * 1000ull);
-		else jobs_begin_shut(j);
-		return;
-	}
-	if (j->shut_told != j->state.epoch)
-		log_notice("a lost server is back: proxies that still know it are refused there");
-	j->shut_told = j->state.epoch;
-}
-
-static void shut_on_timer(int fd, short what, void *owner)
-{
-	(void)fd, (void)what;
-	jobs_begin_shut(owner);
-}
-
-static void jobs_begin_shut(struct jobs *j)
-{
-	const struct pool_spec *ring = &j->ring->pools[0];
-	struct pool_spec gone = *ring;
-	struct label_order order;
-	gone.servers = xcalloc(ring->server_count + 1, sizeof(*gone.servers));
-	gone.server_count = 0;
-	for (uint32_t i = 0; i < ring->server_count; i++)
-		if (transition_is_lost_box(jobs_rules(j), ring, &ring->servers[i]))
-			gone.servers[gone.server_count++] = ring->servers[i];
-	jobs_label_order(j, &order);
-	order.label.step = j->state.step; /* proxies that follow may look there, too */
-	struct epoch_mark_plan plan = { .task = EPOCH_LABEL_AND_KILL,
-					.from = &gone,
-					.to = &gone,
-					.mark = "",
-					.label = &order,
-					.primaries = j->primaries,
-					.timeout_ms = SHUT_MS };
-	j->shut_began_us = clock_now_us();
-	if (gone.server_count > 0) j->shut = epoch_mark_start(j->loop, &plan, shut_on_done, j);
-	free(gone.servers);
-}
-
 static void jobs_shut_lost(struct jobs *j)
 {
-	char about[80];
-	bool wanted = j->redis && jobs_rules(j)->storage && jobs_rules(j)->lost_count > 0 &&
-		      !MUTATED(NOGUARD);
-	snprintf(about, sizeof(about), "%llu.%u %llu", (unsigned long long)j->state.epoch,
-		 j->state.step, (unsigned long long)j->primary_changes);
-	if (wanted && strcmp(about, j->shut_about) == 0) return;
-	io_timer_stop(&j->shut_again);
-	epoch_mark_cancel(&j->shut);
-	snprintf(j->shut_about, sizeof(j->shut_about), "%s", wanted ? about : "");
-	if (wanted) jobs_begin_shut(j);
+	if (!j->redis || !jobs_rules(j)->storage || jobs_rules(j)->lost_count == 0 ||
+	    MUTATED(NOGUARD)) {
+		lost_fence_stop(&j->lost_fence);
+		return;
+	}
+	struct lost_fence_plan plan = { .ring = &j->ring->pools[0],
+					.state = &j->state,
+					.primaries = j->primaries };
+	jobs_label_order(j, &plan.order);
+	lost_fence_follow(&j->lost_fence, &plan);
 }
 
 static void scrub_mark(const struct jobs *j, char out[48])
@@ -698,7 +516,7 @@ static void begin_check(struct job *b)
 	if (j->redis)
 		b->survey = survey_new(j->loop, ring, next, jobs_rules(j), j->watch, j->primaries,
 				       check_on_surveyed, b);
-	else b->check = jobs_check_new(j->loop, ring, next, check_on_done, b);
+	else b->check = memcached_check_new(j->loop, ring, next, check_on_done, b);
 }
 
 /* The scrub has a mark of its own: should it be delayed until keys have moved, it finds a higher
@@ -1076,7 +894,7 @@ struct jobs *jobs_new(struct io_loop *l, const struct jobs_events *events)
 		j->job[i] = (struct job){ .jobs = j, .kind = (enum transition_job)i };
 	j->returned = json_object();
 	io_timer_init(&j->retry, l, jobs_on_retry, j);
-	io_timer_init(&j->shut_again, l, shut_on_timer, j);
+	lost_fence_init(&j->lost_fence, l);
 	return j;
 }
 
@@ -1085,8 +903,7 @@ void jobs_free(struct jobs **jobs)
 	struct jobs *j = *jobs;
 	if (!j) return;
 	for (int i = 0; i < TRANSITION_JOB_MAX; i++) job_stop(&j->job[i]);
-	io_timer_stop(&j->shut_again);
-	epoch_mark_cancel(&j->shut);
+	lost_fence_stop(&j->lost_fence);
 	io_timer_stop(&j->retry);
 	json_decref(j->job[JOB_SWEEP].swept);
 	jobs_end_upkeep(j);

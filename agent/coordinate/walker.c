@@ -8,12 +8,14 @@
 #include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/jobs.h"
+#include "agent/coordinate/lost_servers.h"
 #include "agent/coordinate/options.h"
 #include "agent/coordinate/restart_watch.h"
 #include "agent/coordinate/shared_servers.h"
 #include "agent/coordinate/sweeper.h"
 #include "agent/coordinate/transition.h"
-#include "agent/coordinate/way_out.h"
+#include "agent/coordinate/transition_status.h"
+#include "agent/coordinate/wishes.h"
 #include "agent/health/verdict.h"
 #include "agent/move/epoch_mark.h"
 #include "agent/move/label_keeper.h"
@@ -47,10 +49,8 @@ struct walker {
 	struct conflicts *conflicts;	 /* NULL: a cache */
 	char restarted[200];		 /* a server was restarted, which an operator has to look
 					  * at; "": none was */
-	json_t *to_lose;		 /* servers that the next step adds to `lost`; NULL: none */
-	/* Those of `lost` whose new address has their data, in this epoch; NULL: none. */
-	json_t *has_data;
-	uint64_t has_data_epoch;
+	struct lost_servers lost;
+	struct wishes wishes;
 	struct progress progress;
 	/* HOLD is not tried again before, by clock_boot_us(). */
 	uint64_t hold_retry_ms;
@@ -61,193 +61,11 @@ struct walker {
 	char hold_obstacle[400]; /* "SERVER: why" if a server made the last HOLD fail; else "" */
 	char
 	    hold_silent[LOST_ENTRY_MAX]; /* the name of that server if it did not answer; else "" */
-	/* pools/P/wish as read in this pass: which server it means; "": all. */
-	char wish_server[LOST_ENTRY_MAX];
-	/* An operator says that what the targets of this transition hold is of no use. */
-	uint64_t discard_epoch;
-	json_t *discard; /* names of targets; empty: all */
-	/* An operator gives up the keys that are to move to these lost servers. */
-	uint64_t abandoned_epoch;
-	bool abandoned_back;
-	json_t *abandoned;
 };
 
 static uint64_t now_ms(void)
 {
 	return clock_boot_us() / 1000;
-}
-
-/* --- wishes -------------------------------------------------------------------------------- */
-
-/* The names count for one direction of one transition. A successor has to be told again. */
-static json_t *abandoned_targets(struct managed_pool *mp)
-{
-	struct walker *k = mp->walker;
-	const bool back = mp->state.transition && mp->state.transition->back;
-	if (!k->abandoned || k->abandoned_epoch != mp->state.epoch || k->abandoned_back != back) {
-		json_decref(k->abandoned);
-		k->abandoned = json_object();
-		k->abandoned_epoch = mp->state.epoch;
-		k->abandoned_back = back;
-	}
-	return k->abandoned;
-}
-
-/* pools/P/wish: {"epoch": E, "wish": WORD, "server": NAME, "incoming": true}; it means that
- * transition and no other. */
-static enum transition_wish read_wish(struct managed_pool *mp, bool *pending_out)
-{
-	static const char *const words[WISH_MAX] = {
-		[WISH_PAUSE] = "pause",		  [WISH_RESUME] = "resume",
-		[WISH_ABORT] = "abort",		  [WISH_LOSE] = "lose",
-		[WISH_DISCARD] = "discard",	  [WISH_SKIP_MOVE] = "skip-move",
-		[WISH_SKIP_SWEEP] = "skip-sweep",
-	};
-	struct walker *k = mp->walker;
-	char path[STORE_PATH_MAX];
-	enum transition_wish wish = WISH_NONE;
-	pool_path(path, mp->name, "wish");
-	const struct mirror_node *n = mirror_data(mp->c->mirror, path);
-	*pending_out = n->state == MIRROR_PENDING;
-	mp->wish_version = n->state == MIRROR_OK ? n->stat.version : -1;
-	k->wish_server[0] = 0;
-	if (n->state != MIRROR_OK) return WISH_NONE;
-	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
-	const char *text = json_string_value(json_object_get(doc, "wish"));
-	bool ours = (uint64_t)json_integer_value(json_object_get(doc, "epoch")) == mp->state.epoch;
-	const char *server = json_string_value(json_object_get(doc, "server"));
-	snprintf(k->wish_server, sizeof(k->wish_server), "%s", server ? server : "");
-	for (unsigned i = WISH_PAUSE; ours && text && i < WISH_MAX; i++)
-		if (strcmp(text, words[i]) == 0) wish = (enum transition_wish)i;
-	if (wish == WISH_LOSE && json_is_true(json_object_get(doc, "incoming")))
-		json_object_set_new(abandoned_targets(mp), k->wish_server, json_true());
-	json_decref(doc);
-	return wish;
-}
-
-/* It counts for as long as nothing has moved, though another wish may follow. */
-static void note_discard(struct managed_pool *mp, enum transition_wish wish)
-{
-	struct walker *k = mp->walker;
-	if (wish != WISH_DISCARD) return;
-	const char *server = k->wish_server;
-	if (k->discard_epoch == mp->state.epoch && names_apply_to(k->discard, server)) return;
-	if (!k->discard || k->discard_epoch != mp->state.epoch || !server[0]) {
-		json_decref(k->discard);
-		k->discard = json_array();
-		k->discard_epoch = mp->state.epoch;
-	}
-	if (server[0]) json_array_append_new(k->discard, json_string(server));
-}
-
-/* --- lost servers -------------------------------------------------------------------------- */
-
-/* Does `entry` stand for the new machine of a name? Before keys move, an abort does without it. */
-static bool names_new_box(const struct managed_pool *mp, const char *entry)
-{
-	const struct pool_spec *next = &mp->next_body->pools[0];
-	char room[LOST_ENTRY_MAX];
-	for (uint32_t i = 0; mp->state.transition->dirty && i < next->server_count; i++)
-		if (strcmp(lost_entry(&mp->body->pools[0], &next->servers[i], room), entry) == 0)
-			return true;
-	return false;
-}
-
-static void lose(struct managed_pool *mp, const char *server)
-{
-	struct walker *k = mp->walker;
-	if (transition_is_lost(&mp->state.transition->rules, server)) return;
-	if (!pool_spec_server(&mp->body->pools[0], server) &&
-	    !pool_spec_server(&mp->next_body->pools[0], server) && !names_new_box(mp, server))
-		return;
-	if (!k->to_lose) k->to_lose = json_array();
-	json_array_append_new(k->to_lose, json_string(server));
-}
-
-static void lose_all(struct managed_pool *mp, const json_t *names)
-{
-	size_t i;
-	const json_t *name;
-	json_array_foreach (names, i, name) lose(mp, json_string_value(name));
-}
-
-/* For the status, which must not call these servers lost. */
-static void remember_has_data(struct managed_pool *mp, const json_t *names)
-{
-	struct walker *k = mp->walker;
-	if (json_array_size(names) == 0) return;
-	json_decref(k->has_data);
-	k->has_data = json_deep_copy(names);
-	k->has_data_epoch = mp->state.epoch;
-}
-
-/* An ejected server that DNS has dropped will not come back, so no job is to wait for it. */
-static void lose_dropped(struct managed_pool *mp)
-{
-	const struct state_transition *t = mp->state.transition;
-	for (uint32_t i = 0; !t->rules.storage && !t->back && i < mp->state.ejected_count; i++) {
-		const struct ejection *e = &mp->state.ejected[i];
-		if (!e->held && dns_spec_is_gone(mp, e->server)) lose(mp, e->server);
-	}
-}
-
-/* Which servers count as lost from the next step on? A cache goes on without an ejected server; a
- * store waits for it until an operator gives it up: votes say that a server does not answer now,
- * not that it never will. */
-static void find_lost(struct managed_pool *mp, enum transition_wish wish)
-{
-	const struct state_transition *t = mp->state.transition;
-	struct walker *k = mp->walker;
-	json_decref(k->to_lose);
-	k->to_lose = NULL;
-	if (!t->rules.storage || MUTATED(VOTELOSES)) lose_all(mp, ejector_newly_lost(mp));
-	lose_dropped(mp);
-	if (wish == WISH_LOSE) lose(mp, k->wish_server);
-	if (!transition_is_prepared(t)) return;
-	lose_all(mp, jobs_has_data(k->jobs));
-	remember_has_data(mp, jobs_has_data(k->jobs));
-}
-
-/* A cache goes on without a lost server. That server misses the deletes of keys that move away from
- * it, and often it is well again long before the transition ends. So it is emptied before the
- * servers of the old ring are used again, and before the end. One that cannot be emptied is tried
- * again, but not waited for. */
-static bool has_stale(struct managed_pool *mp)
-{
-	const struct state_transition *t = mp->state.transition;
-	const struct spec *options = options_in_force(mp);
-	enum phase lead = transition_lead(t->rules.phases);
-	bool ends = lead == PHASE_DRAIN || lead == PHASE_DRAIN_R;
-	bool stale = false;
-	if (t->rules.storage || options->mode != MODE_CACHE || options->on_rejoin != REJOIN_FLUSH ||
-	    !(t->back || ends))
-		return false;
-	for (uint32_t i = 0; i < mp->body->pools[0].server_count; i++) {
-		const struct server_spec *s = &mp->body->pools[0].servers[i];
-		if (transition_is_lost(&t->rules, s->ring_name)) stale |= !ejector_try_empty(mp, s);
-	}
-	return stale;
-}
-
-/* On the way back a lost server that is well again, and empty, takes part like any other. */
-static void take_back_lost(struct managed_pool *mp, struct state_transition *t)
-{
-	struct transition_rules *r = &t->rules;
-	for (uint32_t i = r->lost_count; !r->storage && i-- > 0;) {
-		if (!ejector_has_emptied(mp, r->lost[i]) || !ejector_is_well(mp, r->lost[i]))
-			continue;
-		free(r->lost[i]);
-		r->lost[i] = r->lost[--r->lost_count];
-	}
-}
-
-/* From this step on a lost server may miss more deletes: it has to be emptied once more. */
-static void forget_emptied(struct managed_pool *mp, const struct transition_choice *c)
-{
-	const struct state_transition *t = mp->state.transition;
-	enum phase from = transition_lead(t->rules.phases), to = transition_lead(c->phases);
-	bool ends = to != from && (to == PHASE_DRAIN || to == PHASE_DRAIN_R);
-	if (c->take_lost || c->back != t->back || ends) ejector_forget_emptied(mp);
 }
 
 /* --- what a cache gives up ----------------------------------------------------------------- */
@@ -268,7 +86,7 @@ static bool has_old_copies(struct managed_pool *mp, const struct server_spec *s)
 }
 
 /* After an abort in DRAIN: are the old copies gone from all sources that proxies would read? With
- * `empty`, sources that have some are emptied. has_stale() sees to lost servers. */
+ * `empty`, sources that have some are emptied. lost_servers_are_stale() sees to lost servers. */
 static bool sources_are_emptied(struct managed_pool *mp, bool empty)
 {
 	const struct transition_rules *r = &mp->state.transition->rules;
@@ -461,15 +279,14 @@ static void set_jobs(struct managed_pool *mp)
 				  .next = &mp->next_body->pools[0],
 				  .state = &mp->state,
 				  .moving = options_moving(mp),
-				  .abandoned = abandoned_targets(mp),
+				  .abandoned = wishes_abandoned(&k->wishes, mp),
 				  .former = lists.former,
 				  .pools = lists.pools,
 				  .has_data = has_data,
 				  .had_data = had_data,
 				  .watch = k->restarts,
 				  .primaries = mp->primary_watch,
-				  .discard =
-				      k->discard_epoch == mp->state.epoch ? k->discard : NULL };
+				  .discard = wishes_discard(&k->wishes, mp) };
 	jobs_set(k->jobs, &plan);
 	restart_watch_set(k->restarts, &mp->state, plan.ring, plan.next, mp->primary_watch);
 	label_lists_fini(&lists);
@@ -532,12 +349,6 @@ static bool is_scrubbed(const struct managed_pool *mp)
 	return false;
 }
 
-static int hit_percent(const struct managed_pool *mp)
-{
-	const struct coordinator_events *e = &mp->c->events;
-	return e->hit_percent ? e->hit_percent(e->ctx, mp->name) : -1;
-}
-
 static void gather_facts(struct managed_pool *mp, const struct barrier_result *b,
 			 const struct step_times *step, struct transition_facts *f)
 {
@@ -555,10 +366,10 @@ static void gather_facts(struct managed_pool *mp, const struct barrier_result *b
 		.roll = !transition_is_whole(&t->rules) || rolls_by_slices(mp, b->registered),
 		.lost = t->rules.lost_count > 0,
 		.first_replica = k->has_first_replica,
-		.stale = has_stale(mp),
+		.stale = lost_servers_are_stale(mp),
 		.acked = b->acked,
 		.restarted = k->restarted[0] != 0,
-		.newly_lost = k->to_lose != NULL,
+		.newly_lost = k->lost.to_lose != NULL,
 		.restored = old_ring_is_wanted(mp),
 		.cold = !redis && !t->rules.promote,
 		.step_ms = now - step->seen_ms,
@@ -623,7 +434,7 @@ static void state_set_step(struct managed_pool *mp, const struct transition_choi
 	json_t *name;
 	size_t i;
 	if (c->take_lost)
-		json_array_foreach (k->to_lose, i, name)
+		json_array_foreach (k->lost.to_lose, i, name)
 			transition_add_lost(&t->rules, json_string_value(name));
 }
 
@@ -651,8 +462,8 @@ static void publish(struct managed_pool *mp, const struct transition_choice *c,
 	snprintf(from, sizeof(from), "%s", phase_name(transition_lead(t->rules.phases)));
 	switch (c->move) {
 	case MOVE_STEP:
-		if (t->back) take_back_lost(mp, next.transition);
-		forget_emptied(mp, c);
+		if (t->back) lost_servers_take_back(mp, next.transition);
+		lost_servers_forget_emptied(mp, c);
 		tell_given_up(mp, c);
 		state_set_step(mp, c, &next);
 		snprintf(why, sizeof(why), "%s > %s: %s", from,
@@ -790,19 +601,21 @@ void walker_run(struct managed_pool *mp, const struct mirror_node *state,
 	bool pending;
 	struct transition_choice *c = &mp->walker->choice;
 	if (!managed_pool_read_rings(mp) || b->pending) return;
-	enum transition_wish wish = read_wish(mp, &pending);
+	enum transition_wish wish = wishes_read(&mp->walker->wishes, mp, &pending);
 	if (pending) return;
 	begin_transition(mp);
 	coordination_confirm_leadership(mp->c);
 	const struct step_times *step = barrier_note_step(mp, b->acked);
 	if (b->acked) mp->walker->has_first_replica = false;
-	note_discard(mp, wish);
+	wishes_note_discard(&mp->walker->wishes, mp, wish);
 	if (wish == WISH_RESUME || wish == WISH_LOSE) mp->walker->hold_retry_ms = 0;
 	note_new_primary(mp);
 	set_jobs(mp);
 	note_progress(mp);
 	note_lost_mark(mp);
-	find_lost(mp, wish);
+	lost_servers_find(&mp->walker->lost, mp,
+			  wish == WISH_LOSE ? mp->walker->wishes.server : NULL,
+			  jobs_has_data(mp->walker->jobs));
 	gather_facts(mp, b, step, &f);
 	f.wish = wish;
 	/* Costs two rings: so only when somebody wants to go back. */
@@ -895,7 +708,7 @@ void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
 	const struct step_times *step = barrier_note_step(mp, b->acked);
 	mp->walker->restarted[0] = 0;
 	if (mp->walker->jobs) jobs_end_upkeep(mp->walker->jobs);
-	read_wish(mp, &pending);
+	wishes_read(&mp->walker->wishes, mp, &pending);
 	if (!pending) managed_pool_delete_wish(mp); /* it was about a transition that is over */
 	if (!options_in_force(mp) || !managed_pool_ring(mp, &pending)) return;
 	watch_at_rest(mp, &mp->body->pools[0]);
@@ -936,116 +749,19 @@ double walker_progress(const struct managed_pool *mp, uint64_t *stalled_us_out)
 	return p->best.share;
 }
 
-/* --- the status ---------------------------------------------------------------------------- */
-
-/* What keeps the transition from going on, beyond the work that it always has to do. */
-static json_t *describe_obstacles(const struct managed_pool *mp, const struct barrier_result *b)
-{
-	const struct walker *k = mp->walker;
-	const struct transition_choice *c = &k->choice;
-	json_t *out = json_array();
-	if (c->move != MOVE_NONE) return out;
-	/* Agents follow each step within a moment: only those are in the way that do not. */
-	if (c->wait == WAIT_AGENTS && barrier_is_late(mp)) json_array_extend(out, b->reasons);
-	if (k->restarted[0]) json_array_append_new(out, json_string(k->restarted));
-	if (c->wait == WAIT_RETRY && k->hold_obstacle[0])
-		json_array_append_new(out, json_sprintf("mark: %s", k->hold_obstacle));
-	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
-		enum transition_job job = (enum transition_job)i;
-		json_t *d = c->jobs >> i & 1 ? jobs_describe(k->jobs, job) : NULL;
-		const char *why = json_string_value(json_object_get(d, "last_error"));
-		const char *target = json_string_value(json_object_get(d, "unprotected"));
-		if (target)
-			json_array_append_new(out,
-					      json_sprintf("%s has no replica in step, and keys "
-							   "move only to a protected server",
-							   target));
-		else if (why && why[0])
-			json_array_append_new(
-			    out, json_sprintf("%s: %s", transition_job_name(job), why));
-		json_decref(d);
-	}
-	return out;
-}
-
-/* What the transition waits for, in words. */
-static json_t *describe_waits(const struct managed_pool *mp, const struct barrier_result *b,
-			      json_t *obstacles)
-{
-	const struct transition_choice *c = &mp->walker->choice;
-	json_t *out = json_array();
-	if (c->move != MOVE_NONE) return out;
-	if (c->wait != WAIT_AGENTS)
-		json_array_append_new(out, json_string(transition_wait_text(c->wait)));
-	else if (!barrier_is_late(mp)) json_array_extend(out, b->reasons);
-	json_array_extend(out, obstacles);
-	return out;
-}
-
-/* A mover keeps its last error after the cause has passed. */
-static const char *present_error(const json_t *job)
-{
-	const char *state = json_string_value(json_object_get(job, "state"));
-	if (state && strcmp(state, "waiting") != 0) return NULL;
-	return json_string_value(json_object_get(job, "last_error"));
-}
-
-static json_t *describe_way_out(const struct managed_pool *mp, const struct barrier_result *b,
-				const json_t *job)
-{
-	const struct transition_choice *c = &mp->walker->choice;
-	if (c->move != MOVE_NONE || !mp->body || !mp->next_body || !options_in_force(mp))
-		return json_array();
-	const struct way_out_facts f = {
-		.wait = c->wait,
-		.transition = mp->state.transition,
-		.ring = &mp->body->pools[0],
-		.next = &mp->next_body->pools[0],
-		.moving = options_moving(mp),
-		.wanted = options_wanted(mp) ? options_wanted(mp)->pool : NULL,
-		.unprotected = json_string_value(json_object_get(job, "unprotected")),
-		.agent = json_string_value(json_array_get(b->agents, 0)),
-		.silent = c->wait == WAIT_RETRY ? mp->walker->hold_silent
-						: json_string_value(json_object_get(job, "silent")),
-		.error = c->wait == WAIT_RETRY ? mp->walker->hold_obstacle : present_error(job)
-	};
-	return way_out_list(&f);
-}
-
 json_t *walker_describe(struct managed_pool *mp, const struct barrier_result *b)
 {
 	const struct walker *k = mp->walker;
-	const struct state_transition *t = mp->state.transition;
-	if (!t || !k->jobs) return json_null();
-	json_t *obstacles = describe_obstacles(mp, b);
-	json_t *out = json_pack(
-	    "{s:s, s:s, s:b, s:b, s:o, s:s, s:s, s:i}", "phase",
-	    phase_name(transition_lead(t->rules.phases)), "goal", t->back ? "back" : "forward",
-	    "paused", t->paused, "spec_waits", options_spec_waits(mp), "blocked_on",
-	    describe_waits(mp, b, obstacles), "mode", t->rules.storage ? "storage" : "cache",
-	    "next", t->next, "excluded", (int)b->excluded);
-	json_object_set_new(out, "obstacles", obstacles);
-	if (k->has_data && k->has_data_epoch == mp->state.epoch)
-		json_object_set(out, "has_data", k->has_data);
-	int percent = hit_percent(mp);
-	const char *notes = jobs_notes(k->jobs);
-	json_object_set_new(out, "notes", notes ? json_string(notes) : json_null());
-	json_object_set_new(out, "hit_percent", percent < 0 ? json_null() : json_integer(percent));
-	json_t *counts = json_object();
-	for (int i = 0; i < TRANSITION_SLICES && !transition_is_whole(&t->rules); i++) {
-		const char *name = phase_name(t->rules.phases[i]);
-		json_int_t n = json_integer_value(json_object_get(counts, name));
-		json_object_set_new(counts, name, json_integer(n + 1));
-	}
-	if (json_object_size(counts) > 0) json_object_set(out, "slices", counts);
-	json_decref(counts);
-	for (unsigned i = 0; i < TRANSITION_JOB_MAX; i++) {
-		json_t *d = jobs_describe(k->jobs, (enum transition_job)i);
-		if (d && (k->choice.jobs >> i & 1)) json_object_set(out, "job", d);
-		json_decref(d);
-	}
-	json_object_set_new(out, "way_out", describe_way_out(mp, b, json_object_get(out, "job")));
-	return out;
+	if (!mp->state.transition || !k->jobs) return json_null();
+	const struct transition_status_facts facts = {
+		.choice = &k->choice,
+		.jobs = k->jobs,
+		.restarted = k->restarted,
+		.hold_obstacle = k->hold_obstacle,
+		.hold_silent = k->hold_silent,
+		.has_data = lost_servers_with_data(&k->lost, mp),
+	};
+	return transition_status(mp, &facts, b);
 }
 
 /* --- primaries ----------------------------------------------------------------------------- */
@@ -1094,11 +810,8 @@ void walker_forget(struct managed_pool *mp)
 	restart_watch_free(&k->restarts);
 	primary_watch_free(&mp->primary_watch);
 	k->watched_rings[0] = 0;
-	json_decref(k->to_lose);
-	json_decref(k->has_data);
-	json_decref(k->discard);
-	json_decref(k->abandoned);
-	k->to_lose = k->discard = k->abandoned = NULL;
+	lost_servers_forget(&k->lost);
+	wishes_forget(&k->wishes);
 	k->restarted[0] = 0;
 	k->hold_failures = 0;
 	k->hold_retry_ms = 0;
