@@ -752,7 +752,7 @@ enum err store_zk_new(struct io_loop *l, const char *servers, const char *digest
 	    zk_watches_new(&(struct zk_watches_events){ zk_remove_watch, zk_tell_change, z });
 	z->digest = digest != NULL;
 	z->keeper = zk_keeper_new(&(struct zk_config){ (char *)digest, session_ms }, &z->box);
-	if (z->keeper) z->lookup = zk_addresses_new(hosts, &z->box, ZK_ADDRESSES);
+	if (z->keeper) z->lookup = zk_addresses_new(l, hosts, &z->box, ZK_ADDRESSES);
 	free(hosts);
 	*store_out = &z->s;
 	if (z->lookup) return ERR_NONE;

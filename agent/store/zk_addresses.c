@@ -1,19 +1,17 @@
 #include "agent/store/zk_addresses.h"
 
 #include <netdb.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
-#include "common/base/crash.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
 #include "common/net/dns_call.h"
+#include "common/net/dns_threads.h"
 #include "common/net/net.h"
 
-enum { REFRESH_S = 30, RETRY_S = 1 };
+enum { REFRESH_US = 30000000, RETRY_US = 1000000 };
 
 struct zk_host {
 	char *name, *port;
@@ -21,28 +19,34 @@ struct zk_host {
 	bool failed;	 /* the last lookup did */
 };
 
-struct zk_addresses {
+/* All hosts, as one job for the thread. */
+struct zk_lookup {
+	struct dns_job job; /* must be first */
 	struct zk_host *hosts;
 	uint32_t count;
+	bool has_changed; /* in the last run */
+};
+
+struct zk_addresses {
+	struct zk_lookup *lookup;   /* NULL: the thread has it */
+	struct dns_threads *thread; /* NULL: no host has a name */
+	struct io_watch done;
+	struct io_timer next;
+	struct mailbox *box;
 	int kind;
-	bool has_thread; /* then the thread owns `hosts`, and frees everything */
-	pthread_mutex_t lock;
-	pthread_cond_t wake;
-	struct mailbox *box; /* NULL: the owner has let go */
 	bool connected;
 };
 
-static void addresses_destroy(struct zk_addresses *a)
+static void lookup_free(void *arg)
 {
-	for (uint32_t i = 0; i < a->count; i++) {
-		free(a->hosts[i].name);
-		free(a->hosts[i].port);
-		free(a->hosts[i].addresses);
+	struct zk_lookup *l = arg;
+	for (uint32_t i = 0; i < l->count; i++) {
+		free(l->hosts[i].name);
+		free(l->hosts[i].port);
+		free(l->hosts[i].addresses);
 	}
-	pthread_mutex_destroy(&a->lock);
-	pthread_cond_destroy(&a->wake);
-	free(a->hosts);
-	free(a);
+	free(l->hosts);
+	free(l);
 }
 
 /* Returns what getaddrinfo() returns. */
@@ -82,93 +86,98 @@ static bool host_refresh(struct zk_host *h)
 	return changed;
 }
 
+static void lookup_run(void *arg)
+{
+	struct zk_lookup *l = arg;
+	l->has_changed = false;
+	for (uint32_t i = 0; i < l->count; i++) l->has_changed |= host_refresh(&l->hosts[i]);
+}
+
 /* At least one host has an address. */
 static void addresses_post(const struct zk_addresses *a)
 {
+	const struct zk_lookup *l = a->lookup;
 	struct scratch all = { 0 };
-	for (uint32_t i = 0; i < a->count; i++)
-		if (a->hosts[i].addresses) scratch_puts(&all, slice_of(a->hosts[i].addresses));
+	for (uint32_t i = 0; i < l->count; i++)
+		if (l->hosts[i].addresses) scratch_puts(&all, slice_of(l->hosts[i].addresses));
 	mailbox_post(a->box, &(struct mail){ .kind = a->kind, .p = xstrndup(all.p, all.n - 1) });
 	scratch_fini(&all);
 }
 
-static void *addresses_main(void *arg)
+/* False: no thread can be started. */
+static bool addresses_ask(struct zk_addresses *a)
 {
-	struct zk_addresses *a = arg;
-	crash_prepare_thread();
-	pthread_mutex_lock(&a->lock);
-	while (a->box) {
-		struct timespec until;
-		bool changed = false;
-		pthread_mutex_unlock(&a->lock);
-		for (uint32_t i = 0; i < a->count; i++) changed |= host_refresh(&a->hosts[i]);
-		pthread_mutex_lock(&a->lock);
-		if (!a->box) break;
-		if (changed) addresses_post(a);
-		clock_gettime(CLOCK_MONOTONIC, &until);
-		until.tv_sec += a->connected ? REFRESH_S : RETRY_S;
-		pthread_cond_timedwait(&a->wake, &a->lock, &until);
-	}
-	pthread_mutex_unlock(&a->lock);
-	addresses_destroy(a);
-	return NULL;
+	struct dns_job *job = &a->lookup->job;
+	a->lookup = NULL;
+	return dns_threads_submit(a->thread, job);
 }
 
-static bool addresses_start(struct zk_addresses *a)
+static void addresses_on_next(int fd, short what, void *owner)
 {
-	sigset_t all, before;
-	pthread_t thread;
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before); /* signals are the loop's */
-	a->has_thread = pthread_create(&thread, NULL, addresses_main, a) == 0;
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	if (a->has_thread) pthread_detach(thread);
-	return a->has_thread;
+	(void)fd, (void)what;
+	addresses_ask(owner);
+}
+
+static void addresses_on_done(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct zk_addresses *a = owner;
+	struct dns_jobs done;
+	dns_threads_collect(a->thread, &done);
+	if (STAILQ_EMPTY(&done)) return;
+	a->lookup = (struct zk_lookup *)STAILQ_FIRST(&done);
+	if (a->lookup->has_changed) addresses_post(a);
+	io_timer_set(&a->next, a->connected ? REFRESH_US : RETRY_US);
+}
+
+static bool addresses_start(struct zk_addresses *a, struct io_loop *loop)
+{
+	a->thread = dns_threads_new(1);
+	if (!a->thread) return false;
+	io_watch_init(&a->done, loop, dns_threads_fd(a->thread), addresses_on_done, a);
+	io_watch_set(&a->done, IO_READ);
+	return addresses_ask(a);
 }
 
 /* `text`: "HOST:PORT". True: HOST is a name. */
-static bool addresses_add(struct zk_addresses *a, const char *text)
+static bool lookup_add(struct zk_lookup *l, const char *text)
 {
 	struct net_addr numeric;
 	text += strspn(text, " \t");
 	const char *colon = strrchr(text, ':');
-	a->hosts = xreallocarray(a->hosts, a->count + 1, sizeof(*a->hosts));
-	struct zk_host *h = &a->hosts[a->count++];
+	l->hosts = xreallocarray(l->hosts, l->count + 1, sizeof(*l->hosts));
+	struct zk_host *h = &l->hosts[l->count++];
 	*h = (struct zk_host){ .name = xstrndup(text, (size_t)(colon - text)),
 			       .port = xstrdup(colon + 1) };
 	if (net_addr_numeric(h->name, 1, &numeric)) h->addresses = xasprintf("%s,", text);
 	return h->addresses == NULL;
 }
 
-struct zk_addresses *zk_addresses_new(const char *hosts, struct mailbox *box, int kind)
+struct zk_addresses *zk_addresses_new(struct io_loop *loop, const char *hosts, struct mailbox *box,
+				      int kind)
 {
 	struct zk_addresses *a = xcalloc(1, sizeof(*a));
 	char *copy = xstrdup(hosts), *rest = copy;
 	bool has_names = false, has_numbers = false;
-	pthread_condattr_t attr;
 	a->box = box;
 	a->kind = kind;
-	pthread_mutex_init(&a->lock, NULL);
-	pthread_condattr_init(&attr);
-	pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-	pthread_cond_init(&a->wake, &attr);
-	pthread_condattr_destroy(&attr);
+	a->lookup = xcalloc(1, sizeof(*a->lookup));
+	a->lookup->job = (struct dns_job){ .run = lookup_run, .drop = lookup_free };
+	io_timer_init(&a->next, loop, addresses_on_next, a);
 	while (rest) {
-		if (addresses_add(a, strsep(&rest, ","))) has_names = true;
+		if (lookup_add(a->lookup, strsep(&rest, ","))) has_names = true;
 		else has_numbers = true;
 	}
 	free(copy);
 	if (has_numbers) addresses_post(a);
-	if (has_names && !addresses_start(a)) zk_addresses_free(&a);
+	if (has_names && !addresses_start(a, loop)) zk_addresses_free(&a);
 	return a;
 }
 
 void zk_addresses_set_connected(struct zk_addresses *a, bool connected)
 {
-	pthread_mutex_lock(&a->lock);
-	if (a->connected && !connected) pthread_cond_signal(&a->wake);
+	if (a->connected && !connected && io_timer_armed(&a->next)) io_timer_set(&a->next, 0);
 	a->connected = connected;
-	pthread_mutex_unlock(&a->lock);
 }
 
 void zk_addresses_free(struct zk_addresses **a)
@@ -176,12 +185,9 @@ void zk_addresses_free(struct zk_addresses **a)
 	struct zk_addresses *gone = *a;
 	*a = NULL;
 	if (!gone) return;
-	if (!gone->has_thread) {
-		addresses_destroy(gone);
-		return;
-	}
-	pthread_mutex_lock(&gone->lock);
-	gone->box = NULL;
-	pthread_cond_signal(&gone->wake);
-	pthread_mutex_unlock(&gone->lock);
+	io_timer_stop(&gone->next);
+	if (gone->thread) io_watch_stop(&gone->done);
+	dns_threads_free(&gone->thread);
+	if (gone->lookup) lookup_free(gone->lookup);
+	free(gone);
 }

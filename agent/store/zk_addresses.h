@@ -4,7 +4,7 @@
  * while that fails. So it gets only numeric addresses, and a thread of ours looks the names up.
  * A name keeps its addresses until an answer has others.
  *
- * Threads:   call the functions on one thread. The lookups have a thread of their own.
+ * Threads:   call the functions on the loop's thread. The lookups run in dns_threads.h.
  * Ownership: the mailbox must last until zk_addresses_free(), which does not wait for a lookup.
  * Errors:    a name that cannot be resolved is logged once.
  */
@@ -19,7 +19,8 @@ struct zk_addresses;
 
 /* `hosts`: "HOST:PORT,...". Whenever the addresses change, a mail of this kind is posted. Its `p`
  * is "ADDRESS:PORT,...", never empty, and the receiver frees it. NULL: no thread can be started. */
-struct zk_addresses *zk_addresses_new(const char *hosts, struct mailbox *box, int kind);
+struct zk_addresses *zk_addresses_new(struct io_loop *loop, const char *hosts, struct mailbox *box,
+				      int kind);
 /* Without a connection the names are looked up every second, since a server may have moved. */
 void zk_addresses_set_connected(struct zk_addresses *a, bool connected);
 /* Sets *a to NULL; NULL is a no-op. No mail is posted any more. */

@@ -1,33 +1,27 @@
 #include "common/net/dns_watch.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/net/dns_lookup.h"
+#include "common/net/dns_threads.h"
 
 /* A source of nsswitch.conf may have no deadline. After LATE_US the news say so. */
 enum { US_PER_MS = 1000, LATE_US = 30000000 };
 
-/* The watch and the thread have one reference each. */
 struct lookup_job {
+	struct dns_job job; /* must be first */
 	struct dns_source source;
 	struct server_set servers;
 	const char *problem;
-	int done_fd; /* an eventfd */
-	bool is_done;
-	uint32_t refs;
 };
 
 struct dns_watch {
 	struct io_loop *loop;
 	struct dns_source source;
 	struct dns_news news;
-	struct lookup_job *job; /* NULL: none is under way */
+	struct dns_threads *thread; /* NULL: no lookup is under way */
 	struct io_watch done;
 	struct io_timer next;
 	uint64_t since_us; /* when the present result was first seen */
@@ -38,48 +32,30 @@ struct dns_watch {
 
 /* --- one lookup ---------------------------------------------------------------------------- */
 
-static void job_free(struct lookup_job *job)
+static void job_free(void *arg)
 {
-	if (job->done_fd >= 0) close(job->done_fd);
+	struct lookup_job *job = arg;
 	server_set_fini(&job->servers);
 	dns_source_fini(&job->source);
 	free(job);
 }
 
-static void job_unref(struct lookup_job *job)
-{
-	if (__atomic_sub_fetch(&job->refs, 1, __ATOMIC_ACQ_REL) == 0) job_free(job);
-}
-
-static void *job_run(void *arg)
+static void job_run(void *arg)
 {
 	struct lookup_job *job = arg;
 	job->problem = dns_lookup(&job->source, &job->servers);
-	__atomic_store_n(&job->is_done, true, __ATOMIC_RELEASE);
-	eventfd_write(job->done_fd, 1);
-	job_unref(job);
-	return NULL;
 }
 
 /* NULL: there is no descriptor or no thread for it. */
-static struct lookup_job *job_start(const struct dns_source *source)
+static struct dns_threads *job_start(const struct dns_source *source)
 {
-	pthread_t thread;
-	sigset_t all, before;
+	struct dns_threads *thread = dns_threads_new(1);
+	if (thread == NULL) return NULL;
 	struct lookup_job *job = xcalloc(1, sizeof(*job));
+	job->job = (struct dns_job){ .run = job_run, .drop = job_free };
 	job->source = dns_source_copy(source);
-	job->done_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	job->refs = 2;
-	sigfillset(&all); /* signals are for the main thread */
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	const bool started = job->done_fd >= 0 && pthread_create(&thread, NULL, job_run, job) == 0;
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	if (!started) {
-		job_free(job);
-		return NULL;
-	}
-	pthread_detach(thread);
-	return job;
+	if (!dns_threads_submit(thread, &job->job)) dns_threads_free(&thread);
+	return thread;
 }
 
 /* --- the watch ----------------------------------------------------------------------------- */
@@ -104,18 +80,21 @@ static void watch_note(struct dns_watch *w, struct server_set servers, const cha
 
 static void watch_drop_job(struct dns_watch *w)
 {
-	if (w->job == NULL) return;
+	if (w->thread == NULL) return;
 	io_watch_stop(&w->done);
-	job_unref(w->job);
-	w->job = NULL;
+	dns_threads_free(&w->thread);
 }
 
 static void watch_on_done(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct dns_watch *w = owner;
-	if (!__atomic_load_n(&w->job->is_done, __ATOMIC_ACQUIRE)) return;
-	watch_note(w, w->job->servers, w->job->problem);
+	struct dns_jobs done;
+	dns_threads_collect(w->thread, &done);
+	struct lookup_job *job = (struct lookup_job *)STAILQ_FIRST(&done);
+	if (job == NULL) return;
+	watch_note(w, job->servers, job->problem);
+	job_free(job);
 	watch_drop_job(w);
 	w->on_news(w->ctx);
 }
@@ -124,19 +103,19 @@ static void watch_on_next(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct dns_watch *w = owner;
-	if (w->job != NULL) {
+	if (w->thread != NULL) {
 		w->news.problem = "the lookup does not end";
 		w->on_news(w->ctx);
 		return;
 	}
-	w->job = job_start(&w->source);
-	if (w->job == NULL) {
+	w->thread = job_start(&w->source);
+	if (w->thread == NULL) {
 		watch_note(w, (struct server_set){ 0 },
 			   "no descriptor or thread is left to ask DNS");
 		w->on_news(w->ctx);
 		return;
 	}
-	io_watch_init(&w->done, w->loop, w->job->done_fd, watch_on_done, w);
+	io_watch_init(&w->done, w->loop, dns_threads_fd(w->thread), watch_on_done, w);
 	io_watch_set(&w->done, IO_READ);
 	io_timer_set(&w->next, LATE_US);
 }

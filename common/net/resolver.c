@@ -3,22 +3,19 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <netdb.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/base/crash.h"
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/net/dns_call.h"
+#include "common/net/dns_threads.h"
 
 struct resolver_job {
-	STAILQ_ENTRY(resolver_job) link;
+	struct dns_job job; /* must be first */
+	resolver_lookup_fn lookup;
 	uint32_t id;
 	uint64_t serial; /* tells an id's earlier use from the present one */
 	uint16_t port;
@@ -27,14 +24,6 @@ struct resolver_job {
 	struct address_list found;
 	char host[];
 };
-STAILQ_HEAD(resolver_jobs, resolver_job);
-struct resolver_pool;
-
-static struct resolver_pool *resolver_pool_new(resolver_lookup_fn lookup);
-static int resolver_pool_fd(const struct resolver_pool *p);
-static void resolver_pool_submit(struct resolver_pool *p, struct resolver_job *job);
-static void resolver_pool_collect(struct resolver_pool *p, struct resolver_jobs *out);
-static void resolver_pool_free(struct resolver_pool *p);
 
 struct resolver_watch {
 	struct resolver *resolver;
@@ -54,7 +43,7 @@ struct resolver_watch {
 struct resolver {
 	struct event_base *base;
 	struct resolver_config config;
-	struct resolver_pool *pool; /* NULL until the first name */
+	struct dns_threads *threads; /* NULL until the first name */
 	struct event *answers;
 	struct resolver_watch **watches; /* [id - 1]; NULL: free */
 	uint32_t cap;
@@ -87,6 +76,12 @@ static enum lookup_outcome resolver_getaddrinfo(const char *host, uint16_t port,
 	}
 	freeaddrinfo(list);
 	return LOOKUP_FOUND;
+}
+
+static void resolver_job_run(void *arg)
+{
+	struct resolver_job *job = arg;
+	job->outcome = job->lookup(job->host, job->port, &job->found, &job->why);
 }
 
 /* --- answers ------------------------------------------------------------------------------- */
@@ -158,10 +153,11 @@ static void resolver_on_answers(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd, (void)what;
 	struct resolver *r = arg;
-	struct resolver_jobs done;
-	struct resolver_job *job, *next;
-	resolver_pool_collect(r->pool, &done);
-	STAILQ_FOREACH_SAFE (job, &done, link, next) {
+	struct dns_jobs done;
+	struct dns_job *one, *next;
+	dns_threads_collect(r->threads, &done);
+	STAILQ_FOREACH_SAFE (one, &done, link, next) {
+		struct resolver_job *job = (struct resolver_job *)one;
 		struct resolver_watch *w = job->id <= r->cap ? r->watches[job->id - 1] : NULL;
 		/* Nobody may be interested any more. */
 		if (w && w->serial == job->serial) resolver_answered(w, job);
@@ -173,10 +169,10 @@ static void resolver_on_answers(evutil_socket_t fd, short what, void *arg)
 
 static bool resolver_start(struct resolver *r)
 {
-	if (r->pool) return true;
-	r->pool = resolver_pool_new(r->config.lookup);
-	if (!r->pool) return false;
-	r->answers = event_new(r->base, resolver_pool_fd(r->pool), EV_READ | EV_PERSIST,
+	if (r->threads) return true;
+	r->threads = dns_threads_new(RESOLVER_THREADS);
+	if (!r->threads) return false;
+	r->answers = event_new(r->base, dns_threads_fd(r->threads), EV_READ | EV_PERSIST,
 			       resolver_on_answers, r);
 	if (!r->answers) abort();
 	event_add(r->answers, NULL);
@@ -196,11 +192,13 @@ static void resolver_ask(struct resolver_watch *w)
 	w->began_us = clock_now_us();
 	size_t n = strlen(w->host) + 1;
 	struct resolver_job *job = xcalloc(1, sizeof(*job) + n);
+	job->job = (struct dns_job){ .run = resolver_job_run, .drop = free };
+	job->lookup = w->resolver->config.lookup;
 	job->id = w->id;
 	job->serial = w->serial;
 	job->port = w->port;
 	memcpy(job->host, w->host, n);
-	resolver_pool_submit(w->resolver->pool, job);
+	dns_threads_submit(w->resolver->threads, &job->job);
 }
 
 static void resolver_on_timer(evutil_socket_t fd, short what, void *arg)
@@ -306,127 +304,8 @@ void resolver_free(struct resolver **r)
 	if (!*r) return;
 	for (uint32_t id = 1; id <= (*r)->cap; id++) resolver_unwatch(*r, id);
 	if ((*r)->answers) event_free((*r)->answers);
-	resolver_pool_free((*r)->pool);
+	dns_threads_free(&(*r)->threads);
 	free((*r)->watches);
 	free(*r);
 	*r = NULL;
-}
-
-struct resolver_pool {
-	resolver_lookup_fn lookup;
-	int event_fd;
-	pthread_mutex_t lock; /* guards all below */
-	pthread_cond_t wake;
-	struct resolver_jobs todo, done;
-	uint32_t threads, idle;
-	uint32_t refs; /* the owner and each thread */
-	bool stop;
-};
-
-/* With the lock held; lets go of it. */
-static void resolver_pool_unref(struct resolver_pool *p)
-{
-	bool last = --p->refs == 0;
-	pthread_mutex_unlock(&p->lock);
-	if (!last) return;
-	struct resolver_job *job, *next;
-	STAILQ_CONCAT(&p->todo, &p->done);
-	STAILQ_FOREACH_SAFE (job, &p->todo, link, next) free(job);
-	close(p->event_fd);
-	pthread_cond_destroy(&p->wake);
-	pthread_mutex_destroy(&p->lock);
-	free(p);
-}
-
-static void *resolver_pool_main(void *arg)
-{
-	struct resolver_pool *p = arg;
-	crash_prepare_thread();
-	struct resolver_job *job;
-	pthread_mutex_lock(&p->lock);
-	while (!p->stop) {
-		job = STAILQ_FIRST(&p->todo);
-		if (!job) {
-			p->idle++;
-			pthread_cond_wait(&p->wake, &p->lock);
-			p->idle--;
-			continue;
-		}
-		STAILQ_REMOVE_HEAD(&p->todo, link);
-		pthread_mutex_unlock(&p->lock);
-		job->outcome = p->lookup(job->host, job->port, &job->found, &job->why);
-		pthread_mutex_lock(&p->lock);
-		STAILQ_INSERT_TAIL(&p->done, job, link);
-		if (eventfd_write(p->event_fd, 1) != 0) {
-		} /* full: it is readable anyway */
-	}
-	resolver_pool_unref(p);
-	return NULL;
-}
-
-/* With the lock held. Signals are main's: helpers block them all. */
-static void resolver_pool_spawn(struct resolver_pool *p)
-{
-	pthread_t t;
-	sigset_t all, old;
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	if (pthread_create(&t, NULL, resolver_pool_main, p) == 0) {
-		pthread_detach(t);
-		p->threads++;
-		p->refs++;
-	}
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
-}
-
-static struct resolver_pool *resolver_pool_new(resolver_lookup_fn lookup)
-{
-	struct resolver_pool *p = xcalloc(1, sizeof(*p));
-	p->lookup = lookup;
-	p->event_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	if (p->event_fd < 0) {
-		free(p);
-		return NULL;
-	}
-	pthread_mutex_init(&p->lock, NULL);
-	pthread_cond_init(&p->wake, NULL);
-	STAILQ_INIT(&p->todo);
-	STAILQ_INIT(&p->done);
-	p->refs = 1;
-	return p;
-}
-
-/* Readable when there are answers. Owned by the pool. */
-static int resolver_pool_fd(const struct resolver_pool *p)
-{
-	return p->event_fd;
-}
-
-/* Takes the job over. */
-static void resolver_pool_submit(struct resolver_pool *p, struct resolver_job *job)
-{
-	pthread_mutex_lock(&p->lock);
-	STAILQ_INSERT_TAIL(&p->todo, job, link);
-	if (p->idle == 0 && p->threads < RESOLVER_THREADS) resolver_pool_spawn(p);
-	pthread_cond_signal(&p->wake);
-	pthread_mutex_unlock(&p->lock);
-}
-
-/* Hands all answers over; the caller frees each with free(). */
-static void resolver_pool_collect(struct resolver_pool *p, struct resolver_jobs *out)
-{
-	eventfd_t n;
-	STAILQ_INIT(out);
-	pthread_mutex_lock(&p->lock);
-	if (eventfd_read(p->event_fd, &n) == 0) STAILQ_CONCAT(out, &p->done);
-	pthread_mutex_unlock(&p->lock);
-}
-
-static void resolver_pool_free(struct resolver_pool *p)
-{
-	if (!p) return;
-	pthread_mutex_lock(&p->lock);
-	p->stop = true;
-	pthread_cond_broadcast(&p->wake);
-	resolver_pool_unref(p);
 }
