@@ -223,7 +223,7 @@ bool handover_next(struct server_case *c, struct step *out)
 		h->pause_sent_us = c->now_us;
 		return step_order(out, STEP_PAUSE, primary);
 	}
-	h->is_exact |= target->notes.proven_us >= h->paused_us;
+	h->is_exact |= target->notes.progress.proven_us >= h->paused_us;
 	h->is_drained |= h->is_exact || has_all_of_sick_primary(c, target);
 	if (c->now_us > h->pause_sent_us + (h->is_drained ? FINISH_US : DRAIN_US))
 		return undo(c, primary, "has not caught up in time", out);

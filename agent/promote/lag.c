@@ -16,16 +16,13 @@ static void measure(struct copy *copy, const struct copy_view *primary)
 	const struct copy_view *v = &copy->view;
 	if (!v->role.is_linked || v->is_loading ||
 	    strcmp(v->role.history, primary->role.history) != 0) {
-		n->nudged_us = n->goal_us = 0;
+		n->nudged_us = n->progress.goal_us = 0;
 		return;
 	}
 	/* After a full copy the link is up for a while before the primary sends anything. */
 	if (n->nudged_us == 0 || primary->asked_us < n->nudged_us) return;
-	if (n->goal_us != 0 && v->role.offset < n->goal) return;
-	if (n->goal_us > n->proven_us) n->proven_us = n->goal_us;
-	if (v->role.offset >= primary->role.offset) n->proven_us = primary->asked_us;
-	n->goal = primary->role.offset;
-	n->goal_us = primary->asked_us;
+	replica_progress_note(&n->progress, v->role.offset, primary->role.offset,
+			      primary->asked_us);
 }
 
 /* A damaged follower has the primary's offset, but not its data. */
@@ -55,7 +52,7 @@ void lag_measure(struct server_case *c)
 	note_stall(c, primary);
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		struct copy *copy = c->copies[i];
-		if (is_new_history) copy->notes.goal_us = 0;
+		if (is_new_history) copy->notes.progress.goal_us = 0;
 		if (can_confirm(c, copy)) measure(copy, primary);
 	}
 }
@@ -69,8 +66,8 @@ bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint6
 		return false;
 	if (copy->is_answering && (!can_confirm(c, copy) || !fitness_is_good(c, copy)))
 		return false;
-	return primary->acking_count > 0 && copy->notes.proven_us != 0 &&
-	       copy->notes.proven_us + age_us >= primary->asked_us;
+	return primary->acking_count > 0 && copy->notes.progress.proven_us != 0 &&
+	       copy->notes.progress.proven_us + age_us >= primary->asked_us;
 }
 
 bool lag_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us)
@@ -89,7 +86,7 @@ bool lag_any_has_all(const struct server_case *c, uint64_t at_us)
 {
 	for (uint32_t i = 0; at_us != 0 && i < c->copy_count; i++)
 		if (lag_is_in_step(c, c->copies[i], case_stale_us(c)) &&
-		    c->copies[i]->notes.proven_us >= at_us)
+		    c->copies[i]->notes.progress.proven_us >= at_us)
 			return true;
 	return false;
 }

@@ -99,7 +99,7 @@ static bool drop_follower(struct server_case *c, uint32_t index, struct step *ou
 	}
 	next.followers[index] = next.followers[--next.follower_count];
 	next.cutoff = counting_cutoff(c);
-	if (copy) copy->notes.proven_us = copy->notes.held_us = 0;
+	if (copy) copy->notes.progress.proven_us = copy->notes.held_us = 0;
 	return step_record(out, &next, "replica %s %s", follower->address,
 			   why_leaving(copy, follower));
 }

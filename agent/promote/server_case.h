@@ -13,6 +13,7 @@
 #define TWINRING_AGENT_PROMOTE_SERVER_CASE_H
 
 #include "agent/promote/copy_view.h"
+#include "common/client/replica_progress.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/promotion_wish.h"
 
@@ -26,18 +27,17 @@ enum {
  * process. */
 struct copy_notes {
 	char process[COPY_PROCESS_SIZE];
-	uint64_t granted_us;	/* the primary has a new password that the copy has not got yet */
-	uint64_t joined_us;	/* it was last told to follow */
-	uint64_t nudged_us;	/* since its link came up, the primary has sent it something */
-	uint64_t revoked_us;	/* the primary was seen without its user */
-	uint64_t goal, goal_us; /* the primary's offset that it is to reach next, and its time */
-	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
-	uint64_t held_us;	/* it has applied no write since this time; 0: it may have */
-	uint64_t rewritten_us;	/* it was last told to rewrite its AOF */
-	uint64_t sealed_us;	/* its last possible snapshot had begun by this time */
-	bool is_owed_detach;	/* it is or was listed, and follows the primary or is cut */
-	bool is_unpaused;	/* by the last order that it got */
-	bool has_lost_history;	/* it was damaged, and was told to get a full copy */
+	struct replica_progress progress;
+	uint64_t granted_us;   /* the primary has a new password that the copy has not got yet */
+	uint64_t joined_us;    /* it was last told to follow */
+	uint64_t nudged_us;    /* since its link came up, the primary has sent it something */
+	uint64_t revoked_us;   /* the primary was seen without its user */
+	uint64_t held_us;      /* it has applied no write since this time; 0: it may have */
+	uint64_t rewritten_us; /* it was last told to rewrite its AOF */
+	uint64_t sealed_us;    /* its last possible snapshot had begun by this time */
+	bool is_owed_detach;   /* it is or was listed, and follows the primary or is cut */
+	bool is_unpaused;      /* by the last order that it got */
+	bool has_lost_history; /* it was damaged, and was told to get a full copy */
 
 	uint32_t late_bits; /* one for each of the last tests of its confirmations; 1: too late */
 	bool is_slow;

@@ -7,6 +7,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/client/replica_progress.h"
 #include "common/client/sentinel_choice.h"
 #include "common/model/pool/replication.h"
 
@@ -28,9 +29,8 @@ struct search_source {
 struct tracked_copy {
 	struct found_copy found; /* must be first */
 	bool is_listed;
-	uint64_t proven_us;	/* it has all that the primary had at this time; 0: not known */
-	uint64_t goal, goal_us; /* the primary's offset that it is to reach next, and its time */
-	uint64_t stream;	/* hash of its process and history, to which those three belong */
+	struct replica_progress progress;
+	uint64_t stream; /* hash of its process and history, to which `progress` belongs */
 };
 
 struct primary_search {
@@ -336,17 +336,11 @@ static uint64_t hash_text(uint64_t seed, const char *text)
 	return text != NULL ? XXH3_64bits_withSeed(text, strlen(text) + 1, seed) : seed + 1;
 }
 
-/* A link can be up and stand still for a minute, so only offsets prove that a replica follows. */
 static void measure_lag(struct tracked_copy *c, const struct copy_probe *primary)
 {
 	const uint64_t has = c->found.probe.facts.role.offset, all = primary->facts.role.offset;
 	c->found.lag_bytes = all > has ? all - has : 0;
-	if (has >= all) c->proven_us = primary->facts_us;
-	else if (c->goal_us != 0 && has >= c->goal && c->goal_us > c->proven_us)
-		c->proven_us = c->goal_us;
-	if (c->goal_us != 0 && has < c->goal) return;
-	c->goal = all;
-	c->goal_us = primary->facts_us;
+	replica_progress_note(&c->progress, has, all, primary->facts_us);
 }
 
 static enum found_role role_of(const struct primary_search *s, struct tracked_copy *c)
@@ -355,7 +349,7 @@ static enum found_role role_of(const struct primary_search *s, struct tracked_co
 	if (&c->found == s->primary) return FOUND_PRIMARY;
 	if (!c->found.probe.is_answering || !role->is_replica) return FOUND_AWAY;
 	const uint64_t stream = hash_text(hash_text(0, role->process), role->history);
-	if (stream != c->stream) c->proven_us = c->goal_us = 0;
+	if (stream != c->stream) c->progress = (struct replica_progress){ 0 };
 	c->stream = stream;
 	if (role->is_syncing) return FOUND_SYNCING;
 	if (role->history[0] == '\0' || strcmp(role->history, s->history) != 0) return FOUND_AWAY;
@@ -366,8 +360,8 @@ static enum found_role role_of(const struct primary_search *s, struct tracked_co
 		allowed_us = IN_STEP_US;
 		now_us = s->primary->probe.facts_us;
 	}
-	return c->proven_us != 0 && now_us <= c->proven_us + allowed_us ? FOUND_REPLICA
-									: FOUND_SYNCING;
+	const uint64_t proven_us = c->progress.proven_us;
+	return proven_us != 0 && now_us <= proven_us + allowed_us ? FOUND_REPLICA : FOUND_SYNCING;
 }
 
 /* --- rounds -------------------------------------------------------------------------------- */
