@@ -1,5 +1,6 @@
 #include "agent/move/tag_list.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -102,6 +103,26 @@ static struct redis_import import_of(const struct tag_list *t)
 	return (struct redis_import){ .mark = t->mark, .back = t->back, .keep = t->storage };
 }
 
+/* The only place that changes the state. A run may fail in any state. */
+static void set_state(struct tag_list *t, enum list_state next)
+{
+	static const uint32_t comes_after[] = {
+		[LIST_FAILED] = UINT32_MAX,
+		[LIST_CONNECTS] = 1U << LIST_FAILED | 1U << LIST_RESTS,
+		[LIST_BEGINS] = 1U << LIST_CONNECTS,
+		[LIST_SCANS] = 1U << LIST_BEGINS | 1U << LIST_SYNCS | 1U << LIST_RESTS,
+		[LIST_SYNCS] = 1U << LIST_RESTS,
+		[LIST_FLUSHES] = 1U << LIST_SCANS | 1U << LIST_SYNCS,
+		[LIST_RESTS] = 1U << LIST_BEGINS | 1U << LIST_FLUSHES,
+	};
+	assert(comes_after[next] >> t->state & 1);
+	t->state = next;
+	/* A scan or a sync finds all keys of the slices that are frozen when it begins. */
+	if (next == LIST_SCANS || next == LIST_SYNCS) t->covered = t->frozen;
+	if (next == LIST_BEGINS) t->covered = 0;
+	if (next == LIST_RESTS) t->listed |= t->covered;
+}
+
 static void wake(struct tag_list *t)
 {
 	io_timer_set(&t->timer, 0);
@@ -119,7 +140,7 @@ static void run_fail(struct list_node *n, struct slice why)
 		log_warn("pool %s: keys are listed by hash tag once more: %s: %.*s",
 			 t->pool[FROM]->name, n->spec->ring_name, (int)text.n, text.p);
 	scratch_fini(&text);
-	t->state = LIST_FAILED;
+	set_state(t, LIST_FAILED);
 	t->at_us = clock_now_us() + (t->errors < ERRORS_MAX ? RETRY_MS * 1000 : SEAL_AGAIN_US);
 	wake(t);
 }
@@ -278,8 +299,7 @@ static void sync_begin(struct tag_list *t)
 {
 	struct scratch key = { 0 };
 	put_sync_key(&key, t);
-	t->state = LIST_SYNCS;
-	t->covered = t->frozen;
+	set_state(t, LIST_SYNCS);
 	for (uint32_t i = 0; i < t->node_count; i++) {
 		struct list_node *n = &t->nodes[i];
 		struct scratch request = { 0 };
@@ -343,8 +363,7 @@ static void scan_more(struct list_node *n)
 
 static void scan_begin(struct tag_list *t)
 {
-	t->state = LIST_SCANS;
-	t->covered = t->frozen;
+	set_state(t, LIST_SCANS);
 	t->at_us = 0;
 	for (uint32_t i = 0; i < t->node_count; i++) scan_choose(&t->nodes[i], SCAN_KEPT);
 }
@@ -399,7 +418,7 @@ static void run_connect(struct tag_list *t)
 	static const struct server_conn_events events = { .on_up = node_on_up,
 							  .on_down = node_on_down };
 	run_close(t);
-	t->state = LIST_CONNECTS;
+	set_state(t, LIST_CONNECTS);
 	for (uint32_t i = 0; i < t->node_count; i++) {
 		struct list_node *n = &t->nodes[i];
 		struct server_peer peer = { .protocol = PROTOCOL_REDIS,
@@ -434,7 +453,7 @@ static void run_begin(struct tag_list *t)
 	char naming[sizeof(t->name) + 16];
 	snprintf(naming, sizeof(naming), "CLIENT SETNAME %s", t->name);
 	put_random(t->run, sizeof(t->run), "");
-	t->state = LIST_BEGINS;
+	set_state(t, LIST_BEGINS);
 	t->is_down = false;
 	t->tracks = t->coming != 0;
 	for (uint32_t i = 0; i < t->node_count; i++) {
@@ -484,7 +503,7 @@ static void await_copy(struct list_node *n)
  * PING behind the entries that were sent: if one of them has failed, nothing is sealed. */
 static void flush_begin(struct tag_list *t)
 {
-	t->state = LIST_FLUSHES;
+	set_state(t, LIST_FLUSHES);
 	for (uint32_t i = 0; i < t->node_count; i++) {
 		if (t->nodes[i].is_target) ask_line(&t->nodes[i], "PING", on_any);
 		await_copy(&t->nodes[i]);
@@ -493,8 +512,7 @@ static void flush_begin(struct tag_list *t)
 
 static void run_rest(struct tag_list *t, uint64_t now)
 {
-	t->listed |= t->covered;
-	t->state = LIST_RESTS;
+	set_state(t, LIST_RESTS);
 	if (t->tracks && !(t->coming | (t->frozen & ~t->listed))) stop_tracking(t);
 	seal(t, now);
 	wake(t);
@@ -541,7 +559,6 @@ static void turn(struct tag_list *t, uint64_t now)
 		break;
 	case LIST_BEGINS:
 		if (t->asked > 0) break;
-		t->covered = 0;
 		if (t->tracks) scan_begin(t);
 		else run_rest(t, now);
 		wake(t);
