@@ -145,7 +145,7 @@ static void run_fail(struct list_node *n, struct slice why)
 	wake(t);
 }
 
-/* Both free the request. */
+/* send_request() and ask() free the request. */
 static void send_request(struct list_node *n, struct scratch *request, server_answer_fn fn)
 {
 	if (server_conn_up(n->conn))
@@ -212,7 +212,7 @@ static void send_entries(struct list_node *n)
 	send_request(n, &request, on_written);
 }
 
-/* `n` has, or had, something of this name. False: it is not for the list. */
+/* Add a key that `n` has or had to the list of its target. False: the key needs no entry. */
 static bool add_key(struct list_node *n, struct slice key)
 {
 	struct tag_list *t = n->list;
@@ -489,8 +489,8 @@ static void on_copied(void *ctx, const char *why)
 	if (why) run_fail(n, slice_of(why));
 }
 
-/* A source that was replaced by its replica has not reported the last keys. There the wait fails.
- */
+/* Wait until a replica of the source has confirmed. The wait fails if a replica has taken the
+ * source's place: then the source has not reported the last keys. */
 static void await_copy(struct list_node *n)
 {
 	const enum copy_rule rule = copy_rule_of(n->list->pool[FROM], n->spec);

@@ -10,8 +10,9 @@
 #include "common/model/pool/advice.h"
 
 enum {
-	DRAIN_US = 1000000,	 /* writes pause at most so long for the target to catch up */
-	FINISH_US = 3000000,	 /* and so long if a copy stops answering after that */
+	DRAIN_US = 1000000, /* writes pause at most so long for the target to catch up */
+	/* Writes pause at most so long if a copy stops answering after the target has caught up. */
+	FINISH_US = 3000000,
 	PATIENCE_US = 10000000,	 /* a wish waits so long for its target to be in step */
 	RETRY_US = 60000000,	 /* after a handover that nobody asked for has failed */
 	SICK_RETRY_US = 2000000, /* the same, if the primary refuses writes */

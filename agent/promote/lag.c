@@ -5,8 +5,9 @@
 #include "agent/promote/fitness.h"
 
 enum {
-	SLOW_AFTER_LATE = 3,	 /* so many late tests ... */
-	SLOW_WINDOW_BITS = 0xff, /* ... among the last eight make a follower slow */
+	/* so many late tests in the window make a follower slow */
+	SLOW_AFTER_LATE = 3,
+	SLOW_WINDOW_BITS = 0xff, /* the window: the last eight tests */
 	QUICK_AFTER_BITS = 0x7,	 /* three tests in time end that */
 };
 

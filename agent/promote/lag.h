@@ -15,7 +15,7 @@ void lag_measure(struct server_case *c);
 /* True if the copy is a fit follower that has all that the primary had `age_us` before the
  * primary's last view. */
 bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint64_t age_us);
-/* The same, and it confirms writes in time. */
+/* True if lag_has_kept_up(), and the copy confirms writes in time. */
 bool lag_is_in_step(const struct server_case *c, const struct copy *copy, uint64_t age_us);
 bool lag_any_in_step(const struct server_case *c, uint64_t age_us);
 /* True if a follower in step has all that the primary had at this time. */

@@ -18,7 +18,8 @@ bool progress_is_known(const struct server_case *c, const struct copy *copy);
 struct data_position progress_position(const struct server_case *c, const struct copy *copy);
 /* True if `a` is known to have every acknowledged write that `b` has. */
 bool progress_contains(const struct server_case *c, const struct copy *a, const struct copy *b);
-/* The same, also if a writer has just begun that does not count. */
+/* As progress_contains(), but the answer also holds if a writer has just begun that does not raise
+ * the counter. */
 bool progress_surely_contains(const struct server_case *c, const struct copy *a,
 			      const struct copy *b);
 /* True if the record proves that `a` has all that `silent` has, which cannot be asked. */

@@ -29,8 +29,8 @@ struct promoter_entry {
 	struct step step;
 	bool is_protected;
 	char told_why[COPIES_WHY_SIZE]; /* the reason in the log; "": none since it was protected */
-	char why[COPIES_WHY_SIZE];	/* the latest reason ... */
-	uint64_t why_us;		/* ... and since when it is the same */
+	char why[COPIES_WHY_SIZE];	/* the latest reason */
+	uint64_t why_us;		/* since when `why` is the same */
 	uint64_t lasts_us;
 	enum admission admission; /* as last told by on_change */
 	bool is_judged;

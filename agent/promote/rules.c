@@ -34,7 +34,7 @@ static void refresh_notes(struct server_case *c)
 	}
 	if (c->record.alone) c->notes.protected_us = 0;
 	else if (c->notes.protected_us == 0) c->notes.protected_us = c->now_us;
-	if (!c->record.alone) c->notes.two_us = 0;
+	if (!c->record.alone) c->notes.needs_replica_since_us = 0;
 	if (c->settings.mode == CASE_IN_FORCE || c->settings.mode == CASE_CANDIDATE) {
 		c->notes.plain_us = 0;
 		c->notes.is_released = false;
@@ -174,7 +174,7 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 {
 	const struct copy *primary = case_primary(c);
 	const enum case_mode mode = c->settings.mode;
-	c->notes.well_us = c->notes.two_us = 0;
+	c->notes.well_us = c->notes.needs_replica_since_us = 0;
 	c->notes.handover = (struct planned_handover){ 0 };
 	/* Set-up would only make the same record again. */
 	if (mode == CASE_CANDIDATE && c->record.is_doubted) return false;

@@ -28,24 +28,33 @@ enum {
 struct copy_notes {
 	char process[COPY_PROCESS_SIZE];
 	struct replica_progress progress;
-	uint64_t granted_us;   /* the primary has a new password that the copy has not got yet */
-	uint64_t joined_us;    /* it was last told to follow */
-	uint64_t nudged_us;    /* since its link came up, the primary has sent it something */
-	uint64_t revoked_us;   /* the primary was seen without its user */
-	uint64_t held_us;      /* it has applied no write since this time; 0: it may have */
-	uint64_t rewritten_us; /* it was last told to rewrite its AOF */
-	uint64_t sealed_us;    /* its last possible snapshot had begun by this time */
-	bool is_owed_detach;   /* it is or was listed, and follows the primary or is cut */
-	bool is_unpaused;      /* by the last order that it got */
-	bool has_lost_history; /* it was damaged, and was told to get a full copy */
+	/* When the primary got a new password that the copy has not got yet. */
+	uint64_t granted_us;
+	uint64_t joined_us; /* When the copy was last told to follow. */
+	/* When the primary sent the copy something, after its link came up. */
+	uint64_t nudged_us;
+	/* When the primary was first seen without the copy's user. */
+	uint64_t revoked_us;
+	/* Since when the copy has applied no write; 0: it may have applied some. */
+	uint64_t held_us;
+	uint64_t rewritten_us; /* When the copy was last told to rewrite its AOF. */
+	/* The copy's last possible snapshot had begun by this time. */
+	uint64_t sealed_us;
+	/* The copy is or was listed, and follows the primary or is cut. */
+	bool is_owed_detach;
+	bool is_unpaused; /* The last order that the copy got has ended a pause. */
+	/* The copy was damaged, and was told to get all data again. */
+	bool has_lost_history;
 
 	uint32_t late_bits; /* one for each of the last tests of its confirmations; 1: too late */
 	bool is_slow;
 
-	uint64_t connection_id;	  /* at the primary, when that was last asked; 0: none */
-	uint32_t full_copy_count; /* that it has begun since it was last in step */
-	uint32_t rest_minutes;	  /* how long it was last kept from another full copy ... */
-	uint64_t rest_until_us;	  /* ... and until when */
+	/* The id of its connection in the primary's last view; 0: it has none. */
+	uint64_t connection_id;
+	/* How many full copies it has begun since it was last in step. */
+	uint32_t full_copy_count;
+	uint32_t rest_minutes;	/* How long it was last kept from another full copy. */
+	uint64_t rest_until_us; /* It gets no other full copy before this time. */
 };
 
 struct copy {
@@ -61,11 +70,12 @@ struct copy {
 	/* Facts. */
 	struct copy_view view; /* the last one; of no use unless is_answering */
 	bool is_tried;	       /* it has answered or failed at least once */
-	bool is_answering;     /* and no other coordinator can give it orders */
-	bool is_greeting;      /* it is connected, and cannot be believed yet */
-	bool is_busy;	       /* an order is open, or has just failed: `view` may be out of date */
-	bool is_refusing;      /* nothing listens on its port */
-	uint64_t failing_us;   /* since when it does not answer; 0: it does */
+	/* it answers, and no other coordinator can give it orders */
+	bool is_answering;
+	bool is_greeting;    /* it is connected, and cannot be believed yet */
+	bool is_busy;	     /* an order is open, or has just failed: `view` may be out of date */
+	bool is_refusing;    /* nothing listens on its port */
+	uint64_t failing_us; /* since when it does not answer; 0: it does */
 	char why[COPY_WHY_SIZE];       /* why it does not answer, or its last order failed */
 	char forbidden[COPY_WHY_SIZE]; /* the commands that it refuses */
 
@@ -102,8 +112,9 @@ struct planned_handover {
 	enum handover_phase phase;
 	struct copy_process target;
 	uint64_t pause_sent_us, paused_us;
-	bool is_drained;     /* the target has all that the primary acknowledged before the pause */
-	bool is_exact;	     /* and all that the primary ran */
+	bool is_drained; /* the target has all that the primary acknowledged before the pause */
+	/* The target has all writes that the primary ran, also those not acknowledged. */
+	bool is_exact;
 	bool is_cut_in_time; /* the primary was cut before the pause could end */
 	uint64_t wanted_us;  /* since when a wish waits for its target to be in step */
 	uint64_t failed_us;
@@ -129,13 +140,16 @@ struct case_notes {
 	char process[COPY_PROCESS_SIZE]; /* of that primary */
 	char history[COPY_PROCESS_SIZE]; /* its replication id, when it was last seen */
 	uint64_t recorded_us;		 /* since when the record is known to name it */
-	uint64_t well_us;		 /* since when it has not failed */
-	uint64_t asked_us;		 /* of its last view */
-	uint64_t unseen_us;		 /* it, or the coordinator, has stalled until this time */
-	uint64_t guarded_us;		 /* its other users have last lost SYNC and PSYNC */
-	uint64_t two_us;		 /* since when it is seen to ask for two copies */
-	uint64_t protected_us;		 /* since when `alone` is clear */
-	uint64_t plain_us;		 /* since when it has no replicas in force */
+	uint64_t well_us;		 /* since when the primary has not failed */
+	uint64_t asked_us;		 /* when its last view was asked for */
+	/* The primary, or the coordinator, has stalled until this time. */
+	uint64_t unseen_us;
+	/* When the primary's other users last lost SYNC and PSYNC. */
+	uint64_t guarded_us;
+	/* Since when the primary is seen to need a replica for each write; 0: it needs none. */
+	uint64_t needs_replica_since_us;
+	uint64_t protected_us; /* since when `alone` is clear */
+	uint64_t plain_us;     /* since when it has no replicas in force */
 	bool is_released;
 	uint64_t raised_term; /* the term that was raised for the attempt under way; 0: none */
 	uint64_t raised_us;

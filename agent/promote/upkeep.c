@@ -27,7 +27,7 @@ static bool guard(struct server_case *c, struct copy *primary, struct step *out)
 	const struct copy_view *v = &primary->view;
 	for (uint32_t i = 0; i < v->replica_count; i++) {
 		if (case_has_follower_process(c, v->replicas[i].process)) continue;
-		c->notes.two_us = 0;
+		c->notes.needs_replica_since_us = 0;
 		if (c->record.alone && c->record.cutoff.term == 0)
 			return step_order(out, STEP_GUARD, primary);
 		leaving_set_alone(c, "an unknown replica may have confirmed writes", out);
@@ -36,7 +36,7 @@ static bool guard(struct server_case *c, struct copy *primary, struct step *out)
 	}
 	for (uint32_t i = 0; i < v->user_count; i++) {
 		if (case_has_follower_process(c, v->users[i])) continue;
-		c->notes.two_us = 0;
+		c->notes.needs_replica_since_us = 0;
 		memcpy(out->process, v->users[i], sizeof(out->process));
 		return step_order(out, STEP_REVOKE, primary);
 	}
@@ -61,7 +61,7 @@ static bool mark(struct server_case *c, struct copy *primary, struct step *out)
 {
 	const struct copy_view *v = &primary->view;
 	const uint32_t copies = wanted_copies(c, v);
-	if (v->copies != 2 || copies != 2) c->notes.two_us = 0;
+	if (v->copies != 2 || copies != 2) c->notes.needs_replica_since_us = 0;
 	if (v->copies == 1 && !c->record.alone && upkeep_is_in_office(c))
 		return leaving_set_alone(c, "somebody else has set its number of copies to 1", out);
 	if (upkeep_is_in_office(c) && v->copies == copies && v->min_replicas == copies - 1 &&
@@ -139,8 +139,9 @@ static bool dismiss(struct server_case *c, struct step *out)
 static bool clear_alone(struct server_case *c, const struct copy *primary, struct step *out)
 {
 	if (!c->record.alone || primary->view.copies != 2) return false;
-	if (c->notes.two_us == 0) c->notes.two_us = primary->view.asked_us;
-	if (!lag_any_has_all(c, c->notes.two_us)) return false;
+	if (c->notes.needs_replica_since_us == 0)
+		c->notes.needs_replica_since_us = primary->view.asked_us;
+	if (!lag_any_has_all(c, c->notes.needs_replica_since_us)) return false;
 	struct primary_record next = c->record;
 	next.alone = false;
 	return step_record(out, &next, "a replica has every acknowledged write");

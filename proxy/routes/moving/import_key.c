@@ -70,7 +70,7 @@ static void unlink_key(struct redis_flow *f)
 
 static void restore(struct redis_flow *f, const struct redis_dump *dump, struct buf *from);
 
-/* The same steps without the value. */
+/* Give the value up: take the steps of a move, but send the owner no value. */
 static void drop(struct redis_flow *f)
 {
 	struct redis_dump none = redis_dump_none();
