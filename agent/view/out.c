@@ -140,11 +140,6 @@ json_t *out_issues_json(const struct config_issues *issues)
 	return out;
 }
 
-void out_problem(const struct err_at *at)
-{
-	out_note("%s: error: %s", at->where, at->why);
-}
-
 /* --- tables -------------------------------------------------------------------------------- */
 
 static void table_add(struct table *t, char *cell)

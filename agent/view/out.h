@@ -56,7 +56,6 @@ void out_text(struct slice text);
 /* Errors and warnings as "place: error: why" on stderr. */
 void out_issues(const struct config_issues *issues);
 json_t *out_issues_json(const struct config_issues *issues);
-void out_problem(const struct err_at *at);
 
 /* The text of this member; "" if there is none. */
 const char *out_string(const json_t *object, const char *key);
