@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "agent/config/agent_options.h"
-#include "agent/ctl/commands.h"
 #include "agent/ctl/ctl.h"
 #include "common/model/document/lookalike.h"
 #include "common/model/document/settings.h"
@@ -43,6 +42,7 @@ enum global {
 enum { TIMEOUT_MAX_S = 86400 };
 
 struct parse {
+	const struct ctl_command *const *commands;
 	struct ctl *c;
 	struct args *a;
 	int argc, at;
@@ -149,46 +149,47 @@ static enum ctl_exit parse_option(struct parse *p)
 
 /* --- words --------------------------------------------------------------------------------- */
 
-static const struct ctl_command *command_find(const char *first, const char *second)
+static const struct ctl_command *command_find(const struct parse *p, const char *first,
+					      const char *second)
 {
 	char name[80];
 	snprintf(name, sizeof(name), "%s%s%s", first, second != NULL ? " " : "",
 		 second != NULL ? second : "");
-	for (unsigned i = 0; commands[i] != NULL; i++)
-		if (strcmp(commands[i]->name, name) == 0) return commands[i];
+	for (unsigned i = 0; p->commands[i] != NULL; i++)
+		if (strcmp(p->commands[i]->name, name) == 0) return p->commands[i];
 	return NULL;
 }
 
-static bool command_is_group(const char *word)
+static bool command_is_group(const struct parse *p, const char *word)
 {
 	size_t n = strlen(word);
-	for (unsigned i = 0; commands[i] != NULL; i++)
-		if (strncmp(commands[i]->name, word, n) == 0 && commands[i]->name[n] == ' ')
+	for (unsigned i = 0; p->commands[i] != NULL; i++)
+		if (strncmp(p->commands[i]->name, word, n) == 0 && p->commands[i]->name[n] == ' ')
 			return true;
 	return false;
 }
 
 /* The name of a command that is similar to these words, or NULL. `first` "": of one word. */
-static const char *command_near(const char *first, const char *word)
+static const char *command_near(const struct parse *p, const char *first, const char *word)
 {
 	char wanted[120];
 	const char *best = NULL;
 	unsigned least = UINT_MAX;
 	snprintf(wanted, sizeof(wanted), "%s%s%.80s", first, *first != '\0' ? " " : "", word);
-	for (unsigned i = 0; commands[i] != NULL; i++) {
-		if (commands[i]->hidden) continue;
-		unsigned d = settings_distance(wanted, commands[i]->name);
+	for (unsigned i = 0; p->commands[i] != NULL; i++) {
+		if (p->commands[i]->hidden) continue;
+		unsigned d = settings_distance(wanted, p->commands[i]->name);
 		if (d < least) {
 			least = d;
-			best = commands[i]->name;
+			best = p->commands[i]->name;
 		}
 	}
 	return best;
 }
 
-static enum ctl_exit say_unknown(const char *first, const char *word)
+static enum ctl_exit say_unknown(const struct parse *p, const char *first, const char *word)
 {
-	const char *near = command_near(first, word);
+	const char *near = command_near(p, first, word);
 	const char *blank = *first != '\0' ? " " : "";
 	if (near != NULL)
 		ctl_say("unknown command '%s%s%s': did you mean '%s'?", first, blank, word, near);
@@ -200,17 +201,17 @@ static enum ctl_exit parse_command_word(struct parse *p, const char *word)
 {
 	struct args *a = p->a;
 	if (p->first[0] != '\0') {
-		a->command = command_find(p->first, word);
+		a->command = command_find(p, p->first, word);
 		if (a->command != NULL) return CTL_OK;
-		return say_unknown(p->first, word);
+		return say_unknown(p, p->first, word);
 	}
-	a->command = command_find(word, NULL);
+	a->command = command_find(p, word, NULL);
 	if (a->command != NULL) return CTL_OK;
-	if (command_is_group(word)) {
+	if (command_is_group(p, word)) {
 		snprintf(p->first, sizeof(p->first), "%s", word);
 		return CTL_OK;
 	}
-	return say_unknown("", word);
+	return say_unknown(p, "", word);
 }
 
 static enum ctl_exit parse_word(struct parse *p)
@@ -255,10 +256,12 @@ static void warn_of_lookalikes(int argc, char **argv)
 			    found.what, found.code);
 }
 
-enum ctl_exit args_parse(int argc, char **argv, struct ctl *c, struct args *a,
-			 enum args_want *want_out)
+enum ctl_exit args_parse(const struct ctl_command *const commands[], int argc, char **argv,
+			 struct ctl *c, struct args *a, enum args_want *want_out)
 {
-	struct parse p = { .c = c, .a = a, .argc = argc, .argv = argv, .want = want_out };
+	struct parse p = {
+		.commands = commands, .c = c, .a = a, .argc = argc, .argv = argv, .want = want_out
+	};
 	*a = (struct args){ 0 };
 	*want_out = WANT_RUN;
 	warn_of_lookalikes(argc, argv);

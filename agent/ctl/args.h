@@ -13,9 +13,10 @@ extern const struct ctl_option global_options[];
 
 enum args_want { WANT_RUN, WANT_HELP, WANT_VERSION };
 
-/* Read the command line into *c and *a. a->command may be NULL with WANT_HELP. */
-enum ctl_exit args_parse(int argc, char **argv, struct ctl *c, struct args *a,
-			 enum args_want *want_out);
+/* Read the command line into *c and *a. `commands` ends in NULL. a->command may be NULL with
+ * WANT_HELP. */
+enum ctl_exit args_parse(const struct ctl_command *const commands[], int argc, char **argv,
+			 struct ctl *c, struct args *a, enum args_want *want_out);
 /* The value of an option of the command's own; "" for one without; NULL when not given. */
 const char *args_option(const struct args *a, const char *name);
 /* Read a whole number from `least` to `most`. False: it is none, which is printed. */

@@ -88,7 +88,7 @@ int main(int argc, char **argv)
 	struct args a;
 	enum args_want want;
 	log_level_set(LOG_LEVEL_ERROR);
-	enum ctl_exit e = args_parse(argc, argv, &c, &a, &want);
+	enum ctl_exit e = args_parse(commands, argc, argv, &c, &a, &want);
 	if (e == CTL_OK && want == WANT_VERSION) printf("twinringctl " TWINRING_VERSION "\n");
 	else if (e == CTL_OK && want == WANT_HELP && a.command == NULL) help_all();
 	else if (e == CTL_OK && want == WANT_HELP) help_one(a.command);
