@@ -32,7 +32,8 @@ def place(path, modules):
     """(layer, group) of a file, or None"""
     base = os.path.splitext(path)[0]
     for module, layer, group in modules:
-        if base == module or base.startswith((module + "_", module + "/")):
+        joint = "/" if os.path.isdir(module) else "_"
+        if base == module or base.startswith(module + joint):
             return layer, group
     return None
 
