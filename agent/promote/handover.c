@@ -10,8 +10,9 @@
 #include "common/model/pool/advice.h"
 
 enum {
-	DRAIN_US = 1000000,	 /* writes pause at most so long for the target to catch up */
-	FINISH_US = 3000000,	 /* and so long if a copy stops answering after that */
+	DRAIN_US = 1000000, /* writes pause at most so long for the target to catch up */
+	/* Writes pause at most so long if a copy stops answering after the target has caught up. */
+	FINISH_US = 3000000,
 	PATIENCE_US = 10000000,	 /* a wish waits so long for its target to be in step */
 	RETRY_US = 60000000,	 /* after a handover that nobody asked for has failed */
 	SICK_RETRY_US = 2000000, /* the same, if the primary refuses writes */
@@ -223,7 +224,7 @@ bool handover_next(struct server_case *c, struct step *out)
 		h->pause_sent_us = c->now_us;
 		return step_order(out, STEP_PAUSE, primary);
 	}
-	h->is_exact |= target->notes.proven_us >= h->paused_us;
+	h->is_exact |= target->notes.progress.proven_us >= h->paused_us;
 	h->is_drained |= h->is_exact || has_all_of_sick_primary(c, target);
 	if (c->now_us > h->pause_sent_us + (h->is_drained ? FINISH_US : DRAIN_US))
 		return undo(c, primary, "has not caught up in time", out);
