@@ -81,15 +81,9 @@ static void on_answer(void *ctx, const struct server_answer *a)
 static void box_ask(void *ctx)
 {
 	struct asked_box *b = ctx;
-	struct scratch request = { 0 };
 	if (!server_conn_up(b->conn)) return;
-	resp_put_head(&request, '*', 4);
-	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(lua_list_conflicts));
-	resp_put_bulk(&request, SLICE("1"));
-	resp_put_bulk(&request, SLICE(REDIS_CONFLICTS_KEY));
-	server_conn_ask(b->conn, SERVER_RESP, scratch_slice(&request), on_answer, b);
-	scratch_fini(&request);
+	server_conn_command(b->conn, on_answer, b, "EVAL", lua_list_conflicts, "1",
+			    REDIS_CONFLICTS_KEY);
 }
 
 static void box_free(struct asked_box *b)

@@ -52,22 +52,6 @@ struct survey {
 
 /* --- asking -------------------------------------------------------------------------------- */
 
-static void ask(struct asked_server *a, server_answer_fn fn, const struct slice *args,
-		unsigned count)
-{
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', count);
-	for (unsigned i = 0; i < count; i++) resp_put_bulk(&request, args[i]);
-	server_conn_ask(a->conn, SERVER_RESP, scratch_slice(&request), fn, a);
-	scratch_fini(&request);
-}
-
-/* clang-format off */
-#define ASK(a, fn, ...) \
-	ask(a, fn, (const struct slice[]){ __VA_ARGS__ }, \
-	    sizeof((const struct slice[]){ __VA_ARGS__ }) / sizeof(struct slice))
-/* clang-format on */
-
 static void asked_end(struct asked_server *a)
 {
 	struct survey *s = a->survey;
@@ -103,42 +87,23 @@ static void on_info(void *ctx, const struct server_answer *answer)
 	snprintf(f->master, sizeof(f->master), "%s:%s", text, port);
 }
 
-/* The elements of an array, for resp_next_value(); empty if it is no array. */
-static struct slice elements(struct slice array)
-{
-	size_t head;
-	uint64_t count;
-	if (!resp_array(array, &head, &count)) return (struct slice){ 0 };
-	return (struct slice){ array.p + head, array.n - head };
-}
-
-/* The value behind `name` in an array of names and values; empty if there is none. */
-static struct slice member(struct slice array, struct slice name)
-{
-	for (struct slice rest = elements(array); rest.n > 0;) {
-		const bool found = slice_eq(resp_text(resp_next_value(&rest)), name);
-		if (rest.n == 0) break;
-		const struct slice value = resp_next_value(&rest);
-		if (found) return value;
-	}
-	return SLICE("");
-}
-
 /* Every user may send HELLO. It names the modules, and says some of what INFO would. */
 static void on_hello(void *ctx, const struct server_answer *answer)
 {
 	struct surveyed *f = &((struct asked_server *)ctx)->facts;
 	if (answer->why || resp_is_error(answer->bytes)) return;
-	const struct slice version = resp_text(member(answer->bytes, SLICE("version")));
+	const struct slice version = resp_text(resp_member(answer->bytes, SLICE("version")));
 	if (!f->version[0] && version.n > 0 && version.n < sizeof(f->version))
 		snprintf(f->version, sizeof(f->version), "%.*s", (int)version.n, version.p);
 	if (!f->master[0] &&
-	    slice_eq(resp_text(member(answer->bytes, SLICE("role"))), SLICE("replica")))
+	    slice_eq(resp_text(resp_member(answer->bytes, SLICE("role"))), SLICE("replica")))
 		snprintf(f->master, sizeof(f->master), "another server");
 	f->modules_known = true;
 	snprintf(f->modules, sizeof(f->modules), " ");
-	for (struct slice rest = elements(member(answer->bytes, SLICE("modules"))); rest.n > 0;) {
-		const struct slice name = resp_text(member(resp_next_value(&rest), SLICE("name")));
+	for (struct slice rest = resp_elements(resp_member(answer->bytes, SLICE("modules")));
+	     rest.n > 0;) {
+		const struct slice name =
+		    resp_text(resp_member(resp_next_value(&rest), SLICE("name")));
 		const size_t at = strlen(f->modules);
 		/* Valkey runs its scripts in a module, which has no keys. */
 		if (name.n == 0 || slice_eq(name, SLICE("lua")) ||
@@ -154,12 +119,10 @@ static void on_hello(void *ctx, const struct server_answer *answer)
 static void on_save(void *ctx, const struct server_answer *answer)
 {
 	struct asked_server *a = ctx;
-	size_t head;
-	uint64_t count;
-	if (answer->why || !resp_array(answer->bytes, &head, &count) || count != 2) return;
-	struct slice name = resp_value(answer->bytes.p + head, answer->bytes.n - head);
-	head += name.n;
-	struct slice value = resp_text(resp_value(answer->bytes.p + head, answer->bytes.n - head));
+	struct resp_cursor pair;
+	if (answer->why || !resp_enter(answer->bytes, &pair) || pair.left != 2) return;
+	resp_next(&pair);
+	const struct slice value = resp_text(resp_next(&pair));
 	if (!value.p) return;
 	if (value.n > 0) a->facts.persistence = PERSISTENCE_SOME;
 	else if (a->facts.persistence == PERSISTENCE_UNKNOWN)
@@ -197,17 +160,14 @@ static void on_facts(void *ctx, const struct server_answer *answer)
 	struct asked_server *a = ctx;
 	struct surveyed *f = &a->facts;
 	struct slice parts[4] = { { 0 } };
-	size_t at;
-	uint64_t count;
+	struct resp_cursor rest;
 	if (answer->why) return; /* with the next connection all is asked again */
 	f->lacks = a->trial.lacks;
 	asked_end(a);
-	bool told = resp_array(answer->bytes, &at, &count) && count == 4;
+	bool told = resp_enter(answer->bytes, &rest) && rest.left == 4;
 	for (int i = 0; told && i < 4; i++) {
-		struct slice v = resp_value(answer->bytes.p + at, answer->bytes.n - at);
-		parts[i] = resp_text(v);
+		parts[i] = resp_text(resp_next(&rest));
 		told = parts[i].p != NULL;
-		at += v.n;
 	}
 	if (!told) {
 		size_t n = answer->bytes.n < 120 ? answer->bytes.n : 120;
@@ -226,15 +186,13 @@ static void on_facts(void *ctx, const struct server_answer *answer)
 
 static void ask_facts(struct asked_server *a)
 {
-	ASK(a, on_info, SLICE("INFO"));
-	ASK(a, on_hello, SLICE("HELLO"), SLICE("2"));
-	ASK(a, on_save, SLICE("CONFIG"), SLICE("GET"), SLICE("save"));
+	server_conn_command(a->conn, on_info, a, "INFO");
+	server_conn_command(a->conn, on_hello, a, "HELLO", "2");
+	server_conn_command(a->conn, on_save, a, "CONFIG", "GET", "save");
 	if (a->is_settings_sample || !a->facts.is_source)
-		server_conn_ask(a->conn, SERVER_RESP, SLICE(REDIS_SETTINGS_REQUEST), on_settings,
-				a);
+		server_conn_command(a->conn, on_settings, a, "CONFIG", "GET", "*");
 	redis_trial_begin(&a->trial, a->conn);
-	ASK(a, on_facts, SLICE("EVAL"), slice_of(lua_survey_facts), SLICE("1"),
-	    SLICE(REDIS_LABEL_KEY));
+	server_conn_command(a->conn, on_facts, a, "EVAL", lua_survey_facts, "1", REDIS_LABEL_KEY);
 }
 
 /* --- can it read what others write? -------------------------------------------------------- */
@@ -267,9 +225,11 @@ static void ask_restores(struct asked_server *a)
 	for (uint32_t i = 0; i < s->count && !redis_lacks(&a->facts.lacks, NEED_DUMPS); i++) {
 		if (!s->asked[i].gives_format) continue;
 		snprintf(number, sizeof(number), "%u", i);
-		ASK(a, on_restored, SLICE("EVAL"), slice_of(lua_survey_restore), SLICE("1"),
-		    SLICE(REDIS_TEST_PREFIX "dump"), scratch_slice(&s->asked[i].trial.dump),
-		    slice_of(number));
+		server_conn_ask_words(a->conn, on_restored, a,
+				      RESP_WORDS(SLICE("EVAL"), slice_of(lua_survey_restore),
+						 SLICE("1"), SLICE(REDIS_TEST_PREFIX "dump"),
+						 scratch_slice(&s->asked[i].trial.dump),
+						 slice_of(number)));
 	}
 }
 
@@ -296,7 +256,7 @@ static void on_looked(void *ctx, const struct server_answer *answer)
 	struct asked_server *a = ctx;
 	struct slice parts[3] = { { 0 } };
 	if (answer->why) return;
-	struct slice rest = elements(answer->bytes);
+	struct slice rest = resp_elements(answer->bytes);
 	for (int i = 0; i < 3 && rest.n > 0; i++) parts[i] = resp_text(resp_next_value(&rest));
 	const struct slice cursor = parts[0], key = parts[1], wrong = parts[2];
 	if (!wrong.p) return; /* an error: the stage ends without this server */
@@ -326,9 +286,11 @@ static void ask_look(struct asked_server *a, struct slice cursor)
 		if (s->lacks[i] && redis_need_type(i))
 			scratch_printf(&types, " %s ", redis_need_type(i));
 	if (a->facts.is_source && (types.n > 0 || s->lacks[NEED_ANY_KEY]))
-		ASK(a, on_looked, SLICE("EVAL"), slice_of(lua_survey_look), SLICE("0"), cursor,
-		    types.n > 0 ? scratch_slice(&types) : SLICE(""));
-	else ASK(a, on_stage_end, SLICE("PING"));
+		server_conn_ask_words(a->conn, on_looked, a,
+				      RESP_WORDS(SLICE("EVAL"), slice_of(lua_survey_look),
+						 SLICE("0"), cursor,
+						 types.n > 0 ? scratch_slice(&types) : SLICE("")));
+	else server_conn_command(a->conn, on_stage_end, a, "PING");
 	scratch_fini(&types);
 }
 
@@ -346,11 +308,12 @@ static void ask_samples(struct asked_server *a)
 	const struct survey *s = a->survey;
 	for (uint32_t i = 0, asked = 0; i < s->count && asked < SAMPLES_MAX; i++) {
 		if (s->asked[i].sample.n == 0) continue;
-		ASK(a, on_sample, SLICE("EVAL"), slice_of(lua_survey_sample), SLICE("0"),
-		    scratch_slice(&s->asked[i].sample));
+		server_conn_ask_words(a->conn, on_sample, a,
+				      RESP_WORDS(SLICE("EVAL"), slice_of(lua_survey_sample),
+						 SLICE("0"), scratch_slice(&s->asked[i].sample)));
 		asked++;
 	}
-	ASK(a, on_stage_end, SLICE("PING"));
+	server_conn_command(a->conn, on_stage_end, a, "PING");
 }
 
 /* --- all of them --------------------------------------------------------------------------- */

@@ -151,19 +151,7 @@ static void node_refused(struct mark_node *n, const char *doing, struct slice an
 
 /* --- asking -------------------------------------------------------------------------------- */
 
-/* args: NULL at the end. */
-static void node_ask(struct mark_node *n, server_answer_fn fn, const char *const *args)
-{
-	struct scratch request = { 0 };
-	uint64_t count = 0;
-	while (args[count]) count++;
-	resp_put_head(&request, '*', count);
-	for (uint64_t i = 0; i < count; i++) resp_put_bulk(&request, slice_of(args[i]));
-	server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), fn, n);
-	scratch_fini(&request);
-}
-
-#define NODE_ASK(n, fn, ...) node_ask(n, fn, (const char *const[]){ __VA_ARGS__, NULL })
+#define NODE_ASK(n, fn, ...) server_conn_command((n)->conn, fn, n, __VA_ARGS__)
 
 /* False: there is no answer, or the task is over. */
 static bool node_goes_on(struct mark_node *n, const struct server_answer *a)

@@ -36,17 +36,9 @@ static void on_mark(void *ctx, const struct server_answer *a)
 	struct kept_server *s = ctx;
 	const struct mark_keeper *k = s->keeper;
 	if (a->why || !resp_is_nil(a->bytes) || !k->may_write(k->ctx)) return;
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 7);
-	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(lua_mark_write));
-	resp_put_bulk(&request, SLICE("2"));
-	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
-	resp_put_bulk(&request, SLICE(REDIS_LABEL_KEY));
-	resp_put_bulk(&request, slice_of(k->mark));
-	resp_put_bulk(&request, SLICE("0")); /* a cache has no label */
-	server_conn_ask(s->conn, SERVER_RESP, scratch_slice(&request), on_written, s);
-	scratch_fini(&request);
+	/* The last argument says that a cache has no label. */
+	server_conn_command(s->conn, on_written, s, "EVAL", lua_mark_write, "2", REDIS_EPOCH_KEY,
+			    REDIS_LABEL_KEY, k->mark, "0");
 }
 
 static void on_timer(int fd, short what, void *owner)

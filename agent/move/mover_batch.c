@@ -42,16 +42,15 @@ static void answer_first(struct mover_batch *b, const struct server_answer *a)
 static void batch_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_batch *b = ctx;
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!a->why && resp_array(a->bytes, &head, &count) && count > 0 && count <= b->sent) {
-		struct slice rest = { a->bytes.p + head, a->bytes.n - head };
-		for (; count > 0; count--)
-			answer_first(b, &(struct server_answer){ .bytes = resp_next_value(&rest) });
+	struct resp_cursor rest;
+	if (!a->why && resp_enter(a->bytes, &rest) && rest.left > 0 && rest.left <= b->sent) {
+		while (rest.left > 0)
+			answer_first(b, &(struct server_answer){ .bytes = resp_next(&rest) });
 	} else {
 		const struct server_answer wrong = { .why = "the answer does not fit the keys" };
 		const bool is_array = !a->why && a->bytes.p[0] == '*';
-		for (count = b->sent; count > 0; count--) answer_first(b, is_array ? &wrong : a);
+		for (uint64_t left = b->sent; left > 0; left--)
+			answer_first(b, is_array ? &wrong : a);
 	}
 	b->sent = 0;
 	mover_send_soon(b->node->m);

@@ -28,8 +28,7 @@ bool mover_clock_stamp(struct mover_key *k, void (*read_again)(struct mover_key 
 	}
 	k->read_again = read_again;
 	k->time_asked_us = now_us;
-	if (n->sink && server_conn_up(n->sink))
-		server_conn_ask(n->sink, SERVER_RESP, SLICE(REDIS_CLOCK_REQUEST), on_time, k);
+	if (n->sink && server_conn_up(n->sink)) server_conn_command(n->sink, on_time, k, "TIME");
 	else mover_key_failed(k, n, "connection", SLICE("not connected"));
 	return false;
 }

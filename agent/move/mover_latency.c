@@ -80,9 +80,8 @@ static void ping(struct mover_node *n, uint64_t now_us)
 		return;
 	}
 	n->latency.pinged_us = now_us;
-	server_conn_ask(n->ping, redis ? SERVER_RESP : SERVER_META,
-			redis ? SLICE("*1\r\n$4\r\nPING\r\n") : SLICE("version\r\n"),
-			ping_on_answer, n);
+	if (redis) server_conn_command(n->ping, ping_on_answer, n, "PING");
+	else server_conn_ask(n->ping, SERVER_META, SLICE("version\r\n"), ping_on_answer, n);
 }
 
 /* --- clients ------------------------------------------------------------------------------- */
@@ -117,9 +116,8 @@ static void count(struct mover_node *n, uint64_t now_us)
 	l->count_at_us = now_us + wait_us;
 	l->is_counting = true;
 	l->answered_bytes = load_of(n).answered_bytes + ack_bytes(n);
-	server_conn_ask(n->ping, redis ? SERVER_RESP : SERVER_LINES,
-			redis ? SLICE("*2\r\n$4\r\nINFO\r\n$5\r\nstats\r\n") : SLICE("stats\r\n"),
-			count_on_answer, n);
+	if (redis) server_conn_command(n->ping, count_on_answer, n, "INFO", "stats");
+	else server_conn_ask(n->ping, SERVER_LINES, SLICE("stats\r\n"), count_on_answer, n);
 }
 
 void mover_node_watch(struct mover_node *n, uint64_t now_us)

@@ -15,13 +15,7 @@ static void on_written(void *ctx, const struct server_answer *a)
 
 void mover_note_write(struct server_conn *conn, const char *text)
 {
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 3);
-	resp_put_bulk(&request, SLICE("SCRIPT"));
-	resp_put_bulk(&request, SLICE("LOAD"));
-	resp_put_bulk(&request, slice_of(text));
-	server_conn_ask(conn, SERVER_RESP, scratch_slice(&request), on_written, NULL);
-	scratch_fini(&request);
+	server_conn_command(conn, on_written, NULL, "SCRIPT", "LOAD", text);
 }
 
 void mover_notes_want(struct mover_notes *notes, const char *text)
@@ -34,14 +28,12 @@ void mover_notes_want(struct mover_notes *notes, const char *text)
 static void on_found(void *ctx, const struct server_answer *a)
 {
 	struct mover_notes *notes = ctx;
-	size_t head = 0;
-	uint64_t count = 0;
+	struct resp_cursor rest;
 	notes->step =
 	    a->why != NULL || mover_must_ask_again(a->bytes) ? NOTES_UNKNOWN : NOTES_KNOWN;
-	if (a->why != NULL || !resp_array(a->bytes, &head, &count)) return;
-	struct slice rest = { a->bytes.p + head, a->bytes.n - head };
-	for (; count > 0; count--) {
-		const bool exists = slice_eq(resp_next_value(&rest), SLICE(":1\r\n"));
+	if (a->why != NULL || !resp_enter(a->bytes, &rest)) return;
+	while (rest.left > 0) {
+		const bool exists = slice_eq(resp_next(&rest), SLICE(":1\r\n"));
 		scratch_put(&notes->found, exists ? "1" : "0", 1);
 	}
 }

@@ -140,20 +140,14 @@ static void mark_on_answer(void *ctx, const struct server_answer *a)
  * all were moved. */
 static void check_mark(struct mover_node *n)
 {
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 2);
-	resp_put_bulk(&request, SLICE("GET"));
-	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
-	ask(n->conn, &request, mark_on_answer, n);
-	scratch_fini(&request);
+	server_conn_command(n->conn, mark_on_answer, n, "GET", REDIS_EPOCH_KEY);
 }
 
 static void redis_identify(struct mover_node *n)
 {
 	if (n->m->kind == MOVER_SCRUB_TARGETS) forget_moved(n);
 	if (n->m->kind == MOVER_MOVE && n->m->storage && mover_node_is_listed(n)) check_mark(n);
-	server_conn_ask(n->conn, SERVER_RESP, SLICE("*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n"),
-			info_on_answer, n);
+	server_conn_command(n->conn, info_on_answer, n, "INFO", "server");
 }
 
 /* --- listing ------------------------------------------------------------------------------- */
@@ -249,16 +243,13 @@ static void kept_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
 	struct scratch marks = { 0 };
-	size_t at;
-	uint64_t count;
+	struct resp_cursor rest;
 	free(n->kept_marks);
 	n->kept_marks = NULL;
-	if (a->why || !resp_array(a->bytes, &at, &count) || count == 0) return;
-	for (; count > 0; count--) {
-		struct slice value = resp_value(a->bytes.p + at, a->bytes.n - at);
-		at += value.n;
+	if (a->why || !resp_enter(a->bytes, &rest) || rest.left == 0) return;
+	while (rest.left > 0) {
 		scratch_puts(&marks, SLICE(" "));
-		scratch_puts(&marks, resp_text(value));
+		scratch_puts(&marks, resp_text(resp_next(&rest)));
 	}
 	n->kept_marks = xstrndup(marks.p, marks.n);
 	scratch_fini(&marks);
@@ -268,19 +259,16 @@ static void kept_on_answer(void *ctx, const struct server_answer *a)
 static void ask_kept(struct mover_node *n)
 {
 	struct redis_import im = mover_import(n->m);
-	struct scratch name = { 0 }, request = { 0 };
+	struct scratch name = { 0 };
 	redis_import_put_name(&name, REDIS_KEPT_PREFIX, &im);
-	resp_put_head(&request, '*', 2);
-	resp_put_bulk(&request, SLICE("SMEMBERS"));
-	resp_put_bulk(&request, scratch_slice(&name));
-	ask(n->conn, &request, kept_on_answer, n);
+	server_conn_ask_words(n->conn, kept_on_answer, n,
+			      RESP_WORDS(SLICE("SMEMBERS"), scratch_slice(&name)));
 	scratch_fini(&name);
-	scratch_fini(&request);
 }
 
 static void redis_list(struct mover_node *n)
 {
-	server_conn_ask(n->conn, SERVER_RESP, SLICE("*1\r\n$6\r\nDBSIZE\r\n"), size_on_answer, n);
+	server_conn_command(n->conn, size_on_answer, n, "DBSIZE");
 	if (mover_import(n->m).keep) ask_kept(n);
 	redis_more(n);
 }
@@ -449,13 +437,9 @@ static void owner_on_answer(void *ctx, const struct server_answer *a)
 
 static void ask_owner(struct mover_key *k)
 {
-	struct scratch request = { 0 };
 	if (!key_can_ask(k, k->owner, k->owner->conn)) return;
-	resp_put_head(&request, '*', 2);
-	resp_put_bulk(&request, SLICE("EXISTS"));
-	resp_put_bulk(&request, mover_key_slice(k));
-	ask(k->owner->conn, &request, owner_on_answer, k);
-	scratch_fini(&request);
+	server_conn_ask_words(k->owner->conn, owner_on_answer, k,
+			      RESP_WORDS(SLICE("EXISTS"), mover_key_slice(k)));
 }
 
 static void redis_work(struct mover_key *k)

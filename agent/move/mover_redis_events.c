@@ -38,14 +38,12 @@ static void add_flags(char flags[MOVER_EVENT_FLAGS_SIZE], struct slice more)
 static void on_flags(void *ctx, const struct server_answer *a)
 {
 	struct node_events *e = ctx;
-	size_t head = 0;
-	uint64_t count = 0;
+	struct resp_cursor rest;
 	e->step = a->why != NULL || mover_must_ask_again(a->bytes) ? EVENTS_UNKNOWN : EVENTS_KNOWN;
-	if (a->why != NULL || !resp_array(a->bytes, &head, &count) || count != 2) return;
+	if (a->why != NULL || !resp_enter(a->bytes, &rest) || rest.left != 2) return;
 	e->has_told = true;
-	struct slice rest = { a->bytes.p + head, a->bytes.n - head };
-	resp_next_value(&rest);
-	add_flags(e->flags, resp_text(rest));
+	resp_next(&rest);
+	add_flags(e->flags, resp_text(resp_next(&rest)));
 }
 
 /* Asks if necessary. */

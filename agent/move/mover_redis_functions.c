@@ -19,37 +19,30 @@ struct library {
 	struct slice name, code; /* in mover_node.functions */
 };
 
-static struct slice element(struct slice array, size_t *at)
-{
-	struct slice value = resp_value(array.p + *at, array.n - *at);
-	*at += value.n;
-	return value;
-}
-
-/* The library at *at of an answer to FUNCTION LIST WITHCODE: names and values in turn. */
-static struct library library_read(struct slice answer, size_t *at)
+/* An element of the answer to FUNCTION LIST WITHCODE has names and values in turn. */
+static struct library library_read(struct slice element)
 {
 	struct library l = { 0 };
-	struct slice all = element(answer, at);
-	size_t in;
-	uint64_t count;
-	if (!resp_array(all, &in, &count)) return l;
-	for (; count >= 2; count -= 2) {
-		struct slice name = resp_text(element(all, &in)), value = element(all, &in);
+	struct resp_cursor rest;
+	for (resp_enter(element, &rest); rest.left >= 2;) {
+		const struct slice name = resp_text(resp_next(&rest)), value = resp_next(&rest);
 		if (slice_eq(name, SLICE("library_name"))) l.name = resp_text(value);
 		if (slice_eq(name, SLICE("library_code"))) l.code = resp_text(value);
 	}
 	return l;
 }
 
-/* Walks the libraries of `n`. *at is 0 at first. False: there is no other one. */
-static bool library_next(const struct mover_node *n, size_t *at, struct library *out)
+/* For library_next(). */
+static struct slice libraries_of(const struct mover_node *n)
 {
-	const struct slice answer = scratch_slice(&n->functions);
-	uint64_t count;
-	if (*at == 0 && !resp_array(answer, at, &count)) return false;
-	while (*at < answer.n) {
-		*out = library_read(answer, at);
+	return resp_elements(scratch_slice(&n->functions));
+}
+
+/* Cut the next library off *rest. False: there is no other one. */
+static bool library_next(struct slice *rest, struct library *out)
+{
+	while (rest->n > 0) {
+		*out = library_read(resp_next_value(rest));
 		if (out->name.n > 0) return true;
 	}
 	return false;
@@ -59,7 +52,7 @@ static bool library_next(const struct mover_node *n, size_t *at, struct library 
 static struct library library_find(const struct mover_node *n, struct slice name)
 {
 	struct library l;
-	for (size_t at = 0; library_next(n, &at, &l);)
+	for (struct slice rest = libraries_of(n); library_next(&rest, &l);)
 		if (slice_eq(l.name, name)) return l;
 	return (struct library){ 0 };
 }
@@ -155,14 +148,9 @@ static void change_on_answer(void *ctx, const struct server_answer *a)
 
 static void change_ask(struct mover_node *n, struct slice verb, struct slice argument)
 {
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 3);
-	resp_put_bulk(&request, SLICE("FUNCTION"));
-	resp_put_bulk(&request, verb);
-	resp_put_bulk(&request, argument);
+	server_conn_ask_words(n->conn, change_on_answer, n,
+			      RESP_WORDS(SLICE("FUNCTION"), verb, argument));
 	n->functions_asked++;
-	server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), change_on_answer, n);
-	scratch_fini(&request);
 }
 
 static void fail_by_other_code(struct mover_node *n, const struct library *l,
@@ -208,7 +196,7 @@ static bool may_delete(const struct mover_node *n, const struct library *l)
 static void outdated_delete(struct mover_node *n)
 {
 	struct library l;
-	for (size_t at = 0; !n->m->over && library_next(n, &at, &l);) {
+	for (struct slice rest = libraries_of(n); !n->m->over && library_next(&rest, &l);) {
 		const struct mover_node *giver = giver_of(n->m, l.name);
 		if (giver && slice_eq(library_find(giver, l.name).code, l.code)) continue;
 		if (may_delete(n, &l)) {
@@ -232,7 +220,7 @@ static void missing_load(struct mover_node *n)
 	char text[MOVER_NOTE_SIZE];
 	struct library l;
 	for (uint32_t i = 0; i < m->node_count; i++) {
-		for (size_t at = 0; library_next(&m->nodes[i], &at, &l);) {
+		for (struct slice rest = libraries_of(&m->nodes[i]); library_next(&rest, &l);) {
 			if (giver_of(m, l.name) != &m->nodes[i] ||
 			    library_find(n, l.name).name.n > 0)
 				continue;
@@ -249,7 +237,7 @@ static void notes_want(struct mover_node *n)
 {
 	char text[MOVER_NOTE_SIZE];
 	struct library l;
-	for (size_t at = 0; library_next(n, &at, &l);) {
+	for (struct slice rest = libraries_of(n); library_next(&rest, &l);) {
 		given_note(n->m, &l, text);
 		mover_notes_want(&n->functions_notes, text);
 		kept_note(&l, text);
@@ -279,9 +267,7 @@ static bool is_listed(struct mover_node *n)
 	if (n->functions_asked > 0 || !server_conn_up(n->conn)) return false;
 	if (n->functions_known) return mover_notes_turn(&n->functions_notes, n->conn);
 	n->functions_asked++;
-	server_conn_ask(n->conn, SERVER_RESP,
-			SLICE("*3\r\n$8\r\nFUNCTION\r\n$4\r\nLIST\r\n$8\r\nWITHCODE\r\n"),
-			list_on_answer, n);
+	server_conn_command(n->conn, list_on_answer, n, "FUNCTION", "LIST", "WITHCODE");
 	return false;
 }
 

@@ -90,7 +90,7 @@ static void token_on_loaded(void *ctx, const struct server_answer *a)
 
 static void token_on_found(void *ctx, const struct server_answer *a)
 {
-	if (run_goes_on(ctx, a)) run_judge(ctx, slice_eq(a->bytes, SLICE(REDIS_HAS_TOKEN)));
+	if (run_goes_on(ctx, a)) run_judge(ctx, slice_eq(a->bytes, SLICE(RESP_SCRIPT_FOUND)));
 }
 
 static void run_on_answer(void *ctx, const struct server_answer *a)
@@ -110,20 +110,14 @@ static void run_on_answer(void *ctx, const struct server_answer *a)
 static void run_ask(struct mover_node *n, struct slice run)
 {
 	struct redis_import im = mover_import(n->m);
-	struct scratch request = { 0 }, name = { 0 };
+	struct scratch name = { 0 };
 	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
 	scratch_printf(&name, ":%s", im.mark);
-	resp_put_head(&request, '*', 7);
-	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(lua_note_run_id));
-	resp_put_bulk(&request, SLICE("2"));
-	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
-	resp_put_bulk(&request, scratch_slice(&name));
-	resp_put_bulk(&request, slice_of(im.mark));
-	resp_put_bulk(&request, run);
+	server_conn_ask_words(n->conn, run_on_answer, n,
+			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_note_run_id), SLICE("2"),
+					 SLICE(REDIS_EPOCH_KEY), scratch_slice(&name),
+					 slice_of(im.mark), run));
 	n->save_asked = true;
-	server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), run_on_answer, n);
-	scratch_fini(&request);
 	scratch_fini(&name);
 }
 
@@ -164,10 +158,12 @@ static void save_on_how(struct mover_node *n, struct slice answer)
 	else save_step(n, SAVE_CONFIG, 0);
 }
 
-/* "*2\r\n$4\r\nsave\r\n$0\r\n\r\n": no snapshots. A server that does not say may write some. */
+/* With an empty `save` the server writes no snapshots. A server that does not say may write some.
+ */
 static void save_on_config(struct mover_node *n, struct slice answer)
 {
-	bool none = slice_eq(answer, SLICE("*2\r\n$4\r\nsave\r\n$0\r\n\r\n"));
+	const struct slice points = resp_text(resp_element(answer, 1));
+	const bool none = points.p != NULL && points.n == 0;
 	save_step(n, none ? SAVE_DONE : SAVE_SNAPSHOT, 0);
 }
 

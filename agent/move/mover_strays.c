@@ -25,12 +25,7 @@ static void stray_on_unlinked(void *ctx, const struct server_answer *a)
 
 void mover_stray_unlink(struct mover_key *k)
 {
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 4);
-	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(lua_stray_unlink));
-	resp_put_bulk(&request, SLICE("1"));
-	resp_put_bulk(&request, mover_key_slice(k));
-	server_conn_ask(k->src->conn, SERVER_RESP, scratch_slice(&request), stray_on_unlinked, k);
-	scratch_fini(&request);
+	server_conn_ask_words(
+	    k->src->conn, stray_on_unlinked, k,
+	    RESP_WORDS(SLICE("EVAL"), slice_of(lua_stray_unlink), SLICE("1"), mover_key_slice(k)));
 }

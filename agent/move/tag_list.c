@@ -226,12 +226,10 @@ static void node_on_push(void *ctx, struct slice message)
 	struct tag_list *t = n->list;
 	struct redis_texts keys;
 	struct scratch sync_key = { 0 };
-	size_t head;
-	uint64_t count;
-	if (t->state == LIST_FAILED || !resp_array(message, &head, &count) || count != 2) return;
-	struct slice rest = { message.p + head, message.n - head };
-	resp_next_value(&rest);
-	if (!redis_import_read_texts(rest, &keys)) return; /* a flush */
+	struct resp_cursor rest;
+	if (t->state == LIST_FAILED || !resp_enter(message, &rest) || rest.left != 2) return;
+	resp_next(&rest);
+	if (!redis_import_read_texts(resp_next(&rest), &keys)) return; /* a flush */
 	put_sync_key(&sync_key, t);
 	while (keys.bytes.n > 0) {
 		const struct slice key = resp_text(resp_next_value(&keys.bytes));
@@ -285,11 +283,8 @@ static void sync_begin(struct tag_list *t)
 		struct scratch request = { 0 };
 		n->synced = !n->is_source;
 		if (n->synced) continue;
-		resp_put_head(&request, '*', 4);
-		resp_put_bulk(&request, SLICE("EVAL"));
-		resp_put_bulk(&request, slice_of(lua_tags_sync));
-		resp_put_bulk(&request, SLICE("1"));
-		resp_put_bulk(&request, scratch_slice(&key));
+		resp_put_command(&request, RESP_WORDS(SLICE("EVAL"), slice_of(lua_tags_sync),
+						      SLICE("1"), scratch_slice(&key)));
 		ask(n, &request, on_sync_written);
 	}
 	scratch_fini(&key);

@@ -223,7 +223,7 @@ static void probe(struct copy_link *l)
 	ask_rights(l);
 	for (size_t i = 0; i < PROBE_ROWS; i++) {
 		const char *const *w = probe_rows[i].words;
-		batch_add(&b, w[0], w[1], w[2], w[3], NULL);
+		batch_add(&b, w[0], w[1], w[2], w[3]);
 	}
 	l->asked_us[l->probe_count++] = clock_now_us();
 	send_batch(l, &b, on_probe_reply);
@@ -292,7 +292,7 @@ static void on_clients(void *ctx, const struct server_answer *a)
 		if (!slice_begins(name, SLICE(LINK_NAME_PREFIX)) || slice_eq(name, slice_of(own)))
 			continue;
 		snprintf(text, sizeof(text), "%llu", (unsigned long long)id);
-		batch_add(&kills, "CLIENT", "KILL", "ID", text, NULL);
+		batch_add(&kills, "CLIENT", "KILL", "ID", text);
 	}
 	send_batch(l, &kills, on_killed);
 	batch_fini(&kills);
@@ -306,7 +306,7 @@ static void confirm(struct copy_link *l)
 		return;
 	}
 	struct batch b = { 0 };
-	batch_add(&b, "CLIENT", "LIST", "TYPE", "normal", NULL);
+	batch_add(&b, "CLIENT", "LIST", "TYPE", "normal");
 	l->state = LINK_FENCING;
 	send_batch(l, &b, on_clients);
 	batch_fini(&b);
@@ -375,12 +375,12 @@ static void on_up(void *ctx)
 	l->forbidden[0] = l->error[0] = '\0';
 	for (size_t i = 0; i < TRIAL_ROWS; i++) {
 		const char *const *w = trial_rows[i].words;
-		batch_add(&b, w[0], w[1], w[2], w[3], NULL);
+		batch_add(&b, w[0], w[1], w[2], w[3]);
 	}
 	send_batch(l, &b, on_trial_reply);
 	batch_fini(&b);
 	snprintf(name, sizeof(name), LINK_NAME_PREFIX "%s", l->leadership->token);
-	batch_add(&b, "CLIENT", "SETNAME", name, NULL);
+	batch_add(&b, "CLIENT", "SETNAME", name);
 	send_batch(l, &b, on_named);
 	batch_fini(&b);
 }

@@ -201,18 +201,9 @@ void copy_view_read_progress(struct copy_view *v, struct slice reply)
 	if (text.p && slice_number(text, &n) && n >= PROGRESS_MIN && n < INT64_MAX) v->progress = n;
 }
 
-/* The values of an array; empty for any other reply. */
-static struct slice array_values(struct slice reply)
-{
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!resp_array(reply, &head, &count)) return (struct slice){ 0 };
-	return (struct slice){ reply.p + head, reply.n - head };
-}
-
 void copy_view_read_config(struct copy_view *v, struct slice reply)
 {
-	struct slice rest = array_values(reply);
+	struct slice rest = resp_elements(reply);
 	while (rest.n > 0) {
 		const struct slice name = resp_text(resp_next_value(&rest));
 		if (rest.n == 0) return;
@@ -243,7 +234,7 @@ static void process_of_user(struct slice user, char out[COPY_PROCESS_SIZE])
 
 void copy_view_read_users(struct copy_view *v, struct slice reply)
 {
-	struct slice rest = array_values(reply);
+	struct slice rest = resp_elements(reply);
 	while (rest.n > 0 && v->user_count < VIEW_LIST_MAX) {
 		const struct slice user = resp_text(resp_next_value(&rest));
 		if (slice_begins(user, SLICE(SAVED_USER_PREFIX)))

@@ -1,6 +1,5 @@
 #include "agent/promote/orders.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "common/base/memory.h"
@@ -15,18 +14,9 @@ enum {
 	HOLD_MS = 7 * 24 * 3600 * 1000, /* longer than any full copy, and any time without us */
 };
 
-void batch_add(struct batch *b, const char *word, ...)
+void batch_add_strings(struct batch *b, const char *const *words)
 {
-	struct scratch words = { 0 };
-	uint64_t count = 0;
-	va_list args;
-	va_start(args, word);
-	for (; word; word = va_arg(args, const char *), count++)
-		resp_put_bulk(&words, slice_of(word));
-	va_end(args);
-	resp_put_head(&b->bytes, '*', count);
-	scratch_puts(&b->bytes, scratch_slice(&words));
-	scratch_fini(&words);
+	resp_put_strings(&b->bytes, words);
 	b->count++;
 }
 
@@ -50,7 +40,7 @@ static const char *user_of(const char *process, char out[USER_SIZE])
 
 static void config_set(struct batch *b, const char *name, const char *value)
 {
-	batch_add(b, "CONFIG", "SET", name, value, NULL);
+	batch_add(b, "CONFIG", "SET", name, value);
 }
 
 /* The label of a replica tells whose data it has, so it must stay readable without a link. */
@@ -65,9 +55,9 @@ static void set_evicted_user(uint64_t old_count, uint64_t count, struct batch *b
 	char user[VIEW_NAME_SIZE];
 	if (count == old_count) return;
 	snprintf(user, sizeof(user), EVICTED_USER_PREFIX "%llu", (unsigned long long)old_count);
-	if (old_count > 0) batch_add(b, "ACL", "DELUSER", user, NULL);
+	if (old_count > 0) batch_add(b, "ACL", "DELUSER", user);
 	snprintf(user, sizeof(user), EVICTED_USER_PREFIX "%llu", (unsigned long long)count);
-	if (count > 0) batch_add(b, "ACL", "SETUSER", user, "off", NULL);
+	if (count > 0) batch_add(b, "ACL", "SETUSER", user, "off");
 }
 
 static void make_replica(const struct copy_view *v, struct batch *b, const char *host,
@@ -76,19 +66,16 @@ static void make_replica(const struct copy_view *v, struct batch *b, const char 
 	char text[NUMBER_SIZE];
 	if (v->role.is_master) set_evicted_user(v->evicted_as_master, v->evicted_count, b);
 	write_adjust(b);
-	batch_add(b, "REPLICAOF", host, number(port, text), NULL);
+	batch_add(b, "REPLICAOF", host, number(port, text));
 }
 
 /* Call `fn` for each user in a reply to ACL USERS. */
 static void for_each_user(struct slice users, void (*fn)(const char *user, struct batch *b),
 			  struct batch *b)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	if (resp_array(users, &head, &count))
-		users = (struct slice){ users.p + head, users.n - head };
-	for (uint64_t i = 0; i < count; i++) {
-		const struct slice user = resp_text(resp_next_value(&users));
+	struct resp_cursor rest;
+	for (resp_enter(users, &rest); rest.left > 0;) {
+		const struct slice user = resp_text(resp_next(&rest));
 		if (!user.p) continue;
 		char *name = xstrndup(user.p, user.n);
 		fn(name, b);
@@ -99,13 +86,13 @@ static void for_each_user(struct slice users, void (*fn)(const char *user, struc
 static void forbid_sync(const char *user, struct batch *b)
 {
 	if (!slice_begins(slice_of(user), SLICE(REPLICA_USER_PREFIX)))
-		batch_add(b, "ACL", "SETUSER", user, "-sync", "-psync", NULL);
+		batch_add(b, "ACL", "SETUSER", user, "-sync", "-psync");
 }
 
 static void delete_saved_user(const char *user, struct batch *b)
 {
 	if (slice_begins(slice_of(user), SLICE(SAVED_USER_PREFIX)))
-		batch_add(b, "ACL", "DELUSER", user, NULL);
+		batch_add(b, "ACL", "DELUSER", user);
 }
 
 static void write_guard(const struct server_case *c, const struct copy_view *v, struct slice users,
@@ -115,7 +102,7 @@ static void write_guard(const struct server_case *c, const struct copy_view *v, 
 	for_each_user(users, forbid_sync, b);
 	for (uint32_t i = 0; i < v->replica_count; i++)
 		if (!case_has_follower_process(c, v->replicas[i].process))
-			batch_add(b, "CLIENT", "KILL", "ID", number(v->replicas[i].id, id), NULL);
+			batch_add(b, "CLIENT", "KILL", "ID", number(v->replicas[i].id, id));
 }
 
 /* The time in microseconds grows faster than any counter. So a counter that is started anew after
@@ -132,7 +119,7 @@ void orders_write_count(const struct server_case *c, uint64_t wall_us, struct ba
 {
 	char n[NUMBER_SIZE];
 	batch_add(out, "EVAL", lua_primary_count, "1", REDIS_PROGRESS_KEY,
-		  counter_start(c, wall_us, n), NULL);
+		  counter_start(c, wall_us, n));
 }
 
 static void write_count(const struct server_case *c, const struct copy_view *v,
@@ -167,7 +154,7 @@ static void write_mark(const struct server_case *c, const struct step *step,
 	config_set(b, "min-replicas-to-write", "0");
 	batch_add(b, "EVAL", lua_primary_mark, "3", REDIS_PROGRESS_KEY, REDIS_LABEL_KEY,
 		  REDIS_COPIES_KEY, counter_start(c, d->wall_us, start), v->label_text, text.p,
-		  number(step->copies, n), NULL);
+		  number(step->copies, n));
 	config_set(b, "min-replicas-max-lag", number(REPLICA_LAG_MAX_S, n));
 	config_set(b, "min-replicas-to-write", number(step->copies - 1, n));
 	scratch_fini(&text);
@@ -178,27 +165,27 @@ static void write_grant(const struct step *step, const char *password, struct ba
 	char user[USER_SIZE];
 	char *rule = xasprintf(">%s", password);
 	batch_add(b, "ACL", "SETUSER", user_of(step->follower->view.role.process, user), "on",
-		  "resetpass", rule, "-@all", "+ping", "+replconf", "+psync", "+sync", NULL);
+		  "resetpass", rule, "-@all", "+ping", "+replconf", "+psync", "+sync");
 	free(rule);
 }
 
 /* Backups are taken from a replica, by the pool's user. */
 static void allow_sync(const struct order_details *d, struct batch *b)
 {
-	batch_add(b, "ACL", "SETUSER", d->own_user, "+sync", "+psync", NULL);
+	batch_add(b, "ACL", "SETUSER", d->own_user, "+sync", "+psync");
 }
 
 /* A replica that is paused takes the primary's writes into a buffer, and confirms none. */
 static void write_hold(struct batch *b)
 {
 	char ms[NUMBER_SIZE];
-	batch_add(b, "CLIENT", "PAUSE", number(HOLD_MS, ms), "WRITE", NULL);
+	batch_add(b, "CLIENT", "PAUSE", number(HOLD_MS, ms), "WRITE");
 }
 
 static void write_dismiss(struct batch *b)
 {
-	batch_add(b, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes", NULL);
-	batch_add(b, "CLIENT", "KILL", "TYPE", "pubsub", NULL);
+	batch_add(b, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
+	batch_add(b, "CLIENT", "KILL", "TYPE", "pubsub");
 }
 
 static void write_follow(const struct server_case *c, const struct step *step,
@@ -208,16 +195,16 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	const struct copy_view *v = &step->copy->view;
 	char user[USER_SIZE];
 	/* As a master it gets a replication id that the primary does not know. */
-	if (step->needs_full_copy) batch_add(b, "REPLICAOF", "NO", "ONE", NULL);
+	if (step->needs_full_copy) batch_add(b, "REPLICAOF", "NO", "ONE");
 	if (step->holds) write_hold(b);
 	config_set(b, "masteruser", user_of(v->role.process, user));
 	config_set(b, "masterauth", d->password);
 	if (d->uses_tls) config_set(b, "tls-replication", "yes");
 	if (v->flushes_before_load) config_set(b, "repl-diskless-load", "disabled");
 	make_replica(v, b, primary->host, primary->port);
-	if (!step->holds) batch_add(b, "CLIENT", "UNPAUSE", NULL);
+	if (!step->holds) batch_add(b, "CLIENT", "UNPAUSE");
 	for (uint32_t i = 0; i < v->user_count; i++)
-		batch_add(b, "ACL", "DELUSER", user_of(v->users[i], user), NULL);
+		batch_add(b, "ACL", "DELUSER", user_of(v->users[i], user));
 	allow_sync(d, b);
 	/* Its clients may take it for the primary. */
 	const bool is_dismissed_later =
@@ -230,8 +217,7 @@ static void switch_logins(const struct copy_view *v, bool is_on, struct batch *b
 {
 	char user[USER_SIZE];
 	for (uint32_t i = 0; i < v->user_count; i++)
-		batch_add(b, "ACL", "SETUSER", user_of(v->users[i], user), is_on ? "on" : "off",
-			  NULL);
+		batch_add(b, "ACL", "SETUSER", user_of(v->users[i], user), is_on ? "on" : "off");
 	if (v->role.is_replica)
 		config_set(b, "masteruser", user_of(is_on ? v->role.process : "none", user));
 }
@@ -244,23 +230,23 @@ static void write_resave(const struct copy_view *v, struct slice users, struct b
 	for_each_user(users, delete_saved_user, b);
 	switch_logins(v, false, b);
 	if (rewrites) {
-		batch_add(b, "ACL", "SETUSER", REWRITTEN_USER, "off", NULL);
+		batch_add(b, "ACL", "SETUSER", REWRITTEN_USER, "off");
 		/* The server may have no replica any more when it next reads the file. */
 		config_set(b, "min-replicas-to-write", "0");
-		batch_add(b, "CONFIG", "REWRITE", NULL);
+		batch_add(b, "CONFIG", "REWRITE");
 		config_set(b, "min-replicas-to-write", number(v->min_replicas, n));
 	}
-	if (saves_acl) batch_add(b, "ACL", "SAVE", NULL);
+	if (saves_acl) batch_add(b, "ACL", "SAVE");
 	switch_logins(v, true, b);
 	copy_view_saved_user(v, v->config_rewrites.calls + rewrites, v->acl_saves.calls + saves_acl,
 			     user);
-	batch_add(b, "ACL", "SETUSER", user, "off", NULL);
+	batch_add(b, "ACL", "SETUSER", user, "off");
 }
 
 static void write_lead(struct batch *b)
 {
-	batch_add(b, "REPLICAOF", "NO", "ONE", NULL);
-	batch_add(b, "CLIENT", "UNPAUSE", NULL);
+	batch_add(b, "REPLICAOF", "NO", "ONE");
+	batch_add(b, "CLIENT", "UNPAUSE");
 	config_set(b, "masteruser", "");
 	config_set(b, "masterauth", "");
 }
@@ -273,9 +259,9 @@ static void write_disown(const struct server_case *c, const struct copy_view *v,
 	snprintf(label.process, sizeof(label.process), "%s", c->record.primary.process);
 	label_print(&label, &text);
 	scratch_put(&text, "", 1);
-	batch_add(b, "CLIENT", "UNPAUSE", NULL);
+	batch_add(b, "CLIENT", "UNPAUSE");
 	config_set(b, "replica-read-only", "no");
-	batch_add(b, "SET", REDIS_LABEL_KEY, text.p, NULL);
+	batch_add(b, "SET", REDIS_LABEL_KEY, text.p);
 	config_set(b, "replica-read-only", "yes");
 	scratch_fini(&text);
 }
@@ -292,7 +278,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_CUT:
 		make_replica(&step->copy->view, out, "127.0.0.1", 0);
 		/* Writes that wait in the pause of a handover get -READONLY now. */
-		if (step->copy == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE", NULL);
+		if (step->copy == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE");
 		break;
 	case STEP_LEAD:
 	case STEP_DETACH:
@@ -300,10 +286,10 @@ void orders_write(const struct server_case *c, const struct step *step,
 		write_lead(out);
 		/* Its file has `replicaof`. For a primary, STEP_RESAVE follows. */
 		if (step->kind == STEP_DETACH && copy_view_is_rewritten(&step->copy->view))
-			batch_add(out, "CONFIG", "REWRITE", NULL);
+			batch_add(out, "CONFIG", "REWRITE");
 		break;
 	case STEP_ADJUST: write_adjust(out); break;
-	case STEP_REWRITE: batch_add(out, "BGREWRITEAOF", NULL); break;
+	case STEP_REWRITE: batch_add(out, "BGREWRITEAOF"); break;
 	case STEP_DISOWN: write_disown(c, &step->copy->view, out); break;
 	case STEP_GUARD: write_guard(c, &step->copy->view, details->users, out); break;
 	case STEP_MARK: write_mark(c, step, details, out); break;
@@ -314,18 +300,18 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_GRANT: write_grant(step, details->password, out); break;
 	case STEP_REVOKE:
 		/* DELUSER closes it only later: the next view would show an unknown replica. */
-		batch_add(out, "CLIENT", "KILL", "USER", user_of(step->process, text), NULL);
-		batch_add(out, "ACL", "DELUSER", user_of(step->process, text), NULL);
+		batch_add(out, "CLIENT", "KILL", "USER", user_of(step->process, text));
+		batch_add(out, "ACL", "DELUSER", user_of(step->process, text));
 		break;
 	case STEP_FOLLOW: write_follow(c, step, details, out); break;
-	case STEP_NUDGE: batch_add(out, "PUBLISH", REDIS_COPIES_KEY, "", NULL); break;
+	case STEP_NUDGE: batch_add(out, "PUBLISH", REDIS_COPIES_KEY, ""); break;
 	case STEP_PAUSE:
-		batch_add(out, "CLIENT", "PAUSE", number(HANDOVER_PAUSE_MS, text), "WRITE", NULL);
+		batch_add(out, "CLIENT", "PAUSE", number(HANDOVER_PAUSE_MS, text), "WRITE");
 		break;
-	case STEP_UNPAUSE: batch_add(out, "CLIENT", "UNPAUSE", NULL); break;
+	case STEP_UNPAUSE: batch_add(out, "CLIENT", "UNPAUSE"); break;
 	case STEP_RELEASE:
 		config_set(out, "min-replicas-to-write", "0");
-		batch_add(out, "UNLINK", REDIS_COPIES_KEY, NULL);
+		batch_add(out, "UNLINK", REDIS_COPIES_KEY);
 		for_each_user(details->users, delete_saved_user, out);
 		set_evicted_user(step->copy->view.evicted_as_master, 0, out);
 		allow_sync(details, out);

@@ -8,6 +8,7 @@
 #define TWINRING_AGENT_PROMOTE_ORDERS_H
 
 #include "agent/promote/server_case.h"
+#include "common/proto/redis/resp_value.h"
 
 /* Commands that are sent together. Zeroed: none. */
 struct batch {
@@ -15,8 +16,9 @@ struct batch {
 	uint32_t count;
 };
 
-/* Append one command. Its words end with NULL. */
-void batch_add(struct batch *b, const char *word, ...) __attribute__((sentinel));
+/* Append one command. Its words are C strings, up to the first NULL. */
+void batch_add_strings(struct batch *b, const char *const *words);
+#define batch_add(b, ...) batch_add_strings(b, RESP_STRINGS(__VA_ARGS__))
 void batch_fini(struct batch *b);
 
 struct order_details {

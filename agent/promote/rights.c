@@ -20,7 +20,7 @@ void rights_ask(const char *user, struct batch *out)
 {
 	for (size_t i = 0; i < sizeof(needed) / sizeof(*needed); i++) {
 		const char *const *w = needed[i].words;
-		batch_add(out, "ACL", "DRYRUN", user, w[0], w[1], w[2], w[3], NULL);
+		batch_add(out, "ACL", "DRYRUN", user, w[0], w[1], w[2], w[3]);
 	}
 }
 

@@ -301,9 +301,8 @@ static void alive_on_up(void *ctx)
 	bool redis = p->target.kind == PROBE_REDIS;
 	if (p->over) return;
 	p->doing = redis ? "PING" : "version";
-	server_conn_ask(p->conn, redis ? SERVER_RESP : SERVER_META,
-			redis ? SLICE("*1\r\n$4\r\nPING\r\n") : SLICE("version\r\n"),
-			alive_on_answer, p);
+	if (redis) server_conn_command(p->conn, alive_on_answer, p, "PING");
+	else server_conn_ask(p->conn, SERVER_META, SLICE("version\r\n"), alive_on_answer, p);
 }
 
 static void alive_start(struct probe *p)
@@ -361,7 +360,7 @@ static void token_on_found(void *ctx, const struct server_answer *a)
 	struct probe *p = ctx;
 	struct probe_result *r = &p->result;
 	if (p->over || a->why) return;
-	if (slice_eq(a->bytes, SLICE(REDIS_HAS_TOKEN)))
+	if (slice_eq(a->bytes, SLICE(RESP_SCRIPT_FOUND)))
 		snprintf(r->incarnation, sizeof(r->incarnation), "%s", p->target.incarnation);
 	if (r->incarnation[0] || resp_is_error(a->bytes)) probe_finish(p, PROBE_GOOD, "well");
 	else redis_load_token(p->conn, token_on_loaded, p);
@@ -387,13 +386,11 @@ static void info_on_answer(void *ctx, const struct server_answer *a)
 static void incarnation_ask(struct probe *p, struct slice version)
 {
 	(void)version;
-	/* Before version 7, INFO names one section at most. */
-	const struct slice info = p->target.asks_position
-				      ? SLICE("*1\r\n$4\r\nINFO\r\n")
-				      : SLICE("*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n");
-	if (p->target.kind == PROBE_REDIS)
-		server_conn_ask(p->conn, SERVER_RESP, info, info_on_answer, p);
-	else server_conn_ask(p->conn, SERVER_LINES, SLICE("stats\r\n"), stats_on_line, p);
+	if (p->target.kind != PROBE_REDIS)
+		server_conn_ask(p->conn, SERVER_LINES, SLICE("stats\r\n"), stats_on_line, p);
+	else if (p->target.asks_position) /* before version 7, INFO names one section at most */
+		server_conn_command(p->conn, info_on_answer, p, "INFO");
+	else server_conn_command(p->conn, info_on_answer, p, "INFO", "server");
 }
 
 static const struct probe_ops alive_ops = { true, alive_start, conn_stop, incarnation_ask };
@@ -474,12 +471,9 @@ static void flush_redis(struct probe *p, struct slice cursor)
 {
 	/* The label alone would keep the data, and hide that these rules are off. */
 	const char *label = MUTATED(FLUSHSTORE) || MUTATED(ASSUMECACHE) ? "none" : REDIS_LABEL_KEY;
-	struct scratch request = { 0 };
-	scratch_printf(&request, "*5\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n$%zu\r\n%s\r\n",
-		       strlen(lua_empty_cache), lua_empty_cache, strlen(label), label);
-	resp_put_bulk(&request, cursor);
-	server_conn_ask(p->conn, SERVER_RESP, scratch_slice(&request), flush_on_answer, p);
-	scratch_fini(&request);
+	server_conn_ask_words(p->conn, flush_on_answer, p,
+			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_empty_cache), SLICE("1"),
+					 slice_of(label), cursor));
 }
 
 static void flush_start(struct probe *p)

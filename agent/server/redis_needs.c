@@ -121,17 +121,15 @@ static void note_lack(struct redis_lacks *l, enum redis_need need, const char *c
 static void trial_on_script(void *ctx, const struct server_answer *a)
 {
 	struct redis_trial *t = ctx;
-	size_t head;
-	uint64_t count;
+	struct resp_cursor rest;
 	if (a->why) return;
 	if (redis_refuses_command(a->bytes)) note_lack(&t->lacks, NEED_ALWAYS, "EVAL", a->bytes);
-	if (!resp_array(a->bytes, &head, &count) || count == 0) return;
-	struct slice rest = { a->bytes.p + head, a->bytes.n - head };
-	const struct slice dump = resp_text(resp_next_value(&rest));
+	if (!resp_enter(a->bytes, &rest) || rest.left == 0) return;
+	const struct slice dump = resp_text(resp_next(&rest));
 	if (dump.n > 0) scratch_puts(&t->dump, dump);
-	for (size_t i = 0; i < ROWS && rest.n > 0; i++) {
+	for (size_t i = 0; i < ROWS && rest.left > 0; i++) {
 		if (rows[i].place != IN_SCRIPT) continue;
-		const struct slice error = resp_text(resp_next_value(&rest));
+		const struct slice error = resp_text(resp_next(&rest));
 		if (error.n == 0) continue;
 		/* Where fields may have lifetimes, we must be allowed to copy them. */
 		const bool forbidden =
@@ -184,13 +182,7 @@ void redis_trial_fini(struct redis_trial *t)
 static void ask_script(struct server_conn *c, const char *verb, struct slice argument,
 		       server_answer_fn fn, void *ctx)
 {
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 3);
-	resp_put_bulk(&request, SLICE("SCRIPT"));
-	resp_put_bulk(&request, slice_of(verb));
-	resp_put_bulk(&request, argument);
-	server_conn_ask(c, SERVER_RESP, scratch_slice(&request), fn, ctx);
-	scratch_fini(&request);
+	server_conn_ask_words(c, fn, ctx, RESP_WORDS(SLICE("SCRIPT"), slice_of(verb), argument));
 }
 
 void redis_load_token(struct server_conn *c, server_answer_fn fn, void *ctx)

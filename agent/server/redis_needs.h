@@ -65,10 +65,8 @@ bool redis_refuses_command(struct slice reply);
 /* For servers without INFO: load a script that no server has yet. The answer is its SHA-1. If a
  * server has lost this script, it was restarted, or a client has sent SCRIPT FLUSH. */
 void redis_load_token(struct server_conn *c, server_answer_fn fn, void *ctx);
-/* Does the server still have that script? The answer is REDIS_HAS_TOKEN, another array, or an
+/* Does the server still have that script? The answer is RESP_SCRIPT_FOUND, another array, or an
  * error. */
 void redis_find_token(struct server_conn *c, struct slice sha, server_answer_fn fn, void *ctx);
-
-#define REDIS_HAS_TOKEN "*1\r\n:1\r\n"
 
 #endif

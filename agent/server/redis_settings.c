@@ -26,14 +26,12 @@ static bool is_compared(const char *name)
 
 json_t *redis_settings_read(struct slice reply)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!resp_array(reply, &head, &count)) return NULL;
-	struct slice rest = { reply.p + head, reply.n - head };
+	struct resp_cursor rest;
+	if (!resp_enter(reply, &rest)) return NULL;
 	json_t *settings = json_object();
-	for (; count >= 2; count -= 2) {
-		const struct slice name = resp_text(resp_next_value(&rest));
-		const struct slice value = resp_text(resp_next_value(&rest));
+	while (rest.left >= 2) {
+		const struct slice name = resp_text(resp_next(&rest));
+		const struct slice value = resp_text(resp_next(&rest));
 		if (name.p == NULL || value.p == NULL) continue;
 		char *key = xstrndup(name.p, name.n);
 		text_make_printable(key);

@@ -14,12 +14,11 @@
 
 #include "common/base/scratch.h"
 
-#define REDIS_SETTINGS_REQUEST "*3\r\n$6\r\nCONFIG\r\n$3\r\nGET\r\n$1\r\n*\r\n"
-#define REDIS_EVENTS_SETTING   "notify-keyspace-events"
+#define REDIS_EVENTS_SETTING "notify-keyspace-events"
 
 enum { REDIS_SETTINGS_SAMPLES = 8 }; /* so many of the pool's servers are asked */
 
-/* `reply`: to REDIS_SETTINGS_REQUEST. Returns an object from names to values. */
+/* `reply`: to `CONFIG GET *`. Returns an object from names to values. */
 json_t *redis_settings_read(struct slice reply);
 
 /* Adds to the object `names` each setting that has another value in `a` than in `b`. */

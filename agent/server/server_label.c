@@ -93,7 +93,7 @@ static void label_on_put(void *ctx, const struct server_answer *a)
 /* `there`: the text that was read. `was`: its label; NULL: there is none. */
 static void label_put(struct server_label *w, struct slice there, const struct label *was)
 {
-	struct scratch request = { 0 }, text = { 0 };
+	struct scratch text = { 0 };
 	struct label label = w->order->label;
 	snprintf(label.server, sizeof(label.server), "%s", w->server);
 	const bool foreign = !was || strcmp(was->cluster, label.cluster) != 0;
@@ -105,17 +105,10 @@ static void label_put(struct server_label *w, struct slice there, const struct l
 		label.heir_since = was->heir_since;
 	}
 	label_print(&label, &text);
-	resp_put_head(&request, '*', 8);
-	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(lua_label_put));
-	resp_put_bulk(&request, SLICE("2"));
-	resp_put_bulk(&request, SLICE(REDIS_LABEL_KEY));
-	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
-	resp_put_bulk(&request, there);
-	resp_put_bulk(&request, scratch_slice(&text));
-	resp_put_bulk(&request, foreign ? SLICE("1") : SLICE("0"));
-	server_conn_ask(w->conn, SERVER_RESP, scratch_slice(&request), label_on_put, w);
-	scratch_fini(&request);
+	server_conn_ask_words(w->conn, label_on_put, w,
+			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_label_put), SLICE("2"),
+					 SLICE(REDIS_LABEL_KEY), SLICE(REDIS_EPOCH_KEY), there,
+					 scratch_slice(&text), foreign ? SLICE("1") : SLICE("0")));
 	scratch_fini(&text);
 }
 
@@ -144,12 +137,7 @@ static void label_on_read(void *ctx, const struct server_answer *a)
 
 static void label_read(struct server_label *w)
 {
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 2);
-	resp_put_bulk(&request, SLICE("GET"));
-	resp_put_bulk(&request, SLICE(REDIS_LABEL_KEY));
-	server_conn_ask(w->conn, SERVER_RESP, scratch_slice(&request), label_on_read, w);
-	scratch_fini(&request);
+	server_conn_command(w->conn, label_on_read, w, "GET", REDIS_LABEL_KEY);
 }
 
 void server_label_write(struct server_label *w)

@@ -243,8 +243,7 @@ static void counted_on_up(void *ctx)
 	struct counted *s = ctx;
 	if (s->settled) return;
 	if (s->protocol == PROTOCOL_REDIS)
-		server_conn_ask(s->conn, SERVER_RESP, SLICE("*1\r\n$6\r\nDBSIZE\r\n"),
-				counted_on_size, s);
+		server_conn_command(s->conn, counted_on_size, s, "DBSIZE");
 	else server_conn_ask(s->conn, SERVER_LINES, SLICE("stats\r\n"), counted_on_line, s);
 }
 

@@ -9,24 +9,13 @@
 enum { ANSWER_MAX = 262144 };
 
 /* Each has an argument that makes it change nothing. Redis checks the permission first. */
-static const struct {
-	const char *name, *request;
-} trials[] = {
-	{ "REPLICAOF", "*3\r\n$9\r\nREPLICAOF\r\n$4\r\nnone\r\n$4\r\nnone\r\n" },
-	{ "ACL", "*3\r\n$3\r\nACL\r\n$7\r\nDELUSER\r\n$13\r\ntwinring-none\r\n" },
-	{ "CONFIG", "*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$13\r\ntwinring-none\r\n$1\r\n0\r\n" },
+static const char *const trials[][5] = {
+	{ "REPLICAOF", "none", "none" },
+	{ "ACL", "DELUSER", "twinring-none" },
+	{ "CONFIG", "SET", "twinring-none", "0" },
 };
 
 enum { TRIALS = sizeof(trials) / sizeof(trials[0]) };
-
-/* The text of a bulk string; empty for any other answer. */
-static struct slice bulk_text(const struct server_answer *a)
-{
-	const char *end = a->why == NULL ? memchr(a->bytes.p, '\n', a->bytes.n) : NULL;
-	const size_t head = end != NULL ? (size_t)(end - a->bytes.p) + 1 : 0;
-	if (end == NULL || a->bytes.p[0] != '$' || a->bytes.n < head + 2) return SLICE("");
-	return (struct slice){ end + 1, a->bytes.n - head - 2 };
-}
 
 /* Adds up the lines "db0:keys=12,expires=0". */
 static uint64_t count_keys(const char *info)
@@ -44,7 +33,7 @@ static uint64_t count_keys(const char *info)
 static void on_trial(void *ctx, const struct server_answer *a)
 {
 	struct redis_look *look = ctx;
-	const char *name = trials[look->answers++].name;
+	const char *name = trials[look->answers++][0];
 	if (a->why == NULL && look->forbidden == NULL &&
 	    (slice_begins(a->bytes, SLICE("-NOPERM")) ||
 	     slice_begins(a->bytes, SLICE("-ERR unknown command"))))
@@ -54,7 +43,7 @@ static void on_trial(void *ctx, const struct server_answer *a)
 static void on_label(void *ctx, const struct server_answer *a)
 {
 	struct redis_look *look = ctx;
-	if (!label_parse(bulk_text(a), &look->label)) look->label = (struct label){ 0 };
+	if (!label_parse(resp_text(a->bytes), &look->label)) look->label = (struct label){ 0 };
 }
 
 static void on_settings(void *ctx, const struct server_answer *a)
@@ -66,7 +55,7 @@ static void on_settings(void *ctx, const struct server_answer *a)
 static void on_info(void *ctx, const struct server_answer *a)
 {
 	struct redis_look *look = ctx;
-	const struct slice text = bulk_text(a);
+	const struct slice text = resp_text(a->bytes);
 	look->is_over = true;
 	if (text.n == 0) {
 		snprintf(look->why, sizeof(look->why), "%s",
@@ -83,14 +72,11 @@ static void on_up(void *ctx)
 	struct redis_look *look = ctx;
 	if (look->is_over) return;
 	for (size_t i = 0; look->tries_commands && i < TRIALS; i++)
-		server_conn_ask(look->conn, SERVER_RESP, slice_of(trials[i].request), on_trial,
-				look);
+		server_conn_ask_strings(look->conn, on_trial, look, trials[i]);
 	if (look->reads_settings)
-		server_conn_ask(look->conn, SERVER_RESP, SLICE(REDIS_SETTINGS_REQUEST), on_settings,
-				look);
-	server_conn_ask(look->conn, SERVER_RESP,
-			SLICE("*2\r\n$3\r\nGET\r\n$14\r\n" REDIS_LABEL_KEY "\r\n"), on_label, look);
-	server_conn_ask(look->conn, SERVER_RESP, SLICE("*1\r\n$4\r\nINFO\r\n"), on_info, look);
+		server_conn_command(look->conn, on_settings, look, "CONFIG", "GET", "*");
+	server_conn_command(look->conn, on_label, look, "GET", REDIS_LABEL_KEY);
+	server_conn_command(look->conn, on_info, look, "INFO");
 }
 
 /* The first attempt fails while the name is being looked up: then wait for the next one. */

@@ -71,16 +71,10 @@ void copy_probe_ask(struct copy_probe *probe)
 	probe->is_busy = false;
 	if (probe->is_answering) probe->why[0] = '\0';
 	if (probe->coming.role.process[0] == '\0')
-		server_conn_ask(probe->conn, SERVER_RESP,
-				SLICE("*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n"), on_process, probe);
-	if (probe->reads_label) {
-		struct scratch get = { 0 };
-		resp_put_get_label(&get);
-		server_conn_ask(probe->conn, SERVER_RESP, scratch_slice(&get), on_label, probe);
-		scratch_fini(&get);
-	}
-	server_conn_ask(probe->conn, SERVER_RESP,
-			SLICE("*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n"), on_replication, probe);
+		server_conn_command(probe->conn, on_process, probe, "INFO", "server");
+	if (probe->reads_label)
+		server_conn_command(probe->conn, on_label, probe, "GET", REDIS_LABEL_KEY);
+	server_conn_command(probe->conn, on_replication, probe, "INFO", "replication");
 }
 
 static void on_up(void *ctx)

@@ -7,22 +7,12 @@
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
 
-/* The elements of an array, one after the other; their number in *count_out. */
-static struct slice elements_of(struct slice reply, uint64_t *count_out)
-{
-	size_t head = 0;
-	if (resp_array(reply, &head, count_out))
-		return (struct slice){ reply.p + head, reply.n - head };
-	*count_out = 0;
-	return (struct slice){ 0 };
-}
-
 bool sentinel_parse_epoch(struct slice reply, uint64_t *epoch_out)
 {
-	uint64_t count = 0;
-	for (struct slice rest = elements_of(reply, &count); count >= 2; count -= 2) {
-		const struct slice name = resp_text(resp_next_value(&rest));
-		const struct slice value = resp_text(resp_next_value(&rest));
+	struct resp_cursor rest;
+	for (resp_enter(reply, &rest); rest.left >= 2;) {
+		const struct slice name = resp_text(resp_next(&rest));
+		const struct slice value = resp_text(resp_next(&rest));
 		if (slice_eq(name, SLICE("config-epoch")))
 			return slice_number(value, epoch_out) && *epoch_out <= INT64_MAX;
 	}
@@ -31,12 +21,12 @@ bool sentinel_parse_epoch(struct slice reply, uint64_t *epoch_out)
 
 bool sentinel_parse_address(struct slice reply, struct endpoint *out)
 {
-	uint64_t count = 0, port = 0;
-	struct slice rest = elements_of(reply, &count);
-	if (count != 2) return false;
-	const struct slice host = resp_text(resp_next_value(&rest));
-	if (!slice_number(resp_text(resp_next_value(&rest)), &port) || port == 0 ||
-	    port > PORT_MAX || host.n == 0 || host.n > NAME_BYTES_MAX)
+	struct resp_cursor rest;
+	uint64_t port = 0;
+	if (!resp_enter(reply, &rest) || rest.left != 2) return false;
+	const struct slice host = resp_text(resp_next(&rest));
+	if (!slice_number(resp_text(resp_next(&rest)), &port) || port == 0 || port > PORT_MAX ||
+	    host.n == 0 || host.n > NAME_BYTES_MAX)
 		return false;
 	for (size_t i = 0; i < host.n; i++)
 		if (host.p[i] <= ' ' || host.p[i] > '~') return false;
@@ -69,13 +59,8 @@ static void on_address(void *ctx, const struct server_answer *a)
 
 static void ask(struct sentinel_probe *probe, struct slice subcommand, server_answer_fn fn)
 {
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 3);
-	resp_put_bulk(&request, SLICE("SENTINEL"));
-	resp_put_bulk(&request, subcommand);
-	resp_put_bulk(&request, slice_of(probe->name));
-	server_conn_ask(probe->conn, SERVER_RESP, scratch_slice(&request), fn, probe);
-	scratch_fini(&request);
+	server_conn_ask_words(probe->conn, fn, probe,
+			      RESP_WORDS(SLICE("SENTINEL"), subcommand, slice_of(probe->name)));
 }
 
 /* During a failover SENTINEL MASTER has the new epoch with the old address, so the address needs a

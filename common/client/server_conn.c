@@ -301,13 +301,29 @@ static void conn_watch(struct server_conn *c)
 
 /* --- asking -------------------------------------------------------------------------------- */
 
+/* A request has been appended to c->out, from the offset `begin` on. */
+static void conn_note_request(struct server_conn *c, enum server_answer_kind kind, size_t begin,
+			      server_answer_fn fn, void *ctx)
+{
+	if (c->asked_count == 0) conn_expect(c);
+	asked_push(c, (struct question){ fn, ctx, kind, c->out.n - begin });
+	conn_watch(c); /* sent in the next turn, with what else is asked in this one */
+}
+
 static void conn_put(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
 		     server_answer_fn fn, void *ctx)
 {
-	if (c->asked_count == 0) conn_expect(c);
+	const size_t begin = c->out.n;
 	scratch_puts(&c->out, bytes);
-	asked_push(c, (struct question){ fn, ctx, kind, bytes.n });
-	conn_watch(c); /* sent in the next turn, with what else is asked in this one */
+	conn_note_request(c, kind, begin, fn, ctx);
+}
+
+static void conn_put_strings(struct server_conn *c, server_answer_fn fn, void *ctx,
+			     const char *const *words)
+{
+	const size_t begin = c->out.n;
+	resp_put_strings(&c->out, words);
+	conn_note_request(c, SERVER_RESP, begin, fn, ctx);
 }
 
 void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
@@ -315,6 +331,22 @@ void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct
 {
 	assert(c->state == SERVER_UP);
 	conn_put(c, kind, bytes, fn, ctx);
+}
+
+void server_conn_ask_words(struct server_conn *c, server_answer_fn fn, void *ctx,
+			   const struct slice *words, size_t count)
+{
+	const size_t begin = c->out.n;
+	assert(c->state == SERVER_UP);
+	resp_put_command(&c->out, words, count);
+	conn_note_request(c, SERVER_RESP, begin, fn, ctx);
+}
+
+void server_conn_ask_strings(struct server_conn *c, server_answer_fn fn, void *ctx,
+			     const char *const *words)
+{
+	assert(c->state == SERVER_UP);
+	conn_put_strings(c, fn, ctx, words);
 }
 
 void server_conn_hold(struct server_conn *c, bool hold)
@@ -413,8 +445,7 @@ static void conn_greet(struct server_conn *c)
 		return;
 	}
 	c->state = SERVER_IDENTIFYING;
-	conn_put(c, SERVER_RESP, SLICE("*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n"), conn_on_identity,
-		 c);
+	conn_put_strings(c, conn_on_identity, c, RESP_STRINGS("INFO", "server"));
 }
 
 /* --- answers ------------------------------------------------------------------------------- */

@@ -21,6 +21,7 @@
 #include "common/net/io.h"
 #include "common/net/address_list.h"
 #include "common/proto/codec.h"
+#include "common/proto/redis/resp_value.h"
 
 enum { SERVER_RETRY_MIN_MS = 50, SERVER_RETRY_MAX_MS = 2000 };
 enum { SERVER_BINARY_HEADER = 24 }; /* bytes */
@@ -95,6 +96,15 @@ void server_conn_hurry(struct server_conn *c);
 /* Send a request; `fn` gets its answer. Only while server_conn_up(). */
 void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
 		     server_answer_fn fn, void *ctx);
+/* Send a Redis command, as server_conn_ask() does. RESP_WORDS() gives the last two arguments. */
+void server_conn_ask_words(struct server_conn *c, server_answer_fn fn, void *ctx,
+			   const struct slice *words, size_t count);
+/* Send a Redis command whose words are C strings. NULL ends them. */
+void server_conn_ask_strings(struct server_conn *c, server_answer_fn fn, void *ctx,
+			     const char *const *words);
+/* server_conn_command(c, on_info, ctx, "INFO", "server") */
+#define server_conn_command(c, fn, ctx, ...) \
+	server_conn_ask_strings(c, fn, ctx, RESP_STRINGS(__VA_ARGS__))
 /* Stop reading answers, or go on. There is no timeout meanwhile. */
 void server_conn_hold(struct server_conn *c, bool hold);
 /* Free the buffers that are empty, for a connection that will rest. Not from its callbacks. */

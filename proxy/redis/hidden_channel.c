@@ -30,15 +30,13 @@ static bool is_expiry(struct slice event)
 
 bool channel_hides_message(struct slice message, bool *is_quiet)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!resp_array(message, &head, &count)) return false;
-	struct slice rest = { message.p + head, message.n - head };
-	const bool is_shard = slice_eq(resp_text(resp_next_value(&rest)), SLICE("smessage"));
+	struct resp_cursor rest;
+	if (!resp_enter(message, &rest)) return false;
+	const bool is_shard = slice_eq(resp_text(resp_next(&rest)), SLICE("smessage"));
 	if (is_shard) return false;
-	if (count > 3) resp_next_value(&rest); /* the pattern */
-	const struct slice channel = resp_text(resp_next_value(&rest));
-	const struct slice text = resp_text(rest);
+	if (rest.left > 2) resp_next(&rest); /* the pattern */
+	const struct slice channel = resp_text(resp_next(&rest));
+	const struct slice text = resp_text(resp_next(&rest));
 	if (slice_eq(channel, SLICE(REDIS_QUIET_CHANNEL)))
 		*is_quiet = slice_eq(text, SLICE("begin"));
 	if (channel_is_hidden(channel)) return true;
@@ -76,17 +74,15 @@ static void put_counts(struct slice pairs, uint64_t count, struct scratch *out)
 
 void channel_hide_in_answer(struct frame *f, struct request *req, const struct answer *a)
 {
-	size_t head = 0;
-	uint64_t count = 0;
+	struct resp_cursor values;
 	if (a->err || !memmem(a->bytes.p, a->bytes.n, RESP_OWN_PREFIX, strlen(RESP_OWN_PREFIX)) ||
-	    !resp_array(a->bytes, &head, &count)) {
+	    !resp_enter(a->bytes, &values)) {
 		client_on_answer(f, req, a);
 		return;
 	}
-	const struct slice values = { a->bytes.p + head, a->bytes.n - head };
 	struct scratch text = { 0 };
-	if (req->info->id == RESP_PUBSUB_CHANNELS) put_channels(values, count, &text);
-	else put_counts(values, count, &text);
+	if (req->info->id == RESP_PUBSUB_CHANNELS) put_channels(values.bytes, values.left, &text);
+	else put_counts(values.bytes, values.left, &text);
 	struct answer shown = *a;
 	shown.bytes = scratch_slice(&text);
 	shown.buf = NULL;

@@ -129,7 +129,7 @@ static void pages_ask(struct request *req);
 static bool keys_refuse_flush(struct request *req, const struct route *entry)
 {
 	struct all_plan plan;
-	req->head = SLICE("*1\r\n$7\r\nFLUSHDB\r\n");
+	req->head = SLICE(RESP_REQUEST_FLUSHDB);
 	all_plan_init(&plan, entry, req->view, req->info, req->head);
 	if (!plan.err && plan.ejected) plan.err = ERR_TKO;
 	const bool is_refused = plan.err || plan.refusal.n > 0;
@@ -194,15 +194,14 @@ static void keep_short(struct request *req, struct slice key)
 /* Keep what a server has told. False: there is no memory for it. */
 static bool keys_take(struct request *req, struct slice told)
 {
-	uint64_t count = 1;
-	size_t head;
+	struct resp_cursor keys;
 	if (keys_walk_of(req)->keys->len + told.n > KEYS_BYTES_MAX ||
 	    core_is_short(req->view->core, told.n, SHORTAGE_ALL))
 		return false;
-	if (req->info->id == RESP_KEYS && resp_array(told, &head, &count))
-		told = (struct slice){ told.p + head, told.n - head };
-	for (; count > 0; count--) {
-		struct slice key = resp_next_value(&told);
+	if (req->info->id != RESP_KEYS || !resp_enter(told, &keys))
+		keys = (struct resp_cursor){ told, 1 };
+	while (keys.left > 0) {
+		struct slice key = resp_next(&keys);
 		if (resp_is_nil(key) || is_hidden(req, resp_text(key))) continue;
 		if (req->prefix_bytes) keep_short(req, key);
 		else buf_append(&keys_walk_of(req)->keys, key);

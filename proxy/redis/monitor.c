@@ -96,15 +96,14 @@ static void put_argument(struct slice text, struct scratch *out)
 /* Of HELLO, only the version is shown: a client may have put its password anywhere behind it. */
 static void put_arguments(const struct command *cmd, struct scratch *out)
 {
-	size_t head = 0;
-	uint64_t count = 0, shown = UINT64_MAX, version = 0;
+	struct resp_cursor rest;
+	uint64_t shown = UINT64_MAX, version = 0;
 	if (cmd->info->id == RESP_AUTH) shown = 1;
 	if (cmd->info->id == RESP_HELLO)
 		shown = cmd->argc > 1 && slice_number(cmd->argv[1], &version) ? 2 : 1;
-	if (!resp_array(cmd->head, &head, &count)) return;
-	struct slice rest = { cmd->head.p + head, cmd->head.n - head };
-	for (uint64_t i = 0; i < count; i++) {
-		const struct slice text = resp_text(resp_next_value(&rest));
+	if (!resp_enter(cmd->head, &rest)) return;
+	for (uint64_t i = 0; rest.left > 0; i++) {
+		const struct slice text = resp_text(resp_next(&rest));
 		put_argument(i < shown ? text : SLICE("(redacted)"), out);
 	}
 }

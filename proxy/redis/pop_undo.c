@@ -12,10 +12,10 @@ static struct slice next_word(struct slice *rest)
 
 struct pop pop_read(struct slice command)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	resp_array(command, &head, &count);
-	struct slice rest = { command.p + head, command.n - head };
+	struct resp_cursor words;
+	resp_enter(command, &words);
+	struct slice rest = words.bytes;
+	uint64_t count = words.left;
 	const struct resp_command *row = resp_command_find(next_word(&rest));
 	struct pop pop = { .id = row != NULL ? (enum resp_id)row->op.id : RESP_COUNT };
 	pop.key = next_word(&rest);

@@ -804,9 +804,8 @@ bool client_answer_subscribed(struct client_conn *c, const struct command *cmd)
 	    cmd->info->id == RESP_RESET)
 		return false;
 	if (cmd->info->id == RESP_PING) {
-		resp_put_head(&out, '*', 2);
-		resp_put_bulk(&out, SLICE("pong"));
-		resp_put_bulk(&out, cmd->argc > 1 ? cmd->argv[1] : SLICE(""));
+		resp_put_command(
+		    &out, RESP_WORDS(SLICE("pong"), cmd->argc > 1 ? cmd->argv[1] : SLICE("")));
 	} else {
 		scratch_printf(&out,
 			       "-ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / "
@@ -841,12 +840,10 @@ uint8_t client_put_subscriptions(const struct client_conn *c, struct scratch *ou
 /* NULL: the value is no message but an answer. */
 static const struct channel_kind *message_kind(struct slice value, struct slice *name_out)
 {
-	size_t head;
-	uint64_t count;
-	if (!resp_array(value, &head, &count) || count < 3) return NULL;
-	struct slice rest = { value.p + head, value.n - head };
-	struct slice word = resp_text(resp_next_value(&rest));
-	*name_out = resp_text(resp_next_value(&rest));
+	struct resp_cursor rest;
+	if (!resp_enter(value, &rest) || rest.left < 3) return NULL;
+	struct slice word = resp_text(resp_next(&rest));
+	*name_out = resp_text(resp_next(&rest));
 	for (uint32_t i = 0; i < KINDS; i++)
 		if (slice_eq(word, kinds[i].message)) return &kinds[i];
 	return NULL;
@@ -946,8 +943,7 @@ static void feed_on_message(struct feed *f, const struct channel_kind *kind, str
 	const struct channel *ch = channel_find(f->hub, kind, name);
 	if (!ch) return; /* nobody is left who listens to it */
 	if (ch->mover || ch->quiet || slice_eq(name, SLICE(NOTIFICATION_PATTERN))) {
-		struct slice rest = message;
-		wait_enter_array(&rest);
+		struct slice rest = resp_elements(message);
 		resp_next_value(&rest);
 		if (kind == &kinds[1]) resp_next_value(&rest);
 		const struct slice channel = resp_text(resp_next_value(&rest));
@@ -964,17 +960,15 @@ static void feed_on_message(struct feed *f, const struct channel_kind *kind, str
 static void feed_on_answer(struct feed *f, struct slice value)
 {
 	struct slice rest = { f->batch.p + f->answered, f->sent - f->answered };
-	struct slice command = resp_next_value(&rest), words = command;
-	size_t head;
-	uint64_t count;
+	struct slice command = resp_next_value(&rest);
+	struct resp_cursor words;
 	f->answered += command.n;
 	f->is_quiet = false; /* a server answers only between scripts */
-	if (!resp_is_error(value) || !resp_array(command, &head, &count) || count != 2) return;
-	words = (struct slice){ command.p + head, command.n - head };
-	struct slice verb = resp_text(resp_next_value(&words));
+	if (!resp_is_error(value) || !resp_enter(command, &words) || words.left != 2) return;
+	struct slice verb = resp_text(resp_next(&words));
 	for (uint32_t i = 0; i < KINDS; i++) {
 		if (resp_command_find(verb) != resp_command_at(kinds[i].subscribe)) continue;
-		struct channel *ch = channel_find(f->hub, &kinds[i], resp_text(words));
+		struct channel *ch = channel_find(f->hub, &kinds[i], resp_text(resp_next(&words)));
 		if (ch && !ch->refused) ch->refused = strndup(value.p, value.n);
 	}
 }

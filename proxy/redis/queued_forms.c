@@ -121,23 +121,20 @@ void queued_put_request(const struct client_conn *c, const struct route *entry,
 
 static bool put_keys(struct slice result, size_t prefix_bytes, struct scratch *out)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!resp_array(result, &head, &count)) return false;
-	scan_put_keys((struct slice){ result.p + head, result.n - head }, prefix_bytes, out);
+	struct resp_cursor keys;
+	if (!resp_enter(result, &keys)) return false;
+	scan_put_keys(keys.bytes, prefix_bytes, out);
 	return true;
 }
 
 /* BLPOP and its like name the key first. BLMOVE gives only the element, which is no array. */
 static bool put_popped(struct slice result, size_t prefix_bytes, struct scratch *out)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	if (resp_is_nil(result) || !resp_array(result, &head, &count) || count == 0) return false;
-	struct slice rest = { result.p + head, result.n - head };
-	scratch_put(out, result.p, head);
-	resp_put_short_key(out, resp_next_value(&rest), prefix_bytes);
-	scratch_puts(out, rest);
+	struct resp_cursor rest;
+	if (!resp_enter(result, &rest) || rest.left == 0) return false;
+	scratch_put(out, result.p, result.n - rest.bytes.n);
+	resp_put_short_key(out, resp_next(&rest), prefix_bytes);
+	scratch_puts(out, rest.bytes);
 	return true;
 }
 

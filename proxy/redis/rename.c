@@ -227,7 +227,7 @@ static void rename_on_answer(struct frame *f, struct request *req, const struct 
 	struct worker *w = r->sender.worker;
 	struct answer whole = *a;
 	struct buf *joined = answer_join(&w->core, &whole);
-	struct slice values = whole.bytes;
+	struct slice values = resp_elements(whole.bytes);
 	if (w->stopping) {
 		rename_tell(r, &(struct answer){ .err = ERR_SHUTDOWN });
 	} else if (r->step == RENAME_UNLOCK) {
@@ -235,7 +235,7 @@ static void rename_on_answer(struct frame *f, struct request *req, const struct 
 		else rename_wait(r, RENAME_READ);
 	} else if (a->err || a->kind == REPLY_ERROR) {
 		rename_on_failure(r, &whole);
-	} else if (wait_enter_array(&values) == 0) {
+	} else if (values.n == 0) {
 		rename_on_failure(r, &(struct answer){ .err = ERR_DESYNC });
 	} else {
 		const struct slice word = next_text(&values);

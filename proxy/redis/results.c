@@ -83,15 +83,13 @@ static void put_joined(struct scratch *out, const struct expected *e, struct sli
 	const size_t begin = out->n;
 	struct slice error = { 0 };
 	int64_t sum = 0, number;
-	size_t head;
-	uint64_t count;
+	struct resp_cursor values;
 	if (e->merge == MERGE_ARRAY) resp_put_head(out, '*', e->pieces);
 	for (uint32_t i = 0; i < e->pieces; i++) {
 		const struct slice result = resp_next_value(rest);
 		if (resp_is_error(result)) error = result.n > 0 ? result : too_few;
 		else if (resp_integer(result, &number)) sum += number;
-		else if (resp_array(result, &head, &count))
-			scratch_put(out, result.p + head, result.n - head);
+		else if (resp_enter(result, &values)) scratch_puts(out, values.bytes);
 	}
 	if (error.n > 0) {
 		out->n = begin;
@@ -181,21 +179,18 @@ void client_tell_results(struct request *req, const struct answer *a)
 	struct answer told = *a;
 	struct scratch text = { 0 };
 	struct slice expected;
-	size_t head;
-	uint64_t count = 0;
+	struct resp_cursor results = { 0 };
 	uint32_t all = 0;
 	struct buf *held = outq_join(&core->bufs, &req->out, &expected);
 	struct buf *joined = answer_join(core, &told);
 	outq_clear(&core->bufs, &req->out);
-	if (!told.err && !resp_is_nil(told.bytes) && resp_array(told.bytes, &head, &count)) {
-		all = put_results(&text, req, expected,
-				  (struct slice){ told.bytes.p + head, told.bytes.n - head });
+	if (!told.err && resp_enter(told.bytes, &results)) {
+		all = put_results(&text, req, expected, results.bytes);
 		told.bytes = scratch_slice(&text);
 		told.buf = NULL;
-		resp_array(told.bytes, &head, &count);
+		resp_enter(told.bytes, &results);
 	}
-	if (all > count)
-		tell_with_own(req, all, expected, (struct slice){ text.p + head, text.n - head });
+	if (all > results.left) tell_with_own(req, all, expected, results.bytes);
 	else client_on_answer(&req->bottom, req, &told);
 	scratch_fini(&text);
 	if (joined) buf_unref(joined);

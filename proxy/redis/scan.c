@@ -218,7 +218,7 @@ bool scan_put_queued(const struct client_conn *c, const struct route *entry,
 	if (!slice_number(cmd->argv[1], &cursor)) {
 		/* Redis may read what we cannot, such as "-1", and would scan without our prefix.
 		 */
-		scratch_puts(out, SLICE("*2\r\n$4\r\nSCAN\r\n$1\r\nx\r\n"));
+		resp_put_strings(out, RESP_STRINGS("SCAN", "x"));
 		return true;
 	}
 	if (!scan_find(c->worker->core.view, entry, cursor, &s)) return false;

@@ -111,10 +111,7 @@ static void on_up(void *ctx)
 {
 	struct kill_target *t = ctx;
 	const bool is_script = t->search->req->info->id == RESP_SCRIPT_KILL;
-	server_conn_ask(t->conn, SERVER_RESP,
-			is_script ? SLICE("*2\r\n$6\r\nSCRIPT\r\n$4\r\nKILL\r\n")
-				  : SLICE("*2\r\n$8\r\nFUNCTION\r\n$4\r\nKILL\r\n"),
-			on_answer, t);
+	server_conn_command(t->conn, on_answer, t, is_script ? "SCRIPT" : "FUNCTION", "KILL");
 }
 
 static void target_ask(struct kill_target *t, struct io_loop *loop)

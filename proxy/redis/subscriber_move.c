@@ -102,10 +102,7 @@ static void publish(const struct subscriber_move *m, struct dest *d, struct slic
 {
 	struct core *core = d->core;
 	struct scratch head = { 0 };
-	resp_put_head(&head, '*', 3);
-	resp_put_bulk(&head, SLICE("PUBLISH"));
-	resp_put_bulk(&head, slice_of(m->channel));
-	resp_put_bulk(&head, text);
+	resp_put_command(&head, RESP_WORDS(SLICE("PUBLISH"), slice_of(m->channel), text));
 	const struct frame bottom = { .reply = on_published, .owner = worker_of(core) };
 	struct request *req =
 	    request_new_own(core, &resp_command_at(RESP_PUBLISH)->op, bottom, scratch_slice(&head));

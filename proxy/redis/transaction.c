@@ -133,7 +133,7 @@ static void run(struct client_conn *c, const struct route *entry, const struct c
 
 static void answer_exec(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
-	if (!c->transaction && !c->guard) client_say(c, cmd->info, SLICE("*0\r\n"));
+	if (!c->transaction && !c->guard) client_say(c, cmd->info, SLICE(RESP_EMPTY_ARRAY));
 	else if (c->transaction && c->transaction->spoiled)
 		client_say(c, cmd->info,
 			   SLICE("-EXECABORT Transaction discarded because of previous "

@@ -117,7 +117,7 @@ static bool is_other_type(const struct answer *a)
 bool wait_answer_is_nothing(const struct answer *a)
 {
 	return a->err || must_try_again(a) || resp_is_nil(a->bytes) ||
-	       slice_eq(a->bytes, SLICE("*0\r\n"));
+	       slice_eq(a->bytes, SLICE(RESP_EMPTY_ARRAY));
 }
 
 /* The server that says "empty" is the one that gets the next push, also while the key moves. */

@@ -76,24 +76,27 @@ static void replicas_end(struct request *req, const struct answer *a)
 
 static void replicas_tell(struct request *req, struct replica_counts counts)
 {
-	char text[64];
-	const bool both = req->info->id == RESP_WAITAOF;
-	int n = both ? snprintf(text, sizeof(text), "*2\r\n:%lld\r\n:%lld\r\n",
-				(long long)counts.local, (long long)counts.replicas)
-		     : snprintf(text, sizeof(text), ":%lld\r\n", (long long)counts.replicas);
-	replicas_end(req, &(struct answer){ .bytes = { text, (size_t)n }, .kind = REPLY_HIT });
+	struct scratch text = { 0 };
+	if (req->info->id == RESP_WAITAOF) {
+		resp_put_head(&text, '*', 2);
+		scratch_printf(&text, ":%lld\r\n", (long long)counts.local);
+	}
+	scratch_printf(&text, ":%lld\r\n", (long long)counts.replicas);
+	replicas_end(req, &(struct answer){ .bytes = scratch_slice(&text), .kind = REPLY_HIT });
+	scratch_fini(&text);
 }
 
 /* The request of the current step. */
 static void replicas_put_step(const struct request *req, struct scratch *out)
 {
 	/* The dump of no functions: RDB version 10, and its checksum. */
-	static const char restore[] = "*3\r\n$8\r\nFUNCTION\r\n$7\r\nRESTORE\r\n$10\r\n"
-				      "\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda\r\n";
+	const struct slice dump = SLICE("\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda");
 	const struct replica_wait *r = replica_wait_of(req);
 	switch (r->step) {
 	case STEP_VERSION: scratch_puts(out, SLICE("HELLO\r\n")); break;
-	case STEP_RESTORE: scratch_put(out, restore, sizeof(restore) - 1); break;
+	case STEP_RESTORE:
+		resp_put_command(out, RESP_WORDS(SLICE("FUNCTION"), SLICE("RESTORE"), dump));
+		break;
 	case STEP_PUBLISH: scratch_puts(out, SLICE("PUBLISH " REDIS_COPIES_KEY " \"\"\r\n")); break;
 	case STEP_WAIT:
 		if (req->info->id == RESP_WAITAOF)
@@ -138,24 +141,18 @@ static void replicas_ask(struct request *req)
 /* What a server has said. False: it is an error. */
 static bool replicas_read(struct slice reply, struct replica_counts *out)
 {
-	size_t head;
-	uint64_t count;
+	struct resp_cursor rest;
 	*out = (struct replica_counts){ 0 };
 	if (resp_integer(reply, &out->replicas)) return true;
-	if (!resp_array(reply, &head, &count) || count != 2) return false;
-	struct slice rest = { reply.p + head, reply.n - head };
-	return resp_integer(resp_next_value(&rest), &out->local) &&
-	       resp_integer(rest, &out->replicas);
+	if (!resp_enter(reply, &rest) || rest.left != 2) return false;
+	return resp_integer(resp_next(&rest), &out->local) &&
+	       resp_integer(resp_next(&rest), &out->replicas);
 }
 
 /* `hello`: a server's reply to HELLO. False also if it names no version. */
 static bool is_before_7_2(struct slice hello)
 {
-	const struct slice field = SLICE("$7\r\nversion\r\n");
-	const char *at = memmem(hello.p, hello.n, field.p, field.n);
-	if (!at || resp_is_error(hello)) return false;
-	struct slice rest = { at + field.n, hello.n - (size_t)(at + field.n - hello.p) };
-	const struct slice version = resp_text(resp_next_value(&rest));
+	const struct slice version = resp_text(resp_member(hello, SLICE("version")));
 	return slice_begins(version, SLICE("6.")) || slice_begins(version, SLICE("7.0."));
 }
 

@@ -105,15 +105,6 @@ struct dest *wait_request_server(const struct request *req, const struct answer 
 	return pool_find_dest(req->view, req->pool, a->server);
 }
 
-uint64_t wait_enter_array(struct slice *reply)
-{
-	size_t head = 0;
-	uint64_t count = 0;
-	resp_array(*reply, &head, &count);
-	*reply = (struct slice){ reply->p + head, reply->n - head };
-	return count;
-}
-
 void wait_count(const struct worker *w, const struct server_pool *pool, enum pool_metric m)
 {
 	metric_add(&pool->stats->slots[w->core.index].m[m], 1);

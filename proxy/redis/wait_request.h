@@ -43,9 +43,6 @@ void wait_request_await_late(struct worker *w, struct request *req, struct reque
 /* The server that has given the answer, or NULL. It lives as long as the request's view. */
 struct dest *wait_request_server(const struct request *req, const struct answer *a);
 
-/* Cut the head off the array that `reply` begins with. Returns how many values the array has. */
-uint64_t wait_enter_array(struct slice *reply);
-
 /* Add one to a counter of the pool. */
 void wait_count(const struct worker *w, const struct server_pool *pool, enum pool_metric m);
 

@@ -129,22 +129,20 @@ void waiter_give_up(struct waiter *x)
 static void waiter_give(struct waiter *x, const struct request *by, const struct answer *a)
 {
 	struct core *core = &x->sender.worker->core;
-	struct slice rest = a->bytes;
+	struct resp_cursor popped;
 	struct outq reply = { 0 };
-	size_t head = 0;
-	uint64_t count = 1;
 	if (x->command->kind->form != WAIT_POP) {
 		waiter_answer(x, by, a);
 		return;
 	}
-	if (resp_array(rest, &head, &count)) rest = (struct slice){ rest.p + head, rest.n - head };
+	if (!resp_enter(a->bytes, &popped)) popped = (struct resp_cursor){ a->bytes, 1 };
 	scratch_clear(&core->text);
-	resp_put_head(&core->text, '*', 1 + count);
+	resp_put_head(&core->text, '*', 1 + popped.left);
 	const size_t prefix_bytes = x->req->prefix_bytes;
 	resp_put_bulk(&core->text,
 		      (struct slice){ by->key.p + prefix_bytes, by->key.n - prefix_bytes });
 	outq_put(&core->bufs, &reply, NULL, scratch_slice(&core->text), core->text.n);
-	outq_put(&core->bufs, &reply, a->buf, rest, rest.n);
+	outq_put(&core->bufs, &reply, a->buf, popped.bytes, popped.bytes.n);
 	waiter_answer(x, by,
 		      &(struct answer){ .chain = &reply, .kind = REPLY_HIT, .server = a->server });
 	outq_clear(&core->bufs, &reply);
@@ -532,9 +530,11 @@ static void waiter_join_lines(struct waiter *x)
  */
 static struct slice newest_id(const struct answer *a)
 {
-	struct slice reply = a->bytes;
-	if (a->kind == REPLY_ERROR || wait_enter_array(&reply) != 1) return SLICE("0-0");
-	return wait_enter_array(&reply) > 0 ? resp_text(resp_next_value(&reply)) : SLICE("");
+	struct resp_cursor entries;
+	if (a->kind == REPLY_ERROR || !resp_enter(a->bytes, &entries) || entries.left != 1)
+		return SLICE("0-0");
+	const struct slice id = resp_element(resp_next(&entries), 0);
+	return id.n > 0 ? resp_text(id) : SLICE("");
 }
 
 static void waiter_on_newest(struct frame *f, struct request *req, const struct answer *a)

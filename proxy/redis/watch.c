@@ -22,7 +22,7 @@ static void guard_leave(struct guard *g)
 		if (!conn || conn != g->servers[i].conn) continue;
 		struct request *req =
 		    request_new_own(core, &resp_command_at(RESP_UNWATCH)->op,
-				    request_unheeded(core), SLICE("*1\r\n$7\r\nUNWATCH\r\n"));
+				    request_unheeded(core), SLICE(RESP_REQUEST_UNWATCH));
 		req->via = g->via;
 		dest_send(d, req);
 	}

@@ -50,9 +50,7 @@ static void fetch_key(struct client_conn *c, const struct route *entry, struct s
 	struct guard *g = guard_of(c);
 	if (g->broken) return; /* it has got no lane */
 	struct scratch head = { 0 };
-	resp_put_head(&head, '*', 2);
-	resp_put_bulk(&head, SLICE("EXISTS"));
-	resp_put_bulk(&head, key);
+	resp_put_command(&head, RESP_WORDS(SLICE("EXISTS"), key));
 	const struct frame bottom = { .reply = on_fetched, .owner = g };
 	struct request *req =
 	    request_new_own(core, &resp_command_at(id)->op, bottom, scratch_slice(&head));

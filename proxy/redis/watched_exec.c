@@ -113,8 +113,7 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 	struct exec_part *p = &x->parts[x->now];
 	struct slice result = { 0 };
 	struct scratch why = { 0 };
-	size_t head;
-	uint64_t count;
+	struct resp_cursor values;
 	if (!a->err) result = resp_exec_result(req->sent, a->bytes);
 	/* The keys may change at the next primary, where nobody watches them. */
 	if (a->err == ERR_READONLY && p->watched && !x->has_run) {
@@ -125,8 +124,8 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 		result = scratch_slice(&why);
 	}
 	bool over = false;
-	if (!resp_is_nil(result) && resp_array(result, &head, &count) && count == p->commands) {
-		scratch_put(&p->reply, result.p + head, result.n - head);
+	if (resp_enter(result, &values) && values.left == p->commands) {
+		scratch_puts(&p->reply, values.bytes);
 		x->has_run |= p->commands > 0;
 	} else {
 		over = exec_fail(x, result);
@@ -198,7 +197,7 @@ static void exec_on_empty(struct frame *f, struct request *req, const struct ans
 {
 	struct guarded_exec *x = f->owner;
 	const bool has_run =
-	    !a->err && slice_eq(resp_exec_result(req->sent, a->bytes), SLICE("*0\r\n"));
+	    !a->err && slice_eq(resp_exec_result(req->sent, a->bytes), SLICE(RESP_EMPTY_ARRAY));
 	request_drop(&x->guard->worker->core, req);
 	x->parts[x->asking].on_spare = true;
 	if (has_run) exec_go_on(x);
@@ -214,7 +213,7 @@ static void exec_on_spare_watching(struct frame *f, struct request *req, const s
 	if (!watches || exec_has_lost(x, p)) exec_refuse(x);
 	else
 		exec_send(x, p, x->guard, RESP_TRANSACTION,
-			  SLICE("*1\r\n$5\r\nMULTI\r\n*1\r\n$4\r\nEXEC\r\n"), exec_on_empty);
+			  SLICE(RESP_REQUEST_MULTI RESP_REQUEST_EXEC), exec_on_empty);
 }
 
 static void exec_take_spare(struct guarded_exec *x)
@@ -270,8 +269,8 @@ static bool exec_ask_others(struct guarded_exec *x)
 		if (p->asked) continue;
 		p->asked = true;
 		x->asking = i;
-		exec_send(x, p, x->guard, RESP_CLIENT_INFO,
-			  SLICE("*2\r\n$6\r\nCLIENT\r\n$4\r\nINFO\r\n"), exec_on_info);
+		exec_send(x, p, x->guard, RESP_CLIENT_INFO, SLICE(RESP_REQUEST_CLIENT_INFO),
+			  exec_on_info);
 		return true;
 	}
 	return false;

@@ -21,17 +21,6 @@ enum all_effect {
 	EFFECT_CHANGES_CONFIG,
 };
 
-/* Argument `i` of a request to Redis; empty if there is none. */
-static struct slice argument(struct slice head, uint64_t i)
-{
-	size_t begin = 0;
-	uint64_t count = 0;
-	if (!resp_array(head, &begin, &count) || i >= count) return (struct slice){ 0 };
-	struct slice rest = { head.p + begin, head.n - begin };
-	for (; i > 0; i--) resp_next_value(&rest);
-	return resp_text(resp_next_value(&rest));
-}
-
 static enum all_effect effect_of(const struct server_pool *pool, const struct op_info *info,
 				 struct slice head)
 {
@@ -49,8 +38,9 @@ static enum all_effect effect_of(const struct server_pool *pool, const struct op
 	case RESP_SCRIPT_FLUSH: return EFFECT_DELETES_SCRIPTS;
 	case RESP_FUNCTION_FLUSH: return EFFECT_DELETES_FUNCTIONS;
 	case RESP_FUNCTION_RESTORE:
-		return resp_is(argument(head, 3), "flush") ? EFFECT_DELETES_FUNCTIONS
-							   : EFFECT_CHANGES_FUNCTIONS;
+		return resp_is(resp_text(resp_element(head, 3)), "flush")
+			   ? EFFECT_DELETES_FUNCTIONS
+			   : EFFECT_CHANGES_FUNCTIONS;
 	case RESP_FUNCTION_DELETE:
 	case RESP_FUNCTION_LOAD: return EFFECT_CHANGES_FUNCTIONS;
 	default: return EFFECT_CHANGES_CONFIG;
@@ -315,10 +305,7 @@ bool all_has_own_keys(const struct server_pool *pool)
 
 static void put_random_key(struct scratch *out)
 {
-	resp_put_head(out, '*', 3);
-	resp_put_bulk(out, SLICE("EVAL"));
-	resp_put_bulk(out, slice_of(lua_random_key));
-	resp_put_bulk(out, SLICE("0"));
+	resp_put_strings(out, RESP_STRINGS("EVAL", lua_random_key, "0"));
 }
 
 /* `mode`: SYNC, ASYNC or empty. */
@@ -358,7 +345,7 @@ void all_put_command(const struct server_pool *pool, const struct op_info *info,
 {
 	const bool is_redis = pool->codec->protocol == PROTOCOL_REDIS;
 	if (is_redis && (info->id == RESP_FLUSHALL || info->id == RESP_FLUSHDB))
-		put_flush(pool, argument(head, 1), out);
+		put_flush(pool, resp_text(resp_element(head, 1)), out);
 	else if (is_redis && info->id == RESP_DBSIZE && all_has_own_keys(pool))
 		put_count(pool, out);
 	else if (is_redis && info->id == RESP_RANDOMKEY && all_has_own_keys(pool))

@@ -556,7 +556,7 @@ static bool entry_send(struct entry *e)
 	 * needs +OK, once there is a primary. */
 	if (try->via.kind == LANE_OWN) {
 		try->via = lane_shared(try->via.dialect);
-		try->head = SLICE("*1\r\n$7\r\nUNWATCH\r\n");
+		try->head = SLICE(RESP_REQUEST_UNWATCH);
 	}
 	e->req->waited_us = (uint32_t)(try->start_us - e->req->start_us);
 	e->origin = write_origin_of(d->server->copy);

@@ -244,9 +244,6 @@ static uint64_t wait_ms(const struct conn *c)
 	return left_ms < 2 ? 1 : left_ms / 2; /* 0 would wait for ever */
 }
 
-#define COPIES_BULK "$15\r\n" REDIS_COPIES_KEY "\r\n"
-_Static_assert(sizeof(REDIS_COPIES_KEY) - 1 == 15, "the length in COPIES_BULK");
-
 static void queue_wait(struct conn *c)
 {
 	struct conn_confirm *state = c->confirm;
@@ -256,7 +253,9 @@ static void queue_wait(struct conn *c)
 	const uint64_t ms = is_split ? WAIT_PART_MS : left_ms;
 	state->waits_again = false;
 	state->wait_left_ms = left_ms - ms;
-	scratch_puts(&head, SLICE("*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n"));
+	resp_put_head(&head, '*', 3);
+	resp_put_bulk(&head, SLICE("WAIT"));
+	resp_put_bulk(&head, SLICE("1"));
 	redis_import_put_number(&head, (int64_t)ms);
 	queue_check_request(c, RESP_WAIT, scratch_slice(&head));
 	metric_add(&c->dest->stats->m[SERVER_copy_waits], 1);
@@ -284,12 +283,10 @@ static void queue_check(struct conn *c)
 	struct conn_confirm *state = c->confirm;
 	const bool asks_key = pool_is_coordinated(c->dest->pool->spec);
 	state->has_unchecked_queue = state->check_is_void = false;
-	if (asks_key) queue_check_request(c, RESP_GET, SLICE("*2\r\n$3\r\nGET\r\n" COPIES_BULK));
+	if (asks_key) queue_check_request(c, RESP_GET, SLICE(RESP_REQUEST_GET_COPIES));
 	const bool counts = queue_check_count(c);
 	if (asks_key && state->copies == 1) return;
-	if (!counts)
-		queue_check_request(c, RESP_PUBLISH,
-				    SLICE("*3\r\n$7\r\nPUBLISH\r\n" COPIES_BULK "$0\r\n\r\n"));
+	if (!counts) queue_check_request(c, RESP_PUBLISH, SLICE(RESP_REQUEST_PUBLISH_COPIES));
 	queue_wait(c);
 }
 

@@ -8,7 +8,7 @@ const struct op_info *conn_role_ask(const struct dest *d, struct scratch *out)
 {
 	if (d->server->copy == NULL) return NULL;
 	/* Redis 6 takes one section only; without any it tells both that we need. */
-	scratch_puts(out, SLICE("*1\r\n$4\r\nINFO\r\n"));
+	scratch_puts(out, SLICE(RESP_REQUEST_INFO));
 	return &resp_command_at(RESP_LABEL)->op; /* its reply is a text, too */
 }
 

@@ -95,10 +95,7 @@ static void send_script(struct conn *c, struct slice text, uint64_t deadline_us)
 {
 	struct core *core = c->core;
 	struct scratch head = { 0 };
-	resp_put_head(&head, '*', 3);
-	resp_put_bulk(&head, SLICE("SCRIPT"));
-	resp_put_bulk(&head, SLICE("LOAD"));
-	resp_put_bulk(&head, text);
+	resp_put_command(&head, RESP_WORDS(SLICE("SCRIPT"), SLICE("LOAD"), text));
 	const struct frame bottom = { .reply = on_loaded, .owner = core };
 	struct request *req = request_new_own(core, &resp_command_at(RESP_SCRIPT_LOAD)->op, bottom,
 					      scratch_slice(&head));
@@ -137,35 +134,22 @@ static void keep(struct conn *c, struct slice text, bool named)
 	learn(scripts_of(c), hash, SCRIPT_KEPT);
 }
 
-/* Argument `i` of a request. */
-static struct slice argument(struct slice request, uint32_t i)
-{
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!resp_array(request, &head, &count) || i >= count) return (struct slice){ 0 };
-	struct slice rest = { request.p + head, request.n - head };
-	while (i-- > 0) resp_next_value(&rest);
-	return resp_text(resp_next_value(&rest));
-}
-
 /* SCRIPT EXISTS asks every server, and EVAL has brought its script to only one. */
 static void need_all(struct conn *c, const struct request *req, struct slice request)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!c->dest->pool->spec->allow_scripts || !resp_array(request, &head, &count)) return;
-	struct slice rest = { request.p + head, request.n - head };
-	while (count-- > 0) need(c, req, resp_text(resp_next_value(&rest)));
+	struct resp_cursor rest;
+	if (!c->dest->pool->spec->allow_scripts || !resp_enter(request, &rest)) return;
+	while (rest.left > 0) need(c, req, resp_text(resp_next(&rest)));
 }
 
 static void look_at(struct conn *c, const struct request *req, uint16_t id, struct slice request)
 {
 	switch (id) {
 	case RESP_EVALSHA:
-	case RESP_EVALSHA_RO: need(c, req, argument(request, 1)); break;
+	case RESP_EVALSHA_RO: need(c, req, resp_text(resp_element(request, 1))); break;
 	case RESP_EVAL:
-	case RESP_EVAL_RO: keep(c, argument(request, 1), false); break;
-	case RESP_SCRIPT_LOAD: keep(c, argument(request, 2), true); break;
+	case RESP_EVAL_RO: keep(c, resp_text(resp_element(request, 1)), false); break;
+	case RESP_SCRIPT_LOAD: keep(c, resp_text(resp_element(request, 2)), true); break;
 	case RESP_SCRIPT_EXISTS: need_all(c, req, request); break;
 	case RESP_SCRIPT_FLUSH: scripts_forget(c->core->scripts); break;
 	default: break;
@@ -182,9 +166,10 @@ void conn_look_for_scripts(struct conn *c, const struct request *req)
 	if (scripts_version(c->core->scripts) == 0) return;
 	while (rest.n > 0) {
 		struct slice request = resp_next_value(&rest);
-		const struct resp_command *row = resp_command_find(argument(request, 0));
+		const struct resp_command *row =
+		    resp_command_find(resp_text(resp_element(request, 0)));
 		if (row && row->flags & RESP_CONTAINER)
-			row = resp_subcommand_find(row, argument(request, 1));
+			row = resp_subcommand_find(row, resp_text(resp_element(request, 1)));
 		if (row && row->op.scripts) look_at(c, req, row->op.id, request);
 		if (request.n == 0) return;
 	}

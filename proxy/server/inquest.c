@@ -64,9 +64,9 @@ void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane)
 	q->asks_run_id = d->server->copy == NULL;
 	resp_put_get_label(&get);
 	const bool has_room = dest_has_room(d, lane, 2);
-	if (has_room && ask(d, lane, (struct frame){ .reply = on_replication, .owner = q },
-			    q->asks_run_id ? SLICE("*1\r\n$4\r\nINFO\r\n")
-					   : SLICE("*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n"))) {
+	if (has_room &&
+	    ask(d, lane, (struct frame){ .reply = on_replication, .owner = q },
+		q->asks_run_id ? SLICE(RESP_REQUEST_INFO) : SLICE(RESP_REQUEST_INFO_REPLICATION))) {
 		ask(d, lane, last, scratch_slice(&get));
 	} else {
 		struct request *req = request_new_own(d->core, &resp_command_at(RESP_LABEL)->op,

@@ -31,13 +31,11 @@ static enum effect effect_of_command(const struct op_info *info)
 /* A command that the table lacks counts as a write. */
 static enum effect effect_of_text(struct slice request)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!resp_array(request, &head, &count)) return EFFECT_WRITE;
-	struct slice words = { request.p + head, request.n - head };
-	const struct resp_command *row = resp_command_find(resp_text(resp_next_value(&words)));
+	struct resp_cursor words;
+	if (!resp_enter(request, &words)) return EFFECT_WRITE;
+	const struct resp_command *row = resp_command_find(resp_text(resp_next(&words)));
 	if (row && (row->flags & RESP_CONTAINER))
-		row = resp_subcommand_find(row, resp_text(resp_next_value(&words)));
+		row = resp_subcommand_find(row, resp_text(resp_next(&words)));
 	return row ? effect_of_command(&row->op) : EFFECT_WRITE;
 }
 
@@ -147,15 +145,10 @@ static enum err refusal_of_script(struct slice error)
 /* Redis refuses a function, or a script that begins with "#!", before it runs. */
 static bool declares_flags(const struct request *req, struct scripts *scripts)
 {
-	size_t head = 0;
-	uint64_t count = 0;
 	struct script_digest digest;
 	struct scratch known = { 0 };
 	if (req->info->id == RESP_FCALL) return true;
-	if (req->sent.n == 0 || !resp_array(req->sent, &head, &count)) return false;
-	struct slice words = { req->sent.p + head, req->sent.n - head };
-	resp_next_value(&words);
-	struct slice text = resp_text(resp_next_value(&words));
+	struct slice text = resp_text(resp_element(req->sent, 1));
 	if (req->info->id == RESP_EVALSHA && script_digest_read(text, &digest) &&
 	    scripts_find(scripts, &digest, &known))
 		text = scratch_slice(&known);

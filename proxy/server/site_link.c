@@ -369,9 +369,8 @@ static void send_barrier(struct site_link *l)
 {
 	if (l->forwarder->pool->codec->protocol != PROTOCOL_REDIS || !has_connection(l)) return;
 	const struct frame bottom = { .reply = on_barrier, .owner = l };
-	struct request *req =
-	    request_new_own(l->core, &resp_command_at(RESP_SCRIPT_EXISTS)->op, bottom,
-			    SLICE("*3\r\n$6\r\nSCRIPT\r\n$6\r\nEXISTS\r\n$1\r\n0\r\n"));
+	struct request *req = request_new_own(l->core, &resp_command_at(RESP_SCRIPT_EXISTS)->op,
+					      bottom, SLICE(RESP_REQUEST_SCRIPT_EXISTS_0));
 	req->via = link_lane();
 	l->forwarded++;
 	dest_send_direct(l->forwarder, req);

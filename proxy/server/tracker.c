@@ -174,8 +174,7 @@ static void tracker_on_flush(int fd, short what, void *owner)
 /* Commands leave together in the next turn, after the pops that clients are waiting for. */
 static void tracker_queue(struct tracker *t, const struct slice *words, uint32_t count)
 {
-	resp_put_head(&t->out, '*', count);
-	for (uint32_t i = 0; i < count; i++) resp_put_bulk(&t->out, words[i]);
+	resp_put_command(&t->out, words, count);
 	if (t->command_count++ == t->answer_count) t->silent_ticks = 0;
 	if (!io_timer_armed(&t->flush)) io_timer_set(&t->flush, 0);
 }

@@ -34,7 +34,7 @@ bool own_store_ping(struct client_conn *c, const struct route *entry, const stru
 	/* Other nodes probe this node, and not its store. */
 	if (store == NULL || store == entry || cmd->argc > 2) return false;
 	struct request *req = client_request(c, entry, cmd, NULL);
-	req->head = SLICE("*1\r\n$4\r\nPING\r\n");
+	req->head = SLICE(RESP_REQUEST_PING);
 	if (cmd->argc == 2) {
 		struct echo *echo = request_new_state(req, sizeof(*echo), echo_fini);
 		resp_put_bulk(&echo->reply, cmd->argv[1]);

@@ -6,6 +6,7 @@
 #include "agent/promote/copy_view.h"
 #include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/codec_resp_request.h"
+#include "common/proto/redis/resp_value.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

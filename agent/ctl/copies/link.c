@@ -6,7 +6,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/store_access.h"
 
 enum {
@@ -92,13 +91,8 @@ static void on_login(void *ctx, const struct server_answer *a)
 /* The first AUTH went to the proxy. The store behind it has the same password. */
 static void log_in(struct store_link *l, const struct server_login *login)
 {
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', login->user != NULL ? 3 : 2);
-	resp_put_bulk(&request, SLICE("AUTH"));
-	if (login->user != NULL) resp_put_bulk(&request, slice_of(login->user));
-	resp_put_bulk(&request, slice_of(login->password));
-	server_conn_ask(l->conn, SERVER_RESP, scratch_slice(&request), on_login, l);
-	scratch_fini(&request);
+	if (login->user == NULL) server_conn_command(l->conn, on_login, l, "AUTH", login->password);
+	else server_conn_command(l->conn, on_login, l, "AUTH", login->user, login->password);
 }
 
 static void on_up(void *ctx)
@@ -158,8 +152,7 @@ void link_ask_redis(struct store_link *l, const struct slice *words, size_t coun
 		    server_answer_fn fn, void *ctx)
 {
 	struct scratch request = { 0 };
-	resp_put_head(&request, '*', count);
-	for (size_t i = 0; i < count; i++) resp_put_bulk(&request, words[i]);
+	resp_put_command(&request, words, count);
 	link_ask(l, SERVER_RESP, scratch_slice(&request), fn, ctx);
 	scratch_fini(&request);
 }

@@ -226,14 +226,12 @@ static void part_take_error(struct key_write *p, struct slice error)
 /* False: the transaction did not run, as a client has written one of the keys. */
 static bool parts_take_results(struct key_write *parts, size_t count, struct slice results)
 {
-	size_t head;
-	uint64_t n;
-	if (results.n == 0 || resp_is_nil(results) || !resp_array(results, &head, &n)) return false;
-	struct slice rest = { results.p + head, results.n - head };
+	struct resp_cursor rest;
+	if (!resp_enter(results, &rest)) return false;
 	for (struct key_write *p = parts; p < parts + count; p++) {
 		p->order->is_done = p->commands > 0;
-		for (unsigned i = 0; i < p->commands && rest.n > 0; i++) {
-			const struct slice result = resp_next_value(&rest);
+		for (unsigned i = 0; i < p->commands && rest.left > 0; i++) {
+			const struct slice result = resp_next(&rest);
 			if (resp_is_error(result)) part_take_error(p, result);
 		}
 	}

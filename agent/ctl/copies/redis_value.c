@@ -164,12 +164,12 @@ static void ranked_ask(struct redis_reading *r)
 
 static void list_take(struct redis_reading *r, struct slice answer)
 {
-	uint64_t count;
-	const struct slice all = values_of(answer, &count);
-	for (struct slice rest = all; rest.n > 0;) digest_add(r, next_text(&rest));
-	r->offset += count;
-	r->is_last = count < r->page;
-	build(r, all, count);
+	struct resp_cursor all;
+	resp_enter(answer, &all);
+	for (struct slice rest = all.bytes; rest.n > 0;) digest_add(r, next_text(&rest));
+	r->offset += all.left;
+	r->is_last = all.left < r->page;
+	build(r, all.bytes, all.left);
 }
 
 /* Versions of Redis print one score in different ways. */
@@ -186,8 +186,10 @@ static void digest_add_score(struct redis_reading *r, struct slice text)
 static void zset_take(struct redis_reading *r, struct slice answer)
 {
 	struct scratch swapped = { 0 };
-	uint64_t count;
-	for (struct slice rest = values_of(answer, &count); rest.n > 0;) {
+	struct resp_cursor all;
+	resp_enter(answer, &all);
+	const uint64_t count = all.left;
+	for (struct slice rest = all.bytes; rest.n > 0;) {
 		const struct slice member = next_text(&rest), score = next_text(&rest);
 		digest_add(r, member);
 		digest_add_score(r, score);
@@ -215,14 +217,13 @@ static void scan_ask(struct redis_reading *r)
 static void on_field_ttls(void *ctx, const struct server_answer *a)
 {
 	struct redis_reading *r = ctx;
-	uint64_t count;
 	int64_t left_ms;
 	if (a->why == NULL && slice_begins(a->bytes, SLICE("-ERR unknown command"))) {
 		r->node->lacks_field_ttls = true;
 		return;
 	}
 	if (!answer_is_good(r, a, "HPTTL")) return;
-	for (struct slice rest = values_of(a->bytes, &count); rest.n > 0;) {
+	for (struct slice rest = resp_elements(a->bytes); rest.n > 0;) {
 		if (!resp_integer(resp_next_value(&rest), &left_ms) || left_ms < 0) continue;
 		r->deadline_sum_ms += (double)copy_deadline_ms(left_ms);
 		r->state_out->fields_deadline_ms =
@@ -278,9 +279,9 @@ static void digest_add_facts(struct redis_reading *r, struct slice pairs)
 {
 	static const char *const facts[] = { "last-generated-id", "name", "pending",
 					     "last-delivered-id" };
-	uint64_t count;
-	for (struct slice rest = values_of(pairs, &count); count >= 2; count -= 2) {
-		const struct slice name = next_text(&rest), value = resp_next_value(&rest);
+	struct resp_cursor rest;
+	for (resp_enter(pairs, &rest); rest.left >= 2;) {
+		const struct slice name = resp_text(resp_next(&rest)), value = resp_next(&rest);
 		for (size_t i = 0; i < sizeof(facts) / sizeof(facts[0]); i++)
 			if (slice_eq(name, slice_of(facts[i]))) digest_add(r, value);
 	}
@@ -293,9 +294,8 @@ static void on_stream_facts(void *ctx, const struct server_answer *a)
 
 static void on_stream_groups(void *ctx, const struct server_answer *a)
 {
-	uint64_t count;
 	if (!answer_is_good(ctx, a, "XINFO")) return;
-	for (struct slice rest = values_of(a->bytes, &count); rest.n > 0;)
+	for (struct slice rest = resp_elements(a->bytes); rest.n > 0;)
 		digest_add_facts(ctx, resp_next_value(&rest));
 }
 
@@ -313,16 +313,16 @@ static void stream_ask(struct redis_reading *r)
 
 static void stream_take(struct redis_reading *r, struct slice answer)
 {
-	uint64_t count, parts;
-	for (struct slice rest = values_of(answer, &count); rest.n > 0;) {
+	struct resp_cursor all;
+	resp_enter(answer, &all);
+	for (struct slice rest = all.bytes; rest.n > 0;) {
 		const struct slice entry = resp_next_value(&rest);
-		struct slice inside = values_of(entry, &parts);
-		const struct slice id = next_text(&inside);
+		const struct slice id = resp_text(resp_element(entry, 0));
 		if (id.n == 0 || slice_eq(id, slice_of(r->cursor))) continue;
 		digest_add(r, entry);
 		snprintf(r->cursor, sizeof(r->cursor), "%.*s", (int)id.n, id.p);
 	}
-	r->is_last = count <= r->page;
+	r->is_last = all.left <= r->page;
 	if (!r->is_last) return;
 	const struct slice stream[] = { SLICE("XINFO"), SLICE("STREAM"), r->key };
 	const struct slice groups[] = { SLICE("XINFO"), SLICE("GROUPS"), r->key };

@@ -6,6 +6,8 @@
  *   codec_resp_command.c  which command a request is, which keys it has, why it is refused; MULTI,
  *                         commands and EXEC as one request
  *   resp_commands.*       the table of commands
+ *   resp_value.*          reads the values inside a whole reply; writes values and commands
+ *   resp_constants.h      requests and replies that never change
  *
  * Threads, ownership, errors: as codec.h.
  */
@@ -15,5 +17,7 @@
 #include "common/proto/redis/codec_resp_command.h"
 #include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/codec_resp_request.h"
+#include "common/proto/redis/resp_constants.h"
+#include "common/proto/redis/resp_value.h"
 
 #endif

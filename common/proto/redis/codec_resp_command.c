@@ -706,8 +706,8 @@ bool resp_count(struct slice s, uint64_t max, uint64_t *value_out)
 
 /* A client's transaction, and a read that also finds out whether the server has the key. */
 
-const struct slice resp_multi = SLICE("*1\r\n$5\r\nMULTI\r\n");
-const struct slice resp_exec = SLICE("*1\r\n$4\r\nEXEC\r\n");
+const struct slice resp_multi = SLICE(RESP_REQUEST_MULTI);
+const struct slice resp_exec = SLICE(RESP_REQUEST_EXEC);
 
 /* --- a client's transaction ---------------------------------------------------------------- */
 

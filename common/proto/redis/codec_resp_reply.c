@@ -305,20 +305,7 @@ struct slice resp_value(const char *data, size_t n)
 	return (struct slice){ data, resume.base.at };
 }
 
-struct slice resp_next_value(struct slice *rest)
-{
-	struct slice v = resp_value(rest->p, rest->n);
-	*rest = (struct slice){ rest->p + v.n, rest->n - v.n };
-	return v;
-}
-
-bool resp_is_error(struct slice v)
-{
-	return v.n == 0 || v.p[0] == '-' || v.p[0] == '!';
-}
-
-/* Past the attributes in front of a value that is known to be whole. */
-static size_t skip_attributes(const char *data, size_t n)
+size_t resp_skip_attributes(const char *data, size_t n)
 {
 	size_t at = 0;
 	while (at < n && data[at] == '|') {
@@ -331,25 +318,9 @@ static size_t skip_attributes(const char *data, size_t n)
 	return at;
 }
 
-bool resp_integer(struct slice reply, int64_t *value_out)
-{
-	size_t at = skip_attributes(reply.p, reply.n);
-	if (at >= reply.n || reply.p[at] != ':') return false;
-	const char *p = reply.p + at + 1;
-	bool negative = *p == '-';
-	uint64_t v = 0;
-	for (p += negative; is_digit(*p); p++) {
-		unsigned digit = (unsigned)(*p - '0');
-		if (v > ((uint64_t)INT64_MAX - digit) / 10) return false;
-		v = v * 10 + digit;
-	}
-	*value_out = negative ? -(int64_t)v : (int64_t)v;
-	return true;
-}
-
 bool resp_array(struct slice reply, size_t *head_out, uint64_t *count_out)
 {
-	size_t at = skip_attributes(reply.p, reply.n);
+	size_t at = resp_attribute_bytes(reply);
 	struct item item;
 	struct unfinished ignored = { 0 };
 	if (at >= reply.n || reply.p[at] != '*') return false;
@@ -357,14 +328,6 @@ bool resp_array(struct slice reply, size_t *head_out, uint64_t *count_out)
 	*head_out = item.end;
 	*count_out = item.children;
 	return item.type == REPLY_T_MANY;
-}
-
-bool resp_is_nil(struct slice value)
-{
-	size_t at = skip_attributes(value.p, value.n);
-	if (at + 2 >= value.n) return false;
-	return value.p[at] == '_' ||
-	       ((value.p[at] == '$' || value.p[at] == '*') && value.p[at + 1] == '-');
 }
 
 static bool starts_with(struct slice s, const char *word)
@@ -538,7 +501,7 @@ enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent
 	if (resume->ends) resume->ends->known = resume->ends->told == resume->ends->count;
 	size_t end = resume->base.at, at = 0;
 	struct unfinished ignored = { 0 };
-	if (data[0] == '|') at = skip_attributes(data, end);
+	if (data[0] == '|') at = resp_skip_attributes(data, end);
 	/* Not passed in this call: the reply came in pieces. */
 	if (top.end == 0) read_item(data, end, at, &top, &ignored);
 	struct slice value = { data + at, end - at };
@@ -592,22 +555,6 @@ size_t resp_fenced(const char *data, size_t n, size_t *seen, size_t *end_out)
 }
 
 /* --- requests taken apart, replies put together, failures told ----------------------------- */
-
-void resp_put_head(struct scratch *out, char type, uint64_t n)
-{
-	char *p = scratch_reserve(out, 24);
-	*p = type;
-	out->n++;
-	scratch_put_u64(out, n);
-	scratch_put(out, "\r\n", 2);
-}
-
-void resp_put_bulk(struct scratch *out, struct slice s)
-{
-	resp_put_head(out, '$', s.n);
-	scratch_puts(out, s);
-	scratch_put(out, "\r\n", 2);
-}
 
 /* --- one part of a request ----------------------------------------------------------------- */
 
@@ -970,17 +917,9 @@ static struct slice library_name(struct slice library)
 	return resp_next_value(&rest);
 }
 
-static struct slice elements_of(struct slice reply)
-{
-	size_t head;
-	uint64_t count;
-	if (!resp_array(reply, &head, &count)) return (struct slice){ 0 };
-	return (struct slice){ reply.p + head, reply.n - head };
-}
-
 static bool lists_library(struct slice reply, struct slice name)
 {
-	struct slice rest = elements_of(reply);
+	struct slice rest = resp_elements(reply);
 	for (struct slice one; rest.n > 0 && (one = resp_next_value(&rest)).n > 0;)
 		if (slice_eq(library_name(one), name)) return true;
 	return false;
@@ -990,7 +929,7 @@ static bool lists_library(struct slice reply, struct slice name)
 static enum reply_kind merge_libraries(struct merger *m)
 {
 	struct scratch common = { 0 };
-	struct slice rest = elements_of(m->parts[0].reply);
+	struct slice rest = resp_elements(m->parts[0].reply);
 	uint64_t count = 0;
 	for (struct slice one; rest.n > 0 && (one = resp_next_value(&rest)).n > 0;) {
 		bool all = true;

@@ -13,19 +13,12 @@ enum parse_result resp_parse_reply(const struct op_info *info, struct slice sent
 /* One value inside a reply that was already found legal: its bytes, attributes included. */
 struct slice resp_value(const char *data, size_t n);
 
-/* The value at the start of *rest, which is cut off there. */
-struct slice resp_next_value(struct slice *rest);
-bool resp_is_error(struct slice value);
-
-/* A line of the form ":123\r\n"; false when it is something else or out of range. */
-bool resp_integer(struct slice reply, int64_t *value_out);
+/* How many bytes the attributes in front of a whole value take. */
+size_t resp_skip_attributes(const char *data, size_t n);
 
 /* "*3\r\n": how many bytes the head of an array takes and how many values follow. Attributes in
- * front count as head. False: not an array. */
+ * front count as head. False: not an array. Outside the codec, use resp_enter(). */
 bool resp_array(struct slice reply, size_t *head_out, uint64_t *count_out);
-
-/* $-1, *-1 or _ */
-bool resp_is_nil(struct slice value);
 
 void resp_encode_part(const struct command *cmd, const uint32_t *index, uint32_t count,
 		      struct scratch *out);
@@ -44,8 +37,5 @@ struct slice resp_fence(void);
 /* How many bytes of data[0..n) are the reply; 0: not all is here yet. *end_out: where the reply to
  * the fence ends. *seen: 0 at first, kept from call to call while more comes. */
 size_t resp_fenced(const char *data, size_t n, size_t *seen, size_t *end_out);
-
-void resp_put_bulk(struct scratch *out, struct slice s);
-void resp_put_head(struct scratch *out, char type, uint64_t n); /* "*3\r\n" */
 
 #endif

@@ -305,13 +305,6 @@ const struct op_info *resp_put_get_label(struct scratch *out)
 	return resp_op(RESP_LABEL);
 }
 
-struct slice resp_text(struct slice reply)
-{
-	const char *line = reply.n && reply.p[0] == '$' ? memchr(reply.p, '\n', reply.n) : NULL;
-	if (!line || resp_is_nil(reply)) return (struct slice){ 0 };
-	return (struct slice){ line + 1, reply.n - (size_t)(line + 1 - reply.p) - 2 };
-}
-
 static const struct op_info *resp_probe(struct scratch *out)
 {
 	resp_put_head(out, '*', 1);

@@ -27,8 +27,4 @@ const struct op_info *resp_put_kill_id(struct scratch *out, uint64_t id);
 /* The server's label (common/model/pool/label.h): a string, or nil. */
 const struct op_info *resp_put_get_label(struct scratch *out);
 
-/* What is inside "$3\r\nabc\r\n"; p is NULL for nil, and for what is no bulk string. `reply`:
- * whole and legal. */
-struct slice resp_text(struct slice reply);
-
 #endif

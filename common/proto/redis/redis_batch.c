@@ -43,13 +43,11 @@ void redis_batch_put_drop(struct scratch *out, const struct redis_import *im, ui
 
 bool redis_batch_read_drop(struct slice reply, uint64_t *cursor_out, uint64_t *copies_out)
 {
-	size_t head = 0;
-	uint64_t count = 0;
+	struct resp_cursor rest;
 	int64_t copies = 0;
-	if (!resp_array(reply, &head, &count) || count != 2) return false;
-	struct slice rest = { reply.p + head, reply.n - head };
-	if (!slice_number(resp_text(resp_next_value(&rest)), cursor_out)) return false;
-	if (!resp_integer(rest, &copies) || copies < 0) return false;
+	if (!resp_enter(reply, &rest) || rest.left != 2) return false;
+	if (!slice_number(resp_text(resp_next(&rest)), cursor_out)) return false;
+	if (!resp_integer(resp_next(&rest), &copies) || copies < 0) return false;
 	*copies_out = (uint64_t)copies;
 	return true;
 }

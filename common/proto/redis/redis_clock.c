@@ -4,12 +4,11 @@ enum { GOOD_FOR_US = 10000000, SLOW_ANSWER_US = 100000 };
 
 static bool read_time(struct slice reply, int64_t *time_us_out)
 {
-	size_t head = 0;
-	uint64_t count = 0, seconds = 0, micros = 0;
-	if (!resp_array(reply, &head, &count) || count != 2) return false;
-	struct slice rest = { reply.p + head, reply.n - head };
-	if (!slice_number(resp_text(resp_next_value(&rest)), &seconds)) return false;
-	if (!slice_number(resp_text(rest), &micros)) return false;
+	struct resp_cursor rest;
+	uint64_t seconds = 0, micros = 0;
+	if (!resp_enter(reply, &rest) || rest.left != 2) return false;
+	if (!slice_number(resp_text(resp_next(&rest)), &seconds)) return false;
+	if (!slice_number(resp_text(resp_next(&rest)), &micros)) return false;
 	if (seconds >= 1ULL << 40 || micros >= 1000000) return false;
 	*time_us_out = (int64_t)(seconds * 1000000 + micros);
 	return true;

@@ -14,8 +14,6 @@
 
 #include "common/proto/redis/codec_resp.h"
 
-#define REDIS_CLOCK_REQUEST "*1\r\n$4\r\nTIME\r\n"
-
 /* All times that end in _us are of clock_now_us(). */
 struct redis_clock {
 	int64_t ahead_us; /* the server's clock minus ours */
@@ -29,7 +27,7 @@ static inline bool redis_clock_is_due(const struct redis_clock *c, uint64_t now_
 	return now_us >= c->due_us;
 }
 
-/* `reply`: whole and legal, to a REDIS_CLOCK_REQUEST that was sent at `asked_us` or later. */
+/* `reply`: whole and legal, to a TIME that was sent at `asked_us` or later. */
 void redis_clock_learn(struct redis_clock *c, struct slice reply, uint64_t asked_us,
 		       uint64_t now_us);
 /* The server's time in milliseconds; 0: not known. */

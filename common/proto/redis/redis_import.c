@@ -155,19 +155,15 @@ static bool says(struct slice reply, const char *word)
 /* "*3\r\n$3\r\nabc\r\n:-1\r\n:0\r\n" */
 static enum redis_import_result read_dump(struct slice reply, struct redis_dump *out)
 {
-	size_t head;
-	uint64_t count;
+	struct resp_cursor rest;
 	int64_t given;
-	if (!resp_array(reply, &head, &count) || count != 3) return IMPORT_FAILED;
-	struct slice value = resp_value(reply.p + head, reply.n - head);
-	struct slice left = resp_value(value.p + value.n, reply.n - head - value.n);
-	size_t before = head + value.n + left.n;
-	if (!resp_integer((struct slice){ reply.p + before, reply.n - before }, &given))
-		return IMPORT_FAILED;
+	if (!resp_enter(reply, &rest) || rest.left != 3) return IMPORT_FAILED;
+	const struct slice value = resp_next(&rest), left = resp_next(&rest);
+	if (!resp_integer(resp_next(&rest), &given)) return IMPORT_FAILED;
 	out->given = given == 1;
-	const char *line = value.n ? memchr(value.p, '\n', value.n) : NULL;
-	if (!line || value.p[0] != '$' || resp_is_nil(value)) return IMPORT_FAILED;
-	out->value = (struct slice){ line + 1, value.n - (size_t)(line + 1 - value.p) };
+	const struct slice dump = resp_text(value);
+	if (!dump.p) return IMPORT_FAILED;
+	out->value = (struct slice){ dump.p, dump.n + 2 }; /* with its CRLF */
 	return resp_integer(left, &out->left_ms) ? IMPORT_OK : IMPORT_FAILED;
 }
 
@@ -217,14 +213,11 @@ enum redis_record redis_import_read_record(struct slice reply, const struct redi
 
 bool redis_import_read_texts(struct slice reply, struct redis_texts *out)
 {
-	size_t head;
-	if (!resp_array(reply, &head, &out->count)) return false;
-	out->bytes = (struct slice){ reply.p + head, reply.n - head };
-	struct slice rest = out->bytes;
-	for (uint64_t i = 0; i < out->count; i++) {
-		const struct slice value = resp_next_value(&rest);
-		if (value.n == 0 || value.p[0] != '$' || resp_is_nil(value)) return false;
-	}
+	struct resp_cursor rest;
+	if (!resp_enter(reply, &rest)) return false;
+	*out = (struct redis_texts){ rest.bytes, rest.left };
+	while (rest.left > 0)
+		if (!resp_text(resp_next(&rest)).p) return false;
 	return true;
 }
 

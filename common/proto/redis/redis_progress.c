@@ -7,23 +7,18 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 
-#define KEY_BULK "$17\r\n" REDIS_PROGRESS_KEY "\r\n"
-
-_Static_assert(sizeof(REDIS_PROGRESS_KEY) - 1 == 17, "the length in KEY_BULK");
-
 static struct scratch by_script;
 
 static void build_by_script(void)
 {
-	scratch_puts(&by_script, SLICE("*4\r\n$4\r\nEVAL\r\n"));
-	resp_put_bulk(&by_script, slice_of(lua_progress_incr));
-	scratch_puts(&by_script, SLICE("$1\r\n1\r\n" KEY_BULK));
+	resp_put_strings(&by_script,
+			 RESP_STRINGS("EVAL", lua_progress_incr, "1", REDIS_PROGRESS_KEY));
 }
 
 struct slice redis_progress_request(enum progress_way way)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	if (way == PROGRESS_BY_INCR) return SLICE("*2\r\n$4\r\nINCR\r\n" KEY_BULK);
+	if (way == PROGRESS_BY_INCR) return SLICE(RESP_REQUEST_INCR_PROGRESS);
 	pthread_once(&once, build_by_script);
 	return scratch_slice(&by_script);
 }

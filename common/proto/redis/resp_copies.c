@@ -124,18 +124,11 @@ static bool has_elements(struct slice reply)
 	return (reply.p[0] == '*' || reply.p[0] == '~' || reply.p[0] == '%') && !resp_is_nil(reply);
 }
 
-/* What follows the first line of an array, a set or a map. */
-static struct slice elements_of(struct slice reply)
-{
-	const char *first = (const char *)memchr(reply.p, '\n', reply.n) + 1;
-	return (struct slice){ first, reply.n - (size_t)(first - reply.p) };
-}
-
 /* A sum does not depend on the order. */
 static uint64_t digest_unordered(struct slice reply, bool has_pairs)
 {
 	uint64_t sum = 0;
-	for (struct slice rest = elements_of(reply); rest.n > 0;) {
+	for (struct slice rest = resp_contents(reply); rest.n > 0;) {
 		struct slice element = resp_next_value(&rest);
 		if (has_pairs && rest.n > 0) element.n += resp_next_value(&rest).n;
 		sum += XXH3_64bits(element.p, element.n);
@@ -156,7 +149,7 @@ static uint64_t digest_lifetimes(struct slice reply)
 {
 	uint64_t digest = 0;
 	int64_t ms;
-	for (struct slice rest = elements_of(reply); rest.n > 0;)
+	for (struct slice rest = resp_contents(reply); rest.n > 0;)
 		digest = digest_on(digest, digest_lifetime(resp_next_value(&rest), 1, &ms));
 	return digest;
 }
@@ -195,7 +188,7 @@ uint64_t resp_result_digest(struct parser *p, const struct codec_limits *limits,
 	uint64_t digest = 0;
 	int64_t ms;
 	if (!has_elements(result)) return XXH3_64bits(result.p, result.n);
-	struct slice rest = elements_of(result);
+	struct slice rest = resp_contents(result);
 	resp_next_command(p, limits, &sent, &cmd); /* MULTI */
 	while (rest.n > 0 && resp_next_command(p, limits, &sent, &cmd))
 		digest =

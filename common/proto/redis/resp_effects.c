@@ -115,13 +115,11 @@ enum resp_effect resp_effect_of(const struct op_info *info, struct slice sent, u
 
 uint64_t resp_blank_results(struct slice sent, struct slice reply)
 {
-	struct slice rest = resp_exec_result(sent, reply);
-	uint64_t blanks = 0, count;
-	size_t head;
-	if (rest.n == 0 || resp_is_nil(rest) || !resp_array(rest, &head, &count)) return UINT64_MAX;
-	rest = (struct slice){ rest.p + head, rest.n - head };
-	for (uint32_t i = 0; i < BLANK_BITS && rest.n > 0; i++) {
-		const struct slice result = resp_next_value(&rest);
+	struct resp_cursor rest;
+	uint64_t blanks = 0;
+	if (!resp_enter(resp_exec_result(sent, reply), &rest)) return UINT64_MAX;
+	for (uint32_t i = 0; i < BLANK_BITS && rest.left > 0; i++) {
+		const struct slice result = resp_next(&rest);
 		if (resp_reply_is_blank(result) || resp_is_error(result))
 			blanks |= UINT64_C(1) << i;
 	}

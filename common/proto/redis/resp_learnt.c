@@ -121,22 +121,11 @@ struct learnt *learnt_ask(struct learnt_commands *all, uint64_t pool, const stru
 	l->key = key;
 	l->state = LEARNT_ASKED;
 	HASH_ADD(hh, all->by_key, key, sizeof(l->key), l);
-	resp_put_head(question, '*', 3);
-	resp_put_bulk(question, SLICE("COMMAND"));
-	resp_put_bulk(question, SLICE("INFO"));
-	resp_put_bulk(question, slice_of(l->key.name));
+	resp_put_strings(question, RESP_STRINGS("COMMAND", "INFO", l->key.name));
 	return l;
 }
 
 /* --- reading a description ----------------------------------------------------------------- */
-
-static struct slice inside(struct slice array)
-{
-	size_t head;
-	uint64_t count;
-	if (resp_is_nil(array) || !resp_array(array, &head, &count)) return (struct slice){ 0 };
-	return (struct slice){ array.p + head, array.n - head };
-}
 
 /* Of a status or a bulk. */
 static struct slice word_of(struct slice value)
@@ -147,7 +136,7 @@ static struct slice word_of(struct slice value)
 
 static bool has_word(struct slice array, const char *word)
 {
-	for (struct slice rest = inside(array); rest.n > 0;)
+	for (struct slice rest = resp_elements(array); rest.n > 0;)
 		if (resp_is(word_of(resp_next_value(&rest)), word)) return true;
 	return false;
 }
@@ -155,7 +144,7 @@ static bool has_word(struct slice array, const char *word)
 /* Of an array with names and values in turn. Empty: it has none of this name. */
 static struct slice field(struct slice map, const char *name)
 {
-	for (struct slice rest = inside(map); rest.n > 0;) {
+	for (struct slice rest = resp_elements(map); rest.n > 0;) {
 		bool found = resp_is(word_of(resp_next_value(&rest)), name);
 		struct slice value = resp_next_value(&rest);
 		if (found) return value;
@@ -226,7 +215,7 @@ static bool read_keys(struct learnt *l, const struct description *d)
 						 .step = number(d->fields[AT_KEY_STEP]) };
 		return !movable && (first == 0 || l->specs[0].step > 0);
 	}
-	for (struct slice rest = inside(d->fields[AT_SPECS]); rest.n > 0;) {
+	for (struct slice rest = resp_elements(d->fields[AT_SPECS]); rest.n > 0;) {
 		struct slice spec = resp_next_value(&rest);
 		struct key_spec *s = &l->specs[l->spec_count];
 		if (has_word(field(spec, "flags"), "not_key")) continue;
@@ -257,7 +246,7 @@ static void make_row(struct learnt *l, const struct description *d)
 	struct slice flags = d->fields[AT_FLAGS];
 	bool clear = read_keys(l, d);
 	enum resp_why why = why_refuse(d, l->spec_count > 0);
-	bool container = inside(d->fields[AT_SUBCOMMANDS]).n > 0;
+	bool container = resp_elements(d->fields[AT_SUBCOMMANDS]).n > 0;
 	l->row = (struct resp_command){
 		.op = { .name = l->key.name,
 			.id = RESP_LEARNT,
@@ -279,7 +268,7 @@ static void make_row(struct learnt *l, const struct description *d)
 
 void learnt_tell(struct learnt *l, struct slice reply)
 {
-	struct slice command = inside(inside(reply)); /* one was asked for */
+	struct slice command = resp_elements(resp_elements(reply)); /* one was asked for */
 	struct description d = { 0 };
 	l->state = reply.n ? LEARNT_UNKNOWN : LEARNT_FAILED;
 	for (uint32_t i = 0; i < FIELDS && command.n > 0; i++)

@@ -462,7 +462,7 @@ static void on_reply(void *ctx, const struct heal_reply *reply)
 {
 	struct batch_call *call = ctx;
 	struct heal_batch *b = call->batch;
-	const struct slice elements = reply->is_good ? heal_elements(reply->bytes) : SLICE("");
+	const struct slice elements = reply->is_good ? resp_elements(reply->bytes) : SLICE("");
 	if (elements.n > 0 && b->step == STEP_LOOK)
 		take_look(b, call, reply->server, keep(&b->texts, elements));
 	else if (b->step == STEP_PUT) take_put(b, call, reply->server, elements);

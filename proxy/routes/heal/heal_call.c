@@ -100,14 +100,6 @@ void heal_command(struct heal_server *s, const struct op_info *info, struct slic
 
 /* --- replies --------------------------------------------------------------------------------- */
 
-struct slice heal_elements(struct slice value)
-{
-	size_t head;
-	uint64_t count;
-	if (value.n == 0 || !resp_array(value, &head, &count)) return (struct slice){ 0 };
-	return (struct slice){ value.p + head, value.n - head };
-}
-
 struct slice heal_next_text(struct slice *elements)
 {
 	return elements->n > 0 ? resp_text(resp_next_value(elements)) : (struct slice){ 0 };
@@ -122,7 +114,7 @@ uint64_t heal_next_number(struct slice *elements)
 
 struct slice heal_next_elements(struct slice *elements)
 {
-	return elements->n > 0 ? heal_elements(resp_next_value(elements)) : (struct slice){ 0 };
+	return elements->n > 0 ? resp_elements(resp_next_value(elements)) : (struct slice){ 0 };
 }
 
 void heal_keep_text(char *to, size_t room, struct slice text)

@@ -44,8 +44,6 @@ void heal_command(struct heal_server *s, const struct op_info *info, struct slic
 /* Warn of a server's error, but not more often than every 10 s. */
 void heal_warn(const struct heal_server *s, const char *what, struct slice error);
 
-/* The elements of an array; empty for anything else. */
-struct slice heal_elements(struct slice value);
 /* The next of such elements. p is NULL, or the number 0, if it is missing or of another type. */
 struct slice heal_next_text(struct slice *elements);
 uint64_t heal_next_number(struct slice *elements);

@@ -134,7 +134,7 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 	s->poll_ticks = 0;
 	if (s->dest == NULL) return;
 	s->is_away = false;
-	if (reply->is_good) take_reply(s, heal_elements(reply->bytes));
+	if (reply->is_good) take_reply(s, resp_elements(reply->bytes));
 	else if (reply->is_refused) s->good_polls = 0;
 	else set_away(s);
 	s->breaks = s->dest->breaks;

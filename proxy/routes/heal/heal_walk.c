@@ -110,7 +110,7 @@ static void on_scan(void *ctx, const struct heal_reply *reply)
 	struct heal_walk *w = scan.walk;
 	free(ctx);
 	if (scan.era != w->healer->era) return;
-	struct slice elements = reply->is_good ? heal_elements(reply->bytes) : SLICE("");
+	struct slice elements = reply->is_good ? resp_elements(reply->bytes) : SLICE("");
 	const struct slice cursor = heal_next_text(&elements);
 	struct heal_batch *b = batch_of(w, heal_next_elements(&elements));
 	w->has_gaps |= cursor.n == 0;

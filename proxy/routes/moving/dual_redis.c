@@ -66,11 +66,9 @@ bool dual_redis_has_script(struct slice transaction)
 {
 	while (transaction.n > 0) {
 		const struct slice request = resp_next_value(&transaction);
-		size_t head;
-		uint64_t count;
-		if (!resp_array(request, &head, &count) || count == 0) return false;
-		const struct resp_command *row =
-		    resp_command_find(resp_text(resp_value(request.p + head, request.n - head)));
+		const struct slice name = resp_element(request, 0);
+		if (name.n == 0) return false;
+		const struct resp_command *row = resp_command_find(resp_text(name));
 		if (row && row->rule == RULE_SCRIPT) return true;
 	}
 	return false;

@@ -28,7 +28,7 @@ bool import_clock_stamp(struct import_turn *turn, void (*read_again)(struct redi
 		return true;
 	}
 	f->clock = (struct clock_question){ turn, read_again, now_us };
-	flow_call(&f->base, owner, redis_import_op(IMPORT_TAG), SLICE(REDIS_CLOCK_REQUEST),
+	flow_call(&f->base, owner, redis_import_op(IMPORT_TAG), SLICE(RESP_REQUEST_TIME),
 		  (struct slice){ 0 }, NULL, on_time);
 	return false;
 }

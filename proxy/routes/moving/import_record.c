@@ -8,18 +8,13 @@ static void on_records(struct flow *flow, const struct answer *a)
 {
 	struct redis_flow *f = (struct redis_flow *)flow, *next = NULL;
 	const struct redis_import im = redis_flow_import(f, f->key.turn.key);
-	struct slice rest = a->bytes;
-	size_t head = 0;
-	uint64_t count = 0;
+	struct resp_cursor rest = { 0 };
 	/* Any other answer counts as no record. */
-	const bool fits =
-	    !a->err && resp_array(a->bytes, &head, &count) && count == f->record.count;
-	if (fits) rest = (struct slice){ rest.p + head, rest.n - head };
+	const bool fits = !a->err && resp_enter(a->bytes, &rest) && rest.left == f->record.count;
 	for (; f != NULL; f = next) {
 		next = f->record.next; /* `f` may end */
 		if (a->err) imports_fail(&f->key.turn, a);
-		else if (fits)
-			f->record.done(f, redis_import_read_record(resp_next_value(&rest), &im));
+		else if (fits) f->record.done(f, redis_import_read_record(resp_next(&rest), &im));
 		else f->record.done(f, RECORD_NONE);
 	}
 }

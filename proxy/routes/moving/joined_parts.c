@@ -33,18 +33,16 @@ static void on_reply(struct flow *flow, const struct answer *a)
 	const flow_answer_fn done = first->joined.done;
 	struct answer whole = *a;
 	struct scratch out = { 0 };
-	size_t head = 0;
-	uint64_t count = 0;
+	struct resp_cursor values = { 0 };
 	int64_t sum = 0;
-	if (!a->err && resp_array(a->bytes, &head, &count) && count != key_count_of(first))
+	if (!a->err && resp_enter(a->bytes, &values) && values.left != key_count_of(first))
 		whole =
 		    (struct answer){ .kind = REPLY_ERROR, .err = ERR_DESYNC, .server = a->server };
-	const bool is_array = !whole.err && count > 0;
+	const bool is_array = !whole.err && values.left > 0;
 	const bool is_sum = !whole.err && resp_integer(a->bytes, &sum);
-	struct slice rest =
-	    is_array ? (struct slice){ a->bytes.p + head, a->bytes.n - head } : a->bytes;
 	for (struct redis_flow *f = first; f != NULL; f = next) {
-		const struct answer share = is_array ? share_of_array(f, a, &rest, &out) : whole;
+		const struct answer share =
+		    is_array ? share_of_array(f, a, &values.bytes, &out) : whole;
 		next = f->joined.next; /* `f` ends */
 		done(&f->base, &share);
 		/* The first part has got the whole sum. */
@@ -59,13 +57,11 @@ static void on_reply(struct flow *flow, const struct answer *a)
 /* Appends the arguments of `f`, without the command's name, and returns how many they are. */
 static uint64_t put_arguments(struct scratch *out, const struct redis_flow *f)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	resp_array(f->base.head, &head, &count);
-	struct slice rest = { f->base.head.p + head, f->base.head.n - head };
-	resp_next_value(&rest);
-	scratch_puts(out, rest);
-	return count - 1;
+	struct resp_cursor rest;
+	resp_enter(f->base.head, &rest);
+	resp_next(&rest);
+	scratch_puts(out, rest.bytes);
+	return rest.left;
 }
 
 /* It stops at a part that is not ready: a later one may name the same key. */
@@ -95,12 +91,9 @@ bool joined_parts_send(struct redis_flow *f, bool (*is_ready)(const struct redis
 	uint64_t count = 0;
 	for (const struct redis_flow *part = f; part != NULL; part = part->joined.next)
 		count += put_arguments(&arguments, part);
-	size_t head = 0;
-	uint64_t own_count = 0;
-	resp_array(f->base.head, &head, &own_count);
 	scratch_clear(out);
 	resp_put_head(out, '*', 1 + count);
-	scratch_puts(out, resp_value(f->base.head.p + head, f->base.head.n - head));
+	scratch_puts(out, resp_element(f->base.head, 0));
 	scratch_puts(out, scratch_slice(&arguments));
 	scratch_fini(&arguments);
 	f->joined.done = done;

@@ -41,12 +41,10 @@ static void on_answer(struct frame *f, struct request *req, const struct answer 
 {
 	const struct slice digests = scratch_slice(&((const struct offer *)req->state)->digests);
 	struct scratch lacking = { 0 };
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!a->err && resp_array(a->bytes, &head, &count) && count == digests.n / SCRIPT_DIGITS) {
-		struct slice rest = { a->bytes.p + head, a->bytes.n - head };
+	struct resp_cursor rest;
+	if (!a->err && resp_enter(a->bytes, &rest) && rest.left == digests.n / SCRIPT_DIGITS) {
 		for (size_t at = 0; at < digests.n; at += SCRIPT_DIGITS)
-			if (slice_eq(resp_next_value(&rest), SLICE(":0\r\n")))
+			if (slice_eq(resp_next(&rest), SLICE(":0\r\n")))
 				scratch_put(&lacking, digests.p + at, SCRIPT_DIGITS);
 	}
 	if (lacking.n > 0) load(f->owner, req, scratch_slice(&lacking));

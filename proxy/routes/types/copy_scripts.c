@@ -25,11 +25,11 @@ static void check_on_answer(struct fan *f, const struct answer *a)
 		fan_answer(f, a);
 		return;
 	}
-	if (slice_eq(a->bytes, SLICE("*1\r\n:0\r\n"))) {
+	if (slice_eq(a->bytes, SLICE(RESP_SCRIPT_MISSING))) {
 		fan_answer(f, &(struct answer){ .bytes = NO_SCRIPT, .kind = REPLY_ERROR });
 		return;
 	}
-	check->is_found |= slice_eq(a->bytes, SLICE("*1\r\n:1\r\n"));
+	check->is_found |= slice_eq(a->bytes, SLICE(RESP_SCRIPT_FOUND));
 	if (f->pending > 0) return;
 	if (check->is_found) __atomic_store_n(check->place, check->hash, __ATOMIC_RELAXED);
 	check->is_sent = true;
@@ -68,10 +68,7 @@ static void ask_copies(struct fan *f, const struct copy_plan *plan, struct slice
 	const struct op_info *info = &resp_command_at(RESP_SCRIPT_EXISTS)->op;
 	const struct ask ask = fan_question(f);
 	struct scratch head = { 0 };
-	resp_put_head(&head, '*', 3);
-	resp_put_bulk(&head, SLICE("SCRIPT"));
-	resp_put_bulk(&head, SLICE("EXISTS"));
-	resp_put_bulk(&head, digits);
+	resp_put_command(&head, RESP_WORDS(SLICE("SCRIPT"), SLICE("EXISTS"), digits));
 	for (uint32_t i = 0; i < plan->copy_count; i++) {
 		struct request *req = fan_request(f, FAN_AWAITED, info, scratch_slice(&head),
 						  (struct slice){ 0 }, NULL);
@@ -80,7 +77,7 @@ static void ask_copies(struct fan *f, const struct copy_plan *plan, struct slice
 		req->patience = PATIENCE_NONE;
 		/* A pool whose keys move has no one server for a key. */
 		if (tree_of(pool) != NULL || pool->pool->in_transition)
-			request_say_later(f->core, req, REPLY_HIT, SLICE("*1\r\n:0\r\n"));
+			request_say_later(f->core, req, REPLY_HIT, SLICE(RESP_SCRIPT_MISSING));
 		else route_send(pool, req);
 	}
 	scratch_fini(&head);

@@ -84,13 +84,11 @@ static bool error_is_failure(const struct codec *codec, struct slice error)
 static bool split_elements(struct copy_votes *v, const struct fan *f, uint32_t copy,
 			   struct slice reply)
 {
-	size_t head;
-	uint64_t count;
-	if (!resp_array(reply, &head, &count) || count != v->key_count) return false;
-	struct slice rest = { reply.p + head, reply.n - head };
+	struct resp_cursor rest;
+	if (!resp_enter(reply, &rest) || rest.left != v->key_count) return false;
 	for (uint32_t key = 0; key < v->key_count; key++) {
 		struct copy_vote *vote = &copy_votes_of_key(v, key)[copy];
-		const struct slice value = resp_next_value(&rest);
+		const struct slice value = resp_next(&rest);
 		vote->at = (uint32_t)(value.p - reply.p);
 		vote->bytes = (uint32_t)value.n;
 		vote->digest = resp_reply_digest(f->info, value, &vote->ms);

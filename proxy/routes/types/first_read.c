@@ -34,12 +34,10 @@ struct sorter {
 
 static void read_elements(const struct fan *f, struct slice reply, struct key_answer *keys)
 {
-	size_t head;
-	uint64_t count;
-	if (!resp_array(reply, &head, &count) || count != f->key_count) return;
-	struct slice rest = { reply.p + head, reply.n - head };
+	struct resp_cursor rest;
+	if (!resp_enter(reply, &rest) || rest.left != f->key_count) return;
 	for (uint32_t i = 0; i < f->key_count; i++) {
-		keys[i].value = resp_next_value(&rest);
+		keys[i].value = resp_next(&rest);
 		keys[i].is_hit = !resp_is_nil(keys[i].value);
 	}
 }

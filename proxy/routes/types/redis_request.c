@@ -6,8 +6,7 @@ void redis_request(struct fan *f, uint32_t child, enum fan_wait wait, enum resp_
 	const struct slice own_key = f->key;
 	const uint32_t own_count = f->key_count;
 	struct scratch text = { 0 };
-	resp_put_head(&text, '*', count);
-	for (uint32_t i = 0; i < count; i++) resp_put_bulk(&text, words[i]);
+	resp_put_command(&text, words, count);
 	f->key = key;
 	f->key_count = 1;
 	fan_send(f, child, wait, &resp_command_at(id)->op, scratch_slice(&text),

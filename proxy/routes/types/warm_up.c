@@ -225,10 +225,8 @@ static void memcached_on_answer(struct fan *f, const struct answer *a)
 /* The value in the reply to a GET, or to an MGET of one key. */
 static struct slice value_of(struct slice reply)
 {
-	size_t head_bytes = 0;
-	uint64_t count;
-	if (!resp_array(reply, &head_bytes, &count)) head_bytes = 0;
-	return resp_text((struct slice){ reply.p + head_bytes, reply.n - head_bytes });
+	struct resp_cursor values;
+	return resp_text(resp_enter(reply, &values) ? resp_next(&values) : reply);
 }
 
 static void redis_warm_up_on_answer(struct fan *f, const struct answer *a)

@@ -1,0 +1,112 @@
+#include "common/proto/redis/resp_value.h"
+
+bool resp_integer(struct slice reply, int64_t *value_out)
+{
+	size_t at = resp_attribute_bytes(reply);
+	if (at >= reply.n || reply.p[at] != ':') return false;
+	const char *p = reply.p + at + 1;
+	bool negative = *p == '-';
+	uint64_t v = 0;
+	for (p += negative; *p >= '0' && *p <= '9'; p++) {
+		unsigned digit = (unsigned)(*p - '0');
+		if (v > ((uint64_t)INT64_MAX - digit) / 10) return false;
+		v = v * 10 + digit;
+	}
+	*value_out = negative ? -(int64_t)v : (int64_t)v;
+	return true;
+}
+
+struct slice resp_text(struct slice reply)
+{
+	const char *line = reply.n && reply.p[0] == '$' ? memchr(reply.p, '\n', reply.n) : NULL;
+	if (!line || resp_is_nil(reply)) return (struct slice){ 0 };
+	return (struct slice){ line + 1, reply.n - (size_t)(line + 1 - reply.p) - 2 };
+}
+
+struct slice resp_next_value(struct slice *rest)
+{
+	struct slice v = resp_value(rest->p, rest->n);
+	*rest = (struct slice){ rest->p + v.n, rest->n - v.n };
+	return v;
+}
+
+bool resp_enter(struct slice array, struct resp_cursor *out)
+{
+	size_t head = 0;
+	uint64_t count = 0;
+	*out = (struct resp_cursor){ 0 };
+	if (!resp_array(array, &head, &count)) return false;
+	*out = (struct resp_cursor){ { array.p + head, array.n - head }, count };
+	return true;
+}
+
+struct slice resp_next(struct resp_cursor *c)
+{
+	if (c->left == 0) return (struct slice){ 0 };
+	c->left--;
+	return resp_next_value(&c->bytes);
+}
+
+struct slice resp_elements(struct slice array)
+{
+	struct resp_cursor all;
+	resp_enter(array, &all);
+	return all.bytes;
+}
+
+struct slice resp_element(struct slice array, uint64_t i)
+{
+	struct resp_cursor rest;
+	if (!resp_enter(array, &rest) || i >= rest.left) return (struct slice){ 0 };
+	for (; i > 0; i--) resp_next(&rest);
+	return resp_next(&rest);
+}
+
+struct slice resp_contents(struct slice aggregate)
+{
+	if (aggregate.n == 0 || (aggregate.p[0] != '~' && aggregate.p[0] != '%'))
+		return resp_elements(aggregate);
+	const char *newline = memchr(aggregate.p, '\n', aggregate.n);
+	if (newline == NULL) return (struct slice){ 0 };
+	return (struct slice){ newline + 1, aggregate.n - (size_t)(newline + 1 - aggregate.p) };
+}
+
+struct slice resp_member(struct slice pairs, struct slice name)
+{
+	struct slice rest = resp_contents(pairs);
+	for (struct slice key; rest.n > 0 && (key = resp_next_value(&rest)).n > 0;) {
+		const struct slice value = resp_next_value(&rest);
+		if (slice_eq(resp_text(key), name)) return value;
+	}
+	return (struct slice){ 0 };
+}
+
+void resp_put_head(struct scratch *out, char type, uint64_t n)
+{
+	char *p = scratch_reserve(out, 24);
+	*p = type;
+	out->n++;
+	scratch_put_u64(out, n);
+	scratch_put(out, "\r\n", 2);
+}
+
+void resp_put_bulk(struct scratch *out, struct slice s)
+{
+	resp_put_head(out, '$', s.n);
+	scratch_puts(out, s);
+	scratch_put(out, "\r\n", 2);
+}
+
+void resp_put_command(struct scratch *out, const struct slice *words, size_t count)
+{
+	resp_put_head(out, '*', count);
+	for (size_t i = 0; i < count; i++) resp_put_bulk(out, words[i]);
+}
+
+void resp_put_strings(struct scratch *out, const char *const *words)
+{
+	size_t count = 0;
+	while (words[count] != NULL) count++;
+	resp_put_head(out, '*', count);
+	for (size_t i = 0; i < count; i++) resp_put_bulk(out, slice_of(words[i]));
+}

@@ -1,0 +1,85 @@
+/* resp_value.h - read the values inside a Redis reply or request; write values and commands.
+ *
+ * The readers take bytes that the codec has found whole and legal, or an empty slice.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: results point into the bytes that were given.
+ * Errors:    a value of another type gives false, or an empty slice.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_RESP_VALUE_H
+#define TWINRING_COMMON_PROTO_REDIS_RESP_VALUE_H
+
+#include "common/base/scratch.h"
+#include "common/proto/redis/codec_resp_reply.h"
+
+/* --- one value ----------------------------------------------------------------------------- */
+
+/* How many bytes the RESP3 attributes in front of the value take. */
+static inline size_t resp_attribute_bytes(struct slice value)
+{
+	return value.n > 0 && value.p[0] == '|' ? resp_skip_attributes(value.p, value.n) : 0;
+}
+
+/* An empty slice counts as an error. */
+static inline bool resp_is_error(struct slice value)
+{
+	return value.n == 0 || value.p[0] == '-' || value.p[0] == '!';
+}
+
+/* $-1, *-1 or _ */
+static inline bool resp_is_nil(struct slice value)
+{
+	const size_t at = resp_attribute_bytes(value);
+	if (at + 2 >= value.n) return false;
+	return value.p[at] == '_' ||
+	       ((value.p[at] == '$' || value.p[at] == '*') && value.p[at + 1] == '-');
+}
+
+/* A line of the form ":123\r\n"; false when it is something else or out of range. */
+bool resp_integer(struct slice reply, int64_t *value_out);
+
+/* What is inside "$3\r\nabc\r\n"; p is NULL for nil, and for what is no bulk string. */
+struct slice resp_text(struct slice reply);
+
+/* --- several values ------------------------------------------------------------------------ */
+
+/* The value at the start of *rest, which is cut off there. */
+struct slice resp_next_value(struct slice *rest);
+
+/* The elements of an array that have not been read yet. */
+struct resp_cursor {
+	struct slice bytes;
+	uint64_t left;
+};
+
+/* False: it is nil or no array, and the cursor has no elements. */
+bool resp_enter(struct slice array, struct resp_cursor *out);
+/* Take the next element. Empty: none is left. */
+struct slice resp_next(struct resp_cursor *c);
+/* All elements of an array, for resp_next_value(). Empty for any other value. */
+struct slice resp_elements(struct slice array);
+/* Element `i` of an array, counted from 0. Empty: there is none. */
+struct slice resp_element(struct slice array, uint64_t i);
+
+/* What follows the head of an array, a set or a map, for resp_next_value(). A map has names and
+ * values in turn. Empty for any other value. */
+struct slice resp_contents(struct slice aggregate);
+/* The value behind `name` in a map, or in an array of names and values. Empty: there is none. */
+struct slice resp_member(struct slice pairs, struct slice name);
+
+/* --- writing ------------------------------------------------------------------------------- */
+
+void resp_put_head(struct scratch *out, char type, uint64_t n); /* "*3\r\n" */
+void resp_put_bulk(struct scratch *out, struct slice s);
+void resp_put_command(struct scratch *out, const struct slice *words, size_t count);
+/* A command whose words are C strings. NULL ends them. */
+void resp_put_strings(struct scratch *out, const char *const *words);
+
+/* The arguments `words, count` from a list of slices. Each slice is evaluated once. */
+#define RESP_WORDS(...)                        \
+	(const struct slice[]){ __VA_ARGS__ }, \
+	    sizeof((const struct slice[]){ __VA_ARGS__ }) / sizeof(struct slice)
+/* The argument `words` from a list of C strings. */
+#define RESP_STRINGS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+
+#endif
