@@ -12,6 +12,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum {
 	TIMEOUT_MS = 3000,
@@ -67,23 +68,21 @@ static void on_info(void *ctx, const struct server_answer *answer)
 {
 	struct asked_server *a = ctx;
 	struct surveyed *f = &a->facts;
-	char text[80], port[12] = "";
+	char text[80] = "", port[12] = "";
 	if (answer->why) return;
 	struct slice info = resp_text(answer->bytes);
 	if (!info.p) return;
-	redis_info_field(info, "run_id", f->run_id, sizeof(f->run_id));
-	if (!redis_info_field(info, "valkey_version", f->version, sizeof(f->version)))
-		redis_info_field(info, "redis_version", f->version, sizeof(f->version));
-	redis_info_field(info, "maxmemory_policy", f->policy, sizeof(f->policy));
-	if (redis_info_field(info, "aof_enabled", text, sizeof(text)) && text[0] == '1')
-		f->persistence = PERSISTENCE_SOME;
-	redis_info_field(info, "master_replid2", f->copied.id, sizeof(f->copied.id));
-	if (redis_info_field(info, "second_repl_offset", text, sizeof(text)))
+	redis_info_copy(info, "run_id", f->run_id, sizeof(f->run_id));
+	if (!redis_info_copy(info, "valkey_version", f->version, sizeof(f->version)))
+		redis_info_copy(info, "redis_version", f->version, sizeof(f->version));
+	redis_info_copy(info, "maxmemory_policy", f->policy, sizeof(f->policy));
+	if (redis_info_is(info, "aof_enabled", "1")) f->persistence = PERSISTENCE_SOME;
+	redis_info_copy(info, "master_replid2", f->copied.id, sizeof(f->copied.id));
+	if (redis_info_copy(info, "second_repl_offset", text, sizeof(text)))
 		f->copied.offset = strtoll(text, NULL, 10) - 1; /* Redis counts one more */
-	if (!redis_info_field(info, "role", text, sizeof(text)) || strcmp(text, "slave") != 0)
-		return;
-	redis_info_field(info, "master_host", text, sizeof(text));
-	redis_info_field(info, "master_port", port, sizeof(port));
+	if (!redis_info_is(info, "role", "slave")) return;
+	redis_info_copy(info, "master_host", text, sizeof(text));
+	redis_info_copy(info, "master_port", port, sizeof(port));
 	snprintf(f->master, sizeof(f->master), "%s:%s", text, port);
 }
 

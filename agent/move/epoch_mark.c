@@ -12,6 +12,7 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum {
 	MARK_TIMEOUT_MS = 10000,
@@ -238,20 +239,6 @@ static void kill_unlisted(struct mark_node *n, const char *doing, struct slice a
 
 static void kill_round(struct mark_node *n);
 
-/* "name=x" in a client's line; empty when it has none. */
-static struct slice field_of(struct slice line, const char *name)
-{
-	size_t n = strlen(name);
-	const char *end = line.p + line.n;
-	for (const char *p = line.p; p && p + n <= end; p = memchr(p, ' ', (size_t)(end - p))) {
-		if (*p == ' ') p++;
-		if (p + n > end || memcmp(p, name, n) != 0) continue;
-		const char *stop = memchr(p, ' ', (size_t)(end - p));
-		return (struct slice){ p + n, (size_t)((stop ? stop : end) - p) - n };
-	}
-	return (struct slice){ 0 };
-}
-
 static bool is_spared(const struct epoch_mark *e, struct slice name)
 {
 	if (name.n == 0) return false;
@@ -275,20 +262,19 @@ static void kill_on_answer(void *ctx, const struct server_answer *a)
 
 /* Close the connection in this line of CLIENT LIST, unless it may stay. True: it is being closed.
  */
-static bool kill_client(struct mark_node *n, struct slice line)
+static bool kill_client(struct mark_node *n, const struct listed_client *client)
 {
 	char id[24];
-	struct slice digits = field_of(line, "id=");
-	if (digits.n == 0 || digits.n >= sizeof(id)) return false;
-	memcpy(id, digits.p, digits.n);
-	id[digits.n] = '\0';
-	int64_t number = atoll(id);
-	if (number == n->own_id || is_spared(n->e, field_of(line, "name="))) return false;
+	if (client->id > INT64_MAX) return false;
+	const int64_t number = (int64_t)client->id;
+	if (number == n->own_id || is_spared(n->e, client_list_field(client->line, "name")))
+		return false;
 	/* Two rounds for all clients: a connection that the first did not list may have waited to
 	 * be accepted, with a command in it. After that, foreign clients may reconnect as they
 	 * like. */
 	if (n->round <= 2 && number > n->highest_id) n->highest_id = number;
 	if (number > n->highest_id) return false;
+	snprintf(id, sizeof(id), "%lld", (long long)number);
 	NODE_ASK(n, kill_on_answer, "CLIENT", "KILL", "ID", id);
 	n->killing++;
 	return true;
@@ -304,12 +290,8 @@ static void list_on_answer(void *ctx, const struct server_answer *a)
 		return;
 	}
 	uint32_t left = 0;
-	for (const char *p = list.p, *end = list.p + list.n; p < end;) {
-		const char *newline = memchr(p, '\n', (size_t)(end - p));
-		const char *stop = newline ? newline : end;
-		left += kill_client(n, (struct slice){ p, (size_t)(stop - p) });
-		p = stop + 1;
-	}
+	for (struct listed_client client; client_list_next(&list, &client);)
+		left += kill_client(n, &client);
 	if (left > 0) return;
 	if (n->round < 2) kill_round(n);
 	else node_done(n);
@@ -382,42 +364,20 @@ static void hashes_on_end(void *ctx, const struct server_answer *a)
 	if (node_goes_on(n, a)) node_done(n);
 }
 
-static void hashes_unlink(struct mark_node *n, struct slice keys)
-{
-	size_t head;
-	uint64_t count;
-	if (!resp_array(keys, &head, &count)) return;
-	for (size_t at = head; count > 0; count--) {
-		struct slice value = resp_value(keys.p + at, keys.n - at);
-		struct scratch request = { 0 };
-		at += value.n;
-		resp_put_head(&request, '*', 2);
-		resp_put_bulk(&request, SLICE("UNLINK"));
-		scratch_puts(&request, value);
-		server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), hash_on_answer, n);
-		scratch_fini(&request);
-	}
-}
-
 static void hashes_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mark_node *n = ctx;
-	size_t head;
-	uint64_t count;
-	char digits[24];
+	struct scan_page page;
 	if (!node_goes_on(n, a)) return;
-	struct slice value = { 0 };
-	bool good = resp_array(a->bytes, &head, &count) && count == 2;
-	if (good) value = resp_value(a->bytes.p + head, a->bytes.n - head);
-	struct slice cursor = resp_text(value);
-	if (!cursor.p || cursor.n >= sizeof(digits)) {
+	if (!redis_scan_read(a->bytes, &page)) {
 		node_refused(n, "SCAN", a->bytes);
 		return;
 	}
-	memcpy(digits, cursor.p, cursor.n);
-	digits[cursor.n] = '\0';
-	n->cursor = strtoull(digits, NULL, 10);
-	hashes_unlink(n, (struct slice){ value.p + value.n, a->bytes.n - head - value.n });
+	n->cursor = page.cursor;
+	while (page.elements.left > 0) {
+		const struct slice key = resp_text(resp_next(&page.elements));
+		server_conn_ask_words(n->conn, hash_on_answer, n, RESP_WORDS(SLICE("UNLINK"), key));
+	}
 	if (n->cursor) hashes_scan(n);
 	else NODE_ASK(n, hashes_on_end, "PING"); /* answered after the last UNLINK */
 }

@@ -2,6 +2,7 @@
 
 #include "common/base/clock.h"
 #include "common/model/pool/replication.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum {
 	PING_US = 50000,    /* between two PINGs to a server */
@@ -96,10 +97,13 @@ static void count_on_answer(void *ctx, const struct server_answer *a)
 	struct mover_node *n = ctx;
 	struct mover_latency *l = &n->latency;
 	const bool redis = n->m->protocol == PROTOCOL_REDIS;
-	const char *name = redis ? "total_net_input_bytes:" : "STAT bytes_read ";
 	struct client_sample s = { .ours_least = l->answered_bytes };
 	l->is_counting = a->more;
-	if (a->why || !slice_number_after(a->bytes, name, &s.read_bytes)) return;
+	if (a->why) return;
+	if (redis ? !slice_number(redis_info_field(a->bytes, SLICE("total_net_input_bytes")),
+				  &s.read_bytes)
+		  : !slice_number_after(a->bytes, "STAT bytes_read ", &s.read_bytes))
+		return;
 	s.ours_most = load_of(n).asked_bytes + ack_bytes(n);
 	clients_sample(&l->clients, clock_now_us(), &s);
 }

@@ -18,6 +18,7 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/proto/redis/redis_pieces.h"
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/redis_tags.h"
 
 /* A key is imported as a proxy does it, or deleted. common/proto/redis/redis_import.h says what
@@ -77,21 +78,11 @@ static void info_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
 	if (a->why || n->m->over) return;
-	struct slice info = resp_text(a->bytes);
-	const char *id = info.n ? memmem(info.p, info.n, "run_id:", 7) : NULL;
-	size_t len = 0;
-	if (id) {
-		id += 7;
-		while (id + len < info.p + info.n && id[len] > ' ') len++;
-	}
-	if (len == 0 || len >= MOVER_IDENTITY_MAX) {
-		/* We have no right to ask: its address tells it apart from others. */
-		id = "unknown";
-		len = 0;
-	}
-	n->run_known = len > 0;
-	if (len) snprintf(n->identity, sizeof(n->identity), "%.*s", (int)len, id);
-	else snprintf(n->identity, sizeof(n->identity), "%s at %p", id, (void *)n);
+	const struct slice id = redis_info_field(resp_text(a->bytes), SLICE("run_id"));
+	n->run_known = id.n > 0 && id.n < MOVER_IDENTITY_MAX;
+	/* Without the right to ask, its address tells it apart from others. */
+	if (n->run_known) snprintf(n->identity, sizeof(n->identity), "%.*s", (int)id.n, id.p);
+	else snprintf(n->identity, sizeof(n->identity), "unknown at %p", (void *)n);
 	mover_node_check(n);
 	if (n->m->kind == MOVER_MOVE && n->m->storage && n->names[!n->m->back])
 		mover_save_check_run(n);

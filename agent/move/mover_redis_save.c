@@ -15,6 +15,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/proto/redis/lua/scripts.h"
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/redis_tags.h"
 
 /* The sources of a store keep a copy of each moved key (common/proto/redis/redis_import.h) until
@@ -152,8 +153,8 @@ static void save_on_how(struct mover_node *n, struct slice answer)
 	bool moves = n->m->kind == MOVER_MOVE;
 	if (redis_refuses_command(answer))
 		save_step(n, moves || n->m->tally.deleted ? SAVE_BLIND : SAVE_DONE, 0);
-	else if (says(answer, "aof_enabled:1")) save_await_aof(n);
-	else if (!moves && says(answer, "rdb_changes_since_last_save:0\r"))
+	else if (redis_info_is(answer, "aof_enabled", "1")) save_await_aof(n);
+	else if (!moves && redis_info_is(answer, "rdb_changes_since_last_save", "0"))
 		save_step(n, SAVE_DONE, 0);
 	else save_step(n, SAVE_CONFIG, 0);
 }
@@ -197,9 +198,9 @@ static void save_on_blind(struct mover_node *n, struct slice answer)
 
 static void save_on_wait(struct mover_node *n, struct slice answer)
 {
-	if (says(answer, "rdb_bgsave_in_progress:1")) {
+	if (redis_info_is(answer, "rdb_bgsave_in_progress", "1")) {
 		save_step(n, SAVE_WAIT, POLL_US);
-	} else if (says(answer, "rdb_last_bgsave_status:ok")) {
+	} else if (redis_info_is(answer, "rdb_last_bgsave_status", "ok")) {
 		save_step(n, SAVE_DONE, 0);
 	} else {
 		mover_error(n, "its snapshot could not be written");

@@ -5,6 +5,7 @@
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_redis_events.h"
 #include "agent/move/mover_redis_functions.h"
+#include "common/proto/redis/redis_replies.h"
 
 /* A mark is "EPOCH.STEP", and the epoch stays for the whole transition. */
 static void note_text(const struct mover *m, char out[MOVER_NOTE_SIZE])
@@ -25,12 +26,8 @@ static bool has_note(const struct mover_node *n)
 /* INFO keyspace has a line "db3:keys=1,..." for each database with keys. */
 static bool has_other_database(struct slice info, uint32_t own_db)
 {
-	char own[24];
-	snprintf(own, sizeof(own), "\ndb%u:", own_db);
-	const char *end = info.p + info.n;
-	for (const char *p = info.p; (p = memmem(p, (size_t)(end - p), "\ndb", 3)) != NULL; p++)
-		if (!slice_begins((struct slice){ p, (size_t)(end - p) }, slice_of(own)))
-			return true;
+	for (struct info_database db; redis_info_next_database(&info, &db);)
+		if (db.number != own_db) return true;
 	return false;
 }
 

@@ -10,6 +10,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 
 #define LINK_NAME_PREFIX COORDINATOR_CLIENT_PREFIX "-promote-"
 
@@ -284,14 +285,14 @@ static void on_clients(void *ctx, const struct server_answer *a)
 	struct copy_link *l = ctx;
 	if (a->why) return;
 	struct batch kills = { 0 };
-	struct slice rest = resp_text(a->bytes), name;
+	struct slice rest = resp_text(a->bytes);
 	char own[sizeof(LINK_NAME_PREFIX) + COPY_TOKEN_SIZE], text[24];
-	uint64_t id = 0;
 	snprintf(own, sizeof(own), LINK_NAME_PREFIX "%s", l->leadership->token);
-	while (client_list_next(&rest, " name=", &id, &name)) {
+	for (struct listed_client client; client_list_next(&rest, &client);) {
+		const struct slice name = client_list_field(client.line, "name");
 		if (!slice_begins(name, SLICE(LINK_NAME_PREFIX)) || slice_eq(name, slice_of(own)))
 			continue;
-		snprintf(text, sizeof(text), "%llu", (unsigned long long)id);
+		snprintf(text, sizeof(text), "%llu", (unsigned long long)client.id);
 		batch_add(&kills, "CLIENT", "KILL", "ID", text);
 	}
 	send_batch(l, &kills, on_killed);

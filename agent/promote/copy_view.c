@@ -5,6 +5,7 @@
 
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 
 /* The part of *rest before the first `mark`, which is cut off with it. */
 static struct slice take_until(struct slice *rest, char mark)
@@ -14,13 +15,6 @@ static struct slice take_until(struct slice *rest, char mark)
 	const size_t taken = end ? part.n + 1 : part.n;
 	if (taken > 0) *rest = (struct slice){ rest->p + taken, rest->n - taken };
 	return part;
-}
-
-static struct slice take_line(struct slice *rest)
-{
-	struct slice line = take_until(rest, '\n');
-	if (line.n > 0 && line.p[line.n - 1] == '\r') line.n--;
-	return line;
 }
 
 static bool is(struct slice text, const char *word)
@@ -48,15 +42,6 @@ static uint32_t version_of(struct slice text)
 	if (!slice_number(take_until(&text, '.'), &major)) return 0;
 	slice_number(take_until(&text, '.'), &minor);
 	return major < 1000 && minor < 1000 ? (uint32_t)(1000 * major + minor) : 0;
-}
-
-/* The text behind `field` in `line`, up to `end`; empty if the line lacks the field. */
-static struct slice field_of(struct slice line, const char *field, char end)
-{
-	const char *at = line.n > 0 ? memmem(line.p, line.n, field, strlen(field)) : NULL;
-	const size_t skip = at ? (size_t)(at - line.p) + strlen(field) : line.n;
-	struct slice tail = { line.p + skip, line.n - skip };
-	return take_until(&tail, end);
 }
 
 #define AT(member) offsetof(struct copy_view, member)
@@ -114,29 +99,27 @@ static void read_version(struct copy_view *v, struct slice value, bool is_valkey
 	v->is_too_old = version < 6002;
 }
 
-static void read_database(struct copy_view *v, struct slice value)
+static void read_database(struct copy_view *v, const struct info_database *db)
 {
-	uint64_t n = 0;
-	if (slice_number_after(value, "keys=", &n)) v->key_count += n;
-	if (slice_number_after(value, ",expires=", &n)) v->expiring_count += n;
+	v->key_count += db->keys;
+	v->expiring_count += db->expires;
 }
 
-static void read_online_replica(struct copy_view *v, struct slice value)
+static void read_replica(struct copy_view *v, const struct info_replica *r)
 {
-	uint64_t lag_s = 0;
-	if (slice_number_after(value, "lag=", &lag_s) && lag_s <= REPLICA_LAG_MAX_S)
-		v->acking_count++;
+	if (!r->is_online) return;
+	if (r->has_lag && r->lag_s <= REPLICA_LAG_MAX_S) v->acking_count++;
 	if (v->ack_count == VIEW_LIST_MAX) return;
 	struct replica_ack *ack = &v->acks[v->ack_count++];
-	keep(field_of(value, "ip=", ','), ack->ip, sizeof(ack->ip));
-	slice_number_after(value, ",port=", &ack->port);
-	slice_number_after(value, ",offset=", &ack->offset);
+	keep(r->ip, ack->ip, sizeof(ack->ip));
+	ack->port = r->port;
+	ack->offset = r->offset;
 }
 
 static void read_saves(struct save_count *out, struct slice value)
 {
-	slice_number_after(value, "calls=", &out->calls);
-	slice_number_after(value, ",failed_calls=", &out->failed_calls);
+	out->calls = redis_info_part(value, "calls");
+	out->failed_calls = redis_info_part(value, "failed_calls");
 }
 
 static enum eviction eviction_of(struct slice policy)
@@ -145,8 +128,11 @@ static enum eviction eviction_of(struct slice policy)
 	return slice_begins(policy, SLICE("volatile")) ? EVICTS_EXPIRING_KEYS : EVICTS_ANY_KEY;
 }
 
-static void read_info_line(struct copy_view *v, struct slice name, struct slice value)
+static void read_info_line(struct copy_view *v, const struct info_line *line)
 {
+	const struct slice name = line->name, value = line->value;
+	struct info_database db;
+	struct info_replica replica;
 	if (is(name, "master_replid2")) keep(value, v->history_before, sizeof(v->history_before));
 	else if (is(name, "master_host")) keep(value, v->master_host, sizeof(v->master_host));
 	else if (is(name, "redis_version")) read_version(v, value, false);
@@ -154,10 +140,9 @@ static void read_info_line(struct copy_view *v, struct slice name, struct slice 
 	else if (is(name, "maxmemory_policy")) v->traits.eviction = eviction_of(value);
 	else if (is(name, "cmdstat_config|rewrite")) read_saves(&v->config_rewrites, value);
 	else if (is(name, "cmdstat_acl|save")) read_saves(&v->acl_saves, value);
-	else if (is(name, "cmdstat_info")) slice_number_after(value, "calls=", &v->info_calls);
-	else if (slice_begins(name, SLICE("db"))) read_database(v, value);
-	else if (slice_begins(name, SLICE("slave")) && contains(value, "state=online"))
-		read_online_replica(v, value);
+	else if (is(name, "cmdstat_info")) v->info_calls = redis_info_part(value, "calls");
+	else if (redis_info_database(line, &db)) read_database(v, &db);
+	else if (redis_info_replica(line, &replica)) read_replica(v, &replica);
 	else read_table_line(v, name, value);
 }
 
@@ -166,11 +151,7 @@ void copy_view_read_info(struct copy_view *v, struct slice reply)
 	struct slice rest = resp_text(reply);
 	if (!rest.p) return;
 	redis_role_read(&v->role, rest);
-	while (rest.n > 0) {
-		struct slice value = take_line(&rest);
-		const struct slice name = take_until(&value, ':');
-		read_info_line(v, name, value);
-	}
+	for (struct info_line line; redis_info_next(&rest, &line);) read_info_line(v, &line);
 	text_make_printable(v->master_host);
 	text_make_printable(v->role.process);
 }
@@ -247,44 +228,25 @@ void copy_view_read_users(struct copy_view *v, struct slice reply)
 	}
 }
 
-/* Take the next line of a client off the text of CLIENT LIST. False: there is none. */
-static bool take_client(struct slice *rest, uint64_t *id_out, struct slice *line_out)
-{
-	while (rest->n > 0) {
-		*line_out = take_line(rest);
-		if (slice_begins(*line_out, SLICE("id=")) &&
-		    slice_number_after(*line_out, "id=", id_out))
-			return true;
-	}
-	return false;
-}
-
-bool client_list_next(struct slice *rest, const char *field, uint64_t *id_out,
-		      struct slice *value_out)
-{
-	struct slice line;
-	if (!take_client(rest, id_out, &line)) return false;
-	*value_out = field_of(line, field, ' ');
-	return true;
-}
-
 /* `address` is "IP:PORT" or "[IP]:PORT". */
 static struct slice ip_of(struct slice address)
 {
-	return contains(address, "[") ? field_of(address, "[", ']') : take_until(&address, ':');
+	if (!slice_begins(address, SLICE("["))) return take_until(&address, ':');
+	take_until(&address, '[');
+	return take_until(&address, ']');
 }
 
 void copy_view_read_replicas(struct copy_view *v, struct slice reply)
 {
-	struct slice rest = resp_text(reply), line;
-	uint64_t id = 0;
-	while (v->replica_count < VIEW_LIST_MAX && take_client(&rest, &id, &line)) {
+	struct slice rest = resp_text(reply);
+	struct listed_client listed;
+	while (v->replica_count < VIEW_LIST_MAX && client_list_next(&rest, &listed)) {
 		struct replica_client *client = &v->replicas[v->replica_count++];
-		client->id = id;
-		process_of_user(field_of(line, " user=", ' '), client->process);
-		keep(ip_of(field_of(line, " addr=", ' ')), client->ip, sizeof(client->ip));
+		client->id = listed.id;
+		process_of_user(client_list_field(listed.line, "user"), client->process);
+		keep(ip_of(client_list_field(listed.line, "addr")), client->ip, sizeof(client->ip));
 		/* Its first acknowledgement makes REPLCONF its last command. */
-		client->is_in_full_copy = contains(field_of(line, " cmd=", ' '), "sync");
+		client->is_in_full_copy = contains(client_list_field(listed.line, "cmd"), "sync");
 	}
 }
 

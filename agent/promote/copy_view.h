@@ -107,11 +107,6 @@ void copy_view_read_config(struct copy_view *v, struct slice reply);
 void copy_view_read_users(struct copy_view *v, struct slice reply);
 void copy_view_read_replicas(struct copy_view *v, struct slice reply);
 
-/* Take the next line off the text of CLIENT LIST. False: there is none. *value_out is the value of
- * `field`, such as " name=", and empty if the line lacks it. */
-bool client_list_next(struct slice *rest, const char *field, uint64_t *id_out,
-		      struct slice *value_out);
-
 /* It is a replica of port 0: it takes no writes, and gets none from a primary. */
 bool copy_view_is_cut(const struct copy_view *v);
 bool copy_view_has_user(const struct copy_view *v, const char *process);

@@ -19,6 +19,7 @@
 #include "common/net/resolver.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/lua/scripts.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum { ANSWER_MAX = 256 * 1024 };
 
@@ -329,22 +330,6 @@ static void stats_on_line(void *ctx, const struct server_answer *a)
 	probe_finish(p, PROBE_GOOD, "well");
 }
 
-bool redis_info_field(struct slice info, const char *name, char *out, size_t size)
-{
-	size_t n = strlen(name);
-	const char *end = info.p + info.n;
-	for (const char *p = info.p; p && p + n < end; p = memchr(p, '\n', (size_t)(end - p))) {
-		if (*p == '\n') p++;
-		if (p + n >= end || memcmp(p, name, n) != 0 || p[n] != ':') continue;
-		p += n + 1;
-		const char *stop = memchr(p, '\r', (size_t)(end - p));
-		size_t length = (size_t)((stop ? stop : end) - p);
-		snprintf(out, size, "%.*s", (int)(length < size ? length : size - 1), p);
-		return true;
-	}
-	return false;
-}
-
 static void token_on_loaded(void *ctx, const struct server_answer *a)
 {
 	struct probe *p = ctx;
@@ -376,9 +361,9 @@ static void info_on_answer(void *ctx, const struct server_answer *a)
 		redis_find_token(p->conn, slice_of(p->target.incarnation), token_on_found, p);
 		return;
 	}
-	redis_info_field(a->bytes, "run_id", r->incarnation, sizeof(r->incarnation));
-	redis_info_field(a->bytes, "master_replid", r->written.id, sizeof(r->written.id));
-	if (redis_info_field(a->bytes, "master_repl_offset", offset, sizeof(offset)))
+	redis_info_copy(a->bytes, "run_id", r->incarnation, sizeof(r->incarnation));
+	redis_info_copy(a->bytes, "master_replid", r->written.id, sizeof(r->written.id));
+	if (redis_info_copy(a->bytes, "master_repl_offset", offset, sizeof(offset)))
 		r->written.offset = strtoll(offset, NULL, 10);
 	probe_finish(p, PROBE_GOOD, "well");
 }

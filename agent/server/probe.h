@@ -74,8 +74,6 @@ struct probe *probe_start(struct io_loop *l, const struct probe_target *t, probe
 /* Stop and free the probe; `done` is not called. Sets *p to NULL; does nothing for NULL. Not from
  * within `done`. */
 void probe_cancel(struct probe **p);
-/* Copy the value of the line "name:value" of Redis' INFO. False: there is no such line. */
-bool redis_info_field(struct slice info, const char *name, char *out, size_t size);
 
 /* --- can keys be copied to this server while clients use them? ----------------------------- */
 

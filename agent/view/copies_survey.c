@@ -8,6 +8,7 @@
 #include "common/client/primary_search.h"
 #include "common/model/pool/copies_report.h"
 #include "common/model/pool/replication.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum {
 	SEARCH_US = 2500000,
@@ -28,29 +29,21 @@ struct linked_replicas {
 	uint32_t count;
 };
 
-/* What follows `key` in this line; "" if the line has no such key. */
-static const char *value_of(const char *line, const char *key)
-{
-	const char *at = memmem(line, strcspn(line, "\r\n"), key, strlen(key));
-	return at != NULL ? at + strlen(key) : "";
-}
-
-/* Reads the lines "slave0:ip=10.0.2.1,port=6379,state=online,offset=14,lag=0". */
+/* The replicas that a primary names in INFO. */
 static void linked_read(const char *info, struct linked_replicas *out)
 {
-	for (const char *at = strstr(info, "\nslave"); at != NULL && out->count < REPLICAS_MAX;
-	     at = strstr(at + 1, "\nslave")) {
-		const char *line = at + 1, *host = value_of(line, ":ip=");
-		const size_t n = strcspn(host, ",\r\n");
-		if (n == 0 || n > 255) continue;
-		const bool is_v6 = memchr(host, ':', n) != NULL;
+	struct slice rest = slice_of(info);
+	struct info_line line;
+	while (out->count < REPLICAS_MAX && redis_info_next(&rest, &line)) {
+		struct info_replica told;
+		if (!redis_info_replica(&line, &told) || told.ip.n == 0 || told.ip.n > 255)
+			continue;
+		const bool is_v6 = memchr(told.ip.p, ':', told.ip.n) != NULL;
 		struct linked_replica *r = &out->items[out->count++];
-		snprintf(r->address, sizeof(r->address), "%s%.*s%s:%hu", is_v6 ? "[" : "", (int)n,
-			 host, is_v6 ? "]" : "",
-			 (unsigned short)strtoul(value_of(line, ",port="), NULL, 10));
-		r->offset = strtoull(value_of(line, ",offset="), NULL, 10);
-		r->is_in_step = strncmp(value_of(line, ",state="), "online", 6) == 0 &&
-				strtoull(value_of(line, ",lag="), NULL, 10) <= SILENT_S;
+		snprintf(r->address, sizeof(r->address), "%s%.*s%s:%hu", is_v6 ? "[" : "",
+			 (int)told.ip.n, told.ip.p, is_v6 ? "]" : "", (unsigned short)told.port);
+		r->offset = told.offset;
+		r->is_in_step = told.is_online && told.lag_s <= SILENT_S;
 	}
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/server/redis_settings.h"
 #include "common/base/memory.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum { ANSWER_MAX = 262144 };
 
@@ -16,19 +17,6 @@ static const char *const trials[][5] = {
 };
 
 enum { TRIALS = sizeof(trials) / sizeof(trials[0]) };
-
-/* Adds up the lines "db0:keys=12,expires=0". */
-static uint64_t count_keys(const char *info)
-{
-	static const char word[] = ":keys=";
-	uint64_t keys = 0;
-	for (const char *at = strstr(info, "\ndb"); at != NULL; at = strstr(at + 1, "\ndb")) {
-		const char *rest = at + 3 + strspn(at + 3, "0123456789");
-		if (strncmp(rest, word, strlen(word)) == 0)
-			keys += strtoull(rest + strlen(word), NULL, 10);
-	}
-	return keys;
-}
 
 static void on_trial(void *ctx, const struct server_answer *a)
 {
@@ -55,7 +43,7 @@ static void on_settings(void *ctx, const struct server_answer *a)
 static void on_info(void *ctx, const struct server_answer *a)
 {
 	struct redis_look *look = ctx;
-	const struct slice text = resp_text(a->bytes);
+	struct slice text = resp_text(a->bytes);
 	look->is_over = true;
 	if (text.n == 0) {
 		snprintf(look->why, sizeof(look->why), "%s",
@@ -63,8 +51,8 @@ static void on_info(void *ctx, const struct server_answer *a)
 		return;
 	}
 	look->info = xstrndup(text.p, text.n);
-	look->keys = count_keys(look->info);
 	redis_role_read(&look->role, text);
+	for (struct info_database db; redis_info_next_database(&text, &db);) look->keys += db.keys;
 }
 
 static void on_up(void *ctx)

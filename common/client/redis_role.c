@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/proto/redis/redis_replies.h"
+
 static void take_id(char out[LABEL_PROCESS_MAX], struct slice value)
 {
 	if (value.n >= LABEL_PROCESS_MAX) return;
@@ -34,16 +36,8 @@ static void read_field(struct redis_role *role, struct slice name, struct slice 
 
 void redis_role_read(struct redis_role *role, struct slice info)
 {
-	while (info.n > 0) {
-		const char *newline = memchr(info.p, '\n', info.n);
-		const size_t bytes = newline != NULL ? (size_t)(newline + 1 - info.p) : info.n;
-		const struct slice line = slice_trim_newline((struct slice){ info.p, bytes });
-		info = (struct slice){ info.p + bytes, info.n - bytes };
-		const char *colon = line.n > 0 ? memchr(line.p, ':', line.n) : NULL;
-		if (colon == NULL) continue;
-		const struct slice name = { line.p, (size_t)(colon - line.p) };
-		read_field(role, name, (struct slice){ colon + 1, line.n - name.n - 1 });
-	}
+	for (struct info_line line; redis_info_next(&info, &line);)
+		read_field(role, line.name, line.value);
 }
 
 bool redis_role_is_labelled_primary(const struct redis_role *role, const struct label *label)

@@ -14,6 +14,7 @@
 #include "common/proto/greeting.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_commands.h"
 
 enum { READ_BYTES = 65536, LINE_MAX_BYTES = 4096, CONN_WHY_MAX = 160, KEEP_BYTES = 1 << 20 };
@@ -421,10 +422,8 @@ static void conn_set_up(struct server_conn *c)
 static void conn_on_identity(void *ctx, const struct server_answer *a)
 {
 	struct server_conn *c = ctx;
-	char line[128];
 	if (a->why) return;
-	snprintf(line, sizeof(line), "\nrun_id:%s\r", c->process);
-	if (memmem(a->bytes.p, a->bytes.n, line, strlen(line))) conn_set_up(c);
+	if (redis_info_is(a->bytes, "run_id", c->process)) conn_set_up(c);
 	else conn_fail(c, "INFO", 0, "another process has the address now");
 }
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/stats/error_counts.h"
 #include "proxy/stats/since_reset.h"
@@ -43,30 +44,14 @@ void command_stats_put(const struct stats_pool *pool, struct scratch *out)
 	for (uint32_t id = 0; id < RESP_NOT_KNOWN; id++) put_command(pool, id, out);
 }
 
-/* Cuts the first line off *text. */
-static struct slice next_line(struct slice *text)
-{
-	const char *end = memchr(text->p, '\n', text->n);
-	const struct slice line = { text->p, end ? (size_t)(end + 1 - text->p) : text->n };
-	*text = (struct slice){ text->p + line.n, text->n - line.n };
-	return line;
-}
-
-/* `name`: "cmdstat_get:" */
+/* `name`: "cmdstat_get" */
 static double mean_us(struct slice name, const struct slice *servers, uint32_t count)
 {
 	double calls = 0, us = 0;
 	for (uint32_t i = 0; i < count; i++) {
-		const char *at =
-		    servers[i].n ? memmem(servers[i].p, servers[i].n, name.p, name.n) : NULL;
-		if (!at) continue;
-		struct slice rest = { at, servers[i].n - (size_t)(at - servers[i].p) };
-		const struct slice line = next_line(&rest);
-		uint64_t one_calls = 0, one_us = 0;
-		slice_number_after(line, ":calls=", &one_calls);
-		slice_number_after(line, ",usec=", &one_us);
-		calls += (double)one_calls;
-		us += (double)one_us;
+		const struct slice value = redis_info_field(servers[i], name);
+		calls += (double)redis_info_part(value, "calls");
+		us += (double)redis_info_part(value, "usec");
 	}
 	return calls > 0 ? us / calls : 0;
 }
@@ -75,18 +60,15 @@ void command_stats_put_timed(struct slice own, const struct slice *servers, uint
 			     struct scratch *out)
 {
 	const struct slice behind = SLICE(",rejected_calls=");
-	while (own.n > 0) {
-		const struct slice line = next_line(&own);
-		const char *colon = memchr(line.p, ':', line.n);
-		const char *tail = memmem(line.p, line.n, behind.p, behind.n);
-		uint64_t calls = 0;
-		if (!colon || !tail || !slice_number_after(line, ":calls=", &calls)) continue;
-		const struct slice name = { line.p, (size_t)(colon + 1 - line.p) };
-		const double us = mean_us(name, servers, count);
-		scratch_puts(out, name);
-		scratch_printf(out, "calls=%llu,usec=%.0f,usec_per_call=%.2f", (ull)calls,
-			       us * (double)calls, us);
-		scratch_put(out, tail, line.n - (size_t)(tail - line.p));
+	for (struct info_line line; redis_info_next(&own, &line);) {
+		const char *tail = memmem(line.value.p, line.value.n, behind.p, behind.n);
+		if (!tail) continue;
+		const uint64_t calls = redis_info_part(line.value, "calls");
+		const double us = mean_us(line.name, servers, count);
+		scratch_puts(out, line.name);
+		scratch_printf(out, ":calls=%llu,usec=%.0f,usec_per_call=%.2f%.*s\r\n", (ull)calls,
+			       us * (double)calls, us, (int)(line.value.p + line.value.n - tail),
+			       tail);
 	}
 }
 

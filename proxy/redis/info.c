@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/base/memory.h"
+#include "common/proto/redis/redis_replies.h"
 #include "proxy/redis/command_stats.h"
 
 /* --- CONFIG GET ---------------------------------------------------------------------------- */
@@ -214,35 +215,17 @@ void answer_info(struct local_reply *a)
 /* INFO and CONFIG GET are completed by the servers: with sums, with the oldest version, and with
  * what is the same on all of them. What differs is left out, and so are passwords. */
 
-/* "name:value\r\n" */
-struct field {
-	struct slice name, value;
-};
-
-/* Cut the first field off *text. False: there is none. */
-static bool next_field(struct slice *text, struct field *out)
-{
-	const char *end = text->n ? memchr(text->p, '\n', text->n) : NULL;
-	size_t line = end ? (size_t)(end + 1 - text->p) : 0;
-	const char *colon = line ? memchr(text->p, ':', line) : NULL;
-	if (!colon) return false;
-	out->name = (struct slice){ text->p, (size_t)(colon - text->p) };
-	out->value = slice_trim_newline((struct slice){ colon + 1, line - out->name.n - 1 });
-	*text = (struct slice){ text->p + line, text->n - line };
-	return true;
-}
-
 /* All servers have nearly the same fields in the same order, so *next is looked at first: where the
  * last search ended. */
 static bool find_field(struct slice section, struct slice *next, struct slice name,
-		       struct field *out)
+		       struct info_line *out)
 {
 	struct slice ahead = *next;
-	if (next_field(&ahead, out) && slice_eq(out->name, name)) {
+	if (redis_info_next(&ahead, out) && slice_eq(out->name, name)) {
 		*next = ahead;
 		return true;
 	}
-	while (next_field(&section, out))
+	while (redis_info_next(&section, out))
 		if (slice_eq(out->name, name)) {
 			*next = section;
 			return true;
@@ -255,27 +238,13 @@ enum { SECTION_BYTES_MAX = 16 * 1024 };
 /* The fields below "# Title"; p is NULL if it is not there. */
 static struct slice find_section(struct slice text, const char *title)
 {
-	char line[32];
-	int n = snprintf(line, sizeof(line), "# %s\r\n", title);
-	const char *p = text.n ? memmem(text.p, text.n, line, (size_t)n) : NULL;
-	if (!p) return (struct slice){ 0 };
-	p += n;
-	struct slice section = { p, (size_t)(text.p + text.n - p) };
-	const char *end = memmem(p, section.n, "\r\n#", 3);
-	if (section.n && *p == '\r') section.n = 0;
-	else if (end) section.n = (size_t)(end - p);
+	struct slice section = redis_info_section(text, title);
 	/* The time that merging takes grows with its square. */
-	if (section.n > SECTION_BYTES_MAX) section.n = SECTION_BYTES_MAX;
+	if (section.n > SECTION_BYTES_MAX) {
+		const char *last = memrchr(section.p, '\n', SECTION_BYTES_MAX);
+		section.n = last ? (size_t)(last + 1 - section.p) : 0;
+	}
 	return section;
-}
-
-/* The text in a reply to INFO: a bulk, or in RESP3 a verbatim string. */
-static struct slice text_in(struct slice reply)
-{
-	const char *line = reply.n ? memchr(reply.p, '\n', reply.n) : NULL;
-	size_t head = line ? (size_t)(line + 1 - reply.p) + (reply.p[0] == '=' ? 4 : 0) : 0;
-	if (!line || reply.n < head + 2) return (struct slice){ 0 };
-	return (struct slice){ reply.p + head, reply.n - head - 2 };
 }
 
 /* How the values of several servers become one. */
@@ -343,7 +312,7 @@ static bool merge_field(const struct told *t, struct slice name, enum how how, s
 	bool limited = true;
 	*out = (struct merged){ 0 };
 	for (uint32_t i = 0; i < t->count; i++) {
-		struct field f;
+		struct info_line f;
 		uint64_t number = 0;
 		if (!find_field(t->sections[i], &t->next[i], name, &f)) return false;
 		slice_number(f.value, &number);
@@ -391,15 +360,15 @@ static bool put_merged(struct scratch *out, const struct told *t, struct slice n
 /* Our own fields, then those that only servers know. */
 static void put_section(struct scratch *out, struct slice own, const struct told *t)
 {
-	struct field f, ours;
-	for (struct slice rest = own; next_field(&rest, &f);) {
+	struct info_line f, ours;
+	for (struct slice rest = own; redis_info_next(&rest, &f);) {
 		const bool servers_decide =
 		    slice_eq(f.name, SLICE("redis_version")) || slice_eq(f.name, SLICE("loading"));
 		if (servers_decide && put_merged(out, t, f.name)) continue;
 		scratch_printf(out, "%.*s:%.*s\r\n", (int)f.name.n, f.name.p, (int)f.value.n,
 			       f.value.p);
 	}
-	for (struct slice rest = t->sections[0]; next_field(&rest, &f);) {
+	for (struct slice rest = t->sections[0]; redis_info_next(&rest, &f);) {
 		struct slice from_start = own;
 		if (!find_field(own, &from_start, f.name, &ours)) put_merged(out, t, f.name);
 	}
@@ -413,13 +382,13 @@ static void put_keyspace(struct scratch *out, const struct told *t, uint32_t sho
 	uint64_t keys = 0, expires = 0;
 	double ttl_ms = 0;
 	for (uint32_t i = 0; i < t->count; i++) {
-		struct field f;
-		uint64_t k = 0, e = 0, ms = 0;
-		if (!find_field(t->sections[i], &t->next[i], (struct slice){ name, (size_t)n }, &f))
+		struct info_line f;
+		struct info_database told;
+		if (!find_field(t->sections[i], &t->next[i], (struct slice){ name, (size_t)n },
+				&f) ||
+		    !redis_info_database(&f, &told))
 			continue;
-		slice_number_after(f.value, "keys=", &k);
-		slice_number_after(f.value, "expires=", &e);
-		slice_number_after(f.value, "avg_ttl=", &ms);
+		uint64_t k = told.keys, e = told.expires, ms = told.avg_ttl_ms;
 		if (t->keys[i] >= 0) k = (uint64_t)t->keys[i];
 		if (e > k) e = k;
 		keys += k;
@@ -439,7 +408,7 @@ static void complete_info(struct local_reply *a, struct slice own, const struct 
 			  .keys = keys,
 			  .sections = xcalloc(count, sizeof(*t.sections)),
 			  .next = xcalloc(count, sizeof(*t.next)) };
-	own = text_in(own);
+	own = redis_info_text(own);
 	for (size_t s = 0; s < sizeof(sections) / sizeof(sections[0]); s++) {
 		struct slice ours = find_section(own, sections[s].title);
 		bool there = ours.p != NULL;
@@ -447,7 +416,7 @@ static void complete_info(struct local_reply *a, struct slice own, const struct 
 			t.sections[i] = t.next[i] = (struct slice){ 0 };
 			if (sections[s].servers_know)
 				t.sections[i] = t.next[i] =
-				    find_section(text_in(replies[i]), sections[s].title);
+				    find_section(redis_info_text(replies[i]), sections[s].title);
 			there |= t.sections[i].p != NULL;
 		}
 		if (!there) continue;
@@ -472,14 +441,6 @@ static bool next_pair(struct slice *values, struct slice *name_out, struct slice
 	*name_out = resp_next_value(values);
 	*value_out = resp_next_value(values);
 	return value_out->n > 0; /* an odd one ends here */
-}
-
-/* What is behind the head of an array or a map; nothing if it is neither. */
-static struct slice pairs_in(struct slice reply)
-{
-	const char *line = reply.n ? memchr(reply.p, '\n', reply.n) : NULL;
-	if (!line || (*reply.p != '*' && *reply.p != '%')) return (struct slice){ 0 };
-	return (struct slice){ line + 1, (size_t)(reply.p + reply.n - line) - 1 };
 }
 
 /* *next: as in find_field(). */
@@ -521,15 +482,15 @@ static void complete_config(struct local_reply *a, struct slice own, const struc
 	struct scratch text = { 0 };
 	struct slice *next = xcalloc(count, sizeof(*next)), name, value;
 	uint64_t pairs = 0;
-	for (struct slice rest = pairs_in(own); next_pair(&rest, &name, &value); pairs++) {
+	for (struct slice rest = resp_contents(own); next_pair(&rest, &name, &value); pairs++) {
 		scratch_puts(&text, name);
 		scratch_puts(&text, value);
 	}
-	for (uint32_t i = 0; i < count; i++) next[i] = pairs_in(replies[i]);
+	for (uint32_t i = 0; i < count; i++) next[i] = resp_contents(replies[i]);
 	for (struct slice rest = next[0]; next_pair(&rest, &name, &value);) {
 		bool same = !is_ours(name) && !is_secret(name);
 		for (uint32_t i = 1; i < count && same; i++)
-			same = has_pair(pairs_in(replies[i]), &next[i], name, value);
+			same = has_pair(resp_contents(replies[i]), &next[i], name, value);
 		if (!same) continue;
 		scratch_puts(&text, name);
 		scratch_puts(&text, value);

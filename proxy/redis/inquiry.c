@@ -1,5 +1,6 @@
 #include "proxy/redis/inquiry.h"
 
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/redis/gather.h"
 #include "proxy/redis/info.h"
@@ -43,11 +44,11 @@ static struct inquiry *inquiry_of(const struct request *req)
  * servers have refused us for that reason, correct the proxy's own part of the reply. */
 static void note_loading(const struct server_pool *pool, struct scratch *reply)
 {
-	const struct slice line = SLICE("\r\nloading:0");
-	char *at = reply->n > 0 ? memmem(reply->p, reply->n, line.p, line.n) : NULL;
-	for (uint32_t i = 0; at && i < pool->spec->server_count; i++)
+	const struct slice loading = redis_info_field(scratch_slice(reply), SLICE("loading"));
+	if (loading.n != 1 || pool->spec->server_count == 0) return;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++)
 		if (faults_last_refusal(pool->servers[i].stats) != FAULT_LOADING) return;
-	if (at && pool->spec->server_count > 0) at[line.n - 1] = '1';
+	reply->p[loading.p - reply->p] = '1';
 }
 
 static void inquiry_end(struct request *req)
@@ -90,9 +91,9 @@ static void inquiry_ask(struct request *req, const struct route *leaf)
 static bool inquiry_count_keys(struct request *req, struct slice reply)
 {
 	struct inquiry *s = inquiry_of(req);
-	const struct slice keyspace = SLICE("# Keyspace\r\ndb");
+	struct info_database db;
 	if (s->counts_keys || req->info->local != LOCAL_INFO || !all_has_own_keys(s->leaf->pool) ||
-	    !memmem(reply.p, reply.n, keyspace.p, keyspace.n))
+	    !redis_info_next_database(&reply, &db))
 		return false;
 	struct scratch head = { 0 };
 	all_put_command(s->leaf->pool, &resp_command_at(RESP_DBSIZE)->op, SLICE(""), &head);

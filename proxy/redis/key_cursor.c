@@ -2,7 +2,7 @@
 
 #include "common/base/mutation.h"
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/redis/scan.h"
+#include "common/proto/redis/redis_replies.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/pool.h"
 #include "proxy/server/destination.h"
@@ -74,15 +74,15 @@ static void put_page(uint64_t cursor, struct slice elements, uint64_t count, str
 /* `sent`: the client's cursor. `tag`: of the server that has given `reply`. */
 static void put_reply(struct key_cursor sent, uint16_t tag, struct slice reply, struct scratch *out)
 {
-	struct key_cursor next = { .tag = tag, .restarts = sent.restarts };
-	struct slice elements = { 0 };
-	uint64_t count = 0;
+	struct scan_page page;
+	const bool is_page = redis_scan_read(reply, &page);
+	struct key_cursor next = { .place = page.cursor, .tag = tag, .restarts = sent.restarts };
 	const bool is_in_step =
 	    sent.tag == 0 || MUTATED(OLDCURSOR) || (sent.tag == tag && tag != SCAN_TAG_UNSURE);
-	if (!scan_read(reply, &next.place, &elements, &count)) {
+	if (!is_page) {
 		scratch_puts(out, reply);
 	} else if (is_in_step && next.place <= UINT64_MAX - OURS_END) {
-		put_page(number_of(next), elements, count, out);
+		put_page(number_of(next), page.elements.bytes, page.elements.left, out);
 	} else if (sent.restarts < RESTARTS_MAX) {
 		next = (struct key_cursor){ .restarts = sent.restarts + 1 };
 		put_page(tagged_number(next), SLICE(""), 0, out);

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_prefix.h"
 #include "proxy/redis/gather.h"
 #include "proxy/redis/leaves.h"
@@ -378,14 +379,16 @@ static void pages_on_answer(struct frame *f, struct request *req, const struct a
 	(void)f;
 	struct keys_walk *w = keys_walk_of(req);
 	const bool deleted = req->info->id == RESP_UNLINK, counts = w->info->id == RESP_DBSIZE;
-	struct slice keys = { 0 };
+	struct scan_page page = { 0 };
 	struct answer failure = *a;
-	uint64_t count = 0;
 	/* After a timeout its connection still waits for the reply to what was asked. */
 	if (!(req->flags & REQ_QUEUED)) req->info = w->info;
-	if (!a->err && a->kind != REPLY_ERROR && !deleted &&
-	    !scan_read(a->bytes, &w->cursor, &keys, &count))
-		failure.err = ERR_DESYNC;
+	if (!a->err && a->kind != REPLY_ERROR && !deleted) {
+		if (redis_scan_read(a->bytes, &page)) w->cursor = page.cursor;
+		else failure.err = ERR_DESYNC;
+	}
+	const struct slice keys = page.elements.bytes;
+	const uint64_t count = page.elements.left;
 	for (struct slice rest = keys; rest.n > 0 && counts && !failure.err;) {
 		const struct slice key = resp_text(resp_next_value(&rest));
 		if (!is_hidden(req, key) && !count_key(req, key)) failure.err = ERR_NOMEM;

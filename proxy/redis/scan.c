@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_prefix.h"
 #include "proxy/redis/leaves.h"
 #include "proxy/routes/multi_all.h"
@@ -107,20 +108,6 @@ static uint64_t scan_next(struct scan *s, const struct request *req)
 			 s->digest);
 }
 
-/* What a server has answered. False: it is no such reply. */
-bool scan_read(struct slice reply, uint64_t *cursor_out, struct slice *keys_out,
-	       uint64_t *count_out)
-{
-	size_t head;
-	if (!resp_array(reply, &head, count_out) || *count_out != 2) return false;
-	struct slice rest = { reply.p + head, reply.n - head };
-	if (!slice_number(resp_text(resp_next_value(&rest)), cursor_out) ||
-	    !resp_array(rest, &head, count_out))
-		return false;
-	*keys_out = (struct slice){ rest.p + head, rest.n - head };
-	return true;
-}
-
 void scan_put_keys(struct slice keys, size_t prefix_bytes, struct scratch *out)
 {
 	struct scratch shown = { 0 };
@@ -151,13 +138,14 @@ static bool scan_put_reply(struct scan *s, struct slice reply, const struct requ
 			   struct scratch *out)
 {
 	struct scratch digits = { 0 }, living = { 0 };
-	struct slice keys;
-	uint64_t count;
-	if (!scan_read(reply, &s->cursor, &keys, &count)) return false;
+	struct scan_page page;
+	if (!redis_scan_read(reply, &page)) return false;
+	s->cursor = page.cursor;
 	scratch_put_u64(&digits, scan_next(s, req));
 	resp_put_head(out, '*', 2);
 	resp_put_bulk(out, scratch_slice(&digits));
-	scan_put_keys(scan_living_keys(s, req, keys, &living), req->prefix_bytes, out);
+	scan_put_keys(scan_living_keys(s, req, page.elements.bytes, &living), req->prefix_bytes,
+		      out);
 	scratch_fini(&living);
 	scratch_fini(&digits);
 	return true;

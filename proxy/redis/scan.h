@@ -9,9 +9,6 @@
 
 void answer_scan(struct client_conn *c, const struct route *entry, const struct command *cmd);
 
-/* Reads a server's reply to SCAN. False: it is no such reply. */
-bool scan_read(struct slice reply, uint64_t *cursor_out, struct slice *keys_out,
-	       uint64_t *count_out);
 /* Appends an array of the `keys` that a server has listed, without our own, and without a prefix.
  */
 void scan_put_keys(struct slice keys, size_t prefix_bytes, struct scratch *out);

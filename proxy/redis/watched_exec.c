@@ -1,6 +1,7 @@
 #include "proxy/redis/watched_exec.h"
 
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 #include "proxy/redis/queued.h"
 #include "proxy/redis/results.h"
 #include "proxy/redis/watch.h"
@@ -247,8 +248,11 @@ static void exec_watch_on_spare(struct guarded_exec *x)
 static void exec_on_info(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct guarded_exec *x = f->owner;
-	const bool may_have_changed = a->err || resp_tells_change(a->bytes);
-	const bool has_told = !a->err && resp_tells_flags(a->bytes);
+	/* Since Redis 6.2 the flag 'd' says that a watched key has changed. */
+	const struct slice flags =
+	    a->err ? (struct slice){ 0 } : client_list_field(a->bytes, "flags");
+	const bool has_told = flags.p != NULL;
+	const bool may_have_changed = a->err || (has_told && memchr(flags.p, 'd', flags.n) != NULL);
 	request_drop(&x->guard->worker->core, req);
 	if (may_have_changed) exec_refuse(x);
 	else if (has_told) exec_go_on(x);

@@ -1,6 +1,7 @@
 #include "proxy/server/inquest.h"
 
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 
 struct write_origin write_origin_of(const struct server_copy *primary)
 {
@@ -82,18 +83,18 @@ void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane)
 static bool has_stayed_primary(const struct inquest_findings *found,
 			       const struct write_origin *write)
 {
-	const size_t n = strlen(write->history);
-	return found->label.term <= write->term + 1 ||
-	       (n > 0 && memmem(found->replication.p, found->replication.n, write->history, n));
+	if (found->label.term <= write->term + 1) return true;
+	return write->history[0] != '\0' &&
+	       (redis_info_is(found->replication, "master_replid", write->history) ||
+		redis_info_is(found->replication, "master_replid2", write->history));
 }
 
 bool inquest_proves(const struct inquest_findings *found, const struct write_origin *write)
 {
 	const struct label *label = &found->label;
 	if (write->process[0] == '\0' || label->term < write->term) return false;
-	if (found->has_run_id &&
-	    (label->process[0] == '\0' || !memmem(found->replication.p, found->replication.n,
-						  label->process, strlen(label->process))))
+	if (found->has_run_id && (label->process[0] == '\0' ||
+				  !redis_info_is(found->replication, "run_id", label->process)))
 		return false;
 	if (strcmp(label->process, write->process) == 0) return has_stayed_primary(found, write);
 	return strcmp(label->heir_of, write->process) == 0 && label->heir_since <= write->term;

@@ -41,12 +41,8 @@ static void try_reply(struct slice reply)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
 	const struct slice bytes = { (const char *)data, n };
-	struct slice rest = bytes, name;
 	struct scratch bulk = { 0 };
-	uint64_t id = 0;
 	if (n == 0) return 0;
-	while (client_list_next(&rest, " name=", &id, &name))
-		if (name.p < bytes.p || name.p + name.n > bytes.p + n) abort();
 	/* The connection passes on only whole replies. */
 	const struct slice reply = resp_value(bytes.p, n);
 	if (reply.n > 0) try_reply(reply);

@@ -8,6 +8,7 @@
 #include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/codec_resp_request.h"
 #include "common/proto/redis/codec_resp_types.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum {
 	DUMP_BYTES_MAX = 1 << 20, /* a larger value goes in pages, so that Redis does not stall */
@@ -51,16 +52,13 @@ static bool redis_count(struct rack_node *node, uint64_t *keys_out)
 	return is_good;
 }
 
-static bool scan_read(struct listing *l, struct slice answer, listed_fn fn, void *ctx)
+static bool take_page(struct listing *l, struct slice answer, listed_fn fn, void *ctx)
 {
-	size_t head;
-	uint64_t count;
-	if (!resp_array(answer, &head, &count) || count != 2) return false;
-	struct slice rest = { answer.p + head, answer.n - head };
-	if (!slice_number(resp_text(resp_next_value(&rest)), &l->cursor)) return false;
-	if (!resp_array(rest, &head, &count)) return false;
-	for (rest = (struct slice){ rest.p + head, rest.n - head }; rest.n > 0;) {
-		const struct slice key = resp_text(resp_next_value(&rest));
+	struct scan_page page;
+	if (!redis_scan_read(answer, &page)) return false;
+	l->cursor = page.cursor;
+	while (page.elements.left > 0) {
+		const struct slice key = resp_text(resp_next(&page.elements));
 		if (key.p != NULL && !resp_key_is_ours(key)) fn(ctx, key);
 	}
 	l->is_over = l->cursor == 0;
@@ -76,7 +74,7 @@ static bool redis_list(struct listing *l, uint32_t wanted, listed_fn fn, void *c
 	const struct slice words[] = { SLICE("SCAN"), slice_of(cursor), SLICE("COUNT"),
 				       slice_of(count) };
 	link_ask_redis(q.link, words, 4, on_answer, &q);
-	if (links_wait(q.link->set) && !scan_read(l, scratch_slice(&q.answer), fn, ctx))
+	if (links_wait(q.link->set) && !take_page(l, scratch_slice(&q.answer), fn, ctx))
 		link_refused(q.link, "SCAN", scratch_slice(&q.answer));
 	scratch_fini(&q.answer);
 	return !links_failed(q.link->set);

@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/codec_resp_request.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum {
 	STRING_PAGE_BYTES = 128 << 10,
@@ -32,15 +33,6 @@ struct redis_type {
 	const char *build_verb; /* NULL: only a dump can copy it */
 	unsigned words;		/* of one element */
 };
-
-/* The values of an array; empty for anything else. */
-static struct slice values_of(struct slice array, uint64_t *count_out)
-{
-	size_t head;
-	*count_out = 0;
-	if (array.n == 0 || !resp_array(array, &head, count_out)) return (struct slice){ 0 };
-	return (struct slice){ array.p + head, array.n - head };
-}
 
 static struct slice next_text(struct slice *values)
 {
@@ -253,12 +245,12 @@ static void ask_field_ttls(struct redis_reading *r, struct slice pairs, uint64_t
 /* The elements have no order, so their digests are added up. */
 static void scan_take(struct redis_reading *r, struct slice answer)
 {
-	uint64_t count;
-	struct slice parts = values_of(answer, &count);
-	const struct slice cursor = next_text(&parts);
-	const struct slice all = values_of(parts, &count);
-	snprintf(r->cursor, sizeof(r->cursor), "%.*s", (int)cursor.n, cursor.n > 0 ? cursor.p : "");
-	r->is_last = cursor.n == 0 || strcmp(r->cursor, "0") == 0;
+	struct scan_page page;
+	redis_scan_read(answer, &page);
+	const struct slice all = page.elements.bytes;
+	const uint64_t count = page.elements.left;
+	snprintf(r->cursor, sizeof(r->cursor), "%llu", (unsigned long long)page.cursor);
+	r->is_last = page.cursor == 0;
 	for (struct slice rest = all; rest.n > 0;) {
 		uint64_t element = 0;
 		for (unsigned i = 0; i < r->type->words; i++) {

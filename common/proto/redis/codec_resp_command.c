@@ -797,23 +797,6 @@ struct slice resp_no_result(uint8_t dialect)
 	return dialect == 3 ? SLICE("_\r\n") : SLICE("*-1\r\n");
 }
 
-static const struct slice flags_name = SLICE(" flags=");
-
-bool resp_tells_flags(struct slice info)
-{
-	return memmem(info.p, info.n, flags_name.p, flags_name.n) != NULL;
-}
-
-/* One line of NAME=VALUE, and among the flags a 'd' for "dirty". */
-bool resp_tells_change(struct slice info)
-{
-	const char *p = memmem(info.p, info.n, flags_name.p, flags_name.n), *end = info.p + info.n;
-	if (!p) return false;
-	for (p += flags_name.n; p < end && *p != ' '; p++)
-		if (*p == 'd') return true;
-	return false;
-}
-
 /* --- reads while a key may be on another server --------------------------------------------- */
 
 /* A read of keys that may not be there, and whether they were, at one moment.

@@ -48,11 +48,6 @@ extern const struct slice resp_multi, resp_exec; /* as requests */
 /* What EXEC answers when a watched key has changed. `dialect`: 2 or 3. */
 struct slice resp_no_result(uint8_t dialect);
 
-/* Does this reply to CLIENT INFO say that one has? Only Redis 6.2 and later do. */
-bool resp_tells_change(struct slice info);
-/* Has it the connection's flags? If not, resp_tells_change() says nothing. */
-bool resp_tells_flags(struct slice info);
-
 /* The index in cmd->argv of the option BLOCK of an XREAD or XREADGROUP that waits. */
 uint32_t resp_find_block(const struct command *cmd);
 

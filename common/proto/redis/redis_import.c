@@ -216,9 +216,7 @@ bool redis_import_read_texts(struct slice reply, struct redis_texts *out)
 	struct resp_cursor rest;
 	if (!resp_enter(reply, &rest)) return false;
 	*out = (struct redis_texts){ rest.bytes, rest.left };
-	while (rest.left > 0)
-		if (!resp_text(resp_next(&rest)).p) return false;
-	return true;
+	return resp_has_only_texts(rest);
 }
 
 bool redis_import_did(struct slice reply)

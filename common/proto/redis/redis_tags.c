@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/proto/redis/lua/scripts.h"
+#include "common/proto/redis/redis_replies.h"
 
 /* All members of the sorted set have score 0, so they are in the order of their bytes:
  *
@@ -141,12 +142,9 @@ void redis_tags_put_scan(struct scratch *out, struct slice tag, const char *curs
 
 bool redis_tags_read_scan(struct slice reply, struct redis_scan *out)
 {
-	size_t head;
-	uint64_t count, number;
-	if (!resp_array(reply, &head, &count) || count != 2) return false;
-	struct slice rest = { reply.p + head, reply.n - head };
-	const struct slice cursor = resp_text(resp_next_value(&rest));
-	if (!slice_number(cursor, &number)) return false;
-	snprintf(out->cursor, sizeof(out->cursor), "%llu", (unsigned long long)number);
-	return redis_import_read_texts(rest, &out->names);
+	struct scan_page page;
+	if (!redis_scan_read(reply, &page)) return false;
+	snprintf(out->cursor, sizeof(out->cursor), "%llu", (unsigned long long)page.cursor);
+	out->names = (struct redis_texts){ page.elements.bytes, page.elements.left };
+	return resp_has_only_texts(page.elements);
 }

@@ -47,6 +47,13 @@ struct slice resp_next(struct resp_cursor *c)
 	return resp_next_value(&c->bytes);
 }
 
+bool resp_has_only_texts(struct resp_cursor c)
+{
+	while (c.left > 0)
+		if (resp_text(resp_next(&c)).p == NULL) return false;
+	return true;
+}
+
 struct slice resp_elements(struct slice array)
 {
 	struct resp_cursor all;

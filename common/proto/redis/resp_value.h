@@ -56,6 +56,8 @@ struct resp_cursor {
 bool resp_enter(struct slice array, struct resp_cursor *out);
 /* Take the next element. Empty: none is left. */
 struct slice resp_next(struct resp_cursor *c);
+/* True if all elements that are left are bulk strings, and none is nil. */
+bool resp_has_only_texts(struct resp_cursor c);
 /* All elements of an array, for resp_next_value(). Empty for any other value. */
 struct slice resp_elements(struct slice array);
 /* Element `i` of an array, counted from 0. Empty: there is none. */

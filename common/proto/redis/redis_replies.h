@@ -1,0 +1,80 @@
+/* redis_replies.h - read what a Redis server answers to INFO, SCAN and CLIENT LIST.
+ *
+ * The readers of INFO and CLIENT LIST take any bytes: a whole reply, its text, or some lines.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: results point into the bytes that were given.
+ * Errors:    lines that are not understood are skipped. A missing value has p == NULL.
+ */
+#ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_REPLIES_H
+#define TWINRING_COMMON_PROTO_REDIS_REDIS_REPLIES_H
+
+#include "common/proto/redis/resp_value.h"
+
+/* --- INFO ---------------------------------------------------------------------------------- */
+
+/* "name:value" */
+struct info_line {
+	struct slice name, value;
+};
+
+/* The text in a reply to INFO: a bulk string, or in RESP3 a verbatim string. */
+struct slice redis_info_text(struct slice reply);
+/* The lines below "# Title", without the next title. */
+struct slice redis_info_section(struct slice info, const char *title);
+/* Cut the next line with a colon off *rest. False: there is none. */
+bool redis_info_next(struct slice *rest, struct info_line *out);
+/* The value of the first line with this name. */
+struct slice redis_info_field(struct slice info, struct slice name);
+/* True if the line `name` has exactly this value. */
+bool redis_info_is(struct slice info, const char *name, const char *value);
+/* Copy the value as a C string, cut to `size` - 1 bytes. False: there is no such line. */
+bool redis_info_copy(struct slice info, const char *name, char *out, size_t size);
+/* The number behind `name` in a value such as "calls=3,usec=17". 0: there is none. */
+uint64_t redis_info_part(struct slice value, const char *name);
+
+/* "db0:keys=12,expires=1,avg_ttl=5000" */
+struct info_database {
+	uint64_t number, keys, expires, avg_ttl_ms;
+};
+
+/* False: the line is about something else. */
+bool redis_info_database(const struct info_line *line, struct info_database *out);
+/* Cut the next such line off *rest. False: there is none. */
+bool redis_info_next_database(struct slice *rest, struct info_database *out);
+
+/* "slave0:ip=10.0.2.1,port=6379,state=online,offset=14,lag=0" */
+struct info_replica {
+	struct slice ip;
+	uint64_t port, offset;
+	uint64_t lag_s; /* since its last acknowledgement */
+	bool has_lag;
+	bool is_online;
+};
+
+/* False: the line is about something else. */
+bool redis_info_replica(const struct info_line *line, struct info_replica *out);
+
+/* --- SCAN, HSCAN, SSCAN and ZSCAN ---------------------------------------------------------- */
+
+struct scan_page {
+	uint64_t cursor; /* 0: this is the last page */
+	struct resp_cursor elements;
+};
+
+/* `reply`: whole and legal. False: it is no such reply, and *out is an empty last page. */
+bool redis_scan_read(struct slice reply, struct scan_page *out);
+
+/* --- CLIENT LIST and CLIENT INFO ----------------------------------------------------------- */
+
+struct listed_client {
+	uint64_t id;
+	struct slice line; /* for client_list_field() */
+};
+
+/* Cut the next line with an id off *rest. False: there is none. */
+bool client_list_next(struct slice *rest, struct listed_client *out);
+/* The value of "name=value" in a client's line. */
+struct slice client_list_field(struct slice line, const char *name);
+
+#endif
