@@ -14,6 +14,7 @@
 #include "common/base/memory.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/memcached/codec_mc_edit.h"
+#include "common/proto/memcached/metadump.h"
 
 /* A key is promoted as a proxy does it: take a lease at the target (`mg N`), which only the first
  * who asks for a missing key gets; read the source; store under the lease's cas, so that nothing is
@@ -139,19 +140,6 @@ static void key_give_up(struct mover_key *k, const char *doing, const struct ser
 
 enum { KEY_LINE_MAX = MC_KEY_MAX * 3 };
 
-/* The number behind `name`, which begins the line or follows a blank. */
-static bool line_number(struct slice line, const char *name, uint64_t *out)
-{
-	const char *p = memmem(line.p, line.n, name, strlen(name));
-	if (!p) return false;
-	p += strlen(name);
-	const char *begin = p, *end = line.p + line.n;
-	uint64_t v = 0;
-	for (; p < end && *p >= '0' && *p <= '9'; p++) v = v * 10 + (uint64_t)(*p - '0');
-	*out = v;
-	return p > begin;
-}
-
 static bool mc_flag(struct slice flags, char flag, struct slice *value_out)
 {
 	const char *p = flags.p, *end = flags.p + flags.n;
@@ -165,31 +153,6 @@ static bool mc_flag(struct slice flags, char flag, struct slice *value_out)
 		if (p == word) p++;
 	}
 	return false;
-}
-
-static int hex(char c)
-{
-	if (c >= '0' && c <= '9') return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/* "a%20b" -> "a b"; false: it is no key. */
-static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
-{
-	size_t n = 0;
-	for (size_t i = 0; i < in.n; i++) {
-		if (n == MC_KEY_MAX) return false;
-		if (in.p[i] != '%') {
-			out[n++] = in.p[i];
-			continue;
-		}
-		if (i + 2 >= in.n || hex(in.p[i + 1]) < 0 || hex(in.p[i + 2]) < 0) return false;
-		out[n++] = (char)(hex(in.p[i + 1]) << 4 | hex(in.p[i + 2]));
-		i += 2;
-	}
-	*n_out = n;
-	return n > 0;
 }
 
 /* --- servers that cannot list their keys --------------------------------------------------- */
@@ -257,47 +220,32 @@ static void list_impossible(struct mover_node *n, const char *why)
 
 static void list_ask(struct mover_node *n);
 
-/* key=KEY exp=-1 la=1795258384 cas=1 fetch=no cls=1 size=67 */
 static void list_on_key(struct mover_node *n, struct slice line)
 {
-	char key[MC_KEY_MAX];
-	size_t key_n;
-	uint64_t cas = 0, size = 0;
-	const char *begin = line.p + 4, *blank = memchr(begin, ' ', line.n - 4);
-	if (!blank || !url_decode((struct slice){ begin, (size_t)(blank - begin) }, key, &key_n)) {
+	struct metadump_item item;
+	if (!metadump_read(line, &item)) {
 		mover_error(n, "its list of keys has a line that names no key: %.*s",
 			    (int)(line.n < 80 ? line.n - 1 : 80), line.p);
 		n->pass_failed++;
 		return;
 	}
-	struct slice rest = { blank, (size_t)(line.p + line.n - blank) };
-	/* See mover_mc_binary_work(). "exp=-1" leaves the number at 0. */
-	const bool needs_expiry =
-	    n->m->kind == MOVER_MOVE && needs_binary((struct slice){ key, key_n });
-	line_number(rest, needs_expiry ? " exp=" : " cas=", &cas);
-	line_number(rest, " size=", &size);
-	mover_node_found(n, (struct slice){ key, key_n }, cas, size);
-}
-
-/* Does this last line mean that the server may list its keys a moment later? */
-static bool list_is_delayed(struct slice line)
-{
-	return slice_begins(line, SLICE("ERROR locked")) || /* its table is being enlarged */
-	       slice_begins(line, SLICE("ERROR an unknown error")) ||
-	       slice_begins(line, SLICE("ERROR Too many open connections")) ||
-	       slice_begins(line, SLICE("SERVER_ERROR"));
+	const struct slice key = { item.key, item.key_bytes };
+	/* See mover_mc_binary_work(). */
+	const bool needs_expiry = n->m->kind == MOVER_MOVE && needs_binary(key);
+	mover_node_found(n, key, needs_expiry ? item.expires_s : item.cas, item.size_bytes);
 }
 
 static void list_on_end(struct mover_node *n, struct slice line)
 {
 	char why[100];
 	const struct slice text = slice_trim_newline(line);
-	const bool ended = slice_eq(text, SLICE("END")) || slice_begins(text, SLICE("NOTSTARTED"));
+	const enum metadump_end end = metadump_end_of(line);
+	const bool ended = end == METADUMP_COMPLETE;
 	snprintf(why, sizeof(why), "lru_crawler: %.*s", (int)(text.n < 80 ? text.n : 80), text.p);
-	if (slice_begins(text, SLICE("BUSY"))) {
+	if (end == METADUMP_BUSY) {
 		mover_error(n, "it is listing its keys for another client");
 		mover_node_restart(n);
-	} else if (!ended && (n->pass_listed > 0 || list_is_delayed(text))) {
+	} else if (!ended && (n->pass_listed > 0 || end == METADUMP_DELAYED)) {
 		mover_error(n, "%s", why);
 		mover_node_restart(n);
 	} else if (n->pass_listed == 0 && !n->list_all) {
@@ -316,7 +264,7 @@ static void list_on_line(void *ctx, const struct server_answer *a)
 	struct mover_node *n = ctx;
 	if (a->why || n->scan != SCAN_ASKED || !mover_awake(n->m)) return;
 	if (!a->more) list_on_end(n, a->bytes);
-	else if (slice_begins(a->bytes, SLICE("key="))) list_on_key(n, a->bytes);
+	else if (metadump_is_item(a->bytes)) list_on_key(n, a->bytes);
 }
 
 static void list_ask(struct mover_node *n)
@@ -326,17 +274,15 @@ static void list_ask(struct mover_node *n)
 		return;
 	}
 	server_conn_ask(n->list, SERVER_LINES,
-			n->list_all ? SLICE("lru_crawler metadump all\r\n")
-				    : SLICE("lru_crawler metadump hash\r\n"),
-			list_on_line, n);
+			n->list_all ? SLICE(METADUMP_ALL) : SLICE(METADUMP_HASH), list_on_line, n);
 }
 
 static void stats_on_line(struct mover_node *n, struct slice line)
 {
 	const struct slice version = SLICE("STAT version ");
 	uint64_t v;
-	if (line_number(line, "STAT curr_items ", &v)) n->total = v;
-	if (line_number(line, "STAT lru_crawler_running ", &v)) n->busy_lister = v != 0;
+	if (slice_number_after(line, "STAT curr_items ", &v)) n->total = v;
+	if (slice_number_after(line, "STAT lru_crawler_running ", &v)) n->busy_lister = v != 0;
 	if (line.n > version.n && memcmp(line.p, version.p, version.n) == 0)
 		n->has_meta =
 		    mc_version_has_meta((struct slice){ line.p + version.n, line.n - version.n });

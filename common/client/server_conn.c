@@ -13,6 +13,7 @@
 #include "common/proto/codec.h"
 #include "common/proto/greeting.h"
 #include "common/proto/memcached/codec_mc.h"
+#include "common/proto/memcached/metadump.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_commands.h"
@@ -509,7 +510,7 @@ static enum parse_result conn_parse(struct server_conn *c, struct server_answer 
 	case SERVER_BINARY: r = binary_parse(c, in, &out->bytes.n); break;
 	case SERVER_LINES:
 		r = line_parse(in, &out->bytes.n);
-		out->more = slice_begins(in, SLICE("key=")) || slice_begins(in, SLICE("STAT ")) ||
+		out->more = metadump_is_item(in) || slice_begins(in, SLICE("STAT ")) ||
 			    slice_begins(in, SLICE("OK\r\n"));
 		break;
 	}

@@ -10,6 +10,7 @@
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/memcached/codec_mc_edit.h"
 #include "common/proto/memcached/codec_mc_meta.h"
+#include "common/proto/memcached/metadump.h"
 
 enum {
 	LIST_TRIES = 100, /* a server lists its keys for one client at a time */
@@ -47,37 +48,20 @@ struct dumping {
 	char last_line[100];
 };
 
-/* "key=a%20b exp=-1 ..." has the key "a b". */
-static bool line_key(struct slice line, char key_out[MC_KEY_MAX], size_t *n_out)
-{
-	size_t n = 0, at = strlen("key=");
-	if (!slice_begins(line, SLICE("key="))) return false;
-	for (; at + 2 < line.n && line.p[at] != ' ' && n < MC_KEY_MAX; at++) {
-		const char digits[] = { line.p[at + 1], line.p[at + 2], '\0' };
-		const bool is_escaped = line.p[at] == '%';
-		key_out[n++] = (char)(is_escaped ? strtol(digits, NULL, 16) : line.p[at]);
-		if (is_escaped) at += 2;
-	}
-	*n_out = n;
-	return n > 0 && at < line.n && line.p[at] == ' ';
-}
-
 static void on_dump_line(void *ctx, const struct server_answer *a)
 {
 	struct dumping *d = ctx;
-	char key[MC_KEY_MAX];
-	size_t n;
+	struct metadump_item item;
 	if (a->why != NULL) return;
 	if (!a->more) {
 		snprintf(d->last_line, sizeof(d->last_line), "%.*s", (int)a->bytes.n, a->bytes.p);
-	} else if (line_key(a->bytes, key, &n)) {
-		fputc((int)n, d->file);
-		fwrite(key, 1, n, d->file);
+	} else if (metadump_read(a->bytes, &item)) {
+		fputc((int)item.key_bytes, d->file);
+		fwrite(item.key, 1, item.key_bytes, d->file);
 		d->keys++;
 	}
 }
 
-/* `hash` lists every key once, but nothing while the table grows; older servers know only `all`. */
 static bool dump_try(struct dumping *d, const char *request)
 {
 	if (d->file != NULL) fclose(d->file);
@@ -85,8 +69,13 @@ static bool dump_try(struct dumping *d, const char *request)
 	if (d->file == NULL) links_fail(d->link->set, "no temporary file: %s", strerror(errno));
 	link_ask(d->link, SERVER_LINES, slice_of(request), on_dump_line, d);
 	return links_wait(d->link->set) &&
-	       (strcmp(d->last_line, "END\r\n") == 0 ||
-		slice_begins(slice_of(d->last_line), SLICE("NOTSTARTED")));
+	       metadump_end_of(slice_of(d->last_line)) == METADUMP_COMPLETE;
+}
+
+static bool dump_must_wait(const struct dumping *d)
+{
+	const enum metadump_end end = metadump_end_of(slice_of(d->last_line));
+	return end == METADUMP_BUSY || end == METADUMP_DELAYED;
 }
 
 static FILE *dump_keys(struct store_link *link)
@@ -94,10 +83,9 @@ static FILE *dump_keys(struct store_link *link)
 	struct dumping d = { .link = link };
 	bool is_whole = false;
 	for (unsigned i = 0; i < LIST_TRIES && !is_whole && !links_failed(link->set); i++) {
-		is_whole = dump_try(&d, "lru_crawler metadump hash\r\n") && d.keys > 0;
-		if (!is_whole && !slice_begins(slice_of(d.last_line), SLICE("BUSY")))
-			is_whole = dump_try(&d, "lru_crawler metadump all\r\n");
-		if (is_whole || !slice_begins(slice_of(d.last_line), SLICE("BUSY"))) break;
+		is_whole = dump_try(&d, METADUMP_HASH) && d.keys > 0;
+		if (!is_whole && !dump_must_wait(&d)) is_whole = dump_try(&d, METADUMP_ALL);
+		if (is_whole || !dump_must_wait(&d)) break;
 		clock_sleep_us(LIST_PAUSE_US);
 	}
 	if (!is_whole) link_refused(link, "lru_crawler metadump", slice_of(d.last_line));

@@ -1,0 +1,61 @@
+#include "common/proto/memcached/metadump.h"
+
+#include "common/base/scratch.h"
+
+static int hex(char c)
+{
+	if (c >= '0' && c <= '9') return c - '0';
+	c |= 0x20;
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+/* "a%20b" -> "a b"; false: it is no key. */
+static bool url_decode(struct slice in, char out[MC_KEY_MAX], size_t *n_out)
+{
+	size_t n = 0;
+	for (size_t i = 0; i < in.n; i++) {
+		if (n == MC_KEY_MAX) return false;
+		if (in.p[i] != '%') {
+			out[n++] = in.p[i];
+			continue;
+		}
+		if (i + 2 >= in.n || hex(in.p[i + 1]) < 0 || hex(in.p[i + 2]) < 0) return false;
+		out[n++] = (char)(hex(in.p[i + 1]) << 4 | hex(in.p[i + 2]));
+		i += 2;
+	}
+	*n_out = n;
+	return n > 0;
+}
+
+bool metadump_read(struct slice line, struct metadump_item *out)
+{
+	if (!metadump_is_item(line)) return false;
+	const char *key = line.p + strlen("key="), *end = line.p + line.n;
+	const char *blank = memchr(key, ' ', (size_t)(end - key));
+	if (blank == NULL ||
+	    !url_decode((struct slice){ key, (size_t)(blank - key) }, out->key, &out->key_bytes))
+		return false;
+	const struct slice rest = { blank, (size_t)(end - blank) };
+	out->expires_s = out->cas = out->size_bytes = 0;
+	slice_number_after(rest, " exp=", &out->expires_s); /* "exp=-1" is no number */
+	slice_number_after(rest, " cas=", &out->cas);
+	slice_number_after(rest, " size=", &out->size_bytes);
+	return true;
+}
+
+enum metadump_end metadump_end_of(struct slice line)
+{
+	static const char *const delays[] = {
+		"ERROR locked", /* its table is being enlarged */
+		"ERROR an unknown error",
+		"ERROR Too many open connections",
+		"SERVER_ERROR",
+	};
+	line = slice_trim_newline(line);
+	if (slice_eq(line, SLICE("END")) || slice_begins(line, SLICE("NOTSTARTED")))
+		return METADUMP_COMPLETE;
+	if (slice_begins(line, SLICE("BUSY"))) return METADUMP_BUSY;
+	for (size_t i = 0; i < sizeof(delays) / sizeof(delays[0]); i++)
+		if (slice_begins(line, slice_of(delays[i]))) return METADUMP_DELAYED;
+	return METADUMP_REFUSED;
+}

@@ -1,0 +1,43 @@
+/* metadump.h - ask a memcached server for its keys, and read the lines of its answer.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: results are plain values.
+ * Errors:    metadump_read() returns false for a line that names no key.
+ */
+#ifndef TWINRING_COMMON_PROTO_MEMCACHED_METADUMP_H
+#define TWINRING_COMMON_PROTO_MEMCACHED_METADUMP_H
+
+#include "common/proto/memcached/codec_mc_types.h"
+
+/* `hash` lists every key once, but nothing while the table grows. Older servers know only `all`. */
+#define METADUMP_HASH "lru_crawler metadump hash\r\n"
+#define METADUMP_ALL  "lru_crawler metadump all\r\n"
+
+/* "key=a%20b exp=-1 la=1795258384 cas=1 fetch=no cls=1 size=67". A missing number is 0. */
+struct metadump_item {
+	char key[MC_KEY_MAX];
+	size_t key_bytes;
+	uint64_t expires_s; /* Unix time; 0: never */
+	uint64_t cas;
+	uint64_t size_bytes;
+};
+
+/* The other lines are "OK" before the keys, and the last line. */
+static inline bool metadump_is_item(struct slice line)
+{
+	return slice_begins(line, SLICE("key="));
+}
+
+bool metadump_read(struct slice line, struct metadump_item *out);
+
+enum metadump_end {
+	METADUMP_COMPLETE,
+	METADUMP_BUSY,	  /* the server lists its keys for another client */
+	METADUMP_DELAYED, /* the server may list its keys a moment later */
+	METADUMP_REFUSED,
+};
+
+/* What the last line of the answer means. */
+enum metadump_end metadump_end_of(struct slice line);
+
+#endif
