@@ -5,6 +5,7 @@
 #include "agent/server/primary_watch.h"
 #include "common/base/list.h"
 #include "common/base/memory.h"
+#include "common/client/server_round.h"
 #include "common/model/pool/replication.h"
 
 struct watched_pool {
@@ -161,10 +162,9 @@ static void ignore_change(void *ctx)
 	(void)ctx;
 }
 
-static void on_deadline(int fd, short what, void *is_late)
+static bool has_searched(const void *watch)
 {
-	(void)fd, (void)what;
-	*(bool *)is_late = true;
+	return primary_watch_has_searched(watch);
 }
 
 struct topology *primary_topology_look_up(const struct pool_spec *pool, uint32_t timeout_ms)
@@ -172,19 +172,14 @@ struct topology *primary_topology_look_up(const struct pool_spec *pool, uint32_t
 	struct pool_spec borrowed = *pool;
 	struct topology *out =
 	    topology_copy(&(struct topology){ .pools = &borrowed, .pool_count = 1 });
-	struct io_loop loop;
-	struct io_timer deadline;
-	bool is_late = false;
 	if (!pool_is_replicated(pool)) return out;
-	if (!io_loop_init(&loop)) abort();
-	struct primary_watch *watch = primary_watch_new(&loop, ignore_change, NULL);
+	struct server_round *round = server_round_new();
+	struct primary_watch *watch =
+	    primary_watch_new(server_round_loop(round), ignore_change, NULL);
 	primary_watch_set(watch, pool, NULL);
-	io_timer_init(&deadline, &loop, on_deadline, &is_late);
-	io_timer_set(&deadline, timeout_ms * 1000ull);
-	while (!is_late && !primary_watch_has_searched(watch)) io_loop_turn(&loop);
-	io_timer_stop(&deadline);
+	server_round_wait_for(round, timeout_ms, has_searched, watch);
 	move_to_primaries(&out->pools[0], watch);
 	primary_watch_free(&watch);
-	io_loop_fini(&loop);
+	server_round_free(&round);
 	return out;
 }

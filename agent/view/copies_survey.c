@@ -6,12 +6,13 @@
 #include "agent/view/redis_look.h"
 #include "common/base/memory.h"
 #include "common/client/primary_search.h"
+#include "common/client/server_round.h"
 #include "common/model/pool/copies_report.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/redis_replies.h"
 
 enum {
-	SEARCH_US = 2500000,
+	SEARCH_MS = 2500,
 	SILENT_S = 3, /* a replica acknowledges its offset every second */
 };
 
@@ -188,23 +189,18 @@ static void ignore_change(void *ctx, bool has_changed)
 	(void)ctx, (void)has_changed;
 }
 
-static void on_deadline(int fd, short what, void *is_late)
-{
-	(void)fd, (void)what;
-	*(bool *)is_late = true;
-}
+struct searches {
+	const struct searched_server *servers;
+	uint32_t count;
+};
 
-static void search_all(struct io_loop *loop, const struct searched_server *servers, uint32_t count)
+static bool all_are_settled(const void *ctx)
 {
-	struct io_timer deadline;
-	bool is_late = false;
-	io_timer_init(&deadline, loop, on_deadline, &is_late);
-	io_timer_set(&deadline, SEARCH_US);
-	for (const struct searched_server *s = servers; s < servers + count; s++)
-		while (s->search != NULL && !primary_search_result(s->search)->is_settled &&
-		       !is_late)
-			io_loop_turn(loop);
-	io_timer_stop(&deadline);
+	const struct searches *all = ctx;
+	for (const struct searched_server *s = all->servers; s < all->servers + all->count; s++)
+		if (s->search != NULL && !primary_search_result(s->search)->is_settled)
+			return false;
+	return true;
 }
 
 /* Returns how many of `looks` are used. */
@@ -226,11 +222,11 @@ static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_
 
 json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
 {
-	struct io_loop loop;
-	if (!io_loop_init(&loop)) abort();
+	struct server_round *round = server_round_new();
+	struct io_loop *loop = server_round_loop(round);
 	const struct resolver_config config = { 0 };
-	struct resolver *resolver = resolver_new(io_loop_base(&loop), &config);
-	const struct search_options options = { .loop = &loop,
+	struct resolver *resolver = resolver_new(io_loop_base(loop), &config);
+	const struct search_options options = { .loop = loop,
 						.resolver = resolver,
 						.on_change = ignore_change };
 	struct searched_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
@@ -241,7 +237,8 @@ json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
 		if (server_is_replicated(pool, s))
 			servers[i].search = primary_search_new(&options, cluster, pool, s);
 	}
-	search_all(&loop, servers, pool->server_count);
+	server_round_wait_for(round, SEARCH_MS, all_are_settled,
+			      &(struct searches){ servers, pool->server_count });
 	uint32_t look_count = look_at_primaries(pool, servers, looks);
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		if (servers[i].search == NULL) continue;
@@ -255,6 +252,6 @@ json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
 	free(looks);
 	free(servers);
 	resolver_free(&resolver);
-	io_loop_fini(&loop);
+	server_round_free(&round);
 	return out;
 }

@@ -3,22 +3,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/client/server_conn.h"
-#include "common/base/clock.h"
+#include "common/client/server_round.h"
 #include "common/base/memory.h"
 #include "common/model/pool/ring_body.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/ring/ring_handover.h"
 
-enum { ANSWER_MAX = 65536, TICK_US = 50000, NAMES_SHOWN = 8 };
+enum { ANSWER_MAX = 65536, NAMES_SHOWN = 8 };
 
 /* One memcached process, in one ring or in both. */
 struct asked_memcached {
 	const struct server_spec *spec;
 	const struct pool_spec *pool; /* has its login */
 	bool in_old, in_new, gives_keys, takes_keys;
-	struct server_conn *conn;
-	bool settled;  /* it has answered, or cannot be reached */
+	struct round_call call;
 	bool answered; /* the next two are known                */
 	bool lacks_cas, lacks_list;
 };
@@ -108,7 +106,7 @@ static void box_on_version(void *ctx, const struct server_answer *a)
 static void box_on_setting(void *ctx, const struct server_answer *a)
 {
 	struct asked_memcached *b = ctx;
-	b->settled = !a->more;
+	b->call.is_over = !a->more;
 	if (a->why != NULL) return;
 	b->answered = !a->more;
 	b->lacks_cas |= slice_begins(a->bytes, SLICE("STAT cas_enabled no"));
@@ -116,57 +114,27 @@ static void box_on_setting(void *ctx, const struct server_answer *a)
 			 slice_begins(a->bytes, SLICE("STAT lru_crawler no"));
 }
 
-static void box_on_up(void *ctx)
+static void box_ask(void *ctx)
 {
 	struct asked_memcached *b = ctx;
-	if (b->settled) return;
-	server_conn_ask(b->conn, SERVER_META, SLICE("version\r\n"), box_on_version, b);
-	server_conn_ask(b->conn, SERVER_LINES, SLICE("stats settings\r\n"), box_on_setting, b);
-}
-
-/* The first attempt fails while the server's name is being looked up: wait for the next one. */
-static void box_on_down(void *ctx, const char *why)
-{
-	(void)why;
-	struct asked_memcached *b = ctx;
-	b->settled |= server_conn_addr(b->conn) != NULL;
-}
-
-static void box_connect(struct asked_memcached *b, struct io_loop *loop)
-{
-	static const struct server_conn_events events = { box_on_up, box_on_down };
-	const struct server_peer peer = { .endpoint = b->spec->endpoint,
-					  .protocol = PROTOCOL_MEMCACHED,
-					  .login = server_login_of(b->pool, b->spec),
-					  .timeout_ms = MEMCACHED_COST_MS,
-					  .answer_max = ANSWER_MAX };
-	b->conn = server_conn_new(loop, &peer, &events, b);
-}
-
-static void on_tick(int fd, short what, void *owner)
-{
-	(void)fd, (void)what, (void)owner;
+	server_conn_ask(b->call.conn, SERVER_META, SLICE("version\r\n"), box_on_version, b);
+	server_conn_ask(b->call.conn, SERVER_LINES, SLICE("stats settings\r\n"), box_on_setting, b);
 }
 
 static void boxes_ask(struct memcached_census *all)
 {
-	struct io_loop loop;
-	struct io_timer tick;
-	const uint32_t count =
-	    all->count < MEMCACHED_COST_SERVERS ? all->count : MEMCACHED_COST_SERVERS;
-	if (!io_loop_init(&loop)) abort();
-	for (uint32_t i = 0; i < count; i++) box_connect(&all->at[i], &loop);
-	const uint64_t deadline_us = clock_now_us() + MEMCACHED_COST_MS * 1000ull;
-	io_timer_init(&tick, &loop, on_tick, NULL);
-	for (uint32_t i = 0; i < count; i++) {
-		while (!all->at[i].settled && clock_now_us() < deadline_us) {
-			io_timer_set(&tick, TICK_US);
-			io_loop_turn(&loop);
-		}
+	struct server_round *round = server_round_new();
+	for (uint32_t i = 0; i < all->count && i < MEMCACHED_COST_SERVERS; i++) {
+		struct asked_memcached *b = &all->at[i];
+		const struct server_peer peer = { .endpoint = b->spec->endpoint,
+						  .protocol = PROTOCOL_MEMCACHED,
+						  .login = server_login_of(b->pool, b->spec),
+						  .timeout_ms = MEMCACHED_COST_MS,
+						  .answer_max = ANSWER_MAX };
+		server_round_add(round, &b->call, &peer, box_ask, b);
 	}
-	io_timer_stop(&tick);
-	for (uint32_t i = 0; i < count; i++) server_conn_free(&all->at[i].conn);
-	io_loop_fini(&loop);
+	server_round_wait(round, MEMCACHED_COST_MS);
+	server_round_free(&round);
 }
 
 /* --- the result ---------------------------------------------------------------------------- */

@@ -44,9 +44,9 @@ static void on_info(void *ctx, const struct server_answer *a)
 {
 	struct redis_look *look = ctx;
 	struct slice text = resp_text(a->bytes);
-	look->is_over = true;
+	look->call.is_over = true;
 	if (text.n == 0) {
-		snprintf(look->why, sizeof(look->why), "%s",
+		snprintf(look->call.why, sizeof(look->call.why), "%s",
 			 a->why != NULL ? a->why : "it refuses INFO");
 		return;
 	}
@@ -55,56 +55,32 @@ static void on_info(void *ctx, const struct server_answer *a)
 	for (struct info_database db; redis_info_next_database(&text, &db);) look->keys += db.keys;
 }
 
-static void on_up(void *ctx)
+static void ask(void *ctx)
 {
 	struct redis_look *look = ctx;
-	if (look->is_over) return;
 	for (size_t i = 0; look->tries_commands && i < TRIALS; i++)
-		server_conn_ask_strings(look->conn, on_trial, look, trials[i]);
+		server_conn_ask_strings(look->call.conn, on_trial, look, trials[i]);
 	if (look->reads_settings)
-		server_conn_command(look->conn, on_settings, look, "CONFIG", "GET", "*");
-	server_conn_command(look->conn, on_label, look, "GET", REDIS_LABEL_KEY);
-	server_conn_command(look->conn, on_info, look, "INFO");
-}
-
-/* The first attempt fails while the name is being looked up: then wait for the next one. */
-static void on_down(void *ctx, const char *why)
-{
-	struct redis_look *look = ctx;
-	if (look->is_over) return;
-	snprintf(look->why, sizeof(look->why), "%s", why);
-	look->is_over = server_conn_addr(look->conn) != NULL;
-}
-
-static void on_deadline(int fd, short what, void *is_late)
-{
-	(void)fd, (void)what;
-	*(bool *)is_late = true;
+		server_conn_command(look->call.conn, on_settings, look, "CONFIG", "GET", "*");
+	server_conn_command(look->call.conn, on_label, look, "GET", REDIS_LABEL_KEY);
+	server_conn_command(look->call.conn, on_info, look, "INFO");
 }
 
 void redis_look_all(const struct pool_spec *pool, struct redis_look *looks, uint32_t count)
 {
-	static const struct server_conn_events events = { on_up, on_down };
-	struct io_loop loop;
-	struct io_timer deadline;
-	bool is_late = false;
-	if (!io_loop_init(&loop)) abort();
+	struct server_round *round = server_round_new();
 	for (struct redis_look *look = looks; look < looks + count; look++) {
 		const struct server_peer peer = { .endpoint = look->endpoint,
 						  .protocol = PROTOCOL_REDIS,
 						  .login = server_login_of(pool, look->server),
 						  .timeout_ms = REDIS_LOOK_MS,
 						  .answer_max = ANSWER_MAX };
-		snprintf(look->why, sizeof(look->why), "no answer in time");
-		look->conn = server_conn_new(&loop, &peer, &events, look);
+		server_round_add(round, &look->call, &peer, ask, look);
 	}
-	io_timer_init(&deadline, &loop, on_deadline, &is_late);
-	io_timer_set(&deadline, REDIS_LOOK_MS * 1000ULL);
-	for (uint32_t i = 0; i < count; i++)
-		while (!looks[i].is_over && !is_late) io_loop_turn(&loop);
-	io_timer_stop(&deadline);
-	for (uint32_t i = 0; i < count; i++) server_conn_free(&looks[i].conn);
-	io_loop_fini(&loop);
+	server_round_wait(round, REDIS_LOOK_MS);
+	server_round_free(&round);
+	for (struct redis_look *look = looks; look < looks + count; look++)
+		snprintf(look->why, sizeof(look->why), "%s", look->call.why);
 }
 
 void redis_look_fini(struct redis_look *look)

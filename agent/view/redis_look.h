@@ -10,7 +10,7 @@
 #include <jansson.h>
 
 #include "common/client/redis_role.h"
-#include "common/client/server_conn.h"
+#include "common/client/server_round.h"
 
 enum { REDIS_LOOK_MS = 1500 };
 
@@ -30,9 +30,8 @@ struct redis_look {
 	json_t *settings;      /* see redis_settings.h */
 
 	/* Private. */
-	struct server_conn *conn;
+	struct round_call call;
 	uint32_t answers;
-	bool is_over;
 };
 
 /* Ask all `count` addresses at the same time. Nothing is changed at any of them. */

@@ -1,0 +1,45 @@
+/* server_round.h - ask some servers at the same time, and block until they answer or time is up.
+ *
+ * A round has an event loop of its own. It is for callers without one: twinringctl, and the thread
+ * of the agent's web page.
+ *
+ * Threads:   one. The two waits block it.
+ * Ownership: a struct round_call is the caller's, and must last until server_round_free().
+ * Errors:    a call without an answer has the reason in `why`. Aborts without descriptors.
+ */
+#ifndef TWINRING_COMMON_CLIENT_SERVER_ROUND_H
+#define TWINRING_COMMON_CLIENT_SERVER_ROUND_H
+
+#include "common/client/server_conn.h"
+
+/* The questions to one server. */
+struct round_call {
+	struct server_conn *conn;
+	bool is_over;  /* the caller sets it at the last answer; the round, when the server fails */
+	char why[160]; /* why the server has not answered */
+
+	/* Private. */
+	void (*ask)(void *ctx);
+	void *ctx;
+	LIST_ENTRY(round_call) link;
+};
+
+struct server_round;
+
+struct server_round *server_round_new(void);
+/* Connect to a server. `ask` sends the questions on call->conn, once the connection is up. */
+void server_round_add(struct server_round *r, struct round_call *call,
+		      const struct server_peer *peer, void (*ask)(void *ctx), void *ctx);
+/* Return when all calls are over, or after `timeout_ms`. */
+void server_round_wait(struct server_round *r, uint32_t timeout_ms);
+
+/* For a search that makes its own connections. Free the search before the round. */
+struct io_loop *server_round_loop(struct server_round *r);
+/* Return when is_done(ctx) is true, or after `timeout_ms`. */
+void server_round_wait_for(struct server_round *r, uint32_t timeout_ms,
+			   bool (*is_done)(const void *ctx), const void *ctx);
+
+/* Close the connections of all calls. Sets *r to NULL; does nothing for NULL. */
+void server_round_free(struct server_round **r);
+
+#endif
