@@ -11,7 +11,6 @@
 #include "common/net/tls.h"
 #include "common/net/resolver.h"
 #include "common/proto/codec.h"
-#include "common/proto/greeting.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/memcached/metadump.h"
 #include "common/proto/redis/codec_resp.h"
@@ -58,6 +57,8 @@ struct server_conn {
 	uint32_t greeted;		/* its requests answered so far    */
 	const struct op_info *greeting; /* the request under way */
 	struct greeting_quirks quirks;
+	bool learns_quirks, speaks_resp3, has_keepalive;
+	char *client_name;
 	int error; /* see server_conn_errno()         */
 	uint32_t timeout_ms;
 	size_t answer_max;
@@ -157,7 +158,7 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	else c->contact = (struct server_contact){ .failed_us = clock_now_us() };
 	conn_close_socket(c);
 	c->state = SERVER_DOWN;
-	c->quirks = (struct greeting_quirks){ 0 };
+	if (c->learns_quirks) c->quirks = (struct greeting_quirks){ 0 };
 	c->attempt_us = 0;
 	io_timer_set(&c->timer, c->retry_ms * 1000ull);
 	c->retry_ms = c->retry_ms * 2 < c->retry_max_ms ? c->retry_ms * 2 : c->retry_max_ms;
@@ -191,7 +192,7 @@ static void conn_connect(struct server_conn *c)
 {
 	bool pending;
 	c->addr = c->addresses.items[c->tried];
-	c->fd = tls_connect(c->tls, c->host, &c->addr, true, &pending);
+	c->fd = tls_connect(c->tls, c->host, &c->addr, c->has_keepalive, &pending);
 	if (c->fd < 0) {
 		/* A family that this host lacks says less than the failure of an earlier address.
 		 */
@@ -433,7 +434,8 @@ static void conn_greet(struct server_conn *c)
 	if (c->greeted == 0 && !conn_read_password(c)) return;
 	struct scratch request = { 0 };
 	const struct op_info *info =
-	    greeting_next(c->codec, &c->pool, NULL, &c->quirks, NULL, 2, &c->greeted, &request);
+	    greeting_next(c->codec, &c->pool, NULL, &c->quirks, c->client_name,
+			  c->speaks_resp3 ? 3 : 2, &c->greeted, &request);
 	if (info) c->greeting = info;
 	enum server_answer_kind kind =
 	    c->codec->protocol == PROTOCOL_REDIS ? SERVER_RESP : SERVER_META;
@@ -520,15 +522,19 @@ static enum parse_result conn_parse(struct server_conn *c, struct server_answer 
 	return r;
 }
 
+static bool conn_accepts_greeting(const struct server_conn *c, struct slice answer)
+{
+	if (c->codec->protocol != PROTOCOL_REDIS) return slice_begins(answer, SLICE("STORED"));
+	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
+	if (step == GREETING_HELLO) return answer.p[0] == '%';
+	return answer.p[0] != '-' || step == GREETING_SETNAME ||
+	       (step == GREETING_AUTH && greeting_needs_no_password(answer));
+}
+
 /* A greeting that is refused ends the connection. */
 static bool conn_refused(struct server_conn *c, const struct server_answer *a)
 {
-	const bool redis = c->codec->protocol == PROTOCOL_REDIS;
-	if (c->state != SERVER_GREETING) return false;
-	if (redis ? a->bytes.p[0] != '-' : slice_begins(a->bytes, SLICE("STORED"))) return false;
-	if (greeting_step_of(&c->pool, NULL, c->greeting) == GREETING_AUTH &&
-	    greeting_needs_no_password(a->bytes))
-		return false;
+	if (c->state != SERVER_GREETING || conn_accepts_greeting(c, a->bytes)) return false;
 	char why[CONN_WHY_MAX];
 	struct slice text = slice_trim_newline(a->bytes);
 	snprintf(why, sizeof(why), "%.*s", (int)text.n, text.p);
@@ -548,7 +554,7 @@ static bool conn_pass_pushes(struct server_conn *c)
 		c->in_push = r == PARSE_NEED && in.n <= c->answer_max;
 		if (c->in_push) return false;
 		if (r != PARSE_OK) {
-			conn_fail(c, conn_doing(c), 0, "invalid or too long");
+			conn_fail(c, conn_doing(c), 0, SERVER_INVALID);
 			return false;
 		}
 		c->parsed += message.n;
@@ -578,7 +584,7 @@ static void conn_pass_on(struct server_conn *c)
 		enum parse_result r = conn_parse(c, &a);
 		if (r == PARSE_NEED) return;
 		if (r != PARSE_OK) {
-			conn_fail(c, conn_doing(c), 0, "invalid or too long");
+			conn_fail(c, conn_doing(c), 0, SERVER_INVALID);
 			return;
 		}
 		if (conn_refused(c, &a)) return;
@@ -611,9 +617,9 @@ static void conn_compact(struct server_conn *c)
 /* The server has closed the connection. True: it may not know the greeting, and we try again. */
 static bool conn_greet_again(struct server_conn *c)
 {
-	if (c->state != SERVER_GREETING) return false;
+	if (c->state != SERVER_GREETING || !c->learns_quirks) return false;
 	const enum greeting_step step = greeting_step_of(&c->pool, NULL, c->greeting);
-	if (step == GREETING_NEEDED) return false;
+	if (step == GREETING_NEEDED || step == GREETING_HELLO) return false;
 	greeting_on_hangup(&c->quirks, step);
 	conn_retry(c);
 	return true;
@@ -626,7 +632,7 @@ static void conn_read(struct server_conn *c)
 	if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
 	if (n <= 0) {
 		if ((n == 0 || errno == ECONNRESET) && conn_greet_again(c)) return;
-		conn_fail(c, conn_doing(c), n < 0 ? errno : 0, "closed by the server");
+		conn_fail(c, conn_doing(c), n < 0 ? errno : 0, SERVER_CLOSED);
 		return;
 	}
 	const struct slice got = { c->in.p + c->in.n, (size_t)n };
@@ -695,8 +701,14 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->host = xstrdup(peer->endpoint.host);
 	c->process = xstrdup(peer->process);
 	c->unreachable = peer->unreachable;
+	c->client_name = xstrdup(peer->client_name);
+	c->speaks_resp3 = peer->speaks_resp3;
+	c->has_keepalive = !peer->lacks_keepalive;
+	c->learns_quirks = !peer->quirks;
+	if (peer->quirks) c->quirks = *peer->quirks;
 	const struct server_login *login = &peer->login;
 	if (login->tls) c->tls = tls_context_get(login->tls, TLS_CLIENT);
+	else if (peer->tls) c->tls = tls_context_ref(peer->tls);
 	c->pool.auth_user = xstrdup(login->user);
 	c->pool.auth_password = xstrdup(login->password);
 	c->pool.auth_password_file = xstrdup(login->password_file);
@@ -774,8 +786,15 @@ int server_conn_errno(const struct server_conn *c)
 
 void server_conn_trim(struct server_conn *c)
 {
-	if (c->in.n == 0) scratch_fini(&c->in);
+	if (c->in.n == c->parsed) {
+		scratch_fini(&c->in);
+		c->parsed = 0;
+	}
 	if (c->out.n == 0) scratch_fini(&c->out);
+	if (c->asked_count > 0) return;
+	free(c->asked);
+	c->asked = NULL;
+	c->asked_cap = c->asked_first = 0;
 }
 
 void server_conn_free(struct server_conn **conn)
@@ -791,6 +810,7 @@ void server_conn_free(struct server_conn **conn)
 	tls_context_unref(&c->tls);
 	free(c->host);
 	free(c->process);
+	free(c->client_name);
 	free(c->pool.auth_user);
 	free(c->pool.auth_password);
 	free(c->pool.auth_password_file);

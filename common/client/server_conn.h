@@ -21,6 +21,7 @@
 #include "common/net/io.h"
 #include "common/net/address_list.h"
 #include "common/proto/codec.h"
+#include "common/proto/greeting.h"
 #include "common/proto/redis/resp_value.h"
 
 enum { SERVER_RETRY_MIN_MS = 50, SERVER_RETRY_MAX_MS = 2000 };
@@ -46,6 +47,8 @@ static inline struct server_login server_login_of(const struct pool_spec *p,
 /* Frees what *to had, and gives it copies of its own; `from` NULL: nothing. */
 void server_login_copy(struct server_login *to, const struct server_login *from);
 
+struct tls_context;
+
 struct server_peer {
 	const struct address_list *addresses; /* NULL: look up the endpoint's host */
 	struct endpoint endpoint;	      /* texts and addresses are copied */
@@ -61,6 +64,14 @@ struct server_peer {
 	/* Redis, after HELLO 3: gets each message that the server sends unasked, as an array. NULL:
 	 * such a message breaks the connection. */
 	void (*on_push)(void *ctx, struct slice message);
+
+	/* The rest is for a connection that must be like the proxy's shared ones. */
+	const char *client_name; /* Redis: for CLIENT SETNAME, which may be refused. Copied */
+	bool speaks_resp3;	 /* Redis: the greeting begins with HELLO 3 */
+	bool lacks_keepalive;
+	/* What is known of the server; copied. NULL: the connection finds it out by itself. */
+	const struct greeting_quirks *quirks;
+	struct tls_context *tls; /* used if login.tls is NULL; the connection takes a reference */
 };
 
 /* What an answer looks like. */
@@ -137,6 +148,9 @@ bool server_conn_answers(const struct server_conn *c);
 const struct net_addr *server_conn_addr(const struct server_conn *c);
 /* True if the two servers have an address in common. */
 bool server_conn_shares_address(const struct server_conn *a, const struct server_conn *b);
+/* A reason has the form "STEP: CAUSE". These are two of the causes. */
+#define SERVER_CLOSED  "closed by the server"
+#define SERVER_INVALID "invalid or too long"
 /* Why the last connection broke: an errno, or 0 when the server sent something wrong or nothing. */
 int server_conn_errno(const struct server_conn *c);
 /* Close and free; no callback follows. Sets *c to NULL; does nothing for NULL. */

@@ -216,7 +216,7 @@ struct tls_context *tls_context_get(const struct tls_spec *spec, enum tls_side s
 	return c;
 }
 
-static struct tls_context *context_ref(struct tls_context *c)
+struct tls_context *tls_context_ref(struct tls_context *c)
 {
 	pthread_mutex_lock(&contexts_lock);
 	c->refs++;
@@ -632,7 +632,7 @@ static void stream_begin(struct tls_context *c, int fd, const char *host)
 	struct tls_stream *s = xcalloc(1, sizeof(*s));
 	s->filter =
 	    (struct io_filter){ .ops = &tls_ops, .fd = fd, .needs = host ? IO_WRITE : IO_READ };
-	s->context = context_ref(c);
+	s->context = tls_context_ref(c);
 	s->host = xstrdup(host);
 	s->ssl = SSL_new(c->ssl);
 	if (!s->ssl || SSL_set_fd(s->ssl, fd) != 1) abort();

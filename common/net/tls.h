@@ -31,6 +31,8 @@ struct tls_context;
 /* One reference. The same context as before while neither `spec` nor a file has changed. NULL:
  * `spec` asks for no TLS. */
 struct tls_context *tls_context_get(const struct tls_spec *spec, enum tls_side side);
+/* One more reference. Returns `c`, which is not NULL. */
+struct tls_context *tls_context_ref(struct tls_context *c);
 /* Sets *c to NULL; NULL is a no-op. */
 void tls_context_unref(struct tls_context **c);
 /* NULL: it can be used. */

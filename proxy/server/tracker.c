@@ -1,10 +1,9 @@
 #include "proxy/server/tracker.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #include "common/base/log.h"
-#include "common/net/tls.h"
+#include "common/client/server_conn.h"
 #include "common/proto/redis/codec_resp.h"
 
 enum {
@@ -14,12 +13,8 @@ enum {
 	ANSWER_TICKS = 5, /* without an answer that is owed, until the connection is given up */
 	RETRY_MIN_US = 100000,
 	RETRY_MAX_US = 30000000,
-	READ_BYTES = 4096,
-	KEPT_BYTES = 16384, /* of each buffer, after a burst */
 	ERROR_SHOWN_BYTES = 160,
 };
-
-enum tracker_state { TRACKER_CLOSED, TRACKER_CONNECTING, TRACKER_OPEN };
 
 /* All users of one key name. */
 struct key_users {
@@ -35,19 +30,15 @@ struct tracker {
 	uint64_t server_id;
 	struct core *core;
 	struct dest *dest; /* the newest view holds it */
-	enum tracker_state state;
+	bool is_open;
 	struct net_addr addr;
-	struct io_watch watch;
-	struct io_timer tick, flush;
-	struct scratch in, out;
-	size_t out_sent;
-	struct reply_resume resume;
+	/* Callbacks of a connection must not free it: after a failure it stays until the tick. */
+	struct server_conn *conn;
+	struct io_timer tick;
 
 	struct key_users *by_name;
-	TAILQ_HEAD(, tracked_key) asked; /* in the order of their commands */
-	/* Commands are numbered from 1. HELLO is the first, and CLIENT TRACKING ends the greeting.
-	 */
-	uint64_t command_count, answer_count, greeting_count;
+	TAILQ_HEAD(, tracked_key) asked;      /* in the order of their commands */
+	uint64_t command_count, answer_count; /* of EXISTS, on this connection */
 
 	uint32_t unused_ticks, silent_ticks;
 	uint64_t retry_us, retry_at_us;
@@ -103,14 +94,9 @@ static void users_tell_change(const struct key_users *users)
 
 static void tracker_close(struct tracker *t)
 {
-	if (t->state == TRACKER_CLOSED) return;
-	t->state = TRACKER_CLOSED;
-	io_watch_stop(&t->watch);
-	io_close(io_watch_fd(&t->watch));
-	io_timer_stop(&t->tick);
-	io_timer_stop(&t->flush);
-	scratch_fini(&t->in);
-	scratch_fini(&t->out);
+	if (!t->is_open) return;
+	t->is_open = false;
+	io_timer_set(&t->tick, 0);
 	while (t->by_name) {
 		struct tracked_key *key = LIST_FIRST(&t->by_name->keys);
 		tracked_key_forget(key);
@@ -137,146 +123,99 @@ static void tracker_fail(struct tracker *t, struct slice why)
 	tracker_close(t);
 }
 
-static void tracker_fail_errno(struct tracker *t, int number)
+/* The log has the cause without the step at which the connection failed. */
+static void tracker_on_down(void *ctx, const char *why)
 {
-	tracker_fail(t, slice_of(strerror(number)));
+	struct tracker *t = ctx;
+	const char *colon = strstr(why, ": ");
+	const char *cause = colon ? colon + 2 : why;
+	if (!t->is_open) return;
+	if (server_conn_errno(t->conn) != 0) cause = strerror(server_conn_errno(t->conn));
+	else if (strcmp(cause, SERVER_CLOSED) == 0) cause = "it has closed the connection";
+	else if (strcmp(cause, SERVER_INVALID) == 0)
+		cause = "its reply is not legal, or over reply_max";
+	tracker_fail(t, slice_of(cause));
 }
 
-/* --- sending ------------------------------------------------------------------------------- */
+/* --- questions and answers ----------------------------------------------------------------- */
 
-static void tracker_write(struct tracker *t)
+static void tracker_refused(struct tracker *t, struct slice answer)
 {
-	while (t->out_sent < t->out.n) {
-		const struct iovec iov = { t->out.p + t->out_sent, t->out.n - t->out_sent };
-		const ssize_t n = io_writev(io_watch_fd(&t->watch), &iov, 1);
-		if (n >= 0) {
-			t->out_sent += (size_t)n;
-		} else if (errno == EAGAIN) {
-			io_watch_set(&t->watch, IO_READ | IO_WRITE);
-			return;
-		} else if (errno != EINTR) {
-			tracker_fail_errno(t, errno);
-			return;
-		}
-	}
-	t->out_sent = 0;
-	scratch_clear(&t->out);
-	io_watch_set(&t->watch, IO_READ);
+	t->has_tracked = false;
+	tracker_fail(t, slice_trim_newline(answer));
 }
 
-static void tracker_on_flush(int fd, short what, void *owner)
+/* False: the tracker is closed, or is about to be. */
+static bool tracker_accepts(struct tracker *t, const struct server_answer *a)
 {
-	struct tracker *t = owner;
-	(void)fd, (void)what;
-	if (t->state == TRACKER_OPEN) tracker_write(t);
+	if (a->why || !t->is_open) return false;
+	t->silent_ticks = 0;
+	if (resp_is_error(a->bytes)) tracker_refused(t, a->bytes);
+	return t->is_open;
+}
+
+static void tracker_on_pong(void *ctx, const struct server_answer *a)
+{
+	tracker_accepts(ctx, a);
+}
+
+static void tracker_on_tracking(void *ctx, const struct server_answer *a)
+{
+	if (tracker_accepts(ctx, a) && !slice_eq(a->bytes, SLICE("+OK\r\n")))
+		tracker_refused(ctx, a->bytes);
+}
+
+static void tracker_on_exists(void *ctx, const struct server_answer *a)
+{
+	struct tracker *t = ctx;
+	if (!tracker_accepts(t, a)) return;
+	t->answer_count++;
+	struct tracked_key *key = TAILQ_FIRST(&t->asked);
+	if (!key || key->command_number != t->answer_count) return; /* its user has left */
+	TAILQ_REMOVE(&t->asked, key, asked);
+	t->has_tracked = true;
+	key->state = TRACK_ON;
+	key->on_event(key, slice_eq(a->bytes, SLICE(":0\r\n")) ? TRACK_FOUND_MISSING
+							       : TRACK_FOUND_PRESENT);
 }
 
 /* Commands leave together in the next turn, after the pops that clients are waiting for. */
-static void tracker_queue(struct tracker *t, const struct slice *words, uint32_t count)
+static void tracker_ask(struct tracker *t, struct tracked_key *key)
 {
-	resp_put_command(&t->out, words, count);
-	if (t->command_count++ == t->answer_count) t->silent_ticks = 0;
-	if (!io_timer_armed(&t->flush)) io_timer_set(&t->flush, 0);
+	if (server_conn_asked(t->conn) == 0) t->silent_ticks = 0;
+	key->command_number = ++t->command_count;
+	server_conn_ask_words(t->conn, tracker_on_exists, t,
+			      RESP_WORDS(SLICE("EXISTS"), key->name));
 }
 
-/* --- receiving ----------------------------------------------------------------------------- */
+static void tracker_on_up(void *ctx)
+{
+	struct tracker *t = ctx;
+	struct tracked_key *key = NULL;
+	if (!t->is_open) return;
+	t->silent_ticks = 0;
+	server_conn_command(t->conn, tracker_on_tracking, t, "CLIENT", "TRACKING", "ON");
+	TAILQ_FOREACH (key, &t->asked, asked) tracker_ask(t, key);
+}
 
 /* ["invalidate", [key, ...]]. After FLUSHALL a nil stands in place of the keys. */
-static void tracker_on_push(const struct tracker *t, struct slice push)
+static void tracker_on_push(void *ctx, struct slice push)
 {
-	size_t head = 0;
-	uint64_t count = 0;
-	if (!resp_array(push, &head, &count) || count != 2) return;
-	struct slice rest = { push.p + head, push.n - head };
-	if (!slice_eq(resp_text(resp_next_value(&rest)), SLICE("invalidate"))) return;
-	if (!resp_array(rest, &head, &count)) {
+	const struct tracker *t = ctx;
+	struct resp_cursor parts, names;
+	if (!resp_enter(push, &parts) || parts.left != 2) return;
+	if (!slice_eq(resp_text(resp_next(&parts)), SLICE("invalidate"))) return;
+	if (!resp_enter(parts.bytes, &names)) {
 		for (const struct key_users *users = t->by_name; users; users = users->hh.next)
 			users_tell_change(users);
 		return;
 	}
-	rest = (struct slice){ rest.p + head, rest.n - head };
-	for (; count > 0; count--) {
-		const struct slice name = resp_text(resp_next_value(&rest));
+	while (names.left > 0) {
+		const struct slice name = resp_text(resp_next(&names));
 		const struct key_users *users = NULL;
 		if (name.p) HASH_FIND(hh, t->by_name, name.p, name.n, users);
 		if (users) users_tell_change(users);
 	}
-}
-
-/* The steps between HELLO and CLIENT TRACKING may fail: the shared connections judge those. */
-static bool tracker_accepts(const struct tracker *t, struct slice answer)
-{
-	if (t->answer_count == 1) return answer.p[0] == '%';
-	if (t->answer_count < t->greeting_count) return true;
-	if (t->answer_count == t->greeting_count) return slice_eq(answer, SLICE("+OK\r\n"));
-	return t->answer_count <= t->command_count && !resp_is_error(answer);
-}
-
-static void tracker_on_answer(struct tracker *t, struct slice answer)
-{
-	t->answer_count++;
-	t->silent_ticks = 0;
-	if (!tracker_accepts(t, answer)) {
-		t->has_tracked = false;
-		tracker_fail(t, (struct slice){ answer.p, answer.n - 2 });
-		return;
-	}
-	struct tracked_key *key = TAILQ_FIRST(&t->asked);
-	if (!key || key->command_number != t->answer_count) return;
-	TAILQ_REMOVE(&t->asked, key, asked);
-	t->has_tracked = true;
-	key->state = TRACK_ON;
-	key->on_event(key, slice_eq(answer, SLICE(":0\r\n")) ? TRACK_FOUND_MISSING
-							     : TRACK_FOUND_PRESENT);
-}
-
-/* Returns the length of the value at `data`. 0: it is not whole, or the connection is closed. */
-static size_t tracker_parse_one(struct tracker *t, char *data, size_t n)
-{
-	const struct op_info *any_reply = &resp_command_at(RESP_SUBSCRIBE)->op;
-	struct reply reply = { 0 };
-	/* The codec refuses pushes. They have the form of arrays, which no command here gets. */
-	if (data[0] == '>') data[0] = '*';
-	const enum parse_result result =
-	    resp_parse_reply(any_reply, (struct slice){ 0 }, data, n, &t->resume, &reply);
-	if (result == PARSE_NEED && n <= t->core->reply_max) return 0;
-	if (result != PARSE_OK) {
-		tracker_fail(t, SLICE("its reply is not legal, or over reply_max"));
-		return 0;
-	}
-	reply_resume_reset(&t->resume);
-	const struct slice value = { data, reply.n };
-	if (data[0] == '*' && t->answer_count > 0) tracker_on_push(t, value);
-	else tracker_on_answer(t, value);
-	return t->state == TRACKER_OPEN ? reply.n : 0;
-}
-
-static void tracker_read(struct tracker *t)
-{
-	char *room = scratch_reserve(&t->in, READ_BYTES);
-	const ssize_t got = io_read(io_watch_fd(&t->watch), room, READ_BYTES);
-	if (got == 0) tracker_fail(t, SLICE("it has closed the connection"));
-	if (got < 0 && errno != EAGAIN && errno != EINTR) tracker_fail_errno(t, errno);
-	if (got <= 0) return;
-	t->in.n += (size_t)got;
-	size_t at = 0;
-	for (size_t n = 1; n > 0 && at < t->in.n; at += n)
-		n = tracker_parse_one(t, t->in.p + at, t->in.n - at);
-	if (t->state != TRACKER_OPEN || at == 0) return;
-	t->in.n -= at;
-	memmove(t->in.p, t->in.p + at, t->in.n);
-}
-
-static void tracker_on_event(int fd, short what, void *owner)
-{
-	struct tracker *t = owner;
-	if (t->state == TRACKER_CONNECTING) {
-		const int error = io_connect_result(fd);
-		if (error != 0) tracker_fail_errno(t, error);
-		else t->state = TRACKER_OPEN;
-	}
-	if (t->state == TRACKER_OPEN && (what & IO_WRITE)) tracker_write(t);
-	if (t->state == TRACKER_OPEN && (what & IO_READ)) tracker_read(t);
 }
 
 /* --- the connection ------------------------------------------------------------------------ */
@@ -289,69 +228,68 @@ static const struct net_addr *address_in_use(const struct dest *d)
 
 static bool tracker_has_old_address(const struct tracker *t)
 {
-	return t->state != TRACKER_CLOSED && !net_addr_equal(&t->addr, address_in_use(t->dest));
+	return t->is_open && !net_addr_equal(&t->addr, address_in_use(t->dest));
 }
 
 static void tracker_on_tick(int fd, short what, void *owner)
 {
 	struct tracker *t = owner;
-	const bool is_owed = t->answer_count < t->command_count;
 	(void)fd, (void)what;
+	if (!t->is_open) {
+		server_conn_free(&t->conn);
+		return;
+	}
+	const bool is_owed = !server_conn_up(t->conn) || server_conn_asked(t->conn) > 0;
 	io_timer_set(&t->tick, TICK_US);
-	if (t->in.n == 0) scratch_trim(&t->in, KEPT_BYTES);
-	if (t->out.n == 0) scratch_trim(&t->out, KEPT_BYTES);
+	server_conn_trim(t->conn);
 	if (t->has_tracked) {
 		t->retry_us = RETRY_MIN_US;
 		t->has_warned = false;
 	}
 	t->unused_ticks = t->by_name ? 0 : t->unused_ticks + 1;
 	t->silent_ticks++;
-	const struct slice ping = SLICE("PING");
-	if (t->unused_ticks >= UNUSED_TICKS || tracker_has_old_address(t)) tracker_close(t);
-	else if (is_owed && t->silent_ticks >= ANSWER_TICKS)
+	if (t->unused_ticks >= UNUSED_TICKS || tracker_has_old_address(t)) {
+		tracker_close(t);
+	} else if (is_owed && t->silent_ticks >= ANSWER_TICKS) {
 		tracker_fail(t, SLICE("it does not answer"));
-	else if (!is_owed && t->silent_ticks >= PING_TICKS) tracker_queue(t, &ping, 1);
-}
-
-static void tracker_greet(struct tracker *t)
-{
-	const struct dest *d = t->dest;
-	const struct slice tracking[] = { SLICE("CLIENT"), SLICE("TRACKING"), SLICE("ON") };
-	struct scratch step = { 0 };
-	t->command_count = t->answer_count = 0;
-	for (uint32_t i = 0; greeting_next(&codec_resp, d->pool->spec, d->server->spec,
-					   &d->quirks.greeting, d->core->client_name, 3, &i, &step);
-	     i++) {
-		scratch_puts(&t->out, scratch_slice(&step));
-		scratch_clear(&step);
-		t->command_count++;
+	} else if (!is_owed && t->silent_ticks >= PING_TICKS) {
+		t->silent_ticks = 0;
+		server_conn_command(t->conn, tracker_on_pong, t, "PING");
 	}
-	scratch_fini(&step);
-	tracker_queue(t, tracking, 3);
-	t->greeting_count = t->command_count;
 }
 
 static void tracker_open(struct tracker *t)
 {
+	static const struct server_conn_events events = { tracker_on_up, tracker_on_down };
 	const struct dest *d = t->dest;
-	bool is_pending = false;
+	const struct credentials login = credentials_of(d->pool->spec, d->server->spec);
 	t->addr = *address_in_use(d);
 	t->has_tracked = false;
 	if (t->addr.len == 0) return;
-	const int fd = tls_connect(pool_server_tls(d->pool, d->server), pool_server_host(d->server),
-				   &t->addr, d->pool->spec->keepalive, &is_pending);
-	if (fd < 0) {
-		tracker_fail_errno(t, errno);
-		return;
-	}
-	t->state = is_pending ? TRACKER_CONNECTING : TRACKER_OPEN;
-	t->out_sent = 0;
+	const struct address_list addresses = { .items = { t->addr }, .count = 1 };
+	const struct server_peer peer = {
+		.addresses = &addresses,
+		.endpoint.host = (char *)pool_server_host(d->server),
+		.protocol = PROTOCOL_REDIS,
+		/* The password is that of the snapshot: a worker reads no file. */
+		.login = { .user = login.user,
+			   .password = login.password,
+			   .db = d->pool->spec->redis_db },
+		.timeout_ms = 2 * ANSWER_TICKS * (TICK_US / 1000), /* the tick gives up first */
+		.answer_max = t->core->reply_max,
+		.on_push = tracker_on_push,
+		.client_name = t->core->client_name,
+		.speaks_resp3 = true,
+		.lacks_keepalive = !d->pool->spec->keepalive,
+		.quirks = &d->quirks.greeting,
+		.tls = pool_server_tls(d->pool, d->server),
+	};
+	server_conn_free(&t->conn);
+	t->conn = server_conn_new(&t->core->loop, &peer, &events, t);
+	t->is_open = true;
+	t->command_count = t->answer_count = 0;
 	t->unused_ticks = t->silent_ticks = 0;
-	reply_resume_reset(&t->resume);
-	io_watch_init(&t->watch, &d->core->loop, fd, tracker_on_event, t);
-	io_watch_set(&t->watch, is_pending ? IO_WRITE : IO_READ);
 	io_timer_set(&t->tick, TICK_US);
-	tracker_greet(t);
 }
 
 /* --- all trackers of a worker -------------------------------------------------------------- */
@@ -369,7 +307,6 @@ static struct tracker *tracker_of(struct trackers *all, struct dest *d)
 	t->retry_us = RETRY_MIN_US;
 	TAILQ_INIT(&t->asked);
 	io_timer_init(&t->tick, &d->core->loop, tracker_on_tick, t);
-	io_timer_init(&t->flush, &d->core->loop, tracker_on_flush, t);
 	HASH_ADD(hh, all->by_server, server_id, sizeof(t->server_id), t);
 	return t;
 }
@@ -379,15 +316,13 @@ void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *
 	if (key->users && key->users->tracker->dest != d) tracked_key_forget(key);
 	if (key->state != TRACK_OFF) return;
 	struct tracker *t = key->users ? key->users->tracker : tracker_of(all, d);
-	if (t->state == TRACKER_CLOSED && core_now(d->core) >= t->retry_at_us) tracker_open(t);
-	if (t->state == TRACKER_CLOSED) return;
+	if (!t->is_open && core_now(d->core) >= t->retry_at_us) tracker_open(t);
+	if (!t->is_open) return;
 	if (!key->users) key_join(t, key);
-	const struct slice exists[] = { SLICE("EXISTS"), key->name };
-	tracker_queue(t, exists, 2);
 	t->unused_ticks = 0;
 	key->state = TRACK_ASKED;
-	key->command_number = t->command_count;
 	TAILQ_INSERT_TAIL(&t->asked, key, asked);
+	if (server_conn_up(t->conn)) tracker_ask(t, key); /* else tracker_on_up() asks */
 }
 
 static void tracker_on_garbage(struct garbage *garbage)
@@ -398,6 +333,8 @@ static void tracker_on_garbage(struct garbage *garbage)
 static void tracker_free(struct trackers *all, struct tracker *t)
 {
 	tracker_close(t);
+	io_timer_stop(&t->tick);
+	server_conn_free(&t->conn);
 	HASH_DELETE(hh, all->by_server, t);
 	core_discard(t->core, &t->garbage, tracker_on_garbage);
 }
