@@ -10,6 +10,7 @@
 #include "agent/health/verdict.h"
 #include "agent/server/probe.h"
 #include "agent/server/primary_watch.h"
+#include "agent/server/probe_flush.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"

@@ -1,4 +1,4 @@
-/* probe.h - find out whether one server can serve, or empty a cache before it serves again.
+/* probe.h - find out whether one server can serve.
  *
  * memcached is asked `version`, Redis PING, after the same greeting as a proxy sends. A server
  * that answers is also asked for its incarnation: a text that changes when the server starts anew,
@@ -86,17 +86,5 @@ void probe_cancel(struct probe **p);
 
 struct probe *probe_caps(struct io_loop *l, const struct probe_target *t, probe_done_fn done,
 			 void *ctx);
-
-/* --- empty a cache before it serves again -------------------------------------------------- */
-
-/* A server that was ejected has missed deletes, so that its old values must go. memcached:
- * flush_all. Redis: FLUSHDB in the pool's database, unless that has the label of a store (label.h);
- * without FLUSHDB, SCAN and UNLINK, and then the timeout counts for each round.
- * The coordinator decides before whether the server may be emptied. PROBE_GOOD: the server is
- * empty. */
-
-/* t->kind: PROBE_MEMCACHED or PROBE_REDIS. */
-struct probe *rejoin_flush(struct io_loop *l, const struct probe_target *t, probe_done_fn done,
-			   void *ctx);
 
 #endif

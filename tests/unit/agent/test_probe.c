@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "agent/server/probe.h"
+#include "agent/server/probe_flush.h"
 #include "common/base/log.h"
 #include "tests/unit/agent/fake.h"
 
