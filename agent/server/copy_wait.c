@@ -8,12 +8,8 @@
 
 enum copy_rule copy_rule_of(const struct pool_spec *pool, const struct server_spec *s)
 {
-	if (!server_is_replicated(pool, s)) return COPY_NEVER;
-	if (pool_is_coordinated(pool)) return COPY_BY_KEY;
-	/* Nothing says that such a server has a replica at all. */
-	const bool may_be_single = pool_promoted_by(pool) == PROMOTED_BY_OTHER &&
-				   s->replicas.count == 0 && pool_write_copies(pool) == 1;
-	return may_be_single ? COPY_NEVER : COPY_ALWAYS;
+	if (!server_moves_wait_for_replica(pool, s)) return COPY_NEVER;
+	return pool_is_coordinated(pool) ? COPY_BY_KEY : COPY_ALWAYS;
 }
 
 static void note_failure(struct copy_wait *w, const char *command, struct slice why)

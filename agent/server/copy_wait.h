@@ -25,7 +25,7 @@ enum copy_rule {
 	COPY_ALWAYS,
 };
 
-/* `write_copies` plays no part: a ring change must not lose keys that were stored long ago. */
+/* See server_moves_wait_for_replica(). */
 enum copy_rule copy_rule_of(const struct pool_spec *pool, const struct server_spec *s);
 
 /* `why` is NULL after success. */

@@ -150,14 +150,6 @@ static bool is_import(const struct op_info *info)
 	       info->id == RESP_IMPORT_TAG;
 }
 
-/* With `promoted_by: other` a server may have no replica at all, and its keys must still move. */
-static bool imports_need_check(const struct dest *d)
-{
-	const struct pool_spec *spec = d->pool->spec;
-	return pool_promoted_by(spec) != PROMOTED_BY_OTHER || pool_write_copies(spec) > 1 ||
-	       server_copy_count(d->server->spec) > 1;
-}
-
 static bool confirms_reads(const struct dest *d)
 {
 	return d->pool->spec->reads == READS_CONFIRMED;
@@ -167,7 +159,8 @@ static bool confirms_reads(const struct dest *d)
 static bool request_needs_check(const struct dest *d, const struct request *req)
 {
 	if (!req->view || !server_is_replicated(d->pool->spec, d->server->spec)) return false;
-	if (is_import(req->info)) return imports_need_check(d);
+	if (is_import(req->info))
+		return server_moves_wait_for_replica(d->pool->spec, d->server->spec);
 	if (req->info->id == RESP_LABEL) return inquest_owns(req);
 	if (confirms_reads(d)) return req->info->access != OP_ADMIN || req->info->id == RESP_LEARNT;
 	return pool_write_copies(d->pool->spec) > 1 && outcome_effect(req) == EFFECT_WRITE;

@@ -48,6 +48,11 @@ bool server_is_replicated(const struct pool_spec *p, const struct server_spec *s
 /* True if server_is_replicated() is true for any server of this ring. */
 bool pool_is_replicated(const struct pool_spec *p);
 
+/* True if a key that moves to or from `s` must have reached a replica before the move goes on.
+ * Proxies and the mover follow the same rule. It also holds with `write_copies: 1`: a ring change
+ * must not lose keys that were stored long ago. */
+bool server_moves_wait_for_replica(const struct pool_spec *p, const struct server_spec *s);
+
 /* The first setting for replicas that the pool or one of its servers has, such as "replicas" or
  * "reads". NULL: it has none, so programs that do not know replicas understand all of it. */
 const char *pool_replication_setting(const struct pool_spec *p);
