@@ -82,8 +82,9 @@ static void box_ask(void *ctx)
 {
 	struct asked_box *b = ctx;
 	if (!server_conn_up(b->conn)) return;
-	server_conn_command(b->conn, on_answer, b, "EVAL", lua_list_conflicts, "1",
-			    REDIS_CONFLICTS_KEY);
+	server_conn_ask_words(b->conn, on_answer, b,
+			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_list_conflicts), SLICE("1"),
+					 SLICE(REDIS_CONFLICTS_KEY)));
 }
 
 static void box_free(struct asked_box *b)

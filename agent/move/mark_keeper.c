@@ -37,8 +37,10 @@ static void on_mark(void *ctx, const struct server_answer *a)
 	const struct mark_keeper *k = s->keeper;
 	if (a->why || !resp_is_nil(a->bytes) || !k->may_write(k->ctx)) return;
 	/* The last argument says that a cache has no label. */
-	server_conn_command(s->conn, on_written, s, "EVAL", lua_mark_write, "2", REDIS_EPOCH_KEY,
-			    REDIS_LABEL_KEY, k->mark, "0");
+	server_conn_ask_words(s->conn, on_written, s,
+			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_mark_write), SLICE("2"),
+					 SLICE(REDIS_EPOCH_KEY), SLICE(REDIS_LABEL_KEY),
+					 slice_of(k->mark), SLICE("0")));
 }
 
 static void on_timer(int fd, short what, void *owner)

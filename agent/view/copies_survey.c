@@ -189,14 +189,14 @@ static void ignore_change(void *ctx, bool has_changed)
 	(void)ctx, (void)has_changed;
 }
 
-struct searches {
+struct searched_pool {
 	const struct searched_server *servers;
 	uint32_t count;
 };
 
 static bool all_are_settled(const void *ctx)
 {
-	const struct searches *all = ctx;
+	const struct searched_pool *all = ctx;
 	for (const struct searched_server *s = all->servers; s < all->servers + all->count; s++)
 		if (s->search != NULL && !primary_search_result(s->search)->is_settled)
 			return false;
@@ -238,7 +238,7 @@ json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
 			servers[i].search = primary_search_new(&options, cluster, pool, s);
 	}
 	server_round_wait_for(round, SEARCH_MS, all_are_settled,
-			      &(struct searches){ servers, pool->server_count });
+			      &(struct searched_pool){ servers, pool->server_count });
 	uint32_t look_count = look_at_primaries(pool, servers, looks);
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		if (servers[i].search == NULL) continue;
