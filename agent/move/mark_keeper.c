@@ -36,17 +36,11 @@ static void on_mark(void *ctx, const struct server_answer *a)
 	struct kept_server *s = ctx;
 	const struct mark_keeper *k = s->keeper;
 	if (a->why || !resp_is_nil(a->bytes) || !k->may_write(k->ctx)) return;
-	struct scratch request = { 0 };
-	resp_put_head(&request, '*', 7);
-	resp_put_bulk(&request, SLICE("EVAL"));
-	resp_put_bulk(&request, slice_of(lua_mark_write));
-	resp_put_bulk(&request, SLICE("2"));
-	resp_put_bulk(&request, SLICE(REDIS_EPOCH_KEY));
-	resp_put_bulk(&request, SLICE(REDIS_LABEL_KEY));
-	resp_put_bulk(&request, slice_of(k->mark));
-	resp_put_bulk(&request, SLICE("0")); /* a cache has no label */
-	server_conn_ask(s->conn, SERVER_RESP, scratch_slice(&request), on_written, s);
-	scratch_fini(&request);
+	/* The last argument says that a cache has no label. */
+	server_conn_ask_words(s->conn, on_written, s,
+			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_mark_write), SLICE("2"),
+					 SLICE(REDIS_EPOCH_KEY), SLICE(REDIS_LABEL_KEY),
+					 slice_of(k->mark), SLICE("0")));
 }
 
 static void on_timer(int fd, short what, void *owner)

@@ -2,6 +2,7 @@
 
 #include "common/base/clock.h"
 #include "common/model/pool/replication.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum {
 	PING_US = 50000,    /* between two PINGs to a server */
@@ -80,9 +81,8 @@ static void ping(struct mover_node *n, uint64_t now_us)
 		return;
 	}
 	n->latency.pinged_us = now_us;
-	server_conn_ask(n->ping, redis ? SERVER_RESP : SERVER_META,
-			redis ? SLICE("*1\r\n$4\r\nPING\r\n") : SLICE("version\r\n"),
-			ping_on_answer, n);
+	if (redis) server_conn_command(n->ping, ping_on_answer, n, "PING");
+	else server_conn_ask(n->ping, SERVER_META, SLICE("version\r\n"), ping_on_answer, n);
 }
 
 /* --- clients ------------------------------------------------------------------------------- */
@@ -97,10 +97,13 @@ static void count_on_answer(void *ctx, const struct server_answer *a)
 	struct mover_node *n = ctx;
 	struct mover_latency *l = &n->latency;
 	const bool redis = n->m->protocol == PROTOCOL_REDIS;
-	const char *name = redis ? "total_net_input_bytes:" : "STAT bytes_read ";
 	struct client_sample s = { .ours_least = l->answered_bytes };
 	l->is_counting = a->more;
-	if (a->why || !slice_number_after(a->bytes, name, &s.read_bytes)) return;
+	if (a->why) return;
+	if (redis ? !slice_number(redis_info_field(a->bytes, SLICE("total_net_input_bytes")),
+				  &s.read_bytes)
+		  : !slice_number_after(a->bytes, "STAT bytes_read ", &s.read_bytes))
+		return;
 	s.ours_most = load_of(n).asked_bytes + ack_bytes(n);
 	clients_sample(&l->clients, clock_now_us(), &s);
 }
@@ -117,9 +120,8 @@ static void count(struct mover_node *n, uint64_t now_us)
 	l->count_at_us = now_us + wait_us;
 	l->is_counting = true;
 	l->answered_bytes = load_of(n).answered_bytes + ack_bytes(n);
-	server_conn_ask(n->ping, redis ? SERVER_RESP : SERVER_LINES,
-			redis ? SLICE("*2\r\n$4\r\nINFO\r\n$5\r\nstats\r\n") : SLICE("stats\r\n"),
-			count_on_answer, n);
+	if (redis) server_conn_command(n->ping, count_on_answer, n, "INFO", "stats");
+	else server_conn_ask(n->ping, SERVER_LINES, SLICE("stats\r\n"), count_on_answer, n);
 }
 
 void mover_node_watch(struct mover_node *n, uint64_t now_us)

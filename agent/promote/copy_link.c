@@ -10,6 +10,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 
 #define LINK_NAME_PREFIX COORDINATOR_CLIENT_PREFIX "-promote-"
 
@@ -223,7 +224,7 @@ static void probe(struct copy_link *l)
 	ask_rights(l);
 	for (size_t i = 0; i < PROBE_ROWS; i++) {
 		const char *const *w = probe_rows[i].words;
-		batch_add(&b, w[0], w[1], w[2], w[3], NULL);
+		batch_add(&b, w[0], w[1], w[2], w[3]);
 	}
 	l->asked_us[l->probe_count++] = clock_now_us();
 	send_batch(l, &b, on_probe_reply);
@@ -284,15 +285,15 @@ static void on_clients(void *ctx, const struct server_answer *a)
 	struct copy_link *l = ctx;
 	if (a->why) return;
 	struct batch kills = { 0 };
-	struct slice rest = resp_text(a->bytes), name;
+	struct slice rest = resp_text(a->bytes);
 	char own[sizeof(LINK_NAME_PREFIX) + COPY_TOKEN_SIZE], text[24];
-	uint64_t id = 0;
 	snprintf(own, sizeof(own), LINK_NAME_PREFIX "%s", l->leadership->token);
-	while (client_list_next(&rest, " name=", &id, &name)) {
+	for (struct listed_client client; client_list_next(&rest, &client);) {
+		const struct slice name = client_list_field(client.line, "name");
 		if (!slice_begins(name, SLICE(LINK_NAME_PREFIX)) || slice_eq(name, slice_of(own)))
 			continue;
-		snprintf(text, sizeof(text), "%llu", (unsigned long long)id);
-		batch_add(&kills, "CLIENT", "KILL", "ID", text, NULL);
+		snprintf(text, sizeof(text), "%llu", (unsigned long long)client.id);
+		batch_add(&kills, "CLIENT", "KILL", "ID", text);
 	}
 	send_batch(l, &kills, on_killed);
 	batch_fini(&kills);
@@ -306,7 +307,7 @@ static void confirm(struct copy_link *l)
 		return;
 	}
 	struct batch b = { 0 };
-	batch_add(&b, "CLIENT", "LIST", "TYPE", "normal", NULL);
+	batch_add(&b, "CLIENT", "LIST", "TYPE", "normal");
 	l->state = LINK_FENCING;
 	send_batch(l, &b, on_clients);
 	batch_fini(&b);
@@ -375,12 +376,12 @@ static void on_up(void *ctx)
 	l->forbidden[0] = l->error[0] = '\0';
 	for (size_t i = 0; i < TRIAL_ROWS; i++) {
 		const char *const *w = trial_rows[i].words;
-		batch_add(&b, w[0], w[1], w[2], w[3], NULL);
+		batch_add(&b, w[0], w[1], w[2], w[3]);
 	}
 	send_batch(l, &b, on_trial_reply);
 	batch_fini(&b);
 	snprintf(name, sizeof(name), LINK_NAME_PREFIX "%s", l->leadership->token);
-	batch_add(&b, "CLIENT", "SETNAME", name, NULL);
+	batch_add(&b, "CLIENT", "SETNAME", name);
 	send_batch(l, &b, on_named);
 	batch_fini(&b);
 }

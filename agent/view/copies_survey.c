@@ -6,11 +6,13 @@
 #include "agent/view/redis_look.h"
 #include "common/base/memory.h"
 #include "common/client/primary_search.h"
+#include "common/client/server_round.h"
 #include "common/model/pool/copies_report.h"
 #include "common/model/pool/replication.h"
+#include "common/proto/redis/redis_replies.h"
 
 enum {
-	SEARCH_US = 2500000,
+	SEARCH_MS = 2500,
 	SILENT_S = 3, /* a replica acknowledges its offset every second */
 };
 
@@ -28,29 +30,21 @@ struct linked_replicas {
 	uint32_t count;
 };
 
-/* What follows `key` in this line; "" if the line has no such key. */
-static const char *value_of(const char *line, const char *key)
-{
-	const char *at = memmem(line, strcspn(line, "\r\n"), key, strlen(key));
-	return at != NULL ? at + strlen(key) : "";
-}
-
-/* Reads the lines "slave0:ip=10.0.2.1,port=6379,state=online,offset=14,lag=0". */
+/* The replicas that a primary names in INFO. */
 static void linked_read(const char *info, struct linked_replicas *out)
 {
-	for (const char *at = strstr(info, "\nslave"); at != NULL && out->count < REPLICAS_MAX;
-	     at = strstr(at + 1, "\nslave")) {
-		const char *line = at + 1, *host = value_of(line, ":ip=");
-		const size_t n = strcspn(host, ",\r\n");
-		if (n == 0 || n > 255) continue;
-		const bool is_v6 = memchr(host, ':', n) != NULL;
+	struct slice rest = slice_of(info);
+	struct info_line line;
+	while (out->count < REPLICAS_MAX && redis_info_next(&rest, &line)) {
+		struct info_replica told;
+		if (!redis_info_replica(&line, &told) || told.ip.n == 0 || told.ip.n > 255)
+			continue;
+		const bool is_v6 = memchr(told.ip.p, ':', told.ip.n) != NULL;
 		struct linked_replica *r = &out->items[out->count++];
-		snprintf(r->address, sizeof(r->address), "%s%.*s%s:%hu", is_v6 ? "[" : "", (int)n,
-			 host, is_v6 ? "]" : "",
-			 (unsigned short)strtoul(value_of(line, ",port="), NULL, 10));
-		r->offset = strtoull(value_of(line, ",offset="), NULL, 10);
-		r->is_in_step = strncmp(value_of(line, ",state="), "online", 6) == 0 &&
-				strtoull(value_of(line, ",lag="), NULL, 10) <= SILENT_S;
+		snprintf(r->address, sizeof(r->address), "%s%.*s%s:%hu", is_v6 ? "[" : "",
+			 (int)told.ip.n, told.ip.p, is_v6 ? "]" : "", (unsigned short)told.port);
+		r->offset = told.offset;
+		r->is_in_step = told.is_online && told.lag_s <= SILENT_S;
 	}
 }
 
@@ -195,23 +189,18 @@ static void ignore_change(void *ctx, bool has_changed)
 	(void)ctx, (void)has_changed;
 }
 
-static void on_deadline(int fd, short what, void *is_late)
-{
-	(void)fd, (void)what;
-	*(bool *)is_late = true;
-}
+struct searched_pool {
+	const struct searched_server *servers;
+	uint32_t count;
+};
 
-static void search_all(struct io_loop *loop, const struct searched_server *servers, uint32_t count)
+static bool all_are_settled(const void *ctx)
 {
-	struct io_timer deadline;
-	bool is_late = false;
-	io_timer_init(&deadline, loop, on_deadline, &is_late);
-	io_timer_set(&deadline, SEARCH_US);
-	for (const struct searched_server *s = servers; s < servers + count; s++)
-		while (s->search != NULL && !primary_search_result(s->search)->is_settled &&
-		       !is_late)
-			io_loop_turn(loop);
-	io_timer_stop(&deadline);
+	const struct searched_pool *all = ctx;
+	for (const struct searched_server *s = all->servers; s < all->servers + all->count; s++)
+		if (s->search != NULL && !primary_search_result(s->search)->is_settled)
+			return false;
+	return true;
 }
 
 /* Returns how many of `looks` are used. */
@@ -233,11 +222,11 @@ static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_
 
 json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
 {
-	struct io_loop loop;
-	if (!io_loop_init(&loop)) abort();
+	struct server_round *round = server_round_new();
+	struct io_loop *loop = server_round_loop(round);
 	const struct resolver_config config = { 0 };
-	struct resolver *resolver = resolver_new(io_loop_base(&loop), &config);
-	const struct search_options options = { .loop = &loop,
+	struct resolver *resolver = resolver_new(io_loop_base(loop), &config);
+	const struct search_options options = { .loop = loop,
 						.resolver = resolver,
 						.on_change = ignore_change };
 	struct searched_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
@@ -248,7 +237,8 @@ json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
 		if (server_is_replicated(pool, s))
 			servers[i].search = primary_search_new(&options, cluster, pool, s);
 	}
-	search_all(&loop, servers, pool->server_count);
+	server_round_wait_for(round, SEARCH_MS, all_are_settled,
+			      &(struct searched_pool){ servers, pool->server_count });
 	uint32_t look_count = look_at_primaries(pool, servers, looks);
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		if (servers[i].search == NULL) continue;
@@ -262,6 +252,6 @@ json_t *copies_survey(const struct pool_spec *pool, const char *cluster)
 	free(looks);
 	free(servers);
 	resolver_free(&resolver);
-	io_loop_fini(&loop);
+	server_round_free(&round);
 	return out;
 }

@@ -21,6 +21,8 @@
 #include "common/net/io.h"
 #include "common/net/address_list.h"
 #include "common/proto/codec.h"
+#include "common/proto/greeting.h"
+#include "common/proto/redis/resp_value.h"
 
 enum { SERVER_RETRY_MIN_MS = 50, SERVER_RETRY_MAX_MS = 2000 };
 enum { SERVER_BINARY_HEADER = 24 }; /* bytes */
@@ -45,6 +47,8 @@ static inline struct server_login server_login_of(const struct pool_spec *p,
 /* Frees what *to had, and gives it copies of its own; `from` NULL: nothing. */
 void server_login_copy(struct server_login *to, const struct server_login *from);
 
+struct tls_context;
+
 struct server_peer {
 	const struct address_list *addresses; /* NULL: look up the endpoint's host */
 	struct endpoint endpoint;	      /* texts and addresses are copied */
@@ -60,6 +64,14 @@ struct server_peer {
 	/* Redis, after HELLO 3: gets each message that the server sends unasked, as an array. NULL:
 	 * such a message breaks the connection. */
 	void (*on_push)(void *ctx, struct slice message);
+
+	/* The rest is for a connection that must be like the proxy's shared ones. */
+	const char *client_name; /* Redis: for CLIENT SETNAME, which may be refused. Copied */
+	bool speaks_resp3;	 /* Redis: the greeting begins with HELLO 3 */
+	bool lacks_keepalive;
+	/* What is known of the server; copied. NULL: the connection finds it out by itself. */
+	const struct greeting_quirks *quirks;
+	struct tls_context *tls; /* used if login.tls is NULL; the connection takes a reference */
 };
 
 /* What an answer looks like. */
@@ -95,6 +107,15 @@ void server_conn_hurry(struct server_conn *c);
 /* Send a request; `fn` gets its answer. Only while server_conn_up(). */
 void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
 		     server_answer_fn fn, void *ctx);
+/* Send a Redis command, as server_conn_ask() does. RESP_WORDS() gives the last two arguments. */
+void server_conn_ask_words(struct server_conn *c, server_answer_fn fn, void *ctx,
+			   const struct slice *words, size_t count);
+/* Send a Redis command whose words are C strings. NULL ends them. */
+void server_conn_ask_strings(struct server_conn *c, server_answer_fn fn, void *ctx,
+			     const char *const *words);
+/* server_conn_command(c, on_info, ctx, "INFO", "server") */
+#define server_conn_command(c, fn, ctx, ...) \
+	server_conn_ask_strings(c, fn, ctx, RESP_STRINGS(__VA_ARGS__))
 /* Stop reading answers, or go on. There is no timeout meanwhile. */
 void server_conn_hold(struct server_conn *c, bool hold);
 /* Free the buffers that are empty, for a connection that will rest. Not from its callbacks. */
@@ -127,6 +148,9 @@ bool server_conn_answers(const struct server_conn *c);
 const struct net_addr *server_conn_addr(const struct server_conn *c);
 /* True if the two servers have an address in common. */
 bool server_conn_shares_address(const struct server_conn *a, const struct server_conn *b);
+/* A reason has the form "STEP: CAUSE". These are two of the causes. */
+#define SERVER_CLOSED  "closed by the server"
+#define SERVER_INVALID "invalid or too long"
 /* Why the last connection broke: an errno, or 0 when the server sent something wrong or nothing. */
 int server_conn_errno(const struct server_conn *c);
 /* Close and free; no callback follows. Sets *c to NULL; does nothing for NULL. */

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_prefix.h"
 #include "proxy/redis/gather.h"
 #include "proxy/redis/leaves.h"
@@ -129,7 +130,7 @@ static void pages_ask(struct request *req);
 static bool keys_refuse_flush(struct request *req, const struct route *entry)
 {
 	struct all_plan plan;
-	req->head = SLICE("*1\r\n$7\r\nFLUSHDB\r\n");
+	req->head = SLICE(RESP_REQUEST_FLUSHDB);
 	all_plan_init(&plan, entry, req->view, req->info, req->head);
 	if (!plan.err && plan.ejected) plan.err = ERR_TKO;
 	const bool is_refused = plan.err || plan.refusal.n > 0;
@@ -194,15 +195,14 @@ static void keep_short(struct request *req, struct slice key)
 /* Keep what a server has told. False: there is no memory for it. */
 static bool keys_take(struct request *req, struct slice told)
 {
-	uint64_t count = 1;
-	size_t head;
+	struct resp_cursor keys;
 	if (keys_walk_of(req)->keys->len + told.n > KEYS_BYTES_MAX ||
 	    core_is_short(req->view->core, told.n, SHORTAGE_ALL))
 		return false;
-	if (req->info->id == RESP_KEYS && resp_array(told, &head, &count))
-		told = (struct slice){ told.p + head, told.n - head };
-	for (; count > 0; count--) {
-		struct slice key = resp_next_value(&told);
+	if (req->info->id != RESP_KEYS || !resp_enter(told, &keys))
+		keys = (struct resp_cursor){ told, 1 };
+	while (keys.left > 0) {
+		struct slice key = resp_next(&keys);
 		if (resp_is_nil(key) || is_hidden(req, resp_text(key))) continue;
 		if (req->prefix_bytes) keep_short(req, key);
 		else buf_append(&keys_walk_of(req)->keys, key);
@@ -379,14 +379,16 @@ static void pages_on_answer(struct frame *f, struct request *req, const struct a
 	(void)f;
 	struct keys_walk *w = keys_walk_of(req);
 	const bool deleted = req->info->id == RESP_UNLINK, counts = w->info->id == RESP_DBSIZE;
-	struct slice keys = { 0 };
+	struct scan_page page = { 0 };
 	struct answer failure = *a;
-	uint64_t count = 0;
 	/* After a timeout its connection still waits for the reply to what was asked. */
 	if (!(req->flags & REQ_QUEUED)) req->info = w->info;
-	if (!a->err && a->kind != REPLY_ERROR && !deleted &&
-	    !scan_read(a->bytes, &w->cursor, &keys, &count))
-		failure.err = ERR_DESYNC;
+	if (!a->err && a->kind != REPLY_ERROR && !deleted) {
+		if (redis_scan_read(a->bytes, &page)) w->cursor = page.cursor;
+		else failure.err = ERR_DESYNC;
+	}
+	const struct slice keys = page.elements.bytes;
+	const uint64_t count = page.elements.left;
 	for (struct slice rest = keys; rest.n > 0 && counts && !failure.err;) {
 		const struct slice key = resp_text(resp_next_value(&rest));
 		if (!is_hidden(req, key) && !count_key(req, key)) failure.err = ERR_NOMEM;

@@ -1,6 +1,7 @@
 #include "proxy/server/inquest.h"
 
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
 
 struct write_origin write_origin_of(const struct server_copy *primary)
 {
@@ -64,9 +65,9 @@ void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane)
 	q->asks_run_id = d->server->copy == NULL;
 	resp_put_get_label(&get);
 	const bool has_room = dest_has_room(d, lane, 2);
-	if (has_room && ask(d, lane, (struct frame){ .reply = on_replication, .owner = q },
-			    q->asks_run_id ? SLICE("*1\r\n$4\r\nINFO\r\n")
-					   : SLICE("*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n"))) {
+	if (has_room &&
+	    ask(d, lane, (struct frame){ .reply = on_replication, .owner = q },
+		q->asks_run_id ? SLICE(RESP_REQUEST_INFO) : SLICE(RESP_REQUEST_INFO_REPLICATION))) {
 		ask(d, lane, last, scratch_slice(&get));
 	} else {
 		struct request *req = request_new_own(d->core, &resp_command_at(RESP_LABEL)->op,
@@ -82,18 +83,18 @@ void inquest_begin(struct inquest *q, struct dest *d, uint32_t lane)
 static bool has_stayed_primary(const struct inquest_findings *found,
 			       const struct write_origin *write)
 {
-	const size_t n = strlen(write->history);
-	return found->label.term <= write->term + 1 ||
-	       (n > 0 && memmem(found->replication.p, found->replication.n, write->history, n));
+	if (found->label.term <= write->term + 1) return true;
+	return write->history[0] != '\0' &&
+	       (redis_info_is(found->replication, "master_replid", write->history) ||
+		redis_info_is(found->replication, "master_replid2", write->history));
 }
 
 bool inquest_proves(const struct inquest_findings *found, const struct write_origin *write)
 {
 	const struct label *label = &found->label;
 	if (write->process[0] == '\0' || label->term < write->term) return false;
-	if (found->has_run_id &&
-	    (label->process[0] == '\0' || !memmem(found->replication.p, found->replication.n,
-						  label->process, strlen(label->process))))
+	if (found->has_run_id && (label->process[0] == '\0' ||
+				  !redis_info_is(found->replication, "run_id", label->process)))
 		return false;
 	if (strcmp(label->process, write->process) == 0) return has_stayed_primary(found, write);
 	return strcmp(label->heir_of, write->process) == 0 && label->heir_since <= write->term;

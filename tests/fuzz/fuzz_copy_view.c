@@ -6,6 +6,7 @@
 #include "agent/promote/copy_view.h"
 #include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/codec_resp_request.h"
+#include "common/proto/redis/resp_value.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -40,12 +41,8 @@ static void try_reply(struct slice reply)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
 	const struct slice bytes = { (const char *)data, n };
-	struct slice rest = bytes, name;
 	struct scratch bulk = { 0 };
-	uint64_t id = 0;
 	if (n == 0) return 0;
-	while (client_list_next(&rest, " name=", &id, &name))
-		if (name.p < bytes.p || name.p + name.n > bytes.p + n) abort();
 	/* The connection passes on only whole replies. */
 	const struct slice reply = resp_value(bytes.p, n);
 	if (reply.n > 0) try_reply(reply);

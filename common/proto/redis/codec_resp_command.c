@@ -706,8 +706,8 @@ bool resp_count(struct slice s, uint64_t max, uint64_t *value_out)
 
 /* A client's transaction, and a read that also finds out whether the server has the key. */
 
-const struct slice resp_multi = SLICE("*1\r\n$5\r\nMULTI\r\n");
-const struct slice resp_exec = SLICE("*1\r\n$4\r\nEXEC\r\n");
+const struct slice resp_multi = SLICE(RESP_REQUEST_MULTI);
+const struct slice resp_exec = SLICE(RESP_REQUEST_EXEC);
 
 /* --- a client's transaction ---------------------------------------------------------------- */
 
@@ -795,23 +795,6 @@ bool resp_read_transaction(struct parser *p, const struct codec_limits *limits, 
 struct slice resp_no_result(uint8_t dialect)
 {
 	return dialect == 3 ? SLICE("_\r\n") : SLICE("*-1\r\n");
-}
-
-static const struct slice flags_name = SLICE(" flags=");
-
-bool resp_tells_flags(struct slice info)
-{
-	return memmem(info.p, info.n, flags_name.p, flags_name.n) != NULL;
-}
-
-/* One line of NAME=VALUE, and among the flags a 'd' for "dirty". */
-bool resp_tells_change(struct slice info)
-{
-	const char *p = memmem(info.p, info.n, flags_name.p, flags_name.n), *end = info.p + info.n;
-	if (!p) return false;
-	for (p += flags_name.n; p < end && *p != ' '; p++)
-		if (*p == 'd') return true;
-	return false;
 }
 
 /* --- reads while a key may be on another server --------------------------------------------- */
