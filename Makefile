@@ -244,8 +244,8 @@ $(REPLAY): $(B)/tests/fuzz/replay_%: $(B)/tests/fuzz/fuzz_%.o $(B)/tests/fuzz/re
 
 # Targets for parts of the agent link only those parts.
 fuzzers_of = $(B)/tests/fuzz/fuzz_$(1) $(B)/tests/fuzz/replay_$(1)
-$(call fuzzers_of,copy_view): $(call obj,agent/promote/copy_view.c)
-$(call fuzzers_of,rack_replies): $(call obj,$(addprefix agent/ctl/copies/,copy_state.c redis_*.c memcached_*.c))
+$(call fuzzers_of,replica_view): $(call obj,agent/promote/replica_view.c)
+$(call fuzzers_of,rack_replies): $(call obj,$(addprefix agent/ctl/repair/,rack_state.c redis_*.c memcached_*.c))
 
 .PHONY: fuzz fuzz-replay fuzz-build replay-build
 fuzz-build: $(if $(filter all,$(T)),$(FUZZ),$(B)/tests/fuzz/fuzz_$(T))

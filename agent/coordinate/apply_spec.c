@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/coordinate/copy_edits.h"
 #include "agent/coordinate/moving_edits.h"
 #include "agent/coordinate/old_programs.h"
 #include "agent/coordinate/options.h"
+#include "agent/coordinate/replica_edits.h"
 #include "agent/coordinate/replicas.h"
 #include "agent/coordinate/shared_servers.h"
 #include "agent/coordinate/spec_guard.h"
@@ -226,7 +226,7 @@ static bool undoes_other_copies(const struct managed_pool *mp)
 {
 	char ring_id[LABEL_RING_CHARS + 1];
 	const struct pool_spec before =
-	    copy_edits_leave_out(&mp->body->pools[0], options_wanted(mp));
+	    replica_edits_leave_out(&mp->body->pools[0], options_wanted(mp));
 	pool_label_ring(&before, ring_id);
 	free(before.servers);
 	return strcmp(mp->state.undone, ring_id) == 0;
@@ -548,10 +548,10 @@ static bool check_replicas(struct managed_pool *mp, const struct pool_spec *curr
 	const enum old_programs old = old_programs_find(mp->c->mirror, spec->pool, &at);
 	if (old == OLD_PROGRAMS_FOUND) options_refuse(mp, &at);
 	if (old != OLD_PROGRAMS_NONE) return false;
-	const enum copy_edits_verdict edits =
-	    current ? copy_edits_check(mp, current, spec, &at) : COPY_EDITS_GOOD;
-	if (edits == COPY_EDITS_REFUSED) options_refuse(mp, &at);
-	return edits == COPY_EDITS_GOOD;
+	const enum replica_edits_verdict edits =
+	    current ? replica_edits_check(mp, current, spec, &at) : REPLICA_EDITS_GOOD;
+	if (edits == REPLICA_EDITS_REFUSED) options_refuse(mp, &at);
+	return edits == REPLICA_EDITS_GOOD;
 }
 
 /* False: the spec is refused, or its new copies have not all been asked yet. */
@@ -584,7 +584,7 @@ static void apply_with_copies(struct managed_pool *mp, const struct pool_spec *c
 		apply_checked(mp, NULL, state);
 		return;
 	}
-	const struct pool_spec edited = copy_edits_apply(current, options_wanted(mp));
+	const struct pool_spec edited = replica_edits_apply(current, options_wanted(mp));
 	apply_checked(mp, &edited, state);
 	free(edited.servers);
 }
@@ -635,11 +635,11 @@ bool apply_spec_admit_edits(struct managed_pool *mp, const struct moving_edits *
 		return false;
 	const enum old_programs old = old_programs_find(mp->c->mirror, &e->edited, &at);
 	if (old == OLD_PROGRAMS_NOT_READ_YET) return false;
-	const enum copy_edits_verdict verdict =
-	    old == OLD_PROGRAMS_FOUND ? COPY_EDITS_REFUSED : moving_edits_check(mp, e, &at);
+	const enum replica_edits_verdict verdict =
+	    old == OLD_PROGRAMS_FOUND ? REPLICA_EDITS_REFUSED : moving_edits_check(mp, e, &at);
 	options_begin_judging(mp);
-	if (verdict == COPY_EDITS_REFUSED) options_refuse(mp, &at);
-	const bool is_admitted = verdict == COPY_EDITS_GOOD && admit_replicas(mp, &e->spec);
+	if (verdict == REPLICA_EDITS_REFUSED) options_refuse(mp, &at);
+	const bool is_admitted = verdict == REPLICA_EDITS_GOOD && admit_replicas(mp, &e->spec);
 	options_end_judging(mp);
 	return is_admitted;
 }

@@ -21,7 +21,7 @@
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
 #include "common/model/pool/advice.h"
-#include "common/model/pool/copies_report.h"
+#include "common/model/pool/replica_report.h"
 
 enum { YIELD_AGAIN_US = 60000000, UNABLE_MS = 5000, FREE_AFTER_MS = 1000 };
 
@@ -54,7 +54,7 @@ static bool is_all_away(const json_t *report)
 	for (size_t i = 0; i < json_array_size(copies); i++) {
 		const char *role =
 		    json_string_value(json_object_get(json_array_get(copies, i), "role"));
-		if (role && strcmp(role, copy_role_name(COPY_AWAY)) != 0) return false;
+		if (role && strcmp(role, replica_role_name(REPLICA_ROLE_AWAY)) != 0) return false;
 	}
 	return true;
 }

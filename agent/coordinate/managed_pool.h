@@ -16,7 +16,7 @@
 #define TWINRING_AGENT_COORDINATE_MANAGED_POOL_H
 
 #include "agent/coordinate/address_set.h"
-#include "agent/promote/copy_link.h"
+#include "agent/promote/replica_link.h"
 #include "agent/promote/serial_memory.h"
 #include "agent/store/chain.h"
 #include "agent/store/mirror.h"

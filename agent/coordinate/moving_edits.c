@@ -31,7 +31,7 @@ static void edit_ring(const struct managed_pool *mp, const struct spec *wanted, 
 		      struct moving_edits *e)
 {
 	const struct pool_spec *ring = ring_in_force(mp, which);
-	e->rings[which] = copy_edits_apply(ring, wanted);
+	e->rings[which] = replica_edits_apply(ring, wanted);
 	for (uint32_t i = 0; i < ring->server_count; i++) {
 		const struct server_spec *was = &ring->servers[i];
 		struct server_spec *is = &e->rings[which].servers[i];
@@ -120,19 +120,19 @@ static bool reads_back(const struct pool_spec *ring, struct err_at *why_out)
 	return good;
 }
 
-enum copy_edits_verdict moving_edits_check(const struct managed_pool *mp,
-					   const struct moving_edits *e, struct err_at *why_out)
+enum replica_edits_verdict moving_edits_check(const struct managed_pool *mp,
+					      const struct moving_edits *e, struct err_at *why_out)
 {
-	enum copy_edits_verdict verdict = COPY_EDITS_GOOD;
+	enum replica_edits_verdict verdict = REPLICA_EDITS_GOOD;
 	snprintf(why_out->where, sizeof(why_out->where), "servers");
-	for (int which = RING; which <= NEXT && verdict == COPY_EDITS_GOOD; which++) {
+	for (int which = RING; which <= NEXT && verdict == REPLICA_EDITS_GOOD; which++) {
 		const struct pool_spec *ring = &e->rings[which];
 		if (!has_own_addresses(e, ring, why_out) || !reads_back(ring, why_out))
-			return COPY_EDITS_REFUSED;
+			return REPLICA_EDITS_REFUSED;
 		struct pool_spec pool = *ring;
 		struct spec wanted = e->spec;
 		wanted.pool = &pool;
-		verdict = copy_edits_check(mp, ring_in_force(mp, which), &wanted, why_out);
+		verdict = replica_edits_check(mp, ring_in_force(mp, which), &wanted, why_out);
 	}
 	return verdict;
 }

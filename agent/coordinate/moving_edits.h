@@ -13,7 +13,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_MOVING_EDITS_H
 #define TWINRING_AGENT_COORDINATE_MOVING_EDITS_H
 
-#include "agent/coordinate/copy_edits.h"
+#include "agent/coordinate/replica_edits.h"
 
 struct moving_edits {
 	struct pool_spec rings[2]; /* the ring and the next one, with the edits */
@@ -29,8 +29,8 @@ bool moving_edits_find(struct managed_pool *mp, const struct spec *in_force,
 		       const struct spec *wanted, struct moving_edits *out);
 void moving_edits_fini(struct moving_edits *e);
 
-enum copy_edits_verdict moving_edits_check(const struct managed_pool *mp,
-					   const struct moving_edits *e, struct err_at *why_out);
+enum replica_edits_verdict moving_edits_check(const struct managed_pool *mp,
+					      const struct moving_edits *e, struct err_at *why_out);
 /* May the step be written now? `is_acked`: all agents follow the present step. */
 bool moving_edits_are_due(const struct managed_pool *mp, const struct moving_edits *e,
 			  bool is_acked);

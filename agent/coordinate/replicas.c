@@ -10,9 +10,9 @@
 
 struct replicas {
 	struct promoter *promoter;
-	json_t *former;	 /* lineages; the stewards borrow it */
+	json_t *former;	 /* lineages; the drivers borrow it */
 	bool is_asked;	 /* replicas_admit() was called since the last replicas_update() */
-	bool has_wanted; /* the stewards know the servers of the waiting spec */
+	bool has_wanted; /* the drivers know the servers of the waiting spec */
 	bool may_set_up;
 };
 
@@ -22,7 +22,7 @@ struct compared_rings {
 	const struct pool_spec *ring, *next;
 };
 
-static bool needs_steward(const struct pool_spec *pool, const struct server_spec *s)
+static bool needs_driver(const struct pool_spec *pool, const struct server_spec *s)
 {
 	return s && s->replicas.count > 0 && pool_is_coordinated(pool);
 }
@@ -50,7 +50,7 @@ static void read_former(struct managed_pool *mp)
 }
 
 static void fill_settings(struct managed_pool *mp, const struct spec *options, const char *server,
-			  struct steward_plan *plan)
+			  struct server_driver_plan *plan)
 {
 	struct case_settings *s = &plan->settings;
 	snprintf(s->cluster, sizeof(s->cluster), "%s", mp->c->lineage);
@@ -71,9 +71,9 @@ static void fill_settings(struct managed_pool *mp, const struct spec *options, c
 	s->fall = options->health.fall;
 }
 
-/* False: the server needs no steward. */
+/* False: the server needs no driver. */
 static bool choose_mode(const struct compared_rings *from, const char *name, bool has_record,
-			struct steward_plan *plan)
+			struct server_driver_plan *plan)
 {
 	const struct server_spec *now = server_in(from->ring, name);
 	const struct server_spec *next = server_in(from->next, name);
@@ -82,10 +82,10 @@ static bool choose_mode(const struct compared_rings *from, const char *name, boo
 	/* Of two machines with one name, only the new one gets or loses replicas. */
 	const struct server_spec *used = next ? next : now;
 	const struct pool_spec *used_ring = next ? from->next : from->ring;
-	if (needs_steward(wanted_pool, wanted)) plan->wanted = wanted;
-	if (needs_steward(from->ring, now) || needs_steward(from->next, next)) {
+	if (needs_driver(wanted_pool, wanted)) plan->wanted = wanted;
+	if (needs_driver(from->ring, now) || needs_driver(from->next, next)) {
 		plan->settings.mode = CASE_IN_FORCE;
-		plan->pool = needs_steward(from->ring, now) ? from->ring : from->next;
+		plan->pool = needs_driver(from->ring, now) ? from->ring : from->next;
 		plan->listed = plan->pool == from->ring ? now : next;
 	} else if (plan->wanted) {
 		plan->settings.mode = CASE_CANDIDATE;
@@ -102,16 +102,16 @@ static bool choose_mode(const struct compared_rings *from, const char *name, boo
 
 static bool has_address(const struct server_spec *server, const char *address)
 {
-	struct copy_spec copy;
-	if (copy_spec_parse(address, &copy) != NULL) return false;
+	struct replica_spec copy;
+	if (replica_spec_parse(address, &copy) != NULL) return false;
 	const bool has = server_copy_index(server, &copy.endpoint) >= 0;
-	copy_spec_fini(&copy);
+	replica_spec_fini(&copy);
 	return has;
 }
 
 /* The record may be about other machines under the same name: those of a spec that was withdrawn,
  * or of a transition that was aborted. This server must not become their replica. */
-static bool is_stale(const struct steward_plan *plan, const struct primary_record *record)
+static bool is_stale(const struct server_driver_plan *plan, const struct primary_record *record)
 {
 	if (!record || plan->settings.mode == CASE_IN_FORCE) return false;
 	const struct server_spec *server = plan->listed ? plan->listed : plan->wanted;
@@ -127,7 +127,7 @@ static void plan_server(struct managed_pool *mp, const struct compared_rings *fr
 	struct promoter *promoter = mp->replicas->promoter;
 	const struct primary_record *record = promoter_record(promoter, name);
 	const struct state_transition *t = mp->has_state ? mp->state.transition : NULL;
-	struct steward_plan plan = { 0 };
+	struct server_driver_plan plan = { 0 };
 	if (t && transition_is_lost(&t->rules, name)) return;
 	if (!choose_mode(from, name, record != NULL, &plan) || is_stale(&plan, record)) return;
 	const bool is_candidate = plan.settings.mode == CASE_CANDIDATE;
@@ -198,10 +198,10 @@ enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec 
 				     const struct spec *wanted, struct err_at *where_out)
 {
 	struct replicas *r = mp->replicas;
-	char why[COPIES_WHY_SIZE];
+	char why[REPORT_WHY_SIZE];
 	if (!has_replicas(wanted->pool)) return REPLICAS_READY;
 	r->is_asked = true;
-	/* Without the options in force no steward runs, and only this spec can make them known. */
+	/* Without the options in force no driver runs, and only this spec can make them known. */
 	if (mp->has_state && !in_force) return REPLICAS_READY;
 	if (!r->has_wanted) plan_servers(mp, in_force, wanted);
 	if (!r->has_wanted) return REPLICAS_NOT_YET;
@@ -256,8 +256,8 @@ struct replicas *replicas_new(struct managed_pool *mp)
 {
 	struct coordination *c = mp->c;
 	struct replicas *r = xcalloc(1, sizeof(*r));
-	const struct ledger_home home = { c->loop, c->store, &c->leadership, c->events.serials,
-					  c->lineage };
+	const struct primaries_node_home home = { c->loop, c->store, &c->leadership,
+						  c->events.serials, c->lineage };
 	const struct promoter_events events = { on_change, on_event, mp };
 	r->promoter = promoter_new(&home, c->mirror, mp->name, &events);
 	r->former = json_array();

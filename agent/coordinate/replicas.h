@@ -35,7 +35,7 @@ enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec 
 const char *replicas_problem(const struct managed_pool *mp);
 /* Add the metrics of the servers with replicas. */
 void replicas_observe(const struct managed_pool *mp, struct agent_metrics *m);
-/* {SERVER: as in copies_report.h}: a new reference. */
+/* {SERVER: as in replica_report.h}: a new reference. */
 json_t *replicas_reports(const struct managed_pool *mp);
 
 #endif

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/server/copy_wait.h"
 #include "agent/server/redis_settings.h"
+#include "agent/server/replica_wait.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/pool_state.h"
@@ -27,8 +27,8 @@ struct asked_server {
 	struct surveyed facts;
 	struct server_conn *conn;
 	struct redis_trial trial;
-	enum copy_rule copy_rule;
-	struct copy_wait copy_wait;
+	enum replica_rule replica_rule;
+	struct replica_wait replica_wait;
 	struct scratch sample;	 /* the name of one of its keys; empty: none is known */
 	json_t *settings;	 /* see redis_settings.h */
 	bool is_settings_sample; /* new servers are compared with this one */
@@ -378,7 +378,7 @@ static void asked_on_copied(void *ctx, const char *why)
 {
 	struct asked_server *a = ctx;
 	snprintf(a->facts.uncopied, sizeof(a->facts.uncopied), "%s", why ? why : "");
-	a->facts.alone = a->copy_wait.alone;
+	a->facts.alone = a->replica_wait.alone;
 	if (server_conn_up(a->conn)) ask_facts(a);
 }
 
@@ -386,8 +386,8 @@ static void asked_on_up(void *ctx)
 {
 	struct asked_server *a = ctx;
 	if (a->survey->stage != STAGE_FACTS || a->ended) return;
-	if (a->copy_rule == COPY_NEVER) ask_facts(a);
-	else copy_wait_look(&a->copy_wait, a->conn, a->copy_rule, asked_on_copied, a);
+	if (a->replica_rule == REPLICA_RULE_NEVER) ask_facts(a);
+	else replica_wait_look(&a->replica_wait, a->conn, a->replica_rule, asked_on_copied, a);
 }
 
 static void asked_on_down(void *ctx, const char *why)
@@ -429,7 +429,7 @@ static void survey_add(struct survey *s, const struct pool_spec *pool, bool is_n
 					    .timeout_ms = TIMEOUT_MS,
 					    .answer_max = ANSWER_MAX };
 		primary_watch_aim(s->primaries, pool, server, &peer);
-		a->copy_rule = copy_rule_of(pool, server);
+		a->replica_rule = replica_rule_of(pool, server);
 		a->conn = server_conn_new(s->loop, &peer, &events, a);
 	}
 }

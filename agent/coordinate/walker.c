@@ -4,12 +4,12 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/conflicts.h"
-#include "agent/coordinate/copy_edits.h"
 #include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
 #include "agent/coordinate/jobs.h"
 #include "agent/coordinate/lost_servers.h"
 #include "agent/coordinate/options.h"
+#include "agent/coordinate/replica_edits.h"
 #include "agent/coordinate/restart_watch.h"
 #include "agent/coordinate/shared_servers.h"
 #include "agent/coordinate/sweeper.h"
@@ -332,7 +332,7 @@ static bool old_ring_is_wanted(struct managed_pool *mp)
 	if (strcmp(mp->state.transition->next, mp->state.ring) == 0 &&
 	    options_change_only_moving(mp))
 		return false;
-	const struct pool_spec edited = copy_edits_apply(&mp->body->pools[0], wanted);
+	const struct pool_spec edited = replica_edits_apply(&mp->body->pools[0], wanted);
 	const bool stays = !transition_moves_keys(&edited, wanted->pool);
 	free(edited.servers);
 	return stays;

@@ -4,13 +4,13 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
-#include "agent/ctl/copy_guard.h"
-#include "agent/ctl/copy_losses.h"
-#include "agent/ctl/copy_watch.h"
+#include "agent/ctl/replica_guard.h"
+#include "agent/ctl/replica_losses.h"
+#include "agent/ctl/replica_watch.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/store/chain.h"
-#include "agent/view/copies_view.h"
 #include "agent/view/out.h"
+#include "agent/view/replica_status.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
@@ -48,13 +48,13 @@ static const struct server_spec *find_server(const struct pool_view *v, const ch
 static enum ctl_exit choose_target(struct promotion *p, const struct server_spec *s,
 				   const char *text)
 {
-	struct copy_spec target;
+	struct replica_spec target;
 	if (!copy_parse(text, &target)) return CTL_USAGE;
 	const bool is_copy = server_copy_index(s, &target.endpoint) >= 0;
-	json_t *address = copy_address_json(&target.endpoint);
+	json_t *address = replica_address_json(&target.endpoint);
 	snprintf(p->wish.to, sizeof(p->wish.to), "%s", json_string_value(address));
 	json_decref(address);
-	copy_spec_fini(&target);
+	replica_spec_fini(&target);
 	if (is_copy) return CTL_OK;
 	ctl_say("%s: %s is no copy of %s. %s", p->pool, text, p->server,
 		ADVISE(MAKE_COPY, .pool = p->pool, .server = p->server, .address = text));
@@ -64,7 +64,7 @@ static enum ctl_exit choose_target(struct promotion *p, const struct server_spec
 static bool report_names_primary(const struct promotion *p)
 {
 	json_t *report;
-	copy_watch_read(p->ctl, p->pool, p->server, &report);
+	replica_watch_read(p->ctl, p->pool, p->server, &report);
 	const bool names = strcmp(out_string(report, "primary"), p->wish.to) == 0;
 	json_decref(report);
 	return names;
@@ -85,7 +85,7 @@ static enum ctl_exit prepare(struct promotion *p, const struct pool_view *v, con
 		    "%s has 'promoted_by: other': promote with the service that runs the servers",
 		    p->pool);
 	else if (s->replicas.count == 0) ctl_say("%s: %s has no replicas", p->pool, p->server);
-	else if (!copy_record_read(p->ctl, p->pool, p->server, &record))
+	else if (!replica_guard_read_record(p->ctl, p->pool, p->server, &record))
 		ctl_say("%s: the coordinator has not set up the replication of %s yet; see: %s",
 			p->pool, p->server, ADVISE(SEE_STATUS, .pool = p->pool));
 	else {
@@ -103,8 +103,8 @@ static void tell_losses(const struct promotion *p)
 {
 	struct scratch text = { 0 };
 	json_t *report;
-	copy_watch_read(p->ctl, p->pool, p->server, &report);
-	copy_losses_print(p->pool, p->server, report, p->wish.to, &text);
+	replica_watch_read(p->ctl, p->pool, p->server, &report);
+	replica_losses_print(p->pool, p->server, report, p->wish.to, &text);
 	if (p->ctl->json) out_note("%.*s", (int)text.n - 1, text.p);
 	else out_text(scratch_slice(&text));
 	json_decref(report);

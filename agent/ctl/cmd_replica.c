@@ -4,11 +4,11 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
-#include "agent/ctl/copy_guard.h"
-#include "agent/ctl/copy_watch.h"
+#include "agent/ctl/replica_guard.h"
+#include "agent/ctl/replica_watch.h"
 #include "agent/ctl/spec_change.h"
-#include "agent/view/copies_view.h"
 #include "agent/view/out.h"
+#include "agent/view/replica_status.h"
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
 #include "common/model/pool/replication.h"
@@ -16,7 +16,7 @@
 struct replica_change {
 	struct ctl *ctl;
 	const char *server;
-	struct copy_spec copy;
+	struct replica_spec copy;
 	const char *address; /* of `copy`, as reports spell it */
 	/* Change *s, whose replicas are in an array with room for one more. Prints why not. */
 	enum ctl_exit (*plan)(const struct replica_change *change, const struct pool_view *now,
@@ -26,7 +26,7 @@ struct replica_change {
 static enum ctl_exit replica_text(void *ctx, const struct pool_view *now, struct scratch *text_out)
 {
 	const struct replica_change *change = ctx;
-	struct copy_spec replicas[REPLICAS_MAX + 1];
+	struct replica_spec replicas[REPLICAS_MAX + 1];
 	uint32_t index;
 	if (now->spec == NULL) {
 		out_issues(&now->issues);
@@ -67,7 +67,7 @@ static enum ctl_exit replica_run(const struct args *a, struct replica_change *ch
 		free(change->copy.rack);
 		change->copy.rack = xstrdup(rack);
 	}
-	json_t *address = copy_address_json(&change->copy.endpoint);
+	json_t *address = replica_address_json(&change->copy.endpoint);
 	change->server = s.replicas_of = a->operands[1];
 	change->address = s.copy = json_string_value(address);
 	s.pool = a->operands[0];
@@ -76,7 +76,7 @@ static enum ctl_exit replica_run(const struct args *a, struct replica_change *ch
 	s.wait = args_option(a, "wait") != NULL;
 	const enum ctl_exit e = spec_change(change->ctl, &s);
 	json_decref(address);
-	copy_spec_fini(&change->copy);
+	replica_spec_fini(&change->copy);
 	return e;
 }
 
@@ -94,7 +94,7 @@ static enum ctl_exit add_plan(const struct replica_change *change, const struct 
 	}
 	s->replicas.items[s->replicas.count++] = change->copy;
 	/* For memcached the check of the spec gives the reason. */
-	return pool->protocol == PROTOCOL_REDIS ? copy_guard_new(now, s, s->replicas.count)
+	return pool->protocol == PROTOCOL_REDIS ? replica_guard_new(now, s, s->replicas.count)
 						: CTL_OK;
 }
 
@@ -133,7 +133,7 @@ const struct ctl_command cmd_replica_add = {
 static bool is_primary(const struct replica_change *change, const char *pool)
 {
 	json_t *report;
-	copy_watch_read(change->ctl, pool, change->server, &report);
+	replica_watch_read(change->ctl, pool, change->server, &report);
 	const bool is = strcmp(out_string(report, "primary"), change->address) == 0;
 	json_decref(report);
 	return is;
@@ -154,7 +154,8 @@ static enum ctl_exit remove_plan(const struct replica_change *change, const stru
 			ADVISE(REMOVE_SERVER, .pool = now->name, .server = change->server));
 		return CTL_REFUSED;
 	}
-	/* In a coordinated pool copy_guard_spec() asks the tree, which is ahead of the report. */
+	/* In a coordinated pool replica_guard_spec() asks the tree, which is ahead of the report.
+	 */
 	if (!is_coordinated && is_primary(change, now->name)) {
 		ctl_say("%s: %s is the primary of %s: first let another copy take over", now->name,
 			change->address, change->server);

@@ -8,13 +8,13 @@
 #include "agent/ctl/args.h"
 #include "agent/ctl/commands.h"
 #include "agent/ctl/local_status.h"
-#include "agent/ctl/copy_guard.h"
+#include "agent/ctl/replica_guard.h"
 #include "agent/ctl/edit.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/ctl/tokens.h"
 #include "agent/store/store_client.h"
-#include "agent/view/copies_text.h"
-#include "agent/view/copies_view.h"
+#include "agent/view/replica_text.h"
+#include "agent/view/replica_status.h"
 #include "agent/view/cost.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/out.h"
@@ -386,7 +386,7 @@ static const struct ctl_option change_options[] = {
 /* --- expand -------------------------------------------------------------------------------- */
 
 /* `list`: "HOST:PORT,HOST:PORT RACK". The caller frees the items of *out, also after an error. */
-static enum ctl_exit replicas_parse(const char *list, struct copy_list *out)
+static enum ctl_exit replicas_parse(const char *list, struct replica_list *out)
 {
 	char *all = xstrdup(list), *rest = all;
 	bool good = true;
@@ -405,8 +405,8 @@ static enum ctl_exit replicas_parse(const char *list, struct copy_list *out)
 static enum ctl_exit expand_complete(const struct pool_view *now, const char *list,
 				     const char *rack, struct server_token token, struct edit *edit)
 {
-	struct copy_spec replicas[REPLICAS_MAX];
-	struct copy_list parsed = { .items = replicas };
+	struct replica_spec replicas[REPLICAS_MAX];
+	struct replica_list parsed = { .items = replicas };
 	struct scratch text = { 0 };
 	struct spec *spec = NULL;
 	struct config_issues issues = { 0 };
@@ -426,11 +426,11 @@ static enum ctl_exit expand_complete(const struct pool_view *now, const char *li
 		s.token = token;
 		s.rack = (char *)(uintptr_t)rack;
 		if (list != NULL && now->spec->pool->protocol == PROTOCOL_REDIS)
-			e = copy_guard_new(now, &s, 1);
+			e = replica_guard_new(now, &s, 1);
 		json_decref(edit->value);
 		edit->value = server_edit_set(&s, 0).value;
 	}
-	while (parsed.count > 0) copy_spec_fini(&replicas[--parsed.count]);
+	while (parsed.count > 0) replica_spec_fini(&replicas[--parsed.count]);
 	config_issues_fini(&issues);
 	spec_free(&spec);
 	scratch_fini(&text);
@@ -556,7 +556,7 @@ static enum ctl_exit replace_plan(const struct args *a, const struct pool_view *
 	if (x == CTL_OK) x = server_edit_address(now, i, operands[1], &edits[0]);
 	if (x != CTL_OK || args_option(a, "has-data") == NULL) return x;
 	edits[1] = server_edit_has_data(operands[0], operands[1]);
-	x = copy_guard_has_data(now, &now->spec->pool->servers[i], operands[1]);
+	x = replica_guard_has_data(now, &now->spec->pool->servers[i], operands[1]);
 	return x;
 }
 
@@ -770,7 +770,7 @@ static void print_pools(const json_t *pools, bool measured)
 		json_array_foreach (json_object_get(p, "servers"), k, s)
 			print_server(&t, out_string(p, "pool"), s);
 	table_print(&t, "no servers are in force");
-	copies_print(pools);
+	replicas_print(pools);
 	json_array_foreach (pools, i, p) {
 		print_health(p);
 		const json_t *hits = json_object_get(p, "hit_percent");

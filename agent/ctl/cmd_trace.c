@@ -7,9 +7,9 @@
 #include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/store/store_client.h"
-#include "agent/view/copies_view.h"
 #include "agent/view/local_proxies.h"
 #include "agent/view/out.h"
+#include "agent/view/replica_status.h"
 #include "agent/view/view.h"
 #include "common/base/memory.h"
 #include "common/model/pool/label.h"
@@ -334,7 +334,7 @@ static void trace_print(const struct pool_view *v, const json_t *doc)
 static void trace_show_primary(struct ctl *c, const struct pool_view *v, const json_t *doc)
 {
 	static const char *const rings[] = { "current", "spec" };
-	json_t *copies = copies_view(c->client, v);
+	json_t *copies = replica_status(c->client, v);
 	for (size_t i = 0; i < sizeof(rings) / sizeof(rings[0]); i++) {
 		json_t *trace = json_object_get(doc, rings[i]);
 		const json_t *report = json_object_get(copies, out_string(trace, "server"));

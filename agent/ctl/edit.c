@@ -681,10 +681,11 @@ enum ctl_exit server_edit_address(const struct pool_view *now, uint32_t index, c
 	return good ? CTL_OK : CTL_USAGE;
 }
 
-bool copy_parse(const char *text, struct copy_spec *out)
+bool copy_parse(const char *text, struct replica_spec *out)
 {
 	json_t *as_json = json_string(text);
-	const char *fault = as_json != NULL ? copy_spec_parse(text, out) : "it is not valid UTF-8";
+	const char *fault =
+	    as_json != NULL ? replica_spec_parse(text, out) : "it is not valid UTF-8";
 	json_decref(as_json);
 	if (fault != NULL) ctl_say("'%s' is not HOST:PORT: %s", text, fault);
 	return fault == NULL;

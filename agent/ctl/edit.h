@@ -83,9 +83,10 @@ struct edit server_edit_set(const struct server_spec *s, uint32_t index);
 /* An edit that gives the server the address "host:port", "[v6]:port" or "/path". */
 enum ctl_exit server_edit_address(const struct pool_view *now, uint32_t index, const char *address,
 				  struct edit *edit_out);
-/* Read "HOST:PORT" or "HOST:PORT RACK". After success the caller frees *out with copy_spec_fini().
+/* Read "HOST:PORT" or "HOST:PORT RACK". After success the caller frees *out with
+ * replica_spec_fini().
  */
-bool copy_parse(const char *text, struct copy_spec *out);
+bool copy_parse(const char *text, struct replica_spec *out);
 /* An edit that says: at this address the server `name` has its keys already. */
 struct edit server_edit_has_data(const char *name, const char *address);
 

@@ -1,6 +1,6 @@
 #include "agent/ctl/fill_gate.h"
 
-#include "agent/ctl/copies/sample.h"
+#include "agent/ctl/repair/sample.h"
 #include "agent/ctl/spec_change.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"

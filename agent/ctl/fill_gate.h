@@ -17,7 +17,7 @@
  */
 enum fill_sample { FILL_LARGE_SAMPLES, FILL_SMALL_SAMPLES };
 
-/* For the nodes that lack most of their keys (copies/sample.h), in the racks from `first` on.
+/* For the nodes that lack most of their keys (repair/sample.h), in the racks from `first` on.
  * Appends the names of those that are not read now to `names_out`. */
 enum ctl_exit fill_gate_close(struct ctl *c, struct racks_source *s, uint32_t first,
 			      enum fill_sample which, json_t *names_out);

@@ -5,7 +5,7 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/config_file.h"
-#include "agent/ctl/copies/sweep.h"
+#include "agent/ctl/repair/sweep.h"
 #include "agent/view/out.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -78,9 +78,9 @@ static struct endpoint store_of(const struct store_layout *l, const struct dynom
 
 static json_t *replica_json(const struct store_layout *l, const struct dynomite_node *n)
 {
-	struct copy_spec copy = { store_of(l, n), rack_name(l, n) };
+	struct replica_spec copy = { store_of(l, n), rack_name(l, n) };
 	struct scratch text = { 0 };
-	copy_spec_print(&copy, &text);
+	replica_spec_print(&copy, &text);
 	json_t *json = json_stringn(text.p, text.n);
 	scratch_fini(&text);
 	free(copy.rack);
@@ -209,10 +209,10 @@ static void pool_of_copy(const struct pool_spec *store, uint32_t copy, struct po
 				   .server_count = store->server_count,
 				   .servers = xcalloc(store->server_count, sizeof(*out->servers)) };
 	for (uint32_t i = 0; i < store->server_count; i++) {
-		const struct copy_spec at = server_copy_at(&store->servers[i], copy);
+		const struct replica_spec at = server_copy_at(&store->servers[i], copy);
 		out->servers[i] = store->servers[i];
 		out->servers[i].endpoint = at.endpoint;
-		out->servers[i].replicas = (struct copy_list){ 0 };
+		out->servers[i].replicas = (struct replica_list){ 0 };
 		out->servers[i].rack = NULL;
 		out->rack = at.rack;
 	}

@@ -14,7 +14,7 @@ static bool has_address(const struct pool_spec *pool, const struct endpoint *add
 {
 	for (uint32_t i = 0; i < pool->server_count; i++) {
 		for (uint32_t k = 0; k < server_copy_count(&pool->servers[i]); k++) {
-			const struct copy_spec copy = server_copy_at(&pool->servers[i], k);
+			const struct replica_spec copy = server_copy_at(&pool->servers[i], k);
 			if (endpoint_equal(&copy.endpoint, address)) return true;
 		}
 	}
@@ -31,7 +31,7 @@ static uint32_t add_new(const struct pool_spec *from, const struct server_spec *
 			struct redis_look *looks, uint32_t count)
 {
 	for (uint32_t k = 0; k < server_copy_count(server) && count < LOOKS_MAX; k++) {
-		const struct copy_spec copy = server_copy_at(server, k);
+		const struct replica_spec copy = server_copy_at(server, k);
 		if (!has_address(from, &copy.endpoint))
 			looks[count++] = look_at(server, copy.endpoint);
 	}

@@ -8,8 +8,8 @@
 #ifndef TWINRING_AGENT_CTL_RACKS_SOURCE_H
 #define TWINRING_AGENT_CTL_RACKS_SOURCE_H
 
-#include "agent/ctl/copies/racks.h"
 #include "agent/ctl/ctl.h"
+#include "agent/ctl/repair/racks.h"
 #include "common/model/config.h"
 
 struct racks_source {

@@ -10,11 +10,11 @@
 
 #include "agent/ctl/args.h"
 #include "agent/ctl/change_wait.h"
-#include "agent/ctl/copy_guard.h"
-#include "agent/ctl/copy_watch.h"
 #include "agent/ctl/edit.h"
 #include "agent/ctl/new_settings.h"
 #include "agent/ctl/reach_guard.h"
+#include "agent/ctl/replica_guard.h"
+#include "agent/ctl/replica_watch.h"
 #include "agent/ctl/unlisted_replicas.h"
 #include "agent/store/store_client.h"
 #include "agent/view/cost.h"
@@ -178,7 +178,7 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 	}
 	if (spec != NULL && c->client != NULL) {
 		struct err_at at;
-		if (!copy_guard_spec(c, now, spec->pool, &at)) issues_add(&issues, &at);
+		if (!replica_guard_spec(c, now, spec->pool, &at)) issues_add(&issues, &at);
 		e = check_failover(c, spec, &issues);
 	}
 	if (e == CTL_OK && issues.error_count > 0) e = CTL_REFUSED;
@@ -733,7 +733,7 @@ enum ctl_exit spec_change(struct ctl *c, const struct spec_change *change)
 		? change_wait_replicas(c, change->pool, written, change->replicas_of)
 		: change_wait(c, change->pool, written, change->is_quiet);
 	if (e == CTL_OK && change->copies_of != NULL)
-		e = copy_watch_in_step(c, change->pool, change->copies_of, change->copy);
+		e = replica_watch_in_step(c, change->pool, change->copies_of, change->copy);
 	if (e == CTL_OK && !c->json && !change->is_quiet) out_line("%s: done", change->pool);
 	return e;
 }

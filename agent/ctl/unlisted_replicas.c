@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
-#include "agent/view/copies_survey.h"
-#include "agent/view/copies_view.h"
 #include "agent/view/out.h"
 #include "agent/view/redis_look.h"
+#include "agent/view/replica_status.h"
+#include "agent/view/replica_survey.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 
@@ -21,11 +21,11 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 static void warn_of_primary(const struct redis_look *primary, const struct redis_look *copies)
 {
 	const uint32_t count = server_copy_count(primary->server);
-	json_t *linked = copies_survey_linked(primary->info), *unused;
+	json_t *linked = replica_survey_linked(primary->info), *unused;
 	const size_t linked_count = json_object_size(linked);
 	size_t following = 0;
 	for (uint32_t i = 0; i < count; i++) {
-		json_t *address = copy_address_json(&copies[i].endpoint);
+		json_t *address = replica_address_json(&copies[i].endpoint);
 		const struct redis_role *role = &copies[i].role;
 		following += json_object_del(linked, json_string_value(address)) == 0 ||
 			     (role->is_linked && strcmp(role->history, primary->role.history) == 0);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/server/copy_wait.h"
+#include "agent/server/replica_wait.h"
 #include "agent/server/redis_needs.h"
 #include "common/client/server_conn.h"
 #include "common/base/clock.h"
@@ -36,8 +36,8 @@ struct mark_node {
 	const struct server_spec *spec;
 	struct endpoint endpoint; /* of `conn`; a copy */
 	bool is_replica;	  /* only its connections are closed, and it may fail */
-	struct copy_wait copy_wait;
-	bool wait_is_due; /* copy_wait has failed, and is to be repeated */
+	struct replica_wait replica_wait;
+	bool wait_is_due; /* replica_wait has failed, and is to be repeated */
 	struct server_conn *conn;
 	struct server_label label;
 	enum node_state state;
@@ -182,13 +182,14 @@ static void node_on_copied(void *ctx, const char *why)
 static void node_await_copy(struct mark_node *n)
 {
 	n->wait_is_due = false;
-	copy_wait_start(&n->copy_wait, n->conn, copy_rule_of(n->pool, n->spec), node_on_copied, n);
+	replica_wait_start(&n->replica_wait, n->conn, replica_rule_of(n->pool, n->spec),
+			   node_on_copied, n);
 }
 
 /* The wait comes last, so it also covers the last writes of the connections that were closed. */
 static void node_done(struct mark_node *n)
 {
-	if (!n->is_replica && copy_rule_of(n->pool, n->spec) != COPY_NEVER) {
+	if (!n->is_replica && replica_rule_of(n->pool, n->spec) != REPLICA_RULE_NEVER) {
 		node_await_copy(n);
 		return;
 	}

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent/move/mover_batch.h"
-#include "agent/move/mover_copies.h"
 #include "agent/move/mover_eta.h"
 #include "agent/move/mover_half_copies.h"
 #include "agent/move/mover_impl.h"
@@ -16,6 +15,7 @@
 #include "agent/move/mover_redis.h"
 #include "agent/move/mover_redis_save.h"
 #include "agent/move/mover_redis_set_up.h"
+#include "agent/move/mover_replicas.h"
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -77,11 +77,11 @@ static void keys_are_safe(struct mover *m)
 static void turn_after_keys(struct mover *m, uint64_t now)
 {
 	if (m->stage == STAGE_COPY) {
-		if (mover_copies_have_all(m, now)) keys_are_safe(m);
+		if (mover_replicas_have_all(m, now)) keys_are_safe(m);
 	} else if (m->stage == STAGE_COPY_LAST) {
-		if (mover_copies_have_all(m, now)) mover_end(m, true);
+		if (mover_replicas_have_all(m, now)) mover_end(m, true);
 	} else if (mover_save_turn(m, now)) {
-		if (mover_copies_begin_all(m)) m->stage = STAGE_COPY_LAST;
+		if (mover_replicas_begin_all(m)) m->stage = STAGE_COPY_LAST;
 		else mover_end(m, true);
 	}
 }
@@ -99,7 +99,7 @@ static void job_ended(struct mover *m)
 			   (unsigned long long)found);
 	else if (m->kind == MOVER_MOVE && bigs && m->protocol == PROTOCOL_REDIS)
 		mover_fail_by_big(m, bigs);
-	else if (mover_copies_begin_all(m)) m->stage = STAGE_COPY;
+	else if (mover_replicas_begin_all(m)) m->stage = STAGE_COPY;
 	else keys_are_safe(m);
 }
 
@@ -116,7 +116,7 @@ static void turn_nodes(struct mover *m, uint64_t now)
 	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
 		struct mover_node *n = &m->nodes[i];
 		if (n->conn) mover_node_watch(n, now);
-		mover_copies_turn(n);
+		mover_replicas_turn(n);
 	}
 	if (!m->ready) m->ready = mover_nodes_ready(m);
 	if (!m->ready || m->over) return;
@@ -202,7 +202,7 @@ static void mover_on_send_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct mover *m = owner;
-	for (uint32_t i = 0; i < m->node_count && !m->over; i++) mover_copies_turn(&m->nodes[i]);
+	for (uint32_t i = 0; i < m->node_count && !m->over; i++) mover_replicas_turn(&m->nodes[i]);
 	mover_batches_send(m);
 }
 

@@ -14,7 +14,7 @@
 #include "agent/move/mover_notes.h"
 #include "agent/move/pace.h"
 #include "agent/move/spool.h"
-#include "agent/server/copy_wait.h"
+#include "agent/server/replica_wait.h"
 #include "common/client/server_conn.h"
 #include "common/base/list.h"
 #include "common/base/scratch.h"
@@ -159,8 +159,8 @@ struct mover_key {
 	double charged; /* taken from mover.byte_tokens for a value of unknown size */
 	size_t held;	/* bytes of its value under way to dst: counted in mover.held */
 	struct mover_pieces pieces;
-	uint64_t records_id;		 /* of dst, as known before the dump: see redis_import.h */
-	LIST_ENTRY(mover_key) copy_link; /* of a list in a node's `copies` */
+	uint64_t records_id; /* of dst, as known before the dump: see redis_import.h */
+	LIST_ENTRY(mover_key) replica_link; /* of a list in a node's `copies` */
 	void (*on_copied)(struct mover_key *k);
 	STAILQ_ENTRY(mover_key) batch_link; /* of a node's `batches` */
 	server_answer_fn on_answer;
@@ -171,12 +171,12 @@ struct mover_key {
 	char key[];
 };
 
-/* A server's state in mover_copies.c. */
-struct mover_copies {
-	enum copy_rule rule;
+/* A server's state in mover_replicas.c. */
+struct mover_replicas {
+	enum replica_rule rule;
 	LIST_HEAD(, mover_key) arrived; /* keys that wait for the next batch */
 	LIST_HEAD(, mover_key) batch;	/* keys of batch_wait */
-	struct copy_wait batch_wait, all_wait;
+	struct replica_wait batch_wait, all_wait;
 	uint64_t wait_count; /* of batch_wait, so far */
 	bool is_due;	     /* all_wait has not succeeded yet */
 	uint64_t retry_us;   /* of all_wait; 0: it has not failed */
@@ -184,7 +184,7 @@ struct mover_copies {
 	/* As a target. */
 	bool is_unprotected;	       /* the job waits until a replica is in step */
 	LIST_HEAD(, mover_key) parked; /* keys that stay at their sources until then */
-	struct copy_wait look;	       /* asks whether a replica is in step */
+	struct replica_wait look;      /* asks whether a replica is in step */
 	uint64_t look_at_us;
 	bool must_prove; /* it has got keys, and `look` has not succeeded since all had moved */
 };
@@ -217,7 +217,7 @@ struct mover_node {
 	struct endpoint endpoint;
 	const struct pool_spec *pool; /* the first ring that has it */
 	const struct server_spec *spec;
-	struct mover_copies copies;
+	struct mover_replicas copies;
 	/* Where the coordinator promotes: see struct primary_place. Else "". */
 	char history[LABEL_PROCESS_MAX];
 	struct server_login login;

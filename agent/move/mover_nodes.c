@@ -41,7 +41,7 @@ static struct mover_node *node_of(struct mover *m, const struct pool_spec *pool,
 				  .endpoint = s->endpoint,
 				  .pool = pool,
 				  .spec = s,
-				  .copies.rule = copy_rule_of(pool, s),
+				  .copies.rule = replica_rule_of(pool, s),
 				  .login = server_login_of(pool, s) };
 	LIST_INIT(&n->busy);
 	mover_batches_init(n);
@@ -263,7 +263,7 @@ void mover_node_connect(struct mover_node *n)
 				    .answer_max = MOVER_ANSWER_MAX };
 	primary_watch_aim(m->primaries, n->pool, n->spec, &peer);
 	const struct primary_place *primary = primary_watch_find(m->primaries, n->spec);
-	if (primary && n->copies.rule == COPY_BY_KEY)
+	if (primary && n->copies.rule == REPLICA_RULE_BY_KEY)
 		memcpy(n->history, primary->history, sizeof(n->history));
 	n->conn = server_conn_new(m->loop, &peer, &node, n);
 	if (m->kind == MOVER_MOVE) n->sink = server_conn_new(m->loop, &peer, &sink, n);

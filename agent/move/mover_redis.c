@@ -6,7 +6,6 @@
 
 #include "agent/move/mover_batch.h"
 #include "agent/move/mover_clock.h"
-#include "agent/move/mover_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
 #include "agent/move/mover_nodes.h"
@@ -14,6 +13,7 @@
 #include "agent/move/mover_pass.h"
 #include "agent/move/mover_pieces.h"
 #include "agent/move/mover_redis_save.h"
+#include "agent/move/mover_replicas.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
@@ -341,7 +341,7 @@ static void on_unlinked(void *ctx, const struct server_answer *a)
 	const bool did = redis_import_did(a->bytes);
 	if (m->kind == MOVER_MOVE) {
 		m->tally.moved += did;
-		mover_copies_await(k, k->src, on_gone);
+		mover_replicas_await(k, k->src, on_gone);
 	} else {
 		m->tally.deleted += did;
 		key_end(k);
@@ -360,7 +360,7 @@ static void on_safe(struct mover_key *k)
 
 static void on_copied(struct mover_key *k)
 {
-	mover_copies_await(k, k->dst, on_safe);
+	mover_replicas_await(k, k->dst, on_safe);
 }
 
 static void redis_work(struct mover_key *k);
@@ -370,7 +370,7 @@ static void on_restored(void *ctx, const struct server_answer *a)
 	struct mover_key *k = ctx;
 	mover_key_release(k);
 	if (!a->why && redis_import_read_records_id(a->bytes, &k->dst->records_id)) redis_work(k);
-	else if (!a->why && mover_copies_see_refusal(k->dst, a->bytes))
+	else if (!a->why && mover_replicas_see_refusal(k->dst, a->bytes))
 		mover_key_failed(k, k->dst, "restore", a->bytes);
 	else if (redis_key_goes_on(k, a, IMPORT_RESTORE, k->dst, NULL)) on_copied(k);
 }
@@ -445,7 +445,7 @@ static void redis_work(struct mover_key *k)
 		return;
 	}
 	k->records_id = redis_import_records_id(m->storage, k->dst->records_id);
-	if (!mover_copies_park(k, redis_work) && key_can_ask(k, k->dst, k->dst->sink))
+	if (!mover_replicas_park(k, redis_work) && key_can_ask(k, k->dst, k->dst->sink))
 		mover_batch_add(k, BATCH_DUMP, on_dumped);
 }
 

@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/move/mover_copies.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
 #include "agent/move/mover_redis.h"
+#include "agent/move/mover_replicas.h"
 #include "agent/move/mover_script.h"
 #include "agent/server/redis_needs.h"
 #include "common/base/clock.h"
@@ -137,7 +137,7 @@ static void save_on_got(struct mover_node *n, struct slice answer)
 		mover_error(n, "HLEN: %.*s", (int)text.n, text.p);
 		save_step(n, SAVE_GOT, SECOND_US);
 	} else {
-		n->copies.must_prove = keys > 0 && n->copies.rule == COPY_BY_KEY;
+		n->copies.must_prove = keys > 0 && n->copies.rule == REPLICA_RULE_BY_KEY;
 		save_step(n, keys > 0 ? SAVE_HOW : SAVE_DONE, 0);
 	}
 }
@@ -451,7 +451,7 @@ bool mover_save_turn(struct mover *m, uint64_t now_us)
 	}
 	if (!all_at(m, SAVE_DONE)) return false;
 	if (m->kind != MOVER_MOVE) return true;
-	if (!mover_copies_protect_targets(m)) return false;
+	if (!mover_replicas_protect_targets(m)) return false;
 	m->stage = STAGE_DROP;
 	for (uint32_t i = 0; i < m->node_count; i++) m->nodes[i].save = DROP_ANY;
 	return false;

@@ -3,11 +3,11 @@
 #include <string.h>
 
 #include "agent/move/mover.h"
-#include "agent/move/mover_copies.h"
 #include "agent/move/mover_eta.h"
 #include "agent/move/mover_impl.h"
 #include "agent/move/mover_latency.h"
 #include "agent/move/mover_outcome.h"
+#include "agent/move/mover_replicas.h"
 #include "common/base/clock.h"
 
 /* Keys are any bytes; JSON is not. */
@@ -159,7 +159,7 @@ json_t *mover_describe(const struct mover *m)
 	    m->last_error[0] ? printable(slice_of(m->last_error)) : json_null(), "big_key_count",
 	    (json_int_t)mover_big_count(m), "big_keys", describe_bigs(m), "change_eta_s",
 	    estimate(eta.change_s), "servers_spared", shared_count(m), "unprotected",
-	    mover_copies_unprotected(m), "silent", silent_server(m));
+	    mover_replicas_unprotected(m), "silent", silent_server(m));
 }
 
 void mover_note_swept(const struct mover *m, json_t *swept)
@@ -169,8 +169,8 @@ void mover_note_swept(const struct mover *m, json_t *swept)
 		const char *name = n->names[m->back];
 		/* A server that was out of the ring had no keys to give away. */
 		const bool was_out = !n->in[m->back] && !m->strays;
-		const bool is_copied =
-		    n->copies.rule == COPY_NEVER || (m->stage > STAGE_KEYS && !n->copies.is_due);
+		const bool is_copied = n->copies.rule == REPLICA_RULE_NEVER ||
+				       (m->stage > STAGE_KEYS && !n->copies.is_due);
 		if (name && (was_out || (n->scan == SCAN_DONE && !n->no_list && is_copied)))
 			json_object_set_new(swept, name, json_true());
 	}

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "common/client/server_conn.h"
-#include "agent/server/copy_wait.h"
+#include "agent/server/replica_wait.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -50,7 +50,7 @@ struct list_node {
 	struct tag_list *list;
 	const struct server_spec *spec;
 	struct server_conn *conn;
-	struct copy_wait copy_wait;
+	struct replica_wait replica_wait;
 	bool in[2];		   /* see `side` */
 	bool skipped;		   /* lost, or ejected from a cache: it is not asked */
 	bool is_source, is_target; /* of some keys */
@@ -488,10 +488,10 @@ static void on_copied(void *ctx, const char *why)
  * source's place: then the source has not reported the last keys. */
 static void await_copy(struct list_node *n)
 {
-	const enum copy_rule rule = copy_rule_of(n->list->pool[FROM], n->spec);
-	if (rule == COPY_NEVER || !n->is_source || !server_conn_up(n->conn)) return;
+	const enum replica_rule rule = replica_rule_of(n->list->pool[FROM], n->spec);
+	if (rule == REPLICA_RULE_NEVER || !n->is_source || !server_conn_up(n->conn)) return;
 	n->list->asked++;
-	copy_wait_start(&n->copy_wait, n->conn, rule, on_copied, n);
+	replica_wait_start(&n->replica_wait, n->conn, rule, on_copied, n);
 }
 
 /* The scan or the sync is over. Reports for other slices may go on without end, so we wait for a

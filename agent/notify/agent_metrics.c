@@ -4,7 +4,7 @@
 
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
-#include "agent/notify/copy_metrics.h"
+#include "agent/notify/replica_metrics.h"
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
 #include "common/base/memory.h"
@@ -212,7 +212,7 @@ void agent_metrics_render(struct agent_metrics *m, struct scratch *out)
 	struct scratch name = { 0 };
 	metrics_fill(m);
 	render_rows(m, &name, out);
-	copy_metrics_render(m->copies, out);
+	replica_metrics_render(m->copies, out);
 	render_process(m, out);
 	scratch_fini(&name);
 }
@@ -242,7 +242,7 @@ void agent_metrics_document(struct scratch *out)
 		      AGENT_POOL_METRIC_MAX);
 	document_rows(out, "Per pool (label `pool`), only from the agent that is the coordinator",
 		      POOL_PREFIX, managed_rows, AGENT_MANAGED_METRIC_MAX);
-	copy_metrics_document(out);
+	replica_metrics_document(out);
 	scratch_puts(out,
 		     SLICE("\n## The process\n\n| name | type | meaning |\n|---|---|---|\n"
 			   "| `" AGENT_PREFIX "build_info` | gauge | always 1; label `version` "

@@ -90,7 +90,7 @@ void agent_metrics_begin(struct agent_metrics *m);
 /* The entry of a pool; a new one has zeros. Borrowed until the next call. */
 struct agent_pool_metrics *agent_metrics_pool(struct agent_metrics *m, const char *name);
 
-/* For `fill`: the servers of a pool, as "servers" in copies_report.h. Takes a reference. */
+/* For `fill`: the servers of a pool, as "servers" in replica_report.h. Takes a reference. */
 void agent_metrics_copies(struct agent_metrics *m, const char *pool, json_t *servers);
 
 /* Append all metrics in Prometheus' text format 0.0.4. Calls `fill`. */

@@ -6,10 +6,10 @@
 #include "agent/promote/progress.h"
 #include "common/model/pool/advice.h"
 
-#define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
+#define SAY(why, ...) snprintf(why, REPORT_WHY_SIZE, __VA_ARGS__)
 
 /* False: the coordinator cannot manage this Redis. */
-static bool is_usable(const struct copy *copy, char why[COPIES_WHY_SIZE])
+static bool is_usable(const struct copy *copy, char why[REPORT_WHY_SIZE])
 {
 	if (copy->is_answering && copy->view.is_too_old)
 		SAY(why, "%s is older than Redis 6.2", copy->address);
@@ -24,7 +24,7 @@ static bool is_usable(const struct copy *copy, char why[COPIES_WHY_SIZE])
 	return false;
 }
 
-static bool shares_history(const struct copy_view *primary, const struct copy_view *v)
+static bool shares_history(const struct replica_view *primary, const struct replica_view *v)
 {
 	return v->role.is_replica && (strcmp(v->role.history, primary->role.history) == 0 ||
 				      strcmp(v->role.history, primary->history_before) == 0);
@@ -48,7 +48,7 @@ static const struct copy *twin_of(const struct server_case *c, const struct copy
 }
 
 static bool has_no_twin(const struct server_case *c, const struct copy *primary,
-			const struct copy *copy, char why[COPIES_WHY_SIZE])
+			const struct copy *copy, char why[REPORT_WHY_SIZE])
 {
 	const struct copy *twin = twin_of(c, primary, copy);
 	if (twin) SAY(why, "%.250s and %.250s are the same Redis", twin->address, copy->address);
@@ -67,9 +67,9 @@ static bool is_ahead(const struct server_case *c, const struct copy *primary,
 }
 
 bool admission_may_join(const struct server_case *c, const struct copy *primary,
-			const struct copy *copy, char why[COPIES_WHY_SIZE])
+			const struct copy *copy, char why[REPORT_WHY_SIZE])
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	if (!is_usable(copy, why) || !has_no_twin(c, primary, copy, why)) return false;
 	if (progress_is_in_gap(c, copy) || is_ahead(c, primary, copy)) {
 		SAY(why,
@@ -96,7 +96,7 @@ bool admission_may_join(const struct server_case *c, const struct copy *primary,
 								       : " in another cluster");
 		return false;
 	}
-	if (!copy_view_has_data(v)) return true;
+	if (!replica_view_has_data(v)) return true;
 	SAY(why, "%s has keys and is no copy of %.100s; as a replica it would lose them",
 	    copy->address, c->settings.server);
 	return false;
@@ -124,7 +124,7 @@ static bool is_followed(const struct server_case *c, const struct copy *master)
 
 static void count_copy(const struct server_case *c, const struct copy *copy, struct census *n)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	if (copy->is_host) n->host = copy;
 	if (copy->is_in_use) n->in_use = copy;
 	if (!copy->is_answering) {
@@ -136,13 +136,13 @@ static void count_copy(const struct server_case *c, const struct copy *copy, str
 	if (is_latest && v->role.is_replica) n->latest_replica = copy;
 	if (!v->role.is_master) return;
 	if (is_followed(c, copy)) n->followed = copy;
-	if (!copy_view_has_data(v)) return;
+	if (!replica_view_has_data(v)) return;
 	if (!n->full[0]) n->full[0] = copy;
 	else if (!copy_is(n->full[0], v->role.process)) n->full[1] = copy;
 }
 
 static enum admission take_census(const struct server_case *c, struct census *n,
-				  char why[COPIES_WHY_SIZE])
+				  char why[REPORT_WHY_SIZE])
 {
 	*n = (struct census){ .term = case_highest_term(c) };
 	for (uint32_t i = 0; i < c->copy_count; i++) {
@@ -152,7 +152,7 @@ static enum admission take_census(const struct server_case *c, struct census *n,
 	}
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		const struct copy *copy = c->copies[i];
-		const struct copy_view *v = &copy->view;
+		const struct replica_view *v = &copy->view;
 		if (copy->is_answering ? !v->is_loading || v->role.is_replica
 				       : case_has_failed(c, copy))
 			continue;
@@ -164,11 +164,11 @@ static enum admission take_census(const struct server_case *c, struct census *n,
 }
 
 static enum admission choose_first(const struct server_case *c, const struct census *n,
-				   const struct copy **out, char why[COPIES_WHY_SIZE])
+				   const struct copy **out, char why[REPORT_WHY_SIZE])
 {
 	/* A replica that was removed is a master with keys, too. Its label tells what it is. */
 	const bool is_known = n->labelled || (n->in_use && n->term > 0);
-	if (n->in_use && n->in_use->is_answering && !copy_view_has_data(&n->in_use->view) &&
+	if (n->in_use && n->in_use->is_answering && !replica_view_has_data(&n->in_use->view) &&
 	    n->full[0] && n->full[0]->view.has_label && !c->settings.confirms_loss) {
 		SAY(why, "%.200s has keys, and as a replica of the empty %.200s it would lose them",
 		    n->full[0]->address, n->in_use->address);
@@ -192,7 +192,7 @@ static enum admission choose_first(const struct server_case *c, const struct cen
 	}
 	/* A pool that seems new may have been removed and added again. */
 	const bool was_in_use = c->settings.was_labelled && c->settings.mode == CASE_IN_FORCE;
-	const bool seems_new = !c->settings.was_labelled && !copy_view_has_data(&first->view);
+	const bool seems_new = !c->settings.was_labelled && !replica_view_has_data(&first->view);
 	if (n->silent && !n->in_use && !first->view.has_label && (was_in_use || seems_new)) {
 		SAY(why, "%.590s",
 		    ADVISE(FORGET_COPY, .pool = c->settings.pool, .server = c->settings.server,
@@ -203,9 +203,9 @@ static enum admission choose_first(const struct server_case *c, const struct cen
 }
 
 static bool may_lead(const struct server_case *c, const struct copy *first,
-		     char why[COPIES_WHY_SIZE])
+		     char why[REPORT_WHY_SIZE])
 {
-	const struct copy_view *v = &first->view;
+	const struct replica_view *v = &first->view;
 	if (!v->role.is_master) {
 		SAY(why,
 		    "%.200s is a replica of %.200s:%llu, and no other address can be the primary",
@@ -234,9 +234,9 @@ static bool has_lost_primary(const struct server_case *c, const struct census *n
 }
 
 static bool is_fit(const struct server_case *c, const struct copy *primary, const struct copy *copy,
-		   char why[COPIES_WHY_SIZE])
+		   char why[REPORT_WHY_SIZE])
 {
-	char reason[COPIES_WHY_SIZE];
+	char reason[REPORT_WHY_SIZE];
 	if (fitness_check(c, primary && primary->is_answering ? primary : NULL, copy, reason))
 		return true;
 	SAY(why, "%.100s %.450s", copy->address, reason);
@@ -244,7 +244,7 @@ static bool is_fit(const struct server_case *c, const struct copy *primary, cons
 }
 
 static enum admission admit_others(const struct server_case *c, const struct copy *first,
-				   struct primary_record *record, char why[COPIES_WHY_SIZE])
+				   struct primary_record *record, char why[REPORT_WHY_SIZE])
 {
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		const struct copy *copy = c->copies[i];
@@ -265,7 +265,7 @@ static enum admission admit_others(const struct server_case *c, const struct cop
 }
 
 enum admission admission_first_record(const struct server_case *c, struct primary_record *out,
-				      char why[COPIES_WHY_SIZE])
+				      char why[REPORT_WHY_SIZE])
 {
 	struct census n;
 	const struct copy *first = NULL;
@@ -300,7 +300,7 @@ enum admission admission_first_record(const struct server_case *c, struct primar
 	return admit_others(c, first, out, why);
 }
 
-static enum admission admit_new_copies(const struct server_case *c, char why[COPIES_WHY_SIZE])
+static enum admission admit_new_copies(const struct server_case *c, char why[REPORT_WHY_SIZE])
 {
 	const struct copy *primary = case_primary(c);
 	enum admission verdict = ADMISSION_GOOD;
@@ -318,7 +318,7 @@ static enum admission admit_new_copies(const struct server_case *c, char why[COP
 	return verdict;
 }
 
-enum admission admission_of_spec(const struct server_case *c, char why[COPIES_WHY_SIZE])
+enum admission admission_of_spec(const struct server_case *c, char why[REPORT_WHY_SIZE])
 {
 	struct primary_record first;
 	if (c->has_record) return admit_new_copies(c, why);

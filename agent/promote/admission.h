@@ -21,14 +21,14 @@ enum admission {
 
 /* May `copy`, which answers, be made a replica of `primary`? With false, `why` has the reason. */
 bool admission_may_join(const struct server_case *c, const struct copy *primary,
-			const struct copy *copy, char why[COPIES_WHY_SIZE]);
+			const struct copy *copy, char why[REPORT_WHY_SIZE]);
 
 /* The first record of a server that has none. `why` is set unless the result is ADMISSION_GOOD. */
 enum admission admission_first_record(const struct server_case *c, struct primary_record *out,
-				      char why[COPIES_WHY_SIZE]);
+				      char why[REPORT_WHY_SIZE]);
 
 /* Judge the copies that the waiting spec adds to this server. Never ADMISSION_ABSENT: a server that
  * is down is set up when it answers. */
-enum admission admission_of_spec(const struct server_case *c, char why[COPIES_WHY_SIZE]);
+enum admission admission_of_spec(const struct server_case *c, char why[REPORT_WHY_SIZE]);
 
 #endif

@@ -3,34 +3,34 @@
 #include <stdio.h>
 
 #include "agent/promote/admission.h"
+#include "agent/promote/failover.h"
 #include "agent/promote/fitness.h"
 #include "agent/promote/forced.h"
 #include "agent/promote/lag.h"
 #include "agent/promote/progress.h"
-#include "agent/promote/succession.h"
 
-#define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
+#define SAY(why, ...) snprintf(why, REPORT_WHY_SIZE, __VA_ARGS__)
 
 /* `primary`: the one in office; NULL: there is none. */
 static void report_copy(const struct server_case *c, const struct copy *primary,
-			const struct copy *copy, struct copy_report *out)
+			const struct copy *copy, struct replica_report *out)
 {
-	const struct copy_view *v = &copy->view;
-	char why[COPIES_WHY_SIZE];
-	*out = (struct copy_report){ .role = COPY_AWAY, .lag_bytes = -1 };
+	const struct replica_view *v = &copy->view;
+	char why[REPORT_WHY_SIZE];
+	*out = (struct replica_report){ .role = REPLICA_ROLE_AWAY, .lag_bytes = -1 };
 	memcpy(out->address, copy->address, sizeof(out->address));
 	memcpy(out->rack, copy->rack, sizeof(out->rack));
 	SAY(out->problem, "%s", copy->why);
 	if (!copy->is_answering) return;
 	if (copy == primary) {
-		out->role = COPY_PRIMARY;
+		out->role = REPLICA_ROLE_PRIMARY;
 		out->lag_bytes = 0;
 	} else if (primary && !fitness_check(c, primary, copy, why)) {
 		SAY(out->problem, "it %.590s", why);
 	} else if (case_is_follower(c, copy)) {
 		const bool is_in_step =
 		    (v->role.is_linked || !primary) && lag_is_in_step(c, copy, case_stale_us(c));
-		out->role = is_in_step ? COPY_REPLICA : COPY_SYNCING;
+		out->role = is_in_step ? REPLICA_ROLE_REPLICA : REPLICA_ROLE_SYNCING;
 		if (copy->notes.is_slow && v->role.is_linked && !out->problem[0])
 			SAY(out->problem, "it confirms too slowly: later than %u ms",
 			    c->settings.confirm_ms);
@@ -44,19 +44,19 @@ static void report_copy(const struct server_case *c, const struct copy *primary,
 
 /* What `promote --lose-writes` would keep and lose. `newest` may be NULL. */
 static void report_data(const struct server_case *c, const struct copy *newest,
-			const struct copy *copy, struct copy_data *out)
+			const struct copy *copy, struct replica_data *out)
 {
-	const struct copy_view *v = &copy->view;
-	*out = (struct copy_data){ .is_reported = true,
-				   .is_loading = copy->is_answering && v->is_loading,
-				   .is_known = copy->is_answering && !v->is_loading };
+	const struct replica_view *v = &copy->view;
+	*out = (struct replica_data){ .is_reported = true,
+				      .is_loading = copy->is_answering && v->is_loading,
+				      .is_known = copy->is_answering && !v->is_loading };
 	if (!out->is_known) {
 		out->may_have_more = !newest || !progress_covers(c, newest, copy);
 		return;
 	}
-	out->key_count = copy_view_data_keys(v);
+	out->key_count = replica_view_data_keys(v);
 	out->position = progress_position(c, copy);
-	out->has_proof = succession_has_proof(c, copy);
+	out->has_proof = failover_has_proof(c, copy);
 	out->may_have_more = newest && !progress_contains(c, newest, copy);
 }
 
@@ -67,7 +67,7 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 		const struct follower_entry *follower = &c->record.followers[i];
 		const struct copy *copy = case_copy(c, follower->address);
 		const struct replica_client *client =
-		    copy_view_replica(&case_primary(c)->view, follower->process);
+		    replica_view_replica(&case_primary(c)->view, follower->process);
 		if (!copy || follower->state == FOLLOWER_HELD) continue;
 		if (follower->state == FOLLOWER_JOINING && copy->is_answering &&
 		    !copy->view.is_loading)
@@ -81,13 +81,14 @@ static const struct copy *follower_in_the_way(const struct server_case *c)
 }
 
 /* `r` has its copies. Leaves r->why empty if the primary can fail without harm. */
-static void explain_protection(const struct server_case *c, struct copies_report *r)
+static void explain_protection(const struct server_case *c, struct replica_set_report *r)
 {
-	const struct copy_report *in_step = NULL, *other = NULL;
+	const struct replica_report *in_step = NULL, *other = NULL;
 	for (uint32_t i = 0; i < r->copy_count; i++) {
-		const struct copy_report *copy = &r->copies[i];
-		if (copy->role == COPY_REPLICA) in_step = copy;
-		else if (copy->role != COPY_PRIMARY && (!other || copy->problem[0])) other = copy;
+		const struct replica_report *copy = &r->copies[i];
+		if (copy->role == REPLICA_ROLE_REPLICA) in_step = copy;
+		else if (copy->role != REPLICA_ROLE_PRIMARY && (!other || copy->problem[0]))
+			other = copy;
 	}
 	if (in_step && !c->record.alone) {
 		const struct copy *busy = follower_in_the_way(c);
@@ -103,7 +104,7 @@ static void explain_protection(const struct server_case *c, struct copies_report
 	else SAY(r->why, "no replica is in step: %s is catching up", other->address);
 }
 
-bool case_report(const struct server_case *c, struct copies_report *out)
+bool case_report(const struct server_case *c, struct replica_set_report *out)
 {
 	const struct copy *primary = case_primary(c);
 	for (uint32_t i = 0; i < c->copy_count; i++)
@@ -114,13 +115,13 @@ bool case_report(const struct server_case *c, struct copies_report *out)
 	    !(copy_is(primary, c->record.primary.process) && primary->view.role.is_master &&
 	      strcmp(primary->view.label.process, c->record.primary.process) == 0))
 		primary = NULL;
-	*out = (struct copies_report){ .term = c->has_record ? c->record.term : 0,
-				       .needs_operator = c->needs_operator };
+	*out = (struct replica_set_report){ .term = c->has_record ? c->record.term : 0,
+					    .needs_operator = c->needs_operator };
 	const bool has_failed = c->has_record && !primary && c->why[0];
 	const struct copy *newest = has_failed ? forced_choice(c) : NULL;
 	for (uint32_t i = 0; i < c->copy_count && out->copy_count <= PRIMARIES_FOLLOWERS_MAX; i++) {
 		if (!c->copies[i]->is_listed) continue;
-		struct copy_report *copy = &out->copies[out->copy_count++];
+		struct replica_report *copy = &out->copies[out->copy_count++];
 		report_copy(c, primary, c->copies[i], copy);
 		if (has_failed) report_data(c, newest, c->copies[i], &copy->data);
 	}

@@ -11,6 +11,6 @@
 
 /* Call it after rules_next(). False: it is too early to say, because a copy has not been tried, or
  * the primary has missed a probe and has not failed yet. *out is then unchanged. */
-bool case_report(const struct server_case *c, struct copies_report *out);
+bool case_report(const struct server_case *c, struct replica_set_report *out);
 
 #endif

@@ -6,7 +6,7 @@ enum {
 	FORGET_US = 600000000,	/* writers that do not count are gone if they rest for so long */
 };
 
-static void note_view(struct counting_notes *n, const struct copy_view *v)
+static void note_view(struct counting_notes *n, const struct replica_view *v)
 {
 	n->asked_us = v->asked_us;
 	n->change_count = v->change_count;
@@ -24,7 +24,7 @@ static bool agent_writes(const struct server_case *c)
 
 void counting_watch(struct server_case *c)
 {
-	const struct copy_view *v = &case_primary(c)->view;
+	const struct replica_view *v = &case_primary(c)->view;
 	struct counting_notes *n = &c->notes.counting;
 	if (c->settings.moves_keys) c->moved_us = c->now_us;
 	if (v->asked_us == n->asked_us) return;
@@ -53,9 +53,10 @@ bool counting_is_due(const struct server_case *c)
 	const struct copy *primary = case_primary(c);
 	const struct counting_notes *n = &c->notes.counting;
 	return n->needs_count && !n->is_counted && c->settings.mode == CASE_IN_FORCE &&
-	       c->notes.well_us != 0 && c->notes.handover.phase == HANDOVER_NONE &&
+	       c->notes.well_us != 0 && c->notes.switchover.phase == SWITCHOVER_NONE &&
 	       copy_is(primary, c->record.primary.process) &&
-	       case_is_labelled_primary(c, primary) && !copy_view_refuses_writes(&primary->view) &&
+	       case_is_labelled_primary(c, primary) &&
+	       !replica_view_refuses_writes(&primary->view) &&
 	       (primary->view.min_replicas == 0 || primary->view.acking_count > 0);
 }
 
@@ -67,7 +68,7 @@ void counting_note_sent(struct server_case *c)
 
 void counting_note_own(struct server_case *c)
 {
-	const struct copy_view *v = &case_primary(c)->view;
+	const struct replica_view *v = &case_primary(c)->view;
 	struct counting_notes *n = &c->notes.counting;
 	if (v->progress > n->progress + 1) n->suspect_us = 0;
 	n->needs_count = false;
@@ -77,7 +78,7 @@ void counting_note_own(struct server_case *c)
 
 struct data_position counting_cutoff(const struct server_case *c)
 {
-	const struct copy_view *v = &case_primary(c)->view;
+	const struct replica_view *v = &case_primary(c)->view;
 	if (v->progress == 0) return (struct data_position){ 0 };
 	return (struct data_position){ v->label.term, v->progress + 1 };
 }
@@ -99,7 +100,7 @@ static bool record_writers(struct server_case *c, struct step *out)
 bool counting_next(struct server_case *c, struct step *out)
 {
 	struct copy *primary = case_primary(c);
-	const struct copy_view *v = &primary->view;
+	const struct replica_view *v = &primary->view;
 	const struct counting_notes *n = &c->notes.counting;
 	if (record_writers(c, out)) return true;
 	if (c->record.cutoff.term == 0 && v->progress != 0) {

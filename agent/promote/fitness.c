@@ -4,7 +4,7 @@
 
 #include "agent/promote/progress.h"
 
-#define SAY(why, ...) snprintf(why, COPIES_WHY_SIZE, __VA_ARGS__)
+#define SAY(why, ...) snprintf(why, REPORT_WHY_SIZE, __VA_ARGS__)
 #define ACCEPT	      "if that is meant: moving: {accept_worse: true}"
 
 enum {
@@ -48,7 +48,7 @@ static bool check_keeping(const struct copy_traits *primary, const struct copy_t
 	return false;
 }
 
-static uint64_t data_bytes(const struct copy_view *v)
+static uint64_t data_bytes(const struct replica_view *v)
 {
 	return v->used_bytes > v->buffer_bytes ? v->used_bytes - v->buffer_bytes : 0;
 }
@@ -65,7 +65,7 @@ static bool check_memory(const struct copy_traits *primary, const struct copy_tr
 	return false;
 }
 
-static bool has_evicted(const struct copy_traits *primary, const struct copy_view *v)
+static bool has_evicted(const struct copy_traits *primary, const struct replica_view *v)
 {
 	/* What a master evicts, its replicas delete too. If primaries evict, this copy may have
 	 * been one. */
@@ -77,9 +77,9 @@ static bool has_evicted(const struct copy_traits *primary, const struct copy_vie
 
 static bool check_health(const struct server_case *c, const struct copy *copy, char *why)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	if (copy->forbidden[0]) SAY(why, "forbids %s", copy->forbidden);
-	else if (copy_view_has_broken_disk(v))
+	else if (replica_view_has_broken_disk(v))
 		SAY(why, "cannot write to its disk; mend that, then send it %s",
 		    v->has_aof && v->has_failed_aof_rewrite ? "BGREWRITEAOF" : "BGSAVE");
 	else if (v->evicts_as_replica && v->traits.eviction != EVICTS_NOTHING &&
@@ -94,7 +94,7 @@ static bool check_health(const struct server_case *c, const struct copy *copy, c
 	return false;
 }
 
-static bool check_damage(const struct copy_traits *primary, const struct copy_view *v, char *why)
+static bool check_damage(const struct copy_traits *primary, const struct replica_view *v, char *why)
 {
 	if (v->skipped_count > 0)
 		SAY(why, "has skipped commands of its primary (unexpected_error_replies); mend the "
@@ -109,10 +109,10 @@ static bool check_damage(const struct copy_traits *primary, const struct copy_vi
 }
 
 bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
-		   char why[COPIES_WHY_SIZE])
+		   char why[REPORT_WHY_SIZE])
 {
 	const struct copy_traits *theirs = primary ? &primary->view.traits : &c->record.traits;
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
 	if (primary && !case_is_follower(c, copy))
 		needed_bytes = needed_bytes / 100 * JOINING_ROOM_PERCENT;
@@ -129,7 +129,7 @@ bool fitness_check(const struct server_case *c, const struct copy *primary, cons
 
 bool fitness_is_good(const struct server_case *c, const struct copy *copy)
 {
-	char why[COPIES_WHY_SIZE];
+	char why[REPORT_WHY_SIZE];
 	const struct copy *primary = case_primary(c);
 	return fitness_check(c, copy_is(primary, c->record.primary.process) ? primary : NULL, copy,
 			     why);

@@ -13,7 +13,7 @@
 
 /* `primary` NULL: judge by the traits in the record. With false, `why` has the reason. */
 bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
-		   char why[COPIES_WHY_SIZE]);
+		   char why[REPORT_WHY_SIZE]);
 /* fitness_check() against the recorded primary if that answers, else against the record. */
 bool fitness_is_good(const struct server_case *c, const struct copy *copy);
 /* True if the copy says that it has skipped or evicted writes of its primary. */

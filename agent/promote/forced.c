@@ -7,11 +7,11 @@
 /* A Redis with other keys than this server's is promoted only by name. */
 static bool may_be_forced(const struct server_case *c, const struct copy *copy, bool is_named)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	if (!copy->is_listed || !copy->is_answering || v->is_loading || copy->forbidden[0])
 		return false;
 	if (v->has_label) return progress_is_known(c, copy);
-	return !copy_view_has_data(v) || is_named;
+	return !replica_view_has_data(v) || is_named;
 }
 
 static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)

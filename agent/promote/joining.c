@@ -24,7 +24,7 @@ static void count_full_copy(const struct server_case *c, struct copy_notes *n)
 
 void joining_watch(struct server_case *c)
 {
-	const struct copy_view *primary = &case_primary(c)->view;
+	const struct replica_view *primary = &case_primary(c)->view;
 	const bool has_begun_one = primary->full_copy_count > c->notes.full_copy_count;
 	/* CONFIG RESETSTAT hides a CONFIG REWRITE. New passwords make the saved ones useless. */
 	const bool was_reset = primary->info_calls < c->notes.info_calls;
@@ -32,7 +32,8 @@ void joining_watch(struct server_case *c)
 	c->notes.info_calls = primary->info_calls;
 	for (uint32_t i = 0; i < c->record.follower_count; i++) {
 		const struct follower_entry *follower = &c->record.followers[i];
-		const struct replica_client *client = copy_view_replica(primary, follower->process);
+		const struct replica_client *client =
+		    replica_view_replica(primary, follower->process);
 		struct copy *copy = case_copy(c, follower->address);
 		if (!copy) continue;
 		struct copy_notes *n = &copy->notes;
@@ -49,14 +50,14 @@ void joining_watch(struct server_case *c)
 
 static bool points_at(const struct copy *copy, const struct copy *primary)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	return v->role.is_replica && v->master_port == primary->port &&
 	       strcmp(v->master_host, primary->host) == 0;
 }
 
 static bool is_linked(const struct copy *copy, const struct copy *primary)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	return v->role.is_linked && !v->is_loading &&
 	       strcmp(v->role.history, primary->view.role.history) == 0;
 }
@@ -75,7 +76,7 @@ static bool record_state(const struct server_case *c, const struct copy *copy,
 static bool admit(struct server_case *c, struct copy *copy, struct step *out)
 {
 	const struct copy *primary = case_primary(c);
-	char why[COPIES_WHY_SIZE];
+	char why[REPORT_WHY_SIZE];
 	if (copy->view.is_loading) return false;
 	/* Else it would try to log in once a second. */
 	if (!fitness_is_good(c, copy))
@@ -155,11 +156,11 @@ static bool change_state(struct server_case *c, struct copy *copy, enum follower
 static bool needs_order_to_follow(const struct server_case *c, const struct copy *primary,
 				  const struct copy *copy)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	const uint64_t age_us = c->now_us - copy->notes.joined_us;
 	if (copy->notes.joined_us == 0 || copy->notes.granted_us != 0 || age_us >= RENEW_US)
 		return true;
-	if (!points_at(copy, primary) || !copy_view_has_user(&primary->view, v->role.process))
+	if (!points_at(copy, primary) || !replica_view_has_user(&primary->view, v->role.process))
 		return true;
 	return !v->role.is_linked && !v->role.is_syncing && age_us >= REJOIN_US;
 }
@@ -228,7 +229,7 @@ bool joining_end_pauses(struct server_case *c, struct step *out, bool *must_wait
  * for a proxy that has missed the promotion. */
 static bool detach(struct copy *copy, struct step *out)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	const bool names_itself = v->has_label && strcmp(v->label.process, v->role.process) == 0;
 	return step_order(out, names_itself ? STEP_DISOWN : STEP_DETACH, copy);
 }
@@ -240,7 +241,7 @@ bool joining_next(struct server_case *c, struct step *out)
 		if (copy == case_primary(c) || !copy->is_answering || copy->is_busy) continue;
 		if (copy->is_listed)
 			copy->notes.is_owed_detach =
-			    points_at(copy, case_primary(c)) || copy_view_is_cut(&copy->view);
+			    points_at(copy, case_primary(c)) || replica_view_is_cut(&copy->view);
 		/* While clients can read at the old primary, only it may confirm writes. */
 		if (c->dismiss_us != 0 && !copy_is(copy, c->retired.process)) continue;
 		if (copy->is_listed && join(c, copy, out)) return true;

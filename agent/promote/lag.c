@@ -11,10 +11,10 @@ enum {
 	QUICK_AFTER_BITS = 0x7,	 /* three tests in time end that */
 };
 
-static void measure(struct copy *copy, const struct copy_view *primary)
+static void measure(struct copy *copy, const struct replica_view *primary)
 {
 	struct copy_notes *n = &copy->notes;
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	if (!v->role.is_linked || v->is_loading ||
 	    strcmp(v->role.history, primary->role.history) != 0) {
 		n->nudged_us = n->progress.goal_us = 0;
@@ -34,7 +34,7 @@ static bool can_confirm(const struct server_case *c, const struct copy *copy)
 }
 
 /* A stall of the primary or of the coordinator makes the followers only seem to lag. */
-static void note_stall(struct server_case *c, const struct copy_view *primary)
+static void note_stall(struct server_case *c, const struct replica_view *primary)
 {
 	struct case_notes *n = &c->notes;
 	const uint64_t interval_us = c->settings.interval_ms * 1000ULL;
@@ -47,7 +47,7 @@ static void note_stall(struct server_case *c, const struct copy_view *primary)
 
 void lag_measure(struct server_case *c)
 {
-	const struct copy_view *primary = &case_primary(c)->view;
+	const struct replica_view *primary = &case_primary(c)->view;
 	const bool is_new_history = strcmp(c->notes.history, primary->role.history) != 0;
 	snprintf(c->notes.history, sizeof(c->notes.history), "%.40s", primary->role.history);
 	note_stall(c, primary);
@@ -60,7 +60,7 @@ void lag_measure(struct server_case *c)
 
 bool lag_has_kept_up(const struct server_case *c, const struct copy *copy, uint64_t age_us)
 {
-	const struct copy_view *primary = &case_primary(c)->view;
+	const struct replica_view *primary = &case_primary(c)->view;
 	const struct follower_entry *follower = primary_record_follower(&c->record, copy->address);
 	if (!follower || follower->state != FOLLOWER_ACTIVE || !copy->is_listed ||
 	    case_has_failed(c, copy))
@@ -106,7 +106,8 @@ uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
 	*limit_ms_out = c->settings.confirm_ms;
 	if (c->settings.mode != CASE_IN_FORCE || c->settings.confirm_ms == 0 ||
 	    !copy_is(primary, c->record.primary.process) || !primary->view.role.is_master ||
-	    copy_view_refuses_writes(&primary->view) || c->notes.handover.phase != HANDOVER_NONE)
+	    replica_view_refuses_writes(&primary->view) ||
+	    c->notes.switchover.phase != SWITCHOVER_NONE)
 		return 0;
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		if (!is_tested(c, c->copies[i])) continue;
@@ -120,10 +121,10 @@ uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out)
 
 /* NULL: no line of INFO is clearly about this copy, as when it announces another address. */
 static const struct replica_ack *ack_of(const struct server_case *c, const struct copy *copy,
-					const struct copy_view *after)
+					const struct replica_view *after)
 {
 	const struct replica_client *client =
-	    copy_view_replica(&case_primary(c)->view, copy->view.role.process);
+	    replica_view_replica(&case_primary(c)->view, copy->view.role.process);
 	const struct replica_ack *found = NULL;
 	for (uint32_t i = 0; client && i < after->ack_count; i++) {
 		const struct replica_ack *ack = &after->acks[i];
@@ -141,7 +142,7 @@ static void note_confirmation(struct copy_notes *n, bool is_late)
 	if ((n->late_bits & QUICK_AFTER_BITS) == 0) n->is_slow = false;
 }
 
-void lag_note_test(struct server_case *c, uint64_t goal, const struct copy_view *after)
+void lag_note_test(struct server_case *c, uint64_t goal, const struct replica_view *after)
 {
 	uint32_t late_count = 0, limit_ms = 0;
 	if (lag_plan_test(c, &limit_ms) == 0 || after->ack_count == 0 ||

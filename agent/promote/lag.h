@@ -24,6 +24,6 @@ bool lag_any_has_all(const struct server_case *c, uint64_t at_us);
 /* How many followers a test of confirmations has to wait for, and how long. 0: make no test. */
 uint32_t lag_plan_test(const struct server_case *c, uint32_t *limit_ms_out);
 /* The test has waited for the offset `goal`, and `after` has the primary's INFO from then. */
-void lag_note_test(struct server_case *c, uint64_t goal, const struct copy_view *after);
+void lag_note_test(struct server_case *c, uint64_t goal, const struct replica_view *after);
 
 #endif

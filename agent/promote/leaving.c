@@ -20,7 +20,7 @@ bool leaving_is_due(const struct server_case *c, const struct follower_entry *fo
 	/* Redis answers nobody while it frees its old data. A new connection would start the full
 	 * copy anew. The primary ends a connection that stays silent for its repl-timeout. */
 	const struct replica_client *client =
-	    copy_view_replica(&case_primary(c)->view, follower->process);
+	    replica_view_replica(&case_primary(c)->view, follower->process);
 	return case_has_failed(c, copy) && !(client && client->is_in_full_copy);
 }
 
@@ -34,7 +34,7 @@ static const char *why_leaving(const struct copy *copy, const struct follower_en
 /* True if the primary acknowledges no write by itself. A follower that lags then has them all. */
 static bool never_alone(const struct server_case *c)
 {
-	return c->settings.needs_two || copy_view_refuses_writes(&case_primary(c)->view);
+	return c->settings.needs_two || replica_view_refuses_writes(&case_primary(c)->view);
 }
 
 /* True if writes can still expect a follower to confirm them. */
@@ -79,7 +79,7 @@ static bool drop_follower(struct server_case *c, uint32_t index, struct step *ou
 	struct copy *primary = case_primary(c);
 	const struct follower_entry *follower = &c->record.followers[index];
 	struct copy *copy = case_copy(c, follower->address);
-	if (copy_view_has_user(&primary->view, follower->process)) {
+	if (replica_view_has_user(&primary->view, follower->process)) {
 		if (copy) copy->notes.revoked_us = 0;
 		memcpy(out->process, follower->process, sizeof(out->process));
 		return step_order(out, STEP_REVOKE, primary);

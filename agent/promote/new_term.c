@@ -14,7 +14,8 @@ bool new_term_raise(struct server_case *c, struct step *out)
 bool new_term_cut(const struct server_case *c, struct copy *copy, struct step *out)
 {
 	if (copy->is_busy) return false;
-	if (copy_view_is_cut(&copy->view) && copy->view.asked_us >= c->notes.raised_us) return true;
+	if (replica_view_is_cut(&copy->view) && copy->view.asked_us >= c->notes.raised_us)
+		return true;
 	step_order(out, STEP_CUT, copy);
 	return false;
 }

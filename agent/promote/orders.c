@@ -60,7 +60,7 @@ static void set_evicted_user(uint64_t old_count, uint64_t count, struct batch *b
 	if (count > 0) batch_add(b, "ACL", "SETUSER", user, "off");
 }
 
-static void make_replica(const struct copy_view *v, struct batch *b, const char *host,
+static void make_replica(const struct replica_view *v, struct batch *b, const char *host,
 			 uint16_t port)
 {
 	char text[NUMBER_SIZE];
@@ -95,8 +95,8 @@ static void delete_saved_user(const char *user, struct batch *b)
 		batch_add(b, "ACL", "DELUSER", user);
 }
 
-static void write_guard(const struct server_case *c, const struct copy_view *v, struct slice users,
-			struct batch *b)
+static void write_guard(const struct server_case *c, const struct replica_view *v,
+			struct slice users, struct batch *b)
 {
 	char id[NUMBER_SIZE];
 	for_each_user(users, forbid_sync, b);
@@ -122,7 +122,7 @@ void orders_write_count(const struct server_case *c, uint64_t wall_us, struct ba
 		  counter_start(c, wall_us, n));
 }
 
-static void write_count(const struct server_case *c, const struct copy_view *v,
+static void write_count(const struct server_case *c, const struct replica_view *v,
 			const struct order_details *d, struct batch *b)
 {
 	char n[NUMBER_SIZE];
@@ -134,7 +134,7 @@ static void write_count(const struct server_case *c, const struct copy_view *v,
 static void write_mark(const struct server_case *c, const struct step *step,
 		       const struct order_details *d, struct batch *b)
 {
-	const struct copy_view *v = &step->copy->view;
+	const struct replica_view *v = &step->copy->view;
 	struct label label = v->label;
 	struct scratch text = { 0 };
 	char n[NUMBER_SIZE], start[NUMBER_SIZE];
@@ -192,7 +192,7 @@ static void write_follow(const struct server_case *c, const struct step *step,
 			 const struct order_details *d, struct batch *b)
 {
 	const struct copy *primary = case_primary(c);
-	const struct copy_view *v = &step->copy->view;
+	const struct replica_view *v = &step->copy->view;
 	char user[USER_SIZE];
 	/* As a master it gets a replication id that the primary does not know. */
 	if (step->needs_full_copy) batch_add(b, "REPLICAOF", "NO", "ONE");
@@ -209,11 +209,11 @@ static void write_follow(const struct server_case *c, const struct step *step,
 	/* Its clients may take it for the primary. */
 	const bool is_dismissed_later =
 	    c->dismiss_us != 0 && copy_is(step->copy, c->retired.process);
-	if ((v->role.is_master || copy_view_is_cut(v)) && !is_dismissed_later) write_dismiss(b);
+	if ((v->role.is_master || replica_view_is_cut(v)) && !is_dismissed_later) write_dismiss(b);
 }
 
 /* Connections that have logged in stay open while their user is off. */
-static void switch_logins(const struct copy_view *v, bool is_on, struct batch *b)
+static void switch_logins(const struct replica_view *v, bool is_on, struct batch *b)
 {
 	char user[USER_SIZE];
 	for (uint32_t i = 0; i < v->user_count; i++)
@@ -222,9 +222,9 @@ static void switch_logins(const struct copy_view *v, bool is_on, struct batch *b
 		config_set(b, "masteruser", user_of(is_on ? v->role.process : "none", user));
 }
 
-static void write_resave(const struct copy_view *v, struct slice users, struct batch *b)
+static void write_resave(const struct replica_view *v, struct slice users, struct batch *b)
 {
-	const bool rewrites = copy_view_is_rewritten(v);
+	const bool rewrites = replica_view_is_rewritten(v);
 	const bool saves_acl = v->acl_saves.calls > v->acl_saves.failed_calls;
 	char user[VIEW_NAME_SIZE], n[NUMBER_SIZE];
 	for_each_user(users, delete_saved_user, b);
@@ -238,8 +238,8 @@ static void write_resave(const struct copy_view *v, struct slice users, struct b
 	}
 	if (saves_acl) batch_add(b, "ACL", "SAVE");
 	switch_logins(v, true, b);
-	copy_view_saved_user(v, v->config_rewrites.calls + rewrites, v->acl_saves.calls + saves_acl,
-			     user);
+	replica_view_saved_user(v, v->config_rewrites.calls + rewrites,
+				v->acl_saves.calls + saves_acl, user);
 	batch_add(b, "ACL", "SETUSER", user, "off");
 }
 
@@ -252,7 +252,7 @@ static void write_lead(struct batch *b)
 }
 
 /* It stays a replica meanwhile, so no proxy sees a master with the old label. */
-static void write_disown(const struct server_case *c, const struct copy_view *v, struct batch *b)
+static void write_disown(const struct server_case *c, const struct replica_view *v, struct batch *b)
 {
 	struct label label = v->label;
 	struct scratch text = { 0 };
@@ -277,7 +277,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_ANSWER: break;
 	case STEP_CUT:
 		make_replica(&step->copy->view, out, "127.0.0.1", 0);
-		/* Writes that wait in the pause of a handover get -READONLY now. */
+		/* Writes that wait in the pause of a switchover get -READONLY now. */
 		if (step->copy == case_primary(c)) batch_add(out, "CLIENT", "UNPAUSE");
 		break;
 	case STEP_LEAD:
@@ -285,7 +285,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 		config_set(out, "min-replicas-to-write", "0");
 		write_lead(out);
 		/* Its file has `replicaof`. For a primary, STEP_RESAVE follows. */
-		if (step->kind == STEP_DETACH && copy_view_is_rewritten(&step->copy->view))
+		if (step->kind == STEP_DETACH && replica_view_is_rewritten(&step->copy->view))
 			batch_add(out, "CONFIG", "REWRITE");
 		break;
 	case STEP_ADJUST: write_adjust(out); break;
@@ -306,7 +306,7 @@ void orders_write(const struct server_case *c, const struct step *step,
 	case STEP_FOLLOW: write_follow(c, step, details, out); break;
 	case STEP_NUDGE: batch_add(out, "PUBLISH", REDIS_COPIES_KEY, ""); break;
 	case STEP_PAUSE:
-		batch_add(out, "CLIENT", "PAUSE", number(HANDOVER_PAUSE_MS, text), "WRITE");
+		batch_add(out, "CLIENT", "PAUSE", number(SWITCHOVER_PAUSE_MS, text), "WRITE");
 		break;
 	case STEP_UNPAUSE: batch_add(out, "CLIENT", "UNPAUSE"); break;
 	case STEP_RELEASE:

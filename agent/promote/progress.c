@@ -2,7 +2,7 @@
 
 bool progress_is_known(const struct server_case *c, const struct copy *copy)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	if (v->is_loading || !v->has_label) return false;
 	/* The label of a pool that was just renamed still has the old name. */
 	return case_owns_label(c, &v->label) ||
@@ -15,20 +15,20 @@ struct data_position progress_position(const struct server_case *c, const struct
 	return (struct data_position){ copy->view.label.term, copy->view.progress };
 }
 
-static bool same_history(const struct copy_view *a, const struct copy_view *b)
+static bool same_history(const struct replica_view *a, const struct replica_view *b)
 {
 	return strcmp(a->role.history, b->role.history) == 0;
 }
 
 /* A master that was promoted, or has restarted from a snapshot, names the history before. */
-static bool has_offset_of(const struct copy_view *a, const struct copy_view *b)
+static bool has_offset_of(const struct replica_view *a, const struct replica_view *b)
 {
 	if (same_history(a, b)) return a->role.offset >= b->role.offset;
 	return strcmp(a->history_before, b->role.history) == 0 && a->offset_before > b->role.offset;
 }
 
 /* Keys with a lifetime do not count: a master drops expired ones when it loads. */
-static uint64_t lasting_keys(const struct copy_view *v)
+static uint64_t lasting_keys(const struct replica_view *v)
 {
 	return v->key_count > v->expiring_count ? v->key_count - v->expiring_count : 0;
 }
@@ -42,10 +42,10 @@ static bool all_writes_are_counted(const struct server_case *c)
 static bool contains(const struct server_case *c, const struct copy *a, const struct copy *b,
 		     bool trusts_equal_counters)
 {
-	const struct copy_view *x = &a->view, *y = &b->view;
+	const struct replica_view *x = &a->view, *y = &b->view;
 	if (x->is_loading || y->is_loading || !x->knows_keys || !y->knows_keys) return false;
 	if (a == b) return true;
-	if (!progress_is_known(c, b)) return progress_is_known(c, a) || !copy_view_has_data(y);
+	if (!progress_is_known(c, b)) return progress_is_known(c, a) || !replica_view_has_data(y);
 	if (!progress_is_known(c, a)) return false;
 	if (x->label.term != y->label.term) return x->label.term > y->label.term;
 	const bool has_counters = x->progress != 0 && y->progress != 0;
@@ -83,7 +83,7 @@ static int compare(uint64_t a, uint64_t b)
 
 int progress_rank(const struct server_case *c, const struct copy *a, const struct copy *b)
 {
-	const struct copy_view *x = &a->view, *y = &b->view;
+	const struct replica_view *x = &a->view, *y = &b->view;
 	const struct data_position at_a = progress_position(c, a), at_b = progress_position(c, b);
 	int order = compare(progress_is_known(c, a), progress_is_known(c, b));
 	if (order == 0) order = compare(at_a.term, at_b.term);

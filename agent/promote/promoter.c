@@ -4,8 +4,8 @@
 
 #include "agent/config/agent_events.h"
 #include "agent/promote/case_report.h"
+#include "agent/promote/healthy_primary.h"
 #include "agent/promote/report_node.h"
-#include "agent/promote/upkeep.h"
 #include "agent/store/chain.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -19,17 +19,17 @@ enum { REASON_LASTS_US = 2000000, REASON_LASTS_MAX_US = 600000000 };
 struct promoter_entry {
 	struct promoter_entry *next;
 	struct promoter *promoter;
-	struct steward *steward;
+	struct server_driver *driver;
 	char name[COPY_SERVER_SIZE];
 	char wish_path[STORE_PATH_MAX];
-	struct store_stat wish_stat; /* of the wish that the steward has */
+	struct store_stat wish_stat; /* of the wish that the driver has */
 	int64_t answered_id;	     /* modification id of the wish that was answered last */
 	bool is_named;
-	bool is_recording; /* `step` is in the ledger, and not in the tree yet */
+	bool is_recording; /* `step` waits to be written to the tree */
 	struct step step;
 	bool is_protected;
-	char told_why[COPIES_WHY_SIZE]; /* the reason in the log; "": none since it was protected */
-	char why[COPIES_WHY_SIZE];	/* the latest reason */
+	char told_why[REPORT_WHY_SIZE]; /* the reason in the log; "": none since it was protected */
+	char why[REPORT_WHY_SIZE];	/* the latest reason */
 	uint64_t why_us;		/* since when `why` is the same */
 	uint64_t lasts_us;
 	enum admission admission; /* as last told by on_change */
@@ -37,15 +37,15 @@ struct promoter_entry {
 };
 
 struct promoter {
-	struct ledger_home home;
+	struct primaries_node_home home;
 	struct promoter_events events;
 	struct mirror *mirror;
 	char *pool;
-	struct ledger *ledger;
+	struct primaries_node *primaries_node;
 	struct report_node *report;
 	struct promoter_entry *entries;
-	bool lacks_stewards; /* since promoter_begin() */
-	int64_t node_id;     /* modification id of the ledger's node, when it was last checked */
+	bool lacks_drivers; /* since promoter_begin() */
+	int64_t node_id;    /* modification id of the primaries node, when it was last checked */
 };
 
 static struct promoter_entry *find_entry(const struct promoter *p, const char *server)
@@ -77,7 +77,7 @@ static void on_answered(void *ctx, enum store_rc rc, const struct store_stat *st
 static void answer(struct promoter_entry *e, const struct step *step)
 {
 	const char *refusal = step->why;
-	const struct server_case *c = steward_case(e->steward);
+	const struct server_case *c = server_driver_case(e->driver);
 	struct promotion_wish wish = c->wish;
 	struct scratch text = { 0 };
 	wish.outcome = refusal[0] ? PROMOTION_REFUSED : PROMOTION_DONE;
@@ -90,8 +90,8 @@ static void answer(struct promoter_entry *e, const struct step *step)
 		  on_answered, e->promoter);
 	scratch_fini(&text);
 	e->answered_id = e->wish_stat.mzxid;
-	steward_hear(e->steward, NULL, c->nannies);
-	steward_resume(e->steward, promoter_record(e->promoter, e->name));
+	server_driver_hear(e->driver, NULL, c->nannies);
+	server_driver_resume(e->driver, promoter_record(e->promoter, e->name));
 }
 
 static void hear(struct promoter_entry *e, enum nannies_view nannies)
@@ -103,12 +103,12 @@ static void hear(struct promoter_entry *e, enum nannies_view nannies)
 			     promotion_wish_parse(node->data, &wish) &&
 			     wish.outcome == PROMOTION_OPEN;
 	if (is_open) e->wish_stat = node->stat;
-	steward_hear(e->steward, is_open ? &wish : NULL, nannies);
+	server_driver_hear(e->driver, is_open ? &wish : NULL, nannies);
 }
 
-/* --- what stewards say --------------------------------------------------------------------- */
+/* --- what drivers say ---------------------------------------------------------------------- */
 
-static void on_write(void *ctx, struct steward *s, const struct step *step)
+static void on_write(void *ctx, struct server_driver *s, const struct step *step)
 {
 	(void)s;
 	struct promoter_entry *e = ctx;
@@ -118,14 +118,14 @@ static void on_write(void *ctx, struct steward *s, const struct step *step)
 	}
 	e->step = *step;
 	e->is_recording = true;
-	ledger_change(e->promoter->ledger, e->name,
-		      step->kind == STEP_RECORD ? &step->record : NULL);
+	primaries_node_change(e->promoter->primaries_node, e->name,
+			      step->kind == STEP_RECORD ? &step->record : NULL);
 }
 
 static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out,
-				   char why[COPIES_WHY_SIZE])
+				   char why[REPORT_WHY_SIZE])
 {
-	const struct server_case *c = steward_case(e->steward);
+	const struct server_case *c = server_driver_case(e->driver);
 	struct primary_record first;
 	const enum admission verdict = admission_of_spec(c, why);
 	*is_judged_out = verdict == ADMISSION_GOOD;
@@ -135,10 +135,10 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 		return admission_first_record(c, &first, why) == ADMISSION_ABSENT
 			   ? ADMISSION_GOOD
 			   : ADMISSION_PENDING;
-	if (c->record.is_doubted || upkeep_is_in_office(c)) return ADMISSION_GOOD;
+	if (c->record.is_doubted || healthy_primary_is_in_office(c)) return ADMISSION_GOOD;
 	const struct copy *primary = case_primary(c);
 	if (!primary || !primary->is_answering || !primary->why[0]) return ADMISSION_PENDING;
-	snprintf(why, COPIES_WHY_SIZE, "%s cannot be made a primary: %s", primary->address,
+	snprintf(why, REPORT_WHY_SIZE, "%s cannot be made a primary: %s", primary->address,
 		 primary->why);
 	return ADMISSION_REFUSED;
 }
@@ -146,7 +146,7 @@ static enum admission admission_of(struct promoter_entry *e, bool *is_judged_out
 /* A lost protection is logged at once. Its first reason often passes, so the one that lasts is
  * logged, too. */
 static void announce_unprotected(struct promoter_entry *e, const struct server_case *c,
-				 const struct copies_report *r)
+				 const struct replica_set_report *r)
 {
 	if (strcmp(e->why, r->why) != 0) e->why_us = c->now_us;
 	memcpy(e->why, r->why, sizeof(e->why));
@@ -165,7 +165,7 @@ static void announce_unprotected(struct promoter_entry *e, const struct server_c
 
 static void report(struct promoter_entry *e, const struct server_case *c)
 {
-	struct copies_report r;
+	struct replica_set_report r;
 	if (c->settings.mode != CASE_IN_FORCE) {
 		report_node_set(e->promoter->report, e->name, NULL);
 		return;
@@ -181,12 +181,12 @@ static void report(struct promoter_entry *e, const struct server_case *c)
 	e->told_why[0] = e->why[0] = '\0';
 }
 
-static void on_judged(void *ctx, struct steward *s)
+static void on_judged(void *ctx, struct server_driver *s)
 {
 	struct promoter_entry *e = ctx;
-	char why[COPIES_WHY_SIZE];
+	char why[REPORT_WHY_SIZE];
 	bool is_judged = false;
-	report(e, steward_case(s));
+	report(e, server_driver_case(s));
 	const enum admission admission = admission_of(e, &is_judged, why);
 	if (admission == e->admission && is_judged == e->is_judged) return;
 	e->admission = admission;
@@ -195,26 +195,27 @@ static void on_judged(void *ctx, struct steward *s)
 }
 
 enum admission promoter_admission(struct promoter *p, bool *is_judged_out,
-				  char why[COPIES_WHY_SIZE])
+				  char why[REPORT_WHY_SIZE])
 {
-	enum admission all =
-	    ledger_records(p->ledger) && !p->lacks_stewards ? ADMISSION_GOOD : ADMISSION_PENDING;
+	enum admission all = primaries_node_records(p->primaries_node) && !p->lacks_drivers
+				 ? ADMISSION_GOOD
+				 : ADMISSION_PENDING;
 	*is_judged_out = all == ADMISSION_GOOD;
 	for (struct promoter_entry *e = p->entries; e; e = e->next) {
-		char reason[COPIES_WHY_SIZE];
+		char reason[REPORT_WHY_SIZE];
 		bool is_judged = false;
 		const enum admission one = admission_of(e, &is_judged, reason);
 		*is_judged_out &= is_judged;
 		if (one == ADMISSION_PENDING) all = one;
 		if (one != ADMISSION_REFUSED) continue;
-		snprintf(why, COPIES_WHY_SIZE, "server %.60s: %.500s", e->name, reason);
+		snprintf(why, REPORT_WHY_SIZE, "server %.60s: %.500s", e->name, reason);
 		*is_judged_out = false;
 		return one;
 	}
 	return all;
 }
 
-/* --- what the ledger says ------------------------------------------------------------------ */
+/* --- what the primaries node says ---------------------------------------------------------- */
 
 static void drop_entries(struct promoter *p, bool keep_named)
 {
@@ -226,7 +227,7 @@ static void drop_entries(struct promoter *p, bool keep_named)
 		}
 		*at = e->next;
 		if (keep_named) report_node_set(p->report, e->name, NULL);
-		steward_free(&e->steward);
+		server_driver_free(&e->driver);
 		free(e);
 	}
 }
@@ -243,14 +244,14 @@ static void on_written(void *ctx)
 	for (struct promoter_entry *e = p->entries; e; e = e->next) {
 		if (!e->is_recording) continue;
 		e->is_recording = false;
-		const struct server_case *c = steward_case(e->steward);
+		const struct server_case *c = server_driver_case(e->driver);
 		if (e->step.is_promotion) failpoint("primary recorded");
 		else if (c->has_record && e->step.record.term > c->record.term)
 			failpoint("term raised");
 		if (e->step.is_promotion) announce(e, AGENT_EVENT_PROMOTED, e->step.why);
 		else if (e->step.kind == STEP_RECORD)
 			log_notice("pool %s: server %s: %s", p->pool, e->name, e->step.why);
-		steward_resume(e->steward, promoter_record(p, e->name));
+		server_driver_resume(e->driver, promoter_record(p, e->name));
 	}
 	p->events.on_change(p->events.ctx);
 }
@@ -269,26 +270,26 @@ bool promoter_begin(struct promoter *p, bool has_replicas)
 	char path[STORE_PATH_MAX];
 	pool_path(path, p->pool, "primaries");
 	const struct mirror_node *node = mirror_data(p->mirror, path);
-	if (has_replicas || node->state == MIRROR_OK) ledger_open(p->ledger);
+	if (has_replicas || node->state == MIRROR_OK) primaries_node_open(p->primaries_node);
 	if (node->state != MIRROR_PENDING && node->stat.mzxid != p->node_id) {
 		p->node_id = node->stat.mzxid;
-		ledger_check(p->ledger);
+		primaries_node_check(p->primaries_node);
 	}
 	for (struct promoter_entry *e = p->entries; e; e = e->next) e->is_named = false;
-	p->lacks_stewards = false;
-	return ledger_records(p->ledger) != NULL;
+	p->lacks_drivers = false;
+	return primaries_node_records(p->primaries_node) != NULL;
 }
 
 const struct primary_record *promoter_record(const struct promoter *p, const char *server)
 {
-	return primaries_find(ledger_records(p->ledger), server);
+	return primaries_find(primaries_node_records(p->primaries_node), server);
 }
 
 static struct promoter_entry *add_entry(struct promoter *p, const char *server)
 {
 	char node[NODE_NAME_MAX];
 	struct promoter_entry *e = xcalloc(1, sizeof(*e)), **at = &p->entries;
-	const struct steward_events events = { on_write, on_judged, e };
+	const struct server_driver_events events = { on_write, on_judged, e };
 	const struct primary_record *record = promoter_record(p, server);
 	e->promoter = p;
 	snprintf(e->name, sizeof(e->name), "%s", server);
@@ -296,37 +297,39 @@ static struct promoter_entry *add_entry(struct promoter *p, const char *server)
 	pool_path(e->wish_path, p->pool, "promote/%.200s", node);
 	e->is_protected = record && !record->alone;
 	e->admission = ADMISSION_PENDING;
-	e->steward = steward_new(p->home.loop, p->home.leadership, record, &events);
+	e->driver = server_driver_new(p->home.loop, p->home.leadership, record, &events);
 	while (*at) at = &(*at)->next;
 	*at = e;
 	return e;
 }
 
-void promoter_plan(struct promoter *p, const struct steward_plan *plan, enum nannies_view nannies)
+void promoter_plan(struct promoter *p, const struct server_driver_plan *plan,
+		   enum nannies_view nannies)
 {
 	struct promoter_entry *e = find_entry(p, plan->settings.server);
-	/* A new steward must not start from a record that is about to be deleted. */
-	if (!e && ledger_is_writing(p->ledger)) {
-		p->lacks_stewards = true;
+	/* A new driver must not start from a record that is about to be deleted. */
+	if (!e && primaries_node_is_writing(p->primaries_node)) {
+		p->lacks_drivers = true;
 		return;
 	}
 	if (!e) e = add_entry(p, plan->settings.server);
 	e->is_named = true;
-	steward_note_past_term(e->steward, ledger_records(p->ledger)->forgotten_term);
-	steward_plan(e->steward, plan);
+	server_driver_note_past_term(e->driver,
+				     primaries_node_records(p->primaries_node)->forgotten_term);
+	server_driver_plan(e->driver, plan);
 	if (plan->settings.mode == CASE_IN_FORCE) report_node_expect(p->report, e->name);
 	hear(e, nannies);
 }
 
 void promoter_end(struct promoter *p)
 {
-	const struct primaries *records = ledger_records(p->ledger);
+	const struct primaries *records = primaries_node_records(p->primaries_node);
 	drop_entries(p, true);
 	report_node_start(p->report);
-	if (ledger_is_writing(p->ledger)) return;
+	if (primaries_node_is_writing(p->primaries_node)) return;
 	for (uint32_t i = 0; i < records->count; i++)
 		if (!find_entry(p, records->records[i].server))
-			ledger_change(p->ledger, records->records[i].server, NULL);
+			primaries_node_change(p->primaries_node, records->records[i].server, NULL);
 }
 
 json_t *promoter_reports(const struct promoter *p)
@@ -336,21 +339,22 @@ json_t *promoter_reports(const struct promoter *p)
 
 const char *promoter_problem(const struct promoter *p)
 {
-	return ledger_problem(p->ledger);
+	return primaries_node_problem(p->primaries_node);
 }
 
 /* --- life ---------------------------------------------------------------------------------- */
 
-struct promoter *promoter_new(const struct ledger_home *home, struct mirror *mirror,
+struct promoter *promoter_new(const struct primaries_node_home *home, struct mirror *mirror,
 			      const char *pool, const struct promoter_events *events)
 {
 	struct promoter *p = xcalloc(1, sizeof(*p));
-	const struct ledger_events ledger_events = { on_taken, on_written, on_lost, p };
+	const struct primaries_node_events primaries_node_events = { on_taken, on_written, on_lost,
+								     p };
 	p->home = *home;
 	p->events = *events;
 	p->mirror = mirror;
 	p->pool = xstrdup(pool);
-	p->ledger = ledger_new(home, pool, &ledger_events);
+	p->primaries_node = primaries_node_new(home, pool, &primaries_node_events);
 	p->report = report_node_new(home->loop, home->store, pool);
 	return p;
 }
@@ -358,7 +362,7 @@ struct promoter *promoter_new(const struct ledger_home *home, struct mirror *mir
 void promoter_stop(struct promoter *p)
 {
 	drop_entries(p, false);
-	ledger_close(p->ledger);
+	primaries_node_close(p->primaries_node);
 	report_node_stop(p->report);
 }
 
@@ -367,7 +371,7 @@ void promoter_free(struct promoter **promoter)
 	struct promoter *p = *promoter;
 	if (!p) return;
 	promoter_stop(p);
-	ledger_free(&p->ledger);
+	primaries_node_free(&p->primaries_node);
 	report_node_free(&p->report);
 	free(p->pool);
 	free(p);

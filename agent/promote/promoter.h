@@ -1,18 +1,18 @@
 /* promoter.h - replication and promotions for the servers of one pool.
  *
- * The promoter holds the pool's ledger and a steward for each server with replicas. It writes what
- * the stewards decide, answers the wishes of operators, and publishes pools/P/copies.
+ * The promoter holds the pool's primaries node, and a driver for each server with replicas. It
+ * writes what the drivers decide, answers the wishes of operators, and publishes pools/P/copies.
  *
  * Threads:   the loop's. Callbacks never come from within a call.
  * Ownership: plans are borrowed for the call. Free the promoter after the store.
- * Errors:    a write that fails ends all stewards; on_change asks for the plans again.
+ * Errors:    a write that fails ends all drivers; on_change asks for the plans again.
  */
 #ifndef TWINRING_AGENT_PROMOTE_PROMOTER_H
 #define TWINRING_AGENT_PROMOTE_PROMOTER_H
 
 #include "agent/promote/admission.h"
-#include "agent/promote/ledger.h"
-#include "agent/promote/steward.h"
+#include "agent/promote/primaries_node.h"
+#include "agent/promote/server_driver.h"
 #include "agent/store/mirror.h"
 
 struct promoter_events {
@@ -25,23 +25,25 @@ struct promoter_events {
 
 struct promoter;
 
-struct promoter *promoter_new(const struct ledger_home *home, struct mirror *mirror,
+struct promoter *promoter_new(const struct primaries_node_home *home, struct mirror *mirror,
 			      const char *pool, const struct promoter_events *events);
 
 /* Name the pool's servers: promoter_begin(), promoter_plan() for each server, promoter_end(). A
- * server that is not named loses its steward and its record. `has_replicas`: some server needs a
- * steward. False: there is nothing to do, or the ledger is not taken yet; leave out the rest. */
+ * server that is not named loses its driver and its record. `has_replicas`: some server needs a
+ * driver. False: there is nothing to do, or the primaries node is not taken yet; leave out the
+ * rest. */
 bool promoter_begin(struct promoter *p, bool has_replicas);
 /* NULL: the server has none. Only after promoter_begin() has returned true. */
 const struct primary_record *promoter_record(const struct promoter *p, const char *server);
-void promoter_plan(struct promoter *p, const struct steward_plan *plan, enum nannies_view nannies);
+void promoter_plan(struct promoter *p, const struct server_driver_plan *plan,
+		   enum nannies_view nannies);
 void promoter_end(struct promoter *p);
 
 /* May the waiting spec be applied? With ADMISSION_GOOD each of its servers that answers has a
  * primary with a label. *is_judged_out: no server is refused, or still has to be judged. */
 enum admission promoter_admission(struct promoter *p, bool *is_judged_out,
-				  char why[COPIES_WHY_SIZE]);
-/* {SERVER: as in copies_report.h}: a new reference. */
+				  char why[REPORT_WHY_SIZE]);
+/* {SERVER: as in replica_report.h}: a new reference. */
 json_t *promoter_reports(const struct promoter *p);
 /* Why the promoter cannot work; NULL: it can. */
 const char *promoter_problem(const struct promoter *p);

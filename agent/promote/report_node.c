@@ -21,7 +21,7 @@ static void plan_write(struct report_node *n)
 	if (!n->is_started || n->is_writing || (!n->is_urgent && !n->has_new_lag)) return;
 	const uint64_t now_us = clock_now_us();
 	const uint64_t due_us =
-	    n->written_us + (n->is_urgent ? GATHER_US : COPIES_REPORT_LAG_MS * 1000);
+	    n->written_us + (n->is_urgent ? GATHER_US : REPLICA_REPORT_LAG_MS * 1000);
 	io_timer_set(&n->timer, due_us > now_us ? due_us - now_us : 0);
 }
 
@@ -67,10 +67,11 @@ static json_t *without_lags(const json_t *report)
 	return rest;
 }
 
-void report_node_set(struct report_node *n, const char *server, const struct copies_report *report)
+void report_node_set(struct report_node *n, const char *server,
+		     const struct replica_set_report *report)
 {
 	const json_t *old = json_object_get(n->servers, server);
-	json_t *now = report ? copies_report_to_json(report) : NULL;
+	json_t *now = report ? replica_set_report_to_json(report) : NULL;
 	if (old == now || json_equal(old, now)) {
 		json_decref(now);
 		return;

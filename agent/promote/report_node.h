@@ -1,4 +1,4 @@
-/* report_node.h - writes pools/P/copies, as copies_report.h describes it.
+/* report_node.h - writes pools/P/copies, as replica_report.h describes it.
  *
  * Threads:   the loop's.
  * Ownership: the store is borrowed; reports are copied. Free the node after the store.
@@ -8,7 +8,7 @@
 #define TWINRING_AGENT_PROMOTE_REPORT_NODE_H
 
 #include "agent/store/store.h"
-#include "common/model/pool/copies_report.h"
+#include "common/model/pool/replica_report.h"
 
 struct report_node;
 
@@ -17,7 +17,8 @@ struct report_node *report_node_new(struct io_loop *loop, struct store *store, c
  * part. */
 void report_node_expect(struct report_node *n, const char *server);
 /* `report` NULL: leave the server out. */
-void report_node_set(struct report_node *n, const char *server, const struct copies_report *report);
+void report_node_set(struct report_node *n, const char *server,
+		     const struct replica_set_report *report);
 /* The member "servers" as it is known now: a new reference. */
 json_t *report_node_servers(const struct report_node *n);
 /* Write from now on. */

@@ -28,9 +28,10 @@ bool restart_may_go_on(const struct server_case *c)
 {
 	if (c->record.is_doubted || !restart_has_happened(c)) return false;
 	const struct copy *primary = case_primary(c);
-	const struct copy_view *v = &primary->view;
+	const struct replica_view *v = &primary->view;
 	/* Another Redis, with other keys, may have got the address. */
-	const bool is_ours = v->has_label ? progress_is_known(c, primary) : !copy_view_has_data(v);
+	const bool is_ours =
+	    v->has_label ? progress_is_known(c, primary) : !replica_view_has_data(v);
 	return is_ours && !v->is_loading && !v->has_bad_label && !restart_obstacle(c);
 }
 
@@ -40,7 +41,7 @@ static bool cut_replicas(const struct server_case *c, struct step *out)
 	bool all = true;
 	for (uint32_t i = 0; i < c->copy_count && out->kind == STEP_NONE; i++) {
 		struct copy *copy = c->copies[i];
-		const struct copy_view *v = &copy->view;
+		const struct replica_view *v = &copy->view;
 		if (!copy->is_answering || !v->role.is_replica || v->is_loading) continue;
 		if (copy == case_primary(c) || case_is_follower(c, copy) ||
 		    (copy->is_listed && progress_is_known(c, copy) && !copy->forbidden[0]))

@@ -4,13 +4,13 @@
 
 #include "agent/promote/admission.h"
 #include "agent/promote/counting.h"
+#include "agent/promote/failover.h"
 #include "agent/promote/fitness.h"
-#include "agent/promote/handover.h"
+#include "agent/promote/healthy_primary.h"
 #include "agent/promote/joining.h"
 #include "agent/promote/lag.h"
 #include "agent/promote/new_term.h"
-#include "agent/promote/succession.h"
-#include "agent/promote/upkeep.h"
+#include "agent/promote/switchover.h"
 
 enum {
 	FAILING_POLL_MS = 100,
@@ -127,21 +127,21 @@ static bool ends_doubt(const struct server_case *c, const struct copy *primary)
 static bool refuses_office(const struct server_case *c, const struct copy *primary)
 {
 	return primary->why[0] && !case_is_labelled_primary(c, primary) &&
-	       c->now_us >= c->notes.recorded_us + TAKING_OFFICE_US && succession_is_possible(c);
+	       c->now_us >= c->notes.recorded_us + TAKING_OFFICE_US && failover_is_possible(c);
 }
 
 /* A primary that refuses writes takes no replica back, so no planned promotion can begin. A
  * follower may lack its last writes, and still have all that were confirmed. */
 static bool is_stranded(const struct server_case *c, const struct copy *primary)
 {
-	if (!copy_view_refuses_writes(&primary->view) || c->settings.mode != CASE_IN_FORCE ||
-	    c->settings.confirm_ms == 0 || c->notes.handover.phase != HANDOVER_NONE)
+	if (!replica_view_refuses_writes(&primary->view) || c->settings.mode != CASE_IN_FORCE ||
+	    c->settings.confirm_ms == 0 || c->notes.switchover.phase != SWITCHOVER_NONE)
 		return false;
 	for (uint32_t i = 0; i < c->copy_count; i++)
 		if (case_follows_as(c, c->copies[i], FOLLOWER_ACTIVE) &&
 		    c->copies[i]->view.role.is_linked)
 			return false;
-	return succession_is_possible(c);
+	return failover_is_possible(c);
 }
 
 /* Only the coordinator still reaches it. If it has gone on alone, it may have the only copy of some
@@ -149,10 +149,10 @@ static bool is_stranded(const struct server_case *c, const struct copy *primary)
 static bool is_cut_off(const struct server_case *c)
 {
 	if (c->nannies != NANNIES_FIND_BAD || c->settings.mode != CASE_IN_FORCE ||
-	    c->notes.handover.phase != HANDOVER_NONE || lag_any_in_step(c, case_stale_us(c)) ||
+	    c->notes.switchover.phase != SWITCHOVER_NONE || lag_any_in_step(c, case_stale_us(c)) ||
 	    c->now_us < c->notes.recorded_us + TAKING_OFFICE_US + case_stale_us(c))
 		return false;
-	return succession_is_possible(c) || (c->has_wish && c->wish.lose_writes);
+	return failover_is_possible(c) || (c->has_wish && c->wish.lose_writes);
 }
 
 /* NULL: the primary has not failed. */
@@ -162,7 +162,7 @@ static const char *fault_of(const struct server_case *c, const struct copy *prim
 	if (case_has_failed(c, primary)) return copy_silence(primary);
 	if (!primary->is_answering) return NULL;
 	if (!copy_is(primary, c->record.primary.process)) return "has restarted";
-	if (!primary->view.role.is_master && !copy_view_is_cut(&primary->view))
+	if (!primary->view.role.is_master && !replica_view_is_cut(&primary->view))
 		return "has become a replica";
 	if (refuses_office(c, primary)) return "refuses to take over";
 	if (is_stranded(c, primary)) return "cannot write to its disk";
@@ -175,7 +175,7 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 	const struct copy *primary = case_primary(c);
 	const enum case_mode mode = c->settings.mode;
 	c->notes.well_us = c->notes.needs_replica_since_us = 0;
-	c->notes.handover = (struct planned_handover){ 0 };
+	c->notes.switchover = (struct planned_switchover){ 0 };
 	/* Set-up would only make the same record again. */
 	if (mode == CASE_CANDIDATE && c->record.is_doubted) return false;
 	/* Nothing rests on the record of a server without replicas. */
@@ -186,13 +186,13 @@ static bool on_failure(struct server_case *c, const char *fault, struct step *ou
 	if (c->has_wish && strcmp(c->wish.process, c->record.primary.process) != 0)
 		return step_refuse(out, "%s has become the primary meanwhile, and %s",
 				   c->record.primary.address, fault);
-	return succession_next(c, fault, out);
+	return failover_next(c, fault, out);
 }
 
 static bool grant_wish(const struct server_case *c, struct step *out)
 {
 	const struct copy *primary = case_primary(c);
-	char why[COPIES_WHY_SIZE];
+	char why[REPORT_WHY_SIZE];
 	for (uint32_t i = 0; i < c->copy_count; i++) {
 		const struct copy *copy = c->copies[i];
 		if (copy == primary || !copy->is_listed || !copy->is_answering) continue;
@@ -212,7 +212,7 @@ static bool grant_wish(const struct server_case *c, struct step *out)
 /* A wish ends when the primary that it was to replace is no longer in office. */
 static bool answer_wish(const struct server_case *c, struct step *out)
 {
-	if (!c->has_wish || !upkeep_is_in_office(c)) return false;
+	if (!c->has_wish || !healthy_primary_is_in_office(c)) return false;
 	const bool is_replaced =
 	    c->is_wish_granted || strcmp(c->wish.process, c->record.primary.process) != 0;
 	if (strcmp(c->wish.to, c->record.primary.address) == 0 || (is_replaced && !c->wish.to[0]))
@@ -234,12 +234,12 @@ static bool on_well(struct server_case *c, struct copy *primary, struct step *ou
 	lag_measure(c);
 	joining_watch(c);
 	counting_watch(c);
-	if (c->notes.handover.phase != HANDOVER_NONE) return handover_next(c, out);
+	if (c->notes.switchover.phase != SWITCHOVER_NONE) return switchover_next(c, out);
 	/* The label may get this term now, so the next attempt needs another one. */
 	c->notes.raised_term = 0;
-	if (upkeep_next(c, out) || answer_wish(c, out)) return true;
+	if (healthy_primary_next(c, out) || answer_wish(c, out)) return true;
 	const enum case_mode mode = c->settings.mode;
-	return (mode == CASE_IN_FORCE || mode == CASE_PLAIN) && handover_begin(c, out);
+	return (mode == CASE_IN_FORCE || mode == CASE_PLAIN) && switchover_begin(c, out);
 }
 
 bool rules_next(struct server_case *c, struct step *out)
@@ -265,7 +265,7 @@ bool rules_next(struct server_case *c, struct step *out)
 void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *copy,
 		     struct copy *follower)
 {
-	struct planned_handover *h = &c->notes.handover;
+	struct planned_switchover *h = &c->notes.switchover;
 	const bool at_primary = copy == case_primary(c) && copy_is(copy, c->notes.process);
 	if (kind == STEP_FOLLOW) {
 		copy->notes.joined_us = c->now_us;
@@ -282,10 +282,10 @@ void rules_note_done(struct server_case *c, enum step_kind kind, struct copy *co
 	if (kind == STEP_RELEASE) c->notes.is_released = true;
 	if (kind == STEP_GRANT && follower) follower->notes.granted_us = c->now_us;
 	if (kind == STEP_NUDGE && follower) follower->notes.nudged_us = copy->view.asked_us;
-	if (kind == STEP_PAUSE && h->phase == HANDOVER_PAUSING) {
-		h->phase = HANDOVER_PAUSED;
+	if (kind == STEP_PAUSE && h->phase == SWITCHOVER_PAUSING) {
+		h->phase = SWITCHOVER_PAUSED;
 		h->paused_us = copy->view.asked_us;
 	}
-	if (kind == STEP_CUT && h->phase == HANDOVER_PAUSED)
-		h->is_cut_in_time = c->now_us < h->pause_sent_us + HANDOVER_PAUSE_MS * 1000ULL;
+	if (kind == STEP_CUT && h->phase == SWITCHOVER_PAUSED)
+		h->is_cut_in_time = c->now_us < h->pause_sent_us + SWITCHOVER_PAUSE_MS * 1000ULL;
 }

@@ -1,8 +1,8 @@
 /* rules.h - the next step for one server with replicas.
  *
  * Each call looks at the record and at what the copies say now, so a coordinator can stop after any
- * step, and its successor goes on from there. admission.h makes the first record, upkeep.h acts
- * while the primary is well, succession.h when it has failed, and handover.h for a planned
+ * step, and its successor goes on from there. admission.h makes the first record, healthy_primary.h
+ * acts while the primary is well, failover.h when it has failed, and switchover.h for a planned
  * promotion.
  *
  * Threads, ownership, errors: as server_case.h.

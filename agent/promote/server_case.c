@@ -87,7 +87,7 @@ bool case_owns_label(const struct server_case *c, const struct label *label)
 
 bool case_is_labelled_primary(const struct server_case *c, const struct copy *copy)
 {
-	const struct copy_view *v = &copy->view;
+	const struct replica_view *v = &copy->view;
 	return copy->is_answering && v->role.is_master && v->label.term > 0 &&
 	       case_owns_label(c, &v->label) && strcmp(v->label.process, v->role.process) == 0;
 }

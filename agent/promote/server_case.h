@@ -12,7 +12,7 @@
 #ifndef TWINRING_AGENT_PROMOTE_SERVER_CASE_H
 #define TWINRING_AGENT_PROMOTE_SERVER_CASE_H
 
-#include "agent/promote/copy_view.h"
+#include "agent/promote/replica_view.h"
 #include "common/client/replica_progress.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/promotion_wish.h"
@@ -68,8 +68,8 @@ struct copy {
 	bool is_in_use;	    /* proxies use it now, as a server without replicas */
 
 	/* Facts. */
-	struct copy_view view; /* the last one; of no use unless is_answering */
-	bool is_tried;	       /* it has answered or failed at least once */
+	struct replica_view view; /* the last one; of no use unless is_answering */
+	bool is_tried;		  /* it has answered or failed at least once */
 	/* it answers, and no other coordinator can give it orders */
 	bool is_answering;
 	bool is_greeting;    /* it is connected, and cannot be believed yet */
@@ -105,11 +105,16 @@ struct case_settings {
 	uint32_t confirm_ms; /* proxies wait so long for a replica; 0: they do not wait */
 };
 
-enum handover_phase { HANDOVER_NONE, HANDOVER_PAUSING, HANDOVER_PAUSED, HANDOVER_UNDOING };
+enum switchover_phase {
+	SWITCHOVER_NONE,
+	SWITCHOVER_PAUSING,
+	SWITCHOVER_PAUSED,
+	SWITCHOVER_UNDOING
+};
 
 /* A planned promotion. */
-struct planned_handover {
-	enum handover_phase phase;
+struct planned_switchover {
+	enum switchover_phase phase;
 	struct copy_process target;
 	uint64_t pause_sent_us, paused_us;
 	bool is_drained; /* the target has all that the primary acknowledged before the pause */
@@ -155,7 +160,7 @@ struct case_notes {
 	uint64_t raised_us;
 	uint64_t full_copy_count, info_calls; /* in its last view */
 	struct counting_notes counting;
-	struct planned_handover handover;
+	struct planned_switchover switchover;
 };
 
 /* What most nannies say of the primary. */
@@ -183,7 +188,7 @@ struct server_case {
 
 	/* Results of the last call of rules_next(). */
 	uint32_t hurry_ms;	   /* ask the copies again this soon; 0: at the next interval */
-	char why[COPIES_WHY_SIZE]; /* why there is no primary */
+	char why[REPORT_WHY_SIZE]; /* why there is no primary */
 	bool needs_operator;
 	bool is_vetoed; /* by nannies, which often only need a few more probes */
 };
@@ -207,7 +212,7 @@ enum step_kind {
 	STEP_REVOKE,  /* delete the user of `process` */
 	STEP_FOLLOW,  /* follow the primary, with that password */
 	STEP_NUDGE,   /* send something to the replicas, which proves the link of `follower` */
-	STEP_PAUSE,   /* take no writes for HANDOVER_PAUSE_MS */
+	STEP_PAUSE,   /* take no writes for SWITCHOVER_PAUSE_MS */
 	STEP_UNPAUSE,
 	STEP_ADJUST,  /* get the settings that a replica needs */
 	STEP_REWRITE, /* try to rewrite its AOF again */
@@ -216,7 +221,7 @@ enum step_kind {
 	STEP_DETACH,  /* a removed replica becomes a Redis of its own, with its data */
 };
 
-enum { HANDOVER_PAUSE_MS = 1500 };
+enum { SWITCHOVER_PAUSE_MS = 1500 };
 
 struct step {
 	enum step_kind kind;
@@ -228,8 +233,8 @@ struct step {
 	uint32_t copies;		 /* STEP_MARK */
 	struct primary_record record;	 /* STEP_RECORD */
 	bool is_promotion;		 /* STEP_RECORD */
-	char why[COPIES_WHY_SIZE];	 /* STEP_RECORD, STEP_ANSWER */
-	char warning[COPIES_WHY_SIZE];	 /* STEP_ANSWER */
+	char why[REPORT_WHY_SIZE];	 /* STEP_RECORD, STEP_ANSWER */
+	char warning[REPORT_WHY_SIZE];	 /* STEP_ANSWER */
 };
 
 /* NULL: the case has no such copy. */

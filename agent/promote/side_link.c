@@ -32,10 +32,10 @@ static void on_goal(void *ctx, const struct server_answer *a)
 static void on_acks(void *ctx, const struct server_answer *a)
 {
 	struct side_link *t = ctx;
-	struct copy_view after = { 0 };
+	struct replica_view after = { 0 };
 	on_reply(t, a);
 	if (t->has_failed) return;
-	copy_view_read_info(&after, a->bytes);
+	replica_view_read_info(&after, a->bytes);
 	t->done(t->ctx, t->goal, &after);
 }
 

@@ -1,7 +1,7 @@
 /* side_link.h - a second connection to a primary, for commands that may block.
  *
  * WAIT blocks its connection, and so does a write while somebody has paused the primary. On the
- * connection of copy_link.h that would look like a failure. This one carries no orders.
+ * connection of replica_link.h that would look like a failure. This one carries no orders.
  *
  * Threads:   the loop's. The callback must not free the link.
  * Ownership: the peer is copied. The view is good for the callback.
@@ -14,7 +14,7 @@
 #include "common/client/server_conn.h"
 
 /* `goal`: the offset that replicas had to confirm. `after`: INFO replication after the wait. */
-typedef void (*side_link_test_fn)(void *ctx, uint64_t goal, const struct copy_view *after);
+typedef void (*side_link_test_fn)(void *ctx, uint64_t goal, const struct replica_view *after);
 
 struct side_link;
 

@@ -80,10 +80,10 @@ bool primary_topology_has_searched(const struct primary_topology *p)
 static struct endpoint endpoint_of(const struct primary_place *place)
 {
 	char address[NET_NAME_MAX];
-	struct copy_spec numeric;
+	struct replica_spec numeric;
 	if (!place) return (struct endpoint){ xstrdup(""), 0 };
 	net_addr_name(&place->addresses.items[0], address);
-	if (place->name_is_shared && copy_spec_parse(address, &numeric) == NULL)
+	if (place->name_is_shared && replica_spec_parse(address, &numeric) == NULL)
 		return numeric.endpoint;
 	return endpoint_copy(&place->endpoint);
 }

@@ -41,7 +41,7 @@ static bool name_is_shared(const struct search_result *r)
 /* Borrows the host. */
 static struct primary_place place_of(const struct watched_primary *x, const struct search_result *r)
 {
-	const struct copy_facts *facts = &r->primary->probe.facts;
+	const struct replica_facts *facts = &r->primary->probe.facts;
 	struct primary_place p = { .endpoint = r->primary->spec.endpoint,
 				   .addresses = { .count = 1, .items = { r->primary->addr } },
 				   .name_is_shared = name_is_shared(r) };

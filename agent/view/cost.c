@@ -313,9 +313,9 @@ static json_t *copies_json(const struct server_spec *s, uint32_t first)
 {
 	struct scratch text = { 0 };
 	for (uint32_t i = first; i < server_copy_count(s); i++) {
-		const struct copy_spec copy = server_copy_at(s, i);
+		const struct replica_spec copy = server_copy_at(s, i);
 		if (i > first) scratch_printf(&text, ", ");
-		copy_spec_print(&copy, &text);
+		replica_spec_print(&copy, &text);
 	}
 	json_t *out = json_stringn(text.p, text.n);
 	scratch_fini(&text);

@@ -7,9 +7,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "agent/view/copies_view.h"
 #include "agent/view/fault_list.h"
 #include "agent/view/out.h"
+#include "agent/view/replica_status.h"
 #include "agent/view/view.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
@@ -155,7 +155,7 @@ static void add_copies(json_t *server, const struct rings *r, const json_t *copi
 	const struct pool_spec *pool = place_of(r->now, name) != RING_NONE ? r->now : r->then;
 	if (pool->protocol != PROTOCOL_REDIS) return;
 	json_t *report = json_incref(json_object_get(copies, name));
-	if (report == NULL) report = copies_of_plain_server(pool_spec_server(pool, name));
+	if (report == NULL) report = replica_status_of_plain_server(pool_spec_server(pool, name));
 	else if (!json_is_string(json_object_get(report, "primary")) &&
 		 strcmp(out_string(server, "state"), "up") == 0)
 		json_object_set_new(server, "state", json_string("failing"));

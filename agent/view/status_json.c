@@ -3,13 +3,13 @@
 
 #include <stdio.h>
 
-#include "agent/view/copies_text.h"
-#include "agent/view/copies_view.h"
 #include "agent/view/cost.h"
 #include "agent/view/out.h"
 #include "agent/view/pool_faults.h"
 #include "agent/view/pool_slowness.h"
 #include "agent/view/racks_view.h"
+#include "agent/view/replica_status.h"
+#include "agent/view/replica_text.h"
 #include "agent/view/status_text.h"
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
@@ -268,7 +268,7 @@ static json_t *integer_or_null(bool known, uint64_t n)
 /* Only a pool with replicas gets these members. */
 static void pool_add_copies(struct store_client *c, const struct pool_view *v, json_t *out)
 {
-	json_t *copies = copies_view(c, v);
+	json_t *copies = replica_status(c, v);
 	if (json_object_size(copies) > 0) {
 		json_object_set_new(out, "promoted_by",
 				    json_string(promoted_by_name(pool_promoted_by(view_goal(v)))));
@@ -383,7 +383,7 @@ bool report_is_good(const json_t *doc)
 	size_t i, k;
 	json_t *one, *p;
 	json_array_foreach (json_object_get(doc, "pools"), i, one)
-		if (strcmp(out_string(one, "state"), "ok") != 0 || !copies_are_good(one) ||
+		if (strcmp(out_string(one, "state"), "ok") != 0 || !replicas_are_good(one) ||
 		    json_is_object(json_object_get(one, "problem")) ||
 		    json_array_size(json_object_get(one, "blocked_on")) > 0 ||
 		    json_array_size(json_object_get(one, "faults")) > 0 ||

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/view/copies_text.h"
 #include "agent/view/out.h"
 #include "agent/view/pool_slowness.h"
 #include "agent/view/racks_view.h"
+#include "agent/view/replica_text.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/model/pool/advice.h"
@@ -293,7 +293,7 @@ static unsigned say_faults(const json_t *pool, struct pool_story *s)
 	size_t i;
 	json_array_foreach (faults, i, fault) {
 		/* What is known of a server's copies says it better. */
-		if (copies_lack_primary(pool, out_string(fault, "server"))) {
+		if (replicas_lack_primary(pool, out_string(fault, "server"))) {
 			if (s->since_ms == 0) s->since_ms = out_integer(fault, "since");
 		} else if (count++ < NAMES_SHOWN) say_fault(fault, s);
 	}
@@ -317,10 +317,10 @@ static void say_impact(const json_t *pool, struct pool_story *s)
 	scratch_fini(&hosts);
 }
 
-static void say_copies(const json_t *pool, enum copies_trouble trouble, enum out_color color,
+static void say_copies(const json_t *pool, enum replica_trouble trouble, enum out_color color,
 		       const char *word, struct pool_story *s)
 {
-	json_t *lines = copies_lines(pool, trouble), *line;
+	json_t *lines = replica_lines(pool, trouble), *line;
 	size_t i;
 	json_array_foreach (lines, i, line) say(s, color, word, "%s", json_string_value(line));
 	json_decref(lines);
@@ -390,7 +390,7 @@ static void say_waits(const json_t *pool, struct pool_story *s)
 /* All that makes clients get errors. */
 static void say_failures(const json_t *pool, struct pool_story *s)
 {
-	say_copies(pool, COPIES_NO_PRIMARY, COLOR_RED, "DOWN", s);
+	say_copies(pool, REPLICAS_NO_PRIMARY, COLOR_RED, "DOWN", s);
 	json_int_t count = s->word != NULL;
 	const char *server;
 	const json_t *copies;
@@ -438,7 +438,7 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	rank_as(out, RANK_SERVER_OUT);
 	say_transition(name, json_object_get(pool, "transition"), out);
 	rank_as(out, RANK_CHANGING);
-	say_copies(pool, COPIES_UNPROTECTED, COLOR_YELLOW, "AT RISK", out);
+	say_copies(pool, REPLICAS_UNPROTECTED, COLOR_YELLOW, "AT RISK", out);
 	json_t *lacks = fault_lacks_sentence(pool);
 	if (lacks != NULL) say(out, COLOR_YELLOW, "AT RISK", "%s", json_string_value(lacks));
 	json_decref(lacks);
@@ -448,12 +448,12 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	rank_as(out, RANK_CHANGING);
 	if (out->word == NULL) {
 		json_int_t servers = out_integer(pool, "servers");
-		char protection[COPIES_SUM_MAX];
-		copies_sum(pool, protection);
+		char protection[REPLICAS_SUM_MAX];
+		replicas_sum(pool, protection);
 		say(out, COLOR_GREEN, "OK", "%lld server%s%s", (long long)servers,
 		    servers == 1 ? "" : "s", protection);
 	}
-	say_copies(pool, COPIES_WARNING, COLOR_NONE, "OK", out);
+	say_copies(pool, REPLICAS_WARNING, COLOR_NONE, "OK", out);
 	if (*out_string(pool, "server_problem") != '\0')
 		say(out, COLOR_NONE, "OK", "warning: %s", out_string(pool, "server_problem"));
 	json_array_foreach (json_object_get(pool, "warnings"), i, e)

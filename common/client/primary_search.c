@@ -22,7 +22,7 @@ enum {
 
 /* An endpoint whose addresses are asked. */
 struct search_source {
-	struct copy_spec spec;
+	struct replica_spec spec;
 	uint32_t name; /* the resolver's; 0: this source is not in use */
 };
 
@@ -92,12 +92,13 @@ static void on_news(void *ctx, bool has_lost_connection)
 	if (!io_timer_armed(&s->judge)) io_timer_set(&s->judge, 0);
 }
 
-static struct copy_spec spec_copy(const struct copy_spec *from)
+static struct replica_spec spec_copy(const struct replica_spec *from)
 {
-	return (struct copy_spec){ endpoint_copy(&from->endpoint), xstrdup(from->rack) };
+	return (struct replica_spec){ endpoint_copy(&from->endpoint), xstrdup(from->rack) };
 }
 
-static struct search_source source_new(const struct primary_search *s, const struct copy_spec *spec)
+static struct search_source source_new(const struct primary_search *s,
+				       const struct replica_spec *spec)
 {
 	return (struct search_source){ spec_copy(spec),
 				       resolver_watch(s->options.resolver, spec->endpoint.host,
@@ -107,7 +108,7 @@ static struct search_source source_new(const struct primary_search *s, const str
 static void source_fini(const struct primary_search *s, struct search_source *source)
 {
 	if (source->name != 0) resolver_unwatch(s->options.resolver, source->name);
-	copy_spec_fini(&source->spec);
+	replica_spec_fini(&source->spec);
 	source->name = 0;
 }
 
@@ -120,13 +121,13 @@ static void copy_connect(struct primary_search *s, struct found_copy *c)
 					  .login = s->login,
 					  .timeout_ms = s->timeout_ms,
 					  .answer_max = ANSWER_MAX };
-	copy_probe_open(&c->probe, s->options.loop, &peer, is_coordinated(s), on_news, s);
+	replica_probe_open(&c->probe, s->options.loop, &peer, is_coordinated(s), on_news, s);
 }
 
 static void copy_free(struct found_copy *c)
 {
-	copy_probe_fini(&c->probe);
-	copy_spec_fini(&c->spec);
+	replica_probe_fini(&c->probe);
+	replica_spec_fini(&c->spec);
 	free(c);
 }
 
@@ -143,7 +144,7 @@ static void list_address(struct primary_search *s, const struct search_source *s
 	    c->addr.len == 0 || !endpoint_equal(&c->spec.endpoint, &source->spec.endpoint);
 	copy_of(c)->is_listed = true;
 	c->addr = *addr;
-	copy_spec_fini(&c->spec);
+	replica_spec_fini(&c->spec);
 	c->spec = spec_copy(&source->spec);
 	if (is_new) copy_connect(s, c);
 }
@@ -231,7 +232,7 @@ static struct found_copy *choose_by_label(struct primary_search *s)
 	for (const struct found_copy *c = s->copies; c != NULL; c = c->next)
 		if (term_of(s, c) > s->result.term) s->result.term = term_of(s, c);
 	for (struct found_copy *c = s->copies; c != NULL; c = c->next) {
-		const struct copy_facts *facts = &c->probe.facts;
+		const struct replica_facts *facts = &c->probe.facts;
 		if (!is_master(c) || term_of(s, c) == 0 || term_of(s, c) < s->result.term ||
 		    !redis_role_is_labelled_primary(&facts->role, &facts->label))
 			continue;
@@ -271,7 +272,7 @@ static void follow_choice(struct primary_search *s)
 	s->result.term = s->choice.epoch;
 	if (s->named.name != 0 && endpoint_equal(&s->named.spec.endpoint, master)) return;
 	source_fini(s, &s->named);
-	s->named = source_new(s, &(struct copy_spec){ .endpoint = *master });
+	s->named = source_new(s, &(struct replica_spec){ .endpoint = *master });
 	primary_search_doubt(s);
 }
 
@@ -336,7 +337,7 @@ static uint64_t hash_text(uint64_t seed, const char *text)
 	return text != NULL ? XXH3_64bits_withSeed(text, strlen(text) + 1, seed) : seed + 1;
 }
 
-static void measure_lag(struct tracked_copy *c, const struct copy_probe *primary)
+static void measure_lag(struct tracked_copy *c, const struct replica_probe *primary)
 {
 	const uint64_t has = c->found.probe.facts.role.offset, all = primary->facts.role.offset;
 	c->found.lag_bytes = all > has ? all - has : 0;
@@ -421,7 +422,7 @@ static void on_tick(int fd, short what, void *owner)
 		if (source->name != 0)
 			resolver_refresh(s->options.resolver, source->name, since_us);
 	}
-	for (struct found_copy *c = s->copies; c != NULL; c = c->next) copy_probe_ask(&c->probe);
+	for (struct found_copy *c = s->copies; c != NULL; c = c->next) replica_probe_ask(&c->probe);
 	for (uint32_t i = 0; i < s->sentinel_count; i++) sentinel_probe_ask(&s->sentinels[i]);
 	io_timer_set(&s->tick, (hurries ? SEARCH_HURRY_MS : s->options.interval_ms) * 1000ULL);
 	on_news(s, false); /* names may have other addresses, and time has passed */
@@ -452,7 +453,7 @@ static void update_sources(struct primary_search *s, const struct server_spec *s
 	}
 	s->source_count = server_copy_count(server);
 	for (uint32_t i = 0; i < s->source_count; i++) {
-		const struct copy_spec spec = server_copy_at(server, i);
+		const struct replica_spec spec = server_copy_at(server, i);
 		s->sources[i] = fresh[i].name != 0 ? fresh[i] : source_new(s, &spec);
 		free(s->sources[i].spec.rack);
 		s->sources[i].spec.rack = xstrdup(spec.rack);
@@ -560,7 +561,7 @@ struct primary_search *primary_search_new(const struct search_options *options, 
 static json_t *endpoint_json(const struct endpoint *endpoint)
 {
 	struct scratch text = { 0 };
-	copy_spec_print(&(struct copy_spec){ .endpoint = *endpoint }, &text);
+	replica_spec_print(&(struct replica_spec){ .endpoint = *endpoint }, &text);
 	json_t *out = json_stringn(text.p, text.n);
 	scratch_fini(&text);
 	return out;
@@ -581,17 +582,17 @@ json_t *primary_search_memory(const struct primary_search *s)
 	return out;
 }
 
-static bool recall_address(const json_t *memory, const char *key, struct copy_spec *out)
+static bool recall_address(const json_t *memory, const char *key, struct replica_spec *out)
 {
 	const char *text = json_string_value(json_object_get(memory, key));
-	return text != NULL && copy_spec_parse(text, out) == NULL;
+	return text != NULL && replica_spec_parse(text, out) == NULL;
 }
 
 void primary_search_recall(struct primary_search *s, const json_t *memory)
 {
 	const char *who = json_string_value(json_object_get(memory, "promoted_by"));
 	const json_int_t term = json_integer_value(json_object_get(memory, "term"));
-	struct copy_spec spec;
+	struct replica_spec spec;
 	if (who == NULL || term < 0 ||
 	    strcmp(who, is_coordinated(s) ? "agent" : promoted_by_name(s->promoted_by)) != 0)
 		return;
@@ -600,11 +601,11 @@ void primary_search_recall(struct primary_search *s, const json_t *memory)
 		sentinel_choice_set(&s->choice, &spec.endpoint, s->result.term);
 		sentinel_choice_recall(&s->choice, memory);
 		follow_choice(s);
-		copy_spec_fini(&spec);
+		replica_spec_fini(&spec);
 	}
 	if (recall_address(memory, "primary", &spec)) {
 		net_addr_numeric(spec.endpoint.host, spec.endpoint.port, &s->last_primary);
-		copy_spec_fini(&spec);
+		replica_spec_fini(&spec);
 	}
 }
 

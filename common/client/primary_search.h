@@ -18,7 +18,7 @@
 #ifndef TWINRING_COMMON_CLIENT_PRIMARY_SEARCH_H
 #define TWINRING_COMMON_CLIENT_PRIMARY_SEARCH_H
 
-#include "common/client/copy_probe.h"
+#include "common/client/replica_probe.h"
 #include "common/net/resolver.h"
 
 enum { SEARCH_HURRY_MS = 100, SEARCH_INTERVAL_MS = 1000 };
@@ -32,11 +32,11 @@ enum found_role {
 
 /* One address of a copy. A DNS name may have several. */
 struct found_copy {
-	struct copy_spec spec; /* as configured, or as a Sentinel names it */
+	struct replica_spec spec; /* as configured, or as a Sentinel names it */
 	struct net_addr addr;
 	enum found_role role;
-	uint64_t lag_bytes;	 /* FOUND_SYNCING and FOUND_REPLICA */
-	struct copy_probe probe; /* has its run_id, and whether it answers */
+	uint64_t lag_bytes;	    /* FOUND_SYNCING and FOUND_REPLICA */
+	struct replica_probe probe; /* has its run_id, and whether it answers */
 	struct found_copy *next;
 };
 

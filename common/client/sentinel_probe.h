@@ -7,7 +7,7 @@
 #ifndef TWINRING_COMMON_CLIENT_SENTINEL_PROBE_H
 #define TWINRING_COMMON_CLIENT_SENTINEL_PROBE_H
 
-#include "common/client/copy_probe.h"
+#include "common/client/replica_probe.h"
 
 struct sentinel_probe {
 	struct endpoint master; /* by its last answer */

@@ -16,7 +16,7 @@
 #include "common/model/pool/credentials.h"
 #include "proxy/memcached/mcrouter_stats.h"
 #include "proxy/process/config_watch.h"
-#include "proxy/process/copies_report.h"
+#include "proxy/process/replica_report.h"
 #include "proxy/process/node_state.h"
 #include "proxy/process/dns_servers.h"
 #include "proxy/process/life.h"
@@ -236,7 +236,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	proxy_replay(p);
 	proxy_trim(p);
 	proxy_adopt_elements(p);
-	copies_report_to_stats(p, 0);
+	replica_report_to_stats(p, 0);
 	fault_watch_run(&p->fault_watch, p->snapshot);
 	if (p->shared.history && p->snapshot) client_sample_mcrouter_stats(&p->shared, p->snapshot);
 	log_flush();

@@ -4,9 +4,9 @@
 #include "common/base/mutation.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/replication.h"
-#include "proxy/process/copies_report.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/options_mcrouter.h"
+#include "proxy/process/replica_report.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/snapshot/addresses.h"
 #include "proxy/snapshot/searches.h"
@@ -115,7 +115,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	p->snapshot = s;
 	p->undrained = p->snapshots_alive > 1 && !MUTATED(NODRAIN);
 	p->process.topology_version = p->topology->version;
-	copies_report_to_stats(p, s->serial);
+	replica_report_to_stats(p, s->serial);
 	listeners_reserve(&p->listeners, proxy_own_fds(p));
 	return ERR_NONE;
 }

@@ -37,7 +37,7 @@ enum replica_step {
 	STEP_WAIT,
 };
 
-struct replica_wait {
+struct wait_replicas_state {
 	struct request_state base;
 	const struct route *entry;
 	uint32_t server;
@@ -60,16 +60,16 @@ static void find_leaf(const struct route *leaf, void *ctx)
 	if (s->left-- == 0) s->found = leaf;
 }
 
-static struct replica_wait *replica_wait_of(const struct request *req)
+static struct wait_replicas_state *wait_replicas_state_of(const struct request *req)
 {
-	return (struct replica_wait *)req->state;
+	return (struct wait_replicas_state *)req->state;
 }
 
 static void replicas_end(struct request *req, const struct answer *a)
 {
 	struct client_conn *c = req->bottom.owner;
 	if (c->guard) c->guard->carries_wait = false;
-	if (!replica_wait_of(req)->watches) client_end_guard(c);
+	if (!wait_replicas_state_of(req)->watches) client_end_guard(c);
 	req->via = lane_shared(c->session.resp);
 	client_end_walk(req, a);
 }
@@ -91,7 +91,7 @@ static void replicas_put_step(const struct request *req, struct scratch *out)
 {
 	/* The dump of no functions: RDB version 10, and its checksum. */
 	const struct slice dump = SLICE("\x0a\x00\x5d\x9b\x5c\x40\x0f\x7f\xa2\xda");
-	const struct replica_wait *r = replica_wait_of(req);
+	const struct wait_replicas_state *r = wait_replicas_state_of(req);
 	switch (r->step) {
 	case STEP_VERSION: scratch_puts(out, SLICE("HELLO\r\n")); break;
 	case STEP_RESTORE:
@@ -111,7 +111,7 @@ static void replicas_ask(struct request *req)
 {
 	struct client_conn *c = req->bottom.owner;
 	struct core *core = &c->worker->core;
-	struct replica_wait *r = replica_wait_of(req);
+	struct wait_replicas_state *r = wait_replicas_state_of(req);
 	struct leaf_search s = { .left = r->server };
 	r->entry->type->each(r->entry, find_leaf, &s);
 	struct guard *g = c->guard;
@@ -162,7 +162,7 @@ static void replicas_on_step(struct request *req, const struct answer *a)
 	static const struct slice refused =
 	    SLICE("-ERR cannot wait for earlier writes: a server allows the pool's user neither "
 		  "FUNCTION RESTORE nor PUBLISH on the channel " REDIS_COPIES_KEY "\r\n");
-	struct replica_wait *r = replica_wait_of(req);
+	struct wait_replicas_state *r = wait_replicas_state_of(req);
 	const bool has_failed = a->kind == REPLY_ERROR;
 	if (r->step == STEP_VERSION) {
 		r->is_old = has_failed;
@@ -182,7 +182,7 @@ static void replicas_on_step(struct request *req, const struct answer *a)
 static void replicas_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct core *core = &((struct client_conn *)f->owner)->worker->core;
-	struct replica_wait *r = replica_wait_of(req);
+	struct wait_replicas_state *r = wait_replicas_state_of(req);
 	struct replica_counts now;
 	/* A server that is busy or loads its data would refuse every step: the client gets its
 	 * error. */
@@ -227,9 +227,9 @@ void client_await_replicas(struct client_conn *c, const struct route *entry,
 			   const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
-	struct replica_wait r = { .entry = entry,
-				  .step_ms = REPLICAS_STEP_MS,
-				  .watches = c->guard != NULL };
+	struct wait_replicas_state r = { .entry = entry,
+					 .step_ms = REPLICAS_STEP_MS,
+					 .watches = c->guard != NULL };
 	uint32_t timeout_ms = entry->pool->spec->timeout_ms;
 	int64_t ms = 0;
 	const char *wrong = replicas_arguments(cmd, &r.wanted, &ms);
@@ -249,7 +249,7 @@ void client_await_replicas(struct client_conn *c, const struct route *entry,
 	struct request *req = client_request(c, entry, cmd, NULL);
 	c->holds |= HOLD_WALK;
 	req->bottom.reply = replicas_on_answer;
-	*(struct replica_wait *)request_new_state(req, sizeof(r), NULL) = r;
+	*(struct wait_replicas_state *)request_new_state(req, sizeof(r), NULL) = r;
 	/* The client may have written to this server before it was ejected, or to its stand-in. */
 	const char *ejected = all_unlisted_server(entry->pool);
 	if (ejected) request_fail_later(core, req, ERR_TKO, ejected);

@@ -17,7 +17,7 @@
 #include "proxy/server/host_name.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/labelled.h"
-#include "proxy/snapshot/server_copies.h"
+#include "proxy/snapshot/server_replicas.h"
 
 /* Most steps of a transition change no ring, and a ring is the dearest part of a pool. */
 struct shared_ring {
@@ -186,7 +186,7 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 		server->spec = &spec->servers[i];
 		const struct search_state *found =
 		    in->searches ? searches_find(in->searches, spec, server->spec) : NULL;
-		if (found) server_copies_set_primary(server, found);
+		if (found) server_replicas_set_primary(server, found);
 		else in->resolve(in->ctx, &server->spec->endpoint, server);
 		b->has_names |= server->name != NULL;
 		server->id = identity_of(in->identities, p, server, b->cluster);
@@ -195,9 +195,9 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 		/* While keys move only primaries are read: a replica may lack a key that has come.
 		 */
 		if (found && p->reads_replicas && is_in_force && !spec->transition)
-			p->dest_count += server_copies_add_replicas(
-			    p, server, found->result, in->proxy->rack, p->dest_base + p->dest_count,
-			    in->identities);
+			p->dest_count +=
+			    server_replicas_add(p, server, found->result, in->proxy->rack,
+						p->dest_base + p->dest_count, in->identities);
 		give_way_each(32, i);
 	}
 	b->dest_count += p->dest_count;
@@ -232,7 +232,7 @@ uint32_t built_pool_dest_count(const struct pool_spec *spec, const struct snapsh
 	for (uint32_t i = 0; i < spec->server_count; i++) {
 		const struct search_state *found =
 		    searches_find(in->searches, spec, &spec->servers[i]);
-		if (found) count += server_copies_count_replicas(found->result);
+		if (found) count += server_replicas_count(found->result);
 	}
 	return count;
 }
@@ -332,7 +332,7 @@ static void server_pool_fini(struct server_pool *p, struct identities *identitie
 		stats_server_unref(p->servers[k].stats);
 		host_name_unref(p->servers[k].name);
 		identity_release(identities, p->servers[k].id);
-		server_copies_fini(&p->servers[k], identities);
+		server_replicas_fini(&p->servers[k], identities);
 	}
 	stats_pool_unref(p->stats);
 	tls_context_unref(&p->tls);

@@ -2,7 +2,7 @@
  *
  * A search outlives reloads and new topologies, and with it the highest term that it has seen.
  *
- * Threads:   main only. Workers find the results in their snapshots: server_copies.h.
+ * Threads:   main only. Workers find the results in their snapshots: server_replicas.h.
  * Ownership: borrows the loop and `ctx` until searches_free().
  * Errors:    a server without a primary is logged with the reason.
  */

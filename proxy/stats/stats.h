@@ -129,12 +129,12 @@ struct stats_server {
 	UT_hash_handle hh;	    /* private to this folder from here: by name, in its pool */
 	struct stats_pool *pool;
 	uint32_t refs;
-	uint32_t last_error;	  /* atomic: enum err */
-	uint64_t failures;	  /* atomic: see stats_server_fail() */
-	bool is_cluster_node;	  /* atomic: it has answered as a node of a Redis Cluster */
-	struct json_t *copies;	  /* main only: process/copies_report.h; NULL: it has no replicas */
-	struct history *history;  /* main only: history.h; NULL: no request yet */
-	struct recent *recent;	  /* main only: recent.h */
+	uint32_t last_error;	 /* atomic: enum err */
+	uint64_t failures;	 /* atomic: see stats_server_fail() */
+	bool is_cluster_node;	 /* atomic: it has answered as a node of a Redis Cluster */
+	struct json_t *copies;	 /* main only: process/replica_report.h; NULL: it has no replicas */
+	struct history *history; /* main only: history.h; NULL: no request yet */
+	struct recent *recent;	 /* main only: recent.h */
 	struct slowness slowness; /* main only */
 };
 

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/ctl/copies/memcached_copies.h"
-#include "agent/ctl/copies/redis_copies.h"
+#include "agent/ctl/repair/memcached_racks.h"
+#include "agent/ctl/repair/redis_racks.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp_reply.h"
 #include "common/proto/redis/codec_resp_request.h"
@@ -106,7 +106,7 @@ static void on_key(void *ctx, struct slice key)
 	scratch_puts(ctx, key);
 }
 
-static void try_listing(const struct copy_ops *ops, struct rack_node *node)
+static void try_listing(const struct repair_ops *ops, struct rack_node *node)
 {
 	struct listing listing = { .node = node };
 	struct scratch keys = { 0 };
@@ -118,26 +118,26 @@ static void try_listing(const struct copy_ops *ops, struct rack_node *node)
 	scratch_fini(&keys);
 }
 
-static void try_repair(const struct copy_ops *ops, struct rack_node *source,
+static void try_repair(const struct repair_ops *ops, struct rack_node *source,
 		       struct rack_node *target)
 {
-	struct copy_state at_source = { 0 }, at_target = { 0 };
+	struct rack_state at_source = { 0 }, at_target = { 0 };
 	const struct slice key = SLICE("k");
-	const struct copy_look looks[] = { { source, key, &at_source },
+	const struct rack_look looks[] = { { source, key, &at_source },
 					   { target, key, &at_target } };
-	struct copy_order order = {
+	struct repair_order order = {
 		.key = key, .source = source, .at_source = &at_source, .at_target = &at_target
 	};
 	if (ops->look(source->link->set, looks, 2, LOOK_CONTENTS) &&
-	    copy_difference(&at_source, &at_target, TOLERANCE_MS) != DIFFERENCE_NONE)
+	    rack_difference(&at_source, &at_target, TOLERANCE_MS) != DIFFERENCE_NONE)
 		ops->copy(target, &order, 1, TOLERANCE_MS);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
 	if (n == 0) return 0;
-	const struct copy_ops *ops =
-	    (data[0] & JOB_MEMCACHED) != 0 ? &memcached_copy_ops : &redis_copy_ops;
+	const struct repair_ops *ops =
+	    (data[0] & JOB_MEMCACHED) != 0 ? &memcached_repair_ops : &redis_repair_ops;
 	struct links links = { 0 };
 	struct store_link link = { .set = &links };
 	struct rack_node source = { .link = &link };

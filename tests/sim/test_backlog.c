@@ -34,9 +34,9 @@ static bool is_coordinated;
 
 static void edit_pool(struct pool_spec *pool)
 {
-	struct copy_list *replicas = &pool->servers[0].replicas;
-	*replicas = (struct copy_list){ xcalloc(1, sizeof(*replicas->items)), 1 };
-	ck_assert_ptr_null(copy_spec_parse("127.0.0.1:2000", replicas->items));
+	struct replica_list *replicas = &pool->servers[0].replicas;
+	*replicas = (struct replica_list){ xcalloc(1, sizeof(*replicas->items)), 1 };
+	ck_assert_ptr_null(replica_spec_parse("127.0.0.1:2000", replicas->items));
 	pool->promoted_by = is_coordinated ? PROMOTED_BY_AGENT : PROMOTED_BY_OTHER;
 	pool->write_copies = 2;
 	pool->servers[0].endpoint.port = (uint16_t)(SIM_PORT + (primary == NOBODY ? 2 : primary));
@@ -486,7 +486,7 @@ START_TEST(another_primary_confirms_nothing_and_gets_no_element)
 }
 END_TEST
 
-START_TEST(a_handover_that_is_undone_confirms_the_write)
+START_TEST(a_switchover_that_is_undone_confirms_the_write)
 {
 	struct sock *c = start_unchecked("INCR n", ":1\r\n");
 	copies[0].history = "cccc\r\nmaster_replid2:aaaa";
@@ -643,7 +643,7 @@ int main(void)
 	tcase_add_test(t, the_worker_ends_while_requests_wait_and_are_held);
 	tcase_add_loop_test(t, the_heir_confirms_a_write_of_the_old_primary, 0, 2);
 	tcase_add_loop_test(t, another_primary_confirms_nothing_and_gets_no_element, 0, 3);
-	tcase_add_test(t, a_handover_that_is_undone_confirms_the_write);
+	tcase_add_test(t, a_switchover_that_is_undone_confirms_the_write);
 	tcase_add_test(t, a_write_behind_a_wait_that_the_demotion_ends_has_not_run);
 	tcase_add_loop_test(t, a_pop_that_is_confirmed_too_late_is_put_back_at_the_heir, 0,
 			    sizeof(pops) / sizeof(pops[0]));

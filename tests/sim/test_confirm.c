@@ -65,11 +65,11 @@ static void stop(void)
 static void give_replicas(struct pool_spec *pool)
 {
 	for (uint32_t i = 0; i < pool->server_count; i++) {
-		struct copy_list *replicas = &pool->servers[i].replicas;
+		struct replica_list *replicas = &pool->servers[i].replicas;
 		char address[32];
 		snprintf(address, sizeof(address), "127.0.0.1:%u", 2000 + i);
-		*replicas = (struct copy_list){ calloc(1, sizeof(*replicas->items)), 1 };
-		ck_assert_ptr_null(copy_spec_parse(address, replicas->items));
+		*replicas = (struct replica_list){ calloc(1, sizeof(*replicas->items)), 1 };
+		ck_assert_ptr_null(replica_spec_parse(address, replicas->items));
 	}
 }
 

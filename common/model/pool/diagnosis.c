@@ -148,8 +148,8 @@ static void add_listed_replicas(const struct patient *p, json_t *out)
 {
 	for (uint32_t i = 0; p->is_replicated && i < server_copy_count(p->server); i++) {
 		struct scratch text = { 0 };
-		copy_spec_print(
-		    &(struct copy_spec){ .endpoint = server_copy_at(p->server, i).endpoint },
+		replica_spec_print(
+		    &(struct replica_spec){ .endpoint = server_copy_at(p->server, i).endpoint },
 		    &text);
 		if (!slice_eq(scratch_slice(&text), slice_of(p->names.address)))
 			json_array_append_new(out, json_stringn(text.p, text.n));

@@ -21,7 +21,7 @@ struct diagnosis_scene {
 	const struct pool_spec *next; /* the other ring of a transition; NULL: there is none */
 	enum diagnosis_source source;
 	bool has_dns; /* DNS names the servers, so no command adds or replaces one */
-	/* {SERVER: {"primary", "copies"}} as in copies_report.h; NULL: not known. */
+	/* {SERVER: {"primary", "copies"}} as in replica_report.h; NULL: not known. */
 	const json_t *replicated;
 };
 

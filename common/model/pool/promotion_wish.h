@@ -14,7 +14,7 @@
 #ifndef TWINRING_COMMON_MODEL_POOL_PROMOTION_WISH_H
 #define TWINRING_COMMON_MODEL_POOL_PROMOTION_WISH_H
 
-#include "common/model/pool/copies_report.h"
+#include "common/model/pool/replica_report.h"
 
 enum promotion_outcome { PROMOTION_OPEN, PROMOTION_DONE, PROMOTION_REFUSED };
 
@@ -26,8 +26,8 @@ struct promotion_wish {
 	char to[COPY_ADDRESS_SIZE];
 	bool lose_writes; /* promote also when acknowledged writes may be lost */
 	enum promotion_outcome outcome;
-	char why[COPIES_WHY_SIZE];     /* with PROMOTION_REFUSED; else "", null */
-	char warning[COPIES_WHY_SIZE]; /* with PROMOTION_DONE; "": left out */
+	char why[REPORT_WHY_SIZE];     /* with PROMOTION_REFUSED; else "", null */
+	char warning[REPORT_WHY_SIZE]; /* with PROMOTION_DONE; "": left out */
 };
 
 /* Unknown keys are ignored. Only `process` is required. */

@@ -65,16 +65,16 @@ uint32_t server_copy_count(const struct server_spec *s)
 	return 1 + s->replicas.count;
 }
 
-struct copy_spec server_copy_at(const struct server_spec *s, uint32_t index)
+struct replica_spec server_copy_at(const struct server_spec *s, uint32_t index)
 {
 	if (index > 0) return s->replicas.items[index - 1];
-	return (struct copy_spec){ s->endpoint, s->rack };
+	return (struct replica_spec){ s->endpoint, s->rack };
 }
 
 int server_copy_index(const struct server_spec *s, const struct endpoint *endpoint)
 {
 	for (uint32_t i = 0; i < server_copy_count(s); i++) {
-		const struct copy_spec copy = server_copy_at(s, i);
+		const struct replica_spec copy = server_copy_at(s, i);
 		if (endpoint_equal(&copy.endpoint, endpoint)) return (int)i;
 	}
 	return -1;
@@ -84,7 +84,7 @@ bool server_copies_equal(const struct server_spec *a, const struct server_spec *
 {
 	if (a->replicas.count != b->replicas.count) return false;
 	for (uint32_t i = 0; i < server_copy_count(a); i++) {
-		const struct copy_spec x = server_copy_at(a, i), y = server_copy_at(b, i);
+		const struct replica_spec x = server_copy_at(a, i), y = server_copy_at(b, i);
 		if (!endpoint_equal(&x.endpoint, &y.endpoint)) return false;
 		if (strcmp(x.rack ? x.rack : "", y.rack ? y.rack : "") != 0) return false;
 	}
@@ -94,7 +94,7 @@ bool server_copies_equal(const struct server_spec *a, const struct server_spec *
 bool servers_share_address(const struct server_spec *a, const struct server_spec *b)
 {
 	for (uint32_t i = 0; i < server_copy_count(a); i++) {
-		const struct copy_spec copy = server_copy_at(a, i);
+		const struct replica_spec copy = server_copy_at(a, i);
 		if (server_copy_index(b, &copy.endpoint) >= 0) return true;
 	}
 	return false;

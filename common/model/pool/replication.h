@@ -59,7 +59,7 @@ const char *pool_replication_setting(const struct pool_spec *p);
 
 /* Walk all copies: for (i = 0; i < server_copy_count(s); i++) server_copy_at(s, i). */
 uint32_t server_copy_count(const struct server_spec *s);
-struct copy_spec server_copy_at(const struct server_spec *s, uint32_t index);
+struct replica_spec server_copy_at(const struct server_spec *s, uint32_t index);
 /* The index of the copy with this endpoint, or -1. */
 int server_copy_index(const struct server_spec *s, const struct endpoint *endpoint);
 /* True if both servers have the same copies in the same order, with the same racks. */

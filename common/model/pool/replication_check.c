@@ -18,7 +18,7 @@ static const struct node *place_of(const struct node *pool, const char *key)
 	report_error(r, place_of(at, key), AT_KEY, "pool '%.60s'" format, p->name, ##__VA_ARGS__)
 
 struct owned_copy {
-	struct copy_spec copy;
+	struct replica_spec copy;
 	const struct server_spec *server;
 };
 
@@ -48,7 +48,8 @@ static void check_addresses(const struct pool_spec *p, const struct node *at, st
 		if (owned_copy_cmp(&all[i - 1], &all[i]) != 0) continue;
 		if (a->replicas.count == 0 && b->replicas.count == 0) continue;
 		struct scratch address = { 0 };
-		copy_spec_print(&(struct copy_spec){ .endpoint = all[i].copy.endpoint }, &address);
+		replica_spec_print(&(struct replica_spec){ .endpoint = all[i].copy.endpoint },
+				   &address);
 		REFUSE("servers", " has the address %.*s twice: in server '%.40s'%s%.40s%s",
 		       (int)address.n, address.p, a->ring_name, a != b ? " and in '" : "",
 		       a != b ? b->ring_name : "", a != b ? "'" : "");

@@ -15,7 +15,7 @@
 #include "common/base/err.h"
 #include "common/base/list.h"
 #include "common/model/document/node.h"
-#include "common/model/pool/copy_list.h"
+#include "common/model/pool/replica_list.h"
 #include "common/model/pool/endpoint.h"
 #include "common/model/pool/redis_users.h"
 #include "common/model/document/settings.h"
@@ -60,8 +60,8 @@ struct server_spec {
 	char *ring_name; /* label the ring uses; unique in its pool  */
 	struct endpoint endpoint;
 
-	char *rack;		   /* of `endpoint`; NULL: not known */
-	struct copy_list replicas; /* its other addresses: replication.h */
+	char *rack;		      /* of `endpoint`; NULL: not known */
+	struct replica_list replicas; /* its other addresses: replication.h */
 
 	struct server_token token;
 

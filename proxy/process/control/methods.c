@@ -11,7 +11,7 @@
 #include "common/model/topology_change.h"
 #include "common/model/topology_message.h"
 #include "proxy/core/trace.h"
-#include "proxy/process/copies_report.h"
+#include "proxy/process/replica_report.h"
 #include "proxy/process/control/notable_json.h"
 #include "proxy/process/control/usage_json.h"
 #include "proxy/process/dns_warnings.h"
@@ -361,7 +361,7 @@ static json_t *control_describe_server(const struct proxy *p, const struct serve
 	json_object_set_new(
 	    d, "connections",
 	    json_integer((json_int_t)stats_server_sum(s->stats, SERVER_server_connections)));
-	json_t *copies = copies_report(p, pool->spec, s->spec);
+	json_t *copies = replica_report_of(p, pool->spec, s->spec);
 	if (copies) json_object_update_new(d, copies);
 	return d;
 }

@@ -5,8 +5,8 @@
 #include "common/base/memory.h"
 #include "proxy/routes/shortcuts.h"
 #include "proxy/routes/tree.h"
-#include "proxy/routes/types/copies.h"
-#include "proxy/routes/types/copy_plan.h"
+#include "proxy/routes/types/rack_fan.h"
+#include "proxy/routes/types/rack_plan.h"
 
 #define ROUTE_TYPE(id, name, ...) extern const struct handle_type name##_handle;
 #include "common/model/routes/route_types.def"
@@ -55,7 +55,7 @@ static const struct route *tree_build(const struct route_spec *s, struct tree_bu
 		b->named[b->named_count++] = t;
 	}
 	t->base = (struct route){ .type = &tree_ops, .per_key = true, .is_handle = true };
-	t->type = route_has_copies(s) ? &copies_handle : handle_types[s->type];
+	t->type = route_has_copies(s) ? &rack_fan_handle : handle_types[s->type];
 	t->choose = t->type->choose ? t->type->choose : sees_all;
 	t->spec = s;
 	t->count = s->count;

@@ -39,7 +39,7 @@ static enum step_kind next(void)
 			if (copies[i].is_answering) copies[i].view.progress++;
 	if (step.copy) rules_note_done(&c, step.kind, step.copy, step.follower);
 	if (step.copy && step.kind == STEP_CUT) {
-		struct copy_view *v = &step.copy->view;
+		struct replica_view *v = &step.copy->view;
 		v->role.is_replica = true;
 		v->role.is_master = v->role.is_linked = false;
 		v->master_port = 0;
@@ -63,7 +63,7 @@ static void make_copy(struct copy *copy, const char *name)
 {
 	*copy =
 	    (struct copy){ .port = 1, .is_listed = true, .is_tried = true, .is_answering = true };
-	struct copy_view *v = &copy->view;
+	struct replica_view *v = &copy->view;
 	SET(copy->host, name);
 	snprintf(copy->address, sizeof(copy->address), "%s:1", name);
 	SET(v->role.process, name);
@@ -319,7 +319,7 @@ END_TEST
 
 START_TEST(test_only_a_copy_of_this_server_may_join_with_keys)
 {
-	char why[COPIES_WHY_SIZE];
+	char why[REPORT_WHY_SIZE];
 	b->view.role.is_replica = false;
 	ck_assert(admission_may_join(&c, a, b, why));
 	SET(b->view.label.cluster, "another");
@@ -346,7 +346,7 @@ static bool comes(enum step_kind kind, const struct copy *copy)
 
 static void restart(struct copy *copy, int batches)
 {
-	struct copy_view *v = &copy->view;
+	struct replica_view *v = &copy->view;
 	snprintf(v->role.process, sizeof(v->role.process), "%.20s2", copy->host);
 	snprintf(v->role.history, sizeof(v->role.history), "%.20s2", copy->host);
 	v->role.offset = 0;
@@ -382,7 +382,7 @@ START_TEST(test_a_restarted_primary_goes_on_if_no_copy_can_have_more)
 	ck_assert_str_eq(c.record.primary.process, "a2");
 	ck_assert_uint_eq(c.record.intact_since, 2);
 	/* b comes back with files that were not known. */
-	char why[COPIES_WHY_SIZE];
+	char why[REPORT_WHY_SIZE];
 	a->view.label.term = 2;
 	ck_assert(admission_may_join(&c, a, b, why));
 	b->view.progress = a->view.progress + 1;
@@ -433,7 +433,7 @@ START_TEST(test_a_follower_that_has_lost_its_data_is_no_proof)
 }
 END_TEST
 
-static const char *make_unfit(struct copy_view *v, int kind)
+static const char *make_unfit(struct replica_view *v, int kind)
 {
 	static const char *const words[] = { "maxmemory-policy", "nothing to disk", "maxmemory of",
 					     "its disk",	 "Redis 6.2",	    "skipped" };

@@ -1,0 +1,45 @@
+/* rack_state.h - what one look has seen of one copy of a key, and how two copies differ.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: plain values.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_CTL_REPAIR_RACK_STATE_H
+#define TWINRING_AGENT_CTL_REPAIR_RACK_STATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct rack_state {
+	uint64_t digest;     /* of the type and the contents, however the store encodes them */
+	uint64_t bytes;	     /* of the contents */
+	uint64_t cas;	     /* memcached */
+	int64_t deadline_ms; /* by clock_now_us(); 0: it does not expire */
+	/* Redis: the mean deadline of the fields of a hash that expire; 0: none does. */
+	int64_t fields_deadline_ms;
+	bool exists;
+	bool needs_dump; /* Redis: it cannot be copied in pages */
+};
+
+enum rack_difference {
+	DIFFERENCE_NONE,
+	DIFFERENCE_MISSING, /* the second copy lacks the key */
+	DIFFERENCE_EXTRA,   /* only the second copy has it */
+	DIFFERENCE_VALUE,
+	DIFFERENCE_TTL,
+	DIFFERENCE_MAX
+};
+
+/* The clock of deadlines. */
+int64_t rack_now_ms(void);
+/* The deadline of what has `left_ms` to live. It is at most 146 million years away, so that
+ * deadlines can be added and subtracted. */
+int64_t rack_deadline_ms(int64_t left_ms);
+
+/* Deadlines may be `tolerance_ms` apart. So a key that is about to expire equals a missing one. */
+enum rack_difference rack_difference(const struct rack_state *first,
+				     const struct rack_state *second, uint32_t tolerance_ms);
+/* "missing", "extra", "value", "ttl". */
+const char *difference_name(enum rack_difference d);
+
+#endif

@@ -1,0 +1,60 @@
+/* racks.h - racks that each hold a full copy of the keys: their rings and their nodes.
+ *
+ * Threads:   one; racks_connect() blocks.
+ * Ownership: pools are borrowed, and must outlast the racks.
+ * Errors:    in racks->links.why.
+ */
+#ifndef TWINRING_AGENT_CTL_REPAIR_RACKS_H
+#define TWINRING_AGENT_CTL_REPAIR_RACKS_H
+
+#include "agent/ctl/repair/link.h"
+
+enum { RACKS_MAX = 256 };
+
+struct rack_node {
+	char *name; /* "rack a, 10.0.0.1:8101", for messages */
+	/* The node's proxy, or the store itself. Borrows from the pool, unless it is replaced. */
+	struct server_peer door;
+	struct endpoint store; /* the store behind that proxy; host NULL: not known. Owned */
+	bool prefers_store;    /* else `store` is only for when the proxy does not run */
+	struct store_link *link;
+	bool refuses_dumps;	   /* Redis: it is older than a source */
+	bool lacks_field_ttls;	   /* Redis: it does not know HPTTL */
+	bool has_restarted;	   /* Redis: the proxies have not compared it since */
+	uint64_t sampled, lacking; /* keys that it should have; of those, it has not: sample.h */
+};
+
+struct rack {
+	char *name; /* with "SITE/" before it if racks are in several sites */
+	const struct pool_spec *pool;
+	struct ring *ring;
+	struct rack_node *nodes; /* as the servers of the pool */
+};
+
+struct racks {
+	struct rack *items; /* the first is the one that the others are held against */
+	uint32_t count;
+	bool writes_need_quorum;
+	struct links links;
+};
+
+/* False: the pools cannot be copies of each other. Call racks_fini() in any case. */
+bool racks_init(struct racks *r, const struct pool_spec *const *pools, uint32_t count);
+void racks_fini(struct racks *r);
+
+/* The rack called RACK, SITE/RACK, or like its pool. If several sites have a rack of that name,
+ * `site` decides; it may be NULL. r->count: there is none, or there are several. */
+uint32_t racks_find(const struct racks *r, const char *name, const char *site);
+/* Makes this rack the first one. */
+void racks_put_first(struct racks *r, uint32_t rack);
+void racks_remove(struct racks *r, uint32_t rack);
+
+/* Opens a link to every node. */
+bool racks_connect(struct racks *r);
+/* Sends the node's proxy words of common/proto/store_access.h. False: it has no such proxy. */
+bool rack_node_tell(struct racks *r, const struct rack_node *n, const char *words,
+		    bool *was_filling_out);
+
+struct rack_node *rack_owner(const struct rack *rack, struct slice key);
+
+#endif

@@ -1,0 +1,307 @@
+#include "agent/ctl/repair/redis_racks.h"
+
+#include <stdlib.h>
+
+#include "agent/ctl/repair/redis_value.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/proto/redis/codec_resp_reply.h"
+#include "common/proto/redis/codec_resp_request.h"
+#include "common/proto/redis/codec_resp_types.h"
+#include "common/proto/redis/redis_replies.h"
+
+enum {
+	DUMP_BYTES_MAX = 1 << 20, /* a larger value goes in pages, so that Redis does not stall */
+	TRANSACTION_BYTES_MAX = 4 << 20,
+	NUMBER_CHARS = 24,
+	STAGED_CHARS = 64,
+};
+
+/* A request whose answer is kept. */
+struct kept_answer {
+	struct store_link *link;
+	const char *verb;
+	struct scratch answer;
+};
+
+static void on_answer(void *ctx, const struct server_answer *a)
+{
+	struct kept_answer *q = ctx;
+	if (!link_got(q->link, a)) return;
+	if (resp_is_error(a->bytes)) link_refused(q->link, q->verb, a->bytes);
+	else scratch_puts(&q->answer, a->bytes);
+}
+
+/* For a command whose answer matters only if it is an error. */
+static void on_ordered(void *link, const struct server_answer *a)
+{
+	if (link_got(link, a) && resp_is_error(a->bytes)) link_refused(link, "a write", a->bytes);
+}
+
+/* --- listing and looking ------------------------------------------------------------------- */
+
+static bool redis_count(struct rack_node *node, uint64_t *keys_out)
+{
+	struct kept_answer q = { .link = node->link, .verb = "DBSIZE" };
+	int64_t keys = 0;
+	link_ask_redis(q.link, &SLICE("DBSIZE"), 1, on_answer, &q);
+	const bool is_good = links_wait(q.link->set);
+	if (is_good) resp_integer(scratch_slice(&q.answer), &keys);
+	*keys_out = (uint64_t)keys;
+	scratch_fini(&q.answer);
+	return is_good;
+}
+
+static bool take_page(struct listing *l, struct slice answer, listed_fn fn, void *ctx)
+{
+	struct scan_page page;
+	if (!redis_scan_read(answer, &page)) return false;
+	l->cursor = page.cursor;
+	while (page.elements.left > 0) {
+		const struct slice key = resp_text(resp_next(&page.elements));
+		if (key.p != NULL && !resp_key_is_ours(key)) fn(ctx, key);
+	}
+	l->is_over = l->cursor == 0;
+	return true;
+}
+
+static bool redis_list(struct listing *l, uint32_t wanted, listed_fn fn, void *ctx)
+{
+	struct kept_answer q = { .link = l->node->link, .verb = "SCAN" };
+	char cursor[NUMBER_CHARS], count[NUMBER_CHARS];
+	snprintf(cursor, sizeof(cursor), "%llu", (unsigned long long)l->cursor);
+	snprintf(count, sizeof(count), "%u", wanted);
+	const struct slice words[] = { SLICE("SCAN"), slice_of(cursor), SLICE("COUNT"),
+				       slice_of(count) };
+	link_ask_redis(q.link, words, 4, on_answer, &q);
+	if (links_wait(q.link->set) && !take_page(l, scratch_slice(&q.answer), fn, ctx))
+		link_refused(q.link, "SCAN", scratch_slice(&q.answer));
+	scratch_fini(&q.answer);
+	return !links_failed(q.link->set);
+}
+
+static void on_exists(void *ctx, const struct server_answer *a)
+{
+	const struct redis_reading *r = ctx;
+	int64_t found;
+	if (!link_got(r->node->link, a)) return;
+	if (resp_integer(a->bytes, &found)) r->state_out->exists = found > 0;
+	else link_refused(r->node->link, "EXISTS", a->bytes);
+}
+
+static bool redis_look(struct links *links, const struct rack_look *looks, size_t count,
+		       enum look_depth depth)
+{
+	struct redis_reading *readings = xcalloc(count + 1, sizeof(*readings));
+	for (size_t i = 0; i < count; i++) {
+		struct redis_reading *r = &readings[i];
+		const struct slice exists[] = { SLICE("EXISTS"), looks[i].key };
+		*r = (struct redis_reading){ .node = looks[i].node,
+					     .key = looks[i].key,
+					     .state_out = looks[i].state_out };
+		if (depth == LOOK_CONTENTS) redis_value_read(r);
+		else link_ask_redis(r->node->link, exists, 2, on_exists, r);
+	}
+	const bool is_good = links_wait(links);
+	free(readings);
+	return is_good;
+}
+
+/* --- copying ------------------------------------------------------------------------------- */
+
+/* One key of a transaction. */
+struct key_write {
+	struct repair_order *order;
+	struct rack_node *target;
+	struct redis_reading reading;
+	struct rack_state seen;
+	char staged[STAGED_CHARS]; /* empty: it goes as a dump */
+	struct scratch dump;
+	int64_t left_ms;   /* as PTTL says it */
+	unsigned commands; /* in the transaction */
+	bool is_left_out;
+};
+
+static void parts_watch(struct key_write *parts, size_t count)
+{
+	struct store_link *link = parts->target->link;
+	for (struct key_write *p = parts; p < parts + count; p++) {
+		const struct slice watch[] = { SLICE("WATCH"), p->order->key };
+		link_ask_redis(link, watch, 2, on_ordered, link);
+		p->reading = (struct redis_reading){ .node = p->target,
+						     .key = p->order->key,
+						     .state_out = &p->seen };
+		if (!p->order->is_hasty) redis_value_read(&p->reading);
+	}
+}
+
+static void on_left(void *ctx, const struct server_answer *a)
+{
+	struct key_write *p = ctx;
+	struct store_link *link = p->order->source->link;
+	if (link_got(link, a) && !resp_integer(a->bytes, &p->left_ms))
+		link_refused(link, "PTTL", a->bytes);
+}
+
+static void on_dump(void *ctx, const struct server_answer *a)
+{
+	struct key_write *p = ctx;
+	struct store_link *link = p->order->source->link;
+	if (!link_got(link, a)) return;
+	if (resp_is_error(a->bytes)) link_refused(link, "DUMP", a->bytes);
+	else if (!resp_is_nil(a->bytes)) scratch_puts(&p->dump, resp_text(a->bytes));
+}
+
+static void part_fetch(struct key_write *p)
+{
+	const struct repair_order *o = p->order;
+	if (o->at_source->exists && !o->at_source->needs_dump &&
+	    (p->target->refuses_dumps || o->at_source->bytes > DUMP_BYTES_MAX)) {
+		unsigned long long name;
+		random_bytes(&name, sizeof(name));
+		snprintf(p->staged, sizeof(p->staged), RESP_OWN_PREFIX "repair:%016llx", name);
+		p->reading = (struct redis_reading){ .node = o->source,
+						     .key = o->key,
+						     .state_out = &p->seen,
+						     .builder = p->target->link,
+						     .staged = slice_of(p->staged) };
+		redis_value_read(&p->reading);
+		return;
+	}
+	const struct slice dump[] = { SLICE("DUMP"), o->key }, left[] = { SLICE("PTTL"), o->key };
+	link_ask_redis(o->source->link, dump, 2, on_dump, p);
+	link_ask_redis(o->source->link, left, 2, on_left, p);
+}
+
+static void part_queue(struct key_write *p, const struct slice *words, size_t count)
+{
+	link_ask_redis(p->target->link, words, count, on_ordered, p->target->link);
+	p->commands++;
+}
+
+/* A value that changed while it was read in pages is torn, and must not take the key's place. */
+static void part_queue_staged(struct key_write *p)
+{
+	char ttl[NUMBER_CHARS];
+	const struct slice key = p->order->key;
+	if (!p->seen.exists || p->seen.digest != p->order->at_source->digest) return;
+	const int64_t left_ms = p->seen.deadline_ms - rack_now_ms();
+	snprintf(ttl, sizeof(ttl), "%lld", (long long)(left_ms > 0 ? left_ms : 1));
+	const struct slice rename[] = { SLICE("RENAME"), slice_of(p->staged), key };
+	const struct slice expire[] = { SLICE("PEXPIRE"), key, slice_of(ttl) };
+	const struct slice persist[] = { SLICE("PERSIST"), key };
+	part_queue(p, rename, 3);
+	if (p->seen.deadline_ms != 0) part_queue(p, expire, 3);
+	else part_queue(p, persist, 2);
+}
+
+static void part_queue_dump(struct key_write *p)
+{
+	char ttl[NUMBER_CHARS];
+	const struct slice key = p->order->key;
+	const bool is_large = p->order->at_target->bytes > DUMP_BYTES_MAX;
+	/* To RESTORE, 0 means for ever. */
+	snprintf(ttl, sizeof(ttl), "%llu", p->left_ms < 0 ? 0 : (unsigned long long)p->left_ms + 1);
+	const struct slice restore[] = { SLICE("RESTORE"), key, slice_of(ttl),
+					 scratch_slice(&p->dump), SLICE("REPLACE") };
+	const struct slice remove[] = { slice_of(is_large ? "UNLINK" : "DEL"), key };
+	/* A key that came or went between DUMP and PTTL is left for the next look. */
+	if (p->dump.n > 0 && p->left_ms != -2) part_queue(p, restore, 5);
+	else if (p->dump.n == 0 && p->left_ms == -2) part_queue(p, remove, 2);
+}
+
+static void part_take_error(struct key_write *p, struct slice error)
+{
+	p->order->is_done = false;
+	if (!slice_begins(error, SLICE("-ERR DUMP payload")) &&
+	    !slice_begins(error, SLICE("-ERR Bad data format")))
+		link_refused(p->target->link, "a write", error);
+	else if (p->order->at_source->needs_dump)
+		p->order->why_not = "the target's Redis cannot read its dump";
+	else p->target->refuses_dumps = true;
+}
+
+/* False: the transaction did not run, as a client has written one of the keys. */
+static bool parts_take_results(struct key_write *parts, size_t count, struct slice results)
+{
+	struct resp_cursor rest;
+	if (!resp_enter(results, &rest)) return false;
+	for (struct key_write *p = parts; p < parts + count; p++) {
+		p->order->is_done = p->commands > 0;
+		for (unsigned i = 0; i < p->commands && rest.left > 0; i++) {
+			const struct slice result = resp_next(&rest);
+			if (resp_is_error(result)) part_take_error(p, result);
+		}
+	}
+	return true;
+}
+
+static bool parts_commit(struct key_write *parts, size_t count)
+{
+	struct store_link *link = parts->target->link;
+	struct kept_answer exec = { .link = link, .verb = "EXEC" };
+	link_ask_redis(link, &SLICE("MULTI"), 1, on_ordered, link);
+	for (struct key_write *p = parts; p < parts + count; p++) {
+		if (p->is_left_out) continue;
+		if (p->staged[0] != '\0') part_queue_staged(p);
+		else part_queue_dump(p);
+	}
+	link_ask_redis(link, &SLICE("EXEC"), 1, on_answer, &exec);
+	for (const struct key_write *p = parts; p < parts + count; p++) {
+		const struct slice remove[] = { SLICE("DEL"), slice_of(p->staged) };
+		if (p->staged[0] != '\0') link_ask_redis(link, remove, 2, on_ordered, link);
+	}
+	const bool has_run =
+	    links_wait(link->set) && parts_take_results(parts, count, scratch_slice(&exec.answer));
+	scratch_fini(&exec.answer);
+	return has_run;
+}
+
+static bool transaction_try(struct rack_node *target, struct repair_order *orders, size_t count,
+			    uint32_t tolerance_ms)
+{
+	struct links *links = target->link->set;
+	struct key_write *parts = xcalloc(count, sizeof(*parts));
+	for (size_t i = 0; i < count; i++)
+		parts[i] = (struct key_write){ .order = &orders[i], .target = target };
+	parts_watch(parts, count);
+	const bool watches = links_wait(links);
+	for (struct key_write *p = parts; watches && p < parts + count; p++) {
+		p->is_left_out =
+		    !p->order->is_hasty &&
+		    rack_difference(p->order->at_target, &p->seen, tolerance_ms) != DIFFERENCE_NONE;
+		if (!p->is_left_out) part_fetch(p);
+	}
+	const bool has_run = links_wait(links) && parts_commit(parts, count);
+	for (size_t i = 0; i < count; i++) scratch_fini(&parts[i].dump);
+	free(parts);
+	return has_run;
+}
+
+/* How many of the orders fit into one transaction. A key that changes often goes alone. */
+static size_t transaction_length(const struct repair_order *orders, size_t most)
+{
+	size_t n = 1;
+	uint64_t bytes = orders[0].at_source->bytes;
+	while (n < most && !orders[0].is_hasty && !orders[n].is_hasty &&
+	       (bytes += orders[n].at_source->bytes) <= TRANSACTION_BYTES_MAX)
+		n++;
+	return n;
+}
+
+/* A write to one key stops a whole transaction. So the next one is half as long. */
+static bool redis_copy(struct rack_node *target, struct repair_order *orders, size_t count,
+		       uint32_t tolerance_ms)
+{
+	size_t most = count;
+	for (size_t at = 0; at < count && !links_failed(target->link->set);) {
+		const size_t n =
+		    transaction_length(orders + at, most < count - at ? most : count - at);
+		const bool has_run = transaction_try(target, orders + at, n, tolerance_ms);
+		if (has_run || n == 1) at += n;
+		most = has_run ? 2 * n : (n + 1) / 2;
+	}
+	return !links_failed(target->link->set);
+}
+
+const struct repair_ops redis_repair_ops = { redis_count, redis_list, redis_look, redis_copy };

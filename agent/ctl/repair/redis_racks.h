@@ -1,0 +1,16 @@
+/* redis_racks.h - compare and copy the keys of Redis stores.
+ *
+ * A copy is a transaction at the target, under WATCH. It restores the source's dump. A large value,
+ * or one whose dump the target cannot read, is first built in pages under a name of ours; the
+ * transaction then renames it. Keys that begin with "twinring:" are left alone.
+ *
+ * Threads, ownership and errors: as repair_ops.h says.
+ */
+#ifndef TWINRING_AGENT_CTL_REPAIR_REDIS_RACKS_H
+#define TWINRING_AGENT_CTL_REPAIR_REDIS_RACKS_H
+
+#include "agent/ctl/repair/repair_ops.h"
+
+extern const struct repair_ops redis_repair_ops;
+
+#endif

@@ -1,0 +1,476 @@
+#include "agent/ctl/repair/sweep.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "agent/ctl/repair/memcached_racks.h"
+#include "agent/ctl/repair/redis_racks.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+
+enum {
+	BATCH_KEYS = 256,
+	WAITING_BYTES_MAX = 64 << 20,
+	SOON_US = 40000,     /* between two looks at a key that may be changing */
+	DIFFERENT_LOOKS = 6, /* in a row, before a key that changes counts as different */
+	EQUAL_LOOKS = 3,     /* in a row, before it counts as equal */
+	LOOKS_MAX = 200,     /* then the pass gives up a key that does not come to rest */
+	LOOKS_AFTER_STOP = 25,
+	EXISTS_PER_KEY = 10, /* so many keys that are only found elsewhere cost as much as one */
+	SEEN_SLOTS_MAX = 1 << 24,
+	EXAMPLE_CHARS = 200,
+};
+
+struct swept_key {
+	STAILQ_ENTRY(swept_key) link;
+	struct slice name;
+	uint64_t due_us;	   /* of its next look */
+	uint64_t differs_since_us; /* 0: the last look found it equal */
+	uint32_t source;	   /* the rack that it is copied from */
+	uint16_t looks, different_looks, equal_looks;
+	bool is_changing; /* since differs_since_us */
+	bool is_counted;  /* in tally.differ */
+	bool was_written, is_hasty;
+	const char *why_not;	   /* it cannot be copied */
+	struct rack_state *before; /* by the look before, for each rack */
+	struct rack_state now[];   /* for each rack; behind them `before`, and the name */
+};
+
+STAILQ_HEAD(key_queue, swept_key);
+
+/* Digests of the names of keys that differ: a store may list a key twice. */
+struct seen_keys {
+	uint64_t *slots;
+	size_t count, capacity;
+};
+
+struct rack_sweep {
+	struct racks *racks;
+	const struct sweep_plan *plan;
+	struct sweep_tally *tally;
+	uint32_t rack, node; /* that is being listed */
+	struct listing listing;
+	uint64_t next_list_us;
+	struct key_queue soon, later; /* each in the order of due_us */
+	size_t bytes;		      /* of all tracked keys */
+	struct swept_key **batch;
+	size_t batch_count, batch_capacity;
+	struct seen_keys seen;
+	bool is_stopped;
+};
+
+const struct repair_ops *sweep_ops(const struct racks *r)
+{
+	return r->items[0].pool->protocol == PROTOCOL_REDIS ? &redis_repair_ops
+							    : &memcached_repair_ops;
+}
+
+/* --- keys ---------------------------------------------------------------------------------- */
+
+static size_t key_bytes(const struct rack_sweep *s, size_t name_bytes)
+{
+	return sizeof(struct swept_key) + sizeof(struct rack_state) * 2 * s->racks->count +
+	       name_bytes;
+}
+
+static struct swept_key *key_new(struct rack_sweep *s, struct slice name)
+{
+	struct swept_key *k = xcalloc(1, key_bytes(s, name.n));
+	k->before = k->now + s->racks->count;
+	k->name = (struct slice){ memcpy(k->before + s->racks->count, name.p, name.n), name.n };
+	s->bytes += key_bytes(s, name.n);
+	return k;
+}
+
+static void key_free(struct rack_sweep *s, struct swept_key *k)
+{
+	s->bytes -= key_bytes(s, k->name.n);
+	free(k);
+}
+
+static void key_wait(struct rack_sweep *s, struct swept_key *k, struct key_queue *q,
+		     uint64_t due_us)
+{
+	k->due_us = due_us;
+	STAILQ_INSERT_TAIL(q, k, link);
+	s->tally->waiting++;
+}
+
+static void key_look_soon(struct rack_sweep *s, struct swept_key *k)
+{
+	key_wait(s, k, &s->soon, clock_now_us() + SOON_US);
+}
+
+static void batch_add(struct rack_sweep *s, struct swept_key *k)
+{
+	if (s->batch_count == s->batch_capacity) {
+		s->batch_capacity = 2 * s->batch_capacity + BATCH_KEYS;
+		s->batch = xreallocarray(s->batch, s->batch_capacity, sizeof(struct swept_key *));
+	}
+	s->batch[s->batch_count++] = k;
+}
+
+static bool seen_put(struct seen_keys *set, uint64_t digest)
+{
+	size_t i = digest & (set->capacity - 1);
+	for (; set->slots[i] != 0; i = (i + 1) & (set->capacity - 1))
+		if (set->slots[i] == digest) return false;
+	set->slots[i] = digest;
+	set->count++;
+	return true;
+}
+
+/* False: the key was there already. A full set takes every key for new. */
+static bool seen_add(struct seen_keys *set, struct slice name)
+{
+	if (2 * set->count >= set->capacity) {
+		if (set->capacity == SEEN_SLOTS_MAX) return true;
+		struct seen_keys larger = { .capacity = set->capacity ? 2 * set->capacity : 1024 };
+		larger.slots = xcalloc(larger.capacity, sizeof(uint64_t));
+		for (size_t i = 0; i < set->capacity; i++)
+			if (set->slots[i] != 0) seen_put(&larger, set->slots[i]);
+		free(set->slots);
+		*set = larger;
+	}
+	const uint64_t digest = XXH3_64bits(name.p, name.n);
+	return seen_put(set, digest != 0 ? digest : 1);
+}
+
+/* --- what a look means --------------------------------------------------------------------- */
+
+static enum rack_difference key_difference(const struct rack_sweep *s, const struct swept_key *k,
+					   uint32_t rack)
+{
+	return rack_difference(&k->now[0], &k->now[rack], s->plan->tolerance_ms);
+}
+
+/* The first rack that differs; 0: none does. */
+static uint32_t key_odd_rack(const struct rack_sweep *s, const struct swept_key *k)
+{
+	for (uint32_t rack = 1; rack < s->racks->count; rack++)
+		if (key_difference(s, k, rack) != DIFFERENCE_NONE) return rack;
+	return 0;
+}
+
+static bool key_has_changed(const struct rack_sweep *s, const struct swept_key *k)
+{
+	for (uint32_t rack = 0; k->looks > 1 && rack < s->racks->count; rack++)
+		if (rack_difference(&k->before[rack], &k->now[rack], s->plan->tolerance_ms) !=
+		    DIFFERENCE_NONE)
+			return true;
+	return false;
+}
+
+static void key_give_example(const struct rack_sweep *s, const struct swept_key *k, const char *why)
+{
+	struct scratch name = { 0 };
+	const uint32_t rack = key_odd_rack(s, k);
+	if (json_array_size(s->tally->examples) >= s->plan->examples_max) return;
+	scratch_put_printable(&name, k->name, EXAMPLE_CHARS);
+	scratch_put(&name, "", 1);
+	json_array_append_new(
+	    s->tally->examples,
+	    json_pack("{s:s, s:s, s:s}", "key", name.p, "rack", s->racks->items[rack].name, "why",
+		      why != NULL ? why : difference_name(key_difference(s, k, rack))));
+	scratch_fini(&name);
+}
+
+/* False: it was counted before, from another line of a list. */
+static bool key_count(struct rack_sweep *s, struct swept_key *k)
+{
+	if (k->is_counted) return true;
+	if (!s->plan->repairs && !seen_add(&s->seen, k->name)) return false;
+	k->is_counted = true;
+	s->tally->differ++;
+	s->tally->changing += k->is_changing;
+	for (uint32_t rack = 1; rack < s->racks->count; rack++)
+		s->tally->racks[rack].differences[key_difference(s, k, rack)]++;
+	return true;
+}
+
+/* One equal look at a key that changes may be luck: a write under way may hide a difference. */
+static void key_on_equal(struct rack_sweep *s, struct swept_key *k, bool has_changed)
+{
+	k->differs_since_us = 0;
+	k->different_looks = 0;
+	k->is_changing = false;
+	if (has_changed && ++k->equal_looks < EQUAL_LOOKS && k->looks < LOOKS_MAX) {
+		key_look_soon(s, k);
+		return;
+	}
+	s->tally->repaired += k->is_counted;
+	key_free(s, k);
+}
+
+/* True: the difference is real. Else the key waits for another look. */
+static bool key_has_settled(struct rack_sweep *s, struct swept_key *k, bool has_changed)
+{
+	const uint64_t now = clock_now_us(), settle_us = s->plan->settle_ms * 1000ULL;
+	k->equal_looks = 0;
+	k->different_looks++;
+	k->is_changing |= has_changed && k->differs_since_us != 0;
+	if (k->differs_since_us == 0) k->differs_since_us = now;
+	/* Our own copy may be the cause, and then clients must not see it for long. */
+	if (k->was_written && k->different_looks >= 2) return true;
+	if (k->different_looks < (k->is_changing ? DIFFERENT_LOOKS : 2)) key_look_soon(s, k);
+	else if (now - k->differs_since_us < settle_us) key_wait(s, k, &s->later, now + settle_us);
+	else return true;
+	return false;
+}
+
+/* True: the key needs a verdict. Else it waits, or is gone. */
+static bool key_judge(struct rack_sweep *s, struct swept_key *k)
+{
+	const bool has_changed = key_has_changed(s, k);
+	if (key_odd_rack(s, k) == 0) {
+		key_on_equal(s, k, has_changed);
+		return false;
+	}
+	if (k->looks >= LOOKS_MAX || k->why_not != NULL) {
+		/* A key that was seen equal now and then is only changing. */
+		if (k->is_counted)
+			key_give_example(s, k,
+					 k->why_not ? k->why_not : "it does not come to rest");
+		key_free(s, k);
+		return false;
+	}
+	if (!key_has_settled(s, k, has_changed)) return false;
+	const bool is_new = key_count(s, k);
+	k->is_hasty = k->is_changing || k->was_written;
+	if (s->plan->repairs || (is_new && s->plan->rule != REPAIR_FROM_FIRST)) return true;
+	if (is_new) key_give_example(s, k, NULL);
+	key_free(s, k);
+	return false;
+}
+
+/* --- a batch ------------------------------------------------------------------------------- */
+
+/* Looks at the keys of the batch in the first `racks` racks. */
+static bool batch_look(struct rack_sweep *s, uint32_t racks, enum look_depth depth)
+{
+	struct rack_look *looks = xcalloc(s->batch_count * racks + 1, sizeof(*looks));
+	size_t count = 0;
+	for (size_t i = 0; i < s->batch_count; i++) {
+		struct swept_key *k = s->batch[i];
+		memcpy(k->before, k->now, s->racks->count * sizeof(*k->now));
+		k->looks += depth == LOOK_CONTENTS;
+		for (uint32_t rack = 0; rack < racks; rack++)
+			looks[count++] =
+			    (struct rack_look){ rack_owner(&s->racks->items[rack], k->name),
+						k->name, &k->now[rack] };
+	}
+	const bool is_good = s->plan->ops->look(&s->racks->links, looks, count, depth);
+	free(looks);
+	return is_good;
+}
+
+static void batch_copy_to(struct rack_sweep *s, uint32_t rack, struct rack_node *target)
+{
+	struct repair_order *orders = xcalloc(s->batch_count, sizeof(*orders));
+	struct swept_key **keys = xcalloc(s->batch_count, sizeof(struct swept_key *));
+	size_t count = 0;
+	for (size_t i = 0; i < s->batch_count; i++) {
+		struct swept_key *k = s->batch[i];
+		if (rack_owner(&s->racks->items[rack], k->name) != target ||
+		    rack_difference(&k->now[k->source], &k->now[rack], s->plan->tolerance_ms) ==
+			DIFFERENCE_NONE)
+			continue;
+		keys[count] = k;
+		orders[count++] = (struct repair_order){ .key = k->name,
+							 .source = rack_owner(
+							     &s->racks->items[k->source], k->name),
+							 .at_source = &k->now[k->source],
+							 .at_target = &k->now[rack],
+							 .is_hasty = k->is_hasty };
+	}
+	if (count > 0) s->plan->ops->copy(target, orders, count, s->plan->tolerance_ms);
+	for (size_t i = 0; i < count; i++) {
+		if (orders[i].why_not != NULL) keys[i]->why_not = orders[i].why_not;
+		if (!orders[i].is_done) continue;
+		keys[i]->was_written = true;
+		keys[i]->different_looks = 0;
+		keys[i]->now[rack] =
+		    keys[i]->now[keys[i]->source]; /* what the next look should find */
+		s->tally->hasty += keys[i]->is_hasty;
+	}
+	free(keys);
+	free(orders);
+}
+
+static void batch_copy(struct rack_sweep *s)
+{
+	if (s->plan->may_write != NULL && !s->plan->may_write(s->plan->ctx)) return;
+	for (uint32_t rack = 0; rack < s->racks->count; rack++)
+		for (uint32_t i = 0; i < s->racks->items[rack].pool->server_count; i++)
+			if (!links_failed(&s->racks->links))
+				batch_copy_to(s, rack, &s->racks->items[rack].nodes[i]);
+}
+
+/* Keeps the keys that are to be copied. */
+static void batch_decide(struct rack_sweep *s)
+{
+	struct key_verdict *verdicts = xcalloc(s->batch_count, sizeof(*verdicts));
+	size_t kept = 0;
+	for (size_t i = 0; i < s->batch_count; i++)
+		verdicts[i] = (struct key_verdict){ .key = s->batch[i]->name,
+						    .states = s->batch[i]->now,
+						    .is_changing = s->batch[i]->is_changing };
+	const bool is_good = verdicts_reach(s->racks, s->plan->rule, s->plan->tolerance_ms,
+					    verdicts, s->batch_count);
+	for (size_t i = 0; i < s->batch_count; i++) {
+		struct swept_key *k = s->batch[i];
+		const char *why_not = verdicts[i].why_not;
+		k->source = verdicts[i].source;
+		if (is_good && why_not == NULL && s->plan->repairs) {
+			s->batch[kept++] = k;
+			continue;
+		}
+		s->tally->undecided += why_not != NULL;
+		if (why_not != NULL || !s->plan->names_only_undecided)
+			key_give_example(s, k, why_not);
+		key_free(s, k);
+	}
+	s->batch_count = kept;
+	free(verdicts);
+}
+
+/* Afterwards each key of the batch waits or is gone; after a failure the batch still has keys. */
+static void batch_work(struct rack_sweep *s)
+{
+	size_t kept = 0;
+	if (!batch_look(s, s->racks->count, LOOK_CONTENTS)) return;
+	for (size_t i = 0; i < s->batch_count; i++)
+		if (key_judge(s, s->batch[i])) s->batch[kept++] = s->batch[i];
+	s->batch_count = kept;
+	if (kept > 0) batch_decide(s);
+	if (s->batch_count > 0) batch_copy(s);
+	for (size_t i = 0; i < s->batch_count; i++) key_look_soon(s, s->batch[i]);
+	s->batch_count = 0;
+}
+
+/* --- where keys come from ------------------------------------------------------------------ */
+
+static void take_due(struct rack_sweep *s, struct key_queue *q, uint64_t now)
+{
+	while (!STAILQ_EMPTY(q) && s->batch_count < BATCH_KEYS &&
+	       (STAILQ_FIRST(q)->due_us <= now || (s->is_stopped && q == &s->later))) {
+		struct swept_key *k = STAILQ_FIRST(q);
+		STAILQ_REMOVE_HEAD(q, link);
+		s->tally->waiting--;
+		if (s->is_stopped && (!k->was_written || k->looks > LOOKS_AFTER_STOP))
+			key_free(s, k);
+		else batch_add(s, k);
+	}
+}
+
+static void on_listed(void *ctx, struct slice key)
+{
+	struct rack_sweep *s = ctx;
+	struct rack_tally *tally = &s->tally->racks[s->rack];
+	if (rack_owner(&s->racks->items[s->rack], key) != s->listing.node) {
+		tally->misplaced++;
+		return;
+	}
+	tally->keys++;
+	batch_add(s, key_new(s, key));
+}
+
+/* A key that an earlier rack has was looked at when that rack was listed. */
+static void drop_known(struct rack_sweep *s)
+{
+	size_t kept = 0;
+	if (s->rack == 0 || !batch_look(s, s->rack, LOOK_EXISTS)) return;
+	for (size_t i = 0; i < s->batch_count; i++) {
+		struct swept_key *k = s->batch[i];
+		bool is_known = false;
+		for (uint32_t rack = 0; rack < s->rack; rack++) is_known |= k->now[rack].exists;
+		if (is_known) key_free(s, k);
+		else s->batch[kept++] = k;
+	}
+	s->batch_count = kept;
+}
+
+static bool has_more_to_list(const struct rack_sweep *s)
+{
+	return s->rack < s->racks->count && !s->is_stopped;
+}
+
+static void take_listed(struct rack_sweep *s, uint64_t now)
+{
+	const uint32_t pace = s->plan->keys_per_s;
+	const uint32_t wanted = pace == 0 || pace / 10 >= BATCH_KEYS ? BATCH_KEYS : pace / 10 + 1;
+	s->listing.node = &s->racks->items[s->rack].nodes[s->node];
+	if (!s->plan->ops->list(&s->listing, wanted, on_listed, s)) return;
+	const size_t listed = s->batch_count;
+	drop_known(s);
+	s->tally->keys += s->batch_count;
+	const uint64_t cost = s->batch_count * EXISTS_PER_KEY + (listed - s->batch_count);
+	if (pace > 0) s->next_list_us = now + cost * 1000000 / EXISTS_PER_KEY / pace;
+	if (!s->listing.is_over) return;
+	listing_fini(&s->listing);
+	if (++s->node < s->racks->items[s->rack].pool->server_count) return;
+	s->node = 0;
+	s->rack++;
+}
+
+static void sweep_step(struct rack_sweep *s)
+{
+	const uint64_t now = clock_now_us();
+	const bool may_list = has_more_to_list(s) && s->bytes < WAITING_BYTES_MAX;
+	take_due(s, &s->soon, now);
+	take_due(s, &s->later, now);
+	if (s->batch_count == 0 && may_list && now >= s->next_list_us) take_listed(s, now);
+	else if (s->batch_count == 0)
+		clock_sleep_us(may_list && s->next_list_us - now < SOON_US / 4
+				   ? s->next_list_us - now
+				   : SOON_US / 4);
+	if (s->batch_count > 0 && !links_failed(&s->racks->links)) batch_work(s);
+}
+
+static void count_expected(struct rack_sweep *s)
+{
+	for (const struct rack *r = s->racks->items; r < s->racks->items + s->racks->count; r++) {
+		uint64_t sum = 0, keys = 0;
+		for (uint32_t i = 0; i < r->pool->server_count; i++)
+			if (s->plan->ops->count(&r->nodes[i], &keys)) sum += keys;
+		if (sum > s->tally->expected) s->tally->expected = sum;
+	}
+}
+
+static void sweep_fini(struct rack_sweep *s)
+{
+	struct swept_key *k, *next;
+	STAILQ_CONCAT(&s->soon, &s->later);
+	for (k = STAILQ_FIRST(&s->soon); k != NULL; k = next) {
+		next = STAILQ_NEXT(k, link);
+		key_free(s, k);
+	}
+	for (size_t i = 0; i < s->batch_count; i++) key_free(s, s->batch[i]);
+	free(s->batch);
+	free(s->seen.slots);
+	listing_fini(&s->listing);
+}
+
+bool sweep_run(struct racks *r, const struct sweep_plan *plan, struct sweep_tally *out)
+{
+	struct rack_sweep s = { .racks = r, .plan = plan, .tally = out };
+	*out = (struct sweep_tally){ .racks = xcalloc(r->count, sizeof(*out->racks)),
+				     .examples = json_array() };
+	STAILQ_INIT(&s.soon);
+	STAILQ_INIT(&s.later);
+	count_expected(&s);
+	while (!links_failed(&r->links) && (has_more_to_list(&s) || out->waiting > 0)) {
+		s.is_stopped |= !plan->goes_on(plan->ctx);
+		sweep_step(&s);
+	}
+	sweep_fini(&s);
+	return !links_failed(&r->links) && !s.is_stopped;
+}
+
+void sweep_tally_fini(struct sweep_tally *t)
+{
+	free(t->racks);
+	json_decref(t->examples);
+	*t = (struct sweep_tally){ 0 };
+}

@@ -1,0 +1,71 @@
+/* sweep.h - one pass over all keys of all racks: count the keys that differ, or repair them.
+ *
+ * Each key is looked at in all racks, when the first rack that has it lists it. A write reaches the
+ * racks at different moments, so one look proves nothing. A key differs only if every look for
+ * `settle_ms` has found a difference. That is the longest time for which a write is under way.
+ *
+ * A repair makes the key in the other racks what it is in its source, which verdict.h names:
+ *   - If no copy has changed in that time, no write is under way, and the source has no older
+ *     value than a client was promised. The copy is conditional, so a write that comes later wins.
+ *   - A key that keeps changing is copied "in haste", and that may overwrite a write that has not
+ *     reached the source yet. The sweep goes on looking at the key, and copies it again, until
+ *     it is equal. The caller must wait `settle_ms` after such a pass and then make another one.
+ * The racks are equal when a pass finds no key that differs.
+ *
+ * Threads:   one; sweep_run() blocks.
+ * Ownership: the caller frees the tally with sweep_tally_fini().
+ * Errors:    in the racks' links.
+ * Memory:    bounded. The pass lists no more keys while many wait for their next look.
+ */
+#ifndef TWINRING_AGENT_CTL_REPAIR_SWEEP_H
+#define TWINRING_AGENT_CTL_REPAIR_SWEEP_H
+
+#include "agent/ctl/repair/verdict.h"
+
+enum { SWEEP_TOLERANCE_MS = 2000 }; /* memcached counts in whole seconds */
+
+struct rack_tally {
+	uint64_t differences[DIFFERENCE_MAX]; /* from the first rack */
+	uint64_t keys;			      /* that it has and owns */
+	uint64_t misplaced; /* keys on a node that does not own them: no client sees those */
+};
+
+struct sweep_tally {
+	uint64_t expected; /* about so many keys are there: those of the fullest rack */
+	uint64_t keys;	   /* looked at */
+	uint64_t waiting;  /* for their next look */
+	uint64_t differ;
+	uint64_t changing;  /* of those: they changed between the looks */
+	uint64_t repaired;  /* of those: they are equal now */
+	uint64_t undecided; /* of those: the plan's rule names no source */
+	uint64_t hasty;	    /* copies that were made in haste */
+	struct rack_tally *racks;
+	/* The first keys that differ, or with a repair that still do: {"key", "rack", "why"}. */
+	json_t *examples;
+};
+
+struct sweep_plan {
+	const struct repair_ops *ops;
+	bool repairs;
+	enum repair_rule rule;
+	uint32_t keys_per_s; /* 0: no limit */
+	uint32_t settle_ms;
+	uint32_t tolerance_ms; /* for deadlines */
+	uint32_t examples_max;
+	bool names_only_undecided;
+	/* Asked often. After false the pass only finishes the keys that it has written. */
+	bool (*goes_on)(void *ctx);
+	/* Asked before each group of writes, or NULL. With false it must fail the links. */
+	bool (*may_write)(void *ctx);
+	void *ctx;
+};
+
+/* The operations of the racks' protocol. */
+const struct repair_ops *sweep_ops(const struct racks *r);
+
+/* *out is up to date whenever a function of the plan is called. False: the links have failed, or
+ * the pass was stopped. */
+bool sweep_run(struct racks *r, const struct sweep_plan *plan, struct sweep_tally *out);
+void sweep_tally_fini(struct sweep_tally *t);
+
+#endif

@@ -1,0 +1,100 @@
+#include "agent/notify/replica_metrics.h"
+
+#include "common/net/http_pages.h"
+
+/* One member of a pool's report. */
+struct reported_server {
+	const char *pool, *name;
+	const json_t *report;
+};
+
+struct replica_family {
+	const char *name, *labels, *help;
+	const char *key; /* of the value, in the report of a server or of a copy */
+	void (*render)(const struct replica_family *f, const struct reported_server *s,
+		       struct scratch *out);
+};
+
+static const char *text_of(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+	return text != NULL ? text : "";
+}
+
+static void render_flag(const struct replica_family *f, const struct reported_server *s,
+			struct scratch *out)
+{
+	const json_t *value = json_object_get(s->report, f->key);
+	prom_series(out, f->name, "", "pool", s->pool, "server", s->name, NULL);
+	prom_value(out, json_is_true(value) || json_is_string(value));
+}
+
+static void render_roles(const struct replica_family *f, const struct reported_server *s,
+			 struct scratch *out)
+{
+	const json_t *copy;
+	size_t i;
+	json_array_foreach (json_object_get(s->report, "copies"), i, copy) {
+		prom_series(out, f->name, "", "pool", s->pool, "server", s->name, "address",
+			    text_of(copy, "address"), "rack", text_of(copy, "rack"), "role",
+			    text_of(copy, f->key), NULL);
+		prom_value(out, 1);
+	}
+}
+
+static void render_lags(const struct replica_family *f, const struct reported_server *s,
+			struct scratch *out)
+{
+	const json_t *copy;
+	size_t i;
+	json_array_foreach (json_object_get(s->report, "copies"), i, copy) {
+		const json_t *lag = json_object_get(copy, f->key);
+		if (!json_is_integer(lag)) continue;
+		prom_series(out, f->name, "", "pool", s->pool, "server", s->name, "address",
+			    text_of(copy, "address"), "rack", text_of(copy, "rack"), NULL);
+		prom_value(out, (uint64_t)json_integer_value(lag));
+	}
+}
+
+static const struct replica_family families[] = {
+	{ "twinring_agent_server_protected", "pool, server",
+	  "1 while its primary can fail and no acknowledged write is lost", "protected",
+	  render_flag },
+	{ "twinring_agent_server_has_primary", "pool, server", "1 while a copy takes writes",
+	  "primary", render_flag },
+	{ "twinring_agent_server_needs_operator", "pool, server",
+	  "1 while it has no primary, and nobody is promoted until an operator acts",
+	  "needs_operator", render_flag },
+	{ "twinring_agent_copy", "pool, server, address, rack, role",
+	  "always 1; one for each copy. role: primary, replica, syncing or away", "role",
+	  render_roles },
+	{ "twinring_agent_copy_lag_bytes", "pool, server, address, rack",
+	  "what the primary has written and this copy lacks; missing while that is not known",
+	  "lag_bytes", render_lags },
+};
+
+enum { FAMILIES = sizeof(families) / sizeof(families[0]) };
+
+static void render_family(const struct replica_family *f, json_t *pools, struct scratch *out)
+{
+	struct reported_server s;
+	json_t *servers;
+	prom_head(out, f->name, "gauge", f->help);
+	json_object_foreach (pools, s.pool, servers)
+		json_object_foreach (servers, s.name, s.report) f->render(f, &s, out);
+}
+
+void replica_metrics_render(json_t *pools, struct scratch *out)
+{
+	for (size_t i = 0; i < FAMILIES && json_object_size(pools) > 0; i++)
+		render_family(&families[i], pools, out);
+}
+
+void replica_metrics_document(struct scratch *out)
+{
+	scratch_printf(out, "\n## Per server with replicas, only from the coordinator\n\n"
+			    "For pools with `promoted_by: agent` or `operator`.\n\n"
+			    "| name | type | labels | meaning |\n|---|---|---|---|\n");
+	for (const struct replica_family *f = families; f < families + FAMILIES; f++)
+		scratch_printf(out, "| `%s` | gauge | %s | %s |\n", f->name, f->labels, f->help);
+}

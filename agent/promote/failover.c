@@ -1,0 +1,313 @@
+#include "agent/promote/failover.h"
+
+#include <stdio.h>
+
+#include "agent/promote/fitness.h"
+#include "agent/promote/forced.h"
+#include "agent/promote/new_term.h"
+#include "agent/promote/progress.h"
+#include "agent/promote/restart.h"
+#include "common/model/pool/advice.h"
+
+enum { WAITING_POLL_MS = 100, REASON_SIZE = REPORT_WHY_SIZE / 2 };
+
+#define SAY(why, ...) snprintf(why, REASON_SIZE, __VA_ARGS__)
+
+/* --- who has every acknowledged write ------------------------------------------------------ */
+
+/* A full copy that fails empties a follower. One from a restarted primary replaces its data. */
+static bool has_kept_data(const struct server_case *c, const struct copy *copy)
+{
+	return progress_is_known(c, copy) &&
+	       !(restart_has_happened(c) &&
+		 strcmp(copy->view.role.history, case_primary(c)->view.role.history) == 0 &&
+		 case_primary(c)->view.role.is_master);
+}
+
+/* False if the follower has confirmed nothing that the others lack. With `write_copies: 1` a held
+ * one matters all the same: it lets a primary that is cut off go on taking writes. */
+static bool matters(const struct server_case *c, const struct follower_entry *follower)
+{
+	const struct copy *primary = case_primary(c), *copy = case_copy(c, follower->address);
+	if (follower->state == FOLLOWER_JOINING && copy_is(copy, follower->process))
+		return copy->view.is_loading || progress_is_known(c, copy);
+	if (follower->state != FOLLOWER_HELD) return true;
+	return c->settings.confirm_ms == 0 && primary && !primary->is_answering &&
+	       !primary->is_refusing && !(copy && copy->is_answering);
+}
+
+static bool has_writes_of(const struct server_case *c, const struct copy *copy,
+			  const struct follower_entry *follower)
+{
+	const struct copy *other = case_copy(c, follower->address);
+	if (copy_is(other, follower->process) && has_kept_data(c, other))
+		return progress_contains(c, copy, other);
+	return other && progress_covers(c, copy, other);
+}
+
+bool failover_has_proof(const struct server_case *c, const struct copy *copy)
+{
+	uint32_t count = 0;
+	if (c->record.alone || c->record.is_doubted || !copy->is_answering ||
+	    !progress_is_known(c, copy) || fitness_is_damaged(c, copy) ||
+	    primary_record_is_damaged(&c->record, copy->address))
+		return false;
+	for (uint32_t i = 0; i < c->record.follower_count; i++) {
+		const struct follower_entry *follower = &c->record.followers[i];
+		if (!matters(c, follower)) continue;
+		if (!has_writes_of(c, copy, follower)) return false;
+		count++;
+	}
+	return count > 0;
+}
+
+/* The record has the traits of the last primary that was in office. */
+static bool may_succeed(const struct server_case *c, const struct copy *copy, char *why)
+{
+	return (copy->is_listed || case_is_follower(c, copy)) &&
+	       !copy_is(copy, c->record.primary.process) && fitness_check(c, NULL, copy, why);
+}
+
+static bool is_wished(const struct server_case *c, const struct copy *copy)
+{
+	return c->has_wish && strcmp(c->wish.to, copy->address) == 0;
+}
+
+/* Both have proof. The others need no full copy from the follower with the highest offset. */
+static bool is_better(const struct server_case *c, const struct copy *a, const struct copy *b)
+{
+	if (is_wished(c, a) || is_wished(c, b)) return is_wished(c, a);
+	const bool follows = case_is_follower(c, a);
+	const int order = progress_rank(c, a, b);
+	/* With `write_copies: 1` a restarted primary may have acknowledged more. */
+	if (follows != case_is_follower(c, b) && (c->settings.confirm_ms != 0 || order == 0))
+		return follows;
+	return order != 0 ? order > 0 : new_term_prefers(a, b);
+}
+
+/* NULL: no fit copy has proof. */
+static struct copy *best_successor(const struct server_case *c)
+{
+	struct copy *best = NULL;
+	char why[REPORT_WHY_SIZE];
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (failover_has_proof(c, copy) && may_succeed(c, copy, why) &&
+		    (!best || is_better(c, copy, best)))
+			best = copy;
+	}
+	return best;
+}
+
+bool failover_is_possible(const struct server_case *c)
+{
+	return best_successor(c) != NULL;
+}
+
+/* --- the outlook --------------------------------------------------------------------------- */
+
+enum outlook {
+	OUTLOOK_SAFE,
+	OUTLOOK_UNKNOWN, /* it will be known soon */
+	OUTLOOK_LOSSY,
+};
+
+static enum outlook judge_follower(const struct server_case *c,
+				   const struct follower_entry *follower, char *why)
+{
+	const struct copy *copy = case_copy(c, follower->address);
+	const bool is_same = copy && copy_is(copy, follower->process);
+	const char *fault = "does not answer";
+	if (copy) fault = copy->is_answering ? "has restarted" : copy_silence(copy);
+	if (is_same && copy->view.is_loading) {
+		SAY(why, "replica %.100s is loading its data", follower->address);
+		return OUTLOOK_UNKNOWN;
+	}
+	if (is_same) {
+		if (has_kept_data(c, copy)) return OUTLOOK_SAFE;
+		fault = "has lost its data";
+	}
+	SAY(why, "replica %.100s %s, and may have been the only one with some writes",
+	    follower->address, fault);
+	return !copy || copy->is_answering || case_has_failed(c, copy) ? OUTLOOK_LOSSY
+								       : OUTLOOK_UNKNOWN;
+}
+
+/* Until the followers are cut, the views of their data may differ only because of their age. */
+static enum outlook judge_fitness(const struct server_case *c, char *why)
+{
+	char reason[REPORT_WHY_SIZE];
+	bool any_fit = false, all_cut = true;
+	SAY(why, "no replica has its data");
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (!case_is_follower(c, copy) || case_follows_as(c, copy, FOLLOWER_HELD)) continue;
+		all_cut &= replica_view_is_cut(&copy->view);
+		if (may_succeed(c, copy, reason)) any_fit = true;
+		else SAY(why, "replica %.80s %.200s", copy->address, reason);
+	}
+	return any_fit && !all_cut ? OUTLOOK_SAFE : OUTLOOK_LOSSY;
+}
+
+/* Would a promotion keep every acknowledged write? */
+static enum outlook judge(const struct server_case *c, char *why)
+{
+	enum outlook outlook = OUTLOOK_SAFE;
+	if (failover_is_possible(c)) return OUTLOOK_SAFE;
+	if (c->record.is_doubted) {
+		SAY(why, "the tree is older than the servers, as if it came from a backup");
+		return OUTLOOK_LOSSY;
+	}
+	if (c->record.alone) {
+		SAY(why, "no replica was in step, so it may have the only copy of some writes");
+		return OUTLOOK_LOSSY;
+	}
+	for (uint32_t i = 0; i < c->record.follower_count && outlook != OUTLOOK_LOSSY; i++) {
+		const struct follower_entry *follower = &c->record.followers[i];
+		const enum outlook one =
+		    matters(c, follower) ? judge_follower(c, follower, why) : OUTLOOK_SAFE;
+		if (one != OUTLOOK_SAFE) outlook = one;
+	}
+	return outlook != OUTLOOK_SAFE ? outlook : judge_fitness(c, why);
+}
+
+/* --- steps --------------------------------------------------------------------------------- */
+
+static bool record_successor(struct server_case *c, const struct copy *best, const char *fault,
+			     struct step *out)
+{
+	struct primary_record next = new_term_record(c, best);
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (copy == best || copy_is(copy, c->record.primary.process)) continue;
+		if (failover_has_proof(c, copy)) new_term_keep_follower(&next, copy);
+		if (case_is_follower(c, copy) || !next.alone) new_term_expect_replica(c);
+	}
+	c->retired = c->record.primary;
+	c->dismiss_us = c->now_us;
+	out->is_promotion = true;
+	return step_record(out, &next, "%s is the primary in term %llu: %s %s", best->address,
+			   (unsigned long long)next.term, c->record.primary.address, fault);
+}
+
+static bool refuse_wished(const struct server_case *c, const struct copy *best, struct step *out)
+{
+	const struct copy *wished = case_copy(c, c->wish.to);
+	char why[REPORT_WHY_SIZE];
+	if (wished && wished->is_answering && !fitness_check(c, NULL, wished, why))
+		return step_refuse(out, "%.100s %.300s. %.100s can take over", c->wish.to, why,
+				   best->address);
+	return step_refuse(out, "%s may lack acknowledged writes, and %s has them all", c->wish.to,
+			   best->address);
+}
+
+static bool promote(struct server_case *c, const char *fault, struct step *out)
+{
+	if (new_term_raise(c, out)) return true;
+	if (!new_term_cut_followers(c, out)) return out->kind != STEP_NONE;
+	struct copy *best = best_successor(c);
+	if (!best) return false;
+	if (c->has_wish && c->wish.to[0] && !is_wished(c, best))
+		return c->wish.lose_writes ? forced_next(c, fault, out)
+					   : refuse_wished(c, best, out);
+	if (best == case_primary(c)) return restart_go_on(c, true, out);
+	if (best->view.role.is_replica && !new_term_cut(c, best, out))
+		return out->kind != STEP_NONE;
+	return record_successor(c, best, fault, out);
+}
+
+static void explain(struct server_case *c, const char *fault, const char *why)
+{
+	snprintf(c->why, sizeof(c->why), "the primary %.80s %.80s; %.280s",
+		 c->record.primary.address, fault, why);
+}
+
+/* Call it after explain(). */
+static void call_operator(struct server_case *c, const char *text)
+{
+	const size_t n = strlen(c->why);
+	c->needs_operator = true;
+	snprintf(c->why + n, sizeof(c->why) - n, "; %s", text);
+}
+
+/* Writes are not given up while a copy runs that may have them, and only refuses us. */
+static void offer_loss(struct server_case *c)
+{
+	const struct advice_names names = { .pool = c->settings.pool,
+					    .server = c->settings.server };
+	bool is_one_away = false;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (copy->is_answering) continue;
+		is_one_away = true;
+		if (copy_refusal(copy) == FAULT_NONE) continue;
+		call_operator(c,
+			      "nobody is promoted while a copy runs and refuses the coordinator");
+		return;
+	}
+	if (is_one_away && !forced_choice(c))
+		call_operator(c, "no copy that could take over answers: bring one back");
+	else
+		call_operator(
+		    c, advice_text_of(is_one_away ? ADVICE_LOSE_WRITES : ADVICE_ACCEPT_LOST_WRITES,
+				      &names)
+			   .text);
+}
+
+/* No fit copy has proof. */
+static bool without_proof(struct server_case *c, const char *fault, char *why, struct step *out)
+{
+	const struct copy *loading = forced_loading_copy(c);
+	if (loading) {
+		SAY(why, "%.100s is loading its data",
+		    loading == case_primary(c) ? "it" : loading->address);
+		explain(c, fault, why);
+		return false;
+	}
+	const struct copy *more = restart_has_happened(c) ? restart_obstacle(c) : NULL;
+	if (more && c->record.alone && !c->record.is_doubted)
+		SAY(why, "%.100s %s, but no copy is known to have every write", more->address,
+		    more->is_answering ? "may have more than it"
+				       : "does not answer and may have more");
+	explain(c, fault, why);
+	offer_loss(c);
+	c->hurry_ms = 0;
+	return c->has_wish && step_refuse(out, "%s", c->why);
+}
+
+/* A follower that has not restarted has every confirmed write, also those that nobody counted. */
+static bool has_safer_successor(const struct server_case *c)
+{
+	const struct copy *best = best_successor(c);
+	return best && case_is_follower(c, best) &&
+	       !progress_surely_contains(c, case_primary(c), best);
+}
+
+bool failover_next(struct server_case *c, const char *fault, struct step *out)
+{
+	char why[REASON_SIZE] = "";
+	const struct copy *primary = case_primary(c);
+	const enum outlook outlook = judge(c, why);
+	explain(c, fault, outlook == OUTLOOK_SAFE ? "a replica is being promoted" : why);
+	case_hurry(c, WAITING_POLL_MS);
+	if (c->nannies == NANNIES_FIND_GOOD && !c->has_wish && !c->record.is_doubted &&
+	    !(primary && primary->is_answering)) {
+		explain(c, fault, "most nannies still reach it, so nobody is promoted");
+		c->is_vetoed = true;
+		return false;
+	}
+	if (outlook == OUTLOOK_SAFE && (c->settings.is_automatic || c->has_wish))
+		return promote(c, fault, out);
+	const bool accepts_loss = c->has_wish && c->wish.lose_writes;
+	if (accepts_loss && c->wish.to[0]) return forced_next(c, fault, out);
+	if (restart_may_go_on(c) && !has_safer_successor(c))
+		return restart_go_on(c, failover_has_proof(c, primary), out);
+	if (outlook == OUTLOOK_SAFE) {
+		explain(c, fault, "`promoted_by` is `operator`");
+		call_operator(
+		    c, ADVISE(PROMOTE, .pool = c->settings.pool, .server = c->settings.server));
+	}
+	if (outlook != OUTLOOK_LOSSY) return false;
+	if (accepts_loss && !forced_loading_copy(c)) return forced_next(c, fault, out);
+	return without_proof(c, fault, why, out);
+}

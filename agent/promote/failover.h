@@ -1,0 +1,25 @@
+/* failover.h - the rules when the primary has failed.
+ *
+ * The coordinator raises the term, and cuts every follower off. After that the old primary
+ * acknowledges nothing, whoever still reaches it. What it has acknowledged is on a follower. So a
+ * fit copy whose data contains that of each follower can take over. If there is none, a restarted
+ * primary may go on (restart.h). Else nobody is promoted until an operator accepts the loss
+ * (forced.h).
+ *
+ * Threads, ownership: as server_case.h.
+ * Errors:    the case's `why` says why nobody is promoted.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_FAILOVER_H
+#define TWINRING_AGENT_PROMOTE_FAILOVER_H
+
+#include "agent/promote/server_case.h"
+
+/* `fault`: what is wrong with the primary, such as "has restarted". False: nothing can be done now.
+ */
+bool failover_next(struct server_case *c, const char *fault, struct step *out);
+/* True if the copy answers, and is known to have every acknowledged write. */
+bool failover_has_proof(const struct server_case *c, const struct copy *copy);
+/* True if a fit copy has that proof. */
+bool failover_is_possible(const struct server_case *c);
+
+#endif

@@ -1,0 +1,182 @@
+#include "agent/promote/healthy_primary.h"
+
+#include "agent/promote/counting.h"
+#include "agent/promote/fitness.h"
+#include "agent/promote/joining.h"
+#include "agent/promote/lag.h"
+#include "agent/promote/leaving.h"
+
+enum { RELEASE_US = 5000000 }; /* proxies with the old ring still read the number of copies */
+enum { REWRITE_AGAIN_US = 60000000 };
+
+/* --- the primary --------------------------------------------------------------------------- */
+
+bool healthy_primary_is_in_office(const struct server_case *c)
+{
+	const struct copy *primary = case_primary(c);
+	if (!copy_is(primary, c->record.primary.process)) return false;
+	const struct replica_view *v = &primary->view;
+	return v->role.is_master && v->label.term == c->record.term &&
+	       strcmp(v->label.process, v->role.process) == 0 &&
+	       strcmp(v->label.server, c->settings.server) == 0;
+}
+
+/* WAIT counts any replica, so only recorded followers may be connected. */
+static bool guard(struct server_case *c, struct copy *primary, struct step *out)
+{
+	const struct replica_view *v = &primary->view;
+	for (uint32_t i = 0; i < v->replica_count; i++) {
+		if (case_has_follower_process(c, v->replicas[i].process)) continue;
+		c->notes.needs_replica_since_us = 0;
+		if (c->record.alone && c->record.cutoff.term == 0)
+			return step_order(out, STEP_GUARD, primary);
+		leaving_set_alone(c, "an unknown replica may have confirmed writes", out);
+		out->record.cutoff = (struct data_position){ 0 };
+		return true;
+	}
+	for (uint32_t i = 0; i < v->user_count; i++) {
+		if (case_has_follower_process(c, v->users[i])) continue;
+		c->notes.needs_replica_since_us = 0;
+		memcpy(out->process, v->users[i], sizeof(out->process));
+		return step_order(out, STEP_REVOKE, primary);
+	}
+	if (c->notes.guarded_us != 0 && c->now_us < c->notes.guarded_us + RENEW_US) return false;
+	return step_order(out, STEP_GUARD, primary);
+}
+
+static uint32_t wanted_copies(struct server_case *c, const struct replica_view *primary)
+{
+	if (!c->record.alone) return 2;
+	if (c->settings.mode != CASE_IN_FORCE) return 1;
+	if (c->settings.needs_two) return 2;
+	if (c->now_us < c->expect_until_us) {
+		case_hurry(c, JOINING_POLL_MS);
+		return 2;
+	}
+	const bool asks_two = primary->copies == 2 && healthy_primary_is_in_office(c);
+	return lag_any_in_step(c, asks_two ? case_stale_us(c) : IN_STEP_US) ? 2 : 1;
+}
+
+static bool mark(struct server_case *c, struct copy *primary, struct step *out)
+{
+	const struct replica_view *v = &primary->view;
+	const uint32_t copies = wanted_copies(c, v);
+	if (v->copies != 2 || copies != 2) c->notes.needs_replica_since_us = 0;
+	if (v->copies == 1 && !c->record.alone && healthy_primary_is_in_office(c))
+		return leaving_set_alone(c, "somebody else has set its number of copies to 1", out);
+	if (healthy_primary_is_in_office(c) && v->copies == copies &&
+	    v->min_replicas == copies - 1 && v->max_lag_s == REPLICA_LAG_MAX_S)
+		return false;
+	if (replica_view_refuses_writes(v)) return false;
+	out->copies = copies;
+	return step_order(out, STEP_MARK, primary);
+}
+
+/* A successor judges the replicas by these traits when the primary is dead. */
+static bool record_traits(const struct server_case *c, const struct copy *primary, struct step *out)
+{
+	if (!healthy_primary_is_in_office(c) ||
+	    fitness_same_traits(&c->record.traits, &primary->view.traits))
+		return false;
+	struct primary_record next = c->record;
+	next.traits = primary->view.traits;
+	return step_record(out, &next, "the version and the settings of %s are recorded",
+			   primary->address);
+}
+
+/* --- the other copies ---------------------------------------------------------------------- */
+
+/* CONFIG REWRITE and ACL SAVE put the logins of replication into files. With these, a replica would
+ * copy from a primary that has restarted empty. */
+static bool resave(const struct server_case *c, struct step *out)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		const struct replica_view *v = &copy->view;
+		char user[VIEW_NAME_SIZE];
+		if (!copy->is_listed || !copy->is_answering || copy->is_busy ||
+		    (copy != case_primary(c) && !case_is_follower(c, copy)))
+			continue;
+		if (!replica_view_is_rewritten(v) &&
+		    v->acl_saves.calls == v->acl_saves.failed_calls)
+			continue;
+		replica_view_saved_user(v, v->config_rewrites.calls, v->acl_saves.calls, user);
+		if (strcmp(user, v->saved_user) != 0) return step_order(out, STEP_RESAVE, copy);
+	}
+	return false;
+}
+
+/* Redis reports a failed rewrite until the next one, also if only its child was killed. */
+static bool retry_rewrite(const struct server_case *c, struct step *out)
+{
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		const struct replica_view *v = &copy->view;
+		if (!copy->is_listed || !copy->is_answering || copy->is_busy || v->is_loading ||
+		    !v->has_aof || !v->has_failed_aof_rewrite || v->has_failed_aof_write ||
+		    v->is_rewriting_aof ||
+		    (copy->notes.rewritten_us != 0 &&
+		     c->now_us < copy->notes.rewritten_us + REWRITE_AGAIN_US))
+			continue;
+		copy->notes.rewritten_us = c->now_us;
+		return step_order(out, STEP_REWRITE, copy);
+	}
+	return false;
+}
+
+/* Proxies first get the time to read the last replies of the old primary. Those that have not
+ * noticed the promotion by then must not go on reading there. */
+static bool dismiss(struct server_case *c, struct step *out)
+{
+	struct copy *retired = case_copy(c, c->retired.address);
+	if (!copy_is(retired, c->retired.process) || retired == case_primary(c)) c->dismiss_us = 0;
+	if (c->dismiss_us == 0) return false;
+	case_hurry(c, JOINING_POLL_MS);
+	if (c->now_us < c->dismiss_us || retired->is_busy) return false;
+	c->dismiss_us = 0;
+	return step_order(out, STEP_DISMISS, retired);
+}
+
+static bool clear_alone(struct server_case *c, const struct copy *primary, struct step *out)
+{
+	if (!c->record.alone || primary->view.copies != 2) return false;
+	if (c->notes.needs_replica_since_us == 0)
+		c->notes.needs_replica_since_us = primary->view.asked_us;
+	if (!lag_any_has_all(c, c->notes.needs_replica_since_us)) return false;
+	struct primary_record next = c->record;
+	next.alone = false;
+	return step_record(out, &next, "a replica has every acknowledged write");
+}
+
+/* --- a server that the coordinator no longer manages --------------------------------------- */
+
+static bool release(struct server_case *c, struct copy *primary, struct step *out)
+{
+	if (c->now_us < c->notes.plain_us + RELEASE_US) return false;
+	if (c->notes.is_released) return step_order(out, STEP_FORGET, NULL);
+	return step_order(out, STEP_RELEASE, primary);
+}
+
+bool healthy_primary_next(struct server_case *c, struct step *out)
+{
+	struct copy *primary = case_primary(c);
+	const enum case_mode mode = c->settings.mode;
+	if (mode == CASE_HANDED_OVER) {
+		bool must_wait = false;
+		return joining_end_pauses(c, out, &must_wait) ||
+		       (!must_wait && release(c, primary, out));
+	}
+	if (!primary->view.role.is_master) return step_order(out, STEP_LEAD, primary);
+	if (mode == CASE_CANDIDATE) return mark(c, primary, out);
+	const bool is_over = mode == CASE_PLAIN && primary->is_listed && c->record.alone &&
+			     c->record.follower_count == 0;
+	if (is_over && release(c, primary, out)) return true;
+	if (guard(c, primary, out) || mark(c, primary, out) || resave(c, out) || dismiss(c, out))
+		return true;
+	/* The primary does not go on alone while clients can still read at the old one. */
+	if ((c->dismiss_us == 0 && leaving_next(c, out)) || joining_next(c, out) ||
+	    record_traits(c, primary, out) || clear_alone(c, primary, out) || retry_rewrite(c, out))
+		return true;
+	return mode == CASE_IN_FORCE && healthy_primary_is_in_office(c) &&
+	       !replica_view_refuses_writes(&primary->view) && counting_next(c, out);
+}

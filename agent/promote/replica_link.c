@@ -1,0 +1,454 @@
+#include "agent/promote/replica_link.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "agent/promote/rights.h"
+#include "agent/server/redis_needs.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_replies.h"
+
+#define LINK_NAME_PREFIX COORDINATOR_CLIENT_PREFIX "-promote-"
+
+enum {
+	ANSWER_MAX = 256 << 20, /* CLIENT LIST has a line for each client */
+	RECONNECT_MS = 100,
+	/* A late answer is a failed probe, but a new connection would cost a slow copy much more.
+	 */
+	CLOSE_AFTER_MS = 5000,
+	CONFIRM_POLL_US = 10000,
+	AFTER_ERROR_US = 1000000,
+	RIGHTS_EVERY_US = 2000000,
+};
+
+enum replica_link_state {
+	LINK_DOWN,
+	LINK_REFUSED, /* connected; the greeting has failed, and is tried again */
+	LINK_NAMING,
+	LINK_CONFIRMING,
+	LINK_FENCING,
+	LINK_READY,
+};
+
+struct replica_link {
+	struct server_conn *conn;
+	const struct leadership *leadership;
+	struct copy *copy;
+	struct replica_link_events events;
+	enum replica_link_state state;
+	struct io_timer
+	    timer;	   /* by the state: greet again, confirm, or end the wait after an error */
+	uint64_t named_us; /* by clock_boot_us() */
+	struct io_timer late; /* runs while an answer is due */
+	uint32_t timeout_ms;
+	char forbidden[COPY_WHY_SIZE];
+	uint32_t trial_row;
+
+	char *user;
+	char denied[COPY_WHY_SIZE]; /* `forbidden`, and what the open questions of rights have found
+				     */
+	uint32_t rights_row, rights_count;
+	uint64_t rights_due_us; /* UINT64_MAX: the copy does not tell its rights */
+
+	/* Probes. A second one is open only behind an order. */
+	uint64_t asked_us[2];
+	uint32_t probe_count, probe_row;
+	struct replica_view coming;
+	struct scratch users;
+	char error[COPY_WHY_SIZE]; /* the first one of this greeting or probe */
+
+	enum step_kind order; /* STEP_NONE: none is open */
+	char order_error[COPY_WHY_SIZE];
+};
+
+static void note_error(char why[COPY_WHY_SIZE], struct slice reply)
+{
+	if (why[0] || !resp_is_error(reply)) return;
+	reply = slice_trim_newline(reply);
+	snprintf(why, COPY_WHY_SIZE, "%.*s",
+		 (int)(reply.n < COPY_WHY_SIZE ? reply.n : COPY_WHY_SIZE) - 1, reply.p + 1);
+	text_make_printable(why);
+}
+
+static void send_batch(struct replica_link *l, const struct batch *b, server_answer_fn fn)
+{
+	if (b->count > 0 && !io_timer_armed(&l->late))
+		io_timer_set(&l->late, l->timeout_ms * 1000ULL);
+	for (uint32_t i = 0; i < b->count; i++)
+		server_conn_ask(l->conn, SERVER_RESP, i == 0 ? scratch_slice(&b->bytes) : SLICE(""),
+				fn, l);
+}
+
+static void fail(struct replica_link *l, const char *why)
+{
+	struct copy *copy = l->copy;
+	snprintf(copy->why, sizeof(copy->why), "%s", why);
+	if (copy->failing_us == 0) copy->failing_us = clock_now_us();
+	copy->is_tried = true;
+	copy->is_answering = copy->is_greeting = false;
+	l->events.on_news(l->events.ctx, copy, STEP_NONE);
+}
+
+static void on_late(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct replica_link *l = owner;
+	char why[COPY_WHY_SIZE];
+	if (server_conn_up(l->conn) && server_conn_asked(l->conn) == 0) return;
+	snprintf(why, sizeof(why), "no answer within %u ms", l->timeout_ms);
+	fail(l, why);
+}
+
+/* Questions that are still open get the whole time again. */
+static void note_answer(struct replica_link *l)
+{
+	io_timer_set(&l->late, l->timeout_ms * 1000ULL);
+	if (server_conn_asked(l->conn) == 0) io_timer_stop(&l->late);
+}
+
+/* --- probes -------------------------------------------------------------------------------- */
+
+static const struct {
+	const char *words[4];
+	void (*read)(struct replica_view *v, struct slice reply);
+	bool may_fail; /* keys cannot be read while the copy loads */
+} probe_rows[] = {
+	/* Keys first: the offset in INFO then covers all that was written before they were read. */
+	{ { "GET", REDIS_LABEL_KEY }, replica_view_read_label, true },
+	{ { "GET", REDIS_COPIES_KEY }, replica_view_read_copies, true },
+	{ { "GET", REDIS_PROGRESS_KEY }, replica_view_read_progress, true },
+	{ { "CONFIG", "GET", "min-replicas-*" }, replica_view_read_config, false },
+	{ { "CONFIG", "GET", "repl-diskless-load" }, replica_view_read_config, false },
+	{ { "CONFIG", "GET", "replica-*" }, replica_view_read_config, false },
+	{ { "CONFIG", "GET", "appendonly" }, replica_view_read_config, false },
+	{ { "CONFIG", "GET", "save" }, replica_view_read_config, false },
+	{ { "CONFIG", "GET", "stop-writes-on-bgsave-error" }, replica_view_read_config, false },
+	{ { "ACL", "USERS" }, replica_view_read_users, false },
+	{ { "CLIENT", "LIST", "TYPE", "replica" }, replica_view_read_replicas, false },
+	{ { "INFO", "commandstats" }, replica_view_read_info, false },
+	{ { "INFO" }, replica_view_read_info, false },
+};
+
+enum { PROBE_ROWS = sizeof(probe_rows) / sizeof(*probe_rows) };
+
+static enum step_kind end_order(struct replica_link *l)
+{
+	const enum step_kind kind = l->order;
+	struct copy *copy = l->copy;
+	l->order = STEP_NONE;
+	if (l->order_error[0] && strcmp(copy->why, l->order_error) != 0)
+		log_warn("%s refuses an order of the coordinator: %s", copy->address,
+			 l->order_error);
+	memcpy(copy->why, l->order_error, sizeof(copy->why));
+	copy->is_busy = l->order_error[0] != '\0';
+	if (!copy->is_busy) return kind;
+	io_timer_set(&l->timer, AFTER_ERROR_US);
+	return STEP_NONE;
+}
+
+static void end_probe(struct replica_link *l)
+{
+	struct copy *copy = l->copy;
+	struct replica_view *v = &l->coming;
+	v->asked_us = l->asked_us[0];
+	l->asked_us[0] = l->asked_us[1];
+	note_answer(l);
+	l->probe_count--;
+	l->probe_row = 0;
+	/* A copy whose keys could not be read a moment before INFO was still loading then. */
+	if (!v->knows_keys && v->role.is_master) v->is_loading = true;
+	if (!l->error[0] && !v->role.process[0])
+		snprintf(l->error, sizeof(l->error), "INFO has no run_id");
+	if (!copy->is_answering) copy->why[0] = '\0';
+	const enum step_kind done =
+	    l->order != STEP_NONE && l->probe_count == 0 ? end_order(l) : STEP_NONE;
+	if (l->error[0]) {
+		fail(l, l->error);
+		return;
+	}
+	copy->view = *v;
+	copy->is_tried = copy->is_answering = true;
+	copy->is_greeting = false;
+	copy->failing_us = 0;
+	l->events.on_news(l->events.ctx, copy, done);
+}
+
+static void on_probe_reply(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (a->why) return;
+	const uint32_t row = l->probe_row++;
+	if (row == 0) {
+		l->coming = (struct replica_view){ 0 };
+		l->error[0] = '\0';
+	}
+	if (!probe_rows[row].may_fail || redis_refuses_command(a->bytes))
+		note_error(l->error, a->bytes);
+	probe_rows[row].read(&l->coming, a->bytes);
+	if (probe_rows[row].read == replica_view_read_users) {
+		scratch_clear(&l->users);
+		scratch_puts(&l->users, a->bytes);
+	}
+	if (l->probe_row == PROBE_ROWS) end_probe(l);
+}
+
+static void on_rights_reply(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (a->why) return;
+	if (l->rights_row == 0) memcpy(l->denied, l->forbidden, sizeof(l->denied));
+	if (!rights_read(l->rights_row++, a->bytes, l->denied)) l->rights_due_us = UINT64_MAX;
+	if (l->rights_row == l->rights_count)
+		memcpy(l->copy->forbidden, l->denied, sizeof(l->denied));
+}
+
+static void ask_rights(struct replica_link *l)
+{
+	if (l->probe_count > 0 || clock_now_us() < l->rights_due_us) return;
+	struct batch b = { 0 };
+	rights_ask(l->user, &b);
+	l->rights_due_us = clock_now_us() + RIGHTS_EVERY_US;
+	l->rights_row = 0;
+	l->rights_count = b.count;
+	send_batch(l, &b, on_rights_reply);
+	batch_fini(&b);
+}
+
+static void probe(struct replica_link *l)
+{
+	struct batch b = { 0 };
+	ask_rights(l);
+	for (size_t i = 0; i < PROBE_ROWS; i++) {
+		const char *const *w = probe_rows[i].words;
+		batch_add(&b, w[0], w[1], w[2], w[3]);
+	}
+	l->asked_us[l->probe_count++] = clock_now_us();
+	send_batch(l, &b, on_probe_reply);
+	batch_fini(&b);
+}
+
+void replica_link_ask(struct replica_link *link)
+{
+	if (link->state == LINK_READY && link->probe_count == 0) probe(link);
+}
+
+static void on_order_reply(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (!a->why) note_error(l->order_error, a->bytes);
+}
+
+void replica_link_order(struct replica_link *link, enum step_kind kind,
+			const struct batch *commands)
+{
+	link->order = kind;
+	link->order_error[0] = '\0';
+	link->copy->is_busy = true;
+	send_batch(link, commands, on_order_reply);
+	probe(link);
+}
+
+struct slice replica_link_users(const struct replica_link *link)
+{
+	return scratch_slice(&link->users);
+}
+
+/* --- the greeting -------------------------------------------------------------------------- */
+
+static void fail_greeting(struct replica_link *l)
+{
+	l->state = LINK_REFUSED;
+	io_timer_set(&l->timer, AFTER_ERROR_US);
+	fail(l, l->error);
+}
+
+static void on_killed(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (a->why) return;
+	note_error(l->error, a->bytes);
+	if (server_conn_asked(l->conn) > 0) return;
+	if (l->error[0]) {
+		fail_greeting(l);
+		return;
+	}
+	note_answer(l);
+	l->state = LINK_READY;
+	probe(l);
+}
+
+static void on_clients(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (a->why) return;
+	struct batch kills = { 0 };
+	struct slice rest = resp_text(a->bytes);
+	char own[sizeof(LINK_NAME_PREFIX) + COPY_TOKEN_SIZE], text[24];
+	snprintf(own, sizeof(own), LINK_NAME_PREFIX "%s", l->leadership->token);
+	for (struct listed_client client; client_list_next(&rest, &client);) {
+		const struct slice name = client_list_field(client.line, "name");
+		if (!slice_begins(name, SLICE(LINK_NAME_PREFIX)) || slice_eq(name, slice_of(own)))
+			continue;
+		snprintf(text, sizeof(text), "%llu", (unsigned long long)client.id);
+		batch_add(&kills, "CLIENT", "KILL", "ID", text);
+	}
+	send_batch(l, &kills, on_killed);
+	batch_fini(&kills);
+	on_killed(l, a);
+}
+
+static void confirm(struct replica_link *l)
+{
+	if (!l->leadership->is_confirmed_since(l->leadership->ctx, l->named_us)) {
+		io_timer_set(&l->timer, CONFIRM_POLL_US);
+		return;
+	}
+	struct batch b = { 0 };
+	batch_add(&b, "CLIENT", "LIST", "TYPE", "normal");
+	l->state = LINK_FENCING;
+	send_batch(l, &b, on_clients);
+	batch_fini(&b);
+}
+
+/* Each command changes nothing: it only reads, or has a wrong argument. The reply tells whether the
+ * server knows and allows it. */
+static const struct {
+	const char *name, *words[4];
+} trial_rows[] = {
+	{ "REPLICAOF", { "REPLICAOF", "127.0.0.1", "x" } },
+	{ "CONFIG SET", { "CONFIG", "SET", "min-replicas-max-lag", "x" } },
+	{ "CONFIG GET", { "CONFIG", "GET", "min-replicas-max-lag" } },
+	{ "ACL SETUSER", { "ACL", "SETUSER", REPLICA_USER_PREFIX "trial", "x" } },
+	{ "ACL DELUSER", { "ACL", "DELUSER", REPLICA_USER_PREFIX "trial" } },
+	{ "ACL USERS", { "ACL", "USERS" } },
+	{ "CLIENT LIST", { "CLIENT", "LIST", "TYPE", "master" } },
+	{ "CLIENT KILL", { "CLIENT", "KILL", "ID", "x" } },
+	{ "CLIENT PAUSE", { "CLIENT", "PAUSE", "x" } },
+	{ "INFO", { "INFO", "server" } },
+};
+
+enum { TRIAL_ROWS = sizeof(trial_rows) / sizeof(*trial_rows) };
+
+static void note_forbidden(struct replica_link *l, const char *name, struct slice reply)
+{
+	const size_t n = strlen(l->forbidden);
+	if (redis_refuses_command(reply))
+		snprintf(l->forbidden + n, sizeof(l->forbidden) - n, "%s%s", n ? ", " : "", name);
+}
+
+static void on_trial_reply(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (!a->why) note_forbidden(l, trial_rows[l->trial_row++].name, a->bytes);
+}
+
+static void on_named(void *ctx, const struct server_answer *a)
+{
+	struct replica_link *l = ctx;
+	if (a->why) return;
+	note_answer(l);
+	note_forbidden(l, "CLIENT SETNAME", a->bytes);
+	memcpy(l->copy->forbidden, l->forbidden, sizeof(l->forbidden));
+	note_error(l->error, a->bytes);
+	if (l->error[0]) {
+		fail_greeting(l);
+		return;
+	}
+	l->state = LINK_CONFIRMING;
+	l->named_us = clock_boot_us();
+	l->copy->is_greeting = true;
+	confirm(l);
+}
+
+static void on_up(void *ctx)
+{
+	struct replica_link *l = ctx;
+	struct batch b = { 0 };
+	char name[sizeof(LINK_NAME_PREFIX) + COPY_TOKEN_SIZE];
+	note_answer(l);
+	l->state = LINK_NAMING;
+	l->copy->is_refusing = false;
+	l->trial_row = 0;
+	l->rights_due_us = 0;
+	l->forbidden[0] = l->error[0] = '\0';
+	for (size_t i = 0; i < TRIAL_ROWS; i++) {
+		const char *const *w = trial_rows[i].words;
+		batch_add(&b, w[0], w[1], w[2], w[3]);
+	}
+	send_batch(l, &b, on_trial_reply);
+	batch_fini(&b);
+	snprintf(name, sizeof(name), LINK_NAME_PREFIX "%s", l->leadership->token);
+	batch_add(&b, "CLIENT", "SETNAME", name);
+	send_batch(l, &b, on_named);
+	batch_fini(&b);
+}
+
+static void on_down(void *ctx, const char *why)
+{
+	struct replica_link *l = ctx;
+	l->state = LINK_DOWN;
+	l->probe_count = l->probe_row = 0;
+	l->order = STEP_NONE;
+	l->copy->is_busy = false;
+	l->copy->is_refusing = server_conn_errno(l->conn) == ECONNREFUSED;
+	l->copy->forbidden[0] = '\0';
+	io_timer_stop(&l->timer);
+	io_timer_stop(&l->late);
+	fail(l, why);
+}
+
+static void on_timer(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct replica_link *l = owner;
+	if (l->state == LINK_REFUSED) {
+		on_up(l);
+	} else if (l->state == LINK_CONFIRMING) {
+		confirm(l);
+	} else if (l->state == LINK_READY) {
+		l->copy->is_busy = false;
+		l->events.on_news(l->events.ctx, l->copy, STEP_NONE);
+	}
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+struct replica_link *replica_link_new(struct io_loop *loop, const struct server_peer *peer,
+				      const struct leadership *leadership, struct copy *copy,
+				      const struct replica_link_events *events)
+{
+	static const struct server_conn_events conn_events = { on_up, on_down };
+	struct replica_link *l = xcalloc(1, sizeof(*l));
+	struct server_peer own = *peer;
+	own.answer_max = ANSWER_MAX;
+	own.retry_ms = RECONNECT_MS;
+	if (own.timeout_ms < CLOSE_AFTER_MS) own.timeout_ms = CLOSE_AFTER_MS;
+	l->timeout_ms = peer->timeout_ms;
+	l->user = xstrdup(peer->login.user ? peer->login.user : "default");
+	l->leadership = leadership;
+	l->copy = copy;
+	l->events = *events;
+	copy->is_tried = copy->is_answering = copy->is_greeting = copy->is_busy = false;
+	io_timer_init(&l->timer, loop, on_timer, l);
+	io_timer_init(&l->late, loop, on_late, l);
+	io_timer_set(&l->late, l->timeout_ms * 1000ULL);
+	l->conn = server_conn_new(loop, &own, &conn_events, l);
+	return l;
+}
+
+void replica_link_free(struct replica_link **link)
+{
+	struct replica_link *l = *link;
+	if (!l) return;
+	io_timer_stop(&l->timer);
+	io_timer_stop(&l->late);
+	server_conn_free(&l->conn);
+	scratch_fini(&l->users);
+	free(l->user);
+	free(l);
+	*link = NULL;
+}

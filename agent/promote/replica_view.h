@@ -1,0 +1,130 @@
+/* replica_view.h - what the coordinator has seen of one copy of a server, read from its replies.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: a plain value without pointers.
+ * Errors:    a reply that is an error, or is not understood, leaves its fields as they are.
+ */
+#ifndef TWINRING_AGENT_PROMOTE_REPLICA_VIEW_H
+#define TWINRING_AGENT_PROMOTE_REPLICA_VIEW_H
+
+#include "common/client/redis_role.h"
+#include "common/model/pool/primaries.h"
+
+/* A follower logs in at its primary as this user, with its own run_id appended. */
+#define REPLICA_USER_PREFIX "twinring-replica-"
+
+/* A user that is switched off. Its name says which saves of the settings have been made harmless.
+ */
+#define SAVED_USER_PREFIX   "twinring-saved-"
+/* CONFIG REWRITE writes this user into the file, so it tells of that after a restart too. */
+#define REWRITTEN_USER	    "twinring-rewritten"
+/* Likewise. Its name says how many keys the copy had evicted when it became a replica. */
+#define EVICTED_USER_PREFIX "twinring-evicted-"
+
+enum {
+	VIEW_LIST_MAX = 32,
+	VIEW_LABEL_SIZE = 4096,
+	VIEW_NAME_SIZE = 96,
+	REPLICA_LAG_MAX_S = 2, /* min-replicas-max-lag */
+};
+
+/* A connection over which a replica follows this copy. */
+struct replica_client {
+	uint64_t id;
+	char process[COPY_PROCESS_SIZE]; /* by its user; "": that is no user of ours */
+	char ip[VIEW_NAME_SIZE];
+	bool is_in_full_copy; /* it has acknowledged nothing yet */
+};
+
+/* A replica that is online, as INFO shows it. */
+struct replica_ack {
+	char ip[VIEW_NAME_SIZE];
+	uint64_t port;	 /* on which it listens */
+	uint64_t offset; /* that it has acknowledged */
+};
+
+/* How often a command that saves settings has run. */
+struct save_count {
+	uint64_t calls, failed_calls;
+};
+
+struct replica_view {
+	uint64_t asked_us; /* all below was true at some time after this */
+
+	/* INFO */
+	struct redis_role role;
+	char history_before[COPY_PROCESS_SIZE]; /* master_replid2 ... */
+	uint64_t offset_before;			/* ... and the first offset that it lacks of that */
+	char master_host[COPY_ADDRESS_SIZE];
+	uint64_t master_port, tcp_port;
+	uint64_t key_count, expiring_count; /* of all databases */
+	uint64_t change_count;		    /* since its last snapshot */
+	uint64_t used_bytes, buffer_bytes;  /* the buffers do not count for maxmemory */
+	uint64_t evicted_count;
+	uint64_t info_calls;	  /* falls at CONFIG RESETSTAT */
+	uint64_t skipped_count;	  /* commands of its primary that have failed here */
+	uint64_t full_copy_count; /* that it has begun for its replicas */
+	uint32_t acking_count;	  /* replicas that are online and have acknowledged of late */
+	struct replica_ack acks[VIEW_LIST_MAX];
+	uint32_t ack_count;
+	struct copy_traits traits;
+	bool is_loading, is_too_old, is_cluster;
+	bool has_aof, has_failed_aof_write, has_failed_aof_rewrite, has_failed_snapshot;
+	bool is_rewriting_aof;
+	struct save_count config_rewrites, acl_saves;
+
+	/* Keys. They cannot be read while the copy loads its data. */
+	bool knows_keys;
+	bool has_label, has_bad_label;
+	struct label label;
+	char label_text[VIEW_LABEL_SIZE];
+	bool has_copies, has_progress_key;
+	uint64_t copies;
+	uint64_t progress; /* 0: the key is missing, or below PROGRESS_MIN */
+
+	/* CONFIG GET */
+	uint64_t min_replicas, max_lag_s;
+	bool flushes_before_load; /* a full copy that breaks off would leave it empty */
+	bool has_save_points, stops_on_failed_snapshot, evicts_as_replica;
+	bool is_set_wrongly; /* as a replica it takes writes, or hides its keys without a link */
+
+	/* ACL USERS, CLIENT LIST TYPE replica */
+	char users[VIEW_LIST_MAX][COPY_PROCESS_SIZE]; /* the run_ids that have a user here */
+	uint32_t user_count;
+	bool has_rewritten_user;
+	uint64_t evicted_as_master;	 /* by EVICTED_USER_PREFIX */
+	char saved_user[VIEW_NAME_SIZE]; /* the last one with SAVED_USER_PREFIX */
+	struct replica_client replicas[VIEW_LIST_MAX];
+	uint32_t replica_count;
+};
+
+/* Each takes one whole RESP reply. */
+void replica_view_read_info(struct replica_view *v, struct slice reply);
+void replica_view_read_label(struct replica_view *v, struct slice reply);
+void replica_view_read_copies(struct replica_view *v, struct slice reply);
+void replica_view_read_progress(struct replica_view *v, struct slice reply);
+void replica_view_read_config(struct replica_view *v, struct slice reply);
+void replica_view_read_users(struct replica_view *v, struct slice reply);
+void replica_view_read_replicas(struct replica_view *v, struct slice reply);
+
+/* It is a replica of port 0: it takes no writes, and gets none from a primary. */
+bool replica_view_is_cut(const struct replica_view *v);
+bool replica_view_has_user(const struct replica_view *v, const char *process);
+/* The connection of the replica `process`, the oldest if it has two. NULL: it has none. */
+const struct replica_client *replica_view_replica(const struct replica_view *v,
+						  const char *process);
+/* The keys without the label, the number of copies and the progress counter. */
+uint64_t replica_view_data_keys(const struct replica_view *v);
+bool replica_view_has_data(const struct replica_view *v);
+/* Its last snapshot, or its last write or rewrite of the AOF, has failed. */
+bool replica_view_has_broken_disk(const struct replica_view *v);
+/* Because of its disk it answers each write with -MISCONF. */
+bool replica_view_refuses_writes(const struct replica_view *v);
+/* True if CONFIG REWRITE has written its file, which then names its role. */
+bool replica_view_is_rewritten(const struct replica_view *v);
+/* The user with SAVED_USER_PREFIX that belongs to this process, in its role, after so many saves.
+ */
+void replica_view_saved_user(const struct replica_view *v, uint64_t rewrites, uint64_t acl_saves,
+			     char out[VIEW_NAME_SIZE]);
+
+#endif

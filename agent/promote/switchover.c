@@ -1,0 +1,235 @@
+#include "agent/promote/switchover.h"
+
+#include <stdio.h>
+
+#include "agent/promote/fitness.h"
+#include "agent/promote/lag.h"
+#include "agent/promote/leaving.h"
+#include "agent/promote/new_term.h"
+#include "agent/promote/progress.h"
+#include "common/model/pool/advice.h"
+
+enum {
+	DRAIN_US = 1000000, /* writes pause at most so long for the target to catch up */
+	/* Writes pause at most so long if a copy stops answering after the target has caught up. */
+	FINISH_US = 3000000,
+	PATIENCE_US = 10000000,	 /* a wish waits so long for its target to be in step */
+	RETRY_US = 60000000,	 /* after a switchover that nobody asked for has failed */
+	SICK_RETRY_US = 2000000, /* the same, if the primary refuses writes */
+	DISMISS_US = 300000,	 /* for proxies to read the last replies of the old primary */
+	DRAIN_POLL_MS = 5,
+	TARGET_POLL_MS = 50,
+};
+
+/* A primary that refuses writes also refuses new replicas, so only the data can tell. */
+static bool has_all_of_sick_primary(const struct server_case *c, const struct copy *copy)
+{
+	const struct copy *primary = case_primary(c);
+	return replica_view_refuses_writes(&primary->view) && progress_is_known(c, copy) &&
+	       !primary_record_is_damaged(&c->record, copy->address) &&
+	       progress_contains(c, copy, primary);
+}
+
+static bool can_take_over(const struct server_case *c, const struct copy *copy, uint64_t age_us)
+{
+	if (!case_is_follower(c, copy) ||
+	    leaving_is_due(c, primary_record_follower(&c->record, copy->address)))
+		return false;
+	return has_all_of_sick_primary(c, copy) ||
+	       (copy->view.role.is_linked && lag_is_in_step(c, copy, age_us));
+}
+
+/* `address` "": any. NULL: none is in step. A target that has just failed is the last choice. */
+static struct copy *choose_target(const struct server_case *c, const char *address, uint64_t age_us)
+{
+	struct copy *best = NULL, *failed = NULL;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (address[0] && strcmp(address, copy->address) != 0) continue;
+		if (!can_take_over(c, copy, age_us)) continue;
+		if (copy_is(copy, c->notes.switchover.target.process)) failed = copy;
+		else if (new_term_prefers(copy, best)) best = copy;
+	}
+	return best ? best : failed;
+}
+
+static bool start(struct server_case *c, const struct copy *target, struct step *out)
+{
+	c->notes.switchover = (struct planned_switchover){ .phase = SWITCHOVER_PAUSING,
+							   .target = copy_process_of(target) };
+	c->notes.raised_term = 0;
+	return new_term_raise(c, out);
+}
+
+static bool begin_for_wish(struct server_case *c, struct step *out)
+{
+	struct planned_switchover *h = &c->notes.switchover;
+	const char *to = c->wish.to;
+	const struct copy *named = to[0] ? case_copy(c, to) : NULL;
+	if (to[0] && (!named || !named->is_listed))
+		return step_refuse(out, "%s is no address of %s", to, c->settings.server);
+	if (named && case_has_failed(c, named))
+		return step_refuse(out, "%s does not answer: %s", to, named->why);
+	char why[REPORT_WHY_SIZE];
+	if (named && named->is_answering && !fitness_check(c, case_primary(c), named, why))
+		return step_refuse(out, "%.100s %.450s", to, why);
+	const struct copy *target = choose_target(c, to, IN_STEP_US);
+	if (target) return start(c, target, out);
+	if (h->wanted_us == 0) h->wanted_us = c->now_us;
+	case_hurry(c, TARGET_POLL_MS);
+	if (c->record.follower_count > 0 && c->now_us < h->wanted_us + PATIENCE_US) return false;
+	h->wanted_us = 0;
+	if (to[0]) return step_refuse(out, "%s is not in step with the primary", to);
+	return step_refuse(out, "no replica is in step with the primary");
+}
+
+static bool could_follow(const struct server_case *c, const struct copy *copy,
+			 const struct copy *primary)
+{
+	char why[REPORT_WHY_SIZE];
+	return fitness_check(c, primary, copy, why);
+}
+
+/* A primary whose disk is broken may still take writes. As a replica it would be unfit. */
+static bool would_stop_writes(const struct server_case *c, const struct copy *target)
+{
+	if (!c->settings.needs_two || replica_view_refuses_writes(&case_primary(c)->view))
+		return false;
+	for (uint32_t i = 0; i < c->copy_count; i++)
+		if (c->copies[i] != target && can_take_over(c, c->copies[i], case_stale_us(c)))
+			return false;
+	return true;
+}
+
+static void explain_broken_disk(struct server_case *c, const struct copy *target)
+{
+	const bool has_target = target && !would_stop_writes(c, target);
+	const struct case_settings *s = &c->settings;
+	const int n =
+	    snprintf(c->why, sizeof(c->why), "the primary %.100s cannot write to its disk; ",
+		     c->record.primary.address);
+	char *rest = c->why + n;
+	const size_t size = sizeof(c->why) - (size_t)n;
+	c->needs_operator = has_target && !s->is_automatic;
+	if (c->needs_operator)
+		snprintf(rest, size, "%.400s",
+			 ADVISE(PROMOTE, .pool = s->pool, .server = s->server));
+	else if (has_target) snprintf(rest, size, "a replica is being promoted");
+	else if (target)
+		snprintf(rest, size, "its only replica cannot go on alone, so mend the disk");
+	else snprintf(rest, size, "no fit replica has all its writes, so mend the disk");
+}
+
+bool switchover_begin(struct server_case *c, struct step *out)
+{
+	if (c->has_wish) return begin_for_wish(c, out);
+	const struct copy *primary = case_primary(c);
+	const struct case_notes *n = &c->notes;
+	const struct copy *target = choose_target(c, "", case_stale_us(c));
+	const bool is_sick =
+	    c->settings.mode == CASE_IN_FORCE && replica_view_has_broken_disk(&primary->view);
+	const uint64_t retry_us =
+	    replica_view_refuses_writes(&primary->view) ? SICK_RETRY_US : RETRY_US;
+	if (is_sick) explain_broken_disk(c, target);
+	if (!target ||
+	    (n->switchover.failed_us != 0 && c->now_us < n->switchover.failed_us + retry_us))
+		return false;
+	const bool leads_back = primary->rack_rank == RACK_NOT_PREFERRED &&
+				target->rack_rank != RACK_NOT_PREFERRED && n->protected_us != 0 &&
+				c->now_us >= n->protected_us + case_stale_us(c) &&
+				could_follow(c, primary, target);
+	const bool is_replaced = is_sick && !would_stop_writes(c, target);
+	if (primary->is_listed && !(c->settings.is_automatic && (is_replaced || leads_back)))
+		return false;
+	case_hurry(c, TARGET_POLL_MS);
+	return can_take_over(c, target, IN_STEP_US) && start(c, target, out);
+}
+
+/* healthy_primary.c makes a primary that was cut a master again. */
+static bool undo(struct server_case *c, struct copy *primary, const char *why, struct step *out)
+{
+	struct planned_switchover *h = &c->notes.switchover;
+	h->phase = SWITCHOVER_UNDOING;
+	snprintf(h->why, sizeof(h->why), "%.100s %s", h->target.address, why);
+	return step_order(out, STEP_UNPAUSE, primary);
+}
+
+static bool end_undone(struct server_case *c, struct step *out)
+{
+	const struct planned_switchover was = c->notes.switchover;
+	c->notes.switchover =
+	    (struct planned_switchover){ .target = was.target, .failed_us = c->now_us };
+	case_hurry(c, DRAIN_POLL_MS);
+	return c->has_wish && step_refuse(out, "%s; the primary goes on", was.why);
+}
+
+static struct primary_record record_of(const struct server_case *c, const struct copy *target,
+				       bool has_every_write)
+{
+	const struct copy *primary = case_primary(c);
+	struct primary_record next = new_term_record(c, target);
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		const struct copy *copy = c->copies[i];
+		if (copy == primary || (case_is_follower(c, copy) && !copy->is_busy &&
+					progress_contains(c, copy, target)))
+			new_term_keep_follower(&next, copy);
+	}
+	if (!has_every_write) return next;
+	memcpy(next.heir_of, c->record.primary.process, sizeof(next.heir_of));
+	next.heir_since =
+	    c->record.primary_since ? c->record.primary_since : primary->view.label.term;
+	return next;
+}
+
+/* The primary is cut, so its data is final. */
+static bool finish(struct server_case *c, struct copy *primary, struct copy *target,
+		   struct step *out)
+{
+	const struct planned_switchover *h = &c->notes.switchover;
+	for (uint32_t i = 0; i < c->copy_count; i++) {
+		struct copy *copy = c->copies[i];
+		if (case_is_follower(c, copy) && !copy->is_busy && !copy->view.is_loading &&
+		    !replica_view_is_cut(&copy->view) &&
+		    (copy == target || !case_follows_as(c, copy, FOLLOWER_HELD)))
+			return step_order(out, STEP_CUT, copy);
+	}
+	if (target->is_busy || !replica_view_is_cut(&target->view)) return false;
+	/* During the pause only pings have added to the offset. */
+	const bool has_every_write =
+	    h->is_exact &&
+	    (h->is_cut_in_time || target->view.role.offset >= primary->view.role.offset);
+	if (!progress_is_known(c, target) ||
+	    (!has_every_write && !has_all_of_sick_primary(c, target)))
+		return undo(c, primary, "lacks writes that came after the pause", out);
+	const struct primary_record next = record_of(c, target, has_every_write);
+	new_term_expect_replica(c);
+	c->retired = c->record.primary;
+	c->dismiss_us = c->now_us + DISMISS_US;
+	out->is_promotion = true;
+	return step_record(
+	    out, &next, "%s is the primary in term %llu: planned, in place of %s%s",
+	    target->address, (unsigned long long)next.term, primary->address,
+	    replica_view_has_broken_disk(&primary->view) ? ", which cannot write to its disk" : "");
+}
+
+bool switchover_next(struct server_case *c, struct step *out)
+{
+	struct planned_switchover *h = &c->notes.switchover;
+	struct copy *primary = case_primary(c), *target = case_copy(c, h->target.address);
+	case_hurry(c, DRAIN_POLL_MS);
+	if (h->phase == SWITCHOVER_UNDOING) return end_undone(c, out);
+	if (!copy_is(target, h->target.process)) return undo(c, primary, "does not answer", out);
+	if (h->phase == SWITCHOVER_PAUSING) {
+		if (h->pause_sent_us != 0)
+			return undo(c, primary, "cannot take over: no pause", out);
+		h->pause_sent_us = c->now_us;
+		return step_order(out, STEP_PAUSE, primary);
+	}
+	h->is_exact |= target->notes.progress.proven_us >= h->paused_us;
+	h->is_drained |= h->is_exact || has_all_of_sick_primary(c, target);
+	if (c->now_us > h->pause_sent_us + (h->is_drained ? FINISH_US : DRAIN_US))
+		return undo(c, primary, "has not caught up in time", out);
+	if (!h->is_drained) return false;
+	if (!replica_view_is_cut(&primary->view)) return step_order(out, STEP_CUT, primary);
+	return finish(c, primary, target, out);
+}

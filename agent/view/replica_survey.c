@@ -1,0 +1,260 @@
+#include "agent/view/replica_survey.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/view/redis_look.h"
+#include "common/base/memory.h"
+#include "common/client/primary_search.h"
+#include "common/client/server_round.h"
+#include "common/model/pool/replica_report.h"
+#include "common/model/pool/replication.h"
+#include "common/proto/redis/redis_replies.h"
+
+enum {
+	SEARCH_MS = 2500,
+	SILENT_S = 3, /* a replica acknowledges its offset every second */
+};
+
+/* --- the replicas as their primary sees them ----------------------------------------------- */
+
+struct linked_replica {
+	char address[COPY_ADDRESS_SIZE];
+	uint64_t offset;
+	bool is_in_step;
+	bool is_listed; /* the spec has this address */
+};
+
+struct linked_replicas {
+	struct linked_replica items[REPLICAS_MAX];
+	uint32_t count;
+};
+
+/* The replicas that a primary names in INFO. */
+static void linked_read(const char *info, struct linked_replicas *out)
+{
+	struct slice rest = slice_of(info);
+	struct info_line line;
+	while (out->count < REPLICAS_MAX && redis_info_next(&rest, &line)) {
+		struct info_replica told;
+		if (!redis_info_replica(&line, &told) || told.ip.n == 0 || told.ip.n > 255)
+			continue;
+		const bool is_v6 = memchr(told.ip.p, ':', told.ip.n) != NULL;
+		struct linked_replica *r = &out->items[out->count++];
+		snprintf(r->address, sizeof(r->address), "%s%.*s%s:%hu", is_v6 ? "[" : "",
+			 (int)told.ip.n, told.ip.p, is_v6 ? "]" : "", (unsigned short)told.port);
+		r->offset = told.offset;
+		r->is_in_step = told.is_online && told.lag_s <= SILENT_S;
+	}
+}
+
+json_t *replica_survey_linked(const char *info)
+{
+	struct linked_replicas linked = { 0 };
+	json_t *out = json_object();
+	linked_read(info, &linked);
+	for (uint32_t i = 0; i < linked.count; i++)
+		json_object_set_new(out, linked.items[i].address, json_true());
+	return out;
+}
+
+/* NULL: the primary has no replica at this address. */
+static struct linked_replica *linked_find(struct linked_replicas *all, const struct net_addr *addr)
+{
+	char address[NET_NAME_MAX];
+	net_addr_name(addr, address);
+	for (uint32_t i = 0; i < all->count; i++)
+		if (strcmp(all->items[i].address, address) == 0) return &all->items[i];
+	return NULL;
+}
+
+/* --- one server ---------------------------------------------------------------------------- */
+
+static void address_text(const struct endpoint *endpoint, char out[COPY_ADDRESS_SIZE])
+{
+	struct scratch text = { 0 };
+	replica_spec_print(&(struct replica_spec){ .endpoint = *endpoint }, &text);
+	snprintf(out, COPY_ADDRESS_SIZE, "%.*s", (int)text.n, text.p);
+	scratch_fini(&text);
+}
+
+/* NULL: the report is full. */
+static struct replica_report *add_copy(struct replica_set_report *r,
+				       const struct replica_spec *spec)
+{
+	if (r->copy_count == COPIES_MAX) return NULL;
+	struct replica_report *c = &r->copies[r->copy_count++];
+	*c = (struct replica_report){ .role = REPLICA_ROLE_AWAY, .lag_bytes = -1 };
+	if (spec == NULL) return c;
+	address_text(&spec->endpoint, c->address);
+	snprintf(c->rack, sizeof(c->rack), "%s", spec->rack != NULL ? spec->rack : "");
+	return c;
+}
+
+static void add_found(struct replica_set_report *r, const struct found_copy *found,
+		      struct linked_replicas *linked)
+{
+	struct replica_report *c = add_copy(r, &found->spec);
+	struct linked_replica *link = linked_find(linked, &found->addr);
+	const struct redis_role *role = &found->probe.facts.role;
+	if (link != NULL) link->is_listed = true;
+	if (c == NULL) return;
+	if (!found->probe.is_answering) {
+		snprintf(c->problem, sizeof(c->problem), "%s", found->probe.why);
+	} else if (found->role == FOUND_PRIMARY) {
+		c->role = REPLICA_ROLE_PRIMARY;
+		c->lag_bytes = 0;
+		memcpy(r->primary, c->address, sizeof(r->primary));
+	} else if (found->role == FOUND_AWAY) {
+		snprintf(c->problem, sizeof(c->problem), "it does not follow the primary");
+	} else {
+		/* Under load one round of the search cannot prove that a replica is in step. */
+		const bool follows =
+		    role->is_linked && !role->is_syncing && (link == NULL || link->is_in_step);
+		c->role = follows ? REPLICA_ROLE_REPLICA : REPLICA_ROLE_SYNCING;
+		if (follows) c->lag_bytes = (int64_t)found->lag_bytes;
+	}
+}
+
+/* A name without an address gives the search nothing to ask. */
+static void add_unresolved(struct replica_set_report *r, const struct server_spec *s,
+			   const struct search_result *result)
+{
+	for (uint32_t i = 0; i < server_copy_count(s); i++) {
+		const struct replica_spec spec = server_copy_at(s, i);
+		const struct found_copy *found = result->copies;
+		while (found != NULL && !endpoint_equal(&found->spec.endpoint, &spec.endpoint))
+			found = found->next;
+		struct replica_report *c = found == NULL ? add_copy(r, &spec) : NULL;
+		if (c != NULL) snprintf(c->problem, sizeof(c->problem), "its name has no address");
+	}
+}
+
+/* Replicas need not be listed in the spec. Behind NAT the primary knows a listed one by another
+ * address, so only those count that the primary has beyond the listed ones. */
+static void add_unlisted(struct replica_set_report *r, const struct linked_replicas *linked,
+			 uint64_t offset)
+{
+	uint32_t following = 0;
+	for (uint32_t i = 0; i < r->copy_count; i++)
+		following += r->copies[i].role == REPLICA_ROLE_REPLICA ||
+			     r->copies[i].role == REPLICA_ROLE_SYNCING;
+	for (uint32_t i = 0; i < linked->count && following < linked->count; i++) {
+		const struct linked_replica *link = &linked->items[i];
+		struct replica_report *c = link->is_listed ? NULL : add_copy(r, NULL);
+		if (c == NULL) continue;
+		following++;
+		memcpy(c->address, link->address, sizeof(c->address));
+		c->role = link->is_in_step ? REPLICA_ROLE_REPLICA : REPLICA_ROLE_SYNCING;
+		if (link->is_in_step)
+			c->lag_bytes = offset > link->offset ? (int64_t)(offset - link->offset) : 0;
+	}
+}
+
+static void judge(struct replica_set_report *r, const struct search_result *result)
+{
+	for (uint32_t i = 0; i < r->copy_count; i++)
+		r->is_protected |=
+		    r->primary[0] != '\0' && r->copies[i].role == REPLICA_ROLE_REPLICA;
+	if (r->primary[0] == '\0')
+		snprintf(r->why, sizeof(r->why), "as seen from this host, %s",
+			 result->why[0] != '\0' ? result->why : "the primary does not answer");
+	else if (!r->is_protected) snprintf(r->why, sizeof(r->why), "no replica is in step");
+}
+
+/* `primary`: NULL if none answers. */
+static json_t *report_of_server(const struct server_spec *s, const struct search_result *result,
+				const struct redis_look *primary)
+{
+	struct replica_set_report *r = xcalloc(1, sizeof(*r));
+	struct linked_replicas linked = { 0 };
+	r->term = result->term;
+	if (primary != NULL && primary->info != NULL) linked_read(primary->info, &linked);
+	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+		add_found(r, c, &linked);
+	add_unresolved(r, s, result);
+	if (primary != NULL) add_unlisted(r, &linked, primary->role.offset);
+	judge(r, result);
+	json_t *out = replica_set_report_to_json(r);
+	free(r);
+	return out;
+}
+
+/* --- all servers --------------------------------------------------------------------------- */
+
+struct searched_server {
+	struct primary_search *search; /* NULL: the server has no replicas */
+	const struct redis_look *primary;
+};
+
+static void ignore_change(void *ctx, bool has_changed)
+{
+	(void)ctx, (void)has_changed;
+}
+
+struct searched_pool {
+	const struct searched_server *servers;
+	uint32_t count;
+};
+
+static bool all_are_settled(const void *ctx)
+{
+	const struct searched_pool *all = ctx;
+	for (const struct searched_server *s = all->servers; s < all->servers + all->count; s++)
+		if (s->search != NULL && !primary_search_result(s->search)->is_settled)
+			return false;
+	return true;
+}
+
+/* Returns how many of `looks` are used. */
+static uint32_t look_at_primaries(const struct pool_spec *pool, struct searched_server *servers,
+				  struct redis_look *looks)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		if (servers[i].search == NULL) continue;
+		const struct found_copy *found = primary_search_result(servers[i].search)->primary;
+		if (found == NULL || !found->probe.is_answering) continue;
+		looks[count].server = &pool->servers[i];
+		looks[count].endpoint = found->spec.endpoint;
+		servers[i].primary = &looks[count++];
+	}
+	redis_look_all(pool, looks, count);
+	return count;
+}
+
+json_t *replica_survey(const struct pool_spec *pool, const char *cluster)
+{
+	struct server_round *round = server_round_new();
+	struct io_loop *loop = server_round_loop(round);
+	const struct resolver_config config = { 0 };
+	struct resolver *resolver = resolver_new(io_loop_base(loop), &config);
+	const struct search_options options = { .loop = loop,
+						.resolver = resolver,
+						.on_change = ignore_change };
+	struct searched_server *servers = xcalloc(pool->server_count + 1, sizeof(*servers));
+	struct redis_look *looks = xcalloc(pool->server_count + 1, sizeof(*looks));
+	json_t *out = json_object();
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		const struct server_spec *s = &pool->servers[i];
+		if (server_is_replicated(pool, s))
+			servers[i].search = primary_search_new(&options, cluster, pool, s);
+	}
+	server_round_wait_for(round, SEARCH_MS, all_are_settled,
+			      &(struct searched_pool){ servers, pool->server_count });
+	uint32_t look_count = look_at_primaries(pool, servers, looks);
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		if (servers[i].search == NULL) continue;
+		const struct search_result *result = primary_search_result(servers[i].search);
+		json_object_set_new(
+		    out, pool->servers[i].ring_name,
+		    report_of_server(&pool->servers[i], result, servers[i].primary));
+		primary_search_free(&servers[i].search);
+	}
+	while (look_count > 0) redis_look_fini(&looks[--look_count]);
+	free(looks);
+	free(servers);
+	resolver_free(&resolver);
+	server_round_free(&round);
+	return out;
+}

@@ -1,0 +1,49 @@
+/* replica_probe.h - ask one address of a Redis server for its role and its label, again and again.
+ *
+ * Threads:   the loop's. `on_news` must not free the probe.
+ * Ownership: the probe owns its connection. It must not move in memory.
+ * Errors:    a copy that does not answer has `is_answering` false, and the reason in `why`.
+ */
+#ifndef TWINRING_COMMON_CLIENT_REPLICA_PROBE_H
+#define TWINRING_COMMON_CLIENT_REPLICA_PROBE_H
+
+#include "common/client/redis_role.h"
+#include "common/client/server_conn.h"
+
+enum { PROBE_WHY_MAX = 160 };
+
+struct replica_facts {
+	struct redis_role role;
+	struct label label; /* zeroed: it has none, or was not asked */
+};
+
+struct replica_probe {
+	struct replica_facts facts; /* of its last complete answer */
+	uint64_t facts_us;	    /* when it was asked for those */
+	bool is_tried;		    /* it has answered or failed at least once */
+	bool is_answering;
+	bool is_refused; /* nothing listened at its address at the last attempt to connect */
+	char why[PROBE_WHY_MAX];
+
+	/* Private. */
+	struct server_conn *conn;
+	struct replica_facts coming;
+	uint64_t asked_us; /* 0: no question is open */
+	uint32_t timeout_ms;
+	bool reads_label;
+	bool is_reconnecting;
+	bool is_busy; /* an answer of this round was -BUSY or -LOADING */
+	void (*on_news)(void *ctx, bool has_lost_connection);
+	void *ctx;
+};
+
+/* Connect, and ask as soon as the connection is open. `probe` is zeroed, or open already: then it
+ * gets a new connection and keeps its facts. */
+void replica_probe_open(struct replica_probe *probe, struct io_loop *loop,
+			const struct server_peer *peer, bool reads_label,
+			void (*on_news)(void *ctx, bool has_lost_connection), void *ctx);
+/* Ask now, unless a question is open. Without a connection, try to connect now. */
+void replica_probe_ask(struct replica_probe *probe);
+void replica_probe_fini(struct replica_probe *probe);
+
+#endif

@@ -1,0 +1,70 @@
+/* replica_report.h - what the coordinator tells operators about servers with replicas
+ * (pools/P/copies).
+ *
+ *	{"time": MS, "servers": {"s0": {"primary": "10.0.1.1:6379", "term": 3, "protected": true,
+ *	 "why": null, "needs_operator": false, "copies": [{"address": "10.0.1.1:6379", "rack": "a",
+ *	 "role": "primary", "lag_bytes": 0, "problem": null}, ...]}}}
+ *
+ * While the primary has failed, the server also has "newest", and each copy has "data".
+ *
+ * The node is for people: no program decides by it. The coordinator writes it for pools with
+ * `promoted_by: agent` or `operator`. It writes at once when anything but a lag changes, and at
+ * most every REPLICA_REPORT_LAG_MS for a lag alone.
+ *
+ * Threads:   none shared; the functions are pure.
+ * Ownership: a report has no pointers. JSON that is returned is a new reference.
+ * Errors:    none.
+ */
+#ifndef TWINRING_COMMON_MODEL_POOL_REPLICA_REPORT_H
+#define TWINRING_COMMON_MODEL_POOL_REPLICA_REPORT_H
+
+#include <jansson.h>
+
+#include "common/model/pool/primaries.h"
+
+enum { REPLICA_REPORT_LAG_MS = 2000, REPORT_WHY_SIZE = 600, COPY_RACK_SIZE = 256 };
+
+enum replica_role {
+	REPLICA_ROLE_PRIMARY,
+	REPLICA_ROLE_REPLICA, /* in step with the primary                            */
+	REPLICA_ROLE_SYNCING, /* has been told to follow, and is not in step yet     */
+	REPLICA_ROLE_AWAY,    /* does not answer, or cannot follow: see its problem  */
+};
+
+/* What a copy has. */
+struct replica_data {
+	bool is_reported;
+	bool is_loading;
+	bool is_known; /* it answers, and is not loading; else the next three are zero, null */
+	uint64_t key_count;
+	struct data_position position;
+	bool has_proof;	    /* it is known to have every acknowledged write */
+	bool may_have_more; /* than the newest copy */
+};
+
+struct replica_report {
+	char address[COPY_ADDRESS_SIZE];
+	char rack[COPY_RACK_SIZE]; /* "": null */
+	enum replica_role role;
+	int64_t lag_bytes;	       /* below 0: not known, null */
+	char problem[REPORT_WHY_SIZE]; /* "": null */
+	struct replica_data data;
+};
+
+struct replica_set_report {
+	char primary[COPY_ADDRESS_SIZE]; /* "": no copy takes writes now, null */
+	uint64_t term;			 /* 0: replication is not set up yet */
+	bool is_protected;		 /* the primary can fail, and no write is lost */
+	char why[REPORT_WHY_SIZE];	 /* why it is not protected, or has no primary; "": null */
+	/* There is no primary until an operator acts. `why` ends with the command. */
+	bool needs_operator;
+	char newest[COPY_ADDRESS_SIZE]; /* `promote --lose-writes` takes it; "": left out */
+	struct replica_report copies[PRIMARIES_FOLLOWERS_MAX + 1];
+	uint32_t copy_count;
+};
+
+const char *replica_role_name(enum replica_role role);
+/* One member of "servers". */
+json_t *replica_set_report_to_json(const struct replica_set_report *r);
+
+#endif

@@ -1,0 +1,22 @@
+/* rack_errors.h - tells clients and operators which copies have failed.
+ *
+ * Threads:   the worker's own; the times of the log are atomic.
+ * Ownership: all arguments are borrowed.
+ * Errors:    none of its own.
+ */
+#ifndef TWINRING_PROXY_ROUTES_TYPES_RACK_ERRORS_H
+#define TWINRING_PROXY_ROUTES_TYPES_RACK_ERRORS_H
+
+#include "proxy/routes/types/rack_votes.h"
+
+/* Answer the client with an error. `outcome` is RACK_TOO_FEW or RACK_MISMATCH. The error of a write
+ * says how many copies have it, so all copies that were asked must have answered. */
+void rack_errors_answer(struct fan *f, const struct rack_votes *v, enum rack_outcome outcome);
+
+/* Count and log the copies that lack a write which another copy has, or may have. Call it once,
+ * with the view of the handle. log_after_us[copy]: when the next line may be written.
+ */
+void rack_errors_count_missed(const struct fan *f, const struct rack_votes *v,
+			      const struct snapshot_view *view, uint64_t *log_after_us);
+
+#endif

@@ -1,0 +1,634 @@
+/* A request goes to all copies at once, and the plan says when their answers are enough.
+ *
+ * Each copy may divide the keys among its servers in another way. So a request with several keys is
+ * first split into groups of keys that share a server in every copy. A server that fails then fails
+ * for all keys of a group, and the copies are counted for each group.
+ *
+ * A memcached request with a cas token goes to one copy after the other, until one has the key. If
+ * the token fits there, the other copies get the request without it. */
+#include "proxy/routes/types/rack_fan.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/proto/memcached/codec_mc_racks.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_commands.h"
+#include "common/proto/redis/resp_racks.h"
+#include "proxy/routes/heal/healers.h"
+#include "proxy/routes/heal/heal_request.h"
+#include "proxy/routes/multi.h"
+#include "proxy/routes/types/rack_errors.h"
+#include "proxy/routes/types/rack_scripts.h"
+#include "proxy/server/site_link.h"
+
+/* With this bit set, a cas token fits no value. */
+enum { SPOILT_TOKEN_TAG = 0x8000 };
+
+struct rack_fan_state {
+	struct rack_plan plan;
+	struct rack_scripts scripts;
+	uint64_t *log_after_us; /* [copy_count], atomic */
+};
+
+/* The memory of the votes follows it. */
+struct rack_fan_request {
+	struct rack_votes votes;
+	/* One reference; it keeps the handle and its plan. A copy's request does not, because it
+	 * goes on in a newer view if it has waited for a key that moves. */
+	struct snapshot_view *view;
+	uint32_t *winners;		/* [votes.key_count]: the copy whose answer counts ... */
+	uint32_t judged;		/* ... for so many keys so far */
+	uint32_t open;			/* copies that were asked, and have not answered */
+	uint32_t lacking;		/* a bit for each copy that may lack a write of the keys */
+	uint32_t adders;		/* a bit for each copy that has stored an `add` */
+	const struct route *other_rack; /* it is read in place of the copies; or NULL */
+	struct heal_write heal;
+	uint16_t write_number; /* for site_mark_write() */
+	bool keeps_order;      /* see rack_ballot */
+	bool seeks_token_copy; /* the request has a cas token, and no copy has judged that yet */
+};
+
+static const struct rack_plan *plan_of(const struct tree_route *t)
+{
+	const struct rack_fan_state *state = t->state;
+	return &state->plan;
+}
+
+static struct rack_fan_request *request_of(struct fan *f)
+{
+	return fan_state(f);
+}
+
+/* --- which keys travel together -------------------------------------------------------------- */
+
+/* Equal for keys that share a server in every copy. */
+static uint64_t owners_of(const struct rack_plan *plan, const struct ask *ask)
+{
+	uint64_t owners = 0;
+	for (uint32_t i = 0; i < plan->copy_count; i++)
+		owners = tree_add_owner(owners, plan->copies[i].route, ask);
+	return owners;
+}
+
+static uint32_t rack_fan_leg_group(const struct tree_route *t, const struct ask *ask)
+{
+	/* A sum, as of DEL or EXISTS, does not say which of the keys a copy has. */
+	if (plan_of(t)->compares && ask->info->merge == MERGE_SUM) return LEG_ALONE;
+	/* A SpoolRoute keeps one key of a request. */
+	if (t->keeps && mc_reads_and_writes(ask->info, SLICE(""))) return LEG_ALONE;
+	return tree_group_of(owners_of(plan_of(t), ask));
+}
+
+/* --- what is refused before any copy has it -------------------------------------------------- */
+
+static bool share_servers(const struct tree_route *t, const struct request *req)
+{
+	struct ask ask = {
+		.info = req->info, .key = req->key, .head = req->head, .view = req->view
+	};
+	const uint64_t owners = owners_of(plan_of(t), &ask);
+	struct parser p;
+	struct command cmd;
+	bool share = multi_read_again(req, req->head, &p, &cmd);
+	for (uint32_t i = 0; share && i < cmd.key_count; i++) {
+		ask.key = command_key(&cmd, i);
+		share = owners_of(plan_of(t), &ask) == owners;
+	}
+	parser_fini(&p);
+	return share;
+}
+
+/* If a command of the request would make the copies differ, answer with an error. */
+static bool refuse_differing(struct request *req)
+{
+	struct parser p = { .learnt = req->view->core->parser.learnt };
+	struct slice rest = req->head;
+	struct command cmd;
+	const char *why = NULL;
+	while (!why && resp_next_command(&p, &req->pool->limits, &rest, &cmd))
+		why = resp_why_racks_differ(&cmd);
+	if (why) {
+		char *text =
+		    xasprintf("'%s' is not supported on several copies: %s", cmd.info->name, why);
+		tree_say_error(req, text);
+		free(text);
+	}
+	parser_fini(&p);
+	return why != NULL;
+}
+
+static bool refuse_redis(const struct tree_route *t, struct request *req)
+{
+	if (req->info->route == OP_SAME && req->key_count > 1 && !share_servers(t, req)) {
+		request_fail_later(req->view->core, req, ERR_CROSS_SLOT, NULL);
+		return true;
+	}
+	if (req->info->id == RESP_EVALSHA)
+		return rack_scripts_take(t, &((struct rack_fan_state *)t->state)->scripts,
+					 plan_of(t), req);
+	return (req->info->id == RESP_TRANSACTION || resp_may_make_racks_differ(req->info)) &&
+	       refuse_differing(req);
+}
+
+/* --- the way down ---------------------------------------------------------------------------- */
+
+static void on_copy(struct frame *frame, struct request *req, const struct answer *a);
+
+static void ask_copy(struct fan *f, uint32_t i, const struct op_info *info, struct slice head)
+{
+	struct rack_fan_request *r = request_of(f);
+	const struct rack_plan_place *copy = &r->votes.plan->copies[i];
+	const bool is_awaited = copy->is_needed || r->seeks_token_copy;
+	struct request *req =
+	    fan_request(f, is_awaited ? FAN_AWAITED : FAN_IGNORED, info, head, f->body, f->in);
+	struct frame *frame = &r->votes.answers[i].frame;
+	*frame = (struct frame){ .next = req->top, .reply = on_copy, .owner = f };
+	req->top = frame;
+	if (!req->in) req->in = f->memory; /* connections share a long head, and do not copy it */
+	req->patience = PATIENCE_NONE;	   /* the other copies answer for this one */
+	if (copy->is_remote && (is_awaited || copy->is_compared)) site_mark_straight(req);
+	else if (copy->is_remote) site_mark_write(req, r->write_number);
+	r->open++;
+	request_trace(req, "ask_copy", "copy %u for %p", i, (const void *)f->parent);
+	/* A SpoolRoute keeps each write that its copy misses, also when the client hears of that.
+	 */
+	const struct tree_route *below = tree_of(copy->route);
+	if (below && below->type->keeps &&
+	    (info->access == OP_WRITE || mc_reads_and_writes(info, head)))
+		fan_begin(below, req);
+	else fan_route(r->other_rack ? r->other_rack : copy->route, req);
+}
+
+static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer *a);
+
+static uint32_t lacking_copies(struct fan *f, const struct heal_copies *copies)
+{
+	const bool compares = request_of(f)->votes.plan->compares;
+	return heal_lacking_copies(copies, f, compares ? HEAL_KNOWN_LACKS : HEAL_DOUBTS_TOO);
+}
+
+static void judge_again(struct fan *f)
+{
+	struct rack_fan_request *r = request_of(f);
+	if (!f->parent) return;
+	r->lacking = lacking_copies(f, r->heal.copies);
+	answer_if_enough(f, r->votes.copy_count, &(struct answer){ 0 });
+}
+
+static void begin_healing(struct fan *f, const struct heal_copies *copies)
+{
+	struct rack_fan_request *r = request_of(f);
+	if (f->core->heal.is_wary) {
+		r->lacking = lacking_copies(f, copies);
+		r->heal.judge_again = judge_again;
+	}
+	if (f->info->access == OP_WRITE) heal_write_begin(&r->heal, copies, f, r->lacking);
+	else if ((uint32_t)__builtin_popcount(r->lacking) == copies->count)
+		r->other_rack = heal_other_rack(copies, f);
+}
+
+static void rack_fan_send(const struct tree_route *t, struct request *req)
+{
+	const struct rack_plan *plan = plan_of(t);
+	const bool is_redis = tree_is_redis(t);
+	if (is_redis && refuse_redis(t, req)) return;
+	const size_t votes_bytes = rack_votes_bytes(plan, req);
+	const size_t winners_bytes = (req->key_count + 1) * sizeof(uint32_t);
+	struct fan *f =
+	    fan_new_sized(t, req, sizeof(struct rack_fan_request) + votes_bytes + winners_bytes);
+	struct rack_fan_request *r = request_of(f);
+	f->is_copy = true;
+	r->write_number = f->core->sites.writes++;
+	r->view = req->view;
+	r->view->refs++;
+	rack_votes_init(&r->votes, plan, req, r + 1);
+	r->winners = (uint32_t *)((char *)(r + 1) + votes_bytes);
+	r->keeps_order =
+	    is_redis ? resp_reply_has_cursor(f->info) : mc_asks_for_token(f->info, f->head);
+	r->seeks_token_copy = !is_redis && mc_has_token(f->info, f->head);
+	if (r->seeks_token_copy) fan_hold_client(f);
+	const struct heal_copies *copies = f->info->access == OP_WRITE || f->core->heal.is_wary
+					       ? heal_copies_of(f->core, t)
+					       : NULL;
+	if (copies) begin_healing(f, copies);
+	const uint32_t count = r->seeks_token_copy ? 1 : plan->copy_count;
+	/* A token fits only one copy. That one would leave the value out, and seem to differ. */
+	struct scratch plain = { 0 };
+	if (!is_redis && mc_reads_if_changed(f->info, f->head))
+		mc_put_without_token(f->info, f->head, &plain);
+	const struct slice head = plain.n > 0 ? scratch_slice(&plain) : f->head;
+	for (uint32_t i = 0; i < count; i++) ask_copy(f, i, f->info, head);
+	scratch_fini(&plain);
+}
+
+static void rack_fan_send_leg(const struct tree_route *t, struct request *req, uint32_t group,
+			      const struct route *to)
+{
+	(void)group, (void)to;
+	rack_fan_send(t, req);
+}
+
+/* --- the client's answer --------------------------------------------------------------------- */
+
+/* Has an earlier copy another value of this key? The client's `cas` will go there, and the winner's
+ * token may fit there by chance. */
+static bool is_token_misleading(const struct rack_votes *v, uint32_t key, uint32_t winner)
+{
+	for (uint32_t i = 0; i < winner; i++) {
+		const struct rack_vote *vote = &rack_votes_of_key(v, key)[i];
+		const bool has_key =
+		    v->key_count > 1 ? vote->bytes > 0 : v->answers[i].kind == REPLY_HIT;
+		if (vote->state == VOTE_GOOD && has_key) return true;
+	}
+	return false;
+}
+
+static bool spoils_token(struct fan *f, uint32_t key)
+{
+	const struct rack_fan_request *r = request_of(f);
+	return r->keeps_order && !tree_is_redis(f->by) && f->info->access == OP_READ &&
+	       is_token_misleading(&r->votes, key, r->winners[key]);
+}
+
+static void answer_as_copy(struct fan *f, uint32_t copy, bool spoils)
+{
+	const struct rack_answer *kept = &request_of(f)->votes.answers[copy];
+	struct answer a = { .bytes = kept->bytes,
+			    .buf = kept->buf,
+			    .kind = kept->kind,
+			    .hits = kept->kind == REPLY_HIT,
+			    .tag = kept->tag };
+	struct scratch text = { 0 };
+	if (spoils) {
+		mc_tag_reply(f->info, kept->bytes, SPOILT_TOKEN_TAG, &text);
+		a.bytes = scratch_slice(&text);
+		a.buf = NULL;
+	}
+	fan_answer(f, &a);
+	scratch_fini(&text);
+}
+
+/* Each key has the value of its own winner. */
+static void answer_by_keys(struct fan *f)
+{
+	const struct rack_fan_request *r = request_of(f);
+	const struct rack_votes *v = &r->votes;
+	const bool is_redis = tree_is_redis(f->by);
+	struct scratch text = { 0 };
+	struct answer a = { 0 };
+	if (is_redis) resp_put_head(&text, '*', v->key_count);
+	for (uint32_t key = 0; key < v->key_count; key++) {
+		const struct rack_vote *vote = &rack_votes_of_key(v, key)[r->winners[key]];
+		const struct slice value = { v->answers[r->winners[key]].bytes.p + vote->at,
+					     vote->bytes };
+		if (value.n == 0) continue;
+		a.hits += !is_redis || !resp_is_nil(value);
+		if (spoils_token(f, key)) mc_tag_reply(f->info, value, SPOILT_TOKEN_TAG, &text);
+		else scratch_puts(&text, value);
+	}
+	if (!is_redis) scratch_puts(&text, SLICE("END\r\n"));
+	a.bytes = scratch_slice(&text);
+	a.kind = a.hits > 0 ? REPLY_HIT : REPLY_MISS;
+	fan_answer(f, &a);
+	scratch_fini(&text);
+}
+
+/* All keys have a winner. `a` is the answer of the copy `latest`. */
+static void answer_client(struct fan *f, uint32_t latest, const struct answer *a)
+{
+	const struct rack_fan_request *r = request_of(f);
+	for (uint32_t key = 0; key < r->votes.key_count; key++) {
+		if (rack_votes_state(&r->votes, r->winners[key]) != VOTE_ERROR) continue;
+		answer_as_copy(f, r->winners[key], false);
+		return;
+	}
+	if (r->votes.key_count > 1) answer_by_keys(f);
+	else if (spoils_token(f, 0)) answer_as_copy(f, r->winners[0], true);
+	else if (r->winners[0] == latest) fan_answer(f, a);
+	else answer_as_copy(f, r->winners[0], false);
+}
+
+/* A copy that lacks a write of the key counts, but with the answer of one that has it. While none
+ * of those can answer, it has its own. */
+static __attribute__((noinline)) struct rack_verdict judge_lacking(const struct rack_fan_request *r,
+								   struct rack_ballot ballot)
+{
+	struct rack_vote votes[HEAL_RACKS_MAX], given = { .state = VOTE_FAILED };
+	uint32_t giver = 0;
+	for (uint32_t i = 0; i < r->votes.copy_count; i++) {
+		votes[i] = ballot.votes[i];
+		if ((r->lacking & rack_bit(i)) || votes[i].state == VOTE_FAILED) continue;
+		if (given.state != VOTE_FAILED && given.state != VOTE_OPEN) continue;
+		given = votes[i];
+		giver = i;
+	}
+	if (given.state == VOTE_FAILED) return rack_plan_judge(r->votes.plan, &ballot);
+	RACKS_FOREACH (i, r->lacking)
+		if (votes[i].state == VOTE_GOOD || votes[i].state == VOTE_ERROR) votes[i] = given;
+	ballot.votes = votes;
+	struct rack_verdict verdict = rack_plan_judge(r->votes.plan, &ballot);
+	if (verdict.outcome == RACK_ANSWERS && (r->lacking & rack_bit(verdict.copy)))
+		verdict.copy = giver;
+	return verdict;
+}
+
+/* Judge the keys that have no winner yet, up to the first one that gets none. */
+static enum rack_outcome judge_keys(struct fan *f)
+{
+	struct rack_fan_request *r = request_of(f);
+	for (; r->judged < r->votes.key_count; r->judged++) {
+		const struct rack_ballot ballot = { .votes =
+							rack_votes_of_key(&r->votes, r->judged),
+						    .is_read = f->info->access == OP_READ,
+						    .keeps_order = r->keeps_order };
+		const struct rack_verdict verdict = r->lacking != 0
+							? judge_lacking(r, ballot)
+							: rack_plan_judge(r->votes.plan, &ballot);
+		if (verdict.outcome != RACK_ANSWERS) return verdict.outcome;
+		r->winners[r->judged] = verdict.copy;
+	}
+	return RACK_ANSWERS;
+}
+
+static void answer_if_enough(struct fan *f, uint32_t latest, const struct answer *a)
+{
+	struct rack_fan_request *r = request_of(f);
+	const enum rack_outcome outcome = judge_keys(f);
+	if (outcome == RACK_ANSWERS && r->heal.copies)
+		heal_write_acknowledge(
+		    &r->heal, f,
+		    r->winners[0] == latest ? a->bytes : r->votes.answers[r->winners[0]].bytes);
+	if (outcome == RACK_ANSWERS) answer_client(f, latest, a);
+	/* The error of a write counts the copies that have it, so it waits for all of them. */
+	else if (outcome != RACK_OPEN && (f->info->access == OP_READ || r->open == 0))
+		rack_errors_answer(f, &r->votes, outcome);
+}
+
+/* --- cas tokens ------------------------------------------------------------------------------ */
+
+static void ask_others_without_token(struct fan *f, uint32_t fitting)
+{
+	struct rack_fan_request *r = request_of(f);
+	struct scratch head = { 0 };
+	const struct op_info *info = mc_put_without_token(f->info, f->head, &head);
+	r->seeks_token_copy = false;
+	for (uint32_t i = 0; i < r->votes.copy_count; i++) {
+		if (i == fitting) continue;
+		rack_votes_reopen(&r->votes, i);
+		ask_copy(f, i, info, scratch_slice(&head));
+	}
+	scratch_fini(&head);
+}
+
+/* No copy has judged the token. Those that lack the key have not been written to. */
+static void fail_token(struct fan *f)
+{
+	struct rack_votes *v = &request_of(f)->votes;
+	for (uint32_t i = 0; i < v->copy_count; i++)
+		if (rack_votes_state(v, i) == VOTE_GOOD) rack_votes_reopen(v, i);
+	rack_errors_answer(f, v, RACK_TOO_FEW);
+}
+
+static void on_token_answer(struct fan *f, uint32_t copy, const struct answer *a)
+{
+	const struct rack_votes *v = &request_of(f)->votes;
+	const bool has_failed = rack_votes_state(v, copy) == VOTE_FAILED;
+	const enum mc_token_result result =
+	    has_failed ? MC_TOKEN_NO_KEY : mc_token_result_of(a->bytes);
+	if (result == MC_TOKEN_REFUSED) {
+		fan_answer(f, a);
+		return;
+	}
+	if (result == MC_TOKEN_FITS) {
+		ask_others_without_token(f, copy);
+		answer_if_enough(f, copy, a);
+		return;
+	}
+	const enum rack_outcome outcome = judge_keys(f);
+	/* If the token may have fitted in this copy, the next one must not judge it again. */
+	const bool may_go_on =
+	    !v->answers[copy].is_in_doubt && copy + 1 < v->copy_count && a->err != ERR_SHUTDOWN;
+	if (outcome == RACK_ANSWERS) answer_client(f, copy, a);
+	else if (outcome == RACK_OPEN && may_go_on) ask_copy(f, copy + 1, f->info, f->head);
+	else fail_token(f);
+}
+
+/* --- the way back ---------------------------------------------------------------------------- */
+
+/* Of the first key with a minority. */
+static __attribute__((noinline)) void tell_outvoted(struct fan *f)
+{
+	const struct rack_fan_request *r = request_of(f);
+	const struct heal_copies *copies = heal_copies_of(f->core, f->by);
+	if (!copies || f->info->access != OP_READ || r->lacking != 0) return;
+	/* Keys that are judged together do not tell which of them differs. */
+	if (r->votes.key_count != f->key_count) return;
+	for (uint32_t key = 0; key < r->judged; key++) {
+		const struct rack_vote *votes = rack_votes_of_key(&r->votes, key);
+		uint32_t winners = 0, outvoted = 0;
+		for (uint32_t i = 0; i < r->votes.copy_count; i++) {
+			if (votes[i].state == VOTE_FAILED) continue;
+			if (votes[i].digest == votes[r->winners[key]].digest)
+				winners |= rack_bit(i);
+			else outvoted |= rack_bit(i);
+		}
+		if (outvoted == 0 || 2 * (uint32_t)__builtin_popcount(winners) <= copies->count)
+			continue;
+		heal_outvoted(copies, f, key, winners, outvoted);
+		return;
+	}
+}
+
+/* `last` has got the last answer. */
+static void count_outcome(struct fan *f, const struct request *last)
+{
+	const struct rack_fan_request *r = request_of(f);
+	const struct rack_fan_state *state = f->by->state;
+	if (r->seeks_token_copy) return; /* no copy is known to have changed */
+	if (state->plan.compares && rack_votes_differ(&r->votes)) {
+		metric_add(&last->pool->stats->slots[f->core->index].m[POOL_quorum_mismatches], 1);
+		tell_outvoted(f);
+	}
+	if (f->info->access != OP_READ)
+		rack_errors_count_missed(f, &r->votes, r->view, state->log_after_us);
+}
+
+/* A copy whose reply to `add` differs from the client's now has another value than the one that
+ * counts. Delete the key there. */
+static __attribute__((noinline)) void undo_other_adds(struct fan *f, const struct request *last)
+{
+	const struct rack_fan_request *r = request_of(f);
+	const struct request like = {
+		.pool = f->by->base.pool, .view = r->view, .lane = last->lane, .via = last->via
+	};
+	struct scratch head = { 0 };
+	if (r->judged == 0 || r->votes.copy_count > HEAL_RACKS_MAX ||
+	    rack_votes_state(&r->votes, r->winners[0]) != VOTE_GOOD)
+		return;
+	const uint32_t others = r->adders & rack_bit(r->winners[0]) ? ~r->adders : r->adders;
+	for (uint32_t i = 0; i < r->votes.copy_count; i++) {
+		if (!(others & rack_bit(i)) || rack_votes_state(&r->votes, i) != VOTE_GOOD)
+			continue;
+		if (head.n == 0) scratch_printf(&head, "delete %.*s\r\n", (int)f->key.n, f->key.p);
+		fan_route(r->votes.plan->copies[i].route,
+			  fan_afterthought(f, &like, &mc_ops[MC_DELETE], scratch_slice(&head)));
+	}
+	scratch_fini(&head);
+}
+
+static void tell_healing(struct rack_fan_request *r, uint32_t copy)
+{
+	const enum vote_state state = rack_votes_state(&r->votes, copy);
+	if (state == VOTE_GOOD) heal_write_confirm(&r->heal, copy);
+	else if (state == VOTE_ERROR) heal_write_miss(&r->heal, copy, HEAL_REFUSED);
+	else
+		heal_write_miss(&r->heal, copy,
+				r->votes.answers[copy].is_in_doubt ? HEAL_IN_DOUBT : HEAL_FAILED);
+}
+
+static void on_copy(struct frame *frame, struct request *req, const struct answer *a)
+{
+	struct fan *f = frame->owner;
+	struct rack_fan_request *r = request_of(f);
+	const uint32_t copy = (uint32_t)((struct rack_answer *)frame - r->votes.answers);
+	struct answer whole = *a;
+	struct buf *joined = a->chain ? answer_join(f->core, &whole) : NULL;
+	r->open--;
+	rack_votes_take(&r->votes, f, copy, req, &whole);
+	if (r->heal.copies) tell_healing(r, copy);
+	if (f->parent) {
+		f->parent->waited_us = req->waited_us;
+		if (r->seeks_token_copy) on_token_answer(f, copy, &whole);
+		else answer_if_enough(f, copy, &whole);
+		if (f->parent) rack_votes_keep(&r->votes, f, copy, &whole);
+		else rack_votes_drop_values(&r->votes);
+	}
+	if (f->info == &mc_ops[MC_ADD]) {
+		if (copy < HEAL_RACKS_MAX && slice_begins(whole.bytes, SLICE("STORED")))
+			r->adders |= rack_bit(copy);
+		if (r->open == 0 && a->err != ERR_SHUTDOWN) undo_other_adds(f, req);
+	}
+	if (r->open == 0) count_outcome(f, req);
+	if (r->open == 0 && r->heal.copies) heal_write_end(&r->heal, f);
+	else if (r->heal.failed != 0 && !f->parent) heal_write_note(&r->heal, f);
+	request_reply(req, &whole); /* the fan drops the request, and goes with the last one */
+	if (joined) buf_unref(joined);
+}
+
+/* --- the handle ------------------------------------------------------------------------------ */
+
+static void rack_fan_init(struct tree_route *t)
+{
+	struct rack_fan_state *state = t->state;
+	rack_plan_init(&state->plan, t);
+	state->log_after_us = xcalloc(state->plan.copy_count, sizeof(*state->log_after_us));
+}
+
+static void rack_fan_fini(struct tree_route *t)
+{
+	struct rack_fan_state *state = t->state;
+	rack_plan_fini(&state->plan);
+	free(state->log_after_us);
+}
+
+/* What neither reads nor writes keys, such as OBJECT HELP, needs one copy only. */
+static uint32_t rack_fan_choose(const struct tree_route *t, const struct ask *ask)
+{
+	(void)t;
+	return ask->info->access == OP_ADMIN ? 0 : SEES_ITSELF;
+}
+
+static void rack_fan_request_fini(struct fan *f)
+{
+	rack_votes_fini(&request_of(f)->votes);
+	view_unref(request_of(f)->view);
+}
+
+/* False: some copy is more than a pool, or is there twice. */
+static bool list_pools(const struct tree_route *t, struct heal_route *route_out)
+{
+	const struct rack_plan *plan = plan_of(t);
+	*route_out = (struct heal_route){ .route = t, .count = plan->copy_count };
+	if (plan->copy_count < 2 || plan->copy_count > HEAL_RACKS_MAX) return false;
+	for (uint32_t i = 0; i < plan->copy_count; i++) {
+		route_out->pools[i] = plan->copies[i].route;
+		if (tree_of(route_out->pools[i])) return false;
+		for (uint32_t k = 0; k < i; k++)
+			if (route_out->pools[k] == route_out->pools[i]) return false;
+	}
+	return true;
+}
+
+void rack_fan_list_routes(const struct route *entry, struct scratch *routes)
+{
+	const struct tree_route *t = entry ? tree_of(entry) : NULL;
+	struct heal_route route;
+	if (!t || !tree_is_redis(t)) return;
+	if (t->type != &rack_fan_handle)
+		for (uint32_t i = 0; i < t->count; i++) rack_fan_list_routes(t->to[i], routes);
+	else if (list_pools(t, &route)) scratch_put(routes, &route, sizeof(route));
+}
+
+/* NULL: the copy is not a pool right below a SpoolRoute. */
+static const struct server_pool *spooled_pool(const struct rack_plan_place *copy)
+{
+	const struct tree_route *t = tree_of(copy->route);
+	return t && t->type->keeps && !tree_of(t->to[0]) ? t->to[0]->pool : NULL;
+}
+
+static void list_once(const struct server_pool *pool, struct scratch *pools)
+{
+	const size_t size = sizeof(const struct server_pool *);
+	for (size_t at = 0; at < pools->n; at += size)
+		if (memcmp(pools->p + at, (const void *)&pool, size) == 0) return;
+	scratch_put(pools, (const void *)&pool, size);
+}
+
+void rack_fan_list_others(const struct route *entry, const char *name, struct scratch *pools)
+{
+	const struct tree_route *t = entry ? tree_of(entry) : NULL;
+	if (!t || tree_is_redis(t)) return;
+	if (t->type != &rack_fan_handle) {
+		for (uint32_t i = 0; i < t->count; i++) rack_fan_list_others(t->to[i], name, pools);
+		return;
+	}
+	const struct rack_plan *plan = plan_of(t);
+	const struct server_pool *own = NULL;
+	for (uint32_t i = 0; i < plan->copy_count; i++) {
+		const struct server_pool *pool = spooled_pool(&plan->copies[i]);
+		if (pool && strcmp(pool->spec->name, name) == 0) own = pool;
+	}
+	for (uint32_t i = 0; own && i < plan->copy_count; i++) {
+		const struct server_pool *pool = spooled_pool(&plan->copies[i]);
+		/* What a remote rack has missed may be known only to a node of its site. */
+		if (pool && pool != own && !plan->copies[i].is_remote) list_once(pool, pools);
+	}
+}
+
+const struct tree_route *rack_fan_quorum_of_writes(const struct route *entry,
+						   const struct snapshot_view *view)
+{
+	if (!entry || entry->pool->codec->protocol != PROTOCOL_REDIS) return NULL;
+	const struct ask ask = { .info = &resp_command_at(RESP_SET)->op,
+				 .key = SLICE("k"),
+				 .view = view };
+	const struct tree_route *t = tree_of(tree_descend(entry, &ask));
+	return t && t->type == &rack_fan_handle && plan_of(t)->compares ? t : NULL;
+}
+
+const struct handle_type rack_fan_handle = {
+	.state_bytes = sizeof(struct rack_fan_state),
+	.init = rack_fan_init,
+	.fini = rack_fan_fini,
+	.choose = rack_fan_choose,
+	.send = rack_fan_send,
+	.fan_fini = rack_fan_request_fini,
+	.sees_shutdown = true,
+	.key_use = KEY_USE_NONE,
+	.leg_group = rack_fan_leg_group,
+	.send_leg = rack_fan_send_leg,
+	.takes_redis_keys_singly = true,
+	.asks_several = true,
+	.reasons = { "to all copies", "to all copies" },
+};

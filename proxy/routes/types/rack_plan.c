@@ -1,0 +1,206 @@
+#include "proxy/routes/types/rack_plan.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+
+/* Lifetimes that are so close agree at once. Others agree only when no closer ones can come. */
+enum { LIFETIME_SLACK_MS = 2000 };
+
+enum rule_kind { RULE_OF_COPY, RULE_OF_FIRST, RULE_OF_ANY, RULE_OF_EACH, RULE_OF_MAJORITY };
+
+/* The rules of its children follow it. */
+struct plan_rule {
+	enum rule_kind kind;
+	enum on_mismatch on_mismatch;
+	uint32_t copy;	      /* RULE_OF_COPY */
+	uint32_t child_count; /* the others */
+	uint32_t size;	      /* of its part of the tree, in rules */
+};
+
+#define RULE_FOREACH_CHILD(child, rule)                                                 \
+	for (const struct plan_rule *child = (rule) + 1; child < (rule) + (rule)->size; \
+	     child += child->size)
+
+/* --- the plan -------------------------------------------------------------------------------- */
+
+static enum rule_kind kind_of(const struct route_spec *s)
+{
+	if (s->type == ROUTE_ALL_INITIAL && s->options.all_initial.has_copies) return RULE_OF_FIRST;
+	if (s->type == ROUTE_ALL_FASTEST && s->options.all_fastest.has_copies) return RULE_OF_ANY;
+	if (s->type == ROUTE_ALL_SYNC && s->options.all_sync.has_copies) return RULE_OF_EACH;
+	if (s->type == ROUTE_ALL_MAJORITY && s->options.all_majority.compare == COMPARE_BYTES)
+		return RULE_OF_MAJORITY;
+	return RULE_OF_COPY;
+}
+
+bool route_has_copies(const struct route_spec *s)
+{
+	return kind_of(s) != RULE_OF_COPY;
+}
+
+static void plan_add(struct rack_plan *plan, struct rack_plan_place place)
+{
+	const struct tree_route *t = tree_of(place.route);
+	const uint32_t at = plan->rule_count++;
+	struct plan_rule rule = { .kind = t ? kind_of(t->spec) : RULE_OF_COPY };
+	plan->rules = xreallocarray(plan->rules, plan->rule_count, sizeof(*plan->rules));
+	if (!t || rule.kind == RULE_OF_COPY) {
+		rule.copy = plan->copy_count++;
+		plan->copies = xreallocarray(plan->copies, plan->copy_count, sizeof(*plan->copies));
+		place.is_remote = tree_pool_below(place.route)->pool->spec->site_digest != 0;
+		plan->copies[rule.copy] = place;
+		plan->compares |= place.is_compared;
+	} else {
+		const bool is_majority = rule.kind == RULE_OF_MAJORITY;
+		rule.child_count = t->count;
+		if (is_majority) rule.on_mismatch = t->spec->options.all_majority.on_mismatch;
+		for (uint32_t i = 0; i < t->count; i++) {
+			const bool is_needed = is_majority
+						   ? t->count < 3
+						   : rule.kind == RULE_OF_EACH ||
+							 (rule.kind == RULE_OF_FIRST && i == 0);
+			plan_add(plan, (struct rack_plan_place){
+					   t->to[i], place.is_needed && is_needed,
+					   place.is_compared || is_majority, false });
+		}
+	}
+	rule.size = plan->rule_count - at;
+	plan->rules[at] = rule;
+}
+
+void rack_plan_init(struct rack_plan *plan, const struct tree_route *t)
+{
+	*plan = (struct rack_plan){ 0 };
+	plan_add(plan, (struct rack_plan_place){ .route = &t->base, .is_needed = true });
+}
+
+void rack_plan_fini(struct rack_plan *plan)
+{
+	free(plan->copies);
+	free(plan->rules);
+}
+
+/* --- the verdict ----------------------------------------------------------------------------- */
+
+static struct rack_verdict judge_route(const struct plan_rule *rule, const struct rack_ballot *b);
+
+static struct rack_verdict verdict_of(enum rack_outcome outcome)
+{
+	return (struct rack_verdict){ .outcome = outcome };
+}
+
+static inline struct rack_verdict judge(const struct plan_rule *rule, const struct rack_ballot *b)
+{
+	if (rule->kind != RULE_OF_COPY) return judge_route(rule, b);
+	const enum vote_state state = b->votes[rule->copy].state;
+	if (state == VOTE_OPEN) return verdict_of(RACK_OPEN);
+	if (state == VOTE_FAILED) return verdict_of(RACK_TOO_FEW);
+	return (struct rack_verdict){ RACK_ANSWERS, rule->copy };
+}
+
+static struct rack_verdict judge_first(const struct plan_rule *rule, const struct rack_ballot *b)
+{
+	RULE_FOREACH_CHILD(child, rule)
+	{
+		const struct rack_verdict v = judge(child, b);
+		/* Another copy can stand in for one copy, but not for a majority. */
+		if (v.outcome != RACK_TOO_FEW || !b->is_read || child->kind != RULE_OF_COPY)
+			return v;
+	}
+	return verdict_of(RACK_TOO_FEW);
+}
+
+/* The first good answer. An error of the command counts only when no good answer can come. */
+static struct rack_verdict judge_any(const struct plan_rule *rule, const struct rack_ballot *b)
+{
+	struct rack_verdict rest = verdict_of(RACK_TOO_FEW);
+	RULE_FOREACH_CHILD(child, rule)
+	{
+		const struct rack_verdict v = judge(child, b);
+		if (v.outcome == RACK_ANSWERS && b->votes[v.copy].state == VOTE_GOOD) return v;
+		if (v.outcome == RACK_OPEN || rest.outcome == RACK_TOO_FEW) rest = v;
+	}
+	return rest;
+}
+
+/* The answer of the first child, unless another one has answered with an error. */
+static struct rack_verdict judge_each(const struct plan_rule *rule, const struct rack_ballot *b)
+{
+	struct rack_verdict worst = verdict_of(RACK_OPEN);
+	bool is_open = false;
+	RULE_FOREACH_CHILD(child, rule)
+	{
+		const struct rack_verdict v = judge(child, b);
+		if (v.outcome == RACK_OPEN) is_open = true;
+		else if (v.outcome != RACK_ANSWERS) return v;
+		else if (worst.outcome == RACK_OPEN ||
+			 b->votes[v.copy].state < b->votes[worst.copy].state)
+			worst = v;
+	}
+	return is_open ? verdict_of(RACK_OPEN) : worst;
+}
+
+static uint32_t count_agreeing(const struct plan_rule *rule, const struct rack_ballot *b,
+			       const struct rack_vote *with, int64_t slack_ms)
+{
+	uint32_t count = 0;
+	RULE_FOREACH_CHILD(child, rule)
+	{
+		const struct rack_verdict v = judge(child, b);
+		count += v.outcome == RACK_ANSWERS && b->votes[v.copy].digest == with->digest &&
+			 llabs(b->votes[v.copy].ms - with->ms) <= slack_ms;
+	}
+	return count;
+}
+
+/* The first child with which more than half of all agree; RACK_OPEN: there is none yet. */
+static struct rack_verdict find_majority(const struct plan_rule *rule, const struct rack_ballot *b,
+					 int64_t slack_ms)
+{
+	RULE_FOREACH_CHILD(child, rule)
+	{
+		const struct rack_verdict v = judge(child, b);
+		if (v.outcome == RACK_OPEN && b->keeps_order) break;
+		if (v.outcome == RACK_ANSWERS &&
+		    count_agreeing(rule, b, &b->votes[v.copy], slack_ms) > rule->child_count / 2)
+			return v;
+	}
+	return verdict_of(RACK_OPEN);
+}
+
+static struct rack_verdict judge_majority(const struct plan_rule *rule, const struct rack_ballot *b)
+{
+	const uint32_t needed = rule->child_count / 2 + 1;
+	struct rack_verdict first_good = verdict_of(RACK_MISMATCH);
+	uint32_t open = 0, answered = 0, good = 0;
+	RULE_FOREACH_CHILD(child, rule)
+	{
+		const struct rack_verdict v = judge(child, b);
+		open += v.outcome == RACK_OPEN;
+		answered += v.outcome == RACK_ANSWERS;
+		if (v.outcome == RACK_ANSWERS && b->votes[v.copy].state == VOTE_GOOD && good++ == 0)
+			first_good = v;
+	}
+	if (answered < needed)
+		return verdict_of(answered + open < needed ? RACK_TOO_FEW : RACK_OPEN);
+	struct rack_verdict v = find_majority(rule, b, LIFETIME_SLACK_MS);
+	if (v.outcome == RACK_ANSWERS || open > 0) return v;
+	v = find_majority(rule, b, INT64_MAX);
+	if (v.outcome == RACK_ANSWERS) return v;
+	/* A write that most copies have refused must not be acknowledged. */
+	return rule->on_mismatch == MISMATCH_FIRST && good >= needed ? first_good
+								     : verdict_of(RACK_MISMATCH);
+}
+
+static struct rack_verdict judge_route(const struct plan_rule *rule, const struct rack_ballot *b)
+{
+	if (rule->kind == RULE_OF_FIRST) return judge_first(rule, b);
+	if (rule->kind == RULE_OF_ANY) return judge_any(rule, b);
+	return rule->kind == RULE_OF_EACH ? judge_each(rule, b) : judge_majority(rule, b);
+}
+
+struct rack_verdict rack_plan_judge(const struct rack_plan *plan, const struct rack_ballot *ballot)
+{
+	return judge(plan->rules, ballot);
+}

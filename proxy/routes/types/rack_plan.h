@@ -1,0 +1,67 @@
+/* rack_plan.h - the copies below a route, and which of their answers counts.
+ *
+ * AllInitialRoute, AllFastestRoute and AllSyncRoute with `copies`, and AllMajorityRoute with
+ * `compare: bytes`, may stand below each other. The topmost asks all copies itself, so that it can
+ * count them. Its plan has the copies in the order of the configuration, and the routes in between
+ * as rules.
+ *
+ * Threads:   any; a plan never changes once it is made.
+ * Ownership: part of a handle. The routes of the copies are borrowed.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_ROUTES_TYPES_RACK_PLAN_H
+#define TWINRING_PROXY_ROUTES_TYPES_RACK_PLAN_H
+
+#include "proxy/routes/handle.h"
+
+struct rack_plan_place {
+	const struct route *route;
+	bool is_needed;	  /* the client always waits for its answer to a write */
+	bool is_compared; /* it stands below a majority */
+	bool is_remote;	  /* its site may get a write once for all racks: server/site_link.h */
+};
+
+struct rack_plan {
+	struct rack_plan_place *copies;
+	struct plan_rule *rules; /* a tree in preorder */
+	uint32_t copy_count, rule_count;
+	bool compares; /* some copy is compared */
+};
+
+/* True if the route treats its children as copies. */
+bool route_has_copies(const struct route_spec *s);
+
+void rack_plan_init(struct rack_plan *plan, const struct tree_route *t);
+void rack_plan_fini(struct rack_plan *plan);
+
+enum vote_state {
+	VOTE_OPEN,   /* the copy has not answered yet */
+	VOTE_FAILED, /* the copy cannot answer: its server is down, or too slow */
+	VOTE_ERROR,  /* it has answered that the request is wrong, such as WRONGTYPE */
+	VOTE_GOOD,
+};
+
+/* What one copy says of one key. */
+struct rack_vote {
+	uint64_t digest;    /* equal for answers that agree */
+	int64_t ms;	    /* the answer, if it is a lifetime; else 0 */
+	uint32_t at, bytes; /* where the key's value lies in the copy's reply */
+	enum vote_state state;
+};
+
+struct rack_ballot {
+	const struct rack_vote *votes; /* [copy_count] */
+	bool is_read;		       /* AllInitialRoute goes on when its first child fails */
+	bool keeps_order; /* the answer has a token or a cursor, so earlier copies are awaited */
+};
+
+enum rack_outcome { RACK_OPEN, RACK_ANSWERS, RACK_TOO_FEW, RACK_MISMATCH };
+
+struct rack_verdict {
+	enum rack_outcome outcome;
+	uint32_t copy; /* with RACK_ANSWERS: whose answer counts */
+};
+
+struct rack_verdict rack_plan_judge(const struct rack_plan *plan, const struct rack_ballot *ballot);
+
+#endif

@@ -1,0 +1,64 @@
+/* rack_votes.h - the answers of all copies to one request, as votes for each key.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the votes lie in the state of the request's fan, and keep the replies that they need.
+ * Errors:    a failed copy is a vote, too.
+ */
+#ifndef TWINRING_PROXY_ROUTES_TYPES_RACK_VOTES_H
+#define TWINRING_PROXY_ROUTES_TYPES_RACK_VOTES_H
+
+#include "proxy/routes/fan.h"
+#include "proxy/routes/types/rack_plan.h"
+
+/* One copy's answer as a whole. */
+struct rack_answer {
+	struct frame frame; /* must be first; its owner is the fan */
+	struct slice bytes; /* the reply; of a failed copy only its error, or nothing */
+	struct buf *buf;    /* the reply lies in it; NULL: it is borrowed, or gone */
+	enum reply_kind kind;
+	enum err err;
+	uint16_t tag;
+	bool is_in_doubt; /* the copy has failed, but it may have run the request, or still may */
+};
+
+struct rack_votes {
+	const struct rack_plan *plan; /* good as long as a request to a copy is not dropped */
+	uint32_t copy_count;
+	uint32_t key_count;	     /* that are judged apart; 1: the reply is judged as a whole */
+	struct rack_answer *answers; /* [copy_count] */
+	struct rack_vote *votes;     /* [key_count][copy_count] */
+};
+
+/* How much memory rack_votes_init() needs for this request. */
+size_t rack_votes_bytes(const struct rack_plan *plan, const struct request *req);
+/* `memory` is zeroed. */
+void rack_votes_init(struct rack_votes *v, const struct rack_plan *plan, const struct request *req,
+		     void *memory);
+/* Let go of all replies, or only of those that are no errors. */
+void rack_votes_fini(struct rack_votes *v);
+void rack_votes_drop_values(struct rack_votes *v);
+
+static inline struct rack_vote *rack_votes_of_key(const struct rack_votes *v, uint32_t key)
+{
+	return &v->votes[(size_t)key * v->copy_count];
+}
+
+/* The same for all keys. */
+static inline enum vote_state rack_votes_state(const struct rack_votes *v, uint32_t copy)
+{
+	return v->votes[copy].state;
+}
+
+/* Take the answer of a copy to `req`, which is in one piece. An error is kept. Any other reply is
+ * only borrowed until rack_votes_keep(). */
+void rack_votes_take(struct rack_votes *v, const struct fan *f, uint32_t copy,
+		     const struct request *req, const struct answer *a);
+void rack_votes_keep(struct rack_votes *v, const struct fan *f, uint32_t copy,
+		     const struct answer *a);
+/* Forget a copy's answer, because it is asked again. */
+void rack_votes_reopen(struct rack_votes *v, uint32_t copy);
+
+/* Have copies that are compared given different answers? */
+bool rack_votes_differ(const struct rack_votes *v);
+
+#endif

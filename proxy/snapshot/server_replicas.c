@@ -1,0 +1,91 @@
+#include "proxy/snapshot/server_replicas.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+
+/* `found` may be NULL. */
+static void set_copy(struct pool_server *server, const struct found_copy *found, uint64_t search)
+{
+	server->copy = xcalloc(1, sizeof(*server->copy));
+	server->copy->search = search;
+	if (found == NULL) return;
+	server->addr = found->addr;
+	server->copy->host = xstrdup(found->spec.endpoint.host);
+	memcpy(server->copy->process, found->probe.facts.role.process, LABEL_PROCESS_MAX);
+	memcpy(server->copy->history, found->probe.facts.role.history, LABEL_PROCESS_MAX);
+}
+
+void server_replicas_set_primary(struct pool_server *server, const struct search_state *state)
+{
+	set_copy(server, state->result->primary, state->id);
+	server->copy->term = state->result->term;
+}
+
+static bool is_in_rack(const struct found_copy *copy, const char *rack)
+{
+	return copy != NULL && rack != NULL && copy->spec.rack != NULL &&
+	       strcmp(copy->spec.rack, rack) == 0;
+}
+
+/* A replica has counters of its own: its failures must not count against the primary. */
+static void add_replica(const struct server_pool *pool, const struct pool_server *server,
+			const struct found_copy *found, struct identities *identities)
+{
+	char address[NET_NAME_MAX];
+	struct pool_server *replica = &server->copy->replicas[server->copy->replica_count++];
+	replica->spec = server->spec;
+	set_copy(replica, found, server->copy->search);
+	replica->copy->is_replica = true;
+	replica->id = identity_of(identities, pool, replica, NULL);
+	net_addr_name(&found->addr, address);
+	char *name = xasprintf("%s@%s", server->spec->ring_name, address);
+	replica->stats = stats_server_get(pool->stats, name);
+	free(name);
+}
+
+uint32_t server_replicas_count(const struct search_result *result)
+{
+	uint32_t count = 0;
+	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+		count += c->role == FOUND_REPLICA;
+	return count;
+}
+
+uint32_t server_replicas_add(const struct server_pool *pool, struct pool_server *server,
+			     const struct search_result *result, const char *rack,
+			     uint32_t dest_base, struct identities *identities)
+{
+	struct server_copy *primary = server->copy;
+	const uint32_t count = server_replicas_count(result);
+	if (count == 0) return 0;
+	primary->replicas = xcalloc(count, sizeof(*primary->replicas));
+	primary->replica_dest_base = dest_base;
+	const bool prefers_all = pool->spec->reads == READS_REPLICAS;
+	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+		if (c->role == FOUND_REPLICA && (prefers_all || is_in_rack(c, rack)))
+			add_replica(pool, server, c, identities);
+	/* A primary in the own rack is as near as a replica, and never behind. */
+	if (prefers_all || !is_in_rack(result->primary, rack))
+		primary->preferred_count = primary->replica_count;
+	for (const struct found_copy *c = result->copies; c != NULL; c = c->next)
+		if (c->role == FOUND_REPLICA && !prefers_all && !is_in_rack(c, rack))
+			add_replica(pool, server, c, identities);
+	return count;
+}
+
+void server_replicas_fini(struct pool_server *server, struct identities *identities)
+{
+	struct server_copy *copy = server->copy;
+	if (copy == NULL) return;
+	for (uint32_t i = 0; i < copy->replica_count; i++) {
+		stats_server_unref(copy->replicas[i].stats);
+		identity_release(identities, copy->replicas[i].id);
+		free(copy->replicas[i].copy->host);
+		free(copy->replicas[i].copy);
+	}
+	free(copy->replicas);
+	free(copy->host);
+	free(copy);
+	server->copy = NULL;
+}
