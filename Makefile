@@ -32,7 +32,7 @@ obj = $(patsubst %.c,$(B)/%.o,$(wildcard $(1)))
 PAGE   := $(B)/common/net/page/files.o
 LUA    := common/proto/redis/lua
 COMMON := $(call obj,$(call sources,common)) $(PAGE) $(B)/lua/scripts.o
-AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/%,$(call obj,agent/*.c agent/*/*.c))
+AGENT  := $(filter-out $(B)/agent/main.o $(B)/agent/ctl/%,$(call obj,$(call sources,agent)))
 PROXY  := $(filter-out $(B)/proxy/main.o,$(call obj,$(call sources,proxy)))
 
 Q := $(if $(V),,@)
@@ -50,9 +50,9 @@ $(B)/twinring-agent: $(B)/agent/main.o $(AGENT) $(COMMON)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(hardening) -pthread $(LDFLAGS) -o $@ $^ $(AGENT_LDLIBS) $(LDLIBS)
 
-CTL := $(call obj,agent/ctl/*.c agent/ctl/*/*.c)
-CTL_AGENT := $(filter $(B)/agent/store/% $(B)/agent/view/% $(B)/agent/notify/output_text.o \
-	$(B)/agent/server/primary_% $(B)/agent/server/redis_settings.o,$(AGENT))
+CTL := $(call obj,$(call sources,agent/ctl))
+CTL_AGENT := $(filter $(B)/agent/store/% $(B)/agent/view/% $(B)/agent/change/% \
+	$(B)/agent/notify/output_text.o $(B)/agent/server/primary_% $(B)/agent/server/redis_settings.o,$(AGENT))
 $(B)/twinringctl: $(CTL) $(CTL_AGENT) $(COMMON)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) $(hardening) -pthread $(LDFLAGS) -o $@ $^ -lzookeeper_mt $(LDLIBS)
@@ -90,7 +90,7 @@ CLUSTER := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/cluster/test_*.c))
 AGENT_UNIT := $(filter $(B)/tests/unit/agent/%,$(UNIT))
 AGENT_RIG  := $(filter-out $(AGENT_UNIT:=.o),$(call obj,tests/unit/agent/*.c))
 $(AGENT_UNIT): $(B)/%: $(B)/%.o $(AGENT_RIG) $(AGENT) $(COMMON)
-$(filter %/test_ctl_edit,$(AGENT_UNIT)): $(call obj,agent/ctl/edit.c)
+$(filter %/test_ctl_edit,$(AGENT_UNIT)): $(call obj,agent/ctl/spec/edit.c)
 $(filter %/test_store_memory,$(AGENT_UNIT)): $(call obj,tests/sim/cluster/store_memory.c)
 $(AGENT_UNIT): unit_libs := $(AGENT_LDLIBS)
 $(filter-out $(AGENT_UNIT),$(UNIT)): $(B)/%: $(B)/%.o $(PROXY) $(COMMON)

@@ -11,7 +11,7 @@
 #include "agent/coordinate/coordinator.h"
 #include "agent/coordinate/newer.h"
 #include "agent/coordinate/reach_contest.h"
-#include "agent/coordinate/transition.h"
+#include "agent/coordinate/transition/transition.h"
 #include "agent/follow/follower.h"
 #include "agent/follow/identity.h"
 #include "agent/follow/lease.h"

@@ -16,7 +16,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_COORDINATOR_H
 #define TWINRING_AGENT_COORDINATE_COORDINATOR_H
 
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/managed_pool.h"
 #include "agent/notify/agent_metrics.h"
 
 struct coordinator;

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/coordinate/dns_spec.h"
-#include "agent/coordinate/options.h"
-#include "agent/coordinate/shared_servers.h"
-#include "agent/coordinate/transition.h"
+#include "agent/coordinate/spec/dns_spec.h"
+#include "agent/coordinate/spec/options.h"
+#include "agent/coordinate/spec/shared_servers.h"
+#include "agent/coordinate/transition/transition.h"
 #include "agent/health/verdict.h"
 #include "agent/server/probe.h"
 #include "agent/server/primary_watch.h"

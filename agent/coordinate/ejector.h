@@ -12,8 +12,8 @@
 
 #include <jansson.h>
 
-#include "agent/coordinate/barrier.h"
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/barrier.h"
+#include "agent/coordinate/pool/managed_pool.h"
 
 struct ejector *ejector_new(void);
 void ejector_forget(struct managed_pool *mp);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "agent/config/agent_events.h"
-#include "agent/coordinate/replicas.h"
+#include "agent/coordinate/pool/replicas.h"
 #include "agent/view/fault_list.h"
 #include "agent/view/out.h"
 #include "agent/view/pool_faults.h"

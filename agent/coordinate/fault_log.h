@@ -10,7 +10,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_FAULT_LOG_H
 #define TWINRING_AGENT_COORDINATE_FAULT_LOG_H
 
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/managed_pool.h"
 
 struct fault_log {
 	struct mirror_notes notes; /* the nodes of the hosts */

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
-#include "agent/coordinate/options.h"
+#include "agent/coordinate/spec/dns_spec.h"
+#include "agent/coordinate/spec/options.h"
 #include "common/base/mutation.h"
 #include "common/model/pool/ring_body.h"
 

@@ -9,8 +9,8 @@
 
 #include <jansson.h>
 
-#include "agent/coordinate/managed_pool.h"
-#include "agent/coordinate/transition.h"
+#include "agent/coordinate/pool/managed_pool.h"
+#include "agent/coordinate/transition/transition.h"
 
 struct lost_servers {
 	json_t *to_lose; /* servers that the next step adds to `lost`; NULL: none */

@@ -5,10 +5,10 @@
 
 #include "agent/config/agent_config.h"
 #include "agent/config/agent_events.h"
-#include "agent/coordinate/barrier.h"
 #include "agent/coordinate/ejector.h"
-#include "agent/coordinate/managed_pool.h"
-#include "agent/coordinate/options.h"
+#include "agent/coordinate/pool/barrier.h"
+#include "agent/coordinate/pool/managed_pool.h"
+#include "agent/coordinate/spec/options.h"
 #include "agent/follow/pool_list.h"
 #include "agent/follow/reader.h"
 #include "agent/health/verdict.h"

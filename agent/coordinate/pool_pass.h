@@ -7,7 +7,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_POOL_PASS_H
 #define TWINRING_AGENT_COORDINATE_POOL_PASS_H
 
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/managed_pool.h"
 
 /* Reads the spec and the state from the mirror, and begins at most one write of the state. The
  * coordinator calls it again whenever a node changes or a write ends. */

@@ -2,13 +2,13 @@
 
 #include <stdlib.h>
 
-#include "agent/coordinate/barrier.h"
-#include "agent/coordinate/dns_spec.h"
 #include "agent/coordinate/ejector.h"
-#include "agent/coordinate/managed_pool.h"
-#include "agent/coordinate/options.h"
-#include "agent/coordinate/replicas.h"
-#include "agent/coordinate/shared_servers.h"
+#include "agent/coordinate/pool/barrier.h"
+#include "agent/coordinate/pool/managed_pool.h"
+#include "agent/coordinate/pool/replicas.h"
+#include "agent/coordinate/spec/dns_spec.h"
+#include "agent/coordinate/spec/options.h"
+#include "agent/coordinate/spec/shared_servers.h"
 #include "agent/coordinate/walker.h"
 #include "common/base/clock.h"
 

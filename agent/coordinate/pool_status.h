@@ -7,8 +7,8 @@
 #ifndef TWINRING_AGENT_COORDINATE_POOL_STATUS_H
 #define TWINRING_AGENT_COORDINATE_POOL_STATUS_H
 
-#include "agent/coordinate/barrier.h"
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/barrier.h"
+#include "agent/coordinate/pool/managed_pool.h"
 #include "agent/notify/agent_metrics.h"
 
 /* pools/P/status as we wrote it last. */

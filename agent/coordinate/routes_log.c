@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "agent/config/agent_events.h"
-#include "agent/coordinate/options.h"
-#include "agent/coordinate/spec_news.h"
+#include "agent/coordinate/spec/options.h"
+#include "agent/coordinate/spec/spec_news.h"
 #include "common/base/memory.h"
 #include "common/model/document/yaml.h"
 #include "common/model/routes/topology_routes.h"

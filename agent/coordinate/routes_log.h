@@ -10,7 +10,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_ROUTES_LOG_H
 #define TWINRING_AGENT_COORDINATE_ROUTES_LOG_H
 
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/managed_pool.h"
 
 struct routes_log {
 	json_t *routes; /* the last that could be read; NULL: nothing was read yet */

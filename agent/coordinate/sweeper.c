@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/coordinate/ejector.h"
-#include "agent/coordinate/options.h"
+#include "agent/coordinate/spec/options.h"
 #include "agent/move/mover.h"
 #include "agent/move/mover_report.h"
 #include "common/base/clock.h"

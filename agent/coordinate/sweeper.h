@@ -15,7 +15,7 @@
 #ifndef TWINRING_AGENT_COORDINATE_SWEEPER_H
 #define TWINRING_AGENT_COORDINATE_SWEEPER_H
 
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/managed_pool.h"
 
 struct sweeper;
 

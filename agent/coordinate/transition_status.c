@@ -1,7 +1,7 @@
 #include "agent/coordinate/transition_status.h"
 
-#include "agent/coordinate/options.h"
-#include "agent/coordinate/way_out.h"
+#include "agent/coordinate/spec/options.h"
+#include "agent/coordinate/transition/way_out.h"
 
 static int hit_percent(const struct managed_pool *mp)
 {

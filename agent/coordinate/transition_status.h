@@ -9,9 +9,9 @@
 
 #include <jansson.h>
 
-#include "agent/coordinate/barrier.h"
-#include "agent/coordinate/jobs.h"
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/barrier.h"
+#include "agent/coordinate/pool/managed_pool.h"
+#include "agent/coordinate/transition/jobs.h"
 
 /* What the walker knows beyond the pool's state. */
 struct transition_status_facts {

@@ -17,8 +17,8 @@
 
 #include <jansson.h>
 
-#include "agent/coordinate/barrier.h"
-#include "agent/coordinate/managed_pool.h"
+#include "agent/coordinate/pool/barrier.h"
+#include "agent/coordinate/pool/managed_pool.h"
 
 struct walker *walker_new(void);
 void walker_forget(struct managed_pool *mp);

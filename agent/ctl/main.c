@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "agent/ctl/args.h"
-#include "agent/ctl/commands.h"
+#include "agent/ctl/commands/commands.h"
 #include "agent/ctl/ctl.h"
 #include "agent/store/store_client.h"
 #include "common/base/log.h"

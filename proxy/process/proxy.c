@@ -26,7 +26,7 @@
 #include "proxy/process/saved_topology.h"
 #include "proxy/process/stats_files.h"
 #include "proxy/process/takeover.h"
-#include "proxy/redis/element_file.h"
+#include "proxy/redis/blocking/element_file.h"
 #include "proxy/snapshot/addresses.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/searches.h"

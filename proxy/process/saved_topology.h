@@ -24,7 +24,7 @@ void proxy_touch_saved(const struct proxy *p);
  * is too old, caches are not served by it: the cluster may have changed without this host. A store
  * is served at any age if the labels of its servers confirm the ring. */
 bool proxy_take_saved(struct proxy *p);
-/* The folder of redis/element_file.h; NULL: there is none. The caller frees it. */
+/* The folder of redis/blocking/element_file.h; NULL: there is none. The caller frees it. */
 char *proxy_element_folder(const struct proxy_spec *spec);
 /* The same for the journals of writes to racks. */
 char *proxy_journal_folder(const struct proxy_spec *spec);

@@ -247,7 +247,7 @@ static bool entry_is_awaited(const struct entry *e)
 
 /* --- answering ----------------------------------------------------------------------------- */
 
-/* Tell redis/put_back.c of a pop whose reply no client gets. */
+/* Tell redis/blocking/put_back.c of a pop whose reply no client gets. */
 static void entry_give_up_pop(const struct entry *e, enum stray_fate fate, struct slice reply)
 {
 	const struct backlog *b = e->backlog;

@@ -5,7 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/stats/scripts.h"
+#include "proxy/shared/scripts.h"
 
 /* What is known of a script. It stands in the lowest bits of its entry. */
 enum script_fact {

@@ -127,7 +127,7 @@ void dest_depose(struct dest *d);
 /* Lanes are numbered so: those that clients share, the same for RESP3, and for each own lane one of
  * both kinds. An own lane is for one client at a time, whose server has to remember something of it
  * (WATCH). Requests with via = dest_own_choice() go there, and to no other connection if that one
- * is closed before they are sent. redis/own_lanes.h lends them. */
+ * is closed before they are sent. redis/transaction/own_lanes.h lends them. */
 static inline struct lane_choice dest_own_choice(uint32_t own_lane, uint8_t dialect)
 {
 	return (

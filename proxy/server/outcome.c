@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/proto/redis/codec_resp.h"
-#include "proxy/stats/scripts.h"
+#include "proxy/shared/scripts.h"
 
 /* --- what a request can change ------------------------------------------------------------- */
 

@@ -35,7 +35,7 @@ enum client_hold {
 	HOLD_WAITING = HOLD_BLOCKED | HOLD_SUBSCRIBING | HOLD_WALK | HOLD_GUESSED | HOLD_STOPPED,
 };
 
-/* A client that needs connections of its own: redis/own_lanes.h. */
+/* A client that needs connections of its own: redis/transaction/own_lanes.h. */
 enum lane_turn { LANE_TURN_NONE, LANE_TURN_AWAITED, LANE_TURN_NOW };
 
 /* Of what a client has sent, so much can go with it to a new process: worker/handover.h. */

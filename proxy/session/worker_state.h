@@ -20,14 +20,14 @@ enum {
 };
 
 enum worker_mail {
-	WORKER_CLIENT,	  /* fd, number: listener                                       */
-	WORKER_SNAPSHOT,  /* p: struct snapshot, one reference                          */
-	WORKER_MOVED,	  /* p: struct moved_client, the receiver's                     */
-	WORKER_DRAIN,	  /* finish what clients have sent, within `number` ms          */
-	WORKER_LEAVE,	  /* the same, but clients go to another process: process/takeover.c    */
-	WORKER_TRACE,	  /* p: struct trace, one reference                             */
-	WORKER_TOUR,	  /* p: struct tour, the receiver's: redis/client_commands.c           */
-	WORKER_MONITOR,	  /* p: struct monitor_line, the receiver's: redis/monitor.c     */
+	WORKER_CLIENT,	 /* fd, number: listener                                       */
+	WORKER_SNAPSHOT, /* p: struct snapshot, one reference                          */
+	WORKER_MOVED,	 /* p: struct moved_client, the receiver's                     */
+	WORKER_DRAIN,	 /* finish what clients have sent, within `number` ms          */
+	WORKER_LEAVE,	 /* the same, but clients go to another process: process/takeover.c    */
+	WORKER_TRACE,	 /* p: struct trace, one reference                             */
+	WORKER_TOUR, /* p: struct tour, the receiver's: redis/clients/client_commands.c           */
+	WORKER_MONITOR,	  /* p: struct monitor_line, the receiver's: redis/clients/monitor.c     */
 	WORKER_REPLAY,	  /* p: struct spool_batch: send it, and give it back           */
 	WORKER_PUT_BACK,  /* p: json_t, one reference: element_file_take()              */
 	WORKER_TKO,	  /* id: index of a destination; number: as of MAIN_TKO         */
@@ -48,7 +48,7 @@ struct worker_shared {
 	uint64_t lease_until_us;	  /* atomic; clock_boot_us(); 0: never granted */
 	struct spool *spool;		  /* deletes for servers that are down; or NULL */
 	char *journal_folder;		  /* routes/heal/heal_journal.h; NULL: none */
-	char *element_folder;		  /* redis/element_file.h; NULL: none */
+	char *element_folder;		  /* redis/blocking/element_file.h; NULL: none */
 	struct mcrouter_history *history; /* NULL: the program is not called mcrouter */
 	uint64_t config_tried_s;	  /* atomic; wall clock: the last reload; 0: none */
 	uint64_t config_failures;	  /* atomic: reloads that were refused */
@@ -76,14 +76,14 @@ struct worker_output {
 	struct io_timer cork_timer;
 };
 
-/* redis/blocking.c: clients that wait for an element. */
+/* redis/blocking/blocking.c: clients that wait for an element. */
 struct worker_waits {
 	struct waiters *waiters; /* NULL: no client has waited yet */
 	LIST_HEAD(, put_back) put_backs;
 	uint32_t takes; /* requests that may bring an element, or put one back */
 };
 
-/* redis/own_lanes.c: clients that have connections of their own, or wait for them. */
+/* redis/transaction/own_lanes.c: clients that have connections of their own, or wait for them. */
 struct worker_watches {
 	struct guard **guards; /* [count], by own lane; NULL: the lane is free */
 	uint32_t count;
@@ -97,12 +97,12 @@ struct worker_watches {
 	struct io_timer tick; /* runs while clients wait */
 };
 
-/* redis/pubsub.c */
+/* redis/pubsub/pubsub.c */
 struct worker_pubsub {
 	LIST_HEAD(, hub) hubs; /* one for each pool that has subscribers */
 };
 
-/* redis/monitor.c */
+/* redis/clients/monitor.c */
 struct worker_monitors {
 	struct client_conn **clients; /* [count] */
 	uint32_t count;		      /* atomic */
@@ -110,7 +110,7 @@ struct worker_monitors {
 	size_t mailed_bytes;	      /* atomic: of lines that wait in the mailbox */
 };
 
-/* redis/pause.c */
+/* redis/clients/pause.c */
 struct worker_pauses {
 	LIST_HEAD(, pause) list; /* one for each pool under CLIENT PAUSE */
 };

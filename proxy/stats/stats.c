@@ -3,11 +3,11 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/shared/scripts.h"
 #include "proxy/stats/fault_state.h"
 #include "proxy/stats/heavy.h"
 #include "proxy/stats/notable.h"
 #include "proxy/stats/refusals.h"
-#include "proxy/stats/scripts.h"
 
 #define IGNORE(name, type, help)
 #define ROW(name, type, help)		{ #name, METRIC_##type, help },

@@ -2,9 +2,9 @@
 
 #include "common/base/log.h"
 #include "proxy/core/inbuf.h"
-#include "proxy/redis/blocking.h"
-#include "proxy/redis/pubsub.h"
-#include "proxy/redis/select.h"
+#include "proxy/redis/blocking/blocking.h"
+#include "proxy/redis/clients/select.h"
+#include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/session/replies.h"

@@ -11,7 +11,7 @@
 struct moved_client {
 	int fd;
 	uint16_t listener;
-	uint64_t move_token; /* of a subscriber: redis/subscriber_move.h; else 0 */
+	uint64_t move_token; /* of a subscriber: redis/pubsub/subscriber_move.h; else 0 */
 	struct session session;
 	char *user; /* the name of session.user, or NULL                */
 	uint32_t n; /* bytes of its next request that have come already */

@@ -1,7 +1,7 @@
 #include "proxy/worker/login.h"
 
 #include "common/proto/memcached/codec_mc_binary.h"
-#include "proxy/redis/queued.h"
+#include "proxy/redis/transaction/queued.h"
 #include "proxy/redis/users.h"
 #include "proxy/session/replies.h"
 

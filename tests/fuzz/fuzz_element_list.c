@@ -1,7 +1,7 @@
 /* The list of a file of kept elements: whatever is read of it is written and read back the same. */
 #include <stdlib.h>
 
-#include "proxy/redis/element_file.h"
+#include "proxy/redis/blocking/element_file.h"
 
 static void add(void *list, const struct kept_elements *kept)
 {

@@ -3,7 +3,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
 #include "proxy/server/destination.h"
-#include "proxy/stats/scripts.h"
+#include "proxy/shared/scripts.h"
 
 struct offer {
 	struct request_state base;

@@ -6,7 +6,7 @@
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/routes/fan.h"
 #include "proxy/routes/multi.h"
-#include "proxy/stats/scripts.h"
+#include "proxy/shared/scripts.h"
 
 #define NO_SCRIPT SLICE("-NOSCRIPT No matching script. Please use EVAL.\r\n")
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "agent/ctl/ctl.h"
-#include "agent/ctl/edit.h"
+#include "agent/ctl/spec/edit.h"
 
 static struct scratch out;
 static enum edit_kept kept;

@@ -1,6 +1,6 @@
 #include <check.h>
 
-#include "agent/coordinate/target_check.h"
+#include "agent/coordinate/transition/target_check.h"
 
 /* s0, s1 and s2 at ports 1, 2 and 3; in the next ring s2 is at port 4. */
 static struct server_spec old_servers[3], new_servers[3];

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/coordinate/transition.h"
+#include "agent/coordinate/transition/transition.h"
 
 enum {
 	SLICES = TRANSITION_SLICES,

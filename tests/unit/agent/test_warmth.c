@@ -1,4 +1,4 @@
-#include "agent/coordinate/transition.h"
+#include "agent/coordinate/transition/transition.h"
 
 #include <check.h>
 #include <stdlib.h>

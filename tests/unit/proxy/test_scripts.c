@@ -1,5 +1,5 @@
 /* Which scripts are remembered, and which are forgotten first. */
-#include "proxy/stats/scripts.h"
+#include "proxy/shared/scripts.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
--- At the source of a RENAME or COPY between servers: see proxy/redis/rename.h. Locks the key
+-- At the source of a RENAME or COPY between servers: see transaction/rename.h. Locks the key
 -- against other renames, and removes it if it still has the stamp `copied`.
 -- Returns a word, '1' if the caller had the lock before, and the results of dump_and_stamp().
 local key = KEYS[1]

@@ -1,4 +1,4 @@
--- At the target of a RENAME or COPY between servers: see proxy/redis/rename.h. Writes the key.
+-- At the target of a RENAME or COPY between servers: see transaction/rename.h. Writes the key.
 -- Returns a word, the key's new stamp, and its former DUMP and lifetime.
 local key = KEYS[1]
 local verb = ARGV[1] -- 'RENAME' or 'COPY'

@@ -1,7 +1,7 @@
 --include parts/replicate_effects.lua
 
 -- Scripts are atomic. So each keyspace notification between these two messages is the script's own,
--- and proxies keep it from their subscribers: see proxy/redis/hidden_channel.h.
+-- and proxies keep it from their subscribers: see proxy/redis/pubsub/hidden_channel.h.
 local function announce(word)
 	local listeners = redis.pcall('PUBLISH', REDIS_QUIET_CHANNEL, word)
 	return type(listeners) == 'number' and listeners > 0

@@ -1,0 +1,61 @@
+#include "agent/change/old_agents.h"
+
+#include <stdio.h>
+
+#include "common/model/pool/replication.h"
+#include "common/model/pool/ring_body.h"
+
+enum { NAMES_BYTES = 90 }; /* later programs are only counted */
+
+/* `proxy`: NULL for the agent itself. */
+static void add_program(struct old_agents *f, const char *agent, const char *proxy)
+{
+	if (f->names.n >= NAMES_BYTES) {
+		f->unnamed++;
+		return;
+	}
+	if (f->names.n > 0) scratch_puts(&f->names, SLICE(", "));
+	if (proxy) scratch_printf(&f->names, "proxy %.30s of ", proxy);
+	scratch_printf(&f->names, "agent %.40s", agent);
+}
+
+const char *old_agents_setting(const struct pool_spec *p)
+{
+	if (pool_replication_setting(p)) return pool_replication_setting(p);
+	if (p->distribution == RING_DYNOMITE) return "distribution: dynomite";
+	return p->filling ? "filling" : NULL;
+}
+
+void old_agents_judge(struct old_agents *f, const char *agent, struct slice registration)
+{
+	json_t *doc = json_loadb(registration.p, registration.n, 0, NULL), *proxy;
+	size_t i;
+	/* An empty registration is about to be deleted. */
+	if (json_object_size(doc) > 0 &&
+	    json_integer_value(json_object_get(doc, "ring_format")) < RING_BODY_FORMAT)
+		add_program(f, agent, NULL);
+	json_array_foreach (json_object_get(doc, "proxies"), i, proxy) {
+		const json_t *format = json_object_get(proxy, "ring_format");
+		const char *name = json_string_value(json_object_get(proxy, "name"));
+		/* The agent leaves the format out until it has talked to the proxy. */
+		if (name && json_is_integer(format) &&
+		    json_integer_value(format) < RING_BODY_FORMAT)
+			add_program(f, agent, name);
+	}
+	json_decref(doc);
+}
+
+void old_agents_explain(const struct old_agents *f, const char *setting, struct err_at *out)
+{
+	char more[32] = "";
+	if (f->unnamed > 0) snprintf(more, sizeof(more), " and %u more", f->unnamed);
+	snprintf(out->where, sizeof(out->where), "%s", setting);
+	snprintf(out->why, sizeof(out->why),
+		 "too old for '%s': %.*s%s. Upgrade them, or deregister hosts that are gone",
+		 setting, (int)f->names.n, f->names.p, more);
+}
+
+void old_agents_fini(struct old_agents *f)
+{
+	scratch_fini(&f->names);
+}

@@ -1,0 +1,41 @@
+/* replicas.h - tells a pool's promoter (agent/promote) which servers have replicas.
+ *
+ * The promoter works on its own timers. A pass only gives it the servers of the rings in force and
+ * of a spec that waits, and what the nannies say. So a promotion waits for no barrier, no
+ * transition and no write of the state.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: the coordinator owns the struct, and frees it after the store.
+ * Errors:    a spec with a bad copy is refused with the reason, before any copy is changed.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_POOL_REPLICAS_H
+#define TWINRING_AGENT_COORDINATE_POOL_REPLICAS_H
+
+#include "agent/coordinate/pool/managed_pool.h"
+#include "agent/notify/agent_metrics.h"
+#include "common/model/pool/spec.h"
+
+struct replicas *replicas_new(struct managed_pool *mp);
+/* Leave the servers alone: this agent no longer coordinates, or the pool is gone. */
+void replicas_forget(struct managed_pool *mp);
+void replicas_free(struct replicas **r);
+
+/* In each pass. `in_force`: the options in force; NULL: not known. `wanted`: a spec that waits;
+ * NULL: none. */
+void replicas_update(struct managed_pool *mp, const struct spec *in_force,
+		     const struct spec *wanted);
+
+enum replicas_verdict { REPLICAS_READY, REPLICAS_NOT_YET, REPLICAS_REFUSED };
+
+/* Ask the copies that `wanted` adds, and label the first primaries. Call it in each pass until the
+ * spec is applied. With REPLICAS_REFUSED, *where_out says why. */
+enum replicas_verdict replicas_admit(struct managed_pool *mp, const struct spec *in_force,
+				     const struct spec *wanted, struct err_at *where_out);
+/* Why nobody can be promoted in this pool at all; NULL: there is no such reason. */
+const char *replicas_problem(const struct managed_pool *mp);
+/* Add the metrics of the servers with replicas. */
+void replicas_observe(const struct managed_pool *mp, struct agent_metrics *m);
+/* {SERVER: as in replica_report.h}: a new reference. */
+json_t *replicas_reports(const struct managed_pool *mp);
+
+#endif

@@ -1,0 +1,657 @@
+#include "agent/coordinate/spec/apply_spec.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/change/reach.h"
+#include "agent/coordinate/pool/replicas.h"
+#include "agent/coordinate/spec/moving_edits.h"
+#include "agent/coordinate/spec/old_programs.h"
+#include "agent/coordinate/spec/options.h"
+#include "agent/coordinate/spec/replica_edits.h"
+#include "agent/coordinate/spec/shared_servers.h"
+#include "agent/coordinate/spec/spec_guard.h"
+#include "agent/coordinate/transition/transition.h"
+#include "common/base/memory.h"
+#include "common/base/mutation.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/replication.h"
+#include "common/model/pool/ring_body.h"
+
+enum {
+	OTHER_POOLS_MAX = 4096,
+	SAMPLE_KEYS = 10000, /* to estimate how many keys a change would put out of reach */
+};
+
+struct apply_spec {
+	/* a spec whose confirm_loss named the epoch when it was first judged */
+	int64_t confirmed_id;
+	bool retry; /* an operator wants its ring, though it was aborted before */
+};
+
+/* --- how can the pool get to the ring that its spec wants? --------------------------------- */
+
+/* At once, step by step, or not at all. Nothing that a store has acknowledged may get out of reach
+ * unless an operator has confirmed it for this one change. */
+
+/* How many of 100 keys would be looked for at another address: at least 1. */
+static unsigned moving_percent(const struct pool_spec *from, const struct pool_spec *to)
+{
+	struct ring *old = NULL, *new = NULL;
+	unsigned moved = SAMPLE_KEYS;
+	if (from->protocol == to->protocol && from->redis_db == to->redis_db &&
+	    pool_ring_build(from, &old) == ERR_NONE && pool_ring_build(to, &new) == ERR_NONE) {
+		uint64_t rng = 1;
+		moved = 0;
+		for (unsigned i = 0; i < SAMPLE_KEYS; i++) {
+			char key[16];
+			snprintf(key, sizeof(key), "key%u", i);
+			uint32_t a = ring_lookup(old, slice_of(key), &rng);
+			uint32_t b = ring_lookup(new, slice_of(key), &rng);
+			moved +=
+			    a == RING_NONE || b == RING_NONE ||
+			    !shared_servers_same_data(from, &from->servers[a], to, &to->servers[b]);
+		}
+	}
+	ring_free(&old);
+	ring_free(&new);
+	unsigned percent = (moved + SAMPLE_KEYS / 200) * 100 / SAMPLE_KEYS;
+	return percent > 0 ? percent : 1;
+}
+
+static enum change_way refuse_loss(const struct managed_pool *mp, const struct pool_spec *current,
+				   struct err_at *at)
+{
+	const struct spec *spec = options_wanted(mp);
+	char stale[60] = "";
+	if (spec->confirm_loss)
+		snprintf(stale, sizeof(stale), ", not %llu",
+			 (unsigned long long)spec->confirm_loss);
+	snprintf(at->where, sizeof(at->where), "%.150s", spec->label);
+	snprintf(
+	    at->why, sizeof(at->why),
+	    "this ring cannot be reached step by step: about %u %% of the keys would be out of "
+	    "reach at once; if that is meant, add confirm_loss: %llu%s",
+	    moving_percent(current, spec->pool), (unsigned long long)mp->state.epoch, stale);
+	return CHANGE_REFUSED;
+}
+
+static enum change_way refuse_shared(const struct managed_pool *mp, const struct server_spec *s,
+				     const struct managed_pool *other, bool moving,
+				     struct err_at *at)
+{
+	snprintf(at->where, sizeof(at->where), "%.150s", options_wanted(mp)->label);
+	snprintf(at->why, sizeof(at->why),
+		 moving
+		     ? "server %.60s is used by pool %.60s, whose keys are moving: this waits "
+		       "until that is over"
+		     : "server %.60s is used by pool %.60s, too: no keys can move while two pools "
+		       "share a server; remove one of the pools",
+		 s->ring_name, other->name);
+	return CHANGE_REFUSED;
+}
+
+/* Is `current` the ring that the spec wants? */
+static bool is_wanted_ring(struct managed_pool *mp, const struct pool_spec *current)
+{
+	char ring_id[LABEL_RING_CHARS + 1];
+	pool_label_ring(current, ring_id);
+	return strcmp(ring_id, options_wanted_ring(mp)) == 0;
+}
+
+/* CHANGE_REFUSED: *at says why. */
+static enum change_way plan_change(struct managed_pool *mp, const struct pool_spec *current,
+				   struct err_at *at)
+{
+	const struct spec *spec = options_wanted(mp);
+	const struct pool_spec *wanted = spec->pool;
+	const struct managed_pool *other;
+	bool store = spec->mode == MODE_STORAGE || (current && options_is_store(mp));
+	/* Another pool's mover takes all that it finds on a server for keys of its own pool. */
+	const struct server_spec *s = shared_servers_find(mp, store, wanted, true, &other);
+	if (s && (!current || mp->apply->retry || !is_wanted_ring(mp, current)))
+		return refuse_shared(mp, s, other, true, at);
+	if (!current) return CHANGE_AT_ONCE;
+	struct spec by_steps = *spec;
+	bool confirmed = spec->confirm_loss == mp->state.epoch;
+	if (store && !confirmed) by_steps.transition = TRANSITION_TWO_RING;
+	enum change_way change = transition_plan_change(current, &by_steps);
+	if (change == CHANGE_BY_STEPS) {
+		s = shared_servers_find(mp, store, wanted, false, &other);
+		if (!s) s = shared_servers_find(mp, store, current, false, &other);
+		return s ? refuse_shared(mp, s, other, false, at) : change;
+	}
+	bool same = current->protocol == wanted->protocol && is_wanted_ring(mp, current);
+	return same || !store || confirmed || MUTATED(ATONCE) ? change
+							      : refuse_loss(mp, current, at);
+}
+
+/* --- applying a spec ----------------------------------------------------------------------- */
+
+/* An operator wants the ring of this spec after all: it is as if it had been written just now. */
+static void state_forget_spec(struct pool_state *next)
+{
+	next->spec_version = 0;
+	next->spec_sum[0] = next->undone[0] = 0;
+}
+
+/* With the same ejections, as far as their servers are still there. */
+static void make_next_state(struct managed_pool *mp, const struct pool_spec *pool, const char *hex,
+			    struct pool_state *next)
+{
+	char ring_id[LABEL_RING_CHARS + 1];
+	*next = (struct pool_state){ 0 };
+	if (mp->has_state) pool_state_copy(next, &mp->state);
+	for (uint32_t i = 0; mp->has_state && i < mp->state.ejected_count; i++) {
+		const char *server = mp->state.ejected[i].server;
+		if (!pool_spec_server(pool, server)) pool_state_restore(next, server);
+	}
+	bool gone_back = next->epoch < mp->epoch_floor || options_is_recovered(mp);
+	if (next->epoch < mp->epoch_floor) next->epoch = mp->epoch_floor;
+	if (strcmp(next->ring, hex) != 0 || !mp->has_state || gone_back) next->epoch++;
+	pool_state_set_lineage(next, mp->c->lineage);
+	snprintf(next->ring, sizeof(next->ring), "%s", hex);
+	if (next->epoch != mp->state.epoch || !mp->has_state) next->step = 0;
+	pool_label_ring(pool, ring_id);
+	if (strcmp(ring_id, managed_pool_ring_id(mp)) != 0) next->ring_epoch = next->epoch;
+	next->replicas = pool_replication_setting(pool) != NULL;
+	next->lease_ms = options_wanted(mp)->lease_ms;
+	pool_state_end_transition(next);
+}
+
+/* For nannies, which read no specs. pools/P/health must have been read. */
+static void chain_health(struct managed_pool *mp, struct chain *chain)
+{
+	char path[STORE_PATH_MAX];
+	json_t *doc = spec_to_json(options_wanted(mp));
+	char *text = json_dumps(json_object_get(doc, "health"), JSON_COMPACT | JSON_SORT_KEYS);
+	if (!text) abort();
+	pool_path(path, mp->name, "health");
+	const struct mirror_node *health = mirror_data(mp->c->mirror, path);
+	chain_put(chain, path, slice_of(text),
+		  health->state == MIRROR_OK ? health->stat.version : -1);
+	free(text);
+	json_decref(doc);
+}
+
+/* Write a ring body, the options, what nannies have to know, and the state. `options`: those in
+ * force from then on; NULL: the same as before. */
+static void write_next(struct managed_pool *mp, const struct pool_spec *ring,
+		       const struct scratch *body, const char *hex, const struct spec *options,
+		       struct pool_state *next, const struct mirror_node *state)
+{
+	char path[STORE_PATH_MAX];
+	struct chain *chain = managed_pool_chain(mp);
+	pool_path(path, mp->name, "rings/%s", hex);
+	failpoint("body before");
+	chain_create(chain, path, scratch_slice(body), STORE_PARENTS);
+	if (options) options_chain_policy(mp, chain, options, next);
+	chain_health(mp, chain);
+	managed_pool_commit(mp, chain, next, state->state == MIRROR_OK ? state->stat.version : -1);
+	shared_servers_note_written(mp, ring);
+}
+
+static void refuse_ring(struct managed_pool *mp)
+{
+	struct err_at at = { .where = "servers", .why = "no ring can be built of them" };
+	options_refuse(mp, &at);
+}
+
+/* The new options may not fit the old servers, as `write_copies_min: 2` does not fit a server that
+ * has no replicas and is about to leave. False: the spec is refused. */
+static bool body_reads_back(struct managed_pool *mp, const struct scratch *body, const char *hex)
+{
+	struct topology *t = NULL;
+	struct err_at fault = { 0 }, at = { .where = "spec" };
+	const bool good =
+	    ring_body_parse(scratch_slice(body), hex, mp->name, &t, &fault) == ERR_NONE;
+	topology_free(&t);
+	if (good) return true;
+	snprintf(at.why, sizeof(at.why), "change the servers first, and the options later: %.180s",
+		 fault.why);
+	options_refuse(mp, &at);
+	return false;
+}
+
+/* How much of a spec takes effect at once. */
+enum spec_part {
+	PART_ALL,
+	PART_FIRST,   /* all but the ring, which follows: the spec counts as new until then */
+	PART_OPTIONS, /* all but the ring, which an operator has aborted before             */
+};
+
+/* Does the spec want the ring that was aborted, but for edits of replicas? A server's first and
+ * last replica give a ring another identity. */
+static bool undoes_other_copies(const struct managed_pool *mp)
+{
+	char ring_id[LABEL_RING_CHARS + 1];
+	const struct pool_spec before =
+	    replica_edits_leave_out(&mp->body->pools[0], options_wanted(mp));
+	pool_label_ring(&before, ring_id);
+	free(before.servers);
+	return strcmp(mp->state.undone, ring_id) == 0;
+}
+
+static void apply_at_once(struct managed_pool *mp, const struct pool_spec *pool,
+			  enum spec_part part, const struct mirror_node *state)
+{
+	static const char *const suffixes[] = {
+		[PART_ALL] = "",
+		[PART_FIRST] = "; the ring follows",
+		[PART_OPTIONS] = "; not its ring, which was aborted before; ",
+	};
+	struct scratch body = { 0 };
+	struct pool_state next;
+	char hex[RING_HEX_CHARS + 1], why[500];
+	if (ring_body_print(pool, &body, hex) != ERR_NONE) {
+		refuse_ring(mp);
+		scratch_fini(&body);
+		return;
+	}
+	if (part != PART_ALL && pool_replication_setting(pool) != NULL &&
+	    !body_reads_back(mp, &body, hex)) {
+		scratch_fini(&body);
+		return;
+	}
+	make_next_state(mp, pool, hex, &next);
+	if (part != PART_FIRST) options_mark_applied(mp, &next);
+	else if (mp->apply->retry) state_forget_spec(&next);
+	if (part == PART_ALL) next.undone[0] = 0;
+	if (part == PART_OPTIONS && undoes_other_copies(mp))
+		snprintf(next.undone, sizeof(next.undone), "%s", options_wanted_ring(mp));
+	snprintf(why, sizeof(why), "%u servers, ring %.12s, epoch %llu%s%.350s", pool->server_count,
+		 hex, (unsigned long long)next.epoch, suffixes[part],
+		 part == PART_OPTIONS ? ADVISE(BEGIN_AGAIN, .pool = mp->name) : "");
+	if (part == PART_FIRST) mp->failpoint_after = "options written";
+	bool keep = part == PART_FIRST && mp->has_state;
+	managed_pool_decide_change(mp, "applied", why, options_news(mp, pool, keep));
+	write_next(mp, pool, &body, hex, keep ? NULL : options_wanted(mp), &next, state);
+	pool_state_fini(&next);
+	scratch_fini(&body);
+}
+
+/* The wanted options, on the servers, the ring and the databases that are in force: borrows from
+ * both. */
+static struct pool_spec keep_ring(const struct pool_spec *ring, const struct pool_spec *wanted)
+{
+	struct pool_spec p = *wanted;
+	p.servers = ring->servers;
+	p.server_count = ring->server_count;
+	p.distribution = ring->distribution;
+	p.hash = ring->hash;
+	p.cut = ring->cut;
+	p.protocol = ring->protocol;
+	p.redis_db = ring->redis_db;
+	p.auto_eject_hosts = ring->auto_eject_hosts;
+	return p;
+}
+
+/* Append the servers of `pool` that `other` lacks: "+ s4, s5; ". */
+static void put_difference(const struct pool_spec *pool, const struct pool_spec *other,
+			   const char *sign, struct scratch *out)
+{
+	const char *before = sign;
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		if (pool_spec_server(other, pool->servers[i].ring_name)) continue;
+		scratch_printf(out, "%s%.40s", before, pool->servers[i].ring_name);
+		before = ", ";
+	}
+	if (before != sign) scratch_printf(out, "; ");
+}
+
+/* A server of a store may get a new box that has its data already, as a promoted replica has. If
+ * the same spec also gives keys to other servers, the new boxes have to come first, in a transition
+ * of their own: a transition reads neither the old box nor the new one, so it could not move those
+ * keys.
+ *
+ * True: *out is the ring in force with the new boxes. The caller frees out->servers; the rest is
+ * borrowed. `doubted`: count also boxes whose data may have become old since the operator's word.
+ */
+static bool ring_with_copies(const struct managed_pool *mp, const struct pool_spec *current,
+			     bool doubted, struct pool_spec *out)
+{
+	const struct spec *spec = options_wanted(mp);
+	bool any = false;
+	if (spec->mode != MODE_STORAGE || !transition_gives_keys_away(current, spec->pool))
+		return false;
+	*out = keep_ring(current, spec->pool);
+	out->servers = xcalloc(current->server_count + 1, sizeof(*out->servers));
+	for (uint32_t i = 0; i < current->server_count; i++) {
+		struct server_spec *s = &out->servers[i];
+		*s = current->servers[i];
+		const struct server_spec *wanted = pool_spec_server(spec->pool, s->ring_name);
+		if (!wanted || server_spec_same(s, wanted) || !spec_has_data(spec, wanted) ||
+		    (!doubted && pool_state_doubts(&mp->state, wanted)))
+			continue;
+		s->name = wanted->name; /* a name that came from the old address */
+		s->endpoint = wanted->endpoint;
+		s->rack = wanted->rack;
+		s->replicas = wanted->replicas;
+		any = true;
+	}
+	if (!any) free(out->servers);
+	return any;
+}
+
+/* Has an operator aborted the way to the ring of the spec? */
+static bool is_aborted(struct managed_pool *mp, const struct pool_spec *current)
+{
+	const char *undone = mp->state.undone, *wanted = options_wanted_ring(mp);
+	struct pool_spec copies;
+	char first[LABEL_RING_CHARS + 1] = "";
+	if (!undone[0] || mp->apply->retry || is_wanted_ring(mp, current)) return false;
+	if (strcmp(undone, wanted) == 0 || undoes_other_copies(mp)) return true;
+	if (ring_with_copies(mp, current, true, &copies)) {
+		pool_label_ring(&copies, first);
+		free(copies.servers);
+	}
+	return strcmp(undone, first) == 0;
+}
+
+/* First all other options that the spec changes, on the ring in force; in a later pass the ring,
+ * step by step. */
+static void apply_by_steps(struct managed_pool *mp, const struct pool_spec *current,
+			   const struct mirror_node *state)
+{
+	const struct spec *spec = options_wanted(mp);
+	struct pool_spec copies;
+	const bool copies_first = ring_with_copies(mp, current, false, &copies);
+	const struct pool_spec *to = copies_first ? &copies : spec->pool;
+	struct scratch body = { 0 };
+	struct pool_state next;
+	char hex[RING_HEX_CHARS + 1], why[160];
+	struct pool_spec first = keep_ring(current, spec->pool);
+	if (ring_body_print(&first, &body, hex) != ERR_NONE) {
+		refuse_ring(mp);
+	} else if (strcmp(hex, mp->state.ring) != 0) {
+		apply_at_once(mp, &first, PART_FIRST, state);
+	} else if (ring_body_print(to, &body, hex) != ERR_NONE) {
+		refuse_ring(mp);
+	} else {
+		make_next_state(mp, current, mp->state.ring, &next);
+		if (next.epoch == mp->state.epoch) next.epoch++;
+		next.step = 0;
+		next.undone[0] = 0;
+		/* Until the rest has followed, the spec counts as new. */
+		if (!copies_first) options_mark_applied(mp, &next);
+		else if (mp->apply->retry) state_forget_spec(&next);
+		transition_begin(spec, current, hex, &next);
+		next.replicas |= pool_replication_setting(to) != NULL;
+		struct scratch change = { 0 };
+		put_difference(to, current, "+ ", &change);
+		put_difference(current, to, "- ", &change);
+		if (copies_first) scratch_printf(&change, "new boxes first; ");
+		snprintf(why, sizeof(why), "%.*sring %.12s to %.12s, epoch %llu",
+			 change.n < 80 ? (int)change.n : 80, change.n ? change.p : "",
+			 mp->state.ring, hex, (unsigned long long)next.epoch);
+		scratch_fini(&change);
+		managed_pool_decide_change(mp, "transition begun", why,
+					   options_news(mp, to, false));
+		failpoint("start before");
+		mp->failpoint_after = "start after";
+		write_next(mp, to, &body, hex, spec, &next, state);
+		pool_state_fini(&next);
+	}
+	if (copies_first) free(copies.servers);
+	scratch_fini(&body);
+}
+
+/* pools/P/wish: {"epoch": E, "wish": "retry"}: the ring that was aborted is wanted again. */
+static bool read_retry(struct managed_pool *mp, bool *pending_out)
+{
+	char path[STORE_PATH_MAX];
+	pool_path(path, mp->name, "wish");
+	const struct mirror_node *n = mirror_data(mp->c->mirror, path);
+	*pending_out = n->state == MIRROR_PENDING;
+	if (n->state != MIRROR_OK) return false;
+	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
+	const char *wish = json_string_value(json_object_get(doc, "wish"));
+	uint64_t epoch = (uint64_t)json_integer_value(json_object_get(doc, "epoch"));
+	bool retry = wish && strcmp(wish, "retry") == 0 && epoch == mp->state.epoch;
+	json_decref(doc);
+	if (!retry || !options_is_undone(mp)) return false;
+	mp->wish_version = n->stat.version;
+	mp->delete_wish_after = true;
+	return true;
+}
+
+/* What can only be judged next to what is there. `current`: NULL when the ring does not change. */
+static bool check_spec(struct managed_pool *mp, const struct pool_spec *current)
+{
+	const struct spec *spec = options_wanted(mp);
+	struct err_at at = { 0 };
+	const struct pool_spec *others[OTHER_POOLS_MAX];
+	uint32_t count = 0;
+	if (!options_policy_reads_back(mp)) {
+		options_refuse(
+		    mp, &(struct err_at){ .where = "spec",
+					  .why = "with all its values spelled out it cannot be "
+						 "read back: is it too large?" });
+		return false;
+	}
+	if (spec_check_mode(spec, options_in_force(mp), &at) != ERR_NONE ||
+	    (current && spec_check_shrink(spec, current, &at) != ERR_NONE)) {
+		options_refuse(mp, &at);
+		return false;
+	}
+	for (const struct managed_pool *n = mp->c->pools; n && count < OTHER_POOLS_MAX; n = n->next)
+		if (n->has_spec && options_wanted(n)) others[count++] = options_wanted(n)->pool;
+	if (spec_check_failover(spec, others, count, &at) == ERR_NONE) return true;
+	options_refuse(mp, &at);
+	return false;
+}
+
+/* A store that was removed and made again: its servers have their keys where its last ring had put
+ * them. pools/P/before names that ring, and counts until the pool has a state. NULL: there is none.
+ */
+static struct topology *read_ring_before(const struct managed_pool *mp)
+{
+	char path[STORE_PATH_MAX];
+	struct topology *ring = NULL;
+	pool_path(path, mp->name, "before");
+	const struct mirror_node *n = mirror_data(mp->c->mirror, path);
+	if (mp->has_state || n->state != MIRROR_OK || options_wanted(mp)->mode != MODE_STORAGE)
+		return NULL;
+	json_t *doc = json_loadb(n->data.p, n->data.n, 0, NULL);
+	uint64_t epoch = (uint64_t)json_integer_value(json_object_get(doc, "epoch"));
+	if (epoch >= mp->epoch_floor) ring = ring_body_removed(doc, mp->name);
+	json_decref(doc);
+	return ring;
+}
+
+/* May the spec's databases and hash tag come into force? False: it is refused, or the routes are
+ * not read yet. `current`: the pool in force, or as it was before it was removed. */
+static bool keys_stay_in_reach(struct managed_pool *mp, const struct pool_spec *current,
+			       const struct pool_spec *wanted)
+{
+	const struct spec *spec = options_wanted(mp);
+	struct scratch loss = { 0 };
+	struct err_at at = { 0 };
+	const unsigned long long epoch = mp->has_state ? mp->state.epoch : mp->epoch_floor;
+	/* The other options of a spec take an epoch of their own before its ring does. */
+	if (spec->confirm_loss && spec->confirm_loss == epoch)
+		mp->apply->confirmed_id = options_wanted_id(mp);
+	if (mp->apply->confirmed_id == options_wanted_id(mp)) return true;
+	/* Routes and databases lead to any pool, whichever servers it has. */
+	if (reach_depends_on(current, wanted) && !shared_servers_read_neighbours(mp)) return false;
+	const struct spec_guard_question q = { mp, current, wanted,
+					       spec->mode == MODE_STORAGE || options_is_store(mp),
+					       options_is_store };
+	const enum spec_guard_answer answer = spec_guard_ask(&q, &loss);
+	if (answer == GUARD_LOSES_KEYS) {
+		snprintf(at.where, sizeof(at.where), "%.150s", spec->label);
+		snprintf(
+		    at.why, sizeof(at.why),
+		    "%.*s would be out of reach at once; if that is meant, add confirm_loss: %llu",
+		    loss.n < 150 ? (int)loss.n : 150, loss.p, epoch);
+		options_refuse(mp, &at);
+	}
+	scratch_fini(&loss);
+	return answer == GUARD_HARMLESS;
+}
+
+/* The first state of a pool. The spec may have been edited since the pool was made: then that is a
+ * change like any other, from the ring in which the keys are. */
+static void apply_first(struct managed_pool *mp, const struct mirror_node *state)
+{
+	const struct spec *spec = options_wanted(mp);
+	char ring_id[LABEL_RING_CHARS + 1] = "";
+	struct topology *before = read_ring_before(mp);
+	if (before) pool_label_ring(&before->pools[0], ring_id);
+	if (before && !keys_stay_in_reach(mp, &before->pools[0], spec->pool)) {
+		topology_free(&before);
+		return;
+	}
+	/* The identity of a ring leaves out the addresses of servers with replicas. */
+	const bool has_other_hosts = before && pool_is_replicated(&before->pools[0]) &&
+				     transition_moves_keys(&before->pools[0], spec->pool);
+	if (has_other_hosts || (before && strcmp(ring_id, options_wanted_ring(mp)) != 0)) {
+		struct pool_spec first = keep_ring(&before->pools[0], spec->pool);
+		apply_at_once(mp, &first, PART_FIRST, state);
+	} else {
+		apply_at_once(mp, spec->pool, PART_ALL, state);
+	}
+	topology_free(&before);
+}
+
+static void apply_checked(struct managed_pool *mp, const struct pool_spec *current,
+			  const struct mirror_node *state)
+{
+	const struct spec *spec = options_wanted(mp);
+	struct err_at at = { 0 };
+	bool held = false;
+	if (is_aborted(mp, current)) {
+		struct pool_spec options = keep_ring(current, spec->pool);
+		if (keys_stay_in_reach(mp, current, &options))
+			apply_at_once(mp, &options, PART_OPTIONS, state);
+		return;
+	}
+	if (current && !keys_stay_in_reach(mp, current, spec->pool)) return;
+	for (uint32_t i = 0; i < mp->state.ejected_count; i++) held |= mp->state.ejected[i].held;
+	switch (plan_change(mp, current, &at)) {
+	case CHANGE_AT_ONCE:
+		if (mp->has_state) apply_at_once(mp, spec->pool, PART_ALL, state);
+		else apply_first(mp, state);
+		break;
+	case CHANGE_BY_STEPS:
+		if (!held) apply_by_steps(mp, current, state);
+		break;
+	case CHANGE_REFUSED: options_refuse(mp, &at); break;
+	}
+}
+
+/* False: the spec is refused, or something is not read yet. */
+static bool check_replicas(struct managed_pool *mp, const struct pool_spec *current)
+{
+	const struct spec *spec = options_wanted(mp);
+	struct err_at at = { 0 };
+	const enum old_programs old = old_programs_find(mp->c->mirror, spec->pool, &at);
+	if (old == OLD_PROGRAMS_FOUND) options_refuse(mp, &at);
+	if (old != OLD_PROGRAMS_NONE) return false;
+	const enum replica_edits_verdict edits =
+	    current ? replica_edits_check(mp, current, spec, &at) : REPLICA_EDITS_GOOD;
+	if (edits == REPLICA_EDITS_REFUSED) options_refuse(mp, &at);
+	return edits == REPLICA_EDITS_GOOD;
+}
+
+/* False: the spec is refused, or its new copies have not all been asked yet. */
+static bool admit_replicas(struct managed_pool *mp, const struct spec *wanted)
+{
+	const struct pool_spec *pool = wanted->pool;
+	struct err_at at = { .where = "servers" };
+	for (uint32_t i = 0; pool_is_coordinated(pool) && i < pool->server_count; i++) {
+		const struct server_spec *s = &pool->servers[i];
+		const struct managed_pool *other =
+		    s->replicas.count > 0 ? shared_servers_find_neighbour(mp, true, pool, s) : NULL;
+		if (!other) continue;
+		snprintf(at.why, sizeof(at.why),
+			 "server %.60s is used by pool %.60s, too: it cannot have replicas",
+			 s->ring_name, other->name);
+		options_refuse(mp, &at);
+		return false;
+	}
+	const enum replicas_verdict verdict = replicas_admit(mp, options_in_force(mp), wanted, &at);
+	if (verdict == REPLICAS_REFUSED) options_refuse(mp, &at);
+	return verdict == REPLICAS_READY;
+}
+
+/* Edits of replicas move no key, so the rest of the spec is judged as if they were in force. They
+ * are written with the other options, before any transition begins. */
+static void apply_with_copies(struct managed_pool *mp, const struct pool_spec *current,
+			      const struct mirror_node *state)
+{
+	if (!current) {
+		apply_checked(mp, NULL, state);
+		return;
+	}
+	const struct pool_spec edited = replica_edits_apply(current, options_wanted(mp));
+	apply_checked(mp, &edited, state);
+	free(edited.servers);
+}
+
+/* While a spec is refused the old servers go on serving, and their copies fall behind. */
+static void doubt_refused(struct managed_pool *mp, const struct mirror_node *state)
+{
+	struct pool_state next;
+	if (!mp->has_state || mp->writing || options_wanted(mp)->has_data_count == 0) return;
+	pool_state_copy(&next, &mp->state);
+	options_doubt_has_data(mp, &next, true);
+	if (strcmp(next.stale_data, mp->state.stale_data) != 0)
+		managed_pool_commit(mp, managed_pool_chain(mp), &next, state->stat.version);
+	pool_state_fini(&next);
+}
+
+bool apply_spec_run(struct managed_pool *mp, const struct mirror_node *state)
+{
+	const struct spec *spec = options_wanted(mp);
+	char path[STORE_PATH_MAX];
+	bool pending;
+	if (!spec || spec->pool->server_count == 0) return true; /* DNS has named none */
+	const struct pool_spec *current = managed_pool_ring(mp, &pending);
+	if (pending) return false;
+	shared_servers_note_read_back(mp);
+	if (mp->state.transition) return true; /* the spec waits until that is over */
+	mp->apply->retry = read_retry(mp, &pending) || options_is_recovered(mp);
+	if (pending) return false;
+	if (options_spec_is_applied(mp) && !mp->apply->retry) return true;
+	pool_path(path, mp->name, "health");
+	if (mirror_data(mp->c->mirror, path)->state == MIRROR_PENDING ||
+	    !shared_servers_know_neighbours(mp) || !shared_servers_read_near_neighbours(mp))
+		return false;
+	bool undone = !mp->apply->retry && strcmp(mp->state.undone, options_wanted_ring(mp)) == 0;
+	options_begin_judging(mp);
+	if (check_spec(mp, undone ? NULL : current) && check_replicas(mp, current) &&
+	    admit_replicas(mp, spec))
+		apply_with_copies(mp, current, state);
+	if (!mp->writing) mp->delete_wish_after = false;
+	if (options_end_judging(mp)) doubt_refused(mp, state);
+	return true;
+}
+
+bool apply_spec_admit_edits(struct managed_pool *mp, const struct moving_edits *e)
+{
+	struct err_at at = { 0 };
+	if (!shared_servers_know_neighbours(mp) || !shared_servers_read_neighbours(mp))
+		return false;
+	const enum old_programs old = old_programs_find(mp->c->mirror, &e->edited, &at);
+	if (old == OLD_PROGRAMS_NOT_READ_YET) return false;
+	const enum replica_edits_verdict verdict =
+	    old == OLD_PROGRAMS_FOUND ? REPLICA_EDITS_REFUSED : moving_edits_check(mp, e, &at);
+	options_begin_judging(mp);
+	if (verdict == REPLICA_EDITS_REFUSED) options_refuse(mp, &at);
+	const bool is_admitted = verdict == REPLICA_EDITS_GOOD && admit_replicas(mp, &e->spec);
+	options_end_judging(mp);
+	return is_admitted;
+}
+
+/* --- life ------------------------------------------------------------------------------------ */
+
+struct apply_spec *apply_spec_new(void)
+{
+	return xcalloc(1, sizeof(struct apply_spec));
+}
+
+void apply_spec_forget(struct managed_pool *mp)
+{
+	mp->apply->confirmed_id = 0;
+}

@@ -1,0 +1,29 @@
+/* dns_spec.h - complete a spec that has `dns` with the servers that DNS names.
+ *
+ * The spec in the tree stays as the operator wrote it. The coordinator treats a new answer of DNS
+ * like an edit of `servers`, so an ordinary ring change follows. Until an answer has settled, the
+ * spec has the servers of the options in force: a new coordinator goes on from there.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: the managed pool owns its `struct dns_spec` until dns_spec_forget().
+ * Errors:    the pool keeps its servers; dns_spec_add_warnings() says why.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_SPEC_DNS_SPEC_H
+#define TWINRING_AGENT_COORDINATE_SPEC_DNS_SPEC_H
+
+#include <jansson.h>
+
+#include "agent/coordinate/pool/managed_pool.h"
+
+/* Call it in each pass, after the spec and the options in force are read. `node`: the spec. */
+void dns_spec_update(struct managed_pool *mp, const struct mirror_node *node);
+/* True if DNS has dropped this server, and it does not answer any more: see dropped_servers.h. */
+bool dns_spec_is_gone(const struct managed_pool *mp, const char *server);
+/* True if that holds for a server that the transition was to add. Both rings have been read. */
+bool dns_spec_target_is_gone(const struct managed_pool *mp);
+/* Append a text if the pool does not follow DNS now. */
+void dns_spec_add_warnings(const struct managed_pool *mp, json_t *texts);
+/* Stop asking DNS. */
+void dns_spec_forget(struct managed_pool *mp);
+
+#endif

@@ -1,0 +1,46 @@
+#include "agent/coordinate/spec/dns_spelling.h"
+
+#include "agent/coordinate/spec/old_programs.h"
+#include "agent/coordinate/spec/options.h"
+#include "common/model/pool/dns_source.h"
+
+static bool is_same_address(const struct endpoint *a, const struct endpoint *b)
+{
+	const size_t n = dns_name_length(a->host);
+	return a->port == b->port && n == dns_name_length(b->host) &&
+	       memcmp(a->host, b->host, n) == 0;
+}
+
+/* NULL: the set has no server at this address. */
+static const char *host_in(struct server_set set, const struct endpoint *address)
+{
+	for (uint32_t i = 0; i < set.count; i++)
+		if (is_same_address(&set.items[i].endpoint, address))
+			return set.items[i].endpoint.host;
+	return NULL;
+}
+
+static const char *host_in_rings(const struct managed_pool *mp, const struct endpoint *address)
+{
+	if (!mp->has_state || mp->body == NULL) return NULL;
+	const char *host = host_in(server_set_of(&mp->body->pools[0]), address);
+	if (host != NULL || mp->state.transition == NULL || mp->next_body == NULL) return host;
+	return host_in(server_set_of(&mp->next_body->pools[0]), address);
+}
+
+bool dns_spelling_apply(struct managed_pool *mp, struct server_set known, struct server_set *found)
+{
+	enum old_programs old = OLD_PROGRAMS_NOT_READ_YET;
+	for (uint32_t i = 0; i < found->count; i++) {
+		const struct endpoint *address = &found->items[i].endpoint;
+		const char *before = host_in_rings(mp, address);
+		if (before == NULL) before = host_in(known, address);
+		if (before == NULL && old == OLD_PROGRAMS_NOT_READ_YET) {
+			old = old_programs_without_final_dot(mp->c->mirror);
+			if (old == OLD_PROGRAMS_NOT_READ_YET) return false;
+		}
+		if (before != NULL ? strcmp(before, address->host) != 0 : old == OLD_PROGRAMS_NONE)
+			server_set_add_final_dot(found, i, options_wanted(mp)->pool->distribution);
+	}
+	return true;
+}

@@ -1,0 +1,185 @@
+#include "agent/coordinate/spec/moving_edits.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/coordinate/spec/spec_news.h"
+#include "agent/coordinate/transition/transition.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+#include "common/model/pool/ring_body.h"
+
+enum { RING, NEXT };
+
+static const struct pool_spec *ring_in_force(const struct managed_pool *mp, int which)
+{
+	return which == RING ? &mp->body->pools[0] : &mp->next_body->pools[0];
+}
+
+/* --- which edits there are ----------------------------------------------------------------- */
+
+/* The coordinator keeps one record for each name. While a name has two machines, the record is
+ * about the new one. A lost server has no record. */
+static bool must_wait(const struct managed_pool *mp, int which, const struct server_spec *s)
+{
+	const struct server_spec *next = pool_spec_server(ring_in_force(mp, NEXT), s->ring_name);
+	if (transition_is_lost(&mp->state.transition->rules, s->ring_name)) return true;
+	return which == RING && next != NULL && !server_spec_same(s, next);
+}
+
+static void edit_ring(const struct managed_pool *mp, const struct spec *wanted, int which,
+		      struct moving_edits *e)
+{
+	const struct pool_spec *ring = ring_in_force(mp, which);
+	e->rings[which] = replica_edits_apply(ring, wanted);
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		const struct server_spec *was = &ring->servers[i];
+		struct server_spec *is = &e->rings[which].servers[i];
+		if (server_copies_equal(was, is) || must_wait(mp, which, was)) {
+			*is = *was;
+			continue;
+		}
+		e->gives_first |= was->replicas.count == 0 && is->replicas.count > 0;
+		e->takes_last |= was->replicas.count > 0 && is->replicas.count == 0;
+		if (pool_spec_server(&e->edited, is->ring_name) == NULL)
+			e->edited.servers[e->edited.server_count++] = *is;
+	}
+}
+
+bool moving_edits_find(struct managed_pool *mp, const struct spec *in_force,
+		       const struct spec *wanted, struct moving_edits *out)
+{
+	if (!mp->has_state || mp->state.transition == NULL || in_force == NULL || wanted == NULL ||
+	    !managed_pool_read_rings(mp))
+		return false;
+	const struct pool_spec *ring = ring_in_force(mp, RING), *next = ring_in_force(mp, NEXT);
+	/* Otherwise the replicas need other options of the spec, and wait with them. */
+	if (pool_promoted_by(wanted->pool) != pool_promoted_by(next) ||
+	    (pool_is_coordinated(next) && in_force->mode != MODE_STORAGE))
+		return false;
+	*out = (struct moving_edits){ .spec = *in_force, .edited = *next };
+	out->spec.pool = &out->edited;
+	out->spec.label = wanted->label;
+	out->spec.confirm_loss = wanted->confirm_loss;
+	out->spec.moving = wanted->moving;
+	out->edited.server_count = 0;
+	out->edited.servers =
+	    xcalloc(ring->server_count + next->server_count + 1, sizeof(*out->edited.servers));
+	edit_ring(mp, wanted, RING, out);
+	edit_ring(mp, wanted, NEXT, out);
+	if (out->edited.server_count > 0) return true;
+	moving_edits_fini(out);
+	return false;
+}
+
+void moving_edits_fini(struct moving_edits *e)
+{
+	free(e->rings[RING].servers);
+	free(e->rings[NEXT].servers);
+	free(e->edited.servers);
+}
+
+/* --- what is refused ----------------------------------------------------------------------- */
+
+/* A server that leaves is not in the spec, so the checks of the spec do not know its addresses. */
+static bool has_own_addresses(const struct moving_edits *e, const struct pool_spec *ring,
+			      struct err_at *why_out)
+{
+	for (uint32_t i = 0; i < e->edited.server_count; i++) {
+		const struct server_spec *s = &e->edited.servers[i];
+		for (uint32_t k = 0; k < ring->server_count; k++) {
+			const struct server_spec *other = &ring->servers[k];
+			const bool is_itself = strcmp(s->ring_name, other->ring_name) == 0 &&
+					       server_copies_equal(s, other);
+			if (is_itself || !servers_share_address(s, other)) continue;
+			snprintf(why_out->why, sizeof(why_out->why),
+				 "server %.60s gets an address that server %.60s has while keys "
+				 "move: this waits until the change is over",
+				 s->ring_name, other->ring_name);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* The edits may not fit the options in force, such as `write_copies_min: 2`. */
+static bool reads_back(const struct pool_spec *ring, struct err_at *why_out)
+{
+	struct scratch body = { 0 };
+	struct topology *t = NULL;
+	struct err_at fault = { .why = "no ring can be built" };
+	char hex[RING_HEX_CHARS + 1];
+	const bool good =
+	    ring_body_print(ring, &body, hex) == ERR_NONE &&
+	    ring_body_parse(scratch_slice(&body), hex, ring->name, &t, &fault) == ERR_NONE;
+	if (!good)
+		snprintf(why_out->why, sizeof(why_out->why),
+			 "this waits until the change is over: %.180s", fault.why);
+	topology_free(&t);
+	scratch_fini(&body);
+	return good;
+}
+
+enum replica_edits_verdict moving_edits_check(const struct managed_pool *mp,
+					      const struct moving_edits *e, struct err_at *why_out)
+{
+	enum replica_edits_verdict verdict = REPLICA_EDITS_GOOD;
+	snprintf(why_out->where, sizeof(why_out->where), "servers");
+	for (int which = RING; which <= NEXT && verdict == REPLICA_EDITS_GOOD; which++) {
+		const struct pool_spec *ring = &e->rings[which];
+		if (!has_own_addresses(e, ring, why_out) || !reads_back(ring, why_out))
+			return REPLICA_EDITS_REFUSED;
+		struct pool_spec pool = *ring;
+		struct spec wanted = e->spec;
+		wanted.pool = &pool;
+		verdict = replica_edits_check(mp, ring_in_force(mp, which), &wanted, why_out);
+	}
+	return verdict;
+}
+
+/* --- the step ------------------------------------------------------------------------------ */
+
+bool moving_edits_are_due(const struct managed_pool *mp, const struct moving_edits *e,
+			  bool is_acked)
+{
+	const enum phase lead = transition_lead(mp->state.transition->rules.phases);
+	/* Also in HOLD, whose mark may wait for a replica. */
+	if (!e->gives_first && !e->takes_last) return true;
+	return is_acked && lead != PHASE_DRAIN && lead != PHASE_DRAIN_R;
+}
+
+static void chain_body(struct managed_pool *mp, struct chain *chain, const struct pool_spec *ring,
+		       char hex_out[RING_HEX_CHARS + 1])
+{
+	char path[STORE_PATH_MAX];
+	struct scratch body = { 0 };
+	ring_body_print(ring, &body, hex_out); /* moving_edits_check() has tried it */
+	pool_path(path, mp->name, "rings/%s", hex_out);
+	chain_create(chain, path, scratch_slice(&body), STORE_PARENTS);
+	scratch_fini(&body);
+}
+
+void moving_edits_write(struct managed_pool *mp, const struct moving_edits *e,
+			const struct mirror_node *state)
+{
+	struct pool_state next;
+	char why[200];
+	struct chain *chain = managed_pool_chain(mp);
+	pool_state_copy(&next, &mp->state);
+	struct state_transition *t = next.transition;
+	chain_body(mp, chain, &e->rings[RING], next.ring);
+	chain_body(mp, chain, &e->rings[NEXT], t->next);
+	next.step++;
+	next.replicas = pool_replication_setting(&e->rings[RING]) != NULL ||
+			pool_replication_setting(&e->rings[NEXT]) != NULL;
+	/* Beside each mark the mover notes which process a target is: by its term if the target has
+	 * replicas, else by its run id. */
+	if (e->gives_first || e->takes_last) transition_renew_mark(t->rules.phases, t->back);
+	const int shown = strcmp(t->next, mp->state.transition->next) != 0 ? NEXT : RING;
+	snprintf(why, sizeof(why), "replicas during the change: ring %.12s to %.12s, epoch %llu",
+		 next.ring, t->next, (unsigned long long)next.epoch);
+	managed_pool_decide_change(
+	    mp, "applied", why, spec_news(ring_in_force(mp, shown), &e->rings[shown], NULL, NULL));
+	managed_pool_commit(mp, chain, &next, state->stat.version);
+	pool_state_fini(&next);
+}

@@ -1,0 +1,41 @@
+/* moving_edits.h - edits of replicas that come into force during a transition.
+ *
+ * A transition may wait for a replica, so these edits cannot wait for its end. They are taken from
+ * the spec, and written into the bodies of both rings by one step. The rest of the spec waits.
+ *
+ * A server's first and last replica change what the mover and the proxies do at that server. Such a
+ * step needs all agents, and leads through HOLD to a new mark.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: the edits borrow from the pool's rings and specs, and are good for one pass.
+ * Errors:    moving_edits_check() gives the reason why the edits are refused.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_SPEC_MOVING_EDITS_H
+#define TWINRING_AGENT_COORDINATE_SPEC_MOVING_EDITS_H
+
+#include "agent/coordinate/spec/replica_edits.h"
+
+struct moving_edits {
+	struct pool_spec rings[2]; /* the ring and the next one, with the edits */
+	/* The options in force, with only the edited servers. `spec.pool` points to `edited`. */
+	struct spec spec;
+	struct pool_spec edited;
+	bool gives_first, takes_last; /* replica of some server */
+};
+
+/* False: the pool is not in transition, or `wanted` has no such edits. Otherwise the caller calls
+ * moving_edits_fini(). `in_force` and `wanted` may be NULL. */
+bool moving_edits_find(struct managed_pool *mp, const struct spec *in_force,
+		       const struct spec *wanted, struct moving_edits *out);
+void moving_edits_fini(struct moving_edits *e);
+
+enum replica_edits_verdict moving_edits_check(const struct managed_pool *mp,
+					      const struct moving_edits *e, struct err_at *why_out);
+/* May the step be written now? `is_acked`: all agents follow the present step. */
+bool moving_edits_are_due(const struct managed_pool *mp, const struct moving_edits *e,
+			  bool is_acked);
+/* Begin to write the step. */
+void moving_edits_write(struct managed_pool *mp, const struct moving_edits *e,
+			const struct mirror_node *state);
+
+#endif

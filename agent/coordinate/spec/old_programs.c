@@ -1,0 +1,46 @@
+#include "agent/coordinate/spec/old_programs.h"
+
+#include <stdio.h>
+
+#include "agent/change/old_agents.h"
+
+enum old_programs old_programs_find(struct mirror *m, const struct pool_spec *wanted,
+				    struct err_at *why_out)
+{
+	struct old_agents f = { 0 };
+	char path[STORE_PATH_MAX];
+	if (!old_agents_setting(wanted)) return OLD_PROGRAMS_NONE;
+	const struct mirror_node *agents = mirror_list(m, "agents");
+	bool pending = agents->state == MIRROR_PENDING;
+	for (uint32_t i = 0; i < agents->count; i++) {
+		snprintf(path, sizeof(path), "agents/%.255s", agents->names[i]);
+		const struct mirror_node *n = mirror_data(m, path);
+		pending |= n->state == MIRROR_PENDING;
+		if (n->state == MIRROR_OK) old_agents_judge(&f, agents->names[i], n->data);
+	}
+	const bool found = f.names.n > 0;
+	if (found && !pending) old_agents_explain(&f, old_agents_setting(wanted), why_out);
+	old_agents_fini(&f);
+	if (pending) return OLD_PROGRAMS_NOT_READ_YET;
+	return found ? OLD_PROGRAMS_FOUND : OLD_PROGRAMS_NONE;
+}
+
+enum old_programs old_programs_without_final_dot(struct mirror *m)
+{
+	char path[STORE_PATH_MAX];
+	const struct mirror_node *agents = mirror_list(m, "agents");
+	bool pending = agents->state == MIRROR_PENDING, found = false;
+	for (uint32_t i = 0; i < agents->count && !found; i++) {
+		snprintf(path, sizeof(path), "agents/%.255s", agents->names[i]);
+		const struct mirror_node *n = mirror_data(m, path);
+		pending |= n->state == MIRROR_PENDING;
+		json_t *doc =
+		    n->state == MIRROR_OK ? json_loadb(n->data.p, n->data.n, 0, NULL) : NULL;
+		/* An empty registration is about to be deleted. */
+		found =
+		    json_object_size(doc) > 0 && !json_is_true(json_object_get(doc, "final_dot"));
+		json_decref(doc);
+	}
+	if (found) return OLD_PROGRAMS_FOUND;
+	return pending ? OLD_PROGRAMS_NOT_READ_YET : OLD_PROGRAMS_NONE;
+}

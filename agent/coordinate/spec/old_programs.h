@@ -1,0 +1,25 @@
+/* old_programs.h - which registered agents and proxies are too old for a spec.
+ *
+ * Each agent says in agents/ID the highest format of ring bodies that it and its proxies know. A
+ * program that says nothing does not know the settings for replicas.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: everything is borrowed for the call.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_SPEC_OLD_PROGRAMS_H
+#define TWINRING_AGENT_COORDINATE_SPEC_OLD_PROGRAMS_H
+
+#include "agent/store/mirror.h"
+#include "common/base/err.h"
+#include "common/model/pool/topology.h"
+
+enum old_programs { OLD_PROGRAMS_NONE, OLD_PROGRAMS_FOUND, OLD_PROGRAMS_NOT_READ_YET };
+
+/* With OLD_PROGRAMS_FOUND, *why_out names the setting and the programs. */
+enum old_programs old_programs_find(struct mirror *m, const struct pool_spec *wanted,
+				    struct err_at *why_out);
+/* Is there a program that cannot use a server's name with a final dot? */
+enum old_programs old_programs_without_final_dot(struct mirror *m);
+
+#endif

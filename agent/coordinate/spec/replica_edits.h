@@ -1,0 +1,36 @@
+/* replica_edits.h - edits of a spec that give a server other copies, and move no key.
+ *
+ * Such edits add or remove replicas, change racks, or make another copy the `host`. They come into
+ * force at once: before any transition that the same spec needs, or in both rings of a transition
+ * that has begun (moving_edits.h). So a server that is in both rings has the same copies in both.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: see replica_edits_apply(); everything else is borrowed for the call.
+ * Errors:    replica_edits_check() gives the reason why an edit is refused.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_SPEC_REPLICA_EDITS_H
+#define TWINRING_AGENT_COORDINATE_SPEC_REPLICA_EDITS_H
+
+#include "agent/coordinate/pool/managed_pool.h"
+#include "common/model/pool/spec.h"
+
+enum replica_edits_verdict {
+	REPLICA_EDITS_GOOD,
+	REPLICA_EDITS_REFUSED,
+	REPLICA_EDITS_NOT_READ_YET
+};
+
+/* Refuses a spec that drops the address of a primary, or that renames or replaces a server with
+ * replicas. `current` is the ring in force. */
+enum replica_edits_verdict replica_edits_check(const struct managed_pool *mp,
+					       const struct pool_spec *current,
+					       const struct spec *wanted, struct err_at *why_out);
+
+/* Returns `current` with the copies that `wanted` gives its servers. The caller frees the result's
+ * `servers` with free(); the rest is borrowed. */
+struct pool_spec replica_edits_apply(const struct pool_spec *current, const struct spec *wanted);
+/* The reverse: the wanted pool, with the copies that its servers have in `current`. */
+struct pool_spec replica_edits_leave_out(const struct pool_spec *current,
+					 const struct spec *wanted);
+
+#endif

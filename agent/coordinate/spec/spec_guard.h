@@ -1,0 +1,28 @@
+/* spec_guard.h - would a new spec make clients look for stored keys in another pool, or under
+ * another name?
+ *
+ * A spec can do that by its `databases`, and by its `hash_tag`, which routes above the pool use.
+ *
+ * Threads:   the agent's loop.
+ * Ownership: arguments are borrowed.
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_SPEC_SPEC_GUARD_H
+#define TWINRING_AGENT_COORDINATE_SPEC_SPEC_GUARD_H
+
+#include "agent/coordinate/pool/managed_pool.h"
+
+enum spec_guard_answer { GUARD_HARMLESS, GUARD_LOSES_KEYS, GUARD_NOT_READ_YET };
+
+struct spec_guard_question {
+	const struct managed_pool *pool;
+	const struct pool_spec *current, *wanted;
+	bool store;					/* this pool is one, or becomes one */
+	bool (*is_store)(const struct managed_pool *p); /* for the other pools */
+};
+
+/* With GUARD_LOSES_KEYS, *loss_out gets "pool p, database 2: 100.00 % of the keys". */
+enum spec_guard_answer spec_guard_ask(const struct spec_guard_question *q,
+				      struct scratch *loss_out);
+
+#endif

@@ -1,0 +1,32 @@
+/* conflicts.h - finds the keys of a store that have two values, for the pool's status.
+ *
+ * When a key is both at its source and, without a record of its move, at its target, the import
+ * keeps both values (common/proto/redis/redis_import.h). Servers are asked for such keys while keys
+ * move, once afterwards, and from then on for as long as they have some. An operator ends that by
+ * deleting the second value.
+ *
+ * Threads:   the loop's; nothing blocks. on_change comes from the loop, never from within a call.
+ * Ownership: pools are borrowed for the call.
+ * Errors:    a server that does not answer is asked until it does.
+ */
+#ifndef TWINRING_AGENT_COORDINATE_TRANSITION_CONFLICTS_H
+#define TWINRING_AGENT_COORDINATE_TRANSITION_CONFLICTS_H
+
+#include <jansson.h>
+
+#include "agent/server/primary_watch.h"
+#include "common/model/pool/topology.h"
+#include "common/net/io.h"
+
+struct conflicts;
+
+struct conflicts *conflicts_new(struct io_loop *l, void (*on_change)(void *ctx), void *ctx);
+/* In each pass over a store. `next`: NULL when no keys move. */
+void conflicts_follow(struct conflicts *c, uint64_t epoch, const struct pool_spec *ring,
+		      const struct pool_spec *next, const struct primary_watch *primaries);
+/* Append a sentence for each server that has such keys to the array. `c` may be NULL. */
+void conflicts_describe(const struct conflicts *c, json_t *warnings);
+/* Sets *c to NULL; NULL is a no-op. */
+void conflicts_free(struct conflicts **c);
+
+#endif

@@ -1,0 +1,151 @@
+#include "agent/coordinate/transition/survey_notes.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { CLOCK_NOTE_MS = 5000 };
+
+struct note_text {
+	const struct surveyed *servers, *end;
+	char *text;
+};
+
+__attribute__((format(printf, 2, 3))) static void note(const struct note_text *n,
+						       const char *format, ...)
+{
+	if (n->text[0]) strlcat(n->text, "; ", SURVEY_NOTES_MAX);
+	const size_t at = strlen(n->text);
+	va_list args;
+	va_start(args, format);
+	vsnprintf(n->text + at, SURVEY_NOTES_MAX - at, format, args);
+	va_end(args);
+}
+
+/* Only a server that has run the whole trial says what it has and lacks. */
+static bool was_tried(const struct surveyed *f)
+{
+	return f->answers && !redis_lacks(&f->lacks, NEED_ALWAYS);
+}
+
+static const struct surveyed *first_with(const struct note_text *n, enum redis_need need,
+					 bool lacking)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++)
+		if (was_tried(f) && redis_lacks(&f->lacks, need) == lacking) return f;
+	return NULL;
+}
+
+static void note_lack(const struct note_text *n, enum redis_need need, const char *consequence)
+{
+	const struct surveyed *f = first_with(n, need, true);
+	if (f) note(n, "%.60s has no %s: %s", f->name, f->lacks.commands[need], consequence);
+}
+
+static void note_clocks(const struct note_text *n)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!f->answers || llabs(f->clock_ms) < CLOCK_NOTE_MS) continue;
+		note(n, "the clock of %.60s is %lld s %s that of the coordinator", f->name,
+		     llabs(f->clock_ms) / 1000LL, f->clock_ms > 0 ? "ahead of" : "behind");
+		return;
+	}
+}
+
+static void note_dumps(const struct note_text *n)
+{
+	static const char by_contents[] = "keys are copied by their contents";
+	note_lack(n, NEED_DUMPS, by_contents);
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!f->cannot_read) continue;
+		note(n, "%.60s (version %s) cannot read the dumps of %.60s: %s", f->name,
+		     f->version[0] ? f->version : "unknown", f->cannot_read, by_contents);
+		return;
+	}
+}
+
+/* The name of a module that `a` has and `b` has not; empty if there is none. */
+static struct slice module_only_at(const struct surveyed *a, const struct surveyed *b)
+{
+	if (!a->modules_known || !b->modules_known) return (struct slice){ 0 };
+	for (const char *p = a->modules; p[0] && p[1];) {
+		const size_t n = strcspn(p + 1, " ");
+		if (!memmem(b->modules, strlen(b->modules), p, n + 2))
+			return (struct slice){ p + 1, n };
+		p += n + 1;
+	}
+	return (struct slice){ 0 };
+}
+
+static void note_modules(const struct note_text *n)
+{
+	for (const struct surveyed *a = n->servers; a < n->end; a++) {
+		for (const struct surveyed *b = n->servers; b < n->end; b++) {
+			const struct slice name = module_only_at(a, b);
+			if (name.n == 0) continue;
+			note(n, "%.60s lacks the module %.*s of %.60s: its types cannot move there",
+			     b->name, (int)name.n, name.p, a->name);
+			return;
+		}
+	}
+}
+
+static void note_differences(const struct note_text *n)
+{
+	if (first_with(n, NEED_FIELD_LIFETIMES, false))
+		note_lack(n, NEED_FIELD_LIFETIMES,
+			  "hashes whose fields have lifetimes cannot move there");
+	if (first_with(n, NEED_FUNCTIONS, false))
+		note_lack(n, NEED_FUNCTIONS, "function libraries are not copied from or to it");
+	note_modules(n);
+}
+
+static void note_settings(const struct note_text *n)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!f->other_settings[0]) continue;
+		note(n, "%.60s has other settings than the pool's servers: %s", f->name,
+		     f->other_settings);
+		return;
+	}
+}
+
+static void note_events(const struct note_text *n)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!f->has_events) continue;
+		note_lack(n, NEED_QUIET, "subscribers get the keyspace notifications of the move");
+		return;
+	}
+}
+
+static void note_snapshots(const struct note_text *n)
+{
+	for (const struct surveyed *f = n->servers; f < n->end; f++) {
+		if (!redis_lacks(&f->lacks, NEED_SNAPSHOTS) || f->persistence == PERSISTENCE_NONE)
+			continue;
+		note(
+		    n,
+		    "%.60s has no BGSAVE: without appendonly, keys that move there are on its disk "
+		    "only after its next snapshot",
+		    f->name);
+		return;
+	}
+}
+
+void survey_notes(const struct surveyed *servers, uint32_t count, bool store,
+		  char out[SURVEY_NOTES_MAX])
+{
+	const struct note_text n = { servers, servers + count, out };
+	note_clocks(&n);
+	note_dumps(&n);
+	note_differences(&n);
+	note_lack(&n, NEED_TRACKING, "a script may wait for one scan of the server");
+	note_events(&n);
+	note_settings(&n);
+	if (!store) return;
+	note_lack(&n, NEED_KILL, "stop proxies that run without their agent");
+	note_lack(&n, NEED_INFO, "check yourself that it evicts no keys and writes to disk");
+	note_snapshots(&n);
+}

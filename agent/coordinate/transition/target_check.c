@@ -1,0 +1,312 @@
+#include "agent/coordinate/transition/target_check.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "agent/coordinate/transition/transition.h"
+#include "agent/view/cost.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/replication.h"
+#include "common/model/pool/ring_body.h"
+
+/* --- helpers ------------------------------------------------------------------------------- */
+
+static bool is_store(const struct target_question *q)
+{
+	return q->state->transition->rules.storage;
+}
+
+static const struct surveyed *facts_of(const struct target_question *q, const struct server_spec *s)
+{
+	for (uint32_t i = 0; i < q->count; i++)
+		if (q->servers[i].port == s->endpoint.port &&
+		    strcmp(q->servers[i].host, s->endpoint.host) == 0)
+			return &q->servers[i];
+	return NULL;
+}
+
+__attribute__((format(printf, 2, 3))) static void refuse(struct target_answer *out,
+							 const char *format, ...)
+{
+	if (!out->ok) return; /* the first reason counts */
+	va_list args;
+	va_start(args, format);
+	vsnprintf(out->why, sizeof(out->why), format, args);
+	va_end(args);
+	out->ok = false;
+}
+
+/* --- whose data are where? ----------------------------------------------------------------- */
+
+/* Is it the label that we have written to the server of this name? Another server has it only as a
+ * replica of that one. */
+static bool has_label_of(const struct target_question *q, const struct surveyed *f,
+			 const char *name)
+{
+	const struct label *l = &f->label, *ours = &q->order->label;
+	return f->has_label && strcmp(l->cluster, ours->cluster) == 0 &&
+	       strcmp(l->pool, ours->pool) == 0 && strcmp(l->server, name) == 0 &&
+	       strcmp(l->ring, q->order->in_force) == 0;
+}
+
+/* A replica that was detached long ago has the label of its master, too, but not its last writes.
+ */
+static bool has_writes_of(const struct surveyed *copy, const struct surveyed *master)
+{
+	return master->written.id[0] && strcmp(copy->copied.id, master->written.id) == 0 &&
+	       copy->copied.offset >= master->written.offset;
+}
+
+/* An operator says that this server has the data of `name`. Refuse if it cannot have. Keys without
+ * a label are believed, because a tool may have copied them. */
+static bool refuse_wrong_copy(const struct target_question *q, const struct surveyed *f,
+			      const char *name, struct target_answer *out)
+{
+	const char *copy_of = f->has_label ? f->label.server : "";
+	if (strcmp(copy_of, name) == 0 || (!copy_of[0] && f->keys > 0)) return false;
+	refuse(out,
+	       "%.60s: has_data names %.80s:%u, but that server %s%.60s; %s; then name the right "
+	       "server",
+	       name, f->host, f->port, copy_of[0] ? "has the label of " : "is empty", copy_of,
+	       ADVISE(GO_BACK, .pool = q->ring->name));
+	return true;
+}
+
+/* Nobody reads the old server any more, and the new one is no source: what it has of keys that the
+ * next ring gives to others would stay there. */
+static bool refuse_two_changes(const struct target_question *q, const char *name,
+			       struct target_answer *out)
+{
+	if (!transition_gives_keys_away(q->ring, q->next)) return false;
+	refuse(out,
+	       "%.60s: its new server has its data already, but the same change gives some of its "
+	       "keys to others, which would not get them; %s; then "
+	       "replace %.60s with --has-data, and make the other changes when that is done",
+	       name, ADVISE(GO_BACK, .pool = q->ring->name), name);
+	return true;
+}
+
+/* The address of this name changes: is the new server a copy of the old one? */
+static void check_replaced(const struct target_question *q, const struct server_spec *now,
+			   const struct server_spec *old, struct target_answer *out)
+{
+	const struct surveyed *new_box = facts_of(q, now), *old_box = facts_of(q, old);
+	const char *name = now->ring_name;
+	if (!new_box || !new_box->answers || new_box->master[0]) return;
+	if (names_have(q->has_data, name) && refuse_wrong_copy(q, new_box, name, out)) return;
+	if (transition_is_lost(&q->state->transition->rules, name)) return; /* decided already */
+	if (new_box->is_source) return;
+	if (names_have(q->has_data, name)) {
+		if (!refuse_two_changes(q, name, out))
+			json_array_append_new(out->has_data, json_string(name));
+		return;
+	}
+	if (new_box->keys == 0 || names_apply_to(q->discard, name)) return;
+	if (names_have(q->had_data, name)) {
+		if (refuse_two_changes(q, name, out)) return;
+		const bool is_away = !old_box->answers && !old_box->refuses;
+		refuse(out,
+		       "%.60s: has_data was written before this change could begin, "
+		       "and the old server may have taken writes since. To keep what the old one "
+		       "holds: %s; %s%s",
+		       name, ADVISE(DISCARD, .pool = q->ring->name, .server = name),
+		       is_away ? "the old one does not answer: "
+			       : "to give it up for what the new one holds: stop the old server",
+		       is_away ? ADVISE(LOSE_SERVER, .pool = q->ring->name, .server = name) : "");
+		return;
+	}
+	const bool was_replica = has_label_of(q, new_box, name);
+	if (!old_box->answers && was_replica && has_writes_of(new_box, old_box)) {
+		if (refuse_two_changes(q, name, out)) return;
+		out->by_label = true;
+		json_array_append_new(out->has_data, json_string(name));
+		return;
+	}
+	const char *why = old_box->answers ? "both its old and its new server hold keys"
+			  : was_replica
+			      ? "its old server is away, and the new one may lack its last writes"
+			      : "its old server is away, and the new one holds keys";
+	refuse(out,
+	       "%.60s: %s. If the new one has its data, as a promoted replica has, write has_data: "
+	       "{%.60s: \"%.80s:%u\"} into the spec; if what it holds is of no use: %s",
+	       name, why, name, now->endpoint.host, now->endpoint.port,
+	       ADVISE(DISCARD, .pool = q->ring->name, .server = name));
+}
+
+/* --- commands ------------------------------------------------------------------------------ */
+
+static bool refuse_lacks(const struct surveyed *f, struct target_answer *out)
+{
+	if (!redis_lacks(&f->lacks, NEED_ALWAYS)) return false;
+	refuse(
+	    out,
+	    "%.60s refuses %s (%s). A ring change needs these commands, and the keys twinring:*, "
+	    "on every server",
+	    f->name, f->lacks.commands[NEED_ALWAYS], f->lacks.error);
+	return true;
+}
+
+/* A store's server that comes back with an old snapshot has lost keys that had moved there. */
+static void check_restarts(const struct target_question *q, const struct surveyed *f,
+			   struct target_answer *out)
+{
+	if (is_store(q) && redis_lacks(&f->lacks, NEED_INFO) && redis_lacks(&f->lacks, NEED_TOKENS))
+		refuse(
+		    out,
+		    "%.60s refuses INFO and SCRIPT. A store needs one of them to notice a restart "
+		    "while keys move",
+		    f->name);
+}
+
+/* The commands of a type are needed only if the pool has a key of that type. */
+static void check_keys(const struct target_question *q, const struct surveyed *f,
+		       struct target_answer *out)
+{
+	if (!f->stuck_key[0]) return;
+	if (f->stuck_for == NEED_ANY_KEY) {
+		refuse(out,
+		       "%.60s: the pool's user may not use the key %s there, so the key cannot be "
+		       "moved. Allow the user all keys of this database",
+		       f->name, f->stuck_key);
+		return;
+	}
+	for (uint32_t i = 0; i < q->count; i++) {
+		const struct surveyed *other = &q->servers[i];
+		if (redis_lacks(&other->lacks, f->stuck_for))
+			refuse(out, "%.60s refuses %s, which are needed to move the %s %s of %.60s",
+			       other->name, other->lacks.commands[f->stuck_for],
+			       redis_need_type(f->stuck_for), f->stuck_key, f->name);
+	}
+}
+
+/* --- sources ------------------------------------------------------------------------------- */
+
+static void check_source(const struct target_question *q, const struct server_spec *s,
+			 struct target_answer *out)
+{
+	const struct surveyed *f = facts_of(q, s);
+	if (!f || transition_is_lost(&q->state->transition->rules, s->ring_name) ||
+	    names_have(out->has_data, s->ring_name) || refuse_lacks(f, out))
+		return;
+	check_keys(q, f, out);
+	check_restarts(q, f, out);
+	if (f->answers || !is_store(q)) return;
+	if (server_is_replicated(q->ring, s))
+		refuse(out, "%.60s has no primary that answers: %.100s. This waits for one",
+		       s->ring_name, f->why);
+	if (f->refuses)
+		refuse(out, "%.60s (%.80s:%u) cannot be checked: %.150s. This waits for it",
+		       s->ring_name, s->endpoint.host, s->endpoint.port,
+		       f->why[0] ? f->why : "it is too slow");
+	refuse(
+	    out,
+	    "%.60s (%.80s:%u) does not answer, and its keys are nowhere else: %.100s. This waits "
+	    "for it: %s",
+	    s->ring_name, s->endpoint.host, s->endpoint.port, f->why,
+	    ADVISE(LOSE_SERVER, .pool = q->ring->name, .server = s->ring_name));
+}
+
+/* --- targets ------------------------------------------------------------------------------- */
+
+static bool evicts(const struct surveyed *f)
+{
+	return f->policy[0] && strcmp(f->policy, "noeviction") != 0;
+}
+
+/* May it evict keys that never expire? Volatile policies do not. */
+static bool evicts_any(const struct surveyed *f)
+{
+	return strncmp(f->policy, "allkeys", 7) == 0;
+}
+
+static void check_worse(const struct target_question *q, const struct surveyed *f,
+			struct target_answer *out)
+{
+	static const char accept[] = "if that is meant: moving: {accept_worse: true}";
+	for (uint32_t i = 0; i < q->count && !q->accept_worse; i++) {
+		const struct surveyed *from = &q->servers[i];
+		if (!from->is_source || !from->answers) continue;
+		if ((evicts(f) && !evicts(from)) || (evicts_any(f) && !evicts_any(from)))
+			refuse(
+			    out,
+			    "%.60s may throw keys away when its memory is full (maxmemory-policy "
+			    "%s), %.60s does not (%s); %s",
+			    f->name, f->policy, from->name, from->policy, accept);
+		if (f->persistence == PERSISTENCE_NONE && from->persistence == PERSISTENCE_SOME)
+			refuse(
+			    out,
+			    "%.60s writes nothing to disk (no appendonly, no save), %.60s does; %s",
+			    f->name, from->name, accept);
+	}
+}
+
+static void check_target(const struct target_question *q, const struct server_spec *s,
+			 struct target_answer *out)
+{
+	const struct surveyed *f = facts_of(q, s);
+	if (!is_store(q) && (!f || s->ejected)) return;
+	if (!f) { /* an operator has given it up */
+		if (pool_server_gets_keys(q->ring, q->next, s->ring_name))
+			refuse(out,
+			       "%.60s was given up, but keys are to move there: transition abort; "
+			       "then start or replace it, and transition retry",
+			       s->ring_name);
+		return;
+	}
+	if (f->master[0])
+		refuse(
+		    out,
+		    "%.60s (%.80s:%u) is a replica of %s: what is written there would be gone with "
+		    "the next sync; REPLICAOF NO ONE first",
+		    s->ring_name, s->endpoint.host, s->endpoint.port, f->master);
+	if (refuse_lacks(f, out)) return;
+	/* check_source() says more about a store's source that does not answer. */
+	if (!f->answers && (!f->is_source || !is_store(q)))
+		refuse(out, "server %.60s: %.150s", s->ring_name, f->why);
+	check_keys(q, f, out);
+	check_restarts(q, f, out);
+	if (f->answers && !f->is_source && is_store(q)) check_worse(q, f, out);
+}
+
+static void check_label(const struct target_question *q, const struct surveyed *f,
+			struct target_answer *out)
+{
+	char why[LABEL_WHY_MAX];
+	if (f->answers && f->has_label &&
+	    server_label_change(&f->label, q->order, why) == LABEL_CONFLICT)
+		refuse(out, "%.60s: %.300s", f->name, why);
+}
+
+/* Marks and moved keys wait for a replica. And keys do not move to a new server that could not
+ * survive the loss of its primary yet. */
+static void check_copies(const struct target_question *q, const struct surveyed *f,
+			 struct target_answer *out)
+{
+	if (f->answers && f->uncopied[0])
+		refuse(out, "%.60s: a ring change needs one of its replicas: %.160s", f->name,
+		       f->uncopied);
+	if (f->answers && f->alone && !f->is_source && !q->accept_worse)
+		refuse(out,
+		       "%.60s: none of its replicas is in step yet. This waits for one; to go on "
+		       "without: moving: {accept_worse: true}",
+		       f->name);
+}
+
+void target_check(const struct target_question *q, struct target_answer *out)
+{
+	*out = (struct target_answer){ .ok = true, .has_data = json_array() };
+	for (uint32_t i = 0; i < q->count && is_store(q); i++) check_label(q, &q->servers[i], out);
+	for (uint32_t i = 0; i < q->count; i++) check_copies(q, &q->servers[i], out);
+	for (uint32_t i = 0; i < q->next->server_count; i++) {
+		const struct server_spec *now = &q->next->servers[i];
+		const struct server_spec *old = pool_spec_server(q->ring, now->ring_name);
+		check_target(q, now, out);
+		if (is_store(q) && old && !server_spec_same(old, now))
+			check_replaced(q, now, old, out);
+	}
+	for (uint32_t i = 0; i < q->ring->server_count; i++)
+		check_source(q, &q->ring->servers[i], out);
+	const char *script_risk = cost_script_risk(q->ring, q->next);
+	if (script_risk) strlcpy(out->notes, script_risk, sizeof(out->notes));
+	survey_notes(q->servers, q->count, is_store(q), out->notes);
+}

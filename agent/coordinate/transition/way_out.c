@@ -1,0 +1,169 @@
+#include "agent/coordinate/transition/way_out.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/base/scratch.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/replication.h"
+#include "common/model/pool/ring_body.h"
+
+/* The errors of jobs begin with "SERVER: ". */
+static const struct server_spec *server_in_error(const struct pool_spec *pool, const char *error)
+{
+	for (uint32_t i = 0; error && i < pool->server_count; i++) {
+		char *shown = xasprintf("%s: ", pool->servers[i].ring_name);
+		text_make_printable(shown);
+		const bool named = slice_begins(slice_of(error), slice_of(shown));
+		free(shown);
+		if (named) return &pool->servers[i];
+	}
+	return NULL;
+}
+
+static bool can_abort(const struct way_out_facts *f)
+{
+	const struct state_transition *t = f->transition;
+	return !t->back && !(t->dirty && pool_change_is_one_way(&t->rules, f->ring, f->next));
+}
+
+static void add(json_t *out, const char *text)
+{
+	json_array_append_new(out, json_string(text));
+}
+
+/* `word`: the server's name or address. */
+static void add_lose(const struct way_out_facts *f, const char *word, json_t *out)
+{
+	json_array_append_new(
+	    out, json_sprintf("%s does not answer: %s", word,
+			      ADVISE(LOSE_SERVER, .pool = f->ring->name, .server = word)));
+}
+
+static void add_for_lost_target(const struct way_out_facts *f, const struct server_spec *s,
+				bool replaced, json_t *out)
+{
+	if (f->transition->rules.storage && can_abort(f)) return; /* that loses less */
+	char *address = xasprintf("%s:%u", s->endpoint.host, s->endpoint.port);
+	const struct advice_names names = { .pool = f->ring->name,
+					    .server = s->ring_name,
+					    .address = address };
+	if (!replaced) add(out, advice_text_of(ADVICE_START_TARGET, &names).text);
+	json_array_append_new(out, json_sprintf("%s does not answer: %s", s->ring_name,
+						advice_text_of(ADVICE_LOSE_INCOMING, &names).text));
+	free(address);
+}
+
+static void add_for_dead_server(const struct way_out_facts *f, json_t *out)
+{
+	const struct state_transition *t = f->transition;
+	if (!f->silent) return;
+	const struct server_spec *target = pool_spec_server(t->back ? f->ring : f->next, f->silent),
+				 *source = pool_spec_server(t->back ? f->next : f->ring, f->silent);
+	const struct server_spec *s = target ? target : source;
+	if (!s) return;
+	/* A name that gets another address stands for two servers. */
+	const bool replaced = target && source && !server_spec_same(target, source);
+	if (transition_is_lost_box(&t->rules, f->ring, s)) {
+		if (target) add_for_lost_target(f, target, replaced, out);
+	} else if (replaced && transition_is_lost_box(&t->rules, f->ring, source)) {
+		char *address = xasprintf("%s:%u", s->endpoint.host, s->endpoint.port);
+		add_lose(f, address, out);
+		free(address);
+	} else if (t->dirty || !replaced) {
+		add_lose(f, s->ring_name, out);
+	}
+}
+
+/* False: the transition does not wait for a replica. */
+static bool add_for_missing_replica(const struct way_out_facts *f, json_t *out)
+{
+	const char *pool = f->ring->name, *name = f->unprotected;
+	const bool lacks_replica =
+	    f->error && (strstr(f->error, "NOREPLICAS") || strstr(f->error, "WAIT: no replica"));
+	if (!name && lacks_replica && pool_is_coordinated(f->ring)) {
+		const struct server_spec *s = server_in_error(f->next, f->error);
+		if (!s) s = server_in_error(f->ring, f->error);
+		name = s ? s->ring_name : NULL;
+	}
+	if (!name) return false;
+	const bool is_in_spec = !f->wanted || pool_spec_server(f->wanted, name);
+	if (!is_in_spec)
+		json_array_append_new(out, json_sprintf("%s is no longer in the spec. %s", name,
+							ADVISE(KEEP_SERVER, .pool = pool)));
+	add(out, ADVISE(ADD_REPLICA, .pool = pool, .server = name));
+	if (f->ring->write_copies_min < 2) add(out, ADVISE(ACCEPT_WORSE, .pool = pool));
+	return true;
+}
+
+static void add_for_agent(const struct way_out_facts *f, json_t *out)
+{
+	if (!f->agent) return;
+	json_array_append_new(
+	    out, json_sprintf("if host %s is dead: %s; if it lives, restart its proxies, or %s",
+			      f->agent, ADVISE(DEREGISTER, .host = f->agent), ADVISE(LEAVE, 0)));
+}
+
+static void add_pace(const struct way_out_facts *f, json_t *out)
+{
+	const bool moves = f->wait == WAIT_MOVE;
+	const uint32_t keys_per_s = moves ? f->moving->keys_per_s : f->moving->scrub_keys_per_s;
+	const bool limits_bytes = moves && f->moving->bytes_per_s > 0;
+	if (keys_per_s == 0 && !limits_bytes) return;
+	if (limits_bytes) add(out, ADVISE(FULL_SPEED_BYTES, .pool = f->ring->name));
+	else if (moves) add(out, ADVISE(FULL_SPEED, .pool = f->ring->name));
+	else add(out, ADVISE(FULL_SPEED_SCRUB, .pool = f->ring->name));
+}
+
+static void add_stop_waiting(const struct way_out_facts *f, json_t *out)
+{
+	const struct state_transition *t = f->transition;
+	const char *price = "to end the change now, and delete the old copies afterwards";
+	if (t->rules.storage) return;
+	if (f->wait == WAIT_MOVE) price = "to give up the keys that are not moved yet";
+	else if (t->back && t->rules.phases[0] == PHASE_DRAIN)
+		price = "to empty the servers that have old copies";
+	json_array_append_new(out,
+			      json_sprintf("%s: %s", price, ADVISE(SKIP, .pool = f->ring->name)));
+}
+
+static void add_abort(const struct way_out_facts *f, json_t *out)
+{
+	if (can_abort(f)) add(out, ADVISE(GO_BACK, .pool = f->ring->name));
+}
+
+json_t *way_out_list(const struct way_out_facts *f)
+{
+	const char *pool = f->ring->name;
+	json_t *out = json_array();
+	switch (f->wait) {
+	case WAIT_NOTHING:
+	case TRANSITION_WAIT_MAX: return out;
+	case WAIT_CHECK: /* the check's own error says what to mend */
+	case WAIT_TAGS:
+	case WAIT_DRAIN: break;
+	case WAIT_AGENTS: add_for_agent(f, out); break;
+	case WAIT_PAUSED: add(out, ADVISE(RESUME, .pool = pool)); break;
+	case WAIT_RETRY:
+		add(out, ADVISE(RETRY_NOW, .pool = pool));
+		add_for_dead_server(f, out);
+		break;
+	case WAIT_MARK:
+		if (!add_for_missing_replica(f, out)) add_for_dead_server(f, out);
+		break;
+	case WAIT_SCRUB: add_pace(f, out); break;
+	case WAIT_MOVE:
+	case WAIT_EMPTY:
+		if (add_for_missing_replica(f, out)) break;
+		add_for_dead_server(f, out);
+		add_pace(f, out);
+		add_stop_waiting(f, out);
+		break;
+	case WAIT_SWEEP:
+		add_pace(f, out);
+		add_stop_waiting(f, out);
+		break;
+	}
+	add_abort(f, out);
+	return out;
+}

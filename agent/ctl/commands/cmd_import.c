@@ -1,0 +1,255 @@
+/* cmd_import.c - twinringctl import: the pools and routes of a nutcracker.yml, of mcrouter's file,
+ * or of a proxy's own. */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands/commands.h"
+#include "agent/ctl/import/config_file.h"
+#include "agent/ctl/import/import_dynomite.h"
+#include "agent/ctl/import/import_spec.h"
+#include "agent/ctl/routes_node.h"
+#include "agent/ctl/spec/routes_write.h"
+#include "agent/ctl/spec/spec_change.h"
+#include "agent/view/out.h"
+#include "agent/view/view.h"
+#include "common/base/memory.h"
+#include "common/import/mcrouter/reader.h"
+#include "common/model/config.h"
+
+struct import_list {
+	struct import *items;
+	uint32_t count;
+	struct topology pools; /* of the file, by their names in the tree; all texts are borrowed */
+	json_t *routes;	       /* of the file, by their names in the tree */
+	struct tree_routes before;
+	bool updates; /* --update */
+	bool lose_keys;
+	bool joins_racks; /* of a dyn_o_mite.yml: all racks but one become replicas */
+};
+
+static void imports_fini(struct import_list *all)
+{
+	for (uint32_t i = 0; i < all->count; i++) {
+		free(all->items[i].name);
+		tombstone_fini(&all->items[i].tombstone);
+		scratch_fini(&all->items[i].text);
+	}
+	free(all->items);
+	free(all->pools.pools);
+	json_decref(all->routes);
+	json_decref(all->before.all);
+}
+
+/* Is there room for it in the tree? */
+static enum ctl_exit import_check(struct ctl *c, struct import *in, bool updates)
+{
+	struct pool_view now;
+	enum store_rc rc = view_read(c->client, in->name, VIEW_SPEC | VIEW_STATE, &now);
+	enum ctl_exit e = rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(rc, in->name);
+	if (e == CTL_OK && now.spec_node.rc == STORE_OK) {
+		in->same = slice_eq(scratch_slice(&in->text),
+				    (struct slice){ now.spec_node.data, now.spec_node.n });
+		in->stays = !in->same && updates;
+		if (!in->same && !updates) {
+			ctl_say("pool '%s' exists already, with another spec: `twinringctl diff` "
+				"shows the difference, and --update leaves the pool as it is",
+				in->name);
+			e = CTL_REFUSED;
+		}
+	}
+	view_fini(&now);
+	return e;
+}
+
+static enum ctl_exit import_write(struct ctl *c, struct import *in, bool lose_keys)
+{
+	enum ctl_exit e =
+	    pool_create(c, in->name, scratch_slice(&in->text), lose_keys, &in->tombstone);
+	in->made = e == CTL_OK;
+	return e;
+}
+
+/* All or none: what was made before the failure goes again. */
+static void imports_undo(struct ctl *c, const struct import_list *all)
+{
+	for (uint32_t i = 0; i < all->count; i++)
+		if (all->items[i].made)
+			pool_uncreate(c, all->items[i].name, &all->items[i].tombstone);
+}
+
+static enum ctl_exit imports_check_routes(struct ctl *c, struct import_list *all)
+{
+	const char *name;
+	json_t *route;
+	if (json_object_size(all->routes) == 0) return CTL_OK;
+	enum ctl_exit e = routes_read(c, &all->before);
+	json_object_foreach (all->routes, name, route) {
+		const json_t *old = json_object_get(all->before.all, name);
+		if (e != CTL_OK || old == NULL || all->updates || json_equal(old, route)) continue;
+		ctl_say("route '%s' exists already, and differs: --update replaces it", name);
+		e = CTL_REFUSED;
+	}
+	return e;
+}
+
+/* Routes come last: agents push a route only when its pools are in force. */
+static enum ctl_exit imports_write(struct ctl *c, struct import_list *all)
+{
+	enum ctl_exit e = ctl_open(c);
+	for (uint32_t i = 0; i < all->count && e == CTL_OK; i++)
+		e = import_check(c, &all->items[i], all->updates);
+	if (e == CTL_OK) e = imports_check_routes(c, all);
+	if (e == CTL_OK && all->joins_racks && !all->lose_keys && !all->items->same &&
+	    !all->items->stays)
+		e = dynomite_import_check_equal(all->items);
+	for (struct import *in = all->items; in < all->items + all->count && e == CTL_OK; in++)
+		if (!in->same && !in->stays && !c->dry_run) e = import_write(c, in, all->lose_keys);
+	if (e == CTL_OK && json_object_size(all->routes) > 0)
+		e = routes_write(c, &all->before, all->routes, &all->pools, all->lose_keys);
+	/* After a lost connection the routes may have been written, and need their pools. */
+	if (e != CTL_OK && (e != CTL_AWAY || json_object_size(all->routes) == 0))
+		imports_undo(c, all);
+	return e;
+}
+
+static void imports_print(const struct ctl *c, const struct import_list *all)
+{
+	json_t *list = json_array();
+	for (uint32_t i = 0; i < all->count; i++) {
+		const struct import *in = &all->items[i];
+		if (c->json)
+			json_array_append_new(
+			    list,
+			    json_pack("{s:s, s:b, s:o}", "pool", in->name, "written", in->made,
+				      "text", spec_show_json(c, scratch_slice(&in->text))));
+		else if (in->stays)
+			out_line("%s: stays as it is; the file has another spec", in->name);
+		else if (c->dry_run && !in->same) {
+			char path[STORE_PATH_MAX];
+			view_path(in->name, "spec", path);
+			spec_show_dry(c, path, scratch_slice(&in->text));
+		} else
+			out_line("%s: %s", in->name,
+				 in->same ? "is there already, with the same spec" : "added");
+	}
+	routes_tell(c, &all->before, all->routes, list);
+	if (c->json) out_json(list);
+	else json_decref(list);
+}
+
+static void import_note_listeners(const struct args *a, const struct config *config)
+{
+	const char *name = args_option(a, "name");
+	if (config->syntax == CONFIG_MCROUTER) {
+		out_note("note: a proxy's listener needs only `route: %s%s`",
+			 name != NULL ? "" : prefix_of(a), name != NULL ? name : MCROUTER_ROUTE);
+		if (config->proxy.spool != NULL)
+			out_note("note: each proxy needs a folder for failed deletes: `spool` in "
+				 "`proxy`");
+		return;
+	}
+	for (uint32_t i = 0; i < config->listener_count; i++) {
+		const struct listener_spec *l = &config->listeners[i];
+		char *addresses = listen_list_text(&l->listen);
+		out_note("note: listening at %s for %s%s stays a matter of each proxy's own "
+			 "configuration",
+			 addresses, prefix_of(a), l->pool != NULL ? l->pool : l->route);
+		free(addresses);
+	}
+}
+
+static enum ctl_exit import_config(struct ctl *c, const struct args *a, const struct config *config)
+{
+	const struct topology *t = config->topology;
+	struct import_list all = { .count = t->pool_count,
+				   .routes = config_routes(a, config),
+				   .updates = args_option(a, "update") != NULL,
+				   .lose_keys = lose_keys_given(a) };
+	enum ctl_exit e = all.routes != NULL ? CTL_OK : CTL_USAGE;
+	all.items = xcalloc(all.count + 1, sizeof(*all.items));
+	all.pools.pools = xcalloc(all.count + 1, sizeof(*all.pools.pools));
+	for (uint32_t i = 0; i < all.count && e == CTL_OK; i++) {
+		e = import_make(&all.items[i], &t->pools[i], config->syntax, prefix_of(a));
+		all.pools.pools[i] = t->pools[i];
+		all.pools.pools[all.pools.pool_count++].name = all.items[i].name;
+	}
+	if (e == CTL_OK && (c->source != NULL || !c->dry_run)) e = imports_write(c, &all);
+	for (uint32_t i = 0; i < all.count && e == CTL_OK; i++)
+		if (!all.items[i].stays) import_explain(&all.items[i], &t->pools[i]);
+	if (e == CTL_OK) imports_print(c, &all);
+	if (e == CTL_OK && !c->json) import_note_listeners(a, config);
+	imports_fini(&all);
+	return e;
+}
+
+static enum ctl_exit import_dynomite(struct ctl *c, const struct args *a,
+				     const struct dynomite_file *f)
+{
+	struct import_list all = { .items = xcalloc(1, sizeof(*all.items)),
+				   .count = 1,
+				   .routes = json_object(),
+				   .updates = args_option(a, "update") != NULL,
+				   .lose_keys = lose_keys_given(a),
+				   .joins_racks = true };
+	enum ctl_exit e = dynomite_import_make(a, f, all.items);
+	if (e == CTL_OK && (c->source != NULL || !c->dry_run)) e = imports_write(c, &all);
+	if (e == CTL_OK) imports_print(c, &all);
+	if (e == CTL_OK && !c->json)
+		out_note(
+		    "note: a proxy needs a listener with `pool: %s`, and its `rack` in `proxy`. "
+		    "Stop the Dynomite nodes: their writes to replicas fail",
+		    all.items->name);
+	imports_fini(&all);
+	return e;
+}
+
+static enum ctl_exit import_run(struct ctl *c, const struct args *a)
+{
+	struct config *config = NULL;
+	struct scratch text = { 0 };
+	enum ctl_exit e = text_read(a->operands[0], &text);
+	if (e == CTL_OK) e = config_take(a, a->operands[0], scratch_slice(&text), &config);
+	if (e == CTL_OK && config->dynomite != NULL) {
+		e = import_dynomite(c, a, config->dynomite);
+	} else if (e == CTL_OK && (args_option(a, "store-port") || args_option(a, "own-host"))) {
+		ctl_say("--store-port and --own-host are only for a dyn_o_mite.yml");
+		e = CTL_USAGE;
+	} else if (e == CTL_OK) {
+		e = import_config(c, a, config);
+	}
+	scratch_fini(&text);
+	config_free(&config);
+	return e;
+}
+
+static const struct ctl_option import_options[] = {
+	{ "update", 'u', NULL, "replace routes that differ; pools that exist stay as they are" },
+	LOSE_KEYS_OPTION,
+	DYNOMITE_OPTIONS,
+	FILE_OPTIONS,
+};
+
+const struct ctl_command cmd_import = {
+	.name = "import",
+	.operands = "FILE",
+	.help = "write the pools and routes of twemproxy's, mcrouter's or Dynomite's file",
+	.more =
+	    "Every server keeps its name in the ring, so that no key moves. All pools are made\n"
+	    "or none; a pool that is there already, just so, is left alone. A proxy's native\n"
+	    "configuration is taken as well. mcrouter's file needs the options that mcrouter had.\n"
+	    "libketama's list of servers becomes one pool with distribution ketama_rj, called as\n"
+	    "the file or as --name says.\n"
+	    "Redis becomes a store (mode: storage), or a cache where auto_eject_hosts is true.\n"
+	    "auto_eject_hosts itself is left out: with it no keys can be moved.\n"
+	    "A dyn_o_mite.yml becomes one store: its own rack has the primaries, and racks with\n"
+	    "the same tokens become replicas. That needs --lose-keys unless the copies are "
+	    "equal.\n",
+	.least = 1,
+	.most = 1,
+	.first = OPERAND_FILE,
+	.makes_tree = true,
+	.writes = true,
+	.options = import_options,
+	.run = import_run,
+};

@@ -1,0 +1,197 @@
+/* cmd_replica.c - twinringctl replica add, replica remove. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands/commands.h"
+#include "agent/ctl/spec/replica_guard.h"
+#include "agent/ctl/spec/replica_watch.h"
+#include "agent/ctl/spec/spec_change.h"
+#include "agent/view/out.h"
+#include "agent/view/replica_status.h"
+#include "common/base/memory.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/replication.h"
+
+struct replica_change {
+	struct ctl *ctl;
+	const char *server;
+	struct replica_spec copy;
+	const char *address; /* of `copy`, as reports spell it */
+	/* Change *s, whose replicas are in an array with room for one more. Prints why not. */
+	enum ctl_exit (*plan)(const struct replica_change *change, const struct pool_view *now,
+			      struct server_spec *s);
+};
+
+static enum ctl_exit replica_text(void *ctx, const struct pool_view *now, struct scratch *text_out)
+{
+	const struct replica_change *change = ctx;
+	struct replica_spec replicas[REPLICAS_MAX + 1];
+	uint32_t index;
+	if (now->spec == NULL) {
+		out_issues(&now->issues);
+		ctl_say("%s: the spec is invalid; first correct it with pool set --from",
+			now->name);
+		return CTL_REFUSED;
+	}
+	enum ctl_exit e = server_find(now, change->server, &index);
+	if (e != CTL_OK && view_pool(now) != NULL &&
+	    pool_spec_server(view_pool(now), change->server) != NULL)
+		ctl_say("%s is still in the ring, but no longer in the spec. %s", change->server,
+			ADVISE(KEEP_SERVER, .pool = now->name));
+	if (e == CTL_OK) e = spec_check_settled(now, change->server);
+	if (e != CTL_OK) return e;
+	struct server_spec s = now->spec->pool->servers[index];
+	for (uint32_t i = 0; i < s.replicas.count; i++) replicas[i] = s.replicas.items[i];
+	s.replicas.items = replicas;
+	e = change->plan(change, now, &s);
+	if (e != CTL_OK) return e;
+	const struct edit edit = server_edit_set(&s, index);
+	e = spec_change_edits(now, &edit, 1, text_out);
+	json_decref(edit.value);
+	return e;
+}
+
+/* `s`: what the command has to say about the change. */
+static enum ctl_exit replica_run(const struct args *a, struct replica_change *change,
+				 struct spec_change s)
+{
+	const char *rack = args_option(a, "rack");
+	const char *fault = rack != NULL ? rack_name_fault(rack) : NULL;
+	if (fault != NULL) {
+		ctl_say("--rack '%s': %s", rack, fault);
+		return CTL_USAGE;
+	}
+	if (!copy_parse(a->operands[2], &change->copy)) return CTL_USAGE;
+	if (rack != NULL) {
+		free(change->copy.rack);
+		change->copy.rack = xstrdup(rack);
+	}
+	json_t *address = replica_address_json(&change->copy.endpoint);
+	change->server = s.replicas_of = a->operands[1];
+	change->address = s.copy = json_string_value(address);
+	s.pool = a->operands[0];
+	s.fn = replica_text;
+	s.ctx = change;
+	s.wait = args_option(a, "wait") != NULL;
+	const enum ctl_exit e = spec_change(change->ctl, &s);
+	json_decref(address);
+	replica_spec_fini(&change->copy);
+	return e;
+}
+
+/* --- add ----------------------------------------------------------------------------------- */
+
+static enum ctl_exit add_plan(const struct replica_change *change, const struct pool_view *now,
+			      struct server_spec *s)
+{
+	const struct pool_spec *pool = now->spec->pool;
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		if (server_copy_index(&pool->servers[i], &change->copy.endpoint) < 0) continue;
+		ctl_say("%s: %s is an address of %s already", now->name, change->address,
+			pool->servers[i].ring_name);
+		return CTL_REFUSED;
+	}
+	s->replicas.items[s->replicas.count++] = change->copy;
+	/* For memcached the check of the spec gives the reason. */
+	return pool->protocol == PROTOCOL_REDIS ? replica_guard_new(now, s, s->replicas.count)
+						: CTL_OK;
+}
+
+static enum ctl_exit add_run(struct ctl *c, const struct args *a)
+{
+	struct replica_change change = { .ctl = c, .plan = add_plan };
+	return replica_run(
+	    a, &change,
+	    (struct spec_change){ .done = "replica added", .copies_of = a->operands[1] });
+}
+
+static const struct ctl_option add_options[] = {
+	{ "rack", 0, "RACK", "the rack of the new replica" },
+	{ "wait", 'w', NULL, "wait until the replica is in step" },
+	{ NULL, 0, NULL, NULL },
+};
+
+const struct ctl_command cmd_replica_add = {
+	.name = "replica add",
+	.operands = "POOL NAME HOST:PORT",
+	.help = "give a Redis server one more replica",
+	.more =
+	    "The Redis at HOST:PORT must be empty, or a copy of the server NAME. No key changes\n"
+	    "its server. With `promoted_by: sentinel` or `other` the address is only listed: you\n"
+	    "set up its replication.\n",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.options = add_options,
+	.run = add_run,
+};
+
+/* --- remove -------------------------------------------------------------------------------- */
+
+static bool is_primary(const struct replica_change *change, const char *pool)
+{
+	json_t *report;
+	replica_watch_read(change->ctl, pool, change->server, &report);
+	const bool is = strcmp(out_string(report, "primary"), change->address) == 0;
+	json_decref(report);
+	return is;
+}
+
+static enum ctl_exit remove_plan(const struct replica_change *change, const struct pool_view *now,
+				 struct server_spec *s)
+{
+	const bool is_coordinated = pool_is_coordinated(now->spec->pool);
+	int index = server_copy_index(s, &change->copy.endpoint);
+	if (index < 0) {
+		ctl_say("%s: %s is no address of %s", now->name, change->address, change->server);
+		return CTL_REFUSED;
+	}
+	if (s->replicas.count == 0) {
+		ctl_say("%s: %s is the primary of %s, and its only address. %s", now->name,
+			change->address, change->server,
+			ADVISE(REMOVE_SERVER, .pool = now->name, .server = change->server));
+		return CTL_REFUSED;
+	}
+	/* In a coordinated pool replica_guard_spec() asks the tree, which is ahead of the report.
+	 */
+	if (!is_coordinated && is_primary(change, now->name)) {
+		ctl_say("%s: %s is the primary of %s: first let another copy take over", now->name,
+			change->address, change->server);
+		return CTL_REFUSED;
+	}
+	if (index == 0) { /* the first replica becomes the `host` */
+		s->name = s->ring_name;
+		s->endpoint = s->replicas.items[0].endpoint;
+		s->rack = s->replicas.items[0].rack;
+		index = 1;
+	}
+	for (uint32_t i = (uint32_t)index; i < s->replicas.count; i++)
+		s->replicas.items[i - 1] = s->replicas.items[i];
+	s->replicas.count--;
+	return CTL_OK;
+}
+
+static enum ctl_exit remove_run(struct ctl *c, const struct args *a)
+{
+	struct replica_change change = { .ctl = c, .plan = remove_plan };
+	return replica_run(a, &change, (struct spec_change){ .done = "replica removed" });
+}
+
+static const struct ctl_option remove_options[] = { WAIT_OPTION, { NULL, 0, NULL, NULL } };
+
+const struct ctl_command cmd_replica_remove = {
+	.name = "replica remove",
+	.operands = "POOL NAME HOST:PORT",
+	.help = "take a replica away from a Redis server",
+	.more =
+	    "The primary cannot be removed: promote another copy first. The removed Redis keeps\n"
+	    "the keys that it has.\n",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.options = remove_options,
+	.run = remove_run,
+};

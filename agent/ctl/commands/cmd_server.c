@@ -1,0 +1,835 @@
+/* cmd_server.c - servers of a pool: list, add, remove, replace, reweight, rename, and the
+ * operator's verdicts.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands/commands.h"
+#include "agent/ctl/local_status.h"
+#include "agent/ctl/spec/replica_guard.h"
+#include "agent/ctl/spec/edit.h"
+#include "agent/ctl/spec/spec_change.h"
+#include "agent/ctl/spec/tokens.h"
+#include "agent/store/store_client.h"
+#include "agent/view/replica_text.h"
+#include "agent/view/replica_status.h"
+#include "agent/view/cost.h"
+#include "agent/view/local_proxies.h"
+#include "agent/view/out.h"
+#include "agent/view/server_list.h"
+#include "agent/view/status_json.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/pool/topology.h"
+
+enum { SERVER_EDITS_MAX = 4 };
+
+/* What one command wants done to one server. */
+struct server_change {
+	const struct args *args;
+	/* Fill in edits, with values that are then released; says why not. */
+	enum ctl_exit (*plan)(const struct args *a, const struct pool_view *now, struct edit *edits,
+			      uint32_t *count);
+};
+
+static enum ctl_exit server_text(void *ctx, const struct pool_view *now, struct scratch *text_out)
+{
+	const struct server_change *change = ctx;
+	struct edit edits[SERVER_EDITS_MAX] = { 0 };
+	uint32_t count = 0;
+	if (now->spec == NULL) {
+		out_issues(&now->issues);
+		ctl_say("%s: the spec is invalid; first correct it with pool set --from",
+			now->name);
+		return CTL_REFUSED;
+	}
+	enum ctl_exit e = change->plan(change->args, now, edits, &count);
+	if (e == CTL_OK) e = spec_change_edits(now, edits, count, text_out);
+	for (uint32_t i = 0; i < SERVER_EDITS_MAX; i++) json_decref(edits[i].value);
+	return e;
+}
+
+static enum ctl_exit server_run(struct ctl *c, const struct args *a,
+				enum ctl_exit (*plan)(const struct args *, const struct pool_view *,
+						      struct edit *, uint32_t *),
+				const char *server, const char *what)
+{
+	struct server_change one = { a, plan };
+	char done[400];
+	snprintf(done, sizeof(done), "%s %s", server, what);
+	struct spec_change change = { .pool = a->operands[0],
+				      .fn = server_text,
+				      .ctx = &one,
+				      .done = done,
+				      .lose_keys = lose_keys_given(a) };
+	return spec_change(c, &change);
+}
+
+static struct edit pin_edit(enum edit_op op, const char *server, const char *value)
+{
+	return (struct edit){ .op = op,
+			      .path = { { .key = "pins" }, { .key = server } },
+			      .depth = 2,
+			      .value = value != NULL ? json_string(value) : NULL };
+}
+
+/* --- names --------------------------------------------------------------------------------- */
+
+/* The limit on lost servers counts names. A renamed server is still there: say so to it. */
+static bool rename_needs_word(const struct pool_view *now)
+{
+	const struct pool_spec *p = now->spec->pool;
+	uint64_t all = 0, most = 0;
+	for (uint32_t i = 0; i < p->server_count; i++) {
+		all += p->servers[i].weight;
+		if (p->servers[i].weight > most) most = p->servers[i].weight;
+	}
+	return 100 > p->server_count * now->spec->max_shrink_percent ||
+	       most * 100 > all * now->spec->max_shrink_percent;
+}
+
+static enum ctl_exit rename_plan(const struct args *a, const struct pool_view *now,
+				 struct edit *edits, uint32_t *count)
+{
+	static const char *const pins[] = { [PIN_OUT] = "out", [PIN_IN] = "in" };
+	const char *old = a->operands[1], *new = a->operands[2];
+	const struct pool_spec *p = now->spec->pool;
+	uint32_t i;
+	enum ctl_exit e = server_find(now, old, &i);
+	if (e == CTL_OK) e = spec_check_settled(now, old);
+	if (e != CTL_OK) return e;
+	for (uint32_t k = 0; k < p->server_count; k++) {
+		if (strcmp(p->servers[k].ring_name, new) != 0) continue;
+		ctl_say("pool '%s' has a server '%s' already", now->name, new);
+		return CTL_REFUSED;
+	}
+	struct server_spec s = p->servers[i];
+	s.name = (char *)(uintptr_t) new;
+	edits[(*count)++] = server_edit_set(&s, i);
+	enum pin pin = spec_pin(now->spec, old);
+	if (pin != PIN_NONE) {
+		edits[(*count)++] = pin_edit(EDIT_REMOVE, old, NULL);
+		edits[(*count)++] = pin_edit(EDIT_SET, new, pins[pin]);
+	}
+	if (rename_needs_word(now))
+		edits[(*count)++] = (struct edit){ .op = EDIT_SET,
+						   .path = { { .key = "confirm_shrink_to" } },
+						   .depth = 1,
+						   .value = json_integer(p->server_count) };
+	return CTL_OK;
+}
+
+static enum ctl_exit rename_run(struct ctl *c, const struct args *a)
+{
+	return server_run(c, a, rename_plan, a->operands[1], "renamed");
+}
+
+const struct ctl_command cmd_server_rename = {
+	.name = "server rename",
+	.operands = "POOL OLD NEW",
+	.help = "give a server another name in the ring",
+	.more =
+	    "Keys are placed by name: those that another server owns by the new ring are moved\n"
+	    "there, all others stay where they are.\n",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.options = lose_keys_options,
+	.run = rename_run,
+};
+
+/* --- pins ---------------------------------------------------------------------------------- */
+
+static bool is_last_in_use(const struct pool_view *now, const char *server)
+{
+	const struct pool_spec *ring = view_pool(now);
+	if (ring != NULL && ring->failover == FAILOVER_POOL) return false; /* another pool serves */
+	for (uint32_t i = 0; ring != NULL && i < ring->server_count; i++) {
+		const char *other = ring->servers[i].ring_name;
+		if (strcmp(other, server) != 0 && pool_state_ejection(&now->state, other) == NULL)
+			return false;
+	}
+	return ring != NULL;
+}
+
+/* Name the servers that have old copies: they are emptied before they take over keys. */
+static void eject_tell_emptied(const struct pool_view *now, const char *server)
+{
+	const struct pool_spec *ring = view_pool(now);
+	struct scratch names = { 0 };
+	if (ring == NULL || !now->has_state || ring->failover != FAILOVER_RING ||
+	    pool_state_ejection(&now->state, server) != NULL)
+		return;
+	for (uint32_t i = 0; i < ring->server_count; i++) {
+		const char *other = ring->servers[i].ring_name;
+		if (pool_state_is_unswept(&now->state, &ring->servers[i]) &&
+		    strcmp(other, server) != 0 && pool_state_ejection(&now->state, other) == NULL)
+			scratch_printf(&names, "%s%s", names.n > 0 ? ", " : "", other);
+	}
+	if (names.n > 0)
+		out_note(
+		    "%s: these servers may have old copies of the keys of %s. Unless the copies "
+		    "can be deleted within seconds, the servers are emptied, and ALL their keys "
+		    "become misses: %.*s",
+		    now->name, server, (int)names.n, names.p);
+	scratch_fini(&names);
+}
+
+static enum ctl_exit eject_plan(const struct args *a, const struct pool_view *now,
+				struct edit *edits, uint32_t *count)
+{
+	uint32_t i;
+	const enum ctl_exit e = server_find(now, a->operands[1], &i);
+	if (e == CTL_OK && now->has_state && is_last_in_use(now, a->operands[1])) {
+		ctl_say("%s: %s is the last server in use: every request would fail", now->name,
+			a->operands[1]);
+		return CTL_REFUSED;
+	}
+	if (e == CTL_OK) eject_tell_emptied(now, a->operands[1]);
+	edits[(*count)++] = pin_edit(EDIT_SET, a->operands[1], "out");
+	return e;
+}
+
+static enum ctl_exit pin_plan(const struct args *a, const struct pool_view *now, struct edit *edits,
+			      uint32_t *count)
+{
+	uint32_t i;
+	edits[(*count)++] = pin_edit(EDIT_SET, a->operands[1], "in");
+	return server_find(now, a->operands[1], &i);
+}
+
+static enum ctl_exit restore_plan(const struct args *a, const struct pool_view *now,
+				  struct edit *edits, uint32_t *count)
+{
+	uint32_t i;
+	if (spec_pin(now->spec, a->operands[1]) != PIN_NONE)
+		edits[(*count)++] = pin_edit(EDIT_REMOVE, a->operands[1], NULL);
+	return server_find(now, a->operands[1], &i);
+}
+
+static enum ctl_exit eject_run(struct ctl *c, const struct args *a)
+{
+	return server_run(c, a, eject_plan, a->operands[1], "pinned out: ejected by hand");
+}
+
+static enum ctl_exit pin_run(struct ctl *c, const struct args *a)
+{
+	return server_run(c, a, pin_plan, a->operands[1], "pinned in: never ejected");
+}
+
+/* After several ejections within an hour only an operator brings a server back. */
+static bool server_is_quarantined(struct ctl *c, const char *pool, const char *server)
+{
+	char path[STORE_PATH_MAX];
+	bool found = false;
+	const json_t *ejection;
+	size_t i;
+	view_path(pool, "verdict", path);
+	struct client_node n = client_get(c->client, path, CLIENT_ONCE);
+	json_t *verdict = n.rc == STORE_OK ? json_loads(n.data, 0, NULL) : NULL;
+	json_array_foreach (json_object_get(verdict, "ejected"), i, ejection) {
+		const char *name = json_string_value(json_object_get(ejection, "server"));
+		if (name != NULL && strcmp(name, server) == 0)
+			found = json_is_true(json_object_get(ejection, "quarantined"));
+	}
+	json_decref(verdict);
+	client_node_fini(&n);
+	return found;
+}
+
+static enum ctl_exit restore_run(struct ctl *c, const struct args *a)
+{
+	const char *pool = a->operands[0], *server = a->operands[1];
+	enum ctl_exit e =
+	    server_run(c, a, restore_plan, server, "is judged by health checks again");
+	if (e == CTL_OK && server_is_quarantined(c, pool, server))
+		out_note("%s was ejected several times within an hour and %s", server,
+			 ADVISE(END_QUARANTINE, .pool = pool, .server = server));
+	return e;
+}
+
+const struct ctl_command cmd_server_eject = {
+	.name = "server eject",
+	.operands = "POOL NAME",
+	.help = "take a server out of the ring at once, without moving its keys",
+	.more = "In a cache its keys are misses until they are written again. Nobody else has a\n"
+		"store's keys: there it needs --lose-keys. To move them first: shrink.\n",
+	.least = 2,
+	.most = 2,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.options = lose_keys_options,
+	.run = eject_run,
+};
+
+const struct ctl_command cmd_server_restore = {
+	.name = "server restore",
+	.operands = "POOL NAME",
+	.help = "take back an eject or a pin: the nannies decide again",
+	.least = 2,
+	.most = 2,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.run = restore_run,
+};
+
+const struct ctl_command cmd_server_pin = {
+	.name = "server pin",
+	.operands = "POOL NAME",
+	.help = "keep a server in the ring, whatever the nannies find",
+	.least = 2,
+	.most = 2,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.run = pin_run,
+};
+
+/* --- several servers at once, so that keys move only once ---------------------------------- */
+
+enum { PLAN_EDITS = 2 };
+
+struct ring_change {
+	const struct args *args;
+	/* PLAN_EDITS edits at most of each `width` operands after the pool; says why not. Unused
+	 * ones stay zeroed. The first operand of each names a server, or is an address. */
+	unsigned width;
+	enum ctl_exit (*plan)(const struct args *a, const struct pool_view *now,
+			      const char *const *operands, struct edit *edits);
+};
+
+/* Later items first, so that the places of those that are to go stay right. */
+static int edit_later_first(const void *a, const void *b)
+{
+	const struct edit *x = a, *y = b;
+	uint32_t i = x->path[1].index, k = y->path[1].index;
+	if (x->op != EDIT_REMOVE || y->op != EDIT_REMOVE) return 0;
+	return i == k ? 0 : i < k ? 1 : -1;
+}
+
+static enum ctl_exit change_text(void *ctx, const struct pool_view *now, struct scratch *text_out)
+{
+	const struct ring_change *change = ctx;
+	const struct args *a = change->args;
+	struct edit edits[CTL_OPERANDS_MAX * PLAN_EDITS + 1] = { 0 };
+	enum ctl_exit e = CTL_OK;
+	unsigned count = 0;
+	if (now->spec == NULL) {
+		out_issues(&now->issues);
+		ctl_say("%s: the spec is invalid; first correct it with pool set --from",
+			now->name);
+		return CTL_REFUSED;
+	}
+	for (unsigned i = 1; e == CTL_OK && i < a->count; i += change->width) {
+		e = change->plan(a, now, &a->operands[i], &edits[count]);
+		for (unsigned k = 0; k < PLAN_EDITS && edits[count].depth > 0; k++) count++;
+	}
+	if (e == CTL_OK && edits[0].op == EDIT_REMOVE)
+		qsort(edits, count, sizeof(edits[0]), edit_later_first);
+	if (e == CTL_OK && args_option(a, "yes") != NULL)
+		edits[count++] = (struct edit){
+			.op = EDIT_SET,
+			.path = { { .key = "confirm_shrink_to" } },
+			.depth = 1,
+			.value = json_integer(now->spec->pool->server_count - (a->count - 1)),
+		};
+	if (e == CTL_OK) e = spec_change_edits(now, edits, count, text_out);
+	for (unsigned i = 0; i < count; i++) json_decref(edits[i].value);
+	return e;
+}
+
+/* The second change of a server would be made to another one, or in place of the first. */
+static bool names_one_twice(const struct ring_change *change)
+{
+	const struct args *a = change->args;
+	for (unsigned i = 1; i < a->count; i += change->width)
+		for (unsigned k = 1; k < i; k += change->width)
+			if (strcmp(a->operands[i], a->operands[k]) == 0) {
+				ctl_say("%s: %s stands there twice", a->operands[0],
+					a->operands[i]);
+				return true;
+			}
+	return false;
+}
+
+static enum ctl_exit change_run(struct ctl *c, struct ring_change *change, const char *what)
+{
+	const struct args *a = change->args;
+	char done[80];
+	if ((a->count - 1) % change->width != 0) {
+		ctl_say("usage: twinringctl %s %s", a->command->name, a->command->operands);
+		return CTL_USAGE;
+	}
+	if (names_one_twice(change)) return CTL_REFUSED;
+	unsigned count = (a->count - 1) / change->width;
+	snprintf(done, sizeof(done), "%u server%s %s", count, count == 1 ? "" : "s", what);
+	struct spec_change s = { .pool = a->operands[0],
+				 .fn = change_text,
+				 .ctx = change,
+				 .done = done,
+				 .lose_keys = lose_keys_given(a),
+				 .wait = args_option(a, "wait") != NULL };
+	if (args_option(a, "replicas") != NULL) s.copies_of = a->operands[2];
+	return spec_change(c, &s);
+}
+
+static const struct ctl_option change_options[] = {
+	WAIT_OPTION,
+	LOSE_KEYS_OPTION,
+	{ NULL, 0, NULL, NULL },
+};
+
+/* --- expand -------------------------------------------------------------------------------- */
+
+/* `list`: "HOST:PORT,HOST:PORT RACK". The caller frees the items of *out, also after an error. */
+static enum ctl_exit replicas_parse(const char *list, struct replica_list *out)
+{
+	char *all = xstrdup(list), *rest = all;
+	bool good = true;
+	while (good && rest != NULL && out->count < REPLICAS_MAX) {
+		good = copy_parse(strsep(&rest, ","), &out->items[out->count]);
+		out->count += good;
+	}
+	if (good && rest != NULL) ctl_say("a server has at most %d replicas", REPLICAS_MAX);
+	good = good && rest == NULL;
+	free(all);
+	return good ? CTL_OK : CTL_USAGE;
+}
+
+/* Give the server that `edit` appends these replicas and this rack, each unless it is NULL, and
+ * this token. The spec's parser reads its address. */
+static enum ctl_exit expand_complete(const struct pool_view *now, const char *list,
+				     const char *rack, struct server_token token, struct edit *edit)
+{
+	struct replica_spec replicas[REPLICAS_MAX];
+	struct replica_list parsed = { .items = replicas };
+	struct scratch text = { 0 };
+	struct spec *spec = NULL;
+	struct config_issues issues = { 0 };
+	enum ctl_exit e = list != NULL ? replicas_parse(list, &parsed) : CTL_OK;
+	if (e == CTL_OK) {
+		json_t *doc =
+		    json_pack("{s:s, s:[O?]}", "protocol", "redis", "servers", edit->value);
+		json_text_write(doc, JSON_COMPACT, &text);
+		json_decref(doc);
+		spec_parse(text.p, text.n, now->name, "the new server", &spec, &issues);
+		if (spec == NULL) out_issues(&issues);
+		if (spec == NULL) e = CTL_REFUSED;
+	}
+	if (spec != NULL) {
+		struct server_spec s = spec->pool->servers[0];
+		s.replicas = parsed;
+		s.token = token;
+		s.rack = (char *)(uintptr_t)rack;
+		if (list != NULL && now->spec->pool->protocol == PROTOCOL_REDIS)
+			e = replica_guard_new(now, &s, 1);
+		json_decref(edit->value);
+		edit->value = server_edit_set(&s, 0).value;
+	}
+	while (parsed.count > 0) replica_spec_fini(&replicas[--parsed.count]);
+	config_issues_fini(&issues);
+	spec_free(&spec);
+	scratch_fini(&text);
+	return e;
+}
+
+static enum ctl_exit expand_plan(const struct args *a, const struct pool_view *now,
+				 const char *const *operands, struct edit *edits)
+{
+	const char *replicas = args_option(a, "replicas");
+	const char *given = args_option(a, "token");
+	struct server_token token = { .is_set = given != NULL ||
+						now->spec->pool->distribution == RING_DYNOMITE };
+	if (given != NULL && !args_number("--token", given, 0, UINT32_MAX, &token.value))
+		return CTL_USAGE;
+	if (given == NULL && token.is_set)
+		token.value = token_choose(now->spec->pool, (uint32_t)(operands - a->operands) / 2);
+	const enum ctl_exit e = server_edit_add(now, operands[0], operands[1], &edits[0]);
+	const char *rack = args_option(a, "rack");
+	if (e != CTL_OK || (replicas == NULL && rack == NULL && !token.is_set)) return e;
+	return expand_complete(now, replicas, rack, token, &edits[0]);
+}
+
+static enum ctl_exit expand_run(struct ctl *c, const struct args *a)
+{
+	if (args_option(a, "replicas") != NULL && a->count > 3) {
+		ctl_say("--replicas is for one new server; to add several, use pool set --from");
+		return CTL_USAGE;
+	}
+	if (args_option(a, "token") != NULL && a->count > 3) {
+		ctl_say("--token is for one new server; to add several, use pool set --from");
+		return CTL_USAGE;
+	}
+	const char *rack = args_option(a, "rack");
+	const char *fault = rack != NULL ? rack_name_fault(rack) : NULL;
+	if (fault != NULL) {
+		ctl_say("--rack '%s': %s", rack, fault);
+		return CTL_USAGE;
+	}
+	return change_run(c, &(struct ring_change){ a, 2, expand_plan }, "added");
+}
+
+static const struct ctl_option expand_options[] = {
+	WAIT_OPTION,
+	LOSE_KEYS_OPTION,
+	{ "rack", 0, "RACK", "the rack of the new Redis servers" },
+	{ "replicas", 0, "LIST", "the replicas of one new Redis server: HOST:PORT,HOST:PORT" },
+	{ "token", 0, "N", "with distribution dynomite; default: the middle of the widest range" },
+	{ NULL, 0, NULL, NULL },
+};
+
+const struct ctl_command cmd_expand = {
+	.name = "expand",
+	.operands = "POOL HOST:PORT[:WEIGHT] NAME...",
+	.help = "add servers to a pool",
+	.more = "An address and a name for each: POOL 10.0.0.4:11211 s4 10.0.0.5:11211 s5\n",
+	.least = 3,
+	.most = CTL_OPERANDS_MAX - 1,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.options = expand_options,
+	.run = expand_run,
+};
+
+/* --- shrink -------------------------------------------------------------------------------- */
+
+static enum ctl_exit shrink_plan(const struct args *a, const struct pool_view *now,
+				 const char *const *operands, struct edit *edits)
+{
+	uint32_t i = 0;
+	(void)a;
+	enum ctl_exit x = server_find(now, operands[0], &i);
+	if (x == CTL_OK) x = spec_check_settled(now, operands[0]);
+	if (x == CTL_OK && spec_pin(now->spec, operands[0]) != PIN_NONE) {
+		ctl_say("server '%s' is pinned; %s", operands[0],
+			ADVISE(UNPIN_FIRST, .pool = now->name, .server = operands[0]));
+		return CTL_REFUSED;
+	}
+	edits[0] = (struct edit){ .op = EDIT_REMOVE,
+				  .path = { { .key = "servers" }, { .index = i } },
+				  .depth = 2 };
+	return x;
+}
+
+static enum ctl_exit shrink_run(struct ctl *c, const struct args *a)
+{
+	return change_run(c, &(struct ring_change){ a, 1, shrink_plan }, "removed");
+}
+
+static const struct ctl_option shrink_options[] = {
+	{ "yes", 'y', NULL, "yes, so many servers at once, whatever max_shrink_percent says" },
+	WAIT_OPTION,
+	LOSE_KEYS_OPTION,
+	{ NULL, 0, NULL, NULL },
+};
+
+const struct ctl_command cmd_shrink = {
+	.name = "shrink",
+	.operands = "POOL NAME...",
+	.help = "remove servers from a pool; their keys are moved first",
+	.least = 2,
+	.most = CTL_OPERANDS_MAX - 1,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.options = shrink_options,
+	.run = shrink_run,
+};
+
+/* --- replace, reweight --------------------------------------------------------------------- */
+
+static enum ctl_exit replace_plan(const struct args *a, const struct pool_view *now,
+				  const char *const *operands, struct edit *edits)
+{
+	uint32_t i;
+	enum ctl_exit x = server_find(now, operands[0], &i);
+	if (x == CTL_OK) x = spec_check_settled(now, operands[0]);
+	if (x == CTL_OK && now->spec->pool->servers[i].replicas.count > 0) {
+		ctl_say("%s: %s has replicas, and cannot be replaced. Use replica add with the new "
+			"address, then promote, then replica remove with the old address",
+			now->name, operands[0]);
+		return CTL_REFUSED;
+	}
+	if (x == CTL_OK) x = server_edit_address(now, i, operands[1], &edits[0]);
+	if (x != CTL_OK || args_option(a, "has-data") == NULL) return x;
+	edits[1] = server_edit_has_data(operands[0], operands[1]);
+	x = replica_guard_has_data(now, &now->spec->pool->servers[i], operands[1]);
+	return x;
+}
+
+static enum ctl_exit replace_run(struct ctl *c, const struct args *a)
+{
+	return change_run(c, &(struct ring_change){ a, 2, replace_plan }, "replaced");
+}
+
+static const struct ctl_option replace_options[] = {
+	{ "has-data", 0, NULL, "the new boxes have the old ones' keys: promoted replicas" },
+	WAIT_OPTION,
+	LOSE_KEYS_OPTION,
+	{ NULL, 0, NULL, NULL },
+};
+
+const struct ctl_command cmd_replace = {
+	.name = "replace",
+	.operands = "POOL NAME HOST:PORT...",
+	.help = "give servers other addresses; their keys are moved there",
+	.more =
+	    "Keys are placed by the server's name, which stays. What the old box holds is moved\n"
+	    "to the new one. With --has-data nothing is moved, and nothing is deleted at the "
+	    "new\n"
+	    "box: say it when a replica of the old box was promoted.\n",
+	.least = 3,
+	.most = CTL_OPERANDS_MAX - 1,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.options = replace_options,
+	.run = replace_run,
+};
+
+static enum ctl_exit reweight_all_plan(const struct args *a, const struct pool_view *now,
+				       const char *const *operands, struct edit *edits)
+{
+	uint32_t i, weight;
+	(void)a;
+	if (!args_number("WEIGHT", operands[1], 1, NUMBER_MAX, &weight)) return CTL_USAGE;
+	enum ctl_exit x = server_find(now, operands[0], &i);
+	if (x != CTL_OK) return x;
+	struct server_spec s = now->spec->pool->servers[i];
+	s.weight = weight;
+	edits[0] = server_edit_set(&s, i);
+	return CTL_OK;
+}
+
+static enum ctl_exit reweight_all_run(struct ctl *c, const struct args *a)
+{
+	return change_run(c, &(struct ring_change){ a, 2, reweight_all_plan }, "reweighted");
+}
+
+const struct ctl_command cmd_reweight = {
+	.name = "reweight",
+	.operands = "POOL NAME WEIGHT...",
+	.help = "change servers' shares of the keys",
+	.least = 3,
+	.most = CTL_OPERANDS_MAX - 1,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.options = change_options,
+	.run = reweight_all_run,
+};
+
+/* --- the names of the first release -------------------------------------------------------- */
+
+/* Unlike `shrink`, `server remove` takes a pinned server: scripts call it after `server eject`. */
+static enum ctl_exit server_remove_plan(const struct args *a, const struct pool_view *now,
+					const char *const *operands, struct edit *edits)
+{
+	uint32_t i = 0;
+	(void)a;
+	enum ctl_exit e = server_find(now, operands[0], &i);
+	if (e == CTL_OK) e = spec_check_settled(now, operands[0]);
+	edits[0] = (struct edit){ .op = EDIT_REMOVE,
+				  .path = { { .key = "servers" }, { .index = i } },
+				  .depth = 2 };
+	if (spec_pin(now->spec, operands[0]) != PIN_NONE)
+		edits[1] = pin_edit(EDIT_REMOVE, operands[0], NULL);
+	return e;
+}
+
+static enum ctl_exit server_remove_run(struct ctl *c, const struct args *a)
+{
+	return change_run(c, &(struct ring_change){ a, 1, server_remove_plan }, "removed");
+}
+
+const struct ctl_command cmd_server_add = {
+	.name = "server add",
+	.operands = "POOL HOST:PORT[:WEIGHT] NAME",
+	.help = "an older name of `expand`, for one server",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.hidden = true,
+	.options = change_options,
+	.run = expand_run,
+};
+
+const struct ctl_command cmd_server_remove = {
+	.name = "server remove",
+	.operands = "POOL NAME",
+	.help = "an older name of `shrink`, for one server",
+	.least = 2,
+	.most = 2,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.hidden = true,
+	.options = shrink_options,
+	.run = server_remove_run,
+};
+
+const struct ctl_command cmd_server_move = {
+	.name = "server move",
+	.operands = "POOL NAME HOST:PORT",
+	.help = "an older name of `replace`, for one server",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.hidden = true,
+	.options = replace_options,
+	.run = replace_run,
+};
+
+const struct ctl_command cmd_server_reweight = {
+	.name = "server reweight",
+	.operands = "POOL NAME WEIGHT",
+	.help = "an older name of `reweight`, for one server",
+	.least = 3,
+	.most = 3,
+	.first = OPERAND_POOL,
+	.writes = true,
+	.hidden = true,
+	.options = change_options,
+	.run = reweight_all_run,
+};
+
+/* --- the list of servers ------------------------------------------------------------------- */
+
+static void put_share(struct table *t, const json_t *s)
+{
+	const json_t *now = json_object_get(s, "share_percent");
+	const json_t *then = json_object_get(s, "next_share_percent");
+	if (!json_is_real(now)) table_text(t, NULL);
+	else if (!json_is_real(then)) table_printf(t, "%.1f %%", json_real_value(now));
+	else table_printf(t, "%.1f -> %.1f %%", json_real_value(now), json_real_value(then));
+}
+
+static void put_state(struct table *t, const json_t *s)
+{
+	char since[32];
+	const char *state = out_string(s, "state"), *why = out_string(s, "why");
+	json_int_t ms = json_integer_value(json_object_get(s, "since"));
+	out_time((uint64_t)ms, since);
+	if (ms > 0) table_printf(t, "%s since %s%s%s", state, since, *why != '\0' ? ": " : "", why);
+	else table_text(t, state);
+}
+
+static void put_ms(struct table *t, const json_t *traffic, const char *key)
+{
+	const json_t *us = json_object_get(traffic, key);
+	if (!json_is_integer(us)) table_text(t, NULL);
+	else table_printf(t, "%.2f", (double)json_integer_value(us) / 1000);
+}
+
+static void print_server(struct table *t, const char *pool, const json_t *s)
+{
+	const json_t *traffic = json_object_get(s, "traffic");
+	table_text(t, pool);
+	table_text(t, out_string(s, "server"));
+	table_text(t, out_string(s, json_object_get(s, "primary") != NULL ? "primary" : "address"));
+	table_json(t, json_object_get(s, "weight"));
+	put_share(t, s);
+	if (t->columns == TABLE_COLUMNS_MAX) {
+		table_json(t, json_object_get(traffic, "requests_per_s"));
+		table_json(t, json_object_get(traffic, "errors_per_s"));
+		put_ms(t, traffic, "recent_p50_us");
+		put_ms(t, traffic, "recent_p99_us");
+		table_json(t, json_object_get(traffic, "connections"));
+	}
+	put_state(t, s);
+}
+
+static void print_health(const json_t *pool)
+{
+	const json_t *health = json_object_get(pool, "health");
+	const char *name = out_string(pool, "pool"), *word = out_string(health, "word");
+	if (strcmp(word, "DEGRADED") != 0 && strcmp(word, "DOWN") != 0) return;
+	out_part(COLOR_NONE, "%s: ", name);
+	out_part(COLOR_RED, "%s", word);
+	out_line(": %s", out_string(health, "why"));
+	const char *help = out_string(health, "help");
+	if (*help != '\0' && strcmp(help, out_string(health, "why")) != 0)
+		out_line("%s: %s", name, help);
+}
+
+static void print_pools(const json_t *pools, bool measured)
+{
+	static const char *const all[] = { "POOL",  "SERVER", "ADDRESS", "WEIGHT", "SHARE", "REQ/S",
+					   "ERR/S", "P50 MS", "P99 MS",	 "CONNS",  "STATE" };
+	static const char *const few[] = {
+		"POOL", "SERVER", "ADDRESS", "WEIGHT", "SHARE", "STATE"
+	};
+	struct table t;
+	size_t i, k;
+	const json_t *p, *s;
+	if (measured) table_begin(&t, all, TABLE_COLUMNS_MAX);
+	else table_begin(&t, few, sizeof(few) / sizeof(few[0]));
+	json_array_foreach (pools, i, p)
+		json_array_foreach (json_object_get(p, "servers"), k, s)
+			print_server(&t, out_string(p, "pool"), s);
+	table_print(&t, "no servers are in force");
+	replicas_print(pools);
+	json_array_foreach (pools, i, p) {
+		print_health(p);
+		const json_t *hits = json_object_get(p, "hit_percent");
+		if (json_is_integer(hits))
+			out_line("%s: %lld %% of reads found something", out_string(p, "pool"),
+				 (long long)json_integer_value(hits));
+	}
+}
+
+static enum ctl_exit servers_of_local_proxies(struct ctl *c, const char *pool)
+{
+	json_t *doc;
+	enum ctl_exit e = local_status_read(c, NULL, pool, LOCAL_WITH_RATES, &doc);
+	json_t *pools = json_object_get(doc, "servers");
+	if (e == CTL_OK && c->json) out_json(json_incref(pools));
+	else if (e == CTL_OK) print_pools(pools, true);
+	json_decref(doc);
+	return e;
+}
+
+static enum ctl_exit servers_run(struct ctl *c, const struct args *a)
+{
+	const char *pool = a->count > 0 ? a->operands[0] : NULL;
+	struct pool_views views;
+	json_t *report = NULL;
+	if (c->source == NULL && local_status_has_proxies(c))
+		return servers_of_local_proxies(c, pool);
+	enum ctl_exit e = views_read(c, pool, REPORT_PARTS, &views);
+	if (e == CTL_OK) e = ctl_exit_of(report_of(c->client, &views, &report), "agents");
+	if (e == CTL_OK) {
+		json_t *traffic = traffic_read(c->run_dir, c->timeout_ms), *pools = json_array();
+		for (uint32_t i = 0; i < views.count; i++) {
+			const json_t *status = json_array_get(json_object_get(report, "pools"), i);
+			json_array_append_new(pools,
+					      servers_json(&views.items[i], traffic, status, NULL));
+		}
+		if (c->json) out_json(json_incref(pools));
+		else print_pools(pools, json_object_size(traffic) > 0);
+		json_decref(pools);
+		json_decref(traffic);
+	}
+	json_decref(report);
+	views_fini(&views);
+	return e;
+}
+
+const struct ctl_command cmd_servers = {
+	.name = "servers",
+	.operands = "[POOL]",
+	.help = "list servers with their share of the keys, state and traffic",
+	.more =
+	    "Requests and errors per second, latencies in ms of the last minute, connections and "
+	    "the\n"
+	    "share of reads that found something are what the proxies of this host measure\n"
+	    "(--run-dir); without such a proxy they are left out. Without a source it shows only\n"
+	    "their pools. STATE: up; failing: requests fail there, on any host; out; joining,\n"
+	    "leaving and returning while keys move.\n"
+	    "A second table lists the copies of Redis servers with replicas: role, rack and lag.\n",
+	.most = 1,
+	.first = OPERAND_POOL,
+	.run = servers_run,
+};

@@ -1,0 +1,650 @@
+/* cmd_top.c - twinringctl top: what servers and keys do now, drawn again every second. For this
+ * host it needs nothing but a proxy's control socket.
+ */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+
+#include "agent/ctl/args.h"
+#include "agent/ctl/commands/commands.h"
+#include "agent/ctl/ctl.h"
+#include "agent/ctl/fleet_look.h"
+#include "agent/ctl/keyboard.h"
+#include "agent/store/store_client.h"
+#include "agent/view/local_proxies.h"
+#include "agent/view/local_report.h"
+#include "agent/view/local_usage.h"
+#include "agent/view/out.h"
+#include "agent/view/pool_slowness.h"
+#include "agent/view/server_list.h"
+#include "agent/view/status_json.h"
+#include "agent/view/status_text.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/model/usage/figure.h"
+#include "common/net/ctlmsg.h"
+
+/* --- what proxies say ---------------------------------------------------------------------- */
+
+enum { TOP_MS = 1000, TOP_LINES = 10, TOP_LINES_LIVE = 5 };
+
+struct top {
+	struct ctl *ctl;
+	const char *pool;	   /* only this one; NULL: all */
+	struct client_names paths; /* of the proxies           */
+	json_t *before;		   /* their statistics ...     */
+	uint64_t before_us;	   /* ... of that time         */
+	bool of_fleet;
+	struct fleet_usage fleet;
+	json_t *shares; /* see servers_json() */
+};
+
+static bool top_shows(const struct top *t, const char *pool)
+{
+	return t->pool == NULL || strcmp(t->pool, pool) == 0;
+}
+
+static json_t *top_ask(const struct top *t, const char *method, struct err_at *why_out)
+{
+	return proxies_ask(&t->paths, method, t->ctl->timeout_ms, why_out);
+}
+
+/* `status`: the pool as status_text.h takes it. `listed`: its servers. */
+static json_t *top_pool(const json_t *status, const json_t *listed, const json_t *traffic)
+{
+	static const char *const figures[] = { "requests_per_s", "errors_per_s", "hit_percent",
+					       "latency_us", "clients" };
+	struct pool_story story;
+	const json_t *measured = json_object_get(traffic, out_string(status, "pool"));
+	json_t *out = json_pack("{s:s}", "pool", out_string(status, "pool"));
+	for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++)
+		json_object_set(out, figures[i], json_object_get(measured, figures[i]));
+	traffic_copy_figures(out, measured);
+	json_object_set(out, "health", json_object_get(status, "health"));
+	pool_story(status, &story);
+	if (story.color == COLOR_RED) json_object_set(out, "problems", story.lines);
+	json_object_set(out, "slow_servers", json_object_get(status, "slow_servers"));
+	pool_story_fini(&story);
+	json_object_set(out, "servers", json_object_get(listed, "servers"));
+	return out;
+}
+
+/* The worst first: the screen may not have room for all. Takes `report`: local_report(). */
+static json_t *top_pools(json_t *report, const json_t *traffic)
+{
+	json_t *out = json_array(), *pool, *listed;
+	json_t *sorted = pools_worst_first(json_object_get(report, "pools"));
+	size_t i, k;
+	json_array_foreach (sorted, i, pool)
+		json_array_foreach (json_object_get(report, "servers"), k, listed)
+			if (strcmp(out_string(listed, "pool"), out_string(pool, "pool")) == 0)
+				json_array_append_new(out, top_pool(pool, listed, traffic));
+	json_decref(sorted);
+	json_decref(report);
+	return out;
+}
+
+struct top_entry {
+	json_t *value;
+	double rank;
+};
+
+static int top_entry_cmp(const void *a, const void *b)
+{
+	const struct top_entry *x = a, *y = b;
+	return (y->rank > x->rank) - (y->rank < x->rank);
+}
+
+/* All proxies' answers to `method`, which are {"METHOD": [...]}, in one list, by the number `rank`,
+ * the highest first. */
+static json_t *top_list(const struct top *t, const char *method, const char *rank)
+{
+	struct err_at why;
+	const char *path;
+	size_t i, count = 0;
+	json_t *answer, *e, *out = json_array();
+	json_t *answers = top_ask(t, method, &why);
+	struct top_entry *all = NULL;
+	json_object_foreach (answers, path, answer) {
+		json_t *list = json_object_get(answer, method);
+		all = xreallocarray(all, count + json_array_size(list) + 1, sizeof(*all));
+		json_array_foreach (list, i, e)
+			if (top_shows(t, out_string(e, "pool")))
+				all[count++] = (struct top_entry){
+					e, json_number_value(json_object_get(e, rank))
+				};
+	}
+	if (count > 0) qsort(all, count, sizeof(*all), top_entry_cmp);
+	for (i = 0; i < count; i++) json_array_append(out, all[i].value);
+	free(all);
+	json_decref(answers);
+	return out;
+}
+
+/* Several proxies may have the same hot key: the highest share counts. */
+static json_t *top_hot(const struct top *t)
+{
+	size_t i, k;
+	const json_t *e, *before;
+	json_t *all = top_list(t, "hot", "percent"), *out = json_array();
+	json_array_foreach (all, i, e) {
+		bool known = false;
+		json_array_foreach (out, k, before)
+			known |= strcmp(out_string(before, "key"), out_string(e, "key")) == 0 &&
+				 strcmp(out_string(before, "pool"), out_string(e, "pool")) == 0;
+		if (!known) json_array_append(out, json_array_get(all, i));
+	}
+	json_decref(all);
+	return out;
+}
+
+static void top_add_usage(json_t *doc, const json_t *usage)
+{
+	static const char *const lists[] = { "large", "clients", "commands" };
+	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+		json_object_set(doc, lists[i], json_object_get(usage, lists[i]));
+}
+
+/* What has happened since the last call. NULL: no proxy answers, which is said. */
+static json_t *top_read(struct top *t)
+{
+	struct err_at why = { 0 };
+	json_t *now = top_ask(t, "stats.show", &why), *out = NULL;
+	uint64_t now_us = clock_now_us();
+	if (t->paths.count == 0) ctl_say("%s: there is no proxy", t->ctl->run_dir);
+	else if (json_object_size(now) == 0) ctl_say("%s: %s", why.where, why.why);
+	else {
+		json_t *traffic = traffic_between(t->before, now, now_us - t->before_us);
+		const struct local_question q = { &t->paths, t->pool, traffic, t->ctl->timeout_ms };
+		json_t *usage =
+		    local_usage_read(&(struct usage_question){ &t->paths, t->pool, USAGE_KEYS_ALL,
+							       t->ctl->timeout_ms },
+				     &why);
+		out = json_pack("{s:I, s:i, s:o, s:o, s:o}", "time",
+				(json_int_t)(clock_wall_us() / 1000), "proxies",
+				(int)json_object_size(now), "pools",
+				top_pools(local_report(&q), traffic), "hot", top_hot(t), "slow",
+				top_list(t, "slow", "at_ms"));
+		top_add_usage(out, usage);
+		json_decref(usage);
+		json_decref(traffic);
+	}
+	json_decref(t->before);
+	t->before = now;
+	t->before_us = now_us;
+	return out;
+}
+
+/* --- what the fleet says ------------------------------------------------------------------- */
+
+/* The pools of the tree, in the form of local_report(). */
+static enum ctl_exit fleet_report(struct top *t, const json_t *traffic, json_t **out)
+{
+	struct pool_views views = { 0 };
+	enum ctl_exit e = views_read(t->ctl, t->pool, REPORT_PARTS, &views);
+	if (e == CTL_OK) e = ctl_exit_of(report_of(t->ctl->client, &views, out), "agents");
+	json_t *servers = json_array();
+	for (uint32_t i = 0; e == CTL_OK && i < views.count; i++) {
+		const json_t *status = json_array_get(json_object_get(*out, "pools"), i);
+		json_array_append_new(servers,
+				      servers_json(&views.items[i], traffic, status, t->shares));
+	}
+	json_object_set_new(*out, "servers", servers);
+	views_fini(&views);
+	return e;
+}
+
+static enum ctl_exit fleet_read(struct top *t, json_t **out)
+{
+	json_t *told = NULL, *report = NULL;
+	enum ctl_exit e = fleet_look(t->ctl, &t->fleet, &told);
+	const json_t *traffic = json_object_get(told, "traffic"),
+		     *usage = json_object_get(told, "usage");
+	if (e == CTL_OK) e = fleet_report(t, traffic, &report);
+	if (e == CTL_OK) {
+		*out = json_pack(
+		    "{s:I, s:i, s:O, s:o, s:O, s:O}", "time", (json_int_t)(clock_wall_us() / 1000),
+		    "proxies", (int)json_array_size(json_object_get(usage, "proxies")), "hosts",
+		    json_object_get(told, "hosts"), "pools",
+		    top_pools(json_incref(report), traffic), "hot", json_object_get(usage, "hot"),
+		    "slow", json_object_get(usage, "slow"));
+		top_add_usage(*out, usage);
+	}
+	json_decref(report);
+	json_decref(told);
+	return e;
+}
+
+/* --- the picture --------------------------------------------------------------------------- */
+
+/* Lines that do not fit are not drawn, or the terminal would scroll. */
+struct picture {
+	unsigned columns, rows; /* rows 0: any number */
+	unsigned drawn;
+	bool live;
+};
+
+static struct picture picture_begin(bool live)
+{
+	struct winsize size = { 0 };
+	struct picture p = { .columns = 80, .live = live };
+	if (out_is_terminal() && ioctl(1, TIOCGWINSZ, &size) == 0 && size.ws_col > 0) {
+		p.columns = size.ws_col;
+		p.rows = live ? size.ws_row : 0;
+	}
+	if (live) fputs("\033[H", stdout);
+	return p;
+}
+
+static void picture_end(const struct picture *p)
+{
+	if (p->live) fputs("\033[J", stdout);
+	fflush(stdout);
+}
+
+static void draw(struct picture *p, enum out_color color, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+static void draw(struct picture *p, enum out_color color, const char *format, ...)
+{
+	char *text = NULL;
+	unsigned width = 0;
+	va_list ap;
+	if (p->rows > 0 && ++p->drawn >= p->rows) return;
+	va_start(ap, format);
+	if (vasprintf(&text, format, ap) < 0) abort();
+	va_end(ap);
+	for (char *c = text; *c != '\0'; c++) {
+		if (((unsigned char)*c & 0xc0) != 0x80 && ++width > p->columns) *c = '\0';
+		if (*c == '\0') break;
+	}
+	out_part(color, "%s", text);
+	fputs(p->live ? "\033[K\n" : "\n", stdout);
+	free(text);
+}
+
+/* "0.35", or "-". */
+static const char *ms_text(const json_t *us, char out[16])
+{
+	if (json_is_integer(us)) snprintf(out, 16, "%.2f", (double)json_integer_value(us) / 1000);
+	else snprintf(out, 16, "-");
+	return out;
+}
+
+/* "out 5 min": since when, as far as that is known. */
+static const char *state_text(const json_t *server, char out[32])
+{
+	const char *state = out_string(server, "state");
+	json_int_t since_ms = out_integer(server, "since");
+	long long s = ((json_int_t)(clock_wall_us() / 1000) - since_ms) / 1000;
+	if (since_ms == 0 || strcmp(state, "out") != 0) snprintf(out, 32, "%.20s", state);
+	else if (s < 120) snprintf(out, 32, "%.10s %lld s", state, s);
+	else if (s < 7200) snprintf(out, 32, "%.10s %lld min", state, s / 60);
+	else snprintf(out, 32, "%.10s %lld h", state, s / 3600);
+	return out;
+}
+
+enum { NAME_WIDTH_MAX = 12, ADDRESS_WIDTH_MAX = 21 };
+
+/* The widths of a pool's table. */
+struct layout {
+	int name, address;
+	/* These are left out if the state would have no room. */
+	bool has_p99, has_weight, has_bytes;
+};
+
+/* Where its requests go now. */
+static const char *address_in_use(const json_t *server)
+{
+	const char *primary = out_string(server, "primary");
+	return *primary != '\0' ? primary : out_string(server, "address");
+}
+
+static struct layout layout_of(const struct picture *p, const json_t *servers)
+{
+	/* With blanks. The other columns include a state of ten characters. */
+	enum { OTHER_COLUMNS = 47, P99_COLUMNS = 7, WEIGHT_COLUMNS = 7, BYTES_COLUMNS = 14 };
+	struct layout l = { .name = (int)strlen("SERVER"), .address = (int)strlen("ADDRESS") };
+	size_t i;
+	const json_t *s;
+	json_array_foreach (servers, i, s) {
+		const int name = (int)strnlen(out_string(s, "server"), NAME_WIDTH_MAX);
+		const int address = (int)strnlen(address_in_use(s), ADDRESS_WIDTH_MAX);
+		if (name > l.name) l.name = name;
+		if (address > l.address) l.address = address;
+	}
+	const int room = (int)p->columns - l.name - l.address - OTHER_COLUMNS;
+	l.has_p99 = room >= P99_COLUMNS;
+	l.has_weight = room >= P99_COLUMNS + WEIGHT_COLUMNS;
+	l.has_bytes = room >= P99_COLUMNS + WEIGHT_COLUMNS + BYTES_COLUMNS;
+	return l;
+}
+
+static void draw_server(struct picture *p, const struct layout *l, const json_t *s)
+{
+	const json_t *traffic = json_object_get(s, "traffic");
+	const json_t *share = json_object_get(s, "share_percent");
+	char ms[16], percent[16] = "-", state[32], weight[24] = "";
+	char p99[24] = "", bytes[24] = "";
+	if (l->has_p99)
+		snprintf(p99, sizeof(p99), " %6s",
+			 ms_text(json_object_get(traffic, "recent_p99_us"), ms));
+	if (l->has_bytes)
+		snprintf(bytes, sizeof(bytes), " %6.6s %6.6s",
+			 figure_bytes(figure_of(traffic, "request_bytes_per_s")).text,
+			 figure_bytes(figure_of(traffic, "response_bytes_per_s")).text);
+	if (json_is_real(share)) snprintf(percent, sizeof(percent), "%.1f", json_real_value(share));
+	if (l->has_weight)
+		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
+	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
+	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s%s%s %5lld %s", l->name, l->name,
+	     out_string(s, "server"), l->address, l->address, address_in_use(s), weight, percent,
+	     (long long)out_integer(traffic, "requests_per_s"),
+	     (long long)out_integer(traffic, "errors_per_s"),
+	     ms_text(json_object_get(traffic, "latency_us"), ms), p99, bytes,
+	     (long long)out_integer(traffic, "connections"), state_text(s, state));
+}
+
+/* A long text goes on in the next line, as it may end in a command. */
+static void draw_wrapped(struct picture *p, const char *word, const char *text)
+{
+	enum { INDENT = 10, ROOM_MIN = 20 };
+	const size_t room = p->columns > INDENT + ROOM_MIN ? p->columns - INDENT : ROOM_MIN;
+	for (; *text != '\0'; word = "") {
+		size_t n = strlen(text);
+		const char *blank = n > room ? memrchr(text, ' ', room + 1) : NULL;
+		if (blank != NULL) n = (size_t)(blank - text);
+		draw(p, COLOR_RED, "%-*s%.*s", INDENT, word, (int)n, text);
+		text += n + (blank != NULL);
+	}
+}
+
+static void draw_problems(struct picture *p, const json_t *pool)
+{
+	enum { LINES_MAX = 5 };
+	const char *word = out_string(json_object_get(pool, "health"), "word");
+	size_t i;
+	const json_t *line;
+	json_array_foreach (json_object_get(pool, "problems"), i, line)
+		if (i < LINES_MAX) draw_wrapped(p, i == 0 ? word : "", json_string_value(line));
+}
+
+/* The problems of a pool have these lines already. */
+static void draw_slow_servers(struct picture *p, const json_t *pool)
+{
+	if (json_object_get(pool, "problems") != NULL) return;
+	json_t *lines = pool_slowness_lines(pool), *line;
+	size_t i;
+	json_array_foreach (lines, i, line)
+		draw_wrapped(p, i == 0 ? "SLOW" : "", json_string_value(line));
+	json_decref(lines);
+}
+
+static void draw_pool(struct picture *p, const json_t *pool)
+{
+	size_t i;
+	const json_t *s, *hits = json_object_get(pool, "hit_percent");
+	char ms[16], found[24] = "no reads";
+	json_int_t clients = out_integer(pool, "clients");
+	if (json_is_integer(hits))
+		snprintf(found, sizeof(found), "%lld %% hits", (long long)json_integer_value(hits));
+	draw(p, COLOR_NONE, "%s", "");
+	draw(p, COLOR_NONE, "%.20s: %lld requests/s, %s, %s ms, %lld errors/s, %lld client%s",
+	     out_string(pool, "pool"), (long long)out_integer(pool, "requests_per_s"), found,
+	     ms_text(json_object_get(pool, "latency_us"), ms),
+	     (long long)out_integer(pool, "errors_per_s"), (long long)clients,
+	     clients == 1 ? "" : "s");
+	char p99[16];
+	draw(p, COLOR_NONE, "%s/s in, %s/s out; in the last minute P50 %s ms, P99 %s ms",
+	     figure_bytes(figure_of(pool, "request_bytes_per_s")).text,
+	     figure_bytes(figure_of(pool, "response_bytes_per_s")).text,
+	     ms_text(json_object_get(pool, "recent_p50_us"), ms),
+	     ms_text(json_object_get(pool, "recent_p99_us"), p99));
+	draw_problems(p, pool);
+	draw_slow_servers(p, pool);
+	const struct layout l = layout_of(p, json_object_get(pool, "servers"));
+	draw(p, COLOR_NONE, "%-*s %-*s%s %6s %7s %6s %6s%s%s %5s %s", l.name, "SERVER", l.address,
+	     "ADDRESS", l.has_weight ? " WEIGHT" : "", "KEYS %", "REQ/S", "ERR/S", "MS",
+	     l.has_p99 ? "    P99" : "", l.has_bytes ? "   IN/S  OUT/S" : "", "CONNS", "STATE");
+	json_array_foreach (json_object_get(pool, "servers"), i, s) draw_server(p, &l, s);
+}
+
+/* "POOL SERVER", or only the pool. */
+static const char *place_text(const json_t *e, char out[64])
+{
+	snprintf(out, 64, "%.30s %.30s", out_string(e, "pool"), out_string(e, "server"));
+	return out;
+}
+
+/* "web1: " or "web1+2: " for an entry of the fleet; else "". */
+static const char *host_text(const json_t *e, char out[64])
+{
+	const json_t *hosts = json_object_get(e, "hosts");
+	const char *first = json_string_value(json_array_get(hosts, 0));
+	if (first == NULL) out[0] = '\0';
+	else if (json_array_size(hosts) == 1) snprintf(out, 64, "%.30s: ", first);
+	else snprintf(out, 64, "%.30s+%zu: ", first, json_array_size(hosts) - 1);
+	return out;
+}
+
+static const char *more_keys_text(const json_t *e, char out[40])
+{
+	const json_int_t keys = out_integer(e, "keys");
+	out[0] = '\0';
+	if (keys > 1) snprintf(out, 40, " and %lld more keys", (long long)keys - 1);
+	return out;
+}
+
+static void draw_hot(struct picture *p, const json_t *e)
+{
+	char place[64], host[64];
+	draw(p, COLOR_NONE, "%-16.16s %6.1f  %s%s", place_text(e, place), figure_of(e, "percent"),
+	     host_text(e, host), out_string(e, "key"));
+}
+
+static void draw_large(struct picture *p, const json_t *e)
+{
+	char place[64], host[64], more[40];
+	draw(p, COLOR_NONE, "%-16.16s %6s  %s%s: %s %s%s", place_text(e, place),
+	     figure_bytes(figure_of(e, "bytes")).text, host_text(e, host), out_string(e, "client"),
+	     out_string(e, "command"), out_string(e, "key"), more_keys_text(e, more));
+}
+
+static void draw_client(struct picture *p, const json_t *e)
+{
+	char host[64];
+	draw(p, COLOR_NONE, "%-16.16s %6.1f %8s  %s%s", out_string(e, "pool"),
+	     figure_of(e, "percent"), figure_rate(figure_of(e, "per_s")).text, host_text(e, host),
+	     out_string(e, "client"));
+}
+
+static void draw_command(struct picture *p, const json_t *e)
+{
+	char mean[16];
+	draw(p, COLOR_NONE, "%-16.16s %8s %8s %8.1f  %s", out_string(e, "pool"),
+	     figure_rate(figure_of(e, "per_s")).text, ms_text(json_object_get(e, "mean_us"), mean),
+	     figure_of(e, "time_us_per_s") / 1000, out_string(e, "command"));
+}
+
+static void draw_slow(struct picture *p, const json_t *e)
+{
+	char at[32], took[16], server[16], place[64], host[64], more[40];
+	out_time((uint64_t)out_integer(e, "at_ms"), at);
+	draw(p, COLOR_NONE, "%-8s %8s %8s  %-16.16s %s%s %s%s%s%s", strlen(at) > 11 ? at + 11 : at,
+	     ms_text(json_object_get(e, "took_us"), took),
+	     ms_text(json_object_get(e, "server_us"), server), place_text(e, place),
+	     host_text(e, host), out_string(e, "command"), out_string(e, "key"),
+	     more_keys_text(e, more), *out_string(e, "error") != '\0' ? ": " : "",
+	     out_string(e, "error"));
+}
+
+/* The tables below the pools. */
+static const struct top_table {
+	const char *list, *heading;
+	void (*draw_row)(struct picture *p, const json_t *e);
+} tables[] = {
+	{ "hot", "POOL, SERVER          %  HOT KEY", draw_hot },
+	{ "large", "POOL, SERVER       SIZE  CLIENT: LARGE REQUEST OR REPLY", draw_large },
+	{ "clients", "POOL                  %    REQ/S  BUSY CLIENT", draw_client },
+	{ "commands", "POOL              CALLS/S  MEAN MS     MS/S  COMMAND", draw_command },
+	{ "slow", "TIME           MS SERVER'S  POOL, SERVER     SLOW REQUEST", draw_slow },
+};
+enum { TABLES = sizeof(tables) / sizeof(tables[0]) };
+
+/* On a short screen no blank line parts the tables. */
+static bool has_gaps(size_t most)
+{
+	return most >= TOP_LINES_LIVE;
+}
+
+static void draw_table(struct picture *p, const struct top_table *table, const json_t *doc,
+		       size_t most)
+{
+	const json_t *list = json_object_get(doc, table->list);
+	if (json_array_size(list) == 0) return;
+	if (has_gaps(most)) draw(p, COLOR_NONE, "%s", "");
+	draw(p, COLOR_NONE, "%s", table->heading);
+	for (size_t i = 0; i < json_array_size(list) && i < most; i++)
+		table->draw_row(p, json_array_get(list, i));
+}
+
+static unsigned rows_below(const json_t *doc, size_t most)
+{
+	unsigned rows = 0;
+	for (size_t i = 0; i < TABLES; i++) {
+		const size_t n = json_array_size(json_object_get(doc, tables[i].list));
+		if (n > 0) rows += 1 + has_gaps(most) + (unsigned)(n < most ? n : most);
+	}
+	return rows;
+}
+
+static void draw_title(struct picture *p, const json_t *doc)
+{
+	const json_t *hosts = json_object_get(doc, "hosts");
+	json_t *scope = hosts != NULL ? fleet_usage_scope(hosts) : json_string("this host");
+	const json_int_t proxies = out_integer(doc, "proxies");
+	char now[32];
+	out_time((uint64_t)out_integer(doc, "time"), now);
+	draw(p, COLOR_NONE, "%s  %lld %s on %s%s", now, (long long)proxies,
+	     proxies == 1 ? "proxy" : "proxies", json_string_value(scope),
+	     p->live ? "  (q ends)" : "");
+	json_decref(scope);
+}
+
+/* The tables come last, but many servers must not push them off the screen. They get up to half of
+ * it, or what the pools leave. */
+static void top_draw(const json_t *doc, bool live)
+{
+	enum { POOL_ROWS = 4 }; /* beside those of its servers */
+	struct picture p = picture_begin(live);
+	const json_t *pools = json_object_get(doc, "pools"), *pool;
+	const unsigned rows = p.rows;
+	size_t i, most = live ? TOP_LINES_LIVE : TOP_LINES, above = 2;
+	json_array_foreach (pools, i, pool)
+		above += POOL_ROWS + json_array_size(json_object_get(pool, "servers")) +
+			 json_object_size(json_object_get(pool, "slow_servers"));
+	if (above > rows / 2) above = rows / 2;
+	while (rows > 0 && most > 1 && above + rows_below(doc, most) > rows) most--;
+	const unsigned below = rows_below(doc, most);
+	draw_title(&p, doc);
+	if (rows > below + POOL_ROWS + 2) p.rows = rows - below;
+	json_array_foreach (pools, i, pool) draw_pool(&p, pool);
+	if (p.rows > 0 && p.drawn >= p.rows) p.drawn = p.rows - 1;
+	p.rows = rows;
+	for (i = 0; i < TABLES; i++) draw_table(&p, &tables[i], doc, most);
+	picture_end(&p);
+}
+
+/* --- top: the command ------------------------------------------------------------------------ */
+
+static enum ctl_exit top_show(struct top *t, bool live, bool once)
+{
+	json_t *doc = t->of_fleet ? NULL : top_read(t);
+	const enum ctl_exit e = t->of_fleet ? fleet_read(t, &doc) : CTL_OK;
+	if (e != CTL_OK) return e;
+	if (doc == NULL) return CTL_AWAY;
+	if (t->pool != NULL && json_array_size(json_object_get(doc, "pools")) == 0) {
+		ctl_say("no proxy here has a pool '%s'", t->pool);
+		json_decref(doc);
+		return CTL_REFUSED;
+	}
+	if (t->ctl->json && once) out_json(doc);
+	else if (t->ctl->json) out_json_line(doc);
+	else {
+		top_draw(doc, live);
+		json_decref(doc);
+	}
+	return CTL_OK;
+}
+
+static enum ctl_exit top_run(struct ctl *c, const struct args *a)
+{
+	struct top t = { .ctl = c, .pool = a->count > 0 ? a->operands[0] : NULL };
+	struct err_at why = { 0 };
+	const char *socket = args_option(a, "socket");
+	bool once = args_option(a, "once") != NULL || (!c->json && !out_is_terminal());
+	bool live = !once && !c->json;
+	enum ctl_exit e = CTL_OK;
+	t.fleet = (struct fleet_usage){ .host = args_option(a, "host"), .pool = t.pool };
+	t.of_fleet = args_option(a, "fleet") != NULL || t.fleet.host != NULL;
+	if (t.of_fleet && socket != NULL) {
+		ctl_say("--fleet and --host ask agents, and --socket asks a proxy: give only one");
+		return CTL_USAGE;
+	}
+	follow_begin();
+	t.shares = json_object();
+	if (!t.of_fleet) fleet_look_paths(c, socket, &t.paths);
+	t.before = top_ask(&t, "stats.show", &why);
+	t.before_us = clock_now_us();
+	if (!t.of_fleet && json_object_size(t.before) == 0)
+		e = top_show(&t, false, true); /* says why */
+	else if (live) fputs("\033[2J", stdout);
+	struct keyboard keys = { .fd = -1 };
+	if (live && e == CTL_OK) keyboard_open(&keys);
+	/* A signal may come while it draws, or while it waits. */
+	while (e == CTL_OK && !follow_is_stopped() && keyboard_wait(&keys, TOP_MS) &&
+	       !follow_is_stopped()) {
+		e = top_show(&t, live, once);
+		if (once) break;
+	}
+	keyboard_close(&keys);
+	fleet_usage_end(&t.fleet, c->client);
+	json_decref(t.shares);
+	json_decref(t.before);
+	client_names_fini(&t.paths);
+	return e;
+}
+
+static const struct ctl_option top_options[] = {
+	{ "fleet", 0, NULL, "add up the hosts of the fleet, at most 100; needs a source" },
+	{ "host", 0, "AGENT", "show this host of the fleet; needs a source" },
+	{ "once", '1', NULL, "print it once, for the second after the call" },
+	{ "socket", 0, "PATH", "ask only the proxy with this control socket" },
+	{ NULL, 0, NULL, NULL },
+};
+
+const struct ctl_command cmd_top = {
+	.name = "top",
+	.operands = "[POOL]",
+	.help = "show requests, servers, keys, clients and commands, again every second",
+	.more = "Asks the proxies of this host (--run-dir), or one (--socket). That needs no "
+		"source, so\n"
+		"it also works for a proxy with a configuration file of its own. Rates and MS of "
+		"pools\n"
+		"and servers are of the last second. P50, P99 and the tables below are of the last "
+		"minute.\n"
+		"ERR/S: requests that failed, but not by a client's own mistake. IN/S, OUT/S: "
+		"bytes of\n"
+		"requests and replies; a server has them if the terminal is wide enough.\n"
+		"HOT KEY, BUSY CLIENT: the share of the pool's keys or requests, by samples.\n"
+		"COMMAND: MS/S is the time that all its calls of one second take together.\n"
+		"SLOW REQUEST: took as long as the proxy's option slow_ms or longer; SERVER'S: of "
+		"that,\n"
+		"from the moment when it was sent to the server.\n"
+		"With --json one object a line. q ends it.\n",
+	.most = 1,
+	.first = OPERAND_POOL,
+	.options = top_options,
+	.run = top_run,
+};

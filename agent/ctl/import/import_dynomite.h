@@ -1,0 +1,28 @@
+/* import_dynomite.h - make a store with replicas of a dyn_o_mite.yml.
+ *
+ * Nodes with the same token become one server. The file's own rack has the primaries, so no key
+ * moves. The other racks become replicas, and Redis then replaces their keys.
+ *
+ * Threads:   one; calls block.
+ * Ownership: the caller frees the name and the text of the import.
+ * Errors:    printed on stderr; the exit status is returned.
+ */
+#ifndef TWINRING_AGENT_CTL_IMPORT_IMPORT_DYNOMITE_H
+#define TWINRING_AGENT_CTL_IMPORT_IMPORT_DYNOMITE_H
+
+#include "agent/ctl/ctl.h"
+#include "agent/ctl/import/import_spec.h"
+#include "common/import/dynomite/file.h"
+
+/* clang-format off */
+#define DYNOMITE_OPTIONS \
+	{ "store-port", 0, "PORT", "Dynomite: the port of Redis on the other nodes; default: as in `servers`" }, \
+	{ "own-host", 0, "HOST", "Dynomite: this node's address, if the file has only a local one" }
+/* clang-format on */
+
+enum ctl_exit dynomite_import_make(const struct args *a, const struct dynomite_file *f,
+				   struct import *out);
+/* CTL_REFUSED: a replica would lose something, or its Redis cannot be asked. */
+enum ctl_exit dynomite_import_check_equal(const struct import *in);
+
+#endif

@@ -1,0 +1,122 @@
+#include "agent/ctl/import/import_spec.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "agent/view/out.h"
+#include "common/base/memory.h"
+#include "common/model/config.h"
+#include "common/model/document/yaml.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/pool_text.h"
+
+/* The spec must be read back as the pool that it was made of, names in the ring and all. */
+static bool import_is_faithful(const struct import *in, const struct pool_spec *pool)
+{
+	struct spec *spec;
+	struct config_issues issues;
+	bool same = false;
+	spec_parse(in->text.p, in->text.n, in->name, in->name, &spec, &issues);
+	if (spec != NULL) {
+		json_t *a = pool_spec_to_json(pool), *b = pool_spec_to_json(spec->pool);
+		/* Tokens of cas are tagged where rings change by steps: a pool here can grow. */
+		json_object_del(a, "cas_tags");
+		json_object_del(b, "cas_tags");
+		/* The name of a failover pool may have got a prefix. */
+		if (pool->failover == FAILOVER_POOL) {
+			json_object_del(a, "failover");
+			json_object_del(b, "failover");
+		}
+		same = a != NULL && b != NULL && json_equal(a, b);
+		json_decref(a);
+		json_decref(b);
+	} else out_issues(&issues);
+	config_issues_fini(&issues);
+	spec_free(&spec);
+	return same;
+}
+
+/* May nothing in this pool be lost? Its file does not say so. A pool whose keys change servers as
+ * soon as one fails can only be a cache; any other Redis may be a store, and is treated with the
+ * care that a store needs. */
+static bool import_is_store(const struct pool_spec *p)
+{
+	return p->protocol == PROTOCOL_REDIS && !p->auto_eject_hosts &&
+	       p->failover != FAILOVER_POOL && p->distribution != RING_RANDOM;
+}
+
+void import_explain(const struct import *in, const struct pool_spec *p)
+{
+	if (import_is_store(p))
+		out_note("%s: imported as a store (mode: storage): its servers are never emptied, "
+			 "and no "
+			 "key may be lost. %s",
+			 in->name, ADVISE(MAKE_CACHE, .pool = in->name));
+	else if (p->protocol == PROTOCOL_REDIS)
+		out_note(
+		    "%s: imported as a cache (mode: cache), since its keys change servers when one "
+		    "fails: a server that fails is emptied before it serves again",
+		    in->name);
+	if (p->auto_eject_hosts)
+		out_note(
+		    "%s: auto_eject_hosts is left out, as no keys can be moved with it. Agents "
+		    "with `nanny: true` eject failing servers instead, for all proxies at once",
+		    in->name);
+}
+
+/* Several shards on one Redis: the mover could not tell whose a key is. */
+static bool import_has_own_addresses(const struct import *in, const struct pool_spec *p)
+{
+	const struct server_spec *second = pool_spec_doubled(p), *first = p->servers;
+	if (second == NULL) return true;
+	while (!server_spec_same_address(first, second)) first++;
+	struct scratch address = { 0 };
+	pool_text_address(second, &address);
+	ctl_say("pool '%s' is refused, and nothing was changed: its servers '%s' and '%s' are both "
+		"%.*s. A storage pool needs one Redis for each server. Give each its own Redis, or "
+		"let the proxies read this file themselves",
+		in->name, first->ring_name, second->ring_name, (int)address.n, address.p);
+	scratch_fini(&address);
+	return false;
+}
+
+/* The pool as people write it, with its mode first. */
+static json_t *import_document(const struct pool_spec *pool, bool store)
+{
+	json_t *doc = json_object(), *rest = pool_text_native(pool);
+	if (pool->protocol == PROTOCOL_REDIS)
+		json_object_set_new(doc, "mode", json_string(store ? "storage" : "cache"));
+	/* What the mode says already. */
+	json_object_del(rest, store ? "failover" : "transactions");
+	json_object_update(doc, rest);
+	json_decref(rest);
+	return doc;
+}
+
+enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
+			  enum config_syntax syntax, const char *prefix)
+{
+	struct pool_spec pool = *from; /* its texts are borrowed */
+	bool store = import_is_store(from);
+	pool.auto_eject_hosts = false;
+	/* mcrouter gives no keys of a dead server to its neighbours: its routes decide. */
+	if (store || syntax == CONFIG_MCROUTER) pool.failover = FAILOVER_ERROR;
+	else if (pool.protocol == PROTOCOL_REDIS) pool.transactions = TRANSACTIONS_PER_SERVER;
+	json_t *doc = import_document(&pool, store);
+	in->name = xasprintf("%s%s", prefix, pool.name);
+	if (pool.failover == FAILOVER_POOL)
+		json_object_set_new(doc, "failover",
+				    json_sprintf("pool:%s%s", prefix, pool.failover_pool));
+	yaml_emit(doc, 0, &in->text);
+	json_decref(doc);
+	if (!view_name_ok(in->name)) return CTL_REFUSED;
+	if (from->server_count == 0 && syntax == CONFIG_NATIVE) {
+		ctl_say("pool '%s' lists no servers. %s", pool.name,
+			ADVISE(ADD_DNS_POOL, .pool = in->name));
+		return CTL_REFUSED;
+	}
+	if (store && !import_has_own_addresses(in, from)) return CTL_REFUSED;
+	if (import_is_faithful(in, &pool)) return CTL_OK;
+	ctl_say("pool '%s' cannot be written as a spec that means the same", pool.name);
+	return CTL_REFUSED;
+}

@@ -1,0 +1,28 @@
+/* import_spec.h - makes the spec for a pool of a configuration file.
+ *
+ * Threads:   one.
+ * Ownership: the caller frees the name and the text of a struct import.
+ * Errors:    printed on stderr; the exit status is returned.
+ */
+#ifndef TWINRING_AGENT_CTL_IMPORT_IMPORT_SPEC_H
+#define TWINRING_AGENT_CTL_IMPORT_IMPORT_SPEC_H
+
+#include "agent/ctl/spec/spec_change.h"
+#include "common/model/config.h"
+
+/* One pool on its way into the tree. */
+struct import {
+	char *name;
+	struct scratch text;
+	bool same;  /* the tree has it already, just so */
+	bool stays; /* the tree has it with another spec, which --update leaves alone */
+	bool made;
+	struct tombstone tombstone;
+};
+
+enum ctl_exit import_make(struct import *in, const struct pool_spec *from,
+			  enum config_syntax syntax, const char *prefix);
+/* Tell the operator how the spec differs from the pool `p` of the file. */
+void import_explain(const struct import *in, const struct pool_spec *p);
+
+#endif

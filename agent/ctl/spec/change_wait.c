@@ -1,0 +1,295 @@
+#include "agent/ctl/spec/change_wait.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "agent/view/out.h"
+#include "agent/view/pool_faults.h"
+#include "agent/view/status_text.h"
+#include "common/base/clock.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/replication.h"
+
+enum {
+	LOOK_MS = 1000,	      /* at least so often, beside every change in the tree */
+	LINE_US = 5000000,    /* without a terminal a line each 5 s, and one for each phase */
+	FOLLOW_US = 10000000, /* for hosts to follow what is in force */
+	LEADERLESS_US = 60000000,
+	COLUMNS = 80,
+};
+
+struct waiting {
+	struct ctl *ctl;
+	const char *pool;
+	int64_t spec_version;
+	const char *server; /* only its replicas are waited for; NULL: the whole spec */
+	bool is_quiet;
+	char phase[32]; /* told last */
+	uint64_t told_us;
+	uint64_t led_us;     /* an agent was last seen to coordinate */
+	uint64_t whole_us;   /* the state was last seen valid: the coordinator may mend it */
+	uint64_t applied_us; /* the change was first seen in force; 0: not yet */
+	bool line_is_open;   /* on a terminal: the progress, which is drawn again */
+};
+
+static int terminal_columns(void)
+{
+	struct winsize size;
+	return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col
+									       : COLUMNS;
+}
+
+static void close_line(struct waiting *w)
+{
+	if (w->line_is_open) putchar('\n');
+	w->line_is_open = false;
+}
+
+static bool is_moving(const json_t *pool)
+{
+	return json_is_object(json_object_get(pool, "transition"));
+}
+
+/* The coordinator goes by the text: a spec that is written again keeps its old applied_version. */
+static bool is_applied(const struct waiting *w, const json_t *pool)
+{
+	return out_integer(pool, "applied_version") >= w->spec_version ||
+	       (json_is_true(json_object_get(pool, "spec_in_force")) &&
+		out_integer(pool, "spec_version") >= w->spec_version);
+}
+
+static void put_list(const json_t *texts, struct scratch *out)
+{
+	const json_t *text;
+	size_t i;
+	json_array_foreach (texts, i, text)
+		if (json_is_string(text))
+			scratch_printf(out, "%s%s", i > 0 ? "; " : "", json_string_value(text));
+}
+
+static void put_transition(const struct waiting *w, const json_t *t, struct scratch *out)
+{
+	const json_t *obstacles = json_object_get(t, "obstacles");
+	if (json_is_true(json_object_get(t, "paused"))) {
+		scratch_printf(out, "paused; %s; ", ADVISE(RESUME, .pool = w->pool));
+	} else if (json_array_size(obstacles) > 0) {
+		scratch_puts(out, SLICE("waits: "));
+		put_list(obstacles, out);
+		scratch_puts(out, SLICE("; "));
+	}
+	if (strcmp(out_string(t, "goal"), "back") == 0) scratch_puts(out, SLICE("taking back: "));
+	tell_change(json_object_get(t, "change"), out);
+	scratch_puts(out, SLICE("   "));
+	tell_progress(t, out);
+}
+
+/* What the change waits for. The pool's first line in `status` may be about something else. */
+static const char *put_reason(const struct waiting *w, const json_t *report, const json_t *pool,
+			      struct scratch *out)
+{
+	const json_t *t = json_object_get(pool, "transition");
+	const json_t *blocked = json_object_get(pool, "blocked_on");
+	if (*out_string(report, "coordinator") == '\0' &&
+	    (is_moving(pool) || !is_applied(w, pool))) {
+		scratch_puts(out, SLICE("waits for a coordinator: no agent coordinates"));
+	} else if (is_moving(pool)) {
+		put_transition(w, t, out);
+		return json_is_true(json_object_get(t, "paused")) ? "PAUSED" : "MOVING";
+	} else if (json_array_size(blocked) > 0) {
+		scratch_puts(out, SLICE("waits for: "));
+		put_list(blocked, out);
+	} else if (strcmp(out_string(pool, "state"), "new") == 0 &&
+		   json_array_size(json_object_get(pool, "warnings")) > 0) {
+		scratch_puts(out, SLICE("waits: ")); /* for DNS to name a server */
+		put_list(json_object_get(pool, "warnings"), out);
+	} else if (is_applied(w, pool)) {
+		scratch_puts(out, SLICE("waits for the hosts to follow"));
+	} else {
+		const char *problem = out_string(pool, "server_problem");
+		scratch_printf(out, "waits for the coordinator, %s, to take up the spec%s%s",
+			       out_string(report, "coordinator"), *problem != '\0' ? ": " : "",
+			       problem);
+	}
+	return "WAITING";
+}
+
+static void tell(struct waiting *w, const json_t *report, const json_t *pool)
+{
+	struct scratch text = { 0 };
+	const char *phase = out_string(json_object_get(pool, "transition"), "phase");
+	const bool is_due = clock_now_us() - w->told_us >= LINE_US;
+	const bool draws = out_is_terminal() && !w->is_quiet;
+	if (!draws && !is_due && (w->is_quiet || strcmp(w->phase, phase) == 0)) return;
+	const char *word = put_reason(w, report, pool, &text);
+	if (draws) {
+		const int columns = terminal_columns() - (int)out_width(w->pool) - 12;
+		fputs("\r\033[K", stdout);
+		out_part(COLOR_NONE, "%s  ", w->pool);
+		out_part(COLOR_YELLOW, "%s", word);
+		scratch_put(&text, "", 1);
+		out_part(COLOR_NONE, "  %.*s", columns > 0 ? columns : 0, text.p);
+		w->line_is_open = true;
+	} else if (w->is_quiet) {
+		out_note("%s  %s  %.*s", w->pool, word, (int)text.n, text.p);
+	} else {
+		out_line("%s  %s  %.*s", w->pool, word, (int)text.n, text.p);
+	}
+	fflush(stdout);
+	snprintf(w->phase, sizeof(w->phase), "%s", phase);
+	w->told_us = clock_now_us();
+	scratch_fini(&text);
+}
+
+/* A pin takes effect in steps of its own, after its spec is applied. */
+static bool awaits_pins(const json_t *pool)
+{
+	return json_array_size(json_object_get(pool, "pins_pending")) > 0;
+}
+
+/* In force, and followed by the hosts; one that is silent is not waited for. An ejected server that
+ * has got a new address serves only after some probes. */
+static bool is_done(struct waiting *w, const json_t *pool)
+{
+	const char *state = out_string(pool, "state");
+	if (is_moving(pool) || !is_applied(w, pool)) return false;
+	if (w->applied_us == 0) w->applied_us = clock_now_us();
+	/* The coordinator writes the state first. Until it writes the status, "ok" is old news. */
+	const bool is_old = json_is_integer(json_object_get(pool, "reported_version")) &&
+			    (out_integer(pool, "reported_version") < w->spec_version ||
+			     json_is_false(json_object_get(pool, "is_step_reported")));
+	const bool is_followed =
+	    !is_old && (strcmp(state, "ok") == 0 || strcmp(state, "undone") == 0);
+	return (is_followed && !pool_awaits_return(pool) && !awaits_pins(pool)) ||
+	       clock_now_us() - w->applied_us > FOLLOW_US;
+}
+
+/* During a transition: does the server have the copies that the spec names, and has the coordinator
+ * acted on that? */
+static bool has_wanted_copies(const struct waiting *w)
+{
+	struct pool_views views;
+	const bool is_read =
+	    views_read(w->ctl, w->pool, VIEW_SPEC | VIEW_STATE | VIEW_STATUS, &views) == CTL_OK;
+	const struct pool_view *v = views.items;
+	const struct server_spec *wanted = NULL, *is = NULL;
+	if (is_read && v->spec != NULL && view_pool(v) != NULL) {
+		wanted = pool_spec_server(v->spec->pool, w->server);
+		if (v->next != NULL) is = pool_spec_server(v->next->pools, w->server);
+		if (is == NULL) is = pool_spec_server(view_pool(v), w->server);
+	}
+	const bool has = wanted != NULL && is != NULL && server_copies_equal(wanted, is) &&
+			 out_integer(v->status, "step") == v->state.step;
+	views_fini(&views);
+	return has;
+}
+
+/* Says why the change has failed, if it has. */
+static bool has_failed(struct waiting *w, const json_t *pool)
+{
+	struct scratch why = { 0 };
+	const json_t *rejected = json_object_get(pool, "rejected");
+	const json_t *problem = json_object_get(pool, "problem");
+	const char *state = out_string(pool, "state");
+	if (json_is_object(rejected) && (!is_moving(pool) || w->server != NULL))
+		scratch_printf(&why, "the coordinator refused it: %s: %s",
+			       out_string(rejected, "where"), out_string(rejected, "why"));
+	else if (strcmp(state, "no spec") == 0 && !is_moving(pool))
+		scratch_printf(&why, "its spec was deleted; %s",
+			       ADVISE(WRITE_SPEC_AGAIN, .pool = w->pool));
+	else if (strcmp(state, "broken") == 0 && clock_now_us() - w->whole_us > FOLLOW_US)
+		scratch_printf(&why, "no longer waiting: its state cannot be used: %s: %s",
+			       out_string(problem, "where"), out_string(problem, "why"));
+	else if (clock_now_us() - w->led_us > LEADERLESS_US)
+		scratch_puts(&why,
+			     SLICE("no longer waiting: no agent has coordinated for a minute. The "
+				   "spec stays, and is taken up when one does"));
+	const bool failed = why.n > 0;
+	if (failed) {
+		close_line(w);
+		ctl_say("%s: %.*s", w->pool, (int)why.n, why.p);
+	}
+	scratch_fini(&why);
+	return failed;
+}
+
+static enum ctl_exit finish(struct waiting *w, const json_t *pool)
+{
+	struct scratch hosts = { 0 };
+	close_line(w);
+	put_list(json_object_get(pool, "blocked_on"), &hosts);
+	if (hosts.n > 0)
+		out_note("warning: %s: no longer waiting for hosts that have not followed: %.*s",
+			 w->pool, (int)hosts.n, hosts.p);
+	scratch_clear(&hosts);
+	put_list(json_object_get(pool, "pins_pending"), &hosts);
+	if (hosts.n > 0)
+		out_note("warning: %s: no longer waiting for pins that are not in force: %.*s",
+			 w->pool, (int)hosts.n, hosts.p);
+	scratch_fini(&hosts);
+	if (w->server != NULL || !json_is_true(json_object_get(pool, "aborted"))) return CTL_OK;
+	ctl_say("%s: the change was aborted; %s", w->pool, ADVISE(BEGIN_AGAIN, .pool = w->pool));
+	return CTL_FAILED;
+}
+
+/* *over_out: there is nothing more to wait for. */
+static enum ctl_exit look(struct waiting *w, bool *over_out)
+{
+	json_t *report;
+	enum ctl_exit e = report_read(w->ctl, w->pool, CLIENT_WATCH, &report);
+	const json_t *pool = json_array_get(json_object_get(report, "pools"), 0);
+	if (e != CTL_OK || *out_string(report, "coordinator") != '\0') w->led_us = clock_now_us();
+	if (strcmp(out_string(pool, "state"), "broken") != 0) w->whole_us = clock_now_us();
+	*over_out = e == CTL_OK;
+	if (e == CTL_OK && has_failed(w, pool)) {
+		e = CTL_FAILED;
+	} else if (e == CTL_OK && w->server != NULL && is_moving(pool) && has_wanted_copies(w)) {
+		close_line(w);
+	} else if (e == CTL_OK && is_done(w, pool)) {
+		e = finish(w, pool);
+	} else if (e == CTL_OK) {
+		*over_out = false;
+		tell(w, report, pool);
+	}
+	json_decref(report);
+	return e;
+}
+
+static enum ctl_exit wait_for(struct ctl *c, const char *pool, int64_t spec_version,
+			      const char *server, bool is_quiet)
+{
+	const uint64_t now_us = clock_now_us();
+	struct waiting w = { .ctl = c,
+			     .pool = pool,
+			     .spec_version = spec_version,
+			     .server = server,
+			     .is_quiet = is_quiet || c->json,
+			     .told_us = is_quiet || c->json ? now_us : 0,
+			     .led_us = now_us,
+			     .whole_us = now_us };
+	bool over = false;
+	follow_begin();
+	enum ctl_exit e = look(&w, &over);
+	while (!over && follow_goes_on(c, e)) {
+		if (!follow_wait(c, LOOK_MS)) {
+			close_line(&w);
+			ctl_say("%s: no longer waiting; the change goes on: %s", pool,
+				ADVISE(SEE_STATUS, .pool = pool));
+			return CTL_FAILED;
+		}
+		e = look(&w, &over);
+	}
+	return e;
+}
+
+enum ctl_exit change_wait(struct ctl *c, const char *pool, int64_t spec_version, bool is_quiet)
+{
+	return wait_for(c, pool, spec_version, NULL, is_quiet);
+}
+
+enum ctl_exit change_wait_replicas(struct ctl *c, const char *pool, int64_t spec_version,
+				   const char *server)
+{
+	return wait_for(c, pool, spec_version, server, false);
+}

@@ -1,0 +1,198 @@
+#include "agent/ctl/spec/replica_guard.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "agent/change/old_agents.h"
+#include "agent/view/out.h"
+#include "agent/view/redis_look.h"
+#include "agent/view/replica_status.h"
+#include "common/base/memory.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/replication.h"
+
+bool replica_guard_read_record(struct ctl *c, const char *pool, const char *server,
+			       struct primary_record *out)
+{
+	char path[STORE_PATH_MAX];
+	struct primaries all = { 0 };
+	view_path(pool, "primaries", path);
+	struct client_node n = client_get(c->client, path, CLIENT_ONCE);
+	if (n.rc == STORE_OK) primaries_parse((struct slice){ n.data, n.n }, &all, NULL);
+	const struct primary_record *record = primaries_find(&all, server);
+	const bool found = record != NULL;
+	if (found) *out = *record;
+	primaries_fini(&all);
+	client_node_fini(&n);
+	return found;
+}
+
+/* --- by the tree --------------------------------------------------------------------------- */
+
+static bool fleet_knows(struct ctl *c, const char *setting, struct err_at *why_out)
+{
+	struct old_agents old = { 0 };
+	struct client_names agents;
+	client_list(c->client, "agents", CLIENT_ONCE, &agents);
+	for (uint32_t i = 0; i < agents.count; i++) {
+		char path[STORE_PATH_MAX];
+		snprintf(path, sizeof(path), "agents/%.255s", agents.names[i]);
+		struct client_node n = client_get(c->client, path, CLIENT_ONCE);
+		if (n.rc == STORE_OK)
+			old_agents_judge(&old, agents.names[i], (struct slice){ n.data, n.n });
+		client_node_fini(&n);
+	}
+	const bool knows = old.names.n == 0;
+	if (!knows) old_agents_explain(&old, setting, why_out);
+	old_agents_fini(&old);
+	client_names_fini(&agents);
+	return knows;
+}
+
+static bool keeps_primary(struct ctl *c, const char *pool, const struct server_spec *is,
+			  struct err_at *why_out)
+{
+	struct primary_record record;
+	struct replica_spec primary;
+	if (!replica_guard_read_record(c, pool, is->ring_name, &record) ||
+	    replica_spec_parse(record.primary.address, &primary) != NULL)
+		return true;
+	const bool keeps = server_copy_index(is, &primary.endpoint) >= 0;
+	if (!keeps)
+		snprintf(why_out->why, sizeof(why_out->why),
+			 "%.60s is the primary, and has to stay an address of the server. %.116s",
+			 record.primary.address,
+			 ADVISE(PROMOTE_FIRST, .pool = pool, .server = is->ring_name));
+	replica_spec_fini(&primary);
+	return keeps;
+}
+
+static bool keeps_name(const struct server_spec *was, const struct pool_spec *wanted,
+		       struct err_at *why_out)
+{
+	for (uint32_t i = 0; i < wanted->server_count; i++) {
+		if (!servers_share_address(was, &wanted->servers[i])) continue;
+		snprintf(why_out->why, sizeof(why_out->why),
+			 "a server with replicas keeps its name: its addresses cannot go to server "
+			 "%.60s in the same change",
+			 wanted->servers[i].ring_name);
+		return false;
+	}
+	return true;
+}
+
+bool replica_guard_spec(struct ctl *c, const struct pool_view *now, const struct pool_spec *wanted,
+			struct err_at *why_out)
+{
+	const struct pool_spec *ring = view_pool(now);
+	const char *setting = old_agents_setting(wanted);
+	if (setting != NULL && !fleet_knows(c, setting, why_out)) return false;
+	for (uint32_t i = 0; ring != NULL && i < ring->server_count; i++) {
+		const struct server_spec *was = &ring->servers[i];
+		if (!server_is_replicated(ring, was)) continue;
+		const struct server_spec *is = pool_spec_server(wanted, was->ring_name);
+		snprintf(why_out->where, sizeof(why_out->where), "server %.100s", was->ring_name);
+		if (is == NULL && !keeps_name(was, wanted, why_out)) return false;
+		if (is != NULL && pool_is_coordinated(ring) && pool_is_coordinated(wanted) &&
+		    !keeps_primary(c, now->name, is, why_out))
+			return false;
+	}
+	return true;
+}
+
+/* --- by the servers ------------------------------------------------------------------------ */
+
+/* It has the server's label, or shares the history of replication with one of the `old` copies. */
+static bool is_copy(const struct pool_view *now, const struct redis_look *look,
+		    const struct redis_look *old, uint32_t old_count)
+{
+	const struct label *label = &look->label;
+	if (strcmp(label->pool, now->name) == 0 &&
+	    strcmp(label->cluster, now->state.lineage) == 0 &&
+	    strcmp(label->server, look->server->ring_name) == 0)
+		return true;
+	for (uint32_t i = 0; i < old_count && look->role.history[0] != '\0'; i++)
+		if (strcmp(old[i].role.history, look->role.history) == 0) return true;
+	return false;
+}
+
+/* One Redis under two addresses would be told to follow itself. */
+static bool is_listed_before(const struct redis_look *looks, uint32_t index)
+{
+	const char *process = looks[index].role.process;
+	for (uint32_t i = 0; i < index && process[0] != '\0'; i++)
+		if (strcmp(looks[i].role.process, process) == 0) return true;
+	return false;
+}
+
+static enum ctl_exit judge(const struct pool_view *now, const struct redis_look *looks,
+			   uint32_t index, uint32_t first_new)
+{
+	const struct redis_look *look = &looks[index];
+	const char *server = look->server->ring_name;
+	json_t *text = replica_address_json(&look->endpoint);
+	const char *address = json_string_value(text);
+	enum ctl_exit e = CTL_REFUSED;
+	if (look->forbidden != NULL)
+		ctl_say("%s: %s refuses the command %s, which the coordinator needs for replicas",
+			now->name, address, look->forbidden);
+	else if (index >= first_new && is_listed_before(looks, index))
+		ctl_say("%s: %s is the same Redis as another address of %s", now->name, address,
+			server);
+	else if (index >= first_new && look->keys > 0 && look->tries_commands &&
+		 !is_copy(now, look, looks, first_new))
+		ctl_say("%s: %s has %llu key%s and is no copy of %s. As a replica it would lose "
+			"them: empty it first, or use another Redis",
+			now->name, address, (unsigned long long)look->keys,
+			look->keys == 1 ? "" : "s", server);
+	else e = CTL_OK;
+	if (e == CTL_OK && look->info == NULL)
+		out_note("warning: %s does not answer from here (%s)", address, look->why);
+	json_decref(text);
+	return e;
+}
+
+enum ctl_exit replica_guard_new(const struct pool_view *now, const struct server_spec *server,
+				uint32_t first_new)
+{
+	const uint32_t count = server_copy_count(server);
+	struct redis_look *looks = xcalloc(count, sizeof(*looks));
+	enum ctl_exit e = CTL_OK;
+	for (uint32_t i = 0; i < count; i++) {
+		looks[i].server = server;
+		looks[i].endpoint = server_copy_at(server, i).endpoint;
+		/* Only the coordinator makes a Redis a replica, and so empties it. */
+		looks[i].tries_commands = pool_is_coordinated(now->spec->pool);
+	}
+	redis_look_all(now->spec->pool, looks, count);
+	for (uint32_t i = 0; i < count && e == CTL_OK; i++) e = judge(now, looks, i, first_new);
+	for (uint32_t i = 0; i < count; i++) redis_look_fini(&looks[i]);
+	free(looks);
+	return e;
+}
+
+enum ctl_exit replica_guard_has_data(const struct pool_view *now, const struct server_spec *server,
+				     const char *address)
+{
+	struct listen_spec other = { 0 };
+	const char *why = NULL;
+	if (now->spec->pool->protocol != PROTOCOL_REDIS) return CTL_OK;
+	const bool is_address = listen_spec_parse(address, &other, &why);
+	struct redis_look looks[] = { { .server = server, .endpoint = server->endpoint },
+				      { .server = server, .endpoint = server->endpoint } };
+	looks[1].endpoint.host = other.host;
+	looks[1].endpoint.port = other.port;
+	if (is_address) redis_look_all(now->spec->pool, looks, 2);
+	const struct label *is = &looks[0].label, *next = &looks[1].label;
+	const bool is_behind = strcmp(is->cluster, next->cluster) == 0 && next->term < is->term;
+	if (is_behind)
+		ctl_say(
+		    "%s: %s lacks the writes since the last promotion of %s, and %s:%u has them. "
+		    "To give them up, stop that server first",
+		    now->name, address, server->ring_name, server->endpoint.host,
+		    server->endpoint.port);
+	redis_look_fini(&looks[0]);
+	redis_look_fini(&looks[1]);
+	listen_spec_fini(&other);
+	return is_behind ? CTL_REFUSED : CTL_OK;
+}

@@ -1,0 +1,989 @@
+#include "agent/ctl/spec/spec_change.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "agent/change/reach.h"
+#include "agent/ctl/args.h"
+#include "agent/ctl/spec/change_wait.h"
+#include "agent/ctl/spec/edit.h"
+#include "agent/ctl/spec/new_settings.h"
+#include "agent/ctl/spec/reach_guard.h"
+#include "agent/ctl/spec/replica_guard.h"
+#include "agent/ctl/spec/replica_watch.h"
+#include "agent/ctl/spec/unlisted_replicas.h"
+#include "agent/store/store_client.h"
+#include "agent/view/cost.h"
+#include "agent/view/out.h"
+#include "agent/view/status_text.h"
+#include "common/base/clock.h"
+#include "common/base/disk.h"
+#include "common/base/memory.h"
+#include "common/model/document/lookalike.h"
+#include "common/model/document/yaml.h"
+#include "common/model/pool/advice.h"
+#include "common/model/pool/label.h"
+#include "common/model/pool/pool_text.h"
+#include "common/model/pool/replication.h"
+#include "common/model/pool/ring_body.h"
+#include "common/model/pool/secret_mask.h"
+
+enum { CHANGE_ROUNDS = 5 };
+
+enum ctl_exit text_read(const char *path, struct scratch *out)
+{
+	int fd = strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+	scratch_clear(out);
+	bool good = fd >= 0 && disk_read_fd(fd, YAML_TEXT_MAX, out);
+	if (!good) ctl_say("%s: %s", path, strerror(errno));
+	if (fd > STDIN_FILENO) close(fd);
+	return good ? CTL_OK : CTL_FAILED;
+}
+
+/* --- checks against the tree --------------------------------------------------------------- */
+
+static void issues_add(struct config_issues *issues, const struct err_at *at)
+{
+	issues->items = xreallocarray(issues->items, issues->count + 1, sizeof(*issues->items));
+	issues->items[issues->count++] = (struct config_issue){ .at = *at };
+	issues->error_count++;
+}
+
+/* The pools beside this one: as they are wanted, or else as they are. */
+static enum ctl_exit check_failover(struct ctl *c, const struct spec *wanted,
+				    struct config_issues *issues)
+{
+	struct pool_views all;
+	struct err_at at;
+	enum ctl_exit e = views_read(c, NULL, VIEW_SPEC | VIEW_STATE, &all);
+	const struct pool_spec **pools = xcalloc(all.count + 1, sizeof(struct pool_spec *));
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < all.count; i++) {
+		const struct pool_view *v = &all.items[i];
+		const struct pool_spec *p = v->spec != NULL ? v->spec->pool : view_pool(v);
+		if (p != NULL) pools[count++] = p;
+	}
+	if (e == CTL_OK && spec_check_failover(wanted, pools, count, &at) != ERR_NONE)
+		issues_add(issues, &at);
+	free(pools);
+	views_fini(&all);
+	return e;
+}
+
+static void check_shrink(const struct pool_view *now, const struct spec *wanted,
+			 struct config_issues *issues)
+{
+	struct err_at at;
+	const struct pool_spec *current = view_pool(now);
+	if (current == NULL && now->spec != NULL) current = now->spec->pool;
+	if (current == NULL || spec_check_shrink(wanted, current, &at) == ERR_NONE) return;
+	size_t n = strlen(at.why);
+	snprintf(at.why + n, sizeof(at.why) - n, "; shrink and pool rollback take --yes instead");
+	issues_add(issues, &at);
+}
+
+/* Digits and dots can only be an IPv4 address, and a colon is in IPv6 addresses alone. */
+static bool host_is_possible(const char *host)
+{
+	struct in_addr v4;
+	struct in6_addr v6;
+	char text[INET6_ADDRSTRLEN];
+	if (host[0] == '/') return true;
+	if (host[strspn(host, "0123456789.")] == '\0') return inet_aton(host, &v4) != 0;
+	if (strchr(host, ':') == NULL) return true;
+	snprintf(text, sizeof(text), "%.*s", (int)strcspn(host, "%"), host);
+	return inet_pton(AF_INET6, text, &v6) == 1;
+}
+
+static bool pool_has_host(const struct pool_spec *p, const char *host)
+{
+	for (uint32_t i = 0; p != NULL && i < p->server_count; i++)
+		for (uint32_t k = 0; k < server_copy_count(&p->servers[i]); k++)
+			if (strcmp(server_copy_at(&p->servers[i], k).endpoint.host, host) == 0)
+				return true;
+	return false;
+}
+
+static void check_host(const struct server_spec *s, const char *host, struct config_issues *issues)
+{
+	struct err_at at;
+	struct lookalike found;
+	const bool pasted = host[0] != '/' && lookalike_find(slice_of(host), &found);
+	if (!pasted && host_is_possible(host)) return;
+	snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
+	if (strchr(host, '@') != NULL) {
+		/* The server's name may be made of its host. */
+		snprintf(at.where, sizeof(at.where), "servers");
+		snprintf(at.why, sizeof(at.why),
+			 "the host '...%.100s' has a login: a user and a password belong in 'auth'",
+			 strrchr(host, '@'));
+	} else if (pasted)
+		snprintf(at.why, sizeof(at.why), "the host '%.100s' holds %s: type it again", host,
+			 found.what);
+	else snprintf(at.why, sizeof(at.why), "'%.100s' is not an IP address", host);
+	issues_add(issues, &at);
+}
+
+/* Only of servers that this spec brings: one that is there already must not prevent other changes.
+ */
+static void check_addresses(const struct pool_view *now, const struct spec *wanted,
+			    struct config_issues *issues)
+{
+	const struct pool_spec *old = now->spec != NULL ? now->spec->pool : NULL;
+	for (uint32_t i = 0; i < wanted->pool->server_count; i++) {
+		const struct server_spec *s = &wanted->pool->servers[i];
+		for (uint32_t k = 0; k < server_copy_count(s); k++) {
+			const char *host = server_copy_at(s, k).endpoint.host;
+			if (!pool_has_host(old, host)) check_host(s, host, issues);
+		}
+	}
+}
+
+/* Two operators may have added the same server, each under a name of his own. The ring could not
+ * be changed step by step any more. */
+static void check_doubled(const struct pool_view *now, const struct spec *wanted,
+			  struct config_issues *issues)
+{
+	struct err_at at;
+	const struct pool_spec *old = now->spec != NULL ? now->spec->pool : NULL;
+	const struct server_spec *s = pool_spec_doubled(wanted->pool);
+	if (s == NULL || old == NULL || pool_spec_doubled(old)) return;
+	snprintf(at.where, sizeof(at.where), "server %.100s", s->ring_name);
+	snprintf(at.why, sizeof(at.why),
+		 "%.100s:%u is in the pool twice, under two names: give it a higher weight instead",
+		 s->endpoint.host, s->endpoint.port);
+	issues_add(issues, &at);
+}
+
+enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slice text,
+			 const char *label, struct spec **spec_out,
+			 struct config_issues *issues_out)
+{
+	struct spec *spec;
+	struct config_issues issues;
+	enum ctl_exit e = CTL_OK;
+	spec_parse(text.p, text.n, now->name, label, &spec, &issues);
+	if (spec != NULL) {
+		view_complete_spec(now, spec);
+		check_addresses(now, spec, &issues);
+		check_doubled(now, spec, &issues);
+		check_shrink(now, spec, &issues);
+		struct err_at at;
+		if (spec_check_mode(spec, now->spec, &at) != ERR_NONE) issues_add(&issues, &at);
+	}
+	if (spec != NULL && c->client != NULL) {
+		struct err_at at;
+		if (!replica_guard_spec(c, now, spec->pool, &at)) issues_add(&issues, &at);
+		e = check_failover(c, spec, &issues);
+	}
+	if (e == CTL_OK && issues.error_count > 0) e = CTL_REFUSED;
+	if (issues_out != NULL) *issues_out = issues;
+	else {
+		out_issues(&issues);
+		config_issues_fini(&issues);
+	}
+	if (spec_out != NULL && e == CTL_OK) *spec_out = spec;
+	else spec_free(&spec);
+	return e;
+}
+
+/* --- showing ------------------------------------------------------------------------------- */
+
+void spec_show_text(const struct ctl *c, struct slice text, struct scratch *out)
+{
+	struct spec *spec = NULL;
+	struct config_issues issues;
+	if (c->secrets) {
+		scratch_put(out, text.p, text.n);
+		return;
+	}
+	spec_parse(text.p, text.n, "pool", "", &spec, &issues);
+	secret_mask_text(text, spec != NULL ? spec->pool : NULL, out);
+	config_issues_fini(&issues);
+	spec_free(&spec);
+}
+
+json_t *spec_show_json(const struct ctl *c, struct slice text)
+{
+	struct scratch shown = { 0 };
+	spec_show_text(c, text, &shown);
+	json_t *out = json_stringn(shown.p, shown.n);
+	scratch_fini(&shown);
+	return out != NULL ? out : json_null();
+}
+
+void spec_show_dry(const struct ctl *c, const char *path, struct slice text)
+{
+	struct scratch shown = { 0 };
+	if (c->json) {
+		out_json(json_pack("{s:s, s:o, s:b}", "path", path, "text", spec_show_json(c, text),
+				   "written", 0));
+		return;
+	}
+	spec_show_text(c, text, &shown);
+	out_note("would write %s:", path);
+	out_text(scratch_slice(&shown));
+	scratch_fini(&shown);
+}
+
+/* --- words for one change ------------------------------------------------------------------ */
+
+const struct ctl_option lose_keys_options[] = { LOSE_KEYS_OPTION, { NULL, 0, NULL, NULL } };
+
+bool lose_keys_given(const struct args *a)
+{
+	return args_option(a, "lose-keys") != NULL;
+}
+
+enum ctl_exit spec_edit_text(struct slice text, const char *label, const struct edit *edits,
+			     uint32_t count, struct scratch *text_out)
+{
+	enum edit_kept kept;
+	struct config_issues issues;
+	enum err e = edit_apply(text, label, edits, count, text_out, &kept, &issues);
+	out_issues(&issues);
+	config_issues_fini(&issues);
+	if (e == ERR_NONE && kept == EDIT_REWRITTEN)
+		out_note("note: the text of %s was written anew, without its comments and layout",
+			 label);
+	return e == ERR_NONE ? CTL_OK : CTL_REFUSED;
+}
+
+/* Has the coordinator acted on the spec as it stands? */
+static bool spec_is_done(const struct pool_view *now)
+{
+	return now->has_state && now->state.transition == NULL &&
+	       now->state.spec_version == (uint64_t)now->spec_node.stat.mzxid;
+}
+
+enum ctl_exit spec_check_settled(const struct pool_view *now, const char *server)
+{
+	const struct spec *spec = now->spec;
+	for (uint32_t i = 0; i < spec->has_data_count && !spec_is_done(now); i++) {
+		if (strcmp(spec->has_data[i].server, server) != 0) continue;
+		ctl_say("the replacement of '%s' by %s is not done yet: wait for it, or the keys "
+			"there would be left behind; see: %s",
+			server, spec->has_data[i].address, ADVISE(SEE_STATUS, .pool = now->name));
+		return CTL_REFUSED;
+	}
+	return CTL_OK;
+}
+
+enum { WORDS = 4 };
+
+/* Edits that take out what was meant for an earlier change alone. `done`: the coordinator has acted
+ * on it. */
+static uint32_t forget_words(const struct spec *spec, bool done, struct edit edits_out[WORDS])
+{
+	uint32_t n = 0;
+	const char *old[WORDS] = {
+		"confirm_loss",
+		done ? "confirm_shrink_to" : NULL, /* until then its number tells what it is for */
+		done ? "has_data" : NULL,
+		spec != NULL && spec->mode == MODE_STORAGE && spec->transition == TRANSITION_INSTANT
+		    ? "transition"
+		    : NULL,
+	};
+	for (int i = 0; i < WORDS; i++)
+		if (old[i] != NULL)
+			edits_out[n++] = (struct edit){ .op = EDIT_REMOVE,
+							.path = { { .key = old[i] } },
+							.depth = 1 };
+	return n;
+}
+
+/* An edit of one server, in a spec that lists none. */
+static bool edits_dns_servers(const struct spec *spec, const struct edit *edits, uint32_t count)
+{
+	if (spec == NULL || dns_source_name(&spec->dns) == NULL) return false;
+	for (uint32_t i = 0; i < count; i++)
+		if (strcmp(edits[i].path[0].key, "servers") == 0 &&
+		    (edits[i].op == EDIT_APPEND || edits[i].depth > 1))
+			return true;
+	return false;
+}
+
+enum ctl_exit spec_change_edits(const struct pool_view *now, const struct edit *edits,
+				uint32_t count, struct scratch *text_out)
+{
+	char label[STORE_PATH_MAX];
+	if (edits_dns_servers(now->spec, edits, count)) {
+		ctl_say("%s takes its servers from DNS: add or remove them at %s", now->name,
+			dns_source_name(&now->spec->dns));
+		return CTL_REFUSED;
+	}
+	struct edit *all = xcalloc(count + WORDS, sizeof(*all));
+	uint32_t n = forget_words(now->spec, spec_is_done(now), all);
+	/* The first start of a pool may need its confirm_loss, which is the first of these edits.
+	 */
+	if (!now->has_state) memmove(all, all + 1, --n * sizeof(*all));
+	for (uint32_t i = 0; i < count; i++) all[n++] = edits[i];
+	view_path(now->name, "spec", label);
+	struct slice text = { now->spec_node.data, now->spec_node.n };
+	enum ctl_exit e = spec_edit_text(text, label, all, n, text_out);
+	free(all);
+	return e;
+}
+
+/* --- who did what, and the specs before ---------------------------------------------------- */
+
+/* "anna@web1": with sudo, who called it. */
+static void operator_name(char out[128])
+{
+	char host[65] = "";
+	const char *user = getenv("SUDO_USER");
+	const struct passwd *entry = getpwuid(getuid());
+	if (user == NULL || *user == '\0') user = entry != NULL ? entry->pw_name : "?";
+	gethostname(host, sizeof(host) - 1);
+	snprintf(out, 128, "%.60s@%s", user, host);
+}
+
+static void note_write(struct ctl *c, const char *path, json_t *doc)
+{
+	char *text = json_text_take(doc, JSON_COMPACT);
+	enum store_rc rc =
+	    client_create(c->client, path, slice_of(text), STORE_SEQUENTIAL | STORE_PARENTS);
+	if (rc != STORE_OK) out_note("note: %s cannot be written: %s", path, store_rc_text(rc));
+	free(text);
+}
+
+void operator_log(struct ctl *c, const char *pool, const char *what, const char *agent)
+{
+	char who[128];
+	operator_name(who);
+	note_write(c, "log/n-",
+		   json_pack("{s:I, s:s, s:s, s:s, s:s, s:s}", "time",
+			     (json_int_t)(clock_wall_us() / 1000), "agent", who, "pool", pool,
+			     "what", what, "server", agent, "why", ""));
+}
+
+enum ctl_exit history_read(struct ctl *c, const char *pool, json_t **out)
+{
+	struct client_names names;
+	char dir[STORE_PATH_MAX], path[STORE_PATH_MAX * 2];
+	view_path(pool, "history", dir);
+	*out = json_array();
+	enum store_rc rc = client_list(c->client, dir, CLIENT_ONCE, &names);
+	for (uint32_t i = names.count; rc == STORE_OK && i > 0; i--) {
+		snprintf(path, sizeof(path), "%s/%s", dir, names.names[i - 1]);
+		struct client_node n = client_get(c->client, path, CLIENT_ONCE);
+		json_t *doc = n.rc == STORE_OK ? json_loadb(n.data, n.n, 0, NULL) : NULL;
+		if (json_is_object(doc)) json_array_append(*out, doc);
+		if (n.rc != STORE_OK && n.rc != STORE_NO_NODE) rc = n.rc;
+		json_decref(doc);
+		client_node_fini(&n);
+	}
+	client_names_fini(&names);
+	return rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(rc, dir);
+}
+
+static void history_add(struct ctl *c, const char *pool, const char *by, const char *what,
+			struct slice spec)
+{
+	char path[STORE_PATH_MAX];
+	view_path(pool, "history/n-", path);
+	note_write(c, path,
+		   json_pack("{s:I, s:s, s:s, s:o}", "time", (json_int_t)(clock_wall_us() / 1000),
+			     "by", by, "what", what, "spec", json_stringn(spec.p, spec.n)));
+}
+
+static void history_prune(struct ctl *c, const char *pool)
+{
+	struct client_names names;
+	char dir[STORE_PATH_MAX], path[STORE_PATH_MAX * 2];
+	view_path(pool, "history", dir);
+	client_list(c->client, dir, CLIENT_ONCE, &names);
+	for (uint32_t i = 0; i + HISTORY_KEEP < names.count; i++) {
+		snprintf(path, sizeof(path), "%s/%s", dir, names.names[i]);
+		client_delete(c->client, path, STORE_ANY_VERSION);
+	}
+	client_names_fini(&names);
+}
+
+/* A spec was written over `old`, which somebody may have written with another program. */
+static void history_note(struct ctl *c, const char *pool, struct slice old, struct slice new,
+			 const char *what)
+{
+	char who[128];
+	json_t *history;
+	if (history_read(c, pool, &history) == CTL_OK) {
+		const char *last = out_string(json_array_get(history, 0), "spec");
+		operator_name(who);
+		if (!slice_eq(slice_of(last), old))
+			history_add(c, pool, "", "not written by twinringctl, or its first spec",
+				    old);
+		history_add(c, pool, who, what, new);
+		history_prune(c, pool);
+	}
+	json_decref(history);
+}
+
+enum ctl_exit history_text(const char *pool, const char *text, bool confirm,
+			   struct scratch *text_out)
+{
+	struct edit edits[WORDS + 1];
+	struct spec *spec = NULL;
+	struct config_issues issues;
+	spec_parse(text, strlen(text), pool, "history", &spec, &issues);
+	uint32_t n = forget_words(spec, true, edits);
+	if (confirm && spec != NULL)
+		edits[n++] = (struct edit){ .op = EDIT_SET,
+					    .path = { { .key = "confirm_shrink_to" } },
+					    .depth = 1,
+					    .value = json_integer(spec->pool->server_count) };
+	enum ctl_exit e = spec_edit_text(slice_of(text), "history", edits, n, text_out);
+	if (confirm && spec != NULL) json_decref(edits[n - 1].value);
+	config_issues_fini(&issues);
+	spec_free(&spec);
+	return e;
+}
+
+/* --- writing one ---------------------------------------------------------------------------- */
+
+/* A spec that is about to be written. */
+struct draft {
+	const struct spec_change *change;
+	const struct pool_view *now;
+	struct scratch text;
+	struct cost cost;
+	int64_t written; /* modification id of the spec that is there now */
+};
+
+/* A change of servers: what `diff` prints; what it costs has been said already. Other changes: the
+ * whole text. */
+static void draft_show(struct ctl *c, const struct draft *d, const char *path,
+		       const struct spec *wanted)
+{
+	const struct pool_spec *from = view_goal(d->now);
+	if (from == NULL && d->now->spec != NULL) from = d->now->spec->pool;
+	json_t *diff = compare_pools(from, wanted->pool);
+	json_t *servers = from != NULL ? compare_servers(from, wanted->pool) : NULL;
+	if (c->json)
+		out_json(json_pack("{s:s, s:o, s:b, s:o, s:O}", "path", path, "text",
+				   spec_show_json(c, scratch_slice(&d->text)), "written", 0, "cost",
+				   cost_json(&d->cost), "diff", diff));
+	else if (compare_differs(servers)) compare_print(diff, NULL);
+	else spec_show_dry(c, path, scratch_slice(&d->text));
+	json_decref(servers);
+	json_decref(diff);
+}
+
+/* Into the log and the history: who did it, and what it does to the servers. */
+static void draft_note(struct ctl *c, const struct draft *d, const struct spec *wanted)
+{
+	const struct pool_view *now = d->now;
+	struct scratch why = { 0 };
+	json_t *servers = now->spec != NULL ? compare_servers(now->spec->pool, wanted->pool) : NULL;
+	if (compare_differs(servers)) tell_change(servers, &why);
+	else if (d->change->how != NULL) scratch_printf(&why, "%s", d->change->how);
+	char *what = xasprintf("%s%s%.*s", d->change->done, why.n > 0 ? ": " : "", (int)why.n,
+			       why.n > 0 ? why.p : "");
+	operator_log(c, now->name, what, "");
+	history_note(c, now->name, (struct slice){ now->spec_node.data, now->spec_node.n },
+		     scratch_slice(&d->text), what);
+	free(what);
+	json_decref(servers);
+	scratch_fini(&why);
+}
+
+static enum ctl_exit draft_write(struct ctl *c, struct draft *d, const struct spec *wanted,
+				 bool *again)
+{
+	const struct pool_view *now = d->now;
+	struct slice text = scratch_slice(&d->text);
+	char path[STORE_PATH_MAX];
+	struct store_stat stat;
+	view_path(now->name, "spec", path);
+	if (c->dry_run) {
+		draft_show(c, d, path, wanted);
+		return CTL_OK;
+	}
+	enum store_rc rc = client_put(c->client, path, text, now->spec_node.stat.version, &stat);
+	*again = rc == STORE_BAD_VERSION;
+	if (*again) return CTL_CONFLICT;
+	if (rc == STORE_AWAY)
+		ctl_say("%s: the connection was lost, so it may or may not have been written",
+			path);
+	if (rc != STORE_OK) return ctl_exit_of(rc, path);
+	d->written = stat.mzxid;
+	draft_note(c, d, wanted);
+	if (d->change->is_quiet) out_note("%s: %s", now->name, d->change->done);
+	else if (c->json)
+		out_json(json_pack("{s:s, s:i, s:b, s:o}", "pool", now->name, "version",
+				   (int)stat.version, "written", 1, "cost", cost_json(&d->cost)));
+	else out_line("%s: %s (version %d)", now->name, d->change->done, stat.version);
+	return CTL_OK;
+}
+
+/* --- what it costs ------------------------------------------------------------------------- */
+
+/* Write into the text that this one change may cost keys. */
+static enum ctl_exit draft_confirm(struct draft *d)
+{
+	struct scratch text = { 0 };
+	struct edit confirm = { .op = EDIT_SET,
+				.path = { { .key = "confirm_loss" } },
+				.depth = 1,
+				.value = json_integer((json_int_t)d->now->state.epoch) };
+	enum ctl_exit e = spec_edit_text(scratch_slice(&d->text), d->now->name, &confirm, 1, &text);
+	json_decref(confirm.value);
+	scratch_fini(&d->text);
+	d->text = text;
+	return e;
+}
+
+/* Is the ring that the spec wants the one whose change was aborted? The coordinator then leaves the
+ * ring as it is, and takes up the other options alone. */
+static bool ring_is_undone(const struct pool_view *now, const struct spec *wanted)
+{
+	char id[LABEL_RING_CHARS + 1];
+	char undone[LABEL_RING_CHARS + 1];
+	if (!now->has_state) return false;
+	snprintf(undone, sizeof(undone), "%s", now->state.undone);
+	if (now->state.transition != NULL && now->state.transition->back && now->next != NULL &&
+	    strcmp(now->state.transition->next, now->state.ring) != 0)
+		pool_label_ring(now->next->pools, undone);
+	if (undone[0] == '\0') return false;
+	pool_label_ring(wanted->pool, id);
+	return strcmp(id, undone) == 0;
+}
+
+/* Only the proxies know whether clients send such commands. */
+static void tell_keys_by_chance(struct ctl *c, const char *pool, const struct pool_spec *wanted)
+{
+	json_t *hosts = NULL, *host = NULL;
+	size_t i = 0;
+	bool is_seen = false;
+	if (wanted->protocol != PROTOCOL_REDIS || wanted->server_count < 2 ||
+	    wanted->keys_together == KEYS_TOGETHER_TAG ||
+	    hosts_read(c->client, 0, &hosts) != STORE_OK)
+		return;
+	json_array_foreach (hosts, i, host)
+		is_seen |= json_object_get(json_object_get(host, "keys_by_chance"), pool) != NULL;
+	json_decref(hosts);
+	if (is_seen)
+		out_note(
+		    "warning: %s: clients have sent commands whose keys share a server only by "
+		    "chance. Where this change separates the keys, they will fail with "
+		    "-CROSSSLOT. Give such keys one hash tag; see the option keys_together",
+		    pool);
+}
+
+static void hint_retry(const struct pool_view *now)
+{
+	out_note("note: the change to the servers that the spec of %s names was aborted; %s",
+		 now->name, ADVISE(BEGIN_AGAIN, .pool = now->name));
+}
+
+/* Say what it costs. CTL_REFUSED: stored keys, and the operator has not accepted that. */
+static enum ctl_exit draft_weigh(struct ctl *c, struct draft *d, const struct spec *wanted)
+{
+	struct spec stays = *wanted;
+	struct pool_spec options = *wanted->pool;
+	if (ring_is_undone(d->now, wanted)) {
+		hint_retry(d->now);
+		/* But a pin takes effect, and so do other databases. */
+		if (view_pool(d->now) != NULL) options = *view_pool(d->now);
+		options.databases = wanted->pool->databases;
+		options.database_count = wanted->pool->database_count;
+		stays.pool = &options;
+		wanted = &stays;
+	}
+	json_t *doc = edit_document(scratch_slice(&d->text));
+	json_t *word = json_object_get(doc, "confirm_loss");
+	bool confirmed =
+	    json_is_integer(word) && (uint64_t)json_integer_value(word) == d->now->state.epoch;
+	bool lose = d->change->lose_keys;
+	cost_find(d->now, wanted, doc, lose || confirmed, &d->cost);
+	json_decref(doc);
+	if (d->cost.kind != COST_NONE) {
+		struct scratch text = { 0 };
+		cost_text(&d->cost, &text);
+		out_note("%s: %.*s", d->now->name, (int)text.n, text.p);
+		scratch_fini(&text);
+	}
+	if (d->cost.kind != COST_NONE) tell_keys_by_chance(c, d->now->name, wanted->pool);
+	const struct scratch *single = &d->cost.single_server;
+	if (single->n > 0) out_note("%s: %.*s", d->now->name, (int)single->n, single->p);
+	enum ctl_exit e = reach_price_of_spec(c, d->now, wanted, &d->cost);
+	if (e != CTL_OK) return e;
+	if (d->cost.kind == COST_AWAY) {
+		if (lose) return CTL_OK;
+		ctl_say("%s: to accept that, add --lose-keys; the keys are back when the server "
+			"returns",
+			d->now->name);
+		return CTL_REFUSED;
+	}
+	if (d->cost.kind != COST_UNREACHABLE) {
+		if (lose) out_note("note: --lose-keys is not needed: no stored key is lost");
+		return CTL_OK;
+	}
+	if (confirmed) return CTL_OK;
+	if (lose) return draft_confirm(d);
+	ctl_say("%s: stored keys would be lost; to accept that, add --lose-keys", d->now->name);
+	return CTL_REFUSED;
+}
+
+/* Servers that come and do not answer: the change begins, and then waits for them. */
+static void draft_try_new(const struct draft *d, const struct spec *wanted)
+{
+	const struct pool_spec *from = view_goal(d->now), *to = wanted->pool;
+	if (d->cost.kind != COST_CARRIED) return;
+	if (to->server_count > KEY_COUNT_SERVERS) return;
+	uint32_t *new = xcalloc(to->server_count + 1, sizeof(*new));
+	int64_t *keys = xcalloc(to->server_count + 1, sizeof(*keys));
+	for (uint32_t i = 0; i < to->server_count; i++) {
+		const struct server_spec *s = &to->servers[i];
+		new[i] = s->replicas.count == 0; /* a server with replicas has no primary as yet */
+		for (uint32_t k = 0; k < from->server_count && new[i] != 0; k++)
+			new[i] = !servers_share_data(from, &from->servers[k], s);
+	}
+	key_count(to, new, keys);
+	for (uint32_t i = 0; i < to->server_count; i++)
+		if (new[i] != 0 && keys[i] < 0)
+			out_note("warning: %s (%s, port %u) does not answer from here; no key "
+				 "moves before it answers",
+				 to->servers[i].ring_name, to->servers[i].endpoint.host,
+				 to->servers[i].endpoint.port);
+	free(new);
+	free(keys);
+}
+
+/* A store's servers are emptied in no case, a cache's whenever they return. */
+static void draft_warn(const struct draft *d, const struct spec *wanted)
+{
+	const struct spec *before = d->now->spec;
+	if (before != NULL && before->mode == MODE_STORAGE && wanted->mode == MODE_CACHE)
+		out_note("%s: from now on it is a cache: a server that fails is emptied before it "
+			 "serves again",
+			 d->now->name);
+}
+
+/* --- changing ------------------------------------------------------------------------------ */
+
+/* *again: somebody else was faster. *written_out: modification id of the spec that is there now. */
+static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
+				 const struct spec_change *change, bool *again,
+				 int64_t *written_out)
+{
+	struct draft d = { .change = change, .now = now, .written = now->spec_node.stat.mzxid };
+	struct slice old = { now->spec_node.data, now->spec_node.n };
+	char path[STORE_PATH_MAX];
+	struct spec *wanted = NULL;
+	view_path(now->name, "spec", path);
+	enum ctl_exit e = change->fn(change->ctx, now, &d.text);
+	bool same = e == CTL_OK && slice_eq(scratch_slice(&d.text), old);
+	/* With `dns` a confirmation counts once for each time that the spec is written. */
+	if (now->spec != NULL && dns_source_name(&now->spec->dns) != NULL &&
+	    now->spec->confirm_shrink_to != 0)
+		same = false;
+	if (e == CTL_OK && !same)
+		e = spec_check(c, now, scratch_slice(&d.text),
+			       change->label != NULL ? change->label : path, &wanted, NULL);
+	if (wanted != NULL) {
+		e = draft_weigh(c, &d, wanted);
+		if (e == CTL_OK) draft_try_new(&d, wanted);
+		if (e == CTL_OK) new_settings_warn(view_goal(now), wanted->pool);
+		if (e == CTL_OK) unlisted_replicas_warn(view_goal(now), wanted->pool);
+		draft_warn(&d, wanted);
+	}
+	if (same && change->is_quiet) e = CTL_OK;
+	else if (same && c->json)
+		out_json(json_pack("{s:s, s:i, s:b}", "pool", now->name, "version",
+				   (int)now->spec_node.stat.version, "written", 0));
+	else if (same) out_line("%s: nothing to change", now->name);
+	else if (e == CTL_OK) e = draft_write(c, &d, wanted, again);
+	else if (e == CTL_REFUSED) ctl_say("%s: refused, nothing was changed", now->name);
+	if (wanted == NULL && now->spec != NULL && ring_is_undone(now, now->spec)) hint_retry(now);
+	spec_free(&wanted);
+	cost_fini(&d.cost);
+	scratch_fini(&d.text);
+	*written_out = d.written;
+	return e;
+}
+
+enum ctl_exit spec_change(struct ctl *c, const struct spec_change *change)
+{
+	enum ctl_exit e = CTL_CONFLICT;
+	bool again = true;
+	int64_t written = 0;
+	for (int round = 0; round < CHANGE_ROUNDS && again; round++) {
+		struct pool_views views;
+		again = false;
+		e = views_read(c, change->pool, VIEW_SPEC | VIEW_STATE, &views);
+		const struct pool_view *now = views.items;
+		if (e == CTL_OK && now->spec_node.rc != STORE_OK) {
+			char path[STORE_PATH_MAX];
+			view_path(change->pool, "spec", path);
+			e = ctl_exit_of(now->spec_node.rc, path);
+		}
+		if (e == CTL_OK) e = change_once(c, now, change, &again, &written);
+		views_fini(&views);
+	}
+	if (again)
+		ctl_say("%s: somebody else changed the spec at each attempt; nothing was written",
+			change->pool);
+	if (e != CTL_OK || !change->wait || c->dry_run) return e;
+	e = change->replicas_of != NULL
+		? change_wait_replicas(c, change->pool, written, change->replicas_of)
+		: change_wait(c, change->pool, written, change->is_quiet);
+	if (e == CTL_OK && change->copies_of != NULL)
+		e = replica_watch_in_step(c, change->pool, change->copies_of, change->copy);
+	if (e == CTL_OK && !c->json && !change->is_quiet) out_line("%s: done", change->pool);
+	return e;
+}
+
+void tombstone_fini(struct tombstone *t)
+{
+	scratch_fini(&t->text);
+	*t = (struct tombstone){ 0 };
+}
+
+static void tombstone_path(const char *pool, char path_out[STORE_PATH_MAX])
+{
+	snprintf(path_out, STORE_PATH_MAX, "removed/%s", pool);
+}
+
+/* --- writing ------------------------------------------------------------------------------- */
+
+static enum ctl_exit tombstone_write(struct ctl *c, const char *pool, struct slice text)
+{
+	char path[STORE_PATH_MAX];
+	tombstone_path(pool, path);
+	enum store_rc rc = client_create(c->client, path, text, STORE_PARENTS);
+	/* Left by an interrupted removal, or by a backup that ZooKeeper came back from. */
+	if (rc == STORE_NODE_EXISTS)
+		rc = client_put(c->client, path, text, STORE_ANY_VERSION, NULL);
+	return ctl_exit_of(rc, path);
+}
+
+/* An empty object when the text is none. */
+static json_t *parse_object(const char *text, size_t n)
+{
+	json_t *doc = json_loadb(text, n, 0, NULL);
+	if (json_is_object(doc)) return doc;
+	json_decref(doc);
+	return json_object();
+}
+
+static json_t *read_object(struct ctl *c, const char *pool, const char *name)
+{
+	char path[STORE_PATH_MAX];
+	view_path(pool, name, path);
+	struct client_node n = client_get(c->client, path, CLIENT_ONCE);
+	json_t *doc = n.rc == STORE_OK ? parse_object(n.data, n.n) : json_object();
+	client_node_fini(&n);
+	return doc;
+}
+
+/* Of a pool that has no state. If it was made again and has had none since, what its earlier
+ * tombstone said still counts. */
+static json_t *describe_stateless(struct ctl *c, const char *pool)
+{
+	json_t *before = read_object(c, pool, "before"), *status = read_object(c, pool, "status");
+	if (out_integer(before, "epoch") < out_integer(status, "epoch")) json_object_clear(before);
+	if (json_object_size(before) == 0) json_object_set_new(before, "epoch", json_integer(0));
+	json_decref(status);
+	return before;
+}
+
+/* Only a store's ring matters once the pool is gone. */
+static void put_ring(const struct pool_view *gone, json_t *doc)
+{
+	struct scratch body = { 0 };
+	char hex[RING_HEX_CHARS + 1];
+	const struct pool_spec *ring = view_pool(gone);
+	bool cache = gone->spec != NULL && gone->spec->mode == MODE_CACHE;
+	if (ring != NULL && !cache && ring_body_print(ring, &body, hex) == ERR_NONE) {
+		json_object_set_new(doc, "ring", json_string(hex));
+		json_object_set_new(doc, "body", json_stringn(body.p, body.n));
+	}
+	scratch_fini(&body);
+}
+
+enum ctl_exit tombstone_put(struct ctl *c, const struct pool_view *gone)
+{
+	json_t *doc = gone->has_state ? json_pack("{s:I}", "epoch", (json_int_t)gone->state.epoch)
+				      : describe_stateless(c, gone->name);
+	json_object_set_new(doc, "time", json_integer((json_int_t)(clock_wall_us() / 1000)));
+	put_ring(gone, doc);
+	char *text = json_text_take(doc, JSON_COMPACT);
+	enum ctl_exit e = tombstone_write(c, gone->name, slice_of(text));
+	free(text);
+	return e;
+}
+
+void tombstone_take_back(struct ctl *c, const char *pool)
+{
+	char path[STORE_PATH_MAX];
+	tombstone_path(pool, path);
+	ctl_exit_of(client_delete(c->client, path, STORE_ANY_VERSION), path);
+}
+
+/* --- reading ------------------------------------------------------------------------------- */
+
+static void refuse_ring(const char *pool, const struct pool_spec *was, double percent)
+{
+	json_t *servers = json_array();
+	for (uint32_t i = 0; i < was->server_count; i++)
+		json_array_append_new(servers, server_edit_set(&was->servers[i], i).value);
+	char *text = json_dumps(servers, JSON_COMPACT);
+	ctl_say("%s: servers still have the keys of the pool that was removed: %.1f %% of them "
+		"would not be found. Add it with the servers that it had, and change it then: "
+		"servers='%s'; or add --lose-keys",
+		pool, percent, text != NULL ? text : "");
+	free(text);
+	json_decref(servers);
+}
+
+/* Are the keys that are still there found by the new pool? */
+static enum ctl_exit ring_fits(struct ctl *c, const char *pool, const json_t *doc,
+			       struct slice text)
+{
+	struct topology *was = ring_body_removed(doc, pool);
+	struct config_issues issues;
+	struct spec *spec = NULL;
+	struct key_moves moves = { 0 };
+	enum ctl_exit e = CTL_OK;
+	if (was == NULL) return CTL_OK;
+	spec_parse(text.p, text.n, pool, pool, &spec, &issues);
+	if (spec != NULL && spec->mode == MODE_STORAGE &&
+	    compare_moves(was->pools, spec->pool, NULL, &moves) && moves.moved > 0) {
+		refuse_ring(pool, was->pools, moves.moved * 100.0 / RING_SAMPLES);
+		e = CTL_REFUSED;
+	}
+	if (e == CTL_OK && spec != NULL && spec->mode == MODE_STORAGE &&
+	    reach_depends_on(was->pools, spec->pool))
+		e = reach_guard(c, &(struct reach_edit){ .spec = spec, .was = was->pools }, false);
+	key_moves_fini(&moves);
+	config_issues_fini(&issues);
+	spec_free(&spec);
+	topology_free(&was);
+	return e;
+}
+
+static enum ctl_exit tombstone_read(struct ctl *c, const char *pool, struct slice spec,
+				    bool lose_keys, struct tombstone *out)
+{
+	char path[STORE_PATH_MAX];
+	tombstone_path(pool, path);
+	struct client_node n = client_get(c->client, path, CLIENT_ONCE);
+	enum ctl_exit e = n.rc == STORE_NO_NODE ? CTL_OK : ctl_exit_of(n.rc, path);
+	if (n.rc == STORE_OK) {
+		json_t *doc = json_loadb(n.data, n.n, 0, NULL);
+		scratch_put(&out->text, n.data, n.n);
+		if (!lose_keys) e = ring_fits(c, pool, doc, spec);
+		json_decref(doc);
+	}
+	client_node_fini(&n);
+	return e;
+}
+
+/* --- making and undoing -------------------------------------------------------------------- */
+
+/* The coordinator makes the pool's first state of what the tombstone says: it goes on from that
+ * epoch, and from that ring, unless its keys are given up. */
+static enum store_rc before_write(struct ctl *c, const char *pool, const struct tombstone *t,
+				  bool lose_keys)
+{
+	char path[STORE_PATH_MAX];
+	if (t->text.n == 0) return STORE_OK;
+	json_t *doc = parse_object(t->text.p, t->text.n);
+	if (lose_keys) json_object_del(doc, "ring");
+	char *text = json_text_take(doc, JSON_COMPACT);
+	view_path(pool, "before", path);
+	enum store_rc rc = client_create(c->client, path, slice_of(text), STORE_PARENTS);
+	if (rc == STORE_NODE_EXISTS)
+		rc = client_put(c->client, path, slice_of(text), STORE_ANY_VERSION, NULL);
+	free(text);
+	return rc;
+}
+
+/* The tombstone goes before the spec comes: with a spec it would hide the pool. */
+enum ctl_exit pool_create(struct ctl *c, const char *pool, struct slice spec, bool lose_keys,
+			  struct tombstone *out)
+{
+	char path[STORE_PATH_MAX];
+	*out = (struct tombstone){ 0 };
+	json_t *name = json_string(pool);
+	if (name == NULL) {
+		ctl_say("a pool's name must be valid UTF-8");
+		return CTL_REFUSED;
+	}
+	json_decref(name);
+	enum ctl_exit e = tombstone_read(c, pool, spec, lose_keys, out);
+	if (e != CTL_OK) return e;
+	enum store_rc rc = before_write(c, pool, out, lose_keys);
+	tombstone_path(pool, path);
+	if (rc == STORE_OK && out->text.n > 0)
+		rc = client_delete(c->client, path, STORE_ANY_VERSION);
+	if (rc != STORE_OK && rc != STORE_NO_NODE) return ctl_exit_of(rc, path);
+	view_path(pool, "spec", path);
+	rc = client_create(c->client, path, spec, STORE_PARENTS);
+	if (rc == STORE_AWAY)
+		ctl_say("%s: the connection was lost, so it may or may not have been written",
+			path);
+	else if (rc != STORE_OK && out->text.n > 0)
+		tombstone_write(c, pool, scratch_slice(&out->text));
+	return ctl_exit_of(rc, path);
+}
+
+void pool_uncreate(struct ctl *c, const char *pool, const struct tombstone *t)
+{
+	char path[STORE_PATH_MAX];
+	view_path(pool, "spec", path);
+	enum store_rc rc = client_delete(c->client, path, 0);
+	ctl_say("%s: %s", path, rc == STORE_OK ? "taken back" : store_rc_text(rc));
+	if (rc != STORE_OK) return;
+	view_path(pool, "before", path);
+	if (t->text.n > 0) client_delete(c->client, path, STORE_ANY_VERSION);
+	view_path(pool, NULL, path);
+	client_delete(c->client, path, STORE_ANY_VERSION); /* stays when there is more in it */
+	if (t->text.n > 0) tombstone_write(c, pool, scratch_slice(&t->text));
+}
+
+static enum store_rc wish_put(struct store_client *c, const char *path, struct slice text)
+{
+	enum store_rc rc = client_create(c, path, text, STORE_PARENTS);
+	if (rc == STORE_NODE_EXISTS) rc = client_put(c, path, text, STORE_ANY_VERSION, NULL);
+	if (rc == STORE_NO_NODE) /* the coordinator has just deleted the last wish */
+		rc = client_create(c, path, text, STORE_PARENTS);
+	return rc;
+}
+
+static json_t *wish_json(const struct pool_view *v, const char *word, const char *server)
+{
+	return json_pack("{s:I, s:s, s:s*}", "epoch", (json_int_t)v->state.epoch, "wish", word,
+			 "server", server);
+}
+
+/* Steals `doc`. */
+static enum ctl_exit wish_write_json(struct ctl *c, const struct pool_view *v, json_t *doc)
+{
+	char path[STORE_PATH_MAX];
+	char *text = json_text_take(doc, JSON_COMPACT);
+	view_path(v->name, "wish", path);
+	enum ctl_exit e = CTL_OK;
+	if (c->dry_run) out_line("would write %s: %s", path, text);
+	else e = ctl_exit_of(wish_put(c->client, path, slice_of(text)), path);
+	free(text);
+	return e;
+}
+
+enum ctl_exit wish_write(struct ctl *c, const struct pool_view *v, const char *word,
+			 const char *server)
+{
+	return wish_write_json(c, v, wish_json(v, word, server));
+}
+
+enum ctl_exit wish_write_lose_incoming(struct ctl *c, const struct pool_view *v, const char *server)
+{
+	json_t *doc = wish_json(v, "lose", server);
+	json_object_set_new(doc, "incoming", json_true());
+	return wish_write_json(c, v, doc);
+}

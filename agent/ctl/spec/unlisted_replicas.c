@@ -1,0 +1,82 @@
+#include "agent/ctl/spec/unlisted_replicas.h"
+
+#include <stdlib.h>
+
+#include "agent/view/out.h"
+#include "agent/view/redis_look.h"
+#include "agent/view/replica_status.h"
+#include "agent/view/replica_survey.h"
+#include "common/base/memory.h"
+#include "common/model/pool/replication.h"
+
+enum { LOOKS_MAX = 200 }; /* at the same time */
+
+static bool is_coordinated(const struct pool_spec *pool, const struct server_spec *server)
+{
+	return server != NULL && pool_is_coordinated(pool) && server_is_replicated(pool, server);
+}
+
+/* Behind NAT, or under a name, a listed replica has another address than its primary tells. So
+ * there are unlisted ones only if the primary has more replicas than follow it in the list. */
+static void warn_of_primary(const struct redis_look *primary, const struct redis_look *copies)
+{
+	const uint32_t count = server_copy_count(primary->server);
+	json_t *linked = replica_survey_linked(primary->info), *unused;
+	const size_t linked_count = json_object_size(linked);
+	size_t following = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		json_t *address = replica_address_json(&copies[i].endpoint);
+		const struct redis_role *role = &copies[i].role;
+		following += json_object_del(linked, json_string_value(address)) == 0 ||
+			     (role->is_linked && strcmp(role->history, primary->role.history) == 0);
+		json_decref(address);
+	}
+	struct scratch text = { 0 };
+	const char *address;
+	json_object_foreach (linked, address, unused)
+		scratch_printf(&text, "%s%s", text.n > 0 ? ", " : "", address);
+	if (linked_count > following) {
+		const size_t n = linked_count - following;
+		out_note("warning: %s has %zu replica%s that the spec does not list%s %.*s. The "
+			 "coordinator cuts such a replica off, and it gets no more writes. To keep "
+			 "it, list it in `replicas`",
+			 primary->server->ring_name, n, n == 1 ? "" : "s",
+			 json_object_size(linked) > n ? ", among" : ":", (int)text.n, text.p);
+	}
+	scratch_fini(&text);
+	json_decref(linked);
+}
+
+/* `looks` has all copies of some servers, in their order. */
+static void look_and_warn(const struct pool_spec *pool, struct redis_look *looks, uint32_t count)
+{
+	if (count > 0) redis_look_all(pool, looks, count);
+	for (uint32_t i = 0, first = 0; i < count; i++) {
+		if (looks[i].server != looks[first].server) first = i;
+		if (looks[i].info != NULL && looks[i].role.is_master)
+			warn_of_primary(&looks[i], &looks[first]);
+	}
+	for (uint32_t i = 0; i < count; i++) redis_look_fini(&looks[i]);
+}
+
+void unlisted_replicas_warn(const struct pool_spec *from, const struct pool_spec *to)
+{
+	struct redis_look *looks = xcalloc(LOOKS_MAX, sizeof(*looks));
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < to->server_count; i++) {
+		const struct server_spec *s = &to->servers[i];
+		if (!is_coordinated(to, s) ||
+		    (from != NULL && is_coordinated(from, pool_spec_server(from, s->ring_name))))
+			continue;
+		if (count + server_copy_count(s) > LOOKS_MAX) {
+			look_and_warn(to, looks, count);
+			count = 0;
+		}
+		for (uint32_t k = 0; k < server_copy_count(s); k++)
+			looks[count++] =
+			    (struct redis_look){ .server = s,
+						 .endpoint = server_copy_at(s, k).endpoint };
+	}
+	look_and_warn(to, looks, count);
+	free(looks);
+}

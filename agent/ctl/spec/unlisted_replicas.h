@@ -1,0 +1,17 @@
+/* unlisted_replicas.h - warn of replicas that a spec does not list, before the coordinator takes
+ * over the replication of their primary, and cuts them off.
+ *
+ * Threads:   one. Blocks for REDIS_LOOK_MS at most, for each 200 addresses.
+ * Ownership: the pools are borrowed.
+ * Errors:    an address that does not answer gets no warning.
+ */
+#ifndef TWINRING_AGENT_CTL_SPEC_UNLISTED_REPLICAS_H
+#define TWINRING_AGENT_CTL_SPEC_UNLISTED_REPLICAS_H
+
+#include "common/model/pool/topology.h"
+
+/* Asks the servers that the coordinator looks after in `to`, and not yet in `from`, which may be
+ * NULL. */
+void unlisted_replicas_warn(const struct pool_spec *from, const struct pool_spec *to);
+
+#endif

@@ -1,0 +1,41 @@
+/* blocking.h - commands that wait for an element: BLPOP and its like, XREAD with BLOCK.
+ *
+ * A connection that blocks could not be shared. So clients wait in the proxy, and servers get the
+ * same pops without blocking, when they have reported a change of the key. Keys may be on different
+ * servers. Only one element is ever taken for a client.
+ *
+ *   wait_command.h    the client's command, and what servers get in its place
+ *   waiter.h          one client: which key it takes from, and who gets an element
+ *   wait_line.h       one key: its clients in order, and when its server is asked again
+ *   wait_request.h    sends the requests, and awaits late answers
+ *   put_back.h        elements whose client has gone
+ *   server/tracker.h  the connection on which a server reports changes
+ *
+ * A pop that gets no answer may have taken an element. Its client gets the error, also if it waits
+ * for other keys too. After a timeout no pop is sent for that key until the answer has come or the
+ * connection is closed: owed_pops.h.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_BLOCKING_BLOCKING_H
+#define TWINRING_PROXY_REDIS_BLOCKING_BLOCKING_H
+
+#include "proxy/session/client_state.h"
+
+/* BLPOP and its like: the client gets one answer, later, and is not read until then. */
+void client_wait(struct client_conn *c, const struct route *entry, const struct command *cmd);
+/* It is to get no element any more, only what it asked for before. Does nothing for one that does
+ * not wait. */
+void client_end_wait(struct client_conn *c);
+/* CLIENT UNBLOCK: as if its time were over, or with an error. False: it does not wait. */
+bool client_unblock(struct client_conn *c, bool with_error);
+/* The worker has a new view, and the old one still exists. */
+void waits_adopt(struct worker *w);
+/* The worker ends: elements that are still on their way back to their servers are lost. */
+void waits_close(struct worker *w);
+/* Can it begin to wait anew elsewhere, without losing an element or its place in its replies? */
+bool client_may_stop_waiting(const struct client_conn *c);
+/* Then append its command to `out`, with the time that is left, and forget it. */
+void client_stop_waiting(struct client_conn *c, struct scratch *out);
+
+#endif

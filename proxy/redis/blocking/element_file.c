@@ -1,0 +1,161 @@
+#include "proxy/redis/blocking/element_file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/disk.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/proto/redis/codec_resp.h"
+
+enum { FILE_FORMAT = 4 };
+
+static const char hex_digits[] = "0123456789abcdef";
+
+/* --- lists --------------------------------------------------------------------------------- */
+
+static json_t *hex_of(struct slice bytes)
+{
+	char *text = xmalloc(2 * bytes.n + 1);
+	for (size_t i = 0; i < bytes.n; i++) {
+		text[2 * i] = hex_digits[(unsigned char)bytes.p[i] / 16];
+		text[2 * i + 1] = hex_digits[(unsigned char)bytes.p[i] % 16];
+	}
+	json_t *hex = json_stringn(text, 2 * bytes.n);
+	free(text);
+	return hex;
+}
+
+/* Writes half as many bytes as `hex` has digits. */
+static bool hex_read(const json_t *hex, char *out)
+{
+	const char *text = json_string_value(hex);
+	const size_t n = json_string_length(hex);
+	if (text == NULL || n % 2 != 0 || strspn(text, hex_digits) != n) return false;
+	for (size_t i = 0; i < n; i += 2)
+		out[i / 2] = (char)((strchr(hex_digits, text[i]) - hex_digits) * 16 +
+				    (strchr(hex_digits, text[i + 1]) - hex_digits));
+	return true;
+}
+
+void element_list_add(json_t *list, const struct kept_elements *kept)
+{
+	json_t *arguments = json_array();
+	for (uint32_t i = 0; i < kept->undo.argc; i++)
+		json_array_append_new(arguments, hex_of(kept->undo.argv[i]));
+	json_array_append_new(
+	    list, json_pack("{s:s, s:s*, s:s, s:s, s:I, s:s, s:o}", "pool", kept->pool, "server",
+			    kept->server, "process", kept->origin.process, "history",
+			    kept->origin.history, "term", (json_int_t)kept->origin.term, "command",
+			    resp_command_at(kept->undo.id)->op.name, "arguments", arguments));
+}
+
+/* False: it is no command that pop_undo.c makes. */
+static bool undo_find_keys(const char *command, struct wait_question *undo)
+{
+	const struct resp_command *row = resp_command_find(slice_of(command));
+	undo->id = row != NULL ? (enum resp_id)row->op.id : RESP_COUNT;
+	undo->first_key = undo->id == RESP_EVAL ? 2 : 0;
+	undo->key_count = undo->id == RESP_EVAL ? 2 : 1;
+	return undo->argc > undo->first_key + undo->key_count &&
+	       (undo->id == RESP_EVAL || undo->id == RESP_LPUSH || undo->id == RESP_RPUSH ||
+		undo->id == RESP_SADD || undo->id == RESP_ZADD);
+}
+
+static bool entry_read(json_t *entry, void (*fn)(void *ctx, const struct kept_elements *kept),
+		       void *ctx)
+{
+	struct kept_elements kept = { 0 };
+	const char *process = NULL, *history = NULL, *command = NULL;
+	json_t *arguments = NULL;
+	json_int_t term = 0;
+	if (json_unpack(entry, "{s:s, s?s, s:s, s:s, s:I, s:s, s:o}", "pool", &kept.pool, "server",
+			&kept.server, "process", &process, "history", &history, "term", &term,
+			"command", &command, "arguments", &arguments) != 0)
+		return false;
+	snprintf(kept.origin.process, sizeof(kept.origin.process), "%s", process);
+	snprintf(kept.origin.history, sizeof(kept.origin.history), "%s", history);
+	kept.origin.term = (uint64_t)term;
+	kept.undo.argc = (uint32_t)json_array_size(arguments);
+	if (!undo_find_keys(command, &kept.undo)) return false;
+	size_t bytes = 0;
+	for (uint32_t i = 0; i < kept.undo.argc; i++)
+		bytes += json_string_length(json_array_get(arguments, i)) / 2;
+	struct slice *argv = xcalloc(1, kept.undo.argc * sizeof(*argv) + bytes);
+	char *text = (char *)(argv + kept.undo.argc);
+	bool is_good = true;
+	for (uint32_t i = 0; i < kept.undo.argc && is_good; i++) {
+		const json_t *hex = json_array_get(arguments, i);
+		is_good = hex_read(hex, text);
+		argv[i] = (struct slice){ text, json_string_length(hex) / 2 };
+		text += argv[i].n;
+	}
+	kept.undo.argv = argv;
+	if (is_good) fn(ctx, &kept);
+	free(argv);
+	return is_good;
+}
+
+size_t element_list_each(const json_t *list,
+			 void (*fn)(void *ctx, const struct kept_elements *kept), void *ctx)
+{
+	size_t bad_count = 0;
+	for (size_t i = 0; i < json_array_size(list); i++)
+		bad_count += !entry_read(json_array_get(list, i), fn, ctx);
+	return bad_count;
+}
+
+/* --- files --------------------------------------------------------------------------------- */
+
+bool element_file_write(const char *folder, const char *name, json_t *list)
+{
+	char path[DISK_PATH_MAX + NAME_MAX];
+	snprintf(path, sizeof(path), "%s/%s.json", folder, name);
+	json_t *doc = json_pack("{s:i, s:O}", "format", FILE_FORMAT, "pops", list);
+	char *text = json_dumps(doc, JSON_COMPACT);
+	const bool is_written = text != NULL && (mkdir(folder, 0700) == 0 || errno == EEXIST) &&
+				disk_replace(path, slice_of(text), 0600);
+	if (is_written)
+		log_warn("the elements of %zu pops wait in %s for the next start",
+			 json_array_size(list), path);
+	else log_error("cannot write %s: %s", path, strerror(errno));
+	free(text);
+	json_decref(doc);
+	return is_written;
+}
+
+static json_t *file_take(const char *path)
+{
+	char damaged[DISK_PATH_MAX + 2 * NAME_MAX];
+	json_t *doc = json_load_file(path, 0, NULL), *list = json_object_get(doc, "pops");
+	const bool is_good = json_integer_value(json_object_get(doc, "format")) == FILE_FORMAT &&
+			     json_is_array(list);
+	snprintf(damaged, sizeof(damaged), "%s.damaged", path);
+	if (!is_good && rename(path, damaged) == 0)
+		log_error("%s is damaged: its elements are not put back", damaged);
+	list = is_good && unlink(path) == 0 ? json_incref(list) : NULL;
+	if (list != NULL) disk_sync_dir_of(path);
+	json_decref(doc);
+	return list;
+}
+
+json_t *element_file_take(const char *folder)
+{
+	char path[DISK_PATH_MAX + NAME_MAX];
+	json_t *list = NULL;
+	DIR *dir = opendir(folder);
+	if (dir == NULL) return NULL;
+	for (const struct dirent *e = readdir(dir); e != NULL && list == NULL; e = readdir(dir)) {
+		const char *ending = strrchr(e->d_name, '.');
+		if (ending == NULL || strcmp(ending, ".json") != 0) continue;
+		snprintf(path, sizeof(path), "%s/%s", folder, e->d_name);
+		list = file_take(path);
+	}
+	closedir(dir);
+	return list;
+}

@@ -1,0 +1,449 @@
+#include "proxy/redis/blocking/wait_line.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "proxy/routes/moving/dual_redis.h"
+
+enum {
+	POLL_MIN_US = 5000,
+	POLL_MAX_US = 100000,
+	CHECK_ROUND_US = 1000000, /* a quiet line is checked so often at most ... */
+	CHECK_STEP_US = 10000,	  /* ... and all workers together check one line in this time */
+	/* A full tracking table drops keys as fast as they are added. So a worker tracks keys that
+	 * were reported in vain at most 500 times a second, and polls them beyond that. */
+	VAIN_STEP_US = 2000,
+	VAIN_BURST_US = 1000000,
+	UNUSED_US = 1000000,
+	UNUSED_MAX = 4096,
+	UNUSED_KEY_MAX_BYTES = 1024,
+};
+
+/* A count under way. */
+struct line_count {
+	struct wait_line *line;
+	uint64_t sent_at;
+};
+
+static struct core *core_of(const struct wait_line *l)
+{
+	return &l->all->worker->core;
+}
+
+static void line_add_metric(const struct wait_line *l, enum pool_metric m)
+{
+	struct pool_slot *slot = l->all->worker->slots[l->sender.listener];
+	if (slot) metric_add(&slot->m[m], 1);
+}
+
+/* --- the end of the turn ------------------------------------------------------------------- */
+
+static void lines_on_turn_end(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct wait_lines *all = f->owner;
+	(void)a;
+	request_drop(&all->worker->core, req);
+	all->is_scheduled = false;
+	all->is_running = true;
+	all->run(all);
+	all->is_running = false;
+}
+
+/* A deferred request is the hook, so that turns without waiting clients test nothing more. */
+void wait_lines_schedule(struct wait_lines *all)
+{
+	struct core *core = &all->worker->core;
+	const struct frame bottom = { .reply = lines_on_turn_end, .owner = all };
+	if (all->is_scheduled) return;
+	all->is_scheduled = true;
+	request_fail_later(
+	    core, request_new_own(core, &resp_command_at(RESP_PING)->op, bottom, SLICE("")),
+	    ERR_NO_SERVER, NULL);
+}
+
+void wait_line_mark_due(struct wait_line *l)
+{
+	if (l->is_due || TAILQ_EMPTY(&l->places)) return;
+	l->is_due = true;
+	l->refs++;
+	TAILQ_INSERT_TAIL(&l->all->due, l, due);
+	if (!l->all->is_running) wait_lines_schedule(l->all);
+}
+
+struct wait_line *wait_lines_next_due(struct wait_lines *all)
+{
+	struct wait_line *l = TAILQ_FIRST(&all->due);
+	if (!l) return NULL;
+	TAILQ_REMOVE(&all->due, l, due);
+	l->is_due = false;
+	return l;
+}
+
+/* --- what is known ------------------------------------------------------------------------- */
+
+static void line_on_change(struct wait_line *l, uint64_t at)
+{
+	if (!wait_line_may_have(l)) l->filled_at = at;
+	if (at > l->changed_at) l->changed_at = at;
+	wait_line_mark_due(l);
+}
+
+static void line_on_change_now(struct wait_line *l)
+{
+	line_on_change(l, wait_lines_tick(l->all));
+}
+
+void wait_line_on_element(struct wait_line *l, uint64_t sent_at)
+{
+	line_on_change(l, sent_at);
+	l->has_served = true;
+	l->poll_us = POLL_MIN_US;
+	if (!wait_line_may_have(l)) return;
+	l->last_pop_hit = true;
+	/* Without counts, the number of pops doubles with each round trip. */
+	if (!l->can_count) l->backlog += 2;
+}
+
+static bool must_try_again(const struct answer *a)
+{
+	return answer_says_try_again(a->err, a->bytes) || a->err == ERR_QUEUE_FULL;
+}
+
+static bool is_other_type(const struct answer *a)
+{
+	return !a->err && slice_begins(a->bytes, SLICE("-WRONGTYPE "));
+}
+
+bool wait_answer_is_nothing(const struct answer *a)
+{
+	return a->err || must_try_again(a) || resp_is_nil(a->bytes) ||
+	       slice_eq(a->bytes, SLICE(RESP_EMPTY_ARRAY));
+}
+
+/* The server that says "empty" is the one that gets the next push, also while the key moves. */
+static void line_learn_dest(struct wait_line *l, const struct request *req, const struct answer *a)
+{
+	if (!req || req->view != core_of(l)->view || req->pool->spec->distribution == RING_RANDOM)
+		return;
+	l->route = req->pool->root;
+	if (!l->dest || l->dest->server->spec->ring_name != a->server)
+		l->dest = wait_request_server(req, a);
+}
+
+void wait_line_on_nothing(struct wait_line *l, uint64_t sent_at, const struct request *req,
+			  const struct answer *a)
+{
+	wait_line_mark_due(l);
+	if (sent_at < l->checked_at) return;
+	l->checked_at = sent_at;
+	l->backlog = 0;
+	l->last_pop_hit = false;
+	free(l->server);
+	l->server = NULL;
+	const bool is_large =
+	    !a->err && slice_begins(a->bytes, SLICE("-TRYAGAIN " REDIS_STILL_MOVING));
+	l->has_new_failure |= l->is_large && !is_large; /* their later keys are free again */
+	l->is_large = is_large;
+	if (must_try_again(a)) {
+		l->finding = LINE_DELAYED;
+		l->err = err_is_not_run(a->err) || a->err == ERR_QUEUE_FULL ? a->err : ERR_MOVING;
+	} else if (a->err) {
+		l->finding = LINE_FAILED;
+		l->err = a->err;
+		l->server = a->server ? xstrdup(a->server) : NULL;
+		l->has_new_failure = true;
+	} else {
+		l->finding = is_other_type(a) ? LINE_OTHER_TYPE : LINE_EMPTY;
+		line_learn_dest(l, req, a);
+	}
+}
+
+/* --- counts -------------------------------------------------------------------------------- */
+
+static void line_on_count(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct line_count *count = f->owner;
+	struct wait_line *l = count->line;
+	int64_t elements = 0;
+	l->counts--;
+	if (a->err == ERR_CLOSED) {
+		/* The server may have closed just this connection: a pop on a new one decides. */
+		line_on_change_now(l);
+	} else if (a->err || must_try_again(a) || is_other_type(a) ||
+		   slice_eq(a->bytes, SLICE(":0\r\n"))) {
+		wait_line_on_nothing(l, count->sent_at, req, a);
+	} else if (resp_integer(a->bytes, &elements) && elements > 0) {
+		if (count->sent_at > l->checked_at) l->backlog = (uint64_t)elements;
+		line_on_change(l, count->sent_at);
+	} else {
+		l->can_count = false; /* the proxy's user may lack the command */
+		line_on_change_now(l);
+	}
+	wait_request_drop(l->all->worker, req);
+	free(count);
+	wait_line_unref(l);
+}
+
+bool wait_line_count(struct wait_line *l, uint64_t since)
+{
+	if (!l->can_count) return false;
+	if (l->counts > 0 && l->counted_at > since) return true;
+	const struct wait_question q = { .id = (enum resp_id)l->kind->counts,
+					 .argv = &l->key.name,
+					 .argc = 1,
+					 .key_count = 1,
+					 .patience = PATIENCE_ONE_TRY };
+	struct line_count *count = xmalloc(sizeof(*count));
+	*count = (struct line_count){ .line = l, .sent_at = wait_lines_tick(l->all) };
+	if (wait_request_send(&l->sender, &q,
+			      (struct frame){ .reply = line_on_count, .owner = count })) {
+		l->counted_at = count->sent_at;
+		l->counts++;
+		l->refs++;
+	} else {
+		wait_line_on_nothing(l, count->sent_at, NULL,
+				     &(struct answer){ .err = ERR_NO_POOL });
+		free(count);
+	}
+	return true;
+}
+
+/* --- tracking and polling ------------------------------------------------------------------ */
+
+static bool line_has_answered(const struct wait_line *l)
+{
+	return l->finding == LINE_EMPTY || l->finding == LINE_OTHER_TYPE;
+}
+
+bool wait_line_is_quiet(const struct wait_line *l)
+{
+	return !wait_line_may_have(l) && line_has_answered(l) &&
+	       tracked_key_is_on(&l->key, l->dest);
+}
+
+static void line_on_track_event(struct tracked_key *key, enum track_event event)
+{
+	struct wait_line *l = (struct wait_line *)key;
+	switch (event) {
+	case TRACK_FOUND_MISSING:
+	case TRACK_FOUND_PRESENT:
+		l->is_polled = false;
+		if (l->poll_us >= 2 * POLL_MIN_US) l->poll_us /= 2;
+		/* The key may have changed between the last answer and now. If a group's stream is
+		 * missing, its clients get an error. */
+		if (event == TRACK_FOUND_PRESENT || l->kind->takes == RESP_XREADGROUP)
+			line_on_change_now(l);
+		break;
+	case TRACK_CHANGED:
+		if (!TAILQ_EMPTY(&l->places)) line_add_metric(l, POOL_wait_wakeups);
+		l->was_woken = true;
+		line_on_change_now(l);
+		break;
+	case TRACK_LOST:
+		/* The shared connection may have been closed too, unnoticed so far. A pop on it
+		 * would be in doubt, so the line waits for its poll. */
+		l->poll_us = POLL_MIN_US;
+		break;
+	}
+	wait_line_mark_due(l);
+}
+
+static bool line_may_track(struct wait_line *l)
+{
+	if (!l->dest || l->needs_polls || !line_has_answered(l)) return false;
+	if (!l->was_woken || l->has_served) return true;
+	const uint64_t now_us = core_now(core_of(l));
+	uint64_t *until_us = &l->all->vain_until_us;
+	if (*until_us > now_us + VAIN_BURST_US) return false;
+	*until_us = (*until_us > now_us ? *until_us : now_us) + VAIN_STEP_US;
+	return true;
+}
+
+void wait_line_rest(struct wait_line *l)
+{
+	if (wait_line_is_quiet(l)) {
+		io_timer_stop(&l->poll);
+		return;
+	}
+	if (line_may_track(l)) {
+		trackers_add_key(&l->all->trackers, l->dest, &l->key);
+		l->was_woken = l->has_served = false;
+	}
+	if (l->pops + l->counts == 0 && !io_timer_armed(&l->poll))
+		io_timer_set(&l->poll, l->poll_us);
+}
+
+/* A count is better than a pop here: if its server stalls, no element is in doubt. */
+static void line_ask_again(struct wait_line *l)
+{
+	if (wait_line_may_have(l) || l->pops + l->counts > 0) return;
+	line_add_metric(l, POOL_wait_polls);
+	if (!wait_line_count(l, 0)) line_on_change_now(l);
+}
+
+static void line_on_poll(int fd, short what, void *owner)
+{
+	struct wait_line *l = owner;
+	(void)fd, (void)what;
+	if (wait_line_may_have(l)) return;
+	l->poll_us = l->poll_us * 2 < POLL_MAX_US ? l->poll_us * 2 : POLL_MAX_US;
+	l->is_polled = l->key.state != TRACK_ON;
+	line_ask_again(l);
+}
+
+static void lines_set_check(struct wait_lines *all)
+{
+	const uint64_t share_us = CHECK_ROUND_US / all->awaited_count;
+	const uint64_t step_us = (uint64_t)CHECK_STEP_US * all->worker->shared->threads;
+	io_timer_set(&all->check, share_us > step_us ? share_us : step_us);
+}
+
+static void lines_on_check(int fd, short what, void *owner)
+{
+	struct wait_lines *all = owner;
+	struct wait_line *l = TAILQ_FIRST(&all->awaited);
+	(void)fd, (void)what;
+	if (!l) return;
+	TAILQ_REMOVE(&all->awaited, l, entry);
+	TAILQ_INSERT_TAIL(&all->awaited, l, entry);
+	lines_set_check(all);
+	if (wait_line_is_quiet(l)) line_ask_again(l);
+}
+
+/* --- making and freeing -------------------------------------------------------------------- */
+
+static struct wait_line *line_new(struct wait_lines *all, const struct wait_command *command,
+				  struct slice key)
+{
+	const struct slice name = scratch_slice(&all->name);
+	struct wait_line *l = xcalloc(1, sizeof(*l) + name.n + key.n);
+	char *key_text = mempcpy(l->text, name.p, name.n);
+	memcpy(key_text, key.p, key.n);
+	l->key.name = (struct slice){ key_text, key.n };
+	l->key.on_event = line_on_track_event;
+	l->all = all;
+	l->kind = command->kind;
+	l->can_count = command->kind->counts != RESP_COUNT;
+	l->needs_polls = wait_command_needs_polls(command);
+	l->changed_at = l->filled_at = wait_lines_tick(all);
+	TAILQ_INIT(&l->places);
+	io_timer_init(&l->poll, &all->worker->core.loop, line_on_poll, l);
+	HASH_ADD_KEYPTR(hh, all->by_name, l->text, name.n, l);
+	return l;
+}
+
+static void line_free(struct wait_line *l)
+{
+	tracked_key_forget(&l->key);
+	HASH_DELETE(hh, l->all->by_name, l);
+	free(l->server);
+	free(l);
+}
+
+static void lines_free_oldest_unused(struct wait_lines *all)
+{
+	struct wait_line *l = TAILQ_FIRST(&all->unused);
+	TAILQ_REMOVE(&all->unused, l, entry);
+	all->unused_count--;
+	line_free(l);
+}
+
+static void lines_on_sweep(int fd, short what, void *owner)
+{
+	struct wait_lines *all = owner;
+	const uint64_t now_us = core_now(&all->worker->core);
+	(void)fd, (void)what;
+	while (all->unused_count > 0 &&
+	       TAILQ_FIRST(&all->unused)->unused_since_us + UNUSED_US <= now_us)
+		lines_free_oldest_unused(all);
+	if (all->unused_count > 0) io_timer_set(&all->sweep, UNUSED_US);
+}
+
+void wait_line_unref(struct wait_line *l)
+{
+	struct wait_lines *all = l->all;
+	if (--l->refs > 0) return;
+	/* An XREAD that has got entries comes back with another id. */
+	if ((l->kind->takes == RESP_XREAD && l->last_pop_hit) ||
+	    l->key.name.n > UNUSED_KEY_MAX_BYTES) {
+		line_free(l);
+		return;
+	}
+	l->unused_since_us = core_now(core_of(l));
+	TAILQ_INSERT_TAIL(&all->unused, l, entry);
+	if (++all->unused_count > UNUSED_MAX) lines_free_oldest_unused(all);
+	if (!io_timer_armed(&all->sweep)) io_timer_set(&all->sweep, UNUSED_US);
+}
+
+void wait_line_join(struct wait_lines *all, const struct wait_sender *by,
+		    const struct wait_command *command, uint32_t i, struct wait_place *place)
+{
+	struct wait_line *l = NULL;
+	scratch_clear(&all->name);
+	scratch_put(&all->name, &by->listener, sizeof(by->listener));
+	wait_command_put_interest(command, i, &all->name);
+	HASH_FIND(hh, all->by_name, all->name.p, all->name.n, l);
+	if (!l) {
+		l = line_new(all, command, wait_command_key(command, i));
+	} else if (l->refs == 0) {
+		TAILQ_REMOVE(&all->unused, l, entry);
+		all->unused_count--;
+	}
+	scratch_trim(&all->name, BUF_READ);
+	if (TAILQ_EMPTY(&l->places)) {
+		l->poll_us = POLL_MIN_US;
+		TAILQ_INSERT_TAIL(&all->awaited, l, entry);
+		all->awaited_count++;
+		if (!io_timer_armed(&all->check)) lines_set_check(all);
+	}
+	l->refs++;
+	l->sender = *by;
+	place->line = l;
+	TAILQ_INSERT_TAIL(&l->places, place, entry);
+}
+
+void wait_line_leave(struct wait_place *place)
+{
+	struct wait_line *l = place->line;
+	TAILQ_REMOVE(&l->places, place, entry);
+	if (!TAILQ_EMPTY(&l->places)) {
+		/* The clients behind may have waited for this one to be served first. */
+		if (wait_line_may_have(l)) wait_line_mark_due(l);
+		return;
+	}
+	TAILQ_REMOVE(&l->all->awaited, l, entry);
+	l->all->awaited_count--;
+	io_timer_stop(&l->poll);
+}
+
+void wait_lines_init(struct wait_lines *all, struct worker *w, void (*run)(struct wait_lines *all))
+{
+	*all = (struct wait_lines){ .worker = w, .run = run };
+	TAILQ_INIT(&all->due);
+	TAILQ_INIT(&all->awaited);
+	TAILQ_INIT(&all->unused);
+	io_timer_init(&all->check, &w->core.loop, lines_on_check, all);
+	io_timer_init(&all->sweep, &w->core.loop, lines_on_sweep, all);
+}
+
+void wait_lines_fini(struct wait_lines *all)
+{
+	while (all->unused_count > 0) lines_free_oldest_unused(all);
+	trackers_close(&all->trackers);
+	io_timer_stop(&all->check);
+	io_timer_stop(&all->sweep);
+	scratch_fini(&all->name);
+}
+
+void wait_lines_adopt(struct wait_lines *all)
+{
+	trackers_adopt(&all->trackers, all->worker->core.view);
+	for (struct wait_line *l = all->by_name; l; l = l->hh.next) {
+		if (l->dest && l->route == worker_entry(all->worker, l->sender.listener)) continue;
+		l->dest = NULL;
+		l->backlog = 0;
+		l->poll_us = POLL_MIN_US;
+		io_timer_stop(&l->poll);
+		wait_line_mark_due(l);
+	}
+}

@@ -1,0 +1,645 @@
+#include "proxy/redis/blocking/waiter.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "proxy/redis/blocking/put_back.h"
+#include "proxy/redis/prefix.h"
+#include "proxy/session/replies.h"
+#include "proxy/shared/owed_pops.h"
+
+enum { ID_RETRY_US = 20000 };
+
+/* All waiters of a worker. */
+struct waiters {
+	struct wait_lines lines; /* must be first */
+	TAILQ_HEAD(, waiter) pending;
+	uint32_t pending_count;
+	/* By listener: how many waiters are blocked, and in which pool's gauge they count. */
+	uint32_t blocked[LISTENERS_MAX];
+	struct pool_slot *slots[LISTENERS_MAX];
+};
+
+/* A request for one key of a waiter. It has a reference to the waiter. */
+struct waiter_request {
+	struct waiter *waiter;
+	uint32_t key;
+	uint64_t sent_at;
+	struct owed_pop *owed; /* it has timed out, and the answer may still come; or NULL */
+};
+
+/* --- a waiter's state ---------------------------------------------------------------------- */
+
+static void waiters_set_blocked(struct waiters *all, uint16_t listener, uint32_t count)
+{
+	struct pool_slot *was = all->slots[listener];
+	struct pool_slot *is = count > 0 ? all->lines.worker->slots[listener] : NULL;
+	if (is == was) {
+		if (is)
+			metric_add(&is->m[POOL_blocked_clients],
+				   (uint64_t)count - all->blocked[listener]);
+	} else {
+		if (was) metric_sub(&was->m[POOL_blocked_clients], all->blocked[listener]);
+		if (is) metric_add(&is->m[POOL_blocked_clients], count);
+	}
+	all->slots[listener] = is;
+	all->blocked[listener] = count;
+}
+
+static void waiter_set_blocked(struct waiter *x, bool is_blocked)
+{
+	const uint16_t listener = x->sender.listener;
+	const uint32_t count = x->all->blocked[listener];
+	if (x->is_blocked == is_blocked) return;
+	x->is_blocked = is_blocked;
+	waiters_set_blocked(x->all, listener, is_blocked ? count + 1 : count - 1);
+}
+
+static void waiter_set_pending(struct waiter *x, bool is_pending)
+{
+	struct waiters *all = x->all;
+	if (x->is_pending == is_pending) return;
+	x->is_pending = is_pending;
+	if (is_pending) {
+		TAILQ_INSERT_TAIL(&all->pending, x, pending);
+		all->pending_count++;
+		wait_lines_schedule(&all->lines);
+	} else {
+		TAILQ_REMOVE(&all->pending, x, pending);
+		all->pending_count--;
+	}
+}
+
+static void waiter_unref(struct waiter *x)
+{
+	if (--x->refs > 0) return;
+	for (uint32_t i = 0; i < x->place_count; i++) wait_line_unref(x->places[i].line);
+	free(x->command);
+	free(x);
+}
+
+void waiter_end(struct waiter *x)
+{
+	for (uint32_t i = 0; i < x->place_count; i++) wait_line_leave(&x->places[i]);
+	waiter_set_pending(x, false);
+	waiter_set_blocked(x, false);
+	io_timer_stop(&x->timer);
+	x->client->waiter = NULL;
+	x->client->holds &= (uint8_t)~HOLD_BLOCKED;
+	x->client = NULL;
+	waiter_unref(x);
+}
+
+/* --- answering the client ------------------------------------------------------------------ */
+
+/* `by`: the request that has brought the answer, or NULL. */
+static void waiter_answer(struct waiter *x, const struct request *by, const struct answer *a)
+{
+	struct client_conn *c = x->client;
+	struct core *core = &c->worker->core;
+	struct request *req = x->req;
+	const struct route *entry = worker_entry(c->worker, c->listener);
+	x->refs++; /* `a` may point into its lines */
+	waiter_end(x);
+	if (!by && (!entry || entry->pool->codec->protocol != PROTOCOL_REDIS)) {
+		client_close(
+		    c); /* the pool was removed, or its listener now has one of memcached */
+	} else {
+		req->pool = by ? by->pool : entry->pool;
+		req->view = by ? by->view : core->view;
+		req->view->refs++;
+		req->start_us = core_now(core); /* waiting is not slow */
+		client_tell_keys(req, by ? by->info->id : req->info->id, a);
+	}
+	waiter_unref(x);
+}
+
+void waiter_tell(struct waiter *x, const struct answer *a)
+{
+	waiter_answer(x, NULL, a);
+}
+
+void waiter_give_up(struct waiter *x)
+{
+	const struct slice nil = x->sender.resp == 3 ? SLICE("_\r\n") : SLICE("*-1\r\n");
+	waiter_tell(x, &(struct answer){ .bytes = nil, .kind = REPLY_MISS });
+}
+
+/* The reply to BLPOP has the key in front of what LPOP has brought. */
+static void waiter_give(struct waiter *x, const struct request *by, const struct answer *a)
+{
+	struct core *core = &x->sender.worker->core;
+	struct resp_cursor popped;
+	struct outq reply = { 0 };
+	if (x->command->kind->form != WAIT_POP) {
+		waiter_answer(x, by, a);
+		return;
+	}
+	if (!resp_enter(a->bytes, &popped)) popped = (struct resp_cursor){ a->bytes, 1 };
+	scratch_clear(&core->text);
+	resp_put_head(&core->text, '*', 1 + popped.left);
+	const size_t prefix_bytes = x->req->prefix_bytes;
+	resp_put_bulk(&core->text,
+		      (struct slice){ by->key.p + prefix_bytes, by->key.n - prefix_bytes });
+	outq_put(&core->bufs, &reply, NULL, scratch_slice(&core->text), core->text.n);
+	outq_put(&core->bufs, &reply, a->buf, popped.bytes, popped.bytes.n);
+	waiter_answer(x, by,
+		      &(struct answer){ .chain = &reply, .kind = REPLY_HIT, .server = a->server });
+	outq_clear(&core->bufs, &reply);
+}
+
+/* --- which key comes next ------------------------------------------------------------------ */
+
+/* A client that has just asked gets the server's error for a key of another type. */
+static bool place_needs_own_pop(const struct wait_place *p)
+{
+	return p->needs_own_pop || (p->line->finding == LINE_OTHER_TYPE && !p->waiter->has_waited);
+}
+
+/* Has the key been found without an element for this waiter? */
+static bool place_is_done(const struct wait_place *p)
+{
+	const struct waiter *x = p->waiter;
+	if (place_needs_own_pop(p) || p->line->checked_at < x->since) return false;
+	return x->is_overdue || !wait_line_may_have(p->line);
+}
+
+/* A key in front of `p` has elements that cannot be taken yet. They go first. */
+static bool place_is_behind_large_key(const struct wait_place *p)
+{
+	for (const struct wait_place *q = p->waiter->places; q < p; q++)
+		if (q->line->is_large) return true;
+	return false;
+}
+
+/* The key to take from next; NULL: there is none. Each waiter gets at least one pop, so that the
+ * server checks its command. */
+static struct wait_place *waiter_choose(struct waiter *x)
+{
+	struct wait_place *end = x->places + x->place_count;
+	struct wait_place *first = x->places;
+	while (first < end && place_is_done(first)) first++;
+	if (first == end || place_is_behind_large_key(first))
+		return x->has_popped ? NULL : x->places;
+	/* While a later key has a backlog, the keys in front of it need no round trip if their
+	 * servers have reported no change. */
+	struct wait_place *p = first;
+	while (p < end &&
+	       (place_is_done(p) || (wait_line_is_quiet(p->line) && !place_needs_own_pop(p))))
+		p++;
+	return p < end && p->line->backlog > 0 && wait_line_may_have(p->line) ? p : first;
+}
+
+/* May the waiter take an element of this key now? */
+static bool place_is_ready(struct wait_place *p)
+{
+	struct waiter *x = p->waiter;
+	return x->under_way == 0 && (x->is_blocked || waiter_choose(x) == p) &&
+	       !place_is_behind_large_key(p);
+}
+
+/* --- the answer to a pop ------------------------------------------------------------------- */
+
+static struct waiter_request *waiter_request_new(struct waiter *x, uint32_t key)
+{
+	struct waiter_request *r = xmalloc(sizeof(*r));
+	*r = (struct waiter_request){ .waiter = x, .key = key };
+	r->sent_at = wait_lines_tick(&x->all->lines);
+	x->refs++;
+	return r;
+}
+
+static void waiter_request_free(struct waiter_request *r)
+{
+	waiter_unref(r->waiter);
+	free(r);
+}
+
+static struct wait_line *line_of(const struct waiter_request *pop)
+{
+	return pop->waiter->places[pop->key].line;
+}
+
+/* The oldest waiter that the reply to this pop fits; or NULL. Entries that XREAD has found may be
+ * too few for a client that came later. */
+static struct waiter *pop_find_taker(const struct waiter_request *pop)
+{
+	const struct waiter *asker = pop->waiter;
+	const bool takes = wait_command_takes(asker->command);
+	for (struct wait_place *p = TAILQ_FIRST(&line_of(pop)->places); p;
+	     p = TAILQ_NEXT(p, entry)) {
+		struct waiter *x = p->waiter;
+		if (x == asker) return x;
+		if (x->sender.resp == asker->sender.resp && (takes || x->since < pop->sent_at) &&
+		    wait_commands_ask_alike(x->command, asker->command) && place_is_ready(p))
+			return x;
+	}
+	return NULL;
+}
+
+static void pop_on_element(const struct waiter_request *pop, const struct request *req,
+			   const struct answer *a)
+{
+	const struct waiter *asker = pop->waiter;
+	struct waiter *taker = pop_find_taker(pop);
+	wait_line_on_element(line_of(pop), pop->sent_at);
+	if (!taker) {
+		put_back(&asker->sender, asker->command, req, a);
+		wait_lines_schedule(&asker->all->lines);
+	}
+	while (taker) {
+		waiter_give(taker, req, a);
+		taker = wait_command_takes(asker->command) ? NULL : pop_find_taker(pop);
+	}
+}
+
+/* A read of streams has asked for all of them. */
+static void pop_on_nothing(const struct waiter_request *pop, const struct request *req,
+			   const struct answer *a)
+{
+	const struct waiter *x = pop->waiter;
+	const bool is_whole = wait_command_is_whole(x->command) && !x->command->reads_singly;
+	const uint32_t end = is_whole ? x->place_count : pop->key + 1;
+	for (uint32_t i = is_whole ? 0 : pop->key; i < end; i++)
+		wait_line_on_nothing(x->places[i].line, pop->sent_at, req, a);
+}
+
+static void pop_undo(const struct waiter_request *pop, const struct request *req,
+		     const struct answer *a)
+{
+	put_back_in_doubt(&pop->waiter->sender, pop->waiter->command, req, a);
+	wait_lines_schedule(&pop->waiter->all->lines);
+}
+
+/* The server has stood still, and may have found an element since. */
+static void pop_on_late(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct waiter_request *pop = f->owner;
+	req->key = line_of(pop)->key.name;
+	owed_pop_free(pop->owed);
+	if (a->in_doubt) pop_undo(pop, req, a);
+	if (a->kind != REPLY_ERROR && !wait_answer_is_nothing(a)) pop_on_element(pop, req, a);
+	wait_request_drop(pop->waiter->sender.worker, req);
+	waiter_request_free(pop);
+}
+
+/* The pop may have taken an element. Ends the caller's hold on `pop` and `req`. */
+static void pop_on_doubt(struct waiter_request *pop, struct request *req, const struct answer *a)
+{
+	struct waiter *x = pop->waiter;
+	struct worker *w = x->sender.worker;
+	const struct wait_command *c = x->command;
+	struct answer failure = *a;
+	failure.bytes = (struct slice){ 0 };
+	wait_count(w, req->pool, POOL_pops_unanswered);
+	pop_on_nothing(pop, req, a);
+	if (x->client) waiter_answer(x, req, &failure);
+	if (!wait_request_may_come_late(a->in_doubt)) {
+		pop_undo(pop, req, a);
+		wait_request_drop(w, req);
+		waiter_request_free(pop);
+		return;
+	}
+	const struct dest *d = wait_request_server(req, a);
+	if (d && wait_command_is_whole(c))
+		pop->owed = owed_pop_new(d->id, &c->argv[c->first_key], x->place_count);
+	else if (d) pop->owed = owed_pop_new(d->id, &c->argv[c->first_key + pop->key], 1);
+	wait_request_await_late(w, req, a->in_doubt,
+				(struct frame){ .reply = pop_on_late, .owner = pop });
+}
+
+/* An error reply is for the client whose command has caused it. But a client that has waited goes
+ * on when its key gets another type. */
+static void pop_on_error_reply(const struct waiter_request *pop, const struct request *req,
+			       const struct answer *a)
+{
+	struct waiter *x = pop->waiter;
+	struct wait_command *c = x->command;
+	const bool is_wrong_type = slice_begins(a->bytes, SLICE("-WRONGTYPE "));
+	if (is_wrong_type && x->has_waited && !wait_command_takes(c) && !c->reads_singly) {
+		/* The error does not say which key it is, and the others may have entries. */
+		c->reads_singly = true;
+		return;
+	}
+	const bool is_other_type = is_wrong_type && (!wait_command_is_whole(c) || c->reads_singly);
+	if (is_other_type) pop_on_nothing(pop, req, a);
+	if (x->client && !(is_other_type && x->has_waited)) waiter_answer(x, req, a);
+}
+
+static void pop_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct waiter_request *pop = f->owner;
+	struct waiter *x = pop->waiter;
+	struct wait_line *l = line_of(pop);
+	x->under_way--;
+	l->pops--;
+	wait_line_mark_due(l);
+	req->key = l->key.name; /* a flow may have put its own there */
+	if (wait_command_takes(x->command) && wait_request_in_doubt(req, a)) {
+		pop_on_doubt(pop, req, a);
+		return;
+	}
+	if (a->err == ERR_CROSS_SLOT) {
+		if (x->client) waiter_answer(x, req, a);
+	} else if (wait_answer_is_nothing(a)) {
+		pop_on_nothing(pop, req, a);
+	} else if (a->kind == REPLY_ERROR) {
+		pop_on_error_reply(pop, req, a);
+	} else {
+		pop_on_element(pop, req, a);
+	}
+	if (x->client) waiter_set_pending(x, true);
+	wait_request_drop(x->sender.worker, req);
+	waiter_request_free(pop);
+}
+
+/* --- sending pops -------------------------------------------------------------------------- */
+
+/* Count the keys from `first` on that the waiter knows nothing about: all in one round trip. */
+static void waiter_count_keys(struct waiter *x, const struct wait_place *first)
+{
+	for (const struct wait_place *p = first; p < x->places + x->place_count; p++)
+		if (!place_is_done(p) && !place_needs_own_pop(p) && p->line->backlog == 0)
+			wait_line_count(p->line, x->since);
+}
+
+static void place_pop(struct wait_place *p)
+{
+	struct waiter *x = p->waiter;
+	struct wait_line *l = p->line;
+	struct waiter_request *pop = waiter_request_new(x, (uint32_t)(p - x->places));
+	struct scratch room = { 0 };
+	struct wait_question q = wait_command_question(x->command, pop->key, &room);
+	/* The line asks again by itself, and other keys may have an element meanwhile. */
+	q.patience = x->is_at_last_try ? PATIENCE_FULL : PATIENCE_ONE_TRY;
+	const bool is_sent = wait_request_send(
+	    &x->sender, &q, (struct frame){ .reply = pop_on_answer, .owner = pop });
+	scratch_fini(&room);
+	x->has_popped = true;
+	p->needs_own_pop = false;
+	if (!is_sent) {
+		pop_on_nothing(pop, NULL, &(struct answer){ .err = ERR_NO_POOL });
+		waiter_request_free(pop);
+		return;
+	}
+	x->under_way++;
+	waiter_set_pending(x, false);
+	l->pops++;
+	l->sender = x->sender;
+	if (l->backlog > 0) l->backlog--;
+	else if (!x->is_blocked && !l->last_pop_hit) waiter_count_keys(x, p + 1);
+}
+
+/* Without tracking, each key is polled at its own time. A key in front of `p` may have got an
+ * element first, and goes first. True: such a key is being counted. */
+static bool place_awaits_earlier_keys(const struct wait_place *p)
+{
+	bool awaits = false;
+	for (const struct wait_place *q = p->waiter->places; q < p; q++) {
+		struct wait_line *l = q->line;
+		if (l->is_polled && l->finding == LINE_EMPTY && !wait_line_may_have(l) &&
+		    l->checked_at < p->line->filled_at)
+			awaits |= wait_line_count(l, p->line->filled_at);
+	}
+	return awaits;
+}
+
+/* Send as many pops as there seem to be elements, and one if that is not known. A client's first
+ * pop is sent in any case, once the clients in front of it have theirs. */
+static void line_serve(struct wait_line *l)
+{
+	bool has_idle_waiters = false;
+	struct wait_place *p = TAILQ_FIRST(&l->places);
+	for (; p && wait_line_may_have(l); p = TAILQ_NEXT(p, entry)) {
+		struct waiter *x = p->waiter;
+		if (x->under_way > 0) continue;
+		if (!place_is_ready(p)) {
+			has_idle_waiters = true;
+			continue;
+		}
+		if (x->is_blocked && place_awaits_earlier_keys(p)) {
+			waiter_set_pending(x, true);
+			return;
+		}
+		if (x->has_popped && !p->needs_own_pop && l->backlog == 0 &&
+		    l->pops + l->counts > 0) {
+			has_idle_waiters = true;
+			break;
+		}
+		place_pop(p);
+	}
+	if (has_idle_waiters && l->backlog == 0 && wait_line_may_have(l)) wait_line_count(l, 0);
+}
+
+/* --- the end of the turn ------------------------------------------------------------------- */
+
+/* None of its keys has an element. */
+static void waiter_settle(struct waiter *x)
+{
+	const struct wait_line *failed = NULL;
+	const struct wait_line *delayed = NULL;
+	uint32_t failed_count = 0;
+	for (uint32_t i = 0; i < x->place_count; i++) {
+		const struct wait_line *l = x->places[i].line;
+		if (l->finding == LINE_DELAYED) delayed = l;
+		if (l->finding == LINE_FAILED) failed = l;
+		failed_count += l->finding == LINE_FAILED;
+	}
+	if (failed && failed_count == x->place_count) {
+		waiter_tell(x, &(struct answer){ .err = failed->err, .server = failed->server });
+	} else if (x->is_overdue && delayed && err_is_not_run(delayed->err) && !x->is_at_last_try) {
+		x->is_at_last_try = true;
+		for (uint32_t i = 0; i < x->place_count; i++)
+			x->places[i].needs_own_pop = x->places[i].line->finding == LINE_DELAYED;
+		wait_lines_schedule(&x->all->lines);
+	} else if (x->is_overdue && delayed) {
+		/* There may be elements in the keys that could not be asked. */
+		waiter_tell(x, &(struct answer){ .err = delayed->err });
+	} else if (x->is_overdue) {
+		waiter_give_up(x);
+	} else {
+		x->has_waited |= !failed && !delayed;
+		waiter_set_blocked(x, true);
+		waiter_set_pending(x, false);
+	}
+}
+
+static void waiter_review(struct waiter *x)
+{
+	struct wait_place *p = waiter_choose(x);
+	if (!p) waiter_settle(x);
+	else if (wait_line_may_have(p->line)) wait_line_mark_due(p->line); /* older clients first */
+	else if (!x->has_popped || place_needs_own_pop(p) || !p->line->can_count) place_pop(p);
+	else waiter_count_keys(x, p);
+}
+
+static void line_review(struct wait_line *l)
+{
+	if (l->has_new_failure) {
+		l->has_new_failure = false;
+		for (struct wait_place *p = TAILQ_FIRST(&l->places); p; p = TAILQ_NEXT(p, entry))
+			if (p->waiter->under_way == 0) waiter_set_pending(p->waiter, true);
+		wait_lines_schedule(l->all);
+	}
+	if (wait_line_may_have(l)) line_serve(l);
+	else if (!TAILQ_EMPTY(&l->places)) wait_line_rest(l);
+}
+
+static void waiters_run(struct wait_lines *lines)
+{
+	struct waiters *all = (struct waiters *)lines;
+	put_backs_send(lines->worker);
+	for (uint32_t n = all->pending_count; n > 0 && all->pending_count > 0; n--) {
+		struct waiter *x = TAILQ_FIRST(&all->pending);
+		TAILQ_REMOVE(&all->pending, x, pending);
+		TAILQ_INSERT_TAIL(&all->pending, x, pending);
+		waiter_review(x);
+	}
+	for (struct wait_line *l = wait_lines_next_due(lines); l; l = wait_lines_next_due(lines)) {
+		line_review(l);
+		wait_line_unref(l);
+	}
+}
+
+/* --- beginning ----------------------------------------------------------------------------- */
+
+static bool waiter_time_is_over(const struct waiter *x)
+{
+	return x->until_us && x->until_us <= core_now(&x->sender.worker->core);
+}
+
+static void waiter_join_lines(struct waiter *x)
+{
+	const uint64_t now_us = core_now(&x->sender.worker->core);
+	x->place_count = wait_command_awaited_count(x->command);
+	for (uint32_t i = 0; i < x->place_count; i++) {
+		struct wait_place *p = &x->places[i];
+		p->waiter = x;
+		/* Requests for other clients may use other connections, and overtake a push that
+		 * this client has sent just before. */
+		p->needs_own_pop =
+		    x->follows_requests && (i == 0 || !wait_command_is_whole(x->command));
+		wait_line_join(&x->all->lines, &x->sender, x->command, i, p);
+	}
+	x->since = wait_lines_tick(&x->all->lines);
+	if (x->until_us) io_timer_set(&x->timer, x->until_us > now_us ? x->until_us - now_us : 0);
+	waiter_set_pending(x, true);
+}
+
+/* XREVRANGE answers [[id, [field, value, ...]]]. A key of another type gets its error from XREAD.
+ */
+static struct slice newest_id(const struct answer *a)
+{
+	struct resp_cursor entries;
+	if (a->kind == REPLY_ERROR || !resp_enter(a->bytes, &entries) || entries.left != 1)
+		return SLICE("0-0");
+	const struct slice id = resp_element(resp_next(&entries), 0);
+	return id.n > 0 ? resp_text(id) : SLICE("");
+}
+
+static void waiter_on_newest(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct waiter_request *r = f->owner;
+	struct waiter *x = r->waiter;
+	x->under_way--;
+	if (answer_says_try_again(a->err, a->bytes))
+		x->id_delay = err_is_not_run(a->err) ? a->err : ERR_MOVING;
+	else if (a->err && x->client) waiter_answer(x, req, a);
+	else if (!a->err && !wait_command_set_id(x->command, r->key, newest_id(a)))
+		x->id_delay = ERR_DESYNC;
+	if (x->client && x->under_way == 0) {
+		if (!x->id_delay) waiter_join_lines(x);
+		else if (waiter_time_is_over(x))
+			waiter_tell(x, &(struct answer){ .err = x->id_delay });
+		else io_timer_set(&x->timer, ID_RETRY_US);
+	}
+	wait_request_drop(x->sender.worker, req);
+	waiter_request_free(r);
+}
+
+/* '$' means the newest entry of the moment when the client asked, so that id is read first. */
+static void waiter_begin(struct waiter *x)
+{
+	x->id_delay = ERR_NONE;
+	for (uint32_t i = 0; i < x->command->key_count; i++) {
+		if (!wait_command_lacks_id(x->command, i)) continue;
+		const struct slice argv[] = { wait_command_key(x->command, i), SLICE("+"),
+					      SLICE("-"), SLICE("COUNT"), SLICE("1") };
+		const struct wait_question q = {
+			.id = RESP_XREVRANGE, .argv = argv, .argc = 5, .key_count = 1
+		};
+		struct waiter_request *r = waiter_request_new(x, i);
+		if (!wait_request_send(&x->sender, &q,
+				       (struct frame){ .reply = waiter_on_newest, .owner = r })) {
+			waiter_tell(x, &(struct answer){ .err = ERR_NO_POOL });
+			waiter_request_free(r);
+			return;
+		}
+		x->under_way++;
+	}
+	if (x->under_way == 0) waiter_join_lines(x);
+}
+
+static void waiter_on_timer(int fd, short what, void *owner)
+{
+	struct waiter *x = owner;
+	(void)fd, (void)what;
+	if (x->place_count == 0) {
+		waiter_begin(x);
+		return;
+	}
+	x->is_overdue = true;
+	/* A key that is not tracked may have got an element since its last poll. */
+	for (uint32_t i = 0; x->is_blocked && i < x->place_count; i++)
+		if (!wait_line_is_quiet(x->places[i].line))
+			x->since = wait_lines_tick(&x->all->lines);
+	if (x->under_way == 0) waiter_set_pending(x, true);
+	wait_lines_schedule(&x->all->lines);
+}
+
+static struct waiters *waiters_of(struct worker *w)
+{
+	if (w->waits.waiters) return w->waits.waiters;
+	struct waiters *all = w->waits.waiters = xcalloc(1, sizeof(*all));
+	wait_lines_init(&all->lines, w, waiters_run);
+	TAILQ_INIT(&all->pending);
+	return all;
+}
+
+void waiter_new(struct client_conn *c, const struct route *entry, const struct command *cmd,
+		struct wait_command *command)
+{
+	struct core *core = &c->worker->core;
+	struct waiter *x =
+	    xcalloc(1, sizeof(*x) + wait_command_awaited_count(command) * sizeof(x->places[0]));
+	x->client = c;
+	x->command = command;
+	x->all = waiters_of(c->worker);
+	x->sender = (struct wait_sender){ c->worker, c->listener, c->session.resp, c->id };
+	x->refs = 1;
+	x->follows_requests = c->in_flight > 0;
+	if (command->timeout_us) x->until_us = core_now(core) + command->timeout_us;
+	io_timer_init(&x->timer, &core->loop, waiter_on_timer, x);
+	x->req = client_request(c, entry, cmd, NULL);
+	x->req->prefix_bytes = c->session.prefix_bytes;
+	request_leave_view(x->req); /* an old topology must not stay in use as long as it waits */
+	c->waiter = x;
+	c->holds |= HOLD_BLOCKED;
+	waiter_begin(x);
+}
+
+void waiters_adopt(struct worker *w)
+{
+	struct waiters *all = w->waits.waiters;
+	if (!all) return;
+	for (uint32_t i = 0; i < LISTENERS_MAX; i++)
+		waiters_set_blocked(all, (uint16_t)i, all->blocked[i]);
+	wait_lines_adopt(&all->lines);
+}
+
+void waiters_close(struct worker *w)
+{
+	if (w->waits.waiters) wait_lines_fini(&w->waits.waiters->lines);
+	free(w->waits.waiters);
+	w->waits.waiters = NULL;
+}

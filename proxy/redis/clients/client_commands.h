@@ -1,0 +1,22 @@
+/* client_commands.h - commands about other clients of the pool: CLIENT LIST, KILL, UNBLOCK and
+ * PAUSE.
+ *
+ * The clients are spread over the workers, and only a client's own worker may look at it. So the
+ * question goes round: from worker to worker, and back to where it came from.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_CLIENTS_CLIENT_COMMANDS_H
+#define TWINRING_PROXY_REDIS_CLIENTS_CLIENT_COMMANDS_H
+
+#include "proxy/session/client_state.h"
+
+struct tour; /* a command about the clients of all workers */
+
+/* CLIENT LIST, KILL, UNBLOCK, PAUSE and UNPAUSE. */
+void client_begin_tour(struct client_conn *c, const struct route *entry, const struct command *cmd);
+/* For WORKER_TOUR. Takes it. */
+void worker_on_tour(struct worker *w, struct tour *r);
+void tour_free(struct tour **r);
+
+#endif

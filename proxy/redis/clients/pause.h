@@ -1,0 +1,21 @@
+/* pause.h - CLIENT PAUSE: one worker holds back the clients of a pool for a time.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_CLIENTS_PAUSE_H
+#define TWINRING_PROXY_REDIS_CLIENTS_PAUSE_H
+
+#include "proxy/session/client_state.h"
+
+/* `for_all`: reads wait as well as writes. `end_us`: monotonic. */
+void pause_begin(struct worker *w, const char *pool, bool for_all, uint64_t end_us);
+void pause_cancel(struct worker *w, const char *pool);
+void pauses_free(struct worker *w);
+/* A client that has just come: are those of its pool paused? */
+void client_join_pause(struct client_conn *c);
+/* HOLD_WRITES: must this command wait? */
+bool client_pause_stops(const struct command *cmd);
+/* True if the listener that the client came by leads to this pool. */
+bool client_is_of_pool(const struct client_conn *c, const char *pool);
+
+#endif

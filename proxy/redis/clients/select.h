@@ -1,0 +1,14 @@
+/* select.h - SELECT: leads a client to another pool, or to a key prefix.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_CLIENTS_SELECT_H
+#define TWINRING_PROXY_REDIS_CLIENTS_SELECT_H
+
+#include "proxy/session/client_state.h"
+
+/* SELECT. NULL: done; or why not, as a reply. */
+const char *client_select(struct client_conn *c, int64_t number);
+void answer_select(struct client_conn *c, const struct command *cmd);
+
+#endif

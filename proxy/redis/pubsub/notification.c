@@ -1,0 +1,89 @@
+#include "proxy/redis/pubsub/notification.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+
+/* What follows the first `separator`; empty if there is none. */
+static struct slice behind(struct slice text, char separator)
+{
+	const char *at = text.n > 0 ? memchr(text.p, separator, text.n) : NULL;
+	if (at == NULL) return SLICE("");
+	return (struct slice){ at + 1, text.n - (size_t)(at + 1 - text.p) };
+}
+
+bool notification_read(struct slice channel, struct slice text, struct notification *out)
+{
+	if (!slice_begins(channel, SLICE("__"))) return false;
+	const struct slice name = behind(channel, ':');
+	if (slice_begins(channel, SLICE("__keyspace@")) ||
+	    slice_begins(channel, SLICE("__subkeyspace@")) ||
+	    slice_begins(channel, SLICE("__subkeyspaceitem@")))
+		*out = (struct notification){ .key = name, .event = text };
+	else if (slice_begins(channel, SLICE("__keyevent@")))
+		*out = (struct notification){ .key = text, .event = name };
+	else if (slice_begins(channel, SLICE("__subkeyevent@"))) /* LENGTH:KEY|FIELDS */
+		*out = (struct notification){ .key = behind(text, ':'), .event = name };
+	else if (slice_begins(channel, SLICE("__subkeyspaceevent@"))) /* EVENT|KEY */
+		*out = (struct notification){ .key = behind(name, '|'), .event = name };
+	else return false;
+	const struct slice number = behind(channel, '@');
+	const char *end = memchr(number.p, '_', number.n);
+	out->channel = channel;
+	out->text = text;
+	out->digits = (struct slice){ number.p, end ? (size_t)(end - number.p) : 0 };
+	return slice_number(out->digits, &out->database);
+}
+
+/* Append `text` without the first `skipped` bytes of `key`, if that lies in it. */
+static void put_without(struct slice text, struct slice key, size_t skipped, struct scratch *out)
+{
+	const size_t before = (uintptr_t)key.p - (uintptr_t)text.p;
+	if (skipped == 0 || before >= text.n) {
+		scratch_puts(out, text);
+		return;
+	}
+	scratch_put(out, text.p, before);
+	scratch_put(out, key.p + skipped, text.n - before - skipped);
+}
+
+static void add_form(struct notification_forms *forms, const struct notification *n,
+		     uint32_t database, size_t prefix_bytes)
+{
+	forms->at = xreallocarray(forms->at, forms->count + 1, sizeof(*forms->at));
+	struct notification_form *form = &forms->at[forms->count++];
+	const size_t begin = (size_t)(n->digits.p - n->channel.p), end = begin + n->digits.n;
+	*form = (struct notification_form){ .database = database };
+	scratch_put(&form->channel, n->channel.p, begin);
+	scratch_put_u64(&form->channel, database);
+	put_without((struct slice){ n->channel.p + end, n->channel.n - end }, n->key, prefix_bytes,
+		    &form->channel);
+	put_without(n->text, n->key, prefix_bytes, &form->text);
+}
+
+struct notification_forms notification_forms_new(const struct notification *n,
+						 const struct pool_spec *home, uint32_t number)
+{
+	struct notification_forms forms = { 0 };
+	/* The text of this one begins with the length of the whole key. */
+	const bool may_cut = number == 0 && !slice_begins(n->channel, SLICE("__subkeyevent@"));
+	bool is_taken = n->database == 0; /* the server's number means something else to clients */
+	for (uint32_t i = 0; i < home->database_count; i++) {
+		const struct database_spec *d = &home->databases[i];
+		is_taken |= d->number == n->database;
+		if (may_cut && d->prefix && slice_begins(n->key, slice_of(d->prefix)))
+			add_form(&forms, n, d->number, strlen(d->prefix));
+	}
+	add_form(&forms, n, number, 0);
+	if (!is_taken) add_form(&forms, n, (uint32_t)n->database, 0);
+	return forms;
+}
+
+void notification_forms_free(struct notification_forms *forms)
+{
+	for (uint32_t i = 0; i < forms->count; i++) {
+		scratch_fini(&forms->at[i].channel);
+		scratch_fini(&forms->at[i].text);
+	}
+	free(forms->at);
+}

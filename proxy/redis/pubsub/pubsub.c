@@ -1,0 +1,981 @@
+#include "proxy/redis/pubsub/pubsub.h"
+
+#include <xxhash.h>
+
+#include "common/base/log.h"
+#include "common/model/pool/replication.h"
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/redis_import.h"
+#include "proxy/redis/pubsub/feed.h"
+#include "proxy/redis/pubsub/hidden_channel.h"
+#include "proxy/redis/pubsub/notification.h"
+#include "proxy/redis/pubsub/subscriber_move.h"
+#include "proxy/session/replies.h"
+
+/* Redis has three kinds of channels with names of their own. */
+static const struct channel_kind {
+	uint16_t subscribe, unsubscribe; /* enum resp_id */
+	struct slice message;
+} kinds[] = {
+	{ RESP_SUBSCRIBE, RESP_UNSUBSCRIBE, { "message", 7 } },
+	{ RESP_PSUBSCRIBE, RESP_PUNSUBSCRIBE, { "pmessage", 8 } },
+	{ RESP_SSUBSCRIBE, RESP_SUNSUBSCRIBE, { "smessage", 8 } },
+};
+
+enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
+
+struct channel {
+	UT_hash_handle hh; /* hub.channels[kind], by name */
+	LIST_HEAD(, subscription) subscriptions;
+	const struct channel_kind *kind;
+	uint32_t refs;		  /* subscriptions, and clients that wait for theirs */
+	struct channel *quiet;	  /* it holds REDIS_QUIET_CHANNEL; NULL: it has no notifications */
+	struct channel *source;	  /* it holds NOTIFICATION_PATTERN, too; or NULL */
+	struct subscriber *mover; /* this is the channel of that subscriber's move; or NULL */
+	uint64_t serial;	  /* hub.serial when servers were asked for it       */
+	char *refused;		  /* what a server said that does not allow it; NULL: none does */
+	struct slice name;
+	char text[]; /* name.p */
+};
+
+/* A client and a channel. */
+struct subscription {
+	UT_hash_handle hh; /* hub.subscriptions, by `of` */
+	struct {
+		struct subscriber *subscriber;
+		struct channel *channel;
+	} of;
+	LIST_ENTRY(subscription) by_channel;
+	TAILQ_ENTRY(subscription) by_client;
+};
+
+struct subscriber {
+	LIST_ENTRY(subscriber) entry;
+	struct hub *hub;
+	struct client_conn *client; /* NULL: it has gone to a new process, see `move` */
+	TAILQ_HEAD(, subscription) subscriptions;
+	uint32_t counts[KINDS];
+	uint32_t notified;	      /* subscriptions that may get keyspace notifications */
+	uint32_t database;	      /* the client's, when it last subscribed */
+	struct subscriber_move *move; /* during an upgrade; else NULL */
+	bool has_missed;	      /* hub_close_missed() closes it */
+	bool is_waiting;	      /* in hub.waiting */
+	/* HOLD_SUBSCRIBING: it waits for servers to confirm these */
+	TAILQ_ENTRY(subscriber) waiting;
+	const struct channel_kind *kind;
+	const struct op_info *info;
+	struct scratch asked; /* names, as bulk strings */
+	uint64_t serial;      /* the last of their channels' */
+};
+
+/* The subscribers of one pool. */
+struct hub {
+	LIST_ENTRY(hub) entry;
+	struct worker *worker;
+	char *pool;
+	LIST_HEAD(, feed) feeds;
+	LIST_HEAD(, subscriber) subscribers;
+	TAILQ_HEAD(, subscriber) waiting;
+	struct channel *channels[KINDS];
+	struct subscription *subscriptions;
+	uint64_t serial;	/* counts the commands for servers */
+	bool has_missed;	/* some subscriber has */
+	bool translates;	/* notifications_differ() */
+	bool has_other_feeds;	/* some client has asked for notifications: see feed.database */
+	bool was_in_transition; /* in the last snapshot */
+};
+
+/* --- feeds --------------------------------------------------------------------------------- */
+
+static void hub_answer_waiting(struct hub *h);
+
+static uint64_t feed_key(const struct feed *f)
+{
+	return XXH3_64bits_withSeed(&f->server_id, sizeof(f->server_id), f->database);
+}
+
+static bool feed_serves(const struct feed *f, const struct subscriber *s)
+{
+	return f->database == 0 || s->notified > 0;
+}
+
+static bool feed_is_early(const struct feed *f);
+
+/* The feed's subscribers may have missed a message. They are closed when nothing uses them. */
+static void feed_note_loss(const struct feed *f)
+{
+	struct subscriber *s;
+	if (feed_is_early(f)) return;
+	LIST_FOREACH (s, &f->hub->subscribers, entry) {
+		if (TAILQ_EMPTY(&s->subscriptions) || !feed_serves(f, s)) continue;
+		s->has_missed = f->hub->has_missed = true;
+	}
+}
+
+static void feed_put_channel(struct feed *f, enum resp_id id, const struct channel *ch)
+{
+	if (ch->kind->subscribe != RESP_SUBSCRIBE || !slice_eq(ch->name, SLICE(REDIS_COPIES_KEY)))
+		feed_put(f, id, ch->name);
+}
+
+static void feed_on_up(struct feed *f)
+{
+	for (uint32_t i = 0; i < KINDS; i++)
+		for (const struct channel *ch = f->hub->channels[i]; ch; ch = ch->hh.next)
+			feed_put_channel(f, (enum resp_id)kinds[i].subscribe, ch);
+}
+
+/* --- channels ------------------------------------------------------------------------------ */
+
+static struct channel *channel_find(const struct hub *h, const struct channel_kind *kind,
+				    struct slice name)
+{
+	struct channel *ch;
+	HASH_FIND(hh, h->channels[kind - kinds], name.p, name.n, ch);
+	return ch;
+}
+
+/* Tell all servers. */
+static void channel_ask(struct hub *h, const struct channel *ch, enum resp_id id)
+{
+	struct feed *f;
+	h->serial++;
+	LIST_FOREACH (f, &h->feeds, entry) {
+		if (f->state != FEED_UP) continue; /* it gets all channels when it is */
+		feed_put_channel(f, id, ch);
+		feed_go_on(f);
+	}
+}
+
+static struct channel *channel_ref(struct hub *h, const struct channel_kind *kind,
+				   struct slice name)
+{
+	struct channel *ch = channel_find(h, kind, name);
+	if (!ch) {
+		ch = xcalloc(1, sizeof(*ch) + name.n);
+		ch->kind = kind;
+		ch->name = (struct slice){ ch->text, name.n };
+		memcpy(ch->text, name.p, name.n);
+		HASH_ADD_KEYPTR(hh, h->channels[kind - kinds], ch->name.p, name.n, ch);
+		channel_ask(h, ch, (enum resp_id)kind->subscribe);
+		ch->serial = h->serial;
+	}
+	ch->refs++;
+	return ch;
+}
+
+static void channel_unref(struct hub *h, struct channel *ch)
+{
+	if (--ch->refs > 0) return;
+	HASH_DELETE(hh, h->channels[ch->kind - kinds], ch);
+	channel_ask(h, ch, (enum resp_id)ch->kind->unsubscribe);
+	free(ch->refused);
+	free(ch);
+}
+
+static void hub_add_other_feeds(struct hub *h);
+
+/* For a client. Servers get the quiet channel before a channel with notifications, and lose it
+ * afterwards. Where clients know notifications by other names, servers send all of them. */
+static struct channel *channel_hold(struct hub *h, const struct channel_kind *kind,
+				    struct slice name)
+{
+	struct channel *quiet = NULL, *source = NULL;
+	if (channel_may_notify(name, kind->subscribe == RESP_PSUBSCRIBE))
+		quiet = channel_ref(h, &kinds[0], SLICE(REDIS_QUIET_CHANNEL));
+	if (quiet && h->translates) {
+		source = channel_ref(h, &kinds[1], SLICE(NOTIFICATION_PATTERN));
+		hub_add_other_feeds(h);
+	}
+	struct channel *ch = channel_ref(h, kind, name);
+	ch->quiet = quiet;
+	ch->source = source;
+	return ch;
+}
+
+static void channel_release(struct hub *h, struct channel *ch)
+{
+	struct channel *quiet = ch->quiet, *source = ch->source;
+	channel_unref(h, ch);
+	if (source) channel_unref(h, source);
+	if (quiet) channel_unref(h, quiet);
+}
+
+/* --- subscriptions ------------------------------------------------------------------------- */
+
+/* Takes the caller's hold of the channel. */
+static void subscription_new(struct subscriber *s, struct channel *ch)
+{
+	struct hub *h = s->hub;
+	struct subscription *x = xcalloc(1, sizeof(*x));
+	x->of.subscriber = s;
+	x->of.channel = ch;
+	HASH_ADD(hh, h->subscriptions, of, sizeof(x->of), x);
+	LIST_INSERT_HEAD(&ch->subscriptions, x, by_channel);
+	TAILQ_INSERT_TAIL(&s->subscriptions, x, by_client);
+	s->counts[ch->kind - kinds]++;
+	s->notified += ch->quiet != NULL;
+}
+
+static struct subscription *subscription_find(struct subscriber *s, struct channel *ch)
+{
+	struct subscription *x, key = { .of = { s, ch } };
+	HASH_FIND(hh, s->hub->subscriptions, &key.of, sizeof(key.of), x);
+	return x;
+}
+
+static void subscription_free(struct subscription *x)
+{
+	struct subscriber *s = x->of.subscriber;
+	struct channel *ch = x->of.channel;
+	HASH_DELETE(hh, s->hub->subscriptions, x);
+	LIST_REMOVE(x, by_channel);
+	TAILQ_REMOVE(&s->subscriptions, x, by_client);
+	s->counts[ch->kind - kinds]--;
+	s->notified -= ch->quiet != NULL;
+	free(x);
+	channel_release(s->hub, ch);
+}
+
+/* --- subscribers --------------------------------------------------------------------------- */
+
+static struct hub *hub_of(struct worker *w, const struct server_pool *pool);
+
+static struct subscriber *subscriber_of(struct client_conn *c, const struct route *entry)
+{
+	if (c->subscriber) return c->subscriber;
+	struct subscriber *s = c->subscriber = xcalloc(1, sizeof(*s));
+	s->hub = hub_of(c->worker, entry->pool);
+	s->client = c;
+	TAILQ_INIT(&s->subscriptions);
+	LIST_INSERT_HEAD(&s->hub->subscribers, s, entry);
+	return s;
+}
+
+/* It waits no longer. */
+static void subscriber_stop_waiting(struct subscriber *s)
+{
+	TAILQ_REMOVE(&s->hub->waiting, s, waiting);
+	s->is_waiting = false;
+	s->client->holds &= (uint8_t)~HOLD_SUBSCRIBING;
+	scratch_fini(&s->asked);
+}
+
+static struct channel *move_channel(const struct subscriber *s)
+{
+	return channel_find(s->hub, &kinds[0], slice_of(s->move->channel));
+}
+
+/* The caller frees the move. */
+static struct subscriber_move *subscriber_take_move(struct subscriber *s)
+{
+	struct subscriber_move *m = s->move;
+	struct channel *ch = move_channel(s);
+	io_timer_stop(&m->timer);
+	if (m->step == MOVE_RECORDS) s->hub->worker->waits.takes--;
+	if (m->step == MOVE_AWAITS) s->client->holds &= (uint8_t)~HOLD_SUBSCRIBING;
+	s->move = NULL;
+	ch->mover = NULL;
+	channel_unref(s->hub, ch);
+	return m;
+}
+
+static void subscriber_free(struct subscriber *s)
+{
+	if (s->move) subscriber_move_free(subscriber_take_move(s));
+	if (s->is_waiting) {
+		struct slice rest = scratch_slice(&s->asked);
+		while (rest.n > 0)
+			channel_release(s->hub, channel_find(s->hub, s->kind,
+							     resp_text(resp_next_value(&rest))));
+		subscriber_stop_waiting(s);
+	}
+	while (!TAILQ_EMPTY(&s->subscriptions)) subscription_free(TAILQ_FIRST(&s->subscriptions));
+	LIST_REMOVE(s, entry);
+	free(s);
+}
+
+void client_end_subscriptions(struct client_conn *c)
+{
+	if (!c->subscriber) return;
+	subscriber_free(c->subscriber);
+	c->subscriber = NULL;
+	c->session.subscribed = false;
+}
+
+static void subscriber_close(struct subscriber *s)
+{
+	if (s->client) client_close(s->client);
+	else subscriber_free(s);
+}
+
+static void subscriber_note_loss(struct subscriber *s)
+{
+	s->has_missed = s->hub->has_missed = true;
+}
+
+/* --- moving to a new process: subscriber_move.h --------------------------------------------- */
+
+static void move_on_timer(int fd, short what, void *owner)
+{
+	struct subscriber *s = owner;
+	(void)fd, (void)what;
+	subscriber_note_loss(s);
+	hub_answer_waiting(s->hub);
+}
+
+static void move_on_failure(struct worker *w, const char *channel)
+{
+	struct hub *h;
+	LIST_FOREACH (h, &w->pubsub.hubs, entry) {
+		const struct channel *ch = channel_find(h, &kinds[0], slice_of(channel));
+		if (ch && ch->mover) io_timer_set(&ch->mover->move->timer, 0);
+	}
+}
+
+static void move_begin(struct subscriber *s, uint64_t token)
+{
+	s->move = subscriber_move_new(token);
+	io_timer_init(&s->move->timer, &s->hub->worker->core.loop, move_on_timer, s);
+	io_timer_set(&s->move->timer, MOVE_US);
+	channel_ref(s->hub, &kinds[0], slice_of(s->move->channel))->mover = s;
+}
+
+/* A feed with a gap does not count: its subscribers are closed when it is back. */
+static bool move_needs_feed(const struct subscriber *s, const struct feed *f)
+{
+	return !f->has_gap && feed_serves(f, s);
+}
+
+bool subscriber_may_leave(struct client_conn *c)
+{
+	struct subscriber *s = c->subscriber;
+	const struct feed *f;
+	if (!s || (!s->move && TAILQ_EMPTY(&s->subscriptions))) return true;
+	if (!s->move) move_begin(s, 0);
+	const struct channel *ch = move_channel(s);
+	if (ch->refused) io_timer_set(&s->move->timer, 0);
+	if (s->move->step != MOVE_PREPARES || s->has_missed || ch->refused) return false;
+	LIST_FOREACH (f, &s->hub->feeds, entry)
+		if (move_needs_feed(s, f) && (f->state != FEED_UP || f->confirmed < ch->serial))
+			return false;
+	return true;
+}
+
+uint64_t subscriber_leave(struct client_conn *c)
+{
+	struct subscriber *s = c->subscriber;
+	const struct feed *f;
+	if (!s || !s->move) return 0;
+	const uint64_t token = s->move->token;
+	LIST_FOREACH (f, &s->hub->feeds, entry)
+		if (move_needs_feed(s, f)) break;
+	if (!f) return token; /* there is nothing to record, and no way to send it */
+	s->move->step = MOVE_RECORDS;
+	s->client = NULL;
+	c->subscriber = NULL;
+	c->worker->waits.takes++;
+	return token;
+}
+
+void subscriber_arrive(struct client_conn *c, uint64_t token)
+{
+	const struct route *home = worker_entry(c->worker, c->home);
+	if (token == 0 || !home || home->pool->codec->protocol != PROTOCOL_REDIS) return;
+	move_begin(subscriber_of(c, home), token);
+}
+
+/* The servers have confirmed all that it had subscribed to. */
+static void move_cut(struct subscriber *s)
+{
+	const struct feed *f;
+	s->move->step = MOVE_AWAITS;
+	s->client->holds |= HOLD_SUBSCRIBING;
+	LIST_FOREACH (f, &s->hub->feeds, entry) {
+		struct dest *d = move_needs_feed(s, f) ? feed_dest(f) : NULL;
+		if (d) subscriber_move_send_cut(s->move, d, move_on_failure);
+	}
+}
+
+static void move_on_word(struct subscriber *s, const struct feed *by, struct slice text)
+{
+	const struct feed *f;
+	subscriber_move_on_word(s->move, feed_key(by), text);
+	if (s->has_missed) return;
+	LIST_FOREACH (f, &s->hub->feeds, entry)
+		if (move_needs_feed(s, f) && !subscriber_move_is_cut(s->move, feed_key(f))) return;
+	struct dest *d = feed_dest(by);
+	if (s->move->step == MOVE_RECORDS && d) {
+		subscriber_move_send_rest(s->move, d);
+		subscriber_free(s);
+	} else if (s->move->has_rest) {
+		struct client_conn *c = s->client;
+		struct subscriber_move *m = subscriber_take_move(s);
+		client_look_again(c);
+		subscriber_move_deliver(m, c);
+		subscriber_move_free(m);
+	}
+}
+
+/* --- subscribing --------------------------------------------------------------------------- */
+
+/* "subscribe", the channel, and how many there are now: of this client, shard channels apart. */
+static void put_change(struct scratch *out, const struct client_conn *c, enum resp_id id,
+		       const struct channel_kind *kind, struct slice name)
+{
+	static const uint32_t none[KINDS] = { 0 };
+	const uint32_t *counts = c->subscriber ? c->subscriber->counts : none;
+	uint32_t n = kind == &kinds[2] ? counts[2] : counts[0] + counts[1];
+	resp_put_head(out, c->session.resp == 3 ? '>' : '*', 3);
+	resp_put_bulk(out, slice_of(resp_command_at(id)->op.name));
+	if (name.p) resp_put_bulk(out, name);
+	else scratch_puts(out, c->session.resp == 3 ? SLICE("_\r\n") : SLICE("$-1\r\n"));
+	resp_put_head(out, ':', n);
+}
+
+/* The servers have confirmed what it asked for, or `failed`: none can be reached. */
+static void subscriber_answer(struct subscriber *s, bool failed)
+{
+	struct client_conn *c = s->client;
+	struct scratch out = { 0 };
+	struct slice rest = scratch_slice(&s->asked);
+	bool good = !failed;
+	if (failed)
+		scratch_printf(&out, "-ERR no server of pool '%s' can be reached\r\n",
+			       s->hub->pool);
+	while (rest.n > 0) {
+		struct slice name = resp_text(resp_next_value(&rest));
+		struct channel *ch = channel_find(s->hub, s->kind, name);
+		if (ch->refused && !failed) scratch_puts(&out, slice_of(ch->refused));
+		if (failed || ch->refused) {
+			good = false;
+			channel_release(s->hub, ch);
+			continue;
+		}
+		if (subscription_find(s, ch)) channel_release(s->hub, ch);
+		else subscription_new(s, ch);
+		put_change(&out, c, (enum resp_id)s->kind->subscribe, s->kind, name);
+	}
+	subscriber_stop_waiting(s);
+	c->session.subscribed = !TAILQ_EMPTY(&s->subscriptions);
+	client_look_again(c);
+	if (c->session.silent == 0) client_push_text(c, s->info, scratch_slice(&out));
+	else if (!good) client_close(c); /* it would wait for messages that do not come */
+	else if (--c->session.silent == 0 && s->move) move_cut(s); /* it was told already */
+	scratch_fini(&out);
+}
+
+static void unsubscribe(struct client_conn *c, const struct channel_kind *kind,
+			const struct command *cmd)
+{
+	struct subscriber *s = c->subscriber;
+	struct subscription *x, *next;
+	struct scratch out = { 0 };
+	for (uint32_t i = 1; i < cmd->argc; i++) {
+		struct channel *ch = s ? channel_find(s->hub, kind, cmd->argv[i]) : NULL;
+		x = ch ? subscription_find(s, ch) : NULL;
+		if (x) subscription_free(x);
+		put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, cmd->argv[i]);
+	}
+	if (cmd->argc == 1 && s) {
+		TAILQ_FOREACH_SAFE (x, &s->subscriptions, by_client, next) {
+			struct channel *ch = x->of.channel;
+			if (ch->kind != kind) continue;
+			channel_hold(s->hub, kind, ch->name);
+			subscription_free(x);
+			put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, ch->name);
+			channel_release(s->hub, ch);
+		}
+	}
+	if (out.n == 0)
+		put_change(&out, c, (enum resp_id)kind->unsubscribe, kind, (struct slice){ 0 });
+	/* An ordinary client again, which does not have to go when its listener gets another pool.
+	 */
+	if (s && TAILQ_EMPTY(&s->subscriptions)) client_end_subscriptions(c);
+	client_push_text(c, cmd->info, scratch_slice(&out));
+	scratch_fini(&out);
+}
+
+void client_subscribe(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	const struct channel_kind *kind = kinds;
+	while (kind->subscribe != cmd->info->id && kind->unsubscribe != cmd->info->id) kind++;
+	if (kind->unsubscribe == cmd->info->id) {
+		unsubscribe(c, kind, cmd);
+		return;
+	}
+	struct subscriber *s = subscriber_of(c, entry);
+	s->kind = kind;
+	s->info = cmd->info;
+	s->serial = s->move ? move_channel(s)->serial : 0;
+	for (uint32_t i = 1; i < cmd->argc; i++) {
+		const struct channel *ch = channel_hold(s->hub, kind, cmd->argv[i]);
+		if (ch->serial > s->serial) s->serial = ch->serial;
+		resp_put_bulk(&s->asked, cmd->argv[i]);
+	}
+	c->holds |= HOLD_SUBSCRIBING;
+	s->is_waiting = true;
+	s->database = c->session.database;
+	TAILQ_INSERT_TAIL(&s->hub->waiting, s, waiting);
+	hub_answer_waiting(s->hub);
+}
+
+bool client_answer_subscribed(struct client_conn *c, const struct command *cmd)
+{
+	struct scratch out = { 0 };
+	if (c->session.resp == 3 || cmd->info->route == OP_REFUSED ||
+	    cmd->info->local == LOCAL_SUBSCRIBE || cmd->info->id == RESP_QUIT ||
+	    cmd->info->id == RESP_RESET)
+		return false;
+	if (cmd->info->id == RESP_PING) {
+		resp_put_command(
+		    &out, RESP_WORDS(SLICE("pong"), cmd->argc > 1 ? cmd->argv[1] : SLICE("")));
+	} else {
+		scratch_printf(&out,
+			       "-ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / "
+			       "PING / QUIT / RESET are allowed in this context\r\n",
+			       cmd->info->name);
+	}
+	client_say(c, cmd->info, scratch_slice(&out));
+	scratch_fini(&out);
+	return true;
+}
+
+uint8_t client_put_subscriptions(const struct client_conn *c, struct scratch *out)
+{
+	const struct subscriber *s = c->subscriber;
+	const struct subscription *x;
+	uint8_t commands = 0;
+	for (uint32_t i = 0; s && i < KINDS; i++) {
+		if (s->counts[i] == 0) continue;
+		commands++;
+		resp_put_head(out, '*', 1 + s->counts[i]);
+		resp_put_bulk(out, slice_of(resp_command_at(kinds[i].subscribe)->op.name));
+		TAILQ_FOREACH (x, &s->subscriptions, by_client) {
+			if (x->of.channel->kind == &kinds[i])
+				resp_put_bulk(out, x->of.channel->name);
+		}
+	}
+	return commands;
+}
+
+/* --- what servers send --------------------------------------------------------------------- */
+
+/* NULL: the value is no message but an answer. */
+static const struct channel_kind *message_kind(struct slice value, struct slice *name_out)
+{
+	struct resp_cursor rest;
+	if (!resp_enter(value, &rest) || rest.left < 3) return NULL;
+	struct slice word = resp_text(resp_next(&rest));
+	*name_out = resp_text(resp_next(&rest));
+	for (uint32_t i = 0; i < KINDS; i++)
+		if (slice_eq(word, kinds[i].message)) return &kinds[i];
+	return NULL;
+}
+
+/* May close the subscriber's client. */
+static void subscriber_take(struct subscriber *s, const struct feed *f, struct slice message,
+			    struct buf *in)
+{
+	if (s->has_missed) return;
+	if (!s->move || s->move->step == MOVE_PREPARES) client_pass_message(s->client, message, in);
+	else if (!subscriber_move_keep(s->move, feed_key(f), message)) subscriber_note_loss(s);
+}
+
+/* A pattern that matches several forms gets one: that of the client's database, else the first. */
+static const struct notification_form *form_for(const struct notification_forms *forms,
+						const struct subscription *x)
+{
+	const struct channel *ch = x->of.channel;
+	const struct notification_form *found = NULL;
+	for (const struct notification_form *f = forms->at; f < forms->at + forms->count; f++) {
+		const struct slice name = scratch_slice(&f->channel);
+		if (ch->kind == kinds ? !slice_eq(ch->name, name)
+				      : !glob_matches(ch->name, name, GLOB_EXACT))
+			continue;
+		if (!found || f->database == x->of.subscriber->database) found = f;
+	}
+	return found;
+}
+
+/* The caller holds the channel. */
+static void channel_notify(const struct channel *ch, const struct feed *f,
+			   const struct notification_forms *forms)
+{
+	struct subscription *x, *next;
+	struct scratch message = { 0 };
+	const bool is_pattern = ch->kind != kinds;
+	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
+		const struct notification_form *form = form_for(forms, x);
+		if (!form) break;
+		scratch_clear(&message);
+		resp_put_head(&message, '*', 3 + is_pattern);
+		resp_put_bulk(&message, ch->kind->message);
+		if (is_pattern) resp_put_bulk(&message, ch->name);
+		resp_put_bulk(&message, scratch_slice(&form->channel));
+		resp_put_bulk(&message, scratch_slice(&form->text));
+		subscriber_take(x->of.subscriber, f, scratch_slice(&message), NULL);
+	}
+	scratch_fini(&message);
+}
+
+static const struct server_pool *hub_pool(const struct hub *h);
+
+/* The proxy itself matches the notification, under the names that clients know. */
+static void feed_notify(const struct feed *f, const struct notification *n)
+{
+	struct hub *h = f->hub;
+	const struct server_pool *home = hub_pool(h);
+	if (!home) return;
+	struct notification_forms forms = notification_forms_new(n, home->spec, f->database);
+	for (uint32_t i = 0; i < forms.count; i++) {
+		struct channel *ch = channel_find(h, kinds, scratch_slice(&forms.at[i].channel));
+		if (!ch) continue;
+		ch->refs++;
+		channel_notify(ch, f, &forms);
+		channel_unref(h, ch);
+	}
+	for (struct channel *ch = h->channels[1], *next; ch; ch = next) {
+		ch->refs++;
+		if (ch->quiet) channel_notify(ch, f, &forms);
+		next = ch->hh.next;
+		channel_unref(h, ch);
+	}
+	notification_forms_free(&forms);
+}
+
+/* True: the message is a notification that must not go to the subscribers of `ch` as it is. */
+static bool feed_takes_notification(const struct feed *f, const struct channel *ch,
+				    struct slice channel, struct slice text)
+{
+	struct notification n;
+	if (ch->kind == &kinds[2] || !notification_read(channel, text, &n)) return false;
+	if (n.database != f->redis_db) return true; /* of another pool */
+	const struct channel *source =
+	    f->hub->translates ? channel_find(f->hub, &kinds[1], SLICE(NOTIFICATION_PATTERN))
+			       : NULL;
+	if (!source || source->refused) return false;
+	if (ch == source) feed_notify(f, &n);
+	return true;
+}
+
+static void feed_on_message(struct feed *f, const struct channel_kind *kind, struct slice name,
+			    struct slice message, struct buf *in)
+{
+	struct subscription *x, *next;
+	const bool is_hidden = channel_hides_message(message, &f->is_quiet);
+	const struct channel *ch = channel_find(f->hub, kind, name);
+	if (!ch) return; /* nobody is left who listens to it */
+	if (ch->mover || ch->quiet || slice_eq(name, SLICE(NOTIFICATION_PATTERN))) {
+		struct slice rest = resp_elements(message);
+		resp_next_value(&rest);
+		if (kind == &kinds[1]) resp_next_value(&rest);
+		const struct slice channel = resp_text(resp_next_value(&rest));
+		if (ch->mover) move_on_word(ch->mover, f, resp_text(rest));
+		if (is_hidden || feed_takes_notification(f, ch, channel, resp_text(rest))) return;
+	}
+	if (is_hidden || f->database != 0) return;
+	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
+		subscriber_take(x->of.subscriber, f, message, in);
+	}
+}
+
+/* False: the value is no message but an answer. */
+static bool feed_take_message(struct feed *f, struct slice value, struct buf *in)
+{
+	struct slice name;
+	const struct channel_kind *kind = message_kind(value, &name);
+	if (kind) feed_on_message(f, kind, name, value, in);
+	return kind != NULL;
+}
+
+static void feed_on_refusal(struct feed *f, struct slice command, struct slice error)
+{
+	struct resp_cursor words;
+	if (!resp_enter(command, &words) || words.left != 2) return;
+	const struct slice verb = resp_text(resp_next(&words)), name = resp_text(resp_next(&words));
+	for (uint32_t i = 0; i < KINDS; i++) {
+		if (resp_command_find(verb) != resp_command_at(kinds[i].subscribe)) continue;
+		struct channel *ch = channel_find(f->hub, &kinds[i], name);
+		if (ch && !ch->refused) ch->refused = strndup(error.p, error.n);
+	}
+}
+
+/* --- hubs ---------------------------------------------------------------------------------- */
+
+/* As with one Redis, a subscriber learns of a gap by the end of its connection. */
+static void hub_close_missed(struct hub *h)
+{
+	struct subscriber *s, *next;
+	uint32_t count = 0;
+	while (h->has_missed) {
+		h->has_missed = false;
+		LIST_FOREACH_SAFE (s, &h->subscribers, entry, next) {
+			if (!s->has_missed) continue;
+			if (s->client) client_count(s->client, POOL_subscribers_cut_off, 1);
+			count += s->client != NULL;
+			subscriber_close(s);
+		}
+	}
+	if (count > 0)
+		log_notice("pool %s: subscribers that may have missed a message are closed: %u",
+			   h->pool, count);
+}
+
+/* Answer those for whom every server has confirmed that can be reached. One that accepts
+ * connections but hangs holds up nobody twice: it is awaited only if there is no other. */
+static void hub_answer_waiting(struct hub *h)
+{
+	struct subscriber *s;
+	hub_close_missed(h);
+	while ((s = TAILQ_FIRST(&h->waiting))) {
+		const struct feed *f;
+		bool any = false, perhaps = false;
+		LIST_FOREACH (f, &h->feeds, entry) {
+			if (f->state == FEED_DOWN) continue;
+			bool good = f->state == FEED_UP && f->confirmed >= s->serial;
+			if (!good && !f->doubtful) return;
+			any |= good && f->database == 0;
+			perhaps |= !good && f->database == 0;
+		}
+		if (!any && perhaps) return;
+		subscriber_answer(s, !any);
+	}
+}
+
+static const struct server_pool *redis_pool(const struct hub *h, const char *name)
+{
+	const struct route *root = name ? view_pool_root(h->worker->core.view, name) : NULL;
+	return root && root->pool->codec->protocol == PROTOCOL_REDIS ? root->pool : NULL;
+}
+
+static const struct server_pool *hub_pool(const struct hub *h)
+{
+	return redis_pool(h, h->pool);
+}
+
+static bool ring_has_server(const struct server_pool *ring, uint64_t id)
+{
+	for (uint32_t i = 0; ring && i < ring->spec->server_count; i++)
+		if (ring->servers[i].id == id) return true;
+	return false;
+}
+
+static bool has_mark(const struct transition_rules *rules)
+{
+	return rules->mark != NULL && rules->mark[0] != 0;
+}
+
+/* The pool of the feed's database; NULL: it is gone. */
+static const struct server_pool *feed_pool(const struct feed *f, const struct server_pool *home)
+{
+	const struct server_pool *pool = f->database == 0 ? home : NULL;
+	for (uint32_t i = 0; home && f->database != 0 && i < home->spec->database_count; i++)
+		if (home->spec->databases[i].number == f->database)
+			pool = redis_pool(f->hub, home->spec->databases[i].pool);
+	return pool;
+}
+
+static bool feed_is_needed(const struct feed *f, const struct server_pool *home)
+{
+	const struct server_pool *pool = feed_pool(f, home);
+	return pool &&
+	       (ring_has_server(pool, f->server_id) || ring_has_server(pool->next, f->server_id)) &&
+	       !feed_is_astray(f);
+}
+
+/* The server is new, and no proxy sends it anything yet: while one is in PREPARE, the others are
+ * at most in HOLD. */
+static bool feed_is_early(const struct feed *f)
+{
+	const struct server_pool *pool = feed_pool(f, hub_pool(f->hub));
+	if (!pool || !ring_has_server(pool->next, f->server_id)) return false;
+	const struct transition *t = pool->spec->transition;
+	return !ring_has_server(pool, f->server_id) && t->rules.phases[0] == PHASE_PREPARE &&
+	       !has_mark(&t->rules) && !core_is_fenced(f->core, t);
+}
+
+static void hub_end_if_unused(struct hub *h);
+
+static void hub_after_timer(struct hub *h)
+{
+	hub_answer_waiting(h);
+	hub_end_if_unused(h);
+}
+
+static const struct feed_events feed_events = {
+	.on_up = feed_on_up,
+	.on_loss = feed_note_loss,
+	.take_message = feed_take_message,
+	.on_refusal = feed_on_refusal,
+	.after_event = hub_answer_waiting,
+	.after_timer = hub_after_timer,
+};
+
+/* For the servers of one ring. `has_gap`: they may take messages already. */
+static void hub_add_ring(struct hub *h, const struct server_pool *ring, uint32_t database,
+			 bool has_gap)
+{
+	for (uint32_t i = 0; ring && i < ring->spec->server_count; i++) {
+		struct feed *f;
+		LIST_FOREACH (f, &h->feeds, entry)
+			if (f->server_id == ring->servers[i].id && f->database == database) break;
+		if (f) continue;
+		f = feed_new(&h->worker->core, &ring->servers[i], &feed_events, h, &h->serial);
+		LIST_INSERT_HEAD(&h->feeds, f, entry);
+		f->database = database;
+		f->redis_db = ring->spec->redis_db;
+		f->has_gap = has_gap;
+		feed_connect(f);
+	}
+}
+
+enum feed_start {
+	FEEDS_FIRST,   /* no subscriber has counted on these servers yet */
+	FEEDS_JOIN,    /* only the new servers of a ring change take no messages yet */
+	FEEDS_REPLACE, /* they stand in for others, as after a promotion */
+};
+
+static void hub_add_pool(struct hub *h, const struct server_pool *pool, uint32_t database,
+			 enum feed_start start)
+{
+	if (!pool) return;
+	h->was_in_transition |= pool->in_transition;
+	hub_add_ring(h, pool, database, start != FEEDS_FIRST);
+	hub_add_ring(h, pool->next, database, start == FEEDS_REPLACE);
+}
+
+static void hub_add_feeds(struct hub *h, const struct server_pool *home, enum feed_start start)
+{
+	const struct pool_spec *spec = home->spec;
+	h->was_in_transition = false;
+	hub_add_pool(h, home, 0, start);
+	for (uint32_t i = 0; h->has_other_feeds && i < spec->database_count; i++)
+		hub_add_pool(h, redis_pool(h, spec->databases[i].pool), spec->databases[i].number,
+			     start);
+}
+
+static void hub_add_other_feeds(struct hub *h)
+{
+	const struct server_pool *home = hub_pool(h);
+	if (h->has_other_feeds || !home) return;
+	h->has_other_feeds = true;
+	hub_add_feeds(h, home, FEEDS_FIRST);
+}
+
+static struct hub *hub_of(struct worker *w, const struct server_pool *pool)
+{
+	struct hub *h;
+	LIST_FOREACH (h, &w->pubsub.hubs, entry)
+		if (strcmp(h->pool, pool->spec->name) == 0) return h;
+	h = xcalloc(1, sizeof(*h));
+	h->worker = w;
+	h->pool = xstrdup(pool->spec->name);
+	TAILQ_INIT(&h->waiting);
+	LIST_INSERT_HEAD(&w->pubsub.hubs, h, entry);
+	h->translates = notifications_differ(pool->spec);
+	hub_add_feeds(h, pool, FEEDS_FIRST);
+	return h;
+}
+
+static void hub_end_if_unused(struct hub *h)
+{
+	if (!LIST_EMPTY(&h->subscribers)) return;
+	while (!LIST_EMPTY(&h->feeds)) feed_free(LIST_FIRST(&h->feeds));
+	LIST_REMOVE(h, entry);
+	free(h->pool);
+	free(h);
+}
+
+/* At the end of a ring change, the servers that leave have long had no messages. Any other server
+ * may go with messages that it has not sent yet. */
+static void hub_follow_servers(struct hub *h, const struct server_pool *pool)
+{
+	const bool was_in_transition = h->was_in_transition;
+	struct feed *f, *next;
+	bool has_lost = false;
+	LIST_FOREACH_SAFE (f, &h->feeds, entry, next) {
+		if (feed_is_needed(f, pool)) continue;
+		if (!was_in_transition && !f->has_gap) feed_note_loss(f);
+		has_lost = true;
+		feed_free(f);
+	}
+	hub_add_feeds(h, pool, has_lost ? FEEDS_REPLACE : FEEDS_JOIN);
+}
+
+void pubsub_adopt(struct worker *w)
+{
+	struct hub *h, *next_hub;
+	struct subscriber *s, *next;
+	LIST_FOREACH_SAFE (h, &w->pubsub.hubs, entry, next_hub) {
+		const struct server_pool *pool = hub_pool(h);
+		const bool translates = pool && notifications_differ(pool->spec);
+		LIST_FOREACH_SAFE (s, &h->subscribers, entry, next) {
+			const struct route *entry =
+			    s->client ? worker_entry(w, s->client->home) : NULL;
+			const bool has_left =
+			    s->client && (!entry || strcmp(entry->pool->spec->name, h->pool) != 0);
+			/* Their channels hold other channels than they would now. */
+			const bool is_outdated =
+			    translates != h->translates && (s->notified > 0 || s->is_waiting);
+			if (!pool || has_left || is_outdated) subscriber_close(s);
+		}
+		h->translates = translates;
+		if (pool) hub_follow_servers(h, pool);
+		hub_answer_waiting(h);
+		hub_end_if_unused(h);
+	}
+}
+
+void pubsub_close(struct worker *w)
+{
+	while (!LIST_EMPTY(&w->pubsub.hubs)) {
+		struct hub *h = LIST_FIRST(&w->pubsub.hubs);
+		while (!LIST_EMPTY(&h->subscribers)) subscriber_free(LIST_FIRST(&h->subscribers));
+		hub_end_if_unused(h);
+	}
+}
+
+/* --- publishing ---------------------------------------------------------------------------- */
+
+/* Proxies that are a step behind or ahead subscribe to the servers of both rings. But an abort
+ * before the first DUAL waits for no proxy: some leave the new servers while others are still in
+ * HOLD. A transition gets its first mark with the first DUAL. */
+static bool publishes_at_new_ring(const struct transition_rules *rules)
+{
+	return phase_is_forward(rules->phases[0]) &&
+	       (rules->phases[0] != PHASE_HOLD || has_mark(rules));
+}
+
+/* Every server would do. The same one for all messages of a channel, while it is up. */
+static struct dest *choose_server(const struct snapshot_view *v, const struct server_pool *pool,
+				  struct slice channel)
+{
+	const struct transition *t = pool->spec->transition;
+	struct dest *best = NULL;
+	uint64_t most = 0;
+	if (pool->next && publishes_at_new_ring(&t->rules)) pool = pool->next;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		struct dest *d = v->dests[pool->dest_base + i];
+		const char *name = pool->servers[i].spec->ring_name;
+		uint64_t weight =
+		    XXH3_64bits_withSeed(name, strlen(name), XXH3_64bits(channel.p, channel.n)) >>
+		    1;
+		if (d->state == DEST_READY) weight += UINT64_C(1) << 63;
+		if (best && weight < most) continue;
+		best = d;
+		most = weight;
+	}
+	return best;
+}
+
+void client_publish(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	struct core *core = &c->worker->core;
+	struct dest *d = choose_server(core->view, entry->pool, cmd->argv[1]);
+	struct request *req = client_request(c, entry, cmd, NULL);
+	if (cmd->info->id == RESP_PUBSUB_CHANNELS || cmd->info->id == RESP_PUBSUB_NUMSUB)
+		req->bottom.reply = channel_hide_in_answer;
+	if (d) dest_send(d, req);
+	else request_fail_later(core, req, ERR_NO_SERVER, NULL);
+}

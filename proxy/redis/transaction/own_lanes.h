@@ -1,0 +1,38 @@
+/* own_lanes.h - lends the own lanes (server/destination.h) of a worker to clients, for WATCH and
+ * WAIT.
+ *
+ * Most clients give a lane back within a few round trips, so 32 lanes serve many. A client that
+ * finds none free waits in a queue. While the queue stands still or moves slowly, the worker adds
+ * lanes, up to `watch_max`. It never takes a lane away. The connections of a lane stay open for the
+ * next client, until the lane was not needed for a minute or two.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the state is worker.watches. Guards are borrowed.
+ * Errors:    NO_LANE.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRANSACTION_OWN_LANES_H
+#define TWINRING_PROXY_REDIS_TRANSACTION_OWN_LANES_H
+
+#include "proxy/session/client_state.h"
+
+enum { NO_LANE = UINT16_MAX };
+
+void own_lanes_init(struct worker *w);
+void own_lanes_fini(struct worker *w);
+
+/* True if the client has to wait for a lane. It is in the queue then, and is marked dirty when its
+ * turn has come. */
+bool own_lanes_must_wait(struct client_conn *c);
+/* Takes the client out of the queue, if it is in it. */
+void own_lanes_forget(struct client_conn *c);
+
+/* A lane for `g`, at once. NO_LANE: `watch_max` lanes are in use. */
+uint32_t own_lanes_lend(struct worker *w, struct guard *g);
+/* The same for the second lane that a client needs during EXEC. There always is one. */
+uint32_t own_lanes_lend_spare(struct worker *w, struct guard *g);
+void own_lanes_give_back(struct worker *w, uint32_t lane);
+
+/* Call once a second: closes the connections of lanes that are not needed any more. */
+void own_lanes_trim(struct worker *w, uint32_t now_s);
+
+#endif

@@ -1,0 +1,48 @@
+/* queued.h - the commands that a client has queued since MULTI.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the client's, until client_end_transaction().
+ */
+#ifndef TWINRING_PROXY_REDIS_TRANSACTION_QUEUED_H
+#define TWINRING_PROXY_REDIS_TRANSACTION_QUEUED_H
+
+#include "proxy/session/client_state.h"
+
+/* The commands wait here until EXEC, and then leave as one request: MULTI, all of them, EXEC. So
+ * the connection to the server can be shared, and nothing is sent of a transaction that is given
+ * up. */
+
+struct transaction {
+	struct buf *text; /* MULTI, and the commands as the client has sent them */
+	uint32_t commands, keys;
+	bool spoiled;	       /* a command was refused: nothing of it may run */
+	bool for_all;	       /* a command is for all servers of the pool     */
+	bool splits;	       /* a command is MSET or its like, with several keys */
+	bool announces;	       /* a command is a push or its like: late_parts.h */
+	bool has_forms;	       /* a command is not QUEUED_PLAIN: queued_forms.h */
+	struct scratch edited; /* at EXEC: the commands in these forms; or empty */
+	struct scratch spread; /* at EXEC: see client_spread_transaction(); or empty */
+};
+
+/* The client's transaction; begins one if there is none. */
+struct transaction *transaction_of(struct client_conn *c);
+void transaction_add_text(struct transaction *t, struct slice s);
+/* A request that could not be read was part of the open transaction, if there is one: EXEC will
+ * refuse to run the others. */
+void client_spoil_transaction(struct client_conn *c);
+/* Forget all that was queued. */
+void client_end_transaction(struct client_conn *c);
+
+/* True if each server runs its own part of a transaction: `transactions: per_server`. */
+bool transaction_runs_per_server(const struct route *entry);
+/* True if all keys of each command in `text` are on one server, or move there together. */
+bool transaction_may_part(struct core *core, const struct route *entry, struct slice text);
+/* The client's commands as servers get them. Valid as long as its transaction. */
+struct slice transaction_text_to_run(struct client_conn *c, const struct route *entry);
+/* Call before EXEC is sent as `req`: results.h. */
+void transaction_expect_results(struct request *req, const struct route *entry,
+				const struct transaction *t);
+/* The error for keys on different servers. */
+struct slice transaction_cross_slot(const struct server_pool *pool);
+
+#endif

@@ -1,0 +1,179 @@
+#include "proxy/redis/transaction/queued_forms.h"
+
+#include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/resp_prefix.h"
+#include "proxy/redis/info.h"
+#include "proxy/redis/key_cursor.h"
+#include "proxy/redis/local.h"
+#include "proxy/redis/scan.h"
+
+/* --- which commands ------------------------------------------------------------------------- */
+
+bool queued_has_one_server(const struct route *entry)
+{
+	return entry == entry->pool->root && entry->pool->spec->server_count == 1 &&
+	       !entry->pool->in_transition && !entry->pool->failover;
+}
+
+bool queued_needs_one_server(const struct op_info *info)
+{
+	return info->route == OP_ALL || info->local == LOCAL_KEYS || info->local == LOCAL_SCAN;
+}
+
+static bool changes_connection(const struct op_info *info)
+{
+	switch (info->local) {
+	case LOCAL_AUTH:
+	case LOCAL_HELLO:
+	case LOCAL_SELECT:
+	case LOCAL_SUBSCRIBE:
+	case LOCAL_MONITOR:
+	case LOCAL_CLIENT_REPLY: return true;
+	default: return false;
+	}
+}
+
+const char *queued_refusal(const struct client_conn *c, const struct route *entry,
+			   const struct op_info *info)
+{
+	const unsigned id = info->id, local = info->local;
+	if (changes_connection(info)) return "it changes the connection";
+	if (info->shape == REPLY_T_FENCED)
+		return "its errors may have line ends, which would break the reply to EXEC";
+	if (queued_needs_one_server(info) && !queued_has_one_server(entry))
+		return "it needs more than one server";
+	if (entry != entry->pool->root &&
+	    (local == LOCAL_WAIT || local == LOCAL_REPLICAS || local == LOCAL_PUBLISH))
+		return "it does not work behind a route";
+	if (local == LOCAL_PUBLISH && c->home != c->listener)
+		return "channels belong to the pool of database 0";
+	if (c->session.prefix_bytes &&
+	    (id == RESP_DBSIZE || id == RESP_FLUSHDB || id == RESP_RANDOMKEY))
+		return "this database is a key prefix, of which servers know nothing";
+	/* A message could come between two results. */
+	if (c->session.subscribed && queued_form_of(entry, info) == QUEUED_OWN)
+		return "the client has subscribed to channels";
+	return NULL;
+}
+
+enum queued_form queued_form_of(const struct route *entry, const struct op_info *info)
+{
+	if (info->route != OP_LOCAL) return info->has_cursor ? QUEUED_EDITED : QUEUED_PLAIN;
+	switch (info->local) {
+	case LOCAL_PING:
+	case LOCAL_ECHO:
+	case LOCAL_TIME:
+	case LOCAL_PUBLISH:
+	case LOCAL_TRANSACTION: return QUEUED_PLAIN;
+	case LOCAL_WAIT:
+	case LOCAL_KEYS:
+	case LOCAL_SCAN: return QUEUED_EDITED;
+	case LOCAL_INFO:
+	case LOCAL_CONFIG_GET: return queued_has_one_server(entry) ? QUEUED_EDITED : QUEUED_OWN;
+	default: return QUEUED_OWN;
+	}
+}
+
+/* --- requests ------------------------------------------------------------------------------- */
+
+static uint32_t timeout_place(const struct command *cmd)
+{
+	switch (cmd->info->id) {
+	case RESP_BLMPOP:
+	case RESP_BZMPOP: return 1;
+	case RESP_XREAD_BLOCK:
+	case RESP_XREADGROUP_BLOCK: return resp_find_block(cmd) + 1;
+	default: return cmd->argc - 1;
+	}
+}
+
+/* The proxy's own WAIT must not wait. Redis ignores the timeout inside MULTI, but a server that
+ * refuses MULTI runs the commands one by one, and must not block a shared connection for long. A
+ * timeout with anything but digits stays, because the server may have an error for it. */
+static void put_with_short_timeout(const struct command *cmd, struct scratch *out)
+{
+	const uint32_t at = timeout_place(cmd);
+	uint64_t timeout = 0;
+	const bool is_number = resp_count(cmd->argv[at], INT32_MAX, &timeout);
+	resp_put_head(out, '*', cmd->argc);
+	for (uint32_t i = 0; i < cmd->argc; i++)
+		resp_put_bulk(out, i == at && is_number ? SLICE("1") : cmd->argv[i]);
+}
+
+void queued_put_request(const struct client_conn *c, const struct route *entry,
+			const struct command *cmd, struct scratch *out)
+{
+	const struct op_info *info = cmd->info;
+	if (info->local == LOCAL_WAIT || info->local == LOCAL_REPLICAS) {
+		put_with_short_timeout(cmd, out);
+	} else if (info->has_cursor) {
+		key_cursor_put_request(cmd, out);
+	} else if (info->id == RESP_KEYS) {
+		resp_put_head(out, '*', 2);
+		resp_put_bulk(out, SLICE("KEYS"));
+		resp_put_pattern(out, client_prefix(c), cmd->argv[1]);
+	} else if (info->id != RESP_SCAN || !scan_put_queued(c, entry, cmd, out)) {
+		scratch_puts(out, cmd->head);
+	}
+}
+
+/* --- results -------------------------------------------------------------------------------- */
+
+static bool put_keys(struct slice result, size_t prefix_bytes, struct scratch *out)
+{
+	struct resp_cursor keys;
+	if (!resp_enter(result, &keys)) return false;
+	scan_put_keys(keys.bytes, prefix_bytes, out);
+	return true;
+}
+
+/* BLPOP and its like name the key first. BLMOVE gives only the element, which is no array. */
+static bool put_popped(struct slice result, size_t prefix_bytes, struct scratch *out)
+{
+	struct resp_cursor rest;
+	if (!resp_enter(result, &rest) || rest.left == 0) return false;
+	scratch_put(out, result.p, result.n - rest.bytes.n);
+	resp_put_short_key(out, resp_next(&rest), prefix_bytes);
+	scratch_puts(out, rest.bytes);
+	return true;
+}
+
+/* INFO and CONFIG GET: the proxy's part, and what clients may see of the server's. */
+static void put_completed(const struct request *exec, const struct command *cmd,
+			  struct slice result, struct scratch *out)
+{
+	struct client_conn *c = exec->bottom.owner;
+	const struct route *entry = worker_entry(c->worker, c->listener);
+	if (!entry || entry->pool->codec->protocol != PROTOCOL_REDIS) {
+		scratch_printf(out, "-ERR %s\r\n", client_no_pool(c));
+		return;
+	}
+	struct scratch own = { 0 };
+	struct local_env env = client_env(c, entry);
+	const bool asks = local_redis(&env, cmd, &own) == LOCAL_ASK && !resp_is_error(result);
+	const struct local_told told = {
+		.info = cmd->info,
+		.pool = exec->pool->spec,
+		.own = scratch_slice(&own),
+		.replies = { result.p, asks ? result.n : 0 },
+		.resp = exec->via.dialect,
+		.database = exec->prefix_bytes ? 0 : c->session.database,
+	};
+	local_redis_complete(&told, out);
+	scratch_fini(&own);
+}
+
+void queued_put_result(const struct request *exec, const struct command *cmd, struct slice result,
+		       struct scratch *out)
+{
+	const struct op_info *info = cmd->info;
+	if (info->id == RESP_KEYS && put_keys(result, exec->prefix_bytes, out)) return;
+	if (info->id == RESP_SCAN && scan_put_queued_result(exec, result, out)) return;
+	if (info->has_cursor) key_cursor_put_result(exec, cmd, result, out);
+	else if (info->local == LOCAL_INFO || info->local == LOCAL_CONFIG_GET)
+		put_completed(exec, cmd, result, out);
+	else if (info->id == RESP_XREAD_BLOCK || info->id == RESP_XREADGROUP_BLOCK)
+		resp_put_without_prefix(out, RESP_XREAD, result, exec->prefix_bytes);
+	else if (info->local != LOCAL_WAIT || !put_popped(result, exec->prefix_bytes, out))
+		scratch_puts(out, result);
+}

@@ -1,0 +1,26 @@
+/* rename.h - RENAME, RENAMENX and COPY between two servers, with `transactions: per_server`.
+ *
+ * 1. Read the source key, and lock it against other renames. Writers do not wait.
+ * 2. Write the target key, and remember what it had.
+ * 3. Remove the source key if it has not changed. If it has, go on at 2 with its new value.
+ *
+ * If the source key goes or keeps changing, the target gets its old value back. That happens only
+ * while the lock was held all the time, because otherwise the target may have the only copy. After
+ * any other failure both keys stay. Each step takes the pool's route, so it follows keys that move.
+ *
+ * Threads:   the worker's own.
+ * Ownership: a rename frees itself. A step that is under way goes on without its client.
+ * Errors:    are replies. Once the target is written, each failure is -UNCONFIRMED.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRANSACTION_RENAME_H
+#define TWINRING_PROXY_REDIS_TRANSACTION_RENAME_H
+
+#include "proxy/session/client_state.h"
+
+/* True if this command of the client works wherever its keys are. */
+bool rename_crosses_servers(const struct client_conn *c, const struct route *entry,
+			    const struct op_info *info);
+/* For a command with several keys. False: it is another command, or one server can run it. */
+bool client_rename(struct client_conn *c, const struct route *entry, const struct command *cmd);
+
+#endif

@@ -1,0 +1,25 @@
+/* results.h - the reply to EXEC, where servers have not run quite what the client queued.
+ *
+ * In a database that is a key prefix, the keys in the results lose that prefix. And a transaction
+ * may be spread: MSET, MGET, DEL and their like become one command for each key, so that each can
+ * run on its own server. Their results are joined again. Some commands run in another form, and the
+ * proxy runs its own commands only now, when EXEC has succeeded: queued_forms.h.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRANSACTION_RESULTS_H
+#define TWINRING_PROXY_REDIS_TRANSACTION_RESULTS_H
+
+#include "proxy/session/client_state.h"
+
+/* Write the transaction `text` with one command for each key of MSET and its like. `out` stays
+ * empty if the pool no longer allows one of the commands. */
+void client_spread_transaction(struct core *core, const struct codec_limits *limits,
+			       struct slice text, struct scratch *out);
+/* Before EXEC is sent. `text`: MULTI and the commands, as they were queued. */
+void client_expect_results(struct request *req, const struct route *entry, struct slice text,
+			   bool is_spread);
+/* Give the client the answer to EXEC. */
+void client_tell_results(struct request *req, const struct answer *a);
+
+#endif

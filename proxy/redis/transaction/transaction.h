@@ -1,0 +1,14 @@
+/* transaction.h - MULTI and EXEC: the commands between them leave together.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRANSACTION_TRANSACTION_H
+#define TWINRING_PROXY_REDIS_TRANSACTION_TRANSACTION_H
+
+#include "proxy/session/client_state.h"
+
+/* MULTI, EXEC, DISCARD and UNWATCH, and every command while session.in_transaction. */
+void client_answer_transaction(struct client_conn *c, const struct route *entry,
+			       const struct command *cmd);
+
+#endif

@@ -1,0 +1,193 @@
+#include "proxy/redis/transaction/watch.h"
+
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/routes/moving/dual.h"
+#include "proxy/routes/multi.h"
+#include "proxy/server/conn.h"
+#include "proxy/server/replica_reads.h"
+#include "proxy/session/replies.h"
+
+const struct slice guard_denied =
+    SLICE("-ERR too many clients use WATCH or WAIT at the same time; the proxy's option "
+	  "'watch_max' allows more\r\n");
+
+/* Give the connections back. */
+static void guard_leave(struct guard *g)
+{
+	struct core *core = &g->worker->core;
+	for (uint32_t i = 0; i < g->count; i++) {
+		struct dest *d = g->servers[i].dest;
+		struct conn *conn = dest_own_conn(d, g->via);
+		scratch_fini(&g->servers[i].keys);
+		if (!conn || conn != g->servers[i].conn) continue;
+		struct request *req =
+		    request_new_own(core, &resp_command_at(RESP_UNWATCH)->op,
+				    request_unheeded(core), SLICE(RESP_REQUEST_UNWATCH));
+		req->via = g->via;
+		dest_send(d, req);
+	}
+	if (g->lane != NO_LANE) own_lanes_give_back(g->worker, g->lane);
+	g->lane = NO_LANE;
+	g->count = 0;
+	g->broken = true;
+}
+
+void guard_free(struct guard *g)
+{
+	guard_leave(g);
+	scratch_fini(&g->fetch.error);
+	free(g->servers);
+	free(g);
+}
+
+void client_end_guard(struct client_conn *c)
+{
+	struct guard *g = c->guard;
+	if (!g) return;
+	c->guard = NULL;
+	replica_reads_note_watch(&c->worker->core, c->id, false);
+	c->holds &= (uint8_t)~HOLD_GUARDED;
+	if (g->fetch.pending > 0) guard_leave(g);
+	if (g->exec || g->fetch.pending > 0) g->client = NULL; /* it is freed when that is over */
+	else guard_free(g);
+}
+
+/* Finds the leaf of `s` in the new topology. False: not all of its keys have stayed there. */
+static bool guard_follow(struct worker *w, struct guarded_server *s)
+{
+	const struct route *entry = worker_entry(w, s->listener), *leaf = NULL;
+	if (!entry || entry != entry->pool->root) return false;
+	for (struct slice rest = scratch_slice(&s->keys); rest.n > 0;) {
+		leaf = dual_locate_owner(entry, resp_text(resp_next_value(&rest)), &w->core.rng);
+		if (leaf == entry || w->core.view->dests[leaf->leaf] != s->dest) return false;
+	}
+	if (leaf) s->leaf = leaf;
+	return leaf != NULL;
+}
+
+void guards_adopt(struct worker *w)
+{
+	for (uint32_t lane = 0; lane < w->watches.count; lane++) {
+		struct guard *g = w->watches.guards[lane];
+		if (!g || g->exec) continue;
+		/* A WAIT may last for ever, and must not keep the old topology in use. */
+		bool stays = !g->lacks_keys && !g->carries_wait;
+		for (uint32_t i = 0; stays && i < g->count; i++)
+			stays = guard_follow(w, &g->servers[i]);
+		if (!stays) guard_leave(g);
+	}
+}
+
+struct guard *guard_of(struct client_conn *c)
+{
+	if (c->guard) return c->guard;
+	struct guard *g = c->guard = xcalloc(1, sizeof(*g));
+	g->worker = c->worker;
+	g->client = c;
+	g->lane = own_lanes_lend(c->worker, g);
+	g->broken = g->lane == NO_LANE;
+	client_count(c, g->broken ? POOL_private_denied : POOL_private_lent, 1);
+	if (!g->broken) g->via = dest_own_choice(g->lane, c->session.resp);
+	return g;
+}
+
+struct guarded_server *guard_find(const struct guard *g, const struct route *leaf)
+{
+	for (uint32_t i = 0; i < g->count; i++)
+		if (g->servers[i].leaf == leaf) return &g->servers[i];
+	return NULL;
+}
+
+void guard_add(struct guard *g, const struct route *leaf, struct dest *dest)
+{
+	if (guard_find(g, leaf)) return;
+	g->servers = xreallocarray(g->servers, g->count + 1, sizeof(*g->servers));
+	g->servers[g->count++] = (struct guarded_server){ .leaf = leaf, .dest = dest };
+}
+
+/* A client may send WATCH again and again. The proxy keeps no more keys than fit into a request. */
+static void guard_keep_key(struct guard *g, const struct server_pool *pool,
+			   const struct route *leaf, struct slice key)
+{
+	struct guarded_server *s = guard_find(g, leaf);
+	g->lacks_keys |= g->key_bytes > pool->limits.request_max_bytes;
+	if (!s || g->lacks_keys) return;
+	s->listener = g->client->listener;
+	const size_t before = s->keys.n;
+	resp_put_bulk(&s->keys, key);
+	s->key_count++;
+	g->key_bytes += s->keys.n - before;
+}
+
+/* The connection to this server was lost: nobody knows what has changed since. */
+bool guard_has_lost(const struct guard *g, const struct guarded_server *s)
+{
+	return !s->conn || dest_own_conn(s->dest, g->via) != s->conn;
+}
+
+bool guard_is_torn(const struct guard *g)
+{
+	for (uint32_t i = 0; i < g->count; i++)
+		if (guard_has_lost(g, &g->servers[i])) return true;
+	/* After HELLO its connections speak another dialect than the client. */
+	return g->broken || g->via.dialect != g->client->session.resp;
+}
+
+static void on_watching(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct client_conn *c = f->owner;
+	if ((a->err || a->kind == REPLY_ERROR) && c->guard) c->guard->broken = true;
+	client_on_answer(f, req, a);
+}
+
+/* Stands for `entry` while WATCH is split among the owners of its keys. */
+struct owner_route {
+	struct route base;
+	const struct route *entry;
+};
+
+static const struct route *owner_locate(const struct route *r, struct slice key, uint64_t *rng)
+{
+	return dual_locate_owner(((const struct owner_route *)r)->entry, key, rng);
+}
+
+static void watch_at_owners(const struct route *entry, struct request *req,
+			    const struct command *cmd)
+{
+	static const struct route_ops type = { .name = "OwnerRoute", .locate = owner_locate };
+	const struct owner_route owners = { { .type = &type, .pool = entry->pool }, entry };
+	multi_send(req->view->core, &owners.base, req, cmd);
+}
+
+void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd)
+{
+	struct core *core = &c->worker->core;
+	/* A client that got no lane still has its guard, so that a pipelined EXEC does not run. */
+	struct guard *g = guard_of(c);
+	const bool is_denied = !g->has_answered && g->lane == NO_LANE;
+	const struct slice error = is_denied ? guard_denied : scratch_slice(&g->fetch.error);
+	const struct route *leaf = NULL;
+	bool one = true;
+	g->has_answered = true;
+	g->broken = guard_is_torn(g);
+	c->holds |= HOLD_GUARDED;
+	replica_reads_note_watch(core, c->id, true);
+	for (uint32_t i = 0; i < cmd->key_count && !g->broken; i++) {
+		const struct route *at = dual_locate_owner(entry, command_key(cmd, i), &core->rng);
+		one = one && (!leaf || leaf == at);
+		leaf = at;
+		if (at != entry) guard_add(g, at, core->view->dests[at->leaf]);
+		guard_keep_key(g, entry->pool, at, command_key(cmd, i));
+	}
+	if (g->broken) {
+		client_say(c, cmd->info, error.n > 0 ? error : SLICE("+OK\r\n"));
+		return;
+	}
+	struct request *req = client_request(c, entry, cmd, NULL);
+	req->bottom.reply = on_watching;
+	req->via = g->via;
+	if (one) route_send(leaf, req);
+	else watch_at_owners(entry, req, cmd);
+	for (uint32_t i = 0; i < g->count; i++)
+		g->servers[i].conn = dest_own_conn(g->servers[i].dest, g->via);
+}

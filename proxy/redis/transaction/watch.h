@@ -1,0 +1,69 @@
+/* watch.h - WATCH: lends a client its own connections to the servers of its keys.
+ *
+ * A server remembers for a connection which keys it watches, so while a client watches some it has
+ * a connection of its own to each of their servers: an own lane (destination.h). Its transaction
+ * runs there. When the proxy cannot say whether a key has changed, because a connection was lost
+ * or the key has got another server, it says that one has, and the client tries again. A key that
+ * moves is watched at its new server: watch_fetch.h.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRANSACTION_WATCH_H
+#define TWINRING_PROXY_REDIS_TRANSACTION_WATCH_H
+
+#include "proxy/redis/transaction/own_lanes.h"
+
+struct guarded_server {
+	const struct route *leaf;
+	struct dest *dest;
+	const struct conn *conn;
+	struct scratch keys; /* as arguments of WATCH: for a spare lane, and guards_adopt() */
+	uint32_t key_count;
+	uint16_t listener; /* that led to its pool */
+};
+
+/* Moving keys that WATCH or EXEC waits for: watch_fetch.h. */
+struct guard_fetch {
+	uint64_t serial;      /* of the snapshot under which the requests were sent */
+	uint32_t pending;     /* requests */
+	bool is_awaited;      /* the command has not been started yet */
+	struct scratch error; /* the reply to the command; or empty */
+};
+
+struct guard {
+	struct worker *worker;
+	struct client_conn *client; /* NULL: it has gone while requests were under way     */
+	uint32_t lane;		    /* its place in worker.watches.guards; NO_LANE: it has none */
+	struct lane_choice via;
+	bool broken;	   /* a key may have changed                             */
+	bool carries_wait; /* a WAIT of the client is under way on its lane */
+	bool lacks_keys;   /* the client has watched more keys than the guard could keep */
+	bool has_answered; /* a WATCH */
+	size_t key_bytes;  /* of the keys that it keeps */
+	uint32_t count;
+	struct guarded_server *servers;
+	struct guarded_exec *exec; /* under way; or NULL */
+	struct guard_fetch fetch;
+};
+
+void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd);
+/* It watches no keys any more. */
+void client_end_guard(struct client_conn *c);
+/* There is a new topology. A watched key that has another server now counts as changed. */
+void guards_adopt(struct worker *w);
+
+/* The client's guard; lends it a lane if it has none. `lane` is NO_LANE if none is free. */
+struct guard *guard_of(struct client_conn *c);
+/* The reply to WATCH or WAIT in that case. */
+extern const struct slice guard_denied;
+/* Gives the lane back, and frees the guard. */
+void guard_free(struct guard *g);
+/* NULL: the guard has no connection to this server. */
+struct guarded_server *guard_find(const struct guard *g, const struct route *leaf);
+void guard_add(struct guard *g, const struct route *leaf, struct dest *dest);
+/* True if the connection to this server was lost. */
+bool guard_has_lost(const struct guard *g, const struct guarded_server *s);
+/* True if a watched key may have changed without a server noticing. */
+bool guard_is_torn(const struct guard *g);
+
+#endif
