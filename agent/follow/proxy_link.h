@@ -17,8 +17,8 @@
 #include <jansson.h>
 #include <sys/types.h>
 
+#include "common/base/slice.h"
 #include "common/net/io.h"
-#include "common/base/list.h"
 
 enum {
 	PROXY_LINK_ANSWER_MS = 5000, /* a request must be answered by then, a line be whole */

@@ -8,6 +8,7 @@
 #include "agent/follow/push_peer.h"
 #include "agent/follow/run_dir.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/path_error.h"

@@ -5,6 +5,7 @@
 #include "agent/move/mover_redis.h"
 #include "agent/move/mover_script.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 
 /* A script for 64 small keys holds a server up for about 0.3 ms. */
 enum { BATCH_KEYS = 256, BATCH_KEYS_WITH_CLIENTS = 64, BATCH_BYTES = 128 << 10 };

@@ -12,6 +12,7 @@
 #include "agent/move/mover_script.h"
 #include "agent/server/server_label.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/model/pool/ring_body.h"
 #include "common/ring/ring_handover.h"
 

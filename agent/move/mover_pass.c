@@ -11,6 +11,7 @@
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_strays.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/memory.h"
 
 enum {

@@ -3,6 +3,7 @@
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 
 enum { RETRY_US = 200000 };
 

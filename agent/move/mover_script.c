@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_outcome.h"
+#include "common/base/list.h"
 #include "common/base/memory.h"
 
 struct mover_script {

@@ -7,6 +7,7 @@
 #include "agent/config/agent_values.h"
 #include "agent/notify/external.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 

@@ -5,6 +5,7 @@
 #include "agent/server/primary_watch.h"
 #include "common/base/list.h"
 #include "common/base/memory.h"
+#include "common/base/slice.h"
 #include "common/client/server_round.h"
 #include "common/model/pool/replication.h"
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/base/list.h"
 #include "common/base/memory.h"
+#include "common/base/slice.h"
 #include "common/client/primary_search.h"
 #include "common/model/pool/replication.h"
 

@@ -19,8 +19,8 @@
 #define TWINRING_AGENT_STORE_STORE_H
 
 #include "common/base/err.h"
+#include "common/base/slice.h"
 #include "common/net/io.h"
-#include "common/base/list.h"
 
 enum store_rc {
 	STORE_OK,

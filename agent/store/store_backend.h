@@ -12,6 +12,7 @@
 #define TWINRING_AGENT_STORE_STORE_BACKEND_H
 
 #include "agent/store/store.h"
+#include "common/base/list.h"
 
 enum store_op {
 	STORE_GET,

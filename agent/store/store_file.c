@@ -17,6 +17,7 @@
 #include "agent/store/file_tree.h"
 #include "agent/store/store_backend.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/path_error.h"

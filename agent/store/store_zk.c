@@ -24,6 +24,7 @@
 #include "agent/store/zk_watches.h"
 #include "common/base/clock.h"
 #include "common/base/crash.h"
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/net/mailbox.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"

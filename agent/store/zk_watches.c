@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/list.h"
 #include "common/base/memory.h"
+#include "common/base/slice.h"
 
 enum {
 	LENGTH_BYTES = 4,   /* before each path in the packet */

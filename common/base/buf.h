@@ -18,8 +18,8 @@
 
 #include <sys/uio.h>
 
-#include "common/base/list.h"
 #include "common/base/memory.h"
+#include "common/base/slice.h"
 
 enum {
 	BUF_CLASSES = 8,

@@ -9,6 +9,4 @@
 
 #include <sys/queue.h>
 
-#include "common/base/slice.h"
-
 #endif

@@ -9,7 +9,7 @@
 
 #include <jansson.h>
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 
 struct scratch {
 	char *p;

@@ -15,7 +15,7 @@
 #ifndef TWINRING_COMMON_CLIENT_SERVER_CONN_H
 #define TWINRING_COMMON_CLIENT_SERVER_CONN_H
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/topology.h"
 #include "common/net/io.h"

@@ -10,6 +10,7 @@
 #ifndef TWINRING_COMMON_CLIENT_SERVER_ROUND_H
 #define TWINRING_COMMON_CLIENT_SERVER_ROUND_H
 
+#include "common/base/list.h"
 #include "common/client/server_conn.h"
 
 /* The questions to one server. */

@@ -11,6 +11,7 @@
 #define TWINRING_COMMON_NET_DNS_THREADS_H
 
 #include "common/base/list.h"
+#include "common/base/slice.h"
 
 struct dns_threads;
 

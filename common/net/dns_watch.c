@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/net/dns_lookup.h"
 #include "common/net/dns_threads.h"

@@ -12,6 +12,7 @@
 #define TWINRING_COMMON_NET_HELPER_H
 
 #include "common/base/list.h"
+#include "common/base/slice.h"
 #include "common/net/io.h"
 
 struct helper;

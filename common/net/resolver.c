@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
-#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/slice.h"
 #include "common/net/dns_call.h"
 #include "common/net/dns_threads.h"
 

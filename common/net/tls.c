@@ -13,6 +13,7 @@
 #include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/slice.h"
 #include "common/model/pool/dns_source.h"
 #include "common/base/path_error.h"
 #include "common/base/scratch.h"

@@ -21,9 +21,9 @@
 #include <stdlib.h>
 
 #include "common/base/err.h"
-#include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
+#include "common/base/slice.h"
 #include "common/model/dialect.h"
 #include "common/model/pool/topology.h"
 

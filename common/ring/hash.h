@@ -11,7 +11,7 @@
 #ifndef TWINRING_COMMON_RING_HASH_H
 #define TWINRING_COMMON_RING_HASH_H
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 
 enum hash_kind {
 	HASH_FNV1A_64, /* the default of the `hash:` option */

@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "common/base/list.h"
+#include "common/base/slice.h"
 #include "common/net/io.h"
 
 struct core;

@@ -7,6 +7,7 @@
 #ifndef TWINRING_PROXY_PROCESS_AUTO_EJECT_H
 #define TWINRING_PROXY_PROCESS_AUTO_EJECT_H
 
+#include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/model/pool/topology.h"
 

@@ -11,6 +11,7 @@
 #include "common/base/daemon.h"
 #include "common/base/disk.h"
 #include "common/base/left_mark.h"
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"

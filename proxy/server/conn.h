@@ -9,6 +9,7 @@
 #ifndef TWINRING_PROXY_SERVER_CONN_H
 #define TWINRING_PROXY_SERVER_CONN_H
 
+#include "common/base/list.h"
 #include "common/model/pool/label.h"
 #include "proxy/server/destination.h"
 #include "proxy/server/dial.h"

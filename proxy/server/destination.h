@@ -27,6 +27,7 @@
 #ifndef TWINRING_PROXY_SERVER_DESTINATION_H
 #define TWINRING_PROXY_SERVER_DESTINATION_H
 
+#include "common/base/list.h"
 #include "common/proto/redis/redis_clock.h"
 #include "proxy/server/destination_resp3.h"
 #include "proxy/server/progress.h"

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/server/outcome.h"

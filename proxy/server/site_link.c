@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/resp_commands.h"

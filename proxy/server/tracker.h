@@ -15,6 +15,7 @@
 #ifndef TWINRING_PROXY_SERVER_TRACKER_H
 #define TWINRING_PROXY_SERVER_TRACKER_H
 
+#include "common/base/list.h"
 #include "proxy/server/destination.h"
 
 enum track_state {

@@ -7,6 +7,7 @@
 #ifndef TWINRING_PROXY_SESSION_CLIENT_STATE_H
 #define TWINRING_PROXY_SESSION_CLIENT_STATE_H
 
+#include "common/base/list.h"
 #include "proxy/session/session.h"
 #include "proxy/session/worker_state.h"
 

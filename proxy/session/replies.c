@@ -1,5 +1,6 @@
 #include "proxy/session/replies.h"
 
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/net/net.h"
 #include "common/proto/memcached/codec_mc.h"

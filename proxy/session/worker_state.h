@@ -9,6 +9,7 @@
 
 #include <stdint.h>
 
+#include "common/base/list.h"
 #include "common/net/mailbox.h"
 #include "proxy/server/destination.h"
 #include "proxy/snapshot/snapshot.h"

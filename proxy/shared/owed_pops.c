@@ -6,6 +6,7 @@
 #include <sys/queue.h>
 #include <xxhash.h>
 
+#include "common/base/list.h"
 #include "common/base/memory.h"
 
 enum { OWED_BUCKETS = 1024 };

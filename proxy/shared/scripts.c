@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "common/base/list.h"
 #include "common/base/memory.h"
 
 enum {

@@ -13,8 +13,8 @@
 #ifndef TWINRING_PROXY_SHARED_SCRIPTS_H
 #define TWINRING_PROXY_SHARED_SCRIPTS_H
 
-#include "common/base/list.h"
 #include "common/base/scratch.h"
+#include "common/base/slice.h"
 
 enum { SCRIPT_DIGITS = 40 };
 

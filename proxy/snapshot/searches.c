@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/model/pool/replication.h"

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <errno.h>
 
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/net/net.h"
 #include "common/proto/memcached/codec_mc_binary.h"

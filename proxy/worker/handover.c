@@ -1,5 +1,6 @@
 #include "proxy/worker/handover.h"
 
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/redis/blocking/blocking.h"

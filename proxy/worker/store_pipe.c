@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/proto/store_access.h"
 #include "proxy/session/replies.h"

@@ -5,6 +5,7 @@
 #include <sys/prctl.h>
 
 #include "common/base/crash.h"
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/net/tls.h"

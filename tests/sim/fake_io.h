@@ -13,8 +13,9 @@
 #ifndef TWINRING_TESTS_SIM_FAKE_IO_H
 #define TWINRING_TESTS_SIM_FAKE_IO_H
 
-#include "common/net/io.h"
 #include "common/base/list.h"
+#include "common/base/slice.h"
+#include "common/net/io.h"
 
 enum { FAKE_FD = 1000000, FAKE_SOCKS_MAX = 65536, FAKE_PORTS_MAX = 256 };
 

@@ -140,6 +140,7 @@ static void sim_write_moved(const char *path)
 #define POOL(name)   moved_pool[POOL_##name]
 #define SERVER(name) moved_server[SERVER_##name]
 #define WORKER(name) moved_worker[WORKER_##name]
+#include "common/base/list.h"
 #include "proxy/stats/metrics.def"
 	/* clang-format on */
 	int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);

@@ -1,6 +1,7 @@
 /* Backpressure, corking, timeouts of clients. */
 #include <stdlib.h>
 
+#include "common/base/list.h"
 #include "tests/sim/sim.h"
 
 static struct client_conn *only_client(void)

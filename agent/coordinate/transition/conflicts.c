@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/list.h"
 #include "common/client/server_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"

@@ -5,6 +5,7 @@
 
 #include "common/base/list.h"
 #include "common/base/mutation.h"
+#include "common/base/slice.h"
 #include "common/model/pool/ring_body.h"
 
 /* --- sets of slices ------------------------------------------------------------------------ */

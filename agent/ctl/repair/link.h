@@ -10,6 +10,7 @@
 #ifndef TWINRING_AGENT_CTL_REPAIR_LINK_H
 #define TWINRING_AGENT_CTL_REPAIR_LINK_H
 
+#include "common/base/list.h"
 #include "common/client/server_conn.h"
 
 enum { LINK_WHY_MAX = 400 };

@@ -7,6 +7,7 @@
 #include "agent/ctl/repair/memcached_racks.h"
 #include "agent/ctl/repair/redis_racks.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/memory.h"
 
 enum {

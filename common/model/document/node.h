@@ -13,7 +13,7 @@
 #include <jansson.h>
 
 #include "common/base/err.h"
-#include "common/base/list.h"
+#include "common/base/slice.h"
 #define NODE_DEPTH_MAX 64 /* containers inside one another; recursion below is bounded by it */
 
 struct report;

@@ -11,7 +11,7 @@
 
 #include <stdint.h>
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 
 /* Look at line `line` (from 1) of `text` for a tab, a lookalike character, an IPv6 address without
  * quotes, or a missing space. True: `out` has the advice. It never quotes the line, which may hold

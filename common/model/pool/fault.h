@@ -15,7 +15,7 @@
 #include <jansson.h>
 
 #include "common/base/err.h"
-#include "common/base/list.h"
+#include "common/base/slice.h"
 
 enum fault {
 	FAULT_NONE, /* or a client's own mistake */

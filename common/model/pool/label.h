@@ -23,6 +23,7 @@
 
 #include "common/base/list.h"
 #include "common/base/scratch.h"
+#include "common/base/slice.h"
 #include "common/model/pool/topology.h"
 
 #define REDIS_LABEL_KEY "twinring:label"

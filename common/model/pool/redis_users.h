@@ -22,7 +22,7 @@
 #ifndef TWINRING_COMMON_MODEL_POOL_REDIS_USERS_H
 #define TWINRING_COMMON_MODEL_POOL_REDIS_USERS_H
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 #include "common/model/document/settings.h"
 
 struct redis_user;

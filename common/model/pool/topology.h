@@ -13,7 +13,7 @@
 #include <jansson.h>
 
 #include "common/base/err.h"
-#include "common/base/list.h"
+#include "common/base/slice.h"
 #include "common/model/document/node.h"
 #include "common/model/pool/replica_list.h"
 #include "common/model/pool/endpoint.h"

@@ -11,7 +11,7 @@
 #ifndef TWINRING_COMMON_MODEL_POOL_TRANSITION_H
 #define TWINRING_COMMON_MODEL_POOL_TRANSITION_H
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 #include "common/model/document/settings.h"
 
 struct pool_spec;

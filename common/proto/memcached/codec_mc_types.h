@@ -7,8 +7,8 @@
 
 #include <endian.h>
 
-#include "common/base/list.h"
 #include "common/base/scratch.h"
+#include "common/base/slice.h"
 #include "common/proto/codec.h"
 
 enum mc_op {

@@ -10,7 +10,7 @@
 #ifndef TWINRING_COMMON_PROTO_REDIS_REDIS_PROGRESS_H
 #define TWINRING_COMMON_PROTO_REDIS_REDIS_PROGRESS_H
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 
 /* In the order in which they are tried. */
 enum progress_way { PROGRESS_BY_INCR, PROGRESS_BY_SCRIPT, PROGRESS_NOT_COUNTED };

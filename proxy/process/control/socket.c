@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/list.h"
 #include "common/base/memory.h"
 #include "common/model/config.h"
 #include "common/base/daemon.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "proxy/redis/blocking/element_file.h"

@@ -21,6 +21,7 @@
 #ifndef TWINRING_PROXY_REDIS_BLOCKING_WAIT_LINE_H
 #define TWINRING_PROXY_REDIS_BLOCKING_WAIT_LINE_H
 
+#include "common/base/list.h"
 #include "proxy/redis/blocking/wait_request.h"
 #include "proxy/server/tracker.h"
 

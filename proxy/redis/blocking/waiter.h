@@ -16,6 +16,7 @@
 #ifndef TWINRING_PROXY_REDIS_BLOCKING_WAITER_H
 #define TWINRING_PROXY_REDIS_BLOCKING_WAITER_H
 
+#include "common/base/list.h"
 #include "proxy/redis/blocking/wait_line.h"
 #include "proxy/session/client_state.h"
 

@@ -1,5 +1,6 @@
 #include "proxy/redis/clients/pause.h"
 
+#include "common/base/list.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/session/replies.h"
 

@@ -10,6 +10,7 @@
 #ifndef TWINRING_PROXY_REDIS_PUBSUB_FEED_H
 #define TWINRING_PROXY_REDIS_PUBSUB_FEED_H
 
+#include "common/base/list.h"
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/server/destination.h"
 #include "proxy/server/dial.h"

@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include "common/base/list.h"
 #include "common/base/log.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/list.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "proxy/routes/heal/heal_call.h"

@@ -11,7 +11,7 @@
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_JOURNAL_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_JOURNAL_H
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 
 enum { JOURNAL_SLOT_BYTES = 128 };
 

@@ -9,6 +9,7 @@
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEAL_REQUEST_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEAL_REQUEST_H
 
+#include "common/base/list.h"
 #include "common/proto/redis/resp_commands.h"
 #include "common/proto/redis/resp_effects.h"
 #include "proxy/routes/fan.h"

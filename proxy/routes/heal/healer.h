@@ -8,6 +8,7 @@
 #ifndef TWINRING_PROXY_ROUTES_HEAL_HEALER_H
 #define TWINRING_PROXY_ROUTES_HEAL_HEALER_H
 
+#include "common/base/list.h"
 #include "common/proto/redis/redis_heal.h"
 #include "proxy/routes/heal/key_table.h"
 #include "proxy/routes/pool.h"

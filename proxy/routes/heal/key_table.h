@@ -7,7 +7,7 @@
 #ifndef TWINRING_PROXY_ROUTES_HEAL_KEY_TABLE_H
 #define TWINRING_PROXY_ROUTES_HEAL_KEY_TABLE_H
 
-#include "common/base/list.h"
+#include "common/base/slice.h"
 
 struct key_table {
 	struct key_table_slot *slots;

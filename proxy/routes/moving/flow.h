@@ -27,6 +27,7 @@
 #ifndef TWINRING_PROXY_FLOW_H
 #define TWINRING_PROXY_FLOW_H
 
+#include "common/base/list.h"
 #include "proxy/server/destination.h"
 #include "proxy/core/route.h"
 

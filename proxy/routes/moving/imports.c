@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <xxhash.h>
 
+#include "common/base/list.h"
 #include "common/base/memory.h"
 
 enum {

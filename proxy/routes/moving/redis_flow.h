@@ -8,6 +8,7 @@
 #ifndef TWINRING_PROXY_ROUTES_MOVING_REDIS_FLOW_H
 #define TWINRING_PROXY_ROUTES_MOVING_REDIS_FLOW_H
 
+#include "common/base/list.h"
 #include "common/proto/redis/redis_tags.h"
 #include "proxy/routes/moving/flow.h"
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/list.h"
 #include "common/base/memory.h"
 #include "proxy/routes/fan.h"
 

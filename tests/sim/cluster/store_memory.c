@@ -5,6 +5,7 @@
 
 #include "agent/store/store_backend.h"
 #include "common/base/clock.h"
+#include "common/base/list.h"
 #include "common/base/memory.h"
 
 enum { ANSWER_MIN_US = 200, ANSWER_SPREAD_US = 300 };

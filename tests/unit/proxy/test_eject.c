@@ -3,6 +3,7 @@
 
 #include <check.h>
 
+#include "common/base/list.h"
 #include "common/base/log.h"
 
 enum { RETRY_MS = 2000, SECOND = 1000000 };
