@@ -249,8 +249,7 @@ static void exec_on_info(struct frame *f, struct request *req, const struct answ
 {
 	struct guarded_exec *x = f->owner;
 	/* Since Redis 6.2 the flag 'd' says that a watched key has changed. */
-	const struct slice flags =
-	    a->err ? (struct slice){ 0 } : client_list_field(a->bytes, "flags");
+	const struct slice flags = client_list_field(a->err ? SLICE("") : a->bytes, "flags");
 	const bool has_told = flags.p != NULL;
 	const bool may_have_changed = a->err || (has_told && memchr(flags.p, 'd', flags.n) != NULL);
 	request_drop(&x->guard->worker->core, req);
