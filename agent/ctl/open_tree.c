@@ -84,7 +84,7 @@ static bool holds_password(struct slice text)
 }
 
 /* The first of these paths that holds a password, or NULL. Empties `paths`. */
-static char *find_among(struct ctl *c, struct client_names *paths)
+static char *find_password_among(struct ctl *c, struct client_names *paths)
 {
 	struct client_node *nodes = xcalloc(paths->count + 1, sizeof(*nodes));
 	char *found = NULL;
@@ -101,7 +101,7 @@ static char *find_among(struct ctl *c, struct client_names *paths)
 }
 
 /* A password that has left the spec stays in these nodes for a while. */
-static char *find_earlier(struct ctl *c, const char *pool_path)
+static char *find_former_password(struct ctl *c, const char *pool_path)
 {
 	static const char *const folders[] = { "history", "rings", "policies" };
 	struct client_names paths = { 0 };
@@ -111,17 +111,17 @@ static char *find_earlier(struct ctl *c, const char *pool_path)
 		paths_add_children(c, &paths, folder);
 		free(folder);
 	}
-	return find_among(c, &paths);
+	return find_password_among(c, &paths);
 }
 
-static char *find_in_pools(struct ctl *c, const struct client_names *pools)
+static char *find_password_in_pools(struct ctl *c, const struct client_names *pools)
 {
 	struct client_names specs = { 0 };
 	for (uint32_t i = 0; i < pools->count; i++)
 		paths_add(&specs, xasprintf("%s/spec", pools->names[i]));
-	char *found = find_among(c, &specs);
+	char *found = find_password_among(c, &specs);
 	for (uint32_t i = 0; i < pools->count && found == NULL; i++)
-		found = find_earlier(c, pools->names[i]);
+		found = find_former_password(c, pools->names[i]);
 	return found;
 }
 
@@ -132,10 +132,10 @@ json_t *open_tree_find_password(struct ctl *c, const char *pool)
 	if (pool != NULL) paths_add(&pools, xasprintf("pools/%s", pool));
 	else paths_add_children(c, &pools, "pools");
 	char *open_node = find_open_node(c, &pools);
-	char *holder = open_node != NULL ? find_in_pools(c, &pools) : NULL;
+	char *holder = open_node != NULL ? find_password_in_pools(c, &pools) : NULL;
 	if (open_node != NULL && holder == NULL && pool == NULL) {
 		paths_add_children(c, &removed, "removed");
-		holder = find_among(c, &removed);
+		holder = find_password_among(c, &removed);
 	}
 	json_t *found = holder != NULL
 			    ? json_pack("{s:s, s:s}", "open_node", open_node, "password_in", holder)

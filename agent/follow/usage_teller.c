@@ -15,7 +15,7 @@
 #include "common/net/helper.h"
 
 enum {
-	PAUSE_US = 1000000,  /* between two answers; the rates take another second */
+	PAUSE_US = 1000000,  /* between two answers; measuring the rates takes another second */
 	BYTES_PER_S = 20000, /* a larger answer makes the pause longer */
 	ANSWER_BYTES_MAX = 128 * 1024,
 	QUESTIONS_MAX = 64,
@@ -31,7 +31,7 @@ struct usage_teller {
 	struct io_timer pause;
 	struct helper *helper; /* NULL while nobody asks */
 	struct helper_job job;
-	bool is_working; /* the helper has the job, and with it the next two */
+	bool is_working; /* the helper's thread owns `job`, `keys` and `answer` */
 	enum usage_keys keys;
 	char *answer;
 };
@@ -47,10 +47,10 @@ static void leave_out_servers(json_t *traffic, bool only_idle)
 		json_t *servers = json_object_get(pool, "servers");
 		json_object_foreach_safe(servers, next, name, server)
 		{
-			const json_int_t signs = out_integer(server, "requests_per_s") +
-						 out_integer(server, "errors_per_s") +
-						 out_integer(server, "recent_p99_us");
-			if (!only_idle || signs == 0) json_object_del(servers, name);
+			const json_int_t activity = out_integer(server, "requests_per_s") +
+						    out_integer(server, "errors_per_s") +
+						    out_integer(server, "recent_p99_us");
+			if (!only_idle || activity == 0) json_object_del(servers, name);
 		}
 	}
 }
@@ -110,11 +110,11 @@ static void make_answer(void *owner)
 	json_decref(answer);
 }
 
-/* --- on the loop's ------------------------------------------------------------------------- */
+/* --- on the loop's thread ------------------------------------------------------------------ */
 
-/* With a digest, nobody else can read our node in ZooKeeper, even if the tree began open. In a
- * directory, nodes are files that only their owner and group can read. */
-static bool node_is_closed(const struct agent_config *config)
+/* If the agent logs in at ZooKeeper (with a digest), strangers cannot read our node, even if the
+ * tree began open. In a directory, nodes are files that only their owner and group can read. */
+static bool node_is_private(const struct agent_config *config)
 {
 	return config->source.kind == AGENT_SOURCE_FILE || config->digest.text != NULL;
 }
@@ -128,7 +128,7 @@ static void begin_answer(struct usage_teller *t)
 		return;
 	}
 	io_timer_stop(&t->pause);
-	t->keys = node_is_closed(t->host->config) ? USAGE_KEYS_ALLOWED : USAGE_KEYS_NONE;
+	t->keys = node_is_private(t->host->config) ? USAGE_KEYS_ALLOWED : USAGE_KEYS_NONE;
 	t->is_working = true;
 	helper_give(t->helper, &t->job);
 }

@@ -2,8 +2,8 @@
  * them.
  *
  * view/fleet_usage.h is the other side. While nobody asks, the teller has one watch and no thread,
- * and it neither reads nor writes. Keys stay on the host if a proxy has `page_keys: false`, or if
- * anybody may read the tree.
+ * and it neither reads nor writes. The answer names no keys of clients if a proxy has
+ * `page_keys: false`, or if everybody may read the tree.
  *
  * Threads:   the loop's. A helper thread asks the proxies.
  * Ownership: borrows `host` until usage_teller_free(), which comes after store_free().

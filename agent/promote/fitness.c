@@ -10,8 +10,9 @@
 enum {
 	LAST_COMMON_VERSION = 7002, /* Valkey began as Redis 7.2 ... */
 	FIRST_OWN_VALKEY = 8001,    /* ... and has commands of its own from 8.1 on */
-	JOINING_ROOM_PERCENT =
-	    110, /* a replica at its limit would leave and join again and again */
+	/* A replica that joins needs room for this much of the primary's data. Without the margin,
+	 * a replica at its maxmemory would leave and join again and again. */
+	JOINING_ROOM_PERCENT = 110,
 };
 
 /* An older server cannot read the snapshots of a newer one, or skips some of its commands. */
@@ -35,8 +36,8 @@ static bool check_version(const struct copy_traits *primary, const struct copy_t
 	return false;
 }
 
-static bool check_keeping(const struct copy_traits *primary, const struct copy_traits *own,
-			  char *why)
+static bool check_eviction_and_disk(const struct copy_traits *primary,
+				    const struct copy_traits *own, char *why)
 {
 	if (own->eviction > primary->eviction)
 		SAY(why, "has a maxmemory-policy that throws away keys which the primary "
@@ -67,8 +68,9 @@ static bool check_memory(const struct copy_traits *primary, const struct copy_tr
 
 static bool has_evicted(const struct copy_traits *primary, const struct replica_view *v)
 {
-	/* What a master evicts, its replicas delete too. If primaries evict, this copy may have
-	 * been one. */
+	/* Only evictions as a replica do harm: what a master evicts, its replicas delete too. If
+	 * the primary's policy allows evictions, the count may date from a time when this copy was
+	 * the primary. Then it matters only if the copy is set to evict as a replica. */
 	return v->evicted_count > 0 && !v->role.is_master &&
 	       v->evicted_count != v->evicted_as_master &&
 	       (v->evicts_as_replica ||
@@ -111,7 +113,8 @@ static bool check_damage(const struct copy_traits *primary, const struct replica
 bool fitness_check(const struct server_case *c, const struct copy *primary, const struct copy *copy,
 		   char why[REPORT_WHY_SIZE])
 {
-	const struct copy_traits *theirs = primary ? &primary->view.traits : &c->record.traits;
+	const struct copy_traits *primary_traits =
+	    primary ? &primary->view.traits : &c->record.traits;
 	const struct replica_view *v = &copy->view;
 	uint64_t needed_bytes = data_bytes(primary ? &primary->view : v);
 	if (primary && !case_is_follower(c, copy))
@@ -119,12 +122,13 @@ bool fitness_check(const struct server_case *c, const struct copy *primary, cons
 	/* The same keys can take more room at this copy. */
 	if (progress_is_known(c, copy) && data_bytes(v) > needed_bytes)
 		needed_bytes = data_bytes(v);
-	if (theirs->version != 0 && !check_version(theirs, &v->traits, why)) return false;
-	if (theirs->version != 0 && !c->settings.accepts_worse &&
-	    (!check_keeping(theirs, &v->traits, why) ||
-	     !check_memory(theirs, &v->traits, needed_bytes, why)))
+	if (primary_traits->version != 0 && !check_version(primary_traits, &v->traits, why))
 		return false;
-	return check_health(c, copy, why) && check_damage(theirs, v, why);
+	if (primary_traits->version != 0 && !c->settings.accepts_worse &&
+	    (!check_eviction_and_disk(primary_traits, &v->traits, why) ||
+	     !check_memory(primary_traits, &v->traits, needed_bytes, why)))
+		return false;
+	return check_health(c, copy, why) && check_damage(primary_traits, v, why);
 }
 
 bool fitness_is_good(const struct server_case *c, const struct copy *copy)

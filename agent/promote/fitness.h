@@ -3,7 +3,9 @@
  * An unfit copy gets no login at the primary, so it confirms no write and causes no full copy. The
  * coordinator never promotes it by itself.
  *
- * Threads, ownership: as server_case.h. The copies answer.
+ * Pass only copies that answer (copy.is_answering).
+ *
+ * Threads, ownership: as server_case.h.
  * Errors:    the reason begins with a verb, such as "writes nothing to disk".
  */
 #ifndef TWINRING_AGENT_PROMOTE_FITNESS_H

@@ -34,8 +34,9 @@ static bool is_listed(const char *list, const char *name)
 
 bool rights_read(uint32_t row, struct slice reply, char denied[COPY_WHY_SIZE])
 {
-	const bool is_renamed = slice_begins(reply, SLICE("-ERR Command '"));
-	if (resp_is_error(reply) && !is_renamed) return false;
+	/* "-ERR Command 'NAME' not found": for example, rename-command has hidden it. */
+	const bool is_unknown_command = slice_begins(reply, SLICE("-ERR Command '"));
+	if (resp_is_error(reply) && !is_unknown_command) return false;
 	const size_t n = strlen(denied);
 	if (!slice_begins(reply, SLICE("+OK")) && !is_listed(denied, needed[row].name))
 		snprintf(denied + n, COPY_WHY_SIZE - n, "%s%s", n > 0 ? ", " : "",

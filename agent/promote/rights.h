@@ -12,8 +12,8 @@
 
 /* Adds one question for each command. */
 void rights_ask(const char *user, struct batch *out);
-/* Reads the reply to question `row`, and adds its command to the list `denied` if need be. False:
- * the copy does not tell. */
+/* Reads the reply to question `row`. If the copy forbids or lacks that command, adds its name to
+ * the list `denied`. False: ACL DRYRUN itself has failed, so nothing is known. */
 bool rights_read(uint32_t row, struct slice reply, char denied[COPY_WHY_SIZE]);
 
 #endif

@@ -1,11 +1,12 @@
 /* redis_settings.h - the settings in which a new Redis server differs from those of its pool.
  *
- * Nobody knows which settings clients have changed with CONFIG SET. So all are compared, but for
+ * Nobody knows which settings clients have changed with CONFIG SET. So all are compared, except
  * those that belong to a host or to replication, and those that one of the two versions lacks.
  *
  * Threads:   any; the functions are pure.
  * Ownership: the caller releases what redis_settings_read() returns.
- * Errors:    NULL stands for settings that are not known. They differ from no others.
+ * Errors:    NULL stands for settings that are not known. A comparison with NULL finds no
+ *            difference.
  */
 #ifndef TWINRING_AGENT_SERVER_REDIS_SETTINGS_H
 #define TWINRING_AGENT_SERVER_REDIS_SETTINGS_H
@@ -24,7 +25,8 @@ json_t *redis_settings_read(struct slice reply);
 /* Adds to the object `names` each setting that has another value in `a` than in `b`. */
 void redis_settings_compare(json_t *a, const json_t *b, json_t *names);
 
-/* Appends the names in their alphabetical order: "hz, maxmemory". Values may be secret. */
+/* Appends the names in alphabetical order: "hz, maxmemory". It leaves out the values, because they
+ * may be secret. */
 void redis_settings_put_names(json_t *names, struct scratch *out);
 
 #endif

@@ -39,7 +39,7 @@ static int mean_cmp(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-/* The mean that the quicker third of the servers reaches. */
+/* The 33rd percentile of the servers' mean latencies. */
 static uint32_t usual_us(const struct stats_pool *pool)
 {
 	uint32_t *means = xcalloc(HASH_COUNT(pool->servers) + 1, sizeof(*means)), count = 0;
@@ -58,10 +58,10 @@ static void judge(struct stats_server *server, uint32_t peers_us, uint64_t now_u
 	struct slowness *s = &server->slowness;
 	const struct recent_figures f = recent_figures(server->recent);
 	const uint64_t mean_us = f.mean_us;
-	/* A new address or primary begins anew. */
+	/* Forget the earlier steps if the server has a new address or primary, or is idle. */
 	if (s->subject != server->faults->subject || now_us - f.replied_us >= IDLE_US)
 		*s = (struct slowness){ .subject = server->faults->subject };
-	if (f.replied_us != now_us) return;
+	if (f.replied_us != now_us) return; /* no reply in this step */
 	const bool is_slow =
 	    mean_us >= (uint64_t)peers_us * FACTOR && mean_us >= (uint64_t)peers_us + EXCESS_US;
 	s->steps = (uint8_t)(s->steps << 1 | is_slow);
@@ -73,6 +73,7 @@ static void judge(struct stats_server *server, uint32_t peers_us, uint64_t now_u
 		s->since_ms = wall_ms;
 	} else if (now_us - s->told_us < RETELL_US ||
 		   (mean_us / 2 < s->mean_us && s->mean_us / 2 < mean_us)) {
+		/* Keep the reported figures until they are old and off by a factor of two. */
 		return;
 	}
 	s->mean_us = f.mean_us;

@@ -1,8 +1,9 @@
 /* slowness.h - finds the servers that are much slower than the others of their pool.
  *
- * A step of 2 s is slow if the server's mean is five times that of the pool's quicker third, and
- * 10 ms above it. The server is slow after five slow steps of eight, and until three steps in a row
- * are not slow.
+ * Time passes in steps of 2 s. The pool's usual latency is the 33rd percentile of its servers' mean
+ * latencies. A server's step is slow if its mean is at least five times the usual latency, and at
+ * least 10 ms above it. The server is slow after five slow steps of eight, and until three steps in
+ * a row are not slow.
  *
  * Threads:   main only.
  * Ownership: the state is part of struct stats_server. Reports are new references.

@@ -16,24 +16,26 @@ static bool is_coordinated(const struct pool_spec *pool, const struct server_spe
 	return server != NULL && pool_is_coordinated(pool) && server_is_replicated(pool, server);
 }
 
-/* Behind NAT, or under a name, a listed replica has another address than its primary tells. So
- * there are unlisted ones only if the primary has more replicas than follow it in the list. */
+/* The spec may list a replica by a host name or a NAT address, which its primary does not report.
+ * So warn only if the primary has more replicas than there are listed copies that follow it. */
 static void warn_of_primary(const struct redis_look *primary, const struct redis_look *copies)
 {
 	const uint32_t count = server_copy_count(primary->server);
-	json_t *linked = replica_survey_linked(primary->info), *unused;
-	const size_t linked_count = json_object_size(linked);
+	json_t *unmatched = replica_survey_linked(primary->info), *unused;
+	const size_t linked_count = json_object_size(unmatched);
 	size_t following = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		json_t *address = replica_address_json(&copies[i].endpoint);
 		const struct redis_role *role = &copies[i].role;
-		following += json_object_del(linked, json_string_value(address)) == 0 ||
+		/* A listed copy follows if the primary reports its address, or if the copy is
+		 * linked and has the primary's replication id. */
+		following += json_object_del(unmatched, json_string_value(address)) == 0 ||
 			     (role->is_linked && strcmp(role->history, primary->role.history) == 0);
 		json_decref(address);
 	}
 	struct scratch text = { 0 };
 	const char *address;
-	json_object_foreach (linked, address, unused)
+	json_object_foreach (unmatched, address, unused)
 		scratch_printf(&text, "%s%s", text.n > 0 ? ", " : "", address);
 	if (linked_count > following) {
 		const size_t n = linked_count - following;
@@ -41,10 +43,10 @@ static void warn_of_primary(const struct redis_look *primary, const struct redis
 			 "coordinator cuts such a replica off, and it gets no more writes. To keep "
 			 "it, list it in `replicas`",
 			 primary->server->ring_name, n, n == 1 ? "" : "s",
-			 json_object_size(linked) > n ? ", among" : ":", (int)text.n, text.p);
+			 json_object_size(unmatched) > n ? ", among" : ":", (int)text.n, text.p);
 	}
 	scratch_fini(&text);
-	json_decref(linked);
+	json_decref(unmatched);
 }
 
 /* `looks` has all copies of some servers, in their order. */

@@ -10,8 +10,8 @@
 
 #include "common/model/pool/topology.h"
 
-/* Asks the servers that the coordinator looks after in `to`, and not yet in `from`, which may be
- * NULL. */
+/* The pool changes from `from` (NULL: it is new) to `to`. Checks only the servers whose replication
+ * the coordinator takes over with this change. */
 void unlisted_replicas_warn(const struct pool_spec *from, const struct pool_spec *to);
 
 #endif
