@@ -56,6 +56,6 @@ bool primaries_node_is_writing(const struct primaries_node *l);
 /* NULL: there is none. */
 const char *primaries_node_problem(const struct primaries_node *l);
 /* Sets *l to NULL; does nothing for NULL. */
-void primaries_node_free(struct primaries_node **l);
+void primaries_node_free(struct primaries_node **primaries_node);
 
 #endif

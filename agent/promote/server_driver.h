@@ -46,6 +46,6 @@ void server_driver_note_past_term(struct server_driver *s, uint64_t term);
 void server_driver_resume(struct server_driver *s, const struct primary_record *record);
 const struct server_case *server_driver_case(struct server_driver *s);
 /* Sets *s to NULL; does nothing for NULL. */
-void server_driver_free(struct server_driver **s);
+void server_driver_free(struct server_driver **driver);
 
 #endif
