@@ -231,15 +231,15 @@ class Cluster:
                 "children": sum(others, own if level == ONE else majorities[:1])}
 
 
-def has_polled(cluster, node):
+def has_polled(proxy, store_count):
     """A node that finds one store empty and another one not has the empty one filled. So a test
     writes only when each node has seen all stores."""
-    metrics = node.proxy.metrics()
-    if "--no-heal" in node.proxy.argv or not any("lacking_keys" in name for name in metrics):
+    metrics = proxy.metrics()
+    if "--no-heal" in proxy.argv or not any("lacking_keys" in name for name in metrics):
         return True
-    return len(cluster.nodes) <= sum(
+    return store_count <= sum(
         count > 0 for name, count in metrics.items()
-        if name.startswith("twinring_server_responses_total") and "/rack" in name)
+        if name.startswith("twinring_server_responses_total") and "/" in name)
 
 
 def wait_linked(cluster):
@@ -247,7 +247,7 @@ def wait_linked(cluster):
     for node in cluster.nodes:
         env.wait_for(lambda: node.proxy.metric("twinring_server_tko_workers") == 0, 20, "the links")
         if cluster.protocol == "redis" and len(cluster.racks()) > 1:
-            env.wait_for(lambda: has_polled(cluster, node), 20, "the first polls")
+            env.wait_for(lambda: has_polled(node.proxy, len(cluster.nodes)), 20, "the first polls")
 
 
 def started(world, *args, **options):

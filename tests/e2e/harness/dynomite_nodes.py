@@ -8,6 +8,7 @@ import urllib.request
 import yaml
 
 from . import env
+from .dynomite import has_polled
 from .proxy import Proxy
 from .wire import Raw
 
@@ -85,4 +86,5 @@ def start_nodes(world, places, protocol="redis", **keys):
     nodes = [node.launch() for node in make_nodes(world, places, protocol, **keys)]
     for node in nodes if protocol == "redis" else []:  # healing asks nodes that do not run yet
         env.wait_for(lambda n=node: n.metric("twinring_server_tko_workers") == 0, 20, "the links")
+        env.wait_for(lambda n=node: has_polled(n, len(nodes)), 20, "the first polls")
     return nodes

@@ -193,7 +193,7 @@ def test_keys_move_between_servers_with_their_own_passwords(world, monkeypatch):
     p.proxies[0].stop()
     with logged_in(p.proxies[0].launch(), "s3cret-pool") as client:
         check_keys(client)
-    p.ctl("status", "--check")
+    env.wait_for(lambda: p.ctl("status", "--check"), 20, "the agent to find the proxy again")
     assert SECRET not in p.ctl("status", "--json") + p.agent.http("/metrics")
     for path in world.dir.rglob("*"):
         if path.is_file() and path.suffix != ".password" and not path.name.startswith("redis"):

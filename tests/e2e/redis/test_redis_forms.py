@@ -208,7 +208,10 @@ def undisturbed(proxy):
             assert s["connects"] == s["server_connections"] > 0, (name, s)
             assert not any(s[k] for k in ("server_eof", "server_err", "server_timedout", "desync",
                                           "tko", "fast_fails", "late_replies")), (name, s)
-    assert " warn" not in proxy.log(), proxy.log()[-3000:]
+    # These tests send commands that are refused, and the proxy warns if that goes on for seconds.
+    expected = ("proxies keep refusing", "does not know a command that clients send")
+    assert [line for line in proxy.log().splitlines()
+            if " warn" in line and not any(text in line for text in expected)] == []
 
 
 def forms_of(single, rng):

@@ -24,7 +24,8 @@ def _memcached_clients(words):
 
 
 def _one_redis(words):
-    return Allowed("reference/redis-details.md", "Where several servers differ from one Redis", words)
+    return Allowed("reference/redis-details.md", "Where several servers differ from one Redis",
+                   words)
 
 
 LONG_HOLD = _redis_clients("`hold_park_ms`")
