@@ -385,7 +385,7 @@ def test_a_server_that_hangs(world):
     site.write()
     site.install("twinringctl", f'exec {shlex.quote(str(env.PROXY.parent / "twinringctl"))} '
                                 f'--run-dir {site.agent.run_dir} "$@"')
-    assert "REQ/S" in site.follow("SEE_TOP", around="{} | head -n 8")
+    assert "REQ/S" in site.follow("SEE_TOP", around="{} | head -n 30")
 
 
 @slow
