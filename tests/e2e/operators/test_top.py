@@ -26,12 +26,13 @@ SLOW_S = 0.12
 
 
 def drowsy(protocol, key=b"slow"):
-    """A server that takes SLOW_S for this key."""
+    """A server that takes more than SLOW_S for this key. The proxy reads its clock once in each
+    turn of its loop, so on a busy machine it measures a little less."""
     def mc(_conn, words, _body):
-        time.sleep(SLOW_S if words[1:2] == [key] else 0)
+        time.sleep(2 * SLOW_S if words[1:2] == [key] else 0)
 
     def resp(_conn, args):
-        time.sleep(SLOW_S if args[1:2] == [key] else 0)
+        time.sleep(2 * SLOW_S if args[1:2] == [key] else 0)
     return memcached_like(mc) if protocol == "memcached" else redis_like(resp)
 
 

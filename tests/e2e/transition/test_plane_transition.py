@@ -456,6 +456,8 @@ def test_servers_know_a_later_step_than_the_tree(world, plane):
     later = f"{plane.state()['epoch'] + 1}.9"
     for server in g.old:
         with server.raw() as c:
+            # A server's first label deletes its mark.
+            wait_for(lambda c=c: c.resp("EXISTS", "twinring:label") == b":1\r\n", 20, "the label")
             assert c.resp("SET", "twinring:epoch", later) == b"+OK\r\n"
     g.set(g.new)
     wait_for(lambda: "transition abort p" in ctl(plane, "status", "p", "-j"), 20, "the way out")
