@@ -83,11 +83,13 @@ static void take_notes(struct heal_server *s, uint32_t rack, uint64_t time_ms, s
 	while (keys.n > 0) lacks_add(h, rack, heal_next_text(&keys));
 }
 
-/* What began after the last broken connection has reached the new process. */
+/* What began after the last broken connection has reached the new process. Behind another node no
+ * connection breaks, and the last failed poll tells the time. */
 static uint64_t stamp_of_restart(const struct heal_server *s)
 {
-	const uint64_t ago_us =
-	    s->breaks != s->dest->breaks ? core_now(s->healer->core) - s->dest->broken_us : 0;
+	const bool has_broken = s->has_broken || s->breaks != s->dest->breaks;
+	const uint64_t down_us = has_broken ? s->dest->broken_us : s->failed_us;
+	const uint64_t ago_us = down_us != 0 ? core_now(s->healer->core) - down_us : 0;
 	return heal_stamp_at((clock_wall_us() - ago_us) / 1000, false);
 }
 
@@ -138,6 +140,8 @@ static void on_poll(void *ctx, const struct heal_reply *reply)
 	if (reply->is_good) take_reply(s, resp_elements(reply->bytes));
 	else if (reply->is_refused) s->good_polls = 0;
 	else set_away(s);
+	s->has_broken = !reply->is_good && (s->has_broken || s->breaks != s->dest->breaks);
+	s->failed_us = reply->is_good ? 0 : core_now(h->core);
 	s->breaks = s->dest->breaks;
 	s->was_polled = true;
 	notes_send(s);

@@ -37,6 +37,8 @@ struct heal_server {
 	uint32_t poll_ticks;				 /* 1 + the age of the open poll; or 0 */
 	uint32_t good_polls;				 /* in a row */
 	uint32_t breaks;				 /* dest.breaks at the last answer */
+	uint64_t failed_us;				 /* when the last poll failed; or 0 */
+	bool has_broken; /* a connection, since the last good poll */
 	bool was_polled, is_away, leads_fill;
 	bool is_of_start;	  /* it was among the first polls */
 	bool has_answered;	  /* else `run_id` is from heal_memory.c, or "" */

@@ -125,6 +125,26 @@ def test_an_emptied_store_that_is_cut_off_replaces_no_whole_key(world):
     assert each(cluster, "LLEN", "jobs") == [2, 2]
 
 
+def test_a_write_to_a_restarted_store_counts_although_polls_have_failed(world):
+    stores = world.redis(2, options=["--user", "default", "on", "nopass", "~*", "+@all", "-eval"])
+    for store in stores:
+        assert store.call("ACL", "SETUSER", "default", "+eval") == OK
+    cluster = started(world, {"east": [1], "west": [1]}, cuttable=True, stores=stores)
+    east, west = cluster.nodes
+    c = world.add(west.raw())
+    c.resp("SET", "k", "older")
+    wait_healed(cluster, ("GET", "k"), b"older")
+    wait_polled(west)
+    cluster.cut_sites()
+    empty(west)
+    wait_for(lambda: b"NOPERM" in west.store.call("INFO", "errorstats"), 60, "a refused poll")
+    assert c.resp("SET", "k", "new") == OK
+    assert west.store.call("ACL", "SETUSER", "default", "+eval") == OK
+    wait_for(lambda: notes(west, east) == 1, 60, "the note")
+    cluster.join_sites()
+    wait_healed(cluster, ("GET", "k"), b"new")
+
+
 @pytest.mark.parametrize("level", [ONE, SAFE])
 def test_a_key_that_a_rack_lacks_spoils_no_other(world, level):
     cluster = started(world, [1, 1, 1], level=level)
