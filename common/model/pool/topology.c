@@ -707,6 +707,25 @@ const struct settings pool_auth_settings = {
 	.items = auth_items, .count = COUNT(auth_items),
 };
 
+static const struct setting local_cache_items[] = {
+	{ .key = "memory", .type = SETTING_BYTES64, FIELD(local_cache.memory_bytes),
+	  .min = 65536, .max = INT64_C(1) << 36, .def = "(64m)", .unit = "bytes", .late = true,
+	  .help = "what each proxy may use for this pool's cache, with all its threads together" },
+	{ .key = "max_age_ms", .type = SETTING_U32, FIELD(local_cache.max_age_ms),
+	  .min = 1, .max = 86400000, .def = "10000", .unit = "ms", .late = true,
+	  .help = "how long a reply is kept. memcached reports no changes, so there a value that "
+		  "another host has changed may be served for this long" },
+	{ .key = "prefixes", .type = SETTING_CUSTOM, FIELD(local_cache.prefixes),
+	  .ops = &key_prefixes_ops, .def = "(all keys)", .unit = "list of texts",
+	  .help = "keep only keys that begin with one of these" },
+};
+
+const struct settings local_cache_settings = {
+	.title = "pool local_cache",
+	.intro = "`local_cache` of a pool. `local_cache: {}` switches it on with these defaults.",
+	.items = local_cache_items, .count = COUNT(local_cache_items),
+};
+
 static const struct setting tls_items[] = {
 	{ .key = "ca", .type = SETTING_NAME, FIELD(tls.ca), .min = 1, .max = 4096,
 	  .help = "TLS to all servers of the pool, whose certificates must come from these "

@@ -15,6 +15,7 @@
 #include "common/base/err.h"
 #include "common/base/slice.h"
 #include "common/model/document/node.h"
+#include "common/model/pool/local_cache_spec.h"
 #include "common/model/pool/replica_list.h"
 #include "common/model/pool/endpoint.h"
 #include "common/model/pool/redis_users.h"
@@ -109,6 +110,7 @@ struct pool_spec {
 	struct tls_spec tls;		 /* to the servers */
 	struct database_spec *databases; /* other pools of the proxy, for clients that SELECT */
 	uint32_t database_count;
+	struct local_cache_spec local_cache;
 	enum failover failover;
 	char *failover_pool; /* a pool of the same topology and protocol; NULL unless _POOL */
 	char *sentinel_user, *sentinel_password; /* NULL: none */
@@ -242,6 +244,7 @@ extern const struct settings pool_settings;	/* struct pool_spec  */
 extern const struct settings sentinel_auth_settings;
 extern const struct settings pool_auth_settings;
 extern const struct settings pool_tls_settings;
+extern const struct settings local_cache_settings;
 extern const struct settings server_auth_settings;
 extern const struct settings server_settings; /* struct server_spec */
 

@@ -215,8 +215,24 @@ static void pool_check_users(const struct pool_spec *p, const struct node *at, s
 			     p->name);
 }
 
+static void pool_finish_local_cache(struct pool_spec *p, const struct node *at, struct report *r)
+{
+	if (at == NULL) return;
+	if (p->local_cache.memory_bytes == 0)
+		p->local_cache.memory_bytes = LOCAL_CACHE_DEFAULT_BYTES;
+	if (p->reads == READS_CONFIRMED)
+		report_warning(r, at, AT_KEY, "'local_cache' is not used with 'reads: confirmed'");
+	if (p->protocol == PROTOCOL_MEMCACHED && p->meta_commands != META_AUTO &&
+	    p->meta_commands != META_ALLOWED)
+		report_error(r, at, AT_KEY,
+			     "'local_cache' asks memcached for lifetimes, and needs "
+			     "'meta_commands' for that");
+}
+
 void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)
 {
+	if (at != NULL && at->kind == NODE_MAP)
+		pool_finish_local_cache(p, node_get(at, "local_cache"), r);
 	if (at != NULL && at->kind == NODE_MAP) pool_check_tls(p, node_get(at, "tls"), r);
 	if (p->hash == HASH_KIND_MAX) p->hash = default_hash[p->distribution];
 	if (p->value_max_bytes == 0) p->value_max_bytes = default_value_max_bytes[p->protocol];
