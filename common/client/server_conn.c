@@ -139,6 +139,15 @@ static void conn_close_socket(struct server_conn *c)
 	reply_resume_reset(&c->resume);
 }
 
+void server_conn_end_requests(struct server_conn *c, const char *why)
+{
+	const struct server_answer none = { .why = why };
+	for (uint32_t n = c ? c->asked_count : 0; n > 0; n--) {
+		struct question q = asked_pop(c);
+		if (q.fn) q.fn(q.ctx, &none);
+	}
+}
+
 /* Close the connection and tell everyone who waits. `e`: an errno, or 0. `why`: NULL for the text
  * of `e`. Callers return at once, because callbacks have run. */
 static void conn_fail(struct server_conn *c, const char *doing, int e, const char *why)
@@ -162,11 +171,7 @@ static void conn_fail(struct server_conn *c, const char *doing, int e, const cha
 	c->attempt_us = 0;
 	io_timer_set(&c->timer, c->retry_ms * 1000ull);
 	c->retry_ms = c->retry_ms * 2 < c->retry_max_ms ? c->retry_ms * 2 : c->retry_max_ms;
-	struct server_answer none = { .why = text };
-	for (uint32_t n = c->asked_count; n > 0; n--) {
-		struct question q = asked_pop(c);
-		if (q.fn) q.fn(q.ctx, &none);
-	}
+	server_conn_end_requests(c, text);
 	if (c->events->on_down) c->events->on_down(c->ctx, text);
 }
 

@@ -122,6 +122,8 @@ struct core_routes {
 	bool hurries;		   /* the worker ends, so no answer is held back any more */
 	/* Makes later requests of this request's client wait until it is answered. */
 	void (*hold_client)(struct request *req);
+	/* A read of this client has failed in a pool with `on_error: miss`. NULL: nobody asks. */
+	void (*on_failure_as_miss)(struct core *core, uint32_t client);
 };
 
 /* routes/moving */

@@ -148,6 +148,10 @@ static void request_fail_as(struct request *req, enum err e, const char *server,
 			    .server = server,
 			    .was_down = req->was_down,
 			    .in_doubt = in_doubt };
+	struct core *core = req->view ? req->view->core : NULL;
+	if (core && core->routes.on_failure_as_miss && req->info->access == OP_READ && req->pool &&
+	    req->pool->limits.makes_misses)
+		core->routes.on_failure_as_miss(core, req->lane);
 	request_reply(req, &a);
 }
 
@@ -183,13 +187,16 @@ void request_say_later(struct core *core, struct request *req, enum reply_kind k
 	req->sent_buf = b;
 	req->head = (struct slice){ b->data, text.n };
 	req->said = (uint8_t)kind;
+	req->said_hits = 0;
 	request_fail_later(core, req, ERR_NONE, NULL);
 }
 
 /* What request_fail_later() or request_say_later() was called for. */
 static void request_tell(struct request *req)
 {
-	struct answer a = { .bytes = req->head, .kind = (enum reply_kind)req->said };
+	struct answer a = { .bytes = req->head,
+			    .kind = (enum reply_kind)req->said,
+			    .hits = req->said_hits };
 	if (req->err) request_fail(req, req->err, req->server);
 	else request_reply(req, &a);
 }

@@ -144,8 +144,11 @@ struct request {
 	struct snapshot_view *view; /* where dests are looked up; one reference; or NULL */
 	uint64_t start_us;
 	uint64_t deadline_us; /* 0: none */
-	uint64_t queued_at;   /* its first byte's place in what its connection sends */
-	struct slice sent;    /* what the server got (its head), when info->keep_sent */
+	union {
+		uint64_t queued_at; /* its first byte's place in what its connection sends */
+		uint32_t said_hits; /* answer.hits; may be set after request_say_later() */
+	};
+	struct slice sent; /* what the server got (its head), when info->keep_sent */
 	struct value_ends
 	    *ends; /* of a part of a split request, filled in with the reply; or NULL */
 	uint32_t key_count;

@@ -80,6 +80,7 @@ struct server_pool {
 	bool in_transition;		/* it, or the pool that it is the next of, is          */
 	bool has_replicas;		/* in this ring, or in the other one of its transition */
 	bool reads_replicas;		/* `reads: near` or `replicas` */
+	bool has_local_cache;
 	/* Copies from struct dialect, for the path of a request. */
 	bool counts_results, shares_connections, arithmetic_errors_stay, groups_errors;
 	/* Redis, when there may be an agent: read the label of each server that we connect to */

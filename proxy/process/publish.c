@@ -18,6 +18,12 @@ static void proxy_on_snapshot_unused(void *ctx, struct snapshot *s)
 	mailbox_post(&p->mail, &(struct mail){ .kind = MAIN_SNAPSHOT_DEAD, .p = s });
 }
 
+static void proxy_note_drained(struct proxy *p)
+{
+	__atomic_store_n(&p->shared.snapshots.drained, p->shared.snapshots.newest,
+			 __ATOMIC_RELEASE);
+}
+
 static void proxy_resolve(void *ctx, const struct endpoint *endpoint, struct pool_server *server)
 {
 	struct proxy *p = ctx;
@@ -105,7 +111,8 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	if (e != ERR_NONE) return e;
 	s->life.on_unused = proxy_on_snapshot_unused;
 	s->life.ctx = p;
-	p->snapshots_alive++;
+	__atomic_store_n(&p->shared.snapshots.newest, s->serial, __ATOMIC_SEQ_CST);
+	if (++p->snapshots_alive == 1) proxy_note_drained(p);
 	for (uint32_t i = 0; i < p->worker_count; i++) {
 		snapshot_ref(s);
 		mailbox_post(&p->workers[i]->mail,
@@ -190,7 +197,8 @@ void proxy_on_snapshot_dead(struct proxy *p, struct snapshot *s)
 	snapshot_free(s);
 	p->trim_us = clock_now_us() + TRIM_AFTER_US;
 	addresses_prune(p->addresses);
-	if (--p->snapshots_alive > 1 || !p->undrained) return;
+	if (--p->snapshots_alive == 1) proxy_note_drained(p);
+	if (p->snapshots_alive > 1 || !p->undrained) return;
 	p->undrained = false;
 	proxy_lease_begin(p);
 	if (p->control) p->hooks->drained(p);

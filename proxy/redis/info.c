@@ -91,9 +91,9 @@ static void section_server(struct info *i)
 
 static void section_clients(struct info *i)
 {
-	scratch_printf(&i->text,
-		       "connected_clients:%llu\r\nblocked_clients:%llu\r\ntracking_clients:0\r\n",
-		       (ull)i->f.clients, (ull)i->f.blocked_clients);
+	scratch_printf(
+	    &i->text, "connected_clients:%llu\r\nblocked_clients:%llu\r\ntracking_clients:%llu\r\n",
+	    (ull)i->f.clients, (ull)i->f.blocked_clients, (ull)i->f.tracking_clients);
 }
 
 static void section_memory(struct info *i)

@@ -95,17 +95,24 @@ void session_describe(const struct local_env *env, const char *command, struct s
 	const struct session *s = env->session;
 	struct session_names none = { 0 };
 	const struct session_names *names = s->names ? s->names : &none;
-	const char *flags = s->subscribed ? "P" : env->waits ? "b" : s->in_transaction ? "x" : "N";
+	const struct tracking_mode t = env->tracking ? *env->tracking : (struct tracking_mode){ 0 };
+	char flags[8];
+	snprintf(flags, sizeof(flags), "%s%s%s%s",
+		 s->subscribed	     ? "P"
+		 : env->waits	     ? "b"
+		 : s->in_transaction ? "x"
+				     : "",
+		 t.is_on ? "t" : "", t.is_broken ? "R" : "", t.is_broadcast ? "B" : "");
 	scratch_printf(line,
 		       "id=%llu addr=%s laddr=%s fd=0 name=%s age=%llu idle=%llu flags=%s db=%u ",
 		       (unsigned long long)env->client_id, env->peer, env->here,
 		       text_of(names->name), (unsigned long long)env->connected_s,
-		       (unsigned long long)env->idle_s, flags, s->database);
+		       (unsigned long long)env->idle_s, flags[0] ? flags : "N", s->database);
 	scratch_puts(line, SLICE("sub=0 psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 "
 				 "multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r "));
-	scratch_printf(line, "cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n", command,
-		       session_user_name(s, env->pool), s->resp, text_of(names->lib_name),
-		       text_of(names->lib_ver));
+	scratch_printf(line, "cmd=%s user=%s redir=%lld resp=%d lib-name=%s lib-ver=%s\n", command,
+		       session_user_name(s, env->pool), t.is_on ? (long long)t.redirect : -1,
+		       s->resp, text_of(names->lib_name), text_of(names->lib_ver));
 }
 
 void answer_client_info(struct local_reply *a)
@@ -138,12 +145,10 @@ void answer_client_reply(struct local_reply *a)
 	}
 }
 
+/* The next four are for a client whose tracking is off and stays off: tracking/tracking.h. */
 void answer_client_tracking(struct local_reply *a)
 {
 	if (resp_is(arg(a, 2), "off")) put_status(a, "OK");
-	else if (resp_is(arg(a, 2), "on"))
-		put_error(a, "ERR 'client tracking' with ON is not supported by this proxy: %s",
-			  resp_why_text(WHY_CONNECTION));
 	else put_error(a, "ERR syntax error");
 }
 

@@ -6,7 +6,7 @@
 
 struct hash_route {
 	struct route base;
-	bool has_exceptions;   /* a server is ejected, or the pool is being filled */
+	bool has_exceptions;   /* a server is ejected, or the pool is being filled or cached */
 	struct route leaves[]; /* [server_count]: one handle per server */
 };
 
@@ -24,6 +24,11 @@ static bool is_read_while_filling(const struct route *r, const struct request *r
 	return r->pool->spec->filling && req->info->access == OP_READ;
 }
 
+static __attribute__((noinline)) void server_send_by_cache(struct dest *d, struct request *req)
+{
+	if (req->info->access != OP_READ || !d->cache->take_read(d->cache, req)) dest_send(d, req);
+}
+
 static void server_send(const struct route *r, struct request *req)
 {
 	if (is_read_while_filling(r, req)) {
@@ -36,7 +41,9 @@ static void server_send(const struct route *r, struct request *req)
 		request_fail_later(req->view->core, req, ERR_TKO, spec->ring_name);
 		return;
 	}
-	dest_send(req->view->dests[r->leaf], req);
+	struct dest *d = req->view->dests[r->leaf];
+	if (d->cache) server_send_by_cache(d, req);
+	else dest_send(d, req);
 }
 
 static const struct route *server_locate(const struct route *r, struct slice key, uint64_t *rng)
@@ -194,8 +201,8 @@ struct dest *route_hash_living_dest(const struct route *r, const struct request 
 	const struct hash_route *h = (const struct hash_route *)r;
 	const uint32_t i = ring_lookup(r->pool->ring, req->key, &req->view->core->rng);
 	if (i == RING_NONE) return NULL;
-	if (h->has_exceptions &&
-	    (r->pool->servers[i].spec->ejected || is_read_while_filling(r, req)))
+	if (h->has_exceptions && (r->pool->servers[i].spec->ejected ||
+				  is_read_while_filling(r, req) || r->pool->has_local_cache))
 		return NULL;
 	struct dest *d = req->view->dests[r->pool->dest_base + i];
 	return d->state == DEST_READY ? d : NULL;
@@ -219,6 +226,7 @@ struct route *route_hash_new(const struct server_pool *pool)
 					       .leaf = pool->dest_base + i };
 		h->has_exceptions |= pool->servers[i].spec->ejected || pool->spec->filling;
 	}
+	h->has_exceptions |= pool->has_local_cache;
 	return &h->base;
 }
 

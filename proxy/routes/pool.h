@@ -22,7 +22,8 @@ bool route_leaf_is_up(const struct route *leaf, const struct snapshot_view *view
 
 /* Is it a PoolRoute, and not a handle that stands in its place, as while keys move? */
 bool route_is_hash(const struct route *r);
-/* The server that the PoolRoute `r` has for the request; NULL: it is marked down, or ejected. */
+/* The server that the PoolRoute `r` has for the request; NULL: it is marked down or ejected,
+ * or the request must pass a local cache. */
 struct dest *route_hash_living_dest(const struct route *r, const struct request *req);
 
 /* Which server of `pool` that handle is; UINT32_MAX: none of them, or it is still open. */

@@ -20,6 +20,7 @@
 #include "proxy/server/conn_redis.h"
 #include "proxy/server/conn_scripts.h"
 #include "proxy/server/host_name.h"
+#include "proxy/server/open_writes.h"
 #include "proxy/server/outcome.h"
 #include "proxy/stats/faults.h"
 
@@ -291,6 +292,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
 	c->lane = lane;
 	c->resp = dest_lane_dialect(d, lane);
 	c->tail = &c->head;
+	c->inspects_requests = d->pool->has_local_cache;
 	dial_begin(&c->dial);
 	const enum err e = conn_dial(c);
 	if (e != ERR_NONE) {
@@ -412,6 +414,7 @@ void conn_close(struct conn *c, enum err e)
 	metric_sub(&d->stats->m[SERVER_in_queue], c->unsent);
 	metric_sub(&d->stats->m[SERVER_out_queue], c->count - c->unsent);
 	if (c->confirm) conn_confirm_end(c);
+	open_writes_free(&c->writes);
 	struct request *orphans = c->head;
 	c->head = c->cursor = NULL;
 	c->count = c->unsent = 0;
@@ -464,6 +467,8 @@ static bool conn_move_queue(struct conn *c)
 	fresh->out = c->out;
 	fresh->queued_bytes = c->queued_bytes;
 	fresh->sent_bytes = c->sent_bytes;
+	fresh->writes = c->writes;
+	c->writes = NULL;
 	if (c->confirm) { /* it knows which checks are in the queue */
 		free(fresh->confirm);
 		fresh->confirm = c->confirm;
@@ -597,6 +602,8 @@ static __attribute__((noinline)) void conn_queue_inspected(struct conn *c, struc
 	if (may_repeat && req->body.n > 0) request_keep_bytes(c->core, req);
 	struct buf *before = may_repeat ? req->sent_buf : NULL;
 	conn_append(c, req, may_repeat || req->info->keep_sent);
+	if (c->dest->pool->has_local_cache)
+		open_writes_add(&c->writes, c->core, c->dest->pool, c->dest->id, req);
 	if (before) buf_unref(before);
 }
 
@@ -917,6 +924,7 @@ void conn_deliver_oldest(struct conn *c, struct slice bytes, struct buf *buf,
 			 const struct reply *reply)
 {
 	conn_deliver(c, bytes, buf, reply);
+	if (c->writes) open_writes_settle(c->writes, c->head);
 }
 
 /* The waiting requests may hold meta commands, as the server was thought to know them. An old
@@ -1079,6 +1087,7 @@ static size_t conn_read(struct conn *c, bool *full_out)
 		if (b != c->core->rbuf) buf_unref(b);
 		return 0;
 	}
+	if (c->writes) open_writes_settle(c->writes, c->head);
 	inbuf_keep(c->core, b, at, c->resume.base.need, &c->in);
 	return (size_t)got;
 }

@@ -49,7 +49,7 @@ struct conn {
 	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
 	bool is_site_link;	/* it has been asked to forward: site_link.h */
 	bool forgets_unsent;	/* its end is a reset, also in a crash */
-	bool inspects_requests; /* it has `label_due_us` or `confirm`, or had */
+	bool inspects_requests; /* it has `label_due_us`, `confirm` or `writes`, or may have */
 	uint8_t state;		/* enum conn_state; written by conn_set_state() */
 	uint8_t resp;		/* dialect it speaks: 2 or 3 */
 	uint16_t tag;		/* of the process behind it: codec.tag(); 0: not known (yet) */
@@ -80,6 +80,7 @@ struct conn {
 	struct reply_resume resume;
 	struct conn_scripts *scripts; /* conn_scripts.c; NULL: it had nothing to do with any yet */
 	struct conn_confirm *confirm; /* conn_confirm.h; NULL: its pool never had replicas */
+	struct open_writes *writes; /* NULL: it has carried no write of a pool with a local cache */
 	uint64_t idle_since_us, idle_from; /* since then queued_bytes has been idle_from */
 	uint8_t
 	    refused_step; /* enum greeting_step that got an error; the server may hang up next */

@@ -156,6 +156,14 @@ static void dest_begin_confirming(struct dest *d)
 	LIST_FOREACH (c, &d->quarantine, quarantine) conn_confirm_begin(c);
 }
 
+static void dest_begin_stamping(struct dest *d)
+{
+	d->fast_count_max = 0;
+	for (uint32_t i = 0; i < d->lane_count; i++)
+		if (d->lanes[i]) d->lanes[i]->inspects_requests = true;
+	if (d->probe) d->probe->inspects_requests = true;
+}
+
 void dest_update(struct dest *d, const struct server_pool *pool, const struct pool_server *server)
 {
 	const bool other_probes =
@@ -172,6 +180,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->sees_replies |= pool->counts_results;
 	d->fast_count_max = pool->spec->server_connections == 1 ? pool->spec->inflight_max : 0;
 	if (pool->has_replicas) dest_begin_confirming(d);
+	if (pool->has_local_cache) dest_begin_stamping(d);
 	const bool is_replica = server->copy && server->copy->is_replica;
 	d->detour = pool->reads_replicas && !is_replica ? DETOUR_READS : DETOUR_NONE;
 	if (d->detour || server->copy) d->fast_count_max = 0;
@@ -890,6 +899,7 @@ static __attribute__((noinline)) bool dest_send_to_copies(struct dest *d, struct
 
 static __attribute__((noinline)) void dest_send_any(struct dest *d, struct request *req)
 {
+	if (d->cache) d->cache->keep_order(d->cache, req);
 	if (req->via.kind == LANE_SITE && site_link_take(d, req)) return;
 	if ((d->detour || d->core->backlogs.all) && dest_send_to_copies(d, req)) return;
 	dest_send_direct(d, req);

@@ -56,6 +56,14 @@ enum dest_detour {
 	DETOUR_DEPOSED, /* dest_depose() */
 };
 
+/* The part of a local cache that stands before one server: cache/local_cache.h. */
+struct dest_cache {
+	/* For a read that a pool's ring has led here. False: the server must answer it. */
+	bool (*take_read)(struct dest_cache *cache, struct request *req);
+	/* Sends the waiting reads that `req` must not overtake. */
+	void (*keep_order)(struct dest_cache *cache, const struct request *req);
+};
+
 struct dest {
 	struct core *core;
 	const struct server_pool *pool; /* of the newest snapshot that names it */
@@ -95,12 +103,13 @@ struct dest {
 	struct redis_clock clock; /* of a server that keys move to */
 	uint32_t clock_breaks;	  /* `breaks` when it was asked */
 	struct dest_progress progress;
-	struct net_addr addr;	 /* of a name: the one that all of this was learnt from */
-	bool has_one_address;	 /* so every proxy uses `addr` */
-	uint32_t address_skip;	 /* for dial_next() */
-	uint64_t unheard_log_us; /* the log may tell of dropped requests again from then on */
-	uint64_t confirm_log_us; /* the log may tell of a refused check again from then on */
-	uint64_t doubted_us;	 /* when it last sent MAIN_DOUBT */
+	struct dest_cache *cache; /* or NULL */
+	struct net_addr addr;	  /* of a name: the one that all of this was learnt from */
+	bool has_one_address;	  /* so every proxy uses `addr` */
+	uint32_t address_skip;	  /* for dial_next() */
+	uint64_t unheard_log_us;  /* the log may tell of dropped requests again from then on */
+	uint64_t confirm_log_us;  /* the log may tell of a refused check again from then on */
+	uint64_t doubted_us;	  /* when it last sent MAIN_DOUBT */
 	struct snapshot_life *last_snapshot; /* see dest_retire(); NULL: the newest view has it */
 	LIST_ENTRY(dest) connected;	     /* in core.servers, if ... */
 	bool is_connected;

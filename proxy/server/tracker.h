@@ -1,6 +1,6 @@
 /* tracker.h - a Redis server tells the proxy when a key changes: CLIENT TRACKING.
  *
- * A tracker is one extra connection of a worker to a server. It speaks RESP3, and sends EXISTS for
+ * A tracker has a link to one server (report_link.h). It sends EXISTS, or PTTL for caches, for
  * each key that is to be tracked. The server then reports the next change of that key, once. It
  * also reports FLUSHALL, and a key that it drops from a full tracking table. It does not report
  * SWAPDB or changes of a stream's groups.
@@ -16,7 +16,7 @@
 #define TWINRING_PROXY_SERVER_TRACKER_H
 
 #include "common/base/list.h"
-#include "proxy/server/destination.h"
+#include "proxy/server/report_link.h"
 
 enum track_state {
 	TRACK_OFF,
@@ -28,11 +28,13 @@ enum track_event {
 	TRACK_FOUND_MISSING, /* tracking has begun, and the key did not exist at that moment */
 	TRACK_FOUND_PRESENT, /* tracking has begun, and the key existed */
 	TRACK_CHANGED,	     /* the key may have changed; TRACK_ON has become TRACK_OFF */
+	TRACK_FLUSHED,	     /* as TRACK_CHANGED, for all keys of the server */
 	TRACK_LOST,	     /* the connection has ended; the state is TRACK_OFF */
 };
 
 struct tracked_key {
-	/* The user sets these two, and zeroes the rest. on_event() must not call this module. */
+	/* The user sets these two, and zeroes the rest. on_event() may forget this key, but no
+	 * other key of its server, and must not add one. */
 	struct slice name;
 	void (*on_event)(struct tracked_key *key, enum track_event event);
 
@@ -40,19 +42,31 @@ struct tracked_key {
 	struct key_users *users; /* in its tracker's table; or NULL */
 	LIST_ENTRY(tracked_key) by_name;
 	TAILQ_ENTRY(tracked_key) asked;
-	uint64_t command_number; /* TRACK_ASKED: of its EXISTS */
+	union {
+		uint64_t command_number; /* TRACK_ASKED: of its question */
+		int64_t lifetime_ms;	 /* TRACK_ON, with guard_caches: as PTTL has told it */
+	};
 };
+
+/* What a tracker allocates for a key, besides a copy of its name. */
+enum { TRACKED_KEY_BYTES = 112 };
 
 /* All trackers of a worker. A zeroed struct has none. */
 struct trackers {
 	struct tracker *by_server;
+	bool guard_caches; /* report_link.guards_caches */
 };
+
+/* The link to a server of the newest view. It stays valid as long as that server is in the view. */
+struct report_link *trackers_link(struct trackers *all, struct dest *d);
 
 /* Have the server `d` of the newest view report the next change of the key. Does nothing if that
  * server has been asked already. */
 void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *key);
 /* Will the server `d` report the next change of the key? `d` may be NULL. */
 bool tracked_key_is_on(const struct tracked_key *key, const struct dest *d);
+/* The link that the key was last asked on; NULL: none, or it was lost. */
+const struct report_link *tracked_key_link(const struct tracked_key *key);
 /* No event comes for the key any more. */
 void tracked_key_forget(struct tracked_key *key);
 

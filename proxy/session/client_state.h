@@ -62,6 +62,7 @@ struct client_conn {
 	    *guard; /* Redis: it watches keys, or has done so until a moment ago; or NULL */
 	struct subscriber *subscriber; /* Redis: it has subscribed to channels; or NULL: pubsub.h */
 	struct long_read *long_read;   /* memcached: it is served in batches; or NULL */
+	struct tracking_mode *tracking; /* Redis: or NULL; redis/tracking has the rest */
 	uint32_t id;
 	uint32_t since_s;      /* monotonic: when it connected                      */
 	uint32_t skip;	       /* bytes of a refused request's body still to come    */

@@ -17,6 +17,7 @@ static void client_figures(void *ctx, struct local_figures *out)
 		.uptime_s = (clock_wall_us() - w->shared->started_us) / 1000000,
 		.clients = stats_pool_sum(s, POOL_client_connections),
 		.blocked_clients = stats_pool_sum(s, POOL_blocked_clients),
+		.tracking_clients = stats_pool_sum(s, POOL_tracking_clients),
 		.clients_total = since_reset_sum(s, POOL_client_accepted),
 		.requests = since_reset_sum(s, POOL_client_requests),
 		.reads = stats_pool_sum(s, POOL_reads),
@@ -49,13 +50,13 @@ const char *client_no_pool(const struct client_conn *c)
 
 uint64_t client_long_id(const struct client_conn *c)
 {
-	enum { WORKER_BITS = 10 }; /* `threads` is at most 1,024 */
-	return (uint64_t)c->id << WORKER_BITS | c->worker->core.index;
+	return (uint64_t)c->id << CLIENT_ID_WORKER_BITS | c->worker->core.index;
 }
 
 struct local_env client_env(struct client_conn *c, const struct route *entry)
 {
 	struct local_env env = { .session = &c->session,
+				 .tracking = c->tracking,
 				 .pool = entry->pool->spec,
 				 .home = client_home(c, entry)->pool->spec,
 				 .limits = &entry->pool->limits,

@@ -20,15 +20,16 @@ struct local_figures {
 	uint64_t uptime_s, time_s, rusage_user_us, rusage_system_us, rss_bytes;
 	uint64_t clients, clients_total, requests, reads, writes, touches, hits, misses;
 	uint64_t client_bytes_in, client_bytes_out; /* from and to clients */
-	uint64_t server_connections, blocked_clients;
+	uint64_t server_connections, blocked_clients, tracking_clients;
 	uint32_t threads, server_count, servers_down;
 };
 
 struct local_env {
 	struct session *session;
-	struct notable *notable;	/* the pool's */
-	const struct stats_pool *stats; /* the pool's; or NULL */
-	const struct server_sums *sums; /* memcached: of the pool's servers; or NULL */
+	const struct tracking_mode *tracking; /* or NULL */
+	struct notable *notable;	      /* the pool's */
+	const struct stats_pool *stats;	      /* the pool's; or NULL */
+	const struct server_sums *sums;	      /* memcached: of the pool's servers; or NULL */
 	const struct pool_spec *pool;
 	const struct pool_spec *home; /* the pool that the client came to; NULL: `pool` */
 	const struct codec_limits *limits;
@@ -57,6 +58,7 @@ enum local_result {
 struct local_env client_env(struct client_conn *c, const struct route *entry);
 /* client_env() for a command that the proxy answers now: counts it, and empties core.text. */
 struct local_env client_begin_local(struct client_conn *c, const struct route *entry);
+enum { CLIENT_ID_WORKER_BITS = 10 }; /* `threads` is at most 1,024 */
 /* As CLIENT ID says it: no other client of this process has it. */
 uint64_t client_long_id(const struct client_conn *c);
 /* Why the client's listener leads to no pool. */

@@ -30,6 +30,14 @@ enum session_apart {
 	APART_STEPS = 4,  /* SASL: user and password come in a second request               */
 };
 
+/* The options of CLIENT TRACKING: redis/tracking. */
+struct tracking_mode {
+	bool is_on, is_broadcast, opts_in, opts_out;
+	bool skips_own;	   /* NOLOOP */
+	bool is_broken;	   /* the target of `redirect` has gone */
+	uint64_t redirect; /* a client's id; 0: none */
+};
+
 /* The part of a client that local answers may change. */
 struct session {
 	struct session_names *names; /* NULL: nothing said; session_fini() frees it */

@@ -11,6 +11,7 @@
 
 #include "common/base/list.h"
 #include "common/net/mailbox.h"
+#include "proxy/cache/local_cache.h"
 #include "proxy/server/destination.h"
 #include "proxy/snapshot/snapshot.h"
 
@@ -29,6 +30,7 @@ enum worker_mail {
 	WORKER_TRACE,	 /* p: struct trace, one reference                             */
 	WORKER_TOUR, /* p: struct tour, the receiver's: redis/clients/client_commands.c           */
 	WORKER_MONITOR,	  /* p: struct monitor_line, the receiver's: redis/clients/monitor.c     */
+	WORKER_REDIRECT,  /* p: struct redirect_mail, the receiver's: redis/tracking/redirect.c */
 	WORKER_REPLAY,	  /* p: struct spool_batch: send it, and give it back           */
 	WORKER_PUT_BACK,  /* p: json_t, one reference: element_file_take()              */
 	WORKER_TKO,	  /* id: index of a destination; number: as of MAIN_TKO         */
@@ -51,8 +53,9 @@ struct worker_shared {
 	char *journal_folder;		  /* routes/heal/heal_journal.h; NULL: none */
 	char *element_folder;		  /* redis/blocking/element_file.h; NULL: none */
 	struct mcrouter_history *history; /* NULL: the program is not called mcrouter */
-	uint64_t config_tried_s;	  /* atomic; wall clock: the last reload; 0: none */
-	uint64_t config_failures;	  /* atomic: reloads that were refused */
+	struct snapshot_progress snapshots;
+	uint64_t config_tried_s;  /* atomic; wall clock: the last reload; 0: none */
+	uint64_t config_failures; /* atomic: reloads that were refused */
 };
 
 struct client_conn;
@@ -159,6 +162,9 @@ struct worker {
 	uint64_t adopted_serial;  /* atomic: the snapshot that new requests are routed by */
 	uint32_t squeeze_after_s; /* then it frees all spare buffers; 0: not due */
 	uint32_t wrong_passwords; /* of late: guesses.c */
+	struct trackers trackers; /* for the next two */
+	struct local_caches caches;
+	struct worker_tracking *tracking; /* redis/tracking; NULL: no client has used it yet */
 	bool draining, leaving, stopping;
 	bool drained; /* main was told */
 	pthread_t thread;

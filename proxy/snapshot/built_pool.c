@@ -181,6 +181,8 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 	p->stats = stats_pool_get(in->stats, spec->name, p->codec);
 	p->reads_replicas = reads_replicas(spec);
 	const bool is_in_force = index == 0;
+	p->has_local_cache =
+	    is_in_force && spec->local_cache.memory_bytes > 0 && spec->reads != READS_CONFIRMED;
 	for (uint32_t i = 0; i < spec->server_count; i++) {
 		struct pool_server *server = &p->servers[i];
 		server->spec = &spec->servers[i];

@@ -19,6 +19,8 @@
 #include "proxy/redis/blocking/blocking.h"
 #include "proxy/redis/hello.h"
 #include "proxy/redis/key_cursor.h"
+#include "proxy/redis/tracking/tracked_commands.h"
+#include "proxy/redis/tracking/tracking.h"
 #include "proxy/redis/transaction/key_tags.h"
 #include "proxy/redis/learning.h"
 #include "proxy/redis/clients/monitor.h"
@@ -181,6 +183,7 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	    goes_past_flows(c, cmd->info))
 		return true;
 	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
+	if (cmd->info->id == RESP_CLIENT_TRACKING) return tracking_must_wait(c, cmd);
 	if (cmd->info->id == RESP_EXEC) return c->guard && watch_fetch_must_wait(c, cmd);
 	if (cmd->info->id != RESP_WATCH && cmd->info->local != LOCAL_REPLICAS) return false;
 	/* These go by another connection, and would overtake what their client has asked for
@@ -188,6 +191,19 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	if (c->in_flight > 0) return true;
 	if (!c->guard && !c->session.in_transaction && own_lanes_must_wait(c)) return true;
 	return cmd->info->id == RESP_WATCH && watch_fetch_must_wait(c, cmd);
+}
+
+/* For a client with a hold or with tracking. `input` begins with the command. */
+static __attribute__((noinline)) bool client_command_must_wait(struct client_conn *c,
+							       const struct client_way *way,
+							       const struct command *cmd,
+							       struct slice input)
+{
+	const struct later_input later = { way->codec,
+					   way->limits,
+					   { input.p + cmd->consumed, input.n - cmd->consumed } };
+	if ((c->holds & HOLD_WRITES) && client_pause_stops(cmd)) return true;
+	return c->tracking && tracked_command_must_wait(c, way->entry, cmd, later);
 }
 
 /* One request at the start of data[0..n). Returns its length; 0: there is none, or no more of them
@@ -220,7 +236,8 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		client_pause(c);
 		return 0;
 	}
-	if (r == PARSE_OK && (c->holds & HOLD_WRITES) && client_pause_stops(&cmd)) {
+	if (r == PARSE_OK && (c->holds || c->tracking) &&
+	    client_command_must_wait(c, way, &cmd, (struct slice){ data, n })) {
 		client_pause(c);
 		return 0;
 	}
@@ -585,6 +602,7 @@ static void client_end_commands(struct client_conn *c)
 	own_lanes_forget(c);
 	client_end_guard(c);
 	client_end_long_read(c);
+	tracking_end(c);
 	client_end_transaction(c);
 }
 

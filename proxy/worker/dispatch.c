@@ -15,6 +15,7 @@
 #include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/redis/scan.h"
 #include "proxy/redis/script_kill.h"
+#include "proxy/redis/tracking/tracking.h"
 #include "proxy/redis/transaction/queued.h"
 #include "proxy/redis/transaction/transaction.h"
 #include "proxy/redis/transaction/wait_replicas.h"
@@ -93,6 +94,12 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 	case LOCAL_SELECT: answer_select(c, cmd); return;
 	case LOCAL_CLIENT_TOUR: client_begin_tour(c, entry, cmd); return;
 	case LOCAL_MONITOR: client_begin_monitor(c, cmd); return;
+	case LOCAL_CLIENT_CACHING:
+	case LOCAL_CLIENT_GETREDIR:
+	case LOCAL_CLIENT_TRACKING:
+	case LOCAL_CLIENT_TRACKINGINFO:
+		if (tracking_answer(c, entry, cmd)) return;
+		break;
 	case LOCAL_PING:
 		if (own_store_ping(c, entry, cmd)) return;
 		break;
@@ -107,6 +114,7 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 		entry = client_home(c, entry);
 		client_end_subscriptions(c);
 		client_end_monitor(c);
+		tracking_switch_off(c);
 		client_end_guard(c);
 		break;
 	default: break; /* local_redis() or local_mc() answers */
@@ -125,5 +133,6 @@ void client_answer_local(struct client_conn *c, const struct route *entry,
 	    enters && c->session.database != 0 ? client_select(c, c->session.database) : NULL;
 	if (wrong) client_say(c, cmd->info, slice_of(wrong));
 	else if (!(cmd->flags & CMD_NOREPLY)) client_say(c, cmd->info, scratch_slice(&core->text));
+	if (enters) tracking_on_login(c);
 	if (wrong || r == LOCAL_CLOSE) client_stop_reading(c);
 }

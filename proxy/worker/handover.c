@@ -6,9 +6,11 @@
 #include "proxy/redis/blocking/blocking.h"
 #include "proxy/redis/clients/select.h"
 #include "proxy/redis/pubsub/pubsub.h"
+#include "proxy/redis/tracking/tracking.h"
 #include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/session/replies.h"
+#include "proxy/shared/write_stamps.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/login.h"
 
@@ -46,8 +48,8 @@ static bool client_can_leave(const struct client_conn *c)
 static void client_leave(struct client_conn *c)
 {
 	struct scratch bytes = { 0 };
-	if (io_is_filtered(io_watch_fd(&c->watch)) || c->is_monitor) {
-		client_finish(c); /* TLS and MONITOR cannot be moved: it connects again */
+	if (io_is_filtered(io_watch_fd(&c->watch)) || c->is_monitor || tracking_binds(c)) {
+		client_finish(c); /* TLS, MONITOR and tracking cannot be moved: it connects again */
 		return;
 	}
 	int fd = io_dup(io_watch_fd(&c->watch));
@@ -106,6 +108,7 @@ void client_arrive(struct worker *w, struct moved_client *m)
 	c->session = m->session;
 	c->session.user = NULL;
 	replica_reads_note_write(&w->core, c->id); /* it may have written a moment ago */
+	stamp_change(STAMP_OF_ALL);
 	bool good = !m->user || client_stay_user(c, slice_of(m->user));
 	if (!m->user) client_stay_nobody(c);
 	free(m->user);

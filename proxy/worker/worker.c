@@ -17,6 +17,9 @@
 #include "proxy/redis/clients/client_commands.h"
 #include "proxy/redis/clients/pause.h"
 #include "proxy/redis/clients/monitor.h"
+#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/redirect.h"
+#include "proxy/redis/tracking/tracking.h"
 #include "proxy/redis/transaction/own_lanes.h"
 #include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/redis/blocking/put_back.h"
@@ -98,11 +101,14 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 	core_limit_buffers(&w->core, s->limits.memory_max_bytes);
 	metric_add(&w->core.stats->m[WORKER_snapshots], 1);
 	w->core.inspection.slow_us = s->limits.slow_ms ? s->limits.slow_ms * 1000ull : UINT64_MAX;
+	local_caches_adopt(&w->caches, w->core.view, s->serial);
 	healing_adopt(w);
 	if (old) {
 		worker_move_gauges(w, old->snapshot, s);
 		clients_stay_users(w, old->snapshot);
 		worker_select_again(w);
+		tracking_adopt(w);
+		trackers_adopt(&w->trackers, w->core.view);
 		flows_adopt(&w->core);
 		pubsub_adopt(w);
 		waits_adopt(w);
@@ -173,6 +179,7 @@ static void worker_on_mail(void *owner, const struct mail *m)
 	case WORKER_TRACE: trace_set(&w->core, m->p); break;
 	case WORKER_TOUR: worker_on_tour(w, m->p); break;
 	case WORKER_MONITOR: monitors_on_line(w, m->p); break;
+	case WORKER_REDIRECT: redirect_on_mail(w, m->p); break;
 	case WORKER_DRAIN: worker_drain(w, false, m->number); break;
 	case WORKER_LEAVE: worker_drain(w, true, m->number); break;
 	case WORKER_REPLAY:
@@ -212,6 +219,7 @@ static void worker_on_second(int fd, short what, void *owner)
 	w->wrong_passwords -= w->wrong_passwords > 0;
 	samples_on_second(&w->core);
 	replica_reads_sweep(&w->core);
+	local_caches_on_second(&w->caches);
 	imports_trim(&w->core);
 	own_lanes_trim(w, now_s);
 	learnt_forget_unknown(w->core.parser.learnt);
@@ -260,6 +268,7 @@ static void worker_end_turn(struct worker *w)
 		requests_tell_deferred(core);
 		conns_flush(core);
 		if (core->flows.ready) flows_run(core);
+		if (w->tracking) notices_send(w);
 		clients_flush(w);
 	} while (core->deferred.first || core->conns.dirty || w->output.dirty || core->flows.ready);
 	if (core->garbage) {
@@ -291,6 +300,9 @@ void worker_close(struct worker *w)
 	LIST_FOREACH_SAFE (c, &w->clients, all, next) {
 		client_close(c);
 	}
+	local_caches_close(&w->caches);
+	tracking_close(w);
+	trackers_close(&w->trackers);
 	/* Requests that nobody awaits any more keep views, and views keep destinations. */
 	worker_end_turn(w);
 	heal_stop(&w->core);
@@ -352,6 +364,11 @@ struct worker *worker_new(struct worker_shared *shared, uint32_t index)
 	w->core.lease_until_us = &shared->lease_until_us;
 	w->core.servers.on_meta = meta_on_change;
 	w->core.backlogs.on_stray_pop = put_back_stray;
+	w->trackers.guard_caches = true;
+	w->caches = (struct local_caches){ .trackers = &w->trackers,
+					   .progress = &shared->snapshots,
+					   .threads = shared->threads,
+					   .is_watching = client_is_watching };
 	w->core.routes.hold_client = client_hold;
 	io_timer_init(&w->second, &w->core.loop, worker_on_second, w);
 	io_timer_init(&w->output.cork_timer, &w->core.loop, worker_on_cork_timer, w);

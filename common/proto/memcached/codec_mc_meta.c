@@ -118,7 +118,7 @@ static int mc_base64_digit(char c)
 }
 
 /* Append what the text stands for; false: it is not whole, or not base64. */
-static bool mc_base64(struct slice text, struct scratch *out)
+bool mc_base64(struct slice text, struct scratch *out)
 {
 	if (text.n == 0 || text.n % 4 != 0) return false;
 	for (size_t i = 0; i < text.n; i += 4) {
@@ -205,7 +205,7 @@ static struct slice mc_check_flags(const struct mc_meta_line *line)
 }
 
 /* The next word of what is left, moving over it. */
-static struct slice mc_next_word(struct slice *rest)
+struct slice mc_next_word(struct slice *rest)
 {
 	const char *p = rest->p, *end = rest->p + rest->n;
 	while (p < end && *p == ' ') p++;

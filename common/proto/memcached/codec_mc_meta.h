@@ -43,6 +43,10 @@ static inline bool mc_flags_has(const struct mc_flags *f, char letter)
 	return mc_flags_find(f, letter, &token) != NULL;
 }
 
+/* Cut the next word off *rest. Empty: there is none. */
+struct slice mc_next_word(struct slice *rest);
+/* Append the key that `text` encodes. False: it is no base64. */
+bool mc_base64(struct slice text, struct scratch *out);
 /* Append `key` in base64, as a command with the flag b names it. */
 void mc_put_base64(struct slice key, struct scratch *out);
 

@@ -234,6 +234,7 @@ static void line_on_track_event(struct tracked_key *key, enum track_event event)
 		if (event == TRACK_FOUND_PRESENT || l->kind->takes == RESP_XREADGROUP)
 			line_on_change_now(l);
 		break;
+	case TRACK_FLUSHED:
 	case TRACK_CHANGED:
 		if (!TAILQ_EMPTY(&l->places)) line_add_metric(l, POOL_wait_wakeups);
 		l->was_woken = true;

@@ -79,3 +79,21 @@ void answer_select(struct client_conn *c, const struct command *cmd)
 	if (arg_integer(cmd->argv[1], &number)) wrong = client_select(c, number);
 	client_say(c, cmd->info, wrong ? slice_of(wrong) : SLICE("+OK\r\n"));
 }
+
+void client_each_database(const struct client_conn *c, database_fn *fn, void *ctx)
+{
+	const struct route *home = worker_entry(c->worker, c->home);
+	if (!home) return;
+	const struct pool_spec *spec = home->pool->spec;
+	if (!find_database(home, 0)) fn(c, home, SLICE(""), ctx);
+	for (uint32_t i = 0; i < spec->database_count; i++) {
+		const struct database_spec *d = &spec->databases[i];
+		const struct route *entry = home;
+		if (d->pool)
+			entry = worker_entry(
+			    c->worker,
+			    (uint16_t)find_listener(c->worker->core.view->snapshot, d->pool));
+		if (entry && (!d->pool || client_may_enter(c, spec, entry->pool->spec)))
+			fn(c, entry, slice_of(d->prefix ? d->prefix : ""), ctx);
+	}
+}

@@ -11,4 +11,9 @@
 const char *client_select(struct client_conn *c, int64_t number);
 void answer_select(struct client_conn *c, const struct command *cmd);
 
+typedef void database_fn(const struct client_conn *c, const struct route *entry,
+			 struct slice prefix, void *ctx);
+/* Calls fn for each database that the client may select. */
+void client_each_database(const struct client_conn *c, database_fn *fn, void *ctx);
+
 #endif

@@ -542,6 +542,16 @@ bool client_answer_subscribed(struct client_conn *c, const struct command *cmd)
 	return true;
 }
 
+bool client_has_channel(const struct client_conn *c, struct slice name)
+{
+	const struct subscription *x;
+	if (!c->subscriber) return false;
+	TAILQ_FOREACH (x, &c->subscriber->subscriptions, by_client) {
+		if (slice_eq(x->of.channel->name, name)) return true;
+	}
+	return false;
+}
+
 uint8_t client_put_subscriptions(const struct client_conn *c, struct scratch *out)
 {
 	const struct subscriber *s = c->subscriber;

@@ -29,6 +29,8 @@ void client_publish(struct client_conn *c, const struct route *entry, const stru
  * tell a message from a reply. True: the command is answered. */
 bool client_answer_subscribed(struct client_conn *c, const struct command *cmd);
 
+bool client_has_channel(const struct client_conn *c, struct slice name);
+
 /* Forget all its subscriptions. */
 void client_end_subscriptions(struct client_conn *c);
 

@@ -40,6 +40,8 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 	} else if (cmd->info->route == OP_REFUSED) {
 		client_spoil_transaction(c);
 		client_say(c, cmd->info, cmd->error);
+	} else if (cmd->info->id == RESP_CLIENT_TRACKING && resp_is(cmd->argv[2], "on")) {
+		refuse(c, cmd, "it changes the connection");
 	} else if (queued_refusal(c, entry, cmd->info)) {
 		refuse(c, cmd, queued_refusal(c, entry, cmd->info));
 	} else if (cmd->info->route == OP_ALL && client_all_refuse_queued(c, entry, cmd)) {

@@ -191,3 +191,13 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 	for (uint32_t i = 0; i < g->count; i++)
 		g->servers[i].conn = dest_own_conn(g->servers[i].dest, g->via);
 }
+
+bool client_is_watching(struct core *core, uint32_t client)
+{
+	const struct worker_watches *watches = &worker_of(core)->watches;
+	for (uint32_t i = 0; watches->lent > 0 && i < watches->count; i++) {
+		const struct guard *g = watches->guards[i];
+		if (g && g->client && g->client->id == client) return true;
+	}
+	return false;
+}

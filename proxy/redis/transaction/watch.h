@@ -47,6 +47,8 @@ struct guard {
 };
 
 void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd);
+/* `client`: its client_conn.id. */
+bool client_is_watching(struct core *core, uint32_t client);
 /* It watches no keys any more. */
 void client_end_guard(struct client_conn *c);
 /* There is a new topology. A watched key that has another server now counts as changed. */

@@ -1,0 +1,31 @@
+/* admission.h - finds the reads that come often enough to be cached.
+ *
+ * A read is admitted when it comes for the third time, with no gap of two periods or more. Each
+ * read has one counter by its hash, and takes that counter from any other read.
+ *
+ * Threads:   the worker's own.
+ * Ownership: part of a pool's cache.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_CACHE_ADMISSION_H
+#define TWINRING_PROXY_CACHE_ADMISSION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct admission {
+	struct read_count *counts;
+	size_t mask;
+	uint64_t period_us;
+};
+
+/* `bytes`: a power of two. */
+void admission_init(struct admission *a, size_t bytes, uint64_t period_us);
+void admission_fini(struct admission *a);
+/* Counts one read. True: it is admitted, and its count begins anew. */
+bool admission_count(struct admission *a, uint64_t hash, uint64_t now_us);
+/* The next such read is admitted at once. */
+void admission_favour(struct admission *a, uint64_t hash, uint64_t now_us);
+
+#endif

@@ -1,0 +1,142 @@
+#include "proxy/cache/cache_fetch.h"
+
+#include <inttypes.h>
+
+#include "common/proto/memcached/codec_mc.h"
+
+enum { SECOND_US = 1000000 };
+
+static void shorten(struct cache_entry *e, uint64_t until_us)
+{
+	if (e && until_us < e->until_us) e->until_us = until_us;
+}
+
+static void send_own(const struct cache_fetch *f, struct snapshot_view *view, struct request *req)
+{
+	request_enter_view(req, f->waiting.pool, view);
+	req->key_count = 1;
+	req->lane = f->lane;
+	req->keeps_dest = true;
+	req->patience = PATIENCE_ONE_TRY;
+	dest_send(f->waiting.dest, req);
+}
+
+/* memcached tells only the first reader of a stale item to renew it. That must be a client. */
+static void give_lease_back(const struct cache_fetch *f, const struct request *fetched,
+			    const struct mc_item *item)
+{
+	struct core *core = f->waiting.dest->core;
+	struct scratch head = { 0 };
+	scratch_printf(&head, "md %.*s I C%" PRIu64 "\r\n", (int)f->key_bytes, f->key, item->cas);
+	send_own(
+	    f, fetched->view,
+	    request_new_own(core, &mc_ops[MC_MD], request_unheeded(core), scratch_slice(&head)));
+	scratch_fini(&head);
+}
+
+/* False: each client must ask for this item itself. */
+static bool read_item(const struct cache_fetch *f, const struct request *req,
+		      struct cached_reply *reply)
+{
+	struct mc_item item;
+	mc_item_parse(reply->bytes, &item);
+	if (item.won) give_lease_back(f, req, &item);
+	/* A miss is not kept: it would hide the value that another host is about to set. */
+	if (reply->kind == REPLY_MISS) {
+		shorten(f->entry, 0);
+		return true;
+	}
+	if (!mc_item_is(&item, "VA") || item.won || item.leased || item.stale) return false;
+	reply->bytes = item.value;
+	reply->client_flags = item.client;
+	reply->expires_us =
+	    item.ttl < 0 ? UINT64_MAX : f->began_us + (uint64_t)(uint32_t)item.ttl * SECOND_US;
+	/* memcached counts whole seconds, and the present one may be nearly over. */
+	shorten(f->entry, item.ttl == 0 ? 0 : reply->expires_us - SECOND_US);
+	return true;
+}
+
+static void on_answer(struct frame *frame, struct request *req, const struct answer *a)
+{
+	struct cache_fetch *f = frame->owner;
+	struct core *core = f->waiting.dest->core;
+	struct cached_reply reply = { .bytes = a->bytes, .hits = a->hits, .kind = a->kind };
+	const bool is_shared = !a->err && (f->waiting.pool->spec->protocol == PROTOCOL_REDIS ||
+					   read_item(f, req, &reply));
+	struct cache_entry *e = f->entry;
+	if (e) {
+		e->fetch = NULL;
+		if (is_shared && a->kind != REPLY_ERROR && e->until_us > core_now(core))
+			cache_entry_fill(e, &reply);
+		else cache_entry_drop(e);
+	}
+	if (a->err) read_group_fail(&f->waiting, a);
+	else if (is_shared) read_group_answer(&f->waiting, &reply, a);
+	else read_group_release(&f->waiting);
+	free(f);
+	request_drop(core, req);
+}
+
+static void send_read(struct cache_fetch *f)
+{
+	const struct cached_read *read = &f->entry->read;
+	struct core *core = f->waiting.dest->core;
+	struct scratch head = { 0 };
+	io_timer_stop(&f->patience);
+	f->is_sent = true;
+	cached_read_put_fetch(f->waiting.pool->spec->protocol, read, &head);
+	struct request *req =
+	    request_new_own(core, read->info, (struct frame){ .reply = on_answer, .owner = f },
+			    scratch_slice(&head));
+	req->via.dialect = read->dialect;
+	send_own(f, core->view, req);
+	scratch_fini(&head);
+}
+
+static void on_event(struct tracked_key *key, enum track_event event)
+{
+	struct cache_entry *e =
+	    (struct cache_entry *)((char *)key - offsetof(struct cache_entry, tracked));
+	(void)event;
+	if (key->state == TRACK_ASKED) return; /* the read comes after this change */
+	if (key->state == TRACK_OFF) {
+		cache_entry_invalidate(e);
+		return;
+	}
+	if (key->lifetime_ms >= 0 && key->lifetime_ms < UINT32_MAX)
+		shorten(e, e->fetch->began_us + (uint64_t)key->lifetime_ms * 1000);
+	send_read(e->fetch);
+}
+
+/* A slow link for reports must not make reads time out. */
+static void on_patience_over(int fd, short what, void *owner)
+{
+	const struct cache_fetch *f = owner;
+	(void)fd, (void)what;
+	cache_entry_drop(f->entry);
+}
+
+void cache_fetch_begin(struct cache_entry *e, struct dest *d, uint32_t lane,
+		       struct waiting_reads *all, struct trackers *trackers)
+{
+	const struct pool_spec *spec = e->table->pool->spec;
+	struct cache_fetch *f = xmalloc(sizeof(*f) + e->read.key.n);
+	*f = (struct cache_fetch){ .waiting = { .all = all, .pool = e->table->pool, .dest = d },
+				   .entry = e,
+				   .began_us = core_now(d->core),
+				   .lane = lane,
+				   .key_bytes = e->read.key.n };
+	memcpy(f->key, e->read.key.p, f->key_bytes);
+	TAILQ_INIT(&f->waiting.reads);
+	io_timer_init(&f->patience, &d->core->loop, on_patience_over, f);
+	e->fetch = f;
+	e->until_us = f->began_us + spec->local_cache.max_age_ms * UINT64_C(1000);
+	if (!trackers) {
+		send_read(f);
+		return;
+	}
+	const uint64_t patience_us = report_link_patience_us(d);
+	if (patience_us < REPORTS_SILENCE_US) io_timer_set(&f->patience, patience_us);
+	e->tracked = (struct tracked_key){ .name = e->read.key, .on_event = on_event };
+	trackers_add_key(trackers, d, &e->tracked);
+}

@@ -1,0 +1,155 @@
+#include "proxy/cache/cache_table.h"
+
+enum {
+	INDEX_SHARE = 32, /* the buckets take up to 1/32 of the memory, and so does admission */
+	INDEX_MAX_BYTES = 16 << 20,
+	LARGEST_SHARE = 4, /* one entry may take so much of the memory */
+	MALLOC_BYTES = 16, /* that the allocator adds to a block, on average */
+	SWEPT_MAX = 20000, /* entries in one second, so that requests do not wait for long */
+};
+
+static void add_bytes(struct cache_table *t, uint64_t bytes)
+{
+	t->bytes += bytes;
+	metric_add(&t->metrics[POOL_local_cache_bytes], bytes);
+}
+
+static void remove_bytes(struct cache_table *t, uint64_t bytes)
+{
+	t->bytes -= bytes;
+	metric_sub(&t->metrics[POOL_local_cache_bytes], bytes);
+}
+
+static size_t entry_bytes(const struct cache_table *t, const struct cached_read *read)
+{
+	const size_t tracked =
+	    t->pool->spec->protocol == PROTOCOL_REDIS ? TRACKED_KEY_BYTES + read->key.n : 0;
+	return sizeof(struct cache_entry) + read->key.n + read->arguments.n + 2 * MALLOC_BYTES +
+	       tracked;
+}
+
+void cache_table_init(struct cache_table *t, struct core *core, const struct server_pool *pool,
+		      uint64_t max_bytes)
+{
+	size_t index_bytes = INDEX_MAX_BYTES;
+	while (index_bytes > sizeof(*t->buckets) && index_bytes > max_bytes / INDEX_SHARE)
+		index_bytes /= 2;
+	*t = (struct cache_table){ .core = core,
+				   .pool = pool,
+				   .metrics = pool->stats->slots[core->index].m,
+				   .buckets = xcalloc(1, index_bytes),
+				   .mask = index_bytes / sizeof(*t->buckets) - 1,
+				   .max_bytes = max_bytes };
+	TAILQ_INIT(&t->by_age);
+	admission_init(&t->admission, index_bytes,
+		       pool->spec->local_cache.max_age_ms * UINT64_C(500));
+	add_bytes(t, 2 * index_bytes);
+}
+
+void cache_table_fini(struct cache_table *t)
+{
+	while (!TAILQ_EMPTY(&t->by_age)) cache_entry_drop(TAILQ_FIRST(&t->by_age));
+	remove_bytes(t, t->bytes);
+	admission_fini(&t->admission);
+	free(t->buckets);
+}
+
+struct cache_entry *cache_table_find(const struct cache_table *t, uint64_t hash,
+				     const struct cached_read *read)
+{
+	for (struct cache_entry *e = t->buckets[hash & t->mask]; e; e = e->next)
+		if (e->hash == hash && e->read.info == read->info &&
+		    e->read.dialect == read->dialect && slice_eq(e->read.key, read->key) &&
+		    slice_eq(e->read.arguments, read->arguments))
+			return e;
+	return NULL;
+}
+
+static void abandon_fetch(struct cache_fetch *f)
+{
+	f->entry = NULL;
+	if (f->is_sent) return;
+	io_timer_stop(&f->patience);
+	read_group_release(&f->waiting);
+	free(f);
+}
+
+void cache_entry_drop(struct cache_entry *e)
+{
+	struct cache_table *t = e->table;
+	struct cache_entry **link = &t->buckets[e->hash & t->mask];
+	while (*link != e) link = &(*link)->next;
+	*link = e->next;
+	TAILQ_REMOVE(&t->by_age, e, by_age);
+	tracked_key_forget(&e->tracked);
+	remove_bytes(t, entry_bytes(t, &e->read) + e->reply.bytes.n);
+	metric_sub(&t->metrics[POOL_local_cache_keys], 1);
+	/* An entry that had no hit is not worth the next fetch. */
+	if (e->was_used) admission_favour(&t->admission, e->hash, core_now(t->core));
+	if (e->fetch) abandon_fetch(e->fetch);
+	free((char *)e->reply.bytes.p);
+	free(e);
+}
+
+void cache_entry_invalidate(struct cache_entry *e)
+{
+	metric_add(&e->table->metrics[POOL_local_cache_invalidations], 1);
+	cache_entry_drop(e);
+}
+
+/* Takes `bytes` more, for an entry that is not in by_age. */
+static void make_room(struct cache_table *t, size_t bytes)
+{
+	for (struct cache_entry *e;
+	     t->bytes + bytes > t->max_bytes && (e = TAILQ_FIRST(&t->by_age));) {
+		if (e->is_used) {
+			e->is_used = false;
+			TAILQ_REMOVE(&t->by_age, e, by_age);
+			TAILQ_INSERT_TAIL(&t->by_age, e, by_age);
+		} else {
+			metric_add(&t->metrics[POOL_local_cache_evictions], 1);
+			cache_entry_drop(e);
+		}
+	}
+	add_bytes(t, bytes);
+}
+
+struct cache_entry *cache_table_add(struct cache_table *t, uint64_t hash,
+				    const struct cached_read *read)
+{
+	if (entry_bytes(t, read) > t->max_bytes / LARGEST_SHARE) return NULL;
+	make_room(t, entry_bytes(t, read));
+	struct cache_entry *e = xmalloc(sizeof(*e) + read->key.n + read->arguments.n);
+	*e = (struct cache_entry){
+		.next = t->buckets[hash & t->mask], .hash = hash, .read = *read, .table = t
+	};
+	e->read.key.p = memcpy(e->texts, read->key.p, read->key.n);
+	e->read.arguments.p = memcpy(e->texts + read->key.n, read->arguments.p, read->arguments.n);
+	t->buckets[hash & t->mask] = e;
+	TAILQ_INSERT_TAIL(&t->by_age, e, by_age);
+	metric_add(&t->metrics[POOL_local_cache_keys], 1);
+	return e;
+}
+
+void cache_entry_fill(struct cache_entry *e, const struct cached_reply *reply)
+{
+	struct cache_table *t = e->table;
+	if (reply->bytes.n > t->max_bytes / LARGEST_SHARE) {
+		cache_entry_drop(e);
+		return;
+	}
+	TAILQ_REMOVE(&t->by_age, e, by_age);
+	make_room(t, reply->bytes.n);
+	TAILQ_INSERT_TAIL(&t->by_age, e, by_age);
+	e->reply = *reply;
+	e->reply.bytes.p = memcpy(xmalloc(reply->bytes.n), reply->bytes.p, reply->bytes.n);
+}
+
+void cache_table_sweep(struct cache_table *t)
+{
+	for (uint32_t i = 0; i < SWEPT_MAX; i++) {
+		struct cache_entry *e = TAILQ_FIRST(&t->by_age);
+		if (!e || e->fetch || e->until_us > core_now(t->core)) return;
+		cache_entry_drop(e);
+	}
+}

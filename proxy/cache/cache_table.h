@@ -1,0 +1,72 @@
+/* cache_table.h - one worker's entries for one pool, within its share of the memory.
+ *
+ * When the memory is full, the oldest entry goes. An entry that has had a hit gets another round.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the table owns its entries. A fetch whose request has left outlives its entry.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_CACHE_CACHE_TABLE_H
+#define TWINRING_PROXY_CACHE_CACHE_TABLE_H
+
+#include "proxy/cache/admission.h"
+#include "proxy/cache/waiting_reads.h"
+#include "proxy/server/tracker.h"
+
+struct cache_entry {
+	struct cache_entry *next; /* in its bucket */
+	uint64_t hash;
+	uint64_t stamp;		   /* the sum of its write stamps before it was fetched */
+	uint64_t until_us;	   /* the reply may be served before this time */
+	struct cached_read read;   /* its texts lie behind this struct */
+	struct cached_reply reply; /* owns its bytes; NULL: there is none yet */
+	bool is_used;		   /* in this round */
+	bool was_used;		   /* since it was fetched */
+	struct cache_fetch *fetch; /* under way; or NULL */
+	struct cache_table *table;
+	TAILQ_ENTRY(cache_entry) by_age;
+	struct tracked_key tracked; /* Redis */
+	char texts[];
+};
+
+/* Brings the reply of an entry: cache_fetch.h. */
+struct cache_fetch {
+	struct read_group waiting;
+	struct cache_entry *entry; /* NULL: it has gone, and only the waiting reads get the reply */
+	uint64_t began_us;
+	uint32_t lane;
+	bool is_sent; /* else it waits until the server tracks the key */
+	struct io_timer patience;
+	size_t key_bytes;
+	char key[];
+};
+
+struct cache_table {
+	struct core *core;
+	const struct server_pool *pool;
+	uint64_t *metrics; /* this worker's, of that pool */
+	struct admission admission;
+	struct cache_entry **buckets;
+	size_t mask;
+	TAILQ_HEAD(, cache_entry) by_age;
+	uint64_t bytes, max_bytes;
+};
+
+void cache_table_init(struct cache_table *t, struct core *core, const struct server_pool *pool,
+		      uint64_t max_bytes);
+void cache_table_fini(struct cache_table *t);
+/* Once a second: drops entries that are too old. */
+void cache_table_sweep(struct cache_table *t);
+
+struct cache_entry *cache_table_find(const struct cache_table *t, uint64_t hash,
+				     const struct cached_read *read);
+/* An entry without a reply. NULL: it is too large. */
+struct cache_entry *cache_table_add(struct cache_table *t, uint64_t hash,
+				    const struct cached_read *read);
+/* Copies the reply, or drops the entry if that is too large. */
+void cache_entry_fill(struct cache_entry *e, const struct cached_reply *reply);
+void cache_entry_drop(struct cache_entry *e);
+/* Drops an entry whose key may have changed. */
+void cache_entry_invalidate(struct cache_entry *e);
+
+#endif

@@ -1,0 +1,45 @@
+/* waiting_reads.h - clients' reads that wait for the reply to an equal read.
+ *
+ * Threads:   the worker's own.
+ * Ownership: a waiting read holds its request, as a connection would.
+ * Errors:    a read that cannot get the shared reply goes to its server after all.
+ */
+#ifndef TWINRING_PROXY_CACHE_WAITING_READS_H
+#define TWINRING_PROXY_CACHE_WAITING_READS_H
+
+#include "proxy/cache/cached_read.h"
+#include "proxy/server/destination.h"
+
+enum { WAITING_LISTS = 128 };
+
+TAILQ_HEAD(read_queue, waiting_read);
+
+/* All waiting reads of a worker, by their clients. */
+struct waiting_reads {
+	struct read_queue by_client[WAITING_LISTS];
+};
+
+/* The reads that wait for one reply. */
+struct read_group {
+	struct waiting_reads *all;
+	const struct server_pool *pool;
+	struct dest *dest;
+	struct read_queue reads;
+};
+
+void waiting_reads_init(struct waiting_reads *all);
+/* Sends the reads that the client `lane` has for `d`, since its next request must come after them.
+ */
+void waiting_reads_release(struct waiting_reads *all, const struct dest *d, uint32_t lane);
+/* Sends all reads for the servers of this pool. */
+void waiting_reads_release_pool(struct waiting_reads *all, const struct server_pool *pool);
+
+/* `is_first`: the reply is fetched because of this read, which so is no hit. */
+void read_group_add(struct read_group *g, struct request *req, bool is_first);
+/* Each of these three empties the group. */
+void read_group_answer(struct read_group *g, const struct cached_reply *reply,
+		       const struct answer *fetched);
+void read_group_release(struct read_group *g);
+void read_group_fail(struct read_group *g, const struct answer *failure);
+
+#endif

@@ -1,0 +1,279 @@
+#include "proxy/redis/tracking/broadcast.h"
+
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/redis/clients/select.h"
+#include "proxy/redis/tracking/key_servers.h"
+#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/own_writes.h"
+#include "proxy/shared/write_stamps.h"
+
+enum { LINK_PREFIXES_MAX = 64 }; /* the server compares each with every key that changes */
+
+struct broadcast {
+	struct report_link link; /* must be first */
+	struct garbage garbage;
+	UT_hash_handle hh;
+	uint64_t id; /* twice the server's, plus 1 for the link with all keys */
+	struct key_prefixes prefixes;
+	uint64_t ready_ping; /* the server has all prefixes when this PING is answered */
+	uint64_t replies;    /* of the server to all workers, at the last tick */
+	LIST_HEAD(, listening) listenings;
+	struct io_timer tick; /* runs while some listening has a gap */
+};
+
+/* One database of one client at one server. */
+struct listening {
+	LIST_ENTRY(listening) by_link, by_client;
+	struct tracking *owner;
+	const struct broadcast *source;
+	struct slice database; /* its prefix; a client joins anew when its pool changes */
+	bool has_gap;
+};
+
+/* --- one link ------------------------------------------------------------------------------ */
+
+static bool is_ready(const struct broadcast *b)
+{
+	return b->link.is_ready && b->link.pong_count >= b->ready_ping;
+}
+
+static void ask_for_prefix(struct broadcast *b, struct slice prefix)
+{
+	report_link_track(&b->link, RESP_WORDS(SLICE("CLIENT"), SLICE("TRACKING"), SLICE("ON"),
+					       SLICE("BCAST"), SLICE("PREFIX"), prefix));
+	b->ready_ping = report_link_ping(&b->link);
+}
+
+static void on_up(struct report_link *l)
+{
+	struct broadcast *b = (struct broadcast *)l;
+	for (uint32_t i = 0; i < b->prefixes.count; i++) ask_for_prefix(b, b->prefixes.items[i]);
+}
+
+/* The local cache has another link, which may be behind. It must not give the old value to a client
+ * that has just been told. */
+static void outdate_local_cache(const struct broadcast *b, struct slice key)
+{
+	if (b->link.dest->pool->has_local_cache)
+		stamp_change(key.p ? stamp_of_key(stamp_hash(key)) : STAMP_OF_ALL);
+}
+
+static void tell_key(const struct broadcast *b, const struct listening *to, struct slice key)
+{
+	struct tracking *t = to->owner;
+	const struct redis_user *user = t->client->session.user;
+	const struct slice selected = client_prefix(t->client);
+	if (!slice_begins(key, to->database) ||
+	    (to->database.n < selected.n && slice_begins(key, selected)))
+		return;
+	const struct slice name = key_behind(key, to->database.n);
+	if (!key_prefixes_match(&t->prefixes, name) ||
+	    (user && !redis_user_may_use_key(user, name)))
+		return;
+	if (!own_writes_check(t, &b->link, key, to->database.n))
+		notice_key(t, name, NOTICE_REPORTED);
+}
+
+static void on_change(struct report_link *l, struct slice key)
+{
+	const struct broadcast *b = (struct broadcast *)l;
+	const struct listening *to = NULL;
+	if (resp_key_is_ours(key) || LIST_EMPTY(&b->listenings)) return;
+	outdate_local_cache(b, key);
+	LIST_FOREACH (to, &b->listenings, by_link) {
+		if (key.p) tell_key(b, to, key);
+		else notice_all(to->owner, NOTICE_REPORTED);
+	}
+}
+
+static uint64_t count_replies(const struct broadcast *b)
+{
+	return stats_server_sum(b->link.dest->server->stats, SERVER_responses);
+}
+
+static void begin_gap(struct broadcast *b, struct listening *of)
+{
+	of->has_gap = true;
+	if (io_timer_armed(&b->tick)) return;
+	b->replies = count_replies(b);
+	io_timer_set(&b->tick, TRACKING_TICK_US);
+}
+
+static void on_close(struct report_link *l)
+{
+	struct broadcast *b = (struct broadcast *)l;
+	struct listening *to = NULL;
+	if (LIST_EMPTY(&b->listenings)) key_prefixes_fini(&b->prefixes);
+	LIST_FOREACH (to, &b->listenings, by_link) {
+		if (to->has_gap) continue;
+		outdate_local_cache(b, (struct slice){ 0 });
+		notice_all(to->owner, NOTICE_REPORTED);
+		begin_gap(b, to);
+	}
+}
+
+static void on_tick(int fd, short what, void *owner)
+{
+	struct broadcast *b = owner;
+	struct listening *to = NULL;
+	(void)fd, (void)what;
+	if (LIST_EMPTY(&b->listenings)) return;
+	const uint64_t before = b->replies;
+	b->replies = count_replies(b);
+	report_link_use(&b->link);
+	if (!is_ready(b)) io_timer_set(&b->tick, TRACKING_TICK_US);
+	if (!is_ready(b) && b->replies == before) return;
+	outdate_local_cache(b, (struct slice){ 0 });
+	LIST_FOREACH (to, &b->listenings, by_link) {
+		if (to->has_gap) notice_all(to->owner, NOTICE_REPORTED);
+		to->has_gap &= !is_ready(b);
+	}
+}
+
+static bool is_used(const struct report_link *l)
+{
+	return !LIST_EMPTY(&((const struct broadcast *)l)->listenings);
+}
+
+static struct broadcast *broadcast_of(struct dest *d, bool has_all_keys)
+{
+	static const struct report_link_ops ops = { on_up, on_change, on_close, is_used };
+	struct worker_tracking *all = worker_of(d->core)->tracking;
+	const uint64_t id = 2 * d->id + has_all_keys;
+	struct broadcast *b = NULL;
+	HASH_FIND(hh, all->broadcasts, &id, sizeof(id), b);
+	if (b) return b;
+	b = xcalloc(1, sizeof(*b));
+	b->id = id;
+	report_link_init(&b->link, &ops, d, true);
+	io_timer_init(&b->tick, &d->core->loop, on_tick, b);
+	HASH_ADD(hh, all->broadcasts, id, sizeof(b->id), b);
+	return b;
+}
+
+/* False: it does not fit in. */
+static bool add_prefix(struct broadcast *b, struct slice prefix)
+{
+	if (key_prefixes_match(&b->prefixes, prefix)) return true;
+	for (uint32_t i = 0; i < b->prefixes.count; i++)
+		if (slice_begins(b->prefixes.items[i], prefix)) return false;
+	if (b->prefixes.count == LINK_PREFIXES_MAX) return false;
+	key_prefixes_add(&b->prefixes, prefix);
+	if (b->link.is_open && server_conn_up(b->link.conn)) ask_for_prefix(b, prefix);
+	return true;
+}
+
+/* --- one client ---------------------------------------------------------------------------- */
+
+/* Goes through all databases of a client, and all their servers. */
+struct broadcast_walk {
+	struct tracking *owner;
+	const struct key_prefixes *prefixes;
+	struct slice database;
+	bool joins, must_wait;
+};
+
+static struct broadcast *choose_link(const struct broadcast_walk *walk, struct dest *d)
+{
+	struct broadcast *b = broadcast_of(d, false);
+	struct scratch prefix = { 0 };
+	bool fits = true;
+	for (uint32_t i = 0; fits && i < walk->prefixes->count; i++) {
+		scratch_clear(&prefix);
+		scratch_puts(&prefix, walk->database);
+		scratch_puts(&prefix, walk->prefixes->items[i]);
+		fits = prefix.n > 0 && add_prefix(b, scratch_slice(&prefix));
+	}
+	scratch_fini(&prefix);
+	if (fits) return b;
+	b = broadcast_of(d, true);
+	add_prefix(b, SLICE(""));
+	return b;
+}
+
+static void visit_server(struct dest *d, void *ctx)
+{
+	struct broadcast_walk *walk = ctx;
+	struct broadcast *b = choose_link(walk, d);
+	const struct listening *last = LIST_FIRST(&b->listenings);
+	walk->must_wait |= report_link_use(&b->link) && !is_ready(b) && !b->link.keeps_failing;
+	if (!walk->joins ||
+	    (last && last->owner == walk->owner && slice_eq(last->database, walk->database)))
+		return;
+	struct listening *l = xmalloc(sizeof(*l));
+	*l = (struct listening){ .owner = walk->owner, .source = b, .database = walk->database };
+	LIST_INSERT_HEAD(&b->listenings, l, by_link);
+	LIST_INSERT_HEAD(&walk->owner->listenings, l, by_client);
+	if (!is_ready(b)) begin_gap(b, l);
+}
+
+static void visit_database(const struct client_conn *c, const struct route *entry,
+			   struct slice prefix, void *ctx)
+{
+	struct broadcast_walk *walk = ctx;
+	walk->database = prefix;
+	key_servers_each(c->worker->core.view, entry, visit_server, walk);
+}
+
+bool broadcast_prepare(struct tracking *t, const struct key_prefixes *prefixes)
+{
+	struct broadcast_walk walk = { .owner = t, .prefixes = prefixes };
+	client_each_database(t->client, visit_database, &walk);
+	return walk.must_wait;
+}
+
+/* Changes if a client gets other links, or has a gap. */
+static uintptr_t sum_of_links(const struct tracking *t)
+{
+	const struct listening *l = NULL;
+	uintptr_t sum = 0;
+	LIST_FOREACH (l, &t->listenings, by_client) sum += (uintptr_t)l->source + l->has_gap;
+	return sum;
+}
+
+void broadcast_join(struct tracking *t)
+{
+	struct broadcast_walk walk = { .owner = t, .prefixes = &t->prefixes, .joins = true };
+	const uintptr_t before = sum_of_links(t);
+	broadcast_leave(t);
+	client_each_database(t->client, visit_database, &walk);
+	/* Reports may still be under way on a link that it has left. */
+	if (before != 0 && before != sum_of_links(t)) notice_all(t, NOTICE_REPORTED);
+}
+
+void broadcast_leave(struct tracking *t)
+{
+	for (struct listening *l; (l = LIST_FIRST(&t->listenings)); free(l)) {
+		LIST_REMOVE(l, by_link);
+		LIST_REMOVE(l, by_client);
+	}
+}
+
+/* --- all links of a worker ----------------------------------------------------------------- */
+
+static void on_garbage(struct garbage *garbage)
+{
+	free((char *)garbage - offsetof(struct broadcast, garbage));
+}
+
+static void broadcast_free(struct worker *w, struct broadcast *b)
+{
+	report_link_fini(&b->link);
+	key_prefixes_fini(&b->prefixes);
+	io_timer_stop(&b->tick);
+	HASH_DELETE(hh, w->tracking->broadcasts, b);
+	core_discard(&w->core, &b->garbage, on_garbage);
+}
+
+void broadcasts_adopt(struct worker *w)
+{
+	struct broadcast *b = NULL, *next = NULL;
+	HASH_ITER (hh, w->tracking->broadcasts, b, next) {
+		if (!report_link_adopt(&b->link, w->core.view)) broadcast_free(w, b);
+	}
+}
+
+void broadcasts_close(struct worker *w)
+{
+	while (w->tracking->broadcasts) broadcast_free(w, w->tracking->broadcasts);
+}

@@ -1,0 +1,26 @@
+/* broadcast.h - BCAST: servers report every change of the keys with certain prefixes.
+ *
+ * A worker has up to two links to a server for this, whatever the number of clients. One has the
+ * prefixes of many clients. Redis refuses prefixes that overlap, so a client whose prefixes do not
+ * fit in uses the other link, which reports all keys. As in Redis, a client hears of all its
+ * databases.
+ *
+ * Threads:   the worker's own.
+ * Errors:    when a link is lost and when it is back, its clients are told to forget everything. In
+ *            between they are told again whenever the server has answered a request.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRACKING_BROADCAST_H
+#define TWINRING_PROXY_REDIS_TRACKING_BROADCAST_H
+
+#include "proxy/redis/tracking/tracking_state.h"
+
+/* Asks the client's servers for these prefixes. True: some have not answered yet. */
+bool broadcast_prepare(struct tracking *t, const struct key_prefixes *prefixes);
+/* The client hears of t->prefixes from now on. */
+void broadcast_join(struct tracking *t);
+void broadcast_leave(struct tracking *t);
+/* Drops the servers that are not in the worker's view. No client listens to them. */
+void broadcasts_adopt(struct worker *w);
+void broadcasts_close(struct worker *w);
+
+#endif

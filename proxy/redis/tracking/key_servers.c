@@ -1,0 +1,108 @@
+#include "proxy/redis/tracking/key_servers.h"
+
+#include <xxhash.h>
+
+#include "common/proto/redis/resp_commands.h"
+#include "proxy/redis/clients/select.h"
+#include "proxy/routes/handle.h"
+
+static const char *pool_obstacle(const struct server_pool *pool)
+{
+	if (pool->spec->protocol != PROTOCOL_REDIS) return "the pool is not of Redis";
+	if (pool->spec->distribution == RING_RANDOM)
+		return "with 'distribution: random' a key has no fixed server";
+	return pool->failover ? pool_obstacle(pool->failover->pool) : NULL;
+}
+
+const char *key_servers_obstacle(const struct route *entry)
+{
+	const struct tree_route *t = tree_of(entry);
+	const char *why = NULL;
+	if (entry->pool->limits.hides_options || entry->pool->spec->rack ||
+	    (t && t->spec->type == ROUTE_RACKS))
+		return "the copies of a key in racks can differ";
+	if (entry == entry->pool->root) return pool_obstacle(entry->pool);
+	if (!t || (t->count > 0 && t->spec->type != ROUTE_PREFIX && t->spec->type != ROUTE_HASH))
+		return "this listener has a route that does not choose a pool by the key alone";
+	for (uint32_t i = 0; !why && i < t->count; i++) why = key_servers_obstacle(t->to[i]);
+	return why;
+}
+
+struct found_servers {
+	const struct snapshot_view *view;
+	struct dest **dests;
+	uint32_t count; /* may be above KEY_SERVERS_MAX */
+};
+
+static void find_in_pool(struct found_servers *found, const struct server_pool *pool,
+			 struct slice key)
+{
+	if (pool->next) find_in_pool(found, pool->next, key);
+	const uint32_t owner = ring_lookup(pool->ring, key, &found->view->core->rng);
+	if (owner == RING_NONE) return;
+	if (pool->servers[owner].spec->ejected) {
+		if (pool->failover) find_in_pool(found, pool->failover->pool, key);
+		return;
+	}
+	struct dest *d = found->view->dests[pool->dest_base + owner];
+	for (uint32_t i = 0; i < found->count && i < KEY_SERVERS_MAX; i++)
+		if (found->dests[i] == d) return;
+	if (found->count++ < KEY_SERVERS_MAX) found->dests[found->count - 1] = d;
+}
+
+uint32_t key_servers_find(const struct snapshot_view *view, const struct route *entry,
+			  struct slice key, struct dest *out[KEY_SERVERS_MAX])
+{
+	const struct ask ask = { .info = &resp_command_at(RESP_GET)->op, .key = key, .view = view };
+	const struct route *root = tree_descend(entry, &ask);
+	struct found_servers found = { view, out, 0 };
+	if (root == root->pool->root && !pool_obstacle(root->pool))
+		find_in_pool(&found, root->pool, key);
+	return found.count <= KEY_SERVERS_MAX ? found.count : 0;
+}
+
+struct server_visit {
+	const struct snapshot_view *view;
+	void (*fn)(struct dest *d, void *ctx);
+	void *ctx;
+};
+
+static void visit_pool(const struct server_pool *pool, void *ctx)
+{
+	const struct server_visit *v = ctx;
+	bool has_ejected = false;
+	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
+		if (pool->servers[i].spec->ejected) has_ejected = true;
+		else v->fn(v->view->dests[pool->dest_base + i], v->ctx);
+	}
+	if (pool->next) visit_pool(pool->next, ctx);
+	if (pool->failover && has_ejected) visit_pool(pool->failover->pool, ctx);
+}
+
+void key_servers_each(const struct snapshot_view *view, const struct route *entry,
+		      void (*fn)(struct dest *d, void *ctx), void *ctx)
+{
+	struct server_visit v = { view, fn, ctx };
+	if (entry->type->each_pool) entry->type->each_pool(entry, visit_pool, &v);
+	else visit_pool(entry->pool, &v);
+}
+
+/* A pool is built anew when it or its failover pool changes. Each snapshot has new routes. */
+static void add_to_digest(const struct client_conn *c, const struct route *entry,
+			  struct slice prefix, void *ctx)
+{
+	uint64_t *digest = ctx;
+	const bool is_pool = entry == entry->pool->root;
+	const uint64_t facts[] = { is_pool ? entry->pool->serial
+					   : c->worker->core.view->snapshot->serial,
+				   entry->pool->limits.pool };
+	(void)prefix;
+	*digest = XXH3_64bits_withSeed(facts, sizeof(facts), *digest);
+}
+
+uint64_t key_servers_digest(const struct client_conn *c)
+{
+	uint64_t digest = 0;
+	client_each_database(c, add_to_digest, &digest);
+	return digest;
+}

@@ -1,0 +1,211 @@
+#include "proxy/redis/tracking/notices.h"
+
+#include "common/base/log.h"
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/redis/tracking/redirect.h"
+#include "proxy/session/replies.h"
+
+enum { NOTICES_MAX_BYTES = 1 << 20, KEPT_BYTES = 1024 };
+
+/* In tracking.notices, followed by a bulk string with the key, or by a nil. */
+struct notice {
+	uint64_t after_us; /* the requests up to this time must be answered first ... */
+	uint64_t ahead_us; /* ... or else a copy is sent at this time */
+	size_t bytes;
+	bool is_of_command;
+	bool is_placed; /* it stands among the replies already */
+};
+
+static void add(struct tracking *t, struct slice key, enum notice_cause cause)
+{
+	struct notice n = { .after_us = t->used_us,
+			    .ahead_us = tracking_now(t) + TRACKING_TICK_US,
+			    .is_of_command = cause == NOTICE_OF_COMMAND };
+	const size_t at = t->notices.n;
+	scratch_put(&t->notices, &n, sizeof(n));
+	if (key.p) resp_put_bulk(&t->notices, key);
+	else scratch_puts(&t->notices, ALL_KEYS);
+	n.bytes = t->notices.n - at - sizeof(n);
+	memcpy(t->notices.p + at, &n, sizeof(n));
+	metric_add(&t->metrics[POOL_tracking_invalidations], 1);
+	tracking_mark_due(t);
+}
+
+/* Keeps the oldest, or a client with busy keys and a stalled request would never get one. */
+static void drop_later_notices(struct tracking *t)
+{
+	struct notice n;
+	memcpy(&n, t->notices.p, sizeof(n));
+	n = (struct notice){ .after_us = n.after_us, .ahead_us = n.ahead_us, .bytes = ALL_KEYS.n };
+	scratch_clear(&t->notices);
+	scratch_put(&t->notices, &n, sizeof(n));
+	scratch_puts(&t->notices, ALL_KEYS);
+	t->placed_bytes = 0;
+}
+
+void notice_all(struct tracking *t, enum notice_cause cause)
+{
+	if (t->notices.n > NOTICES_MAX_BYTES) drop_later_notices(t);
+	t->generation++;
+	add(t, (struct slice){ 0 }, cause);
+}
+
+void notice_key(struct tracking *t, struct slice key, enum notice_cause cause)
+{
+	if (t->notices.n > NOTICES_MAX_BYTES) notice_all(t, cause);
+	else add(t, key, cause);
+}
+
+/* Returns its key. */
+static struct slice read_notice(const struct tracking *t, size_t at, struct notice *out)
+{
+	memcpy(out, t->notices.p + at, sizeof(*out));
+	return (struct slice){ t->notices.p + at + sizeof(*out), out->bytes };
+}
+
+static void put_message(struct scratch *out, uint8_t dialect, struct slice key)
+{
+	if (dialect == 3) {
+		resp_put_head(out, '>', 2);
+		resp_put_bulk(out, SLICE("invalidate"));
+	} else {
+		resp_put_head(out, '*', 3);
+		resp_put_bulk(out, SLICE("message"));
+		resp_put_bulk(out, SLICE(INVALIDATE_CHANNEL));
+	}
+	if (key.p[0] == '$') resp_put_head(out, '*', 1);
+	scratch_puts(out, key.p[0] == '$' || dialect == 3 ? key : SLICE("$-1\r\n"));
+}
+
+/* The results of such an EXEC are written one by one, and nothing may come between them. */
+static bool may_be_inside_reply(const struct client_conn *c)
+{
+	return (c->holds & HOLD_STEPS) && c->last;
+}
+
+static void put_behind_replies(struct client_conn *c, const struct scratch *text)
+{
+	client_push_text(c, &resp_command_at(RESP_CLIENT_TRACKING)->op, scratch_slice(text));
+}
+
+void notices_place(struct tracking *t)
+{
+	struct client_conn *c = t->client;
+	struct scratch text = { 0 };
+	struct notice n;
+	if (t->mode.redirect || c->session.resp != 3 || may_be_inside_reply(c)) return;
+	for (; t->placed_bytes < t->notices.n; t->placed_bytes += sizeof(n) + n.bytes) {
+		const struct slice key = read_notice(t, t->placed_bytes, &n);
+		if (!n.is_of_command) continue;
+		put_message(&text, 3, key);
+		n.is_placed = true;
+		memcpy(t->notices.p + t->placed_bytes, &n, sizeof(n));
+	}
+	put_behind_replies(c, &text);
+	scratch_fini(&text);
+}
+
+/* When the oldest request without a reply began. A command that waits is the client's last. */
+static uint64_t open_since_us(const struct client_conn *c)
+{
+	if (!c->last || (c->waiter && c->in_flight == 1)) return UINT64_MAX;
+	return c->last->client_next->start_us;
+}
+
+/* Appends the keys that are to be sent now, and keeps the notices that still wait. */
+static void take_due(struct tracking *t, struct scratch *keys)
+{
+	const uint64_t open_us = open_since_us(t->client), now_us = tracking_now(t);
+	size_t done = 0;
+	struct notice n;
+	for (size_t at = 0; at < t->notices.n; at += sizeof(n) + n.bytes) {
+		const struct slice key = read_notice(t, at, &n);
+		if (n.after_us < open_us) {
+			if (!n.is_placed) scratch_puts(keys, key);
+			done = at + sizeof(n) + n.bytes;
+			continue;
+		}
+		if (at == done && now_us < n.ahead_us) break;
+		scratch_puts(keys, key);
+		n.ahead_us = now_us + TRACKING_TICK_US;
+		memcpy(t->notices.p + at, &n, sizeof(n));
+	}
+	t->placed_bytes = t->notices.n -= done;
+	if (done > 0) memmove(t->notices.p, t->notices.p + done, t->notices.n);
+	if (t->notices.n == 0) scratch_trim(&t->notices, KEPT_BYTES);
+}
+
+/* As in Redis, a client with RESP2 gets only what is redirected to it, while it subscribes. */
+static void write_messages(struct tracking *t, struct slice own_keys)
+{
+	struct client_conn *c = t->client;
+	const uint8_t dialect = c->session.resp;
+	struct slice redirected = scratch_slice(&t->redirected);
+	struct scratch text = { 0 };
+	while (dialect == 3 && own_keys.n > 0) put_message(&text, 3, resp_next_value(&own_keys));
+	while ((dialect == 3 || c->session.subscribed) && redirected.n > 0)
+		put_message(&text, dialect, resp_next_value(&redirected));
+	if (dialect == 3 && t->tells_break) {
+		resp_put_head(&text, '>', 2);
+		resp_put_bulk(&text, SLICE("tracking-redir-broken"));
+		resp_put_head(&text, ':', t->mode.redirect);
+	}
+	t->tells_break = false;
+	scratch_fini(&t->redirected);
+	if (c->flags & CLIENT_LINGER) scratch_clear(&text);
+	if (dialect == 2) {
+		put_behind_replies(c, &text);
+	} else if (text.n > 0) {
+		outq_copy(&c->worker->core.bufs, &c->out, text.p, text.n, client_chunk(&c->out));
+		client_mark_dirty(c);
+	}
+	scratch_fini(&text);
+}
+
+static void send_due(struct tracking *t)
+{
+	struct scratch keys = { 0 };
+	notices_place(t);
+	take_due(t, &keys);
+	if (t->mode.redirect && keys.n > 0) redirect_send(t, scratch_slice(&keys));
+	write_messages(t, t->mode.redirect ? SLICE("") : scratch_slice(&keys));
+	scratch_fini(&keys);
+}
+
+/* Large replies are no reason to close a client, so only its invalidations count. */
+static bool reads_too_slowly(struct tracking *t, size_t written)
+{
+	const struct client_conn *c = t->client;
+	const size_t unread = c->out.bytes + c->held;
+	t->unread_bytes = t->unread_bytes + written < unread ? t->unread_bytes + written : unread;
+	const size_t before = t->unread_bytes - written + t->redirected.n;
+	return before > worker_limits(c->worker)->client_output_max_bytes ||
+	       client_is_over_limit(c, before);
+}
+
+static void send_all_due(struct worker_tracking *all)
+{
+	struct tracking *t = NULL, *next = NULL;
+	LIST_FOREACH_SAFE (t, &all->due, due, next) {
+		struct client_conn *c = t->client;
+		const size_t unread = c->out.bytes + c->held;
+		if (!may_be_inside_reply(c)) send_due(t);
+		if (reads_too_slowly(t, c->out.bytes + c->held - unread)) {
+			log_warn("client %u closed: it does not read its invalidations", c->id);
+			client_count(c, POOL_subscribers_closed, 1);
+			client_close(c);
+		} else if (t->notices.n == 0 && t->redirected.n == 0 && !t->tells_break) {
+			LIST_REMOVE(t, due);
+			t->is_due = false;
+		}
+	}
+}
+
+void notices_send(struct worker *w)
+{
+	struct worker_tracking *all = w->tracking;
+	send_all_due(all);
+	send_all_due(all); /* what has just been redirected */
+	if (!LIST_EMPTY(&all->due) && !io_timer_armed(&all->due_timer))
+		io_timer_set(&all->due_timer, TRACKING_TICK_US / 4);
+}

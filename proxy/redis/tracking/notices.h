@@ -1,0 +1,31 @@
+/* notices.h - invalidations on their way to a client.
+ *
+ * A server's report can overtake the reply to the read that it is about. So a notice waits until
+ * the client has the replies to the commands that it has begun. If those take long, the client also
+ * gets the notice ahead of them.
+ *
+ * Threads:   the worker's own.
+ * Errors:    too many notices become one for all keys. A client that does not read is closed.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRACKING_NOTICES_H
+#define TWINRING_PROXY_REDIS_TRACKING_NOTICES_H
+
+#include "proxy/redis/tracking/tracking_state.h"
+
+#define INVALIDATE_CHANNEL "__redis__:invalidate"
+#define ALL_KEYS	   SLICE("_\r\n") /* in place of a key */
+
+enum notice_cause {
+	NOTICE_REPORTED,
+	NOTICE_OF_COMMAND, /* of the command that begins now; it comes right behind that reply */
+};
+
+/* These two only take note, so any callback may call them. `key`: as the client names it. */
+void notice_key(struct tracking *t, struct slice key, enum notice_cause cause);
+void notice_all(struct tracking *t, enum notice_cause cause);
+/* Before the client's next command. */
+void notices_place(struct tracking *t);
+/* Before clients are flushed: writes what is due. May close clients. */
+void notices_send(struct worker *w);
+
+#endif

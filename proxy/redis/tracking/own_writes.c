@@ -1,0 +1,125 @@
+#include "proxy/redis/tracking/own_writes.h"
+
+#include <xxhash.h>
+
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/redis/tracking/notices.h"
+
+enum {
+	OWN_WRITES_MAX = 4096,
+	REPORT_DUE_US = 2000000, /* a write that has no report by then may have failed */
+};
+
+struct own_write {
+	UT_hash_handle hh;
+	uint64_t key, value; /* digests */
+	uint64_t due_us;
+	uint32_t reports; /* that may still come */
+};
+
+struct own_check {
+	struct worker *worker;
+	uint32_t client;
+	uint64_t value;
+	size_t key_bytes;
+	char key[];
+};
+
+/* 0: there is no value. */
+static uint64_t digest_of(struct slice text)
+{
+	return text.p ? XXH3_64bits(text.p, text.n) | 1 : 0;
+}
+
+static bool find_value(const struct command *cmd, uint32_t i, struct slice *value_out)
+{
+	const struct slice *argv = cmd->argv;
+	switch (cmd->info->id) {
+	case RESP_SET:
+		*value_out = argv[2];
+		for (uint32_t at = 3; at < cmd->argc; at++) {
+			if (resp_is(argv[at], "ex") || resp_is(argv[at], "px") ||
+			    resp_is(argv[at], "exat") || resp_is(argv[at], "pxat"))
+				at++;
+			else if (!resp_is(argv[at], "keepttl") && !resp_is(argv[at], "get"))
+				return false;
+		}
+		return true;
+	case RESP_GETSET:
+	case RESP_MSET: *value_out = argv[2 + 2 * i]; return true;
+	case RESP_SETEX:
+	case RESP_PSETEX: *value_out = argv[3]; return true;
+	case RESP_DEL:
+	case RESP_GETDEL:
+	case RESP_UNLINK: *value_out = (struct slice){ 0 }; return true;
+	default: return false;
+	}
+}
+
+static struct own_write *find(const struct tracking *t, struct slice key)
+{
+	struct own_write *w = NULL;
+	if (!t->own_writes) return NULL;
+	const uint64_t digest = digest_of(key);
+	HASH_FIND(hh, t->own_writes, &digest, sizeof(digest), w);
+	return w;
+}
+
+static void drop(struct tracking *t, struct own_write *w)
+{
+	HASH_DELETE(hh, t->own_writes, w);
+	free(w);
+}
+
+void own_writes_forget(struct tracking *t, struct slice key)
+{
+	struct own_write *w = find(t, key);
+	if (w) drop(t, w);
+}
+
+void own_writes_clear(struct tracking *t)
+{
+	while (t->own_writes) drop(t, t->own_writes);
+}
+
+bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i)
+{
+	const struct slice key = command_key(cmd, i);
+	struct own_write *w = find(t, key);
+	const uint32_t reports = w ? w->reports + 1 : 1;
+	struct slice value;
+	if (w) drop(t, w);
+	if (!find_value(cmd, i, &value)) return false;
+	if (HASH_COUNT(t->own_writes) == OWN_WRITES_MAX) drop(t, t->own_writes);
+	w = xmalloc(sizeof(*w));
+	*w = (struct own_write){ .key = digest_of(key),
+				 .value = digest_of(value),
+				 .due_us = tracking_now(t) + REPORT_DUE_US,
+				 .reports = reports };
+	HASH_ADD(hh, t->own_writes, key, sizeof(w->key), w);
+	return true;
+}
+
+static void on_value(void *ctx, const struct server_answer *a)
+{
+	struct own_check *check = ctx;
+	struct tracking *t = tracking_find(check->worker, check->client);
+	const bool is_own =
+	    !resp_is_error(a->bytes) && digest_of(resp_text(a->bytes)) == check->value;
+	if (t && t->mode.is_on && !is_own)
+		notice_key(t, (struct slice){ check->key, check->key_bytes }, NOTICE_REPORTED);
+	free(check);
+}
+
+bool own_writes_check(struct tracking *t, const struct report_link *l, struct slice key,
+		      size_t prefix_bytes)
+{
+	struct own_write *w = find(t, key);
+	if (!w || tracking_now(t) > w->due_us) return false;
+	struct own_check *check = xmalloc(sizeof(*check) + key.n);
+	*check = (struct own_check){ t->client->worker, t->id, w->value, key.n - prefix_bytes };
+	memcpy(check->key, key.p + prefix_bytes, check->key_bytes);
+	server_conn_ask_words(l->conn, on_value, check, RESP_WORDS(SLICE("GET"), key));
+	if (--w->reports == 0) drop(t, w);
+	return true;
+}

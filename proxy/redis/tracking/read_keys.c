@@ -1,0 +1,195 @@
+#include "proxy/redis/tracking/read_keys.h"
+
+#include "proxy/redis/tracking/key_servers.h"
+#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/own_writes.h"
+#include "proxy/session/replies.h"
+
+enum { KEY_SHARE = 16 }; /* one key may take so much of the memory */
+
+struct key_at_server {
+	struct tracked_key tracked; /* must be first */
+	struct read_key *key;
+	struct dest *dest; /* a client forgets all keys when its servers change */
+};
+
+/* Behind `servers` lie the number of the database and the name: the key of the hash table. */
+struct read_key {
+	UT_hash_handle hh;
+	TAILQ_ENTRY(read_key) by_age;
+	struct tracking *owner;
+	uint64_t generation; /* the owner's at the last read; 0: it is not read yet */
+	uint64_t awaited_until_us;
+	uint8_t prefix_bytes;
+	uint8_t server_count;
+	bool is_read_plainly; /* not only by scripts */
+	struct key_at_server servers[];
+};
+
+static struct worker_tracking *all_of(const struct tracking *t)
+{
+	return t->client->worker->tracking;
+}
+
+static struct slice name_of(const struct read_key *k)
+{
+	return k->servers[0].tracked.name;
+}
+
+static size_t bytes_of(const struct read_key *k)
+{
+	return sizeof(*k) + k->hh.keylen +
+	       k->server_count * (sizeof(k->servers[0]) + TRACKED_KEY_BYTES + name_of(k).n);
+}
+
+static bool is_cached(const struct read_key *k)
+{
+	return k->generation == k->owner->generation;
+}
+
+/* Leaves the key of the hash table in worker_tracking.name. */
+static struct read_key *find(const struct tracking *t, struct slice key)
+{
+	struct scratch *name = &all_of(t)->name;
+	struct read_key *k = NULL;
+	scratch_clear(name);
+	scratch_put(name, &t->client->session.database, sizeof(t->client->session.database));
+	scratch_puts(name, key);
+	HASH_FIND(hh, t->keys, name->p, name->n, k);
+	return k;
+}
+
+static void drop(struct read_key *k)
+{
+	struct tracking *t = k->owner;
+	for (uint32_t i = 0; i < k->server_count; i++) tracked_key_forget(&k->servers[i].tracked);
+	all_of(t)->key_bytes -= bytes_of(k);
+	TAILQ_REMOVE(&all_of(t)->keys, k, by_age);
+	HASH_DELETE(hh, t->keys, k);
+	t->key_count--;
+	metric_sub(&t->metrics[POOL_tracking_keys], 1);
+	if (t->is_waiting) client_look_again(t->client);
+	free(k);
+}
+
+static void invalidate(struct read_key *k)
+{
+	if (is_cached(k))
+		notice_key(k->owner, key_behind(name_of(k), k->prefix_bytes), NOTICE_REPORTED);
+	drop(k);
+}
+
+static void on_event(struct tracked_key *tracked, enum track_event event)
+{
+	struct read_key *k = ((struct key_at_server *)tracked)->key;
+	struct tracking *t = k->owner;
+	if (tracked->state == TRACK_ON) {
+		if (t->is_waiting) client_look_again(t->client);
+		return;
+	}
+	if (tracked->state == TRACK_ASKED && !is_cached(k)) return; /* the read comes later */
+	/* That check reads the key, so the server tracks it again. */
+	if (event == TRACK_CHANGED &&
+	    own_writes_check(t, tracked_key_link(tracked), name_of(k), k->prefix_bytes))
+		return;
+	if (event == TRACK_FLUSHED && is_cached(k)) notice_all(t, NOTICE_REPORTED);
+	invalidate(k);
+}
+
+/* After find(). NULL: the key has no server. */
+static struct read_key *add(struct tracking *t, const struct route *entry, struct slice key)
+{
+	const struct worker *w = t->client->worker;
+	struct worker_tracking *all = w->tracking;
+	struct dest *dests[KEY_SERVERS_MAX];
+	const uint64_t most = worker_limits(w)->tracking_max_bytes / w->shared->threads;
+	const uint32_t count = key_servers_find(w->core.view, entry, key, dests);
+	if (count == 0 || key.n > most / KEY_SHARE) return NULL;
+	struct read_key *k = xmalloc(sizeof(*k) + count * sizeof(k->servers[0]) + all->name.n);
+	*k = (struct read_key){ .owner = t,
+				.prefix_bytes = t->client->session.prefix_bytes,
+				.server_count = (uint8_t)count };
+	const char *name = memcpy(&k->servers[count], all->name.p, all->name.n);
+	const struct tracked_key tracked = { .name = { name + all->name.n - key.n, key.n },
+					     .on_event = on_event };
+	for (uint32_t i = 0; i < count; i++)
+		k->servers[i] = (struct key_at_server){ tracked, k, dests[i] };
+	HASH_ADD_KEYPTR(hh, t->keys, name, all->name.n, k);
+	t->key_count++;
+	metric_add(&t->metrics[POOL_tracking_keys], 1);
+	all->key_bytes += bytes_of(k);
+	while (all->key_bytes > most && !TAILQ_EMPTY(&all->keys))
+		invalidate(TAILQ_FIRST(&all->keys));
+	TAILQ_INSERT_TAIL(&all->keys, k, by_age);
+	return k;
+}
+
+bool read_keys_prepare(struct tracking *t, const struct route *entry, struct slice key)
+{
+	struct read_key *k = find(t, key);
+	bool has_asked = false;
+	if (!k) k = add(t, entry, key);
+	for (uint32_t i = 0; k && i < k->server_count; i++) {
+		struct key_at_server *s = &k->servers[i];
+		if (s->tracked.state != TRACK_OFF) continue;
+		trackers_add_key(&t->client->worker->trackers, s->dest, &s->tracked);
+		if (s->tracked.state != TRACK_ASKED) continue;
+		k->awaited_until_us = tracking_now(t) + report_link_patience_us(s->dest);
+		has_asked = true;
+	}
+	return has_asked;
+}
+
+uint64_t read_keys_awaited_until(const struct tracking *t, struct slice key)
+{
+	const struct read_key *k = find(t, key);
+	for (uint32_t i = 0; k && i < k->server_count; i++) {
+		const struct tracked_key *tracked = &k->servers[i].tracked;
+		if (tracked->state == TRACK_ASKED && !tracked_key_link(tracked)->keeps_failing)
+			return k->awaited_until_us;
+	}
+	return 0;
+}
+
+static bool is_tracked(const struct read_key *k)
+{
+	for (uint32_t i = 0; i < k->server_count; i++)
+		if (k->servers[i].tracked.state != TRACK_ON) return false;
+	return true;
+}
+
+void read_keys_on_read(struct tracking *t, struct slice key, bool by_script)
+{
+	struct read_key *k = find(t, key);
+	if (!k || !is_tracked(k)) {
+		notice_key(t, key_behind(key, t->client->session.prefix_bytes), NOTICE_OF_COMMAND);
+		if (k) drop(k);
+		return;
+	}
+	k->generation = t->generation;
+	k->is_read_plainly |= !by_script;
+	TAILQ_REMOVE(&all_of(t)->keys, k, by_age);
+	TAILQ_INSERT_TAIL(&all_of(t)->keys, k, by_age);
+}
+
+bool read_keys_has(const struct tracking *t, struct slice key, bool beside_scripts)
+{
+	const struct read_key *k = find(t, key);
+	return k && is_cached(k) && (k->is_read_plainly || !beside_scripts);
+}
+
+void read_keys_forget(struct tracking *t, struct slice key)
+{
+	struct read_key *k = find(t, key);
+	if (k) drop(k);
+}
+
+bool read_keys_clear(struct tracking *t)
+{
+	bool had_any = false;
+	while (t->keys) {
+		had_any |= is_cached(t->keys);
+		drop(t->keys);
+	}
+	return had_any;
+}

@@ -1,0 +1,28 @@
+/* read_keys.h - the keys that tracking clients have read, but for BCAST.
+ *
+ * A key's server must track it before the read is sent. Only then does it report a change that
+ * comes right behind the read. All keys here are named as the servers know them.
+ *
+ * Threads:   the worker's own.
+ * Errors:    a key that is read without being tracked is invalidated right behind its reply. Beyond
+ *            `tracking_max` the key that was unread for the longest time is invalidated.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRACKING_READ_KEYS_H
+#define TWINRING_PROXY_REDIS_TRACKING_READ_KEYS_H
+
+#include "proxy/redis/tracking/tracking_state.h"
+
+/* The client is going to read the key. True: a server was asked to track it. */
+bool read_keys_prepare(struct tracking *t, const struct route *entry, struct slice key);
+/* Until when a read should wait for that; 0: not at all. The answer has the client looked at. */
+uint64_t read_keys_awaited_until(const struct tracking *t, struct slice key);
+/* The read begins now. */
+void read_keys_on_read(struct tracking *t, struct slice key, bool by_script);
+/* True if the client may have the key in its cache. With `beside_scripts`: not only from a script.
+ */
+bool read_keys_has(const struct tracking *t, struct slice key, bool beside_scripts);
+void read_keys_forget(struct tracking *t, struct slice key);
+/* True: the client may have had one of them in its cache. */
+bool read_keys_clear(struct tracking *t);
+
+#endif

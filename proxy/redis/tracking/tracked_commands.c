@@ -1,0 +1,176 @@
+#include "proxy/redis/tracking/tracked_commands.h"
+
+#include "common/proto/redis/resp_effects.h"
+#include "proxy/redis/tracking/notices.h"
+#include "proxy/redis/tracking/own_writes.h"
+#include "proxy/redis/tracking/read_keys.h"
+#include "proxy/redis/transaction/queued.h"
+#include "proxy/redis/users.h"
+#include "proxy/server/replica_reads.h"
+
+enum { LATER_COMMANDS_MAX = 1024, KEPT_BYTES = 4096 };
+
+/* Goes through the commands that begin together: one, or those of a transaction. */
+struct command_walk {
+	struct tracking *owner;
+	const struct route *entry;
+	bool has_chosen; /* as tracking.has_chosen, at the present command */
+	bool has_asked;
+	uint64_t until_us;
+};
+
+typedef void command_fn(struct command_walk *walk, const struct command *cmd);
+
+bool tracked_command_is_allowed(const struct client_conn *c, const struct route *entry,
+				const struct command *cmd)
+{
+	struct scratch why = { 0 };
+	const bool may = c->session.unlimited ||
+			 local_redis_may(&c->session, client_home(c, entry)->pool->spec, cmd, &why);
+	scratch_fini(&why);
+	return may;
+}
+
+/* As in Redis, the choice of CLIENT CACHING lasts through a transaction and other CLIENT commands.
+ */
+static bool choice_after(const struct command_walk *walk, const struct command *cmd,
+			 bool in_transaction)
+{
+	const struct tracking_mode *mode = &walk->owner->mode;
+	const uint16_t id = cmd->info->id;
+	if (id == RESP_CLIENT_CACHING && ((mode->opts_in && resp_is(cmd->argv[2], "yes")) ||
+					  (mode->opts_out && resp_is(cmd->argv[2], "no"))))
+		return true;
+	if (!walk->has_chosen || id == RESP_EXEC || id == RESP_DISCARD) return false;
+	return in_transaction || id == RESP_MULTI || resp_is(cmd->argv[0], "client");
+}
+
+static bool may_read(const struct command *cmd)
+{
+	return cmd->info->access == OP_READ || resp_runs_script(cmd->info);
+}
+
+/* How many of its keys are tracked one by one. */
+static uint32_t tracked_count(const struct command_walk *walk, const struct command *cmd)
+{
+	const struct tracking_mode *mode = &walk->owner->mode;
+	if (mode->is_broadcast || !may_read(cmd)) return 0;
+	if (walk->has_chosen ? mode->opts_out : mode->opts_in) return 0;
+	return cmd->key_count;
+}
+
+static void prepare(struct command_walk *walk, const struct command *cmd)
+{
+	for (uint32_t i = 0, count = tracked_count(walk, cmd); i < count; i++)
+		walk->has_asked |= read_keys_prepare(walk->owner, walk->entry, command_key(cmd, i));
+}
+
+static void find_wait(struct command_walk *walk, const struct command *cmd)
+{
+	for (uint32_t i = 0, count = tracked_count(walk, cmd); i < count; i++) {
+		const uint64_t until_us = read_keys_awaited_until(walk->owner, command_key(cmd, i));
+		if (until_us > walk->until_us) walk->until_us = until_us;
+	}
+}
+
+/* The server's report could come after the reply, when the client has used its cache again. */
+static void invalidate_written(struct tracking *t, const struct command *cmd, uint32_t i)
+{
+	const struct slice key = command_key(cmd, i);
+	const struct slice name = key_behind(key, t->client->session.prefix_bytes);
+	const bool may_have = t->mode.is_broadcast
+				  ? key_prefixes_match(&t->prefixes, name)
+				  : read_keys_has(t, key, resp_runs_script(cmd->info));
+	if (!may_have || (t->mode.skips_own && own_writes_note(t, cmd, i))) return;
+	notice_key(t, name, NOTICE_OF_COMMAND);
+	read_keys_forget(t, key);
+}
+
+static void begin(struct command_walk *walk, const struct command *cmd)
+{
+	struct tracking *t = walk->owner;
+	const struct op_info *info = cmd->info;
+	const bool flushes = info->id == RESP_FLUSHALL || info->id == RESP_FLUSHDB;
+	if (info->route == OP_REFUSED || (cmd->key_count == 0 && !flushes)) return;
+	t->used_us = tracking_now(t);
+	if (flushes) notice_all(t, NOTICE_OF_COMMAND);
+	const uint32_t tracked = tracked_count(walk, cmd);
+	for (uint32_t i = 0; i < cmd->key_count; i++) {
+		if (may_read(cmd)) own_writes_forget(t, command_key(cmd, i));
+		if (i < tracked) read_keys_on_read(t, command_key(cmd, i), resp_runs_script(info));
+		if (info->access == OP_WRITE && info->id != RESP_XREAD_BLOCK)
+			invalidate_written(t, cmd, i);
+	}
+	/* Reads go to the primary: a replica may still have a value whose change is reported. */
+	if (tracked > 0 || t->mode.is_broadcast)
+		replica_reads_note_write(&t->client->worker->core, t->id);
+}
+
+static void walk_commands(struct command_walk *walk, const struct command *cmd, command_fn *fn)
+{
+	const struct client_conn *c = walk->owner->client;
+	struct command queued;
+	walk->has_chosen = walk->owner->has_chosen;
+	if (!c->session.in_transaction) fn(walk, cmd);
+	if (!c->transaction || c->transaction->spoiled) return;
+	struct slice rest = { c->transaction->text->data, c->transaction->text->len };
+	while (resp_next_command(&c->worker->tracking->parser, &walk->entry->pool->limits, &rest,
+				 &queued)) {
+		fn(walk, &queued);
+		walk->has_chosen = choice_after(walk, &queued, true);
+	}
+}
+
+static void prepare_later(struct command_walk *walk, const struct command *present,
+			  struct later_input later)
+{
+	const struct client_conn *c = walk->owner->client;
+	bool in_transaction = false;
+	walk->has_chosen = choice_after(walk, present, false);
+	for (uint32_t i = 0; i < LATER_COMMANDS_MAX && later.bytes.n > 0; i++) {
+		struct parse_resume resume = { 0 };
+		struct command cmd;
+		size_t skip = 0;
+		if (later.codec->parse_request(&c->worker->tracking->parser, later.limits,
+					       later.bytes.p, later.bytes.n, &resume, &cmd,
+					       &skip) != PARSE_OK ||
+		    cmd.info->id == RESP_SELECT ||
+		    !tracked_command_is_allowed(c, walk->entry, &cmd))
+			return;
+		prepare(walk, &cmd);
+		walk->has_chosen = choice_after(walk, &cmd, in_transaction);
+		in_transaction =
+		    cmd.info->id == RESP_MULTI || (in_transaction && cmd.info->id != RESP_EXEC);
+		later.bytes =
+		    (struct slice){ later.bytes.p + cmd.consumed, later.bytes.n - cmd.consumed };
+	}
+}
+
+bool tracked_command_must_wait(struct client_conn *c, const struct route *entry,
+			       const struct command *cmd, struct later_input later)
+{
+	struct tracking *t = tracking_of(c);
+	struct command_walk walk = { .owner = t, .entry = entry };
+	if (!t->mode.is_on || !entry) return false;
+	notices_place(t);
+	if (c->session.in_transaction && cmd->info->id != RESP_EXEC) {
+		t->has_chosen &= cmd->info->id != RESP_DISCARD;
+		return false;
+	}
+	if (!tracked_command_is_allowed(c, entry, cmd))
+		return t->has_chosen = t->is_waiting = false;
+	if (!t->is_waiting) walk_commands(&walk, cmd, prepare);
+	if (walk.has_asked) prepare_later(&walk, cmd, later);
+	walk_commands(&walk, cmd, find_wait);
+	t->is_waiting = walk.until_us > tracking_now(t);
+	if (t->is_waiting) {
+		io_timer_set(&t->wake, walk.until_us - tracking_now(t));
+		return true;
+	}
+	io_timer_stop(&t->wake);
+	walk_commands(&walk, cmd, begin);
+	t->has_chosen = choice_after(&walk, cmd, false);
+	parser_trim(&c->worker->tracking->parser);
+	scratch_trim(&c->worker->tracking->name, KEPT_BYTES);
+	return false;
+}

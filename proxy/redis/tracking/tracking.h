@@ -1,0 +1,32 @@
+/* tracking.h - CLIENT TRACKING: switches it on and off, and tells its state.
+ *
+ * The promise: after a key has changed, a client that has read it gets an invalidation, or is
+ * closed.
+ *
+ * Threads:   the worker's own.
+ * Errors:    where the promise cannot be kept, the command is refused with the reason.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRACKING_TRACKING_H
+#define TWINRING_PROXY_REDIS_TRACKING_TRACKING_H
+
+#include "proxy/session/client_state.h"
+
+/* Before CLIENT TRACKING. True: servers or another worker must answer first; pause the client. */
+bool tracking_must_wait(struct client_conn *c, const struct command *cmd);
+/* CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. False: local_redis() has the answer. */
+bool tracking_answer(struct client_conn *c, const struct route *entry, const struct command *cmd);
+/* After AUTH or HELLO: another user may have other databases. */
+void tracking_on_login(struct client_conn *c);
+/* RESET */
+void tracking_switch_off(struct client_conn *c);
+/* The client closes. */
+void tracking_end(struct client_conn *c);
+/* True if the client cannot go on in another process, which has other keys and client ids. */
+bool tracking_binds(const struct client_conn *c);
+
+/* The worker has a new view, and the old one still exists. Call it before trackers_adopt(). */
+void tracking_adopt(struct worker *w);
+/* The worker ends, and has no clients any more. */
+void tracking_close(struct worker *w);
+
+#endif

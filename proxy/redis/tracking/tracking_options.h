@@ -1,0 +1,18 @@
+/* tracking_options.h - reads the options of CLIENT TRACKING, with the errors of Redis.
+ *
+ * Threads:   any; the function is pure.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRACKING_TRACKING_OPTIONS_H
+#define TWINRING_PROXY_REDIS_TRACKING_TRACKING_OPTIONS_H
+
+#include "proxy/redis/reply.h"
+
+#define NO_REDIRECT_TARGET "The client ID you want redirect to does not exist"
+
+/* `mode` and `prefixes`: what the client has now. False: the error is in `a`. In any case the
+ * caller frees *prefixes_out, which has the old and the new ones. */
+bool tracking_options_read(struct local_reply *a, const struct tracking_mode *mode,
+			   const struct key_prefixes *prefixes, struct tracking_mode *mode_out,
+			   struct key_prefixes *prefixes_out);
+
+#endif

@@ -1,0 +1,88 @@
+/* tracking_state.h - what the proxy keeps for a client that tracks keys, or gets the
+ * invalidations of others.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the client's, until it closes.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRACKING_TRACKING_STATE_H
+#define TWINRING_PROXY_REDIS_TRACKING_TRACKING_STATE_H
+
+#include "proxy/session/client_state.h"
+
+/* How often invalidations that wait are sent ahead, and lost links are looked at. */
+enum { TRACKING_TICK_US = 250000 };
+
+enum redirect_check { CHECK_NONE, CHECK_ASKED, CHECK_FOUND, CHECK_MISSING };
+
+struct tracking {
+	struct tracking_mode mode; /* must be first: client_conn.tracking points to it */
+	struct client_conn *client;
+	uint32_t id; /* the client's */
+	UT_hash_handle hh;
+	struct key_prefixes prefixes; /* BCAST; at least one, which may be empty */
+	bool has_chosen;	      /* CLIENT CACHING applies to the next command */
+	bool is_target;		      /* of a REDIRECT */
+	bool is_waiting;	      /* its next command has asked the servers already */
+	enum redirect_check check;    /* of the REDIRECT in that command */
+	uint64_t checked;	      /* the id that `check` is about */
+	struct io_timer wake;
+	uint64_t servers_digest; /* key_servers.h */
+	uint64_t *metrics;	 /* while it is on: of its pool */
+	uint64_t used_us;	 /* when its last command with keys began */
+
+	/* notices.c */
+	struct scratch notices;
+	size_t placed_bytes;	   /* notices_place() has seen so many */
+	size_t unread_bytes;	   /* of invalidations in its output, at most */
+	struct scratch redirected; /* keys from other clients, as RESP values */
+	bool tells_break;	   /* tracking-redir-broken is due */
+	bool is_due;
+	LIST_ENTRY(tracking) due;
+	uint64_t generation; /* 1 + how often it was told to forget everything */
+
+	struct read_key *keys; /* read_keys.c */
+	uint64_t key_count;
+	struct own_write *own_writes;	   /* own_writes.c */
+	LIST_HEAD(, listening) listenings; /* broadcast.c */
+};
+
+struct worker_tracking {
+	struct tracking *by_id;
+	LIST_HEAD(, tracking) due; /* have something to send */
+	struct io_timer due_timer;
+	TAILQ_HEAD(, read_key) keys; /* of all clients, the longest unread first */
+	uint64_t key_bytes;
+	struct broadcast *broadcasts;
+	struct scratch name; /* working memory of read_keys.c */
+	struct parser parser;
+};
+
+static inline struct tracking *tracking_of(const struct client_conn *c)
+{
+	return (struct tracking *)c->tracking;
+}
+
+static inline uint64_t tracking_now(const struct tracking *t)
+{
+	return core_now(&t->client->worker->core);
+}
+
+/* A key without the prefix of its database. */
+static inline struct slice key_behind(struct slice key, size_t prefix_bytes)
+{
+	return (struct slice){ key.p + prefix_bytes, key.n - prefix_bytes };
+}
+
+/* Allocates the state if the client has none. */
+struct tracking *tracking_get(struct client_conn *c);
+/* NULL: that client has gone, or has no such state. */
+struct tracking *tracking_find(const struct worker *w, uint32_t client);
+/* Frees the state. It must be off. */
+void tracking_free(struct tracking *t);
+/* Moves the client's share of the gauges to these metrics; NULL: to none. */
+void tracking_count_at(struct tracking *t, uint64_t *metrics);
+/* The end of this turn looks at what the client is to be told. */
+void tracking_mark_due(struct tracking *t);
+void worker_tracking_free(struct worker *w);
+
+#endif

@@ -1,0 +1,83 @@
+/* report_link.h - a connection on which a Redis server reports changes of keys: CLIENT TRACKING.
+ *
+ * It is an extra connection of one worker, and speaks RESP3. Its owner opens it and says which keys
+ * it wants. It closes a few seconds after the owner has no more use for it.
+ *
+ * Threads:   the worker's own.
+ * Ownership: part of its owner, whose memory must stay until the end of the turn.
+ * Errors:    a server that cannot report is logged once, and tried again after growing pauses. No
+ *            failure here counts as a failure of the server.
+ */
+#ifndef TWINRING_PROXY_SERVER_REPORT_LINK_H
+#define TWINRING_PROXY_SERVER_REPORT_LINK_H
+
+#include "common/client/server_conn.h"
+#include "proxy/server/destination.h"
+
+enum { REPORTS_SILENCE_US = 750000 };
+
+struct report_link;
+
+struct report_link_ops {
+	void (*on_up)(struct report_link *l); /* must call report_link_track() */
+	void (*on_change)(struct report_link *l, struct slice key); /* key.p NULL: FLUSHALL */
+	void (*on_close)(struct report_link *l);
+	bool (*is_used)(const struct report_link *l);
+};
+
+struct report_link {
+	const struct report_link_ops *ops;
+	struct core *core;
+	struct dest *dest; /* the newest view holds it */
+	/* Cached values depend on it. It sends PING every 250 ms, and takes REPORTS_SILENCE_US for
+	 * a loss. Other links wait for seconds. */
+	bool guards_caches;
+	bool is_open;
+	bool is_ready;	    /* the server has accepted CLIENT TRACKING on this connection */
+	bool has_worked;    /* this connection, or the last one; the owner may set it */
+	bool keeps_failing; /* the last connection never got ready, so nobody waits for the next */
+	char *refusal;	    /* why the server does not report at all; or NULL */
+	uint64_t fresh_us;  /* all changes before this time have been reported */
+	uint64_t ping_count, pong_count;
+	/* Callbacks of a connection must not free it: after a failure it stays until the tick. */
+	struct server_conn *conn;
+
+	/* report_link.c alone */
+	struct net_addr addr;
+	struct io_timer tick;
+	uint64_t unused_us, silent_us; /* counted in ticks */
+	uint64_t retry_us, retry_at_us;
+	uint64_t timed_ping, timed_us; /* the PING whose answer sets fresh_us, and when it left */
+	bool has_warned;
+};
+
+void report_link_init(struct report_link *l, const struct report_link_ops *ops, struct dest *d,
+		      bool guards_caches);
+void report_link_fini(struct report_link *l);
+
+/* Opens the link, unless it pauses after a failure. True: it is open. */
+bool report_link_use(struct report_link *l);
+/* These three are for a link whose connection is up. The first sends a CLIENT TRACKING command. */
+void report_link_track(struct report_link *l, const struct slice *words, size_t count);
+void report_link_ask(struct report_link *l, server_answer_fn fn, const struct slice *words,
+		     size_t count);
+/* Once pong_count has reached the result, all changes up to now have been reported. */
+uint64_t report_link_ping(struct report_link *l);
+/* For an answer's callback. An error closes the link. False: it is closed, or is about to be. */
+bool report_link_accepts(struct report_link *l, const struct server_answer *a);
+/* The worker has a new view. False: that view lacks the link's server. */
+bool report_link_adopt(struct report_link *l, const struct snapshot_view *view);
+
+/* How long a read may wait until its server tracks the key. */
+static inline uint64_t report_link_patience_us(const struct dest *d)
+{
+	const uint64_t half_us = d->pool->spec->timeout_ms * UINT64_C(500);
+	return half_us > 0 && half_us < REPORTS_SILENCE_US ? half_us : REPORTS_SILENCE_US;
+}
+
+static inline bool report_link_is_fresh(const struct report_link *l)
+{
+	return l->is_ready && core_now(l->core) < l->fresh_us + REPORTS_SILENCE_US;
+}
+
+#endif

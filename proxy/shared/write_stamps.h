@@ -1,0 +1,56 @@
+/* write_stamps.h - how the local caches of all workers learn of this proxy's own writes.
+ *
+ * A stamp counts the writes that have begun in its upper half, and those that are under way in its
+ * lower half. A reply may be kept if its key's stamp was at rest before the read, and may be served
+ * while the stamp is the same. Keys share stamps by their hash, which only costs a few more misses.
+ *
+ * Threads:   any; stamps are atomic.
+ * Ownership: static memory, 2 MiB. It is not touched until a pool has a local cache.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_SHARED_WRITE_STAMPS_H
+#define TWINRING_PROXY_SHARED_WRITE_STAMPS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/slice.h"
+
+enum {
+	KEY_STAMPS = 1 << 18,
+	SERVER_STAMPS = 1 << 10,
+	STAMP_OF_ALL = KEY_STAMPS + SERVER_STAMPS, /* counts for every key */
+};
+
+extern uint64_t write_stamps[STAMP_OF_ALL + 1];
+
+uint64_t stamp_hash(struct slice key);
+
+static inline uint32_t stamp_of_key(uint64_t hash)
+{
+	return (uint32_t)(hash % KEY_STAMPS);
+}
+
+/* For writes whose keys are not known. */
+static inline uint32_t stamp_of_server(uint64_t server_id)
+{
+	return KEY_STAMPS + (uint32_t)(server_id % SERVER_STAMPS);
+}
+
+static inline uint64_t stamp_read(uint32_t stamp)
+{
+	return __atomic_load_n(&write_stamps[stamp], __ATOMIC_ACQUIRE);
+}
+
+/* Also for a sum of several values. */
+static inline bool stamp_is_at_rest(uint64_t value)
+{
+	return (uint32_t)value == 0;
+}
+
+void stamp_begin_write(uint32_t stamp);
+void stamp_end_write(uint32_t stamp);
+/* For a write that is over already. */
+void stamp_change(uint32_t stamp);
+
+#endif
