@@ -171,7 +171,7 @@ sim: $(SIM) $(CLUSTER) ## build the simulations
 # --- bench: make bench BENCH='--quick --only get' --------------------------------------------------
 BENCH_TOOLS := $(addprefix $(B)/tests/bench/,lg floor lockstep counters.so)
 $(B)/tests/bench/lg: $(call obj,tests/bench/lg*.c)
-$(B)/tests/bench/lg: bench_libs := -lssl -lcrypto
+$(B)/tests/bench/lg: bench_libs := -lssl -lcrypto -lm
 $(B)/tests/bench/floor: $(call obj,tests/bench/floor*.c)
 $(B)/tests/bench/lockstep: $(call obj,tests/bench/lockstep*.c) \
 	$(B)/tests/bench/lg_work.o $(B)/tests/bench/floor_frame.o
@@ -210,7 +210,7 @@ chaos-mutations: check-build-chaos ## does that test notice when a rule is switc
 
 .PHONY: bench bench-tools
 bench-tools: $(BENCH_TOOLS)
-bench: $(B)/twinring-proxy bench-tools ## compare with nutcracker and the floor; BENCH=--quick; with Sentinel: BENCH=failover; with one Redis: BENCH=queues; from 3 to 24 nodes: BENCH=racks; with Redis Cluster: BENCH=resharding; large fleets: BENCH=fleet
+bench: $(B)/twinring-proxy bench-tools ## compare with nutcracker and the floor; BENCH=--quick; with Sentinel: BENCH=failover; with one Redis: BENCH=queues; from 3 to 24 nodes: BENCH=racks; with Redis Cluster: BENCH=resharding; large fleets: BENCH=fleet; the local cache: BENCH=local-cache
 ifeq ($(firstword $(BENCH)),failover)
 	@$(MAKE) --no-print-directory all
 	@/usr/bin/python3 -B tests/bench/failover.py --build $(B) $(wordlist 2,99,$(BENCH))
@@ -222,6 +222,8 @@ else ifeq ($(firstword $(BENCH)),fleet)
 	@/usr/bin/python3 -B tests/bench/fleet.py --build $(B) $(wordlist 2,99,$(BENCH))
 else ifeq ($(firstword $(BENCH)),racks)
 	@/usr/bin/python3 -B tests/bench/racks.py --build $(B) $(wordlist 2,99,$(BENCH))
+else ifeq ($(firstword $(BENCH)),local-cache)
+	@/usr/bin/python3 -B tests/bench/local_cache.py --build $(B) $(wordlist 2,99,$(BENCH))
 else ifeq ($(firstword $(BENCH)),queues)
 	@/usr/bin/python3 -B tests/bench/queues.py --build $(B) $(wordlist 2,99,$(BENCH))
 else

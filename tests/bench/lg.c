@@ -23,6 +23,7 @@ struct options {
 	enum lg_mode mode;
 	const char *workload, *key_list;
 	uint32_t connections;
+	double zipf_exponent;
 	struct lg_addr addrs[ADDRS_MAX];
 	uint32_t addr_count;
 	struct lg_work work;
@@ -35,6 +36,8 @@ static const char usage[] =
     "  --proto memcached|redis      default memcached\n"
     "  --workload get|set|mix|mget|mset   mix: nine gets to one set; mset: redis only\n"
     "  --workload pipe|multi        redis: --keys-per GETs at once; multi: as a transaction\n"
+    "  --workload ping              PING, or memcached's version\n"
+    "  --writes SHARE               this share of the requests are sets, 0 to 1\n"
     "  --binary                     memcached's binary protocol; get only\n"
     "  --tls                        encrypted; the certificate is not checked\n"
     "  --connections N --depth N    default 50 and 1; depth = requests in flight on each\n"
@@ -42,11 +45,14 @@ static const char usage[] =
     "  --seconds S | --requests N   length of the timed window; --warmup S before it\n"
     "  --keys N --value-size BYTES  default 10000 and 32 (16 at least)\n"
     "  --key-list FILE              only these of the numbers below --keys, one per line\n"
+    "  --zipf EXPONENT              choose keys by Zipf's distribution, not evenly\n"
+    "  --once                       ask for the keys in order; end at the last key at the latest\n"
     "  --keys-per N                 keys in one mget or mset, default 10\n"
     "  --rate R                     requests/s over all connections, open loop\n"
     "  --preload                    store every key on every address, once\n"
     "  --idle                       phases opened, trickle (at --rate), burst (of --depth);\n"
     "                               after each a JSON line, then a line on stdin is awaited\n"
+    "  --pause                      after the warm-up, print a line and await one on stdin\n"
     "  --check-all                  compare every byte of values over 16 KiB too\n"
     "  --watch PID                  report this process' CPU time in the window; up to 8 times\n";
 
@@ -54,6 +60,20 @@ static _Noreturn void die(const char *what, const char *detail)
 {
 	fprintf(stderr, "lg: %s%s%s\n", what, detail ? ": " : "", detail ? detail : "");
 	exit(2);
+}
+
+static int await_go(void)
+{
+	char line[16];
+	return fgets(line, sizeof(line), stdin) ? 0 : -1;
+}
+
+/* Lets the caller read the servers' counters at the start of the timed window. */
+static void pause_before_window(void)
+{
+	puts("{\"phase\":\"warm\"}");
+	fflush(stdout);
+	if (await_go()) die("--pause needs a line on stdin", NULL);
 }
 
 static double number(const char *option, const char *text, double min, double max)
@@ -102,7 +122,7 @@ static void parse_workload(struct options *o, const char *name)
 		{ "get", LG_GET, LG_ONLY },	 { "set", LG_SET, LG_ONLY },
 		{ "mix", LG_GET, LG_MIX_90_10 }, { "mget", LG_MGET, LG_ONLY },
 		{ "mset", LG_MSET, LG_ONLY },	 { "pipe", LG_PIPE, LG_ONLY },
-		{ "multi", LG_MULTI, LG_ONLY },
+		{ "multi", LG_MULTI, LG_ONLY },	 { "ping", LG_PING, LG_ONLY },
 	};
 	for (size_t i = 0; i < sizeof(workloads) / sizeof(workloads[0]); i++) {
 		if (strcmp(workloads[i].name, name)) continue;
@@ -135,6 +155,10 @@ enum {
 	OPT_KEY_LIST,
 	OPT_VALUE_SIZE,
 	OPT_KEYS_PER,
+	OPT_ZIPF,
+	OPT_ONCE,
+	OPT_WRITES,
+	OPT_PAUSE,
 	OPT_RATE,
 	OPT_PRELOAD,
 	OPT_IDLE,
@@ -159,6 +183,10 @@ static const struct option long_options[] = {
 	{ "key-list", required_argument, NULL, OPT_KEY_LIST },
 	{ "value-size", required_argument, NULL, OPT_VALUE_SIZE },
 	{ "keys-per", required_argument, NULL, OPT_KEYS_PER },
+	{ "zipf", required_argument, NULL, OPT_ZIPF },
+	{ "once", no_argument, NULL, OPT_ONCE },
+	{ "writes", required_argument, NULL, OPT_WRITES },
+	{ "pause", no_argument, NULL, OPT_PAUSE },
 	{ "rate", required_argument, NULL, OPT_RATE },
 	{ "preload", no_argument, NULL, OPT_PRELOAD },
 	{ "idle", no_argument, NULL, OPT_IDLE },
@@ -201,6 +229,13 @@ static void parse_option(struct options *o, int option, char *arg)
 	case OPT_KEYS_PER:
 		o->work.keys_per = (uint32_t)number("--keys-per", arg, 1, LG_KEYS_PER_MAX);
 		break;
+	case OPT_ZIPF:
+		p->keys = LG_KEYS_ZIPF;
+		o->zipf_exponent = number("--zipf", arg, 0, 10);
+		break;
+	case OPT_ONCE: p->keys = LG_KEYS_IN_ORDER; break;
+	case OPT_WRITES: p->write_share = number("--writes", arg, 0, 1); break;
+	case OPT_PAUSE: p->before_window = pause_before_window; break;
 	case OPT_RATE: p->rate = number("--rate", arg, 1, 1e7); break;
 	case OPT_PRELOAD: o->mode = LG_PRELOAD; break;
 	case OPT_IDLE: o->mode = LG_IDLE; break;
@@ -250,6 +285,12 @@ static void parse_options(struct options *o, int argc, char **argv)
 		die(o->workload, "needs redis");
 	if (o->work.binary && (strcmp(o->workload, "get") || o->work.proto != LG_MEMCACHED))
 		die("--binary is for memcached's get", NULL);
+	if (o->work.binary && o->phase.write_share > 0) die("--binary excludes --writes", NULL);
+	if (o->phase.keys == LG_KEYS_IN_ORDER) {
+		if (o->mode == LG_IDLE || o->phase.requests)
+			die("--once excludes --idle and --requests", NULL);
+		o->phase.requests = o->work.key_count;
+	}
 	if (o->work.keys_per > o->work.key_count) die("--keys-per exceeds --keys", NULL);
 	if (o->phase.seconds <= 0 && !o->phase.requests) o->phase.seconds = 1;
 	o->phase.watch_pids = o->watch_pids;
@@ -268,6 +309,7 @@ static void print_result(const struct options *o, const char *phase, const struc
 	       "\"req_s\":%.1f,",
 	       (unsigned long long)r->requests, (unsigned long long)r->errors, r->first_error,
 	       r->seconds, r->seconds > 0 ? (double)r->requests / r->seconds : 0);
+	printf("\"gets\":%" PRIu64 ",", r->gets);
 	printf("\"mean_us\":%.2f,\"p50_us\":%.2f,\"p99_us\":%.2f,\"p999_us\":%.2f,\"max_us\":%.2f,"
 	       "\"lg_cpu_s\":%.6f,\"watch\":[",
 	       mean_us, lg_hist_quantile_us(h, 0.5), lg_hist_quantile_us(h, 0.99),
@@ -317,12 +359,6 @@ static int run_preload(const struct options *o, struct lg_loop *l, struct lg_res
 	return failed;
 }
 
-static int await_go(void)
-{
-	char line[16];
-	return fgets(line, sizeof(line), stdin) ? 0 : -1;
-}
-
 /* The memory of many quiet connections: opened only, after one request each, after all at once. */
 static int run_idle(const struct options *o, struct lg_loop *l, struct lg_result *r)
 {
@@ -364,12 +400,17 @@ int main(int argc, char **argv)
 	/* The default slack of 50 us would be the whole gap between paced requests. */
 	prctl(PR_SET_TIMERSLACK, 1, 0, 0, 0);
 	if (lg_work_init(&o.work)) die("out of memory", NULL);
+	if (o.phase.keys == LG_KEYS_ZIPF) {
+		o.phase.zipf = lg_zipf_new(o.work.key_count, o.zipf_exponent);
+		if (!o.phase.zipf) die("out of memory", NULL);
+	}
 	switch (o.mode) {
 	case LG_LOAD: status = run_load(&o, &loop, &result); break;
 	case LG_PRELOAD: status = run_preload(&o, &loop, &result); break;
 	case LG_IDLE: status = run_idle(&o, &loop, &result); break;
 	}
 	lg_loop_close(&loop);
+	lg_zipf_free(o.phase.zipf);
 	lg_work_fini(&o.work);
 	return status;
 }

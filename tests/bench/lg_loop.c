@@ -47,6 +47,23 @@ static uint64_t lg_random(struct lg_loop *l)
 	return l->rng * 2685821657736338717ull;
 }
 
+/* A random number from [0, 1). */
+static double lg_uniform(struct lg_loop *l)
+{
+	return (double)(lg_random(l) >> 11) * 0x1p-53;
+}
+
+static uint32_t lg_next_key(struct lg_loop *l)
+{
+	const struct lg_work *w = l->work;
+
+	if (l->phase->keys == LG_KEYS_IN_ORDER) return l->next_key++;
+	if (l->phase->keys == LG_KEYS_RANDOM) return (uint32_t)(lg_random(l) >> 32) % w->key_count;
+	/* Scatter the ranks, so that the hot keys are not neighbours in a server's memory. */
+	const uint64_t rank = lg_zipf_rank(l->phase->zipf, lg_uniform(l));
+	return (uint32_t)(rank * w->step % w->key_count);
+}
+
 static void lg_error(struct lg_loop *l, uint64_t n, const char *why)
 {
 	if (l->result->errors == 0) snprintf(l->result->first_error, LG_LINE_MAX, "%s", why);
@@ -124,8 +141,8 @@ static void conn_ask(struct lg_loop *l, struct lg_conn *c, uint64_t at_ns)
 
 	a->at_ns = at_ns;
 	a->op = p->mix == LG_MIX_90_10 && lg_random(l) % 10 == 0 ? LG_SET : p->op;
-	a->key = p->keys == LG_KEYS_IN_ORDER ? l->next_key++
-					     : (uint32_t)(lg_random(l) >> 32) % l->work->key_count;
+	if (p->write_share > 0 && lg_uniform(l) < p->write_share) a->op = LG_SET;
+	a->key = lg_next_key(l);
 	c->out_len +=
 	    lg_work_request(l->work, a, conn_reserve(c, lg_work_request_max(l->work, a->op)));
 	c->in_flight++;
@@ -163,6 +180,7 @@ static size_t conn_parse(struct lg_loop *l, struct lg_conn *c, const char *buf, 
 		}
 		if (v == LG_WRONG) lg_error(l, 1, why);
 		else if (l->counting) lg_hist_add(&l->result->hist, now - a->at_ns);
+		if (v == LG_RIGHT && l->counting && a->op == LG_GET) l->result->gets++;
 		memset(&c->reply, 0, sizeof(c->reply));
 		c->head = (c->head + 1) % l->depth_max;
 		c->in_flight--;
@@ -365,6 +383,7 @@ static void loop_drain(struct lg_loop *l)
 /* From here on replies count. Returns when the window ends. */
 static uint64_t loop_open_window(struct lg_loop *l, struct edge *first)
 {
+	if (l->phase->before_window) l->phase->before_window();
 	edge_take(l, first);
 	l->counting = true;
 	if (l->phase->seconds <= 0) return UINT64_MAX;

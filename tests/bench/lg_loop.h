@@ -14,11 +14,12 @@
 #include "tests/bench/lg_hist.h"
 #include "tests/bench/lg_watch.h"
 #include "tests/bench/lg_work.h"
+#include "tests/bench/lg_zipf.h"
 
 #define LG_DEPTH_MAX 1024
 
 enum lg_mix { LG_ONLY, LG_MIX_90_10 }; /* LG_MIX_90_10: nine gets to one set */
-enum lg_keys { LG_KEYS_RANDOM, LG_KEYS_IN_ORDER };
+enum lg_keys { LG_KEYS_RANDOM, LG_KEYS_IN_ORDER, LG_KEYS_ZIPF };
 
 /* SLIDING: each reply is replaced by a request at once. BATCH: the next `depth` requests leave when
  * all replies of the last are in, as `redis-benchmark -P` and most clients' pipelines do. */
@@ -37,10 +38,15 @@ struct lg_phase {
 	double rate;		/* requests/s, open loop; 0 = as fast as it goes */
 	const int *watch_pids;
 	int watch_count;
+
+	struct lg_zipf *zipf;	     /* borrowed; for LG_KEYS_ZIPF */
+	double write_share;	     /* this share of the requests are sets in place of `op` */
+	void (*before_window)(void); /* called after the warm-up; may be NULL */
 };
 
 struct lg_result {
 	uint64_t requests; /* right replies within the window             */
+	uint64_t gets;	   /* how many of `requests` were LG_GET */
 	uint64_t errors;   /* everything else, warm-up and drain included */
 	double seconds;
 	double cpu_s; /* the generator's own */

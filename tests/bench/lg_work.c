@@ -153,6 +153,7 @@ static char *put_memcached(const struct lg_work *w, const struct lg_asked *a, ch
 	static const char binary_get[BINARY_HEAD] = { '\x80', [3] = LG_KEY_LEN, [11] = LG_KEY_LEN };
 	if (w->binary)
 		return put(put(p, binary_get, BINARY_HEAD), lg_work_key(w, a->key), LG_KEY_LEN);
+	if (a->op == LG_PING) return PUT(p, "version\r\n");
 	if (a->op == LG_SET) {
 		p = PUT(p, "set ");
 		p = put(p, lg_work_key(w, a->key), LG_KEY_LEN);
@@ -180,6 +181,7 @@ static char *put_redis(const struct lg_work *w, const struct lg_asked *a, char *
 	bool writes = a->op == LG_SET || a->op == LG_MSET;
 	uint32_t n = lg_work_keys_in(w, a->op);
 
+	if (a->op == LG_PING) return PUT(p, "*1\r\n$4\r\nPING\r\n");
 	if (a->op == LG_PIPE || a->op == LG_MULTI) {
 		const struct lg_asked get = { .key = a->key, .op = LG_GET };
 		if (a->op == LG_MULTI) p = PUT(p, "*1\r\n$5\r\nMULTI\r\n");
@@ -324,7 +326,8 @@ static enum lg_verdict line_memcached(const struct lg_work *w, const struct lg_a
 		if (r->values == lg_work_keys_in(w, a->op)) return LG_RIGHT;
 		return verdict(LG_WRONG, why_out, "miss", NULL, 0);
 	}
-	if (!read && starts(line, len, "STORED\r\n")) return LG_RIGHT;
+	if (!read && starts(line, len, a->op == LG_PING ? "VERSION " : "STORED\r\n"))
+		return LG_RIGHT;
 	if (starts(line, len, "ERROR") || starts(line, len, "SERVER_ERROR ") ||
 	    starts(line, len, "CLIENT_ERROR "))
 		return verdict(LG_WRONG, why_out, "", line, len);
@@ -338,6 +341,8 @@ static enum lg_verdict line_redis(const struct lg_work *w, const struct lg_asked
 
 	if (a->op == LG_SET || a->op == LG_MSET) {
 		if (len == 5 && starts(line, len, "+OK\r\n")) return LG_RIGHT;
+	} else if (a->op == LG_PING) {
+		if (starts(line, len, "+PONG\r\n")) return LG_RIGHT;
 	} else if (a->op == LG_MULTI && r->queued <= w->keys_per) {
 		if (starts(line, len, r->queued++ ? "+QUEUED\r\n" : "+OK\r\n")) return LG_MORE;
 	} else if ((a->op == LG_MGET || a->op == LG_MULTI) && !r->opened) {

@@ -22,8 +22,9 @@
 #define LG_REQUEST_SLACK 64	     /* bytes of a request besides its keys and values */
 
 enum lg_proto { LG_MEMCACHED, LG_REDIS };
-/* LG_PIPE: keys_per GETs of one key in one write. LG_MULTI: the same between MULTI and EXEC. */
-enum lg_op { LG_GET, LG_SET, LG_MGET, LG_MSET, LG_PIPE, LG_MULTI };
+/* LG_PIPE: keys_per GETs of one key in one write. LG_MULTI: the same between MULTI and EXEC.
+ * LG_PING: PING, or memcached's version. The ops from LG_MSET on need Redis. */
+enum lg_op { LG_GET, LG_SET, LG_MGET, LG_PING, LG_MSET, LG_PIPE, LG_MULTI };
 
 struct lg_work {
 	enum lg_proto proto;

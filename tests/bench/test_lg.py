@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import threading
+from collections import Counter
 
 REQUESTS = 20  # the lie is told once, in the middle
 KEYS_PER = 5
@@ -40,6 +41,7 @@ class Liar(threading.Thread):
         super().__init__(daemon=True)
         self.proto, self.lie, self.chunk = proto, lie, chunk
         self.store, self.reads = {}, 0
+        self.asked = Counter()  # reads of each key
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
 
@@ -69,7 +71,10 @@ class Liar(threading.Thread):
             self.store[words[1]] = words[-1]
             return [b"+OK\r\n" if self.proto == "redis" else b"STORED\r\n"]
         values = [(k, self.store[k]) for k in words[1:]]
-        if self.proto == "redis":
+        self.asked.update(words[1:])
+        if words[0] in (b"PING", b"version"):
+            parts = [b"+PONG\r\n" if self.proto == "redis" else b"VERSION 1.6\r\n"]
+        elif self.proto == "redis":
             parts = [b"$%d\r\n%s\r\n" % (len(v), v) for _, v in values]
             if words[0] == b"MGET":
                 parts.insert(0, b"*%d\r\n" % len(values))
@@ -118,6 +123,10 @@ CASES = [
     ("all an error", "redis", "mget", 32, lambda p: [b"-ERR no\r\n"], True),
     ("nil", "redis", "get", 32, lambda p: [b"$-1\r\n"], True),
     ("a reply too many", "redis", "get", 32, lambda p: p + p, True),
+    ("honest", "memcached", "ping", 32, lambda p: p, False),
+    ("honest", "redis", "ping", 32, lambda p: p, False),
+    ("a set's reply", "memcached", "ping", 32, lambda p: [b"STORED\r\n"], True),
+    ("a set's reply", "redis", "ping", 32, lambda p: [b"+OK\r\n"], True),
 ]
 
 
@@ -142,12 +151,33 @@ def run_case(lg, case, chunk):
     return ok
 
 
+def check_reads(lg: str, options: list[str], expected: list[float], tolerance: float) -> bool:
+    """`expected`: how often each key should be read, the hottest key first."""
+    server = Liar("memcached", lambda p: p, 0)
+    server.start()
+    argv = [lg, "--addr", f"127.0.0.1:{server.port}", "--keys", str(len(expected)),
+            "--connections", "1", "--depth", "16"]
+    subprocess.check_output(argv + ["--preload"], timeout=30)
+    result = json.loads(subprocess.check_output(argv + options, timeout=30))
+    server.listener.close()
+    counts = sorted(server.asked.values(), reverse=True)
+    ok = (result["gets"] == sum(counts) and len(counts) == len(expected)
+          and all(abs(got / want - 1) <= tolerance for got, want in zip(counts, expected)))
+    print(f"{'ok' if ok else 'FAILED':6} {' '.join(options)}: reads of each key {counts}")
+    return ok
+
+
 def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     # Every reply whole, then a byte at a time: each split point of the small ones.
     results = [run_case(sys.argv[1], case, chunk)
                for case in CASES for chunk in (0, 1) if not (chunk and case[3] > 1000)]
+    weights = [rank ** -0.99 for rank in range(1, 11)]
+    results += [
+        check_reads(sys.argv[1], ["--once", "--seconds", "10"], [1] * 10, 0),
+        check_reads(sys.argv[1], ["--zipf", "0.99", "--writes", "0.25", "--requests", "40000"],
+                    [30000 * weight / sum(weights) for weight in weights], 0.1)]
     return 0 if all(results) else 1
 
 
