@@ -53,7 +53,7 @@ static const char *check_modes(const struct tracking_mode *was, const struct tra
 		return "You can't switch BCAST mode on/off" DISABLE_FIRST;
 	if (is->is_broadcast && (is->opts_in || is->opts_out))
 		return "OPTIN and OPTOUT are not compatible with BCAST";
-	if (is->opts_in && is->opts_out) return "You can't use both OPTIN and OPTOUT";
+	if (is->opts_in && is->opts_out) return "You can't specify both OPTIN mode and OPTOUT mode";
 	if ((is->opts_in && was->opts_out) || (is->opts_out && was->opts_in))
 		return "You can't switch OPTIN/OPTOUT mode" DISABLE_FIRST;
 	return NULL;

@@ -1,0 +1,180 @@
+"""`local_cache` for Redis, and what is the same for both protocols."""
+
+import random
+import re
+import time
+
+import pytest
+
+from harness.env import wait_for
+from harness.proxy import pool
+from harness.tracking import PATIENT, ReportRelay, cache_count, reload, undisturbed, warm
+from harness.wire import bulk, command
+
+LASTING = {"max_age_ms": 3_600_000}
+NIL = b"$-1\r\n"
+
+
+def described(servers, cache=None, **options):
+    return {"p": pool("redis", servers, local_cache={**LASTING, **(cache or {})},
+                      **{"allow_flush": True, **PATIENT, **options})}
+
+
+def behind_relay(world, threads=2, **options):
+    [server] = world.redis(1)
+    relay = world.add(ReportRelay(server.addr))
+    return server, relay, world.proxy(described([relay.text], **options), threads=threads)
+
+
+def gets(server):
+    found = re.search(rb"cmdstat_get:calls=(\d+)", server.call("INFO", "commandstats"))
+    return int(found[1]) if found else 0
+
+
+READS = ["GET %k", "GET %k", "MGET %k %k %k %k", "MGET %k", "HGET %k f1", "HGET %k f2",
+         "HGETALL %k", "STRLEN %k", "EXISTS %k", "EXISTS %k %k", "TYPE %k", "LRANGE %k 0 -1",
+         "ZSCORE %k m"]
+WRITES = ["SET %k %v", "DEL %k %k", "HSET %k f1 %v", "MSET %k %v %k %v", "RPUSH %k %v",
+          "ZADD %k %v m", "GETDEL %k", "PEXPIRE %k 0", "EVAL redis.call('SET',KEYS[1],%v) 1 %k"]
+
+
+def test_random_pipelines_get_the_replies_of_one_redis(world, seed):
+    judge, *servers = world.redis(4)
+    proxy, dice = world.proxy(described(servers)), random.Random(seed)
+    pairs = [(world.add(proxy.raw()), world.add(judge.raw())) for _ in range(4)]
+    for c in pairs[0] + pairs[1]:
+        c.resp("HELLO", 3)
+
+    def one():
+        text = dice.choice(WRITES if dice.random() < 0.02 else READS)
+        return re.sub("%[kv]", lambda m: str(dice.randrange(6 if m[0] == "%k" else 99)), text).split()
+    for _ in range(600):
+        ours, theirs = dice.choice(pairs)
+        commands = [one() for _ in range(dice.randint(1, 40))]
+        assert ours.resp_all(commands) == theirs.resp_all(commands), commands
+    assert cache_count(proxy, "hits_total") > 300
+
+
+@pytest.mark.parametrize("write", [
+    "SET k new", "SET x new; RENAME x k", "MULTI; SET k new; EXEC", "FLUSHALL", "GETEX k PXAT 1",
+    "WATCH x; MULTI; SET k new; EXEC", "EVAL redis.call('SET','k','new') 1 other",
+    "MULTI; EVAL redis.call('DEL','k') 0; EXEC"])
+def test_a_write_is_seen_on_every_thread_before_its_report(world, write):
+    server, relay, proxy = behind_relay(world)
+    clients = [world.add(proxy.raw()) for _ in range(4)]
+    server.call("SET", "k", "old")
+    for c in clients:
+        assert warm(proxy, lambda: c.resp("GET", "k")) == bulk(b"old")
+    relay.reports.clear()
+    clients[0].resp_all([line.split() for line in write.split("; ")])
+    assert {c.resp("GET", "k") for c in clients} == {server.call("GET", "k")} != {bulk(b"old")}
+
+
+@pytest.mark.parametrize("read", ["WATCH x; GET k", "MULTI; GET k; EXEC",
+                                  "EVAL_RO return(redis.call('GET','k')) 1 k"])
+def test_what_never_uses_the_cache(world, read):
+    server, relay, proxy = behind_relay(world)
+    c = world.add(proxy.raw())
+    warm(proxy, lambda: c.resp("GET", "k"))
+    relay.reports.clear()
+    server.call("SET", "k", "new")
+    assert b"new" in c.resp_all([line.split() for line in read.split("; ")])[-1]
+
+
+def test_changes_of_others_with_and_without_reports(world):
+    server, relay, proxy = behind_relay(world)
+    c = world.add(proxy.raw())
+    assert warm(proxy, lambda: c.resp("GET", "k")) == NIL
+    server.call("SET", "k", 1)
+    wait_for(lambda: c.resp("GET", "k") == bulk(b"1"), 30, "the report")
+    warm(proxy, lambda: c.resp("GET", "k"))
+    relay.reports.clear()
+    server.call("SET", "k", 2)
+    time.sleep(0.8)
+    assert c.resp("GET", "k") == bulk(b"2")
+    relay.reports.set()
+    assert warm(proxy, lambda: c.resp("GET", "k")) == bulk(b"2")
+
+
+def test_no_value_outlives_its_lifetime(world):
+    [server] = world.redis(1, options=["--enable-debug-command", "yes"])
+    server.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    proxy = world.proxy(described([server]))
+    c = world.add(proxy.raw())
+
+    def cached():
+        c.resp("SET", "k", "v", "PX", 700)
+        assert warm(proxy, lambda: c.resp("GET", "k")) == bulk(b"v")
+    undisturbed(cached)
+    time.sleep(0.71)
+    assert c.resp("GET", "k") == NIL
+
+
+def test_equal_reads_wait_for_one_reply(world):
+    [server] = world.redis(1)
+    proxy = world.proxy(described([server]))
+    c = world.add(proxy.raw())
+
+    def check():
+        warm(proxy, lambda: c.resp("GET", "k"))
+        c.resp("SET", "k", "v")
+        before = gets(server)
+        assert c.resp_all([("GET", "k")] * 15) == [bulk(b"v")] * 15
+        assert gets(server) == before + 1
+    undisturbed(check)
+    assert cache_count(proxy, "joined_total") >= 14
+
+
+@pytest.mark.parametrize("event", ["client", "reload", "server", "stop"])
+def test_reads_that_wait_are_not_stranded(world, event):
+    server, relay, proxy = behind_relay(world, threads=1)
+    first, second = world.add(proxy.raw()), world.add(proxy.raw())
+    warm(proxy, lambda: first.resp("GET", "k"))
+    first.resp("SET", "k", "value")
+    relay.down.stall_at(b"value")
+    before = proxy.metric("twinring_pool_reads_total")
+    for c in first, second:
+        c.send(command("GET", "k"))
+    wait_for(lambda: proxy.metric("twinring_pool_reads_total") == before + 2, 30, "both reads")
+    {"client": first.reset, "server": relay.drop_all, "stop": lambda: proxy.signal(15),
+     "reload": lambda: reload(proxy, {"p": pool("redis", [server], **PATIENT)})}[event]()
+    relay.down.mutate = None
+    relay.down.flow()
+    reply = second.resp_raw()
+    assert reply == bulk(b"value") or (event == "server" and reply[:1] == b"-")
+
+
+def test_memory_holds_and_a_scan_brings_nothing_in(world):
+    proxy = world.proxy(described(world.redis(1), {"memory": "256k"}))
+    clients = [world.add(proxy.raw()) for _ in range(2)]
+    keys = [f"k{i}" for i in range(1000)]
+    clients[0].resp_all([("SET", key, "v" * 500) for key in keys])
+    warm(proxy, lambda: clients[0].resp("GET", "hot"))
+    clients[0].resp_all([("GET", key) for key in keys])
+    assert cache_count(proxy, "keys") <= 1
+
+    def fill():
+        for c in clients:
+            c.resp_all([("GET", key) for key in keys for _ in range(3)])
+        return cache_count(proxy, "evictions_total") and cache_count(proxy, "bytes") > 200_000
+    wait_for(fill, 30, "a full cache")
+    assert cache_count(proxy, "bytes") <= 256 << 10
+
+
+def test_prefixes_rights_and_a_reload(world):
+    servers = world.redis(1)
+    users = {"default": "on nopass ~* +@all", "few": "on nopass ~mine +@all"}
+    proxy = world.proxy({"p": pool("redis", servers, redis_users=users, **PATIENT)})
+    c = world.add(proxy.raw())
+    c.resp("SET", "hot:1", 1)
+    reload(proxy, described(servers, {"prefixes": ["hot:"]}, redis_users=users))
+    warm(proxy, lambda: c.resp("GET", "hot:1"))
+    assert c.resp_all([("INCR", "hot:1"), ("GET", "hot:1")])[1] == bulk(b"2")
+    warm(proxy, lambda: c.resp("GET", "hot:1"))
+    before = gets(servers[0])
+    for _ in range(10):
+        c.resp("GET", "cold")
+    assert gets(servers[0]) == before + 10
+    assert c.resp_all([("AUTH", "few", "x"), ("GET", "hot:1")])[1].startswith(b"-NOPERM")
+    reload(proxy, {"p": pool("redis", servers, **PATIENT)})
+    wait_for(lambda: cache_count(proxy, "bytes") == 0, 30, "no cache")

@@ -1,0 +1,91 @@
+"""`local_cache` for memcached, which reports no changes."""
+
+import base64
+import random
+import re
+import time
+
+from harness.proxy import pool
+from harness.tracking import PATIENT, cache_count, undisturbed, warm
+
+
+def started(world, servers, max_age_ms=3_600_000):
+    return world.proxy({"p": pool("memcached", servers, local_cache={"max_age_ms": max_age_ms},
+                                  allow_flush=True, **PATIENT)})
+
+
+def ask(c, text):
+    """memcached names a key in base64 if it was set so. The cache names it as it was asked."""
+    c.send(text + b"mn\r\n")
+    return re.sub(rb" k(\w+==) b", lambda m: b" k" + base64.b64decode(m[1]), c.until(b"MN\r\n"))
+
+
+READS = ["get %k", "get %k %k %k %k", "mg %k v", "mg %k s k O%v f t v q", "mg %k", "mg %k k Ov"]
+WRITES = ["set %k %v 0 1\r\n%v", "set %k 0 0 0 noreply\r\n", "ms %k 1 F7\r\n%v", "ms %b 1 b\r\n%v",
+          "append %k 0 0 1\r\n%v", "add %k 0 0 1\r\n%v", "delete %k", "md %b b", "touch %k -1",
+          "gat -1 %k", "mg %k T-1"]
+
+
+def test_random_pipelines_get_the_replies_of_one_memcached(world, seed):
+    judge, *servers = world.memcached(3)
+    proxy, dice = started(world, servers), random.Random(seed)
+    clients, theirs = [world.add(proxy.raw()) for _ in range(4)], world.add(judge.raw())
+
+    def fill_in(match):
+        digit = str(dice.randrange(6))
+        return base64.b64encode(digit.encode()).decode() if match[0] == "%b" else digit
+    for _ in range(600):
+        lines = [dice.choice(WRITES if dice.random() < 0.04 else READS) + "\r\n"
+                 for _ in range(dice.randint(1, 40))]
+        text = re.sub("%[kvb]", fill_in, "".join(lines)).encode()
+        assert ask(dice.choice(clients), text) == ask(theirs, text), text
+    assert cache_count(proxy, "hits_total") > 300
+
+
+def test_gets_and_a_flush_go_past_it(world):
+    [server] = world.memcached(1)
+    proxy = started(world, [server])
+    c, direct = world.add(proxy.raw()), world.add(server.raw())
+    direct.mc_set(b"k", b"old")
+    warm(proxy, lambda: c.mc_get(b"k"))
+    direct.mc_set(b"k", b"new")
+    assert c.mc_get(b"k") == b"old"
+    assert b"new" in c.mc(b"gets k\r\n") and b"new" in ask(c, b"mg k v c\r\n")
+    assert world.add(proxy.raw()).mc(b"flush_all\r\n") == b"OK\r\n"
+    assert c.mc_get(b"k") is None
+
+
+def test_a_value_is_at_most_max_age_old(world):
+    [server] = world.memcached(1)
+    proxy = started(world, [server], max_age_ms=1000)
+    c, direct = world.add(proxy.raw()), world.add(server.raw())
+    direct.mc_set(b"k", b"old")
+    warm(proxy, lambda: [c.mc_get(b"k") for _ in range(5)])
+    direct.mc_set(b"k", b"new")
+    time.sleep(1)
+    assert c.mc_get(b"k") == b"new"
+
+
+def test_no_value_outlives_its_lifetime(world):
+    [server] = world.memcached(1)
+    proxy = started(world, [server])
+    c = world.add(proxy.raw())
+
+    def cached():
+        c.mc_set(b"k", b"v", exptime=3)
+        assert [c.mc_get(b"k") for _ in range(9)][-1] and cache_count(proxy, "hits_total")
+    undisturbed(cached)
+    time.sleep(2)
+    before = cache_count(proxy, "hits_total")
+    c.mc_get(b"k")
+    assert cache_count(proxy, "hits_total") == before
+
+
+def test_the_lease_of_a_stale_item_goes_to_a_client(world):
+    proxy = started(world, world.memcached(1))
+    c = world.add(proxy.raw())
+    c.mc_set(b"k", b"v")
+    warm(proxy, lambda: c.mc_get(b"k"))
+    ask(c, b"md k I\r\n")
+    assert c.mc_get(b"k") == b"v"
+    assert [b" W" in ask(c, b"mg k v\r\n") for _ in range(8)] == [True] + [False] * 7
