@@ -190,7 +190,7 @@ run_e2e() { # MARKERS JOBS
 		args=(tests/e2e/faults/test_swap.py tests/e2e/faults/test_scale.py tests/e2e/faults/test_faults.py
 			tests/e2e/faults/test_limits.py tests/e2e/memcached/test_protocol_mc.py tests/e2e/redis/test_protocol_redis.py
 			tests/e2e/faults/test_takeover.py tests/e2e/faults/test_life.py tests/e2e/redis/test_pubsub.py
-			tests/e2e/redis/test_redis_wakeups.py)
+			tests/e2e/redis/test_redis_wakeups.py tests/e2e/caching)
 	elif [ "$mode" = mutations ]; then
 		args=(tests/e2e/transition/test_transition_races.py tests/e2e/transition/test_transition_mutations.py
 			tests/e2e/transition/test_command_table.py::test_the_table_notices

@@ -24,7 +24,7 @@ Some other commands are refused in part:
 
 | command | refused |
 |---|---|
-| `CLIENT TRACKING` | with `ON` |
+| `CLIENT TRACKING` | with `ON`, [where changes cannot be tracked](caching.md#client-tracking) |
 | `COPY` | with `DB` |
 | `SELECT` | a number other than 0 that the pool's `databases` does not have |
 | `SORT`, `SORT_RO` | with patterns in `BY` or `GET`, in a pool with several servers |

@@ -14,18 +14,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct admission {
+struct read_admission {
 	struct read_count *counts;
 	size_t mask;
 	uint64_t period_us;
 };
 
 /* `bytes`: a power of two. */
-void admission_init(struct admission *a, size_t bytes, uint64_t period_us);
-void admission_fini(struct admission *a);
+void admission_init(struct read_admission *a, size_t bytes, uint64_t period_us);
+void admission_fini(struct read_admission *a);
 /* Counts one read. True: it is admitted, and its count begins anew. */
-bool admission_count(struct admission *a, uint64_t hash, uint64_t now_us);
+bool admission_count(struct read_admission *a, uint64_t hash, uint64_t now_us);
 /* The next such read is admitted at once. */
-void admission_favour(struct admission *a, uint64_t hash, uint64_t now_us);
+void admission_favour(struct read_admission *a, uint64_t hash, uint64_t now_us);
 
 #endif

@@ -45,7 +45,7 @@ struct cache_table {
 	struct core *core;
 	const struct server_pool *pool;
 	uint64_t *metrics; /* this worker's, of that pool */
-	struct admission admission;
+	struct read_admission admission;
 	struct cache_entry **buckets;
 	size_t mask;
 	TAILQ_HEAD(, cache_entry) by_age;

@@ -335,7 +335,7 @@ def test_config_reaches_all_servers_by_option(world):
 
 # What the "Refused commands" of deploy/doc/guides/redis.md need behind them to be well-formed.
 ARGUMENTS = {"MOVE": ["k", "1"], "SWAPDB": ["0", "1"],
-             "EVAL": ["return 1", "0"], "SORT": ["l", "BY", "w_*"], "CLIENT TRACKING": ["ON"]}
+             "EVAL": ["return 1", "0"], "SORT": ["l", "BY", "w_*"]}
 
 
 def test_what_is_refused_is_documented(world):
