@@ -19,8 +19,25 @@ static void add_program(struct old_agents *f, const char *agent, const char *pro
 	scratch_printf(&f->names, "agent %.40s", agent);
 }
 
+/* A setting that release 0.2.0 does not know, or NULL. */
+static const char *newest_setting(const struct pool_spec *p)
+{
+	if (p->local_cache.memory_bytes > 0) return "local_cache";
+	if (p->keys_together != KEYS_TOGETHER_SERVER) return "keys_together";
+	if (p->write_extra_ms > 0) return "write_extra_ms";
+	if (p->sentinel_password_file) return "sentinel_auth.password_file";
+	return p->sentinel_password_env ? "sentinel_auth.password_env" : NULL;
+}
+
+struct old_agents old_agents_for(const struct pool_spec *p)
+{
+	const uint32_t format = newest_setting(p) ? RING_BODY_FORMAT : RING_BODY_FORMAT_REPLICAS;
+	return (struct old_agents){ .format = format };
+}
+
 const char *old_agents_setting(const struct pool_spec *p)
 {
+	if (newest_setting(p)) return newest_setting(p);
 	if (pool_replication_setting(p)) return pool_replication_setting(p);
 	if (p->distribution == RING_DYNOMITE) return "distribution: dynomite";
 	return p->filling ? "filling" : NULL;
@@ -32,14 +49,13 @@ void old_agents_judge(struct old_agents *f, const char *agent, struct slice regi
 	size_t i;
 	/* An empty registration is about to be deleted. */
 	if (json_object_size(doc) > 0 &&
-	    json_integer_value(json_object_get(doc, "ring_format")) < RING_BODY_FORMAT)
+	    json_integer_value(json_object_get(doc, "ring_format")) < f->format)
 		add_program(f, agent, NULL);
 	json_array_foreach (json_object_get(doc, "proxies"), i, proxy) {
 		const json_t *format = json_object_get(proxy, "ring_format");
 		const char *name = json_string_value(json_object_get(proxy, "name"));
 		/* The agent leaves the format out until it has talked to the proxy. */
-		if (name && json_is_integer(format) &&
-		    json_integer_value(format) < RING_BODY_FORMAT)
+		if (name && json_is_integer(format) && json_integer_value(format) < f->format)
 			add_program(f, agent, name);
 	}
 	json_decref(doc);

@@ -2,7 +2,7 @@
  * registrations.
  *
  * Threads:   one; the functions are pure.
- * Ownership: begin with a zeroed struct, and end with old_agents_fini().
+ * Ownership: begin with old_agents_for(), and end with old_agents_fini().
  * Errors:    none.
  */
 #ifndef TWINRING_AGENT_CHANGE_OLD_AGENTS_H
@@ -15,8 +15,10 @@
 struct old_agents {
 	struct scratch names; /* empty: none is too old */
 	uint32_t unnamed;
+	uint32_t format; /* of ring bodies: programs have to know this one */
 };
 
+struct old_agents old_agents_for(const struct pool_spec *p);
 /* A setting of the pool that old programs would refuse or misread, or NULL. */
 const char *old_agents_setting(const struct pool_spec *p);
 /* `registration`: the content of agents/ID. */

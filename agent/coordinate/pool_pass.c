@@ -54,8 +54,7 @@ static enum pass_next keep_replicas(struct pool_pass *p)
 	struct managed_pool *mp = p->mp;
 	const struct spec *in_force = options_in_force(mp), *wanted = options_wanted(mp);
 	if (mp->has_state && mp->state.transition) {
-		p->has_edits =
-		    options_spec_waits(mp) && moving_edits_find(mp, in_force, wanted, &p->edits);
+		p->has_edits = moving_edits_find(mp, in_force, wanted, &p->edits);
 		wanted = p->has_edits ? &p->edits.spec : NULL;
 	}
 	replicas_update(mp, in_force, wanted);

@@ -27,6 +27,7 @@ proxy:
   # request_max: 512m
   # reply_max: 512m
   # memory_max: 1g                    # all buffers; 0: no limit
+  # tracking_max: 256m                # for the keys that Redis clients with `CLIENT TRACKING` have read
   # unheard_max: 0                    # requests that no client waits for
   # watch_max: 1000                   # Redis clients of one thread that use WATCH or WAIT at the same time
   # client_idle_timeout_ms: 0         # 0: never
@@ -74,6 +75,7 @@ pools:
     # write_extra_ms: 0               # writes wait this much longer than `timeout_ms`
     # connect_timeout_ms: 0           # 0: as timeout_ms
     # tls:                            # encrypt connections to the servers
+    # local_cache: ...                # the proxy keeps the replies for keys that are read often
     #   ca: system                    # or a file
     #   insecure: false
     #   server_name: cache.example

@@ -601,6 +601,14 @@ static void doubt_refused(struct managed_pool *mp, const struct mirror_node *sta
 	pool_state_fini(&next);
 }
 
+/* True if `local_cache` was edited during a transition, and changed back just as that ended. */
+static bool has_other_cache(const struct managed_pool *mp, const struct pool_spec *current)
+{
+	return current && !mp->state.undone[0] &&
+	       !local_cache_spec_equal(&current->local_cache,
+				       &options_wanted(mp)->pool->local_cache);
+}
+
 bool apply_spec_run(struct managed_pool *mp, const struct mirror_node *state)
 {
 	const struct spec *spec = options_wanted(mp);
@@ -613,7 +621,8 @@ bool apply_spec_run(struct managed_pool *mp, const struct mirror_node *state)
 	if (mp->state.transition) return true; /* the spec waits until that is over */
 	mp->apply->retry = read_retry(mp, &pending) || options_is_recovered(mp);
 	if (pending) return false;
-	if (options_spec_is_applied(mp) && !mp->apply->retry) return true;
+	if (options_spec_is_applied(mp) && !mp->apply->retry && !has_other_cache(mp, current))
+		return true;
 	pool_path(path, mp->name, "health");
 	if (mirror_data(mp->c->mirror, path)->state == MIRROR_PENDING ||
 	    !shared_servers_know_neighbours(mp) || !shared_servers_read_near_neighbours(mp))

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/coordinate/spec/options.h"
 #include "agent/coordinate/spec/spec_news.h"
 #include "agent/coordinate/transition/transition.h"
 #include "common/base/memory.h"
@@ -32,10 +33,12 @@ static void edit_ring(const struct managed_pool *mp, const struct spec *wanted, 
 {
 	const struct pool_spec *ring = ring_in_force(mp, which);
 	e->rings[which] = replica_edits_apply(ring, wanted);
+	e->rings[which].local_cache = wanted->pool->local_cache;
 	for (uint32_t i = 0; i < ring->server_count; i++) {
 		const struct server_spec *was = &ring->servers[i];
 		struct server_spec *is = &e->rings[which].servers[i];
-		if (server_copies_equal(was, is) || must_wait(mp, which, was)) {
+		if (e->keeps_replicas || server_copies_equal(was, is) ||
+		    must_wait(mp, which, was)) {
 			*is = *was;
 			continue;
 		}
@@ -53,11 +56,18 @@ bool moving_edits_find(struct managed_pool *mp, const struct spec *in_force,
 	    !managed_pool_read_rings(mp))
 		return false;
 	const struct pool_spec *ring = ring_in_force(mp, RING), *next = ring_in_force(mp, NEXT);
-	/* Otherwise the replicas need other options of the spec, and wait with them. */
-	if (pool_promoted_by(wanted->pool) != pool_promoted_by(next) ||
-	    (pool_is_coordinated(next) && in_force->mode != MODE_STORAGE))
-		return false;
-	*out = (struct moving_edits){ .spec = *in_force, .edited = *next };
+	/* Also if the spec counts as applied: it may have been edited, and then changed back. */
+	const bool changes_cache =
+	    !local_cache_spec_equal(&next->local_cache, &wanted->pool->local_cache);
+	/* Replicas that need other options of the spec wait with them. */
+	const bool keeps_replicas = !options_spec_waits(mp) ||
+				    pool_promoted_by(wanted->pool) != pool_promoted_by(next) ||
+				    (pool_is_coordinated(next) && in_force->mode != MODE_STORAGE);
+	if (keeps_replicas && !changes_cache) return false;
+	*out = (struct moving_edits){ .spec = *in_force,
+				      .edited = *next,
+				      .keeps_replicas = keeps_replicas };
+	out->edited.local_cache = wanted->pool->local_cache;
 	out->spec.pool = &out->edited;
 	out->spec.label = wanted->label;
 	out->spec.confirm_loss = wanted->confirm_loss;
@@ -67,7 +77,7 @@ bool moving_edits_find(struct managed_pool *mp, const struct spec *in_force,
 	    xcalloc(ring->server_count + next->server_count + 1, sizeof(*out->edited.servers));
 	edit_ring(mp, wanted, RING, out);
 	edit_ring(mp, wanted, NEXT, out);
-	if (out->edited.server_count > 0) return true;
+	if (out->edited.server_count > 0 || changes_cache) return true;
 	moving_edits_fini(out);
 	return false;
 }
@@ -176,8 +186,9 @@ void moving_edits_write(struct managed_pool *mp, const struct moving_edits *e,
 	 * replicas, else by its run id. */
 	if (e->gives_first || e->takes_last) transition_renew_mark(t->rules.phases, t->back);
 	const int shown = strcmp(t->next, mp->state.transition->next) != 0 ? NEXT : RING;
-	snprintf(why, sizeof(why), "replicas during the change: ring %.12s to %.12s, epoch %llu",
-		 next.ring, t->next, (unsigned long long)next.epoch);
+	snprintf(why, sizeof(why), "%s during the change: ring %.12s to %.12s, epoch %llu",
+		 e->edited.server_count > 0 ? "replicas" : "local_cache", next.ring, t->next,
+		 (unsigned long long)next.epoch);
 	managed_pool_decide_change(
 	    mp, "applied", why, spec_news(ring_in_force(mp, shown), &e->rings[shown], NULL, NULL));
 	managed_pool_commit(mp, chain, &next, state->stat.version);

@@ -1,7 +1,9 @@
-/* moving_edits.h - edits of replicas that come into force during a transition.
+/* moving_edits.h - edits of replicas and `local_cache` that come into force during a transition.
  *
  * A transition may wait for a replica, so these edits cannot wait for its end. They are taken from
  * the spec, and written into the bodies of both rings by one step. The rest of the spec waits.
+ *
+ * A hot key or old values cannot wait for hours either, so `local_cache` takes the same way.
  *
  * A server's first and last replica change what the mover and the proxies do at that server. Such a
  * step needs all agents, and leads through HOLD to a new mark.
@@ -21,6 +23,7 @@ struct moving_edits {
 	struct spec spec;
 	struct pool_spec edited;
 	bool gives_first, takes_last; /* replica of some server */
+	bool keeps_replicas;	      /* only `local_cache` is taken from the spec */
 };
 
 /* False: the pool is not in transition, or `wanted` has no such edits. Otherwise the caller calls

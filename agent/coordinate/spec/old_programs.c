@@ -7,7 +7,7 @@
 enum old_programs old_programs_find(struct mirror *m, const struct pool_spec *wanted,
 				    struct err_at *why_out)
 {
-	struct old_agents f = { 0 };
+	struct old_agents f = old_agents_for(wanted);
 	char path[STORE_PATH_MAX];
 	if (!old_agents_setting(wanted)) return OLD_PROGRAMS_NONE;
 	const struct mirror_node *agents = mirror_list(m, "agents");

@@ -714,7 +714,7 @@ void jobs_set(struct jobs *j, const struct jobs_plan *plan)
 	const char *mark = r->mark ? r->mark : "";
 	unsigned long long epoch = plan->state->epoch;
 	if (epoch != j->state.epoch) json_object_clear(j->returned);
-	/* Within a transition only edits of replicas change the bodies. */
+	/* Within a transition only the edits of moving_edits.h change the bodies. */
 	const bool has_other_copies = epoch == j->state.epoch && j->state.transition &&
 				      (strcmp(j->state.ring, plan->state->ring) != 0 ||
 				       strcmp(j->state.transition->next, t->next) != 0);

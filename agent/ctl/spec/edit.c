@@ -604,6 +604,11 @@ bool assign_parse(const char *text, struct assign *owner_out, struct edit *edit_
 	if (edit_out->op == EDIT_REMOVE) return true;
 	owner_out->value = edit_out->value = assign_value(s, text + n + 1);
 	if (holds_password(owner_out->value)) return assign_refuse(why_out, text, in_public);
+	/* [a:, b:] is no YAML, and would become one prefix that no key has. */
+	if (s != NULL && s->ops == &key_prefixes_ops && text[n + 1] == '[' &&
+	    !json_is_array(owner_out->value))
+		return assign_refuse(why_out, text,
+				     "put each prefix in quotes: '[\"a:\", \"b:\"]'");
 	return owner_out->value != NULL || assign_refuse(why_out, text, "the value is no UTF-8");
 }
 

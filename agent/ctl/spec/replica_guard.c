@@ -29,9 +29,11 @@ bool replica_guard_read_record(struct ctl *c, const char *pool, const char *serv
 
 /* --- by the tree --------------------------------------------------------------------------- */
 
-static bool fleet_knows(struct ctl *c, const char *setting, struct err_at *why_out)
+static bool fleet_knows(struct ctl *c, const struct pool_spec *wanted, struct err_at *why_out)
 {
-	struct old_agents old = { 0 };
+	const char *setting = old_agents_setting(wanted);
+	if (setting == NULL) return true;
+	struct old_agents old = old_agents_for(wanted);
 	struct client_names agents;
 	client_list(c->client, "agents", CLIENT_ONCE, &agents);
 	for (uint32_t i = 0; i < agents.count; i++) {
@@ -85,8 +87,7 @@ bool replica_guard_spec(struct ctl *c, const struct pool_view *now, const struct
 			struct err_at *why_out)
 {
 	const struct pool_spec *ring = view_pool(now);
-	const char *setting = old_agents_setting(wanted);
-	if (setting != NULL && !fleet_knows(c, setting, why_out)) return false;
+	if (!fleet_knows(c, wanted, why_out)) return false;
 	for (uint32_t i = 0; ring != NULL && i < ring->server_count; i++) {
 		const struct server_spec *was = &ring->servers[i];
 		if (!server_is_replicated(ring, was)) continue;

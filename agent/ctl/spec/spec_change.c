@@ -658,6 +658,10 @@ static void draft_try_new(const struct draft *d, const struct spec *wanted)
 static void draft_warn(const struct draft *d, const struct spec *wanted)
 {
 	const struct spec *before = d->now->spec;
+	/* An edit that removes the last option under `local_cache` removes that, too. */
+	if (before != NULL && before->pool->local_cache.memory_bytes > 0 &&
+	    wanted->pool->local_cache.memory_bytes == 0)
+		out_note("%s: this switches the local cache off", d->now->name);
 	if (before != NULL && before->mode == MODE_STORAGE && wanted->mode == MODE_CACHE)
 		out_note("%s: from now on it is a cache: a server that fails is emptied before it "
 			 "serves again",

@@ -6,6 +6,16 @@
 
 enum { PREFIXES_MAX = 64, PREFIX_MAX_BYTES = 250 };
 
+bool local_cache_spec_equal(const struct local_cache_spec *a, const struct local_cache_spec *b)
+{
+	if (a->memory_bytes != b->memory_bytes || a->max_age_ms != b->max_age_ms ||
+	    a->prefixes.count != b->prefixes.count)
+		return false;
+	for (uint32_t i = 0; i < a->prefixes.count; i++)
+		if (!slice_eq(a->prefixes.items[i], b->prefixes.items[i])) return false;
+	return true;
+}
+
 void key_prefixes_add(struct key_prefixes *p, struct slice prefix)
 {
 	char *text = xcalloc(1, prefix.n + 1);
@@ -27,14 +37,13 @@ static bool prefixes_set(void *field, const struct node *value, char *why, size_
 	const bool is_text = value->kind != NODE_NULL && value->text != NULL;
 	const struct slice prefix = slice_of(is_text ? value->text : "");
 	if (prefix.n == 0 || prefix.n > PREFIX_MAX_BYTES) {
-		snprintf(
-		    why, cap,
-		    "a prefix is a text of 1 to %d bytes; put it in quotes if it ends in a colon",
-		    PREFIX_MAX_BYTES);
+		snprintf(why, cap,
+			 "must be texts of 1 to %d bytes; put one in quotes if it ends in a colon",
+			 PREFIX_MAX_BYTES);
 	} else if (prefix.p[prefix.n - 1] == '*') {
-		snprintf(why, cap, "a prefix is no pattern: leave out the '*'");
+		snprintf(why, cap, "are not patterns: leave out the '*'");
 	} else if (p->count == PREFIXES_MAX) {
-		snprintf(why, cap, "at most %d prefixes are allowed", PREFIXES_MAX);
+		snprintf(why, cap, "may have %d entries at most", PREFIXES_MAX);
 	} else {
 		key_prefixes_add(p, prefix);
 		return true;

@@ -25,6 +25,8 @@ struct local_cache_spec {
 
 extern const struct setting_ops key_prefixes_ops;
 
+bool local_cache_spec_equal(const struct local_cache_spec *a, const struct local_cache_spec *b);
+
 void key_prefixes_add(struct key_prefixes *p, struct slice prefix);
 void key_prefixes_fini(struct key_prefixes *p);
 

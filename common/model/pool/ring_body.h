@@ -19,9 +19,14 @@
 #define RING_BODY_ROOM 128u	    /* for the members beside "pool"        */
 #define RING_HEX_CHARS 64
 
-/* The format of a body whose pool has a setting for replicas, and the highest that this program
- * knows. The checksum begins with the format, so programs that do not know it refuse the body. */
-enum { RING_BODY_FORMAT = 3 };
+enum {
+	/* The pool has a setting for replicas. The checksum begins with the format, so programs
+	 * that do not know it refuse the body. */
+	RING_BODY_FORMAT_REPLICAS = 3,
+	/* The highest that this program knows: the pool has an option that came with 0.3.0. These
+	 * place no key, so the checksum does not show it, and an older agent ignores them. */
+	RING_BODY_FORMAT = 4,
+};
 
 /* Write the body over *out and its name to hex_out. Ejections are left out. ERR_INVALID: larger
  * than RING_BODY_MAX, or no ring can be built from this pool. */

@@ -218,6 +218,10 @@ static void pool_check_users(const struct pool_spec *p, const struct node *at, s
 static void pool_finish_local_cache(struct pool_spec *p, const struct node *at, struct report *r)
 {
 	if (at == NULL) return;
+	if (node_is_scalar(at))
+		report_error(r, at, AT_VALUE,
+			     "write {} to switch 'local_cache' on, and remove the option to switch "
+			     "it off");
 	if (p->local_cache.memory_bytes == 0)
 		p->local_cache.memory_bytes = LOCAL_CACHE_DEFAULT_BYTES;
 	if (p->reads == READS_CONFIRMED)
