@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/model/usage/cache_figures.h"
 #include "common/base/scratch.h"
 
 static json_t *ctlmsg_must(json_t *j)
@@ -383,6 +384,20 @@ static void add_server(json_t *to, const json_t *before, const json_t *now, uint
 		json_object_set_new(to, "marked_down", json_boolean(down));
 }
 
+static void add_local_cache(json_t *pool, const json_t *before, const json_t *now, uint64_t took_us)
+{
+	if (figure(now, "local_cache_limit_bytes") == 0) return;
+	json_t *own = json_object();
+	add(own, "hits_per_s", per_second(before, now, "local_cache_hits", took_us));
+	add(own, "misses_per_s", per_second(before, now, "local_cache_misses", took_us));
+	add(own, "saved_bytes_per_s", per_second(before, now, "local_cache_saved_bytes", took_us));
+	add(own, "keys", figure(now, "local_cache_keys"));
+	add(own, "bytes", figure(now, "local_cache_bytes"));
+	add(own, "limit_bytes", figure(now, "local_cache_limit_bytes"));
+	cache_figures_add(pool, own);
+	json_decref(own);
+}
+
 /* Pools and servers are the objects among the numbers. */
 void traffic_add(json_t *traffic, const json_t *before, json_t *now, uint64_t took_us)
 {
@@ -404,6 +419,7 @@ void traffic_add(json_t *traffic, const json_t *before, json_t *now, uint64_t to
 		    per_second(old, p, "client_response_bytes", took_us));
 		add_latency(sum, old, p);
 		add_recent(sum, p);
+		add_local_cache(sum, old, p, took_us);
 		add(sum, "hits", growth(old, p, "hits"));
 		add(sum, "misses", growth(old, p, "misses"));
 		json_object_foreach (p, server, s)
@@ -441,4 +457,6 @@ void traffic_copy_figures(json_t *to, const json_t *pool)
 		json_t *value = json_object_get(pool, keys[i]);
 		json_object_set(to, keys[i], value != NULL ? value : json_null());
 	}
+	json_t *cache = json_object_get(pool, "local_cache");
+	if (cache != NULL) json_object_set(to, "local_cache", cache);
 }

@@ -127,6 +127,7 @@ bool peer_is_genuine(int fd, const char *path, struct ucred *peer_out);
  * are those of the slowest proxy since its start; marked_down: a proxy does not use the server now.
  * Pools and servers also have "request_bytes_per_s", "response_bytes_per_s", and the slowest
  * proxy's quantiles of the last minute: "recent_p50_us" and "recent_p99_us", N or null.
+ * A pool may have "local_cache": cache_figures.h.
  *
  * Threads: any. */
 
@@ -134,7 +135,7 @@ bool peer_is_genuine(int fd, const char *path, struct ucred *peer_out);
 void traffic_add(json_t *traffic, const json_t *before, json_t *now, uint64_t took_us);
 /* After the last proxy: compute what needs all of them. */
 void traffic_finish(json_t *traffic);
-/* Give `to` the bytes and the recent quantiles of one pool's traffic, which may be NULL. */
+/* Give `to` the bytes, recent quantiles and local cache of a pool's traffic, which may be NULL. */
 void traffic_copy_figures(json_t *to, const json_t *pool);
 
 #endif

@@ -1,5 +1,6 @@
 #include "common/net/traffic_sum.h"
 
+#include "common/model/usage/cache_figures.h"
 #include "common/model/usage/figure.h"
 
 static const char *const summed[] = { "requests_per_s",	      "errors_per_s", "request_bytes_per_s",
@@ -49,6 +50,7 @@ void traffic_sum_add(json_t *sum, const json_t *traffic)
 	json_object_foreach ((json_t *)traffic, name, pool) {
 		json_t *known = member(sum, name), *servers = member(known, "servers");
 		add_figures(known, pool);
+		cache_figures_add(known, json_object_get(pool, "local_cache"));
 		json_object_foreach (json_object_get(pool, "servers"), server_name, server)
 			add_figures(member(servers, server_name), server);
 	}

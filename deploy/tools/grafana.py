@@ -212,6 +212,14 @@ POOL = [[
           each='max by (server, address, rack) (twinring_agent_copy_lag_bytes{pool="$pool"})'),
     chart("Unconfirmed requests", "Per second. Their writes may stay or be lost.", "reqps",
           legend="{{server}}", each=rate("twinring_server_unconfirmed_total", "server", **P)),
+], [
+    chart("Local cache: reads", "Per second, with the option local_cache. A hit asks no server.", "reqps",
+          hits=rate("twinring_pool_local_cache_hits_total", "pool", **P),
+          misses=rate("twinring_pool_local_cache_misses_total", "pool", **P)),
+    chart("Local cache: saved traffic", "Replies that proxies have given in place of servers.", "Bps",
+          saved=rate("twinring_pool_local_cache_saved_bytes_total", "pool", **P)),
+    chart("Local cache: memory", "Of each proxy. Its limit is local_cache.memory.", "bytes",
+          legend="{{instance}}", each='twinring_pool_local_cache_bytes{pool="$pool"}'),
 ]]
 
 I = {"instance": "$instance"}

@@ -192,6 +192,7 @@ void request_sample(struct core *core, const struct route *entry, struct request
 		sample->hash = XXH3_64bits(key.p, key.n);
 		sample->count = (uint64_t)each * weight;
 		sample->key = noted_key(key);
+		sample->is_pool_read = cmd->info->access == OP_READ && !entry->is_handle;
 		sample->server = cmd->key_count == 1 ? only_server(core, entry, req)
 						     : server_by_ring(core, entry, key);
 	}

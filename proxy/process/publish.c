@@ -113,6 +113,9 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	}
 	if (p->snapshot) snapshot_unref(p->snapshot);
 	p->snapshot = s;
+	for (uint32_t i = 0; i < s->topology->pool_count; i++)
+		s->pools[i]->stats->local_cache_limit_bytes =
+		    s->pools[i]->spec->local_cache.memory_bytes;
 	p->undrained = p->snapshots_alive > 1 && !MUTATED(NODRAIN);
 	p->process.topology_version = p->topology->version;
 	replica_report_to_stats(p, s->serial);

@@ -75,6 +75,8 @@ static void put_pool_extras(struct scratch *out, const struct stats_pool *p)
 	struct hist h;
 	stats_pool_latency(p, &h);
 	put_latency(out, &h, p->recent);
+	if (p->local_cache_limit_bytes > 0)
+		put_u64(out, "local_cache_limit_bytes", p->local_cache_limit_bytes);
 	for (uint32_t id = 0; id < p->codec->op_count; id++) {
 		uint64_t n = stats_pool_commands(p, id);
 		if (n == 0) continue;

@@ -32,7 +32,8 @@ void stats_render_doc(struct scratch *out)
 		       "`latency_p99_us`, `latency_p999_us`, `latency_sum_us`\nand "
 		       "`latency_count` per pool and server (since start), `recent_p50_us` and "
 		       "`recent_p99_us` (of the last minute; 0 without replies), `cmd_NAME` per "
-		       "command that was used, and the state of the "
+		       "command that was used, `local_cache_limit_bytes` per pool with a "
+		       "`local_cache`, and the state of the "
 		       "process at the top.\n"));
 	doc_rows(out, "Per pool (label `pool`)", "pool", stats_pool_metrics, POOL_METRIC_MAX);
 	doc_rows(out, "Per server (labels `pool`, `server`)", "server", stats_server_metrics,

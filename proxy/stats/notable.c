@@ -9,6 +9,7 @@ struct hot_keys {
 	struct top_tally tally;
 	struct noted_key keys[NOTABLE_HOT];
 	char servers[NOTABLE_HOT][NOTABLE_NAME_BYTES];
+	uint32_t other_uses[NOTABLE_HOT]; /* a bit for each of the last samples: it was no read */
 };
 
 struct notable {
@@ -108,6 +109,8 @@ void notable_add_hot(struct notable *n, const struct hot_key *samples, uint32_t 
 		const struct tally_place place =
 		    tally_add(&n->hot->tally, s->hash, s->count, now_us);
 		if (place.is_new) n->hot->keys[place.index] = s->key;
+		uint32_t *other_uses = &n->hot->other_uses[place.index];
+		*other_uses = (place.is_new ? 0 : *other_uses << 1) | !s->is_pool_read;
 		if (place.is_new || s->server)
 			strlcpy(n->hot->servers[place.index], s->server ? s->server : "",
 				NOTABLE_NAME_BYTES);
@@ -136,8 +139,11 @@ uint32_t notable_hot(struct notable *n, uint64_t now_us, struct hot_share out[NO
 	const uint32_t count = n->hot ? tally_top(&n->hot->tally, now_us, shares, &all_per_s) : 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct tally_share *s = &shares[i];
-		out[i] = (struct hot_share){ n->hot->keys[s->index], s->percent, s->per_s,
-					     s->samples, "" };
+		const uint32_t others = (uint32_t)__builtin_popcount(n->hot->other_uses[s->index]);
+		const bool is_mostly_read = others * 4 <= (s->samples < 32 ? s->samples : 32);
+		out[i] = (struct hot_share){
+			n->hot->keys[s->index], s->percent, s->per_s, s->samples, "", is_mostly_read
+		};
 		memcpy(out[i].server, n->hot->servers[s->index], sizeof(out[i].server));
 	}
 	pthread_mutex_unlock(&n->lock);

@@ -52,6 +52,7 @@ struct hot_key {
 	uint64_t count; /* the sample stands for so many requests */
 	struct noted_key key;
 	const char *server; /* the key's, or NULL */
+	bool is_pool_read;  /* a read that goes straight to the pool, not through a route */
 };
 
 struct notable;
@@ -85,6 +86,7 @@ struct hot_share {
 	double per_s;
 	uint32_t samples;
 	char server[NOTABLE_NAME_BYTES]; /* "": not known */
+	bool is_mostly_read;		 /* by `is_pool_read` of its latest samples */
 };
 
 /* Keys with 1 % or more, the hottest first; returns how many. */

@@ -62,6 +62,8 @@ static bool print_pool(const json_t *findings, size_t *place)
 		finding = json_array_get(findings, *place);
 		if (strcmp(out_string(finding, "pool"), pool) != 0) break;
 		out_line("  %-8s %s", out_string(finding, "kind"), out_string(finding, "text"));
+		if (*out_string(finding, "help") != '\0')
+			out_line("  %-8s %s", "", out_string(finding, "help"));
 		has_hidden |= strstr(out_string(finding, "text"), "(hidden)") != NULL;
 	}
 	return has_hidden;

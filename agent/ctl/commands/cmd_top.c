@@ -381,6 +381,19 @@ static void draw_slow_servers(struct picture *p, const json_t *pool)
 	json_decref(lines);
 }
 
+static void draw_local_cache(struct picture *p, const json_t *cache)
+{
+	char hits[32] = "no reads";
+	if (cache == NULL) return;
+	if (json_is_integer(json_object_get(cache, "hit_percent")))
+		snprintf(hits, sizeof(hits), "%.0f %% hits", figure_of(cache, "hit_percent"));
+	draw(p, COLOR_NONE, "local cache: %s, saves %.0f reads/s and %s/s, uses %s of %s", hits,
+	     figure_of(cache, "hits_per_s"),
+	     figure_bytes(figure_of(cache, "saved_bytes_per_s")).text,
+	     figure_bytes(figure_of(cache, "bytes")).text,
+	     figure_bytes(figure_of(cache, "limit_bytes")).text);
+}
+
 static void draw_pool(struct picture *p, const json_t *pool)
 {
 	size_t i;
@@ -401,6 +414,7 @@ static void draw_pool(struct picture *p, const json_t *pool)
 	     figure_bytes(figure_of(pool, "response_bytes_per_s")).text,
 	     ms_text(json_object_get(pool, "recent_p50_us"), ms),
 	     ms_text(json_object_get(pool, "recent_p99_us"), p99));
+	draw_local_cache(p, json_object_get(pool, "local_cache"));
 	draw_problems(p, pool);
 	draw_slow_servers(p, pool);
 	const struct layout l = layout_of(p, json_object_get(pool, "servers"));
@@ -543,6 +557,7 @@ static void top_draw(const json_t *doc, bool live)
 	size_t i, most = live ? TOP_LINES_LIVE : TOP_LINES, above = 2;
 	json_array_foreach (pools, i, pool)
 		above += POOL_ROWS + json_array_size(json_object_get(pool, "servers")) +
+			 (json_object_get(pool, "local_cache") != NULL) +
 			 json_object_size(json_object_get(pool, "slow_servers"));
 	if (above > rows / 2) above = rows / 2;
 	while (rows > 0 && most > 1 && above + rows_below(doc, most) > rows) most--;
@@ -637,6 +652,7 @@ const struct ctl_command cmd_top = {
 		"ERR/S: requests that failed, but not by a client's own mistake. IN/S, OUT/S: "
 		"bytes of\n"
 		"requests and replies; a server has them if the terminal is wide enough.\n"
+		"local cache: the reads that proxies answer in place of servers, and its memory.\n"
 		"HOT KEY, BUSY CLIENT: the share of the pool's keys or requests, by samples.\n"
 		"COMMAND: MS/S is the time that all its calls of one second take together.\n"
 		"SLOW REQUEST: took as long as the proxy's option slow_ms or longer; SERVER'S: of "

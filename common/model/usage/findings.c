@@ -6,6 +6,7 @@
 #include "common/base/memory.h"
 #include "common/base/scratch.h"
 #include "common/model/usage/figure.h"
+#include "common/model/usage/hot_key_help.h"
 #include "common/model/usage/slow_server.h"
 
 enum {
@@ -164,6 +165,16 @@ static bool stands_out(const struct writer *w, const json_t *key)
 	return percent >= HOT_PERCENT || (percent >= 1 && rivals <= HOT_RIVALS_MAX);
 }
 
+/* Give the latest finding this advice, unless the one before has the same. Takes `help`. */
+static void add_help(struct writer *w, json_t *help)
+{
+	const size_t count = json_array_size(w->findings);
+	const json_t *before = count > 1 ? json_array_get(w->findings, count - 2) : NULL;
+	if (help != NULL && !json_equal(help, json_object_get(before, "help")))
+		json_object_set(json_array_get(w->findings, count - 1), "help", help);
+	json_decref(help);
+}
+
 static void find_keys(struct writer *w)
 {
 	const json_t *key = NULL;
@@ -176,7 +187,10 @@ static void find_keys(struct writer *w)
 			       figure_text_of(key, "key"), figure_of(key, "percent"),
 			       figure_rate(figure_of(key, "per_s")).text);
 		put_named(w, ", server ", key, "server");
+		if (strcmp(figure_text_of(key, "local_cache"), "on") == 0)
+			scratch_printf(&w->text, ", with local cache");
 		end_line(w, "key", key);
+		add_help(w, hot_key_help(key));
 	}
 }
 

@@ -11,7 +11,7 @@
 
 /* [{"pool", "kind", "text"}] of a finished sum; empty if nothing stands out. The pool with the
  * highest latency comes first. The kinds, in their order: "latency", "server", "script", "command",
- * "request", "key", "value", "client". */
+ * "request", "key", "value", "client". A "key" may also have "help". */
 json_t *findings_of(const json_t *usage);
 
 #endif

@@ -61,11 +61,12 @@ static void raise_figure(json_t *to, const json_t *from, const char *key)
 
 static json_t *checked_copy(const json_t *entry)
 {
-	static const char *const texts[] = { "pool",   "command", "key",	 "server",
-					     "client", "script",  "client_text", "error" };
+	static const char *const texts[] = { "pool",	    "command", "key",	      "server",
+					     "client",	    "script",  "client_text", "error",
+					     "local_cache", "protocol" };
 	static const char *const figures[] = { "at_ms",	    "keys",  "bytes",	"took_us",
 					       "server_us", "per_s", "samples", "time_us_per_s" };
-	static const char *const flags[] = { "is_reply", "is_hidden" };
+	static const char *const flags[] = { "is_reply", "is_hidden", "is_in_tree" };
 	json_t *out = json_object();
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		if (json_is_string(json_object_get(entry, texts[i])))

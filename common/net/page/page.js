@@ -15,7 +15,7 @@ const STATE_COLORS = { up: "green", failing: "red", out: "red", returning: "yell
 	leaving: "yellow", slow: "yellow" };
 const ROWS = 6;              /* of each table below the pools */
 const FINDINGS = 12;
-const LONG_WORD = 24;        /* letters; a longer word may be broken */
+const LONG_WORD = 28;        /* letters; a longer word may be broken */
 
 const find = (selector, inside = document) => inside.querySelector(selector);
 
@@ -287,6 +287,16 @@ function chartLines(name, doc, fleet) {
 	return { lines: isOwn ? own : all, isOwn };
 }
 
+function fillLocalCache(list, cache) {
+	list.hidden = !cache;
+	if (!cache) return;
+	setText(find(".cache-hits", list), withUnit(show(cache.hit_percent), "%"));
+	setText(find(".cache-reads", list), show(cache.hits_per_s));
+	setText(find(".cache-traffic", list), showBytes(cache.saved_bytes_per_s, "/s"));
+	setText(find(".cache-keys", list), show(cache.keys));
+	setText(find(".cache-memory", list), `${showBytes(cache.bytes)} of ${showBytes(cache.limit_bytes)}`);
+}
+
 function fillPool(section, words, doc, fleet) {
 	const known = poolOf(words.pool, doc, fleet);
 	const { lines, isOwn } = chartLines(words.pool, doc, fleet);
@@ -303,6 +313,7 @@ function fillPool(section, words, doc, fleet) {
 	setText(find("dd.bytes-out", section), showBytes(poolRate(known, "response_bytes_per_s"), "/s"));
 	setText(find("dd.median", section), withUnit(showMs(known.recent_p50_us), "ms"));
 	setText(find("dd.slowest", section), withUnit(showMs(known.recent_p99_us), "ms"));
+	fillLocalCache(find(".local-cache", section), known.local_cache);
 	drawLatency(find(".latency", section), known.servers, lines, doc.at_ms);
 	drawRing(find(".ring", section), words, known.servers);
 	fillList(find("tbody", section), known.servers, copyOf("server"),
@@ -335,7 +346,8 @@ function fillUsageTable(section, entries = [], rowOf) {
 }
 
 function fillUsage({ usage = {}, findings = [] }) {
-	const lines = findings.filter((f) => f.kind !== "latency").slice(0, FINDINGS);
+	const lines = findings.filter((f) => f.kind !== "latency").slice(0, FINDINGS)
+		.flatMap((f) => f.help ? [f, { pool: f.pool, kind: "advice", text: f.help }] : [f]);
 	find("#findings").hidden = lines.length === 0;
 	fillList(find("#findings ul"), lines, makeNew("li"), (li, f) => {
 		if (!li.firstChild) li.append(document.createElement("b"), document.createElement("span"));

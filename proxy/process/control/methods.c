@@ -559,7 +559,7 @@ static enum err control_hot(void *ctx, const json_t *params, json_t **result_out
 {
 	(void)params;
 	(void)where_out;
-	*result_out = json_pack("{s:o}", "hot", hot_json(((struct proxy *)ctx)->snapshot));
+	*result_out = json_pack("{s:o}", "hot", hot_json(ctx));
 	return ERR_NONE;
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/usage/hot_key_help.h"
 
 json_t *noted_key_json(const struct noted_key *key)
 {
@@ -91,19 +92,33 @@ json_t *slow_json(const struct snapshot *s)
 	return out;
 }
 
-json_t *hot_json(const struct snapshot *s)
+static json_t *hot_key_json(const struct pool_spec *pool, enum diagnosis_source source,
+			    const struct hot_share *hot)
 {
+	const bool is_cut = hot->key.bytes > sizeof(hot->key.text);
+	const struct slice key = { hot->key.text, is_cut ? sizeof(hot->key.text) : hot->key.bytes };
+	json_t *out = json_pack("{s:s, s:o, s:f, s:o, s:f, s:i}", "pool", pool->name, "key",
+				noted_key_json(&hot->key), "percent", hot->percent, "server",
+				noted_name_json(hot->server), "per_s", hot->per_s, "samples",
+				(int)hot->samples);
+	if (hot->is_mostly_read)
+		hot_key_help_note(&(struct hot_read){ pool, source, key, is_cut }, out);
+	return out;
+}
+
+json_t *hot_json(const struct proxy *proxy)
+{
+	const struct snapshot *s = proxy->snapshot;
+	const enum diagnosis_source file =
+	    proxy->config->dialect.hides_options ? DIAGNOSIS_OF_DYNOMITE : DIAGNOSIS_IN_FILE;
+	const enum diagnosis_source source = proxy->pushed ? DIAGNOSIS_IN_TREE : file;
 	struct hot_share list[NOTABLE_HOT];
 	json_t *out = json_array();
 	for (uint32_t p = 0; s && p < s->topology->pool_count; p++) {
 		uint32_t n = notable_hot(s->pools[p]->stats->notable, clock_now_us(), list);
 		for (uint32_t i = 0; i < n; i++)
-			json_array_append_new(
-			    out, json_pack("{s:s, s:o, s:f, s:o, s:f, s:i}", "pool",
-					   s->pools[p]->spec->name, "key",
-					   noted_key_json(&list[i].key), "percent", list[i].percent,
-					   "server", noted_name_json(list[i].server), "per_s",
-					   list[i].per_s, "samples", (int)list[i].samples));
+			json_array_append_new(out,
+					      hot_key_json(s->pools[p]->spec, source, &list[i]));
 	}
 	return out;
 }

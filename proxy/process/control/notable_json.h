@@ -9,13 +9,14 @@
 
 #include <jansson.h>
 
+#include "proxy/process/state.h"
 #include "proxy/snapshot/snapshot.h"
 #include "proxy/stats/heavy.h"
 
 /* The newest first, of all pools together as many as one pool keeps. */
 json_t *slow_json(const struct snapshot *s);
 /* Pool by pool, the hottest key first. */
-json_t *hot_json(const struct snapshot *s);
+json_t *hot_json(const struct proxy *proxy);
 
 /* One entry of slow_json(). */
 json_t *slow_request_json(const char *pool, const struct slow_request *r);

@@ -335,6 +335,6 @@ json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
 			 (json_int_t)(clock_wall_us() / 1000), "serial", serial, "words",
 			 describe_words(p, stories), "status", "pools", pools, "servers", servers,
 			 "slow", describe_keys(p, slow_json(s)), "hot",
-			 describe_keys(p, hot_json(s)), "findings", findings_of(usage), "usage",
+			 describe_keys(p, hot_json(p)), "findings", findings_of(usage), "usage",
 			 usage);
 }

@@ -87,7 +87,7 @@ json_t *usage_json(const struct proxy *p)
 	const struct snapshot *s = p->snapshot;
 	const uint64_t now_us = clock_now_us();
 	json_t *raw = usage_new(), *out = usage_new();
-	json_object_set_new(raw, "hot", hot_json(s));
+	json_object_set_new(raw, "hot", hot_json(p));
 	json_object_set_new(raw, "slow", slow_json(s));
 	json_object_set_new(raw, "slow_servers", slowness_report(p->stats));
 	append(raw, "proxies", json_string(p->client_name));
