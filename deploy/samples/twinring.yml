@@ -74,8 +74,11 @@ pools:
     timeout_ms: 400
     # write_extra_ms: 0               # writes wait this much longer than `timeout_ms`
     # connect_timeout_ms: 0           # 0: as timeout_ms
+    # local_cache:                    # the proxy keeps the replies for keys that are read often
+    #   memory: 64m
+    #   max_age_ms: 10000             # with memcached a value may be this old
+    #   prefixes: ["user:"]           # default: all keys
     # tls:                            # encrypt connections to the servers
-    # local_cache: ...                # the proxy keeps the replies for keys that are read often
     #   ca: system                    # or a file
     #   insecure: false
     #   server_name: cache.example
