@@ -4,6 +4,7 @@ OLD_BUILD names their folder. Without it they are built once from the history of
 
 import pytest
 
+from harness.advice import Operator
 from harness.last_release import last_release
 from harness.operated import OperatedPool
 from harness.sample_memcached import MemcachedSample
@@ -90,3 +91,19 @@ def test_a_proxy_finishes_the_half_copies_of_the_other_release(world, released, 
     assert decode(new.call("LRANGE", "list", 0, -1)) == [*elements, b"last"]
     assert 10**5 < decode(new.call("TTL", "list")) <= 10**6 + 60
     assert new.call("XRANGE", "stream", "-", "+") == entries
+
+
+def test_local_cache_is_refused_until_all_programs_are_upgraded(world, released):
+    pool = OperatedPool(world, "redis", world.redis(1), mode="storage", programs=released)
+    operator = Operator(world, f"file:{pool.tree}")
+
+    def switch_on(*options):
+        return operator.ctl("pool", "set", "p", "local_cache={}", *options, expect=None)
+
+    assert "too old for 'local_cache': agent " in switch_on()
+    pool.upgrade(pool.agent)
+    operator.wait_text("too old for 'local_cache': proxy ", read=lambda: switch_on("--dry-run"))
+    for proxy in pool.proxies:
+        pool.upgrade(proxy)
+    operator.wait_text("p: changed", read=switch_on)
+    pool.wait(lambda: "local_cache" in pool.proxies[0].shown()["pools"]["p"], "the option")
