@@ -27,6 +27,7 @@ proxy:
   # request_max: 512m
   # reply_max: 512m
   # memory_max: 1g                    # all buffers; 0: no limit
+  # tracking_max: 256m                # for the keys that Redis clients with `CLIENT TRACKING` have read
   # unheard_max: 0                    # requests that no client waits for
   # watch_max: 1000                   # Redis clients of one thread that use WATCH or WAIT at the same time
   # client_idle_timeout_ms: 0         # 0: never
@@ -73,6 +74,10 @@ pools:
     timeout_ms: 400
     # write_extra_ms: 0               # writes wait this much longer than `timeout_ms`
     # connect_timeout_ms: 0           # 0: as timeout_ms
+    # local_cache:                    # the proxy keeps the replies for keys that are read often
+    #   memory: 64m
+    #   max_age_ms: 10000             # with memcached a value may be this old
+    #   prefixes: ["user:"]           # default: all keys
     # tls:                            # encrypt connections to the servers
     #   ca: system                    # or a file
     #   insecure: false
