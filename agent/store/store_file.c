@@ -296,8 +296,11 @@ static enum err file_bad(struct err_at *at, const char *dir, const char *why)
 
 static enum err file_open(struct store_file *f, struct io_loop *l, struct err_at *at)
 {
+	enum { BUSY_TRIES = 20 }; /* of half a second each; nothing else waits for us yet */
 	int rc = file_make_dir(f->dir);
 	if (rc == 0 || rc == EEXIST) rc = file_session_open(&f->session, f->dir);
+	for (int i = 1; rc == EBUSY && i < BUSY_TRIES; i++)
+		rc = file_session_open(&f->session, f->dir);
 	if (rc) return file_bad(at, f->dir, path_error(f->dir, PATH_WRITE, rc));
 	file_session_sweep(&f->session, f->dir);
 	if (!file_watch_init(&f->watch, l, f->dir, file_on_event, f))

@@ -1,5 +1,6 @@
 """twinringctl: every command, on a directory of files and on a real ZooKeeper."""
 
+import fcntl
 import getpass
 import json
 import os
@@ -311,6 +312,17 @@ def test_dry_runs_write_nothing(tree):
     assert "would write pools/beta/spec" in tree.err(
         "pool", "add", "beta", "--dry-run", "--from", tree.file("b.yml", SPEC))
     assert not tree.exists("pools/beta")
+
+
+def test_a_command_waits_while_others_hold_the_directory(world):
+    tree = FileTree(world)
+    tree.alpha()
+    with open(tree.root / ".twinring/lock") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        p = subprocess.Popen([str(a) for a in tree.command("expand", "alpha", "127.0.0.1:1", "x")])
+        with pytest.raises(subprocess.TimeoutExpired):
+            p.wait(1.5)
+    assert p.wait(scaled(60)) == OK
 
 
 def test_edits_of_two_operators_both_count(tree):
