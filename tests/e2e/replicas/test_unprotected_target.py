@@ -136,7 +136,7 @@ def test_keys_go_back_only_to_a_protected_server(world, plane, grows):
     lose_replica(store, home)
     new = home.new_copy().launch()
     if not grows:
-        assert "pool rollback p, then" in ctl(store, "status", "p", status=None)
+        assert "first: twinringctl pool rollback p" in ctl(store, "status", "p", status=None)
         assert "pool rollback" in ctl(store, "replica", "add", "p", "s1", new.text, status=3)
         store.want(store.shards, moving=SLOWLY)  # as the rollback does
     ctl(store, "replica", "add", "--wait", "p", home.name, new.text)
