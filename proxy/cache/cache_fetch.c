@@ -93,19 +93,35 @@ static void send_read(struct cache_fetch *f)
 	scratch_fini(&head);
 }
 
+static void take_lifetime(const struct cache_fetch *f, int64_t lifetime_ms)
+{
+	if (lifetime_ms >= 0 && lifetime_ms < UINT32_MAX)
+		shorten(f->entry, f->began_us + (uint64_t)lifetime_ms * 1000);
+}
+
+static void on_field_lifetime(void *ctx, int64_t lifetime_ms)
+{
+	struct cache_fetch *f = ctx;
+	f->fields = NULL;
+	take_lifetime(f, lifetime_ms);
+	send_read(f);
+}
+
 static void on_event(struct tracked_key *key, enum track_event event)
 {
 	struct cache_entry *e =
 	    (struct cache_entry *)((char *)key - offsetof(struct cache_entry, tracked));
-	(void)event;
 	if (key->state == TRACK_ASKED) return; /* the read comes after this change */
 	if (key->state == TRACK_OFF) {
 		cache_entry_invalidate(e);
 		return;
 	}
-	if (key->lifetime_ms >= 0 && key->lifetime_ms < UINT32_MAX)
-		shorten(e, e->fetch->began_us + (uint64_t)key->lifetime_ms * 1000);
-	send_read(e->fetch);
+	struct cache_fetch *f = e->fetch;
+	take_lifetime(f, key->lifetime_ms);
+	if (event == TRACK_FOUND_PRESENT)
+		f->fields =
+		    field_lifetimes_ask(tracked_key_link(key), &e->read, on_field_lifetime, f);
+	if (!f->fields) send_read(f);
 }
 
 /* A slow link for reports must not make reads time out. */

@@ -10,6 +10,7 @@
 #define TWINRING_PROXY_CACHE_CACHE_TABLE_H
 
 #include "proxy/cache/admission.h"
+#include "proxy/cache/field_lifetimes.h"
 #include "proxy/cache/waiting_reads.h"
 #include "proxy/server/tracker.h"
 
@@ -35,7 +36,8 @@ struct cache_fetch {
 	struct cache_entry *entry; /* NULL: it has gone, and only the waiting reads get the reply */
 	uint64_t began_us;
 	uint32_t lane;
-	bool is_sent; /* else it waits until the server tracks the key */
+	bool is_sent;		       /* else it waits until the server tracks the key */
+	struct field_question *fields; /* under way; or NULL */
 	struct io_timer patience;
 	size_t key_bytes;
 	char key[];

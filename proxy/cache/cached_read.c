@@ -24,7 +24,7 @@ static bool is_plain_redis_read(uint16_t id)
 		[RESP_HGETALL] = true,
 		[RESP_HKEYS] = true,
 		[RESP_HVALS] = true,
-		[RESP_HLEN] = true,
+
 		[RESP_HEXISTS] = true,
 		[RESP_HSTRLEN] = true,
 		[RESP_LINDEX] = true,

@@ -36,8 +36,9 @@ struct report_link {
 	bool is_ready;	    /* the server has accepted CLIENT TRACKING on this connection */
 	bool has_worked;    /* this connection, or the last one; the owner may set it */
 	bool keeps_failing; /* the last connection never got ready, so nobody waits for the next */
-	char *refusal;	    /* why the server does not report at all; or NULL */
-	uint64_t fresh_us;  /* all changes before this time have been reported */
+	bool lacks_field_lifetimes; /* this connection has found that HPTTL is unknown */
+	char *refusal;		    /* why the server does not report at all; or NULL */
+	uint64_t fresh_us;	    /* all changes before this time have been reported */
 	uint64_t ping_count, pong_count;
 	/* Callbacks of a connection must not free it: after a failure it stays until the tick. */
 	struct server_conn *conn;

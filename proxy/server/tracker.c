@@ -58,7 +58,7 @@ bool tracked_key_is_on(const struct tracked_key *key, const struct dest *d)
 	return key->state == TRACK_ON && key->users->tracker->link.dest == d;
 }
 
-const struct report_link *tracked_key_link(const struct tracked_key *key)
+struct report_link *tracked_key_link(const struct tracked_key *key)
 {
 	return key->users ? &key->users->tracker->link : NULL;
 }

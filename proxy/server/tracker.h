@@ -66,7 +66,7 @@ void trackers_add_key(struct trackers *all, struct dest *d, struct tracked_key *
 /* Will the server `d` report the next change of the key? `d` may be NULL. */
 bool tracked_key_is_on(const struct tracked_key *key, const struct dest *d);
 /* The link that the key was last asked on; NULL: none, or it was lost. */
-const struct report_link *tracked_key_link(const struct tracked_key *key);
+struct report_link *tracked_key_link(const struct tracked_key *key);
 /* No event comes for the key any more. */
 void tracked_key_forget(struct tracked_key *key);
 

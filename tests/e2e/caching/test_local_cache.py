@@ -7,6 +7,7 @@ import time
 import pytest
 
 from harness.env import wait_for
+from harness.pairs import PROGRAMS, AnyRedis
 from harness.proxy import pool
 from harness.tracking import PATIENT, ReportRelay, cache_count, reload, undisturbed, warm
 from harness.wire import bulk, command
@@ -108,6 +109,24 @@ def test_no_value_outlives_its_lifetime(world):
     undisturbed(cached)
     time.sleep(0.71)
     assert c.resp("GET", "k") == NIL
+
+
+@pytest.mark.parametrize("program", PROGRAMS)
+@pytest.mark.parametrize("read", ["HGET h brief", "HMGET h kept brief", "HGETALL h", "HVALS h"])
+def test_no_field_outlives_its_lifetime(world, program, read):
+    """Before Redis 7.4, HPEXPIRE fails and the field stays."""
+    server = world.add(AnyRedis(world.dir, world.name("redis"), program)).launch()
+    server.call("CONFIG", "SET", "hz", 1)
+    proxy = world.proxy(described([server]))
+    c = world.add(proxy.raw())
+
+    def cached():
+        c.resp_all([("HSET", "h", "kept", 1, "brief", "value"),
+                    ("HPEXPIRE", "h", 400, "FIELDS", 1, "brief")])
+        assert b"value" in warm(proxy, lambda: c.resp(*read.split()))
+    undisturbed(cached)
+    time.sleep(0.41)
+    assert c.resp(*read.split()) == server.call(*read.split())
 
 
 def test_equal_reads_wait_for_one_reply(world):

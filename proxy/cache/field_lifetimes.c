@@ -1,0 +1,75 @@
+#include "proxy/cache/field_lifetimes.h"
+
+#include "common/proto/redis/codec_resp.h"
+
+struct field_question {
+	struct report_link *link;
+	const struct cached_read *read;
+	field_lifetime_fn *fn; /* NULL: it is cancelled */
+	void *ctx;
+};
+
+static void finish(struct field_question *q, int64_t lifetime_ms)
+{
+	if (q->fn) q->fn(q->ctx, lifetime_ms);
+	free(q);
+}
+
+static void on_lifetimes(void *ctx, const struct server_answer *a)
+{
+	struct field_question *q = ctx;
+	struct resp_cursor lifetimes;
+	const bool is_unknown = slice_begins(a->bytes, SLICE("-ERR unknown command"));
+	int64_t least_ms = resp_enter(a->bytes, &lifetimes) || is_unknown ? -1 : 0, ms = 0;
+	q->link->lacks_field_lifetimes |= is_unknown;
+	while (lifetimes.left > 0) {
+		if (!resp_integer(resp_next(&lifetimes), &ms)) ms = 0;
+		if (ms >= 0 && (least_ms < 0 || ms < least_ms)) least_ms = ms;
+	}
+	finish(q, least_ms);
+}
+
+/* `fields`: bulk strings. */
+static void ask_lifetimes(struct field_question *q, struct slice fields)
+{
+	struct scratch request = { 0 }, digits = { 0 };
+	uint64_t count = 0;
+	for (struct slice rest = fields; resp_next_value(&rest).n > 0;) count++;
+	scratch_put_u64(&digits, count);
+	resp_put_head(&request, '*', 4 + count);
+	resp_put_bulk(&request, SLICE("HPTTL"));
+	resp_put_bulk(&request, q->read->key);
+	resp_put_bulk(&request, SLICE("FIELDS"));
+	resp_put_bulk(&request, scratch_slice(&digits));
+	scratch_puts(&request, fields);
+	server_conn_ask(q->link->conn, SERVER_RESP, scratch_slice(&request), on_lifetimes, q);
+	scratch_fini(&request);
+	scratch_fini(&digits);
+}
+
+static void on_fields(void *ctx, const struct server_answer *a)
+{
+	struct field_question *q = ctx;
+	struct resp_cursor fields;
+	if (q->fn && resp_enter(a->bytes, &fields) && fields.left > 0 &&
+	    resp_has_only_texts(fields))
+		ask_lifetimes(q, fields.bytes);
+	else finish(q, 0);
+}
+
+struct field_question *field_lifetimes_ask(struct report_link *l, const struct cached_read *read,
+					   field_lifetime_fn *fn, void *ctx)
+{
+	if (resp_command_of(read->info)->group != GROUP_HASH || l->lacks_field_lifetimes)
+		return NULL;
+	struct field_question *q = xmalloc(sizeof(*q));
+	*q = (struct field_question){ l, read, fn, ctx };
+	if (read->arguments.n > 0) ask_lifetimes(q, read->arguments);
+	else server_conn_ask_words(l->conn, on_fields, q, RESP_WORDS(SLICE("HKEYS"), read->key));
+	return q;
+}
+
+void field_lifetimes_cancel(struct field_question *q)
+{
+	q->fn = NULL;
+}

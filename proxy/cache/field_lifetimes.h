@@ -1,0 +1,28 @@
+/* field_lifetimes.h - asks Redis when the first of the fields expires that a read of a hash covers.
+ *
+ * Since Redis 7.4 a field can have a lifetime of its own. The server reports its end only when it
+ * gets round to deleting the field.
+ *
+ * Threads:   the worker's own.
+ * Ownership: a question frees itself when it is answered, or when its link closes.
+ * Errors:    count as a lifetime of 0.
+ */
+#ifndef TWINRING_PROXY_CACHE_FIELD_LIFETIMES_H
+#define TWINRING_PROXY_CACHE_FIELD_LIFETIMES_H
+
+#include "proxy/cache/cached_read.h"
+#include "proxy/server/report_link.h"
+
+struct field_question;
+
+/* `lifetime_ms`: -1 if no field expires. */
+typedef void field_lifetime_fn(void *ctx, int64_t lifetime_ms);
+
+/* The link is ready, and tracks the key. `read` must stay valid until the answer. NULL: there is
+ * nothing to ask, and `fn` is not called. */
+struct field_question *field_lifetimes_ask(struct report_link *l, const struct cached_read *read,
+					   field_lifetime_fn *fn, void *ctx);
+/* `fn` is not called any more. */
+void field_lifetimes_cancel(struct field_question *q);
+
+#endif
