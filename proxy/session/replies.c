@@ -217,6 +217,7 @@ static inline __attribute__((always_inline)) void client_learn_size(struct clien
 static __attribute__((cold, noinline)) void
 client_on_error(struct client_conn *c, const struct request *req, const struct answer *a)
 {
+	if (c->tracking && req->info->access == OP_WRITE) c->worker->hooks->on_failed_write(c);
 	if (a->err) {
 		client_on_failure(c, req, a->err);
 		return;

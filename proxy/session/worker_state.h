@@ -69,6 +69,8 @@ struct client_hooks {
 	/* Answers a command of the proxy itself, which was part of a transaction. */
 	void (*answer_local)(struct client_conn *c, const struct route *entry,
 			     const struct command *cmd);
+	/* A write of a client with `tracking` has got an error. */
+	void (*on_failed_write)(struct client_conn *c);
 	/* CMD_ECHOES: prepares the miss that stands for a failure of this request. */
 	void (*keep_miss)(struct client_conn *c, struct request *req);
 };

@@ -609,6 +609,7 @@ static void client_end_commands(struct client_conn *c)
 const struct client_hooks client_hooks = { .end_wait = client_end_wait,
 					   .end_commands = client_end_commands,
 					   .answer_local = client_answer_local,
+					   .on_failed_write = tracking_on_failed_write,
 					   .keep_miss = client_keep_miss };
 
 void client_new(struct worker *w, int fd, uint16_t listener)

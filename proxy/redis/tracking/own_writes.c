@@ -7,7 +7,7 @@
 
 enum {
 	OWN_WRITES_MAX = 4096,
-	REPORT_DUE_US = 2000000, /* a write that has no report by then may have failed */
+	REPORT_DUE_US = 2000000, /* a write that has no report by then has changed nothing */
 };
 
 struct own_write {

@@ -47,7 +47,8 @@ static bool choice_after(const struct command_walk *walk, const struct command *
 
 static bool may_read(const struct command *cmd)
 {
-	return cmd->info->access == OP_READ || resp_runs_script(cmd->info);
+	return cmd->info->access == OP_READ || cmd->info->id == RESP_XREAD_BLOCK ||
+	       resp_runs_script(cmd->info);
 }
 
 /* How many of its keys are tracked one by one. */
@@ -81,7 +82,10 @@ static void invalidate_written(struct tracking *t, const struct command *cmd, ui
 	const bool may_have = t->mode.is_broadcast
 				  ? key_prefixes_match(&t->prefixes, name)
 				  : read_keys_has(t, key, resp_runs_script(cmd->info));
-	if (!may_have || (t->mode.skips_own && own_writes_note(t, cmd, i))) return;
+	/* In a transaction a write can be left out or fail, and EXEC gives no error. */
+	const bool may_skip = t->mode.skips_own && !t->client->session.in_transaction;
+	if (!may_have || (may_skip && own_writes_note(t, cmd, i))) return;
+	own_writes_forget(t, key);
 	notice_key(t, name, NOTICE_OF_COMMAND);
 	read_keys_forget(t, key);
 }
@@ -97,6 +101,10 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 	const uint32_t tracked = tracked_count(walk, cmd);
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
 		if (may_read(cmd)) own_writes_forget(t, command_key(cmd, i));
+		/* The change that ends its wait uses up the tracking. So this reply is not tracked.
+		 */
+		if (i < tracked && info->id == RESP_XREAD_BLOCK)
+			read_keys_forget(t, command_key(cmd, i));
 		if (i < tracked) read_keys_on_read(t, command_key(cmd, i), resp_runs_script(info));
 		if (info->access == OP_WRITE && info->id != RESP_XREAD_BLOCK)
 			invalidate_written(t, cmd, i);

@@ -74,6 +74,13 @@ static void on_failure_as_miss(struct core *core, uint32_t client)
 	if (t && t->mode.is_on) notice_all(t, NOTICE_REPORTED);
 }
 
+void tracking_on_failed_write(struct client_conn *c)
+{
+	if (!c->tracking->skips_own) return;
+	own_writes_clear(tracking_of(c));
+	notice_all(tracking_of(c), NOTICE_REPORTED);
+}
+
 /* False: the error is in `a`. */
 static bool may_switch_on(struct local_reply *a, const struct tracking *t,
 			  const struct route *entry, uint64_t redirect)

@@ -17,6 +17,8 @@ bool tracking_must_wait(struct client_conn *c, const struct command *cmd);
 bool tracking_answer(struct client_conn *c, const struct route *entry, const struct command *cmd);
 /* After AUTH or HELLO: another user may have other databases. */
 void tracking_on_login(struct client_conn *c);
+/* With NOLOOP, another client's equal write may have been taken for this one. */
+void tracking_on_failed_write(struct client_conn *c);
 /* RESET */
 void tracking_switch_off(struct client_conn *c);
 /* The client closes. */

@@ -120,11 +120,29 @@ def test_noloop_hides_only_the_own_write(world, proxy, options):
             writer.resp("SET", "{n}k", "theirs")
             assert c.hears("{n}k") == ["{n}k"]
     undisturbed(check)
+
+
+@pytest.mark.parametrize("options", [(), ("BCAST", "PREFIX", "{n}k")])
+@pytest.mark.parametrize("write", ["SET {n}k 2 EX 0", "MULTI; SET {n}k 2 EX 0; EXEC",
+                                   "WATCH {n}w; INCR {n}w; MULTI; SET {n}k 2; EXEC"])
+def test_noloop_takes_no_write_of_others_for_one_that_has_not_run(world, proxy, options, write):
+    writer = world.add(proxy.raw("p"))
+    writer.resp("SET", "{n}k", 1)
     c = Tracked(world.add(proxy.raw("p")), "ON", "NOLOOP", *options)
     c.holds("{n}k")
-    assert isinstance(c("SET", "{n}k", "mine", "EX", 0), Exception)
-    writer.resp("SET", "{n}k", "other")
+    for each in words(write):
+        c(*each)
+    assert writer.resp("GETSET", "{n}k", 2) == b"$1\r\n1\r\n"
     c.hears("{n}k")
+
+
+@pytest.mark.parametrize("block", [(), ("BLOCK", 0)])
+def test_a_stream_that_was_read_is_invalidated(world, proxy, block):
+    c, writer = Tracked(world.add(proxy.raw("p")), "ON"), world.add(proxy.raw("p"))
+    writer.resp("XADD", "stream", "*", "f", 1)
+    assert c("XREAD", *block, "STREAMS", "stream", 0)
+    writer.resp("XADD", "stream", "*", "f", 2)
+    c.hears("stream")
 
 
 def test_redirect_reaches_a_subscriber_on_any_thread(world, proxy):
