@@ -193,17 +193,16 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	return cmd->info->id == RESP_WATCH && watch_fetch_must_wait(c, cmd);
 }
 
-/* For a client with a hold or with tracking. `input` begins with the command. */
-static __attribute__((noinline)) bool client_command_must_wait(struct client_conn *c,
-							       const struct client_way *way,
-							       const struct command *cmd,
-							       struct slice input)
+/* For a client with a hold or with tracking. `later` begins with the command. */
+static __attribute__((cold, noinline)) bool client_command_must_wait(struct client_conn *c,
+								     const struct route *entry,
+								     const struct command *cmd,
+								     struct later_input later)
 {
-	const struct later_input later = { way->codec,
-					   way->limits,
-					   { input.p + cmd->consumed, input.n - cmd->consumed } };
+	later.bytes =
+	    (struct slice){ later.bytes.p + cmd->consumed, later.bytes.n - cmd->consumed };
 	if ((c->holds & HOLD_WRITES) && client_pause_stops(cmd)) return true;
-	return c->tracking && tracked_command_must_wait(c, way->entry, cmd, later);
+	return c->tracking && tracked_command_must_wait(c, entry, cmd, later);
 }
 
 /* One request at the start of data[0..n). Returns its length; 0: there is none, or no more of them
@@ -237,7 +236,9 @@ static size_t client_parse_one(struct client_conn *c, const struct client_way *w
 		return 0;
 	}
 	if (r == PARSE_OK && (c->holds || c->tracking) &&
-	    client_command_must_wait(c, way, &cmd, (struct slice){ data, n })) {
+	    client_command_must_wait(
+		c, way->entry, &cmd,
+		(struct later_input){ way->codec, way->limits, { data, n } })) {
 		client_pause(c);
 		return 0;
 	}
