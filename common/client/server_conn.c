@@ -67,6 +67,7 @@ struct server_conn {
 	bool held;
 	bool in_push; /* the message at `parsed` is one for on_push */
 	void (*on_push)(void *ctx, struct slice message);
+	void (*on_unsent)(void *ctx);
 	const struct server_conn_events *events;
 	void *ctx;
 	struct question *asked; /* a ring of asked_cap, a power of two */
@@ -315,7 +316,8 @@ static void conn_note_request(struct server_conn *c, enum server_answer_kind kin
 {
 	if (c->asked_count == 0) conn_expect(c);
 	asked_push(c, (struct question){ fn, ctx, kind, c->out.n - begin });
-	conn_watch(c); /* sent in the next turn, with what else is asked in this one */
+	if (c->on_unsent && c->state == SERVER_UP) c->on_unsent(c->ctx);
+	else conn_watch(c); /* sent in the next turn, with what else is asked in this one */
 }
 
 static void conn_put(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
@@ -390,6 +392,11 @@ static bool conn_send(struct server_conn *c)
 	}
 	conn_watch(c);
 	return true;
+}
+
+void server_conn_flush(struct server_conn *c)
+{
+	if (c->state == SERVER_UP) conn_send(c);
 }
 
 /* --- greeting ------------------------------------------------------------------------------ */
@@ -702,6 +709,7 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->retry_ms = c->retry_min_ms;
 	c->events = events;
 	c->on_push = peer->on_push;
+	c->on_unsent = peer->on_unsent;
 	c->ctx = ctx;
 	c->host = xstrdup(peer->endpoint.host);
 	c->process = xstrdup(peer->process);

@@ -64,6 +64,9 @@ struct server_peer {
 	/* Redis, after HELLO 3: gets each message that the server sends unasked, as an array. NULL:
 	 * such a message breaks the connection. */
 	void (*on_push)(void *ctx, struct slice message);
+	/* Called for each request. The owner then calls server_conn_flush(), which saves a turn and
+	 * two system calls. NULL: requests leave in the next turn. */
+	void (*on_unsent)(void *ctx);
 
 	/* The rest is for a connection that must be like the proxy's shared ones. */
 	const char *client_name; /* Redis: for CLIENT SETNAME, which may be refused. Copied */
@@ -116,6 +119,8 @@ void server_conn_ask_strings(struct server_conn *c, server_answer_fn fn, void *c
 /* server_conn_command(c, on_info, ctx, "INFO", "server") */
 #define server_conn_command(c, fn, ctx, ...) \
 	server_conn_ask_strings(c, fn, ctx, RESP_STRINGS(__VA_ARGS__))
+/* Send what was asked. Callbacks may run. Not from its callbacks. */
+void server_conn_flush(struct server_conn *c);
 /* Stop reading answers, or go on. There is no timeout meanwhile. */
 void server_conn_hold(struct server_conn *c, bool hold);
 /* Free the buffers that are empty, for a connection that will rest. Not from its callbacks. */

@@ -42,10 +42,11 @@ struct core_deferred {
 
 /* server/conn.c */
 struct core_conns {
-	struct conn *dirty;	  /* have bytes to send at the end of this turn */
-	LIST_HEAD(, conn) active; /* wait for a reply or for the connection */
-	struct io_timer sweep;	  /* runs while `active` is not empty */
-	uint32_t in_flight;	  /* requests that wait for a server */
+	struct conn *dirty;		 /* have bytes to send at the end of this turn */
+	struct report_link *dirty_links; /* the same for server/report_link.c */
+	LIST_HEAD(, conn) active;	 /* wait for a reply or for the connection */
+	struct io_timer sweep;		 /* runs while `active` is not empty */
+	uint32_t in_flight;		 /* requests that wait for a server */
 };
 
 enum { LARGE_BYTES_LEAST = 1000 };

@@ -148,6 +148,24 @@ void report_link_track(struct report_link *l, const struct slice *words, size_t 
 	report_link_ask(l, link_on_tracking, words, count);
 }
 
+static void link_on_unsent(void *ctx)
+{
+	struct report_link *l = ctx;
+	if (l->is_dirty) return;
+	l->is_dirty = true;
+	l->dirty_next = l->core->conns.dirty_links;
+	l->core->conns.dirty_links = l;
+}
+
+void report_links_flush(struct core *core)
+{
+	for (struct report_link *l; (l = core->conns.dirty_links);) {
+		core->conns.dirty_links = l->dirty_next;
+		l->is_dirty = false;
+		if (l->is_open) server_conn_flush(l->conn);
+	}
+}
+
 static void link_on_up(void *ctx)
 {
 	struct report_link *l = ctx;
@@ -246,6 +264,7 @@ static void link_open(struct report_link *l)
 		.timeout_ms = 2 * ANSWER_US / 1000, /* the tick gives up first */
 		.answer_max = l->core->reply_max,
 		.on_push = link_on_push,
+		.on_unsent = l->guards_caches ? link_on_unsent : NULL,
 		.client_name = l->core->client_name,
 		.speaks_resp3 = true,
 		.lacks_keepalive = !d->pool->spec->keepalive,

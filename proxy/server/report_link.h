@@ -49,7 +49,8 @@ struct report_link {
 	uint64_t unused_us, silent_us; /* counted in ticks */
 	uint64_t retry_us, retry_at_us;
 	uint64_t timed_ping, timed_us; /* the PING whose answer sets fresh_us, and when it left */
-	bool has_warned;
+	bool has_warned, is_dirty;
+	struct report_link *dirty_next;
 };
 
 void report_link_init(struct report_link *l, const struct report_link_ops *ops, struct dest *d,
@@ -66,6 +67,8 @@ void report_link_ask(struct report_link *l, server_answer_fn fn, const struct sl
 uint64_t report_link_ping(struct report_link *l);
 /* For an answer's callback. An error closes the link. False: it is closed, or is about to be. */
 bool report_link_accepts(struct report_link *l, const struct server_answer *a);
+/* At the end of the turn: sends the questions of the links that guard caches. */
+void report_links_flush(struct core *core);
 /* The worker has a new view. False: that view lacks the link's server. */
 bool report_link_adopt(struct report_link *l, const struct snapshot_view *view);
 

@@ -96,7 +96,7 @@ static void tracker_on_answer(void *ctx, const struct server_answer *a)
 	key->on_event(key, slice_eq(a->bytes, missing) ? TRACK_FOUND_MISSING : TRACK_FOUND_PRESENT);
 }
 
-/* Commands leave together in the next turn, after the pops that clients are waiting for. */
+/* Commands leave together, after the pops that clients are waiting for. */
 static void tracker_ask(struct tracker *t, struct tracked_key *key)
 {
 	const struct slice verb = t->link.guards_caches ? SLICE("PTTL") : SLICE("EXISTS");

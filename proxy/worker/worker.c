@@ -267,10 +267,12 @@ static void worker_end_turn(struct worker *w)
 	do {
 		requests_tell_deferred(core);
 		conns_flush(core);
+		if (core->conns.dirty_links) report_links_flush(core);
 		if (core->flows.ready) flows_run(core);
 		if (w->tracking) notices_send(w);
 		clients_flush(w);
-	} while (core->deferred.first || core->conns.dirty || w->output.dirty || core->flows.ready);
+	} while (core->deferred.first || core->conns.dirty || w->output.dirty ||
+		 core->flows.ready || core->conns.dirty_links);
 	if (core->garbage) {
 		worker_forget_dead(w);
 		core_free_garbage(core);
