@@ -48,7 +48,8 @@ def test_random_pipelines_get_the_replies_of_one_redis(world, seed):
 
     def one():
         text = dice.choice(WRITES if dice.random() < 0.02 else READS)
-        return re.sub("%[kv]", lambda m: str(dice.randrange(6 if m[0] == "%k" else 99)), text).split()
+        text = re.sub("%k", lambda _: str(dice.randrange(6)), text)
+        return text.replace("%v", str(dice.randrange(99))).split()
     for _ in range(600):
         ours, theirs = dice.choice(pairs)
         commands = [one() for _ in range(dice.randint(1, 40))]
