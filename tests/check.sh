@@ -265,6 +265,10 @@ run_parts() { # PART...
 		# Known actions, so that a failure comes from the last change.
 		chaos) timed "the whole system at random" run_chaos --seconds 120 --seed 2002 ;;
 		chaos-replicas) timed "replicas at random" run_chaos --seconds 300 --replicas ;;
+		chaos-caching)
+			timed "caches at random" run_chaos --seconds 180 --rate 200 --caching
+			timed "caches and replicas at random" run_chaos --seconds 180 --rate 200 --caching --replicas
+			;;
 		# New actions, and no program may keep growing.
 		chaos-long) timed "17 minutes at random" run_chaos --seconds 1020 --watch-memory ;;
 		all) run_all ;;
@@ -292,7 +296,7 @@ asked() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; } # PART|PART...
 # So that later complaints are about the code and not about the machine.
 check_packages() {
 	local missing need=unit
-	! asked 'model|model-quick|e2e|chaos|chaos-long|chaos-replicas|all' || need=check
+	! asked 'model|model-quick|e2e|chaos|chaos-long|chaos-replicas|chaos-caching|all' || need=check
 	! asked 'e2e-alone|e2e-long|libfuzzer' || need=long
 	if asked lint; then need=$([ ${#parts[@]} -eq 1 ] && echo lint || echo all); fi
 	missing=$(deploy/install-deps.sh -n "$need")
@@ -310,7 +314,7 @@ build_programs() {
 	local targets=(all)
 	! asked 'e2e|e2e-alone|e2e-long|all' || targets+=(check-build-e2e)
 	build "${targets[@]}" || return
-	! asked 'chaos|chaos-long|chaos-replicas' || build MODE=release check-build-chaos
+	! asked 'chaos|chaos-long|chaos-replicas|chaos-caching' || build MODE=release check-build-chaos
 }
 
 trap stop_background EXIT

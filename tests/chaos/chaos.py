@@ -9,6 +9,7 @@ import time
 from collections import Counter
 from pathlib import Path
 
+import caching_actions
 import faults
 import operator_actions
 import replica_actions
@@ -21,8 +22,8 @@ from harness.judge import INF, Violation
 from losses import Losses
 from memory import MemoryWatch
 from odd_keys import OddKeys
-from settings import (BOXES, BOXES_AT_START, CACHE, FEATURE_OPTIONS, OWN_OPTIONS, POOL_OPTIONS,
-                      REPLICA_OPTIONS, SERVER_NAMES, STORE, VALUE_MAX)
+from settings import (BOXES, BOXES_AT_START, CACHE, CACHING_OPTIONS, FEATURE_OPTIONS, OWN_OPTIONS,
+                      POOL_OPTIONS, REPLICA_OPTIONS, SERVER_NAMES, STORE, VALUE_MAX)
 from steps import ALWAYS, Journal, Steps
 from system import System
 
@@ -49,15 +50,17 @@ class Chaos:
         self.write_copies_min = 1 + arguments.seed % 2  # with --replicas
         self.system = System(folder, arguments.build, tools / "chaos/relay",
                              old_build=os.environ.get("OLD_BUILD"), shifted_box=shifted,
-                             replicas=arguments.replicas)
+                             replicas=arguments.replicas, caching=arguments.caching)
         self.journal = Journal(f"{folder}/log/journal")
         if shifted:
             box = self.system.boxes[STORE][shifted[0]]
             self.journal.write(f"{ALWAYS}the clock of {box.address} is wrong by {shifted[1]} s")
         self.steps = Steps(self.journal)
+        # The judge of histories allows no old value, so with replicas it needs confirmed reads.
+        only_writes = arguments.caching and arguments.replicas
         self.clients = {pool: Clients(tools / "e2e/load", pool, self.system.hosts,
                                       f"{folder}/log", arguments.seed, arguments.rate,
-                                      int(6000 * arguments.slow)) for pool in (CACHE, STORE)}
+                                      int(6000 * arguments.slow), only_writes) for pool in (CACHE, STORE)}
         self.features = Features(self)
         self.memory = MemoryWatch(list(self.system.programs()))
         self.reserved = set()  # names of programs and addresses of boxes that somebody is at
@@ -89,6 +92,8 @@ class Chaos:
                       (FAULT_EVERY, replica_actions.FAULT_ACTIONS, replica_actions.ReplicaFaults))
         elif not only or first.__name__ in only:
             self.steps.start(first.__name__, first(actor, STORE))
+        if self.arguments.caching:
+            tables += caching_actions.tables(operator=tables[0][2])
         for every, table, kind in tables:
             every /= self.arguments.pace
             at = self.random.uniform(0, every)
@@ -138,6 +143,8 @@ class Chaos:
                 self._must("pool", "add", pool, *[f"{k}={v}" for k, v in options.items()])
             more = FEATURE_OPTIONS[pool] | (
                 {} if os.environ.get("OLD_BUILD") else {"moving.value_max": VALUE_MAX})
+            if pool == STORE and self.arguments.caching:
+                more |= CACHING_OPTIONS
             self._must("pool", "set", pool, *[f"{k}={v}" for k, v in more.items()])
         left = self._finish(come_to_rest(system, self._actor(operator_actions.Operator), 60))
         if left:
@@ -189,6 +196,9 @@ class Chaos:
         self.counts["ring changes"] = self.logged(r": pool \S+: transition (?:done|undone):")
         if self.arguments.replicas:
             self.counts["promotions"] = self.logged(r": pool \S+: promoted\b")
+        if self.arguments.caching:
+            self.counts["aborts"] = self.logged(rf": pool {STORE}: transition undone:")
+            self.counts["ejections"] = self.logged(rf": pool {STORE}: eject")
         for pool in self.clients:
             self.counts["violations"] += self.judge(pool, left.get(pool))
         times = self.features.judge()

@@ -20,12 +20,12 @@ LONG_TTL_MS = 3600000  # every tenth key that is there from the start
 
 
 class Clients:
-    def __init__(self, program, pool, hosts, folder, seed, rate, timeout_ms):
+    def __init__(self, program, pool, hosts, folder, seed, rate, timeout_ms, only_writes=False):
         self.pool, self.log, self.path = pool, f"{folder}/clients-{pool}", f"{folder}/{pool}.history"
         argv = [program, "--protocol", "redis" if pool == STORE else "memcached",
                 "--history", self.path, "--seed", seed, "--rate", rate, "--timeout", timeout_ms,
                 "--preload", "--keys", by_letter(KEYS[pool]), "--mix", by_letter(SHARES[pool])]
-        for name, value in OPTIONS.items():
+        for name, value in (OPTIONS | ({"reads": 0} if only_writes else {})).items():
             argv += [f"--{name}", value]
         if pool == CACHE:
             argv.append("--refill")

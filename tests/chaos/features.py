@@ -2,6 +2,7 @@
 
 import random
 
+from caching_clients import caching_clients
 from explanation import JOURNAL_S
 from feature_client import Failed
 from feature_keys import (BinaryKeys, FlushedCache, FlushedDatabase, KeptDatabase, LargeKeys,
@@ -19,6 +20,9 @@ class Features:
             """Not from the run's own generator, which decides what a seed does to the system."""
             return random.Random(f"{run.arguments.seed} {kind.__name__}")
         self.journal = run.journal
+        if run.arguments.caching:
+            self.clients = caching_clients(run)
+            return
         poppers = [kind(run, chance(kind)) for kind in (Popper, OtherPopper)]
         self.clients = [*poppers, Pusher(run, chance(Pusher), poppers),
                         *(kind(run, chance(kind)) for kind in KINDS)]

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Does the random test notice when a rule is switched off? Each rule of common/base/mutation.def that is
-marked `system`, one after the other, until a run finds a violation or ten minutes are over.
+marked `system` or `caching`, one after the other, until a run finds a violation or ten minutes are over.
 
     make chaos-mutations                          # all of them
     make chaos-mutations CHAOS='--only ATONCE'    # some, with commas
@@ -22,9 +22,9 @@ RATE = 200  # requests a second: enough to show a loss, and it leaves CPU for se
 MINUTES = 10  # for one rule
 
 
-def rules():
+def rules(marks="system|caching"):
     text = (ROOT / "common/base/mutation.def").read_text()
-    return dict(re.findall(r'^MUTATION\((\w+), system, "(.*)"\)', text, re.M))
+    return dict(re.findall(rf'^MUTATION\((\w+), (?:{marks}), "(.*)"\)', text, re.M))
 
 
 class Run:
@@ -33,7 +33,7 @@ class Run:
     def __init__(self, rule, seed):
         self.seed, self.began = seed, time.monotonic()
         argv = [sys.executable, HERE / "run.py", "--build", ROOT / "build/mutations", "--seed", seed,
-                "--seconds", RUN_SECONDS, "--rate", RATE]
+                "--seconds", RUN_SECONDS, "--rate", RATE, *["--caching"] * (rule in rules("caching"))]
         self.out = tempfile.TemporaryFile("w+")
         self.process = subprocess.Popen([str(a) for a in argv], env={**os.environ, "TWINRING_BUG": rule},
                                         stdout=self.out)

@@ -6,6 +6,31 @@ import subprocess
 import time
 
 
+class Orphan:
+    """In place of a Popen, for a process whose parent has ended. The test is process 1 of its
+    namespace, and so the new parent."""
+
+    def __init__(self, pid):
+        self.pid, self.returncode = pid, None
+
+    def poll(self):
+        if self.returncode is None:
+            pid, status = os.waitpid(self.pid, os.WNOHANG)
+            if pid:
+                self.returncode = os.waitstatus_to_exitcode(status)
+        return self.returncode
+
+    def wait(self, seconds=60):
+        wait_until(lambda: self.poll() is not None, seconds, f"process {self.pid} to end")
+
+    def send_signal(self, number):
+        if self.poll() is None:
+            os.kill(self.pid, number)
+
+    def kill(self):
+        self.send_signal(signal.SIGKILL)
+
+
 class Program:
     """argv runs in the network namespace of process `namespace`, or in the test's own.
 
@@ -17,6 +42,7 @@ class Program:
         self.name, self.argv, self.log = name, enter + [str(a) for a in argv], log
         self.stdin, self.environ, self.popen, self.paused = stdin, environ or {}, None, False
         self.own_ends = []  # exit statuses: nobody had told it to end
+        self.resumed = self.upgraded = 0  # when its last pause and its last upgrade ended
 
     def start(self):
         if self.alive():
@@ -27,6 +53,12 @@ class Program:
                                           env={**os.environ, **self.environ})
         self.paused = False
         return self
+
+    def adopt(self, pid):
+        """A child of the program has taken its place."""
+        self.popen.kill()
+        self.popen.wait()
+        self.popen = Orphan(pid)
 
     def note_own_end(self):
         if self.popen is not None and self.popen.poll() is not None:
@@ -45,6 +77,8 @@ class Program:
         self.paused = True
 
     def resume(self):
+        if self.paused:
+            self.resumed = time.monotonic()
         self.signal(signal.SIGCONT)
         self.paused = False
 

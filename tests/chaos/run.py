@@ -36,6 +36,7 @@ def parse_arguments():
     p.add_argument("--pace", type=float, default=1, help="factor for how often something happens")
     p.add_argument("--watch-memory", action="store_true", help="fail when a program keeps growing")
     p.add_argument("--replicas", action="store_true", help="the store's servers have replicas")
+    p.add_argument("--caching", action="store_true", help="clients and proxies cache the store's keys")
     p.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     a = p.parse_args()
     a.build = a.build.resolve()
@@ -59,7 +60,7 @@ def start_run(arguments, seed):
             "--rate", arguments.rate, "--only", arguments.only,
              "--pace", arguments.pace]
     argv += ["--keep"] * arguments.keep + ["--watch-memory"] * arguments.watch_memory
-    argv += ["--replicas"] * arguments.replicas
+    argv += ["--replicas"] * arguments.replicas + ["--caching"] * arguments.caching
     process = subprocess.Popen([str(a) for a in argv], stdout=out, stderr=out,
                                preexec_fn=die_with_parent)
     return seed, process, out
@@ -81,7 +82,8 @@ def report(seed, process, out):
 
 
 def summary(figures):
-    names = ["requests", "operations", "ring changes", "faults", *["promotions"] * ("promotions" in figures),
+    optional = ["promotions", "aborts", "ejections", "reloads", "upgrades", "client hits", "local hits"]
+    names = ["requests", "operations", "ring changes", "faults", *[n for n in optional if n in figures],
              "violations"]
     first = figures.get("first_s")
     return ", ".join(f"{figures.get(n, 0)} {n}" for n in names) \

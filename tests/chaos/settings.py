@@ -32,6 +32,11 @@ FEATURE_OPTIONS = {
     STORE: {"allow_flush": "true",
             f"databases.{KEPT_DATABASE}": '{"prefix": "kept:"}',
             f"databases.{FLUSHED_DATABASE}": '{"prefix": "flushed:"}'}}
+# With --caching. Only keys with the first prefix are in the local cache. No entry ends by its age.
+LOCAL_PREFIX, TRACKED_PREFIX = "feature:local:", "feature:tracked:"
+CACHING_OPTIONS = {"local_cache": f'{{"max_age_ms": 3600000, "prefixes": ["{LOCAL_PREFIX}"]}}',
+                   "reads": "primary"}  # confirmed reads never use the local cache
+STATS_PORT = 22222
 # 64 MiB by default: the large keys of this test shall move in pieces. Older programs cannot do that.
 VALUE_MAX = 1 << 20
 

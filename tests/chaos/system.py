@@ -12,7 +12,7 @@ from harness.wire import Raw
 from network import BEHIND_RELAY, TEST_IP, ZOOKEEPER_IP, ZOOKEEPER_PORT, Network, box_ip, host_ip
 from program import Program, wait_until
 from replica_box import ReplicaBox
-from settings import AGENT_OPTIONS, BOXES, CACHE, HOSTS, PORTS, REPLICA_PORTS, STORE
+from settings import AGENT_OPTIONS, BOXES, CACHE, HOSTS, PORTS, REPLICA_PORTS, STATS_PORT, STORE
 
 JARS = ":".join(f"/usr/share/java/{name}.jar" for name in (
     "zookeeper", "zookeeper-jute", "slf4j-api", "slf4j-simple", "netty-all", "commons-io"))
@@ -84,9 +84,10 @@ class Box:
 class Host:
     """A machine with an agent and a proxy. Its run directory is empty after a reboot, as /run is."""
 
-    def __init__(self, number, folder, build, log_folder, agent_options, environ):
+    def __init__(self, number, folder, build, log_folder, agent_options, environ, caching):
         self.number, self.folder, self.id = number, folder, f"host{number}"
         self.agent_options = agent_options
+        self.proxy_options = {"threads": 2, "stats": "{}:{}".format(*self.stats_addr())} if caching else {}
         self.run_dir, self.state_dir = f"{folder}/run", f"{folder}/state"
         os.makedirs(self.run_dir, 0o750)
         os.makedirs(self.state_dir)
@@ -107,7 +108,7 @@ class Host:
     def write_proxy_config(self, pools=None):
         """pools: of the file itself, as a host has that was once set up without an agent."""
         ip = host_ip(self.number)
-        config = {"proxy": {"control": f"{self.run_dir}/proxy.sock"},
+        config = {"proxy": {"control": f"{self.run_dir}/proxy.sock", **self.proxy_options},
                   "listeners": [{"listen": f"{ip}:{port}", "pool": pool}
                                 for pool, port in PORTS.items()]}
         if pools:
@@ -129,6 +130,9 @@ class Host:
         shutil.rmtree(self.run_dir)
         os.makedirs(self.run_dir, 0o750)
 
+    def stats_addr(self):
+        return host_ip(self.number), STATS_PORT
+
     def proxy_addr(self, pool):
         return host_ip(self.number), PORTS[pool]
 
@@ -140,7 +144,7 @@ class System:
     Redis box whose clock is wrong; environ: of the programs under test."""
 
     def __init__(self, folder, build, relay, old_build=None, shifted_box=None, environ=None,
-                 replicas=False):
+                 replicas=False, caching=False):
         self.folder, self.build = folder, build
         self.logs = f"{folder}/log"
         os.makedirs(self.logs)
@@ -162,7 +166,7 @@ class System:
             if old_build and i == HOSTS - 1:
                 programs = old_build
                 del options["deregister_after_ms"]  # may be newer than these programs
-            host = Host(i, f"{folder}/host{i}", programs, self.logs, options, environ)
+            host = Host(i, f"{folder}/host{i}", programs, self.logs, options, environ, caching)
             self.network.add_host(i, host.machine.popen.pid)
             self.hosts.append(host)
         wait_until(self.zookeeper.accepts, 60, "ZooKeeper")

@@ -1,0 +1,90 @@
+"""What `--caching` adds to the actions of a run."""
+
+import json
+import signal
+import time
+from pathlib import Path
+
+import redis
+from faults import Faults
+from harness.judge import INF, Violation
+from settings import STORE
+from steps import until
+
+UPGRADE_S = 60
+
+
+def serving_pid(proxy):
+    """The process that has said last that it is ready."""
+    lines = Path(proxy.log).read_text(errors="replace").split("\n")[:-1]
+    ready = [line.removeprefix("ready ") for line in lines if line.startswith("ready {")]
+    return json.loads(ready[-1])["pid"] if ready else None
+
+
+class CachingFaults(Faults):
+    def box(self):
+        box = self.random.choice(self.system.boxes[STORE])
+        return self.random.choice(self.system.copies_of(box))
+
+    def _takes_signals(self, proxy):
+        return self.free(proxy.name) and proxy.alive() and serving_pid(proxy) == proxy.popen.pid
+
+    def reload(self):
+        host = self.host()
+        if (yield from until(lambda: self._takes_signals(host.proxy), 5)):
+            host.proxy_options["slow_ms"] = self.random.randrange(50, 500)
+            host.write_proxy_config()
+            self.say(f"{host.proxy.name}: reload")
+            self.counts["reloads"] += 1
+            host.proxy.signal(signal.SIGHUP)
+
+    def take_over(self):
+        """An upgrade by USR2."""
+        proxy = self.host().proxy
+        if not (yield from until(lambda: self._takes_signals(proxy), 5)):
+            return
+        with self.reserve(proxy.name):
+            self.say(f"{proxy.name}: upgrade")
+            proxy.upgraded = INF
+            proxy.signal(signal.SIGUSR2)
+            yield from until(lambda: not proxy.alive(), UPGRADE_S * self.run.arguments.slow)
+            if serving_pid(proxy) != proxy.popen.pid:
+                if proxy.popen.poll() != 0:
+                    text = f"the old process has status {proxy.popen.poll()} after an upgrade"
+                    self.run.seen.append(Violation("ENDED", proxy.name, text, None))
+                proxy.adopt(serving_pid(proxy))
+                self.counts["upgrades"] += 1
+            proxy.upgraded = time.monotonic()
+            self.journal.write(f"{proxy.name}: the upgrade is over")
+
+    def close_connections(self):
+        """Servers close some connections: only those for reports, or any."""
+        flag = self.random.choice(["t", "t", ""])
+        self.say(f"servers close connections{' for reports' if flag else ''}")
+        for box in self.system.boxes[STORE]:
+            for copy in self.system.copies_of(box):
+                if self.free(box.address, copy.program.name):
+                    self._close_some(copy, flag)
+            yield 0.1
+
+    def _close_some(self, copy, flag):
+        try:
+            with redis.Redis(*copy.addr, socket_timeout=1) as server:
+                for client in server.client_list("normal"):
+                    if flag in client["flags"] and self.random.random() < 0.5:
+                        server.client_kill_filter(_id=client["id"])
+        except redis.RedisError as e:
+            self.journal.write(f"{copy.address} closes nothing: {e}")
+
+    def resize_cache(self):
+        memory = self.random.choice(["1m", "8m", "64m"])
+        yield from self.ctl("pool", "set", STORE, f"local_cache.memory={memory}")
+
+
+def tables(operator):
+    """As Chaos.plan() takes them: (seconds between two actions, [(how often, action)], actor)."""
+    faults = [(3, CachingFaults.reload), (3, CachingFaults.take_over),
+              (4, CachingFaults.close_connections), (3, CachingFaults.cut_from_box),
+              (1, CachingFaults.resize_cache)]
+    operations = [(1, operator.change_and_abort), (1, operator.eject)]
+    return (6, faults, CachingFaults), (25, operations, operator)
