@@ -36,8 +36,8 @@ struct cache_fetch {
 	struct cache_entry *entry; /* NULL: it has gone, and only the waiting reads get the reply */
 	uint64_t began_us;
 	uint32_t lane;
-	bool is_sent;		       /* else it waits until the server tracks the key */
-	struct field_question *fields; /* under way; or NULL */
+	bool is_sent;			  /* else it waits until the server tracks the key */
+	struct lifetime_question *fields; /* under way; or NULL */
 	struct io_timer patience;
 	size_t key_bytes;
 	char key[];

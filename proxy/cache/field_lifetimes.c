@@ -2,14 +2,14 @@
 
 #include "common/proto/redis/codec_resp.h"
 
-struct field_question {
+struct lifetime_question {
 	struct report_link *link;
 	const struct cached_read *read;
 	field_lifetime_fn *fn; /* NULL: it is cancelled */
 	void *ctx;
 };
 
-static void finish(struct field_question *q, int64_t lifetime_ms)
+static void finish(struct lifetime_question *q, int64_t lifetime_ms)
 {
 	if (q->fn) q->fn(q->ctx, lifetime_ms);
 	free(q);
@@ -17,7 +17,7 @@ static void finish(struct field_question *q, int64_t lifetime_ms)
 
 static void on_lifetimes(void *ctx, const struct server_answer *a)
 {
-	struct field_question *q = ctx;
+	struct lifetime_question *q = ctx;
 	struct resp_cursor lifetimes;
 	const bool is_unknown = slice_begins(a->bytes, SLICE("-ERR unknown command"));
 	int64_t least_ms = resp_enter(a->bytes, &lifetimes) || is_unknown ? -1 : 0, ms = 0;
@@ -30,7 +30,7 @@ static void on_lifetimes(void *ctx, const struct server_answer *a)
 }
 
 /* `fields`: bulk strings. */
-static void ask_lifetimes(struct field_question *q, struct slice fields)
+static void ask_lifetimes(struct lifetime_question *q, struct slice fields)
 {
 	struct scratch request = { 0 }, digits = { 0 };
 	uint64_t count = 0;
@@ -49,7 +49,7 @@ static void ask_lifetimes(struct field_question *q, struct slice fields)
 
 static void on_fields(void *ctx, const struct server_answer *a)
 {
-	struct field_question *q = ctx;
+	struct lifetime_question *q = ctx;
 	struct resp_cursor fields;
 	if (q->fn && resp_enter(a->bytes, &fields) && fields.left > 0 &&
 	    resp_has_only_texts(fields))
@@ -57,19 +57,19 @@ static void on_fields(void *ctx, const struct server_answer *a)
 	else finish(q, 0);
 }
 
-struct field_question *field_lifetimes_ask(struct report_link *l, const struct cached_read *read,
-					   field_lifetime_fn *fn, void *ctx)
+struct lifetime_question *field_lifetimes_ask(struct report_link *l, const struct cached_read *read,
+					      field_lifetime_fn *fn, void *ctx)
 {
 	if (resp_command_of(read->info)->group != GROUP_HASH || l->lacks_field_lifetimes)
 		return NULL;
-	struct field_question *q = xmalloc(sizeof(*q));
-	*q = (struct field_question){ l, read, fn, ctx };
+	struct lifetime_question *q = xmalloc(sizeof(*q));
+	*q = (struct lifetime_question){ l, read, fn, ctx };
 	if (read->arguments.n > 0) ask_lifetimes(q, read->arguments);
 	else server_conn_ask_words(l->conn, on_fields, q, RESP_WORDS(SLICE("HKEYS"), read->key));
 	return q;
 }
 
-void field_lifetimes_cancel(struct field_question *q)
+void field_lifetimes_cancel(struct lifetime_question *q)
 {
 	q->fn = NULL;
 }

@@ -13,16 +13,16 @@
 #include "proxy/cache/cached_read.h"
 #include "proxy/server/report_link.h"
 
-struct field_question;
+struct lifetime_question;
 
 /* `lifetime_ms`: -1 if no field expires. */
 typedef void field_lifetime_fn(void *ctx, int64_t lifetime_ms);
 
 /* The link is ready, and tracks the key. `read` must stay valid until the answer. NULL: there is
  * nothing to ask, and `fn` is not called. */
-struct field_question *field_lifetimes_ask(struct report_link *l, const struct cached_read *read,
-					   field_lifetime_fn *fn, void *ctx);
+struct lifetime_question *field_lifetimes_ask(struct report_link *l, const struct cached_read *read,
+					      field_lifetime_fn *fn, void *ctx);
 /* `fn` is not called any more. */
-void field_lifetimes_cancel(struct field_question *q);
+void field_lifetimes_cancel(struct lifetime_question *q);
 
 #endif
