@@ -209,6 +209,8 @@ static int serve(const struct options *o, struct config *c)
 	if (e == ERR_NONE) {
 		p.pid_file = &start.pid_file;
 		p.succeeds = start.channel >= 0;
+		/* An id from the old process must not name another client, as in a REDIRECT. */
+		if (p.succeeds) p.shared.client_id_base = (uint32_t)(clock_wall_us() % (1U << 31));
 		proxy_run(&p, on_ready, &start);
 	} else {
 		if (!at.why[0]) snprintf(at.why, sizeof(at.why), "%s", err_text(e));

@@ -151,7 +151,7 @@ void cache_fetch_begin(struct cache_entry *e, struct dest *d, uint32_t lane,
 		send_read(f);
 		return;
 	}
-	const uint64_t patience_us = report_link_patience_us(d);
+	const uint64_t patience_us = report_link_patience_us(d->pool);
 	if (patience_us < REPORTS_SILENCE_US) io_timer_set(&f->patience, patience_us);
 	e->tracked = (struct tracked_key){ .name = e->read.key, .on_event = on_event };
 	trackers_add_key(trackers, d, &e->tracked);

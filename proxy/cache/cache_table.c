@@ -5,6 +5,7 @@ enum {
 	INDEX_MAX_BYTES = 16 << 20,
 	LARGEST_SHARE = 4, /* one entry may take so much of the memory */
 	MALLOC_BYTES = 16, /* that the allocator adds to a block, on average */
+	NEW_SHARE = 8,	   /* new entries may be so many of all */
 	SWEPT_MAX = 20000, /* entries in one second, so that requests do not wait for long */
 };
 
@@ -18,6 +19,24 @@ static void remove_bytes(struct cache_table *t, uint64_t bytes)
 {
 	t->bytes -= bytes;
 	metric_sub(&t->metrics[POOL_local_cache_bytes], bytes);
+}
+
+static void join_queue(struct cache_entry *e)
+{
+	TAILQ_INSERT_TAIL(&e->table->by_age[e->is_proven], e, by_age);
+	e->table->counts[e->is_proven]++;
+}
+
+static void leave_queue(struct cache_entry *e)
+{
+	TAILQ_REMOVE(&e->table->by_age[e->is_proven], e, by_age);
+	e->table->counts[e->is_proven]--;
+}
+
+/* NULL: the table is empty. */
+static struct cache_entry *next_to_go(const struct cache_table *t)
+{
+	return TAILQ_FIRST(&t->by_age[t->counts[false] * NEW_SHARE <= t->counts[true]]);
 }
 
 static size_t entry_bytes(const struct cache_table *t, const struct cached_read *read)
@@ -40,7 +59,8 @@ void cache_table_init(struct cache_table *t, struct core *core, const struct ser
 				   .buckets = xcalloc(1, index_bytes),
 				   .mask = index_bytes / sizeof(*t->buckets) - 1,
 				   .max_bytes = max_bytes };
-	TAILQ_INIT(&t->by_age);
+	TAILQ_INIT(&t->by_age[false]);
+	TAILQ_INIT(&t->by_age[true]);
 	admission_init(&t->admission, index_bytes,
 		       pool->spec->local_cache.max_age_ms * UINT64_C(500));
 	add_bytes(t, 2 * index_bytes);
@@ -48,7 +68,7 @@ void cache_table_init(struct cache_table *t, struct core *core, const struct ser
 
 void cache_table_fini(struct cache_table *t)
 {
-	while (!TAILQ_EMPTY(&t->by_age)) cache_entry_drop(TAILQ_FIRST(&t->by_age));
+	for (struct cache_entry *e; (e = next_to_go(t));) cache_entry_drop(e);
 	remove_bytes(t, t->bytes);
 	admission_fini(&t->admission);
 	free(t->buckets);
@@ -81,7 +101,7 @@ void cache_entry_drop(struct cache_entry *e)
 	struct cache_entry **link = &t->buckets[e->hash & t->mask];
 	while (*link != e) link = &(*link)->next;
 	*link = e->next;
-	TAILQ_REMOVE(&t->by_age, e, by_age);
+	leave_queue(e);
 	tracked_key_forget(&e->tracked);
 	remove_bytes(t, entry_bytes(t, &e->read) + e->reply.bytes.n);
 	metric_sub(&t->metrics[POOL_local_cache_keys], 1);
@@ -101,12 +121,12 @@ void cache_entry_invalidate(struct cache_entry *e)
 /* Takes `bytes` more, for an entry that is not in by_age. */
 static void make_room(struct cache_table *t, size_t bytes)
 {
-	for (struct cache_entry *e;
-	     t->bytes + bytes > t->max_bytes && (e = TAILQ_FIRST(&t->by_age));) {
+	for (struct cache_entry *e; t->bytes + bytes > t->max_bytes && (e = next_to_go(t));) {
 		if (e->is_used) {
+			leave_queue(e);
 			e->is_used = false;
-			TAILQ_REMOVE(&t->by_age, e, by_age);
-			TAILQ_INSERT_TAIL(&t->by_age, e, by_age);
+			e->is_proven = true;
+			join_queue(e);
 		} else {
 			metric_add(&t->metrics[POOL_local_cache_evictions], 1);
 			cache_entry_drop(e);
@@ -127,7 +147,7 @@ struct cache_entry *cache_table_add(struct cache_table *t, uint64_t hash,
 	e->read.key.p = memcpy(e->texts, read->key.p, read->key.n);
 	e->read.arguments.p = memcpy(e->texts + read->key.n, read->arguments.p, read->arguments.n);
 	t->buckets[hash & t->mask] = e;
-	TAILQ_INSERT_TAIL(&t->by_age, e, by_age);
+	join_queue(e);
 	metric_add(&t->metrics[POOL_local_cache_keys], 1);
 	return e;
 }
@@ -139,18 +159,24 @@ void cache_entry_fill(struct cache_entry *e, const struct cached_reply *reply)
 		cache_entry_drop(e);
 		return;
 	}
-	TAILQ_REMOVE(&t->by_age, e, by_age);
+	leave_queue(e);
 	make_room(t, reply->bytes.n);
-	TAILQ_INSERT_TAIL(&t->by_age, e, by_age);
+	join_queue(e);
 	e->reply = *reply;
 	e->reply.bytes.p = memcpy(xmalloc(reply->bytes.n), reply->bytes.p, reply->bytes.n);
 }
 
-void cache_table_sweep(struct cache_table *t)
+static void sweep_queue(struct cache_table *t, bool is_proven)
 {
 	for (uint32_t i = 0; i < SWEPT_MAX; i++) {
-		struct cache_entry *e = TAILQ_FIRST(&t->by_age);
+		struct cache_entry *e = TAILQ_FIRST(&t->by_age[is_proven]);
 		if (!e || e->fetch || e->until_us > core_now(t->core)) return;
 		cache_entry_drop(e);
 	}
+}
+
+void cache_table_sweep(struct cache_table *t)
+{
+	sweep_queue(t, false);
+	sweep_queue(t, true);
 }

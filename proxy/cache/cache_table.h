@@ -1,6 +1,7 @@
 /* cache_table.h - one worker's entries for one pool, within its share of the memory.
  *
- * When the memory is full, the oldest entry goes. An entry that has had a hit gets another round.
+ * When the memory is full, new entries that have had no hit go first. The others go only while few
+ * entries are new, and each hit gives them another round.
  *
  * Threads:   the worker's own.
  * Ownership: the table owns its entries. A fetch whose request has left outlives its entry.
@@ -23,6 +24,7 @@ struct cache_entry {
 	struct cached_reply reply; /* owns its bytes; NULL: there is none yet */
 	bool is_used;		   /* in this round */
 	bool was_used;		   /* since it was fetched */
+	bool is_proven;		   /* it has stayed when the memory was full */
 	struct cache_fetch *fetch; /* under way; or NULL */
 	struct cache_table *table;
 	TAILQ_ENTRY(cache_entry) by_age;
@@ -50,7 +52,8 @@ struct cache_table {
 	struct read_admission admission;
 	struct cache_entry **buckets;
 	size_t mask;
-	TAILQ_HEAD(, cache_entry) by_age;
+	TAILQ_HEAD(, cache_entry) by_age[2]; /* by cache_entry.is_proven */
+	uint64_t counts[2];
 	uint64_t bytes, max_bytes;
 };
 

@@ -167,10 +167,14 @@ static bool take_read(struct dest_cache *base, struct request *req)
 				 .lane = req->lane };
 	const enum read_form form =
 	    cached_read_form(protocol, req->info, req->head, req->key_count, &v.read);
-	if (form == READ_UNCACHED || !may_take(s, req)) return false;
+	if (form == READ_UNCACHED || (form == READ_OF_ONE_KEY && !is_for_key(cache, req->key)))
+		return false;
+	const bool is_taken = may_take(s, req);
+	/* A replica may lack a write that the cache has shown already. */
+	if (s->dest->detour == DETOUR_READS && s->dest->state == DEST_READY) req->keeps_dest = true;
+	if (!is_taken) return false;
 	if (form == READ_OF_MANY_KEYS)
 		return partial_read_take(s->dest, req, look_up_one_of_many, &v);
-	if (!is_for_key(cache, req->key)) return false;
 	struct cache_entry *e = find_or_fetch(&v);
 	if (e && e->fetch) {
 		read_group_add(&e->fetch->waiting, req, v.fetch_count > 0);

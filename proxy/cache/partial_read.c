@@ -100,6 +100,7 @@ static void ask_server(struct dest *d, const struct partial_read *begun, uint32_
 	req->lane = parent->lane;
 	req->via = parent->via;
 	req->patience = parent->patience;
+	req->keeps_dest = parent->keeps_dest;
 	req->is_extra = parent->is_extra;
 	if (parent->info->keep_sent) request_keep_bytes(p->core, parent);
 	parent->flags |= REQ_QUEUED;

@@ -38,6 +38,7 @@
 #include "proxy/process/publish.h"
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
+#include "proxy/shared/write_stamps.h"
 #include "proxy/snapshot/searches.h"
 #include "proxy/worker/handover.h"
 #include "proxy/worker/login.h"
@@ -100,6 +101,7 @@ static json_t *takeover_receive(int channel, bool wait, char room[MESSAGE_MAX],
 
 static void takeover_free(struct proxy *p)
 {
+	stamp_end_write(STAMP_OF_ALL);
 	io_watch_stop(&p->takeover->watch);
 	io_close(p->takeover->fd);
 	free(p->takeover);
@@ -109,6 +111,8 @@ static void takeover_free(struct proxy *p)
 
 static void takeover_watch(struct proxy *p, int fd, io_fn fn)
 {
+	/* Neither process sees the writes of the other, so local caches rest until one is alone. */
+	stamp_begin_write(STAMP_OF_ALL);
 	struct takeover *t = p->takeover = xcalloc(1, sizeof(*t));
 	t->fd = fd;
 	io_watch_init(&t->watch, &p->loop, fd, fn, p);

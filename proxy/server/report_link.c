@@ -113,18 +113,15 @@ void report_link_ask(struct report_link *l, server_answer_fn fn, const struct sl
 static void link_on_pong(void *ctx, const struct server_answer *a)
 {
 	struct report_link *l = ctx;
-	if (report_link_accepts(l, a) && ++l->pong_count == l->timed_ping)
-		l->fresh_us = l->timed_us;
+	if (report_link_accepts(l, a) && ++l->pong_count + TIMED_PINGS > l->ping_count)
+		l->fresh_us = l->ping_us[l->pong_count % TIMED_PINGS];
 }
 
 uint64_t report_link_ping(struct report_link *l)
 {
 	report_link_ask(l, link_on_pong, RESP_WORDS(SLICE("PING")));
-	if (l->pong_count >= l->timed_ping) {
-		l->timed_ping = l->ping_count + 1;
-		l->timed_us = core_now(l->core);
-	}
-	return ++l->ping_count;
+	l->ping_us[++l->ping_count % TIMED_PINGS] = core_now(l->core);
+	return l->ping_count;
 }
 
 static void link_on_tracking(void *ctx, const struct server_answer *a)

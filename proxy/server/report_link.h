@@ -14,7 +14,7 @@
 #include "common/client/server_conn.h"
 #include "proxy/server/destination.h"
 
-enum { REPORTS_SILENCE_US = 750000 };
+enum { REPORTS_SILENCE_US = 750000, TIMED_PINGS = 8 };
 
 struct report_link;
 
@@ -48,7 +48,7 @@ struct report_link {
 	struct io_timer tick;
 	uint64_t unused_us, silent_us; /* counted in ticks */
 	uint64_t retry_us, retry_at_us;
-	uint64_t timed_ping, timed_us; /* the PING whose answer sets fresh_us, and when it left */
+	uint64_t ping_us[TIMED_PINGS]; /* when the last PINGs left, by their numbers */
 	bool has_warned, is_dirty;
 	struct report_link *dirty_next;
 };
@@ -73,9 +73,9 @@ void report_links_flush(struct core *core);
 bool report_link_adopt(struct report_link *l, const struct snapshot_view *view);
 
 /* How long a read may wait until its server tracks the key. */
-static inline uint64_t report_link_patience_us(const struct dest *d)
+static inline uint64_t report_link_patience_us(const struct server_pool *pool)
 {
-	const uint64_t half_us = d->pool->spec->timeout_ms * UINT64_C(500);
+	const uint64_t half_us = pool->spec->timeout_ms * UINT64_C(500);
 	return half_us > 0 && half_us < REPORTS_SILENCE_US ? half_us : REPORTS_SILENCE_US;
 }
 

@@ -104,11 +104,24 @@ static void tracker_ask(struct tracker *t, struct tracked_key *key)
 	report_link_ask(&t->link, tracker_on_answer, RESP_WORDS(verb, key->name));
 }
 
+/* The pool's user may lack the right to the key of this question, but not to its command. */
+static void tracker_on_trial(void *ctx, const struct server_answer *a)
+{
+	if (!a->why &&
+	    (slice_begins(a->bytes, SLICE("-ERR ")) || memmem(a->bytes.p, a->bytes.n, "'pttl'", 6)))
+		report_link_accepts(ctx, a);
+}
+
 static void tracker_on_up(struct report_link *l)
 {
 	struct tracker *t = (struct tracker *)l;
 	struct tracked_key *key = NULL;
 	t->command_count = t->answer_count = 0;
+	if (l->guards_caches) {
+		report_link_ping(l);
+		report_link_ask(l, tracker_on_trial,
+				RESP_WORDS(SLICE("PTTL"), SLICE(RESP_OWN_PREFIX)));
+	}
 	report_link_track(l, RESP_WORDS(SLICE("CLIENT"), SLICE("TRACKING"), SLICE("ON")));
 	TAILQ_FOREACH (key, &t->asked, asked) tracker_ask(t, key);
 }

@@ -16,6 +16,7 @@ bool client_is_held(struct client_conn *c)
 {
 	if (c->in_flight > 0) return true;
 	c->holds &= (uint8_t)~HOLD_STEPS;
+	c->gets_results = false;
 	return c->holds & HOLD_WAITING;
 }
 

@@ -54,6 +54,7 @@ struct worker_shared {
 	char *element_folder;		  /* redis/blocking/element_file.h; NULL: none */
 	struct mcrouter_history *history; /* NULL: the program is not called mcrouter */
 	struct snapshot_progress snapshots;
+	uint32_t client_id_base;  /* set before the first client comes */
 	uint64_t config_tried_s;  /* atomic; wall clock: the last reload; 0: none */
 	uint64_t config_failures; /* atomic: reloads that were refused */
 };

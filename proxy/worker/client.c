@@ -175,6 +175,14 @@ static bool goes_past_flows(const struct client_conn *c, const struct op_info *i
 	       info->local == LOCAL_KEYS || info->local == LOCAL_PUBLISH;
 }
 
+/* Each dialect has its own connections to a server, so later requests could overtake. */
+static bool changes_dialect(const struct client_conn *c, const struct command *cmd)
+{
+	if (cmd->info->id == RESP_RESET) return c->session.resp == 3;
+	return cmd->info->id == RESP_HELLO && cmd->argc > 1 &&
+	       slice_eq(cmd->argv[1], c->session.resp == 3 ? SLICE("2") : SLICE("3"));
+}
+
 /* For a Redis command that the proxy carries out itself, or sends to all servers. */
 static __attribute__((noinline)) bool client_local_must_wait(struct client_conn *c,
 							     const struct command *cmd)
@@ -182,6 +190,7 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	if (c->in_flight > 0 && flow_holds_client(&c->worker->core, c->id) &&
 	    goes_past_flows(c, cmd->info))
 		return true;
+	if (c->in_flight > 0 && changes_dialect(c, cmd)) return true;
 	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
 	if (cmd->info->id == RESP_CLIENT_TRACKING) return tracking_must_wait(c, cmd);
 	if (cmd->info->id == RESP_EXEC) return c->guard && watch_fetch_must_wait(c, cmd);
@@ -619,7 +628,7 @@ void client_new(struct worker *w, int fd, uint16_t listener)
 	memset(c, 0, sizeof(*c));
 	c->worker = w;
 	c->listener = c->home = listener;
-	c->id = w->next_client_id++;
+	c->id = w->shared->client_id_base + w->next_client_id++;
 	c->since_s = c->active_s = client_now_s(c);
 	c->session.resp = 2;
 	c->reply_bits = FIRST_BITS;

@@ -10,7 +10,6 @@
 #include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/session/replies.h"
-#include "proxy/shared/write_stamps.h"
 #include "proxy/worker/client.h"
 #include "proxy/worker/login.h"
 
@@ -108,7 +107,6 @@ void client_arrive(struct worker *w, struct moved_client *m)
 	c->session = m->session;
 	c->session.user = NULL;
 	replica_reads_note_write(&w->core, c->id); /* it may have written a moment ago */
-	stamp_change(STAMP_OF_ALL);
 	bool good = !m->user || client_stay_user(c, slice_of(m->user));
 	if (!m->user) client_stay_nobody(c);
 	free(m->user);

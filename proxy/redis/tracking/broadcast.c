@@ -62,7 +62,7 @@ static void tell_key(const struct broadcast *b, const struct listening *to, stru
 {
 	struct tracking *t = to->owner;
 	const struct redis_user *user = t->client->session.user;
-	const struct slice selected = client_prefix(t->client);
+	const struct slice selected = t->knows_whole_keys ? SLICE("") : client_prefix(t->client);
 	if (!slice_begins(key, to->database) ||
 	    (to->database.n < selected.n && slice_begins(key, selected)))
 		return;

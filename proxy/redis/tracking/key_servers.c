@@ -102,7 +102,8 @@ static void add_to_digest(const struct client_conn *c, const struct route *entry
 
 uint64_t key_servers_digest(const struct client_conn *c)
 {
-	uint64_t digest = 0;
+	const char *user = c->session.user ? redis_user_name(c->session.user) : "";
+	uint64_t digest = XXH3_64bits(user, strlen(user));
 	client_each_database(c, add_to_digest, &digest);
 	return digest;
 }

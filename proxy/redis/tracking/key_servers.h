@@ -19,7 +19,7 @@ uint32_t key_servers_find(const struct snapshot_view *view, const struct route *
 /* Calls fn for each server behind `entry` that is not ejected, perhaps twice. */
 void key_servers_each(const struct snapshot_view *view, const struct route *entry,
 		      void (*fn)(struct dest *d, void *ctx), void *ctx);
-/* Changes whenever a key of one of the client's databases may get another server. */
+/* Changes with the client's user, and whenever a key of its databases may get another server. */
 uint64_t key_servers_digest(const struct client_conn *c);
 
 #endif

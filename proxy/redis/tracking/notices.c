@@ -52,8 +52,17 @@ void notice_all(struct tracking *t, enum notice_cause cause)
 
 void notice_key(struct tracking *t, struct slice key, enum notice_cause cause)
 {
-	if (t->notices.n > NOTICES_MAX_BYTES) notice_all(t, cause);
+	if (cause == NOTICE_OF_WAIT) resp_put_bulk(&t->after_wait, key);
+	else if (t->notices.n > NOTICES_MAX_BYTES) notice_all(t, cause);
 	else add(t, key, cause);
+	tracking_mark_due(t);
+}
+
+static void end_wait(struct tracking *t)
+{
+	for (struct slice keys = scratch_slice(&t->after_wait); keys.n > 0;)
+		notice_key(t, resp_text(resp_next_value(&keys)), NOTICE_OF_COMMAND);
+	scratch_fini(&t->after_wait);
 }
 
 /* Returns its key. */
@@ -80,7 +89,7 @@ static void put_message(struct scratch *out, uint8_t dialect, struct slice key)
 /* The results of such an EXEC are written one by one, and nothing may come between them. */
 static bool may_be_inside_reply(const struct client_conn *c)
 {
-	return (c->holds & HOLD_STEPS) && c->last;
+	return c->gets_results && c->last;
 }
 
 static void put_behind_replies(struct client_conn *c, const struct scratch *text)
@@ -93,7 +102,10 @@ void notices_place(struct tracking *t)
 	struct client_conn *c = t->client;
 	struct scratch text = { 0 };
 	struct notice n;
-	if (t->mode.redirect || c->session.resp != 3 || may_be_inside_reply(c)) return;
+	if (t->after_wait.n > 0 && !c->waiter) end_wait(t);
+	/* An EXEC that holds its client may add its results to the replies later. */
+	if (t->mode.redirect || c->session.resp != 3 || ((c->holds & HOLD_STEPS) && c->last))
+		return;
 	for (; t->placed_bytes < t->notices.n; t->placed_bytes += sizeof(n) + n.bytes) {
 		const struct slice key = read_notice(t, t->placed_bytes, &n);
 		if (!n.is_of_command) continue;
@@ -194,7 +206,8 @@ static void send_all_due(struct worker_tracking *all)
 			log_warn("client %u closed: it does not read its invalidations", c->id);
 			client_count(c, POOL_subscribers_closed, 1);
 			client_close(c);
-		} else if (t->notices.n == 0 && t->redirected.n == 0 && !t->tells_break) {
+		} else if (t->notices.n + t->after_wait.n + t->redirected.n == 0 &&
+			   !t->tells_break) {
 			LIST_REMOVE(t, due);
 			t->is_due = false;
 		}

@@ -18,6 +18,7 @@
 enum notice_cause {
 	NOTICE_REPORTED,
 	NOTICE_OF_COMMAND, /* of the command that begins now; it comes right behind that reply */
+	NOTICE_OF_WAIT,	   /* the same for a blocking command, whenever that ends */
 };
 
 /* These two only take note, so any callback may call them. `key`: as the client names it. */

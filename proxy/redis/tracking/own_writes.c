@@ -12,9 +12,8 @@ enum {
 
 struct own_write {
 	UT_hash_handle hh;
-	uint64_t key, value; /* digests */
+	uint64_t key, value, pool; /* digests */
 	uint64_t due_us;
-	uint32_t reports; /* that may still come */
 };
 
 struct own_check {
@@ -86,7 +85,7 @@ bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i)
 {
 	const struct slice key = command_key(cmd, i);
 	struct own_write *w = find(t, key);
-	const uint32_t reports = w ? w->reports + 1 : 1;
+	const struct route *entry = worker_entry(t->client->worker, t->client->listener);
 	struct slice value;
 	if (w) drop(t, w);
 	if (!find_value(cmd, i, &value)) return false;
@@ -95,7 +94,7 @@ bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i)
 	*w = (struct own_write){ .key = digest_of(key),
 				 .value = digest_of(value),
 				 .due_us = tracking_now(t) + REPORT_DUE_US,
-				 .reports = reports };
+				 .pool = entry->pool->limits.pool };
 	HASH_ADD(hh, t->own_writes, key, sizeof(w->key), w);
 	return true;
 }
@@ -115,11 +114,12 @@ bool own_writes_check(struct tracking *t, const struct report_link *l, struct sl
 		      size_t prefix_bytes)
 {
 	struct own_write *w = find(t, key);
-	if (!w || tracking_now(t) > w->due_us) return false;
+	if (!w || w->pool != l->dest->pool->limits.pool || tracking_now(t) > w->due_us)
+		return false;
 	struct own_check *check = xmalloc(sizeof(*check) + key.n);
 	*check = (struct own_check){ t->client->worker, t->id, w->value, key.n - prefix_bytes };
 	memcpy(check->key, key.p + prefix_bytes, check->key_bytes);
 	server_conn_ask_words(l->conn, on_value, check, RESP_WORDS(SLICE("GET"), key));
-	if (--w->reports == 0) drop(t, w);
+	drop(t, w);
 	return true;
 }

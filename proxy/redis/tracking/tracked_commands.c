@@ -86,8 +86,10 @@ static void invalidate_written(struct tracking *t, const struct command *cmd, ui
 	const bool may_skip = t->mode.skips_own && !t->client->session.in_transaction;
 	if (!may_have || (may_skip && own_writes_note(t, cmd, i))) return;
 	own_writes_forget(t, key);
-	notice_key(t, name, NOTICE_OF_COMMAND);
-	read_keys_forget(t, key);
+	/* While a client waits, others may change the key. */
+	const bool waits = cmd->info->local == LOCAL_WAIT;
+	notice_key(t, name, waits ? NOTICE_OF_WAIT : NOTICE_OF_COMMAND);
+	if (!waits) read_keys_forget(t, key);
 }
 
 static void begin(struct command_walk *walk, const struct command *cmd)
@@ -97,6 +99,7 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 	const bool flushes = info->id == RESP_FLUSHALL || info->id == RESP_FLUSHDB;
 	if (info->route == OP_REFUSED || (cmd->key_count == 0 && !flushes)) return;
 	t->used_us = tracking_now(t);
+	t->knows_whole_keys |= t->client->session.prefix_bytes == 0;
 	if (flushes) notice_all(t, NOTICE_OF_COMMAND);
 	const uint32_t tracked = tracked_count(walk, cmd);
 	for (uint32_t i = 0; i < cmd->key_count; i++) {
@@ -104,8 +107,11 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 		/* The change that ends its wait uses up the tracking. So this reply is not tracked.
 		 */
 		if (i < tracked && info->id == RESP_XREAD_BLOCK)
-			read_keys_forget(t, command_key(cmd, i));
-		if (i < tracked) read_keys_on_read(t, command_key(cmd, i), resp_runs_script(info));
+			notice_key(t,
+				   key_behind(command_key(cmd, i), t->client->session.prefix_bytes),
+				   NOTICE_OF_WAIT);
+		else if (i < tracked)
+			read_keys_on_read(t, command_key(cmd, i), resp_runs_script(info));
 		if (info->access == OP_WRITE && info->id != RESP_XREAD_BLOCK)
 			invalidate_written(t, cmd, i);
 	}

@@ -61,6 +61,9 @@ bool tracking_must_wait(struct client_conn *c, const struct command *cmd)
 	}
 	key_prefixes_fini(&prefixes);
 	scratch_fini(&error);
+	if (t->links_due_us == 0)
+		t->links_due_us = tracking_now(t) + report_link_patience_us(entry->pool);
+	waits &= tracking_now(t) < t->links_due_us;
 	if (waits) io_timer_set(&t->wake, LOOK_AGAIN_US);
 	return waits || t->check == CHECK_ASKED;
 }
@@ -114,7 +117,7 @@ void tracking_switch_off(struct client_conn *c)
 	tracking_count_at(t, NULL);
 	t->mode = (struct tracking_mode){ 0 };
 	t->has_chosen = t->tells_break = false;
-	t->placed_bytes = t->notices.n = 0;
+	t->placed_bytes = t->notices.n = t->after_wait.n = 0;
 }
 
 static void answer_tracking(struct local_reply *a, struct tracking *t, const struct route *entry)
@@ -125,6 +128,7 @@ static void answer_tracking(struct local_reply *a, struct tracking *t, const str
 	const bool is_good = tracking_options_read(a, &t->mode, &t->prefixes, &mode, &prefixes) &&
 			     (!mode.is_on || may_switch_on(a, t, entry, mode.redirect));
 	t->check = CHECK_NONE;
+	t->links_due_us = 0;
 	if (is_good) put_status(a, "OK");
 	if (!is_good || !mode.is_on) {
 		key_prefixes_fini(&prefixes);

@@ -46,6 +46,7 @@ void tracking_free(struct tracking *t)
 	t->client->tracking = NULL;
 	io_timer_stop(&t->wake);
 	scratch_fini(&t->notices);
+	scratch_fini(&t->after_wait);
 	scratch_fini(&t->redirected);
 	free(t);
 }

@@ -21,10 +21,12 @@ struct tracking {
 	UT_hash_handle hh;
 	struct key_prefixes prefixes; /* BCAST; at least one, which may be empty */
 	bool has_chosen;	      /* CLIENT CACHING applies to the next command */
+	bool knows_whole_keys;	      /* it has used a database without a prefix */
 	bool is_target;		      /* of a REDIRECT */
 	bool is_waiting;	      /* its next command has asked the servers already */
 	enum redirect_check check;    /* of the REDIRECT in that command */
 	uint64_t checked;	      /* the id that `check` is about */
+	uint64_t links_due_us; /* CLIENT TRACKING waits for links until then; 0: it does not wait */
 	struct io_timer wake;
 	uint64_t servers_digest; /* key_servers.h */
 	uint64_t *metrics;	 /* while it is on: of its pool */
@@ -34,6 +36,7 @@ struct tracking {
 	struct scratch notices;
 	size_t placed_bytes;	   /* notices_place() has seen so many */
 	size_t unread_bytes;	   /* of invalidations in its output, at most */
+	struct scratch after_wait; /* the keys of NOTICE_OF_WAIT, as RESP values */
 	struct scratch redirected; /* keys from other clients, as RESP values */
 	bool tells_break;	   /* tracking-redir-broken is due */
 	bool is_due;

@@ -159,6 +159,7 @@ static void tell_with_own(struct request *req, uint32_t count, struct slice expe
 	struct scratch head = { 0 };
 	struct expected e;
 	resp_put_head(&head, '*', count);
+	c->gets_results = true;
 	client_on_answer(&req->bottom, req,
 			 &(struct answer){ .bytes = scratch_slice(&head), .kind = REPLY_HIT });
 	while (expected.n > 0) {

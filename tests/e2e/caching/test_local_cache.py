@@ -9,6 +9,7 @@ import pytest
 from harness.env import wait_for
 from harness.pairs import PROGRAMS, AnyRedis
 from harness.proxy import pool
+from harness.sentinels import copies, entry, wait_primary
 from harness.tracking import PATIENT, ReportRelay, cache_count, reload, undisturbed, warm
 from harness.wire import bulk, command
 
@@ -198,3 +199,17 @@ def test_prefixes_rights_and_a_reload(world):
     assert c.resp_all([("AUTH", "few", "x"), ("GET", "hot:1")])[1].startswith(b"-NOPERM")
     reload(proxy, {"p": pool("redis", servers, **PATIENT)})
     wait_for(lambda: cache_count(proxy, "bytes") == 0, 30, "no cache")
+
+
+def test_misses_of_cached_keys_go_to_the_primary_too(world):
+    primary, replica = copies(world, 2)
+    replica.call("CONFIG", "SET", "replica-read-only", "no")
+    replica.call("MSET", "hot", "old", "cold", "old")
+    pools = described([], {"prefixes": ["hot"]}, reads="replicas", promoted_by="other")
+    pools["p"]["servers"] = [entry("s0", [primary, replica])]
+    proxy = world.proxy(pools)
+    wait_primary(proxy, primary)
+    c = world.add(proxy.raw())
+    wait_for(lambda: c.resp("GET", "cold") == bulk(b"old"), 30, "a read of the replica")
+    for _ in range(3):
+        assert c.resp_all([("GET", "hot"), ("MGET", "hot")]) == [NIL, b"*1\r\n" + NIL]

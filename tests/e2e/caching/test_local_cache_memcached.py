@@ -4,8 +4,11 @@ import base64
 import random
 import re
 import time
+from concurrent.futures import ThreadPoolExecutor
 
+from harness.env import wait_for
 from harness.proxy import pool
+from harness.successor import reaper, take_over  # noqa: F401
 from harness.tracking import PATIENT, cache_count, undisturbed, warm
 
 
@@ -89,3 +92,40 @@ def test_the_lease_of_a_stale_item_goes_to_a_client(world):
     ask(c, b"md k I\r\n")
     assert c.mc_get(b"k") == b"v"
     assert [b" W" in ask(c, b"mg k v\r\n") for _ in range(8)] == [True] + [False] * 7
+
+
+def test_keys_without_a_hit_push_no_hot_key_out(world):
+    proxy = world.proxy({"p": pool("memcached", world.memcached(1), **PATIENT,
+                                   local_cache={"memory": "128k", "max_age_ms": 3_600_000})})
+    c = world.add(proxy.raw())
+    c.mc_set(b"hot", b"v")
+    warm(proxy, lambda: c.mc_get(b"hot"))
+    for first in range(0, 1000, 20):
+        ask(c, b"".join(b"ms %d 1\r\nv\r\n" % i for i in range(first, first + 20)))
+        ask(c, b"".join(b"get %d\r\n" % i * 3 for i in range(first, first + 20)))
+    assert cache_count(proxy, "evictions_total") > 500
+    before = cache_count(proxy, "hits_total")
+    c.mc_get(b"hot")
+    assert cache_count(proxy, "hits_total") == before + 1
+
+
+def test_a_write_that_ends_in_the_old_process_is_seen_in_the_new_one(world):
+    proxy = world.proxy({"p": pool("memcached", world.memcached(1), **PATIENT,
+                                   local_cache={"max_age_ms": 3_600_000})},
+                        proxy_options={"shutdown_timeout_ms": 120000})
+    writer = world.add(proxy.raw())
+    writer.mc_set(b"k", b"old")
+    writer.send(b"set k 0 0 200000\r\n" + b"n" * 150000)
+    wait_for(lambda: proxy.metric("twinring_pool_client_request_bytes_total") > 150000, 30,
+             "the beginning")
+    old = proxy.ready["pid"]
+    with ThreadPoolExecutor() as threads:
+        upgrade = threads.submit(take_over, world, proxy)
+        wait_for(lambda: "clients go over" in proxy.log() and proxy.ready["pid"] != old, 30,
+                 "the new process")
+        c = world.add(proxy.raw())
+        assert [c.mc_get(b"k") for _ in range(9)] == [b"old"] * 9
+        assert writer.mc(b"n" * 50000 + b"\r\nquit\r\n") == b"STORED\r\n"
+        assert c.mc_get(b"k")[:3] == b"nnn"
+        upgrade.result()
+    warm(proxy, lambda: c.mc_get(b"k"))

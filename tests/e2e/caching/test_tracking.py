@@ -166,12 +166,46 @@ def test_redirect_reaches_a_subscriber_on_any_thread(world, proxy):
     assert b"broken_redirect" in c("CLIENT", "TRACKINGINFO")[b"flags"]
 
 
-def test_a_client_that_waits_for_an_element_is_told(world, proxy):
+@pytest.mark.parametrize("wait", ["BLPOP nothing 0", "BLMOVE {seen}from seen LEFT LEFT 0"])
+def test_a_client_that_waits_for_an_element_is_told(world, proxy, wait):
     c = Tracked(world.add(proxy.raw("p")), "ON")
-    c.raw.send(command("GET", "seen") + command("BLPOP", "nothing", 0))
+    c.raw.send(command("LLEN", "seen") + command(*wait.split()))
     c.reply()
-    world.add(proxy.raw("p")).resp("INCR", "seen")
+    world.add(proxy.raw("p")).resp("RPUSH", "seen", 1)
     assert decode(c.raw.resp_raw()) == [b"invalidate", [b"seen"]]
+
+
+def test_the_reply_that_ends_a_wait_is_invalidated_at_the_target(world, proxy):
+    target = Tracked(world.add(proxy.raw("p")))
+    c = Tracked(world.add(proxy.raw("p")), "ON", "REDIRECT", target("CLIENT", "ID"))
+    c.raw.send(command("XREAD", "BLOCK", 0, "STREAMS", "awaited", 0))
+    assert target.raw.silent(0.3)
+    target("XADD", "awaited", "*", "f", 1)
+    assert c.reply()
+    target.hears("awaited")
+
+
+@pytest.mark.parametrize("change", ["SELECT 1", "AUTH few x"])
+def test_bcast_still_tells_of_what_was_read_before(world, proxy, change):
+    c = Tracked(world.add(proxy.raw("p")), "ON", "BCAST")
+    c.many(words(f"GET one:before; {change}"))
+    world.add(proxy.raw("p")).resp("INCR", "one:before")
+    c.hears("one:before")
+
+
+def test_noloop_keeps_the_pools_of_databases_apart(world, proxy):
+    writer = world.add(proxy.raw("p"))
+    writer.resp("SET", "twice", 1)
+    c = Tracked(world.add(proxy.raw("p")), "ON", "NOLOOP")
+    c.many(words("GET twice; SELECT 2; GET twice; DEL twice"))
+    writer.resp("DEL", "twice")
+    c.hears("twice")
+
+
+def test_a_pipeline_keeps_its_order_when_the_dialect_changes(world, proxy):
+    c = Tracked(world.add(proxy.raw("p")))
+    asked = words("INCR turn; HELLO 2; INCR turn; HELLO 3; INCR turn; RESET; INCR turn; HELLO 3")
+    assert c.many(asked * 20)[::2] == list(range(1, 81))
 
 
 def test_a_user_hears_only_of_its_keys(world, proxy, servers):

@@ -8,7 +8,7 @@ from harness.env import wait_for
 from harness.proxy import pool
 from harness.sentinels import copies, entry, wait_primary
 from harness.successor import reaper, take_over  # noqa: F401
-from harness.tracking import PATIENT, ReportRelay, Tracked, reload
+from harness.tracking import PATIENT, ReportRelay, Tracked, reload, undisturbed
 from harness.wire import command, decode
 
 MODES = pytest.mark.parametrize("options", [("ON",), ("ON", "BCAST")], ids=["keys", "bcast"])
@@ -37,7 +37,8 @@ def test_a_change_without_a_report_of_its_key(world, options, fault):
         c.holds("other")
 
 
-def test_a_stalled_server_holds_up_no_invalidation(world):
+@pytest.mark.parametrize("in_transaction", [False, True])
+def test_a_stalled_server_holds_up_no_invalidation(world, in_transaction):
     servers = world.redis(2)
     proxy = world.proxy({"p": pool("redis", servers, timeout_ms=0)})
     world.add(proxy.raw()).resp_all([("SET", f"k{i}", 0) for i in range(30)])
@@ -45,10 +46,12 @@ def test_a_stalled_server_holds_up_no_invalidation(world):
     c = Tracked(world.add(proxy.raw()), "ON")
     c.holds(keys["a"])
     servers[1].pause()
-    c.raw.send(command("SET", keys["b"], 1))
+    if in_transaction:
+        c.many([("MULTI",), ("CLIENT", "ID"), ("SET", keys["b"], 1)])
+    c.raw.send(command("EXEC") if in_transaction else command("SET", keys["b"], 1))
     wait_for(lambda: proxy.metric("twinring_pool_writes_total") == 31, 30, "the write")
     servers[0].call("SET", keys["a"], 1)
-    assert decode(c.raw.resp_raw()) == [b"invalidate", [keys["a"]]]
+    assert c.heard or decode(c.raw.resp_raw()) == [b"invalidate", [keys["a"]]]
     servers[1].resume()
 
 
@@ -92,9 +95,24 @@ def test_an_upgrade_closes_only_those_that_cache(world):
     plain, target, subscriber = (Tracked(world.add(proxy.raw())) for _ in range(3))
     subscriber.raw.resp("SUBSCRIBE", "__redis__:invalidate")
     c = Tracked(world.add(proxy.raw()), "ON", "REDIRECT", target("CLIENT", "ID"))
+    number = plain("CLIENT", "ID")
     take_over(world, proxy)
     assert c.raw.closed() and target.raw.closed() and subscriber.raw.closed()
     assert plain("PING") == b"PONG"
+    for new in [Tracked(world.add(proxy.raw())) for _ in range(4)]:
+        assert "does not exist" in str(new("CLIENT", "TRACKING", "ON", "REDIRECT", number))
+
+
+def test_late_reports_are_no_loss(world):
+    relay = world.relay(world.redis(1)[0].addr)
+    c = Tracked(world.add(world.proxy({"p": pool("redis", [relay.text], **PATIENT)}).raw()), "ON")
+
+    def check():
+        relay.down.delay = 0
+        c.holds("k")
+        relay.down.delay = 0.3
+        assert c.raw.silent(1.5)
+    undisturbed(check)
 
 
 @MODES
@@ -110,13 +128,14 @@ def test_tracked_reads_go_to_the_primary(world, options):
     assert Tracked(world.add(proxy.raw()), *options)("GET", "k") is None
 
 
-def test_a_server_that_refuses_is_named(world):
+@pytest.mark.parametrize("right", ["client|tracking", "pttl", "ping"])
+def test_a_server_that_refuses_is_named(world, right):
     servers = world.redis(2)
-    servers[1].call("ACL", "SETUSER", "default", "-client|tracking")
+    servers[1].call("ACL", "SETUSER", "default", f"-{right}")
     c = world.add(world.proxy({"p": pool("redis", servers, names=["a", "b"], **PATIENT)}).raw())
     wait_for(lambda: b"server b does not report changes: -NOPERM"
              in c.resp("CLIENT", "TRACKING", "ON"), 30, "the refusal")
-    servers[1].call("ACL", "SETUSER", "default", "+client|tracking")
+    servers[1].call("ACL", "SETUSER", "default", f"+{right}")
     wait_for(lambda: c.resp("CLIENT", "TRACKING", "ON") == b"+OK\r\n", 30, "tracking")
 
 
