@@ -213,7 +213,9 @@ def test_what_stands_in_a_pool_route(world):
     assert len({r.ask(f"route(get,l{i})") for i in range(20)}) == 1
     with first.raw() as c:
         assert c.mc_set(b"w", b"v") == b"STORED\r\n"
-    assert [r.get(b"w") for _ in range(12)] == [None] * 10 + [b"v"] * 2  # its own server is cold
+    assert [r.get(b"w") for _ in range(10)] == [None] * 10
+    # Its own server is cold now, and gets one read in a hundred by chance.
+    assert [r.get(b"w") for _ in range(10)].count(b"v") >= 6
     status, said = check(world, {"pools": pools, "route": route})
     assert status == 0 and "the shadow is left out" in said, said
 

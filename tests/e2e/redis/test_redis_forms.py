@@ -71,6 +71,8 @@ def not_long(name, form):
         form[-1] = b"10"
     if name == "client|reply":  # without replies nothing could be compared
         form[-1] = b"ON"
+    if name == "client|tracking":  # invalidations are no replies; ../caching compares them
+        form[2] = b"OFF"
     if name.startswith("xread"):
         words = [word.lower() for word in form]
         if b"block" in words:
