@@ -4,12 +4,12 @@
 
 #include "common/base/memory.h"
 
-enum { READS_NEEDED = 3 };
+enum { READS_NEEDED = 3, READS_POSTPONED = 100 };
 
 struct read_count {
 	uint16_t fingerprint;
 	uint8_t period; /* of the last read; it wraps around */
-	uint8_t reads;
+	uint8_t reads;	/* that are still needed */
 };
 
 void admission_init(struct read_admission *a, size_t bytes, uint64_t period_us)
@@ -33,14 +33,20 @@ static struct read_count count_of(const struct read_admission *a, uint64_t hash,
 bool admission_count(struct read_admission *a, uint64_t hash, uint64_t now_us)
 {
 	struct read_count *kept = &a->counts[hash & a->mask];
-	struct read_count count = count_of(a, hash, now_us, 1);
-	if (kept->fingerprint == count.fingerprint && (uint8_t)(count.period - kept->period) < 2)
-		count.reads = (kept->reads + 1) % READS_NEEDED;
+	struct read_count count = count_of(a, hash, now_us, READS_NEEDED - 1);
+	if (kept->reads > 0 && kept->fingerprint == count.fingerprint &&
+	    (uint8_t)(count.period - kept->period) < 2)
+		count.reads = kept->reads - 1;
 	*kept = count;
 	return count.reads == 0;
 }
 
 void admission_favour(struct read_admission *a, uint64_t hash, uint64_t now_us)
 {
-	a->counts[hash & a->mask] = count_of(a, hash, now_us, READS_NEEDED - 1);
+	a->counts[hash & a->mask] = count_of(a, hash, now_us, 1);
+}
+
+void admission_postpone(struct read_admission *a, uint64_t hash, uint64_t now_us)
+{
+	a->counts[hash & a->mask] = count_of(a, hash, now_us, READS_POSTPONED);
 }

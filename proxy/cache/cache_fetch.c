@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/proto/memcached/codec_mc.h"
+#include "common/proto/redis/resp_value.h"
 
 enum { SECOND_US = 1000000 };
 
@@ -66,7 +67,10 @@ static void on_answer(struct frame *frame, struct request *req, const struct ans
 	struct cache_entry *e = f->entry;
 	if (e) {
 		e->fetch = NULL;
-		if (is_shared && a->kind != REPLY_ERROR && e->until_us > core_now(core))
+		if (f->expects_miss && !resp_is_nil(a->bytes) &&
+		    !slice_eq(a->bytes, SLICE(":0\r\n")))
+			cache_entry_reject(e);
+		else if (is_shared && a->kind != REPLY_ERROR && e->until_us > core_now(core))
 			cache_entry_fill(e, &reply);
 		else cache_entry_drop(e);
 	}
@@ -99,10 +103,11 @@ static void take_lifetime(const struct cache_fetch *f, int64_t lifetime_ms)
 		shorten(f->entry, f->began_us + (uint64_t)lifetime_ms * 1000);
 }
 
-static void on_field_lifetime(void *ctx, int64_t lifetime_ms)
+static void on_field_lifetime(void *ctx, int64_t lifetime_ms, bool lacks_field)
 {
 	struct cache_fetch *f = ctx;
 	f->fields = NULL;
+	f->expects_miss = lacks_field;
 	take_lifetime(f, lifetime_ms);
 	send_read(f);
 }

@@ -112,6 +112,13 @@ void cache_entry_drop(struct cache_entry *e)
 	free(e);
 }
 
+void cache_entry_reject(struct cache_entry *e)
+{
+	admission_postpone(&e->table->admission, e->hash, core_now(e->table->core));
+	e->was_used = false;
+	cache_entry_drop(e);
+}
+
 void cache_entry_invalidate(struct cache_entry *e)
 {
 	metric_add(&e->table->metrics[POOL_local_cache_invalidations], 1);
@@ -156,7 +163,7 @@ void cache_entry_fill(struct cache_entry *e, const struct cached_reply *reply)
 {
 	struct cache_table *t = e->table;
 	if (reply->bytes.n > t->max_bytes / LARGEST_SHARE) {
-		cache_entry_drop(e);
+		cache_entry_reject(e);
 		return;
 	}
 	leave_queue(e);

@@ -40,6 +40,7 @@ struct cache_fetch {
 	uint32_t lane;
 	bool is_sent;			  /* else it waits until the server tracks the key */
 	struct lifetime_question *fields; /* under way; or NULL */
+	bool expects_miss;		  /* any other reply is not kept */
 	struct io_timer patience;
 	size_t key_bytes;
 	char key[];
@@ -71,6 +72,8 @@ struct cache_entry *cache_table_add(struct cache_table *t, uint64_t hash,
 /* Copies the reply, or drops the entry if that is too large. */
 void cache_entry_fill(struct cache_entry *e, const struct cached_reply *reply);
 void cache_entry_drop(struct cache_entry *e);
+/* Drops an entry whose reply cannot be kept. Its read is not fetched again soon. */
+void cache_entry_reject(struct cache_entry *e);
 /* Drops an entry whose key may have changed. */
 void cache_entry_invalidate(struct cache_entry *e);
 

@@ -7,11 +7,12 @@ struct lifetime_question {
 	const struct cached_read *read;
 	field_lifetime_fn *fn; /* NULL: it is cancelled */
 	void *ctx;
+	bool lacks_field;
 };
 
 static void finish(struct lifetime_question *q, int64_t lifetime_ms)
 {
-	if (q->fn) q->fn(q->ctx, lifetime_ms);
+	if (q->fn) q->fn(q->ctx, lifetime_ms, q->lacks_field);
 	free(q);
 }
 
@@ -24,6 +25,7 @@ static void on_lifetimes(void *ctx, const struct server_answer *a)
 	q->link->lacks_field_lifetimes |= is_unknown;
 	while (lifetimes.left > 0) {
 		if (!resp_integer(resp_next(&lifetimes), &ms)) ms = 0;
+		q->lacks_field |= ms < -1;
 		if (ms >= 0 && (least_ms < 0 || ms < least_ms)) least_ms = ms;
 	}
 	finish(q, least_ms);
@@ -63,7 +65,7 @@ struct lifetime_question *field_lifetimes_ask(struct report_link *l, const struc
 	if (resp_command_of(read->info)->group != GROUP_HASH || l->lacks_field_lifetimes)
 		return NULL;
 	struct lifetime_question *q = xmalloc(sizeof(*q));
-	*q = (struct lifetime_question){ l, read, fn, ctx };
+	*q = (struct lifetime_question){ l, read, fn, ctx, false };
 	if (read->arguments.n > 0) ask_lifetimes(q, read->arguments);
 	else server_conn_ask_words(l->conn, on_fields, q, RESP_WORDS(SLICE("HKEYS"), read->key));
 	return q;

@@ -15,8 +15,9 @@
 
 struct lifetime_question;
 
-/* `lifetime_ms`: -1 if no field expires. */
-typedef void field_lifetime_fn(void *ctx, int64_t lifetime_ms);
+/* `lifetime_ms`: -1 if no field expires. `lacks_field`: Redis also says so in the last millisecond
+ * of a field, in which a read still finds it. */
+typedef void field_lifetime_fn(void *ctx, int64_t lifetime_ms, bool lacks_field);
 
 /* The link is ready, and tracks the key. `read` must stay valid until the answer. NULL: there is
  * nothing to ask, and `fn` is not called. */

@@ -112,7 +112,9 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 		cache_entry_drop(e);
 	} else if (e) {
 		e->is_used = e->was_used = true;
-		return server_is_fit(s) ? e : NULL;
+		const bool has_room =
+		    turn_budget_take(&all->waiting->budgets, v->lane, now_us, e->reply.bytes.n);
+		return has_room && server_is_fit(s) ? e : NULL;
 	}
 	if (!admission_count(&t->admission, hash, now_us)) return NULL;
 	const uint64_t stamp = stamps_of(s, key_hash);
@@ -169,10 +171,10 @@ static bool take_read(struct dest_cache *base, struct request *req)
 	    cached_read_form(protocol, req->info, req->head, req->key_count, &v.read);
 	if (form == READ_UNCACHED || (form == READ_OF_ONE_KEY && !is_for_key(cache, req->key)))
 		return false;
-	const bool is_taken = may_take(s, req);
+
 	/* A replica may lack a write that the cache has shown already. */
-	if (s->dest->detour == DETOUR_READS && s->dest->state == DEST_READY) req->keeps_dest = true;
-	if (!is_taken) return false;
+	req->prefers_primary = true;
+	if (!may_take(s, req)) return false;
 	if (form == READ_OF_MANY_KEYS)
 		return partial_read_take(s->dest, req, look_up_one_of_many, &v);
 	struct cache_entry *e = find_or_fetch(&v);

@@ -3,8 +3,6 @@
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/codec_resp.h"
 
-enum { CACHED_MAX_BYTES = 1 << 20 };
-
 struct partial_read {
 	struct core *core;
 	struct request *parent;
@@ -100,7 +98,7 @@ static void ask_server(struct dest *d, const struct partial_read *begun, uint32_
 	req->lane = parent->lane;
 	req->via = parent->via;
 	req->patience = parent->patience;
-	req->keeps_dest = parent->keeps_dest;
+	req->prefers_primary = true;
 	req->is_extra = parent->is_extra;
 	if (parent->info->keep_sent) request_keep_bytes(p->core, parent);
 	parent->flags |= REQ_QUEUED;
@@ -121,9 +119,7 @@ bool partial_read_take(struct dest *d, struct request *req, cache_lookup_fn *loo
 	for (uint32_t i = 0; i < req->key_count; i++) {
 		const char *begin = rest.p;
 		const struct slice key = next_key(p.protocol, &rest);
-		/* One request may name a large value very often. */
-		const struct cached_reply *reply =
-		    p.cached.n < CACHED_MAX_BYTES ? lookup(ctx, key) : NULL;
+		const struct cached_reply *reply = lookup(ctx, key);
 		if (reply) {
 			cached_read_put_value(p.protocol, key, reply, &p.cached);
 			p.hits += reply->kind == REPLY_HIT;

@@ -9,6 +9,7 @@ struct waiting_read {
 
 void waiting_reads_init(struct waiting_reads *all)
 {
+	all->budgets = (struct turn_budgets){ 0 };
 	for (size_t i = 0; i < WAITING_LISTS; i++) TAILQ_INIT(&all->by_client[i]);
 }
 
@@ -82,7 +83,7 @@ void read_group_fail(struct read_group *g, const struct answer *failure)
 	struct core *core = g->dest->core;
 	for (struct waiting_read *r; (r = TAILQ_FIRST(&g->reads));) {
 		const bool has_time = half_us == 0 || core_now(core) < r->req->start_us + half_us;
-		if (has_time && failure->err != ERR_SHUTDOWN) {
+		if ((has_time || g->pool->reads_replicas) && failure->err != ERR_SHUTDOWN) {
 			release(r);
 			continue;
 		}
@@ -99,6 +100,11 @@ void read_group_answer(struct read_group *g, const struct cached_reply *reply,
 	struct answer a = *fetched;
 	if (protocol == PROTOCOL_MEMCACHED) a.buf = NULL;
 	for (struct waiting_read *r; (r = TAILQ_FIRST(&g->reads));) {
+		if (!turn_budget_take(&g->all->budgets, r->req->lane, core_now(g->dest->core),
+				      reply->bytes.n)) {
+			release(r);
+			continue;
+		}
 		if (!r->is_first) {
 			count(g, POOL_local_cache_joined, 1);
 			count(g, POOL_local_cache_saved_bytes, reply->bytes.n);

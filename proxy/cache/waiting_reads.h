@@ -8,6 +8,7 @@
 #define TWINRING_PROXY_CACHE_WAITING_READS_H
 
 #include "proxy/cache/cached_read.h"
+#include "proxy/cache/turn_budget.h"
 #include "proxy/server/destination.h"
 
 enum { WAITING_LISTS = 128 };
@@ -17,6 +18,7 @@ TAILQ_HEAD(read_queue, waiting_read);
 /* All waiting reads of a worker, by their clients. */
 struct waiting_reads {
 	struct read_queue by_client[WAITING_LISTS];
+	struct turn_budgets budgets; /* for these, and for hits */
 };
 
 /* The reads that wait for one reply. */

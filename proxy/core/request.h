@@ -162,6 +162,8 @@ struct request {
 	bool is_sample : 1;   /* its answer names the server of its key: sample.h */
 	bool has_script : 1;  /* kept_script is set */
 
+	bool prefers_primary : 1; /* a replica gets this read only if the primary fails */
+
 	struct slice key, head, body;
 	const struct command *cmd;   /* as long as `key`; NULL: a part of a split request */
 	struct buf *in;		     /* head and body may lie in it; borrowed during route_send() */

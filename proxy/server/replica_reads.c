@@ -32,6 +32,7 @@ struct open_read {
 	const struct server_copy *copies; /* in the parent's snapshot */
 	struct dest *primary;		  /* in the parent's view */
 	uint32_t place;			  /* of the present try: dest_at() */
+	uint32_t preferred;		  /* replicas that are tried before the primary */
 	size_t bytes;
 	char text[];
 };
@@ -123,7 +124,7 @@ void replica_reads_on_reply(struct core *core, const struct request *req)
 /* The order of tries: the preferred replicas, the primary, the other replicas. */
 static struct dest *dest_at(const struct open_read *read, uint32_t place)
 {
-	const uint32_t preferred = read->copies->preferred_count;
+	const uint32_t preferred = read->preferred;
 	if (place == preferred) return read->primary;
 	const uint32_t index =
 	    place < preferred ? (read->parent->lane % preferred + place) % preferred : place - 1;
@@ -192,8 +193,7 @@ static void finish(struct open_read *read, struct request *try, const struct ans
 	struct core *core = read->core;
 	struct answer answer = *a;
 	answer.in_doubt = NULL; /* a read changes nothing */
-	if (a->err == ERR_NONE && read->place != read->copies->preferred_count)
-		count(read, POOL_replica_reads);
+	if (a->err == ERR_NONE && read->place != read->preferred) count(read, POOL_replica_reads);
 	leave_reader(read);
 	buf_unref(read->memory);
 	if (!(parent->flags & REQ_AWAITED)) {
@@ -233,6 +233,8 @@ static void begin_read(struct dest *d, struct request *req, struct reading_clien
 				    .reader = reader,
 				    .copies = d->server->copy,
 				    .primary = d,
+				    .preferred =
+					req->prefers_primary ? 0 : d->server->copy->preferred_count,
 				    .bytes = bytes };
 	memcpy(read->text, req->head.p, req->head.n);
 	if (req->body.n > 0) memcpy(read->text + req->head.n, req->body.p, req->body.n);
@@ -250,9 +252,9 @@ static void move_reads_to_primary(struct reading_client *reader, const struct de
 		if (strcmp(read->primary->server->spec->ring_name, d->server->spec->ring_name) != 0)
 			continue;
 		leave_reader(read);
-		if (read->place == read->copies->preferred_count) continue;
+		if (read->place == read->preferred) continue;
 		read->try->bottom = request_unheeded(read->core);
-		read->place = read->copies->preferred_count;
+		read->place = read->preferred;
 		send_try(read);
 	}
 }

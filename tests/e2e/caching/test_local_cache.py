@@ -28,8 +28,8 @@ def behind_relay(world, threads=2, **options):
     return server, relay, world.proxy(described([relay.text], **options), threads=threads)
 
 
-def gets(server):
-    found = re.search(rb"cmdstat_get:calls=(\d+)", server.call("INFO", "commandstats"))
+def calls(server, name=b"get"):
+    found = re.search(rb"cmdstat_%s:calls=(\d+)" % name, server.call("INFO", "commandstats"))
     return int(found[1]) if found else 0
 
 
@@ -127,7 +127,9 @@ def test_no_field_outlives_its_lifetime(world, program, read):
                     ("HPEXPIRE", "h", 400, "FIELDS", 1, "brief")])
         assert b"value" in warm(proxy, lambda: c.resp(*read.split()))
     undisturbed(cached)
-    time.sleep(0.41)
+    end = time.monotonic() + 0.41
+    while time.monotonic() < end:  # so that a fetch meets the last millisecond
+        c.resp(*read.split())
     assert c.resp(*read.split()) == server.call(*read.split())
 
 
@@ -139,9 +141,9 @@ def test_equal_reads_wait_for_one_reply(world):
     def check():
         warm(proxy, lambda: c.resp("GET", "k"))
         c.resp("SET", "k", "v")
-        before = gets(server)
+        before = calls(server)
         assert c.resp_all([("GET", "k")] * 15) == [bulk(b"v")] * 15
-        assert gets(server) == before + 1
+        assert calls(server) == before + 1
     undisturbed(check)
     assert cache_count(proxy, "joined_total") >= 14
 
@@ -192,10 +194,10 @@ def test_prefixes_rights_and_a_reload(world):
     warm(proxy, lambda: c.resp("GET", "hot:1"))
     assert c.resp_all([("INCR", "hot:1"), ("GET", "hot:1")])[1] == bulk(b"2")
     warm(proxy, lambda: c.resp("GET", "hot:1"))
-    before = gets(servers[0])
+    before = calls(servers[0])
     for _ in range(10):
         c.resp("GET", "cold")
-    assert gets(servers[0]) == before + 10
+    assert calls(servers[0]) == before + 10
     assert c.resp_all([("AUTH", "few", "x"), ("GET", "hot:1")])[1].startswith(b"-NOPERM")
     reload(proxy, {"p": pool("redis", servers, **PATIENT)})
     wait_for(lambda: cache_count(proxy, "bytes") == 0, 30, "no cache")
@@ -213,3 +215,28 @@ def test_misses_of_cached_keys_go_to_the_primary_too(world):
     wait_for(lambda: c.resp("GET", "cold") == bulk(b"old"), 30, "a read of the replica")
     for _ in range(3):
         assert c.resp_all([("GET", "hot"), ("MGET", "hot")]) == [NIL, b"*1\r\n" + NIL]
+    primary.kill()
+    assert c.resp("GET", "hot") == bulk(b"old")
+
+
+def test_a_pipeline_of_large_hits_is_not_copied_at_once(world):
+    proxy = world.proxy(described(world.redis(1)))
+    c, value = world.add(proxy.raw()), b"v" * 500_000
+    c.resp("SET", "large", value)
+    warm(proxy, lambda: c.resp("GET", "large"))
+    c.resp_all([("GET", "small")] * 3000)
+    before = cache_count(proxy, "saved_bytes_total")
+    assert c.resp_all([("GET", "large")] * 40) == [bulk(value)] * 40
+    assert cache_count(proxy, "saved_bytes_total") - before < 10 * len(value)
+
+
+def test_a_reply_that_is_too_large_is_not_fetched_again_and_again(world):
+    [server] = world.redis(1)
+    proxy = world.proxy(described([server], {"memory": "64k"}))
+    c = world.add(proxy.raw())
+    c.resp("SET", "large", "v" * 20000)
+    warm(proxy, lambda: c.resp("GET", "small"))
+    server.call("CONFIG", "RESETSTAT")
+    for _ in range(90):
+        c.resp("GET", "large")
+    assert calls(server, b"pttl") < 10

@@ -1,0 +1,36 @@
+/* turn_budget.h - limits what the cache answers to one client in one turn.
+ *
+ * A server's replies come bit by bit, while the client reads. The cache would copy those of a whole
+ * pipeline at once. So the reads beyond the limit go to the server.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_CACHE_TURN_BUDGET_H
+#define TWINRING_PROXY_CACHE_TURN_BUDGET_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { TURN_BUDGET_BYTES = 1 << 20, TURN_BUDGETS = 128 };
+
+/* Clients share budgets by their numbers. Zero it to start. */
+struct turn_budgets {
+	struct {
+		uint64_t turn_us;
+		size_t bytes;
+	} by_client[TURN_BUDGETS];
+};
+
+/* False: the client has had enough in the turn that began at `turn_us`. */
+static inline bool turn_budget_take(struct turn_budgets *all, uint32_t client, uint64_t turn_us,
+				    size_t bytes)
+{
+	const uint32_t i = client % TURN_BUDGETS;
+	const size_t before = all->by_client[i].turn_us == turn_us ? all->by_client[i].bytes : 0;
+	all->by_client[i].turn_us = turn_us;
+	all->by_client[i].bytes = before + bytes;
+	return before < TURN_BUDGET_BYTES;
+}
+
+#endif
