@@ -72,6 +72,7 @@ static const char *nutcracker_distribution(enum ring_kind kind)
 	case RING_RENDEZVOUS:
 	case RING_WEIGHTED_RENDEZVOUS:
 	case RING_DYNOMITE:
+	case RING_REDIS_CLUSTER:
 	case RING_KIND_MAX: break;
 	}
 	return NULL;

@@ -400,6 +400,8 @@ enum err ring_build(const struct ring_spec *spec, struct ring **ring_out)
 	d.set.key_hash = d.variant->key_hash ? d.variant->key_hash : hash_kind_fn(spec->hash);
 	if (d.variant->has_dynomite_hashes) d.set.key_hash = hash_kind_dynomite_fn(spec->hash);
 
+	d.set.slot_owners = spec->slot_owners;
+
 	enum err e = draft_collect(&d);
 	if (e == ERR_NONE) {
 		draft_place(&d);
@@ -449,6 +451,7 @@ static const struct {
 	[RING_RENDEZVOUS] = { "rendezvous", &ring_rendezvous },
 	[RING_WEIGHTED_RENDEZVOUS] = { "weighted_rendezvous", &ring_weighted_rendezvous },
 	[RING_DYNOMITE] = { "dynomite", &ring_dynomite },
+	[RING_REDIS_CLUSTER] = { "redis_cluster", &ring_redis_cluster },
 };
 
 size_t ring_kind_server_name(enum ring_kind kind, const struct ring_server *server, char *buf,

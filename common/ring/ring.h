@@ -46,7 +46,8 @@ enum ring_kind {
 	RING_WEIGHTED_CH3,
 	RING_RENDEZVOUS, /* ranks names, which are mcrouter's `tags` */
 	RING_WEIGHTED_RENDEZVOUS,
-	RING_DYNOMITE, /* one point for each server, its `token`; weight ignored */
+	RING_DYNOMITE,	    /* one point for each server, its `token`; weight ignored */
+	RING_REDIS_CLUSTER, /* the slots, as `slot_owners` gives them to the servers */
 	RING_KIND_MAX
 };
 
@@ -70,6 +71,9 @@ struct ring_spec {
 	const struct ring_server *servers;
 	uint32_t server_count;
 	uint64_t random_seed; /* RANDOM: where a zero `rng` state starts */
+	/* REDIS_CLUSTER: [SLOT_COUNT], indexes of `servers`, all of which must be live. NULL: the
+	 * servers are seeds, and the ring says nothing about keys. */
+	const uint16_t *slot_owners;
 };
 
 struct ring;

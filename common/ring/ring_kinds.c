@@ -18,6 +18,7 @@
 #include "common/ring/ring_names.h"
 #include "common/ring/ring_plan.h"
 #include "common/ring/ring_variant.h"
+#include "common/ring/slot.h"
 
 _Static_assert(FLT_EVAL_METHOD == 0, "point counts need float expressions rounded to float");
 
@@ -403,4 +404,25 @@ const struct ring_variant ring_dynomite = {
 	.order = ring_order_strcmp,
 	.place = dynomite_place,
 	.has_dynomite_hashes = true,
+};
+
+/* --- Redis Cluster ------------------------------------------------------------------------- */
+
+/* One point at the end of each range of slots. The pool has the hash crc16 and the tag {}. */
+static void slots_place(const struct ring_set *set, struct ring_plan *plan)
+{
+	const uint16_t *owners = set->slot_owners;
+	if (!owners) {
+		modula_place_once(set, plan);
+		return;
+	}
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (slot + 1 == SLOT_COUNT || owners[slot + 1] != owners[slot])
+			ring_plan_add(plan, slot, owners[slot]);
+	plan->modulus = SLOT_COUNT;
+}
+
+const struct ring_variant ring_redis_cluster = {
+	.name = ring_server_name,
+	.place = slots_place,
 };

@@ -30,6 +30,7 @@ struct ring_set {
 	uint32_t weight_total;
 	bool any_weight;   /* some configured server, ejected or not, weighs more than 1 */
 	hash_fn *key_hash; /* the spec's, for variants that place points with it */
+	const uint16_t *slot_owners; /* the spec's */
 };
 
 struct ring_plan {
@@ -63,7 +64,7 @@ extern const struct ring_variant ring_wayfair, ring_wayfair_lib;
 extern const struct ring_variant ring_modula, ring_modula_libmemcached, ring_random;
 extern const struct ring_variant ring_ch3, ring_crc32, ring_weighted_ch3, ring_rendezvous,
     ring_weighted_rendezvous;
-extern const struct ring_variant ring_dynomite;
+extern const struct ring_variant ring_dynomite, ring_redis_cluster;
 
 /* What most lookups need to know of a bucket, in one cache line: a large ring is in no cache. */
 struct ring_slot {

@@ -45,7 +45,10 @@ static void check_pool(const struct pool_spec *pool, enum dns_pool_kind kind,
 {
 	const struct node *at = node_get(map, "dns");
 	const char *replication = pool_replication_setting(pool);
-	if (kind != DNS_POOL_IS_CACHE)
+	if (pool_is_cluster(pool))
+		report_error(r, at, AT_KEY,
+			     "a Redis Cluster names its own nodes: put the name into 'servers'");
+	else if (kind != DNS_POOL_IS_CACHE)
 		report_error(
 		    r, at, AT_KEY,
 		    "'dns' is for caches only: a store would lose the keys of a server that "

@@ -139,6 +139,13 @@ struct topology {
 
 const char *protocol_name(enum protocol p);
 
+/* The pool is a Redis Cluster, and its servers are seeds. In a proxy's snapshot they are the
+ * primaries. */
+static inline bool pool_is_cluster(const struct pool_spec *p)
+{
+	return p->distribution == RING_REDIS_CLUSTER;
+}
+
 /* An empty topology. */
 struct topology *topology_new(void);
 

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/pool/cluster_check.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/replication_check.h"
 #include "common/model/pool/typos.h"
@@ -21,6 +22,7 @@ static const enum hash_kind default_hash[RING_KIND_MAX] = {
 	[RING_MODULA_LIBMEMCACHED] = HASH_ONE_AT_A_TIME,
 	[RING_RANDOM] = HASH_FNV1A_64,
 	[RING_DYNOMITE] = HASH_MURMUR,
+	[RING_REDIS_CLUSTER] = HASH_CRC16,
 	/* Not used. */
 	[RING_CH3] = HASH_FNV1A_64,
 	[RING_CRC32] = HASH_FNV1A_64,
@@ -238,6 +240,7 @@ void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)
 	if (at != NULL && at->kind == NODE_MAP)
 		pool_finish_local_cache(p, node_get(at, "local_cache"), r);
 	if (at != NULL && at->kind == NODE_MAP) pool_check_tls(p, node_get(at, "tls"), r);
+	if (pool_is_cluster(p)) pool_finish_cluster(p, at, r);
 	if (p->hash == HASH_KIND_MAX) p->hash = default_hash[p->distribution];
 	if (p->value_max_bytes == 0) p->value_max_bytes = default_value_max_bytes[p->protocol];
 
@@ -267,7 +270,7 @@ void pool_finish(struct pool_spec *p, const struct node *at, struct report *r)
 		typos_check_keys(node_get(at, "redis_users"), "users", r);
 		typos_check_keys(node_get(at, "sasl_users"), "users", r);
 	}
-	pool_check_replication(p, at, r);
+	if (!pool_is_cluster(p)) pool_check_replication(p, at, r);
 	if (p->protocol == PROTOCOL_REDIS) return;
 	if (p->redis_db != 0)
 		report_error(r, at, AT_KEY,

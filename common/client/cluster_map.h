@@ -1,0 +1,66 @@
+/* cluster_map.h - the nodes and slots of a Redis Cluster, as one node tells them in CLUSTER NODES.
+ *
+ * Threads:   any; a call touches only its arguments.
+ * Ownership: a map owns its nodes and their texts, until cluster_map_free().
+ * Errors:    a text with a line that is not understood gives no map.
+ */
+#ifndef TWINRING_COMMON_CLIENT_CLUSTER_MAP_H
+#define TWINRING_COMMON_CLIENT_CLUSTER_MAP_H
+
+#include "common/model/pool/endpoint.h"
+#include "common/ring/slot.h"
+
+enum { NODE_ID_CHARS = 40, NO_NODE = UINT16_MAX };
+
+struct cluster_node {
+	char id[NODE_ID_CHARS + 1];
+	char primary_id[NODE_ID_CHARS + 1]; /* of a replica; else "" */
+	struct endpoint endpoint;	    /* where the node is reached */
+	char *ip, *hostname;		    /* as it announces them; "": it does not */
+	bool is_primary;
+	bool has_failed; /* the flag `fail` or `fail?` */
+	uint32_t slot_count;
+
+	/* cluster_watch.h sets these. */
+	char *rack;	  /* NULL: not known */
+	bool is_readable; /* a replica that answers, and is connected to its primary */
+};
+
+/* A slot that `redis-cli --cluster` or CLUSTER SETSLOT is moving. */
+struct cluster_move {
+	uint16_t slot;
+	char from[NODE_ID_CHARS + 1], to[NODE_ID_CHARS + 1];
+};
+
+struct cluster_map {
+	struct cluster_node *nodes; /* sorted by id; all that have an address */
+	uint32_t node_count;
+	struct cluster_move *moves; /* a node tells only those that it takes part in */
+	uint32_t move_count;
+	uint32_t served_count;	     /* slots that have an owner */
+	uint16_t teller;	     /* the node that has told this */
+	uint16_t owners[SLOT_COUNT]; /* indexes of `nodes`, or NO_NODE */
+};
+
+/* The Cluster's setting cluster-preferred-endpoint-type. */
+enum node_naming {
+	NODES_BY_IP,
+	NODES_BY_HOSTNAME,
+	NODES_AT_ASKED_HOST, /* unknown-endpoint: all nodes share one host, and differ by port */
+};
+
+/* Finds that setting out from the reply to CLUSTER SLOTS. */
+enum node_naming cluster_naming_read(struct slice reply);
+
+/* `text`: of CLUSTER NODES. `asked_host`: where it was asked. NULL: it is no such text. */
+struct cluster_map *cluster_map_read(struct slice text, const char *asked_host,
+				     enum node_naming naming);
+/* Sets *map to NULL; does nothing for NULL. */
+void cluster_map_free(struct cluster_map **map);
+
+/* NULL: the map has no such node. */
+const struct cluster_node *cluster_map_node(const struct cluster_map *map, const char *id);
+/* Does this host name the node? */
+bool cluster_node_has_host(const struct cluster_node *node, const char *host);
+
+#endif

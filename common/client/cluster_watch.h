@@ -1,0 +1,50 @@
+/* cluster_watch.h - find the nodes and slots of a Redis Cluster, and keep them up to date.
+ *
+ * The watch has one connection to each node, and to each seed while no node answers. Every second
+ * it asks up to CLUSTER_ASKED_MAX primaries, in turn. After a doubt it asks at once, and while a
+ * primary is failing every CLUSTER_HURRY_MS.
+ *
+ * An answer replaces the map unless its node knows an older epoch than the last one: that node is
+ * cut off, or has just restarted. If only such answers come for some seconds, they count all the
+ * same. The answer of another Cluster counts only then, and only from a seed.
+ *
+ * Threads:   the loop's. `on_change` comes from a timer; it must not free the watch.
+ * Ownership: all settings are copied. The facts are valid until the loop runs again.
+ * Errors:    while no node answers, the map stays, and `trouble` has the reason.
+ */
+#ifndef TWINRING_COMMON_CLIENT_CLUSTER_WATCH_H
+#define TWINRING_COMMON_CLIENT_CLUSTER_WATCH_H
+
+#include "common/client/cluster_map.h"
+#include "common/model/pool/topology.h"
+#include "common/net/io.h"
+
+enum { CLUSTER_HURRY_MS = 100, CLUSTER_ASKED_MAX = 4, CLUSTER_TROUBLE_BYTES = 400 };
+
+struct cluster_facts {
+	bool is_settled;	 /* there is a map, or every seed has failed once */
+	struct cluster_map *map; /* with the moves of all nodes; NULL: no node has told one yet */
+	bool is_down;		 /* the node that has told it says cluster_state:fail */
+	uint64_t epoch;		 /* its cluster_current_epoch */
+	uint64_t answer_count;
+	char trouble[CLUSTER_TROUBLE_BYTES]; /* why the map is missing or old; "": it is not */
+};
+
+struct cluster_watch;
+
+/* `on_change` comes after answers and failures, at most every CLUSTER_HURRY_MS. The facts may be
+ * the same as before. */
+struct cluster_watch *cluster_watch_new(struct io_loop *loop, const struct pool_spec *pool,
+					void (*on_change)(void *ctx), void *ctx);
+/* The pool may have other seeds, credentials or `reads`. False: no seed is known to be of the same
+ * Cluster, so the pool needs a new watch. */
+bool cluster_watch_update(struct cluster_watch *w, const struct pool_spec *pool);
+/* This node has redirected a request, or has failed. `node_id` may be unknown. */
+void cluster_watch_doubt(struct cluster_watch *w, const char *node_id);
+const struct cluster_facts *cluster_watch_facts(const struct cluster_watch *w);
+/* Is the watch's connection to this node up? */
+bool cluster_watch_reaches(const struct cluster_watch *w, const char *node_id);
+/* Sets *w to NULL; does nothing for NULL. */
+void cluster_watch_free(struct cluster_watch **w);
+
+#endif
