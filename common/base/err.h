@@ -52,12 +52,16 @@
 	X(ERR_NO_DB,          "the server does not have the pool's redis_db")     \
 	/* no connection in time; twemproxy has one text for both timeouts */    \
 	X(ERR_CONNECT_TIMEOUT,"Connection timed out")                            \
-	/* a pool with replicas: err_is_not_run() */                             \
+	/* a pool with replicas, or a Redis Cluster: err_is_not_run() */         \
 	X(ERR_NO_PRIMARY,     "the server has no primary")                       \
 	X(ERR_UNREACHABLE,    "the server cannot be reached")                    \
 	X(ERR_NO_ANSWER,      "the server does not answer in time")              \
 	X(ERR_READONLY,       "the server is not the primary any more")          \
 	X(ERR_LOADING,        "the server is loading its data")                  \
+	X(ERR_SLOT_MOVING,    "the Cluster is moving the slot of these keys")    \
+	X(ERR_SLOT_UNSERVED,  "no node of the Cluster serves the slot of these keys") \
+	X(ERR_CLUSTER_DOWN,   "the Cluster is down")                             \
+	X(ERR_SLOTS_UNKNOWN,  "no seed has told the Cluster's slots; see the proxy's log") \
 	X(ERR_NO_REPLICAS,    "no replica is in step, so the primary refuses writes") \
 	/* a pool with replicas: err_is_unconfirmed() */                         \
 	X(ERR_UNCONFIRMED,         "written to 1 of 2 copies")                   \

@@ -83,6 +83,7 @@ struct core {
 	struct core_backlogs backlogs;
 	struct core_sites sites;
 	struct core_heal heal;
+	struct core_slots slots;
 
 	struct garbage *garbage;
 };

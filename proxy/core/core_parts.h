@@ -109,6 +109,14 @@ struct core_backlogs {
 	void (*on_stray_pop)(struct core *core, const struct stray_pop *pop);
 };
 
+/* server/slot_queue.c */
+struct core_slots {
+	struct slot_queue *queues;	   /* a hash table; NULL: all requests are loose */
+	struct slot_queue *due, *last_due; /* act at the end of this turn */
+	uint32_t held_count;		   /* requests in all queues */
+	bool is_closing;
+};
+
 /* routes/multi.c */
 struct core_multi {
 	struct multi_scratch *scratch; /* NULL before the first request with several keys */

@@ -53,9 +53,9 @@ struct buf *answer_join(struct core *core, struct answer *a);
  * may have run. */
 static inline bool err_is_final(enum err e)
 {
-	return e == ERR_CROSS_SLOT || e == ERR_MOVING || e == ERR_FENCED || e == ERR_STALE ||
-	       e == ERR_OLD_RING || e == ERR_INVALID || e == ERR_REPLY_TOO_LARGE ||
-	       err_is_unconfirmed(e);
+	return e == ERR_CROSS_SLOT || e == ERR_MOVING || e == ERR_SLOT_MOVING || e == ERR_FENCED ||
+	       e == ERR_STALE || e == ERR_OLD_RING || e == ERR_INVALID ||
+	       e == ERR_REPLY_TOO_LARGE || err_is_unconfirmed(e);
 }
 
 /* Does a Redis client get -TRYAGAIN for this error or, with ERR_NONE, for this reply? That word
@@ -163,6 +163,7 @@ struct request {
 	bool has_script : 1;  /* kept_script is set */
 
 	bool prefers_primary : 1; /* a replica gets this read only if the primary fails */
+	bool asks : 1;		  /* a node of a Cluster gets ASKING before it */
 
 	struct slice key, head, body;
 	const struct command *cmd;   /* as long as `key`; NULL: a part of a split request */
@@ -174,7 +175,8 @@ struct request {
 	struct buf *watch;
 	struct multi *multi; /* a split request's parts, or NULL */
 	const char *server;  /* deferred as failed: by whom, or NULL ... */
-	enum err err;	     /* ... and why; ERR_NONE: it is answered with `head` */
+	enum err err : 16;   /* ... and why; ERR_NONE: it is answered with `head` */
+	uint16_t slot;	     /* in a Redis Cluster: 1 + the slot of its keys; 0: it has none */
 	uint32_t lane; /* the same for all of a client: chooses among connections to a server */
 	/* No client waits for the answer, and the request keeps so much memory. 0: one waits. */
 	uint32_t unheard_bytes;
@@ -222,6 +224,11 @@ static inline void request_enter_view(struct request *req, const struct server_p
 	req->pool = pool;
 	req->view = view;
 	view->refs++;
+}
+
+static inline void request_set_slot(struct request *req, uint32_t slot)
+{
+	req->slot = (uint16_t)(slot + 1);
 }
 
 /* For request_keep_key(): keys shorter than 16 bytes, or longer than 32. */

@@ -11,6 +11,7 @@
 #include "common/model/pool/label.h"
 #include "common/model/pool/topology.h"
 #include "common/net/net.h"
+#include "common/ring/slot.h"
 #include "proxy/core/core.h"
 
 struct dest;
@@ -31,10 +32,11 @@ struct snapshot_life {
 void snapshot_life_ref(struct snapshot_life *life);
 void snapshot_life_unref(struct snapshot_life *life);
 
-/* One copy of a server with replicas, as the search has found it: snapshot/searches.h. */
+/* One copy of a server with replicas, as the search has found it: snapshot/searches.h. Or a node of
+ * a Redis Cluster: snapshot/cluster_servers.h. */
 struct server_copy {
 	char *host; /* its certificate must have this name; NULL: there is no primary */
-	char process[LABEL_PROCESS_MAX]; /* its run_id */
+	char process[LABEL_PROCESS_MAX]; /* its run_id; in a Cluster its node id */
 	uint64_t search;		 /* for MAIN_DOUBT */
 	bool is_replica;
 	/* Only of the primary: */
@@ -44,6 +46,19 @@ struct server_copy {
 	uint32_t replica_count;
 	uint32_t preferred_count;   /* reads try so many of them before the primary */
 	uint32_t replica_dest_base; /* replica i is destination replica_dest_base + i */
+	/* Only in a Cluster: */
+	const char *ip, *hostname; /* by which other nodes may name it; borrowed, or NULL */
+	uint32_t slot_count;
+};
+
+/* The slots of a pool that is a Redis Cluster. */
+struct pool_slots {
+	bool are_known;		     /* false: its servers are the seeds, and must get no request */
+	bool is_rebalancing;	     /* slots are moving, or have moved in the last seconds */
+	uint32_t moving_count;	     /* slots whose keys are on two nodes */
+	uint64_t digest;	     /* of the owners */
+	uint64_t calm_digest;	     /* the same, but it stays as it is during a rebalance */
+	uint16_t owners[SLOT_COUNT]; /* indexes of servers; any server if the slot has no owner */
 };
 
 struct pool_server {
@@ -52,7 +67,8 @@ struct pool_server {
 	struct host_name *name; /* all its addresses, up to date; NULL: the host is numeric */
 	uint64_t id;		/* same id: same host and credentials; never reused          */
 	struct stats_server *stats;
-	/* With replicas: the copy at `addr`, and `name` is NULL. Else NULL. */
+	/* With replicas: the copy at `addr`, and `name` is NULL. In a Cluster: the node. Else
+	 * NULL. */
 	struct server_copy *copy;
 };
 
@@ -91,8 +107,22 @@ struct server_pool {
 	const char *cluster; /* the topology's lineage; "" when it comes from a file */
 	const struct pool_spec *label_spec; /* whose epoch counts: the pool, also for its `next` */
 	char ring_label[LABEL_RING_CHARS + 1]; /* label_ring() of `ring` without ejections */
-	const struct route *failover; /* takes the keys of ejected servers; NULL: none does */
+	const struct route *failover;	 /* takes the keys of ejected servers; NULL: none does */
+	const struct pool_slots *slots;	 /* NULL: the pool is no Redis Cluster */
+	const struct route *slots_route; /* of a Cluster: `root`, or what its fence stands before */
 };
+
+/* True if the pool's errors say whether a request has run: server/outcome.h. */
+static inline bool pool_tells_outcome(const struct server_pool *pool)
+{
+	return pool->has_replicas || pool->slots != NULL;
+}
+
+/* True if a key may go from one of its servers to another. */
+static inline bool pool_moves_keys(const struct server_pool *pool)
+{
+	return pool->in_transition || (pool->slots != NULL && pool->slots->is_rebalancing);
+}
 
 /* NULL: connections to this server of the pool are plain. */
 static inline struct tls_context *pool_server_tls(const struct server_pool *pool,
@@ -112,6 +142,7 @@ struct snapshot_view {
 	 * NULLs: loop with view_next_dest(). */
 	struct dest **dests;
 	uint32_t dest_room;
+	bool has_cluster;	   /* some pool has `slots` */
 	struct pool_dests **owned; /* worker/views.c: one for each pool of the snapshot */
 	uint32_t refs;
 	void (*on_unused)(struct snapshot_view *v);

@@ -29,6 +29,7 @@
 #include "proxy/process/takeover.h"
 #include "proxy/redis/blocking/element_file.h"
 #include "proxy/snapshot/addresses.h"
+#include "proxy/snapshot/clusters.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/searches.h"
 #include "proxy/spool/spool.h"
@@ -204,7 +205,9 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 		if (follows) addresses_on_request(p->addresses, m->number);
 		break;
 	case MAIN_DOUBT:
-		if (follows) searches_doubt(p->searches, m->id);
+		if (!follows) break;
+		searches_doubt(p->searches, m->id);
+		clusters_doubt(p->clusters, m->id);
 		break;
 	case MAIN_FILL:
 		if (follows) proxy_on_fill(p, m->number != 0);
@@ -368,6 +371,13 @@ static void proxy_on_address(void *ctx)
 	if (life_allows(p, ACT_FOLLOW) && !p->stopping) proxy_publish_or_log(p);
 }
 
+/* Requests that wait for a Cluster's next map must get it while the proxy drains, too. */
+static void proxy_on_slots(void *ctx)
+{
+	struct proxy *p = ctx;
+	if (life_allows(p, ACT_FOLLOW)) proxy_publish_or_log(p);
+}
+
 static void proxy_on_lookup(void *ctx)
 {
 	const struct proxy *p = ctx;
@@ -454,6 +464,7 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	    addresses_new(&p->loop, &p->mail, config->proxy.resolve_interval_ms, &events);
 	p->searches = searches_new(&p->loop, config->proxy.resolve_interval_ms, primaries,
 				   proxy_on_address, p);
+	p->clusters = clusters_new(&p->loop, p->addresses, proxy_on_slots, p);
 	enum err e = p->addresses ? proxy_start_workers(p) : ERR_NOMEM;
 	if (e != ERR_NONE) return e;
 	p->ejections.worker_count = p->worker_count;
@@ -474,6 +485,7 @@ enum err proxy_init(struct proxy *p, const struct options *o, struct config *con
 	dns_servers_wait(p, FIRST_ANSWERS_MS);
 	addresses_want(p->addresses, p->topology, NULL);
 	searches_want(p->searches, p->topology, NULL);
+	clusters_want(p->clusters, p->topology);
 	addresses_wait(p->addresses, FIRST_ANSWERS_MS);
 	/* The loop does not turn again before there is a snapshot. */
 	io_watch_set(&p->signals, IO_READ);
@@ -513,7 +525,7 @@ void proxy_run(struct proxy *p, void (*ready)(struct proxy *p, void *ctx), void 
 	if (!proxy_knows_pools(p)) log_notice("waiting for the agent to name the pools");
 	while (!p->stopped &&
 	       (!proxy_knows_pools(p) || !proxy_all_adopted(p) || !proxy_has_asked(p, since_us) ||
-		!searches_are_settled(p->searches))) {
+		!searches_are_settled(p->searches) || !clusters_are_settled(p->clusters))) {
 		io_loop_turn(&p->loop);
 		if (!proxy_knows_pools(p) && clock_now_us() - since_us >= AGENT_WAIT_US)
 			listeners_start(&p->listeners);
@@ -546,6 +558,7 @@ void proxy_fini(struct proxy *p)
 	workers_join(p->workers, p->worker_count);
 	if (p->snapshot) snapshot_unref(p->snapshot);
 	mailbox_fini(&p->mail); /* frees the last snapshots */
+	clusters_free(&p->clusters);
 	addresses_free(&p->addresses);
 	searches_free(&p->searches);
 	io_timer_stop(&p->second);

@@ -9,6 +9,7 @@
 #include "proxy/process/replica_report.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/snapshot/addresses.h"
+#include "proxy/snapshot/clusters.h"
 #include "proxy/snapshot/searches.h"
 
 /* Runs on the thread that dropped the last reference. */
@@ -41,6 +42,11 @@ static uint64_t proxy_copy_fds(const struct server_pool *pool, uint32_t workers)
 {
 	const struct pool_spec *spec = pool->spec;
 	uint64_t n = 0;
+	/* A Cluster's watch has one for each node, and most shards have up to two replicas. */
+	if (pool->slots)
+		n = (uint64_t)spec->server_count * 3 +
+		    (uint64_t)(pool->dest_count - spec->server_count) * spec->server_connections *
+			workers;
 	for (uint32_t i = 0; pool->has_replicas && i < spec->server_count; i++) {
 		const struct server_spec *s = &spec->servers[i];
 		n += server_copy_count(s) + spec->sentinels.count;
@@ -82,6 +88,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 {
 	struct topology *t = topology_share(p->topology);
 	ejections_mark(&p->ejections, t);
+	clusters_mark(p->clusters, t);
 	if (p->config->dialect.divides_connections) divide_connections(t, p->worker_count);
 	/* Nodes of a dyn_o_mite.yml that start together would wait for each other's labels. */
 	const bool awaits_agent = p->config->proxy.control && !p->config->dynomite;
@@ -102,6 +109,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 				     .labelled = &p->labelled,
 				     .is_unconfirmed = !p->confirmed,
 				     .searches = p->searches,
+				     .clusters = p->clusters,
 				     .resolve = proxy_resolve,
 				     .has_moved = proxy_has_moved,
 				     .ctx = p };
@@ -162,12 +170,14 @@ enum err proxy_apply(struct proxy *p, struct topology *t, struct err_at *where_o
 	p->topology = t;
 	addresses_want(p->addresses, t, old);
 	searches_want(p->searches, t, old);
+	clusters_want(p->clusters, t);
 	enum err e = proxy_publish(p, where_out);
 	if (e != ERR_NONE) {
 		p->topology = old;
 		addresses_want(p->addresses, old, t);
 		searches_want(p->searches, old, NULL);
 		searches_prune(p->searches);
+		clusters_want(p->clusters, old);
 		topology_free(&t);
 		return e;
 	}

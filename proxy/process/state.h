@@ -19,6 +19,7 @@ struct control;
 struct exporter;
 struct takeover;
 struct addresses;
+struct clusters;
 struct config_files;
 struct dns_servers;
 struct lock_file;
@@ -81,6 +82,7 @@ struct proxy {
 	struct labelled labelled;
 	struct addresses *addresses;
 	struct searches *searches;
+	struct clusters *clusters;
 	struct dns_servers *dns_servers; /* NULL: no pool takes its servers from DNS */
 	struct exporter *exporter;
 	struct control *control;

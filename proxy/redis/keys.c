@@ -8,6 +8,7 @@
 #include "proxy/redis/gather.h"
 #include "proxy/redis/leaves.h"
 #include "proxy/redis/scan.h"
+#include "proxy/routes/multi.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
@@ -75,6 +76,7 @@ static void keys_send(struct request *req, struct slice head)
 	req->top = &req->bottom;
 	req->deadline_us = 0; /* each server has its own time */
 	req->head = head;
+	req->key_count = 0;
 	route_send(l.wanted, req);
 }
 
@@ -165,7 +167,7 @@ static void keys_begin(struct request *req, const struct route *entry)
 	w->keys->len = 0;
 	w->key_count = w->tries = w->server = w->slots = 0;
 	w->cursor = 0;
-	w->twice = entry->pool->in_transition;
+	w->twice = pool_moves_keys(entry->pool);
 	w->server_count = l.count;
 	w->left = w->twice ? 2 * l.count : l.count;
 	if (req->info->id == RESP_RANDOMKEY)
@@ -331,7 +333,18 @@ static void pages_delete(struct request *req, struct slice keys, uint64_t count)
 	resp_put_bulk(text, SLICE("UNLINK"));
 	scratch_puts(text, keys);
 	req->info = &resp_command_at(RESP_UNLINK)->op;
-	keys_send(req, scratch_slice(text));
+	const struct server_pool *pool = keys_walk_of(req)->leaf->pool;
+	if (!pool->slots) {
+		keys_send(req, scratch_slice(text));
+		return;
+	}
+	/* A node of a Cluster takes the keys of one slot at a time. */
+	req->top = &req->bottom;
+	req->deadline_us = 0;
+	req->head = scratch_slice(text);
+	req->key = resp_text(resp_next_value(&keys));
+	req->key_count = (uint32_t)count;
+	multi_send_again(req->view->core, pool->root, req);
 }
 
 static void pages_finish(struct request *req)

@@ -58,7 +58,8 @@ static uint64_t position_of(uint64_t cursor, uint64_t digest)
 static uint64_t scan_digest(const struct server_pool *pool, const struct scan_leaves *l)
 {
 	const struct transition *t = pool->spec->transition;
-	const uint64_t moving = t ? 1 + phase_is_forward(t->rules.phases[0]) : 0;
+	uint64_t moving = t ? 1 + phase_is_forward(t->rules.phases[0]) : 0;
+	if (pool->slots) moving = pool->slots->calm_digest + pool->slots->is_rebalancing;
 	const uint64_t ring =
 	    XXH3_64bits_withSeed(pool->ring_label, strlen(pool->ring_label), l->digest + moving);
 	/* Two rounds find a key that moves twice. In a second change it could move more often. */
@@ -76,7 +77,7 @@ static const struct route *scan_find(const struct snapshot_view *view, const str
 	entry->type->each(entry, scan_leaf, &l);
 	if (l.count == 0) return NULL;
 	*s = (struct scan){ .server_count = l.count,
-			    .rounds = 1 + entry->pool->in_transition,
+			    .rounds = 1 + pool_moves_keys(entry->pool),
 			    .digest = scan_digest(entry->pool, &l) };
 	const uint64_t position = position_of(cursor, s->digest);
 	s->round = (uint32_t)(position % s->rounds);

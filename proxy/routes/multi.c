@@ -221,7 +221,7 @@ static bool part_has_not_run(const struct merge_part *part)
 static __attribute__((noinline)) void multi_tell_partial_run(struct multi *m)
 {
 	const struct request *parent = m->parent;
-	bool is_promised = parent->pool->has_replicas, may_have_run = false;
+	bool is_promised = pool_tells_outcome(parent->pool), may_have_run = false;
 	is_promised |= parent->pool->in_transition && parent->info->route == OP_SPLIT &&
 		       parent->pool->codec->protocol == PROTOCOL_REDIS &&
 		       parent->info->id != RESP_TRANSACTION_PARTS;

@@ -199,7 +199,11 @@ static void check_change(struct all_plan *plan, const struct server_pool *pool,
 static void check_state(struct all_plan *plan, const struct server_pool *pool,
 			enum all_effect effect)
 {
+	if (pool->slots && !pool->slots->are_known) plan->err = ERR_SLOTS_UNKNOWN;
 	if (effect == EFFECT_NONE || plan->err) return;
+	/* A key could move from a node that is not emptied yet to one that is. */
+	if (pool->slots && pool->slots->moving_count > 0 && effect == EFFECT_DELETES_KEYS)
+		plan->err = ERR_SLOT_MOVING;
 	const char *out =
 	    changes_servers(effect) ? ejected_server(pool) : all_unlisted_server(pool);
 	if (!out) return;

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "proxy/routes/cluster.h"
 #include "proxy/server/destination.h"
 
 struct hash_route {
@@ -187,6 +188,7 @@ static const struct route_ops hash_route = {
 bool route_leaf_is_up(const struct route *leaf, const struct snapshot_view *view)
 {
 	if (leaf->type == &hash_route) return false; /* every server is ejected */
+	if (route_is_cluster_leaf(leaf)) return view->dests[leaf->leaf]->state == DEST_READY;
 	return leaf->type != &server_route ||
 	       (!server_is_out(leaf) && view->dests[leaf->leaf]->state == DEST_READY);
 }
@@ -210,8 +212,8 @@ struct dest *route_hash_living_dest(const struct route *r, const struct request 
 
 uint32_t route_leaf_server(const struct route *leaf, const struct server_pool *pool)
 {
-	return leaf->type == &server_route && leaf->pool == pool ? leaf->leaf - pool->dest_base
-								 : UINT32_MAX;
+	const bool is_server = leaf->type == &server_route || route_is_cluster_leaf(leaf);
+	return is_server && leaf->pool == pool ? leaf->leaf - pool->dest_base : UINT32_MAX;
 }
 
 struct route *route_hash_new(const struct server_pool *pool)

@@ -58,7 +58,8 @@ struct stray_pop {
 static inline bool backlog_may_need(const struct dest *d, const struct request *req)
 {
 	const struct server_copy *copy = d->server->copy;
-	return copy != NULL && !copy->is_replica && req->view != NULL && req->unheard_bytes == 0;
+	return copy != NULL && !copy->is_replica && req->view != NULL && req->unheard_bytes == 0 &&
+	       d->pool->slots == NULL;
 }
 
 /* True if the client of `req` has a backlog for this server. */

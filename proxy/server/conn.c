@@ -12,6 +12,7 @@
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/redis_digest.h"
 #include "common/proto/redis/resp_commands.h"
+#include "common/proto/redis/resp_constants.h"
 #include "proxy/core/inbuf.h"
 #include "proxy/core/trace.h"
 #include "proxy/server/backlog.h"
@@ -22,6 +23,8 @@
 #include "proxy/server/host_name.h"
 #include "proxy/server/open_writes.h"
 #include "proxy/server/outcome.h"
+#include "proxy/server/redirection.h"
+#include "proxy/server/slot_queue.h"
 #include "proxy/stats/faults.h"
 
 enum {
@@ -292,7 +295,7 @@ struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out)
 	c->lane = lane;
 	c->resp = dest_lane_dialect(d, lane);
 	c->tail = &c->head;
-	c->inspects_requests = d->pool->has_local_cache;
+	c->inspects_requests = d->pool->has_local_cache || d->pool->slots;
 	dial_begin(&c->dial);
 	const enum err e = conn_dial(c);
 	if (e != ERR_NONE) {
@@ -352,7 +355,7 @@ static void conn_fail(const struct conn *c, struct request *req, enum err e)
 	/* An open connection still sends a request that has timed out. */
 	const bool is_dismissed = c->confirm && conn_confirm_is_dismissed(c);
 	const bool in_doubt = (was_sent && !is_dismissed) || c->state != CONN_CLOSED;
-	if (c->dest->pool->has_replicas && req->view) {
+	if (pool_tells_outcome(c->dest->pool) && req->view) {
 		e = in_doubt ? outcome_of_unanswered(req, e) : outcome_of_unsent(e);
 		/* A request that wants its late reply was counted when it timed out. */
 		if (err_is_unconfirmed(e) && !req->wants_late && conn_confirm_counts_failure(req))
@@ -406,6 +409,7 @@ void conn_close(struct conn *c, enum err e)
 	if (e != ERR_NONE) conn_count_break(c);
 	faults_note_close(d->server->stats, e);
 	if (c->confirm) conn_confirm_on_trouble(c);
+	slot_queues_on_trouble(c->dest);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_CLOSED);
 	if (quarantined) LIST_REMOVE(c, quarantine);
@@ -437,6 +441,7 @@ void conn_retire(struct conn *c, uint64_t grace_us)
 		return;
 	}
 	if (c->confirm) conn_confirm_on_trouble(c);
+	slot_queues_on_trouble(c->dest);
 	conn_redis_abandon(c);
 	conn_set_state(c, CONN_QUARANTINE);
 	if (c->was_late) c->cursor = c->head; /* its writes wait no longer than reads now */
@@ -592,13 +597,26 @@ static inline __attribute__((always_inline)) void conn_append(struct conn *c, st
 	conn_mark_dirty(c);
 }
 
-/* A backlog may have to send the request again, so it keeps all its bytes. */
+/* ASKING holds for one command, or for one transaction. So scripts have to be loaded before it. */
+static void conn_queue_asking(struct conn *c, const struct request *req)
+{
+	struct request *asking =
+	    request_new_own(c->core, &resp_command_at(RESP_ASKING)->op, request_unheeded(c->core),
+			    SLICE(RESP_REQUEST_ASKING));
+	asking->via.dialect = c->resp;
+	if (req->info->scripts) conn_look_for_scripts(c, req);
+	conn_queue(c, asking);
+}
+
+/* A backlog, or the queue of a slot, may have to send the request again: it keeps all its bytes. */
 static __attribute__((noinline)) void conn_queue_inspected(struct conn *c, struct request *req)
 {
 	if (c->owes_login) conn_login_before(c, req);
 	if (c->label_due_us) conn_redis_reread_label(c, req);
 	if (c->confirm) conn_confirm_on_queue(c, req);
-	const bool may_repeat = backlog_may_need(c->dest, req);
+	if (req->asks) conn_queue_asking(c, req);
+	const bool may_repeat =
+	    backlog_may_need(c->dest, req) || (c->dest->pool->slots && req->slot);
 	if (may_repeat && req->body.n > 0) request_keep_bytes(c->core, req);
 	struct buf *before = may_repeat ? req->sent_buf : NULL;
 	conn_append(c, req, may_repeat || req->info->keep_sent);
@@ -611,6 +629,13 @@ void conn_queue(struct conn *c, struct request *req)
 {
 	if (c->inspects_requests) conn_queue_inspected(c, req);
 	else conn_append(c, req, req->info->keep_sent);
+}
+
+void conn_queue_kept(struct conn *c, struct request *req)
+{
+	if (c->owes_login || c->dest->pool->has_local_cache || req->sent_buf || req->body.n > 0)
+		conn_queue_inspected(c, req);
+	else conn_append(c, req, true);
 }
 
 /* In a rack a dropped write leaves the copy different. So there `unheard_max` counts what has come
@@ -866,15 +891,14 @@ static void conn_count_refusal(const struct conn *c, const struct request *req, 
 		faults_count_pool(req->pool->stats, c->core->index, f);
 }
 
-static __attribute__((cold, noinline)) void
-conn_on_error_reply(struct conn *c, const struct request *req, struct slice error)
+static void conn_note_error(struct conn *c, const struct request *req, struct slice error)
 {
 	struct dest *d = c->dest;
 	conn_count(c, SERVER_error_replies, 1);
 	conn_count_refusal(c, req, error);
 	if (d->pool->codec->protocol != PROTOCOL_REDIS) return;
 	if (req->info->scripts) conn_on_script_error(c, error);
-	quirks_see_error(d->pool, d->server, error);
+	if (!d->pool->slots) quirks_see_error(d->pool, d->server, error);
 	if (c->state != CONN_READY || d->probe == c ||
 	    !quirks_close_for_readonly(&d->quirks, d->pool, d->server, error, c->dial.began_us))
 		return;
@@ -885,6 +909,20 @@ conn_on_error_reply(struct conn *c, const struct request *req, struct slice erro
 	conn_retire(c, CONN_OWED_US);
 }
 
+/* Returns the request that gets the reply. A redirection is no error of a Cluster's node. */
+static __attribute__((cold, noinline)) struct request *
+conn_on_error_reply(struct conn *c, struct request *req, struct slice error)
+{
+	struct dest *d = c->dest;
+	const bool is_redirected = d->pool->slots && req->slot &&
+				   redirection_of_request(req, error).kind != REDIRECTION_NONE;
+	if (!is_redirected) conn_note_error(c, req, error);
+	const bool may_not_have_run =
+	    is_redirected ||
+	    (d->pool->slots && outcome_of_refusal(req, error, c->core->scripts) == ERR_LOADING);
+	return may_not_have_run ? slot_queues_on_redirection(d, req) : req;
+}
+
 static inline __attribute__((always_inline)) void
 conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct reply *reply)
 {
@@ -893,7 +931,7 @@ conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct r
 	conn_pop(c, req);
 	conn_count(c, SERVER_responses, 1);
 	if (!conn_is_awaited(req)) c->late_bytes += bytes.n;
-	if (reply->kind == REPLY_ERROR) conn_on_error_reply(c, req, bytes);
+	if (reply->kind == REPLY_ERROR) req = conn_on_error_reply(c, req, bytes);
 	/* One look for what is rare. */
 	if (req->flags & (REQ_EXPIRED | REQ_TRACED) && conn_deliver_rare(c, req, bytes, reply))
 		return;

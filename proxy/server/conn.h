@@ -49,7 +49,7 @@ struct conn {
 	bool was_late;		/* with `write_extra_ms`: writes before `cursor` may still wait */
 	bool is_site_link;	/* it has been asked to forward: site_link.h */
 	bool forgets_unsent;	/* its end is a reset, also in a crash */
-	bool inspects_requests; /* it has `label_due_us`, `confirm` or `writes`, or may have */
+	bool inspects_requests; /* it may have `label_due_us`, `confirm`, `writes`, or slots */
 	uint8_t state;		/* enum conn_state; written by conn_set_state() */
 	uint8_t resp;		/* dialect it speaks: 2 or 3 */
 	uint16_t tag;		/* of the process behind it: codec.tag(); 0: not known (yet) */
@@ -101,6 +101,8 @@ enum { CONN_OWED_US = 10000000 /* how long a connection may owe replies that nob
 struct conn *conn_open(struct dest *d, uint32_t lane, enum err *err_out);
 /* Append to the queue and to the output. */
 void conn_queue(struct conn *c, struct request *req);
+/* The same for a request to a Cluster that is not sent again yet. It gets its bytes in `sent`. */
+void conn_queue_kept(struct conn *c, struct request *req);
 /* For a request with `unheard_bytes`, before conn_queue(). No client holds such requests back, so
  * false means: the server is too far behind (`unheard_max`), and the request has to be dropped. */
 bool conn_takes_unheard(struct conn *c, const struct request *req);

@@ -7,6 +7,12 @@
 const struct op_info *conn_role_ask(const struct dest *d, struct scratch *out)
 {
 	if (d->server->copy == NULL) return NULL;
+	/* The nodes of a Cluster redirect what is not theirs. A replica has to be told to serve. */
+	if (d->pool->slots != NULL) {
+		if (!d->server->copy->is_replica) return NULL;
+		scratch_puts(out, SLICE(RESP_REQUEST_READONLY));
+		return &resp_command_at(RESP_READONLY)->op;
+	}
 	/* Redis 6 takes one section only; without any it tells both that we need. */
 	scratch_puts(out, SLICE(RESP_REQUEST_INFO));
 	return &resp_command_at(RESP_LABEL)->op; /* its reply is a text, too */
@@ -30,7 +36,8 @@ static bool is_expected(const struct dest *d, struct slice reply)
 enum err conn_role_answer(struct dest *d, struct slice reply)
 {
 	/* The server may have lost its last replica since the question. */
-	if (d->server->copy == NULL || is_expected(d, reply)) return ERR_NONE;
+	if (d->server->copy == NULL || d->pool->slots != NULL || is_expected(d, reply))
+		return ERR_NONE;
 	dest_doubt_address(d);
 	return ERR_NO_PRIMARY;
 }

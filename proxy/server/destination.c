@@ -15,6 +15,7 @@
 #include "proxy/server/outcome.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/server/site_link.h"
+#include "proxy/server/slot_queue.h"
 #include "proxy/stats/faults.h"
 
 enum {
@@ -185,6 +186,7 @@ void dest_update(struct dest *d, const struct server_pool *pool, const struct po
 	d->detour = pool->reads_replicas && !is_replica ? DETOUR_READS : DETOUR_NONE;
 	if (d->detour || server->copy) d->fast_count_max = 0;
 	if (d->detour) replica_reads_begin(d->core);
+	else if (pool->slots) d->detour = DETOUR_SLOTS;
 	if (server->name) dest_follow_name(d);
 	if (d->state == DEST_TKO && pool->spec->tko == TKO_NEVER)
 		dest_set_state(d, DEST_READY, "its pool marks no servers down any more");
@@ -541,6 +543,11 @@ void dest_on_drained(struct dest *d)
 void dest_doubt_address(struct dest *d)
 {
 	if (d->server->name) host_name_on_loss(d->server->name);
+	dest_doubt_role(d);
+}
+
+void dest_doubt_role(struct dest *d)
+{
 	if (!d->server->copy ||
 	    (d->doubted_us && core_now(d->core) < d->doubted_us + DOUBT_AGAIN_US))
 		return;
@@ -764,6 +771,11 @@ static inline uint32_t dest_lane(const struct dest *d, const struct request *req
 	return dest_has_one_lane_for(d, req) ? 0 : dest_choose_lane(d, req);
 }
 
+struct conn *dest_chosen_conn(const struct dest *d, const struct request *req)
+{
+	return d->lanes[dest_choose_lane(d, req)];
+}
+
 struct conn *dest_own_conn(const struct dest *d, struct lane_choice via)
 {
 	const uint32_t lane = dest_own_lane(d, via);
@@ -790,7 +802,10 @@ static __attribute__((noinline)) void dest_fail(struct dest *d, struct request *
 {
 	dest_count_error(d, req, req->was_down ? RESULT_TKO : mcrouter_result_of_error(e));
 	if (req->view) faults_count_unanswered(d->server->stats, d->core->index, e);
-	if (d->pool->has_replicas && req->view) {
+	if (d->pool->slots && req->view) {
+		e = outcome_of_unsent(e);
+		dest_doubt_role(d);
+	} else if (d->pool->has_replicas && req->view) {
 		e = outcome_of_unsent(e);
 		if (d->probe && d->probe->confirm) conn_confirm_on_trouble(d->probe);
 		if (backlog_take_unsent(d, req, e)) return;
@@ -888,9 +903,19 @@ void dest_send_direct(struct dest *d, struct request *req)
 	else dest_fail(d, req, ERR_QUEUE_FULL);
 }
 
+static bool dest_send_in_cluster(struct dest *d, struct request *req)
+{
+	if (d->detour == DETOUR_READS &&
+	    !(req->info->access == OP_READ && slot_queues_hold(d, req)) &&
+	    replica_reads_take(d, req))
+		return true;
+	return slot_queues_take(d, req);
+}
+
 /* A read must not go to a replica while earlier requests of its client wait for the primary. */
 static __attribute__((noinline)) bool dest_send_to_copies(struct dest *d, struct request *req)
 {
+	if (d->pool->slots) return dest_send_in_cluster(d, req);
 	if (d->detour == DETOUR_READS &&
 	    !(req->info->access == OP_READ && backlog_exists(d, req)) && replica_reads_take(d, req))
 		return true;

@@ -53,6 +53,7 @@ enum dest_meta {
 enum dest_detour {
 	DETOUR_NONE,
 	DETOUR_READS,	/* replicas may answer them: replica_reads.h */
+	DETOUR_SLOTS,	/* a node of a Redis Cluster: slot_queue.h */
 	DETOUR_DEPOSED, /* dest_depose() */
 };
 
@@ -113,6 +114,7 @@ struct dest {
 	struct snapshot_life *last_snapshot; /* see dest_retire(); NULL: the newest view has it */
 	LIST_ENTRY(dest) connected;	     /* in core.servers, if ... */
 	bool is_connected;
+	bool has_loose; /* its lanes may have loose requests: slot_queue.h */
 	struct garbage garbage;
 	struct conn *first_lanes[]; /* [pool->lanes]: `lanes`, until an own lane is used */
 };
@@ -174,6 +176,14 @@ void dest_send(struct dest *d, struct request *req);
 /* The same past the client's backlog and past the replicas. If `req->err` is set afterwards, the
  * request has reached no connection. */
 void dest_send_direct(struct dest *d, struct request *req);
+/* For dest_shared_conn(). */
+struct conn *dest_chosen_conn(const struct dest *d, const struct request *req);
+/* The connection that a request for LANE_SHARED takes; NULL: it is not open. */
+static inline struct conn *dest_shared_conn(const struct dest *d, const struct request *req)
+{
+	const bool has_one = req->via.dialect == 2 && d->pool->spec->server_connections == 1;
+	return has_one ? d->lanes[0] : dest_chosen_conn(d, req);
+}
 /* True if the shared RESP2 connection of this client takes `count` more requests. */
 bool dest_has_room(const struct dest *d, uint32_t lane, uint32_t count);
 
@@ -233,6 +243,8 @@ void dest_fail_all(struct dest *d, enum err e);
 /* A connection is lost, or the server is not the primary any more: look its name up again, or
  * search for its primary. */
 void dest_doubt_address(struct dest *d);
+/* The second alone: in a Cluster, ask for the slots. */
+void dest_doubt_role(struct dest *d);
 /* Follow the server's name to the address that is in use now. Answers no request. */
 void dest_follow_name(struct dest *d);
 /* It has told its label, or has none. */

@@ -103,12 +103,21 @@ static bool is_write(const struct request *req)
 	       outcome_effect(req) == EFFECT_WRITE;
 }
 
-static bool replica_can_answer(const struct request *req)
+/* A replica in a Cluster does not know that a key has moved to another shard, and says that there
+ * is none. So it gets only reads whose reply shows that, and the primary confirms a miss. */
+static bool reply_shows_misses(const struct request *req)
+{
+	const enum resp_miss miss = resp_command_of(req->info)->miss;
+	return miss != MISS_NO && (req->key_count == 1 || req->info->route == OP_SPLIT);
+}
+
+static bool replica_can_answer(const struct dest *d, const struct request *req)
 {
 	const struct op_info *info = req->info;
 	if (info->access != OP_READ || req->key_count == 0 || req->via.kind != LANE_SHARED ||
 	    info->id >= RESP_NOT_KNOWN || resp_command_of(info)->rule == RULE_SCRIPT)
 		return false;
+	if (d->pool->slots != NULL && !reply_shows_misses(req)) return false;
 	/* A cursor fits one process only, and only the primary evicts keys by their last use. */
 	return !info->has_cursor && info->id != RESP_TOUCH && info->id != RESP_OBJECT_IDLETIME &&
 	       info->id != RESP_OBJECT_FREQ;
@@ -171,6 +180,7 @@ static void send_try(struct open_read *read)
 	request_enter_view(try, parent->pool, parent->view);
 	try->key_count = parent->key_count;
 	try->lane = parent->lane;
+	try->slot = parent->slot;
 	try->via = parent->via;
 	try->is_extra = parent->is_extra;
 	try->unheard_bytes = parent->unheard_bytes;
@@ -209,9 +219,36 @@ static void finish(struct open_read *read, struct request *try, const struct ans
 	request_drop(core, try);
 }
 
+static bool needs_primary(const struct open_read *read, const struct request *try,
+			  const struct answer *a)
+{
+	if (read->primary->pool->slots == NULL || read->place == read->preferred || a->err)
+		return false;
+	return a->kind != REPLY_HIT || (try->info->route == OP_SPLIT && a->hits < try->key_count);
+}
+
+/* The client's later reads of that slot must not pass this one. */
+static void move_slot_to_primary(struct open_read *first)
+{
+	for (struct open_read *read = first, *next = NULL; read != NULL; read = next) {
+		next = TAILQ_NEXT(read, link);
+		if (read->parent->slot != first->parent->slot) continue;
+		leave_reader(read);
+		if (read->place == read->preferred) continue;
+		if (read != first) read->try->bottom = request_unheeded(read->core);
+		read->place = read->preferred;
+		send_try(read);
+	}
+}
+
 static void on_answer(struct frame *f, struct request *try, const struct answer *a)
 {
 	struct open_read *read = f->owner;
+	if (needs_primary(read, try, a) && (read->parent->flags & REQ_AWAITED)) {
+		request_drop(read->core, try);
+		move_slot_to_primary(read);
+		return;
+	}
 	if (!copy_has_failed(a) || read->reader == NULL || !(read->parent->flags & REQ_AWAITED) ||
 	    !find_place(read, read->place + 1)) {
 		finish(read, try, a);
@@ -244,12 +281,14 @@ static void begin_read(struct dest *d, struct request *req, struct reading_clien
 	send_try(read);
 }
 
-/* The client writes: its open reads must run before that. Other servers have other keys. */
+/* The client writes: its open reads must run before that. Other servers have other keys, but
+ * in a Cluster they may get this one. */
 static void move_reads_to_primary(struct reading_client *reader, const struct dest *d)
 {
 	struct open_read *read = NULL, *next = NULL;
 	TAILQ_FOREACH_SAFE (read, &reader->reads, link, next) {
-		if (strcmp(read->primary->server->spec->ring_name, d->server->spec->ring_name) != 0)
+		if (d->pool->slots == NULL &&
+		    strcmp(read->primary->server->spec->ring_name, d->server->spec->ring_name) != 0)
 			continue;
 		leave_reader(read);
 		if (read->place == read->preferred) continue;
@@ -270,7 +309,7 @@ bool replica_reads_take(struct dest *d, struct request *req)
 	}
 	/* An older view does not have the destinations of the replicas that `d` knows. */
 	if (req->view != core->view || d->last_snapshot != NULL || d->server->copy == NULL ||
-	    d->server->copy->replica_count == 0 || !replica_can_answer(req))
+	    d->server->copy->replica_count == 0 || !replica_can_answer(d, req))
 		return false;
 	struct reading_client *reader = reader_of(core, req->lane);
 	if (reader->is_watching || core_now(core) < reader->primary_until_us) return false;

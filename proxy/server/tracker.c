@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/server/redirection.h"
 
 /* All users of one key name. */
 struct key_users {
@@ -80,7 +81,11 @@ static void tracker_on_answer(void *ctx, const struct server_answer *a)
 	/* The pool's user may lack the right to this key alone. */
 	const bool is_forbidden =
 	    t->link.guards_caches && t->link.is_open && slice_begins(a->bytes, SLICE("-NOPERM "));
-	if (!is_forbidden && !report_link_accepts(&t->link, a)) return;
+	/* Or a node of a Cluster does not serve this key. */
+	const bool is_elsewhere = t->link.is_open && !a->why && t->link.dest->pool->slots &&
+				  redirection_read(a->bytes).kind != REDIRECTION_NONE;
+	if (is_elsewhere) dest_doubt_role(t->link.dest);
+	if (!is_forbidden && !is_elsewhere && !report_link_accepts(&t->link, a)) return;
 	t->answer_count++;
 	struct tracked_key *key = TAILQ_FIRST(&t->asked);
 	if (!key || key->command_number != t->answer_count) return; /* its user has left */

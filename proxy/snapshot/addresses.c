@@ -147,10 +147,10 @@ static void addresses_drop(struct addresses *a, struct address *gone)
 	free(gone);
 }
 
-static void addresses_want_ring(struct addresses *a, const struct pool_spec *pool)
+void addresses_hold(struct addresses *a, struct server_set servers)
 {
-	for (uint32_t i = 0; i < pool->server_count; i++) {
-		const struct server_spec *s = &pool->servers[i];
+	for (uint32_t i = 0; i < servers.count; i++) {
+		const struct server_spec *s = &servers.items[i];
 		struct address *x = addresses_find(a, s->endpoint.host, s->endpoint.port);
 		if (!x) x = addresses_add(a, s->endpoint.host, s->endpoint.port);
 		else if (x->users == 0) LIST_REMOVE(x, unused);
@@ -159,10 +159,10 @@ static void addresses_want_ring(struct addresses *a, const struct pool_spec *poo
 	}
 }
 
-static void addresses_release_ring(struct addresses *a, const struct pool_spec *pool)
+void addresses_release(struct addresses *a, struct server_set servers)
 {
-	for (uint32_t i = 0; i < pool->server_count; i++) {
-		const struct server_spec *s = &pool->servers[i];
+	for (uint32_t i = 0; i < servers.count; i++) {
+		const struct server_spec *s = &servers.items[i];
 		struct address *x = addresses_find(a, s->endpoint.host, s->endpoint.port);
 		if (x && --x->users == 0) LIST_INSERT_HEAD(&a->unused, x, unused);
 	}
@@ -171,21 +171,21 @@ static void addresses_release_ring(struct addresses *a, const struct pool_spec *
 /* Call `fn` for the rings of each pool of `t` that `other` does not share. */
 static void addresses_each_ring(struct addresses *a, const struct topology *t,
 				const struct topology *other,
-				void (*fn)(struct addresses *a, const struct pool_spec *pool))
+				void (*fn)(struct addresses *a, struct server_set servers))
 {
 	uint32_t place = 0;
 	for (uint32_t p = 0; t && p < t->pool_count; p++) {
 		const struct pool_spec *pool = &t->pools[p];
 		if (topology_same_pool(other, pool, &place)) continue;
-		fn(a, pool);
-		if (pool->transition) fn(a, pool->transition->next);
+		fn(a, server_set_of(pool));
+		if (pool->transition) fn(a, server_set_of(pool->transition->next));
 	}
 }
 
 void addresses_want(struct addresses *a, const struct topology *t, const struct topology *before)
 {
-	addresses_each_ring(a, t, before, addresses_want_ring);
-	addresses_each_ring(a, before, t, addresses_release_ring);
+	addresses_each_ring(a, t, before, addresses_hold);
+	addresses_each_ring(a, before, t, addresses_release);
 	addresses_prune(a);
 }
 

@@ -11,10 +11,13 @@
 #include "common/model/pool/ring_body.h"
 #include "common/net/tls.h"
 #include "common/proto/redis/codec_resp.h"
+#include "proxy/routes/cluster.h"
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/pool.h"
 #include "proxy/server/destination.h"
 #include "proxy/server/host_name.h"
+#include "proxy/snapshot/cluster_servers.h"
+#include "proxy/snapshot/clusters.h"
 #include "proxy/snapshot/identities.h"
 #include "proxy/snapshot/labelled.h"
 #include "proxy/snapshot/server_replicas.h"
@@ -48,8 +51,9 @@ static struct shared_ring *find_ring(const struct built_pool *b, const struct po
 static enum err pool_build_ring(struct server_pool *p, const struct built_pool *before,
 				struct shared_ring **shared_out, struct err_at *where_out)
 {
-	struct shared_ring *shared = find_ring(before, p->spec);
-	const enum err e = shared ? ERR_NONE : pool_ring_build(p->spec, &p->ring);
+	struct shared_ring *shared = p->slots ? NULL : find_ring(before, p->spec);
+	const uint16_t *owners = p->slots ? p->slots->owners : NULL;
+	const enum err e = shared ? ERR_NONE : pool_ring_build_slots(p->spec, owners, &p->ring);
 	if (e == ERR_NONE) {
 		if (shared) p->ring = shared->ring;
 		else shared = xcalloc(1, sizeof(*shared));
@@ -99,12 +103,12 @@ static uint64_t unheard_max_bytes(const struct proxy_spec *limits)
 static bool reads_replicas(const struct pool_spec *spec)
 {
 	return (spec->reads == READS_NEAR || spec->reads == READS_REPLICAS) &&
-	       pool_is_replicated(spec);
+	       (pool_is_replicated(spec) || pool_is_cluster(spec));
 }
 
 static bool checks_labels(const struct pool_spec *spec, const struct snapshot_input *in)
 {
-	return in->checks_labels && spec->protocol == PROTOCOL_REDIS;
+	return in->checks_labels && spec->protocol == PROTOCOL_REDIS && !pool_is_cluster(spec);
 }
 
 static bool is_labelled(const struct server_pool *p, const struct snapshot_input *in)
@@ -152,7 +156,8 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 	p->lanes = spec->server_connections;
 	if (spec->protocol == PROTOCOL_REDIS) p->lanes *= 2;
 	else p->lanes++; /* LANE_SLOW */
-	bool one_server = spec->server_count == 1 && !spec->transition;
+	bool one_server = spec->server_count == 1 && !spec->transition && !b->plan;
+	p->slots = b->plan ? &b->plan->slots : NULL;
 	p->limits =
 	    (struct codec_limits){ .value_max_bytes = spec->value_max_bytes,
 				   .request_max_bytes = request_max_bytes(in->proxy),
@@ -190,6 +195,7 @@ static enum err pool_build(struct built_pool *b, const struct pool_spec *spec,
 		    in->searches ? searches_find(in->searches, spec, server->spec) : NULL;
 		if (found) server_replicas_set_primary(server, found);
 		else in->resolve(in->ctx, &server->spec->endpoint, server);
+		if (b->plan) cluster_server_add(p, i, b->plan, in);
 		b->has_names |= server->name != NULL;
 		server->id = identity_of(in->identities, p, server, b->cluster);
 		server->stats = is_in_force ? stats_server_get(p->stats, server->spec->ring_name)
@@ -229,6 +235,8 @@ static enum err pool_fence(const struct server_pool *p, const struct snapshot_in
 uint32_t built_pool_dest_count(const struct pool_spec *spec, const struct snapshot_input *in)
 {
 	uint32_t count = spec->server_count;
+	if (pool_is_cluster(spec))
+		return count + clusters_plan(in->clusters, spec->name)->replicas.count;
 	if (spec->transition) return count + spec->transition->next->server_count;
 	if (!in->searches || !reads_replicas(spec)) return count;
 	for (uint32_t i = 0; i < spec->server_count; i++) {
@@ -255,7 +263,8 @@ static enum err build_next(struct built_pool *b, const struct snapshot_input *in
 static enum err build_root(struct built_pool *b, const struct snapshot_input *in)
 {
 	struct server_pool *p = &b->rings[0];
-	p->root = route_hash_new(p);
+	p->root = p->slots ? route_cluster_new(p) : route_hash_new(p);
+	if (p->slots) p->slots_route = p->root;
 	if (p->root && p->next) p->root = route_dual_new(p->root);
 	b->fence = pool_fence(p, in);
 	if (p->root && b->fence != ERR_NONE) p->root = route_fence_new(p->root, b->fence);
@@ -275,6 +284,8 @@ enum err built_pool_new(const struct pool_spec *spec, const struct snapshot_inpu
 	b->label_changes = in->label_changes;
 	b->checked_us = clock_now_us();
 	pool_spec_share(&b->spec, spec);
+	if (pool_is_cluster(spec))
+		b->plan = cluster_plan_ref(clusters_plan(in->clusters, spec->name));
 	enum err e = pool_build(b, &b->spec, in, site, where_out);
 	if (e == ERR_NONE && spec->transition) e = build_next(b, in, site, where_out);
 	if (e == ERR_NONE) e = build_root(b, in);
@@ -358,6 +369,7 @@ void built_pool_unref(struct built_pool *b)
 		free(b->shared[i]);
 	}
 	pool_spec_fini(&b->spec);
+	cluster_plan_unref(b->plan);
 	free(b->cluster);
 	free(b);
 }

@@ -12,6 +12,7 @@
 
 #include "proxy/snapshot/snapshot_input.h"
 
+struct cluster_plan;
 struct shared_ring;
 
 struct built_pool {
@@ -25,6 +26,7 @@ struct built_pool {
 	struct pool_spec spec; /* shared with the topology */
 	char *cluster;
 	struct shared_ring *shared[2];
+	struct cluster_plan *plan; /* of a Redis Cluster; or NULL */
 	struct identities *identities;
 	bool is_stale, has_names;
 	uint64_t label_changes; /* snapshot_input.label_changes when `fence` was found */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/server/host_name.h"
 
 /* `found` may be NULL. */
 static void set_copy(struct pool_server *server, const struct found_copy *found, uint64_t search)
@@ -81,6 +82,7 @@ void server_replicas_fini(struct pool_server *server, struct identities *identit
 	for (uint32_t i = 0; i < copy->replica_count; i++) {
 		stats_server_unref(copy->replicas[i].stats);
 		identity_release(identities, copy->replicas[i].id);
+		host_name_unref(copy->replicas[i].name);
 		free(copy->replicas[i].copy->host);
 		free(copy->replicas[i].copy);
 	}

@@ -26,7 +26,8 @@ json_t *snapshot_cluster_warning(const struct snapshot *s)
 	for (uint32_t k = 0; k < s->pool_count; k++) {
 		const struct server_pool *p = s->pools[k];
 		for (uint32_t i = 0;
-		     p->spec->protocol == PROTOCOL_REDIS && i < p->spec->server_count; i++)
+		     p->spec->protocol == PROTOCOL_REDIS && !p->slots && i < p->spec->server_count;
+		     i++)
 			if (__atomic_load_n(&p->servers[i].stats->is_cluster_node,
 					    __ATOMIC_RELAXED))
 				return json_sprintf("pool %s: server %s " CLUSTER_NODE_TEXT,

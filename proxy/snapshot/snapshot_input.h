@@ -11,6 +11,7 @@
 #include "common/model/pool/label.h"
 #include "proxy/core/route.h"
 
+struct clusters;
 struct identities;
 struct labelled;
 struct searches;
@@ -40,6 +41,7 @@ struct snapshot_input {
 	bool is_unconfirmed;
 	const struct labelled *labelled; /* or NULL */
 	const struct searches *searches; /* for servers with replicas; or NULL */
+	const struct clusters *clusters; /* NULL: no pool is a Redis Cluster */
 	/* Sets `addr` of the server that is reached at this endpoint. For a DNS name it also sets
 	 * `name`, with a reference for the snapshot. */
 	void (*resolve)(void *ctx, const struct endpoint *endpoint, struct pool_server *server);

@@ -175,6 +175,20 @@ static bool goes_past_flows(const struct client_conn *c, const struct op_info *i
 	       info->local == LOCAL_KEYS || info->local == LOCAL_PUBLISH;
 }
 
+/* Such a command has no slot, and would overtake a request that a Cluster has redirected. */
+static bool goes_past_slots(const struct client_conn *c, const struct op_info *info)
+{
+	if (info->id == RESP_EXEC) return c->guard != NULL;
+	return info->route == OP_ALL || info->local == LOCAL_SCAN || info->local == LOCAL_KEYS;
+}
+
+static bool client_reaches_cluster(const struct client_conn *c)
+{
+	const struct route *entry = worker_entry(c->worker, c->listener);
+	if (!entry || !c->worker->core.view->has_cluster) return false;
+	return entry->pool->slots || entry->pool->failover || entry != entry->pool->root;
+}
+
 /* Each dialect has its own connections to a server, so later requests could overtake. */
 static bool changes_dialect(const struct client_conn *c, const struct command *cmd)
 {
@@ -191,6 +205,8 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	    goes_past_flows(c, cmd->info))
 		return true;
 	if (c->in_flight > 0 && changes_dialect(c, cmd)) return true;
+	if (c->in_flight > 0 && goes_past_slots(c, cmd->info) && client_reaches_cluster(c))
+		return true;
 	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
 	if (cmd->info->id == RESP_CLIENT_TRACKING) return tracking_must_wait(c, cmd);
 	if (cmd->info->id == RESP_EXEC) return c->guard && watch_fetch_must_wait(c, cmd);

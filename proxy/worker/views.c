@@ -160,7 +160,8 @@ void view_depose_old_copies(const struct snapshot_view *old, const struct snapsh
 		for (uint32_t i = 0; owned->is_replaced && i < owned->count; i++) {
 			struct dest *d = owned->dests[i];
 			if (!d->server->copy || !d->last_snapshot) continue;
-			if (d->server->copy->is_replica || has_other_primary(newest, d))
+			if (d->server->copy->is_replica || d->pool->slots ||
+			    has_other_primary(newest, d))
 				dest_depose(d);
 		}
 	}
@@ -183,6 +184,7 @@ struct snapshot_view *worker_new_view(struct worker *w, struct snapshot *s)
 	if (old) view_keep_pools(v, old);
 	dest_index_init(&index, old, v);
 	for (uint32_t p = 0; p < s->pool_count; p++) {
+		v->has_cluster |= s->pools[p]->slots != NULL;
 		if (!v->owned[p]) v->owned[p] = view_add_pool(v, &index, s->pools[p]);
 		memcpy(v->dests + s->pools[p]->dest_base, v->owned[p]->dests,
 		       v->owned[p]->count * sizeof(*v->dests));

@@ -36,6 +36,7 @@
 #include "proxy/server/conn.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/server/site_link.h"
+#include "proxy/server/slot_queue.h"
 #include "proxy/session/client_state.h"
 #include "proxy/session/holds.h"
 #include "proxy/session/replies.h"
@@ -93,6 +94,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 	worker_set_codecs(w, s);
 	struct snapshot_view *old = w->core.view;
 	w->core.view = worker_new_view(w, s);
+	if (old) slot_queues_adopt(&w->core, old);
 	for (uint16_t i = 0; i < LISTENERS_MAX; i++) {
 		const struct route *entry = worker_entry(w, i);
 		w->slots[i] = entry ? &entry->pool->stats->slots[w->core.index] : NULL;
@@ -142,6 +144,7 @@ static void worker_drain(struct worker *w, bool leaving, uint32_t timeout_ms)
 static void worker_tell_drained(struct worker *w)
 {
 	if (w->drained || w->waits.takes > 0 || backlogs_have_strays(&w->core) ||
+	    w->core.slots.held_count > 0 ||
 	    __atomic_load_n(&w->client_count, __ATOMIC_RELAXED) > 0 ||
 	    conns_have_unheard(&w->core) || site_links_hold_writes(&w->core) ||
 	    heal_has_notes(&w->core))
@@ -308,6 +311,7 @@ void worker_close(struct worker *w)
 	/* Requests that nobody awaits any more keep views, and views keep destinations. */
 	worker_end_turn(w);
 	heal_stop(&w->core);
+	slot_queues_close(&w->core);
 	backlogs_close(&w->core);
 	pubsub_close(w);
 	latency_close(&w->core);

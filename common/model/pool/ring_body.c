@@ -247,12 +247,19 @@ bool pool_ring_equal(const struct pool_spec *a, const struct pool_spec *b)
 
 enum err pool_ring_build(const struct pool_spec *pool, struct ring **ring_out)
 {
+	return pool_ring_build_slots(pool, NULL, ring_out);
+}
+
+enum err pool_ring_build_slots(const struct pool_spec *pool, const uint16_t *slot_owners,
+			       struct ring **ring_out)
+{
 	struct ring_server *servers = ring_servers_of(pool);
 	struct ring_spec spec = { .kind = pool->distribution,
 				  .hash = pool->hash,
 				  .cut = pool->cut,
 				  .servers = servers,
-				  .server_count = pool->server_count };
+				  .server_count = pool->server_count,
+				  .slot_owners = slot_owners };
 	enum err e = ring_build(&spec, ring_out);
 	free(servers);
 	return e;

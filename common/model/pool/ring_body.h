@@ -54,6 +54,9 @@ bool ring_hex_is_valid(const char *hex);
 /* Numbers of servers in the ring are places in pool->servers. An ejected server owns no keys,
  * unless pool_server_is_off_ring() is false. The caller frees the ring. */
 enum err pool_ring_build(const struct pool_spec *pool, struct ring **ring_out);
+/* The same with ring_spec.slot_owners. */
+enum err pool_ring_build_slots(const struct pool_spec *pool, const uint16_t *slot_owners,
+			       struct ring **ring_out);
 /* True if pool_ring_build() gets the same input from both. */
 bool pool_ring_equal(const struct pool_spec *a, const struct pool_spec *b);
 

@@ -603,8 +603,8 @@ static const char *const miss_texts[MISS_MAX] = {
 static bool may_miss(enum err e)
 {
 	return e != ERR_CROSS_SLOT && e != ERR_REPLY_TOO_LARGE && e != ERR_INVALID &&
-	       e != ERR_MOVING && e != ERR_FENCED && e != ERR_STALE && e != ERR_OLD_RING &&
-	       !err_is_unconfirmed(e);
+	       e != ERR_MOVING && e != ERR_SLOT_MOVING && e != ERR_FENCED && e != ERR_STALE &&
+	       e != ERR_OLD_RING && !err_is_unconfirmed(e);
 }
 
 static const char *error_code(enum err e)

@@ -17,6 +17,8 @@
 #define RESP_REQUEST_CLIENT_INFO      "*2\r\n$6\r\nCLIENT\r\n$4\r\nINFO\r\n"
 #define RESP_REQUEST_FLUSHDB	      "*1\r\n$7\r\nFLUSHDB\r\n"
 #define RESP_REQUEST_UNWATCH	      "*1\r\n$7\r\nUNWATCH\r\n"
+#define RESP_REQUEST_ASKING	      "*1\r\n$6\r\nASKING\r\n"
+#define RESP_REQUEST_READONLY	      "*1\r\n$8\r\nREADONLY\r\n"
 #define RESP_REQUEST_MULTI	      "*1\r\n$5\r\nMULTI\r\n"
 #define RESP_REQUEST_EXEC	      "*1\r\n$4\r\nEXEC\r\n"
 #define RESP_REQUEST_SCRIPT_EXISTS_0  "*3\r\n$6\r\nSCRIPT\r\n$6\r\nEXISTS\r\n$1\r\n0\r\n"

@@ -244,6 +244,9 @@ static void line_on_track_event(struct tracked_key *key, enum track_event event)
 		/* The shared connection may have been closed too, unnoticed so far. A pop on it
 		 * would be in doubt, so the line waits for its poll. */
 		l->poll_us = POLL_MIN_US;
+		/* While a slot moves, its nodes refuse to track a key as often as they are asked.
+		 */
+		if (l->dest && l->dest->pool->slots) l->dest = NULL;
 		break;
 	}
 	wait_line_mark_due(l);

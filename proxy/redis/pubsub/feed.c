@@ -88,6 +88,15 @@ void feed_put(struct feed *f, enum resp_id id, struct slice channel)
 	resp_put_command(&f->next, words, channel.p ? 2 : 1);
 }
 
+bool feed_awaits(const struct feed *f, enum resp_id id, struct slice channel)
+{
+	if (f->answered >= f->sent) return false;
+	struct slice rest = { f->batch.p + f->answered, f->batch.n - f->answered };
+	const struct slice command = resp_next_value(&rest);
+	return resp_command_find(resp_text(resp_element(command, 0))) == resp_command_at(id) &&
+	       slice_eq(resp_text(resp_element(command, 1)), channel);
+}
+
 /* The next step of the handshake, or the channels. */
 static void feed_greet(struct feed *f, const struct dest *d)
 {

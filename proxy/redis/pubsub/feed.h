@@ -77,6 +77,8 @@ void feed_free(struct feed *f);
 
 /* Add a command to the next batch. With channel.p == NULL it has no argument. */
 void feed_put(struct feed *f, enum resp_id id, struct slice channel);
+/* True if this is the oldest command that the server has not answered. */
+bool feed_awaits(const struct feed *f, enum resp_id id, struct slice channel);
 /* Send what has gathered, when all before it is answered. */
 void feed_go_on(struct feed *f);
 

@@ -7,10 +7,14 @@
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_import.h"
+#include "proxy/redis/pubsub/channel_home.h"
 #include "proxy/redis/pubsub/feed.h"
 #include "proxy/redis/pubsub/hidden_channel.h"
 #include "proxy/redis/pubsub/notification.h"
+#include "proxy/redis/pubsub/shard_census.h"
 #include "proxy/redis/pubsub/subscriber_move.h"
+#include "proxy/routes/cluster.h"
+#include "proxy/server/redirection.h"
 #include "proxy/session/replies.h"
 
 /* Redis has three kinds of channels with names of their own. */
@@ -24,6 +28,7 @@ static const struct channel_kind {
 };
 
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
+enum { HOME_WAIT_MS = 5000, HOME_LOOK_US = 50000 };
 
 struct channel {
 	UT_hash_handle hh; /* hub.channels[kind], by name */
@@ -35,6 +40,8 @@ struct channel {
 	struct subscriber *mover; /* this is the channel of that subscriber's move; or NULL */
 	uint64_t serial;	  /* hub.serial when servers were asked for it       */
 	char *refused;		  /* what a server said that does not allow it; NULL: none does */
+	uint64_t home;		  /* channel_home() when servers were asked for it */
+	bool is_astray;		  /* that node has turned it away: hub_follow_slots() asks again */
 	struct slice name;
 	char text[]; /* name.p */
 };
@@ -67,6 +74,7 @@ struct subscriber {
 	const struct op_info *info;
 	struct scratch asked; /* names, as bulk strings */
 	uint64_t serial;      /* the last of their channels' */
+	uint64_t asked_us;
 };
 
 /* The subscribers of one pool. */
@@ -79,11 +87,12 @@ struct hub {
 	TAILQ_HEAD(, subscriber) waiting;
 	struct channel *channels[KINDS];
 	struct subscription *subscriptions;
-	uint64_t serial;	/* counts the commands for servers */
-	bool has_missed;	/* some subscriber has */
-	bool translates;	/* notifications_differ() */
-	bool has_other_feeds;	/* some client has asked for notifications: see feed.database */
-	bool was_in_transition; /* in the last snapshot */
+	uint64_t serial;	   /* counts the commands for servers */
+	bool has_missed;	   /* some subscriber has */
+	bool translates;	   /* notifications_differ() */
+	bool has_other_feeds;	   /* some client has asked for notifications: see feed.database */
+	bool was_in_transition;	   /* in the last snapshot */
+	struct io_timer home_wait; /* runs while a subscriber waits for a node of a Cluster */
 };
 
 /* --- feeds --------------------------------------------------------------------------------- */
@@ -100,7 +109,30 @@ static bool feed_serves(const struct feed *f, const struct subscriber *s)
 	return f->database == 0 || s->notified > 0;
 }
 
+static bool channel_is_sharded(const struct channel *ch)
+{
+	return ch->kind->subscribe == RESP_SSUBSCRIBE;
+}
+
+/* In a Cluster, other nodes than a channel's home have only notifications, and words of a move. */
+static bool feed_has_channel(const struct feed *f, const struct channel *ch)
+{
+	if (ch->home == 0 || ch->home == f->server_id) return true;
+	return !channel_is_sharded(ch) &&
+	       (channel_may_notify(ch->name, ch->kind->subscribe == RESP_PSUBSCRIBE) ||
+		channel_is_hidden(ch->name));
+}
+
+static bool feed_has_subscriber(const struct feed *f, const struct subscriber *s)
+{
+	const struct subscription *x;
+	TAILQ_FOREACH (x, &s->subscriptions, by_client)
+		if (feed_has_channel(f, x->of.channel)) return feed_serves(f, s);
+	return false;
+}
+
 static bool feed_is_early(const struct feed *f);
+static const struct server_pool *hub_pool(const struct hub *h);
 
 /* The feed's subscribers may have missed a message. They are closed when nothing uses them. */
 static void feed_note_loss(const struct feed *f)
@@ -108,13 +140,14 @@ static void feed_note_loss(const struct feed *f)
 	struct subscriber *s;
 	if (feed_is_early(f)) return;
 	LIST_FOREACH (s, &f->hub->subscribers, entry) {
-		if (TAILQ_EMPTY(&s->subscriptions) || !feed_serves(f, s)) continue;
+		if (!feed_has_subscriber(f, s)) continue;
 		s->has_missed = f->hub->has_missed = true;
 	}
 }
 
 static void feed_put_channel(struct feed *f, enum resp_id id, const struct channel *ch)
 {
+	if (!feed_has_channel(f, ch)) return;
 	if (ch->kind->subscribe != RESP_SUBSCRIBE || !slice_eq(ch->name, SLICE(REDIS_COPIES_KEY)))
 		feed_put(f, id, ch->name);
 }
@@ -158,6 +191,7 @@ static struct channel *channel_ref(struct hub *h, const struct channel_kind *kin
 		ch->name = (struct slice){ ch->text, name.n };
 		memcpy(ch->text, name.p, name.n);
 		HASH_ADD_KEYPTR(hh, h->channels[kind - kinds], ch->name.p, name.n, ch);
+		ch->home = channel_home(hub_pool(h), name, channel_is_sharded(ch));
 		channel_ask(h, ch, (enum resp_id)kind->subscribe);
 		ch->serial = h->serial;
 	}
@@ -169,7 +203,7 @@ static void channel_unref(struct hub *h, struct channel *ch)
 {
 	if (--ch->refs > 0) return;
 	HASH_DELETE(hh, h->channels[ch->kind - kinds], ch);
-	channel_ask(h, ch, (enum resp_id)ch->kind->unsubscribe);
+	if (!ch->is_astray) channel_ask(h, ch, (enum resp_id)ch->kind->unsubscribe);
 	free(ch->refused);
 	free(ch);
 }
@@ -348,6 +382,18 @@ static bool move_needs_feed(const struct subscriber *s, const struct feed *f)
 	return !f->has_gap && feed_serves(f, s);
 }
 
+/* The new process would take the messages of some channel from another node, in another order. */
+static bool subscriber_has_old_home(const struct subscriber *s)
+{
+	const struct server_pool *pool = hub_pool(s->hub);
+	const struct subscription *x;
+	TAILQ_FOREACH (x, &s->subscriptions, by_client) {
+		const struct channel *ch = x->of.channel;
+		if (ch->home != channel_home(pool, ch->name, channel_is_sharded(ch))) return true;
+	}
+	return false;
+}
+
 bool subscriber_may_leave(struct client_conn *c)
 {
 	struct subscriber *s = c->subscriber;
@@ -355,8 +401,9 @@ bool subscriber_may_leave(struct client_conn *c)
 	if (!s || (!s->move && TAILQ_EMPTY(&s->subscriptions))) return true;
 	if (!s->move) move_begin(s, 0);
 	const struct channel *ch = move_channel(s);
-	if (ch->refused) io_timer_set(&s->move->timer, 0);
-	if (s->move->step != MOVE_PREPARES || s->has_missed || ch->refused) return false;
+	const bool has_failed = ch->refused || (ch->home != 0 && subscriber_has_old_home(s));
+	if (has_failed) io_timer_set(&s->move->timer, 0);
+	if (s->move->step != MOVE_PREPARES || s->has_missed || has_failed) return false;
 	LIST_FOREACH (f, &s->hub->feeds, entry)
 		if (move_needs_feed(s, f) && (f->state != FEED_UP || f->confirmed < ch->serial))
 			return false;
@@ -516,6 +563,7 @@ void client_subscribe(struct client_conn *c, const struct route *entry, const st
 	}
 	c->holds |= HOLD_SUBSCRIBING;
 	s->is_waiting = true;
+	s->asked_us = core_now(&c->worker->core);
 	s->database = c->session.database;
 	TAILQ_INSERT_TAIL(&s->hub->waiting, s, waiting);
 	hub_answer_waiting(s->hub);
@@ -630,8 +678,6 @@ static void channel_notify(const struct channel *ch, const struct feed *f,
 	scratch_fini(&message);
 }
 
-static const struct server_pool *hub_pool(const struct hub *h);
-
 /* The proxy itself matches the notification, under the names that clients know. */
 static void feed_notify(const struct feed *f, const struct notification *n)
 {
@@ -670,6 +716,14 @@ static bool feed_takes_notification(const struct feed *f, const struct channel *
 	return true;
 }
 
+static bool is_notification(const struct channel_kind *kind, struct slice message)
+{
+	const uint64_t at = kind == &kinds[1] ? 2 : 1;
+	struct notification n;
+	return kind != &kinds[2] && notification_read(resp_text(resp_element(message, at)),
+						      resp_text(resp_element(message, at + 1)), &n);
+}
+
 static void feed_on_message(struct feed *f, const struct channel_kind *kind, struct slice name,
 			    struct slice message, struct buf *in)
 {
@@ -686,9 +740,36 @@ static void feed_on_message(struct feed *f, const struct channel_kind *kind, str
 		if (is_hidden || feed_takes_notification(f, ch, channel, resp_text(rest))) return;
 	}
 	if (is_hidden || f->database != 0) return;
+	if (ch->home != 0 && ch->home != f->server_id && !is_notification(kind, message)) return;
 	LIST_FOREACH_SAFE (x, &ch->subscriptions, by_channel, next) {
 		subscriber_take(x->of.subscriber, f, message, in);
 	}
+}
+
+/* The channel's home does not bring its messages any more. */
+static void channel_go_astray(struct channel *ch)
+{
+	const struct subscription *x;
+	ch->is_astray = true;
+	LIST_FOREACH (x, &ch->subscriptions, by_channel) subscriber_note_loss(x->of.subscriber);
+}
+
+static void feed_lose_channel(const struct feed *f, struct channel *ch)
+{
+	struct dest *d = feed_dest(f);
+	if (d) dest_doubt_role(d);
+	if (ch && ch->home == f->server_id) channel_go_astray(ch);
+}
+
+/* A node that gives a slot away ends the subscriptions of its shard channels unasked. */
+static bool feed_take_dismissal(const struct feed *f, struct slice value)
+{
+	const struct slice name = resp_text(resp_element(value, 1));
+	if (!slice_eq(resp_text(resp_element(value, 0)), SLICE("sunsubscribe")) ||
+	    feed_awaits(f, RESP_SUNSUBSCRIBE, name))
+		return false;
+	feed_lose_channel(f, channel_find(f->hub, &kinds[2], name));
+	return true;
 }
 
 /* False: the value is no message but an answer. */
@@ -697,7 +778,7 @@ static bool feed_take_message(struct feed *f, struct slice value, struct buf *in
 	struct slice name;
 	const struct channel_kind *kind = message_kind(value, &name);
 	if (kind) feed_on_message(f, kind, name, value, in);
-	return kind != NULL;
+	return kind != NULL || feed_take_dismissal(f, value);
 }
 
 static void feed_on_refusal(struct feed *f, struct slice command, struct slice error)
@@ -708,7 +789,9 @@ static void feed_on_refusal(struct feed *f, struct slice command, struct slice e
 	for (uint32_t i = 0; i < KINDS; i++) {
 		if (resp_command_find(verb) != resp_command_at(kinds[i].subscribe)) continue;
 		struct channel *ch = channel_find(f->hub, &kinds[i], name);
-		if (ch && !ch->refused) ch->refused = strndup(error.p, error.n);
+		if (ch && ch->home != 0 && redirection_read(error).kind != REDIRECTION_NONE)
+			feed_lose_channel(f, ch);
+		else if (ch && !ch->refused) ch->refused = strndup(error.p, error.n);
 	}
 }
 
@@ -733,6 +816,34 @@ static void hub_close_missed(struct hub *h)
 			   h->pool, count);
 }
 
+static bool hub_has_home(const struct hub *h, const struct channel *ch)
+{
+	const struct feed *f;
+	LIST_FOREACH (f, &h->feeds, entry)
+		if (f->server_id == ch->home && f->database == 0) break;
+	return f && !ch->is_astray && f->state == FEED_UP && f->confirmed >= ch->serial &&
+	       !f->has_gap;
+}
+
+/* In a Cluster, no other node can stand in for the home of a channel. */
+static bool subscriber_lacks_home(const struct subscriber *s)
+{
+	const struct server_pool *pool = hub_pool(s->hub);
+	if (!pool || !pool->slots) return false;
+	for (struct slice rest = scratch_slice(&s->asked); rest.n > 0;)
+		if (!hub_has_home(s->hub,
+				  channel_find(s->hub, s->kind, resp_text(resp_next_value(&rest)))))
+			return true;
+	return !pool->slots->are_known;
+}
+
+static bool subscriber_has_time(const struct subscriber *s)
+{
+	const uint32_t timeout_ms = hub_pool(s->hub)->spec->timeout_ms;
+	return core_now(&s->hub->worker->core) <
+	       s->asked_us + (timeout_ms > 0 ? timeout_ms : HOME_WAIT_MS) * UINT64_C(1000);
+}
+
 /* Answer those for whom every server has confirmed that can be reached. One that accepts
  * connections but hangs holds up nobody twice: it is awaited only if there is no other. */
 static void hub_answer_waiting(struct hub *h)
@@ -742,6 +853,14 @@ static void hub_answer_waiting(struct hub *h)
 	while ((s = TAILQ_FIRST(&h->waiting))) {
 		const struct feed *f;
 		bool any = false, perhaps = false;
+		if (subscriber_lacks_home(s)) {
+			if (subscriber_has_time(s)) {
+				io_timer_set(&h->home_wait, HOME_LOOK_US);
+				return;
+			}
+			subscriber_answer(s, true);
+			continue;
+		}
 		LIST_FOREACH (f, &h->feeds, entry) {
 			if (f->state == FEED_DOWN) continue;
 			bool good = f->state == FEED_UP && f->confirmed >= s->serial;
@@ -836,7 +955,8 @@ static void hub_add_ring(struct hub *h, const struct server_pool *ring, uint32_t
 		LIST_INSERT_HEAD(&h->feeds, f, entry);
 		f->database = database;
 		f->redis_db = ring->spec->redis_db;
-		f->has_gap = has_gap;
+		/* A node that has just joined a Cluster has no keys to tell of. */
+		f->has_gap = has_gap && !(ring->slots && ring->servers[i].copy->slot_count == 0);
 		feed_connect(f);
 	}
 }
@@ -874,6 +994,34 @@ static void hub_add_other_feeds(struct hub *h)
 	hub_add_feeds(h, home, FEEDS_FIRST);
 }
 
+/* A channel keeps its home as long as that node brings its messages. */
+static void hub_follow_slots(struct hub *h, const struct server_pool *pool)
+{
+	for (uint32_t i = 0; i < KINDS; i++) {
+		for (struct channel *ch = h->channels[i]; ch; ch = ch->hh.next) {
+			const uint64_t home = channel_home(pool, ch->name, channel_is_sharded(ch));
+			const bool stays =
+			    ch->home == home || (home != 0 && !channel_is_sharded(ch) &&
+						 ring_has_server(pool, ch->home));
+			if (stays && !ch->is_astray) continue;
+			if (!ch->is_astray) channel_ask(h, ch, (enum resp_id)ch->kind->unsubscribe);
+			channel_go_astray(ch);
+			ch->is_astray = false;
+			ch->home = home;
+			channel_ask(h, ch, (enum resp_id)ch->kind->subscribe);
+			ch->serial = h->serial;
+		}
+	}
+}
+
+static void hub_on_home_wait(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct hub *h = owner;
+	if (hub_pool(h)) hub_follow_slots(h, hub_pool(h));
+	hub_answer_waiting(h);
+}
+
 static struct hub *hub_of(struct worker *w, const struct server_pool *pool)
 {
 	struct hub *h;
@@ -883,6 +1031,7 @@ static struct hub *hub_of(struct worker *w, const struct server_pool *pool)
 	h->worker = w;
 	h->pool = xstrdup(pool->spec->name);
 	TAILQ_INIT(&h->waiting);
+	io_timer_init(&h->home_wait, &w->core.loop, hub_on_home_wait, h);
 	LIST_INSERT_HEAD(&w->pubsub.hubs, h, entry);
 	h->translates = notifications_differ(pool->spec);
 	hub_add_feeds(h, pool, FEEDS_FIRST);
@@ -893,6 +1042,7 @@ static void hub_end_if_unused(struct hub *h)
 {
 	if (!LIST_EMPTY(&h->subscribers)) return;
 	while (!LIST_EMPTY(&h->feeds)) feed_free(LIST_FIRST(&h->feeds));
+	io_timer_stop(&h->home_wait);
 	LIST_REMOVE(h, entry);
 	free(h->pool);
 	free(h);
@@ -933,6 +1083,7 @@ void pubsub_adopt(struct worker *w)
 		}
 		h->translates = translates;
 		if (pool) hub_follow_servers(h, pool);
+		if (pool) hub_follow_slots(h, pool);
 		hub_answer_waiting(h);
 		hub_end_if_unused(h);
 	}
@@ -980,6 +1131,15 @@ static struct dest *choose_server(const struct snapshot_view *v, const struct se
 	return best;
 }
 
+static void publish_in_cluster(struct request *req, const struct command *cmd)
+{
+	const uint16_t id = cmd->info->id;
+	const uint32_t slot = channel_slot(cmd->argv[1], id == RESP_SPUBLISH);
+	if (id == RESP_PUBSUB_SHARDCHANNELS || id == RESP_PUBSUB_SHARDNUMSUB)
+		shard_census_send(req);
+	else route_send(route_cluster_slot(req->pool->slots_route, slot), req);
+}
+
 void client_publish(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
@@ -987,6 +1147,7 @@ void client_publish(struct client_conn *c, const struct route *entry, const stru
 	struct request *req = client_request(c, entry, cmd, NULL);
 	if (cmd->info->id == RESP_PUBSUB_CHANNELS || cmd->info->id == RESP_PUBSUB_NUMSUB)
 		req->bottom.reply = channel_hide_in_answer;
-	if (d) dest_send(d, req);
+	if (entry->pool->slots) publish_in_cluster(req, cmd);
+	else if (d) dest_send(d, req);
 	else request_fail_later(core, req, ERR_NO_SERVER, NULL);
 }

@@ -41,6 +41,12 @@ static bool compared_keys_refuses(const struct compared_keys *set, struct client
 				  const struct op_info *info)
 {
 	if (!set->has_other_tag) return false;
+	if (set->entry->pool->slots && set->entry == set->entry->pool->root &&
+	    !needs_one_tag(set->entry)) {
+		if (set->has_other_server)
+			client_say(c, info, transaction_cross_slot(set->entry->pool));
+		return set->has_other_server;
+	}
 	if (!needs_one_tag(set->entry)) {
 		if (!set->has_other_server) client_count(c, POOL_keys_by_chance, 1);
 		return false;

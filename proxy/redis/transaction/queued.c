@@ -112,6 +112,7 @@ void transaction_expect_results(struct request *req, const struct route *entry,
 
 struct slice transaction_cross_slot(const struct server_pool *pool)
 {
+	if (pool->slots) return SLICE("-CROSSSLOT Keys in request don't hash to the same slot\r\n");
 	if (pool->spec->transactions == TRANSACTIONS_PER_SERVER)
 		return SLICE("-CROSSSLOT a command of this transaction has keys on different "
 			     "servers\r\n");

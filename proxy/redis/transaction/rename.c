@@ -292,7 +292,8 @@ bool rename_crosses_servers(const struct client_conn *c, const struct route *ent
 	return entry->pool->codec->protocol == PROTOCOL_REDIS &&
 	       (info->id == RESP_RENAME || info->id == RESP_RENAMENX || info->id == RESP_COPY) &&
 	       !c->session.in_transaction && transaction_runs_per_server(entry) &&
-	       entry->pool->spec->allow_scripts;
+	       entry->pool->spec->allow_scripts &&
+	       !entry->pool->slots; /* its lock is a key of ours */
 }
 
 static bool is_for_one_server(struct core *core, const struct route *entry,

@@ -4,6 +4,7 @@
 #include "proxy/routes/moving/dual.h"
 #include "proxy/routes/multi.h"
 #include "proxy/server/conn.h"
+#include "proxy/server/redirection.h"
 #include "proxy/server/replica_reads.h"
 #include "proxy/session/replies.h"
 
@@ -133,11 +134,37 @@ bool guard_is_torn(const struct guard *g)
 	return g->broken || g->via.dialect != g->client->session.resp;
 }
 
+bool guard_is_turned_away(const struct request *req, const struct answer *a)
+{
+	if (req->slot == 0 || a->err == ERR_SLOTS_UNKNOWN) return false;
+	if (a->err || a->kind != REPLY_ERROR) return err_is_not_run(a->err);
+	const enum redirection_kind kind = redirection_of_request(req, a->bytes).kind;
+	return kind != REDIRECTION_NONE && kind != REDIRECTION_UNSERVED;
+}
+
 static void on_watching(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct client_conn *c = f->owner;
 	if ((a->err || a->kind == REPLY_ERROR) && c->guard) c->guard->broken = true;
-	client_on_answer(f, req, a);
+	/* The keys count as changed, so the client tries again, by then at their new node. */
+	const struct answer ok = { .bytes = SLICE("+OK\r\n"), .kind = REPLY_HIT };
+	client_on_answer(f, req, guard_is_turned_away(req, a) ? &ok : a);
+}
+
+/* All slots of a node would share one connection, where the EXEC for one slot ends the watch of the
+ * others. */
+static bool watches_several_slots(struct client_conn *c, const struct route *entry,
+				  const struct command *cmd)
+{
+	const struct guard *g = c->guard;
+	const struct route *slot = g && g->count > 0 ? g->servers[0].leaf : NULL;
+	for (uint32_t i = 0; i < cmd->key_count; i++) {
+		const struct route *at =
+		    dual_locate_owner(entry, command_key(cmd, i), &c->worker->core.rng);
+		if (slot && at != slot && (at->pool->slots || slot->pool->slots)) return true;
+		slot = at;
+	}
+	return false;
 }
 
 /* Stands for `entry` while WATCH is split among the owners of its keys. */
@@ -162,6 +189,13 @@ static void watch_at_owners(const struct route *entry, struct request *req,
 void answer_watch(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	struct core *core = &c->worker->core;
+	if (core->view->has_cluster && watches_several_slots(c, entry, cmd)) {
+		client_say(
+		    c, cmd->info,
+		    SLICE("-CROSSSLOT in a Cluster, all watched keys must be of one slot\r\n"));
+		guard_of(c)->broken = true; /* a pipelined EXEC must not run */
+		return;
+	}
 	/* A client that got no lane still has its guard, so that a pipelined EXEC does not run. */
 	struct guard *g = guard_of(c);
 	const bool is_denied = !g->has_answered && g->lane == NO_LANE;

@@ -67,5 +67,8 @@ void guard_add(struct guard *g, const struct route *leaf, struct dest *dest);
 bool guard_has_lost(const struct guard *g, const struct guarded_server *s);
 /* True if a watched key may have changed without a server noticing. */
 bool guard_is_torn(const struct guard *g);
+/* True if a Cluster has not run this request of an own lane, but would run it later or elsewhere.
+ * An own lane cannot follow the slot. */
+bool guard_is_turned_away(const struct request *req, const struct answer *a);
 
 #endif

@@ -13,8 +13,9 @@
 struct exec_part {
 	const struct route *leaf;
 	bool watched, asked, sent;
-	bool is_late;  /* late_parts.h */
-	bool on_spare; /* the spare lane watches its keys now, and runs it */
+	bool is_late;	  /* late_parts.h */
+	bool on_spare;	  /* the spare lane watches its keys now, and runs it */
+	bool checks_slot; /* its text begins with a command of ours: exec_find_part() */
 	uint32_t commands;
 	struct scratch text;  /* MULTI, the commands, EXEC             */
 	struct scratch reply; /* to each command, one after the other */
@@ -39,9 +40,18 @@ static uint32_t exec_find_part(struct guarded_exec *x, const struct route *leaf)
 	for (uint32_t i = 0; i < x->part_count; i++)
 		if (x->parts[i].leaf == leaf) return i;
 	x->parts = xreallocarray(x->parts, x->part_count + 1, sizeof(*x->parts));
-	x->parts[x->part_count] =
-	    (struct exec_part){ .leaf = leaf, .watched = guard_find(x->guard, leaf) != NULL };
-	scratch_puts(&x->parts[x->part_count].text, resp_multi);
+	const struct guarded_server *s = guard_find(x->guard, leaf);
+	struct exec_part *p = &x->parts[x->part_count];
+	*p = (struct exec_part){ .leaf = leaf, .watched = s != NULL };
+	scratch_puts(&p->text, resp_multi);
+	/* A node of a Cluster does not notice that a watched key is made at another node. It
+	 * refuses the transaction only if a command of it names that key. */
+	p->checks_slot = s && s->key_count > 0 && leaf->pool->slots;
+	if (p->checks_slot) {
+		resp_put_head(&p->text, '*', 1 + (uint64_t)s->key_count);
+		resp_put_bulk(&p->text, SLICE("EXISTS"));
+		scratch_puts(&p->text, scratch_slice(&s->keys));
+	}
 	return x->part_count++;
 }
 
@@ -99,7 +109,7 @@ static bool exec_fail(struct guarded_exec *x, struct slice why)
 	if (resp_is_nil(why))
 		why = SLICE("-EXECABORT a watched key has changed, so this server has not run its "
 			    "part\r\n");
-	if (x->pool->has_replicas && answer_says_try_again(ERR_NONE, why))
+	if (pool_tells_outcome(x->pool) && answer_says_try_again(ERR_NONE, why))
 		why = SLICE("-UNCONFIRMED the request may have run in part\r\n");
 	for (uint32_t i = 0; i < p->commands; i++) scratch_puts(&p->reply, why);
 	return false;
@@ -117,7 +127,7 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 	struct resp_cursor values;
 	if (!a->err) result = resp_exec_result(req->sent, a->bytes);
 	/* The keys may change at the next primary, where nobody watches them. */
-	if (a->err == ERR_READONLY && p->watched && !x->has_run) {
+	if ((a->err == ERR_READONLY || guard_is_turned_away(req, a)) && p->watched && !x->has_run) {
 		result = resp_no_result(x->guard->via.dialect);
 	} else if (a->err) {
 		codec_resp.encode_failure(req->info, a->err, a->server, x->pool->spec->on_error, 0,
@@ -125,7 +135,8 @@ static void exec_on_answer(struct frame *f, struct request *req, const struct an
 		result = scratch_slice(&why);
 	}
 	bool over = false;
-	if (resp_enter(result, &values) && values.left == p->commands) {
+	if (resp_enter(result, &values) && values.left == p->commands + p->checks_slot) {
+		if (p->checks_slot) resp_next(&values);
 		scratch_puts(&p->reply, values.bytes);
 		x->has_run |= p->commands > 0;
 	} else {

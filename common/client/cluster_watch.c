@@ -1,0 +1,529 @@
+#include "common/client/cluster_watch.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/client/redis_role.h"
+#include "common/client/server_conn.h"
+#include "common/model/pool/server_set.h"
+#include "common/proto/redis/redis_replies.h"
+
+enum {
+	HURRY_US = CLUSTER_HURRY_MS * 1000,
+	ROUND_US = 1000000,
+	LOST_US = 3000000,	 /* without a good answer, until the seeds are asked again */
+	HURRY_MAX_US = 60000000, /* a primary that stays dead must not keep all proxies asking */
+	/* A replica is read for so long after it last had its primary; longer if that has failed.
+	 */
+	BEHIND_US = 3000000,
+	ORPHAN_US = 15000000,
+	ANSWER_MS = 2000,
+	RETRY_MS = 500,
+	ANSWER_BYTES_MAX = 64 << 20,
+	WHY_BYTES = 200,
+};
+
+/* A node, or a seed. */
+struct node_link {
+	struct node_link *next;
+	struct cluster_watch *watch;
+	char id[NODE_ID_CHARS + 1]; /* "": a seed */
+	struct endpoint endpoint;
+	struct server_conn *conn;
+	bool is_asked, is_asked_role, is_doubted;
+	bool has_failed; /* its last connection, or its last answer */
+	uint64_t turn;	 /* cluster_watch.turn when it was last asked */
+
+	/* What it has told of itself. */
+	uint64_t epoch;
+	bool is_down;
+	struct cluster_move *moves;
+	uint32_t move_count;
+	char zone[RACK_BYTES_MAX + 1];
+	uint64_t linked_us; /* a replica: when it last had its primary; 0: never */
+};
+
+struct cluster_watch {
+	struct cluster_facts facts;
+	struct io_loop *loop;
+	void (*on_change)(void *ctx);
+	void *ctx;
+	struct server_set seeds;
+	struct server_login login;
+	struct scratch login_text; /* to see whether `login` has changed */
+	bool reads_replicas;
+
+	struct node_link *links;
+	enum node_naming naming;
+	bool needs_seeds, has_news, is_doubted;
+	uint64_t turn;
+	uint64_t answered_us, asked_us, round_us, told_us;
+	uint64_t failing_since_us;	 /* some primary is; 0: none is */
+	char why[CLUSTER_TROUBLE_BYTES]; /* the last failure */
+	struct io_timer step;
+};
+
+/* Connections may not be freed in their callbacks, so all else happens in a timer. */
+static void watch_wake(struct cluster_watch *w)
+{
+	io_timer_set(&w->step, 0);
+}
+
+static struct node_link *link_of(const struct cluster_watch *w, const char *id)
+{
+	struct node_link *l = w->links;
+	while (l != NULL && (l->id[0] == '\0' || strcmp(l->id, id) != 0)) l = l->next;
+	return l;
+}
+
+static const struct cluster_node *node_of(const struct node_link *l)
+{
+	const struct cluster_map *map = l->watch->facts.map;
+	return map != NULL && l->id[0] != '\0' ? cluster_map_node(map, l->id) : NULL;
+}
+
+static bool watch_is_lost(const struct cluster_watch *w)
+{
+	return w->facts.map == NULL || clock_now_us() - w->answered_us >= LOST_US;
+}
+
+/* --- answers ------------------------------------------------------------------------------- */
+
+static void link_fail(struct node_link *l, struct slice why)
+{
+	struct cluster_watch *w = l->watch;
+	why = slice_trim_newline(why);
+	snprintf(w->why, sizeof(w->why), "%.150s:%u: %.*s", l->endpoint.host, l->endpoint.port,
+		 why.n < WHY_BYTES ? (int)why.n : WHY_BYTES, why.p);
+	text_make_printable(w->why);
+	w->has_news |= !l->has_failed;
+	l->has_failed = true;
+	watch_wake(w);
+}
+
+static bool maps_share_a_node(const struct cluster_map *a, const struct cluster_map *b)
+{
+	for (uint32_t i = 0; i < a->node_count; i++)
+		if (cluster_map_node(b, a->nodes[i].id) != NULL) return true;
+	return false;
+}
+
+/* Why the answer does not count; NULL: it does. */
+static const char *objection(const struct node_link *l, const struct cluster_map *told)
+{
+	const struct cluster_watch *w = l->watch;
+	const struct cluster_map *known = w->facts.map;
+	const bool is_seed = l->id[0] == '\0';
+	if (told->served_count == 0) return "it knows no slots; create the Cluster first";
+	if (known == NULL || (is_seed && watch_is_lost(w))) return NULL;
+	if (!maps_share_a_node(told, known)) return "it belongs to another Cluster";
+	return l->epoch < w->facts.epoch && !watch_is_lost(w) ? "it knows an older epoch" : NULL;
+}
+
+static void add_move(struct cluster_map *map, const struct cluster_move *move)
+{
+	const uint16_t owner = map->owners[move->slot];
+	if (owner == NO_NODE || strcmp(map->nodes[owner].id, move->from) != 0) return;
+	uint32_t at = map->move_count;
+	while (at > 0 && map->moves[at - 1].slot > move->slot) at--;
+	if (at > 0 && map->moves[at - 1].slot == move->slot) return;
+	map->moves = xreallocarray(map->moves, map->move_count + 1, sizeof(*map->moves));
+	memmove(map->moves + at + 1, map->moves + at, (map->move_count - at) * sizeof(*move));
+	map->moves[at] = *move;
+	map->move_count++;
+}
+
+static const char *rack_of(const struct cluster_watch *w, const struct cluster_node *node,
+			   const struct node_link *l)
+{
+	for (uint32_t i = 0; i < w->seeds.count; i++) {
+		const struct server_spec *seed = &w->seeds.items[i];
+		if (seed->rack != NULL && seed->endpoint.port == node->endpoint.port &&
+		    cluster_node_has_host(node, seed->endpoint.host))
+			return seed->rack;
+	}
+	return l != NULL && l->zone[0] != '\0' ? l->zone : NULL;
+}
+
+static bool is_readable(const struct cluster_node *node, const struct node_link *l)
+{
+	if (node->is_primary || node->has_failed || l == NULL || l->has_failed || l->linked_us == 0)
+		return false;
+	const struct node_link *primary = link_of(l->watch, node->primary_id);
+	const bool is_orphan = primary == NULL || primary->has_failed;
+	return clock_now_us() - l->linked_us < (is_orphan ? ORPHAN_US : BEHIND_US);
+}
+
+/* Add to the map what each node has told of itself. */
+static void watch_annotate(const struct cluster_watch *w)
+{
+	struct cluster_map *map = w->facts.map;
+	map->move_count = 0;
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		struct cluster_node *node = &map->nodes[i];
+		const struct node_link *l = link_of(w, node->id);
+		free(node->rack);
+		node->rack = xstrdup(rack_of(w, node, l));
+		node->is_readable = is_readable(node, l);
+		for (uint32_t k = 0; l != NULL && node->is_primary && k < l->move_count; k++)
+			add_move(map, &l->moves[k]);
+	}
+}
+
+static void link_take_map(struct node_link *l, struct cluster_map *told)
+{
+	struct cluster_watch *w = l->watch;
+	free(l->moves);
+	l->moves = told->moves;
+	l->move_count = told->move_count;
+	told->moves = NULL;
+	cluster_map_free(&w->facts.map);
+	w->facts.map = told;
+	w->facts.epoch = l->epoch;
+	w->facts.is_down = l->is_down;
+	w->facts.answer_count++;
+	w->answered_us = clock_now_us();
+	w->needs_seeds &= l->id[0] == '\0';
+	w->has_news = true;
+	l->has_failed = false;
+	watch_annotate(w);
+	watch_wake(w);
+}
+
+static void on_slots(void *ctx, const struct server_answer *a)
+{
+	const struct node_link *l = ctx;
+	if (a->why == NULL && resp_element(a->bytes, 0).n > 0 && watch_is_lost(l->watch))
+		l->watch->naming = cluster_naming_read(a->bytes);
+}
+
+static void on_cluster_info(void *ctx, const struct server_answer *a)
+{
+	struct node_link *l = ctx;
+	const struct slice info = redis_info_text(a->bytes);
+	slice_number(redis_info_field(info, SLICE("cluster_current_epoch")), &l->epoch);
+	l->is_down = redis_info_is(info, "cluster_state", "fail");
+}
+
+static void on_nodes(void *ctx, const struct server_answer *a)
+{
+	struct node_link *l = ctx;
+	l->is_asked = false;
+	if (a->why != NULL) return;
+	if (resp_is_error(a->bytes)) {
+		link_fail(l, a->bytes);
+		return;
+	}
+	struct cluster_map *told =
+	    cluster_map_read(resp_text(a->bytes), l->endpoint.host, l->watch->naming);
+	const char *why = told != NULL ? objection(l, told) : "CLUSTER NODES cannot be read";
+	if (why == NULL) {
+		link_take_map(l, told);
+		return;
+	}
+	link_fail(l, slice_of(why));
+	cluster_map_free(&told);
+}
+
+static void on_role(void *ctx, const struct server_answer *a)
+{
+	struct node_link *l = ctx;
+	struct redis_role role = { 0 };
+	l->is_asked_role = false;
+	if (a->why != NULL || resp_is_error(a->bytes)) return;
+	const struct slice info = redis_info_text(a->bytes);
+	redis_role_read(&role, info);
+	if (!redis_info_copy(info, "availability_zone", l->zone, sizeof(l->zone)) ||
+	    rack_name_fault(l->zone) != NULL)
+		l->zone[0] = '\0';
+	if (!role.is_replica || role.is_syncing) l->linked_us = 0;
+	else if (role.is_linked) l->linked_us = clock_now_us();
+	l->has_failed = false;
+	l->watch->has_news = true;
+	watch_wake(l->watch);
+}
+
+/* --- questions ----------------------------------------------------------------------------- */
+
+static bool link_is_free(const struct node_link *l)
+{
+	return !l->is_asked && server_conn_up(l->conn);
+}
+
+static void link_ask(struct node_link *l)
+{
+	l->is_asked = true;
+	l->is_doubted = false;
+	l->turn = ++l->watch->turn;
+	if (l->id[0] == '\0') server_conn_command(l->conn, on_slots, l, "CLUSTER", "SLOTS");
+	server_conn_command(l->conn, on_cluster_info, l, "CLUSTER", "INFO");
+	server_conn_command(l->conn, on_nodes, l, "CLUSTER", "NODES");
+}
+
+static void link_ask_role(struct node_link *l)
+{
+	if (!l->watch->reads_replicas || l->id[0] == '\0' || l->is_asked_role ||
+	    !server_conn_up(l->conn))
+		return;
+	l->is_asked_role = true;
+	server_conn_command(l->conn, on_role, l, "INFO");
+}
+
+/* The primary that has waited longest; else such a replica. */
+static struct node_link *watch_next_to_ask(const struct cluster_watch *w, bool only_doubted)
+{
+	struct node_link *best[2] = { NULL, NULL };
+	for (struct node_link *l = w->links; l != NULL; l = l->next) {
+		const struct cluster_node *node = node_of(l);
+		if (node == NULL || !link_is_free(l) || (only_doubted && !l->is_doubted)) continue;
+		struct node_link **of_role = &best[node->is_primary];
+		if (*of_role == NULL || l->turn < (*of_role)->turn) *of_role = l;
+	}
+	return best[true] != NULL ? best[true] : best[false];
+}
+
+static void watch_ask_round(struct cluster_watch *w)
+{
+	for (struct node_link *l = w->links; l != NULL; l = l->next) {
+		const struct cluster_node *node = node_of(l);
+		if (link_is_free(l) && (node == NULL || l->move_count > 0 || watch_is_lost(w)))
+			link_ask(l);
+		if (node != NULL && !node->is_primary) link_ask_role(l);
+	}
+	for (uint32_t i = 0; i < CLUSTER_ASKED_MAX; i++) {
+		struct node_link *l = watch_next_to_ask(w, false);
+		if (l == NULL || (i > 0 && !node_of(l)->is_primary)) break;
+		link_ask(l);
+	}
+}
+
+/* A node that has redirected knows why. But a node that has failed may only seem to be there. */
+static void watch_ask_in_hurry(const struct cluster_watch *w)
+{
+	struct node_link *l = watch_next_to_ask(w, true);
+	if (l != NULL) link_ask(l);
+	l = watch_next_to_ask(w, false);
+	if (l != NULL) link_ask(l);
+	for (l = w->links; l != NULL && w->facts.map == NULL; l = l->next)
+		if (link_is_free(l)) link_ask(l);
+}
+
+/* --- connections --------------------------------------------------------------------------- */
+
+static void on_up(void *ctx)
+{
+	struct node_link *l = ctx;
+	l->has_failed = false;
+	l->linked_us = 0; /* it may have restarted */
+	link_ask_role(l);
+	if (l->id[0] == '\0' || l->watch->needs_seeds) link_ask(l);
+}
+
+static void on_down(void *ctx, const char *why)
+{
+	link_fail(ctx, slice_of(why));
+}
+
+static void link_new(struct cluster_watch *w, const char *id, const struct endpoint *endpoint)
+{
+	static const struct server_conn_events events = { .on_up = on_up, .on_down = on_down };
+	const struct server_peer peer = { .endpoint = *endpoint,
+					  .protocol = PROTOCOL_REDIS,
+					  .login = w->login,
+					  .timeout_ms = ANSWER_MS,
+					  .answer_max = ANSWER_BYTES_MAX,
+					  .retry_ms = RETRY_MS };
+	struct node_link *l = xcalloc(1, sizeof(*l));
+	strlcpy(l->id, id, sizeof(l->id));
+	l->watch = w;
+	l->endpoint = endpoint_copy(endpoint);
+	l->conn = server_conn_new(w->loop, &peer, &events, l);
+	l->next = w->links;
+	w->links = l;
+}
+
+static void link_free(struct node_link **at)
+{
+	struct node_link *l = *at;
+	*at = l->next;
+	server_conn_free(&l->conn);
+	endpoint_fini(&l->endpoint);
+	free(l->moves);
+	free(l);
+}
+
+/* One link for each node of the map, and for each seed while those are needed. */
+static void watch_follow_map(struct cluster_watch *w)
+{
+	const struct cluster_map *map = w->facts.map;
+	bool has_seeds = false;
+	w->needs_seeds |= watch_is_lost(w);
+	for (struct node_link **at = &w->links; *at != NULL;) {
+		const struct cluster_node *node = node_of(*at);
+		const bool is_seed = (*at)->id[0] == '\0';
+		has_seeds |= is_seed;
+		if (is_seed ? w->needs_seeds
+			    : node != NULL && endpoint_equal(&node->endpoint, &(*at)->endpoint))
+			at = &(*at)->next;
+		else link_free(at);
+	}
+	for (uint32_t i = 0; w->needs_seeds && !has_seeds && i < w->seeds.count; i++)
+		link_new(w, "", &w->seeds.items[i].endpoint);
+	for (uint32_t i = 0; map != NULL && i < map->node_count; i++)
+		if (link_of(w, map->nodes[i].id) == NULL)
+			link_new(w, map->nodes[i].id, &map->nodes[i].endpoint);
+}
+
+/* --- time ---------------------------------------------------------------------------------- */
+
+static bool watch_expects_failover(struct cluster_watch *w, uint64_t now_us)
+{
+	bool is_failing = false;
+	for (const struct node_link *l = w->links; l != NULL; l = l->next) {
+		const struct cluster_node *node = node_of(l);
+		is_failing |= node != NULL && node->slot_count > 0 &&
+			      (node->has_failed || (l->has_failed && !server_conn_up(l->conn)));
+	}
+	if (!is_failing) w->failing_since_us = 0;
+	else if (w->failing_since_us == 0) w->failing_since_us = now_us;
+	return is_failing && now_us - w->failing_since_us < HURRY_MAX_US;
+}
+
+static void watch_sum_up(struct cluster_watch *w)
+{
+	struct cluster_facts *facts = &w->facts;
+	bool all_have_failed = true;
+	for (const struct node_link *l = w->links; l != NULL; l = l->next)
+		all_have_failed &= l->has_failed;
+	facts->is_settled |= facts->map != NULL || all_have_failed;
+	const bool has_trouble = watch_is_lost(w) && all_have_failed;
+	w->has_news |= has_trouble != (facts->trouble[0] != '\0');
+	strlcpy(facts->trouble, has_trouble ? w->why : "", sizeof(facts->trouble));
+}
+
+static void on_step(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct cluster_watch *w = owner;
+	const uint64_t now_us = clock_now_us();
+	watch_follow_map(w);
+	watch_sum_up(w);
+	const bool hurries = watch_expects_failover(w, now_us) || w->is_doubted;
+	if (hurries && now_us >= w->asked_us + HURRY_US) {
+		w->asked_us = now_us;
+		w->is_doubted = false;
+		watch_ask_in_hurry(w);
+	}
+	if (now_us >= w->round_us) {
+		w->round_us = now_us + ROUND_US;
+		watch_ask_round(w);
+	}
+	const bool tells = w->has_news && now_us >= w->told_us + HURRY_US;
+	uint64_t next_us = w->round_us;
+	if (hurries && w->asked_us + HURRY_US < next_us) next_us = w->asked_us + HURRY_US;
+	if (w->has_news && !tells && w->told_us + HURRY_US < next_us)
+		next_us = w->told_us + HURRY_US;
+	io_timer_set(&w->step, next_us > now_us ? next_us - now_us : 0);
+	if (!tells) return;
+	w->has_news = false;
+	w->told_us = now_us;
+	if (w->facts.map != NULL) watch_annotate(w);
+	w->on_change(w->ctx);
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+static bool watch_knows_seed(const struct cluster_watch *w, const struct endpoint *seed)
+{
+	const struct cluster_map *map = w->facts.map;
+	for (uint32_t i = 0; i < w->seeds.count; i++)
+		if (endpoint_equal(&w->seeds.items[i].endpoint, seed)) return true;
+	for (uint32_t i = 0; map != NULL && i < map->node_count; i++)
+		if (map->nodes[i].endpoint.port == seed->port &&
+		    cluster_node_has_host(&map->nodes[i], seed->host))
+			return true;
+	return false;
+}
+
+static void watch_configure(struct cluster_watch *w, const struct pool_spec *pool)
+{
+	const struct server_login login = server_login_of(pool, &pool->servers[0]);
+	const char *const words[] = { login.user, login.password, login.password_file,
+				      login.password_env };
+	const bool reads_replicas = pool->reads == READS_NEAR || pool->reads == READS_REPLICAS;
+	struct scratch text = { 0 };
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		scratch_printf(&text, "%s\n", words[i] != NULL ? words[i] : "");
+	tls_spec_put(&pool->tls, &text);
+	if (!slice_eq(scratch_slice(&text), scratch_slice(&w->login_text)) ||
+	    !server_set_equal(w->seeds, server_set_of(pool)) ||
+	    reads_replicas != w->reads_replicas) {
+		while (w->links != NULL) link_free(&w->links);
+		w->round_us = 0;
+	}
+	scratch_fini(&w->login_text);
+	w->login_text = text;
+	server_login_copy(&w->login, &login);
+	server_set_fini(&w->seeds);
+	w->seeds = server_set_copy(server_set_of(pool));
+	w->reads_replicas = reads_replicas;
+	w->has_news = true;
+	watch_wake(w);
+}
+
+struct cluster_watch *cluster_watch_new(struct io_loop *loop, const struct pool_spec *pool,
+					void (*on_change)(void *ctx), void *ctx)
+{
+	struct cluster_watch *w = xcalloc(1, sizeof(*w));
+	w->loop = loop;
+	w->on_change = on_change;
+	w->ctx = ctx;
+	io_timer_init(&w->step, loop, on_step, w);
+	watch_configure(w, pool);
+	w->has_news = false;
+	return w;
+}
+
+bool cluster_watch_update(struct cluster_watch *w, const struct pool_spec *pool)
+{
+	bool is_same = false;
+	for (uint32_t i = 0; i < pool->server_count; i++)
+		is_same |= watch_knows_seed(w, &pool->servers[i].endpoint);
+	if (is_same) watch_configure(w, pool);
+	return is_same;
+}
+
+void cluster_watch_doubt(struct cluster_watch *w, const char *node_id)
+{
+	struct node_link *l = link_of(w, node_id);
+	if (l != NULL) l->is_doubted = true;
+	w->is_doubted = true;
+	watch_wake(w);
+}
+
+const struct cluster_facts *cluster_watch_facts(const struct cluster_watch *w)
+{
+	return &w->facts;
+}
+
+bool cluster_watch_reaches(const struct cluster_watch *w, const char *node_id)
+{
+	const struct node_link *l = link_of(w, node_id);
+	return l != NULL && server_conn_up(l->conn);
+}
+
+void cluster_watch_free(struct cluster_watch **watch)
+{
+	struct cluster_watch *w = *watch;
+	if (w == NULL) return;
+	while (w->links != NULL) link_free(&w->links);
+	io_timer_stop(&w->step);
+	cluster_map_free(&w->facts.map);
+	server_set_fini(&w->seeds);
+	server_login_copy(&w->login, NULL);
+	scratch_fini(&w->login_text);
+	free(w);
+	*watch = NULL;
+}

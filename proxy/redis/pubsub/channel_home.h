@@ -1,0 +1,33 @@
+/* channel_home.h - which node of a Redis Cluster gives us the messages of a channel.
+ *
+ * A Cluster passes each PUBLISH on to all its nodes, so a subscription at every node would bring
+ * each message many times. All proxies subscribe and publish at one node instead, the owner of the
+ * last slot; so the numbers of PUBLISH and PUBSUB are right. A shard channel is at the owner of its
+ * own slot. Keyspace notifications do not leave their node, and come from all of them.
+ *
+ * Threads:   any; the functions are pure.
+ * Ownership: results point into the pool.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_REDIS_PUBSUB_CHANNEL_HOME_H
+#define TWINRING_PROXY_REDIS_PUBSUB_CHANNEL_HOME_H
+
+#include "proxy/core/server_pool.h"
+
+/* `redis-cli --cluster rebalance` takes a node's lowest slots, so this one seldom moves. */
+enum { CHANNELS_SLOT = SLOT_COUNT - 1 };
+
+static inline uint32_t channel_slot(struct slice name, bool is_shard_channel)
+{
+	return is_shard_channel ? slot_of_key(name) : CHANNELS_SLOT;
+}
+
+/* Its pool_server.id. 0: the pool is no Cluster, and has messages at every server. */
+static inline uint64_t channel_home(const struct server_pool *pool, struct slice name,
+				    bool is_shard_channel)
+{
+	if (pool == NULL || pool->slots == NULL) return 0;
+	return pool->servers[pool->slots->owners[channel_slot(name, is_shard_channel)]].id;
+}
+
+#endif

@@ -1,0 +1,18 @@
+/* shard_census.h - PUBSUB SHARDCHANNELS and SHARDNUMSUB in a Redis Cluster.
+ *
+ * Each node knows only the shard channels of its own slots. So all primaries are asked at once, and
+ * their answers are put together.
+ *
+ * Threads:   the worker's own.
+ * Ownership: the state goes with the last answer.
+ * Errors:    if a node fails, the client gets that error.
+ */
+#ifndef TWINRING_PROXY_REDIS_PUBSUB_SHARD_CENSUS_H
+#define TWINRING_PROXY_REDIS_PUBSUB_SHARD_CENSUS_H
+
+#include "proxy/core/request.h"
+
+/* `req` is one of the two commands, in a pool with `slots`. Exactly one answer comes, later. */
+void shard_census_send(struct request *req);
+
+#endif

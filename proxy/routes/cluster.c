@@ -1,0 +1,168 @@
+#include "proxy/routes/cluster.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/proto/redis/resp_commands.h"
+#include "proxy/server/slot_queue.h"
+
+struct cluster_route {
+	struct route base;
+	bool is_plain;	      /* the slots are known, and neither a cache nor a replica is read */
+	struct route *slots;  /* [SLOT_COUNT] */
+	struct route nodes[]; /* [server_count]: for requests without keys */
+};
+
+static const struct cluster_route *cluster_of(const struct route *r)
+{
+	return (const struct cluster_route *)r;
+}
+
+/* --- one slot, or one node ----------------------------------------------------------------- */
+
+static __attribute__((noinline)) void send_with_care(struct dest *d, struct request *req)
+{
+	if (d->cache == NULL || req->info->access != OP_READ || slot_queues_hold(d, req) ||
+	    !d->cache->take_read(d->cache, req))
+		dest_send(d, req);
+}
+
+static inline void send_to_slot(const struct cluster_route *c, struct request *req, uint32_t slot)
+{
+	const struct server_pool *pool = c->base.pool;
+	const struct snapshot_view *view = req->view;
+	struct dest *d = view->dests[pool->dest_base + pool->slots->owners[slot]];
+	request_set_slot(req, slot);
+	if (c->is_plain && req->key_count == 1 && req->info->shape != REPLY_T_EXEC &&
+	    req->via.kind == LANE_SHARED && view == view->core->view)
+		slot_queues_send(d, req);
+	else send_with_care(d, req);
+}
+
+static void slot_send(const struct route *r, struct request *req)
+{
+	const struct cluster_route *c = cluster_of(r->pool->slots_route);
+	send_to_slot(c, req, (uint32_t)(r - c->slots));
+}
+
+static void node_send(const struct route *r, struct request *req)
+{
+	req->slot = 0;
+	dest_send(req->view->dests[r->leaf], req);
+}
+
+static const struct route *leaf_locate(const struct route *r, struct slice key, uint64_t *rng)
+{
+	(void)key, (void)rng;
+	return r;
+}
+
+static void leaf_each(const struct route *r, void (*fn)(const struct route *, void *), void *ctx)
+{
+	fn(r, ctx);
+}
+
+static json_t *leaf_describe(const struct route *r, const struct slice *key)
+{
+	(void)key;
+	const struct server_spec *spec = r->pool->servers[r->leaf - r->pool->dest_base].spec;
+	return json_pack("{s:s, s:s, s:s, s:i, s:b}", "type", r->type->name, "server",
+			 spec->ring_name, "host", spec->endpoint.host, "port",
+			 (int)spec->endpoint.port, "ejected", false);
+}
+
+static const struct route_ops slot_route = {
+	.name = "ServerRoute",
+	.send = slot_send,
+	.locate = leaf_locate,
+	.each = leaf_each,
+	.describe = leaf_describe,
+};
+
+static const struct route_ops node_route = {
+	.name = "ServerRoute",
+	.send = node_send,
+	.locate = leaf_locate,
+	.each = leaf_each,
+	.describe = leaf_describe,
+};
+
+bool route_is_cluster_leaf(const struct route *r)
+{
+	return r->type == &slot_route || r->type == &node_route;
+}
+
+/* --- the pool ------------------------------------------------------------------------------ */
+
+static void cluster_send(const struct route *r, struct request *req)
+{
+	send_to_slot(cluster_of(r), req, slot_of_key(req->key));
+}
+
+static const struct route *cluster_locate(const struct route *r, struct slice key, uint64_t *rng)
+{
+	(void)rng;
+	return &cluster_of(r)->slots[slot_of_key(key)];
+}
+
+const struct route *route_cluster_slot(const struct route *root, uint32_t slot)
+{
+	return &cluster_of(root)->slots[slot];
+}
+
+/* Seeds are no whole pool: a sum over them would be wrong. */
+static void cluster_each(const struct route *r, void (*fn)(const struct route *, void *), void *ctx)
+{
+	for (uint32_t i = 0; r->pool->slots->are_known && i < r->pool->spec->server_count; i++)
+		fn(&cluster_of(r)->nodes[i], ctx);
+}
+
+static json_t *cluster_describe(const struct route *r, const struct slice *key)
+{
+	const struct pool_spec *spec = r->pool->spec;
+	json_t *d =
+	    json_pack("{s:s, s:s, s:s, s:s, s:i}", "type", r->type->name, "pool", spec->name,
+		      "distribution", ring_kind_name(spec->distribution), "hash",
+		      hash_kind_name(spec->hash), "servers", (int)spec->server_count);
+	if (key == NULL) return d;
+	json_object_set_new(d, "slot", json_integer(slot_of_key(*key)));
+	json_object_set_new(d, "child",
+			    r->pool->slots->are_known
+				? leaf_describe(cluster_locate(r, *key, NULL), key)
+				: json_null());
+	return d;
+}
+
+static void cluster_free(struct route *r)
+{
+	free(cluster_of(r)->slots);
+	free(r);
+}
+
+static const struct route_ops cluster_route = {
+	.name = "PoolRoute",
+	.send = cluster_send,
+	.locate = cluster_locate,
+	.each = cluster_each,
+	.describe = cluster_describe,
+	.free = cluster_free,
+};
+
+struct route *route_cluster_new(const struct server_pool *pool)
+{
+	const uint32_t count = pool->spec->server_count;
+	struct cluster_route *c = xcalloc(1, sizeof(*c) + count * sizeof(c->nodes[0]));
+	c->base = (struct route){ .type = &cluster_route, .pool = pool };
+	c->is_plain = pool->slots->are_known && !pool->has_local_cache && !pool->reads_replicas;
+	for (uint32_t i = 0; i < count; i++)
+		c->nodes[i] = (struct route){ .type = &node_route,
+					      .pool = pool,
+					      .leaf = pool->dest_base + i };
+	c->slots = xcalloc(SLOT_COUNT, sizeof(*c->slots));
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		c->slots[slot] =
+		    (struct route){ .type = &slot_route,
+				    .pool = pool,
+				    .leaf = pool->dest_base + pool->slots->owners[slot] };
+	return &c->base;
+}

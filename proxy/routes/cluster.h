@@ -1,0 +1,24 @@
+/* cluster.h - ClusterRoute: the slot of a key decides which node of a Redis Cluster gets it.
+ *
+ * It takes the place of a pool's PoolRoute. Each slot has a handle of its own, so all that keeps
+ * keys of one server together keeps those of one slot together. server/slot_queue.h follows the
+ * redirections.
+ *
+ * Threads:   any; a route never changes once it is built.
+ * Ownership: part of a snapshot.
+ * Errors:    requests are answered with them.
+ */
+#ifndef TWINRING_PROXY_ROUTES_CLUSTER_H
+#define TWINRING_PROXY_ROUTES_CLUSTER_H
+
+#include "proxy/core/route.h"
+
+/* `pool` has `slots`, and belongs to the snapshot that the route will be part of. */
+struct route *route_cluster_new(const struct server_pool *pool);
+/* The handle of a slot. `root`: from route_cluster_new(). */
+const struct route *route_cluster_slot(const struct route *root, uint32_t slot);
+
+/* True for the handle of a slot, and for that of a primary. `leaf` has its destination. */
+bool route_is_cluster_leaf(const struct route *r);
+
+#endif

@@ -1,0 +1,63 @@
+#include "proxy/snapshot/cluster_servers.h"
+
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "proxy/snapshot/identities.h"
+
+static struct server_copy *copy_new(const struct server_pool *pool, const struct server_spec *spec,
+				    const struct planned_node *node)
+{
+	struct server_copy *copy = xcalloc(1, sizeof(*copy));
+	copy->host = xstrdup(spec->endpoint.host);
+	copy->search = cluster_node_number(pool->spec->name, node->id);
+	copy->ip = node->ip;
+	copy->hostname = node->hostname;
+	copy->slot_count = node->slot_count;
+	strlcpy(copy->process, node->id, sizeof(copy->process));
+	return copy;
+}
+
+static bool is_in_rack(const struct server_spec *spec, const char *rack)
+{
+	return rack != NULL && spec->rack != NULL && strcmp(spec->rack, rack) == 0;
+}
+
+/* `preferred`: add the replicas that reads try before the primary, or else the others. */
+static void add_replicas(struct server_pool *pool, uint32_t i, const struct cluster_plan *plan,
+			 const struct snapshot_input *in, bool preferred)
+{
+	const struct planned_node *nodes = plan->nodes + plan->spec.server_count;
+	struct server_copy *primary = pool->servers[i].copy;
+	for (uint32_t k = 0; k < plan->replicas.count; k++) {
+		const struct server_spec *spec = &plan->replicas.items[k];
+		if (nodes[k].server != i || preferred != (pool->spec->reads == READS_REPLICAS ||
+							  is_in_rack(spec, in->proxy->rack)))
+			continue;
+		primary->replicas = xreallocarray(primary->replicas, primary->replica_count + 1,
+						  sizeof(*primary->replicas));
+		struct pool_server *replica = &primary->replicas[primary->replica_count++];
+		*replica =
+		    (struct pool_server){ .spec = spec, .copy = copy_new(pool, spec, &nodes[k]) };
+		replica->copy->is_replica = true;
+		in->resolve(in->ctx, &spec->endpoint, replica);
+		replica->id = identity_of(in->identities, pool, replica, NULL);
+		char *name = xasprintf("%s@%s", pool->servers[i].spec->ring_name, spec->ring_name);
+		replica->stats = stats_server_get(pool->stats, name);
+		free(name);
+	}
+}
+
+void cluster_server_add(struct server_pool *pool, uint32_t i, const struct cluster_plan *plan,
+			const struct snapshot_input *in)
+{
+	struct pool_server *server = &pool->servers[i];
+	struct server_copy *copy = server->copy = copy_new(pool, server->spec, &plan->nodes[i]);
+	copy->replica_dest_base = pool->dest_base + pool->dest_count;
+	add_replicas(pool, i, plan, in, true);
+	/* A primary in the own rack is as near as a replica, and never behind. */
+	if (pool->spec->reads == READS_REPLICAS || !is_in_rack(server->spec, in->proxy->rack))
+		copy->preferred_count = copy->replica_count;
+	add_replicas(pool, i, plan, in, false);
+	pool->dest_count += copy->replica_count;
+}

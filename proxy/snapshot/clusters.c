@@ -1,0 +1,230 @@
+#include "proxy/snapshot/clusters.h"
+
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/list.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "proxy/snapshot/addresses.h"
+
+enum { CALM_US = 5000000 }; /* without a change of the slots, until a rebalance counts as over */
+
+struct cluster {
+	LIST_ENTRY(cluster) link;
+	struct clusters *all;
+	struct pool_spec seeds; /* shared with the wanted topology */
+	struct cluster_watch *watch;
+	struct cluster_plan *plan;
+	uint64_t digest;   /* of the plan */
+	uint64_t moved_us; /* when a slot was last seen to move; 0: never */
+	bool is_settled, was_down, had_trouble;
+};
+
+struct clusters {
+	struct io_loop *loop;
+	struct addresses *addresses;
+	LIST_HEAD(, cluster) list;
+	void (*on_change)(void *ctx);
+	void *ctx;
+};
+
+static struct cluster *cluster_find(const struct clusters *all, const char *pool)
+{
+	struct cluster *c = NULL;
+	LIST_FOREACH (c, &all->list, link)
+		if (strcmp(c->seeds.name, pool) == 0) break;
+	return c;
+}
+
+/* --- plans --------------------------------------------------------------------------------- */
+
+/* `plan` may be NULL. */
+static void cluster_set_plan(struct cluster *c, struct cluster_plan *plan)
+{
+	struct addresses *addresses = c->all->addresses;
+	if (plan != NULL) {
+		addresses_hold(addresses, server_set_of(&plan->spec));
+		addresses_hold(addresses, plan->replicas);
+	}
+	if (c->plan != NULL) {
+		addresses_release(addresses, server_set_of(&c->plan->spec));
+		addresses_release(addresses, c->plan->replicas);
+	}
+	cluster_plan_unref(c->plan);
+	c->plan = plan;
+}
+
+static bool is_rebalancing(const struct cluster *c)
+{
+	return c->moved_us != 0 && clock_now_us() - c->moved_us < CALM_US;
+}
+
+static void log_servers(const struct cluster_plan *was, const struct cluster_plan *is)
+{
+	const struct pool_spec *spec = &is->spec;
+	if (!was->slots.are_known) {
+		log_notice("pool %s: the Cluster has %u primaries", spec->name, spec->server_count);
+		return;
+	}
+	for (uint32_t i = 0; i < spec->server_count; i++)
+		if (pool_spec_server(&was->spec, spec->servers[i].ring_name) == NULL)
+			log_notice("pool %s: %s is a primary of the Cluster, with %u slots",
+				   spec->name, spec->servers[i].ring_name, is->nodes[i].slot_count);
+	for (uint32_t i = 0; i < was->spec.server_count; i++)
+		if (pool_spec_server(spec, was->spec.servers[i].ring_name) == NULL)
+			log_notice("pool %s: %s is no primary of the Cluster any more", spec->name,
+				   was->spec.servers[i].ring_name);
+}
+
+static void cluster_plan_anew(struct cluster *c)
+{
+	const struct cluster_map *map = cluster_watch_facts(c->watch)->map;
+	struct cluster_plan *plan = cluster_plan_new(&c->seeds, map);
+	const struct cluster_plan *was = c->plan;
+	if (was != NULL && map != NULL) log_servers(was, plan);
+	if (was != NULL && map != NULL && was->slots.are_known) {
+		/* A failover gives slots another owner too, but moves no key. */
+		if (was->slots.digest != plan->slots.digest &&
+		    server_set_equal(server_set_of(&was->spec), server_set_of(&plan->spec)))
+			c->moved_us = clock_now_us();
+		if (is_rebalancing(c)) plan->slots.calm_digest = was->slots.calm_digest;
+	}
+	plan->slots.is_rebalancing = is_rebalancing(c);
+	c->digest = cluster_plan_digest(&c->seeds, map);
+	cluster_set_plan(c, plan);
+}
+
+static void cluster_log_state(struct cluster *c, const struct cluster_facts *facts)
+{
+	const bool has_trouble = facts->trouble[0] != '\0';
+	if (has_trouble && !c->had_trouble)
+		log_warn("pool %s: no node of the Cluster tells its slots: %s", c->seeds.name,
+			 facts->trouble);
+	if (!has_trouble && c->had_trouble && facts->map != NULL)
+		log_notice("pool %s: the Cluster tells its slots again", c->seeds.name);
+	if (facts->is_down && !c->was_down)
+		log_warn("pool %s: the Cluster says that it is down", c->seeds.name);
+	if (!facts->is_down && c->was_down) log_notice("pool %s: the Cluster is up", c->seeds.name);
+	if (has_trouble || facts->map != NULL) c->had_trouble = has_trouble;
+	c->was_down = facts->is_down;
+}
+
+static void on_news(void *ctx)
+{
+	struct cluster *c = ctx;
+	const struct cluster_facts *facts = cluster_watch_facts(c->watch);
+	cluster_log_state(c, facts);
+	c->is_settled = facts->is_settled;
+	if (facts->map != NULL && facts->map->move_count > 0) c->moved_us = clock_now_us();
+	if (cluster_plan_digest(&c->seeds, facts->map) == c->digest &&
+	    is_rebalancing(c) == c->plan->slots.is_rebalancing)
+		return;
+	cluster_plan_anew(c);
+	c->all->on_change(c->all->ctx);
+}
+
+/* --- which pools --------------------------------------------------------------------------- */
+
+static void cluster_free(struct cluster *c)
+{
+	LIST_REMOVE(c, link);
+	cluster_set_plan(c, NULL);
+	cluster_watch_free(&c->watch);
+	pool_spec_fini(&c->seeds);
+	free(c);
+}
+
+static void want_pool(struct clusters *all, const struct pool_spec *pool)
+{
+	struct cluster *c = cluster_find(all, pool->name);
+	if (c != NULL && pool_spec_is_same(&c->seeds, pool)) return;
+	if (c != NULL && cluster_watch_update(c->watch, pool)) {
+		pool_spec_fini(&c->seeds);
+	} else {
+		if (c != NULL) cluster_free(c);
+		c = xcalloc(1, sizeof(*c));
+		c->all = all;
+		c->watch = cluster_watch_new(all->loop, pool, on_news, c);
+		LIST_INSERT_HEAD(&all->list, c, link);
+	}
+	pool_spec_share(&c->seeds, pool);
+	cluster_plan_anew(c);
+}
+
+void clusters_want(struct clusters *all, const struct topology *t)
+{
+	struct cluster *c = NULL, *next = NULL;
+	LIST_FOREACH_SAFE (c, &all->list, link, next) {
+		const struct pool_spec *pool = topology_pool(t, slice_of(c->seeds.name));
+		if (pool == NULL || !pool_is_cluster(pool)) cluster_free(c);
+	}
+	for (uint32_t i = 0; i < t->pool_count; i++)
+		if (pool_is_cluster(&t->pools[i])) want_pool(all, &t->pools[i]);
+}
+
+void clusters_mark(const struct clusters *all, struct topology *t)
+{
+	for (uint32_t i = 0; !LIST_EMPTY(&all->list) && i < t->pool_count; i++) {
+		struct pool_spec *pool = &t->pools[i];
+		if (!pool_is_cluster(pool)) continue;
+		const struct cluster_plan *plan = clusters_plan(all, pool->name);
+		pool_spec_fini(pool);
+		pool_spec_share(pool, &plan->spec);
+	}
+}
+
+const struct cluster_watch *clusters_find(const struct clusters *all, const char *pool)
+{
+	const struct cluster *c = cluster_find(all, pool);
+	return c != NULL ? c->watch : NULL;
+}
+
+struct cluster_plan *clusters_plan(const struct clusters *all, const char *pool)
+{
+	const struct cluster *c = cluster_find(all, pool);
+	return c != NULL ? c->plan : NULL;
+}
+
+void clusters_doubt(const struct clusters *all, uint64_t node_number)
+{
+	const struct cluster *c = NULL;
+	LIST_FOREACH (c, &all->list, link) {
+		const struct cluster_plan *plan = c->plan;
+		for (uint32_t i = 0; i < plan->spec.server_count + plan->replicas.count; i++)
+			if (cluster_node_number(c->seeds.name, plan->nodes[i].id) == node_number)
+				cluster_watch_doubt(c->watch, plan->nodes[i].id);
+	}
+}
+
+bool clusters_are_settled(const struct clusters *all)
+{
+	const struct cluster *c = NULL;
+	LIST_FOREACH (c, &all->list, link)
+		if (!c->is_settled) return false;
+	return true;
+}
+
+/* --- life ---------------------------------------------------------------------------------- */
+
+struct clusters *clusters_new(struct io_loop *loop, struct addresses *addresses,
+			      void (*on_change)(void *ctx), void *ctx)
+{
+	struct clusters *all = xcalloc(1, sizeof(*all));
+	*all = (struct clusters){
+		.loop = loop, .addresses = addresses, .on_change = on_change, .ctx = ctx
+	};
+	LIST_INIT(&all->list);
+	return all;
+}
+
+void clusters_free(struct clusters **all)
+{
+	struct cluster *c = NULL, *next = NULL;
+	if (*all == NULL) return;
+	LIST_FOREACH_SAFE (c, &(*all)->list, link, next) {
+		cluster_free(c);
+	}
+	free(*all);
+	*all = NULL;
+}

@@ -1,0 +1,39 @@
+/* clusters.h - one watch for each pool that is a Redis Cluster, kept across topologies.
+ *
+ * The wanted topology has a Cluster's seeds. A snapshot has its plan instead: cluster_plan.h.
+ *
+ * Threads:   main only.
+ * Ownership: borrows the loop, the addresses and `ctx` until clusters_free().
+ * Errors:    a Cluster that does not answer is logged with the reason.
+ */
+#ifndef TWINRING_PROXY_SNAPSHOT_CLUSTERS_H
+#define TWINRING_PROXY_SNAPSHOT_CLUSTERS_H
+
+#include "common/client/cluster_watch.h"
+#include "proxy/snapshot/cluster_plan.h"
+
+struct addresses;
+struct clusters;
+
+/* `on_change` comes when a Cluster needs a new snapshot. */
+struct clusters *clusters_new(struct io_loop *loop, struct addresses *addresses,
+			      void (*on_change)(void *ctx), void *ctx);
+/* Watch the Clusters of `t`, and no others. */
+void clusters_want(struct clusters *all, const struct topology *t);
+/* `t` shares the pools of the last clusters_want(): put each Cluster's plan in place of its seeds.
+ */
+void clusters_mark(const struct clusters *all, struct topology *t);
+
+/* NULL: the pool is no Cluster. */
+const struct cluster_watch *clusters_find(const struct clusters *all, const char *pool);
+struct cluster_plan *clusters_plan(const struct clusters *all, const char *pool);
+
+/* For MAIN_DOUBT. */
+void clusters_doubt(const struct clusters *all, uint64_t node_number);
+/* True when each Cluster has told its slots, or has failed to. */
+bool clusters_are_settled(const struct clusters *all);
+
+/* Sets *all to NULL; does nothing for NULL. */
+void clusters_free(struct clusters **all);
+
+#endif

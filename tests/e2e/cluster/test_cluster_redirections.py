@@ -1,0 +1,196 @@
+"""Slots move step by step. Clients see no redirection, and their commands keep their order."""
+
+import pytest
+
+from harness.env import wait_for
+from harness.redis_cluster import RedisCluster, key_in, slot_of
+from harness.wire import command, decode
+
+
+@pytest.fixture(scope="module")
+def cluster(module_world):
+    return RedisCluster(module_world)
+
+
+class Move:
+    """A slot that no other test uses, and the primary that will get it."""
+
+    def __init__(self, cluster, slot):
+        self.cluster, self.slot = cluster, slot
+        self.source = cluster.owner(slot)
+        self.target = next(node for node in cluster.primaries() if node is not self.source)
+        self.a, self.b, self.c = (key_in(slot, name) for name in "abc")
+
+    def begin(self, *keys):
+        self.cluster.begin_move(self.slot, self.target)
+        if keys:
+            self.cluster.move_keys(keys, self.target)
+
+    def finish(self):
+        self.cluster.finish_move(self.slot, self.target)
+
+
+FREE_SLOTS = iter(range(100, 200))
+
+
+@pytest.fixture
+def move(cluster):
+    move = Move(cluster, next(FREE_SLOTS))
+    yield move
+    if cluster.owner(move.slot) is move.source:
+        cluster.move_slot(move.slot, move.target)
+
+
+def start(world, cluster, **options):
+    proxy = world.proxy({"p": cluster.pool(**options)})
+    c = world.add(proxy.raw())
+    assert c.resp("GET", "none") == b"$-1\r\n"
+    return proxy, c
+
+
+def waits(proxy):
+    return proxy.metric("twinring_pool_cluster_waits_total")
+
+
+def test_each_key_is_at_the_owner_of_its_slot(world, cluster):
+    _, c = start(world, cluster)
+    keys = [b"k%d" % i for i in range(20)] + [b"", b"{}x", b"{a}{b}", b"a{", b"{{a}}", b"\0\xff"]
+    assert c.resp("MSET", *(word for key in keys for word in (key, b"=" + key))) == b"+OK\r\n"
+    for key in keys:
+        assert cluster.primaries()[0].ask("CLUSTER", "KEYSLOT", key) == slot_of(key)
+        assert cluster.owner(key).ask("GET", key) == b"=" + key
+    assert decode(c.resp("MGET", *keys, "none")) == [b"=" + key for key in keys] + [None]
+    assert decode(c.resp("EXISTS", *keys, keys[0])) == len(keys) + 1
+    assert decode(c.resp("DEL", *keys)) == len(keys)
+
+
+def test_ask_and_moved_are_followed(world, cluster, move):
+    proxy, c = start(world, cluster)
+    c.resp("MSET", move.a, 10, move.b, 20)
+    move.begin(move.a)
+    pipeline = [("INCR", move.a), ("INCR", move.b), ("INCR", move.c)] * 3
+    assert list(map(decode, c.resp_all(pipeline))) == [11, 21, 1, 12, 22, 2, 13, 23, 3]
+    assert proxy.metric("twinring_pool_cluster_asked_total") >= 6
+    move.finish()
+    assert list(map(decode, c.resp_all(pipeline))) == [14, 24, 4, 15, 25, 5, 16, 26, 6]
+    assert move.target.ask("MGET", move.a, move.b, move.c) == [b"16", b"26", b"6"]
+
+
+def test_the_proxy_learns_a_new_owner(world, cluster, move):
+    proxy, c = start(world, cluster)
+
+    def is_redirected():
+        before = proxy.metric("twinring_pool_cluster_moved_total")
+        assert c.resp("SET", move.a, 1) == b"+OK\r\n"
+        return proxy.metric("twinring_pool_cluster_moved_total") > before
+
+    def is_redirected_after_a_move():  # the proxy may have asked for the slots in between
+        cluster.move_slot(move.slot, move.source if move.slot in move.target.slots() else move.target)
+        return is_redirected()
+    wait_for(is_redirected_after_a_move, 30, "a MOVED")
+    wait_for(lambda: not is_redirected(), 30, "the new slots")
+
+
+def test_a_later_write_waits_behind_a_command_whose_keys_are_apart(world, cluster, move):
+    proxy, c = start(world, cluster, timeout_ms=60000)
+    c.resp("MSET", move.a, 0, move.b, 0)
+    move.begin(move.a)
+    c.send(command("MSET", move.a, "first", move.b, "first") + command("GET", move.b)
+           + command("SET", move.b, "last") + command("MGET", move.a, move.b))
+    wait_for(lambda: waits(proxy), 30, "TRYAGAIN")
+    assert move.source.ask("GET", move.b) == b"0"
+    assert world.add(proxy.raw()).resp("GET", move.b) == b"$1\r\n0\r\n"  # others go on
+    move.finish()
+    assert [decode(c.resp_raw()) for _ in range(4)] == [b"OK", b"first", b"OK", [b"first", b"last"]]
+
+
+def test_the_writes_of_a_client_that_has_gone_are_carried_out(world, cluster, move):
+    proxy, c = start(world, cluster, timeout_ms=60000)
+    c.resp("MSET", move.a, 0, move.b, 0)
+    move.begin(move.a)
+    c.send(command("MSET", move.a, 1, move.b, 1) + command("INCR", move.b))
+    wait_for(lambda: waits(proxy), 30, "TRYAGAIN")
+    c.reset()
+    move.finish()
+    wait_for(lambda: move.target.ask("MGET", move.a, move.b) == [b"1", b"2"], 30, "both writes")
+
+
+def test_a_command_that_waits_too_long_fails_and_never_runs(world, cluster, move):
+    _, c = start(world, cluster, timeout_ms=500)
+    c.resp("MSET", move.a, 0, move.b, 0)
+    move.begin(move.a)
+    assert c.resp("MSET", move.a, 1, move.b, 1).startswith(b"-TRYAGAIN ")
+    move.finish()
+    assert decode(c.resp("MGET", move.a, move.b)) == [b"0", b"0"]
+
+
+@pytest.mark.parametrize("error", ["MOVED {slot} {node}", "ASK {slot} {node}", "TRYAGAIN later",
+                                   "CLUSTERDOWN for me"])
+def test_a_script_whose_error_looks_like_a_redirection_runs_once(world, cluster, move, error):
+    _, c = start(world, cluster)
+    text = error.format(slot=move.slot, node=f"127.0.0.1:{move.target.port}")
+    script = "redis.call('INCR', KEYS[1]) return redis.error_reply(ARGV[1])"
+    assert c.resp("EVAL", script, 1, move.a, text)[:1] == b"-"
+    assert decode(c.resp("GET", move.a)) == b"1"
+
+
+def test_a_script_follows_its_key(world, cluster, move):
+    _, c = start(world, cluster)
+    sha = decode(c.resp("SCRIPT", "LOAD", "return redis.call('INCR', KEYS[1])"))
+    assert decode(c.resp("EVALSHA", sha, 1, move.a)) == 1
+    move.target.ask("SCRIPT", "FLUSH")
+    move.begin(move.a)
+    assert decode(c.resp("EVALSHA", sha, 1, move.a)) == 2
+    move.finish()
+    assert decode(c.resp("EVALSHA", sha, 1, move.a)) == 3
+
+
+def test_a_transaction_follows_its_keys(world, cluster, move):
+    proxy, c = start(world, cluster, timeout_ms=60000)
+    block = [("MULTI",), ("INCR", move.a), ("INCR", move.b), ("EXEC",)]
+    assert decode(c.resp_all(block)[-1]) == [1, 1]
+    move.begin(move.a)
+    c.send(b"".join(command(*words) for words in block + [("INCR", move.b)]))
+    wait_for(lambda: waits(proxy), 30, "TRYAGAIN")
+    cluster.move_keys([move.b], move.target)
+    assert [decode(c.resp_raw()) for _ in range(5)][-2:] == [[2, 2], 3]
+    assert decode(c.resp_all(block)[-1]) == [3, 4]
+    move.finish()
+    assert decode(c.resp_all(block)[-1]) == [4, 5]
+
+
+@pytest.mark.parametrize("when", ["before", "between", "finished"])
+def test_watch_never_misses_a_write_while_its_key_moves(world, cluster, move, when):
+    proxy, c = start(world, cluster)
+    other = world.add(proxy.raw())
+    c.resp("SET", move.a, 0)
+    if when == "before":
+        move.begin(move.a)
+    assert c.resp_all([("WATCH", move.a), ("GET", move.a)]) == [b"+OK\r\n", b"$1\r\n0\r\n"]
+    if when != "before":
+        move.begin(move.a)
+    if when == "finished":
+        move.finish()
+    other.resp("SET", move.a, "other")
+    block = [("MULTI",), ("SET", move.a, "mine"), ("EXEC",)]
+    assert c.resp_all(block)[-1] == b"*-1\r\n"
+    assert decode(c.resp("GET", move.a)) == b"other"
+    if when != "finished":
+        move.finish()
+    wait_for(lambda: decode(c.resp_all([("WATCH", move.a), *block])[-1]) == [b"OK"], 30, "an EXEC")
+
+
+@pytest.mark.parametrize("pop", ["BLPOP", "BLMOVE", "BZPOPMIN", "XREAD"])
+def test_a_blocked_client_follows_its_key(world, cluster, move, pop):
+    proxy, c = start(world, cluster)
+    words, push = {
+        "BLPOP": ((move.a, 0), ("RPUSH", move.a, "job")),
+        "BLMOVE": ((move.a, move.b, "LEFT", "LEFT", 0), ("RPUSH", move.a, "job")),
+        "BZPOPMIN": ((move.a, 0), ("ZADD", move.a, 1, "job")),
+        "XREAD": (("BLOCK", 0, "STREAMS", move.a, "0"), ("XADD", move.a, "*", "job", 1))}[pop]
+    c.send(command(pop, *words))
+    wait_for(lambda: move.source.info("INFO", "clients")["blocked_clients"] != "0", 30, "the wait")
+    move.begin()
+    move.finish()
+    assert world.add(proxy.raw()).resp(*push)[:1] != b"-"
+    assert b"job" in c.resp_raw()
