@@ -130,12 +130,6 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 	return e;
 }
 
-static bool is_for_key(const struct pool_cache *cache, struct slice key)
-{
-	const struct key_prefixes *prefixes = &cache->table.pool->spec->local_cache.prefixes;
-	return prefixes->count == 0 || key_prefixes_match(prefixes, key);
-}
-
 /* Counts a hit or a miss. */
 static const struct cached_reply *reply_of(const struct pool_cache *cache,
 					   const struct cache_entry *e)
@@ -154,8 +148,8 @@ static const struct cached_reply *look_up_one_of_many(void *ctx, struct slice ke
 {
 	struct cache_visit *v = ctx;
 	v->read.key = key;
-	return is_for_key(v->server->cache, key) ? reply_of(v->server->cache, find_or_fetch(v))
-						 : NULL;
+	if (!local_cache_covers(&v->server->cache->table.pool->spec->local_cache, key)) return NULL;
+	return reply_of(v->server->cache, find_or_fetch(v));
 }
 
 static bool take_read(struct dest_cache *base, struct request *req)
@@ -163,14 +157,18 @@ static bool take_read(struct dest_cache *base, struct request *req)
 	struct server_cache *s = (struct server_cache *)base;
 	struct pool_cache *cache = s->cache;
 	struct core *core = cache->table.core;
-	const enum protocol protocol = cache->table.pool->spec->protocol;
+	const struct pool_spec *spec = cache->table.pool->spec;
+	const enum protocol protocol = spec->protocol;
 	struct cache_visit v = { .server = s,
 				 .read = { .key = req->key, .dialect = req->via.dialect },
 				 .lane = req->lane };
 	const enum read_form form =
 	    cached_read_form(protocol, req->info, req->head, req->key_count, &v.read);
-	if (form == READ_UNCACHED || (form == READ_OF_ONE_KEY && !is_for_key(cache, req->key)))
-		return false;
+	if (form == READ_UNCACHED) return false;
+	const bool is_covered = form == READ_OF_ONE_KEY
+				    ? local_cache_covers(&spec->local_cache, req->key)
+				    : partial_read_is_covered(spec, req);
+	if (!is_covered) return false;
 
 	/* A replica may lack a write that the cache has shown already. */
 	req->prefers_primary = true;

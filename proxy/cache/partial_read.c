@@ -18,6 +18,23 @@ static struct slice next_key(enum protocol protocol, struct slice *rest)
 	return protocol == PROTOCOL_REDIS ? resp_text(resp_next_value(rest)) : mc_next_word(rest);
 }
 
+static struct slice keys_of(enum protocol protocol, const struct request *req)
+{
+	struct slice rest =
+	    protocol == PROTOCOL_REDIS ? resp_elements(req->head) : slice_trim_newline(req->head);
+	next_key(protocol, &rest); /* the verb */
+	return rest;
+}
+
+bool partial_read_is_covered(const struct pool_spec *spec, const struct request *req)
+{
+	struct slice rest = keys_of(spec->protocol, req);
+	for (uint32_t i = 0; i < req->key_count; i++)
+		if (local_cache_covers(&spec->local_cache, next_key(spec->protocol, &rest)))
+			return true;
+	return false;
+}
+
 static void partial_fini(struct partial_read *p)
 {
 	scratch_fini(&p->cached);
@@ -112,9 +129,8 @@ bool partial_read_take(struct dest *d, struct request *req, cache_lookup_fn *loo
 				  .parent = req,
 				  .protocol = d->pool->spec->protocol };
 	const bool is_redis = p.protocol == PROTOCOL_REDIS;
-	struct slice rest = is_redis ? resp_elements(req->head) : slice_trim_newline(req->head);
+	struct slice rest = keys_of(p.protocol, req);
 	uint32_t lacking = 0;
-	next_key(p.protocol, &rest); /* the verb */
 	if (is_redis) resp_put_head(&p.cached, '*', req->key_count);
 	for (uint32_t i = 0; i < req->key_count; i++) {
 		const char *begin = rest.p;

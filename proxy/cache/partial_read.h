@@ -15,6 +15,8 @@
 /* NULL: the cache lacks the key. The reply is valid until the next call. */
 typedef const struct cached_reply *cache_lookup_fn(void *ctx, struct slice key);
 
+/* True if the cache is for at least one key of this MGET or `get`. */
+bool partial_read_is_covered(const struct pool_spec *spec, const struct request *req);
 /* `req` is an MGET or a `get`. False: the cache has none of its keys, and nothing was done. */
 bool partial_read_take(struct dest *d, struct request *req, cache_lookup_fn *lookup, void *ctx);
 

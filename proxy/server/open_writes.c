@@ -35,8 +35,7 @@ static void add_stamp(const struct new_write *w, uint32_t stamp)
 
 static void add_key(const struct new_write *w, struct slice key)
 {
-	const struct key_prefixes *prefixes = &w->pool->spec->local_cache.prefixes;
-	if (prefixes->count == 0 || key_prefixes_match(prefixes, key))
+	if (local_cache_covers(&w->pool->spec->local_cache, key))
 		add_stamp(w, stamp_of_key(stamp_hash(key)));
 }
 

@@ -19,7 +19,7 @@ static const char *cache_state(const struct hot_read *hot)
 {
 	const struct key_prefixes *prefixes = &hot->pool->local_cache.prefixes;
 	if (hot->pool->local_cache.memory_bytes == 0) return "off";
-	if (prefixes->count == 0 || key_prefixes_match(prefixes, hot->key)) return "on";
+	if (local_cache_covers(&hot->pool->local_cache, hot->key)) return "on";
 	for (uint32_t i = 0; hot->is_cut && i < prefixes->count; i++)
 		if (slice_begins(prefixes->items[i], hot->key)) return "on";
 	return "other_keys";

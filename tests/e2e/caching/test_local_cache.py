@@ -215,6 +215,8 @@ def test_misses_of_cached_keys_go_to_the_primary_too(world):
     wait_for(lambda: c.resp("GET", "cold") == bulk(b"old"), 30, "a read of the replica")
     for _ in range(3):
         assert c.resp_all([("GET", "hot"), ("MGET", "hot")]) == [NIL, b"*1\r\n" + NIL]
+    assert c.resp("MGET", "cold", "hot") == b"*2\r\n" + NIL * 2
+    assert c.resp("MGET", "cold", "cold") == b"*2\r\n" + bulk(b"old") * 2
     primary.kill()
     assert c.resp("GET", "hot") == bulk(b"old")
 
