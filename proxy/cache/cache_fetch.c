@@ -151,7 +151,7 @@ void cache_fetch_begin(struct cache_entry *e, struct dest *d, uint32_t lane,
 	TAILQ_INIT(&f->waiting.reads);
 	io_timer_init(&f->patience, &d->core->loop, on_patience_over, f);
 	e->fetch = f;
-	e->until_us = f->began_us + spec->local_cache.max_age_ms * UINT64_C(1000);
+	shorten(e, f->began_us + spec->local_cache.max_age_ms * UINT64_C(1000));
 	if (!trackers) {
 		send_read(f);
 		return;

@@ -12,8 +12,8 @@
 
 #include "proxy/cache/cache_table.h"
 
-/* Sets e->fetch. `lane`: of the client that has asked. `trackers`: NULL for memcached; else their
- * link to `d` is ready. */
+/* Sets e->fetch, and lowers e->until_us. `lane`: of the client that has asked. `trackers`: NULL for
+ * memcached; else their link to `d` is ready. */
 void cache_fetch_begin(struct cache_entry *e, struct dest *d, uint32_t lane,
 		       struct waiting_reads *all, struct trackers *trackers);
 

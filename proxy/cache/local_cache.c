@@ -4,6 +4,7 @@
 #include "proxy/cache/partial_read.h"
 #include "proxy/server/backlog.h"
 #include "proxy/server/open_writes.h"
+#include "proxy/shared/flush_times.h"
 #include "proxy/shared/write_stamps.h"
 
 enum {
@@ -122,9 +123,12 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 		admission_favour(&t->admission, hash, now_us);
 		return NULL;
 	}
-	e = cache_table_add(t, hash, &v->read);
+	const uint64_t until_us =
+	    s->link ? UINT64_MAX : flush_times_limit_us(stamp_of_server(s->dest->id), now_us);
+	e = now_us < until_us ? cache_table_add(t, hash, &v->read) : NULL;
 	if (!e) return NULL;
 	e->stamp = stamp;
+	e->until_us = until_us;
 	v->fetch_count++;
 	cache_fetch_begin(e, s->dest, v->lane, all->waiting, s->link ? all->trackers : NULL);
 	return e;

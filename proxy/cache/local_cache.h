@@ -5,7 +5,7 @@
  *
  * An entry is served only while all of this holds:
  * - no write of its key has passed this proxy since it was fetched: shared/write_stamps.h;
- * - neither `max_age_ms` nor the key's lifetime is over;
+ * - neither `max_age_ms` nor the key's lifetime is over, and no delayed `flush_all` is due;
  * - Redis: the server's reports arrive, and those of this proxy's last script are in;
  * - all workers stamp their writes by the same options.
  *

@@ -4,6 +4,7 @@
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_effects.h"
+#include "proxy/shared/flush_times.h"
 #include "proxy/shared/write_stamps.h"
 
 enum { KEPT_BYTES = 16384 };
@@ -11,6 +12,8 @@ enum { KEPT_BYTES = 16384 };
 struct open_write {
 	uint64_t queued_at;
 	uint32_t stamp;
+	uint32_t flush_delay_s; /* of a delayed `flush_all`; else 0 */
+	uint64_t start_us;
 };
 
 struct open_writes {
@@ -24,11 +27,13 @@ struct new_write {
 	struct open_writes *all;
 	const struct server_pool *pool;
 	const struct request *req;
+	uint32_t flush_delay_s;
 };
 
 static void add_stamp(const struct new_write *w, uint32_t stamp)
 {
-	const struct open_write open = { w->req->queued_at, stamp };
+	const struct open_write open = { w->req->queued_at, stamp, w->flush_delay_s,
+					 w->req->start_us };
 	stamp_begin_write(stamp);
 	scratch_put(&w->all->queue, &open, sizeof(open));
 }
@@ -73,12 +78,16 @@ static bool has_flag(struct slice flags, const char *letters)
 }
 
 /* False: it may write any key. */
-static bool add_memcached_keys(const struct new_write *w)
+static bool add_memcached_keys(struct new_write *w)
 {
 	const struct op_info *info = w->req->info;
 	struct scratch *decoded = &w->all->parser.tmp;
 	struct slice rest = arguments_of(w->req), word = mc_next_word(&rest);
-	if (info->id == MC_FLUSH_ALL) return false;
+	if (info->id == MC_FLUSH_ALL) {
+		uint64_t argument = 0;
+		if (slice_number(word, &argument)) w->flush_delay_s = flush_delay_s(argument);
+		return false;
+	}
 	if (info->id == MC_GAT || info->id == MC_GATS) {
 		while ((word = mc_next_word(&rest)).n > 0) add_key(w, word);
 		return true;
@@ -112,11 +121,18 @@ void open_writes_add(struct open_writes **writes, struct core *core, const struc
 	const enum protocol protocol = pool->spec->protocol;
 	if (!request_may_write(req, protocol) || MUTATED(NOSTAMP)) return;
 	if (!*writes) *writes = xcalloc(1, sizeof(**writes));
-	const struct new_write w = { *writes, pool, req };
+	struct new_write w = { .all = *writes, .pool = pool, .req = req };
 	w.all->parser.learnt = core->parser.learnt;
 	if (!(protocol == PROTOCOL_REDIS ? add_redis_keys(&w) : add_memcached_keys(&w)))
 		add_stamp(&w, stamp_of_server(server_id));
 	parser_trim(&w.all->parser);
+}
+
+static void end_write(const struct open_write *open)
+{
+	if (open->flush_delay_s > 0)
+		flush_times_add(open->stamp, open->start_us, open->flush_delay_s);
+	stamp_end_write(open->stamp);
 }
 
 void open_writes_settle(struct open_writes *writes, const struct request *oldest)
@@ -125,7 +141,7 @@ void open_writes_settle(struct open_writes *writes, const struct request *oldest
 	const size_t count = writes->queue.n / sizeof(*queue);
 	const uint64_t open_from = oldest ? oldest->queued_at : UINT64_MAX;
 	while (writes->settled < count && queue[writes->settled].queued_at < open_from)
-		stamp_end_write(queue[writes->settled++].stamp);
+		end_write(&queue[writes->settled++]);
 	if (writes->settled <= count / 2) return;
 	writes->queue.n -= writes->settled * sizeof(*queue);
 	memmove(queue, queue + writes->settled, writes->queue.n);

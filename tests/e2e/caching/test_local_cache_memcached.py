@@ -6,6 +6,8 @@ import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from harness.env import wait_for
 from harness.proxy import pool
 from harness.successor import reaper, take_over  # noqa: F401
@@ -129,3 +131,30 @@ def test_a_write_that_ends_in_the_old_process_is_seen_in_the_new_one(world):
         assert c.mc_get(b"k")[:3] == b"nnn"
         upgrade.result()
     warm(proxy, lambda: c.mc_get(b"k"))
+
+
+@pytest.mark.parametrize("flush", ["flush_all 2", "flush_all 6", "flush_all {soon}",
+                                   "flush_all 3600\r\nflush_all 2"])
+def test_no_value_outlives_a_delayed_flush(world, flush):
+    [server] = world.memcached(1)
+    proxy = started(world, [server])
+    clients, direct = [world.add(proxy.raw()) for _ in range(4)], world.add(server.raw())
+    direct.mc_set(b"k", b"old")
+    warm(proxy, lambda: clients[0].mc_get(b"k"))
+    ask(clients[0], flush.format(soon=int(time.time()) + 5).encode() + b"\r\n")
+
+    def read_until_flushed():
+        is_flushed = direct.mc_get(b"k") is None
+        values = {c.mc_get(b"k") for c in clients for _ in range(3)}
+        return is_flushed and values
+    assert wait_for(read_until_flushed, 30, "the flush") == {None}
+    wait_for(lambda: direct.mc_set(b"k", b"new") and direct.mc_get(b"k"), 30, "the flush's end")
+    assert warm(proxy, lambda: clients[0].mc_get(b"k")) == b"new"
+
+
+def test_the_cache_works_until_a_delayed_flush_is_near(world):
+    proxy = started(world, world.memcached(1))
+    c = world.add(proxy.raw())
+    c.mc_set(b"k", b"v")
+    assert c.mc(b"flush_all 3600\r\n") == b"OK\r\n"
+    assert warm(proxy, lambda: c.mc_get(b"k")) == b"v"

@@ -1,0 +1,62 @@
+#include "proxy/shared/flush_times.h"
+
+#include <pthread.h>
+
+#include "common/base/clock.h"
+#include "proxy/shared/write_stamps.h"
+
+enum {
+	SECOND_US = 1000000,
+	RELATIVE_MAX_S = 30 * 24 * 3600, /* memcached takes a larger number for a Unix time */
+	/* memcached takes a second off the delay, and its present second may be nearly over. A Unix
+	 * time is rounded once more. */
+	EARLY_S = 3,
+	LATE_S = 1, /* its clock may tick late */
+	SPANS = 4,  /* of one server; further flushes widen the last span */
+};
+
+/* Atomic. A reader can see half of a change only while the server's stamp changes, too. */
+struct flush_span {
+	uint64_t from_us, until_us;
+};
+
+static struct flush_span spans[SERVER_STAMPS][SPANS];
+static pthread_mutex_t writers = PTHREAD_MUTEX_INITIALIZER;
+
+uint32_t flush_delay_s(uint64_t argument)
+{
+	if (argument <= RELATIVE_MAX_S) return (uint32_t)argument;
+	const uint64_t now_s = clock_wall_us() / SECOND_US;
+	return argument > now_s ? (uint32_t)(argument - now_s) : 1;
+}
+
+void flush_times_add(uint32_t server_stamp, uint64_t sent_us, uint32_t delay_s)
+{
+	const uint64_t now_us = clock_now_us();
+	const uint64_t least_s = delay_s > EARLY_S ? delay_s - EARLY_S : 0;
+	const uint64_t from_us = sent_us + least_s * SECOND_US;
+	const uint64_t until_us = now_us + ((uint64_t)delay_s + LATE_S) * SECOND_US;
+	struct flush_span *span = spans[server_stamp - KEY_STAMPS];
+	const struct flush_span *last = &span[SPANS - 1];
+	pthread_mutex_lock(&writers);
+	while (span < last && span->until_us > now_us &&
+	       (span->until_us < from_us || span->from_us > until_us))
+		span++;
+	if (span->until_us <= now_us || from_us < span->from_us)
+		__atomic_store_n(&span->from_us, from_us, __ATOMIC_RELEASE);
+	if (until_us > span->until_us)
+		__atomic_store_n(&span->until_us, until_us, __ATOMIC_RELEASE);
+	pthread_mutex_unlock(&writers);
+}
+
+uint64_t flush_times_limit_us(uint32_t server_stamp, uint64_t now_us)
+{
+	uint64_t limit_us = UINT64_MAX;
+	for (size_t i = 0; i < SPANS; i++) {
+		const struct flush_span *span = &spans[server_stamp - KEY_STAMPS][i];
+		if (now_us >= __atomic_load_n(&span->until_us, __ATOMIC_ACQUIRE)) continue;
+		const uint64_t from_us = __atomic_load_n(&span->from_us, __ATOMIC_ACQUIRE);
+		if (from_us < limit_us) limit_us = from_us;
+	}
+	return limit_us;
+}
