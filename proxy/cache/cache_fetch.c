@@ -1,9 +1,8 @@
 #include "proxy/cache/cache_fetch.h"
 
-#include <inttypes.h>
-
 #include "common/proto/memcached/codec_mc.h"
 #include "common/proto/redis/resp_value.h"
+#include "proxy/cache/stale_items.h"
 
 enum { SECOND_US = 1000000 };
 
@@ -12,46 +11,34 @@ static void shorten(struct cache_entry *e, uint64_t until_us)
 	if (e && until_us < e->until_us) e->until_us = until_us;
 }
 
-static void send_own(const struct cache_fetch *f, struct snapshot_view *view, struct request *req)
+static void pass_lease_on(struct cache_fetch *f, const struct request *req, const struct answer *a,
+			  const struct mc_item *item, struct cached_reply *reply)
 {
-	request_enter_view(req, f->waiting.pool, view);
-	req->key_count = 1;
-	req->lane = f->lane;
-	req->keeps_dest = true;
-	req->patience = PATIENCE_ONE_TRY;
-	dest_send(f->waiting.dest, req);
-}
-
-/* memcached tells only the first reader of a stale item to renew it. That must be a client. */
-static void give_lease_back(const struct cache_fetch *f, const struct request *fetched,
-			    const struct mc_item *item)
-{
-	struct core *core = f->waiting.dest->core;
-	struct scratch head = { 0 };
-	scratch_printf(&head, "md %.*s I C%" PRIu64 "\r\n", (int)f->key_bytes, f->key, item->cas);
-	send_own(
-	    f, fetched->view,
-	    request_new_own(core, &mc_ops[MC_MD], request_unheeded(core), scratch_slice(&head)));
-	scratch_fini(&head);
+	if (f->entry) cache_entry_drop(f->entry); /* no further read may wait for this reply */
+	reply->has_lease = true;
+	if (!read_group_give_lease(&f->waiting, reply, a))
+		stale_item_give_back(f->waiting.dest, req, (struct slice){ f->key, f->key_bytes },
+				     item->cas);
 }
 
 /* False: each client must ask for this item itself. */
-static bool read_item(const struct cache_fetch *f, const struct request *req,
+static bool read_item(struct cache_fetch *f, const struct request *req, const struct answer *a,
 		      struct cached_reply *reply)
 {
 	struct mc_item item;
 	mc_item_parse(reply->bytes, &item);
-	if (item.won) give_lease_back(f, req, &item);
 	/* A miss is not kept: it would hide the value that another host is about to set. */
 	if (reply->kind == REPLY_MISS) {
 		shorten(f->entry, 0);
 		return true;
 	}
-	if (!mc_item_is(&item, "VA") || item.won || item.leased || item.stale) return false;
+	if (!mc_item_is(&item, "VA")) return false;
 	reply->bytes = item.value;
 	reply->client_flags = item.client;
 	reply->expires_us =
 	    item.ttl < 0 ? UINT64_MAX : f->began_us + (uint64_t)(uint32_t)item.ttl * SECOND_US;
+	if (item.won) pass_lease_on(f, req, a, &item, reply);
+	if (item.won || item.leased || item.stale) return false;
 	/* memcached counts whole seconds, and the present one may be nearly over. */
 	shorten(f->entry, item.ttl == 0 ? 0 : reply->expires_us - SECOND_US);
 	return true;
@@ -63,7 +50,7 @@ static void on_answer(struct frame *frame, struct request *req, const struct ans
 	struct core *core = f->waiting.dest->core;
 	struct cached_reply reply = { .bytes = a->bytes, .hits = a->hits, .kind = a->kind };
 	const bool is_shared = !a->err && (f->waiting.pool->spec->protocol == PROTOCOL_REDIS ||
-					   read_item(f, req, &reply));
+					   read_item(f, req, a, &reply));
 	struct cache_entry *e = f->entry;
 	if (e) {
 		e->fetch = NULL;
@@ -93,7 +80,12 @@ static void send_read(struct cache_fetch *f)
 	    request_new_own(core, read->info, (struct frame){ .reply = on_answer, .owner = f },
 			    scratch_slice(&head));
 	req->via.dialect = read->dialect;
-	send_own(f, core->view, req);
+	request_enter_view(req, f->waiting.pool, core->view);
+	req->key_count = 1;
+	req->lane = f->lane;
+	req->keeps_dest = true;
+	req->patience = PATIENCE_ONE_TRY;
+	dest_send(f->waiting.dest, req);
 	scratch_fini(&head);
 }
 

@@ -143,6 +143,7 @@ static void put_meta_reply(struct slice key, struct slice flags, const struct ca
 			scratch_puts(out, SLICE("-1"));
 		else if (letter == 't') scratch_put_u64(out, (left_us + 999999) / 1000000);
 	}
+	if (reply->has_lease) scratch_puts(out, SLICE(" X W"));
 	scratch_puts(out, SLICE("\r\n"));
 	if (has_value) scratch_puts(out, reply->bytes);
 }

@@ -28,6 +28,7 @@ struct cached_reply {
 	uint32_t client_flags; /* memcached */
 	uint32_t hits;
 	enum reply_kind kind;
+	bool has_lease; /* memcached: the item is stale, and the reader is to renew it */
 };
 
 enum read_form { READ_UNCACHED, READ_OF_ONE_KEY, READ_OF_MANY_KEYS };

@@ -2,6 +2,7 @@
 
 #include "proxy/cache/cache_fetch.h"
 #include "proxy/cache/partial_read.h"
+#include "proxy/cache/stale_items.h"
 #include "proxy/server/backlog.h"
 #include "proxy/server/open_writes.h"
 #include "proxy/shared/flush_times.h"
@@ -123,6 +124,7 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 		admission_favour(&t->admission, hash, now_us);
 		return NULL;
 	}
+	if (!s->link && stale_item_check(s->dest, v->lane, v->read.key, key_hash)) return NULL;
 	const uint64_t until_us =
 	    s->link ? UINT64_MAX : flush_times_limit_us(stamp_of_server(s->dest->id), now_us);
 	e = now_us < until_us ? cache_table_add(t, hash, &v->read) : NULL;

@@ -1,5 +1,7 @@
 #include "proxy/cache/waiting_reads.h"
 
+#include "common/proto/memcached/codec_mc.h"
+
 struct waiting_read {
 	TAILQ_ENTRY(waiting_read) in_group, by_client;
 	struct read_group *group;
@@ -117,4 +119,22 @@ void read_group_answer(struct read_group *g, const struct cached_reply *reply,
 		request_reply(req, &a);
 	}
 	scratch_fini(&room);
+}
+
+bool read_group_give_lease(struct read_group *g, const struct cached_reply *reply,
+			   const struct answer *fetched)
+{
+	struct waiting_read *r = NULL;
+	TAILQ_FOREACH (r, &g->reads, in_group)
+		if (r->req->info->id == MC_MG && (r->req->flags & REQ_AWAITED)) break;
+	if (!r) return false;
+	struct request *req = take_out(r, POOL_local_cache_misses);
+	struct scratch room = { 0 };
+	struct answer a = *fetched;
+	a.buf = NULL;
+	a.bytes = cached_read_answer(PROTOCOL_MEMCACHED, req->info, req->sent, reply,
+				     core_now(g->dest->core), &room);
+	request_reply(req, &a);
+	scratch_fini(&room);
+	return true;
 }

@@ -38,6 +38,9 @@ void waiting_reads_release_pool(struct waiting_reads *all, const struct server_p
 
 /* `is_first`: the reply is fetched because of this read, which so is no hit. */
 void read_group_add(struct read_group *g, struct request *req, bool is_first);
+/* memcached: answers the first `mg` of the group. False: there is none. */
+bool read_group_give_lease(struct read_group *g, const struct cached_reply *reply,
+			   const struct answer *fetched);
 /* Each of these three empties the group. */
 void read_group_answer(struct read_group *g, const struct cached_reply *reply,
 		       const struct answer *fetched);

@@ -5,6 +5,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/resp_effects.h"
 #include "proxy/shared/flush_times.h"
+#include "proxy/shared/stale_marks.h"
 #include "proxy/shared/write_stamps.h"
 
 enum { KEPT_BYTES = 16384 };
@@ -25,6 +26,7 @@ struct open_writes {
 /* The request that is being added. */
 struct new_write {
 	struct open_writes *all;
+	struct core *core;
 	const struct server_pool *pool;
 	const struct request *req;
 	uint32_t flush_delay_s;
@@ -77,6 +79,15 @@ static bool has_flag(struct slice flags, const char *letters)
 	return false;
 }
 
+static void mark_if_stale(const struct new_write *w, struct slice key, struct slice flags)
+{
+	const uint16_t id = w->req->info->id;
+	if (!local_cache_covers(&w->pool->spec->local_cache, key)) return;
+	if ((id == MC_MD || id == MC_MS) && has_flag(flags, "I"))
+		stale_mark_set(stamp_hash(key), core_now(w->core));
+	else if (id == MC_SET || id == MC_MS) stale_mark_clear(stamp_hash(key));
+}
+
 /* False: it may write any key. */
 static bool add_memcached_keys(struct new_write *w)
 {
@@ -98,6 +109,7 @@ static bool add_memcached_keys(struct new_write *w)
 		word = scratch_slice(decoded);
 	}
 	add_key(w, word);
+	mark_if_stale(w, word, rest);
 	return true;
 }
 
@@ -121,7 +133,7 @@ void open_writes_add(struct open_writes **writes, struct core *core, const struc
 	const enum protocol protocol = pool->spec->protocol;
 	if (!request_may_write(req, protocol) || MUTATED(NOSTAMP)) return;
 	if (!*writes) *writes = xcalloc(1, sizeof(**writes));
-	struct new_write w = { .all = *writes, .pool = pool, .req = req };
+	struct new_write w = { .all = *writes, .core = core, .pool = pool, .req = req };
 	w.all->parser.learnt = core->parser.learnt;
 	if (!(protocol == PROTOCOL_REDIS ? add_redis_keys(&w) : add_memcached_keys(&w)))
 		add_stamp(&w, stamp_of_server(server_id));

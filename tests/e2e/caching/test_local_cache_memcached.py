@@ -158,3 +158,52 @@ def test_the_cache_works_until_a_delayed_flush_is_near(world):
     c.mc_set(b"k", b"v")
     assert c.mc(b"flush_all 3600\r\n") == b"OK\r\n"
     assert warm(proxy, lambda: c.mc_get(b"k")) == b"v"
+
+
+def token(direct):
+    """`me` leaves the lease alone."""
+    return re.search(rb" cas=(\d+)", ask(direct, b"me k\r\n"))[1]
+
+
+def with_cached_item(world):
+    [server] = world.memcached(1)
+    proxy = started(world, [server])
+    c, direct = world.add(proxy.raw()), world.add(server.raw())
+    c.mc_set(b"k", b"v")
+    warm(proxy, lambda: c.mc_get(b"k"))
+    return proxy, c, direct
+
+
+@pytest.mark.parametrize("read", [b"get k\r\n", b"get k other\r\n", b"mg k v\r\n"])
+@pytest.mark.parametrize("outdate", ["md k I", "md aw== b I", "ms k 1 I C{older}\r\nv"])
+def test_reads_keep_the_token_of_a_stale_item(world, outdate, read):
+    proxy, c, direct = with_cached_item(world)
+    older = int(c.mc(b"gets k\r\n").split()[4])
+    c.mc_set(b"k", b"v")
+    assert ask(c, outdate.format(older=older).encode() + b"\r\n").startswith(b"HD")
+    before = token(direct)
+    replies = [ask(reader, read) for reader in (c, world.add(proxy.raw())) for _ in range(9)]
+    assert token(direct) == before
+    assert sum(b" W" in reply for reply in [*replies, ask(direct, b"mg k v\r\n")]) == 1
+    direct.mc_set(b"k", b"new")
+    assert warm(proxy, lambda: c.mc_get(b"k")) == b"new"
+
+
+def test_a_fetch_passes_its_lease_to_the_waiting_mg(world):
+    proxy, c, direct = with_cached_item(world)
+    c.mc_set(b"k", b"v", flags=7)  # the next read fetches
+    ask(direct, b"md k I\r\n")
+    before = token(direct)
+    assert ask(c, b"mg k f v\r\n" * 2) == b"VA 1 f7 X W\r\nv\r\nVA 1 f7 Z X\r\nv\r\nMN\r\n"
+    assert token(direct) == before
+
+
+def test_an_item_that_another_host_made_stale_is_fetched_once(world):
+    proxy, c, direct = with_cached_item(world)
+    c.mc_set(b"k", b"v")  # the next read fetches
+    ask(direct, b"md k I\r\n")
+    assert c.mc_get(b"k") == b"v"
+    before = token(direct)
+    assert [c.mc_get(b"k") for _ in range(20)] == [b"v"] * 20
+    assert token(direct) == before
+    assert b" W" in ask(direct, b"mg k v\r\n")
