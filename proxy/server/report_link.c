@@ -19,6 +19,56 @@ enum {
 	ERROR_SHOWN_BYTES = 160,
 };
 
+/* --- waiting for reports ------------------------------------------------------------------- */
+
+static void link_on_unsent(void *ctx)
+{
+	struct report_link *l = ctx;
+	if (l->is_dirty) return;
+	l->is_dirty = true;
+	l->dirty_next = l->core->conns.dirty_links;
+	l->core->conns.dirty_links = l;
+}
+
+/* The link counts as fresh only by PINGs whose times it still has. So few may be under way. */
+static bool link_owes_ping(const struct report_link *l)
+{
+	return l->is_ready && l->awaited_ping > l->ping_count &&
+	       l->ping_count - l->pong_count < TIMED_PINGS / 2;
+}
+
+void report_link_await(struct report_link *l, struct report_wait *wait, uint64_t ping)
+{
+	report_wait_cancel(wait);
+	wait->ping = ping;
+	LIST_INSERT_HEAD(&l->waits, wait, of_link);
+	if (ping > l->awaited_ping) l->awaited_ping = ping;
+	if (link_owes_ping(l)) link_on_unsent(l);
+}
+
+void report_wait_cancel(struct report_wait *wait)
+{
+	if (wait->ping > 0) LIST_REMOVE(wait, of_link);
+	wait->ping = 0;
+}
+
+/* A callback may begin or cancel any wait. */
+static void link_end_waits(struct report_link *l)
+{
+	struct report_waits over = LIST_HEAD_INITIALIZER(over);
+	struct report_wait *wait = NULL, *next = NULL;
+	LIST_FOREACH_SAFE (wait, &l->waits, of_link, next) {
+		if (l->is_open && wait->ping > l->pong_count) continue;
+		LIST_REMOVE(wait, of_link);
+		LIST_INSERT_HEAD(&over, wait, of_link);
+	}
+	while ((wait = LIST_FIRST(&over))) {
+		report_wait_cancel(wait);
+		wait->on_end(wait);
+	}
+	if (link_owes_ping(l)) link_on_unsent(l);
+}
+
 /* --- closing ------------------------------------------------------------------------------- */
 
 static void link_close(struct report_link *l)
@@ -28,6 +78,7 @@ static void link_close(struct report_link *l)
 	l->pong_count = l->ping_count;
 	io_timer_set(&l->tick, 0);
 	l->ops->on_close(l);
+	link_end_waits(l);
 }
 
 static void link_free_conn(struct report_link *l)
@@ -113,8 +164,10 @@ void report_link_ask(struct report_link *l, server_answer_fn fn, const struct sl
 static void link_on_pong(void *ctx, const struct server_answer *a)
 {
 	struct report_link *l = ctx;
-	if (report_link_accepts(l, a) && ++l->pong_count + TIMED_PINGS > l->ping_count)
+	if (!report_link_accepts(l, a)) return;
+	if (++l->pong_count + TIMED_PINGS > l->ping_count)
 		l->fresh_us = l->ping_us[l->pong_count % TIMED_PINGS];
+	link_end_waits(l);
 }
 
 uint64_t report_link_ping(struct report_link *l)
@@ -145,19 +198,11 @@ void report_link_track(struct report_link *l, const struct slice *words, size_t 
 	report_link_ask(l, link_on_tracking, words, count);
 }
 
-static void link_on_unsent(void *ctx)
-{
-	struct report_link *l = ctx;
-	if (l->is_dirty) return;
-	l->is_dirty = true;
-	l->dirty_next = l->core->conns.dirty_links;
-	l->core->conns.dirty_links = l;
-}
-
 void report_links_flush(struct core *core)
 {
 	for (struct report_link *l; (l = core->conns.dirty_links);) {
 		core->conns.dirty_links = l->dirty_next;
+		if (link_owes_ping(l)) report_link_ping(l);
 		l->is_dirty = false;
 		if (l->is_open) server_conn_flush(l->conn);
 	}

@@ -11,6 +11,7 @@
 #ifndef TWINRING_PROXY_SERVER_REPORT_LINK_H
 #define TWINRING_PROXY_SERVER_REPORT_LINK_H
 
+#include "common/base/list.h"
 #include "common/client/server_conn.h"
 #include "proxy/server/destination.h"
 
@@ -23,6 +24,13 @@ struct report_link_ops {
 	void (*on_change)(struct report_link *l, struct slice key); /* key.p NULL: FLUSHALL */
 	void (*on_close)(struct report_link *l);
 	bool (*is_used)(const struct report_link *l);
+};
+
+/* Waits for the answer to a PING. Its owner sets `on_end`, and zeroes the rest. */
+struct report_wait {
+	void (*on_end)(struct report_wait *wait); /* the answer is here, or the link has closed */
+	uint64_t ping;				  /* 0: it does not wait */
+	LIST_ENTRY(report_wait) of_link;
 };
 
 struct report_link {
@@ -49,6 +57,8 @@ struct report_link {
 	uint64_t unused_us, silent_us; /* counted in ticks */
 	uint64_t retry_us, retry_at_us;
 	uint64_t ping_us[TIMED_PINGS]; /* when the last PINGs left, by their numbers */
+	LIST_HEAD(report_waits, report_wait) waits;
+	uint64_t awaited_ping; /* the highest number of all waits */
 	bool has_warned, is_dirty;
 	struct report_link *dirty_next;
 };
@@ -65,6 +75,11 @@ void report_link_ask(struct report_link *l, server_answer_fn fn, const struct sl
 		     size_t count);
 /* Once pong_count has reached the result, all changes up to now have been reported. */
 uint64_t report_link_ping(struct report_link *l);
+/* For a link that is ready. `ping` is above pong_count, and at most report_link_next_ping(). All
+ * waits of a turn share one PING. */
+void report_link_await(struct report_link *l, struct report_wait *wait, uint64_t ping);
+/* Does nothing if it does not wait. */
+void report_wait_cancel(struct report_wait *wait);
 /* For an answer's callback. An error closes the link. False: it is closed, or is about to be. */
 bool report_link_accepts(struct report_link *l, const struct server_answer *a);
 /* At the end of the turn: sends the questions of the links that guard caches. */
@@ -72,7 +87,13 @@ void report_links_flush(struct core *core);
 /* The worker has a new view. False: that view lacks the link's server. */
 bool report_link_adopt(struct report_link *l, const struct snapshot_view *view);
 
-/* How long a read may wait until its server tracks the key. */
+/* As report_link_ping(), but it sends nothing. */
+static inline uint64_t report_link_next_ping(const struct report_link *l)
+{
+	return l->ping_count + 1;
+}
+
+/* How long a read may wait until its server tracks the key, or until the reports are in. */
 static inline uint64_t report_link_patience_us(const struct server_pool *pool)
 {
 	const uint64_t half_us = pool->spec->timeout_ms * UINT64_C(500);
