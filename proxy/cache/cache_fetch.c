@@ -53,6 +53,8 @@ static void on_answer(struct frame *frame, struct request *req, const struct ans
 					   read_item(f, req, a, &reply));
 	struct cache_entry *e = f->entry;
 	if (e) {
+		const struct report_link *link = tracked_key_link(&e->tracked);
+		if (link) e->ping = report_link_next_ping(link);
 		e->fetch = NULL;
 		if (f->expects_miss && !resp_is_nil(a->bytes) &&
 		    !slice_eq(a->bytes, SLICE(":0\r\n")))
@@ -66,6 +68,11 @@ static void on_answer(struct frame *frame, struct request *req, const struct ans
 	else read_group_release(&f->waiting);
 	free(f);
 	request_drop(core, req);
+}
+
+bool cache_fetch_owns(const struct request *req)
+{
+	return req->bottom.reply == on_answer;
 }
 
 static void send_read(struct cache_fetch *f)

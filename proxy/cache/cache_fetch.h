@@ -16,5 +16,7 @@
  * memcached; else their link to `d` is ready. */
 void cache_fetch_begin(struct cache_entry *e, struct dest *d, uint32_t lane,
 		       struct waiting_reads *all, struct trackers *trackers);
+/* True if a fetch has sent this request. */
+bool cache_fetch_owns(const struct request *req);
 
 #endif

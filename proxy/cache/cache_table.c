@@ -85,6 +85,14 @@ struct cache_entry *cache_table_find(const struct cache_table *t, uint64_t hash,
 	return NULL;
 }
 
+bool cache_table_has(const struct cache_table *t, struct entry_name name)
+{
+	for (const struct cache_entry *e = t->buckets[name.hash & t->mask]; e; e = e->next)
+		if (e->hash == name.hash && e->serial == name.serial)
+			return core_now(t->core) < e->until_us;
+	return false;
+}
+
 static void abandon_fetch(struct cache_fetch *f)
 {
 	f->entry = NULL;
@@ -151,6 +159,7 @@ struct cache_entry *cache_table_add(struct cache_table *t, uint64_t hash,
 	*e = (struct cache_entry){
 		.next = t->buckets[hash & t->mask], .hash = hash, .read = *read, .table = t
 	};
+	e->serial = ++t->last_serial;
 	e->read.key.p = memcpy(e->texts, read->key.p, read->key.n);
 	e->read.arguments.p = memcpy(e->texts + read->key.n, read->arguments.p, read->arguments.n);
 	t->buckets[hash & t->mask] = e;

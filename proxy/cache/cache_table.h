@@ -18,18 +18,27 @@
 struct cache_entry {
 	struct cache_entry *next; /* in its bucket */
 	uint64_t hash;
-	uint64_t stamp;		   /* the sum of its write stamps before it was fetched */
-	uint64_t until_us;	   /* the reply may be served before this time */
+	uint64_t stamp;	   /* the sum of its write stamps before it was fetched */
+	uint64_t until_us; /* the reply may be served before this time */
+	/* Redis: the reply may be newer than the other entries until this PING is answered. */
+	uint64_t ping;
 	struct cached_read read;   /* its texts lie behind this struct */
 	struct cached_reply reply; /* owns its bytes; NULL: there is none yet */
 	bool is_used;		   /* in this round */
 	bool was_used;		   /* since it was fetched */
 	bool is_proven;		   /* it has stayed when the memory was full */
+	uint32_t serial;	   /* tells it from a later entry for the same read */
 	struct cache_fetch *fetch; /* under way; or NULL */
 	struct cache_table *table;
 	TAILQ_ENTRY(cache_entry) by_age;
 	struct tracked_key tracked; /* Redis */
 	char texts[];
+};
+
+/* Names an entry that may go meanwhile. */
+struct entry_name {
+	uint64_t hash;
+	uint32_t serial;
 };
 
 /* Brings the reply of an entry: cache_fetch.h. */
@@ -56,6 +65,7 @@ struct cache_table {
 	TAILQ_HEAD(, cache_entry) by_age[2]; /* by cache_entry.is_proven */
 	uint64_t counts[2];
 	uint64_t bytes, max_bytes;
+	uint32_t last_serial;
 };
 
 void cache_table_init(struct cache_table *t, struct core *core, const struct server_pool *pool,
@@ -66,6 +76,8 @@ void cache_table_sweep(struct cache_table *t);
 
 struct cache_entry *cache_table_find(const struct cache_table *t, uint64_t hash,
 				     const struct cached_read *read);
+/* True if the entry is still there, and its time is not over. */
+bool cache_table_has(const struct cache_table *t, struct entry_name name);
 /* An entry without a reply. NULL: it is too large. */
 struct cache_entry *cache_table_add(struct cache_table *t, uint64_t hash,
 				    const struct cached_read *read);

@@ -1,7 +1,8 @@
 #include "proxy/cache/local_cache.h"
 
 #include "proxy/cache/cache_fetch.h"
-#include "proxy/cache/partial_read.h"
+#include "proxy/cache/held_reads.h"
+#include "proxy/cache/sent_requests.h"
 #include "proxy/cache/stale_items.h"
 #include "proxy/server/backlog.h"
 #include "proxy/server/open_writes.h"
@@ -16,18 +17,24 @@ enum {
 struct server_cache {
 	struct dest_cache base; /* must be first */
 	struct pool_cache *cache;
-	struct dest *dest;
+	struct held_server at;
 	/* Redis */
-	struct report_link *link;
 	uint64_t script_stamp; /* the reports up to this value of the server's stamp are in ... */
 	uint64_t script_ping;  /* ... when this PING is answered */
+	/* The last client that got a value which may be newer than other entries. */
+	struct {
+		uint32_t lane;
+		uint64_t turn_us;
+		uint64_t ping; /* cache_entry.ping */
+	} ahead;
 };
 
 struct pool_cache {
 	struct pool_cache *next;
 	struct local_caches *all;
 	struct cache_table table;
-	struct scratch room; /* for a reply */
+	struct scratch room;  /* for a reply */
+	struct scratch names; /* struct entry_name: for a read of many keys */
 	struct server_cache servers[];
 };
 
@@ -37,6 +44,8 @@ struct cache_visit {
 	struct cached_read read;
 	uint32_t lane;
 	uint32_t fetch_count; /* that it has begun */
+	bool is_held;	      /* the client has held reads for the server */
+	struct cached_part part;
 };
 
 /* --- may the cache answer? ----------------------------------------------------------------- */
@@ -51,7 +60,7 @@ static bool is_in_force(const struct pool_cache *cache)
 /* `keeps_dest` marks the questions of blocking commands. A backlog has writes without a stamp. */
 static bool may_take(const struct server_cache *s, const struct request *req)
 {
-	const struct dest *d = s->dest;
+	const struct dest *d = s->at.dest;
 	struct core *core = d->core;
 	if (req->view != core->view || req->via.kind != LANE_SHARED || req->keeps_dest ||
 	    req->unheard_bytes > 0 || req->sent_buf || !req->key.p)
@@ -60,32 +69,86 @@ static bool may_take(const struct server_cache *s, const struct request *req)
 	return is_in_force(s->cache) && !s->cache->all->is_watching(core, req->lane);
 }
 
-/* A script may write any key. Its reports come before the answer to a PING that follows it. */
-static bool has_all_reports(struct server_cache *s)
-{
-	struct report_link *l = s->link;
-	if (!report_link_use(l) || !report_link_is_fresh(l) || l->pong_count < s->script_ping)
-		return false;
-	const uint64_t stamp = stamp_read(stamp_of_server(s->dest->id));
-	if (stamp == s->script_stamp) return true;
-	if (stamp_is_at_rest(stamp)) {
-		s->script_stamp = stamp;
-		s->script_ping = report_link_ping(l);
-	}
-	return false;
-}
-
 static bool server_is_fit(struct server_cache *s)
 {
-	if (s->link) return has_all_reports(s);
-	dest_ask_meta(s->dest);
-	return s->dest->meta == DEST_META_KNOWN;
+	if (s->at.link) return report_link_use(s->at.link) && report_link_is_fresh(s->at.link);
+	dest_ask_meta(s->at.dest);
+	return s->at.dest->meta == DEST_META_KNOWN;
 }
 
 static uint64_t stamps_of(const struct server_cache *s, uint64_t key_hash)
 {
-	const uint64_t flushes = s->link ? 0 : stamp_read(stamp_of_server(s->dest->id));
+	const uint64_t flushes = s->at.link ? 0 : stamp_read(stamp_of_server(s->at.dest->id));
 	return stamp_read(stamp_of_key(key_hash)) + stamp_read(STAMP_OF_ALL) + flushes;
+}
+
+/* --- Redis: when may the cache answer? ----------------------------------------------------- */
+
+/* A script may write any key. Its reports come before the answer to a PING that follows it. While
+ * one runs, another client may have seen its writes, so each read needs a new PING. */
+static uint64_t ping_after_scripts(struct server_cache *s)
+{
+	const uint64_t stamp = stamp_read(stamp_of_server(s->at.dest->id));
+	if (stamp == s->script_stamp) return s->script_ping;
+	if (stamp_is_at_rest(stamp)) s->script_stamp = stamp;
+	s->script_ping = report_link_next_ping(s->at.link);
+	return s->script_ping;
+}
+
+/* The PING that must be answered before this client gets any cached value. */
+static uint64_t ping_of_client(const struct cache_visit *v)
+{
+	struct server_cache *s = v->server;
+	const uint64_t ping = ping_after_scripts(s);
+	const bool is_ahead =
+	    s->ahead.lane == v->lane && s->ahead.turn_us == core_now(s->at.dest->core);
+	return is_ahead && s->ahead.ping > ping ? s->ahead.ping : ping;
+}
+
+/* True if the client waits for replies of the server that are not held, besides that of `except`.
+ */
+static bool is_behind_requests(const struct cache_visit *v, const struct request *req,
+			       const struct read_group *except)
+{
+	const struct server_cache *s = v->server;
+	const struct local_caches *all = s->cache->all;
+	return sent_requests_are_open(all->sent, s->at.dest, req) ||
+	       waiting_reads_exist(all->waiting, s->at.dest, v->lane, except);
+}
+
+/* A fetch reads at a moment of its own, which has no order with the client's other reads. */
+static bool may_wait_for(const struct cache_visit *v, const struct request *req,
+			 const struct cache_fetch *f)
+{
+	const struct report_link *link = v->server->at.link;
+	if (!link) return true;
+	if (v->is_held || is_behind_requests(v, req, &f->waiting)) return false;
+	return !f->is_sent || ping_of_client(v) <= link->pong_count;
+}
+
+/* The cache has all of the read. False: the client may have `reply` at once. */
+static bool hold_hit(struct cache_visit *v, struct request *req, const struct cached_reply *reply)
+{
+	struct server_cache *s = v->server;
+	if (!v->is_held && is_behind_requests(v, req, NULL)) {
+		/* The reply to this read shows that the server has run those requests. */
+		metric_add(&s->cache->table.metrics[POOL_local_cache_misses], v->part.count);
+		held_read_ask(&s->at, req);
+		return true;
+	}
+	const uint64_t ping = ping_of_client(v), answered = s->at.link->pong_count;
+	const bool is_new = v->part.ping > answered;
+	if (v->is_held || ping > answered || (is_new && v->part.count > 1)) {
+		if (ping > v->part.ping) v->part.ping = ping;
+		held_read_add(&s->at, req, &v->part, reply);
+		return true;
+	}
+	if (is_new) {
+		s->ahead.lane = v->lane;
+		s->ahead.turn_us = core_now(s->at.dest->core);
+		s->ahead.ping = v->part.ping;
+	}
+	return false;
 }
 
 /* --- a read -------------------------------------------------------------------------------- */
@@ -94,7 +157,7 @@ static uint64_t stamps_of(const struct server_cache *s, uint64_t key_hash)
 static uint64_t hash_of(const struct cache_visit *v, uint64_t key_hash)
 {
 	const uint64_t kind =
-	    v->server->dest->id << 20 | (uint64_t)v->read.info->id << 2 | v->read.dialect;
+	    v->server->at.dest->id << 20 | (uint64_t)v->read.info->id << 2 | v->read.dialect;
 	const uint64_t arguments = v->read.arguments.n > 0 ? stamp_hash(v->read.arguments) : 0;
 	return key_hash + (kind + arguments) * UINT64_C(0x9e3779b97f4a7c15);
 }
@@ -124,82 +187,129 @@ static struct cache_entry *find_or_fetch(struct cache_visit *v)
 		admission_favour(&t->admission, hash, now_us);
 		return NULL;
 	}
-	if (!s->link && stale_item_check(s->dest, v->lane, v->read.key, key_hash)) return NULL;
+	if (!s->at.link && stale_item_check(s->at.dest, v->lane, v->read.key, key_hash))
+		return NULL;
 	const uint64_t until_us =
-	    s->link ? UINT64_MAX : flush_times_limit_us(stamp_of_server(s->dest->id), now_us);
+	    s->at.link ? UINT64_MAX : flush_times_limit_us(stamp_of_server(s->at.dest->id), now_us);
 	e = now_us < until_us ? cache_table_add(t, hash, &v->read) : NULL;
 	if (!e) return NULL;
 	e->stamp = stamp;
 	e->until_us = until_us;
 	v->fetch_count++;
-	cache_fetch_begin(e, s->dest, v->lane, all->waiting, s->link ? all->trackers : NULL);
+	cache_fetch_begin(e, s->at.dest, v->lane, all->waiting, s->at.link ? all->trackers : NULL);
 	return e;
 }
 
-/* Counts a hit or a miss. */
-static const struct cached_reply *reply_of(const struct pool_cache *cache,
-					   const struct cache_entry *e)
+/* The server answers. As take_read(). */
+static bool pass_on(const struct cache_visit *v, struct request *req)
 {
-	uint64_t *metrics = cache->table.metrics;
-	if (!e || e->fetch) {
-		metric_add(&metrics[POOL_local_cache_misses], 1);
-		return NULL;
+	if (v->is_held) held_read_ask(&v->server->at, req);
+	return v->is_held;
+}
+
+/* The cache has all of the read. */
+static void give_hit(struct cache_visit *v, struct request *req, const struct cached_reply *reply)
+{
+	const struct cache_table *t = &v->server->cache->table;
+	if (v->server->at.link && hold_hit(v, req, reply)) return;
+	metric_add(&t->metrics[POOL_local_cache_hits], v->part.count);
+	metric_add(&t->metrics[POOL_local_cache_saved_bytes], v->part.bytes);
+	request_say_later(t->core, req, reply->kind, reply->bytes);
+	req->said_hits = reply->hits;
+}
+
+static bool take_one_key(struct cache_visit *v, struct request *req)
+{
+	struct pool_cache *cache = v->server->cache;
+	const struct cache_table *t = &cache->table;
+	const struct cache_entry *e = find_or_fetch(v);
+	if (e && e->fetch && may_wait_for(v, req, e->fetch)) {
+		read_group_add(&e->fetch->waiting, req, v->fetch_count > 0);
+		return true;
 	}
-	metric_add(&metrics[POOL_local_cache_hits], 1);
-	metric_add(&metrics[POOL_local_cache_saved_bytes], e->reply.bytes.n);
-	return &e->reply;
+	if (!e || e->fetch) {
+		metric_add(&t->metrics[POOL_local_cache_misses], 1);
+		return pass_on(v, req);
+	}
+	const struct entry_name name = { e->hash, e->serial };
+	struct cached_reply reply = e->reply;
+	reply.bytes = cached_read_answer(t->pool->spec->protocol, req->info, req->head, &e->reply,
+					 core_now(t->core), &cache->room);
+	v->part = (struct cached_part){ &name, 1, e->reply.bytes.n, e->ping };
+	give_hit(v, req, &reply);
+	v->part.entries = NULL;
+	return true;
 }
 
 static const struct cached_reply *look_up_one_of_many(void *ctx, struct slice key)
 {
 	struct cache_visit *v = ctx;
+	struct pool_cache *cache = v->server->cache;
 	v->read.key = key;
-	if (!local_cache_covers(&v->server->cache->table.pool->spec->local_cache, key)) return NULL;
-	return reply_of(v->server->cache, find_or_fetch(v));
+	if (!local_cache_covers(&cache->table.pool->spec->local_cache, key)) return NULL;
+	const struct cache_entry *e = find_or_fetch(v);
+	if (!e || e->fetch) {
+		metric_add(&cache->table.metrics[POOL_local_cache_misses], 1);
+		return NULL;
+	}
+	const struct entry_name name = { e->hash, e->serial };
+	scratch_put(&cache->names, &name, sizeof(name));
+	v->part.count++;
+	v->part.bytes += e->reply.bytes.n;
+	if (e->ping > v->part.ping) v->part.ping = e->ping;
+	return &e->reply;
+}
+
+static bool take_many_keys(struct cache_visit *v, struct request *req)
+{
+	struct pool_cache *cache = v->server->cache;
+	struct partial_read split;
+	scratch_clear(&cache->names);
+	partial_read_init(&split, cache->table.pool->spec->protocol, req, look_up_one_of_many, v);
+	v->part.entries = (const struct entry_name *)cache->names.p;
+	if (split.lacking_count == 0)
+		give_hit(v, req,
+			 &(struct cached_reply){ .bytes = scratch_slice(&split.cached),
+						 .hits = split.hits,
+						 .kind = split.hits > 0 ? REPLY_HIT : REPLY_MISS });
+	else if (v->part.count > 0) held_read_ask_rest(&v->server->at, req, &v->part, &split);
+	partial_read_fini(&split);
+	return v->part.count > 0 || pass_on(v, req);
 }
 
 static bool take_read(struct dest_cache *base, struct request *req)
 {
 	struct server_cache *s = (struct server_cache *)base;
-	struct pool_cache *cache = s->cache;
-	struct core *core = cache->table.core;
-	const struct pool_spec *spec = cache->table.pool->spec;
-	const enum protocol protocol = spec->protocol;
+	const struct pool_spec *spec = s->cache->table.pool->spec;
 	struct cache_visit v = { .server = s,
 				 .read = { .key = req->key, .dialect = req->via.dialect },
 				 .lane = req->lane };
 	const enum read_form form =
-	    cached_read_form(protocol, req->info, req->head, req->key_count, &v.read);
+	    cached_read_form(spec->protocol, req->info, req->head, req->key_count, &v.read);
 	if (form == READ_UNCACHED) return false;
 	const bool is_covered = form == READ_OF_ONE_KEY
 				    ? local_cache_covers(&spec->local_cache, req->key)
 				    : partial_read_is_covered(spec, req);
-	if (!is_covered) return false;
+	v.is_held = s->at.link && held_reads_exist(&s->at, req->lane);
+	if (!is_covered) return v.is_held && may_take(s, req) && pass_on(&v, req);
 
 	/* A replica may lack a write that the cache has shown already. */
 	req->prefers_primary = true;
 	if (!may_take(s, req)) return false;
-	if (form == READ_OF_MANY_KEYS)
-		return partial_read_take(s->dest, req, look_up_one_of_many, &v);
-	struct cache_entry *e = find_or_fetch(&v);
-	if (e && e->fetch) {
-		read_group_add(&e->fetch->waiting, req, v.fetch_count > 0);
-		return true;
-	}
-	const struct cached_reply *reply = reply_of(cache, e);
-	if (!reply) return false;
-	request_say_later(core, req, reply->kind,
-			  cached_read_answer(protocol, req->info, req->head, reply, core_now(core),
-					     &cache->room));
-	req->said_hits = reply->hits;
-	return true;
+	return form == READ_OF_ONE_KEY ? take_one_key(&v, req) : take_many_keys(&v, req);
 }
 
+/* With memcached, reads keep their order only against writes. */
 static void keep_order(struct dest_cache *base, const struct request *req)
 {
 	const struct server_cache *s = (struct server_cache *)base;
-	if (request_may_write(req, s->cache->table.pool->spec->protocol))
-		waiting_reads_release(s->cache->all->waiting, s->dest, req->lane);
+	const struct local_caches *all = s->cache->all;
+	if (s->at.link ? cache_fetch_owns(req) : !request_may_write(req, PROTOCOL_MEMCACHED))
+		return;
+	waiting_reads_release(all->waiting, s->at.dest, req->lane);
+	if (!s->at.link) return;
+	held_reads_release(&s->at, req->lane);
+	sent_requests_add(all->sent, s->at.dest, req);
 }
 
 /* --- the caches of a worker ---------------------------------------------------------------- */
@@ -213,6 +323,8 @@ static void cache_new(struct local_caches *all, const struct snapshot_view *view
 	if (!all->waiting) {
 		all->waiting = xmalloc(sizeof(*all->waiting));
 		waiting_reads_init(all->waiting);
+		all->held = xcalloc(1, sizeof(*all->held));
+		all->sent = xcalloc(1, sizeof(*all->sent));
 	}
 	cache->all = all;
 	cache->next = all->pools;
@@ -222,10 +334,12 @@ static void cache_new(struct local_caches *all, const struct snapshot_view *view
 	for (uint32_t i = 0; i < spec->server_count; i++) {
 		struct dest *d = view->dests[pool->dest_base + i];
 		struct server_cache *s = &cache->servers[i];
-		*s = (struct server_cache){ .base = { take_read, keep_order },
-					    .cache = cache,
-					    .dest = d };
-		if (spec->protocol == PROTOCOL_REDIS) s->link = trackers_link(all->trackers, d);
+		*s = (struct server_cache){
+			.base = { take_read, keep_order },
+			.cache = cache,
+			.at = { .all = all->held, .table = &cache->table, .dest = d }
+		};
+		if (spec->protocol == PROTOCOL_REDIS) s->at.link = trackers_link(all->trackers, d);
 		d->cache = &s->base;
 	}
 }
@@ -235,10 +349,12 @@ static void cache_free(struct pool_cache **link)
 	struct pool_cache *cache = *link;
 	*link = cache->next;
 	for (uint32_t i = 0; i < cache->table.pool->spec->server_count; i++)
-		cache->servers[i].dest->cache = NULL;
+		cache->servers[i].at.dest->cache = NULL;
 	waiting_reads_release_pool(cache->all->waiting, cache->table.pool);
+	held_reads_release_all(cache->all->held, &cache->table);
 	cache_table_fini(&cache->table);
 	scratch_fini(&cache->room);
+	scratch_fini(&cache->names);
 	free(cache);
 }
 
@@ -260,6 +376,8 @@ void local_caches_on_second(struct local_caches *all)
 	for (struct pool_cache *cache = all->pools; cache; cache = cache->next) {
 		cache_table_sweep(&cache->table);
 		scratch_trim(&cache->room, KEPT_BYTES);
+		scratch_clear(&cache->names);
+		scratch_trim(&cache->names, KEPT_BYTES);
 	}
 }
 
@@ -267,5 +385,7 @@ void local_caches_close(struct local_caches *all)
 {
 	while (all->pools) cache_free(&all->pools);
 	free(all->waiting);
+	free(all->held);
+	free(all->sent);
 	all->waiting = NULL;
 }

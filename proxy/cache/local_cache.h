@@ -7,6 +7,8 @@
  * - no write of its key has passed this proxy since it was fetched: shared/write_stamps.h;
  * - neither `max_age_ms` nor the key's lifetime is over, and no delayed `flush_all` is due;
  * - Redis: the server's reports arrive, and those of this proxy's last script are in;
+ * - Redis: it is not older than the client's other replies of the same MGET or pipeline:
+ *   held_reads.h;
  * - all workers stamp their writes by the same options.
  *
  * Threads:   the worker's own.
@@ -33,7 +35,9 @@ struct local_caches {
 
 	uint64_t serial; /* of the worker's snapshot */
 	struct pool_cache *pools;
-	struct waiting_reads *waiting; /* NULL before the first cache */
+	struct waiting_reads *waiting; /* NULL before the first cache, as are the next two */
+	struct held_reads *held;
+	struct sent_requests *sent;
 };
 
 /* The worker has a new view, and the old one still exists. Call it before trackers_adopt(). */

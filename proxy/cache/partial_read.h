@@ -1,23 +1,39 @@
 /* partial_read.h - a read of many keys of one server, of which the cache has some.
  *
- * The server is asked for the other keys, and the reply has all in the client's order.
+ * It splits an MGET or a `get` into the values that the cache has and a request for the other keys.
+ * The merged reply has all in the client's order.
  *
- * Threads:   the worker's own.
- * Ownership: the request to the server holds the client's request.
- * Errors:    if that request fails, so does the client's.
+ * Threads:   any.
+ * Ownership: a struct partial_read has copies of all that it needs.
+ * Errors:    a reply with too few values cannot be merged.
  */
 #ifndef TWINRING_PROXY_CACHE_PARTIAL_READ_H
 #define TWINRING_PROXY_CACHE_PARTIAL_READ_H
 
 #include "proxy/cache/cached_read.h"
-#include "proxy/server/destination.h"
+#include "proxy/core/request.h"
+
+struct partial_read {
+	enum protocol protocol;
+	struct scratch cached; /* the reply without the values that the cache lacks */
+	struct scratch gaps;   /* size_t: where in `cached` each of those belongs */
+	struct scratch asked;  /* their keys, in the form of a request */
+	uint32_t lacking_count;
+	uint32_t hits; /* cached keys that exist */
+};
 
 /* NULL: the cache lacks the key. The reply is valid until the next call. */
 typedef const struct cached_reply *cache_lookup_fn(void *ctx, struct slice key);
 
-/* True if the cache is for at least one key of this MGET or `get`. */
+/* True if the cache is for at least one key of the request. */
 bool partial_read_is_covered(const struct pool_spec *spec, const struct request *req);
-/* `req` is an MGET or a `get`. False: the cache has none of its keys, and nothing was done. */
-bool partial_read_take(struct dest *d, struct request *req, cache_lookup_fn *lookup, void *ctx);
+
+void partial_read_init(struct partial_read *p, enum protocol protocol, const struct request *req,
+		       cache_lookup_fn *lookup, void *ctx);
+void partial_read_fini(struct partial_read *p);
+/* Append the request for the keys that the cache lacks. */
+void partial_read_put_request(const struct partial_read *p, struct scratch *out);
+/* Append the whole reply. `reply` is the server's. False: that has too few values. */
+bool partial_read_merge(const struct partial_read *p, struct slice reply, struct scratch *out);
 
 #endif

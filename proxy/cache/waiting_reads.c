@@ -12,6 +12,7 @@ struct waiting_read {
 void waiting_reads_init(struct waiting_reads *all)
 {
 	all->budgets = (struct turn_budgets){ 0 };
+	all->leaving = NULL;
 	for (size_t i = 0; i < WAITING_LISTS; i++) TAILQ_INIT(&all->by_client[i]);
 }
 
@@ -46,9 +47,17 @@ static struct request *take_out(struct waiting_read *r, enum pool_metric outcome
 
 static void release(struct waiting_read *r)
 {
-	struct dest *d = r->group->dest;
+	const struct read_group *g = r->group;
+	struct waiting_reads *all = g->all;
 	struct request *req = take_out(r, POOL_local_cache_misses);
 	if (!req) return;
+	all->leaving = req;
+	kept_read_send(g->dest, req);
+	all->leaving = NULL;
+}
+
+void kept_read_send(struct dest *d, struct request *req)
+{
 	struct buf *head = req->sent_buf;
 	req->sent_buf = NULL;
 	req->sent = (struct slice){ 0 };
@@ -56,8 +65,19 @@ static void release(struct waiting_read *r)
 	buf_unref(head);
 }
 
+bool waiting_reads_exist(const struct waiting_reads *all, const struct dest *d, uint32_t lane,
+			 const struct read_group *except)
+{
+	const struct waiting_read *r = NULL;
+	TAILQ_FOREACH (r, &all->by_client[lane % WAITING_LISTS], by_client)
+		if (r->req->lane == lane && r->group->dest == d) return r->group != except;
+	return false;
+}
+
 void waiting_reads_release(struct waiting_reads *all, const struct dest *d, uint32_t lane)
 {
+	/* The client's other reads must not overtake the one that is leaving. */
+	if (all->leaving && all->leaving->lane == lane) return;
 	struct waiting_read *r = NULL, *next = NULL;
 	TAILQ_FOREACH_SAFE (r, &all->by_client[lane % WAITING_LISTS], by_client, next) {
 		if (r->req->lane == lane && r->group->dest == d) release(r);

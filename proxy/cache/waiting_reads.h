@@ -18,7 +18,8 @@ TAILQ_HEAD(read_queue, waiting_read);
 /* All waiting reads of a worker, by their clients. */
 struct waiting_reads {
 	struct read_queue by_client[WAITING_LISTS];
-	struct turn_budgets budgets; /* for these, and for hits */
+	struct turn_budgets budgets;   /* for these, and for hits */
+	const struct request *leaving; /* a read that is being sent after all; or NULL */
 };
 
 /* The reads that wait for one reply. */
@@ -30,6 +31,11 @@ struct read_group {
 };
 
 void waiting_reads_init(struct waiting_reads *all);
+/* Sends a read that has waited since request_keep_bytes(). */
+void kept_read_send(struct dest *d, struct request *req);
+/* Redis, where all waiting reads of a client for `d` are in one group. `except` may be NULL. */
+bool waiting_reads_exist(const struct waiting_reads *all, const struct dest *d, uint32_t lane,
+			 const struct read_group *except);
 /* Sends the reads that the client `lane` has for `d`, since its next request must come after them.
  */
 void waiting_reads_release(struct waiting_reads *all, const struct dest *d, uint32_t lane);

@@ -965,6 +965,12 @@ uint16_t dest_scan_tag(const struct dest *d)
 	return (uint16_t)(1 + XXH3_64bits_withSeed(name, strlen(name), port) % DEST_SCAN_TAG_MAX);
 }
 
+const struct request *dest_oldest_request(const struct dest *d, const struct request *req)
+{
+	const uint32_t lane = dest_lane(d, req);
+	return lane < d->lane_count && d->lanes[lane] ? d->lanes[lane]->head : NULL;
+}
+
 uint16_t dest_tag(const struct dest *d, const struct request *req)
 {
 	const uint32_t lane = dest_lane(d, req);

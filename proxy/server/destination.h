@@ -61,7 +61,7 @@ enum dest_detour {
 struct dest_cache {
 	/* For a read that a pool's ring has led here. False: the server must answer it. */
 	bool (*take_read)(struct dest_cache *cache, struct request *req);
-	/* Sends the waiting reads that `req` must not overtake. */
+	/* Sees each request for the server. Sends the reads that `req` must not overtake. */
 	void (*keep_order)(struct dest_cache *cache, const struct request *req);
 };
 
@@ -186,6 +186,9 @@ static inline struct conn *dest_shared_conn(const struct dest *d, const struct r
 }
 /* True if the shared RESP2 connection of this client takes `count` more requests. */
 bool dest_has_room(const struct dest *d, uint32_t lane, uint32_t count);
+
+/* The oldest request on the connection that `req` would take; or NULL. */
+const struct request *dest_oldest_request(const struct dest *d, const struct request *req);
 
 /* The tag of the process that a request like this would go to: codec.tag(); 0: not known. */
 uint16_t dest_tag(const struct dest *d, const struct request *req);

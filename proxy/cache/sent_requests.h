@@ -1,0 +1,35 @@
+/* sent_requests.h - tells whether a client may have a request under way at a server.
+ *
+ * A connection answers in the order of its requests. So a client has none there if it sent its last
+ * one before the oldest open request began. No reply has to be counted for that.
+ *
+ * Threads:   the worker's own.
+ * Ownership: part of the worker's caches.
+ * Errors:    the answer may be "yes" by mistake, never "no".
+ */
+#ifndef TWINRING_PROXY_CACHE_SENT_REQUESTS_H
+#define TWINRING_PROXY_CACHE_SENT_REQUESTS_H
+
+#include "proxy/server/destination.h"
+
+enum { SENDER_PLACES = 4096 };
+
+/* Pairs of a client and a server share a place by their numbers. */
+struct last_sender {
+	uint64_t pair;
+	uint64_t sent_us;	 /* of that pair; 0: all its requests are answered */
+	uint64_t others_sent_us; /* of the pairs that had the place before */
+};
+
+/* Zero it to start. */
+struct sent_requests {
+	struct last_sender places[SENDER_PLACES];
+};
+
+/* `req` is about to be sent to `d`. */
+void sent_requests_add(struct sent_requests *all, const struct dest *d, const struct request *req);
+/* True if `d` may owe a reply to the client of `req`. */
+bool sent_requests_are_open(struct sent_requests *all, const struct dest *d,
+			    const struct request *req);
+
+#endif
