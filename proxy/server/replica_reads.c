@@ -7,14 +7,16 @@
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/server/outcome.h"
 
-enum { AFTER_WRITE_US = 1000000 };
+enum { AFTER_WRITE_US = 1000000, AFTER_TRACKED_READ_US = 1000000 };
 
 /* One client. */
 struct reading_client {
 	uint32_t id;
 	uint64_t primary_until_us;
 	bool is_watching;
-	TAILQ_HEAD(, open_read) reads; /* that may still go to a replica, oldest first */
+	uint64_t tracked_until_us;
+	replica_answer_fn *on_fallback; /* NULL: it does not track keys */
+	TAILQ_HEAD(, open_read) reads;	/* that may still go to a replica, oldest first */
 	UT_hash_handle hh;
 };
 
@@ -33,6 +35,7 @@ struct open_read {
 	struct dest *primary;		  /* in the parent's view */
 	uint32_t place;			  /* of the present try: dest_at() */
 	uint32_t preferred;		  /* replicas that are tried before the primary */
+	replica_answer_fn *on_fallback;	  /* or NULL */
 	size_t bytes;
 	char text[];
 };
@@ -62,7 +65,8 @@ static void forget_readers(struct core *core, bool all)
 	struct reading_client *r = NULL, *next = NULL;
 	if (core->servers.readers == NULL) return;
 	HASH_ITER (hh, core->servers.readers->by_id, r, next) {
-		const bool is_needed = r->is_watching || !TAILQ_EMPTY(&r->reads) ||
+		const bool is_needed = r->is_watching || r->on_fallback != NULL ||
+				       !TAILQ_EMPTY(&r->reads) ||
 				       r->primary_until_us > core_now(core);
 		if (is_needed && !all) continue;
 		HASH_DEL(core->servers.readers->by_id, r);
@@ -91,6 +95,14 @@ void replica_reads_note_write(struct core *core, uint32_t client)
 void replica_reads_note_watch(struct core *core, uint32_t client, bool is_watching)
 {
 	if (core->servers.readers != NULL) reader_of(core, client)->is_watching = is_watching;
+}
+
+void replica_reads_note_tracking(struct core *core, uint32_t client, replica_answer_fn *fn)
+{
+	if (core->servers.readers == NULL) return;
+	struct reading_client *reader = reader_of(core, client);
+	reader->on_fallback = fn;
+	reader->tracked_until_us = fn != NULL ? core_now(core) + AFTER_TRACKED_READ_US : 0;
 }
 
 /* --- which requests ------------------------------------------------------------------------ */
@@ -203,7 +215,12 @@ static void finish(struct open_read *read, struct request *try, const struct ans
 	struct core *core = read->core;
 	struct answer answer = *a;
 	answer.in_doubt = NULL; /* a read changes nothing */
-	if (a->err == ERR_NONE && read->place != read->preferred) count(read, POOL_replica_reads);
+	if (a->err == ERR_NONE && read->place != read->preferred) {
+		count(read, POOL_replica_reads);
+		if (read->on_fallback != NULL)
+			read->on_fallback(core, try->lane, try->pool,
+					  (struct slice){ read->text, read->bytes });
+	}
 	leave_reader(read);
 	buf_unref(read->memory);
 	if (!(parent->flags & REQ_AWAITED)) {
@@ -262,17 +279,20 @@ static void on_answer(struct frame *f, struct request *try, const struct answer 
 static void begin_read(struct dest *d, struct request *req, struct reading_client *reader)
 {
 	const size_t bytes = req->head.n + req->body.n;
+	const bool prefers_primary =
+	    req->prefers_primary || core_now(d->core) < reader->tracked_until_us;
 	struct buf *memory = buf_get(&d->core->bufs, sizeof(struct open_read) + bytes);
 	struct open_read *read = (struct open_read *)(void *)memory->data;
-	*read = (struct open_read){ .memory = memory,
-				    .core = d->core,
-				    .parent = req,
-				    .reader = reader,
-				    .copies = d->server->copy,
-				    .primary = d,
-				    .preferred =
-					req->prefers_primary ? 0 : d->server->copy->preferred_count,
-				    .bytes = bytes };
+	*read =
+	    (struct open_read){ .memory = memory,
+				.core = d->core,
+				.parent = req,
+				.reader = reader,
+				.copies = d->server->copy,
+				.primary = d,
+				.preferred = prefers_primary ? 0 : d->server->copy->preferred_count,
+				.on_fallback = prefers_primary ? reader->on_fallback : NULL,
+				.bytes = bytes };
 	memcpy(read->text, req->head.p, req->head.n);
 	if (req->body.n > 0) memcpy(read->text + req->head.n, req->body.p, req->body.n);
 	TAILQ_INSERT_TAIL(&reader->reads, read, link);

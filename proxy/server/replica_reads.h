@@ -8,6 +8,8 @@
  * client writes while a replica still owes it a reply, that read goes to the primary again, ahead
  * of the write: else it could see the later write.
  *
+ * For a second after a tracked read, the reads of that client try the primary first.
+ *
  * Threads:   the worker's own.
  * Ownership: the worker has the table of clients from its first such pool on. While copies are
  *            asked, this module holds the client's request as a connection would (REQ_QUEUED).
@@ -32,5 +34,11 @@ void replica_reads_on_reply(struct core *core, const struct request *req);
 /* `client`: its id, which is request.lane. */
 void replica_reads_note_write(struct core *core, uint32_t client);
 void replica_reads_note_watch(struct core *core, uint32_t client, bool is_watching);
+
+/* A replica has answered `command`, because the primary has failed. The reply is passed on next. */
+typedef void replica_answer_fn(struct core *core, uint32_t client, const struct server_pool *pool,
+			       struct slice command);
+/* The client begins a read that it may cache. NULL: it does not track keys any more. */
+void replica_reads_note_tracking(struct core *core, uint32_t client, replica_answer_fn *fn);
 
 #endif

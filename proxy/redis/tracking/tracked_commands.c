@@ -4,9 +4,9 @@
 #include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/redis/tracking/read_keys.h"
+#include "proxy/redis/tracking/replica_answers.h"
 #include "proxy/redis/transaction/queued.h"
 #include "proxy/redis/users.h"
-#include "proxy/server/replica_reads.h"
 
 enum { LATER_COMMANDS_MAX = 1024, KEPT_BYTES = 4096 };
 
@@ -115,9 +115,7 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 		if (info->access == OP_WRITE && info->id != RESP_XREAD_BLOCK)
 			invalidate_written(t, cmd, i);
 	}
-	/* Reads go to the primary: a replica may still have a value whose change is reported. */
-	if (tracked > 0 || t->mode.is_broadcast)
-		replica_reads_note_write(&t->client->worker->core, t->id);
+	if (tracked > 0 || t->mode.is_broadcast) replica_answers_watch(t);
 }
 
 static void walk_commands(struct command_walk *walk, const struct command *cmd, command_fn *fn)

@@ -8,6 +8,7 @@
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/redis/tracking/read_keys.h"
 #include "proxy/redis/tracking/redirect.h"
+#include "proxy/redis/tracking/replica_answers.h"
 #include "proxy/redis/tracking/tracked_commands.h"
 #include "proxy/redis/tracking/tracking_options.h"
 #include "proxy/session/replies.h"
@@ -113,6 +114,7 @@ void tracking_switch_off(struct client_conn *c)
 	struct tracking *t = tracking_of(c);
 	if (!t) return;
 	forget_keys(t);
+	replica_answers_ignore(t);
 	key_prefixes_fini(&t->prefixes);
 	tracking_count_at(t, NULL);
 	t->mode = (struct tracking_mode){ 0 };

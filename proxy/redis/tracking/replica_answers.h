@@ -1,0 +1,18 @@
+/* replica_answers.h - a client must not keep what a replica has answered to a tracked read.
+ *
+ * A replica may still have a value whose change the primary has reported. So a tracked read tries
+ * the primary first. If a replica answers instead, an invalidation follows the reply.
+ *
+ * Threads:   the worker's own.
+ */
+#ifndef TWINRING_PROXY_REDIS_TRACKING_REPLICA_ANSWERS_H
+#define TWINRING_PROXY_REDIS_TRACKING_REPLICA_ANSWERS_H
+
+#include "proxy/redis/tracking/tracking_state.h"
+
+/* A tracked read begins now. */
+void replica_answers_watch(const struct tracking *t);
+/* The client switches tracking off, or closes. */
+void replica_answers_ignore(const struct tracking *t);
+
+#endif
