@@ -70,7 +70,9 @@ static void tell_key(const struct broadcast *b, const struct listening *to, stru
 	if (!key_prefixes_match(&t->prefixes, name) ||
 	    (user && !redis_user_may_use_key(user, name)))
 		return;
-	if (!own_writes_check(t, &b->link, key, to->database.n))
+	/* Another connection may have read the replica after the client's own write. */
+	const struct server_copy *copy = b->link.dest->server->copy;
+	if ((copy && copy->is_replica) || !own_writes_check(t, &b->link, key, to->database.n))
 		notice_key(t, name, NOTICE_REPORTED);
 }
 
@@ -84,6 +86,20 @@ static void on_change(struct report_link *l, struct slice key)
 		if (key.p) tell_key(b, to, key);
 		else notice_all(to->owner, NOTICE_REPORTED);
 	}
+}
+
+/* A worker with an older snapshot may still read a server to which this link's clients do not
+ * listen any more. */
+static bool is_complete(const struct broadcast *b)
+{
+	const struct worker *w = worker_of(b->link.core);
+	for (uint32_t i = 0; i < w->shared->threads; i++) {
+		const struct worker *other = w->shared->workers[i];
+		if (other != w && __atomic_load_n(&other->adopted_serial, __ATOMIC_ACQUIRE) <
+				      w->core.view->snapshot->serial)
+			return false;
+	}
+	return is_ready(b);
 }
 
 static uint64_t count_replies(const struct broadcast *b)
@@ -121,12 +137,13 @@ static void on_tick(int fd, short what, void *owner)
 	const uint64_t before = b->replies;
 	b->replies = count_replies(b);
 	report_link_use(&b->link);
-	if (!is_ready(b)) io_timer_set(&b->tick, TRACKING_TICK_US);
-	if (!is_ready(b) && b->replies == before) return;
+	const bool ends_gap = is_complete(b);
+	if (!ends_gap) io_timer_set(&b->tick, TRACKING_TICK_US);
+	if (!ends_gap && b->replies == before) return;
 	outdate_local_cache(b, (struct slice){ 0 });
 	LIST_FOREACH (to, &b->listenings, by_link) {
 		if (to->has_gap) notice_all(to->owner, NOTICE_REPORTED);
-		to->has_gap &= !is_ready(b);
+		to->has_gap &= !ends_gap;
 	}
 }
 
@@ -204,7 +221,15 @@ static void visit_server(struct dest *d, void *ctx)
 	*l = (struct listening){ .owner = walk->owner, .source = b, .database = walk->database };
 	LIST_INSERT_HEAD(&b->listenings, l, by_link);
 	LIST_INSERT_HEAD(&walk->owner->listenings, l, by_client);
-	if (!is_ready(b)) begin_gap(b, l);
+	if (!is_complete(b)) begin_gap(b, l);
+}
+
+static void visit_copies(struct dest *d, void *ctx)
+{
+	const struct server_copy *copy = d->server->copy;
+	visit_server(d, ctx);
+	for (uint32_t i = 0; copy && i < copy->replica_count; i++)
+		visit_server(d->core->view->dests[copy->replica_dest_base + i], ctx);
 }
 
 static void visit_database(const struct client_conn *c, const struct route *entry,
@@ -212,7 +237,7 @@ static void visit_database(const struct client_conn *c, const struct route *entr
 {
 	struct broadcast_walk *walk = ctx;
 	walk->database = prefix;
-	key_servers_each(c->worker->core.view, entry, visit_server, walk);
+	key_servers_each(c->worker->core.view, entry, visit_copies, walk);
 }
 
 bool broadcast_prepare(struct tracking *t, const struct key_prefixes *prefixes)

@@ -5,6 +5,9 @@
  * fit in uses the other link, which reports all keys. As in Redis, a client hears of all its
  * databases.
  *
+ * The replicas that a pool may read get links, too. Another connection can read an old value there
+ * after the primary's report. The replica's own report then invalidates that value.
+ *
  * Threads:   the worker's own.
  * Errors:    when a link is lost and when it is back, its clients are told to forget everything. In
  *            between they are told again whenever the server has answered a request.

@@ -5,7 +5,7 @@ import pytest
 from harness.env import wait_for
 from harness.proxy import pool
 from harness.sentinels import copies, entry, follow, wait_primary
-from harness.tracking import ALL, PATIENT, Tracked, undisturbed
+from harness.tracking import ALL, PATIENT, Tracked, reload, undisturbed
 
 MODES = pytest.mark.parametrize("options", [("ON",), ("ON", "BCAST")], ids=["keys", "bcast"])
 
@@ -63,3 +63,45 @@ def test_a_replica_answers_while_the_primary_still_reports(world, options):
         c("PING")
         assert c.heard == ["k"]
     undisturbed(check)
+
+
+@pytest.mark.parametrize("since", ["start", "reload", "new replica"])
+@pytest.mark.parametrize("options", [(), ("NOLOOP", "PREFIX", "k")])
+def test_bcast_invalidates_what_another_connection_has_read_from_a_replica(world, since, options):
+    """The replica takes writes, so the test decides when it gets the change."""
+    primary, replica = copies(world, 2)
+    replica.call("CONFIG", "SET", "replica-read-only", "no")
+    if since == "new replica":
+        replica.call("CONFIG", "SET", "masterauth", "wrong")
+        replica.call("CLIENT", "KILL", "TYPE", "master")
+    proxy = world.proxy(pools([primary, replica], "primary" if since == "reload" else "replicas"))
+    wait_primary(proxy, primary)
+    reader = Tracked(world.add(proxy.raw()))
+    c = Tracked(world.add(proxy.raw()), "ON", "BCAST", *options)
+    if since == "reload":
+        reload(proxy, pools([primary, replica]))
+    replica.call("CONFIG", "SET", "masterauth", "")
+    wait_replica_read(proxy, reader)
+
+    def check():
+        c("SET", "k", "new")
+        follow(replica, primary)
+        replica.call("SET", "k", "old")
+        primary.call("SET", "k of both", 1)
+        replica.call("SET", "k of the replica", 1)
+        c.hears("k of both", "k of the replica")
+        assert reader("GET", "k") == b"old"
+        replica.call("SET", "k", "new")
+        assert "k" in c.hears("k")
+    undisturbed(check)
+
+
+def test_bcast_invalidates_what_was_read_from_a_replica_that_is_gone(world):
+    primary, replica = copies(world, 2)
+    proxy = world.proxy(pools([primary, replica]))
+    wait_primary(proxy, primary)
+    wait_replica_read(proxy, Tracked(world.add(proxy.raw())))
+    c = Tracked(world.add(proxy.raw()), "ON", "BCAST")
+    c.holds("k")
+    replica.kill()
+    assert ALL in c.hears(ALL)
