@@ -7,7 +7,12 @@
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/shared/write_stamps.h"
 
-enum { LINK_PREFIXES_MAX = 64 }; /* the server compares each with every key that changes */
+enum {
+	LINK_PREFIXES_MAX = 64, /* the server compares each with every key that changes */
+	/* After so many reports without another script, a client forgets everything. Else one
+	 * script would bring it the reports of a whole server for ever. */
+	REPORTS_AFTER_SCRIPT = 10000,
+};
 
 struct broadcast {
 	struct report_link link; /* must be first */
@@ -28,7 +33,27 @@ struct listening {
 	const struct broadcast *source;
 	struct slice database; /* its prefix; a client joins anew when its pool changes */
 	bool has_gap;
+	/* For a script: the owner's generation when it began. 0: for BCAST. */
+	uint64_t script_generation;
+	uint32_t reports_left;
 };
+
+static struct listening *listening_new(struct tracking *t, struct broadcast *b,
+				       struct slice database)
+{
+	struct listening *l = xmalloc(sizeof(*l));
+	*l = (struct listening){ .owner = t, .source = b, .database = database };
+	LIST_INSERT_HEAD(&b->listenings, l, by_link);
+	LIST_INSERT_HEAD(&t->listenings, l, by_client);
+	return l;
+}
+
+static void listening_free(struct listening *l)
+{
+	LIST_REMOVE(l, by_link);
+	LIST_REMOVE(l, by_client);
+	free(l);
+}
 
 /* --- one link ------------------------------------------------------------------------------ */
 
@@ -76,14 +101,31 @@ static void tell_key(const struct broadcast *b, const struct listening *to, stru
 		notice_key(t, name, NOTICE_REPORTED);
 }
 
+/* key.p NULL: any key may have changed. */
+static void tell_after_script(struct listening *to, struct slice key)
+{
+	struct tracking *t = to->owner;
+	const struct redis_user *user = t->client->session.user;
+	const bool may_have_result = to->script_generation == t->generation;
+	if (!may_have_result || !key.p || to->reports_left-- == 0) {
+		if (may_have_result) notice_all(t, NOTICE_REPORTED);
+		listening_free(to);
+		return;
+	}
+	if (!slice_begins(key, to->database)) return;
+	const struct slice name = key_behind(key, to->database.n);
+	if (!user || redis_user_may_use_key(user, name)) notice_key(t, name, NOTICE_REPORTED);
+}
+
 static void on_change(struct report_link *l, struct slice key)
 {
 	const struct broadcast *b = (struct broadcast *)l;
-	const struct listening *to = NULL;
+	struct listening *to = NULL, *next = NULL;
 	if (resp_key_is_ours(key) || LIST_EMPTY(&b->listenings)) return;
 	outdate_local_cache(b, key);
-	LIST_FOREACH (to, &b->listenings, by_link) {
-		if (key.p) tell_key(b, to, key);
+	LIST_FOREACH_SAFE (to, &b->listenings, by_link, next) {
+		if (to->script_generation) tell_after_script(to, key);
+		else if (key.p) tell_key(b, to, key);
 		else notice_all(to->owner, NOTICE_REPORTED);
 	}
 }
@@ -118,11 +160,15 @@ static void begin_gap(struct broadcast *b, struct listening *of)
 static void on_close(struct report_link *l)
 {
 	struct broadcast *b = (struct broadcast *)l;
-	struct listening *to = NULL;
+	struct listening *to = NULL, *next = NULL;
 	if (LIST_EMPTY(&b->listenings)) key_prefixes_fini(&b->prefixes);
-	LIST_FOREACH (to, &b->listenings, by_link) {
+	LIST_FOREACH_SAFE (to, &b->listenings, by_link, next) {
 		if (to->has_gap) continue;
 		outdate_local_cache(b, (struct slice){ 0 });
+		if (to->script_generation) {
+			tell_after_script(to, (struct slice){ 0 });
+			continue;
+		}
 		notice_all(to->owner, NOTICE_REPORTED);
 		begin_gap(b, to);
 	}
@@ -180,6 +226,19 @@ static bool add_prefix(struct broadcast *b, struct slice prefix)
 	return true;
 }
 
+static struct broadcast *broadcast_of_all_keys(struct dest *d)
+{
+	struct broadcast *b = broadcast_of(d, true);
+	add_prefix(b, SLICE(""));
+	return b;
+}
+
+/* Opens the link. True: it is worth waiting for. */
+static bool prepare_link(struct broadcast *b)
+{
+	return report_link_use(&b->link) && !is_ready(b) && !b->link.keeps_failing;
+}
+
 /* --- one client ---------------------------------------------------------------------------- */
 
 /* Goes through all databases of a client, and all their servers. */
@@ -202,10 +261,7 @@ static struct broadcast *choose_link(const struct broadcast_walk *walk, struct d
 		fits = prefix.n > 0 && add_prefix(b, scratch_slice(&prefix));
 	}
 	scratch_fini(&prefix);
-	if (fits) return b;
-	b = broadcast_of(d, true);
-	add_prefix(b, SLICE(""));
-	return b;
+	return fits ? b : broadcast_of_all_keys(d);
 }
 
 static void visit_server(struct dest *d, void *ctx)
@@ -213,14 +269,11 @@ static void visit_server(struct dest *d, void *ctx)
 	struct broadcast_walk *walk = ctx;
 	struct broadcast *b = choose_link(walk, d);
 	const struct listening *last = LIST_FIRST(&b->listenings);
-	walk->must_wait |= report_link_use(&b->link) && !is_ready(b) && !b->link.keeps_failing;
+	walk->must_wait |= prepare_link(b);
 	if (!walk->joins ||
 	    (last && last->owner == walk->owner && slice_eq(last->database, walk->database)))
 		return;
-	struct listening *l = xmalloc(sizeof(*l));
-	*l = (struct listening){ .owner = walk->owner, .source = b, .database = walk->database };
-	LIST_INSERT_HEAD(&b->listenings, l, by_link);
-	LIST_INSERT_HEAD(&walk->owner->listenings, l, by_client);
+	struct listening *l = listening_new(walk->owner, b, walk->database);
 	if (!is_complete(b)) begin_gap(b, l);
 }
 
@@ -266,12 +319,30 @@ void broadcast_join(struct tracking *t)
 	if (before != 0 && before != sum_of_links(t)) notice_all(t, NOTICE_REPORTED);
 }
 
+bool broadcast_prepare_for_script(struct dest *d)
+{
+	return prepare_link(broadcast_of_all_keys(d));
+}
+
+bool broadcast_join_for_script(struct tracking *t, struct dest *d)
+{
+	struct broadcast *b = broadcast_of_all_keys(d);
+	const struct slice database = client_prefix(t->client);
+	struct listening *l = NULL;
+	if (!is_ready(b)) return false;
+	LIST_FOREACH (l, &t->listenings, by_client) {
+		if (l->source == b && slice_eq(l->database, database)) break;
+	}
+	if (!l) l = listening_new(t, b, database);
+	l->script_generation = t->generation;
+	l->reports_left = REPORTS_AFTER_SCRIPT;
+	return true;
+}
+
 void broadcast_leave(struct tracking *t)
 {
-	for (struct listening *l; (l = LIST_FIRST(&t->listenings)); free(l)) {
-		LIST_REMOVE(l, by_link);
-		LIST_REMOVE(l, by_client);
-	}
+	struct listening *l = NULL, *next = NULL;
+	LIST_FOREACH_SAFE (l, &t->listenings, by_client, next) listening_free(l);
 }
 
 /* --- all links of a worker ----------------------------------------------------------------- */

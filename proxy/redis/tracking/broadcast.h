@@ -21,6 +21,11 @@
 bool broadcast_prepare(struct tracking *t, const struct key_prefixes *prefixes);
 /* The client hears of t->prefixes from now on. */
 void broadcast_join(struct tracking *t);
+/* Asks the server for all keys. True: it has not answered yet. */
+bool broadcast_prepare_for_script(struct dest *d);
+/* A client without BCAST hears of all keys of its present database at this server, until it is told
+ * to forget everything. False: the server does not report them now. */
+bool broadcast_join_for_script(struct tracking *t, struct dest *d);
 void broadcast_leave(struct tracking *t);
 /* Drops the servers that are not in the worker's view. No client listens to them. */
 void broadcasts_adopt(struct worker *w);

@@ -5,6 +5,7 @@
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/redis/tracking/read_keys.h"
 #include "proxy/redis/tracking/replica_answers.h"
+#include "proxy/redis/tracking/script_reads.h"
 #include "proxy/redis/transaction/queued.h"
 #include "proxy/redis/users.h"
 
@@ -62,16 +63,38 @@ static uint32_t tracked_count(const struct command_walk *walk, const struct comm
 
 static void prepare(struct command_walk *walk, const struct command *cmd)
 {
-	for (uint32_t i = 0, count = tracked_count(walk, cmd); i < count; i++)
-		walk->has_asked |= read_keys_prepare(walk->owner, walk->entry, command_key(cmd, i));
+	struct tracking *t = walk->owner;
+	const uint32_t count = tracked_count(walk, cmd);
+	for (uint32_t i = 0; i < count; i++)
+		walk->has_asked |= read_keys_prepare(t, walk->entry, command_key(cmd, i));
+	if (count > 0 && script_reads_prepare(t, walk->entry, cmd))
+		t->script_due_us = tracking_now(t) + report_link_patience_us(walk->entry->pool);
+}
+
+static void wait_until(struct command_walk *walk, uint64_t until_us)
+{
+	if (until_us > walk->until_us) walk->until_us = until_us;
 }
 
 static void find_wait(struct command_walk *walk, const struct command *cmd)
 {
-	for (uint32_t i = 0, count = tracked_count(walk, cmd); i < count; i++) {
-		const uint64_t until_us = read_keys_awaited_until(walk->owner, command_key(cmd, i));
-		if (until_us > walk->until_us) walk->until_us = until_us;
-	}
+	struct tracking *t = walk->owner;
+	const uint32_t count = tracked_count(walk, cmd);
+	for (uint32_t i = 0; i < count; i++)
+		wait_until(walk, read_keys_awaited_until(t, command_key(cmd, i)));
+	if (count > 0 && tracking_now(t) < t->script_due_us &&
+	    script_reads_prepare(t, walk->entry, cmd))
+		wait_until(walk, tracking_now(t) + TRACKING_LOOK_AGAIN_US);
+}
+
+/* A script may have read any key of a server to which its client listens. */
+static bool may_have_cached(const struct tracking *t, const struct command *cmd, struct slice key)
+{
+	if (t->mode.is_broadcast)
+		return key_prefixes_match(&t->prefixes,
+					  key_behind(key, t->client->session.prefix_bytes));
+	if (resp_runs_script(cmd->info)) return read_keys_has(t, key, true);
+	return !LIST_EMPTY(&t->listenings) || read_keys_has(t, key, false);
 }
 
 /* The server's report could come after the reply, when the client has used its cache again. */
@@ -79,12 +102,9 @@ static void invalidate_written(struct tracking *t, const struct command *cmd, ui
 {
 	const struct slice key = command_key(cmd, i);
 	const struct slice name = key_behind(key, t->client->session.prefix_bytes);
-	const bool may_have = t->mode.is_broadcast
-				  ? key_prefixes_match(&t->prefixes, name)
-				  : read_keys_has(t, key, resp_runs_script(cmd->info));
 	/* In a transaction a write can be left out or fail, and EXEC gives no error. */
 	const bool may_skip = t->mode.skips_own && !t->client->session.in_transaction;
-	if (!may_have || (may_skip && own_writes_note(t, cmd, i))) return;
+	if (!may_have_cached(t, cmd, key) || (may_skip && own_writes_note(t, cmd, i))) return;
 	own_writes_forget(t, key);
 	/* While a client waits, others may change the key. */
 	const bool waits = cmd->info->local == LOCAL_WAIT;
@@ -115,6 +135,7 @@ static void begin(struct command_walk *walk, const struct command *cmd)
 		if (info->access == OP_WRITE && info->id != RESP_XREAD_BLOCK)
 			invalidate_written(t, cmd, i);
 	}
+	if (tracked > 0) script_reads_begin(t, walk->entry, cmd);
 	if (tracked > 0 || t->mode.is_broadcast) replica_answers_watch(t);
 }
 

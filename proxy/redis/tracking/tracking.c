@@ -13,8 +13,6 @@
 #include "proxy/redis/tracking/tracking_options.h"
 #include "proxy/session/replies.h"
 
-enum { LOOK_AGAIN_US = 2000 }; /* while links are opened */
-
 #define REFUSED "ERR 'client tracking' with ON is not supported by this proxy: "
 
 /* --- do the servers report? ---------------------------------------------------------------- */
@@ -65,7 +63,7 @@ bool tracking_must_wait(struct client_conn *c, const struct command *cmd)
 	if (t->links_due_us == 0)
 		t->links_due_us = tracking_now(t) + report_link_patience_us(entry->pool);
 	waits &= tracking_now(t) < t->links_due_us;
-	if (waits) io_timer_set(&t->wake, LOOK_AGAIN_US);
+	if (waits) io_timer_set(&t->wake, TRACKING_LOOK_AGAIN_US);
 	return waits || t->check == CHECK_ASKED;
 }
 
@@ -104,9 +102,10 @@ static bool may_switch_on(struct local_reply *a, const struct tracking *t,
 /* True: the client may have had keys in its cache. */
 static bool forget_keys(struct tracking *t)
 {
+	const bool has_listened = !LIST_EMPTY(&t->listenings);
 	broadcast_leave(t);
 	own_writes_clear(t);
-	return read_keys_clear(t) || t->mode.is_broadcast;
+	return read_keys_clear(t) || has_listened || t->mode.is_broadcast;
 }
 
 void tracking_switch_off(struct client_conn *c)

@@ -11,6 +11,8 @@
 
 /* How often invalidations that wait are sent ahead, and lost links are looked at. */
 enum { TRACKING_TICK_US = 250000 };
+/* How often a command that waits for links to open is looked at. */
+enum { TRACKING_LOOK_AGAIN_US = 2000 };
 
 enum redirect_check { CHECK_NONE, CHECK_ASKED, CHECK_FOUND, CHECK_MISSING };
 
@@ -27,6 +29,7 @@ struct tracking {
 	enum redirect_check check;    /* of the REDIRECT in that command */
 	uint64_t checked;	      /* the id that `check` is about */
 	uint64_t links_due_us; /* CLIENT TRACKING waits for links until then; 0: it does not wait */
+	uint64_t script_due_us; /* the same for a script */
 	struct io_timer wake;
 	uint64_t servers_digest; /* key_servers.h */
 	uint64_t *metrics;	 /* while it is on: of its pool */
@@ -49,6 +52,13 @@ struct tracking {
 	LIST_HEAD(, listening) listenings; /* broadcast.c */
 };
 
+enum { SCRIPT_VERDICTS = 256 };
+
+struct script_verdict {
+	uint64_t hash; /* of the script's text or digest; 0: this place is free */
+	bool reads_only_named_keys;
+};
+
 struct worker_tracking {
 	struct tracking *by_id;
 	LIST_HEAD(, tracking) due; /* have something to send */
@@ -58,6 +68,7 @@ struct worker_tracking {
 	struct broadcast *broadcasts;
 	struct scratch name; /* working memory of read_keys.c */
 	struct parser parser;
+	struct script_verdict script_verdicts[SCRIPT_VERDICTS]; /* script_reads.c */
 };
 
 static inline struct tracking *tracking_of(const struct client_conn *c)
