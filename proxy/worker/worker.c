@@ -17,7 +17,6 @@
 #include "proxy/redis/clients/client_commands.h"
 #include "proxy/redis/clients/pause.h"
 #include "proxy/redis/clients/monitor.h"
-#include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/redirect.h"
 #include "proxy/redis/tracking/tracking.h"
 #include "proxy/redis/transaction/own_lanes.h"
@@ -272,7 +271,7 @@ static void worker_end_turn(struct worker *w)
 		conns_flush(core);
 		if (core->conns.dirty_links) report_links_flush(core);
 		if (core->flows.ready) flows_run(core);
-		if (w->tracking) notices_send(w);
+		if (w->tracking) tracking_end_turn(w);
 		clients_flush(w);
 	} while (core->deferred.first || core->conns.dirty || w->output.dirty ||
 		 core->flows.ready || core->conns.dirty_links);

@@ -30,7 +30,7 @@ struct broadcast {
 struct listening {
 	LIST_ENTRY(listening) by_link, by_client;
 	struct tracking *owner;
-	const struct broadcast *source;
+	struct broadcast *source;
 	struct slice database; /* its prefix; a client joins anew when its pool changes */
 	bool has_gap;
 	/* For a script: the owner's generation when it began. 0: for BCAST. */
@@ -343,6 +343,15 @@ void broadcast_leave(struct tracking *t)
 {
 	struct listening *l = NULL, *next = NULL;
 	LIST_FOREACH_SAFE (l, &t->listenings, by_client, next) listening_free(l);
+}
+
+struct report_link *broadcast_link_to(const struct tracking *t, const struct dest *d)
+{
+	const struct listening *l = NULL;
+	LIST_FOREACH (l, &t->listenings, by_client) {
+		if (l->source->link.dest == d) return &l->source->link;
+	}
+	return NULL;
 }
 
 /* --- all links of a worker ----------------------------------------------------------------- */

@@ -27,6 +27,8 @@ bool broadcast_prepare_for_script(struct dest *d);
  * to forget everything. False: the server does not report them now. */
 bool broadcast_join_for_script(struct tracking *t, struct dest *d);
 void broadcast_leave(struct tracking *t);
+/* The link on which the client hears of this server; NULL: there is none. */
+struct report_link *broadcast_link_to(const struct tracking *t, const struct dest *d);
 /* Drops the servers that are not in the worker's view. No client listens to them. */
 void broadcasts_adopt(struct worker *w);
 void broadcasts_close(struct worker *w);

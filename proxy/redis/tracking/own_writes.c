@@ -3,7 +3,9 @@
 #include <xxhash.h>
 
 #include "common/proto/redis/codec_resp.h"
+#include "common/proto/redis/lua/scripts.h"
 #include "proxy/redis/tracking/notices.h"
+#include "proxy/session/replies.h"
 
 enum {
 	OWN_WRITES_MAX = 4096,
@@ -14,6 +16,7 @@ struct own_write {
 	UT_hash_handle hh;
 	uint64_t key, value, pool; /* digests */
 	uint64_t due_us;
+	bool is_state; /* `value` is of the answer of foresee_write.lua, not of GET */
 };
 
 struct own_check {
@@ -24,8 +27,7 @@ struct own_check {
 	char key[];
 };
 
-/* 0: there is no value. */
-static uint64_t digest_of(struct slice text)
+uint64_t own_writes_digest(struct slice text)
 {
 	return text.p ? XXH3_64bits(text.p, text.n) | 1 : 0;
 }
@@ -59,7 +61,7 @@ static struct own_write *find(const struct tracking *t, struct slice key)
 {
 	struct own_write *w = NULL;
 	if (!t->own_writes) return NULL;
-	const uint64_t digest = digest_of(key);
+	const uint64_t digest = own_writes_digest(key);
 	HASH_FIND(hh, t->own_writes, &digest, sizeof(digest), w);
 	return w;
 }
@@ -81,33 +83,48 @@ void own_writes_clear(struct tracking *t)
 	while (t->own_writes) drop(t, t->own_writes);
 }
 
-bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i)
+static struct own_write *add(struct tracking *t, struct slice key, uint64_t value)
 {
-	const struct slice key = command_key(cmd, i);
-	struct own_write *w = find(t, key);
 	const struct route *entry = worker_entry(t->client->worker, t->client->listener);
-	struct slice value;
-	if (w) drop(t, w);
-	if (!find_value(cmd, i, &value)) return false;
+	own_writes_forget(t, key);
 	if (HASH_COUNT(t->own_writes) == OWN_WRITES_MAX) drop(t, t->own_writes);
-	w = xmalloc(sizeof(*w));
-	*w = (struct own_write){ .key = digest_of(key),
-				 .value = digest_of(value),
+	struct own_write *w = xmalloc(sizeof(*w));
+	*w = (struct own_write){ .key = own_writes_digest(key),
+				 .value = value,
 				 .due_us = tracking_now(t) + REPORT_DUE_US,
 				 .pool = entry->pool->limits.pool };
 	HASH_ADD(hh, t->own_writes, key, sizeof(w->key), w);
+	return w;
+}
+
+bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i)
+{
+	struct slice value;
+	if (!find_value(cmd, i, &value)) return false;
+	add(t, command_key(cmd, i), own_writes_digest(value));
 	return true;
+}
+
+void own_writes_note_state(struct tracking *t, struct slice key, uint64_t state)
+{
+	add(t, key, state)->is_state = true;
+}
+
+static void on_tracked(void *ctx, const struct server_answer *a)
+{
+	(void)ctx, (void)a; /* if the server refuses the key, the script behind this fails, too */
 }
 
 static void on_value(void *ctx, const struct server_answer *a)
 {
 	struct own_check *check = ctx;
 	struct tracking *t = tracking_find(check->worker, check->client);
-	const bool is_own =
-	    !resp_is_error(a->bytes) && digest_of(resp_text(a->bytes)) == check->value;
+	const bool is_own = !a->why && !resp_is_error(a->bytes) &&
+			    own_writes_digest(resp_text(a->bytes)) == check->value;
 	if (t && t->mode.is_on && !is_own)
 		notice_key(t, (struct slice){ check->key, check->key_bytes }, NOTICE_REPORTED);
 	free(check);
+	if (t && --t->open_checks == 0 && t->is_waiting) client_look_again(t->client);
 }
 
 bool own_writes_check(struct tracking *t, const struct report_link *l, struct slice key,
@@ -119,7 +136,16 @@ bool own_writes_check(struct tracking *t, const struct report_link *l, struct sl
 	struct own_check *check = xmalloc(sizeof(*check) + key.n);
 	*check = (struct own_check){ t->client->worker, t->id, w->value, key.n - prefix_bytes };
 	memcpy(check->key, key.p + prefix_bytes, check->key_bytes);
-	server_conn_ask_words(l->conn, on_value, check, RESP_WORDS(SLICE("GET"), key));
+	t->open_checks++;
+	if (w->is_state) {
+		/* Not every server tracks what a script reads. */
+		server_conn_ask_words(l->conn, on_tracked, NULL, RESP_WORDS(SLICE("PTTL"), key));
+		server_conn_ask_words(
+		    l->conn, on_value, check,
+		    RESP_WORDS(SLICE("EVAL_RO"), slice_of(lua_foresee_write), SLICE("1"), key));
+	} else {
+		server_conn_ask_words(l->conn, on_value, check, RESP_WORDS(SLICE("GET"), key));
+	}
 	drop(t, w);
 	return true;
 }

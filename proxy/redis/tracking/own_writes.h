@@ -2,7 +2,7 @@
  *
  * A server's report does not say who has written, and may stand for several writes. So the proxy
  * reads the key when the report comes. It keeps silent only if the key is as the client has left
- * it. That is known after SET, MSET, DEL and their like.
+ * it. That is known after SET, MSET, DEL and their like; for other writes see foreseen_writes.h.
  *
  * Threads:   the worker's own.
  * Errors:    in any doubt the client gets the invalidation.
@@ -14,6 +14,10 @@
 
 /* `cmd` writes its key number `i`. False: its result is not known. */
 bool own_writes_note(struct tracking *t, const struct command *cmd, uint32_t i);
+/* The client writes the key. Then foresee_write.lua should return a text with this digest. */
+void own_writes_note_state(struct tracking *t, struct slice key, uint64_t state);
+/* 0: text.p is NULL. */
+uint64_t own_writes_digest(struct slice text);
 /* The client reads the key, and may get another value than its own. */
 void own_writes_forget(struct tracking *t, struct slice key);
 void own_writes_clear(struct tracking *t);

@@ -1,6 +1,7 @@
 #include "proxy/redis/tracking/tracked_commands.h"
 
 #include "common/proto/redis/resp_effects.h"
+#include "proxy/redis/tracking/foreseen_writes.h"
 #include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/own_writes.h"
 #include "proxy/redis/tracking/read_keys.h"
@@ -104,7 +105,9 @@ static void invalidate_written(struct tracking *t, const struct command *cmd, ui
 	const struct slice name = key_behind(key, t->client->session.prefix_bytes);
 	/* In a transaction a write can be left out or fail, and EXEC gives no error. */
 	const bool may_skip = t->mode.skips_own && !t->client->session.in_transaction;
-	if (!may_have_cached(t, cmd, key) || (may_skip && own_writes_note(t, cmd, i))) return;
+	if (!may_have_cached(t, cmd, key) ||
+	    (may_skip && (own_writes_note(t, cmd, i) || foreseen_writes_begin(t, cmd))))
+		return;
 	own_writes_forget(t, key);
 	/* While a client waits, others may change the key. */
 	const bool waits = cmd->info->local == LOCAL_WAIT;
@@ -185,6 +188,7 @@ bool tracked_command_must_wait(struct client_conn *c, const struct route *entry,
 	struct tracking *t = tracking_of(c);
 	struct command_walk walk = { .owner = t, .entry = entry };
 	if (!t->mode.is_on || !entry) return false;
+	foreseen_writes_watch_reply(t);
 	notices_place(t);
 	if (c->session.in_transaction && cmd->info->id != RESP_EXEC) {
 		t->has_chosen &= cmd->info->id != RESP_DISCARD;
@@ -193,8 +197,10 @@ bool tracked_command_must_wait(struct client_conn *c, const struct route *entry,
 	if (!tracked_command_is_allowed(c, entry, cmd))
 		return t->has_chosen = t->is_waiting = false;
 	if (!t->is_waiting) walk_commands(&walk, cmd, prepare);
+	if (!t->is_waiting) foreseen_writes_prepare(t, entry, cmd);
 	if (walk.has_asked) prepare_later(&walk, cmd, later);
 	walk_commands(&walk, cmd, find_wait);
+	wait_until(&walk, foreseen_writes_awaited_until(t));
 	t->is_waiting = walk.until_us > tracking_now(t);
 	if (t->is_waiting) {
 		io_timer_set(&t->wake, walk.until_us - tracking_now(t));

@@ -3,6 +3,7 @@
 #include "common/base/log.h"
 #include "proxy/redis/pubsub/pubsub.h"
 #include "proxy/redis/tracking/broadcast.h"
+#include "proxy/redis/tracking/foreseen_writes.h"
 #include "proxy/redis/tracking/key_servers.h"
 #include "proxy/redis/tracking/notices.h"
 #include "proxy/redis/tracking/own_writes.h"
@@ -105,6 +106,7 @@ static bool forget_keys(struct tracking *t)
 	const bool has_listened = !LIST_EMPTY(&t->listenings);
 	broadcast_leave(t);
 	own_writes_clear(t);
+	if (t->foresight.step != FORESIGHT_BEGUN) t->foresight.step = FORESIGHT_NONE;
 	return read_keys_clear(t) || has_listened || t->mode.is_broadcast;
 }
 
@@ -254,6 +256,13 @@ void tracking_adopt(struct worker *w)
 		if (t->mode.is_on) follow_snapshot(t);
 	}
 	broadcasts_adopt(w);
+}
+
+void tracking_end_turn(struct worker *w)
+{
+	struct tracking *t = NULL;
+	LIST_FOREACH (t, &w->tracking->due, due) foreseen_writes_watch_reply(t);
+	notices_send(w);
 }
 
 void tracking_close(struct worker *w)

@@ -28,6 +28,8 @@ bool tracking_binds(const struct client_conn *c);
 
 /* The worker has a new view, and the old one still exists. Call it before trackers_adopt(). */
 void tracking_adopt(struct worker *w);
+/* For a worker with `tracking`, before its clients are flushed. May close clients. */
+void tracking_end_turn(struct worker *w);
 /* The worker ends, and has no clients any more. */
 void tracking_close(struct worker *w);
 

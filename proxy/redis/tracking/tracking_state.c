@@ -48,6 +48,7 @@ void tracking_free(struct tracking *t)
 	scratch_fini(&t->notices);
 	scratch_fini(&t->after_wait);
 	scratch_fini(&t->redirected);
+	scratch_fini(&t->foresight.key);
 	free(t);
 }
 

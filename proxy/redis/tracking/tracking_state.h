@@ -16,6 +16,18 @@ enum { TRACKING_LOOK_AGAIN_US = 2000 };
 
 enum redirect_check { CHECK_NONE, CHECK_ASKED, CHECK_FOUND, CHECK_MISSING };
 
+enum foresight_step { FORESIGHT_NONE, FORESIGHT_ASKED, FORESIGHT_KNOWN, FORESIGHT_BEGUN };
+
+/* What foreseen_writes.c knows of a client's latest write. */
+struct foresight {
+	enum foresight_step step;
+	uint8_t prefix_bytes;
+	uint64_t number; /* of the question */
+	uint64_t due_us;
+	uint64_t state, reply; /* digests */
+	struct scratch key;
+};
+
 struct tracking {
 	struct tracking_mode mode; /* must be first: client_conn.tracking points to it */
 	struct client_conn *client;
@@ -48,7 +60,9 @@ struct tracking {
 
 	struct read_key *keys; /* read_keys.c */
 	uint64_t key_count;
-	struct own_write *own_writes;	   /* own_writes.c */
+	struct own_write *own_writes; /* own_writes.c */
+	uint32_t open_checks;	      /* of own_writes.c, at servers */
+	struct foresight foresight;
 	LIST_HEAD(, listening) listenings; /* broadcast.c */
 };
 
