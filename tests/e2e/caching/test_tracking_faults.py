@@ -103,6 +103,18 @@ def test_an_upgrade_closes_only_those_that_cache(world):
         assert "does not exist" in str(new("CLIENT", "TRACKING", "ON", "REDIRECT", number))
 
 
+def test_an_id_after_an_upgrade_is_exact_in_a_double_and_works_for_redirect(world):
+    proxy = world.proxy({"p": pool("redis", world.redis(1), **PATIENT)})
+    take_over(world, proxy)
+    target = Tracked(world.add(proxy.raw()))
+    number = target("CLIENT", "ID")
+    assert 0 < number < 1 << 53
+    c = Tracked(world.add(proxy.raw()), "ON", "REDIRECT", number)
+    assert c("CLIENT", "GETREDIR") == number
+    c.many([("GET", "k"), ("INCR", "k")])
+    target.hears("k")
+
+
 def test_late_reports_are_no_loss(world):
     relay = world.relay(world.redis(1)[0].addr)
     c = Tracked(world.add(world.proxy({"p": pool("redis", [relay.text], **PATIENT)}).raw()), "ON")
