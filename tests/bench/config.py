@@ -50,6 +50,12 @@ def pool(proto, servers, **options):
             **options}
 
 
+def cluster_pool(ports):
+    """A Redis Cluster, with the first server as its seed."""
+    return {"protocol": "redis", "distribution": "redis_cluster",
+            "servers": [f"127.0.0.1:{ports[0]}:1"]}
+
+
 def native(port, pools, proxy, **more):
     """twinring's own form; JSON is YAML. The listener leads to pool "bench" unless `more` has
     another."""

@@ -182,6 +182,7 @@ def twinrings(program, extra):
         make("twinring-deep", pools=lambda s: config.deep_pools(s.proto,
                                                                 config.server_lines(s.ports))),
         make("twinring-quiet"),
+        make("twinring-cluster", pools=lambda s: {"bench": config.cluster_pool(s.ports)}),
         make("twinring-metrics", proxy=metrics_options, during=scrape),
         make("twinring-unix", more=unix_listener),
         make("twinring-unmoderated", proxy=lambda s: {"moderation_us": 0}),

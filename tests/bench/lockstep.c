@@ -128,6 +128,7 @@ int main(int argc, char **argv)
 	if (!lockstep_listen(&o.step)) die(strerror(errno));
 	puts("listening");
 	fflush(stdout);
+	if (!lockstep_serve_until(&o.step, STDIN_FILENO)) die(o.step.why);
 	if (scanf("%u %d", &port, &pid) != 2) die("expected PORT PID");
 	if (!lockstep_connect(&o.step, (uint16_t)port, pid)) die(strerror(errno));
 	/* A proxy may take few requests of a client until some replies show how large they are. */

@@ -89,12 +89,65 @@ static struct word next_bulk(const char **p)
 	return w;
 }
 
-static uint32_t answer_redis(const struct lg_work *w, const char *p, struct lockstep_bytes *out)
+static void say_bulk(struct lockstep_bytes *out, const char *text)
 {
+	char head[32];
+	snprintf(head, sizeof(head), "$%zu\r\n", strlen(text));
+	say(out, head);
+	say(out, text);
+	say(out, "\r\n");
+}
+
+static uint32_t first_slot(const struct lockstep *s, uint32_t server)
+{
+	return 16384 * server / s->server_count;
+}
+
+static void say_cluster_nodes(const struct lockstep *s, struct lockstep_link *l)
+{
+	char text[LOCKSTEP_SERVERS * 128] = "";
+	for (uint32_t i = 0; i < s->server_count; i++) {
+		size_t n = strlen(text);
+		snprintf(text + n, sizeof(text) - n,
+			 "%040u 127.0.0.1:%u@1 %smaster - 0 0 %u connected %u-%u\n", i + 1,
+			 s->ports[i], i == l->server ? "myself," : "", i + 1, first_slot(s, i),
+			 first_slot(s, i + 1) - 1);
+	}
+	say_bulk(&l->out, text);
+}
+
+static void say_cluster_slots(const struct lockstep *s, struct lockstep_link *l)
+{
+	char text[160];
+	snprintf(text, sizeof(text), "*%u\r\n", s->server_count);
+	say(&l->out, text);
+	for (uint32_t i = 0; i < s->server_count; i++) {
+		snprintf(text, sizeof(text),
+			 "*3\r\n:%u\r\n:%u\r\n*3\r\n$9\r\n127.0.0.1\r\n:%u\r\n$40\r\n%040u\r\n",
+			 first_slot(s, i), first_slot(s, i + 1) - 1, s->ports[i], i + 1);
+		say(&l->out, text);
+	}
+}
+
+/* The servers are the primaries of a Redis Cluster, with equal shares of the slots. */
+static void answer_cluster(const struct lockstep *s, struct lockstep_link *l, struct word what)
+{
+	if (is(what, "NODES")) say_cluster_nodes(s, l);
+	else if (is(what, "SLOTS")) say_cluster_slots(s, l);
+	else say_bulk(&l->out, "cluster_state:ok\r\ncluster_current_epoch:16\r\n");
+}
+
+static uint32_t answer_redis(const struct lockstep *s, struct lockstep_link *l, const char *p)
+{
+	struct lockstep_bytes *out = &l->out;
 	char head[32];
 	uint32_t args = (uint32_t)strtoul(p + 1, NULL, 10);
 	p = strchr(p, '\n') + 1;
 	struct word verb = next_bulk(&p);
+	if (is(verb, "CLUSTER") && args > 1) {
+		answer_cluster(s, l, next_bulk(&p));
+		return 0;
+	}
 	if (is(verb, "SET") || is(verb, "MSET")) {
 		say(out, "+OK\r\n");
 		return (args - 1) / 2;
@@ -107,20 +160,21 @@ static uint32_t answer_redis(const struct lg_work *w, const char *p, struct lock
 		snprintf(head, sizeof(head), "*%" PRIu32 "\r\n", args - 1);
 		say(out, head);
 	}
-	for (uint32_t i = 1; i < args; i++) say_value(w, out, next_bulk(&p));
+	for (uint32_t i = 1; i < args; i++) say_value(&s->work, out, next_bulk(&p));
 	return args - 1;
 }
 
-size_t lockstep_answer(const struct lg_work *w, const struct lockstep_bytes *in,
-		       struct lockstep_bytes *out, uint64_t *keys)
+size_t lockstep_answer(const struct lockstep *s, struct lockstep_link *l)
 {
+	const struct lg_work *w = &s->work;
+	const struct lockstep_bytes *in = &l->in;
 	enum floor_proto proto = w->proto == LG_REDIS ? FLOOR_REDIS : FLOOR_MEMCACHED;
 	floor_frame_fn frame = floor_frame_request(proto);
 	size_t at = 0, len, need;
 
 	while (at < in->len && (len = frame(in->p + at, in->len - at, &need)) > 0) {
-		*keys += proto == FLOOR_REDIS ? answer_redis(w, in->p + at, out)
-					      : answer_memcached(w, in->p + at, len, out);
+		l->keys += proto == FLOOR_REDIS ? answer_redis(s, l, in->p + at)
+						: answer_memcached(w, in->p + at, len, &l->out);
 		at += len;
 	}
 	return at;

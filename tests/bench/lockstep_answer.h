@@ -6,8 +6,7 @@
 
 void lockstep_reserve(struct lockstep_bytes *b, size_t room);
 
-/* Answers each whole request at in->p; returns the bytes used. Counts keys asked for or set. */
-size_t lockstep_answer(const struct lg_work *w, const struct lockstep_bytes *in,
-		       struct lockstep_bytes *out, uint64_t *keys);
+/* Answers each whole request in l->in; returns the bytes used. Counts keys asked for or set. */
+size_t lockstep_answer(const struct lockstep *s, struct lockstep_link *l);
 
 #endif

@@ -104,7 +104,7 @@ static bool accept_links(struct lockstep *s)
 		if (fd < 0) continue;
 		if (s->link_count == LOCKSTEP_LINKS) return fail(s, "too many connections");
 		make_quick(fd);
-		s->links[s->link_count++] = (struct lockstep_link){ .fd = fd };
+		s->links[s->link_count++] = (struct lockstep_link){ .fd = fd, .server = i };
 	}
 	return true;
 }
@@ -122,7 +122,7 @@ static bool links_read(struct lockstep *s)
 			l->fd = -1;
 			continue;
 		}
-		size_t used = lockstep_answer(&s->work, &l->in, &l->out, &l->keys);
+		size_t used = lockstep_answer(s, l);
 		drop(&l->in, used);
 		/* A handshake is answered at once. */
 		if (l->keys == 0 && !send_some(&l->out, l->fd))
@@ -212,6 +212,14 @@ static void await_any(struct lockstep *s, enum link_events events)
 		polls[n++] = (struct pollfd){ .fd = s->links[i].fd, .events = POLLIN | out };
 	}
 	poll(polls, n, POLL_MS);
+}
+
+bool lockstep_serve_until(struct lockstep *s, int fd)
+{
+	struct pollfd input = { .fd = fd, .events = POLLIN };
+	while (poll(&input, 1, 1) == 0)
+		if (!accept_links(s) || !links_read(s)) return false;
+	return true;
 }
 
 static bool proxy_stop(struct lockstep *s)

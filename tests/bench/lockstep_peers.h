@@ -30,7 +30,8 @@ struct lockstep_client {
 
 struct lockstep_link {
 	int fd;
-	uint64_t keys; /* answered in `out`: such answers wait for the round */
+	uint32_t server; /* index into `ports` */
+	uint64_t keys;	 /* answered in `out`: such answers wait for the round */
 	struct lockstep_bytes in, out;
 };
 
@@ -54,6 +55,9 @@ struct lockstep {
 /* false: errno. */
 bool lockstep_listen(struct lockstep *s);
 bool lockstep_connect(struct lockstep *s, uint16_t proxy_port, int proxy_pid);
+
+/* The servers answer what a starting proxy asks, until `fd` has input. false: s->why. */
+bool lockstep_serve_until(struct lockstep *s, int fd);
 
 /* Every client asks `depth` requests and gets its answers. false: s->why. */
 bool lockstep_round(struct lockstep *s);
