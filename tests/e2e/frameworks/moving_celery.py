@@ -1,6 +1,6 @@
-"""Celery for test_moving_jobs.py: the task for its worker, and the producer when run as a program.
+"""Celery for harness/jobs.py: the task for its worker, and the producer when run as a program.
 
-That test says what both have to do."""
+That file says what both have to do."""
 
 import os
 import sys

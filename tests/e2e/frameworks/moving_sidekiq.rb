@@ -1,5 +1,5 @@
-# Sidekiq for test_moving_jobs.py: the job for its worker, and the producer when run as a program.
-# That test says what both have to do.
+# Sidekiq for harness/jobs.py: the job for its worker, and the producer when run as a program.
+# That file says what both have to do.
 require "sidekiq"
 
 Sidekiq.configure_client { |config| config.redis = { url: ENV["REDIS_URL"] } }

@@ -1,5 +1,5 @@
-// BullMQ for test_moving_jobs.py: the workers with the argument "work", else the producer.
-// That test says what both have to do. Each queue has a hash tag of its own.
+// BullMQ for harness/jobs.py: the workers with the argument "work", else the producer.
+// That file says what both have to do. Each queue has a hash tag of its own.
 'use strict';
 const fs = require('fs');
 const readline = require('readline');
