@@ -11,9 +11,10 @@ import binascii
 import functools
 import itertools
 import os
+import re
 import subprocess
 import time
-from collections import namedtuple
+from collections import Counter, namedtuple
 
 from . import programs
 from .env import free_port, patience, program, scaled, wait_for
@@ -24,6 +25,11 @@ from .wire import decode
 SLOTS = 16384
 # A line of CLUSTER NODES. `primary` is an id or "-"; `slots` is a tuple of (first, last).
 Entry = namedtuple("Entry", "flags primary slots")
+
+
+def servers():
+    """The programs of SERVERS, or else of PATH, that can be nodes of these Clusters."""
+    return [p for p in programs.given() if p.protocol == "redis" and p.version >= (7,)]
 
 
 def slot_of(key):
@@ -281,6 +287,23 @@ class RedisCluster:
             if any(first <= slot <= last for first, last in node.view()[node.id].slots):
                 return node
         return None
+
+    def redirections(self):
+        """How often the running nodes have answered MOVED, ASK, TRYAGAIN and CLUSTERDOWN."""
+        counts = Counter()
+        for node in self.running():
+            errors = node.info("INFO", "errorstats")
+            for name in ("MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN"):
+                counts[name] += int(re.search(r"\d+", errors.get(f"errorstat_{name}", "0"))[0])
+        return counts
+
+    def fill(self, slots, count):
+        """Writes `count` keys into each slot, so that its move takes some time."""
+        for primary in self.primaries():
+            with primary.client() as c:
+                for slot in set(slots) & set(primary.slots()):
+                    words = [w for i in range(count) for w in (key_in(slot, f"filler{i}"), "x")]
+                    assert c.resp("MSET", *words) == b"+OK\r\n"
 
     def key_on(self, primary, name="k"):
         """A key in the first slot of this primary."""
