@@ -6,10 +6,11 @@ import random
 
 import pytest
 
-from harness import env
+from harness import env, programs
 from harness.checker import Checker
 from harness.forms import KEYS, LIBRARY, Forms, has, key_of, seeds, table
 from harness.proxy import pool
+from harness.redis_cluster import RedisCluster, servers as cluster_servers, slot_of
 from harness.wire import command, decode, elements
 
 COUNT = 50000 if env.LONG else 3000
@@ -27,6 +28,7 @@ SESSION = {"hello", "reset", "multi", "quit", "scan", "watch", "subscribe", "psu
            "unsubscribe", "punsubscribe", "sunsubscribe"}
 
 ENDS_MULTI = {"exec", "discard"}
+NOT_IN_MULTI = b"cannot be part of a transaction"
 
 # What the proxy answers about itself, or of all servers together.
 OWN = {"acl", "auth", "client", "command", "config", "cluster", "info", "lolwut", "slowlog", "time",
@@ -143,7 +145,7 @@ class Compared:
         return wrong + self.differences(resp, same, elements(wanted))
 
     def may_be_queued_so(self, resp, form, ours, theirs):
-        if ours == theirs or not_executed(ours) or b"cannot be part of a transaction" in ours:
+        if ours == theirs or not_executed(ours) or NOT_IN_MULTI in ours:
             return True
         if ours[:1] == b"-":  # its keys cannot be found: Redis says the same, but only when it runs it
             return self._ask(self.single[resp], [form]) == [ours]
@@ -255,8 +257,13 @@ def test_in_and_out_of_transactions(world, seed):
     """deploy/doc/reference/redis-details.md has the table of what may differ from one Redis."""
     single, *servers = world.redis(4, options=REDIS)
     proxy = world.proxy({"p": pool("redis", servers, hash_tag="{}", transactions="per_server")})
+    compare_in_and_out(Compared(proxy, single), single, seed)
+    undisturbed(proxy)
+
+
+def compare_in_and_out(compared, single, seed):
     rng = random.Random(seed if env.LONG else 2002)
-    forms, compared = forms_of(single, rng), Compared(proxy, single)
+    forms = forms_of(single, rng)
     names = sorted(set(table()) - SESSION)
     while compared.count < COMPARED:
         tag, resp = rng.choice(TAGS), rng.choice((2, 3))
@@ -267,6 +274,47 @@ def test_in_and_out_of_transactions(world, seed):
         assert not different, "\n".join(different)
     print(f"{compared.count} replies compared, {compared.in_multi} of them in transactions")
     assert compared.in_multi > COMPARED // 4
+
+
+class ComparedCluster(Compared):
+    """A Cluster pool must have a reason for each refusal. -CROSSSLOT needs keys in two slots, and
+    any other refusal must also come from `ring`, a proxy with an ordinary pool."""
+
+    def __init__(self, proxy, single, ring):
+        super().__init__(proxy, single)
+        self.ring, self.keys_from = ring.raw(), single.raw()
+        self.refusals = set()
+        self.cross_slot = 0
+
+    def ask_proxy(self, resp, forms):
+        replies = super().ask_proxy(resp, forms)
+        in_multi = forms[0] == ["MULTI"]
+        for form, reply in zip(forms, replies):
+            if reply.startswith(b"-CROSSSLOT "):
+                self.cross_slot += 1
+                keys = decode(self.keys_from.resp("COMMAND", "GETKEYS", *form))
+                keys = keys if isinstance(keys, list) else form[1:]  # the command is wrong anyway
+                assert len(set(map(slot_of, keys))) > 1, f"{show(form)}: {reply!r}"
+            elif reply[:1] == b"-" and reply not in self.refusals and (not_executed(reply) or NOT_IN_MULTI in reply):
+                self.refusals.add(reply)
+                theirs = (self.ring.resp_all([["MULTI"], form, ["DISCARD"]])[1] if in_multi
+                          else self.ring.resp(*form))
+                assert not_executed(theirs) or NOT_IN_MULTI in theirs, f"{show(form)}: {reply!r}, not {theirs!r}"
+        return replies
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("server", cluster_servers(), ids=lambda p: p.name)
+def test_a_cluster_in_and_out_of_transactions(world, seed, server):
+    """deploy/doc/reference/redis-cluster.md lists what else may differ for a Redis Cluster."""
+    single, *plain = programs.start(world, server, 4)
+    assert single.call("CONFIG", "SET", *(word.removeprefix("--") for word in REDIS)) == b"+OK\r\n"
+    cluster = RedisCluster(world, server, options=REDIS)
+    proxy = world.proxy({"p": cluster.pool(transactions="per_server", timeout_ms=int(env.scaled(30000)))})
+    ring = world.proxy({"p": pool("redis", plain, hash_tag="{}", transactions="per_server")})
+    compared = ComparedCluster(proxy, single, ring)
+    compare_in_and_out(compared, single, seed)
+    print(f"{server.name}: {compared.cross_slot} replies were -CROSSSLOT")
     undisturbed(proxy)
 
 
