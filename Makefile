@@ -129,7 +129,7 @@ check-e2e: ## end-to-end tests only; PYTEST_ARGS='-k swap' picks some
 check-long: ## the other tests, in parts of at most 20 minutes; goes on where it stopped; PART='NAME...' runs these
 	@deploy/install-deps.sh long && MODE=$(MODE) tests/check_long.py $(PART)
 .PHONY: check-servers
-check-servers: all ## ring changes over each server program, and mixed; SERVERS='PATH PATH ...'
+check-servers: all ## ring changes over each server program, and mixed, and a Redis Cluster of each; SERVERS='PATH PATH ...'
 	@MODE=$(MODE) SERVERS='$(SERVERS)' tests/check_servers.sh
 .PHONY: check-alerts
 check-alerts: all ## metrics, alerts and dashboards with a real Prometheus, whose package it installs

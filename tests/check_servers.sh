@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check_servers.sh - ring changes over the server programs in SERVERS; ends in "N passed, N failed".
+# check_servers.sh - ring changes and Redis Clusters of the programs in SERVERS; ends in "N passed, N failed".
 #
 #   SERVERS='PATH PATH ...' tests/check_servers.sh [ARGUMENTS OF PYTEST]
 set -uo pipefail
@@ -8,8 +8,17 @@ cd "$(dirname "$0")/.." || exit 1
 export TWINRING_BUILD=${MODE:-release}
 xml=build/$TWINRING_BUILD/check-servers.xml
 rm -f "$xml"
-/usr/bin/python3 -m pytest -v -n "${E2E_JOBS:-2}" --junitxml="$xml" tests/e2e/transition/server_programs.py \
-	tests/e2e/caching/test_local_cache.py::test_no_field_outlives_its_lifetime "$@"
+tests=(tests/e2e/transition/server_programs.py
+	tests/e2e/caching/test_local_cache.py::test_no_field_outlives_its_lifetime
+	tests/e2e/cluster/test_cluster_resharding.py
+	tests/e2e/redis/test_redis_forms.py::test_a_cluster_in_and_out_of_transactions)
+if [ -z "$(deploy/install-deps.sh -n long)" ]; then
+	tests+=(tests/e2e/cluster/test_cluster_jobs.py)
+else
+	echo "test_cluster_jobs.py is left out: it needs deploy/install-deps.sh long"
+fi
+TWINRING_LONG=${TWINRING_LONG:-1} /usr/bin/python3 -m pytest -v -n "${E2E_JOBS:-2}" --junitxml="$xml" \
+	"${tests[@]}" "$@"
 status=$?
 read -r passed failed _ < <(tests/e2e_result.py "$xml" /dev/null) || { passed=0 failed=1; }
 echo "$passed passed, $failed failed"

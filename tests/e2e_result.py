@@ -11,7 +11,8 @@ import xml.etree.ElementTree as tree
 # A promotion, a key or a job that sometimes never comes is lost: these tests get one try.
 OF_LOST_DATA = ("replicas/", "transition/", "dynomite/", "compat/test_releases", "faults/test_life",
                 "faults/test_takeover", "plane/test_plane_restore", "redis/test_gone_waiter",
-                "redis/test_redis_pops", "redis/test_redis_wakeups", "routes/test_spool")
+                "redis/test_redis_pops", "redis/test_redis_wakeups", "routes/test_spool",
+                "cluster/test_cluster_resharding", "cluster/test_cluster_jobs")
 
 suite = tree.parse(sys.argv[1]).getroot().find("testsuite")
 bad = int(suite.get("failures")) + int(suite.get("errors"))
