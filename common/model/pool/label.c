@@ -8,6 +8,11 @@
 void label_ring(const struct pool_spec *pool, const struct ring *ring,
 		char out[LABEL_RING_CHARS + 1])
 {
+	/* Seeds place no key, so a Redis Cluster stays the same ring whichever seeds it has. */
+	if (pool_is_cluster(pool)) {
+		snprintf(out, LABEL_RING_CHARS + 1, "%016x", 0U);
+		return;
+	}
 	/* The order of the servers does not matter: sum up one hash for each. */
 	uint64_t sum = ring_checksum(ring);
 	struct scratch text = { 0 };

@@ -332,6 +332,38 @@ static void spec_check_rules(const struct spec *s, const struct node *doc, struc
 	}
 }
 
+/* --- a Redis Cluster ----------------------------------------------------------------------- */
+
+/* The options that have no effect in a pool with `distribution: redis_cluster`. */
+static const struct {
+	const char *key, *why;
+} not_for_cluster[] = {
+	{ "transition", "its seeds change at once" },
+	{ "moving", "the Cluster's own tools move its keys" },
+	{ "max_shrink_percent", "no key leaves with a seed" },
+	{ "confirm_shrink_to", "no key leaves with a seed" },
+	{ "on_rejoin", "its nodes are never ejected or emptied" },
+	{ "pins", "its nodes are never ejected" },
+	{ "has_data", "the Cluster knows which node has which keys" },
+	{ "lease_ms", "it is never in a transition" },
+	{ "health", "the Cluster checks its own nodes" },
+	{ "ejection", "its nodes are never ejected" },
+};
+enum { NOT_FOR_CLUSTER_COUNT = sizeof(not_for_cluster) / sizeof(not_for_cluster[0]) };
+
+static void spec_finish_cluster(struct spec *s, const struct node *doc, struct report *r)
+{
+	for (size_t i = 0; i < NOT_FOR_CLUSTER_COUNT; i++) {
+		const struct node *option = node_get(doc, not_for_cluster[i].key);
+		if (option == NULL) continue;
+		report_error(r, option, AT_KEY,
+			     "pool '%.60s' has 'distribution: redis_cluster': %s; remove '%s'",
+			     s->pool->name, not_for_cluster[i].why, not_for_cluster[i].key);
+	}
+	s->health.probe = PROBE_NONE;
+	s->on_rejoin = REJOIN_KEEP;
+}
+
 /* --- servers ------------------------------------------------------------------------------- */
 
 static void spec_check_servers(const struct spec *s, const struct node *doc, struct report *r)
@@ -430,6 +462,7 @@ static void spec_read(struct spec *s, const char *pool_name, const struct node *
 	pool_read_native(&s->topology->pools[0], pool_name, doc, &spec_settings, r);
 	spec_assume_mode(s, doc, r);
 	spec_finish(s, doc);
+	if (pool_is_cluster(s->pool)) spec_finish_cluster(s, doc, r);
 	const bool is_cache = s->mode == MODE_CACHE && !s->mode_assumed;
 	dns_source_read(&s->dns, s->pool, is_cache ? DNS_POOL_IS_CACHE : DNS_POOL_MAY_BE_STORE, doc,
 			r);
@@ -518,6 +551,7 @@ enum err spec_check_shrink(const struct spec *wanted, const struct pool_spec *cu
 			   struct err_at *where_out)
 {
 	struct server_names names;
+	if (pool_is_cluster(wanted->pool) || pool_is_cluster(current)) return ERR_NONE;
 	server_names_init(&names, wanted->pool);
 	uint64_t lost = 0, weight = 0, lost_weight = 0;
 	for (uint32_t i = 0; i < current->server_count; i++) {
@@ -561,6 +595,11 @@ static void failover_check_forward(const struct spec *wanted, const struct pool_
 		SPEC_REPORT(r, wanted, SPEC_AT_FAILOVER, "pool '%.80s' speaks %s, not %s",
 			    target->name, protocol_name(target->protocol),
 			    protocol_name(p->protocol));
+	if (pool_is_cluster(target))
+		SPEC_REPORT(r, wanted, SPEC_AT_FAILOVER,
+			    "pool '%.80s' is a Redis Cluster, which the coordinator must not empty "
+			    "before it takes over; a FailoverRoute can ask it",
+			    target->name);
 	/* a circle without the wanted pool is not its fault, but must not trap us either */
 	for (uint32_t steps = 0; target != NULL && target != p && steps <= count; steps++)
 		target = failover_find(wanted, target, pools, count);
@@ -577,11 +616,18 @@ enum err spec_check_failover(const struct spec *wanted, const struct pool_spec *
 	failover_check_forward(wanted, pools, count, &r);
 	for (uint32_t i = 0; i < count; i++) {
 		const struct pool_spec *p = pools[i], *self = wanted->pool;
-		if (strcmp(p->name, self->name) == 0 || p->protocol == self->protocol) continue;
-		if (failover_find(wanted, p, pools, 0) == self)
+		if (strcmp(p->name, self->name) == 0 || failover_find(wanted, p, pools, 0) != self)
+			continue;
+		if (p->protocol != self->protocol)
 			SPEC_REPORT(&r, wanted, SPEC_AT_PROTOCOL,
 				    "pool '%.80s' has this one as its failover and speaks %s",
 				    p->name, protocol_name(p->protocol));
+		else if (pool_is_cluster(self))
+			SPEC_REPORT(
+			    &r, wanted, SPEC_AT_PROTOCOL,
+			    "pool '%.80s' has this one as its failover, and the coordinator "
+			    "must not empty a Redis Cluster",
+			    p->name);
 	}
 	return spec_outcome(&r, where_out);
 }
@@ -606,6 +652,8 @@ json_t *spec_to_json(const struct spec *s)
 	}
 	json_object_set_new(out, "has_data", has_data);
 	json_object_set_new(out, "pins", pins);
+	for (size_t i = 0; pool_is_cluster(s->pool) && i < NOT_FOR_CLUSTER_COUNT; i++)
+		json_object_del(out, not_for_cluster[i].key);
 	return out;
 }
 
@@ -786,8 +834,8 @@ static const struct setting spec_items[] = {
 	  .def = "two_ring",
 	  .help = "how a pool gets another ring. two_ring: in phases, so that no key is lost and no "
 		  "old value read: see `moving`. instant: at once, and keys that change their server "
-		  "are lost. Distribution random, auto_eject_hosts, another protocol or redis_db "
-		  "always change at once. With mode storage, a change at once needs `confirm_loss`" },
+		  "are lost. Distribution random or redis_cluster, auto_eject_hosts, another protocol "
+		  "or redis_db always change at once. With mode storage, a change at once needs `confirm_loss`" },
 	{ .key = "moving", .type = SETTING_GROUP, .group = &spec_moving_settings,
 	  .help = "with transition two_ring" },
 	{ .key = "max_shrink_percent", .type = SETTING_U32, FIELD(max_shrink_percent), .max = 100,

@@ -138,13 +138,14 @@ enum err spec_check_mode(const struct spec *wanted, const struct spec *before,
 
 /* ERR_INVALID with *where_out when `wanted` loses more than max_shrink_percent of the servers, or
  * of the weight, that `current` has, and confirm_shrink_to is not the number of servers left. A
- * server is lost when its name is: an address may change. */
+ * server is lost when its name is: an address may change. The seeds of a Redis Cluster do not
+ * count. */
 enum err spec_check_shrink(const struct spec *wanted, const struct pool_spec *current,
 			   struct err_at *where_out);
 
 /* ERR_INVALID with *where_out when the pool that the failover names is not among the `count` pools
- * (one called like the wanted one is skipped), speaks another protocol or leads back; or when a
- * pool that names the wanted one speaks another protocol. */
+ * (one called like the wanted one is skipped), speaks another protocol, is a Redis Cluster or
+ * leads back; or when a pool names the wanted one, which is of another protocol or a Cluster. */
 enum err spec_check_failover(const struct spec *wanted, const struct pool_spec *const *pools,
 			     uint32_t count, struct err_at *where_out);
 
@@ -158,7 +159,8 @@ enum pin spec_pin(const struct spec *s, const char *server);
 bool spec_has_data(const struct spec *s, const struct server_spec *server);
 
 /* All options with their values, as spec_parse() reads them: a new reference. A spec with `dns`
- * becomes one that lists the servers which it has now. */
+ * becomes one that lists the servers which it has now. A Redis Cluster lacks the options that it
+ * cannot have. */
 json_t *spec_to_json(const struct spec *s);
 
 /* Frees and sets *s to NULL; NULL is a no-op. */

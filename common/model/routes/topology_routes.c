@@ -1,5 +1,6 @@
 #include "common/model/routes/topology_routes.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/log.h"
@@ -34,6 +35,33 @@ const struct pool_spec *route_spec_first_pool(const struct topology *t, const st
 	return p;
 }
 
+/* Proxies heal the Redis pools below such a route, with notes that they store there. */
+static bool has_copies(const struct route_spec *s)
+{
+	const union route_options *o = &s->options;
+	return s->type == ROUTE_RACKS || (s->type == ROUTE_ALL_SYNC && o->all_sync.has_copies) ||
+	       (s->type == ROUTE_ALL_INITIAL && o->all_initial.has_copies) ||
+	       (s->type == ROUTE_ALL_FASTEST && o->all_fastest.has_copies) ||
+	       (s->type == ROUTE_ALL_MAJORITY && o->all_majority.compare == COMPARE_BYTES);
+}
+
+/* Why the tree must not lead to a Redis Cluster that it has, or NULL. The caller frees it.
+ * `healed_by`: the first route with copies above `s`, or NULL. */
+static char *cluster_misfit(const struct topology *t, const struct route_spec *s,
+			    const struct route_spec *healed_by)
+{
+	const struct pool_spec *p = s->type == ROUTE_POOL ? route_spec_first_pool(t, s) : NULL;
+	char *why = NULL;
+	if (p && healed_by && pool_is_cluster(p))
+		return xasprintf("pool '%.60s' is a Redis Cluster, and cannot be a copy below %s: "
+				 "copies are healed with keys of our own",
+				 p->name, route_rules[healed_by->type].name);
+	if (!healed_by && has_copies(s)) healed_by = s;
+	for (uint32_t i = 0; i < s->count && !why; i++)
+		why = cluster_misfit(t, s->children[i].route, healed_by);
+	return why;
+}
+
 /* Why the route itself is not for Redis, or NULL. The caller frees it. */
 static char *redis_misfit(const struct route_spec *s)
 {
@@ -54,6 +82,7 @@ static char *route_misfit(const struct topology *t, const struct route_spec *s,
 		   names_operations = route_rules[s->type].spread == SPREAD_BY_OPERATION;
 	if (p && p->protocol != protocol) return xstrdup("its pools have different protocols");
 	char *why = is_redis ? redis_misfit(s) : NULL;
+	if (!why && has_copies(s)) why = cluster_misfit(t, s, NULL);
 	for (uint32_t i = 0; i < s->count && !why; i++) {
 		const char *when = names_operations ? s->children[i].when : NULL;
 		if (when &&
@@ -138,6 +167,28 @@ const struct pool_spec *route_first_pool(const struct topology *t, const char *n
 	free(why);
 	route_spec_free(&s);
 	return p;
+}
+
+bool routes_allow_pool(json_t *routes, const struct pool_spec *pool, struct err_at *where_out)
+{
+	struct pool_spec alone = *pool;
+	const struct topology t = { .pools = &alone, .pool_count = 1, .routes = routes };
+	/* A topology without pools accepts any name of a pool. */
+	const struct topology without_pools = { .routes = routes };
+	const char *name;
+	json_t *unused;
+	if (!pool_is_cluster(pool)) return true;
+	json_object_foreach (routes, name, unused) {
+		struct route_spec *s = route_spec_get(&without_pools, name);
+		char *why = s ? cluster_misfit(&t, s, NULL) : NULL;
+		route_spec_free(&s);
+		if (!why) continue;
+		snprintf(where_out->where, sizeof(where_out->where), "route %.100s", name);
+		snprintf(where_out->why, sizeof(where_out->why), "%s", why);
+		free(why);
+		return false;
+	}
+	return true;
 }
 
 const struct pool_spec *route_stand_in_pool(const struct topology *t, const char *name,

@@ -41,4 +41,8 @@ void topology_read_good_routes(struct topology *t, const struct node *routes);
 void topology_read_route(struct topology *t, const char *name, const struct node *n,
 			 const struct node *routes, struct report *r);
 
+/* False with *where_out: `pool` is a Redis Cluster, and one of these named routes has it as a copy.
+ * `routes` may be NULL. */
+bool routes_allow_pool(json_t *routes, const struct pool_spec *pool, struct err_at *where_out);
+
 #endif
