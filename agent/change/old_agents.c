@@ -22,6 +22,7 @@ static void add_program(struct old_agents *f, const char *agent, const char *pro
 /* A setting that release 0.2.0 does not know, or NULL. */
 static const char *newest_setting(const struct pool_spec *p)
 {
+	if (pool_is_cluster(p)) return "distribution: redis_cluster";
 	if (p->local_cache.memory_bytes > 0) return "local_cache";
 	if (p->keys_together != KEYS_TOGETHER_SERVER) return "keys_together";
 	if (p->write_extra_ms > 0) return "write_extra_ms";

@@ -103,6 +103,8 @@ static void check_may_empty(const struct managed_pool *of, const struct server_s
 	if (!options || !of->body)
 		snprintf(why, VERDICT_WHY_MAX, "it is not known whether pool %.80s is a cache",
 			 of->name);
+	else if (pool_is_cluster(&of->body->pools[0]))
+		snprintf(why, VERDICT_WHY_MAX, "pool %.80s is a Redis Cluster", of->name);
 	else if (MUTATED(FLUSHSTORE)) return;
 	else if (options->mode != MODE_CACHE)
 		snprintf(why, VERDICT_WHY_MAX, "pool %.80s is a store", of->name);
@@ -633,6 +635,11 @@ void ejector_judge(struct managed_pool *mp, const struct mirror_node *state)
 	struct verdict_output out;
 	bool pending;
 	if (!managed_pool_ring(mp, &pending)) return;
+	/* A Redis Cluster judges its own nodes. */
+	if (pool_is_cluster(&mp->body->pools[0])) {
+		ejector_forget(mp);
+		return;
+	}
 	pool_path(path, mp->name, "verdict");
 	const struct mirror_node *verdict = mirror_data(mp->c->mirror, path);
 	const struct mirror_node *live = mirror_list(mp->c->mirror, "live");

@@ -139,6 +139,7 @@ static void note_labels(struct pool_pass *p)
 	struct managed_pool *mp = p->mp;
 	const struct spec *options = options_in_force(mp);
 	if (!options || mp->state.transition) return;
+	if (mp->body && pool_is_cluster(&mp->body->pools[0])) return;
 	const struct label_keeper *keeper = walker_labels(mp);
 	const bool has_written = keeper && label_keeper_has_labelled(keeper);
 	const bool labelled = options->mode == MODE_STORAGE && (mp->state.labelled || has_written);

@@ -711,6 +711,11 @@ void walker_rest(struct managed_pool *mp, const struct mirror_node *state,
 	wishes_read(&mp->walker->wishes, mp, &pending);
 	if (!pending) managed_pool_delete_wish(mp); /* it was about a transition that is over */
 	if (!options_in_force(mp) || !managed_pool_ring(mp, &pending)) return;
+	/* A Redis Cluster gets no labels, sweeps or questions. */
+	if (pool_is_cluster(&mp->body->pools[0])) {
+		walker_forget(mp);
+		return;
+	}
 	watch_at_rest(mp, &mp->body->pools[0]);
 	watch_conflicts(mp, options_in_force(mp)->mode == MODE_STORAGE, NULL);
 	/* Labels are written at once: a host that does not follow must not write by its old ring.
@@ -782,6 +787,7 @@ void walker_watch_primaries(struct managed_pool *mp)
 	char rings[sizeof(mp->walker->watched_rings)];
 	const struct pool_spec *ring = managed_pool_ring(mp, &pending);
 	if (!ring || (mp->state.transition && !managed_pool_read_rings(mp))) return;
+	if (pool_is_cluster(ring)) return;
 	if (!mp->primary_watch)
 		mp->primary_watch = primary_watch_new(mp->c->loop, primaries_on_change, mp);
 	const struct state_transition *t = mp->state.transition;

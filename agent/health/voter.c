@@ -119,6 +119,7 @@ void voter_follow(struct voter *voter, const struct topology *t)
 	for (uint32_t i = 0; i < t->pool_count; i++) {
 		const char *name = t->pools[i].name;
 		char path[STORE_PATH_MAX];
+		if (pool_is_cluster(&t->pools[i])) continue; /* it checks its own nodes */
 		pool_path(path, name, "health");
 		const struct mirror_node *node = mirror_data(voter->mirror, path);
 		if (node->state != MIRROR_OK) continue;

@@ -34,6 +34,8 @@ static bool server_is_v6(const struct server_spec *s)
 bool output_ketama(const struct pool_spec *p, struct scratch *out, char *why, size_t cap)
 {
 	size_t start = out->n;
+	if (pool_is_cluster(p))
+		return output_fault(why, cap, "libketama cannot find the keys of a Redis Cluster");
 	if (pool_is_replicated(p))
 		return output_fault(why, cap,
 				    "libketama places keys by address, which a promotion changes");
@@ -181,6 +183,8 @@ static void nutcracker_options(const struct pool_spec *p, struct scratch *out)
 
 static bool nutcracker_can(const struct pool_spec *p, char *why, size_t cap)
 {
+	if (pool_is_cluster(p))
+		return output_fault(why, cap, "nutcracker cannot find the keys of a Redis Cluster");
 	if (p->auth_user || p->users.count > 0 || p->sasl_users.count > 0)
 		return output_fault(why, cap, "nutcracker knows no users");
 	if (pool_has_extended_auth(p))

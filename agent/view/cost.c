@@ -16,6 +16,8 @@
 static const char *no_steps_because(const struct pool_spec *from, const struct pool_spec *to)
 {
 	if (from->protocol != to->protocol) return "the protocol changes";
+	if (pool_is_cluster(from) || pool_is_cluster(to))
+		return "no keys are moved into or out of a Redis Cluster";
 	if (from->redis_db != to->redis_db) return "redis_db changes";
 	if (from->distribution == RING_RANDOM || to->distribution == RING_RANDOM)
 		return "with distribution random a key has no server of its own";
@@ -87,7 +89,7 @@ void cost_single_server_text(const struct pool_spec *from, const struct pool_spe
 			     struct scratch *out)
 {
 	if (from->protocol != PROTOCOL_REDIS || to->protocol != PROTOCOL_REDIS) return;
-	if (from->server_count != 1) return;
+	if (from->server_count != 1 || pool_is_cluster(from) || pool_is_cluster(to)) return;
 	scratch_printf(out,
 		       "%s the pool refuses what needs a single server: SORT by patterns, ROLE, "
 		       "BGSAVE and their like",
@@ -120,7 +122,7 @@ void cost_find(const struct pool_view *now, const struct spec *wanted, const jso
 									     : COST_CARRIED;
 		else out->kind = out->why != NULL || instant ? COST_MISSES : COST_CARRIED;
 		if (away && out->kind == COST_CARRIED) out->kind = COST_AWAY;
-		cost_count(from, &moves, out);
+		if (!pool_is_cluster(from)) cost_count(from, &moves, out);
 		if (out->kind == COST_CARRIED || to->server_count > 1)
 			cost_single_server_text(from, to, &out->single_server);
 		if (out->kind == COST_CARRIED) {
@@ -266,7 +268,8 @@ void key_count(const struct pool_spec *pool, const uint32_t *only, int64_t *coun
 		const struct server_spec *s = &primaries->pools[0].servers[i];
 		bool wanted = only == NULL || only[i] != 0;
 		servers[i].keys = wanted ? -1 : 0;
-		if (wanted && s->endpoint.host[0] && asked++ < KEY_COUNT_SERVERS)
+		if (wanted && !pool_is_cluster(pool) && s->endpoint.host[0] &&
+		    asked++ < KEY_COUNT_SERVERS)
 			counted_begin(&servers[i], round, pool, s);
 	}
 	server_round_wait(round, KEY_COUNT_MS);
@@ -508,6 +511,7 @@ static json_t *compare_keys(const struct pool_spec *from, const struct pool_spec
 			    xcalloc(to->server_count + 1, sizeof(uint32_t)), 0 };
 	json_t *out = NULL;
 	if (from->distribution != RING_RANDOM && to->distribution != RING_RANDOM &&
+	    !pool_is_cluster(from) && !pool_is_cluster(to) &&
 	    pool_ring_build(from, &old) == ERR_NONE && pool_ring_build(to, &new) == ERR_NONE) {
 		sample_keys(from, old, to, new, &s);
 		out = json_pack("{s:i, s:i, s:o, s:o}", "sampled", RING_SAMPLES, "moved",
@@ -528,7 +532,8 @@ static uint32_t *boxes_match(const struct pool_spec *from, const struct pool_spe
 			     const json_t *filled)
 {
 	uint32_t *same = xcalloc(to->server_count + 1, sizeof(*same));
-	bool data_stays = from->protocol == to->protocol && from->redis_db == to->redis_db;
+	bool data_stays = from->protocol == to->protocol && from->redis_db == to->redis_db &&
+			  pool_is_cluster(from) == pool_is_cluster(to);
 	for (uint32_t i = 0; i < to->server_count; i++) {
 		const struct server_spec *t = &to->servers[i];
 		bool is_filled = json_object_get(filled, t->ring_name) != NULL;
@@ -587,7 +592,8 @@ bool compare_moves(const struct pool_spec *from, const struct pool_spec *to, con
 		out->left = xcalloc(from->server_count + 1, sizeof(*out->left));
 		out->had = xcalloc(from->server_count + 1, sizeof(*out->had));
 		if (random) count_random(from, to, same, out);
-		else count_moves(old, new, same, out);
+		else if (!pool_is_cluster(from) || !pool_is_cluster(to))
+			count_moves(old, new, same, out);
 		free(same);
 	}
 	ring_free(&old);

@@ -57,7 +57,8 @@ enum { KEY_COUNT_MS = 1500, KEY_COUNT_SERVERS = 500 };
 
 /* DBSIZE of Redis, in the pool's database; curr_items of memcached. counts_out has room for every
  * server of the pool: -1 for one that did not answer, and for those beyond KEY_COUNT_SERVERS. With
- * `only` (may be NULL) those servers are asked whose entry is not 0; the others get 0. */
+ * `only` (may be NULL) those servers are asked whose entry is not 0; the others get 0. The seeds of
+ * a Redis Cluster are not asked. */
 void key_count(const struct pool_spec *pool, const uint32_t *only, int64_t *counts_out);
 
 /* --- differences between two pools: servers, options, keys --------------------------------- */
@@ -74,7 +75,8 @@ json_t *compare_servers(const struct pool_spec *from, const struct pool_spec *to
 json_t *compare_pools(const struct pool_spec *from, const struct pool_spec *to);
 
 /* How many of RING_SAMPLES sample keys change their place. A place is an address and a database:
- * a server that gets another name keeps its keys, one that gets another address does not. */
+ * a server that gets another name keeps its keys, one that gets another address does not. A
+ * Redis Cluster is one place, whichever seeds it has. */
 struct key_moves {
 	uint32_t moved;
 	uint32_t *left; /* by place in `from`: keys that leave that server    */

@@ -32,9 +32,10 @@ static bool has_replicas(const struct pool_spec *pool)
 	return pool && pool_is_coordinated(pool) && pool_is_replicated(pool);
 }
 
+/* A seed of a Redis Cluster is no server of ours, even if the pool had one of that name before. */
 static const struct server_spec *server_in(const struct pool_spec *pool, const char *name)
 {
-	return pool ? pool_spec_server(pool, name) : NULL;
+	return pool && !pool_is_cluster(pool) ? pool_spec_server(pool, name) : NULL;
 }
 
 static void read_former(struct managed_pool *mp)

@@ -40,6 +40,7 @@ static unsigned moving_percent(const struct pool_spec *from, const struct pool_s
 	struct ring *old = NULL, *new = NULL;
 	unsigned moved = SAMPLE_KEYS;
 	if (from->protocol == to->protocol && from->redis_db == to->redis_db &&
+	    !pool_is_cluster(from) && !pool_is_cluster(to) &&
 	    pool_ring_build(from, &old) == ERR_NONE && pool_ring_build(to, &new) == ERR_NONE) {
 		uint64_t rng = 1;
 		moved = 0;
@@ -135,7 +136,7 @@ static void state_forget_spec(struct pool_state *next)
 	next->spec_sum[0] = next->undone[0] = 0;
 }
 
-/* With the same ejections, as far as their servers are still there. */
+/* With the same ejections, as far as their servers are still there. Seeds are never ejected. */
 static void make_next_state(struct managed_pool *mp, const struct pool_spec *pool, const char *hex,
 			    struct pool_state *next)
 {
@@ -144,7 +145,12 @@ static void make_next_state(struct managed_pool *mp, const struct pool_spec *poo
 	if (mp->has_state) pool_state_copy(next, &mp->state);
 	for (uint32_t i = 0; mp->has_state && i < mp->state.ejected_count; i++) {
 		const char *server = mp->state.ejected[i].server;
-		if (!pool_spec_server(pool, server)) pool_state_restore(next, server);
+		if (pool_is_cluster(pool) || !pool_spec_server(pool, server))
+			pool_state_restore(next, server);
+	}
+	if (pool_is_cluster(pool)) {
+		next->unswept[0] = 0;
+		next->labelled = false;
 	}
 	bool gone_back = next->epoch < mp->epoch_floor || options_is_recovered(mp);
 	if (next->epoch < mp->epoch_floor) next->epoch = mp->epoch_floor;
@@ -164,6 +170,9 @@ static void chain_health(struct managed_pool *mp, struct chain *chain)
 {
 	char path[STORE_PATH_MAX];
 	json_t *doc = spec_to_json(options_wanted(mp));
+	if (pool_is_cluster(options_wanted(mp)->pool))
+		json_object_set_new(doc, "health",
+				    json_pack("{s:s}", "probe", probe_kind_name(PROBE_NONE)));
 	char *text = json_dumps(json_object_get(doc, "health"), JSON_COMPACT | JSON_SORT_KEYS);
 	if (!text) abort();
 	pool_path(path, mp->name, "health");
@@ -436,8 +445,10 @@ static bool check_spec(struct managed_pool *mp, const struct pool_spec *current)
 	}
 	for (const struct managed_pool *n = mp->c->pools; n && count < OTHER_POOLS_MAX; n = n->next)
 		if (n->has_spec && options_wanted(n)) others[count++] = options_wanted(n)->pool;
-	if (spec_check_failover(spec, others, count, &at) == ERR_NONE) return true;
-	options_refuse(mp, &at);
+	if (spec_check_failover(spec, others, count, &at) == ERR_NONE &&
+	    spec_guard_routes_allow(mp, spec->pool, &at))
+		return true;
+	if (at.why[0]) options_refuse(mp, &at);
 	return false;
 }
 

@@ -103,7 +103,9 @@ void shared_servers_wake_neighbours(struct managed_pool *mp)
 json_t *shared_servers_warnings(const struct managed_pool *mp)
 {
 	json_t *out = json_array();
-	const bool may_share = mp->has_state && mp->body && may_have_neighbour(mp);
+	/* No key of a Redis Cluster is moved, so several pools may have the same seeds. */
+	const bool may_share = mp->has_state && mp->body && !pool_is_cluster(&mp->body->pools[0]) &&
+			       may_have_neighbour(mp);
 	for (uint32_t i = 0; may_share && json_array_size(out) < WARNINGS_MAX &&
 			     i < mp->body->pools[0].server_count;
 	     i++) {

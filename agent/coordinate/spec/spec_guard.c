@@ -5,6 +5,7 @@
 #include "agent/change/reach.h"
 #include "common/base/memory.h"
 #include "common/model/document/yaml.h"
+#include "common/model/routes/topology_routes.h"
 
 /* NULL: there are none, or they cannot be read. */
 static json_t *parse_routes(const struct mirror_node *node)
@@ -54,4 +55,17 @@ enum spec_guard_answer spec_guard_ask(const struct spec_guard_question *q, struc
 	reach_fini(&reach);
 	json_decref(routes);
 	return loses ? GUARD_LOSES_KEYS : GUARD_HARMLESS;
+}
+
+bool spec_guard_routes_allow(const struct managed_pool *mp, const struct pool_spec *wanted,
+			     struct err_at *why_out)
+{
+	*why_out = (struct err_at){ 0 };
+	if (!pool_is_cluster(wanted)) return true;
+	const struct mirror_node *node = mirror_data(mp->c->mirror, "routes");
+	if (node->state == MIRROR_PENDING) return false;
+	json_t *routes = parse_routes(node);
+	const bool allow = routes_allow_pool(routes, wanted, why_out);
+	json_decref(routes);
+	return allow;
 }

@@ -25,4 +25,8 @@ struct spec_guard_question {
 enum spec_guard_answer spec_guard_ask(const struct spec_guard_question *q,
 				      struct scratch *loss_out);
 
+/* routes_allow_pool() for the routes of the tree. False without a reason: they are not read yet. */
+bool spec_guard_routes_allow(const struct managed_pool *mp, const struct pool_spec *wanted,
+			     struct err_at *why_out);
+
 #endif

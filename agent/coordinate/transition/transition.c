@@ -501,8 +501,8 @@ static bool two_rings_possible(const struct pool_spec *a, const struct pool_spec
 {
 	return a->protocol == b->protocol && a->redis_db == b->redis_db &&
 	       a->distribution != RING_RANDOM && b->distribution != RING_RANDOM &&
-	       !a->auto_eject_hosts && !b->auto_eject_hosts && !pool_spec_doubled(a) &&
-	       !pool_spec_doubled(b);
+	       !pool_is_cluster(a) && !pool_is_cluster(b) && !a->auto_eject_hosts &&
+	       !b->auto_eject_hosts && !pool_spec_doubled(a) && !pool_spec_doubled(b);
 }
 
 enum change_way transition_plan_change(const struct pool_spec *current, const struct spec *wanted)
