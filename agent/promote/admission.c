@@ -17,7 +17,9 @@ static bool is_usable(const struct copy *copy, char why[REPORT_WHY_SIZE])
 		SAY(why, "%s forbids %s; allow that, or use `promoted_by: other`", copy->address,
 		    copy->forbidden);
 	else if (copy->is_answering && copy->view.is_cluster)
-		SAY(why, "%s is a node of a Redis Cluster", copy->address);
+		SAY(why,
+		    "%s is a node of a Redis Cluster, which needs 'distribution: redis_cluster'",
+		    copy->address);
 	else if (copy->is_answering && copy->view.has_bad_label)
 		SAY(why, "%s has a key " REDIS_LABEL_KEY " that is no label", copy->address);
 	else return true;

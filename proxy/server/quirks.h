@@ -23,9 +23,9 @@ struct quirks {
 };
 
 /* For the log, and for `status`: "pool P: server S" comes before it. */
-#define CLUSTER_NODE_TEXT                                                                      \
-	"is a node of a Redis Cluster, which is not supported: keys of other nodes fail. Use " \
-	"servers with cluster-enabled no"
+#define CLUSTER_NODE_TEXT                                                           \
+	"is a node of a Redis Cluster, so keys of other nodes fail. Give the pool " \
+	"`distribution: redis_cluster`, or use servers with cluster-enabled no"
 
 /* The server has closed a connection on this request of the greeting. */
 void quirks_on_hangup(struct quirks *q, const struct server_pool *pool,

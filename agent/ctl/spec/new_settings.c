@@ -50,6 +50,10 @@ static void warn_of(const struct redis_look *look, const struct redis_look *old,
 		    "warning: %s (%s, port %u) has other settings than the pool's servers: %.*s",
 		    look->server->ring_name, look->endpoint.host, look->endpoint.port, (int)text.n,
 		    text.p);
+	if (look->info != NULL && strstr(look->info, "cluster_enabled:1") != NULL)
+		out_note("warning: %s (%s, port %u) is a node of a Redis Cluster: give the Cluster "
+			 "a pool with `distribution: redis_cluster`",
+			 look->server->ring_name, look->endpoint.host, look->endpoint.port);
 	json_decref(names);
 	scratch_fini(&text);
 }
@@ -58,6 +62,7 @@ void new_settings_warn(const struct pool_spec *from, const struct pool_spec *to)
 {
 	if (from == NULL || from->protocol != PROTOCOL_REDIS || to->protocol != PROTOCOL_REDIS)
 		return;
+	if (pool_is_cluster(from) || pool_is_cluster(to)) return;
 	struct redis_look *looks = xcalloc(LOOKS_MAX, sizeof(*looks));
 	uint32_t old_count = 0;
 	for (; old_count < from->server_count && old_count < REDIS_SETTINGS_SAMPLES; old_count++) {

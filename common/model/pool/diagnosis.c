@@ -13,7 +13,7 @@ struct patient {
 	const json_t *copies;		  /* the list in the server's report; may be NULL */
 	struct credentials login;
 	struct advice_names names;
-	bool is_redis, is_replicated, is_in_tree;
+	bool is_redis, is_replicated, is_cluster, is_in_tree;
 	bool may_change_ring; /* replace and expand would begin at once */
 	struct scratch redis_cli, help;
 };
@@ -111,7 +111,7 @@ static void help_password(struct patient *p)
 static void help_readonly(struct patient *p)
 {
 	advise(p, ADVICE_SEE_ROLE);
-	if (p->is_replicated) {
+	if (p->is_replicated || p->is_cluster) {
 		say(p, "proxies look for the new primary by themselves");
 		return;
 	}
@@ -130,12 +130,25 @@ static void help_memory(struct patient *p)
 
 static void help_unreachable(struct patient *p)
 {
-	if (p->is_replicated)
+	if (p->is_cluster)
+		say(p, "start that node again, or check the network to it. If it has failed, the "
+		       "Cluster promotes one of its replicas");
+	else if (p->is_replicated)
 		advise_after(p, "start that copy again, or check the network to it. Its copies: ",
 			     ADVICE_SEE_SERVERS);
 	else if (p->may_change_ring) advise(p, ADVICE_REPLACE_DEAD);
 	else if (p->is_in_tree) say(p, "start it again to bring it back");
 	else say(p, "start it again to bring it back. If it is gone for good: " IN_THE_FILE);
+}
+
+static void help_cluster(struct patient *p)
+{
+	if (p->is_cluster)
+		say(p, "the Cluster does not serve all slots: check it with its own tools");
+	else
+		say(p,
+		    "give the pool `distribution: redis_cluster`, or start the server again with "
+		    "`cluster-enabled no`");
 }
 
 static bool may_add_replica(const struct patient *p)
@@ -237,7 +250,7 @@ static void help_fault(struct patient *p, json_t *fault)
 	case FAULT_LOADING: advise(p, ADVICE_SEE_LOADING); break;
 	case FAULT_MASTERDOWN: advise(p, ADVICE_SEE_ROLE); break;
 	case FAULT_BUSY: advise(p, ADVICE_KILL_SCRIPT); break;
-	case FAULT_CLUSTER: say(p, "start it again with `cluster-enabled no`"); break;
+	case FAULT_CLUSTER: help_cluster(p); break;
 	case FAULT_MAXCLIENTS:
 		if (p->is_redis) advise(p, ADVICE_MORE_CLIENTS);
 		else say(p, "start it with a higher limit (-c)");
@@ -301,8 +314,9 @@ static struct patient patient_of(const struct diagnosis_scene *scene, const char
 		.is_redis = ring == NULL || ring->protocol == PROTOCOL_REDIS,
 		.is_in_tree = scene->source == DIAGNOSIS_IN_TREE,
 	};
-	p.may_change_ring = p.is_in_tree && !scene->has_dns && scene->next == NULL;
-	p.is_replicated = p.server != NULL && p.server->replicas.count > 0;
+	p.is_cluster = ring != NULL && pool_is_cluster(ring);
+	p.may_change_ring = p.is_in_tree && !p.is_cluster && !scene->has_dns && scene->next == NULL;
+	p.is_replicated = !p.is_cluster && p.server != NULL && p.server->replicas.count > 0;
 	if (ring != NULL) p.login = credentials_of(ring, p.server);
 	return p;
 }
