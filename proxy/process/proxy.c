@@ -16,6 +16,7 @@
 #include "common/base/memory.h"
 #include "common/model/pool/credentials.h"
 #include "proxy/memcached/mcrouter_stats.h"
+#include "proxy/process/cluster_status.h"
 #include "proxy/process/config_watch.h"
 #include "proxy/process/replica_report.h"
 #include "proxy/process/node_state.h"
@@ -241,6 +242,7 @@ static void proxy_on_second(int fd, short what, void *owner)
 	proxy_trim(p);
 	proxy_adopt_elements(p);
 	replica_report_to_stats(p, 0);
+	cluster_status_to_stats(p);
 	fault_watch_run(&p->fault_watch, p->snapshot);
 	if (p->shared.history && p->snapshot) client_sample_mcrouter_stats(&p->shared, p->snapshot);
 	log_flush();

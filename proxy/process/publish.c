@@ -4,6 +4,7 @@
 #include "common/base/mutation.h"
 #include "common/model/pool/credentials.h"
 #include "common/model/pool/replication.h"
+#include "proxy/process/cluster_status.h"
 #include "proxy/process/lease.h"
 #include "proxy/process/options_mcrouter.h"
 #include "proxy/process/replica_report.h"
@@ -134,6 +135,7 @@ enum err proxy_publish(struct proxy *p, struct err_at *where_out)
 	p->undrained = p->snapshots_alive > 1 && !MUTATED(NODRAIN);
 	p->process.topology_version = p->topology->version;
 	replica_report_to_stats(p, s->serial);
+	cluster_status_to_stats(p);
 	listeners_reserve(&p->listeners, proxy_own_fds(p));
 	return ERR_NONE;
 }

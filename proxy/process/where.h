@@ -1,5 +1,7 @@
 /* where.h - `--where POOL [KEY...]`: which server owns each key, without serving anything.
  *
+ * A Redis Cluster is asked for its slots. No other server is contacted.
+ *
  * Threads:   main only.
  * Ownership: borrows its arguments.
  * Errors:    are written to stderr.

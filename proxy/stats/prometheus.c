@@ -2,6 +2,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/daemon.h"
+#include "common/model/usage/figure.h"
 #include "common/net/http_pages.h"
 #include "proxy/stats/faults.h"
 
@@ -332,6 +333,76 @@ static void emit_server_latency(struct prom_writer *w, const struct prom_family 
 	}
 }
 
+/* --- Redis Clusters ------------------------------------------------------------------------ */
+
+/* `key`: a member of each Cluster's report. A flag that is set counts as 1, and so does a text. */
+static void emit_cluster_member(struct prom_writer *w, const struct prom_family *f, const char *key)
+{
+	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
+		if (!p->cluster) continue;
+		const json_t *member = json_object_get(p->cluster, key);
+		prom_series(w->out, f->name, "", "pool", p->name, NULL);
+		prom_value(w->out, json_is_true(member) || json_is_string(member)
+				       ? 1
+				       : (uint64_t)json_integer_value(member));
+	}
+}
+
+static void emit_cluster_shards(struct prom_writer *w, const struct prom_family *f)
+{
+	emit_cluster_member(w, f, "shard_count");
+}
+
+static void emit_cluster_unowned(struct prom_writer *w, const struct prom_family *f)
+{
+	emit_cluster_member(w, f, "slots_without_owner");
+}
+
+static void emit_cluster_moving(struct prom_writer *w, const struct prom_family *f)
+{
+	emit_cluster_member(w, f, "slots_moving");
+}
+
+static void emit_cluster_down(struct prom_writer *w, const struct prom_family *f)
+{
+	emit_cluster_member(w, f, "is_down");
+}
+
+static void emit_cluster_trouble(struct prom_writer *w, const struct prom_family *f)
+{
+	emit_cluster_member(w, f, "trouble");
+}
+
+static void emit_cluster_slots(struct prom_writer *w, const struct prom_family *f)
+{
+	const json_t *shard;
+	size_t i;
+	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
+		json_array_foreach (json_object_get(p->cluster, "shards"), i, shard) {
+			prom_series(w->out, f->name, "", "pool", p->name, "server",
+				    text_of(shard, "server"), NULL);
+			prom_value(w->out, (uint64_t)figure_of(shard, "slots"));
+		}
+	}
+}
+
+static void emit_cluster_nodes(struct prom_writer *w, const struct prom_family *f)
+{
+	const json_t *shard, *copy;
+	size_t i, k;
+	for (const struct stats_pool *p = w->stats->pools; p; p = p->next) {
+		json_array_foreach (json_object_get(p->cluster, "shards"), i, shard) {
+			json_array_foreach (json_object_get(shard, "copies"), k, copy) {
+				prom_series(w->out, f->name, "", "pool", p->name, "server",
+					    text_of(shard, "server"), "address",
+					    text_of(copy, "address"), "id", text_of(copy, "id"),
+					    "role", text_of(copy, "role"), NULL);
+				prom_value(w->out, 1);
+			}
+		}
+	}
+}
+
 /* --- tables -------------------------------------------------------------------------------- */
 
 const struct prom_family prom_families[] = {
@@ -390,6 +461,24 @@ const struct prom_family prom_families[] = {
 	  emit_server_errors },
 	{ "twinring_server_latency_seconds", "histogram", "pool, server, le",
 	  "from a request queued for the server to its reply read", emit_server_latency },
+	{ "twinring_cluster_shards", "gauge", "pool", "primaries of a Redis Cluster",
+	  emit_cluster_shards },
+	{ "twinring_cluster_slots", "gauge", "pool, server", "slots that a shard owns",
+	  emit_cluster_slots },
+	{ "twinring_cluster_slots_without_owner", "gauge", "pool",
+	  "slots whose keys fail, because no node owns them; 16384 while the proxy has no map",
+	  emit_cluster_unowned },
+	{ "twinring_cluster_slots_moving", "gauge", "pool",
+	  "slots that a node marks as migrating or importing", emit_cluster_moving },
+	{ "twinring_cluster_down", "gauge", "pool", "1 while the Cluster says cluster_state:fail",
+	  emit_cluster_down },
+	{ "twinring_cluster_map_trouble", "gauge", "pool",
+	  "1 while no node tells the proxy the slots, so that its map is missing or may be old",
+	  emit_cluster_trouble },
+	{ "twinring_cluster_node", "gauge", "pool, server, address, id, role",
+	  "always 1; one for each node of a shard. role: primary, replica, or away if it has "
+	  "failed",
+	  emit_cluster_nodes },
 	{ "twinring_heap_bytes", "gauge", "", "memory in use in malloc's heaps", emit_heap },
 	{ "process_start_time_seconds", "gauge", "", "unix time", emit_start_time },
 	{ "process_cpu_seconds_total", "counter", "", "user and system time", emit_cpu },

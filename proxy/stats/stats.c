@@ -144,6 +144,7 @@ void stats_pool_unref(struct stats_pool *p)
 	}
 	free(p->slots);
 	free(p->at_reset);
+	json_decref(p->cluster);
 	free(p->recent);
 	notable_free(&p->notable);
 	heavy_free(&p->heavy);

@@ -114,6 +114,7 @@ struct stats_pool {
 	/* Main only: command_times.h. The newest is first; NULL: not made yet. */
 	struct command_note *command_notes[COMMAND_NOTES];
 	uint64_t local_cache_limit_bytes; /* main only; 0: the pool has no local cache */
+	struct json_t *cluster; /* main only: process/cluster_status.h; NULL: no Redis Cluster */
 	uint32_t workers;
 	struct stats_pool *next;      /* private to this folder from here */
 	struct stats_server *servers; /* in the order they came: hh.next */

@@ -234,6 +234,10 @@ function copyRows(servers) {
 		s.copies.map((c) => [s.server, c.address, c.rack || "–", c.role, show(c.lag_bytes)]));
 }
 
+/* Only the shards of a Redis Cluster have slots. */
+const slotRows = (servers) => servers.filter((s) => isNumber(s.slots))
+	.map((s) => [s.server, show(s.slots), s.slot_text || "–"]);
+
 function fillErrors(element, perSecond) {
 	setText(element, show(perSecond));
 	element.classList.toggle("some", perSecond > 0);
@@ -251,7 +255,8 @@ function fillServer(tr, server, i, points, atMs) {
 	const state = server.state === "up" && server.isSlow ? "slow" : server.state;
 	setClass(find(".key", tr), "key c" + i % COLORS);
 	setText(find(".name", tr), server.server);
-	setText(find("th small", tr), server.primary || server.address || "");
+	setText(find("th small", tr), isNumber(server.slots) ? `${show(server.slots)} slots`
+		: server.primary || server.address || "");
 	setText(find(".share", tr), showShare(server));
 	setClass(find(".state", tr), "state " + (STATE_COLORS[state] || ""));
 	setText(find(".state span", tr), state);
@@ -318,6 +323,7 @@ function fillPool(section, words, doc, fleet) {
 	drawRing(find(".ring", section), words, known.servers);
 	fillList(find("tbody", section), known.servers, copyOf("server"),
 		(tr, server, i) => fillServer(tr, server, i, lines[i], doc.at_ms));
+	fillTable(find(".slots", section), slotRows(known.servers), [1]);
 	fillTable(find(".copies", section), copyRows(known.servers), [4]);
 }
 

@@ -10,7 +10,9 @@
 #include "common/model/pool/pool_text.h"
 #include "common/model/topology_change.h"
 #include "common/model/topology_message.h"
+#include "common/ring/slot.h"
 #include "proxy/core/trace.h"
+#include "proxy/process/cluster_status.h"
 #include "proxy/process/replica_report.h"
 #include "proxy/process/control/notable_json.h"
 #include "proxy/process/control/usage_json.h"
@@ -322,6 +324,13 @@ static enum err control_topology_show(void *ctx, const json_t *params, json_t **
 	*result_out = topology_to_json(p->snapshot->topology);
 	const char *name;
 	json_t *member;
+	/* A Redis Cluster has its seeds, so that the answer is a valid topology. */
+	for (uint32_t i = 0; i < p->topology->pool_count; i++) {
+		const struct pool_spec *pool = &p->topology->pools[i];
+		if (pool_is_cluster(pool))
+			json_object_set_new(json_object_get(*result_out, "pools"), pool->name,
+					    pool_spec_to_json(pool));
+	}
 	json_object_foreach (json_object_get(*result_out, "pools"), name, member)
 		pool_json_add_auto(member);
 	json_object_foreach (json_object_get(*result_out, "transitions"), name, member)
@@ -378,6 +387,8 @@ static enum err control_pool_show(void *ctx, const json_t *params, json_t **resu
 	for (uint32_t i = 0; i < pool->spec->server_count; i++)
 		json_array_append_new(servers, control_describe_server(ctx, pool, i));
 	json_object_set_new(*result_out, "members", servers);
+	json_t *cluster = cluster_status_of(ctx, pool->spec);
+	if (cluster) json_object_set_new(*result_out, "cluster", cluster);
 	return ERR_NONE;
 }
 
@@ -418,6 +429,8 @@ static enum err control_route_trace(void *ctx, const json_t *params, json_t **re
 	json_t *leaf = json_object_get(way, "child");
 	*result_out = json_is_object(leaf) ? json_copy(leaf) : json_pack("{s:n}", "server");
 	json_object_set_new(*result_out, "route", way);
+	if (pool_is_cluster(pool->spec))
+		json_object_set_new(*result_out, "slot", json_integer(slot_of_key(key)));
 	return ERR_NONE;
 }
 
@@ -509,6 +522,9 @@ static void health_tell(struct proxy *p, enum control_topic topic)
 	json_t *slow = slowness_report(p->stats);
 	if (json_object_size(slow) > 0) json_object_set(event, "slow_servers", slow);
 	json_decref(slow);
+	json_t *clusters = cluster_status_all(p);
+	if (json_object_size(clusters) > 0) json_object_set(event, "clusters", clusters);
+	json_decref(clusters);
 	if (!lists_all) json_object_set_new(event, "troubled", json_true());
 	control_broadcast(p->control, topic, event);
 	json_decref(event);
@@ -531,6 +547,7 @@ static enum err control_faults(void *ctx, const json_t *params, json_t **result_
 	*result_out = json_pack("{s:o, s:o}", "faults", fault_watch_report(p->snapshot),
 				"dns_warnings", dns_warnings(p));
 	json_object_set_new(*result_out, "slow_servers", slowness_report(p->stats));
+	json_object_set_new(*result_out, "clusters", cluster_status_all(p));
 	return ERR_NONE;
 }
 

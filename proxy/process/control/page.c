@@ -5,10 +5,12 @@
 #include "common/base/clock.h"
 #include "common/model/pool/diagnosis.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/usage/cluster_report.h"
 #include "common/model/usage/findings.h"
 #include "common/model/usage/slow_server.h"
 #include "common/model/usage/usage.h"
 #include "common/net/ctlmsg.h"
+#include "proxy/process/cluster_status.h"
 #include "proxy/process/control/notable_json.h"
 #include "proxy/process/control/usage_json.h"
 #include "proxy/process/dns_warnings.h"
@@ -93,14 +95,35 @@ static bool describe_no_replica(const struct server_pool *pool, json_t *lines)
 	return found;
 }
 
+/* The shards of a Redis Cluster. This proxy's own failures add to what the Cluster says. */
+static json_t *describe_shards(const struct server_pool *pool, const json_t *cluster,
+			       const json_t *measured)
+{
+	static const char *const keys[] = { "state", "since", "why" };
+	json_t *list = cluster_report_servers(cluster, json_object_get(measured, "servers")),
+	       *shard;
+	size_t i;
+	json_array_foreach (list, i, shard) {
+		const struct server_spec *spec = pool_spec_server(
+		    pool->spec, json_string_value(json_object_get(shard, "server")));
+		const struct pool_server *s =
+		    spec ? &pool->servers[spec - pool->spec->servers] : NULL;
+		if (!s || strcmp(describe_state(s), "up") == 0) continue;
+		json_t *own = describe_server(s, json_null(), NULL);
+		for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++)
+			json_object_set(shard, keys[k], json_object_get(own, keys[k]));
+		json_decref(own);
+	}
+	return list;
+}
+
 /* `same`: the pool in the answer before, by the same snapshot; its shares still hold. NULL: compute
  * them. */
-static json_t *describe_servers(const struct server_pool *pool, const json_t *traffic,
-				const json_t *same)
+static json_t *describe_ring(const struct server_pool *pool, const json_t *measured,
+			     const json_t *same)
 {
-	const json_t *measured = json_object_get(traffic, pool->spec->name);
 	const json_t *before = json_object_get(same, "servers");
-	json_t *hits = json_object_get(measured, "hit_percent"), *list = json_array();
+	json_t *list = json_array();
 	bool random = pool->spec->distribution == RING_RANDOM;
 	double *shares = same || random ? NULL : ring_shares(pool->ring, pool->spec->server_count);
 	for (uint32_t i = 0; i < pool->spec->server_count; i++) {
@@ -113,6 +136,17 @@ static json_t *describe_servers(const struct server_pool *pool, const json_t *tr
 							  s->spec->ring_name)));
 	}
 	free(shares);
+	return list;
+}
+
+/* `cluster`: the pool's report if it is a Redis Cluster, else NULL. */
+static json_t *describe_servers(const struct server_pool *pool, const json_t *cluster,
+				const json_t *traffic, const json_t *same)
+{
+	const json_t *measured = json_object_get(traffic, pool->spec->name);
+	json_t *hits = json_object_get(measured, "hit_percent");
+	json_t *list = cluster ? describe_shards(pool, cluster, measured)
+			       : describe_ring(pool, measured, same);
 	json_t *out =
 	    json_pack("{s:s, s:O?, s:O?, s:o, s:o}", "pool", pool->spec->name, "requests_per_s",
 		      json_object_get(measured, "requests_per_s"), "errors_per_s",
@@ -211,12 +245,25 @@ static bool describe_slow(const struct server_pool *pool, json_t *lines)
 	return found;
 }
 
-/* {"pool", "word", "color", "lines", "moved_percent", "rank"} */
-static json_t *describe_story(const struct proxy *p, const struct server_pool *pool)
+/* Add the lines of this kind about a Redis Cluster. True: there is one. */
+static bool describe_cluster(const json_t *cluster, enum cluster_condition kind, json_t *lines)
+{
+	json_t *more = cluster_report_lines(cluster, kind);
+	const bool found = json_array_size(more) > 0;
+	json_array_extend(lines, more);
+	json_decref(more);
+	return found;
+}
+
+/* {"pool", "word", "color", "lines", "moved_percent", "rank"}. `cluster`: as above. */
+static json_t *describe_story(const struct proxy *p, const struct server_pool *pool,
+			      const json_t *cluster)
 {
 	const struct pool_spec *spec = pool->spec;
 	json_t *lines = json_array();
-	const bool is_down = describe_no_primary(pool, lines);
+	const bool is_down = cluster ? describe_cluster(cluster, CLUSTER_DOWN, lines)
+				     : describe_no_primary(pool, lines);
+	describe_cluster(cluster, CLUSTER_DEGRADED, lines);
 	int rank = describe_failures(p, pool, lines);
 	const char *word = is_down ? "DOWN" : rank > RANK_OK ? "DEGRADED" : NULL;
 	if (spec->transition) {
@@ -225,12 +272,16 @@ static json_t *describe_story(const struct proxy *p, const struct server_pool *p
 							 "twinringctl status say how far"));
 	}
 	if (describe_lacks(pool, lines) && !word) word = "AT RISK";
-	if (describe_no_replica(pool, lines) && !word) word = "AT RISK";
+	if (!cluster && describe_no_replica(pool, lines) && !word) word = "AT RISK";
+	if (describe_cluster(cluster, CLUSTER_AT_RISK, lines) && !word) word = "AT RISK";
+	if (describe_cluster(cluster, CLUSTER_MOVING, lines) && !word) word = "MOVING";
 	if (describe_slow(pool, lines) && !word) word = "SLOW";
 	if (word && rank == RANK_OK) rank = RANK_NOTE;
-	if (!word)
+	if (!word && cluster) json_array_append_new(lines, cluster_report_sum(cluster));
+	else if (!word)
 		json_array_append_new(lines, json_sprintf("%u server%s", spec->server_count,
 							  spec->server_count == 1 ? "" : "s"));
+	describe_cluster(cluster, CLUSTER_WARNING, lines);
 	const char *color = rank > RANK_NOTE ? "red" : rank > RANK_OK ? "yellow" : "green";
 	return json_pack("{s:s, s:s, s:s, s:o, s:n, s:i}", "pool", spec->name, "word",
 			 word ? word : "OK", "color", color, "lines", lines, "moved_percent",
@@ -322,11 +373,13 @@ json_t *proxy_describe(void *ctx, const json_t *traffic, const json_t *last)
 	for (uint32_t i = 0; s && i < s->topology->pool_count; i++) {
 		const struct server_pool *pool = s->pools[i];
 		const char *name = pool->spec->name;
-		json_array_append_new(stories, describe_story(p, pool));
-		json_array_append_new(servers,
-				      describe_servers(pool, traffic, describe_find(before, name)));
-		json_array_append_new(pools, json_pack("{s:s, s:i}", "pool", name, "servers",
-						       (int)pool->spec->server_count));
+		json_t *cluster = cluster_status_of(p, pool->spec);
+		json_array_append_new(stories, describe_story(p, pool, cluster));
+		json_array_append_new(
+		    servers, describe_servers(pool, cluster, traffic, describe_find(before, name)));
+		json_array_append_new(pools,
+				      json_pack("{s:s, s:i, s:o*}", "pool", name, "servers",
+						(int)pool->spec->server_count, "cluster", cluster));
 	}
 	json_t *usage = usage_json(p);
 	if (!p->config->proxy.page_keys) usage_hide_keys(usage);

@@ -1,0 +1,24 @@
+/* cluster_status.h - tell operators what this proxy knows of each Redis Cluster. The reports are
+ * those of common/model/usage/cluster_report.h.
+ *
+ * Threads:   main only.
+ * Ownership: results are new references. The pool's entry in the statistics owns its report.
+ * Errors:    none.
+ */
+#ifndef TWINRING_PROXY_PROCESS_CLUSTER_STATUS_H
+#define TWINRING_PROXY_PROCESS_CLUSTER_STATUS_H
+
+#include "common/client/cluster_map.h"
+#include "proxy/process/state.h"
+
+/* NULL: the pool is no Redis Cluster. */
+json_t *cluster_status_of(const struct proxy *p, const struct pool_spec *pool);
+/* {POOL: REPORT} of all Redis Clusters. */
+json_t *cluster_status_all(const struct proxy *p);
+/* Bring the reports in the statistics up to date. */
+void cluster_status_to_stats(const struct proxy *p);
+
+/* "HOST:PORT": the name of the shard whose primary this node is. */
+json_t *cluster_node_name(const struct cluster_node *node);
+
+#endif
