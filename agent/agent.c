@@ -264,6 +264,7 @@ static void agent_on_health(void *ctx, const char *proxy, const json_t *event)
 	agent_note_hits(a, proxy, event);
 	host_faults_note(&a->registration.faults, proxy, event, clock_now_us());
 	host_slowness_note(&a->registration.slowness, proxy, event, clock_now_us());
+	host_clusters_note(&a->registration.clusters, proxy, event, clock_now_us());
 }
 
 static void agent_on_decision(void *ctx, const char *what, const char *pool, const char *server,

@@ -101,6 +101,12 @@ static enum ctl_exit set_find(struct rack_pools *out, const struct topology *t, 
 	} else if (name != NULL && member == NULL) {
 		ctl_say("there is no file, route or pool '%s'", name);
 		return CTL_REFUSED;
+	} else if (member != NULL && pool_is_cluster(member)) {
+		ctl_say(
+		    "%s is a Redis Cluster, and Twinring changes nothing in it. The Cluster's own "
+		    "tools compare its nodes: `redis-cli --cluster check`",
+		    name);
+		return CTL_REFUSED;
 	} else if (!set_of_any_route(out, t, member)) {
 		ctl_say("several routes have racks: name one of them");
 		return CTL_USAGE;

@@ -90,6 +90,7 @@ static void report_self(struct registration *r)
 	if (json_array_size(r->dead.report) > 0)
 		json_object_set(doc, "dead_proxies", r->dead.report);
 	host_slowness_report(&r->slowness, clock_now_us(), doc);
+	host_clusters_report(&r->clusters, clock_now_us(), doc);
 	char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
 	snprintf(path, sizeof(path), "agents/%.255s", r->host->config->id);
 	if (text && !r->left) keeper_set(r->host->keeper, path, slice_of(text), false);
@@ -248,4 +249,5 @@ void registration_fini(struct registration *r)
 	host_faults_fini(&r->faults);
 	dead_proxies_fini(&r->dead);
 	host_slowness_fini(&r->slowness);
+	host_clusters_fini(&r->clusters);
 }

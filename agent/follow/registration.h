@@ -10,6 +10,7 @@
 
 #include "agent/follow/dead_proxies.h"
 #include "agent/follow/follower.h"
+#include "agent/follow/host_clusters.h"
 #include "agent/follow/host_faults.h"
 #include "agent/follow/host_slowness.h"
 
@@ -21,6 +22,7 @@ struct registration {
 	bool left;     /* registration_leave() has deregistered this agent, or is about to */
 	uint64_t dropped_version; /* of the topology, when removed pools were last dropped */
 	struct host_slowness slowness;
+	struct host_clusters clusters;
 	struct host_faults faults;
 	struct dead_proxies dead;
 };

@@ -1,5 +1,6 @@
 #include "agent/view/local_report.h"
 
+#include "agent/view/cluster_view.h"
 #include "agent/view/cost.h"
 #include "agent/view/fault_list.h"
 #include "agent/view/local_proxies.h"
@@ -11,25 +12,27 @@
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/topology_message.h"
+#include "common/model/usage/cluster_report.h"
 #include "common/model/usage/slow_server.h"
 
-/* {"faults": {POOL: REPORT}, "dns_warnings": {POOL: TEXT}, "slow_servers"} of all proxies. An older
- * proxy does not know the method. */
+/* {"faults": {POOL: REPORT}, "dns_warnings": {POOL: TEXT}, "slow_servers", "clusters"} of all
+ * proxies. An older proxy does not know the method. */
 static json_t *read_faults(const struct local_question *q)
 {
 	struct err_at ignored;
 	json_t *answers = proxies_ask(q->paths, "faults", q->timeout_ms, &ignored);
 	json_t *sum = json_object(), *dns = json_object(), *answer = NULL;
-	json_t *slow = json_object();
+	json_t *slow = json_object(), *clusters = json_object();
 	const char *path = NULL;
 	json_object_foreach (answers, path, answer) {
 		slow_pools_add(slow, json_object_get(answer, "slow_servers"), "");
+		cluster_reports_add(clusters, json_object_get(answer, "clusters"));
 		fault_reports_add(sum, json_object_get(answer, "faults"), SIZE_MAX);
 		json_object_update(dns, json_object_get(answer, "dns_warnings"));
 	}
 	json_decref(answers);
-	return json_pack("{s:o, s:o, s:o}", "faults", sum, "dns_warnings", dns, "slow_servers",
-			 slow);
+	return json_pack("{s:o, s:o, s:o, s:o}", "faults", sum, "dns_warnings", dns, "slow_servers",
+			 slow, "clusters", clusters);
 }
 
 static json_t *ejection_json(const struct pool_spec *pool, const struct server_spec *s,
@@ -41,13 +44,17 @@ static json_t *ejection_json(const struct pool_spec *pool, const struct server_s
 			 pool->failover == FAILOVER_ERROR);
 }
 
-/* A server that is marked down fails also while no client asks for its keys. */
-static void add_marked_down(const struct server_spec *s, json_t *faults)
+/* A server that is marked down fails also while no client asks for its keys. Takes `address`. */
+static void add_marked_down(const char *server, json_t *address, const json_t *traffic,
+			    json_t *faults)
 {
-	if (fault_list_find(faults, s->ring_name) != NULL) return;
-	json_array_append_new(faults, json_pack("{s:s, s:o, s:s, s:n}", "server", s->ring_name,
-						"address", address_json(s), "error",
-						fault_name(FAULT_UNREACHABLE), "since"));
+	const json_t *own = json_object_get(json_object_get(traffic, "servers"), server);
+	if (json_is_true(json_object_get(own, "marked_down")) &&
+	    fault_list_find(faults, server) == NULL)
+		json_array_append_new(faults, json_pack("{s:s, s:O, s:s, s:n}", "server", server,
+							"address", address, "error",
+							fault_name(FAULT_UNREACHABLE), "since"));
+	json_decref(address);
 }
 
 static void mark_new_addresses(const struct pool_spec *pool, const json_t *faults)
@@ -74,7 +81,7 @@ static json_t *transition_json(const struct pool_spec *pool)
 static json_t *copies_of(const struct pool_spec *pool, const json_t *traffic)
 {
 	json_t *out = json_object();
-	for (uint32_t i = 0; i < pool->server_count; i++) {
+	for (uint32_t i = 0; !pool_is_cluster(pool) && i < pool->server_count; i++) {
 		const char *name = pool->servers[i].ring_name;
 		json_t *own = json_object_get(json_object_get(traffic, "servers"), name);
 		if (json_object_get(own, "primary") != NULL) json_object_set(out, name, own);
@@ -82,20 +89,26 @@ static json_t *copies_of(const struct pool_spec *pool, const json_t *traffic)
 	return out;
 }
 
-static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
-			 const json_t *report, const json_t *traffic)
+/* `told`: read_faults(). */
+static json_t *pool_json(const struct topology *t, const struct pool_spec *pool, const json_t *told,
+			 const json_t *traffic)
 {
+	const json_t *report = json_object_get(json_object_get(told, "faults"), pool->name), *shard;
+	json_t *cluster = json_object_get(json_object_get(told, "clusters"), pool->name);
+	size_t k;
 	json_t *ejected = json_array(), *faults = json_object_get(report, "faults");
 	const json_int_t percent = out_integer(report, "failed_percent");
 	faults = faults != NULL ? json_deep_copy(faults) : json_array();
 	mark_new_addresses(pool, faults);
-	for (uint32_t i = 0; i < pool->server_count; i++) {
+	json_array_foreach (json_object_get(cluster, "shards"), k, shard)
+		add_marked_down(out_string(shard, "server"),
+				json_string(out_string(shard, "server")), traffic, faults);
+	for (uint32_t i = 0; !pool_is_cluster(pool) && i < pool->server_count; i++) {
 		const struct server_spec *s = &pool->servers[i];
 		const json_t *own =
 		    json_object_get(json_object_get(traffic, "servers"), s->ring_name);
 		if (s->ejected) json_array_append_new(ejected, ejection_json(pool, s, own));
-		else if (json_is_true(json_object_get(own, "marked_down")))
-			add_marked_down(s, faults);
+		else add_marked_down(s->ring_name, address_json(s), traffic, faults);
 	}
 	const bool is_from_file = t->lineage == NULL || t->lineage[0] == '\0';
 	json_t *replicated = copies_of(pool, traffic);
@@ -111,6 +124,7 @@ static json_t *pool_json(const struct topology *t, const struct pool_spec *pool,
 	    pool->transition != NULL ? "moving" : "ok", "from_file", is_from_file, "servers",
 	    (int)pool->server_count, "ejected", ejected, "faults", faults, "failed_percent",
 	    percent > 0 ? json_integer(percent) : json_null(), "transition", transition_json(pool));
+	if (pool_is_cluster(pool)) cluster_view_add(pool, cluster, out);
 	fault_lacks_add(out, report);
 	pool_faults_diagnose(&scene, out);
 	json_decref(replicated);
@@ -127,9 +141,7 @@ static void add_pools(const struct local_question *q, const struct topology *t,
 		if (q->pool != NULL && strcmp(q->pool, spec->name) != 0) continue;
 		if (json_object_get(seen, spec->name) != NULL) continue;
 		json_object_set_new(seen, spec->name, json_true());
-		json_t *pool = pool_json(
-		    t, spec, json_object_get(json_object_get(faults, "faults"), spec->name),
-		    json_object_get(q->traffic, spec->name));
+		json_t *pool = pool_json(t, spec, faults, json_object_get(q->traffic, spec->name));
 		json_t *dns = json_object_get(json_object_get(faults, "dns_warnings"), spec->name);
 		if (dns != NULL) json_object_set_new(pool, "warnings", json_pack("[O]", dns));
 		pool_slowness_add(pool, faults, "");

@@ -64,7 +64,9 @@ static bool add_fault(const struct diagnosis_scene *scene, const struct pool_sta
 	if (fault_by_name(out_string(fault, "error")) == FAULT_MOVING && state->transition == NULL)
 		return false;
 	if (is_mended_by_copies(scene, fault) || diagnosis_is_outdated(scene, fault)) return false;
-	if (*name == '\0' || ring == NULL) return fault_list_add(list, fault) != NULL;
+	/* The tree has only the seeds of a Redis Cluster, and proxies name its primaries. */
+	if (*name == '\0' || ring == NULL || pool_is_cluster(ring))
+		return fault_list_add(list, fault) != NULL;
 	if (has_address(now, address)) {
 		const struct ejection *e = pool_state_ejection(state, name);
 		return (e == NULL || e->returning) && fault_list_add(list, fault) != NULL;
@@ -205,6 +207,7 @@ static void count_vote(const struct pool_view *v, const json_t *pool, const json
 	const char *node = out_string(vote, "server"), *address = out_string(vote, "address");
 	const struct server_spec *s = server_of_node(view_pool(v), node);
 	if (s == NULL || pool_state_ejection(&v->state, s->ring_name) != NULL) return;
+	if (pool_is_cluster(view_pool(v))) return; /* `s` is a seed, and is never ejected */
 	const char *primary = primary_of(pool, s->ring_name);
 	const bool has_no_primary = s->replicas.count > 0 && *primary == '\0';
 	if (*address != '\0' && !has_address(s, address) && strcmp(primary, address) != 0 &&

@@ -14,6 +14,7 @@
 #include "common/model/pool/fault.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
+#include "common/model/usage/cluster_report.h"
 #include "common/net/ctlmsg.h"
 
 /* The servers of a pool, now and after its transition. */
@@ -191,11 +192,24 @@ static json_t *list_json(json_t *servers, const json_t *measured, const json_t *
 	return out;
 }
 
+/* The shards of a Redis Cluster take the place of its seeds. */
+static json_t *shards_json(const json_t *traffic, const json_t *status)
+{
+	const json_t *measured = json_object_get(traffic, out_string(status, "pool"));
+	json_t *cluster = json_object_get(status, "cluster");
+	json_t *out =
+	    list_json(cluster_report_servers(cluster, json_object_get(measured, "servers")),
+		      measured, status);
+	json_object_set(out, "cluster", cluster);
+	return out;
+}
+
 json_t *servers_json(const struct pool_view *v, const json_t *traffic, const json_t *status,
 		     json_t *known)
 {
 	struct rings r;
 	const json_t *pool = json_object_get(traffic, v->name);
+	if (json_object_get(status, "cluster") != NULL) return shards_json(traffic, status);
 	rings_read(v, known, &r);
 	json_t *servers = servers_of(&v->state, &r, json_object_get(pool, "servers"));
 	for (size_t i = 0; i < json_array_size(servers); i++)
@@ -209,6 +223,7 @@ json_t *servers_of_proxy(const struct pool_spec *pool, const json_t *traffic, co
 	struct rings r;
 	struct ring *ring = NULL;
 	const struct pool_spec *then = pool->transition != NULL ? pool->transition->next : NULL;
+	if (pool_is_cluster(pool)) return shards_json(traffic, status);
 	if (rings_begin(pool, then, &r)) {
 		pool_ring_build(pool, &ring);
 		rings_count(ring, &r);

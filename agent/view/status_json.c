@@ -1,4 +1,5 @@
 
+#include "agent/view/cluster_view.h"
 #include "agent/view/status_json.h"
 
 #include <stdio.h>
@@ -15,6 +16,7 @@
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/replication.h"
 #include "common/model/pool/transition.h"
+#include "common/model/usage/cluster_report.h"
 
 /* --- a transition ------------------------------------------------------------------------- */
 
@@ -384,7 +386,7 @@ bool report_is_good(const json_t *doc)
 	json_t *one, *p;
 	json_array_foreach (json_object_get(doc, "pools"), i, one)
 		if (strcmp(out_string(one, "state"), "ok") != 0 || !replicas_are_good(one) ||
-		    json_is_object(json_object_get(one, "problem")) ||
+		    !cluster_view_is_good(one) || json_is_object(json_object_get(one, "problem")) ||
 		    json_array_size(json_object_get(one, "blocked_on")) > 0 ||
 		    json_array_size(json_object_get(one, "faults")) > 0 ||
 		    json_array_size(json_object_get(one, "ejected")) > 0)
@@ -441,6 +443,14 @@ static void note_no_pools(const json_t *agents)
 	}
 }
 
+static void pool_add_cluster(const struct pool_view *v, const json_t *agents, json_t *pool)
+{
+	if (view_pool(v) == NULL || !pool_is_cluster(view_pool(v))) return;
+	json_t *report = cluster_report_of_hosts(agents, v->name);
+	cluster_view_add(view_pool(v), report, pool);
+	json_decref(report);
+}
+
 enum store_rc report_of(struct store_client *c, const struct pool_views *views, json_t **out)
 {
 	int64_t version = 0;
@@ -468,11 +478,15 @@ enum store_rc report_of(struct store_client *c, const struct pool_views *views, 
 	for (i = 0; i < views->count; i++) {
 		const struct pool_view *v = &views->items[i];
 		json_t *pool = json_array_get(json_object_get(doc, "pools"), i);
+		pool_add_cluster(v, json_object_get(doc, "agents"), pool);
 		pool_faults_add(c, v, doc, pool);
 		pool_slowness_add_hosts(pool, json_object_get(doc, "agents"));
 		json_object_set_new(pool, "health",
 				    pool_health(pool, out_integer(v->status, "since")));
 	}
+	/* Each host has nearly the same map, and the pools have the best one. */
+	json_array_foreach (json_object_get(doc, "agents"), i, agent)
+		json_object_del(agent, "clusters");
 	return e;
 }
 

@@ -12,6 +12,7 @@
 #include "common/model/pool/advice.h"
 #include "common/model/pool/fault.h"
 #include "common/model/pool/transition.h"
+#include "common/model/usage/cluster_report.h"
 
 enum { NAMES_SHOWN = 6 };
 
@@ -326,6 +327,15 @@ static void say_copies(const json_t *pool, enum replica_trouble trouble, enum ou
 	json_decref(lines);
 }
 
+static void say_cluster(const json_t *pool, enum cluster_condition kind, enum out_color color,
+			const char *word, struct pool_story *s)
+{
+	json_t *lines = cluster_report_lines(json_object_get(pool, "cluster"), kind), *line;
+	size_t i;
+	json_array_foreach (lines, i, line) say(s, color, word, "%s", json_string_value(line));
+	json_decref(lines);
+}
+
 static void say_transition(const char *pool, const json_t *t, struct pool_story *s)
 {
 	bool paused = json_is_true(json_object_get(t, "paused"));
@@ -391,6 +401,8 @@ static void say_waits(const json_t *pool, struct pool_story *s)
 static void say_failures(const json_t *pool, struct pool_story *s)
 {
 	say_copies(pool, REPLICAS_NO_PRIMARY, COLOR_RED, "DOWN", s);
+	say_cluster(pool, CLUSTER_DOWN, COLOR_RED, "DOWN", s);
+	say_cluster(pool, CLUSTER_DEGRADED, COLOR_RED, "DEGRADED", s);
 	json_int_t count = s->word != NULL;
 	const char *server;
 	const json_t *copies;
@@ -419,6 +431,19 @@ static void say_slow(const json_t *pool, struct pool_story *s)
 	json_decref(lines);
 }
 
+static void say_well(const json_t *pool, struct pool_story *s)
+{
+	const json_t *cluster = json_object_get(pool, "cluster");
+	const json_int_t servers = out_integer(pool, "servers");
+	char protection[REPLICAS_SUM_MAX];
+	replicas_sum(pool, protection);
+	json_t *sum = cluster != NULL ? cluster_report_sum(cluster)
+				      : json_sprintf("%lld server%s%s", (long long)servers,
+						     servers == 1 ? "" : "s", protection);
+	say(s, COLOR_GREEN, "OK", "%s", json_string_value(sum));
+	json_decref(sum);
+}
+
 /* Call it after each kind of problem: the first one that has a line counts. */
 static void rank_as(struct pool_story *s, enum story_rank rank)
 {
@@ -436,6 +461,9 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	rank_as(out, RANK_REFUSED);
 	say_all_ejected(pool, false, out);
 	rank_as(out, RANK_SERVER_OUT);
+	say_cluster(pool, CLUSTER_AT_RISK, COLOR_YELLOW, "AT RISK", out);
+	rank_as(out, RANK_AT_RISK);
+	say_cluster(pool, CLUSTER_MOVING, COLOR_YELLOW, "MOVING", out);
 	say_transition(name, json_object_get(pool, "transition"), out);
 	rank_as(out, RANK_CHANGING);
 	say_copies(pool, REPLICAS_UNPROTECTED, COLOR_YELLOW, "AT RISK", out);
@@ -446,13 +474,8 @@ void pool_story(const json_t *pool, struct pool_story *out)
 	say_waits(pool, out);
 	say_slow(pool, out);
 	rank_as(out, RANK_CHANGING);
-	if (out->word == NULL) {
-		json_int_t servers = out_integer(pool, "servers");
-		char protection[REPLICAS_SUM_MAX];
-		replicas_sum(pool, protection);
-		say(out, COLOR_GREEN, "OK", "%lld server%s%s", (long long)servers,
-		    servers == 1 ? "" : "s", protection);
-	}
+	if (out->word == NULL) say_well(pool, out);
+	say_cluster(pool, CLUSTER_WARNING, COLOR_NONE, "OK", out);
 	say_copies(pool, REPLICAS_WARNING, COLOR_NONE, "OK", out);
 	if (*out_string(pool, "server_problem") != '\0')
 		say(out, COLOR_NONE, "OK", "warning: %s", out_string(pool, "server_problem"));
@@ -486,7 +509,8 @@ json_t *pool_health(const json_t *pool, json_int_t status_since_ms)
 	const bool is_well = s.rank == RANK_OK;
 	/* The status of a transition changes all the time. */
 	if (s.since_ms == 0 && (s.rank == RANK_REFUSED || s.rank == RANK_CHANGING) &&
-	    !json_is_object(json_object_get(pool, "transition")))
+	    !json_is_object(json_object_get(pool, "transition")) &&
+	    out_integer(json_object_get(pool, "cluster"), "slots_moving") == 0)
 		s.since_ms = status_since_ms;
 	if (s.help == NULL && !is_well) s.help = line_with_command(s.lines);
 	json_t *out = json_pack("{s:s, s:o, s:O?, s:O?}", "word", s.word, "since",

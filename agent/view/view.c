@@ -289,6 +289,7 @@ static json_t *agent_of(const char *id, const json_t *from, bool live, int64_t w
 		take(out, from, "dead_proxies");
 	if (live && json_is_object(json_object_get(from, "slow_servers")))
 		take(out, from, "slow_servers");
+	if (live && json_is_object(json_object_get(from, "clusters"))) take(out, from, "clusters");
 	return out;
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/ctl/args.h"
+#include "agent/ctl/cluster_guard.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/replica_losses.h"
 #include "agent/ctl/spec/replica_guard.h"
@@ -236,6 +237,7 @@ static enum ctl_exit promote_run(struct ctl *c, const struct args *a)
 	char node[NODE_NAME_MAX];
 	p.wish.lose_writes = args_option(a, "lose-writes") != NULL;
 	enum ctl_exit e = views_read(c, p.pool, VIEW_STATE, &views);
+	if (e == CTL_OK) e = cluster_guard(a->command, views.items);
 	if (e == CTL_OK) e = prepare(&p, views.items, a->count > 2 ? a->operands[2] : NULL);
 	views_fini(&views);
 	if (e != CTL_OK) return e;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "agent/ctl/args.h"
+#include "agent/ctl/cluster_guard.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/spec/replica_guard.h"
 #include "agent/ctl/spec/replica_watch.h"
@@ -15,6 +16,7 @@
 
 struct replica_change {
 	struct ctl *ctl;
+	const struct ctl_command *command;
 	const char *server;
 	struct replica_spec copy;
 	const char *address; /* of `copy`, as reports spell it */
@@ -34,6 +36,7 @@ static enum ctl_exit replica_text(void *ctx, const struct pool_view *now, struct
 			now->name);
 		return CTL_REFUSED;
 	}
+	if (cluster_guard(change->command, now) != CTL_OK) return CTL_REFUSED;
 	enum ctl_exit e = server_find(now, change->server, &index);
 	if (e != CTL_OK && view_pool(now) != NULL &&
 	    pool_spec_server(view_pool(now), change->server) != NULL)
@@ -68,6 +71,7 @@ static enum ctl_exit replica_run(const struct args *a, struct replica_change *ch
 		change->copy.rack = xstrdup(rack);
 	}
 	json_t *address = replica_address_json(&change->copy.endpoint);
+	change->command = a->command;
 	change->server = s.replicas_of = a->operands[1];
 	change->address = s.copy = json_string_value(address);
 	s.pool = a->operands[0];

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "agent/ctl/args.h"
+#include "agent/ctl/cluster_guard.h"
 #include "agent/ctl/commands/commands.h"
 #include "agent/ctl/local_status.h"
 #include "agent/ctl/spec/replica_guard.h"
@@ -13,6 +14,7 @@
 #include "agent/ctl/spec/spec_change.h"
 #include "agent/ctl/spec/tokens.h"
 #include "agent/store/store_client.h"
+#include "agent/view/cluster_view.h"
 #include "agent/view/replica_text.h"
 #include "agent/view/replica_status.h"
 #include "agent/view/cost.h"
@@ -47,7 +49,8 @@ static enum ctl_exit server_text(void *ctx, const struct pool_view *now, struct 
 			now->name);
 		return CTL_REFUSED;
 	}
-	enum ctl_exit e = change->plan(change->args, now, edits, &count);
+	enum ctl_exit e = cluster_guard(change->args->command, now);
+	if (e == CTL_OK) e = change->plan(change->args, now, edits, &count);
 	if (e == CTL_OK) e = spec_change_edits(now, edits, count, text_out);
 	for (uint32_t i = 0; i < SERVER_EDITS_MAX; i++) json_decref(edits[i].value);
 	return e;
@@ -316,7 +319,7 @@ static enum ctl_exit change_text(void *ctx, const struct pool_view *now, struct 
 	const struct ring_change *change = ctx;
 	const struct args *a = change->args;
 	struct edit edits[CTL_OPERANDS_MAX * PLAN_EDITS + 1] = { 0 };
-	enum ctl_exit e = CTL_OK;
+	enum ctl_exit e = cluster_guard(a->command, now);
 	unsigned count = 0;
 	if (now->spec == NULL) {
 		out_issues(&now->issues);
@@ -771,6 +774,7 @@ static void print_pools(const json_t *pools, bool measured)
 			print_server(&t, out_string(p, "pool"), s);
 	table_print(&t, "no servers are in force");
 	replicas_print(pools);
+	cluster_view_print(pools);
 	json_array_foreach (pools, i, p) {
 		print_health(p);
 		const json_t *hits = json_object_get(p, "hit_percent");
@@ -828,7 +832,8 @@ const struct ctl_command cmd_servers = {
 	    "(--run-dir); without such a proxy they are left out. Without a source it shows only\n"
 	    "their pools. STATE: up; failing: requests fail there, on any host; out; joining,\n"
 	    "leaving and returning while keys move.\n"
-	    "A second table lists the copies of Redis servers with replicas: role, rack and lag.\n",
+	    "A second table lists the copies of Redis servers with replicas: role, rack and lag.\n"
+	    "A Redis Cluster has its shards as servers, and a third table lists their slots.\n",
 	.most = 1,
 	.first = OPERAND_POOL,
 	.run = servers_run,

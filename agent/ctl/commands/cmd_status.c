@@ -159,7 +159,7 @@ const struct ctl_command cmd_status = {
 	    "  MOVING    servers come or go, and keys move meanwhile; PAUSED: until an operator "
 	    "resumes\n"
 	    "  DEGRADED  clients get errors, a server refuses requests, or one is out of the ring\n"
-	    "  DOWN      a server with replicas has no primary\n"
+	    "  DOWN      a server with replicas has no primary, or a Redis Cluster serves no key\n"
 	    "  AT RISK   a server with replicas is not protected: no replica could take over\n"
 	    "  SLOW      a server is much slower than the others; --check does not count it\n"
 	    "  WAITING   for hosts that do not follow yet, or for a coordinator\n"

@@ -22,6 +22,7 @@
 #include "agent/view/status_text.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/model/usage/cluster_report.h"
 #include "common/model/usage/figure.h"
 #include "common/net/ctlmsg.h"
 
@@ -65,6 +66,7 @@ static json_t *top_pool(const json_t *status, const json_t *listed, const json_t
 	pool_story(status, &story);
 	if (story.color == COLOR_RED) json_object_set(out, "problems", story.lines);
 	json_object_set(out, "slow_servers", json_object_get(status, "slow_servers"));
+	json_object_set(out, "cluster", json_object_get(status, "cluster"));
 	pool_story_fini(&story);
 	json_object_set(out, "servers", json_object_get(listed, "servers"));
 	return out;
@@ -285,11 +287,12 @@ static const char *state_text(const json_t *server, char out[32])
 	return out;
 }
 
-enum { NAME_WIDTH_MAX = 12, ADDRESS_WIDTH_MAX = 21 };
+enum { NAME_WIDTH_MAX = 12, ADDRESS_WIDTH_MAX = 21, SHARD_WIDTH_MAX = 26 };
 
 /* The widths of a pool's table. */
 struct layout {
 	int name, address;
+	bool has_slots; /* in place of addresses, which are the names of a Cluster's shards */
 	/* These are left out if the state would have no room. */
 	bool has_p99, has_weight, has_bytes;
 };
@@ -309,8 +312,11 @@ static struct layout layout_of(const struct picture *p, const json_t *servers)
 	size_t i;
 	const json_t *s;
 	json_array_foreach (servers, i, s) {
-		const int name = (int)strnlen(out_string(s, "server"), NAME_WIDTH_MAX);
-		const int address = (int)strnlen(address_in_use(s), ADDRESS_WIDTH_MAX);
+		l.has_slots = json_object_get(s, "slots") != NULL;
+		const int name = (int)strnlen(out_string(s, "server"),
+					      l.has_slots ? SHARD_WIDTH_MAX : NAME_WIDTH_MAX);
+		const int address =
+		    l.has_slots ? 0 : (int)strnlen(address_in_use(s), ADDRESS_WIDTH_MAX);
 		if (name > l.name) l.name = name;
 		if (address > l.address) l.address = address;
 	}
@@ -326,7 +332,8 @@ static void draw_server(struct picture *p, const struct layout *l, const json_t 
 	const json_t *traffic = json_object_get(s, "traffic");
 	const json_t *share = json_object_get(s, "share_percent");
 	char ms[16], percent[16] = "-", state[32], weight[24] = "";
-	char p99[24] = "", bytes[24] = "";
+	char p99[24] = "", bytes[24] = "", slots[24];
+	snprintf(slots, sizeof(slots), "%lld", (long long)out_integer(s, "slots"));
 	if (l->has_p99)
 		snprintf(p99, sizeof(p99), " %6s",
 			 ms_text(json_object_get(traffic, "recent_p99_us"), ms));
@@ -339,7 +346,8 @@ static void draw_server(struct picture *p, const struct layout *l, const json_t 
 		snprintf(weight, sizeof(weight), " %6lld", (long long)out_integer(s, "weight"));
 	draw(p, strcmp(out_string(s, "state"), "up") == 0 ? COLOR_NONE : COLOR_RED,
 	     "%-*.*s %-*.*s%s %6s %7lld %6lld %6s%s%s %5lld %s", l->name, l->name,
-	     out_string(s, "server"), l->address, l->address, address_in_use(s), weight, percent,
+	     out_string(s, "server"), l->address, l->address,
+	     l->has_slots ? slots : address_in_use(s), weight, percent,
 	     (long long)out_integer(traffic, "requests_per_s"),
 	     (long long)out_integer(traffic, "errors_per_s"),
 	     ms_text(json_object_get(traffic, "latency_us"), ms), p99, bytes,
@@ -394,6 +402,23 @@ static void draw_local_cache(struct picture *p, const json_t *cache)
 	     figure_bytes(figure_of(cache, "limit_bytes")).text);
 }
 
+/* The problems of a pool have the lines about a Cluster already. */
+static void draw_cluster(struct picture *p, const json_t *pool)
+{
+	const json_t *cluster = json_object_get(pool, "cluster"), *line;
+	size_t i;
+	if (cluster == NULL || json_object_get(pool, "problems") != NULL) return;
+	json_t *sum = cluster_report_sum(cluster);
+	draw(p, COLOR_NONE, "%s", json_string_value(sum));
+	json_decref(sum);
+	for (enum cluster_condition kind = CLUSTER_AT_RISK; kind <= CLUSTER_WARNING; kind++) {
+		json_t *lines = cluster_report_lines(cluster, kind);
+		json_array_foreach (lines, i, line)
+			draw(p, COLOR_YELLOW, "%s", json_string_value(line));
+		json_decref(lines);
+	}
+}
+
 static void draw_pool(struct picture *p, const json_t *pool)
 {
 	size_t i;
@@ -415,12 +440,14 @@ static void draw_pool(struct picture *p, const json_t *pool)
 	     ms_text(json_object_get(pool, "recent_p50_us"), ms),
 	     ms_text(json_object_get(pool, "recent_p99_us"), p99));
 	draw_local_cache(p, json_object_get(pool, "local_cache"));
+	draw_cluster(p, pool);
 	draw_problems(p, pool);
 	draw_slow_servers(p, pool);
 	const struct layout l = layout_of(p, json_object_get(pool, "servers"));
 	draw(p, COLOR_NONE, "%-*s %-*s%s %6s %7s %6s %6s%s%s %5s %s", l.name, "SERVER", l.address,
-	     "ADDRESS", l.has_weight ? " WEIGHT" : "", "KEYS %", "REQ/S", "ERR/S", "MS",
-	     l.has_p99 ? "    P99" : "", l.has_bytes ? "   IN/S  OUT/S" : "", "CONNS", "STATE");
+	     l.has_slots ? "SLOTS" : "ADDRESS", l.has_weight ? " WEIGHT" : "", "KEYS %", "REQ/S",
+	     "ERR/S", "MS", l.has_p99 ? "    P99" : "", l.has_bytes ? "   IN/S  OUT/S" : "",
+	     "CONNS", "STATE");
 	json_array_foreach (json_object_get(pool, "servers"), i, s) draw_server(p, &l, s);
 }
 
@@ -558,6 +585,7 @@ static void top_draw(const json_t *doc, bool live)
 	json_array_foreach (pools, i, pool)
 		above += POOL_ROWS + json_array_size(json_object_get(pool, "servers")) +
 			 (json_object_get(pool, "local_cache") != NULL) +
+			 (json_object_get(pool, "cluster") != NULL) +
 			 json_object_size(json_object_get(pool, "slow_servers"));
 	if (above > rows / 2) above = rows / 2;
 	while (rows > 0 && most > 1 && above + rows_below(doc, most) > rows) most--;

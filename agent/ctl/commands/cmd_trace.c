@@ -15,6 +15,8 @@
 #include "common/model/pool/label.h"
 #include "common/model/pool/pool_text.h"
 #include "common/model/pool/ring_body.h"
+#include "common/model/usage/cluster_report.h"
+#include "common/ring/slot.h"
 
 /* --- one ring ------------------------------------------------------------------------------ */
 
@@ -33,7 +35,11 @@ static json_t *trace_plain(const struct pool_spec *p, struct slice key)
 		      "hash", hash_kind_name(p->hash), "server", "rule", "ring");
 	if (p->distribution == RING_RANDOM)
 		json_object_set_new(out, "rule", json_string("random: any server"));
-	else if (pool_ring_build(p, &ring) == ERR_NONE) {
+	else if (pool_is_cluster(p)) {
+		json_object_set_new(out, "slot", json_integer(slot_of_key(key)));
+		json_object_set_new(out, "rule",
+				    json_sprintf("slot %u of the Redis Cluster", slot_of_key(key)));
+	} else if (pool_ring_build(p, &ring) == ERR_NONE) {
 		uint32_t i = ring_lookup(ring, key, NULL);
 		trace_set_server(out, "server", p, i);
 		if (i != RING_NONE)
@@ -79,7 +85,8 @@ static json_t *trace_now(const struct pool_view *v, struct slice key, const stru
 	json_object_set_new(out, "epoch", json_integer((json_int_t)v->state.epoch));
 	json_object_set_new(out, "ring", json_string(v->state.ring));
 	json_object_set(out, "home", json_object_get(out, "server"));
-	if (p->distribution == RING_RANDOM || view_ring(v, VIEW_EJECTED, &ring) != ERR_NONE)
+	if (p->distribution == RING_RANDOM || pool_is_cluster(p) ||
+	    view_ring(v, VIEW_EJECTED, &ring) != ERR_NONE)
 		return out;
 	uint32_t i = ring_lookup(ring, key, NULL);
 	ring_free(&ring);
@@ -344,6 +351,21 @@ static void trace_show_primary(struct ctl *c, const struct pool_view *v, const j
 	json_decref(copies);
 }
 
+/* The tree has only the seeds of a Redis Cluster. The hosts report which shard has a slot. */
+static void trace_show_shard(struct ctl *c, const struct pool_view *v, const json_t *doc)
+{
+	static const char *const keys[] = { "server", "home", "address" };
+	json_t *trace = json_object_get(doc, "current"), *hosts = NULL;
+	if (json_object_get(trace, "slot") == NULL) return;
+	hosts_read(c->client, 0, &hosts);
+	json_t *report = cluster_report_of_hosts(hosts, v->name);
+	const json_t *shard = cluster_report_owner(report, (uint32_t)out_integer(trace, "slot"));
+	for (size_t i = 0; shard != NULL && i < sizeof(keys) / sizeof(keys[0]); i++)
+		json_object_set(trace, keys[i], json_object_get(shard, "server"));
+	json_decref(report);
+	json_decref(hosts);
+}
+
 enum { TRACE_LOG_MAX = 10000 };
 
 /* Pools that others fail over to matter too: read all of them. */
@@ -367,6 +389,7 @@ static enum ctl_exit trace_run(struct ctl *c, const struct args *a)
 		    trace_now(v, key, &all, all.count), "spec", trace_wanted(v, key), "proxies",
 		    trace_proxies(c, v->name, a->operands[1]));
 		trace_show_primary(c, v, doc);
+		trace_show_shard(c, v, doc);
 		if (doc == NULL) {
 			ctl_say("the key is not UTF-8");
 			e = CTL_USAGE;

@@ -22,6 +22,8 @@ static const char *rack_of(const struct pool_spec *p)
 /* Why the pool is no rack like `first`, or NULL. */
 static const char *pool_misfit(const struct pool_spec *p, const struct pool_spec *first)
 {
+	if (pool_is_cluster(p))
+		return "is a Redis Cluster, whose own tools keep its replicas equal";
 	if (p->protocol != first->protocol) return "speaks another protocol than the other racks";
 	if (p->distribution == RING_RANDOM) return "places its keys at random";
 	if (pool_is_replicated(p)) return "has replicas, which Redis keeps equal";

@@ -10,6 +10,8 @@
 
 #include "agent/change/reach.h"
 #include "agent/ctl/args.h"
+#include "agent/ctl/cluster_guard.h"
+#include "agent/ctl/routes_node.h"
 #include "agent/ctl/spec/change_wait.h"
 #include "agent/ctl/spec/edit.h"
 #include "agent/ctl/spec/new_settings.h"
@@ -32,6 +34,7 @@
 #include "common/model/pool/replication.h"
 #include "common/model/pool/ring_body.h"
 #include "common/model/pool/secret_mask.h"
+#include "common/model/routes/topology_routes.h"
 
 enum { CHANGE_ROUNDS = 5 };
 
@@ -72,6 +75,19 @@ static enum ctl_exit check_failover(struct ctl *c, const struct spec *wanted,
 		issues_add(issues, &at);
 	free(pools);
 	views_fini(&all);
+	return e;
+}
+
+static enum ctl_exit check_routes(struct ctl *c, const struct spec *wanted,
+				  struct config_issues *issues)
+{
+	struct tree_routes routes;
+	struct err_at at;
+	if (!pool_is_cluster(wanted->pool)) return CTL_OK;
+	const enum ctl_exit e = routes_read(c, &routes);
+	if (e == CTL_OK && !routes_allow_pool(routes.all, wanted->pool, &at))
+		issues_add(issues, &at);
+	json_decref(routes.all);
 	return e;
 }
 
@@ -180,6 +196,7 @@ enum ctl_exit spec_check(struct ctl *c, const struct pool_view *now, struct slic
 		struct err_at at;
 		if (!replica_guard_spec(c, now, spec->pool, &at)) issues_add(&issues, &at);
 		e = check_failover(c, spec, &issues);
+		if (e == CTL_OK) e = check_routes(c, spec, &issues);
 	}
 	if (e == CTL_OK && issues.error_count > 0) e = CTL_REFUSED;
 	if (issues_out != NULL) *issues_out = issues;
@@ -431,13 +448,14 @@ enum ctl_exit history_text(const char *pool, const char *text, bool confirm,
 	struct config_issues issues;
 	spec_parse(text, strlen(text), pool, "history", &spec, &issues);
 	uint32_t n = forget_words(spec, true, edits);
-	if (confirm && spec != NULL)
+	confirm = confirm && spec != NULL && !pool_is_cluster(spec->pool);
+	if (confirm)
 		edits[n++] = (struct edit){ .op = EDIT_SET,
 					    .path = { { .key = "confirm_shrink_to" } },
 					    .depth = 1,
 					    .value = json_integer(spec->pool->server_count) };
 	enum ctl_exit e = spec_edit_text(slice_of(text), "history", edits, n, text_out);
-	if (confirm && spec != NULL) json_decref(edits[n - 1].value);
+	if (confirm) json_decref(edits[n - 1].value);
 	config_issues_fini(&issues);
 	spec_free(&spec);
 	return e;
@@ -694,6 +712,7 @@ static enum ctl_exit change_once(struct ctl *c, const struct pool_view *now,
 		if (e == CTL_OK) draft_try_new(&d, wanted);
 		if (e == CTL_OK) new_settings_warn(view_goal(now), wanted->pool);
 		if (e == CTL_OK) unlisted_replicas_warn(view_goal(now), wanted->pool);
+		if (e == CTL_OK) cluster_guard_seeds(view_goal(now), wanted->pool);
 		draft_warn(&d, wanted);
 	}
 	if (same && change->is_quiet) e = CTL_OK;
@@ -839,8 +858,9 @@ static void refuse_ring(const char *pool, const struct pool_spec *was, double pe
 	char *text = json_dumps(servers, JSON_COMPACT);
 	ctl_say("%s: servers still have the keys of the pool that was removed: %.1f %% of them "
 		"would not be found. Add it with the servers that it had, and change it then: "
-		"servers='%s'; or add --lose-keys",
-		pool, percent, text != NULL ? text : "");
+		"%sservers='%s'; or add --lose-keys",
+		pool, percent, pool_is_cluster(was) ? "distribution=redis_cluster " : "",
+		text != NULL ? text : "");
 	free(text);
 	json_decref(servers);
 }

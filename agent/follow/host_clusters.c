@@ -1,0 +1,102 @@
+#include "agent/follow/host_clusters.h"
+
+#include "agent/view/out.h"
+#include "common/model/usage/cluster_report.h"
+
+enum {
+	FORGET_US = 5000000,
+	SLOTS_PAUSE_US = 5000000,
+	REPORTS_BYTES_MAX = 200000, /* about 600 shards with one replica each */
+};
+
+void host_clusters_note(struct host_clusters *h, const char *proxy, const json_t *event,
+			uint64_t now_us)
+{
+	json_t *pools = json_object_get(event, "clusters");
+	if (json_object_size(pools) == 0) {
+		json_object_del(h->heard, proxy);
+		return;
+	}
+	if (h->heard == NULL) h->heard = json_object();
+	json_object_set_new(h->heard, proxy,
+			    json_pack("{s:I, s:O}", "at_us", (json_int_t)now_us, "pools", pools));
+}
+
+/* {POOL: REPORT} of all proxies. */
+static json_t *add_up(struct host_clusters *h, uint64_t now_us)
+{
+	json_t *sum = json_object(), *heard = NULL;
+	const char *proxy = NULL;
+	void *next = NULL;
+	json_object_foreach_safe(h->heard, next, proxy, heard)
+	{
+		if (now_us - (uint64_t)out_integer(heard, "at_us") > FORGET_US)
+			json_object_del(h->heard, proxy);
+		else cluster_reports_add(sum, json_object_get(heard, "pools"));
+	}
+	return sum;
+}
+
+/* A copy of the reports that fits into the node. */
+static json_t *cut_to_size(const json_t *reports)
+{
+	json_t *out = json_deep_copy(reports), *report = NULL;
+	const char *pool = NULL;
+	size_t used_bytes = 0;
+	json_object_foreach (out, pool, report) {
+		json_t *shards = json_object_get(report, "shards");
+		const size_t bytes = json_dumpb(shards, NULL, 0, JSON_COMPACT);
+		if (used_bytes + bytes > REPORTS_BYTES_MAX) json_array_clear(shards);
+		else used_bytes += bytes;
+	}
+	return out;
+}
+
+/* A copy of the reports without all that changes while slots move. */
+static json_t *without_slots(const json_t *reports)
+{
+	json_t *out = json_deep_copy(reports), *report = NULL, *shard = NULL;
+	const char *pool = NULL;
+	size_t i = 0;
+	json_object_foreach (out, pool, report) {
+		json_object_del(report, "epoch");
+		json_object_del(report, "moves");
+		json_object_del(report, "slots_moving");
+		json_array_foreach (json_object_get(report, "shards"), i, shard) {
+			json_object_del(shard, "slots");
+			json_object_del(shard, "slot_ranges");
+		}
+	}
+	return out;
+}
+
+static bool is_due(const struct host_clusters *h, const json_t *reports, uint64_t now_us)
+{
+	if (json_equal(reports, h->told)) return false;
+	if (now_us - h->told_us >= SLOTS_PAUSE_US) return true;
+	json_t *is = without_slots(reports), *was = without_slots(h->told);
+	const bool differs = !json_equal(is, was);
+	json_decref(is);
+	json_decref(was);
+	return differs;
+}
+
+void host_clusters_report(struct host_clusters *h, uint64_t now_us, json_t *registration)
+{
+	json_t *sum = add_up(h, now_us), *reports = cut_to_size(sum);
+	if (is_due(h, reports, now_us)) {
+		json_decref(h->told);
+		h->told = json_incref(reports);
+		h->told_us = now_us;
+	}
+	if (json_object_size(h->told) > 0) json_object_set(registration, "clusters", h->told);
+	json_decref(reports);
+	json_decref(sum);
+}
+
+void host_clusters_fini(struct host_clusters *h)
+{
+	json_decref(h->heard);
+	json_decref(h->told);
+	*h = (struct host_clusters){ 0 };
+}
