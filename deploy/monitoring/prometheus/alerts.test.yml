@@ -420,3 +420,29 @@ tests:
             exp_annotations:
               summary: >-
                 Rack b still lacks writes that other racks have. How many: twinringctl status
+
+  - name: a Redis Cluster that lacks slots for a moment, and one that stays without them
+    interval: 15s
+    input_series:
+      - {series: 'twinring_cluster_slots_without_owner{pool="a"}', values: '16384x2 0x10'}
+      - {series: 'twinring_cluster_down{pool="a"}', values: '1x2 0x10'}
+      - {series: 'twinring_cluster_slots_without_owner{pool="b",instance="web1"}', values: '100x12'}
+      - {series: 'twinring_cluster_slots_without_owner{pool="b",instance="web2"}', values: '0x12'}
+      - {series: 'twinring_cluster_down{pool="b"}', values: '1x12'}
+    alert_rule_test:
+      - {alertname: TwinringClusterSlotsWithoutOwner, eval_time: 45s, exp_alerts: []}
+      - alertname: TwinringClusterSlotsWithoutOwner
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, pool: b}
+            exp_annotations:
+              summary: >-
+                A proxy knows no owner of 100 slots of the Redis Cluster b, so their keys fail. Which ones,
+                and why: twinringctl status
+      - alertname: TwinringClusterDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, pool: b}
+            exp_annotations:
+              summary: >-
+                The Redis Cluster b is down, and serves no key. Its shards: twinringctl servers b

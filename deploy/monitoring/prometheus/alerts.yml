@@ -252,3 +252,21 @@ groups:
         annotations:
           summary: >-
             Rack {{ $labels.pool }} still lacks writes that other racks have. How many: twinringctl status
+
+      - alert: TwinringClusterSlotsWithoutOwner
+        expr: max by (pool) (twinring_cluster_slots_without_owner) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            A proxy knows no owner of {{ $value }} slots of the Redis Cluster {{ $labels.pool }}, so their
+            keys fail. Which ones, and why: twinringctl status
+
+      - alert: TwinringClusterDown
+        expr: max by (pool) (twinring_cluster_down) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The Redis Cluster {{ $labels.pool }} is down, and serves no key. Its shards: twinringctl servers
+            {{ $labels.pool }}
