@@ -12,7 +12,7 @@ from harness.ctl import ctl, ctl_json
 from harness.ctl_tree import FAILED
 from harness.env import wait_for
 from harness.redis_cluster import RedisCluster, key_in
-from harness.web_page import servers, show, wait_summary
+from harness.web_page import show, wait_summary
 
 RANGES = [[0, 5460], [5461, 10921], [10922, 16383]]
 SUM = "Redis Cluster: 3 shards, 3 replicas"
@@ -121,6 +121,7 @@ def test_the_tree_shows_what_the_proxies_report(world, cluster):
 
     def page():
         document = json.loads(site.agent.http("/status.json"))
+        assert document.get("servers"), document  # the agent's first look takes a moment
         check_shards(cluster, document["servers"][0]["servers"])
         return document["words"]["pools"][0]["lines"]
     assert wait_for(page, 30, "the agent's page", every=0.1) == [SUM]
@@ -138,7 +139,7 @@ def test_slots_without_an_owner_and_failed_nodes_are_shown(world):
     assert site.pool("p")["cluster"]["ranges_without_owner"] == [[100, 199], [9000, 9000]]
     wait_words(proxy, "DEGRADED", unowned)
     wait_metric(proxy, "slots_without_owner", 101)
-    assert proxy.where("p", [key_in(150)]) == {key_in(150): b"-"}
+    assert world.proxy({"p": cluster.pool()}).where("p", [key_in(150)]) == {key_in(150): b"-"}
 
     primary = cluster.nodes[1]
     [replica] = cluster.replicas(primary)
@@ -209,7 +210,7 @@ def test_the_pages_in_a_browser(world, cluster, moving_slot, page):
     for program in (proxy, site.agent):
         show(page, program)
         assert wait_summary(page, "yellow", "MOVING") == f"p: {sentence}"
-        assert [row[1:3] for row in servers(page, "p").values()][:3] == [
+        assert [row[1:3] for row in page.rows('[data-pool="p"] .servers')] == [
             ["33.3", "up\nprotected"]] * 3
         assert page.rows('[data-pool="p"] .slots') == [
             [name, f"{last - first + 1:,}", f"{first}-{last}"]

@@ -124,11 +124,11 @@ def test_a_command_that_waits_too_long_fails_and_never_runs(world, cluster, move
     assert decode(c.resp("MGET", move.a, move.b)) == [b"0", b"0"]
 
 
-@pytest.mark.parametrize("error", ["MOVED {slot} {node}", "ASK {slot} {node}", "TRYAGAIN later",
+@pytest.mark.parametrize("error", ["MOVED 7 {node}", "ASK 7 {node}", "TRYAGAIN later",
                                    "CLUSTERDOWN for me"])
 def test_a_script_whose_error_looks_like_a_redirection_runs_once(world, cluster, move, error):
     _, c = start(world, cluster)
-    text = error.format(slot=move.slot, node=f"127.0.0.1:{move.target.port}")
+    text = error.format(node=f"127.0.0.1:{move.target.port}")
     script = "redis.call('INCR', KEYS[1]) return redis.error_reply(ARGV[1])"
     assert c.resp("EVAL", script, 1, move.a, text)[:1] == b"-"
     assert decode(c.resp("GET", move.a)) == b"1"
@@ -180,8 +180,9 @@ def test_watch_never_misses_a_write_while_its_key_moves(world, cluster, move, wh
     wait_for(lambda: decode(c.resp_all([("WATCH", move.a), *block])[-1]) == [b"OK"], 30, "an EXEC")
 
 
+@pytest.mark.parametrize("when", ["moving", "finished"])
 @pytest.mark.parametrize("pop", ["BLPOP", "BLMOVE", "BZPOPMIN", "XREAD"])
-def test_a_blocked_client_follows_its_key(world, cluster, move, pop):
+def test_a_blocked_client_follows_its_key(world, cluster, move, pop, when):
     proxy, c = start(world, cluster)
     words, push = {
         "BLPOP": ((move.a, 0), ("RPUSH", move.a, "job")),
@@ -189,8 +190,42 @@ def test_a_blocked_client_follows_its_key(world, cluster, move, pop):
         "BZPOPMIN": ((move.a, 0), ("ZADD", move.a, 1, "job")),
         "XREAD": (("BLOCK", 0, "STREAMS", move.a, "0"), ("XADD", move.a, "*", "job", 1))}[pop]
     c.send(command(pop, *words))
-    wait_for(lambda: move.source.info("INFO", "clients")["blocked_clients"] != "0", 30, "the wait")
+    wait_for(lambda: proxy.metric("twinring_pool_blocked_clients"), 30, "the wait")
     move.begin()
-    move.finish()
-    assert world.add(proxy.raw()).resp(*push)[:1] != b"-"
+    if when == "finished":
+        move.finish()
+    with move.target.client() as direct:  # no proxy sees this push
+        assert direct.resp_all([("ASKING",), push])[1][:1] != b"-"
+    if when == "moving" and pop == "BLMOVE":  # a node takes two keys only if it has both
+        move.finish()
     assert b"job" in c.resp_raw()
+
+
+def test_blpop_waits_on_keys_of_several_slots(world, cluster, move):
+    proxy, c = start(world, cluster)
+    keys = [key_in(slot, f"list{move.slot}") for slot in (16000, move.slot, 7, 8)]
+    other = world.add(proxy.raw())
+    move.begin()
+    for key in keys:
+        c.send(command("BLPOP", *keys, 0))
+        wait_for(lambda: proxy.metric("twinring_pool_blocked_clients"), 30, "the wait")
+        assert other.resp("RPUSH", key, "job") == b":1\r\n"
+        assert decode(c.resp_raw()) == [key, b"job"]
+    for key in reversed(keys):
+        other.resp("RPUSH", key, "job")
+    assert [decode(c.resp("BLPOP", *keys, 0))[0] for _ in keys] == keys
+
+
+def test_a_transaction_crosses_slots_only_with_per_server(world, cluster, move):
+    near, far = key_in(7, f"t{move.slot}"), key_in(16000, f"t{move.slot}")
+    block = [("MULTI",), ("INCR", near), ("INCR", move.a), ("INCR", far), ("INCR", move.a), ("EXEC",)]
+    _, atomic = start(world, cluster)
+    assert atomic.resp_all(block)[-1].startswith(b"-CROSSSLOT ")
+    _, c = start(world, cluster, transactions="per_server")
+    assert decode(c.resp_all(block)[-1]) == [1, 1, 1, 2]
+    move.begin(move.a)
+    assert decode(c.resp_all(block)[-1]) == [2, 3, 2, 4]
+    move.finish()
+    assert decode(c.resp_all(block)[-1]) == [3, 5, 3, 6]
+    for words in (("RENAME", near, move.a), ("SUNION", near, move.a), ("WATCH", near, move.a)):
+        assert c.resp(*words).startswith(b"-CROSSSLOT ")

@@ -42,11 +42,13 @@ def reaper():
         os.waitpid(pid, 0)
 
 
-def take_over(world, proxy):
-    """The old process has ended when this returns; *proxy* is the new one."""
+def take_over(world, proxy, meanwhile=lambda: None):
+    """The old process has ended when this returns; *proxy* is the new one. `meanwhile` is called
+    once the new process serves."""
     old = proxy.ready["pid"]
     os.kill(old, signal.SIGUSR2)
     wait_for(lambda: proxy.ready["pid"] != old, 20, "the new process to serve")
     world.add(Successor(proxy.ready["pid"]))
+    meanwhile()
     ended = Successor(old).ended if old != proxy.pid else lambda: not proxy.alive()
     wait_for(ended, 20, "the old process to end")

@@ -1,0 +1,164 @@
+"""How a proxy finds a Cluster and stays with it: seeds, logins, lost nodes, reloads and upgrades."""
+
+import re
+import time
+
+import pytest
+
+from harness import env
+from harness.env import free_port, wait_for
+from harness.proxy import pool
+from harness.redis_cluster import RedisCluster, key_in
+from harness.servers import nutcracker_yaml
+from harness.successor import reaper, take_over  # noqa: F401
+from harness.tls import Certificates
+from harness.tracking import reload
+from harness.wire import Raw, command, decode
+
+KEYS = [key_in(slot) for slot in (0, 6000, 16383)]  # one in each shard
+OK = b"+OK\r\n"
+
+
+@pytest.fixture(scope="module")
+def cluster(module_world):
+    return RedisCluster(module_world)
+
+
+def check_serves(c, cluster, value):
+    assert c.resp("MSET", *(word for key in KEYS for word in (key, value))) == OK
+    assert [cluster.owner(key).ask("GET", key) for key in KEYS] == [value] * 3
+
+
+def calls(cluster, name):
+    """How often all nodes together have run this command."""
+    lines = (node.info("INFO", "commandstats").get(f"cmdstat_{name}", "0") for node in cluster.running())
+    return sum(int(re.search(r"\d+", line)[0]) for line in lines)
+
+
+def test_a_replica_is_seed_enough_beside_a_dead_seed_and_a_plain_redis(world, cluster):
+    [plain] = world.redis(1)
+    spec = cluster.pool(seeds=cluster.replicas()[:1])
+    spec["servers"][:0] = [f"127.0.0.1:{free_port()}:1", f"{plain.text}:1"]
+    check_serves(world.add(world.proxy({"p": spec}).raw()), cluster, b"seeds")
+    assert plain.call("DBSIZE") == b":0\r\n"
+
+
+def test_nutcracker_yml_takes_the_distribution(world, cluster):
+    addr, path = ("127.0.0.1", free_port()), world.dir / "nutcracker.yml"
+    path.write_text(nutcracker_yaml({"p": {
+        "listen": "%s:%d" % addr, "redis": True, "distribution": "redis_cluster", "hash_tag": "{}",
+        "preconnect": True, "servers": cluster.seeds()}}))
+    world.proxy(config_path=path, ready_at=[addr], argv=[env.PROXY, "-c", path, "-s", str(free_port()),
+                                                         "-a", "127.0.0.1"])
+    check_serves(world.add(Raw(addr)), cluster, b"nutcracker")
+
+
+def test_redirections_cause_few_questions(world, cluster):
+    """A question is CLUSTER NODES. The proxy asks three nodes a second, and in doubt twenty more."""
+    proxy = world.proxy({"p": cluster.pool()}, threads=4)
+    clients = [world.add(proxy.raw()) for _ in range(8)]
+    target = cluster.owner(16383)
+    cluster.begin_move(300, target)
+    before, began = calls(cluster, "cluster|nodes"), time.monotonic()
+    for turn in range(100):
+        for c in clients:
+            assert c.resp("GET", key_in(300, str(turn))) == b"$-1\r\n"
+    asked = calls(cluster, "cluster|nodes") - before
+    assert asked <= 25 * (time.monotonic() - began + 1)
+    assert proxy.metric("twinring_pool_cluster_asked_total") == 800
+    cluster.finish_move(300, target)
+
+
+def test_a_reload_goes_from_a_ring_to_a_cluster_and_back(world, cluster):
+    [plain] = world.redis(1)
+    ring = {"p": pool("redis", [plain])}
+    proxy = world.proxy(ring)
+    c = world.add(proxy.raw())
+    assert c.resp("SET", KEYS[0], "ring") == OK
+    reload(proxy, {"p": cluster.pool()})
+    check_serves(c, cluster, b"first")
+    reload(proxy, {"p": cluster.pool(seeds=cluster.nodes[1:3])})
+    check_serves(c, cluster, b"second")
+    reload(proxy, ring)
+    assert decode(c.resp("MGET", *KEYS)) == [b"ring", None, None]
+
+
+@pytest.mark.parametrize("change", ["reload", "upgrade"])
+def test_requests_that_wait_for_a_slot_outlast_a_change_of_the_proxy(world, cluster, change):
+    slot, target = {"reload": 301, "upgrade": 302}[change], cluster.owner(16383)
+    a, b = key_in(slot, "a"), key_in(slot, "b")
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=60000)})
+    c = world.add(proxy.raw())
+    c.resp("MSET", a, 0, b, 0)
+    cluster.begin_move(slot, target)
+    cluster.move_keys([a], target)
+    c.send(command("MSET", a, 1, b, 1) + command("INCR", b))
+    wait_for(lambda: proxy.metric("twinring_pool_cluster_waits_total"), 30, "TRYAGAIN")
+    if change == "reload":
+        reload(proxy, {"p": cluster.pool(timeout_ms=50000, server_connections=2)})
+        cluster.finish_move(slot, target)
+    else:
+        take_over(world, proxy, meanwhile=lambda: cluster.finish_move(slot, target))
+    assert [c.resp_raw(), c.resp_raw(), c.resp("INCR", b)] == [OK, b":2\r\n", b":3\r\n"]
+
+
+def test_tls_host_names_and_a_password(world):
+    """The certificate has only the name, so the proxy must not use the nodes' addresses."""
+    certificates = Certificates(world.dir / "tls")
+    pair = certificates.make("node", hosts="DNS:localhost")
+    cluster = RedisCluster(world, password="secret", tls=(certificates, pair), hostname="localhost")
+    spec = cluster.pool(auth={"password": "secret"}, tls={"ca": certificates.ca})
+    c = world.add(world.proxy({"p": spec}).raw())
+    assert c.resp("AUTH", "secret") == OK
+    check_serves(c, cluster, b"first")
+    cluster.begin_move(0, cluster.owner(6000))
+    assert c.resp("INCR", key_in(0, "new")) == b":1\r\n"
+    cluster.finish_move(0, cluster.owner(6000))
+    cluster.failover(cluster.owner(6000))
+    check_serves(c, cluster, b"second")
+
+    wrong = world.proxy({"p": {**spec, "auth": {"password": "wrong"}, "timeout_ms": 200}})
+    c = world.add(wrong.raw())
+    assert c.resp("AUTH", "wrong") == OK
+    assert b"no seed has told the Cluster's slots" in c.resp("GET", "k")
+    wait_for(lambda: "WRONGPASS" in wrong.log(), 30, "the reason in the log")
+
+
+def test_slots_without_an_owner_harm_no_others_and_work_once_they_have_one(world):
+    cluster = RedisCluster(world, replicas=0, unassigned=[50])
+    c = world.add(world.proxy({"p": cluster.pool(timeout_ms=500)}).raw())
+    refusal = c.resp("SET", key_in(50), 1)
+    assert refusal.startswith(b"-TRYAGAIN ") and b"no node of the Cluster serves" in refusal
+    wait_for(lambda: check_serves(c, cluster, b"others") is None, 30, "the other slots")
+    cluster.owner(16383).ask("CLUSTER", "ADDSLOTS", 50)
+    wait_for(lambda: c.resp("SET", key_in(50), 2) == OK, 30, "the new slot")
+    assert cluster.owner(16383).ask("GET", key_in(50)) == b"2"
+
+
+def test_a_proxy_may_start_before_its_cluster_and_outlives_it(world):
+    cluster = RedisCluster(world, replicas=0)
+    cluster.stop()
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=60000)})
+    c = world.add(proxy.raw(timeout=env.patience(60)))
+    for _ in range(2):
+        before = proxy.metric("twinring_pool_cluster_waits_total")
+        c.send(command("INCR", KEYS[1]) * 3)
+        wait_for(lambda n=before: proxy.metric("twinring_pool_cluster_waits_total") > n, 30, "a wait")
+        for node in cluster.nodes:
+            node.restart()
+        assert [c.resp_raw() for _ in range(3)] == [b":1\r\n", b":2\r\n", b":3\r\n"]
+        cluster.stop()
+        wait_for(lambda: not proxy.metric("twinring_server_connections"), 30, "closed connections")
+
+
+def test_a_write_without_an_answer_is_never_repeated(world, cluster):
+    key, node = key_in(303), cluster.owner(303)
+    c = world.add(world.proxy({"p": cluster.pool(timeout_ms=500)}).raw())
+    wait_for(lambda: c.resp("SET", key, 0) == OK, 30, "the first write")
+    node.pause()
+    try:
+        assert c.resp("INCR", key).startswith(b"-UNCONFIRMED ")
+    finally:
+        node.resume()
+    wait_for(lambda: c.resp("INCR", key_in(303, "later"))[:1] == b":", 30, "the node")
+    assert node.ask("GET", key) == b"1"
