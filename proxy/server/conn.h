@@ -32,6 +32,7 @@ enum conn_question {
 	CONN_ASKS_MAY_KILL,
 	CONN_ASKS_KILL,
 	CONN_ASKS_LABEL,
+	CONN_ASKS_NODE, /* conn_role.h; only in a Cluster */
 	CONN_ASKS_ROLE, /* conn_role.h */
 	CONN_HAS_ASKED,
 };

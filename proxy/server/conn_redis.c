@@ -246,7 +246,8 @@ static enum conn_question conn_next_question(const struct conn *c)
 	case CONN_ASKS_KILL:
 		if (c->server_id && c->dest->abandoned_count > 0) return CONN_ASKS_KILL;
 		return CONN_ASKS_LABEL;
-	case CONN_ASKS_LABEL: return CONN_ASKS_ROLE;
+	case CONN_ASKS_LABEL:
+	case CONN_ASKS_NODE: return CONN_ASKS_ROLE;
 	case CONN_ASKS_ROLE:
 	case CONN_ASKS_VERSION:
 	case CONN_HAS_ASKED: break;
@@ -260,7 +261,7 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 	if (!c->dest->pool->checks_labels && !copy) return NULL;
 	c->question = (uint8_t)conn_next_question(c);
 	if (!c->dest->pool->checks_labels && c->question < CONN_ASKS_ROLE)
-		c->question = CONN_ASKS_ROLE;
+		c->question = c->dest->pool->slots ? CONN_ASKS_NODE : CONN_ASKS_ROLE;
 	/* A coordinator closes connections only at primaries. */
 	if (c->question == CONN_ASKS_LABEL && copy && copy->is_replica) conn_begin_rereading(c);
 	if (c->question < CONN_ASKS_LABEL &&
@@ -275,6 +276,7 @@ const struct op_info *conn_redis_ask(struct conn *c, struct scratch *out)
 		c->kill_id = c->dest->abandoned[0];
 		return resp_put_kill_id(out, c->kill_id);
 	case CONN_ASKS_LABEL: return resp_put_get_label(out);
+	case CONN_ASKS_NODE: return conn_role_ask_node(out);
 	case CONN_ASKS_ROLE: return conn_role_ask(c->dest, out);
 	case CONN_ASKS_NOTHING:
 	case CONN_ASKS_VERSION:
@@ -297,6 +299,7 @@ enum err conn_redis_answer(struct conn *c, struct slice bytes, const struct repl
 		break;
 	case CONN_ASKS_KILL: dest_on_killed(c->dest, c->kill_id, known); break;
 	case CONN_ASKS_LABEL: return conn_judge_label(c, bytes, reply);
+	case CONN_ASKS_NODE: return conn_role_answer_node(c->dest, bytes);
 	case CONN_ASKS_ROLE: return conn_role_answer(c->dest, bytes);
 	case CONN_ASKS_NOTHING:
 	case CONN_ASKS_VERSION:

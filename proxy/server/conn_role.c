@@ -3,6 +3,7 @@
 #include "common/client/redis_role.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/resp_commands.h"
+#include "common/proto/redis/resp_value.h"
 
 const struct op_info *conn_role_ask(const struct dest *d, struct scratch *out)
 {
@@ -37,6 +38,30 @@ enum err conn_role_answer(struct dest *d, struct slice reply)
 {
 	/* The server may have lost its last replica since the question. */
 	if (d->server->copy == NULL || d->pool->slots != NULL || is_expected(d, reply))
+		return ERR_NONE;
+	dest_doubt_address(d);
+	return ERR_NO_PRIMARY;
+}
+
+const struct op_info *conn_role_ask_node(struct scratch *out)
+{
+	scratch_puts(out, SLICE("*2\r\n$7\r\nCLUSTER\r\n$4\r\nMYID\r\n"));
+	return &resp_command_at(RESP_LABEL)->op; /* its reply is a text, too */
+}
+
+static bool is_other_node(const struct server_copy *copy, struct slice reply)
+{
+	if (resp_is_error(reply))
+		return slice_begins(reply,
+				    SLICE("-ERR This instance has cluster support disabled"));
+	return !slice_eq(resp_text(reply), slice_of(copy->process));
+}
+
+enum err conn_role_answer_node(struct dest *d, struct slice reply)
+{
+	/* Seeds have no id, and get no requests. */
+	if (d->pool->slots == NULL || !d->pool->slots->are_known ||
+	    !is_other_node(d->server->copy, reply))
 		return ERR_NONE;
 	dest_doubt_address(d);
 	return ERR_NO_PRIMARY;

@@ -71,7 +71,7 @@ uint64_t identity_of(struct identities *ids, const struct server_pool *p,
 		scratch_printf(&key, "name %s %u", server->spec->endpoint.host,
 			       server->spec->endpoint.port);
 	else scratch_put(&key, &server->addr.ss, server->addr.len);
-	if (p->slots) scratch_puts(&key, SLICE("cluster"));
+	if (p->slots) scratch_printf(&key, "node %s", server->copy ? server->copy->process : "");
 	if (server->copy && server->copy->is_replica) scratch_puts(&key, SLICE("replica"));
 	if (server->copy && !server->name && server->addr.len == 0)
 		scratch_puts(&key, slice_of(server->spec->ring_name));

@@ -132,7 +132,10 @@ static void say_cluster_slots(const struct lockstep *s, struct lockstep_link *l)
 /* The servers are the primaries of a Redis Cluster, with equal shares of the slots. */
 static void answer_cluster(const struct lockstep *s, struct lockstep_link *l, struct word what)
 {
-	if (is(what, "NODES")) say_cluster_nodes(s, l);
+	char id[41];
+	snprintf(id, sizeof(id), "%040u", l->server + 1);
+	if (is(what, "MYID")) say_bulk(&l->out, id);
+	else if (is(what, "NODES")) say_cluster_nodes(s, l);
 	else if (is(what, "SLOTS")) say_cluster_slots(s, l);
 	else say_bulk(&l->out, "cluster_state:ok\r\ncluster_current_epoch:16\r\n");
 }

@@ -162,3 +162,23 @@ def test_a_write_without_an_answer_is_never_repeated(world, cluster):
         node.resume()
     wait_for(lambda: c.resp("INCR", key_in(303, "later"))[:1] == b":", 30, "the node")
     assert node.ask("GET", key) == b"1"
+
+
+@pytest.mark.parametrize("stranger", ["a plain Redis", "a node of another Cluster"])
+def test_a_stranger_at_the_address_of_a_node_gets_no_write(world, stranger):
+    """As when another pod gets the address of a pod that has ended."""
+    cluster = RedisCluster(world, replicas=0)
+    c = world.add(world.proxy({"p": cluster.pool(timeout_ms=500)}).raw())
+    wait_for(lambda: check_serves(c, cluster, b"before") is None, 30, "the first writes")
+    node = cluster.nodes[1]
+    node.kill()
+    node.config_path.unlink()
+    node.bus_port = free_port()
+    cluster.options = ["--cluster-enabled", "no"] if stranger == "a plain Redis" else []
+    node.argv = node.arguments()
+    node.restart()
+    if stranger != "a plain Redis":
+        node.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    wait_for(lambda: node.call("GET", KEYS[1]) == b"$-1\r\n", 30, "the stranger to serve")
+    assert c.resp("SET", KEYS[1], "lost").startswith(b"-TRYAGAIN ")
+    assert node.ask("DBSIZE") == 0
