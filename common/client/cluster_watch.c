@@ -33,6 +33,7 @@ struct node_link {
 	struct endpoint endpoint;
 	struct server_conn *conn;
 	bool is_asked, is_asked_role, is_doubted;
+	bool is_unfit; /* a seed whose answer did not count: its name may stand for better nodes */
 	bool has_failed; /* its last connection, or its last answer */
 	uint64_t turn;	 /* cluster_watch.turn when it was last asked */
 
@@ -100,6 +101,7 @@ static void link_fail(struct node_link *l, struct slice why)
 	text_make_printable(w->why);
 	w->has_news |= !l->has_failed;
 	l->has_failed = true;
+	l->is_unfit = l->id[0] == '\0' && server_conn_up(l->conn);
 	watch_wake(w);
 }
 
@@ -172,9 +174,26 @@ static void watch_annotate(const struct cluster_watch *w)
 	}
 }
 
+/* A node that has restarted at another address still tells its old one. Only the others know. */
+static void keep_tellers_address(const struct node_link *l, struct cluster_map *told)
+{
+	struct cluster_node *teller = &told->nodes[told->teller];
+	const struct cluster_map *map = l->watch->facts.map;
+	const struct cluster_node *known = map != NULL ? cluster_map_node(map, teller->id) : NULL;
+	if (known == NULL || known->ip[0] == '\0' || (l->id[0] == '\0' && watch_is_lost(l->watch)))
+		return;
+	if (strcmp(teller->endpoint.host, teller->ip) == 0) {
+		free(teller->endpoint.host);
+		teller->endpoint.host = xstrdup(known->ip);
+	}
+	free(teller->ip);
+	teller->ip = xstrdup(known->ip);
+}
+
 static void link_take_map(struct node_link *l, struct cluster_map *told)
 {
 	struct cluster_watch *w = l->watch;
+	keep_tellers_address(l, told);
 	free(l->moves);
 	l->moves = told->moves;
 	l->move_count = told->move_count;
@@ -323,7 +342,8 @@ static void on_up(void *ctx)
 
 static void on_down(void *ctx, const char *why)
 {
-	link_fail(ctx, slice_of(why));
+	const struct node_link *l = ctx;
+	if (!l->is_unfit) link_fail(ctx, slice_of(why));
 }
 
 static void link_new(struct cluster_watch *w, const char *id, const struct endpoint *endpoint)
@@ -334,7 +354,8 @@ static void link_new(struct cluster_watch *w, const char *id, const struct endpo
 					  .login = w->login,
 					  .timeout_ms = ANSWER_MS,
 					  .answer_max = ANSWER_BYTES_MAX,
-					  .retry_ms = RETRY_MS };
+					  .retry_ms = RETRY_MS,
+					  .takes_turns = id[0] == '\0' };
 	struct node_link *l = xcalloc(1, sizeof(*l));
 	strlcpy(l->id, id, sizeof(l->id));
 	l->watch = w;
@@ -376,6 +397,14 @@ static void watch_follow_map(struct cluster_watch *w)
 			link_new(w, map->nodes[i].id, &map->nodes[i].endpoint);
 }
 
+static void watch_leave_unfit_seeds(const struct cluster_watch *w)
+{
+	for (struct node_link *l = w->links; l != NULL; l = l->next) {
+		if (l->is_unfit) server_conn_break(l->conn, "of no use");
+		l->is_unfit = false;
+	}
+}
+
 /* --- time ---------------------------------------------------------------------------------- */
 
 static bool watch_expects_failover(struct cluster_watch *w, uint64_t now_us)
@@ -409,6 +438,7 @@ static void on_step(int fd, short what, void *owner)
 	struct cluster_watch *w = owner;
 	const uint64_t now_us = clock_now_us();
 	watch_follow_map(w);
+	watch_leave_unfit_seeds(w);
 	watch_sum_up(w);
 	const bool hurries = watch_expects_failover(w, now_us) || w->is_doubted;
 	if (hurries && now_us >= w->asked_us + HURRY_US) {
@@ -435,11 +465,16 @@ static void on_step(int fd, short what, void *owner)
 
 /* --- life ---------------------------------------------------------------------------------- */
 
-static bool watch_knows_seed(const struct cluster_watch *w, const struct endpoint *seed)
+static bool pool_has_seed(const struct pool_spec *pool, const struct endpoint *seed)
+{
+	for (uint32_t i = 0; i < pool->server_count; i++)
+		if (endpoint_equal(&pool->servers[i].endpoint, seed)) return true;
+	return false;
+}
+
+static bool watch_has_node(const struct cluster_watch *w, const struct endpoint *seed)
 {
 	const struct cluster_map *map = w->facts.map;
-	for (uint32_t i = 0; i < w->seeds.count; i++)
-		if (endpoint_equal(&w->seeds.items[i].endpoint, seed)) return true;
 	for (uint32_t i = 0; map != NULL && i < map->node_count; i++)
 		if (map->nodes[i].endpoint.port == seed->port &&
 		    cluster_node_has_host(&map->nodes[i], seed->host))
@@ -488,9 +523,12 @@ struct cluster_watch *cluster_watch_new(struct io_loop *loop, const struct pool_
 
 bool cluster_watch_update(struct cluster_watch *w, const struct pool_spec *pool)
 {
-	bool is_same = false;
+	/* A seed that stays proves nothing: it may never have answered for this Cluster. */
+	bool is_same = true;
+	for (uint32_t i = 0; i < w->seeds.count; i++)
+		is_same &= pool_has_seed(pool, &w->seeds.items[i].endpoint);
 	for (uint32_t i = 0; i < pool->server_count; i++)
-		is_same |= watch_knows_seed(w, &pool->servers[i].endpoint);
+		is_same |= watch_has_node(w, &pool->servers[i].endpoint);
 	if (is_same) watch_configure(w, pool);
 	return is_same;
 }

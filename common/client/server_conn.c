@@ -44,8 +44,10 @@ struct server_conn {
 	struct io_timer timer; /* down: next attempt; else: when it is too late */
 	struct net_addr addr;
 	struct address_list addresses; /* of this attempt */
-	uint32_t tried;		       /* so many of them have failed */
-	uint64_t attempt_us;	       /* when this attempt began */
+	uint32_t first_address;
+	bool takes_turns;
+	uint32_t tried;	     /* so many of them have failed */
+	uint64_t attempt_us; /* when this attempt began */
 	struct resolver *resolver;
 	uint32_t name;
 	char *host;    /* with TLS, its certificate must have this name */
@@ -197,7 +199,7 @@ static bool conn_try_next_address(struct server_conn *c)
 static void conn_connect(struct server_conn *c)
 {
 	bool pending;
-	c->addr = c->addresses.items[c->tried];
+	c->addr = c->addresses.items[(c->first_address + c->tried) % c->addresses.count];
 	c->fd = tls_connect(c->tls, c->host, &c->addr, c->has_keepalive, &pending);
 	if (c->fd < 0) {
 		/* A family that this host lacks says less than the failure of an earlier address.
@@ -223,6 +225,7 @@ static void conn_begin_attempt(struct server_conn *c)
 	    c->resolver ? resolver_answer(c->resolver, c->name) : NULL;
 	if (a) c->addresses = a->addresses;
 	c->tried = 0;
+	c->first_address += c->takes_turns;
 	if (c->addresses.count > 0) conn_connect(c);
 	else conn_fail(c, "name lookup", 0, a && a->why ? a->why : "no address yet");
 }
@@ -665,7 +668,7 @@ static void conn_on_event(int fd, short what, void *owner)
 			if (!conn_try_next_address(c)) conn_fail(c, "connect", e, NULL);
 			return;
 		}
-		if (c->resolver) resolver_prefer(c->resolver, c->name, &c->addr);
+		if (c->resolver && !c->takes_turns) resolver_prefer(c->resolver, c->name, &c->addr);
 		c->state = SERVER_GREETING;
 		conn_greet(c);
 		return;
@@ -716,6 +719,7 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	c->unreachable = peer->unreachable;
 	c->client_name = xstrdup(peer->client_name);
 	c->speaks_resp3 = peer->speaks_resp3;
+	c->takes_turns = peer->takes_turns;
 	c->has_keepalive = !peer->lacks_keepalive;
 	c->learns_quirks = !peer->quirks;
 	if (peer->quirks) c->quirks = *peer->quirks;
@@ -739,6 +743,11 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 	io_timer_init(&c->timer, l, conn_on_timer, c);
 	io_timer_set(&c->timer, 0);
 	return c;
+}
+
+void server_conn_break(struct server_conn *c, const char *why)
+{
+	if (c->state == SERVER_UP) conn_fail(c, "answer", 0, why);
 }
 
 bool server_conn_up(const struct server_conn *c)

@@ -61,6 +61,8 @@ struct server_peer {
 	uint32_t timeout_ms; /* without any data, while an answer is due                        */
 	size_t answer_max;   /* bytes; a longer answer breaks the connection                   */
 	uint32_t retry_ms;   /* always so long between attempts; 0: as the top of this file says */
+	/* The name stands for several servers: each attempt begins at the next address. */
+	bool takes_turns;
 	/* Redis, after HELLO 3: gets each message that the server sends unasked, as an array. NULL:
 	 * such a message breaks the connection. */
 	void (*on_push)(void *ctx, struct slice message);
@@ -107,6 +109,8 @@ struct server_conn *server_conn_new(struct io_loop *l, const struct server_peer 
 bool server_conn_up(const struct server_conn *c);
 /* If it waits for its next attempt to connect, make that attempt now. */
 void server_conn_hurry(struct server_conn *c);
+/* Break the connection, if it is up. Not from its callbacks. */
+void server_conn_break(struct server_conn *c, const char *why);
 /* Send a request; `fn` gets its answer. Only while server_conn_up(). */
 void server_conn_ask(struct server_conn *c, enum server_answer_kind kind, struct slice bytes,
 		     server_answer_fn fn, void *ctx);

@@ -53,6 +53,17 @@ void client_end_guard(struct client_conn *c)
 	else guard_free(g);
 }
 
+static bool guard_is_served(const struct guarded_server *s, const struct snapshot_view *view,
+			    const struct route *leaf)
+{
+	const struct server_pool *pool = leaf->pool;
+	/* The target of a move refuses the transaction if the slot does not come to it after all.
+	 */
+	for (uint32_t i = 0; s->asked_slot && pool->slots && i < pool->spec->server_count; i++)
+		if (view->dests[pool->dest_base + i] == s->dest) return true;
+	return view->dests[leaf->leaf] == s->dest;
+}
+
 /* Finds the leaf of `s` in the new topology. False: not all of its keys have stayed there. */
 static bool guard_follow(struct worker *w, struct guarded_server *s)
 {
@@ -60,7 +71,7 @@ static bool guard_follow(struct worker *w, struct guarded_server *s)
 	if (!entry || entry != entry->pool->root) return false;
 	for (struct slice rest = scratch_slice(&s->keys); rest.n > 0;) {
 		leaf = dual_locate_owner(entry, resp_text(resp_next_value(&rest)), &w->core.rng);
-		if (leaf == entry || w->core.view->dests[leaf->leaf] != s->dest) return false;
+		if (leaf == entry || !guard_is_served(s, w->core.view, leaf)) return false;
 	}
 	if (leaf) s->leaf = leaf;
 	return leaf != NULL;
@@ -142,9 +153,45 @@ bool guard_is_turned_away(const struct request *req, const struct answer *a)
 	return kind != REDIRECTION_NONE && kind != REDIRECTION_UNSERVED;
 }
 
+void guard_send(const struct guarded_server *s, struct request *req)
+{
+	if (s->asked_slot == 0) {
+		route_send(s->leaf, req);
+		return;
+	}
+	req->slot = s->asked_slot;
+	req->asks = true;
+	dest_send(s->dest, req);
+}
+
+/* After -ASK the keys are watched at the slot's next owner; the client's later commands still wait.
+ * False: the reply is no -ASK, or other keys are watched at the old owner. */
+static bool watch_follow_ask(struct guard *g, struct request *req, const struct answer *a)
+{
+	const struct snapshot_view *view = g->worker->core.view;
+	if (g->broken || g->count != 1 || req->slot == 0 || req->asks || a->err) return false;
+	struct guarded_server *s = &g->servers[0];
+	const struct server_pool *pool = s->leaf->pool;
+	const struct redirection r = redirection_read(a->bytes);
+	if (r.kind != REDIRECTION_ASK || s->key_count != req->key_count) return false;
+	const struct pool_server *target = redirection_target(&r, pool, s->dest->server);
+	if (target == NULL) return false;
+	s->dest = view->dests[pool->dest_base + (uint32_t)(target - pool->servers)];
+	s->asked_slot = req->slot;
+	req->top = &req->bottom;
+	req->head = req->sent;
+	req->in = req->sent_buf;
+	req->deadline_us = 0;
+	guard_send(s, req);
+	s->conn = dest_own_conn(s->dest, g->via);
+	return true;
+}
+
 static void on_watching(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct client_conn *c = f->owner;
+	if (c->guard && req->view == c->worker->core.view && watch_follow_ask(c->guard, req, a))
+		return;
 	if ((a->err || a->kind == REPLY_ERROR) && c->guard) c->guard->broken = true;
 	/* The keys count as changed, so the client tries again, by then at their new node. */
 	const struct answer ok = { .bytes = SLICE("+OK\r\n"), .kind = REPLY_HIT };
@@ -220,7 +267,8 @@ void answer_watch(struct client_conn *c, const struct route *entry, const struct
 	struct request *req = client_request(c, entry, cmd, NULL);
 	req->bottom.reply = on_watching;
 	req->via = g->via;
-	if (one) route_send(leaf, req);
+	if (one && leaf != entry) guard_send(guard_find(g, leaf), req);
+	else if (one) route_send(leaf, req);
 	else watch_at_owners(entry, req, cmd);
 	for (uint32_t i = 0; i < g->count; i++)
 		g->servers[i].conn = dest_own_conn(g->servers[i].dest, g->via);

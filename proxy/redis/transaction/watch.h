@@ -20,6 +20,9 @@ struct guarded_server {
 	struct scratch keys; /* as arguments of WATCH: for a spare lane, and guards_adopt() */
 	uint32_t key_count;
 	uint16_t listener; /* that led to its pool */
+	/* In a Cluster: the slot is moving to `dest`, which has the keys. Its request.slot; else 0.
+	 */
+	uint16_t asked_slot;
 };
 
 /* Moving keys that WATCH or EXEC waits for: watch_fetch.h. */
@@ -63,12 +66,14 @@ void guard_free(struct guard *g);
 /* NULL: the guard has no connection to this server. */
 struct guarded_server *guard_find(const struct guard *g, const struct route *leaf);
 void guard_add(struct guard *g, const struct route *leaf, struct dest *dest);
+/* Send a request of the guard's lane to where the keys of `s` are watched. */
+void guard_send(const struct guarded_server *s, struct request *req);
 /* True if the connection to this server was lost. */
 bool guard_has_lost(const struct guard *g, const struct guarded_server *s);
 /* True if a watched key may have changed without a server noticing. */
 bool guard_is_torn(const struct guard *g);
 /* True if a Cluster has not run this request of an own lane, but would run it later or elsewhere.
- * An own lane cannot follow the slot. */
+ * Only the first WATCH follows the slot. */
 bool guard_is_turned_away(const struct request *req, const struct answer *a);
 
 #endif

@@ -191,6 +191,7 @@ static void exec_send(struct guarded_exec *x, const struct exec_part *p, const s
 	/* The route that would refuse it is above this one. */
 	if (t && core_is_fenced(core, t)) request_fail_later(core, req, ERR_FENCED, NULL);
 	else if (x->guard->worker->stopping) request_fail_later(core, req, ERR_SHUTDOWN, NULL);
+	else if (p->watched) guard_send(guard_find(by, p->leaf), req);
 	else route_send(p->leaf, req);
 }
 

@@ -175,9 +175,20 @@ def test_watch_never_misses_a_write_while_its_key_moves(world, cluster, move, wh
     block = [("MULTI",), ("SET", move.a, "mine"), ("EXEC",)]
     assert c.resp_all(block)[-1] == b"*-1\r\n"
     assert decode(c.resp("GET", move.a)) == b"other"
-    if when != "finished":
-        move.finish()
     wait_for(lambda: decode(c.resp_all([("WATCH", move.a), *block])[-1]) == [b"OK"], 30, "an EXEC")
+    assert decode(c.resp("GET", move.a)) == b"mine"
+
+
+def test_keys_that_are_watched_at_the_target_make_no_second_copy_of_a_key(world, cluster, move):
+    _, c = start(world, cluster)
+    c.resp("MSET", move.a, 0, move.b, 10)
+    move.begin(move.a)
+    block = [("MULTI",), ("INCR", move.b), ("EXEC",)]
+    for watches in ([move.a], [move.a, move.b], [move.b, move.a]):
+        assert c.resp_all([*(("WATCH", key) for key in watches), *block])[-1] == b"*-1\r\n"
+    cluster.move_keys([move.b], move.target)
+    watches = [("WATCH", move.a), ("WATCH", move.b)]
+    assert wait_for(lambda: decode(c.resp_all(watches + block)[-1]), 30, "an EXEC") == [11]
 
 
 @pytest.mark.parametrize("when", ["moving", "finished"])

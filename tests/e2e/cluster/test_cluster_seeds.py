@@ -6,9 +6,10 @@ import time
 import pytest
 
 from harness import env
+from harness.dns import Dns
 from harness.env import free_port, wait_for
 from harness.proxy import pool
-from harness.redis_cluster import RedisCluster, key_in
+from harness.redis_cluster import Node, RedisCluster, key_in
 from harness.servers import nutcracker_yaml
 from harness.successor import reaper, take_over  # noqa: F401
 from harness.tls import Certificates
@@ -182,3 +183,47 @@ def test_a_stranger_at_the_address_of_a_node_gets_no_write(world, stranger):
     wait_for(lambda: node.call("GET", KEYS[1]) == b"$-1\r\n", 30, "the stranger to serve")
     assert c.resp("SET", KEYS[1], "lost").startswith(b"-TRYAGAIN ")
     assert node.ask("DBSIZE") == 0
+
+
+def test_a_node_that_restarts_at_another_address_stays_there(world):
+    """As a pod does. Its own line in CLUSTER NODES keeps the old address."""
+    cluster = RedisCluster(world, replicas=0)
+    proxy = world.proxy({"p": cluster.pool()})
+    node = cluster.nodes[1]
+    node.kill()
+    node.host = "127.0.0.9"
+    cluster.options = ["--bind-source-addr", node.host]
+    node.argv = node.arguments()
+    node.restart()
+    wait_for(lambda: proxy.metric("twinring_cluster_slots", server=node.text), 30, "the new address")
+    c = world.add(proxy.raw())
+    wait_for(lambda: c.resp("SET", KEYS[1], 1) == OK, 30, "a write")
+    snapshots, asked = proxy.metric("twinring_worker_snapshots_total"), calls(cluster, "cluster|nodes")
+    wait_for(lambda: calls(cluster, "cluster|nodes") > asked + 6, 30, "more answers", every=0.1)
+    assert proxy.metric("twinring_worker_snapshots_total") == snapshots
+
+
+def test_the_pool_follows_its_seeds_to_another_cluster(world, cluster):
+    other = RedisCluster(world, replicas=0)
+    proxy = world.proxy({"p": cluster.pool()})
+    c = world.add(proxy.raw())
+    reload(proxy, {"p": cluster.pool(seeds=[cluster.nodes[0], other.nodes[0]])})
+    check_serves(c, cluster, b"old")
+    reload(proxy, {"p": other.pool()})
+    check_serves(c, other, b"new")
+
+
+@pytest.mark.parametrize("unfit", ["has no slots", "stalls"])
+def test_an_unfit_node_behind_the_seeds_name_is_passed_over(world, cluster, unfit):
+    dns, node = world.add(Dns(world)), world.add(Node(cluster))
+    node.host, node.port = "127.0.0.2", cluster.nodes[0].port
+    node.argv = node.arguments()
+    node.restart()
+    if unfit == "stalls":
+        node.pause()
+    dns.names["seeds.test"] = ["127.0.0.2"]
+    proxy = world.proxy_unstarted({"p": {**cluster.pool(), "servers": [f"seeds.test:{node.port}:1"]}})
+    proxy.argv = [*dns.run, *proxy.argv]
+    c = world.add(proxy.launch().raw())
+    dns.names["seeds.test"] = ["127.0.0.2", "127.0.0.1"]
+    wait_for(lambda: c.resp("SET", "k", 1) == OK, 10, "the second address")
