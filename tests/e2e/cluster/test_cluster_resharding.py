@@ -164,7 +164,7 @@ def migrate_there_and_back(cluster):
 
 
 def test_pipelines_are_exact_while_slots_move_and_primaries_change(world, server):
-    cluster = RedisCluster(world, server)
+    cluster = RedisCluster(world, server, node_timeout_ms=8000)
     cluster.fill(USED_SLOTS, FILLER_KEYS)
     # No request shall time out because the machine is busy.
     proxy = world.proxy({"p": cluster.pool(timeout_ms=int(env.scaled(30000)))})

@@ -66,6 +66,7 @@ class Node(Redis):
         super().__init__(cluster.world.dir, cluster.world.name("node"), password=cluster.password)
         self.cluster = cluster
         self.id = os.urandom(20).hex()
+        self.elected_at = float("-inf")
         self.port, self.bus_port = free_port(), free_port()
         self.tls_port = free_port() if cluster.tls else None
         self.config_path = self.workdir / f"{self.name}.nodes"
@@ -415,8 +416,11 @@ class RedisCluster:
     def failover(self, primary):
         """A manual failover, which loses no write. Returns the new primary."""
         replica = self.replicas(primary)[0]
+        # A node begins no election within four node timeouts of its last one.
+        time.sleep(max(0, replica.elected_at + self.node_timeout_ms / 250 - time.monotonic()))
         replica.ask("CLUSTER", "FAILOVER")
         wait_for(lambda: replica.is_primary() and not primary.is_primary(), 30, "the failover")
+        replica.elected_at = time.monotonic()
         self.settle()
         return replica
 
