@@ -117,6 +117,7 @@ static bool channel_is_sharded(const struct channel *ch)
 /* In a Cluster, other nodes than a channel's home have only notifications, and words of a move. */
 static bool feed_has_channel(const struct feed *f, const struct channel *ch)
 {
+	if (f->database != 0 && channel_is_sharded(ch)) return false;
 	if (ch->home == 0 || ch->home == f->server_id) return true;
 	return !channel_is_sharded(ch) &&
 	       (channel_may_notify(ch->name, ch->kind->subscribe == RESP_PSUBSCRIBE) ||
