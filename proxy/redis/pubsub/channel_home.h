@@ -22,11 +22,15 @@ static inline uint32_t channel_slot(struct slice name, bool is_shard_channel)
 	return is_shard_channel ? slot_of_key(name) : CHANNELS_SLOT;
 }
 
+/* The id of no server: the Cluster has not told its slots yet. */
+#define CHANNEL_HOME_UNKNOWN UINT64_MAX
+
 /* Its pool_server.id. 0: the pool is no Cluster, and has messages at every server. */
 static inline uint64_t channel_home(const struct server_pool *pool, struct slice name,
 				    bool is_shard_channel)
 {
 	if (pool == NULL || pool->slots == NULL) return 0;
+	if (!pool->slots->are_known) return CHANNEL_HOME_UNKNOWN;
 	return pool->servers[pool->slots->owners[channel_slot(name, is_shard_channel)]].id;
 }
 

@@ -41,7 +41,8 @@ struct channel {
 	uint64_t serial;	  /* hub.serial when servers were asked for it       */
 	char *refused;		  /* what a server said that does not allow it; NULL: none does */
 	uint64_t home;		  /* channel_home() when servers were asked for it */
-	bool is_astray;		  /* that node has turned it away: hub_follow_slots() asks again */
+	uint64_t counter;	  /* channel_home() now: that node answers PUBLISH and PUBSUB */
+	bool is_astray;		  /* its home has turned it away: hub_follow_slots() asks again */
 	struct slice name;
 	char text[]; /* name.p */
 };
@@ -146,9 +147,15 @@ static void feed_note_loss(const struct feed *f)
 	}
 }
 
+/* The proxy also subscribes where clients count subscribers, and drops that node's messages. */
+static bool feed_subscribes_to(const struct feed *f, const struct channel *ch)
+{
+	return feed_has_channel(f, ch) || (f->database == 0 && ch->counter == f->server_id);
+}
+
 static void feed_put_channel(struct feed *f, enum resp_id id, const struct channel *ch)
 {
-	if (!feed_has_channel(f, ch)) return;
+	if (!feed_subscribes_to(f, ch)) return;
 	if (ch->kind->subscribe != RESP_SUBSCRIBE || !slice_eq(ch->name, SLICE(REDIS_COPIES_KEY)))
 		feed_put(f, id, ch->name);
 }
@@ -192,7 +199,7 @@ static struct channel *channel_ref(struct hub *h, const struct channel_kind *kin
 		ch->name = (struct slice){ ch->text, name.n };
 		memcpy(ch->text, name.p, name.n);
 		HASH_ADD_KEYPTR(hh, h->channels[kind - kinds], ch->name.p, name.n, ch);
-		ch->home = channel_home(hub_pool(h), name, channel_is_sharded(ch));
+		ch->home = ch->counter = channel_home(hub_pool(h), name, channel_is_sharded(ch));
 		channel_ask(h, ch, (enum resp_id)kind->subscribe);
 		ch->serial = h->serial;
 	}
@@ -748,10 +755,9 @@ static void feed_on_message(struct feed *f, const struct channel_kind *kind, str
 }
 
 /* The channel's home does not bring its messages any more. */
-static void channel_go_astray(struct channel *ch)
+static void channel_note_loss(const struct channel *ch)
 {
 	const struct subscription *x;
-	ch->is_astray = true;
 	LIST_FOREACH (x, &ch->subscriptions, by_channel) subscriber_note_loss(x->of.subscriber);
 }
 
@@ -759,7 +765,9 @@ static void feed_lose_channel(const struct feed *f, struct channel *ch)
 {
 	struct dest *d = feed_dest(f);
 	if (d) dest_doubt_role(d);
-	if (ch && ch->home == f->server_id) channel_go_astray(ch);
+	if (!ch || ch->home != f->server_id) return;
+	ch->is_astray = true;
+	channel_note_loss(ch);
 }
 
 /* A node that gives a slot away ends the subscriptions of its shard channels unasked. */
@@ -835,7 +843,7 @@ static bool subscriber_lacks_home(const struct subscriber *s)
 		if (!hub_has_home(s->hub,
 				  channel_find(s->hub, s->kind, resp_text(resp_next_value(&rest)))))
 			return true;
-	return !pool->slots->are_known;
+	return false;
 }
 
 static bool subscriber_has_time(const struct subscriber *s)
@@ -995,6 +1003,25 @@ static void hub_add_other_feeds(struct hub *h)
 	hub_add_feeds(h, home, FEEDS_FIRST);
 }
 
+/* A node that has the channel before and afterwards gets no command, so it loses no message. */
+static void channel_set_nodes(struct hub *h, struct channel *ch, uint64_t home, uint64_t counter)
+{
+	const struct channel was = *ch;
+	struct feed *f;
+	ch->home = home;
+	ch->counter = counter;
+	ch->is_astray = false;
+	ch->serial = ++h->serial;
+	LIST_FOREACH (f, &h->feeds, entry) {
+		if (f->state != FEED_UP) continue;
+		if (was.is_astray || !feed_subscribes_to(f, &was))
+			feed_put_channel(f, (enum resp_id)ch->kind->subscribe, ch);
+		else if (!feed_subscribes_to(f, ch))
+			feed_put_channel(f, (enum resp_id)ch->kind->unsubscribe, &was);
+		feed_go_on(f);
+	}
+}
+
 /* A channel keeps its home as long as that node brings its messages. */
 static void hub_follow_slots(struct hub *h, const struct server_pool *pool)
 {
@@ -1004,13 +1031,12 @@ static void hub_follow_slots(struct hub *h, const struct server_pool *pool)
 			const bool stays =
 			    ch->home == home || (home != 0 && !channel_is_sharded(ch) &&
 						 ring_has_server(pool, ch->home));
-			if (stays && !ch->is_astray) continue;
-			if (!ch->is_astray) channel_ask(h, ch, (enum resp_id)ch->kind->unsubscribe);
-			channel_go_astray(ch);
-			ch->is_astray = false;
-			ch->home = home;
-			channel_ask(h, ch, (enum resp_id)ch->kind->subscribe);
-			ch->serial = h->serial;
+			if (!stays || ch->is_astray) {
+				channel_note_loss(ch);
+				channel_set_nodes(h, ch, home, home);
+			} else if (ch->counter != home) {
+				channel_set_nodes(h, ch, ch->home, home);
+			}
 		}
 	}
 }
