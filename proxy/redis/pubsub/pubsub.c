@@ -492,11 +492,15 @@ static void put_change(struct scratch *out, const struct client_conn *c, enum re
 /* The servers have confirmed what it asked for, or `failed`: none can be reached. */
 static void subscriber_answer(struct subscriber *s, bool failed)
 {
+	const struct server_pool *pool = hub_pool(s->hub);
 	struct client_conn *c = s->client;
 	struct scratch out = { 0 };
 	struct slice rest = scratch_slice(&s->asked);
 	bool good = !failed;
-	if (failed)
+	if (failed && pool && pool->slots)
+		scratch_puts(&out,
+			     SLICE("-ERR no node of the Cluster serves this channel now\r\n"));
+	else if (failed)
 		scratch_printf(&out, "-ERR no server of pool '%s' can be reached\r\n",
 			       s->hub->pool);
 	while (rest.n > 0) {
@@ -857,17 +861,15 @@ static bool subscriber_has_time(const struct subscriber *s)
  * connections but hangs holds up nobody twice: it is awaited only if there is no other. */
 static void hub_answer_waiting(struct hub *h)
 {
-	struct subscriber *s;
+	struct subscriber *s, *next;
 	hub_close_missed(h);
-	while ((s = TAILQ_FIRST(&h->waiting))) {
+	TAILQ_FOREACH_SAFE (s, &h->waiting, waiting, next) {
 		const struct feed *f;
 		bool any = false, perhaps = false;
 		if (subscriber_lacks_home(s)) {
-			if (subscriber_has_time(s)) {
+			if (!subscriber_has_time(s)) subscriber_answer(s, true);
+			else if (!io_timer_armed(&h->home_wait))
 				io_timer_set(&h->home_wait, HOME_LOOK_US);
-				return;
-			}
-			subscriber_answer(s, true);
 			continue;
 		}
 		LIST_FOREACH (f, &h->feeds, entry) {
