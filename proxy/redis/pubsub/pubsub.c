@@ -441,6 +441,16 @@ void subscriber_arrive(struct client_conn *c, uint64_t token)
 	move_begin(subscriber_of(c, home), token);
 }
 
+/* A Cluster passes CUT on to all its nodes. The old process may have left before a second CUT is
+ * published, and that would look like a failure. */
+static bool move_has_cut_cluster(const struct subscriber *s, const struct feed *f)
+{
+	const struct feed *earlier = LIST_FIRST(&s->hub->feeds);
+	for (; earlier != f; earlier = LIST_NEXT(earlier, entry))
+		if (earlier->database == f->database && move_needs_feed(s, earlier)) return true;
+	return false;
+}
+
 /* The servers have confirmed all that it had subscribed to. */
 static void move_cut(struct subscriber *s)
 {
@@ -449,7 +459,8 @@ static void move_cut(struct subscriber *s)
 	s->client->holds |= HOLD_SUBSCRIBING;
 	LIST_FOREACH (f, &s->hub->feeds, entry) {
 		struct dest *d = move_needs_feed(s, f) ? feed_dest(f) : NULL;
-		if (d) subscriber_move_send_cut(s->move, d, move_on_failure);
+		if (d && !(d->pool->slots && move_has_cut_cluster(s, f)))
+			subscriber_move_send_cut(s->move, d, move_on_failure);
 	}
 }
 

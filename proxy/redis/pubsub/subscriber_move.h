@@ -4,7 +4,8 @@
  *
  * 1. The old process subscribes to that channel, and hands the client over. It keeps the client's
  *    subscriptions, and records their messages.
- * 2. The new process subscribes to everything. Then it publishes CUT on every server.
+ * 2. The new process subscribes to everything. Then it publishes CUT on every server; in a
+ *    Redis Cluster on one, which passes it on.
  * 3. A server sends both processes its messages in the same order. Those before its CUT are the old
  *    process's to record. The new process keeps those behind it.
  * 4. When every server has sent CUT, the old process publishes its record as REST. The client gets
