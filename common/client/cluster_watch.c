@@ -19,6 +19,7 @@ enum {
 	 */
 	BEHIND_US = 3000000,
 	ORPHAN_US = 15000000,
+	DEPOSED_US = 30000000, /* until all nodes know that an old primary is a replica */
 	ANSWER_MS = 2000,
 	RETRY_MS = 500,
 	ANSWER_BYTES_MAX = 64 << 20,
@@ -36,6 +37,9 @@ struct node_link {
 	bool is_unfit; /* a seed whose answer did not count: its name may stand for better nodes */
 	bool has_failed; /* its last connection, or its last answer */
 	uint64_t turn;	 /* cluster_watch.turn when it was last asked */
+	/* When one of its replicas last took its slots, and which; 0: never. */
+	uint64_t deposed_us;
+	char successor[NODE_ID_CHARS + 1];
 
 	/* What it has told of itself. */
 	uint64_t epoch;
@@ -158,6 +162,29 @@ static bool is_readable(const struct cluster_node *node, const struct node_link 
 	return clock_now_us() - l->linked_us < (is_orphan ? ORPHAN_US : BEHIND_US);
 }
 
+/* After a failover, other nodes list the old primary as a primary without slots for some seconds.
+ * But it is a replica already, and would tell its shard's keys and notifications a second time. */
+static void demote_old_primaries(const struct cluster_watch *w, struct cluster_map *told)
+{
+	for (uint32_t i = 0; w->facts.map != NULL && i < told->node_count; i++) {
+		const struct cluster_node *node = &told->nodes[i];
+		const struct cluster_node *was = cluster_map_node(w->facts.map, node->id);
+		struct node_link *old = was != NULL ? link_of(w, was->primary_id) : NULL;
+		if (node->slot_count == 0 || old == NULL) continue;
+		old->deposed_us = clock_now_us();
+		strlcpy(old->successor, node->id, sizeof(old->successor));
+	}
+	for (uint32_t i = 0; i < told->node_count; i++) {
+		struct cluster_node *node = &told->nodes[i];
+		const struct node_link *l = link_of(w, node->id);
+		if (!node->is_primary || node->slot_count > 0 || node->has_failed || l == NULL ||
+		    l->deposed_us == 0 || clock_now_us() - l->deposed_us >= DEPOSED_US)
+			continue;
+		node->is_primary = false;
+		strlcpy(node->primary_id, l->successor, sizeof(node->primary_id));
+	}
+}
+
 /* Add to the map what each node has told of itself. */
 static void watch_annotate(const struct cluster_watch *w)
 {
@@ -198,6 +225,7 @@ static void link_take_map(struct node_link *l, struct cluster_map *told)
 	l->moves = told->moves;
 	l->move_count = told->move_count;
 	told->moves = NULL;
+	demote_old_primaries(w, told);
 	cluster_map_free(&w->facts.map);
 	w->facts.map = told;
 	w->facts.epoch = l->epoch;
