@@ -5,11 +5,13 @@
 #include "common/proto/redis/resp_commands.h"
 #include "proxy/routes/handle.h"
 #include "proxy/routes/moving/dual.h"
+#include "proxy/routes/multi_all.h"
 #include "proxy/session/replies.h"
 
 void scan_leaf(const struct route *leaf, void *ctx)
 {
 	struct scan_leaves *l = ctx;
+	if (all_leaf_is_keyless(leaf)) return;
 	const struct server_spec *s = l->view->dests[leaf->leaf]->server->spec;
 	l->digest = XXH3_64bits_withSeed(s->endpoint.host, strlen(s->endpoint.host),
 					 l->digest + s->endpoint.port);

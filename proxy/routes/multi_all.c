@@ -8,6 +8,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
+#include "proxy/routes/cluster.h"
 
 /* --- what a command does ------------------------------------------------------------------- */
 
@@ -217,8 +218,16 @@ static void check_state(struct all_plan *plan, const struct server_pool *pool,
 
 /* --- servers ------------------------------------------------------------------------------- */
 
+bool all_leaf_is_keyless(const struct route *leaf)
+{
+	const struct server_pool *pool = leaf->pool;
+	return route_is_cluster_leaf(leaf) && !pool->slots->is_rebalancing &&
+	       pool->servers[leaf->leaf - pool->dest_base].copy->slot_count == 0;
+}
+
 struct leaf_finder {
 	struct all_plan *plan;
+	bool counts_keys;
 	uint32_t room;
 	struct pool_set done;		   /* leave out the addresses of these pools */
 	const struct server_pool *unready; /* leave out the servers of this next ring */
@@ -229,7 +238,7 @@ static void add_leaf(const struct route *leaf, void *ctx)
 	struct leaf_finder *f = ctx;
 	struct all_plan *plan = f->plan;
 	const struct server_pool *pool = leaf->pool;
-	if (pool == f->unready) return;
+	if (pool == f->unready || (f->counts_keys && all_leaf_is_keyless(leaf))) return;
 	/* The only leaf of a fenced pool is its root, which answers with an error. */
 	for (uint32_t i = 0; leaf != pool->root && i < f->done.count; i++)
 		if (has_address(f->done.at[i], &pool->spec->servers[leaf->leaf - pool->dest_base]))
@@ -254,7 +263,9 @@ static bool leaves_new_servers_out(const struct server_pool *pool, const struct 
 static void find_leaves(struct all_plan *plan, const struct pool_set *pools,
 			const struct op_info *info, enum all_effect effect)
 {
-	struct leaf_finder f = { .plan = plan, .done = { .at = pools->at } };
+	struct leaf_finder f = { .plan = plan,
+				 .counts_keys = effect == EFFECT_COUNTS_KEYS,
+				 .done = { .at = pools->at } };
 	/* A server that is in two pools would answer the second FUNCTION LOAD with an error. */
 	const bool once = effect == EFFECT_CHANGES_FUNCTIONS;
 	for (uint32_t i = 0; i < pools->count; i++) {

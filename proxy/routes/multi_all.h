@@ -41,6 +41,10 @@ bool all_plan_refuses(const struct all_plan *plan, struct request *req);
 
 /* The name of an ejected server whose keys a listing of the pool would leave out, or NULL. */
 const char *all_unlisted_server(const struct server_pool *pool);
+
+/* True for a primary of a Cluster that has no slots and gets none. A new replica is listed as such
+ * a node for some seconds, and would tell the keys of its primary. */
+bool all_leaf_is_keyless(const struct route *leaf);
 /* True if the pool's servers may hold keys of Twinring itself, which clients must not count. */
 bool all_has_own_keys(const struct server_pool *pool);
 
