@@ -202,8 +202,9 @@ static void check_state(struct all_plan *plan, const struct server_pool *pool,
 {
 	if (pool->slots && !pool->slots->are_known) plan->err = ERR_SLOTS_UNKNOWN;
 	if (effect == EFFECT_NONE || plan->err) return;
-	/* A key could move from a node that is not emptied yet to one that is. */
-	if (pool->slots && pool->slots->moving_count > 0 && effect == EFFECT_DELETES_KEYS)
+	/* A key could move from a node that is not emptied yet to one that is. Between two slots
+	 * of a rebalance, none is seen to move. */
+	if (pool->slots && pool->slots->is_rebalancing && effect == EFFECT_DELETES_KEYS)
 		plan->err = ERR_SLOT_MOVING;
 	const char *out =
 	    changes_servers(effect) ? ejected_server(pool) : all_unlisted_server(pool);
