@@ -8,6 +8,7 @@
 #include "proxy/redis/gather.h"
 #include "proxy/redis/leaves.h"
 #include "proxy/redis/scan.h"
+#include "proxy/redis/slot_check.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/holds.h"
@@ -23,6 +24,8 @@ enum {
 	RANDOM_TRIES = 20, /* of one server: it may tell keys of ours */
 	KEYS_STARTS = 10,  /* of one KEYS, while the topology changes under it */
 	KEYS_BYTES_MAX = 512 << 20,
+	SLOTS_LOOK_US = 10000, /* for a snapshot with a Cluster's new slots */
+	SLOTS_LOOKS = 100,
 };
 
 struct keys_walk {
@@ -37,6 +40,10 @@ struct keys_walk {
 	uint32_t key_count;
 	bool twice;
 	bool must_scan; /* RANDOMKEY: our keys may hide those of clients */
+	/* In a Cluster: */
+	uint64_t layout; /* keys_layout() at the beginning; 0: the walk must begin again */
+	struct io_timer look;
+	uint32_t looks;
 	/* For pages_ask(): */
 	const struct op_info *info; /* the client's command; NULL: servers get it as it is */
 	uint64_t cursor;	    /* the server's                                        */
@@ -53,6 +60,7 @@ static struct keys_walk *keys_walk_of(const struct request *req)
 static void keys_walk_fini(struct request_state *state)
 {
 	struct keys_walk *w = (struct keys_walk *)state;
+	io_timer_stop(&w->look);
 	buf_unref(w->command);
 	buf_unref(w->keys);
 	if (w->digests) buf_unref(w->digests);
@@ -64,6 +72,17 @@ static void keys_find_leaves(const struct keys_walk *w, struct scan_leaves *l)
 	const bool deletes = w->info && w->info->id == RESP_FLUSHDB;
 	for (const struct route *r = w->entry; r; r = deletes ? r->pool->failover : NULL)
 		r->type->each(r, scan_leaf, l);
+}
+
+/* A rebalance brings many snapshots. A walk goes on in those that have the same layout. 0: the pool
+ * is no Cluster. */
+static uint64_t keys_layout(const struct request *req, const struct route *entry)
+{
+	const struct pool_slots *slots = entry->pool->slots;
+	struct scan_leaves l = { .view = req->view, .at = UINT32_MAX };
+	if (!slots) return 0;
+	entry->type->each(entry, scan_leaf, &l);
+	return l.digest + slots->calm_digest + slots->is_rebalancing;
 }
 
 /* To the server whose turn it is. */
@@ -108,10 +127,13 @@ static void keys_put_reply(const struct keys_walk *w, struct slice told, struct 
 	free(keys);
 }
 
-static void keys_on_refusal(struct frame *f, struct request *req, const struct answer *a)
+static void keys_on_failure(struct frame *f, struct request *req, const struct answer *a)
 {
 	(void)f;
-	client_end_walk(req, a);
+	struct answer failure = *a;
+	if (keys_walk_of(req)->has_deleted && err_is_not_run(a->err))
+		failure.err = ERR_UNCONFIRMED_PART;
+	client_end_walk(req, &failure);
 }
 
 static void keys_finish(struct request *req)
@@ -138,7 +160,7 @@ static bool keys_refuse_flush(struct request *req, const struct route *entry)
 	const bool is_refused = plan.err || plan.refusal.n > 0;
 	if (is_refused) {
 		/* The walk is over: the answer goes straight to the client. */
-		req->bottom.reply = keys_on_refusal;
+		req->bottom.reply = keys_on_failure;
 		req->top = &req->bottom;
 		all_plan_refuses(&plan, req);
 	}
@@ -157,8 +179,8 @@ static void keys_begin(struct request *req, const struct route *entry)
 	enum err e = missing ? ERR_TKO : ERR_NONE;
 	w->entry = entry;
 	keys_find_leaves(w, &l);
-	if (l.count == 0) e = ERR_NO_SERVER;
-	else if (w->starts++ == KEYS_STARTS) e = ERR_MOVING;
+	if (l.count == 0) e = entry->pool->slots ? ERR_SLOTS_UNKNOWN : ERR_NO_SERVER;
+	else if (w->starts++ == KEYS_STARTS) e = entry->pool->slots ? ERR_SLOT_MOVING : ERR_MOVING;
 	if (e) {
 		req->top = &req->bottom;
 		request_fail_later(&c->worker->core, req, e, missing);
@@ -168,6 +190,7 @@ static void keys_begin(struct request *req, const struct route *entry)
 	w->key_count = w->tries = w->server = w->slots = 0;
 	w->cursor = 0;
 	w->twice = pool_moves_keys(entry->pool);
+	w->layout = keys_layout(req, entry);
 	w->server_count = l.count;
 	w->left = w->twice ? 2 * l.count : l.count;
 	if (req->info->id == RESP_RANDOMKEY)
@@ -228,9 +251,17 @@ static void keys_begin_again(struct request *req)
 	req->view = c->worker->core.view;
 	req->view->refs++;
 	view_unref(old);
-	keys_begin(req, entry);
+	struct keys_walk *w = keys_walk_of(req);
+	if (w->layout == 0 || w->layout != keys_layout(req, entry)) {
+		keys_begin(req, entry);
+		return;
+	}
+	w->entry = entry;
+	if (w->info) pages_ask(req);
+	else keys_ask(req);
 }
 
+static void keys_check_slots(struct request *req);
 static void pages_take_over(struct request *req);
 
 static void keys_on_answer(struct frame *f, struct request *req, const struct answer *a)
@@ -244,6 +275,10 @@ static void keys_on_answer(struct frame *f, struct request *req, const struct an
 		return;
 	}
 	struct keys_walk *w = keys_walk_of(req);
+	if (all && w->layout != 0 && slot_check_is_needed(w->leaf)) {
+		keys_check_slots(req);
+		return;
+	}
 	bool again = !all && !resp_is_nil(a->bytes) && ++w->tries < RANDOM_TRIES;
 	w->must_scan |= w->tries == RANDOM_TRIES;
 	if (!again) {
@@ -378,6 +413,11 @@ static void pages_go_on(struct request *req)
 {
 	const struct client_conn *c = req->bottom.owner;
 	struct keys_walk *w = keys_walk_of(req);
+	if (w->cursor == 0 && req->info->id != RESP_RANDOMKEY && w->layout != 0 &&
+	    slot_check_is_needed(w->leaf)) {
+		keys_check_slots(req);
+		return;
+	}
 	if (w->cursor == 0) {
 		w->server = (w->server + 1) % w->server_count;
 		w->left--;
@@ -389,7 +429,6 @@ static void pages_go_on(struct request *req)
 
 static void pages_on_answer(struct frame *f, struct request *req, const struct answer *a)
 {
-	(void)f;
 	struct keys_walk *w = keys_walk_of(req);
 	const bool deleted = req->info->id == RESP_UNLINK, counts = w->info->id == RESP_DBSIZE;
 	struct scan_page page = { 0 };
@@ -406,10 +445,12 @@ static void pages_on_answer(struct frame *f, struct request *req, const struct a
 		const struct slice key = resp_text(resp_next_value(&rest));
 		if (!is_hidden(req, key) && !count_key(req, key)) failure.err = ERR_NOMEM;
 	}
-	if (w->has_deleted && err_is_not_run(failure.err)) failure.err = ERR_UNCONFIRMED_PART;
+	if (failure.err || a->kind == REPLY_ERROR) {
+		keys_on_failure(f, req, &failure);
+		return;
+	}
 	w->has_deleted |= deleted;
-	if (failure.err || a->kind == REPLY_ERROR) client_end_walk(req, &failure);
-	else if (count > 0 && req->info->id == RESP_FLUSHDB) pages_delete(req, keys, count);
+	if (count > 0 && req->info->id == RESP_FLUSHDB) pages_delete(req, keys, count);
 	else if (req->info->id != RESP_RANDOMKEY || !pages_tell_one(req, keys, count))
 		pages_go_on(req);
 }
@@ -433,11 +474,53 @@ static void pages_take_over(struct request *req)
 	w->command = buf_of(&req->view->core->bufs, scratch_slice(&text));
 	scratch_fini(&text);
 	w->info = req->info;
+	w->layout = 0;
 	req->bottom.reply = pages_on_answer;
 	keys_begin_again(req);
 }
 
-/* What servers get of the command in such a database: a part of SCAN, or KEYS. */
+/* --- a node of a Cluster has told its last keys --------------------------------------------- */
+
+static void keys_on_look(int fd, short what, void *owner)
+{
+	(void)fd, (void)what;
+	struct request *req = owner;
+	struct keys_walk *w = keys_walk_of(req);
+	if (req->view == req->view->core->view && ++w->looks < SLOTS_LOOKS)
+		io_timer_set(&w->look, SLOTS_LOOK_US);
+	else keys_begin_again(req);
+}
+
+static void keys_on_check(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct keys_walk *w = keys_walk_of(req);
+	req->bottom.reply = w->info ? pages_on_answer : keys_on_answer;
+	if (w->info && !(req->flags & REQ_QUEUED)) req->info = w->info;
+	if (a->err || a->kind == REPLY_ERROR) {
+		keys_on_failure(f, req, a);
+	} else if (!slot_check_passes(w->leaf, req, a->bytes)) {
+		w->layout = w->looks = 0;
+		io_timer_set(&w->look, SLOTS_LOOK_US);
+	} else if (--w->left == 0) {
+		if (w->info) pages_finish(req);
+		else keys_finish(req);
+	} else {
+		w->server++;
+		keys_begin_again(req); /* it goes on, unless the layout has changed */
+	}
+}
+
+static void keys_check_slots(struct request *req)
+{
+	const struct keys_walk *w = keys_walk_of(req);
+	if (w->info) req->info = &resp_command_at(RESP_SCAN)->op;
+	req->bottom.reply = keys_on_check;
+	slot_check_send(w->leaf, req);
+}
+
+/* --- the client's command ------------------------------------------------------------------- */
+
+/* What servers get of the command in a database that is a prefix: a part of SCAN, or KEYS. */
 static void keys_put_command(const struct command *cmd, struct slice prefix, struct scratch *out)
 {
 	if (cmd->info->id == RESP_KEYS) {
@@ -459,6 +542,7 @@ void client_answer_keys(struct client_conn *c, const struct route *entry, const 
 	if (translates) keys_put_command(cmd, client_prefix(c), &text);
 	else scratch_puts(&text, cmd->head);
 	if (translates && cmd->info->id != RESP_KEYS) w->info = cmd->info;
+	io_timer_init(&w->look, &core->loop, keys_on_look, req);
 	c->holds |= HOLD_WALK;
 	req->bottom.reply = w->info ? pages_on_answer : keys_on_answer;
 	req->prefix_bytes = c->session.prefix_bytes;

@@ -5,7 +5,9 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/redis_replies.h"
 #include "common/proto/redis/resp_prefix.h"
+#include "proxy/redis/gather.h"
 #include "proxy/redis/leaves.h"
+#include "proxy/redis/slot_check.h"
 #include "proxy/routes/multi_all.h"
 #include "proxy/session/replies.h"
 
@@ -32,6 +34,8 @@ struct scan {
 	uint32_t server, server_count;
 	uint32_t round, rounds;
 	uint64_t digest;
+	uint64_t position; /* where this step began */
+	struct buf *page;  /* a node's last one, while its slots are checked; or NULL */
 };
 
 static uint64_t digest_bits(uint64_t size)
@@ -76,10 +80,11 @@ static const struct route *scan_find(const struct snapshot_view *view, const str
 	struct scan_leaves l = { .view = view, .at = UINT32_MAX };
 	entry->type->each(entry, scan_leaf, &l);
 	if (l.count == 0) return NULL;
-	*s = (struct scan){ .server_count = l.count,
+	*s = (struct scan){ .base = s->base,
+			    .server_count = l.count,
 			    .rounds = 1 + pool_moves_keys(entry->pool),
 			    .digest = scan_digest(entry->pool, &l) };
-	const uint64_t position = position_of(cursor, s->digest);
+	const uint64_t position = s->position = position_of(cursor, s->digest);
 	s->round = (uint32_t)(position % s->rounds);
 	s->server = (uint32_t)(position / s->rounds % l.count);
 	s->cursor = position / s->rounds / l.count;
@@ -152,7 +157,7 @@ static bool scan_put_reply(struct scan *s, struct slice reply, const struct requ
 	return true;
 }
 
-static void scan_on_answer(struct frame *f, struct request *req, const struct answer *a)
+static void scan_tell(struct frame *f, struct request *req, const struct answer *a)
 {
 	struct client_conn *c = f->owner;
 	struct core *core = &c->worker->core;
@@ -170,6 +175,49 @@ static void scan_on_answer(struct frame *f, struct request *req, const struct an
 	 * of the next request. On a new connection it is right again. A server's own error is
 	 * what one Redis would say, which closes nobody. */
 	if (told.err || (told.kind == REPLY_ERROR && !told.server)) client_stop_reading(c);
+}
+
+/* If the node has lost a slot, the client repeats this step until the proxy knows the new slots.
+ * The digest is another one then, and the scan begins anew. */
+static void scan_on_check(struct frame *f, struct request *req, const struct answer *a)
+{
+	const struct scan *s = (struct scan *)req->state;
+	if (a->err || a->kind == REPLY_ERROR) {
+		scan_tell(f, req, a);
+	} else if (slot_check_passes(s->leaf, req, a->bytes)) {
+		scan_tell(f, req,
+			  &(struct answer){ .bytes = buf_slice(s->page), .kind = REPLY_HIT });
+	} else {
+		struct scratch digits = { 0 }, reply = { 0 };
+		scratch_put_u64(&digits, cursor_of(s->position, s->digest));
+		resp_put_head(&reply, '*', 2);
+		resp_put_bulk(&reply, scratch_slice(&digits));
+		resp_put_head(&reply, '*', 0);
+		client_on_answer(
+		    f, req, &(struct answer){ .bytes = scratch_slice(&reply), .kind = REPLY_HIT });
+		scratch_fini(&reply);
+		scratch_fini(&digits);
+	}
+}
+
+static void scan_on_answer(struct frame *f, struct request *req, const struct answer *a)
+{
+	struct scan *s = (struct scan *)req->state;
+	struct scan_page page;
+	if (a->err || !slot_check_is_needed(s->leaf) || !redis_scan_read(a->bytes, &page) ||
+	    page.cursor != 0) {
+		scan_tell(f, req, a);
+		return;
+	}
+	s->page = buf_of(&req->view->core->bufs, a->bytes);
+	req->bottom.reply = scan_on_check;
+	slot_check_send(s->leaf, req);
+}
+
+static void scan_fini(struct request_state *state)
+{
+	const struct scan *s = (struct scan *)state;
+	if (s->page) buf_unref(s->page);
 }
 
 /* The options of SCAN. Each has one argument, and of several patterns the last counts: so ours
@@ -202,7 +250,7 @@ static void scan_put_request(const struct command *cmd, uint64_t cursor, struct 
 bool scan_put_queued(const struct client_conn *c, const struct route *entry,
 		     const struct command *cmd, struct scratch *out)
 {
-	struct scan s;
+	struct scan s = { 0 };
 	uint64_t cursor;
 	if (!slice_number(cmd->argv[1], &cursor)) {
 		/* Redis may read what we cannot, such as "-1", and would scan without our prefix.
@@ -217,7 +265,7 @@ bool scan_put_queued(const struct client_conn *c, const struct route *entry,
 
 bool scan_put_queued_result(const struct request *exec, struct slice result, struct scratch *out)
 {
-	struct scan s;
+	struct scan s = { 0 };
 	return scan_find(exec->view, exec->pool->root, 0, &s) &&
 	       scan_put_reply(&s, result, exec, out);
 }
@@ -231,7 +279,7 @@ void answer_scan(struct client_conn *c, const struct route *entry, const struct 
 		return;
 	}
 	struct request *req = client_request(c, entry, cmd, NULL);
-	struct scan *s = request_new_state(req, sizeof(*s), NULL);
+	struct scan *s = request_new_state(req, sizeof(*s), scan_fini);
 	const struct route *leaf = scan_find(core->view, entry, cursor, s);
 	const char *missing = all_unlisted_server(entry->pool);
 	req->bottom.reply = scan_on_answer;
