@@ -9,6 +9,7 @@
 #define TWINRING_PROXY_CORE_SERVER_POOL_H
 
 #include "common/model/pool/label.h"
+#include "common/model/pool/server_set.h"
 #include "common/model/pool/topology.h"
 #include "common/net/net.h"
 #include "common/ring/slot.h"
@@ -58,6 +59,7 @@ struct pool_slots {
 	uint32_t moving_count;	     /* slots whose keys are on two nodes */
 	uint64_t digest;	     /* of the owners */
 	uint64_t calm_digest;	     /* the same, but it stays as it is during a rebalance */
+	struct server_set replicas;  /* all that have not failed, named by their primaries */
 	uint16_t owners[SLOT_COUNT]; /* indexes of servers; any server if the slot has no owner */
 };
 

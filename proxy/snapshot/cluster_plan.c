@@ -54,8 +54,8 @@ uint64_t cluster_plan_digest(const struct pool_spec *seeds, const struct cluster
 	if (map == NULL) return 0;
 	uint64_t digest = owners_digest(map);
 	for (uint32_t i = 0; i < map->node_count; i++)
-		if (is_server(&map->nodes[i]) || is_read(seeds, &map->nodes[i]))
-			digest = add_node(digest, &map->nodes[i]);
+		if (is_server(&map->nodes[i]) || !map->nodes[i].has_failed)
+			digest = add_node(digest + is_read(seeds, &map->nodes[i]), &map->nodes[i]);
 	for (uint32_t i = 0; i < map->move_count; i++)
 		digest = add_text(digest + map->moves[i].slot, map->moves[i].to);
 	return digest;
@@ -118,7 +118,13 @@ static void plan_replicas(struct cluster_plan *plan, const struct cluster_map *m
 		const struct cluster_node *node = &map->nodes[i];
 		const struct cluster_node *primary = cluster_map_node(map, node->primary_id);
 		const uint16_t server = primary != NULL ? server_of[primary - map->nodes] : NO_NODE;
-		if (server == NO_NODE || !is_read(&plan->spec, node)) continue;
+		if (server == NO_NODE || node->has_failed) continue;
+		struct server_set *all = &plan->slots.replicas;
+		add_server(all, node);
+		free(all->items[all->count - 1].ring_name);
+		all->items[all->count - 1].ring_name =
+		    xstrdup(plan->spec.servers[server].ring_name);
+		if (!is_read(&plan->spec, node)) continue;
 		plan->nodes[plan->spec.server_count + plan->replicas.count] = planned(node, server);
 		add_server(&plan->replicas, node);
 	}
@@ -173,6 +179,7 @@ void cluster_plan_unref(struct cluster_plan *plan)
 	}
 	free(plan->nodes);
 	server_set_fini(&plan->replicas);
+	server_set_fini(&plan->slots.replicas);
 	pool_spec_fini(&plan->spec);
 	free(plan);
 }
