@@ -58,18 +58,32 @@ static bool list_has(const struct target_list *list, const struct endpoint *endp
 	return false;
 }
 
+static void list_add(struct target_list *list, const struct pool_spec *pool,
+		     const struct server_spec *server, struct endpoint endpoint)
+{
+	if (list_has(list, &endpoint)) return;
+	list->items = xreallocarray(list->items, list->count + 1, sizeof(*list->items));
+	list->items[list->count++] =
+	    (struct config_target){ .pool = pool, .server = server, .endpoint = endpoint };
+}
+
 /* The primary is among them: it takes the command a second time without harm. So a promotion in
  * between leaves out no copy. */
 static void add_copies(struct target_list *list, const struct pool_spec *pool,
 		       const struct server_spec *server)
 {
 	const uint32_t count = server_copy_count(server);
-	for (uint32_t i = 0; i < count && count > 1; i++) {
-		const struct endpoint endpoint = server_copy_at(server, i).endpoint;
-		if (list_has(list, &endpoint)) continue;
-		list->items = xreallocarray(list->items, list->count + 1, sizeof(*list->items));
-		list->items[list->count++] =
-		    (struct config_target){ .pool = pool, .server = server, .endpoint = endpoint };
+	for (uint32_t i = 0; i < count && count > 1; i++)
+		list_add(list, pool, server, server_copy_at(server, i).endpoint);
+}
+
+static void add_ring(struct target_list *list, const struct server_pool *ring)
+{
+	for (uint32_t i = 0; i < ring->spec->server_count; i++)
+		add_copies(list, ring->spec, &ring->spec->servers[i]);
+	for (uint32_t i = 0; ring->slots != NULL && i < ring->slots->replicas.count; i++) {
+		const struct server_spec *replica = &ring->slots->replicas.items[i];
+		list_add(list, ring->spec, replica, replica->endpoint);
 	}
 }
 
@@ -78,8 +92,7 @@ static void add_pool(const struct server_pool *pool, void *ctx)
 {
 	for (; pool != NULL; pool = pool->failover != NULL ? pool->failover->pool : NULL)
 		for (const struct server_pool *ring = pool; ring != NULL; ring = ring->next)
-			for (uint32_t i = 0; i < ring->spec->server_count; i++)
-				add_copies(ctx, ring->spec, &ring->spec->servers[i]);
+			add_ring(ctx, ring);
 }
 
 /* --- asking them --------------------------------------------------------------------------- */
