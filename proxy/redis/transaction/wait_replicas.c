@@ -162,11 +162,19 @@ static void replicas_on_step(struct request *req, const struct answer *a)
 	static const struct slice refused =
 	    SLICE("-ERR cannot wait for earlier writes: a server allows the pool's user neither "
 		  "FUNCTION RESTORE nor PUBLISH on the channel " REDIS_COPIES_KEY "\r\n");
+	static const struct slice refused_by_node = SLICE(
+	    "-ERR cannot wait for earlier writes: a node of the Cluster refuses FUNCTION "
+	    "RESTORE; it is full, takes no writes, or does not allow it to the pool's user\r\n");
 	struct wait_replicas_state *r = wait_replicas_state_of(req);
 	const bool has_failed = a->kind == REPLY_ERROR;
 	if (r->step == STEP_VERSION) {
 		r->is_old = has_failed;
 		r->step = is_before_7_2(a->bytes) ? STEP_WAIT : STEP_RESTORE;
+	} else if (r->step == STEP_RESTORE && has_failed && req->pool->slots) {
+		/* A Cluster passes PUBLISH on by its bus, so that would not count as a change. */
+		replicas_end(req,
+			     &(struct answer){ .bytes = refused_by_node, .kind = REPLY_ERROR });
+		return;
 	} else if (r->step == STEP_RESTORE) {
 		r->is_old &= slice_begins(a->bytes, SLICE("-ERR unknown command"));
 		r->step = has_failed ? STEP_PUBLISH : STEP_WAIT;
