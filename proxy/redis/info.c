@@ -370,7 +370,11 @@ static void put_section(struct scratch *out, struct slice own, const struct told
 	}
 	for (struct slice rest = t->sections[0]; redis_info_next(&rest, &f);) {
 		struct slice from_start = own;
-		if (!find_field(own, &from_start, f.name, &ours)) put_merged(out, t, f.name);
+		/* Valkey's name for redis_mode. Its clients would switch to the Cluster's protocol.
+		 */
+		if (slice_eq(f.name, SLICE("server_mode")))
+			scratch_puts(out, SLICE("server_mode:standalone\r\n"));
+		else if (!find_field(own, &from_start, f.name, &ours)) put_merged(out, t, f.name);
 	}
 }
 
