@@ -5,6 +5,9 @@
  * last slot; so the numbers of PUBLISH and PUBSUB are right. A shard channel is at the owner of its
  * own slot. Keyspace notifications do not leave their node, and come from all of them.
  *
+ * When the last slot moves, the old owner goes on to bring the messages of the channels that it
+ * has.
+ *
  * Threads:   any; the functions are pure.
  * Ownership: results point into the pool.
  * Errors:    none.

@@ -4,7 +4,8 @@
  * its subscribers, and subscribes to every channel on every server. So a message reaches them
  * whichever server it was published on: nobody misses one because the ring changes, or because
  * another proxy still has the old one. A message is published on one server only, and that is the
- * same for all messages of a channel while it is up, so they keep their order.
+ * same for all messages of a channel while it is up, so they keep their order. In a Redis Cluster
+ * each channel has one node instead: see channel_home.h.
  *
  * A subscriber gets every message, or is closed, as with one Redis. It is closed when a feed
  * breaks, and when a feed begins at a server that may have taken messages already.
