@@ -61,7 +61,13 @@ struct pool_slots {
 	uint64_t calm_digest;	     /* the same, but it stays as it is during a rebalance */
 	struct server_set replicas;  /* all that have not failed, named by their primaries */
 	uint16_t owners[SLOT_COUNT]; /* indexes of servers; any server if the slot has no owner */
+	uint8_t moving[SLOT_COUNT / 8]; /* a bit for each slot that counts in `moving_count` */
 };
+
+static inline bool pool_slot_is_moving(const struct pool_slots *slots, uint32_t slot)
+{
+	return slots->moving[slot / 8] >> slot % 8 & 1;
+}
 
 struct pool_server {
 	const struct server_spec *spec;

@@ -144,6 +144,8 @@ static void plan_slots(struct pool_slots *slots, const struct cluster_map *map,
 	}
 	slots->are_known = true;
 	slots->moving_count = map->move_count;
+	for (uint32_t i = 0; i < map->move_count; i++)
+		slots->moving[map->moves[i].slot / 8] |= (uint8_t)(1U << map->moves[i].slot % 8);
 	slots->digest = slots->calm_digest = owners_digest(map);
 }
 
