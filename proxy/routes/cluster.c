@@ -20,11 +20,18 @@ static const struct cluster_route *cluster_of(const struct route *r)
 
 /* --- one slot, or one node ----------------------------------------------------------------- */
 
+/* The owner of a moving slot does not report a key that a client creates at the target. So the
+ * cache keeps no key of that slot. */
 static __attribute__((noinline)) void send_with_care(struct dest *d, struct request *req)
 {
-	if (d->cache == NULL || req->info->access != OP_READ || slot_queues_hold(d, req) ||
-	    !d->cache->take_read(d->cache, req))
+	if (d->cache == NULL || req->info->access != OP_READ) {
 		dest_send(d, req);
+	} else if (pool_slot_is_moving(d->pool->slots, req->slot - 1U)) {
+		req->prefers_primary = true; /* a replica may lack what the cache has shown */
+		dest_send(d, req);
+	} else if (slot_queues_hold(d, req) || !d->cache->take_read(d->cache, req)) {
+		dest_send(d, req);
+	}
 }
 
 static inline void send_to_slot(const struct cluster_route *c, struct request *req, uint32_t slot)

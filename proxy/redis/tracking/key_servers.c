@@ -37,6 +37,8 @@ struct found_servers {
 static void find_in_pool(struct found_servers *found, const struct server_pool *pool,
 			 struct slice key)
 {
+	/* The owner of a moving slot does not report a key that a client creates at the target. */
+	if (pool->slots && pool_slot_is_moving(pool->slots, slot_of_key(key))) return;
 	if (pool->next) find_in_pool(found, pool->next, key);
 	const uint32_t owner = ring_lookup(pool->ring, key, &found->view->core->rng);
 	if (owner == RING_NONE) return;
