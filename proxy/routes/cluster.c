@@ -4,12 +4,14 @@
 
 #include "common/base/memory.h"
 #include "common/proto/redis/resp_commands.h"
+#include "proxy/routes/multi.h"
 #include "proxy/server/slot_queue.h"
 
 struct cluster_route {
 	struct route base;
 	bool is_plain;	      /* the slots are known, and neither a cache nor a replica is read */
 	struct route *slots;  /* [SLOT_COUNT] */
+	struct route *shards; /* [server_count]: for keys in any slots of one primary */
 	struct route nodes[]; /* [server_count]: for requests without keys */
 };
 
@@ -58,6 +60,13 @@ static void node_send(const struct route *r, struct request *req)
 	dest_send(req->view->dests[r->leaf], req);
 }
 
+static void shard_send(const struct route *r, struct request *req)
+{
+	const struct route *root = r->pool->slots_route;
+	if (req->key_count > 1) multi_send_again(req->view->core, root, req);
+	else route_send(root, req);
+}
+
 static const struct route *leaf_locate(const struct route *r, struct slice key, uint64_t *rng)
 {
 	(void)key, (void)rng;
@@ -94,9 +103,17 @@ static const struct route_ops node_route = {
 	.describe = leaf_describe,
 };
 
+static const struct route_ops shard_route = {
+	.name = "ServerRoute",
+	.send = shard_send,
+	.locate = leaf_locate,
+	.each = leaf_each,
+	.describe = leaf_describe,
+};
+
 bool route_is_cluster_leaf(const struct route *r)
 {
-	return r->type == &slot_route || r->type == &node_route;
+	return r->type == &slot_route || r->type == &node_route || r->type == &shard_route;
 }
 
 /* --- the pool ------------------------------------------------------------------------------ */
@@ -115,6 +132,11 @@ static const struct route *cluster_locate(const struct route *r, struct slice ke
 const struct route *route_cluster_slot(const struct route *root, uint32_t slot)
 {
 	return &cluster_of(root)->slots[slot];
+}
+
+const struct route *route_cluster_shard(const struct route *root, struct slice key)
+{
+	return &cluster_of(root)->shards[root->pool->slots->owners[slot_of_key(key)]];
 }
 
 /* Seeds are no whole pool: a sum over them would be wrong. */
@@ -143,6 +165,7 @@ static json_t *cluster_describe(const struct route *r, const struct slice *key)
 static void cluster_free(struct route *r)
 {
 	free(cluster_of(r)->slots);
+	free(cluster_of(r)->shards);
 	free(r);
 }
 
@@ -165,6 +188,11 @@ struct route *route_cluster_new(const struct server_pool *pool)
 		c->nodes[i] = (struct route){ .type = &node_route,
 					      .pool = pool,
 					      .leaf = pool->dest_base + i };
+	c->shards = xcalloc(count, sizeof(*c->shards));
+	for (uint32_t i = 0; i < count; i++)
+		c->shards[i] = (struct route){ .type = &shard_route,
+					       .pool = pool,
+					       .leaf = pool->dest_base + i };
 	c->slots = xcalloc(SLOT_COUNT, sizeof(*c->slots));
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		c->slots[slot] =

@@ -17,6 +17,8 @@
 struct route *route_cluster_new(const struct server_pool *pool);
 /* The handle of a slot. `root`: from route_cluster_new(). */
 const struct route *route_cluster_slot(const struct route *root, uint32_t slot);
+/* A handle that takes all keys of this key's primary, and splits them by slot. */
+const struct route *route_cluster_shard(const struct route *root, struct slice key);
 
 /* True for the handle of a slot, and for that of a primary. `leaf` has its destination. */
 bool route_is_cluster_leaf(const struct route *r);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "proxy/routes/cluster.h"
 #include "proxy/routes/legs.h"
 #include "proxy/routes/pool.h"
 
@@ -54,6 +55,9 @@ static void search_pool(const struct route *pool, const struct ask *ask, const s
 	if (pool->pool->codec->protocol == PROTOCOL_REDIS && !set->is_in_leg && !is_plain_read)
 		give_all(set, legs_of_pool(core, pool));
 	else if (route_is_hash(pool)) pool->type->locate_keys(pool, &keys, ask->view, set->out);
+	else if (pool == pool->pool->slots_route)
+		for (uint32_t i = 0; i < set->count; i++)
+			set->out[i] = route_cluster_shard(pool, key_at(set, i));
 	else
 		for (uint32_t i = 0; i < set->count; i++)
 			set->out[i] = route_locate(pool, key_at(set, i), &core->rng);

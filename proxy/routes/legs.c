@@ -1,6 +1,7 @@
 #include "proxy/routes/legs.h"
 
 #include "common/base/memory.h"
+#include "proxy/routes/cluster.h"
 #include "proxy/routes/multi.h"
 #include "proxy/routes/pool.h"
 
@@ -91,8 +92,10 @@ const struct route *legs_find(const struct route *r, const struct ask *ask, bool
 	const struct tree_route *t;
 	uint32_t i;
 	while ((t = tree_of(r)) && (i = t->choose(t, ask)) < t->count) r = t->to[i];
-	if (!t && !is_in_leg && r->pool->codec->protocol == PROTOCOL_REDIS && !route_is_hash(r))
-		return legs_of_pool(core, r);
+	if (!t && r->pool->codec->protocol == PROTOCOL_REDIS && !route_is_hash(r)) {
+		if (!is_in_leg) return legs_of_pool(core, r);
+		if (r == r->pool->slots_route) return route_cluster_shard(r, ask->key);
+	}
 	if (!t) return route_locate(r, ask->key, &core->rng);
 	if (i != SEES_ITSELF || !(is_in_leg || legs_are_wanted(t, ask->info))) return r;
 	if (t->type->leg_group) {

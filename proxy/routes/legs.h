@@ -3,7 +3,8 @@
  * Above Redis a pool's own route knows best how its servers share such a request: it may be a
  * transaction, or keys may be moving. So these requests are only split by the handle or pool that
  * their keys enter, and each pool gets its part as a whole command. A read of a pool whose keys do
- * not move is split by server at once.
+ * not move is split by server at once. In a Cluster a leg has all keys of one primary, because a
+ * request may have more slots than there are legs.
  *
  * Threads:   the worker's own.
  * Ownership: the worker owns the legs. They are good while one request is being split.

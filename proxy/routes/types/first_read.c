@@ -120,7 +120,10 @@ static void send_more(const struct route *r, struct request *req)
 	struct request *first = fan_request(f, FAN_AWAITED, f->info, f->head, f->body, f->in);
 	while (!s->keys[s->next].needs_more) s->next++;
 	first->was_down = a->was_down;
-	if (a->err) request_fail_later(f->core, first, a->err, NULL);
+	/* The text of a merged Redis error does not say whether another child may be asked. */
+	const bool is_merged_error = a->kind == REPLY_ERROR && !a->err && tree_is_redis(f->by);
+	const enum err err = is_merged_error ? a->part_err : a->err;
+	if (err) request_fail_later(f->core, first, err, NULL);
 	else if (a->kind != REPLY_ERROR) say_keys(first, &s->keys[s->next], 1, true);
 	else
 		request_say_later(f->core, first, REPLY_ERROR,
