@@ -188,7 +188,8 @@ static const struct route_ops hash_route = {
 bool route_leaf_is_up(const struct route *leaf, const struct snapshot_view *view)
 {
 	if (leaf->type == &hash_route) return false; /* every server is ejected */
-	if (route_is_cluster_leaf(leaf)) return view->dests[leaf->leaf]->state == DEST_READY;
+	if (route_is_cluster_leaf(leaf))
+		return leaf->pool->slots->are_known && view->dests[leaf->leaf]->state == DEST_READY;
 	return leaf->type != &server_route ||
 	       (!server_is_out(leaf) && view->dests[leaf->leaf]->state == DEST_READY);
 }
