@@ -236,11 +236,14 @@ static void finish(struct open_read *read, struct request *try, const struct ans
 	request_drop(core, try);
 }
 
+/* In a Cluster a replica's miss does not count. If the last replica cannot be reached, the read
+ * waits for a primary, as it would without replicas. */
 static bool needs_primary(const struct open_read *read, const struct request *try,
 			  const struct answer *a)
 {
-	if (read->primary->pool->slots == NULL || read->place == read->preferred || a->err)
-		return false;
+	if (read->primary->pool->slots == NULL || read->place == read->preferred) return false;
+	if (a->err != ERR_NONE)
+		return copy_has_failed(a) && a->err != ERR_NO_ANSWER && !has_later_place(read);
 	return a->kind != REPLY_HIT || (try->info->route == OP_SPLIT && a->hits < try->key_count);
 }
 
@@ -251,7 +254,10 @@ static void move_slot_to_primary(struct open_read *first)
 		next = TAILQ_NEXT(read, link);
 		if (read->parent->slot != first->parent->slot) continue;
 		leave_reader(read);
-		if (read->place == read->preferred) continue;
+		if (read->place == read->preferred) {
+			read->try->patience = read->parent->patience;
+			continue;
+		}
 		if (read != first) read->try->bottom = request_unheeded(read->core);
 		read->place = read->preferred;
 		send_try(read);
@@ -311,7 +317,12 @@ static void move_reads_to_primary(struct reading_client *reader, const struct de
 		    strcmp(read->primary->server->spec->ring_name, d->server->spec->ring_name) != 0)
 			continue;
 		leave_reader(read);
-		if (read->place == read->preferred) continue;
+		if (read->place == read->preferred) {
+			/* No replica may answer any more, so it waits for a Cluster's failover. */
+			if (read->primary->pool->slots != NULL)
+				read->try->patience = read->parent->patience;
+			continue;
+		}
 		read->try->bottom = request_unheeded(read->core);
 		read->place = read->preferred;
 		send_try(read);

@@ -10,6 +10,9 @@
  *
  * For a second after a tracked read, the reads of that client try the primary first.
  *
+ * In a Redis Cluster the primary confirms each miss of a replica, and a read that no replica can
+ * answer waits for a primary.
+ *
  * Threads:   the worker's own.
  * Ownership: the worker has the table of clients from its first such pool on. While copies are
  *            asked, this module holds the client's request as a connection would (REQ_QUEUED).
