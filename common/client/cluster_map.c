@@ -145,6 +145,7 @@ static bool read_slots(struct cluster_map *map, uint16_t index, struct slice wor
 			if (map->owners[slot] != NO_NODE) return false;
 			map->owners[slot] = index;
 			node->slot_count++;
+			if (slot > node->last_slot) node->last_slot = (uint32_t)slot;
 			map->served_count++;
 		}
 	}

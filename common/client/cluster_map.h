@@ -19,7 +19,7 @@ struct cluster_node {
 	char *ip, *hostname;		    /* as it announces them; "": it does not */
 	bool is_primary;
 	bool has_failed; /* the flag `fail` or `fail?` */
-	uint32_t slot_count;
+	uint32_t slot_count, last_slot;
 
 	/* cluster_watch.h sets these. */
 	char *rack;	  /* NULL: not known */

@@ -116,6 +116,13 @@ static bool maps_share_a_node(const struct cluster_map *a, const struct cluster_
 	return false;
 }
 
+/* A node that has just joined has not heard of all the others yet. */
+static bool is_new_and_behind(const struct cluster_map *told, const struct cluster_map *known)
+{
+	return told->nodes[told->teller].slot_count == 0 &&
+	       told->served_count < known->served_count;
+}
+
 /* Why the answer does not count; NULL: it does. */
 static const char *objection(const struct node_link *l, const struct cluster_map *told)
 {
@@ -125,7 +132,9 @@ static const char *objection(const struct node_link *l, const struct cluster_map
 	if (told->served_count == 0) return "it knows no slots; create the Cluster first";
 	if (known == NULL || (is_seed && watch_is_lost(w))) return NULL;
 	if (!maps_share_a_node(told, known)) return "it belongs to another Cluster";
-	return l->epoch < w->facts.epoch && !watch_is_lost(w) ? "it knows an older epoch" : NULL;
+	if (watch_is_lost(w)) return NULL;
+	if (is_new_and_behind(told, known)) return "it does not know all slots yet";
+	return l->epoch < w->facts.epoch ? "it knows an older epoch" : NULL;
 }
 
 static void add_move(struct cluster_map *map, const struct cluster_move *move)

@@ -50,12 +50,14 @@ struct server_copy {
 	/* Only in a Cluster: */
 	const char *ip, *hostname; /* by which other nodes may name it; borrowed, or NULL */
 	uint32_t slot_count;
+	uint32_t last_slot; /* if it has any */
 };
 
 /* The slots of a pool that is a Redis Cluster. */
 struct pool_slots {
 	bool are_known;		     /* false: its servers are the seeds, and must get no request */
 	bool is_rebalancing;	     /* slots are moving, or have moved in the last seconds */
+	uint32_t channels_slot;	     /* its owner has the channels: redis/pubsub/channel_home.h */
 	uint32_t moving_count;	     /* slots whose keys are on two nodes */
 	uint64_t digest;	     /* of the owners */
 	uint64_t calm_digest;	     /* the same, but it stays as it is during a rebalance */

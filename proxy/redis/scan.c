@@ -96,9 +96,17 @@ static const struct route *scan_find(const struct snapshot_view *view, const str
 
 /* A request that waits for the next primary keeps its view. That primary then reads the cursor of
  * the one before it, and skips keys. */
-static bool scan_may_have_skipped(const struct request *req)
+static bool scan_may_have_skipped(const struct scan *s, const struct request *req)
 {
-	return req->pool->has_replicas && req->view != req->view->core->view;
+	const struct snapshot_view *now = req->view->core->view;
+	if (req->view == now) return false;
+	if (!req->pool->slots) return req->pool->has_replicas;
+	/* A rebalance brings many views with the same primaries. */
+	const struct route *root = view_pool_root(now, req->pool->spec->name);
+	for (uint32_t i = 0; root && i < root->pool->spec->server_count; i++)
+		if (now->dests[root->pool->dest_base + i] == req->view->dests[s->leaf->leaf])
+			return false;
+	return true;
 }
 
 /* The client's next cursor; 0: all was told. */
@@ -108,7 +116,7 @@ static uint64_t scan_next(struct scan *s, const struct request *req)
 		s->server = 0;
 		/* No further step will check the digest. */
 		if (++s->round == s->rounds)
-			return scan_may_have_skipped(req) ? cursor_of(0, s->digest) : 0;
+			return scan_may_have_skipped(s, req) ? cursor_of(0, s->digest) : 0;
 	}
 	return cursor_of((s->cursor * s->server_count + s->server) * s->rounds + s->round,
 			 s->digest);

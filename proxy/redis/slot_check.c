@@ -39,8 +39,12 @@ bool slot_check_passes(const struct route *leaf, const struct request *req, stru
 	struct cluster_map *told =
 	    cluster_map_read(redis_info_text(reply), d->server->spec->endpoint.host, NODES_BY_IP);
 	/* The main thread could not read it either, so no newer slots would ever come. */
-	const bool passes = told == NULL || node_keeps_slots(told, leaf->pool->slots,
-							     leaf->leaf - leaf->pool->dest_base);
+	const uint32_t server = leaf->leaf - leaf->pool->dest_base;
+	/* After a failover the new primary answers, and has read the old one's cursor. */
+	const bool passes =
+	    told == NULL ||
+	    (strcmp(told->nodes[told->teller].id, leaf->pool->servers[server].copy->process) == 0 &&
+	     node_keeps_slots(told, leaf->pool->slots, server));
 	cluster_map_free(&told);
 	if (!passes) dest_doubt_role(d);
 	return passes;

@@ -54,10 +54,29 @@ static void slot_send(const struct route *r, struct request *req)
 	send_to_slot(c, req, (uint32_t)(r - c->slots));
 }
 
+static bool is_for_shard(const struct op_info *info)
+{
+	static const enum resp_id ids[] = { RESP_DBSIZE,	 RESP_SCAN,
+					    RESP_KEYS,		 RESP_RANDOMKEY,
+					    RESP_FLUSHDB,	 RESP_FLUSHALL,
+					    RESP_FUNCTION_LOAD,	 RESP_FUNCTION_DELETE,
+					    RESP_FUNCTION_FLUSH, RESP_FUNCTION_RESTORE,
+					    RESP_FUNCTION_LIST,	 RESP_SCRIPT_LOAD };
+	for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++)
+		if (info->id == ids[i]) return true;
+	return false;
+}
+
+/* A request for a whole shard waits for its failover as those for its last slot do. Others, such
+ * as INFO, are about the node itself. */
 static void node_send(const struct route *r, struct request *req)
 {
+	struct dest *d = req->view->dests[r->leaf];
+	const struct server_copy *node = r->pool->servers[r->leaf - r->pool->dest_base].copy;
 	req->slot = 0;
-	dest_send(req->view->dests[r->leaf], req);
+	if (node->slot_count > 0 && req->via.kind == LANE_SHARED && is_for_shard(req->info))
+		request_set_slot(req, node->last_slot);
+	dest_send(d, req);
 }
 
 static void shard_send(const struct route *r, struct request *req)

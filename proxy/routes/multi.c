@@ -231,6 +231,7 @@ static __attribute__((noinline)) void multi_tell_partial_run(struct multi *m)
 		may_have_run |= !part_has_not_run(&m->parts[i]);
 	}
 	if (!is_promised || !may_have_run || parent->info->id == RESP_WATCH) return;
+	if (parent->pool->slots && parent->info->id == RESP_DBSIZE) return;
 	for (uint32_t i = 0; i < m->part_count; i++) {
 		if (part_has_not_run(&m->parts[i])) m->parts[i].err = ERR_UNCONFIRMED_PART;
 		if (err_is_unconfirmed(m->parts[i].err)) m->err = m->parts[i].err;

@@ -918,8 +918,7 @@ conn_on_error_reply(struct conn *c, struct request *req, struct slice error)
 				   redirection_of_request(req, error).kind != REDIRECTION_NONE;
 	if (!is_redirected) conn_note_error(c, req, error);
 	const bool may_not_have_run =
-	    is_redirected ||
-	    (d->pool->slots && outcome_of_refusal(req, error, c->core->scripts) == ERR_LOADING);
+	    is_redirected || (d->pool->slots && slot_queues_refusal(req, error) != ERR_NONE);
 	return may_not_have_run ? slot_queues_on_redirection(d, req) : req;
 }
 

@@ -114,7 +114,8 @@ struct dest {
 	struct snapshot_life *last_snapshot; /* see dest_retire(); NULL: the newest view has it */
 	LIST_ENTRY(dest) connected;	     /* in core.servers, if ... */
 	bool is_connected;
-	bool has_loose; /* its lanes may have loose requests: slot_queue.h */
+	bool has_loose;	  /* its lanes may have loose requests: slot_queue.h */
+	bool has_had_try; /* slot_queue.c has sent it a request, perhaps after a redirection */
 	struct garbage garbage;
 	struct conn *first_lanes[]; /* [pool->lanes]: `lanes`, until an own lane is used */
 };

@@ -249,8 +249,7 @@ static struct slot_entry *entry_find_passed(struct slot_entry *e)
 
 static void try_on_answer(struct frame *f, struct request *try, const struct answer *a);
 
-static struct request *try_new(struct slot_entry *e, struct snapshot_view *view,
-			       const struct dest *d)
+static struct request *try_new(struct slot_entry *e, struct snapshot_view *view, struct dest *d)
 {
 	struct slot_queue *q = e->queue;
 	const struct request *req = e->req;
@@ -272,6 +271,7 @@ static struct request *try_new(struct slot_entry *e, struct snapshot_view *view,
 	q->open_count++;
 	q->several_count += e->has_several_keys;
 	q->open_at = d->id;
+	d->has_had_try = true;
 	q->open_asks = e->asks;
 	return try;
 }
@@ -340,6 +340,14 @@ static bool entry_follow(struct slot_entry *e, const struct redirection *r)
 	return true;
 }
 
+enum err slot_queues_refusal(const struct request *req, struct slice reply)
+{
+	if (req->view == NULL) return ERR_NONE;
+	const enum err e = outcome_of_refusal(req, reply, req->view->core->scripts);
+	/* A replica redirects only requests with keys. */
+	return e == ERR_LOADING || e == ERR_READONLY ? e : ERR_NONE;
+}
+
 /* Why the try has not run, if it may be sent again; else ERR_NONE. */
 static enum err trouble_of(const struct request *try, const struct answer *a,
 			   struct redirection *r_out)
@@ -348,8 +356,7 @@ static enum err trouble_of(const struct request *try, const struct answer *a,
 	if (a->kind != REPLY_ERROR) return ERR_NONE;
 	*r_out = redirection_of_request(try, a->bytes);
 	if (r_out->kind != REDIRECTION_NONE) return redirection_error(r_out->kind);
-	const enum err e = outcome_of_refusal(try, a->bytes, try->view->core->scripts);
-	return e == ERR_LOADING ? e : ERR_NONE;
+	return slot_queues_refusal(try, a->bytes);
 }
 
 static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struct redirection *r,

@@ -32,6 +32,8 @@ void slot_queues_send(struct dest *d, struct request *req);
 /* True if the client of `req` has a queue for its slot. No cache and no replica may answer then. */
 bool slot_queues_hold(const struct dest *d, struct request *req);
 
+/* For an error that is no redirection: why `req` has not run, and may run later; or ERR_NONE. */
+enum err slot_queues_refusal(const struct request *req, struct slice reply);
 /* `d` has turned `req` away, which has just left the queue of its connection. Returns the request
  * that gets the reply; that may be `req`. */
 struct request *slot_queues_on_redirection(struct dest *d, struct request *req);

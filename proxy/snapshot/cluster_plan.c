@@ -49,10 +49,34 @@ static uint64_t owners_digest(const struct cluster_map *map)
 	return digest;
 }
 
+static bool shard_lives(const struct cluster_map *map, const struct cluster_node *primary)
+{
+	for (uint32_t i = 0; primary->has_failed && i < map->node_count; i++)
+		if (!map->nodes[i].has_failed && strcmp(map->nodes[i].primary_id, primary->id) == 0)
+			return true;
+	return !primary->has_failed;
+}
+
+/* The last slot of a shard that works, or will after a failover. `redis-cli --cluster rebalance`
+ * takes a node's lowest slots, so this one seldom moves. */
+static uint32_t channels_slot(const struct cluster_map *map)
+{
+	uint32_t slot = 0;
+	bool is_found = false;
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		const struct cluster_node *node = &map->nodes[i];
+		if (node->slot_count == 0 || node->last_slot < slot || !shard_lives(map, node))
+			continue;
+		slot = node->last_slot;
+		is_found = true;
+	}
+	return is_found ? slot : SLOT_COUNT - 1;
+}
+
 uint64_t cluster_plan_digest(const struct pool_spec *seeds, const struct cluster_map *map)
 {
 	if (map == NULL) return 0;
-	uint64_t digest = owners_digest(map);
+	uint64_t digest = owners_digest(map) + channels_slot(map);
 	for (uint32_t i = 0; i < map->node_count; i++)
 		if (is_server(&map->nodes[i]) || !map->nodes[i].has_failed)
 			digest = add_node(digest + is_read(seeds, &map->nodes[i]), &map->nodes[i]);
@@ -78,7 +102,8 @@ static struct planned_node planned(const struct cluster_node *node, uint32_t ser
 	struct planned_node p = { .ip = xstrdup(node->ip),
 				  .hostname = xstrdup(node->hostname),
 				  .server = server,
-				  .slot_count = node->slot_count };
+				  .slot_count = node->slot_count,
+				  .last_slot = node->last_slot };
 	memcpy(p.id, node->id, sizeof(p.id));
 	return p;
 }
@@ -143,6 +168,7 @@ static void plan_slots(struct pool_slots *slots, const struct cluster_map *map,
 		slots->owners[slot] = server;
 	}
 	slots->are_known = true;
+	slots->channels_slot = channels_slot(map);
 	slots->moving_count = map->move_count;
 	for (uint32_t i = 0; i < map->move_count; i++)
 		slots->moving[map->moves[i].slot / 8] |= (uint8_t)(1U << map->moves[i].slot % 8);

@@ -18,7 +18,7 @@ struct planned_node {
 	char id[NODE_ID_CHARS + 1];
 	char *ip, *hostname;
 	uint32_t server; /* the index of its shard among the pool's servers */
-	uint32_t slot_count;
+	uint32_t slot_count, last_slot;
 };
 
 struct cluster_plan {

@@ -2,8 +2,9 @@
  *
  * A Cluster passes each PUBLISH on to all its nodes, so a subscription at every node would bring
  * each message many times. All proxies subscribe and publish at one node instead, the owner of the
- * last slot; so the numbers of PUBLISH and PUBSUB are right. A shard channel is at the owner of its
- * own slot. Keyspace notifications do not leave their node, and come from all of them.
+ * last slot that is served; so the numbers of PUBLISH and PUBSUB are right. A shard channel is at
+ * the owner of its own slot. Keyspace notifications do not leave their node, and come from all of
+ * them.
  *
  * When the last slot moves, the old owner goes on to bring the messages of the channels that it
  * has.
@@ -17,12 +18,10 @@
 
 #include "proxy/core/server_pool.h"
 
-/* `redis-cli --cluster rebalance` takes a node's lowest slots, so this one seldom moves. */
-enum { CHANNELS_SLOT = SLOT_COUNT - 1 };
-
-static inline uint32_t channel_slot(struct slice name, bool is_shard_channel)
+static inline uint32_t channel_slot(const struct pool_slots *slots, struct slice name,
+				    bool is_shard_channel)
 {
-	return is_shard_channel ? slot_of_key(name) : CHANNELS_SLOT;
+	return is_shard_channel ? slot_of_key(name) : slots->channels_slot;
 }
 
 /* The id of no server: the Cluster has not told its slots yet. */
@@ -34,7 +33,8 @@ static inline uint64_t channel_home(const struct server_pool *pool, struct slice
 {
 	if (pool == NULL || pool->slots == NULL) return 0;
 	if (!pool->slots->are_known) return CHANNEL_HOME_UNKNOWN;
-	return pool->servers[pool->slots->owners[channel_slot(name, is_shard_channel)]].id;
+	return pool->servers[pool->slots->owners[channel_slot(pool->slots, name, is_shard_channel)]]
+	    .id;
 }
 
 #endif

@@ -50,6 +50,7 @@ struct feed {
 	uint32_t database;
 	uint32_t redis_db;
 	bool has_gap;	  /* the server may take messages that the feed does not get */
+	bool is_idle;	  /* a node of a Cluster without slots: it may leave without a loss */
 	uint64_t replies; /* FEED_DOWN: of the server to this process, at the last try; or 0 */
 	struct io_watch watch;
 	struct io_timer timer; /* the next try, the end of a wait, or the next PING */

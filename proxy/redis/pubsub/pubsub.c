@@ -972,10 +972,15 @@ static void hub_add_ring(struct hub *h, const struct server_pool *ring, uint32_t
 		struct feed *f;
 		LIST_FOREACH (f, &h->feeds, entry)
 			if (f->server_id == ring->servers[i].id && f->database == database) break;
+		const bool is_idle = ring->slots && ring->slots->are_known &&
+				     ring->slots->moving_count == 0 &&
+				     ring->servers[i].copy->slot_count == 0;
+		if (f) f->is_idle = is_idle;
 		if (f) continue;
 		f = feed_new(&h->worker->core, &ring->servers[i], &feed_events, h, &h->serial);
 		LIST_INSERT_HEAD(&h->feeds, f, entry);
 		f->database = database;
+		f->is_idle = is_idle;
 		f->redis_db = ring->spec->redis_db;
 		/* A node that has just joined a Cluster has no keys to tell of. */
 		f->has_gap = has_gap && !(ring->slots && ring->servers[i].copy->slot_count == 0);
@@ -1097,8 +1102,8 @@ static void hub_follow_servers(struct hub *h, const struct server_pool *pool)
 	bool has_lost = false;
 	LIST_FOREACH_SAFE (f, &h->feeds, entry, next) {
 		if (feed_is_needed(f, pool)) continue;
-		if (!was_in_transition && !f->has_gap) feed_note_loss(f);
-		has_lost = true;
+		if (!was_in_transition && !f->has_gap && !f->is_idle) feed_note_loss(f);
+		has_lost |= !f->is_idle;
 		feed_free(f);
 	}
 	hub_add_feeds(h, pool, has_lost ? FEEDS_REPLACE : FEEDS_JOIN);
@@ -1174,7 +1179,7 @@ static struct dest *choose_server(const struct snapshot_view *v, const struct se
 static void publish_in_cluster(struct request *req, const struct command *cmd)
 {
 	const uint16_t id = cmd->info->id;
-	const uint32_t slot = channel_slot(cmd->argv[1], id == RESP_SPUBLISH);
+	const uint32_t slot = channel_slot(req->pool->slots, cmd->argv[1], id == RESP_SPUBLISH);
 	if (id == RESP_PUBSUB_SHARDCHANNELS || id == RESP_PUBSUB_SHARDNUMSUB)
 		shard_census_send(req);
 	else route_send(route_cluster_slot(req->pool->slots_route, slot), req);

@@ -50,6 +50,7 @@ struct wait_replicas_state {
 };
 
 struct leaf_search {
+	const struct snapshot_view *view;
 	uint32_t left;
 	const struct route *found;
 };
@@ -57,6 +58,8 @@ struct leaf_search {
 static void find_leaf(const struct route *leaf, void *ctx)
 {
 	struct leaf_search *s = ctx;
+	/* A node that has just joined a Cluster has no replica, and none of the client's writes. */
+	if (all_leaf_is_keyless(leaf) && !s->view->dests[leaf->leaf]->has_had_try) return;
 	if (s->left-- == 0) s->found = leaf;
 }
 
@@ -112,7 +115,7 @@ static void replicas_ask(struct request *req)
 	struct client_conn *c = req->bottom.owner;
 	struct core *core = &c->worker->core;
 	struct wait_replicas_state *r = wait_replicas_state_of(req);
-	struct leaf_search s = { .left = r->server };
+	struct leaf_search s = { .view = req->view, .left = r->server };
 	r->entry->type->each(r->entry, find_leaf, &s);
 	struct guard *g = c->guard;
 	if (!s.found || !g || g->lane == NO_LANE) {
