@@ -27,7 +27,24 @@ def server(request):
 
 @pytest.fixture(scope="module")
 def cluster(module_world, server):
-    return RedisCluster(module_world, server, options=NOTIFY)
+    cluster = RedisCluster(module_world, server, options=NOTIFY)
+    wait_for_bus(cluster)
+    return cluster
+
+
+def wait_for_bus(cluster):
+    """settle() may renew the links between the nodes, and a link that is down loses messages."""
+    for receiver in cluster.running():
+        with receiver.client() as s:
+            s.resp("SUBSCRIBE", "probe")
+            for sender in cluster.running():
+                def arrives():
+                    sender.ask("PUBLISH", "probe", sender.id)
+                    while not s.silent(0.05):
+                        if texts(s, 1) == [sender.id.encode()]:
+                            return True
+                    return False
+                wait_for(arrives, 30, "a message between two nodes")
 
 
 def start(world, cluster, **options):
@@ -215,6 +232,7 @@ def test_subscribers_stay_and_are_counted_when_the_last_slot_moves(world, cluste
         assert texts(s, 1) == [target.name.encode()]
     assert has_no_more(s)
     cluster.settle()
+    wait_for_bus(cluster)
 
 
 def test_a_key_that_moves_is_notified_as_the_nodes_tell_it(world, cluster):
@@ -327,6 +345,7 @@ def test_a_failover_closes_the_subscribers_of_that_shard(world, cluster, has_cha
     shard, stays = (subscribe(world, proxy, "SSUBSCRIBE", name) for name in (here, there))
     events = subscribe(world, proxy, "SUBSCRIBE", EVENTS)
     cluster.failover(primary)
+    wait_for_bus(cluster)
     assert shard.closed() and events.closed()
     if has_channels:
         assert plain.closed()
@@ -358,6 +377,7 @@ def test_the_last_slot_has_no_owner(world, server):
 
     cluster.owner(0).ask("CLUSTER", "ADDSLOTS", LAST_SLOT)
     cluster.settle()
+    wait_for_bus(cluster)
     assert texts(waits, 1) == [1]
     for verb, name, listener in (("PUBLISH", "news", s), ("SPUBLISH", key_in(LAST_SLOT), waits)):
         assert c.resp(verb, name, "y")[:1] == b":"
@@ -371,6 +391,7 @@ def test_notifications_come_from_a_shard_that_is_added(world, server):
     plain = subscribe(world, proxy, "SUBSCRIBE", "news")
     events = subscribe(world, proxy, "SUBSCRIBE", EVENTS)
     new = cluster.add_shard()
+    wait_for_bus(cluster)
     wait_for(lambda: subscribers_at(new, EVENTS), 30, "the subscription at the new node")
     cluster.move_slot(0, new)
     keys = set_everywhere(c, cluster)
