@@ -327,7 +327,8 @@ bool broadcast_prepare_for_script(struct dest *d)
 bool broadcast_join_for_script(struct tracking *t, struct dest *d)
 {
 	struct broadcast *b = broadcast_of_all_keys(d);
-	const struct slice database = client_prefix(t->client);
+	const struct slice prefix = client_prefix(t->client);
+	const struct slice database = prefix.n > 0 ? prefix : SLICE(""); /* never NULL: memcmp() */
 	struct listening *l = NULL;
 	if (!is_ready(b)) return false;
 	LIST_FOREACH (l, &t->listenings, by_client) {
