@@ -15,11 +15,14 @@
 struct transaction {
 	struct buf *text; /* MULTI, and the commands as the client has sent them */
 	uint32_t commands, keys;
-	bool spoiled;	       /* a command was refused: nothing of it may run */
-	bool for_all;	       /* a command is for all servers of the pool     */
-	bool splits;	       /* a command is MSET or its like, with several keys */
-	bool announces;	       /* a command is a push or its like: late_parts.h */
-	bool has_forms;	       /* a command is not QUEUED_PLAIN: queued_forms.h */
+	bool spoiled;	/* a command was refused: nothing of it may run */
+	bool for_all;	/* a command is for all servers of the pool     */
+	bool splits;	/* a command is MSET or its like, with several keys */
+	bool announces; /* a command is a push or its like: late_parts.h */
+	bool has_forms; /* a command is not QUEUED_PLAIN: queued_forms.h */
+	/* In a Cluster, where the channel of SPUBLISH counts as a key: */
+	uint16_t slot; /* 1 + that of the first key; 0: there is none */
+	bool has_other_slot, has_shard_channel;
 	struct scratch edited; /* at EXEC: the commands in these forms; or empty */
 	struct scratch spread; /* at EXEC: see client_spread_transaction(); or empty */
 };

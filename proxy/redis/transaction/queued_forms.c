@@ -45,8 +45,6 @@ const char *queued_refusal(const struct client_conn *c, const struct route *entr
 	if (entry != entry->pool->root &&
 	    (local == LOCAL_WAIT || local == LOCAL_REPLICAS || local == LOCAL_PUBLISH))
 		return "it does not work behind a route";
-	if (id == RESP_SPUBLISH && entry->pool->slots)
-		return "in a Cluster its channel may be at another node";
 	if (local == LOCAL_PUBLISH && c->home != c->listener)
 		return "channels belong to the pool of database 0";
 	if (c->session.prefix_bytes &&

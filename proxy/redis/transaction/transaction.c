@@ -27,6 +27,32 @@ static void refuse(struct client_conn *c, const struct command *cmd, const char 
 	scratch_fini(&text);
 }
 
+static void note_slot(struct transaction *t, struct slice key)
+{
+	const uint16_t slot = (uint16_t)(1 + slot_of_key(key));
+	if (t->slot == 0) t->slot = slot;
+	t->has_other_slot |= slot != t->slot;
+}
+
+static void note_slots(struct transaction *t, const struct command *cmd)
+{
+	t->has_shard_channel |= cmd->info->id == RESP_SPUBLISH;
+	if (cmd->info->id == RESP_SPUBLISH) note_slot(t, cmd->argv[1]);
+	for (uint32_t i = 0; i < cmd->key_count; i++) note_slot(t, command_key(cmd, i));
+}
+
+/* No part of a transaction goes where its shard channel is, unless all its keys are there. */
+static bool publishes_elsewhere(const struct client_conn *c)
+{
+	struct transaction *t = c->transaction;
+	if (!t || !t->has_shard_channel) return false;
+	for (uint32_t i = 0; c->guard && i < c->guard->count; i++) {
+		struct slice keys = scratch_slice(&c->guard->servers[i].keys);
+		if (keys.n > 0) note_slot(t, resp_text(resp_next_value(&keys)));
+	}
+	return t->has_other_slot;
+}
+
 static void queue(struct client_conn *c, const struct route *entry, const struct command *cmd)
 {
 	const struct codec_limits *limits = &entry->pool->limits;
@@ -56,6 +82,7 @@ static void queue(struct client_conn *c, const struct route *entry, const struct
 		t->has_forms |= queued_form_of(entry, cmd->info) != QUEUED_PLAIN;
 		t->splits |= cmd->info->route == OP_SPLIT && cmd->key_count > 1;
 		t->announces |= late_parts_announces(cmd->info);
+		if (entry->pool->slots) note_slots(t, cmd);
 		t->commands++;
 		t->keys += cmd->key_count;
 		if (!t->spoiled) transaction_add_text(t, cmd->head);
@@ -145,6 +172,8 @@ static void answer_exec(struct client_conn *c, const struct route *entry, const 
 		    c, cmd->info,
 		    SLICE("-EXECABORT Transaction discarded because of: the pool has got more "
 			  "servers\r\n"));
+	else if (publishes_elsewhere(c))
+		client_say(c, cmd->info, transaction_cross_slot(entry->pool));
 	else if (!client_refuses_exec_apart(c, entry, cmd))
 		(c->guard ? run_guarded : run)(c, entry, cmd);
 	client_end_transaction(c);

@@ -239,6 +239,6 @@ def test_a_transaction_crosses_slots_only_with_per_server(world, cluster, move):
     move.finish()
     assert decode(c.resp_all(block)[-1]) == [3, 5, 3, 6]
     replies = c.resp_all([("MULTI",), ("SPUBLISH", near, 1), ("INCR", far), ("EXEC",)])
-    assert b"at another node" in replies[1] and replies[3].startswith(b"-EXECABORT ")
+    assert replies[3].startswith(b"-CROSSSLOT ") and decode(c.resp("GET", far)) == b"3"
     for words in (("RENAME", near, move.a), ("SUNION", near, move.a), ("WATCH", near, move.a)):
         assert c.resp(*words).startswith(b"-CROSSSLOT ")

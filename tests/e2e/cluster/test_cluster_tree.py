@@ -89,7 +89,7 @@ def test_proxies_serve_it_and_nothing_of_ours_is_written(world, cluster):
     site("pool", "remove", "p", "--yes")
     wait_for(lambda: "p" not in proxy.shown()["pools"], 30, "the proxy to drop the pool")
 
-    asks_only = {"cluster|nodes", "cluster|slots", "cluster|info", "info", "ping", "hello", "role",
+    asks_only = {"cluster|nodes", "cluster|myid", "cluster|slots", "cluster|info", "info", "ping", "hello", "role",
                  "client|setname", "client|id", "command", "command|info", "config|get", "replconf"}
     assert commands_run(cluster) - asks_only == {"config|resetstat", "set", "get"}
     sets = [node.info("INFO", "commandstats").get("cmdstat_set", "calls=0,").split(",")[0]

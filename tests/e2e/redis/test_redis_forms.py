@@ -292,11 +292,11 @@ class ComparedCluster(Compared):
         for form, reply in zip(forms, replies):
             if reply.startswith(b"-CROSSSLOT "):
                 self.cross_slot += 1
+                if form == ["EXEC"] and any(show(f[:1]).upper() == "'SPUBLISH'" for f in forms):
+                    continue  # its channel counts as a key
                 keys = decode(self.keys_from.resp("COMMAND", "GETKEYS", *form))
                 keys = keys if isinstance(keys, list) else form[1:]  # the command is wrong anyway
                 assert len(set(map(slot_of, keys))) > 1, f"{show(form)}: {reply!r}"
-            elif in_multi and show(form[:1]).upper() == "'SPUBLISH'":
-                assert reply[:1] == b"-"
             elif reply[:1] == b"-" and reply not in self.refusals and (not_executed(reply) or NOT_IN_MULTI in reply):
                 self.refusals.add(reply)
                 theirs = (self.ring.resp_all([["MULTI"], form, ["DISCARD"]])[1] if in_multi
