@@ -1,5 +1,8 @@
 #include "proxy/cache/held_reads.h"
 
+#include "proxy/server/slot_queue.h"
+#include "proxy/shared/write_stamps.h"
+
 struct held_read {
 	STAILQ_ENTRY(held_read) in_queue;
 	struct held_queue *queue; /* NULL: the client gets the answer as soon as it comes */
@@ -11,6 +14,7 @@ struct held_read {
 	struct answer answer; /* once there is no question; it owns `buf` */
 	uint64_t ping;	      /* this read's cached part, and all later ones, wait for it */
 	uint64_t cached_bytes;
+	uint64_t stamp_of_all; /* in a Cluster: when the read came */
 	uint32_t entry_count;
 	struct entry_name entries[];
 };
@@ -74,6 +78,14 @@ static bool read_is_current(const struct held_read *r, const struct cache_table 
 	for (uint32_t i = 0; i < r->entry_count; i++)
 		if (!cache_table_has(table, r->entries[i])) return false;
 	return true;
+}
+
+/* A Cluster may have sent an earlier script of the client to a node whose reports do not come here.
+ * That script still waits in the queue of its slot, or has changed STAMP_OF_ALL. */
+static bool read_may_pass_script(const struct held_read *r, const struct dest *d)
+{
+	return r->entry_count > 0 &&
+	       (r->stamp_of_all != stamp_read(STAMP_OF_ALL) || slot_queues_hold(d, r->req));
 }
 
 /* --- a queue ------------------------------------------------------------------------------- */
@@ -145,6 +157,10 @@ static void advance(const struct held_server *s, uint32_t lane)
 		}
 		if (r->entry_count > 0 && s->link->pong_count < r->ping) {
 			queue_await_reports(q, r->ping);
+			return;
+		}
+		if (s->table->pool->slots && read_may_pass_script(r, s->dest)) {
+			queue_release(q);
 			return;
 		}
 		queue_pop(q);
@@ -283,6 +299,7 @@ static struct held_read *read_new(const struct held_server *s, struct request *r
 				 .cached_bytes = part->bytes,
 				 .entry_count = part->count };
 	for (uint32_t i = 0; i < part->count; i++) r->entries[i] = part->entries[i];
+	if (s->table->pool->slots) r->stamp_of_all = stamp_read(STAMP_OF_ALL);
 	if (r->queue) STAILQ_INSERT_TAIL(&r->queue->reads, r, in_queue);
 	request_keep_bytes(r->core, req);
 	req->flags |= REQ_QUEUED;

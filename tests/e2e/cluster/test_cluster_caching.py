@@ -235,6 +235,15 @@ def test_a_write_through_the_proxy_is_seen_at_once(world, cluster, move, write):
     assert got == b"new" or write == "other key"
 
 
+def test_a_hit_does_not_pass_a_script_of_its_pipeline_that_is_redirected(world, cluster, move):
+    proxy = start(world, cluster, **CACHE)
+    c, calm = client(world, proxy), cluster.key_on(move.source, "none").decode()
+    assert keep(proxy, c, calm) is keep(proxy, c, move.a) is None
+    move.begin()
+    assert c.many([("EVAL", SET, 1, move.a, "new"), ("GET", calm), ("GET", move.a)]) == [
+        b"OK", None, b"new"]
+
+
 def test_redirections_close_no_link_and_other_slots_stay_cached(world, cluster, move):
     proxy = start(world, cluster, **CACHE)
     c, calm = client(world, proxy, "ON", "NOLOOP"), cluster.key_on(move.source, "calm").decode()
