@@ -8,7 +8,6 @@
 #include "common/proto/redis/codec_resp.h"
 #include "common/proto/redis/lua/scripts.h"
 #include "common/proto/redis/redis_import.h"
-#include "proxy/routes/cluster.h"
 
 /* --- what a command does ------------------------------------------------------------------- */
 
@@ -222,7 +221,7 @@ static void check_state(struct all_plan *plan, const struct server_pool *pool,
 bool all_leaf_is_keyless(const struct route *leaf)
 {
 	const struct server_pool *pool = leaf->pool;
-	return route_is_cluster_leaf(leaf) && !pool->slots->is_rebalancing &&
+	return pool->slots && leaf != pool->root && !pool->slots->is_rebalancing &&
 	       pool->servers[leaf->leaf - pool->dest_base].copy->slot_count == 0;
 }
 

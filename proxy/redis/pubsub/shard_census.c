@@ -5,7 +5,7 @@
 #include "common/proto/redis/codec_resp.h"
 #include "proxy/server/destination.h"
 
-struct census {
+struct shard_census {
 	struct request *req;
 	uint32_t pending;
 	struct scratch elements; /* of the reply so far */
@@ -14,7 +14,7 @@ struct census {
 };
 
 /* Both lists have the same names in the same order, each with a number behind it. */
-static void add_counts(struct census *c, struct slice pairs)
+static void add_counts(struct shard_census *c, struct slice pairs)
 {
 	struct scratch sums = { 0 };
 	for (struct slice known = scratch_slice(&c->elements); known.n > 0 && pairs.n > 0;) {
@@ -29,7 +29,7 @@ static void add_counts(struct census *c, struct slice pairs)
 	c->elements = sums;
 }
 
-static void census_add(struct census *c, const struct answer *a)
+static void census_add(struct shard_census *c, const struct answer *a)
 {
 	struct resp_cursor told = { 0 };
 	if (c->error.n > 0) return;
@@ -45,7 +45,7 @@ static void census_add(struct census *c, const struct answer *a)
 	}
 }
 
-static void census_end(struct census *c, struct core *core)
+static void census_end(struct shard_census *c, struct core *core)
 {
 	struct request *req = c->req;
 	struct scratch reply = { 0 };
@@ -67,7 +67,7 @@ static void census_end(struct census *c, struct core *core)
 
 static void on_answer(struct frame *f, struct request *part, const struct answer *a)
 {
-	struct census *c = f->owner;
+	struct shard_census *c = f->owner;
 	struct core *core = part->view->core;
 	census_add(c, a);
 	request_drop(core, part);
@@ -77,7 +77,7 @@ static void on_answer(struct frame *f, struct request *part, const struct answer
 void shard_census_send(struct request *req)
 {
 	const struct server_pool *pool = req->pool;
-	struct census *c = xcalloc(1, sizeof(*c));
+	struct shard_census *c = xcalloc(1, sizeof(*c));
 	c->req = req;
 	c->pending = pool->spec->server_count;
 	req->flags |= REQ_QUEUED; /* the parts hold it until the last is answered */
