@@ -171,6 +171,7 @@ struct cluster_map *cluster_map_read(struct slice text, const char *asked_host,
 		if (line.n == 0) continue;
 		is_good = count < NODES_MAX && read_line(line, asked_host, naming, &read);
 		if (!is_good || read.node.endpoint.host == NULL) {
+			map->has_lost_owner |= read.node.is_primary && read.slots.n > 0;
 			node_fini(&read.node);
 			continue;
 		}

@@ -37,8 +37,9 @@ struct cluster_map {
 	uint32_t node_count;
 	struct cluster_move *moves; /* a node tells only those that it takes part in */
 	uint32_t move_count;
-	uint32_t served_count;	     /* slots that have an owner */
-	uint16_t teller;	     /* the node that has told this */
+	uint32_t served_count; /* slots that have an owner */
+	bool has_lost_owner;   /* a primary with slots has no address; its slots are NO_NODE */
+	uint16_t teller;       /* the node that has told this */
 	uint16_t owners[SLOT_COUNT]; /* indexes of `nodes`, or NO_NODE */
 };
 

@@ -6,6 +6,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/client/redis_role.h"
+#include "common/client/replica_progress.h"
 #include "common/client/server_conn.h"
 #include "common/model/pool/server_set.h"
 #include "common/proto/redis/redis_replies.h"
@@ -15,11 +16,13 @@ enum {
 	ROUND_US = 1000000,
 	LOST_US = 3000000,	 /* without a good answer, until the seeds are asked again */
 	HURRY_MAX_US = 60000000, /* a primary that stays dead must not keep all proxies asking */
-	/* A replica is read for so long after it last had its primary; longer if that has failed.
+	/* A replica is read while it has what its primary had so long ago; longer if that has
+	 * failed.
 	 */
 	BEHIND_US = 3000000,
 	ORPHAN_US = 15000000,
 	DEPOSED_US = 30000000, /* until all nodes know that an old primary is a replica */
+	SILENT_US = 60000000,  /* nodes that are silent may be cut off, and not gone */
 	ANSWER_MS = 2000,
 	RETRY_MS = 500,
 	ANSWER_BYTES_MAX = 64 << 20,
@@ -35,9 +38,11 @@ struct node_link {
 	struct server_conn *conn;
 	bool is_asked, is_asked_role, is_doubted;
 	bool is_unfit; /* a seed whose answer did not count: its name may stand for better nodes */
-	bool has_failed; /* its last connection, or its last answer */
-	uint64_t turn;	 /* cluster_watch.turn when it was last asked */
-	/* When one of its replicas last took its slots, and which; 0: never. */
+	bool is_foreign;	 /* a seed that has last answered for another Cluster */
+	enum node_naming naming; /* a seed: what it prefers */
+	bool has_failed;	 /* its last connection, or its last answer */
+	uint64_t turn;		 /* cluster_watch.turn when it was last asked */
+	/* When it last became a replica, or said that it is one, and of whom; 0: never. */
 	uint64_t deposed_us;
 	char successor[NODE_ID_CHARS + 1];
 
@@ -47,7 +52,10 @@ struct node_link {
 	struct cluster_move *moves;
 	uint32_t move_count;
 	char zone[RACK_BYTES_MAX + 1];
-	uint64_t linked_us; /* a replica: when it last had its primary; 0: never */
+	struct redis_role role;
+	uint64_t role_asked_us,
+	    role_us; /* of the open question, and of the one that `role` answers */
+	struct replica_progress progress;
 };
 
 struct cluster_watch {
@@ -123,16 +131,46 @@ static bool is_new_and_behind(const struct cluster_map *told, const struct clust
 	       told->served_count < known->served_count;
 }
 
+/* Its teller reaches no majority of the primaries that have slots. */
+static bool is_of_minority(const struct cluster_map *map)
+{
+	uint32_t count = 0, failed_count = 0;
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		count += map->nodes[i].slot_count > 0;
+		failed_count += map->nodes[i].slot_count > 0 && map->nodes[i].has_failed;
+	}
+	return 2 * failed_count > count;
+}
+
+/* The Cluster may have been made anew. But one old seed may also serve in another Cluster by now.
+ */
+static bool watch_may_change_cluster(const struct cluster_watch *w)
+{
+	uint32_t foreign_count = 0;
+	bool is_silent = false;
+	for (const struct node_link *l = w->links; l != NULL; l = l->next) {
+		foreign_count += l->is_foreign;
+		is_silent |= l->id[0] != '\0' && (!l->has_failed || !server_conn_answers(l->conn));
+	}
+	return watch_is_lost(w) && 2 * foreign_count > w->seeds.count &&
+	       (!is_silent || clock_now_us() - w->answered_us >= SILENT_US);
+}
+
 /* Why the answer does not count; NULL: it does. */
-static const char *objection(const struct node_link *l, const struct cluster_map *told)
+static const char *objection(struct node_link *l, const struct cluster_map *told)
 {
 	const struct cluster_watch *w = l->watch;
 	const struct cluster_map *known = w->facts.map;
 	const bool is_seed = l->id[0] == '\0';
 	if (told->served_count == 0) return "it knows no slots; create the Cluster first";
-	if (known == NULL || (is_seed && watch_is_lost(w))) return NULL;
-	if (!maps_share_a_node(told, known)) return "it belongs to another Cluster";
+	if (known == NULL) return NULL;
+	const bool is_foreign = !maps_share_a_node(told, known);
+	l->is_foreign = is_seed && is_foreign;
+	if (is_foreign)
+		return is_seed && watch_may_change_cluster(w) ? NULL
+							      : "it belongs to another Cluster";
 	if (watch_is_lost(w)) return NULL;
+	if (is_of_minority(told) && !is_of_minority(known)) return "it reaches few other nodes";
 	if (is_new_and_behind(told, known)) return "it does not know all slots yet";
 	return l->epoch < w->facts.epoch ? "it knows an older epoch" : NULL;
 }
@@ -164,25 +202,44 @@ static const char *rack_of(const struct cluster_watch *w, const struct cluster_n
 
 static bool is_readable(const struct cluster_node *node, const struct node_link *l)
 {
-	if (node->is_primary || node->has_failed || l == NULL || l->has_failed || l->linked_us == 0)
+	if (node->is_primary || node->has_failed || l == NULL || l->has_failed ||
+	    l->progress.proven_us == 0)
 		return false;
 	const struct node_link *primary = link_of(l->watch, node->primary_id);
 	const bool is_orphan = primary == NULL || primary->has_failed;
-	return clock_now_us() - l->linked_us < (is_orphan ? ORPHAN_US : BEHIND_US);
+	return clock_now_us() - l->progress.proven_us < (is_orphan ? ORPHAN_US : BEHIND_US);
 }
 
-/* After a failover, other nodes list the old primary as a primary without slots for some seconds.
- * But it is a replica already, and would tell its shard's keys and notifications a second time. */
-static void demote_old_primaries(const struct cluster_watch *w, struct cluster_map *told)
+static void link_depose(struct node_link *l, const char *successor)
 {
+	l->deposed_us = clock_now_us();
+	strlcpy(l->successor, successor, sizeof(l->successor));
+}
+
+/* A primary that loses its last slot, by a failover or a move, becomes a replica, unless it says
+ * otherwise itself. */
+static void note_old_primaries(struct cluster_watch *w, const struct cluster_map *told)
+{
+	const struct cluster_node *teller = &told->nodes[told->teller];
+	struct node_link *own = link_of(w, teller->id);
 	for (uint32_t i = 0; w->facts.map != NULL && i < told->node_count; i++) {
-		const struct cluster_node *node = &told->nodes[i];
-		const struct cluster_node *was = cluster_map_node(w->facts.map, node->id);
-		struct node_link *old = was != NULL ? link_of(w, was->primary_id) : NULL;
-		if (node->slot_count == 0 || old == NULL) continue;
-		old->deposed_us = clock_now_us();
-		strlcpy(old->successor, node->id, sizeof(old->successor));
+		const struct cluster_node *was = cluster_map_node(w->facts.map, told->nodes[i].id);
+		struct node_link *l = link_of(w, told->nodes[i].id);
+		if (was == NULL || l == NULL || was->slot_count == 0 ||
+		    told->nodes[i].slot_count > 0 || told->owners[was->last_slot] == NO_NODE)
+			continue;
+		link_depose(l, told->nodes[told->owners[was->last_slot]].id);
+		l->is_doubted = w->is_doubted = true;
 	}
+	if (own != NULL && !teller->is_primary) link_depose(own, teller->primary_id);
+	else if (own != NULL && teller->slot_count == 0) own->deposed_us = 0;
+}
+
+/* Other nodes list such a replica as a primary without slots for some seconds. It would tell its
+ * shard's keys and notifications a second time. */
+static void demote_old_primaries(struct cluster_watch *w, struct cluster_map *told)
+{
+	note_old_primaries(w, told);
 	for (uint32_t i = 0; i < told->node_count; i++) {
 		struct cluster_node *node = &told->nodes[i];
 		const struct node_link *l = link_of(w, node->id);
@@ -250,9 +307,10 @@ static void link_take_map(struct node_link *l, struct cluster_map *told)
 
 static void on_slots(void *ctx, const struct server_answer *a)
 {
-	const struct node_link *l = ctx;
-	if (a->why == NULL && resp_element(a->bytes, 0).n > 0 && watch_is_lost(l->watch))
-		l->watch->naming = cluster_naming_read(a->bytes);
+	struct node_link *l = ctx;
+	const bool has_told = a->why == NULL && resp_element(a->bytes, 0).n > 0;
+	l->naming =
+	    has_told && watch_is_lost(l->watch) ? cluster_naming_read(a->bytes) : l->watch->naming;
 }
 
 static void on_cluster_info(void *ctx, const struct server_answer *a)
@@ -272,15 +330,28 @@ static void on_nodes(void *ctx, const struct server_answer *a)
 		link_fail(l, a->bytes);
 		return;
 	}
-	struct cluster_map *told =
-	    cluster_map_read(resp_text(a->bytes), l->endpoint.host, l->watch->naming);
+	const enum node_naming naming = l->id[0] == '\0' ? l->naming : l->watch->naming;
+	struct cluster_map *told = cluster_map_read(resp_text(a->bytes), l->endpoint.host, naming);
 	const char *why = told != NULL ? objection(l, told) : "CLUSTER NODES cannot be read";
 	if (why == NULL) {
+		l->watch->naming = naming;
 		link_take_map(l, told);
 		return;
 	}
 	link_fail(l, slice_of(why));
 	cluster_map_free(&told);
+}
+
+/* A link can be up and stand still, so only offsets prove that a replica follows. */
+static void link_note_progress(struct node_link *l)
+{
+	const struct cluster_node *node = node_of(l);
+	const struct node_link *primary = node != NULL ? link_of(l->watch, node->primary_id) : NULL;
+	if (!l->role.is_replica || l->role.is_syncing) l->progress = (struct replica_progress){ 0 };
+	else if (primary != NULL && primary->role.is_master &&
+		 strcmp(primary->role.history, l->role.history) == 0)
+		replica_progress_note(&l->progress, l->role.offset, primary->role.offset,
+				      primary->role_us);
 }
 
 static void on_role(void *ctx, const struct server_answer *a)
@@ -294,8 +365,13 @@ static void on_role(void *ctx, const struct server_answer *a)
 	if (!redis_info_copy(info, "availability_zone", l->zone, sizeof(l->zone)) ||
 	    rack_name_fault(l->zone) != NULL)
 		l->zone[0] = '\0';
-	if (!role.is_replica || role.is_syncing) l->linked_us = 0;
-	else if (role.is_linked) l->linked_us = clock_now_us();
+	l->role = role;
+	l->role_us = l->role_asked_us;
+	link_note_progress(l);
+	for (struct node_link *other = l->watch->links; role.is_master && other != NULL;
+	     other = other->next)
+		if (other != l && strcmp(other->role.history, role.history) == 0)
+			link_note_progress(other);
 	l->has_failed = false;
 	l->watch->has_news = true;
 	watch_wake(l->watch);
@@ -324,6 +400,7 @@ static void link_ask_role(struct node_link *l)
 	    !server_conn_up(l->conn))
 		return;
 	l->is_asked_role = true;
+	l->role_asked_us = clock_now_us();
 	server_conn_command(l->conn, on_role, l, "INFO");
 }
 
@@ -346,7 +423,7 @@ static void watch_ask_round(struct cluster_watch *w)
 		const struct cluster_node *node = node_of(l);
 		if (link_is_free(l) && (node == NULL || l->move_count > 0 || watch_is_lost(w)))
 			link_ask(l);
-		if (node != NULL && !node->is_primary) link_ask_role(l);
+		if (node != NULL) link_ask_role(l);
 	}
 	for (uint32_t i = 0; i < CLUSTER_ASKED_MAX; i++) {
 		struct node_link *l = watch_next_to_ask(w, false);
@@ -371,8 +448,9 @@ static void watch_ask_in_hurry(const struct cluster_watch *w)
 static void on_up(void *ctx)
 {
 	struct node_link *l = ctx;
-	l->has_failed = false;
-	l->linked_us = 0; /* it may have restarted */
+	/* It may have restarted. */
+	l->role = (struct redis_role){ 0 };
+	l->progress = (struct replica_progress){ 0 };
 	link_ask_role(l);
 	if (l->id[0] == '\0' || l->watch->needs_seeds) link_ask(l);
 }

@@ -55,8 +55,9 @@ struct server_copy {
 
 /* The slots of a pool that is a Redis Cluster. */
 struct pool_slots {
-	bool are_known;		     /* false: its servers are the seeds, and must get no request */
-	bool is_rebalancing;	     /* slots are moving, or have moved in the last seconds */
+	bool are_known;	     /* false: its servers are the seeds, and must get no request */
+	bool has_lost_owner; /* a primary with slots has no address, and is none of its servers */
+	bool is_rebalancing; /* slots are moving, or have moved in the last seconds */
 	uint32_t channels_slot;	     /* its owner has the channels: redis/pubsub/channel_home.h */
 	uint32_t moving_count;	     /* slots whose keys are on two nodes */
 	uint64_t digest;	     /* of the owners */

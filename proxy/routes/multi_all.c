@@ -104,6 +104,8 @@ static const char *ejected_server(const struct server_pool *pool)
 
 const char *all_unlisted_server(const struct server_pool *pool)
 {
+	if (pool && pool->slots && pool->slots->has_lost_owner)
+		return "(a node without an address)";
 	for (; pool; pool = pool->next) {
 		const struct pool_spec *p = pool->spec;
 		for (uint32_t i = 0; i < p->server_count; i++) {
@@ -201,6 +203,10 @@ static void check_state(struct all_plan *plan, const struct server_pool *pool,
 {
 	if (pool->slots && !pool->slots->are_known) plan->err = ERR_SLOTS_UNKNOWN;
 	if (effect == EFFECT_NONE || plan->err) return;
+	if (pool->slots && pool->slots->has_lost_owner) {
+		plan->err = ERR_SLOT_UNSERVED;
+		return;
+	}
 	/* A key could move from a node that is not emptied yet to one that is. Between two slots
 	 * of a rebalance, none is seen to move. */
 	if (pool->slots && pool->slots->is_rebalancing && effect == EFFECT_DELETES_KEYS)

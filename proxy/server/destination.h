@@ -115,6 +115,7 @@ struct dest {
 	LIST_ENTRY(dest) connected;	     /* in core.servers, if ... */
 	bool is_connected;
 	bool has_loose;	  /* its lanes may have loose requests: slot_queue.h */
+	bool is_refusing; /* it has last said -CLUSTERDOWN or -LOADING: no request is loose */
 	bool has_had_try; /* slot_queue.c has sent it a request, perhaps after a redirection */
 	struct garbage garbage;
 	struct conn *first_lanes[]; /* [pool->lanes]: `lanes`, until an own lane is used */

@@ -51,6 +51,7 @@ struct slot_queue {
 	uint32_t several_count;	 /* of the open ones: those with several keys */
 	uint64_t open_at;	 /* pool_server.id of the open tries */
 	bool open_asks;
+	bool probes;	    /* one try at a time, until the first request is served */
 	uint64_t served_us; /* when a node last served one, or when the queue was made */
 	uint32_t pause_us;
 	struct io_timer pause;
@@ -119,6 +120,7 @@ static struct slot_queue *queue_of(const struct dest *d, const struct request *r
 	q->pool = d->last_snapshot == NULL && !core->slots.is_closing ? d->pool
 								      : newest_pool(core, d->pool);
 	q->served_us = core_now(core);
+	q->probes = d->is_refusing;
 	TAILQ_INIT(&q->entries);
 	io_timer_init(&q->pause, &core->loop, queue_on_pause, q);
 	HASH_ADD(hh, core->slots.queues, key, sizeof(q->key), q);
@@ -359,10 +361,20 @@ static enum err trouble_of(const struct request *try, const struct answer *a,
 	return slot_queues_refusal(try, a->bytes);
 }
 
+static void queue_note_refusal(const struct slot_queue *q, bool is_refusing)
+{
+	struct dest *d = queue_find_dest(q, q->open_at);
+	if (d != NULL) d->is_refusing = is_refusing;
+}
+
 static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struct redirection *r,
 			     const char *server)
 {
-	const struct slot_queue *q = e->queue;
+	struct slot_queue *q = e->queue;
+	/* A node that begins to serve in the middle of a batch would run only its later requests.
+	 */
+	q->probes = true;
+	if (trouble == ERR_CLUSTER_DOWN || trouble == ERR_LOADING) queue_note_refusal(q, true);
 	const bool is_wanted = q->pool != NULL && (e->writes || (e->req->flags & REQ_AWAITED));
 	const bool is_followed = is_wanted && r->kind != REDIRECTION_NONE && entry_follow(e, r);
 	/* Nodes that name each other for ever are stopped by the time, too. */
@@ -388,6 +400,10 @@ static void entry_on_outcome(struct slot_entry *e, const struct answer *a)
 	while (e->writes && (a->err == ERR_NONE || a->in_doubt != NULL) &&
 	       (passed = entry_find_passed(e)) != NULL)
 		entry_fail(passed, passed->err);
+	if (a->err == ERR_NONE && q->probes && e == TAILQ_FIRST(&q->entries)) {
+		q->probes = false;
+		queue_note_refusal(q, false);
+	}
 	/* A request that has passed others says nothing about their trouble. */
 	if (a->err == ERR_NONE && q->troubled_count == 0) {
 		q->served_us = core_now(q->core);
@@ -428,7 +444,7 @@ static bool entry_may_go(const struct slot_entry *e, const struct dest *d)
 {
 	const struct slot_queue *q = e->queue;
 	if (q->open_count == 0) return true;
-	return q->open_at == d->id && q->open_asks == e->asks &&
+	return !q->probes && q->open_at == d->id && q->open_asks == e->asks &&
 	       !(e->writes && q->several_count > 0);
 }
 
@@ -568,7 +584,7 @@ struct request *slot_queues_on_redirection(struct dest *d, struct request *req)
 /* False: the request needs a queue, or a new connection. */
 static inline bool send_loose(struct dest *d, struct request *req, struct conn *c)
 {
-	if (c == NULL || d->state != DEST_READY || req->unheard_bytes > 0 ||
+	if (c == NULL || d->state != DEST_READY || d->is_refusing || req->unheard_bytes > 0 ||
 	    c->count >= d->pool->spec->inflight_max ||
 	    (d->core->slots.queues != NULL && queue_find(d, req) != NULL))
 		return false;

@@ -76,7 +76,8 @@ static uint32_t channels_slot(const struct cluster_map *map)
 uint64_t cluster_plan_digest(const struct pool_spec *seeds, const struct cluster_map *map)
 {
 	if (map == NULL) return 0;
-	uint64_t digest = owners_digest(map) + channels_slot(map);
+	uint64_t digest =
+	    owners_digest(map) + 2 * (uint64_t)channels_slot(map) + map->has_lost_owner;
 	for (uint32_t i = 0; i < map->node_count; i++)
 		if (is_server(&map->nodes[i]) || !map->nodes[i].has_failed)
 			digest = add_node(digest + is_read(seeds, &map->nodes[i]), &map->nodes[i]);
@@ -168,6 +169,7 @@ static void plan_slots(struct pool_slots *slots, const struct cluster_map *map,
 		slots->owners[slot] = server;
 	}
 	slots->are_known = true;
+	slots->has_lost_owner = map->has_lost_owner;
 	slots->channels_slot = channels_slot(map);
 	slots->moving_count = map->move_count;
 	for (uint32_t i = 0; i < map->move_count; i++)

@@ -278,7 +278,11 @@ static void pop_on_late(struct frame *f, struct request *req, const struct answe
 	req->key = line_of(pop)->key.name;
 	owed_pop_free(pop->owed);
 	if (a->in_doubt) pop_undo(pop, req, a);
-	if (a->kind != REPLY_ERROR && !wait_answer_is_nothing(a)) pop_on_element(pop, req, a);
+	const bool has_element = a->kind != REPLY_ERROR && !wait_answer_is_nothing(a);
+	/* A Cluster may have promoted a replica meanwhile, which still has the element. */
+	if (has_element && req->pool->slots && !wait_command_is_whole(pop->waiter->command))
+		pop_undo(pop, req, a);
+	else if (has_element) pop_on_element(pop, req, a);
 	wait_request_drop(pop->waiter->sender.worker, req);
 	waiter_request_free(pop);
 }

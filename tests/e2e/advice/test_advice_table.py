@@ -14,7 +14,7 @@ TOKEN = re.compile(r'''/\*.*?\*/|'(?:\\.|[^'\\])'|((?:"(?:\\.|[^"\\])*"\s*)+)'''
 MENTIONS = [
     r"^[Uu]sage: ", r"see twinringctl --help$", r"^twinringctl $", r"^#compdef ",
     r"^# bash completion",
-    r"`twinringctl [a-z ]+`", r"'twinringctl copies \w+'",
+    r"`twinringctl [a-z ]+`", r"'twinringctl copies \w+'", r"`redis-cli --cluster [a-z -]+`",
     r"twinringctl (?:wrote|read it|have|status say) ?", r"complete -F _twinringctl",
     r"twinring-agent --leave does it all",
 ]

@@ -1,4 +1,8 @@
-"""Commands without a key while a Cluster's primaries fail, are replaced, or join."""
+"""What clients get while a Cluster is down, or its primaries fail, join or leave."""
+
+import re
+
+import pytest
 
 from harness import env
 from harness.env import wait_for
@@ -78,3 +82,95 @@ def test_a_shard_without_slots_joins_and_leaves_unnoticed(world):
     check(4)
     new.ask("CLUSTER", "REPLICATE", cluster.owner(0).id)
     check(3)
+
+
+def test_a_primary_that_gives_its_last_slot_away_counts_no_key_twice(world):
+    """By Redis' default it becomes a replica. The other nodes learn that later."""
+    cluster = RedisCluster(world, replicas=0, options=["--cluster-allow-replica-migration", "yes"])
+    cluster.fill([0, 5, 6000], 10)
+    taker, leaving = cluster.owner(0), cluster.add_shard()
+    cluster.move_slot(5, leaving)
+    cluster.settle()
+    proxy = world.proxy({"p": cluster.pool()})
+    c = world.add(proxy.raw())
+    cluster.begin_move(5, taker)
+    cluster.move_keys(leaving.ask("KEYS", "*"), taker)
+    taker.ask("CLUSTER", "SETSLOT", 5, "NODE", taker.id)
+    wait_for(lambda: not leaving.is_primary(), 30, "the new replica")
+    wait_for(lambda: c.resp("GET", key_in(5)) and proxy.metric("twinring_cluster_shards") == 3, 30,
+             "three shards")
+    wait_for(lambda: leaving.call("DBSIZE") == b":20\r\n", 30, "its copy")
+    assert {c.resp("DBSIZE") for _ in range(200)} == {b":30\r\n"}
+
+
+def test_one_request_goes_alone_while_the_cluster_is_down(world):
+    """Else the Cluster could come up in the middle of a pipeline, and run only its later writes."""
+    cluster = RedisCluster(world, replicas=0, unassigned=[50], full_coverage=True)
+    node, key = cluster.owner(16383), key_in(16383)
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=60000)}, threads=1)
+    first, second = (world.add(proxy.raw(timeout=env.patience(60))) for _ in range(2))
+
+    def refused(verb):
+        stats = node.info("INFO", "commandstats").get(f"cmdstat_{verb}", "rejected_calls=0")
+        return int(re.search(r"rejected_calls=(\d+)", stats)[1])
+    first.send(command("RPUSH", key, 0) + command("LPUSH", key, 1) * 100)
+    wait_for(lambda: refused("rpush") > 3, 30, "more tries")
+    second.send(command("SET", key_in(16383, "n"), 0) + command("INCR", key_in(16383, "n")) * 100)
+    wait_for(lambda: refused("set") > 3, 30, "more tries")
+    assert refused("lpush") <= 100 and refused("incr") == 0
+    node.ask("CLUSTER", "ADDSLOTS", 50)
+    assert [decode(first.resp_raw()) for _ in range(101)] == list(range(1, 102))
+    assert [decode(second.resp_raw()) for _ in range(101)] == [b"OK", *range(1, 101)]
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_a_late_pop_goes_back_only_to_the_primary_that_gave_it(world, is_replaced):
+    cluster = RedisCluster(world, node_timeout_ms=1500 if is_replaced else 60000)
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=1000)})
+    c, key, old = world.add(proxy.raw()), key_in(0), cluster.owner(0)
+    [replica] = cluster.replicas(old)
+    old.ask("RPUSH", key, "job")
+    cluster.settle()
+    wait_for(lambda: c.resp("LLEN", key) == b":1\r\n", 30, "a connection")
+    old.pause()
+    assert c.resp("BLPOP", key, 5).startswith(b"-UNCONFIRMED")
+    if is_replaced:
+        wait_for(lambda: "is no primary of the Cluster any more" in proxy.log(), 30, "the failover")
+        wait_for(lambda: c.resp("LLEN", key) == b":1\r\n", 30, "the new primary")
+    old.resume()
+    ended = "pops_lost" if is_replaced else "put_back"
+    wait_for(lambda: proxy.metric(f"twinring_pool_{ended}_total"), 30, ended)
+    assert (replica if is_replaced else old).ask("LRANGE", key, 0, -1) == [b"job"]
+
+
+def test_no_answer_leaves_out_a_shard_without_an_address(world):
+    cluster = RedisCluster(world, replicas=0)
+    cluster.fill([0, 6000, 16383], 10)
+    proxy = world.proxy({"p": cluster.pool(allow_flush=True, timeout_ms=500)})
+    cluster.nodes[0].kill()
+    gone = cluster.nodes[0]
+    gone.config_path.unlink()
+    gone.restart()  # with another id, so the others forget the address of the old one
+    wait_for(lambda: proxy.metric("twinring_cluster_slots_without_owner"), 30, "noaddr")
+    for words in (["DBSIZE"], ["KEYS", "*"], ["SCAN", 0], ["FLUSHALL"]):
+        with proxy.raw() as c:
+            assert c.resp(*words)[:1] == b"-", words
+    assert cluster.nodes[1].ask("DBSIZE") == 10
+
+
+def test_a_node_that_reaches_no_majority_does_not_change_the_map(world):
+    cluster = RedisCluster(world, replicas=0, node_timeout_ms=1500, full_coverage=False,
+                           options=["--enable-debug-command", "yes"])
+    cut = cluster.owner(0)
+    proxy = world.proxy({"p": cluster.pool()})
+    c = world.add(proxy.raw())
+    cut.ask("DEBUG", "DROP-CLUSTER-PACKET-FILTER", 1)  # PONG: it hears no answers
+    wait_for(lambda: sum("fail?" in entry.flags for entry in cut.view().values()) == 2, 30, "the cut")
+    cut.ask("CONFIG", "RESETSTAT")
+
+    def has_been_asked_thrice():
+        assert c.resp("PUBLISH", "news", 1) == b":0\r\n"
+        stats = cut.info("INFO", "commandstats").get("cmdstat_cluster|nodes", "0")
+        return int(re.search(r"\d+", stats)[0]) >= 3
+    wait_for(has_been_asked_thrice, 30, "its answers")
+    assert "cmdstat_publish" not in cut.info("INFO", "commandstats")

@@ -300,3 +300,27 @@ def test_a_read_that_no_replica_can_answer_waits_for_a_primary(world, cluster, w
              "a reply, or the wait for a primary")
     primary.restart()
     assert c.resp_raw() == bulk(b"value")
+
+
+@pytest.mark.slow
+def test_a_replica_whose_stream_stands_still_is_not_read(world, cluster):
+    own = RedisCluster(world, cluster.program, primaries=1)
+    primary, replica = own.nodes
+    relay = world.relay(primary.addr)
+    primary.ask("CONFIG", "SET", "cluster-announce-port", relay.port)
+    wait_for(lambda: replica.ask("ROLE")[2:4] == [relay.port, b"connected"], 30, "the relay")
+    write(primary, ("SET", "k", "old"))
+    c = world.add(start(world, own).raw())
+    flows = threading.Event()
+
+    def hold_the_stream(data):  # only the replica gets commands from the primary
+        if b"\r\nSET\r\n" in data:
+            flows.wait(patience(60))
+        return data
+    relay.down.mutate = hold_the_stream
+    try:
+        primary.ask("SET", "k", "new")
+        wait_for(lambda: decode(c.resp("GET", "k")) == b"new", 10, "the primary's value")
+        assert replica.ask("ROLE")[3] == b"connected"
+    finally:
+        flows.set()

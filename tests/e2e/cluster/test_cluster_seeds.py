@@ -227,3 +227,29 @@ def test_an_unfit_node_behind_the_seeds_name_is_passed_over(world, cluster, unfi
     c = world.add(proxy.launch().raw())
     dns.names["seeds.test"] = ["127.0.0.2", "127.0.0.1"]
     wait_for(lambda: c.resp("SET", "k", 1) == OK, 10, "the second address")
+
+
+def test_one_foreign_seed_does_not_lead_away_while_the_cluster_is_silent(world):
+    ours = RedisCluster(world, replicas=0, primaries=1)
+    [stranger] = RedisCluster(world, replicas=0, primaries=1).nodes
+    proxy = world.proxy({"p": ours.pool()})
+    reload(proxy, {"p": ours.pool(seeds=[ours.nodes[0], stranger])})
+    stranger.ask("CONFIG", "RESETSTAT")
+    ours.nodes[0].pause()
+    wait_for(lambda: proxy.metric("twinring_cluster_map_trouble"), 30, "the loss", every=0.1)
+    assert "cmdstat_cluster|nodes" in stranger.info("INFO", "commandstats")
+    ours.nodes[0].resume()
+    c = world.add(proxy.raw())
+    assert c.resp("SET", "k", 1) == OK
+    assert (ours.nodes[0].ask("GET", "k"), stranger.ask("GET", "k")) == (b"1", None)
+
+
+def test_a_cluster_that_is_made_anew_at_its_seeds_is_followed(world):
+    cluster = RedisCluster(world, replicas=0, primaries=1)
+    c = world.add(world.proxy({"p": cluster.pool(timeout_ms=500)}).raw())
+    [node] = cluster.nodes
+    node.kill()
+    node.config_path.unlink()
+    node.restart()
+    node.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    wait_for(lambda: c.resp("SET", "k", 1) == OK, 20, "the new Cluster")

@@ -261,10 +261,10 @@ def test_in_and_out_of_transactions(world, seed):
     undisturbed(proxy)
 
 
-def compare_in_and_out(compared, single, seed):
+def compare_in_and_out(compared, single, seed, without=frozenset()):
     rng = random.Random(seed if env.LONG else 2002)
     forms = forms_of(single, rng)
-    names = sorted(set(table()) - SESSION)
+    names = sorted(set(table()) - SESSION - without)
     while compared.count < COMPARED:
         tag, resp = rng.choice(TAGS), rng.choice((2, 3))
         batch = [(name, not_long(name, forms.form(name, tag))) for name in rng.sample(names, 2 * BATCH)]
@@ -315,7 +315,7 @@ def test_a_cluster_in_and_out_of_transactions(world, seed, server):
     proxy = world.proxy({"p": cluster.pool(transactions="per_server", timeout_ms=int(env.scaled(30000)))})
     ring = world.proxy({"p": pool("redis", plain, hash_tag="{}", transactions="per_server")})
     compared = ComparedCluster(proxy, single, ring)
-    compare_in_and_out(compared, single, seed)
+    compare_in_and_out(compared, single, seed, without={"wait"})  # the single Redis has no replica
     print(f"{server.name}: {compared.cross_slot} replies were -CROSSSLOT")
     undisturbed(proxy)
 

@@ -327,7 +327,8 @@ END_TEST
 /* No hash alone decides: search_all_edges() cannot bring its own. */
 static bool kind_chooses(enum ring_kind kind)
 {
-	return kind >= RING_RANDOM && kind != RING_CRC32 && kind != RING_DYNOMITE;
+	return kind >= RING_RANDOM && kind != RING_CRC32 && kind != RING_DYNOMITE &&
+	       kind != RING_REDIS_CLUSTER;
 }
 
 static uint32_t identity_hash_value;
@@ -933,8 +934,8 @@ END_TEST
 START_TEST(configuration_order)
 {
 	const enum ring_kind kind = (enum ring_kind)_i;
-	const bool follows_order =
-	    kind == RING_MODULA_LIBMEMCACHED || (kind >= RING_CH3 && kind < RING_RENDEZVOUS);
+	const bool follows_order = kind == RING_MODULA_LIBMEMCACHED || kind == RING_REDIS_CLUSTER ||
+				   (kind >= RING_CH3 && kind < RING_RENDEZVOUS);
 	struct pool p, q;
 	uint32_t moved = 0;
 

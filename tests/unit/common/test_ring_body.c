@@ -148,9 +148,10 @@ START_TEST(every_kind_of_ring)
 {
 	char text[200];
 	snprintf(text, sizeof(text), "distribution: %s\n%s", ring_kind_name(_i),
-		 _i == RING_DYNOMITE ? "servers: [{host: a, port: 1, token: 0}, "
-				       "{host: b, port: 1, token: '4294967295'}]\n"
-				     : SERVERS);
+		 _i == RING_DYNOMITE	    ? "servers: [{host: a, port: 1, token: 0}, "
+					      "{host: b, port: 1, token: '4294967295'}]\n"
+		 : _i == RING_REDIS_CLUSTER ? "protocol: redis\nmode: cache\nservers: [h:1]\n"
+					    : SERVERS);
 	print(text);
 	good();
 	ck_assert_int_eq(topology->pools[0].servers[0].token.is_set, _i == RING_DYNOMITE);

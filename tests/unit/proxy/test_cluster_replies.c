@@ -27,6 +27,7 @@ START_TEST(a_map_has_owners_replicas_and_moves)
 	ck_assert_str_eq(map->nodes[map->owners[16383]].endpoint.host, "::1");
 	ck_assert_uint_eq(map->owners[60], NO_NODE);
 	ck_assert_uint_eq(map->owners[100], NO_NODE);
+	ck_assert(map->has_lost_owner);
 	ck_assert(cluster_map_node(map, B)->has_failed);
 	ck_assert_str_eq(cluster_map_node(map, C)->primary_id, A);
 	ck_assert_uint_eq(map->move_count, 2);
