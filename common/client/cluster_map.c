@@ -98,7 +98,8 @@ static bool read_line(struct slice line, const char *asked_host, enum node_namin
 	out->slots = line;
 	out->is_myself = has_flag(flags, "myself");
 	node->is_primary = has_flag(flags, "master");
-	node->has_failed = has_flag(flags, "fail") || has_flag(flags, "fail?");
+	node->is_condemned = has_flag(flags, "fail");
+	node->has_failed = node->is_condemned || has_flag(flags, "fail?");
 	const char *host =
 	    naming == NODES_BY_HOSTNAME && node->hostname[0] ? node->hostname : node->ip;
 	if (naming == NODES_AT_ASKED_HOST || (out->is_myself && host[0] == '\0')) host = asked_host;

@@ -18,7 +18,8 @@ struct cluster_node {
 	struct endpoint endpoint;	    /* where the node is reached */
 	char *ip, *hostname;		    /* as it announces them; "": it does not */
 	bool is_primary;
-	bool has_failed; /* the flag `fail` or `fail?` */
+	bool has_failed;   /* the flag `fail` or `fail?` */
+	bool is_condemned; /* the flag `fail`: a majority says so, and a failover follows */
 	uint32_t slot_count, last_slot;
 
 	/* cluster_watch.h sets these. */

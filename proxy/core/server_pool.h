@@ -50,6 +50,7 @@ struct server_copy {
 	/* Only in a Cluster: */
 	const char *ip, *hostname; /* by which other nodes may name it; borrowed, or NULL */
 	uint32_t slot_count;
+	bool has_failed;    /* as the other nodes say */
 	uint32_t last_slot; /* if it has any */
 };
 

@@ -558,13 +558,15 @@ void dest_doubt_role(struct dest *d)
 
 void dest_depose(struct dest *d)
 {
-	const uint64_t deadline_us = core_now(d->core) + DEPOSED_US;
+	/* A Cluster's primary that wakes up acknowledges writes until it hears of its successor. */
+	const bool may_lie = d->pool->slots && d->server->copy->has_failed;
+	const uint64_t deadline_us = core_now(d->core) + (may_lie ? 0 : DEPOSED_US);
 	struct conn *c;
 	d->detour = DETOUR_DEPOSED;
 	d->fast_count_max = 0;
 	for (uint32_t i = 0; i < d->lane_count; i++) {
 		c = d->lanes[i];
-		if (c && c->state == CONN_READY) conn_retire(c, DEPOSED_US);
+		if (c && c->state == CONN_READY && !may_lie) conn_retire(c, DEPOSED_US);
 		else if (c) conn_close(c, ERR_NO_PRIMARY);
 	}
 	if (d->probe) conn_close(d->probe, ERR_NO_PRIMARY);

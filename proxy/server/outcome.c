@@ -41,6 +41,7 @@ static enum effect effect_of_text(struct slice request)
 
 enum effect outcome_effect(const struct request *req)
 {
+	if (req->slot != 0 && req->info->id == RESP_DBSIZE) return EFFECT_NONE;
 	if (!is_transaction(req->info)) return effect_of_command(req->info);
 	enum effect strongest = EFFECT_NONE;
 	struct slice rest = req->sent.n > 0 ? req->sent : req->head;

@@ -304,6 +304,7 @@ static bool entry_may_wait(const struct slot_entry *e, enum err err)
 	const struct request *req = e->req;
 	const uint64_t timeout_us = q->pool->spec->timeout_ms * UINT64_C(1000);
 	const uint64_t since_us = req->start_us > q->served_us ? req->start_us : q->served_us;
+	if (q->core->slots.held_count > q->pool->spec->inflight_max) return false;
 	/* Who can ask elsewhere, or has no client, waits only for a slot that moves. */
 	if (err != ERR_SLOT_MOVING && err != ERR_SLOTS_UNKNOWN &&
 	    (req->patience != PATIENCE_FULL || req->unheard_bytes > 0))
@@ -375,7 +376,11 @@ static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struc
 	 */
 	q->probes = true;
 	if (trouble == ERR_CLUSTER_DOWN || trouble == ERR_LOADING) queue_note_refusal(q, true);
-	const bool is_wanted = q->pool != NULL && (e->writes || (e->req->flags & REQ_AWAITED));
+	/* A write that only this primary may get: redis/blocking/put_back.c. */
+	const bool stays = e->req->patience == PATIENCE_NONE && e->req->info->access == OP_WRITE &&
+			   r->kind == REDIRECTION_MOVED;
+	const bool is_wanted =
+	    q->pool != NULL && !stays && (e->writes || (e->req->flags & REQ_AWAITED));
 	const bool is_followed = is_wanted && r->kind != REDIRECTION_NONE && entry_follow(e, r);
 	/* Nodes that name each other for ever are stopped by the time, too. */
 	if (!is_followed && (!is_wanted || !entry_may_wait(e, trouble))) {
@@ -504,7 +509,10 @@ static void queues_on_turn_end(struct frame *f, struct request *req, const struc
 static void queue_join(struct dest *d, struct request *req)
 {
 	struct core *core = d->core;
-	if (core->slots.held_count >= d->pool->spec->inflight_max) {
+	const struct slot_queue *known = queue_find(d, req);
+	/* Requests for a dead shard must not take the room of those that can go at once. */
+	if (known != NULL && known->troubled_count > 0 &&
+	    core->slots.held_count >= d->pool->spec->inflight_max) {
 		request_fail_later(core, req, ERR_QUEUE_FULL, NULL);
 		return;
 	}

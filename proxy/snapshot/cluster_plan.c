@@ -32,7 +32,7 @@ static uint64_t add_node(uint64_t digest, const struct cluster_node *node)
 	const char *const texts[] = { node->id, node->primary_id, node->endpoint.host,
 				      node->ip, node->hostname,	  node->rack };
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-		digest = add_text(digest + node->endpoint.port, texts[i]);
+		digest = add_text(digest + node->endpoint.port + node->is_condemned, texts[i]);
 	return digest;
 }
 
@@ -104,7 +104,8 @@ static struct planned_node planned(const struct cluster_node *node, uint32_t ser
 				  .hostname = xstrdup(node->hostname),
 				  .server = server,
 				  .slot_count = node->slot_count,
-				  .last_slot = node->last_slot };
+				  .last_slot = node->last_slot,
+				  .has_failed = node->is_condemned };
 	memcpy(p.id, node->id, sizeof(p.id));
 	return p;
 }

@@ -19,6 +19,7 @@ struct planned_node {
 	char *ip, *hostname;
 	uint32_t server; /* the index of its shard among the pool's servers */
 	uint32_t slot_count, last_slot;
+	bool has_failed;
 };
 
 struct cluster_plan {

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from harness import env
-from harness.env import wait_for
+from harness.env import free_port, wait_for
 from harness.redis_cluster import RedisCluster, key_in
 from harness.wire import command, decode
 
@@ -123,8 +123,9 @@ def test_one_request_goes_alone_while_the_cluster_is_down(world):
     assert [decode(second.resp_raw()) for _ in range(101)] == [b"OK", *range(1, 101)]
 
 
-@pytest.mark.parametrize("is_replaced", [False, True])
-def test_a_late_pop_goes_back_only_to_the_primary_that_gave_it(world, is_replaced):
+@pytest.mark.parametrize("failover", ["none", "just done", "known"])
+def test_a_late_pop_goes_back_only_to_the_primary_that_gave_it(world, failover):
+    is_replaced = failover != "none"
     cluster = RedisCluster(world, node_timeout_ms=1500 if is_replaced else 60000)
     proxy = world.proxy({"p": cluster.pool(timeout_ms=1000)})
     c, key, old = world.add(proxy.raw()), key_in(0), cluster.owner(0)
@@ -135,11 +136,15 @@ def test_a_late_pop_goes_back_only_to_the_primary_that_gave_it(world, is_replace
     old.pause()
     assert c.resp("BLPOP", key, 5).startswith(b"-UNCONFIRMED")
     if is_replaced:
-        wait_for(lambda: "is no primary of the Cluster any more" in proxy.log(), 30, "the failover")
+        wait_for(replica.is_primary, 30, "the failover")
+    if failover == "known":
         wait_for(lambda: c.resp("LLEN", key) == b":1\r\n", 30, "the new primary")
     old.resume()
-    ended = "pops_lost" if is_replaced else "put_back"
-    wait_for(lambda: proxy.metric(f"twinring_pool_{ended}_total"), 30, ended)
+    wait_for(lambda: proxy.metric("twinring_pool_put_back_total")
+             or proxy.metric("twinring_pool_pops_lost_total")
+             # The old primary has heard of its successor first.
+             or "rejected_calls=1" in old.info("INFO", "commandstats").get("cmdstat_lpop", ""),
+             30, "the late answer")
     assert (replica if is_replaced else old).ask("LRANGE", key, 0, -1) == [b"job"]
 
 
@@ -159,13 +164,17 @@ def test_no_answer_leaves_out_a_shard_without_an_address(world):
 
 
 def test_a_node_that_reaches_no_majority_does_not_change_the_map(world):
-    cluster = RedisCluster(world, replicas=0, node_timeout_ms=1500, full_coverage=False,
-                           options=["--enable-debug-command", "yes"])
+    cluster = RedisCluster(world, replicas=0, node_timeout_ms=1500, full_coverage=False)
     cut = cluster.owner(0)
     proxy = world.proxy({"p": cluster.pool()})
     c = world.add(proxy.raw())
-    cut.ask("DEBUG", "DROP-CLUSTER-PACKET-FILTER", 1)  # PONG: it hears no answers
-    wait_for(lambda: sum("fail?" in entry.flags for entry in cut.view().values()) == 2, 30, "the cut")
+    # It restarts with wrong ports of the others' buses, and with a new one of its own.
+    cut.kill()
+    cut.config_path.write_text(re.sub(r"@\d+", f"@{free_port()}", cut.config_path.read_text()))
+    cut.bus_port = free_port()
+    cut.argv = cut.arguments()
+    cut.restart()
+    wait_for(lambda: sum("fail?" in e.flags for e in cut.view().values()) == 2, 30, "the cut")
     cut.ask("CONFIG", "RESETSTAT")
 
     def has_been_asked_thrice():
@@ -174,3 +183,29 @@ def test_a_node_that_reaches_no_majority_does_not_change_the_map(world):
         return int(re.search(r"\d+", stats)[0]) >= 3
     wait_for(has_been_asked_thrice, 30, "its answers")
     assert "cmdstat_publish" not in cut.info("INFO", "commandstats")
+
+
+def test_a_silent_primary_is_not_believed_once_it_is_replaced(world):
+    cluster = RedisCluster(world, node_timeout_ms=1500)
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=60000)}, threads=1)
+    writer, counter = (world.add(proxy.raw(timeout=env.patience(60))) for _ in range(2))
+    old = cluster.owner(0)
+    [new] = cluster.replicas(old)
+    assert counter.resp("DBSIZE") == b":0\r\n"
+    old.pause()
+    writer.send(command("SET", key_in(0), 1))
+    counter.send(command("DBSIZE"))
+    assert counter.resp_raw() == b":0\r\n" and new.is_primary()
+    old.resume()
+    assert writer.resp_raw().startswith(b"-UNCONFIRMED ")
+
+
+def test_requests_for_a_dead_shard_leave_room_for_others(world):
+    cluster = RedisCluster(world, replicas=0, node_timeout_ms=600000)
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=60000, inflight_max=10)}, threads=1)
+    c = world.add(proxy.raw())
+    cluster.owner(0).kill()
+    for slot in range(15):
+        world.add(proxy.raw()).send(command("GET", key_in(slot)))
+    wait_for(lambda: proxy.metric("twinring_pool_cluster_waits_total") >= 10, 30, "full queues")
+    assert c.resp("MSET", key_in(16383, "a"), 1, key_in(16383, "b"), 2) == b"+OK\r\n"

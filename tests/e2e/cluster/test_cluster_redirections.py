@@ -85,7 +85,8 @@ def test_the_proxy_learns_a_new_owner(world, cluster, move):
         return proxy.metric("twinring_pool_cluster_moved_total") > before
 
     def is_redirected_after_a_move():  # the proxy may have asked for the slots in between
-        cluster.move_slot(move.slot, move.source if move.slot in move.target.slots() else move.target)
+        has_moved = move.slot in move.target.slots()
+        cluster.move_slot(move.slot, move.source if has_moved else move.target)
         return is_redirected()
     wait_for(is_redirected_after_a_move, 30, "a MOVED")
     wait_for(lambda: not is_redirected(), 30, "the new slots")
@@ -229,7 +230,7 @@ def test_blpop_waits_on_keys_of_several_slots(world, cluster, move):
 
 def test_a_transaction_crosses_slots_only_with_per_server(world, cluster, move):
     near, far = key_in(7, f"t{move.slot}"), key_in(16000, f"t{move.slot}")
-    block = [("MULTI",), ("INCR", near), ("INCR", move.a), ("INCR", far), ("INCR", move.a), ("EXEC",)]
+    block = [("MULTI",), *(("INCR", key) for key in (near, move.a, far, move.a)), ("EXEC",)]
     _, atomic = start(world, cluster)
     assert atomic.resp_all(block)[-1].startswith(b"-CROSSSLOT ")
     _, c = start(world, cluster, transactions="per_server")

@@ -1,4 +1,4 @@
-"""How a proxy finds a Cluster and stays with it: seeds, logins, lost nodes, reloads and upgrades."""
+"""How a proxy finds a Cluster and stays with it: seeds, logins, lost nodes, reloads, upgrades."""
 
 import re
 import time
@@ -32,7 +32,8 @@ def check_serves(c, cluster, value):
 
 def calls(cluster, name):
     """How often all nodes together have run this command."""
-    lines = (node.info("INFO", "commandstats").get(f"cmdstat_{name}", "0") for node in cluster.running())
+    lines = (node.info("INFO", "commandstats").get(f"cmdstat_{name}", "0")
+             for node in cluster.running())
     return sum(int(re.search(r"\d+", line)[0]) for line in lines)
 
 
@@ -49,13 +50,13 @@ def test_nutcracker_yml_takes_the_distribution(world, cluster):
     path.write_text(nutcracker_yaml({"p": {
         "listen": "%s:%d" % addr, "redis": True, "distribution": "redis_cluster", "hash_tag": "{}",
         "preconnect": True, "servers": cluster.seeds()}}))
-    world.proxy(config_path=path, ready_at=[addr], argv=[env.PROXY, "-c", path, "-s", str(free_port()),
-                                                         "-a", "127.0.0.1"])
+    world.proxy(config_path=path, ready_at=[addr],
+                argv=[env.PROXY, "-c", path, "-s", str(free_port()), "-a", "127.0.0.1"])
     check_serves(world.add(Raw(addr)), cluster, b"nutcracker")
 
 
 def test_redirections_cause_few_questions(world, cluster):
-    """A question is CLUSTER NODES. The proxy asks three nodes a second, and in doubt twenty more."""
+    """A question is CLUSTER NODES. The proxy asks three nodes a second, and in doubt 20 more."""
     proxy = world.proxy({"p": cluster.pool()}, threads=4)
     clients = [world.add(proxy.raw()) for _ in range(8)]
     target = cluster.owner(16383)
@@ -144,7 +145,8 @@ def test_a_proxy_may_start_before_its_cluster_and_outlives_it(world):
     for _ in range(2):
         before = proxy.metric("twinring_pool_cluster_waits_total")
         c.send(command("INCR", KEYS[1]) * 3)
-        wait_for(lambda n=before: proxy.metric("twinring_pool_cluster_waits_total") > n, 30, "a wait")
+        wait_for(lambda n=before: proxy.metric("twinring_pool_cluster_waits_total") > n, 30,
+                 "a wait")
         for node in cluster.nodes:
             node.restart()
         assert [c.resp_raw() for _ in range(3)] == [b":1\r\n", b":2\r\n", b":3\r\n"]
@@ -195,12 +197,12 @@ def test_a_node_that_restarts_at_another_address_stays_there(world):
     cluster.options = ["--bind-source-addr", node.host]
     node.argv = node.arguments()
     node.restart()
-    wait_for(lambda: proxy.metric("twinring_cluster_slots", server=node.text), 30, "the new address")
+    wait_for(lambda: proxy.metric("twinring_cluster_slots", server=node.text), 30, "its address")
     c = world.add(proxy.raw())
     wait_for(lambda: c.resp("SET", KEYS[1], 1) == OK, 30, "a write")
-    snapshots, asked = proxy.metric("twinring_worker_snapshots_total"), calls(cluster, "cluster|nodes")
-    wait_for(lambda: calls(cluster, "cluster|nodes") > asked + 6, 30, "more answers", every=0.1)
-    assert proxy.metric("twinring_worker_snapshots_total") == snapshots
+    asked = calls(cluster, "cluster|nodes")
+    wait_for(lambda: calls(cluster, "cluster|nodes") > asked + 9, 30, "more answers", every=0.1)
+    assert f"{node.text} is no primary" not in proxy.log()
 
 
 def test_the_pool_follows_its_seeds_to_another_cluster(world, cluster):
@@ -222,7 +224,8 @@ def test_an_unfit_node_behind_the_seeds_name_is_passed_over(world, cluster, unfi
     if unfit == "stalls":
         node.pause()
     dns.names["seeds.test"] = ["127.0.0.2"]
-    proxy = world.proxy_unstarted({"p": {**cluster.pool(), "servers": [f"seeds.test:{node.port}:1"]}})
+    seeds = [f"seeds.test:{node.port}:1"]
+    proxy = world.proxy_unstarted({"p": {**cluster.pool(), "servers": seeds}})
     proxy.argv = [*dns.run, *proxy.argv]
     c = world.add(proxy.launch().raw())
     dns.names["seeds.test"] = ["127.0.0.2", "127.0.0.1"]

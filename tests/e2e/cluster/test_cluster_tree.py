@@ -89,7 +89,8 @@ def test_proxies_serve_it_and_nothing_of_ours_is_written(world, cluster):
     site("pool", "remove", "p", "--yes")
     wait_for(lambda: "p" not in proxy.shown()["pools"], 30, "the proxy to drop the pool")
 
-    asks_only = {"cluster|nodes", "cluster|myid", "cluster|slots", "cluster|info", "info", "ping", "hello", "role",
+    asks_only = {"cluster|nodes", "cluster|myid", "cluster|slots", "cluster|info",
+                 "info", "ping", "hello", "role",
                  "client|setname", "client|id", "command", "command|info", "config|get", "replconf"}
     assert commands_run(cluster) - asks_only == {"config|resetstat", "set", "get"}
     sets = [node.info("INFO", "commandstats").get("cmdstat_set", "calls=0,").split(",")[0]
@@ -221,7 +222,8 @@ def test_it_is_no_copy_and_no_failover_pool(world):
     assert "route r" in site.replace("b", seeds, expect=REFUSED).stderr
     site.start().wait_state("b")
     site.write("pools/b/spec", json.dumps(seeds))
-    assert "cannot be a copy below RacksRoute" in site.wait_state("b", "rejected")["rejected"]["why"]
+    why = site.wait_state("b", "rejected")["rejected"]["why"]
+    assert "cannot be a copy below RacksRoute" in why
 
 
 def test_it_is_imported_and_never_exported_as_a_ring(world):
