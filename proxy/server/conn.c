@@ -930,7 +930,13 @@ conn_deliver(struct conn *c, struct slice bytes, struct buf *buf, const struct r
 	conn_pop(c, req);
 	conn_count(c, SERVER_responses, 1);
 	if (!conn_is_awaited(req)) c->late_bytes += bytes.n;
-	if (reply->kind == REPLY_ERROR) req = conn_on_error_reply(c, req, bytes);
+	if (reply->kind == REPLY_ERROR) {
+		req = conn_on_error_reply(c, req, bytes);
+		if (quirks_is_stray_redirection(c->dest->pool, req->info, bytes)) {
+			bytes = SLICE("-ERR the server " CLUSTER_NODE_TEXT "\r\n");
+			buf = NULL;
+		}
+	}
 	/* One look for what is rare. */
 	if (req->flags & (REQ_EXPIRED | REQ_TRACED) && conn_deliver_rare(c, req, bytes, reply))
 		return;

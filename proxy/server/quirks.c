@@ -4,6 +4,8 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/proto/redis/codec_resp.h"
+#include "proxy/server/redirection.h"
 
 enum {
 	READONLY_PAUSE_US = 250000, /* a server that stays a replica gets few new connections */
@@ -51,6 +53,17 @@ void quirks_see_error(const struct server_pool *pool, const struct pool_server *
 			log_error("pool %s: server %s " CLUSTER_NODE_TEXT, pool->spec->name,
 				  server->spec->ring_name);
 	}
+}
+
+bool quirks_is_stray_redirection(const struct server_pool *pool, const struct op_info *info,
+				 struct slice error)
+{
+	if (pool->slots != NULL || pool->codec->protocol != PROTOCOL_REDIS) return false;
+	const enum redirection_kind kind = redirection_read(error).kind;
+	/* A script may return any error, and a transaction has several replies. */
+	return (kind == REDIRECTION_MOVED || kind == REDIRECTION_ASK) &&
+	       info->shape != REPLY_T_EXEC && info->id != RESP_LEARNT &&
+	       resp_command_of(info)->rule != RULE_SCRIPT;
 }
 
 bool quirks_close_for_readonly(struct quirks *q, const struct server_pool *pool,

@@ -22,7 +22,7 @@ struct quirks {
 	uint64_t readonly_logged_us; /* when the log last said so; or 0 */
 };
 
-/* For the log, and for `status`: "pool P: server S" comes before it. */
+/* For clients, the log and `status`: words that name the server come before it. */
 #define CLUSTER_NODE_TEXT                                                           \
 	"is a node of a Redis Cluster, so keys of other nodes fail. Give the pool " \
 	"`distribution: redis_cluster`, or use servers with cluster-enabled no"
@@ -38,6 +38,9 @@ bool quirks_forgive_error(struct quirks *q, const struct server_pool *pool,
 /* Look at any error reply of a Redis server for signs of a cluster. */
 void quirks_see_error(const struct server_pool *pool, const struct pool_server *server,
 		      struct slice error);
+/* True if a Cluster's node has redirected this request of an ordinary pool. */
+bool quirks_is_stray_redirection(const struct server_pool *pool, const struct op_info *info,
+				 struct slice error);
 /* True if the error says that the server is a replica, and the connection is to be closed for it.
  * One that was opened after the last such close stays open for a short time. */
 bool quirks_close_for_readonly(struct quirks *q, const struct server_pool *pool,

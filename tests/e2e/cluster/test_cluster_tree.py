@@ -183,7 +183,7 @@ def test_a_cache_of_cluster_nodes_is_told_the_option_and_takes_it(world, cluster
     wait_for(lambda: site.pool("p")["ejected"], 30, "the ejection")
     key = cluster.key_on(nodes[0])
     with proxy.raw() as c:
-        wait_for(lambda: c.resp("GET", key).startswith(b"-MOVED"), 30, "a redirection")
+        wait_for(lambda: b"`distribution: redis_cluster`" in c.resp("GET", key), 30, "the error")
     site.wait_text("is a node of a Redis Cluster", "`distribution: redis_cluster`")
     said = site.replace("p", {**cluster.pool(mode="cache"), "servers": ring["servers"]}, "--wait")
     assert "become misses" in said.stderr
