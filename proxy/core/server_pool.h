@@ -62,7 +62,7 @@ struct pool_slots {
 	uint32_t channels_slot;	     /* its owner has the channels: redis/pubsub/channel_home.h */
 	uint32_t moving_count;	     /* slots whose keys are on two nodes */
 	uint64_t digest;	     /* of the owners */
-	uint64_t calm_digest;	     /* the same, but it stays as it is during a rebalance */
+	uint64_t calm_digest;	     /* the same, but 0 during a rebalance */
 	struct server_set replicas;  /* all that have not failed, named by their primaries */
 	uint16_t owners[SLOT_COUNT]; /* indexes of servers; any server if the slot has no owner */
 	uint8_t moving[SLOT_COUNT / 8]; /* a bit for each slot that counts in `moving_count` */

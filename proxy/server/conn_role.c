@@ -51,6 +51,8 @@ const struct op_info *conn_role_ask_node(struct scratch *out)
 
 static bool is_other_node(const struct server_copy *copy, struct slice reply)
 {
+	/* A node that loads its data may not tell its id yet, and serves nobody. */
+	if (slice_begins(reply, SLICE("-LOADING "))) return true;
 	if (resp_is_error(reply))
 		return slice_begins(reply,
 				    SLICE("-ERR This instance has cluster support disabled"));

@@ -88,9 +88,9 @@ static void cluster_plan_anew(struct cluster *c)
 		if (was->slots.digest != plan->slots.digest &&
 		    server_set_equal(server_set_of(&was->spec), server_set_of(&plan->spec)))
 			c->moved_us = clock_now_us();
-		if (is_rebalancing(c)) plan->slots.calm_digest = was->slots.calm_digest;
 	}
 	plan->slots.is_rebalancing = is_rebalancing(c);
+	if (plan->slots.is_rebalancing) plan->slots.calm_digest = 0;
 	c->digest = cluster_plan_digest(&c->seeds, map);
 	cluster_set_plan(c, plan);
 }

@@ -205,8 +205,12 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	    goes_past_flows(c, cmd->info))
 		return true;
 	if (c->in_flight > 0 && changes_dialect(c, cmd)) return true;
-	if (c->in_flight > 0 && goes_past_slots(c, cmd->info) && client_reaches_cluster(c))
-		return true;
+	if (goes_past_slots(c, cmd->info) && client_reaches_cluster(c)) {
+		if (c->in_flight > 0) return true;
+		/* It may be sent again after a failover, so later commands must not pass it either.
+		 */
+		c->holds |= HOLD_STEPS;
+	}
 	if (cmd->info->id == RESP_HELLO) return client_hello_must_wait(c, cmd);
 	if (cmd->info->id == RESP_CLIENT_TRACKING) return tracking_must_wait(c, cmd);
 	if (cmd->info->id == RESP_EXEC) return c->guard && watch_fetch_must_wait(c, cmd);

@@ -209,3 +209,31 @@ def test_requests_for_a_dead_shard_leave_room_for_others(world):
         world.add(proxy.raw()).send(command("GET", key_in(slot)))
     wait_for(lambda: proxy.metric("twinring_pool_cluster_waits_total") >= 10, 30, "full queues")
     assert c.resp("MSET", key_in(16383, "a"), 1, key_in(16383, "b"), 2) == b"+OK\r\n"
+
+
+@pytest.mark.parametrize("first", ["FLUSHALL", "FUNCTION"])
+def test_no_later_command_passes_one_for_all_shards_in_a_failover(world, first):
+    cluster = RedisCluster(world)
+    c = world.add(world.proxy({"p": cluster.pool(allow_flush=True, timeout_ms=60000)}).raw())
+    key, old = key_in(0), cluster.owner(0)
+    [new] = cluster.replicas(old)
+    library = LIBRARY.replace("function() return 1", "function(k) return redis.call('INCR', k[1])")
+    pipeline = {"FLUSHALL": [("FLUSHALL",), ("INCR", key)],
+                "FUNCTION": [("FUNCTION", "LOAD", library), ("FCALL", "one", 1, key)]}[first]
+    old.ask("CLIENT", "PAUSE", 60000, "WRITE")  # as a manual failover does, for a moment
+    c.send(b"".join(command(*words) for words in pipeline))
+    wait_for(lambda: old.info("INFO", "clients")["blocked_clients"] == "1", 30, "the command")
+    new.ask("CLUSTER", "FAILOVER", "TAKEOVER")
+    wait_for(lambda: not old.is_primary(), 30, "the failover")
+    old.ask("CLIENT", "UNPAUSE")
+    assert [c.resp_raw()[:1] != b"-", c.resp_raw(), new.ask("GET", key)] == [True, b":1\r\n", b"1"]
+
+
+def test_a_dead_target_keeps_no_slot_moving(world):
+    cluster = RedisCluster(world, node_timeout_ms=1500)
+    proxy = world.proxy({"p": cluster.pool()})
+    source, target = cluster.nodes[:2]
+    target.ask("CLUSTER", "SETSLOT", 7, "IMPORTING", source.id)
+    wait_for(lambda: proxy.metric("twinring_cluster_slots_moving"), 30, "the move")
+    target.kill()
+    wait_for(lambda: not proxy.metric("twinring_cluster_slots_moving"), 30, "its end")

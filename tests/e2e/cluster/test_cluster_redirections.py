@@ -243,3 +243,21 @@ def test_a_transaction_crosses_slots_only_with_per_server(world, cluster, move):
     assert replies[3].startswith(b"-CROSSSLOT ") and decode(c.resp("GET", far)) == b"3"
     for words in (("RENAME", near, move.a), ("SUNION", near, move.a), ("WATCH", near, move.a)):
         assert c.resp(*words).startswith(b"-CROSSSLOT ")
+
+
+def test_a_scan_ends_at_two_proxies_that_have_seen_different_moves(world, cluster, move):
+    first, c = start(world, cluster)
+    move.begin()
+    wait_for(lambda: first.metric("twinring_cluster_slots_moving"), 30, "the move")
+    cluster.move_slot(next(FREE_SLOTS), move.target)
+    second, other = start(world, cluster)
+    wait_for(lambda: second.metric("twinring_cluster_slots_moving"), 30, "the move")
+
+    def ends():
+        cursor = b"0"
+        for client in [c, other] * 50:
+            cursor = decode(client.resp("SCAN", cursor, "COUNT", 100000))[0]
+            if cursor == b"0":
+                return True
+        return False
+    wait_for(ends, 10, "a whole scan")

@@ -167,24 +167,31 @@ def test_a_write_without_an_answer_is_never_repeated(world, cluster):
     assert node.ask("GET", key) == b"1"
 
 
-@pytest.mark.parametrize("stranger", ["a plain Redis", "a node of another Cluster"])
+@pytest.mark.parametrize("stranger", ["a plain Redis", "a foreign node", "one that loads"])
 def test_a_stranger_at_the_address_of_a_node_gets_no_write(world, stranger):
     """As when another pod gets the address of a pod that has ended."""
     cluster = RedisCluster(world, replicas=0)
     c = world.add(world.proxy({"p": cluster.pool(timeout_ms=500)}).raw())
     wait_for(lambda: check_serves(c, cluster, b"before") is None, 30, "the first writes")
     node = cluster.nodes[1]
+    if stranger == "one that loads":
+        node.ask("FLUSHALL")
+        cluster.fill([6001], 300)
+        node.ask("SAVE")
     node.kill()
-    node.config_path.unlink()
+    node.config_path.write_text(f"{'f' * 40} :0@0 myself,master - 0 0 1 connected 0-16383\n")
     node.bus_port = free_port()
-    cluster.options = ["--cluster-enabled", "no"] if stranger == "a plain Redis" else []
+    cluster.options = ["--cluster-enabled", "no" if stranger == "a plain Redis" else "yes",
+                       "--key-load-delay", 5000, "--loading-process-events-interval-bytes", 1024]
     node.argv = node.arguments()
-    node.restart()
-    if stranger != "a plain Redis":
-        node.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-    wait_for(lambda: node.call("GET", KEYS[1]) == b"$-1\r\n", 30, "the stranger to serve")
+    node.start()
+
+    def serves():
+        c.resp("GET", KEYS[1])  # the proxy connects as early as it can
+        return node.call("GET", KEYS[1]) == b"$-1\r\n"
+    wait_for(serves, 30, "the stranger to serve")
     assert c.resp("SET", KEYS[1], "lost").startswith(b"-TRYAGAIN ")
-    assert node.ask("DBSIZE") == 0
+    assert node.ask("GET", KEYS[1]) is None
 
 
 def test_a_node_that_restarts_at_another_address_stays_there(world):

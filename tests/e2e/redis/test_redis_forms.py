@@ -286,6 +286,18 @@ class ComparedCluster(Compared):
         self.refusals = set()
         self.cross_slot = 0
 
+    @staticmethod
+    def allowed(batch):
+        """Nodes refuse SORT with GET, and with BY if that names keys."""
+        return [(name, form) for name, form in batch
+                if name not in ("sort", "sort_ro") or not (has(form, b"GET") or has(form, b"BY"))]
+
+    def run(self, resp, batch):
+        return super().run(resp, self.allowed(batch))
+
+    def run_in_multi(self, resp, batch):
+        return super().run_in_multi(resp, self.allowed(batch))
+
     def ask_proxy(self, resp, forms):
         replies = super().ask_proxy(resp, forms)
         in_multi = forms[0] == ["MULTI"]
