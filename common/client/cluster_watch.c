@@ -63,7 +63,7 @@ struct cluster_watch {
 	struct io_loop *loop;
 	void (*on_change)(void *ctx);
 	void *ctx;
-	struct server_set seeds;
+	struct server_set seeds, spares;
 	struct server_login login;
 	struct scratch login_text; /* to see whether `login` has changed */
 	bool reads_replicas;
@@ -543,6 +543,13 @@ static void watch_sum_up(struct cluster_watch *w)
 	bool all_have_failed = true;
 	for (const struct node_link *l = w->links; l != NULL; l = l->next)
 		all_have_failed &= l->has_failed;
+	if (all_have_failed && facts->map == NULL && w->spares.count > 0) {
+		for (uint32_t i = 0; i < w->spares.count; i++)
+			link_new(w, "", &w->spares.items[i].endpoint);
+		server_set_fini(&w->spares);
+		w->spares = (struct server_set){ 0 };
+		return;
+	}
 	facts->is_settled |= facts->map != NULL || all_have_failed;
 	const bool has_trouble = watch_is_lost(w) && all_have_failed;
 	w->has_news |= has_trouble != (facts->trouble[0] != '\0');
@@ -650,6 +657,18 @@ bool cluster_watch_update(struct cluster_watch *w, const struct pool_spec *pool)
 	return is_same;
 }
 
+void cluster_watch_add_spare(struct cluster_watch *w, const char *host, uint16_t port)
+{
+	server_set_add(&w->spares, host, port);
+}
+
+bool cluster_watch_has_seed_node(const struct cluster_watch *w)
+{
+	for (uint32_t i = 0; i < w->seeds.count; i++)
+		if (watch_has_node(w, &w->seeds.items[i].endpoint)) return true;
+	return false;
+}
+
 void cluster_watch_doubt(struct cluster_watch *w, const char *node_id)
 {
 	struct node_link *l = link_of(w, node_id);
@@ -677,6 +696,7 @@ void cluster_watch_free(struct cluster_watch **watch)
 	io_timer_stop(&w->step);
 	cluster_map_free(&w->facts.map);
 	server_set_fini(&w->seeds);
+	server_set_fini(&w->spares);
 	server_login_copy(&w->login, NULL);
 	scratch_fini(&w->login_text);
 	free(w);

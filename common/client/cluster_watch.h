@@ -39,6 +39,10 @@ struct cluster_watch *cluster_watch_new(struct io_loop *loop, const struct pool_
 /* The pool may have other seeds, credentials or `reads`. False: no seed is known to be of the same
  * Cluster, so the pool needs a new watch. */
 bool cluster_watch_update(struct cluster_watch *w, const struct pool_spec *pool);
+/* Before the first answer: a node that is asked if all seeds fail. */
+void cluster_watch_add_spare(struct cluster_watch *w, const char *host, uint16_t port);
+/* Is one of the seeds the address of a node in the map? */
+bool cluster_watch_has_seed_node(const struct cluster_watch *w);
 /* This node has redirected a request, or has failed. `node_id` may be unknown. */
 void cluster_watch_doubt(struct cluster_watch *w, const char *node_id);
 const struct cluster_facts *cluster_watch_facts(const struct cluster_watch *w);

@@ -39,6 +39,7 @@
 #include "proxy/process/reload.h"
 #include "proxy/process/saved_topology.h"
 #include "proxy/shared/write_stamps.h"
+#include "proxy/snapshot/clusters.h"
 #include "proxy/snapshot/searches.h"
 #include "proxy/worker/handover.h"
 #include "proxy/worker/login.h"
@@ -122,15 +123,16 @@ static void takeover_watch(struct proxy *p, int fd, io_fn fn)
 /* --- the old process ----------------------------------------------------------------------- */
 
 /* Ours, but for what names this process: systemd's watchdog, and a channel that we came by. */
-static char **takeover_environment(char *channel, char *state)
+static char **takeover_environment(char *channel, char *state, char *nodes)
 {
 	size_t count = 0, kept = 0;
 	while (environ[count]) count++;
-	char **out = xcalloc(count + 3, sizeof(*out));
+	char **out = xcalloc(count + 4, sizeof(*out));
 	for (size_t i = 0; i < count; i++)
 		if (strncmp(environ[i], "WATCHDOG_PID=", 13) != 0) out[kept++] = environ[i];
 	out[kept] = channel;
 	out[kept + 1] = state;
+	out[kept + 2] = nodes;
 	return out;
 }
 
@@ -182,11 +184,13 @@ static int takeover_spawn(const struct proxy *p, int channel, pid_t *pid_out)
 	if (!takeover_program(new.path)) return errno;
 	char state[64];
 	snprintf(state, sizeof(state), NODE_STATE_ENV "=%s", node_state_name(p->node_state));
-	new.environment = takeover_environment(name, state);
+	char *nodes = clusters_bequeath(p->clusters);
+	new.environment = takeover_environment(name, state, nodes);
 	*pid_out = clone(takeover_exec, stack + sizeof(stack),
 			 CLONE_VM | CLONE_VFORK | CLONE_PARENT | SIGCHLD, &new);
 	if (*pid_out < 0) new.why = errno;
 	free(new.environment);
+	free(nodes);
 	return new.why;
 }
 

@@ -10,6 +10,10 @@
 
 enum { CALM_US = 5000000 }; /* without a change of the slots, until a rebalance counts as over */
 
+#define NODES_ENV "TWINRING_CLUSTER_NODES"
+
+enum { SPARES_MAX = 4, NODES_ENV_BYTES_MAX = 65536 };
+
 struct cluster {
 	LIST_ENTRY(cluster) link;
 	struct clusters *all;
@@ -18,13 +22,14 @@ struct cluster {
 	struct cluster_plan *plan;
 	uint64_t digest;   /* of the plan */
 	uint64_t moved_us; /* when a slot was last seen to move; 0: never */
-	bool is_settled, was_down, had_trouble;
+	bool is_settled, was_down, had_trouble, had_seed_node;
 };
 
 struct clusters {
 	struct io_loop *loop;
 	struct addresses *addresses;
 	LIST_HEAD(, cluster) list;
+	json_t *inherited; /* {spares_key(): [[host, port]]}; or NULL */
 	void (*on_change)(void *ctx);
 	void *ctx;
 };
@@ -108,6 +113,12 @@ static void cluster_log_state(struct cluster *c, const struct cluster_facts *fac
 	if (!facts->is_down && c->was_down) log_notice("pool %s: the Cluster is up", c->seeds.name);
 	if (has_trouble || facts->map != NULL) c->had_trouble = has_trouble;
 	c->was_down = facts->is_down;
+	const bool has_seed_node = cluster_watch_has_seed_node(c->watch);
+	if (c->had_seed_node && !has_seed_node)
+		log_warn("pool %s: no seed is a node of the Cluster any more; change 'servers' "
+			 "before this proxy restarts",
+			 c->seeds.name);
+	c->had_seed_node = has_seed_node;
 }
 
 static void on_news(void *ctx)
@@ -135,6 +146,57 @@ static void cluster_free(struct cluster *c)
 	free(c);
 }
 
+/* With other seeds, the pool may mean another Cluster. The caller frees it. */
+static char *spares_key(const struct pool_spec *pool)
+{
+	uint64_t digest = 0;
+	for (uint32_t i = 0; i < pool->server_count; i++) {
+		const struct endpoint *seed = &pool->servers[i].endpoint;
+		digest += cluster_node_number(pool->name, seed->host) * (1U + seed->port);
+	}
+	return xasprintf("%llx", (unsigned long long)digest);
+}
+
+static void cluster_take_spares(const struct cluster *c, const struct pool_spec *pool)
+{
+	char *key = spares_key(pool);
+	json_t *nodes = json_object_get(c->all->inherited, key);
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const char *host = NULL;
+		int port = 0;
+		if (json_unpack(json_array_get(nodes, i), "[si]", &host, &port) == 0)
+			cluster_watch_add_spare(c->watch, host, (uint16_t)port);
+	}
+	json_object_del(c->all->inherited, key);
+	free(key);
+}
+
+char *clusters_bequeath(const struct clusters *all)
+{
+	const struct cluster *c = NULL;
+	json_t *doc = json_object();
+	LIST_FOREACH (c, &all->list, link) {
+		const struct cluster_map *map = cluster_watch_facts(c->watch)->map;
+		json_t *nodes = json_array();
+		for (uint32_t i = 0; map != NULL && i < map->node_count; i++) {
+			const struct cluster_node *node = &map->nodes[i];
+			if (node->slot_count > 0 && !node->has_failed &&
+			    json_array_size(nodes) < SPARES_MAX)
+				json_array_append_new(nodes, json_pack("[si]", node->endpoint.host,
+								       (int)node->endpoint.port));
+		}
+		char *key = spares_key(&c->seeds);
+		json_object_set_new(doc, key, nodes);
+		free(key);
+	}
+	char *text = json_dumps(doc, JSON_COMPACT);
+	const bool fits = text != NULL && strlen(text) < NODES_ENV_BYTES_MAX;
+	char *entry = xasprintf(NODES_ENV "=%s", fits ? text : "{}");
+	free(text);
+	json_decref(doc);
+	return entry;
+}
+
 static void want_pool(struct clusters *all, const struct pool_spec *pool)
 {
 	struct cluster *c = cluster_find(all, pool->name);
@@ -147,6 +209,7 @@ static void want_pool(struct clusters *all, const struct pool_spec *pool)
 		c->all = all;
 		c->watch = cluster_watch_new(all->loop, pool, on_news, c);
 		LIST_INSERT_HEAD(&all->list, c, link);
+		cluster_take_spares(c, pool);
 	}
 	pool_spec_share(&c->seeds, pool);
 	cluster_plan_anew(c);
@@ -215,6 +278,9 @@ struct clusters *clusters_new(struct io_loop *loop, struct addresses *addresses,
 		.loop = loop, .addresses = addresses, .on_change = on_change, .ctx = ctx
 	};
 	LIST_INIT(&all->list);
+	const char *inherited = getenv(NODES_ENV);
+	if (inherited != NULL) all->inherited = json_loads(inherited, 0, NULL);
+	unsetenv(NODES_ENV);
 	return all;
 }
 
@@ -225,6 +291,7 @@ void clusters_free(struct clusters **all)
 	LIST_FOREACH_SAFE (c, &(*all)->list, link, next) {
 		cluster_free(c);
 	}
+	json_decref((*all)->inherited);
 	free(*all);
 	*all = NULL;
 }

@@ -28,6 +28,10 @@ void clusters_mark(const struct clusters *all, struct topology *t);
 const struct cluster_watch *clusters_find(const struct clusters *all, const char *pool);
 struct cluster_plan *clusters_plan(const struct clusters *all, const char *pool);
 
+/* "NAME=VALUE" for the environment of the process that takes over, whose clusters_new() reads it:
+ * some nodes of each Cluster, in case its seeds have left. The caller frees it. */
+char *clusters_bequeath(const struct clusters *all);
+
 /* For MAIN_DOUBT. */
 void clusters_doubt(const struct clusters *all, uint64_t node_number);
 /* True when each Cluster has told its slots, or has failed to. */

@@ -263,3 +263,17 @@ def test_a_cluster_that_is_made_anew_at_its_seeds_is_followed(world):
     node.restart()
     node.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
     wait_for(lambda: c.resp("SET", "k", 1) == OK, 20, "the new Cluster")
+
+
+def test_an_upgrade_keeps_the_cluster_whose_seed_has_left(world):
+    cluster = RedisCluster(world, primaries=1)
+    primary, seed = cluster.nodes
+    proxy = world.proxy({"p": cluster.pool(seeds=[seed])})
+    c = world.add(proxy.raw())
+    assert c.resp("SET", "k", 1) == OK
+    seed.stop()
+    primary.ask("CLUSTER", "FORGET", seed.id)
+    wait_for(lambda: "no seed is a node of the Cluster" in proxy.log(), 30, "the warning")
+    for count in (b":2\r\n", b":3\r\n"):
+        take_over(world, proxy)
+        assert c.resp("INCR", "k") == count
