@@ -681,12 +681,34 @@ static __attribute__((noinline)) bool find_keys_by_rule(struct parser *p,
 	return true;
 }
 
+/* Redis 8.8 answers SET with GET and a malformed digest twice. The second reply would go to the
+ * next request of the shared connection. */
+static __attribute__((noinline)) bool
+check_long_command(struct parser *p, const struct resp_command *row, struct command *cmd)
+{
+	enum { DIGEST_CHARS = 16 };
+	bool gets = false, is_malformed = false;
+	if (resp_key_is_ours(cmd->key)) return refuse_our_key(p, cmd);
+	for (uint32_t i = 3; row->op.id == RESP_SET && i < cmd->argc; i++) {
+		gets |= resp_is(cmd->argv[i], "get");
+		is_malformed |=
+		    (resp_is(cmd->argv[i - 1], "ifdeq") || resp_is(cmd->argv[i - 1], "ifdne")) &&
+		    i > 3 && cmd->argv[i].n != DIGEST_CHARS;
+	}
+	if (!gets || !is_malformed) return true;
+	resp_refuse(
+	    p, cmd,
+	    "SET with GET and a digest of other than 16 characters is not supported by this proxy");
+	return false;
+}
+
 bool resp_find_keys(struct parser *p, const struct codec_limits *limits,
 		    const struct resp_command *row, struct command *cmd)
 {
 	if (row->rule != RULE_RANGE || row->first != row->last)
 		return find_keys_by_rule(p, limits, row, cmd);
 	keys_at(cmd, (uint32_t)row->first, 1, 1);
+	if (cmd->argc > 5) return check_long_command(p, row, cmd);
 	return !resp_key_is_ours(cmd->key) || refuse_our_key(p, cmd);
 }
 

@@ -69,8 +69,12 @@ def not_long(name, form):
         form[WAITS[name]] = b"0.01"
     if name in ("sort", "sort_ro") and b"zset" in b"".join(form[1:2]):  # it would become a skip list
         form[1] = form[1].replace(b"zset", b"list")
-    if name == "wait":  # for replicas
+    if name in ("wait", "waitaof"):  # for replicas
         form[-1] = b"10"
+    if name == "xadd":  # IDMP needs the id *, which as_executed() replaces
+        form = [b"none" if word.upper() in (b"IDMP", b"IDMPAUTO") else word for word in form]
+    if name == "script|debug":  # Valkey 9 takes the name of an engine, too
+        del form[3:]
     if name == "client|reply":  # without replies nothing could be compared
         form[-1] = b"ON"
     if name == "client|tracking":  # invalidations are no replies; ../caching compares them
@@ -459,3 +463,12 @@ def test_errors_cannot_pass_for_replies(world):
             assert b"global variable '  $5  false  '" in c.resp_raw()
             assert [c.resp_raw() for _ in names] == [b"$4\r\ntrue\r\n"] * len(names)
     undisturbed(proxy)
+
+
+def test_a_set_that_redis_8_answers_twice_is_refused(world):
+    """The second reply would go to the next client of the server's connection."""
+    c = world.add(world.proxy({"p": pool("redis", world.redis(1))}).raw())
+    for options in (["GET", "IFDEQ", "1"], ["ifdne", "", "get"], ["EX", 9, "GET", "IFDEQ", "a" * 17]):
+        assert not_executed(c.resp("SET", "k", "v", *options)), options
+    assert not not_executed(c.resp("SET", "k", "v", "GET", "IFDEQ", "a" * 16))
+    assert c.resp("SET", "k", "ifdeq", "GET", "EX", 9) == b"$-1\r\n"
