@@ -131,6 +131,18 @@ static bool is_new_and_behind(const struct cluster_map *told, const struct clust
 	       told->served_count < known->served_count;
 }
 
+/* Its teller has heard that a primary is a replica now, but not who has the slots. */
+static bool has_half_a_failover(const struct cluster_map *told, const struct cluster_map *known)
+{
+	for (uint32_t i = 0; i < told->node_count; i++) {
+		const struct cluster_node *was = cluster_map_node(known, told->nodes[i].id);
+		if (!told->nodes[i].is_primary && was != NULL && was->slot_count > 0 &&
+		    told->owners[was->last_slot] == NO_NODE)
+			return true;
+	}
+	return false;
+}
+
 /* Its teller reaches no majority of the primaries that have slots. */
 static bool is_of_minority(const struct cluster_map *map)
 {
@@ -171,7 +183,8 @@ static const char *objection(struct node_link *l, const struct cluster_map *told
 							      : "it belongs to another Cluster";
 	if (watch_is_lost(w)) return NULL;
 	if (is_of_minority(told) && !is_of_minority(known)) return "it reaches few other nodes";
-	if (is_new_and_behind(told, known)) return "it does not know all slots yet";
+	if (is_new_and_behind(told, known) || has_half_a_failover(told, known))
+		return "it does not know all slots yet";
 	return l->epoch < w->facts.epoch ? "it knows an older epoch" : NULL;
 }
 
@@ -541,8 +554,12 @@ static void watch_sum_up(struct cluster_watch *w)
 {
 	struct cluster_facts *facts = &w->facts;
 	bool all_have_failed = true;
-	for (const struct node_link *l = w->links; l != NULL; l = l->next)
+	/* A seed may answer, while no node is at the address that it announces. */
+	bool reaches_no_node = facts->map != NULL && w->needs_seeds;
+	for (const struct node_link *l = w->links; l != NULL; l = l->next) {
 		all_have_failed &= l->has_failed;
+		reaches_no_node &= l->id[0] == '\0' || l->has_failed;
+	}
 	if (all_have_failed && facts->map == NULL && w->spares.count > 0) {
 		for (uint32_t i = 0; i < w->spares.count; i++)
 			link_new(w, "", &w->spares.items[i].endpoint);
@@ -551,7 +568,7 @@ static void watch_sum_up(struct cluster_watch *w)
 		return;
 	}
 	facts->is_settled |= facts->map != NULL || all_have_failed;
-	const bool has_trouble = watch_is_lost(w) && all_have_failed;
+	const bool has_trouble = (watch_is_lost(w) && all_have_failed) || reaches_no_node;
 	w->has_news |= has_trouble != (facts->trouble[0] != '\0');
 	strlcpy(facts->trouble, has_trouble ? w->why : "", sizeof(facts->trouble));
 }

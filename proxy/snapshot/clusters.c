@@ -82,6 +82,14 @@ static void log_servers(const struct cluster_plan *was, const struct cluster_pla
 				   was->spec.servers[i].ring_name);
 }
 
+/* A primary that is cut off stops serving, but reports no change. The new snapshot empties the
+ * caches. */
+static uint64_t cluster_digest(const struct cluster *c)
+{
+	const struct cluster_facts *facts = cluster_watch_facts(c->watch);
+	return cluster_plan_digest(&c->seeds, facts->map) + facts->is_down;
+}
+
 static void cluster_plan_anew(struct cluster *c)
 {
 	const struct cluster_map *map = cluster_watch_facts(c->watch)->map;
@@ -96,7 +104,7 @@ static void cluster_plan_anew(struct cluster *c)
 	}
 	plan->slots.is_rebalancing = is_rebalancing(c);
 	if (plan->slots.is_rebalancing) plan->slots.calm_digest = 0;
-	c->digest = cluster_plan_digest(&c->seeds, map);
+	c->digest = cluster_digest(c);
 	cluster_set_plan(c, plan);
 }
 
@@ -128,8 +136,7 @@ static void on_news(void *ctx)
 	cluster_log_state(c, facts);
 	c->is_settled = facts->is_settled;
 	if (facts->map != NULL && facts->map->move_count > 0) c->moved_us = clock_now_us();
-	if (cluster_plan_digest(&c->seeds, facts->map) == c->digest &&
-	    is_rebalancing(c) == c->plan->slots.is_rebalancing)
+	if (cluster_digest(c) == c->digest && is_rebalancing(c) == c->plan->slots.is_rebalancing)
 		return;
 	cluster_plan_anew(c);
 	c->all->on_change(c->all->ctx);

@@ -7,6 +7,7 @@ import pytest
 from harness import env
 from harness.env import free_port, wait_for
 from harness.redis_cluster import RedisCluster, key_in
+from harness.tracking import Tracked, warm
 from harness.wire import command, decode
 
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
@@ -237,3 +238,55 @@ def test_a_dead_target_keeps_no_slot_moving(world):
     wait_for(lambda: proxy.metric("twinring_cluster_slots_moving"), 30, "the move")
     target.kill()
     wait_for(lambda: not proxy.metric("twinring_cluster_slots_moving"), 30, "its end")
+
+
+def test_nothing_stays_cached_when_the_cluster_goes_down(world):
+    """A primary that is cut off refuses reads, and reports no change."""
+    cluster = RedisCluster(world, replicas=0, primaries=1, unassigned=[50], full_coverage=False)
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=500, local_cache={"max_age_ms": 3600000})},
+                        threads=1)
+    c = world.add(proxy.raw())
+    tracked = Tracked(world.add(proxy.raw()), "ON")
+    cluster.nodes[0].ask("MSET", "{k}1", "old", "{k}2", "old")
+    assert warm(proxy, lambda: c.resp("GET", "{k}1")) == b"$3\r\nold\r\n"
+    tracked.holds(b"{k}2")
+    cluster.nodes[0].ask("CONFIG", "SET", "cluster-require-full-coverage", "yes")
+    cluster.nodes[0].ask("CLUSTER", "SETSLOT", 7, "STABLE")  # it looks at its state again
+    tracked.hears("{k}2")
+    assert c.resp("GET", "{k}1").startswith(b"-TRYAGAIN ")
+
+
+def test_a_node_that_has_heard_half_of_a_failover_is_not_believed(world):
+    """It knows that the old primary is a replica, but not who has its slots."""
+    cluster = RedisCluster(world)
+    cluster.fill([0, 6000, 16383], 10)
+    old, third = cluster.nodes[0], cluster.nodes[2]
+    relay = world.relay(third.addr)
+    third.ask("CONFIG", "SET", "cluster-announce-port", relay.port)
+    proxy = world.proxy({"p": cluster.pool(seeds=[third])})
+    c, lies, counts = world.add(proxy.raw()), [], set()
+
+    def lie(data):  # the reply keeps its length
+        line = re.search(rb"%s \S+ master [^\n]*" % old.id.encode(), data)
+        if not line:
+            return data
+        lies.append(line[0])
+        told = line[0].replace(b" master ", b" slave, ")
+        return data.replace(line[0], told)
+    relay.down.mutate = lie
+
+    def has_counted_after_lies():
+        counts.add(c.resp("DBSIZE"))
+        return len(lies) >= 4
+    wait_for(has_counted_after_lies, 30, "four answers")
+    assert counts == {b":30\r\n"}
+
+
+def test_status_tells_that_no_node_is_at_its_address(world):
+    cluster = RedisCluster(world, replicas=0, primaries=1)
+    port = free_port()
+    cluster.nodes[0].ask("CONFIG", "SET", "cluster-announce-port", port)
+    wait_for(lambda: b":%d@" % port in cluster.nodes[0].ask("CLUSTER", "NODES"), 30, "the port")
+    proxy = world.proxy({"p": cluster.pool()})
+    wait_for(lambda: proxy.metric("twinring_cluster_map_trouble"), 30, "the trouble")
+    assert f"127.0.0.1:{port}: " in proxy.log()

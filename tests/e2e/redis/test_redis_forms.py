@@ -44,7 +44,7 @@ WAITS = {"blmove": -1, "blpop": -1, "brpop": -1, "brpoplpush": -1, "bzpopmax": -
          "blmpop": 1, "bzmpop": 1}
 
 HASH_SEED = {"sscan", "hscan", "zscan", "dump"}  # each server has its own
-MEMORY = {"memory|usage", "dbsize"}
+MEMORY = {"memory|usage", "object|refcount", "dbsize"}
 LISTENERS = {"publish", "spublish"}  # how many there are at the moment
 CHECKERS = {"keys"}  # those of the checking client, too
 SLOW = {"latency|latest", "latency|history", "latency|reset"}  # requests that were slow in the proxy
@@ -102,7 +102,7 @@ def comparable(name, form, reply):
     """A reply, as far as it must be the same."""
     if name == "spop":
         return reply if reply[:1] == b"-" else None
-    if name in TYPE_ONLY:
+    if name in TYPE_ONLY or (name.startswith("xreadgroup") and has(form, b"CLAIM")):  # idle times
         return reply[:1]
     if name in ("sort", "sort_ro") and has(form, b"BY"):  # the BY that is allowed means: unsorted
         return reply[:1]
@@ -172,7 +172,8 @@ class Compared:
             conn.send(data[begin:end])
         replies = []
         try:
-            replies += [conn.resp_raw() for _ in forms]
+            for _ in forms:
+                replies.append(conn.resp_raw())
             assert conn.resp_raw() == b"$7\r\nthe end\r\n", "replies are out of step"
         except Exception as e:
             raise AssertionError(f"{e!r} after {len(replies)} replies to\n"
@@ -295,6 +296,17 @@ class ComparedCluster(Compared):
         """Nodes refuse SORT with GET, and with BY if that names keys."""
         return [(name, form) for name, form in batch
                 if name not in ("sort", "sort_ro") or not (has(form, b"GET") or has(form, b"BY"))]
+
+    def _ask(self, conn, forms):
+        """Valkey 9.1 may not go on with a pipeline after a command of it has waited."""
+        if conn not in self.single.values():
+            return super()._ask(conn, forms)
+        replies, begin = [], 0
+        for end, form in enumerate(forms, 1):
+            if show(form[:1]).strip("'").lower() in (*WAITS, "xread", "xreadgroup"):
+                replies += conn.resp_all(forms[begin:end])
+                begin = end
+        return replies + super()._ask(conn, forms[begin:])
 
     def run(self, resp, batch):
         return super().run(resp, self.allowed(batch))
