@@ -308,6 +308,8 @@ START_TEST(gauges_say_how_a_pool_is)
 	await("pools/p/state", "\"server\":\"b\"");
 	keeper_set(keeper, "pools/p/votes/c/n1", SLICE("{}"), true);
 	await("pools/p/verdict", "\"panic\":true");
+	/* The store has the state before the coordinator has the answer to its write. */
+	for (int i = 0; i < 400 && gauge(AGENT_MANAGED_degraded) == 0; i++) rig_pass(&loop, 10);
 	ck_assert_int_eq(gauge(AGENT_MANAGED_degraded), 1);
 	ck_assert_int_eq(gauge(AGENT_MANAGED_ejections_left), 0);
 	ck_assert_int_eq(gauge(AGENT_MANAGED_cap_reached), 1);
