@@ -1,10 +1,11 @@
 #include "agent/follow/host_clusters.h"
 
-#include "agent/view/out.h"
+#include <stdbool.h>
+
+#include "agent/follow/heard_reports.h"
 #include "common/model/usage/cluster_report.h"
 
 enum {
-	FORGET_US = 5000000,
 	SLOTS_PAUSE_US = 5000000,
 	REPORTS_BYTES_MAX = 200000, /* about 600 shards with one replica each */
 };
@@ -12,29 +13,7 @@ enum {
 void host_clusters_note(struct host_clusters *h, const char *proxy, const json_t *event,
 			uint64_t now_us)
 {
-	json_t *pools = json_object_get(event, "clusters");
-	if (json_object_size(pools) == 0) {
-		json_object_del(h->heard, proxy);
-		return;
-	}
-	if (h->heard == NULL) h->heard = json_object();
-	json_object_set_new(h->heard, proxy,
-			    json_pack("{s:I, s:O}", "at_us", (json_int_t)now_us, "pools", pools));
-}
-
-/* {POOL: REPORT} of all proxies. */
-static json_t *add_up(struct host_clusters *h, uint64_t now_us)
-{
-	json_t *sum = json_object(), *heard = NULL;
-	const char *proxy = NULL;
-	void *next = NULL;
-	json_object_foreach_safe(h->heard, next, proxy, heard)
-	{
-		if (now_us - (uint64_t)out_integer(heard, "at_us") > FORGET_US)
-			json_object_del(h->heard, proxy);
-		else cluster_reports_add(sum, json_object_get(heard, "pools"));
-	}
-	return sum;
+	heard_reports_note(&h->heard, proxy, json_object_get(event, "clusters"), now_us);
 }
 
 /* A copy of the reports that fits into the node. */
@@ -83,7 +62,8 @@ static bool is_due(const struct host_clusters *h, const json_t *reports, uint64_
 
 void host_clusters_report(struct host_clusters *h, uint64_t now_us, json_t *registration)
 {
-	json_t *sum = add_up(h, now_us), *reports = cut_to_size(sum);
+	json_t *sum = heard_reports_sum(h->heard, now_us, cluster_reports_add);
+	json_t *reports = cut_to_size(sum);
 	if (is_due(h, reports, now_us)) {
 		json_decref(h->told);
 		h->told = json_incref(reports);
