@@ -121,7 +121,7 @@ struct server_pool {
 	char ring_label[LABEL_RING_CHARS + 1]; /* label_ring() of `ring` without ejections */
 	const struct route *failover;	 /* takes the keys of ejected servers; NULL: none does */
 	const struct pool_slots *slots;	 /* NULL: the pool is no Redis Cluster */
-	const struct route *slots_route; /* of a Cluster: `root`, or what its fence stands before */
+	const struct route *slots_route; /* of a Cluster: `root` without its fence */
 };
 
 /* True if the pool's errors say whether a request has run: server/outcome.h. */

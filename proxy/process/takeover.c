@@ -184,7 +184,7 @@ static int takeover_spawn(const struct proxy *p, int channel, pid_t *pid_out)
 	if (!takeover_program(new.path)) return errno;
 	char state[64];
 	snprintf(state, sizeof(state), NODE_STATE_ENV "=%s", node_state_name(p->node_state));
-	char *nodes = clusters_bequeath(p->clusters);
+	char *nodes = clusters_environment_entry(p->clusters);
 	new.environment = takeover_environment(name, state, nodes);
 	*pid_out = clone(takeover_exec, stack + sizeof(stack),
 			 CLONE_VM | CLONE_VFORK | CLONE_PARENT | SIGCHLD, &new);

@@ -51,7 +51,7 @@ const struct op_info *conn_role_ask_node(struct scratch *out)
 
 static bool is_other_node(const struct server_copy *copy, struct slice reply)
 {
-	/* A node that loads its data may not tell its id yet, and serves nobody. */
+	/* Redis 7.0 does not tell its id while it loads. The next connection asks again. */
 	if (slice_begins(reply, SLICE("-LOADING "))) return true;
 	if (resp_is_error(reply))
 		return slice_begins(reply,

@@ -20,7 +20,7 @@
 /* Append the question to `out`. NULL: the server has no replicas, and nothing is to be asked. */
 const struct op_info *conn_role_ask(const struct dest *d, struct scratch *out);
 enum err conn_role_answer(struct dest *d, struct slice reply);
-/* The same for the id of a Cluster's node. A node that never tells its id is believed. */
+/* The same for the id of a Cluster's node. A node that refuses the command passes. */
 const struct op_info *conn_role_ask_node(struct scratch *out);
 enum err conn_role_answer_node(struct dest *d, struct slice reply);
 

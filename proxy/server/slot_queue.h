@@ -6,11 +6,11 @@
  * client's open requests for that slot, and sends a *try* in the place of each.
  *
  * Order:     all tries of a queue are at one node. A request that was turned away is sent again
- * when no try is open, and later ones wait behind it. While a slot moves, a node may refuse a
- *            request with several keys and run the next one; so a write waits until such a request
- *            is answered. A read that has passed an earlier request on its keys is sent again.
- *            If a write has passed one all the same, or may have, the earlier request fails.
- *            After trouble one try goes alone, until a node has served it.
+ *            when no try is open. It goes alone, and later ones wait until a node has served it.
+ *            While a slot moves, a node may refuse a request with several keys and run the next
+ *            one; so a write waits until such a request is answered. A read that has passed an
+ *            earlier request on its keys is sent again. If a write has passed one all the same,
+ *            or may have, the earlier request fails.
  * Time:      a request that meets trouble waits for the pool's `timeout_ms`, and without one for
  *            5 s. That time begins anew whenever a node serves the queue.
  * Closing:   the writes of a client that has gone are still carried out.

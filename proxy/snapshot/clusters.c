@@ -178,7 +178,7 @@ static void cluster_take_spares(const struct cluster *c, const struct pool_spec 
 	free(key);
 }
 
-char *clusters_bequeath(const struct clusters *all)
+char *clusters_environment_entry(const struct clusters *all)
 {
 	const struct cluster *c = NULL;
 	json_t *doc = json_object();

@@ -30,7 +30,7 @@ struct cluster_plan *clusters_plan(const struct clusters *all, const char *pool)
 
 /* "NAME=VALUE" for the environment of the process that takes over, whose clusters_new() reads it:
  * some nodes of each Cluster, in case its seeds have left. The caller frees it. */
-char *clusters_bequeath(const struct clusters *all);
+char *clusters_environment_entry(const struct clusters *all);
 
 /* For MAIN_DOUBT. */
 void clusters_doubt(const struct clusters *all, uint64_t node_number);
