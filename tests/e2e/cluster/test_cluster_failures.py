@@ -215,15 +215,16 @@ def test_requests_for_a_dead_shard_leave_room_for_others(world):
 @pytest.mark.parametrize("first", ["FLUSHALL", "FUNCTION"])
 def test_no_later_command_passes_one_for_all_shards_in_a_failover(world, first):
     cluster = RedisCluster(world)
-    c = world.add(world.proxy({"p": cluster.pool(allow_flush=True, timeout_ms=60000)}).raw())
-    key, old = key_in(0), cluster.owner(0)
+    proxy = world.proxy({"p": cluster.pool(allow_flush=True, timeout_ms=60000)}, threads=1)
+    c, key, elsewhere, old = world.add(proxy.raw()), key_in(0), key_in(16383), cluster.owner(0)
     [new] = cluster.replicas(old)
     library = LIBRARY.replace("function() return 1", "function(k) return redis.call('INCR', k[1])")
     pipeline = {"FLUSHALL": [("FLUSHALL",), ("INCR", key)],
                 "FUNCTION": [("FUNCTION", "LOAD", library), ("FCALL", "one", 1, key)]}[first]
     old.ask("CLIENT", "PAUSE", 60000, "WRITE")  # as a manual failover does, for a moment
-    c.send(b"".join(command(*words) for words in pipeline))
+    c.send(b"".join(command(*words) for words in [*pipeline, ("INCR", elsewhere)]))
     wait_for(lambda: old.info("INFO", "clients")["blocked_clients"] == "1", 30, "the command")
+    assert world.add(proxy.raw()).resp("GET", elsewhere) == b"$-1\r\n", "the INCR has not waited"
     new.ask("CLUSTER", "FAILOVER", "TAKEOVER")
     wait_for(lambda: not old.is_primary(), 30, "the failover")
     old.ask("CLIENT", "UNPAUSE")
