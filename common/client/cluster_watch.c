@@ -23,6 +23,7 @@ enum {
 	ORPHAN_US = 15000000,
 	DEPOSED_US = 30000000, /* until all nodes know that an old primary is a replica */
 	SILENT_US = 60000000,  /* nodes that are silent may be cut off, and not gone */
+	ATTENDED_US = 3000000,
 	ANSWER_MS = 2000,
 	RETRY_MS = 500,
 	ANSWER_BYTES_MAX = 64 << 20,
@@ -42,6 +43,7 @@ struct node_link {
 	enum node_naming naming; /* a seed: what it prefers */
 	bool has_failed;	 /* its last connection, or its last answer */
 	uint64_t turn;		 /* cluster_watch.turn when it was last asked */
+	uint64_t attended_us;	 /* until then it is asked in every round */
 	/* When it last became a replica, or said that it is one, and of whom; 0: never. */
 	uint64_t deposed_us;
 	char successor[NODE_ID_CHARS + 1];
@@ -436,7 +438,8 @@ static void watch_ask_round(struct cluster_watch *w)
 {
 	for (struct node_link *l = w->links; l != NULL; l = l->next) {
 		const struct cluster_node *node = node_of(l);
-		if (link_is_free(l) && (node == NULL || l->move_count > 0 || watch_is_lost(w)))
+		const bool is_always_asked = l->move_count > 0 || clock_now_us() < l->attended_us;
+		if (link_is_free(l) && (node == NULL || is_always_asked || watch_is_lost(w)))
 			link_ask(l);
 		if (node != NULL) link_ask_role(l);
 	}
@@ -692,6 +695,12 @@ void cluster_watch_doubt(struct cluster_watch *w, const char *node_id)
 	if (l != NULL) l->is_doubted = true;
 	w->is_doubted = true;
 	watch_wake(w);
+}
+
+void cluster_watch_attend(struct cluster_watch *w, const char *node_id)
+{
+	struct node_link *l = link_of(w, node_id);
+	if (l != NULL) l->attended_us = clock_now_us() + ATTENDED_US;
 }
 
 const struct cluster_facts *cluster_watch_facts(const struct cluster_watch *w)

@@ -46,6 +46,8 @@ void cluster_watch_add_spare(struct cluster_watch *w, const char *host, uint16_t
 bool cluster_watch_has_seed_node(const struct cluster_watch *w);
 /* This node has redirected a request, or has failed. `node_id` may be unknown. */
 void cluster_watch_doubt(struct cluster_watch *w, const char *node_id);
+/* Ask this node every second, for the next 3 s. `node_id` may be unknown. */
+void cluster_watch_attend(struct cluster_watch *w, const char *node_id);
 const struct cluster_facts *cluster_watch_facts(const struct cluster_watch *w);
 /* Is the watch's connection to this node up? */
 bool cluster_watch_reaches(const struct cluster_watch *w, const char *node_id);

@@ -137,9 +137,12 @@ bool route_is_cluster_leaf(const struct route *r)
 
 /* --- the pool ------------------------------------------------------------------------------ */
 
+/* A transaction without keys goes where channels are, which is at a living node. */
 static void cluster_send(const struct route *r, struct request *req)
 {
-	send_to_slot(cluster_of(r), req, slot_of_key(req->key));
+	const bool has_key = req->key.n > 0 || req->key_count > 0;
+	send_to_slot(cluster_of(r), req,
+		     has_key ? slot_of_key(req->key) : r->pool->slots->channels_slot);
 }
 
 static const struct route *cluster_locate(const struct route *r, struct slice key, uint64_t *rng)

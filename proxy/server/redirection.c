@@ -4,6 +4,8 @@
 
 #include "common/proto/redis/codec_resp.h"
 
+#define ONLY_READS "-CLUSTERDOWN The cluster is down and only accepts read commands\r\n"
+
 /* "SLOT HOST:PORT\r\n" */
 static struct redirection read_target(enum redirection_kind kind, struct slice text)
 {
@@ -46,6 +48,11 @@ struct redirection redirection_read(struct slice reply)
 	return (struct redirection){ 0 };
 }
 
+static bool is_script(const struct request *req)
+{
+	return req->info->id == RESP_LEARNT || resp_command_of(req->info)->rule == RULE_SCRIPT;
+}
+
 /* A script may write, and then return any error. So only the server's own words count. */
 static bool may_be_of_script(const struct request *req, const struct redirection *r,
 			     struct slice reply)
@@ -53,11 +60,13 @@ static bool may_be_of_script(const struct request *req, const struct redirection
 	static const char *const texts[] = {
 		"-TRYAGAIN Multiple keys request during rehashing of slot\r\n",
 		"-CLUSTERDOWN The cluster is down\r\n",
-		"-CLUSTERDOWN The cluster is down and only accepts read commands\r\n",
+		ONLY_READS,
 		"-CLUSTERDOWN Hash slot not served\r\n",
 	};
-	if (req->info->id != RESP_LEARNT && resp_command_of(req->info)->rule != RULE_SCRIPT)
-		return false;
+	if (!is_script(req)) return false;
+	/* No node turns away a script without keys. */
+	if (req->info->id != RESP_LEARNT && resp_is(resp_text(resp_element(req->sent, 2)), "0"))
+		return true;
 	if (r->kind <= REDIRECTION_ASK) return r->slot + 1 != req->slot;
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		if (slice_eq(reply, slice_of(texts[i]))) return false;
@@ -79,6 +88,24 @@ struct redirection redirection_of_request(const struct request *req, struct slic
 		if (r.kind != REDIRECTION_NONE) return r;
 	}
 	return none;
+}
+
+bool redirection_put_check(const struct request *req, struct slice reply, struct scratch *out)
+{
+	if (!is_script(req) || slice_eq(reply, SLICE(ONLY_READS))) return false;
+	struct parser p = { .learnt = req->view->core->parser.learnt };
+	struct slice rest = req->sent;
+	struct command cmd;
+	const bool has_keys =
+	    resp_next_command(&p, &req->pool->limits, &rest, &cmd) && cmd.key_count > 0;
+	if (has_keys) {
+		resp_put_head(out, '*', 1 + cmd.key_count);
+		resp_put_bulk(out, SLICE("EXISTS"));
+		for (uint32_t i = 0; i < cmd.key_count; i++)
+			resp_put_bulk(out, command_key(&cmd, i));
+	}
+	parser_fini(&p);
+	return has_keys;
 }
 
 static bool is_host(struct slice told, const char *host)

@@ -1,6 +1,6 @@
 /* redirection.h - read the replies with which a node of a Redis Cluster turns a request away.
  *
- * Threads:   any; the function is pure.
+ * Threads:   any; the functions are pure.
  * Ownership: the result points into the reply.
  * Errors:    a reply of any other form is REDIRECTION_NONE.
  */
@@ -29,8 +29,11 @@ struct redirection {
 /* Of one value. */
 struct redirection redirection_read(struct slice reply);
 /* Of the whole reply to `req`, which has its bytes in `sent`. Unless the kind is REDIRECTION_NONE,
- * no part of the request has run. */
+ * no part of the request has run; but see the next function. */
 struct redirection redirection_of_request(const struct request *req, struct slice reply);
+/* `reply` is a redirection of `req`. True: a script may have run and returned these very words.
+ * `out` then has an EXISTS, which the node turns away if it has turned the script away. */
+bool redirection_put_check(const struct request *req, struct slice reply, struct scratch *out);
 /* The primary of the pool that `teller` means; NULL: the pool has none at that address. */
 const struct pool_server *redirection_target(const struct redirection *r,
 					     const struct server_pool *pool,

@@ -264,6 +264,19 @@ static bool link_is_silent(const struct report_link *l)
 	return l->is_ready ? !report_link_is_fresh(l) : l->silent_us >= GUARD_GREETING_US;
 }
 
+/* A node of a Cluster does not report a key that is created at the target of a move. So the main
+ * thread must learn soon that one of its slots moves. */
+static void link_tell_main(struct report_link *l)
+{
+	const struct dest *d = l->dest;
+	if (!l->guards_caches || d->pool->slots == NULL || d->server->copy->is_replica ||
+	    core_now(l->core) < l->told_us + TICK_US)
+		return;
+	l->told_us = core_now(l->core);
+	mailbox_post(l->core->main,
+		     &(struct mail){ .kind = MAIN_CACHED, .id = d->server->copy->search });
+}
+
 static void link_on_tick(int fd, short what, void *owner)
 {
 	struct report_link *l = owner;
@@ -274,6 +287,7 @@ static void link_on_tick(int fd, short what, void *owner)
 	}
 	io_timer_set(&l->tick, link_tick_us(l));
 	server_conn_trim(l->conn);
+	link_tell_main(l);
 	if (l->has_worked) {
 		l->retry_us = RETRY_MIN_US;
 		l->has_warned = false;

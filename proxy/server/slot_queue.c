@@ -20,6 +20,12 @@ enum {
 	TARGET_US = 1000000,
 };
 
+/* A script has been turned away, or it has run and has returned the same words. */
+struct doubt {
+	struct scratch reply, check;
+	uint64_t node; /* pool_server.id */
+};
+
 struct slot_entry {
 	TAILQ_ENTRY(slot_entry) link;
 	struct slot_queue *queue;
@@ -27,7 +33,8 @@ struct slot_entry {
 	struct request *try; /* NULL: it waits */
 	uint64_t target;     /* pool_server.id that a redirection has named; 0: the owner */
 	uint64_t target_us;
-	uint64_t *keys; /* digests; NULL: not needed so far */
+	struct doubt *doubt; /* not NULL: its next try is the check */
+	uint64_t *keys;	     /* digests; NULL: not needed so far */
 	uint32_t key_count;
 	enum err err; /* why it has to be sent again; ERR_NONE: it has met no trouble */
 	uint8_t hops;
@@ -50,6 +57,8 @@ struct slot_queue {
 	uint32_t troubled_count; /* of the waiting ones: those with `err` */
 	uint32_t several_count;	 /* of the open ones: those with several keys */
 	uint64_t open_at;	 /* pool_server.id of the open tries */
+	uint64_t refuser; /* of the node that has last refused a try, and has not served since */
+	uint32_t doubt_count;
 	bool open_asks;
 	bool probes;	    /* one try at a time, until the first request is served */
 	uint64_t served_us; /* when a node last served one, or when the queue was made */
@@ -169,6 +178,23 @@ static void entry_set_trouble(struct slot_entry *e, enum err err)
 	e->err = err;
 }
 
+static void doubt_free(struct doubt *doubt)
+{
+	if (doubt == NULL) return;
+	scratch_fini(&doubt->reply);
+	scratch_fini(&doubt->check);
+	free(doubt);
+}
+
+/* The caller frees the result, which may be NULL. */
+static struct doubt *entry_take_doubt(struct slot_entry *e)
+{
+	struct doubt *doubt = e->doubt;
+	e->queue->doubt_count -= doubt != NULL;
+	e->doubt = NULL;
+	return doubt;
+}
+
 /* Takes a waiting entry out of its queue, and answers its request. */
 static void entry_answer(struct slot_entry *e, const struct answer *a)
 {
@@ -180,6 +206,7 @@ static void entry_answer(struct slot_entry *e, const struct answer *a)
 	q->waiting_count--;
 	q->core->slots.held_count--;
 	if (e->writes) replica_reads_on_reply(q->core, req);
+	doubt_free(entry_take_doubt(e));
 	free(e->keys);
 	free(e);
 	if (!(req->flags & REQ_AWAITED)) {
@@ -259,6 +286,10 @@ static struct request *try_new(struct slot_entry *e, struct snapshot_view *view,
 	struct request *try = request_new_own(q->core, req->info, bottom, req->sent);
 	request_enter_view(try, view == req->view ? req->pool : q->pool, view);
 	try->in = req->sent_buf;
+	if (e->doubt != NULL) {
+		try->info = &resp_command_at(RESP_EXISTS)->op;
+		try->head = scratch_slice(&e->doubt->check);
+	}
 	try->key_count = req->key_count;
 	try->lane = req->lane;
 	try->slot = req->slot;
@@ -289,7 +320,9 @@ static struct dest *queue_find_dest(const struct slot_queue *q, uint64_t id)
 static struct dest *entry_dest(struct slot_entry *e)
 {
 	const struct slot_queue *q = e->queue;
-	struct dest *d = NULL;
+	struct dest *d = e->doubt != NULL ? queue_find_dest(q, e->doubt->node) : NULL;
+	if (d != NULL) return d;
+	doubt_free(entry_take_doubt(e));
 	if (e->target != 0 && core_now(q->core) < e->target_us + TARGET_US)
 		d = queue_find_dest(q, e->target);
 	if (d != NULL) return d;
@@ -298,18 +331,22 @@ static struct dest *entry_dest(struct slot_entry *e)
 	return q->core->view->dests[q->pool->dest_base + q->pool->slots->owners[q->key.slot]];
 }
 
+uint64_t slot_queues_patience_us(const struct server_pool *pool)
+{
+	return pool->spec->timeout_ms > 0 ? pool->spec->timeout_ms * UINT64_C(1000) : UNTIMED_US;
+}
+
 static bool entry_may_wait(const struct slot_entry *e, enum err err)
 {
 	const struct slot_queue *q = e->queue;
 	const struct request *req = e->req;
-	const uint64_t timeout_us = q->pool->spec->timeout_ms * UINT64_C(1000);
 	const uint64_t since_us = req->start_us > q->served_us ? req->start_us : q->served_us;
 	if (q->core->slots.held_count > q->pool->spec->inflight_max) return false;
 	/* Who can ask elsewhere, or has no client, waits only for a slot that moves. */
 	if (err != ERR_SLOT_MOVING && err != ERR_SLOTS_UNKNOWN &&
 	    (req->patience != PATIENCE_FULL || req->unheard_bytes > 0))
 		return false;
-	return core_now(q->core) < since_us + (timeout_us > 0 ? timeout_us : UNTIMED_US);
+	return core_now(q->core) < since_us + slot_queues_patience_us(q->pool);
 }
 
 static void entry_pause(struct slot_entry *e)
@@ -368,10 +405,20 @@ static void queue_note_refusal(const struct slot_queue *q, bool is_refusing)
 	if (d != NULL) d->is_refusing = is_refusing;
 }
 
+/* The node of the open tries does refuse. So no script has made its reply up. */
+static void queue_believe_node(struct slot_queue *q)
+{
+	q->refuser = q->open_at;
+	for (struct slot_entry *e = TAILQ_FIRST(&q->entries); e != NULL && q->doubt_count > 0;
+	     e = TAILQ_NEXT(e, link))
+		if (e->try == NULL) doubt_free(entry_take_doubt(e));
+}
+
 static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struct redirection *r,
 			     const char *server)
 {
 	struct slot_queue *q = e->queue;
+	queue_believe_node(q);
 	/* A node that begins to serve in the middle of a batch would run only its later requests.
 	 */
 	q->probes = true;
@@ -393,6 +440,60 @@ static void entry_on_trouble(struct slot_entry *e, enum err trouble, const struc
 	if (!is_followed) entry_pause(e);
 }
 
+/* --- scripts that may have made a redirection up -------------------------------------------- */
+
+/* A node that is known to refuse may begin to serve between a script and its check. That also holds
+ * for the target of a move, and for two nodes that name each other. */
+static bool queue_expects_refusal(const struct slot_queue *q, const struct redirection *r)
+{
+	const struct dest *d = queue_find_dest(q, q->open_at);
+	if (d == NULL || d->is_refusing || q->open_asks || q->refuser == d->id) return true;
+	const struct pool_server *named =
+	    r->kind == REDIRECTION_MOVED ? redirection_target(r, q->pool, d->server) : NULL;
+	return named != NULL && named->id == q->refuser;
+}
+
+/* True: the same node gets a check before the script is sent again. */
+static bool entry_begin_doubt(struct slot_entry *e, struct slice reply, const struct redirection *r)
+{
+	struct slot_queue *q = e->queue;
+	struct scratch check = { 0 };
+	if (r->kind == REDIRECTION_NONE || queue_expects_refusal(q, r) ||
+	    !redirection_put_check(e->req, reply, &check))
+		return false;
+	e->doubt = xmalloc(sizeof(*e->doubt));
+	*e->doubt = (struct doubt){ .check = check, .node = q->open_at };
+	scratch_puts(&e->doubt->reply, reply);
+	q->doubt_count++;
+	q->probes = true;
+	entry_set_trouble(e, redirection_error(r->kind));
+	return true;
+}
+
+/* The node serves the script's keys. So the script has run, and the error is its result. */
+static void entry_answer_as_run(struct slot_entry *e, const char *server)
+{
+	struct doubt *doubt = entry_take_doubt(e);
+	entry_answer(e, &(struct answer){ .kind = REPLY_ERROR,
+					  .bytes = scratch_slice(&doubt->reply),
+					  .server = server });
+	doubt_free(doubt);
+}
+
+static void entry_on_check(struct slot_entry *e, const struct answer *a)
+{
+	if (a->err == ERR_NONE && a->kind != REPLY_ERROR) {
+		entry_answer_as_run(e, a->server);
+		return;
+	}
+	struct doubt *doubt = entry_take_doubt(e);
+	const struct redirection r = redirection_read(scratch_slice(&doubt->reply));
+	entry_on_trouble(e, redirection_error(r.kind), &r, a->server);
+	doubt_free(doubt);
+}
+
+/* --- answers ------------------------------------------------------------------------------- */
+
 /* The try has run, may have, or has failed for good. */
 static void entry_on_outcome(struct slot_entry *e, const struct answer *a)
 {
@@ -403,10 +504,14 @@ static void entry_on_outcome(struct slot_entry *e, const struct answer *a)
 		return;
 	}
 	while (e->writes && (a->err == ERR_NONE || a->in_doubt != NULL) &&
-	       (passed = entry_find_passed(e)) != NULL)
-		entry_fail(passed, passed->err);
+	       (passed = entry_find_passed(e)) != NULL) {
+		if (passed->doubt != NULL && a->err == ERR_NONE)
+			entry_answer_as_run(passed, a->server);
+		else entry_fail(passed, passed->err);
+	}
 	if (a->err == ERR_NONE && q->probes && e == TAILQ_FIRST(&q->entries)) {
 		q->probes = false;
+		q->refuser = 0;
 		queue_note_refusal(q, false);
 	}
 	/* A request that has passed others says nothing about their trouble. */
@@ -431,8 +536,9 @@ static void try_on_answer(struct frame *f, struct request *try, const struct ans
 	q->open_count--;
 	q->several_count -= e->has_several_keys;
 	if (q->open_count == 0) queue_mark_due(q);
-	if (trouble != ERR_NONE) entry_on_trouble(e, trouble, &r, a->server);
-	else entry_on_outcome(e, a);
+	if (e->doubt != NULL) entry_on_check(e, a);
+	else if (trouble == ERR_NONE) entry_on_outcome(e, a);
+	else if (!entry_begin_doubt(e, a->bytes, &r)) entry_on_trouble(e, trouble, &r, a->server);
 	/* The sender of a pop that has timed out takes the try over, for its late reply. */
 	if (!try->wants_late) request_drop(core, try);
 }

@@ -11,6 +11,9 @@
  *            one; so a write waits until such a request is answered. A read that has passed an
  *            earlier request on its keys is sent again. If a write has passed one all the same,
  *            or may have, the earlier request fails.
+ * Scripts:   a script can write, and then return the words of a redirection. So a node that was
+ *            thought to serve gets an EXISTS of the script's keys first. If it answers that, the
+ *            script has run, and its client gets the error.
  * Time:      a request that meets trouble waits for the pool's `timeout_ms`, and without one for
  *            5 s. That time begins anew whenever a node serves the queue.
  * Closing:   the writes of a client that has gone are still carried out.
@@ -32,6 +35,8 @@ bool slot_queues_take(struct dest *d, struct request *req);
 void slot_queues_send(struct dest *d, struct request *req);
 /* True if the client of `req` has a queue for its slot. No cache and no replica may answer then. */
 bool slot_queues_hold(const struct dest *d, struct request *req);
+/* How long a request that has met trouble may wait. */
+uint64_t slot_queues_patience_us(const struct server_pool *pool);
 
 /* For an error that is no redirection: why `req` has not run, and may run later; or ERR_NONE. */
 enum err slot_queues_refusal(const struct request *req, struct slice reply);

@@ -168,6 +168,7 @@ struct worker {
 	struct trackers trackers; /* for the next two */
 	struct local_caches caches;
 	struct worker_tracking *tracking; /* redis/tracking; NULL: no client has used it yet */
+	struct slots_wait *slots_waits;	  /* redis/slots_wait.h */
 	bool draining, leaving, stopping;
 	bool drained; /* main was told */
 	pthread_t thread;

@@ -19,6 +19,7 @@
 #include "proxy/redis/blocking/blocking.h"
 #include "proxy/redis/hello.h"
 #include "proxy/redis/key_cursor.h"
+#include "proxy/redis/slots_wait.h"
 #include "proxy/redis/tracking/tracked_commands.h"
 #include "proxy/redis/tracking/tracking.h"
 #include "proxy/redis/transaction/key_tags.h"
@@ -207,6 +208,7 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	if (c->in_flight > 0 && changes_dialect(c, cmd)) return true;
 	if (goes_past_slots(c, cmd->info) && client_reaches_cluster(c)) {
 		if (c->in_flight > 0) return true;
+		if (client_awaits_slots(c, cmd)) return true;
 		/* It may be sent again after a failover, so later commands must not pass it either.
 		 */
 		c->holds |= HOLD_STEPS;
@@ -218,6 +220,7 @@ static __attribute__((noinline)) bool client_local_must_wait(struct client_conn 
 	/* These go by another connection, and would overtake what their client has asked for
 	 * before. Each answer has the client looked at again. */
 	if (c->in_flight > 0) return true;
+	if (cmd->info->id == RESP_WATCH && client_awaits_slots(c, cmd)) return true;
 	if (!c->guard && !c->session.in_transaction && own_lanes_must_wait(c)) return true;
 	return cmd->info->id == RESP_WATCH && watch_fetch_must_wait(c, cmd);
 }
@@ -630,6 +633,7 @@ static void client_end_commands(struct client_conn *c)
 	client_end_subscriptions(c);
 	client_end_monitor(c);
 	own_lanes_forget(c);
+	client_end_slots_wait(c);
 	client_end_guard(c);
 	client_end_long_read(c);
 	tracking_end(c);

@@ -17,6 +17,7 @@
 #include "proxy/redis/clients/client_commands.h"
 #include "proxy/redis/clients/pause.h"
 #include "proxy/redis/clients/monitor.h"
+#include "proxy/redis/slots_wait.h"
 #include "proxy/redis/tracking/redirect.h"
 #include "proxy/redis/tracking/tracking.h"
 #include "proxy/redis/transaction/own_lanes.h"
@@ -114,6 +115,7 @@ static void worker_adopt(struct worker *w, struct snapshot *s)
 		pubsub_adopt(w);
 		waits_adopt(w);
 		guards_adopt(w);
+		slots_waits_adopt(w);
 		view_depose_old_copies(old, s);
 		backlogs_adopt(&w->core);
 		if (w->core.index == 0) worker_offer_scripts(w->core.view, old->snapshot);

@@ -217,6 +217,26 @@ def test_a_miss_is_not_kept_between_the_first_two_steps(world, cluster, cached, 
     becomes(read, move.a, b"new")
 
 
+def test_a_large_cluster_is_asked_each_second_where_keys_are_cached(world):
+    """Else a miss would outlast the beginning of a move by a second for every four primaries."""
+    cluster = RedisCluster(world, primaries=12, replicas=0)
+    proxy = start(world, cluster)
+    read, key = CachingClient(client(world, proxy, "ON")), key_in(0)
+    assert keep(proxy, read, key) is None
+    cached_at, *others = cluster.nodes
+
+    def asked(node):
+        stats = node.info("INFO", "commandstats").get("cmdstat_cluster|nodes", "0")
+        return int(re.search(r"\d+", stats)[0])
+
+    def is_asked_most():
+        for node in cluster.nodes:
+            node.ask("CONFIG", "RESETSTAT")
+        wait_for(lambda: asked(cached_at) >= 5, 30, "five rounds")
+        return max(map(asked, others)) <= 3
+    assert is_asked_most() or is_asked_most()
+
+
 @pytest.mark.parametrize("write", ["set", "script", "other key", "transaction"])
 def test_a_write_through_the_proxy_is_seen_at_once(world, cluster, move, write):
     """The miss is in the cache, and the proxy does not know of the move yet."""

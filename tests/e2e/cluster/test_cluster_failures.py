@@ -67,6 +67,15 @@ def test_channels_work_while_the_shard_of_the_last_slot_is_dead(world):
     assert wait_for(hears, 30, "a message") == [b"message", b"news", b"text"]
 
 
+@pytest.mark.parametrize("slot", [0, 16383])
+def test_a_transaction_without_keys_works_while_a_shard_is_dead(world, slot):
+    cluster = RedisCluster(world, replicas=0, full_coverage=False, node_timeout_ms=1000)
+    c = world.add(world.proxy({"p": cluster.pool(timeout_ms=500)}).raw())
+    cluster.owner(slot).kill()
+    block = [("MULTI",), ("ECHO", "x"), ("PUBLISH", "news", 1), ("EXEC",)]
+    wait_for(lambda: c.resp_all(block)[-1] == b"*2\r\n$1\r\nx\r\n:0\r\n", 30, "another node")
+
+
 def test_a_shard_without_slots_joins_and_leaves_unnoticed(world):
     cluster = RedisCluster(world, options=["--notify-keyspace-events", "KEA"])
     proxy = world.proxy({"p": cluster.pool()})
@@ -187,16 +196,19 @@ def test_a_node_that_reaches_no_majority_does_not_change_the_map(world):
 
 
 def test_a_silent_primary_is_not_believed_once_it_is_replaced(world):
-    cluster = RedisCluster(world, node_timeout_ms=1500)
+    cluster = RedisCluster(world, node_timeout_ms=1500,
+                           options=["--cluster-replica-no-failover", "yes"])
     proxy = world.proxy({"p": cluster.pool(timeout_ms=60000)}, threads=1)
-    writer, counter = (world.add(proxy.raw(timeout=env.patience(60))) for _ in range(2))
+    writer, other = (world.add(proxy.raw(timeout=env.patience(60))) for _ in range(2))
     old = cluster.owner(0)
     [new] = cluster.replicas(old)
-    assert counter.resp("DBSIZE") == b":0\r\n"
+    assert writer.resp("DBSIZE") == b":0\r\n"
     old.pause()
     writer.send(command("SET", key_in(0), 1))
-    counter.send(command("DBSIZE"))
-    assert counter.resp_raw() == b":0\r\n" and new.is_primary()
+    wait_for(lambda: proxy.metric("twinring_cluster_down"), 30, "the failure")
+    new.ask("CLUSTER", "FAILOVER", "FORCE")
+    wait_for(lambda: proxy.metric("twinring_cluster_slots", server=new.text), 30, "the new primary")
+    assert other.resp("GET", key_in(0)) == b"$-1\r\n"
     old.resume()
     assert writer.resp_raw().startswith(b"-UNCONFIRMED ")
 

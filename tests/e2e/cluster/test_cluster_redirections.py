@@ -125,14 +125,69 @@ def test_a_command_that_waits_too_long_fails_and_never_runs(world, cluster, move
     assert decode(c.resp("MGET", move.a, move.b)) == [b"0", b"0"]
 
 
-@pytest.mark.parametrize("error", ["MOVED 7 {node}", "ASK 7 {node}", "TRYAGAIN later",
-                                   "CLUSTERDOWN for me"])
+def test_a_refused_write_never_runs_behind_a_later_one(world, cluster, move):
+    """The node begins to serve the key between two writes that it has got together."""
+    proxy, c = start(world, cluster, timeout_ms=60000)
+    move.begin()
+    move.source.ask("CLIENT", "PAUSE", 60000, "WRITE")
+    try:
+        c.send(command("SET", move.a, "first") + command("SET", key_in(move.source.slots()[-1]), 1)
+               + command("SET", move.a, "last"))
+        wait_for(lambda: proxy.metric("twinring_server_responses_total") >= 2, 30, "the ASK")
+        for node in (move.source, move.target):
+            node.ask("CLUSTER", "SETSLOT", move.slot, "STABLE")
+    finally:
+        move.source.ask("CLIENT", "UNPAUSE")
+    assert c.resp_raw().startswith(b"-TRYAGAIN ")
+    assert [c.resp_raw(), c.resp_raw()] == [b"+OK\r\n"] * 2
+    assert decode(c.resp("GET", move.a)) == b"last"
+
+
+FORGER = "redis.call('INCR', KEYS[1] or ARGV[2]) return redis.error_reply(ARGV[1])"
+FORGED = pytest.mark.parametrize("error", [
+    "MOVED 7 {node}", "ASK 7 {node}", "TRYAGAIN later", "CLUSTERDOWN for me",
+    "MOVED {slot} {node}", "ASK {slot} {node}", "MOVED {slot} 127.0.0.1:1",
+    "TRYAGAIN Multiple keys request during rehashing of slot",
+    "CLUSTERDOWN The cluster is down", "CLUSTERDOWN Hash slot not served"])
+
+
+@FORGED
 def test_a_script_whose_error_looks_like_a_redirection_runs_once(world, cluster, move, error):
-    _, c = start(world, cluster)
-    text = error.format(node=f"127.0.0.1:{move.target.port}")
-    script = "redis.call('INCR', KEYS[1]) return redis.error_reply(ARGV[1])"
-    assert c.resp("EVAL", script, 1, move.a, text)[:1] == b"-"
+    _, c = start(world, cluster, keyless_scripts=True)
+    text = error.format(slot=move.slot, node=f"127.0.0.1:{move.target.port}")
+    reply = f"-{text}\r\n".encode()
+    one, two = ("EVAL", FORGER, 1, move.a, text), ("EVAL", FORGER, 2, move.a, move.b, text)
+    assert c.resp(*one) == reply
     assert decode(c.resp("GET", move.a)) == b"1"
+    assert c.resp_all([one, one, ("INCR", move.a), two, one, ("GET", move.a), one, one]) == [
+        reply, reply, b":4\r\n", reply, reply, b"$1\r\n6\r\n", reply, reply]
+    assert decode(c.resp("GET", move.a)) == b"8"
+
+    home = slot_of(b"scripts without keys")
+    count = key_in(home, f"count{move.slot}")
+    text = error.format(slot=home, node=f"127.0.0.1:{move.source.port}")
+    assert c.resp("EVAL", FORGER, 0, text, count) == f"-{text}\r\n".encode()
+    assert decode(c.resp("GET", count)) == b"1"
+
+
+def test_such_a_script_runs_once_after_a_true_redirection(world, cluster, move):
+    _, c = start(world, cluster)
+    cluster.move_slot(move.slot, move.target)
+    text = f"ASK {move.slot} 127.0.0.1:{move.source.port}"
+    assert c.resp("EVAL", FORGER, 1, move.a, text) == f"-{text}\r\n".encode()
+    assert move.target.ask("GET", move.a) == b"1"
+
+
+def test_scripts_of_a_pipeline_that_are_turned_away_run_once_and_in_order(world, cluster, move):
+    _, c = start(world, cluster)
+    count = "return redis.call('INCR', KEYS[1])"
+    pipeline = [("EVAL", count, 1, move.a), ("GET", move.a), ("EVAL", count, 1, move.b),
+                ("EVAL", count, 1, move.a), ("INCR", move.a)]
+    assert list(map(decode, c.resp_all(pipeline))) == [1, b"1", 1, 2, 3]
+    move.begin(move.a)
+    assert list(map(decode, c.resp_all(pipeline))) == [4, b"4", 2, 5, 6]
+    move.finish()
+    assert list(map(decode, c.resp_all(pipeline))) == [7, b"7", 3, 8, 9]
 
 
 def test_a_script_follows_its_key(world, cluster, move):

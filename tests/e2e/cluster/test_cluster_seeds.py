@@ -154,6 +154,32 @@ def test_a_proxy_may_start_before_its_cluster_and_outlives_it(world):
         wait_for(lambda: not proxy.metric("twinring_server_connections"), 30, "closed connections")
 
 
+def test_watch_and_commands_for_all_shards_wait_for_the_first_slots(world):
+    cluster = RedisCluster(world, replicas=0)
+    cluster.stop()
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=60000)})
+    asked = [(("WATCH", "k"), b"OK"), (("DBSIZE",), 0), (("KEYS", "*"), []),
+             (("SCRIPT", "EXISTS", "0" * 40), [0])]
+    clients = [world.add(proxy.raw(timeout=env.patience(60))) for _ in asked]
+    scanner, gone = (world.add(proxy.raw(timeout=env.patience(60))) for _ in range(2))
+    for c, (words, _) in zip(clients, asked):
+        c.send(command(*words) + command("PING"))
+    scanner.send(command("SCAN", 0))
+    gone.send(command("DBSIZE"))
+    wait_for(lambda: proxy.metric("twinring_pool_cluster_waits_total") == 6, 30, "all to wait")
+    gone.reset()
+
+    hasty = world.add(world.proxy({"p": cluster.pool(timeout_ms=50)}).raw())
+    for words, _ in asked:
+        assert b"no seed has told the Cluster's slots" in hasty.resp(*words)
+
+    for node in cluster.nodes:
+        node.restart()
+    for c, (_, result) in zip(clients, asked):
+        assert [decode(c.resp_raw()), decode(c.resp_raw())] == [result, b"PONG"]
+    assert decode(scanner.resp_raw())[1] == []
+
+
 def test_a_write_without_an_answer_is_never_repeated(world, cluster):
     key, node = key_in(303), cluster.owner(303)
     c = world.add(world.proxy({"p": cluster.pool(timeout_ms=500)}).raw())

@@ -1,0 +1,21 @@
+/* slots_wait.h - hold back a client's command until a Redis Cluster has told its slots.
+ *
+ * A request with keys waits in the queue of its slot: server/slot_queue.h. WATCH and the commands
+ * for all shards have no such queue, so their client is paused instead, and for as long.
+ *
+ * Threads:   the worker's own.
+ * Ownership: a wait ends with its command or its client.
+ * Errors:    none. When the time is over the command goes on, and fails for lack of slots.
+ */
+#ifndef TWINRING_PROXY_REDIS_SLOTS_WAIT_H
+#define TWINRING_PROXY_REDIS_SLOTS_WAIT_H
+
+#include "proxy/session/client_state.h"
+
+/* For WATCH, or a command for all shards. True: pause the client; it is looked at again. */
+bool client_awaits_slots(struct client_conn *c, const struct command *cmd);
+void client_end_slots_wait(struct client_conn *c);
+/* The worker has a new view. */
+void slots_waits_adopt(const struct worker *w);
+
+#endif
