@@ -319,7 +319,7 @@ static const struct setting agent_items[] = {
 	  .help = "the coordinator deregisters an agent that has been silent for this time, so that "
 		  "changes no longer wait for its host, but not before the leases of its proxies have "
 		  "run out; 0: only an operator does that. Set it on all agents, and only where the "
-		  "proxies of a silent host are gone, too: see data-safety.md" },
+		  "proxies of a silent host are gone, too: see operate/data-safety.md" },
 	{ .key = "leave_at_stop_ms", .type = SETTING_U32, FIELD(leave_at_stop_ms), .max = 86400000,
 	  .def = "0", .unit = "ms",
 	  .help = "for pods: after TERM the agent works on for up to this time, until the proxies of "
@@ -408,8 +408,8 @@ const struct settings output_settings = {
 
 static void events_document(FILE *out)
 {
-	fputs("## events\n\nThe object that is sent has `event`, `time` (ms), `agent` and what the "
-	      "event is about.\n\n| event | meaning |\n|---|---|\n",
+	fputs("## events\n\nThe object that is sent has `event`, `time` (ms), `agent`, `sequence` "
+	      "and what the event is about.\n\n| event | meaning |\n|---|---|\n",
 	      out);
 	for (unsigned i = 0; i < AGENT_EVENT_MAX; i++)
 		fprintf(out, "| `%s` | %s |\n", agent_event_name(i), agent_event_help(i));
@@ -422,8 +422,8 @@ void agent_config_document(FILE *out)
 	fputs(
 	    "# Options of the agent\n\n"
 	    "Every option of twinring-agent's configuration (YAML or JSON). Numbers are whole and "
-	    "unquoted. A wrong value is an error, never a default. What the command line says "
-	    "goes before the file.\n\n",
+	    "unquoted. A wrong value is an error, never a default. Options of the command line "
+	    "replace those of the file.\n\n",
 	    out);
 	for (size_t i = 0; i < COUNT(sections); i++)
 		settings_document(sections[i], SETTINGS_PLAIN, out);

@@ -234,9 +234,8 @@ static void document_rows(struct scratch *out, const char *title, const char *pr
 
 void agent_metrics_document(struct scratch *out)
 {
-	scratch_puts(out,
-		     SLICE("# Metrics of the agent\n\nMade from the agent's own tables; do not "
-			   "edit. `/metrics` serves them to Prometheus.\n"));
+	scratch_puts(out, SLICE("# Metrics of the agent\n\n`make docs` writes this page from the "
+				"agent's tables. `/metrics` serves them to Prometheus.\n"));
 	document_rows(out, "The agent", AGENT_PREFIX, agent_rows, AGENT_METRIC_MAX);
 	document_rows(out, "Per pool (label `pool`)", POOL_PREFIX, pool_rows,
 		      AGENT_POOL_METRIC_MAX);

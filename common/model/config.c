@@ -435,8 +435,8 @@ static const struct setting listener_items[] = {
 	  .help = "clients at the same time; 0: as many as there are file descriptors" },
 	{ .key = "allow", .type = SETTING_CUSTOM, FIELD(allow), .ops = &networks_ops,
 	  .unit = "network, or list of networks", .def = "(everybody)",
-	  .help = "clients of other networks are refused: `[10.0.0.0/8, \"::1\"]`. Who comes by a Unix "
-		  "socket needs only the rights to its file" },
+	  .help = "clients of other networks are refused: `[10.0.0.0/8, \"::1\"]`. A client of "
+		  "a Unix socket needs only the rights to its file" },
 	{ .key = "tls", .type = SETTING_GROUP, .group = &listener_tls_settings,
 	  .help = "encrypt connections of clients" },
 	{ .key = "tcpkeepalive", .type = SETTING_BOOL, FIELD(tcpkeepalive), .def = "false",

@@ -69,7 +69,8 @@ def plain(text):
 
 
 def styled(markdown):
-    """`code` in bold, *names* in italics."""
+    """`code` in bold, *names* in italics, and of a link only its text."""
+    markdown = re.sub(r"\[([^][]*)\]\([^)]*\)", r"\1", markdown)
     parts = re.split(r"(`[^`]*`|\*[^*]+\*)", markdown)
     out = []
     for p in parts:

@@ -28,9 +28,12 @@ Some other commands are refused in part:
 | `COPY` | with `DB` |
 | `SELECT` | a number other than 0 that the pool's `databases` does not have |
 | `SORT`, `SORT_RO` | with patterns in `BY` or `GET`, in a pool with several servers |
-| `EVAL`, `EVALSHA`, `FCALL` | without `allow_scripts`; without keys in a pool with several \
-servers, unless it has `keyless_scripts` |
+| `EVAL`, `EVALSHA`, `FCALL`, and their forms with `_RO` | without `allow_scripts`; without keys in \
+a pool with several servers, unless it has `keyless_scripts` |
 | `SCRIPT FLUSH`, `FUNCTION FLUSH` | also without `allow_flush` |
+
+A [Redis Cluster](redis-cluster.md#differences-from-one-redis) counts as a pool with several \
+servers, even if it has one shard.
 """
 
 CONDITIONS = {
@@ -47,11 +50,13 @@ ROUTES = {
     "OP_SPLIT": ("Split among servers", "Each server gets its keys, and the proxy merges the "
                  "replies. The command is not atomic across servers."),
     "OP_SAME": ("Sent to one server with all keys", "If the keys are on several servers, the "
-                "answer is `-CROSSSLOT`."),
+                "answer is `-CROSSSLOT`. In a Redis Cluster they must be in one slot. `RENAME`, "
+                "`RENAMENX` and `COPY` [can cross servers](redis-details.md#rename-and-copy)."),
     "OP_ALL": ("Sent to all servers", "See [commands for all servers]"
                "(../guides/redis.md#commands-for-all-servers)."),
     "OP_LOCAL": ("Carried out by the proxy", "The proxy answers itself, or asks the servers in "
-                 "several steps."),
+                 "several steps. The group *cluster* gets the errors of a Redis without cluster "
+                 "mode, also in a pool that is a Redis Cluster."),
 }
 
 

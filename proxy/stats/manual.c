@@ -24,9 +24,10 @@ void stats_render_doc(struct scratch *out)
 {
 	scratch_puts(
 	    out, SLICE("# Metrics\n\n"
-		       "Made from the proxy's own tables; do not edit. The JSON of the stats port "
-		       "has twemproxy's keys and\nours: one object per pool, in it one per server. "
-		       "`/metrics` serves the same to Prometheus.\n"));
+		       "`make docs` writes this page from the proxy's tables. The JSON of the "
+		       "stats port has twemproxy's keys and\nours: one object per pool, in it one "
+		       "per server. `/metrics` serves the same to Prometheus.\n`/metrics/brief` "
+		       "leaves out most series of each server.\n"));
 	scratch_puts(
 	    out, SLICE("\nBeyond the rows below the JSON has `latency_p50_us`, "
 		       "`latency_p99_us`, `latency_p999_us`, `latency_sum_us`\nand "

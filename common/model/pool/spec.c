@@ -795,8 +795,7 @@ static const struct setting moving_items[] = {
 	{ .key = "value_max", .type = SETTING_BYTES64, FIELD(moving.value_max_bytes), .min = 1,
 	  .max = INT64_MAX, .def = "64m", .unit = "bytes",
 	  .help = "Redis: a larger key is copied in pieces of this size, and a larger element goes "
-		  "alone. A piece has at most 512k, so by default the size is 512k, and only a lower "
-		  "value changes it" },
+		  "alone. Any value above 512k counts as 512k, and so does the default" },
 	{ .key = "keys_per_s", .type = SETTING_U32, FIELD(moving.keys_per_s), .max = NUMBER_MAX,
 	  .def = "0",
 	  .help = "keys that are moved from each server in a second; 0: full speed at a server without "
@@ -834,8 +833,9 @@ static const struct setting spec_items[] = {
 	  .def = "two_ring",
 	  .help = "how a pool gets another ring. two_ring: in phases, so that no key is lost and no "
 		  "old value read: see `moving`. instant: at once, and keys that change their server "
-		  "are lost. Distribution random or redis_cluster, auto_eject_hosts, another protocol "
-		  "or redis_db always change at once. With mode storage, a change at once needs `confirm_loss`" },
+		  "are lost. A change is always instant with the distributions random and "
+		  "redis_cluster, with `auto_eject_hosts`, and to another `protocol` or `redis_db`. "
+		  "With mode storage, an instant change needs `confirm_loss`" },
 	{ .key = "moving", .type = SETTING_GROUP, .group = &spec_moving_settings,
 	  .help = "with transition two_ring" },
 	{ .key = "max_shrink_percent", .type = SETTING_U32, FIELD(max_shrink_percent), .max = 100,

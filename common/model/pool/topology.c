@@ -732,8 +732,8 @@ static const struct setting tls_items[] = {
 		  "authorities: a file with their certificates, or `system` for those that the host "
 		  "trusts" },
 	{ .key = "insecure", .type = SETTING_BOOL, FIELD(tls.insecure), .def = "false", .late = true,
-	  .help = "in place of `ca`: TLS with whoever answers. Somebody on the way can read and "
-		  "change everything; `status` shows it" },
+	  .help = "in place of `ca`: TLS without a check of the certificate. Somebody on the "
+		  "way can read and change everything; `status` shows it" },
 	{ .key = "server_name", .type = SETTING_NAME, FIELD(tls.server_name), .min = 1, .max = 253,
 	  .help = "the name that the certificates of all servers have; without it each must have the "
 		  "server's `host`" },
