@@ -18,6 +18,7 @@
 enum {
 	REFUSED_RETRY_MS = 60000,
 	LEASE_INTERVAL_MIN_MS = 10,
+	LEASE_MAX_MS = 86400000, /* proxies refuse a longer one */
 	WHY_MAX = 256,
 	MISSING_POLL_MS = 100, /* a process that ends takes a moment */
 	STAYS_AWAY_MS = 3000,  /* a service manager starts one again after a second */
@@ -288,6 +289,7 @@ static void push_on_lease(int fd, short what, void *owner)
 
 void push_lease(struct push *p, uint32_t lease_ms, uint64_t until_us)
 {
+	if (lease_ms > LEASE_MAX_MS) lease_ms = LEASE_MAX_MS;
 	bool other = lease_ms != p->env.lease_ms || until_us != p->env.until_us;
 	p->env.lease_ms = lease_ms;
 	p->env.until_us = until_us;

@@ -861,8 +861,8 @@ static const struct setting spec_items[] = {
 		  "keys already, like a promoted replica. Nothing is moved or deleted there" },
 	{ .key = "lease_ms", .type = SETTING_U32, FIELD(lease_ms), .max = NUMBER_MAX,
 	  .def = "60000", .unit = "ms",
-	  .help = "how long a proxy may serve a pool in a transition without news from its agent; 0: "
-		  "no limit, and the coordinator waits for every agent" },
+	  .help = "how long a proxy may serve a pool in a transition without news from its agent, "
+		  "but a day at most; 0: no limit, and the coordinator waits for every agent" },
 	{ .key = "health", .type = SETTING_GROUP, .group = &spec_health_settings,
 	  .help = "probes" },
 	{ .key = "ejection", .type = SETTING_GROUP, .group = &spec_ejection_settings,

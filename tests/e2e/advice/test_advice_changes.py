@@ -168,6 +168,13 @@ def test_keys_that_cannot_move(world):
     assert "waits for" in site.follow("SEE_TRANSITION")
 
 
+def test_a_lease_of_many_days_does_not_stop_a_change(world):
+    site, _ = growing(world, {"lease_ms": 2_000_000_000})
+    assert 0 < site.proxy.hello()["topology"]["lease_ms"] <= 86_400_000
+    finish(site)
+    assert site.missing() == set()
+
+
 @slow
 @enters("SEE_AGENT_LOG")
 def test_a_proxy_that_has_lost_its_agent(world):
