@@ -327,12 +327,13 @@ install: all ## install under DESTDIR and PREFIX; NUTCRACKER=1, MCROUTER=1, DYNO
 	@deploy/tools/install-doc.sh $(DESTDIR)$(DOC) && echo "  $(DESTDIR)$(DOC)/"
 	@sed -i 's,/usr/bin/twinring,$(PREFIX)/bin/twinring,' \
 		$(DESTDIR)$(PREFIX)/lib/systemd/system/twinring-*.service
-	$(if $(MCROUTER),ln -sf twinring-proxy $(DESTDIR)$(PREFIX)/bin/mcrouter)
-	$(if $(DYNOMITE),ln -sf twinring-proxy $(DESTDIR)$(PREFIX)/bin/dynomite)
+	@cd $(DESTDIR)$(PREFIX)/bin && \
+	for name in $(if $(MCROUTER),mcrouter) $(if $(DYNOMITE),dynomite) $(if $(NUTCRACKER),nutcracker); do \
+		if [ -f $$name ] && ! [ $$name -ef twinring-proxy ]; then mv $$name $$name.original || exit 1; fi; \
+		ln -sf twinring-proxy $$name || exit 1; done
 	$(if $(DYNOMITE),@mkdir -p $(dir $(dynomite)); \
 		if [ -f $(dynomite) ] && [ ! -L $(dynomite) ]; then mv $(dynomite) $(dynomite).original; fi)
 	$(if $(DYNOMITE),ln -sfr $(DESTDIR)$(PREFIX)/bin/twinring-proxy $(dynomite))
-	$(if $(NUTCRACKER),ln -sf twinring-proxy $(DESTDIR)$(PREFIX)/bin/nutcracker)
 	$(if $(NUTCRACKER),$(if $(DESTDIR)$(UNPRIVILEGED),,@if command -v dpkg-divert >/dev/null; then \
 		$(DIVERT) --add $(NUTCRACKER_PATH); \
 	elif [ -f $(NUTCRACKER_PATH) ] && [ ! -L $(NUTCRACKER_PATH) ]; then \
@@ -344,9 +345,9 @@ uninstall: ## remove what install put there, configuration and data excepted
 	@rm -f $(addprefix $(DESTDIR),$(DOC_FILES))
 	@case "$$(readlink $(dynomite))" in *twinring-proxy) rm -f $(dynomite); \
 		[ ! -f $(dynomite).original ] || mv $(dynomite).original $(dynomite);; esac
-	@for name in nutcracker mcrouter dynomite; do \
-		if [ "$$(readlink $(DESTDIR)$(PREFIX)/bin/$$name)" = twinring-proxy ]; then \
-			rm -f $(DESTDIR)$(PREFIX)/bin/$$name; fi; done
+	@for path in $(addprefix $(DESTDIR)$(PREFIX)/bin/,nutcracker mcrouter dynomite); do \
+		if [ "$$(readlink $$path)" = twinring-proxy ]; then rm -f $$path; \
+			[ ! -f $$path.original ] || mv $$path.original $$path; fi; done
 	@if [ "$$(readlink $(DESTDIR)$(NUTCRACKER_PATH))" = $(PREFIX)/bin/twinring-proxy ]; then \
 		rm -f $(DESTDIR)$(NUTCRACKER_PATH); \
 		if [ -z "$(DESTDIR)$(UNPRIVILEGED)" ] && command -v dpkg-divert >/dev/null; then \

@@ -206,13 +206,18 @@ def test_install_under_the_names_dynomite_and_mcrouter(world):
     original = to / "usr/sbin/dynomite"
     original.parent.mkdir(parents=True)
     original.write_text("the old program")
+    mcrouter = to / "usr/bin/mcrouter"
+    mcrouter.parent.mkdir()
+    mcrouter.write_text("the old mcrouter")
 
     def make(*words):
         subprocess.run(["make", "-o", "all", *words, f"MODE={env.BUILD}", f"DESTDIR={to}",
                         "PREFIX=/usr"], cwd=env.ROOT, check=True, capture_output=True, timeout=120)
-    make("install", "DYNOMITE=1", "MCROUTER=1")
+    for _ in range(2):
+        make("install", "DYNOMITE=1", "MCROUTER=1")
     for path in ("usr/bin/dynomite", "usr/sbin/dynomite", "usr/bin/mcrouter"):
         assert (to / path).samefile(to / "usr/bin/twinring-proxy")
     make("uninstall")
     assert original.read_text() == "the old program"
-    assert not list((to / "usr/bin").iterdir())
+    assert mcrouter.read_text() == "the old mcrouter"
+    assert list((to / "usr/bin").iterdir()) == [mcrouter]
