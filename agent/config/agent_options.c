@@ -20,7 +20,7 @@ static const struct agent_option rows[] = {
 	{ "help", 'h', NULL, FIELD(help), "print this help and exit" },
 	{ "version", 'V', NULL, FIELD(version), "print the version and exit" },
 	{ "test-conf", 't', NULL, FIELD(test_config),
-	  "say whether the configuration is right and exit" },
+	  "check the configuration, print its errors, and exit" },
 	{ "dump-config", 0, NULL, FIELD(dump_config),
 	  "print the effective configuration and exit" },
 	{ "conf-file", 'c', "FILE", FIELD(config_file),

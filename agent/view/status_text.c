@@ -220,7 +220,9 @@ const char *tell_keys_meanwhile(const struct pool_spec *pool)
 {
 	switch (pool->failover) {
 	case FAILOVER_RING: return "other servers take its keys";
-	case FAILOVER_ERROR: return "clients get errors for its keys";
+	case FAILOVER_ERROR:
+		return pool->rack != NULL ? "requests for its keys work only if other racks suffice"
+					  : "clients get errors for its keys";
 	case FAILOVER_POOL: return "another pool takes its keys";
 	}
 	return "";

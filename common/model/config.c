@@ -48,8 +48,8 @@ static void listener_check_route(const struct config *c, struct listener_spec *l
 	if (json_object_get(c->topology->routes, l->route) == NULL) {
 		/* In a file without pools the route is the agent's to name, too. */
 		if (c->topology->pool_count == 0 && c->proxy.control != NULL) return;
-		report_error(r, at != NULL ? at : n, AT_VALUE, "route '%.80s' is not defined",
-			     l->route);
+		report_error(r, at != NULL ? at : n, AT_VALUE, "route '%.80s' is not defined%s",
+			     l->route, r->error_count > 0 ? ", or has an error" : "");
 		return;
 	}
 	const struct pool_spec *p = route_first_pool(c->topology, l->route);

@@ -209,7 +209,7 @@ _twinringctl_command() {
 	('diff') kind=pool options=(
 	'--prefix=[put before the name of each pool and route of the file]:P:'
 	'-p+[put before the name of each pool and route of the file]:P:'
-	'--name=[of the route that mcrouter'\''s file becomes (default mcrouter), or of libketama'\''s pool]:NAME:'
+	'--name=[of the route that mcrouter'\''s file becomes (default mcrouter), or of Dynomite'\''s or libketama'\''s pool]:NAME:'
 	'--route-prefix=[mcrouter: region and cluster of keys without a prefix]:R/C:'
 	'-R+[mcrouter: region and cluster of keys without a prefix]:R/C:'
 	'--send-invalid-route-to-default[mcrouter: an unknown prefix counts as none]'
@@ -328,7 +328,7 @@ _twinringctl_command() {
 	'--own-host=[Dynomite: this node'\''s address, if the file has only a local one]:HOST:'
 	'--prefix=[put before the name of each pool and route of the file]:P:'
 	'-p+[put before the name of each pool and route of the file]:P:'
-	'--name=[of the route that mcrouter'\''s file becomes (default mcrouter), or of libketama'\''s pool]:NAME:'
+	'--name=[of the route that mcrouter'\''s file becomes (default mcrouter), or of Dynomite'\''s or libketama'\''s pool]:NAME:'
 	'--route-prefix=[mcrouter: region and cluster of keys without a prefix]:R/C:'
 	'-R+[mcrouter: region and cluster of keys without a prefix]:R/C:'
 	'--send-invalid-route-to-default[mcrouter: an unknown prefix counts as none]'

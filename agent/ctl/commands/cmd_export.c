@@ -14,6 +14,7 @@
 #include "common/base/memory.h"
 #include "common/model/document/yaml.h"
 #include "common/model/pool/pool_text.h"
+#include "common/model/pool/replication.h"
 #include "common/model/routes/topology_routes.h"
 
 #define EXPORT_SPOOL "/var/lib/twinring-proxy/deletes"
@@ -91,6 +92,11 @@ static enum ctl_exit export_native(struct export *x)
 		char listen[32];
 		struct pool_spec p = export_pool(x, &x->views->items[i]);
 		export_listen(x, i, listen);
+		if (pool_is_replicated(&p) && pool_is_coordinated(&p))
+			out_note(
+			    "pool %s: warning: without agents nobody promotes its replicas, so a "
+			    "proxy refuses it; set 'sentinels' or 'promoted_by: other'",
+			    p.name);
 		json_object_set_new(pools, p.name, pool_text_native(&p));
 		json_array_append_new(listeners,
 				      json_pack("{s:s, s:s}", "listen", listen, "pool", p.name));

@@ -42,7 +42,7 @@
 /* clang-format off */
 #define FILE_OPTIONS \
 	{ "prefix", 'p', "P", "put before the name of each pool and route of the file" }, \
-	{ "name", 0, "NAME", "of the route that mcrouter's file becomes (default " MCROUTER_ROUTE "), or of libketama's pool" }, \
+	{ "name", 0, "NAME", "of the route that mcrouter's file becomes (default " MCROUTER_ROUTE "), or of Dynomite's or libketama's pool" }, \
 	MCROUTER_OPTIONS(AS_OPTION) \
 	{ NULL, 0, NULL, NULL }
 /* clang-format on */

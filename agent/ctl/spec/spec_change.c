@@ -680,7 +680,8 @@ static void draft_warn(const struct draft *d, const struct spec *wanted)
 	if (before != NULL && before->pool->local_cache.memory_bytes > 0 &&
 	    wanted->pool->local_cache.memory_bytes == 0)
 		out_note("%s: this switches the local cache off", d->now->name);
-	if (before != NULL && before->mode == MODE_STORAGE && wanted->mode == MODE_CACHE)
+	if (before != NULL && before->mode == MODE_STORAGE && wanted->mode == MODE_CACHE &&
+	    !pool_is_cluster(wanted->pool))
 		out_note("%s: from now on it is a cache: a server that fails is emptied before it "
 			 "serves again",
 			 d->now->name);

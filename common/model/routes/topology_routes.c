@@ -87,7 +87,8 @@ static char *route_misfit(const struct topology *t, const struct route_spec *s,
 		const char *when = names_operations ? s->children[i].when : NULL;
 		if (when &&
 		    !(is_redis ? redis_command_exists(when) : route_is_memcached_operation(when)))
-			return xstrdup("an operation that its pools do not have");
+			return xasprintf("'%.60s' is an operation that its pools do not have",
+					 when);
 		why = route_misfit(t, s->children[i].route, protocol);
 	}
 	return why;

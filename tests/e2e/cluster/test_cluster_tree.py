@@ -116,6 +116,7 @@ def test_neither_agent_nor_tool_connects_to_a_seed(world, mode):
         site(*words)
     assert site.pool("p")["votes"] == site.pool("p")["ejected"] == []
     site("pool", "set", "p", "distribution=ketama", "--dry-run", "--lose-keys")
+    assert "emptied" not in site.err("pool", "set", "p", "mode=cache", "--dry-run")
     site("pool", "remove", "p", "--yes")
     assert dead.was_called() and not first.was_called() and not second.was_called()
 

@@ -75,6 +75,7 @@ def test_agents_find_a_dead_node_and_a_repair_fills_it(world, plane):
     dead.kill()
     wait_for(lambda: plane.ejected("east-b") == {"n1"}, 30, "the nanny to find it")
     assert fleet.rack_line("east-b") == "1 of 2 in part" and reads() == values
+    assert "its keys work only if other racks suffice" in fleet.ctl("status").stdout
     assert "is ejected" in fleet.ctl("copies", "compare", expect=1).stderr
 
     dead.restart()

@@ -779,6 +779,14 @@ def test_import_of_mcrouter(files):
     assert [server["host"] for server in wanted["servers"]] == ["10.0.0.1", "10.0.0.2"]
 
 
+def test_export_warns_of_replicas_that_only_agents_promote(tree):
+    tree.alpha()
+    tree("pool", "add", "r", "--from", "-", stdin="protocol: redis\nmode: storage\nservers:\n"
+         "- {name: a, host: 10.0.0.1, port: 6379, replicas: ['10.0.0.2:6379']}\n")
+    tree.apply("r")
+    assert "pool r: warning: without agents nobody promotes" in tree.err("export", "r")
+
+
 def test_export_native_and_ketama(tree):
     tree.alpha()
     tree("export", expect=REFUSED)

@@ -679,7 +679,7 @@ START_TEST(native_route_trees)
 	parse_bad(REDIS_AND
 		  "routes: {r: {type: OperationSelectorRoute, default_policy: PoolRoute|b, "
 		  "operation_policies: {hget: NullRoute}}}\n",
-		  "f:3:13", "an operation that its pools do not have");
+		  "f:3:13", "'hget' is an operation that its pools do not have");
 	parse_bad(REDIS_AND "routes: {r: {type: PrefixSelectorRoute, "
 			    "policies: {a: NullRoute, a: NullRoute}}}\n",
 		  "f:3:66", "duplicate key 'a'");
