@@ -231,8 +231,8 @@ static void link_depose(struct node_link *l, const char *successor)
 	strlcpy(l->successor, successor, sizeof(l->successor));
 }
 
-/* A primary that loses its last slot, by a failover or a move, becomes a replica, unless it says
- * otherwise itself. */
+/* A primary that loses its slots by a failover becomes a replica. One that gives its last slot to
+ * another primary may also stay as it is, and keep its subscribers: only it can tell. */
 static void note_old_primaries(struct cluster_watch *w, const struct cluster_map *told)
 {
 	const struct cluster_node *teller = &told->nodes[told->teller];
@@ -243,7 +243,9 @@ static void note_old_primaries(struct cluster_watch *w, const struct cluster_map
 		if (was == NULL || l == NULL || was->slot_count == 0 ||
 		    told->nodes[i].slot_count > 0 || told->owners[was->last_slot] == NO_NODE)
 			continue;
-		link_depose(l, told->nodes[told->owners[was->last_slot]].id);
+		const char *heir_id = told->nodes[told->owners[was->last_slot]].id;
+		const struct cluster_node *heir = cluster_map_node(w->facts.map, heir_id);
+		if (heir == NULL || !heir->is_primary) link_depose(l, heir_id);
 		l->is_doubted = w->is_doubted = true;
 	}
 	if (own != NULL && !teller->is_primary) link_depose(own, teller->primary_id);

@@ -113,6 +113,27 @@ def test_a_primary_that_gives_its_last_slot_away_counts_no_key_twice(world):
     assert {c.resp("DBSIZE") for _ in range(200)} == {b":30\r\n"}
 
 
+def test_a_primary_that_gives_its_last_slot_away_and_stays_keeps_its_subscribers(world):
+    """The other nodes tell of the move first. Celery loses a job when it has to connect again."""
+    cluster = RedisCluster(world, replicas=0)
+    others = cluster.primaries()
+    taker, giver = others[0], cluster.add_shard()
+    cluster.move_slot(16383, giver)
+    cluster.settle()
+    proxy = world.proxy({"p": cluster.pool(timeout_ms=60000)}, threads=1)
+    subscriber, c = (world.add(proxy.raw()) for _ in range(2))
+    assert decode(subscriber.resp("SUBSCRIBE", "news")) == [b"subscribe", b"news", 1]
+    count = len(taker.slots())
+    cluster.begin_move(16383, taker)
+    giver.pause()
+    for node in others:
+        node.ask("CLUSTER", "SETSLOT", 16383, "NODE", taker.id)
+    wait_for(lambda: proxy.metric("twinring_cluster_slots", server=taker.text) > count, 30, "news")
+    giver.resume()
+    assert c.resp("PUBLISH", "news", "text")[:1] == b":"
+    assert decode(subscriber.resp_raw()) == [b"message", b"news", b"text"]
+
+
 def test_one_request_goes_alone_while_the_cluster_is_down(world):
     """Else the Cluster could come up in the middle of a pipeline, and run only its later writes."""
     cluster = RedisCluster(world, replicas=0, unassigned=[50], full_coverage=True)

@@ -42,7 +42,9 @@ def test_every_job_runs_once_during_a_rebalance(world, node_clients, server):
 
     def have_run(count):
         feed(count)
-        return all(app.run_count() >= count for app in apps)
+        for app in apps:
+            assert app.run_count() >= count, f"{app.name} lacks {sorted(app.missing())[:5]}"
+        return True
 
     first = len(QUEUES)
     env.wait_for(lambda: have_run(first), 120, "the first jobs")
