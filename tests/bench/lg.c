@@ -43,6 +43,7 @@ static const char usage[] =
     "  --connections N --depth N    default 50 and 1; depth = requests in flight on each\n"
     "  --window sliding|batch       refill each reply's place, or all when all are in\n"
     "  --seconds S | --requests N   length of the timed window; --warmup S before it\n"
+    "                               with --rate, SIGUSR1 ends it as soon as no reply is owed\n"
     "  --keys N --value-size BYTES  default 10000 and 32 (16 at least)\n"
     "  --key-list FILE              only these of the numbers below --keys, one per line\n"
     "  --zipf EXPONENT              choose keys by Zipf's distribution, not evenly\n"
@@ -74,6 +75,14 @@ static void pause_before_window(void)
 	puts("{\"phase\":\"warm\"}");
 	fflush(stdout);
 	if (await_go()) die("--pause needs a line on stdin", NULL);
+}
+
+static volatile sig_atomic_t ends_early;
+
+static void end_early(int signal_number)
+{
+	(void)signal_number;
+	ends_early = 1;
 }
 
 static double number(const char *option, const char *text, double min, double max)
@@ -273,7 +282,7 @@ static void parse_options(struct options *o, int argc, char **argv)
 	*o = (struct options){
 		.connections = 50,
 		.work = { .key_count = 10000, .keys_per = 10, .value_size = 32 },
-		.phase = { .depth = 1 },
+		.phase = { .depth = 1, .ends_early = &ends_early },
 	};
 	parse_workload(o, "get");
 	while ((option = getopt_long(argc, argv, "", long_options, NULL)) != -1)
@@ -399,6 +408,7 @@ int main(int argc, char **argv)
 	}
 	/* The default slack of 50 us would be the whole gap between paced requests. */
 	prctl(PR_SET_TIMERSLACK, 1, 0, 0, 0);
+	if (o.phase.rate > 0) signal(SIGUSR1, end_early);
 	if (lg_work_init(&o.work)) die("out of memory", NULL);
 	if (o.phase.keys == LG_KEYS_ZIPF) {
 		o.phase.zipf = lg_zipf_new(o.work.key_count, o.zipf_exponent);

@@ -413,6 +413,7 @@ int lg_loop_run(struct lg_loop *l, const struct lg_phase *phase, struct lg_resul
 	while (now < end && l->live && !loop_stalled(l, now)) {
 		if (!l->counting && now >= window) end = loop_open_window(l, &first);
 		if (l->asked >= l->limit && !l->outstanding) break;
+		if (phase->ends_early && *phase->ends_early && !l->outstanding) break;
 		if (phase->rate > 0) loop_pace(l, start, now);
 		loop_poll(l, loop_sleep_ns(l, start, now));
 		now = now_ns(CLOCK_MONOTONIC);

@@ -7,6 +7,7 @@
 #define TESTS_BENCH_LG_LOOP_H
 
 #include <netinet/in.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/un.h>
@@ -42,6 +43,7 @@ struct lg_phase {
 	struct lg_zipf *zipf;	     /* borrowed; for LG_KEYS_ZIPF */
 	double write_share;	     /* this share of the requests are sets in place of `op` */
 	void (*before_window)(void); /* called after the warm-up; may be NULL */
+	const volatile sig_atomic_t *ends_early; /* not 0: the window ends now; may be NULL */
 };
 
 struct lg_result {

@@ -16,8 +16,9 @@ from typing import Any
 from procs import Procs
 from resharding_systems import OLD_SERVERS, Cluster, Twinring, cpu_seconds, peak_mib, wait_until
 
-PARTS = ("store", "cluster", "cache", "clients", "busy")
+PARTS = ("store", "cluster", "steady", "cache", "clients", "busy")
 PATIENCE_S = 3600
+STEADY_RATE, STEADY_REST_S = 2000, 10
 LOADS = [(workload, depth) for depth in (1, 16) for workload in ("get", "set")]
 Row = dict[str, Any]
 
@@ -71,6 +72,22 @@ def rebalance(keys: int) -> Row:
         seconds, cpu = time.monotonic() - began, cluster.cpu_seconds() - cpu
         moved = cluster.servers[-1].keys()
         return {"moved": moved, "seconds": seconds, "cpu_us": cpu * 1e6 / moved}
+
+
+def steady(build: Path, keys: int) -> Row:
+    """Clients with a fixed rate: at rest, and during the whole change of a store."""
+    with processes() as procs:
+        pool = Twinring(procs, build, "redis", keys)
+        with pool.steady_load(STEADY_RATE) as rest:
+            time.sleep(STEADY_REST_S)
+        with pool.steady_load(STEADY_RATE) as during:
+            began = time.monotonic()
+            pool.expand()
+            estimate = finish(pool)
+            seconds = time.monotonic() - began
+        return {"seconds": seconds, "req_s": during["req_s"], "estimate": estimate,
+                "p50_rest_us": rest["p50_us"], "p99_rest_us": rest["p99_us"],
+                **{name: during[name] for name in ("p50_us", "p99_us", "p999_us")}}
 
 
 def run_load(pool: Twinring, workload: str, depth: int, seconds: float) -> Row:
@@ -152,6 +169,13 @@ def targets(result: dict[str, list[Row]], small: int, large: int) -> list[Row]:
             if ("cluster", large) in runs:
                 ratio = store[figure] / runs["cluster", large][figure]
                 found.append((f"store / Redis Cluster: {name}", ratio, "at most", most))
+    for row in result["steady"]:
+        load = f"{STEADY_RATE:,} requests/s"
+        found.append((f"{load}: p99 while keys move / at rest", row["p99_us"] / row["p99_rest_us"],
+                      "at most", 3.0))
+        if ("store", large) in runs:
+            found.append((f"{load}: time of the move / without clients",
+                          row["seconds"] / runs["store", large]["seconds"], "at most", 3.0))
     for part in ("store", "cache"):
         for name, figure, most in (("CPU for each key", "cpu_us", 1.3),
                                    ("the agent's memory", "agent_mib", 2.0)):
@@ -170,6 +194,10 @@ def report(result: dict[str, list[Row]], sizes: list[int]) -> None:
                  "moved": "moved", "seconds": "seconds", "cpu_us": "µs of CPU for each moved key",
                  "agent_us": "of these the agent", "bytes": "bytes for each",
                  "agent_mib": "agent, MiB", "estimate": "estimate / true time"}, result["moves"])
+    print_table({"req_s": "steady clients, requests/s", "seconds": "seconds of the move",
+                 "p50_rest_us": "p50 at rest, µs", "p50_us": "p50, µs",
+                 "p99_rest_us": "p99 at rest, µs", "p99_us": "p99, µs", "p999_us": "p99.9, µs",
+                 "estimate": "estimate / true time"}, result["steady"])
     print_table({"load": "requests/s", "before": "before", "during": "keys move", "after": "after",
                  "ratio": "ratio", "moved_part": "part moved"}, result["clients"])
     print_table({"ratio": "GET as the move begins / at rest", "p99_rest_us": "p99 at rest, µs",
@@ -182,8 +210,8 @@ def main() -> None:
     p = argparse.ArgumentParser(description=__doc__)
     p.add_argument("--build", default="build/release", help="where the programs are")
     p.add_argument("--keys", default="200000,2000000", help="sizes of the pool")
-    p.add_argument("--parts", default=",".join(PARTS), help="cluster, clients and busy run at the "
-                   "largest size only")
+    p.add_argument("--parts", default=",".join(PARTS), help="cluster, steady, clients and busy run "
+                   "at the largest size only")
     p.add_argument("--seconds", type=float, default=0.7, help="length of one run of clients")
     p.add_argument("--out", default="build/bench", help="folder of the results")
     args = p.parse_args()
@@ -193,12 +221,14 @@ def main() -> None:
     if not set(parts) <= set(PARTS):
         p.error(f"--parts takes some of {', '.join(PARTS)}")
     sizes = sorted(map(int, args.keys.split(",")))
-    result: dict[str, list[Row]] = {"moves": [], "clients": [], "busy": []}
+    result: dict[str, list[Row]] = {"moves": [], "steady": [], "clients": [], "busy": []}
     for part in parts:
         for keys in sizes if part in ("store", "cache") else sizes[-1:]:
             print(f"{part}: {keys} keys", file=sys.stderr, flush=True)
             if part == "clients":
                 result[part] = clients(build, keys, args.seconds)
+            elif part == "steady":
+                result[part] = [steady(build, keys)]
             elif part == "busy":
                 result[part] = [busy(build, keys, 3 * args.seconds)]
             else:

@@ -6,10 +6,11 @@ import json
 import os
 import random
 import resource
+import signal
 import socket
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +35,12 @@ def cpu_seconds(pid: int) -> float:
 def peak_mib(pid: int) -> float:
     lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM:")) / 1024
+
+
+def result_of(status: int, out: str) -> dict[str, Any]:
+    if status != 0:
+        raise RuntimeError(f"the load generator has failed: {out}")
+    return dict(json.loads(out.splitlines()[-1]))
 
 
 class Server:
@@ -138,15 +145,31 @@ class Twinring:
         self.ctl("expand", "p", self.servers[-1].address, "s3")
         wait_until(lambda: self.status()["epoch"] > epoch, 60, "the change to begin")
 
-    def load(self, *options: str) -> dict[str, Any]:
-        """Run the load generator through the proxy; it checks every reply."""
-        argv = [str(self.build / "tests/bench/lg"), "--addr", self.address, "--proto",
+    def generator(self, *options: str) -> list[str]:
+        return [str(self.build / "tests/bench/lg"), "--addr", self.address, "--proto",
                 self.protocol, "--keys", str(self.key_count), "--value-size", str(VALUE_BYTES),
                 *options]
-        status, out = self.procs.run(argv, ANY_CPU, 600)
-        if status != 0:
-            raise RuntimeError(f"the load generator has failed: {out}")
-        return dict(json.loads(out.splitlines()[-1]))
+
+    def load(self, *options: str) -> dict[str, Any]:
+        """Run the load generator through the proxy; it checks every reply."""
+        return result_of(*self.procs.run(self.generator(*options), ANY_CPU, 600))
+
+    @contextlib.contextmanager
+    def steady_load(self, rate: int) -> Iterator[dict[str, Any]]:
+        """Nine GETs to one SET, in an open loop, for as long as the block lasts. The result is
+        filled in after it."""
+        argv = self.generator("--workload", "mix", "--rate", str(rate), "--warmup", "1", "--pause",
+                              "--seconds", "3600")
+        proc = self.procs.spawn(argv, ANY_CPU, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                text=True)
+        proc.stdin.write("\n")  # in advance: the generator only says when it is warm
+        proc.stdin.flush()
+        proc.stdout.readline()
+        result: dict[str, Any] = {}
+        yield result
+        proc.send_signal(signal.SIGUSR1)
+        out, _ = proc.communicate(timeout=60)
+        result.update(result_of(proc.returncode, out))
 
     def cpu_seconds(self) -> float:
         return sum(map(cpu_seconds, [self.agent, self.proxy, *(s.pid for s in self.servers)]))
