@@ -283,7 +283,8 @@ static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a
 		mover_key_done(k);
 		return false;
 	}
-	const enum redis_import_result result = redis_import_read(step, a->bytes, dump_out);
+	const enum redis_import_result result = step == IMPORT_DUMP
+	    ? redis_batch_read_dump(a->bytes, dump_out) : redis_import_read(step, a->bytes, NULL);
 	switch (result) {
 	case IMPORT_OK: return true;
 	case IMPORT_ABSENT: {

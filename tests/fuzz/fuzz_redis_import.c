@@ -47,6 +47,9 @@ static void read_reply(struct slice reply)
 	if (redis_import_read(IMPORT_DUMP, reply, &dump) == IMPORT_OK) {
 		redis_import_put_restore(&request, SLICE("k"), &import, &dump);
 		check_request(&request, dump.value, reply);
+	}
+	if (redis_batch_read_dump(reply, &dump) == IMPORT_OK) {
+		check_inside(dump.value, reply);
 		redis_batch_put_head(&request, BATCH_RESTORE, &import, 0, 1);
 		resp_put_bulk(&request, SLICE("k"));
 		redis_batch_put_value(&request, &dump, 1);

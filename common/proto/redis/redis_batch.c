@@ -15,9 +15,25 @@ void redis_batch_put_head(struct scratch *out, enum redis_batch_step step,
 	redis_import_put_limit(out, max_bytes);
 }
 
+enum redis_import_result redis_batch_read_dump(struct slice reply, struct redis_dump *dump_out)
+{
+	struct resp_cursor rest;
+	const bool is_plain = slice_begins(reply, SLICE("$"));
+	struct slice value = { 0 };
+	if (is_plain) value = resp_text(reply);
+	else if (resp_enter(reply, &rest) && rest.left == 1) value = resp_text(resp_next(&rest));
+	/* No value is empty: that would tell the target that the key is absent. */
+	if (value.n == 0) return redis_import_read(IMPORT_DUMP, reply, dump_out);
+	*dump_out = redis_dump_none();
+	dump_out->value = (struct slice){ value.p, value.n + 2 }; /* with its CRLF */
+	dump_out->is_plain = is_plain;
+	return IMPORT_OK;
+}
+
 void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump, uint64_t read_ms)
 {
 	struct scratch facts = { 0 };
+	if (dump->is_plain) scratch_puts(&facts, SLICE("p"));
 	if (dump->given) scratch_puts(&facts, SLICE("g"));
 	if (dump->left_ms >= 0) scratch_put_u64(&facts, (uint64_t)dump->left_ms);
 	if (read_ms > 0) {

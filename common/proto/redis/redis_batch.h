@@ -6,6 +6,9 @@
  * keys, so that it does not keep the server from its clients. Any other answer than an array counts
  * for all keys: the server has another mark, for instance.
  *
+ * Dump has shorter answers for a key that has no lifetime and is not `given`: the text of a short
+ * string, or else an array with only the dump. Restore writes all such strings with one command.
+ *
  * Threads:   any.
  * Ownership: nothing is kept; requests are appended to the caller's buffer.
  * Errors:    see redis_import_read().
@@ -27,6 +30,8 @@ enum redis_batch_step {
  * its value behind it. max_bytes: see redis_import_put_dump(). */
 void redis_batch_put_head(struct scratch *out, enum redis_batch_step step,
 			  const struct redis_import *im, uint64_t max_bytes, uint32_t key_count);
+/* As redis_import_read(), for one key's answer to BATCH_DUMP. */
+enum redis_import_result redis_batch_read_dump(struct slice reply, struct redis_dump *dump_out);
 /* A key's value for BATCH_RESTORE. `read_ms`: as in struct redis_import. */
 void redis_batch_put_value(struct scratch *out, const struct redis_dump *dump, uint64_t read_ms);
 

@@ -181,11 +181,7 @@ enum redis_import_result redis_import_read(enum redis_import_step step, struct s
 	    slice_eq(reply, SLICE("+GIVEN\r\n")) || slice_eq(resp_text(reply), SLICE("GIVEN"));
 	dump_out->absent = resp_is_nil(reply) || dump_out->given;
 	if (dump_out->absent) return IMPORT_ABSENT;
-	const struct slice value =
-	    resp_text(reply); /* in a batch; no dump is as short as "GIVEN" */
-	if (value.n == 0) return read_dump(reply, dump_out);
-	dump_out->value = (struct slice){ value.p, value.n + 2 };
-	return IMPORT_OK;
+	return read_dump(reply, dump_out);
 }
 
 bool redis_import_read_records_id(struct slice reply, uint64_t *id_out)

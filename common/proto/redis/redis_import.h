@@ -127,6 +127,7 @@ struct redis_dump {
 			     * target has is out of date. Set with IMPORT_ABSENT, too */
 	bool dropped;	    /* the source has a value, but it is given up */
 	bool absent;	    /* the source has said that it has no value: restore also releases */
+	bool is_plain;	    /* only in a batch: `value` is the text of a string, and no dump */
 };
 
 /* No value. */

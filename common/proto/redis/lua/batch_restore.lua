@@ -1,6 +1,7 @@
 -- At the target. import_restore.lua for many keys: see redis_batch.h.
 -- Each key has three arguments: its name, its facts, and its dump. The facts are 'g' if it is
 -- `given`, and then the milliseconds to live if it has a lifetime, and then '@' and its `read_ms`.
+-- Or they are 'p': the value is a plain string without a lifetime, and no dump.
 local epoch_key = KEYS[2]
 local keys = {}
 for i = 4, #ARGV, 3 do
@@ -38,21 +39,46 @@ local new_records = {}
 local count = 0
 local soon_ms = tonumber(date_in(5000))
 
+-- Writes all plain strings that go the short way with one command. Returns true if it has.
+local function put_plain_strings()
+	local words = {}
+	local length = 0
+	for n = 1, #keys do
+		local facts, value = facts_and_dump(n)
+		if facts == 'p' and not records[n] then
+			words[length + 1] = keys[n]
+			words[length + 2] = value
+			length = length + 2
+		end
+	end
+	return length > 0 and not redis.pcall('MSET', unpack(words)).err
+end
+local has_plain_strings = records and put_plain_strings()
+
+local function note_record(key)
+	new_records[count + 1] = key
+	new_records[count + 2] = '1'
+	count = count + 2
+end
+
 local results = each(1, #keys, 1, function(n)
 	local key = keys[n]
 	local facts, value = facts_and_dump(n)
 	local given, left_ms = '', ''
-	if facts ~= '' then
+	move.is_plain = facts == 'p'
+	if move.is_plain and has_plain_strings and not records[n] then
+		note_record(key)
+		return 1
+	end
+	if facts ~= '' and not move.is_plain then
 		local read_ms
 		given, left_ms, read_ms = facts:match('^(g?)(%d*)@?(%d*)$')
 		move.read_ms = tonumber(read_ms)
 	end
-	if records and not records[n] and value ~= '' then
+	if records and not records[n] and value ~= '' and not move.is_plain then
 		local date = left_ms == '' and '0' or date_in(left_ms, move.read_ms)
 		if not redis.pcall('RESTORE', key, date, value, 'ABSTTL', 'REPLACE').err then
-			new_records[count + 1] = key
-			new_records[count + 2] = '1'
-			count = count + 2
+			note_record(key)
 			if left_ms ~= '' and tonumber(date) < soon_ms then
 				report_absence(move, key) -- the date may be over
 			end

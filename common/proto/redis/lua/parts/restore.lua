@@ -3,14 +3,15 @@
 
 -- At the target. `value` is a dump, or '' if the source has no such key. `left_ms` is negative for
 -- a key without a lifetime. Returns 1 if it has put the value there, 0 if there was no need, or an
--- error reply.
+-- error reply. With move.is_plain `value` is the text of a string without a lifetime.
 local function restore(move, key, left_ms, given, value)
 	if redis.call('HEXISTS', move.records, key) == 1 then
 		return 0
 	end
 	local here = exists(key)
 	local stays = value ~= '' and here and not given
-	if value == '' or (stays and (not move.store or redis.pcall('DUMP', key) == value)) then
+	local read = move.is_plain and 'GET' or 'DUMP'
+	if value == '' or (stays and (not move.store or redis.pcall(read, key) == value)) then
 		if move.forward_id or value ~= '' then
 			write_even_if_full()
 		end
@@ -20,7 +21,12 @@ local function restore(move, key, left_ms, given, value)
 	-- RESTORE gets a date: it takes 0 ms for "no expiry", and older servers write a relative time
 	-- to their AOF, which then begins anew with each restart.
 	local date = tonumber(left_ms) < 0 and '0' or date_in(left_ms, move.read_ms)
-	local reply = first_write(move, 'RESTORE', name, date, value, 'ABSTTL', 'REPLACE')
+	local reply
+	if move.is_plain then
+		reply = first_write(move, 'SET', name, value)
+	else
+		reply = first_write(move, 'RESTORE', name, date, value, 'ABSTTL', 'REPLACE')
+	end
 	if is_oom(reply) then
 		return reply
 	end
