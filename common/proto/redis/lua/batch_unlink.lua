@@ -3,6 +3,7 @@ local keys = { unpack(ARGV, 4) }
 
 --wrap parts/quietly.lua
 --include parts/move.lua
+--include parts/exists.lua
 --include parts/unlink.lua
 --include parts/each.lua
 --include parts/records.lua
@@ -15,7 +16,7 @@ end
 -- The short way: a store has all keys, unlink() has noted this mark for an earlier key, and no
 -- copies are kept under other marks.
 local all_here = move.store and redis.pcall('EXISTS', unpack(keys)) == #keys
-local records = all_here and read_records(move.records, keys)
+local records = all_here and (not exists(move.records) and {} or read_records(move.records, keys))
 local prefix = kept_name(move.mark, '')
 local renamed = 0
 
