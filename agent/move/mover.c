@@ -202,7 +202,12 @@ static void mover_on_send_timer(int fd, short what, void *owner)
 {
 	(void)fd, (void)what;
 	struct mover *m = owner;
-	for (uint32_t i = 0; i < m->node_count && !m->over; i++) mover_replicas_turn(&m->nodes[i]);
+	if (!mover_awake(m)) return;
+	for (uint32_t i = 0; i < m->node_count && !m->over; i++) {
+		mover_replicas_turn(&m->nodes[i]);
+		mover_node_list_more(&m->nodes[i]);
+		mover_save_drop_more(&m->nodes[i]);
+	}
 	mover_batches_send(m);
 }
 
@@ -251,6 +256,7 @@ struct mover *mover_new(struct io_loop *l, const struct mover_plan *plan,
 	m->turn_wall_us = clock_wall_us();
 	io_timer_init(&m->timer, l, mover_on_timer, m);
 	io_timer_init(&m->send_timer, l, mover_on_send_timer, m);
+	io_timer_init(&m->share_timer, l, mover_on_send_timer, m);
 	io_timer_set(&m->timer, 0);
 	if (!mover_nodes_build(m, plan)) mover_fail(m, NULL, "the rings cannot be built");
 	else if (m->protocol == PROTOCOL_REDIS && !m->mark[0] && m->kind != MOVER_CHECK_EMPTY &&
@@ -284,6 +290,7 @@ void mover_free(struct mover **mover)
 	*mover = NULL;
 	io_timer_stop(&m->timer);
 	io_timer_stop(&m->send_timer);
+	io_timer_stop(&m->share_timer);
 	mover_nodes_free(m);
 	for (uint32_t i = 0; i < m->big_count; i++) free(m->bigs[i].key);
 	free(m->mark);

@@ -1,14 +1,13 @@
 #include "agent/move/mover_batch.h"
 
-#include "agent/move/mover_latency.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_redis.h"
+#include "agent/move/mover_requests.h"
 #include "agent/move/mover_script.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"
 
-/* A script for 64 small keys holds a server up for about 0.3 ms. */
-enum { BATCH_KEYS = 256, BATCH_KEYS_WITH_CLIENTS = 64, BATCH_BYTES = 128 << 10 };
+enum { BATCH_BYTES = 128 << 10 };
 
 static bool is_at_target(enum redis_batch_step step)
 {
@@ -59,8 +58,8 @@ static void batch_on_answer(void *ctx, const struct server_answer *a)
 
 static uint32_t batch_size(const struct mover_batch *b, uint64_t now_us)
 {
-	const uint32_t most =
-	    mover_node_has_clients(b->node, now_us) ? BATCH_KEYS_WITH_CLIENTS : BATCH_KEYS;
+	const struct request_sizes *sizes = mover_request_sizes(b->node, now_us);
+	const uint32_t most = b->step == BATCH_RELEASE ? sizes->release_keys : sizes->batch_keys;
 	const struct mover_key *k = NULL;
 	uint32_t count = 0;
 	size_t bytes = 0;
@@ -81,6 +80,7 @@ static void batch_send(struct mover_batch *b, uint64_t now_us)
 	im.records_id = STAILQ_FIRST(&b->keys)->records_id;
 	struct scratch request = { 0 };
 	b->sent = batch_size(b, now_us);
+	n->has_listed_last = false;
 	if (!c || !server_conn_up(c)) {
 		batch_on_answer(b, &(struct server_answer){ .why = "not connected" });
 		return;
@@ -102,7 +102,7 @@ void mover_batches_send(struct mover *m)
 		for (unsigned step = 0; step < BATCH_STEPS && !m->over; step++) {
 			struct mover_batch *b = &m->nodes[i].batches[step];
 			if (b->sent == 0 && !STAILQ_EMPTY(&b->keys) &&
-			    mover_node_has_time(b->node, now_us))
+			    mover_may_send(b->node, now_us))
 				batch_send(b, now_us);
 		}
 	}

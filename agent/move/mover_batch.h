@@ -3,8 +3,8 @@
  *
  * Each key gets the answer that a script of its own would have got (common/proto/redis/
  * redis_batch.h), and goes on to its next step only then. So a batch changes nothing in the order
- * of a key's steps. A server has one script of each step under way; keys that come meanwhile form
- * the next batch.
+ * of a key's steps. A server has at most one script of each step under way (mover_requests.h); keys
+ * that come meanwhile form the next batch.
  *
  * Threads:   the loop's. `fn` never comes from within mover_batch_add().
  * Ownership: keys stay with their source's list of busy keys.

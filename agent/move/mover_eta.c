@@ -38,11 +38,17 @@ static double keys_left(const struct mover_node *n)
 	       (double)(n->total - n->pass_listed) * (double)n->pass_found / (double)n->pass_listed;
 }
 
+/* How many times longer the job takes at this server than at full speed. */
+static double slowdown(const struct mover_node *n)
+{
+	if (!mover_node_is_shared(n, clock_now_us())) return 1;
+	return 100.0 / share_percent(&n->latency.share);
+}
+
 /* Redis: to scan `keys` of this server, at most `keys_per_s` (0: no limit). */
 static double scan_seconds(const struct mover_node *n, double keys, double keys_per_s)
 {
-	const double parts = mover_node_is_shared(n, clock_now_us()) ? SHARE_PARTS : 1;
-	const double seconds = keys * n->fastest_scan_s * scan_spread * parts;
+	const double seconds = keys * n->fastest_scan_s * scan_spread * slowdown(n);
 	return keys_per_s > 0 ? fmax(seconds, keys / keys_per_s) : seconds;
 }
 
@@ -65,8 +71,7 @@ static double next_job_seconds(const struct mover_node *n, double left, double k
 	const double own = n->pass_listed > 0
 			       ? (double)n->total * (double)n->pass_found / (double)n->pass_listed
 			       : 0;
-	const double parts = mover_node_is_shared(n, clock_now_us()) ? SHARE_PARTS : 1;
-	const double seconds = all * fmin(sweep_key_s * parts, 0.5 / keys_per_s);
+	const double seconds = all * fmin(sweep_key_s * slowdown(n), 0.5 / keys_per_s);
 	return fmax(fmax(seconds, limit > 0 ? own / limit : 0), MOVER_LEASE_S);
 }
 

@@ -33,9 +33,7 @@ enum {
 				    * than MOVER_LEASE_S                                  */
 	MOVER_LEASE_S = 5,	   /* memcached: the lease on a key that is promoted; proxies take
 				    * the same                                            */
-	MOVER_WINDOW = 128,	   /* keys worked on at a time, per server that is listed */
-	/* Redis: a batch for each of four steps. */
-	MOVER_REDIS_WINDOW = 1024,
+	MOVER_WINDOW = 128,	   /* memcached: keys worked on at a time, per listed server */
 	/* Keys on their way to one server: their lifetimes stand still meanwhile. */
 	MOVER_INCOMING_MAX = 2048,
 	/* So many keys are listed at the cost of one key moved or deleted. */
@@ -207,6 +205,7 @@ struct mover_latency {
 	uint64_t answered_bytes;  /* ... when it had answered so much of the job's requests */
 	uint64_t busy_count, network_us; /* round trips so far, and their time on the network */
 	struct client_traffic clients;
+	struct server_cpu cpu;
 	struct time_share share;
 };
 
@@ -241,6 +240,7 @@ struct mover_node {
 	struct mover_rate rate;
 	struct mover_half_copies half_copies;
 	struct mover_batch batches[BATCH_STEPS];
+	bool has_listed_last;		   /* no batch was sent since the last SCAN */
 	LIST_HEAD(, mover_script) scripts; /* see mover_script.h */
 	bool refuses_digests;
 
@@ -250,6 +250,7 @@ struct mover_node {
 	struct mover_spool spool;
 	LIST_HEAD(, mover_key) busy;
 	uint32_t busy_count;
+	bool has_pieces;   /* false: no busy key goes in pieces */
 	uint32_t incoming; /* busy keys of all servers that move here */
 	double unseen;	   /* bytes of values that it was asked for and has not sent: a guess */
 	uint64_t total;	   /* keys that it says it has */
@@ -354,7 +355,8 @@ struct mover {
 	uint32_t node_count;
 
 	struct io_timer timer;
-	struct io_timer send_timer; /* sends the batches and the waits for replicas that are due */
+	struct io_timer send_timer;  /* sends the batches and the waits for replicas that are due */
+	struct io_timer share_timer; /* does so, too, when a server has time for the job again */
 	struct redis_digests digests;
 	struct mover_speed speed;
 	uint64_t turn_us, turn_wall_us; /* of the last turn */

@@ -1,5 +1,7 @@
 #include "agent/move/mover_latency.h"
 
+#include <stdlib.h>
+
 #include "common/base/clock.h"
 #include "common/model/pool/replication.h"
 #include "common/proto/redis/redis_replies.h"
@@ -108,6 +110,25 @@ static void count_on_answer(void *ctx, const struct server_answer *a)
 	clients_sample(&l->clients, clock_now_us(), &s);
 }
 
+/* Negative: the server does not tell. */
+static double cpu_seconds(struct slice info, const char *name)
+{
+	char text[32];
+	return redis_info_copy(info, name, text, sizeof(text)) ? strtod(text, NULL) : -1;
+}
+
+static void cpu_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mover_latency *l = &((struct mover_node *)ctx)->latency;
+	l->share.is_idle = false;
+	if (a->why) return;
+	const double user_s = cpu_seconds(a->bytes, "used_cpu_user");
+	const double system_s = cpu_seconds(a->bytes, "used_cpu_sys");
+	const double used_us = (user_s + system_s) * 1e6;
+	if (user_s >= 0 && system_s >= 0 && used_us > 0 && used_us < (double)INT64_MAX)
+		l->share.is_idle = cpu_sample_is_idle(&l->cpu, clock_now_us(), (uint64_t)used_us);
+}
+
 static void count(struct mover_node *n, uint64_t now_us)
 {
 	struct mover_latency *l = &n->latency;
@@ -120,6 +141,8 @@ static void count(struct mover_node *n, uint64_t now_us)
 	l->count_at_us = now_us + wait_us;
 	l->is_counting = true;
 	l->answered_bytes = load_of(n).answered_bytes + ack_bytes(n);
+	if (redis && l->clients.sample_count > 0 && mover_node_is_shared(n, now_us))
+		server_conn_command(n->ping, cpu_on_answer, n, "INFO", "cpu");
 	if (redis) server_conn_command(n->ping, count_on_answer, n, "INFO", "stats");
 	else server_conn_ask(n->ping, SERVER_LINES, SLICE("stats\r\n"), count_on_answer, n);
 }

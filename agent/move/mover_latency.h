@@ -14,7 +14,8 @@
 
 #include "agent/move/mover_impl.h"
 
-/* In each turn: send a PING, and ask for the server's statistics, when these are due. */
+/* In each turn: send a PING, and ask for the server's statistics and CPU time, when these are due.
+ */
 void mover_node_watch(struct mover_node *n, uint64_t now_us);
 /* False also if the job does not look at clients. */
 bool mover_node_has_clients(const struct mover_node *n, uint64_t now_us);

@@ -9,6 +9,7 @@
 #include "agent/move/mover_left.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
+#include "agent/move/mover_requests.h"
 #include "agent/move/mover_strays.h"
 #include "common/base/clock.h"
 #include "common/base/list.h"
@@ -228,15 +229,16 @@ bool mover_bytes_allow(struct mover *m, uint64_t now)
 	return m->byte_tokens > 0;
 }
 
-static uint32_t window_of(const struct mover *m)
+static uint32_t window_of(const struct mover_node *n)
 {
-	return m->protocol == PROTOCOL_REDIS ? MOVER_REDIS_WINDOW : MOVER_WINDOW;
+	if (n->m->protocol != PROTOCOL_REDIS) return MOVER_WINDOW;
+	return mover_request_sizes(n, n->m->turn_us)->window;
 }
 
 static bool key_may_begin(struct mover_node *n, uint64_t now)
 {
 	struct mover *m = n->m;
-	if (spool_waiting(&n->spool) == 0 || n->busy_count >= window_of(m) || m->held_up)
+	if (spool_waiting(&n->spool) == 0 || n->busy_count >= window_of(n) || m->held_up)
 		return false;
 	if (spool_first(&n->spool)->not_before_us > now) return false;
 	/* A server answers all requests that it has before it listens to other clients. */
@@ -244,19 +246,25 @@ static bool key_may_begin(struct mover_node *n, uint64_t now)
 	return mover_bytes_allow(m, now) && rate_allows(&n->rate, now, m->limits.keys_per_s);
 }
 
+void mover_node_list_more(struct mover_node *n)
+{
+	const struct mover *m = n->m;
+	if (m->over || m->paused || n->scan != SCAN_ASKED || !m->ops->more) return;
+	if (spool_waiting(&n->spool) < SPOOL_LOW && server_conn_up(n->conn)) m->ops->more(n);
+}
+
 static void node_work(struct mover_node *n, uint64_t now)
 {
 	struct mover *m = n->m;
 	struct mover_node *owner, *dst;
-	if (!mover_node_has_time(n, now)) return;
-	if (n->scan == SCAN_ASKED && m->ops->more && spool_waiting(&n->spool) < SPOOL_LOW &&
-	    server_conn_up(n->conn))
-		m->ops->more(n);
+	/* A Redis key that moves only joins a batch, and the batch waits for the server's time. */
+	const bool needs_time = m->protocol != PROTOCOL_REDIS || m->kind != MOVER_MOVE;
+	mover_node_list_more(n);
+	if (needs_time && !mover_node_has_time(n, now)) return;
 	while (!m->over && server_conn_up(n->conn) && key_may_begin(n, now)) {
 		mover_key_moves(m, spool_key(&n->spool, spool_first(&n->spool)), &owner, &dst);
-		if (m->kind == MOVER_MOVE &&
-		    (dst->incoming >= MOVER_INCOMING_MAX || !mover_node_has_time(dst, now)))
-			return;
+		if (m->kind == MOVER_MOVE && dst->incoming >= MOVER_INCOMING_MAX) return;
+		if (m->kind == MOVER_MOVE && needs_time && !mover_node_has_time(dst, now)) return;
 		rate_take(&n->rate);
 		key_begin(n, owner, dst);
 	}
@@ -265,7 +273,7 @@ static void node_work(struct mover_node *n, uint64_t now)
 void mover_node_refill(struct mover_node *n)
 {
 	struct mover *m = n->m;
-	if (m->over || m->paused || n->busy_count > window_of(m) / 2) return;
+	if (m->over || m->paused || n->busy_count > window_of(n) / 2) return;
 	if (n->scan == SCAN_ASKED || n->scan == SCAN_LISTED) node_work(n, clock_now_us());
 }
 

@@ -26,6 +26,8 @@ void mover_key_failed(struct mover_key *k, struct mover_node *at, const char *wh
 void mover_key_done(struct mover_key *k);
 /* Try the key again after a while. `k` is gone. */
 void mover_key_again(struct mover_key *k);
+/* List more keys, if the spool is low and that is allowed. */
+void mover_node_list_more(struct mover_node *n);
 /* List and begin more keys, if that is allowed. Call it last in a callback that has ended a key. */
 void mover_node_refill(struct mover_node *n);
 /* Values under way are limited by reading no more from the sources. */

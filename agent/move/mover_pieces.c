@@ -104,7 +104,12 @@ void mover_pieces_turn(struct mover_node *n)
 {
 	struct mover_key *k, *next;
 	uint32_t large = 0;
-	LIST_FOREACH (k, &n->busy, link) large += k->pieces.large && k->pieces.state == PIECES_RUN;
+	if (!n->has_pieces) return;
+	n->has_pieces = false;
+	LIST_FOREACH (k, &n->busy, link) {
+		n->has_pieces |= k->pieces.copied != NULL;
+		large += k->pieces.large && k->pieces.state == PIECES_RUN;
+	}
 	LIST_FOREACH_SAFE (k, &n->busy, link, next) {
 		if (k->pieces.state != PIECES_WAIT) continue;
 		if (k->pieces.large && large >= LARGE_AT_ONCE) continue;
@@ -147,5 +152,6 @@ void mover_pieces_begin(struct mover_key *k, enum redis_import_result why,
 			void (*copied)(struct mover_key *k))
 {
 	k->pieces = (struct mover_pieces){ .large = why == IMPORT_BIG, .copied = copied };
+	k->src->has_pieces = true;
 	ask_cursor(k);
 }

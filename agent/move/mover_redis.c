@@ -14,6 +14,7 @@
 #include "agent/move/mover_pieces.h"
 #include "agent/move/mover_redis_save.h"
 #include "agent/move/mover_replicas.h"
+#include "agent/move/mover_requests.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/base/mutation.h"
@@ -29,11 +30,7 @@
  * moved. A server that was restarted may have other cursors: with a new connection the scan begins
  * again. */
 
-enum {
-	SCAN_COUNT = 500,
-	SCAN_COUNT_ALONE = 2000, /* at full speed, and without clients */
-	TEXT_MAX = 120,
-};
+enum { TEXT_MAX = 120 };
 
 static void ask(struct server_conn *c, const struct scratch *request, server_answer_fn fn,
 		void *ctx)
@@ -183,6 +180,7 @@ static void scan_on_answer(void *ctx, const struct server_answer *a)
 {
 	struct mover_node *n = ctx;
 	n->scan_asked = false;
+	mover_send_soon(n->m);
 	if (a->why || n->scan != SCAN_ASKED || !mover_awake(n->m)) return;
 	struct redis_scan scan;
 	if (!redis_tags_read_scan(a->bytes, &scan)) {
@@ -203,7 +201,7 @@ static void scan_on_answer(void *ctx, const struct server_answer *a)
 static void redis_more(struct mover_node *n)
 {
 	uint64_t now = clock_now_us();
-	if (n->scan_asked || now < n->scan_at_us) return;
+	if (n->scan_asked || now < n->scan_at_us || !mover_may_list(n, now)) return;
 	struct redis_import forward = { .mark = n->m->mark };
 	struct scratch request = { 0 };
 	if (lists_given(n)) {
@@ -212,13 +210,12 @@ static void redis_more(struct mover_node *n)
 	} else {
 		scratch_puts(&request, SLICE("SCAN"));
 	}
-	const bool is_alone = n->m->limits.keys_per_s == 0 && !mover_node_has_clients(n, now);
-	n->scan_count = is_alone ? SCAN_COUNT_ALONE : SCAN_COUNT;
+	n->scan_count = mover_request_sizes(n, now)->list_count;
 	scratch_printf(&request, " %llu COUNT %u\r\n", (unsigned long long)n->cursor,
 		       n->scan_count);
 	n->scan_at_us = mover_next_at(n, n->scan_at_us, (double)n->scan_count / MOVER_SCAN_PER_KEY);
 	n->scan_sent_us = now;
-	n->scan_asked = true;
+	n->scan_asked = n->has_listed_last = true;
 	ask(n->conn, &request, scan_on_answer, n);
 	scratch_fini(&request);
 }
@@ -284,7 +281,8 @@ static bool redis_key_goes_on(struct mover_key *k, const struct server_answer *a
 		return false;
 	}
 	const enum redis_import_result result = step == IMPORT_DUMP
-	    ? redis_batch_read_dump(a->bytes, dump_out) : redis_import_read(step, a->bytes, NULL);
+						    ? redis_batch_read_dump(a->bytes, dump_out)
+						    : redis_import_read(step, a->bytes, NULL);
 	switch (result) {
 	case IMPORT_OK: return true;
 	case IMPORT_ABSENT: {

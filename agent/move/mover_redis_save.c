@@ -4,12 +4,12 @@
 #include <stdlib.h>
 
 #include "agent/move/mover_impl.h"
-#include "agent/move/mover_latency.h"
 #include "agent/move/mover_nodes.h"
 #include "agent/move/mover_outcome.h"
 #include "agent/move/mover_pass.h"
 #include "agent/move/mover_redis.h"
 #include "agent/move/mover_replicas.h"
+#include "agent/move/mover_requests.h"
 #include "agent/move/mover_script.h"
 #include "agent/server/redis_needs.h"
 #include "common/base/clock.h"
@@ -43,7 +43,6 @@ enum {
 	AOF_SYNC_US = 2 * SECOND_US, /* appendfsync everysec may be late by a second */
 	POLL_US = 200000,
 	RETRY_US = 5 * SECOND_US, /* a snapshot has failed: the disk may be full */
-	DROP_SCAN_COUNT = 1000,
 };
 
 static void save_step(struct mover_node *n, enum save_step step, uint64_t wait_us)
@@ -302,9 +301,9 @@ static void drop_on_scan(struct mover_node *n, struct slice answer)
 		save_step(n, DROP_ANY, SECOND_US);
 		return;
 	}
-	n->drop_scanned += DROP_SCAN_COUNT;
-	n->save_at_us = mover_next_at(n, n->save_at_us,
-				      (double)(DROP_SCAN_COUNT + copies) / MOVER_DROP_PER_KEY);
+	n->drop_scanned += n->scan_count;
+	n->save_at_us =
+	    mover_next_at(n, n->save_at_us, (double)(n->scan_count + copies) / MOVER_DROP_PER_KEY);
 	if (n->cursor == 0) n->save = DROP_MARKS;
 	else drop_more(n);
 }
@@ -379,17 +378,23 @@ static void drop_more(struct mover_node *n)
 	const struct redis_import im = mover_import(n->m);
 	const uint64_t now_us = clock_now_us();
 	struct scratch request = { 0 };
-	if (n->m->paused || now_us < n->save_at_us || !mover_node_has_time(n, now_us)) return;
+	if (n->m->paused || now_us < n->save_at_us || !mover_may_send(n, now_us)) return;
+	n->scan_count = mover_request_sizes(n, now_us)->drop_count;
 	n->save_asked = true;
 	if (n->m->back) {
-		scratch_printf(&request, "SCAN %llu MATCH " REDIS_KEPT_PREFIX "* COUNT %d\r\n",
-			       (unsigned long long)n->cursor, DROP_SCAN_COUNT);
+		scratch_printf(&request, "SCAN %llu MATCH " REDIS_KEPT_PREFIX "* COUNT %u\r\n",
+			       (unsigned long long)n->cursor, n->scan_count);
 		server_conn_ask(n->conn, SERVER_RESP, scratch_slice(&request), save_on_answer, n);
 	} else {
-		redis_batch_put_drop(&request, &im, n->cursor, DROP_SCAN_COUNT);
+		redis_batch_put_drop(&request, &im, n->cursor, n->scan_count);
 		mover_script_ask(n, n->conn, &request, save_on_answer, n);
 	}
 	scratch_fini(&request);
+}
+
+void mover_save_drop_more(struct mover_node *n)
+{
+	if (n->save == DROP_SCAN && !n->save_asked && server_conn_up(n->conn)) drop_more(n);
 }
 
 static void save_go_on(struct mover_node *n)

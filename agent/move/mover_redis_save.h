@@ -15,5 +15,7 @@
 void mover_save_check_run(struct mover_node *n);
 /* STAGE_SAVE and STAGE_DROP; true: both are done. */
 bool mover_save_turn(struct mover *m, uint64_t now_us);
+/* Between two turns: go on deleting copies, if this server is at that step and has time. */
+void mover_save_drop_more(struct mover_node *n);
 
 #endif

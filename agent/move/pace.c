@@ -4,8 +4,8 @@ enum {
 	SECOND_US = 1000000,
 	CLIENTS_SLACK_BYTES = 1500, /* a few probes at the same moment */
 	CLIENTS_WINDOW_US = 2000000,
-	CREDIT_MAX_US = 12000 / SHARE_PARTS, /* of a little more than one turn of the job */
-	DEBT_MAX_US = 20000,		     /* a server that had halted is not spared for long */
+	CREDIT_MAX_US = 12000 * SHARE_PERCENT / 100, /* of a little more than one turn of the job */
+	DEBT_MAX_US = 20000, /* a server that had halted is not spared for long */
 };
 
 /* --- keys per second ----------------------------------------------------------------------- */
@@ -75,13 +75,32 @@ bool clients_present(const struct client_traffic *w, uint64_t now_us)
 
 /* --- a share of the server's time ---------------------------------------------------------- */
 
+bool cpu_sample_is_idle(struct server_cpu *c, uint64_t now_us, uint64_t used_us)
+{
+	/* A count that has fallen is that of a restarted server. */
+	const bool is_idle = c->at_us > 0 && used_us >= c->used_us &&
+			     used_us - c->used_us <= (now_us - c->at_us) / 2;
+	*c = (struct server_cpu){ .at_us = now_us, .used_us = used_us };
+	return is_idle;
+}
+
+uint32_t share_percent(const struct time_share *s)
+{
+	return s->is_idle ? SHARE_IDLE_PERCENT : SHARE_PERCENT;
+}
+
 bool share_allows(struct time_share *s, uint64_t now_us, uint64_t used_us)
 {
-	const uint64_t earned_us = (now_us - s->at_us) / SHARE_PARTS;
+	const uint64_t earned_us = (now_us - s->at_us) * share_percent(s) / 100;
 	s->credit_us += (int64_t)earned_us - (int64_t)(used_us - s->used_us);
 	if (s->credit_us > CREDIT_MAX_US) s->credit_us = CREDIT_MAX_US;
 	if (s->credit_us < -DEBT_MAX_US) s->credit_us = -DEBT_MAX_US;
-	s->at_us += earned_us * SHARE_PARTS;
+	s->at_us += earned_us * 100 / share_percent(s);
 	s->used_us = used_us;
 	return s->credit_us > 0;
+}
+
+uint64_t share_wait_us(const struct time_share *s)
+{
+	return s->credit_us > 0 ? 0 : (uint64_t)(1 - s->credit_us) * 100 / share_percent(s) + 1;
 }

@@ -68,17 +68,30 @@ bool clients_present(const struct client_traffic *w, uint64_t now_us);
 
 /* --- a share of the server's time ---------------------------------------------------------- */
 
-/* The job's requests may wait for the server for one part in SHARE_PARTS of the time. A server that
- * is busy with clients answers later, and so gets fewer requests. */
+/* The job's requests may wait for the server for a share of the time. A server that is busy with
+ * clients answers later, and so gets fewer requests. The share is larger while the server is idle
+ * at least half of the time, with the job's own work counted. */
 
-enum { SHARE_PARTS = 5 };
+enum { SHARE_PERCENT = 20, SHARE_IDLE_PERCENT = 33 };
+
+struct server_cpu {
+	uint64_t at_us, used_us; /* of the last sample; at_us 0: there was none */
+};
+
+/* used_us: the server's CPU time so far. True: it was idle at least half of the time since the last
+ * sample. */
+bool cpu_sample_is_idle(struct server_cpu *c, uint64_t now_us, uint64_t used_us);
 
 struct time_share {
+	bool is_idle; /* the caller sets it: see cpu_sample_is_idle() */
 	int64_t credit_us;
 	uint64_t at_us, used_us; /* as of the last call */
 };
 
+uint32_t share_percent(const struct time_share *s);
 /* used_us: how long the job has waited for the server so far. May it ask for more? */
 bool share_allows(struct time_share *s, uint64_t now_us, uint64_t used_us);
+/* How long after the last share_allows() the job may ask again. */
+uint64_t share_wait_us(const struct time_share *s);
 
 #endif

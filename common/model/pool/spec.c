@@ -799,7 +799,8 @@ static const struct setting moving_items[] = {
 	{ .key = "keys_per_s", .type = SETTING_U32, FIELD(moving.keys_per_s), .max = NUMBER_MAX,
 	  .def = "0",
 	  .help = "keys that are moved from each server in a second; 0: full speed at a server without "
-		  "clients, and a fifth of the time of a server with clients" },
+		  "clients, and a fifth of the time of a server with clients, or a third if it is a mostly "
+		  "idle Redis" },
 	{ .key = "scrub_keys_per_s", .type = SETTING_U32, FIELD(moving.scrub_keys_per_s),
 	  .max = NUMBER_MAX, .def = "0",
 	  .help = "old copies that are deleted on each server in a second; 0: as with `keys_per_s`" },

@@ -224,7 +224,7 @@ START_TEST(the_job_takes_its_share_of_the_time)
 		now += asks ? request_us[_i] : 10000;
 		used += asks ? request_us[_i] : 0;
 	}
-	ck_assert_double_eq_tol((double)used / (double)now, 1.0 / SHARE_PARTS, 0.02);
+	ck_assert_double_eq_tol((double)used / (double)now, SHARE_PERCENT / 100.0, 0.02);
 	ck_assert(!share_allows(&s, now + 5000000, used + 5000000));
 	ck_assert(share_allows(&s, now + 5200000, used + 5000000));
 }

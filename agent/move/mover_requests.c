@@ -1,0 +1,51 @@
+#include "agent/move/mover_requests.h"
+
+#include "agent/move/mover_latency.h"
+
+enum { DISTANT_US = 1000 }; /* the fastest PING of a distant server takes so long */
+
+static bool is_one_at_a_time(const struct mover_node *n, uint64_t now_us)
+{
+	return mover_node_is_shared(n, now_us) && n->latency.fastest_ping_us < DISTANT_US;
+}
+
+const struct request_sizes *mover_request_sizes(const struct mover_node *n, uint64_t now_us)
+{
+	/* With small keys, each request of the first row takes a server about 0.3 ms. Shorter ones
+	 * cost more CPU time, and did not lower the clients' p99. */
+	static const struct request_sizes one_at_a_time = { 48, 96, 250, 200, 512 };
+	static const struct request_sizes with_clients = { 64, 64, 500, 1000, 1024 };
+	static const struct request_sizes fixed_pace = { 256, 256, 500, 1000, 1024 };
+	static const struct request_sizes full_speed = { 512, 512, 4000, 4000, 2048 };
+	if (is_one_at_a_time(n, now_us)) return &one_at_a_time;
+	if (mover_node_has_clients(n, now_us)) return &with_clients;
+	return n->m->limits.keys_per_s > 0 ? &fixed_pace : &full_speed;
+}
+
+static bool has_request_under_way(const struct mover_node *n)
+{
+	for (unsigned step = 0; step < BATCH_STEPS; step++)
+		if (n->batches[step].sent > 0) return true;
+	return n->scan_asked;
+}
+
+bool mover_may_send(struct mover_node *n, uint64_t now_us)
+{
+	if (!is_one_at_a_time(n, now_us)) return mover_node_has_time(n, now_us);
+	if (has_request_under_way(n)) return false;
+	if (mover_node_has_time(n, now_us)) return true;
+	/* Waiting for the next turn would save up time, which the job would spend in a burst. */
+	struct io_timer *timer = &n->m->share_timer;
+	const uint64_t wait_us = share_wait_us(&n->latency.share);
+	if (!io_timer_armed(timer) || now_us + wait_us < timer->due_us)
+		io_timer_set(timer, wait_us);
+	return false;
+}
+
+bool mover_may_list(struct mover_node *n, uint64_t now_us)
+{
+	const bool gives_way = n->has_listed_last && is_one_at_a_time(n, now_us);
+	for (unsigned step = 0; gives_way && step < BATCH_STEPS; step++)
+		if (!STAILQ_EMPTY(&n->batches[step].keys)) return false;
+	return mover_may_send(n, now_us);
+}

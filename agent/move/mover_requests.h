@@ -1,0 +1,29 @@
+/* mover_requests.h - when a job may send its next batch or scan to a Redis server, and how large.
+ *
+ * Redis runs one request at a time, and a client waits for all that came before its own. So a
+ * server that the job shares with clients (mover_latency.h) gets one short request at a time, and
+ * a pause after each. A distant server gets several at once: the network would take most of the
+ * job's time. A server without clients gets long requests, which cost less CPU time for each key.
+ *
+ * Threads:   the loop's.
+ * Ownership: the job owns all state (mover_impl.h).
+ * Errors:    none.
+ */
+#ifndef TWINRING_AGENT_MOVE_MOVER_REQUESTS_H
+#define TWINRING_AGENT_MOVE_MOVER_REQUESTS_H
+
+#include "agent/move/mover_impl.h"
+
+struct request_sizes {
+	uint32_t batch_keys, release_keys; /* of one script */
+	uint32_t list_count, drop_count;   /* COUNT of a SCAN for keys, and for kept copies */
+	uint32_t window; /* keys of this source under way: at least a batch for each step */
+};
+
+const struct request_sizes *mover_request_sizes(const struct mover_node *n, uint64_t now_us);
+/* False: not now. An answer, mover.share_timer or the next turn makes the job try again. */
+bool mover_may_send(struct mover_node *n, uint64_t now_us);
+/* As mover_may_send(), for a SCAN that lists keys. Scans and batches alternate. */
+bool mover_may_list(struct mover_node *n, uint64_t now_us);
+
+#endif
