@@ -60,7 +60,7 @@ $(B)/twinringctl: $(CTL) $(CTL_AGENT) $(COMMON)
 $(B)/%.o: %.c
 	$(call say,CC)
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) -c -o $@ $<
+	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) $(test_flags) -c -o $@ $<
 
 # make does not see that a flag has changed: what names the version depends on this file.
 $(call obj,$(shell grep -rls --include='*.c' TWINRING_VERSION agent common proxy tests/unit)): Makefile
@@ -83,9 +83,20 @@ $(B)/lua/scripts.o: $(WHOLE_SCRIPTS) $(LUA)/embed.awk
 # --- tests ---------------------------------------------------------------------------------------
 # A hundred test programs link all objects, and gold does that faster.
 fast_link := $(if $(shell command -v ld.gold),-fuse-ld=gold)
+MARK_POINT := $(B)/tests/unit/mark_point.o
+check_libs = -Wl,--wrap=_mark_point $(shell pkg-config --libs check)
 UNIT := $(patsubst %.c,$(B)/%,$(wildcard tests/unit/*/test_*.c))
 SIM  := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/test_*.c))
 CLUSTER := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/cluster/test_*.c))
+$(UNIT) $(SIM) $(CLUSTER): $(MARK_POINT)
+
+# Most tests take longer to optimise than to run, and debug information doubles the time of a link.
+# For gdb, remove the test program and its object, and build it with DEBUG_TESTS=1.
+ifeq ($(MODE)$(DEBUG_TESTS),release)
+fast_link += -Wl,--strip-debug
+COMPUTING := $(addprefix $(B)/tests/,unit/agent/test_transition unit/common/test_ring)
+$(addsuffix .o,$(filter-out $(COMPUTING),$(UNIT) $(SIM))): test_flags := -O0 -g0 -U_FORTIFY_SOURCE
+endif
 
 AGENT_UNIT := $(filter $(B)/tests/unit/agent/%,$(UNIT))
 AGENT_RIG  := $(filter-out $(AGENT_UNIT:=.o),$(call obj,tests/unit/agent/*.c))
@@ -97,7 +108,7 @@ $(filter-out $(AGENT_UNIT),$(UNIT)): $(B)/%: $(B)/%.o $(PROXY) $(COMMON)
 $(UNIT):
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) $(LDFLAGS) -o $@ $^ $(unit_libs) $(LDLIBS) \
-		$(shell pkg-config --libs check)
+		$(check_libs)
 
 .PHONY: unit
 unit: $(UNIT) ## build the unit tests
@@ -163,7 +174,7 @@ $(CLUSTER): sim_libs := $(filter-out -lzookeeper_mt,$(AGENT_LDLIBS))
 $(SIM) $(CLUSTER):
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) $(LDFLAGS) -o $@ $^ $(sim_libs) $(LDLIBS) \
-		$(shell pkg-config --libs check)
+		$(check_libs)
 
 .PHONY: sim
 sim: $(SIM) $(CLUSTER) ## build the simulations

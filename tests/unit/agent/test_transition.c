@@ -32,7 +32,7 @@ struct setup {
 
 /* --- the table of the protocol, once more -------------------------------------------------- */
 
-static bool adjacent(enum phase x, enum phase y)
+static bool named_as_pair(enum phase x, enum phase y)
 {
 	static const char *const pairs[][2] = {
 		{ "prepare", "hold" },	 { "hold", "dual" },	 { "dual", "drain" },
@@ -46,6 +46,15 @@ static bool adjacent(enum phase x, enum phase y)
 		if (strcmp(pairs[i][0], two) == 0 && strcmp(pairs[i][1], one) == 0) return true;
 	}
 	return false;
+}
+
+/* explore() asks many million times, so each answer is kept. */
+static bool adjacent(enum phase x, enum phase y)
+{
+	static bool known[PHASE_MAX][PHASE_MAX], answer[PHASE_MAX][PHASE_MAX];
+	if (!known[x][y]) answer[x][y] = named_as_pair(x, y);
+	known[x][y] = true;
+	return answer[x][y];
 }
 
 static struct transition_facts facts_of(const struct world *w, const struct setup *s)
