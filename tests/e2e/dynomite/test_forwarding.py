@@ -64,8 +64,12 @@ def test_a_write_crosses_once(world, protocol, level):
         if protocol == "redis":
             return decode(node.store.call("DBSIZE"))
         return int(node.store.stats()["curr_items"])
-    wait_for(lambda: all(sum(map(count, rack)) == len(keys) + 1 for rack in cluster.racks()), 30,
-             "all keys in each rack")
+
+    def has_all_keys():
+        counts = [[count(node) for node in rack] for rack in cluster.racks()]
+        assert all(sum(rack) == len(keys) + 1 for rack in counts), f"keys by rack: {counts}"
+        return True
+    wait_for(has_all_keys, 30, "all keys in each rack")
     ratio = sum(crossed) / sum(map(len, requests))
     print(f"{protocol}: {ratio:.2f} times the bytes of the requests")
     assert 1 <= ratio <= 1.2
