@@ -258,7 +258,7 @@ run_parts() { # PART...
 		model-quick) timed "quick models" run_model quick ;;
 		model) timed "models" run_model small ;;
 		# Most tests wait for timers most of the time, so many more run than there are CPUs.
-		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-10}" ;;
+		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-12}" ;;
 		e2e-alone) TWINRING_LONG=1 timed "end-to-end tests that need the machine" run_e2e alone 0 ;;
 		# These tests compute. More of them at a time overload two cores.
 		e2e-long) TWINRING_LONG=1 timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-4}" ;;

@@ -1,5 +1,7 @@
 """Fixtures of the end-to-end tests, and what a failed test prints."""
 
+import functools
+import gc
 import os
 import random
 import shutil
@@ -32,7 +34,7 @@ class World:
 
     def __init__(self, seed):
         # Short, because unix socket paths are.
-        self.dir = Path(tempfile.mkdtemp(prefix="tw-"))
+        self.dir = Path(tempfile.mkdtemp(prefix="tw-", dir=env.scratch_folder()))
         os.chmod(self.dir, 0o755)
         self.seed = seed
         self.random = random.Random(seed)
@@ -90,6 +92,8 @@ class World:
         problems = []
         for t in reversed(self.things):
             try:
+                if isinstance(t, Redis):
+                    t.discard()
                 t.stop() if hasattr(t, "stop") else t.close()
             except Exception as e:  # the others must be stopped all the same
                 problems.append(f"{type(e).__name__}: {e}")
@@ -126,13 +130,20 @@ def module_world(request):
 
 
 @pytest.fixture(scope="session")
-def zookeeper():
-    """One ZooKeeper server for all tests of this worker that do not harm it."""
+def zookeeper(request):
+    """One ZooKeeper server for all tests that neither harm it nor read its counters."""
+    if hasattr(request.config, "workerinput"):
+        folder, port = request.config.workerinput["zookeeper"]
+        return Ensemble(folder, "zk").attach(port)
+    return shared_zookeeper(request.config)
+
+
+@functools.cache
+def shared_zookeeper(config):
+    """A server for each worker would cost several times as much: Java is slow until it is warm."""
     w = World(0)
-    try:
-        yield w.add(Ensemble(w.dir, "zk")).launch()
-    finally:
-        w.end(keep=bool(os.environ.get("TWINRING_KEEP")))
+    config.add_cleanup(lambda: w.end(keep=bool(os.environ.get("TWINRING_KEEP"))))
+    return w.add(Ensemble(w.dir, "zk")).launch()
 
 
 @pytest.fixture
@@ -206,9 +217,24 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if {"node_clients", "browser"} & set(item.fixturenames):
             item.add_marker("slow")
-    items.sort(key=lambda item: schedule.rank(item.nodeid))
+    items.sort(key=lambda item: schedule.place(item.nodeid))
     yield
     items[:] = share_of(items, "TWINRING_SHARE")
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection():
+    """The garbage collector need not look at thousands of tests again and again."""
+    gc.disable()
+    yield
+    gc.freeze()
+    gc.enable()
+
+
+def pytest_configure_node(node):
+    """pytest-xdist is about to start a worker."""
+    ensemble = shared_zookeeper(node.config)
+    node.workerinput["zookeeper"] = (str(ensemble.workdir), ensemble.servers[0].port)
 
 
 def pytest_xdist_make_scheduler(config, log):

@@ -1,5 +1,6 @@
 """Where things are and how patient to be. Read from the environment once, so that every test agrees."""
 
+import functools
 import os
 import random
 import shutil
@@ -46,6 +47,17 @@ def free_port(host="127.0.0.1"):
     raise RuntimeError("no free port found")
 
 
+@functools.cache
+def scratch_folder():
+    """Where tests keep their files; None: in TMPDIR or /tmp. Files in memory cost less CPU. The long
+    tests write much, and keep a real disk under test."""
+    if LONG or "TMPDIR" in os.environ or not os.access("/dev/shm", os.W_OK):
+        return None
+    memory = os.statvfs("/dev/shm")
+    is_fit = memory.f_bavail * memory.f_frsize >= 4 << 30 and not memory.f_flag & os.ST_NOEXEC
+    return "/dev/shm" if is_fit else None
+
+
 def scaled(seconds):
     """A bound on time, for the build that is under test."""
     return seconds * SLOW
@@ -53,6 +65,12 @@ def scaled(seconds):
 
 def busy():
     """How many processes compete for each CPU, now or in the last minute: from 1 to 10."""
+    return _busy_in(int(time.monotonic() * 10))
+
+
+@functools.lru_cache(maxsize=1)
+def _busy_in(tenth_of_second):
+    """Each new connection asks, so an answer is kept for a moment."""
     fields = Path("/proc/loadavg").read_text().split()
     runnable = max(float(fields[0]), int(fields[3].partition("/")[0]))
     return min(max(runnable / len(os.sched_getaffinity(0)), 1.0), 10.0)
@@ -63,6 +81,7 @@ def patience(seconds):
     return scaled(seconds) * busy()
 
 
+@functools.cache
 def program(name):
     """Path of an installed program, or a failure that says what to do."""
     for path in (shutil.which(name), f"/usr/sbin/{name}"):
@@ -79,10 +98,12 @@ def wait_for(check, seconds=10.0, what="condition", every=None):
     """Poll check() until it is true; returns what it returned. Fails with the last exception.
 
     `seconds` is the bound on a quiet machine; on a busy one it waits longer. Without `every`
-    it polls each 10 ms at first, and each 50 ms after a few seconds."""
+    it polls each 10 ms at first, and each 50 ms after half a second. After a slow check it
+    rests as long as the check took, up to 200 ms, to leave the CPU to what it waits for."""
     began = time.monotonic()
     last = None
     while True:
+        asked = time.monotonic()
         try:
             got = check()
             if got:
@@ -93,4 +114,5 @@ def wait_for(check, seconds=10.0, what="condition", every=None):
         waited = time.monotonic() - began
         if waited > scaled(seconds) and waited > patience(seconds):
             raise OutOfTime(f"waited {waited:.1f} s for {what}; last: {last!r}")
-        time.sleep(min(max(waited / 50, 0.01), 0.05) if every is None else every)
+        took = time.monotonic() - asked
+        time.sleep(max(0.01, min(waited / 10, 0.05), min(took, 0.2)) if every is None else every)

@@ -148,6 +148,11 @@ class Redis(Server):
     def flush(self):
         assert self.call("FLUSHALL") == b"+OK\r\n"
 
+    def discard(self):
+        """For the end of a test. After SIGTERM it would wait for its timer, and for its replicas."""
+        if self.alive():
+            self.kill()
+
 
 class Monitor:
     """Everything a Redis server executes, as its MONITOR stream tells it."""

@@ -22,6 +22,15 @@ CLASSES = ":".join(f"{JARS}/{name}.jar" for name in (
     "zookeeper", "zookeeper-jute", "slf4j-api", "slf4j-simple", "commons-io", "netty-buffer",
     "netty-codec", "netty-common", "netty-handler", "netty-resolver", "netty-transport",
     "netty-transport-native-unix-common"))
+# For a short life on few cores: one thread reads and writes all sockets.
+JAVA_OPTIONS = ["-Xmx256m", "-Xmn8m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData",
+                "-XX:CompileThresholdScaling=5",
+                "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
+                "-Dzookeeper.nio.numSelectorThreads=1", "-Dzookeeper.nio.numWorkerThreads=0",
+                "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
+# The counters of `mntr` cost CPU, so a server has them only with the option METRICS.
+NO_METRICS = "metricsProvider.className=org.apache.zookeeper.metrics.impl.NullMetricsProvider"
+METRICS = "metricsProvider.className=org.apache.zookeeper.metrics.impl.DefaultMetricsProvider"
 TICK_MS = 200
 
 
@@ -45,10 +54,10 @@ class ZooKeeper(Server):
             f"tickTime={TICK_MS}", f"dataDir={self.data}", f"clientPort={self.port}",
             f"clientPortAddress={self.host}", "admin.enableServer=false", "maxClientCnxns=0",
             "4lw.commands.whitelist=*", "minSessionTimeout=400", "maxSessionTimeout=120000",
-            "forceSync=no", "initLimit=25", "syncLimit=15", *self.ensemble, *self.options, ""]))
-        return [program("java"), "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-                "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-                "-cp", CLASSES, "org.apache.zookeeper.server.quorum.QuorumPeerMain", config]
+            "forceSync=no", "initLimit=25", "syncLimit=15", NO_METRICS, *self.ensemble,
+            *self.options, ""]))
+        return [program("java"), *JAVA_OPTIONS, "-cp", CLASSES,
+                "org.apache.zookeeper.server.quorum.QuorumPeerMain", config]
 
     def four_letters(self, word, timeout=10.0):
         """The answer to `srvr`, `mntr`, `cons`, ... as text."""
@@ -82,6 +91,12 @@ class Ensemble:
     def __init__(self, workdir, name, size=1, options=()):
         self.workdir, self.name, self.size, self.options = workdir, name, size, options
         self.servers = []
+
+    def attach(self, port):
+        """Use a single server that another process has launched, and will stop."""
+        self.servers = [ZooKeeper(self.workdir, self.name)]
+        self.servers[0].port = port
+        return self
 
     def launch(self):
         for attempt in range(TRIES):

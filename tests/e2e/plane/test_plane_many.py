@@ -8,10 +8,17 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import env
-from harness.agent import mntr, spec
+from harness.agent import Plane, mntr, spec
 from harness.env import wait_for
+from harness.zookeeper import METRICS, Ensemble
 
 COUNT = 300 if env.LONG else 60
+
+
+@pytest.fixture
+def plane(world):
+    """On a ZooKeeper of its own, whose counters no other test moves."""
+    return Plane(world, world.add(Ensemble(world.dir, "zk", options=[METRICS])).launch())
 
 
 def counters(plane):
