@@ -222,6 +222,10 @@ class Checker(threading.Thread):
         return self
 
 
+# As many requests as by default, in fewer batches: for a client that runs long beside the subject.
+IN_BATCHES = {"depth": 4, "pause": 0.008}
+
+
 class _Bytes(Raw):
     """Parse a reply that is already here."""
 
@@ -263,11 +267,14 @@ def present(protocol, server, keys, batch=200):
         for i in range(0, len(keys), batch):
             part = keys[i:i + batch]
             if protocol == "memcached":
-                c.send(b"".join(b"get %s\r\n" % k for k in part))
-                found += [k for k in part if c.mc() != b"END\r\n"]
+                c.send(b"get %s\r\n" % b" ".join(part))
+                while (head := c.line()) != b"END\r\n":
+                    _, key, _, size = head.split(b" ")
+                    c.exactly(int(size) + 2)
+                    found.append(key)
             else:
-                c.send(b"".join(command("EXISTS", k) for k in part))
-                found += [k for k in part if c.resp_raw() == b":1\r\n"]
+                c.send(b"".join(b"*2\r\n$6\r\nEXISTS\r\n$%d\r\n%s\r\n" % (len(k), k) for k in part))
+                found += [k for k in part if c.line() == b":1\r\n"]
     return found
 
 

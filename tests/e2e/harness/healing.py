@@ -23,16 +23,21 @@ def contents(rack):
     found = {}
     for node in rack:
         with node.store.raw() as c:
-            for key in decode(c.resp("KEYS", "*")):
-                is_list = c.resp("TYPE", key) == b"+list\r\n"
-                value = c.resp("LRANGE", key, 0, -1) if is_list else c.resp("DUMP", key)
-                found[key] = value, decode(c.resp("TTL", key)) > 0
+            keys = decode(c.resp("KEYS", "*"))
+            types = c.resp_all([("TYPE", key) for key in keys])
+            values = c.resp_all([("LRANGE", key, 0, -1) if kind == b"+list\r\n" else ("DUMP", key)
+                                 for key, kind in zip(keys, types)])
+            lifetimes = c.resp_all([("TTL", key) for key in keys])
+        found.update((key, (value, decode(ttl) > 0))
+                     for key, value, ttl in zip(keys, values, lifetimes))
     return found
 
 
 def wait_equal(cluster):
-    wait_for(lambda: all(contents(r) == contents(cluster.racks()[0]) for r in cluster.racks()), 60,
-             "equal racks")
+    def are_equal():
+        first = contents(cluster.racks()[0])
+        return all(contents(rack) == first for rack in cluster.racks()[1:])
+    wait_for(are_equal, 60, "equal racks")
 
 
 def empty(node):

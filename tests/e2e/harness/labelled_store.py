@@ -32,8 +32,8 @@ class Store:
 
     def fill(self, value="v"):
         with self.proxy.raw() as c:
-            for i in range(KEYS):
-                assert c.resp("SET", f"k{i}", f"{value}{i}") == b"+OK\r\n"
+            replies = c.resp_all([("SET", f"k{i}", f"{value}{i}") for i in range(KEYS)])
+        assert set(replies) == {b"+OK\r\n"}
 
     def takes_all(self):
         """A server that is back may be marked down for a moment."""
@@ -42,8 +42,8 @@ class Store:
 
     def missing(self, value="v"):
         with self.proxy.raw() as c:
-            return [i for i in range(KEYS) if not c.resp("GET", f"k{i}").endswith(b"\r\n%s%d\r\n" % (
-                value.encode(), i))]
+            replies = c.resp_all([("GET", f"k{i}") for i in range(KEYS)])
+        return [i for i in range(KEYS) if not replies[i].endswith(b"\r\n%s%d\r\n" % (value.encode(), i))]
 
     def transition(self):
         return (self.plane.state() or {}).get("transition")

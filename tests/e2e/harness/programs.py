@@ -1,5 +1,6 @@
 """The server programs that `make check-servers` was given: Redis, Valkey and memcached."""
 
+import functools
 import os
 import re
 import shutil
@@ -12,6 +13,7 @@ Program = namedtuple("Program", "path protocol name version")
 IN_PATH = ("redis-server", "valkey-server", "memcached")
 
 
+@functools.cache
 def identify(word):
     """The Program at a path, or with a name that is in PATH."""
     path = shutil.which(word)

@@ -30,11 +30,22 @@ class Successor:
             wait_for(self.ended, 10, "the successor to end")
 
 
+def has_children():
+    """Much cheaper than pgrep, which reads the files of every process."""
+    try:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return False
+    return True
+
+
 @pytest.fixture(autouse=True)
 def reaper():
     """Processes whose parent has ended are ours. None is left, also when a test fails half-way."""
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
     yield
+    if not has_children():
+        return
     ours = subprocess.run(["pgrep", "-P", str(os.getpid()), "twinring-proxy"],
                           capture_output=True, text=True).stdout
     for pid in map(int, ours.split()):

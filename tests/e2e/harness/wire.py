@@ -75,7 +75,12 @@ class Raw:
             self.fill()
 
     def line(self):
-        return self.until(b"\r\n")
+        end = self.buf.find(b"\r\n") + 2
+        if end < 2:
+            return self.until(b"\r\n")
+        out = bytes(self.buf[:end])  # as take(), without the call: most replies pass here
+        del self.buf[:end]
+        return out
 
     def to_eof(self):
         """Everything until the peer closes, by FIN or RST."""

@@ -11,7 +11,7 @@ from kazoo.client import KazooClient
 
 from harness import env
 from harness.agent import Plane, spec
-from harness.checker import Checker
+from harness.checker import IN_BATCHES, Checker
 from harness.env import scaled, wait_for
 from harness.proxy import ControlError
 from harness.zookeeper import Ensemble
@@ -20,7 +20,7 @@ from harness.zookeeper import Ensemble
 def load(world, proxy, number=0):
     """A client that accepts no error at all."""
     return world.add(Checker(proxy.addr(), "memcached", [b"chk%d-%d" % (number, i) for i in range(30)],
-                             seed=world.seed)).go()
+                             seed=world.seed, **IN_BATCHES)).go()
 
 
 def calm(checker):

@@ -11,7 +11,7 @@ import pytest
 
 from harness import agent as agents
 from harness.agent import Plane, spec
-from harness.checker import Checker
+from harness.checker import IN_BATCHES, Checker
 from harness.env import wait_for
 from harness.zookeeper import Ensemble
 
@@ -59,7 +59,8 @@ class Site:
         self.proxy = self.plane.proxy(self.agent)
         self.plane.wait_status("ok")
         self.checker = world.add(Checker(self.proxy.addr(), "memcached",
-                                         [b"chk%d" % i for i in range(30)], seed=world.seed)).go()
+                                         [b"chk%d" % i for i in range(30)], seed=world.seed,
+                                         **IN_BATCHES)).go()
 
     def edit(self, n):
         self.plane.set_spec(spec("memcached", self.servers, timeout_ms=3000 + n))

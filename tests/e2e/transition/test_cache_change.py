@@ -18,6 +18,7 @@ PROTOCOLS = ["memcached", "redis"]
 # The drain of memcached alone takes 5 s.
 MOSTLY_REDIS = [pytest.param("memcached", marks=pytest.mark.slow), "redis"]
 KEYS = 1200
+BATCH = 50
 HEALTH = {"interval_ms": 1000, "timeout_ms": 1000, "fall": 3, "rise": 3}
 
 
@@ -47,13 +48,24 @@ class Cache:
         assert done.returncode == code, (args, done.stdout, done.stderr)
         return done.stdout + done.stderr
 
+    def ask(self, at, requests):
+        """The replies. It sends BATCH requests at a time."""
+        replies = []
+        with at.raw() as c:
+            reply = c.resp_raw if self.protocol == "redis" else c.mc
+            for first in range(0, len(requests), BATCH):
+                batch = requests[first:first + BATCH]
+                c.send(b"".join(batch))
+                replies += [reply() for _ in batch]
+        return replies
+
     def write(self, value, keys=range(KEYS)):
-        with self.proxy.raw() as c:
-            for i in keys:
-                if self.protocol == "redis":
-                    assert c.resp("SET", f"k{i}", value) == b"+OK\r\n"
-                else:
-                    assert c.mc_set(b"k%d" % i, value) == b"STORED\r\n"
+        if self.protocol == "redis":
+            requests, stored = [command("SET", f"k{i}", value) for i in keys], b"+OK\r\n"
+        else:
+            requests = [b"set k%d 0 0 %d\r\n%s\r\n" % (i, len(value), value) for i in keys]
+            stored = b"STORED\r\n"
+        assert set(self.ask(self.proxy, requests)) == {stored}
 
     def read(self, keys=range(KEYS), at=None):
         """How many reads give "old", "new", "miss" and "error"."""
@@ -63,10 +75,9 @@ class Cache:
                 return value[1].decode()
             return "miss" if reply in (b"$-1\r\n", b"END\r\n") else "error"
 
-        with (at or self.proxy).raw() as c:
-            if self.protocol == "redis":
-                return collections.Counter(meaning(c.resp("GET", f"k{i}")) for i in keys)
-            return collections.Counter(meaning(c.mc(b"get k%d\r\n" % i)) for i in keys)
+        requests = [command("GET", f"k{i}") if self.protocol == "redis" else b"get k%d\r\n" % i
+                    for i in keys]
+        return collections.Counter(map(meaning, self.ask(at or self.proxy, requests)))
 
     def old_copies(self):
         return sum(self.read(at=s)["old"] for s in self.servers[:3])

@@ -46,7 +46,7 @@ def test_a_store_grows_through_every_phase(world, plane):
         if p and (not seen or seen[-1] != p):
             seen.append(p)
         return g.stable() and plane.state()["ring"] != before
-    wait_for(ended, scaled(20), "the new ring", every=0.002)
+    wait_for(ended, scaled(20), "the new ring")
     print(f"took {time.monotonic() - began:.2f} s, seen {seen}")
     assert [t for _, t in phases(plane)] == FORWARD[1:]
     plane.wait_status("ok")
@@ -135,7 +135,7 @@ def test_a_warm_cache_stays_in_dual_until_its_mover_is_through(world, plane):
                  scaled(30), "longer than the hits are counted", every=0.05)
         # The figure covers only the last seconds, so the reads have to go on.
         wait_for(lambda: is_warm() and re.search(r"hits 100 %", ctl(plane, "transition", "status", "p")),
-                 scaled(30), "the hits in twinringctl")
+                 scaled(30), "the hits in twinringctl", every=0.01)
     assert plane.state()["transition"]["phase"] == "dual"
     plane.set_spec(spec("memcached", servers, transition="two_ring"))
     wait_for(lambda: ("dual", "drain") in phases(plane), scaled(20), "drain", every=0.05)
