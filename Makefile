@@ -60,7 +60,7 @@ $(B)/twinringctl: $(CTL) $(CTL_AGENT) $(COMMON)
 $(B)/%.o: %.c
 	$(call say,CC)
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) $(test_flags) -c -o $@ $<
+	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) $(test_flags) -pipe -c -o $@ $<
 
 # make does not see that a flag has changed: what names the version depends on this file.
 $(call obj,$(shell grep -rls --include='*.c' TWINRING_VERSION agent common proxy tests/unit)): Makefile
@@ -131,7 +131,7 @@ recording: all ## record the terminal of the README anew: deploy/doc/images/expa
 
 # --- check: everything, ending in "N passed, N failed" ------------------------------------------------
 .PHONY: check check-unit check-e2e check-long check-mutations check-asan check-tsan check-build-unit check-build-sim
-check: ## the tests for every change: about 11 minutes on two cores
+check: ## the tests for every change: about 10 minutes on two cores
 	@MODE=$(MODE) tests/check.sh
 check-unit: ## unit and simulation tests only
 	@MODE=$(MODE) tests/check.sh unit sim
