@@ -100,8 +100,9 @@ static void zk_server_exec(const struct zk_server *z)
 	dup2(fd, 1);
 	dup2(fd, 2);
 	execlp("java", "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-	       "-XX:-UsePerfData", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
-	       "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp",
+	       "-XX:-UsePerfData", "-XX:+UnlockDiagnosticVMOptions",
+	       "-XX:-BytecodeVerificationRemote", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+	       "-cp",
 	       JARS "zookeeper.jar:" JARS "zookeeper-jute.jar:" JARS "slf4j-api.jar:" JARS
 		    "slf4j-simple.jar:" JARS "netty-all.jar:" JARS "commons-io.jar",
 	       "org.apache.zookeeper.server.quorum.QuorumPeerMain", config, (char *)NULL);
