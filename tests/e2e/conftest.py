@@ -143,7 +143,8 @@ def shared_zookeeper(config):
     """A server for each worker would cost several times as much: Java is slow until it is warm."""
     w = World(0)
     config.add_cleanup(lambda: w.end(keep=bool(os.environ.get("TWINRING_KEEP"))))
-    return w.add(Ensemble(w.dir, "zk")).launch()
+    # All workers wait for it, so it goes first on a busy machine. Without root, nice only warns.
+    return w.add(Ensemble(w.dir, "zk", run=("nice", "-n", "-10"))).launch()
 
 
 @pytest.fixture

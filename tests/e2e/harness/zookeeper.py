@@ -45,6 +45,7 @@ class ZooKeeper(Server):
         self.id = 1
         self.ensemble = []  # lines for the configuration; empty: it is alone
         self.options = []   # more of them
+        self.run = ()       # what goes before the program
 
     def arguments(self):
         self.data.mkdir(exist_ok=True)
@@ -56,7 +57,7 @@ class ZooKeeper(Server):
             "4lw.commands.whitelist=*", "minSessionTimeout=400", "maxSessionTimeout=120000",
             "forceSync=no", "initLimit=25", "syncLimit=15", NO_METRICS, *self.ensemble,
             *self.options, ""]))
-        return [program("java"), *JAVA_OPTIONS, "-cp", CLASSES,
+        return [*self.run, program("java"), *JAVA_OPTIONS, "-cp", CLASSES,
                 "org.apache.zookeeper.server.quorum.QuorumPeerMain", config]
 
     def four_letters(self, word, timeout=10.0):
@@ -88,8 +89,9 @@ class ZooKeeper(Server):
 class Ensemble:
     """One server, or three or five that elect a leader. `servers` are Processes of their own."""
 
-    def __init__(self, workdir, name, size=1, options=()):
+    def __init__(self, workdir, name, size=1, options=(), run=()):
         self.workdir, self.name, self.size, self.options = workdir, name, size, options
+        self.run = run
         self.servers = []
 
     def attach(self, port):
@@ -114,7 +116,7 @@ class Ensemble:
         for i, s in enumerate(self.servers):
             s.port, s.id = free_port(), i + 1
             s.ensemble = lines if self.size > 1 else []
-            s.options = self.options
+            s.options, s.run = self.options, self.run
             s.argv = s.arguments()
         return self.restart()
 
