@@ -142,6 +142,7 @@ GOOD = {
         """,
     "objects": """
         SET ob1 text
+        OBJECT IDLETIME ob1
         SET ob2 12
         RPUSH ob3 a b
         OBJECT ENCODING ob1
@@ -151,7 +152,6 @@ GOOD = {
         OBJECT REFCOUNT ob4
         OBJECT FREQ ob1
         OBJECT FREQ ob4
-        OBJECT IDLETIME ob1
         OBJECT IDLETIME ob4
         OBJECT ENCODING
         OBJECT ENCODING ob1 ob2
