@@ -38,7 +38,7 @@ OWN = {"acl", "auth", "client", "command", "config", "cluster", "info", "lolwut"
 # Replies of which only the type can be compared.
 RANDOM = {"srandmember", "hrandfield", "zrandmember", "randomkey"}
 CLOCK = {"ttl", "pttl", "expiretime", "pexpiretime", "object|idletime", "xpending",
-         "xinfo|consumers", "xinfo|stream"}
+         "xinfo|consumers", "xinfo|stream", "httl", "hpttl", "hexpiretime", "hpexpiretime"}
 # They wait for an element. The argument that says how long; of XREAD it follows BLOCK.
 WAITS = {"blmove": -1, "blpop": -1, "brpop": -1, "brpoplpush": -1, "bzpopmax": -1, "bzpopmin": -1,
          "blmpop": 1, "bzmpop": 1}
@@ -103,6 +103,9 @@ def comparable(name, form, reply):
     if name == "spop":
         return reply if reply[:1] == b"-" else None
     if name in TYPE_ONLY or (name.startswith("xreadgroup") and has(form, b"CLAIM")):  # idle times
+        return reply[:1]
+    # Whether the same lifetime is longer the second time depends on the clock.
+    if name.endswith("expire") and has(form, b"GT"):
         return reply[:1]
     if name in ("sort", "sort_ro") and has(form, b"BY"):  # the BY that is allowed means: unsorted
         return reply[:1]
