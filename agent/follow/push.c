@@ -13,12 +13,12 @@
 #include "common/base/memory.h"
 #include "common/base/path_error.h"
 #include "common/base/scratch.h"
+#include "common/model/topology_message.h"
 #include "common/net/ctlmsg.h"
 
 enum {
 	REFUSED_RETRY_MS = 60000,
 	LEASE_INTERVAL_MIN_MS = 10,
-	LEASE_MAX_MS = 86400000, /* proxies refuse a longer one */
 	WHY_MAX = 256,
 	MISSING_POLL_MS = 100, /* a process that ends takes a moment */
 	STAYS_AWAY_MS = 3000,  /* a service manager starts one again after a second */

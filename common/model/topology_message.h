@@ -9,6 +9,8 @@
 
 #include "common/model/pool/topology.h"
 
+enum { LEASE_MAX_MS = 86400000 }; /* a proxy refuses a longer lease */
+
 /* Parse and validate a whole snapshot ({lineage, epoch, step, version, pools: {NAME: {...}},
  * transitions: {NAME: {phase, next: {...}, ...}}, routes}); pools in the native spelling. On error
  * nothing is allocated, the first problem is in *where_out with a JSON path, and *count_out (may be

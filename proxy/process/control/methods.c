@@ -27,7 +27,7 @@
 #include "proxy/stats/json.h"
 #include "proxy/stats/slowness.h"
 
-enum { ADOPT_WAIT_MS = 2000, ADOPT_POLL_US = 50, LEASE_MAX_MS = 86400000 };
+enum { ADOPT_WAIT_MS = 2000, ADOPT_POLL_US = 50 };
 
 static enum err control_refuse(struct err_at *where_out, const char *where, const char *why)
 {
