@@ -232,7 +232,7 @@ static void link_depose(struct node_link *l, const char *successor)
 }
 
 /* A primary that loses its slots by a failover becomes a replica. One that gives its last slot to
- * another primary may also stay as it is, and keep its subscribers: only it can tell. */
+ * another primary may stay a primary, so the watch waits for that node's own answer. */
 static void note_old_primaries(struct cluster_watch *w, const struct cluster_map *told)
 {
 	const struct cluster_node *teller = &told->nodes[told->teller];

@@ -1,8 +1,8 @@
 /* cluster_watch.h - find the nodes and slots of a Redis Cluster, and keep them up to date.
  *
  * The watch has one connection to each node, and to each seed while no node answers. Every second
- * it asks up to CLUSTER_ASKED_MAX primaries, in turn. After a doubt it asks at once, and while a
- * primary is failing every CLUSTER_HURRY_MS.
+ * it asks up to CLUSTER_ASKED_MAX primaries in turn, and those with moving slots or cached keys.
+ * After a doubt it asks at once, and while a primary is failing every CLUSTER_HURRY_MS.
  *
  * An answer replaces the map, unless its node knows an older epoch, reaches no majority, or has
  * heard only a part of a change. If only such answers come for 3 s, they count all the same. The

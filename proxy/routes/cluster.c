@@ -137,7 +137,8 @@ bool route_is_cluster_leaf(const struct route *r)
 
 /* --- the pool ------------------------------------------------------------------------------ */
 
-/* A transaction without keys goes where channels are, which is at a living node. */
+/* A transaction without keys goes to the node of the channels. The plan picks one that has not
+ * failed. */
 static void cluster_send(const struct route *r, struct request *req)
 {
 	const bool has_key = req->key.n > 0 || req->key_count > 0;

@@ -29,7 +29,7 @@ struct redirection {
 /* Of one value. */
 struct redirection redirection_read(struct slice reply);
 /* Of the whole reply to `req`, which has its bytes in `sent`. Unless the kind is REDIRECTION_NONE,
- * no part of the request has run; but see the next function. */
+ * no part of the request has run. Only a script can fake one: redirection_put_check(). */
 struct redirection redirection_of_request(const struct request *req, struct slice reply);
 /* `reply` is a redirection of `req`. True: a script may have run and returned these very words.
  * `out` then has an EXISTS, which the node turns away if it has turned the script away. */

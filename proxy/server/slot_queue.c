@@ -405,7 +405,7 @@ static void queue_note_refusal(const struct slot_queue *q, bool is_refusing)
 	if (d != NULL) d->is_refusing = is_refusing;
 }
 
-/* The node of the open tries does refuse. So no script has made its reply up. */
+/* The node has really refused a try. So the waiting scripts need no check. */
 static void queue_believe_node(struct slot_queue *q)
 {
 	q->refuser = q->open_at;
