@@ -129,9 +129,18 @@ static void read_move(struct cluster_map *map, const struct cluster_node *node, 
 	map->moves[map->move_count++] = move;
 }
 
+void cluster_map_give_slot(struct cluster_map *map, uint32_t slot, uint16_t owner)
+{
+	struct cluster_node *node = &map->nodes[owner];
+	map->owners[slot] = owner;
+	map->served_count++;
+	node->slot_count++;
+	if (slot > node->last_slot) node->last_slot = slot;
+}
+
 static bool read_slots(struct cluster_map *map, uint16_t index, struct slice words)
 {
-	struct cluster_node *node = &map->nodes[index];
+	const struct cluster_node *node = &map->nodes[index];
 	while (words.n > 0) {
 		struct slice word = cut(&words, ' ');
 		uint64_t first = 0, last = 0;
@@ -144,10 +153,7 @@ static bool read_slots(struct cluster_map *map, uint16_t index, struct slice wor
 		else if (!read_slot(word, &last) || last < first) return false;
 		for (uint64_t slot = first; slot <= last && node->is_primary; slot++) {
 			if (map->owners[slot] != NO_NODE) return false;
-			map->owners[slot] = index;
-			node->slot_count++;
-			if (slot > node->last_slot) node->last_slot = (uint32_t)slot;
-			map->served_count++;
+			cluster_map_give_slot(map, (uint32_t)slot, index);
 		}
 	}
 	return true;

@@ -60,6 +60,9 @@ struct cluster_map *cluster_map_read(struct slice text, const char *asked_host,
 /* Sets *map to NULL; does nothing for NULL. */
 void cluster_map_free(struct cluster_map **map);
 
+/* For a slot that has no owner. `owner`: an index of `nodes`. */
+void cluster_map_give_slot(struct cluster_map *map, uint32_t slot, uint16_t owner);
+
 /* NULL: the map has no such node. */
 const struct cluster_node *cluster_map_node(const struct cluster_map *map, const char *id);
 /* Does this host name the node? */

@@ -302,6 +302,19 @@ static void keep_tellers_address(const struct node_link *l, struct cluster_map *
 	teller->ip = xstrdup(known->ip);
 }
 
+/* A slot gets its first owner without a new epoch, so only that owner can tell that it has none. */
+static void keep_unheard_owners(const struct cluster_map *known, struct cluster_map *told)
+{
+	for (uint32_t slot = 0; known != NULL && slot < SLOT_COUNT; slot++) {
+		if (told->owners[slot] != NO_NODE || known->owners[slot] == NO_NODE) continue;
+		const struct cluster_node *owner =
+		    cluster_map_node(told, known->nodes[known->owners[slot]].id);
+		if (owner != NULL && owner != &told->nodes[told->teller] && owner->is_primary &&
+		    !owner->has_failed)
+			cluster_map_give_slot(told, slot, (uint16_t)(owner - told->nodes));
+	}
+}
+
 static void link_take_map(struct node_link *l, struct cluster_map *told)
 {
 	struct cluster_watch *w = l->watch;
@@ -310,6 +323,7 @@ static void link_take_map(struct node_link *l, struct cluster_map *told)
 	l->moves = told->moves;
 	l->move_count = told->move_count;
 	told->moves = NULL;
+	keep_unheard_owners(w->facts.map, told);
 	demote_old_primaries(w, told);
 	cluster_map_free(&w->facts.map);
 	w->facts.map = told;

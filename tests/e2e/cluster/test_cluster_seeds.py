@@ -30,10 +30,10 @@ def check_serves(c, cluster, value):
     assert [cluster.owner(key).ask("GET", key) for key in KEYS] == [value] * 3
 
 
-def calls(cluster, name):
+def calls(cluster, name, nodes=None):
     """How often all nodes together have run this command."""
     lines = (node.info("INFO", "commandstats").get(f"cmdstat_{name}", "0")
-             for node in cluster.running())
+             for node in nodes or cluster.running())
     return sum(int(re.search(r"\d+", line)[0]) for line in lines)
 
 
@@ -135,6 +135,27 @@ def test_slots_without_an_owner_harm_no_others_and_work_once_they_have_one(world
     cluster.owner(16383).ask("CLUSTER", "ADDSLOTS", 50)
     wait_for(lambda: c.resp("SET", key_in(50), 2) == OK, 30, "the new slot")
     assert cluster.owner(16383).ask("GET", key_in(50)) == b"2"
+
+
+def test_a_node_that_has_not_heard_of_an_owner_takes_no_slot_away(world):
+    """The news of CLUSTER ADDSLOTS spreads without a new epoch."""
+    cluster = RedisCluster(world, replicas=0)
+    owner = cluster.owner(0)
+    slot, others = max(owner.slots()), [node for node in cluster.running() if node is not owner]
+    proxy = world.proxy({"p": cluster.pool()})
+    s = world.add(proxy.raw())
+    assert decode(s.resp("SSUBSCRIBE", key_in(slot)))[-1] == 1
+    before = calls(cluster, "cluster|nodes", others)
+
+    def were_asked_twice():
+        for node in others:  # gossip tells them again and again
+            with node.client() as c:
+                c.resp("CLUSTER", "DELSLOTS", slot)
+        return calls(cluster, "cluster|nodes", others) >= before + 2 * len(others)
+
+    wait_for(were_asked_twice, 60, "the proxy's questions")
+    assert owner.ask("SPUBLISH", key_in(slot), "x") == 1
+    assert decode(s.resp_raw())[-1] == b"x"
 
 
 def test_a_proxy_may_start_before_its_cluster_and_outlives_it(world):
