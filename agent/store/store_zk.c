@@ -771,7 +771,7 @@ bool store_zk_session(struct store *s, int64_t *id_out, char password_out[16])
 	return true;
 }
 
-enum { ZK_LOG_EVERY_US = 5000000 };
+enum { ZK_LOG_EVERY_US = 5000000, ZK_RESOLVE_MS = 1000 };
 
 struct zk_handle {
 	struct zk_keeper *keeper;
@@ -991,6 +991,8 @@ static void zk_keeper_open(struct zk_keeper *k, struct zk_handle *h)
 	h->zh = zookeeper_init2(h->addresses, zk_on_session, (int)c->session_ms, NULL, h,
 				ZOO_NO_LOG_CLIENTENV, zk_log);
 	int problem = errno ? errno : EINVAL;
+	/* By default the library calls getaddrinfo() for each packet, though it gets only numbers. */
+	if (h->zh) zoo_set_servers_resolution_delay(h->zh, ZK_RESOLVE_MS);
 	if (h->zh && c->digest)
 		zoo_add_auth(h->zh, "digest", c->digest, (int)strlen(c->digest), zk_on_auth, NULL);
 	zk_handle_post(h, &(struct mail){ .kind = ZK_OPENED, .fd = problem, .p = h->zh });
