@@ -96,13 +96,15 @@ def test_load_shedding(world, nodes):
 def test_slow_log(nodes):
     node = nodes[3]
     with node.raw() as c:
-        node.store.call("CLIENT", "PAUSE", 600000, "WRITE")
-        c.send(b"DEL slow\r\n")
-        env.wait_for(lambda: b"blocked_clients:1" in node.store.call("INFO", "clients"))
-        assert c.silent(0.1)
-        node.store.call("CLIENT", "UNPAUSE")
-        assert c.resp_raw() == b":0\r\n"
-        env.wait_for(lambda: [b"del", b"slow"] in [e[3] for e in decode(c.resp("SLOWLOG", "GET"))])
+        for _ in range(100):  # a busy proxy may read the command only after the pause
+            node.store.call("CLIENT", "PAUSE", 600000, "WRITE")
+            assert c.send(b"DEL slow\r\n").silent(0.1)
+            node.store.call("CLIENT", "UNPAUSE")
+            assert c.resp_raw() == b":0\r\n"
+            logged = [entry[3] for entry in decode(c.resp("SLOWLOG", "GET"))]
+            if [b"del", b"slow"] in logged:
+                break
+        assert [b"del", b"slow"] in logged
 
 
 def test_fault_injection(world, nodes):
