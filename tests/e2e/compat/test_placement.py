@@ -45,10 +45,11 @@ def make_keys(rng, protocol, tagged):
     wild = bytes(range(0x80, 0x100)) + alphabet
     if protocol == "redis":
         wild += b" \t\0\r"
+    plain, wild = ((letters * 3)[:256] for letters in (alphabet, wild))  # for translate()
     keys = set()
     while len(keys) < KEYS:
         size = 250 if rng.random() < 0.01 else rng.randrange(1, 60)
-        key = bytes(rng.choices(wild if rng.random() < 0.25 else alphabet, k=size))
+        key = rng.randbytes(size).translate(wild if rng.random() < 0.25 else plain)
         if tagged and rng.random() < 0.8:
             key = rng.choice([b"{%d}%s", b"x{%d}y%s", b"{}{%d}%s", b"$%d$%s", b"a{b%d%s", b"}{%d%s",
                               b"a$%d%s"]) % (rng.randrange(1000), key[:200])

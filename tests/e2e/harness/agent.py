@@ -53,7 +53,7 @@ class Agent(Process):
     def write_config(self):
         self.run_dir.mkdir(mode=0o750, exist_ok=True)
         self.state_dir.mkdir(mode=0o750, exist_ok=True)
-        self.config_path.write_text(yaml.safe_dump(self.options, sort_keys=False))
+        self.config_path.write_text(yaml.dump(self.options, Dumper=yaml.CSafeDumper, sort_keys=False))
 
     def begin(self):
         """Start without waiting."""

@@ -175,7 +175,8 @@ class Cluster:
         if self.own_format:
             path.write_text(json.dumps(self._own_file(node, name, spool), indent=1))
             return self.world.add(Proxy(self.world.dir, name, config_path=path))
-        path.write_text(yaml.safe_dump({"dyn_o_mite": self.file_of(node)}, sort_keys=False))
+        doc = {"dyn_o_mite": self.file_of(node)}
+        path.write_text(yaml.dump(doc, Dumper=yaml.CSafeDumper, sort_keys=False))
         program = self.world.dir / "dynomite"
         if not program.is_symlink():
             program.symlink_to(env.PROXY)

@@ -149,7 +149,7 @@ class Proxy(Process):
         if env.UNDER_TEST == "nutcracker":
             text = nutcracker_yaml(self._compat())
         else:
-            text = yaml.safe_dump(self.native(), default_flow_style=False, sort_keys=False)
+            text = yaml.dump(self.native(), Dumper=yaml.CSafeDumper, sort_keys=False)
         tmp = self.config_path.with_suffix(".tmp")
         tmp.write_text(text)
         tmp.rename(self.config_path)
@@ -253,12 +253,8 @@ class Proxy(Process):
 
     def metrics(self):
         """{name{labels}: value} of /metrics."""
-        out = {}
-        for line in self.http("/metrics")[1].splitlines():
-            m = re.match(r"([a-zA-Z_:][\w:]*(?:\{.*\})?) ([^ ]+)$", line)
-            if m:
-                out[m[1]] = float(m[2])
-        return out
+        found = re.findall(r"^([a-zA-Z_:][\w:]*(?:\{.*\})?) (\S+)$", self.http("/metrics")[1], re.M)
+        return {name: float(value) for name, value in found}
 
     def metric(self, name, **labels):
         """Sum of every sample of `name` whose labels match."""

@@ -166,6 +166,7 @@ class RedisCluster:
     def _launch(self, shares, replicas):
         """New nodes, primaries first. Each finds all of them in its file: that is faster than
         CLUSTER MEET."""
+        shares = [_ranges(slots) for slots in shares]
         for attempt in range(TRIES):
             shards = [[self.world.add(Node(self)) for _ in range(1 + replicas)] for _ in shares]
             nodes = [node for rank in zip(*shards) for node in rank]
@@ -183,17 +184,17 @@ class RedisCluster:
 
     def _nodes_file(self, myself, shards, shares):
         lines = []
-        for epoch, (shard, slots) in enumerate(zip(shards, shares), 1):
+        for epoch, (shard, ranges) in enumerate(zip(shards, shares), 1):
             for node in shard:
                 address = f"{node.host}:{node.cluster_port}@{node.bus_port}"
                 if self.program.version >= (7, 2):
                     address = (f"{node.host}:{node.port}@{node.bus_port},,"
                                f"tls-port={node.tls_port or 0},shard-id={shard[0].id[::-1]}")
                 role = "master -" if node is shard[0] else f"slave {shard[0].id}"
-                spans = [f"{first}-{last}" for first, last in _ranges(slots) if node is shard[0]]
+                spans = [f"{first}-{last}" for first, last in ranges if node is shard[0]]
                 flags = f"myself,{role}" if node is myself else role
                 lines.append(" ".join([node.id, address, flags,
-                                       f"0 0 {epoch if slots else 0} connected", *spans]))
+                                       f"0 0 {epoch if ranges else 0} connected", *spans]))
         epoch = len(shards) if any(shares) else 0
         return "\n".join([*lines, f"vars currentEpoch {epoch} lastVoteEpoch 0", ""])
 
