@@ -218,6 +218,9 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if {"node_clients", "browser"} & set(item.fixturenames):
             item.add_marker("slow")
+        quick = item.get_closest_marker("quick_cases")
+        if quick and item.callspec.id not in quick.args:
+            item.add_marker("slow")
     items.sort(key=lambda item: schedule.place(item.nodeid))
     yield
     items[:] = share_of(items, "TWINRING_SHARE")
@@ -245,6 +248,7 @@ def pytest_xdist_make_scheduler(config, log):
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: more than about 20 s in full size; see check-long")
     config.addinivalue_line("markers", "slow: only in check-long: it takes long, or needs its packages")
+    config.addinivalue_line("markers", "quick_cases(*ids): the test's other cases are slow")
     config.addinivalue_line("markers", "alone: measures latency, or needs two cores; check-long runs nothing beside it")
     for program in (env.PROXY, AGENT):
         if env.UNDER_TEST == "twinring" and not program.exists():

@@ -146,6 +146,8 @@ KINDS = [*OF_REDIS, LocalMemcached]
 
 @pytest.mark.parametrize("end", ["ok", "undone"])
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.quick_cases("LocalRedis-undone", "LocalMemcached-ok",
+                         "ClientCache-ok", "BroadcastCache-undone")
 def test_a_ring_change_and_its_abort(world, kind, end):
     *old, new = world.servers(kind.protocol, 3)
     cache = kind(world, old, mode="storage" if kind in OF_REDIS else "cache",

@@ -227,6 +227,7 @@ BENCH = "ping,set,get,incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lra
 
 
 @pytest.mark.parametrize("extra", [[], ["-P", "16"], ["-r", "1000", "-3"]], ids=lambda e: "".join(e))
+@pytest.mark.quick_cases("", "-P16")
 def test_redis_benchmark(rd, extra):
     out = run(["redis-benchmark", "-h", rd[0], "-p", rd[1], "-t", BENCH, "-n", "2000", "-c", "20",
                "--csv", *extra], timeout=120)

@@ -80,6 +80,7 @@ def ask_all(conns, request_of, reply_of):
 
 @pytest.mark.long
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
+@pytest.mark.quick_cases("redis")
 def test_8000_clients(world, protocol):
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     need = CLIENTS + 500

@@ -40,6 +40,7 @@ def apply(control, version, pools):
 @pytest.mark.long
 @pytest.mark.parametrize("protocol", ["memcached", "redis"])
 @pytest.mark.parametrize("by", ["control", "hup"])
+@pytest.mark.quick_cases("control-memcached", "hup-redis")
 def test_a_hundred_swaps(world, protocol, by):
     servers = world.servers(protocol, 4)
     cycle = topologies(servers, protocol)

@@ -239,7 +239,8 @@ def test_a_backup_made_while_a_pool_did_not_exist(world):
     site.calm()
 
 
-@pytest.mark.parametrize("restarts", [pytest.param(False, marks=pytest.mark.slow), True])
+@pytest.mark.slow
+@pytest.mark.parametrize("restarts", [False, True])
 def test_a_backup_brings_back_a_removed_store_whose_keys_have_moved_since(world, restarts):
     """It comes back with its last ring. With the backup's ring, proxies would refuse it for good."""
     site = Site(world)

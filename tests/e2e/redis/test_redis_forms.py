@@ -358,6 +358,7 @@ ODD_RESP = [b":1\r\n", b"$-1\r\n", b"*1\r\n$1\r\nx\r\n", b"$1\r\nxyz\r\n", b"$99
 
 
 @pytest.mark.parametrize("state", STATES)
+@pytest.mark.quick_cases("plain", "multi")
 def test_wrong_commands_in_each_state(world, state):
     """Each command with too few and too many arguments, with those of another one, and in odd RESP."""
     single, *servers = world.redis(4, options=REDIS)

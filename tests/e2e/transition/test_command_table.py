@@ -65,6 +65,7 @@ def test_the_manual_lists_every_allowed_difference():
 
 
 @pytest.mark.parametrize("mode", MODES)
+@pytest.mark.quick_cases("storage")
 def test_a_sample_for_redis(world, capfd, mode):
     trial = Trial(world, RedisKeys(world, "redis-server"), mode,
                   ("forward", "abort")[world.seed % 2], LAYOUTS[world.seed // 2 % 2])

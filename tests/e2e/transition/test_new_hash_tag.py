@@ -40,6 +40,7 @@ def check_scripts(client, tags, total):
 
 
 @pytest.mark.parametrize("before, mode", [(1, "storage"), (2, "storage"), (2, "cache")])
+@pytest.mark.quick_cases("2-storage")
 def test_scripts_get_their_keys_from_every_server(world, before, mode):
     """With two old servers, the key that a script names often stays where it is."""
     servers = world.redis(3)

@@ -47,6 +47,7 @@ def in_dual(world, *make, **rules):
 
 @pytest.mark.parametrize("options", [[], ["--rename-command", "RESTORE", ""]],
                          ids=["large", "no_restore"])
+@pytest.mark.quick_cases("large")
 def test_every_type_goes_by_its_contents_and_back(world, options):
     """Proxies copy a third of the keys, the mover the others."""
     [old], [new], [reference] = world.redis(options=options), world.redis(options=options), \

@@ -200,6 +200,7 @@ def barrier(plane):
 
 
 @pytest.mark.parametrize("phase", FORWARD)
+@pytest.mark.quick_cases("prepare", "dual")
 def test_row_75_aborted_in(world, plane, phase):
     g = Growth(world, plane)
     ring = plane.state()["ring"]

@@ -86,6 +86,7 @@ def finish(pool, servers, state="ok"):
 @pytest.mark.parametrize("mode, options, slices", [
     ("storage", [], 1), ("storage", [], 16), ("storage", NO_TRACKING, 1), ("cache", [], 1)],
     ids=["store", "slices", "no_tracking", "cache"])
+@pytest.mark.quick_cases("store", "cache")
 def test_jobs_keep_their_data_forward_and_back(world, mode, options, slices):
     """A client adds and takes jobs through all steps of the change and of its abort."""
     servers = world.redis(4, options=options)

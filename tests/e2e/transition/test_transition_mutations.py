@@ -68,6 +68,7 @@ SCENES = {"NOSCRUB": ("redis", grow_with_junk, {"deletes": 0}), "EARLYDRAIN": ("
 
 
 @pytest.mark.parametrize("rule", SCENES)
+@pytest.mark.quick_cases("EARLYDRAIN")
 def test_scene_is_clean(world, zookeeper, monkeypatch, rule):
     protocol, scene, load_options = SCENES[rule]
     c = cluster(world, zookeeper, protocol, monkeypatch, None, **load_options)

@@ -66,11 +66,11 @@ def run(world, ensemble, kind, nemesis, phase, seed):
     return c
 
 
-CHOSEN = [("store", "coordinator", "dual"), ("store", "agent", "hold"), ("store", "proxy", "dual"),
-          ("memcached", "server", "dual"), ("store", "cut", "dual"), ("store", "abort", "drain")]
 ALL = [(k, n, p) for n in NEMESES for p in FORWARD for k in KINDS]
 
 
-@pytest.mark.parametrize("kind, nemesis, phase", ALL if LONG else CHOSEN)
+@pytest.mark.parametrize("kind, nemesis, phase", ALL)
+@pytest.mark.quick_cases("store-coordinator-dual", "store-proxy-dual",
+                         "store-cut-dual", "memcached-server-dual")
 def test_nemesis(world, ensemble, seed, kind, nemesis, phase):
     run(world, ensemble, kind, nemesis, phase, seed)

@@ -38,6 +38,7 @@ def clean(scene):
 
 
 @kinds
+@pytest.mark.quick_cases("memcached", "storage")
 def test_there_and_back(world, protocol, storage):
     """3 -> 5 -> 3 servers: nobody notices."""
     scene = Scene(world, protocol, 5, range(3), range(5), storage, ttls=5).go()
