@@ -184,6 +184,18 @@ def test_macros_that_compute(world):
     assert status == 3 and f"checked.json:2:11: error: the file fails here: host {r.ask('hostid')}." in said
 
 
+@pytest.mark.slow
+def test_macros_can_make_100000_servers(world):
+    servers = {"type": "transform", "dictionary": "@range(@int(1000), @int(1999))", "itemName": "port",
+               "itemTransform": "10.0.0.%host%:%port%"}
+    hosts = {f"p{i}": i for i in range(100)}
+    status, said = check(world, {
+        "pools": {"type": "transform", "dictionary": hosts, "itemName": "host",
+                  "itemTransform": {"servers": servers}},
+        "route": {"type": "HashRoute", "children": [f"PoolRoute|{name}" for name in hosts]}})
+    assert status == 0, said
+
+
 # --- pools -----------------------------------------------------------------------------------------
 
 def test_pools_that_stand_elsewhere(world):
