@@ -202,13 +202,14 @@ class System:
                 f"zk:{ZOOKEEPER_IP}:{ZOOKEEPER_PORT}/twinring", *map(str, words)]
 
     def ctl(self, *words, timeout=60):
-        """(exit status, output); for what is done before and after the chaos."""
+        """(exit status, output); for what is done before and after the chaos. The output has
+        standard error only after a failure."""
         try:
             r = subprocess.run(self.ctl_arguments(*words), capture_output=True, text=True,
                                timeout=timeout)
         except subprocess.TimeoutExpired:
             return -1, "twinringctl did not end"
-        return r.returncode, r.stdout + r.stderr
+        return r.returncode, r.stdout + (r.stderr if r.returncode else "")
 
     def status(self, pool):
         """What `twinringctl status -j` says about a pool; None while nobody can say it. Without a coordinator
