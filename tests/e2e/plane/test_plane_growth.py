@@ -15,6 +15,9 @@ from harness.replicated_store import HEALTH, Shard
 
 ROUNDS = 2  # until the first figures; then nine times as many
 GROWTH_MAX = 1.2
+# The C library grows a thread's heap once during some ring change, and keeps its free end.
+# The first rounds may miss that. The figure of the memory in use has no such allowance.
+ALLOWANCE = {"proxy kB": 1024}
 KEYS = [b"key:%d" % i for i in range(200)]
 MOVING = {"transition": "two_ring", "moving": PATIENT_MOVING}
 
@@ -147,6 +150,7 @@ class Site:
             looks.append({f"{name} {what}": value
                           for name, p in (("proxy", self.proxy), ("agent", self.agent))
                           for what, value in (("kB", own_kb(p)), ("descriptors", p.fds()))})
+            looks[-1]["proxy kB in use"] = self.proxy.metric("twinring_heap_bytes") // 1024
             return len(looks) >= 80
         wait_for(look, 60, "the figures", every=0.1)
         return {what: min(one[what] for one in looks) for what in looks[0]}
@@ -162,4 +166,5 @@ def test_ten_times_the_rounds_need_no_more_memory_or_descriptors(world, plane):
             figures.append(site.figures())
             print(f"{number + 1} rounds, {site.operations} commands: {figures[-1]}", flush=True)
     first, last = figures[0], figures[-1]
-    assert all(last[what] <= GROWTH_MAX * first[what] for what in first), (first, last)
+    for what in first:
+        assert last[what] <= GROWTH_MAX * first[what] + ALLOWANCE.get(what, 0), (first, last)
