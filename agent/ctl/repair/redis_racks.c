@@ -200,8 +200,9 @@ static void part_queue_dump(struct key_write *p)
 	char ttl[NUMBER_CHARS];
 	const struct slice key = p->order->key;
 	const bool is_large = p->order->at_target->bytes > DUMP_BYTES_MAX;
-	/* To RESTORE, 0 means for ever. */
-	snprintf(ttl, sizeof(ttl), "%llu", p->left_ms < 0 ? 0 : (unsigned long long)p->left_ms + 1);
+	/* To RESTORE, 0 means for ever. It adds its time to a lifetime, and the sum must fit. */
+	const int64_t left_ms = p->left_ms < INT64_MAX / 2 ? p->left_ms : INT64_MAX / 2;
+	snprintf(ttl, sizeof(ttl), "%lld", left_ms < 0 ? 0 : (long long)left_ms + 1);
 	const struct slice restore[] = { SLICE("RESTORE"), key, slice_of(ttl),
 					 scratch_slice(&p->dump), SLICE("REPLACE") };
 	const struct slice remove[] = { slice_of(is_large ? "UNLINK" : "DEL"), key };

@@ -79,6 +79,14 @@ def pairs(words):
     return [word for w in words for word in (w, w)]
 
 
+def test_a_key_with_the_latest_date_is_repaired(cluster):
+    put(cluster, (1, 3), [("SET", "k", "new", "PXAT", 2**63 - 1)])
+    put(cluster, (2,), [("SET", "k", "old")])
+    assert repair(cluster)["repaired"] == 1
+    assert store_of(cluster, 2, "k").call("GET", "k") == bulk(b"new")
+    assert compare(cluster, "--check")["differ"] == 0
+
+
 def test_contents_and_lifetimes_of_every_type_are_compared_and_repaired(cluster):
     many = numbers(700)
     put(cluster, (1, 2, 3), [

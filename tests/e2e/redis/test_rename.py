@@ -114,6 +114,21 @@ def test_the_same_replies_and_events_as_redis(world):
     assert play(proxy) == play(single)
 
 
+def test_the_latest_dates_are_kept(world):
+    """Lua rounds such a lifetime to a multiple of 1,024 ms, up or down."""
+    servers = world.redis(2)
+    proxy = world.proxy({"p": pool("redis", servers, **OPTIONS)})
+    (a, copy, _), (b, _, _) = keys_by_server(proxy, servers)
+    with proxy.raw() as c:
+        for date in [2**62, 2**53, 2**63 - 5000, *[2**63 - 1] * 12]:
+            assert c.resp("SET", a, "v", "PXAT", date) == c.resp("RENAME", a, b) == OK
+            assert c.resp("COPY", b, copy, "REPLACE") == b":1\r\n"
+            assert decode(c.resp("MGET", a, b, copy)) == [None, b"v", b"v"]
+            for key in (b, copy):
+                assert abs(decode(c.resp("PEXPIRETIME", key)) - date) < 60_000
+            assert c.silent(0.1)
+
+
 def test_of_two_renames_one_succeeds(world):
     servers = world.redis(2)
     proxy = world.proxy({"p": pool("redis", servers, **OPTIONS)})

@@ -6,6 +6,7 @@ local expected = ARGV[2] -- the stamp that the key must have; '*': any
 local lifetime = ARGV[3]
 local value = ARGV[4] -- empty: take back a key that was missing
 
+--include parts/date_in.lua
 --include parts/stamp.lua
 
 local spare = REDIS_RENAME_SPARE_KEY
@@ -21,7 +22,11 @@ end
 if value == '' then
 	redis.call('RENAME', key, spare)
 else
-	redis.call('RESTORE', spare, lifetime, value, 'REPLACE')
+	if tonumber(lifetime) < 2 ^ 62 then
+		redis.call('RESTORE', spare, lifetime, value, 'REPLACE')
+	else -- the server would add its time, and the sum could overflow
+		redis.call('RESTORE', spare, date_in(lifetime), value, 'REPLACE', 'ABSTTL')
+	end
 	local reply = verb == 'COPY' and redis.pcall('COPY', spare, key, 'REPLACE')
 		or redis.pcall('RENAME', spare, key)
 	if type(reply) == 'table' and reply.err then
