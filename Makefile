@@ -131,7 +131,7 @@ recording: all ## record the terminal of the README anew: deploy/doc/images/expa
 
 # --- check: everything, ending in "N passed, N failed" ------------------------------------------------
 .PHONY: check check-unit check-e2e check-long check-mutations check-asan check-tsan check-build-unit check-build-sim
-check: ## the tests for every change: about 11 minutes on two cores
+check: ## the tests for every change: about 9 minutes on two cores
 	@MODE=$(MODE) tests/check.sh
 check-unit: ## unit and simulation tests only
 	@MODE=$(MODE) tests/check.sh unit sim
