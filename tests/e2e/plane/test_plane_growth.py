@@ -15,9 +15,6 @@ from harness.replicated_store import HEALTH, Shard
 
 ROUNDS = 2  # until the first figures; then nine times as many
 GROWTH_MAX = 1.2
-# The C library grows a thread's heap once during some ring change, and keeps its free end.
-# The first rounds may miss that. The figure of the memory in use has no such allowance.
-ALLOWANCE = {"proxy kB": 1024}
 KEYS = [b"key:%d" % i for i in range(200)]
 MOVING = {"transition": "two_ring", "moving": PATIENT_MOVING}
 
@@ -166,5 +163,4 @@ def test_ten_times_the_rounds_need_no_more_memory_or_descriptors(world, plane):
             figures.append(site.figures())
             print(f"{number + 1} rounds, {site.operations} commands: {figures[-1]}", flush=True)
     first, last = figures[0], figures[-1]
-    for what in first:
-        assert last[what] <= GROWTH_MAX * first[what] + ALLOWANCE.get(what, 0), (first, last)
+    assert all(last[what] <= GROWTH_MAX * first[what] for what in first), (first, last)
