@@ -991,7 +991,7 @@ static void zk_keeper_open(struct zk_keeper *k, struct zk_handle *h)
 	h->zh = zookeeper_init2(h->addresses, zk_on_session, (int)c->session_ms, NULL, h,
 				ZOO_NO_LOG_CLIENTENV, zk_log);
 	int problem = errno ? errno : EINVAL;
-	/* By default the library calls getaddrinfo() for each packet, even for numbers. */
+	/* By default the library calls getaddrinfo() for each packet, even for IP addresses. */
 	if (h->zh) zoo_set_servers_resolution_delay(h->zh, ZK_RESOLVE_MS);
 	if (h->zh && c->digest)
 		zoo_add_auth(h->zh, "digest", c->digest, (int)strlen(c->digest), zk_on_auth, NULL);

@@ -302,7 +302,8 @@ static void keep_tellers_address(const struct node_link *l, struct cluster_map *
 	teller->ip = xstrdup(known->ip);
 }
 
-/* A slot gets its first owner without a new epoch, so only that owner can tell that it has none. */
+/* CLUSTER ADDSLOTS does not raise the epoch, so a node may not know a slot's owner yet. The slot
+ * keeps its known owner, unless that owner gave the answer, has failed or is no primary now. */
 static void keep_unheard_owners(const struct cluster_map *known, struct cluster_map *told)
 {
 	for (uint32_t slot = 0; known != NULL && slot < SLOT_COUNT; slot++) {

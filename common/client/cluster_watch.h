@@ -6,8 +6,8 @@
  *
  * An answer replaces the map, unless its node knows an older epoch, reaches no majority, or has
  * heard only a part of a change. If only such answers come for 3 s, they count all the same. A slot
- * keeps its owner when another node knows none. The watch goes to another Cluster only if most
- * seeds lead there, and the old nodes are gone or have been silent for a minute.
+ * keeps its owner if another node reports it as unassigned. The watch goes to another Cluster only
+ * if most seeds lead there, and the old nodes are gone or have been silent for a minute.
  *
  * Threads:   the loop's. `on_change` comes from a timer; it must not free the watch.
  * Ownership: all settings are copied. The facts are valid until the loop runs again.

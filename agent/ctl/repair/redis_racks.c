@@ -200,7 +200,7 @@ static void part_queue_dump(struct key_write *p)
 	char ttl[NUMBER_CHARS];
 	const struct slice key = p->order->key;
 	const bool is_large = p->order->at_target->bytes > DUMP_BYTES_MAX;
-	/* To RESTORE, 0 means for ever. It adds its time to a lifetime, and the sum must fit. */
+	/* To RESTORE, 0 means for ever. The clock plus the lifetime must fit into 63 bits. */
 	const int64_t left_ms = p->left_ms < INT64_MAX / 2 ? p->left_ms : INT64_MAX / 2;
 	snprintf(ttl, sizeof(ttl), "%lld", left_ms < 0 ? 0 : (long long)left_ms + 1);
 	const struct slice restore[] = { SLICE("RESTORE"), key, slice_of(ttl),

@@ -59,7 +59,7 @@ def test_a_write_crosses_once(world, protocol, level):
                 else b"set %s 0 0 100\r\n%s\r\n" % (k, value) for k in keys]
 
     def count(node):
-        """memcached loses a key again whose write was late, so this counts what it has stored."""
+        """The proxy deletes a memcached key whose write was late, so this counts the writes."""
         if protocol == "redis":
             return decode(node.store.call("DBSIZE"))
         return int(node.store.stats()["total_items"])

@@ -24,7 +24,7 @@ if value == '' then
 else
 	if tonumber(lifetime) < 2 ^ 62 then
 		redis.call('RESTORE', spare, lifetime, value, 'REPLACE')
-	else -- the server would add its time, and the sum could overflow
+	else -- the clock plus this lifetime could overflow, so RESTORE gets a date
 		redis.call('RESTORE', spare, date_in(lifetime), value, 'REPLACE', 'ABSTTL')
 	end
 	local reply = verb == 'COPY' and redis.pcall('COPY', spare, key, 'REPLACE')
