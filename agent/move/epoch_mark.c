@@ -34,8 +34,10 @@ struct mark_node {
 	bool left;	  /* it is not in the ring in force any more     */
 	const struct pool_spec *pool;
 	const struct server_spec *spec;
-	struct endpoint endpoint; /* of `conn`; a copy */
-	bool is_replica;	  /* only its connections are closed, and it may fail */
+	struct endpoint endpoint;	 /* of `conn`; a copy */
+	bool is_replica;		 /* only its connections are closed, and it may fail */
+	bool notes_run;			 /* it is a target of a store */
+	char history[LABEL_PROCESS_MAX]; /* stands for the run id, unless it is empty */
 	struct replica_wait replica_wait;
 	bool wait_is_due; /* replica_wait has failed, and is to be repeated */
 	struct server_conn *conn;
@@ -58,6 +60,7 @@ struct epoch_mark {
 	enum epoch_task task;
 	struct topology *pools; /* copies of from and to */
 	char *mark;
+	bool back, mark_is_in_use;
 	bool labelled;
 	struct label_order order;
 	char **spared;
@@ -344,6 +347,39 @@ static void mark_write(struct mark_node *n)
 		 n->e->mark, n->e->labelled ? "1" : "0");
 }
 
+static void mark_write_with_run(struct mark_node *n, struct slice run)
+{
+	const struct epoch_mark *e = n->e;
+	struct scratch name = { 0 };
+	redis_import_put_run_name(&name,
+				  &(struct redis_import){ .mark = e->mark, .back = e->back });
+	server_conn_ask_words(n->conn, set_on_answer, n,
+			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_mark_write), SLICE("3"),
+					 SLICE(REDIS_EPOCH_KEY), SLICE(REDIS_LABEL_KEY),
+					 scratch_slice(&name), slice_of(e->mark), SLICE("1"), run,
+					 slice_of(e->mark_is_in_use ? "1" : "0")));
+	scratch_fini(&name);
+}
+
+static void token_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mark_node *n = ctx;
+	if (!node_goes_on(n, a)) return;
+	if (resp_is_error(a->bytes)) node_refused(n, "SCRIPT LOAD", a->bytes);
+	else mark_write_with_run(n, resp_text(a->bytes));
+}
+
+static void info_on_answer(void *ctx, const struct server_answer *a)
+{
+	struct mark_node *n = ctx;
+	if (!node_goes_on(n, a)) return;
+	const struct slice id = redis_info_field(resp_text(a->bytes), SLICE("run_id"));
+	if (id.n > 0) mark_write_with_run(n, n->history[0] ? slice_of(n->history) : id);
+	else if (resp_is_error(a->bytes) && !redis_refuses_command(a->bytes))
+		node_refused(n, "INFO", a->bytes);
+	else redis_load_token(n->conn, token_on_answer, n);
+}
+
 /* --- cleaning ------------------------------------------------------------------------------ */
 
 static const char *mark_pool(const struct epoch_mark *e)
@@ -418,7 +454,10 @@ static void node_begin(struct mark_node *n)
 			 REDIS_LABEL_KEY, n->e->mark, mark_pool(n->e));
 		break;
 	case EPOCH_WRITE:
-	case EPOCH_WRITE_AND_KILL: mark_write(n); break;
+	case EPOCH_WRITE_AND_KILL:
+		if (n->notes_run) NODE_ASK(n, info_on_answer, "INFO", "server");
+		else mark_write(n);
+		break;
 	}
 }
 
@@ -485,12 +524,16 @@ static struct mark_node *node_connect(struct epoch_mark *e, const struct pool_sp
 }
 
 static void node_add(struct epoch_mark *e, const struct epoch_mark_plan *plan,
-		     const struct pool_spec *pool, const struct server_spec *s)
+		     const struct pool_spec *pool, const struct server_spec *s, bool is_target)
 {
+	const struct primary_place *primary = primary_watch_find(plan->primaries, s);
 	struct server_peer peer = { .timeout_ms = e->timeout_ms };
 	if (e->task == EPOCH_LABEL_AND_KILL) peer.retry_ms = LOST_RETRY_MS;
 	primary_watch_aim(plan->primaries, pool, s, &peer);
-	node_connect(e, pool, s, peer);
+	struct mark_node *n = node_connect(e, pool, s, peer);
+	n->notes_run = is_target && e->labelled && e->task == EPOCH_WRITE_AND_KILL;
+	if (primary && replica_rule_of(pool, s) == REPLICA_RULE_BY_KEY)
+		memcpy(n->history, primary->history, sizeof(n->history));
 }
 
 /* A proxy that does not follow would go on reading moved keys at a replica. When it connects again,
@@ -551,15 +594,16 @@ static void nodes_add(struct epoch_mark *e, const struct epoch_mark_plan *plan)
 	/* Sentinel may name a primary that is none of the listed copies. */
 	const size_t most = 2 * ((size_t)count_copies(from) + count_copies(to));
 	e->nodes = xcalloc(most + 1, sizeof(*e->nodes));
-	for (uint32_t i = 0; i < from->server_count; i++)
-		if (!is_lost(plan, &from->servers[i]) &&
-		    !is_out_of_cache(plan, from, &from->servers[i]))
-			node_add(e, plan, from, &from->servers[i]);
+	for (uint32_t i = 0; i < from->server_count; i++) {
+		const struct server_spec *s = &from->servers[i];
+		if (is_lost(plan, s) || is_out_of_cache(plan, from, s)) continue;
+		node_add(e, plan, from, s, plan->back || pool_has(plan, to, s, from->redis_db));
+	}
 	for (uint32_t i = 0; i < to->server_count; i++) {
 		const struct server_spec *s = &to->servers[i];
 		bool known = pool_has(plan, from, s, to->redis_db);
 		if (known || is_lost(plan, s) || is_out_of_cache(plan, to, s)) continue;
-		node_add(e, plan, to, s);
+		node_add(e, plan, to, s, !plan->back);
 		e->nodes[e->node_count - 1].left = mark_is_patient(e);
 	}
 }
@@ -620,6 +664,8 @@ struct epoch_mark *epoch_mark_start(struct io_loop *l, const struct epoch_mark_p
 	e->loop = l;
 	e->task = plan->task;
 	e->mark = copy_text(plan->mark);
+	e->back = plan->back;
+	e->mark_is_in_use = plan->mark_is_in_use;
 	e->labelled = plan->label != NULL;
 	if (e->labelled) {
 		e->order = *plan->label;

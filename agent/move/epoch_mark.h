@@ -6,6 +6,10 @@
  * arrive. Plain commands that a dead proxy has left in the socket of a server that had halted are
  * discarded by closing that connection. That also makes every proxy read the label again.
  *
+ * With the mark a store's target gets a note of which process it is. Both are one write, so every
+ * snapshot that has the mark has the note, and the mover learns of each restart
+ * (mover_redis_save.h).
+ *
  * Where a server refuses CLIENT KILL, the task waits instead: until the server has run what had
  * arrived, and until every proxy has to read the label again (LABEL_REREAD_MS in label.h).
  *
@@ -42,6 +46,9 @@ struct epoch_mark_plan {
 	const struct pool_spec *from, *to; /* their servers are the nodes; with EPOCH_LABEL and
 					    * EPOCH_CLEAN `from` is in force                */
 	const char *mark;
+	/* For a store with EPOCH_WRITE_AND_KILL: */
+	bool back;	     /* keys go to `from`                        */
+	bool mark_is_in_use; /* keys have moved under this mark already */
 	/* For a store: each server gets this label before anything else; with EPOCH_WRITE its label
 	 * is only read: no mark is written for a ring that is in force already. NULL: no labels. */
 	const struct label_order *label;

@@ -33,10 +33,10 @@
  * must not bring back old copies of the keys that they are about to get.
  *
  * A target that was restarted meanwhile may have lost keys. Its run id, which was written to it
- * beside the mark, shows that. The job then fails as if the mark were gone, the transition goes on
- * under a new mark, and the copies are moved again where the target lacks them. Without INFO a
- * token (agent/server/redis_needs.h) takes the place of the run id. Where the coordinator
- * promotes replicas, the server's history (agent/server/primary_watch.h) does. */
+ * together with the mark (epoch_mark.h), shows that. The job then fails as if the mark were gone,
+ * the transition goes on under a new mark, and the copies are moved again where the target lacks
+ * them. Without INFO a token (agent/server/redis_needs.h) takes the place of the run id. Where the
+ * coordinator promotes replicas, the server's history (agent/server/primary_watch.h) does. */
 
 enum {
 	SECOND_US = 1000000,
@@ -111,8 +111,7 @@ static void run_ask(struct mover_node *n, struct slice run)
 {
 	struct redis_import im = mover_import(n->m);
 	struct scratch name = { 0 };
-	redis_import_put_name(&name, REDIS_MOVED_PREFIX, &im);
-	scratch_printf(&name, ":%s", im.mark);
+	redis_import_put_run_name(&name, &im);
 	server_conn_ask_words(n->conn, run_on_answer, n,
 			      RESP_WORDS(SLICE("EVAL"), slice_of(lua_note_run_id), SLICE("2"),
 					 SLICE(REDIS_EPOCH_KEY), scratch_slice(&name),

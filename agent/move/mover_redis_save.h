@@ -10,8 +10,8 @@
 
 #include "agent/move/mover_impl.h"
 
-/* Write to a target which process it is. If another process was there before under this mark, the
- * keys that it got may be lost, and the job fails. */
+/* If another process of this target has taken the mark, the keys that it got may be lost, and the
+ * job fails. A mark of an earlier release names no process: then the present one is noted. */
 void mover_save_check_run(struct mover_node *n);
 /* STAGE_SAVE and STAGE_DROP; true: both are done. */
 bool mover_save_turn(struct mover *m, uint64_t now_us);

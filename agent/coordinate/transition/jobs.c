@@ -391,6 +391,9 @@ static void mark_begin(struct job *b, enum epoch_task task, const char *mark, ui
 					.from = &j->ring->pools[0],
 					.to = fence ? &j->ring->pools[0] : &j->next->pools[0],
 					.mark = mark,
+					.back = j->state.transition->back,
+					.mark_is_in_use =
+					    rules->mark && strcmp(mark, rules->mark) == 0,
 					.label = rules->storage ? &order : NULL,
 					.spared = names,
 					.spared_count = (uint32_t)count,

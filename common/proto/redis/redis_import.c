@@ -24,6 +24,12 @@ void redis_import_put_name(struct scratch *out, const char *prefix, const struct
 	if (im->back) scratch_puts(out, SLICE("-r"));
 }
 
+void redis_import_put_run_name(struct scratch *out, const struct redis_import *im)
+{
+	redis_import_put_name(out, REDIS_MOVED_PREFIX, im);
+	scratch_printf(out, ":%s", im->mark);
+}
+
 static void put_own_key(struct scratch *out, const char *prefix, const struct redis_import *im)
 {
 	size_t epoch = strcspn(im->mark, ".");

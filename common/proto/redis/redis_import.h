@@ -156,6 +156,9 @@ void redis_import_put_records(struct scratch *out, const struct redis_import *im
 			      uint32_t key_count);
 /* The names of our own keys: "twinring:moved:7-r", "twinring:kept:7-r". */
 void redis_import_put_name(struct scratch *out, const char *prefix, const struct redis_import *im);
+/* The key that says which process of a store's target has taken the mark: "twinring:moved:7:7.2".
+ */
+void redis_import_put_run_name(struct scratch *out, const struct redis_import *im);
 
 /* For redis_batch.c, redis_pieces.c and redis_tags.c. */
 /* EVAL with the arguments that all scripts have; the caller appends `more`. */

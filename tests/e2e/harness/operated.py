@@ -56,17 +56,18 @@ class OperatedPool:
 
     def ctl(self, *words):
         """Run a command that must succeed, and return its output."""
-        done = self._run(*words)
+        done = self.try_ctl(*words)
         assert done.returncode == 0, (words, done.stdout, done.stderr)
         return done.stdout
 
     def warnings(self, *words):
         """As ctl(), but with what the command says on stderr."""
-        done = self._run(*words)
+        done = self.try_ctl(*words)
         assert done.returncode == 0, (words, done.stdout, done.stderr)
         return done.stdout + done.stderr
 
-    def _run(self, *words):
+    def try_ctl(self, *words):
+        """Run a command that may fail, and return the finished process."""
         argv = [self.ctl_program, "--source", f"file:{self.tree}", "--run-dir", self.agent.run_dir,
                 *words]
         return subprocess.run([str(a) for a in argv], capture_output=True, text=True, check=False,
@@ -106,8 +107,10 @@ class OperatedPool:
 
     def wait_at_rest(self, state="ok", seconds=120):
         """state: "ok", or "undone" after an abort."""
-        self.wait(lambda: self._read("status").get("state") == state and not self.transition(),
-                  f"state {state}", seconds)
+        self.wait(lambda: self.is_at_rest(state), f"state {state}", seconds)
+
+    def is_at_rest(self, state="ok"):
+        return self._read("status").get("state") == state and not self.transition()
 
     def wait(self, condition, what, seconds=60):
         """As wait_for(), but a failure shows the status."""

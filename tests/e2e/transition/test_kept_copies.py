@@ -20,6 +20,23 @@ def wait_served(client, key):
     wait_for(lambda: client.resp("EXISTS", key)[:1] == b":", 20, "the proxy to reach the server")
 
 
+def replace_until_marked(pool, new):
+    """Begin to replace s0. The agent dies when the servers have the first mark."""
+    pool.agent.env = {**(pool.agent.env or {}), "TWINRING_FAILPOINT": "mark done"}
+    pool.upgrade(pool.agent)
+    pool.ctl("replace", "p", "s0", new.text)
+    wait_for(lambda: not pool.agent.alive(), 60, "the failpoint")
+    del pool.agent.env["TWINRING_FAILPOINT"]
+
+
+def resume_to_the_end(pool):
+    def has_ended():
+        if pool.transition().get("paused"):
+            pool.try_ctl("transition", "resume", "p")  # it fails if the last one has just worked
+        return pool.is_at_rest()
+    pool.wait(has_ended, "the end of the change")
+
+
 @pytest.mark.parametrize("back", [False, True], ids=["forward", "back"])
 def test_commands_find_the_keys_that_the_target_has_lost(world, back):
     """The first proxy remembers that it has moved the keys, and the second does not."""
@@ -67,6 +84,49 @@ def test_a_script_that_only_reads_loses_no_key(world):
     pool.ctl("transition", "resume", "p")
     pool.wait_at_rest()
     assert len(decode(new.call("KEYS", "{q}*"))) == len(keys)
+
+
+@pytest.mark.parametrize("refuses_info", [False, True], ids=["run id", "token"])
+def test_a_snapshot_from_before_the_first_move_loses_no_key(world, refuses_info):
+    """It has the mark. The next coordinator has never seen the process that got the keys."""
+    old, = world.redis(1)
+    new, = world.redis(1, options=["--rename-command", "INFO", ""] if refuses_info else [])
+    pool = OperatedPool(world, "redis", [old], mode="storage", moving={"keys_per_s": 1})
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    keys = [f"key{i}" for i in range(50)]
+    assert set(client.resp_all([("SET", key, 1) for key in keys])) == {b"+OK\r\n"}
+    replace_until_marked(pool, new)
+    assert new.call("SAVE") == b"+OK\r\n"
+    pool.agent.launch()
+    pool.wait_phase("dual")
+    assert set(client.resp_all([("PERSIST", key) for key in keys])) == {b":0\r\n"}
+    pool.agent.stop()
+    crash(new)
+    assert new.call("EXISTS", *keys) == b":0\r\n"
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.agent.launch()
+    resume_to_the_end(pool)
+    assert decode(new.call("MGET", *keys)) == [b"1"] * len(keys)
+
+
+def test_a_crash_between_two_slices_loses_no_key(world):
+    """The new server comes back empty, and gets the same mark again with the next slice."""
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage", moving={"slices": 16})
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    keys = [f"key{i}" for i in range(200)]
+    assert set(client.resp_all([("SET", key, 1) for key in keys])) == {b"+OK\r\n"}
+    replace_until_marked(pool, new)
+    pool.ctl("transition", "pause", "p")
+    pool.agent.launch()
+    pool.wait(lambda: "dual" in pool.transition().get("slices", []), "the first slice")
+    assert set(client.resp_all([("PERSIST", key) for key in keys])) == {b":0\r\n"}
+    assert 0 < decode(new.call("EXISTS", *keys)) < len(keys)
+    pool.agent.stop()
+    crash(new)
+    pool.agent.launch()
+    resume_to_the_end(pool)
+    assert decode(new.call("MGET", *keys)) == [b"1"] * len(keys)
 
 
 def test_randomkey_finds_the_one_key_among_kept_copies(world):

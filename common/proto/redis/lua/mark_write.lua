@@ -1,8 +1,12 @@
--- Sets the server's mark, unless it has a later one.
+-- Sets the server's mark, unless it has a later one. At a store's target it also notes which
+-- process has taken the mark first: see note_run_id.lua.
 local epoch_key = KEYS[1]
 local label_key = KEYS[2]
+local run_key = KEYS[3] -- or nil
 local mark = ARGV[1]
 local checks_label = ARGV[2] == '1'
+local run_id = ARGV[3]
+local is_in_use = ARGV[4] == '1' -- keys have moved under this mark
 
 --include parts/later_mark.lua
 --include parts/write_even_if_full.lua
@@ -19,4 +23,8 @@ if checks_label then
 	end
 end
 write_even_if_full()
+if run_key then
+	local has_lost_it = is_in_use and redis.call('GET', epoch_key) ~= mark
+	redis.call('SET', run_key, has_lost_it and 'an earlier process' or run_id, 'NX')
+end
 return redis.call('SET', epoch_key, mark)
