@@ -393,6 +393,9 @@ static void proxy_on_lookup(void *ctx)
 static enum err proxy_start_workers(struct proxy *p)
 {
 	uint32_t n = p->config->proxy.threads;
+	/* A block in a fast bin keeps the end of a worker's heap in memory, even in proxy_trim().
+	 */
+	mallopt(M_MXFAST, 0);
 	p->stats = stats_new(n);
 	p->workers = calloc(n, sizeof(*p->workers));
 	p->shared = (struct worker_shared){ .threads = n,
