@@ -2,7 +2,6 @@
 servers are shared: none may close, and no server may be marked down. Each reply is compared with
 that of a single Redis, which is told to do the same."""
 
-import contextlib
 import random
 
 import pytest
@@ -199,10 +198,6 @@ def on_its_own(proxy, name, form):
                 c.resp_raw()
         if name == "quit":
             assert c.closed() and not c.buf, show(form)
-        elif name == "scan" and reply[:1] == b"-":  # the proxy's errors close, a server's do not
-            with contextlib.suppress(EOFError):
-                assert c.until(b"the end\r\n") == b"+RESET\r\n$7\r\nthe end\r\n", show(form)
-            assert not c.buf, show(form)
         else:
             assert c.resp_raw() == b"+RESET\r\n", (show(form), reply)
             assert c.resp_raw() == b"$7\r\nthe end\r\n", (show(form), reply)
