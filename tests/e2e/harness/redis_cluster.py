@@ -8,6 +8,7 @@ harm the Cluster can share one through `module_world`.
 """
 
 import binascii
+import contextlib
 import functools
 import itertools
 import os
@@ -17,7 +18,7 @@ import time
 from collections import Counter, namedtuple
 
 from . import programs
-from .env import free_port, patience, program, scaled, wait_for
+from .env import OutOfTime, free_port, patience, program, scaled, wait_for
 from .process import LaunchFailed
 from .servers import TRIES, Redis
 from .wire import decode
@@ -417,11 +418,16 @@ class RedisCluster:
     def failover(self, primary):
         """A manual failover, which loses no write. Returns the new primary."""
         replica = self.replicas(primary)[0]
-        # A node begins no election within four node timeouts of its last one.
-        time.sleep(max(0, replica.elected_at + self.node_timeout_ms / 250 - time.monotonic()))
-        replica.ask("CLUSTER", "FAILOVER")
+        for _ in range(3):  # right after another failover a replica may get too few votes
+            # A node begins no election within four node timeouts of its last one.
+            time.sleep(max(0, replica.elected_at + self.node_timeout_ms / 250 - time.monotonic()))
+            replica.ask("CLUSTER", "FAILOVER")
+            with contextlib.suppress(OutOfTime):
+                wait_for(replica.is_primary, 10, "the election")  # the node gives up after 5 s
+            replica.elected_at = time.monotonic()
+            if replica.is_primary():
+                break
         wait_for(lambda: replica.is_primary() and not primary.is_primary(), 30, "the failover")
-        replica.elected_at = time.monotonic()
         self.settle()
         return replica
 
