@@ -3,6 +3,7 @@
 import json
 import re
 import signal
+import time
 from pathlib import Path
 
 import pytest
@@ -115,6 +116,21 @@ class Site:
         self.memcached[1].kill()
         self.memcached[1].restart()
 
+    def servers_stall(self):
+        """Each pool keeps its latest 128 slow requests, and the web page has a copy of them. This
+        fills these lists in the first round; by chance they would fill in any."""
+        for name, servers in (("cache", self.memcached), ("store", self.redis),
+                              ("pair", self.shard.copies)):
+            with self.proxy.raw(name, timeout=60) as c:
+                for server in servers:
+                    server.pause()
+                c.send(b"".join(b"get missing%d\r\n" % i for i in range(len(KEYS))))
+                time.sleep(0.2)
+                for server in servers:
+                    server.resume()
+                for _ in KEYS:
+                    assert c.until(b"\r\n") in (b"END\r\n", b"$-1\r\n")
+
     def people_look(self):
         for words in (["servers"], ["log"], ["trace", "cache", "k"], ["proxy", "list"]):
             self.ctl(*words)
@@ -127,6 +143,7 @@ class Site:
         self.pools_come_and_go(number)
         self.rings_change(number)
         self.a_change_is_aborted()
+        self.servers_stall()
         self.servers_fail()
         self.people_look()
         self.proxy.signal(signal.SIGHUP)
