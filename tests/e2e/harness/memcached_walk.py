@@ -5,14 +5,34 @@ import re
 from .diff import Target, same
 from .proxy_walk import Walk
 
+LIFETIME = re.compile(rb" t(\d+)(?=[ \r])")
+
 
 def no_cas(answer):
     """Without what two servers number differently. Times to live, which are tens here, may have lost some
     seconds by now."""
-    answer = re.sub(rb"( t)(\d+)(?=[ \r])", lambda m: m[1] + b"%d" % (-(-int(m[2]) // 10) * 10), answer)
+    answer = LIFETIME.sub(lambda m: b" t%d" % (-(-int(m[1]) // 10) * 10), answer)
     answer = re.sub(rb"( c)[1-9]\d*(?=[ \r])", rb"\1N", answer)
     answer = re.sub(rb"(cas=)\d+", rb"\1N", answer)
     return re.sub(rb"(VALUE \S+ \d+ \d+) \d+\r", rb"\1 N\r", answer)
+
+
+def no_cas_however_late():
+    """no_cas() for the two answers to one request. Their keys may be of any age, so 91 and 90
+    seconds to live must count as equal, too."""
+    firsts = None
+
+    def near_first(found):
+        first = firsts.pop(0) if firsts else found[1]
+        return b" t" + (first if abs(int(first) - int(found[1])) <= 5 else found[1])
+
+    def normal(answer):
+        nonlocal firsts
+        if firsts is None:
+            firsts = LIFETIME.findall(answer)
+            return no_cas(answer)
+        return no_cas(LIFETIME.sub(near_first, answer))
+    return normal
 
 
 # What a key was before, and what is asked of it; KEY stands for the key.
@@ -68,5 +88,5 @@ class Moving(Walk):
         for key, (_, question) in zip(keys, asked):
             # A lease of the client's is an empty value to one server's get; here it is a miss.
             for text in (question,) if b"N30" in question else (question, AFTER):
-                same(both, text.replace(b"KEY", key), normal=no_cas)
+                same(both, text.replace(b"KEY", key), normal=no_cas_however_late())
         return [k for k, (_, question) in zip(keys, asked) if b"N30" not in question]
