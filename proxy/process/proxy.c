@@ -226,9 +226,9 @@ static void proxy_on_mail(void *owner, const struct mail *m)
 /* The C library would keep what old rings and their moves have left between other blocks. */
 static void proxy_trim(struct proxy *p)
 {
-	if (p->trim_us == 0 || clock_now_us() < p->trim_us) return;
-	p->trim_us = 0;
-	malloc_trim(0);
+	const bool is_due = p->trim_us != 0 && clock_now_us() >= p->trim_us;
+	if (is_due) p->trim_us = 0;
+	if (p->hooks->forget_page(p) || is_due) malloc_trim(0);
 }
 
 static void proxy_on_second(int fd, short what, void *owner)

@@ -39,6 +39,8 @@ struct control_hooks {
 	/* The listening descriptor of `spec`, which is `stats` or `metrics` of p->config; or -1. */
 	int (*port_fd)(const struct proxy *p, const struct listen_spec *spec);
 	void (*close_ports)(struct proxy *p);
+	/* True: the web page's document was freed, as nobody looks at it any more. */
+	bool (*forget_page)(struct proxy *p);
 
 	/* The others need p->control. */
 

@@ -25,7 +25,7 @@ struct exporter_env {
 	exporter_process_fn process;
 	exporter_describe_fn describe;
 	void *ctx;
-	/* The web page's document, made at most once a second. NULL: nobody has looked yet. */
+	/* The web page's document, made at most once a second. NULL: nobody has looked lately. */
 	json_t *described, *stats_then; /* the statistics that it was made of */
 	uint64_t described_us;
 };
@@ -306,6 +306,15 @@ static void exporter_describe(struct exporter_env *env, uint64_t now_us)
 	env->described = doc;
 	env->stats_then = now;
 	env->described_us = now_us;
+}
+
+bool exporter_forget_page(struct exporter *s, uint64_t now_us)
+{
+	if (!s || !s->env.described || now_us - s->env.described_us < FORGET_US) return false;
+	json_decref(s->env.described);
+	json_decref(s->env.stats_then);
+	s->env.described = s->env.stats_then = NULL;
+	return true;
 }
 
 static void page_status(void *ctx, struct http_page *page)

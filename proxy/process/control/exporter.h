@@ -41,6 +41,10 @@ enum err exporter_listen(struct exporter *s, enum exporter_port which,
 /* The listening descriptor, for its address; -1: off. Borrowed. */
 int exporter_fd(const struct exporter *s, enum exporter_port which);
 
+/* Free the web page's document if nobody has asked for it in 30 s. True: it is freed now. `s` may
+ * be NULL. */
+bool exporter_forget_page(struct exporter *s, uint64_t now_us);
+
 /* Stops listening and drops all readers; sets *s to NULL, NULL is a no-op. */
 void exporter_free(struct exporter **s);
 

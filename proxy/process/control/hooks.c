@@ -1,5 +1,6 @@
 #include "proxy/process/control/hooks.h"
 
+#include "common/base/clock.h"
 #include "common/base/mutation.h"
 #include "proxy/process/control/dynomite_pages.h"
 #include "proxy/process/control/exporter.h"
@@ -70,12 +71,18 @@ static void proxy_close_ports(struct proxy *p)
 	exporter_free(&p->exporter);
 }
 
+static bool proxy_forget_page(struct proxy *p)
+{
+	return exporter_forget_page(p->exporter, clock_now_us());
+}
+
 const struct control_hooks control_hooks = {
 	.start = proxy_control_start,
 	.serve = proxy_start_servers,
 	.open_ports = proxy_export,
 	.port_fd = proxy_port_fd,
 	.close_ports = proxy_close_ports,
+	.forget_page = proxy_forget_page,
 	.restore_files = proxy_control_restore_files,
 	.drained = proxy_control_drained,
 	.health = proxy_control_health,

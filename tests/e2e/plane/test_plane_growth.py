@@ -40,7 +40,7 @@ class Site:
         self.agent = world.add(Agent(world.dir, "agent", f"zk:{self.relay.text}{plane.chroot}",
                                      nanny=True, session_timeout_ms=8000, ring_grace_ms=1000))
         self.proxy = plane.proxy(self.agent.launch(), ("cache", "store", "pair"))
-        self.operations = 0
+        self.operations = self.looked_at = 0
         self.wait_at_rest()
 
     def ctl(self, *words):
@@ -138,6 +138,7 @@ class Site:
             self.agent.http(path, timeout=60)
             self.proxy.http(path)
         self.proxy.stats()
+        self.looked_at = time.monotonic()
 
     def round(self, number):
         self.pools_come_and_go(number)
@@ -157,7 +158,8 @@ class Site:
         self.clients()
 
     def figures(self):
-        """At rest. Probes open connections for a moment, so the least of several looks counts."""
+        """At rest: 30 s after the last look at the web page. Probes open connections for a moment,
+        so the least of several looks counts."""
         looks = []
 
         def look():
@@ -165,8 +167,8 @@ class Site:
                           for name, p in (("proxy", self.proxy), ("agent", self.agent))
                           for what, value in (("kB", own_kb(p)), ("descriptors", p.fds()))})
             looks[-1]["proxy kB in use"] = self.proxy.metric("twinring_heap_bytes") // 1024
-            return len(looks) >= 80
-        wait_for(look, 60, "the figures", every=0.1)
+            return len(looks) >= 80 and time.monotonic() > self.looked_at + 35
+        wait_for(look, 90, "the figures", every=0.1)
         return {what: min(one[what] for one in looks) for what in looks[0]}
 
 
@@ -176,7 +178,7 @@ def test_ten_times_the_rounds_need_no_more_memory_or_descriptors(world, plane):
     site, figures = Site(world, plane), []
     for number in range(10 * ROUNDS):
         site.round(number)
-        if (number + 1) % ROUNDS == 0:
+        if number + 1 in (ROUNDS, 10 * ROUNDS):
             figures.append(site.figures())
             print(f"{number + 1} rounds, {site.operations} commands: {figures[-1]}", flush=True)
     first, last = figures[0], figures[-1]

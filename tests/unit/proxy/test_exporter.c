@@ -177,6 +177,18 @@ START_TEST(the_web_page)
 }
 END_TEST
 
+START_TEST(a_page_that_nobody_looks_at_is_freed)
+{
+	ck_assert_int_eq(listen_on(EXPORTER_HTTP, "127.0.0.1:0"), ERR_NONE);
+	ck_assert_ptr_nonnull(strstr(status_by("localhost"), "\"again\":false"));
+	const uint64_t now_us = clock_now_us();
+	ck_assert(!exporter_forget_page(server, now_us));
+	ck_assert(exporter_forget_page(server, now_us + 30000000));
+	ck_assert(!exporter_forget_page(server, now_us + 30000000));
+	ck_assert_ptr_nonnull(strstr(status_by("localhost"), "\"again\":false"));
+}
+END_TEST
+
 START_TEST(readiness)
 {
 	ck_assert_int_eq(listen_on(EXPORTER_HTTP, "127.0.0.1:0"), ERR_NONE);
@@ -273,6 +285,7 @@ int main(void)
 	tcase_add_test(t, json_on_connect);
 	tcase_add_test(t, pages);
 	tcase_add_test(t, the_web_page);
+	tcase_add_test(t, a_page_that_nobody_looks_at_is_freed);
 	tcase_add_test(t, readiness);
 	tcase_add_test(t, garbage_is_survived);
 	tcase_add_test(t, unix_sockets);
