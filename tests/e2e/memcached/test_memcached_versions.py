@@ -242,6 +242,7 @@ def test_an_abort_brings_back_no_old_value(world, plane, kind):
     cache.write(PLAIN + ODD, b"old")
     cache.expand()
     cache.wait_phase("drain")
+    cache.ctl("transition", "pause", "p")  # or the change would end in 5 s
     cache.write(PLAIN + ODD, b"new")
     said = cache.ctl("transition", "abort", "p")
     assert {"-X": "leave them become misses: s2", "-C": "No key is moved"}[kind] in said
