@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <event2/buffer.h>
+#include <event2/bufferevent.h>
 #include <event2/event.h>
 #include <event2/http.h>
 #include <event2/listener.h>
@@ -204,6 +205,14 @@ int http_pages_fd(const struct http_pages *h)
 
 /* --- life ---------------------------------------------------------------------------------- */
 
+/* Left to itself, libevent closes the socket first, and then takes it out of the epoll set. By then
+ * the number may be another thread's. */
+static struct bufferevent *pages_new_connection(struct event_base *base, void *arg)
+{
+	(void)arg;
+	return bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+}
+
 struct http_pages *http_pages_new(struct event_base *base, const struct http_page_row *rows,
 				  void *ctx)
 {
@@ -218,6 +227,7 @@ struct http_pages *http_pages_new(struct event_base *base, const struct http_pag
 	evhttp_set_max_body_size(h->http, 4096);
 	evhttp_set_timeout(h->http, HTTP_PAGES_TIMEOUT_S);
 	evhttp_set_gencb(h->http, pages_on_request, h);
+	evhttp_set_bevcb(h->http, pages_new_connection, NULL);
 	event_add(h->again, &second);
 	return h;
 }
