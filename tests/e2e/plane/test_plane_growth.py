@@ -16,6 +16,9 @@ from harness.replicated_store import HEALTH, Shard
 
 ROUNDS = 2  # until the first figures; then nine times as many
 GROWTH_MAX = 1.2
+# glibc keeps free blocks for each thread, and free memory at the end of each heap. Both are bounded,
+# but reach their bounds by chance, and are large beside a proxy of 3 MB.
+NO_SPARE_MEMORY = "glibc.malloc.tcache_count=0:glibc.malloc.trim_threshold=131072"
 KEYS = [b"key:%d" % i for i in range(200)]
 MOVING = {"transition": "two_ring", "moving": PATIENT_MOVING}
 
@@ -39,7 +42,9 @@ class Site:
         self.relay = world.relay(plane.ensemble.servers[0].addr)
         self.agent = world.add(Agent(world.dir, "agent", f"zk:{self.relay.text}{plane.chroot}",
                                      nanny=True, session_timeout_ms=8000, ring_grace_ms=1000))
-        self.proxy = plane.proxy(self.agent.launch(), ("cache", "store", "pair"))
+        self.proxy = plane.proxy_unstarted(self.agent.launch(), ("cache", "store", "pair"))
+        self.proxy.env["GLIBC_TUNABLES"] = NO_SPARE_MEMORY
+        self.proxy.launch()
         self.operations = self.looked_at = 0
         self.wait_at_rest()
 
