@@ -16,8 +16,8 @@ from harness.replicated_store import HEALTH, Shard
 
 ROUNDS = 2  # until the first figures; then nine times as many
 GROWTH_MAX = 1.2
-# glibc keeps free blocks for each thread, and free memory at the end of each heap. Both are bounded,
-# but reach their bounds by chance, and are large beside a proxy of 3 MB.
+# glibc keeps free blocks for each thread, and free memory at the end of each heap. Both are
+# bounded, but reach their bounds by chance, and are large beside a proxy of 3 MB.
 NO_SPARE_MEMORY = "glibc.malloc.tcache_count=0:glibc.malloc.trim_threshold=131072"
 KEYS = [b"key:%d" % i for i in range(200)]
 MOVING = {"transition": "two_ring", "moving": PATIENT_MOVING}
