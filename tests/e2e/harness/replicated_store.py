@@ -161,6 +161,19 @@ class Store:
     def wish(self, what):
         self.plane.put("pools/p/wish", {"epoch": self.plane.state()["epoch"], "wish": what})
 
+    def promote_with_loss(self, name, copy):
+        """The coordinator refuses this until it has seen a copy that has just started."""
+        path = f"pools/p/promote/{name}"
+        wish = {"process": self.record(name)["process"], "to": copy.text, "lose_writes": True,
+                "outcome": "open", "why": None}
+
+        def is_promoted():
+            if (self.plane.read(path) or {}).get("outcome") == "refused":
+                self.plane.put(path, wish)
+            return self.record(name)["primary"] == copy.text
+        self.plane.put(path, wish)
+        wait_for(is_promoted, 30, "the promotion")
+
     def wait_writes(self, count=20):
         goal = self.writer.acknowledged + count
         wait_for(lambda: self.writer.acknowledged >= goal or self.writer.faults, 40, "more writes")

@@ -175,8 +175,7 @@ def test_a_promotion_that_may_lose_writes_pauses_the_change(world, plane):
     wait_for(lambda: len(keys_of(primary)) > had + 5, 20, "keys that no replica has")
     primary.kill()
     replica.restart()
-    plane.put("pools/p/promote/s1", {"process": store.record("s1")["process"], "to": replica.text,
-                                     "lose_writes": True, "outcome": "open", "why": None})
+    store.promote_with_loss("s1", replica)
     wait_for(lambda: store.transition().get("paused"), 30, "the transition to pause")
     store.want(store.shards, moving=EVEN_IF_ALONE)
     store.wish("resume")

@@ -113,16 +113,8 @@ def test_imported_keys_outlive_the_primary_that_was_alone(world, plane):
     read_all(store)
     target.copies[0].kill()
     dead.restart()
-    wish = {"process": store.record("s1")["process"], "to": dead.text, "lose_writes": True,
-            "outcome": "open", "why": None}
-    plane.put("pools/p/promote/s1", wish)
-
-    def has_paused():
-        # The coordinator refuses the wish until it has seen the replica again.
-        if plane.read("pools/p/promote/s1")["outcome"] == "refused":
-            plane.put("pools/p/promote/s1", wish)
-        return store.transition().get("paused")
-    wait_for(has_paused, 30, "the transition to pause")
+    store.promote_with_loss("s1", dead)
+    wait_for(lambda: store.transition().get("paused"), 30, "the transition to pause")
     target.copies[0].restart()
     store.want(store.shards)
     store.wish("resume")
