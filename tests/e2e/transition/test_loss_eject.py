@@ -293,7 +293,7 @@ def test_two_agents_with_one_id(world, plane):
     second.begin().wait_ready()
     wait_for(lambda: len(plane.names("agents")) == 2, 5, "the second to be seen")
     unnamed = next(n for n in plane.names("agents") if n != first.id)
-    told = plane.read(f"agents/{unnamed}")["problem"]
+    told = wait_for(lambda: plane.read(f"agents/{unnamed}").get("problem"), 5, "its problem")
     assert first.options["host"] in told and second.options["host"] in told
     assert plane.read(f"live/{first.id}")["host"] == first.options["host"]
     assert "twinring_agent_id_taken 1" in second.http("/metrics")
