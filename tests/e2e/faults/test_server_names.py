@@ -157,7 +157,9 @@ def test_the_last_address_stays_while_dns_does_not_answer(world, dns, failure):
     dns.failure = failure
     one.kill()
     one.restart()
-    assert ask(proxy, "SET", "k", "v") == OK and holds(one, "k")
+    # The proxy may have tried while the server was away, and marked it down.
+    wait_for(lambda: ask(proxy, "SET", "k", "v") == OK, 10, "a write")
+    assert holds(one, "k")
 
 
 def test_a_server_that_stays_down_causes_few_lookups(world, dns):
