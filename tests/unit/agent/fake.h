@@ -164,7 +164,8 @@ static inline void real_start(struct real *r, char **argv, int port_at)
 {
 	char port[8];
 	posix_spawn_file_actions_t files;
-	close(fake_bind(&r->port));
+	/* Until the server listens, this keeps the kernel from giving the port to another test. */
+	const int holder = fake_bind(&r->port);
 	snprintf(port, sizeof(port), "%u", r->port);
 	argv[port_at] = port;
 	posix_spawn_file_actions_init(&files);
@@ -173,6 +174,7 @@ static inline void real_start(struct real *r, char **argv, int port_at)
 	posix_spawn_file_actions_destroy(&files);
 	for (int i = 0; i < 1000 && !real_answers(r->port); i++) usleep(10000);
 	ck_assert(real_answers(r->port));
+	close(holder);
 }
 
 static inline void real_memcached(struct real *r)
