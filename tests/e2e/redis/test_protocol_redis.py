@@ -96,7 +96,7 @@ def test_random_transactions(targets, seed):
             part = [command(*rng.choice(lines).split()) for _ in range(rng.randrange(12))]
             end = "EXEC" if rng.random() < 0.9 else "DISCARD"
             sent += [command("MULTI"), *part, command(end)] if rng.random() < 0.8 else part
-        same(targets, b"".join(sent), normal=however_slow, hello=hello)
+        same(targets, b"".join(sent), normal=no_key_text, hello=hello)
 
 
 def test_resp2_and_resp3_clients_side_by_side(targets):
