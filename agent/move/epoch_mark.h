@@ -6,9 +6,8 @@
  * arrive. Plain commands that a dead proxy has left in the socket of a server that had halted are
  * discarded by closing that connection. That also makes every proxy read the label again.
  *
- * With the mark a store's target gets a note of which process it is. Both are one write, so every
- * snapshot that has the mark has the note, and the mover learns of each restart
- * (mover_redis_save.h).
+ * At a store's target, one script writes the mark and the server's run id. So every snapshot with
+ * the mark has that run id, and the mover notices each restart (mover_redis_save.h).
  *
  * Where a server refuses CLIENT KILL, the task waits instead: until the server has run what had
  * arrived, and until every proxy has to read the label again (LABEL_REREAD_MS in label.h).

@@ -205,8 +205,8 @@ int http_pages_fd(const struct http_pages *h)
 
 /* --- life ---------------------------------------------------------------------------------- */
 
-/* Left to itself, libevent closes the socket first, and then takes it out of the epoll set. By then
- * the number may be another thread's. */
+/* By default libevent closes a socket before it removes it from the epoll set. Another thread may
+ * have reused the file descriptor by then. */
 static struct bufferevent *pages_new_connection(struct event_base *base, void *arg)
 {
 	(void)arg;
