@@ -33,11 +33,18 @@ def contents(rack):
     return found
 
 
+def awaits_nothing(node):
+    return not any(node.proxy.metric(f"twinring_server_{way}_queue") for way in ("in", "out"))
+
+
 def wait_equal(cluster):
+    """The proxies know it, too: a fault between a write and its reply would leave a note."""
     def are_equal():
         first = contents(cluster.racks()[0])
         return all(contents(rack) == first for rack in cluster.racks()[1:])
     wait_for(are_equal, 60, "equal racks")
+    for node in cluster.nodes:
+        wait_for(lambda: awaits_nothing(node), 60, "the replies of all copies")
 
 
 def empty(node):
