@@ -61,9 +61,15 @@ def test_same_reply_random_cuts(targets, seed, name):
                                      for _ in range(min(400, len(ALL[name])))])
 
 
+def marked(line):
+    """The command, with an ECHO before it if it asks for a lifetime."""
+    words = line.split()
+    return (command("ECHO", "lifetime") if words[0] == "TTL" else b"") + command(*words)
+
+
 def however_slow(reply):
     """A lifetime of 100 s may lose some seconds during a long pipeline."""
-    return re.sub(rb"\n:9[5-9](?=\r)", b"\n:100", no_key_text(reply))
+    return re.sub(rb"(?<=\nlifetime\r\n):9[5-9](?=\r)", b":100", no_key_text(reply))
 
 
 def test_random_pipelines(targets, seed):
@@ -77,7 +83,7 @@ def test_random_pipelines(targets, seed):
         for _ in range(4):
             for sv in targets[0].servers:
                 sv.flush()
-            picked = [command(*rng.choice(lines).split()) if rng.random() < 0.8
+            picked = [marked(rng.choice(lines)) if rng.random() < 0.8
                       else rng.choice(list(SPLIT.values())) for _ in range(200)]
             same(targets, b"".join(picked), normal=however_slow, hello=hello)
 
