@@ -111,10 +111,9 @@ static void identity_unregister_unnamed(struct agent_identity *i)
 	char path[STORE_PATH_MAX];
 	unnamed_path(i, "agents", path);
 	/* An earlier run may have left it, or a restored backup may have brought it back. */
-	if (!i->swept && !keeper_wants(i->keeper, path))
-		keeper_set(i->keeper, path, SLICE("{}"), false);
+	if (i->swept) keeper_unset(i->keeper, path);
+	else keeper_sweep(i->keeper, path);
 	i->swept = true;
-	keeper_unset(i->keeper, path);
 	unnamed_path(i, "live", path);
 	keeper_unset(i->keeper, path);
 }

@@ -155,17 +155,21 @@ struct keeper *keeper_new(struct io_loop *l, struct store *s)
 	return k;
 }
 
+static struct kept *kept_add(struct keeper *k, const char *path)
+{
+	struct kept *x = calloc(1, sizeof(*x));
+	if (!x || !(x->path = strdup(path))) abort();
+	x->keeper = k;
+	HASH_ADD_KEYPTR(hh, k->kept, x->path, strlen(x->path), x);
+	return x;
+}
+
 void keeper_set(struct keeper *k, const char *path, struct slice data, bool ephemeral)
 {
 	struct kept *x;
 	HASH_FIND_STR(k->kept, path, x);
 	if (x && x->wanted && x->n == data.n && memcmp(x->data, data.p, data.n) == 0) return;
-	if (!x) {
-		x = calloc(1, sizeof(*x));
-		if (!x || !(x->path = strdup(path))) abort();
-		x->keeper = k;
-		HASH_ADD_KEYPTR(hh, k->kept, x->path, strlen(x->path), x);
-	}
+	if (!x) x = kept_add(k, path);
 	free(x->data);
 	x->data = xmalloc(data.n + 1);
 	memcpy(x->data, data.p, data.n);
@@ -204,6 +208,14 @@ void keeper_unset(struct keeper *k, const char *path)
 	x->wanted = false;
 	x->there = false;
 	kept_work(x);
+}
+
+void keeper_sweep(struct keeper *k, const char *path)
+{
+	struct kept *x;
+	HASH_FIND_STR(k->kept, path, x);
+	if (x) keeper_unset(k, path);
+	else kept_work(kept_add(k, path));
 }
 
 bool keeper_has_deleted(const struct keeper *k, const char *path)

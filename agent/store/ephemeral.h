@@ -26,6 +26,8 @@ void keeper_found(struct keeper *k, const char *path, struct slice data);
 void keeper_check(struct keeper *k, const char *path, int64_t version);
 /* It shall not exist. */
 void keeper_unset(struct keeper *k, const char *path);
+/* As keeper_unset(), but also for a node that this keeper has not made. */
+void keeper_sweep(struct keeper *k, const char *path);
 /* After keeper_unset(): has the store deleted it? */
 bool keeper_has_deleted(const struct keeper *k, const char *path);
 /* For each wanted path that begins with `prefix`: fn may unset it. */

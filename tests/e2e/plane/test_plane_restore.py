@@ -143,6 +143,15 @@ def test_row_60_wiped(world):
     site.calm()
 
 
+def test_an_agent_registers_under_no_other_name_at_its_start(world):
+    """Not even for a moment: a crash would leave that registration behind."""
+    site = Site(world)
+    site.edit(1)
+    site.plane.wait_status("ok")
+    assert site.plane.names("agents") == [site.agent.id]
+    assert site.plane.zk.exists("agents").cversion == 1
+
+
 def test_row_60_restored_from_an_older_backup(world):
     site = Site(world)
     site.edit(1)
