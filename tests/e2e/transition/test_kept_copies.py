@@ -20,20 +20,20 @@ def wait_served(client, key):
     wait_for(lambda: client.resp("EXISTS", key)[:1] == b":", 20, "the proxy to reach the server")
 
 
-def replace_until_marked(pool, new):
-    """Begin to replace s0. The agent dies when the servers have the first mark."""
+def run_until_marked(pool, *command):
+    """The agent dies when the servers have the first mark that follows from the command."""
     pool.agent.env = {**(pool.agent.env or {}), "TWINRING_FAILPOINT": "mark done"}
     pool.upgrade(pool.agent)
-    pool.ctl("replace", "p", "s0", new.text)
+    pool.ctl(*command)
     wait_for(lambda: not pool.agent.alive(), 60, "the failpoint")
     del pool.agent.env["TWINRING_FAILPOINT"]
 
 
-def resume_to_the_end(pool):
+def resume_to_the_end(pool, state="ok"):
     def has_ended():
         if pool.transition().get("paused"):
             pool.try_ctl("transition", "resume", "p")  # it fails if the last one has just worked
-        return pool.is_at_rest()
+        return pool.is_at_rest(state)
     pool.wait(has_ended, "the end of the change")
 
 
@@ -95,7 +95,7 @@ def test_a_snapshot_from_before_the_first_move_loses_no_key(world, refuses_info)
     client = world.add(pool.proxies[0].raw(timeout=60))
     keys = [f"key{i}" for i in range(50)]
     assert set(client.resp_all([("SET", key, 1) for key in keys])) == {b"+OK\r\n"}
-    replace_until_marked(pool, new)
+    run_until_marked(pool, "replace", "p", "s0", new.text)
     assert new.call("SAVE") == b"+OK\r\n"
     pool.agent.launch()
     pool.wait_phase("dual")
@@ -109,6 +109,30 @@ def test_a_snapshot_from_before_the_first_move_loses_no_key(world, refuses_info)
     assert decode(new.call("MGET", *keys)) == [b"1"] * len(keys)
 
 
+def test_a_snapshot_from_the_start_of_an_abort_loses_no_key(world):
+    """The old server is the target now, and its snapshot has only the values from before."""
+    old, new = world.redis(2)
+    pool = OperatedPool(world, "redis", [old], mode="storage", moving={"keys_per_s": 1})
+    client = world.add(pool.proxies[0].raw(timeout=60))
+    keys = [f"key{i}" for i in range(200)]
+    assert set(client.resp_all([("SET", key, 1) for key in keys])) == {b"+OK\r\n"}
+    pool.begin("replace", "p", "s0", new.text)
+    pool.wait_phase("dual")
+    assert set(client.resp_all([("INCR", key) for key in keys[:50]])) == {b":2\r\n"}
+    run_until_marked(pool, "transition", "abort", "p")
+    assert old.call("SAVE") == b"+OK\r\n"
+    pool.agent.launch()
+    pool.wait_phase("dual-r")
+    assert set(client.resp_all([("PERSIST", key) for key in keys[:50]])) == {b":0\r\n"}
+    pool.agent.stop()
+    crash(old)
+    assert b"2" not in decode(old.call("MGET", *keys))
+    pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
+    pool.agent.launch()
+    resume_to_the_end(pool, "undone")
+    assert decode(old.call("MGET", *keys)) == [b"2"] * 50 + [b"1"] * 150
+
+
 def test_a_crash_between_two_slices_loses_no_key(world):
     """The new server comes back empty, and gets the same mark again with the next slice."""
     old, new = world.redis(2)
@@ -116,7 +140,7 @@ def test_a_crash_between_two_slices_loses_no_key(world):
     client = world.add(pool.proxies[0].raw(timeout=60))
     keys = [f"key{i}" for i in range(200)]
     assert set(client.resp_all([("SET", key, 1) for key in keys])) == {b"+OK\r\n"}
-    replace_until_marked(pool, new)
+    run_until_marked(pool, "replace", "p", "s0", new.text)
     pool.ctl("transition", "pause", "p")
     pool.agent.launch()
     pool.wait(lambda: "dual" in pool.transition().get("slices", []), "the first slice")
