@@ -120,7 +120,7 @@ def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     """The same words and numbers as twinringctl has, while it happens."""
     caches, stores = world.memcached(4), world.redis(2)
     names = ["cache1", "cache2", "cache3", "cache4"]
-    wanted = spec("memcached", caches, transition="two_ring", moving={"keys_per_s": 25 if PICTURES else 80},
+    wanted = spec("memcached", caches, transition="two_ring", moving={"keys_per_s": 25},
                   server_failure_limit=2, server_retry_timeout_ms=200)
     four = pool("memcached", caches, names=names)["servers"]
     plane.set_spec({**wanted, "servers": four[:3]}, "sessions")
@@ -165,6 +165,7 @@ def test_a_ring_grows_and_a_server_dies(world, plane, browser):
     assert servers(browser, "sessions")["cache4"][2] == "joining"
     keep_pictures(browser, "growing")
     wait_for(lambda: arcs(browser, "sessions")[3][1] > has, 20, "the arc to go on filling")
+    plane.set_spec({**wanted, "servers": four, "moving": {"keys_per_s": 0}}, "sessions")
     wait_summary(browser, "green", "OK", 60)
     assert servers(browser, "sessions")["cache4"][2] == "up"
     wait_for(lambda: "transition done" in browser.text("#log"), 10, "the decision")
