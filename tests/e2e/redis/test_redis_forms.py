@@ -43,6 +43,9 @@ CLOCK = {"ttl", "pttl", "expiretime", "pexpiretime", "object|idletime", "xpendin
 WAITS = {"blmove": -1, "blpop": -1, "brpop": -1, "brpoplpush": -1, "bzpopmax": -1, "bzpopmin": -1,
          "blmpop": 1, "bzmpop": 1}
 
+# Between two servers they go by DUMP and RESTORE, which chooses the value's encoding anew.
+COPIES = {"rename", "renamenx", "copy"}
+
 HASH_SEED = {"sscan", "hscan", "zscan", "dump"}  # each server has its own
 MEMORY = {"memory|usage", "object|refcount", "dbsize"}
 LISTENERS = {"publish", "spublish"}  # how many there are at the moment
@@ -121,6 +124,7 @@ class Compared:
     def __init__(self, proxy, single):
         self.served, self.count, self.in_multi = set(), 0, 0
         self.cuts = random.Random(1)
+        self.restored = set()  # keys whose value may have come from another server
         self.proxy = {2: proxy.raw(), 3: proxy.raw()}
         self.single = {2: single.raw(), 3: single.raw()}
         for conns in (self.proxy, self.single):
@@ -162,8 +166,19 @@ class Compared:
         self.count += sum(name != "seed" for name, _, _ in same)
         return [f"RESP{resp} {show(form)}\n  proxy {reply[:300]!r}\n  redis {want[:300]!r}"
                 for (name, form, reply), want in zip(same, wanted)
-                if reply != want and STALE_ERRNO not in (reply, want)
-                and comparable(name, form, reply) != comparable(name, form, want)]
+                if not self.is_right(name, form, reply, want)]
+
+    def is_right(self, name, form, reply, want):
+        """It must see the commands in their order."""
+        if name == "seed" and form[0] == "DEL":
+            self.restored -= set(form[1:])
+        if name in COPIES and reply in (b"+OK\r\n", b":1\r\n") and (
+                form[1] in self.restored or form[1].split(b"}")[0] != form[2].split(b"}")[0]):
+            self.restored.add(form[2])
+        if name == "object|encoding" and form[2] in self.restored:
+            return reply[:1] == want[:1]
+        return (reply == want or STALE_ERRNO in (reply, want)
+                or comparable(name, form, reply) == comparable(name, form, want))
 
     def ask_proxy(self, resp, forms):
         return self._ask(self.proxy[resp], forms)
@@ -267,6 +282,19 @@ def test_in_and_out_of_transactions(world, seed):
     proxy = world.proxy({"p": pool("redis", servers, hash_tag="{}", transactions="per_server")})
     compare_in_and_out(Compared(proxy, single), single, seed)
     undisturbed(proxy)
+
+
+def test_only_a_value_from_another_server_may_have_another_encoding(world):
+    single, *servers = world.redis(4, options=REDIS)
+    proxy = world.proxy({"p": pool("redis", servers, hash_tag="{}", transactions="per_server")})
+    compared, encodings = Compared(proxy, single), set()
+    for key in (b"{t%d}k" % i for i in range(40)):
+        assert not compared.run(2, [("setbit", [b"SETBIT", b"{t0}bits", b"77", b"1"]),
+                                    ("rename", [b"RENAME", b"{t0}bits", key]),
+                                    ("object|encoding", [b"OBJECT", b"ENCODING", key]),
+                                    ("get", [b"GET", key])])
+        encodings.add(decode(compared.proxy[2].resp("OBJECT", "ENCODING", key)))
+    assert encodings == {b"raw", b"embstr"} and b"{t0}k" not in compared.restored
 
 
 def compare_in_and_out(compared, single, seed, without=frozenset()):
