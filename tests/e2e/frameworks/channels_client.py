@@ -7,12 +7,23 @@ from channels_redis.core import RedisChannelLayer
 from channels_redis.pubsub import RedisPubSubChannelLayer
 
 
+async def wait_subscribed(sender, layer):
+    """The layer does not wait for the replies to SUBSCRIBE. A message follows all of them."""
+    probe = await layer.new_channel()
+    heard = asyncio.ensure_future(layer.receive(probe))
+    while not heard.done():
+        await sender.send(probe, {"type": "probe"})
+        await asyncio.wait([heard], timeout=0.2)
+
+
 async def use(kind, url):
     """Eight processes have one channel each."""
     sender, *layers = (kind(hosts=[url]) for _ in range(9))
     names = [await layer.new_channel() for layer in layers]
     for layer, name in zip(layers, names):
         await layer.group_add("room", name)
+        if kind is RedisPubSubChannelLayer:
+            await wait_subscribed(sender, layer)
         await sender.send(name, {"type": "to.one", "name": name})
         assert (await layer.receive(name))["name"] == name
     await sender.group_send("room", {"type": "to.all"})
