@@ -106,11 +106,23 @@ class Cluster:
             time.sleep(0.3)
         return now
 
+    def writes_reach_all(self) -> bool:
+        """Does a write through each proxy come to every store, with nothing left to heal?"""
+        try:
+            for node in self.nodes:
+                self.clients[node].call("MSET", *(word for key in KEYS for word in (key, VALUE)))
+        except BenchError:
+            return False
+        finally:
+            self.settle()
+        return not any(node.store.call("KEYS", "twinring:*") for node in self.nodes)
+
     def fill(self) -> None:
         """Write keys through each proxy, so that all connect to all, and learn the owners' keys."""
-        for node in self.nodes:
-            self.clients[node].call("MSET", *(word for key in KEYS for word in (key, VALUE)))
-        self.settle()
+        deadline = time.monotonic() + PATIENCE_S
+        while not self.writes_reach_all():  # a node marks those down that start after it
+            if time.monotonic() > deadline:
+                raise BenchError("the nodes do not all reach each other")
         self.keys = sorted(self.owners[0].store.call("KEYS", "*"))[:KEYS_ASKED]
         if not self.keys:
             raise BenchError("the first node owns none of the keys")
