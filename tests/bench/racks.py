@@ -106,6 +106,9 @@ class Cluster:
             time.sleep(0.3)
         return now
 
+    def is_healing(self) -> bool:
+        return any(node.store.call("KEYS", "twinring:*") for node in self.nodes)
+
     def writes_reach_all(self) -> bool:
         """Does a write through each proxy come to every store, with nothing left to heal?"""
         try:
@@ -115,14 +118,16 @@ class Cluster:
             return False
         finally:
             self.settle()
-        return not any(node.store.call("KEYS", "twinring:*") for node in self.nodes)
+        return not self.is_healing()
 
     def fill(self) -> None:
         """Write keys through each proxy, so that all connect to all, and learn the owners' keys."""
         deadline = time.monotonic() + PATIENCE_S
-        while not self.writes_reach_all():  # a node marks those down that start after it
+        # A node marks those down that start after it. Healing needs a pause in the MSETs.
+        while self.is_healing() or not self.writes_reach_all():
             if time.monotonic() > deadline:
                 raise BenchError("the nodes do not all reach each other")
+            time.sleep(0.3)
         self.keys = sorted(self.owners[0].store.call("KEYS", "*"))[:KEYS_ASKED]
         if not self.keys:
             raise BenchError("the first node owns none of the keys")
