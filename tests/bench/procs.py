@@ -1,6 +1,7 @@
 """Processes of a benchmark: start, pin, inspect, and always stop, by pid."""
 
 import contextlib
+import collections
 import ctypes
 import os
 import shutil
@@ -26,10 +27,19 @@ def find_program(name):
     return shutil.which(name, path=path)
 
 
+_recent_ports = collections.deque(maxlen=1000)
+
+
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    """None that was given lately: its program may not have started yet."""
+    for _ in range(1000):
+        with socket.socket() as s:
+            s.bind(("127.0.0.1", 0))
+            port = s.getsockname()[1]
+        if port not in _recent_ports:
+            _recent_ports.append(port)
+            return port
+    raise OSError("no free port")
 
 
 def rss_kib(pid):

@@ -66,6 +66,7 @@ class Cluster:
         self.clients = {node: Client(node.port) for node in self.nodes}
         self.keys: list[bytes] = []
         self.dumps = 0
+        self.last_error = "none"
 
     def redis(self, port: int) -> list[str]:
         return [self.args.redis, "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
@@ -86,7 +87,9 @@ class Cluster:
         program = self.folder / "dynomite"
         program.symlink_to(self.args.build / "twinring-proxy")
         for node in self.nodes:
-            argv = [str(program), "-c", str(self.file_of(node)), "--threads", "1"]
+            argv = [str(program), "-c", str(self.file_of(node)), "--threads", "1",
+                    "--spool", str(self.folder / f"{node.port}.spool")]
+            argv += ["--no-heal"] if self.args.no_heal else []
             if node in self.owners + self.others:
                 argv[:0] = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={node.port}.out"]
             proc = self.procs.spawn(argv, ANY_CPU, stdout=subprocess.DEVNULL,
@@ -114,7 +117,8 @@ class Cluster:
         try:
             for node in self.nodes:
                 self.clients[node].call("MSET", *(word for key in KEYS for word in (key, VALUE)))
-        except BenchError:
+        except BenchError as e:
+            self.last_error = str(e)
             return False
         finally:
             self.settle()
@@ -126,7 +130,8 @@ class Cluster:
         # A node marks those down that start after it. Healing needs a pause in the MSETs.
         while self.is_healing() or not self.writes_reach_all():
             if time.monotonic() > deadline:
-                raise BenchError("the nodes do not all reach each other")
+                raise BenchError(f"{len(self.nodes)} nodes do not all reach each other, or still "
+                                 f"heal; the last error: {self.last_error}")
             time.sleep(0.3)
         self.keys = sorted(self.owners[0].store.call("KEYS", "*"))[:KEYS_ASKED]
         if not self.keys:
@@ -193,6 +198,8 @@ def main() -> int:
     parser.add_argument("--nodes", default="3,6,12,24", help="sizes, each a multiple of 3")
     parser.add_argument("--levels", default="DC_ONE,DC_SAFE_QUORUM")
     parser.add_argument("--requests", type=int, default=3000, help="for each figure")
+    parser.add_argument("--no-heal", action="store_true",
+                        help="without healing, whose polls cost by the second and not by the request")
     args = parser.parse_args()
     sizes = [int(size) for size in args.nodes.split(",")]
     if any(size < RACKS or size % RACKS for size in sizes):
