@@ -199,7 +199,7 @@ def main() -> int:
     parser.add_argument("--levels", default="DC_ONE,DC_SAFE_QUORUM")
     parser.add_argument("--requests", type=int, default=3000, help="for each figure")
     parser.add_argument("--no-heal", action="store_true",
-                        help="without healing, whose polls cost by the second and not by the request")
+                        help="without healing, whose polls go by the clock")
     args = parser.parse_args()
     sizes = [int(size) for size in args.nodes.split(",")]
     if any(size < RACKS or size % RACKS for size in sizes):
