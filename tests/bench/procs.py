@@ -31,7 +31,7 @@ _recent_ports = collections.deque(maxlen=1000)
 
 
 def free_port():
-    """None that was given lately: its program may not have started yet."""
+    """Skip ports that were returned lately: their programs may not listen yet."""
     for _ in range(1000):
         with socket.socket() as s:
             s.bind(("127.0.0.1", 0))

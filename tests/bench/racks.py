@@ -127,7 +127,7 @@ class Cluster:
     def fill(self) -> None:
         """Write keys through each proxy, so that all connect to all, and learn the owners' keys."""
         deadline = time.monotonic() + PATIENCE_S
-        # A node marks those down that start after it. Healing needs a pause in the MSETs.
+        # Nodes that start late miss writes at first. Their keys heal only while no MSET runs.
         while self.is_healing() or not self.writes_reach_all():
             if time.monotonic() > deadline:
                 raise BenchError(f"{len(self.nodes)} nodes do not all reach each other, or still "
@@ -199,7 +199,7 @@ def main() -> int:
     parser.add_argument("--levels", default="DC_ONE,DC_SAFE_QUORUM")
     parser.add_argument("--requests", type=int, default=3000, help="for each figure")
     parser.add_argument("--no-heal", action="store_true",
-                        help="without healing, whose polls go by the clock")
+                        help="switch healing off, so that its polls are not counted")
     args = parser.parse_args()
     sizes = [int(size) for size in args.nodes.split(",")]
     if any(size < RACKS or size % RACKS for size in sizes):

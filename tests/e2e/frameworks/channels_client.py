@@ -8,7 +8,7 @@ from channels_redis.pubsub import RedisPubSubChannelLayer
 
 
 async def wait_subscribed(sender, layer):
-    """The layer does not wait for the replies to SUBSCRIBE. A message follows all of them."""
+    """The layer does not wait for SUBSCRIBE. When a probe arrives, it has subscribed."""
     probe = await layer.new_channel()
     heard = asyncio.ensure_future(layer.receive(probe))
     while not heard.done():

@@ -38,7 +38,7 @@ def awaits_nothing(node):
 
 
 def wait_equal(cluster):
-    """The proxies know it, too: a fault between a write and its reply would leave a note."""
+    """Also wait until the proxies have all replies; else a fault would leave a note."""
     def are_equal():
         first = contents(cluster.racks()[0])
         return all(contents(rack) == first for rack in cluster.racks()[1:])

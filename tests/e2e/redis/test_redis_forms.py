@@ -169,7 +169,7 @@ class Compared:
                 if not self.is_right(name, form, reply, want)]
 
     def is_right(self, name, form, reply, want):
-        """It must see the commands in their order."""
+        """Call it in the order of the commands: it tracks keys that changed servers."""
         if name == "seed" and form[0] == "DEL":
             self.restored -= set(form[1:])
         if name in COPIES and reply in (b"+OK\r\n", b":1\r\n") and (
