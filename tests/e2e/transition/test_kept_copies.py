@@ -20,12 +20,18 @@ def wait_served(client, key):
     wait_for(lambda: client.resp("EXISTS", key)[:1] == b":", 20, "the proxy to reach the server")
 
 
-def run_until_marked(pool, *command):
-    """The agent dies when the servers have the first mark that follows from the command."""
-    pool.agent.env = {**(pool.agent.env or {}), "TWINRING_FAILPOINT": "mark done"}
+def run_until_marked(pool, *command, steps_back=0):
+    """The agent dies when the servers have the first mark that follows from the command, or from
+    so many steps of an abort."""
+    first, *later = ["back after"] * steps_back + ["mark done"]
+    pool.agent.env = {**(pool.agent.env or {}), "TWINRING_FAILPOINT": first}
     pool.upgrade(pool.agent)
     pool.ctl(*command)
-    wait_for(lambda: not pool.agent.alive(), 60, "the failpoint")
+    wait_for(lambda: not pool.agent.alive(), 60, first)
+    for failpoint in later:
+        pool.agent.env["TWINRING_FAILPOINT"] = failpoint
+        pool.agent.begin()
+        wait_for(lambda: not pool.agent.alive(), 60, failpoint)
     del pool.agent.env["TWINRING_FAILPOINT"]
 
 
@@ -110,7 +116,7 @@ def test_a_snapshot_from_before_the_first_move_loses_no_key(world, refuses_info)
 
 
 def test_a_snapshot_from_the_start_of_an_abort_loses_no_key(world):
-    """The old server is the target now, and its snapshot has only the values from before."""
+    """The old server is the target now. Its snapshot has the mark, and the values from before."""
     old, new = world.redis(2)
     pool = OperatedPool(world, "redis", [old], mode="storage", moving={"keys_per_s": 1})
     client = world.add(pool.proxies[0].raw(timeout=60))
@@ -119,7 +125,7 @@ def test_a_snapshot_from_the_start_of_an_abort_loses_no_key(world):
     pool.begin("replace", "p", "s0", new.text)
     pool.wait_phase("dual")
     assert set(client.resp_all([("INCR", key) for key in keys[:50]])) == {b":2\r\n"}
-    run_until_marked(pool, "transition", "abort", "p")
+    run_until_marked(pool, "transition", "abort", "p", steps_back=3)  # dual, hold, hold-r
     assert old.call("SAVE") == b"+OK\r\n"
     pool.agent.launch()
     pool.wait_phase("dual-r")
@@ -127,9 +133,11 @@ def test_a_snapshot_from_the_start_of_an_abort_loses_no_key(world):
     pool.agent.stop()
     crash(old)
     assert b"2" not in decode(old.call("MGET", *keys))
+    assert old.call("GET", "twinring:epoch") == new.call("GET", "twinring:epoch")
     pool.ctl("pool", "set", "p", "moving.keys_per_s=0")
     pool.agent.launch()
     resume_to_the_end(pool, "undone")
+    assert "server restarted: s0" in pool.agent.log()
     assert decode(old.call("MGET", *keys)) == [b"2"] * 50 + [b"1"] * 150
 
 
