@@ -24,6 +24,7 @@ BATCH = 100
 READS_TO_ADMIT = 4
 SERVERS = 200
 STREAM_MB = 100
+THREADS = 9
 
 
 @contextlib.contextmanager
@@ -34,22 +35,28 @@ def processes() -> Iterator[Procs]:
 
 
 class Proxy:
-    """One pool, and one worker."""
+    """One pool, and one client at a time."""
 
-    def __init__(self, procs: Procs, build: Path, pool: dict[str, Any]) -> None:
+    def __init__(self, procs: Procs, build: Path, pool: dict[str, Any], threads: int = 1) -> None:
         self.is_redis, self.metrics_port = pool["protocol"] == "redis", free_port()
         path = Path(procs.workdir) / "proxy.json"
 
         def argv(port: int) -> list[str]:
             path.write_text(json.dumps({
-                "proxy": {"threads": 1, "metrics": f"127.0.0.1:{self.metrics_port}"},
+                "proxy": {"threads": threads, "metrics": f"127.0.0.1:{self.metrics_port}"},
                 "listeners": [{"listen": f"127.0.0.1:{port}", "pool": "p"}],
                 "pools": {"p": {"hash": "md5", "timeout_ms": 10000, **pool}}}))
             return [str(build / "twinring-proxy"), "-c", str(path)]
-        proc, port = procs.serve(argv, ANY_CPU)
+        proc, self.port = procs.serve(argv, ANY_CPU)
         self.pid: int = proc.pid
-        self.sock = socket.create_connection(("127.0.0.1", port), 60)
+        self.sockets: list[socket.socket] = []
+        self.connect()
+
+    def connect(self) -> None:
+        """Earlier connections stay open, so the new one gets another thread."""
+        self.sock = socket.create_connection(("127.0.0.1", self.port), 60)
         self.replies = self.sock.makefile("rb")
+        self.sockets.append(self.sock)
 
     def exchange(self, requests: list[bytes], replies: list[bytes]) -> None:
         self.sock.sendall(b"".join(requests))
@@ -105,6 +112,25 @@ def local_cache(build: Path, protocol: str) -> None:
               f"the smallest cache adds {(rss_kib(small.pid) - rss_kib(plain.pid)) / 1024:.1f} MiB")
 
 
+def local_cache_threads(build: Path, protocol: str) -> None:
+    """What the smallest cache adds to a proxy with one thread, and to one with many."""
+    with processes() as procs:
+        pool = {"protocol": protocol, "servers": [f"{Server(procs, protocol).address}:1"]}
+
+        def heap(threads: int, settings: dict[str, Any]) -> float:
+            proxy = Proxy(procs, build, {**pool, **settings}, threads)
+            proxy.write(KEYS[:1])
+            for _ in range(threads):
+                proxy.connect()
+                proxy.read(KEYS[:1] * BATCH)
+            time.sleep(5)  # the percentiles are taken every 2 s
+            return proxy.metric("twinring_heap_bytes")
+        one, many = (heap(threads, {"local_cache": {"memory": "64k"}}) - heap(threads, {})
+                     for threads in (1, THREADS))
+        print(f"local cache, {protocol}: each further thread adds "
+              f"{(many - one) / (THREADS - 1) / 1024:.0f} KiB")
+
+
 def servers_in_use(build: Path) -> None:
     """One memcached answers at many addresses."""
     hosts = [f"127.0.1.{i + 1}" for i in range(SERVERS)]
@@ -149,6 +175,7 @@ def main() -> None:
     build = parser.parse_args().build
     for protocol in ("memcached", "redis"):
         local_cache(build, protocol)
+        local_cache_threads(build, protocol)
     servers_in_use(build)
     large_dump(build)
 
