@@ -125,10 +125,18 @@ class Compared:
         self.served, self.count, self.in_multi = set(), 0, 0
         self.cuts = random.Random(1)
         self.restored = set()  # keys whose value may have come from another server
+        self.servers = self.servers_of_tags(proxy)
         self.proxy = {2: proxy.raw(), 3: proxy.raw()}
         self.single = {2: single.raw(), 3: single.raw()}
         for conns in (self.proxy, self.single):
             assert conns[3].resp("HELLO", "3")[:1] == b"%"
+
+    def servers_of_tags(self, proxy):
+        return proxy.where("p", [key_of(tag, "") for tag in TAGS])
+
+    def server_of(self, key):
+        """None for the empty key, which has no tag."""
+        return self.servers[key[:key.index(b"}") + 1]] if key else None
 
     def run(self, resp, batch):
         """batch: [(name, form)]. Returns what differs."""
@@ -172,9 +180,11 @@ class Compared:
         """Call it in the order of the commands: it tracks keys that changed servers."""
         if name == "seed" and form[0] == "DEL":
             self.restored -= set(form[1:])
-        if name in COPIES and reply in (b"+OK\r\n", b":1\r\n") and (
-                form[1] in self.restored or form[1].split(b"}")[0] != form[2].split(b"}")[0]):
-            self.restored.add(form[2])
+        if name in COPIES and reply in (b"+OK\r\n", b":1\r\n"):
+            if form[1] in self.restored or self.server_of(form[1]) != self.server_of(form[2]):
+                self.restored.add(form[2])
+            else:
+                self.restored.discard(form[2])
         if name == "object|encoding" and form[2] in self.restored:
             return reply[:1] == want[:1]
         return (reply == want or STALE_ERRNO in (reply, want)
@@ -287,14 +297,18 @@ def test_in_and_out_of_transactions(world, seed):
 def test_only_a_value_from_another_server_may_have_another_encoding(world):
     single, *servers = world.redis(4, options=REDIS)
     proxy = world.proxy({"p": pool("redis", servers, hash_tag="{}", transactions="per_server")})
-    compared, encodings = Compared(proxy, single), set()
-    for key in (b"{t%d}k" % i for i in range(40)):
+    compared, stayed = Compared(proxy, single), []
+    for key in (key_of(tag, "k") for tag in TAGS):
+        ask = [b"OBJECT", b"ENCODING", key]
         assert not compared.run(2, [("setbit", [b"SETBIT", b"{t0}bits", b"77", b"1"]),
                                     ("rename", [b"RENAME", b"{t0}bits", key]),
-                                    ("object|encoding", [b"OBJECT", b"ENCODING", key]),
-                                    ("get", [b"GET", key])])
-        encodings.add(decode(compared.proxy[2].resp("OBJECT", "ENCODING", key)))
-    assert encodings == {b"raw", b"embstr"} and b"{t0}k" not in compared.restored
+                                    ("object|encoding", ask), ("get", [b"GET", key])])
+        home = next(server for server in servers if server.call("EXISTS", key) == b":1\r\n")
+        stays = home.call("EXISTS", "{t0}k") == b":1\r\n"
+        assert decode(compared.proxy[2].resp(*ask)) == (b"raw" if stays else b"embstr")
+        assert compared.is_right("object|encoding", ask, b"$3\r\nint\r\n", b"$3\r\nraw\r\n") != stays
+        stayed.append(stays)
+    assert 1 < sum(stayed) < len(TAGS)
 
 
 def compare_in_and_out(compared, single, seed, without=frozenset()):
@@ -321,6 +335,10 @@ class ComparedCluster(Compared):
         self.ring, self.keys_from = ring.raw(), single.raw()
         self.refusals = set()
         self.cross_slot = 0
+
+    def servers_of_tags(self, proxy):
+        """No value changes servers: a Cluster refuses keys of two slots."""
+        return {key_of(tag, ""): "any" for tag in TAGS}
 
     @staticmethod
     def allowed(batch):
