@@ -154,7 +154,11 @@ def test_top_of_a_lone_proxy(world):
     text = top(proxy, "--once").stdout
     assert re.search(r"^p: \d+ requests/s, 0 % hits, [\d.]+ ms, 0 errors/s, 2 clients$", text, re.M), text
     assert re.search(rf"^s1 +{servers[1].text} +[67]\d\.\d +\d+ +0 +[-\d.]+ +[-\d.]+ +\d+ up$", text, re.M), text
-    assert re.search(r"^p s[01] +\d\d\.\d  hot$", text, re.M), text
+
+    def shows_half():  # soon after the start one sample may stand for most requests
+        line = re.search(r"^p s[01] +(\d\d\.\d)  hot$", top(proxy, "--once").stdout, re.M)
+        return line and 35 <= float(line[1]) <= 65
+    wait_for(shows_half, 60, "top to show the hot key with about half of the requests")
     assert re.search(r"^\d\d:\d\d:\d\d +\d{3,}\.\d\d +\d{3,}\.\d\d  p s[01] +get slow$", text, re.M), text
     assert max(map(len, text.splitlines())) <= 80
     r = top(proxy, "--once", "other")
