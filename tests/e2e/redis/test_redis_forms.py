@@ -304,8 +304,9 @@ def test_only_a_value_from_another_server_may_have_another_encoding(world):
                                     ("rename", [b"RENAME", b"{t0}bits", key]),
                                     ("object|encoding", ask), ("get", [b"GET", key])])
         home = next(server for server in servers if server.call("EXISTS", key) == b":1\r\n")
-        stays = home.call("EXISTS", "{t0}k") == b":1\r\n"
+        stays = home.call("EXISTS", "{t0}k") == b":1\r\n"  # the first round wrote this key
         assert decode(compared.proxy[2].resp(*ask)) == (b"raw" if stays else b"embstr")
+        # The comparison must refuse another encoding exactly if the value stayed on its server.
         assert compared.is_right("object|encoding", ask, b"$3\r\nint\r\n", b"$3\r\nraw\r\n") != stays
         stayed.append(stays)
     assert 1 < sum(stayed) < len(TAGS)

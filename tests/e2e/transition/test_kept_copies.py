@@ -21,8 +21,8 @@ def wait_served(client, key):
 
 
 def run_until_marked(pool, *command, steps_back=0):
-    """The agent dies when the servers have the first mark that follows from the command, or from
-    so many steps of an abort."""
+    """Run the command. The agent dies as soon as it has written the next mark to the servers.
+    For an abort, it first takes `steps_back` steps, and dies and starts again after each."""
     first, *later = ["back after"] * steps_back + ["mark done"]
     pool.agent.env = {**(pool.agent.env or {}), "TWINRING_FAILPOINT": first}
     pool.upgrade(pool.agent)
@@ -125,7 +125,7 @@ def test_a_snapshot_from_the_start_of_an_abort_loses_no_key(world):
     pool.begin("replace", "p", "s0", new.text)
     pool.wait_phase("dual")
     assert set(client.resp_all([("INCR", key) for key in keys[:50]])) == {b":2\r\n"}
-    run_until_marked(pool, "transition", "abort", "p", steps_back=3)  # dual, hold, hold-r
+    run_until_marked(pool, "transition", "abort", "p", steps_back=3)  # the third enters hold-r
     assert old.call("SAVE") == b"+OK\r\n"
     pool.agent.launch()
     pool.wait_phase("dual-r")
