@@ -14,6 +14,7 @@ from pathlib import Path
 from conftest import World
 from harness import env, netns, offered
 from harness.release import KEYS, RELEASES, Site, address
+from harness.release_features import FeaturedSite
 from harness.release_replicas import ReplicatedSite
 
 
@@ -132,6 +133,13 @@ def main(name: str, source: Path, programs: Path) -> None:
         assert isinstance(site, ReplicatedSite)
         (folder / "replica-names.txt").write_text("".join(f"{n}\n" for n in sorted(site.names())))
         write(folder / "replicas.json", site.save())
+    if "local_cache" not in keys(source):  # before 0.3.0
+        return
+    with netns.own_network(), running(programs, kind=FeaturedSite) as site:
+        assert isinstance(site, FeaturedSite)
+        (folder / "feature-names.txt").write_text("".join(f"{n}\n" for n in sorted(site.names())))
+        site.miss_writes()
+        write(folder / "features.json", site.save())
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""A fleet of the last release is upgraded host by host under load, while its ring changes and its
+"""A fleet of an earlier release is upgraded host by host under load, while its ring changes and its
 primaries die. No acknowledged write is lost, none runs twice, and no client is closed."""
 
 import shutil
@@ -8,7 +8,7 @@ import pytest
 from harness import env
 from harness.agent import AGENT
 from harness.env import wait_for
-from harness.last_release import last_release
+from harness.last_release import COMMITS, programs_of
 from harness.promotions import OK, CountingWriter, Fleet
 from harness.servers import start_all
 from harness.successor import reaper, take_over  # noqa: F401
@@ -49,10 +49,10 @@ class Host:
 class OldFleet(Fleet):
     """Three hosts; the first one coordinates. Each of the two servers has a replica."""
 
-    def __init__(self, world, plane):
+    def __init__(self, world, plane, programs):
         super().__init__(world, plane, servers=2)
         self.write_spec()
-        self.hosts = [Host(world, plane, last_release()) for _ in range(3)]
+        self.hosts = [Host(world, plane, programs) for _ in range(3)]
         for host in self.hosts:
             host.agent.launch()
             plane.wait_status("ok", seconds=30)
@@ -98,8 +98,9 @@ class OldFleet(Fleet):
 
 @pytest.mark.parametrize("order", [(0, 1, 2), (2, 1, 0)],
                          ids=["coordinator-first", "coordinator-last"])
-def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, plane, order):
-    fleet = OldFleet(world, plane)
+@pytest.mark.parametrize("version", COMMITS)
+def test_a_fleet_is_upgraded_while_the_ring_changes_and_primaries_die(world, plane, version, order):
+    fleet = OldFleet(world, plane, programs_of(version))
     first, second, third = (fleet.hosts[i] for i in order)
     fleet.copies["s2"] = start_all([fleet.unstarted_redis() for _ in range(2)])
     fleet.begin_change()

@@ -1,11 +1,9 @@
-"""The programs of the last release begin a ring change, and move keys together with today's.
-
-OLD_BUILD names their folder. Without it they are built once from the history of this repository."""
+"""The programs of an earlier release begin a ring change, and move keys together with today's."""
 
 import pytest
 
 from harness.advice import Operator
-from harness.last_release import last_release
+from harness.last_release import COMMITS, programs_of
 from harness.operated import OperatedPool
 from harness.sample_memcached import MemcachedSample
 from harness.sample_redis import RedisSample
@@ -15,9 +13,9 @@ pytestmark = pytest.mark.slow
 PATIENCE_S = 60
 
 
-@pytest.fixture(scope="module")
-def released():
-    return last_release()
+@pytest.fixture(scope="module", params=COMMITS)
+def released(request):
+    return programs_of(request.param)
 
 
 def begin(pool, new):
@@ -93,8 +91,9 @@ def test_a_proxy_finishes_the_half_copies_of_the_other_release(world, released, 
     assert new.call("XRANGE", "stream", "-", "+") == entries
 
 
-def test_local_cache_is_refused_until_all_programs_are_upgraded(world, released):
-    pool = OperatedPool(world, "redis", world.redis(1), mode="storage", programs=released)
+def test_local_cache_is_refused_until_all_programs_are_upgraded(world):
+    pool = OperatedPool(world, "redis", world.redis(1), mode="storage",
+                        programs=programs_of("0.2.0"))
     operator = Operator(world, f"file:{pool.tree}")
 
     def switch_on(*options):

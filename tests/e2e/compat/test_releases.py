@@ -14,9 +14,12 @@ from harness import env, netns, offered
 from harness.agent import AGENT
 from harness.ctl_tree import FileTree
 from harness.env import wait_for
-from harness.release import JOINING, KEYS, POOLS, RELEASES, Site, address
+from harness.release import JOINING, KEYS, POOLS, RELEASES, Site, address, value_of
+from harness.release_features import HOT, MISSED, FeaturedSite
 from harness.release_replicas import ReplicatedSite
 from harness.release_replicas import address as copy_address
+from harness.tracking import warm
+from harness.wire import decode
 
 pytestmark = pytest.mark.skipif(env.UNDER_TEST != "twinring", reason="only ours")
 NAMES = sorted(p.name for p in RELEASES.iterdir() if p.is_dir())
@@ -168,13 +171,18 @@ def test_changes_that_were_appended_to_saved_files_are_read(world, release, read
 
 
 @pytest.fixture
-def replicated(world, release):
+def own_network():
     if not netns.available():
         pytest.skip("needs root for a network namespace")
     with netns.own_network():
-        site = ReplicatedSite(world)
-        site.restore(document(release, "replicas.json"))
-        yield site
+        yield
+
+
+@pytest.fixture
+def replicated(world, own_network, release):
+    site = ReplicatedSite(world)
+    site.restore(document(release, "replicas.json"))
+    return site
 
 
 @each_release_with("replicas.json")
@@ -203,6 +211,29 @@ def test_a_primary_that_died_during_the_upgrade_is_replaced(replicated):
     wait_for(lambda: site.records()["s0"]["primary"] != copy_address("s0b"), 40, "the promotion")
     wait_for(lambda: site.unreadable() == [], 20, "all keys")
     site.write()
+
+
+@each_release_with("features.json")
+def test_a_cluster_pool_local_caches_and_notes_open(world, own_network, release):
+    site = FeaturedSite(world)
+    site.restore(document(release, "features.json"))
+    lacking = site.racks()[1]
+    assert set(decode(lacking.call("MGET", *MISSED))) == {b"old"}
+    site.proxy.launch()
+    assert site.unreadable() == [], "by the proxy's saved topology alone"
+    site.agent.launch()
+    wait_for(lambda: decode(lacking.call("MGET", *KEYS)) == [value_of("main", k) for k in KEYS], 30,
+             "the rack to get the writes that it has missed")
+    wait_for(lambda: site.ctl("status", "--check"), 30, "all pools to be ok", every=0.1)
+    missing = set(lines(release, "feature-names.txt")) - site.names()
+    assert not missing, "\n".join(sorted(missing))
+    hot = site.proxy.shown()["pools"]["hot"]
+    assert HOT["local_cache"].items() <= hot["local_cache"].items()
+    assert (hot["keys_together"], hot["write_extra_ms"]) == ("tag", 100)
+    for name in ("sharded", "cached"):
+        with site.proxy.raw(name) as c:
+            assert decode(warm(site.proxy, lambda: c.resp("GET", "key1"))) == value_of(name, "key1")
+    assert site.unreadable() == []
 
 
 @pytest.mark.slow

@@ -1,6 +1,6 @@
-"""The programs of the last release.
+"""The programs of the last releases. They are built once from the history of this repository.
 
-OLD_BUILD names their folder. Without it they are built once from the history of this repository."""
+OLD_BUILD may name a folder with those of the last one."""
 
 import fcntl
 import os
@@ -11,24 +11,25 @@ import pytest
 
 from . import env
 
-LAST_RELEASE = "b823d2f5"
+COMMITS = {"0.2.0": "b823d2f5", "0.3.0": "f6c216e4"}
+LAST_VERSION = list(COMMITS)[-1]
 
 
-def last_release() -> Path:
-    if os.environ.get("OLD_BUILD"):
+def programs_of(version: str) -> Path:
+    if version == LAST_VERSION and os.environ.get("OLD_BUILD"):
         return Path(os.environ["OLD_BUILD"]).resolve()
-    with open(env.ROOT / "build" / f"{LAST_RELEASE}.lock", "w") as lock:
+    with open(env.ROOT / "build" / f"{COMMITS[version]}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # each worker of pytest comes here
-        return build_release()
+        return build_release(COMMITS[version])
 
 
-def build_release() -> Path:
-    folder = env.ROOT / "build" / LAST_RELEASE
+def build_release(commit: str) -> Path:
+    folder = env.ROOT / "build" / commit
     if not (folder / "Makefile").exists():
-        archive = subprocess.run(["git", "-C", env.ROOT, "archive", LAST_RELEASE],
+        archive = subprocess.run(["git", "-C", env.ROOT, "archive", commit],
                                  capture_output=True, check=False)
         if archive.returncode != 0:
-            pytest.skip(f"needs OLD_BUILD, or the commit {LAST_RELEASE}")
+            pytest.skip(f"needs the commit {commit}")
         folder.mkdir(exist_ok=True)
         subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     subprocess.run(["make", "-s", "-j2", "-C", folder, "MODE=release"], check=True, timeout=1800)

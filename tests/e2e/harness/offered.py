@@ -13,12 +13,14 @@ from . import env
 from .proxy import ControlError
 from .release import JOINING, address
 
-PATHS = ["/", "/healthz", "/metrics", "/page.css", "/page.js", "/readyz", "/stats", "/status.json"]
+PATHS = ["/", "/healthz", "/metrics", "/page.css", "/page.js", "/readyz", "/stats", "/status.json",
+         "/metrics/brief", "/history.json", "/fleet.json"]
 # A command that a release lacks or refuses adds no name. The writes run as --dry-run.
 READS = ["status", "status pages", "pool list", "pool show pages", "pool show orders",
          "pool show pages --effective", "pool history pages", "proxy list", "log", "servers",
          "trace pages key1", "diff pages", "validate pages", "export pages", "route list",
-         "transition status", "transition status pages", "servers pages", "route show"]
+         "transition status", "transition status pages", "servers pages", "route show",
+         "slow --local", "top pages --once"]
 WRITES = ['pool add new protocol=memcached servers=["NEW"]',
           'pool add new protocol=redis servers=["NEW"]', "pool set pages timeout_ms=300",
           "pool remove pages", "import nutcracker.yml --prefix x", "expand pages NEW new",
@@ -53,10 +55,10 @@ def options_in(text):
 def command_lines(site, more_commands=()):
     """Flags and commands. `more_commands` are tried even if --help does not list them."""
     names = set()
-    for alias in ("nutcracker", "mcrouter"):
+    for alias in ("nutcracker", "mcrouter", "dynomite"):
         (site.dir / alias).symlink_to(site.programs / "twinring-proxy")
     for program in ("twinring-proxy", "twinring-agent", "twinringctl", site.dir / "nutcracker",
-                    site.dir / "mcrouter"):
+                    site.dir / "mcrouter", site.dir / "dynomite"):
         done = site.run(program, "--help")
         text = done.stdout + done.stderr
         if program != site.dir / "mcrouter" or "--config" in text:
@@ -78,6 +80,8 @@ def json_of(site, command):
     while rest.startswith(("{", "[")):  # some commands print several documents, or none
         document, end = json.JSONDecoder().raw_decode(rest)
         rest, found = rest[end:].strip(), found | fields(document)
+    if command.startswith(("top", "slow")):  # their other lists are filled by samples
+        found = {name for name in found if "[]" not in name or name.startswith("pools[]")}
     return labelled(f"{command} --json", found)
 
 

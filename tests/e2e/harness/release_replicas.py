@@ -33,10 +33,10 @@ def address(server):
 class Copy(Redis):
     """A dump also has what the coordinator has set in the server's memory."""
 
-    def __init__(self, workdir, name):
+    def __init__(self, workdir, name, port=None):
         super().__init__(workdir, name, ["--repl-diskless-sync-delay", 0,
                                          "--dbfilename", f"{name}.rdb"])
-        self.port = PORTS[name]
+        self.port = port or PORTS[name]
 
     def connect(self):
         return redis.Redis(*self.addr, decode_responses=True)
@@ -45,16 +45,24 @@ class Copy(Redis):
         with self.connect() as r:
             return r.info()
 
+    def count(self):
+        return int(self.call("EXISTS", *KEYS)[1:])
+
     def dump(self):
         with self.connect() as r:
-            return {"keys": {key: r.get(key) for key in r.keys()},
+            read = {"string": r.get, "hash": r.hgetall}
+            return {"keys": {key: read[r.type(key)](key) for key in r.keys()},
                     "settings": {name: r.config_get(name)[name] for name in SETTINGS},
                     "users": [u for u in r.acl_list() if not u.startswith("user default ")],
                     "follows": r.info().get("master_port")}
 
     def load(self, data):
         with self.connect() as r:
-            r.mset(data["keys"])
+            for key, value in data["keys"].items():
+                if isinstance(value, dict):
+                    r.hset(key, mapping=value)
+                else:
+                    r.set(key, value)
             for user in data["users"]:
                 r.execute_command("ACL", "SETUSER", *user.split()[1:])
             for name, value in data["settings"].items():
@@ -87,22 +95,26 @@ class ReplicatedSite(Site):
             {"name": name, "host": "127.0.0.1", "port": PORTS[first], "rack": "a",
              "replicas": [f"{address(copy)} {copy[-1]}" for copy in others]}
             for name, (first, *others) in COPIES.items()])
-        for pool, server in RACKS.items():
-            self.add_pool(pool, site="east", rack=pool[-1], distribution="dynomite", servers=[
-                {"name": "n0", "host": "127.0.0.1", "port": PORTS[server], "token": 0}])
-        (self.dir / "routes.yml").write_text(yaml.safe_dump({
-            "orders": "PoolRoute|store",
-            "main": {"type": "RacksRoute", "children": [f"PoolRoute|{pool}" for pool in RACKS],
-                     "write_consistency": "DC_QUORUM"}}))
-        self.agent.launch()
-        env.wait_for(lambda: [p["state"] for p in self.status().values()] == ["ok"] * 3, 30,
-                     "all pools to be ok", every=0.1)
-        self.ctl("route", "set", "routes.yml")
-        self.proxy.launch()
+        self.launch_with_racks({"orders": "PoolRoute|store"}, "DC_QUORUM")
         self.wait_whole()
         self.write()
         self.ctl("promote", "store", "s0", address("s0b"))
         self.wait_whole()
+
+    def launch_with_racks(self, routes, write_consistency):
+        """Adds the racks, their route `main`, and `routes`. Starts the agent and the proxy."""
+        for pool, server in RACKS.items():
+            self.add_pool(pool, site="east", rack=pool[-1], distribution="dynomite", servers=[
+                {"name": "n0", "host": "127.0.0.1", "port": PORTS[server], "token": 0}])
+        (self.dir / "routes.yml").write_text(yaml.safe_dump({
+            **routes,
+            "main": {"type": "RacksRoute", "children": [f"PoolRoute|{pool}" for pool in RACKS],
+                     "write_consistency": write_consistency}}))
+        self.agent.launch()
+        env.wait_for(lambda: {p["state"] for p in self.status().values()} == {"ok"}, 30,
+                     "all pools to be ok", every=0.1)
+        self.ctl("route", "set", "routes.yml")
+        self.proxy.launch()
 
     def write(self):
         for name in self.listeners:

@@ -86,7 +86,7 @@ def test_on_and_off_while_keys_move(world, protocol, mode, end):
             assert all(b"VALUE" in c.send(b"get %s\r\n" % key).until(b"END\r\n") for key in KEYS)
 
 
-def test_new_options_are_refused_while_a_program_of_the_last_release_is_registered(world):
+def test_new_options_are_refused_while_an_older_program_is_registered(world):
     pool = OperatedPool(world, "redis", world.redis(1), mode="storage")
     operator = Operator(world, f"file:{pool.tree}")
     old = {"web1": {"ring_format": 3},

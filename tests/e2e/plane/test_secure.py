@@ -15,7 +15,7 @@ from harness import env
 from harness.agent import Agent, Plane
 from harness.ctl import CTL, ctl, ctl_json
 from harness.env import wait_for
-from harness.last_release import last_release
+from harness.last_release import COMMITS, programs_of
 from harness.operated import PATIENT, PATIENT_MOVING
 from harness.proxy import servers_of
 from harness.servers import Redis, start_all
@@ -321,8 +321,9 @@ def test_rings_change_while_only_some_agents_have_the_digest(world, zookeeper):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("agents", ["old", "new"])
-def test_a_tree_of_the_last_release_is_closed_under_load_while_keys_move(world, zookeeper, agents):
-    released = last_release()
+@pytest.mark.parametrize("version", COMMITS)
+def test_an_older_tree_is_closed_under_load_while_keys_move(world, zookeeper, version, agents):
+    released = programs_of(version)
     fleet = Fleet(world, zookeeper, released)
 
     def give_digests():
