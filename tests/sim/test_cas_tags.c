@@ -29,6 +29,17 @@ START_TEST(the_tag_is_of_the_process)
 }
 END_TEST
 
+START_TEST(a_token_stays_below_2_to_the_63)
+{
+	char stats[80];
+	for (int pid = 1; pid < 300000; pid++) {
+		snprintf(stats, sizeof(stats), "STAT pid %d\r\nSTAT uptime 1\r\nSTAT time 9\r\n",
+			 pid);
+		ck_assert_uint_le(tagged(0, stats, (UINT64_C(1) << 48) - 1), INT64_MAX);
+	}
+}
+END_TEST
+
 START_TEST(a_token_goes_out_and_comes_back)
 {
 	sim_start("memcached", 2, OPTIONS, "");
@@ -245,6 +256,7 @@ int main(void)
 {
 	TCase *t = tcase_create("cas_tags");
 	tcase_add_test(t, the_tag_is_of_the_process);
+	tcase_add_test(t, a_token_stays_below_2_to_the_63);
 	tcase_add_test(t, a_token_goes_out_and_comes_back);
 	tcase_add_test(t, a_read_with_a_token_has_it_exchanged);
 	tcase_add_test(t, after_a_restart_the_server_itself_says_no);

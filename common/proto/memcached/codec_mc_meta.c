@@ -411,7 +411,10 @@ uint16_t mc_tag(struct slice reply, struct slice server)
 			    mc_stat(reply, "time") - mc_stat(reply, "uptime") };
 	if (who[0] == 0) return 0;
 	uint64_t seed = XXH3_64bits(server.p, server.n);
-	return (uint16_t)(XXH3_64bits_withSeed(who, sizeof(who), seed) % UINT16_MAX + 1);
+	/* 15 bits keep a token below 2^63: libmemcached cannot send 20 digits. Proxies up to 0.3.0
+	 * use `wide + 1`, which is the same tag wherever that has 15 bits. */
+	const uint64_t wide = XXH3_64bits_withSeed(who, sizeof(who), seed) % UINT16_MAX;
+	return (uint16_t)(wide % INT16_MAX + 1);
 }
 
 /* The token of a head: behind " C" of a meta command, else the last word of the line. */

@@ -106,3 +106,26 @@ def test_local_cache_is_refused_until_all_programs_are_upgraded(world):
         pool.upgrade(proxy)
     operator.wait_text("p: changed", read=switch_on)
     pool.wait(lambda: "local_cache" in pool.proxies[0].shown()["pools"]["p"], "the option")
+
+
+def test_a_cas_token_of_the_other_release_is_never_taken_wrongly(world, released):
+    pool = OperatedPool(world, "memcached", world.memcached(24), programs=released)
+    pool.upgrade(pool.proxies[1])
+    old, new = (world.add(proxy.raw()) for proxy in pool.proxies)
+
+    def token(c, key):
+        return int(c.mc(b"gets %s\r\n" % key).split()[4])
+
+    def stores(c, key, number):
+        reply = c.mc(b"cas %s 0 0 1 %d\r\nx\r\n" % (key, number))
+        assert reply in (b"STORED\r\n", b"EXISTS\r\n")
+        return reply == b"STORED\r\n"
+
+    for key in (b"k%d" % i for i in range(300)):
+        for reader, writer in (old, new), (new, old):
+            assert writer.mc_set(key, b"1") == b"STORED\r\n"
+            outdated = token(reader, key)
+            assert writer.mc_set(key, b"2") == b"STORED\r\n"
+            assert not stores(writer, key, outdated)
+            assert stores(writer, key, token(reader, key)) == (token(old, key) < 1 << 63)
+            assert stores(writer, key, token(writer, key))
