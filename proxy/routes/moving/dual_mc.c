@@ -1,6 +1,7 @@
 #include "proxy/routes/moving/dual_mc.h"
 
 #include <assert.h>
+#include <inttypes.h>
 
 #include "common/base/mutation.h"
 #include "common/proto/memcached/codec_mc.h"
@@ -492,18 +493,21 @@ static bool mc_put_echo(const struct mc_flow *f, struct slice flag, struct scrat
 	return true;
 }
 
-/* In the order of the client's flags; and of a mutation its new cas. */
-static void mc_put_flags(struct mc_flow *f, uint64_t cas, struct scratch *out)
+/* In the order of the client's flags; and of an `ms` its new cas and size. Only newer servers
+ * tell the size. `stored` may be NULL. */
+static void mc_put_flags(struct mc_flow *f, const struct mc_item *stored, struct scratch *out)
 {
 	for (uint32_t i = 0; i < f->ask.flags.n; i++) {
 		struct slice flag = f->ask.flags.v[i];
-		if (mc_put_echo(f, flag, out) || flag.p[0] != 'c' || f->ask.op != MC_MS) continue;
-		scratch_puts(out, SLICE(" c"));
-		scratch_put_u64(out, cas);
+		if (mc_put_echo(f, flag, out) || f->ask.op != MC_MS) continue;
+		if (flag.p[0] == 'c') scratch_printf(out, " c%" PRIu64, stored ? stored->cas : 0);
+		if (flag.p[0] == 's' && stored && memchr(stored->flags.p, 's', stored->flags.n))
+			scratch_printf(out, " s%" PRIu64, stored->size);
 	}
 }
 
-static void mc_say(struct mc_flow *f, enum reply_kind kind, struct slice text, uint64_t cas)
+static void mc_say(struct mc_flow *f, enum reply_kind kind, struct slice text,
+		   const struct mc_item *stored)
 {
 	if (!f->ask.meta) {
 		flow_say(&f->base, kind, text);
@@ -512,29 +516,29 @@ static void mc_say(struct mc_flow *f, enum reply_kind kind, struct slice text, u
 	struct scratch *out = &f->base.core->text;
 	scratch_clear(out);
 	scratch_puts(out, text);
-	mc_put_flags(f, cas, out);
+	mc_put_flags(f, stored, out);
 	scratch_puts(out, SLICE("\r\n"));
 	flow_say(&f->base, kind, scratch_slice(out));
 }
 
 void mc_say_miss(struct mc_flow *f)
 {
-	mc_say(f, REPLY_MISS, refusals[f->ask.op].miss, 0);
+	mc_say(f, REPLY_MISS, refusals[f->ask.op].miss, NULL);
 }
 
 void mc_say_not_stored(struct mc_flow *f)
 {
-	mc_say(f, REPLY_MISS, refusals[f->ask.op].not_stored, 0);
+	mc_say(f, REPLY_MISS, refusals[f->ask.op].not_stored, NULL);
 }
 
 void mc_say_exists(struct mc_flow *f)
 {
-	mc_say(f, REPLY_MISS, refusals[f->ask.op].exists, 0);
+	mc_say(f, REPLY_MISS, refusals[f->ask.op].exists, NULL);
 }
 
 void mc_say_deleted(struct mc_flow *f)
 {
-	mc_say(f, REPLY_HIT, refusals[f->ask.op].deleted, 0);
+	mc_say(f, REPLY_HIT, refusals[f->ask.op].deleted, NULL);
 }
 
 void mc_say_error(struct mc_flow *f)
@@ -553,27 +557,35 @@ static void mc_put_seconds_left(struct scratch *out, struct slice exptime)
 	else scratch_put_u64(out, left_s > 0 ? (uint64_t)left_s : 0);
 }
 
-/* ma made the key, and the client wants to see what is there now. */
+/* `ma` has made the key. As in memcached, `t` tells the lifetime that the flags before it set. */
 static void mc_say_initial(struct mc_flow *f, uint64_t cas)
 {
 	struct scratch *out = &f->base.core->text;
+	struct slice lifetime = SLICE("0");
 	scratch_clear(out);
-	scratch_puts(out, SLICE("VA "));
-	scratch_put_u64(out, f->ask.initial.n);
+	scratch_puts(out, f->ask.wants_value ? SLICE("VA ") : SLICE("HD"));
+	if (f->ask.wants_value) scratch_put_u64(out, f->ask.initial.n);
 	for (uint32_t i = 0; i < f->ask.flags.n; i++) {
-		char letter = f->ask.flags.v[i].p[0];
-		if (letter == 'c') {
+		const struct slice flag = f->ask.flags.v[i];
+		switch (flag.p[0]) {
+		case 'N':
+		case 'T': lifetime = (struct slice){ flag.p + 1, flag.n - 1 }; break;
+		case 'c':
 			scratch_puts(out, SLICE(" c"));
 			scratch_put_u64(out, cas);
-		} else if (letter == 't') {
+			break;
+		case 't':
 			scratch_puts(out, SLICE(" t"));
-			mc_put_seconds_left(out, f->ask.vivify);
+			mc_put_seconds_left(out, lifetime);
+			break;
+		default: mc_put_echo(f, flag, out); break;
 		}
 	}
-	mc_put_flags(f, cas, out);
 	scratch_puts(out, SLICE("\r\n"));
-	scratch_puts(out, f->ask.initial);
-	scratch_puts(out, SLICE("\r\n"));
+	if (f->ask.wants_value) {
+		scratch_puts(out, f->ask.initial);
+		scratch_puts(out, SLICE("\r\n"));
+	}
 	flow_say(&f->base, REPLY_HIT, scratch_slice(out));
 }
 
@@ -581,8 +593,8 @@ void mc_say_done(struct mc_flow *f, const struct mc_item *item)
 {
 	if (f->ask.op == MC_INCR || f->ask.op == MC_DECR)
 		flow_say(&f->base, REPLY_HIT, item->value);
-	else if (f->ask.op == MC_MA && f->ask.wants_value) mc_say_initial(f, item->cas);
-	else mc_say(f, REPLY_HIT, refusals[f->ask.op].done, item->cas);
+	else if (f->ask.op == MC_MA) mc_say_initial(f, item->cas);
+	else mc_say(f, REPLY_HIT, refusals[f->ask.op].done, item);
 }
 
 /* --- with a value -------------------------------------------------------------------------- */
@@ -638,9 +650,9 @@ static void mc_put_meta(struct mc_flow *f, const struct mc_item *item, struct sc
 		mc_put_meta_flag(f, item, &said, f->ask.flags.v[i], out);
 	/* Of a value that is to be made anew. Our own leases are none of the client's business,
 	 * except where it has asked for one. */
-	if (item->won) scratch_puts(out, SLICE(" W"));
-	if (item->stale) scratch_puts(out, SLICE(" X"));
 	if (item->leased) scratch_puts(out, SLICE(" Z"));
+	if (item->stale) scratch_puts(out, SLICE(" X"));
+	if (item->won) scratch_puts(out, SLICE(" W"));
 	scratch_puts(out, SLICE("\r\n"));
 }
 

@@ -529,10 +529,11 @@ static void mc_on_target(struct flow *base, const struct answer *a)
 	mc_send(f, base->source, MC_MG, no_body, NULL, mc_on_source);
 }
 
-/* Of the client's own placeholder: memcached takes the last of `N` and `T`. */
+/* Of the placeholder or counter that `N` makes: memcached takes the last of `N` and `T`. */
 static struct slice mc_placeholder_lifetime(const struct mc_flow *f)
 {
-	const bool t_is_last = f->ask.kind == MC_KIND_TOUCH && f->ask.exptime.p > f->ask.vivify.p;
+	const bool t_is_last =
+	    mc_flags_has(&f->ask.flags, 'T') && f->ask.exptime.p > f->ask.vivify.p;
 	return t_is_last ? f->ask.exptime : f->ask.vivify;
 }
 
@@ -625,7 +626,7 @@ static void mc_on_stored(struct flow *base, const struct answer *a)
 static void mc_line_newer_flags(const struct mc_flow *f, struct scratch *line)
 {
 	for (uint32_t i = 0, left = 8; i < f->ask.flags.n && left > 0; i++) {
-		if (strchr("bcfhklqstuvCDFIJLMNOPRT", f->ask.flags.v[i].p[0])) continue;
+		if (strchr("bcfhklqtuvCDFIJLMNOPRT", f->ask.flags.v[i].p[0])) continue;
 		mc_line_token(line, " ", f->ask.flags.v[i]);
 		left--;
 	}
@@ -641,7 +642,7 @@ static void mc_store_leased(struct mc_flow *f)
 	mc_line_u64(line, " ", counts ? f->ask.initial.n : value.n - 2);
 	mc_line_key(f, line);
 	mc_line_token(line, " F", f->ask.client);
-	mc_line_token(line, " T", change ? f->ask.vivify : f->ask.exptime);
+	mc_line_token(line, " T", change ? mc_placeholder_lifetime(f) : f->ask.exptime);
 	mc_line_cas(line, f->lease);
 	scratch_puts(line, SLICE(" c"));
 	mc_line_newer_flags(f, line);

@@ -1,6 +1,8 @@
 """memcached keys on the move: what a client gets for each command, classic and meta, is what one
 server would have said. And meta commands and cas tokens through a proxy at rest."""
 
+import itertools
+
 import pytest
 
 from harness import binary
@@ -155,3 +157,35 @@ def test_cas_tokens_of_two_owners_and_of_a_restarted_one(world):
         assert token() >> 48 != last >> 48
         for number in range(last & 0xffff):
             assert cas(last - number) == b"EXISTS\r\n"
+
+
+# Each command with the flags that decide what it does, and the flags that ask for something.
+ASKING = {
+    b"mg KEY": ([b"", b"T50"], b"c f k s t v O7"),
+    b"ms KEY 1": ([b"", b"ME", b"MA", b"MP", b"MR"], b"c k O7"),
+    b"md KEY": ([b""], b"k O7"),
+    b"ma KEY": ([b"", b"T50", b"N90 J1", b"N90 T50"], b"c k t v O7"),
+}
+
+
+@pytest.mark.parametrize("phases", [["hold", "dual"], ["hold", "dual", "hold", "hold-r", "dual-r"]],
+                         ids=["forward", "back"])
+def test_a_meta_command_returns_all_flags_that_it_was_asked_for(world, phases):
+    questions = []
+    for head, (modes, asking) in ASKING.items():
+        for mode, left_out in itertools.product(modes, [None, b"v"][:1 + (b"v" in asking)]):
+            flags = [flag for flag in mode.split() + asking.split() if flag != left_out]
+            for order in (flags, flags[::-1]):
+                questions.append(b" ".join([head, *order]) + b"\r\n" + b"7\r\n" * (b"ms" in head)
+                                 + b"mg KEY t\r\n")
+    Moving(world).all(phases, questions)
+
+
+def test_an_add_returns_its_size_while_keys_move(world):
+    moving = Moving(world)
+    request = ms(moving.keys(True, 1)[0], b"abc", b" ME s O1")
+    if b" s3" not in moving.one.ask(request):
+        pytest.skip("this memcached does not return the size of an ms")
+    moving.push("hold")
+    moving.push("dual")
+    assert moving.moving.ask(request) == b"HD s3 O1\r\n"

@@ -36,6 +36,7 @@ ms <k> 3 C$cas T7200~new | ms <k> 1 MA C$cas~7 | ms <k> 3 C999999999~new | ms <k
 md <k> | md <k> q k | md <blank> b | md <k> C$cas | md <k> C999999999
 ma <k> | ma <k> v t c | ma <k> MD D3 v | ma <k> N7200 J5 v t | ma <k> N7200 | ma <k> T7200 v t
 ma <k> q | ma <k> T-1 | ma <k> C$cas v | ma <blank> b v
+ma <k> N7200 k t Oabc c | ma <k> N7200 T14400 t
 """
 # These leave a stale value, a placeholder or the right to recache.
 MARKING = "mg <k> N7200 v t f s | mg <k> N7200 T14400 v t | mg <k> R72000 v | md <k> I T7200"
