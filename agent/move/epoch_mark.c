@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "agent/move/leftovers.h"
 #include "agent/server/replica_wait.h"
 #include "agent/server/redis_needs.h"
 #include "common/client/server_conn.h"
@@ -21,7 +22,6 @@ enum {
 	KILL_ROUNDS = 50,
 	SETTLE_MS = 40, /* without CLIENT KILL: for requests that are on their way */
 	SETTLE_ROUNDS = 4,
-	SCAN_COUNT = 1000,
 	LOST_RETRY_MS = 5,	  /* reach a lost server before proxies that still know it do */
 	REPLICA_TIMEOUT_MS = 300, /* HOLD waits so long for a replica that does not answer */
 };
@@ -51,8 +51,8 @@ struct mark_node {
 	uint32_t killing;
 	bool kill_refused;
 	uint64_t settled_us; /* without CLIENT KILL: wait until then */
-	bool listing;	     /* its hashes are being deleted */
-	uint64_t cursor;
+	bool is_deleting;    /* its leftovers */
+	struct leftovers leftovers;
 };
 
 struct epoch_mark {
@@ -61,6 +61,7 @@ struct epoch_mark {
 	struct topology *pools; /* copies of from and to */
 	char *mark;
 	bool back, mark_is_in_use;
+	bool was_cleaned; /* as in the plan, until a mark is found */
 	bool labelled;
 	struct label_order order;
 	char **spared;
@@ -100,22 +101,23 @@ static uint32_t nodes_in(const struct epoch_mark *e, enum node_state state)
 	return count;
 }
 
-static void hashes_scan(struct mark_node *n);
-
 /* One server is finished: are all? With EPOCH_CLEAN those whose mark is deleted wait for the others
  * before hashes are deleted; when one has failed, no hashes are deleted. */
 static void mark_go_on(struct epoch_mark *e)
 {
 	uint32_t failed = nodes_in(e, NODE_FAILED), marked = nodes_in(e, NODE_MARKED);
 	if (nodes_in(e, NODE_BEGUN) > 0) return;
-	if (marked == 0 || (e->task == EPOCH_CLEAN && failed > 0)) mark_over(e, failed == 0);
+	const bool deletes_nothing = e->task == EPOCH_CLEAN && (failed > 0 || e->was_cleaned);
+	if (marked == 0 || deletes_nothing) mark_over(e, failed == 0);
 	if (e->task != EPOCH_CLEAN || e->over) return;
 	for (uint32_t i = 0; i < e->node_count; i++) {
 		struct mark_node *n = &e->nodes[i];
-		if (n->state != NODE_MARKED || n->listing || !server_conn_up(n->conn)) continue;
-		n->listing = true;
-		n->cursor = 0;
-		hashes_scan(n);
+		if (n->state != NODE_MARKED || n->is_deleting) continue;
+		n->is_deleting = true;
+		n->moved_us = clock_now_us();
+		/* A new connection begins anew. */
+		if (server_conn_up(n->conn))
+			leftovers_delete(&n->leftovers, strtoull(e->mark, NULL, 10));
 	}
 }
 
@@ -387,46 +389,13 @@ static const char *mark_pool(const struct epoch_mark *e)
 	return e->labelled ? e->order.label.pool : e->pools->pools[0].name;
 }
 
-static void hash_on_answer(void *ctx, const struct server_answer *a)
+static void node_on_leftovers(void *ctx, enum leftovers_step step, struct slice answer)
 {
 	struct mark_node *n = ctx;
-	int64_t did;
-	if (!node_goes_on(n, a)) return;
-	if (!resp_integer(a->bytes, &did)) node_refused(n, "UNLINK", a->bytes);
-}
-
-static void hashes_on_end(void *ctx, const struct server_answer *a)
-{
-	struct mark_node *n = ctx;
-	if (node_goes_on(n, a)) node_done(n);
-}
-
-static void hashes_on_answer(void *ctx, const struct server_answer *a)
-{
-	struct mark_node *n = ctx;
-	struct scan_page page;
-	if (!node_goes_on(n, a)) return;
-	if (!redis_scan_read(a->bytes, &page)) {
-		node_refused(n, "SCAN", a->bytes);
-		return;
-	}
-	n->cursor = page.cursor;
-	while (page.elements.left > 0) {
-		const struct slice key = resp_text(resp_next(&page.elements));
-		server_conn_ask_words(n->conn, hash_on_answer, n, RESP_WORDS(SLICE("UNLINK"), key));
-	}
-	if (n->cursor) hashes_scan(n);
-	else NODE_ASK(n, hashes_on_end, "PING"); /* answered after the last UNLINK */
-}
-
-static void hashes_scan(struct mark_node *n)
-{
-	/* Hashes of moved keys, and copies that were kept: all that belongs to a transition. */
-	static const char pattern[] = RESP_OWN_PREFIX "*:*";
-	char cursor[24], count[12];
-	snprintf(cursor, sizeof(cursor), "%llu", (unsigned long long)n->cursor);
-	snprintf(count, sizeof(count), "%d", SCAN_COUNT);
-	NODE_ASK(n, hashes_on_answer, "SCAN", cursor, "MATCH", pattern, "COUNT", count);
+	if (n->e->over || n->state != NODE_MARKED) return;
+	n->moved_us = clock_now_us();
+	if (step == LEFTOVERS_REFUSED) node_refused(n, "EVAL", answer);
+	else if (step == LEFTOVERS_GONE) node_done(n);
 }
 
 static void clean_on_answer(void *ctx, const struct server_answer *a)
@@ -438,6 +407,7 @@ static void clean_on_answer(void *ctx, const struct server_answer *a)
 		node_refused(n, "EVAL", a->bytes);
 		return;
 	}
+	n->e->was_cleaned &= did == 0;
 	n->state = NODE_MARKED;
 	mark_go_on(n->e);
 }
@@ -479,7 +449,7 @@ static void node_on_up(void *ctx)
 	if (e->over || n->state == NODE_DONE || n->state == NODE_FAILED) return;
 	n->state = NODE_BEGUN;
 	n->killing = 0;
-	n->listing = false;
+	n->is_deleting = false;
 	if (n->is_replica) {
 		kill_begin(n);
 		return;
@@ -501,6 +471,7 @@ static void node_on_down(void *ctx, const char *why)
 	struct mark_node *n = ctx;
 	snprintf(n->last_why, sizeof(n->last_why), "%s", why);
 	n->wait_is_due = false;
+	leftovers_stop(&n->leftovers);
 	if (n->is_replica && n->state != NODE_DONE) node_fail(n, "%s", why);
 }
 
@@ -520,6 +491,7 @@ static struct mark_node *node_connect(struct epoch_mark *e, const struct pool_sp
 	n->endpoint = endpoint_copy(&peer.endpoint);
 	n->moved_us = clock_now_us();
 	n->conn = server_conn_new(e->loop, &peer, &events, n);
+	leftovers_init(&n->leftovers, e->loop, n->conn, node_on_leftovers, n);
 	return n;
 }
 
@@ -614,6 +586,7 @@ static void mark_free(struct epoch_mark *e)
 {
 	io_timer_stop(&e->timer);
 	for (uint32_t i = 0; i < e->node_count; i++) {
+		leftovers_stop(&e->nodes[i].leftovers);
 		server_conn_free(&e->nodes[i].conn);
 		endpoint_fini(&e->nodes[i].endpoint);
 	}
@@ -645,7 +618,7 @@ static void mark_on_timer(int fd, short what, void *owner)
 			continue;
 		}
 		/* This one only waits for the others. */
-		if (e->task == EPOCH_CLEAN && n->state == NODE_MARKED && !n->wait_is_due) continue;
+		if (e->task == EPOCH_CLEAN && n->state == NODE_MARKED && !n->is_deleting) continue;
 		node_fail(n, "%s", n->last_why[0] ? n->last_why : "no answer in time");
 	}
 	io_timer_set(&e->timer, e->over ? 0 : e->timeout_ms * 100ull);
@@ -666,6 +639,7 @@ struct epoch_mark *epoch_mark_start(struct io_loop *l, const struct epoch_mark_p
 	e->mark = copy_text(plan->mark);
 	e->back = plan->back;
 	e->mark_is_in_use = plan->mark_is_in_use;
+	e->was_cleaned = plan->was_cleaned;
 	e->labelled = plan->label != NULL;
 	if (e->labelled) {
 		e->order = *plan->label;

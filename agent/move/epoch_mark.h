@@ -37,7 +37,7 @@ enum epoch_task {
 	EPOCH_LABEL_AND_KILL, /* write the label, and close connections as above, no mark:
 			       * for a server that another one has taken the place of       */
 	EPOCH_CLEAN,	      /* delete the mark unless it is higher than `mark`; when it is gone
-			       * from all servers, also the hashes of all marks             */
+			       * from all servers, also the rest (leftovers.h)              */
 };
 
 struct epoch_mark_plan {
@@ -48,6 +48,9 @@ struct epoch_mark_plan {
 	/* For a store with EPOCH_WRITE_AND_KILL: */
 	bool back;	     /* keys go to `from`                        */
 	bool mark_is_in_use; /* keys have moved under this mark already */
+	/* EPOCH_CLEAN has succeeded before. Leftovers are looked for only if a server has a mark
+	 * again, as after a restart from an old snapshot. */
+	bool was_cleaned;
 	/* For a store: each server gets this label before anything else; with EPOCH_WRITE its label
 	 * is only read: no mark is written for a ring that is in force already. NULL: no labels. */
 	const struct label_order *label;

@@ -22,10 +22,11 @@ struct label_keeper {
 	char about[200]; /* the ring, the epochs ... that the last task was for */
 	uint64_t due_us;
 	bool store, ended;
-	bool closes, has_closed; /* connections: the last task; some task for `about` */
-	char why[500];		 /* the last task failed                  */
-	char conflict[600];	 /* found by the last task that has ended */
-	char found[600];	 /* ... and by the one under way            */
+	bool closes, has_closed;  /* connections: the last task; some task for `about` */
+	bool cleans, has_cleaned; /* the same for EPOCH_CLEAN, and no task has failed since */
+	char why[500];		  /* the last task failed                  */
+	char conflict[600];	  /* found by the last task that has ended */
+	char found[600];	  /* ... and by the one under way            */
 	void (*on_change)(void *ctx);
 	void *ctx;
 };
@@ -43,6 +44,7 @@ static void keeper_on_done(void *ctx, bool ok, const char *why)
 	k->task = NULL;
 	k->ended = true;
 	k->has_closed |= ok && k->closes;
+	k->has_cleaned = ok && k->cleans;
 	if (!ok && strcmp(k->why, why) != 0)
 		log_notice("not all servers have their label, or marks of a transition are left: "
 			   "%s",
@@ -85,6 +87,7 @@ static void keeper_begin(struct label_keeper *k, const struct label_keeper_plan 
 					.from = plan->ring,
 					.to = plan->clean && plan->old ? plan->old : plan->ring,
 					.mark = mark,
+					.was_cleaned = k->has_cleaned,
 					.primaries = plan->primaries,
 					.timeout_ms = LABEL_TIMEOUT_MS,
 					.on_conflict = keeper_on_conflict };
@@ -98,6 +101,7 @@ static void keeper_begin(struct label_keeper *k, const struct label_keeper_plan 
 	task.spared = spared;
 	if (plan->spared && !k->has_closed) task.task = EPOCH_LABEL_AND_KILL;
 	k->closes = task.task == EPOCH_LABEL_AND_KILL;
+	k->cleans = task.task == EPOCH_CLEAN;
 	if (plan->clean) failpoint("clean begins");
 	k->ended = false;
 	k->found[0] = 0;
@@ -129,6 +133,7 @@ void label_keeper_run(struct label_keeper *k, const struct label_keeper_plan *pl
 	char about[200];
 	keeper_about(plan, about);
 	k->has_closed &= strcmp(about, k->about) == 0;
+	k->has_cleaned &= strcmp(about, k->about) == 0;
 	memcpy(k->about, about, sizeof(about));
 	k->store = plan->store;
 	keeper_begin(k, plan);

@@ -14,7 +14,7 @@
 
 #include "common/proto/redis/codec_resp_types.h"
 
-/* No name has a second colon: the end of a ring change deletes such keys. */
+/* No name has a second colon: agents up to 0.3.0 delete such keys. */
 #define REDIS_NOTES_PREFIX RESP_OWN_PREFIX "lacks/"
 /* Hash: "lease/POOL" names who mends that rack's notes; "restart" marks a store to be compared. */
 #define REDIS_HEAL_KEY	   RESP_OWN_PREFIX "heal"

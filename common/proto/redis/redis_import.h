@@ -72,7 +72,7 @@
 /* + epoch: how many keys this server of a store may take while it is full */
 #define REDIS_ROOM_PREFIX	 RESP_OWN_PREFIX "room:"
 
-/* These two outlast the transition, whose clean-up deletes only names with a second colon. */
+/* These two outlast the transition. Agents up to 0.3.0 delete all names with a second colon. */
 /* + 40 digits: the source's value of a key that the target had, too */
 #define REDIS_CONFLICT_PREFIX RESP_OWN_PREFIX "conflict-"
 /* hash: from these names to the keys */

@@ -181,8 +181,8 @@ START_TEST(marks_are_cleaned)
 	ck_assert(write_mark("7.3"));
 	char command[100];
 	for (int i = 0; i < 3; i++) {
-		ck_assert_str_eq(say(&admin[i], "HSET twinring:moved:7.1 a 1"), ":1");
-		ck_assert_str_eq(say(&admin[i], "HSET twinring:moved:7.3 a 1 b 1"), ":2");
+		ck_assert_str_eq(say(&admin[i], "HSET twinring:moved:7-r a 1"), ":1");
+		ck_assert_str_eq(say(&admin[i], "HSET twinring:moved:7 a 1 b 1"), ":2");
 		for (int k = 0; k < 3000; k++) {
 			snprintf(command, sizeof(command), "SET other:%d x", k);
 			ck_assert_str_eq(say(&admin[i], command), "+OK");
@@ -199,17 +199,91 @@ START_TEST(marks_are_cleaned)
 }
 END_TEST
 
+static bool has_scanned(int i)
+{
+	char stats[8000];
+	fprintf(admin[i].out, "INFO commandstats\r\n");
+	return strstr(rig_bulk(&admin[i], stats, sizeof(stats)), "cmdstat_scan:") != NULL;
+}
+
+/* Runs Lua statements for i from 1 to 1000. */
+static void repeat_at(int i, const char *statements)
+{
+	char command[300];
+	snprintf(command, sizeof(command), "EVAL \"for i = 1, 1000 do %s end return 1\" 0",
+		 statements);
+	ck_assert_str_eq(say(&admin[i], command), ":1");
+}
+
+/* Two transitions and many edits have followed each other while a host was behind. */
+START_TEST(only_a_server_with_kept_copies_is_scanned)
+{
+	ck_assert(write_mark("3.200"));
+	ck_assert_str_eq(say(&admin[0], "MSET twinring:moved:3:3.2 a twinring:moved:3-r:3.200 a"),
+			 "+OK");
+	ck_assert(write_mark("70.3"));
+	ck_assert_str_eq(say(&admin[0], "MSET twinring:moved:70:70.1 a twinring:room:3 1"), "+OK");
+	ck_assert_str_eq(say(&admin[0], "ZADD twinring:tags:3-r 0 a"), ":1");
+	repeat_at(0, "redis.call('HSET', 'twinring:moved:3', i, 1)");
+	repeat_at(1, "for _, id in ipairs({ '3', '3-r', '70' }) do "
+		     "redis.call('HSET', 'twinring:parts:' .. id, i, 1) "
+		     "redis.call('SET', 'twinring:part:' .. id .. ':' .. i, 1) end");
+	repeat_at(2, "redis.call('SADD', 'twinring:kept:3-r', '3.9') "
+		     "redis.call('SET', 'twinring:kept:3.9:' .. i, 1)");
+	/* A RENAME and a repair are under way. */
+	for (int i = 0; i < 3; i++)
+		ck_assert_str_eq(say(&admin[i], "MSET k 1 twinring:rename:k 1 twinring:repair:1 1"),
+				 "+OK");
+	const struct epoch_mark_plan plan = plan_of(EPOCH_CLEAN, "150.0");
+	ck_assert(run(&plan));
+	for (int i = 0; i < 3; i++) {
+		ck_assert_str_eq(say(&admin[i], "DBSIZE"), ":3");
+		ck_assert_int_eq(has_scanned(i), i == 2);
+	}
+}
+END_TEST
+
+START_TEST(a_new_coordinator_finishes_the_cleaning)
+{
+	ck_assert(write_mark("7.3"));
+	repeat_at(0, "redis.call('SADD', 'twinring:kept:7', '7.3') "
+		     "redis.call('SET', 'twinring:kept:7.3:' .. i, 1)");
+	const struct epoch_mark_plan plan = plan_of(EPOCH_CLEAN, "7.9");
+	struct epoch_mark *e = epoch_mark_start(&loop, &plan, on_done, &answer);
+	while (!has_scanned(0)) io_loop_turn(&loop);
+	epoch_mark_cancel(&e);
+	ck_assert_str_eq(mark_of(0), "");
+	ck_assert_str_ne(say(&admin[0], "DBSIZE"), ":0");
+	ck_assert(run(&plan));
+	ck_assert_str_eq(say(&admin[0], "DBSIZE"), ":0");
+}
+END_TEST
+
+/* A snapshot from the time of the transition brings its mark back, together with its records. */
+START_TEST(cleaning_is_repeated_only_for_a_mark)
+{
+	struct epoch_mark_plan plan = plan_of(EPOCH_CLEAN, "7.9");
+	plan.was_cleaned = true;
+	ck_assert_str_eq(say(&admin[0], "HSET twinring:moved:7 a 1"), ":1");
+	ck_assert(run(&plan));
+	ck_assert_str_eq(say(&admin[0], "DBSIZE"), ":1");
+	ck_assert_str_eq(say(&admin[0], "SET twinring:epoch 7.3"), "+OK");
+	ck_assert(run(&plan));
+	ck_assert_str_eq(say(&admin[0], "DBSIZE"), ":0");
+}
+END_TEST
+
 /* A cache that an operator has put on a store's server by mistake. */
 START_TEST(marks_of_another_pool_stay)
 {
 	ck_assert(write_mark("7.3"));
 	ck_assert_str_eq(say(&admin[1], "SET " REDIS_LABEL_KEY " '{\"pool\":\"store\"}'"), "+OK");
-	ck_assert_str_eq(say(&admin[1], "HSET twinring:moved:7.3 a 1"), ":1");
+	ck_assert_str_eq(say(&admin[1], "HSET twinring:moved:7 a 1"), ":1");
 	struct epoch_mark_plan plan = plan_of(EPOCH_CLEAN, "8.0");
 	ck_assert(!run(&plan));
 	ck_assert_ptr_nonnull(strstr(answer.why, "c1: EVAL: -LABEL is of another pool"));
 	ck_assert_str_eq(mark_of(1), "7.3");
-	ck_assert_str_eq(say(&admin[1], "HLEN twinring:moved:7.3"), ":1");
+	ck_assert_str_eq(say(&admin[1], "HLEN twinring:moved:7"), ":1");
 }
 END_TEST
 
@@ -218,7 +292,7 @@ START_TEST(marks_are_cleaned_without_a_dead_server)
 {
 	ck_assert(write_mark("7.3"));
 	for (int i = 0; i < 2; i++)
-		ck_assert_str_eq(say(&admin[i], "HSET twinring:moved:7.3 a 1"), ":1");
+		ck_assert_str_eq(say(&admin[i], "HSET twinring:moved:7 a 1"), ":1");
 	real_stop(&servers[2]);
 	struct epoch_mark_plan plan = plan_of(EPOCH_CLEAN, "7.3");
 	plan.timeout_ms = 300;
@@ -341,6 +415,9 @@ int main(void)
 	tcase_add_test(t, connections_of_others_are_closed);
 	tcase_add_test(t, a_stalled_node);
 	tcase_add_test(t, marks_are_cleaned);
+	tcase_add_test(t, only_a_server_with_kept_copies_is_scanned);
+	tcase_add_test(t, a_new_coordinator_finishes_the_cleaning);
+	tcase_add_test(t, cleaning_is_repeated_only_for_a_mark);
 	tcase_add_test(t, marks_are_cleaned_without_a_dead_server);
 	tcase_add_test(t, marks_of_another_pool_stay);
 	tcase_add_test(t, nodes_that_are_down);

@@ -7,12 +7,14 @@ local new_label = ARGV[2]
 local deletes_mark = ARGV[3] == '1'
 
 --include parts/write_even_if_full.lua
+--include parts/drop_run_ids.lua
 
 if (redis.call('GET', label_key) or '') ~= old_label then
 	return 0
 end
 write_even_if_full()
 if deletes_mark then
+	drop_run_ids(redis.call('GET', epoch_key) or '')
 	redis.call('UNLINK', epoch_key)
 end
 redis.call('SET', label_key, new_label)

@@ -9,6 +9,7 @@ local run_id = ARGV[3]
 local is_in_use = ARGV[4] == '1' -- keys have moved under this mark
 
 --include parts/later_mark.lua
+--include parts/drop_run_ids.lua
 --include parts/write_even_if_full.lua
 
 local refusal = later_mark(epoch_key, mark)
@@ -23,8 +24,12 @@ if checks_label then
 	end
 end
 write_even_if_full()
+local found = redis.call('GET', epoch_key) or ''
+if found:match('^%d+') ~= mark:match('^%d+') then
+	drop_run_ids(found)
+end
 if run_key then
-	local has_lost_it = is_in_use and redis.call('GET', epoch_key) ~= mark
+	local has_lost_it = is_in_use and found ~= mark
 	redis.call('SET', run_key, has_lost_it and 'an earlier process' or run_id, 'NX')
 end
 return redis.call('SET', epoch_key, mark)

@@ -15,7 +15,7 @@ extern const char lua_heal_poll[], lua_heal_note[], lua_heal_scan[], lua_heal_lo
 extern const char lua_heal_read[], lua_heal_put[], lua_heal_clear[];
 extern const char lua_tags_begin[], lua_tags_add[], lua_tags_seal[], lua_tags_sync[];
 extern const char lua_tags_take[], lua_tags_dump[], lua_tags_restore[], lua_tags_unlink[];
-extern const char lua_mark_write[], lua_mark_clean[];
+extern const char lua_mark_write[], lua_mark_clean[], lua_drop_leftovers[];
 extern const char lua_note_run_id[], lua_drop_kept[], lua_list_conflicts[], lua_stray_unlink[];
 extern const char lua_mutated_restore[]; /* only with MODE=mutations */
 
