@@ -295,7 +295,7 @@ lint: $(B)/twinring-proxy $(B)/twinringctl ## layers, documentation, clang-tidy,
 	tests/lint/run.sh $(B) || status=1; exit $$status
 format: ## format the C sources; FORMAT_CHECK=1 only says which are not
 	@git ls-files --cached --others --exclude-standard '*.[ch]' | \
-		xargs clang-format $(if $(FORMAT_CHECK),--dry-run -Werror,-i)
+		$(if $(FORMAT_CHECK),tests/lint/record.py --rules .clang-format clang-format --dry-run -Werror,xargs clang-format -i)
 
 # --- install: make install PREFIX=/usr DESTDIR=/tmp/package ----------------------------------------------
 # A user without root can write only below PREFIX.

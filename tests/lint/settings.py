@@ -116,11 +116,11 @@ def main():
     unread = {headers.mark(*row) for row in sorted(tables(sources))} - IS_A_CHECK
     count = len(unread)
     headers.write()
-    left = {p: text for p, text in sources.items() if p not in PARSERS}
+    left = {p: set(re.findall(r"[.>](\w+)", text)) for p, text in sources.items() if p not in PARSERS}
     while unread and left:  # the files first that name most of what is missing
-        words = re.compile(r"[.>](?:" + "|".join({m.partition(".")[2] for m in unread}) + r")\b")
-        path = max(left, key=lambda p: len(set(words.findall(left[p]))))
-        if not words.search(left.pop(path)):
+        words = {m.partition(".")[2] for m in unread}
+        path = max(left, key=lambda p: len(words & left[p]))
+        if not words & left.pop(path):
             break
         unread -= set(reads(path, sources))
     for mark in sorted(unread):
