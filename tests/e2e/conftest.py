@@ -4,23 +4,26 @@ import functools
 import gc
 import os
 import random
+import secrets
 import shutil
 import signal
 import subprocess
 import tempfile
 import threading
+import zlib
 from pathlib import Path
 
 import pytest
 
 # pytest explains a failed `assert` only in test files and in these modules.
 pytest.register_assert_rewrite(*(f"harness.{name}" for name in (
-    "advice", "client_programs", "ctl_tree", "dns_pool", "growth", "labelled_store", "led_proxy",
-    "mcrouter", "redis_walk", "routed", "web_page")))
+    "advice", "client_programs", "ctl_tree", "deployment", "dns_pool", "growth", "labelled_store",
+    "led_proxy", "mcrouter", "redis_walk", "routed", "web_page")))
 
 from harness import env, schedule  # noqa: E402
 from harness.agent import AGENT, Plane  # noqa: E402
 from harness.browser import Browser  # noqa: E402
+from harness.deployment import KINDS, Deployment  # noqa: E402
 from harness.fake import FakeServer  # noqa: E402
 from harness.proxy import Proxy  # noqa: E402
 from harness.relay import ChaosRelay  # noqa: E402
@@ -103,9 +106,17 @@ class World:
             pytest.fail("while stopping: " + "; ".join(problems))
 
 
+def seed_of(node):
+    """Each test has a fixed seed, so that a failure comes from the last change. The long checks draw new ones."""
+    asked = os.environ.get("TWINRING_SEED") or ("new" if env.LONG else zlib.crc32(node.name.encode()))
+    return secrets.randbits(32) if asked == "new" else int(asked)
+
+
 @pytest.fixture
-def seed():
-    return int(os.environ.get("TWINRING_SEED") or random.randrange(1 << 32))
+def seed(request):
+    number = seed_of(request.node)
+    random.seed(number)
+    return number
 
 
 @pytest.fixture
@@ -121,7 +132,7 @@ def world(seed, request):
 @pytest.fixture(scope="module")
 def module_world(request):
     """A world that the tests of one module share; for servers that tests do not harm."""
-    w = World(int(os.environ.get("TWINRING_SEED") or random.randrange(1 << 32)))
+    w = World(seed_of(request.node))
     request.node.twinring_world = w
     try:
         yield w
@@ -151,6 +162,13 @@ def shared_zookeeper(config):
 def plane(world, zookeeper):
     """A cluster of its own on it."""
     return Plane(world, zookeeper)
+
+
+@pytest.fixture(params=KINDS if env.UNDER_TEST == "twinring" else KINDS[:1])
+def deployment(world, request):
+    made = Deployment(world, request.param)
+    yield made
+    made.check_keys_still_move()
 
 
 @pytest.fixture(scope="session")

@@ -11,7 +11,7 @@
 
 #include "tests/sim/sim.h"
 
-enum { CLIENTS = 8, SERVERS = 4, STEPS = 400, WANTED_MAX = 4096, CHECKED_MS = 3000 };
+enum { CLIENTS = 8, SERVERS = 4, STEPS = 400, WANTED_MAX = 4096, ROUNDS = 30 };
 
 static uint64_t rng;
 static bool faults; /* of servers, in this round */
@@ -392,20 +392,15 @@ static void round_play(uint64_t seed)
 
 START_TEST(random_rounds)
 {
-	struct timespec start, now;
-	const char *fixed = getenv("SIM_SEED");
-	clock_gettime(CLOCK_REALTIME, &start);
-	uint64_t seed = fixed ? strtoull(fixed, NULL, 10) : (uint64_t)start.tv_nsec;
-	uint32_t rounds = 0;
-	do {
+	const char *only = getenv("SIM_SEED"), *first = getenv("SIM_FIRST_SEED");
+	if (only) first = only;
+	uint64_t seed = first ? strtoull(first, NULL, 10) : 1;
+	const uint32_t rounds = only ? 1 : ROUNDS;
+	for (uint32_t i = 0; i < rounds; i++) {
 		printf("SIM_SEED=%llu\r", (unsigned long long)seed);
 		fflush(stdout);
 		round_play(seed++);
-		rounds++;
-		clock_gettime(CLOCK_REALTIME, &now);
-	} while (!fixed &&
-		 (now.tv_sec - start.tv_sec) * 1000 + (now.tv_nsec - start.tv_nsec) / 1000000 <
-		     CHECKED_MS);
+	}
 	printf("%u rounds, %llu right answers, %llu errors\n", rounds, (unsigned long long)right,
 	       (unsigned long long)wrong);
 	for (int k = 0; k < CLIENTS; k++) {

@@ -13,38 +13,24 @@ import redis
 from pymemcache.client.base import Client as PymemcacheClient
 
 from harness.client_programs import HERE, run
-from harness.proxy import pool
 from harness.wire import command
 
 
-@pytest.fixture(scope="module")
-def site(module_world):
-    """Three servers of each kind, and the proxy in front of them."""
-    caches, stores = module_world.memcached(3), module_world.redis(3)
-    proxy = module_world.proxy({"mc": pool("memcached", caches), "rd": pool("redis", stores)})
-    proxy.servers = {"mc": caches, "rd": stores}
-    return proxy
+@pytest.fixture
+def mc(deployment):
+    """(host, port) in front of three memcached."""
+    return deployment.add("mc", "memcached").proxy().addr()
 
 
 @pytest.fixture
-def mc(site):
-    """(host, port) in front of three empty memcached."""
-    for s in site.servers["mc"]:
-        s.flush()
-    return site.addr("mc")
-
-
-@pytest.fixture
-def rd(site):
-    """(host, port) in front of three empty Redis."""
-    for s in site.servers["rd"]:
-        s.flush()
-    return site.addr("rd")
+def rd(deployment):
+    """(host, port) in front of three Redis."""
+    return deployment.add("rd", "redis").proxy().addr()
 
 
 # --- memcached ------------------------------------------------------------------------------------
 
-def test_pymemcache(mc):
+def test_pymemcache(mc, deployment):
     c = PymemcacheClient(mc, timeout=10, no_delay=True, default_noreply=False)
     assert c.set("py:a", b"v", expire=100)
     assert c.get("py:a") == b"v" and c.get("py:none") is None
@@ -55,7 +41,8 @@ def test_pymemcache(mc):
     assert c.get_many([*values, "py:none"]) == values
     value, token = c.gets("py:a")
     assert c.cas("py:a", b"x", token) is True and c.cas("py:a", b"y", token) is False
-    assert c.cas("py:none", b"y", token) is None
+    # While keys move, a token of another server gets EXISTS: reference/transitions.md.
+    assert c.cas("py:none", b"y", token) in ((None, False) if deployment.keys_move else (None,))
     assert c.set("py:n", b"10") and c.incr("py:n", 5) == 15 and c.decr("py:n", 20) == 0
     assert c.incr("py:none", 1) is None
     assert c.touch("py:a", 50) is True and c.touch("py:none", 50) is False
@@ -97,6 +84,19 @@ def test_pylibmc(mc):
         assert c.delete_multi(list(values)) and c.delete("pl:a") and not c.delete("pl:a")
         assert c.get_stats()
         c.disconnect_all()
+
+
+@pytest.mark.quick_cases("tree")
+def test_cas_of_libmemcached_works_at_every_server(deployment):
+    """libmemcached cannot send a token of 20 digits. Each server has a random tag in its tokens."""
+    address = deployment.add("mc", "memcached", 24).proxy().addr()
+    c = pylibmc.Client(["%s:%d" % address], behaviors={"cas": True})
+    for key in (f"{i}:merged" for i in range(500)):
+        assert c.set(key, "old")
+        _, token = c.gets(key)
+        assert c.cas(key, "new", token) and not c.cas(key, "late", token)
+        assert c.get(key) == "new" and token < 1 << 63
+    assert all(int(server.stats()["cas_hits"]) for server in deployment.servers["mc"])
 
 
 @pytest.mark.slow
@@ -227,7 +227,7 @@ BENCH = "ping,set,get,incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lra
 
 
 @pytest.mark.parametrize("extra", [[], ["-P", "16"], ["-r", "1000", "-3"]], ids=lambda e: "".join(e))
-@pytest.mark.quick_cases("", "-P16")
+@pytest.mark.quick_cases("file-", "file--P16")
 def test_redis_benchmark(rd, extra):
     out = run(["redis-benchmark", "-h", rd[0], "-p", rd[1], "-t", BENCH, "-n", "2000", "-c", "20",
                "--csv", *extra], timeout=120)
@@ -237,8 +237,10 @@ def test_redis_benchmark(rd, extra):
     assert rates and all(r > 0 for r in rates)
 
 
-def test_all_clients_at_once(mc, rd, node_clients):
+def test_all_clients_at_once(deployment, node_clients):
     """Together, they share server connections and do not notice each other."""
+    proxy = deployment.add("mc", "memcached").add("rd", "redis").proxy()
+    mc, rd = proxy.addr("mc"), proxy.addr("rd")
     jobs = [lambda: run(["php", HERE / "php/redis.php", *rd]),
             lambda: run(["node", HERE / "node/node_redis.js", "redis6", *rd, "3"],
                         environ=node_clients),

@@ -9,9 +9,10 @@ import urllib.request
 import pytest
 
 from harness import env
+from harness.deployment import BALLAST
 from harness.env import scaled, wait_for
 from harness.process import Process
-from harness.proxy import pool
+from harness.wire import decode
 
 HERE = env.ROOT / "tests/e2e/frameworks"
 PYTHON = "/usr/bin/python3"  # which has Debian's modules
@@ -30,13 +31,21 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(env.UNDER_TEST != "twinring",
     (None, ["ruby", "rails_cache.rb"]),
     (None, ["php", "symfony_cache.php"]),
 ], ids=["celery", "rq", "sidekiq", "django-redis", "channels", "laravel", "rails", "symfony"])
-def test_everyday_use(world, worker, client):
-    servers = world.redis(4)
-    proxy = world.proxy({"p": pool("redis", servers[:3], transactions="per_server", allow_flush=True,
-                                   hash_tag="{}", databases={1: "cache"}),
-                         "cache": pool("redis", servers[3:], transactions="per_server", allow_flush=True)})
-    url = "redis://{}:{}/0".format(*proxy.addr())
-    environ = {"REDIS_URL": url, "RQ_REDIS_URL": url, "PYTHONPATH": str(HERE), "PYTHONDONTWRITEBYTECODE": "1"}
+def test_everyday_use(world, deployment, worker, client):
+    use(world, deployment, worker, client, database=0)
+
+
+def test_rq_with_a_pool_of_one_server(world, deployment):
+    use(world, deployment, ["rq", "worker", "--with-scheduler"], [PYTHON, "rq_client.py"], database=1)
+
+
+def use(world, deployment, worker, client, database):
+    options = {"transactions": "per_server", "allow_flush": True}
+    deployment.add("cache", "redis", 1, **options)
+    deployment.add("p", "redis", hash_tag="{}", databases={1: "cache"}, **options)
+    url = "redis://{}:{}/{}".format(*deployment.proxy().addr("p"), database)
+    environ = {"REDIS_URL": url, "RQ_REDIS_URL": url, "PYTHONPATH": str(HERE), "PYTHONDONTWRITEBYTECODE": "1",
+               **deployment.environ}
     if worker:
         world.add(Process(world.dir, "worker", worker, environ)).start()
     check(client, environ)
@@ -50,10 +59,10 @@ def check(client, environ):
 
 
 @pytest.mark.parametrize("name", ["bull", "bullmq", "socket_io", "express_session", "redlock", "bottleneck"])
-def test_everyday_use_of_node(world, node_clients, name):
-    proxy = world.proxy({"p": pool("redis", world.redis(3), hash_tag="{}")})
+def test_everyday_use_of_node(deployment, node_clients, name):
+    proxy = deployment.add("p", "redis", hash_tag="{}").proxy()
     url = "redis://{}:{}".format(*proxy.addr())
-    check(["node", f"../node/{name}.js"], {**node_clients, "REDIS_URL": url})
+    check(["node", f"../node/{name}.js"], {**node_clients, **deployment.environ, "REDIS_URL": url})
 
 
 # Only the classifier: no module, map or lookup leaves the host.
@@ -97,11 +106,12 @@ def rspamd_verdicts(world, server):
             for kind in ("spam", "ham") * 5]
 
 
-def test_rspamd_learns_and_classifies_as_with_one_redis(world):
-    single, *servers = world.redis(4)
-    proxy = world.proxy({"p": pool("redis", servers, transactions="per_server", timeout_ms=20000)})
+def test_rspamd_learns_and_classifies_as_with_one_redis(world, deployment):
+    [single] = world.redis(1)
+    proxy = deployment.add("p", "redis", transactions="per_server", timeout_ms=20000).proxy()
     verdicts = rspamd_verdicts(world, "%s:%d" % proxy.addr())
     assert [list(verdict) for verdict in verdicts] == [["BAYES_SPAM"], ["BAYES_HAM"]] * 5
     assert verdicts == rspamd_verdicts(world, single.text)
-    counts = [int(server.call("DBSIZE")[1:]) for server in (single, *servers)]
+    counts = [sum(not key.startswith(b"twinring:") and key not in BALLAST for key in decode(server.call("KEYS", "*")))
+              for server in (single, *deployment.servers["p"])]
     assert counts[0] == sum(counts[1:]) and min(counts) > 0

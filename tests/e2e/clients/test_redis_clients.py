@@ -3,13 +3,15 @@
 Each program of redis_clients/ takes the same steps, and prints what it gets: a transaction; a WATCH loop
 that it disturbs once; a scan; a pop that has to wait; and messages, until it is ended."""
 
+import re
+
 import pytest
 
 from harness import env
 from harness.client_programs import run
+from harness.deployment import BALLAST
 from harness.env import wait_for
 from harness.process import Process
-from harness.proxy import pool
 
 HERE = env.ROOT / "tests/e2e/redis_clients"
 SCRIPTS = {
@@ -34,8 +36,8 @@ def command_line(name, folder):
     return SCRIPTS.get(name, [program])
 
 
-def filled_proxy(world, servers):
-    proxy = world.proxy({"p": pool("redis", servers, transactions="per_server")})
+def filled_proxy(deployment, **options):
+    proxy = deployment.add("p", "redis", transactions="per_server", **options).proxy()
     with proxy.raw() as c:
         for i in range(300):
             assert c.resp("SET", f"{i}:item", "v" * i) == b"+OK\r\n"
@@ -45,9 +47,9 @@ def filled_proxy(world, servers):
 @pytest.mark.parametrize("name", [
     name if name in ("redis-py", "hiredis") else pytest.param(name, marks=pytest.mark.slow)
     for name in [*SCRIPTS, "hiredis", "redigo"]])
-def test_library(world, request, name):
-    argv, servers = command_line(name, world.dir), world.redis(3)
-    proxy = filled_proxy(world, servers)
+def test_library(world, deployment, request, name):
+    argv, proxy = command_line(name, world.dir), filled_proxy(deployment)
+    servers = deployment.servers["p"]
     environ = request.getfixturevalue("node_clients") if argv[0] == "node" else {}
     client = world.add(Process(world.dir, "client", [*argv, *proxy.addr()], environ)).start()
 
@@ -72,9 +74,12 @@ def test_library(world, request, name):
                                          "message before", "message after"]
 
 
-def test_redis_cli_looks_at_all_keys(world):
-    proxy = filled_proxy(world, world.redis(3, options=["--maxmemory-policy", "allkeys-lfu"]))
+def test_redis_cli_looks_at_all_keys(deployment):
+    proxy = filled_proxy(deployment, server_options=["--maxmemory-policy", "allkeys-lfu"])
+    count = 300 + len(BALLAST) * deployment.keys_move
     cli = ["redis-cli", "-h", proxy.addr()[0], "-p", proxy.addr()[1]]
-    assert len(set(run([*cli, "--scan"]).split())) == 300
+    assert len(set(run([*cli, "--scan"]).split())) == count
     for option in ("--bigkeys", "--memkeys", "--hotkeys"):
-        assert "Sampled 300 keys" in run([*cli, option])
+        sampled = int(re.search(r"Sampled (\d+) keys", run([*cli, option]))[1])
+        # SCAN may return a key twice, and does so while keys move.
+        assert sampled >= count if deployment.keys_move else sampled == count

@@ -78,6 +78,8 @@ check(Jobs::$done === ['later', 'one', 'twice', 'twice', 'two'] && $queue->size(
       'jobs: ' . implode(' ', Jobs::$done));
 
 $redis->connection('default')->set('stays', 'yes');
-$cache->flush();
-check($cache->get('a') === null && $redis->connection('default')->get('stays') === 'yes', 'flush');
+if (!getenv('KEYS_MOVE')) { // FLUSHDB is refused meanwhile
+    $cache->flush();
+    check($cache->get('a') === null && $redis->connection('default')->get('stays') === 'yes', 'flush');
+}
 echo "ok\n";

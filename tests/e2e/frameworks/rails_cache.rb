@@ -29,6 +29,8 @@ check "delete_matched", shop.read_multi(*many.keys, "c"), { "c" => "made" }
 blog.write("stays", 1)
 shop.clear
 check "clear", [shop.read("c"), blog.read("stays")], [nil, 1]
-blog.clear # without a namespace: FLUSHDB
-check "clear all", blog.read("stays"), nil
+unless ENV["KEYS_MOVE"] # FLUSHDB is refused meanwhile
+  blog.clear # without a namespace: FLUSHDB
+  check "clear all", blog.read("stays"), nil
+end
 puts "ok"

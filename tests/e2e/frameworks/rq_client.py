@@ -21,7 +21,6 @@ def result(job):
 
 
 assert result(queue.enqueue(add, 1, 2)) == ("finished", 3)
-# The first job waits: if it began just now, EXEC could fail at one of its servers.
 first = queue.create_job(add, (1, 2))
 first.save()
 second = queue.enqueue(add, 3, 4, depends_on=first)
@@ -31,5 +30,10 @@ assert result(second) == ("finished", 7)
 assert result(queue.enqueue_in(timedelta(seconds=1), add, 5, 6)) == ("finished", 11)
 assert result(queue.enqueue(fail, retry=Retry(max=1))) == ("failed", None)
 assert (queue.count, len(queue.failed_job_registry), len(queue.finished_job_registry)) == (0, 1, 4)
+# Here the other job may start or end during the transaction. Several servers cannot run that as one,
+# and the proxy rightly says so when only a part has run. So the guide asks for a pool of one server.
+if os.environ["REDIS_URL"].endswith("/1"):
+    for _ in range(20):
+        assert result(queue.enqueue(add, 3, 4, depends_on=queue.enqueue(add, 1, 2))) == ("finished", 7)
 assert [queue.enqueue(add, i, i).id for i in range(20)] and queue.empty() >= 0
 print("ok")

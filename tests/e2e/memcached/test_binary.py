@@ -36,35 +36,40 @@ def _mc(site):
 
 # --- clients that people use ------------------------------------------------------------------------
 
-def test_memccapable(mc):
-    out = run(["memccapable", "-b", "-h", mc[0], "-p", mc[1]])
+@pytest.fixture(name="deployed")
+def _deployed(deployment):
+    return deployment.add("mc", "memcached", allow_flush=True).proxy().addr()
+
+
+def test_memccapable(deployed):
+    out = run(["memccapable", "-b", "-h", deployed[0], "-p", deployed[1]])
     assert "All tests passed" in out and out.count("[pass]") == 27, out
 
 
 @pytest.mark.slow
-def test_php(mc):
+def test_php(deployed):
     """Also PHP's sessions, which speak binary by default."""
-    assert run(["php", HERE / "php/memcached.php", *mc, "binary"]) == "ok\n"
+    assert run(["php", HERE / "php/memcached.php", *deployed, "binary"]) == "ok\n"
 
 
 @pytest.mark.slow
-def test_symfony(mc):
-    assert run(["php", HERE / "frameworks/symfony_cache.php", "%s:%d" % mc]) == "ok\n"
+def test_symfony(deployed):
+    assert run(["php", HERE / "frameworks/symfony_cache.php", "%s:%d" % deployed]) == "ok\n"
 
 
 @pytest.mark.slow
-def test_dalli(mc):
-    assert run(["ruby", HERE / "frameworks/dalli_client.rb", "%s:%d" % mc]) == "ok\n"
+def test_dalli(deployed):
+    assert run(["ruby", HERE / "frameworks/dalli_client.rb", "%s:%d" % deployed]) == "ok\n"
 
 
-def test_memjs(mc, node_clients):
-    assert run(["node", HERE / "node/memjs.js", *mc], environ=node_clients) == "ok\n"
+def test_memjs(deployed, node_clients):
+    assert run(["node", HERE / "node/memjs.js", *deployed], environ=node_clients) == "ok\n"
 
 
 @pytest.mark.parametrize("behaviors", [{}, {"no_block": True, "tcp_nodelay": True}, {"cas": True}],
                          ids=lambda b: "-".join(b) or "plain")
-def test_pylibmc(mc, behaviors):
-    c = pylibmc.Client(["%s:%d" % mc], binary=True, behaviors=behaviors)
+def test_pylibmc(deployed, behaviors):
+    c = pylibmc.Client(["%s:%d" % deployed], binary=True, behaviors=behaviors)
     values = {f"pl:m{i}": f"v{i}" * i for i in range(200)}
     assert c.set_multi(values) == [] and c.get_multi([*values, "pl:none"]) == values
     assert c.set("pl:a", {"any": ["object"]}, time=100) and c.get("pl:a") == {"any": ["object"]}

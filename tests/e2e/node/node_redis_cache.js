@@ -60,8 +60,10 @@ async function main() {
       });
       await stringsAre(`round ${round}`);
     }
-    await writer.flushDb();
-    await stringsAre(null);
+    if (!process.env.KEYS_MOVE) { // FLUSHDB is refused meanwhile
+      await writer.flushDb();
+      await stringsAre(null);
+    }
     for (const field of ['a', 'b']) {
       await each((key) => writer.hSet(`hash:${key}`, { field }));
       await cached(() => each(async (key) => (await reader.hGetAll(`hash:${key}`)).field), all(field));

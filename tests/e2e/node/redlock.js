@@ -14,7 +14,7 @@ async function main() {
     await (await lock.extend(900000)).unlock();
     await (await redlock.lock(name, 600000)).unlock();
   }
-  assert.equal(await redis.dbsize(), 0);
+  assert.equal(await redis.dbsize(), Number(process.env.BALLAST ?? 0));
   await redis.quit();
   console.log('ok');
 }

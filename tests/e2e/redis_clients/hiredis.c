@@ -30,10 +30,12 @@ int main(int argc, char **argv)
 
 	const char *cursor = "0";
 	size_t keys = 0;
+	unsigned times[300] = { 0 }; /* SCAN may return a key twice */
 	do {
 		r = ASK(c, "SCAN %s MATCH *:item", cursor);
 		cursor = r->element[0]->str;
-		keys += r->element[1]->elements;
+		for (size_t i = 0; i < r->element[1]->elements; i++)
+			keys += times[atoi(r->element[1]->element[i]->str)]++ == 0;
 	} while (strcmp(cursor, "0") != 0);
 	printf("scan %zu\n", keys);
 
