@@ -38,7 +38,6 @@ finish() {
 	step "seconds of each part (some run at the same time)"
 	cat "$results/parts"
 	printf '%6d s  in all\n' "$SECONDS"
-	sed 's/^/  passed only at the second try: /' "$results/second-try"
 	while read -r good bad left name; do
 		passed=$((passed + good)) failed=$((failed + bad)) skipped=$((skipped + left))
 		[ "$left" -eq 0 ] || echo "  $name: $left skipped"
@@ -183,7 +182,7 @@ run_model() { # quick|small
 }
 
 run_e2e() { # MARKERS JOBS
-	local xml=$out/e2e.xml good bad left name late=() args=() more=() paths=()
+	local xml=$out/e2e.xml good bad left name args=() more=() paths=()
 	eval "more=(${PYTEST_ARGS:-})" || { count 0 1 "PYTEST_ARGS"; return; }
 	# Under TSan only what makes threads meet; the rest would say nothing new, slowly.
 	if [ "$mode" = tsan ]; then
@@ -205,18 +204,8 @@ run_e2e() { # MARKERS JOBS
 	# This compiles the test files once. Otherwise each worker would compile them all.
 	PYTHONDONTWRITEBYTECODE='' run_pytest /dev/null --collect-only tests/e2e >/dev/null
 	run_pytest "$xml" -n "$2" "${args[@]}" "${more[@]}"
-	{ read -r good bad left && mapfile -t late; } < <(tests/e2e_result.py "$xml" "$results/tests") ||
+	read -r good bad left < <(tests/e2e_result.py "$xml" "$results/tests") ||
 		{ count 0 1 "pytest gave no result"; return; }
-	# A test that only ran out of time gets a second try, and the last lines name it. A test that saw
-	# something wrong has failed, and so has every test of lost data: see e2e_result.py.
-	if [ ${#late[@]} -gt 0 ] && [ ${#late[@]} -le 3 ]; then
-		step "second try: ${late[*]}"
-		if run_pytest "$out/e2e-again.xml" "${late[@]}"; then
-			good=$((good + ${#late[@]}))
-			bad=$((bad - ${#late[@]}))
-			printf '%s\n' "${late[@]}" >>"$results/second-try"
-		fi
-	fi
 	count "$good" "$bad" "end-to-end" "$left"
 }
 
@@ -257,8 +246,8 @@ run_parts() { # PART...
 		libfuzzer) timed "fuzzing corpora, with libFuzzer" run_corpora fuzz fuzz fuzz-build -runs=0 ;;
 		model-quick) timed "quick models" run_model quick ;;
 		model) timed "models" run_model small ;;
-		# Most tests wait for timers most of the time, so many more run than there are CPUs.
-		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-12}" ;;
+		# Most tests wait for timers most of the time, so more run than there are CPUs.
+		e2e) timed "end-to-end tests" run_e2e "not slow" "${E2E_JOBS:-$((jobs < 4 ? 4 * jobs : 16))}" ;;
 		e2e-alone) TWINRING_LONG=1 timed "end-to-end tests that need the machine" run_e2e alone 0 ;;
 		# These tests compute. More of them at a time overload two cores.
 		e2e-long) TWINRING_LONG=1 timed "long end-to-end tests" run_e2e "(long or slow) and not alone" "${E2E_JOBS:-4}" ;;
@@ -319,7 +308,7 @@ build_programs() {
 
 trap stop_background EXIT
 rm -rf "$results"
-mkdir -p "$results" && touch "$results"/{counts,parts,tests,second-try} || exit 1
+mkdir -p "$results" && touch "$results"/{counts,parts,tests} || exit 1
 timed "packages" check_packages || give_up "deploy/install-deps.sh"
 timed "build ($mode)" build_programs || give_up "the build"
 run_parts "${parts[@]}"

@@ -10,7 +10,8 @@ from harness.env import wait_for
 from harness.pairs import PROGRAMS, AnyRedis
 from harness.proxy import pool
 from harness.sentinels import copies, entry, wait_primary
-from harness.tracking import PATIENT, ReportRelay, cache_count, reload, undisturbed, warm
+from harness.tracking import (PATIENT, ReportRelay, cache_count, reload, undisturbed,
+                              unless_disturbed, warm)
 from harness.wire import bulk, command
 
 LASTING = {"max_age_ms": 3_600_000}
@@ -106,8 +107,11 @@ def test_no_value_outlives_its_lifetime(world):
     c = world.add(proxy.raw())
 
     def cached():
+        began = time.monotonic()
         c.resp("SET", "k", "v", "PX", 700)
-        assert warm(proxy, lambda: c.resp("GET", "k")) == bulk(b"v")
+        reply = warm(proxy, lambda: c.resp("GET", "k"))
+        unless_disturbed(time.monotonic() < began + 0.69, "the key may have expired")
+        assert reply == bulk(b"v")
     undisturbed(cached)
     time.sleep(0.71)
     assert c.resp("GET", "k") == NIL
@@ -116,16 +120,20 @@ def test_no_value_outlives_its_lifetime(world):
 @pytest.mark.parametrize("program", PROGRAMS)
 @pytest.mark.parametrize("read", ["HGET h brief", "HMGET h kept brief", "HGETALL h", "HVALS h"])
 def test_no_field_outlives_its_lifetime(world, program, read):
-    """Before Redis 7.4, HPEXPIRE fails and the field stays."""
     server = world.add(AnyRedis(world.dir, world.name("redis"), program)).launch()
+    if b"unknown command" in server.call("HPEXPIRE"):
+        pytest.skip("fields have lifetimes from Redis 7.4 on")
     server.call("CONFIG", "SET", "hz", 1)
     proxy = world.proxy(described([server]))
     c = world.add(proxy.raw())
 
     def cached():
+        began = time.monotonic()
         c.resp_all([("HSET", "h", "kept", 1, "brief", "value"),
                     ("HPEXPIRE", "h", 400, "FIELDS", 1, "brief")])
-        assert b"value" in warm(proxy, lambda: c.resp(*read.split()))
+        reply = warm(proxy, lambda: c.resp(*read.split()))
+        unless_disturbed(time.monotonic() < began + 0.39, "the field may have expired")
+        assert b"value" in reply
     undisturbed(cached)
     end = time.monotonic() + 0.41
     while time.monotonic() < end:  # so that a fetch meets the last millisecond
@@ -143,7 +151,7 @@ def test_equal_reads_wait_for_one_reply(world):
         c.resp("SET", "k", "v")
         before = calls(server)
         assert c.resp_all([("GET", "k")] * 15) == [bulk(b"v")] * 15
-        assert calls(server) == before + 1
+        unless_disturbed(calls(server) == before + 1)
     undisturbed(check)
     assert cache_count(proxy, "joined_total") >= 14
 

@@ -11,7 +11,7 @@ import pytest
 from harness.env import wait_for
 from harness.proxy import pool
 from harness.successor import reaper, take_over  # noqa: F401
-from harness.tracking import PATIENT, cache_count, undisturbed, warm
+from harness.tracking import PATIENT, cache_count, undisturbed, unless_disturbed, warm
 
 
 def started(world, servers, max_age_ms=3_600_000):
@@ -77,8 +77,12 @@ def test_no_value_outlives_its_lifetime(world):
     c = world.add(proxy.raw())
 
     def cached():
+        began = time.monotonic()
         c.mc_set(b"k", b"v", exptime=3)
-        assert [c.mc_get(b"k") for _ in range(9)][-1] and cache_count(proxy, "hits_total")
+        values = {c.mc_get(b"k") for _ in range(9)}
+        unless_disturbed(time.monotonic() < began + 1, "the key may have expired")
+        assert values == {b"v"}
+        unless_disturbed(cache_count(proxy, "hits_total"))
     undisturbed(cached)
     time.sleep(2)
     before = cache_count(proxy, "hits_total")

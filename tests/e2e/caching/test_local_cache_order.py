@@ -8,7 +8,8 @@ import pytest
 
 from harness.env import wait_for
 from harness.proxy import pool
-from harness.tracking import PATIENT, ReportRelay, cache_count, reload, undisturbed, warm
+from harness.tracking import (PATIENT, ReportRelay, cache_count, reload, undisturbed,
+                              unless_disturbed, warm)
 from harness.wire import bulk, command, decode
 
 SET_BOTH = "redis.call('MSET', 'hot', ARGV[1], 'cold', ARGV[1])"
@@ -148,7 +149,7 @@ def test_the_cache_serves_the_part_that_it_has(world, pipeline, hits):
         scene.warm()
         before = cache_count(scene.proxy, "hits_total")
         assert set(scene.values(scene.send(pipeline))) == {b"old"}
-        assert cache_count(scene.proxy, "hits_total") == before + hits
+        unless_disturbed(cache_count(scene.proxy, "hits_total") == before + hits)
     undisturbed(check)
 
 
@@ -224,7 +225,7 @@ def test_a_read_after_a_script_is_a_hit(world, read):
         for _ in range(20):
             limiter.resp("EVAL", "return redis.call('INCR', KEYS[1])", 1, "rate")
             assert set(scene.values(scene.send(read))) == {b"old"}
-        assert scene.calls(b"get") + scene.calls(b"mget") == before
+        unless_disturbed(scene.calls(b"get") + scene.calls(b"mget") == before)
     undisturbed(check)
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from harness.env import wait_for
 from harness.proxy import pool
-from harness.tracking import ALL, PATIENT, Tracked, undisturbed
+from harness.tracking import ALL, PATIENT, Tracked, hears_only, undisturbed, unless_disturbed
 from harness.wire import command, decode
 
 
@@ -79,7 +79,9 @@ def test_the_same_keys_are_invalidated_as_by_redis(proxy, servers, database, opt
             return sorted(c.hears("{t}c-last"), key=str)
 
     def check():
-        assert heard(lambda: proxy.raw("p")) == heard(servers[4].raw)
+        ours, plain = heard(lambda: proxy.raw("p")), heard(servers[4].raw)
+        assert ALL in ours or set(plain) <= set(ours)
+        unless_disturbed(ours == plain, ours, plain)
     undisturbed(check)
 
 
@@ -116,9 +118,9 @@ def test_noloop_hides_only_the_own_write(world, proxy, options):
             for _ in range(2):
                 c("GET", "{n}last")
                 writer.resp("INCR", "{n}last")
-                assert c.hears("{n}last") == ["{n}last"]
+                hears_only(c, "{n}last")
             writer.resp("SET", "{n}k", "theirs")
-            assert c.hears("{n}k") == ["{n}k"]
+            hears_only(c, "{n}k")
     undisturbed(check)
 
 

@@ -4,7 +4,8 @@ import pytest
 
 from harness.env import wait_for
 from harness.proxy import pool
-from harness.tracking import ALL, PATIENT, ReportRelay, Tracked, undisturbed
+from harness.tracking import (ALL, PATIENT, ReportRelay, Tracked, hears_only, undisturbed,
+                              unless_disturbed)
 from harness.wire import command
 
 MODES = pytest.mark.parametrize("options", [(), ("BCAST",)], ids=["keys", "bcast"])
@@ -70,9 +71,9 @@ def test_own_writes_are_hidden_and_the_key_stays_tracked(proxy, server, options,
             c = caching(raw, server, before, options, database)
             for write in words(writes):
                 assert not isinstance(c(*write), Exception)
-                assert heard_so_far(c, server, prefix) == [], write
+                unless_disturbed(heard_so_far(c, server, prefix) == [], write)
             server.call("SET", prefix + "k", "theirs")
-            assert c.hears("k") == ["k"]
+            hears_only(c, "k")
     undisturbed(check)
 
 

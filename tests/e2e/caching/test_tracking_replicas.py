@@ -5,7 +5,7 @@ import pytest
 from harness.env import wait_for
 from harness.proxy import pool
 from harness.sentinels import copies, entry, follow, wait_primary
-from harness.tracking import ALL, PATIENT, Tracked, reload, undisturbed
+from harness.tracking import ALL, PATIENT, Tracked, reload, undisturbed, unless_disturbed
 
 MODES = pytest.mark.parametrize("options", [("ON",), ("ON", "BCAST")], ids=["keys", "bcast"])
 
@@ -61,7 +61,8 @@ def test_a_replica_answers_while_the_primary_still_reports(world, options):
         c.holds("other")
         assert c("GET", "k") == b"value"
         c("PING")
-        assert c.heard == ["k"]
+        assert "k" in c.heard or ALL in c.heard
+        unless_disturbed(c.heard == ["k"], c.heard)
     undisturbed(check)
 
 
@@ -90,9 +91,11 @@ def test_bcast_invalidates_what_another_connection_has_read_from_a_replica(world
         primary.call("SET", "k of both", 1)
         replica.call("SET", "k of the replica", 1)
         c.hears("k of both", "k of the replica")
-        assert reader("GET", "k") == b"old"
+        value = reader("GET", "k")
+        unless_disturbed(value != b"new", "the primary has answered")
+        assert value == b"old"
         replica.call("SET", "k", "new")
-        assert "k" in c.hears("k")
+        unless_disturbed("k" in c.hears("k"))
     undisturbed(check)
 
 

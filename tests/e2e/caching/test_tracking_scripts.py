@@ -4,7 +4,7 @@ import pytest
 
 from harness.env import wait_for
 from harness.proxy import pool
-from harness.tracking import ALL, PATIENT, ReportRelay, Tracked, reload, undisturbed
+from harness.tracking import ALL, PATIENT, ReportRelay, Tracked, hears_only, reload, undisturbed
 
 HIDDEN = "return redis.call('GET', ARGV[1])"
 
@@ -52,7 +52,7 @@ def test_a_key_outside_keys_is_invalidated_by_its_name(world, proxy, server, for
             c = Tracked(raw, "ON", *["OPTIN"] * (form == "OPTIN"))
             keeps(c, *commands)
             server.call("SET", key, 1)
-            assert c.hears("hidden") == ["hidden"]
+            hears_only(c, "hidden")
     undisturbed(check)
 
 
@@ -106,7 +106,7 @@ def test_a_script_that_reads_only_its_keys_brings_no_other_invalidations(world, 
             for _ in range(2):
                 c("GET", "last")
                 server.call("INCR", "last")
-                assert c.hears("last") == ["last"]
+                hears_only(c, "last")
     undisturbed(check)
 
 
@@ -137,7 +137,7 @@ def test_the_reports_of_a_whole_server_end_with_an_invalidation_of_everything(wo
         c.holds("last")
         server.call("SET", "hidden", 1)
         server.call("INCR", "last")
-        assert c.hears("last") == ["last"]
+        hears_only(c, "last")
     undisturbed(check)
 
 

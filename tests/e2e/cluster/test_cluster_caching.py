@@ -9,7 +9,7 @@ import pytest
 from harness.env import wait_for
 from harness.redis_cluster import RedisCluster, key_in, servers
 from harness.slot_move import SlotMove
-from harness.tracking import ALL, PATIENT, Tracked, cache_count, undisturbed, warm
+from harness.tracking import ALL, PATIENT, Tracked, cache_count, undisturbed, unless_disturbed, warm
 from harness.wire import decode
 
 MODES = pytest.mark.parametrize("options", [(), ("BCAST",)], ids=["keys", "bcast"])
@@ -166,7 +166,7 @@ def test_noloop_hides_own_writes_alone(world, cluster, move, options):
         c.holds(move.a)
         for write in [("SET", move.a, 1), ("INCR", move.a)]:
             c(*write)
-            assert not heard_so_far()
+            unless_disturbed(not heard_so_far())
     undisturbed(check)
     move.source.ask("INCR", move.a)
     c.hears(move.a)
@@ -180,7 +180,7 @@ def test_a_key_that_a_script_reads_outside_keys_is_invalidated(world, cluster, m
         c.heard.clear()
         c.many([read, ("PING",)])
         move.source.ask("INCR", move.b)
-        assert ALL not in c.hears(move.b)
+        unless_disturbed(ALL not in c.hears(move.b))
     undisturbed(check)
 
 
@@ -283,7 +283,7 @@ def test_redirections_close_no_link_and_other_slots_stay_cached(world, cluster, 
         see_move(proxy, c)
         keep(proxy, plain, calm)
         c.holds(calm)
-        assert links and links <= report_links(move.source)
+        unless_disturbed(links and links <= report_links(move.source))
     undisturbed(check)
 
 

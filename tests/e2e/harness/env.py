@@ -91,7 +91,7 @@ def program(name):
 
 
 class OutOfTime(AssertionError):
-    """What a test waited for did not come. tests/check.sh gives it one more go, alone."""
+    """What a test waited for did not come."""
 
 
 def wait_for(check, seconds=10.0, what="condition", every=None):

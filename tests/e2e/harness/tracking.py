@@ -2,6 +2,7 @@
 
 import signal
 import threading
+import warnings
 
 from harness.env import wait_for
 from harness.relay import ChaosRelay
@@ -52,10 +53,30 @@ class Tracked:
         wait_for(is_kept, 30, "a read that may be cached")
 
 
+class Disturbed(Exception):
+    """The proxy has cached less than it could. No value was wrong."""
+
+
+def unless_disturbed(condition, *what):
+    """An assertion that forbids needless invalidations or misses. Use it inside undisturbed()."""
+    if not condition:
+        raise Disturbed(*what)
+
+
+def hears_only(c, key):
+    heard = c.hears(key)
+    unless_disturbed(heard == [key], heard)
+
+
 def undisturbed(check):
-    """A stall of the machine counts as a lost link, and adds invalidations or misses. So a check
-    that forbids those may try again."""
-    wait_for(lambda: check() or True, 10, "an undisturbed run")
+    """A stall of the machine counts as a lost link, and adds invalidations or misses. So `check`
+    may begin anew twice after unless_disturbed(). Any `assert` in it gets one try."""
+    for _ in range(2):
+        try:
+            return check()
+        except Disturbed as e:
+            warnings.warn(f"begun anew: {e!r}")
+    return check()
 
 
 class ReportRelay(ChaosRelay):
