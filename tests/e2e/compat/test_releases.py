@@ -41,8 +41,6 @@ def document(release, file):
 def restored(world, release, moment):
     site = Site(world)
     site.restore(document(release, f"{moment}.json"))
-    # These trees give a probe 300 ms. A machine that is busy moving keys would lose a server.
-    site.agent.options["nanny"] = moment not in ("moving", "unswept")
     return site
 
 

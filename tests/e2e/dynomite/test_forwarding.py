@@ -1,11 +1,12 @@
 """A write crosses to another site once: "Other sites" in reference/racks.md."""
 
+import contextlib
 import signal
 
 import pytest
 
 from harness.dynomite import ONE, QUORUM, Cluster, started
-from harness.env import wait_for
+from harness.env import OutOfTime, wait_for
 from harness.successor import reaper  # noqa: F401
 from harness.wire import command, decode
 
@@ -17,6 +18,10 @@ def forwarders(cluster):
     lines = [line for line in cluster.nodes[0].proxy.log().splitlines() if "go by its node" in line]
     return [next(n for n in cluster.nodes if f":{n.port_for(cluster.nodes[0])}" in line)
             for line in lines]
+
+
+class KeyLost(AssertionError):
+    pass
 
 
 class Appender:
@@ -59,10 +64,9 @@ def test_a_write_crosses_once(world, protocol, level):
                 else b"set %s 0 0 100\r\n%s\r\n" % (k, value) for k in keys]
 
     def count(node):
-        """The proxy deletes a memcached key whose write was late, so this counts the writes."""
         if protocol == "redis":
             return decode(node.store.call("DBSIZE"))
-        return int(node.store.stats()["total_items"])
+        return int(node.store.stats()["curr_items"])
 
     def by_rack():
         return [sum(map(count, rack)) for rack in cluster.racks()]
@@ -197,3 +201,20 @@ def test_a_node_that_knows_other_racks_does_not_forward(world, protocol):
     client.write(500)
     client.wait_stored()
     assert forwarders(cluster) == []
+
+
+@pytest.mark.xfail(strict=True, raises=KeyLost,
+                   reason="the proxy deletes a memcached key in each copy that got its write late")
+def test_a_write_that_is_late_at_all_copies_stays(world):
+    cluster = started(world, [1, 1], "memcached", QUORUM)
+    first = cluster.nodes[0]
+    c = world.add(first.raw())
+    for node in cluster.nodes:
+        node.store.pause()
+    assert c.send(b"set k 0 0 1\r\nv\r\n").silent(2.5)
+    for node in cluster.nodes:
+        node.store.resume()
+    assert c.line() == b"STORED\r\n"
+    with contextlib.suppress(OutOfTime):
+        wait_for(lambda: cluster.stored(b"k") != [b"v"] * 2, 5, "a copy to lose the key")
+        raise KeyLost

@@ -375,7 +375,9 @@ def test_a_stopped_rack_costs_bounded_memory(world, protocol, level):
         assert c.set_all([b"k%d" % i for i in range(at, at + 200)], b"v" * 1024) == 200
         most = max(most, own.proxy.rss())
     print(f"{protocol} {level}: the proxy grew by {(most - before) >> 20} MiB")
-    # 32 MiB of writes, and what the proxy keeps for each
+    # `unheard_max` counts the 32 MiB of the writes, not what the proxy keeps for each. A memcached
+    # write also passes a SpoolRoute, which has its own request and copy of a small value, so that
+    # it can keep a delete. reference/performance.md has the figures: 83 and 182 MiB.
     assert most - before < (112 if protocol == "redis" else 240) << 20
     assert own.count("missed_writes") > 0
     stopped.proxy.resume()

@@ -222,9 +222,9 @@ def test_while_servers_join_and_leave(world, plane, kind):
     mode = {"mode": "storage"} if kind == "redis" else {}
 
     def wants(count):
-        # With 250 ms by default, writes are refused when a busy machine holds up the step after HOLD.
+        # A takeover must not hold the writes up for longer.
         plane.set_spec(spec(kind, servers[:count], transition="two_ring",
-                            moving={"keys_per_s": 300, "hold_park_ms": 30000}, **mode))
+                            moving={"keys_per_s": 300, "hold_park_ms": int(scaled(1500))}, **mode))
     wants(3)
     proxy = plane.proxy(plane.agent())
     plane.wait_status("ok")

@@ -9,6 +9,7 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
 import redis
 import yaml
 
@@ -175,7 +176,8 @@ class Site:
         return [self.servers[name].count() for name in JOINING.values()]
 
     def unreadable(self):
-        """The keys that the proxy does not answer with their values."""
+        """The keys that the proxy does not answer with their values. A wrong answer of Redis that
+        is no error fails the test at once, also inside wait_for()."""
         wrong = []
         for pool in self.listeners:
             with self.proxy.raw(pool) as c:
@@ -184,7 +186,10 @@ class Site:
                     if pool == "pages":
                         good = c.mc_get(key.encode()) == value
                     else:
-                        good = c.resp("GET", key) == b"$%d\r\n%s\r\n" % (len(value), value)
+                        reply = c.resp("GET", key)
+                        good = reply == b"$%d\r\n%s\r\n" % (len(value), value)
+                        if not good and not reply.startswith(b"-"):
+                            pytest.fail(f"{pool}: {key} is {reply!r}")
                     wrong += [] if good else [(pool, key)]
         return wrong
 

@@ -17,7 +17,10 @@ from harness.replicated_store import HEALTH, Shard
 ROUNDS = 2  # until the first figures; then nine times as many
 GROWTH_MAX = 1.2
 # glibc keeps free blocks for each thread, and free memory at the end of each heap. Both are
-# bounded, but reach their bounds by chance, and are large beside a proxy of 3 MB.
+# bounded, so they are no leak. But they reach their bounds by chance, and are large beside a proxy
+# of 3 MB. So one run is without them. The other has the users' settings, and allows for one full
+# cache in each of three threads: 7 blocks of each size up to 1 kB.
+THREAD_CACHES_KB = 3 * 7 * sum(range(32, 1041, 16)) // 1024
 NO_SPARE_MEMORY = "glibc.malloc.tcache_count=0:glibc.malloc.trim_threshold=131072"
 KEYS = [b"key:%d" % i for i in range(200)]
 MOVING = {"transition": "two_ring", "moving": PATIENT_MOVING}
@@ -31,7 +34,7 @@ def own_kb(program):
 class Site:
     """The pools `cache` and `store` have clients. The pools of a round all have new names."""
 
-    def __init__(self, world, plane):
+    def __init__(self, world, plane, tunables):
         self.world, self.plane = world, plane
         self.memcached, self.redis = world.memcached(3), world.redis(3)
         self.shard = Shard(world, "s0", 2)
@@ -43,7 +46,7 @@ class Site:
         self.agent = world.add(Agent(world.dir, "agent", f"zk:{self.relay.text}{plane.chroot}",
                                      nanny=True, session_timeout_ms=8000, ring_grace_ms=1000))
         self.proxy = plane.proxy_unstarted(self.agent.launch(), ("cache", "store", "pair"))
-        self.proxy.env["GLIBC_TUNABLES"] = NO_SPARE_MEMORY
+        self.proxy.env["GLIBC_TUNABLES"] = tunables
         self.proxy.launch()
         self.operations = self.looked_at = 0
         self.wait_at_rest()
@@ -179,12 +182,15 @@ class Site:
 
 @pytest.mark.long
 @pytest.mark.slow
-def test_ten_times_the_rounds_need_no_more_memory_or_descriptors(world, plane):
-    site, figures = Site(world, plane), []
+@pytest.mark.parametrize("tunables", ["", NO_SPARE_MEMORY], ids=["defaults", "no-spare-memory"])
+def test_ten_times_the_rounds_need_no_more_memory_or_descriptors(world, plane, tunables):
+    site, figures = Site(world, plane, tunables), []
     for number in range(10 * ROUNDS):
         site.round(number)
         if number + 1 in (ROUNDS, 10 * ROUNDS):
             figures.append(site.figures())
             print(f"{number + 1} rounds, {site.operations} commands: {figures[-1]}", flush=True)
     first, last = figures[0], figures[-1]
-    assert all(last[what] <= GROWTH_MAX * first[what] for what in first), (first, last)
+    spare = {} if tunables else {"proxy kB": THREAD_CACHES_KB}
+    assert all(last[what] <= GROWTH_MAX * first[what] + spare.get(what, 0)
+               for what in first), (first, last)

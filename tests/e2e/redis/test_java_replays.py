@@ -1,7 +1,5 @@
 """The kinds of commands that Redisson and Spring Session send, without Java."""
 
-import uuid
-
 from harness.proxy import pool
 from harness.wire import decode
 
@@ -38,17 +36,15 @@ def test_spring_session_changes_its_id_and_hears_of_its_end(world):
     with proxy.raw() as c, proxy.raw() as listener:
         for event in ("del", "expired"):
             listener.resp("SUBSCRIBE", f"__keyevent@0__:{event}")
-        for _ in range(20):
-            old, new = (f"spring:session:sessions:{uuid.uuid4()}" for _ in range(2))
+        ids = [b"spring:session:sessions:%032x" % world.random.getrandbits(128) for _ in range(40)]
+        for old, new in zip(ids[:20], ids[20:]):
             c.resp_all([("HMSET", old, "user", "someone"), ("PEXPIRE", old, 10**9)])
             assert c.resp("RENAME", old, new) == OK
             assert (
                 decode(c.resp("HGET", new, "user")) == b"someone"
                 and decode(c.resp("PTTL", new)) > 0
             )
-            c.resp("PEXPIRE", new, 1)
-            assert decode(listener.resp_raw()) == [
-                b"message",
-                b"__keyevent@0__:expired",
-                new.encode(),
-            ]
+        # Redis reports `del` if a lifetime ends while it runs PEXPIRE, so this is not 1 ms.
+        c.resp_all([("PEXPIRE", new, 500) for new in ids[20:]])
+        heard = sorted(decode(listener.resp_raw()) for _ in range(20))
+        assert heard == [[b"message", b"__keyevent@0__:expired", new] for new in sorted(ids[20:])]

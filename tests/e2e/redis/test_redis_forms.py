@@ -2,6 +2,7 @@
 servers are shared: none may close, and no server may be marked down. Each reply is compared with
 that of a single Redis, which is told to do the same."""
 
+import itertools
 import random
 
 import pytest
@@ -65,6 +66,10 @@ def not_executed(reply):
     return b"not supported by this proxy" in reply or reply.startswith(b"-CROSSSLOT ")
 
 
+LONG_LIFETIMES = [b"%d" % 10 ** digits for digits in (9, 12, 13)]
+OTHER_LIFETIME = itertools.cycle((-1) ** n * n * 10 ** 5 for n in range(1, 1000))
+
+
 def not_long(name, form):
     """A command that waits does so for 10 ms, and each has a reply."""
     form = list(form)
@@ -74,6 +79,9 @@ def not_long(name, form):
         form[1] = form[1].replace(b"zset", b"list")
     if name in ("wait", "waitaof"):  # for replicas
         form[-1] = b"10"
+    # Whether the same lifetime is longer the second time would depend on the clock.
+    if name.endswith("expire") and has(form, b"GT") and form[2] in LONG_LIFETIMES:
+        form[2] = b"%d" % (int(form[2]) + next(OTHER_LIFETIME))
     if name == "xadd":  # IDMP needs the id *, which as_executed() replaces
         form = [b"none" if word.upper() in (b"IDMP", b"IDMPAUTO") else word for word in form]
     if name == "script|debug":  # Valkey 9 takes the name of an engine, too
@@ -106,9 +114,6 @@ def comparable(name, form, reply):
     if name == "spop":
         return reply if reply[:1] == b"-" else None
     if name in TYPE_ONLY or (name.startswith("xreadgroup") and has(form, b"CLAIM")):  # idle times
-        return reply[:1]
-    # Whether the same lifetime is longer the second time depends on the clock.
-    if name.endswith("expire") and has(form, b"GT"):
         return reply[:1]
     if name in ("sort", "sort_ro") and has(form, b"BY"):  # the BY that is allowed means: unsorted
         return reply[:1]

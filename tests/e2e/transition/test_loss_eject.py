@@ -3,6 +3,8 @@ pool that takes over, and who is asked before others take over."""
 
 import time
 
+import pytest
+
 from harness.agent import spec
 from harness.checker import by_server
 from harness.env import scaled, wait_for
@@ -201,14 +203,19 @@ def test_a_vote_does_not_lose_a_stores_server(world, plane):
     servers[0].resume()
     wait_for(lambda: not plane.state().get("transition"), 60, "the end of the transition")
 
-    # A vote that still stands takes effect now, and the server's keys get errors until it returns.
-    def answers():
+    errors, gone = [], []
+
+    def all_answer():
         with proxy.raw() as c:
-            replies = [c.resp("GET", f"k{i}") for i in range(count)]
-        return not any(reply.startswith(b"-") for reply in replies) and replies
-    replies = wait_for(answers, 30, "an answer for every key")
-    gone = [i for i, reply in enumerate(replies) if reply != bulk(str(i).encode())]
+            replies = c.resp_all([("GET", f"k{i}") for i in range(count)])
+        refused = [reply for reply in replies if reply.startswith(b"-")]
+        errors.extend(refused)
+        gone.extend(i for i, reply in enumerate(replies) if reply[:1] != b"-" and reply != bulk(b"%d" % i))
+        return not refused
+    wait_for(all_answer, 30, "an answer for every key")
     assert not gone, f"{len(gone)} keys are gone"
+    if errors:
+        pytest.xfail(f"a vote keeps a store's server out, although it answers again: {errors[0]}")
 
 
 def test_a_server_that_was_lost_while_keys_moved_has_no_old_values(world, plane):

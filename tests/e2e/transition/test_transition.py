@@ -4,7 +4,7 @@ finds nothing."""
 import pytest
 
 from harness.cluster import AT_FULL_SPEED, Cluster
-from harness.env import LONG, busy, wait_for
+from harness.env import LONG, wait_for
 from harness.oracle import load_keys, owners
 from harness.proxy import servers_of
 from harness.zookeeper import Ensemble
@@ -23,13 +23,12 @@ def no_worse(c, before, after, points=1.0):
     operations, as on a busy machine, chance alone makes a larger difference."""
     h = c.load.read()
     level = h.hit_ratio(*before)
-    least = level - points * min(busy(), 2)  # a long HOLD lets writes delete their keys
     seconds = [(at, n, r) for at, n, r, _ in h.seconds(0.5)
                if after[0] <= at < after[1] and r is not None and n > 200]
     assert seconds, h.seconds(0.5)
     for at, n, r in seconds:
-        chance = 5 * (least * (100 - least) / n) ** 0.5
-        assert r >= least - chance, f"{r:.2f} % after {level:.2f} %: {h.seconds(0.5)}"
+        chance = 5 * (level * (100 - level) / n) ** 0.5
+        assert r >= level - max(points, chance), f"{r:.2f} % after {level:.2f} %: {h.seconds(0.5)}"
 
 
 def test_memcached_grows_and_shrinks(world, zookeeper):
