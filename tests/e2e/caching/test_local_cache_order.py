@@ -218,6 +218,7 @@ def test_random_reads_beside_writers_never_go_back(world, seed, connections):
 def test_a_read_after_a_script_is_a_hit(world, read):
     scene = Scene(world)
     limiter = world.add(scene.proxy.raw())
+    limiter.resp("EVAL", "return redis.call('INCR', KEYS[1])", 1, "rate")  # the first costs a miss
 
     def check():
         scene.warm()

@@ -46,6 +46,7 @@ def caching(raw, server, before, options, database=0):
     server.call("DEL", "k", "one:k")
     c = Tracked(raw)
     c.many([("SELECT", database), *words(before), ("CLIENT", "TRACKING", "ON", "NOLOOP", *options)])
+    heard_so_far(c, server, "one:" * database)  # with BCAST, also the reports of the writes above
     c.holds("last")
     c.many([("EXISTS", "k"), ("PING",)])
     assert not c.heard
@@ -68,7 +69,8 @@ def test_own_writes_are_hidden_and_the_key_stays_tracked(proxy, server, options,
 
     def check():
         with proxy.raw() as raw:
-            c = caching(raw, server, before, options, database)
+            c = wait_for(lambda: caching(raw, server, before, options, database), 30,
+                         "a cached key")
             for write in words(writes):
                 assert not isinstance(c(*write), Exception)
                 unless_disturbed(heard_so_far(c, server, prefix) == [], write)
