@@ -51,6 +51,7 @@ def test_library(world, deployment, request, name):
     argv, proxy = command_line(name, world.dir), filled_proxy(deployment)
     servers = deployment.servers["p"]
     environ = request.getfixturevalue("node_clients") if argv[0] == "node" else {}
+    environ = {**environ, **deployment.environ}
     client = world.add(Process(world.dir, "client", [*argv, *proxy.addr()], environ)).start()
 
     def wait_until_printed(text):

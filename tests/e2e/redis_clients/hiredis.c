@@ -30,12 +30,13 @@ int main(int argc, char **argv)
 
 	const char *cursor = "0";
 	size_t keys = 0;
-	unsigned times[300] = { 0 }; /* SCAN may return a key twice */
+	unsigned times[300] = { 0 }; /* while keys move, SCAN returns some twice */
 	do {
 		r = ASK(c, "SCAN %s MATCH *:item", cursor);
 		cursor = r->element[0]->str;
 		for (size_t i = 0; i < r->element[1]->elements; i++)
-			keys += times[atoi(r->element[1]->element[i]->str)]++ == 0;
+			keys += times[atoi(r->element[1]->element[i]->str)]++ == 0 ||
+				!getenv("KEYS_MOVE");
 	} while (strcmp(cursor, "0") != 0);
 	printf("scan %zu\n", keys);
 
