@@ -115,7 +115,7 @@ static void mark_go_on(struct epoch_mark *e)
 		if (n->state != NODE_MARKED || n->is_deleting) continue;
 		n->is_deleting = true;
 		n->moved_us = clock_now_us();
-		/* A new connection begins anew. */
+		/* If the connection is down, node_on_up() starts this server again. */
 		if (server_conn_up(n->conn))
 			leftovers_delete(&n->leftovers, strtoull(e->mark, NULL, 10));
 	}

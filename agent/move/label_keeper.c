@@ -23,7 +23,7 @@ struct label_keeper {
 	uint64_t due_us;
 	bool store, ended;
 	bool closes, has_closed;  /* connections: the last task; some task for `about` */
-	bool cleans, has_cleaned; /* the same for EPOCH_CLEAN, and no task has failed since */
+	bool cleans, has_cleaned; /* the last task is EPOCH_CLEAN; it has succeeded */
 	char why[500];		  /* the last task failed                  */
 	char conflict[600];	  /* found by the last task that has ended */
 	char found[600];	  /* ... and by the one under way            */

@@ -11,7 +11,7 @@
 enum {
 	/* Each edit of a pool begins an epoch, and nothing is deleted while a host is behind. */
 	EPOCHS_MAX = 4096,
-	PAUSE_MAX_US = 100000, /* a server that had halted is not spared for long */
+	PAUSE_MAX_US = 100000, /* one stalled answer must not cause a long pause */
 };
 
 static void on_answer(void *ctx, const struct server_answer *a)
