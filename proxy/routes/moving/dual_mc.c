@@ -493,21 +493,18 @@ static bool mc_put_echo(const struct mc_flow *f, struct slice flag, struct scrat
 	return true;
 }
 
-/* In the order of the client's flags; and of an `ms` its new cas and size. Only newer servers
- * tell the size. `stored` may be NULL. */
-static void mc_put_flags(struct mc_flow *f, const struct mc_item *stored, struct scratch *out)
+/* In the order of the client's flags; and of an `ms` its new cas and size. */
+static void mc_put_flags(struct mc_flow *f, uint64_t cas, struct scratch *out)
 {
 	for (uint32_t i = 0; i < f->ask.flags.n; i++) {
 		struct slice flag = f->ask.flags.v[i];
 		if (mc_put_echo(f, flag, out) || f->ask.op != MC_MS) continue;
-		if (flag.p[0] == 'c') scratch_printf(out, " c%" PRIu64, stored ? stored->cas : 0);
-		if (flag.p[0] == 's' && stored && memchr(stored->flags.p, 's', stored->flags.n))
-			scratch_printf(out, " s%" PRIu64, stored->size);
+		if (flag.p[0] == 'c') scratch_printf(out, " c%" PRIu64, cas);
+		if (flag.p[0] == 's') scratch_printf(out, " s%zu", f->ask.value.n - 2);
 	}
 }
 
-static void mc_say(struct mc_flow *f, enum reply_kind kind, struct slice text,
-		   const struct mc_item *stored)
+static void mc_say(struct mc_flow *f, enum reply_kind kind, struct slice text, uint64_t cas)
 {
 	if (!f->ask.meta) {
 		flow_say(&f->base, kind, text);
@@ -516,29 +513,29 @@ static void mc_say(struct mc_flow *f, enum reply_kind kind, struct slice text,
 	struct scratch *out = &f->base.core->text;
 	scratch_clear(out);
 	scratch_puts(out, text);
-	mc_put_flags(f, stored, out);
+	mc_put_flags(f, cas, out);
 	scratch_puts(out, SLICE("\r\n"));
 	flow_say(&f->base, kind, scratch_slice(out));
 }
 
 void mc_say_miss(struct mc_flow *f)
 {
-	mc_say(f, REPLY_MISS, refusals[f->ask.op].miss, NULL);
+	mc_say(f, REPLY_MISS, refusals[f->ask.op].miss, 0);
 }
 
 void mc_say_not_stored(struct mc_flow *f)
 {
-	mc_say(f, REPLY_MISS, refusals[f->ask.op].not_stored, NULL);
+	mc_say(f, REPLY_MISS, refusals[f->ask.op].not_stored, 0);
 }
 
 void mc_say_exists(struct mc_flow *f)
 {
-	mc_say(f, REPLY_MISS, refusals[f->ask.op].exists, NULL);
+	mc_say(f, REPLY_MISS, refusals[f->ask.op].exists, 0);
 }
 
 void mc_say_deleted(struct mc_flow *f)
 {
-	mc_say(f, REPLY_HIT, refusals[f->ask.op].deleted, NULL);
+	mc_say(f, REPLY_HIT, refusals[f->ask.op].deleted, 0);
 }
 
 void mc_say_error(struct mc_flow *f)
@@ -594,7 +591,7 @@ void mc_say_done(struct mc_flow *f, const struct mc_item *item)
 	if (f->ask.op == MC_INCR || f->ask.op == MC_DECR)
 		flow_say(&f->base, REPLY_HIT, item->value);
 	else if (f->ask.op == MC_MA) mc_say_initial(f, item->cas);
-	else mc_say(f, REPLY_HIT, refusals[f->ask.op].done, item);
+	else mc_say(f, REPLY_HIT, refusals[f->ask.op].done, item->cas);
 }
 
 /* --- with a value -------------------------------------------------------------------------- */

@@ -626,7 +626,7 @@ static void mc_on_stored(struct flow *base, const struct answer *a)
 static void mc_line_newer_flags(const struct mc_flow *f, struct scratch *line)
 {
 	for (uint32_t i = 0, left = 8; i < f->ask.flags.n && left > 0; i++) {
-		if (strchr("bcfhklqtuvCDFIJLMNOPRT", f->ask.flags.v[i].p[0])) continue;
+		if (strchr("bcfhklqstuvCDFIJLMNOPRT", f->ask.flags.v[i].p[0])) continue;
 		mc_line_token(line, " ", f->ask.flags.v[i]);
 		left--;
 	}

@@ -57,7 +57,7 @@ MOVING_META = [
     b"md KEY q\r\n", b"ma KEY v\r\n", b"ma KEY MD D3 v k\r\n", b"ma KEY N0 J7 v k\r\n",
     b"ma KEY D2 q\r\n", b"mg KEY N30 v k\r\n", b"ma KEY N0 Fx v\r\n",
     b"mg KEY T50 t\r\n", b"mg KEY t T50\r\n", b"mg KEY N30 T30 v\r\n",
-    b"ms KEY 9 MA D1 k s t f v h l u O1 P L T0 F0\r\nflush_all\r\n",
+    b"ms KEY 9 MA D1 k t f v h l u O1 P L T0 F0\r\nflush_all\r\n",
 ]
 AFTER = b"get KEY\r\n"
 

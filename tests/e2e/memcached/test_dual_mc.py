@@ -181,11 +181,13 @@ def test_a_meta_command_returns_all_flags_that_it_was_asked_for(world, phases):
     Moving(world).all(phases, questions)
 
 
-def test_an_add_returns_its_size_while_keys_move(world):
+def test_the_proxys_own_reply_to_ms_has_the_size(world):
+    """As memcached 1.6.38 replies. 1.6.18 ignores the flag."""
     moving = Moving(world)
-    request = ms(moving.keys(True, 1)[0], b"abc", b" ME s O1")
-    if b" s3" not in moving.one.ask(request):
-        pytest.skip("this memcached does not return the size of an ms")
+    [key] = moving.keys(True, 1)
     moving.push("hold")
     moving.push("dual")
-    assert moving.moving.ask(request) == b"HD s3 O1\r\n"
+    for mode, code in (b"MA", b"NS"), (b"MR", b"NS"), (b"ME", b"HD"), (b"ME", b"NS"):
+        request = ms(key, b"abc", b" %s s O1" % mode)
+        assert moving.one.ask(request) in (code + b" s3 O1\r\n", code + b" O1\r\n")
+        assert moving.moving.ask(request) == code + b" s3 O1\r\n"
