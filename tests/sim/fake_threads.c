@@ -17,7 +17,7 @@ struct fake_thread {
 	const struct fake_thread *joins;
 	struct io_loop *loop;
 	uint64_t until_us;
-	bool ended, killed;
+	bool ended, killed, is_paused;
 };
 
 static TAILQ_HEAD(, fake_thread) threads = TAILQ_HEAD_INITIALIZER(threads);
@@ -85,7 +85,7 @@ void fake_thread_join(pthread_t thread)
 
 static bool thread_can_go_on(const struct fake_thread *t)
 {
-	if (t->ended || t->killed) return false;
+	if (t->ended || t->killed || t->is_paused) return false;
 	if (t->joins) return t->joins->ended;
 	return t->loop ? fake_loop_is_ready(t->loop) : clock_now_us() >= t->until_us;
 }
@@ -110,7 +110,7 @@ uint64_t fake_threads_wake_us(void)
 	uint64_t first = UINT64_MAX;
 	const struct fake_thread *t;
 	TAILQ_FOREACH (t, &threads, link) {
-		bool sleeps = !t->ended && !t->killed && !t->joins && !t->loop;
+		bool sleeps = !t->ended && !t->killed && !t->is_paused && !t->joins && !t->loop;
 		if (sleeps && t->until_us < first) first = t->until_us;
 	}
 	return first;
@@ -124,6 +124,11 @@ bool fake_threads_any(void)
 void fake_thread_kill(pthread_t thread)
 {
 	thread_find(thread)->killed = true;
+}
+
+void fake_thread_pause(pthread_t thread, bool is_paused)
+{
+	thread_find(thread)->is_paused = is_paused;
 }
 
 bool fake_thread_has_ended(pthread_t thread)

@@ -28,6 +28,7 @@ uint64_t fake_threads_wake_us(void);
 bool fake_threads_any(void);
 /* As if its process were killed: it never runs again. */
 void fake_thread_kill(pthread_t thread);
+void fake_thread_pause(pthread_t thread, bool is_paused);
 bool fake_thread_has_ended(pthread_t thread);
 /* Those that have ended. */
 void fake_threads_forget(void);

@@ -48,6 +48,8 @@ static struct {
 	pthread_t proxy_thread;
 	bool proxy_runs, proxy_serves;
 	struct sock *client;
+	const char *agent_lines; /* or NULL */
+	bool stops_at_step, is_at_step;
 	uint64_t began_us;
 	struct scratch trace;
 } cluster;
@@ -69,6 +71,7 @@ static void on_store_change(void *ctx, const char *path, struct slice data)
 {
 	(void)ctx;
 	trace(data.p ? "store" : "store, deleted", path, data.p ? data : SLICE(""));
+	if (strcmp(path, "pools/main/state") == 0) cluster.is_at_step = cluster.stops_at_step;
 }
 
 static void on_socket_write(const struct sock *s, const char *bytes, size_t n)
@@ -92,7 +95,7 @@ static bool cluster_turn(void)
 		io_loop_turn(&cluster.loop);
 		any = true;
 	}
-	return fake_threads_turn() || any;
+	return !cluster.is_at_step && (fake_threads_turn() || any);
 }
 
 static void cluster_settle(void)
@@ -105,7 +108,7 @@ void cluster_pass_ms(uint64_t ms)
 {
 	uint64_t end = clock_now_us() + ms * 1000;
 	cluster_settle();
-	while (clock_now_us() < end) {
+	while (clock_now_us() < end && !cluster.is_at_step) {
 		uint64_t next = fake_next_timer_us(), wake = fake_threads_wake_us();
 		if (wake < next) next = wake;
 		if (next > end) next = end;
@@ -120,6 +123,13 @@ void cluster_pass_or_fail(const char *what, double end)
 		      memory_tree_read(cluster.tree, "pools/main/state"),
 		      memory_tree_read(cluster.tree, "pools/main/status"));
 	cluster_pass_ms(STEP_MS);
+}
+
+void cluster_await_step(void)
+{
+	cluster.stops_at_step = true;
+	cluster_await(cluster.is_at_step, 120);
+	cluster.stops_at_step = cluster.is_at_step = false;
 }
 
 double cluster_seconds(void)
@@ -184,6 +194,7 @@ void cluster_start_agent(const char *host, bool coordinates)
 		       "source: zk:store:2181\nid: %s\nhost: %s\ncoordinator: %s\n"
 		       "run_dir: %s/%s\nstate_dir: %s/%s\n",
 		       host, host, coordinates ? "true" : "false", dir, host, dir, host);
+	if (cluster.agent_lines) scratch_puts(&text, slice_of(cluster.agent_lines));
 	char path[100];
 	snprintf(path, sizeof(path), "%s/%s", dir, host);
 	mkdir(path, 0700); /* unless it was started before */
@@ -196,6 +207,16 @@ void cluster_start_agent(const char *host, bool coordinates)
 	io_timer_init(&h->stop, &h->loop, host_on_stop, h);
 	h->thread = fake_thread_start(agent_main, h);
 	*host_slot("") = h;
+}
+
+void cluster_configure_agents(const char *lines)
+{
+	cluster.agent_lines = lines;
+}
+
+void cluster_pause_agent(const char *host, bool is_paused)
+{
+	fake_thread_pause((*host_slot(host))->thread, is_paused);
 }
 
 void cluster_kill_agent(const char *host)
@@ -320,6 +341,16 @@ bool cluster_moves_keys(void)
 {
 	const char *text = memory_tree_read(cluster.tree, "pools/main/state");
 	return text && strstr(text, "\"dual\"");
+}
+
+const char *cluster_read(const char *path)
+{
+	return memory_tree_read(cluster.tree, path);
+}
+
+void cluster_write(const char *path, const char *text)
+{
+	memory_tree_write(cluster.tree, path, text);
 }
 
 uint32_t cluster_owner(const char *key, uint32_t count)

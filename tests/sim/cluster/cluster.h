@@ -23,6 +23,10 @@ char *cluster_stop(void);
 
 /* An agent on a host of its own; `coordinates`: it may be elected. */
 void cluster_start_agent(const char *host, bool coordinates);
+/* Lines of YAML for the agents that start from now on. */
+void cluster_configure_agents(const char *lines);
+/* As SIGSTOP and SIGCONT, but its session with the store stays. */
+void cluster_pause_agent(const char *host, bool is_paused);
 /* As kill -9 does it; the host may start another one. */
 void cluster_kill_agent(const char *host);
 /* The proxy on that agent's host; returns when it serves. */
@@ -36,6 +40,11 @@ void cluster_resize_pool(uint32_t count);
 bool cluster_has_settled(uint32_t count);
 /* Do keys change hands right now? */
 bool cluster_moves_keys(void);
+/* A node of the store; NULL: there is none. Good until it is written again. */
+const char *cluster_read(const char *path);
+void cluster_write(const char *path, const char *text);
+/* Let things happen until the pool's state is written, and stop before any agent hears of it. */
+void cluster_await_step(void);
 
 void cluster_pass_ms(uint64_t ms);
 /* Simulated, since the start. */
