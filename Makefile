@@ -81,33 +81,37 @@ $(B)/lua/scripts.o: $(WHOLE_SCRIPTS) $(LUA)/embed.awk
 	$(Q)$(CC) $(std) $(pkg_cflags) $(CFLAGS) $(san.$(MODE)) -c -o $@ $(@:.o=.c)
 
 # --- tests ---------------------------------------------------------------------------------------
-# A hundred test programs link all objects, and gold does that faster.
+# There are a hundred test programs. Each takes only the objects that it needs, and gold does that faster.
+PRODUCT := $(B)/tests/product.a
+$(PRODUCT): $(AGENT) $(PROXY) $(COMMON)
+	@mkdir -p $(@D)
+	$(Q)rm -f $@ && $(AR) qcsT $@ $^
+test_objects = $(filter %.o,$^) $(PRODUCT)
 fast_link := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 MARK_POINT := $(B)/tests/unit/mark_point.o
 check_libs = -Wl,--wrap=_mark_point $(shell pkg-config --libs check)
 UNIT := $(patsubst %.c,$(B)/%,$(wildcard tests/unit/*/test_*.c))
 SIM  := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/test_*.c))
 CLUSTER := $(patsubst %.c,$(B)/%,$(wildcard tests/sim/cluster/test_*.c))
-$(UNIT) $(SIM) $(CLUSTER): $(MARK_POINT)
+$(UNIT) $(SIM) $(CLUSTER): $(B)/%: $(B)/%.o $(MARK_POINT) $(PRODUCT)
 
 # Most tests take longer to optimise than to run, and debug information doubles the time of a link.
 # For gdb, remove the test program and its object, and build it with DEBUG_TESTS=1.
 ifeq ($(MODE)$(DEBUG_TESTS),release)
 fast_link += -Wl,--strip-debug
 COMPUTING := $(addprefix $(B)/tests/,unit/agent/test_transition unit/common/test_ring)
-$(addsuffix .o,$(filter-out $(COMPUTING),$(UNIT) $(SIM))): test_flags := -O0 -g0 -U_FORTIFY_SOURCE
+$(addsuffix .o,$(filter-out $(COMPUTING),$(UNIT) $(SIM) $(CLUSTER))): test_flags := -O0 -g0 -U_FORTIFY_SOURCE
 endif
 
 AGENT_UNIT := $(filter $(B)/tests/unit/agent/%,$(UNIT))
 AGENT_RIG  := $(filter-out $(AGENT_UNIT:=.o),$(call obj,tests/unit/agent/*.c))
-$(AGENT_UNIT): $(B)/%: $(B)/%.o $(AGENT_RIG) $(AGENT) $(COMMON)
+$(AGENT_UNIT): $(AGENT_RIG)
 $(filter %/test_ctl_edit,$(AGENT_UNIT)): $(call obj,agent/ctl/spec/edit.c)
 $(filter %/test_store_memory,$(AGENT_UNIT)): $(call obj,tests/sim/cluster/store_memory.c)
 $(AGENT_UNIT): unit_libs := $(AGENT_LDLIBS)
-$(filter-out $(AGENT_UNIT),$(UNIT)): $(B)/%: $(B)/%.o $(PROXY) $(COMMON)
 $(UNIT):
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) $(LDFLAGS) -o $@ $^ $(unit_libs) $(LDLIBS) \
+	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) $(LDFLAGS) -o $@ $(test_objects) $(unit_libs) $(LDLIBS) \
 		$(check_libs)
 
 .PHONY: unit
@@ -164,16 +168,16 @@ check-build-sim: $(SIM) $(CLUSTER)
 
 # --- simulation: the data path under a fake clock and scripted sockets -----------------------------
 SIM_HARNESS := $(patsubst %.c,$(B)/%.o,$(filter-out tests/sim/test_%,$(wildcard tests/sim/*.c)))
-SIM_COMMON  := $(filter-out $(B)/common/net/io.o $(B)/common/base/clock.o,$(COMMON))
-$(SIM): $(B)/%: $(B)/%.o $(SIM_HARNESS) $(PROXY) $(SIM_COMMON)
+# It defines all symbols of io.c and clock.c, so the linker leaves those files out.
+$(SIM): $(SIM_HARNESS)
 # agents, a proxy and a store in one process
 CLUSTER_HARNESS := $(filter-out $(B)/tests/sim/cluster/test_%,$(call obj,tests/sim/cluster/*.c)) \
 	$(filter %/fake_io.o %/fake_threads.o,$(SIM_HARNESS))
-$(CLUSTER): $(B)/%: $(B)/%.o $(CLUSTER_HARNESS) $(PROXY) $(filter-out %/store_zk.o,$(AGENT)) $(SIM_COMMON)
+$(CLUSTER): $(CLUSTER_HARNESS)
 $(CLUSTER): sim_libs := $(filter-out -lzookeeper_mt,$(AGENT_LDLIBS))
 $(SIM) $(CLUSTER):
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) $(LDFLAGS) -o $@ $^ $(sim_libs) $(LDLIBS) \
+	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) $(LDFLAGS) -o $@ $(test_objects) $(sim_libs) $(LDLIBS) \
 		$(check_libs)
 
 .PHONY: sim
@@ -254,9 +258,9 @@ $(FUZZ): $(B)/%: $(B)/%.o $(PROXY) $(COMMON)
 	$(call say,LINK)
 	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -fsanitize=fuzzer -pthread -o $@ $^ $(LDLIBS)
 
-$(REPLAY): $(B)/tests/fuzz/replay_%: $(B)/tests/fuzz/fuzz_%.o $(B)/tests/fuzz/replay.o $(PROXY) $(COMMON)
+$(REPLAY): $(B)/tests/fuzz/replay_%: $(B)/tests/fuzz/fuzz_%.o $(B)/tests/fuzz/replay.o $(PRODUCT)
 	$(call say,LINK)
-	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) -o $@ $^ $(LDLIBS)
+	$(Q)$(CC) $(CFLAGS) $(san.$(MODE)) -pthread $(fast_link) -o $@ $(test_objects) $(LDLIBS)
 
 # Targets for parts of the agent link only those parts.
 fuzzers_of = $(B)/tests/fuzz/fuzz_$(1) $(B)/tests/fuzz/replay_$(1)
