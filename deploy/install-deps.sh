@@ -1,5 +1,5 @@
 #!/bin/sh
-# install-deps.sh - every package that building, testing and the demo need, on Debian 12.
+# install-deps.sh - every package that building, testing and the demo need, on Debian 12 and 13.
 # Quick when nothing is missing. Else it says how much it installs, and shows progress. Needs root or
 # sudo.
 #
@@ -24,12 +24,14 @@ unit="check"
 demo="memcached redis-server redis-tools libmemcached-tools python3-minimal python3 python3-redis
 	python3-pymemcache"
 test="$unit $demo nutcracker libhiredis-dev python3-pytest python3-pytest-xdist python3-hiredis
-	redis-redisearch python3-pylibmc python3-yaml procps psmisc iproute2 iptables socat curl
+	python3-pylibmc python3-yaml procps psmisc iproute2 iptables socat curl
 	netcat-openbsd git ca-certificates gdb openssl stunnel4 zookeeper libzookeeper-java
-	default-jre-headless python3-kazoo spin"
+	default-jre-headless python3-kazoo spin libsasl2-modules"
+# Debian 13 has no Redis module. The tests that need one are skipped there.
+if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then test="$test redis-redisearch"; fi
 long="chromium chromium-driver python3-celery python3-rq python3-django-redis php-cli php-memcached
 	php-redis php-predis php-laravel-framework php-symfony-cache ruby-sidekiq ruby-activesupport
-	ruby-dalli ruby-redis golang-go golang-github-gomodule-redigo-dev clang libclang-rt-14-dev
+	ruby-dalli ruby-redis golang-go golang-github-gomodule-redigo-dev clang libclang-rt-dev
 	rspamd python3-channels-redis"
 bench="memcached redis-server nutcracker python3-minimal python3 valgrind binutils strace
 	python3-redis zookeeper libzookeeper-java iproute2"

@@ -20,9 +20,9 @@ struct node_line {
 /* Cuts off what stands before the next `separator`, and the separator. */
 static struct slice cut(struct slice *rest, char separator)
 {
-	const char *at = rest->n > 0 ? memchr(rest->p, separator, rest->n) : NULL;
-	const struct slice word = { rest->p, at != NULL ? (size_t)(at - rest->p) : rest->n };
-	const size_t taken = word.n + (at != NULL);
+	struct slice word = { rest->p, 0 };
+	while (word.n < rest->n && word.p[word.n] != separator) word.n++;
+	const size_t taken = word.n + (word.n < rest->n);
 	if (taken > 0) *rest = (struct slice){ rest->p + taken, rest->n - taken };
 	return word;
 }

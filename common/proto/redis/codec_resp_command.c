@@ -295,7 +295,7 @@ static bool counted(struct finder *f, const struct count_texts *texts)
 	uint32_t at = (uint32_t)f->row->last;
 	struct slice s = f->cmd->argv[at];
 	bool negative = s.n > 1 && s.p[0] == '-';
-	uint64_t count;
+	uint64_t count = 0;
 	if (negative) s = (struct slice){ s.p + 1, s.n - 1 };
 	if (!resp_count(s, (uint64_t)INT64_MAX + negative, &count) || (negative && count == 0))
 		wrong = texts->no_number;

@@ -129,9 +129,12 @@ def test_libmemcached_tools(mc, tmp_path):
 
 # --- Redis ----------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("parser", ["python", "hiredis"])
+@pytest.mark.parametrize("parser", ["python", pytest.param("hiredis", marks=pytest.mark.skipif(
+    not redis.utils.HIREDIS_AVAILABLE, reason="this redis-py needs a newer hiredis"))])
 def test_redis_py(rd, parser):
-    cls = redis.connection.PythonParser if parser == "python" else redis.connection.HiredisParser
+    old_name, name = {"python": ("PythonParser", "_RESP2Parser"),
+                      "hiredis": ("HiredisParser", "_HiredisParser")}[parser]
+    cls = getattr(redis.connection, name if redis.VERSION >= (5,) else old_name)
     c = redis.Redis(connection_pool=redis.ConnectionPool(
         host=rd[0], port=rd[1], parser_class=cls, client_name="e2e", socket_timeout=10))
     p = f"rp:{parser}:"

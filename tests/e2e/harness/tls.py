@@ -2,6 +2,7 @@
 
 import ssl
 import subprocess
+import time
 
 from .env import free_port
 from .servers import Memcached
@@ -16,19 +17,21 @@ class Certificates:
         folder.mkdir()
         self._run("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "ca.key")
         self._run("req", "-x509", "-new", "-key", "ca.key", "-days", "2", "-subj", "/CN=test", "-out",
-                  "ca.pem")
+                  "ca.pem", "-addext", "keyUsage=keyCertSign")
         self.ca = str(folder / "ca.pem")
 
     def _run(self, *words):
         subprocess.run(["openssl", *words], cwd=self.folder, check=True, capture_output=True)
 
     def make(self, name, hosts="DNS:localhost,IP:127.0.0.1", days="2"):
-        """(certificate, key)"""
+        """(certificate, key). With 0 days it has expired."""
         (self.folder / "names").write_text(f"subjectAltName={hosts}")
         self._run("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", f"{name}.key")
         self._run("req", "-new", "-key", f"{name}.key", "-subj", f"/CN={name}", "-out", "request")
         self._run("x509", "-req", "-in", "request", "-CA", "ca.pem", "-CAkey", "ca.key",
                   "-CAcreateserial", "-days", days, "-extfile", "names", "-out", f"{name}.pem")
+        if days == "0":
+            time.sleep(1)  # its last second
         return str(self.folder / f"{name}.pem"), str(self.folder / f"{name}.key")
 
 

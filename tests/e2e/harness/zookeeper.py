@@ -149,8 +149,9 @@ class Ensemble:
     @contextlib.contextmanager
     def client(self, chroot=""):
         """kazoo, the client that is not ours, connected."""
-        c = KazooClient(self.hosts + chroot, timeout=10)
+        c = KazooClient(self.hosts, timeout=10)
         c.start(timeout=15)
+        c.chroot = chroot  # start() would ask whether it exists, which needs rights in ZooKeeper 3.9
         try:
             yield c
         finally:

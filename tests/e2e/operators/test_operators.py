@@ -221,7 +221,8 @@ def test_proxy_and_agent_are_two_users(world, files):
     proxy = world.add(FollowingProxy(
         world.dir, "p1", agent.run_dir, ["cache"], proxy_options={"control_group": GROUP},
         argv=[*as_user(PROXY_USER, PROXY_USER, GROUP), "/bin/sh", "-c", 'umask 077; exec "$@"', "-",
-              env.PROXY, "-c", world.dir / "p1.yml"]))
+              # A copy, because that user may not enter our folder, as below /root.
+              shutil.copy(env.PROXY, world.dir), "-c", world.dir / "p1.yml"]))
     proxy.begin()
     wait_for(lambda: proxy.ready, 15, "the proxy to be served by the agent")
     with proxy.raw("cache") as c:

@@ -14,6 +14,7 @@ from harness.ctl_tree import FileTree
 from harness.env import scaled, wait_for
 from harness.fake import redis_like
 from harness.proxy import pool
+from harness.redis_words import as_redis_7_0
 from harness.wire import command
 from harness.successor import Successor, reaper, take_over  # pylint: disable=unused-import # noqa: F401
 
@@ -137,7 +138,8 @@ def test_a_server_that_does_not_allow_it(world):
     with proxy.raw() as c:
         assert c.resp("AUTH", "u", "x") == b"+OK\r\n"
         c.send(command("SUBSCRIBE", "good", "bad", "good2"))
-        assert [c.resp_raw()[:12] for _ in range(3)] == [b"*3\r\n$9\r\nsubs", b"-NOPERM this", b"*3\r\n$9\r\nsubs"]
+        assert [as_redis_7_0(c.resp_raw())[:12] for _ in range(3)] == [
+            b"*3\r\n$9\r\nsubs", b"-NOPERM this", b"*3\r\n$9\r\nsubs"]
 
 
 def test_a_subscriber_that_does_not_read(world):

@@ -10,6 +10,7 @@ import yaml
 
 from harness.env import scaled, wait_for
 from harness.proxy import pool
+from harness.redis_words import as_redis_7_0
 from harness.relay import ChaosRelay
 from harness.wire import command, decode
 
@@ -226,7 +227,7 @@ def test_streams_as_a_single_redis_has_them(world):
             waits("XREAD", "BLOCK", "x", "STREAMS", "{s}a", "$")
             waits("XREAD", "BLOCK", "10", "STREAMS", "{s}a")
             told.append(said)
-    assert told[0] == told[1]
+    assert told[0] == list(map(as_redis_7_0, told[1]))
 
 
 def test_each_reader_gets_each_entry(world):

@@ -10,6 +10,7 @@ import redis
 
 from harness.env import scaled, wait_for
 from harness.proxy import pool
+from harness.redis_words import as_redis_7_0
 from harness.wire import decode
 from harness.successor import Successor
 
@@ -61,7 +62,7 @@ def test_each_command_is_answered_as_by_redis(proxy, servers, name):
     with proxy.raw("p") as c, servers[1].raw() as direct:
         for line in ["GET user:1", f"AUTH {name} wrong"] + [line.strip() for line in COMMANDS if line.strip()]:
             words = line.split()
-            said, wanted = c.resp(*words), direct.resp(*words)
+            said, wanted = c.resp(*words), as_redis_7_0(direct.resp(*words))
             if line.endswith("wrong"):
                 assert c.resp("AUTH", name, PASSWORDS[name]) == direct.resp("AUTH", name, PASSWORDS[name]) == b"+OK\r\n"
             if b"NOPERM" in said + wanted or b"ACL" in said + wanted or b"EXECABORT" in said + wanted:
@@ -99,6 +100,8 @@ def test_categories_are_those_of_redis(proxy, servers):
     with proxy.raw("p") as c, servers[1].raw() as direct:
         c.resp("AUTH", "boss", PASSWORDS["boss"])
         ours, theirs = categories(c), categories(direct)
+        for name in {b"wait", b"waitaof"} & theirs.keys():  # we have the categories of Redis 7.0
+            theirs[name] = [category for category in theirs[name] if category != b"@blocking"]
         families = {name.split(b"|")[0] for name in theirs if b"|" in name}
         both = (ours.keys() & theirs.keys()) - families
         assert len(both) > 250
